@@ -65,8 +65,8 @@ func TestJudgedChanges(t *testing.T) {
 				t, "POST", "/dgate/api/v1/apply?dryRun=true", `{"operations":[`+tt.operations+`]}`, "Authorization",
 				"Bearer "+textOf(tt.who),
 			)
-			if tt.want == "" && got.status != http.StatusOK ||
-				tt.want != "" && (got.status != http.StatusForbidden || !strings.Contains(got.body, tt.want)) {
+			if (tt.want == "" && got.status != http.StatusOK) ||
+				(tt.want != "" && (got.status != http.StatusForbidden || !strings.Contains(got.body, tt.want))) {
 				t.Errorf("%d %s, want %q", got.status, got.body, tt.want)
 			}
 		})

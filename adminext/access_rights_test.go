@@ -151,7 +151,7 @@ func TestRoles(t *testing.T) {
 		for who, allowed := range may {
 			status, text := s.status(t, method, at+"?namespace=a&collection=c", who)
 			refused := status == http.StatusUnauthorized ||
-				status == http.StatusForbidden && !strings.Contains(text, "send POST")
+				(status == http.StatusForbidden && !strings.Contains(text, "send POST"))
 			if want := !slices.Contains(allowed, need); refused != want {
 				t.Errorf("%s needs %q; with the token %q: %d %s", endpoint, need, who, status, text)
 			}

@@ -82,7 +82,7 @@ func appLookup(own caddy.Context) func() (App, error) {
 
 func appOf(ctx caddy.Context) (App, error) {
 	found, err := ctx.AppIfConfigured("dgate")
-	if errors.Is(err, caddy.ErrNotConfigured) || err == nil && found == nil {
+	if errors.Is(err, caddy.ErrNotConfigured) || (err == nil && found == nil) {
 		return nil, ErrNoStore
 	}
 	if err != nil {

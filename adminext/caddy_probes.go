@@ -56,7 +56,7 @@ func (p *Probes) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 	case "/dgate/readyz/startup":
 		probe = started
 	}
-	if probe == nil || r.Method != http.MethodGet && r.Method != http.MethodHead {
+	if probe == nil || (r.Method != http.MethodGet && r.Method != http.MethodHead) {
 		return next.ServeHTTP(w, r)
 	}
 	code, status := p.run(probe, r)

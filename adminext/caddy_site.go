@@ -82,7 +82,8 @@ func (s *Site) Provision(ctx caddy.Context) error {
 	}
 	s.handler = New(appLookup(ctx), ctx.Logger())
 	server, ok := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
-	if s.closing = ctx; ok {
+	s.closing = ctx
+	if ok {
 		s.closing = drain.Closing(ctx, server)
 	}
 	if !s.closed() {
@@ -210,7 +211,7 @@ func (s *Site) isStaticToken(token string) bool {
 // isFree reports whether a request needs no token.
 func isFree(r *http.Request) bool {
 	e, err := (&call{r: r}).route()
-	return err == nil && e.need == free || forConsole(r)
+	return (err == nil && e.need == free) || forConsole(r)
 }
 
 var (

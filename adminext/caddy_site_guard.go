@@ -63,7 +63,7 @@ func verifies(client *caddytls.ClientAuthentication) bool {
 	//nolint:staticcheck // Caddy still accepts the deprecated fields
 	pool := len(client.CARaw)+len(client.TrustedCACerts)+len(client.TrustedCACertPEMFiles) > 0
 	//nolint:staticcheck // as above
-	return pool && client.Mode != "require" || len(client.VerifiersRaw)+len(client.TrustedLeafCerts) > 0
+	return (pool && client.Mode != "require") || len(client.VerifiersRaw)+len(client.TrustedLeafCerts) > 0
 }
 
 // guarded reports whether an authentication handler precedes the dgate_admin handler that is being provisioned. It
@@ -118,7 +118,7 @@ func rawAuthenticator(raw json.RawMessage) bool {
 	if json.Unmarshal(raw, &h) != nil {
 		return false // Caddy reports the invalid JSON itself
 	}
-	return h.Handler == "authentication" || h.Handler == "reverse_proxy" && len(h.HandleResponse) > 0
+	return h.Handler == "authentication" || (h.Handler == "reverse_proxy" && len(h.HandleResponse) > 0)
 }
 
 // public returns the listen addresses that other machines can reach.
@@ -129,6 +129,6 @@ func public(listen []string) []string {
 			return false
 		}
 		ip, err := netip.ParseAddr(address.Host)
-		return address.IsUnixNetwork() || address.Host == "localhost" || err == nil && ip.IsLoopback()
+		return address.IsUnixNetwork() || address.Host == "localhost" || (err == nil && ip.IsLoopback())
 	})
 }

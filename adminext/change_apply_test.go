@@ -105,7 +105,8 @@ func TestApply(t *testing.T) {
 		t.Errorf("the plan has no values: %s", got.body)
 	}
 	got = s.send(t, "POST", applyPath, next)
-	if actions(t, got); got.header.Get("X-DGate-Index") == "0" {
+	actions(t, got)
+	if got.header.Get("X-DGate-Index") == "0" {
 		t.Errorf("applied: %v", got.header)
 	}
 	if got := s.send(t, "GET", "/dgate/api/v1/service/n/s", ""); got.status != 404 {

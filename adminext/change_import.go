@@ -78,7 +78,8 @@ func importFile(c *call) (*reply, error) {
 	}
 	changes := make([]change.Change, len(found.objects))
 	for i, obj := range found.objects {
-		if changes[i].Object = obj; obj.Key().Kind != "namespace" {
+		changes[i].Object = obj
+		if obj.Key().Kind != "namespace" {
 			changes[i].If = state.Condition{Mode: state.Absent}
 		}
 	}
@@ -202,7 +203,7 @@ func (u upload) convert() (found converted, err error) {
 func openAPIDocument(content []byte) json.RawMessage {
 	var versions struct{ OpenAPI, Swagger json.RawMessage }
 	document, err := manifest.JSON(content)
-	if err != nil || json.Unmarshal(document, &versions) != nil || versions.OpenAPI == nil && versions.Swagger == nil {
+	if err != nil || json.Unmarshal(document, &versions) != nil || (versions.OpenAPI == nil && versions.Swagger == nil) {
 		return nil
 	}
 	return document
@@ -231,7 +232,8 @@ func (u upload) fromOpenAPI(document json.RawMessage) (converted, error) {
 		}
 		found.objects = append(found.objects, service)
 	}
-	if api.Merge(nil, nil); u.target.DenyByDefault {
+	api.Merge(nil, nil)
+	if u.target.DenyByDefault {
 		api.DenyByDefault(func(string) bool { return openapi.HasGuard(&u.target) })
 	}
 	for _, route := range api.Routes {

@@ -37,10 +37,11 @@ func listProjects(c *call) (*reply, error) {
 		if rec.Key.Kind == "namespace" {
 			namespace = rec.Key.Name
 		}
-		if only != "" && namespace != only || c.rights.see(rec.Key) != nil {
+		if (only != "" && namespace != only) || c.rights.see(rec.Key) != nil {
 			return
 		}
-		if members[project]++; members[project] == 1 {
+		members[project]++
+		if members[project] == 1 {
 			namespaces[project] = map[string]bool{}
 		}
 		if namespace != "" {
@@ -136,7 +137,8 @@ func (c *call) madeByFiles(listed map[resource.Key]bool) (adminapi.Applied, erro
 					continue
 				}
 				// Before its creation, the name belonged to another resource.
-				if settled[rev.Key] = fromFile || !rev.Before.Exists(); !fromFile || c.rights.see(rev.Key) != nil {
+				settled[rev.Key] = fromFile || !rev.Before.Exists()
+				if !fromFile || c.rights.see(rev.Key) != nil {
 					continue
 				}
 				rec, found, err := r.Get(rev.Key)

@@ -63,7 +63,8 @@ func nextSteps(s Status) []string {
 		case fault.Check == adminapi.CheckLeader && s.Leader != "":
 			add("%s", fault.Error)
 		case fault.Check == adminapi.CheckModules:
-			if modules++; modules <= shownServices {
+			modules++
+			if modules <= shownServices {
 				add("this node cannot load %s", fault.Error)
 			}
 		}

@@ -92,7 +92,8 @@ func sameNames(s Status) []string {
 		if m.Name == "" || slices.Contains(ids[m.Name], m.ID) {
 			continue
 		}
-		if ids[m.Name] = append(ids[m.Name], m.ID); len(ids[m.Name]) == 2 {
+		ids[m.Name] = append(ids[m.Name], m.ID)
+		if len(ids[m.Name]) == 2 {
 			names = append(names, m.Name)
 		}
 	}

@@ -196,7 +196,7 @@ func TestReplay(t *testing.T) {
 		}
 		got := s.send(t, method, "/dgate/api/v1"+path, step.body, headers...)
 		if got.status != step.status || !strings.Contains(bare(got.body), step.data) ||
-			step.data == "" && got.body != "" {
+			(step.data == "" && got.body != "") {
 			t.Errorf("%s: %d %s\nwant %d with %s", step.command, got.status, bare(got.body), step.status, step.data)
 		}
 	}

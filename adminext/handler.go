@@ -222,7 +222,7 @@ func (c *call) awaitTable(ctx context.Context, index uint64) error {
 	if code == nil || latest == 0 {
 		return nil
 	}
-	if changes, missed, err := c.db.Subscribe(latest - 1).Poll(); err != nil || !missed && len(changes) == 0 {
+	if changes, missed, err := c.db.Subscribe(latest - 1).Poll(); err != nil || (!missed && len(changes) == 0) {
 		return err // the entry only named a new or recovered cluster, so the table skips it too
 	}
 	if code.Live(ctx, latest) != nil && ctx.Err() != nil {

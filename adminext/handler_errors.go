@@ -66,8 +66,11 @@ func errorReply(err error) (rep *reply, internal bool) {
 	}
 	if own, ok := errors.AsType[*statusError](err); ok {
 		body.Status = own.status
-	} else if internal = body.Code == resource.Internal; internal {
-		body.Error, body.Fields = "internal error; see the server log", nil
+	} else {
+		internal = body.Code == resource.Internal
+		if internal {
+			body.Error, body.Fields = "internal error; see the server log", nil
+		}
 	}
 	rep = jsonReply(body.Status, body)
 	rep.body = append(rep.body, '\n') // the original DGate ended errors with a newline

@@ -18,7 +18,7 @@ func splitPath(u *url.URL) (segments []string, ok bool) {
 		return nil, false
 	}
 	raw = raw[2:]
-	if len(raw) == 0 || len(raw) == 1 && raw[0] == "" {
+	if len(raw) == 0 || (len(raw) == 1 && raw[0] == "") {
 		return nil, true // /dgate or /dgate/
 	}
 	for _, r := range raw {

@@ -165,7 +165,8 @@ func (op operation) describe(method, path string, e endpoint) object {
 	all := object{"default": object{"$ref": "#/components/responses/Error"}}
 	for status, content := range op.responses {
 		response := object{"description": http.StatusText(status), "headers": headers}
-		if all[strconv.Itoa(status)] = response; content != nil {
+		all[strconv.Itoa(status)] = response
+		if content != nil {
 			response["content"] = content
 		}
 	}

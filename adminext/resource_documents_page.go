@@ -42,7 +42,8 @@ func (c *call) page(of resource.Key) (p page, err error) {
 		if err != nil {
 			return err
 		}
-		if size += len(one); size > maxPageSize {
+		size += len(one)
+		if size > maxPageSize {
 			return resource.Errorf(
 				resource.TooLarge, "these documents exceed %d MiB; use a smaller limit", maxPageSize>>20,
 			)
@@ -76,7 +77,8 @@ func (c *call) eachDocument(of resource.Key, p page, take func(state.Record) err
 			if err := take(record); err != nil {
 				return err
 			}
-			if limit--; limit == 0 {
+			limit--
+			if limit == 0 {
 				break
 			}
 		}

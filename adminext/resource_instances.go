@@ -135,7 +135,8 @@ func (c *call) updateInstances(u change.InstanceUpdate) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.written = result.Index; result.Added+result.Removed > 0 { // the history does not tell who has done it
+	c.written = result.Index
+	if result.Added+result.Removed > 0 { // the history does not tell who has done it
 		c.audit("updated "+u.Key.String(), zap.Int("added", result.Added), zap.Int("removed", result.Removed))
 	}
 	return okReply(adminapi.InstanceCounts{Added: result.Added, Removed: result.Removed, Total: result.Total}, nil)

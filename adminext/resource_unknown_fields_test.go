@@ -40,7 +40,7 @@ func TestUnknownFields(t *testing.T) {
 		got := s.send(t, tt.method, path, tt.body)
 		header := strings.Join(got.header.Values("X-DGate-Warning"), "\n")
 		if got.status >= 300 || !strings.Contains(header, tt.want) || len(header) > 4096 ||
-			tt.method != "DELETE" && !strings.Contains(got.body, tt.want) {
+			(tt.method != "DELETE" && !strings.Contains(got.body, tt.want)) {
 			t.Errorf("%s %s: %d %q %s", tt.method, tt.path, got.status, header, got.body)
 		}
 	}

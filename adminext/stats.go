@@ -118,12 +118,14 @@ func parseStatsQuery(values url.Values, now time.Time) (q traffic.Query, err err
 			low, high = class+"00", class+"99"
 		}
 		q.MinStatus, _ = strconv.Atoi(low) // invalid text yields 0, which is rejected below
-		if q.MaxStatus, _ = strconv.Atoi(high); q.MinStatus < 100 || q.MaxStatus > 999 {
+		q.MaxStatus, _ = strconv.Atoi(high)
+		if q.MinStatus < 100 || q.MaxStatus > 999 {
 			return q, badParam("status must be a status such as 429, or a class such as 5xx")
 		}
 	}
 	order := values.Get("sort")
-	if q.ByRequests = order == "requests"; !q.ByRequests && order != "" && order != "failures" {
+	q.ByRequests = order == "requests"
+	if !q.ByRequests && order != "" && order != "failures" {
 		return q, badParam("sort must be failures or requests")
 	}
 	return q, nil

@@ -19,7 +19,8 @@ func metrics(c *call) (*reply, error) {
 	format := expfmt.NewFormat(expfmt.TypeTextPlain)
 	enc := expfmt.NewEncoder(&buf, format)
 	for _, family := range families {
-		if family.Metric = c.seenMetrics(family.Metric); len(family.Metric) == 0 {
+		family.Metric = c.seenMetrics(family.Metric)
+		if len(family.Metric) == 0 {
 			continue
 		}
 		if err := enc.Encode(family); err != nil {

@@ -105,7 +105,7 @@ func (c *call) checkFilter(f tail.Filter) error {
 			return err
 		}
 		for route, err := range r.List("route", f.Namespace) {
-			if err != nil || route.Key.Name == f.Route && c.rights.within(route.Key.Namespace) {
+			if err != nil || (route.Key.Name == f.Route && c.rights.within(route.Key.Namespace)) {
 				return err
 			}
 		}

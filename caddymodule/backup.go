@@ -49,8 +49,11 @@ func (a *App) backupOptions() (backup.Options, error) {
 	var errs [4]error
 	if b.Dir == "" {
 		errs[0] = errors.New("backup: dir is required")
-	} else if errs[0] = checkBackupDir(caddy.NewReplacer().ReplaceKnown(b.Dir, "")); errs[0] == nil {
-		options.Dir, errs[0] = node.Directory("backup", b.Dir)
+	} else {
+		errs[0] = checkBackupDir(caddy.NewReplacer().ReplaceKnown(b.Dir, ""))
+		if errs[0] == nil {
+			options.Dir, errs[0] = node.Directory("backup", b.Dir)
+		}
 	}
 	if options.Interval < time.Second {
 		errs[1] = fmt.Errorf("backup: interval must be at least 1s, not %v", options.Interval)
@@ -106,13 +109,15 @@ func unmarshalBackup(d *caddyfile.Dispenser) (*Backup, error) {
 		}
 		if option == "keep" {
 			keep, err := strconv.Atoi(value)
-			if b.Keep = keep; err != nil || keep < 1 {
+			b.Keep = keep
+			if err != nil || keep < 1 {
 				return nil, d.Errf("backup: keep must be a number of files, at least 1, not %q", value)
 			}
 			continue
 		}
 		interval, err := duration.Parse(value)
-		if b.Interval = caddy.Duration(interval); err != nil || interval < time.Second {
+		b.Interval = caddy.Duration(interval)
+		if err != nil || interval < time.Second {
 			return nil, d.Errf("backup: interval must be a duration such as 6h or 1d, at least 1s, not %q", value)
 		}
 	}

@@ -113,7 +113,8 @@ func TestOfflineClientAddress(t *testing.T) {
 	} {
 		r := httptest.NewRequest(http.MethodGet, "/", nil)
 		r.Header.Set("X-Forwarded-For", header)
-		if g.ServeHTTP(httptest.NewRecorder(), r); r.RemoteAddr != want+":50000" {
+		g.ServeHTTP(httptest.NewRecorder(), r)
+		if r.RemoteAddr != want+":50000" {
 			t.Errorf("%q: got %s, want %s", header, r.RemoteAddr, want)
 		}
 	}

@@ -98,7 +98,7 @@ func (a *App) ReadyForTraffic(ctx context.Context) error {
 	lockedOut := s.Apart != "" && a.node.Keys.Locked() != ""
 	leftBehind := s.Elsewhere != "" || s.Diverged != "" || lockedOut
 	excluded := s.Removed || s.Superseded
-	if excluded || leftBehind && !s.Edge { // all edges can be left behind at once
+	if excluded || (leftBehind && !s.Edge) { // all edges can be left behind at once
 		return a.Ready(ctx)
 	}
 	stalled := s.Leader == "" || s.StorageFailed != "" || s.Halted != ""
@@ -128,7 +128,7 @@ func (a *App) Started(ctx context.Context) error {
 	// Fail if a peer has fewer self-check faults than this node (c.Own). A follower with faults also fails if no peer
 	// was available for comparison (c.Unknown): its leader is running and may be healthy, so the faults may be specific
 	// to this node.
-	if c := a.node.Compare(); c.Own || c.Unknown && a.node.Store.Follows() {
+	if c := a.node.Compare(); c.Own || (c.Unknown && a.node.Store.Follows()) {
 		return selfCheckError(c.Faults)
 	}
 	return nil

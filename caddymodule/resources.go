@@ -196,7 +196,7 @@ func (a *App) maintain(ctx context.Context, recorded bool, restore string) error
 	for {
 		var err error
 		upgraded := !recorded && db.UsedLevel() >= a.files.Level()
-		if last := a.lastRestore(); upgraded || recorded && last != restore {
+		if last := a.lastRestore(); upgraded || (recorded && last != restore) {
 			restore = last
 			recorded, err = a.retry(ctx, change.RecordOnly)
 		}

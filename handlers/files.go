@@ -117,7 +117,8 @@ func resources(modules []ScriptModule, edition int) ([]*resource.Module, error) 
 			return nil, fmt.Errorf("module %s is listed twice", m.Name)
 		}
 		seen[m.Name] = true
-		switch m.Type = cmp.Or(m.Type, resource.TypeScript); m.Type {
+		m.Type = cmp.Or(m.Type, resource.TypeScript)
+		switch m.Type {
 		case resource.TypeScript, resource.JavaScript:
 		default:
 			return nil, fmt.Errorf("module %s: type must be typescript or javascript, not %q", m.Name, m.Type)
@@ -130,7 +131,7 @@ func resources(modules []ScriptModule, edition int) ([]*resource.Module, error) 
 // Beside makes a path that is relative to the Caddyfile absolute. One that begins with a
 // placeholder is left as it is.
 func Beside(d *caddyfile.Dispenser, path string) string {
-	if filepath.IsAbs(path) || len(path) > 0 && path[0] == '{' {
+	if filepath.IsAbs(path) || (len(path) > 0 && path[0] == '{') {
 		return path
 	}
 	abs, err := filepath.Abs(filepath.Join(filepath.Dir(d.File()), path))

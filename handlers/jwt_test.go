@@ -79,7 +79,8 @@ func TestJWT(t *testing.T) {
 			"roles": []string{"a", "b"},
 		}
 		for name, value := range change {
-			if claims[name] = value; value == nil {
+			claims[name] = value
+			if value == nil {
 				delete(claims, name)
 			}
 		}

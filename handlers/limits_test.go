@@ -324,7 +324,8 @@ func (c *limitCluster) retry(r modelRequest) {
 	for range 40 {
 		if wait := c.send(r); wait > 0 {
 			c.settle()
-			if c.skip(wait - settling); c.send(r) > 0 {
+			c.skip(wait - settling)
+			if c.send(r) > 0 {
 				c.check(errors.New("rejected at Retry-After"))
 			}
 			return
@@ -347,7 +348,7 @@ func (c *limitCluster) settle() {
 		for from := range c.nodes {
 			for to := range c.nodes {
 				a.known[to] = a.known[to] ||
-					before[from] && c.connected(from, to) && (from == a.origin || !c.nodes[from].greeted[to])
+					(before[from] && c.connected(from, to) && (from == a.origin || !c.nodes[from].greeted[to]))
 			}
 		}
 	}
@@ -375,9 +376,10 @@ func (c *limitCluster) restart(node int, kill bool) {
 		c.check(os.WriteFile(c.file(node), last, 0o600))
 	}
 	for a := range c.model.all {
-		a.known[node] = a.durable && (a.saved[node] || a.known[node] && !kill)
+		a.known[node] = a.durable && (a.saved[node] || (a.known[node] && !kill))
 		a.saved[node] = a.known[node]
-		if a.hops++; a.origin == node {
+		a.hops++
+		if a.origin == node {
 			a.origin = -1
 		}
 	}

@@ -89,7 +89,7 @@ func TestOptionWarnings(t *testing.T) {
 		`validate {"query":{},"max_body":"1MB"}`:                   "ignores max_body",
 	} {
 		got := strings.Join(new(Policies).Warnings([]resource.Step{stepOf(text)}, []string{"step"}, nil), "\n")
-		if !strings.Contains(got, want) || want == "" && got != "" {
+		if !strings.Contains(got, want) || (want == "" && got != "") {
 			t.Errorf("%s: got %q, want %q", text, got, want)
 		}
 	}

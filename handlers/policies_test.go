@@ -261,7 +261,8 @@ func TestPoliciesAreKept(t *testing.T) {
 	if !slices.Contains(slices.Collect(p.chains.Handlers), first) {
 		t.Error("it was made again")
 	}
-	if p.Keep(nil); len(slices.Collect(p.chains.Handlers)) != 0 {
+	p.Keep(nil)
+	if len(slices.Collect(p.chains.Handlers)) != 0 {
 		t.Errorf("%d are left", len(slices.Collect(p.chains.Handlers)))
 	}
 	p.Keep([]*gateway.Chain{b})

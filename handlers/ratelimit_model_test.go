@@ -54,7 +54,8 @@ func randomConfig(random *rand.Rand) modelConfig {
 		config[owner] = config[owner][:random.IntN(len(config[owner]))]
 		for i := range config[owner] {
 			l := kinds[random.IntN(len(kinds))]
-			if l.limit = 1 + random.IntN(6); l.tokens {
+			l.limit = 1 + random.IntN(6)
+			if l.tokens {
 				l.limit *= maxCost
 			} else if modelWindows[l.window] != 0 && random.IntN(6) == 0 {
 				l.burst = 1 + random.IntN(l.limit)
@@ -79,7 +80,8 @@ func (c modelConfig) use(owner string) []byte {
 		if modelWindows[l.window] == 0 {
 			step += `, "timezone": "` + modelZone + `"`
 		}
-		if step += "}"; l.writes {
+		step += "}"
+		if l.writes {
 			step += `, "when": "method('POST')"`
 		}
 		steps = append(steps, step+"}")
@@ -209,7 +211,7 @@ func (m *limitModel) admitted(checks []modelCheck, node int, now time.Time) erro
 func (m *limitModel) rejected(checks []modelCheck, node int, now time.Time, wait time.Duration) error {
 	for _, c := range checks {
 		_, may, _ := m.count(c, node, now.Add(wait-time.Second-time.Millisecond)) // Retry-After is rounded up
-		if may >= c.limit || c.burst != 0 && may >= 1 || m.inDebt(c, now) {
+		if may >= c.limit || (c.burst != 0 && may >= 1) || m.inDebt(c, now) {
 			return nil
 		}
 	}

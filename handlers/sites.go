@@ -41,7 +41,7 @@ func gatewaysFor(routes caddyhttp.RouteList, r *http.Request) (count int, reache
 				n, inner = gatewaysFor(h.Routes, r)
 			}
 			count += n
-			reached = reached || inner && hasHost(route.MatcherSets, r)
+			reached = reached || (inner && hasHost(route.MatcherSets, r))
 		}
 	}
 	return count, reached

@@ -173,7 +173,7 @@ func TestRedirToPath(t *testing.T) {
 		if err := p.Try("use[0]", step); err != nil {
 			got = err.Error()
 		}
-		if !strings.Contains(got, want) || want == "" && got != "" {
+		if !strings.Contains(got, want) || (want == "" && got != "") {
 			t.Errorf("%q: got %q, want %q", text, got, want)
 		}
 	}

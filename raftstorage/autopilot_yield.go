@@ -63,7 +63,7 @@ func (a *autopilot) bestConnected(ctx context.Context, servers []raft.Server) ra
 	reaches := a.probeLinks(ctx, servers)
 	count := func(voter raft.ServerID) (c connectivity) {
 		for _, other := range servers {
-			if other.ID == voter || reaches[link{voter, other.ID}] && reaches[link{other.ID, voter}] {
+			if other.ID == voter || (reaches[link{voter, other.ID}] && reaches[link{other.ID, voter}]) {
 				c.members++
 				if other.Suffrage == raft.Voter {
 					c.voters++
@@ -95,7 +95,7 @@ func (a *autopilot) probeLinks(ctx context.Context, servers []raft.Server) map[l
 	var wg sync.WaitGroup
 	for _, from := range servers {
 		for _, to := range servers {
-			if from.ID == to.ID || from.Suffrage != raft.Voter && to.Suffrage != raft.Voter {
+			if from.ID == to.ID || (from.Suffrage != raft.Voter && to.Suffrage != raft.Voter) {
 				continue
 			}
 			wg.Go(func() {

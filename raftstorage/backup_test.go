@@ -219,7 +219,8 @@ func TestRestoresInEachOthersWay(t *testing.T) {
 type fullOnce struct{ writes int }
 
 func (w *fullOnce) Write(b []byte) (int, error) {
-	if w.writes++; w.writes == 1 {
+	w.writes++
+	if w.writes == 1 {
 		return len(b) / 2, syscall.ENOSPC
 	}
 	return len(b), nil

@@ -49,7 +49,8 @@ func (d *data) openFiles(c *Cluster) (err error) {
 	if fresh && d.db.Applied() > 0 {
 		return d.logLost()
 	}
-	if d.rebuilt = d.db.Rebuilt(); d.rebuilt == "" && d.db.Applied() == 0 && !fresh {
+	d.rebuilt = d.db.Rebuilt()
+	if d.rebuilt == "" && d.db.Applied() == 0 && !fresh {
 		d.rebuilt = "state.db was missing"
 	}
 	if d.rebuilt != "" {
@@ -161,7 +162,7 @@ func (d *data) isFresh() (bool, error) {
 	info, err := os.Stat(d.cfg.path(state.FileName))
 	hasState := err == nil && info.Size() > 0
 	switch {
-	case len(snaps) > 0 || hasState && !joining:
+	case len(snaps) > 0 || (hasState && !joining):
 		return false, d.logLost()
 	case err != nil && !errors.Is(err, os.ErrNotExist):
 		return false, fmt.Errorf("data directory: %w", err)

@@ -133,7 +133,7 @@ func (d *data) applyLog(last uint64, batchSize int) error {
 		if l.Type == raft.LogCommand || l.Type == raft.LogConfiguration {
 			batch = append(batch, entryOf(&l))
 		}
-		if len(batch) == 0 || len(batch) < batchSize && i < last {
+		if len(batch) == 0 || (len(batch) < batchSize && i < last) {
 			continue
 		}
 		// Checking the last outcome is enough: a failure of this node, such as a disk error, also fails all later

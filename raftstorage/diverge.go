@@ -71,7 +71,7 @@ func (m *raftNode) conflict(g nodeInfo, term uint64) string {
 	}
 	// Raft overwrites unapplied entries by itself, but only if their terms differ from the leader's.
 	e := g.LastEntry
-	if m.entryAt(e.Index).collides(e) || e.Term == term && m.lacks(e) {
+	if m.entryAt(e.Index).collides(e) || (e.Term == term && m.lacks(e)) {
 		return fmt.Sprintf("its entry %d is from another leader of term %d", e.Index, e.Term)
 	}
 	for _, start := range g.TermStarts {

@@ -44,7 +44,8 @@ func (l logView) firstAfter(index, term uint64) entryID {
 // the last write.
 func (l logView) termStarts(applied entryID) (starts []entryID) {
 	for e := applied; len(starts) < maxTermStarts; {
-		if e = l.firstAfter(e.Index, e.Term+1); e.Index == 0 {
+		e = l.firstAfter(e.Index, e.Term+1)
+		if e.Index == 0 {
 			break
 		}
 		starts = append(starts, e)

@@ -33,7 +33,7 @@ func (c *cluster) lock(i int, name string) *Lock {
 		if err == nil {
 			return k
 		}
-		if code := resource.CodeOf(err); code != resource.NoLeader && code != resource.OutcomeUnknown ||
+		if code := resource.CodeOf(err); (code != resource.NoLeader && code != resource.OutcomeUnknown) ||
 			ctx.Err() != nil {
 			c.t.Fatalf("node %d: %v", i, err)
 		}
@@ -225,7 +225,8 @@ func TestLockTorture(t *testing.T) {
 						if err == nil {
 							mu.Lock()
 							accepted = append(accepted, work{k.Token, o.Index})
-							if holders[k.Token] = true; len(holders) == 60 {
+							holders[k.Token] = true
+							if len(holders) == 60 {
 								enough()
 							}
 							mu.Unlock()

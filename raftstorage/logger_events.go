@@ -30,7 +30,8 @@ func (m *raftNode) logLeaderChanges(ctx context.Context) {
 		select {
 		case <-changed:
 		case <-late:
-			if told = len(m.servers()) > 0 && !m.s.membership.isRemoved(); told {
+			told = len(m.servers()) > 0 && !m.s.membership.isRemoved()
+			if told {
 				m.s.log().Warn(
 					"the cluster has no leader and rejects writes; see dgate-cli status", event.StateOf("cluster"),
 				)

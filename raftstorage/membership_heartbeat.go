@@ -130,7 +130,7 @@ func (ms *membership) heard(ctx context.Context, a echo) {
 	if a.Cluster != ms.db.ClusterID() {
 		ms.notifyStray(ctx, a.nodeInfo)
 		ms.handleOtherCluster(a.nodeInfo)
-		if a.Recovered || a.Restored && ms.joinsThrough(ctx, a.dialed) {
+		if a.Recovered || (a.Restored && ms.joinsThrough(ctx, a.dialed)) {
 			ms.followRecovery(ctx, a.nodeInfo)
 		}
 		return

@@ -150,7 +150,7 @@ func (ms *membership) boundTo() string {
 // untouched reports whether the store has no other members and no user data, so that it can be discarded safely.
 func (ms *membership) untouched() bool {
 	servers := ms.servers()
-	if len(servers) > 1 || len(servers) == 1 && servers[0].ID != ms.id() {
+	if len(servers) > 1 || (len(servers) == 1 && servers[0].ID != ms.id()) {
 		return false
 	}
 	clean := true
@@ -171,5 +171,5 @@ func preinstalled(rec state.Record) bool {
 		return false
 	}
 	obj, err := rec.Object()
-	return rec.CreatedAt.Equal(rec.UpdatedAt) || err == nil && resource.IsAsInstalled(obj)
+	return rec.CreatedAt.Equal(rec.UpdatedAt) || (err == nil && resource.IsAsInstalled(obj))
 }

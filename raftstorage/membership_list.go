@@ -32,7 +32,8 @@ func (ms *membership) askMembers(ctx context.Context, servers []raft.Server) ([]
 			continue
 		}
 		wg.Go(func() {
-			if infos[i], errs[i] = ms.ask(ctx, ms.whereIs(server)); errs[i] != nil {
+			infos[i], errs[i] = ms.ask(ctx, ms.whereIs(server))
+			if errs[i] != nil {
 				return
 			}
 			if g := infos[i]; g.ID != string(server.ID) {
@@ -59,10 +60,12 @@ func describe(server raft.Server, record memberRecord, g nodeInfo, err error, le
 		return m
 	}
 	if err != nil {
-		if m.Apart = apart(err, "", ""); m.Apart == "" && strings.HasPrefix(m.Problem, callsFrom) {
+		m.Apart = apart(err, "", "")
+		if m.Apart == "" && strings.HasPrefix(m.Problem, callsFrom) {
 			m.Apart = m.Problem
 		}
-		if m.Problem = m.Apart; m.Apart == "" {
+		m.Problem = m.Apart
+		if m.Apart == "" {
 			m.Problem = "it does not respond: " + err.Error()
 		}
 		return m

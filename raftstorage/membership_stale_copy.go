@@ -15,7 +15,8 @@ func (c confirmed) with(nonce string, applied uint64) confirmed {
 	if nonce == "" || applied <= c[nonce] {
 		return c
 	}
-	if c = maps.Clone(c); c == nil { // readers share the old map
+	c = maps.Clone(c)
+	if c == nil { // readers share the old map
 		c = confirmed{}
 	}
 	c[nonce] = applied

@@ -114,12 +114,12 @@ func (c *Cluster) check() error {
 
 // bootstrapsAlone reports whether a new node bootstraps a cluster on its own.
 func (c *Cluster) bootstrapsAlone() bool {
-	return c == nil || len(c.Join) == 0 && c.Expect <= 1 && !c.Edge
+	return c == nil || (len(c.Join) == 0 && c.Expect <= 1 && !c.Edge)
 }
 
 func isLoopback(host string) bool {
 	ip := net.ParseIP(strings.Trim(host, "[]"))
-	return host == "localhost" || ip != nil && ip.IsLoopback()
+	return host == "localhost" || (ip != nil && ip.IsLoopback())
 }
 
 // MemberRole is the role of a cluster member.

@@ -61,7 +61,7 @@ func TestConfigure(t *testing.T) {
 			}
 			break
 		}
-		if host, _, err := net.SplitHostPort(st.Address); err != nil || c.Advertise != "" && host != c.Advertise ||
+		if host, _, err := net.SplitHostPort(st.Address); err != nil || (c.Advertise != "" && host != c.Advertise) ||
 			st.Members != 1 {
 			t.Errorf("in a cluster: %+v", st)
 		}

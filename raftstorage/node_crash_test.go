@@ -124,7 +124,8 @@ func TestKill(t *testing.T) {
 					t.Fatal(err)
 				}
 				acked[f[1]] = version
-				if seen++; seen == kill {
+				seen++
+				if seen == kill {
 					if err := cmd.Process.Kill(); err != nil {
 						t.Fatal(err)
 					}

@@ -37,7 +37,8 @@ func (m *raftNode) apply(ctx context.Context, entries [][]byte) (state.Outcome, 
 	go func() {
 		var a answer
 		for _, f := range futures {
-			if a.err = m.result(f); a.err != nil {
+			a.err = m.result(f)
+			if a.err != nil {
 				break
 			}
 			a.outcome, _ = f.Response().(state.Outcome)

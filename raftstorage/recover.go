@@ -41,7 +41,7 @@ func (s *store) recover(ctx context.Context, seen uint64) error {
 		return resource.Errorf(resource.Conflict, "this node was removed from its cluster")
 	case s.membership.isReplaced():
 		return resource.Errorf(resource.Conflict, "another process is server %s now", s.id())
-	case l.self || self.Suffrage == raft.Voter && len(votersOf(servers)) == 1:
+	case l.self || (self.Suffrage == raft.Voter && len(votersOf(servers)) == 1):
 		return resource.Errorf(resource.Conflict, "this node is the leader, so there is nothing to recover")
 	case l.known():
 		return resource.Errorf(

@@ -123,7 +123,7 @@ func TestLayers(t *testing.T) {
 			if name == "handlers/internal/proxy" && relative(imported) == "internal/gateway" {
 				t.Errorf("%s imports the routing table: use internal/gateway/upstream", p.ImportPath)
 			}
-			if l, other := layerOf(relative(imported)); l > layer || l == layer && other != tree {
+			if l, other := layerOf(relative(imported)); l > layer || (l == layer && other != tree) {
 				t.Errorf("%s imports %s, which is not below it", p.ImportPath, imported)
 			}
 		}
@@ -212,7 +212,7 @@ func layerOf(name string) (layer int, tree string) {
 
 // below tells whether a package is dir or in it. Nothing else is below "", the root of a module.
 func below(name, dir string) bool {
-	return name == dir || dir != "" && strings.HasPrefix(name, dir+"/")
+	return name == dir || (dir != "" && strings.HasPrefix(name, dir+"/"))
 }
 
 func belowAny(name string, dirs []string) bool {

@@ -51,7 +51,8 @@ func (k *Keeper) cancelOnFailure(ctx context.Context, storage certmagic.Storage,
 			case <-ctx.Done(): // the handshake has ended
 				return
 			case <-tick.C:
-				if lost++; k.hasLeader(storage) {
+				lost++
+				if k.hasLeader(storage) {
 					lost = 0
 				}
 			}

@@ -53,7 +53,8 @@ type held struct {
 }
 
 func (h *held) add(end time.Time) {
-	if h.count++; h.count == 1 || end.Before(h.end) {
+	h.count++
+	if h.count == 1 || end.Before(h.end) {
 		h.end = end
 	}
 }

@@ -32,7 +32,8 @@ func (c *Config) SeparatePorts(ctx caddy.Context) {
 	if !ok || len(own.TLSConnPolicies) == 0 {
 		return
 	}
-	if c.byPort = append(c.byPort, own); c.pending != nil {
+	c.byPort = append(c.byPort, own)
+	if c.pending != nil {
 		return
 	}
 	c.pending = map[*caddytls.ConnectionPolicy]*caddyhttp.Server{}

@@ -127,7 +127,7 @@ func (c *Config) loadAuthority(ctx context.Context, ca *caddypki.CA) (err error)
 	key := path.Join("pki/authorities", certmagic.StorageKeys.Safe(ca.ID), "root.crt")
 	stored, _ := storage.Load(ctx, key) // Provision creates a missing root, and reports other errors
 	root, _ := pem.Decode(stored)
-	if ca.Root != nil || root != nil && slices.Equal(root.Bytes, ca.RootCertificate().Raw) {
+	if ca.Root != nil || (root != nil && slices.Equal(root.Bytes, ca.RootCertificate().Raw)) {
 		return nil
 	}
 	if root != nil {

@@ -48,7 +48,8 @@ only warnings. Warnings that are newer than 0.4.0 count only with --strict=all.
 -o json lists all with their names and locations.`,
 		Example: "  caddy dgate check\n  caddy dgate check -f gateway.yaml\n  caddy dgate check -f dgate.backup",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if names = append(names, args...); len(names) == 0 {
+			names = append(names, args...)
+			if len(names) == 0 {
 				names = []string{"."}
 			}
 			namespace, _ := cmd.Flags().GetString("namespace") // a global flag, so this cannot fail

@@ -63,7 +63,8 @@ func checkBackup(cmd *cobra.Command, name string, env []string, options lint.Opt
 	}
 	all := findingsOf(nil, upgradeWarnings(objs, level), nil)
 	found, err := tryStored(cmd.Context(), objs, env)
-	if all = append(all, found...); err != nil {
+	all = append(all, found...)
+	if err != nil {
 		all = append(all, finding{Level: "error", Message: "the remaining resources were not checked: " + err.Error()})
 	}
 	if latest := behaviorChanges[len(behaviorChanges)-1]; level < latest.level {

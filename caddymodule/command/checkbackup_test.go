@@ -137,7 +137,7 @@ func TestUpgradeWarnings(t *testing.T) {
 		"after the change":   {state.LevelTokens, []resource.Object{pdf}, ""},
 	} {
 		got := strings.Join(upgradeWarnings(tt.objs, tt.level).Messages(), "\n")
-		if !strings.Contains(got+"\n", tt.want+"\n") || tt.want == "" && got != "" {
+		if !strings.Contains(got+"\n", tt.want+"\n") || (tt.want == "" && got != "") {
 			t.Errorf("%s: got %q, want %q", name, got, tt.want)
 		}
 	}

@@ -124,7 +124,8 @@ func (s *screen) entry(e entry) {
 func (s *screen) problem(level, message, stack string) {
 	places := s.resources.Places()
 	f := locatedError(message, places)
-	if f.Level = level; f.File == "" {
+	f.Level = level
+	if f.File == "" {
 		f.File, f.Line = places.Named(message)
 	}
 	f.write(s.out, s.style)

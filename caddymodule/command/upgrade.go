@@ -264,7 +264,7 @@ func mayServeRefused(r storedRoute) bool {
 			return true
 		}
 		// What a requestHandler responds is no refusal.
-		refusable = refusable || s.rejects && (s.Module == "" || s.code.has(requestHook))
+		refusable = refusable || (s.rejects && (s.Module == "" || s.code.has(requestHook)))
 	}
 	return false
 }

@@ -60,7 +60,8 @@ func (r Runner) Run(ctx context.Context, path string) (result File) {
 		}
 		result.Lines, result.Took = takeLines(logs), time.Since(began)
 	}()
-	if result.Err = f.load(ctx, r.Timeout); result.Err != nil {
+	result.Err = f.load(ctx, r.Timeout)
+	if result.Err != nil {
 		return result
 	}
 	tests, err := f.list(ctx)
@@ -73,7 +74,7 @@ func (r Runner) Run(ctx context.Context, path string) (result File) {
 		if !strings.Contains(t.Name, r.Filter) {
 			continue
 		}
-		one := Result{Name: t.Name, Skipped: t.Mode == "skip" || only && t.Mode != "only"}
+		one := Result{Name: t.Name, Skipped: t.Mode == "skip" || (only && t.Mode != "only")}
 		if !one.Skipped {
 			began := time.Now()
 			one.Err = f.run(ctx, number)

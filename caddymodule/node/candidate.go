@@ -102,14 +102,15 @@ func (n *Node) sumCounts(t *gateway.Candidate) *candidate.Report {
 	idle := t.Tally.Idle()
 	all := []candidate.Counts{t.Tally.Counts()}
 	awaitsCoverage := rec.Unattended && rec.Mode == candidate.Rehearsal && all[0].Coverage == nil
-	if r.Nodes = append(r.Nodes, n.Store.ID()); over && (!idle || awaitsCoverage) {
+	r.Nodes = append(r.Nodes, n.Store.ID())
+	if over && (!idle || awaitsCoverage) {
 		r.Missing = append(r.Missing, n.Store.ID())
 	}
 	n.peerCounts.mu.Lock()
 	defer n.peerCounts.mu.Unlock()
 	for _, other := range n.Store.Others() {
 		told, ok := n.peerCounts.last[countsKey{other, rec.ID}]
-		if !ok || over && !told.Final {
+		if !ok || (over && !told.Final) {
 			r.Missing = append(r.Missing, other)
 		}
 		if ok {

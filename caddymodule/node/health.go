@@ -42,7 +42,8 @@ func (n *Node) Health(ctx context.Context, namespace, service string) []ServiceH
 	var wg sync.WaitGroup
 	for i, id := range ids {
 		wg.Go(func() {
-			if all[i].Node = n.Store.NameOf(id); i == 0 {
+			all[i].Node = n.Store.NameOf(id)
+			if i == 0 {
 				all[i].Health, all[i].Err = n.Gateway.Health(ctx, namespace, service)
 			} else {
 				all[i].Err = n.Store.Ask(ctx, id, healthSubject, healthQuery{namespace, service}, &all[i].Health)

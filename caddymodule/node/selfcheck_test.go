@@ -33,7 +33,7 @@ func TestFaultsLeaveEnoughNodes(t *testing.T) {
 					out++
 				}
 			}
-			if 2*out > size || 2*faulty <= size && out != faulty {
+			if 2*out > size || (2*faulty <= size && out != faulty) {
 				t.Errorf("with the faults %v, %d nodes leave", faults, out)
 			}
 		}

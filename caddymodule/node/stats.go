@@ -113,7 +113,7 @@ func (a *alerts) Keys(ctx context.Context, q *traffic.Query) (keys []traffic.Key
 				return err
 			}
 			key := record.Key
-			if !q.Sees(key.Namespace) || q.APIKey != "" && q.APIKey != key.Name {
+			if !q.Sees(key.Namespace) || (q.APIKey != "" && q.APIKey != key.Name) {
 				continue
 			}
 			var stored struct{ Consumer, Hash string }
@@ -180,7 +180,8 @@ func (a *alerts) scan(ctx context.Context, namespace string, quotas ratelimit.Qu
 	checks := 0
 	err = a.node.Store.DB().View(func(r *state.Reader) error {
 		for record, err := range r.Page(ctx, "consumer", namespace, "", 0) {
-			if checks += len(quotas); err != nil || checks > maxQuotaChecks {
+			checks += len(quotas)
+			if err != nil || checks > maxQuotaChecks {
 				scan.near.Incomplete = true
 				return err
 			}

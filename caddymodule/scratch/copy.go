@@ -126,7 +126,8 @@ func (c *copier) addAll(kind, namespace string) error {
 		if err != nil {
 			return err
 		}
-		if n++; n > most {
+		n++
+		if n > most {
 			break
 		}
 		if err := c.add(record.Key); err != nil {

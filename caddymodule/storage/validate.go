@@ -84,7 +84,7 @@ func (s *validating) Exists(ctx context.Context, key string) bool {
 	if s.open(ctx) != nil {
 		return false
 	}
-	return s.files.Exists(ctx, key) || s.other != nil && s.other.Exists(ctx, key)
+	return s.files.Exists(ctx, key) || (s.other != nil && s.other.Exists(ctx, key))
 }
 
 // List implements [certmagic.Storage].

@@ -128,7 +128,8 @@ func (f *fixture) startCaddy() {
 	})
 	var log []string
 	for lines := bufio.NewScanner(stderr); lines.Scan(); {
-		if log = append(log, lines.Text()); strings.Contains(lines.Text(), "serving initial configuration") {
+		log = append(log, lines.Text())
+		if strings.Contains(lines.Text(), "serving initial configuration") {
 			draining.Go(func() { io.Copy(io.Discard, stderr) })
 			return
 		}
@@ -241,7 +242,8 @@ func (f *fixture) attempt(audit bool) {
 func (f *fixture) sync() {
 	f.Helper()
 	for range 5 {
-		if f.attempt(false); f.out.Err == nil {
+		f.attempt(false)
+		if f.out.Err == nil {
 			return
 		}
 	}
@@ -272,7 +274,8 @@ func (f *fixture) send(line string, headers ...string) (string, *http.Response) 
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
-	if f.check(err); resp.StatusCode != http.StatusOK {
+	f.check(err)
+	if resp.StatusCode != http.StatusOK {
 		return strconv.Itoa(resp.StatusCode), resp
 	}
 	return string(body), resp
@@ -304,7 +307,7 @@ func (f *fixture) want(line, want string, headers ...string) *http.Response {
 func (f *fixture) wantProblem(ref object.Ref, text string) {
 	f.Helper()
 	got := strings.Join(f.out.Statuses[ref].Problems(), "\n")
-	if !strings.Contains(got, text) || text == "" && got != "" {
+	if !strings.Contains(got, text) || (text == "" && got != "") {
 		f.Errorf("%s has the problems %q, want %q", ref, got, text)
 	}
 }
@@ -320,7 +323,8 @@ func (f *fixture) admin(method, path, body string) string {
 	f.check(err)
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
-	if f.check(err); resp.StatusCode >= http.StatusMultipleChoices {
+	f.check(err)
+	if resp.StatusCode >= http.StatusMultipleChoices {
 		f.Fatalf("%s %s: %s", method, path, text)
 	}
 	return string(text)

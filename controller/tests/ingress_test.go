@@ -90,7 +90,8 @@ func TestIngressExpressionsFailClosed(t *testing.T) {
 		ingress := f.ingress("shop/i", "rules: ["+ingressRule("", "ImplementationSpecific", path, "a")+"]")
 		f.sync()
 		f.wantProblem(ingress, "must be a plain prefix")
-		if f.want("/other", "web/site"); request != "" {
+		f.want("/other", "web/site")
+		if request != "" {
 			f.want(request, "500")
 		}
 	}

@@ -199,7 +199,7 @@ spec: {ingressClassName: nginx, rules: [` + ingressRule("shop.test", "Prefix", "
 			Class: "nginx", Namespace: "default", IngressNginx: true,
 			Stdin: strings.NewReader(input), Stdout: io.Discard, Stderr: io.Discard,
 		}.Run("-")
-		if (err != nil) != refused || refused && !strings.Contains(err.Error(), annotation) {
+		if (err != nil) != refused || (refused && !strings.Contains(err.Error(), annotation)) {
 			t.Errorf("%s: got %v", annotation, err)
 		}
 	}

@@ -23,7 +23,7 @@ type modelListener struct{ name, port, host string }
 var modelListeners = []modelListener{{"wild", "80", "*.a.test"}, {"any", "80", ""}, {"other", "81", ""}}
 
 func hostMatches(pattern, host string) bool {
-	return pattern == "" || pattern == host || pattern[0] == '*' && strings.HasSuffix(host, pattern[1:])
+	return pattern == "" || pattern == host || (pattern[0] == '*' && strings.HasSuffix(host, pattern[1:]))
 }
 
 // winner applies the rules of the Gateway API directly. The routes are in the order of their age.
@@ -35,7 +35,7 @@ func winner(rules []modelRule, r modelRequest) (name string) {
 	for _, rule := range rules {
 		holds := []bool{
 			cmp.Or(rule.section, l.name) == l.name, hostMatches(rule.host, r.host),
-			rule.path == r.path || !rule.exact && strings.HasPrefix(r.path, strings.TrimSuffix(rule.path, "/")+"/"),
+			rule.path == r.path || (!rule.exact && strings.HasPrefix(r.path, strings.TrimSuffix(rule.path, "/")+"/")),
 			cmp.Or(rule.method, r.method) == r.method, cmp.Or(rule.header, r.header) == r.header,
 			cmp.Or(rule.query, r.query) == r.query,
 		}

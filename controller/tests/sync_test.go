@@ -19,7 +19,8 @@ func TestRestartAndEndpointsLeaveHistoryAlone(t *testing.T) {
 	before, service := f.admin("GET", "history", ""), refOf("Service", "shop/a")
 	for i := range 20 {
 		pod := fmt.Sprint("pod", i)
-		if f.backend(service, pod); i%5 == 0 {
+		f.backend(service, pod)
+		if i%5 == 0 {
 			f.restart()
 			f.sync()
 		} else {
@@ -113,7 +114,8 @@ func TestPendingUntilEveryNodeServes(t *testing.T) {
 	}
 	f.want("/added", "shop/b")
 	f.nodes = ready
-	if f.sync(); len(f.out.Pending) > 0 {
+	f.sync()
+	if len(f.out.Pending) > 0 {
 		t.Errorf("still pending: %+v", f.out.Pending)
 	}
 }
@@ -165,12 +167,14 @@ func TestOnlyRealOpeningsWarn(t *testing.T) {
 	f.sync()
 	for _, rule := range []string{to("a"), to("none"), to("a"), using("none"), to("a"), to("a") + using("keys")} {
 		f.route("shop/r", at("/api")+rule)
-		if f.sync(); len(f.out.Warnings) > 0 {
+		f.sync()
+		if len(f.out.Warnings) > 0 {
 			t.Errorf("%s: got %v", rule, f.out.Warnings)
 		}
 	}
 	f.route("shop/hole", at("/api/orders")+to("a"))
-	if f.sync(); !strings.Contains(fmt.Sprint(f.out.Warnings), "no longer requires key-auth") {
+	f.sync()
+	if !strings.Contains(fmt.Sprint(f.out.Warnings), "no longer requires key-auth") {
 		t.Errorf("got %v, want a warning about the opening", f.out.Warnings)
 	}
 }
@@ -183,7 +187,8 @@ func TestRestoreIsNoticedAndRepaired(t *testing.T) {
 	f.backend(refOf("Service", "shop/a"), "new pod")
 	f.check(f.instances.Update(t.Context(), refOf("Service", "shop/a")))
 	f.route("shop/added", at("/b")+to("b"))
-	if f.sync(); f.syncer.Restored(t.Context()) {
+	f.sync()
+	if f.syncer.Restored(t.Context()) {
 		t.Error("an ordinary change counts as a restore")
 	}
 	f.admin("POST", "cluster/restore", backup)

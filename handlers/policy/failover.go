@@ -42,7 +42,8 @@ func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, 
 			_ = res.Body.Close() // the next attempt must not wait for it
 			res.Body, res.ContentLength, held.decided, held.Drop = http.NoBody, 0, true, true
 		default:
-			if held.decided = true; a.Observe != nil {
+			held.decided = true
+			if a.Observe != nil {
 				a.Observe(res)
 			}
 		}

@@ -116,7 +116,7 @@ func Register(spec Spec) {
 	if taken && spec.yields() {
 		return
 	}
-	if taken && !other.yields() || slices.Contains([]string{"when", "module", "options"}, spec.Name) {
+	if (taken && !other.yields()) || slices.Contains([]string{"when", "module", "options"}, spec.Name) {
 		panic(fmt.Sprintf("policy name %q is taken", spec.Name))
 	}
 	if !validName.MatchString(spec.Name) || spec.New == nil {

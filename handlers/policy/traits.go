@@ -65,7 +65,7 @@ func (t Traits) classify(handler Handler) policyinfo.Traits {
 		Serves:       responds && responder.Serves(),
 		Portable:     t.Guard != UnknownGuard && t.KeepsRequest && judges && !wraps,
 		OwnCounters:  counts && !limit.SharesCounters(),
-		Delivers:     caches || t.Phase == PhaseDelivery && t.Guard == NoGuard,
+		Delivers:     caches || (t.Phase == PhaseDelivery && t.Guard == NoGuard),
 		Opaque:       t.Guard == UnknownGuard && t.Rehearsal != Run,
 	}
 }

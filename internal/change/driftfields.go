@@ -99,7 +99,7 @@ func (v versions) undone(kind *resource.Kind) (fields []string) {
 	deployed, rotates := v.earlier[len(v.earlier)-1], v.newCredential(kind)
 	for _, f := range kind.Fields {
 		ofOldValue := isCredentialValue(f) || f.Name == "expiresAt"
-		if v.next[f.Name] == v.now[f.Name] || rotates && ofOldValue {
+		if v.next[f.Name] == v.now[f.Name] || (rotates && ofOldValue) {
 			continue
 		}
 		// New code may lack a fix that was made by hand, and a new role may lift a restriction.

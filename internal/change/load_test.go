@@ -336,11 +336,13 @@ func TestReload(t *testing.T) {
 	f.load("a", change.Edited, file...)
 	f.load("b", change.Edited, file...)
 	f.command("s=2", "r", "k", "x=2")
-	if f.load("a", change.Reloaded, file...); f.stored() != "s=1 r=1 x=2" {
+	f.load("a", change.Reloaded, file...)
+	if f.stored() != "s=1 r=1 x=2" {
 		t.Errorf("after a reload: %s", f.stored())
 	}
 	f.load("b", change.Reloaded, "s=3", "r=1", "k=1", "x=1")
-	if f.load("a", change.Reloaded, file...); f.stored() != "s=3 r=1 x=2" {
+	f.load("a", change.Reloaded, file...)
+	if f.stored() != "s=3 r=1 x=2" {
 		t.Errorf("after a reload of an outdated file: %s", f.stored())
 	}
 }

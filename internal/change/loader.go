@@ -291,12 +291,13 @@ func (l *loader) decide(ctx context.Context, it item, list *listing, name string
 		oldest = list.latest().Serial // this node may have missed versions of the project
 	}
 	if it.age == outdatedFiles {
-		if l.after[name] = before; i >= 0 {
+		l.after[name] = before
+		if i >= 0 {
 			l.after[name] = max(before, list.Editions[i].Serial)
 		}
 		return false, nil
 	}
-	if i < 0 || l.mode != RecordOnly && list.Editions[i].Serial < oldest {
+	if i < 0 || (l.mode != RecordOnly && list.Editions[i].Serial < oldest) {
 		if !readable {
 			i = -1 // it may be another node's edition, so it stays
 		}

@@ -59,7 +59,8 @@ func (l *loader) judgeProject(ctx context.Context, project string) error {
 		if it.project() != project {
 			continue
 		}
-		if publics = append(publics, it.Object.Key().Kind+it.digest); it.secret != "" {
+		publics = append(publics, it.Object.Key().Kind+it.digest)
+		if it.secret != "" {
 			secrets = append(secrets, it.digest+it.secret)
 		}
 	}
@@ -71,7 +72,8 @@ func (l *loader) judgeProject(ctx context.Context, project string) error {
 	return l.update(key, func(list *listing, name string) error {
 		verdict := editedFiles
 		if i, _ := l.find(key, list, whole.digest, whole.secret); i >= 0 && list.Editions[i].Serial >= l.before[name] {
-			if verdict = outdatedFiles; i == len(list.Editions)-1 {
+			verdict = outdatedFiles
+			if i == len(list.Editions)-1 {
 				verdict = latestFiles
 			}
 		}
@@ -100,7 +102,7 @@ func (l *loader) mayTake(owner string) bool {
 	if slices.Contains(l.files.Projects, owner) {
 		ours = l.standings[owner].age != outdatedFiles
 	}
-	return owner == "" || ours && !l.files.Incomplete
+	return owner == "" || (ours && !l.files.Incomplete)
 }
 
 // adoption returns the change that moves a stored resource into a project, and leaves it as it is.
@@ -231,7 +233,7 @@ func (l *loader) releaseUnlisted() error {
 		// If this load cannot decide about deletions, a later one does, and needs to know what this node used to list.
 		project := l.standingOf(owner)
 		partial := l.files.Incomplete || project.withholds
-		postponed := project.age == outdatedFiles || inProject && partial
+		postponed := project.age == outdatedFiles || (inProject && partial)
 		if postponed && !pruned[name] {
 			l.after[name] = l.before[name]
 			continue
@@ -245,7 +247,8 @@ func (l *loader) releaseUnlisted() error {
 				return nil
 			}
 			justRemoved := list.latest().Digest != ""
-			if l.release(list, name, l.before[name]); list.latest().Digest != "" {
+			l.release(list, name, l.before[name])
+			if list.latest().Digest != "" {
 				return nil // another node lists it
 			}
 			return l.noteLeftover(key, list, justRemoved)

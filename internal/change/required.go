@@ -73,7 +73,7 @@ func (l *loader) judgeRequirements(ctx context.Context) error {
 			return err
 		}
 		needsIt := func(it item) bool { return it.apply && it.Object.Key().Namespace == n.Name }
-		if due || stored == nil && slices.ContainsFunc(l.items, needsIt) {
+		if due || (stored == nil && slices.ContainsFunc(l.items, needsIt)) {
 			l.due = append(l.due, n)
 		} else if stored != nil {
 			l.warnIfUnmet(n, stored)
@@ -97,7 +97,7 @@ func (l *loader) decideRequirement(ctx context.Context, n required.Namespace) (d
 		due, err = l.decide(ctx, it, list, name)
 		return err
 	})
-	return due || l.mode == Reloaded && !it.lags, err
+	return due || (l.mode == Reloaded && !it.lags), err
 }
 
 func (l *loader) warnIfUnmet(n required.Namespace, stored *resource.Namespace) {

@@ -152,7 +152,8 @@ func TestOmittedSchema(t *testing.T) {
 		f := newCounts(t)
 		f.must(f.Apply(t.Context(), put(collection("c", smallCounts))))
 		_, err := f.Apply(state.WithOrigin(t.Context(), origin), put(collection("c", "")))
-		if f.wantSchema(want); want != "" {
+		f.wantSchema(want)
+		if want != "" {
 			wantError(t, err, resource.InUse, "schema cannot be omitted")
 		}
 	}

@@ -45,7 +45,8 @@ func MarkOld(db *state.DB, changes []Change, found lint.Findings, plan func([]Ch
 	}
 	for i, f := range found {
 		// A check that has given up twice says nothing about what the change adds.
-		if f = withoutPositions(f); counts[f] > 0 && f.Rule != lint.ExposureUnchecked {
+		f = withoutPositions(f)
+		if counts[f] > 0 && f.Rule != lint.ExposureUnchecked {
 			counts[f]--
 			found[i].Old = true
 		}

@@ -25,7 +25,7 @@ func withheldKey(of resource.Key) resource.Key {
 // withhold returns the operations that keep resource files from applying the changes of a canary. They are stored with
 // its start, so they hold while it runs and however it ends. Its promotion passes nil, which releases the changes.
 func (a *attempt) withhold(ctx context.Context, c *candidate.Record) ([]state.Op, error) {
-	if c != nil && c.Mode != candidate.Canary || a.db.UsedLevel() < state.LevelRollouts {
+	if (c != nil && c.Mode != candidate.Canary) || a.db.UsedLevel() < state.LevelRollouts {
 		return nil, nil
 	}
 	l := &loader{attempt: a}
@@ -201,7 +201,8 @@ func (l *loader) markWithheld(ctx context.Context) error {
 	for _, id := range slices.Sorted(maps.Keys(kept)) {
 		all = append(append(all, kept[id]...), edited[id]...)
 	}
-	if all = l.withReferrers(all); len(all) > 0 {
+	all = l.withReferrers(all)
+	if len(all) > 0 {
 		for _, it := range all {
 			it.withholds = true
 		}
@@ -237,7 +238,8 @@ func (l *loader) withReferrers(queue []*item) (all []*item) {
 		if it.withheld {
 			continue
 		}
-		if it.withheld, all = true, append(all, it); it.version == 0 {
+		it.withheld, all = true, append(all, it)
+		if it.version == 0 {
 			queue = append(queue, referrers[it.Object.Key()]...)
 		}
 	}

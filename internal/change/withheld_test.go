@@ -100,11 +100,13 @@ func TestApplyOwnFiles(t *testing.T) {
 		}
 	}
 	f.must(f.Apply(ctx, fleetChanges([]string{"s=2", "r", "x=2"})...))
-	if f.load("B", change.Reloaded, "s=1", "r=1", "x=1"); f.stored() != "s=2 x=2" {
+	f.load("B", change.Reloaded, "s=1", "r=1", "x=1")
+	if f.stored() != "s=2 x=2" {
 		t.Errorf("after a reload with the earlier file: %s", f.stored())
 	}
 	f.command("s=1")
-	if f.load("A", change.Edited, "s=2", "x=2"); f.stored() != "s=1 x=2" {
+	f.load("A", change.Edited, "s=2", "x=2")
+	if f.stored() != "s=1 x=2" {
 		t.Errorf("after a revert and a restart: %s", f.stored())
 	}
 }
@@ -167,7 +169,7 @@ func TestPromotionChecks(t *testing.T) {
 		_, err := f.Advance(t.Context(), rec)
 		left, _ := change.StoredCandidates(f.store.DB())
 		if isStored(t, f.store, service.Key()) != (tt.aborted == "") ||
-			len(left) > 0 && !strings.Contains(left[0].Aborted, tt.aborted) {
+			(len(left) > 0 && !strings.Contains(left[0].Aborted, tt.aborted)) {
 			t.Errorf("error %v, want an abort for %q", err, tt.aborted)
 		}
 	}

@@ -297,7 +297,7 @@ func TestBehind(t *testing.T) {
 			b := &behind{Store: changetest.New(t), leads: tt.leads, pending: []state.Op{op}, err: tt.err}
 			w := change.Writer{Store: b}
 			_, err := w.Put(t.Context(), tt.obj, tt.cond)
-			if (err == nil) != (tt.want == "") || err != nil && resource.CodeOf(err) != tt.want {
+			if (err == nil) != (tt.want == "") || (err != nil && resource.CodeOf(err) != tt.want) {
 				t.Errorf("got %v", err)
 			}
 			if b.barriers != tt.barriers {

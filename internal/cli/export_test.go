@@ -204,7 +204,7 @@ func TestExportStartsOver(t *testing.T) {
 			return false
 		})
 		got := sh.run(t, "export")
-		if got.Code != wantCode || wantCode == 1 && (got.Stdout != "" || !strings.Contains(got.Stderr, "try again")) {
+		if got.Code != wantCode || (wantCode == 1 && (got.Stdout != "" || !strings.Contains(got.Stderr, "try again"))) {
 			t.Errorf("%d changes: %+v", changes, got)
 		}
 		empty := newShell(t, nil)

@@ -78,7 +78,7 @@ plugins: [{ name: jwt }, { name: custom }]`
 		t.Errorf("%+v", got)
 	}
 	if info, err := os.Stat(filepath.Join(out, "secrets", "bob-jwt.txt")); err != nil ||
-		runtime.GOOS != "windows" && info.Mode().Perm() != 0o600 {
+		(runtime.GOOS != "windows" && info.Mode().Perm() != 0o600) {
 		t.Errorf("the secret's file: %v, %v", info, err)
 	}
 }

@@ -18,7 +18,7 @@ import (
 func (s *commands) printStored(ctx context.Context, client *adminclient.Client, in *input, data json.RawMessage) error {
 	table := s.Flags.Output == session.FormatTable
 	keysOnTerminal := s.Terminal && in.kind.Name == "key"
-	if !keysOnTerminal || !table && !display.IsObject(data) {
+	if !keysOnTerminal || (!table && !display.IsObject(data)) {
 		return s.Print(in.kind, data)
 	}
 	var uses traffic.KeyUses

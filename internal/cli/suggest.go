@@ -37,7 +37,7 @@ func verbFirst(root *cobra.Command, args []string) error {
 func (s *commands) warnAboutFile(cmd *cobra.Command, args []string) {
 	isFile := func(arg string) bool {
 		return arg == "-" ||
-			!strings.Contains(arg, "=") && slices.Contains([]string{".", ".yaml", ".yml", ".json"}, filepath.Ext(arg))
+			(!strings.Contains(arg, "=") && slices.Contains([]string{".", ".yaml", ".yml", ".json"}, filepath.Ext(arg)))
 	}
 	if i := slices.IndexFunc(args, isFile); i >= 0 && cmd.Flags().Changed("follow") {
 		advice := "to apply a resource file, run %s apply -f %s"

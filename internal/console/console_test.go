@@ -60,8 +60,8 @@ func TestDocsLinks(t *testing.T) {
 		linked[m[1]] = true
 		page, err := os.ReadFile("../../docs/" + m[2])
 		if err != nil ||
-			m[3] != "" &&
-				!strings.Contains(strings.ReplaceAll(strings.ToLower(string(page)), " ", "-"), "#-"+m[3]+"\n") {
+			(m[3] != "" &&
+				!strings.Contains(strings.ReplaceAll(strings.ToLower(string(page)), " ", "-"), "#-"+m[3]+"\n")) {
 			t.Errorf("broken link %s: %v", m[0], err)
 		}
 	}

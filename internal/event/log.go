@@ -56,7 +56,8 @@ func (l *Log) push(e Event) {
 		}
 	}
 	subject := l.events[drop].Subject
-	if l.counts[subject]--; most == 1 {
+	l.counts[subject]--
+	if most == 1 {
 		delete(l.counts, subject)
 	}
 	l.events = slices.Delete(l.events, drop, drop+1)

@@ -120,23 +120,23 @@ func statusOf(err error) *httpmsg.StatusError {
 }
 
 func sameAmbiguity(a, b *router.Ambiguity) bool {
-	return a == b || a != nil && b != nil && slices.Equal(a.Routes, b.Routes)
+	return a == b || (a != nil && b != nil && slices.Equal(a.Routes, b.Routes))
 }
 
 func sameRejection(a, b *httpmsg.StatusError) bool {
-	return a == b || a != nil && b != nil && a.Status == b.Status && slices.Equal(a.Allow, b.Allow)
+	return a == b || (a != nil && b != nil && a.Status == b.Status && slices.Equal(a.Allow, b.Allow))
 }
 
 // MayReach reports whether the policies or modules of a route can use a resource that the candidate changes, although
 // the route itself is unchanged.
 func (t *Candidate) MayReach(m Match) bool {
 	p := m.Route
-	if p == nil || !m.HasSteps() && p.Last == nil {
+	if p == nil || (!m.HasSteps() && p.Last == nil) {
 		return false
 	}
 	return t.Overlay.ChangesAny(p.Names.Namespace, "secret", "consumer", "key", "service") ||
-		m.RunsScripts() && t.Overlay.ChangesAny("", "collection", "document") ||
-		t.serviceModules[p.Names.Namespace] && p.ChoosesUpstream(context.Background())
+		(m.RunsScripts() && t.Overlay.ChangesAny("", "collection", "document")) ||
+		(t.serviceModules[p.Names.Namespace] && p.ChoosesUpstream(context.Background()))
 }
 
 // ChangedRoutes returns the routes of the live table that the candidate keeps, but with other settings, modules, steps

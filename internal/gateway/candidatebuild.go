@@ -83,7 +83,7 @@ func (t *storedCandidate) check(r *state.Reader) error {
 			return err
 		}
 		existed := op.If.Mode == state.AtVersion
-		changed := found != existed || found && rec.Version != op.If.Version
+		changed := found != existed || (found && rec.Version != op.If.Version)
 		if t.stale == nil && changed {
 			t.stale = fmt.Errorf("%s has changed since the candidate was made", op.Key)
 		}
@@ -115,7 +115,8 @@ func (b *builder) candidates(next *Table) *tableCandidates {
 	all, rewind := &tableCandidates{running: map[string]*Candidate{}}, time.Time{}
 	for _, c := range b.stored.all {
 		t := b.candidate(c, next, all.running)
-		if all.all = append(all.all, t); t.Runs() {
+		all.all = append(all.all, t)
+		if t.Runs() {
 			all.running[c.record.Namespace] = t
 		}
 		if until := c.record.Ends.Add(replayGrace); c.record.Mode == candidate.Rehearsal && until.After(rewind) {
@@ -149,7 +150,7 @@ func (b *builder) candidate(c *storedCandidate, next *Table, running map[string]
 		return t
 	}
 	// Candidates can overlap if they began at the same time. The namespace "" stands for all namespaces.
-	overlaps := running[""] != nil || c.record.Namespace == "" && len(running) > 0
+	overlaps := running[""] != nil || (c.record.Namespace == "" && len(running) > 0)
 	if t.Problem == nil && overlaps {
 		t.Problem = errors.New("another candidate covers the same requests")
 	}

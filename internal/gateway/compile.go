@@ -123,7 +123,8 @@ func (n *Namespace) compileRoute(
 	p.revision = rand.Uint64() //nolint:gosec // it only has to differ from earlier ones
 	p.Names = telemetry.Names{Namespace: route.Namespace, Route: route.Name, Service: route.Service}
 	if route.Service != "" {
-		if p.Service = n.Services[route.Service]; p.Service == nil {
+		p.Service = n.Services[route.Service]
+		if p.Service == nil {
 			return nil, fmt.Errorf("route %s: service not found: %s", route.Name, route.Service)
 		}
 	}

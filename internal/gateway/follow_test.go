@@ -87,7 +87,8 @@ func TestDocumentsDoNotCompile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if after = g.Table(); after.Index < result.Index || after.Namespaces["default"] == before ||
+	after = g.Table()
+	if after.Index < result.Index || after.Namespaces["default"] == before ||
 		policies.kept.Load() == kept {
 		t.Error("a service does not change the table")
 	}

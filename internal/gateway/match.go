@@ -57,12 +57,14 @@ func (g *Gateway) MatchWith(t *Table, ns string, r *http.Request, conditions rou
 		return m, httpmsg.Errorf(http.StatusMisdirectedRequest, "no domain needs certificates for %s any more", r.Host)
 	}
 	if ns != "" && ns != ByPort {
-		if m.namespace = t.Namespaces[ns]; m.namespace == nil {
+		m.namespace = t.Namespaces[ns]
+		if m.namespace == nil {
 			return m, httpmsg.Errorf(http.StatusNotFound, "namespace not found: %s", ns)
 		}
 	} else {
 		opts, host := g.options.Load(), resource.CanonicalHost(r.Host)
-		if m.namespace = t.NamespaceOn(m.port, host, !opts.NoDefault); m.namespace == nil {
+		m.namespace = t.NamespaceOn(m.port, host, !opts.NoDefault)
+		if m.namespace == nil {
 			return m, httpmsg.Errorf(http.StatusNotFound, "no namespace for %s", r.Host)
 		}
 		if opts.allowed != nil {

@@ -87,7 +87,8 @@ func (d *destination) request(r *http.Request) upstream.Request {
 	m, decided := &d.match, d.trace.Script.Decisions()
 	req := m.UpstreamRequest()
 	req.Preferred = decided.Preferred
-	if req.ClientHost = r.Host; decided.OwnHost {
+	req.ClientHost = r.Host
+	if decided.OwnHost {
 		req.Host, req.ClientHost = r.Host, decided.ClientHost
 	}
 	if req.ForwardPrefix && !m.Route.Resource.OwnRedirects {
@@ -96,7 +97,7 @@ func (d *destination) request(r *http.Request) upstream.Request {
 		req.ForeignRedirects = m.Route.Resource.ForeignRedirects
 	}
 	mayDiffer := m.Route.Chain != nil
-	req.OwnPath = decided.OwnPath || mayDiffer && r.URL.EscapedPath() != m.Routing.Path
+	req.OwnPath = decided.OwnPath || (mayDiffer && r.URL.EscapedPath() != m.Routing.Path)
 	req.Attempts, req.Steps, req.Traced = &d.trace.Attempts, &d.trace.Script, d.traced
 	if t := d.gateway.table.Load(); t.Candidates() != nil {
 		req.Canary = canaryOf(r.Context())
@@ -117,7 +118,8 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 	default:
 		return d.match.Route.unanswered(r.Context())
 	}
-	if req.Replaced = decided.Headers; req.Replaced != nil {
+	req.Replaced = decided.Headers
+	if req.Replaced != nil {
 		req.Header, req.OnReplace = w.Header(), decided.OnReplace
 	}
 	x := d.gateway.pools.NewExchange(r.Context(), req)
@@ -125,7 +127,8 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 		return err
 	}
 	if hooks != nil {
-		if x.Hooks, x.Readable = hooks, hooks.Reads(); hooks.MayRepeat() {
+		x.Hooks, x.Readable = hooks, hooks.Reads()
+		if hooks.MayRepeat() {
 			hooks.RepeatWith(func(w http.ResponseWriter, r *http.Request) error { return x.Again().Forward(w, r, fw) })
 		}
 	}

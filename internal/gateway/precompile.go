@@ -67,7 +67,7 @@ func (g *Gateway) precompile(ctx context.Context) {
 		}
 		for b := range bundlesOf(g.Table().served()) {
 			tried, err := b.Loaded()
-			due := !tried || again && err != nil
+			due := !tried || (again && err != nil)
 			if ctx.Err() == nil && due {
 				b.Precompile(ctx)
 				g.reportLoad(ctx, b)

@@ -56,10 +56,12 @@ func TestPrecompile(t *testing.T) {
 	if errs := g.ModuleErrors(); len(errs) != 1 || !strings.Contains(fmt.Sprint(errs), "module default/broken: ") {
 		t.Errorf("errors: %v", errs)
 	}
-	if put("broken", "gate"); g.Compiling() {
+	put("broken", "gate")
+	if g.Compiling() {
 		t.Error("a later change takes the node out of service")
 	}
-	if finish(); g.ModuleErrors() != nil {
+	finish()
+	if g.ModuleErrors() != nil {
 		t.Errorf("after the repair: %v", g.ModuleErrors())
 	}
 }

@@ -47,7 +47,7 @@ func (g *Gateway) Addresses() iter.Seq[upstream.TargetHealth] {
 		seen := map[*upstream.Service]bool{}
 		for n := range g.table.Load().served() {
 			for _, s := range n.Services {
-				if seen[s] || !s.Watched() && s.Resource.Proxy == nil {
+				if seen[s] || (!s.Watched() && s.Resource.Proxy == nil) {
 					continue
 				}
 				seen[s] = true
@@ -120,7 +120,8 @@ func (g *Gateway) UnhealthyUpstreams(selected func(namespace string) bool) iter.
 				}
 				seen[s] = true
 				for _, problem := range problemsOf(s.Health()) {
-					if problem.Namespace, problem.Service = n.Resource.Name, s.Resource.Name; !yield(problem) {
+					problem.Namespace, problem.Service = n.Resource.Name, s.Resource.Name
+					if !yield(problem) {
 						return
 					}
 				}

@@ -35,7 +35,8 @@ func TestSharesFollowTheirWeights(t *testing.T) {
 			m.Draw(r, nil)
 			drawn = append(drawn, m.Route.Share.Index)
 			recent[drawn[i]]++
-			if total[drawn[i]]++; i < 99 {
+			total[drawn[i]]++
+			if i < 99 {
 				continue
 			}
 			for _, share := range shares {
@@ -47,7 +48,7 @@ func TestSharesFollowTheirWeights(t *testing.T) {
 		}
 		for _, share := range shares {
 			got, want := total[share.Index], share.Percent*requests/100
-			if math.Abs(got-want) > 5 || want == 0 && got > 0 {
+			if math.Abs(got-want) > 5 || (want == 0 && got > 0) {
 				t.Errorf("%s: share %d got %v requests, want %v", split, share.Index, got, want)
 			}
 		}

@@ -91,7 +91,8 @@ func (n *Namespace) variant(base *Route, service string) (*Route, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.base, p.stats = base, base.stats; p.Chain != nil {
+	p.base, p.stats = base, base.stats
+	if p.Chain != nil {
 		p.Chain.OnDemand = true
 	}
 	v.mu.Lock()
@@ -134,5 +135,5 @@ func (m Match) UseServiceModules(ctx context.Context) {
 // ChoosesUpstream reports whether a module of the route has fetchUpstream. It may compile them.
 func (p *Route) ChoosesUpstream(ctx context.Context) bool {
 	chooses := func(s *script.Step) bool { return s != nil && s.Bundle.Has(ctx, hook.FetchUpstream) }
-	return chooses(p.Last) || p.Chain != nil && slices.ContainsFunc(p.Chain.Scripts, chooses)
+	return chooses(p.Last) || (p.Chain != nil && slices.ContainsFunc(p.Chain.Scripts, chooses))
 }

@@ -58,7 +58,7 @@ var typeWords = map[string]string{
 // defaultOf is what a field has that is not set.
 func defaultOf(kind *resource.Kind, f resource.Field) string {
 	switch {
-	case f.Required || slices.Contains(kind.KeyFields(), f.Name) && f.Default == "":
+	case f.Required || (slices.Contains(kind.KeyFields(), f.Name) && f.Default == ""):
 		return "required"
 	case f.Default != "":
 		return "`" + f.Default + "`"

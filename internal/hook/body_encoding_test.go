@@ -99,7 +99,7 @@ func TestRequestCodings(t *testing.T) {
 			}
 			w, err := serve(t, worker, request())
 			if want := []string{"[2,null,null]", `[2,"` + tt.coding + `",null]`}; err != nil ||
-				w.Body.String() != want[0] && w.Body.String() != want[1] {
+				(w.Body.String() != want[0] && w.Body.String() != want[1]) {
 				t.Errorf("a Worker has read %s (%v)", w.Body, err)
 			}
 		})

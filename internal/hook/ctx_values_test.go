@@ -64,7 +64,7 @@ func TestIgnoredValuesWarn(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := logs.All(); len(got) != min(len(tt.want), 1) ||
-			len(got) > 0 && !strings.Contains(got[0].Message, tt.want) {
+			(len(got) > 0 && !strings.Contains(got[0].Message, tt.want)) {
 			t.Errorf("%s: logged %v, want %q", tt.code, got, tt.want)
 		}
 	}

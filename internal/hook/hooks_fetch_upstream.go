@@ -36,8 +36,11 @@ func (s *Scope) FetchUpstream(vm *js.VM) (target Target, _ error) {
 		}
 		if list, ok := v.(*goja.Object); ok && jsjson.ClassName(list) == "Array" {
 			target.Preferred, err = f.preferred(list)
-		} else if target.Service = fetch.ServiceName(v); target.Service == "" {
-			target.URL, err = targetURL(v)
+		} else {
+			target.Service = fetch.ServiceName(v)
+			if target.Service == "" {
+				target.URL, err = targetURL(v)
+			}
 		}
 		return err
 	})

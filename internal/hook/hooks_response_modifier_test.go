@@ -91,7 +91,8 @@ func (m *modifying) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if m.err = m.scope.ResponseModifier(borrow(m.t, m.pool), resp); m.err != nil {
+	m.err = m.scope.ResponseModifier(borrow(m.t, m.pool), resp)
+	if m.err != nil {
 		resp.Body.Close()
 		return nil, m.err
 	}

@@ -50,7 +50,7 @@ func TestScheduledUnfinished(t *testing.T) {
 			if finish != nil {
 				err = errors.Join(err, finish())
 			}
-			if js.KindOf(err) != tt.want || tt.want == 0 && err != nil {
+			if js.KindOf(err) != tt.want || (tt.want == 0 && err != nil) {
 				t.Fatalf("got %v, want kind %v", err, tt.want)
 			}
 			if tt.want == js.Unfinished && !strings.Contains(err.Error(), "await it") {

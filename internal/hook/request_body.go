@@ -89,7 +89,7 @@ func (b *requestBody) read(f *frame) []byte {
 // handler has already read from the body, load uses the copy in f.s.upload, and fails if that copy is incomplete.
 func (b *requestBody) load(f *frame) {
 	r, u, limit := f.s.r, f.s.upload, f.s.info.MaxBody
-	if u == nil || f.hook != RequestHandler && !u.touched.Load() && u.work == nil {
+	if u == nil || (f.hook != RequestHandler && !u.touched.Load() && u.work == nil) {
 		b.receive(f)
 		return
 	}
@@ -145,7 +145,7 @@ func (b *requestBody) receive(f *frame) {
 			r.Body = failedBody{src, b.err} // fail later reads, because the goroutine above is still reading src
 		}
 	})
-	short := b.err == nil && int64(len(b.data)) < size || errors.Is(b.err, http.ErrBodyReadAfterClose)
+	short := (b.err == nil && int64(len(b.data)) < size) || errors.Is(b.err, http.ErrBodyReadAfterClose)
 	if short && (f.hook == ResponseModifier || f.hook == ErrorHandler) {
 		b.err = errBodySent
 	}

@@ -123,8 +123,11 @@ func (p *pairs) set(name string, values ...string) {
 	}
 	if len(added) > 1 {
 		p.list, p.index = slices.Replace(p.list, at[0], at[0]+1, added...), nil
-	} else if p.list[at[0]] = added[0]; p.index != nil {
-		p.index[name] = at[:1]
+	} else {
+		p.list[at[0]] = added[0]
+		if p.index != nil {
+			p.index[name] = at[:1]
+		}
 	}
 }
 

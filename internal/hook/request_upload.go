@@ -79,7 +79,8 @@ func (u *upload) receive(p []byte) int {
 	if u.err != nil { // u.end was called during the read, so the server may have discarded bytes
 		return 0
 	}
-	if u.err = err; max(u.size, int64(len(u.seen))) <= smallUpload {
+	u.err = err
+	if max(u.size, int64(len(u.seen))) <= smallUpload {
 		u.seen = append(u.seen, p[:min(n, smallUpload+1)]...)
 	}
 	u.arrived.Store(err != nil)
@@ -94,7 +95,7 @@ func (u *upload) receive(p []byte) int {
 // for a body larger than smallUpload. The caller holds u.mu.
 func (u *upload) whole() ([]byte, bool) {
 	n := int64(len(u.seen))
-	reachedEnd := n == u.size || u.size < 0 && errors.Is(u.err, io.EOF)
+	reachedEnd := n == u.size || (u.size < 0 && errors.Is(u.err, io.EOF))
 	return u.seen, n <= smallUpload && reachedEnd
 }
 

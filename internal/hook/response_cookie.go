@@ -81,7 +81,8 @@ func setCookiesOf(h http.Header) []*http.Cookie {
 		pair, attributes, _ := strings.Cut(line, ";")
 		name, value, found := strings.Cut(pair, "=")
 		cookie, err := http.ParseSetCookie("name=;" + attributes)
-		if name = strings.TrimSpace(name); found && name != "" && err == nil {
+		name = strings.TrimSpace(name)
+		if found && name != "" && err == nil {
 			cookie.Name, cookie.Value = name, unquote(strings.TrimSpace(value))
 			list = append(list, cookie)
 		}

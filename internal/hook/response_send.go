@@ -21,7 +21,7 @@ func (s *Scope) SendRest() error {
 	if u != nil {
 		defer u.end()
 	}
-	if !s.wrote || a != nil && a.Buffered() {
+	if !s.wrote || (a != nil && a.Buffered()) {
 		u.await(true) // finish the upload first: many clients stop sending once they have the whole response
 	}
 	switch {
@@ -82,7 +82,8 @@ type sizedBody struct {
 }
 
 func (b *sizedBody) Write(p []byte) (int, error) {
-	if b.left -= int64(len(p)); b.left > 0 {
+	b.left -= int64(len(p))
+	if b.left > 0 {
 		return Flushing{b.w}.Write(p)
 	}
 	return b.w.Write(p)

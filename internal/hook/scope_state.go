@@ -112,7 +112,7 @@ func (s *State) Background() (wait func() (failed bool)) {
 // AddBackground adds the work of one hook to [State.Background].
 func (s *State) AddBackground(wait func() (failed bool)) {
 	earlier := s.Background()
-	s.bags().background = func() bool { return wait() || earlier != nil && earlier() }
+	s.bags().background = func() bool { return wait() || (earlier != nil && earlier()) }
 }
 
 // bags returns the storage for custom properties. It is allocated on first use, since few requests need it.

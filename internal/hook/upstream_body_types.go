@@ -52,7 +52,7 @@ func (b BodyTypes) allows(contentType string) bool {
 
 // expects reports whether the module must be shown the whole of a response with this Content-Type, which may be "".
 func (b BodyTypes) expects(contentType string) bool {
-	return b.Mentioned || b.Declared != nil && b.allows(contentType)
+	return b.Mentioned || (b.Declared != nil && b.allows(contentType))
 }
 
 // mediaType returns a Content-Type without its parameters.

@@ -168,7 +168,8 @@ func (p *partial) body(got []byte) ([]byte, error) {
 	if limit := p.up.limit; limit > 0 && p.size > limit {
 		return nil, tooLarge("upstream", limit)
 	}
-	switch p.fetch(); {
+	p.fetch()
+	switch {
 	case p.err != nil:
 		return nil, p.err
 	case p.whole.body.exceeded:
@@ -209,7 +210,8 @@ func (p *partial) end() {
 	if p == nil {
 		return
 	}
-	if p.ended = true; p.up.wrote { // so that a slow client does not keep both bodies in memory
+	p.ended = true
+	if p.up.wrote { // so that a slow client does not keep both bodies in memory
 		p.whole, p.up.decoded = nil, nil
 	}
 }
@@ -245,7 +247,7 @@ func (p *partial) restore() {
 	notContent := failed || multipart
 	replaced := p.described || p.whole != nil
 	for _, name := range contentHeaders {
-		if notContent || replaced && !p.edited[name] {
+		if notContent || (replaced && !p.edited[name]) {
 			copyField(h, p.sent.Header, name)
 		}
 	}

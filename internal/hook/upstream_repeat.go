@@ -27,7 +27,7 @@ func NewRepeater(r *http.Request, next func(http.ResponseWriter, *http.Request) 
 
 // isRange reports whether a response has only a range of the body. Some servers send one with status 200.
 func (rp *Repeater) isRange(status int, h http.Header) bool {
-	labeled := status == http.StatusPartialContent || status == http.StatusOK && h["Content-Range"] != nil
+	labeled := status == http.StatusPartialContent || (status == http.StatusOK && h["Content-Range"] != nil)
 	return labeled && rp.request.Header["Range"] != nil
 }
 
@@ -47,7 +47,7 @@ func (rp *Repeater) Opaque(status int, h http.Header) bool {
 // safe reports whether the request can be sent again.
 func (rp *Repeater) safe() bool {
 	r := rp.request
-	bodyless := r.ContentLength == 0 || r.ContentLength < 0 && r.ProtoMajor == 3 // HTTP/3 does not tell in advance
+	bodyless := r.ContentLength == 0 || (r.ContentLength < 0 && r.ProtoMajor == 3) // HTTP/3 does not tell in advance
 	return bodyless && (r.Method == http.MethodGet || r.Method == http.MethodHead)
 }
 

@@ -53,7 +53,8 @@ type statusReads struct {
 }
 
 func (s *statusReads) read(vm *js.VM) {
-	if s.uncalled++; s.uncalled == 1 {
+	s.uncalled++
+	if s.uncalled == 1 {
 		s.warn = js.Warning(
 			vm, "upstream.status is a method, so it never equals a number: read upstream.statusCode or upstream.ok",
 		)
@@ -69,7 +70,7 @@ func (up *upstream) checkHabits(f *frame, v goja.Value) {
 	}
 	// An arrow function also returns the value of an assignment, of a chained call, or of a condition.
 	obj, _ := v.(*goja.Object)
-	meantAsBody := obj != nil && obj != f.upstreamObj || goja.IsString(v) && v.ToBoolean()
+	meantAsBody := (obj != nil && obj != f.upstreamObj) || (goja.IsString(v) && v.ToBoolean())
 	meantAsStatus := goja.IsNumber(v) && v.ToBoolean() && !up.chosen(up.resp.StatusCode)
 	if !up.wrote && (meantAsBody || meantAsStatus) {
 		js.WarnOnce(f.vm, "responseModifier returned a value that is not a Response, so the upstream's response "+

@@ -45,7 +45,8 @@ func (vm *VM) join(o *goja.Object, length, separator goja.Value) goja.Value {
 	var b goja.StringBuilder
 	size := 0
 	for i := range n {
-		if vm.checkpoint(); i > 0 {
+		vm.checkpoint()
+		if i > 0 {
 			b.WriteString(sep)
 			size += sep.Length()
 		}

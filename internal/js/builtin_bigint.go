@@ -53,7 +53,8 @@ func (vm *VM) primitive(v goja.Value) goja.Value {
 
 // numeric converts v to a number or a BigInt.
 func (vm *VM) numeric(v goja.Value) goja.Value {
-	if v = vm.primitive(v); v.ExportType() == jsval.BigIntType {
+	v = vm.primitive(v)
+	if v.ExportType() == jsval.BigIntType {
 		return v
 	}
 	return v.ToNumber()

@@ -111,10 +111,12 @@ func (vm *VM) checkPrototype(v, proto goja.Value) {
 	seen := map[*goja.Object]bool{}
 	for todo := []*goja.Object{first}; len(todo) > 0; todo = todo[1:] {
 		obj := todo[0]
-		if vm.checkpoint(); obj == nil || seen[obj] {
+		vm.checkpoint()
+		if obj == nil || seen[obj] {
 			continue
 		}
-		if seen[obj] = true; obj == changed {
+		seen[obj] = true
+		if obj == changed {
 			vm.ThrowType("cyclic prototype: the target or handler of a proxy cannot inherit from that proxy")
 		}
 		if p, ok := jsval.ProxyOf(obj); ok {

@@ -154,7 +154,8 @@ func (d *dateFields) readWord(word string, timed, started bool) bool {
 	}
 	onTwelveHourClock := timed && d.hour <= 12
 	if onTwelveHourClock && (word == "am" || word == "pm") {
-		if d.hour %= 12; word == "pm" {
+		d.hour %= 12
+		if word == "pm" {
 			d.hour += 12
 		}
 		return true
@@ -199,7 +200,8 @@ func (d *dateFields) setDay(numbers []string) bool {
 	default:
 		d.month, d.day, year = first, dateNumber(numbers[1]), numbers[2]
 	}
-	if d.year = dateNumber(year); len(year) <= 2 {
+	d.year = dateNumber(year)
+	if len(year) <= 2 {
 		d.year = 1950 + (d.year+50)%100
 	}
 	return true

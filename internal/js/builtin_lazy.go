@@ -52,7 +52,7 @@ func (c *lazyBuiltins) Get(name string) goja.Value {
 	}
 	m := c.hidden[i]
 	c.hidden = slices.Delete(c.hidden, i, i+1)
-	if m.original != nil && c.vm.method(c.owner, name, m.arity, m.original) != nil ||
+	if (m.original != nil && c.vm.method(c.owner, name, m.arity, m.original) != nil) ||
 		m.install(c.vm, c.owner, name) != nil {
 		return nil
 	}

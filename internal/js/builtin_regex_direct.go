@@ -104,7 +104,8 @@ func (vm *VM) findDirectly(re *goja.Object, s goja.String, all bool) *directMatc
 		found.add(m)
 		return (all || found.global) && !vm.halt.Load()
 	})
-	if vm.checkpoint(); err != nil {
+	vm.checkpoint()
+	if err != nil {
 		return nil
 	}
 	return found
@@ -153,7 +154,8 @@ func (vm *VM) splitDirectly(re *goja.Object, call goja.FunctionCall) goja.Value 
 	}
 	parts, from := make([]any, 0, len(found.captures)+1), 0
 	for match := range slices.Chunk(found.captures, found.width) {
-		if vm.checkpoint(); match[0].end == from || match[0].start == s.Length() {
+		vm.checkpoint()
+		if match[0].end == from || match[0].start == s.Length() {
 			continue // an empty match does not separate at the start of a part or at the end of the text
 		}
 		parts, from = append(parts, s.Substring(from, match[0].start)), match[0].end
@@ -173,7 +175,7 @@ func (vm *VM) replaceDirectly(re *goja.Object, call goja.FunctionCall) goja.Valu
 		return nil
 	}
 	found := vm.findDirectly(re, s, false)
-	if found == nil || found.global && re.Set("lastIndex", 0) != nil {
+	if found == nil || (found.global && re.Set("lastIndex", 0) != nil) {
 		return nil
 	}
 	if len(found.captures) == 0 {
@@ -220,7 +222,8 @@ func (vm *VM) substitute(b *goja.StringBuilder, template, s goja.String, match [
 			part = capture{part.end, s.Length()}
 		default:
 			var group int
-			if group, end = groupNumber(template, i+1, len(match)); group == 0 {
+			group, end = groupNumber(template, i+1, len(match))
+			if group == 0 {
 				continue
 			}
 			part = match[group]

@@ -106,7 +106,8 @@ type textReader struct {
 }
 
 func (r *textReader) ReadRune() (c rune, size int, err error) {
-	if r.vm.checkpoint(); r.at >= r.text.Length() {
+	r.vm.checkpoint()
+	if r.at >= r.text.Length() {
 		return 0, 0, io.EOF
 	}
 	c, size = rune(r.text.CharAt(r.at)), nextIndex(r.text, r.at, r.unicode)-r.at

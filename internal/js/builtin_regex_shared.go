@@ -49,7 +49,7 @@ func (s *sharedRegexes) literal(source, flags string) *goja.Program {
 // is not compiled again.
 func (vm *VM) shareRegex(call *goja.ConstructorCall, source, flags string) {
 	// share only at the top level, and not for subclasses
-	if vm.hooks != nil || call.NewTarget != nil && call.NewTarget != vm.regex {
+	if vm.hooks != nil || (call.NewTarget != nil && call.NewTarget != vm.regex) {
 		return
 	}
 	if p := vm.prog.regexes.literal(source, flags); p != nil {

@@ -222,7 +222,8 @@ func (vm *VM) indices(m *regexMatcher, text goja.String, at int) goja.Value {
 		}
 		characters = append(characters, c)
 	}
-	if places = append(places, text.Length()); at == text.Length() {
+	places = append(places, text.Length())
+	if at == text.Length() {
 		start = len(characters)
 	}
 	groups, err := m.Groups(characters, start)

@@ -104,7 +104,8 @@ func (e *Engine) CheckWithSecrets(
 			continue
 		}
 		read := u.asSecret()
-		if read.Kind = KindOf(err); read.Kind == Throw || read.Kind == Reject {
+		read.Kind = KindOf(err)
+		if read.Kind == Throw || read.Kind == Reject {
 			err = errors.Join(err, read)
 		} else {
 			warnings.Add(lint.TopLevelSecret, "", "%s", read)

@@ -165,7 +165,7 @@ func TestUnresolvedImports(t *testing.T) {
 			_, err := newTestEngine().Compile(
 				t.Context(), []Source{tt.src, {Name: "lib", Code: []byte("export const n = 7")}}, Limits{},
 			)
-			if (err == nil) != (tt.err == "") || err != nil && !strings.Contains(err.Error(), tt.err) {
+			if (err == nil) != (tt.err == "") || (err != nil && !strings.Contains(err.Error(), tt.err)) {
 				t.Errorf("error %v, want %q", err, tt.err)
 			}
 		})

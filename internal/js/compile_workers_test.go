@@ -21,7 +21,7 @@ func TestWarningsAboutWorkers(t *testing.T) {
 	} {
 		got := strings.Join(warningsOf(e, ts("export const requestHandler = (request, response, ctx) =>\n"+code)), "\n")
 		if (got == "") != (want == "") ||
-			want != "" && !(strings.HasPrefix(got, "main.ts:2:") && strings.Contains(got, want)) {
+			(want != "" && !(strings.HasPrefix(got, "main.ts:2:") && strings.Contains(got, want))) {
 			t.Errorf("%s: got %q, want %q in line 2", code, got, want)
 		}
 	}
@@ -50,7 +50,7 @@ func TestWarningsAboutWorkerBehavior(t *testing.T) {
 			warningsOf(e, ts(globals+"export default { async fetch(request, ctx) {\nreturn "+code+"} }")), "\n",
 		)
 		if (got == "") != (want == "") ||
-			want != "" && !(strings.HasPrefix(got, "main.ts:2:") && strings.Contains(got, want)) {
+			(want != "" && !(strings.HasPrefix(got, "main.ts:2:") && strings.Contains(got, want))) {
 			t.Errorf("%s: got %q, want %q in line 2", code, got, want)
 		}
 		if got := warningsOf(
@@ -101,7 +101,7 @@ func TestWarningsAboutHeaders(t *testing.T) {
 		headers + `for (const [n] of headers) n; for (const n of ["a"]) n == "a"`:      "",
 	} {
 		got := strings.Join(warningsOf(e, ts("export const requestModifier = async (ctx) => { "+code+" }")), "\n")
-		if !strings.Contains(got, want) || want == "" && got != "" {
+		if !strings.Contains(got, want) || (want == "" && got != "") {
 			t.Errorf("%s: got %q, want %q", code, got, want)
 		}
 	}

@@ -128,7 +128,8 @@ func (c *console) write(level zapcore.Level, line func() string) {
 		entry.Message = c.indent + strings.ReplaceAll(entry.Message, "\n", "\n"+c.indent)
 	}
 	c.lines++
-	if c.bytes += len(entry.Message); c.lines > maxLines || c.bytes > maxLogged {
+	c.bytes += len(entry.Message)
+	if c.lines > maxLines || c.bytes > maxLogged {
 		c.lines = maxLines + 1
 		c.vm.log.Warn(
 			fmt.Sprintf(

@@ -36,7 +36,8 @@ func TestIdleVMIsSmall(t *testing.T) {
 			}
 			return vm
 		}) / 1024
-		if t.Logf("%s: %.1f KiB", name, size); size > limit {
+		t.Logf("%s: %.1f KiB", name, size)
+		if size > limit {
 			t.Errorf("%s: an idle VM takes %.1f KiB, at most %g are allowed", name, size, limit)
 		}
 	}

@@ -62,7 +62,8 @@ func appendCauses(vm *VM, e *Error) {
 		if !ok || obj.ClassName() != "Error" {
 			return
 		}
-		if v = present(obj, "cause"); v == nil {
+		v = present(obj, "cause")
+		if v == nil {
 			return
 		}
 		var inner Error

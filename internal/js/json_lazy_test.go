@@ -145,7 +145,8 @@ func TestLazyJSONIsOrdinary(t *testing.T) {
 		defer done()
 		lazy := newStepper(t, one, text, rapid.SampledFrom([]int{2, 8, 24}).Draw(t, "lazy from"))
 		ordinary := newStepper(t, other, text, math.MaxInt)
-		if cases++; jsjson.IsLazy(lazy.root.(*goja.Object)) {
+		cases++
+		if jsjson.IsLazy(lazy.root.(*goja.Object)) {
 			lazyCases++
 		}
 		var names []string

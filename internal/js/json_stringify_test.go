@@ -52,7 +52,7 @@ func TestStringifyArguments(t *testing.T) {
 			}
 			want, wantErr := theirs(goja.Undefined(), list...)
 			got, err := ours(goja.Undefined(), list...)
-			if (err == nil) != (wantErr == nil) || err == nil && !want.StrictEquals(got) {
+			if (err == nil) != (wantErr == nil) || (err == nil && !want.StrictEquals(got)) {
 				t.Errorf("got %v, %v\nwant %v, %v", got, err, want, wantErr)
 			}
 		})

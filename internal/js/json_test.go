@@ -216,7 +216,7 @@ func TestStringify(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if goja.IsUndefined(want) != (got == nil) || got != nil && string(got) != want.String() {
+		if goja.IsUndefined(want) != (got == nil) || (got != nil && string(got) != want.String()) {
 			t.Errorf("%s: got %s, want %s", code, got, want)
 		}
 	}

@@ -225,7 +225,8 @@ func TestAllowanceNeedsSpareMemory(t *testing.T) {
 	s := slot{dog: &watchdog{spare: 1000 * mib}, heap: DefaultHeap}
 	s.allow(2 * mib)
 	for used, want := range map[uint64]uint64{999: 256 + 2*384, 1000: 256 + 2*64} {
-		if s.dog.objects.Store(used * mib); s.heapLimit() != want*mib {
+		s.dog.objects.Store(used * mib)
+		if s.heapLimit() != want*mib {
 			t.Errorf("with a heap of %d MiB: a limit of %d MiB, want %d", used, s.heapLimit()>>20, want)
 		}
 	}

@@ -25,7 +25,8 @@ func TestGarbageOfInterruptedScripts(t *testing.T) {
 		run.End()
 		pool.Put(vm)
 		var heap heapReader
-		if heap.read(); heap.objects > DefaultHeap {
+		heap.read()
+		if heap.objects > DefaultHeap {
 			t.Errorf("the heap has %d MiB", heap.objects>>20)
 		}
 	}

@@ -64,7 +64,8 @@ type collector struct {
 func (c *collector) collect(slack uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.heap.read(); c.heap.objects <= 2*c.left+slack {
+	c.heap.read()
+	if c.heap.objects <= 2*c.left+slack {
 		return false // another caller may have collected while this one waited for mu
 	}
 	runtime.GC()

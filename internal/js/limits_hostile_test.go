@@ -74,7 +74,7 @@ func TestLimits(t *testing.T) {
 // limits_heap_growth_test.go tests that decision.
 func stoppedAs(err *Error, kind Kind) bool {
 	return err != nil &&
-		(err.Kind == kind || kind == Heap && err.Kind == Busy && strings.Contains(err.Message, "memory pressure"))
+		(err.Kind == kind || (kind == Heap && err.Kind == Busy && strings.Contains(err.Message, "memory pressure")))
 }
 
 // TestBacktrackingIsNoMatch sees to it that a script cannot take a match that

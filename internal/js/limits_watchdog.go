@@ -90,8 +90,11 @@ func (w *watchdog) tick() {
 		if !w.queued.Swap(true) {
 			go w.queue()
 		}
-	} else if w.idle += tick; w.idle >= linger && w.stop() {
-		return
+	} else {
+		w.idle += tick
+		if w.idle >= linger && w.stop() {
+			return
+		}
 	}
 	w.timer.Reset(tick)
 }

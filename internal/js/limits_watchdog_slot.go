@@ -69,7 +69,8 @@ func (s *slot) enter() {
 		s.chunks.Store(0)
 	}
 	s.dog.wake()
-	if s.measured = s.dog.objects.Load() > s.growth.base; s.measured {
+	s.measured = s.dog.objects.Load() > s.growth.base
+	if s.measured {
 		s.growth.observe(readHeapSize(), 0)
 	}
 	s.resume()
@@ -82,7 +83,8 @@ func (s *slot) measure() (fired Kind) {
 		return 0
 	}
 	s.growth.observe(readHeapSize(), max(int(s.dog.parallel.Load()), 1))
-	if s.fired = s.growth.verdict(s.heapLimit()); s.fired != 0 {
+	s.fired = s.growth.verdict(s.heapLimit())
+	if s.fired != 0 {
 		s.fire(s.fired)
 	}
 	return s.fired

@@ -101,7 +101,8 @@ func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
 	if vm == nil {
 		return p.create(ctx, s)
 	}
-	if vm.share = s; !upToDate(ctx, vm) || !catchUp(ctx, vm) {
+	vm.share = s
+	if !upToDate(ctx, vm) || !catchUp(ctx, vm) {
 		p.Put(vm)
 		return p.GetFor(ctx, route)
 	}

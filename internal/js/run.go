@@ -143,7 +143,8 @@ func (r *Run) leave() {
 // returned records the hook's return value.
 func (r *Run) returned(v goja.Value) {
 	if obj, ok := v.(*goja.Object); ok {
-		if r.promise = jsval.PromiseOf(obj); r.promise != nil {
+		r.promise = jsval.PromiseOf(obj)
+		if r.promise != nil {
 			return
 		}
 	}
@@ -170,7 +171,8 @@ func (r *Run) settle() {
 func (r *Run) turn() {
 	vm := r.vm
 	for !r.done {
-		if r.settle(); r.done {
+		r.settle()
+		if r.done {
 			return
 		}
 		if vm.streaming {

@@ -116,7 +116,8 @@ func (t *asyncTracker) Grab() any {
 // restores the async context value that the token recorded.
 func (t *asyncTracker) Resumed(token any) {
 	from, ok := token.(*callToken)
-	if t.foreign = ok && from.call != t.call; ok && !t.foreign {
+	t.foreign = ok && from.call != t.call
+	if ok && !t.foreign {
 		t.reactions--
 	}
 	switch c := t.context; {

@@ -92,7 +92,8 @@ func (vm *VM) bufferUnread() {
 	for _, b := range vm.unread {
 		if !vm.retired && b.Open() {
 			n, err := b.Buffer(room, deadline)
-			if room -= n; err != nil {
+			room -= n
+			if err != nil {
 				vm.retired, vm.warning = true, warnUnread
 			}
 		}
@@ -119,7 +120,8 @@ func (r *Run) survive() {
 	vm.halt.Store(false)
 	vm.slot.fired, vm.exceeded, vm.dead, vm.foreign = 0, "", false, false
 	vm.retired, vm.warning, r.err, r.done = true, warnTimerIO, nil, false
-	if vm.runaways++; vm.runaways == maxRunaways {
+	vm.runaways++
+	if vm.runaways == maxRunaways {
 		timers.kept = nil
 	}
 	vm.slot.enter()
@@ -144,7 +146,8 @@ func (r *Run) handOver() {
 	case vm.dead, !r.done, vm.own != nil && vm.own.Err() != nil:
 		vm.retired = true
 	case l.busy():
-		if vm.retired = true; r.err == nil {
+		vm.retired = true
+		if r.err == nil {
 			vm.warning = warnCanceled
 			vm.reportLost(nil)
 		}
@@ -183,7 +186,8 @@ func (r *Run) handOver() {
 func (q timerQueue) excessive(maxHeld int64) bool {
 	intervals := 0
 	for i := range q {
-		if maxHeld -= q[i].holds; q[i].every > 0 {
+		maxHeld -= q[i].holds
+		if q[i].every > 0 {
 			intervals++
 		}
 	}
@@ -205,7 +209,8 @@ func catchUp(ctx context.Context, vm *VM) bool {
 		return goja.Undefined(), nil
 	}, nil)
 	failed := !vm.reusable() || vm.loop.busy()
-	if r.End(); failed {
+	r.End()
+	if failed {
 		vm.warning = warnTimerIO
 	}
 	return vm.reusable()

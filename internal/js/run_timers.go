@@ -158,7 +158,8 @@ func newTimer(name string, delay, repeat bool) func(*VM) goja.Value {
 			if delay {
 				d := milliseconds(call.Argument(1))
 				e.due = e.due.Add(d)
-				if skip = 2; repeat {
+				skip = 2
+				if repeat {
 					e.every = max(d, time.Millisecond)
 				}
 			}

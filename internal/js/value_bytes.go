@@ -55,7 +55,8 @@ func utf8Bytes(s goja.String) []byte {
 	for i := 0; i < n; i++ {
 		c := rune(s.CharAt(i))
 		if utf16.IsSurrogate(c) && i+1 < n {
-			if c = utf16.DecodeRune(c, rune(s.CharAt(i+1))); c != utf8.RuneError {
+			c = utf16.DecodeRune(c, rune(s.CharAt(i+1)))
+			if c != utf8.RuneError {
 				i++
 			}
 		}

@@ -243,7 +243,8 @@ func (vm *VM) Progress(yielded bool) {
 	}
 	vm.slot.leave()
 	vm.slot.seen.at = 0
-	if vm.streaming = !yielded; yielded {
+	vm.streaming = !yielded
+	if yielded {
 		vm.slot.enter()
 	} else {
 		vm.slot.resume()

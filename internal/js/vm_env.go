@@ -54,7 +54,8 @@ func (vm *VM) stopRecording() {
 	if r := vm.recorder; r != nil && r.env.Prototype() == r.own {
 		_ = r.env.SetPrototype(r.own.Prototype()) // if the script has frozen it, the recorder stays and does nothing
 	}
-	if vm.recorder = nil; vm.prog.firstRun {
+	vm.recorder = nil
+	if vm.prog.firstRun {
 		vm.prog.unset = vm.unset
 	}
 }

@@ -24,7 +24,7 @@ func TestCheckReportsSecrets(t *testing.T) {
 	} {
 		source := ts(code + "; export const requestHandler = () => globalThis.a; globalThis.a = typeof a")
 		warnings, err := newTestEngine().CheckWithSecrets(t.Context(), source, unhurried, isTestSecret)
-		if err != nil || len(warnings) != want || want > 0 && warnings[0].Rule != lint.TopLevelSecret {
+		if err != nil || len(warnings) != want || (want > 0 && warnings[0].Rule != lint.TopLevelSecret) {
 			t.Errorf("%s: got %v, %v, want %d warnings", code, warnings, err, want)
 		}
 	}

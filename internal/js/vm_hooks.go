@@ -21,7 +21,8 @@ func (b *bundleArg) extract() ([]goja.Callable, *Error) {
 	var failed *Error
 	ex := vm.rt.Try(func() {
 		for i, h := range vm.engine.hooks {
-			if hooks[i], failed = b.hook(i, h); failed != nil {
+			hooks[i], failed = b.hook(i, h)
+			if failed != nil {
 				return
 			}
 		}
@@ -154,7 +155,7 @@ func (b *bundleArg) unexported(name string) goja.Value {
 			)
 		}
 		return nil
-	case exports || function && b.vm.prog.ESModule:
+	case exports || (function && b.vm.prog.ESModule):
 		b.warn(u.Position, "%s runs as a hook although it is not exported; export or rename it", name)
 	}
 	return v

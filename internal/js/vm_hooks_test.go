@@ -170,7 +170,7 @@ export const install = () => { globalThis.requestHandler = () => {} }`
 				}
 				// "?" stands for warnings that depend on the form.
 				if got := strings.Join(p.Warnings().Messages(), "\n"); tt.warning != "?" &&
-					(!strings.Contains(got, tt.warning) || tt.warning == "" && got != "") {
+					(!strings.Contains(got, tt.warning) || (tt.warning == "" && got != "")) {
 					t.Errorf("%s: warnings %q, want %q", form, got, tt.warning)
 				}
 			}

@@ -42,14 +42,15 @@ func (vm *VM) load(ctx context.Context) error {
 	defer vm.stopRecording()
 	b := &bundleArg{vm: vm}
 	r.start(func(goja.Value, ...goja.Value) (goja.Value, error) { return b.run() }, nil)
-	if !r.done || r.err != nil && r.err.Kind == NeverSettles {
+	if !r.done || (r.err != nil && r.err.Kind == NeverSettles) {
 		r.fail(&Error{
 			Kind:    NeverSettles,
 			Message: "top-level await cannot wait for a timer or for I/O such as fetch; move it into a hook",
 		})
 	}
 	if r.err == nil {
-		if vm.hooks, r.err = b.extract(); r.err != nil {
+		vm.hooks, r.err = b.extract()
+		if r.err != nil {
 			r.fail(r.err)
 		}
 	}
@@ -62,7 +63,8 @@ func (vm *VM) load(ctx context.Context) error {
 		}
 	}
 	if r.err == nil {
-		if vm.abandoned = vm.loop.outstanding(); vm.abandoned {
+		vm.abandoned = vm.loop.outstanding()
+		if vm.abandoned {
 			vm.log.Warn(abandoned, zap.String("module", vm.prog.entry))
 		}
 		return nil

@@ -160,7 +160,8 @@ func (c *converter) spend(node *yaml.Node, n int) error {
 	if c.aliases == 0 && node.Kind != yaml.AliasNode {
 		return nil
 	}
-	if c.aliased += n + 1; c.aliased > maxAliased {
+	c.aliased += n + 1
+	if c.aliased > maxAliased {
 		return wrongAt(node, "the aliases in this file expand to more than %d bytes", maxAliased)
 	}
 	return nil

@@ -25,7 +25,7 @@ func Digest(patterns []string, bundles *npm.Cache) string {
 	}
 	files, err := Reader{MaxSize: MaxExport, Bundles: bundles, SeveralProjects: true}.Read(patterns)
 	objs := files.Resources
-	if err != nil || len(objs) == 0 && len(files.Projects) == 0 {
+	if err != nil || (len(objs) == 0 && len(files.Projects) == 0) {
 		return ""
 	}
 	h := sha256.New()

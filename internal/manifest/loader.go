@@ -71,7 +71,7 @@ func (l *loader) load(f file) {
 		return
 	}
 	trees, err := parse(data)
-	other := isOther(trees) || lookalike.MatchString(filepath.Base(f.name)) && !onlyLists(trees)
+	other := isOther(trees) || (lookalike.MatchString(filepath.Base(f.name)) && !onlyLists(trees))
 	if err != nil { // the file cannot be parsed, so judge by its text
 		other = !namesKind.Match(data)
 	}

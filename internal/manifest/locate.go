@@ -203,7 +203,8 @@ func (p Places) Named(text string) (file string, line int) {
 func (p Places) Of(f lint.Finding) (file string, line, column int) {
 	if problem, ok := strings.CutPrefix(f.Message, "module "+f.Resource.Name+": "); ok {
 		// In the form of an error, which tells modules of different namespaces apart.
-		if file, line, column = p.InCode(resource.Key(f.Resource).String() + ": payload: " + problem); file != "" {
+		file, line, column = p.InCode(resource.Key(f.Resource).String() + ": payload: " + problem)
+		if file != "" {
 			return file, line, column
 		}
 	}

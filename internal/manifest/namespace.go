@@ -47,7 +47,7 @@ func (l *loader) leftBehind() (origin *Resource) {
 	for _, r := range namespaces {
 		name := r.Key().Name
 		// Without -n, the routes would be in default. A single, empty namespace is that of another -n.
-		meantForRoutes := name == resource.DefaultNamespace || len(namespaces) == 1 && !inUse[name]
+		meantForRoutes := name == resource.DefaultNamespace || (len(namespaces) == 1 && !inUse[name])
 		if undescribedRoutes && meantForRoutes {
 			origin = &r
 		} else if inUse[name] {
@@ -123,7 +123,7 @@ func restrictsAccess(obj resource.Object) bool {
 	for _, step := range resource.ListedSteps(holder) {
 		// These steps usually produce the response, so they count only if they are marked as guards.
 		responds := step.Module != "" || step.Policy == "caddy" || step.Policy == "redirect"
-		if step.Guard || !responds && !slices.Contains(neverGuards, step.Policy) {
+		if step.Guard || (!responds && !slices.Contains(neverGuards, step.Policy)) {
 			return true
 		}
 	}

@@ -20,7 +20,8 @@ func parse(text []byte) ([]*yaml.Node, error) {
 	var wrong error
 	if looksLikeJSON {
 		var trees []*yaml.Node
-		if trees, wrong = parseJSON(text); wrong == nil || errors.Is(wrong, errNoNumber) ||
+		trees, wrong = parseJSON(text)
+		if wrong == nil || errors.Is(wrong, errNoNumber) ||
 			errors.Is(wrong, errComment) {
 			return trees, wrong
 		}
@@ -135,7 +136,8 @@ type lines struct {
 }
 
 func (l *lines) at(offset int) int {
-	if offset = min(offset, len(l.text)); offset > l.done {
+	offset = min(offset, len(l.text))
+	if offset > l.done {
 		l.line += bytes.Count(l.text[l.done:offset], []byte("\n"))
 		l.done = offset
 	}

@@ -25,13 +25,14 @@ func lineAt(kind *resource.Kind, node *yaml.Node, path string) int {
 	for i := 0; i+1 < len(node.Content); i += 2 {
 		key := node.Content[i].Value
 		f, ok := kind.FieldByName(fieldOfKey(key))
-		if key == name || ok && f.Name == name { // it may have another spelling
+		if key == name || (ok && f.Name == name) { // it may have another spelling
 			line, node = node.Content[i].Line, node.Content[i+1]
 			break
 		}
 	}
 	for rest != "" {
-		if name, rest = cut(rest); name == "" {
+		name, rest = cut(rest)
+		if name == "" {
 			return line
 		}
 		if node.Kind == yaml.AliasNode {

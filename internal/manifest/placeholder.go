@@ -161,7 +161,7 @@ func (l *loader) valueOf(f *resource.Field, source, name string) (string, error)
 	var value string
 	what := "the environment variable " + name
 	isData := f.Type == "json" && f.Name != useField
-	freeText := isData || !l.reader.uploaded && (f.Name == "tags" || f.Name == useField)
+	freeText := isData || (!l.reader.uploaded && (f.Name == "tags" || f.Name == useField))
 	bare, isList := strings.CutSuffix(name, listSuffix)
 	switch {
 	case freeText && !isList && !l.allows(name):
@@ -188,7 +188,8 @@ func (l *loader) valueOf(f *resource.Field, source, name string) (string, error)
 		return "", fmt.Errorf("{env.%s} is a list, but a single value is needed here; write {env.%s}", name, bare)
 	default:
 		var set bool
-		if value, set = l.reader.Env(name); !set {
+		value, set = l.reader.Env(name)
+		if !set {
 			return "", fmt.Errorf("%s %w", what, errUnset)
 		}
 	}

@@ -88,7 +88,8 @@ func (l *loader) joinProjects() map[string][]string {
 		file, _ := splitPlace(r.Place)
 		id, known := projectOf[file]
 		if !known {
-			if id = l.project.inheritedBy(file); id == "" {
+			id = l.project.inheritedBy(file)
+			if id == "" {
 				l.failAt(r, `the files declare several projects; add the line "project: NAME" to this one too`)
 			}
 			projectOf[file], files[id] = id, append(files[id], file)

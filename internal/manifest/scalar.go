@@ -129,5 +129,5 @@ func numberOf(text string) json.RawMessage {
 
 // isNumber tells whether a text is a number in JSON.
 func isNumber(text string) bool {
-	return text != "" && (text[0] == '-' || text[0] >= '0' && text[0] <= '9') && json.Valid([]byte(text))
+	return text != "" && (text[0] == '-' || (text[0] >= '0' && text[0] <= '9')) && json.Valid([]byte(text))
 }

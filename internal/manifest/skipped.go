@@ -38,7 +38,7 @@ func Unread(patterns []string) (found lint.Findings) {
 		entries, _ := os.ReadDir(dirs[i]) // what cannot be read cannot be applied either
 		for _, e := range entries {
 			irrelevant := e.Name()[0] == '.' || e.Name() == "node_modules"
-			if irrelevant || e.Type().IsRegular() && !Eligible(e.Name()) {
+			if irrelevant || (e.Type().IsRegular() && !Eligible(e.Name())) {
 				continue
 			}
 			name := filepath.Join(dirs[i], e.Name())

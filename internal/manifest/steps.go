@@ -44,7 +44,7 @@ func (l *loader) fillJSON(f *resource.Field, value json.RawMessage) (json.RawMes
 				end++
 			}
 		default:
-			inStep := f.Name == useField && string(open) == "[{" || f.Name == "split" && string(open) == "[{[{"
+			inStep := (f.Name == useField && string(open) == "[{") || (f.Name == "split" && string(open) == "[{[{")
 			token, err = l.fillToken(f, token, inStep && bytes.HasSuffix(out, []byte(`"when":`)))
 		}
 		if err != nil {
@@ -57,7 +57,7 @@ func (l *loader) fillJSON(f *resource.Field, value json.RawMessage) (json.RawMes
 
 // fillToken expands a string, or a variable without quotes, whose value decides its type.
 func (l *loader) fillToken(f *resource.Field, token json.RawMessage, condition bool) (json.RawMessage, error) {
-	if name := variableName(token); token[0] == '{' || name != "" && f.Type == "ints" {
+	if name := variableName(token); token[0] == '{' || (name != "" && f.Type == "ints") {
 		text, err := l.valueOf(f, "env", name)
 		switch {
 		case condition:

@@ -83,7 +83,8 @@ func (l *loader) itemsOf(f *resource.Field, name string, typed bool) ([]byte, er
 	}
 	var items [][]byte
 	for item := range strings.SplitSeq(value, ",") {
-		switch item = strings.TrimSpace(item); {
+		item = strings.TrimSpace(item)
+		switch {
 		case item == "":
 			return nil, malformed
 		case typed:

@@ -178,7 +178,8 @@ routes: [{name: r, paths: [/*], service: s, public: true, use: [%s]}, %s]
 			return &resource.Namespace{Name: "staging", Use: []byte(`[{"ip":{}}]`)}, nil
 		})
 		_, lost, _ := strings.Cut(fmt.Sprint(err), "namespace default: ")
-		if lost, _, _ = strings.Cut(lost, ";"); lost != c.lost || len(files.Warnings) != 1 {
+		lost, _, _ = strings.Cut(lost, ";")
+		if lost != c.lost || len(files.Warnings) != 1 {
 			t.Errorf("%+v: %v, with %v", c, err, files.Warnings)
 		}
 	}

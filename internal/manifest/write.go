@@ -190,7 +190,7 @@ func (e *Encoder) fields(kind *resource.Kind, obj resource.Object) ([]member, er
 	for _, f := range kind.Fields {
 		m := member{f.Name, given[f.Name]}
 		needed := f.Required || slices.Contains(keys, f.Name) || f.Value(obj) == resource.Off
-		if m.value == nil || !needed && bytes.Equal(m.value, e.defaults[f.Name]) {
+		if m.value == nil || (!needed && bytes.Equal(m.value, e.defaults[f.Name])) {
 			continue
 		}
 		switch {

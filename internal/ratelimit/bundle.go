@@ -20,7 +20,7 @@ func (l *Limiter) newBundler(cluster Cluster, send func(message []byte) error) *
 }
 
 func (b *bundler) add(message []byte) error {
-	fits := b.level >= levelSums || b.level >= levelBundles && kind(message[0]) == totalParts
+	fits := b.level >= levelSums || (b.level >= levelBundles && kind(message[0]) == totalParts)
 	if !fits {
 		return b.send(message)
 	}

@@ -45,7 +45,7 @@ func LoadCalendar(unit, zone string) (*Calendar, error) {
 		return c.(*Calendar), nil
 	}
 	location, err := time.LoadLocation(zone)
-	sameOnAllNodes := zone == "" || zone != "Local" && zoneName.MatchString(zone)
+	sameOnAllNodes := zone == "" || (zone != "Local" && zoneName.MatchString(zone))
 	if err != nil || !sameOnAllNodes {
 		return nil, fmt.Errorf("must be an IANA time zone such as Europe/Berlin, not %.100q", zone)
 	}

@@ -35,10 +35,12 @@ func TestCalendar(t *testing.T) {
 					t.Errorf("at the start: %+v, length %s, want %s", d, calendar.Length(), end.Sub(start))
 				}
 				time.Sleep(time.Until(end) - 1)
-				if l = restarted(t, l); l.Take(key, rule).Pass {
+				l = restarted(t, l)
+				if l.Take(key, rule).Pass {
 					t.Error("a second request passes at the end")
 				}
-				if time.Sleep(time.Nanosecond); !l.Take(key, rule).Pass {
+				time.Sleep(time.Nanosecond)
+				if !l.Take(key, rule).Pass {
 					t.Error("no request passes in the next period")
 				}
 				time.Sleep(33 * 24 * time.Hour)

@@ -87,7 +87,7 @@ func (s *simulation) knownAt(p passed, node int) time.Duration {
 		return p.at
 	case s.silent && p.node == s.away && p.at < s.from && p.at+known > s.from:
 		return never // it had no time to tell anybody
-	case !touched || p.at+known <= s.from && s.now() < s.until:
+	case !touched || (p.at+known <= s.from && s.now() < s.until):
 		return p.at + known
 	case s.until == never:
 		return never

@@ -145,8 +145,10 @@ func (c *counter) idle(now int64) bool {
 func (c *counter) decide(q *Claim, also *tally, periodLeft time.Duration, now int64) (d Decision) {
 	r, cost := &q.Rule, uint64(q.Cost)
 	bucket := c.expires == 0 && (q.Mode == Count || q.Mode == Peek)
-	if c.move(now); q.Mode == Charge {
-		if c.excess += q.Excess; c.excess >= Million {
+	c.move(now)
+	if q.Mode == Charge {
+		c.excess += q.Excess
+		if c.excess >= Million {
 			c.excess -= Million
 			cost--
 		}
@@ -160,7 +162,7 @@ func (c *counter) decide(q *Claim, also *tally, periodLeft time.Duration, now in
 		c.setPace(r.pace, now)
 	}
 	used := c.used() + also.sum
-	withinBurst := !bucket || cost <= r.burst && c.full-now <= int64(r.burst-cost)*r.pace
+	withinBurst := !bucket || (cost <= r.burst && c.full-now <= int64(r.burst-cost)*r.pace)
 	d.Pass = used+cost <= r.limit && withinBurst
 	if d.Pass && q.Mode == Count {
 		c.own.total += cost
@@ -258,7 +260,8 @@ func (c *counter) hear(from *header, t *told, at, before, now int64) {
 			heard.add(c.newest-back, uint64(n))
 		}
 	}
-	if known.total, known.sum = t.total, heard.sum; known.inPart != nil {
+	known.total, known.sum = t.total, heard.sum
+	if known.inPart != nil {
 		*known.inPart = heard.inPart
 	}
 	if t.pace < c.pace || c.unsent <= 0 {

@@ -18,7 +18,8 @@ func (l *Limiter) HandOver(ctx context.Context, cluster Cluster) error {
 	for i, name := range names {
 		wg.Go(func() {
 			b := l.newBundler(cluster, func(message []byte) error { return cluster.Tell(ctx, name, message) })
-			if failures[i] = b.finish(l.totals.encode(b.add, partsOf(l.id))); failures[i] == nil {
+			failures[i] = b.finish(l.totals.encode(b.add, partsOf(l.id)))
+			if failures[i] == nil {
 				_ = l.handOverRest(b) // without the farewell, the receiver's reports name this node as missing
 			}
 		})

@@ -18,7 +18,8 @@ func (heirs) Others() []string { return []string{"silent", "up"} }
 func (h heirs) Level() int     { return h.level }
 
 func (h heirs) Tell(ctx context.Context, to string, message []byte) error {
-	if time.Sleep(10 * time.Millisecond); to == "silent" || ctx.Err() != nil {
+	time.Sleep(10 * time.Millisecond)
+	if to == "silent" || ctx.Err() != nil {
 		<-ctx.Done()
 		return ctx.Err()
 	}
@@ -43,7 +44,8 @@ func TestHandOver(t *testing.T) {
 				if err := l.HandOver(ctx, next); err != nil || next.up.HasHandedOver("edge") != upgraded {
 					t.Errorf("node %d: %v; handed over: %t", i, err, next.up.HasHandedOver("edge"))
 				}
-				if cancel(); l.HandOver(ctx, next) == nil {
+				cancel()
+				if l.HandOver(ctx, next) == nil {
 					t.Error("no error, although no node has taken the totals")
 				}
 				l = next.up

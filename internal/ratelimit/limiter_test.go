@@ -22,7 +22,8 @@ func TestWindow(t *testing.T) {
 				d := l.Take(key, rule)
 				if !d.Pass {
 					time.Sleep(d.More)
-					if d = l.Take(key, rule); !d.Pass {
+					d = l.Take(key, rule)
+					if !d.Pass {
 						t.Fatalf("seed %d: refused at the time that it was told", seed)
 					}
 				}

@@ -20,7 +20,7 @@ func (l *Limiter) SkipOwnersWhile(older func() bool) { l.skipOwners.Store(&older
 
 // AddOwner records that some IDs belong to a user.
 func (l *Limiter) AddOwner(namespace, user string, ids []string) {
-	if skip := l.skipOwners.Load(); len(ids) == 0 || skip != nil && (*skip)() {
+	if skip := l.skipOwners.Load(); len(ids) == 0 || (skip != nil && (*skip)()) {
 		return
 	}
 	for _, id := range ids {

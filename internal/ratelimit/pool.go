@@ -72,7 +72,8 @@ type list struct {
 }
 
 func (l *list) push(c *counter) {
-	if c.older, c.newer = l.newest, nil; l.newest != nil {
+	c.older, c.newer = l.newest, nil
+	if l.newest != nil {
 		l.newest.newer = c
 	} else {
 		l.oldest = c
@@ -114,8 +115,11 @@ func (s *shard) counter(key Key, length, expires int64, pool Pool, now int64) *c
 		c = newCounter(key, length, expires, now)
 		c.own.total, s.counters[key] = s.total, c
 		s.makeRoom(pool, now)
-	} else if s.pools[c.pool].unlink(c); c.pool != pool {
-		s.makeRoom(pool, now)
+	} else {
+		s.pools[c.pool].unlink(c)
+		if c.pool != pool {
+			s.makeRoom(pool, now)
+		}
 	}
 	c.pool = pool
 	s.pools[pool].push(c)
@@ -135,7 +139,7 @@ func (s *shard) makeRoom(pool Pool, now int64) {
 		s.remove(l.oldest)
 	}
 	// Finished counters can also be newer than one with a longer window.
-	if l.size > 2*l.live || l.size >= pool.capacity() && now-l.swept > int64(10*time.Second) {
+	if l.size > 2*l.live || (l.size >= pool.capacity() && now-l.swept > int64(10*time.Second)) {
 		for c := l.oldest; c != nil; c = c.newer {
 			if c.idle(now) {
 				s.remove(c)

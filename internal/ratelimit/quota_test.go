@@ -161,7 +161,8 @@ func TestCostWait(t *testing.T) {
 				if d := l.Decide(&q); !d.Pass {
 					time.Sleep(d.More - 1)
 					early := l.Decide(&q).Pass
-					if time.Sleep(time.Nanosecond); early || !l.Decide(&q).Pass {
+					time.Sleep(time.Nanosecond)
+					if early || !l.Decide(&q).Pass {
 						t.Fatalf("cost %d with burst %d: the wait %s is wrong", q.Cost, burst, d.More)
 					}
 				}
@@ -209,7 +210,8 @@ func TestMixed(t *testing.T) {
 		l.changes(func(message []byte) { _ = check(message) })
 		_, _ = l.everything(check), l.save(path)
 		saved, _ := os.ReadFile(path)
-		if _ = check(saved[9:]); len(saved) != 9+int(saved[8]) {
+		_ = check(saved[9:])
+		if len(saved) != 9+int(saved[8]) {
 			t.Errorf("the file has several messages: %x", saved)
 		}
 
@@ -221,7 +223,8 @@ func TestMixed(t *testing.T) {
 		if joined.Take(key, daily.Rule(1)).Pass || !slices.Equal(joined.AppendPositions(nil, key), []string{"first"}) {
 			t.Error("a node that joins after the upgrade lacks a count or the position")
 		}
-		if time.Sleep(3 * time.Hour); joined.HasPositions() {
+		time.Sleep(3 * time.Hour)
+		if joined.HasPositions() {
 			t.Error("the position outlives its counts")
 		}
 	})

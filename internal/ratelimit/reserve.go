@@ -70,7 +70,8 @@ func (all *reservations) release(amounts map[Key]int64) {
 			close(r.released)
 			r.released = nil
 		}
-		if r.amount -= amount; r.amount == 0 {
+		r.amount -= amount
+		if r.amount == 0 {
 			delete(all.keys, key)
 		}
 	}

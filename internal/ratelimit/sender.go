@@ -63,7 +63,7 @@ func (s sender) send(message []byte) error {
 	k, id := kind(message[0]), s.id.Load()
 	lacksTotals := id != 0 && !keepsTotals(id)
 	// Older releases reject these, and get them after the upgrade. From levelSums on, sums are inside bundles.
-	if k == totalSums || k == totalParts && lacksTotals {
+	if k == totalSums || (k == totalParts && lacksTotals) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, timeout*time.Duration(1+len(message)/slowBytes))

@@ -162,7 +162,8 @@ func (l *Limiter) changes(tell func(message []byte)) {
 		s.mu.Lock()
 		for _, key := range s.news {
 			if c := s.counters[key]; c != nil && c.queued {
-				if c.move(l.now()); k != legacy || c.fitsLegacy() {
+				c.move(l.now())
+				if k != legacy || c.fitsLegacy() {
 					message = c.appendTally(message, &c.own)
 				}
 				c.queued, c.exposed, c.unsent = false, false, 0
@@ -170,7 +171,7 @@ func (l *Limiter) changes(tell func(message []byte)) {
 		}
 		s.news = s.news[:0]
 		s.mu.Unlock()
-		if len(message) >= maxMessage || i == shards-1 && len(message) > headerSize {
+		if len(message) >= maxMessage || (i == shards-1 && len(message) > headerSize) {
 			tell(message)
 			message = newMessage(k, l.id)
 		}

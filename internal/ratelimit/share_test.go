@@ -155,7 +155,8 @@ func TestSharingKeepsUp(t *testing.T) {
 					}
 					serve(a, "ada", strconv.Itoa(random.IntN(5)))
 					checks.Go(func() {
-						if time.Sleep(time.Second); served(b, "ada") <= count {
+						time.Sleep(time.Second)
+						if served(b, "ada") <= count {
 							t.Errorf("a second after request %d, the peer knows of %d", count+1, served(b, "ada"))
 						}
 					})
@@ -175,14 +176,16 @@ func TestEdgeComesAndGoes(t *testing.T) {
 		n.join("b", New())
 		time.Sleep(learned)
 		kill := n.join("edge", edge)
-		if time.Sleep(time.Second); served(edge, "history") != 100 {
+		time.Sleep(time.Second)
+		if served(edge, "history") != 100 {
 			t.Errorf("the edge knows of %d requests, want 100", served(edge, "history"))
 		}
 		serve(edge, "ada", "")
 		time.Sleep(learned)
 		n.bytes.Store(0)
 		kill()
-		if time.Sleep(learned); n.bytes.Load() == 0 || n.bytes.Load() > 500 {
+		time.Sleep(learned)
+		if n.bytes.Load() == 0 || n.bytes.Load() > 500 {
 			t.Errorf("the departure has moved %d bytes, want only the edge's counts", n.bytes.Load())
 		}
 	})

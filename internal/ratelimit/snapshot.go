@@ -52,7 +52,7 @@ func (l *Limiter) snapshot(k kind, of uint64, selected func(*counter) bool, tell
 				return
 			}
 			counted := c.own.sum > 0 || c.refunded
-			if counted && wanted(l.id) || c.reset != 0 { // any process may have made the reset
+			if (counted && wanted(l.id)) || c.reset != 0 { // any process may have made the reset
 				c.exposed = c.queued
 				add(l.id, c, c.own)
 			}

@@ -185,7 +185,8 @@ func (t *total) part(id uint64) *totalPart {
 func (t *total) setTerms(part *totalPart, at int64, a allowance) bool {
 	before := part.terms
 	same := func(p totalPart) bool { return p.allowance != nil && *p.allowance == a }
-	if part.at = at; same(*part) {
+	part.at = at
+	if same(*part) {
 		return part.terms != before
 	}
 	if i := slices.IndexFunc(t.parts, same); i >= 0 {

@@ -47,7 +47,8 @@ func TestTotalsRetention(t *testing.T) {
 			wantTotals(t, l, true, map[string]int64{"ada": 1 << 40})
 			wantTotals(t, l, false, map[string]int64{})
 			time.Sleep(5 * 24 * time.Hour)
-			if wantTotals(t, l, true, map[string]int64{}); l.totals.ofUsers.Load() != 0 {
+			wantTotals(t, l, true, map[string]int64{})
+			if l.totals.ofUsers.Load() != 0 {
 				t.Errorf("the total of a %s in %q is still there", calendar.unit, zone)
 			}
 		})

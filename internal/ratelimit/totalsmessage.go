@@ -37,7 +37,8 @@ func (e *totalsEncoder) add(key totalKey, part *totalPart) {
 	}
 	message := appendPart(before, key, part)
 	e.size += len(message) - len(before)
-	if e.open[part.id] = message; len(message) >= maxPiece {
+	e.open[part.id] = message
+	if len(message) >= maxPiece {
 		e.full = append(e.full, message)
 		delete(e.open, part.id)
 	}
@@ -96,7 +97,8 @@ func readPart(m *reader) (key totalKey, part totalPart) {
 	for _, n := range part.fields() {
 		*n = int64(m.number(1 << 62))
 	}
-	if m.failed = m.failed || !IsPeriod(key.Window); m.failed {
+	m.failed = m.failed || !IsPeriod(key.Window)
+	if m.failed {
 		return key, part
 	}
 	var err error

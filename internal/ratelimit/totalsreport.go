@@ -58,7 +58,7 @@ func (s Span) in(c *Calendar, now time.Time) Period {
 
 // needs reports whether a total can be in the report, or reveal a gap in it.
 func (s Span) needs(key *totalKey, now time.Time) bool {
-	return !key.old(now) || key.date == s.date() && !key.expired(now)
+	return !key.old(now) || (key.date == s.date() && !key.expired(now))
 }
 
 // Totals lists the totals of a namespace, in no order. gaps are the reasons why they are unfit for an invoice.
@@ -70,7 +70,7 @@ func (l *Limiter) Totals(namespace string, now time.Time, span Span) (all []Tota
 			if key.namespace != namespace || !span.needs(&key, now) {
 				continue
 			}
-			hasUsers = hasUsers || key.User != "" && key.Window == "month"
+			hasUsers = hasUsers || (key.User != "" && key.Window == "month")
 			last := slices.MaxFunc(t.counted(), byTime)
 			if _, known := periods[last.calendar]; !known {
 				periods[last.calendar] = span.in(last.calendar, now)
@@ -133,7 +133,8 @@ func (s Span) gaps(periods map[*Calendar]Period, hasUsers bool, now time.Time) (
 	if len(months) == 0 && len(periods) > 0 {
 		gaps = append(gaps, "a month has no rows for daily and weekly quotas: use the period current or previous")
 	}
-	if end = cmp.Or(end, time.Unix(s.date(), 0)); end.After(now) {
+	end = cmp.Or(end, time.Unix(s.date(), 0))
+	if end.After(now) {
 		gaps = append(gaps, "the month is still open: repeat the report after "+end.UTC().Format(time.RFC3339))
 	}
 	if month := (totalKey{Item: Item{Window: "month"}, date: s.date()}); hasUsers && month.old(now) {

@@ -97,7 +97,8 @@ func sumByPlan(parts []totalPart) (sums []totalPart) {
 		if i < 0 {
 			i, sums = len(sums), append(sums, totalPart{terms: part.terms})
 		}
-		if sums[i].add(part.Amounts); part.at >= sums[i].at {
+		sums[i].add(part.Amounts)
+		if part.at >= sums[i].at {
 			sums[i].terms = part.terms
 		}
 	}

@@ -110,7 +110,8 @@ func TestSealingChangesNoReport(t *testing.T) {
 				}
 				time.Sleep(time.Second)
 				for i, kill := range kills {
-					if kill(); complete {
+					kill()
+					if complete {
 						wantReports(t, present[i], monthlyReports(reference))
 					}
 				}
@@ -133,7 +134,8 @@ func TestSealingWaitsForRestore(t *testing.T) {
 			l.totals.sealIfDue()
 		}
 		time.Sleep(sealDelay)
-		if l.totals.sealIfDue(); oldParts(l) > 0 {
+		l.totals.sealIfDue()
+		if oldParts(l) > 0 {
 			t.Error("the restored parts are not sealed")
 		}
 		wantReports(t, l, monthlyReports(source))

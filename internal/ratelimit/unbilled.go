@@ -19,7 +19,8 @@ func (u *unbilled) add(server *http.Server, n int) {
 	if u.byServer == nil {
 		u.byServer = map[*http.Server]int{}
 	}
-	if u.byServer[server] += n; u.byServer[server] == 0 {
+	u.byServer[server] += n
+	if u.byServer[server] == 0 {
 		delete(u.byServer, server)
 	}
 }

@@ -80,7 +80,7 @@ func (l *Limiter) addPosition(limit Key, p position) {
 // HasPositions reports whether any limit may have counts by position.
 func (l *Limiter) HasPositions() bool {
 	until := l.upgrade.until.Load()
-	return l.Mixed() || until != 0 && l.now() < until
+	return l.Mixed() || (until != 0 && l.now() < until)
 }
 
 // AppendPositions appends the IDs of the steps under which a limit may have counts.

@@ -168,7 +168,8 @@ func (l *Limiter) modelMessages() (messages [][]byte) {
 	l.models.mu.Lock()
 	defer l.models.mu.Unlock()
 	for namespace, names := range l.models.expires {
-		if prune(names, now); len(names) == 0 {
+		prune(names, now)
+		if len(names) == 0 {
 			delete(l.models.expires, namespace)
 			continue
 		}

@@ -110,7 +110,8 @@ func TestPreviousPeriod(t *testing.T) {
 					t.Errorf("at %s, last month's usage is %v", at, got)
 				}
 			}
-			if restartAt(next.End.Add(3 * MaxWindow)); l.Stats()[Users].Counters+len(l.Models("a")) != 0 {
+			restartAt(next.End.Add(3 * MaxWindow))
+			if l.Stats()[Users].Counters+len(l.Models("a")) != 0 {
 				t.Errorf("months later, there are %v and %v", l.Stats(), l.Models("a"))
 			}
 		})
@@ -143,7 +144,8 @@ func TestOwners(t *testing.T) {
 				t.Errorf("node %d has the counters %v", i, node.Stats())
 			}
 		}
-		if time.Sleep(ownerWindow); l.OwnedByOther("a", "id", "bob") {
+		time.Sleep(ownerWindow)
+		if l.OwnedByOther("a", "id", "bob") {
 			t.Error("the owner has not expired")
 		}
 	})

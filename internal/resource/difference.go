@@ -45,7 +45,7 @@ func Differences(before, after Object) ([]Difference, error) {
 			continue
 		}
 		d := Difference{Field: f.Name}
-		if _, module := after.(*Module); !f.Quiet || module && f.Name == "limits" { // which are only numbers
+		if _, module := after.(*Module); !f.Quiet || (module && f.Name == "limits") { // which are only numbers
 			d.Old, d.New = was, is
 		} else if text, file := a.([]byte); file && !f.Secret && len(text) > 0 && len(b.([]byte)) > 0 {
 			d.Lines = codeDifference(text, b.([]byte))

@@ -50,7 +50,8 @@ func fieldDetails(name string, before, after json.RawMessage) []Difference {
 
 // valueDetails compares objects by member, and lists of objects by item. path has the names of the members in at.
 func valueDetails(at string, path []string, before, after json.RawMessage) (all []Difference) {
-	if before, after = orNull(before), orNull(after); bytes.Equal(before, after) {
+	before, after = orNull(before), orNull(after)
+	if bytes.Equal(before, after) {
 		return nil
 	}
 	var was, is map[string]json.RawMessage

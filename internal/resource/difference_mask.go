@@ -114,7 +114,8 @@ func maskDirectives(text string) string {
 	lines, inBlock := strings.Split(text, "\n"), false
 	for i, line := range lines {
 		content := strings.TrimSpace(line)
-		if inBlock = inBlock && content != "}"; inBlock && content != "" {
+		inBlock = inBlock && content != "}"
+		if inBlock && content != "" {
 			lines[i] = strings.Replace(line, content, Redacted, 1)
 			continue
 		}

@@ -30,7 +30,7 @@ func (t Template) Mask(differences []Difference) []Difference {
 			continue
 		}
 		at, path, written := t.find(d.Field)
-		if removed && at == d.Field || credentialPath(path) || !strings.Contains(written, variablePrefix) {
+		if (removed && at == d.Field) || credentialPath(path) || !strings.Contains(written, variablePrefix) {
 			continue
 		}
 		all[i] = maskedDifference(at, path, orNull(nil), json.RawMessage(written))

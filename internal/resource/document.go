@@ -122,4 +122,4 @@ func checkID(id string) error {
 }
 
 // isControl tells the C0 and C1 control characters and DEL.
-func isControl(r rune) bool { return r < ' ' || r >= 0x7f && r < 0xa0 }
+func isControl(r rune) bool { return r < ' ' || (r >= 0x7f && r < 0xa0) }

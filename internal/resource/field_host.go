@@ -112,7 +112,7 @@ func (p *HostPattern) toASCII() error {
 	}
 	labels := strings.Split(p.Text, ".")
 	leading, trailing := p.Form == HostSuffix || p.Form == HostInfix, p.Form == HostPrefix || p.Form == HostInfix
-	if leading && !ascii(labels[0]) || trailing && !ascii(labels[len(labels)-1]) {
+	if (leading && !ascii(labels[0])) || (trailing && !ascii(labels[len(labels)-1])) {
 		return errors.New("must have a dot or ASCII next to the *, since hosts are sent in punycode")
 	}
 	text, err := hostNames.ToASCII(p.Text)
@@ -200,7 +200,7 @@ func NormalHost(header string) (normal string, ok bool) {
 	if colon := strings.LastIndexByte(header, ':'); colon > strings.LastIndexByte(header, ']') {
 		host, port = header[:colon], header[colon:]
 	}
-	if len(host) > MaxHost+1 || len(port) > 1 && strings.Trim(port[1:], "0123456789") != "" {
+	if len(host) > MaxHost+1 || (len(port) > 1 && strings.Trim(port[1:], "0123456789") != "") {
 		return "", false
 	}
 	var canonical string
@@ -220,7 +220,7 @@ func NormalHost(header string) (normal string, ok bool) {
 		last := byte('.')
 		for _, c := range []byte(canonical) {
 			emptyLabel := c == '.' && last == '.'
-			allowed := c >= 'a' && c <= 'z' || c >= '0' && c <= '9' || c == '.' || c == '-' || c == '_'
+			allowed := (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '.' || c == '-' || c == '_'
 			if emptyLabel || !allowed {
 				return "", false
 			}

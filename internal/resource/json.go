@@ -85,7 +85,8 @@ func depthExceeds(data []byte, limit int) bool {
 			inString = !inString
 		case inString:
 		case c == '{' || c == '[':
-			if depth++; depth > limit {
+			depth++
+			if depth > limit {
 				return true
 			}
 		case c == '}' || c == ']':
@@ -105,13 +106,13 @@ func hasHugeNumber(data []byte) bool {
 		case c == '"':
 			inString = !inString
 		case inString:
-		case c == '-' || c >= '0' && c <= '9':
+		case c == '-' || (c >= '0' && c <= '9'):
 			number := data[i:]
 			if end := bytes.IndexAny(number, ",]} \t\r\n"); end >= 0 {
 				number = number[:end]
 			}
 			e := bytes.IndexAny(number, "eE")
-			if len(number) > maxNumber || e >= 0 && len(bytes.TrimLeft(number[e+1:], "+-0")) > maxExponent {
+			if len(number) > maxNumber || (e >= 0 && len(bytes.TrimLeft(number[e+1:], "+-0")) > maxExponent) {
 				return true
 			}
 			i += len(number) - 1

@@ -88,7 +88,7 @@ func (k *Kind) LevelOf(data []byte) int {
 				level = max(level, levelOrigin)
 			}
 			level = max(level, policyinfo.TraitsOf(step.Policy, step.Options).Level)
-			if step.Module != "" && k.Name != "route" || PathParams(step.When) != nil {
+			if (step.Module != "" && k.Name != "route") || PathParams(step.When) != nil {
 				level = max(level, levelRoutes)
 			}
 			if step.hasGuardField || RepeatCount.MatchString(step.When) {

@@ -84,7 +84,8 @@ func (m *Module) Validate() error {
 	}
 	errs = append(errs, checkEnum("moduleType", &m.Type, "must be typescript or javascript", TypeScript, JavaScript))
 	errs = append(errs, CheckEdition(m.Edition))
-	if m.Schedule = schedule.Portable(strings.TrimSpace(m.Schedule)); m.Schedule != "" {
+	m.Schedule = schedule.Portable(strings.TrimSpace(m.Schedule))
+	if m.Schedule != "" {
 		if _, err := schedule.Parse(m.Schedule); err != nil {
 			errs = append(errs, Invalid(
 				"schedule",

@@ -6,7 +6,8 @@ import "strings"
 const MaxHostPaths = 2048
 
 func (r *Route) checkHosts() (errs []error) {
-	if r.Hosts = unique(r.Hosts); len(r.Hosts) == 0 {
+	r.Hosts = unique(r.Hosts)
+	if len(r.Hosts) == 0 {
 		r.Hosts = nil
 	}
 	if len(r.Hosts)*max(len(r.Paths), 1) > MaxHostPaths {

@@ -59,7 +59,7 @@ func isToken(s string) bool { return len(s) <= maxMethod && httpguts.ValidHeader
 
 // AnyMethod tells that the route answers every method.
 func (r *Route) AnyMethod() bool {
-	return len(r.Methods) == 1 && r.Methods[0] == "*" || r.Methods == nil
+	return (len(r.Methods) == 1 && r.Methods[0] == "*") || r.Methods == nil
 }
 
 // Answers tells that the route answers a method.

@@ -108,13 +108,15 @@ func patternShape(pattern string) string {
 		c := pattern[i]
 		switch {
 		case c == '{':
-			if depth++; depth == 1 {
+			depth++
+			if depth == 1 {
 				b.WriteByte(c)
 				name = true
 				continue
 			}
 		case c == '}':
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				name = false
 			}
 		case c == ':' && depth == 1:

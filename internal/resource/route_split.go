@@ -119,7 +119,8 @@ func (r *Route) checkSplit() []error {
 	total := 0
 	for i, entry := range r.splitEntries() {
 		at := index("split", i)
-		if total += entry.Weight; written[i].(map[string]any)["weight"] == nil {
+		total += entry.Weight
+		if written[i].(map[string]any)["weight"] == nil {
 			errs = append(errs, one(at+".weight", "is required")...)
 		}
 		errs = append(errs, entry.check(at)...)

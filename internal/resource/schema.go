@@ -179,7 +179,7 @@ func tightenFormat(s *jsonschema.Schema, request bool) {
 		asciiOnly := strings.HasPrefix(format.Name, "uri") // unlike an IRI
 		invalid = func(text string) bool {
 			return strings.ContainsFunc(text, func(c rune) bool {
-				return c <= ' ' || strings.ContainsRune("\"<>\\^`{|}\x7f", c) || c > 0x7f && asciiOnly
+				return c <= ' ' || strings.ContainsRune("\"<>\\^`{|}\x7f", c) || (c > 0x7f && asciiOnly)
 			})
 		}
 	default:

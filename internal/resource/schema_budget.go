@@ -22,7 +22,8 @@ type costBudget struct{ left int }
 
 // spend takes n steps for a regular expression, or "" for something else.
 func (s *costBudget) spend(n int, pattern string) {
-	if s.left -= n; s.left < 0 {
+	s.left -= n
+	if s.left < 0 {
 		panic(&spentError{pattern})
 	}
 }

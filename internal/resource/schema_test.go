@@ -366,7 +366,7 @@ func TestHostileSchemas(t *testing.T) {
 			}
 			err := c.Check(d)
 			t.Logf("compiled in %s, checked in %s", compiled, time.Since(begin)-compiled)
-			if tt.want == "" && err != nil || tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)) {
+			if (tt.want == "" && err != nil) || (tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want))) {
 				t.Errorf("%.300v, want %q", err, tt.want)
 			}
 		})

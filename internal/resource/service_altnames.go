@@ -19,7 +19,8 @@ var dnsAltName = regexp.MustCompile(`^(\*\.)?[\w-]+(\.[\w-]+)*$`)
 // checkAltNames validates `subjectAltNames`.
 func (s *Service) checkAltNames() (errs []error) {
 	const field = "subjectAltNames"
-	if s.SubjectAltNames = unique(s.SubjectAltNames); len(s.SubjectAltNames) == 0 {
+	s.SubjectAltNames = unique(s.SubjectAltNames)
+	if len(s.SubjectAltNames) == 0 {
 		return nil
 	}
 	var proxy struct {
@@ -43,7 +44,7 @@ func (s *Service) checkAltNames() (errs []error) {
 	for i, name := range s.SubjectAltNames {
 		u, err := url.Parse(name)
 		isURI := err == nil && u.Scheme != "" && !validPort(u.Opaque+u.Host+u.Path) && !strings.Contains(name, " ")
-		if len(name) > maxAltNameLength || !isURI && !dnsAltName.MatchString(name) {
+		if len(name) > maxAltNameLength || (!isURI && !dnsAltName.MatchString(name)) {
 			errs = append(errs, Invalid(
 				index(field, i), name, "must be a DNS name, or a URI such as spiffe://example.org/orders",
 			))

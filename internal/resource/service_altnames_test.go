@@ -22,7 +22,7 @@ func TestSubjectAltNames(t *testing.T) {
 		if err := json.Unmarshal([]byte("{"+fields+"}"), &s); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.Validate(); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if err := s.Validate(); (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: got %v, want %q", fields, err, want)
 		}
 	}

@@ -41,7 +41,7 @@ func (c Credential) HeaderName() string {
 // HeaderValue returns the header's value for the value of the secret. The error completes "the secret …".
 func (c Credential) HeaderValue(secret string) (string, error) {
 	value := strings.TrimSpace(strings.TrimPrefix(secret, "\ufeff")) // as editors save a file
-	if value == "" || strings.ContainsFunc(value, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }) {
+	if value == "" || strings.ContainsFunc(value, func(r rune) bool { return (r < ' ' && r != '\t') || r == 0x7f }) {
 		return "", errors.New("must have one line without control characters")
 	}
 	if c.Header == "" {

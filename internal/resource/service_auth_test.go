@@ -39,7 +39,7 @@ func TestServiceResilienceFields(t *testing.T) {
 		for _, wrong := range FieldErrors(err) {
 			got = append(got, wrong.Field)
 		}
-		if strings.Join(got, " ") != want || err != nil && (want == "" || strings.Contains(err.Error(), "planted")) {
+		if strings.Join(got, " ") != want || (err != nil && (want == "" || strings.Contains(err.Error(), "planted"))) {
 			t.Errorf("%s: %v, want an error for %q that quotes no secret", members, err, want)
 		}
 		if err != nil {

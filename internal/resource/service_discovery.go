@@ -30,7 +30,8 @@ func (s *Service) checkDiscovery() (errs []error) {
 		if _, err := netip.ParseAddr(u.Hostname()); err == nil {
 			continue
 		}
-		if names++; s.Discovery == DiscoverySRV && u.Port() != "" {
+		names++
+		if s.Discovery == DiscoverySRV && u.Port() != "" {
 			errs = append(errs, Invalid(
 				index("urls", i), raw, "must not have a port with discovery srv: the SRV records supply it",
 			))

@@ -25,7 +25,8 @@ func InstanceAddresses(field string, addresses []string) ([]string, error) {
 	var errs []error
 	all := make([]string, len(addresses))
 	for i, text := range addresses {
-		if all[i] = canonicalAddress(text); all[i] == "" {
+		all[i] = canonicalAddress(text)
+		if all[i] == "" {
 			errs = append(errs, Invalid(
 				index(field, i), text, "must be a host and a port without a scheme, such as 10.0.0.1:8080",
 			))

@@ -253,7 +253,7 @@ func plain(s string) string {
 	switch {
 	case strings.ContainsAny(s, "{}"):
 		return "must not have placeholders or braces"
-	case strings.ContainsFunc(s, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }):
+	case strings.ContainsFunc(s, func(r rune) bool { return (r < ' ' && r != '\t') || r == 0x7f }):
 		return "must not have control characters"
 	}
 	return ""

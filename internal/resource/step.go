@@ -322,12 +322,14 @@ func (step *Step) readModule(at string, module json.RawMessage, members map[stri
 		errs = append(errs, err)
 	}
 	if origin, ok := members["origin"]; ok {
-		if step.hasOriginField = true; json.Unmarshal(origin, &step.Origin) != nil {
+		step.hasOriginField = true
+		if json.Unmarshal(origin, &step.Origin) != nil {
 			errs = append(errs, one(at+".origin", "must be true or false")...)
 		}
 	}
 	if serves, ok := members["servesRefused"]; ok {
-		if step.hasServesField = true; json.Unmarshal(serves, &step.ServesRefused) != nil {
+		step.hasServesField = true
+		if json.Unmarshal(serves, &step.ServesRefused) != nil {
 			errs = append(errs, one(at+".servesRefused", "must be true or false")...)
 		}
 	}

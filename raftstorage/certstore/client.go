@@ -125,7 +125,8 @@ func (c *Client) Unlock(ctx context.Context, name string) error {
 		return nil
 	}
 	lock := locks[0]
-	if c.locks[name] = locks[1:]; len(locks) == 1 {
+	c.locks[name] = locks[1:]
+	if len(locks) == 1 {
 		delete(c.locks, name)
 	}
 	c.mu.Unlock()

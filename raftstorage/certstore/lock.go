@@ -140,7 +140,8 @@ func (h *held) take(name string) *raftstorage.Lock {
 		return nil
 	}
 	k := locks[0]
-	if locks = slices.Delete(locks, 0, 1); len(locks) == 0 {
+	locks = slices.Delete(locks, 0, 1)
+	if len(locks) == 0 {
 		delete(h.byName, name)
 	} else {
 		h.byName[name] = locks

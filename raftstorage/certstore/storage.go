@@ -237,7 +237,8 @@ func (s *Storage) deletions(ctx context.Context, name string) (ops []state.Op, e
 			if err != nil {
 				return err
 			}
-			if ops = append(ops, state.Delete(rec.Key, present)); len(ops) == deleteAtOnce {
+			ops = append(ops, state.Delete(rec.Key, present))
+			if len(ops) == deleteAtOnce {
 				break
 			}
 		}

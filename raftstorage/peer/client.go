@@ -91,7 +91,7 @@ func (c *client) reserve(ctx context.Context, address string) (*link, error) {
 		if l.err != nil {
 			return nil, l.err
 		}
-		if l.conn.Reserve() == nil || l.conn.Err() == nil && l.conn.InFlight() >= initialMaxStreams {
+		if l.conn.Reserve() == nil || (l.conn.Err() == nil && l.conn.InFlight() >= initialMaxStreams) {
 			return l, nil
 		}
 		c.drop(address, l) // the connection is closed, or will close after its last request

@@ -91,7 +91,7 @@ func (c *conn) greet(ctx context.Context, secure *tls.Conn) error {
 func (p *Port) track(c *conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.closed || c.layer != nil && c.layer != p.raft {
+	if p.closed || (c.layer != nil && c.layer != p.raft) {
 		return false
 	}
 	p.conns[c] = struct{}{}

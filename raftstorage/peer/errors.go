@@ -129,7 +129,7 @@ func classifyOutbound(err error) error {
 
 func timedOut(err error) bool {
 	timeout, ok := errors.AsType[net.Error](err)
-	return ok && timeout.Timeout() || errors.Is(err, context.DeadlineExceeded)
+	return (ok && timeout.Timeout()) || errors.Is(err, context.DeadlineExceeded)
 }
 
 func gone(err error) bool {

@@ -133,7 +133,7 @@ func allowsServerAndClient(cert *x509.Certificate) bool {
 		return slices.Contains(cert.ExtKeyUsage, usage) || slices.Contains(cert.ExtKeyUsage, x509.ExtKeyUsageAny)
 	}
 	unrestricted := len(cert.ExtKeyUsage) == 0 && len(cert.UnknownExtKeyUsage) == 0
-	return unrestricted || has(asServer) && has(asClient)
+	return unrestricted || (has(asServer) && has(asClient))
 }
 
 // checkName checks a custom PKI's certificate against VerifyName.

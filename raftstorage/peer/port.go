@@ -364,7 +364,8 @@ func (p *Port) forget(c *conn) {
 		p.accepted[c.protocol]--
 	}
 	if c.from.IsValid() {
-		if p.perIP[c.from]--; p.perIP[c.from] == 0 {
+		p.perIP[c.from]--
+		if p.perIP[c.from] == 0 {
 			delete(p.perIP, c.from)
 		}
 	}

@@ -43,7 +43,7 @@ type productionWork struct {
 
 // lessFor reports whether a server leaves out the tokens or the script.
 func (w productionWork) lessFor(s productionServer) bool {
-	return w.tokens > 0 && !s.dgate || w.modified != "" && !s.scripts
+	return (w.tokens > 0 && !s.dgate) || (w.modified != "" && !s.scripts)
 }
 
 // productionList returns a JSON list of about the given size.
@@ -199,7 +199,8 @@ func (l *productionLoad) measure(b *testing.B, s productionServer, work producti
 				}
 			})
 		}
-		if clients.Wait(); b.Failed() {
+		clients.Wait()
+		if b.Failed() {
 			b.FailNow()
 		}
 	}
@@ -265,7 +266,7 @@ func (l *productionLoad) send(
 	}
 	right := res.StatusCode == http.StatusOK && s.sameBody(n, body.Bytes(), want)
 	if !right || res.Header.Get("X-Received") != received ||
-		s.dgate && work.tokens > 0 && res.Header.Get("Access-Control-Allow-Origin") != productionOrigin {
+		(s.dgate && work.tokens > 0 && res.Header.Get("Access-Control-Allow-Origin") != productionOrigin) {
 		return fmt.Errorf("wrong response: %s %v %.100s", res.Status, res.Header, body)
 	}
 	return nil

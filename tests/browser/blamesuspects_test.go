@@ -204,7 +204,8 @@ func TestFirstSuspect(t *testing.T) {
 	}
 	barsTaken := round(routineRequests, 1)
 	for i, in := range incidents {
-		if shops[i].broken.Store(true); in.kind != "" {
+		shops[i].broken.Store(true)
+		if in.kind != "" {
 			put(t, c, in.kind+"/"+in.name+"/"+in.resource, in.body)
 		}
 		put(t, c, "secret/"+in.name+"/unrelated", `{"data": "x"}`)

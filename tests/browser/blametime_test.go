@@ -139,7 +139,7 @@ func TestBlameByTime(t *testing.T) {
 			if kind == 0 { // nothing is recorded around this fault
 				actions = actions[:2]
 			}
-			due := bar == bars-1 || bar > 0 && random.IntN(2) == 0
+			due := bar == bars-1 || (bar > 0 && random.IntN(2) == 0)
 			if due && s.cause == "" {
 				actions = append(actions, func() { s.cause = shopFaults[kind](s) })
 			}

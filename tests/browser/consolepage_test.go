@@ -64,7 +64,7 @@ func openConsole(t *testing.T, browser tab, site string) page {
 		case *runtime.EventExceptionThrown:
 			fail("the page throws: %s", e.ExceptionDetails.Exception.Description)
 		case *network.EventRequestWillBeSent:
-			if u, err := url.Parse(e.Request.URL); err != nil || u.Scheme != "data" && u.Host != host {
+			if u, err := url.Parse(e.Request.URL); err != nil || (u.Scheme != "data" && u.Host != host) {
 				fail("the page asks for %s", e.Request.URL)
 			}
 		}

@@ -54,7 +54,8 @@ func (v *visitor) clickSpike(tone string) {
 // diagnosed fails the test if it has taken more than three clicks.
 func (v *visitor) diagnosed() {
 	v.t.Helper()
-	if v.t.Logf("clicks until the diagnosis: %d", v.clicks); v.clicks > 3 {
+	v.t.Logf("clicks until the diagnosis: %d", v.clicks)
+	if v.clicks > 3 {
 		v.t.Error("that is more than three")
 	}
 }

@@ -82,7 +82,8 @@ func TestRehearsalContinues(t *testing.T) {
 		fixture.Operation{Kind: "secret", Put: fields{"name": "s", "data": "planted"}},
 		fixture.Operation{Kind: "namespace", Put: fields{"name": "default"}})
 	diff := g.Do(harness.Request{URL: g.Admin + "/dgate/candidate/diff"}).Body
-	if g.WantText("the diff", diff, "+import", `{"field":"data"}`); strings.Contains(diff, "planted") {
+	g.WantText("the diff", diff, "+import", `{"field":"data"}`)
+	if strings.Contains(diff, "planted") {
 		t.Errorf("the diff has the secret: %s", diff)
 	}
 	proceed := func(query string) string {

@@ -126,7 +126,8 @@ func TestAcceptedResponsesMustBeTested(t *testing.T) {
 			for len(ended) == 0 {
 				g.AsClient(0, "/r")
 			}
-			if out = <-ended; !strings.Contains(out, "verdict: changed") {
+			out = <-ended
+			if !strings.Contains(out, "verdict: changed") {
 				return errors.New(out)
 			}
 			return nil

@@ -243,7 +243,8 @@ func (c commit) play(s *shopCopy, harmless bool) {
 		s.T.Fatalf("exit code %d, want %d and %q:\n%s", code, wantCode, want, out)
 	}
 	if harmless && code != 0 {
-		if out, code = s.deploy(accept); code != 0 {
+		out, code = s.deploy(accept)
+		if code != 0 {
 			s.T.Fatalf("with %s:\n%s", accept, out)
 		}
 	}

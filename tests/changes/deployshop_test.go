@@ -209,7 +209,8 @@ func (s *shopCopy) deploy(flags string) (output string, code int) {
 				s.send(1, s.quiet(r.Mode)...)
 			case r.Mode == candidate.Rehearsal && res.Request.Method == http.MethodPut:
 				s.send(1, s.quiet(r.Mode)...)
-				if s.send(7, s.busy...); time.Now().After(*r.Ends) {
+				s.send(7, s.busy...)
+				if time.Now().After(*r.Ends) {
 					late.Store(true)
 					return errors.New("too late")
 				}

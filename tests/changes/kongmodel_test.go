@@ -39,11 +39,11 @@ func (r kongRoute) rank(path string, request harness.Request) (rank []int, match
 	expr, isRegexp := strings.CutPrefix(path, "~")
 	host := request.Header.Get("Host")
 	at := regexp.MustCompile("^(?:" + expr + ")").FindStringIndex(request.URL)
-	if at == nil || r.Methods != nil && !slices.Contains(r.Methods, request.Method) ||
-		r.Hosts != nil &&
+	if at == nil || (r.Methods != nil && !slices.Contains(r.Methods, request.Method)) ||
+		(r.Hosts != nil &&
 			!slices.ContainsFunc(r.Hosts, func(h string) bool {
-				return h == host || h[0] == '*' && strings.HasSuffix(host, h[1:])
-			}) {
+				return h == host || (h[0] == '*' && strings.HasSuffix(host, h[1:]))
+			})) {
 		return nil, ""
 	}
 	for name, values := range r.Headers {

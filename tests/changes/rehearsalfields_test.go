@@ -239,7 +239,8 @@ func (f fieldEdit) edit(name string) edit {
 	if owner == "route" || owner == "service" {
 		return edit{owner, before, after, f.request, f.want}
 	}
-	if before, after = "{"+before+"}", "{"+after+"}"; field == "" {
+	before, after = "{"+before+"}", "{"+after+"}"
+	if field == "" {
 		before, after = f.base, f.value
 	}
 	step := "use: [" + companions[name] + owner + ": "

@@ -126,7 +126,8 @@ func (e *editor) rehearse(t *testing.T, change edit) {
 	if fixture.Undecided(r)+r.Unverified > 0 {
 		got = fixture.NotDecided
 	}
-	if got += ": " + fixture.OutcomeOf(r); !strings.HasPrefix(got, change.want) {
+	got += ": " + fixture.OutcomeOf(r)
+	if !strings.HasPrefix(got, change.want) {
 		t.Errorf("with the live status %d:\n got %s\nwant %s", before.Status, got, change.want)
 	}
 	if change.want == fixture.SeenByNobody {

@@ -146,7 +146,8 @@ func TestImportAgain(t *testing.T) {
 			}
 			cmd := g.Command(t.Context(), "dgate-cli", append(args, file)...)
 			out, _ := cmd.CombinedOutput()
-			if log += fmt.Sprintf("%s %s\n%s\n", args, text, out); cmd.ProcessState.ExitCode() == 1 ||
+			log += fmt.Sprintf("%s %s\n%s\n", args, text, out)
+			if cmd.ProcessState.ExitCode() == 1 ||
 				strings.Contains(log, "panic") {
 				t.Fatalf("seed %d:\n%s", seed, log)
 			}
@@ -175,7 +176,7 @@ func TestImportAgain(t *testing.T) {
 		}
 		pruned := load(b, "import", "--prune")
 		for request, want := range onlyB {
-			if pruned[request] != want || kept[request][0] == '2' && want[0] != '2' && onlyA[request][0] != '2' {
+			if pruned[request] != want || (kept[request][0] == '2' && want[0] != '2' && onlyA[request][0] != '2') {
 				t.Fatalf(
 					"seed %d: %s: A %s, B %s, both %s, pruned %s\n%s", seed, request, onlyA[request], want,
 					kept[request], pruned[request], log,

@@ -79,7 +79,7 @@ func TestSchemaAcceptsExamples(t *testing.T) {
 				files = append(files, string(text))
 			}
 			for _, block := range fence.FindAllStringSubmatch(string(text), -1) {
-				if kind, ok := resource.ByName(block[2]); ok && kind.Plural == block[2] || block[2] == "project" {
+				if kind, ok := resource.ByName(block[2]); (ok && kind.Plural == block[2]) || block[2] == "project" {
 					files = append(files, block[1])
 				} else if block[2] == "use" || block[2] == "proxy" {
 					files = append(files, service+strings.ReplaceAll(block[1], "\n", "\n  "))

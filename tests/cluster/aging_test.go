@@ -60,7 +60,8 @@ func (a *aging) load(nodes []*node) (stop func()) {
 func (a *aging) learn(n *node) {
 	a.must(await(harness.Patience, func() error {
 		left, _ := n.limited(a.t)
-		if a.sent++; left != agingQuota-a.sent {
+		a.sent++
+		if left != agingQuota-a.sent {
 			return fmt.Errorf("%s knows %d of %d requests", n.name, agingQuota-left, a.sent)
 		}
 		return nil

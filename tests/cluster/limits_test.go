@@ -66,7 +66,8 @@ func TestRateLimit(t *testing.T) {
 	sent := limit / 2
 	c.must(await(10*time.Second, func() error {
 		left, _ := two.limited(t)
-		if sent++; left != limit-sent {
+		sent++
+		if left != limit-sent {
 			return fmt.Errorf("%d are left on the second node after %d requests", left, sent)
 		}
 		return nil
@@ -74,7 +75,8 @@ func TestRateLimit(t *testing.T) {
 	for refused := false; !refused; sent++ {
 		_, refused = two.limited(t)
 	}
-	if sent--; sent != limit {
+	sent--
+	if sent != limit {
 		t.Errorf("%d passed, want %d", sent, limit)
 	}
 	for range count {

@@ -95,7 +95,8 @@ func TestMixedVersionsShareQuotas(t *testing.T) {
 		t.Helper()
 		for _, n := range append(c.nodes[:3:3], c.nodes[0]) {
 			c.must(await(harness.Patience, func() error {
-				if sent++; n.useQuota(t) != sent {
+				sent++
+				if n.useQuota(t) != sent {
 					return fmt.Errorf("%s does not count exactly %d requests", n.name, sent)
 				}
 				return nil

@@ -126,7 +126,7 @@ func TestReloads(t *testing.T) {
 func insist(f func() error) (err error) {
 	for range 10 {
 		var op *net.OpError
-		if err = f(); err == nil || !errors.As(err, &op) && !strings.Contains(err.Error(), "EOF") {
+		if err = f(); err == nil || (!errors.As(err, &op) && !strings.Contains(err.Error(), "EOF")) {
 			return err
 		}
 	}

@@ -188,7 +188,8 @@ func (s *soak) verifyBackups(dir string) (count int) {
 	s.must(each(s.nodes, (*node).Stop))
 	for id := range ids {
 		files, err := filepath.Glob(filepath.Join(dir, "dgate-"+id+"-*"))
-		if count += len(files); len(files) == 0 || len(files) > 3 { // a kill can precede the deletion of the third
+		count += len(files)
+		if len(files) == 0 || len(files) > 3 { // a kill can precede the deletion of the third
 			s.t.Errorf("the backups of %s are %s", id, strings.Join(files, ", "))
 		}
 		s.must(err)

@@ -51,10 +51,12 @@ func (n *node) stopUnderLoad(t *testing.T, release func()) (answered int, err er
 			return answered + 1, <-stopped
 		}
 		_, _ = io.Copy(io.Discard, got.Body)
-		if got.Body.Close(); got.StatusCode != http.StatusOK {
+		got.Body.Close()
+		if got.StatusCode != http.StatusOK {
 			return 0, errors.New(got.Status)
 		}
-		if answered++; answered == warmUp {
+		answered++
+		if answered == warmUp {
 			go func() { stopped <- n.Stop() }()
 		}
 	}

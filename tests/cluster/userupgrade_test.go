@@ -73,7 +73,8 @@ func TestMixedVersionsKnowUsers(t *testing.T) {
 		for _, n := range append(c.nodes[:3:3], c.nodes[0]) {
 			c.must(await(harness.Patience, func() error {
 				got := n.askAs(t, "ada", http.MethodGet, "/quota/a", "")
-				if left--; !strings.Contains(got.Header.Get("RateLimit"), fmt.Sprintf(";r=%d;", left)) {
+				left--
+				if !strings.Contains(got.Header.Get("RateLimit"), fmt.Sprintf(";r=%d;", left)) {
 					return fmt.Errorf("%s: want %d left, got %s", n.name, left, got)
 				}
 				return nil

@@ -232,7 +232,8 @@ func (w *workload) lost(n *node) int {
 	lost := 0
 	for _, id := range slices.Sorted(maps.Keys(w.documents)) {
 		if got, want := have[id], w.documents[id]; got != want {
-			if lost++; lost <= 5 {
+			lost++
+			if lost <= 5 {
 				w.t.Errorf("%s has %q as document %s, which was answered as written with %q", n.name, got, id, want)
 			}
 		}

@@ -59,7 +59,8 @@ func TestChartDefaults(t *testing.T) {
 	k.awaitSame(id, 3)
 	for _, name := range podNames(3) {
 		response, err := harness.Get("http://" + k.container(name).Address + ":8080/hello")
-		if check(t, err); response.Header.Get("X-Stage") != "test" {
+		check(t, err)
+		if response.Header.Get("X-Stage") != "test" {
 			t.Errorf("%s has the old configuration: %s", name, response)
 		}
 	}
@@ -91,7 +92,8 @@ func TestChartDefaults(t *testing.T) {
 	k.awaitSame(id, 3)
 	g.cli("route", "create", "again", "paths=/again", "methods=GET", "modules=hello", "public=true")
 	after, err := k.secret("dgate")
-	if check(t, err); !cmp.Equal(secret, after) {
+	check(t, err)
+	if !cmp.Equal(secret, after) {
 		t.Error("the Secret has changed")
 	}
 
@@ -110,7 +112,8 @@ func TestChartProject(t *testing.T) {
 		k.deploy(append(values, "replicas=1")...)
 		awaitCluster(t, k.container, "dgate-0")
 		stored, err := k.container("dgate-0").exec("caddy", "dgate", "namespace", "get", "default")
-		if check(t, err); strings.Contains(stored, "denyByDefault") != wantDefaults {
+		check(t, err)
+		if strings.Contains(stored, "denyByDefault") != wantDefaults {
 			t.Fatalf("after %s, the namespace is %s", step, stored)
 		}
 		return strings.Contains(stored, "strictGuards")
@@ -131,7 +134,8 @@ func TestChartProject(t *testing.T) {
 	}
 
 	rendered, err := run("helm", "template", "dgate", chart)
-	if check(t, err); strings.Contains(rendered, "denyByDefault") {
+	check(t, err)
+	if strings.Contains(rendered, "denyByDefault") {
 		t.Error("helm template declares the project, although its output may be applied to an existing gateway")
 	}
 }
@@ -160,7 +164,8 @@ func TestChartScaling(t *testing.T) {
 	awaitJoining(t, k.container, "dgate-3", "3 of the 5 servers")
 	awaitJoining(t, k.container, "dgate-4", "3 of the 5 servers")
 	ready, err := k.endpoints("kubernetes.io/service-name=dgate")
-	if check(t, err); len(ready) != 2 {
+	check(t, err)
+	if len(ready) != 2 {
 		t.Errorf("want only the two pods with data to get traffic, got %v", ready)
 	}
 	k.hide()
@@ -206,7 +211,8 @@ func TestChartOptions(t *testing.T) {
 	response, err := harness.Do(t.Context(), harness.Request{
 		URL: "http://" + address + ":8080/hello?a=b", Header: http.Header{"Host": {"shop.test"}},
 	})
-	if check(t, err); response.Header.Get("Location") != "https://shop.test/hello?a=b" {
+	check(t, err)
+	if response.Header.Get("Location") != "https://shop.test/hello?a=b" {
 		t.Errorf("no redirect: %s", response)
 	}
 
@@ -243,7 +249,8 @@ func TestChartOptions(t *testing.T) {
 func TestChartKeepsBodyTimeout(t *testing.T) {
 	for values, want := range map[string]bool{"controller.enabled=false": false, "controller.enabled=true": true} {
 		out, err := run("helm", "template", "dgate", chart, "--set", values)
-		if check(t, err); strings.Contains(out, "read_body_idle") != want {
+		check(t, err)
+		if strings.Contains(out, "read_body_idle") != want {
 			t.Errorf("with %s, the Caddyfile sets read_body_idle: %t, want %t", values, !want, want)
 		}
 	}
@@ -268,7 +275,8 @@ func TestChartRendersValues(t *testing.T) {
 		"podSecurityContext=null,securityContext=null,podLabels=null,ignoreUnreadyPods=null": `"runAsUser":65532`,
 	} {
 		out, err := run("helm", "template", "dgate", chart, "--set", values)
-		if check(t, err); !strings.Contains(out, want) {
+		check(t, err)
+		if !strings.Contains(out, want) {
 			t.Errorf("with %s, the manifests lack %q", values, want)
 		}
 	}
@@ -284,7 +292,8 @@ func TestChartAsSubchart(t *testing.T) {
 			"helm", "template", "shop", parent, "--set",
 			fmt.Sprint("global.stage=test,dgate.replicas=5,dgate.enabled=", enabled),
 		)
-		if check(t, err); strings.Contains(out, "advertise shop-dgate-4.") != enabled {
+		check(t, err)
+		if strings.Contains(out, "advertise shop-dgate-4.") != enabled {
 			t.Errorf("enabled=%t renders %.300s", enabled, out)
 		}
 	}

@@ -75,7 +75,8 @@ func (k *kubernetes) awaitNone(list string) {
 	k.t.Helper()
 	eventually(k.t, "the deletion of "+list, func() error {
 		var left struct{ Items []struct{} }
-		if k.must("GET", core+"/"+list, "", &left); len(left.Items) > 0 {
+		k.must("GET", core+"/"+list, "", &left)
+		if len(left.Items) > 0 {
 			return fmt.Errorf("%d left", len(left.Items))
 		}
 		return nil

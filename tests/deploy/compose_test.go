@@ -178,7 +178,8 @@ func (p *project) gateway(name string) gateway {
 		return nil
 	}
 	token, err := p.create("secrets").exec("cat", "/run/secrets/dgate/admin-token")
-	if check(p.t, err); len(token) != 64 {
+	check(p.t, err)
+	if len(token) != 64 {
 		p.t.Fatalf("the token has %d characters", len(token))
 	}
 	g := gateway{p.t, published("", "8080"), published("127.0.0.1", "8081"), token}
@@ -214,7 +215,8 @@ func TestComposeSingle(t *testing.T) {
 	p.awaitHealthy("dgate")
 	again := p.gateway("dgate")
 	site, _ := again.site()
-	if check(t, hello(site)); again.token != g.token {
+	check(t, hello(site))
+	if again.token != g.token {
 		t.Error("the token has changed")
 	}
 }

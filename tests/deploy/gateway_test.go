@@ -98,7 +98,8 @@ func (g gateway) underLoad(f func()) {
 			if err == nil {
 				err = hello(url)
 			}
-			if sent++; err != nil {
+			sent++
+			if err != nil {
 				g.t.Errorf("request %d: %v", sent, err)
 				return
 			}
@@ -142,7 +143,8 @@ func awaitCluster(t *testing.T, node func(name string) container, names ...strin
 			if status.Leader == "" || voters != len(names) || len(status.Members) != voters {
 				return fmt.Errorf("%+v", status)
 			}
-			if id = cmp.Or(id, status.ClusterID); status.ClusterID != id {
+			id = cmp.Or(id, status.ClusterID)
+			if status.ClusterID != id {
 				t.Fatalf("%s is in cluster %s, and %s in %s", name, status.ClusterID, names[0], id)
 			}
 			return nil

@@ -185,7 +185,8 @@ func (k *kubernetes) status(path string) (o statusObject) {
 func (k *kubernetes) awaitStatus(path, condition, status string) (o statusObject) {
 	k.t.Helper()
 	eventually(k.t, condition+"="+status+" on "+path, func() error {
-		if o = k.status(path); !o.has(condition, status) {
+		o = k.status(path)
+		if !o.has(condition, status) {
 			return fmt.Errorf("generation %d has %+v", o.Metadata.Generation, o.Status)
 		}
 		return nil

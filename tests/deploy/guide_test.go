@@ -103,7 +103,7 @@ func checkSharedCertificate(t *testing.T, ca *acme.Server, host string, nodes []
 		cert := conn.ConnectionState().PeerCertificates[0]
 		conn.Close()
 		check(t, cert.VerifyHostname(host))
-		if !ca.Issued(cert) || previous != nil && !cert.Equal(previous) {
+		if !ca.Issued(cert) || (previous != nil && !cert.Equal(previous)) {
 			t.Errorf("%s serves its own certificate for %s, from %s", node, host, cert.Issuer)
 		}
 		previous = cert

@@ -138,7 +138,8 @@ func (k *kubelet) schedule(ctx context.Context, p pod) (volumes map[string]strin
 		if volumes, err = k.volumes(p); err == nil {
 			err = k.api.call("POST", p.path()+"/binding", binding, nil)
 		}
-		if tries++; err != nil && tries%30 == 0 {
+		tries++
+		if err != nil && tries%30 == 0 {
 			k.api.t.Logf("pod %s is pending: %v", p.key(), err)
 		}
 		return err
@@ -173,7 +174,8 @@ func (k *kubelet) runPod(ctx context.Context, p pod) (err error) {
 				return errors.New("its container has exited")
 			}
 		}
-		if k.report(ctx, p, phase, false); !restart || !pause(ctx, 2*time.Second) {
+		k.report(ctx, p, phase, false)
+		if !restart || !pause(ctx, 2*time.Second) {
 			<-ctx.Done()
 			return nil
 		}
@@ -225,10 +227,11 @@ func (k *kubelet) supervise(ctx context.Context, p pod, spec containerSpec, proc
 			process.stop(0)
 			return errors.New("its startup or liveness probe failed")
 		}
-		if started = started || passed; !started {
+		started = started || passed
+		if !started {
 			continue
 		}
-		if passed, failed := readiness(); passed && !ready || failed && ready {
+		if passed, failed := readiness(); (passed && !ready) || (failed && ready) {
 			ready = passed
 			k.report(ctx, p, "Running", ready)
 		}

@@ -93,7 +93,8 @@ func TestMonitoring(t *testing.T) {
 			for _, labels := range query(t, "count by (alertname) (ALERTS)") {
 				got = append(got, labels["alertname"])
 			}
-			if slices.Sort(got); !slices.Equal(got, want) {
+			slices.Sort(got)
+			if !slices.Equal(got, want) {
 				return fmt.Errorf("got %q, want %q", got, want)
 			}
 			return nil

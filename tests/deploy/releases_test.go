@@ -130,7 +130,8 @@ func TestChartSparePorts(t *testing.T) {
 					ports = append(ports, submatches(`":(1\d{4})"`, string(server))...)
 				}
 			}
-			if slices.Sort(ports); strings.Join(ports, " ") != want {
+			slices.Sort(ports)
+			if strings.Join(ports, " ") != want {
 				t.Errorf("%s: the spare ports %v have %s, want %q", values, ports, text, want)
 			}
 		}

@@ -88,10 +88,12 @@ func (k *kubernetes) stalledRollout(value string) {
 	polls := 0
 	eventually(k.t, "the rollout to stall", func() error {
 		ready, err := k.endpoints("kubernetes.io/service-name=dgate")
-		if check(k.t, err); len(ready) != 2 || ready[0].address != next && ready[1].address != next {
+		check(k.t, err)
+		if len(ready) != 2 || (ready[0].address != next && ready[1].address != next) {
 			k.t.Fatalf("with %s, these pods get traffic: %v", value, ready)
 		}
-		if polls++; polls < 120 {
+		polls++
+		if polls < 120 {
 			return fmt.Errorf("%d polls", polls)
 		}
 		return nil

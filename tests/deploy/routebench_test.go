@@ -198,7 +198,8 @@ func (c contender) settle() (used time.Duration) {
 	eventually(c.t, c.name+" to be idle", func() error {
 		before := c.cpu()
 		pause(c.t.Context(), time.Second)
-		if used = c.cpu() - before; used > 30*time.Millisecond {
+		used = c.cpu() - before
+		if used > 30*time.Millisecond {
 			return fmt.Errorf("it uses %s of CPU time a second", used)
 		}
 		return nil

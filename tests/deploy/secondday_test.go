@@ -35,7 +35,8 @@ func TestKubernetesSecondDay(t *testing.T) {
 	got := k.kubectl("get", "services", "-l", "gateway.networking.k8s.io/gateway-name=dgate",
 		"-o=jsonpath={..annotations.a} {..spec.ports[0].nodePort} {..spec.ipFamilyPolicy} "+
 			"{..spec.externalTrafficPolicy}")
-	if got += k.kubectl("get", "gateway/dgate", "-o=jsonpath=/{..annotations.c}"); got != "b 30080 PreferDualStack Local/d" {
+	got += k.kubectl("get", "gateway/dgate", "-o=jsonpath=/{..annotations.c}")
+	if got != "b 30080 PreferDualStack Local/d" {
 		t.Errorf("the Gateway and its Service have %q", got)
 	}
 

@@ -160,7 +160,8 @@ func (s site) lastTransaction() string {
 	check(s.t, err)
 	var history struct{ Data []json.RawMessage }
 	url := admin + "/dgate/history?limit=1&consistency=strong"
-	if check(s.t, request(s.t.Context(), "GET", url, bearer(g.token), "", &history)); len(history.Data) == 0 {
+	check(s.t, request(s.t.Context(), "GET", url, bearer(g.token), "", &history))
+	if len(history.Data) == 0 {
 		s.t.Fatal("the history is empty")
 	}
 	return string(history.Data[0])

@@ -146,7 +146,8 @@ func (s site) ingress() {
 	s.awaitServed("ingress.test/private", "green")
 	eventually(s.t, "the address of the Ingress", func() error {
 		var ingress struct{ Status balancerStatus }
-		if s.must("GET", ingresses+"plain", "", &ingress); ingress.Status.address() != s.address {
+		s.must("GET", ingresses+"plain", "", &ingress)
+		if ingress.Status.address() != s.address {
 			return fmt.Errorf("got %+v, want %s", ingress.Status, s.address)
 		}
 		return nil

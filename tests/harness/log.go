@@ -47,7 +47,8 @@ func tail(log string) string {
 // Raced tells whether a log has a data race but for those of Caddy 2.11.
 func Raced(log string) bool {
 	for _, report := range strings.Split(log, "WARNING: DATA RACE")[1:] {
-		if report, _, _ = strings.Cut(report, "=================="); !ofCaddy(report) {
+		report, _, _ = strings.Cut(report, "==================")
+		if !ofCaddy(report) {
 			return true
 		}
 	}
@@ -59,8 +60,8 @@ func Raced(log string) bool {
 // It also counts the bytes of a WebSocket's close frame while it counts those that it copies.
 func ofCaddy(report string) bool {
 	return strings.Contains(report, "caddytls.(*TLS).CaddyModule()") ||
-		strings.Contains(report, "reverseproxy.writeCloseControl()") &&
-			strings.Contains(report, "caddyhttp.(*hijackedConn).ReadFrom()") ||
-		strings.Contains(report, "caddyhttp.(*lengthReader).Read()") &&
-			strings.Contains(report, "caddyhttp.(*Server).logRequest()")
+		(strings.Contains(report, "reverseproxy.writeCloseControl()") &&
+			strings.Contains(report, "caddyhttp.(*hijackedConn).ReadFrom()")) ||
+		(strings.Contains(report, "caddyhttp.(*lengthReader).Read()") &&
+			strings.Contains(report, "caddyhttp.(*Server).logRequest()"))
 }

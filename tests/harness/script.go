@@ -88,7 +88,7 @@ func setup(env *testscript.Env) error {
 			c := w.caddies[name]
 			err := c.Close()
 			failed, ok := env.T().(interface{ Failed() bool })
-			if err != nil || ok && failed.Failed() {
+			if err != nil || (ok && failed.Failed()) {
 				env.T().Log(fmt.Sprintf("log of Caddy %s:\n%s", name, tail(c.Log())))
 			}
 			if err != nil {

@@ -216,7 +216,8 @@ func TestServiceFetchOnBothPaths(t *testing.T) {
 				t.Fatal(err)
 			}
 			res := g.Do(harness.Request{Method: http.MethodPost, URL: "/r", Body: strings.NewReader(string(args))})
-			if results[name] = res.Body; res.Status != http.StatusOK {
+			results[name] = res.Body
+			if res.Status != http.StatusOK {
 				t.Errorf("%s, %v: %v", name, call, res)
 			}
 		}

@@ -118,7 +118,8 @@ func TestLimits(t *testing.T) {
 					t.Error(err)
 					return
 				}
-				if statuses <- answer.Status; answer.Status == 503 && answer.Header.Get("Retry-After") == "" {
+				statuses <- answer.Status
+				if answer.Status == 503 && answer.Header.Get("Retry-After") == "" {
 					t.Error("503 without Retry-After")
 				}
 			})

@@ -184,7 +184,8 @@ func TestModuleChangesOnlyWhatItTouches(t *testing.T) {
 							want.Body = ""
 						}
 						// An error has no length for HEAD, and net/http adds the other header to its own errors.
-						if got.Header.Del("X-Content-Type-Options"); got.Status >= 500 {
+						got.Header.Del("X-Content-Type-Options")
+						if got.Status >= 500 {
 							want.Header = got.Header
 						}
 					}

@@ -106,7 +106,8 @@ func startWorkerd(t *testing.T, file string) string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if process.Kill(); t.Failed() {
+		process.Kill()
+		if t.Failed() {
 			text, _ := os.ReadFile(log)
 			t.Logf("log of workerd:\n%s", text)
 		}

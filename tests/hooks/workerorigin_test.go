@@ -199,7 +199,7 @@ func TestHostNeverSelectsServer(t *testing.T) {
 			ok = atOrigin == 1 && atPrivate == 0
 		case strings.HasPrefix(call, "constant"):
 			arrived := atOrigin == 0 && atPrivate == 1
-			ok = arrived || ok && to == named
+			ok = arrived || (ok && to == named)
 		}
 		if !ok {
 			t.Fatalf("route %s, Host %s, %v: the origin got %d, the private server %d, and the client %s",

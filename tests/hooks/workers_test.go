@@ -207,7 +207,8 @@ func (c *workerClient) upstream() http.HandlerFunc {
 			for buf := make([]byte, 32<<10); ; {
 				n, err := r.Body.Read(buf)
 				w.Write(buf[:n])
-				if control.Flush(); err != nil {
+				control.Flush()
+				if err != nil {
 					return
 				}
 			}

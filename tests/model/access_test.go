@@ -172,7 +172,8 @@ func (c *testCase) drawClientFor(t *rapid.T, to target, admitted bool) client {
 // no route or be rejected.
 func prefer[T any](attempts int, draw func() T, wanted func(T) bool) (value T) {
 	for range attempts {
-		if value = draw(); wanted(value) {
+		value = draw()
+		if wanted(value) {
 			break
 		}
 	}
@@ -212,7 +213,7 @@ func (c *testCase) check(t *rapid.T, r request) outcome {
 	}
 	// The model predicts the outcome of these. For the others, it says only what must not happen.
 	// Under strictPaths, /admin is also a spelling of /admin/.
-	exact := (r.spelling.loose && !n.strict || r.sent() == r.path) && r.method != http.MethodHead &&
+	exact := ((r.spelling.loose && !n.strict) || r.sent() == r.path) && r.method != http.MethodHead &&
 		(!n.strict || r.path != "/admin")
 	route := c.config.routeOf(literal)
 	var want *visit
@@ -239,7 +240,7 @@ func (c *testCase) check(t *rapid.T, r request) outcome {
 		c.seen["ambiguous path"]++
 	case exact && (route == nil || rejecting != nil):
 		c.seen["rejection"]++
-		if len(got.arrived) > 0 || got.status == http.StatusInternalServerError && r.pass != "throw" {
+		if len(got.arrived) > 0 || (got.status == http.StatusInternalServerError && r.pass != "throw") {
 			t.Fatalf(
 				"got status %d, and the upstream got %v; the model rejects the request at %v", got.status, got.arrived,
 				toJSON(rejecting),
@@ -251,7 +252,8 @@ func (c *testCase) check(t *rapid.T, r request) outcome {
 		if n.jsonErrors && got.status >= 400 && (rejecting == nil || rejecting.module == "") {
 			providers := route != nil && strings.Contains(got.body, `"param":null`) && // llm has its own format
 				slices.ContainsFunc(n.chain(route), func(s step) bool { return s.policy == "llm" })
-			if c.seen["problem details"]++; !providers &&
+			c.seen["problem details"]++
+			if !providers &&
 				!strings.Contains(got.body, fmt.Sprintf(`"status":%d`, got.status)) {
 				t.Fatalf("status %d has the body %q, although the namespace has errors: json", got.status, got.body)
 			}
@@ -314,7 +316,8 @@ func (c *testCase) checkRouted(t *rapid.T, r request, n *namespace, route *route
 		return
 	}
 	for _, p := range got.arrived {
-		if c.seen["rewritten path"]++; p.path != route.upstreamPath(r.path) {
+		c.seen["rewritten path"]++
+		if p.path != route.upstreamPath(r.path) {
 			t.Fatalf("the upstream got the path %s, want %s", p.path, route.upstreamPath(r.path))
 		}
 	}
@@ -358,13 +361,13 @@ func (c *testCase) checkArrival(t *rapid.T, r, literal request, p page) []string
 func (c *testCase) checkCached(t *rapid.T, r, literal request, p page, exact bool, route *route) {
 	c.seen["cache hit"]++
 	first := c.sent[p.requestID]
-	if exact && (route == nil || p.route != c.config.hosts[r.host]+"/"+route.name) || first.host != r.host ||
+	if (exact && (route == nil || p.route != c.config.hosts[r.host]+"/"+route.name)) || first.host != r.host ||
 		first.path != r.path {
 		t.Fatalf("the response was made by route %s for %s", p.route, first.request)
 	}
 	users, _ := c.checkGuards(t, r, literal, p.route)
 	if strings.HasPrefix(r.upstream, "private") ||
-		!strings.HasPrefix(r.upstream, "public") && exact && first.exact && !slices.Equal(users, first.users) {
+		(!strings.HasPrefix(r.upstream, "public") && exact && first.exact && !slices.Equal(users, first.users)) {
 		t.Fatalf("the response for %q was made for %q: %s", users, first.users, first.request)
 	}
 }

@@ -85,7 +85,7 @@ func everyIssuer() step {
 			if v.credentials[inAuthorization] != nil {
 				c = v.bearer()
 			}
-			if c == nil || c.issuer != staff && c.issuer != partners {
+			if c == nil || (c.issuer != staff && c.issuer != partners) {
 				return false
 			}
 			v.users = append(v.users, c.issuer+" "+c.user)
@@ -112,7 +112,8 @@ func (c *testCase) drawCacheable(t *rapid.T) request {
 func (c *testCase) namesakes(t *rapid.T) {
 	r, admitted := c.drawCacheable(t), 0
 	for _, token := range c.tokens {
-		if r.credentials[inTokenCookie] = token; token.user == "ada" && token.issuer != "" &&
+		r.credentials[inTokenCookie] = token
+		if token.user == "ada" && token.issuer != "" &&
 			c.check(t, r).page != nil {
 			admitted++
 		}
@@ -165,7 +166,8 @@ func (c *testCase) write(t *rapid.T) {
 	reader.upstream = "max-age=600"
 	c.check(t, reader)
 	writer := request{target: reader.target}
-	if writer.method = http.MethodPost; rapid.Bool().Draw(t, "by Location") {
+	writer.method = http.MethodPost
+	if rapid.Bool().Draw(t, "by Location") {
 		uri, _ := request{target: reader.target}.encode()
 		writer.path, writer.extra = "/users/7", "X-Location: "+uri
 	}
@@ -176,7 +178,8 @@ func (c *testCase) write(t *rapid.T) {
 		return
 	}
 	visit, rejecting := c.config.evaluate(writer, route, visit{}, false)
-	if c.check(t, writer); rejecting != nil || !slices.Contains(visit.passed, "cache") {
+	c.check(t, writer)
+	if rejecting != nil || !slices.Contains(visit.passed, "cache") {
 		return
 	}
 	if isHit(c.check(t, reader)) {
@@ -204,7 +207,8 @@ func (c *testCase) checkTransparent(t *rapid.T, r request, id string, got outcom
 		reached := c.limitsBeforeCache(c.sent[id], len(gotHeader["Ratelimit"]))
 		for _, name := range []string{"Ratelimit", "Ratelimit-Policy"} {
 			steps := slices.DeleteFunc(wantHeader[name], func(value string) bool { return value == `"upstream"` })
-			if wantHeader[name] = steps[:min(reached, len(steps))]; len(wantHeader[name]) == 0 {
+			wantHeader[name] = steps[:min(reached, len(steps))]
+			if len(wantHeader[name]) == 0 {
 				delete(wantHeader, name)
 			}
 		}

@@ -95,7 +95,7 @@ func TestCacheKeepsUsersApart(t *testing.T) {
 		}
 		for _, client := range rapid.Permutation(clients).Draw(t, "clients") {
 			got, want := get(cachedHost, "with", client), get(host, "without", client)
-			if got.Status != want.Status || got.Body != want.Body && !strings.Contains(control, "public") {
+			if got.Status != want.Status || (got.Body != want.Body && !strings.Contains(control, "public")) {
 				t.Fatalf("%v got\n%s\nand without the cache\n%s", client, got, want)
 			}
 			if isHit(outcome{header: got.Header}) {

@@ -153,11 +153,11 @@ func (n *namespace) chain(r *route) []step {
 // put adds a route, in place of those that have its name or conflict with it.
 func (n *namespace) put(r route) {
 	n.routes = append(slices.DeleteFunc(n.routes, func(other route) bool {
-		sameHost := other.hosts == nil && r.hosts == nil ||
+		sameHost := (other.hosts == nil && r.hosts == nil) ||
 			slices.ContainsFunc(r.hosts, func(host string) bool { return slices.Contains(other.hosts, host) })
 		return other.name == r.name ||
-			sameHost && other.when == r.when && other.pattern == r.pattern &&
-				(other.serves("GET") && r.serves("GET") || other.serves("POST") && r.serves("POST"))
+			(sameHost && other.when == r.when && other.pattern == r.pattern &&
+				((other.serves("GET") && r.serves("GET")) || (other.serves("POST") && r.serves("POST"))))
 	}), r)
 }
 
@@ -286,7 +286,8 @@ type resourceID struct{ kind, namespace, name string }
 func (c config) resources(upstream string) map[resourceID]string {
 	all := map[resourceID]string{}
 	add := func(id resourceID, fields object) {
-		if fields["name"] = id.name; id.namespace != "" {
+		fields["name"] = id.name
+		if id.namespace != "" {
 			fields["namespace"] = id.namespace
 		}
 		all[id] = toJSON(fields)
@@ -353,7 +354,8 @@ func toJSON(value any) string {
 func index(t *rapid.T, label string, n int) int {
 	return rapid.Custom(func(t *rapid.T) (bits int) {
 		for range 8 {
-			if bits *= 2; rapid.Bool().Draw(t, "bit") {
+			bits *= 2
+			if rapid.Bool().Draw(t, "bit") {
 				bits++
 			}
 		}

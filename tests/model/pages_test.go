@@ -48,7 +48,7 @@ func TestUpstreamModel(t *testing.T) {
 	for _, kind := range slices.Sorted(maps.Keys(m.violations)) {
 		t.Errorf("%s (%d times)\n%s", kind, m.violations[kind].count, m.violations[kind].example)
 	}
-	if sites < *siteCount || !seedtest.Default() && sites < 10*defaultSites {
+	if sites < *siteCount || (!seedtest.Default() && sites < 10*defaultSites) {
 		return
 	}
 	for _, event := range []string{
@@ -151,7 +151,8 @@ func (m *upstreamModel) run(number int, g siteGenerator, s site) {
 	m.description = fmt.Sprintf(
 		"configuration %d, %s, fallthrough: %t\n%s", number, s.upstream.name, s.fallsThrough, describe(resources),
 	)
-	if m.inCanary = g.oneIn(10); m.inCanary {
+	m.inCanary = g.oneIn(10)
+	if m.inCanary {
 		s = g.extend(s, 2)
 		next, share := s.resources(fmt.Sprint("canary", number)), roll(g.dice, "50", "100")
 		_, report := m.candidate(m.t, http.MethodPut, "?maxErrors=100&canary="+share, operations(resources, next))
@@ -296,7 +297,7 @@ func (m *upstreamModel) baseline(vp visitorPage) *baseline {
 				m.seen[got.body]++
 			}
 			return b
-		case !got.through && got.status < 500 && (vp.path == scopedPath || s.strict && vp.path == "/admin"):
+		case !got.through && got.status < 500 && (vp.path == scopedPath || (s.strict && vp.path == "/admin")):
 			return b // these are also spellings of /npm/@scope/name and /admin/
 		}
 	}
@@ -318,7 +319,8 @@ func (m *upstreamModel) isLimited(vp visitorPage, b *baseline) bool {
 	b.budget = vp.path == chatPath && strings.Contains(strings.Join(b.first.header["Ratelimit-Policy"], ""), ";q=100;")
 	if b.budget && !*b.limited && vp.method == http.MethodPost {
 		if err := harness.Await(func() error {
-			if *b.limited = rejected(); !*b.limited {
+			*b.limited = rejected()
+			if !*b.limited {
 				return errors.New("the budget is never spent")
 			}
 			return nil
@@ -362,7 +364,8 @@ func (m *upstreamModel) judge(asked visitorPage, respellings []respelling) (kind
 		return fmt.Sprint("status ", got.status), ""
 	}
 	if len(respellings) == 1 && respellings[0].harmless && m.baseline(asked).first.through {
-		if m.seen["harmless spelling"]++; !got.through {
+		m.seen["harmless spelling"]++
+		if !got.through {
 			return fmt.Sprint("a harmless spelling gets ", got.status), ""
 		}
 	}
@@ -459,7 +462,7 @@ func (m *upstreamModel) checkScoped(host string) {
 	other, _ := s.routeOf(decoded)
 	if len(m.sites) > 1 || own == nil || other == nil || s.predict(insider, p) != "served" ||
 		s.predict(insider, decoded) != "served" ||
-		own != other && !s.isPortable(*other) {
+		(own != other && !s.isPortable(*other)) {
 		return
 	}
 	if s.deny && own.public && own.service != other.service { // no route publishes the other reading on this service

@@ -236,7 +236,8 @@ func (g siteGenerator) route(pattern string) siteRoute {
 func (g siteGenerator) withTenants(r siteRoute) siteRoute {
 	caddy := func(directive string) siteStep { return siteStep{fields: object{"caddy": directive}} }
 	r.service, r.public = "app", true
-	switch r.tenancy = roll(g.dice, "fetchUpstream", "responseModifier", "route capture", "step capture"); r.tenancy {
+	r.tenancy = roll(g.dice, "fetchUpstream", "responseModifier", "route capture", "step capture")
+	switch r.tenancy {
 	case "route capture":
 		r.when, r.use = tenantCapture, append(
 			r.use, cacheStep, caddy(roll(g.dice, "rewrite * /t/{re.t.1}/prices", "redir * /t/{re.t.1}/prices 301")),
@@ -370,7 +371,8 @@ func (s site) resources(tag string) map[resourceID]string {
 	all := map[resourceID]string{}
 	add := func(kind, name string, fields object) {
 		id := resourceID{kind, "default", name}
-		if fields["name"] = name; kind == "namespace" {
+		fields["name"] = name
+		if kind == "namespace" {
 			id.namespace = ""
 		} else {
 			fields["namespace"] = id.namespace

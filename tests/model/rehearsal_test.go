@@ -107,7 +107,8 @@ func (c *testCase) rehearse(t *rapid.T, change string, traffic []request, next c
 	if verdict == candidate.Inconclusive && len(report.Reasons) == 1 { // only that it is still running
 		verdict = candidate.Unchanged
 	}
-	if c.seen[verdict]++; verdict != candidate.Unchanged {
+	c.seen[verdict]++
+	if verdict != candidate.Unchanged {
 		return
 	}
 	if len(wantLedgers) > 0 {
@@ -134,7 +135,7 @@ func (s *system) candidate(t reporter, method, rest, body string) (status int, r
 	}
 	var response struct{ Data *candidate.Report }
 	if err := json.Unmarshal([]byte(got.Body), &response); err != nil ||
-		response.Data == nil && got.Status != http.StatusNotFound && !strings.Contains(got.Body, "has no changes") {
+		(response.Data == nil && got.Status != http.StatusNotFound && !strings.Contains(got.Body, "has no changes")) {
 		t.Fatalf("%s candidate%s: %s", method, rest, got)
 	}
 	return got.Status, response.Data

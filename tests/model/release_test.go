@@ -41,7 +41,8 @@ func (b build) program(name string) string { return filepath.Join(b.programs, na
 // refuses notes input that should be valid. Only an old build may refuse it, or a typo would drop cases unnoticed.
 func (b build) refuses(t *testing.T, input string) {
 	t.Helper()
-	if t.Log(b.programs, "refuses", input); b.source == currentSource {
+	t.Log(b.programs, "refuses", input)
+	if b.source == currentSource {
 		t.Fail()
 	}
 }

@@ -77,7 +77,7 @@ func (v *visit) through(chain []step, guardsOnly bool) (rejecting *step) {
 			if !decided && s.undecided == rejectRequest && (s.guard || !guardsOnly) {
 				return &chain[i]
 			}
-			if decided && !holds || !decided && s.undecided != runStep || v.anyPath && s.when.readsPath() {
+			if (decided && !holds) || (!decided && s.undecided != runStep) || (v.anyPath && s.when.readsPath()) {
 				continue
 			}
 		}
@@ -266,14 +266,15 @@ func withClaims(t *rapid.T, options object, find func(*visit) *credential) step 
 		t, "headers", map[string]string{"X-User": "sub"}, map[string]string{"X-User": "sub", "X-Uid": "uid"},
 		map[string]string{},
 	)
-	if options["headers"] = headers; len(rule.claims) > 0 {
+	options["headers"] = headers
+	if len(rule.claims) > 0 {
 		options["claims"] = rule.claims
 	}
 	return step{
 		options: options, guard: true, undecided: runStep, identity: slices.Sorted(maps.Keys(headers)),
 		run: func(v *visit) bool {
 			c := find(v)
-			if c == nil || rule.admits != nil && !slices.Contains(rule.admits, c.user) {
+			if c == nil || (rule.admits != nil && !slices.Contains(rule.admits, c.user)) {
 				return false
 			}
 			v.users = append(v.users, c.issuer+" "+c.user)
@@ -297,7 +298,7 @@ func drawJWT(t *rapid.T) method {
 		}
 		return v.bearer()
 	}
-	presented := func(v *visit) bool { return token(v) != nil || cookie && v.credentials[inTokenCookie] != nil }
+	presented := func(v *visit) bool { return token(v) != nil || (cookie && v.credentials[inTokenCookie] != nil) }
 	return method{presented: presented, step: withClaims(t, options, func(v *visit) *credential {
 		if c := token(v); c != nil && c.issuer == issuer {
 			return c
@@ -354,7 +355,7 @@ func drawKeyAuth(t *rapid.T, besideJWT *bool) method {
 			}
 		}
 		if len(found) != 1 || found[0].value != keyValue(v.namespace, found[0].user, v.keyVersion) ||
-			goldOnly && plans[found[0].user] != "gold" {
+			(goldOnly && plans[found[0].user] != "gold") {
 			return false
 		}
 		key := found[0]
@@ -365,7 +366,7 @@ func drawKeyAuth(t *rapid.T, besideJWT *bool) method {
 		if options["forward"] == false {
 			v.removed = map[string]*credential{toJSON(places): key}
 			for _, p := range places {
-				if p != inAuthorization || v.bearer() != nil && v.bearer().value == key.value {
+				if p != inAuthorization || (v.bearer() != nil && v.bearer().value == key.value) {
 					v.credentials[p] = nil
 				}
 			}
@@ -392,7 +393,7 @@ func (generator) auth(t *rapid.T) step {
 	s.options, s.guard = object{"any": listed, "optional": optional}, !optional
 	s.run = func(v *visit) bool {
 		return slices.ContainsFunc(methods, func(m method) bool { return m.run(v) }) ||
-			optional && !slices.ContainsFunc(methods, func(m method) bool { return m.presented(v) })
+			(optional && !slices.ContainsFunc(methods, func(m method) bool { return m.presented(v) }))
 	}
 	return s
 }

@@ -117,7 +117,8 @@ func startOn(t *testing.T, logLevel string, caddy *harness.Caddy) *system {
 func (s *system) storeFixtures(t *testing.T) {
 	var operations []string
 	put := func(kind, namespace, name string, fields object) {
-		if fields["name"] = name; namespace != "" {
+		fields["name"] = name
+		if namespace != "" {
 			fields["namespace"] = namespace
 		}
 		operations = append(operations, toJSON(object{"kind": kind, "put": fields}))
@@ -244,7 +245,8 @@ type outcome struct {
 // send sends a request to a subdomain of its host. With keepStream, a stream stays open until the gateway ends it.
 func (s *system) send(t reporter, subdomain, id string, r request, keepStream bool) outcome {
 	uri, header := r.encode()
-	if header.Set("X-Request", id); strings.HasSuffix(id, uncachedSuffix) {
+	header.Set("X-Request", id)
+	if strings.HasSuffix(id, uncachedSuffix) {
 		header.Set(skipCaches, "1")
 	}
 	target, err := url.Parse(s.caddy.Site + uri)
@@ -273,7 +275,8 @@ func (s *system) send(t reporter, subdomain, id string, r request, keepStream bo
 		resp.Body.Close()
 	default:
 		body, err = io.ReadAll(resp.Body)
-		if resp.Body.Close(); err != nil {
+		resp.Body.Close()
+		if err != nil {
 			t.Fatalf("%s: %v", r, err)
 		}
 	}

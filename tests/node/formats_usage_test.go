@@ -209,7 +209,8 @@ func (s *stored) checkDailyQuota() {
 func (s *stored) awaitLastShare() {
 	var got candidate.Report
 	s.must(harness.Await(func() error {
-		if s.decode("/candidate", &got); got.Share != 1 || got.Schedule == nil {
+		s.decode("/candidate", &got)
+		if got.Share != 1 || got.Schedule == nil {
 			return fmt.Errorf("the candidate is %+v", got)
 		}
 		return nil

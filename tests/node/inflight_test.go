@@ -177,7 +177,8 @@ func TestKillUnderWrites(t *testing.T) {
 				}); err != nil {
 					return
 				}
-				if names = append(names, name); i == 0 {
+				names = append(names, name)
+				if i == 0 {
 					close(first)
 				}
 			}

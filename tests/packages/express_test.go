@@ -237,7 +237,8 @@ func startExpress(t *testing.T) (url string) {
 	t.Cleanup(process.Kill)
 	err = harness.Await(func() error {
 		output, err := os.ReadFile(log)
-		if url = string(regexp.MustCompile(`http://127\.0\.0\.1:\d+`).Find(output)); url == "" {
+		url = string(regexp.MustCompile(`http://127\.0\.0\.1:\d+`).Find(output))
+		if url == "" {
 			return cmp.Or(err, fmt.Errorf("the application is not listening: %s", output))
 		}
 		return nil

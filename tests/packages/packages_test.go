@@ -55,7 +55,8 @@ func TestPackages(t *testing.T) {
 	engine := newEngine(t)
 	table, works, listed := strings.Builder{}, 0, 0
 	for name, version := range versions(t) {
-		if listed++; listed%stride != 0 {
+		listed++
+		if listed%stride != 0 {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {

@@ -75,11 +75,11 @@ func (a *across) canary(t *testing.T, name string) {
 		status, header, err := fixture.ClientKinds[way](
 			harness.Client, fmt.Sprintf("%s/%s?n=%d", a.Site, name, client), a.header(client, p.pass),
 		)
-		if err != nil || !shows(status, header, p.changed) && !(p.silent && way == "WebSocket") {
+		if err != nil || (!shows(status, header, p.changed) && !(p.silent && way == "WebSocket")) {
 			t.Errorf("%s: status %d, %v, want %s: %v", way, status, err, p.changed, header)
 		}
-		if asked := a.up.Requests() - before; asked != 1 && status == http.StatusOK ||
-			asked != 0 && status != http.StatusOK {
+		if asked := a.up.Requests() - before; (asked != 1 && status == http.StatusOK) ||
+			(asked != 0 && status != http.StatusOK) {
 			t.Errorf("%s: status %d, and %d requests upstream", way, status, asked)
 		}
 		a.clients++

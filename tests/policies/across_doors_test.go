@@ -222,7 +222,7 @@ func (c *crossing) rollback(t *testing.T) {
 	c.change(t)
 	said := c.run(t, "history", "show", fmt.Sprint(c.History(1)[0]))
 	for _, f := range c.kind.Fields {
-		if value, _ := c.put[f.Name].(string); f.Secret && value != "" && strings.Contains(said, value) ||
+		if value, _ := c.put[f.Name].(string); (f.Secret && value != "" && strings.Contains(said, value)) ||
 			!strings.Contains(said, c.kind.Name) {
 			t.Errorf("the history shows: %s", said)
 		}

@@ -183,7 +183,7 @@ func TestRevokedKeysEndRequests(t *testing.T) {
 			go func() {
 				res, err := get(route+"?delay=1h", key)
 				if err == nil &&
-					(res.StatusCode != status || status == 401 && res.Header.Get("WWW-Authenticate") != "Bearer") {
+					(res.StatusCode != status || (status == 401 && res.Header.Get("WWW-Authenticate") != "Bearer")) {
 					err = fmt.Errorf("got %s with %v, want %d", res.Status, res.Header, status)
 				}
 				polled <- err

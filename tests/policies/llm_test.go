@@ -79,7 +79,7 @@ func TestLLMCounts(t *testing.T) {
 		} {
 			for i, mock := range []string{"", "", "gzip", "gzip", "status=500"} {
 				got := g.Do(g.Call(path, "m", i%2 == 1, mock))
-				if got.Status != http.StatusOK && mock != "status=500" || strings.Contains(got.Body, `"choices":[]`) {
+				if (got.Status != http.StatusOK && mock != "status=500") || strings.Contains(got.Body, `"choices":[]`) {
 					t.Errorf("%s %s with %v: %s", path, mock, route, got)
 				}
 			}

@@ -65,7 +65,8 @@ func TestLLMOrdinaryCalls(t *testing.T) {
 	g.Service("main", nil, provider.URL)
 	send := func(path, body, reply string) string {
 		r := g.Call("/v1/"+path, "", false, "")
-		if r.Body = strings.NewReader(body); body[0] == '-' {
+		r.Body = strings.NewReader(body)
+		if body[0] == '-' {
 			r.Header.Set("Content-Type", "multipart/form-data; boundary=b")
 		}
 		r.Header.Set("X-Reply", reply)

@@ -22,7 +22,8 @@ func TestLLMFailover(t *testing.T) {
 	t.Parallel()
 	g := fixture.StartLLM(t)
 	broken := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if _, _ = io.Copy(io.Discard, r.Body); strings.HasPrefix(r.URL.Path, "/body") {
+		_, _ = io.Copy(io.Discard, r.Body)
+		if strings.HasPrefix(r.URL.Path, "/body") {
 			w.WriteHeader(http.StatusTooManyRequests)
 			_ = http.NewResponseController(w).Flush()
 			<-r.Context().Done()
@@ -191,7 +192,7 @@ func TestLLMNeedsUsage(t *testing.T) {
 		{namespace(fixture.Budget(9)), true},
 	} {
 		if (tt.err != nil) != tt.rejected ||
-			tt.rejected && !strings.Contains(tt.err.Error(), "no step that counts them: add llm") {
+			(tt.rejected && !strings.Contains(tt.err.Error(), "no step that counts them: add llm")) {
 			t.Errorf("change %d: %v", i, tt.err)
 		}
 	}

@@ -26,7 +26,8 @@ func startScriptedLLM(t *testing.T) (_ *fixture.LLMGateway, post func(consumer, 
 		if reply := gjson.GetBytes(body, "reply").Str; reply != "" {
 			body = []byte(reply)
 		}
-		if w.Header().Set("Content-Type", "application/json"); body[0] != '{' {
+		w.Header().Set("Content-Type", "application/json")
+		if body[0] != '{' {
 			w.Header().Set("Content-Type", "text/event-stream")
 		}
 		w.(http.Flusher).Flush() // without a length, the response ends only after the gateway has charged it

@@ -25,7 +25,8 @@ func TestLLMIsolation(t *testing.T) {
 	send := func(line string, header ...string) string {
 		method, path, _ := strings.Cut(line, " ")
 		r := g.Call(path, "fast", false, "")
-		if r.Method = method; method != http.MethodPost {
+		r.Method = method
+		if method != http.MethodPost {
 			r.Body = nil
 		}
 		for i := 0; i < len(header); i += 2 {
@@ -57,7 +58,8 @@ func TestLLMIsolation(t *testing.T) {
 	}
 	for _, line := range []string{"POST /ask", "GET /v1/files"} {
 		got := send(line, "Cookie", "session=key-of-a-page", "Authorization", "Basic key-of-a-site")
-		if g.WantText(line, got, "main-key", "own=1"); strings.Contains(got, "key-of-") {
+		g.WantText(line, got, "main-key", "own=1")
+		if strings.Contains(got, "key-of-") {
 			t.Errorf("%s: %s", line, got)
 		}
 	}
@@ -127,7 +129,8 @@ func TestLLMCredentials(t *testing.T) {
 		}
 		for range 2 {
 			got := <-seen
-			if g.WantText(model, got, "api_key=own", "api-version=1", "once"); strings.Contains(got, "key-of-") {
+			g.WantText(model, got, "api_key=own", "api-version=1", "once")
+			if strings.Contains(got, "key-of-") {
 				t.Errorf("%s: %s", model, got)
 			}
 		}

@@ -54,7 +54,7 @@ func (z *zone) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 			reply.Answer = append(reply.Answer, record)
 		}
 	}
-	if z.records == nil || q.Qtype == dns.TypeA && slices.Contains(z.failing, q.Name) {
+	if z.records == nil || (q.Qtype == dns.TypeA && slices.Contains(z.failing, q.Name)) {
 		reply.Rcode, reply.Answer = dns.RcodeServerFailure, nil
 	}
 	_ = w.WriteMsg(reply)

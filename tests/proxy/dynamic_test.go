@@ -136,7 +136,7 @@ func TestDynamicUpstreamsAreNotTheAdmin(t *testing.T) {
 		g.Service("up", nil, "http://"+net.JoinHostPort(host, port))
 		for _, path := range []string{"/config/", "/own/config/", "/direct/config/", "/php"} {
 			got := g.Do(harness.Request{URL: path, Header: http.Header{"Host": {"127.0.0.1:" + port}}})
-			if got.Status != http.StatusBadGateway && got.Status != http.StatusServiceUnavailable || got.Body != "" {
+			if (got.Status != http.StatusBadGateway && got.Status != http.StatusServiceUnavailable) || got.Body != "" {
 				t.Errorf("%s by %s: %s", host, path, got)
 			}
 		}

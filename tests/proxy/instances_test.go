@@ -217,7 +217,7 @@ func TestInvalidInstances(t *testing.T) {
 func expectWarning(g *fixture.Gateway, rule string, want bool, args ...string) {
 	g.T.Helper()
 	out, err := g.Command(g.T.Context(), "dgate-cli", args...).CombinedOutput()
-	if strings.Contains(string(out), rule) != want || err != nil && !strings.Contains(string(out), "with --yes") {
+	if strings.Contains(string(out), rule) != want || (err != nil && !strings.Contains(string(out), "with --yes")) {
 		g.T.Errorf("%v: want %s: %t; got %v\n%s", args, rule, want, err, out)
 	}
 }

@@ -39,7 +39,8 @@ func testSubjectAltNames(t *testing.T, protocols ...string) {
 	var reached sync.Map // by path
 	sockets := harness.NewUpstream(t, "up", harness.HTTP)
 	up := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if reached.Store(r.URL.Path, true); r.Header["Upgrade"] != nil {
+		reached.Store(r.URL.Path, true)
+		if r.Header["Upgrade"] != nil {
 			sockets.ServeHTTP(w, r)
 			return
 		}

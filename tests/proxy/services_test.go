@@ -149,8 +149,8 @@ func testRetryOn(t *testing.T) {
 			res := g.Do(harness.Request{Method: http.MethodPost, URL: "/large", Body: body})
 			var e harness.Echo
 			if res.Status != want ||
-				want == http.StatusOK &&
-					(json.Unmarshal([]byte(res.Body), &e) != nil || e.BodySize != int64(len(large))) {
+				(want == http.StatusOK &&
+					(json.Unmarshal([]byte(res.Body), &e) != nil || e.BodySize != int64(len(large)))) {
 				t.Errorf("chunked %t: status %d, want %d with the whole body", chunked, res.Status, want)
 			}
 		}

@@ -125,7 +125,8 @@ func TestFailingUpstream(t *testing.T) {
 					return sendOnce(req)
 				}
 				result, err := f.Run(func(addr string) {
-					if upstream = addr; services[path] != nil {
+					upstream = addr
+					if services[path] != nil {
 						g.Service(path[1:], services[path], "http://"+addr)
 					}
 				}, func() error {

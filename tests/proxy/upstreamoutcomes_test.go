@@ -161,7 +161,7 @@ func TestAttemptsAreBounded(t *testing.T) {
 		g.Service(kind, fields{"retries": 5, "proxy": proxy}, "http://"+listen(t, func(c net.Conn) {
 			for requests := bufio.NewReader(c); ; fmt.Fprint(c, "HTTP/1.1 204 No Content\r\n\r\n") {
 				r, err := http.ReadRequest(requests)
-				if err != nil || r.URL.Path == "/fatal" && arrivals.Add(1) > 0 {
+				if err != nil || (r.URL.Path == "/fatal" && arrivals.Add(1) > 0) {
 					return
 				}
 				together.Done()
@@ -264,7 +264,8 @@ func TestHTTP2Upstreams(t *testing.T) {
 	g := fixture.Start(t, fixture.Caddyfile)
 	up := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Length", "2")
-		if fmt.Fprint(w, "ok"); r.URL.Path == "/open" {
+		fmt.Fprint(w, "ok")
+		if r.URL.Path == "/open" {
 			_ = http.NewResponseController(w).Flush()
 			<-r.Context().Done()
 		}
@@ -353,7 +354,8 @@ func TestReadTimeoutDuringUpload(t *testing.T) {
 	g.Route("r", "s", "", nil)
 	conn, _ := sendRaw(g, "POST /r HTTP/1.1\r\nHost: a\r\nContent-Length: 100000000\r\n\r\n")
 	g.Eventually(func() error {
-		if fmt.Fprint(conn, "x"); len(queryFailures(g, "r")) == 0 {
+		fmt.Fprint(conn, "x")
+		if len(queryFailures(g, "r")) == 0 {
 			return errors.New("the request has not failed")
 		}
 		return nil

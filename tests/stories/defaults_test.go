@@ -47,7 +47,7 @@ func TestStartingPointsHaveTheSafeDefaults(t *testing.T) {
 		if err := yaml.Unmarshal([]byte(text), &file); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		if file.Project == "" || len(file.Namespaces) == 0 && file.Edition == 0 {
+		if file.Project == "" || (len(file.Namespaces) == 0 && file.Edition == 0) {
 			t.Errorf("%s needs a project, and an edition or a namespace", name)
 		}
 		for _, got := range file.Namespaces {

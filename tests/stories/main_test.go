@@ -34,7 +34,8 @@ func TestScripts(t *testing.T) {
 // sooner than the test binary, which contains Caddy.
 func buildCLI(t *testing.T) (dir string) {
 	t.Helper()
-	if dir = os.Getenv("DGATE_PROGRAMS"); dir != "" {
+	dir = os.Getenv("DGATE_PROGRAMS")
+	if dir != "" {
 		return dir
 	}
 	dir = t.TempDir()

@@ -82,8 +82,8 @@ func runTutorialStep(t *testing.T, c *harness.Caddy, app string, s step) error {
 	// A command may fail only as the page shows: with an error, or with a rehearsal's verdict.
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		code := exit.ExitCode()
-		if code == 1 && strings.Contains(s.output, "error") ||
-			code == 2 && strings.Contains(s.output, "verdict: changed") {
+		if (code == 1 && strings.Contains(s.output, "error")) ||
+			(code == 2 && strings.Contains(s.output, "verdict: changed")) {
 			return nil
 		}
 	}

@@ -42,7 +42,7 @@ func (p *project) bisect(ctx context.Context, ops []operation) map[translate.Dig
 		part := slices.Clone(ops[:least+n+1])
 		// The stored versions of the remaining routes may not agree with a changed module.
 		for _, op := range ops[len(part):] {
-			if op.resource == nil || op.Kind == "route" && p.members[op.key] != nil {
+			if op.resource == nil || (op.Kind == "route" && p.members[op.key] != nil) {
 				part = append(part, p.deletion(op.key))
 			}
 		}

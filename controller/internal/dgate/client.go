@@ -115,7 +115,7 @@ func (c *Client) call(ctx context.Context, method, path string, body, data any) 
 		if isUnauthorized(err) {
 			continue // during a rotation, another node may have one of our tokens
 		}
-		if e, ok := errors.AsType[*apiError](err); err == nil || ok && e.Status < http.StatusInternalServerError {
+		if e, ok := errors.AsType[*apiError](err); err == nil || (ok && e.Status < http.StatusInternalServerError) {
 			c.last.Store(node)
 			break
 		}

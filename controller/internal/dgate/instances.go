@@ -89,7 +89,8 @@ func (in *Instances) want(ctx context.Context, gateways []*translate.Gateway) er
 				l = &list{listKey: key, known: true} // the last read has not found it, so it is empty
 				in.lists[key] = l
 			}
-			if l.idle = 0; in.assign(l, backend) {
+			l.idle = 0
+			if in.assign(l, backend) {
 				outdated = append(outdated, l)
 			}
 		}
@@ -111,7 +112,8 @@ func (in *Instances) assign(l *list, backend translate.Backend) bool {
 	if len(in.byService[before]) == 0 {
 		delete(in.byService, before)
 	}
-	if l.backend = backend; backend != (translate.Backend{}) {
+	l.backend = backend
+	if backend != (translate.Backend{}) {
 		in.byService[backend.Service] = append(in.byService[backend.Service], l)
 	}
 	return true
@@ -133,7 +135,8 @@ func (in *Instances) read(ctx context.Context) error {
 			continue
 		}
 		slices.Sort(s.Addresses)
-		if found[s.listKey] = s.Addresses; in.lists[s.listKey] == nil {
+		found[s.listKey] = s.Addresses
+		if in.lists[s.listKey] == nil {
 			in.lists[s.listKey] = &list{listKey: s.listKey, addresses: s.Addresses, known: true}
 		}
 	}
@@ -150,7 +153,8 @@ func (in *Instances) read(ctx context.Context) error {
 func (in *Instances) collect(ctx context.Context) error {
 	var unused []*list
 	for _, l := range in.lists {
-		if l.idle++; l.idle > 1 {
+		l.idle++
+		if l.idle > 1 {
 			in.assign(l, translate.Backend{})
 			unused = append(unused, l)
 		}

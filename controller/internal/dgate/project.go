@@ -120,7 +120,8 @@ func (p *project) difference(resources []*translate.Resource) (ops []operation) 
 	for _, r := range resources {
 		m := p.members[r.Key]
 		if m != nil {
-			if m.wanted = true; m.digest == r.Digest {
+			m.wanted = true
+			if m.digest == r.Digest {
 				continue
 			}
 		}

@@ -63,7 +63,8 @@ func NewSyncer(client *Client, instances *Instances) *Syncer {
 func (s *Syncer) Sync(ctx context.Context, in translate.Input, audit bool) Outcome {
 	var unreadable error
 	if audit || s.readIndex == "" {
-		if unreadable = s.read(ctx); unreadable == nil && audit {
+		unreadable = s.read(ctx)
+		if unreadable == nil && audit {
 			clear(s.rejected)
 		}
 	}
@@ -78,11 +79,13 @@ func (s *Syncer) Sync(ctx context.Context, in translate.Input, audit bool) Outco
 	for known := -1; known < len(s.rejected); {
 		known = len(s.rejected)
 		out.Result = translate.Translate(in)
-		if out.Err = unreadable; out.Err == nil {
+		out.Err = unreadable
+		if out.Err == nil {
 			out.Err = s.prepare(ctx, out.Gateways)
 		}
 		for _, g := range out.Gateways {
-			if failures[g.Namespace] = out.Err; out.Err == nil {
+			failures[g.Namespace] = out.Err
+			if out.Err == nil {
 				failures[g.Namespace] = s.apply(ctx, g)
 			} else if p := s.projects[g.Namespace]; p != nil && len(p.members) > 0 {
 				p.difference(g.Resources) // marks the objects that have to wait

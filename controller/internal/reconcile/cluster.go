@@ -109,7 +109,8 @@ func untilReachable[T any](
 func dropBookkeeping(value any) (any, error) {
 	if o, ok := value.(object.Object); ok {
 		o.SetManagedFields(nil)
-		if delete(o.GetAnnotations(), corev1.LastAppliedConfigAnnotation); len(o.GetAnnotations()) == 0 {
+		delete(o.GetAnnotations(), corev1.LastAppliedConfigAnnotation)
+		if len(o.GetAnnotations()) == 0 {
 			o.SetAnnotations(nil)
 		}
 	}

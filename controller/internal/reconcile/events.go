@@ -36,14 +36,16 @@ func (w *eventWriter) publish(out dgate.Outcome) {
 				return
 			}
 			e := event{o.GetUID(), message}
-			if w.sent[e] = before[e]; time.Since(before[e]) >= eventInterval {
+			w.sent[e] = before[e]
+			if time.Since(before[e]) >= eventInterval {
 				w.sent[e] = time.Now()
 				w.recorder.Event(o, corev1.EventTypeWarning, reason, shorten(message))
 			}
 		}
 	}
 	for ref, status := range out.Statuses {
-		if send(ref, "Warning", status.Warnings...); ref.Kind == "Ingress" {
+		send(ref, "Warning", status.Warnings...)
+		if ref.Kind == "Ingress" {
 			send(ref, "Rejected", status.Problems()...)
 		}
 	}

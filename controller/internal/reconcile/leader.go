@@ -67,7 +67,8 @@ func (l *leader) run(ctx context.Context) error {
 
 func (l *leader) observe(kind string, before, o object.Object) {
 	if kind == "EndpointSlice" {
-		if l.endpoints.Add(serviceOf(o)); before != nil {
+		l.endpoints.Add(serviceOf(o))
+		if before != nil {
 			l.endpoints.Add(serviceOf(before))
 		}
 		return
@@ -94,7 +95,7 @@ func (l *leader) isConcerned() bool {
 	l.mu.Unlock()
 	for ref := range changed {
 		isOwnService := ref.Kind == "Service" && ref.Namespace == l.AdminService.Namespace
-		if l.lastRead != nil && l.lastRead.wasAskedFor(ref) || isOwnService {
+		if (l.lastRead != nil && l.lastRead.wasAskedFor(ref)) || isOwnService {
 			return true
 		}
 	}
@@ -105,7 +106,8 @@ func (l *leader) reconcile(ctx context.Context, key object.Ref) error {
 	defer l.configuration.AddAfter(key, time.Second)
 	audit := time.Since(l.lastAudit) >= auditInterval
 	if !l.isConcerned() && !audit {
-		if audit = l.syncer.Restored(ctx); !audit {
+		audit = l.syncer.Restored(ctx)
+		if !audit {
 			return nil
 		}
 	}
@@ -155,8 +157,11 @@ func work(
 		}
 		if err := handle(ctx, key); err == nil {
 			q.Forget(key)
-		} else if q.AddRateLimited(key); ctx.Err() == nil && !apierrors.IsConflict(err) {
-			log.Warn(failure, "object", key.String(), "error", err)
+		} else {
+			q.AddRateLimited(key)
+			if ctx.Err() == nil && !apierrors.IsConflict(err) {
+				log.Warn(failure, "object", key.String(), "error", err)
+			}
 		}
 		q.Done(key)
 	}

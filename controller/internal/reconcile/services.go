@@ -138,7 +138,7 @@ func (s *services) apply(
 	request, err := json.Marshal(s.serviceFor(g, ref.Name, admin))
 	last := s.applied[ref]
 	untouched := current != nil && last.result != nil && current.ResourceVersion == last.result.ResourceVersion
-	if err != nil || untouched && bytes.Equal(request, last.request) {
+	if err != nil || (untouched && bytes.Equal(request, last.request)) {
 		return current, err
 	}
 	result := &corev1.Service{}

@@ -51,7 +51,8 @@ func TestWhenGatewayGetsService(t *testing.T) {
 		// The next leader learns the ports from the Service.
 		for _, applied := range s.applied {
 			applied.result.Namespace = admin.Namespace
-			if cached.Add(applied.result); !reflect.DeepEqual(s.ports(), result.Ports) {
+			cached.Add(applied.result)
+			if !reflect.DeepEqual(s.ports(), result.Ports) {
 				t.Errorf("got the ports %v, want %v", s.ports(), result.Ports)
 			}
 		}

@@ -152,7 +152,8 @@ func (b statusBuilder) gateway(current gatewayv1.GatewayStatus) (next gatewayv1.
 	for _, l := range current.Listeners {
 		before[string(l.Name)] = l.Conditions
 	}
-	if next.Listeners = b.listeners(before, b.ref); b.AttachedSets > 0 { // older CRDs lack the field
+	next.Listeners = b.listeners(before, b.ref)
+	if b.AttachedSets > 0 { // older CRDs lack the field
 		next.AttachedListenerSets = &b.AttachedSets
 	}
 	return next

@@ -70,7 +70,8 @@ func TestProgrammedWaitsOnlyForOwnChanges(t *testing.T) {
 		{"edited while a node lags", 3, 3, true, false, false},
 	} {
 		r := reportOn(c.reported)
-		if route.Generation = c.generation; c.pending {
+		route.Generation = c.generation
+		if c.pending {
 			pending := dgate.Pending{Err: errors.New("lag"), Objects: map[object.Ref]bool{routeRef: c.ownChange}}
 			r.pending = map[object.Ref]dgate.Pending{gatewayRef: pending}
 		}

@@ -105,7 +105,8 @@ func (m *Manifests) add(data []byte) error {
 	if err = errors.Join(append(unknown, err)...); err != nil {
 		return fmt.Errorf("%s %s: %w", head.Kind, o.GetName(), err)
 	}
-	if o.SetNamespace(cmp.Or(o.GetNamespace(), m.Namespace)); slices.Contains(clusterScoped, head.Kind) {
+	o.SetNamespace(cmp.Or(o.GetNamespace(), m.Namespace))
+	if slices.Contains(clusterScoped, head.Kind) {
 		o.SetNamespace("")
 	}
 	ref := object.RefOf(head.Kind, o)

@@ -76,7 +76,7 @@ func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
 		a.Public = a.Public || a.middlewares == nil // it is only a redirect or an error
 		a.filler = a.middlewares == nil && a.redirect == nil
 	}
-	a.Public = a.Public || a.middlewares == nil && solvesChallenge(r.Matches)
+	a.Public = a.Public || (a.middlewares == nil && solvesChallenge(r.Matches))
 	rejected := g.rejection(a.needs...)
 	a.fail(rejected)
 	a.badReference = cmp.Or(a.badReference, rejected.as(invalidMiddleware))
@@ -105,7 +105,8 @@ func (a *action) shares(refs []gatewayv1.HTTPBackendRef, ofRule forwarding) (sha
 			f.headers = slices.Clone(f.headers)
 			s.Use = a.filters(fmt.Sprintf("backendRefs[%d].", i), ref.Filters, &f)
 		}
-		if s.Service = a.service(ref.BackendObjectReference, f); s.Service == "" {
+		s.Service = a.service(ref.BackendObjectReference, f)
+		if s.Service == "" {
 			s.Use = append(s.Use, respond(http.StatusInternalServerError))
 		} else {
 			a.backends = append(a.backends, a.needs[len(a.needs)-1].Source)

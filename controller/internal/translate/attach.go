@@ -72,7 +72,8 @@ func (g *gateway) attach(r *route, parent gatewayv1.ParentReference) attachment 
 		if ptr.Deref(parent.SectionName, l.Name) != l.Name || ptr.Deref(parent.Port, l.Port) != l.Port {
 			continue
 		}
-		if named = true; !g.admits(l, r.ref) {
+		named = true
+		if !g.admits(l, r.ref) {
 			continue
 		}
 		admitted = true

@@ -47,7 +47,8 @@ func (g *gateway) backendTLS(service *corev1.Service, port string) (*backendTLS,
 			section := text(target.SectionName, "")
 			isSection := func(p corev1.ServicePort) bool { return section == "" || p.Name == section }
 			var ignored *problem
-			if winners[section] = cmp.Or(winners[section], policy); winners[section] != policy {
+			winners[section] = cmp.Or(winners[section], policy)
+			if winners[section] != policy {
 				ignored = problemf("Conflicted", "the older policy %s has the same target", winners[section].Name)
 			} else if !slices.ContainsFunc(service.Spec.Ports, isSection) {
 				ignored = problemf("TargetNotFound", "Service %s has no port named %s", service.Name, section)

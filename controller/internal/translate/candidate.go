@@ -32,7 +32,8 @@ func (g *gateway) addRule(r *route, s site, index int, scopes []scope, v *verdic
 		g.noteIdentity(a)
 	}
 	for _, m := range rule.allMatches() {
-		if m.when = allOf(s.when, m.when); rule.lastResort {
+		m.when = allOf(s.when, m.when)
+		if rule.lastResort {
 			m.rank, m.anyCase = rankLastResort, ""
 		}
 		invalid := cmp.Or(r.invalid, cmp.Or(a.invalid, m.invalid).at(rule.place))
@@ -50,7 +51,7 @@ func (g *gateway) addRule(r *route, s site, index int, scopes []scope, v *verdic
 			}
 		}
 		v.invalid = cmp.Or(v.invalid, invalid, rejected)
-		v.anyValid = v.anyValid || invalid == nil && rejected == nil
+		v.anyValid = v.anyValid || (invalid == nil && rejected == nil)
 	}
 	v.unresolved = cmp.Or(v.unresolved, a.unresolved.at(rule.place), a.badReference.at(rule.place))
 	v.anyWaiting = v.anyWaiting || a.badReference != nil
@@ -80,7 +81,8 @@ func (g *gateway) propose(c candidate) (reason string) {
 		g.Namespace, c.route.ref.String(), strings.Join(c.hosts, " "), strings.Join(c.patterns, " "), c.when,
 		string(c.body), rewrite, c.action.revision,
 	)
-	if reason = g.Rejected[c.cause]; reason == "" {
+	reason = g.Rejected[c.cause]
+	if reason == "" {
 		g.candidates = append(g.candidates, &c)
 	}
 	return reason

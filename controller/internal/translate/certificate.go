@@ -69,10 +69,12 @@ func (k *keyPair) names(host string) bool {
 // prepareTLS adds the domains with a listener's certificates.
 func (g *gateway) prepareTLS(l *listener) {
 	config := ptr.Deref(l.TLS, gatewayv1.ListenerTLSConfig{})
-	if l.refused = cmp.Or(checkTLSOptions(config), g.checkClientValidation(l)); l.refused != nil {
+	l.refused = cmp.Or(checkTLSOptions(config), g.checkClientValidation(l))
+	if l.refused != nil {
 		return
 	}
-	if l.automatic = config.Options[automaticOption] != ""; l.automatic && isName(l.host) {
+	l.automatic = config.Options[automaticOption] != ""
+	if l.automatic && isName(l.host) {
 		g.certify(l.owner, hostOnPort{l.host, l.port}, nil)
 	}
 	// A certificate that is missing, or not issued yet, must not take down the hosts of the others.
@@ -87,7 +89,8 @@ func (g *gateway) prepareTLS(l *listener) {
 		}
 		if pair != nil {
 			domain := g.listenerDomain(l, i, pair)
-			if invalid = g.rejection(domain).as("InvalidCertificateRef"); invalid == nil {
+			invalid = g.rejection(domain).as("InvalidCertificateRef")
+			if invalid == nil {
 				g.domains = append(g.domains, domain)
 			}
 		}

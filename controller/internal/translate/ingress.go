@@ -179,7 +179,8 @@ func (g *gateway) certifyIngress(r *route, listeners []*listener) {
 				gatewayv1.SecretObjectReference{Name: gatewayv1.ObjectName(entry.SecretName)},
 				"",
 			)
-			if warn(invalid); pair == nil {
+			warn(invalid)
+			if pair == nil {
 				continue
 			}
 		}

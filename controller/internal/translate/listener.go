@@ -105,7 +105,7 @@ func (g *gateway) admits(l *listener, route object.Ref) bool {
 // selects reports whether the fields from and selector of an object in the namespace own admit another namespace.
 func (t *translation) selects(from string, selector *metav1.LabelSelector, own, other string) (bool, error) {
 	if from != "Selector" {
-		return from == "All" || from == "Same" && other == own, nil
+		return from == "All" || (from == "Same" && other == own), nil
 	}
 	parsed, err := metav1.LabelSelectorAsSelector(selector)
 	namespace := get[*corev1.Namespace](t, object.Ref{Kind: "Namespace", Name: other})
@@ -115,7 +115,7 @@ func (t *translation) selects(from string, selector *metav1.LabelSelector, own, 
 // covers reports whether all names that match narrow also match wide. Each is a name, a wildcard, or "" for all.
 func covers(wide, narrow string) bool {
 	suffix, isWildcard := strings.CutPrefix(wide, "*")
-	return wide == "" || wide == narrow || isWildcard && strings.HasSuffix(narrow, suffix)
+	return wide == "" || wide == narrow || (isWildcard && strings.HasSuffix(narrow, suffix))
 }
 
 // intersect returns the hosts that both a pattern, such as a listener's, and a route match.

@@ -102,7 +102,8 @@ func (m *match) setPath(path gatewayv1.HTTPPathMatch) (term string) {
 			m.invalid = unsupported("path.type must be PathPrefix, Exact or RegularExpression")
 		}
 		prefix := normalPath(strings.TrimRight(value, "/"))
-		if m.rank, m.patterns = rankPrefix, []string{prefix, prefix + "/*"}; prefix == "" {
+		m.rank, m.patterns = rankPrefix, []string{prefix, prefix + "/*"}
+		if prefix == "" {
 			m.patterns = m.patterns[1:]
 		}
 	}

@@ -233,7 +233,8 @@ func (m *middleware) bindSecret(options fields) *problem {
 		if secret == nil || len(secret.Data[key]) == 0 {
 			return unsupported("secret: there is no %s with the key %s", ref, key)
 		}
-		if value = string(secret.Data[key]); !utf8.ValidString(value) {
+		value = string(secret.Data[key])
+		if !utf8.ValidString(value) {
 			return unsupported("secret: the key %s of %s must be UTF-8 text", key, ref)
 		}
 		m.revision += secret.ResourceVersion // a hash of the value would let readers of the tag test guesses

@@ -195,7 +195,8 @@ func (n *nginxIngress) adaptRule(r *rule) {
 		if kind == "ImplementationSpecific" && !strings.HasSuffix(p.Path, "/") {
 			m.patterns = []string{normalPath(p.Path) + "*"}
 		}
-		if r.matches = []match{m}; strings.ContainsAny(p.Path, "*([|$") {
+		r.matches = []match{m}
+		if strings.ContainsAny(p.Path, "*([|$") {
 			status := n.gateway.statusOf("Ingress", n.Ingress)
 			status.warn("the path %s is literal without %suse-regex", p.Path, nginxPrefix)
 		}

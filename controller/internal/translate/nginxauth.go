@@ -102,7 +102,7 @@ func (h *nginxHost) pathFor(target *url.URL) (longest *nginxPath) {
 	for _, p := range h.paths {
 		prefix := strings.TrimSuffix(p.Path, "/")
 		isBelow := text(p.PathType, "") != "Exact" && strings.HasPrefix(target.Path, prefix+"/")
-		if prefix == "" || !isBelow && target.Path != p.Path {
+		if prefix == "" || (!isBelow && target.Path != p.Path) {
 			continue
 		}
 		if longest == nil || len(p.Path) > len(longest.Path) {

@@ -38,7 +38,7 @@ func (p *nginxPath) stepsBefore(a *action, isSolver bool) []fields {
 	if p.ingress.forwardsOnlyClient() {
 		steps = append(steps, directive("request_header X-Forwarded-For {client_ip}"))
 	}
-	if v.flag("force-ssl-redirect", false) || p.host.tls && v.flag("ssl-redirect", true) {
+	if v.flag("force-ssl-redirect", false) || (p.host.tls && v.flag("ssl-redirect", true)) {
 		steps = slices.Insert(steps, 0, fields{
 			"redirect": fields{"scheme": "https", "status": http.StatusPermanentRedirect},
 			"when":     "!" + overHTTPS + " && !path('" + challengePath + "*')",

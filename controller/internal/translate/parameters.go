@@ -63,7 +63,8 @@ func (g *gateway) useParameters(o *object.Middleware, m *middleware) *problem {
 	if invalid := cmp.Or(m.invalid, g.rejection(m.needs...), g.rejection(namespace)); invalid != nil {
 		return invalid
 	}
-	if g.steps = m.steps; g.settings.SafeDefaults {
+	g.steps = m.steps
+	if g.settings.SafeDefaults {
 		g.guards = digestOf(string(o.Spec.Use)).short()
 	}
 	g.add(m.needs...)

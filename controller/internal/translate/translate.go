@@ -78,7 +78,7 @@ func Translate(in Input) Result {
 	var gateways []*gateway
 	for _, o := range oldestFirst[*gatewayv1.Gateway](t, "Gateway") {
 		g := t.newGateway(o)
-		if ours, exists := classes[string(o.Spec.GatewayClassName)]; ours || !exists && g.outlivesClass() {
+		if ours, exists := classes[string(o.Spec.GatewayClassName)]; ours || (!exists && g.outlivesClass()) {
 			gateways, t.parents[g.Ref] = append(gateways, g), g
 		}
 	}
@@ -109,7 +109,8 @@ func Translate(in Input) Result {
 func (t *translation) acceptClasses() map[string]bool {
 	names := map[string]bool{}
 	for _, class := range oldestFirst[*gatewayv1.GatewayClass](t, "GatewayClass") {
-		if names[class.Name] = string(class.Spec.ControllerName) == t.Controller; !names[class.Name] {
+		names[class.Name] = string(class.Spec.ControllerName) == t.Controller
+		if !names[class.Name] {
 			continue
 		}
 		var invalid *problem

@@ -171,7 +171,8 @@ func TestPortsAreKeptAndReusedLast(t *testing.T) {
 		in := input(t, gateway+"listeners: ["+strings.Join(listeners, ", ")+"]")
 		in.Ports = ports
 		result := translate.Translate(in)
-		if ports = result.Ports; fmt.Sprint(result.Gateways[0].Ports) != c.want {
+		ports = result.Ports
+		if fmt.Sprint(result.Gateways[0].Ports) != c.want {
 			t.Errorf("%v: got %v, want %s", c.listeners, result.Gateways[0].Ports, c.want)
 		}
 	}

@@ -19,7 +19,7 @@ func (c *compiled) planAdmission(chain *gateway.Chain) {
 		lastGuard := st.class.Admits && !pending
 		// Clients need the responses of these policies to get credentials, such as the metadata of jwt.
 		servesLogin := st.class.Identifies && source.Modules() == nil
-		pending = pending || st.class.Admits && router.GuardsTheRest(chain.Steps, st.index)
+		pending = pending || (st.class.Admits && router.GuardsTheRest(chain.Steps, st.index))
 		c.steps[i].admission = admission.Step{
 			Kind: kindOf(st.class), Delivers: st.class.Delivers, Opaque: st.class.Opaque, Public: source.Public,
 			GuardAhead: ahead, GuardPending: pending, Exempt: source.Public || lastGuard || servesLogin,
@@ -51,5 +51,5 @@ func kindOf(class policyinfo.Traits) admission.Kind {
 
 // onlyChecks reports whether a step is a policy that has no content to serve, such as cors, ip or rate-limit.
 func onlyChecks(class policyinfo.Traits, source resource.Step) bool {
-	return class.Preflights || class.Portable && source.Modules() == nil
+	return class.Preflights || (class.Portable && source.Modules() == nil)
 }

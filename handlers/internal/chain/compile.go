@@ -80,7 +80,7 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 	for _, st := range steps {
 		if st.when.Reads().Does(policyinfo.Captures) || st.class.Reads.Does(policyinfo.Captures) {
 			c.readsCaptures = true
-			c.personal = c.personal || st.traits.Phase != policy.PhaseLimit && !capturesFollowURL(chain, steps)
+			c.personal = c.personal || (st.traits.Phase != policy.PhaseLimit && !capturesFollowURL(chain, steps))
 		}
 	}
 	c.steps = arrange(chain, steps)

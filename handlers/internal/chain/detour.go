@@ -118,7 +118,8 @@ func (s *Set) resume(
 			delete(r.Header, name)
 		}
 	}
-	if run.remember(state, r); before.sent == nil {
+	run.remember(state, r)
+	if before.sent == nil {
 		for _, name := range common {
 			delete(run.sent, name)
 		}

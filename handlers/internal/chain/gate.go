@@ -64,7 +64,8 @@ func (g *gate) BeforeHeader(status int) {
 	if !httpwriter.Final(status) {
 		return
 	}
-	switch g.begun = true; {
+	g.begun = true
+	switch {
 	case g.state.MaySend(g.step, status):
 	case g.preflight && status != http.StatusSwitchingProtocols:
 		// Any client can make its request look like a preflight, so it gets only what a browser reads.

@@ -38,7 +38,8 @@ func (s *Set) Verify(m gateway.Match, w http.ResponseWriter, r *http.Request, ne
 		}
 	}
 	for name, values := range identity {
-		if r.Header[name] = values; values == nil {
+		r.Header[name] = values
+		if values == nil {
 			delete(r.Header, name)
 		}
 	}

@@ -161,7 +161,7 @@ func readWith(function string, args ...ast.Expr) {
 // hasLiteral reports whether args, or a list among them, has a literal of one of the types.
 func hasLiteral(args []ast.Expr, of ...ref.Type) bool {
 	return slices.ContainsFunc(args, func(e ast.Expr) bool {
-		return e.Kind() == ast.LiteralKind && slices.Contains(of, e.AsLiteral().Type()) ||
+		return (e.Kind() == ast.LiteralKind && slices.Contains(of, e.AsLiteral().Type())) ||
 			hasLiteral(e.AsList().Elements(), of...)
 	})
 }

@@ -103,7 +103,7 @@ func newMatcher(ctx caddy.Context, name string, args ref.Val) (matcher, error) {
 	}
 	// An argument may come from the client, and the matcher would expand {env.SECRET}. It expands nothing in a pattern.
 	if text := fmt.Sprint(a.list, a.fields); hasBrace(text) ||
-		strings.Contains(text, "{") && !strings.HasSuffix(name, "_regexp") {
+		(strings.Contains(text, "{") && !strings.HasSuffix(name, "_regexp")) {
 		return nil, when.ErrBrace
 	}
 	m := spec.build(a)

@@ -53,7 +53,7 @@ func (c *Condition) MatchAs(r *http.Request, as Reading) (bool, error) {
 				return cookieReadings(r, name)[picks[field{policyinfo.CookiePrefix, name}]-1], true
 			}
 			readsURL := strings.HasPrefix(key, uriKey) ||
-				strings.HasPrefix(key, "http.request.orig_uri") && original == r.URL.Path // the path was not rewritten
+				(strings.HasPrefix(key, "http.request.orig_uri") && original == r.URL.Path) // the path was not rewritten
 			if readsURL || strings.HasPrefix(key, policyinfo.HeaderPrefix) {
 				return other.Get(key)
 			}

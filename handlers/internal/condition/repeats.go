@@ -115,7 +115,7 @@ func countParam(query, name string) (count int, respelled bool) {
 	for pair := range strings.SplitSeq(query, "&") {
 		if setsParam(pair, name) {
 			written, _, _ := strings.Cut(pair, "=")
-			count, respelled = count+1, respelled || written != name && written != url.QueryEscape(name)
+			count, respelled = count+1, respelled || (written != name && written != url.QueryEscape(name))
 		}
 	}
 	return count, respelled
@@ -201,7 +201,8 @@ func selectPairs(list, separator string, nameOf func(pair string) string, nth in
 		if !ok {
 			at.index, kept = len(kept), append(kept, "")
 		}
-		if at.count++; at.count <= nth {
+		at.count++
+		if at.count <= nth {
 			kept[at.index] = pair
 		}
 		seen[name] = at

@@ -165,7 +165,8 @@ func List(d *caddyfile.Dispenser) ([]string, error) {
 	for d.NextArg() {
 		arg := d.Val()
 		if !d.Token().Quoted() {
-			if arg = strings.Trim(arg, ","); arg == "" {
+			arg = strings.Trim(arg, ",")
+			if arg == "" {
 				continue
 			}
 		}

@@ -87,7 +87,7 @@ var (
 
 // sizeWarning explains a valid size whose separators are misread, or returns "".
 func sizeWarning(text string) string {
-	if strings.Contains(text, ",") && !thousands.MatchString(text) || partialByte.MatchString(text) {
+	if (strings.Contains(text, ",") && !thousands.MatchString(text)) || partialByte.MatchString(text) {
 		n, _ := ParseSize(text, 1)
 		return fmt.Sprintf("%d bytes, because a comma separates thousands and a point decimals: write it like 1.5KB", n)
 	}

@@ -35,7 +35,7 @@ func verifyAltName(chain []*x509.Certificate, roots *x509.CertPool, names []stri
 	}
 	for _, name := range names {
 		isURI := strings.Contains(name, ":")
-		if isURI && slices.Contains(uris, name) || !isURI && leaf.VerifyHostname(name) == nil {
+		if (isURI && slices.Contains(uris, name)) || (!isURI && leaf.VerifyHostname(name) == nil) {
 			return nil
 		}
 	}

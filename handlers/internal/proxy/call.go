@@ -55,9 +55,10 @@ func (c *call) dropCookie() {
 		return
 	}
 	h := c.w.Header()
-	if h["Set-Cookie"] = slices.DeleteFunc(slices.Clone(h["Set-Cookie"]), func(v string) bool {
+	h["Set-Cookie"] = slices.DeleteFunc(slices.Clone(h["Set-Cookie"]), func(v string) bool {
 		return v == c.cookie
-	}); len(h["Set-Cookie"]) == 0 {
+	})
+	if len(h["Set-Cookie"]) == 0 {
 		delete(h, "Set-Cookie")
 	}
 	c.cookie = ""

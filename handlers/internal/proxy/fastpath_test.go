@@ -17,7 +17,8 @@ func TestRequestCounter(t *testing.T) {
 		t.Fatal(err)
 	}
 	host := new(reverseproxy.Host)
-	if counter.Set(host, 7); host.NumRequests() != 7 || host.Fails() != 0 {
+	counter.Set(host, 7)
+	if host.NumRequests() != 7 || host.Fails() != 0 {
 		t.Errorf("%d requests, %d fails", host.NumRequests(), host.Fails())
 	}
 	if _, err := caddycompat.FindRequestCounter(reflect.TypeFor[struct{ numRequests int64 }]()); err == nil {

@@ -39,7 +39,8 @@ func (o *openProxies) count(h *reverseproxy.Handler, n int) {
 		p = new(openProxy)
 		o.all[h] = p
 	}
-	if p.requests += n; p.requests == 0 {
+	p.requests += n
+	if p.requests == 0 {
 		delete(o.all, h)
 	}
 }

@@ -52,7 +52,8 @@ func New(ctx caddy.Context, guard egress.Guard) (*Proxy, error) {
 		handler: &reverseproxy.Handler{StreamBufferSize: 8 << 10},
 	}
 	var changed, err error
-	if p.counter, changed = caddycompat.FindRequestCounter(reflect.TypeFor[reverseproxy.Host]()); changed != nil {
+	p.counter, changed = caddycompat.FindRequestCounter(reflect.TypeFor[reverseproxy.Host]())
+	if changed != nil {
 		ctx.Logger().Warn(
 			"this version of Caddy has changed: least_conn and random_choose select at random", zap.Error(changed),
 		)

@@ -86,7 +86,8 @@ func (s scripted) Probe(
 	r = r.WithContext(context.WithValue(r.Context(), caddy.ReplacerCtxKey, caddy.NewEmptyReplacer()))
 	err = s.with(service, func(own *serviceProxy) error {
 		pool, err := own.transports.get(key)
-		if key.Check = err == nil && (r.Close || pool.fallback.MaxConnsPerHost > 0); key.Check {
+		key.Check = err == nil && (r.Close || pool.fallback.MaxConnsPerHost > 0)
+		if key.Check {
 			pool, err = own.transports.get(key)
 		}
 		if err == nil {

@@ -51,7 +51,8 @@ func (s *selector) substitute(eligible []*upstream.Target) *reverseproxy.Upstrea
 	chosen, weights, total := s.full, s.policy.last.Weights, 0
 	for _, t := range eligible {
 		if t.Index < len(weights) && weights[t.Index] > 0 {
-			if total += weights[t.Index]; rand.IntN(total) < weights[t.Index] { //nolint:gosec // it only spreads load
+			total += weights[t.Index]
+			if rand.IntN(total) < weights[t.Index] { //nolint:gosec // it only spreads load
 				chosen = s.pool[t.Index]
 			}
 		}

@@ -47,7 +47,8 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 	}
 	s.transports.base = h.TransportRaw
 	policy, err := loadPolicy(ctx, h.LoadBalancing, service.Service)
-	if useExchange(h); err == nil {
+	useExchange(h)
+	if err == nil {
 		err = caddycompat.ProvisionService(ctx, h)
 	}
 	if err != nil {
@@ -56,7 +57,8 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 	}
 	s.selector.Store(newSelector(policy, service, p.counter))
 	s.buffer, h.ResponseBuffers = h.ResponseBuffers, 0
-	if s.streams = h; h.RequestBuffers != 0 {
+	s.streams = h
+	if h.RequestBuffers != 0 {
 		s.streams = new(*h) // it shares the list of open connections
 		s.streams.RequestBuffers = 0
 	}
@@ -122,8 +124,8 @@ func (s *serviceProxy) serve(f *fastPath, w http.ResponseWriter, r *http.Request
 		c.selector = newSelector(c.selector.policy, service, c.selector.counter)
 		s.selector.Store(c.selector)
 	}
-	opensTunnel := r.Method == http.MethodConnect || r.ContentLength == 0 && r.Header["Upgrade"] != nil
-	if opensTunnel || r.ContentLength < 0 && upstream.IsRPCStream(r.Header) {
+	opensTunnel := r.Method == http.MethodConnect || (r.ContentLength == 0 && r.Header["Upgrade"] != nil)
+	if opensTunnel || (r.ContentLength < 0 && upstream.IsRPCStream(r.Header)) {
 		return c.serveWith(s.streams, r)
 	}
 	c.buffer = s.buffer

@@ -31,7 +31,8 @@ func (s *interleaved) Select(
 			continue
 		}
 		total += weight
-		if s.credit[i] += weight; best < 0 || s.credit[i] > s.credit[best] {
+		s.credit[i] += weight
+		if best < 0 || s.credit[i] > s.credit[best] {
 			best = i
 		}
 	}

@@ -32,7 +32,8 @@ func (b *BodyRecorder) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.tooLarge = b.tooLarge || int64(len(b.data)+n) > b.max; b.tooLarge {
+	b.tooLarge = b.tooLarge || int64(len(b.data)+n) > b.max
+	if b.tooLarge {
 		b.data = nil
 	} else {
 		b.data = append(b.data, p[:n]...)

@@ -67,7 +67,7 @@ func (s *State) LimitBodyIdle(r *http.Request) {
 func LiftBodyIdle(r *http.Request, bounded bool) (restore func()) {
 	if reader := idleReader(r); reader != nil {
 		needless := bounded || mayStream(r)
-		if idle := StateOf(r).idle; idle == idleOff || idle == idleUnset && needless {
+		if idle := StateOf(r).idle; idle == idleOff || (idle == idleUnset && needless) {
 			return reader.Override(endlessIdle, 0)
 		}
 	}

@@ -37,7 +37,8 @@ func TestOnlyProxiedBodiesPauseWithoutLimit(t *testing.T) {
 		restore()
 		restore = LiftBodyIdle(r, tt.bounded)
 		proxied := reader.Deadline.Timeout
-		if restore(); proxied != tt.proxied || reader.Deadline.Timeout != tt.otherwise {
+		restore()
+		if proxied != tt.proxied || reader.Deadline.Timeout != tt.otherwise {
 			t.Errorf("%s: %s while proxied, and %s otherwise", name, proxied, reader.Deadline.Timeout)
 		}
 	}

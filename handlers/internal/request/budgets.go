@@ -49,7 +49,8 @@ func (s *State) Reserve(ctx context.Context, tokens int, cost float64) (release 
 	claims := make([]ratelimit.Claim, len(budgets))
 	for i, b := range budgets {
 		claims[i] = b.Claim
-		if claims[i].Cost = tokens; b.Count == ratelimit.Cost {
+		claims[i].Cost = tokens
+		if b.Count == ratelimit.Cost {
 			claims[i].Cost = int(min(math.Ceil(cost), ratelimit.MaxBudget))
 		}
 	}

@@ -51,10 +51,10 @@ func hasEnding(name string, endings []string) bool {
 func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 	// The detached request of a cache has no target, and a route whose script chooses a URL may have no service.
 	service := cmp.Or(StateOf(r).Extra().target, e.RouteService, new(resource.Service))
-	shared := service.Credential != nil || e.RouteService != nil && e.RouteService.Credential != nil
+	shared := service.Credential != nil || (e.RouteService != nil && e.RouteService.Credential != nil)
 	logins := e.logins(StateOf(r), user)
 	withheld := func(name, value string, known []string) bool {
-		return shared && namesCredential(name, known) ||
+		return (shared && namesCredential(name, known)) ||
 			slices.ContainsFunc(logins, func(login string) bool { return strings.Contains(value, login) })
 	}
 	r.Header = r.Header.Clone()
@@ -121,7 +121,8 @@ func (e *Extra) withholdCookies(h http.Header, service *resource.Service) {
 		withheld[pair] = !slices.Contains(sticky, name)
 	}
 	kept := slices.DeleteFunc(pairs(h), func(pair string) bool { return withheld[strings.TrimSpace(pair)] })
-	if h.Del("Cookie"); len(kept) > 0 {
+	h.Del("Cookie")
+	if len(kept) > 0 {
 		h.Set("Cookie", strings.TrimSpace(strings.Join(kept, ";")))
 	}
 }

@@ -71,7 +71,8 @@ func (s *State) Detour(ctx context.Context, m gateway.Match) (_ gateway.Match, e
 		m, err = m.Via(ctx, service)
 	}
 	if extra != nil {
-		if extra.RetryOn = m.RetryOn(); m.Route.Service != nil {
+		extra.RetryOn = m.RetryOn()
+		if m.Route.Service != nil {
 			extra.target = m.Route.Service.Resource
 		}
 	}

@@ -13,7 +13,8 @@ func ConnectionFields(h http.Header) func(func(string) bool) {
 	return func(yield func(string) bool) {
 		for _, line := range h["Connection"] {
 			for name := range strings.SplitSeq(line, ",") {
-				if name = textproto.TrimString(name); name != "" && !yield(name) {
+				name = textproto.TrimString(name)
+				if name != "" && !yield(name) {
 					return
 				}
 			}

@@ -99,7 +99,8 @@ func DropConnectionFields(h http.Header) {
 			rest = append(rest, name)
 		}
 	}
-	if delete(h, "Connection"); len(rest) > 0 {
+	delete(h, "Connection")
+	if len(rest) > 0 {
 		h.Set("Connection", strings.Join(rest, ", "))
 	}
 }

@@ -99,7 +99,8 @@ func grpcProtocol(r *http.Request) string {
 	if end := strings.IndexAny(media, "+; "); end >= 0 {
 		media = media[:end]
 	}
-	switch media = strings.ToLower(media); media {
+	media = strings.ToLower(media)
+	switch media {
 	case "application/grpc", "application/grpc-web", "application/grpc-web-text":
 		if r.Method == http.MethodPost {
 			return media

@@ -87,11 +87,13 @@ func GuardUpload(w http.ResponseWriter, r *http.Request, scripted bool) *Upload 
 func (b *uploadBody) Read(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.touched.Store(true); b.ended.Load() && !b.whole.Load() {
+	b.touched.Store(true)
+	if b.ended.Load() && !b.whole.Load() {
 		return 0, http.ErrBodyReadAfterClose
 	}
 	n, err := b.from.Read(p)
-	if b.err = err; b.left > 0 {
+	b.err = err
+	if b.left > 0 {
 		b.left -= int64(n)
 	}
 	if err == io.EOF { //nolint:errorlint // readers return it unwrapped
@@ -145,7 +147,8 @@ func (u *Upload) unsized() bool { return u.Header()["Content-Length"] == nil }
 // wait for a short body, too. streaming reports that the response may be one direction of a two-way stream.
 func (u *Upload) settle(sending, streaming bool) {
 	b := &u.body
-	if u.settled = u.settled || b.whole.Load(); u.settled {
+	u.settled = u.settled || b.whole.Load()
+	if u.settled {
 		return
 	}
 	keep := false
@@ -174,7 +177,8 @@ func (u *Upload) settle(sending, streaming bool) {
 			b.whole.Store(keep)
 		}
 	}
-	if u.settled = true; !keep {
+	u.settled = true
+	if !keep {
 		u.closeConnection()
 	}
 }
@@ -200,7 +204,7 @@ func (u *Upload) closeConnection() {
 func (u *Upload) End() {
 	b := &u.body
 	b.ended.Store(true)
-	if b.whole.Load() && u.request.Context().Err() == nil || u.status == http.StatusSwitchingProtocols {
+	if (b.whole.Load() && u.request.Context().Err() == nil) || u.status == http.StatusSwitchingProtocols {
 		return
 	}
 	switch {

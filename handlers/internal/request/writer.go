@@ -26,7 +26,8 @@ func EditLast(w http.ResponseWriter, edit func(http.Header)) {
 	case *Writer:
 		earlier := w.edit
 		w.edit = func(header http.Header) {
-			if edit(header); earlier != nil {
+			edit(header)
+			if earlier != nil {
 				earlier(header)
 			}
 		}
@@ -38,7 +39,8 @@ func EditLast(w http.ResponseWriter, edit func(http.Header)) {
 // WriteHeader implements [http.ResponseWriter].
 func (w *Writer) WriteHeader(status int) {
 	if w.Status == 0 && (status >= 200 || status == http.StatusSwitchingProtocols) {
-		if w.Status = status; w.Responding != nil {
+		w.Status = status
+		if w.Responding != nil {
 			w.Responding()
 		}
 		if status == http.StatusOK && w.Request != nil && mayStream(w.Request) {

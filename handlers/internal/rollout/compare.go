@@ -110,10 +110,12 @@ func (c *comparison) judge(live, next *outcome) (d candidate.Difference, undecid
 		// the candidate rejects a request that was served
 		return difference(&outcome{Names: live.Names, status: c.status}, next, nil), ""
 	}
-	if undecided = cmp.Or(next.undecided, live.undecided); undecided != "" {
+	undecided = cmp.Or(next.undecided, live.undecided)
+	if undecided != "" {
 		return d, undecided
 	}
-	if d = difference(live, next, nil); !differs(d) {
+	d = difference(live, next, nil)
+	if !differs(d) {
 		return d, c.whyUndecided(live, next)
 	}
 	toClient, toUpstream, stable := c.varying(live, next)
@@ -122,7 +124,8 @@ func (c *comparison) judge(live, next *outcome) (d candidate.Difference, undecid
 	}
 	varying := slices.Compact(slices.Sorted(slices.Values(slices.Concat(toClient, toUpstream))))
 	varies := "identical requests differ in " + strings.Join(varying, ", ")
-	switch d = difference(live, next, varying); {
+	d = difference(live, next, varying)
+	switch {
 	case !differs(d):
 		return d, "route " + live.Route + ": " + varies
 	case d.Impact == candidate.ImpactResponse:

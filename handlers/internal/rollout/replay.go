@@ -66,7 +66,8 @@ func (o *outcome) noteNeeds(ctx context.Context, m gateway.Match, state *request
 		m = state.Chain.Match
 	}
 	for _, step := range m.Route.Scripts() {
-		if o.needs.Add(ctx, step.Bundle); step != m.Route.Last {
+		o.needs.Add(ctx, step.Bundle)
+		if step != m.Route.Last {
 			o.stepNeeds.Add(ctx, step.Bundle)
 		}
 	}
@@ -100,7 +101,8 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 	r := rec.replayRequest(result.view.With(ctx), run, to)
 	if matched.Err != nil {
 		err := rp.serveCORS(matched.Match, to, r, matched.Err)
-		if result.status, result.response = to.Status, responseParts(to, matched.Match, err); err != nil {
+		result.status, result.response = to.Status, responseParts(to, matched.Match, err)
+		if err != nil {
 			result.status, result.reason = request.StatusOf(err), request.Reason(err)
 		}
 		return result

@@ -70,7 +70,8 @@ func (p *replayProxy) note(x *upstream.Exchange, out *http.Request) {
 		affected["request buffering"] = "on"
 	}
 	o.head, o.timeout = out.Clone(out.Context()), x.HeaderTimeout()
-	if o.sending["request body"] = bodyDigest(out); o.sending["request body"] != "" {
+	o.sending["request body"] = bodyDigest(out)
+	if o.sending["request body"] != "" {
 		delete(o.head.Header, "Content-Length") // it follows from the body
 	}
 }
@@ -86,7 +87,8 @@ func (p *replayProxy) respond(out *http.Request) (*http.Response, error) {
 		if live.head == nil {
 			return nil, nil
 		}
-		if p.outcome.unfit = !formOf(live.head).satisfies(res, formOf(out)); p.outcome.unfit {
+		p.outcome.unfit = !formOf(live.head).satisfies(res, formOf(out))
+		if p.outcome.unfit {
 			return nil, nil
 		}
 		tightened := limit > 0 && (live.timeout == 0 || limit < live.timeout)

@@ -97,12 +97,13 @@ func Begin(
 // belongs to it. The request does not count for the canary.
 func revealStorage(record *candidate.Record, r *http.Request, m gateway.Match) {
 	// An ambiguous path also meets the guards of other routes.
-	mayRunModules := m.Route != nil && (m.HasSteps() || m.RunsScripts()) || m.Routing.Ambiguity != nil
+	mayRunModules := (m.Route != nil && (m.HasSteps() || m.RunsScripts())) || m.Routing.Ambiguity != nil
 	if record.Mode != candidate.Canary || !mayRunModules {
 		return
 	}
 	var group candidate.Open
-	if record.Assign(&group, request.ClientIP(r)); group.InCanary {
+	record.Assign(&group, request.ClientIP(r))
+	if group.InCanary {
 		*r = *r.WithContext(storage.Caller{Canary: record.ID}.With(r.Context()))
 	}
 }
@@ -270,7 +271,8 @@ func failed(outcome tail.Outcome, status int) bool {
 // rehearse queues the replay, and reports whether it has.
 func (req *Request) rehearse(status int, live *request.State) bool {
 	tally, id := req.candidate.Tally, req.candidate.Record.ID
-	if tally.Touched(); req.recording == nil || req.env.Gateway.Table().Candidate(id) == nil {
+	tally.Touched()
+	if req.recording == nil || req.env.Gateway.Table().Candidate(id) == nil {
 		return false
 	}
 	req.recording.ended = time.Now()

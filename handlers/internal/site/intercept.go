@@ -36,7 +36,7 @@ func (p *probe) find(t tree, routes caddyhttp.RouteList) caddyhttp.MiddlewareHan
 	entered := map[string]bool{} // Caddy runs only one route of a group
 	for _, route := range routes {
 		matches := len(route.MatcherSets) == 0 || slices.ContainsFunc(route.MatcherSets, p.matches)
-		if !matches || entered[route.Group] && !p.answered {
+		if !matches || (entered[route.Group] && !p.answered) {
 			continue
 		}
 		entered[route.Group] = route.Group != ""

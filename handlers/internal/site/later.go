@@ -39,7 +39,7 @@ func (rule Rule) Covers(r *http.Request) bool {
 func (rule Rule) CoversBelow(prefix string) bool {
 	meets := func(pattern string) bool {
 		literal, _, wild := strings.Cut(pattern, "*")
-		return strings.HasPrefix(literal, prefix) || wild && strings.HasPrefix(prefix, literal)
+		return strings.HasPrefix(literal, prefix) || (wild && strings.HasPrefix(prefix, literal))
 	}
 	excludes := func(matcher any) bool {
 		paths, ok := matcher.(*caddyhttp.MatchPath)

@@ -142,7 +142,7 @@ func (a *Auth) separateMethods(hasModule bool) {
 		switch method := m.method.(type) {
 		case *KeyAuth:
 			method.forOtherMethod = func(token string) bool {
-				return hasModule || hasJWT && strings.Count(token, ".") >= 2
+				return hasModule || (hasJWT && strings.Count(token, ".") >= 2)
 			}
 		case *JWT:
 			hasJWT, method.method.Label = true, cmp.Or(method.Issuer, m.field)
@@ -253,7 +253,7 @@ func (a *Auth) reject(w http.ResponseWriter, r *http.Request, failures []error) 
 func (j *JWT) presented(r *http.Request, _ error) bool {
 	token, several := j.token(r)
 	// A cookie counts even where it is not the one to verify, because a guest's request keeps it.
-	return token != "" || several || j.Cookie != "" && strings.Join(cookieValues(r, j.Cookie), "") != ""
+	return token != "" || several || (j.Cookie != "" && strings.Join(cookieValues(r, j.Cookie), "") != "")
 }
 
 func (j *JWT) verify(_ http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (caddyhttp.HandlerFunc, error) {

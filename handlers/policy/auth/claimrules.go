@@ -64,7 +64,7 @@ func (rules claimRules) missing(claims identity.Claims) string {
 	for _, rule := range rules {
 		claim := claims.Lookup(rule.name)
 		if slices.ContainsFunc(rule.values, func(want string) bool {
-			return hasValue(claim, want) || isScope(rule.name) && hasScopes(claim, want)
+			return hasValue(claim, want) || (isScope(rule.name) && hasScopes(claim, want))
 		}) {
 			continue
 		}

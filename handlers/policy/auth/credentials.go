@@ -50,7 +50,8 @@ func dropCookies(r *http.Request, keep int, named func(name string) bool) {
 			left = append(left, line)
 		}
 	}
-	if r.Header["Cookie"] = left; left == nil {
+	r.Header["Cookie"] = left
+	if left == nil {
 		delete(r.Header, "Cookie")
 	}
 }

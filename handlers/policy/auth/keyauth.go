@@ -121,7 +121,8 @@ func (k *KeyAuth) Provision(ctx caddy.Context) error {
 		if !httpguts.ValidHeaderFieldName(name) {
 			return fmt.Errorf("key_header: %q is not a valid header name", name)
 		}
-		if k.KeyHeader[i] = http.CanonicalHeaderKey(name); k.KeyHeader[i] == authorization {
+		k.KeyHeader[i] = http.CanonicalHeaderKey(name)
+		if k.KeyHeader[i] == authorization {
 			k.challenge, k.bareKeys = "Bearer", explicit
 		}
 	}

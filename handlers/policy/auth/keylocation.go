@@ -23,7 +23,7 @@ func (k *KeyAuth) key(r *http.Request) (key, token string, several bool) {
 	take := func(values ...string) {
 		for _, value := range values {
 			if value != "" {
-				key, several = value, several || key != "" && key != value
+				key, several = value, several || (key != "" && key != value)
 			}
 		}
 	}

@@ -61,7 +61,7 @@ func TestTokenPolicyWarnings(t *testing.T) {
 				t.Fatal(err)
 			}
 			got := strings.Join(handler.(policy.Linter).Lint(where), "\n")
-			if !strings.Contains(got, tt.want) || tt.want == "" && got != "" || strings.Contains(got, "%!") {
+			if !strings.Contains(got, tt.want) || (tt.want == "" && got != "") || strings.Contains(got, "%!") {
 				t.Errorf("%s %s: got %q, want %q", spec.Name, tt.options, got, tt.want)
 			}
 		}

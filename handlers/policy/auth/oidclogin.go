@@ -266,7 +266,7 @@ const unknownLoginPage = `<!doctype html><meta charset="utf-8"><title>Login expi
 func unknownLogin(w http.ResponseWriter, r *http.Request) error {
 	err := errors.New("this login did not begin in this browser, or too long ago; open the page again")
 	server, _ := r.Context().Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
-	if !strings.Contains(r.Header.Get("Accept"), "text/html") || server != nil && server.Errors != nil {
+	if !strings.Contains(r.Header.Get("Accept"), "text/html") || (server != nil && server.Errors != nil) {
 		return caddyhttp.Error(http.StatusBadRequest, err)
 	}
 	request.StateOf(r).Reason = err.Error()

@@ -75,7 +75,8 @@ func (c cookies) evictLogins(w http.ResponseWriter, r *http.Request, added login
 		if _, err := fmt.Sscanf(cookie.Value, markerFormat, &m.size, &m.page, &m.path); err != nil {
 			continue
 		}
-		if used += m.size; m.page == added.page {
+		used += m.size
+		if m.page == added.page {
 			samePage = append(samePage, m)
 		} else {
 			otherPages = append(otherPages, m)

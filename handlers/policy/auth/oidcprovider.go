@@ -87,7 +87,8 @@ func (p *provider) discover(ctx context.Context) (*metadata, error) {
 	}
 	if time.Since(p.attempted) >= pause {
 		meta, err := p.fetchMetadata(context.WithoutCancel(ctx)) // other requests wait for the result
-		if p.attempted, p.err = time.Now(), err; err == nil {
+		p.attempted, p.err = time.Now(), err
+		if err == nil {
 			p.meta = meta
 		}
 	}
@@ -178,7 +179,8 @@ func (p *provider) session(
 		token.Expiry = now.Add(defaultSessionTTL)
 	}
 	s = &session{Refresh: token.RefreshToken, Renew: now.Add(token.Expiry.Sub(now) * 3 / 4), End: token.Expiry}
-	if s.IDToken, _ = token.Extra("id_token").(string); s.IDToken != "" {
+	s.IDToken, _ = token.Extra("id_token").(string)
+	if s.IDToken != "" {
 		id, err = meta.Verifier(&oidc.Config{
 			ClientID: config.ClientID, SkipIssuerCheck: meta.multiTenant(),
 		}).Verify(p.clientContext(ctx), s.IDToken)
@@ -213,7 +215,8 @@ func (p *provider) renew(ctx context.Context, config *oauth2.Config, s *session)
 		if rejected, ok := errors.AsType[*oauth2.RetrieveError](err); !ok || rejected.ErrorCode != "invalid_grant" {
 			p.report(ctx, "OIDC refresh", err)
 		}
-		if r.attempted, r.err = time.Now(), err; next != nil {
+		r.attempted, r.err = time.Now(), err
+		if next != nil {
 			r.session = next
 			p.renewals.Add(next.refreshHash(), r)
 		}

@@ -41,7 +41,8 @@ func TestRenewalRenewsClaims(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			id := openid.New(t)
-			if id.UserInfo, id.OneIDToken = tt.before, tt.oldToken; tt.oldToken {
+			id.UserInfo, id.OneIDToken = tt.before, tt.oldToken
+			if tt.oldToken {
 				id.Claims = map[string]any{"groups": []string{"admins"}}
 			}
 			s, b := newShop(t, id.URL, `, "claims": {"groups": "admins"}`), newBrowser(t)

@@ -45,7 +45,8 @@ func TestProtectedResource(t *testing.T) {
 			{"POST", "/mcp", `"aud": "https://api.test/mcp", "scope": "read write"`, http.StatusTeapot, ""},
 		} {
 			r, _ := preparedRequest()
-			if r.Method, r.URL.Path = tt.method, tt.path; tt.claims != "" {
+			r.Method, r.URL.Path = tt.method, tt.path
+			if tt.claims != "" {
 				r.Header.Set(authorization, "Bearer "+hmacToken(t, `"iss": "https://a.test", `+tt.claims))
 			}
 			w := httptest.NewRecorder()

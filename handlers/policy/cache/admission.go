@@ -109,7 +109,7 @@ func (q *fetch) supersede(status int) {
 // discardOld removes the stale entry, and older ones that would take its place.
 func (q *fetch) discardOld() {
 	q.cache.store.discard(q.key, func(e *entry) bool {
-		return e == q.old || !e.generated.After(q.old.generated) && e.fits(q.sent, q.header.earlier)
+		return e == q.old || (!e.generated.After(q.old.generated) && e.fits(q.sent, q.header.earlier))
 	})
 }
 

@@ -60,12 +60,14 @@ func (q *fetch) run(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	q.ResponseWriter, q.r, q.sent, q.header = w, r, r.Header.Clone(), newDraft(w.Header())
 	q.state.SetField(logField, cacheMiss)
 	q.personal = q.state.Personal()
-	if q.asked, q.invalidated = clock.Now(), new(atomic.Bool); q.flight != nil {
+	q.asked, q.invalidated = clock.Now(), new(atomic.Bool)
+	if q.flight != nil {
 		q.invalidated = &q.flight.invalidated
 	}
 	q.cache.store.pending.add(q.key.slot, q.invalidated)
 	defer q.cache.store.pending.remove(q.key.slot, q.invalidated)
-	if q.validating = q.old != nil && q.old.hasValidator(); q.validating {
+	q.validating = q.old != nil && q.old.hasValidator()
+	if q.validating {
 		q.addValidators(r.Header)
 	}
 	ctx, cancel := context.WithCancel(context.WithValue(context.WithoutCancel(r.Context()), within{q.cache}, true))
@@ -131,7 +133,7 @@ func (q *fetch) WriteHeader(status int) {
 	}
 	q.status = status
 	now := clock.Now()
-	if q.validating && status == http.StatusNotModified || q.staleIfError(status, now) {
+	if (q.validating && status == http.StatusNotModified) || q.staleIfError(status, now) {
 		q.disposition = useStored
 		return
 	}
@@ -271,7 +273,8 @@ func (q *fetch) finish(err error) error {
 func (q *fetch) complete(e *entry, now time.Time) {
 	k := q.key
 	if common, ok := q.cache.commonKey(k); ok && e.suitsAllUsers() {
-		if k = common; q.old != nil {
+		k = common
+		if q.old != nil {
 			q.discardOld() // it is under the user's own key, where put does not replace it
 		}
 	}

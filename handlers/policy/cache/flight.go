@@ -33,7 +33,8 @@ func (s *cacheStore) join(k cacheKey, v *variants, h http.Header) (f *flight, le
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if f = s.flights[key]; f != nil && !f.invalidated.Load() {
+	f = s.flights[key]
+	if f != nil && !f.invalidated.Load() {
 		f.waiting.Add(1)
 		return f, false
 	}

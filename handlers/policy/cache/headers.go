@@ -108,7 +108,7 @@ func (e *edits) follows(earlier http.Header) bool {
 		return false
 	}
 	for _, f := range e.earlier {
-		if values, ok := earlier[f.name]; !ok || f.replaced != nil && !slices.Equal(values, f.replaced) {
+		if values, ok := earlier[f.name]; !ok || (f.replaced != nil && !slices.Equal(values, f.replaced)) {
 			return false
 		}
 	}
@@ -126,7 +126,8 @@ func (e *edits) applyTo(header http.Header, spare int) []string {
 	all := make([]string, spare, spare+e.values) // a copy, because handlers may change what they are given
 	for name, values := range e.header {
 		from := len(all)
-		if all = append(all, values...); merge {
+		all = append(all, values...)
+		if merge {
 			appendValues(header, name, all[from:len(all):len(all)])
 		} else {
 			header[name] = all[from:len(all):len(all)]

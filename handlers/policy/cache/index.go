@@ -31,7 +31,8 @@ func (x *urlIndex[T]) remove(s slot, value T) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, t := range s.targets() {
-		if delete(x.values[t], value); len(x.values[t]) == 0 {
+		delete(x.values[t], value)
+		if len(x.values[t]) == 0 {
 			delete(x.values, t)
 		}
 	}

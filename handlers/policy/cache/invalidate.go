@@ -64,7 +64,8 @@ func (v *invalidator) BeforeHeader(status int) {
 	if v.responded || status < 200 {
 		return
 	}
-	if v.responded = true; status >= 400 {
+	v.responded = true
+	if status >= 400 {
 		return
 	}
 	targets := []target{v.slot.target, v.slot.clientTarget(v.slot.query), v.slot.clientTarget(anyQuery)}
@@ -99,7 +100,8 @@ func (s slot) resolve(reference string) (t target, ok bool) {
 		return t, false
 	}
 	t = s.target
-	if t.path, t.query = u.EscapedPath(), u.RawQuery; t.path == "" {
+	t.path, t.query = u.EscapedPath(), u.RawQuery
+	if t.path == "" {
 		t.path = "/"
 	}
 	return t, true

@@ -51,12 +51,14 @@ func TestCacheInvalidatesWithImplicitStatus(t *testing.T) {
 		ct.request("GET /", "")
 		stored := ct.cache.store.urls.EstimatedSize
 		ct.answer = func(w http.ResponseWriter, _ *http.Request) error {
-			if respond(w); name != "nothing" && stored() > 0 {
+			respond(w)
+			if name != "nothing" && stored() > 0 {
 				t.Errorf("%s: the client can see the status before the invalidation", name)
 			}
 			return nil
 		}
-		if ct.request("PUT /", ""); stored() > 0 {
+		ct.request("PUT /", "")
+		if stored() > 0 {
 			t.Errorf("%s: the response is still cached", name)
 		}
 	}
@@ -72,7 +74,8 @@ func TestCacheInvalidatesCachesWithOtherOptions(t *testing.T) {
 	if got := reader.request("GET /", "").Body.String(); got != "2" {
 		t.Errorf("got response %s", got)
 	}
-	if reader.cache.Cleanup(); len(writer.cache.stores.all()) != 1 {
+	reader.cache.Cleanup()
+	if len(writer.cache.stores.all()) != 1 {
 		t.Error("the store of a removed cache is still referenced")
 	}
 }

@@ -86,7 +86,8 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 		}
 	}
 	decided := state.Script.Decisions()
-	if k.choice = (choice{service: decided.Service, ownHost: decided.OwnHost}); decided.URL != nil {
+	k.choice = (choice{service: decided.Service, ownHost: decided.OwnHost})
+	if decided.URL != nil {
 		k.choice.url = decided.URL.String()
 	}
 	if decided.Preferred != nil {

@@ -147,12 +147,14 @@ func TestCacheInvalidatesAcrossRoutesAndUsers(t *testing.T) {
 		reader := steps{route("read", tt.getRewrite), userID("ada")}
 		ct.before = reader.run
 		ct.request("GET /v1/a", "")
-		if ct.before = route("write", tt.rewrite); tt.change[0] == '{' {
+		ct.before = route("write", tt.rewrite)
+		if tt.change[0] == '{' {
 			ct.cache.Receive([]byte(tt.change))
 		} else {
 			ct.request(tt.change, "")
 		}
-		if ct.before = reader.run; ct.request("GET /v1/a", "").Body.String() == "1" {
+		ct.before = reader.run
+		if ct.request("GET /v1/a", "").Body.String() == "1" {
 			t.Errorf("%+v: the response is still cached", tt)
 		}
 	}

@@ -38,7 +38,7 @@ func (p *purge) matches(k slot, e *entry) bool {
 
 func matchPath(pattern, path string) bool {
 	prefix, wildcard := strings.CutSuffix(pattern, "*")
-	return path == pattern || wildcard && strings.HasPrefix(path, prefix)
+	return path == pattern || (wildcard && strings.HasPrefix(path, prefix))
 }
 
 // broadcastTimeout bounds the broadcast to the other nodes.

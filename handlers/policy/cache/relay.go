@@ -52,7 +52,7 @@ func (b *relay) send() {
 			}
 			n += len(part)
 		}
-		if flush && http.NewResponseController(b.to).Flush() != nil || last {
+		if (flush && http.NewResponseController(b.to).Flush() != nil) || last {
 			return
 		}
 	}

@@ -111,7 +111,8 @@ func (c *Cache) newEntry(sent http.Header, status int, response edits, asked, no
 		made = now
 	}
 	e.generated = now.Add(-ageOf(h, made, asked, now))
-	if e.fresh, e.explicit = lifetime(d, expires, made); d.has("no-cache") {
+	e.fresh, e.explicit = lifetime(d, expires, made)
+	if d.has("no-cache") {
 		e.fresh, e.explicit = 0, true
 	}
 	if !e.explicit {
@@ -172,7 +173,8 @@ func (c *Cache) renewed(e *entry, sent, h http.Header, asked, now time.Time) (re
 		}
 	}
 	response = &entry{status: e.status, edits: e.with(request.EndToEnd(header)), body: e.body, generated: now}
-	if stored = c.newEntry(sent, e.status, e.with(header), asked, now); stored != nil {
+	stored = c.newEntry(sent, e.status, e.with(header), asked, now)
+	if stored != nil {
 		stored.body, stored.outdated, response.generated = e.body, e.outdated, stored.generated
 	}
 	return response, stored
@@ -182,7 +184,8 @@ func (c *Cache) renewed(e *entry, sent, h http.Header, asked, now time.Time) (re
 func listed(lines []string) (names []string) {
 	for _, line := range lines {
 		for name := range strings.SplitSeq(line, ",") {
-			if name = http.CanonicalHeaderKey(strings.TrimSpace(name)); name != "" && !slices.Contains(names, name) {
+			name = http.CanonicalHeaderKey(strings.TrimSpace(name))
+			if name != "" && !slices.Contains(names, name) {
 				names = append(names, name)
 			}
 		}

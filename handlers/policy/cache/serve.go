@@ -55,7 +55,7 @@ func (c *Cache) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp
 // precondition for the origin server (RFC 9111, section 4.3.2) or a body. In HTTP/3, every length can be unknown.
 func forUpstream(r *http.Request) bool {
 	hasPrecondition := r.Header["If-Match"] != nil || r.Header["If-Unmodified-Since"] != nil
-	hasBody := r.ContentLength > 0 || r.ContentLength < 0 && r.ProtoMajor < 3
+	hasBody := r.ContentLength > 0 || (r.ContentLength < 0 && r.ProtoMajor < 3)
 	return r.Header["Upgrade"] != nil || hasPrecondition || hasBody
 }
 
@@ -88,7 +88,7 @@ func (c *Cache) serveSafe(
 			q.why = "vary-miss"
 		}
 	}
-	if uncollapsible(r, old) || known != nil && now.Before(known.passUntil) {
+	if uncollapsible(r, old) || (known != nil && now.Before(known.passUntil)) {
 		return q.run(w, r, next)
 	}
 	for range 2 { // the first response says by which headers requests differ

@@ -108,7 +108,8 @@ func (s *cacheStore) put(k cacheKey, e, outdated *entry, invalidated *atomic.Boo
 				if old == outdated || old.sameVariant(e) {
 					continue
 				}
-				if room -= old.weight(); room < 0 || len(next.entries) == maxVariants {
+				room -= old.weight()
+				if room < 0 || len(next.entries) == maxVariants {
 					break
 				}
 				next.entries = append(next.entries, old)

@@ -91,7 +91,8 @@ func (d Allowlist) check(text string) (used []string, _ error) {
 		}
 		switch {
 		case token.Text == "}" && !token.Quoted():
-			if blocks = blocks[:len(blocks)-1]; len(blocks) == 0 {
+			blocks = blocks[:len(blocks)-1]
+			if len(blocks) == 0 {
 				return nil, atLine(text, token.Line, errors.New("unexpected }"))
 			}
 		case token.Text == "{" && !token.Quoted() && !first:

@@ -135,7 +135,7 @@ func (l *Handler) Serves() bool {
 	tokens, _ := caddyfile.Tokenize([]byte(l.text), "use") // Provision reports the error
 	for d := caddyfile.NewDispenser(tokens); d.Next(); {
 		name, args := d.Val(), d.RemainingArgs()
-		if name == "file_server" || name == "respond" && !slices.ContainsFunc(args, unsuccessful.MatchString) {
+		if name == "file_server" || (name == "respond" && !slices.ContainsFunc(args, unsuccessful.MatchString)) {
 			return true
 		}
 	}

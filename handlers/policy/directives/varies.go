@@ -29,7 +29,8 @@ func variesByRequest(text string) bool {
 			continue
 		}
 		for _, word := range line {
-			if word = options.ExpandShorthands(word); setsHeader {
+			word = options.ExpandShorthands(word)
+			if setsHeader {
 				word = user.ReplaceAllString(word, "")
 			}
 			if request.VariesByRequest(word, policyinfo.URL|policyinfo.Captures) {

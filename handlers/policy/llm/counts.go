@@ -93,7 +93,7 @@ func (c *counts) usage(call *call) []usage {
 	}
 	u := policy.Usage{Input: c.input, Cached: c.cached, CacheWrite: c.cacheWrite, Output: c.output, Estimated: !c.final}
 	inputUnreported := c.input == 0 && c.iterations == nil
-	inputExpected := !c.final || c.output > 0 && !c.noInput
+	inputExpected := !c.final || (c.output > 0 && !c.noInput)
 	if inputUnreported && inputExpected {
 		u.Input, u.Estimated = call.estimate, true
 	}

@@ -32,10 +32,12 @@ type estimator struct {
 func (e *estimator) add(p []byte) int {
 	for _, c := range p {
 		// An escaped letter counts about as in UTF-8. Base64 has only escapes such as \u002B.
-		if e.last = e.last<<8 | uint32(c); e.last>>16 == '\\'<<8|'u' && uint16(e.last) != '0'<<8|'0' {
+		e.last = e.last<<8 | uint32(c)
+		if e.last>>16 == '\\'<<8|'u' && uint16(e.last) != '0'<<8|'0' {
 			e.run, e.size = 0, e.size-3
 		}
-		if e.run++; c <= '*' || c == ',' || c == '.' || c >= '{' { // not base64
+		e.run++
+		if c <= '*' || c == ',' || c == '.' || c >= '{' { // not base64
 			e.run = 0
 		}
 		if e.run <= maxEncoded {
@@ -113,7 +115,8 @@ func outputSize(p []byte) (size int) {
 			case !bytes.HasPrefix(skipSpace(p[i+1:]), []byte(":")):
 				size += stringSize(name, p[start:i])
 			default:
-				switch name, skipped = p[start:i], 0; string(name) {
+				name, skipped = p[start:i], 0
+				switch string(name) {
 				case "annotations", "executed_tools": // search results
 					skipped = depth
 				case "reasoning_details":

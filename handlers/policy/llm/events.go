@@ -127,13 +127,14 @@ func (e *eventReader) read(event []byte) (onlyUsage bool) {
 
 // mayHaveCounts reports whether an event mentions a field in which providers report tokens.
 func (e *eventReader) mayHaveCounts(event []byte) bool {
-	return has(event, `usage"`) || e.lines && (has(event, `eval_count"`) || has(event, `meta"`))
+	return has(event, `usage"`) || (e.lines && (has(event, `eval_count"`) || has(event, `meta"`)))
 }
 
 // has reports whether an event has a member whose name ends with suffix, and which is not null.
 func has(event []byte, suffix string) bool {
 	for {
-		if event = valueOf(event, suffix); !bytes.HasPrefix(event, []byte("null")) {
+		event = valueOf(event, suffix)
+		if !bytes.HasPrefix(event, []byte("null")) {
 			return event != nil
 		}
 	}
@@ -146,7 +147,8 @@ func valueOf(event []byte, suffix string) []byte {
 		if i < 0 {
 			return nil
 		}
-		if event = skipSpace(event[i+len(suffix):]); len(event) > 0 && event[0] == ':' {
+		event = skipSpace(event[i+len(suffix):])
+		if len(event) > 0 && event[0] == ':' {
 			return skipSpace(event[1:])
 		}
 	}

@@ -91,7 +91,8 @@ func (x *exchange) try(
 	if tracked {
 		t, earlier, began := x.target(out, entry), x.state.Fault, time.Now()
 		attempt.Observe = func(res *http.Response) {
-			if x.health.responded(t); res.StatusCode < http.StatusBadRequest {
+			x.health.responded(t)
+			if res.StatusCode < http.StatusBadRequest {
 				x.reportEntry(out.Context(), t, nil)
 			}
 			x.provider.observe(res)

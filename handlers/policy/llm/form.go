@@ -28,7 +28,8 @@ func readForm(body []byte, boundary string, kind llmapi.Kind) (*call, error) {
 		case name == "model" && c.model != "":
 			return nil, invalid("The request body has model twice.")
 		case name == "model":
-			if c.model = string(value); !validModel(c.model) {
+			c.model = string(value)
+			if !validModel(c.model) {
 				return nil, invalid("model must be a string of %s.", modelSyntax)
 			}
 		case name == "stream":

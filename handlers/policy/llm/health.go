@@ -69,7 +69,8 @@ func (h *health) record(t target, c *call, began time.Time, failed bool) {
 	defer h.mu.Unlock()
 	f := h.entries[t]
 	if failed && !began.Before(f.since) {
-		if f.count++; f.count == maxFails || f.probe == c {
+		f.count++
+		if f.count == maxFails || f.probe == c {
 			f.interval = min(max(2*f.interval, firstSkip), maxSkip)
 			f.until = time.Now().Add(f.interval)
 		}

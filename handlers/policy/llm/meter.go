@@ -39,7 +39,8 @@ func (m *meter) BeforeHeader(status int) {
 	if status >= http.StatusOK {
 		m.call.original.Store(nil)
 		m.call.body.Store(nil)
-		if m.status = status; status < http.StatusMultipleChoices && (m.proxied == nil || !m.proxied()) {
+		m.status = status
+		if status < http.StatusMultipleChoices && (m.proxied == nil || !m.proxied()) {
 			m.begin(m.Header())
 		}
 	}
@@ -67,7 +68,8 @@ func (m *meter) begin(h http.Header) {
 	if readable && m.call.stream && media != "text/event-stream" {
 		m.reader = &sniffer{events: events, other: m.reader}
 	}
-	if m.filters = readable && m.call.stream && m.call.hideUsage; m.filters {
+	m.filters = readable && m.call.stream && m.call.hideUsage
+	if m.filters {
 		h.Del("Content-Length")
 		h.Del("Content-Encoding")
 		events.client = m.ResponseWriter
@@ -90,7 +92,8 @@ func (m *meteredBody) Write(p []byte) (int, error) {
 
 // count reads a part of the body.
 func (m *meter) count(p []byte) (err error) {
-	if m.size += len(p); m.reader != nil && len(p) > 0 {
+	m.size += len(p)
+	if m.reader != nil && len(p) > 0 {
 		_, err = m.reader.Write(p)
 	}
 	return err
@@ -124,7 +127,8 @@ func newInflater(to io.WriteCloser) *inflater {
 	z.resume, z.stop = iter.Pull(func(wait func(struct{}) bool) {
 		z.wait = wait
 		var plain io.Reader
-		if plain, z.err = gzip.NewReader(z); z.err == nil {
+		plain, z.err = gzip.NewReader(z)
+		if z.err == nil {
 			_, z.err = io.CopyBuffer(to, plain, make([]byte, 4<<10)) //nolint:gosec // the readers keep a bounded part
 		}
 	})

@@ -368,7 +368,8 @@ func FuzzMeter(f *testing.F) {
 	f.Add([]byte(` data: {"choices":[],"usage":{"prompt_tokens":3}}`), uint(1), false, true)
 	f.Fuzz(func(t *testing.T, body []byte, at uint, stream, hide bool) {
 		r := response{media: plainJSON, body: body}
-		if at %= uint(len(body) + 1); stream {
+		at %= uint(len(body) + 1)
+		if stream {
 			r.media = eventStream
 		}
 		whole, want := r.pass(hide, body)

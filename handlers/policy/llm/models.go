@@ -38,7 +38,8 @@ func (c *call) findModels(value gjson.Result, names bool, depth int) (complete b
 	if names && value.Type == gjson.String {
 		c.mentions = append(c.mentions, mention{strings.Clone(value.Str), value.Index, value.Index + len(value.Raw)})
 	}
-	if complete = depth <= maxDepth && len(c.mentions) <= maxMentions; !complete || value.Type != gjson.JSON {
+	complete = depth <= maxDepth && len(c.mentions) <= maxMentions
+	if !complete || value.Type != gjson.JSON {
 		return complete
 	}
 	function := depth > 0 && isFunction(value)
@@ -142,8 +143,11 @@ func (l *LLM) serveModels(w http.ResponseWriter, r *http.Request) error {
 			"first_id": data[0]["id"],
 			"last_id":  data[len(data)-1]["id"],
 		}
-	} else if body = describe(name); l.Models[name] == nil {
-		return l.unknownModel(name)
+	} else {
+		body = describe(name)
+		if l.Models[name] == nil {
+			return l.unknownModel(name)
+		}
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")

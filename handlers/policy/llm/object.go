@@ -35,11 +35,13 @@ func (o *objectReader) Write(p []byte) (int, error) {
 		case c == '"':
 			o.inString = true
 		case c == '{' || c == '[':
-			if o.depth++; o.depth == 1 {
+			o.depth++
+			if o.depth == 1 {
 				o.member, start = o.member[:0], i+1
 			}
 		case c == '}' || c == ']':
-			if o.depth--; o.depth <= 0 {
+			o.depth--
+			if o.depth <= 0 {
 				o.endMember(p[start:i])
 				o.ended = true
 			}
@@ -48,7 +50,8 @@ func (o *objectReader) Write(p []byte) (int, error) {
 			start = i + 1
 		case c == ',' && o.depth == 2: // each item of output is read separately, because an image can precede it
 			o.keep(p[start:i])
-			if start = i; bytes.HasPrefix(o.member, []byte(`"output"`)) {
+			start = i
+			if bytes.HasPrefix(o.member, []byte(`"output"`)) {
 				o.endMember(nil)
 				o.member, start = append(o.member, `"output":[`...), i+1
 			}
@@ -71,13 +74,15 @@ func (o *objectReader) keep(p []byte) {
 		p = skipSpace(p)
 	}
 	n := min(len(p), max(maxName-len(o.member), 0))
-	if o.member = append(o.member, p[:n]...); o.wanted() {
+	o.member = append(o.member, p[:n]...)
+	if o.wanted() {
 		o.member = append(o.member, p[n:min(len(p), n+maxMember-len(o.member))]...)
 	}
 }
 
 func (o *objectReader) endMember(p []byte) {
-	if o.keep(p); bytes.HasPrefix(o.member, []byte(`"output"`)) { // it may be truncated, and would displace usage
+	o.keep(p)
+	if bytes.HasPrefix(o.member, []byte(`"output"`)) { // it may be truncated, and would displace usage
 		o.counts.stored.readItems(gjson.Get("{"+string(o.member), "output"))
 	} else if o.wanted() && len(o.kept) < maxMember {
 		o.kept = append(append(o.kept, o.member...), ',')

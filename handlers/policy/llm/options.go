@@ -53,7 +53,8 @@ func (e *Entry) prepare(field, name string) (err error) {
 			field, "has the unknown member %.50q: an entry has service, model, price and stream_options", e.unknown,
 		)
 	}
-	if e.Model = cmp.Or(e.Model, name); !validModel(e.Model) {
+	e.Model = cmp.Or(e.Model, name)
+	if !validModel(e.Model) {
 		return policy.OptionError(field+".model", "must be %s", modelSyntax)
 	}
 	if e.Price != nil {
@@ -64,7 +65,8 @@ func (e *Entry) prepare(field, name string) (err error) {
 
 // Provision implements [caddy.Provisioner].
 func (l *LLM) Provision(ctx caddy.Context) error {
-	if l.MaxBody = cmp.Or(l.MaxBody, defaultMaxBody); l.MaxBody < 0 {
+	l.MaxBody = cmp.Or(l.MaxBody, defaultMaxBody)
+	if l.MaxBody < 0 {
 		return policy.OptionError("max_body", "must not be negative")
 	}
 	if l.Models != nil && len(l.Models) == 0 {

@@ -37,7 +37,8 @@ var reportMembers = []string{
 // first returns the first of some members that is not null.
 func first(object gjson.Result, paths ...string) (value gjson.Result) {
 	for _, path := range paths {
-		if value = object.Get(path); value.Type != gjson.Null {
+		value = object.Get(path)
+		if value.Type != gjson.Null {
 			break
 		}
 	}
@@ -59,7 +60,8 @@ func readChat(c *counts, doc gjson.Result) {
 	if input+output+total == 0 { // some servers send zeros until the end, and some never count
 		return
 	}
-	if c.input = max(c.input, input); c.input == 0 {
+	c.input = max(c.input, input)
+	if c.input == 0 {
 		c.input, c.noInput = max(total-output, 0), total == output
 	}
 	c.output, c.final = max(c.output, output, total-c.input), true // xAI and Gemini count reasoning only in the total

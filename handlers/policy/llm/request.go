@@ -96,7 +96,7 @@ func hasStreamOptions(r *http.Request, root gjson.Result, messages bool) bool {
 // readCall reads and validates a request. It returns nil for one that cannot use tokens.
 func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	body, err := readBody(r, limit)
-	if err != nil || len(body) == 0 && r.Method != http.MethodPost {
+	if err != nil || (len(body) == 0 && r.Method != http.MethodPost) {
 		return nil, err
 	}
 	if kind == llmapi.Models { // as a call, it would get the list of the provider
@@ -233,7 +233,8 @@ func lacksUsage(options gjson.Result) (bool, error) {
 
 // setStreamOptions asks for a usage chunk, or removes stream_options if the provider does not accept it.
 func (c *call) setStreamOptions(body []byte, accepted bool) ([]byte, error) {
-	switch c.hideUsage = accepted && c.lacksUsage; {
+	c.hideUsage = accepted && c.lacksUsage
+	switch {
 	case c.hideUsage:
 		return sjson.SetBytes(body, "stream_options.include_usage", true)
 	case !accepted && !c.form:
@@ -290,7 +291,8 @@ type bodyReader struct{ rest []byte }
 // Read implements [io.Reader].
 func (b *bodyReader) Read(p []byte) (int, error) {
 	n := copy(p, b.rest)
-	if b.rest = b.rest[n:]; len(b.rest) == 0 {
+	b.rest = b.rest[n:]
+	if len(b.rest) == 0 {
 		b.rest = nil
 		return n, io.EOF
 	}

@@ -158,7 +158,7 @@ func TestRequests(t *testing.T) {
 				r.Header.Set(name, value)
 			}
 			result := policytest.Serve(r, handler)
-			if result.Code != tt.status || !strings.Contains(result.Reason, tt.want) && tt.status != http.StatusOK {
+			if result.Code != tt.status || (!strings.Contains(result.Reason, tt.want) && tt.status != http.StatusOK) {
 				t.Errorf("%.80s: %d %s; want %d %s", tt.body, result.Code, result.Reason, tt.status, tt.want)
 			} else if tt.status == http.StatusOK {
 				if sent, _ := io.ReadAll(result.Upstream.Body); string(sent) != tt.want ||
@@ -275,7 +275,8 @@ type hangingProvider struct {
 func (p *hangingProvider) ServeHTTP(_ http.ResponseWriter, r *http.Request, _ caddyhttp.Handler) error {
 	state := request.StateOf(r)
 	if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), "big") {
-		if p.asked++; p.hangs {
+		p.asked++
+		if p.hangs {
 			time.Sleep(time.Minute)
 			state.Fault = &services.Fault{Err: io.EOF}
 			return caddyhttp.Error(http.StatusGatewayTimeout, io.EOF)

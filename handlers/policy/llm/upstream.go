@@ -51,7 +51,8 @@ func (u *upstream) detach(client context.Context) (ctx context.Context, release 
 // observe replaces the body of a successful response.
 func (u *upstream) observe(res *http.Response) {
 	u.meter = newMeter(&httpwriter.Recorder{Discard: httpwriter.Discard(res.Header), Body: &u.output}, u.call, nil)
-	if u.meter.BeforeHeader(res.StatusCode); u.meter.reader == nil {
+	u.meter.BeforeHeader(res.StatusCode)
+	if u.meter.reader == nil {
 		return
 	}
 	if u.meter.filters {
@@ -108,7 +109,8 @@ func (u *upstream) end() *meter {
 	u.cancel(nil)
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.lingers.Store(false); u.meter != nil && u.err == nil {
+	u.lingers.Store(false)
+	if u.meter != nil && u.err == nil {
 		u.err = http.ErrBodyReadAfterClose
 		u.meter.end()
 	}

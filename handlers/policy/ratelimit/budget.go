@@ -83,7 +83,8 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 			items[item] = rule.remaining(d)
 		}
 		header["Retry-After"] = []string{seconds(d.More)}
-		if state.Limited = true; chain != nil {
+		state.Limited = true
+		if chain != nil {
 			state.Enter(chain, index)
 		}
 		return policy.Reject(http.StatusTooManyRequests, "the %s in %s %s", rule.budget, l.span(), reason)

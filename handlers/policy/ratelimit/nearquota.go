@@ -31,7 +31,7 @@ func QuotasOf(limiter *ratelimit.Limiter, table *gateway.Table) map[string]Quota
 	all, known := map[string]Quotas{}, map[identity]*sharedUse{}
 	for u := range uses(limiter, table) {
 		if _, ok := u.consumer(&resource.Consumer{Name: "any"}); !ok ||
-			u.Period == "" && time.Duration(u.Window) < ratelimit.MinQuota {
+			(u.Period == "" && time.Duration(u.Window) < ratelimit.MinQuota) {
 			continue
 		}
 		id := identity{u.key(u.place, client{}), u.RateLimit}

@@ -184,7 +184,8 @@ func (l *RateLimit) prepareKey() error {
 	if err := options.CheckPlaceholders(l.By); !l.env.Site && err != nil {
 		return fmt.Errorf("by: %w", err)
 	}
-	if l.measure = l.window; l.isBudget() {
+	l.measure = l.window
+	if l.isBudget() {
 		l.measure += "/" + l.Count
 	}
 	_, perUser := l.consumer(&resource.Consumer{Name: "any", Plan: "any"})

@@ -55,7 +55,8 @@ func ReportIn(
 ) adminapi.UsageReport {
 	now := clock.Now()
 	r := &report{totals: map[ratelimit.Account][]ratelimit.Total{}, listed: map[string]bool{}}
-	if r.current = span.IsCurrent(); r.current || span.Previous {
+	r.current = span.IsCurrent()
+	if r.current || span.Previous {
 		r.quotas = billedQuotas(limiter, table, now, span.Previous)[namespace]
 	}
 	totals, gaps := limiter.Totals(namespace, now, span)

@@ -34,7 +34,8 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	header := w.Header()
 	item := len(header["Ratelimit"])
 	remaining := l.announce(header, rule, d)
-	if state.Limited = !d.Pass; state.Limited {
+	state.Limited = !d.Pass
+	if state.Limited {
 		return policy.Reject(
 			http.StatusTooManyRequests, "%s has reached the limit of %d requests in %s", who.kind, rule.Limit(),
 			l.span(),
@@ -105,11 +106,12 @@ func (l *RateLimit) decideAgain(r *http.Request, claim *ratelimit.Claim, at plac
 func (l *RateLimit) RetryAfter(r *http.Request) time.Duration {
 	at, who, rule := l.read(r)
 	if state := request.StateOf(r); l.isBudget() &&
-		(!state.ServedBy(at.service()) || at.service() != "" && skippedLLM(state)) {
+		(!state.ServedBy(at.service()) || (at.service() != "" && skippedLLM(state))) {
 		return 0
 	}
 	claim, key := l.claim(at, who, rule)
-	if claim.Mode = l.peekMode(); request.StateOf(r).Counted.Has(key) && !l.byPosition() {
+	claim.Mode = l.peekMode()
+	if request.StateOf(r).Counted.Has(key) && !l.byPosition() {
 		claim.Mode = ratelimit.Counted
 	}
 	wait := l.burstWait(r, &claim, at, who)

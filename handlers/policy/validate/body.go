@@ -82,7 +82,8 @@ func (v *Validate) schemaFor(media string) (s *partSchema, accepted bool) {
 	if v.body != nil && (media == "application/json" || strings.HasSuffix(media, "+json")) {
 		return v.body, true
 	}
-	if s, accepted = v.content[major+"/*"]; !accepted || !ok {
+	s, accepted = v.content[major+"/*"]
+	if !accepted || !ok {
 		s, accepted = v.content["*/*"]
 	}
 	if !isJSON(media) && !isForm(media) {

@@ -54,9 +54,10 @@ func (d *decoder) reject(problem string) {
 
 // allowed removes the violations of fields that may be empty and are.
 func (d *decoder) allowed(violations []violation) []violation {
-	if violations = slices.DeleteFunc(violations, func(v violation) bool {
+	violations = slices.DeleteFunc(violations, func(v violation) bool {
 		return slices.Contains(d.empty, v.Field)
-	}); len(violations) == 0 {
+	})
+	if len(violations) == 0 {
 		return nil
 	}
 	return violations
@@ -119,7 +120,8 @@ func (s *partSchema) group(fields map[string][]string) (trees map[string]*tree, 
 		}
 		if present || s.shape.requires(name) {
 			t := top.child(name)
-			if t.children = map[string]*tree{}; direct { // an empty object has no fields
+			t.children = map[string]*tree{}
+			if direct { // an empty object has no fields
 				t.texts = fields[name]
 			}
 			for _, key := range members {
@@ -202,7 +204,7 @@ func (d *decoder) field(texts []string, s *shape) any {
 		case problem != "":
 			d.reject(problem)
 			return nil
-		case delimiter == "" || !isObject && !s.is("array") || d.prefersString(s):
+		case delimiter == "" || (!isObject && !s.is("array")) || d.prefersString(s):
 			items = append(items, text)
 			isObject = false
 		case text != "":

@@ -60,7 +60,8 @@ func translate(root any) (any, error) {
 
 func (t *translator) schema(schema any, in scope) any {
 	from, ok := schema.(object)
-	if t.count++; t.count > maxTranslated {
+	t.count++
+	if t.count > maxTranslated {
 		t.err = cmp.Or(t.err, errors.New("has too many combinations of readOnly properties and references"))
 	}
 	if !ok || t.err != nil {

@@ -46,7 +46,7 @@ func (t *translator) subtypesOf(ref string) map[string]bool {
 	found := map[string]bool{}
 	for _, subtype := range subtypes {
 		for included := range t.closureOf(subtype).refs {
-			found[included] = found[included] || included != ref && t.closureOf(included).refs[ref]
+			found[included] = found[included] || (included != ref && t.closureOf(included).refs[ref])
 		}
 	}
 	t.subtypes[ref] = found
@@ -135,7 +135,8 @@ func (t *translator) valuesOf(alternative any, property string) (values []string
 	ref, ok := objectOf(alternative)["$ref"].(string)
 	name, _ := url.PathUnescape(ref)
 	name = pointerEscapes.Replace(name)
-	if name = name[strings.LastIndexByte(name, '/')+1:]; ok && (values == nil || slices.Contains(values, name)) {
+	name = name[strings.LastIndexByte(name, '/')+1:]
+	if ok && (values == nil || slices.Contains(values, name)) {
 		return []string{name}
 	}
 	return values

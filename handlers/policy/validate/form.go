@@ -55,7 +55,7 @@ func (s *partSchema) checkForm(fields map[string][]string) []violation {
 			continue
 		}
 		unknown := s.properties[name] == nil && !member
-		if unknown || key == normal && s.styles[name].Style == "deepObject" { // checkFields has covered the latter
+		if unknown || (key == normal && s.styles[name].Style == "deepObject") { // checkFields has covered the latter
 			continue
 		}
 		if read == nil {
@@ -97,7 +97,8 @@ func (s *partSchema) escapeReserved(encoded string) string {
 	}
 	nameOf := func(pair string) string {
 		name, _, _ := strings.Cut(pair, "=")
-		if name, _ = url.QueryUnescape(name); s.properties[name] == nil {
+		name, _ = url.QueryUnescape(name)
+		if s.properties[name] == nil {
 			name, _, _ = strings.Cut(name, "[") // a member of a deepObject
 		}
 		return name

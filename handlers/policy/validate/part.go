@@ -121,7 +121,7 @@ func (s *partSchema) checkFields(fields map[string][]string) []violation {
 		return slices.ContainsFunc(violations, func(v violation) bool {
 			rest, ok := strings.CutPrefix(v.Field, field)
 			atBoundary := rest == "" || rest[0] == '.' || rest[0] == '[' // a.b and a[0] are within a, but ab is not
-			return v.Field == s.part || ok && atBoundary
+			return v.Field == s.part || (ok && atBoundary)
 		})
 	})
 	if second.violations == nil && !bytes.Equal(first.data, second.data) &&

@@ -50,12 +50,12 @@ func newShape(root any, schemas ...any) *shape {
 	}
 	for i, node := range s.nodes {
 		s.file = s.file || node["format"] == "binary" ||
-			node["contentMediaType"] != nil && node["contentEncoding"] == nil
+			(node["contentMediaType"] != nil && node["contentEncoding"] == nil)
 		if !s.fixed {
 			s.types = append(s.types, typesOf(node)...)
 		}
 		onlyRoot := i == 0 && len(schemas) == 1
-		s.fixed = s.fixed || onlyRoot && node["type"] != nil
+		s.fixed = s.fixed || (onlyRoot && node["type"] != nil)
 	}
 	slices.Sort(s.types)
 	s.types = slices.Compact(s.types)
@@ -83,7 +83,7 @@ func typesOf(node object) (types []string) {
 func (s *shape) is(typ string) bool { return slices.Contains(s.types, typ) }
 
 // isObject is also true for a schema that has properties and no type.
-func (s *shape) isObject() bool { return s.is("object") || s.types == nil && s.has("properties") }
+func (s *shape) isObject() bool { return s.is("object") || (s.types == nil && s.has("properties")) }
 
 func (s *shape) has(keyword string) bool {
 	return slices.ContainsFunc(s.nodes, func(node object) bool {

@@ -67,7 +67,8 @@ func (v *Validate) provisionStyles() error {
 			)
 			continue
 		}
-		if style.Style = cmp.Or(style.Style, known[0]); !slices.Contains(known, style.Style) {
+		style.Style = cmp.Or(style.Style, known[0])
+		if !slices.Contains(known, style.Style) {
 			errs = append(
 				errs,
 				errors.New(
@@ -79,7 +80,7 @@ func (v *Validate) provisionStyles() error {
 		style.Explode = cmp.Or(style.Explode, new(style.Style == "form"))
 		used := false
 		for _, s := range parts[part] {
-			used = s != nil && s.setStyle(name, style) || used
+			used = (s != nil && s.setStyle(name, style)) || used
 		}
 		if !used {
 			errs = append(
@@ -125,7 +126,8 @@ func (st serialization) unwrap(part, name, text string, isObject bool) (rest, de
 	case st.Style == "matrix" && text == ";"+name:
 		prefix = text
 	case st.Style == "matrix":
-		if prefix = ";" + name + "="; *st.Explode {
+		prefix = ";" + name + "="
+		if *st.Explode {
 			delimiter = prefix
 		}
 	case st.spreads(part):

@@ -166,7 +166,8 @@ func (v *Validate) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyh
 		return next.ServeHTTP(w, r)
 	}
 	current := request.StateOf(r)
-	if current.Reason = violations[0].Field + " " + violations[0].Problem; current.Chain.FormatsErrors(r) {
+	current.Reason = violations[0].Field + " " + violations[0].Problem
+	if current.Chain.FormatsErrors(r) {
 		return policy.Reject(status, "%s", current.Reason)
 	}
 	response, err := json.Marshal(map[string]any{
@@ -229,7 +230,8 @@ func (v *Validate) contentOption(d *caddyfile.Dispenser) error {
 	}
 	media, schema := d.Val(), json.RawMessage("true")
 	if d.NextArg() {
-		if schema = json.RawMessage(d.Val()); d.Val() == "body" {
+		schema = json.RawMessage(d.Val())
+		if d.Val() == "body" {
 			schema = json.RawMessage(sameAsBody)
 		}
 	}

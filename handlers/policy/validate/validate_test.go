@@ -77,7 +77,7 @@ func send(t *testing.T, v *Validate, method, target, body string, header ...stri
 // expect checks a result of send: want is a part of it, or "" for a request that passes.
 func expect(t *testing.T, what, got, want string) {
 	t.Helper()
-	if !strings.Contains(got, want) || want == "" && got != "" {
+	if !strings.Contains(got, want) || (want == "" && got != "") {
 		t.Errorf("%.200s: got %q, want %q", what, got, want)
 	}
 }
@@ -147,7 +147,7 @@ func serialize(style string, explode, isObject bool, items []string) url.Values 
 	}
 	var text string
 	switch {
-	case style == "deepObject" || style == "form" && explode && isObject:
+	case style == "deepObject" || (style == "form" && explode && isObject):
 		fields := url.Values{}
 		for pair := range slices.Chunk(items, 2) {
 			if style == "deepObject" {
@@ -187,7 +187,7 @@ func TestStylesRoundTrip(t *testing.T) {
 		for _, style := range stylesOf[part] {
 			for i := range 20 {
 				explode, isObject := i%2 == 0, i%4 < 2 || style == "deepObject"
-				if style == "json" || explode && strings.HasSuffix(style, "Delimited") {
+				if style == "json" || (explode && strings.HasSuffix(style, "Delimited")) {
 					continue
 				}
 				schema, list, members, items := `{type: array, items: {type: integer}}`, []int{}, map[string]int{}, []string(

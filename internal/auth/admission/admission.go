@@ -131,7 +131,7 @@ func (s *State) MaySend(step Step, status int) bool {
 // response. A refusal remains one for the hooks of earlier modules, however a hook rewords it.
 func (s *State) Refused(status int, isError bool) bool {
 	errorRefuses := s.guardAhead || Undeclared.refuses(status)
-	refused := s.at.refuses(status) || isError && errorRefuses
+	refused := s.at.refuses(status) || (isError && errorRefuses)
 	if refused {
 		s.at = Guard
 	}

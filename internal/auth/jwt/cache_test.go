@@ -34,7 +34,7 @@ func lasting(t testing.TB, key any, algorithm jose.SignatureAlgorithm) string {
 func wantVerify(t *testing.T, rules *Rules, text, problem string) map[string]any {
 	t.Helper()
 	claims, err := rules.Verify(t.Context(), text)
-	if problem == "" && err != nil || problem != "" && (err == nil || !strings.Contains(err.Error(), problem)) {
+	if (problem == "" && err != nil) || (problem != "" && (err == nil || !strings.Contains(err.Error(), problem))) {
 		t.Fatalf("got %v, want %q", err, problem)
 	}
 	return claims

@@ -162,7 +162,7 @@ func (k *Remote) signsForTenant(token *signed) bool {
 // refresh fetches the keys unless that was attempted recently. The caller holds fetching.
 func (k *Remote) refresh(ctx context.Context, known bool) {
 	k.mu.Lock()
-	if time.Since(k.attempted) < RetryInterval || known && time.Since(k.read) < keysTTL {
+	if time.Since(k.attempted) < RetryInterval || (known && time.Since(k.read) < keysTTL) {
 		k.mu.Unlock()
 		return
 	}
@@ -191,7 +191,8 @@ func (k *Remote) fetch(ctx context.Context) ([]publishedKey, error) {
 		if err := CheckDiscoveredIssuer(found.Issuer, k.issuer); err != nil {
 			return nil, err
 		}
-		if address = found.JWKS; address == "" {
+		address = found.JWKS
+		if address == "" {
 			return nil, errors.New("the discovery document has no jwks_uri")
 		}
 	}

@@ -96,7 +96,8 @@ func Contents(tb testing.TB, db *state.DB) map[resource.Key]string {
 				if err != nil {
 					return err
 				}
-				if all[rec.Key] = string(rec.Data); kind.Name == "secret" {
+				all[rec.Key] = string(rec.Data)
+				if kind.Name == "secret" {
 					all[rec.Key] = resource.ProjectOf(rec.Data)
 				}
 			}
@@ -120,7 +121,8 @@ func ContentsOf(tb testing.TB, objs []resource.Object) map[resource.Key]string {
 		if err != nil {
 			tb.Fatal(err)
 		}
-		if all[obj.Key()] = string(data); obj.Key().Kind == "secret" {
+		all[obj.Key()] = string(data)
+		if obj.Key().Kind == "secret" {
 			all[obj.Key()] = obj.Metadata().Project
 		}
 	}

@@ -189,7 +189,7 @@ func (d *divider) fits(together []int) bool {
 	for _, n := range all {
 		size += d.sizes[n]
 	}
-	return len(d.current) == 0 || len(d.current)+len(all) <= d.limits.Operations && size <= d.limits.Bytes
+	return len(d.current) == 0 || (len(d.current)+len(all) <= d.limits.Operations && size <= d.limits.Bytes)
 }
 
 func (d *divider) add(i int) {

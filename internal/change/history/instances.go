@@ -32,7 +32,8 @@ func rewoundInstances(db *state.DB, backup map[resource.Key][]byte, keep bool) (
 			"without --keep-instances, the restore resets these lists of instances to their old addresses: %s",
 			abridge(replaced))
 	}
-	if slices.Sort(refilled); refilled != nil {
+	slices.Sort(refilled)
+	if refilled != nil {
 		warnings.Add(lint.RestoredInstances, "",
 			"the restore fills these empty lists of instances with old addresses, which may have new owners: %s",
 			abridge(refilled))

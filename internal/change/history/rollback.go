@@ -25,7 +25,7 @@ func Rollback(db *state.DB, key resource.Key, version uint64) (*Undo, error) {
 		is := state.ContentOf(now.Data)
 		i := slices.IndexFunc(versions, func(v known) bool {
 			differsFromCurrent := v.content.Exists() && v.content != is
-			return v.version == version || version == 0 && differsFromCurrent
+			return v.version == version || (version == 0 && differsFromCurrent)
 		})
 		switch {
 		case len(versions) == 0:

@@ -60,7 +60,7 @@ func writeResources(w *tabwriter.Writer, kind *resource.Kind, rows []map[string]
 	}
 	for i := range kind.Fields {
 		f := &kind.Fields[i]
-		if f.Quiet && f.Type != "json" || slices.Contains(keys, f.Name) {
+		if (f.Quiet && f.Type != "json") || slices.Contains(keys, f.Name) {
 			continue
 		}
 		if slices.ContainsFunc(rows, func(row map[string]json.RawMessage) bool { return says(f, row[f.Name]) }) {

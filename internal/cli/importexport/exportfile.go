@@ -152,7 +152,8 @@ type spool struct {
 
 // Write implements [io.Writer].
 func (s *spool) Write(p []byte) (n int, err error) {
-	if s.size += int64(len(p)); s.size <= spoolMemory {
+	s.size += int64(len(p))
+	if s.size <= spoolMemory {
 		return s.head.Write(p)
 	}
 	if s.file == nil {

@@ -150,7 +150,8 @@ func (im *importer) run(cmd *cobra.Command, args []string) error {
 	im.left = found.Unread
 	for _, obj := range found.Objects {
 		if ns, ok := obj.(*resource.Namespace); ok {
-			if ns.StrictPaths = ns.Name != resource.DefaultNamespace; ns.StrictPaths { // that one exists from the start
+			ns.StrictPaths = ns.Name != resource.DefaultNamespace
+			if ns.StrictPaths { // that one exists from the start
 				ns.Errors = resource.ErrorsJSON
 			}
 		}

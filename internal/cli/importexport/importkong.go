@@ -46,7 +46,8 @@ func (im *importer) files(cmd *cobra.Command, args []string) error {
 		if err != nil {
 			return err
 		}
-		if files[i], size = (kong.File{Name: name, Content: text}), size+len(text); size > maxReferenced {
+		files[i], size = (kong.File{Name: name, Content: text}), size+len(text)
+		if size > maxReferenced {
 			return fmt.Errorf("the files exceed %d bytes", maxReferenced)
 		}
 	}
@@ -221,7 +222,8 @@ func (t *importTarget) checkUnsetKeys(result *kong.Result) error {
 	}
 	for _, k := range reimport.All[*resource.APIKey](t.stored) {
 		if name := result.UnsetKeys[k.Consumer]; name != "" && t.Owns(k.Key()) && !k.ExpiresAt.Passed(time.Now()) {
-			if count[k.Consumer]--; count[k.Consumer] < 0 {
+			count[k.Consumer]--
+			if count[k.Consumer] < 0 {
 				return fmt.Errorf(
 					"consumer %s would lose a key, and the environment variable %s is not set; export it, or remove it from the file",
 					k.Consumer,

@@ -51,7 +51,7 @@ func (n projectNames) assign(services []*resource.Service, routes []*resource.Ro
 			earlier = old.Name
 		}
 		if stored, ok := n.target.Stored(route.Key()).(*resource.Route); ok {
-			same = slices.Equal(stored.Paths, route.Paths) || n.adopt && stored.Service == route.Service
+			same = slices.Equal(stored.Paths, route.Paths) || (n.adopt && stored.Service == route.Service)
 		}
 		route.Name = n.choose(route.Key(), earlier, same, taken)
 	}

@@ -101,7 +101,8 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 	if err := im.store(cmd, change.Put, change.Delete...); err != nil {
 		return err
 	}
-	if found.Incomplete = found.Incomplete || change.Closes; !again {
+	found.Incomplete = found.Incomplete || change.Closes
+	if !again {
 		im.suggestPreflight()
 	}
 	return im.report()
@@ -138,7 +139,7 @@ func (im *importer) mergeServices(
 ) (services []*resource.Service, _ error) {
 	// A new server or title must not lead around the steps that the user has put on the API's service.
 	guarded := slices.DeleteFunc(reimport.All[*resource.Service](target.stored), func(s *resource.Service) bool {
-		return len(s.Steps()) == 0 || s.Name != found.Service.Name && !target.Owns(s.Key())
+		return len(s.Steps()) == 0 || (s.Name != found.Service.Name && !target.Owns(s.Key()))
 	})
 	for _, service := range found.Services() {
 		old, exists := target.Stored(service.Key()).(*resource.Service)

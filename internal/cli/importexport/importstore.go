@@ -127,7 +127,7 @@ func parts(documents []housed) (all [][]resource.Object) {
 	var part []resource.Object
 	size, added := 0, map[resource.Object]bool{}
 	for _, d := range documents {
-		if len(part) >= partCount || size+len(d.Data) > partSize && size > 0 {
+		if len(part) >= partCount || (size+len(d.Data) > partSize && size > 0) {
 			all, part, size = append(all, part), nil, 0
 			clear(added)
 		}

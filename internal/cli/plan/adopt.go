@@ -34,7 +34,8 @@ func (p *Plan) takeoverWarnings(ctx context.Context, client *adminclient.Client)
 		if project == "" || !listed[key] {
 			continue
 		}
-		if former[project] = true; slices.ContainsFunc(e.Fields, ofPaths) {
+		former[project] = true
+		if slices.ContainsFunc(e.Fields, ofPaths) {
 			found = append(found, lint.AdoptionMovesRoute.At(
 				key, "paths", "%s is taken from project %s, and gets other paths; if it is another route, rename yours",
 				key, project,

@@ -88,7 +88,7 @@ func (p *Plan) leftByAdoption(ctx context.Context, client *adminclient.Client) (
 	}
 	for _, e := range stored.Each {
 		key, _ := e.Target()
-		if key.Kind == "token" || within[key.Namespace] != nil && key.Kind != "document" {
+		if key.Kind == "token" || (within[key.Namespace] != nil && key.Kind != "document") {
 			found = append(found, lint.StillInEffect.At(
 				key, "", "%s came from a file, but is not listed, so the project neither adopts nor deletes it", key,
 			))

@@ -41,7 +41,8 @@ and counted. With --since, the failed requests that the nodes have kept come fir
 				show := &tailLines{to: s.Stdout, json: s.ForPrograms(cmd)}
 				show.detailed, show.missing = since != "" || s.Terminal, s.WarnMissing
 				show.named = s.Terminal
-				if show.awaitsEarlier = since != ""; show.awaitsEarlier {
+				show.awaitsEarlier = since != ""
+				if show.awaitsEarlier {
 					query.Set("since", since)
 				}
 				if !show.json {
@@ -154,7 +155,8 @@ func (l *tailLines) show(batch tail.Batch) error {
 		if l.named && e.NodeName != "" {
 			e.Node = e.NodeName
 		}
-		if fmt.Fprint(&out, eventLines(e)); l.detailed {
+		fmt.Fprint(&out, eventLines(e))
+		if l.detailed {
 			fmt.Fprint(&out, display.Line(eventDetails(e)))
 		}
 		fmt.Fprintln(&out)

@@ -113,7 +113,7 @@ func (s *commands) checkCanaries(
 			in := c.Key["namespace"]
 			prunesKind := prune && (p.Files.Kinds[c.Kind] || p.Files.Project != "")
 			createsInScope := c.Action == adminapi.Created && in != "" && namespaces[in]
-			return listed[plan.NameOf(c.Kind, c.Key)] || prunesKind && createsInScope
+			return listed[plan.NameOf(c.Kind, c.Key)] || (prunesKind && createsInScope)
 		})
 		if i < 0 || r.Mode != candidate.Canary || r.State != candidate.Running {
 			continue
@@ -206,7 +206,8 @@ func (s *commands) canaryLines(r *candidate.Report) string {
 		),
 		candidate.Portion(r.Share, r.By), r.Requests, r.Touched,
 	) + groupLines(r)
-	if text += s.rejectedLine(r.Rejected, r.Max4xx); r.Unanswered.Canary > 0 {
+	text += s.rejectedLine(r.Rejected, r.Max4xx)
+	if r.Unanswered.Canary > 0 {
 		text += fmt.Sprintf(
 			"requests still waiting for a response: %d with the changes, %d without\n",
 			r.Unanswered.Canary,

@@ -51,7 +51,8 @@ func (d *deployment) runCanary(ctx context.Context) error {
 		return nil
 	}
 
-	if d.unsettled = r.State == candidate.Running; d.unsettled || ctx.Err() != nil {
+	d.unsettled = r.State == candidate.Running
+	if d.unsettled || ctx.Err() != nil {
 		return err
 	}
 

@@ -22,7 +22,8 @@ func dropped(p *plan.Plan, key resource.Key) (items []string) {
 		if !ok || route.Namespace != key.Namespace || p.Effects.Each[i].Action == adminapi.Unchanged {
 			continue
 		}
-		if heirs = append(heirs, route); route.Key() == key {
+		heirs = append(heirs, route)
+		if route.Key() == key {
 			own = route
 		}
 	}
@@ -68,7 +69,7 @@ func coversMethod(route *resource.Route, method string) bool {
 func coversHost(route *resource.Route, host string) bool {
 	return len(route.Hosts) == 0 || slices.ContainsFunc(route.Hosts, func(own string) bool {
 		suffix, wildcard := strings.CutPrefix(own, "*")
-		return own == host || wildcard && strings.HasSuffix(host, suffix)
+		return own == host || (wildcard && strings.HasSuffix(host, suffix))
 	})
 }
 

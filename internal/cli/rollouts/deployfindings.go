@@ -51,7 +51,7 @@ func (d *deployment) isOld(f lint.Finding) bool {
 // effectOn returns the zero value for a resource that is not in the plan.
 func effectOn(p *plan.Plan, key resource.Key) adminapi.Effect {
 	for i, op := range p.Ops {
-		if op.Put == nil && op.Delete == key || op.Put != nil && op.Put.Key() == key {
+		if (op.Put == nil && op.Delete == key) || (op.Put != nil && op.Put.Key() == key) {
 			return p.Effects.Each[i]
 		}
 	}

@@ -76,7 +76,7 @@ func (d *deployment) checkResponses(r *candidate.Report) {
 		for _, effect := range effectsOf(f.Difference) {
 			subject := route
 			// A header of the namespace shows on whichever routes have requests, so the next run could stop for others.
-			if route.Name == "" || inherited && strings.HasPrefix(effect, headerEffect) {
+			if route.Name == "" || (inherited && strings.HasPrefix(effect, headerEffect)) {
 				subject = namespace
 			}
 			d.addResponse(route, subject, effect, "responses change: "+f.Text)
@@ -113,7 +113,7 @@ func (d *deployment) checkCoverage(r *candidate.Report) {
 	for i, c := range r.Changes {
 		key, reached := keyOfChange(c), slices.Contains(r.Coverage.Reached, i)
 		// A node that has not reported may have used anything.
-		inUse := slices.Contains(r.Coverage.InUse, i) || len(r.Missing) > 0 && c.Action == adminapi.Deleted
+		inUse := slices.Contains(r.Coverage.InUse, i) || (len(r.Missing) > 0 && c.Action == adminapi.Deleted)
 		if c.Kind == "route" && c.Action == adminapi.Deleted { // only a decided request shows that it was renamed
 			inUse = inUse || reached
 			reached = !slices.ContainsFunc(r.Untested, func(u candidate.Change) bool { return keyOfChange(u) == key })

@@ -106,7 +106,8 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 			})
 		}
 		if d := c.denialOf(p, program); d.reason != "" {
-			if e.Denial = (&audit.Denial{All: d.all, Reason: d.reason}); d.all && p.NeedsGuard() {
+			e.Denial = (&audit.Denial{All: d.all, Reason: d.reason})
+			if d.all && p.NeedsGuard() {
 				e.Access, e.Caveat = audit.Denied, ""
 			}
 		}
@@ -120,7 +121,8 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 			}
 		}
 		for i, path := range p.Resource.Paths {
-			if e.Path = path; !n.Resource.StrictPaths && len(p.Guards) > 0 {
+			e.Path = path
+			if !n.Resource.StrictPaths && len(p.Guards) > 0 {
 				e.Bypass = bypass(n.Router, n.Routes[name].Route, i, avoids)
 			}
 			endpoints = append(endpoints, e)
@@ -173,7 +175,8 @@ func (c classes) accessInOrder(p *router.Route, n *resource.Namespace, program p
 	if caveat == "" {
 		return c.accessOf(p), ""
 	}
-	if access = c.accessOf(draftRoute(p.Resource, steps, false)); access == audit.Guarded {
+	access = c.accessOf(draftRoute(p.Resource, steps, false))
+	if access == audit.Guarded {
 		access = audit.Conditional
 	}
 	return access, caveat

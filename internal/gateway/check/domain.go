@@ -147,7 +147,7 @@ func (c *checker) closingWarnings() {
 			continue // see [router.Fallback]
 		}
 		if ok &&
-			(d.Namespace == open.Resource.Name || open.Resource.Name != resource.DefaultNamespace && !ch.Confined) {
+			(d.Namespace == open.Resource.Name || (open.Resource.Name != resource.DefaultNamespace && !ch.Confined)) {
 			c.warn(lint.FirstDomain.At(
 				d.Key(),
 				"patterns",

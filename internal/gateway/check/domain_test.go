@@ -105,7 +105,7 @@ func TestDatesOfCertificates(t *testing.T) {
 		if text := strings.Join(warnings, "\n"); text != warning {
 			t.Errorf("%s: warnings %q, want %q", when, text, warning)
 		}
-		if err == nil && problem != "" || err != nil && err.Error() != problem {
+		if (err == nil && problem != "") || (err != nil && err.Error() != problem) {
 			t.Errorf("%s: %v, want %q", when, err, problem)
 		}
 	}

@@ -120,7 +120,8 @@ func ExplainSplit(m gateway.Match, r *http.Request, a *explain.Answer, finish fu
 	for _, share := range m.Shares() {
 		own, common := &explain.Answer{Steps: []explain.Step{}, Upstreams: []string{}}, 0
 		explainWay(share, r, own)
-		if finish(share, own); share.Chain() != nil {
+		finish(share, own)
+		if share.Chain() != nil {
 			common = share.Chain().Common
 		}
 		a.Steps, a.Module, a.Hooks = own.Steps[:common], own.Module, own.Hooks

@@ -17,7 +17,7 @@ func CanaryNotes(g *gateway.Gateway, ns string, r *http.Request) (notes []string
 	n := g.NamespaceFor(table, ns, r)
 	for _, t := range table.Candidates() {
 		rec := t.Record
-		coversRequest := rec.Namespace == "" || n != nil && n.Resource.Name == rec.Namespace
+		coversRequest := rec.Namespace == "" || (n != nil && n.Resource.Name == rec.Namespace)
 		if rec.Mode != candidate.Canary || !coversRequest {
 			continue
 		}

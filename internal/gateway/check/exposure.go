@@ -300,7 +300,7 @@ func losesStrictPaths(before *gateway.Namespace, after *draft) bool {
 func guardsDependOnPath(n *gateway.Namespace) bool {
 	var other *gateway.Route
 	for _, p := range n.Routes {
-		if other != nil && !slices.Equal(p.Guards, other.Guards) ||
+		if (other != nil && !slices.Equal(p.Guards, other.Guards)) ||
 			slices.ContainsFunc(p.Guards, func(g router.Guard) bool { return g.When != "" }) {
 			return true
 		}

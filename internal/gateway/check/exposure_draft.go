@@ -94,7 +94,7 @@ func (d *draft) service(name string) *resource.Service {
 // inherits reports whether the steps change that a route gets from its namespace or service.
 func (d *draft) inherits(route *resource.Route) bool {
 	return d.newUse ||
-		len(d.services) > 0 && route.HasService(func(name string) bool { return d.services[name] != nil })
+		(len(d.services) > 0 && route.HasService(func(name string) bool { return d.services[name] != nil }))
 }
 
 // affected returns the sorted names of the routes whose patterns or guards may change.

@@ -53,7 +53,8 @@ type handover struct {
 func (e *exposure) lost(from, to *router.Route, how handover) (l loss) {
 	for _, next := range to.Ways() {
 		for _, before := range predecessors(from, next) {
-			if l = e.lostOnWay(before, next, how); l.reasons != nil {
+			l = e.lostOnWay(before, next, how)
+			if l.reasons != nil {
 				return l
 			}
 		}
@@ -240,7 +241,7 @@ func (e *exposure) weakening(from *router.Route, i int, to *router.Route, does r
 	g := from.Guards[i]
 	for j, h := range to.Guards {
 		sameKind := h.Policy == g.Policy && h.Module == g.Module
-		if !sameKind || g.Known && !h.Known {
+		if !sameKind || (g.Known && !h.Known) {
 			continue
 		}
 		if g.Module != "" &&
@@ -326,7 +327,8 @@ func (e *exposure) sameIdentity(before, after []resource.Step, to *router.Route,
 func (e *exposure) stepsBefore(p *router.Route, i int) []resource.Step {
 	for n, step := range p.Steps {
 		if e.traitsOf(asGuard(step)).Guard != policyinfo.NoGuard && !step.NeverGuards {
-			if i--; i < 0 {
+			i--
+			if i < 0 {
 				return p.Steps[:n]
 			}
 		}
@@ -349,7 +351,7 @@ func (e *exposure) rewriters(p *router.Route, steps []resource.Step, program pro
 
 // interceptsOn is intercepts for a module of route p, where a Worker may run in front of the service.
 func interceptsOn(p *router.Route, prog *js.Program, g router.Guard) bool {
-	return intercepts(prog, g) || p.Resource.Service != "" && script.RunsInFront(prog)
+	return intercepts(prog, g) || (p.Resource.Service != "" && script.RunsInFront(prog))
 }
 
 // intercepts reports whether a program, nil if unknown, has a hook that can keep a request from its destination.

@@ -288,7 +288,8 @@ func (e *exposure) newFallback(changed map[resource.Key]*router.Domain, withDefa
 	namespaces := map[string]*gateway.Namespace{} // only the keys matter
 	maps.Copy(namespaces, e.before.Namespaces)
 	for name, d := range e.after {
-		if namespaces[name] = nil; d.res == nil {
+		namespaces[name] = nil
+		if d.res == nil {
 			delete(namespaces, name)
 		}
 	}

@@ -141,7 +141,7 @@ func compareWithBruteForce(
 		takeover := slices.ContainsFunc(warnings, func(w string) bool {
 			return strings.Contains(w, "takes it") && !strings.HasPrefix(w, "HEAD ")
 		})
-		if mustWarn && len(warnings) == 0 || opened == "" && takeover {
+		if (mustWarn && len(warnings) == 0) || (opened == "" && takeover) {
 			t.Fatalf("opened %q, warnings %q, after\n%s", opened, warnings, strings.Join(history, "\n"))
 		}
 		warned += min(1, len(warnings))

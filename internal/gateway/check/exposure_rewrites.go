@@ -154,7 +154,8 @@ func (d *draft) guardedPaths(routes []*router.Route) map[string][]*guardedPaths 
 				group = &guardedPaths{guard: g}
 				groups[k], byService[k.service] = group, append(byService[k.service], group)
 			}
-			if group.all = append(group.all, paths); d.gains(p, g) {
+			group.all = append(group.all, paths)
+			if d.gains(p, g) {
 				group.fresh = append(group.fresh, paths)
 			}
 		}

@@ -123,7 +123,7 @@ func (t *takeovers) pairWithUnmoved(d *draft, moved []*router.Route) {
 		}
 		for n, other := range found {
 			order := own.host.Compare(other.host)
-			alwaysWins := order < 0 || order == 0 && outranks(own.pattern(), other.pattern())
+			alwaysWins := order < 0 || (order == 0 && outranks(own.pattern(), other.pattern()))
 			if alwaysWins || t.moved[p] {
 				continue
 			}
@@ -285,7 +285,7 @@ func commonMethods(a, b *resource.Route) []string {
 		methods = append(methods, http.MethodHead)
 	}
 	serves := func(r *resource.Route, m string) bool {
-		return r.Answers(m) || m == http.MethodHead && r.Answers(http.MethodGet)
+		return r.Answers(m) || (m == http.MethodHead && r.Answers(http.MethodGet))
 	}
 	slices.Sort(methods)
 	return slices.DeleteFunc(slices.Compact(methods), func(m string) bool { return !serves(a, m) || !serves(b, m) })

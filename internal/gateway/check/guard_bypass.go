@@ -16,7 +16,7 @@ import (
 // same upstream. One warning is enough, because strictPaths fixes all. It is about the namespace, so that accepting it
 // for one route cannot hide the others.
 func (c *checker) bypassWarning(d *draft, near *neighborhood) {
-	if d.res.StrictPaths || d.base != nil && d.base.Resource.StrictPaths { // turning it off has its own warning
+	if d.res.StrictPaths || (d.base != nil && d.base.Resource.StrictPaths) { // turning it off has its own warning
 		return
 	}
 	for p, found := range near.newBypasses(func(rt *router.Router, p *router.Route, i int) *audit.Bypass {
@@ -71,7 +71,8 @@ func (d *draft) neighborhood() *neighborhood {
 			near = append(near, p)
 		}
 	}
-	if n.guarded = exposedBy(near, near); n.guarded == nil {
+	n.guarded = exposedBy(near, near)
+	if n.guarded == nil {
 		return nil
 	}
 	n.router = d.laxRouter()

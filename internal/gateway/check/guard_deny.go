@@ -138,7 +138,8 @@ func (c *checker) checkDenials() {
 			switch {
 			case denied.reason == "":
 				if skipped := e.skippedStep(to); skipped != "" && (edited || e.skippedStep(from) != skipped) {
-					if count++; count <= maxOpenings {
+					count++
+					if count <= maxOpenings {
 						c.warn(lint.DeniedByDefault.At(
 							key,
 							"use",
@@ -155,7 +156,8 @@ func (c *checker) checkDenials() {
 					key.Namespace, shareNote(to), denied.reason,
 				))
 			case edited || !from.NeedsGuard() || e.denialOf(from, e.programs.before) != denied:
-				if count++; count <= maxOpenings {
+				count++
+				if count <= maxOpenings {
 					which := map[bool]string{true: "all", false: "some"}[denied.all]
 					c.warn(lint.DeniedByDefault.At(
 						key, "use",

@@ -218,7 +218,8 @@ func TestAuditClassification(t *testing.T) {
 		t.Helper()
 		got := map[string]string{}
 		for _, e := range Audit(g, func(string) bool { return true }).Endpoints {
-			if got[e.Route] = e.Access; e.Denial != nil {
+			got[e.Route] = e.Access
+			if e.Denial != nil {
 				got[e.Route] += map[bool]string{true: " all", false: " some"}[e.Denial.All]
 			}
 		}

@@ -51,7 +51,7 @@ func (c classes) serviceGuards(p *router.Route, n *resource.Namespace, program p
 		guard := asGuard(late)
 		traits := c.traitsOf(guard).Declared(late.Guard)
 		repeated := slices.ContainsFunc(common, func(step resource.Step) bool { return asGuard(step) == guard })
-		if repeated || !traits.Admits && traits.Guard != policyinfo.PartialGuard {
+		if repeated || (!traits.Admits && traits.Guard != policyinfo.PartialGuard) {
 			continue
 		}
 		for i, step := range common {

@@ -13,7 +13,8 @@ import (
 func (c *checker) subtreeWarnings(d *draft, near *neighborhood) {
 	count := 0
 	for p, found := range near.newBypasses(d.openSubtree) {
-		if count++; count > maxOpenings {
+		count++
+		if count > maxOpenings {
 			continue
 		}
 		c.warn(lint.UnguardedSubtree.At(

@@ -15,7 +15,7 @@ func (c *checker) llmWarnings() {
 		}
 	}
 	for _, d := range c.exposure.drafts() {
-		if d.res == nil || !d.newUse && len(d.services) == 0 {
+		if d.res == nil || (!d.newUse && len(d.services) == 0) {
 			continue
 		}
 		for _, p := range d.ways(d.names(d.inherits)) {

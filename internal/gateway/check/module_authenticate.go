@@ -107,7 +107,7 @@ func (c *checker) checkLoginHooks() {
 		}
 		for _, s := range skippedHooks(p, compiled) {
 			isLogin := s.hook == hook.Authenticate
-			switch decides := s.hook == hook.RequestModifier || isLogin && !p.Resource.Public; {
+			switch decides := s.hook == hook.RequestModifier || (isLogin && !p.Resource.Public); {
 			case !decides && d.runsAnywhere(moduleRun{s.module, isLogin}):
 			case isLogin:
 				return lint.UnusedAuthenticate.At(key, "use",

@@ -61,7 +61,7 @@ func TestWarnsOfTopLevelSecret(t *testing.T) {
 				}
 			}
 			const want = "module m: m.js:1:25: process.env.KEY is undefined here"
-			if tt.warns && (len(got) != 1 || !strings.HasPrefix(got[0], want)) || !tt.warns && got != nil {
+			if (tt.warns && (len(got) != 1 || !strings.HasPrefix(got[0], want))) || (!tt.warns && got != nil) {
 				t.Errorf("got %q; a warning is expected: %t", got, tt.warns)
 			}
 		})

@@ -47,7 +47,8 @@ func (c *checker) affinityWarnings() {
 		case *resource.Route:
 			routes = append(routes, obj)
 		case *resource.Service:
-			if sticky[obj.Key()] = hasAffinity(obj); sticky[obj.Key()] {
+			sticky[obj.Key()] = hasAffinity(obj)
+			if sticky[obj.Key()] {
 				routes = append(routes, c.unchangedSplits(obj)...)
 			}
 		}

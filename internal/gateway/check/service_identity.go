@@ -117,7 +117,8 @@ func (c *checker) forgeableHeaders(
 					"add it to identityHeaders of the service, or remove it on that route",
 				service.Name, setter.Resource.Name, header, open.Resource.Name))
 		}
-		if count++; count == maxOpenings { // which keeps the work linear
+		count++
+		if count == maxOpenings { // which keeps the work linear
 			return
 		}
 	}

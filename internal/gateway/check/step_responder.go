@@ -35,7 +35,8 @@ func (c classes) orderOf(p *router.Route, strictGuards bool, program programOf) 
 	o, first := stepOrder{guard: -1, required: -1, early: -1}, -1
 	for i, step := range slices.Backward(p.Steps) {
 		if c.traitsOf(asGuard(step)).Declared(step.Guard).Admits {
-			if o.guard, first = max(o.guard, i), i; router.GuardsTheRest(p.Steps, i) {
+			o.guard, first = max(o.guard, i), i
+			if router.GuardsTheRest(p.Steps, i) {
 				o.required = max(o.required, i)
 			}
 		}
@@ -116,7 +117,8 @@ func (c *checker) warnOfRoutes(examine func(*draft, *router.Route) (_ lint.Findi
 	for _, d := range c.exposure.drafts() {
 		for _, p := range d.ways(d.affected()) {
 			if f, found := examine(d, p); found {
-				if counts[f.Rule]++; counts[f.Rule] <= maxOpenings {
+				counts[f.Rule]++
+				if counts[f.Rule] <= maxOpenings {
 					c.warn(f)
 				}
 			}

@@ -119,7 +119,7 @@ type Other struct {
 // HTTP makes the request as a server gets it.
 func (q Request) HTTP(ctx context.Context) (*http.Request, error) {
 	u, err := url.Parse(full(q.URL))
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
 		return nil, resource.Errorf(
 			resource.BadRequest, "%q is not a request URL such as http://shop.example/cart?id=7", q.URL,
 		)
@@ -130,7 +130,8 @@ func (q Request) HTTP(ctx context.Context) (*http.Request, error) {
 	}
 	for _, line := range q.Headers {
 		name, value, ok := strings.Cut(line, ":")
-		if name = strings.TrimSpace(name); !ok || name == "" || strings.ContainsAny(name, " \t\r\n") {
+		name = strings.TrimSpace(name)
+		if !ok || name == "" || strings.ContainsAny(name, " \t\r\n") {
 			return nil, resource.Errorf(resource.BadRequest, "%q is not a header such as 'Accept: text/html'", line)
 		}
 		r.Header.Add(name, strings.TrimSpace(value))

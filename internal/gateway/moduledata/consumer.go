@@ -173,7 +173,8 @@ func (c *consumers) open(ctx context.Context, d *Data) (*state.DB, error) {
 	if err != nil {
 		return nil, err
 	}
-	if db = w.Store.DB(); db == nil {
+	db = w.Store.DB()
+	if db == nil {
 		return nil, resource.Errorf(resource.NoLeader, "the store is not open yet")
 	}
 	c.mu.Lock()

@@ -49,7 +49,8 @@ func (d *Data) Documents(ctx context.Context, caller string, page hoststate.Page
 			if len(recs) == page.Limit {
 				return nil
 			}
-			if size += int64(len(rec.Data)); size > page.MaxBytes {
+			size += int64(len(rec.Data))
+			if size > page.MaxBytes {
 				return resource.Errorf(
 					resource.TooLarge,
 					"the documents are larger than the %d bytes that a script may buffer: use a smaller limit",

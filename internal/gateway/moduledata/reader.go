@@ -101,7 +101,8 @@ func (r reader) page(ctx context.Context, collection resource.Key, offset int) i
 // patches returns the documents of a collection that the request sees differently from the store.
 func (r reader) patches(collection resource.Key, prefix string) (patches map[resource.Key]*state.Record, err error) {
 	changed := r.view.Documents(collection)
-	if r.view.Use(changed...); !r.view.Applies() {
+	r.view.Use(changed...)
+	if !r.view.Applies() {
 		changed = nil
 	}
 	if len(changed) == 0 && r.run == nil {
@@ -113,7 +114,8 @@ func (r reader) patches(collection resource.Key, prefix string) (patches map[res
 		if err != nil {
 			return nil, err
 		}
-		if patches[key] = nil; found {
+		patches[key] = nil
+		if found {
 			patches[key] = &rec
 		}
 	}

@@ -29,7 +29,7 @@ func RouteKey(buf Key, host string, suffix bool, p resource.Pattern) Key {
 	variable := false
 	for i := 0; i < len(p.Text); i++ {
 		switch c := p.Text[i]; {
-		case !p.Fixed && (c == '*' || c == '%' || c == '{' && maySpan(p.Text[i:])): // an escape may stand for { or *
+		case !p.Fixed && (c == '*' || c == '%' || (c == '{' && maySpan(p.Text[i:]))): // an escape may stand for { or *
 			if variable {
 				key = key[:len(key)-1]
 			}
@@ -90,7 +90,7 @@ func (x *Index[T]) Overlapping(found []T, key Key, budget *Budget) []T {
 	if !budget.Spend(1) {
 		return found
 	}
-	if len(key) == 0 || len(key) == 1 && key[0] < firstLiteral {
+	if len(key) == 0 || (len(key) == 1 && key[0] < firstLiteral) {
 		found = x.collect(found, budget)
 	}
 	for i, label := range x.labels {

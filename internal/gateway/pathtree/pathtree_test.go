@@ -69,9 +69,9 @@ func naive(tokens []token, path string) (splits [][]string) {
 		case first.text == "*":
 			ok = true
 		case first.expr != nil:
-			ok = first.expr.MatchString(value) && (!slash || len(rest) > 0 && rest[0].text != "/")
+			ok = first.expr.MatchString(value) && (!slash || (len(rest) > 0 && rest[0].text != "/"))
 		default:
-			ok = !slash && (value != "" || len(rest) > 0 && !rest[0].variable())
+			ok = !slash && (value != "" || (len(rest) > 0 && !rest[0].variable()))
 		}
 		if !ok {
 			continue
@@ -115,7 +115,7 @@ func randomPattern(random *rand.Rand) (pattern string, tokens []token) {
 func randomPath(random *rand.Rand, tokens []token) string {
 	var b strings.Builder
 	for i, t := range tokens {
-		if i == 0 || !t.variable() && random.IntN(12) > 0 {
+		if i == 0 || (!t.variable() && random.IntN(12) > 0) {
 			b.WriteString(t.text)
 			continue
 		}
@@ -148,14 +148,15 @@ func TestMatchAgainstNaiveMatcher(t *testing.T) {
 				return slices.ContainsFunc(splits, func(split []string) bool { return slices.Equal(split, values) })
 			}
 			values, ok := p.Match(path, nil)
-			if ok != (len(splits) > 0) || ok && !valid(values) {
+			if ok != (len(splits) > 0) || (ok && !valid(values)) {
 				t.Fatalf("%s on %s: %t %q, want one of %q", text, path, ok, values, splits)
 			}
 			before := chi.NewRouteContext()
 			// chi also lets a parameter be empty when its regular expression forbids that.
 			if mux.Find(before, "GET", path) != "" &&
 				(valid(before.URLParams.Values) || !slices.Contains(before.URLParams.Values, "")) {
-				if kept++; !ok || !slices.Equal(values, before.URLParams.Values) {
+				kept++
+				if !ok || !slices.Equal(values, before.URLParams.Values) {
 					t.Fatalf("%s on %s: %t %q, chi has %q", text, path, ok, values, before.URLParams.Values)
 				}
 			} else if ok {

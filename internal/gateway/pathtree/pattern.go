@@ -61,7 +61,8 @@ func closingBrace(s string) int {
 		case '{':
 			depth++
 		case '}':
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				return i
 			}
 		}
@@ -165,7 +166,7 @@ func (p *Pattern) isLast(i int) bool { return i == len(p.params)-1 && !p.wildcar
 // endsSegment reports whether a slash or the end of the pattern follows the i-th parameter.
 func (p *Pattern) endsSegment(i int) bool {
 	suffix := p.params[i].suffix
-	return strings.HasPrefix(suffix, "/") || suffix == "" && p.isLast(i)
+	return strings.HasPrefix(suffix, "/") || (suffix == "" && p.isLast(i))
 }
 
 func (p param) accepts(value string) bool {

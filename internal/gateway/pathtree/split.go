@@ -46,8 +46,8 @@ func (p *Pattern) needsSplitter() bool {
 	for i, each := range p.params {
 		inner := !p.endsSegment(i)
 		undelimited := inner && each.suffix == "" // as a is in {a}{b}
-		hasNeighbor := shared || inner && !p.isLast(i)
-		if undelimited || each.expr != nil && hasNeighbor {
+		hasNeighbor := shared || (inner && !p.isLast(i))
+		if undelimited || (each.expr != nil && hasNeighbor) {
 			return true
 		}
 		shared = !strings.Contains(each.suffix, "/")

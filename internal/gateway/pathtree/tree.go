@@ -86,7 +86,8 @@ func (t *Tree[T]) updateChild(k key, edit func([]T) []T) {
 		child = &Tree[T]{label: text[:common], initials: lower.label[:1], children: []*Tree[T]{&lower}}
 	}
 	k.literals[0] = text[common:]
-	if t.children[i] = child.update(k, edit); t.children[i] == nil {
+	t.children[i] = child.update(k, edit)
+	if t.children[i] == nil {
 		t.initials, t.children = t.initials[:i]+t.initials[i+1:], slices.Delete(t.children, i, i+1)
 	}
 }
@@ -97,7 +98,8 @@ func (t *Tree[T]) Visit(folded []byte, visit func(T)) {
 	if t == nil || len(folded) < len(t.label) || string(folded[:len(t.label)]) != t.label {
 		return
 	}
-	if folded = folded[len(t.label):]; len(folded) == 0 {
+	folded = folded[len(t.label):]
+	if len(folded) == 0 {
 		for _, value := range t.exact {
 			visit(value)
 		}
@@ -147,7 +149,8 @@ func (t *Tree[T]) visitPrefix(prefix string, visit func(T)) {
 	if prefix[:common] != t.label[:common] {
 		return
 	}
-	if prefix = prefix[common:]; prefix == "" {
+	prefix = prefix[common:]
+	if prefix == "" {
 		for _, value := range t.exact {
 			visit(value)
 		}

@@ -75,7 +75,8 @@ func (s *search) checkAmbiguity(m *Match, c *Entry, method, path string) *httpms
 			} else if s.nth > MaxRepeats {
 				break
 			}
-			if s.reading = ""; i > 0 || s.nth > 0 {
+			s.reading = ""
+			if i > 0 || s.nth > 0 {
 				c = s.lookup(method, path)
 			}
 			if s.nth > 0 && i == 0 && m.Route.withholds(c) {
@@ -121,7 +122,7 @@ func (p *Route) publishes() bool {
 // the entry that would serve the reading, or nil. Its steps speak for that service only if it forwards the same path
 // there.
 func (p *Route) withholds(owner *Entry) bool {
-	if !p.publishes() || owner != nil && owner.Route == p {
+	if !p.publishes() || (owner != nil && owner.Route == p) {
 		return false
 	}
 	if owner == nil {
@@ -133,7 +134,8 @@ func (p *Route) withholds(owner *Entry) bool {
 
 // params returns the parameters of an entry for a path that it matches, without the wildcard.
 func (s *search) params(c *Entry, path string) []urlpath.Param {
-	if s.matches(c.matcher, path); c.matcher.Wildcard() {
+	s.matches(c.matcher, path)
+	if c.matcher.Wildcard() {
 		s.values = s.values[:len(s.values)-1]
 	}
 	return paramsOf(c.matcher, s.values)
@@ -153,7 +155,8 @@ func (s *search) checkUnrouted(rejection *httpmsg.StatusError, method, escaped s
 	}
 	path := urlpath.Normalize(m.Path)
 	err := s.checkPath(&m, s.lookup(method, path), method, path)
-	if err, s.err = cmp.Or(err, s.err), nil; err != nil {
+	err, s.err = cmp.Or(err, s.err), nil
+	if err != nil {
 		return &Ambiguity{Err: err}
 	}
 	return m.Ambiguity
@@ -310,7 +313,7 @@ func (s *search) mayHold(c *Entry, method, path string) bool {
 		return true
 	}
 	holds, err := s.holds(c, method, path)
-	return holds || err != nil || method == http.MethodHead && s.mayHold(c, http.MethodGet, path)
+	return holds || err != nil || (method == http.MethodHead && s.mayHold(c, http.MethodGet, path))
 }
 
 // lacksGuard reports whether other can reject a request with a step that p lacks.

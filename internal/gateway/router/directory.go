@@ -64,7 +64,7 @@ func isNavigation(r *http.Request) bool {
 
 // sameApplication reports whether two routes of a namespace are one, or have the same service.
 func sameApplication(a, b *Route) bool {
-	return a.Resource.Name == b.Resource.Name || a.Resource.Proxies() && b.coversServices(a)
+	return a.Resource.Name == b.Resource.Name || (a.Resource.Proxies() && b.coversServices(a))
 }
 
 // LeadsElsewhere reports whether an escaped path belongs to another application than that of p, by a pattern that

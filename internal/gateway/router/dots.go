@@ -25,7 +25,7 @@ func (s *search) resolveDots(m *Match, c *Entry, method, sent string) (path stri
 	s.reading = urlpath.Value(path)
 	owner := s.lookup(method, path)
 	s.reading = ""
-	guardedElsewhere := c.Route.withholds(owner) || owner != nil && lacksGuard(c.Route, owner.Route)
+	guardedElsewhere := c.Route.withholds(owner) || (owner != nil && lacksGuard(c.Route, owner.Route))
 	dotsMatter := guardedElsewhere || s.testedPath
 	switch {
 	case c.Route.keepsDots && !dotsMatter:

@@ -44,8 +44,8 @@ func (p *Route) setGuards(owners []resource.Key) {
 	hasParams := slices.ContainsFunc(p.Resource.Paths, func(path string) bool { return strings.Contains(path, "{") })
 	for i, step := range p.Steps {
 		traits := step.Traits()
-		p.preflights = p.preflights || traits.Preflights && step.When == ""
-		p.Guarded = p.Guarded || traits.Admits && GuardsTheRest(p.Steps, i)
+		p.preflights = p.preflights || (traits.Preflights && step.When == "")
+		p.Guarded = p.Guarded || (traits.Admits && GuardsTheRest(p.Steps, i))
 		if traits.RewritesPath {
 			p.RewriteKey += string(step.Options) + step.When
 		}

@@ -15,7 +15,7 @@ func (k HostKey) Exact() bool { return k != AnyHost && k[0] != '.' }
 
 // Covers reports whether k matches every host that other matches.
 func (k HostKey) Covers(other HostKey) bool {
-	return k == other || !k.Exact() && strings.HasSuffix(string(other), string(k))
+	return k == other || (!k.Exact() && strings.HasSuffix(string(other), string(k)))
 }
 
 // Compare orders keys that match the same host by precedence. A name is longer than the wildcards that match it.

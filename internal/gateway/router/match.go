@@ -147,7 +147,8 @@ func (s *search) askedAbout(path string) (m Match) {
 		return m
 	}
 	if c := s.lookup(method, path); c != nil && len(c.Route.Steps) > 0 {
-		if m.Route = c.Route; c.Route.NeedsParams {
+		m.Route = c.Route
+		if c.Route.NeedsParams {
 			s.matches(c.matcher, path)
 			m.Params = paramsOf(c.matcher, s.values)
 		}

@@ -40,7 +40,7 @@ func (pr *ParamReader) find(route *Route, path, name string) (value string, matc
 			stored, _ = pr.compiled.LoadOrStore(source, pathtree.Compile(source))
 		}
 		p := stored.(*pathtree.Pattern)
-		if !s.matches(p, path) || best != nil && pathtree.Compare(p, best) >= 0 {
+		if !s.matches(p, path) || (best != nil && pathtree.Compare(p, best) >= 0) {
 			continue
 		}
 		best, value = p, ""

@@ -16,7 +16,8 @@ func (m *Match) strip(rest string) {
 	if !strings.HasSuffix(m.Path[:m.stripped], "/") {
 		rest = strings.TrimPrefix(rest, "/")
 	}
-	if m.rest = "/" + rest; !m.Dots {
+	m.rest = "/" + rest
+	if !m.Dots {
 		m.rest = urlpath.Clean(m.rest)
 	}
 }
@@ -39,7 +40,8 @@ func (m *Match) rewrite(pattern *pathtree.Pattern, path string, values []string)
 		start := offset(at)
 		value := m.Path[start:max(start, offset(at+len(values[i])))]
 		if i == len(values)-1 && pattern.Wildcard() && strings.HasSuffix(template.Literals[n], "/") {
-			if m.strip(value); !strings.HasSuffix(m.Path[:start], "/") {
+			m.strip(value)
+			if !strings.HasSuffix(m.Path[:start], "/") {
 				value = strings.TrimPrefix(value, "/")
 			}
 		}
@@ -48,7 +50,7 @@ func (m *Match) rewrite(pattern *pathtree.Pattern, path string, values []string)
 	b.WriteString(template.Literals[len(template.Params)])
 	m.rewritten = b.String()
 	gainsDots := !m.Dots && urlpath.HasDots(m.rewritten)
-	if gainsDots || !m.Route.LiteralPaths && urlpath.HasHiddenDots(m.rewritten) {
+	if gainsDots || (!m.Route.LiteralPaths && urlpath.HasHiddenDots(m.rewritten)) {
 		return httpmsg.Errorf(
 			http.StatusBadRequest, "ambiguous path: %q becomes %q, in which an upstream may find dot segments", m.Path,
 			m.rewritten,

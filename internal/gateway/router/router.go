@@ -79,7 +79,8 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 	for name, p := range routes {
 		old, known := before[name]
 		if known {
-			if deleted--; p == old || p.self() == old.self() {
+			deleted--
+			if p == old || p.self() == old.self() {
 				continue
 			}
 			rt.remove(old.self())
@@ -167,7 +168,8 @@ func (rt *Router) update(host HostKey, pattern *pathtree.Pattern, edit func([]*E
 	if rt.hosts == nil {
 		rt.hosts = map[HostKey]*pathtree.Tree[*Entry]{}
 	}
-	if rt.hosts[host] = rt.hosts[host].Update(pattern, edit); rt.hosts[host] == nil {
+	rt.hosts[host] = rt.hosts[host].Update(pattern, edit)
+	if rt.hosts[host] == nil {
 		delete(rt.hosts, host)
 	}
 }
@@ -189,11 +191,13 @@ func (rt *Router) trees(host string) iter.Seq[*pathtree.Tree[*Entry]] {
 
 // countGuards adds to the number of routes with each guard. The previous router shares the counts until one changes.
 func (rt *Router) countGuards(gained map[Guard]int) {
-	if maps.DeleteFunc(gained, func(_ Guard, n int) bool { return n == 0 }); len(gained) > 0 {
+	maps.DeleteFunc(gained, func(_ Guard, n int) bool { return n == 0 })
+	if len(gained) > 0 {
 		rt.guards = maps.Clone(rt.guards)
 	}
 	for g, n := range gained {
-		if rt.guards[g] += n; rt.guards[g] == 0 {
+		rt.guards[g] += n
+		if rt.guards[g] == 0 {
 			delete(rt.guards, g)
 		}
 	}

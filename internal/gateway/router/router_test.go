@@ -75,8 +75,8 @@ func FuzzRouter(f *testing.F) {
 				matcher := pathtree.Compile(p.Resource.Paths[0])
 				_, ok := matcher.Match(path, nil)
 				ok = ok && p.Resource.Answers(method)
-				if p == won && !ok ||
-					ok && (won == nil || pathtree.Compare(matcher, pathtree.Compile(won.Resource.Paths[0])) < 0) {
+				if (p == won && !ok) ||
+					(ok && (won == nil || pathtree.Compare(matcher, pathtree.Compile(won.Resource.Paths[0])) < 0)) {
 					t.Errorf(
 						"%s %s: found %q, but the result for %s is %t", method, path, pattern, p.Resource.Paths[0], ok,
 					)

@@ -150,7 +150,7 @@ func (s *search) holds(c *Entry, method, path string) (bool, error) {
 		as.Method = method
 	}
 	if c.Route.condition.readsParams &&
-		(s.reading != "" && s.matches(c.matcher, s.reading) || s.matches(c.matcher, path)) {
+		((s.reading != "" && s.matches(c.matcher, s.reading)) || s.matches(c.matcher, path)) {
 		as.Params = paramsOf(c.matcher, s.values)
 	}
 	holds, repeats, err := s.conditions.Holds(c.Route, s.request, as)

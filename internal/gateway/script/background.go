@@ -31,7 +31,8 @@ func (c *backgroundTasks) began() {
 func (c *backgroundTasks) ended() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.running--; c.running == 0 && c.none != nil {
+	c.running--
+	if c.running == 0 && c.none != nil {
 		close(c.none)
 		c.none = nil
 	}

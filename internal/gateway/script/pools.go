@@ -41,7 +41,8 @@ func (p *pools) of(view *overlay.View) *js.Pool {
 	defer p.mu.Unlock()
 	if !p.candidate.Equal(began) {
 		p.closeGroups()
-		if p.candidate = began; view.ChangesData() && mode != overlay.InReplay {
+		p.candidate = began
+		if view.ChangesData() && mode != overlay.InReplay {
 			p.stable.Swap(p.newPool()).Close() // or the old values would return after a promotion
 		}
 	}

@@ -84,7 +84,8 @@ func TestConditions(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if req.Header = tt.send.Clone(); req.Header == nil {
+			req.Header = tt.send.Clone()
+			if req.Header == nil {
 				req.Header = http.Header{}
 			}
 			req.Header.Set("X-User", "bob")
@@ -98,7 +99,7 @@ func TestConditions(t *testing.T) {
 				t.Fatal(err)
 			}
 			if resp.StatusCode != tt.status || resp.ContentLength != tt.length ||
-				resp.Header.Get("Etag") != tt.etag && tt.status < 400 {
+				(resp.Header.Get("Etag") != tt.etag && tt.status < 400) {
 				t.Errorf("status %d, length %d, header %v", resp.StatusCode, resp.ContentLength, resp.Header)
 			}
 			if tt.status < 400 && string(body) != tt.body {

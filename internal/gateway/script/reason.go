@@ -47,7 +47,8 @@ func Reason(failed *js.Error, modules []*resource.Module) string {
 		known = own
 	} else if parts := engineMessage.FindStringSubmatch(message); parts != nil {
 		identifier := strings.Join(parts[1:], "")
-		if known = message; writtenPrefix(identifier, modules) != identifier {
+		known = message
+		if writtenPrefix(identifier, modules) != identifier {
 			known = strings.Replace(message, identifier, "…", 1)
 		}
 	} else if known != message {

@@ -67,7 +67,8 @@ func (r *Record) Personal() uint32 { return r.personal }
 // watch makes the hooks of a route or a site mark their response as personal if they can reject the request, or once
 // they have read more of it than its method and URL. A requestHandler is like an upstream.
 func (s *Runner) watch(record *Record) *Runner {
-	if s.record = record; s.prog.Has(hook.RequestModifier) {
+	s.record = record
+	if s.prog.Has(hook.RequestModifier) {
 		record.MarkPersonal()
 	}
 	return s

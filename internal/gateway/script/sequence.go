@@ -68,7 +68,7 @@ var errNoURL = errors.New(
 // unknown tenants.
 func (s *Runner) fetchUpstream() (target hook.Target, err error) {
 	inModules := s.last != nil // a step with origin: true cannot have this hook
-	applies := s.hasService || !inModules && !s.handles()
+	applies := s.hasService || (!inModules && !s.handles())
 	if applies && s.prog.Has(hook.FetchUpstream) {
 		err = s.run(hook.FetchUpstream, func(vm *js.VM) (err error) {
 			target, err = s.scope.FetchUpstream(vm)

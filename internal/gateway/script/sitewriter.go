@@ -151,7 +151,7 @@ func (s *siteWriter) WriteHeader(status int) {
 // upgrades reports whether the connection switches protocols.
 func (s *siteWriter) upgrades(status int) bool {
 	successful := status >= 200 && status <= 299
-	return status == http.StatusSwitchingProtocols || s.runner.r.Method == http.MethodConnect && successful
+	return status == http.StatusSwitchingProtocols || (s.runner.r.Method == http.MethodConnect && successful)
 }
 
 // modify starts the hook.
@@ -264,7 +264,8 @@ func (s *siteWriter) Write(p []byte) (int, error) {
 	}
 	switch s.state {
 	case postponed:
-		if s.held = append(s.held, p...); len(s.held) > maxPostponed {
+		s.held = append(s.held, p...)
+		if len(s.held) > maxPostponed {
 			return len(p), s.resume()
 		}
 	case holding:

@@ -48,7 +48,8 @@ func (m *modules) drop(name telemetry.Names) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s := m.byName[name]
-	if s.users--; s.users == 0 {
+	s.users--
+	if s.users == 0 {
 		delete(m.byName, name)
 	}
 }

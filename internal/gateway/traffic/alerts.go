@@ -76,7 +76,7 @@ func (r *Reporter) Upstreams(ctx context.Context, q Query) Upstreams {
 		}
 		same := &merged[len(merged)-1]
 		same.Nodes = slices.Compact(append(same.Nodes, up.Nodes...))
-		if same.Since.IsZero() || !up.Since.IsZero() && up.Since.Before(same.Since) {
+		if same.Since.IsZero() || (!up.Since.IsZero() && up.Since.Before(same.Since)) {
 			same.Since = up.Since
 		}
 		if up.Healthy < same.Healthy {

@@ -70,7 +70,8 @@ type consumerLog struct {
 func (g *consumerLog) add(l *consumerList) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.lists = append(g.lists, l); len(g.lists) > maxLists {
+	g.lists = append(g.lists, l)
+	if len(g.lists) > maxLists {
 		g.completeFrom = g.lists[0].start + minute
 		g.lists[0] = nil
 		g.lists = g.lists[1:]

@@ -40,11 +40,13 @@ func simulateDay(b *testing.B, routes int) {
 		for i := range sources {
 			r.enqueue(sources[i].key, &sources[i].meter)
 		}
-		if r.Tick(unix(now)); now >= due {
+		r.Tick(unix(now))
+		if now >= due {
 			_ = r.encode(io.Discard) // it cannot fail
 			due = now + int64(savePause(int64(r.details.size+r.totals.size)).Seconds())
 		}
-		if busy += processorTime() - began; now%hour == 0 {
+		busy += processorTime() - began
+		if now%hour == 0 {
 			live, _ := heap()
 			most = max(most, live-min(before, live))
 		}

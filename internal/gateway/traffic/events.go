@@ -39,7 +39,7 @@ func (q *Query) hides(e event.Event) bool {
 }
 
 func (q *Query) hidesRun(r event.Run) bool {
-	return !q.Sees(r.Namespace) || q.Module != "" && q.Module != r.Module
+	return !q.Sees(r.Namespace) || (q.Module != "" && q.Module != r.Module)
 }
 
 func newestEvents(events []event.Event, limit int) (newest []event.Event, more int) {

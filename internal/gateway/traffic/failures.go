@@ -114,7 +114,8 @@ func (l *failureLog) add(event *tail.Event) {
 		l.groups[key] = g
 	}
 	e := l.spare
-	if l.spare = nil; e == nil {
+	l.spare = nil
+	if e == nil {
 		e = new(entry)
 	}
 	e.event, e.end, e.group = own, own.End().UnixMilli(), g
@@ -123,23 +124,27 @@ func (l *failureLog) add(event *tail.Event) {
 	if l.classes[0].size+l.classes[1].size <= MaxFailures {
 		return
 	}
-	if c = &l.classes[0]; c.size <= MaxFailures/2 {
+	c = &l.classes[0]
+	if c.size <= MaxFailures/2 {
 		c = &l.classes[1]
 	}
-	if l.spare = c.evict(); l.spare.group.size == 0 {
+	l.spare = c.evict()
+	if l.spare.group.size == 0 {
 		delete(l.groups, l.spare.group.key)
 	}
 }
 
 func (c *class) push(e *entry) {
 	e.older, e.newer, e.next = c.newest, nil, nil
-	if c.size++; c.size == 1 {
+	c.size++
+	if c.size == 1 {
 		c.oldest = e
 	} else {
 		c.newest.newer = e
 	}
 	g := e.group
-	if g.size++; g.size == 1 {
+	g.size++
+	if g.size == 1 {
 		g.oldest = e
 	} else {
 		g.newest.next = e
@@ -159,10 +164,12 @@ func (c *class) evict() *entry {
 		}
 	}
 	e := g.take()
-	if g.size--; g.size == floodSize {
+	g.size--
+	if g.size == floodSize {
 		c.floods = slices.DeleteFunc(c.floods, func(flood *group) bool { return flood == g })
 	}
-	if c.size--; e.older == nil {
+	c.size--
+	if e.older == nil {
 		c.oldest = e.newer
 	} else {
 		e.older.newer = e.newer
@@ -179,7 +186,7 @@ func (c *class) evict() *entry {
 // age, so that it keeps the first failure after a pause, and others spread over time.
 func (g *group) take() *entry {
 	flood := g.size > floodSize
-	for len(g.samples) == 0 || flood && len(g.samples) <= floodSamples {
+	for len(g.samples) == 0 || (flood && len(g.samples) <= floodSamples) {
 		g.samples, g.oldest = append(g.samples, g.oldest), g.oldest.next
 	}
 	chosen, least := 0, math.Inf(1)

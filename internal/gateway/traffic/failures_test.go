@@ -58,7 +58,8 @@ func TestFailureLogInvariants(t *testing.T) {
 		key := fmt.Sprint(e.Status, " ", e.Route)
 		counts[key]++
 		e.Path = fmt.Sprint(counts[key])
-		if log.add(&e); i%499 != 0 {
+		log.add(&e)
+		if i%499 != 0 {
 			continue
 		}
 		events, seen := log.list(all), map[string]int{}

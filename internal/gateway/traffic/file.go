@@ -95,7 +95,7 @@ func (r *Recorder) decode(file io.ReaderAt, size int64) error {
 		}
 		for n := range header.Frames[i] {
 			var f frame
-			if dec.Decode(&f) != nil || coarse && !h.out.upgrade(&f) || !h.canAppend(f) {
+			if dec.Decode(&f) != nil || (coarse && !h.out.upgrade(&f)) || !h.canAppend(f) {
 				return errDamaged
 			}
 			h.replace(n, n, f)
@@ -125,7 +125,7 @@ func verify(file io.ReaderAt, size int64) (coarse bool, _ error) {
 		return false, err
 	}
 	coarse = string(head) == coarseMagic
-	if !coarse && string(head) != magic || !bytes.Equal(stored, sum.Sum(nil)) {
+	if (!coarse && string(head) != magic) || !bytes.Equal(stored, sum.Sum(nil)) {
 		return false, errDamaged
 	}
 	return coarse, nil
@@ -141,7 +141,8 @@ func (h *history) canAppend(f frame) bool {
 	r := reader{rest: f.Data}
 	var c Counts
 	for r.next() {
-		if r.addTo(&c); int(r.id) >= len(h.series) {
+		r.addTo(&c)
+		if int(r.id) >= len(h.series) {
 			return false
 		}
 	}

@@ -126,7 +126,8 @@ func (w *writer) merge(frames []frame) []byte {
 		var c Counts
 		for i := len(readers) - 1; i >= 0; i-- {
 			if r := &readers[i]; r.id == id {
-				if r.addTo(&c); !r.next() {
+				r.addTo(&c)
+				if !r.next() {
 					*r, readers = readers[len(readers)-1], readers[:len(readers)-1]
 				}
 			}

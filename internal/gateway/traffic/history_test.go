@@ -19,7 +19,8 @@ type counter struct {
 }
 
 func (c *counter) count(r *Recorder, status, bucket int, n uint64) {
-	if c.meter.add(status, bucket, uint32(n)); r != nil {
+	c.meter.add(status, bucket, uint32(n))
+	if r != nil {
 		r.enqueue(c.key, &c.meter)
 	}
 }
@@ -151,7 +152,8 @@ func TestSamplingLosesNothing(t *testing.T) {
 	for range 4 {
 		wg.Go(func() {
 			for i := range 2000 {
-				if r.Count(Key{Kind: Route}, c, 200, 0); i%20 == 0 {
+				r.Count(Key{Kind: Route}, c, 200, 0)
+				if i%20 == 0 {
 					r.Tick(unix(epoch))
 				}
 			}

@@ -36,7 +36,8 @@ func bucketOf(took time.Duration) int {
 func (c *Counts) quantile(q float64) time.Duration {
 	rank := q * float64(sum(c[firstBucket:]))
 	for i, n := range c[firstBucket:] {
-		if rank -= float64(n); n > 0 && rank <= 0 {
+		rank -= float64(n)
+		if n > 0 && rank <= 0 {
 			lower, upper := float64(upperBound(i-1)), float64(upperBound(i))
 			return time.Duration(2 * lower * upper / (lower + upper))
 		}

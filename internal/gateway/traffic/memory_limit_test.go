@@ -80,7 +80,8 @@ func TestMemoryLimit(t *testing.T) {
 			t.Fatalf("%d of %d bytes were used, and the frames begin at %d", size, h.budget, h.frames[0].Start-epoch)
 		}
 	}
-	if t.Logf("at most %.1f MiB live", float64(most)/(1<<20)); 2*most > memoryLimit {
+	t.Logf("at most %.1f MiB live", float64(most)/(1<<20))
+	if 2*most > memoryLimit {
 		t.Error("that is more than half of the limit")
 	}
 	reporter := newCluster("a")["a"].Reporter
@@ -96,7 +97,8 @@ func TestMemoryLimit(t *testing.T) {
 		_, start := heap()
 		use()
 		_, end := heap()
-		if t.Logf("%s allocates %.1f MiB", name, float64(end-start)/(1<<20)); most+end-start > memoryLimit {
+		t.Logf("%s allocates %.1f MiB", name, float64(end-start)/(1<<20))
+		if most+end-start > memoryLimit {
 			t.Errorf("%s exceeds the limit", name)
 		}
 	}

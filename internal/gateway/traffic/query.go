@@ -169,7 +169,7 @@ func (q *Query) ranks(k Key) bool {
 	if k.Kind != q.Kind || !q.Sees(k.Namespace) {
 		return false
 	}
-	return !q.ByAddress || k.Address != "" && passes(q.Service, k.Name)
+	return !q.ByAddress || (k.Address != "" && passes(q.Service, k.Name))
 }
 
 // ranking returns up to MaxRows series. It reads the frames twice, which spares a histogram for each of the others.

@@ -128,7 +128,8 @@ func (r *Recorder) recordTotals(namespaces map[string]*Counts, at int64) {
 func (r *Recorder) Tick(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.sample(now.Unix()); r.holding > 0 {
+	r.sample(now.Unix())
+	if r.holding > 0 {
 		r.holding--
 		return
 	}

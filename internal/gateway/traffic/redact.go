@@ -59,7 +59,8 @@ func Redact(reason, query string, header http.Header) string {
 	}
 	for pair := range strings.SplitSeq(query, "&") {
 		value := pair[strings.IndexByte(pair, '=')+1:]
-		if reason = hide(reason, value); strings.ContainsAny(value, "%+") {
+		reason = hide(reason, value)
+		if strings.ContainsAny(value, "%+") {
 			decoded, _ := url.QueryUnescape(value) // empty if it is invalid
 			reason = hide(reason, decoded)
 		}

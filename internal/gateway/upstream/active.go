@@ -94,7 +94,8 @@ func (c *checker) run(ctx context.Context) {
 
 // check checks the upstream once, and describes the result.
 func (c *checker) check(ctx context.Context, p *probe) (result string, passed bool) {
-	if p.address = p.target.authority(); c.Port != 0 {
+	p.address = p.target.authority()
+	if c.Port != 0 {
 		host, _, _ := net.SplitHostPort(p.address) // it was joined from them
 		p.address = net.JoinHostPort(host, strconv.Itoa(c.Port))
 	}
@@ -191,7 +192,8 @@ func (c *checker) record(ctx context.Context, result string, passed, connected b
 	default:
 		c.against = -1
 	}
-	if c.against++; c.against < needed {
+	c.against++
+	if c.against < needed {
 		return false
 	}
 	c.against = 0
@@ -220,7 +222,8 @@ func (p *probe) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	out := req.Clone(req.Context())
 	if out.Host == "" {
-		if out.Host = req.URL.Host; out.Host == p.address {
+		out.Host = req.URL.Host
+		if out.Host == p.address {
 			out.Host = p.target.Host
 		}
 	}
@@ -232,7 +235,7 @@ func (p *probe) RoundTrip(req *http.Request) (*http.Response, error) {
 	key := credentials.transport(p.target)
 	key.SkipVerify = key.TLS && p.service.Service.TLSSkipVerify // also if only the check uses TLS
 	res, err := p.prober.Probe(p.service, key, out)
-	p.connected = p.connected || own && err == nil
+	p.connected = p.connected || (own && err == nil)
 	p.refused = err != nil && req.Context().Err() == nil // Caddy's DialError hides the exact cause
 	return res, err
 }

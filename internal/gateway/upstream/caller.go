@@ -181,7 +181,7 @@ func (a *arrival) Header() http.Header { return a.header }
 
 // WriteHeader implements [http.ResponseWriter].
 func (a *arrival) WriteHeader(status int) {
-	if a.res.StatusCode != 0 || status >= 100 && status <= 199 {
+	if a.res.StatusCode != 0 || (status >= 100 && status <= 199) {
 		return
 	}
 	a.res.StatusCode, a.res.Status = status, statusLine(status)

@@ -208,7 +208,8 @@ func play(ctx context.Context, res resource.Service, n, working int, events []ac
 			clients.Go(func() {
 				for range 1 + e.times {
 					c := &client{fleet: f, home: &e.upstream}
-					if e.client.run(ctx, c); c.violation(e, working, n) != "" {
+					e.client.run(ctx, c)
+					if c.violation(e, working, n) != "" {
 						complain(
 							"event %d: %s: %d from %q, %s, after %v", i, c.violation(e, working, n), c.status, c.from,
 							c.Outcome, c.visits,

@@ -115,7 +115,8 @@ func (a *serviceAuth) readCertificate(ctx context.Context, c, last *Credentials)
 		return nil
 	}
 	return a.read(ctx, "clientCertificate", a.res.ClientCertificate, func(secret string) (err error) {
-		if c.pem = secret; last != nil && last.pem == secret {
+		c.pem = secret
+		if last != nil && last.pem == secret {
 			c.certificate = last.certificate
 			return nil
 		}
@@ -155,7 +156,8 @@ func (s *Service) SecretsProblem(ctx context.Context) string {
 
 // BelongTo makes the service that of a candidate: it has its own health, and reads the candidate's secrets.
 func (s *Service) BelongTo(id string, overlay *overlay.Overlay) {
-	if s.canary = id; s.auth != nil {
+	s.canary = id
+	if s.auth != nil {
 		s.auth.overlay = overlay
 	}
 }

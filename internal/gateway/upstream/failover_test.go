@@ -80,7 +80,7 @@ func (f *fleet) violation(s step, status int, from string, attempts []visit, too
 		case reached && v.body != s.body:
 			return "an upstream got another body"
 		case followed &&
-			(v.mode == responds || v.mode == busy && !movesOn || (v.mode == hangs || v.mode == hangsUp) && !safe):
+			(v.mode == responds || (v.mode == busy && !movesOn) || ((v.mode == hangs || v.mode == hangsUp) && !safe)):
 			return "the request was repeated without permission"
 		case seen[v.upstream]:
 			return "an upstream was tried again"
@@ -90,7 +90,7 @@ func (f *fleet) violation(s step, status int, from string, attempts []visit, too
 		seen[v.upstream] = true
 	}
 	late := res.TotalTimeout > 0 && took >= time.Duration(res.TotalTimeout)
-	passable := func(mode string) bool { return mode == refuses || mode == switchOff || mode == busy && movesOn }
+	passable := func(mode string) bool { return mode == refuses || mode == switchOff || (mode == busy && movesOn) }
 	switch {
 	case late && (status != http.StatusGatewayTimeout || took > time.Duration(res.TotalTimeout)):
 		return "totalTimeout did not end the request with 504"
@@ -99,7 +99,7 @@ func (f *fleet) violation(s step, status int, from string, attempts []visit, too
 		return "the response was lost"
 	case passable(last.mode) && len(seen) < len(s.modes):
 		return "an upstream was never tried"
-	case last.mode != responds && lastBusy >= 0 && (s.method == "GET" || last.mode != hangs && last.mode != hangsUp):
+	case last.mode != responds && lastBusy >= 0 && (s.method == "GET" || (last.mode != hangs && last.mode != hangsUp)):
 		if status != http.StatusServiceUnavailable || from != fmt.Sprint(lastBusy) {
 			return "the client did not get the last response"
 		}
@@ -124,7 +124,8 @@ func TestFailingUpstreamIsSkipped(t *testing.T) {
 				for range seconds {
 					for range 30 {
 						_, from, attempts := f.send(t.Context(), "GET", "")
-						if served[from]++; attempts[0].upstream == 1 && attempts[0].mode == mode {
+						served[from]++
+						if attempts[0].upstream == 1 && attempts[0].mode == mode {
 							tried = append(tried, time.Since(began)/time.Second)
 						}
 					}

@@ -214,7 +214,8 @@ func (c *client) Send(r *http.Request, _ TransportKey, a *http1.Attempt) (*http.
 		v.mode = invalid
 		return nil, errors.New("invalid header field")
 	}
-	if a.Stage = http1.Connecting; v.mode == switchOff {
+	a.Stage = http1.Connecting
+	if v.mode == switchOff {
 		sleep(r.Context(), 3*time.Second)
 	}
 	if !v.seen() {
@@ -235,10 +236,12 @@ func (c *client) Send(r *http.Request, _ TransportKey, a *http1.Attempt) (*http.
 		}
 	}
 	data, err := io.ReadAll(body)
-	if v.body, v.whole = string(data), err == nil; err != nil {
+	v.body, v.whole = string(data), err == nil
+	if err != nil {
 		return nil, err
 	}
-	if a.Stale = v.mode == stale && !a.Fresh; v.mode == hangsUp || a.Stale {
+	a.Stale = v.mode == stale && !a.Fresh
+	if v.mode == hangsUp || a.Stale {
 		return nil, io.EOF
 	}
 	if v.mode == stale || v.mode == goesAway {

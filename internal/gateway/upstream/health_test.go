@@ -67,7 +67,8 @@ func TestSlowRequestIsNoOutage(t *testing.T) {
 			t.Helper()
 			f := newFleet(withChecks(passive), responds)
 			time.AfterFunc(time.Second, func() { f.get(t.Context(), "/") })
-			if new(client{fleet: f}).upload(t.Context(), report, true, nil, 0); !f.health(0).Healthy {
+			new(client{fleet: f}).upload(t.Context(), report, true, nil, 0)
+			if !f.health(0).Healthy {
 				t.Errorf("%+v", f.health(0))
 			}
 		},
@@ -131,7 +132,8 @@ func TestActiveChecksCountInARow(t *testing.T) {
 		var got string
 		for i := range results {
 			got += map[int]string{200: "u", 503: "d"}[f.get(t.Context(), "/").status]
-			if res.Tags = []string{got}; i < len(results)-1 {
+			res.Tags = []string{got}
+			if i < len(results)-1 {
 				f.edit(res)
 				time.Sleep(time.Second)
 			}
@@ -215,9 +217,10 @@ func TestBrokenUpstreamIsNoticed(t *testing.T) {
 func TestResendAfterStaleConnection(t *testing.T) {
 	for retries, want := range []string{"0", "1", "0"} {
 		c := &client{fleet: newFleet(resource.Service{Retries: retries}, stale, responds), home: new(0)}
-		if c.serve(
+		c.serve(
 			httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", http.NoBody),
-		); c.from != want || len(c.visits) != 2 {
+		)
+		if c.from != want || len(c.visits) != 2 {
 			t.Errorf("%d retries: %d after %v", retries, c.status, c.visits)
 		}
 	}
@@ -253,7 +256,8 @@ func TestCanaryOfServiceFollowsBaseline(t *testing.T) {
 			f.get(t.Context(), missing)
 			f.service = own
 			c := &client{fleet: f, home: new(0), canary: "c"}
-			if c.serve(httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", http.NoBody)); c.from != want {
+			c.serve(httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", http.NoBody))
+			if c.from != want {
 				t.Errorf("%d from %q, want %s", c.status, c.from, want)
 			}
 		}

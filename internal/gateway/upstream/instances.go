@@ -21,7 +21,8 @@ func (ps *Pools) StageInstances(lists InstanceLists, all bool) {
 	for key, addresses := range lists {
 		ps.staged = append(ps.staged, key)
 		ps.reportInstances(key, ps.instances[key], addresses)
-		if ps.instances[key] = addresses; len(addresses) == 0 {
+		ps.instances[key] = addresses
+		if len(addresses) == 0 {
 			delete(ps.instances, key)
 		}
 	}

@@ -33,7 +33,7 @@ func (x *Exchange) relocate(h http.Header) {
 	}
 	to, err := url.Parse(values[0])
 	switch {
-	case err != nil || to.Scheme != "" && to.Host == "":
+	case err != nil || (to.Scheme != "" && to.Host == ""):
 	case !x.ForwardPrefix:
 		x.reportPrivate(to)
 	case x.makePublic(to):

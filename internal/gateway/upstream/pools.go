@@ -131,7 +131,8 @@ func (ps *Pools) bindService(
 	var results []*lookupResult
 	for _, t := range s.targets {
 		if key, ok := s.lookupKey(t, options); ok {
-			if ps.lookups[key] = cmp.Or(ps.lookups[key], oldLookups[key]); ps.lookups[key] == nil {
+			ps.lookups[key] = cmp.Or(ps.lookups[key], oldLookups[key])
+			if ps.lookups[key] == nil {
 				ps.lookups[key] = ps.startLookup(key)
 			}
 			lookups, results = append(lookups, ps.lookups[key]), append(results, ps.lookups[key].result.Load())
@@ -149,14 +150,16 @@ func (ps *Pools) bindService(
 		p = s.newPool(lookups, results, instances)
 		for _, t := range p.targets {
 			key := trackerKey{s.Resource.Namespace, s.Resource.Name, s.canary, t.label(), t.Dial}
-			if t.health = cmp.Or(ps.health[key], oldHealth[key]); t.health == nil {
+			t.health = cmp.Or(ps.health[key], oldHealth[key])
+			if t.health == nil {
 				t.health = &tracker{key: key, logger: ps.log, report: ps.reportHealth}
 				if awaitsCheck {
 					t.health.version = s.proxied.Key // or bindChecks would reset the state
 					t.health.state.Store(uint32(unready))
 				}
 			}
-			if ps.health[key] = t.health; s.canary != "" {
+			ps.health[key] = t.health
+			if s.canary != "" {
 				key.canary = ""
 				t.baseline = cmp.Or(ps.health[key], oldHealth[key])
 			}

@@ -63,7 +63,7 @@ func (s *Service) beyond(t *Target) error {
 		need = "TLS"
 	case t.Transport.HTTP2:
 		need = "HTTP/2 without TLS"
-	case t.path != "" && t.path != "/" || t.query != "":
+	case (t.path != "" && t.path != "/") || t.query != "":
 		need = "the path or query of its URL"
 	case s.Resource.ConnectTimeout != 0 || s.Resource.RequestTimeout != 0 || s.Resource.TotalTimeout != 0:
 		need = "its timeouts"

@@ -119,7 +119,8 @@ func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
 	for _, name := range [...]string{
 		"load_balancing", "health_checks", "transport", "headers request", "stream_close_delay",
 	} {
-		if name = "service proxy " + name; delivery[name] != "" {
+		name = "service proxy " + name
+		if delivery[name] != "" {
 			sending[name] = delivery[name]
 			delete(delivery, name)
 		}

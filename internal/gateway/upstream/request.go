@@ -88,7 +88,8 @@ func (r *Request) url(t *Target, in *url.URL) *url.URL {
 	out.RawQuery = joinQuery(t.query, out.RawQuery)
 	base, path := t.path, r.Path
 	if r.OwnPath {
-		if path = "/" + strings.TrimPrefix(in.EscapedPath(), "/"); !r.Dots {
+		path = "/" + strings.TrimPrefix(in.EscapedPath(), "/")
+		if !r.Dots {
 			path = urlpath.Clean(path)
 		}
 	} else if r.Slash {

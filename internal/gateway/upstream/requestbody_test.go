@@ -25,7 +25,8 @@ func (b *bodyRecorder) Forward(_ http.ResponseWriter, r *http.Request) error {
 }
 
 func (b *bodyRecorder) Send(r *http.Request, _ TransportKey, _ *http1.Attempt) (_ *http.Response, err error) {
-	if fmt.Fprint(b, r.ContentLength); r.Body != nil {
+	fmt.Fprint(b, r.ContentLength)
+	if r.Body != nil {
 		_, err = io.Copy(b, r.Body)
 	}
 	return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, err
@@ -58,7 +59,8 @@ func TestTrailersChangeOnlyAtTheEndOfTheirAttempt(t *testing.T) {
 			b, out := newRequestBody(src, new(atomic.Int64)), *src
 			b.Record()
 			err := b.attach(&out)
-			if src.Trailer.Set("Sum", "1"); err != nil || fmt.Sprint(out.Trailer) != "map[Sum:[]]" {
+			src.Trailer.Set("Sum", "1")
+			if err != nil || fmt.Sprint(out.Trailer) != "map[Sum:[]]" {
 				t.Fatalf("before the end of the body: trailers %v, %v", out.Trailer, err)
 			}
 			if buffered {

@@ -100,7 +100,7 @@ func (b *responseBody) watch(res *http.Response) {
 // Read implements [io.Reader].
 func (b *responseBody) Read(p []byte) (int, error) {
 	b.mu.Lock()
-	b.end.heldUp = b.end.heldUp || !b.idle.IsZero() && time.Since(b.idle) >= longWait
+	b.end.heldUp = b.end.heldUp || (!b.idle.IsZero() && time.Since(b.idle) >= longWait)
 	b.mu.Unlock()
 	n, err := b.ReadCloser.Read(p)
 	b.mu.Lock()
@@ -119,7 +119,8 @@ func (b *responseBody) Read(p []byte) (int, error) {
 	case err != io.EOF: //nolint:errorlint // readers return it unwrapped
 		b.end.err = err
 	default:
-		if b.end.complete = true; b.res != nil && b.end.grpc == nil {
+		b.end.complete = true
+		if b.res != nil && b.end.grpc == nil {
 			b.end.grpc = grpcFailure(b.res.Trailer)
 		}
 	}

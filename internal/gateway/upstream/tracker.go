@@ -197,7 +197,8 @@ func (h *tracker) probe(now time.Time, claim bool) bool {
 func (h *tracker) endProbe(failed bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.probing = false; failed && h.condition()&skipped != 0 {
+	h.probing = false
+	if failed && h.condition()&skipped != 0 {
 		h.backOff(time.Now())
 	}
 }
@@ -268,7 +269,8 @@ func (h *tracker) count(checks *passiveCheck, certain bool) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.maxFails = max(checks.MaxFails, 1); certain {
+	h.maxFails = max(checks.MaxFails, 1)
+	if certain {
 		h.certain++
 	}
 	h.remember(append(h.counted, countedFailure{time.Now().Add(time.Duration(checks.FailDuration)), certain}))

@@ -66,7 +66,8 @@ func (u *upload) beginRead() error {
 	if u.err != nil {
 		return u.err
 	}
-	if u.reading, u.active = true, time.Now(); u.limit > 0 {
+	u.reading, u.active = true, time.Now()
+	if u.limit > 0 {
 		if u.timer == nil {
 			u.timer = time.AfterFunc(u.limit, u.cutIfStalled)
 		} else {
@@ -124,7 +125,8 @@ func (u *upload) unlimit() {
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.limit = 0; u.timer != nil {
+	u.limit = 0
+	if u.timer != nil {
 		u.timer.Stop()
 	}
 }
@@ -147,7 +149,7 @@ func (u *upload) progress() progress {
 	if u.err == io.EOF { //nolint:errorlint // it is stored unwrapped
 		return progress{active: u.active}
 	}
-	paused := u.paused || u.reading && time.Since(u.active) >= longWait
+	paused := u.paused || (u.reading && time.Since(u.active) >= longWait)
 	return progress{
 		active: u.active, unfinished: u.left != 0, slow: u.left != 0 && paused, waiting: u.reading, err: u.err,
 	}

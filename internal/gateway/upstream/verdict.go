@@ -199,7 +199,8 @@ func (x *Exchange) judgeStatus(status int) verdict {
 		v.outcome = tail.Upstream
 	}
 	if x.retriesOn(status) {
-		if v.evidence = inconclusive; v.outcome == tail.Upstream { // a 429 may concern one client
+		v.evidence = inconclusive
+		if v.outcome == tail.Upstream { // a 429 may concern one client
 			v.evidence = troubled
 		}
 	}
@@ -301,7 +302,7 @@ func (x *Exchange) recordHealth(v verdict) {
 	if v.evidence == healthy {
 		h.succeeded()
 	}
-	if !failed && !v.listed || slices.Contains(x.blamed, h) {
+	if (!failed && !v.listed) || slices.Contains(x.blamed, h) {
 		return
 	}
 	x.blamed = append(x.blamed, h)

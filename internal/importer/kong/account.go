@@ -23,7 +23,8 @@ type field struct {
 var schemas = sync.OnceValue(func() map[string]map[string]field {
 	all := map[string]map[string]field{}
 	for kind, rows := range fields {
-		if all[kind] = map[string]field{}; !strings.HasPrefix(kind, "plugin ") {
+		all[kind] = map[string]field{}
+		if !strings.HasPrefix(kind, "plugin ") {
 			rows = append(slices.Clip(rows), row{class: noEffect, names: metadata})
 		}
 		for _, r := range rows {
@@ -89,7 +90,8 @@ var booleans = map[string]string{"yes": "true", "on": "true", "no": "false", "of
 // canonical returns a value in lower case and with + for spaces. Lists and mappings are sorted, and joined by commas.
 func (c *converter) canonical(node *yaml.Node) string {
 	var parts []string
-	switch node = resolve(node); {
+	node = resolve(node)
+	switch {
 	case node == nil:
 	case node.Kind == yaml.ScalarNode:
 		e := c.expand(node)

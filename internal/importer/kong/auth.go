@@ -24,7 +24,8 @@ type identity struct {
 func (id identity) isOneOf(consumers []*consumer) string {
 	names := make([]string, len(consumers))
 	for i, u := range consumers {
-		if names[i] = u.name; id.placeholder == headerPlaceholder {
+		names[i] = u.name
+		if id.placeholder == headerPlaceholder {
 			names[i] = u.sent
 		}
 	}
@@ -83,7 +84,7 @@ func (ch *chain) authenticate() {
 	local := false
 	for _, name := range []string{"jwt", "key-auth", "basic-auth", "acl"} {
 		p := ch.general[name]
-		local = local || p != nil && p.route != nil
+		local = local || (p != nil && p.route != nil)
 		switch {
 		case p == nil || name == "acl":
 		case p.config.text("anonymous") == "":
@@ -162,7 +163,8 @@ func (ch *chain) method(p *plugin, rules acl, sole bool) (m method) {
 			m = convertBasicAuth(p, v, rules)
 		}
 	})
-	if ch.blocks = append(ch.blocks, v.blocks...); m.verify == nil && v.blocks == nil {
+	ch.blocks = append(ch.blocks, v.blocks...)
+	if m.verify == nil && v.blocks == nil {
 		p.c.report(
 			Differs, p.start, "%s has no usable credentials of a permitted consumer, so it admits nobody", p.what,
 		)
@@ -221,7 +223,8 @@ func (ch *chain) acceptAny(plugins []*plugin, rules acl, anonymous *consumer) {
 			)
 		}
 		if p.name == "basic-auth" {
-			if basic = m; m.verify != nil {
+			basic = m
+			if m.verify != nil {
 				basic.verify[0].guard = !guests
 			}
 		} else {

@@ -80,7 +80,8 @@ func (c *converter) newChain(r *route) *chain {
 		route: r, strips: r.flag("strip_path", !grpc), concatenates: r.choice("path_handling", "v0", "v1") == "v1",
 	}
 	ch.preserveHost = r.flag("preserve_host", false)
-	if ch.blocks = slices.Clone(r.blocks); r.service != nil {
+	ch.blocks = slices.Clone(r.blocks)
+	if r.service != nil {
 		ch.blocks = append(ch.blocks, r.service.blocks...)
 	}
 	ch.requireTLS(protocols)
@@ -178,7 +179,7 @@ func (ch *chain) apply(name string, convert func(*plugin) *conversion) {
 		v := convert(p)
 		ch.blocks = append(ch.blocks, v.blocks...)
 		changesRoute := v.uri != nil || v.preserveHost
-		if len(v.steps) > 0 && indistinguishable || changesRoute {
+		if (len(v.steps) > 0 && indistinguishable) || changesRoute {
 			ch.block(p.start, "%s cannot be limited to one consumer on this route", p.what)
 			continue
 		}
@@ -215,7 +216,7 @@ func (ch *chain) apply(name string, convert func(*plugin) *conversion) {
 	}
 	ch.add(v.steps, others, p.route != nil)
 	ch.blocks = append(ch.blocks, v.blocks...)
-	ch.preserveHost, ch.responds = ch.preserveHost || v.preserveHost, ch.responds || v.responds && everyone == nil
+	ch.preserveHost, ch.responds = ch.preserveHost || v.preserveHost, ch.responds || (v.responds && everyone == nil)
 	ch.changesIdentity = ch.changesIdentity || v.changesIdentity
 	if v.uri != nil {
 		ch.uri = v.uri

@@ -136,7 +136,8 @@ func (c *converter) convertKey(u *consumer, o *object, key expanded, keyLines ma
 		keyLines[key.text] = o.start
 		hash, err := resource.HashValue(key.text)
 		k := &resource.APIKey{Name: c.keyName(u, key, hash), Namespace: c.Namespace, Consumer: u.name, Hash: hash}
-		if c.add(o.start, k); err == nil {
+		c.add(o.start, k)
+		if err == nil {
 			c.sources[k.Key()] = key.variable
 		} else if len(key.text) < 16 && !resource.Unexpanded(key.text) {
 			c.report(

@@ -205,7 +205,8 @@ func (c *converter) loadPlugins(owner *object, parent scope) {
 		if !o.flag("enabled", true) || !servesHTTP(o.texts("protocols")) {
 			continue
 		}
-		if o.account("plugin"); fields[o.what] != nil {
+		o.account("plugin")
+		if fields[o.what] != nil {
 			p.config.account(o.what)
 			p.blocks = append(p.blocks, p.config.blocks...)
 		}
@@ -246,11 +247,11 @@ func (c *converter) attach(p *plugin) {
 		)
 	}
 	c.identifiesByHeader = c.identifiesByHeader || p.name == "jwt" || p.name == "basic-auth" ||
-		p.name == "key-auth" && p.config.text("anonymous") != ""
+		(p.name == "key-auth" && p.config.text("anonymous") != "")
 	c.bearerKeys = c.bearerKeys ||
-		p.name == "key-auth" && slices.ContainsFunc(p.config.texts("key_names"), func(name string) bool {
+		(p.name == "key-auth" && slices.ContainsFunc(p.config.texts("key_names"), func(name string) bool {
 			return strings.EqualFold(name, "Authorization")
-		})
+		}))
 	key := [2]string{"plugin", fmt.Sprintf("%s %p %p %p", p.name, p.route, p.service, p.consumer)}
 	if twin, ok := c.byName[key].(*plugin); ok && !strings.Contains(p.name, " ") {
 		hasOwnConfig := !isEmpty(p.node("config")) || !isEmpty(twin.node("config"))

@@ -194,7 +194,8 @@ func (p predicate) convert(lower bool) string {
 	comparison, placeholder := comparisons[p.operator], placeholders[p.field]
 	expr := anchored(comparison, literalRegexp(p.value))
 	if p.operator == "~" {
-		if expr = p.value; p.field == "http.path" {
+		expr = p.value
+		if p.field == "http.path" {
 			// the gateway itself checks both readings of %2F
 			if rule, _ := regexpRule(expr); strings.Trim(rule.missed, "/") != "" {
 				return ""
@@ -213,7 +214,7 @@ func (p predicate) convert(lower bool) string {
 	case p.field == "net.src.ip" && validRange(p.value) &&
 		slices.Contains([]string{"==", "!=", "in", "not in"}, p.operator):
 		condition = "remote_ip(" + quote(p.value) + ")"
-	case !ok || comparison == "" && p.operator != "~":
+	case !ok || (comparison == "" && p.operator != "~"):
 		return ""
 	case ordinaryHeader && p.operator != "!=":
 		condition = "header_regexp(" + quoteAll([]string{strings.ReplaceAll(header, "_", "-"), expr}) + ")"
@@ -233,5 +234,5 @@ func (p predicate) convert(lower bool) string {
 func validRange(text string) bool {
 	_, notPrefix := netip.ParsePrefix(text)
 	addr, notAddress := netip.ParseAddr(text)
-	return notPrefix == nil || notAddress == nil && addr.Zone() == ""
+	return notPrefix == nil || (notAddress == nil && addr.Zone() == "")
 }

@@ -73,7 +73,8 @@ func (c *converter) mapHeader(header, field string, valueOf func(*consumer) stri
 			continue
 		}
 		value, ok := token(strings.ReplaceAll(text, "$", "$$"))
-		if size += len(u.name); names[value] == nil {
+		size += len(u.name)
+		if names[value] == nil {
 			values, size = append(values, value), size+len("request_header "+header+value)
 		}
 		if !ok || text[0] == '=' || size > maxMapping {
@@ -111,7 +112,8 @@ func (c *converter) restoreUsernames() []step {
 		}
 		value, ok := token(strings.ReplaceAll(username, "$", "$$"))
 		line := "request_header " + identityHeader + " `^" + literalRegexp(u.name) + "$` " + value
-		if size += len(line); !ok || size > maxMapping {
+		size += len(line)
+		if !ok || size > maxMapping {
 			c.report(
 				Omitted,
 				u.line("username"),

@@ -87,7 +87,7 @@ func convertJWT(p *plugin, v *conversion, rules acl, sole bool) (m method) {
 	case claim == "iss" && !sole:
 		m.identify = []step{identifyBy("{http.auth.user.iss}", logins).only("{http.auth.user.iss} != ''")}
 	case claim == "iss" ||
-		sole && !slices.ContainsFunc(logins, func(l login) bool { return l.consumer != logins[0].consumer }):
+		(sole && !slices.ContainsFunc(logins, func(l login) bool { return l.consumer != logins[0].consumer })):
 		m.identify = []step{identifyBy("{http.auth.user.iss}", logins)}
 	default:
 		m.unknown = true

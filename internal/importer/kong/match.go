@@ -50,7 +50,8 @@ func (c *converter) matches(ch *chain) (all []*match) {
 	}
 	base := match{chain: ch, path: prefixRule("/")}
 	for _, method := range r.texts("methods") {
-		if method = strings.ToUpper(method); !methodName.MatchString(method) {
+		method = strings.ToUpper(method)
+		if !methodName.MatchString(method) {
 			r.invalid("methods", "must list methods such as GET")
 		}
 		base.methods = append(base.methods, method)
@@ -85,7 +86,7 @@ func (m *match) readPath(path string) {
 	r, c := m.route, m.route.c
 	expr, isRegexp := strings.CutPrefix(path, "~")
 	switch {
-	case isRegexp || c.legacyPaths && !legacyPrefix.MatchString(path):
+	case isRegexp || (c.legacyPaths && !legacyPrefix.MatchString(path)):
 		var ok bool
 		if m.path, ok = regexpRule(expr); !ok {
 			m.inexact = c.report(
@@ -119,7 +120,8 @@ func (m *match) readHosts() {
 				Omitted, r.line("hosts"), "%s: a port in hosts has no equivalent; they match on every port", r.what,
 			)
 		}
-		if host = strings.ToLower(hostPort.ReplaceAllString(host, "")); !slices.Contains(m.hosts, host) {
+		host = strings.ToLower(hostPort.ReplaceAllString(host, ""))
+		if !slices.Contains(m.hosts, host) {
 			m.hosts = append(m.hosts, host)
 		}
 	}

@@ -141,7 +141,8 @@ func (l *lua) template(text string) (code string, ok bool) {
 		l.rest = luaToken.FindAllString(rest, -1)
 		positions := luaToken.FindAllStringIndex(rest, -1)
 		expr := l.binary(0)
-		if l.expect(")"); l.failed || len(parts) > maxNesting {
+		l.expect(")")
+		if l.failed || len(parts) > maxNesting {
 			return "", false
 		}
 		parts = append(parts, "String(("+expr+`) || "")`) // nil and false are empty
@@ -190,7 +191,8 @@ func (l *lua) operand() (code string) {
 		code = l.literal(first[1 : len(first)-1])
 	case first == "headers":
 		name := strings.ReplaceAll(l.field(), "_", "-")
-		if code = "headers.get(" + string(encode(name)) + ")"; strings.EqualFold(name, "Host") {
+		code = "headers.get(" + string(encode(name)) + ")"
+		if strings.EqualFold(name, "Host") {
 			code = "ctx.request().host"
 		}
 	case first == "query_params":
@@ -216,7 +218,8 @@ func (l *lua) field() string {
 	}
 	l.expect("[")
 	name := l.next()
-	if l.expect("]"); l.failed || !isLuaString(name) {
+	l.expect("]")
+	if l.failed || !isLuaString(name) {
 		l.failed = true
 		return ""
 	}

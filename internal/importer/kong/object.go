@@ -37,7 +37,8 @@ func resolve(node *yaml.Node) *yaml.Node {
 // object reads a mapping, which may be nil.
 func (c *converter) object(what string, node *yaml.Node) *object {
 	o := &object{c: c, what: what, values: map[string]*yaml.Node{}, lines: map[string]int{}}
-	if node = resolve(node); node == nil {
+	node = resolve(node)
+	if node == nil {
 		return o
 	}
 	o.start = node.Line
@@ -50,7 +51,8 @@ func (c *converter) object(what string, node *yaml.Node) *object {
 
 // merge adds the fields of a mapping that the object does not have yet.
 func (o *object) merge(node *yaml.Node) {
-	if node = resolve(node); node == nil || node.Kind != yaml.MappingNode {
+	node = resolve(node)
+	if node == nil || node.Kind != yaml.MappingNode {
 		return
 	}
 	var merged []*yaml.Node
@@ -75,7 +77,8 @@ func (o *object) merge(node *yaml.Node) {
 
 // isEmpty reports whether a value has no content. Lua does not distinguish an empty list from an empty mapping.
 func isEmpty(node *yaml.Node) bool {
-	if node = resolve(node); node == nil {
+	node = resolve(node)
+	if node == nil {
 		return true
 	}
 	for i := 1; node.Kind == yaml.MappingNode && i < len(node.Content); i += 2 {
@@ -83,7 +86,7 @@ func isEmpty(node *yaml.Node) bool {
 			return false
 		}
 	}
-	return node.Kind == yaml.MappingNode || node.Kind == yaml.SequenceNode && len(node.Content) == 0
+	return node.Kind == yaml.MappingNode || (node.Kind == yaml.SequenceNode && len(node.Content) == 0)
 }
 
 func (o *object) node(name string) *yaml.Node { return o.values[name] }
@@ -176,7 +179,8 @@ func (o *object) items(name string) (all []*yaml.Node) {
 		return nil
 	}
 	for _, item := range node.Content {
-		if item = resolve(item); item != nil {
+		item = resolve(item)
+		if item != nil {
 			all = append(all, o.c.spread(node, item)...)
 		}
 	}

@@ -84,7 +84,8 @@ func (ch *chain) convertRateLimit(p *plugin, v *conversion) {
 		p.c.report(Omitted, config.line("limit_by"), "%s: limit_by %s; requests count by client address", p.what, kind)
 	case ch.identity.placeholder == headerPlaceholder,
 		ch.identity.placeholder != "" && p.route == nil && p.c.identifiesByHeader:
-		if by = headerPlaceholder; kind == "credential" {
+		by = headerPlaceholder
+		if kind == "credential" {
 			p.c.report(
 				Omitted, config.line("limit_by"),
 				"%s: limit_by credential needs key-auth alone; requests count by consumer", p.what,

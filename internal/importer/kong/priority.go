@@ -97,7 +97,7 @@ func findRivals(ordered []*match) [][]int {
 				for _, j := range index[[2]string{host, m.path.literal[:end+1]}] {
 					other := ordered[j]
 					earlierTwin := j < i && other.rank == m.rank && samePattern(other, m)
-					if other.rank != m.rank || earlierTwin && slices.Equal(other.conditions, m.conditions) {
+					if other.rank != m.rank || (earlierTwin && slices.Equal(other.conditions, m.conditions)) {
 						rivals[max(i, j)] = append(rivals[max(i, j)], min(i, j))
 					}
 				}
@@ -137,12 +137,12 @@ func patternsOverlap(a, b *match) bool {
 		overlap.Path(resource.ParsePattern(a.path.pattern)), overlap.Path(resource.ParsePattern(b.path.pattern)),
 	}
 	example, found := overlap.Find(sets[0], sets[1], &budget, func(string) *overlap.Set { return nil })
-	return budget.Exhausted() || found && a.path.matches(example) && b.path.matches(example)
+	return budget.Exhausted() || (found && a.path.matches(example) && b.path.matches(example))
 }
 
 func coversHost(hosts []string, host string) bool {
 	return hosts == nil || slices.ContainsFunc(hosts, func(h string) bool {
-		return h == host || strings.HasPrefix(h, "*") && strings.HasSuffix(host, h[1:])
+		return h == host || (strings.HasPrefix(h, "*") && strings.HasSuffix(host, h[1:]))
 	})
 }
 
@@ -170,7 +170,7 @@ func hostClasses(m *match) (low, high int) {
 func sameHostClass(a, b *match) bool {
 	lowA, _ := hostClasses(a)
 	lowB, _ := hostClasses(b)
-	return lowA == exactHost && lowB == exactHost || slices.Equal(a.hosts, b.hosts)
+	return (lowA == exactHost && lowB == exactHost) || slices.Equal(a.hosts, b.hosts)
 }
 
 func samePattern(a, b *match) bool {

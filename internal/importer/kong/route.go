@@ -28,7 +28,7 @@ func (c *converter) convertRoutes() {
 				Differs, r.service.line("enabled"), "%s and its routes are left out, because it is disabled",
 				r.service.what,
 			)
-		case !servesHTTP(r.texts("protocols")) || r.service != nil && r.service.scheme == "":
+		case !servesHTTP(r.texts("protocols")) || (r.service != nil && r.service.scheme == ""):
 			c.report(Omitted, r.start, "%s is for TCP or UDP; only HTTP is proxied", r.what)
 		default:
 			ch := c.newChain(r)

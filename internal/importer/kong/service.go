@@ -77,7 +77,8 @@ func (s *service) readAddress() {
 		}
 	}
 	var known bool
-	if s.scheme, known = schemes[protocol]; !known {
+	s.scheme, known = schemes[protocol]
+	if !known {
 		s.invalid("protocol", "must be http, https, grpc, grpcs, ws or wss")
 	}
 	if s.host == "" {
@@ -104,7 +105,8 @@ func (s *service) readSettings() {
 	milliseconds := func(n int) resource.Duration {
 		return resource.Duration(time.Duration(min(n, math.MaxInt32)) * time.Millisecond)
 	}
-	if s.settings.Retries = s.integer("retries", 5); s.settings.Retries > resource.MaxRetries {
+	s.settings.Retries = s.integer("retries", 5)
+	if s.settings.Retries > resource.MaxRetries {
 		s.settings.Retries = resource.MaxRetries
 		s.c.report(Omitted, s.line("retries"), "%s: retries above %d", s.what, resource.MaxRetries)
 	}

@@ -22,7 +22,7 @@ type option struct {
 
 // with adds a member unless its value is zero or empty.
 func (o options) with(name string, value any) options {
-	if v := reflect.ValueOf(value); v.IsZero() || v.Kind() == reflect.Slice && v.Len() == 0 {
+	if v := reflect.ValueOf(value); v.IsZero() || (v.Kind() == reflect.Slice && v.Len() == 0) {
 		return o
 	}
 	return append(slices.Clip(o), option{name, value})

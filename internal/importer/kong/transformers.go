@@ -49,7 +49,7 @@ func readEdits(p *plugin, v *conversion, targets ...string) (edits []edit) {
 				case action == "remove" || e.value.text != "":
 					edits = append(edits, e)
 				// Kong adds no header without a value
-				case action != "add" && action != "append" || target != "headers":
+				case (action != "add" && action != "append") || target != "headers":
 					v.blocks = append(
 						v.blocks, p.c.report(Blocked, node.Line, "%s: an entry has no value", section.what),
 					)
@@ -81,7 +81,8 @@ func readURI(p *plugin, v *conversion, section *object) {
 // convertRequestTransformer uses directives for headers with fixed values, and a module for anything else.
 func convertRequestTransformer(p *plugin, v *conversion) {
 	if method := p.config.text("http_method"); method != "" {
-		if method = strings.ToUpper(method); !methodName.MatchString(method) {
+		method = strings.ToUpper(method)
+		if !methodName.MatchString(method) {
 			p.config.invalid("http_method", "must be a method such as POST")
 		}
 		v.steps = append(v.steps, directives("method "+method))

@@ -41,7 +41,8 @@ func (u *upstream) addTarget(o *object) {
 		address = net.JoinHostPort(strings.Trim(address, "[]"), "8000")
 	}
 	o.account("target")
-	if u.blocks = append(u.blocks, o.blocks...); o.omitted == nil && weight > 0 &&
+	u.blocks = append(u.blocks, o.blocks...)
+	if o.omitted == nil && weight > 0 &&
 		!slices.Contains(u.addresses, address) {
 		u.addresses, u.weights = append(u.addresses, address), append(u.weights, weight)
 	}

@@ -48,7 +48,8 @@ func (c *converter) parse(text []byte, offset int) (root *yaml.Node, lines int, 
 	for line := range bytes.Lines(text) {
 		lines++
 		plain := reference.ReplaceAllFunc(line, c.mark)
-		if line = plain; hasContent.Match(line) {
+		line = plain
+		if hasContent.Match(line) {
 			line = marker.ReplaceAllFunc(line, func(found []byte) []byte { return c.render(found, offset+lines) })
 		}
 		rendered, marked = append(rendered, line...), append(marked, plain...)

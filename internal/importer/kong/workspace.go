@@ -14,7 +14,8 @@ const workspaceTag = "kong-workspace:"
 
 // convertWorkspace records the workspace in the converted resources, and compares it with their namespace.
 func (c *converter) convertWorkspace(file *object) {
-	if c.Workspace = tagOf(file.text("_workspace")); c.Workspace == "" {
+	c.Workspace = tagOf(file.text("_workspace"))
+	if c.Workspace == "" {
 		return
 	}
 	for _, obj := range c.Objects {

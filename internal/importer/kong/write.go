@@ -128,7 +128,8 @@ func (l *layout) resource(item *yaml.Node) {
 
 func (l *layout) step(s *yaml.Node) {
 	policy, options := s.Content[0].Value, s.Content[1]
-	if inline(options); policy == "caddy" && strings.Contains(options.Value, "\n") {
+	inline(options)
+	if policy == "caddy" && strings.Contains(options.Value, "\n") {
 		options.Style = yaml.LiteralStyle
 	}
 	text := content(options)

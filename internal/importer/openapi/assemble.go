@@ -61,7 +61,8 @@ func (a *assembly) need(d *definition, level int) {
 
 func (a *assembly) copy(schema any, level int) any {
 	from, ok := schema.(object)
-	if a.size += 2; !ok || a.size > maxOptions {
+	a.size += 2
+	if !ok || a.size > maxOptions {
 		return schema != false
 	}
 	if level > a.depth {

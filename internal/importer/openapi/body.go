@@ -65,7 +65,8 @@ func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 		}
 		// they differ in parameters
 		if other, ok := c.content[media]; ok && string(encode(other)) != string(encode(schema)) {
-			if schema = (object{"anyOf": []any{other, schema}}); !isJSON(media) && !isForm(media) {
+			schema = (object{"anyOf": []any{other, schema}})
+			if !isJSON(media) && !isForm(media) {
 				schema = true
 			}
 		}
@@ -162,7 +163,8 @@ func (r *reader) addSwaggerForm(c *checks, content openapi3.Content, form *opena
 		if form.Properties[name].Value.AllowEmptyValue {
 			style = merged(style, object{"allow_empty": true})
 		}
-		if properties[name] = schema; style != nil {
+		properties[name] = schema
+		if style != nil {
 			c.styles["body."+name] = style
 		}
 	}

@@ -26,8 +26,8 @@ func isDirective(text string) func(step) bool {
 func HasGuard(holder resource.PolicyHolder) bool {
 	return holder != nil && slices.ContainsFunc(holder.Steps(), func(s resource.Step) bool {
 		options := optionsOf(s.Options)
-		return s.Guard || slices.Contains(authenticators, s.Policy) && string(options["optional"]) != "true" ||
-			s.Policy == "ip" && options["allow"] != nil
+		return s.Guard || (slices.Contains(authenticators, s.Policy) && string(options["optional"]) != "true") ||
+			(s.Policy == "ip" && options["allow"] != nil)
 	})
 }
 
@@ -44,7 +44,7 @@ func (f *Found) DenyByDefault(guarded func(service string) bool) {
 			}
 		}
 		switch {
-		case route.Public || HasGuard(route) || guarded != nil && guarded(route.Service):
+		case route.Public || HasGuard(route) || (guarded != nil && guarded(route.Service)):
 		case f.open[route]:
 			route.Public, route.Tags = true, append(slices.Clip(route.Tags), publicTag)
 		case guarded != nil:

@@ -88,7 +88,7 @@ func (r *reader) inheritDiscriminator(schema node, to object) {
 		subtype, at, err := r.lookup(alternative.file, ref)
 		parent := r.discriminating(subtype)
 		isSubtype := ref != "" && err == nil && parent.value != nil
-		if !isSubtype || property != "" && property != propertyOf(parent) {
+		if !isSubtype || (property != "" && property != propertyOf(parent)) {
 			return
 		}
 		d := r.define(alternative, ref, false)

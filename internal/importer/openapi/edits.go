@@ -65,7 +65,7 @@ func (f *Found) MergeService(old, imported *resource.Service, follows bool) *res
 // Edited reports whether a service has steps or URLs from the user, which its routes would lose with another service.
 func (f *Found) Edited(service *resource.Service) bool {
 	return len(service.Steps()) > 0 ||
-		recordedDigest(service.Tags) != digestOf(service.URLs) && !slices.Equal(service.URLs, f.Service.URLs)
+		(recordedDigest(service.Tags) != digestOf(service.URLs) && !slices.Equal(service.URLs, f.Service.URLs))
 }
 
 var authenticators = []string{"key-auth", "jwt", "auth", "oidc"}
@@ -87,7 +87,7 @@ func (f *Found) CheckSecurity(existing []*resource.Route, owns func(resource.Key
 	}
 	for _, route := range f.Routes {
 		// A stored route that has a digest but no guards has lost them by the user's own edit.
-		lacking := !stored[route.Name] || f.listed[route] && recordedDigest(route.Tags) == ""
+		lacking := !stored[route.Name] || (f.listed[route] && recordedDigest(route.Tags) == "")
 		if lacking && !f.open[route] && guardsOf(route.Use) == nil {
 			return fmt.Errorf(
 				"the route %s would have no authentication, although an earlier import enforced the security requirements; pass --security",
@@ -105,7 +105,8 @@ func isGuard(s step) bool {
 // guardsOf returns the steps of the kinds that an import writes for access.
 func guardsOf(use json.RawMessage) (guards []step) {
 	for _, s := range stepsOf(use) {
-		if delete(s, "guard"); isGuard(s) {
+		delete(s, "guard")
+		if isGuard(s) {
 			guards = append(guards, s)
 		}
 	}
@@ -149,10 +150,11 @@ func (f *Found) updateGuards(place string, route *resource.Route, fresh []step, 
 	}):
 		problem := "keeps the authentication of its existing route, which differs from the document"
 		f.Warnings = append(f.Warnings, Warning{lint.ImportKeepsEdit, place, problem, route.Key()})
-		f.Incomplete = f.Incomplete || changed && recorded != ""
+		f.Incomplete = f.Incomplete || (changed && recorded != "")
 		return
 	}
-	if route.Use, route.Tags = encode(steps), withDigest(route.Tags, fresh); len(steps) == 0 {
+	route.Use, route.Tags = encode(steps), withDigest(route.Tags, fresh)
+	if len(steps) == 0 {
 		route.Use = nil
 	}
 }

@@ -73,11 +73,11 @@ func (r *reader) accessOf(op node, path ...node) (a access) {
 	}
 	list, isList := requirements.value.([]any)
 	declaredOpen := isList && len(list) == 0 // security: []
-	a.open = declaredOpen || requirements.value == nil && r.options.Security
+	a.open = declaredOpen || (requirements.value == nil && r.options.Security)
 	a.listed = len(list) > 0
 	objects := append([]node{root, op}, path...)
 	for _, requirement := range requirements.items() {
-		a.open = a.open || requirement.object() != nil && len(requirement.object()) == 0
+		a.open = a.open || (requirement.object() != nil && len(requirement.object()) == 0)
 		for _, name := range slices.Sorted(maps.Keys(requirement.object())) {
 			scheme := schemes.member(name)
 			for range maxReferences { // unlike follow, it accepts a broken reference, which matters only with Security

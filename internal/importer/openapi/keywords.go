@@ -45,9 +45,10 @@ func (r *reader) assertion(keyword string, from, to object) (problem string) {
 			to["format"], value = "binary", "string"
 		}
 		listed, ok := distinct(value)
-		if problem = unless(ok && len(listed) > 0 && !slices.ContainsFunc(listed, func(typ any) bool {
+		problem = unless(ok && len(listed) > 0 && !slices.ContainsFunc(listed, func(typ any) bool {
 			return !slices.Contains(types, typ.(string)) //nolint:forcetypeassert // distinct returns strings
-		}), "it is not a type of JSON Schema"); !isText {
+		}), "it is not a type of JSON Schema")
+		if !isText {
 			value = listed
 		}
 	case "format":
@@ -67,7 +68,7 @@ func (r *reader) assertion(keyword string, from, to object) (problem string) {
 	case "required":
 		var ok bool
 		//nolint:forcetypeassert // see distinct
-		if value, ok = distinct(value); isFlag && !flag || ok && len(value.([]any)) == 0 {
+		if value, ok = distinct(value); (isFlag && !flag) || (ok && len(value.([]any)) == 0) {
 			return ""
 		}
 		problem = unless(ok && !isText, "it must be a list of names")
@@ -87,7 +88,8 @@ func (r *reader) assertion(keyword string, from, to object) (problem string) {
 		)
 	case "const":
 	case "pattern":
-		if problem = unless(isText, "it must be a string"); isText {
+		problem = unless(isText, "it must be a string")
+		if isText {
 			problem = r.checkPattern(text)
 		}
 	case "exclusiveMinimum", "exclusiveMaximum":

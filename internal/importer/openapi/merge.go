@@ -48,7 +48,8 @@ func (f *Found) Merge(existing []*resource.Route, follows func(resource.Key) boo
 			plain := resource.Route{Paths: route.Paths, Methods: route.Methods}
 			if base := cmp.Or(byClaim[plain.Claims()[0].Token], byPath[route.Methods[0]+route.Paths[0]]); base != nil {
 				old, owned = new(*base), follows(base.Key())
-				if old.Name, old.When = route.Name, route.When; used[route.Name] {
+				old.Name, old.When = route.Name, route.When
+				if used[route.Name] {
 					old.Name = taken.unique(route.Name)
 				}
 				if base.When != "" && !variantCondition.MatchString(base.When) {
@@ -74,7 +75,7 @@ func (f *Found) Merge(existing []*resource.Route, follows func(resource.Key) boo
 			if len(claims) > 1 && byClaim[claims[1].Token] != nil {
 				route.Paths = route.Paths[:1]
 			}
-		case len(old.Methods) > 1 || old.AnyMethod() || len(old.Paths) > 1 && !slices.Equal(old.Paths, route.Paths):
+		case len(old.Methods) > 1 || old.AnyMethod() || (len(old.Paths) > 1 && !slices.Equal(old.Paths, route.Paths)):
 			f.Warnings = append(f.Warnings, Warning{
 				lint.ImportConflict, place,
 				"is skipped, because the route " + old.Name + " also covers other paths or methods",
@@ -124,7 +125,7 @@ func (f *Found) update(place string, route resource.Route, imported *resource.Ro
 		encode(slices.DeleteFunc(stepsOf(route.Use), isDirective(closedByDefault))),
 		withParameterNames(imported, route.Paths[0]),
 	)
-	if route.When == "" || variantCondition.MatchString(route.When) && f.hasQuery[imported] {
+	if route.When == "" || (variantCondition.MatchString(route.When) && f.hasQuery[imported]) {
 		route.When = imported.When
 	}
 	if route.Service != imported.Service && imported.Service != f.Service.Name {
@@ -133,7 +134,8 @@ func (f *Found) update(place string, route resource.Route, imported *resource.Ro
 			route.Key(),
 		})
 	}
-	if f.open[&route] = f.open[imported]; !f.open[imported] && slices.Contains(route.Tags, publicTag) {
+	f.open[&route] = f.open[imported]
+	if !f.open[imported] && slices.Contains(route.Tags, publicTag) {
 		route.Public, route.Tags = false, slices.DeleteFunc(slices.Clone(route.Tags), func(tag string) bool {
 			return tag == publicTag
 		})

@@ -181,7 +181,8 @@ func (r *reader) operation(op, ofPath node) (*openapi3.Operation, error) {
 		return r.swaggerOperation(op, outline)
 	}
 	if body := op.member("requestBody"); body.value != nil {
-		if body = r.follow(body, true); body.value != nil {
+		body = r.follow(body, true)
+		if body.value != nil {
 			outline["requestBody"] = r.requestBody(body)
 		}
 	}

@@ -117,7 +117,8 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 		r.siblings = !strings.HasPrefix(version, "3.0")
 	case slices.Contains([]string{"2.0", "2"}, fmt.Sprint(root.member("swagger").value)):
 		r.swagger = true
-		if r.consumes = texts(root.member("consumes")); r.consumes == nil {
+		r.consumes = texts(root.member("consumes"))
+		if r.consumes == nil {
 			r.consumes = []string{"application/json"}
 		}
 	default:
@@ -216,7 +217,8 @@ func (r *reader) route(place, template string, route *resource.Route, op *openap
 		return
 	}
 	steps, credentials := r.authentication(place, op)
-	if r.found.open[route], r.found.listed[route] = a.open, a.listed; a.closed {
+	r.found.open[route], r.found.listed[route] = a.open, a.listed
+	if a.closed {
 		steps = slices.Insert(steps, 0, object{"caddy": closedByKong})
 	}
 	if options := r.validate(place, op, checked, credentials); options != nil {
@@ -263,14 +265,16 @@ func (r *reader) share(place string, first, second *resource.Route) {
 		r.found.Routes = append(r.found.Routes, second)
 		return
 	}
-	if r.found.open[first] = r.found.open[first] && r.found.open[second]; first.Service != second.Service {
+	r.found.open[first] = r.found.open[first] && r.found.open[second]
+	if first.Service != second.Service {
 		r.skip(place, "matches the same requests as an operation of another server, which gets them")
 	}
 	if string(first.Use) == string(second.Use) {
 		return
 	}
 	guards, more := withValidate(first.Use, nil), withValidate(second.Use, nil)
-	if first.Use = guards; string(guards) != string(more) {
+	first.Use = guards
+	if string(guards) != string(more) {
 		first.Use = encode(append(stepsOf(guards), stepsOf(more)...))
 		r.warn(
 			lint.OpenAPISecurity, place,

@@ -63,7 +63,7 @@ func checkUse(t *testing.T, what string, found *Found, use, warning string) {
 	for _, w := range found.Warnings {
 		listed = append(listed, struct{ place, problem string }{w.Place, w.Problem})
 	}
-	if got := fmt.Sprint(listed); !strings.Contains(got, warning) || warning == "" && found.Warnings != nil {
+	if got := fmt.Sprint(listed); !strings.Contains(got, warning) || (warning == "" && found.Warnings != nil) {
 		t.Errorf("%s: got the warnings %s, want %q", what, got, warning)
 	}
 }

@@ -72,7 +72,8 @@ func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parame
 	if len(p.Content) > 0 {
 		media := slices.Min(slices.Collect(maps.Keys(p.Content)))
 		inner, _ := r.sourceOf(p.Content[media].Schema.Value.Extensions)
-		if schema = r.convert(inner.schema, nil); isJSON(mediaType(media)) {
+		schema = r.convert(inner.schema, nil)
+		if isJSON(mediaType(media)) {
 			style = object{"style": "json"}
 		} else if !allows(schema, "string") {
 			r.warn(lint.OpenAPIUnchecked, s.place, "is not checked: its media type is not JSON")
@@ -175,7 +176,8 @@ func (r *reader) assemble(place string, c *checks, dialect bool) json.RawMessage
 			if next == nil {
 				break
 			}
-			if options = next; !a.cut {
+			options = next
+			if !a.cut {
 				break
 			}
 		}
@@ -222,7 +224,8 @@ func (c *checks) encode(a *assembly) *encoded {
 	content := object{}
 	for _, each := range []struct{ from, to object }{{c.schemas, e.all}, {c.content, content}} {
 		for _, key := range slices.Sorted(maps.Keys(each.from)) {
-			if each.to[key] = each.from[key]; each.from[key] == sameAsBody {
+			each.to[key] = each.from[key]
+			if each.from[key] == sameAsBody {
 				continue
 			}
 			whole := a.whole(each.from[key])

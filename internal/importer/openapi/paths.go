@@ -77,7 +77,8 @@ func (r *reader) patterns(template string, op *openapi3.Operation) (patterns []s
 		if p := op.Parameters.GetByInAndName("path", name); p != nil && form == "" {
 			s, _ := r.sourceOf(p.Extensions)
 			expression := s.schema.member("pattern").text()
-			if form = wildcards.Replace(strings.Trim(expression, "^$")); !strings.Contains(form, "/") {
+			form = wildcards.Replace(strings.Trim(expression, "^$"))
+			if !strings.Contains(form, "/") {
 				form = ""
 			}
 			bySchema = true

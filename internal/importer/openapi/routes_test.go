@@ -56,7 +56,8 @@ func TestKongExtensions(t *testing.T) {
 		} {
 			text := "{openapi: 3.0.3, " + fmt.Sprintf(form, c.extension) + "}"
 			found := readWith(t, withFiles(t, nil), text)
-			if checkUse(t, text, found, c.use, c.warning); found.Incomplete != (c.warning != "") {
+			checkUse(t, text, found, c.use, c.warning)
+			if found.Incomplete != (c.warning != "") {
 				t.Errorf("%s: incomplete is %v", text, found.Incomplete)
 			}
 		}

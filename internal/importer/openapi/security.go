@@ -103,7 +103,8 @@ func (r *reader) method(name string, scopes []string) object {
 	options := object{"issuer": r.options.Issuer}
 	if r.options.Issuer == "" {
 		issuer, ok := strings.CutSuffix(scheme.OpenIdConnectUrl, "/.well-known/openid-configuration")
-		if options["issuer"] = issuer; !ok || !strings.Contains(issuer, "://") {
+		options["issuer"] = issuer
+		if !ok || !strings.Contains(issuer, "://") {
 			r.reject(place, "does not name the issuer of its tokens; pass --issuer")
 			return nil
 		}

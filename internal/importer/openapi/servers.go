@@ -39,7 +39,8 @@ func (r *reader) server(list node) (origin, base string) {
 		text = text[len(host):]
 	}
 	if u, err := url.Parse(text); err == nil {
-		if base = u.Path; u.Host != "" {
+		base = u.Path
+		if u.Host != "" {
 			origin = cmp.Or(u.Scheme, "https") + "://" + u.Host
 		}
 	} else {
@@ -60,13 +61,15 @@ func (r *reader) server(list node) (origin, base string) {
 func (r *reader) mainServer(root node) {
 	list := root.member("servers")
 	if r.swagger {
-		if list.value = nil; len(r.doc.Servers) > 0 {
+		list.value = nil
+		if len(r.doc.Servers) > 0 {
 			list.value = []any{object{"url": r.doc.Servers[0].URL}}
 		}
 	}
 	name := cmp.Or(r.options.Service, nameOf(root.member("info").member("title").text(), "api"))
 	r.found.Service = &resource.Service{Name: name, Namespace: r.options.Namespace, Retries: 3}
-	if r.origin, r.base = r.server(list); r.origin != "" && r.options.Service == "" {
+	r.origin, r.base = r.server(list)
+	if r.origin != "" && r.options.Service == "" {
 		r.found.Service.URLs = []string{r.origin}
 	}
 }

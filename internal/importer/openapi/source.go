@@ -82,20 +82,23 @@ func (r *reader) lookup(from, ref string) (node, target, error) {
 	wrong := func(err error) (node, target, error) {
 		return node{}, target{}, fmt.Errorf("refers to %s, which %w", ref, err)
 	}
-	switch name = strings.ReplaceAll(name, `\`, "/"); {
+	name = strings.ReplaceAll(name, `\`, "/")
+	switch {
 	case strings.Contains(name, ":") || path.IsAbs(name):
 		return wrong(errRemote)
 	case name == "":
 		name = from
 	default:
-		if name = path.Join(path.Dir(from), name); name == r.options.Name {
+		name = path.Join(path.Dir(from), name)
+		if name == r.options.Name {
 			name = ""
 		}
 	}
 	f, ok := r.files[name]
 	if !ok {
 		var data json.RawMessage
-		if data, f.err = r.options.Load(name); f.err == nil {
+		data, f.err = r.options.Load(name)
+		if f.err == nil {
 			f.root, f.err = decode(data)
 		}
 		r.files[name] = f

@@ -101,8 +101,10 @@ func (f *Found) AddPreflights(existing []*resource.Route) {
 		if done[token] || slices.ContainsFunc(stepsOf(route.Use), isDirective(closedByKong)) {
 			continue
 		}
-		if done[token] = true; stored[token] != nil {
-			if added = new(*stored[token]); added.Service == services[route.Name] {
+		done[token] = true
+		if stored[token] != nil {
+			added = new(*stored[token])
+			if added.Service == services[route.Name] {
 				added.Service = route.Service
 			}
 		} else {

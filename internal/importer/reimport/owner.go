@@ -70,7 +70,7 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 		shared, all := im.overlap(made)
 		sameLabel := filepath.IsAbs(source) && strings.HasPrefix(owner, label) // another checkout, or another team
 		halfShared := shared > 0 && 2*shared >= min(all, len(imported))
-		repeated := 2*shared > all || sameLabel && halfShared
+		repeated := 2*shared > all || (sameLabel && halfShared)
 		edited := strings.HasPrefix(owner, sourceName) && continues(made, imported)
 		names[owner] = strings.HasPrefix(owner, format+":") && (repeated || edited)
 	}
@@ -85,7 +85,7 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 		if owner := ownerOf(obj); names[owner] {
 			im.name, im.owned[obj.Key()] = owner, true
 		} else {
-			im.doubtful[obj.Key()] = strings.HasPrefix(owner, sourceName) || owner == "" && meetsUnmarked
+			im.doubtful[obj.Key()] = strings.HasPrefix(owner, sourceName) || (owner == "" && meetsUnmarked)
 		}
 	}
 	return im
@@ -127,7 +127,7 @@ func (im *Import) findShared(imported []resource.Object) {
 		switch old := obj.(type) {
 		case *resource.Route:
 			// A name identifies a route only for Kong. In OpenAPI, versions of an API have the same operation IDs.
-			sameRoute := shared && im.format == Kong || claimed[old.Claims()[0].Token] != nil
+			sameRoute := (shared && im.format == Kong) || claimed[old.Claims()[0].Token] != nil
 			shared = sameRoute && (old.Service == "" || named[serviceOf(old)] != nil)
 		case *resource.APIKey:
 			shared = hashes[old.Hash] != nil
@@ -226,7 +226,7 @@ func (im *Import) Mark(obj resource.Object) {
 // setData sets a member of a consumer's data, unless that is not an object.
 func setData(consumer *resource.Consumer, name, value string) {
 	data := map[string]json.RawMessage{}
-	if consumer.Data == nil || json.Unmarshal(consumer.Data, &data) == nil && data != nil {
+	if consumer.Data == nil || (json.Unmarshal(consumer.Data, &data) == nil && data != nil) {
 		data[name], _ = resource.PlainJSON(value)
 		consumer.Data, _ = resource.PlainJSON(data) // it comes from JSON
 	}

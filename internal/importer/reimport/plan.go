@@ -147,7 +147,8 @@ func (p *planner) keepSettings(imported []resource.Object) {
 	for _, k := range All[*resource.APIKey](imported) {
 		if old, ok := p.byKey[k.Key()].(*resource.APIKey); ok && old.ExpiresAt.Unix() != revokedAt {
 			reassigned[k.Consumer] = reassigned[k.Consumer] || old.Consumer != k.Consumer
-			if k.ExpiresAt = old.ExpiresAt; k.ExpiresAt.Passed(time.Now()) {
+			k.ExpiresAt = old.ExpiresAt
+			if k.ExpiresAt.Passed(time.Now()) {
 				p.warn(lint.ImportKeepsRevocation, k.Key(), staysExpired)
 			}
 		}
@@ -180,11 +181,12 @@ func (p *planner) compare(old, obj resource.Object) {
 		p.grants = p.grants || !sameAccess
 	case *resource.Consumer:
 		before, ok := old.(*resource.Consumer)
-		p.grants = p.grants || ok && !slices.Equal(before.Tags, obj.Tags)
+		p.grants = p.grants || (ok && !slices.Equal(before.Tags, obj.Tags))
 	case *resource.Route:
 		if before, ok := old.(*resource.Route); ok {
 			// the server takes public for an acknowledgment
-			if p.vacate(before, before.Paths); obj.Public && !before.Public {
+			p.vacate(before, before.Paths)
+			if obj.Public && !before.Public {
 				p.warn(lint.ImportChangesAccess, obj.Key(), "becomes public")
 			}
 		}
@@ -220,7 +222,8 @@ func (p *planner) keep(obj resource.Object) {
 	state, changed := "", ownerOf(obj) != p.name
 	switch obj := obj.(type) {
 	case *resource.APIKey: // it would be valid for every new route
-		if state = ", and is revoked"; !obj.ExpiresAt.Passed(time.Now()) {
+		state = ", and is revoked"
+		if !obj.ExpiresAt.Passed(time.Now()) {
 			obj.ExpiresAt, changed = resource.Time{Time: time.Unix(revokedAt, 0).UTC()}, true
 		}
 	case *resource.Route:
@@ -237,7 +240,8 @@ func (p *planner) keep(obj resource.Object) {
 			p.close(obj)
 		}
 	}
-	if p.Mark(obj); changed {
+	p.Mark(obj)
+	if changed {
 		p.plan.Put = append(p.plan.Put, obj)
 	}
 	p.warn(lint.ImportLeftover, obj.Key(), "is left over from an earlier import%s; --prune deletes it", state)

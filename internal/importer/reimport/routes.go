@@ -19,7 +19,8 @@ const closedMessage = "left over from an import"
 func (p *planner) claimedOn(route resource.Route, path string) (taken, all int) {
 	route.Paths = []string{path}
 	for _, claim := range route.Claims() {
-		if all++; p.claimed[claim.Token] != nil {
+		all++
+		if p.claimed[claim.Token] != nil {
 			taken++
 		}
 	}
@@ -76,7 +77,7 @@ func (p *planner) weakening(obj resource.Object) string {
 	}
 	if holder, ok := obj.(resource.PolicyHolder); ok && p.grants &&
 		slices.ContainsFunc(holder.Steps(), func(s resource.Step) bool {
-			return s.Policy == "key-auth" || s.Policy == "auth" && bytes.Contains(s.Options, []byte(`"key-auth"`))
+			return s.Policy == "key-auth" || (s.Policy == "auth" && bytes.Contains(s.Options, []byte(`"key-auth"`)))
 		}) {
 		return "it would admit new keys or groups"
 	}
@@ -125,7 +126,7 @@ func (p *planner) findRevoked(imported []resource.Object) {
 	p.revoked = map[login]bool{}
 	for _, obj := range p.stored {
 		for _, l := range loginsOf(obj) {
-			p.revoked[l] = p.revoked[l] || p.owned[obj.Key()] && p.format == Kong
+			p.revoked[l] = p.revoked[l] || (p.owned[obj.Key()] && p.format == Kong)
 		}
 	}
 	for _, obj := range imported {
@@ -173,7 +174,7 @@ func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
 		list := consumerList.Find(step.Options)
 		adjustable := step.Policy == "rate-limit" || step.Policy == "cors" || list != nil
 		mapsConsumerIDs := bytes.Contains(list, []byte("-ID"))
-		follows := !p.owned[route.Key()] && adjustable || mapsConsumerIDs
+		follows := (!p.owned[route.Key()] && adjustable) || mapsConsumerIDs
 		if !slices.ContainsFunc(remaining, func(s resource.Step) bool {
 			sameStep := s.Policy == step.Policy && s.Module == step.Module && s.When == step.When
 			updated := follows && bytes.HasPrefix(s.Options, list)

@@ -57,7 +57,7 @@ func (b *bundler) errors(msgs []api.Message) error {
 	for _, m := range msgs {
 		e := &Error{Module: b.entry.Name, Kind: Syntax, Message: m.Text}
 		switch {
-		case strings.HasPrefix(m.Text, "module \"") && m.PluginName != "" ||
+		case (strings.HasPrefix(m.Text, "module \"") && m.PluginName != "") ||
 			strings.HasPrefix(m.Text, "No matching export"):
 			e.Kind = Import
 			e.Message = strings.ReplaceAll(e.Message, `"`+nsHost+":", `"`)

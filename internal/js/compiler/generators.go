@@ -91,7 +91,8 @@ func correctGeneratorBodies(program *ast.Program, awaits map[unistring.String]un
 		case *ast.CallExpression:
 			if id, ok := n.Callee.(*ast.Identifier); ok && awaits[id.Name] != "" && len(n.ArgumentList) == 3 {
 				if body, ok := n.ArgumentList[2].(*ast.FunctionLiteral); ok && body.Generator {
-					if bodies[body] = awaits[id.Name]; methods[enclosing(n)] && strings.Contains(body.Source, "super") {
+					bodies[body] = awaits[id.Name]
+					if methods[enclosing(n)] && strings.Contains(body.Source, "super") {
 						withSuper = append(withSuper, &n.ArgumentList[2])
 					}
 				}

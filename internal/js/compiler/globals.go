@@ -185,7 +185,8 @@ func (g *globals) unguarded(limit int) (found []Reference) {
 			continue
 		}
 		g.known[m.name] = true // skip later uses, so that each global is reported once
-		if found = append(found, r); len(found) == limit {
+		found = append(found, r)
+		if len(found) == limit {
 			break
 		}
 	}

@@ -183,7 +183,8 @@ func (h habits) visit(node any) {
 func (h habits) bindItem(target ast.Node, list part) {
 	item := unknownPart
 	if entry, ok := target.(*ast.ArrayPattern); ok && len(entry.Elements) > 0 {
-		if target = entry.Elements[0]; list == headersPart {
+		target = entry.Elements[0]
+		if list == headersPart {
 			item = namePart
 		}
 	} else if list == namesPart {

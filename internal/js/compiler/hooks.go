@@ -83,13 +83,13 @@ func (f *hookFinder) unexported(name string) (u Unexported, ok bool) {
 	}
 	u.Position = f.editable(all[i].from)
 	for other, e := range f.exported {
-		u.Used = u.Used || other != name && isNamed(e, id.Name)
+		u.Used = u.Used || (other != name && isNamed(e, id.Name))
 	}
 	for _, at := range f.uses[string(id.Name)] {
 		j, _ := slices.BinarySearchFunc(all, at, func(s span, at file.Idx) int { return int(s.from - at - 1) })
 		// A use inside the variable's own definition does not count. Examples are recursion and hook = wrap(hook).
 		inside := j > 0 && all[j-1].has(at)
-		u.Used = u.Used || !inside && (u.Bundled || f.isOwn(at))
+		u.Used = u.Used || (!inside && (u.Bundled || f.isOwn(at)))
 	}
 	return u, true
 }

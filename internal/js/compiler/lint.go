@@ -110,7 +110,8 @@ func exportsOf(code string) (names []string) {
 		if s.tok != tokKeyword || s.text != "export" {
 			continue
 		}
-		if s.next(); s.tok != tokOpen {
+		s.next()
+		if s.tok != tokOpen {
 			for slices.Contains([]string{"async", "function", "const", "let", "var"}, s.text) {
 				s.next()
 			}

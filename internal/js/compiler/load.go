@@ -20,7 +20,8 @@ func (b *bundler) loadUser(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	src := &loaded{Source: b.byName[args.Path]}
 	src.script, src.inline = sourcemap.Split(src.Code)
 	b.mu.Lock()
-	if b.loaded[args.Path] = src; args.Path != b.entry.Name {
+	b.loaded[args.Path] = src
+	if args.Path != b.entry.Name {
 		b.imported[args.Path] = true
 	}
 	b.mu.Unlock()

@@ -89,7 +89,7 @@ func findWord(re *regexp.Regexp, code []byte) []int {
 		}
 		start := from + at[0]
 		member := bytes.HasSuffix(code[:start], []byte(".")) && !bytes.HasSuffix(code[:start], []byte("..."))
-		if start == 0 || !isASCIIName(code[start-1]) && !member {
+		if start == 0 || (!isASCIIName(code[start-1]) && !member) {
 			return []int{start, from + at[1]}
 		}
 		from = start + 1
@@ -98,4 +98,4 @@ func findWord(re *regexp.Regexp, code []byte) []int {
 
 // isASCIIName reports whether c is an ASCII identifier character. Non-ASCII bytes are excluded, because they may belong
 // to a Unicode space or a byte order mark.
-func isASCIIName(c byte) bool { return c < utf8.RuneSelf && isWordByte(c) || isDigit(c) }
+func isASCIIName(c byte) bool { return (c < utf8.RuneSelf && isWordByte(c)) || isDigit(c) }

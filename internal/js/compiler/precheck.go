@@ -283,7 +283,8 @@ func DeepGroup(text string) int {
 			if class {
 				break
 			}
-			if depth++; depth > maxGroups {
+			depth++
+			if depth > maxGroups {
 				return i
 			}
 		case ')':

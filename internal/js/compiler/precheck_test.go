@@ -149,7 +149,7 @@ func TestPrecheckBounds(t *testing.T) {
 			if large != nil && strings.Contains(large.Error(), "Maximum nesting depth exceeded") {
 				small = large // goja's own limit is lower for some shapes
 			}
-			if (large == nil) != (small == nil) || large != nil && kindOf(large) != Syntax {
+			if (large == nil) != (small == nil) || (large != nil && kindOf(large) != Syntax) {
 				t.Errorf("%d repetitions: got %.200v, but 3 give %v", lo, large, small)
 			}
 		})

@@ -164,7 +164,7 @@ func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 // isWordByte reports whether c begins or continues an identifier. A backslash begins an escape, and all non-ASCII bytes
 // count as letters.
 func isWordByte(c byte) bool {
-	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || c == '_' || c == '$' || c == '#' || c == '@' || c == '\\' ||
+	return ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || c == '_' || c == '$' || c == '#' || c == '@' || c == '\\' ||
 		c >= utf8.RuneSelf
 }
 
@@ -172,7 +172,7 @@ func (s *scanner) word() {
 	for s.pos < len(s.src) {
 		c := s.src[s.pos]
 		wideSpace := c >= utf8.RuneSelf && s.atUnicodeSpace()
-		if wideSpace || !isWordByte(c) && !isDigit(c) {
+		if wideSpace || (!isWordByte(c) && !isDigit(c)) {
 			break
 		}
 		s.pos++

@@ -46,7 +46,7 @@ func (t *tree) position(at file.Idx) file.Position {
 // author cannot edit.
 func (t *tree) editable(at file.Idx) string {
 	p := t.position(at)
-	if strings.Contains(p.Filename, packagesDir) || !t.original.mapped && t.original.inPackage(p.Line) {
+	if strings.Contains(p.Filename, packagesDir) || (!t.original.mapped && t.original.inPackage(p.Line)) {
 		return ""
 	}
 	return p.String()
@@ -71,7 +71,8 @@ type section struct {
 var sectionComment = regexp.MustCompile(`^// \S+\.[cm]?[jt]sx?\n`)
 
 func originalOf(entry *loaded) (o original) {
-	if o.mapped = entry.inline != nil; o.mapped {
+	o.mapped = entry.inline != nil
+	if o.mapped {
 		if text, ok := entry.inline.Embedded(); ok {
 			for i, content := range entry.inline.SourcesContent {
 				if content != nil && i < len(entry.inline.Sources) {
@@ -83,7 +84,8 @@ func originalOf(entry *loaded) (o original) {
 	}
 	n := 0
 	for line := range bytes.Lines(entry.script) {
-		if n++; sectionComment.Match(line) {
+		n++
+		if sectionComment.Match(line) {
 			o.sections = append(o.sections, section{n, bytes.Contains(line, []byte(packagesDir))})
 		}
 	}

@@ -380,7 +380,7 @@ func TestFetchAllowed(t *testing.T) {
 				name, want string
 				err        error
 			}{{"Allowed", tt.allowed, client.Allowed(target)}, {"Forbidden", tt.forbidden, client.Forbidden(target)}} {
-				if (c.want == "") != (c.err == nil) || c.err != nil && !strings.Contains(c.err.Error(), c.want) {
+				if (c.want == "") != (c.err == nil) || (c.err != nil && !strings.Contains(c.err.Error(), c.want)) {
 					t.Errorf("%s: error %v, want one about %q", c.name, c.err, c.want)
 				}
 			}

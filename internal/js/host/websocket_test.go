@@ -87,7 +87,8 @@ func echo(ctx context.Context, ws *websocket.Conn, respond bool) string {
 		if err != nil {
 			return fmt.Sprintf("%s%d", all, websocket.CloseStatus(err))
 		}
-		if all += string(data) + " "; respond {
+		all += string(data) + " "
+		if respond {
 			_ = ws.Write(ctx, kind, data)
 		}
 	}

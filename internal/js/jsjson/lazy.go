@@ -38,7 +38,8 @@ var absent goja.Value = goja.NewSymbol("absent") //nolint:gochecknoglobals // it
 // newLazyValue returns a lazy value for the array or object at span in src.
 func newLazyValue(c *Codec, src source, span *jsonSpan) goja.Value {
 	n := &lazyValue{codec: c, src: src, span: *span}
-	if n.array = src.text[n.start()] == '['; n.array {
+	n.array = src.text[n.start()] == '['
+	if n.array {
 		n.target = c.rt.NewArray()
 	} else {
 		n.target = c.rt.NewObject()
@@ -74,8 +75,11 @@ func (n *lazyValue) open() {
 				n.elements = append(n.elements, uint32(p.pos))
 				p.pos = p.valueEnd(p.pos)
 			}
-		} else if n.members = p.members(make([]member, 0, n.span.count+spare)); n.span.quirks&quirkKeys != 0 {
-			n.members = asProperties(n.members)
+		} else {
+			n.members = p.members(make([]member, 0, n.span.count+spare))
+			if n.span.quirks&quirkKeys != 0 {
+				n.members = asProperties(n.members)
+			}
 		}
 		count := len(n.elements) + len(n.members)
 		n.values = make([]goja.Value, count, count+spare)
@@ -101,7 +105,8 @@ func (n *lazyValue) length() int {
 
 // element returns i if entry i exists, or -1 otherwise.
 func (n *lazyValue) element(i int) int {
-	if n.open(); i < 0 || i >= len(n.values) || n.values[i] == absent {
+	n.open()
+	if i < 0 || i >= len(n.values) || n.values[i] == absent {
 		return -1
 	}
 	return i
@@ -231,7 +236,8 @@ func (n *lazyValue) fill() {
 		_ = n.target.SetPrototype(nil)
 		if n.array {
 			for i, v := range n.values {
-				if n.codec.host.Checkpoint(); v != absent {
+				n.codec.host.Checkpoint()
+				if v != absent {
 					n.codec.put(n.target, strconv.Itoa(i), n.value(i))
 				}
 			}

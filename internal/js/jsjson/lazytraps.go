@@ -92,7 +92,7 @@ func (n *lazyValue) assign(key string, v goja.Value) bool {
 	// The property is new. Add it here only if n is an object, or if key is the index just past the end of the array.
 	// Otherwise return false, so that lazyValue.set falls back to Reflect.set. Do the same for an inherited key, which
 	// may have a setter.
-	if n.array && arrayIndex(key) != int64(n.length()) || n.codec.inherits(n.target, key) {
+	if (n.array && arrayIndex(key) != int64(n.length())) || n.codec.inherits(n.target, key) {
 		return false
 	}
 	n.open()

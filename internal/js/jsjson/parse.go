@@ -85,7 +85,8 @@ func (p *parser) whole() goja.Value {
 
 // end rejects anything but white space after the top-level value.
 func (p *parser) end() {
-	if p.space(); p.pos < len(p.text) {
+	p.space()
+	if p.pos < len(p.text) {
 		p.fail("after top-level value")
 	}
 }
@@ -188,7 +189,8 @@ func (p *parser) literal() byte {
 // descend consumes an opening bracket and enforces maxDepth.
 func (p *parser) descend() {
 	p.pos++
-	if p.depth++; p.depth > maxDepth {
+	p.depth++
+	if p.depth > maxDepth {
 		panic(&SyntaxError{"JSON nested too deep", p.pos})
 	}
 }
@@ -197,7 +199,8 @@ func (p *parser) descend() {
 // consumes the closing bracket.
 func (p *parser) enter(closing byte) bool {
 	p.descend()
-	if p.space(); p.peek() != closing {
+	p.space()
+	if p.peek() != closing {
 		return true
 	}
 	p.pos++
@@ -233,7 +236,8 @@ func (p *parser) expectKey() {
 
 // colon parses the separator between a key and its value.
 func (p *parser) colon() {
-	if p.space(); p.peek() != ':' {
+	p.space()
+	if p.peek() != ':' {
 		p.fail("after object key")
 	}
 	p.pos++

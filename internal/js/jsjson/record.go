@@ -74,7 +74,8 @@ func (p *parser) record() goja.Value {
 		from := skipSpace(skipSpace(end+1) + len(":"))
 		to := p.valueEnd(from)
 		offsets = binary.LittleEndian.AppendUint32(offsets, uint32(from-start)|uint32(to-start)<<16)
-		if i = skipSpace(to); text[i] == ',' {
+		i = skipSpace(to)
+		if text[i] == ',' {
 			i = skipSpace(i + 1)
 		}
 		if i-start >= limit {
@@ -118,7 +119,8 @@ func (r *record) value(i int) goja.Value {
 	// An object must keep its identity. Short primitives are only worth keeping if the script reads many.
 	const fewReads = 4
 	t.opened = t.opened || jsval.IsObject(v)
-	if t.reads++; t.opened || large || t.reads > fewReads {
+	t.reads++
+	if t.opened || large || t.reads > fewReads {
 		if t.parsed == nil {
 			t.parsed = make([]goja.Value, len(t.offsets)/4)
 		}

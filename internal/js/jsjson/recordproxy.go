@@ -66,7 +66,7 @@ func makeOrdinary(target *goja.Object) *Codec {
 func defineInRecord(target *goja.Object, key string, d goja.PropertyDescriptor) bool {
 	if d.Value != nil && d.Writable == d.Enumerable && d.Writable == d.Configurable {
 		r := target.Export().(*record)
-		assigns := d.Writable == goja.FLAG_TRUE || d.Writable == goja.FLAG_NOT_SET && r.Has(key)
+		assigns := d.Writable == goja.FLAG_TRUE || (d.Writable == goja.FLAG_NOT_SET && r.Has(key))
 		if assigns && r.Set(key, d.Value) {
 			return true
 		}

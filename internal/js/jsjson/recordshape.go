@@ -86,7 +86,8 @@ func (c *shapeCache) of(signature []byte) *shape {
 	s := c.newShape(keys, make([]int, len(keys)))
 	s.pristine = true
 	for i, key := range keys {
-		if s.slots[i] = i; !isShapeKey(key) || s.find(key) != i {
+		s.slots[i] = i
+		if !isShapeKey(key) || s.find(key) != i {
 			s = nil
 			break
 		}

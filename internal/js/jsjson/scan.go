@@ -63,7 +63,8 @@ func byteAt(text string, i int) byte {
 // token skips white space, and returns the next byte and its position.
 func (s *scanner) token(i int) (c byte, at int) {
 	for ; i < len(s.text); i++ {
-		if c = s.text[i]; !isSpace(c) {
+		c = s.text[i]
+		if !isSpace(c) {
 			return c, i
 		}
 		s.quirks |= quirkSpelling
@@ -77,7 +78,8 @@ func (s *scanner) scan(i int) int {
 	text := s.text
 	switch {
 	case c == '"':
-		if i = asciiEnd(text, i+1); byteAt(text, i) == '"' {
+		i = asciiEnd(text, i+1)
+		if byteAt(text, i) == '"' {
 			return i + 1
 		}
 		return s.scanRestOfString(i)
@@ -134,7 +136,8 @@ func (s *scanner) scanArray(span *jsonSpan) int {
 		if c == '{' {
 			s.elements = append(s.elements, uint32(i))
 		}
-		if c, i = s.token(s.scan(i)); c != ',' {
+		c, i = s.token(s.scan(i))
+		if c != ',' {
 			s.expectClosing(i, ']')
 			break
 		}
@@ -179,11 +182,13 @@ func (s *scanner) scanObject(span *jsonSpan) int {
 			*word |= bit
 			s.keys = append(s.keys, key)
 		}
-		if c, i = s.token(i); c != ':' {
+		c, i = s.token(i)
+		if c != ':' {
 			s.pos = i
 			s.colon()
 		}
-		if c, i = s.token(s.scan(i + 1)); c != ',' {
+		c, i = s.token(s.scan(i + 1))
+		if c != ',' {
 			s.expectClosing(i, '}')
 			break
 		}

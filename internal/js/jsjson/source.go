@@ -83,7 +83,8 @@ func (s *source) valueEnd(pos int) int {
 		case '}', ']':
 			depth--
 		}
-		if pos++; depth == 0 {
+		pos++
+		if depth == 0 {
 			return pos
 		}
 	}

@@ -40,7 +40,8 @@ func asciiEnd(text string, i int) int {
 // len(text).
 func plainEnd(text string, i int) int {
 	for {
-		if i = asciiEnd(text, i); byteAt(text, i) < utf8.RuneSelf {
+		i = asciiEnd(text, i)
+		if byteAt(text, i) < utf8.RuneSelf {
 			return i
 		}
 		for byteAt(text, i) >= utf8.RuneSelf {
@@ -77,7 +78,8 @@ func (p *parser) stringValue() goja.Value {
 // str parses a string and returns it as WTF-8. inText reports whether s is a slice of the input.
 func (p *parser) str() (s string, inText bool) {
 	start := p.pos + 1
-	if p.pos = plainEnd(p.text, start); p.peek() == '"' {
+	p.pos = plainEnd(p.text, start)
+	if p.peek() == '"' {
 		p.pos++
 		return p.text[start : p.pos-1], true
 	}

@@ -113,7 +113,8 @@ func (w *writer) value(holder *goja.Object, key jsonKey, v goja.Value) bool {
 			return true
 		}
 	} else if obj != nil {
-		if lazy = w.codec.lazyOf(obj); lazy != nil && w.untouched(lazy) {
+		lazy = w.codec.lazyOf(obj)
+		if lazy != nil && w.untouched(lazy) {
 			return true
 		}
 	} else if goja.IsBigInt(v) {

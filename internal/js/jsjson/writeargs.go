@@ -78,7 +78,7 @@ func (c *Codec) gap(v goja.Value) string {
 	if s, ok := v.(goja.String); ok {
 		return s.Substring(0, min(s.Length(), maxGap)).String()
 	}
-	if t := v.ExportType(); t == nil || t.Kind() != reflect.Int64 && t.Kind() != reflect.Float64 {
+	if t := v.ExportType(); t == nil || (t.Kind() != reflect.Int64 && t.Kind() != reflect.Float64) {
 		return ""
 	}
 	return strings.Repeat(" ", int(max(0, min(v.ToInteger(), maxGap))))

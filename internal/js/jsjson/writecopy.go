@@ -161,7 +161,8 @@ func (w *writer) copyValue(p *parser, quirks jsonQuirks) {
 		w.buf = append(w.buf, '[')
 		for more := p.enter(']'); more; {
 			w.copyValue(p, quirks)
-			if more = p.next(']'); more {
+			more = p.next(']')
+			if more {
 				w.buf = append(w.buf, ',')
 			}
 		}

@@ -69,7 +69,8 @@ func IsArray(rt *goja.Runtime, obj *goja.Object) bool {
 		if !ok {
 			return obj.ClassName() == "Array"
 		}
-		if obj = p.Target(); obj == nil {
+		obj = p.Target()
+		if obj == nil {
 			panic(rt.NewTypeError("Cannot perform 'IsArray' on a proxy that has been revoked"))
 		}
 	}

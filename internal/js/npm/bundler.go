@@ -42,7 +42,8 @@ type bundler struct {
 
 func newBundler(f File) *bundler {
 	b := &bundler{File: f, from: filepath.Dir(f.Path)}
-	if b.dir, b.keepLinks = locate(f.Path); b.keepLinks {
+	b.dir, b.keepLinks = locate(f.Path)
+	if b.keepLinks {
 		b.from = b.dir
 	}
 	b.Path = filepath.Join(b.dir, filepath.Base(f.Path))

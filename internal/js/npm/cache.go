@@ -120,7 +120,8 @@ func (c *Cache) find(name string) *cached {
 
 // Save writes the bundles that c has used to Dir, and removes all other files from Dir.
 func (c *Cache) Save() error {
-	if c.earlier = nil; c.Dir == "" {
+	c.earlier = nil
+	if c.Dir == "" {
 		return nil
 	}
 	files, err := os.ReadDir(c.Dir)

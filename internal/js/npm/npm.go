@@ -54,7 +54,7 @@ func (f File) Bundle() (code []byte, ok bool, err error) {
 		return nil, false, err
 	}
 	// a file with a map is already a bundle
-	if _, m := sourcemap.Split(f.Code); m != nil || !hasJSX(f.Path) && !f.includes() {
+	if _, m := sourcemap.Split(f.Code); m != nil || (!hasJSX(f.Path) && !f.includes()) {
 		return nil, false, nil
 	}
 	if f.Cache != nil {
@@ -70,7 +70,7 @@ func (f File) bundle() (code []byte, ok bool, err error) {
 		return nil, false, nil // the compiler reports the error, or accepts the file as TypeScript with JSX
 	}
 	needsTSConfig := b.configured && hasJSX(f.Path)
-	if err != nil || len(out.meta.Inputs) == 1 && !needsTSConfig {
+	if err != nil || (len(out.meta.Inputs) == 1 && !needsTSConfig) {
 		return nil, false, err
 	}
 	if hooks := b.plain(out); len(hooks) > 0 {

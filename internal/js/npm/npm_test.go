@@ -113,7 +113,7 @@ func TestBundle(t *testing.T) {
 			t.Parallel()
 			file := npm.File{Path: filepath.Join(dir, "src", "main.ts"), Code: []byte(tt.code), Limit: tt.limit}
 			code, ok, err := file.Bundle()
-			if problem := text(err); !strings.HasSuffix(problem, tt.problem) || tt.problem == "" && problem != "" {
+			if problem := text(err); !strings.HasSuffix(problem, tt.problem) || (tt.problem == "" && problem != "") {
 				t.Fatalf("error %q, want %q", problem, tt.problem)
 			}
 			if ok != (tt.has != nil) {
@@ -213,7 +213,7 @@ func TestJSX(t *testing.T) {
 				tt.file = "main.tsx"
 			}
 			code, ok, err := npm.File{Path: filepath.Join(dir, "src", tt.file), Code: []byte(tt.code)}.Bundle()
-			if problem := text(err); !strings.HasSuffix(problem, tt.problem) || tt.problem == "" && problem != "" {
+			if problem := text(err); !strings.HasSuffix(problem, tt.problem) || (tt.problem == "" && problem != "") {
 				t.Fatalf("error %q, want %q", problem, tt.problem)
 			}
 			if ok != (tt.has != nil) {

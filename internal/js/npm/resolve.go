@@ -74,13 +74,14 @@ func (b *bundler) resolveRelative(build api.PluginBuild, args api.OnResolveArgs)
 	if err != nil {
 		return api.OnResolveResult{}
 	}
-	if path = filepath.ToSlash(path); !isRelative(path) {
+	path = filepath.ToSlash(path)
+	if !isRelative(path) {
 		path = "./" + path
 	}
 	if b.Module(path) {
 		return b.external(path, args)
 	}
-	if b.Watch == nil && !inSameDir(path) || resolvable(build, args) {
+	if (b.Watch == nil && !inSameDir(path)) || resolvable(build, args) {
 		return api.OnResolveResult{}
 	}
 	if b.Watch != nil { // watch for the creation of the missing file
@@ -121,7 +122,7 @@ func (b *bundler) external(path string, args api.OnResolveArgs) api.OnResolveRes
 
 // inProject reports whether a file belongs to the same package as the module, and not to an installed or linked one.
 func (b *bundler) inProject(file string) bool {
-	return file == b.Path || packageOf(file) == "" && above(filepath.Dir(file), "package.json") == b.project
+	return file == b.Path || (packageOf(file) == "" && above(filepath.Dir(file), "package.json") == b.project)
 }
 
 // builtIn reports whether path imports a module that the engine provides.

@@ -164,7 +164,8 @@ func (t *translator) operands() (*set, error) {
 			if err != nil {
 				return nil, err
 			}
-			if s.add(more); more.ranged {
+			s.add(more)
+			if more.ranged {
 				// A range is not a valid left operand of -- or &&. Count it twice, so that the n > 1 check above
 				// rejects an operator after it.
 				n++

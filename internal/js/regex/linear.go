@@ -50,7 +50,8 @@ func linearSource(w Written) string {
 		piece := rest[:1]
 		switch {
 		case c == '\\' || c >= utf8.RuneSelf:
-			if piece, n = linearCharacter(rest, inClass, w.Has('i')); n == 0 {
+			piece, n = linearCharacter(rest, inClass, w.Has('i'))
+			if n == 0 {
 				return ""
 			}
 			beforeHyphen := strings.HasPrefix(rest[n:], "-") && !strings.HasPrefix(rest[n:], "-]")
@@ -59,16 +60,19 @@ func linearSource(w Written) string {
 				return "" // in JavaScript, a hyphen next to a class escape does not form a range
 			}
 		case inClass:
-			if inClass = c != ']'; c == '[' {
+			inClass = c != ']'
+			if c == '[' {
 				piece = `\[`
 			}
 		case c == '[':
-			if inClass = true; strings.HasPrefix(rest, "[]") || strings.HasPrefix(rest, "[^]") {
+			inClass = true
+			if strings.HasPrefix(rest, "[]") || strings.HasPrefix(rest, "[^]") {
 				return ""
 			}
 		case c == '(':
 			choice, piece = append(choice, false), "(?:"
-			if n = groupOpening(rest); n == 0 {
+			n = groupOpening(rest)
+			if n == 0 {
 				return ""
 			}
 		case c == ')' && len(choice) > 1:
@@ -76,7 +80,7 @@ func linearSource(w Written) string {
 			choice = choice[:len(choice)-1]
 			choice[len(choice)-1] = choice[len(choice)-1] || inner
 			isRepeated := len(rest) > 1 && strings.IndexByte("*+{", rest[1]) >= 0
-			ambiguous = ambiguous || inner && isRepeated
+			ambiguous = ambiguous || (inner && isRepeated)
 		case c == '.' && w.Has('s'):
 			piece = "(?s:.)"
 		case c == '.':
@@ -151,4 +155,4 @@ func linearCharacter(s string, inClass, ignoreCase bool) (piece string, n int) {
 	return fmt.Sprintf(`\x{%x}`, r), n
 }
 
-func isAlphanumeric(c byte) bool { return '0' <= c && c <= '9' || 'a' <= c|0x20 && c|0x20 <= 'z' }
+func isAlphanumeric(c byte) bool { return ('0' <= c && c <= '9') || ('a' <= c|0x20 && c|0x20 <= 'z') }

@@ -25,7 +25,8 @@ func (w Written) Escaped() string {
 		switch c := w.Source[i]; c {
 		case '\\':
 			b.WriteByte(c)
-			if i++; i < len(w.Source) {
+			i++
+			if i < len(w.Source) {
 				b.WriteByte(w.Source[i])
 			}
 			continue

@@ -92,7 +92,8 @@ func TestSurrogatesAreLikeOtherCodeUnits(t *testing.T) {
 			var units, others []rune
 			for range r.IntN(6) {
 				c := []rune{'a', 0x4e00, 0xd83d, 0xde00, 0xde01}[r.IntN(5)]
-				if units = append(units, c); utf16.IsSurrogate(c) {
+				units = append(units, c)
+				if utf16.IsSurrogate(c) {
 					c -= 0x2000
 				}
 				others = append(others, c)
@@ -100,7 +101,7 @@ func TestSurrogatesAreLikeOtherCodeUnits(t *testing.T) {
 			got, _ := translated.FindRunesMatch(units)
 			want, _ := swapped.FindRunesMatch(others)
 			if (got == nil) != (want == nil) ||
-				got != nil && (got.RuneIndex != want.RuneIndex || got.RuneLength != want.RuneLength) {
+				(got != nil && (got.RuneIndex != want.RuneIndex || got.RuneLength != want.RuneLength)) {
 				t.Errorf("/%s/ on %x: got %v, want %v", pattern, units, got, want)
 			}
 		}

@@ -87,7 +87,8 @@ func rewrite(w Written, posix bool) (source, problem string) {
 			c, t.pos = goClass("["+class+"]"), t.pos-len(c)+len(class)
 		case c == `\p{Hyphen}`:
 			problem = cmp.Or(problem, `\p{Hyphen} is not valid JavaScript; write \p{Dash}`)
-			if c = hyphens; classes == 0 {
+			c = hyphens
+			if classes == 0 {
 				c = "[" + c + "]"
 			}
 		case len(c) == 2 && c[0] == '\\' && strings.IndexByte("aeAGzZ", c[1]) >= 0:
@@ -115,7 +116,7 @@ func rewrite(w Written, posix bool) (source, problem string) {
 			open = append(open, -1)
 			lookbehind := t.peek("?<=") || t.peek("?<!")
 			lookahead := t.peek("?=") || t.peek("?!")
-			if lookbehind || t.unicode && lookahead { // without the flag u, a lookahead may be repeated
+			if lookbehind || (t.unicode && lookahead) { // without the flag u, a lookahead may be repeated
 				open[len(open)-1] = len(pieces)
 			}
 		case c == ")" && len(open) > 0:

@@ -133,7 +133,8 @@ func (k *Keeper) attempt(ctx context.Context, job Job, due time.Time) (busy bool
 	var mine bool
 	var claimErr, result error
 	busy, err = k.TryLock(ctx, job.Name, func(locked context.Context) {
-		if mine, claimErr = k.Once(locked, job.Name, Slot(due)); mine {
+		mine, claimErr = k.Once(locked, job.Name, Slot(due))
+		if mine {
 			result = k.Run(locked, job, due)
 		}
 	})

@@ -23,7 +23,8 @@ func Decode(s string) ([]int, error) {
 			return nil, fmt.Errorf("bad source map segment %q", s)
 		}
 		n |= d & 31 << shift
-		if shift += 5; d&32 != 0 {
+		shift += 5
+		if d&32 != 0 {
 			continue
 		}
 		if n&1 != 0 {
@@ -48,7 +49,8 @@ func Encode(b *strings.Builder, n int) {
 	}
 	for {
 		d := u & 31
-		if u >>= 5; u > 0 {
+		u >>= 5
+		if u > 0 {
 			d |= 32
 		}
 		b.WriteByte(digits[d])

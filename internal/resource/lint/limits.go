@@ -132,5 +132,5 @@ func misspelled(a, b string) bool {
 	}
 	areWords := len(y) > 2 && !strings.ContainsAny(a+b, "0123456789")
 	nearlySameLetters := i == len(x) || bytes.Equal(x[i+1:], y[i:])
-	return strings.EqualFold(a, b) || areWords && nearlySameLetters
+	return strings.EqualFold(a, b) || (areWords && nearlySameLetters)
 }

@@ -46,7 +46,8 @@ const maxEach = 20
 func (fs Findings) Few() (few Findings) {
 	counts := map[Rule]int{}
 	for _, f := range fs {
-		if counts[f.Rule]++; counts[f.Rule] <= maxEach {
+		counts[f.Rule]++
+		if counts[f.Rule] <= maxEach {
 			few = append(few, f)
 		}
 	}

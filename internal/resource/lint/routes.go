@@ -122,7 +122,8 @@ func pathProblem(pattern string) string {
 			end = len(rest)
 		}
 		b.WriteString(rest[:end])
-		if rest = rest[end:]; rest != "" {
+		rest = rest[end:]
+		if rest != "" {
 			b.WriteString("{}")
 			rest = rest[resource.VariableLen(rest):]
 		}

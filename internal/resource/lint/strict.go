@@ -84,7 +84,7 @@ func (o Options) Shown(found Findings) Findings {
 
 // Fails reports whether a finding fails a change.
 func (o Options) Fails(f Finding) bool {
-	covered := o.Strictness == StrictAll || o.Strictness == Strict && f.Rule.FailsStrict()
+	covered := o.Strictness == StrictAll || (o.Strictness == Strict && f.Rule.FailsStrict())
 	return covered && !o.Accepts(f)
 }
 

@@ -90,7 +90,7 @@ func TestCheckIgnore(t *testing.T) {
 		"guard-removed:routes/orders":        "is not a resource",
 	} {
 		if err := CheckIgnore(entry); (err == nil) != (want == "") ||
-			err != nil && !strings.Contains(err.Error(), want) {
+			(err != nil && !strings.Contains(err.Error(), want)) {
 			t.Errorf("%q: got %v, want %q", entry, err, want)
 		}
 	}

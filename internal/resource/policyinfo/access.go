@@ -92,7 +92,7 @@ func allowsNoMore(before, after any) bool {
 		return true
 	}
 	was, is := asList(before), asList(after)
-	return len(was) == 0 || len(is) > 0 && covers(was, is)
+	return len(was) == 0 || (len(is) > 0 && covers(was, is))
 }
 
 func asList(value any) []any {

@@ -71,7 +71,7 @@ func follows(short, rest string) bool {
 	case "re.", "rp.", "resp.", "err.":
 		return true
 	}
-	return rest == "" || strings.HasSuffix(short, ".") && !strings.Contains(rest, ".")
+	return rest == "" || (strings.HasSuffix(short, ".") && !strings.Contains(rest, "."))
 }
 
 // FullName returns the one name of a placeholder that is written with its braces, such as http.request.header.X-Id

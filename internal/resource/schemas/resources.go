@@ -92,7 +92,8 @@ func (s *Set) Resource(kind *resource.Kind) Schema {
 			properties["literal"] = described(s.value("bool"), "Keep {env.NAME} as text, except in secret values.", "")
 		}
 		schema := Object(properties, required...)
-		if schema["title"] = kind.Name; alternatives != nil {
+		schema["title"] = kind.Name
+		if alternatives != nil {
 			schema["allOf"] = alternatives
 		}
 		return schema

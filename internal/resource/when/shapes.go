@@ -64,7 +64,7 @@ func (s *shaper) expand(re *syntax.Regexp) []string {
 			return []string{"*"} // as for [a-f]+, whose letters are no words
 		}
 		shapes := s.join(once, []string{"*"})
-		if re.Op == syntax.OpStar || re.Op == syntax.OpRepeat && re.Min == 0 {
+		if re.Op == syntax.OpStar || (re.Op == syntax.OpRepeat && re.Min == 0) {
 			shapes = append(shapes, "*")
 		}
 		return shapes
@@ -95,7 +95,8 @@ func (s *shaper) join(first, second []string) (joined []string) {
 func membersOf(ranges []rune) (members []string) {
 	for pair := range slices.Chunk(ranges, 2) {
 		for c := pair[0]; c <= pair[1]; c++ {
-			if members = append(members, string(c)); len(members) > maxClass {
+			members = append(members, string(c))
+			if len(members) > maxClass {
 				return []string{"*"}
 			}
 		}

@@ -71,7 +71,8 @@ func (f *burstFilter) add(p pair, second int) {
 		all[0] = reading{cost: from.cost + costs[level], usual: from.usual.plus(p)}
 		for i, cost := range bursts {
 			r := &all[1+i]
-			if r.cost += burstSecondCost * float64(elapsed); r.seconds == 0 || r.cost > from.cost+burstCost {
+			r.cost += burstSecondCost * float64(elapsed)
+			if r.seconds == 0 || r.cost > from.cost+burstCost {
 				*r = from // a burst that only changes its level continues
 				r.cost, r.seconds = r.cost+burstCost, r.seconds+1
 			} else {

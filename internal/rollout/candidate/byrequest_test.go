@@ -140,7 +140,7 @@ func TestLatencyLimit(t *testing.T) {
 			}
 		})
 		p95 := r.counts().Latency.Canary.P95
-		if state != tt.want || state == Promoted && (p95-tt.tried).Abs() > tt.tried/10 {
+		if state != tt.want || (state == Promoted && (p95-tt.tried).Abs() > tt.tried/10) {
 			t.Errorf("%s: %s %q with a p95 of %s, want %s", name, state, r.rec.Aborted, p95, tt.want)
 		}
 	}
@@ -150,7 +150,8 @@ func TestEmptyStepsAreReported(t *testing.T) {
 	r := newRun(1, 2*time.Second, 0.05, 0.25, 0.5, 1)
 	r.play(6, func(second int) { r.send("r", second == 2, 5, 0, 0) })
 	report := NewReport(r.rec, r.now)
-	if r.judge.Describe(report); !slices.Equal(report.EmptySteps, []float64{0.05, 0.5}) {
+	r.judge.Describe(report)
+	if !slices.Equal(report.EmptySteps, []float64{0.05, 0.5}) {
 		t.Errorf("got %v", report.EmptySteps)
 	}
 }

@@ -105,7 +105,8 @@ func TestVerdict(t *testing.T) {
 		r := NewReport(rec, now)
 		r.Counts = clean
 		tt.edit(rec, r)
-		if r.Conclude(rec, now); r.Verdict != tt.want || r.Untested[0].Kind != "route" {
+		r.Conclude(rec, now)
+		if r.Verdict != tt.want || r.Untested[0].Kind != "route" {
 			t.Errorf("%s: %s %q, untested %v; want %s", name, r.Verdict, r.Reasons, r.Untested, tt.want)
 		}
 	}

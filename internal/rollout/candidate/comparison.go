@@ -47,7 +47,7 @@ func (c *comparison) add(p pair, second int, margin float64, outage bool) {
 	if p[canary].n > 0 {
 		c.beside = c.beside.plus(p[baseline])
 	}
-	c.alone = c.alone || p[canary].n > 0 && p[baseline].n == 0
+	c.alone = c.alone || (p[canary].n > 0 && p[baseline].n == 0)
 	for group, s := range p {
 		if s.n > 0 {
 			c.seconds[group]++
@@ -121,7 +121,7 @@ func (c *comparison) rejects(l limits, requests uint64) bool {
 		return false
 	}
 	alpha := alphaTotals / l.tests
-	return c.totals(l).rejects(l.margin, alpha) || c.filter.lasting() && c.burst(l).rejects(l.margin, alpha)
+	return c.totals(l).rejects(l.margin, alpha) || (c.filter.lasting() && c.burst(l).rejects(l.margin, alpha))
 }
 
 // elevated reports whether the canary is above its limit, and may be so by as much as [harm]. A quiet route must be a
@@ -137,7 +137,7 @@ func (c *comparison) elevated(l limits) bool {
 	}
 	z := p.excess(l.margin)
 	harmful := sample{1, min(1, p[baseline].rate()+l.margin+harm)}.times(p[baseline].n)
-	aboveLimit := z > 1 || z > 0 && p[canary].n >= busy
+	aboveLimit := z > 1 || (z > 0 && p[canary].n >= busy)
 	return aboveLimit && excess(harmful, p[canary], 0) < 4 // four standard errors below harmful rule it out
 }
 

@@ -72,7 +72,7 @@ func (j *Judge) comparisons(yield func(*judgedRoute, int) bool) {
 		}
 		down := func(r *judgedRoute) bool { return j.down(r, signal) }
 		for i, r := range slices.Backward(j.judged()) {
-			unlike := down(r) || i == 0 && slices.ContainsFunc(j.routes, down)
+			unlike := down(r) || (i == 0 && slices.ContainsFunc(j.routes, down))
 			if !unlike && !yield(r, signal) {
 				return
 			}

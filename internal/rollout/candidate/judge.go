@@ -124,7 +124,8 @@ func (j *Judge) Observe(rec *Record, c Counts, nodes int, now time.Time) Decisio
 	if !j.due.Equal(rec.Schedule.Due) {
 		j.due, j.heldSince = rec.Schedule.Due, now
 	}
-	if j.waiting = j.hold(rec, rec.awaiting(c.Calls), now); j.waiting != "" {
+	j.waiting = j.hold(rec, rec.awaiting(c.Calls), now)
+	if j.waiting != "" {
 		return Decision{}
 	}
 	reason := j.finalReason(rec)
@@ -175,7 +176,8 @@ func (j *Judge) record(rec *Record, counts RouteCounts, backlog bool, now time.T
 	r := j.route(counts.Route)
 	live, liveOK := counts.Live.since(r.Live)
 	tried, triedOK := counts.Canary.since(r.Canary)
-	if r.RouteCounts = counts; !liveOK || !triedOK {
+	r.RouteCounts = counts
+	if !liveOK || !triedOK {
 		return
 	}
 	if backlog {
@@ -185,7 +187,7 @@ func (j *Judge) record(rec *Record, counts RouteCounts, backlog bool, now time.T
 		j.timeline.add(Groups{live, tried}, rec.Share, now)
 	}
 	for signal, l := range j.limits {
-		forLaterLimit := signal == failures || signal == rejections && r.Live.Rejected+r.Canary.Rejected > 0
+		forLaterLimit := signal == failures || (signal == rejections && r.Live.Rejected+r.Canary.Rejected > 0)
 		if total := j.routes[0]; l.margin < 1 || forLaterLimit {
 			p := pair{sampleOf(live.Judged[signal]), sampleOf(tried.Judged[signal])}
 			r.by[signal].add(p, j.second, l.margin, r != total && total.by[signal].outage())
@@ -316,7 +318,7 @@ func (j *Judge) hold(rec *Record, awaiting []string, now time.Time) string {
 		return "waiting for a successful request that uses " + strings.Join(awaiting, ", ")
 	}
 
-	extend := held < extraSteps*rec.Schedule.Step || !more && total.Requests+total.Overdue < Enough
+	extend := held < extraSteps*rec.Schedule.Step || (!more && total.Requests+total.Overdue < Enough)
 	awaitRecovery := held < extraSteps*rec.Schedule.Step+maxWait
 	for r, signal := range j.comparisons {
 		c, l := &r.by[signal], j.limits[signal]

@@ -89,7 +89,7 @@ func TestJudge(t *testing.T) {
 		}, Promoted, 60, 60, ""},
 		"a quiet route": {staged(10), func(r *run, second int) {
 			r.split(0, 0, 500)
-			if second%5 == 0 || r.rec.Share == 1 && second%2 == 0 {
+			if second%5 == 0 || (r.rec.Share == 1 && second%2 == 0) {
 				r.send("quiet", true, 1, 1, 500)
 			}
 		}, Aborted, 1, 100, "on route n/quiet"},
@@ -187,7 +187,8 @@ func TestFaultsPromoteNoBrokenCanary(t *testing.T) {
 			r.send("r", false, random.IntN(2)*max(0, 5-second), 0, 0)
 			r.send("r", true, random.IntN(2)*random.IntN(12), 12, 500)
 			if node := random.IntN(12); node < len(r.nodes) {
-				if r.nodes[node] = NewTally(); node == 0 {
+				r.nodes[node] = NewTally()
+				if node == 0 {
 					r.judge, restarted = Judge{}, true
 				}
 			}
@@ -220,7 +221,8 @@ func TestReportIsBounded(t *testing.T) {
 		r.send(fmt.Sprint(i), false, 1, 0, 0)
 	}
 	report := NewReport(r.rec, r.now)
-	if report.Counts = r.counts(); len(report.Routes) != 1+maxRoutes || report.Live.Requests != maxRoutes {
+	report.Counts = r.counts()
+	if len(report.Routes) != 1+maxRoutes || report.Live.Requests != maxRoutes {
 		t.Errorf("%d routes and %+v", len(report.Routes), report.Live)
 	}
 	r.judge.Describe(report)

@@ -61,7 +61,8 @@ func (h *histogram) add(bucket int, n uint64) {
 func (h *histogram) at(rank float64) time.Duration {
 	rank = min(rank, h.n)
 	for i, n := range h.buckets {
-		if rank -= float64(n); rank <= 0 {
+		rank -= float64(n)
+		if rank <= 0 {
 			return time.Duration(math.Exp2(float64(i)/perOctave) * float64(time.Microsecond))
 		}
 	}

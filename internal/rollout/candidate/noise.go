@@ -21,7 +21,7 @@ func beyondChance(p pair, total bool, l limits) bool {
 	if surplus < surplusRequests {
 		return false
 	}
-	return total && p.excess(0) > 2 || p.differs(alphaNoise/l.tests)
+	return (total && p.excess(0) > 2) || p.differs(alphaNoise/l.tests)
 }
 
 // unexplained is [Judge.doubt] for an unattended canary. On a quiet route, a single failure is above any limit, so the

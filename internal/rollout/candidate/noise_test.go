@@ -39,7 +39,8 @@ func (n noisyRollout) play(random *rand.Rand, rate float64) (state, reason strin
 		for at := random.ExpFloat64(); at < rate; at += random.ExpFloat64() {
 			route := strconv.Itoa(n.route(random))
 			request, m, status := Open{Route: Route{Namespace: "n", Name: route}}, n.noise, http.StatusOK
-			if r.rec.assign(&request, "", random.Float64); request.InCanary && (n.only == "" || n.only == route) {
+			r.rec.assign(&request, "", random.Float64)
+			if request.InCanary && (n.only == "" || n.only == route) {
 				m.failing, m.slow = m.failing+n.added.failing, m.slow+n.added.slow
 			}
 			took := time.Duration(20 * math.Exp(random.NormFloat64()/2) * float64(time.Millisecond))

@@ -71,7 +71,8 @@ func (t *Tally) Idle() bool {
 func (t *Tally) Finish(giveUp bool, reason string) {
 	t.openMu.Lock()
 	defer t.openMu.Unlock()
-	if t.finished = true; !giveUp {
+	t.finished = true
+	if !giveUp {
 		return
 	}
 	for request := range t.open {
@@ -97,7 +98,8 @@ func (t *Tally) unanswered() map[Route]Groups {
 		}
 		groups := waiting[request.Route]
 		g := groups.of(request.InCanary)
-		if g.Unanswered++; time.Since(request.began) >= maxWait {
+		g.Unanswered++
+		if time.Since(request.began) >= maxWait {
 			g.Overdue++
 		}
 		waiting[request.Route] = groups

@@ -165,7 +165,7 @@ type Change struct {
 
 // Over tells whether nobody is to try it any more.
 func (r *Record) Over(now time.Time) bool {
-	return r.Aborted != "" || !r.Ends.IsZero() && !now.Before(r.Ends)
+	return r.Aborted != "" || (!r.Ends.IsZero() && !now.Before(r.Ends))
 }
 
 // Overlaps reports whether r and a candidate of the given namespace can affect the same requests.

@@ -133,12 +133,15 @@ func (r *Report) Conclude(rec *Record, now time.Time) {
 	r.Doubts = append([]string{}, reasons...)
 	if r.Counts.Changed > r.ChangedUpstream {
 		r.Verdict, r.Impact = Changed, ImpactResponse
-	} else if r.Reasons = reasons; r.Counts.Changed > 0 {
-		r.Verdict, r.Impact = Changed, ImpactUpstream
-	} else if len(r.Reasons) > 0 {
-		r.Verdict = Inconclusive
 	} else {
-		r.Verdict = Unchanged
+		r.Reasons = reasons
+		if r.Counts.Changed > 0 {
+			r.Verdict, r.Impact = Changed, ImpactUpstream
+		} else if len(r.Reasons) > 0 {
+			r.Verdict = Inconclusive
+		} else {
+			r.Verdict = Unchanged
+		}
 	}
 }
 

@@ -243,7 +243,8 @@ func (all *routeTallies) countSlow(request *Open, took time.Duration, route *rou
 func (all *routeTallies) of(route Route) *routeTally {
 	r := all.byRoute[route]
 	if r == nil && route != (Route{}) && len(all.byRoute) < maxRoutes {
-		if r = new(routeTally); all.byRoute == nil {
+		r = new(routeTally)
+		if all.byRoute == nil {
 			all.byRoute = map[Route]*routeTally{}
 		}
 		all.byRoute[route] = r
@@ -261,7 +262,8 @@ func (r *routeTally) count(group, client int, seen [signals]Served, total *route
 		clients := &r.recent[group][signal]
 		ignored := r.ignores(clients, client, total)
 		if one.Failures > 0 {
-			if clients[client]++; clients[client] == maxRecent {
+			clients[client]++
+			if clients[client] == maxRecent {
 				for i := range clients {
 					clients[i] /= 2
 				}
@@ -284,7 +286,8 @@ func (r *routeTally) ignores(recent *[clientBuckets]uint8, client int, total *ro
 		if n < recent[client] {
 			continue
 		}
-		if worst++; worst > 2 {
+		worst++
+		if worst > 2 {
 			return false
 		}
 		onRoute, inTotal = onRoute+r.requests[i], inTotal+total.requests[i]
@@ -321,7 +324,8 @@ func (all *routeTallies) counts(waiting map[Route]Groups) []RouteCounts {
 func sumRoutes(all []Counts) []RouteCounts {
 	var list []RouteCounts
 	for _, c := range all {
-		if list = append(list, c.Routes...); len(c.Routes) == 0 { // a node below feature level 14 has only totals
+		list = append(list, c.Routes...)
+		if len(c.Routes) == 0 { // a node below feature level 14 has only totals
 			list = append(list, RouteCounts{Groups: Groups{
 				Live: Group{
 					Served:     c.Live,

@@ -153,7 +153,8 @@ func TestRolloutsAtScale(t *testing.T) {
 			{"client", 0.1},
 		} {
 			random, n := seedtest.Rand(uint64(i), uint64(k)), *rollouts
-			if s.pattern = row.pattern; s.rate == 1000 && n < 100 { // these take the longest
+			s.pattern = row.pattern
+			if s.rate == 1000 && n < 100 { // these take the longest
 				n = max(1, n/4)
 			}
 			t.Run(fmt.Sprint(s.rate, "-", row.pattern, "-", row.background), func(t *testing.T) {
@@ -164,7 +165,8 @@ func TestRolloutsAtScale(t *testing.T) {
 					if harmless == Running || harmful == Running {
 						t.Fatal("a rollout has not ended")
 					}
-					if took, longest = took+seconds, max(longest, seconds); harmless == Aborted {
+					took, longest = took+seconds, max(longest, seconds)
+					if harmless == Aborted {
 						aborted++
 					}
 					if harmful == Promoted {
@@ -181,7 +183,8 @@ func TestRolloutsAtScale(t *testing.T) {
 					float64(took)/float64(n)/planned,
 					float64(longest)/planned,
 				)
-				if all, allAborted, allMissed = all+n, allAborted+aborted, allMissed+missed; tooMany(aborted, n) ||
+				all, allAborted, allMissed = all+n, allAborted+aborted, allMissed+missed
+				if tooMany(aborted, n) ||
 					tooMany(missed, n) {
 					t.Error("more than 1% of the decisions are wrong")
 				}

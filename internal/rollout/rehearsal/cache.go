@@ -23,7 +23,7 @@ func (s *Start) SawCached() bool {
 func (r *Run) Cached(key any) []byte {
 	seen, _ := r.Start.values.Load(key)
 	value, _ := seen.([]byte)
-	if value == nil || r.Expired != nil && r.Expired(key) {
+	if value == nil || (r.Expired != nil && r.Expired(key)) {
 		return nil
 	}
 	r.mu.Lock()

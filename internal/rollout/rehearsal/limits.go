@@ -48,7 +48,8 @@ func Decide(ctx context.Context, l *ratelimit.Limiter, claim *ratelimit.Claim) r
 		d := l.Decide(claim)
 		in.limits.mu.Lock()
 		defer in.limits.mu.Unlock()
-		if in.limits.add(questionOf(claim), d); !d.Pass {
+		in.limits.add(questionOf(claim), d)
+		if !d.Pass {
 			in.limits.rejected[claim.Key] = d
 		}
 		return d
@@ -64,7 +65,8 @@ func (r *Run) decide(claim *ratelimit.Claim) ratelimit.Decision {
 	q, all := questionOf(claim), &r.Start.limits
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if r.asked[q]++; r.asked[q] <= len(all.made[q]) {
+	r.asked[q]++
+	if r.asked[q] <= len(all.made[q]) {
 		return all.made[q][r.asked[q]-1]
 	}
 	d, rejected := all.rejected[claim.Key]

@@ -147,7 +147,8 @@ func (s *Scheduler) sourceReady(ctx context.Context) bool {
 		s.logger().Info("scheduled backups begin when the store has resources")
 	}
 	s.update(func(status *Status) {
-		if status.Untouched = untouched; untouched {
+		status.Untouched = untouched
+		if untouched {
 			status.Problem = nil
 		} else if err != nil {
 			status.Problem = err

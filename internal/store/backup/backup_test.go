@@ -121,7 +121,7 @@ func TestRestartsAndReloadsKeepTheSchedule(t *testing.T) {
 		expectFiles(t, dir, at("020000"), at("030000"))
 		for name, want := range map[string]os.FileMode{"": 0o700, at("030000"): 0o600} {
 			if info, err := os.Stat(filepath.Join(dir, name)); err != nil ||
-				info.Mode().Perm() != want && runtime.GOOS != "windows" {
+				(info.Mode().Perm() != want && runtime.GOOS != "windows") {
 				t.Errorf("%q: %v, %v, want mode %v", name, info, err, want)
 			}
 		}

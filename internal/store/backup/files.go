@@ -58,7 +58,8 @@ func (s series) newest(now time.Time) (File, error) {
 	}
 	for _, file := range files {
 		var damaged error
-		if file.Size, damaged = verify(file.Path); damaged == nil {
+		file.Size, damaged = verify(file.Path)
+		if damaged == nil {
 			return file, err
 		}
 		err = errors.Join(err, damaged)

@@ -49,7 +49,8 @@ func (k *Keyring) Watch(ctx context.Context, report func(renewed int, err error)
 		default:
 			continue // nothing to do
 		}
-		if pause = idle; k.unfinished.Load() {
+		pause = idle
+		if k.unfinished.Load() {
 			pause, failed = failed, min(2*failed, retryLater)
 		} else {
 			failed = retrySoon

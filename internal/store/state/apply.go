@@ -241,7 +241,8 @@ func (b *batch) command(index uint64, cmd *Command, outcome *Outcome) error {
 		*outcome = *before
 		return nil
 	}
-	if outcome.Err = b.meta.forgotten(cmd); outcome.Err != nil {
+	outcome.Err = b.meta.forgotten(cmd)
+	if outcome.Err != nil {
 		return nil
 	}
 	m := b.meta
@@ -250,7 +251,8 @@ func (b *batch) command(index uint64, cmd *Command, outcome *Outcome) error {
 	if err != nil {
 		return err
 	}
-	if outcome.Err = p.err(len(cmd.changes)-len(p.results), len(p.results)); outcome.Err != nil {
+	outcome.Err = p.err(len(cmd.changes)-len(p.results), len(p.results))
+	if outcome.Err != nil {
 		return nil
 	}
 	b.rewind.note(index, p)

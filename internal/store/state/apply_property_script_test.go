@@ -153,7 +153,7 @@ func (s *script) command() Command {
 	for i, op := range cmd.Ops {
 		for target, fingerprint := range op.Against {
 			if slices.ContainsFunc(cmd.Ops, func(o Op) bool {
-				return o.Key == target || o.Key == op.Key && o.Against[target] != fingerprint
+				return o.Key == target || (o.Key == op.Key && o.Against[target] != fingerprint)
 			}) {
 				cmd.Ops[i].Increment = nil
 			}

@@ -151,7 +151,7 @@ func (p *plan) checkClaims(e *effect) {
 func (p *plan) owner(e *effect, token string) (string, bool) {
 	if name := p.tx.Bucket(bucketClaims).Get(claimKey(e.key, token)); name != nil {
 		key := resource.Key{Kind: e.key.Kind, Namespace: e.key.Namespace, Name: string(name)}
-		if p.touched[key] == nil || !p.touched[key].changed() && key != e.key {
+		if p.touched[key] == nil || (!p.touched[key].changed() && key != e.key) {
 			return key.Name, true
 		}
 	}

@@ -72,7 +72,8 @@ func VerifyBackup(r io.Reader) (SnapshotHeader, map[string]int, error) {
 		}
 		return err
 	}, func(s section, _, _ []byte) error {
-		if level = max(level, LevelTrials); s == sectionUsage {
+		level = max(level, LevelTrials)
+		if s == sectionUsage {
 			level = max(level, levelUsage)
 		}
 		return nil

@@ -121,7 +121,8 @@ func (r *replacement) build() error {
 			r.before, r.outcome = true, *known
 			return nil
 		}
-		if r.outcome.Err = r.meta.forgotten(r.cmd); r.outcome.Err != nil {
+		r.outcome.Err = r.meta.forgotten(r.cmd)
+		if r.outcome.Err != nil {
 			return nil
 		}
 		backup, refused, err := r.check(tx)
@@ -308,7 +309,8 @@ func (r *replacement) describe(backup meta) {
 	m.index, m.term = r.entry.Index, r.entry.Term
 	m.latest, m.latestIndex = r.cmd.ID, r.entry.Index
 	m.changes += r.changed
-	if m.origin = backup.sealID(); m.origin == m.clusterID {
+	m.origin = backup.sealID()
+	if m.origin == m.clusterID {
 		m.origin = ""
 	}
 }

@@ -103,7 +103,8 @@ func BenchmarkDocuments(b *testing.B) {
 	page := func(r *Reader, offset int) error {
 		n := 0
 		for _, err := range r.Page(b.Context(), "document", "default", prefix, offset) {
-			if n++; err != nil || n == 100 {
+			n++
+			if err != nil || n == 100 {
 				return err
 			}
 		}

@@ -162,7 +162,7 @@ func levelOfCandidate(data []byte) int {
 		return max(LevelFindings, levelOf(cmd.changes))
 	}
 	// an older leader would promote without these checks
-	if record.Max4xx != nil || record.Strict && record.Schedule != nil {
+	if record.Max4xx != nil || (record.Strict && record.Schedule != nil) {
 		return max(LevelDeny, levelOf(cmd.changes))
 	}
 	if record.Schedule != nil || record.Seed != "" {

@@ -60,7 +60,7 @@ func TestClusterIDs(t *testing.T) {
 	for _, step := range steps {
 		before := s.Hash()
 		o := s.command(step.cmd)
-		if (o.Err == nil) != (step.code == "") || o.Err != nil && resource.CodeOf(o.Err) != step.code {
+		if (o.Err == nil) != (step.code == "") || (o.Err != nil && resource.CodeOf(o.Err) != step.code) {
 			t.Errorf("%s: %v", step.what, o.Err)
 		}
 		if len(o.Results) != len(step.cmd.Ops) {

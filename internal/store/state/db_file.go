@@ -114,7 +114,8 @@ func prepare(b *bolt.DB) (meta, error) {
 	m := meta{format: fileFormat}
 	var fresh bool
 	err := b.View(func(tx *bolt.Tx) (err error) {
-		if fresh = tx.Bucket(bucketMeta) == nil; !fresh {
+		fresh = tx.Bucket(bucketMeta) == nil
+		if !fresh {
 			m, err = verify(tx)
 		}
 		return err
@@ -139,7 +140,7 @@ func create(tx *bolt.Tx, m *meta) error {
 func verify(tx *bolt.Tx) (meta, error) {
 	m, err := readMeta(tx)
 	var unknown *unknownError
-	if errors.As(err, &unknown) || err == nil && m.format != fileFormat {
+	if errors.As(err, &unknown) || (err == nil && m.format != fileFormat) {
 		return m, fmt.Errorf("open state: state.db was written by a newer version of the program (format %d)", m.format)
 	}
 	if err != nil {

@@ -103,7 +103,8 @@ func modest(t *testing.T) func() {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	return func() {
-		if runtime.ReadMemStats(&after); after.TotalAlloc-before.TotalAlloc > 64<<20 {
+		runtime.ReadMemStats(&after)
+		if after.TotalAlloc-before.TotalAlloc > 64<<20 {
 			t.Errorf("%d bytes were allocated", after.TotalAlloc-before.TotalAlloc)
 		}
 	}

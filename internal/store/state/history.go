@@ -80,7 +80,7 @@ func (b *batch) keep(cmd *Command, p *plan) error {
 		if old != nil && old.expired(p.now) {
 			old = nil
 		}
-		if old == nil && e.new == nil || equalStored(old, e.new) {
+		if (old == nil && e.new == nil) || equalStored(old, e.new) {
 			continue
 		}
 		r := Revision{Key: c.key}
@@ -96,7 +96,8 @@ func (b *batch) keep(cmd *Command, p *plan) error {
 	if len(t.Changes) == 0 && t.Canary.ID == "" {
 		return nil
 	}
-	if t.Large = uint64(size) > b.bounds.bytes/2; t.Large {
+	t.Large = uint64(size) > b.bounds.bytes/2
+	if t.Large {
 		before = nil
 	}
 	return b.addTransaction(&t, before)

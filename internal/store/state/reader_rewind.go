@@ -72,7 +72,7 @@ func (l *rewindLog) note(index uint64, p *plan) {
 		return
 	}
 	for _, e := range p.order {
-		if e.key.Kind != "document" && e.key.Kind != "collection" || !e.changed() {
+		if (e.key.Kind != "document" && e.key.Kind != "collection") || !e.changed() {
 			continue
 		}
 		entry := rewindEntry{index: index, key: e.key}

@@ -66,7 +66,8 @@ func TestRewind(t *testing.T) {
 	if err := db.Restore(&snapshot); err != nil {
 		t.Fatal(err)
 	}
-	if put(doc("four")); at(second) != "unknown" || !strings.Contains(at(third), "three") {
+	put(doc("four"))
+	if at(second) != "unknown" || !strings.Contains(at(third), "three") {
 		t.Errorf("before a restore: %s, want unknown; at the restore: %s, want three", at(second), at(third))
 	}
 	var last uint64
@@ -77,7 +78,8 @@ func TestRewind(t *testing.T) {
 		t.Error("the log is not bounded")
 	}
 	db.AllowRewind(time.Now().Add(-time.Second))
-	if put(doc("late")); at(last) != "unknown" {
+	put(doc("late"))
+	if at(last) != "unknown" {
 		t.Error("the log outlives the rehearsal")
 	}
 }

@@ -104,7 +104,7 @@ func readSnapshot(r io.Reader, magic string, add func(s section, key, value []by
 		if s == sectionUsage && magic != backupMagic {
 			return m, errMalformed
 		}
-		if s < lastSection || s == lastSection && bytes.Compare(key, lastKey) <= 0 {
+		if s < lastSection || (s == lastSection && bytes.Compare(key, lastKey) <= 0) {
 			return m, errors.New("its records are out of order")
 		}
 		lastSection, lastKey = s, append(lastKey[:0], key...)

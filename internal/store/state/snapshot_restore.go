@@ -137,7 +137,8 @@ func (l *loader) add(s section, key, value []byte) error {
 	if err := l.put(s, key, value); err != nil {
 		return err
 	}
-	if l.bytes += len(key) + len(value); l.bytes > loadBatch {
+	l.bytes += len(key) + len(value)
+	if l.bytes > loadBatch {
 		return l.commit()
 	}
 	return nil

@@ -100,7 +100,7 @@ func (a *answer) leavesReusable(c *conn) bool {
 	if !a.keep || c.failed {
 		return false
 	}
-	strayBytes := a.reader.Buffered() > 0 || c.tls != nil && !drained(c.tls)
+	strayBytes := a.reader.Buffered() > 0 || (c.tls != nil && !drained(c.tls))
 	return !strayBytes && (a.upload == nil || a.upload.succeeded())
 }
 

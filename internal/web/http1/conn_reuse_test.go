@@ -264,7 +264,7 @@ func TestRequestEnds(t *testing.T) {
 				t, "GET", upstream(t, serve("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhi")), "",
 			).WithContext(ctx),
 		)
-		if got != "hi" && got != "" || !errors.Is(err, context.Canceled) {
+		if (got != "hi" && got != "") || !errors.Is(err, context.Canceled) {
 			t.Errorf("%q, error %v", got, err)
 		}
 		<-closed

@@ -50,7 +50,8 @@ func (tt idleCase) run(t *testing.T, delegated, send bool) {
 		w.Header().Set("Keep-Alive", tt.keepAlive)
 		w.Header().Set("Peer", r.RemoteAddr)
 	}))
-	if up.EnableHTTP2 = tt.protocol == "h2"; tt.protocol == "" {
+	up.EnableHTTP2 = tt.protocol == "h2"
+	if tt.protocol == "" {
 		up.Start()
 	} else {
 		up.StartTLS()
@@ -81,7 +82,7 @@ func (tt idleCase) run(t *testing.T, delegated, send bool) {
 		return res.Header.Get("Peer")
 	}
 	first := peer()
-	want := tt.reuses || delegated && tt.body != ""
+	want := tt.reuses || (delegated && tt.body != "")
 	if reused := peer() == first; reused != want || calls.Load() != 2 {
 		t.Errorf("reused: %t, want %t; the upstream got %d of 2 requests", reused, want, calls.Load())
 	}

@@ -26,7 +26,7 @@ func (t *Transport) ordinary(req *http.Request) bool {
 	if !framedByLength {
 		return false
 	}
-	if !plain(req.Header) || !t.settings.DisableCompression && asksGzip(req) {
+	if !plain(req.Header) || (!t.settings.DisableCompression && asksGzip(req)) {
 		return false
 	}
 	if needsUpload(req) && !hasSimpleHeader(req, u.RequestURI(), httptrace.ContextClientTrace(req.Context())) {

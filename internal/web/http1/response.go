@@ -55,7 +55,7 @@ func usual(r *bufio.Reader, req *http.Request) *http.Response {
 
 // statusCode is the number that a status line has after the version, or -1.
 func statusCode(status string) int {
-	if len(status) < 3 || len(status) > 3 && status[3] != ' ' {
+	if len(status) < 3 || (len(status) > 3 && status[3] != ' ') {
 		return -1
 	}
 	code := 0

@@ -173,7 +173,8 @@ func (g *gatherer) copy(body io.Reader, length int64) (err error) {
 func (g *gatherer) add(n int) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.used += n; g.streaming || g.used == len(g.buf) {
+	g.used += n
+	if g.streaming || g.used == len(g.buf) {
 		g.flush()
 		g.sent, g.used = 0, 0
 	}

@@ -94,7 +94,8 @@ func TestUploadWrites(t *testing.T) {
 		rt := piped(t, 0, func(c net.Conn) {
 			buf := make([]byte, 1<<20)
 			for n, err := c.Read(buf); err == nil; n, err = c.Read(buf) {
-				if writes <- string(buf[:n]); buf[n-1] == '!' {
+				writes <- string(buf[:n])
+				if buf[n-1] == '!' {
 					_, _ = io.WriteString(c, hi)
 				}
 			}

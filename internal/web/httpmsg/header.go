@@ -34,7 +34,7 @@ func AcceptsGzip(h http.Header) bool {
 			coding, weight, _ := strings.Cut(strings.ReplaceAll(item, " ", ""), ";")
 			if strings.EqualFold(coding, "gzip") {
 				q, err := strconv.ParseFloat(strings.TrimPrefix(weight, "q="), 64)
-				return weight == "" || err == nil && q > 0
+				return weight == "" || (err == nil && q > 0)
 			}
 		}
 	}

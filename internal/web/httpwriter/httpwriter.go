@@ -58,7 +58,8 @@ func (w *Interceptor) ReadFrom(r io.Reader) (int64, error) { return io.Copy(w.bo
 
 // FlushError supports [http.ResponseController].
 func (w *Interceptor) FlushError() error {
-	if w.body(); w.Drop {
+	w.body()
+	if w.Drop {
 		return nil
 	}
 	return http.NewResponseController(w.ResponseWriter).Flush()

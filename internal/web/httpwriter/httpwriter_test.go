@@ -33,7 +33,8 @@ func TestInterceptor(t *testing.T) {
 			w.Hook = hookFunc(func(status int) {
 				seen = append(seen, status)
 				w.Header().Set("X-Hook", fmt.Sprint(status))
-				if w.Drop = mode == "drop"; mode == "divert" {
+				w.Drop = mode == "drop"
+				if mode == "divert" {
 					w.Body = &diverted
 				}
 			})

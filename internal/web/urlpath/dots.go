@@ -39,7 +39,8 @@ func dots(segment string) int {
 		default:
 			return 0
 		}
-		if n++; n > 2 {
+		n++
+		if n > 2 {
 			return 0
 		}
 	}
@@ -86,7 +87,8 @@ func HasHiddenDots(escaped string) bool {
 		if start >= 0 && dots(escaped[start:at]) > 0 {
 			return true
 		}
-		if start = i + 1; c == ';' {
+		start = i + 1
+		if c == ';' {
 			start = -1
 		}
 	}

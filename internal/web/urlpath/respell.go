@@ -38,7 +38,8 @@ func Respell(u *url.URL, path string) string {
 		if segment == escape(value) {
 			continue
 		}
-		if tries++; tries > maxKept {
+		tries++
+		if tries > maxKept {
 			break
 		}
 		if s, ok := locate(path, value, kept); ok {

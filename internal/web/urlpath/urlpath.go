@@ -81,7 +81,7 @@ func unit(escaped string) int {
 	return 1
 }
 
-func isHex(c byte) bool { return c >= '0' && c <= '9' || c|0x20 >= 'a' && c|0x20 <= 'f' }
+func isHex(c byte) bool { return (c >= '0' && c <= '9') || (c|0x20 >= 'a' && c|0x20 <= 'f') }
 
 func unhex(c byte) byte {
 	if c <= '9' {

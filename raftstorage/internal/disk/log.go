@@ -127,7 +127,7 @@ func isTimeout(err error) bool { return errors.Is(err, bolterrors.ErrTimeout) }
 func checkLog(d Dir) (report boltfile.Report, err error) {
 	path := d.path(LogFile)
 	info, err := os.Stat(path)
-	if errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0 {
+	if errors.Is(err, os.ErrNotExist) || (err == nil && info.Size() == 0) {
 		return report, nil
 	}
 	if err != nil {

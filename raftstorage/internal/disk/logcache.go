@@ -50,7 +50,8 @@ func (c *LogCache) StoreLogs(entries []*raft.Log) error {
 	defer c.mu.Unlock()
 	for _, e := range entries {
 		at := &c.ring[e.Index%cachedEntries]
-		if *at = nil; len(e.Data) <= cachedSize {
+		*at = nil
+		if len(e.Data) <= cachedSize {
 			*at = e
 		}
 	}

@@ -134,7 +134,8 @@ func (f *Bootstrapper) collect(ctx context.Context, p Proposal) (string, error) 
 	if ctx.Err() != nil {
 		return why, nil // this server is stopping or restarting, so the round does not count as failed
 	}
-	if f.failed++; f.failed < maxFailedRounds {
+	f.failed++
+	if f.failed < maxFailedRounds {
 		return why, nil
 	}
 	f.failed = 0

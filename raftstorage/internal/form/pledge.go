@@ -202,7 +202,7 @@ func (p *Pledge) release(cluster string) error {
 // Join durably records that this server is about to join cluster. It fails if the server has committed to another one.
 func (p *Pledge) Join(cluster string) error {
 	v := p.Promises()
-	if v.Joining == cluster || v.Promised != nil && v.Promised.Cluster == cluster {
+	if v.Joining == cluster || (v.Promised != nil && v.Promised.Cluster == cluster) {
 		return nil
 	}
 	return p.Change(func(v *Promises) error {

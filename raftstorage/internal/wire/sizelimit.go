@@ -56,7 +56,8 @@ func (r *sizeLimits) adjust(id raft.ServerID, sent int, err error) {
 		}
 		r.bytes[id] = max(min(now, sent)/2, minAppendBytes)
 	case err == nil && bounded && sent > now/2:
-		if r.bytes[id] = 2 * now; r.bytes[id] >= maxAppendBytes {
+		r.bytes[id] = 2 * now
+		if r.bytes[id] >= maxAppendBytes {
 			delete(r.bytes, id)
 		}
 	}

@@ -84,7 +84,8 @@ func (l *Log) evict() {
 	const few = 16
 	looked, victim := 0, ""
 	for name, r := range l.records {
-		if looked++; looked == 1 || r.Next.IsZero() {
+		looked++
+		if looked == 1 || r.Next.IsZero() {
 			victim = name
 		}
 		if r.Next.IsZero() || looked == few {
@@ -105,7 +106,8 @@ func (l *Log) GivenUp(name string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r := l.records[name]
-	if r.Obtaining = (time.Time{}); r == (Record{}) {
+	r.Obtaining = (time.Time{})
+	if r == (Record{}) {
 		delete(l.records, name)
 	} else {
 		l.records[name] = r

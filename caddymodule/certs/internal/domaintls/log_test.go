@@ -34,7 +34,8 @@ func TestLogRetries(t *testing.T) {
 	t.Parallel()
 	l, now, budget := domaintls.NewLog(), time.Now(), 5.0
 	for i := range 12 {
-		if budget -= 2; budget < 0 {
+		budget -= 2
+		if budget < 0 {
 			t.Errorf("attempt %d makes too many validations", i)
 		}
 		r := l.Failed("a", now, domaintls.Failure{Problem: "no", Type: "dns", Version: 1})

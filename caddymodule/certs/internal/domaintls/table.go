@@ -147,7 +147,7 @@ type ruling struct {
 // decide records whether a domain allows issuance for a pattern. If several domains have the same pattern, the first
 // one that allows issuance wins.
 func decide(rulings map[string]ruling, text string, e *entry, allows bool) {
-	if before, ok := rulings[text]; !ok || allows && !before.allows {
+	if before, ok := rulings[text]; !ok || (allows && !before.allows) {
 		rulings[text] = ruling{e, allows}
 	}
 }
@@ -247,7 +247,7 @@ func (t *table) pick(candidates []*entry, name string, now time.Time) (first *en
 		if leaf := e.own.Leaf; e.err == nil && !now.Before(leaf.NotBefore) && !now.After(leaf.NotAfter) {
 			return e, true
 		}
-		if first == nil || first.err != nil && e.err == nil {
+		if first == nil || (first.err != nil && e.err == nil) {
 			first = e
 		}
 	}

@@ -55,7 +55,7 @@ func (s Server) Read(ctx context.Context, namespace string) (*Found, error) {
 	there := false
 	for _, raw := range namespaces {
 		obj := r.take(resource.MustKind("namespace"), raw, "")
-		if obj == nil || namespace != "" && obj.Key().Name != namespace {
+		if obj == nil || (namespace != "" && obj.Key().Name != namespace) {
 			continue
 		}
 		there = true

@@ -148,7 +148,7 @@ func TestCredentials(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			found, err := read(t, from, "", tt.options, tt.header)
-			if tt.ok != (err == nil) || err != nil && err.Error() != "namespaces: 401 error from server" {
+			if tt.ok != (err == nil) || (err != nil && err.Error() != "namespaces: 401 error from server") {
 				t.Errorf("%v, %v", found, err)
 			}
 		})

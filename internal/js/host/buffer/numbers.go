@@ -92,7 +92,8 @@ func writer(name string, n *number, big bool) func(*class, goja.FunctionCall) go
 		b, end := c.place(name, c.this(call), n.size, call.Argument(1), call.Argument(2))
 		f := call.Argument(0).ToFloat()
 		if n.bounds != nil {
-			if f = math.Trunc(f); f != f {
+			f = math.Trunc(f)
+			if f != f {
 				f = 0
 			}
 			if low, high := n.bounds(len(b)); f < low || f > high {

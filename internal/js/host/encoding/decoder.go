@@ -83,7 +83,8 @@ func decodeUTF16(order binary.ByteOrder) func(data []byte, end bool) (text strin
 		}
 		runes := utf16.Decode(units)
 		ok = slices.Equal(utf16.Encode(runes), units)
-		if rest = data[whole:]; end && len(rest) > 0 {
+		rest = data[whole:]
+		if end && len(rest) > 0 {
 			return string(runes) + "\ufffd", nil, false
 		}
 		return string(runes), rest, ok

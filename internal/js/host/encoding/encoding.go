@@ -127,7 +127,8 @@ func encodeInto(into []byte, text string) (read, written int) {
 			break
 		}
 		written += utf8.EncodeRune(into[written:], r)
-		if read++; r > 0xffff {
+		read++
+		if r > 0xffff {
 			read++
 		}
 	}

@@ -66,7 +66,8 @@ func AnswerOf(ctx context.Context, v goja.Value, replaced ...string) (*Answer, e
 		if a.Socket, ok = r.x.resp.Body.(io.ReadWriteCloser); !ok || r.x.ctx.Err() != nil {
 			return nil, typeError("the response has the status 101, but no open WebSocket")
 		}
-		if r.x.keep(ctx); r.x.timer != nil {
+		r.x.keep(ctx)
+		if r.x.timer != nil {
 			r.x.timer.Stop()
 		}
 	// a 205 has no body, but net/http enforces that only for 204 and 304
@@ -93,7 +94,8 @@ func (a *Answer) setContent(ctx context.Context, vm *js.VM, b *body) {
 		delete(a.Header, "Content-Encoding")
 	}
 	fetched := b.src != nil && b.src.x != nil
-	switch a.Size = b.size(); {
+	a.Size = b.size()
+	switch {
 	case b.stream != nil, b.src != nil && coding, fetched && b.src.x.piping:
 		a.stream = b.open(vm)
 		return

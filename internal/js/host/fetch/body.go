@@ -31,7 +31,7 @@ var (
 
 // used reports whether the body has been read from.
 func (b *body) used(vm *js.VM) bool {
-	return b != nil && (b.done || b.stream != nil && stream.Disturbed(vm, b.stream))
+	return b != nil && (b.done || (b.stream != nil && stream.Disturbed(vm, b.stream)))
 }
 
 // usable returns an error if the body is used or locked.
@@ -215,7 +215,8 @@ func (b *body) all(vm *js.VM, convert func(*js.VM, []byte) goja.Value) goja.Valu
 	case b.stream != nil:
 		var data []byte
 		return stream.Each(vm, b.stream, func(chunk []byte) goja.Value {
-			if data = append(data, chunk...); int64(len(data)) > limit {
+			data = append(data, chunk...)
+			if int64(len(data)) > limit {
 				vm.Throw(tooLarge(limit))
 			}
 			if vm.BodiesFor(int64(len(data))) != nil {

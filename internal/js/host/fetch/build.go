@@ -61,7 +61,8 @@ func (c *classes) pipe(x *exchange, b *body) io.ReadCloser {
 			_, failed = w.Write(chunk) // cannot block forever: r is closed when x.ctx is done
 			return failed, nil
 		}, func(vm *js.VM, failed error) goja.Value {
-			if gone = failed != nil; gone {
+			gone = failed != nil
+			if gone {
 				vm.Throw(failed)
 			}
 			return goja.Undefined()
@@ -72,7 +73,8 @@ func (c *classes) pipe(x *exchange, b *body) io.ReadCloser {
 		return goja.Undefined()
 	})
 	native.Catch(vm, sent, func(reason goja.Value) {
-		if x.piping = false; !gone {
+		x.piping = false
+		if !gone {
 			_ = w.CloseWithError(errAborted) // closing a pipe cannot fail
 			x.abort(reason)
 		}

@@ -108,7 +108,8 @@ func decoded(x *exchange) *source {
 	list, err := Codings(resp.Header["Content-Encoding"])
 	whole := resp.StatusCode != http.StatusPartialContent && resp.StatusCode != http.StatusNotModified &&
 		resp.Request.Method != http.MethodHead
-	if s.coded = err != nil; len(list) > 0 && whole {
+	s.coded = err != nil
+	if len(list) > 0 && whole {
 		s.r, s.size = Decode(s.r, list...), -1
 		delete(resp.Header, "Content-Encoding")
 		delete(resp.Header, "Content-Length")

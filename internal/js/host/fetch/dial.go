@@ -126,7 +126,7 @@ func (c *Client) Forbidden(target netip.AddrPort) error { return c.rules.Load().
 // with that port.
 func (c *Client) Minds(port uint16, scripted bool) bool {
 	r := c.rules.Load()
-	return scripted && r.Policy != Any ||
+	return (scripted && r.Policy != Any) ||
 		slices.ContainsFunc(r.Options.Forbidden, func(f netip.AddrPort) bool { return f.Port() == port })
 }
 

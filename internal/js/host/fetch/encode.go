@@ -36,7 +36,8 @@ type encoder struct {
 // server-sent events are not delayed. last marks the end of the body.
 func (e *encoder) write(p []byte, last bool) error {
 	if !e.decided {
-		if p = append(e.head, p...); !last && (len(p) == 0 || string(p) == gzipMagic[:1]) {
+		p = append(e.head, p...)
+		if !last && (len(p) == 0 || string(p) == gzipMagic[:1]) {
 			e.head = p
 			return nil
 		}
@@ -45,7 +46,8 @@ func (e *encoder) write(p []byte, last bool) error {
 	if e.zip != nil {
 		e.zipped.Reset()
 		e.vm.Work(len(p), func() {
-			if _, _ = e.zip.Write(p); last { // writing to a bytes.Buffer cannot fail
+			_, _ = e.zip.Write(p)
+			if last { // writing to a bytes.Buffer cannot fail
 				_ = e.zip.Close()
 			} else {
 				_ = e.zip.Flush()

@@ -67,7 +67,7 @@ func (c *Client) setForwarded(vm *js.VM, r *Request) {
 	h, passedOn := r.header, r.view.Incoming
 	names := [...]string{forwardedFor, forwardedProto, forwardedHost, forwardedPrefix}
 	scope, ok := vm.Scope().(peerScope)
-	if !ok || !passedOn && !slices.ContainsFunc(names[:], func(name string) bool { return h[name] != nil }) {
+	if !ok || (!passedOn && !slices.ContainsFunc(names[:], func(name string) bool { return h[name] != nil })) {
 		return
 	}
 	if passedOn && vm.Call() == 0 { // a callback of an earlier request may hold the headers of either peer

@@ -86,7 +86,7 @@ func (out outgoing) attach(r *http.Request) *http.Request {
 // serves reports whether u is an address of the route itself.
 func (out outgoing) serves(ctx context.Context, u *url.URL) bool {
 	_, listening := listener(ctx)
-	ownPort := standardPort(u) || port(u) == listening || out.traced && sameOrigin(u, out.URL)
+	ownPort := standardPort(u) || port(u) == listening || (out.traced && sameOrigin(u, out.URL))
 	return ownPort && out.routeNames(hostname(u))
 }
 
@@ -153,9 +153,9 @@ func (c *Client) destination(out outgoing, r *http.Request) (_ http.RoundTripper
 	}
 	host := hostname(u)
 	local, listening := listener(ctx)
-	declared := out.routeNames(host) || c.Declared != nil && c.Declared(ctx, host)
-	ownPort := port(u) == listening || declared && standardPort(u)
-	isLocal := host == local.String() || host == "localhost" && local.IsLoopback()
+	declared := out.routeNames(host) || (c.Declared != nil && c.Declared(ctx, host))
+	ownPort := port(u) == listening || (declared && standardPort(u))
+	isLocal := host == local.String() || (host == "localhost" && local.IsLoopback())
 	switch {
 	case isLoopback(host) && c.OwnsPort != nil && c.OwnsPort(ctx, port(u)):
 		return rules.transport, true, nil // in a container, requests for localhost arrive at another address

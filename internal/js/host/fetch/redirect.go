@@ -42,7 +42,7 @@ func redirected(req *http.Request, via []*http.Request) error {
 	status := req.Response.StatusCode
 	read := last.Method == "" || last.Method == http.MethodGet || last.Method == http.MethodHead
 	movedPost := last.Method == http.MethodPost && (status == http.StatusMovedPermanently || status == http.StatusFound)
-	becomesGet := movedPost || status == http.StatusSeeOther && !read
+	becomesGet := movedPost || (status == http.StatusSeeOther && !read)
 	if becomesGet {
 		req.Method, req.Body, req.GetBody, req.ContentLength = http.MethodGet, nil, nil, 0
 		for _, name := range [...]string{"Content-Encoding", "Content-Language", "Content-Location", "Content-Type"} {

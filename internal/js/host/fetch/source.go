@@ -75,7 +75,8 @@ var errAborted = errors.New("aborted")
 func (x *exchange) abort(reason goja.Value) {
 	if x.reason == nil {
 		x.reason = reason
-		if x.cancel(errAborted); x.aborted != nil {
+		x.cancel(errAborted)
+		if x.aborted != nil {
 			x.aborted(reason)
 		}
 	}
@@ -107,7 +108,8 @@ func (s *source) Read(p []byte) (int, error) {
 		return 0, s.err // the underlying reader may be closed by now
 	}
 	n, err := s.r.Read(p)
-	if s.err = err; err != nil && s.x != nil {
+	s.err = err
+	if err != nil && s.x != nil {
 		if !errors.Is(err, io.EOF) {
 			s.err = s.x.failed(err)
 		}

@@ -44,7 +44,8 @@ func parseURL(raw string) (*url.URL, error) {
 func escapeReference(reference string) string {
 	rest, fragment, hasFragment := strings.Cut(reference, "#")
 	href, query, hasQuery := strings.Cut(rest, "?")
-	if href = urlpath.Valid(escapeStrict(href)); hasQuery {
+	href = urlpath.Valid(escapeStrict(href))
+	if hasQuery {
 		href += "?" + query
 	}
 	if hasFragment {

@@ -75,7 +75,8 @@ func (c *cache) canonical(name string) string {
 func (c *cache) lower(name string) string {
 	lower, ok := c.lowered[name]
 	if !ok {
-		if lower = strings.ToLower(name); len(c.lowered) < maxNames && len(name) < 256 {
+		lower = strings.ToLower(name)
+		if len(c.lowered) < maxNames && len(name) < 256 {
 			c.lowered[strings.Clone(name)] = strings.Clone(lower)
 		}
 	}
@@ -120,7 +121,7 @@ func Line(s string) string {
 		return s
 	}
 	return strings.Map(func(r rune) rune {
-		if r < ' ' && r != '\t' || r == 0x7f {
+		if (r < ' ' && r != '\t') || r == 0x7f {
 			return ' '
 		}
 		return r

@@ -195,7 +195,8 @@ func (s *session) advance() {
 	if err != nil {
 		s.vm.Throw(&js.LimitError{Kind: js.Body, Message: "HTMLRewriter: " + err.Error()})
 	}
-	if s.called = 0; s.unit != nil {
+	s.called = 0
+	if s.unit != nil {
 		s.object = s.classes.object(s)
 	}
 }

@@ -127,7 +127,8 @@ func inserting(insert func(*markup.Unit, *markup.Content)) func(*view, goja.Func
 		}
 		isHTML := ok && native.Truthy(options.Get("html"))
 		fill := func(text goja.Value) {
-			if content.HTML = text.String(); !isHTML {
+			content.HTML = text.String()
+			if !isHTML {
 				content.HTML = escaper.Replace(content.HTML)
 			}
 			content.HTML = s.charset.encode(content.HTML)

@@ -30,7 +30,8 @@ func WellFormed(v goja.Value) bool {
 		if !utf16.IsSurrogate(unit) {
 			continue
 		}
-		if i++; i == s.Length() || utf16.DecodeRune(unit, rune(s.CharAt(i))) == utf8.RuneError {
+		i++
+		if i == s.Length() || utf16.DecodeRune(unit, rune(s.CharAt(i))) == utf8.RuneError {
 			return false
 		}
 	}

@@ -56,8 +56,11 @@ func (r *reads) read(ctx context.Context, id secretID) (value string, found bool
 		if earlier != result {
 			r.seen[id] = fingerprint{} // the VM has seen two values, and this matches neither
 		}
-	} else if r.size += len(id.name); r.size <= maxNames {
-		r.seen[secretID{id.namespace, strings.Clone(id.name)}] = result
+	} else {
+		r.size += len(id.name)
+		if r.size <= maxNames {
+			r.seen[secretID{id.namespace, strings.Clone(id.name)}] = result
+		}
 	}
 	return value, found, err
 }

@@ -55,7 +55,8 @@ func (m module) changeDocuments(a *arguments) goja.Value {
 	}, func(vm *js.VM, docs []*resource.Document) goja.Value {
 		values := make([]any, len(docs))
 		for i, doc := range docs {
-			if values[i] = goja.Null(); !changes[i].Delete {
+			values[i] = goja.Null()
+			if !changes[i].Delete {
 				values[i] = documentObject(vm, doc)
 			}
 		}
@@ -113,7 +114,8 @@ func (p properties) increment() map[string]int64 {
 	wrong := json.Unmarshal(p.json("increment"), &given) != nil || len(given) == 0
 	by := make(map[string]int64, len(given))
 	for name, n := range given {
-		if wrong = wrong || n == nil; !wrong {
+		wrong = wrong || n == nil
+		if !wrong {
 			by[name] = *n
 		}
 	}

@@ -97,7 +97,7 @@ func (a *access) writesForAll(k key) bool {
 	if a.derivesFromCanary(k) {
 		return false
 	}
-	return a.shared || k == k.live() && !a.includes(a.caller.Changes, k.namespace, a.module)
+	return a.shared || (k == k.live() && !a.includes(a.caller.Changes, k.namespace, a.module))
 }
 
 func (a *access) get(k key) []byte {
@@ -112,7 +112,7 @@ func (a *access) get(k key) []byte {
 	}
 	// A canary runs no schedules, so it could not compute their values itself.
 	e, ok := a.lookup(k.live())
-	inherited := e.scheduled || e.provided && a.provided
+	inherited := e.scheduled || (e.provided && a.provided)
 	if ok && (inherited || !a.owns(changes, k, e)) {
 		return e.value
 	}

@@ -81,7 +81,8 @@ func (l *leader) finish(call goja.FunctionCall) goja.Value {
 	vm, ttl := l.vm, l.ttl
 	data := encode(vm, getOrSet, call.Argument(0))
 	if fn, ok := goja.AssertFunction(ttl); ok {
-		if ttl = native.Invoke(fn, goja.Undefined(), call.Argument(0)); native.Missing(ttl) {
+		ttl = native.Invoke(fn, goja.Undefined(), call.Argument(0))
+		if native.Missing(ttl) {
 			vm.ThrowType("%s: the ttl function returned %s, expected a number of seconds", getOrSet, ttl)
 		}
 	}

@@ -35,10 +35,12 @@ type outcome struct {
 func (fs *flights) join(s store, k key) (value []byte, f *flight, leads bool) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	if value = s.get(k); value != nil {
+	value = s.get(k)
+	if value != nil {
 		return value, nil, false
 	}
-	if f = fs.running[k]; f != nil && !f.moved() {
+	f = fs.running[k]
+	if f != nil && !f.moved() {
 		return nil, f, false
 	}
 	if fs.running == nil {

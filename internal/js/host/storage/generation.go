@@ -47,7 +47,7 @@ func (c *Cache) NoteSecret(vm *js.VM, namespace, name string, exists bool) {
 		c.secrets[reader] = map[string]bool{}
 	}
 	read := c.secrets[reader]
-	fits := exists || len(read) < maxSecrets && len(name) <= resource.MaxNameLength
+	fits := exists || (len(read) < maxSecrets && len(name) <= resource.MaxNameLength)
 	if fits && !read[name] {
 		read[strings.Clone(name)] = true
 	}

@@ -95,7 +95,8 @@ func readOptions(vm *js.VM, what string, options goja.Value) (ttl goja.Value, sh
 	}
 	native.WarnUnknown(vm, what, obj, "ttl", "shared")
 	if v := obj.Get("shared"); !native.Missing(v) {
-		if shared = v.ToBoolean(); !v.StrictEquals(vm.Runtime().ToValue(shared)) {
+		shared = v.ToBoolean()
+		if !v.StrictEquals(vm.Runtime().ToValue(shared)) {
 			vm.ThrowType("%s: expected shared as true or false, got %s", what, native.TypeName(v))
 		}
 	}

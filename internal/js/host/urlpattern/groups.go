@@ -62,7 +62,7 @@ func groupsOf(pattern string, path bool) []group {
 		}
 		var m byte
 		m, i = modifier(pattern, i)
-		groups = append(groups, group{name, m == '?' || m == '*' && affix, source})
+		groups = append(groups, group{name, m == '?' || (m == '*' && affix), source})
 	}
 	return groups
 }
@@ -95,7 +95,8 @@ func skipRegexp(pattern string, i int) int {
 		case '(':
 			depth++
 		case ')':
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				return i + 1
 			}
 		}

@@ -199,7 +199,8 @@ func unwrapKey(vm *js.VM, args []goja.Value) job {
 			)
 		}
 		return func() job {
-			if importArgs[1] = vm.ArrayBuffer(plain); format == "jwk" {
+			importArgs[1] = vm.ArrayBuffer(plain)
+			if format == "jwk" {
 				importArgs[1] = native.ParseJSON(vm, plain)
 			}
 			return importKey(vm, importArgs)

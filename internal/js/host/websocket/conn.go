@@ -251,7 +251,8 @@ type counter struct {
 // Read implements [io.Reader].
 func (r *counter) Read(p []byte) (int, error) {
 	n, err := r.Reader.Read(p)
-	if r.size += n; r.size > r.c.largest {
+	r.size += n
+	if r.size > r.c.largest {
 		r.c.bodies.Add(r.size - r.c.largest)
 		r.c.largest = r.size
 	}

@@ -70,7 +70,8 @@ func connect(vm *js.VM, client *fetch.Client, call goja.FunctionCall) goja.Value
 	native.Set(vm, handle, "opened", opened)
 	for name, fn := range map[string]func(goja.FunctionCall) goja.Value{
 		"receive": func(goja.FunctionCall) (next goja.Value) {
-			if next, canceled = js.Cancelable(vm, c.receive, received); closed {
+			next, canceled = js.Cancelable(vm, c.receive, received)
+			if closed {
 				canceled(nil)
 			}
 			return next

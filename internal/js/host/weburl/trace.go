@@ -46,7 +46,7 @@ func (t *Trace) Has(v goja.Value) bool {
 func (c *classes) newURL(u *url.Url, args []goja.Value) *webURL {
 	w := &webURL{c: c, u: u}
 	if scope, ok := c.vm.Scope().(interface{ URLTrace() *Trace }); ok {
-		if t := scope.URLTrace(); t.Has(args[0]) || len(args) > 1 && t.Has(args[1]) && keepsOrigin(args[0]) {
+		if t := scope.URLTrace(); t.Has(args[0]) || (len(args) > 1 && t.Has(args[1]) && keepsOrigin(args[0])) {
 			w.trace = t
 		}
 	}

@@ -128,7 +128,8 @@ func (p *parser) assignment() error {
 	if quoted {
 		first := p.read
 		var ended bool
-		switch value, ended = p.unquote(value, line); {
+		value, ended = p.unquote(value, line)
+		switch {
 		case closed && (p.read > first || !ended):
 			warn(
 				"a comment after the closing quote makes the value of " + name +

@@ -120,8 +120,8 @@ func TestPrivateKey(t *testing.T) {
 				t.Fatal(err)
 			}
 			key, err := PrivateKey(blocks)
-			if tt.want == "" && (err != nil || key.Type != "EC PRIVATE KEY") ||
-				tt.want != "" && (err == nil || err.Error() != tt.want) {
+			if (tt.want == "" && (err != nil || key.Type != "EC PRIVATE KEY")) ||
+				(tt.want != "" && (err == nil || err.Error() != tt.want)) {
 				t.Errorf("got %v and %v, want %q", key, err, tt.want)
 			}
 		})

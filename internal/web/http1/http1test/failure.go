@@ -64,7 +64,7 @@ func Failures(hasBody bool) (all []Failure) {
 		for _, idle := range []int{0, 3} {
 			all = append(all, Failure{Point: point, Idle: idle})
 			// On other systems, a reset may discard data that has not been read yet.
-			if point <= AfterRequest || point != EarlyResponse && runtime.GOOS == "linux" {
+			if point <= AfterRequest || (point != EarlyResponse && runtime.GOOS == "linux") {
 				all = append(all, Failure{Point: point, Idle: idle, Reset: true})
 			}
 		}
@@ -107,7 +107,8 @@ func (f Failure) Run(connect func(addr string), warm func() error, send func() s
 		var clients sync.WaitGroup
 		for i := range errs {
 			clients.Go(func() {
-				if errs[i] = warm(); errs[i] != nil {
+				errs[i] = warm()
+				if errs[i] != nil {
 					u.release.Do(func() { close(u.together) })
 				}
 			})

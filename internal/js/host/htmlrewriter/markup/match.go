@@ -84,7 +84,7 @@ func (r *Rewriter) describe(u *Unit) {
 	}
 	for _, a := range attributes {
 		if seen[a.Name] ||
-			seen == nil && slices.ContainsFunc(node.Attr, func(b html.Attribute) bool { return b.Key == a.Name }) {
+			(seen == nil && slices.ContainsFunc(node.Attr, func(b html.Attribute) bool { return b.Key == a.Name })) {
 			continue
 		}
 		if seen != nil {

@@ -138,7 +138,8 @@ func (r *Rewriter) step() (u *Unit, err error) {
 		return &Unit{Kind: Text, Rules: top.text, Last: true}, nil
 	}
 	t := r.token
-	if r.token = (token{}); t.raw == nil {
+	r.token = (token{})
+	if t.raw == nil {
 		if t, err = r.in.next(top.namespace != htmlNS); err != nil {
 			return nil, err
 		}
@@ -221,7 +222,8 @@ func (r *Rewriter) pop(raw []byte) *Unit {
 	name, start := r.top().name, r.top().start
 	*r.top() = frame{}
 	r.stack = r.stack[:len(r.stack)-1]
-	if r.open[name]--; r.open[name] == 0 {
+	r.open[name]--
+	if r.open[name] == 0 {
 		delete(r.open, name)
 	}
 	if start == nil {

@@ -111,7 +111,8 @@ func (s *Selector) simple(text string) (test, error) {
 	}
 	name, argument, hasArgument := strings.Cut(text, "(")
 	argument, closed := strings.CutSuffix(argument, ")")
-	switch name = lower(name); {
+	name = lower(name)
+	switch {
 	case hasArgument && !closed:
 		return nil, fmt.Errorf("%s lacks a closing parenthesis", name)
 	case name == ":not":
@@ -134,7 +135,8 @@ func (s *Selector) simple(text string) (test, error) {
 func (s *Selector) not(list string) (test, error) {
 	var tests []test
 	for _, text := range split(list, ",") {
-		if text = strings.Trim(text, space); find(text, space+">+~") < len(text) {
+		text = strings.Trim(text, space)
+		if find(text, space+">+~") < len(text) {
 			return nil, errors.New("combinators are not supported in :not")
 		}
 		t, err := s.compound(text)
@@ -213,7 +215,8 @@ func span(text string) int {
 func split(text, separator string) (parts []string) {
 	for {
 		i := find(text, separator)
-		if parts = append(parts, text[:i]); i == len(text) {
+		parts = append(parts, text[:i])
+		if i == len(text) {
 			return parts
 		}
 		text = text[i+1:]

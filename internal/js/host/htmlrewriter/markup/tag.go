@@ -57,7 +57,8 @@ func splitAttributes(s string) (list []Attribute, tail string) {
 		a := Attribute{lead: s[:len(s)-len(body)], key: body[:1+until(body[1:], space+"/>=")]}
 		s = body[len(a.key):]
 		if v, ok := strings.CutPrefix(strings.TrimLeft(s, space), "="); ok {
-			if v = strings.TrimLeft(v, space); v != "" && (v[0] == '"' || v[0] == '\'') {
+			v = strings.TrimLeft(v, space)
+			if v != "" && (v[0] == '"' || v[0] == '\'') {
 				a.Value, v, _ = strings.Cut(v[1:], v[:1])
 			} else {
 				a.Value = v[:until(v, space+">")]
