@@ -24,11 +24,13 @@ const (
 // A config reload does not interrupt requests, except for /dgate/tail streams served by a [Site] (site is true). Those
 // clients are told to reconnect, so that they are authenticated against the new configuration.
 func (h *Handler) serveUntil(closing context.Context, site bool, w http.ResponseWriter, r *http.Request) {
-	grace, due := exitGrace, caddy.Exiting
+	grace := exitGrace
+	due := caddy.Exiting
 	segments, _ := splitPath(r.URL)
 	tail := has(segments, "tail")
 	if tail && site {
-		grace, due = 0, func() bool { return true }
+		grace = 0
+		due = func() bool { return true }
 	} else if tail {
 		grace = tailGrace
 	}

@@ -201,7 +201,8 @@ func bearer(r *http.Request) string {
 
 // isStaticToken reports, in constant time, whether token is one of the static tokens.
 func (s *Site) isStaticToken(token string) bool {
-	given, found := sha256.Sum256([]byte(token)), 0
+	given := sha256.Sum256([]byte(token))
+	found := 0
 	for _, sum := range s.sums {
 		found |= subtle.ConstantTimeCompare(sum[:], given[:])
 	}

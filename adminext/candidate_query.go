@@ -26,7 +26,8 @@ func readTrial(rawQuery string) (*candidate.Record, error) {
 	if err != nil {
 		return nil, resource.Errorf(resource.BadRequest, "invalid query: write 5%%25 for 5%%, or 5")
 	}
-	rehearse, canary := query.Get("rehearse"), query.Get("canary")
+	rehearse := query.Get("rehearse")
+	canary := query.Get("canary")
 	if (rehearse == "") == (canary == "") {
 		return nil, resource.Errorf(
 			resource.BadRequest, "either rehearse, such as 60s, or canary, such as 5%%, is required",

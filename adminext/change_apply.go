@@ -86,8 +86,11 @@ func (c *call) planBody(changes []change.Change, plan change.Plan) adminapi.Appl
 	body := adminapi.Applied{Index: c.db.VersionOf(plan.Index), Results: []adminapi.Effect{}, ReadOnly: c.review}
 	for i, p := range plan.Each {
 		one := outcome(changes[i], p.Created, p.Changed)
-		one.Version, one.Fields = p.Version, p.Differences
-		one.Uncompared, one.Uncompiled, one.Copied = p.Uncompared, p.Uncompiled, p.Copied
+		one.Version = p.Version
+		one.Fields = p.Differences
+		one.Uncompared = p.Uncompared
+		one.Uncompiled = p.Uncompiled
+		one.Copied = p.Copied
 		for _, key := range p.Displaces {
 			one.Displaces = append(one.Displaces, key.Name)
 		}

@@ -22,7 +22,8 @@ type projectSummary struct {
 
 // listProjects derives the projects from their members, because nothing else is stored about them.
 func listProjects(c *call) (*reply, error) {
-	members, namespaces := map[string]int{}, map[string]map[string]bool{}
+	members := map[string]int{}
+	namespaces := map[string]map[string]bool{}
 	only := c.r.URL.Query().Get("namespace")
 	if only == everywhere {
 		only = ""

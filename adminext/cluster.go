@@ -59,7 +59,8 @@ func clusterStatus(c *call) (*reply, error) {
 	asking.Go(func() { failing, events = c.eventSummaries() })
 	status, err := c.fullStatus()
 	asking.Wait()
-	status.Failing, status.Events = failing, events
+	status.Failing = failing
+	status.Events = events
 	return okReply(status, err)
 }
 

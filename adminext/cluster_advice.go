@@ -90,7 +90,9 @@ func nextSteps(s Status) []string {
 func memberSteps(s Status) []string {
 	todo := []string{}
 	add := func(format string, args ...any) { todo = append(todo, fmt.Sprintf(format, args...)) }
-	voters, reachable, waiting := 0, 0, 0
+	voters := 0
+	reachable := 0
+	waiting := 0
 	versions := map[string]bool{}
 	for _, m := range s.Members {
 		if m.Role == "voter" {

@@ -17,7 +17,8 @@ type Member = adminapi.Member
 // tolerance returns how many more voters can fail without losing quorum. Voters that are unreachable, are shutting down
 // or have failing storage count as already failed.
 func tolerance(members []Member) int {
-	voters, healthy := 0, 0
+	voters := 0
+	healthy := 0
 	for _, m := range members {
 		if m.Role != "voter" {
 			continue

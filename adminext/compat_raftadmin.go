@@ -255,9 +255,11 @@ func raftReady(c *call, _ raftRequest) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	ready, code := "ok", http.StatusOK
+	ready := "ok"
+	code := http.StatusOK
 	if err := c.app.Ready(c.r.Context()); err != nil || status.Leader == "" {
-		ready, code = "not ready", http.StatusServiceUnavailable
+		ready = "not ready"
+		code = http.StatusServiceUnavailable
 	}
 	return dataReply(code, struct {
 		Leader     string `json:"leader"`

@@ -312,7 +312,8 @@ func (c *call) methodsOf(segments []string) (methods, error) {
 	if !ok || kind.Name != segments[2] { // reject plurals and aliases, so that each resource has one path
 		return nil, pageNotFound()
 	}
-	c.kind, c.key = kind, segments[3:]
+	c.kind = kind
+	c.key = segments[3:]
 	found, err := c.methodsOfKind(kind)
 	if isSubresource := len(c.key) > len(kind.KeyFields()); managedByKeys(kind.Name) && !isSubresource {
 		found = found.forKeys()

@@ -62,14 +62,16 @@ func errorReply(err error) (rep *reply, internal bool) {
 	code := resource.CodeOf(err)
 	body := errorBody{Error: err.Error(), Status: statuses[code], Code: code, Fields: resource.FieldErrors(err)}
 	if body.Status == 0 {
-		body.Status, body.Code = http.StatusInternalServerError, resource.Internal
+		body.Status = http.StatusInternalServerError
+		body.Code = resource.Internal
 	}
 	if own, ok := errors.AsType[*statusError](err); ok {
 		body.Status = own.status
 	} else {
 		internal = body.Code == resource.Internal
 		if internal {
-			body.Error, body.Fields = "internal error; see the server log", nil
+			body.Error = "internal error; see the server log"
+			body.Fields = nil
 		}
 	}
 	rep = jsonReply(body.Status, body)

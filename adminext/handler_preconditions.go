@@ -41,7 +41,8 @@ func parseTags(h http.Header, name string) (tags, error) {
 			break
 		}
 		if rest, weak := strings.CutPrefix(text, "W/"); weak {
-			text, t.strong = rest, false
+			text = rest
+			t.strong = false
 		}
 		tag, rest, ok := cutQuoted(text)
 		if !ok {

@@ -93,7 +93,8 @@ func openAPI(c *call) (*reply, error) {
 	if err := d.DefineSteps(); err != nil {
 		return nil, err
 	}
-	operations, paths := d.nodeOperations(), map[string]object{}
+	operations := d.nodeOperations()
+	paths := map[string]object{}
 	for _, kind := range resource.All {
 		d.addKind(operations, kind)
 	}
@@ -153,7 +154,8 @@ func (op operation) describe(method, path string, e endpoint) object {
 	for name := range strings.FieldsSeq(op.parameters) {
 		in := "query"
 		if name[0] <= 'Z' {
-			in, headers["ETag"] = "header", object{"schema": object{"type": "string"}}
+			in = "header"
+			headers["ETag"] = object{"schema": object{"type": "string"}}
 		}
 		params = append(params, object{
 			"name":        name,

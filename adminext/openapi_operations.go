@@ -62,12 +62,15 @@ func (d describer) nodeOperations() map[string]operation {
 	const canary = "canary canaryBy step minRequests maxErrors max4xx maxLatency conclusive expect await rules " +
 		"strict ignore"
 	const period = "namespace since until "
-	batch, applied := requiredBody(d.Define("Batch", d.batch)), d.ok(adminapi.Applied{})
-	status, report := d.ok(Status{}), d.ok(candidate.Report{})
+	batch := requiredBody(d.Define("Batch", d.batch))
+	applied := d.ok(adminapi.Applied{})
+	status := d.ok(Status{})
+	report := d.ok(candidate.Report{})
 	probe := responses{
 		200: inJSON(d.Output(health{})), 503: inJSON(schemas.AnyOf(d.Output(health{}), d.Output(errorBody{}))),
 	}
-	anyObject, binary := inJSON(schemas.AnyObject()), object{"application/octet-stream": object{}}
+	anyObject := inJSON(schemas.AnyObject())
+	binary := object{"application/octet-stream": object{}}
 	backup := object{"required": true, "content": binary}
 	quotas := responses{200: d.envelope(schemas.Array(schemas.AnyOf(d.Output(Quota{}), d.Output(modelRow{}))))}
 	billing := d.ok([]ratelimit.PeriodUsage{})
@@ -330,9 +333,13 @@ func (d describer) addKind(all map[string]operation, kind *resource.Kind) {
 	const read, write = " If-Match If-None-Match", " If-Match If-None-Match strict ignore"
 	fields := kind.KeyFields()
 	base, name, a := "/api/v1/"+kind.Name, schemas.Name(kind.Name), " a "+kind.Name
-	full, short := base+"/{"+strings.Join(fields, "}/{")+"}", base+"/{"+fields[len(fields)-1]+"}"
-	scope, body := strings.Join(fields[:len(fields)-1], " "), requiredBody(d.Resource(kind))
-	one, list, deleted := d.envelope(d.Stored(kind)), d.list(d.Stored(kind)), responses{quirkOf(kind.Name).deleted: nil}
+	full := base + "/{" + strings.Join(fields, "}/{") + "}"
+	short := base + "/{" + fields[len(fields)-1] + "}"
+	scope := strings.Join(fields[:len(fields)-1], " ")
+	body := requiredBody(d.Resource(kind))
+	one := d.envelope(d.Stored(kind))
+	list := d.list(d.Stored(kind))
+	deleted := responses{quirkOf(kind.Name).deleted: nil}
 	key := inJSON(object{
 		"type":                 "object",
 		"additionalProperties": true,
@@ -361,7 +368,8 @@ func (d describer) addKind(all map[string]operation, kind *resource.Kind) {
 	if kind.Scope != resource.InCollection {
 		return
 	}
-	data, items := requiredBody(object{"description": "The document's data."}), schemas.Array(d.Stored(kind))
+	data := requiredBody(object{"description": "The document's data."})
+	items := schemas.Array(d.Stored(kind))
 	page := inJSON(d.Struct(documentsBody{}, object{"data": items, "documents": items}))
 	all["GET "+base+"/{namespace}/{collection}"] = operation{
 		"listDocuments", "List documents in id order", "limit offset after", nil, responses{200: list},

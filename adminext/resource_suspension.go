@@ -12,7 +12,8 @@ import (
 // omission, which the resource no longer shows.
 func (c *call) putDecoded(obj resource.Object, body []byte) (change.Result, error) {
 	var found lint.Findings
-	key, onlyCreates := obj.Key(), c.r.Header.Get("If-None-Match") == "*"
+	key := obj.Key()
+	onlyCreates := c.r.Header.Get("If-None-Match") == "*"
 	if key.Kind == "consumer" && !onlyCreates && !gjson.GetBytes(body, "suspended").IsBool() {
 		stored, _ := c.read(key) // it is new, or put fails too
 		if gjson.GetBytes(stored.Data, "suspended").Bool() {

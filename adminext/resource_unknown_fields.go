@@ -28,7 +28,8 @@ func (c *call) decodeLenient(body []byte) (resource.Object, lint.Findings, error
 	if err != nil {
 		return nil, nil, err
 	}
-	warnings, incomplete := lint.UnknownFields(c.kind, body), c.complete(obj)
+	warnings := lint.UnknownFields(c.kind, body)
+	incomplete := c.complete(obj)
 	for i := range warnings {
 		warnings[i].Resource = lint.Resource(obj.Key())
 	}

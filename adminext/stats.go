@@ -113,9 +113,11 @@ func parseStatsQuery(values url.Values, now time.Time) (q traffic.Query, err err
 		}
 	}
 	if text := values.Get("status"); text != "" {
-		low, high := text, text
+		low := text
+		high := text
 		if class, ok := strings.CutSuffix(text, "xx"); ok {
-			low, high = class+"00", class+"99"
+			low = class + "00"
+			high = class + "99"
 		}
 		q.MinStatus, _ = strconv.Atoi(low) // invalid text yields 0, which is rejected below
 		q.MaxStatus, _ = strconv.Atoi(high)

@@ -84,9 +84,11 @@ func usageReport(c *call) (*reply, error) {
 		}
 	}
 
-	encoder, media := usageJSON, "application/json"
+	encoder := usageJSON
+	media := "application/json"
 	if query.Get("format") == "csv" {
-		encoder, media = usageCSV, "text/csv; charset=utf-8"
+		encoder = usageCSV
+		media = "text/csv; charset=utf-8"
 	}
 	header := c.w.Header()
 	header.Set("Content-Type", media)
@@ -159,7 +161,8 @@ func (c *call) consumersAfter(namespace, name string) (page []resource.Consumer,
 // when it flushes w.
 func usageJSON(w io.Writer) (write func(*ratelimit.PeriodUsage), end func()) {
 	fmt.Fprint(w, `{"data":[`)
-	rows, separator := json.NewEncoder(w), ""
+	rows := json.NewEncoder(w)
+	separator := ""
 	rows.SetEscapeHTML(false)
 	return func(row *ratelimit.PeriodUsage) {
 		fmt.Fprint(w, separator)

@@ -204,7 +204,8 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	if a.node, err = node.Acquire(key); err != nil {
 		return err
 	}
-	a.key, a.acquired = key, true
+	a.key = key
+	a.acquired = true
 	if a.config, err = a.node.NewConfigFor(ctx, a); err != nil {
 		return err
 	}

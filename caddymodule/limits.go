@@ -87,7 +87,8 @@ func unmarshalLimits(d *caddyfile.Dispenser) (*Limits, error) {
 		}
 		return l.Set(name, value)
 	}, "cpu, timeout, heap, vms, body, fetch, max_cpu and max_timeout")
-	l.MaxCPU, l.MaxTimeout = highest.CPU, highest.Timeout
+	l.MaxCPU = highest.CPU
+	l.MaxTimeout = highest.Timeout
 	return l, err
 }
 

@@ -61,7 +61,8 @@ func (a *App) readResources(bundles *npm.Cache) (manifest.Files, error) {
 // provisionResources reads the resource files that this configuration applies.
 func (a *App) provisionResources() error {
 	files, err := a.readResources(a.bundles)
-	a.objects, a.projectFiles = files.Resources, files.Projects
+	a.objects = files.Resources
+	a.projectFiles = files.Projects
 	a.files = change.Files{
 		Projects: slices.Sorted(maps.Keys(files.Projects)), Incomplete: files.Incomplete,
 		Required: files.Resources.Required(),
@@ -100,7 +101,8 @@ const filesTask = "resource files"
 // store applies the resources from the resource files to the store. If the store has no leader or no space, the node
 // serves the previously stored resources and retries in the background.
 func (a *App) store(ctx context.Context) error {
-	restore, mode := a.lastRestore(), change.Edited
+	restore := a.lastRestore()
+	mode := change.Edited
 	if a.node.Running() {
 		mode = change.Reloaded
 	}
@@ -285,7 +287,8 @@ func (a *App) currentFiles() (node string, listed []change.Listed, err error) {
 // logSkipped warns, once per file, about resources that were not applied because their stored versions were changed
 // or deleted after the file was last applied.
 func (a *App) logSkipped(skipped []change.Listed) {
-	byFile, projectOf := map[string][]string{}, map[string]string{}
+	byFile := map[string][]string{}
+	projectOf := map[string]string{}
 	for _, l := range skipped {
 		projectOf[l.File] = l.Object.Metadata().Project
 		byFile[l.File] = append(byFile[l.File], l.Object.Key().String())

@@ -157,7 +157,8 @@ func (h *Script) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		return d.WrapErr(err)
 	}
 	if !h.Watch {
-		h.Modules, h.Files = modules, nil
+		h.Modules = modules
+		h.Files = nil
 	}
 	return nil
 }

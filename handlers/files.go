@@ -66,7 +66,8 @@ func readScript(files []string) ([]ScriptModule, error) {
 			return nil, fmt.Errorf("%s: %w", file, err)
 		}
 		if ok {
-			modules[i].Type, modules[i].Source = resource.JavaScript, string(code)
+			modules[i].Type = resource.JavaScript
+			modules[i].Source = string(code)
 		}
 	}
 	return modules, nil

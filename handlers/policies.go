@@ -49,7 +49,10 @@ func NewPolicies(ctx caddy.Context, guard Guard, secrets Secrets, consumers Cons
 	}
 	p.chains = chain.NewSet(ctx, func() *policy.Env {
 		env := p.env
-		env.Broadcast, env.Directives, env.Limiter, env.Values = p.Announce, p.Directives, p.Limiter, p.Values
+		env.Broadcast = p.Announce
+		env.Directives = p.Directives
+		env.Limiter = p.Limiter
+		env.Values = p.Values
 		env.Isolated = p.Isolated
 		return &env
 	})

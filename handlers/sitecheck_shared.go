@@ -30,7 +30,8 @@ func (c *siteCheck) unequalSites() []siteFinding {
 
 	var found []siteFinding
 	for _, namespace := range slices.Sorted(maps.Keys(byNamespace)) {
-		n, all := c.table.Namespaces[namespace], byNamespace[namespace]
+		n := c.table.Namespaces[namespace]
+		all := byNamespace[namespace]
 		if n == nil || all.protected == nil || all.open == nil {
 			continue
 		}

@@ -33,10 +33,12 @@ func unserved(ctx caddy.Context, r *http.Request) bool {
 func gatewaysFor(routes caddyhttp.RouteList, r *http.Request) (count int, reached bool) {
 	for _, route := range routes {
 		for _, handler := range route.Handlers {
-			n, inner := 0, false
+			n := 0
+			inner := false
 			switch h := handler.(type) {
 			case *Gateway:
-				n, inner = 1, true
+				n = 1
+				inner = true
 			case *caddyhttp.Subroute:
 				n, inner = gatewaysFor(h.Routes, r)
 			}

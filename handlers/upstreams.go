@@ -56,7 +56,8 @@ func (u *Upstreams) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		return d.Err("dynamic dgate takes the name of a service: dynamic dgate [<namespace>/]<service>")
 	}
 	if namespace, name, ok := strings.Cut(u.Service, "/"); ok {
-		u.Namespace, u.Service = namespace, name
+		u.Namespace = namespace
+		u.Service = name
 	}
 	if d.NextBlock(d.Nesting()) {
 		return d.Errf("dynamic dgate takes no options, got %q", d.Val())

@@ -127,7 +127,8 @@ func (a *autopilot) look(ctx context.Context, servers []raft.Server, records map
 	}
 	// Read this leader's indexes before querying the servers. Otherwise, entries appended during the queries would make
 	// the servers appear to lag.
-	last, applied := a.raftNow().LastIndex(), a.db.Applied()
+	last := a.raftNow().LastIndex()
+	applied := a.db.Applied()
 	infos, errs := a.askMembers(ctx, asked)
 	problems := map[string]error{}
 	for i, server := range asked {
@@ -180,7 +181,8 @@ func (a *autopilot) promote(ctx context.Context, candidates []candidate) error {
 			return err
 		}
 	}
-	level, servers := a.usedLevel(), a.servers()
+	level := a.usedLevel()
+	servers := a.servers()
 	open, replaced := vacancy(candidates, a.voterTarget(), a.timing.replace)
 	for i, c := range candidates {
 		spare := !c.voter && !c.edge

@@ -77,7 +77,8 @@ func recordOf(g nodeInfo, before memberRecord) memberRecord {
 		Before:  before.Before,
 	}
 	if g.Edge {
-		next.Role, next.Ephemeral = Edge, g.Ephemeral
+		next.Role = Edge
+		next.Ephemeral = g.Ephemeral
 	}
 	if before.Nonce != g.Nonce && before.Nonce != "" {
 		next.Before = append(slices.Clone(before.Before), before.Nonce)

@@ -72,7 +72,8 @@ func (d *data) openLog() (err error) {
 	if d.files, err = disk.OpenLog(d.cfg.dir()); err != nil {
 		return err
 	}
-	d.logs, d.stable = d.files, d.files
+	d.logs = d.files
+	d.stable = d.files
 	d.retrying = d.newRetryingStore(d.stop)
 	d.snaps, err = disk.OpenSnapshots(d.cfg.dir(), newLogger(d.cfg.Logger))
 	return err
@@ -126,7 +127,8 @@ func removeMemory(dir string) error {
 
 // newRetryingStore wraps the log and stable stores for one run of raft, which ends when stop is closed.
 func (d *data) newRetryingStore(stop <-chan struct{}) *disk.RetryingStore {
-	logs, stable := d.logs, d.stable
+	logs := d.logs
+	stable := d.stable
 	if d.cfg.faults != nil {
 		logs, stable = d.cfg.faults(logs, stable)
 	}

@@ -64,7 +64,8 @@ func (d *data) appendAlone(address string) error {
 	}
 	term := before.Term
 	if len(snaps) > 0 {
-		last, term = max(last, snaps[0].Index), max(term, snaps[0].Term)
+		last = max(last, snaps[0].Index)
+		term = max(term, snaps[0].Term)
 	}
 	now, err := d.retrying.GetUint64(currentTerm)
 	if err != nil && !disk.IsAnswer(err) {

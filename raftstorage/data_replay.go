@@ -57,7 +57,8 @@ func (d *data) replay() error {
 	}
 	recorded, known := d.commit.Get()
 	if recorded > last { // the log or a snapshot has lost entries
-		recorded, known = 0, false
+		recorded = 0
+		known = false
 		if err := d.commit.Reset(); err != nil {
 			return err
 		}

@@ -191,7 +191,9 @@ func (d *data) replaceFiles(header state.SnapshotHeader) (dir string, err error)
 func (ms *membership) rejoinThrough(peers []string) {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
-	ms.extra, ms.removed, ms.told = peers, false, ""
+	ms.extra = peers
+	ms.removed = false
+	ms.told = ""
 }
 
 // serveSnapshot streams the leader's state, including all committed entries.

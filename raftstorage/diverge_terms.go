@@ -29,7 +29,8 @@ func (l logView) firstAfter(index, term uint64) entryID {
 	if index >= l.last || l.at(l.last).Term < term {
 		return entryID{}
 	}
-	low, high := index+1, l.last
+	low := index + 1
+	high := l.last
 	for low < high {
 		if middle := low + (high-low)/2; l.at(middle).Term < term {
 			low = middle + 1

@@ -52,7 +52,8 @@ func (l *leadership) set(now leader) {
 	if now == l.now {
 		return
 	}
-	l.now, l.due = now, due{}
+	l.now = now
+	l.due = due{}
 	if l.changed != nil {
 		close(l.changed)
 		l.changed = nil

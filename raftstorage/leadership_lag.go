@@ -66,7 +66,8 @@ func (l *leadership) noteCommitted(changed <-chan struct{}, index uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.changed == changed {
-		l.due.known, l.due.index = true, max(l.due.index, index)
+		l.due.known = true
+		l.due.index = max(l.due.index, index)
 	}
 }
 
@@ -76,6 +77,7 @@ func (l *leadership) noteApplied(g nodeInfo) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if string(l.now.id) == g.ID {
-		l.due.index, l.due.reported = max(l.due.index, l.due.reported), g.Applied
+		l.due.index = max(l.due.index, l.due.reported)
+		l.due.reported = g.Applied
 	}
 }

@@ -174,7 +174,8 @@ func (s *silence) pass(message string) (repeated int, ok bool) {
 		return 0, false
 	}
 	if s.since == nil || len(s.since) >= silences {
-		s.since, s.count = map[string]time.Time{}, map[string]int{}
+		s.since = map[string]time.Time{}
+		s.count = map[string]int{}
 	}
 	repeated = s.count[message]
 	s.since[message], s.count[message] = now, 0

@@ -25,7 +25,8 @@ func (m *raftNode) logLeaderChanges(ctx context.Context) {
 			late = time.After(m.s.cfg.timing.leaderWait)
 		case now.known() && (told || now.id != last.id):
 			m.tellLeader(now)
-			last, told = now, false
+			last = now
+			told = false
 		}
 		select {
 		case <-changed:

@@ -218,7 +218,8 @@ func memberKey(id string) resource.Key { return resource.Key{Kind: state.Member,
 
 // records returns the member records and their versions, by server ID.
 func (ms *membership) records() (map[string]memberRecord, map[string]uint64, error) {
-	found, versions := map[string]memberRecord{}, map[string]uint64{}
+	found := map[string]memberRecord{}
+	versions := map[string]uint64{}
 	err := ms.db.View(func(r *state.Reader) error {
 		for rec, err := range r.List(state.Member, "") {
 			if err != nil {

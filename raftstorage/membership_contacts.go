@@ -137,7 +137,10 @@ func (t *contacts) forgetFollowers() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, c := range t.byID {
-		c.follows, c.silent, c.missed, c.problem = time.Time{}, time.Time{}, false, ""
+		c.follows = time.Time{}
+		c.silent = time.Time{}
+		c.missed = false
+		c.problem = ""
 	}
 }
 

@@ -35,7 +35,8 @@ type joinEntry struct {
 func parseJoin(entry string) (joinEntry, error) {
 	scheme, rest, found := strings.Cut(entry, "://")
 	if !found {
-		scheme, rest = "", entry
+		scheme = ""
+		rest = entry
 	}
 	wrong := func(problem string) (joinEntry, error) {
 		return joinEntry{}, fmt.Errorf(
@@ -63,7 +64,9 @@ func parseJoin(entry string) (joinEntry, error) {
 func splitAddress(address string) (host, port string, err error) {
 	host, port, err = net.SplitHostPort(address)
 	if missing, ok := errors.AsType[*net.AddrError](err); ok && missing.Err == "missing port in address" {
-		host, port, err = strings.Trim(address, "[]"), DefaultPort, nil
+		host = strings.Trim(address, "[]")
+		port = DefaultPort
+		err = nil
 	}
 	if err != nil {
 		return "", "", err

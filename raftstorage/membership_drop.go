@@ -10,7 +10,8 @@ import (
 // has no peers and no user data, it discards its own cluster and joins g's. If g has no peers or user data either, only
 // the server with the higher cluster ID does so.
 func (ms *membership) handleOtherCluster(g nodeInfo) {
-	c, servers := ms.clusterConfig(), ms.servers()
+	c := ms.clusterConfig()
+	servers := ms.servers()
 	seeksPeers := c != nil && len(c.Join) > 0 && len(servers) == 1
 	bothHaveClusters := g.Member && g.Cluster != "" && ms.db.ClusterID() != ""
 	if !seeksPeers || !bothHaveClusters {

@@ -167,7 +167,8 @@ func (ms *membership) heard(ctx context.Context, a echo) {
 		ms.confirmed = false
 	}
 	ms.decidedAt = now
-	wasRemoved, wasMember := ms.removed, ms.confirmed
+	wasRemoved := ms.removed
+	wasMember := ms.confirmed
 	ms.removed = a.Gone
 	ms.confirmed = ms.confirmed || !a.Gone
 	first := a.ReplacedBy != "" && !ms.reportedOnce
@@ -256,16 +257,19 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 	}
 	answer.JobTime = ms.jobTime()
 	if _, member := findServer(ms.servers(), g.ID); !member {
-		answer.Decided, answer.Gone = true, true
+		answer.Decided = true
+		answer.Gone = true
 		return answer, nil
 	}
 	// This comes before the checks that order a repair, because the repair of a copy would remove the original.
 	if why := ms.runsTwice(ctx, g, records[g.ID]); why != "" {
-		answer.Decided, answer.ReplacedBy = true, why
+		answer.Decided = true
+		answer.ReplacedBy = why
 		return answer, nil
 	}
 	if why := ms.running().confirmConflict(ctx, g); why != "" {
-		answer.Decided, answer.Diverged = true, why
+		answer.Decided = true
+		answer.Diverged = why
 		return answer, nil
 	}
 	replaced, err := ms.autopilot.upsert(ctx, g)
@@ -273,7 +277,8 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 		ms.log().Warn("failed to record a member", zap.String("member", g.ID), zap.Error(err))
 		return answer, nil
 	}
-	answer.Decided, answer.ReplacedBy = true, replaced
+	answer.Decided = true
+	answer.ReplacedBy = replaced
 	switch {
 	case replaced == "":
 		answer.Compared, answer.Diverged = compareStates(ms.db, g.Applied, g.Hash)

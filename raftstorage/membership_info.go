@@ -75,7 +75,10 @@ func (ms *membership) nodeInfo() nodeInfo {
 	}
 	g.Applied, g.Hash = ms.db.AppliedHash()
 	if c != nil {
-		g.Name, g.Expect, g.Edge, g.Version = c.NodeName, c.Expect, c.Edge, c.Version
+		g.Name = c.NodeName
+		g.Expect = c.Expect
+		g.Edge = c.Edge
+		g.Version = c.Version
 		g.Ephemeral = c.Edge && c.LeaveOnExit
 	}
 	if err := ms.storageFailure(); err != nil {
@@ -85,18 +88,22 @@ func (ms *membership) nodeInfo() nodeInfo {
 		g.Storage = err.Error()
 	}
 	servers := ms.servers()
-	g.Member, g.Servers = len(servers) > 0, len(servers)
+	g.Member = len(servers) > 0
+	g.Servers = len(servers)
 	if m := ms.running(); m != nil && m.raft != nil {
 		r := m.raft
 		address, leader := m.following()
-		g.Last, g.Leader, g.LeaderAddress = r.LastIndex(), string(leader), string(address)
+		g.Last = r.LastIndex()
+		g.Leader = string(leader)
+		g.LeaderAddress = string(address)
 		g.AppliedEntry, g.LastEntry = m.appliedEntry(), m.entryAt(g.Last)
 		g.TermStarts = m.logView().termStarts(g.AppliedEntry)
 		if server, ok := findServer(servers, g.Leader); ok {
 			g.LeaderAddress = ms.whereIs(server)
 		}
 		if leader == ms.id() {
-			g.LeaderAddress, g.Contact = g.Address, 0
+			g.LeaderAddress = g.Address
+			g.Contact = 0
 		} else if at := r.LastContact(); !at.IsZero() {
 			g.Contact = time.Since(at).Milliseconds()
 		}
@@ -106,7 +113,8 @@ func (ms *membership) nodeInfo() nodeInfo {
 	}
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
-	g.Replaced, g.Removed = ms.replaced, ms.removed
+	g.Replaced = ms.replaced
+	g.Removed = ms.removed
 	return g
 }
 
@@ -128,7 +136,8 @@ func (ms *membership) ask(ctx context.Context, address string) (nodeInfo, error)
 
 // askAll calls ask for all addresses concurrently.
 func (ms *membership) askAll(ctx context.Context, addresses []string) ([]nodeInfo, []error) {
-	infos, errs := make([]nodeInfo, len(addresses)), make([]error, len(addresses))
+	infos := make([]nodeInfo, len(addresses))
+	errs := make([]error, len(addresses))
 	var wg sync.WaitGroup
 	for i, address := range addresses {
 		wg.Go(func() { infos[i], errs[i] = ms.ask(ctx, address) })

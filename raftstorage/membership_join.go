@@ -50,7 +50,8 @@ func (ms *membership) maintainMembership(ctx context.Context) {
 		default:
 			ms.arrived()
 			ms.pulse(ctx)
-			pause, next = ms.timing.joinFirst, ms.timing.pulse
+			pause = ms.timing.joinFirst
+			next = ms.timing.pulse
 			next += rand.N(next/10 + 1) //nolint:gosec // jitter
 		}
 		timer.Reset(next)

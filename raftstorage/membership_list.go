@@ -24,7 +24,8 @@ func roleIn(server raft.Server, record memberRecord) MemberRole {
 
 // askMembers queries servers concurrently. This server's own entry is filled in locally.
 func (ms *membership) askMembers(ctx context.Context, servers []raft.Server) ([]nodeInfo, []error) {
-	infos, errs := make([]nodeInfo, len(servers)), make([]error, len(servers))
+	infos := make([]nodeInfo, len(servers))
+	errs := make([]error, len(servers))
 	var wg sync.WaitGroup
 	for i, server := range servers {
 		if server.ID == ms.id() {
@@ -71,7 +72,10 @@ func describe(server raft.Server, record memberRecord, g nodeInfo, err error, le
 		return m
 	}
 	m.Reachable, m.Applied, m.Hash, m.Storage = true, g.Applied, g.Hash, cmp.Or(g.Storage, "ok")
-	m.Name, m.Version, m.Level, m.Exiting = g.Name, g.Version, g.Level, g.Exiting
+	m.Name = g.Name
+	m.Version = g.Version
+	m.Level = g.Level
+	m.Exiting = g.Exiting
 	m.Lag = leader.Applied - min(leader.Applied, g.Applied)
 	if g.Contact > 0 {
 		m.LastContact = time.Duration(g.Contact) * time.Millisecond

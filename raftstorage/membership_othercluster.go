@@ -38,7 +38,8 @@ func (ms *membership) checkCluster(g nodeInfo) error {
 // cluster.
 func (ms *membership) noteCluster(g nodeInfo) {
 	err := ms.checkCluster(g)
-	before, now := "", ""
+	before := ""
+	now := ""
 	if err != nil {
 		now = g.Cluster
 	}
@@ -62,7 +63,8 @@ func (ms *membership) joinsThrough(ctx context.Context, address string) bool {
 // followRecovery moves an edge to the cluster of g, which was recovered or restored from its own, unless its own can
 // still have a leader. Other servers wait for an operator, who may want to recover from their logs instead.
 func (ms *membership) followRecovery(ctx context.Context, g nodeInfo) {
-	c, servers := ms.clusterConfig(), ms.servers()
+	c := ms.clusterConfig()
+	servers := ms.servers()
 	self, member := findServer(servers, string(ms.id()))
 	edge := c != nil && c.Edge && self.Suffrage != raft.Voter
 	removed := !member || ms.isRemoved()

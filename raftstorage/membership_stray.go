@@ -47,7 +47,8 @@ func (ms *membership) serveStray(_ context.Context, _ peer.Identity, in nodeInfo
 // strayReason explains how this node can return to the cluster that has notified it, or returns "".
 func (ms *membership) strayReason() string {
 	ms.mu.Lock()
-	from, at := ms.strayFrom, ms.strayAt
+	from := ms.strayFrom
+	at := ms.strayAt
 	ms.mu.Unlock()
 	if time.Since(at) > strayValidity || len(ms.servers()) != 1 {
 		return ""

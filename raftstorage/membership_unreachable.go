@@ -55,9 +55,11 @@ func (ms *membership) notePulse(address string, term uint64, err error) {
 			ms.contacts.edit(string(server.ID), func(c *contact) {
 				c.refusal = peer.Refusal(err)
 				if err == nil {
-					c.echoed, c.failure = time.Now(), ""
+					c.echoed = time.Now()
+					c.failure = ""
 				} else if time.Since(c.echoed) > missedPulses*ms.timing.pulse {
-					c.failure, c.failedTerm = fmt.Sprintf("at %s (%v)", address, withoutAddress(err)), term
+					c.failure = fmt.Sprintf("at %s (%v)", address, withoutAddress(err))
+					c.failedTerm = term
 				}
 			})
 		}
@@ -110,7 +112,8 @@ func (ms *membership) isolationReason() string {
 	if ms.running() == nil {
 		return ""
 	}
-	servers, c := ms.servers(), ms.clusterConfig()
+	servers := ms.servers()
+	c := ms.clusterConfig()
 	if still := ms.stoppedReason(); still != "" {
 		return still
 	}

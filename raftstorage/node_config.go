@@ -206,7 +206,8 @@ func (c *Cluster) checkAdvertise() error {
 	}
 	host, _, err := splitAddress(c.Advertise)
 	if net.ParseIP(c.Advertise) != nil { // an IPv6 address needs brackets only before a port
-		host, err = c.Advertise, nil
+		host = c.Advertise
+		err = nil
 	}
 	if err != nil {
 		return fmt.Errorf(

@@ -27,7 +27,9 @@ func (n *Node) Configure(c *Cluster) error {
 		n.mu.Unlock()
 		return closedError()
 	}
-	before, opening, s := n.cluster, n.attempt, n.store
+	before := n.cluster
+	opening := n.attempt
+	s := n.store
 	n.cluster = c
 	n.mu.Unlock()
 	if opening != nil {
@@ -118,7 +120,8 @@ func (s *store) change(c *Cluster) error {
 		s.cluster.Store(c) // this process has lost its server ID, so raft must stay stopped
 		return nil
 	}
-	old, was := s.cluster.Load(), s.place
+	old := s.cluster.Load()
+	was := s.place
 	if samePlace(old, c) && s.runs() {
 		if c != nil {
 			if err := trust(was.cred, c); err != nil {

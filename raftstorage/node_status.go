@@ -114,7 +114,9 @@ func (n *Node) Status() Status {
 
 // inCluster fills in the membership fields of st.
 func (m *raftNode) inCluster(st *Status) {
-	voters, self, votes := 0, false, false
+	voters := 0
+	self := false
+	votes := false
 	servers := m.servers()
 	for _, server := range servers {
 		if server.Suffrage == raft.Voter {
@@ -123,7 +125,8 @@ func (m *raftNode) inCluster(st *Status) {
 		}
 		self = self || server.ID == m.s.id()
 	}
-	st.Members, st.FaultTolerance = len(servers), max(voters-1, 0)/2
+	st.Members = len(servers)
+	st.FaultTolerance = max(voters-1, 0) / 2
 	st.Superseded, st.Diverged = m.s.membership.isReplaced(), m.s.divergence()
 	// A repair removes this server, and then replays raft configurations from before it rejoined.
 	if repairing := st.Diverged != "" || st.LastIndex <= m.s.repairs.index.Load(); !repairing {
@@ -133,7 +136,9 @@ func (m *raftNode) inCluster(st *Status) {
 		st.Rebuilt = *done
 	}
 	if c := m.s.cluster.Load(); c != nil {
-		st.Name, st.Address, st.Edge = c.NodeName, string(m.address), c.Edge && !votes
+		st.Name = c.NodeName
+		st.Address = string(m.address)
+		st.Edge = c.Edge && !votes
 		st.WithoutJoin = len(servers) > 1 && c.bootstrapsAlone()
 	}
 }

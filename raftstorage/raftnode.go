@@ -146,11 +146,16 @@ func (m *raftNode) settings(c *Cluster, servers raft.Configuration) *raft.Config
 	conf := raft.DefaultConfig()
 	conf.LocalID = m.s.id()
 	usual := m.s.cfg.timing.election
-	conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = usual, usual, usual/2
+	conf.HeartbeatTimeout = usual
+	conf.ElectionTimeout = usual
+	conf.LeaderLeaseTimeout = usual / 2
 	if m.s.soleVoter(servers) {
-		conf.HeartbeatTimeout, conf.ElectionTimeout = usual/2, usual/2
+		conf.HeartbeatTimeout = usual / 2
+		conf.ElectionTimeout = usual / 2
 		if c == nil {
-			conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = soloTimeout, soloTimeout, soloLease
+			conf.HeartbeatTimeout = soloTimeout
+			conf.ElectionTimeout = soloTimeout
+			conf.LeaderLeaseTimeout = soloLease
 		}
 	}
 	conf.CommitTimeout = commitTimeout

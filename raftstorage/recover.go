@@ -81,7 +81,9 @@ func (s *store) recover(ctx context.Context, seen uint64) error {
 func (s *store) checkNoLeader(ctx context.Context, servers []raft.Server) error {
 	voters := votersOf(servers)
 	infos, errs := s.membership.askMembers(ctx, servers)
-	alive, rejecting, mismatch := 0, 0, ""
+	alive := 0
+	rejecting := 0
+	mismatch := ""
 	for i, g := range infos {
 		active := errs[i] == nil && g.Replaced == "" && !g.Removed
 		switch why := peer.Refusal(errs[i]); {

@@ -49,7 +49,8 @@ func advertise(c *Cluster, listening net.Addr) (string, error) {
 	if given {
 		host = strings.Trim(c.Advertise, "[]")
 		if h, p, err := net.SplitHostPort(c.Advertise); err == nil {
-			host, port = h, p
+			host = h
+			port = p
 		}
 	}
 	configured, _, _ := net.SplitHostPort(c.Listen) // Cluster.check has validated the address

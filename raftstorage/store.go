@@ -123,7 +123,8 @@ func (s *store) close() error {
 	s.configuring.Lock() // never unlocked, so that raft cannot be restarted
 	if m := s.raftNode.Load(); m != nil {
 		if err := m.end(); err != nil {
-			errs, stopped = append(errs, err), false
+			errs = append(errs, err)
+			stopped = false
 		}
 	}
 	s.wg.Wait()

@@ -55,7 +55,8 @@ func (u *upkeep) snapshotTaken(index uint64) {
 
 // trailing returns how many log entries to keep after a snapshot, so that they total about 64 MiB.
 func (u *upkeep) trailing() uint64 {
-	entries, bytes := u.entries.Load(), u.bytes.Load()
+	entries := u.entries.Load()
+	bytes := u.bytes.Load()
 	if entries == 0 || bytes == 0 {
 		return maxTrailing
 	}
@@ -96,7 +97,8 @@ func (m *raftNode) tune() {
 	conf := m.raft.ReloadableConfig()
 	conf.TrailingLogs = m.s.upkeep.trailing()
 	if m.led.Load() {
-		conf.HeartbeatTimeout, conf.ElectionTimeout = m.s.cfg.timing.election, m.s.cfg.timing.election
+		conf.HeartbeatTimeout = m.s.cfg.timing.election
+		conf.ElectionTimeout = m.s.cfg.timing.election
 	}
 	if conf == m.raft.ReloadableConfig() {
 		return

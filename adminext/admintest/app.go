@@ -124,7 +124,8 @@ func (a *App) Status(context.Context) (adminext.Status, error) {
 		Table: adminext.TableStatus{Index: index}, Storage: "ok",
 	}
 	if a.Leaderless {
-		status.Role, status.Leader = "follower", ""
+		status.Role = "follower"
+		status.Leader = ""
 	}
 	return status, nil
 }
@@ -154,7 +155,8 @@ func (a *App) DomainStatus(_ context.Context, domain resource.Key) (adminext.Dom
 func (a *App) Usage(_ *resource.Consumer, reset bool) ([]adminext.Quota, error) {
 	quota := adminext.Quota{Of: []string{"route orders"}, Window: "month", Limit: 10, Used: 3, Remaining: 7}
 	if reset {
-		quota.Used, quota.Remaining = 0, 10
+		quota.Used = 0
+		quota.Remaining = 10
 	}
 	return []adminext.Quota{quota}, nil
 }

@@ -57,7 +57,8 @@ func Addresses(ctx caddy.Context) ([]netip.AddrPort, error) {
 	}
 	if admin.Remote != nil {
 		addrs, remoteErr := listensAt(ctx, admin.Remote.Listen, caddy.DefaultRemoteAdminListen)
-		all, err = append(all, addrs...), errors.Join(err, remoteErr)
+		all = append(all, addrs...)
+		err = errors.Join(err, remoteErr)
 	}
 	if err != nil {
 		return nil, fmt.Errorf(

@@ -139,7 +139,8 @@ func (k *Keeper) failed(storage certmagic.Storage, name, issuers string, err err
 	ctx, cancel := context.WithTimeout(context.Background(), failureTimeout)
 	defer cancel()
 	k.settle(ctx, storage, name) // record the old certificate now, so that it is not mistaken for a new one later
-	now, version := time.Now(), k.version(domain)
+	now := time.Now()
+	version := k.version(domain)
 	if resource.Passes(err) {
 		k.log.Refused(name, now, err.Error(), now.Add(storePause), version)
 		return

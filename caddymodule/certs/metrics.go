@@ -65,7 +65,8 @@ func (k *Keeper) Collect(out chan<- prometheus.Metric) {
 		out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...)
 	}
 	k.settleAll()
-	issued, failing := map[resource.Key]*held{}, map[resource.Key]int{}
+	issued := map[resource.Key]*held{}
+	failing := map[resource.Key]int{}
 	for name, record := range k.log.All() {
 		domain, err := k.Allow(name)
 		if err != nil {

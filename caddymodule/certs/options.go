@@ -77,7 +77,8 @@ func (c *Certificates) limits() domaintls.Limits {
 		limits.PerNamespace = *c.PerNamespace
 	}
 	if c.PerRegisteredDomain != nil {
-		limits.PerRegisteredDomain, limits.Issuers = *c.PerRegisteredDomain, ""
+		limits.PerRegisteredDomain = *c.PerRegisteredDomain
+		limits.Issuers = ""
 	}
 	return limits
 }
@@ -100,7 +101,8 @@ func Unmarshal(d *caddyfile.Dispenser) (*Certificates, error) {
 		}
 		count, err := strconv.Atoi(text)
 		if text == "off" {
-			count, err = 0, nil
+			count = 0
+			err = nil
 		}
 		if err != nil || count < 0 {
 			return nil, d.Errf("certificates: %s must be a number of certificates, or off, not %q", option, text)

@@ -74,7 +74,8 @@ func (c *Config) intercept(app App) {
 
 // certificateByPort returns the certificate for a handshake on a server with by_port.
 func (c *Config) certificateByPort(app App, hello *tls.ClientHelloInfo, next getCertificate) (*tls.Certificate, error) {
-	name, port := nameOf(hello), acceptingPort(hello.Conn)
+	name := nameOf(hello)
+	port := acceptingPort(hello.Conn)
 	if err := waitFor(hello.Context(), app, name); err != nil {
 		return nil, err
 	}

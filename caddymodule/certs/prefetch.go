@@ -127,7 +127,8 @@ func (k *Keeper) obtainAll(
 	}
 	defer context.AfterFunc(lock.Context(), cancel)()
 	defer k.unlock(ctx, lock)
-	slots, served := make(chan struct{}, prefetchers), make([]bool, len(due))
+	slots := make(chan struct{}, prefetchers)
+	served := make([]bool, len(due))
 	var wg sync.WaitGroup
 	for i, name := range due {
 		select {

@@ -120,11 +120,13 @@ func (c *Config) nameStatus(
 	k := c.keeper
 	s := adminext.NameStatus{Name: name, Source: "none"}
 	show := func(leaf *x509.Certificate) {
-		before, after := leaf.NotBefore.UTC(), leaf.NotAfter.UTC()
+		before := leaf.NotBefore.UTC()
+		after := leaf.NotAfter.UTC()
 		s.Issuer, s.Serial, s.NotBefore, s.NotAfter = leaf.Issuer.String(), leaf.SerialNumber.Text(16), &before, &after
 	}
 	if own, of := k.CertificateOn(d.Port, name); own != nil {
-		s.Source, s.Domain = "own", of.Namespace+"/"+of.Name
+		s.Source = "own"
+		s.Domain = of.Namespace + "/" + of.Name
 		show(own.Leaf)
 		return s
 	}
@@ -163,7 +165,8 @@ func (c *Config) nameStatus(
 		s.Source = "issued"
 		show(leaf)
 	}
-	s.Error, s.ErrorType = record.Problem, record.Type
+	s.Error = record.Problem
+	s.ErrorType = record.Type
 	s.ErrorTime, s.Obtaining, s.NextTry = moment(record.Failed), moment(record.Obtaining), moment(record.Next)
 	s.Lock = c.holder("issue_cert_" + name)
 	return s
@@ -193,7 +196,8 @@ func loadCertificate(
 		}
 		if cert, err := x509.ParseCertificate(block.Bytes); err == nil &&
 			(leaf == nil || cert.NotAfter.After(leaf.NotAfter)) {
-			leaf, issuer = cert, by
+			leaf = cert
+			issuer = by
 		}
 	}
 	return leaf, issuer

@@ -110,7 +110,8 @@ func Resolve(c *Cluster, version string) (*raftstorage.Cluster, error) {
 	}
 	cluster.Name, cluster.NodeName = read("name", c.Name), read("node_name", c.NodeName)
 	cluster.Listen, cluster.Advertise = read("listen", c.Listen), read("advertise", c.Advertise)
-	secret, token := read("secret", c.Secret), read("token", c.Token)
+	secret := read("secret", c.Secret)
+	token := read("token", c.Token)
 	var previous []string
 	for _, text := range c.SecretPrevious {
 		previous = append(previous, read("secret_previous", text))
@@ -165,7 +166,8 @@ func useToken(cluster *raftstorage.Cluster, given string, secret *string) error 
 	if *secret != "" || cluster.Name != "" {
 		return errors.New("cluster: token already contains a name and a secret; set either token, or name and secret")
 	}
-	cluster.Name, *secret = token.Cluster, token.Secret
+	cluster.Name = token.Cluster
+	*secret = token.Secret
 	cluster.Join = append(cluster.Join, token.Addresses...)
 	return nil
 }

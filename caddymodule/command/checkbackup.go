@@ -124,7 +124,8 @@ func tryStored(ctx context.Context, objs []resource.Object, env []string) (all [
 	}
 	defer func() { err = errors.Join(err, g.Close()) }()
 	for n, batch := range batches {
-		changes, ops := make([]change.Change, len(batch)), make([]state.Op, len(batch))
+		changes := make([]change.Change, len(batch))
+		ops := make([]state.Op, len(batch))
 		listed := make(manifest.Resources, len(batch))
 		for i, obj := range batch {
 			if ops[i], err = state.Put(obj, state.Condition{}); err != nil {

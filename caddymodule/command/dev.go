@@ -65,7 +65,8 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 			if d.site, err = address(listen, cmd.Flags().Changed("listen")); err != nil {
 				return err
 			}
-			admin, given := devAdmin, cmd.Flags().Changed("admin")
+			admin := devAdmin
+			given := cmd.Flags().Changed("admin")
 			if given {
 				admin, _ = cmd.Flags().GetString("admin") // a global flag, so this cannot fail
 				admin = strings.TrimPrefix(admin, "http://")

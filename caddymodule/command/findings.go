@@ -37,7 +37,8 @@ type finding struct {
 
 // findingsOf returns the warnings and then the individual errors in err, each group sorted by position.
 func findingsOf(resources manifest.Resources, warnings lint.Findings, err error) []finding {
-	all, places := []finding{}, resources.Places()
+	all := []finding{}
+	places := resources.Places()
 	for _, w := range warnings {
 		f := finding{Level: "warning", Message: w.Message, Rule: w.Rule, Resource: w.Resource, Field: w.Field}
 		f.File, f.Line, f.Column = places.Of(w)

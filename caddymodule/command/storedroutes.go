@@ -107,8 +107,10 @@ func (r storedRoute) hasOption(policy, name string) bool {
 // storedRoutes returns the routes in objs, each with its service and inherited steps. Namespaces and services must
 // precede their routes in objs.
 func storedRoutes(objs []resource.Object) (routes []storedRoute) {
-	steps, services := map[resource.Key][]storedStep{}, map[resource.Key]*resource.Service{}
-	strictPaths, modules := map[string]bool{}, map[resource.Key]storedModule{}
+	steps := map[resource.Key][]storedStep{}
+	services := map[resource.Key]*resource.Service{}
+	strictPaths := map[string]bool{}
+	modules := map[resource.Key]storedModule{}
 	for _, obj := range objs {
 		if m, ok := obj.(*resource.Module); ok {
 			modules[m.Key()] = storedModule{m.Payload, map[*regexp.Regexp]bool{}}
@@ -133,7 +135,8 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 		case *resource.Service:
 			services[o.Key()] = o
 		case *resource.Route:
-			namespace, service := resource.MustKind("namespace").KeyOf(o.Namespace), resource.MustKind("service").KeyOf(
+			namespace := resource.MustKind("namespace").KeyOf(o.Namespace)
+			service := resource.MustKind("service").KeyOf(
 				o.Namespace, o.Service,
 			)
 			var lastCode code
@@ -197,7 +200,8 @@ func markUnchecked(routes []storedRoute) {
 	useOf := func(r storedRoute, s storedStep) use {
 		return use{r.Namespace, strings.Join([]string{s.Policy, s.Module, s.When, string(s.Options)}, "\x00")}
 	}
-	wide, having := map[string]int{}, map[use]int{}
+	wide := map[string]int{}
+	having := map[use]int{}
 	for _, r := range routes {
 		if !strings.ContainsAny(strings.Join(r.Paths, ""), "{*") {
 			continue
@@ -222,7 +226,8 @@ func markUnchecked(routes []storedRoute) {
 func markApplications(routes []storedRoute) {
 	namesDirectory := func(path string) bool { return len(path) > 1 && path[1] != '*' && path[1] != '{' }
 	type application struct{ namespace, service string }
-	all, own := map[string]int{}, map[application]int{}
+	all := map[string]int{}
+	own := map[application]int{}
 	for _, r := range routes {
 		if slices.ContainsFunc(r.Paths, namesDirectory) {
 			all[r.Namespace]++
@@ -236,7 +241,8 @@ func markApplications(routes []storedRoute) {
 
 // markSharedLimits sets limitSpansLogins.
 func markSharedLimits(routes []storedRoute) {
-	logins, users := map[resource.Key][]string{}, map[resource.Key][]int{}
+	logins := map[resource.Key][]string{}
+	users := map[resource.Key][]int{}
 	for i, r := range routes {
 		var login string
 		for _, s := range r.steps {

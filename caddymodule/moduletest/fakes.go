@@ -178,7 +178,8 @@ func (f *fakes) call(r *http.Request, content []byte, done func(answered)) {
 	init := fetch.RequestInit{Method: r.Method, URL: u, Header: r.Header, Host: r.Host}
 	init.Client = r.Header.Get("Cf-Connecting-Ip") // a fake sees what was sent
 	if len(content) > 0 {
-		init.Body, init.Size = bytes.NewReader(content), int64(len(content))
+		init.Body = bytes.NewReader(content)
+		init.Size = int64(len(content))
 	}
 	script.Call(vm, "call", fake, fetch.NewRequest(vm, init),
 		vm.Func("answered", 1, func(call goja.FunctionCall) goja.Value {

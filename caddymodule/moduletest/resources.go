@@ -107,7 +107,8 @@ func (r resources) load() (all manifest.Resources, err error) {
 	}
 	if len(r.files) > 0 {
 		found, err := read(manifest.Reader{}, r.files...)
-		all, errs = append(all, found...), append(errs, err)
+		all = append(all, found...)
+		errs = append(errs, err)
 	}
 	for _, data := range r.inline {
 		found, err := read(manifest.Reader{Stdin: bytes.NewReader(data), StdinFile: r.file.path}, manifest.Stdin)
@@ -130,7 +131,8 @@ func (r resources) load() (all manifest.Resources, err error) {
 func withValues(all manifest.Resources) manifest.Resources {
 	for _, r := range all {
 		if d, ok := r.Object.(*resource.Domain); ok && d.PrivateKey == resource.Redacted {
-			d.Cert, d.PrivateKey = "", ""
+			d.Cert = ""
+			d.PrivateKey = ""
 		}
 	}
 	return slices.DeleteFunc(all, func(r manifest.Resource) bool {

@@ -28,7 +28,8 @@ type canaryPilot struct {
 // steer evaluates canary t against the request counts of all nodes. It aborts the canary if its error rate is too
 // high or it is out of date. Otherwise, on the leader, it advances the canary to its next stage when that is due.
 func (p *canaryPilot) steer(ctx context.Context, t *gateway.Candidate) {
-	n, rec := p.node, t.Record
+	n := p.node
+	rec := t.Record
 	report := n.sumCounts(t)
 	decision := t.Tally.Judge.Observe(rec, report.Counts, len(report.Nodes), time.Now())
 	t.Tally.Judge.Describe(report)

@@ -95,7 +95,8 @@ func (n *Node) report(t *gateway.Candidate) *candidate.Report {
 // ended.
 func (n *Node) sumCounts(t *gateway.Candidate) *candidate.Report {
 	rec, now := t.Record, time.Now()
-	r, over := candidate.NewReport(rec, now), rec.Over(now)
+	r := candidate.NewReport(rec, now)
+	over := rec.Over(now)
 	if rec.Aborted == "" && t.Problem != nil {
 		r.State, r.Reason = candidate.Broken, t.Problem.Error()
 	}
@@ -129,7 +130,8 @@ func (n *Node) sumCounts(t *gateway.Candidate) *candidate.Report {
 func (n *Node) followCandidates(ctx context.Context) {
 	var following sync.WaitGroup
 	defer following.Wait()
-	changes, known := n.Store.DB().Subscribe(0), map[string]bool{}
+	changes := n.Store.DB().Subscribe(0)
+	known := map[string]bool{}
 	for {
 		table := n.Gateway.Table()
 		maps.DeleteFunc(known, func(id string, _ bool) bool { return table.Candidate(id) == nil })

@@ -30,7 +30,9 @@ func (n *Node) coverage(ctx context.Context, t *gateway.Candidate, inUse []int) 
 		return c
 	}
 
-	used, recent, shadows := n.Gateway.InUse(ctx), n.trafficBefore(ctx, t.Record), map[resource.Key]bool{}
+	used := n.Gateway.InUse(ctx)
+	recent := n.trafficBefore(ctx, t.Record)
+	shadows := map[resource.Key]bool{}
 	for _, d := range diversions {
 		if !used[d.From] {
 			continue

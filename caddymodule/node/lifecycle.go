@@ -88,7 +88,8 @@ func (n *Node) serve(ctx context.Context) (opened bool, err error) {
 		return false, fmt.Errorf("read the store: %w", err)
 	}
 	following, cancel := context.WithCancel(context.Background())
-	n.started, n.cancel = true, cancel
+	n.started = true
+	n.cancel = cancel
 	n.startLimits(following, keepLimits) // must run before any change is applied to the routing table
 	n.startStats(following)
 	go n.follow(following, follower)

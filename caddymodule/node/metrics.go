@@ -186,7 +186,8 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 			out <- counter(m.hookFailures, s.Failures.Load(), name.Namespace, name.Module, name.Hook)
 		}
 	}
-	total, idle := g.Scripts.Engine.VMs(), g.Scripts.Engine.Idle()
+	total := g.Scripts.Engine.VMs()
+	idle := g.Scripts.Engine.Idle()
 	out <- gauge(m.vms, float64(total))
 	out <- gauge(m.idle, float64(idle))
 	m.failures.Collect(out)

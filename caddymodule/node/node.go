@@ -129,9 +129,12 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n.Keys.Approve = n.approveRewrap
 	n.Fetch = fetch.New(fetch.Options{Forbidden: forbidden.list()})
 	n.Data = moduledata.New(n.openedComplete, n.Keys)
-	n.Fetch.Services, n.Fetch.Declared, n.Fetch.OwnsPort = n.service, n.declares, ownsPort
+	n.Fetch.Services = n.service
+	n.Fetch.Declared = n.declares
+	n.Fetch.OwnsPort = ownsPort
 	n.Fetch.TrustsProxy = trustsProxy
-	cache, recorder := storage.New(), traffic.NewRecorder()
+	cache := storage.New()
+	recorder := traffic.NewRecorder()
 	n.Gateway = n.newGateway(
 		host.Deps{Fetch: n.Fetch, Documents: n.Data, Cache: cache, Limiter: n.Limiter, Events: &recorder.Events},
 		js.Options{Failed: n.metrics.failed},

@@ -246,7 +246,9 @@ func (n *Node) Schedules() ([]adminext.Schedule, error) {
 			return nil, err
 		}
 		if last, err := time.Parse(time.RFC3339, run.slot); err == nil {
-			list[i].Last, list[i].Node, list[i].Failed = &last, run.server, run.failed
+			list[i].Last = &last
+			list[i].Node = run.server
+			list[i].Failed = run.failed
 		}
 	}
 	return list, nil

@@ -165,13 +165,15 @@ type Comparison struct {
 // not have received the faulty resource yet.
 func compare(faults adminapi.Faults, since uint64, pool string, peers map[string]PeerCheck) Comparison {
 	c := Comparison{Faults: faults, Unknown: true}
-	serving, better := 1, 0
+	serving := 1
+	better := 0
 	for _, peer := range peers {
 		if !peer.Serving || peer.Applied < since {
 			continue
 		}
 		fewer := peer.Faults < len(faults)
-		c.Unknown, c.Own = false, c.Own || fewer
+		c.Unknown = false
+		c.Own = c.Own || fewer
 		if peer.Pool == pool {
 			serving++
 			if fewer {
@@ -220,7 +222,8 @@ func (n *Node) Outdated() bool {
 }
 
 func outdated(self PeerCheck, peers map[string]PeerCheck) bool {
-	serving, newer := 1, 0
+	serving := 1
+	newer := 0
 	for _, peer := range peers {
 		if !peer.Serving || peer.Pool != self.Pool {
 			continue

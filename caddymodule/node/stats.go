@@ -170,7 +170,8 @@ func (a *alerts) NearQuota(ctx context.Context, selected func(string) bool) (all
 			}
 			a.scans[namespace] = scan
 		}
-		all.Quotas, all.More = append(all.Quotas, scan.near.Quotas...), all.More+scan.near.More
+		all.Quotas = append(all.Quotas, scan.near.Quotas...)
+		all.More = all.More + scan.near.More
 		all.Incomplete = all.Incomplete || scan.near.Incomplete
 	}
 	return all, nil

@@ -49,7 +49,8 @@ func (n *Node) GatherTotals(ctx context.Context, namespace string) (missing []st
 func (n *Node) GatherTotalsIn(ctx context.Context, namespace string, span counts.Span) (missing []string) {
 	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
 	defer cancel()
-	ids, request := n.Store.Others(), totalsRequest{namespace, n.Store.ID(), span}
+	ids := n.Store.Others()
+	request := totalsRequest{namespace, n.Store.ID(), span}
 	failures := make([]error, len(ids))
 	var wg sync.WaitGroup
 	for i, id := range ids {
@@ -126,7 +127,8 @@ func (n *Node) carryOver() {
 		if db == nil { // the node is closing
 			return
 		}
-		table, plans := n.Gateway.Table(), map[resource.Key]string{}
+		table := n.Gateway.Table()
+		plans := map[resource.Key]string{}
 		if err := db.View(func(r *state.Reader) error { return readPlans(r, table, plans) }); err != nil {
 			n.logger().Error("failed to carry over the usage that an older release has counted", zap.Error(err))
 		}

@@ -59,7 +59,8 @@ func NewNetwork(handler http.Handler) *Network {
 // Dial implements [fetch.Network].
 func (n *Network) Dial(ctx context.Context, address string, secure bool) (net.Conn, error) {
 	one, other := net.Pipe()
-	here, there := newBuffered(one), newBuffered(other)
+	here := newBuffered(one)
+	there := newBuffered(other)
 	var err error
 	select {
 	case n.conns <- &Conn{there, address, secure}:

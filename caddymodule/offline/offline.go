@@ -101,7 +101,8 @@ func (g *Gateway) start(ctx context.Context, within caddy.Context, o Options) (e
 		Logger: zap.NewNop(), Network: cmp.Or[fetch.Network](o.Network, noNetwork{}),
 		Fetch: o.Settings.Fetch, KEKs: o.Settings.KEKs, Gateway: o.Settings.Gateway,
 	}
-	s.ManualSchedules, s.Gateway.Precompile = true, false
+	s.ManualSchedules = true
+	s.Gateway.Precompile = false
 	s.Gateway.Discover = false // names resolve on the in-memory network
 	if o.Env != nil {
 		s.Gateway.Env = slices.Collect(maps.Keys(o.Env))
@@ -112,7 +113,8 @@ func (g *Gateway) start(ctx context.Context, within caddy.Context, o Options) (e
 	}
 	g.node.Fetch.Configure(fetch.Options{Network: s.Network}) // must happen before any transport is created
 	g.policies = handlers.NewPolicies(within, g.node.Fetch, g.node.Data, g.node.Data)
-	g.policies.Limiter, g.policies.Directives = g.node.Limiter, o.Directives
+	g.policies.Limiter = g.node.Limiter
+	g.policies.Directives = o.Directives
 	g.policies.Isolated = o.Isolated
 	if g.proxy, err = handlers.NewProxy(within, g.node.Fetch); err != nil {
 		return err

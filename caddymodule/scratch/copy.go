@@ -59,17 +59,20 @@ func (c *copier) gather(module *resource.Module) error {
 			return err
 		}
 	}
-	routed, importers := false, []resource.Key{}
+	routed := false
+	importers := []resource.Key{}
 	var holder resource.Key // a namespace or a service that lists the module
 	for modules := []resource.Key{module.Key()}; len(modules) > 0; modules = modules[1:] {
 		for key, err := range c.reader.Referrers(modules[0]) {
 			switch {
 			case err != nil:
 			case key.Kind == "route":
-				routed, err = true, c.add(key)
+				routed = true
+				err = c.add(key)
 			case key.Kind == "module": // it imports the module, so its routes run that
 				if !slices.Contains(importers, key) {
-					modules, importers = append(modules, key), append(importers, key)
+					modules = append(modules, key)
+					importers = append(importers, key)
 				}
 			case holder.Kind == "":
 				holder = key

@@ -83,7 +83,9 @@ func (b *shownBody) Write(p []byte) (int, error) {
 // fill copies a recorded response into a result.
 func fill(answer *adminext.ModuleTestResult, w *httpwriter.Recorder, body shownBody) {
 	w.Flush()
-	answer.Status, answer.Size, answer.Headers = w.Status, w.Size, []string{}
+	answer.Status = w.Status
+	answer.Size = w.Size
+	answer.Headers = []string{}
 	for name, values := range w.Sent {
 		for _, value := range values {
 			answer.Headers = append(answer.Headers, name+": "+value)

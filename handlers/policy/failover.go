@@ -28,9 +28,12 @@ type Attempt struct {
 // new copy of the request.
 func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, a Attempt) (failed bool, err error) {
 	state := request.StateOf(r)
-	extra, outer, held := state.Extra(), state.OnResult, &heldResponse{request: r, earlier: state.Fault}
+	extra := state.Extra()
+	outer := state.OnResult
+	held := &heldResponse{request: r, earlier: state.Fault}
 	held.ResponseWriter, held.Hook = w, held
-	extra.Service, extra.RetryOn = a.Service, nil
+	extra.Service = a.Service
+	extra.RetryOn = nil
 	defer func() { state.OnResult = outer }()
 	state.OnResult = func(res *http.Response, err error) {
 		if outer != nil {
@@ -40,7 +43,10 @@ func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, 
 		case err != nil:
 		case !a.Last && slices.Contains(extra.RetryOn, res.StatusCode):
 			_ = res.Body.Close() // the next attempt must not wait for it
-			res.Body, res.ContentLength, held.decided, held.Drop = http.NoBody, 0, true, true
+			res.Body = http.NoBody
+			res.ContentLength = 0
+			held.decided = true
+			held.Drop = true
 		default:
 			held.decided = true
 			if a.Observe != nil {

@@ -31,14 +31,18 @@ func (e *Env) ReportUsage(r *http.Request, u Usage) {
 	for _, n := range []*int{&u.Input, &u.Cached, &u.CacheWrite, &u.Output} {
 		*n = min(max(*n, 0), MaxUsage)
 	}
-	ctx, state := r.Context(), request.StateOf(r)
+	ctx := r.Context()
+	state := request.StateOf(r)
 	extra := state.Extra()
 	if extra.Usage == nil {
 		extra.Usage = &tail.Usage{Model: u.Model}
 	}
 	sum := extra.Usage
-	sum.Input, sum.Cached, sum.Output = sum.Input+u.Input, sum.Cached+u.Cached, sum.Output+u.Output
-	sum.CacheWrite, sum.Estimated = sum.CacheWrite+u.CacheWrite, sum.Estimated || u.Estimated
+	sum.Input = sum.Input + u.Input
+	sum.Cached = sum.Cached + u.Cached
+	sum.Output = sum.Output + u.Output
+	sum.CacheWrite = sum.CacheWrite + u.CacheWrite
+	sum.Estimated = sum.Estimated || u.Estimated
 	state.Charge(ctx, ratelimit.Tokens, float64(u.Input+u.Output))
 	if rehearsal.Of(ctx) == nil && u.Input+u.Output > 0 {
 		e.billModel(r, u)
@@ -50,7 +54,8 @@ func (e *Env) billModel(r *http.Request, u Usage) {
 	state := request.StateOf(r)
 	account, plan := request.AccountOf(r)
 	if c := state.Script.Identity.Consumer; c != nil { // an application pays for its users
-		account, plan = ratelimit.Account{Consumer: c.Name}, c.Plan
+		account = ratelimit.Account{Consumer: c.Name}
+		plan = c.Plan
 	}
 	if account == (ratelimit.Account{}) {
 		return

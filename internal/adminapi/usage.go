@@ -35,7 +35,8 @@ var UsageColumns = []string{
 // UsageCells returns the values of [UsageColumns].
 func UsageCells(u *ratelimit.PeriodUsage) []string {
 	number := func(n int64) string { return ratelimit.Format(u.Count, n) }
-	start, end := u.Start.Format(time.RFC3339), u.End.Format(time.RFC3339)
+	start := u.Start.Format(time.RFC3339)
+	end := u.End.Format(time.RFC3339)
 	if u.ModelUsage == nil {
 		return []string{
 			u.Consumer, u.Plan, u.Quota, "", u.Window, start, end, u.Count, number(int64(u.Limit)), number(u.Used),

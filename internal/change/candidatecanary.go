@@ -18,7 +18,8 @@ func (w *Writer) TryAgain(ctx context.Context, c, stored *candidate.Record) (Res
 	}
 	var changes []Change
 	for _, op := range ops {
-		one, rec := Change{Key: op.Key, If: op.If}, state.Record{Key: op.Key, Data: op.Data}
+		one := Change{Key: op.Key, If: op.If}
+		rec := state.Record{Key: op.Key, Data: op.Data}
 		if op.Only { // listed but unchanged
 			var found bool
 			if err := w.Store.DB().View(func(r *state.Reader) (err error) {

@@ -117,7 +117,9 @@ func (v versions) undone(kind *resource.Kind) (fields []string) {
 // With mayReplace, next may also have a third value where the edit has changed a single one. The files then change that
 // value on purpose, often after a deployment that copied the edit and therefore left no history.
 func keepsEdit(before, after, next string, mayReplace bool) bool {
-	was, is, will := leavesOf(before), leavesOf(after), leavesOf(next)
+	was := leavesOf(before)
+	is := leavesOf(after)
+	will := leavesOf(next)
 	for l, n := range is.counts {
 		single := was.scalars[l.path] == 1 && is.scalars[l.path] == 1 && will.scalars[l.path] == 1
 		if replaced := mayReplace && single; n > was.counts[l] && will.counts[l] < n && !replaced {

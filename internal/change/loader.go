@@ -252,7 +252,8 @@ func (l *loader) update(key resource.Key, edit func(list *listing, name string) 
 	if err != nil {
 		return err
 	}
-	last, keep := list.latest(), l.keep
+	last := list.latest()
+	keep := l.keep
 	if listedAs(key.Name).Kind == projectKind {
 		keep = maxEditions
 	}
@@ -278,7 +279,8 @@ func (l *loader) write(key resource.Key, old state.Record, value any) error {
 // the node's serial in l.after.
 func (l *loader) decide(ctx context.Context, it item, list *listing, name string) (apply bool, err error) {
 	key := listingKey(listedAs(name))
-	public, secret := it.digest, it.secret
+	public := it.digest
+	secret := it.secret
 	if public == "" {
 		if public, secret, err = digests(it.Object); err != nil {
 			return false, err
@@ -306,7 +308,8 @@ func (l *loader) decide(ctx context.Context, it item, list *listing, name string
 			return false, err
 		}
 		if l.mode == RecordOnly && !it.same && len(list.Editions) > 0 { // another node's edition is in use
-			list.Editions, l.after[name] = slices.Insert(list.Editions, 0, e), before
+			list.Editions = slices.Insert(list.Editions, 0, e)
+			l.after[name] = before
 			return false, nil
 		}
 		list.File, l.after[name] = it.File, list.push(e, i)

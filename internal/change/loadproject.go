@@ -156,7 +156,8 @@ func (l *loader) reasonToSpare(key resource.Key) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	project, last := l.standingOf(owner), list.latest()
+	project := l.standingOf(owner)
+	last := list.latest()
 	removedHere := last.Digest != "" && last.Serial == l.before[listingKey(key).Name]
 	broughtBack := last.Digest == "" && last.Serial != 0
 	switch {
@@ -211,7 +212,8 @@ func (l *loader) noteLeftover(key resource.Key, list *listing, justRemoved bool)
 
 // releaseUnlisted updates the listings of the resources that are pruned, or that this node no longer lists.
 func (l *loader) releaseUnlisted() error {
-	pruned, inProject := map[string]bool{}, len(l.files.Projects) > 0
+	pruned := map[string]bool{}
+	inProject := len(l.files.Projects) > 0
 	var names []string
 	for _, c := range l.removals {
 		name := listingKey(c.Target()).Name

@@ -42,7 +42,8 @@ func Prune(
 			continue
 		}
 		if c.Key == defaultNamespace { // it returns to what an empty store has
-			c.Object, c.Adopt = resource.InitialNamespace(), true
+			c.Object = resource.InitialNamespace()
+			c.Adopt = true
 		}
 		changes = append(changes, c)
 	}

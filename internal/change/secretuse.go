@@ -34,7 +34,8 @@ func checkUnused(db *state.DB, secret resource.Key) error {
 			user.Key().Kind, user.Key().Name,
 		)
 	}
-	user, what := users[0].Key(), "a policy"
+	user := users[0].Key()
+	what := "a policy"
 	for _, use := range resource.SecretUses(users[0]) {
 		if use.Secret == secret && use.Problem != nil {
 			what = use.Field

@@ -40,7 +40,9 @@ func CheckStrict(ctx context.Context, warnings lint.Findings) error {
 // recordStrict stores the options of a strict context in a candidate, for its later steps.
 func recordStrict(ctx context.Context, c *candidate.Record) {
 	options := strictOptions(ctx)
-	c.Strict, c.StrictAll, c.Ignore = options.Strictness != lint.Lenient, options.Strictness == lint.StrictAll, nil
+	c.Strict = options.Strictness != lint.Lenient
+	c.StrictAll = options.Strictness == lint.StrictAll
+	c.Ignore = nil
 	if c.Strict {
 		c.Ignore = options.Ignore
 	}

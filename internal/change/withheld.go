@@ -182,7 +182,8 @@ func (l *loader) markWithheld(ctx context.Context) error {
 		if list == nil {
 			continue
 		}
-		public, secret := it.digest, it.secret
+		public := it.digest
+		secret := it.secret
 		switch at, found := l.find(key, list, public, secret); {
 		case found && it.same: // a command has applied it since
 			err = l.setWithheld(ctx, Change{Object: it.Object}, nil)

@@ -33,9 +33,11 @@ func parseArgs(args []string) (pairs []pair, positional []string, err error) {
 		p := pair{key: left, op: asText, value: value}
 		switch {
 		case strings.HasSuffix(left, ":"):
-			p.key, p.op = strings.TrimSuffix(left, ":"), asJSON
+			p.key = strings.TrimSuffix(left, ":")
+			p.op = asJSON
 		case strings.HasSuffix(left, "@"):
-			p.key, p.op = strings.TrimSuffix(left, "@"), asFile
+			p.key = strings.TrimSuffix(left, "@")
+			p.op = asFile
 		}
 		if p.key == "" {
 			return nil, nil, fmt.Errorf("invalid key-value pair: %s", arg)

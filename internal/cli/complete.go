@@ -80,7 +80,10 @@ var shellSafe = regexp.MustCompile(`^\w[\w.@/-]*$`)
 // lookup decodes a response for a completion. It never prompts or prints; on an error, there is nothing to offer.
 func (s *commands) lookup(cmd *cobra.Command, call adminclient.Call, into any) {
 	quiet := *s.Session
-	quiet.Stdin, quiet.Stdout, quiet.Stderr, quiet.Terminal = strings.NewReader(""), io.Discard, io.Discard, false
+	quiet.Stdin = strings.NewReader("")
+	quiet.Stdout = io.Discard
+	quiet.Stderr = io.Discard
+	quiet.Terminal = false
 	quiet.Flags.Output = session.FormatJSON
 	ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
 	defer cancel()

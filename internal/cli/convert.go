@@ -63,12 +63,14 @@ func fromFile(field *resource.Field, p pair, content []byte) (json.RawMessage, e
 
 // invalidJSON says where a value stops being JSON, and why.
 func invalidJSON(p pair, data []byte) error {
-	place, err := "", json.Unmarshal(data, new(any))
+	place := ""
+	err := json.Unmarshal(data, new(any))
 	if p.op == asFile {
 		place = " in " + p.value
 	}
 	if wrong, ok := errors.AsType[*json.SyntaxError](err); ok && wrong.Offset > 0 {
-		before, behind := data[:wrong.Offset-1], data[wrong.Offset-1:]
+		before := data[:wrong.Offset-1]
+		behind := data[wrong.Offset-1:]
 		place += fmt.Sprintf(
 			" at line %d, byte %d", 1+bytes.Count(before, []byte("\n")), len(before)-bytes.LastIndexByte(before, '\n'),
 		)

@@ -90,7 +90,8 @@ func (s *commands) nounCommands() []*cobra.Command {
 		}
 		for _, v := range verbs {
 			if display.IsBearer(kind) && v.name == "create" {
-				v.fields, v.run = keyToMake, runCreateKey
+				v.fields = keyToMake
+				v.run = runCreateKey
 			}
 			noun.AddCommand(s.verbCommand(kind, v))
 		}

@@ -74,7 +74,9 @@ func (p Program) start() *commands {
 // Run runs the program with args, which do not begin with the program's name, and gives the exit code.
 func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	s := p.start()
-	s.Stdin, s.Stdout, s.Stderr = stdin, stdout, stderr
+	s.Stdin = stdin
+	s.Stdout = stdout
+	s.Stderr = stderr
 	root := s.rootCommand(p.Commands)
 	if p.Commands == nil {
 		root.AddCommand(caddyOnlyCommands()...)

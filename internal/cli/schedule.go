@@ -22,7 +22,8 @@ func (s *commands) scheduleCommand() *cobra.Command {
 		"list", "List scheduled modules with their next run, last run and last error", http.MethodGet, "api", "v1",
 		"schedule",
 	)
-	list.Aliases, list.Example = []string{"ls"}, "  "+s.Name+" schedule list"
+	list.Aliases = []string{"ls"}
+	list.Example = "  " + s.Name + " schedule list"
 	schedules.AddCommand(list, s.runScheduleCommand(), session.HelpCommand(schedules))
 	return schedules
 }

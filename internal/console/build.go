@@ -71,7 +71,8 @@ func embedded(build api.PluginBuild) {
 		Filter: ".*", Namespace: "app",
 	}, func(args api.OnLoadArgs) (api.OnLoadResult, error) {
 		data, err := sources.ReadFile(path.Join("app", args.Path))
-		text, loader := string(data), api.LoaderTS
+		text := string(data)
+		loader := api.LoaderTS
 		if path.Ext(args.Path) == ".css" {
 			loader = api.LoaderCSS
 		}

@@ -75,9 +75,11 @@ func Serve(w http.ResponseWriter, r *http.Request, name string) error {
 	header.Set("Referrer-Policy", "same-origin") // Caddy's admin endpoint wants to know where requests come from
 	header.Set("Cache-Control", "no-cache")      // asks each time whether it has changed
 	header.Add("Vary", "Accept, Accept-Encoding")
-	data, tag := f.plain, f.tag
+	data := f.plain
+	tag := f.tag
 	if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
-		data, tag = f.gzip, f.tag+"-gzip"
+		data = f.gzip
+		tag = f.tag + "-gzip"
 		header.Set("Content-Encoding", "gzip")
 	}
 	header.Set("ETag", `"`+tag+`"`)

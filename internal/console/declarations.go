@@ -73,7 +73,8 @@ func (r *declarationReader) line(text string, depth int) {
 		r.in = nil
 	}
 	if m := interfaceLine.FindStringSubmatch(text); m != nil {
-		r.in, r.depth = r.all.Types[m[1]], depth+1
+		r.in = r.all.Types[m[1]]
+		r.depth = depth + 1
 		if r.in == nil {
 			r.in = &declaredType{Members: []declared{}}
 			r.all.Types[m[1]] = r.in

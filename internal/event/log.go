@@ -49,10 +49,12 @@ func (l *Log) push(e Event) {
 	if len(l.events) <= MaxEvents {
 		return
 	}
-	drop, most := 0, 0
+	drop := 0
+	most := 0
 	for i := range l.events {
 		if n := l.counts[l.events[i].Subject]; n > most {
-			drop, most = i, n
+			drop = i
+			most = n
 		}
 	}
 	subject := l.events[drop].Subject
@@ -68,7 +70,8 @@ func (l *Log) write(e Event) {
 	if l.Logger == nil {
 		return
 	}
-	level, namespace := zap.InfoLevel, zap.Skip()
+	level := zap.InfoLevel
+	namespace := zap.Skip()
 	if e.Type == Failing || e.Type == Warning {
 		level = zap.WarnLevel
 	}
@@ -97,7 +100,8 @@ func (l *Log) Restore(events []Event, runs []Run) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	events = slices.Concat(events, l.events)
-	l.events, l.counts = nil, nil
+	l.events = nil
+	l.counts = nil
 	for _, e := range events {
 		l.push(e)
 	}

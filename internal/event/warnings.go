@@ -34,7 +34,8 @@ func (l *Log) Warn(s Subject, message, detail string) {
 }
 
 func (l *Log) warn(s Subject, message, detail string) (e Event, ok bool) {
-	key, detail := warningKey{s, message}, detail[:min(len(detail), 2*maxText)]
+	key := warningKey{s, message}
+	detail = detail[:min(len(detail), 2*maxText)]
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	recent := l.warned[key]

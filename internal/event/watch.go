@@ -61,7 +61,8 @@ func (w watcher) Write(entry zapcore.Entry, fields []zap.Field) error {
 	for _, f := range slices.Concat(w.fields, fields) {
 		switch value := f.Interface.(type) {
 		case *watchedTask:
-			subject, current = value.subject, value.current
+			subject = value.subject
+			current = value.current
 		case error:
 			details = append(details, value.Error())
 		default:
@@ -70,7 +71,8 @@ func (w watcher) Write(entry zapcore.Entry, fields []zap.Field) error {
 			}
 		}
 	}
-	detail, failed := strings.Join(details, ", "), entry.Level >= zap.WarnLevel
+	detail := strings.Join(details, ", ")
+	failed := entry.Level >= zap.WarnLevel
 	switch {
 	case subject.Task != "" && failed:
 		w.log.Set(subject, errors.New(withDetail(entry.Message, detail)), current)

@@ -40,7 +40,9 @@ type storedCandidate struct {
 // readCandidates reads the stored candidates. One that is unreadable must not block other changes.
 func (b *builder) readCandidates(r *state.Reader) error {
 	before, logger := b.stored.all, b.gateway.Scripts.Events.Watch(b.gateway.options.Load().Logger)
-	b.stored.all, b.stored.keys, b.stored.moved = nil, map[resource.Key]bool{}, true
+	b.stored.all = nil
+	b.stored.keys = map[resource.Key]bool{}
+	b.stored.moved = true
 	stored, err := change.Candidates(r)
 	if err != nil {
 		logger.Error("ignoring the candidates: they cannot be read", zap.Error(err))
@@ -112,7 +114,8 @@ const replayGrace = 2 * time.Minute
 
 // candidates returns the candidates beside the table next, or nil.
 func (b *builder) candidates(next *Table) *tableCandidates {
-	all, rewind := &tableCandidates{running: map[string]*Candidate{}}, time.Time{}
+	all := &tableCandidates{running: map[string]*Candidate{}}
+	rewind := time.Time{}
 	for _, c := range b.stored.all {
 		t := b.candidate(c, next, all.running)
 		all.all = append(all.all, t)

@@ -145,7 +145,8 @@ func (n *Namespace) compileRoute(
 	var steps []resource.Step
 	var owners []resource.Key
 	if p.Chain != nil {
-		steps, owners = p.Chain.Steps, p.Chain.Users
+		steps = p.Chain.Steps
+		owners = p.Chain.Users
 	}
 	if p.Route, err = router.NewRoute(route, steps, n.Resource.DenyByDefault, owners...); err != nil {
 		return nil, fmt.Errorf("route %s: rewrite %w", route.Name, err)

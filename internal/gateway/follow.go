@@ -112,8 +112,10 @@ type builder struct {
 
 // readAll reads everything.
 func (b *builder) readAll(r *state.Reader) error {
-	b.namespaces, b.dirty = map[string]*objects{}, map[string]bool{}
-	b.domains, b.moved = map[resource.Key]*router.Domain{}, true
+	b.namespaces = map[string]*objects{}
+	b.dirty = map[string]bool{}
+	b.domains = map[resource.Key]*router.Domain{}
+	b.moved = true
 	if b.table != nil {
 		for name := range b.table.Namespaces {
 			b.dirty[name] = true
@@ -276,7 +278,8 @@ func (b *builder) publish(index uint64) {
 		delete(b.dirty, name)
 	}
 	if again {
-		next.candidates, b.stored.moved = b.candidates(next), false
+		next.candidates = b.candidates(next)
+		b.stored.moved = false
 	}
 	b.table = next
 	if again {

@@ -10,7 +10,8 @@ import (
 
 // followHistory tells the cache of dgate/storage about the promotions and undos since the last call.
 func (b *builder) followHistory(r *state.Reader) {
-	cache, seen := b.gateway.Cache, b.lastTransaction
+	cache := b.gateway.Cache
+	seen := b.lastTransaction
 	b.lastTransaction = r.LastTransaction()
 	if cache == nil || b.lastTransaction == seen {
 		return

@@ -10,7 +10,8 @@ import (
 // InUse returns the routed resources for which the statistics of this node have requests, and the scheduled modules.
 // Domains have no statistics, so they count with their namespace.
 func (g *Gateway) InUse(ctx context.Context) map[resource.Key]bool {
-	table, used := g.Table(), map[resource.Key]bool{}
+	table := g.Table()
+	used := map[resource.Key]bool{}
 	for _, series := range g.Traffic.Series() {
 		n := table.Namespaces[series.Namespace]
 		if series.Kind == traffic.Service {

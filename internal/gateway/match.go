@@ -62,7 +62,8 @@ func (g *Gateway) MatchWith(t *Table, ns string, r *http.Request, conditions rou
 			return m, httpmsg.Errorf(http.StatusNotFound, "namespace not found: %s", ns)
 		}
 	} else {
-		opts, host := g.options.Load(), resource.CanonicalHost(r.Host)
+		opts := g.options.Load()
+		host := resource.CanonicalHost(r.Host)
 		m.namespace = t.NamespaceOn(m.port, host, !opts.NoDefault)
 		if m.namespace == nil {
 			return m, httpmsg.Errorf(http.StatusNotFound, "no namespace for %s", r.Host)

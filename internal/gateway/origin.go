@@ -47,7 +47,8 @@ func (o *origin) RoundTrip(r *http.Request) (*http.Response, error) {
 	switch rest, below := strings.CutPrefix(r.URL.EscapedPath(), o.prefix); {
 	case r.URL.Path == o.path:
 	case below && o.prefix != "":
-		req.Path, req.Slash = urlpath.Clean("/"+rest), false
+		req.Path = urlpath.Clean("/" + rest)
+		req.Slash = false
 	default:
 		req.OwnPath = true
 	}
@@ -56,6 +57,7 @@ func (o *origin) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	// As the client's request, it gets true X-Forwarded-* headers in place of those that the Worker has copied.
 	r = r.WithContext(r.Context())
-	r.RemoteAddr, r.TLS = o.remoteAddr, o.tls
+	r.RemoteAddr = o.remoteAddr
+	r.TLS = o.tls
 	return o.pools.Origin(req, o.chosen).RoundTrip(r)
 }

@@ -89,10 +89,12 @@ func (d *destination) request(r *http.Request) upstream.Request {
 	req.Preferred = decided.Preferred
 	req.ClientHost = r.Host
 	if decided.OwnHost {
-		req.Host, req.ClientHost = r.Host, decided.ClientHost
+		req.Host = r.Host
+		req.ClientHost = decided.ClientHost
 	}
 	if req.ForwardPrefix && !m.Route.Resource.OwnRedirects {
-		routes, own := m.namespace.Router, m.Route.Route
+		routes := m.namespace.Router
+		own := m.Route.Route
 		req.Elsewhere = func(host, path string) bool { return routes.LeadsElsewhere(own, host, path) }
 		req.ForeignRedirects = m.Route.Resource.ForeignRedirects
 	}
@@ -110,7 +112,9 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 	if err := d.trace.Script.Veto(r); err != nil {
 		return err
 	}
-	req, decided, fw := d.request(r), d.trace.Script.Decisions(), d.fw
+	req := d.request(r)
+	decided := d.trace.Script.Decisions()
+	fw := d.fw
 	switch {
 	case req.Service != nil:
 	case decided.URL != nil:
@@ -120,7 +124,8 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 	}
 	req.Replaced = decided.Headers
 	if req.Replaced != nil {
-		req.Header, req.OnReplace = w.Header(), decided.OnReplace
+		req.Header = w.Header()
+		req.OnReplace = decided.OnReplace
 	}
 	x := d.gateway.pools.NewExchange(r.Context(), req)
 	if err := x.Redirect(decided.URL); err != nil {

@@ -74,8 +74,10 @@ func newChain(objs *objects, route *resource.Route, p *Route, bundles script.Bun
 	var ends [4]int // of the steps of each user
 	for i, user := range users {
 		own := user.Steps()
-		steps, ids = append(steps, own...), append(ids, stepIDs(user, own)...)
-		of, ends[i] = append(of, slices.Repeat([]resource.Key{user.Key()}, len(own))...), len(steps)
+		steps = append(steps, own...)
+		ids = append(ids, stepIDs(user, own)...)
+		of = append(of, slices.Repeat([]resource.Key{user.Key()}, len(own))...)
+		ends[i] = len(steps)
 	}
 	if len(steps) == 0 {
 		return nil, nil
@@ -88,7 +90,9 @@ func newChain(objs *objects, route *resource.Route, p *Route, bundles script.Bun
 		own := entry.Steps()
 		for i, id := range stepIDs(entry, own) {
 			if policyinfo.TraitsOf(own[i].Policy, own[i].Options).NeedsUsage {
-				steps, ids, of = append(steps, own[i]), append(ids, id), append(of, entry.Key())
+				steps = append(steps, own[i])
+				ids = append(ids, id)
+				of = append(of, entry.Key())
 			}
 		}
 	}
@@ -166,7 +170,8 @@ func stepIDs(holder resource.PolicyHolder, steps []resource.Step) []string {
 	if share, ok := holder.(*resource.Share); ok {
 		of += fmt.Sprintf(" split[%d]", share.Index)
 	}
-	ids, count := make([]string, len(steps)), map[string]int{}
+	ids := make([]string, len(steps))
+	count := map[string]int{}
 	for i, step := range steps {
 		count[step.Policy]++
 		ids[i] = fmt.Sprintf("%s %s %d", of, step.Policy, count[step.Policy])

@@ -30,7 +30,8 @@ func (p *progress) init() { p.changed = make(chan struct{}) }
 func (p *progress) reach(index uint64, problem error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.index, p.problem = index, problem
+	p.index = index
+	p.problem = problem
 	close(p.changed)
 	p.changed = make(chan struct{})
 }
@@ -49,7 +50,10 @@ func (p *progress) end() {
 func (p *progress) wait(ctx context.Context, index uint64) error {
 	for {
 		p.mu.Lock()
-		reached, problem, ended, changed := p.index >= index, p.problem, p.ended, p.changed
+		reached := p.index >= index
+		problem := p.problem
+		ended := p.ended
+		changed := p.changed
 		p.mu.Unlock()
 		if reached {
 			return problem

@@ -69,7 +69,10 @@ func (r *Rehearser) Match(t *Candidate, m Match) Match {
 	if now := r.live.options.Load(); r.options != now {
 		r.options = now
 		options := *now
-		options.Logger, options.Proxies, options.Policies, options.Scripted = zap.NewNop(), nil, nil, nil
+		options.Logger = zap.NewNop()
+		options.Proxies = nil
+		options.Policies = nil
+		options.Scripted = nil
 		r.own.Configure(options)
 	}
 	if r.candidate != t {
@@ -94,7 +97,8 @@ func (r *Rehearser) route(p *Route) *Route {
 	}
 	own := *p
 	r.routes[p] = &own
-	own.stats, own.rehearser = new(RouteStats), r
+	own.stats = new(RouteStats)
+	own.rehearser = r
 	if p.Service != nil {
 		own.Service = p.Service.ForReplay()
 	}
@@ -103,7 +107,8 @@ func (r *Rehearser) route(p *Route) *Route {
 	}
 	if p.Chain != nil {
 		chain := *p.Chain
-		chain.Scripts, chain.Authenticators = slices.Clone(chain.Scripts), nil
+		chain.Scripts = slices.Clone(chain.Scripts)
+		chain.Authenticators = nil
 		for i, s := range chain.Scripts {
 			if s != nil {
 				chain.Scripts[i] = s.With(r.bundles)

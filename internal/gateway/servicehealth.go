@@ -120,7 +120,8 @@ func (g *Gateway) UnhealthyUpstreams(selected func(namespace string) bool) iter.
 				}
 				seen[s] = true
 				for _, problem := range problemsOf(s.Health()) {
-					problem.Namespace, problem.Service = n.Resource.Name, s.Resource.Name
+					problem.Namespace = n.Resource.Name
+					problem.Service = s.Resource.Name
 					if !yield(problem) {
 						return
 					}

@@ -32,7 +32,9 @@ func (n *Namespace) compileSplit(
 		p.shares, routed = append(p.shares, compiled), append(routed, compiled.Route)
 	}
 	p.Route, p.When = router.NewSplit(route, routed), p.shares[0].When
-	p.Owner, p.Names.Namespace, p.Names.Route = p, route.Namespace, route.Name
+	p.Owner = p
+	p.Names.Namespace = route.Namespace
+	p.Names.Route = route.Name
 	return p, nil
 }
 

@@ -76,7 +76,8 @@ func (n *Namespace) variant(base *Route, service string) (*Route, error) {
 	if share := base.shareOf(service); share != nil {
 		return share, nil
 	}
-	v, key := n.variants, variantKey{base.Resource.Name, service}
+	v := n.variants
+	key := variantKey{base.Resource.Name, service}
 	if p := v.find(key); p != nil {
 		return p, nil
 	}

@@ -74,11 +74,13 @@ func requestsThatNeed(need adminext.Need, needs map[string]adminext.Need) string
 	var order []string
 	names := map[string][]string{} // of the last segments, by what is before
 	for _, path := range slices.Sorted(maps.Keys(methods)) {
-		parent, name := strings.TrimPrefix(path, "/dgate"), ""
+		parent := strings.TrimPrefix(path, "/dgate")
+		name := ""
 		for _, group := range []string{"/api/v1/", "/raftadmin/"} {
 			if rest, ok := strings.CutPrefix(parent, group); ok && !strings.Contains(rest, "/") &&
 				(group != "/api/v1/" || kindOfPath(path) != "") {
-				parent, name = group, rest
+				parent = group
+				name = rest
 			}
 		}
 		request := strings.Join(methods[path], ", ") + " " + cmp.Or(parent, "/")

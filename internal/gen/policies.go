@@ -39,7 +39,8 @@ func policies() ([]policyinfo.Policy, error) {
 				o.Default, o.Help = m[1], strings.Replace(o.Help, m[0], "", 1)
 			}
 			if help, ok := strings.CutSuffix(o.Help, " Required."); ok {
-				o.Required, o.Help = true, help
+				o.Required = true
+				o.Help = help
 			}
 			p.Options = append(p.Options, o)
 		}
@@ -132,7 +133,8 @@ func steps(b *bytes.Buffer) error {
 		}
 		b.WriteString("{\n")
 		for _, o := range p.Options {
-			help, optional := o.Help, "?"
+			help := o.Help
+			optional := "?"
 			if o.Default != "" {
 				help += " Default: " + o.Default + "."
 			}

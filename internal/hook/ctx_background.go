@@ -110,7 +110,8 @@ func (l *late) leave(r *js.Run, err error) bool {
 	switch js.KindOf(err) {
 	case 0, js.Throw, js.Reject:
 		l.f.Peer()
-		l.run, l.f.s.late = r, l
+		l.run = r
+		l.f.s.late = l
 		l.f.keepUpload(err != nil)
 		return true
 	}
@@ -133,7 +134,8 @@ func (s *Scope) Linger() (finish func() error) {
 	if l == nil {
 		return nil
 	}
-	s.late, s.frame = nil, nil
+	s.late = nil
+	s.frame = nil
 	return l.finish
 }
 
@@ -142,7 +144,8 @@ func (s *Scope) Linger() (finish func() error) {
 func (l *late) finish() error {
 	defer l.end()
 	var failures []error
-	ctx, awaited := l.f.vm.Context(), 0
+	ctx := l.f.vm.Context()
+	awaited := 0
 	for ; awaited < len(l.promises) && ctx.Err() == nil; awaited++ {
 		if _, err := l.run.Await(l.promises[awaited]); err != nil && len(failures) < maxFailures {
 			failures = append(failures, err)

@@ -80,7 +80,9 @@ func Names() (names []string) {
 
 // WithHooks returns a copy of o that makes the engine look up each of the [Hooks] by its Name, Alias and Member.
 func WithHooks(o js.Options) js.Options {
-	o.Hooks, o.Aliases, o.Members = nil, map[string]string{}, map[string]string{}
+	o.Hooks = nil
+	o.Aliases = map[string]string{}
+	o.Members = map[string]string{}
 	o.Data = []string{strictSchedule}
 	for _, h := range Hooks {
 		o.Hooks = append(o.Hooks, h.Name)

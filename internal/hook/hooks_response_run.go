@@ -26,8 +26,10 @@ func (s *Scope) StartResponseModifier(vm *js.VM, resp *http.Response, types Body
 	f := s.bind(vm)
 	up := newUpstream(resp, s.info.MaxBody, types)
 	up.part = newPartial(f, up, rp)
-	f.up, f.hook = up, ResponseModifier
-	f.upstreamObj, f.upstreamHeaders = nil, nil
+	f.up = up
+	f.hook = ResponseModifier
+	f.upstreamObj = nil
+	f.upstreamHeaders = nil
 	ctx := f.enter(s.info.Late)
 	return &ResponseRun{f: f, up: up, run: vm.Start(ctx, ResponseModifier, f, f.context(), f.upstream())}
 }
@@ -75,7 +77,8 @@ func (r *ResponseRun) deliver(body []byte, err error) {
 	if up.load == nil {
 		up.load = &load{done: make(chan struct{})}
 	}
-	up.load.raw, up.load.err = body, err
+	up.load.raw = body
+	up.load.err = err
 	close(up.load.done)
 	if up.deliver != nil {
 		settle := up.deliver

@@ -66,7 +66,8 @@ func (s *Scope) call(vm *js.VM, hook int, result func(*frame, goja.Value) error)
 // run runs a hook to completion and passes its return value to the result callback. The callback is skipped if the
 // hook returned a primitive or ctx.response(), except for fetchUpstream and for a primitive from a hook that decides.
 func (s *Scope) run(f *frame, hook int, result func(*frame, goja.Value) error, args ...goja.Value) error {
-	f.hook, s.unsent = hook, false
+	f.hook = hook
+	s.unsent = false
 	ctx := f.enter(s.info.Late)
 	err := f.finish(f.vm.Start(ctx, hook, f, args...), result)
 	f.late.answered()
@@ -140,13 +141,15 @@ func (f *frame) flush() {
 func (f *frame) end(r *js.Run, err error) error {
 	f.refusal.end(f.vm)
 	if q := f.s.query; q != nil && q.dirty {
-		f.s.r.URL.RawQuery, q.dirty = q.raw(), false
+		f.s.r.URL.RawQuery = q.raw()
+		q.dirty = false
 	}
 	if err != nil {
 		f.s.breakOff(err)
 	}
 	if failed, ok := errors.AsType[*js.Error](err); ok {
-		f.s.failed, f.s.failedOn = failed, f.vm
+		f.s.failed = failed
+		f.s.failedOn = f.vm
 		f.dropBags()
 		if !f.s.wrote {
 			f.s.status = 0 // discard the failed hook's status
@@ -180,7 +183,8 @@ func (f *frame) causeValue(cause error) goja.Value {
 	}
 	name, message, named := strings.Cut(script.Message, ": ")
 	if !named || !strings.HasSuffix(name, "Error") || strings.ContainsAny(name, " \t") {
-		name, message = "Error", script.Message
+		name = "Error"
+		message = script.Message
 	}
 	obj := f.vm.Error(errors.New(message))
 	if name != "Error" {

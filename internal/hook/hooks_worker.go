@@ -16,7 +16,8 @@ import (
 // worker runs a Workers-style fetch(request, env, ctx) method of the default export, in place of requestHandler.
 func (s *Scope) worker(vm *js.VM) error {
 	f := s.bind(vm)
-	f.hook, s.unsent = RequestHandler, false
+	f.hook = RequestHandler
+	s.unsent = false
 	run := vm.StartWith(f.enter(true), RequestHandler, f, func() []goja.Value {
 		return []goja.Value{f.webRequest(), f.c.environment(), f.context()}
 	})
@@ -96,7 +97,8 @@ type secretsKey struct{}
 func (c *vmCache) hasEnv() bool {
 	f, ok := c.vm.Scope().(*frame)
 	if s, earlier := c.vm.Scope().(shared); earlier {
-		f, ok = s.f, true
+		f = s.f
+		ok = true
 	}
 	if !ok || f.Namespace() == "" {
 		return false

@@ -60,7 +60,8 @@ func (v *requestView) Get(key string) goja.Value {
 	f.readsClient()
 	switch key {
 	case "headers":
-		f.requestHeaders.Watcher, f.requestHeaders.Incoming = v, true
+		f.requestHeaders.Watcher = v
+		f.requestHeaders.Incoming = true
 		return f.requestHeaders.Open(f.vm, f, r.Header)
 	case "remoteAddress":
 		return f.c.str(f.s.info.RemoteAddr)

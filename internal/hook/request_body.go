@@ -88,7 +88,9 @@ func (b *requestBody) read(f *frame) []byte {
 // load sets b.data to the request body, or b.err on failure. If an upstream or the Request object of a Workers-style
 // handler has already read from the body, load uses the copy in f.s.upload, and fails if that copy is incomplete.
 func (b *requestBody) load(f *frame) {
-	r, u, limit := f.s.r, f.s.upload, f.s.info.MaxBody
+	r := f.s.r
+	u := f.s.upload
+	limit := f.s.info.MaxBody
 	if u == nil || (f.hook != RequestHandler && !u.touched.Load() && u.work == nil) {
 		b.receive(f)
 		return
@@ -129,7 +131,9 @@ func (b *requestBody) receive(f *frame) {
 		data []byte
 		err  error
 	}
-	src, size, done := r.Body, r.ContentLength, make(chan result, 1)
+	src := r.Body
+	size := r.ContentLength
+	done := make(chan result, 1)
 	counted := f.vm.BodiesFor(size).Reader(clientBody{src})
 	go func() {
 		data, err := readAll(counted, size, limit)
@@ -139,7 +143,8 @@ func (b *requestBody) receive(f *frame) {
 	f.vm.Blocking(func() {
 		select {
 		case got := <-done:
-			b.data, b.err = got.data, got.err
+			b.data = got.data
+			b.err = got.err
 		case <-ctx.Done():
 			b.err = fmt.Errorf("read the request's body: %w", context.Cause(ctx))
 			r.Body = failedBody{src, b.err} // fail later reads, because the goroutine above is still reading src
@@ -184,7 +189,9 @@ func (b *requestBody) write(f *frame, v goja.Value) {
 // replace makes data the body of r.
 func (b *requestBody) replace(r *http.Request, data []byte) {
 	old := r.Body
-	b.data, b.loaded, b.err = data, true, nil
+	b.data = data
+	b.loaded = true
+	b.err = nil
 	r.Body = io.NopCloser(bytes.NewReader(data))
 	if old != nil && old != http.NoBody {
 		r.Body = replay{bytes.NewReader(data), old}

@@ -47,7 +47,8 @@ func (f *frame) url() goja.Value {
 
 func absoluteURL(r *http.Request) *url.URL {
 	u := *r.URL
-	u.Scheme, u.Host = "http", r.Host
+	u.Scheme = "http"
+	u.Host = r.Host
 	if r.TLS != nil {
 		u.Scheme = "https"
 	}

@@ -238,7 +238,8 @@ func deleteQuery(c *vmCache, call goja.FunctionCall) goja.Value {
 // queryJSON implements query.toJSON. It maps each parameter name to its first value. Unlike property access, it also
 // covers parameters that are named like a method, such as "get".
 func queryJSON(c *vmCache, call goja.FunctionCall) goja.Value {
-	obj, p := c.rt.NewObject(), c.queryOf(call.This).pairs
+	obj := c.rt.NewObject()
+	p := c.queryOf(call.This).pairs
 	for _, name := range p.names() {
 		value, _ := p.get(name)
 		// Avoid obj.Set, which would treat a parameter named __proto__ as the prototype. DefineDataProperty cannot fail

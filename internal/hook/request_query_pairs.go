@@ -122,7 +122,8 @@ func (p *pairs) set(name string, values ...string) {
 		added[i] = pair{name: name, value: v}
 	}
 	if len(added) > 1 {
-		p.list, p.index = slices.Replace(p.list, at[0], at[0]+1, added...), nil
+		p.list = slices.Replace(p.list, at[0], at[0]+1, added...)
+		p.index = nil
 	} else {
 		p.list[at[0]] = added[0]
 		if p.index != nil {
@@ -135,7 +136,8 @@ func (p *pairs) add(name, value string) {
 	if p.index != nil {
 		p.index[name] = append(p.index[name], len(p.list))
 	}
-	p.list, p.dirty = append(p.list, pair{name: name, value: value}), true
+	p.list = append(p.list, pair{name: name, value: value})
+	p.dirty = true
 }
 
 func (p *pairs) delete(name string) {

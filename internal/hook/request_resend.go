@@ -21,7 +21,8 @@ func (f *frame) AsRouted(path string, to http.RoundTripper) (string, http.RoundT
 	info := &f.s.info
 	resend := Resend{Host: f.s.r.Host, OwnHost: info.State.hostSet()}
 	if path == info.Path {
-		path, resend.Stripped = info.ServicePath, info.Stripped
+		path = info.ServicePath
+		resend.Stripped = info.Stripped
 	}
 	if service := info.service(); service != nil {
 		resend.Service, resend.Preferred = service.Name, info.State.Decisions().Preferred

@@ -109,7 +109,8 @@ func (u *upload) keep(call context.Context, bodies *js.Bodies, limit int64) {
 	defer u.mu.Unlock()
 	u.progress, u.work = make(chan struct{}, 1), call.Done()
 	go func() {
-		buf, counted := make([]byte, 16<<10), 0
+		buf := make([]byte, 16<<10)
+		counted := 0
 		u.mu.Lock()
 		defer u.mu.Unlock()
 		for u.err == nil && call.Err() == nil {

@@ -132,7 +132,8 @@ func (f *frame) setStatus(what string, v goja.Value) {
 func (f *frame) write(data []byte) {
 	s := f.s
 	s.writeHeader(f.defaultStatus())
-	s.unsent, s.open = true, true
+	s.unsent = true
+	s.open = true
 	if len(data) == 0 {
 		return
 	}
@@ -255,7 +256,8 @@ var responseMethods = map[string]method{
 // redirectArgs parses the arguments of a redirect call and returns the target URL. If the script passed a status code
 // and status is not nil, the code is stored in *status.
 func redirectArgs(f *frame, what string, call goja.FunctionCall, status *int) string {
-	target, chosen := call.Argument(0), call.Argument(1)
+	target := call.Argument(0)
+	chosen := call.Argument(1)
 	if goja.IsNumber(target) && goja.IsString(chosen) { // also accept redirect(status, url), as other frameworks do
 		target, chosen = chosen, target
 	}

@@ -117,5 +117,7 @@ func (r *refusal) end(vm *js.VM) {
 			decide(errRefusedCall)
 		}
 	}
-	r.ended, r.held, r.claimed = true, nil, 0
+	r.ended = true
+	r.held = nil
+	r.claimed = 0
 }

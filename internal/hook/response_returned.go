@@ -47,7 +47,8 @@ func (f *frame) respond(v goja.Value) error {
 	switch {
 	case !a.Scripted():
 		s.addHeader(a)
-		s.wrote, s.rest = true, a
+		s.wrote = true
+		s.rest = a
 	case s.r.Method != http.MethodHead && bodyAllowed(a.Status):
 		f.pumped = &pumped{a, a.Pump(f.vm, func(data []byte) error { return f.piece(a, data) })}
 	default:

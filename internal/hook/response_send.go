@@ -13,10 +13,13 @@ import (
 // releasing the VM, because both reading the Response's body and writing to the client can block. It returns an error
 // if the response was truncated, whether here or earlier while the script was streaming it.
 func (s *Scope) SendRest() error {
-	a, u, err := s.rest, s.upload, s.broken
+	a := s.rest
+	u := s.upload
+	err := s.broken
 	s.rest = nil
 	if u != nil && s.r.Body == io.ReadCloser(u) { // remove the wrapper that PassBody installed
-		s.r.Body, u = u.ReadCloser, nil
+		s.r.Body = u.ReadCloser
+		u = nil
 	}
 	if u != nil {
 		defer u.end()

@@ -54,7 +54,8 @@ func (s *Scope) tunnel(upstream io.ReadWriteCloser) error {
 
 // upgrade accepts the client's WebSocket handshake, and returns a reader and a writer for the client's connection.
 func (s *Scope) upgrade() (from io.ReadCloser, to io.Writer, _ error) {
-	h, control := s.w.Header(), http.NewResponseController(s.w)
+	h := s.w.Header()
+	control := http.NewResponseController(s.w)
 	if httpmsg.Connects(s.r) {
 		h.Del("Sec-WebSocket-Accept")
 		s.writeHead(http.StatusOK, -1)

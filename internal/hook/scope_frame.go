@@ -160,7 +160,8 @@ func (b *bag) close(f *frame, kept *[]byte) {
 		return
 	}
 	obj := b.obj
-	b.obj, *kept = nil, nil
+	b.obj = nil
+	*kept = nil
 	if len(obj.Keys()) == 0 {
 		return
 	}
@@ -194,5 +195,8 @@ func (f *frame) closeBags() {
 
 // dropBags discards a failed hook's unsaved changes to the custom properties of ctx, request, response and locals.
 func (f *frame) dropBags() {
-	f.locals, f.ctxBag, f.requestBag, f.responseBag = bag{}, bag{}, bag{}, bag{}
+	f.locals = bag{}
+	f.ctxBag = bag{}
+	f.requestBag = bag{}
+	f.responseBag = bag{}
 }

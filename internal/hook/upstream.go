@@ -39,7 +39,8 @@ func (v *upstreamView) Get(key string) goja.Value {
 	f := (*frame)(v)
 	f.Check()
 	up := f.answer()
-	resp, c := up.resp, f.c
+	resp := up.resp
+	c := f.c
 	switch key {
 	case "headers":
 		if f.upstreamHeaders == nil {

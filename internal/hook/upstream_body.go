@@ -99,7 +99,8 @@ func (up *upstream) loaded() bool {
 func (up *upstream) start(f *frame, finished func()) {
 	l := &load{done: make(chan struct{})}
 	up.load = l
-	size, limit := up.resp.ContentLength, up.limit
+	size := up.resp.ContentLength
+	limit := up.limit
 	src := f.vm.BodiesFor(size).Reader(up.src)
 	go func() {
 		l.read(src, size, limit)
@@ -159,7 +160,8 @@ func (up *upstream) read(f *frame, convert func([]byte) (goja.Value, error)) goj
 	settle := f.vm.Pending()
 	switch {
 	case up.src == nil:
-		up.load, up.deliver = &load{done: make(chan struct{})}, settle
+		up.load = &load{done: make(chan struct{})}
+		up.deliver = settle
 	case up.load == nil:
 		up.start(f, func() { settle(up.wake) })
 	default: // readNow has already started the read
@@ -241,7 +243,8 @@ func (up *upstream) decodeBody(f *frame, raw []byte) (_ []byte, err error) {
 	case err != nil:
 		return nil, &brokenBodyError{err}
 	}
-	up.decoded, up.plain = data, true
+	up.decoded = data
+	up.plain = true
 	return data, nil
 }
 
@@ -255,9 +258,11 @@ func (up *upstream) write(data []byte) {
 // data.
 func (up *upstream) replace(data []byte) {
 	resp := up.resp
-	up.written, up.wrote = data, true
+	up.written = data
+	up.wrote = true
 	if up.plain && up.part == nil { // free the original, so that a slow client does not keep both bodies in memory
-		up.load.raw, up.decoded = nil, nil
+		up.load.raw = nil
+		up.decoded = nil
 	}
 	resp.ContentLength = int64(len(data))
 	resp.TransferEncoding = nil
@@ -295,7 +300,9 @@ func (up *upstream) finish() {
 	case resp.StatusCode == http.StatusSwitchingProtocols && up.status == resp.StatusCode:
 	case bodyless && bodyAllowed(up.status), up.status == http.StatusSwitchingProtocols && !up.wrote:
 		up.drop()
-		resp.Body, resp.ContentLength, resp.TransferEncoding = http.NoBody, 0, nil
+		resp.Body = http.NoBody
+		resp.ContentLength = 0
+		resp.TransferEncoding = nil
 		resp.Header.Del("Content-Length")
 	case up.wrote:
 		up.drop()

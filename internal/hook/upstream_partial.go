@@ -46,7 +46,8 @@ func newPartial(f *frame, up *upstream, rp *Repeater) *partial {
 		return nil
 	}
 	h := up.resp.Header
-	ranged, opaque := rp.isRange(up.status, h), rp.Opaque(up.status, h)
+	ranged := rp.isRange(up.status, h)
+	opaque := rp.Opaque(up.status, h)
 	if !ranged && !opaque && rp.request.Method != http.MethodHead {
 		return nil
 	}
@@ -131,7 +132,8 @@ func (p *partial) fetch() {
 	case p.up.status == http.StatusOK && res.status != http.StatusOK: // the hook would take an error page for content
 		p.err = repeatError(fmt.Errorf("got status %d", res.status))
 	default:
-		p.whole, p.described = res, true
+		p.whole = res
+		p.described = true
 		p.showStatus(res.status)
 		p.adopt(res.header)
 	}
@@ -212,7 +214,8 @@ func (p *partial) end() {
 	}
 	p.ended = true
 	if p.up.wrote { // so that a slow client does not keep both bodies in memory
-		p.whole, p.up.decoded = nil, nil
+		p.whole = nil
+		p.up.decoded = nil
 	}
 }
 
@@ -234,7 +237,9 @@ func (p *partial) differs() bool {
 // restore undoes mask and adopt.
 func (p *partial) restore() {
 	resp, h := p.up.resp, p.up.resp.Header
-	resp.StatusCode, resp.Status, resp.ContentLength = p.sent.StatusCode, p.sent.Status, p.sent.ContentLength
+	resp.StatusCode = p.sent.StatusCode
+	resp.Status = p.sent.Status
+	resp.ContentLength = p.sent.ContentLength
 	p.up.status = resp.StatusCode
 	for name, values := range p.adopted {
 		if !p.edited[name] && slices.Equal(h[name], values) {

@@ -79,7 +79,8 @@ func (rp *Repeater) send(vm *js.VM, method string, limit int64) (_ *repeated, er
 		return nil, err
 	}
 	w.Flush()
-	res.status, res.header = w.Status, w.Sent
+	res.status = w.Status
+	res.header = w.Sent
 	for _, name := range rp.omit {
 		delete(res.header, name)
 	}

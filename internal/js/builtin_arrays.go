@@ -90,7 +90,8 @@ func (vm *VM) checkRaw(name string, call *goja.FunctionCall) {
 
 // checkConcat bounds the result of Array.prototype.concat and String.prototype.concat.
 func (vm *VM) checkConcat(name string, call *goja.FunctionCall) {
-	elements, units := 0.0, 0
+	elements := 0.0
+	units := 0
 	for _, v := range append([]goja.Value{call.This}, call.Arguments...) {
 		switch v := v.(type) {
 		case goja.String:

@@ -82,8 +82,10 @@ func (vm *VM) shift(call goja.FunctionCall) goja.Value {
 func (vm *VM) newPow() func(goja.FunctionCall) goja.Value {
 	ofNumbers := jsval.Native(vm.builtin("Math").Get("pow"))
 	return func(call goja.FunctionCall) goja.Value {
-		x, y := vm.numeric(call.Argument(0)), vm.numeric(call.Argument(1))
-		base, exponent := bigOf(x), bigOf(y)
+		x := vm.numeric(call.Argument(0))
+		y := vm.numeric(call.Argument(1))
+		base := bigOf(x)
+		exponent := bigOf(y)
 		switch {
 		case base == nil && exponent == nil:
 			return ofNumbers(goja.FunctionCall{Arguments: []goja.Value{x, y}})
@@ -127,18 +129,22 @@ func (vm *VM) parseBigInt(s goja.String) goja.Value {
 		vm.tooBig()
 	}
 	text := strings.Trim(s.String(), whiteSpace)
-	digits, base := text, 10
+	digits := text
+	base := 10
 	switch {
 	case text == "":
 		digits = "0"
 	case len(text) > 2 && text[0] == '0':
 		switch text[1] | 0x20 {
 		case 'x':
-			digits, base = text[2:], 16
+			digits = text[2:]
+			base = 16
 		case 'o':
-			digits, base = text[2:], 8
+			digits = text[2:]
+			base = 8
 		case 'b':
-			digits, base = text[2:], 2
+			digits = text[2:]
+			base = 2
 		}
 	}
 	if base == 10 && (digits[0] == '-' || digits[0] == '+') {

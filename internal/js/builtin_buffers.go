@@ -107,10 +107,12 @@ func (vm *VM) capConstructor(name string, check func(*goja.ConstructorCall)) *go
 	// capped and its prototype property are ordinary objects, so the calls below cannot fail.
 	_ = capped.SetPrototype(original.Prototype()) // inheriting from original would expose it to scripts
 	for _, static := range original.GetOwnPropertyNames() {
-		writable, configurable := goja.FLAG_TRUE, goja.FLAG_TRUE
+		writable := goja.FLAG_TRUE
+		configurable := goja.FLAG_TRUE
 		switch static {
 		case "prototype", "BYTES_PER_ELEMENT":
-			writable, configurable = goja.FLAG_FALSE, goja.FLAG_FALSE
+			writable = goja.FLAG_FALSE
+			configurable = goja.FLAG_FALSE
 		case "name", "length":
 			writable = goja.FLAG_FALSE
 		}

@@ -75,7 +75,8 @@ func wallOf(t float64, zone *time.Location) float64 {
 // transition.
 func instantOf(wall float64, zone *time.Location) float64 {
 	withOffsetAt := func(t float64) float64 { return wall - (wallOf(t, zone) - t) }
-	before, after := withOffsetAt(wall-millisPerDay), withOffsetAt(wall+millisPerDay)
+	before := withOffsetAt(wall - millisPerDay)
+	after := withOffsetAt(wall + millisPerDay)
 	if wallOf(before, zone) != wall && wallOf(after, zone) == wall {
 		return after
 	}

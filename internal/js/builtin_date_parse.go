@@ -92,7 +92,9 @@ func (d *dateFields) readOffset(s string) int {
 }
 
 func (d *dateFields) readISO(m []string) bool {
-	d.year, d.month, d.day = dateNumber(m[1]), 1, 1
+	d.year = dateNumber(m[1])
+	d.month = 1
+	d.day = 1
 	if m[2] != "" {
 		d.month = dateNumber(m[2])
 	}
@@ -110,7 +112,8 @@ func (d *dateFields) readLegacy(s string) bool {
 	timed := false
 	for s != "" {
 		m := dateToken.FindStringSubmatch(s)
-		token, rest := m[0], s[len(m[0]):]
+		token := m[0]
+		rest := s[len(m[0]):]
 		started := timed || len(numbers) > 0
 		switch c := token[0]; {
 		case m[1] != "":
@@ -120,7 +123,8 @@ func (d *dateFields) readLegacy(s string) bool {
 			timed = true
 			d.setTime(m[1:])
 		case startsWithDigit(token):
-			numbers, rest = append(numbers, token), strings.TrimPrefix(rest, "-")
+			numbers = append(numbers, token)
+			rest = strings.TrimPrefix(rest, "-")
 		case (c == '+' || c == '-') && (timed || d.zoned):
 			n := d.readOffset(s)
 			if n == 0 {
@@ -162,7 +166,8 @@ func (d *dateFields) readWord(word string, timed, started bool) bool {
 	}
 	hours, ok := zoneHours(word)
 	if ok && started {
-		d.zoned, d.offset = true, hours*60
+		d.zoned = true
+		d.offset = hours * 60
 	}
 	return ok && started
 }

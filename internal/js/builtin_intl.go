@@ -133,7 +133,8 @@ func (vm *VM) plural(call goja.FunctionCall) goja.Value {
 	if call.Argument(1).String() == "ordinal" {
 		rules = plural.Ordinal
 	}
-	whole, fraction := call.Argument(2).String(), call.Argument(3).String()
+	whole := call.Argument(2).String()
+	fraction := call.Argument(3).String()
 	number := func(s string) int {
 		n, _ := strconv.Atoi("0" + s[max(0, len(s)-9):]) // nine digits are enough for plural rules, and cannot overflow
 		return n
@@ -190,7 +191,8 @@ func (vm *VM) collator(call goja.FunctionCall) goja.Value {
 	}
 	c := collate.New(language.Make(call.Argument(0).String()), options...)
 	return vm.Func("", 2, func(call goja.FunctionCall) goja.Value {
-		a, b := vm.toString(call.Argument(0)), vm.toString(call.Argument(1))
+		a := vm.toString(call.Argument(0))
+		b := vm.toString(call.Argument(1))
 		vm.checkLength("compare", a, maxNormalized)
 		vm.checkLength("compare", b, maxNormalized)
 		return vm.rt.ToValue(c.CompareString(plain(a.String()), plain(b.String())))

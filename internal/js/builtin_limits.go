@@ -124,9 +124,11 @@ var builtinLimits = map[string][]builtinLimit{
 // such as Array, because a script can reach the same objects without that lookup, for example as [].constructor or
 // through a caught error.
 func (vm *VM) installBuiltinLimits() error {
-	str, array, object := vm.rt.ToValue("").ToObject(
+	str := vm.rt.ToValue("").ToObject(
 		vm.rt,
-	).Prototype(), vm.rt.NewArray().Prototype(), vm.rt.NewObject().Prototype()
+	).Prototype()
+	array := vm.rt.NewArray().Prototype()
+	object := vm.rt.NewObject().Prototype()
 	failure, _ := vm.builtin("Error").Get("prototype").(*goja.Object)
 	errs := []error{
 		vm.hide(str, builtinLimits["String.prototype"]),

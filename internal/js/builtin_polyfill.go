@@ -107,7 +107,8 @@ func (vm *VM) localizeNumbers(class string) error {
 // localeCompare wraps String.prototype.localeCompare to limit the length of its receiver, and to use Intl when given
 // locales or options.
 func (vm *VM) localeCompare(proto *goja.Object, name string) error {
-	plain, localized := jsval.Native(proto.Get(name)), localePolyfill.method(vm, name)
+	plain := jsval.Native(proto.Get(name))
+	localized := localePolyfill.method(vm, name)
 	return vm.limited(proto, name, 1, func(call goja.FunctionCall) goja.Value {
 		if goja.IsUndefined(call.Argument(1)) && goja.IsUndefined(call.Argument(2)) {
 			return plain(call)

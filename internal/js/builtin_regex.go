@@ -83,7 +83,8 @@ func (vm *VM) splitAt(exec func(goja.FunctionCall) goja.Value, re *goja.Object, 
 		if !ok {
 			break
 		}
-		at, end := int(found.Get("index").ToInteger()), int(splitter.Get("lastIndex").ToInteger())
+		at := int(found.Get("index").ToInteger())
+		end := int(splitter.Get("lastIndex").ToInteger())
 		switch {
 		case s.Length() == 0:
 			return vm.rt.NewArray()

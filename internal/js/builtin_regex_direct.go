@@ -134,7 +134,8 @@ func (d *directMatches) add(m regexp2.MatchView) {
 		start, length, matched := m.GroupRange(i)
 		// Like goja's exec, take a group that ends before the previous one for a leftover of an earlier repetition.
 		if !matched || start+length < previous {
-			start, length = -1, 0
+			start = -1
+			length = 0
 		} else if i > 0 {
 			previous = start
 		}
@@ -152,13 +153,15 @@ func (vm *VM) splitDirectly(re *goja.Object, call goja.FunctionCall) goja.Value 
 	if found == nil {
 		return nil
 	}
-	parts, from := make([]any, 0, len(found.captures)+1), 0
+	parts := make([]any, 0, len(found.captures)+1)
+	from := 0
 	for match := range slices.Chunk(found.captures, found.width) {
 		vm.checkpoint()
 		if match[0].end == from || match[0].start == s.Length() {
 			continue // an empty match does not separate at the start of a part or at the end of the text
 		}
-		parts, from = append(parts, s.Substring(from, match[0].start)), match[0].end
+		parts = append(parts, s.Substring(from, match[0].start))
+		from = match[0].end
 		for _, group := range match[1:] {
 			parts = append(parts, group.in(s))
 		}
@@ -205,17 +208,21 @@ func (vm *VM) replaceDirectly(re *goja.Object, call goja.FunctionCall) goja.Valu
 
 // substitute writes template, with references such as $1 replaced by parts of s.
 func (vm *VM) substitute(b *goja.StringBuilder, template, s goja.String, match []capture) {
-	from, n := 0, template.Length()
+	from := 0
+	n := template.Length()
 	for i := 0; i+1 < n; i++ {
 		if template.CharAt(i) != '$' {
 			continue
 		}
 		vm.checkpoint()
-		source, part, end := s, match[0], i+2
+		source := s
+		part := match[0]
+		end := i + 2
 		switch template.CharAt(i + 1) {
 		case '&':
 		case '$':
-			source, part = template, capture{i, i + 1}
+			source = template
+			part = capture{i, i + 1}
 		case '`':
 			part = capture{0, part.start}
 		case '\'':
@@ -232,7 +239,8 @@ func (vm *VM) substitute(b *goja.StringBuilder, template, s goja.String, match [
 		if part.start >= 0 {
 			b.WriteSubstring(source, part.start, part.end)
 		}
-		from, i = end, end-1
+		from = end
+		i = end - 1
 	}
 	b.WriteSubstring(template, from, n)
 }

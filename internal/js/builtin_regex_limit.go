@@ -110,7 +110,8 @@ func (r *textReader) ReadRune() (c rune, size int, err error) {
 	if r.at >= r.text.Length() {
 		return 0, 0, io.EOF
 	}
-	c, size = rune(r.text.CharAt(r.at)), nextIndex(r.text, r.at, r.unicode)-r.at
+	c = rune(r.text.CharAt(r.at))
+	size = nextIndex(r.text, r.at, r.unicode) - r.at
 	if size == 2 {
 		c = utf16.DecodeRune(c, rune(r.text.CharAt(r.at+1)))
 	}

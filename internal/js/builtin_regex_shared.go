@@ -39,7 +39,8 @@ func (s *sharedRegexes) literal(source, flags string) *goja.Program {
 		return nil
 	}
 	literal := program.Body[0].(*ast.ExpressionStatement).Expression.(*ast.RegExpLiteral)
-	literal.Pattern, literal.Flags = source, flags
+	literal.Pattern = source
+	literal.Flags = flags
 	p, _ := goja.CompileAST(program, false) // nil if invalid; the constructor reports the error
 	s.programs.Store(key, p)
 	return p

@@ -32,7 +32,8 @@ const maxMatchers = 100
 
 // translatePattern rewrites the arguments of the RegExp constructor if they use syntax that goja lacks.
 func (vm *VM) translatePattern(call *goja.ConstructorCall) {
-	pattern, flags := call.Argument(0), call.Argument(1)
+	pattern := call.Argument(0)
+	flags := call.Argument(1)
 	var w regex.Written
 	source := "" // the pattern that goja would compile without translation
 	if obj, ok := pattern.(*goja.Object); ok {

@@ -39,10 +39,12 @@ func (vm *VM) joinTemplate(call goja.FunctionCall) goja.Value {
 	if len(call.Arguments) == 1 {
 		return vm.templateText(call.Arguments[0])
 	}
-	parts, length := make([]goja.String, 0, 16), 0
+	parts := make([]goja.String, 0, 16)
+	length := 0
 	for _, v := range call.Arguments {
 		s := vm.templateText(v)
-		parts, length = append(parts, s), length+s.Length()
+		parts = append(parts, s)
+		length = length + s.Length()
 	}
 	if length <= flatTemplate {
 		var b goja.StringBuilder
@@ -173,7 +175,8 @@ func (vm *VM) replacedLength(name string, replace goja.Callable, s goja.String, 
 	}
 	pattern, ok := call.Argument(0).(*goja.Object)
 	if !ok {
-		text, matches := vm.toString(call.Argument(0)), 1
+		text := vm.toString(call.Argument(0))
+		matches := 1
 		if name == "replaceAll" {
 			matches = strings.Count(s.String(), text.String())
 		}

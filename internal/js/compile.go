@@ -161,7 +161,9 @@ func (e *Engine) tryVM(ctx context.Context, p *Program, lim Limits, entry Source
 		return nil, err
 	}
 	e.dog.remove(&vm.slot)
-	p.firstRun, p.data, p.member = false, vm.data, vm.member
+	p.firstRun = false
+	p.data = vm.data
+	p.member = vm.member
 	for i, fn := range vm.hooks {
 		if fn != nil {
 			p.mask |= 1 << i

@@ -34,7 +34,8 @@ func (r *recent[T]) get(key [32]byte) *T {
 }
 
 func (r *recent[T]) put(key [32]byte, v *T) {
-	w, slot := weak.Make(v), r.next.Add(1)%maxPrograms
+	w := weak.Make(v)
+	slot := r.next.Add(1) % maxPrograms
 	r.index.Store(key, w)
 	r.ring[slot].Store(v)
 	runtime.AddCleanup(v, func(index *sync.Map) { index.CompareAndDelete(key, w) }, r.index)

@@ -14,7 +14,9 @@ import (
 func (r *Run) fail(e *Error) *Run {
 	e.Module = cmp.Or(e.Module, r.vm.prog.entry)
 	e.Hook = r.hook
-	r.value, r.err, r.done = nil, e, true
+	r.value = nil
+	r.err = e
+	r.done = true
 	return r
 }
 
@@ -120,9 +122,11 @@ func (vm *VM) interrupted(kind Kind, stack []goja.StackFrame) *Error {
 	case Timeout:
 		e.Message = vm.tookLonger()
 	case Cancelled:
-		e.Message, e.Err = "canceled by the caller", context.Canceled
+		e.Message = "canceled by the caller"
+		e.Err = context.Canceled
 	default:
-		e.Kind, e.Message = Cancelled, "interrupted"
+		e.Kind = Cancelled
+		e.Message = "interrupted"
 	}
 	vm.locate(e, stack)
 	return e

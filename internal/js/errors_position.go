@@ -142,7 +142,9 @@ func (vm *VM) locate(e *Error, frames []goja.StackFrame) {
 		f := &frames[i]
 		pos := f.Position()
 		if _, ok := vm.prog.Files[pos.Filename]; ok && e.Line == 0 {
-			e.File, e.Line, e.Column = pos.Filename, pos.Line, pos.Column
+			e.File = pos.Filename
+			e.Line = pos.Line
+			e.Column = pos.Column
 		}
 		if len(lines) == maxFrames {
 			break

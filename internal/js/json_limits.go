@@ -24,7 +24,8 @@ func (h *jsonHost) Grant(size int) bool {
 		return false
 	}
 	if h.stretch != h.slot.number {
-		h.stretch, h.granted = h.slot.number, 0
+		h.stretch = h.slot.number
+		h.granted = 0
 	}
 	h.granted += int64(size)
 	return h.granted/freeBodies <= max(h.limits.Body, DefaultBody)

@@ -160,7 +160,8 @@ func (b *Bodies) Add(n int) {
 	}
 	if b.acquire(b.budget.bytes, b.budget.full-b.reserved, errNoMemory) {
 		b.budget.partial.Add(-b.reserved)
-		b.reserved, b.isFull = b.budget.full, true
+		b.reserved = b.budget.full
+		b.isFull = true
 	}
 }
 
@@ -183,7 +184,8 @@ func (b *Bodies) trim() {
 	defer b.lock.Release(1)
 	if size := min(b.size.Load(), b.reserved); b.isFull && b.budget.addPartial(size) {
 		b.budget.bytes.Release(b.reserved - size)
-		b.reserved, b.isFull = size, false
+		b.reserved = size
+		b.isFull = false
 	}
 }
 

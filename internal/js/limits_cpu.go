@@ -52,7 +52,8 @@ func (w *watchdog) queue() {
 //     shows how much it really ran.
 //   - The clocks of a suspended machine may not show the suspension, so no tick charges more than one slice.
 func (w *watchdog) share(now clocks, scripts int) time.Duration {
-	passed, cpu := now.real-w.last.real, now.cpu-w.last.cpu
+	passed := now.real - w.last.real
+	cpu := now.cpu - w.last.cpu
 	w.last = now
 	wanted := max(now.wanted, scripts, 1)
 	had := passed

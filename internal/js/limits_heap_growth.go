@@ -17,11 +17,13 @@ func newGrowth(base uint64) growth { return growth{base: base, peak: base} }
 // number of goroutines that may have caused it. Pass 0 if the call cannot have caused the growth.
 func (g *growth) observe(heap heapSize, running int) {
 	// A lower baseline means that memory was freed, so measure further growth from there.
-	g.base, g.peak = min(g.base, heap.baseline), min(g.peak, heap.baseline)
+	g.base = min(g.base, heap.baseline)
+	g.peak = min(g.peak, heap.baseline)
 	if heap.objects > g.peak {
 		if running > 0 {
 			step := (heap.objects - g.peak) / uint64(running)
-			g.own, g.largest = g.own+step, max(g.largest, step)
+			g.own = g.own + step
+			g.largest = max(g.largest, step)
 		}
 		g.peak = heap.objects
 	}
@@ -33,14 +35,16 @@ func (g *growth) observe(heap heapSize, running int) {
 // limit. The total growth (g.peak - g.base), from which [growth.verdict] detects memory pressure, is kept.
 func (g *growth) forgive(heap heapSize) {
 	g.observe(heap, 0)
-	g.own, g.largest = 0, 0
+	g.own = 0
+	g.largest = 0
 }
 
 // chargeBodies charges the call for the bodies that it has read; total is their combined size so far. observe misses
 // this growth, because bodies are read while the call waits. The charge is capped at the actual growth of the heap, so
 // a call that discards its bodies is not penalized.
 func (g *growth) chargeBodies(total uint64) {
-	g.own, g.read = min(g.own+total-g.read, g.peak-g.base), total
+	g.own = min(g.own+total-g.read, g.peak-g.base)
+	g.read = total
 }
 
 // verdict returns Heap if the call has exceeded limit, Busy if it must stop because of memory pressure, and 0 if it may

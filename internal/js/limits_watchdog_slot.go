@@ -175,7 +175,8 @@ func (s *slot) inspect(stretch int64, share time.Duration, heap heapSize, suspec
 	}
 	switch {
 	case seen.last != stretch:
-		seen.last, seen.spent = stretch, 0
+		seen.last = stretch
+		seen.spent = 0
 	case !s.working:
 		seen.spent += share
 	}

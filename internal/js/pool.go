@@ -85,7 +85,8 @@ func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
 	var vm *VM
 	switch n := len(p.idle); {
 	case n > 0:
-		vm, p.idle[n-1] = p.idle[n-1], nil
+		vm = p.idle[n-1]
+		p.idle[n-1] = nil
 		p.idle = p.idle[:n-1]
 	case p.creating < p.maxCreating:
 		p.creating++

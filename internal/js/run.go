@@ -63,7 +63,9 @@ func (vm *VM) begin(ctx context.Context, hook string, scope any) *Run {
 	if vm.active {
 		panic("js: Start before the End of the previous call")
 	}
-	vm.ctx, vm.scope, vm.active = ctx, scope, true
+	vm.ctx = ctx
+	vm.scope = scope
+	vm.active = true
 	vm.call++
 	vm.slot.begin(ctx)
 	vm.run = Run{vm: vm, hook: hook}
@@ -148,14 +150,16 @@ func (r *Run) returned(v goja.Value) {
 			return
 		}
 	}
-	r.value, r.done = v, true
+	r.value = v
+	r.done = true
 }
 
 // settle finishes the run if its promise has settled.
 func (r *Run) settle() {
 	switch p := r.promise; p.State() {
 	case goja.PromiseStateFulfilled:
-		r.value, r.done = p.Result(), true
+		r.value = p.Result()
+		r.done = true
 	case goja.PromiseStateRejected:
 		r.vm.handled(p)
 		// If the call was canceled or timed out, report that instead of the rejection, which it may have caused.
@@ -248,7 +252,9 @@ func (r *Run) End() {
 		vm.engine.failed(r.hook, r.err.Kind)
 	}
 	r.handOver()
-	vm.active, vm.scope, vm.token = false, nil, nil
+	vm.active = false
+	vm.scope = nil
+	vm.token = nil
 	for _, e := range r.Unhandled() {
 		vm.reportLost(e)
 		vm.log.Error("unhandled promise rejection",
@@ -262,7 +268,8 @@ func (r *Run) End() {
 		vm.bodies.release()
 	}
 	vm.own, vm.cancel, vm.deadline, vm.ctx, vm.slot.ctx = nil, nil, nil, nil, nil
-	vm.bodies, vm.streaming = nil, false
+	vm.bodies = nil
+	vm.streaming = false
 	vm.loop.reset()
 	if c := vm.context; c != nil {
 		*c = asyncContext{enqueue: c.enqueue}
@@ -275,6 +282,8 @@ func (r *Run) End() {
 		clear(vm.causes)
 		vm.causes = vm.causes[:0]
 	}
-	r.value, r.promise, r.done = nil, nil, true
+	r.value = nil
+	r.promise = nil
+	r.done = true
 	vm.uses++
 }

@@ -41,7 +41,8 @@ func Cancelable[T any](
 	}
 	caller := vm.caller()
 	settle, waive := vm.waivable()
-	ctx, log := vm.Context(), vm.log
+	ctx := vm.Context()
+	log := vm.log
 	go func() {
 		v, err := recovered(ctx, log, work)
 		settle(func() {

@@ -50,7 +50,8 @@ func (c *asyncContext) enter(v goja.Value) {
 // that carries v, unless the last marker already carries v.
 func (c *asyncContext) mark(v goja.Value) {
 	if c.queued != v {
-		c.queued, c.marking = v, true
+		c.queued = v
+		c.marking = true
 		c.enqueue()
 		c.marking = false
 	}

@@ -94,7 +94,8 @@ func (vm *VM) bufferUnread() {
 			n, err := b.Buffer(room, deadline)
 			room -= n
 			if err != nil {
-				vm.retired, vm.warning = true, warnUnread
+				vm.retired = true
+				vm.warning = warnUnread
 			}
 		}
 	}
@@ -118,8 +119,14 @@ func (r *Run) survive() {
 	vm.slot.growth.forgive(readHeapSize())
 	vm.rt.ClearInterrupt()
 	vm.halt.Store(false)
-	vm.slot.fired, vm.exceeded, vm.dead, vm.foreign = 0, "", false, false
-	vm.retired, vm.warning, r.err, r.done = true, warnTimerIO, nil, false
+	vm.slot.fired = 0
+	vm.exceeded = ""
+	vm.dead = false
+	vm.foreign = false
+	vm.retired = true
+	vm.warning = warnTimerIO
+	r.err = nil
+	r.done = false
 	vm.runaways++
 	if vm.runaways == maxRunaways {
 		timers.kept = nil
@@ -138,7 +145,8 @@ func (vm *VM) reportLost(cause *Error) {
 // discarded.
 func (r *Run) handOver() {
 	vm := r.vm
-	l, timers := &vm.loop, &vm.loop.timers
+	l := &vm.loop
+	timers := &vm.loop.timers
 	switch {
 	case vm.share == nil:
 		// No route has borrowed the VM yet, so this call ran the top-level code. Keep the VM, because that code would
@@ -171,13 +179,17 @@ func (r *Run) handOver() {
 	}
 	for _, e := range slices.Backward(timers.list) {
 		if !e.local {
-			e.context, e.foreign, e.holds, read = nil, true, e.holds+read, 0
+			e.context = nil
+			e.foreign = true
+			e.holds = e.holds + read
+			read = 0
 			timers.kept.insert(e)
 			vm.warning = warnTimer
 		}
 	}
 	if timers.kept.excessive(vm.limits.Body) {
-		vm.retired, vm.warning = true, warnTimers
+		vm.retired = true
+		vm.warning = warnTimers
 	}
 }
 

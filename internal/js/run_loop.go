@@ -182,7 +182,11 @@ func (l *loop) reset() {
 	default:
 	}
 	clear(l.batch)
-	l.batch, l.head, l.pending, l.waived, l.reserved = l.batch[:0], 0, 0, 0, false
+	l.batch = l.batch[:0]
+	l.head = 0
+	l.pending = 0
+	l.waived = 0
+	l.reserved = false
 }
 
 // WaitUntil is like [Run.Wait], but can stop early. It calls the given function each time it is about to block, and
@@ -218,7 +222,10 @@ func (r *Run) Await(v goja.Value) (goja.Value, error) {
 	if r.err != nil && !r.err.touched {
 		vm.engine.failed(r.hook, r.err.Kind)
 	}
-	r.promise, r.value, r.err, r.done = p, nil, nil, false
+	r.promise = p
+	r.value = nil
+	r.err = nil
+	r.done = false
 	vm.slot.enter()
 	r.again()
 	r.leave()

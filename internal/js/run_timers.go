@@ -86,7 +86,8 @@ func (t *timers) fire(vm *VM, q *timerQueue) {
 	if err != nil {
 		vm.uncaught(err, "uncaught exception in a timer")
 		if e.foreign {
-			vm.retired, vm.warning = true, warnTimerIO
+			vm.retired = true
+			vm.warning = warnTimerIO
 		}
 	}
 	// The callback was interrupted, overflowed the stack or panicked. Run.survive may still let the call continue, so

@@ -34,7 +34,8 @@ func (vm *VM) Bytes(v goja.Value) ([]byte, bool) {
 	if !ok {
 		return nil, false
 	}
-	offset, length := jsval.Integer(obj.Get("byteOffset")), jsval.Integer(obj.Get("byteLength"))
+	offset := jsval.Integer(obj.Get("byteOffset"))
+	length := jsval.Integer(obj.Get("byteLength"))
 	if offset < 0 || length < 0 || offset > int64(len(data)) || length > int64(len(data))-offset {
 		return nil, false
 	}

@@ -128,7 +128,8 @@ func (i *instance) defineString(target *goja.Object, key string, d goja.Property
 func (i *instance) define(target *goja.Object, key goja.Value, d goja.PropertyDescriptor) bool {
 	rt := i.vm.rt
 	if i.own == nil {
-		i.own, i.names = rt.CreateObject(target), map[string]bool{}
+		i.own = rt.CreateObject(target)
+		i.names = map[string]bool{}
 	}
 	fields := rt.CreateObject(nil)
 	for name, v := range map[string]goja.Value{"value": d.Value, "get": d.Getter, "set": d.Setter} {

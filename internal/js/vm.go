@@ -217,7 +217,8 @@ func (vm *VM) Context() context.Context {
 	}
 	if vm.own == nil {
 		ctx, cancel := context.WithCancelCause(vm.ctx)
-		vm.own, vm.cancel = ctx, cancel
+		vm.own = ctx
+		vm.cancel = cancel
 		vm.deadline = time.AfterFunc(vm.limits.Timeout, func() { cancel(context.DeadlineExceeded) })
 	}
 	return vm.own

@@ -45,7 +45,8 @@ func (vm *VM) loading() bool { return vm.call == 1 && vm.active }
 // recordUnset records the names that are not found in env, until the top level ends.
 func (vm *VM) recordUnset(env *goja.Object) {
 	r := &unsetRecorder{vm: vm, env: env}
-	r.own, vm.recorder = vm.rt.NewDynamicObject(r), r
+	r.own = vm.rt.NewDynamicObject(r)
+	vm.recorder = r
 	_ = env.SetPrototype(r.own) // cannot fail on a new object
 }
 

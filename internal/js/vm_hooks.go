@@ -129,7 +129,8 @@ func (b *bundleArg) isHelper(name string) bool {
 
 // unexported returns the unexported variable that serves as the named hook, or nil if there is none.
 func (b *bundleArg) unexported(name string) goja.Value {
-	u, from := b.vm.prog.Unexported[name], "declared"
+	u := b.vm.prog.Unexported[name]
+	from := "declared"
 	if u.Bundled {
 		from = "exported"
 	}

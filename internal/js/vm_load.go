@@ -20,7 +20,8 @@ func (e *Engine) newVM(ctx context.Context, p *Program, lim Limits, log *zap.Log
 		log = zap.NewNop()
 	}
 	vm := &VM{scriptMemory: scriptMemory{rt: goja.New()}, engine: e, prog: p, limits: lim, log: log}
-	vm.slot.timeout, vm.slot.heap = lim.Timeout, lim.Heap
+	vm.slot.timeout = lim.Timeout
+	vm.slot.heap = lim.Heap
 	vm.slot.fire = func(k Kind) { vm.halt.Store(true); vm.rt.Interrupt(k) }
 	e.dog.add(&vm.slot)
 	vm.slot.cpu = max(lim.CPU, loadCPU)

@@ -52,7 +52,8 @@ func (l *loader) bundle() {
 				File: src.file, Line: src.line, Err: fmt.Errorf("module: %s: %w", src.field, err),
 			})
 		case bundled:
-			m.Payload, m.Type = code, resource.JavaScript
+			m.Payload = code
+			m.Type = resource.JavaScript
 		}
 	}
 }

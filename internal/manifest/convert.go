@@ -50,7 +50,8 @@ func (c *converter) entries(node *yaml.Node) ([]entry, error) {
 	var merged []*yaml.Node
 	place := make(map[string]*yaml.Node, len(node.Content)/2)
 	for i := 0; i+1 < len(node.Content); i += 2 {
-		key, value := node.Content[i], node.Content[i+1]
+		key := node.Content[i]
+		value := node.Content[i+1]
 		if key.Tag == "!!merge" {
 			if list := target(value); list.Kind == yaml.SequenceNode {
 				merged = append(merged, list.Content...)

@@ -86,7 +86,8 @@ func (l *loader) load(f file) {
 		l.wrong(0, "", err)
 		return
 	}
-	l.convert, l.items = new(converter), 0
+	l.convert = new(converter)
+	l.items = 0
 	earlier := len(l.errs)
 	l.edition = l.readEdition(trees)
 	for _, tree := range trees {
@@ -101,7 +102,8 @@ func (l *loader) load(f file) {
 // wrong reports a mistake that may have a line of its own, in what is called name.
 func (l *loader) wrong(line int, name string, err error) {
 	if bad, ok := errors.AsType[*Error](err); ok {
-		line, err = bad.Line, bad.Err
+		line = bad.Line
+		err = bad.Err
 	}
 	if bad, ok := err.(*text.Error); ok { //nolint:errorlint // a wrapped one is about another file
 		line, err = bad.Line, errors.New(bad.Problem())
@@ -174,7 +176,8 @@ func (l *loader) item(kind *resource.Kind, node *yaml.Node) {
 	if !ok {
 		return
 	}
-	l.unexpanded, l.templates = nil, nil
+	l.unexpanded = nil
+	l.templates = nil
 	if fields, ok = l.expand(kind, node, fields); !ok {
 		return
 	}
@@ -224,7 +227,8 @@ func (l *loader) inline(kind *resource.Kind, node *yaml.Node, fields []member) (
 		if i < 0 || f.Type != "bytes" {
 			continue
 		}
-		m, name := &fields[i], fields[i].name
+		m := &fields[i]
+		name := fields[i].name
 		path, isText := m.text()
 		if !isText {
 			continue

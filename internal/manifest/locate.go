@@ -60,7 +60,8 @@ func (rs Resources) Locate(err error) error {
 	if len(rs) == 1 && len(mistakes) == 0 {
 		file, line := lines.place(rs[0], text)
 		alone := &Error{file, line, errors.New(text)}
-		text, each = alone.Error(), []error{alone}
+		text = alone.Error()
+		each = []error{alone}
 	}
 	return &located{text, each, err}
 }

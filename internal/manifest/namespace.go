@@ -13,13 +13,15 @@ import (
 
 // assignNamespace puts a resource without a namespace into the reader's. A namespace without a name is that one.
 func (l *loader) assignNamespace(kind *resource.Kind, obj resource.Object, fields []member) {
-	key, selected := obj.Key(), cmp.Or(l.reader.Namespace, resource.DefaultNamespace)
+	key := obj.Key()
+	selected := cmp.Or(l.reader.Namespace, resource.DefaultNamespace)
 	switch {
 	case kind.Name == "namespace" && memberOf(fields, "name") == nil:
 		key.Name = selected
 	case kind.Scope != resource.Global && key.Namespace == "":
 		key.Namespace = selected
-		l.moved.any, l.moved.routes = true, l.moved.routes || kind.Name == "route"
+		l.moved.any = true
+		l.moved.routes = l.moved.routes || kind.Name == "route"
 		l.moved.guarded = l.moved.guarded || restrictsAccess(obj)
 	default:
 		return

@@ -26,7 +26,8 @@ func lineAt(kind *resource.Kind, node *yaml.Node, path string) int {
 		key := node.Content[i].Value
 		f, ok := kind.FieldByName(fieldOfKey(key))
 		if key == name || (ok && f.Name == name) { // it may have another spelling
-			line, node = node.Content[i].Line, node.Content[i+1]
+			line = node.Content[i].Line
+			node = node.Content[i+1]
 			break
 		}
 	}
@@ -42,7 +43,8 @@ func lineAt(kind *resource.Kind, node *yaml.Node, path string) int {
 		if key == nil {
 			return line
 		}
-		line, node = key.Line, value
+		line = key.Line
+		node = value
 	}
 	return line
 }

@@ -80,7 +80,8 @@ func (l *loader) joinProjects() map[string][]string {
 		return nil
 	}
 	l.errs = append(l.errs, l.project.plainCredentials...)
-	projectOf, files := map[string]string{}, map[string][]string{}
+	projectOf := map[string]string{}
+	files := map[string][]string{}
 	for _, d := range l.project.declared {
 		projectOf[d.file], files[d.id] = d.id, slices.Compact(append(files[d.id], d.file))
 	}
@@ -138,7 +139,8 @@ func (l *loader) shareNamespaces() {
 	if l.reader.Env == nil { // only validated resources can be compared
 		return
 	}
-	kept, index := l.objs[:0], map[resource.Key]int{}
+	kept := l.objs[:0]
+	index := map[resource.Key]int{}
 	for _, r := range l.objs {
 		switch i, repeated := index[r.Key()]; {
 		case !repeated:

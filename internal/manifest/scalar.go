@@ -116,7 +116,11 @@ func numberOf(text string) json.RawMessage {
 	if parts == nil || parts[2]+parts[4] == "" {
 		return nil
 	}
-	sign, whole, dot, fraction, exponent := strings.TrimPrefix(parts[1], "+"), parts[2], parts[3], parts[4], parts[5]
+	sign := strings.TrimPrefix(parts[1], "+")
+	whole := parts[2]
+	dot := parts[3]
+	fraction := parts[4]
+	exponent := parts[5]
 	whole = cmp.Or(whole, "0")
 	if fraction == "" {
 		dot = ""

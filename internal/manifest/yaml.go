@@ -45,7 +45,8 @@ func (t *tree) node() (*yaml.Node, error) {
 	case json.Delim:
 		node := &yaml.Node{Kind: yaml.SequenceNode, Tag: "!!seq", Line: line}
 		if v == '{' {
-			node.Kind, node.Tag = yaml.MappingNode, "!!map"
+			node.Kind = yaml.MappingNode
+			node.Tag = "!!map"
 		}
 		for t.dec.More() { // in an object, names and values take turns
 			child, err := t.node()

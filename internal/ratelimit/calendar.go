@@ -84,7 +84,8 @@ func (c *Calendar) dateAfter(now int64) int64 {
 	year, month, day := local.Date()
 	switch c.unit {
 	case "month":
-		month, day = month+1, 1
+		month = month + 1
+		day = 1
 	case "week":
 		day += 7 - (int(local.Weekday())+6)%7
 	default:

@@ -43,7 +43,8 @@ func (l *Limiter) carry(e Entry, p Period, key Key, amounts func(count int64) Am
 	if c == nil {
 		return
 	}
-	to, under := totalKey{e.Namespace, e.Account, e.Item, p.date}, terms{0, &allowance{e.Plan, e.Limit, e.Calendar}}
+	to := totalKey{e.Namespace, e.Account, e.Item, p.date}
+	under := terms{0, &allowance{e.Plan, e.Limit, e.Calendar}}
 	for _, other := range c.others {
 		if !keepsTotals(other.node) && other.sum > 0 {
 			// After a reset, the node counts from zero again, so it needs another part.

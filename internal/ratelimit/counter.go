@@ -105,7 +105,8 @@ func (c *counter) inPart(part int64) uint64 {
 
 // atMost is how long it takes until at most n requests count, together with those in also.
 func (c *counter) atMost(n uint64, also *tally, now int64) int64 {
-	left, part := c.used()+also.sum, c.newest-kept
+	left := c.used() + also.sum
+	part := c.newest - kept
 	for left > n && part < c.newest {
 		part++
 		left -= c.inPart(part) + uint64(*also.at(part))
@@ -143,7 +144,8 @@ func (c *counter) idle(now int64) bool {
 //
 //nolint:gosec // amounts are at most MaxLimit, and sums far below 1<<63
 func (c *counter) decide(q *Claim, also *tally, periodLeft time.Duration, now int64) (d Decision) {
-	r, cost := &q.Rule, uint64(q.Cost)
+	r := &q.Rule
+	cost := uint64(q.Cost)
 	bucket := c.expires == 0 && (q.Mode == Count || q.Mode == Peek)
 	c.move(now)
 	if q.Mode == Charge {
@@ -178,7 +180,8 @@ func (c *counter) decide(q *Claim, also *tally, periodLeft time.Duration, now in
 	if bucket && c.full > now {
 		left = min(left, r.burst-min(uint64((c.full-now+r.pace-1)/r.pace), r.burst))
 	}
-	d.Used, d.Left = int64(used), int(left)
+	d.Used = int64(used)
+	d.Left = int(left)
 	want := left + 1
 	if !d.Pass {
 		want = cost
@@ -250,7 +253,8 @@ func (c *counter) hear(from *header, t *told, at, before, now int64) {
 	if t.total <= known.total {
 		return // it came late, or twice
 	}
-	growth, first := t.total-known.total, known.total == 0
+	growth := t.total - known.total
+	first := known.total == 0
 	var heard tally
 	if c.expires != 0 {
 		before = 0 // its parts are not times
@@ -260,7 +264,8 @@ func (c *counter) hear(from *header, t *told, at, before, now int64) {
 			heard.add(c.newest-back, uint64(n))
 		}
 	}
-	known.total, known.sum = t.total, heard.sum
+	known.total = t.total
+	known.sum = heard.sum
 	if known.inPart != nil {
 		*known.inPart = heard.inPart
 	}

@@ -9,7 +9,8 @@ import "time"
 const ownerWindow = 30*24*time.Hour + parts*time.Nanosecond
 
 func ownerKeys(namespace, id, user string) (owned, byUser Key) {
-	owned, byUser = NewKey("owned", namespace, id), NewKey("owner", namespace, id, user)
+	owned = NewKey("owned", namespace, id)
+	byUser = NewKey("owner", namespace, id, user)
 	byUser[0] = owned[0] // in one shard, they are evicted together
 	return owned, byUser
 }

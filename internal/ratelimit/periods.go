@@ -95,10 +95,14 @@ func (u PeriodUsage) ByPlan() (rows []PeriodUsage) {
 	}
 	for _, p := range u.Plans {
 		row := u
-		row.Plan, row.Limit, row.Used, row.Plans = p.Plan, p.Limit, p.Used, nil
+		row.Plan = p.Plan
+		row.Limit = p.Limit
+		row.Used = p.Used
+		row.Plans = nil
 		if u.ModelUsage != nil {
 			row.ModelUsage = &ModelUsage{u.Model, p.Input, p.Cached, p.Output}
-			row.CacheWrite, row.Estimated = p.CacheWrite, p.Estimated
+			row.CacheWrite = p.CacheWrite
+			row.Estimated = p.Estimated
 		}
 		rows = append(rows, row)
 	}

@@ -72,7 +72,8 @@ type list struct {
 }
 
 func (l *list) push(c *counter) {
-	c.older, c.newer = l.newest, nil
+	c.older = l.newest
+	c.newer = nil
 	if l.newest != nil {
 		l.newest.newer = c
 	} else {
@@ -113,7 +114,8 @@ func (s *shard) counter(key Key, length, expires int64, pool Pool, now int64) *c
 			s.counters = map[Key]*counter{}
 		}
 		c = newCounter(key, length, expires, now)
-		c.own.total, s.counters[key] = s.total, c
+		c.own.total = s.total
+		s.counters[key] = c
 		s.makeRoom(pool, now)
 	} else {
 		s.pools[c.pool].unlink(c)
@@ -145,7 +147,8 @@ func (s *shard) makeRoom(pool Pool, now int64) {
 				s.remove(c)
 			}
 		}
-		l.live, l.swept = l.size, now
+		l.live = l.size
+		l.swept = now
 	}
 	if l.size >= pool.capacity() {
 		l.evictions++

@@ -32,7 +32,8 @@ func (l *Limiter) Reserve(claims []Claim) (release func(), refusal *Refusal) {
 	defer all.mu.Unlock()
 	amounts := map[Key]int64{}
 	for i := range claims {
-		d, key := l.Decide(&claims[i]), claims[i].Key
+		d := l.Decide(&claims[i])
+		key := claims[i].Key
 		switch r := all.keys[key]; {
 		case !d.Pass:
 			return nil, &Refusal{Claim: i, Decision: d}

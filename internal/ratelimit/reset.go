@@ -21,8 +21,11 @@ func (l *Limiter) Reset(q *Claim) {
 }
 
 func (c *counter) clear(reset int64) {
-	c.reset, c.full, c.unsent = reset, 0, 0
-	c.own, c.others = tally{total: c.own.total}, nil
+	c.reset = reset
+	c.full = 0
+	c.unsent = 0
+	c.own = tally{total: c.own.total}
+	c.others = nil
 }
 
 // inForce reports whether some node may still have counts from before a reset.

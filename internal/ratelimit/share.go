@@ -166,7 +166,9 @@ func (l *Limiter) changes(tell func(message []byte)) {
 				if k != legacy || c.fitsLegacy() {
 					message = c.appendTally(message, &c.own)
 				}
-				c.queued, c.exposed, c.unsent = false, false, 0
+				c.queued = false
+				c.exposed = false
+				c.unsent = 0
 			}
 		}
 		s.news = s.news[:0]

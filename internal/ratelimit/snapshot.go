@@ -17,7 +17,8 @@ func (l *Limiter) countersOf(node uint64, tell func(message []byte) error) error
 	if l.Mixed() {
 		return l.snapshot(legacy, node, (*counter).fitsLegacy, tell)
 	}
-	now, upgraded := l.now(), l.totals.sealing.Load()
+	now := l.now()
+	upgraded := l.totals.sealing.Load()
 	return l.snapshot(snapshot, node, func(c *counter) bool { return !upgraded || !c.settled(now) }, tell)
 }
 

@@ -265,7 +265,8 @@ func (t *totals) each(f func(*totalShard)) {
 // create adds an empty total to a locked shard.
 func (t *totals) create(s *totalShard, key totalKey) *total {
 	if s.all == nil {
-		s.all, s.unsent = map[totalKey]*total{}, map[partRef]totalKey{}
+		s.all = map[totalKey]*total{}
+		s.unsent = map[partRef]totalKey{}
 	}
 	if key.User != "" {
 		t.ofUsers.Add(1)
@@ -276,7 +277,8 @@ func (t *totals) create(s *totalShard, key totalKey) *total {
 
 // merge takes in a part that was counted elsewhere or earlier.
 func (t *totals) merge(key totalKey, heard totalPart) {
-	s, now := t.shard(key.Account), clock.Now()
+	s := t.shard(key.Account)
+	now := clock.Now()
 	if key.old(now) {
 		t.sealAt.Store(now.Add(sealDelay).Unix())
 	}

@@ -154,7 +154,8 @@ func (t *totals) encode(tell func(message []byte) error, pick picker) error {
 		pick(s, e)
 		s.mu.Unlock()
 		if i == totalShards-1 || e.size >= maxBuffered {
-			e.full, e.size = slices.AppendSeq(e.full, maps.Values(e.open)), 0
+			e.full = slices.AppendSeq(e.full, maps.Values(e.open))
+			e.size = 0
 			clear(e.open)
 		}
 		for _, message := range e.full {

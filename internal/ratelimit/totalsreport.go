@@ -63,7 +63,8 @@ func (s Span) needs(key *totalKey, now time.Time) bool {
 
 // Totals lists the totals of a namespace, in no order. gaps are the reasons why they are unfit for an invoice.
 func (l *Limiter) Totals(namespace string, now time.Time, span Span) (all []Total, gaps []string) {
-	periods, hasUsers := map[*Calendar]Period{}, false
+	periods := map[*Calendar]Period{}
+	hasUsers := false
 	sealedEarly := false
 	l.totals.each(func(s *totalShard) {
 		for key, t := range s.all {
@@ -113,7 +114,8 @@ func (t *total) sum() (all Amounts, plans []PlanUsage) {
 
 // gaps checks the periods that s selects in the calendars of a namespace.
 func (s Span) gaps(periods map[*Calendar]Period, hasUsers bool, now time.Time) (gaps []string) {
-	months, end := map[string]bool{}, time.Time{}
+	months := map[string]bool{}
+	end := time.Time{}
 	for c, p := range periods {
 		if c.unit != "month" {
 			continue

@@ -24,7 +24,8 @@ const sealDelay = 5 * time.Minute
 
 // sealIfDue seals the old months, once an hour.
 func (t *totals) sealIfDue() {
-	now, due := clock.Now(), t.sealAt.Load()
+	now := clock.Now()
+	due := t.sealAt.Load()
 	if !t.sealing.Load() || now.Unix() < due {
 		return
 	}

@@ -28,7 +28,8 @@ type Difference struct {
 func Differences(before, after Object) ([]Difference, error) {
 	var all []Difference
 	for _, f := range MustKind(before.Key().Kind).Fields {
-		a, b := f.Value(before), f.Value(after)
+		a := f.Value(before)
+		b := f.Value(after)
 		was, is, err := f.encodeBoth(before, after)
 		if err != nil {
 			return nil, err
@@ -46,7 +47,8 @@ func Differences(before, after Object) ([]Difference, error) {
 		}
 		d := Difference{Field: f.Name}
 		if _, module := after.(*Module); !f.Quiet || (module && f.Name == "limits") { // which are only numbers
-			d.Old, d.New = was, is
+			d.Old = was
+			d.New = is
 		} else if text, file := a.([]byte); file && !f.Secret && len(text) > 0 && len(b.([]byte)) > 0 {
 			d.Lines = codeDifference(text, b.([]byte))
 		}
@@ -89,7 +91,8 @@ func useDifferences(before, after json.RawMessage) []Difference {
 	})
 	for i := range all {
 		if free.MatchString(all[i].Field) {
-			all[i].Old, all[i].New = nil, nil
+			all[i].Old = nil
+			all[i].New = nil
 		}
 	}
 	if all == nil { // only the order of options
@@ -106,10 +109,12 @@ func eachChangedItem(was, is []json.RawMessage, visit func(i int, a, b json.RawM
 		first++
 	}
 	for len(was) > first && len(is) > first && bytes.Equal(was[len(was)-1], is[len(is)-1]) {
-		was, is = was[:len(was)-1], is[:len(is)-1]
+		was = was[:len(was)-1]
+		is = is[:len(is)-1]
 	}
 	for i := first; i < max(len(was), len(is)); i++ {
-		a, b := json.RawMessage("{}"), json.RawMessage("{}")
+		a := json.RawMessage("{}")
+		b := json.RawMessage("{}")
 		if i < len(was) {
 			a = was[i]
 		}

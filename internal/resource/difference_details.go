@@ -50,7 +50,8 @@ func fieldDetails(name string, before, after json.RawMessage) []Difference {
 
 // valueDetails compares objects by member, and lists of objects by item. path has the names of the members in at.
 func valueDetails(at string, path []string, before, after json.RawMessage) (all []Difference) {
-	before, after = orNull(before), orNull(after)
+	before = orNull(before)
+	after = orNull(after)
 	if bytes.Equal(before, after) {
 		return nil
 	}
@@ -89,7 +90,8 @@ func objectList(value json.RawMessage) (items []json.RawMessage, ok bool) {
 
 // maskedDifference compares two values as a whole, or by line if they are text with several lines.
 func maskedDifference(at string, path []string, before, after json.RawMessage) Difference {
-	before, after = maskJSON(path, before), maskJSON(path, after)
+	before = maskJSON(path, before)
+	after = maskJSON(path, after)
 	var was, is string
 	texts := json.Unmarshal(before, &was) == nil && json.Unmarshal(after, &is) == nil
 	if texts && strings.Contains(was+is, "\n") {

@@ -111,7 +111,8 @@ func maskText(text string) string {
 // maskDirectives replaces what follows the name of a credential in Caddyfile text: the rest of its line, and the block
 // that the line opens, such as that of basic_auth.
 func maskDirectives(text string) string {
-	lines, inBlock := strings.Split(text, "\n"), false
+	lines := strings.Split(text, "\n")
+	inBlock := false
 	for i, line := range lines {
 		content := strings.TrimSpace(line)
 		inBlock = inBlock && content != "}"

@@ -22,7 +22,8 @@ var listIndex = regexp.MustCompile(`\[\d+\]`)
 // Mask returns the differences with the file's text in place of values from variables. It omits the old values of
 // those, which were probably credentials too.
 func (t Template) Mask(differences []Difference) []Difference {
-	all, masked := slices.Clone(differences), map[string]bool{}
+	all := slices.Clone(differences)
+	masked := map[string]bool{}
 	for i, d := range all {
 		shown := d.New != nil || d.Lines != ""
 		removed := string(d.New) == "null" || strings.Contains(d.Lines, " +0,0 @@")
@@ -34,14 +35,17 @@ func (t Template) Mask(differences []Difference) []Difference {
 			continue
 		}
 		all[i] = maskedDifference(at, path, orNull(nil), json.RawMessage(written))
-		all[i].Old, masked[at] = nil, true
+		all[i].Old = nil
+		masked[at] = true
 	}
 	// If a step has moved, its old value appears under another index.
 	for at := range masked {
 		for i, d := range all {
-			a, b := listIndex.ReplaceAllString(at, ""), listIndex.ReplaceAllString(d.Field, "")
+			a := listIndex.ReplaceAllString(at, "")
+			b := listIndex.ReplaceAllString(d.Field, "")
 			if !masked[d.Field] && (withinField(a, b) || withinField(b, a)) {
-				all[i].Old, all[i].Lines = nil, ""
+				all[i].Old = nil
+				all[i].Lines = ""
 			}
 		}
 	}
@@ -51,21 +55,26 @@ func (t Template) Mask(differences []Difference) []Difference {
 // find returns the JSON at a path such as use[0].when, or "". It stops early at a value whose structure depends on a
 // variable. path has the names of the members in at.
 func (t Template) find(field string) (at string, path []string, written string) {
-	at, path = t.Field, []string{t.Field}
+	at = t.Field
+	path = []string{t.Field}
 	value := gjson.ParseBytes(t.Value)
 	for at != field && value.Type == gjson.JSON {
 		var next gjson.Result
 		var nextAt, name string
 		for key, item := range value.ForEach {
-			label, decisive := at+selector(maskText(key.Str)), key.Str
+			label := at + selector(maskText(key.Str))
+			decisive := key.Str
 			if value.IsArray() {
-				label, decisive = index(at, int(key.Int())), item.Str
+				label = index(at, int(key.Int()))
+				decisive = item.Str
 			}
 			if strings.Contains(decisive, variablePrefix) {
 				return at, path, value.Raw
 			}
 			if withinField(field, label) {
-				next, nextAt, name = item, label, key.Str
+				next = item
+				nextAt = label
+				name = key.Str
 			}
 		}
 		value, at, path = next, nextAt, append(path, name)

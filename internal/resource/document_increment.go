@@ -84,7 +84,8 @@ func find(object []byte, name string) (from, to int, found bool) {
 		}
 		if key == name || !found {
 			to = int(dec.InputOffset())
-			from, found = to-len(value), found || key == name
+			from = to - len(value)
+			found = found || key == name
 		}
 	}
 	return from, to, found

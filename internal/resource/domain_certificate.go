@@ -274,7 +274,8 @@ func (d *Domain) Keeps(before Object) error {
 	if !ok || old.Cert == d.Cert {
 		return nil
 	}
-	was, is := old.Leaf(), d.Leaf()
+	was := old.Leaf()
+	is := d.Leaf()
 	if was == nil || is == nil {
 		return nil // a mistake that is found elsewhere
 	}

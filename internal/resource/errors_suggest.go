@@ -17,13 +17,15 @@ func Hint(word, all string, candidates []string) string {
 // Nearest picks the candidate that differs least from word, or "" if none is near enough to be
 // what somebody meant.
 func Nearest(word string, candidates []string) string {
-	best, limit := "", len(word)/3+2
+	best := ""
+	limit := len(word)/3 + 2
 	if len(word) > MaxNameLength {
 		return ""
 	}
 	for _, c := range candidates {
 		if d := distance(strings.ToLower(word), strings.ToLower(c)); d < limit {
-			best, limit = c, d
+			best = c
+			limit = d
 		}
 	}
 	return best

@@ -111,7 +111,8 @@ func (p *HostPattern) toASCII() error {
 		return nil
 	}
 	labels := strings.Split(p.Text, ".")
-	leading, trailing := p.Form == HostSuffix || p.Form == HostInfix, p.Form == HostPrefix || p.Form == HostInfix
+	leading := p.Form == HostSuffix || p.Form == HostInfix
+	trailing := p.Form == HostPrefix || p.Form == HostInfix
 	if (leading && !ascii(labels[0])) || (trailing && !ascii(labels[len(labels)-1])) {
 		return errors.New("must have a dot or ASCII next to the *, since hosts are sent in punycode")
 	}
@@ -196,9 +197,11 @@ func CanonicalHost(header string) string {
 // host is empty, an IPv6 address in brackets, or labels of letters, digits, hyphens and underscores, and the port is a
 // number. Upstreams disagree about all others.
 func NormalHost(header string) (normal string, ok bool) {
-	host, port := header, ""
+	host := header
+	port := ""
 	if colon := strings.LastIndexByte(header, ':'); colon > strings.LastIndexByte(header, ']') {
-		host, port = header[:colon], header[colon:]
+		host = header[:colon]
+		port = header[colon:]
 	}
 	if len(host) > MaxHost+1 || (len(port) > 1 && strings.Trim(port[1:], "0123456789") != "") {
 		return "", false

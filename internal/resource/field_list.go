@@ -6,7 +6,8 @@ import "strings"
 // /a/{id:[0-9]{1,3}}, is part of its word.
 func SplitList(text string) []string {
 	var words []string
-	depth, begin := 0, 0
+	depth := 0
+	begin := 0
 	for i, c := range text {
 		switch {
 		case c == '{':

@@ -76,7 +76,8 @@ func checkOptionalJSON(field string, data *json.RawMessage, limit int) []error {
 
 // depthExceeds counts brackets outside strings, before any parser recurses into them.
 func depthExceeds(data []byte, limit int) bool {
-	depth, inString := 0, false
+	depth := 0
+	inString := false
 	for i := 0; i < len(data); i++ {
 		switch c := data[i]; {
 		case inString && c == '\\':

@@ -122,7 +122,8 @@ func (s *speller) text() {
 			s.out = append(s.out, '"')
 			return
 		}
-		c, s.in = s.in[0], s.in[1:]
+		c = s.in[0]
+		s.in = s.in[1:]
 		switch c {
 		case 'u':
 			s.escape()

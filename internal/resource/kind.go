@@ -267,7 +267,8 @@ func fieldsOf(t reflect.Type) []Field {
 			case "quiet":
 				f.Quiet = true
 			case "secret":
-				f.Quiet, f.Secret = true, true
+				f.Quiet = true
+				f.Secret = true
 			case "default":
 				f.Default = value
 			case "choices":

@@ -42,7 +42,8 @@ func (k *Kind) KeyValues(key Key) []string {
 
 // Fields returns the key as the admin API shows it: its values by key field.
 func (k Key) Fields() map[string]string {
-	kind, fields := MustKind(k.Kind), map[string]string{}
+	kind := MustKind(k.Kind)
+	fields := map[string]string{}
 	for i, value := range kind.KeyValues(k) {
 		fields[kind.KeyFields()[i]] = value
 	}

@@ -18,7 +18,8 @@ const PackagedProject = "dgate-package"
 func ProjectID(declared, namespace string) (string, error) {
 	name := declared
 	if before, after, qualified := strings.Cut(declared, "/"); qualified {
-		namespace, name = before, after
+		namespace = before
+		name = after
 	} else if namespace == "" {
 		namespace = DefaultNamespace
 	}

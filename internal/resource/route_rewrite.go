@@ -106,6 +106,7 @@ func patternParams(pattern string) (names []string) {
 		}
 		end := start + VariableLen(pattern[start:])
 		name, _, _ := strings.Cut(strings.Trim(pattern[start:end], "{}"), ":")
-		names, pattern = append(names, name), pattern[end:]
+		names = append(names, name)
+		pattern = pattern[end:]
 	}
 }

@@ -53,7 +53,8 @@ func (r *Route) Shares() (shares []*Share) {
 	total := 0
 	for i, entry := range r.splitEntries() {
 		route := *r
-		route.Service, total = entry.Service, total+entry.Weight
+		route.Service = entry.Service
+		total = total + entry.Weight
 		shares = append(shares, &Share{Route: &route, Index: i, Weight: entry.Weight, use: entry.Use})
 	}
 	for _, share := range shares {

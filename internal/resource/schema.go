@@ -106,7 +106,8 @@ func (m *memo) put(raw json.RawMessage, s *schema) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.size+len(raw) > memoSize || m.idle == nil {
-		m.idle, m.size = map[string][]*schema{}, 0
+		m.idle = map[string][]*schema{}
+		m.size = 0
 	}
 	m.size += len(raw)
 	m.idle[string(raw)] = append(m.idle[string(raw)], s)

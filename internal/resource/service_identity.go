@@ -64,7 +64,8 @@ func (s *Service) checkIdentityHeaders() []error {
 		setBy[c.HeaderName()] = "credential"
 	}
 	for _, name := range sorted(members) {
-		header, field := textproto.CanonicalMIMEHeaderKey(name), at+selector(name)
+		header := textproto.CanonicalMIMEHeaderKey(name)
+		field := at + selector(name)
 		if other := setBy[header]; other != "" {
 			errs = append(errs, one(field, "is also set by %s: remove one", other)...)
 		}

@@ -208,9 +208,11 @@ func checkUse(use *json.RawMessage, route *Route) []error {
 }
 
 func canonicalUse(use *json.RawMessage) (errs []error) {
-	given, checked := *use, false
+	given := *use
+	checked := false
 	canonical := canonicalUses.Get(given, func() bool {
-		errs, checked = normalizeUse(use), true
+		errs = normalizeUse(use)
+		checked = true
 		return errs == nil && len(given) > 0 && bytes.Equal(*use, given)
 	})
 	if canonical || checked {
@@ -241,7 +243,8 @@ func parseUse(at string, use json.RawMessage) (all []Step, errs []error) {
 	}
 	for i, data := range list {
 		step, wrong := parseStep(index(at, i), data)
-		all, errs = append(all, step), append(errs, wrong...)
+		all = append(all, step)
+		errs = append(errs, wrong...)
 	}
 	return all, errs
 }

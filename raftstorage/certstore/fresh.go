@@ -72,7 +72,8 @@ func (f *freshness) runBarriers(a *barrierCall) {
 		f.mu.Lock()
 		close(a.done)
 		a = f.next
-		f.running, f.next = a, nil
+		f.running = a
+		f.next = nil
 		f.mu.Unlock()
 	}
 }

@@ -114,7 +114,8 @@ func (s *Storage) Stat(_ context.Context, key string) (certmagic.KeyInfo, error)
 		return info, err
 	}
 	if value, ok := s.probes.get(name); ok {
-		info.IsTerminal, info.Size = true, int64(len(value))
+		info.IsTerminal = true
+		info.Size = int64(len(value))
 		return info, nil
 	}
 	found := name == ""

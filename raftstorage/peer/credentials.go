@@ -79,7 +79,8 @@ func (c *Credentials) UseSecrets(current *Secret, previous ...*Secret) error {
 	defer c.mu.Unlock()
 	same := c.signer != nil && bytes.Equal(c.signer.cert.Raw, signer.cert.Raw)
 	if same {
-		leaf, now = c.leaf, c.made
+		leaf = c.leaf
+		now = c.made
 	}
 	if !same || !maps.Equal(c.trust.roots, t.roots) {
 		defer c.tell(t)

@@ -320,7 +320,8 @@ func (p *Port) settle(c *conn) (answer, func(net.Conn) bool, error) {
 	if p.closed {
 		return answerAbsent, nil, net.ErrClosed
 	}
-	limit, deliver := p.options.MaxRPC, p.server.feed.deliver
+	limit := p.options.MaxRPC
+	deliver := p.server.feed.deliver
 	if c.protocol == RaftProtocol {
 		if p.raft == nil {
 			return answerAbsent, nil, &refusal{reason: reasonOther, text: "raft is not running on this node"}
@@ -335,7 +336,8 @@ func (p *Port) settle(c *conn) (answer, func(net.Conn) bool, error) {
 	}
 	p.endHandshake(c)
 	p.accepted[c.protocol]++
-	c.counted, c.settled = true, true
+	c.counted = true
+	c.settled = true
 	return answerWelcome, deliver, nil
 }
 

@@ -74,7 +74,8 @@ func (in *Instances) write(ctx context.Context, l *list) error {
 	}
 	body := map[string]any{"addresses": append([]string{}, addresses...)}
 	_, err := in.client.call(ctx, http.MethodPut, "api/v1/instances/"+l.Namespace+"/"+l.Name, body, nil)
-	l.addresses, l.known = addresses, err == nil
+	l.addresses = addresses
+	l.known = err == nil
 	return err
 }
 

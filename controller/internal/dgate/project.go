@@ -97,7 +97,8 @@ func (p *project) read(ctx context.Context, namespace stored) error {
 			if s.Project != translate.Project(p.namespace) {
 				continue
 			}
-			key, m := translate.Key{Kind: kind, Name: s.Name}, &member{version: s.Version}
+			key := translate.Key{Kind: kind, Name: s.Name}
+			m := &member{version: s.Version}
 			if known := p.members[key]; known != nil && known.version == s.Version {
 				m.digest, m.source, m.filler = known.digest, known.source, known.filler
 			}
@@ -133,7 +134,8 @@ func (p *project) difference(resources []*translate.Resource) (ops []operation) 
 	}
 	for key, m := range p.members {
 		if !m.wanted && (key.Kind == "route" || key.Kind == "domain") {
-			ops, p.unconfirmed[m.source] = append(ops, p.deletion(key)), true
+			ops = append(ops, p.deletion(key))
+			p.unconfirmed[m.source] = true
 		}
 	}
 	return ops
@@ -153,12 +155,14 @@ func (p *project) apply(ctx context.Context, resources []*translate.Resource) (m
 // together with the routes that replace them.
 func transactions(ops []operation) (batches [][]operation) {
 	for len(ops) > 0 {
-		start, size := len(ops), 0
+		start := len(ops)
+		size := 0
 		for start > 0 && len(ops)-start < maxOperations && size < maxBytes {
 			start--
 			size += len(ops[start].Put)
 		}
-		batches, ops = slices.Insert(batches, 0, ops[start:]), ops[:start]
+		batches = slices.Insert(batches, 0, ops[start:])
+		ops = ops[:start]
 	}
 	return batches
 }

@@ -68,7 +68,8 @@ func (s *Syncer) Sync(ctx context.Context, in translate.Input, audit bool) Outco
 			clear(s.rejected)
 		}
 	}
-	in.Rejected, in.LastValid = s.rejected, map[string][]byte{}
+	in.Rejected = s.rejected
+	in.LastValid = map[string][]byte{}
 	for namespace, p := range s.projects {
 		if record := p.members[lastValidKey()]; record != nil {
 			in.LastValid[namespace] = record.payload
@@ -132,7 +133,8 @@ func (s *Syncer) remove(ctx context.Context, p *project) error {
 	if _, err := p.apply(ctx, []*translate.Resource{namespace}); err != nil {
 		return err
 	}
-	p.members[namespace.Key].wanted, p.warnings = false, nil
+	p.members[namespace.Key].wanted = false
+	p.warnings = nil
 	return p.collect(ctx)
 }
 
@@ -151,7 +153,8 @@ func (s *Syncer) finish(ctx context.Context, out *Outcome, failures map[string]e
 	out.Pending = map[object.Ref]Pending{}
 	var lagging error
 	for _, g := range out.Gateways {
-		p, err := s.project(g.Namespace), failures[g.Namespace]
+		p := s.project(g.Namespace)
+		err := failures[g.Namespace]
 		if err == nil && p.index != "" {
 			if lagging == nil { // one wait for a lagging node is enough
 				lagging = s.client.confirm(ctx, p.index)
@@ -161,7 +164,8 @@ func (s *Syncer) finish(ctx context.Context, out *Outcome, failures map[string]e
 		if err != nil {
 			out.Pending[g.Ref] = Pending{err, failures[g.Namespace] == nil, maps.Clone(p.unconfirmed)}
 		} else {
-			p.index, p.unconfirmed = "", map[object.Ref]bool{}
+			p.index = ""
+			p.unconfirmed = map[object.Ref]bool{}
 			if err = p.collect(ctx); err != nil {
 				s.readIndex = ""
 			}

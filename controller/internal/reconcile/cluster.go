@@ -44,7 +44,9 @@ func newCluster(config *rest.Config, transport *http.Client) (*cluster, error) {
 	codecs := serializer.NewCodecFactory(c.scheme).WithoutConversion()
 	for name, kind := range object.Kinds {
 		own := rest.CopyConfig(config)
-		own.GroupVersion, own.NegotiatedSerializer, own.APIPath = new(kind.GroupVersion()), codecs, "/apis"
+		own.GroupVersion = new(kind.GroupVersion())
+		own.NegotiatedSerializer = codecs
+		own.APIPath = "/apis"
 		if own.GroupVersion.Group == "" {
 			own.APIPath = "/api"
 		}
@@ -52,7 +54,8 @@ func newCluster(config *rest.Config, transport *http.Client) (*cluster, error) {
 		if err != nil {
 			return nil, fmt.Errorf("client for %s: %w", kind.Resource, err)
 		}
-		selector, indexers := fields.Everything(), cache.Indexers{}
+		selector := fields.Everything()
+		indexers := cache.Indexers{}
 		switch name {
 		case "Secret": // Helm's records are often most of a cluster's Secrets by size
 			selector = fields.OneTermNotEqualSelector("type", "helm.sh/release.v1")

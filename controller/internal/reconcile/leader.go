@@ -41,7 +41,8 @@ type leader struct {
 }
 
 func (c *Controller) newLeader(recorder record.EventRecorder) *leader {
-	instances, services := dgate.NewInstances(c.client, c.cluster.slicesOf), newServices(c)
+	instances := dgate.NewInstances(c.client, c.cluster.slicesOf)
+	services := newServices(c)
 	return &leader{
 		Controller: c, instances: instances, syncer: dgate.NewSyncer(c.client, instances), services: services,
 		statuses:  &statusWriter{Controller: c, queue: newQueue()},
@@ -127,7 +128,8 @@ func (l *leader) reconcile(ctx context.Context, key object.Ref) error {
 	exposures, err := l.services.sync(ctx, out)
 	l.statuses.publish(&report{out.Statuses, out.Pending, exposures})
 	l.events.publish(out)
-	l.ports, l.lastRead = out.Ports, objects
+	l.ports = out.Ports
+	l.lastRead = objects
 	if err = errors.Join(out.Err, err); err != nil {
 		l.lastRead = nil
 	}

@@ -61,7 +61,8 @@ type Controller struct {
 func New(config *rest.Config, options Options) (*Controller, error) {
 	config = rest.CopyConfig(config)
 	// The few workers limit the load, and the API server has its own flow control.
-	config.QPS, config.UserAgent = -1, programName
+	config.QPS = -1
+	config.UserAgent = programName
 	transport, err := rest.HTTPClientFor(config)
 	if err != nil {
 		return nil, err

@@ -86,7 +86,8 @@ func (s *services) ports() translate.Ports {
 
 // sync creates, updates and deletes the Services.
 func (s *services) sync(ctx context.Context, out dgate.Outcome) (map[object.Ref]exposure, error) {
-	exposures, wanted := map[object.Ref]exposure{}, map[object.Ref]bool{}
+	exposures := map[object.Ref]exposure{}
+	wanted := map[object.Ref]bool{}
 	var errs []error
 	for _, g := range out.Gateways {
 		if len(g.Ports) == 0 {
@@ -165,7 +166,9 @@ func (s *services) serviceFor(g *translate.Gateway, name string, admin *corev1.S
 		},
 		Spec: s.Service.ServiceSpec,
 	}
-	service.Spec.Type, service.Spec.Selector, service.Spec.Ports = s.ServiceType, admin.Spec.Selector, nil
+	service.Spec.Type = s.ServiceType
+	service.Spec.Selector = admin.Spec.Selector
+	service.Spec.Ports = nil
 	maps.Copy(service.Annotations, s.Service.Annotations)
 	if infrastructure := g.Object.Spec.Infrastructure; infrastructure != nil {
 		for name, value := range infrastructure.Labels {
@@ -208,7 +211,8 @@ func (s *services) nodePort(g *translate.Gateway, number int32) int32 {
 
 func exposureOf(ref object.Ref, service *corev1.Service, asked string, err error) (e exposure) {
 	if service != nil && service.Spec.Type != corev1.ServiceTypeLoadBalancer {
-		e.addresses, e.internal = service.Spec.ClusterIPs, service.Spec.Type == corev1.ServiceTypeNodePort
+		e.addresses = service.Spec.ClusterIPs
+		e.internal = service.Spec.Type == corev1.ServiceTypeNodePort
 	} else if service != nil {
 		for _, ingress := range service.Status.LoadBalancer.Ingress {
 			e.addresses = append(e.addresses, cmp.Or(ingress.IP, ingress.Hostname))

@@ -190,7 +190,8 @@ func (b statusBuilder) listeners(
 
 // parents updates our entries in place. Moving one could make two controllers reorder the list forever.
 func (b statusBuilder) parents(current []gatewayv1.RouteParentStatus, limit int) []gatewayv1.RouteParentStatus {
-	next, missing := []gatewayv1.RouteParentStatus{}, slices.Clone(b.Parents)
+	next := []gatewayv1.RouteParentStatus{}
+	missing := slices.Clone(b.Parents)
 	for _, entry := range current {
 		if entry.ControllerName == b.controller {
 			i := slices.IndexFunc(missing, func(p translate.ParentStatus) bool {

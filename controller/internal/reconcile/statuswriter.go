@@ -45,7 +45,8 @@ func (w *statusWriter) publish(next *report) {
 }
 
 func (w *statusWriter) write(ctx context.Context, ref object.Ref) error {
-	r, o := w.latest.Load(), w.cluster.Get(ref)
+	r := w.latest.Load()
+	o := w.cluster.Get(ref)
 	if r == nil || o == nil {
 		return nil
 	}

@@ -101,7 +101,8 @@ func assumeMove(objects object.Map, class, namespace string) {
 		}
 		objects[object.RefOf("Gateway", gateway)] = gateway
 	}
-	ref, annotations := object.Ref{Kind: "IngressClass", Name: class}, map[string]string{}
+	ref := object.Ref{Kind: "IngressClass", Name: class}
+	annotations := map[string]string{}
 	if theirs := objects[ref]; theirs != nil {
 		maps.Copy(annotations, theirs.GetAnnotations())
 	}

@@ -55,8 +55,10 @@ func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
 	f := forwarding{timeouts: ptr.Deref(r.Timeouts, gatewayv1.HTTPRouteTimeouts{})}
 	var before, after []fields
 	if p := r.nginx; p != nil {
-		f, a.redirect = p.ingress.forwarding(), p.redirect
-		before, after = p.stepsBefore(a, solvesChallenge(r.Matches)), p.stepsAfter(a)
+		f = p.ingress.forwarding()
+		a.redirect = p.redirect
+		before = p.stepsBefore(a, solvesChallenge(r.Matches))
+		after = p.stepsAfter(a)
 	}
 	a.Use = slices.Concat(before, a.filters("", r.Filters, &f), after)
 	shares := a.shares(r.BackendRefs, f)
@@ -100,7 +102,8 @@ func (a *action) fail(p *problem) { a.invalid = cmp.Or(a.invalid, p) }
 
 func (a *action) shares(refs []gatewayv1.HTTPBackendRef, ofRule forwarding) (shares []share) {
 	for i, ref := range refs {
-		s, f := share{Weight: ptr.Deref(ref.Weight, 1)}, ofRule
+		s := share{Weight: ptr.Deref(ref.Weight, 1)}
+		f := ofRule
 		if ref.Filters != nil {
 			f.headers = slices.Clone(f.headers)
 			s.Use = a.filters(fmt.Sprintf("backendRefs[%d].", i), ref.Filters, &f)

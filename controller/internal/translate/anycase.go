@@ -38,7 +38,8 @@ func (g *gateway) addOtherCases() {
 		if c.anyCase == "" {
 			continue
 		}
-		start, shorter := strings.ToLower(normalPath(c.anyCase)), []string{"/*"}
+		start := strings.ToLower(normalPath(c.anyCase))
+		shorter := []string{"/*"}
 		for _, host := range c.hosts {
 			for _, pattern := range byHost[host] {
 				prefix, isWide := strings.CutSuffix(pattern, "*")

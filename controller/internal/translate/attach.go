@@ -66,7 +66,8 @@ func (g *gateway) addRoute(r *route) {
 
 func (g *gateway) attach(r *route, parent gatewayv1.ParentReference) attachment {
 	a := attachment{parent: parent}
-	named, admitted := false, false
+	named := false
+	admitted := false
 	owner := parentOf(r.ref.Namespace, parent)
 	for _, l := range g.listenersOf(owner) {
 		if ptr.Deref(parent.SectionName, l.Name) != l.Name || ptr.Deref(parent.Port, l.Port) != l.Port {

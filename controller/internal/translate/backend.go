@@ -143,7 +143,8 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 		PortName: port.Name,
 		list:     Shorten(NamespacePrefix+name, maxName),
 	}
-	backend.target, backend.alone = port.TargetPort.IntVal, len(service.Spec.Ports) == 1
+	backend.target = port.TargetPort.IntVal
+	backend.alone = len(service.Spec.Ports) == 1
 	if families := service.Spec.IPFamilies; len(families) > 0 {
 		backend.family = families[0]
 	}
@@ -156,7 +157,8 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 		HTTP2Only:    use.grpc || protocol == "h2c" || protocol == "grpc",
 		TotalTimeout: text(f.timeouts.Request, ""), RequestTimeout: text(f.timeouts.BackendRequest, ""),
 	}
-	body.Proxy.Headers, body.ConnectTimeout = proxyHeaders(f), f.connectTimeout
+	body.Proxy.Headers = proxyHeaders(f)
+	body.ConnectTimeout = f.connectTimeout
 	if f.cookie != "" {
 		body.Proxy.LoadBalancing = fields{"selection_policy": fields{"policy": "cookie", "name": f.cookie}}
 	}
@@ -168,10 +170,12 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 	case settings != nil && g.badClientCertificate != nil:
 		return nil, g.badClientCertificate.at(g.Ref.String()).as("UnsupportedValue")
 	case settings != nil:
-		scheme, body.SubjectAltNames = "https", settings.altNames
+		scheme = "https"
+		body.SubjectAltNames = settings.altNames
 		body.Proxy.Transport = fields{"protocol": "http", "tls": settings.transport}
 		if secret := g.clientCertificate; secret != nil {
-			needs, body.ClientCertificate = append(needs, secret), secret.Name
+			needs = append(needs, secret)
+			body.ClientCertificate = secret.Name
 		}
 	case strings.HasSuffix(f.protocol, "S"):
 		scheme, body.TLSSkipVerify = "https", true // as in ingress-nginx
@@ -185,7 +189,9 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 	}
 	host := service.Name + "." + service.Namespace + ".svc"
 	if service.Spec.Type == corev1.ServiceTypeExternalName {
-		host, body.Instances, backend.list = service.Spec.ExternalName, "", ""
+		host = service.Spec.ExternalName
+		body.Instances = ""
+		backend.list = ""
 	}
 	body.URLs = []string{scheme + "://" + net.JoinHostPort(host, fmt.Sprint(port.Port))}
 	// Rules can use one backend with different settings, so the settings are part of the name.
@@ -245,7 +251,8 @@ func proxyHeaders(f forwarding) fields {
 		return nil
 	}
 
-	set, remove := map[string][]string{}, []string{}
+	set := map[string][]string{}
+	remove := []string{}
 	for _, h := range f.headers {
 		if h.Value == "" {
 			remove = append(remove, string(h.Name))

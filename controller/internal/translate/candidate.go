@@ -34,7 +34,8 @@ func (g *gateway) addRule(r *route, s site, index int, scopes []scope, v *verdic
 	for _, m := range rule.allMatches() {
 		m.when = allOf(s.when, m.when)
 		if rule.lastResort {
-			m.rank, m.anyCase = rankLastResort, ""
+			m.rank = rankLastResort
+			m.anyCase = ""
 		}
 		invalid := cmp.Or(r.invalid, cmp.Or(a.invalid, m.invalid).at(rule.place))
 		var rejected *problem

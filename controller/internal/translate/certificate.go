@@ -51,7 +51,8 @@ func (t *translation) keyPair(from object.Ref, to gatewayv1.SecretObjectReferenc
 	if secret == nil {
 		return nil, problemf(reason, "%s does not exist", ref)
 	}
-	cert, key := secret.Data[corev1.TLSCertKey], secret.Data[corev1.TLSPrivateKeyKey]
+	cert := secret.Data[corev1.TLSCertKey]
+	key := secret.Data[corev1.TLSPrivateKeyKey]
 	leaf := parseCertificates(cert)
 	if len(leaf) == 0 || len(key) == 0 {
 		return nil, problemf(reason, "%s needs a PEM certificate in tls.crt, and its key in tls.key", ref)

@@ -74,7 +74,8 @@ func (a *action) middlewareSteps(ref *gatewayv1.LocalObjectReference, ofBackend 
 	}
 	m := a.gateway.middleware(o)
 	a.Public = a.Public || o.Spec.Public
-	a.needs, a.revision = append(a.needs, m.needs...), a.revision+m.revision
+	a.needs = append(a.needs, m.needs...)
+	a.revision = a.revision + m.revision
 	if len(m.steps) > 0 {
 		a.middlewares = append(a.middlewares, o.Name)
 	}

@@ -122,7 +122,8 @@ func (g *gateway) writeStatus() {
 	g.Unaddressable = badType != nil
 	accepted := condition("Accepted", g.closed, badType, noneAccepted)
 	if accepted.True && refused != nil {
-		accepted.Reason, accepted.Message = refused.reason, refused.message
+		accepted.Reason = refused.reason
+		accepted.Message = refused.message
 	}
 	status.Conditions = []Condition{
 		accepted,

@@ -127,7 +127,8 @@ func (t *translation) ingressBackend(
 	namespace string, service *networkingv1.IngressServiceBackend,
 ) gatewayv1.BackendObjectReference {
 	backend := gatewayv1.BackendObjectReference{Namespace: new(gatewayv1.Namespace(namespace))}
-	backend.Name, backend.Port = gatewayv1.ObjectName(service.Name), &service.Port.Number
+	backend.Name = gatewayv1.ObjectName(service.Name)
+	backend.Port = &service.Port.Number
 	o := get[*corev1.Service](t, object.Ref{Kind: "Service", Namespace: namespace, Name: service.Name})
 	if o != nil && service.Port.Name != "" {
 		for _, port := range o.Spec.Ports {
@@ -215,7 +216,8 @@ func (g *gateway) certifyOn(listeners []*listener, owner object.Ref, host string
 	for _, l := range listeners {
 		suits := l.port.Protocol == "HTTPS" && l.serves() && (l.automatic || pair != nil)
 		if suits && covers(l.host, host) && g.owns(l, host) {
-			found, failed = true, cmp.Or(failed, g.certify(owner, hostOnPort{host, l.port}, pair))
+			found = true
+			failed = cmp.Or(failed, g.certify(owner, hostOnPort{host, l.port}, pair))
 		}
 	}
 	if !found {

@@ -69,7 +69,8 @@ func (l *listener) place() string { return "listener " + string(l.Name) }
 func (l *listener) serves() bool { return l.refused == nil && l.noCertificate == nil }
 
 func (l *listener) status(closed *problem) ListenerStatus {
-	refused, badCertificate := l.refused.at(l.place()), l.badCertificate.at(l.place())
+	refused := l.refused.at(l.place())
+	badCertificate := l.badCertificate.at(l.place())
 	conflicts := refused != nil && strings.HasSuffix(refused.reason, "Conflict")
 	unserved := cmp.Or(refused, l.noCertificate.at(l.place()), closed).as("Invalid")
 	if conflicts && l.owner.Kind == "ListenerSet" {

@@ -24,7 +24,8 @@ func (t *translation) attachListenerSets() {
 }
 
 func (g *gateway) attachSet(set *gatewayv1.ListenerSet) {
-	ref, status := object.RefOf("ListenerSet", set), g.statusOf("ListenerSet", set)
+	ref := object.RefOf("ListenerSet", set)
+	status := g.statusOf("ListenerSet", set)
 	g.parents[ref], status.Gateway = g, g.Ref
 	namespaces := ptr.Deref(g.Object.Spec.AllowedListeners, gatewayv1.AllowedListeners{}).Namespaces
 	allowed := ptr.Deref(namespaces, gatewayv1.ListenerNamespaces{})

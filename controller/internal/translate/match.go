@@ -56,17 +56,20 @@ func newMatch(from gatewayv1.HTTPRouteMatch) match {
 	}
 	methodRank := "1"
 	if from.Method != nil {
-		terms, methodRank = append(terms, fmt.Sprintf("method(%q)", *from.Method)), "0"
+		terms = append(terms, fmt.Sprintf("method(%q)", *from.Method))
+		methodRank = "0"
 	}
 	// Among equivalent names, only the first counts.
 	for _, h := range from.Headers {
 		if name := strings.ToLower(string(h.Name)); !slices.Contains(headers, name) {
-			headers, terms = append(headers, name), append(terms, m.headerTerm(name, text(h.Type, "Exact"), h.Value))
+			headers = append(headers, name)
+			terms = append(terms, m.headerTerm(name, text(h.Type, "Exact"), h.Value))
 		}
 	}
 	for _, p := range from.QueryParams {
 		if name := string(p.Name); !slices.Contains(params, name) {
-			params, terms = append(params, name), append(terms, m.queryTerm(name, text(p.Type, "Exact"), p.Value))
+			params = append(params, name)
+			terms = append(terms, m.queryTerm(name, text(p.Type, "Exact"), p.Value))
 		}
 	}
 	slices.Sort(terms)
@@ -102,7 +105,8 @@ func (m *match) setPath(path gatewayv1.HTTPPathMatch) (term string) {
 			m.invalid = unsupported("path.type must be PathPrefix, Exact or RegularExpression")
 		}
 		prefix := normalPath(strings.TrimRight(value, "/"))
-		m.rank, m.patterns = rankPrefix, []string{prefix, prefix + "/*"}
+		m.rank = rankPrefix
+		m.patterns = []string{prefix, prefix + "/*"}
 		if prefix == "" {
 			m.patterns = m.patterns[1:]
 		}

@@ -204,7 +204,8 @@ func (m *middleware) bindModule(holder fields) *problem {
 	body := fields{"payload": []byte(source)}
 	// Other Middlewares may use the same key with another edition or source. No namespace has a dot in its name.
 	if m.edition != 0 {
-		name, body["edition"] = fmt.Sprint(m.edition, ".", name), m.edition
+		name = fmt.Sprint(m.edition, ".", name)
+		body["edition"] = m.edition
 	}
 	if source != configMap.Data[key] {
 		name = "last-valid." + name

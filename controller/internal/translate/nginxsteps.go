@@ -171,7 +171,8 @@ func (v nginxValues) cookieName() string { return cmp.Or(v["session-cookie-name"
 
 // cookieStep replaces the attributes of the sticky cookie, which Caddy does not let us configure.
 func (p *nginxPath) cookieStep() fields {
-	v, path := p.ingress.values, "/"
+	v := p.ingress.values
+	path := "/"
 	if literalStart.FindString(p.Path) == p.Path {
 		path = p.Path
 	}

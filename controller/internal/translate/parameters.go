@@ -47,7 +47,8 @@ func (g *gateway) addNamespace() {
 		g.badParameters = g.badParameters.at("the last valid steps stay in force")
 	default:
 		// The parameters may have had a guard for all routes.
-		g.closed, g.settings.SafeDefaults = g.badParameters, false
+		g.closed = g.badParameters
+		g.settings.SafeDefaults = false
 		namespace := g.namespace([]fields{respond(http.StatusInternalServerError)}, reasonTags(g.closed)...)
 		namespace.Filler = true
 		g.add(namespace)

@@ -41,7 +41,8 @@ const maxPorts = 64
 // assignPorts gives a spare port to each listener that has a usable protocol. A listener keeps its port even while it
 // is invalid, because a Service without ports would lose its address.
 func (t *translation) assignPorts(gateways []*gateway) Ports {
-	ports, wanted := Ports{}, map[PortUser]bool{}
+	ports := Ports{}
+	wanted := map[PortUser]bool{}
 	maps.Copy(ports, t.Ports)
 	for _, g := range gateways {
 		for _, l := range g.listeners {

@@ -94,7 +94,8 @@ func (g *gateway) addDGateRoute(c *candidate, hosts, patterns []string) {
 	}
 	tags := append(revisionTags(c.action.revision), reasonTags(c.fault)...)
 	resource := newResource(g.Namespace, Key{"route", name}, c.route.ref, body, tags...)
-	resource.Cause, resource.Filler = c.cause, c.action.filler
+	resource.Cause = c.cause
+	resource.Filler = c.action.filler
 	g.add(c.action.needs...)
 	g.add(resource)
 }

@@ -103,7 +103,8 @@ func (t *translation) grpcRoutes() (all []*route) {
 		rules := make([]gatewayv1.HTTPRouteRule, len(spec.Rules))
 		for i, from := range spec.Rules {
 			to := &rules[i]
-			to.Filters, to.SessionPersistence = grpcFilters(from.Filters), from.SessionPersistence
+			to.Filters = grpcFilters(from.Filters)
+			to.SessionPersistence = from.SessionPersistence
 			for _, match := range from.Matches {
 				to.Matches = append(to.Matches, grpcMatch(match))
 			}
@@ -137,7 +138,8 @@ func grpcMatch(from gatewayv1.GRPCRouteMatch) (to gatewayv1.HTTPRouteMatch) {
 	if from.Method == nil {
 		return to
 	}
-	service, method := text(from.Method.Service, ""), text(from.Method.Method, "")
+	service := text(from.Method.Service, "")
+	method := text(from.Method.Method, "")
 	segment := func(expression string) string {
 		return "/(?:" + cmp.Or(strings.TrimSuffix(strings.TrimPrefix(expression, "^"), "$"), "[^/]+") + ")"
 	}

@@ -79,7 +79,8 @@ func Translate(in Input) Result {
 	for _, o := range oldestFirst[*gatewayv1.Gateway](t, "Gateway") {
 		g := t.newGateway(o)
 		if ours, exists := classes[string(o.Spec.GatewayClassName)]; ours || (!exists && g.outlivesClass()) {
-			gateways, t.parents[g.Ref] = append(gateways, g), g
+			gateways = append(gateways, g)
+			t.parents[g.Ref] = g
 		}
 	}
 	t.attachListenerSets()

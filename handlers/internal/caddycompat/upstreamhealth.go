@@ -84,7 +84,8 @@ func (c HealthCollector) Collect(out chan<- prometheus.Metric) {
 		return
 	}
 	provisioning.Lock()
-	reported, found := health.read(), health.gauge != nil
+	reported := health.read()
+	found := health.gauge != nil
 	provisioning.Unlock()
 	desc := prometheus.NewDesc(healthName, healthHelp, []string{"upstream"}, nil)
 	for address, healthy := range own {

@@ -13,7 +13,8 @@ import (
 
 // planAdmission describes each step to package admission. Chains that begin with their guards need no gate.
 func (c *compiled) planAdmission(chain *gateway.Chain) {
-	ahead, pending := false, false
+	ahead := false
+	pending := false
 	for i, st := range slices.Backward(c.steps) {
 		source := chain.Steps[st.index]
 		lastGuard := st.class.Admits && !pending
@@ -31,7 +32,8 @@ func (c *compiled) planAdmission(chain *gateway.Chain) {
 		if st.admission.Exempt {
 			c.steps[i].admission.Gated = behindGate
 		} else if !onlyChecks(st.class, chain.Steps[st.index]) {
-			c.steps[i].admission.Gated, behindGate = true, true
+			c.steps[i].admission.Gated = true
+			behindGate = true
 		}
 	}
 }

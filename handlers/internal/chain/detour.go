@@ -39,7 +39,8 @@ func (e *End) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 
 // ServeService implements [gateway.ServiceSteps].
 func (e *End) ServeService(m gateway.Match, w http.ResponseWriter, r *http.Request) error {
-	before, after := new(run), -1
+	before := new(run)
+	after := -1
 	if chain := m.Chain(); chain != nil {
 		after = chain.Common - 1
 	}
@@ -91,8 +92,11 @@ func (s *Set) resume(
 		return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: c.err}
 	}
 	run := s.newRun(c, m, state, last)
-	run.chain.Edits, run.sent, run.reserved = before.chain.Edits, before.sent, before.reserved
-	run.unverified, run.detours = before.unverified, before.detours+1
+	run.chain.Edits = before.chain.Edits
+	run.sent = before.sent
+	run.reserved = before.reserved
+	run.unverified = before.unverified
+	run.detours = before.detours + 1
 	state.Chain = &run.chain
 	capturesUnset := before.compiled == nil || !before.readsCaptures
 	if when := m.Chain().Captures; when != nil && c.readsCaptures && capturesUnset {

@@ -20,7 +20,8 @@ func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) (r
 	}
 	denied := m.Denied(new(gateway.Trace))
 	if m.Routing.Rejection != nil || m.Route.RespondsToPreflight(r) {
-		rejection, denied = nil, nil
+		rejection = nil
+		denied = nil
 	}
 	if m.Chain() == nil {
 		return cmp.Or(rejection, denied)
@@ -34,23 +35,29 @@ func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) (r
 		out := &steps[st.index]
 		switch runs, ambiguity, err := st.selects(chain, r); {
 		case i < next:
-			out.State, out.Why = explain.Skipped, "another step of this policy takes precedence"
+			out.State = explain.Skipped
+			out.Why = "another step of this policy takes precedence"
 		case st.when != nil && st.when.LiveInput() != "":
 			out.State, out.Why = explain.Depends, "on "+st.when.LiveInput()
 		case ambiguity != nil || errors.As(err, new(*httpmsg.StatusError)):
 			rejection = cmp.Or(rejection, ambiguity, err)
-			out.State, out.Why = explain.Depends, "its condition holds for another reading of the path"
+			out.State = explain.Depends
+			out.Why = "its condition holds for another reading of the path"
 		case err != nil:
 			out.State, out.Why = explain.Depends, "it fails: "+request.Reason(err)
 		case !runs:
-			out.State, out.Why = explain.Skipped, "its condition does not hold"
+			out.State = explain.Skipped
+			out.Why = "its condition does not hold"
 		case denied != nil && st.class.Delivers:
-			out.State, out.Why = explain.Skipped, "no guard has accepted the request yet"
+			out.State = explain.Skipped
+			out.Why = "no guard has accepted the request yet"
 		case denied != nil && st.class.Opaque && !st.admission.Public:
 			rejection = cmp.Or(rejection, denied)
-			out.State, out.Why = explain.Skipped, "no guard has accepted the request yet"
+			out.State = explain.Skipped
+			out.Why = "no guard has accepted the request yet"
 		default:
-			out.State, next = explain.Runs, st.next
+			out.State = explain.Runs
+			next = st.next
 		}
 		if (st.class.Admits || st.admission.Public) && out.State != explain.Skipped {
 			denied = nil

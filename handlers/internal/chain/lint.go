@@ -19,7 +19,9 @@ func Describe(source resource.Step, where policy.LintContext) *lint.Step {
 
 		_, st.Caches = handler.(policy.Cacher)
 		st.CacheSafe = cacheSafe(&traits, source.When)
-		st.Guard, st.NeedsIdentity, st.Exclusive = traits.Guard, traits.NeedsIdentity, traits.Exclusive
+		st.Guard = traits.Guard
+		st.NeedsIdentity = traits.NeedsIdentity
+		st.Exclusive = traits.Exclusive
 		st.Authenticates = traits.Phase == policy.PhaseAuthentication
 		st.Preflights = traits.Phase == policy.PhaseCORS
 		st.Rejects = rejects(traits.Phase)

@@ -44,7 +44,8 @@ type link struct {
 
 // Serve sends a request through the steps of its match, and to last if all of them admit it.
 func (s *Set) Serve(m gateway.Match, w http.ResponseWriter, r *http.Request, last caddyhttp.Handler) error {
-	state, chain := request.StateOf(r), m.Chain()
+	state := request.StateOf(r)
+	chain := m.Chain()
 	state.Script.Admission.GuardsUnknown()
 	if chain == nil {
 		return s.Verify(m, w, r, last)
@@ -91,7 +92,8 @@ func (run *run) remember(state *request.State, r *http.Request) {
 	}
 	extra := state.Extra()
 	if run.detours == 0 || extra.Sent == nil {
-		extra.Sent, extra.SentQuery = r.Header.Clone(), r.URL.RawQuery
+		extra.Sent = r.Header.Clone()
+		extra.SentQuery = r.URL.RawQuery
 	}
 	state.Script.TrackSetHeaders()
 	extra.Credentials = run.credentials
@@ -132,7 +134,8 @@ func (c *compiled) Formatted(r *http.Request) bool { return c.errorWriter(r) != 
 // begin prepares a request for the first step: it gets the placeholders of its route, and loses the identity headers
 // that the client has sent. The result is that of [gateway.Match.DropReservedHeaders].
 func (s *Set) begin(c *compiled, chain *request.Chain, state *request.State, r *http.Request) (reserved []string) {
-	state.Chain, state.Index = chain, 0
+	state.Chain = chain
+	state.Index = 0
 	if when := chain.Source.Captures; when != nil && c.readsCaptures {
 		s.setCaptures(when, r)
 	}
@@ -155,7 +158,8 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		return l.detour(int(l.after), w, r)
 	}
 	for i := int(l.from); i < len(l.steps); i++ {
-		st, next := &l.steps[i], &l.links[i+1]
+		st := &l.steps[i]
+		next := &l.links[i+1]
 		applies, ambiguity, err := st.selects(&l.chain, r)
 		reliesOnStep := applies && progress.Denied(l.route) && next.admits // passing this step would admit the request
 		if reliesOnStep && (ambiguity != nil || !st.admits(&l.chain, r)) {

@@ -52,7 +52,8 @@ func (s *Set) ForRehearsal() *Set {
 	limiter := ratelimit.New()
 	set := NewSet(s.ctx, func() *policy.Env {
 		env := s.env()
-		env.Limiter, env.Broadcast = limiter, nil
+		env.Limiter = limiter
+		env.Broadcast = nil
 		return env
 	})
 	set.rehearsal = true

@@ -87,7 +87,8 @@ func (a arguments) regexp(full int) *caddyhttp.MatchRegexp {
 
 // newMatcher builds a matcher from the list of its arguments.
 func newMatcher(ctx caddy.Context, name string, args ref.Val) (matcher, error) {
-	spec, list := matchers[name], args.(traits.Lister)
+	spec := matchers[name]
+	list := args.(traits.Lister)
 	var a arguments
 	valid := false
 	if spec.max == 0 && list.Size() == types.IntOne {

@@ -36,7 +36,8 @@ func (c *Condition) MatchAs(r *http.Request, as Reading) (bool, error) {
 		changed.URL, changed.Header = c.reads.selectValues(as.URL, r.Header, picks, as.Nth)
 	}
 	if len(c.reads.Placeholders) > 0 {
-		other, original := actual, ""
+		other := actual
+		original := ""
 		if changed.URL != r.URL {
 			other = caddy.NewEmptyReplacer()
 			caddyhttp.PrepareRequest(
@@ -96,7 +97,8 @@ func (c *Condition) MatchAny(r *http.Request, u *url.URL, param func(name string
 
 // MatchEveryValue reports whether a condition that has selected r also holds for each value of its repeated fields.
 func (c *Condition) MatchEveryValue(r *http.Request, param func(name string) string) bool {
-	repeats, method := c.Repeats(r), strings.ToUpper(r.Method)
+	repeats := c.Repeats(r)
+	method := strings.ToUpper(r.Method)
 	if repeats > router.MaxRepeats {
 		return false
 	}

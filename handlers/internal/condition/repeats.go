@@ -69,7 +69,8 @@ func (c *Condition) Repeats(r *http.Request) int {
 
 // combination returns the value of each field, from 1, in the nth combination. Beyond the last, it returns the last.
 func (f *fields) combination(r *http.Request, nth int) map[field]int {
-	picks, rest := map[field]int{}, nth-1
+	picks := map[field]int{}
+	rest := nth - 1
 	f.count(r, func(of field, count int) { picks[of], rest = rest%count+1, rest/count })
 	if rest > 0 {
 		f.count(r, func(of field, count int) { picks[of] = count })
@@ -115,7 +116,8 @@ func countParam(query, name string) (count int, respelled bool) {
 	for pair := range strings.SplitSeq(query, "&") {
 		if setsParam(pair, name) {
 			written, _, _ := strings.Cut(pair, "=")
-			count, respelled = count+1, respelled || (written != name && written != url.QueryEscape(name))
+			count = count + 1
+			respelled = respelled || (written != name && written != url.QueryEscape(name))
 		}
 	}
 	return count, respelled
@@ -166,7 +168,8 @@ func cookieName(pair string) string {
 
 // selectValues returns copies in which each field has one value: that in picks, or else its nth or last.
 func (f *fields) selectValues(u *url.URL, h http.Header, picks map[field]int, nth int) (*url.URL, http.Header) {
-	selected, header := *u, make(http.Header, len(h))
+	selected := *u
+	header := make(http.Header, len(h))
 	if f.ComputedNames {
 		selected.RawQuery = selectPairs(u.RawQuery, "&", queryName, nth)
 	}

@@ -21,7 +21,8 @@ type socketGuard interface {
 // UseSocket makes a transport that has been through [Protect] send all requests to a Unix socket.
 func UseSocket(t *http.Transport, guard Guard, path string) {
 	dial := t.DialContext
-	t.Proxy, t.DialTLSContext = nil, nil
+	t.Proxy = nil
+	t.DialTLSContext = nil
 	t.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
 		if Offline(guard) {
 			return dial(ctx, "unix", path)

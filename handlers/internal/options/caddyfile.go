@@ -94,7 +94,8 @@ func Int(d *caddyfile.Dispenser, to *int) func() error {
 // Duration reads an option that is a duration.
 func Duration(d *caddyfile.Dispenser, to *caddy.Duration) func() error {
 	return func() error {
-		name, args := d.Val(), d.RemainingArgs()
+		name := d.Val()
+		args := d.RemainingArgs()
 		if len(args) == 0 {
 			return d.ArgErr()
 		}

@@ -85,7 +85,8 @@ func (f *fastPath) forward(c *call) error {
 	} else {
 		c.via.Gather = r.GetBody != nil || isHalfDuplex(r)
 	}
-	r.Header, r.Close = UpstreamHeader(r), false
+	r.Header = UpstreamHeader(r)
+	r.Close = false
 	interim := &interimResponses{w: c.w}
 	c.via.Interim = interim.forward
 	res, err := c.roundTrip(r)

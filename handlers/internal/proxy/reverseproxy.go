@@ -20,8 +20,10 @@ type callKey struct{}
 
 // useExchange sets up a reverse proxy before it is provisioned.
 func useExchange(h *reverseproxy.Handler) {
-	h.Transport, h.LoadBalancing = viaExchange{}, &reverseproxy.LoadBalancing{SelectionPolicy: viaExchange{}}
-	h.TransportRaw, h.HealthChecks = nil, nil
+	h.Transport = viaExchange{}
+	h.LoadBalancing = &reverseproxy.LoadBalancing{SelectionPolicy: viaExchange{}}
+	h.TransportRaw = nil
+	h.HealthChecks = nil
 }
 
 // serveWith proxies the request of a call with a reverse proxy. An error means that nothing was written.

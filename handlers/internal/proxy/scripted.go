@@ -28,7 +28,9 @@ const localAddr = "@"
 func prepare(w http.ResponseWriter, r *http.Request) *http.Request {
 	r.RemoteAddr, r.Host = cmp.Or(r.RemoteAddr, localAddr), cmp.Or(r.Host, r.URL.Host)
 	if r.ProtoMajor == 0 { // as after a redirect
-		r.Proto, r.ProtoMajor, r.ProtoMinor = "HTTP/1.1", 1, 1
+		r.Proto = "HTTP/1.1"
+		r.ProtoMajor = 1
+		r.ProtoMinor = 1
 	}
 	if w == nil && r.RemoteAddr == localAddr { // there is no client to look up, and nothing reads placeholders
 		ctx := context.WithValue(r.Context(), caddy.ReplacerCtxKey, caddy.NewEmptyReplacer())
@@ -62,7 +64,8 @@ func (s scripted) CanSend(r *http.Request) bool {
 // Send implements [upstream.Sender] with the fast path.
 func (s scripted) Send(r *http.Request, done func()) (*http.Response, error) {
 	r = prepare(nil, r)
-	r.Header, r.Body = UpstreamHeader(r), nil
+	r.Header = UpstreamHeader(r)
+	r.Body = nil
 	res, err := upstream.ExchangeFrom(r.Context()).RoundTrip(r, &upstream.Via{Transport: s.transports})
 	if err != nil {
 		return nil, err

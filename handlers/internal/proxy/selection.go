@@ -48,7 +48,9 @@ func newSelector(policy policy, service *upstream.Proxied, counter *caddycompat.
 // substitute returns the upstream for the places of ineligible targets. With weights, that is an eligible one, drawn by
 // weight, which keeps the proportions even if there is no counter to mark a place as full.
 func (s *selector) substitute(eligible []*upstream.Target) *reverseproxy.Upstream {
-	chosen, weights, total := s.full, s.policy.last.Weights, 0
+	chosen := s.full
+	weights := s.policy.last.Weights
+	total := 0
 	for _, t := range eligible {
 		if t.Index < len(weights) && weights[t.Index] > 0 {
 			total += weights[t.Index]

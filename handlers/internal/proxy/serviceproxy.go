@@ -56,7 +56,8 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 		return nil, err
 	}
 	s.selector.Store(newSelector(policy, service, p.counter))
-	s.buffer, h.ResponseBuffers = h.ResponseBuffers, 0
+	s.buffer = h.ResponseBuffers
+	h.ResponseBuffers = 0
 	s.streams = h
 	if h.RequestBuffers != 0 {
 		s.streams = new(*h) // it shares the list of open connections

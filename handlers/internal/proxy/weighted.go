@@ -25,7 +25,8 @@ func (s *interleaved) Select(
 ) *reverseproxy.Upstream {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	best, total := -1, 0
+	best := -1
+	total := 0
 	for i, weight := range s.weights[:min(len(s.weights), len(pool))] {
 		if weight == 0 || !pool[i].Available() {
 			continue

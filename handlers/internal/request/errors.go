@@ -55,7 +55,8 @@ func SetErrorHeaders(h http.Header, err error, debug bool) {
 
 // LogError logs an error that Caddy does not get, at the level that Caddy would use.
 func LogError(log *zap.Logger, r *http.Request, state *State, err error) {
-	status, level := StatusOf(err), zap.DebugLevel
+	status := StatusOf(err)
+	level := zap.DebugLevel
 	se, ok := errors.AsType[*httpmsg.StatusError](err)
 	if ok {
 		err = se.Err

@@ -20,9 +20,13 @@ const KeyOwnerField = "key_owner"
 // Describe completes the event of a finished request, with the method and path that the client sent. It returns the
 // query that the client sent.
 func (s *State) Describe(e *tail.Event, r *http.Request, err error) (query string) {
-	e.Method, e.Path, query = r.Method, r.URL.Path, r.URL.RawQuery
+	e.Method = r.Method
+	e.Path = r.URL.Path
+	query = r.URL.RawQuery
 	if original, ok := r.Context().Value(caddyhttp.OriginalRequestCtxKey).(http.Request); ok {
-		e.Method, e.Path, query = original.Method, original.URL.Path, original.URL.RawQuery
+		e.Method = original.Method
+		e.Path = original.URL.Path
+		query = original.URL.RawQuery
 	}
 	e.Route, e.Module, e.Service, e.Upstream = s.Route, s.Module, s.CalledService(), s.Upstream()
 	e.Steps, e.Policy, e.Reason, e.Client = s.Script.Steps(), s.Policy, s.reason(err), ClientIP(r)
@@ -36,7 +40,8 @@ func (s *State) Describe(e *tail.Event, r *http.Request, err error) (query strin
 	if who := s.Script.Identity; who.Consumer != nil {
 		e.Consumer = who.Consumer.Name
 	} else {
-		e.Consumer, e.User = s.Field(KeyOwnerField), who.Subject
+		e.Consumer = s.Field(KeyOwnerField)
+		e.User = who.Subject
 	}
 	return query
 }

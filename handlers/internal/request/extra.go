@@ -63,7 +63,8 @@ func (s *State) PeekExtra() *Extra {
 
 // Detour returns the match to serve: m, or m with the service that a policy or else a hook has chosen.
 func (s *State) Detour(ctx context.Context, m gateway.Match) (_ gateway.Match, err error) {
-	extra, service := s.PeekExtra(), s.Script.Decisions().Service
+	extra := s.PeekExtra()
+	service := s.Script.Decisions().Service
 	if extra != nil && extra.Service != "" {
 		service = extra.Service
 	}

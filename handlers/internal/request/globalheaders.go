@@ -33,7 +33,8 @@ func ParseGlobalHeaders(headers http.Header) (GlobalHeaders, error) {
 	)
 	for _, name := range slices.Sorted(maps.Keys(headers)) {
 		h, err := parseGlobalHeader(name, headers[name])
-		parsed, errs = append(parsed, h), append(errs, err)
+		parsed = append(parsed, h)
+		errs = append(errs, err)
 	}
 	return parsed, errors.Join(errs...)
 }

@@ -35,7 +35,8 @@ func Repeatable(r *http.Request, next caddyhttp.Handler) caddyhttp.Handler {
 
 // inherit gives a newly prepared request what earlier handlers have recorded about the client's.
 func inherit(r, client *http.Request) {
-	from, ctx := client.Context(), r.Context()
+	from := client.Context()
+	ctx := r.Context()
 	if sent, ok := from.Value(caddyhttp.OriginalRequestCtxKey).(http.Request); ok {
 		// in place: the replacer has the pointer
 		*r = *r.WithContext(context.WithValue(ctx, caddyhttp.OriginalRequestCtxKey, sent))
@@ -50,8 +51,10 @@ func inherit(r, client *http.Request) {
 	state := StateOf(r)
 	*state = *StateOf(client)
 	state.Script, state.fields = state.Script.Clone(), state.fields.clone()
-	state.OnResult, state.Proxy = nil, nil
-	state.Outcome, state.Attempts.Status = 0, 0
+	state.OnResult = nil
+	state.Proxy = nil
+	state.Outcome = 0
+	state.Attempts.Status = 0
 }
 
 // inheritedPlaceholders looks up the placeholders that handlers have defined, which a replacer cannot list. Some, such

@@ -20,7 +20,8 @@ func (s *State) Conclude(w *Writer, err error, scripted bool) (status int) {
 }
 
 func (s *State) conclude(w *Writer, err error, scripted bool) (tail.Outcome, int) {
-	status, proxied := w.FinalStatus(err), int(s.Attempts.Status)
+	status := w.FinalStatus(err)
+	proxied := int(s.Attempts.Status)
 	upload, _ := w.ResponseWriter.(*Upload)
 	aborted, left := !w.Complete && err == nil, w.Request.Context().Err() != nil
 	blamedOnLeaving := left && proxied == httpmsg.StatusClientClosed && s.Outcome == tail.Client

@@ -74,7 +74,8 @@ func prepareProblem(h http.Header, status int) string {
 // WriteProblem responds with the problem details (RFC 9457) of an error status. A gRPC client gets a response with only
 // trailers, whose HTTP status must be 200.
 func WriteProblem(w http.ResponseWriter, r *http.Request, status int) {
-	h, problem := w.Header(), problems[status]
+	h := w.Header()
+	problem := problems[status]
 	message := prepareProblem(h, status)
 	if protocol := grpcProtocol(r); protocol != "" {
 		h.Set("Content-Type", protocol)

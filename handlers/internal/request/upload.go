@@ -78,7 +78,9 @@ func GuardUpload(w http.ResponseWriter, r *http.Request, scripted bool) *Upload 
 	u := &Upload{
 		ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w}, request: r, scripted: scripted,
 	}
-	u.body.src, u.body.from, u.body.left = r.Body, r.Body, r.ContentLength
+	u.body.src = r.Body
+	u.body.from = r.Body
+	u.body.left = r.ContentLength
 	r.Body = &u.body
 	return u
 }
@@ -170,7 +172,8 @@ func (u *Upload) settle(sending, streaming bool) {
 			keep = u.duplex
 		default:
 			data, err := io.ReadAll(b.src)
-			b.from, keep = io.MultiReader(bytes.NewReader(data), b.src), err == nil
+			b.from = io.MultiReader(bytes.NewReader(data), b.src)
+			keep = err == nil
 			if keep {
 				b.from = bytes.NewReader(data)
 			}

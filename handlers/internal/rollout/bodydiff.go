@@ -22,7 +22,8 @@ const (
 // diffBodies shows where two bodies begin to differ, without the secrets. It returns nothing if they are not text.
 func diffBodies(live, next []byte, secrets *sync.Map) candidate.BodyDiff {
 	hide := hider(secrets)
-	before, after := hide.Replace(decompressed(live)), hide.Replace(decompressed(next))
+	before := hide.Replace(decompressed(live))
+	after := hide.Replace(decompressed(next))
 	same := 0
 	for same < min(len(before), len(after)) && before[same] == after[same] {
 		same++

@@ -52,7 +52,8 @@ type verdict struct {
 
 // compare replays the request against both tables and adds the result to the tally.
 func (c *comparison) compare() {
-	v, tally := c.replayBoth(), c.candidate.Tally
+	v := c.replayBoth()
+	tally := c.candidate.Tally
 	if v.undecided != "" && !c.affected { // both versions did the same with the cached values
 		v.Difference, v.undecided = candidate.Difference{}, ""
 	}
@@ -146,11 +147,13 @@ func (c *comparison) varying(live, next *outcome) (toClient, toUpstream []string
 		pairs = append(pairs, [2]*outcome{next, c.replayNext(live)}) // the candidate's variables may vary too
 	}
 	for _, pair := range append(pairs, [2]*outcome{live, c.replayLive()}) {
-		a, b := pair[0], pair[1]
+		a := pair[0]
+		b := pair[1]
 		if a.status != b.status || a.upstream != b.upstream {
 			return nil, nil, false
 		}
-		toClient, toUpstream = append(toClient, clientParts(a, b)...), append(toUpstream, upstreamParts(a, b)...)
+		toClient = append(toClient, clientParts(a, b)...)
+		toUpstream = append(toUpstream, upstreamParts(a, b)...)
 	}
 	return toClient, toUpstream, true
 }
@@ -186,7 +189,8 @@ func (c *comparison) exercised(live, next *outcome) []int {
 func difference(live, next *outcome, varying []string) (d candidate.Difference) {
 	d = candidate.Difference{Namespace: cmp.Or(live.Namespace, next.Namespace), Route: live.Route, NewRoute: next.Route}
 	if !next.stopped {
-		d.Status, d.NewStatus = live.status, next.status
+		d.Status = live.status
+		d.NewStatus = next.status
 	}
 	if hookErr, ok := errors.AsType[*js.Error](next.hookErr); ok && live.hookErr == nil {
 		d.Error = cmp.Or(errorPosition(hookErr), "a module")
@@ -194,7 +198,8 @@ func difference(live, next *outcome, varying []string) (d candidate.Difference) 
 	varies := func(name string) bool { return slices.Contains(varying, name) }
 	d.Impact = candidate.ImpactResponse
 	if next.upstream != "" && next.upstream != live.upstream {
-		d.Upstream, d.NewUpstream = live.upstream, next.upstream
+		d.Upstream = live.upstream
+		d.NewUpstream = next.upstream
 	}
 	switch {
 	case d.Status != d.NewStatus:
@@ -202,7 +207,8 @@ func difference(live, next *outcome, varying []string) (d candidate.Difference) 
 	case next.upstream != "" && live.upstream == "":
 		d.Status = live.status
 	case next.upstream == "" && live.upstream != "":
-		d.Upstream, d.Policy = live.upstream, next.policy
+		d.Upstream = live.upstream
+		d.Policy = next.policy
 	default:
 		names := slices.DeleteFunc(clientParts(live, next), varies)
 		d.ClientParts = strings.Join(names, ", ")

@@ -57,7 +57,8 @@ func effectParts(effects []rehearsal.Effect) (writes, settings parts, _ error) {
 	for _, e := range effects {
 		byKind[e.Kind] = append(byKind[e.Kind], e)
 	}
-	writes, settings = parts{}, parts{}
+	writes = parts{}
+	settings = parts{}
 	for kind, all := range byKind {
 		data, err := json.Marshal(all)
 		if err != nil {

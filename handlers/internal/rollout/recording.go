@@ -65,7 +65,9 @@ func newRecording(r *http.Request, state *request.State, index uint64) *recordin
 func (rec *recording) recordResponse(res *http.Response, err error) {
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
-	rec.response, rec.responseBody, rec.err = nil, nil, err
+	rec.response = nil
+	rec.responseBody = nil
+	rec.err = err
 	rec.waited, rec.responded = time.Since(cmp.Or(rec.responded, rec.start.Time)), time.Now()
 	if err != nil {
 		return
@@ -98,7 +100,8 @@ func (rec *recording) replayResponse(run *rehearsal.Run, req *http.Request) (*ht
 		return nil, rec.err
 	}
 	res := *rec.response
-	res.Header, res.Request = res.Header.Clone(), req
+	res.Header = res.Header.Clone()
+	res.Request = req
 	data, complete := rec.responseBody.Bytes(res.ContentLength)
 	res.Body = &replayBody{Reader: bytes.NewReader(data), complete: complete, run: run}
 	return &res, nil

@@ -90,7 +90,8 @@ type replayer struct {
 // run serves a recorded request with a match of the live table if baseline is nil, and else of the candidate's. The
 // candidate gets the recorded response even for another upstream request, which shows what the gateway itself changes.
 func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run, baseline *outcome) *outcome {
-	result, to := new(outcome), newResponseRecorder(http.Header{})
+	result := new(outcome)
+	to := newResponseRecorder(http.Header{})
 	to.decodes = rp.candidate.Record.Rules >= candidate.Rules2
 
 	ctx, cancel := context.WithTimeout(context.Background(), maxReplay)
@@ -142,7 +143,8 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 	if result.stopped {
 		return result
 	}
-	result.policy, result.reason = state.Policy, state.Reason
+	result.policy = state.Policy
+	result.reason = state.Reason
 	result.status = (&request.Writer{Status: to.Status, Complete: true}).FinalStatus(err)
 	if err != nil && result.reason == "" {
 		result.reason = request.Reason(err)

@@ -62,15 +62,20 @@ func Begin(
 		return live, nil
 	}
 	req := &Request{candidate: cand, env: env, live: live, next: next, rerouted: rerouted}
-	ctx, served, mode := r.Context(), live, overlay.Baseline
+	ctx := r.Context()
+	served := live
+	mode := overlay.Baseline
 	req.open.Route = countedRoute(next, live)
 	cand.Record.Assign(&req.open, request.ClientIP(r))
 	var caller storage.Caller
 	switch {
 	case req.open.InCanary:
-		state.InCanary, caller.Canary = true, cand.Record.ID
+		state.InCanary = true
+		caller.Canary = cand.Record.ID
 		state.SetField("canary", cand.Record.ID)
-		ctx, served, mode = cand.On(ctx), next, overlay.InCanary
+		ctx = cand.On(ctx)
+		served = next
+		mode = overlay.InCanary
 	case cand.Record.Mode == candidate.Canary:
 	case r.Header["Upgrade"] != nil || r.Method == http.MethodConnect:
 		req.upgrade = true
@@ -80,7 +85,8 @@ func Begin(
 	}
 	req.view = cand.Overlay.View(mode)
 	if cand.Record.Mode == candidate.Canary {
-		caller.Shares, caller.Changes = req.view.SharesCache, cand.Overlay.Changes
+		caller.Shares = req.view.SharesCache
+		caller.Changes = cand.Overlay.Changes
 		ctx = caller.With(ctx)
 	}
 	*r = *r.WithContext(req.view.With(ctx)) // in place: the replacer has the pointer
@@ -88,7 +94,8 @@ func Begin(
 		req.countUpgrade()
 		return live, nil
 	}
-	req.open.Affected, req.open.Reaches = req.affected, req.reaches
+	req.open.Affected = req.affected
+	req.open.Reaches = req.reaches
 	cand.Tally.Open(&req.open) // if the candidate has just ended, End does not count it
 	return served, req
 }
@@ -130,7 +137,8 @@ func (req *Request) usesChange() bool { return req.rerouted || len(req.view.Used
 
 // reaches returns the positions of the changes that a request may use, for one that no replay follows to its end.
 func (req *Request) reaches() []int {
-	view, mayRun := req.candidate.Overlay.View(overlay.Baseline), func(string) bool { return true }
+	view := req.candidate.Overlay.View(overlay.Baseline)
+	mayRun := func(string) bool { return true }
 	view.Use(req.live.Match.Resources(mayRun, true)...)
 	view.Use(req.next.Match.Resources(mayRun, true)...)
 	return append(view.Used(), req.view.Used()...)
@@ -194,7 +202,8 @@ func (req *Request) FallThrough(fallsThrough func(error) bool) {
 			req.recording.example(""),
 		)
 	default:
-		names, view := req.next.Match.Names(), req.candidate.Overlay.View(overlay.Baseline)
+		names := req.next.Match.Names()
+		view := req.candidate.Overlay.View(overlay.Baseline)
 		view.Use(req.next.Match.Resources(func(string) bool { return false }, false)...)
 		tally.Touched()
 		tally.Exercised(view.Used())
@@ -213,7 +222,8 @@ func (req *Request) End(sent, status int, state *request.State) {
 	}
 	if req.candidate.Record.Mode == candidate.Canary {
 		cache := state.Field("cache")
-		req.open.HasCache, req.open.CacheHit = cache != "", cache == "hit" || cache == "stale"
+		req.open.HasCache = cache != ""
+		req.open.CacheHit = cache == "hit" || cache == "stale"
 		req.open.Saved = state.TimeSaved()
 		req.open.Redirected = req.wasRedirected(status, state)
 		req.open.Expected = req.expected(status, state)
@@ -270,7 +280,8 @@ func failed(outcome tail.Outcome, status int) bool {
 
 // rehearse queues the replay, and reports whether it has.
 func (req *Request) rehearse(status int, live *request.State) bool {
-	tally, id := req.candidate.Tally, req.candidate.Record.ID
+	tally := req.candidate.Tally
+	id := req.candidate.Record.ID
 	tally.Touched()
 	if req.recording == nil || req.env.Gateway.Table().Candidate(id) == nil {
 		return false

@@ -71,7 +71,8 @@ func (s *hiddenSearch) concerns(gateway, later Stop) bool {
 	if isAlternative {
 		// What another handle block does is meant for that block's requests, unless it only rejects them.
 		// An example is `handle @outside { respond 403 }`.
-		handleBlock, within := own[0], own[1:]
+		handleBlock := own[0]
+		within := own[1:]
 		hasMatchers := func(b block) bool { return len(b.route.MatcherSets) > 0 }
 		onlyRejects := later.Role == Response && later.rejects() && !slices.ContainsFunc(within, hasMatchers)
 		return onlyRejects && hasMatchers(handleBlock)

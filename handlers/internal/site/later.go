@@ -69,7 +69,8 @@ type collector struct {
 // routes reports whether no request gets past the routes.
 func (c *collector) routes(t tree, routes caddyhttp.RouteList, outer scope) (ends bool) {
 	for _, route := range routes {
-		within, rewritten := outer, c.rewritten
+		within := outer
+		rewritten := c.rewritten
 		if len(route.MatcherSets) > 0 && !rewritten {
 			within = append(slices.Clip(outer), urlMatchers(route.MatcherSets))
 		}

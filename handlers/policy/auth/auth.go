@@ -92,7 +92,8 @@ func (a *Auth) decode() (all []alternative, _ error) {
 		)
 	}
 	for i, step := range steps {
-		names, field := slices.Sorted(maps.Keys(step)), fmt.Sprintf("any[%d]", i)
+		names := slices.Sorted(maps.Keys(step))
+		field := fmt.Sprintf("any[%d]", i)
 		if len(names) != 1 || methodSpecs[names[0]] == nil {
 			return nil, resource.Invalid(
 				field, "", "must have one of key-auth, jwt and authenticate, and nothing else; it has %q", names,
@@ -137,7 +138,8 @@ func (a *Auth) Provision(ctx caddy.Context) (err error) {
 // separateMethods keeps the users of the methods apart, and keeps an API key from overriding a token that another
 // method would verify.
 func (a *Auth) separateMethods(hasModule bool) {
-	hasJWT, hasInlineKey := false, false
+	hasJWT := false
+	hasInlineKey := false
 	for _, m := range a.methods {
 		switch method := m.method.(type) {
 		case *KeyAuth:
@@ -228,7 +230,8 @@ func (a *Auth) dropIdentity(r *http.Request) {
 // checked, then invalid ones. A 401 has the challenges of all methods, and the log their reasons.
 func (a *Auth) reject(w http.ResponseWriter, r *http.Request, failures []error) error {
 	var reasons []string
-	challenges, errs := map[int][]string{}, map[int]error{}
+	challenges := map[int][]string{}
+	errs := map[int]error{}
 	for i, m := range a.methods {
 		logOwner(r, failures[i])
 		scratch := request.Discard()

@@ -120,7 +120,8 @@ func claimOption(d *caddyfile.Dispenser, plain *map[string]string, other *map[st
 		if len(args) < 2 {
 			return d.ArgErr()
 		}
-		name, values := args[0], args[1:]
+		name := args[0]
+		values := args[1:]
 		if slices.ContainsFunc(values[:len(values)-1], func(v string) bool { return strings.HasSuffix(v, ",") }) {
 			return d.Errf("claim %s: separate values with spaces, not commas", name)
 		}

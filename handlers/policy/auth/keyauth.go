@@ -123,7 +123,8 @@ func (k *KeyAuth) Provision(ctx caddy.Context) error {
 		}
 		k.KeyHeader[i] = http.CanonicalHeaderKey(name)
 		if k.KeyHeader[i] == authorization {
-			k.challenge, k.bareKeys = "Bearer", explicit
+			k.challenge = "Bearer"
+			k.bareKeys = explicit
 		}
 	}
 	k.places = fmt.Sprintf("%q %q %q", slices.Sorted(slices.Values(k.KeyHeader)), k.KeyQuery, k.KeyCookie)

@@ -49,7 +49,8 @@ func (k *KeyAuth) key(r *http.Request) (key, token string, several bool) {
 		take(removed.Value)
 	}
 	if key == "" || key == token {
-		key, token = token, ""
+		key = token
+		token = ""
 	}
 	if key == "" && k.bareKeys { // beside a key, a value without a scheme is for the upstream
 		take(r.Header[authorization]...)

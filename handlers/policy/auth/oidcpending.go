@@ -51,7 +51,8 @@ func (c cookies) loginPath(callback string) string {
 // setLogin stores a pending login in the browser.
 func (c cookies) setLogin(w http.ResponseWriter, r *http.Request, callback, state string, l *login) {
 	const markerOverhead = 24 // numbers and separators
-	value, age := c.box.seal("login "+state, l), int(loginTimeout.Seconds())
+	value := c.box.seal("login "+state, l)
+	age := int(loginTimeout.Seconds())
 	page, _, _ := strings.Cut(l.Return, "?")
 	m := loginMarker{page: crc32.ChecksumIEEE([]byte(page)), path: c.loginPath(callback)}
 	m.size = len(c.loginName(state)) + len(value) + len(c.markerName(state)) + len(m.path) + markerOverhead
@@ -64,7 +65,8 @@ func (c cookies) setLogin(w http.ResponseWriter, r *http.Request, callback, stat
 // not displace other tabs. Browsers send the oldest cookies first.
 func (c cookies) evictLogins(w http.ResponseWriter, r *http.Request, added loginMarker) {
 	var samePage, otherPages []loginMarker
-	used, available := added.size, maxCookieBytes
+	used := added.size
+	available := maxCookieBytes
 	for _, cookie := range r.Cookies() {
 		state, isMarker := strings.CutPrefix(cookie.Name, c.markerName(""))
 		if !isMarker {

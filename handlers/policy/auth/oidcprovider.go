@@ -87,7 +87,8 @@ func (p *provider) discover(ctx context.Context) (*metadata, error) {
 	}
 	if time.Since(p.attempted) >= pause {
 		meta, err := p.fetchMetadata(context.WithoutCancel(ctx)) // other requests wait for the result
-		p.attempted, p.err = time.Now(), err
+		p.attempted = time.Now()
+		p.err = err
 		if err == nil {
 			p.meta = meta
 		}
@@ -215,7 +216,8 @@ func (p *provider) renew(ctx context.Context, config *oauth2.Config, s *session)
 		if rejected, ok := errors.AsType[*oauth2.RetrieveError](err); !ok || rejected.ErrorCode != "invalid_grant" {
 			p.report(ctx, "OIDC refresh", err)
 		}
-		r.attempted, r.err = time.Now(), err
+		r.attempted = time.Now()
+		r.err = err
 		if next != nil {
 			r.session = next
 			p.renewals.Add(next.refreshHash(), r)
@@ -252,11 +254,13 @@ func (p *provider) refresh(ctx context.Context, config *oauth2.Config, old *sess
 		retry.Refresh = token.RefreshToken
 		return &retry, err
 	case id == nil: // a refresh response need not have one
-		s.IDToken, s.Outdated = old.IDToken, true
+		s.IDToken = old.IDToken
+		s.Outdated = true
 	case before["sub"] != id.Subject:
 		return nil, errors.New("the refreshed ID token has another subject")
 	}
-	s.Page, s.Renewable = old.Page, old.Renewable
+	s.Page = old.Page
+	s.Renewable = old.Renewable
 	info := p.userInfo(ctx, meta, token, before["sub"])
 	if err := s.setClaims(info, before); err != nil {
 		return nil, err

@@ -34,7 +34,9 @@ func (k *KeyAuth) serveWatched(
 	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, key, consumer string,
 ) error {
 	watch := k.watches.Get().(*keyWatch)
-	watch.namespace, watch.key, watch.consumer = k.namespace(r), key, consumer
+	watch.namespace = k.namespace(r)
+	watch.key = key
+	watch.consumer = consumer
 	watch.ctx, watch.cancel = context.WithCancel(r.Context())
 	watch.writer = &watchedWriter{ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w}, policy: k}
 	watch.timer.Reset(recheckInterval)

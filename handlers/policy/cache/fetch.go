@@ -60,7 +60,8 @@ func (q *fetch) run(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	q.ResponseWriter, q.r, q.sent, q.header = w, r, r.Header.Clone(), newDraft(w.Header())
 	q.state.SetField(logField, cacheMiss)
 	q.personal = q.state.Personal()
-	q.asked, q.invalidated = clock.Now(), new(atomic.Bool)
+	q.asked = clock.Now()
+	q.invalidated = new(atomic.Bool)
 	if q.flight != nil {
 		q.invalidated = &q.flight.invalidated
 	}
@@ -209,7 +210,8 @@ func (q *fetch) stopStoring() {
 	q.needed.Store(false)
 	q.body.end()
 	<-q.body.sent
-	q.body, q.disposition = nil, passThrough
+	q.body = nil
+	q.disposition = passThrough
 	if q.r.Context().Err() != nil {
 		q.cancel()
 	}

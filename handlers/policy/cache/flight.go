@@ -57,7 +57,8 @@ func (f *flight) complete(e *entry, result string) {
 			delete(f.store.flights, f.key)
 		}
 		f.store.mu.Unlock()
-		f.entry, f.result = e, result
+		f.entry = e
+		f.result = result
 		close(f.done)
 	})
 }

@@ -94,7 +94,8 @@ func (f earlierField) equal(other earlierField) bool {
 
 // with returns the edits with other added values.
 func (e edits) with(header http.Header) edits {
-	e.header, e.values = header, 0
+	e.header = header
+	e.values = 0
 	for _, values := range header {
 		e.values += len(values)
 	}

@@ -100,7 +100,8 @@ func (s slot) resolve(reference string) (t target, ok bool) {
 		return t, false
 	}
 	t = s.target
-	t.path, t.query = u.EscapedPath(), u.RawQuery
+	t.path = u.EscapedPath()
+	t.query = u.RawQuery
 	if t.path == "" {
 		t.path = "/"
 	}

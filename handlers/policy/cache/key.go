@@ -70,7 +70,8 @@ func hashList(list []string) uint64 {
 }
 
 func keyOf(r *http.Request, state *request.State) cacheKey {
-	host, path := strings.ToLower(r.Host), r.URL.EscapedPath()
+	host := strings.ToLower(r.Host)
+	path := r.URL.EscapedPath()
 	k := cacheKey{revision: state.Revision, slot: slot{
 		target:     target{namespace: state.Namespace, scheme: "http", host: host, path: path, query: r.URL.RawQuery},
 		clientPath: path, routedHost: host, route: state.Route, step: state.Step, user: userOf(r, state),

@@ -55,7 +55,9 @@ func (c *Cache) servePurge(w http.ResponseWriter, r *http.Request, asked cacheKe
 	}
 	p := &purge{Cache: c.id, Namespace: asked.namespace, Tags: tagsOf(r.Header)}
 	if len(p.Tags) == 0 {
-		p.Host, p.Path, p.ClientPath = asked.host, asked.path, asked.clientPath
+		p.Host = asked.host
+		p.Path = asked.path
+		p.ClientPath = asked.clientPath
 	}
 	stores := []*cacheStore{c.store}
 	if request.StateOf(r).Canary != nil { // its route may have a cache with other options

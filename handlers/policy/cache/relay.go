@@ -43,7 +43,9 @@ func (b *relay) send() {
 		for len(b.data) == n && !b.flushed && !b.ended {
 			b.more.Wait()
 		}
-		part, flush, last := b.data[n:], b.flushed, b.ended
+		part := b.data[n:]
+		flush := b.flushed
+		last := b.ended
 		b.flushed = false
 		b.mu.Unlock()
 		if len(part) > 0 {

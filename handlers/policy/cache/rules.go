@@ -74,10 +74,12 @@ func forOneRequest(status int) bool {
 // newEntry returns an entry without a body, or nil if the response cannot be stored. sent has the request headers.
 func (c *Cache) newEntry(sent http.Header, status int, response edits, asked, now time.Time) *entry {
 	h := response.header
-	general, expires := parseCacheControl(h["Cache-Control"]), h["Expires"]
+	general := parseCacheControl(h["Cache-Control"])
+	expires := h["Expires"]
 	d := general
 	if targeted := parseTargeted(h["Cdn-Cache-Control"]); targeted != nil {
-		d, expires = targeted, nil
+		d = targeted
+		expires = nil
 	}
 	if d.has("must-understand") && http.StatusText(status) != "" {
 		delete(d, "no-store") // it is for caches that do not know the status
@@ -113,18 +115,21 @@ func (c *Cache) newEntry(sent http.Header, status int, response edits, asked, no
 	e.generated = now.Add(-ageOf(h, made, asked, now))
 	e.fresh, e.explicit = lifetime(d, expires, made)
 	if d.has("no-cache") {
-		e.fresh, e.explicit = 0, true
+		e.fresh = 0
+		e.explicit = true
 	}
 	if !e.explicit {
 		ttlApplies := c.TTL != 0 && hasTTL(status) && len(sent["Cookie"]) == 0
 		if !ttlApplies || general.has("no-store", "no-cache", "private") {
 			return nil
 		}
-		e.generated, e.fresh = now, time.Duration(c.TTL)
+		e.generated = now
+		e.fresh = time.Duration(c.TTL)
 	}
 	if !d.has("no-cache", "must-revalidate", "proxy-revalidate") {
 		if e.fresh > 0 && !d.has("s-maxage") {
-			e.whileRevalidate, e.ifError = time.Duration(c.Stale), time.Duration(c.Stale)
+			e.whileRevalidate = time.Duration(c.Stale)
+			e.ifError = time.Duration(c.Stale)
 		}
 		if span, there := d.span("stale-while-revalidate"); there {
 			e.whileRevalidate = span

@@ -63,7 +63,8 @@ func forUpstream(r *http.Request) bool {
 func (c *Cache) serveSafe(
 	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, t *request.State, k cacheKey,
 ) error {
-	now, earlier := clock.Now(), w.Header()
+	now := clock.Now()
+	earlier := w.Header()
 	if common, ok := c.commonKey(k); ok && c.store.find(common).find(r.Header, earlier) != nil {
 		k = common
 	}

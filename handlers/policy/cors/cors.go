@@ -141,9 +141,11 @@ var originNames = idna.New(idna.MapForLookup(), idna.StrictDomainName(false), id
 func serializeOrigin(origin string) (string, error) {
 	scheme, host, _ := strings.Cut(origin, "://")
 	host = strings.TrimSuffix(host, map[string]string{"https": ":443", "http": ":80"}[scheme])
-	name, port := host, ""
+	name := host
+	port := ""
 	if i := strings.LastIndexByte(host, ':'); i >= 0 && !strings.HasSuffix(host, "]") {
-		name, port = host[:i], host[i:]
+		name = host[:i]
+		port = host[i:]
 	}
 	if strings.HasPrefix(name, "[") { // an IPv6 address
 		return scheme + "://" + host, nil
@@ -194,7 +196,8 @@ func (c *CORS) preflight(response, asked http.Header, origin string) {
 		return
 	}
 	c.setOrigin(response, origin)
-	methods, headers := strings.Join(c.Methods, ", "), strings.Join(c.Headers, ", ")
+	methods := strings.Join(c.Methods, ", ")
+	headers := strings.Join(c.Headers, ", ")
 	if slices.Contains(c.Methods, "*") { // which browsers take for a name if there are credentials
 		methods = asked.Get("Access-Control-Request-Method")
 	}

@@ -52,7 +52,8 @@ func isDirective(name string) bool {
 
 // allow rejects a directive that is not allowed.
 func (d Allowlist) allow(name string) error {
-	all, isMatcher := slices.Contains(d, "*"), strings.HasPrefix(name, "@")
+	all := slices.Contains(d, "*")
+	isMatcher := strings.HasPrefix(name, "@")
 	switch {
 	case name == "import":
 		return errors.New("import cannot be used here")

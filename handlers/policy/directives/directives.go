@@ -134,7 +134,8 @@ func (l *Handler) MayServe() bool {
 func (l *Handler) Serves() bool {
 	tokens, _ := caddyfile.Tokenize([]byte(l.text), "use") // Provision reports the error
 	for d := caddyfile.NewDispenser(tokens); d.Next(); {
-		name, args := d.Val(), d.RemainingArgs()
+		name := d.Val()
+		args := d.RemainingArgs()
 		if name == "file_server" || (name == "respond" && !slices.ContainsFunc(args, unsuccessful.MatchString)) {
 			return true
 		}

@@ -95,7 +95,8 @@ func (c *counts) usage(call *call) []usage {
 	inputUnreported := c.input == 0 && c.iterations == nil
 	inputExpected := !c.final || (c.output > 0 && !c.noInput)
 	if inputUnreported && inputExpected {
-		u.Input, u.Estimated = call.estimate, true
+		u.Input = call.estimate
+		u.Estimated = true
 	}
 	if !c.final && call.kind != llmapi.Embeds && !c.binary {
 		u.Output = max(u.Output, c.estimate)
@@ -107,7 +108,9 @@ func (c *counts) usage(call *call) []usage {
 			all = append(all, usage{Usage: policy.Usage{Model: step.model}})
 			to = &all[len(all)-1]
 		}
-		to.Input, to.Cached, to.Output = to.Input+step.input, to.Cached+step.cached, to.Output+step.output
+		to.Input = to.Input + step.input
+		to.Cached = to.Cached + step.cached
+		to.Output = to.Output + step.output
 		to.CacheWrite += step.cacheWrite
 		to.hourWrite += step.hourWrite
 	}

@@ -35,7 +35,8 @@ func (*LLM) WriteError(w http.ResponseWriter, r *http.Request, status int, messa
 	if wait, _ := strconv.Atoi(w.Header().Get("Retry-After")); wait > longestRetry {
 		w.Header().Set("X-Should-Retry", "false")
 		if status == http.StatusTooManyRequests {
-			kind.openAIType, kind.openAICode = "insufficient_quota", "insufficient_quota"
+			kind.openAIType = "insufficient_quota"
+			kind.openAICode = "insufficient_quota"
 		}
 	}
 	var body map[string]any

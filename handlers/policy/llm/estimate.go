@@ -34,7 +34,8 @@ func (e *estimator) add(p []byte) int {
 		// An escaped letter counts about as in UTF-8. Base64 has only escapes such as \u002B.
 		e.last = e.last<<8 | uint32(c)
 		if e.last>>16 == '\\'<<8|'u' && uint16(e.last) != '0'<<8|'0' {
-			e.run, e.size = 0, e.size-3
+			e.run = 0
+			e.size = e.size - 3
 		}
 		e.run++
 		if c <= '*' || c == ',' || c == '.' || c >= '{' { // not base64
@@ -115,7 +116,8 @@ func outputSize(p []byte) (size int) {
 			case !bytes.HasPrefix(skipSpace(p[i+1:]), []byte(":")):
 				size += stringSize(name, p[start:i])
 			default:
-				name, skipped = p[start:i], 0
+				name = p[start:i]
+				skipped = 0
 				switch string(name) {
 				case "annotations", "executed_tools": // search results
 					skipped = depth
@@ -154,11 +156,14 @@ func textSize(p []byte) (size int) {
 	for i := 0; i < len(p); i++ {
 		switch c := p[i]; {
 		case c == '\\' && bytes.HasPrefix(p[i:], []byte(`\u0`)): // as in UTF-8
-			size, i = size+2, i+5
+			size = size + 2
+			i = i + 5
 		case c == '\\' && bytes.HasPrefix(p[i:], []byte(`\u`)):
-			size, i = size+3, i+5
+			size = size + 3
+			i = i + 5
 		case c == '\\':
-			size, i = size+2, i+1
+			size = size + 2
+			i = i + 1
 		case '!' <= c && c <= '@': // digits and punctuation make short tokens
 			size += 3
 		default:

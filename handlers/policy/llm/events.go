@@ -24,12 +24,14 @@ type eventReader struct {
 
 // Write implements [io.Writer].
 func (e *eventReader) Write(p []byte) (_ int, err error) {
-	data, scanned := p, len(e.partial)
+	data := p
+	scanned := len(e.partial)
 	if scanned > 0 {
 		e.partial = append(e.partial, p...)
 		data = e.partial
 	}
-	start, sent := 0, 0
+	start := 0
+	sent := 0
 	for {
 		i := bytes.IndexByte(data[scanned:], '\n')
 		if i < 0 {
@@ -89,14 +91,16 @@ func (e *eventReader) read(event []byte) (onlyUsage bool) {
 	if len(event) == 0 {
 		return false
 	}
-	c, sizeOf := e.counts, eventSize
+	c := e.counts
+	sizeOf := eventSize
 	if e.lines {
 		sizeOf = outputSize
 	}
 	size := sizeOf(event)
 	if size > 0 {
 		c.addOutput(size)
-		c.final, c.failed = false, false
+		c.final = false
+		c.failed = false
 	}
 	outputStopped := size == 0 && c.estimate > 0
 	c.ending = !c.final && (outputStopped || bytes.HasPrefix(valueOf(event, `finish_reason"`), []byte(`"`)))

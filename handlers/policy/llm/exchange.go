@@ -61,8 +61,10 @@ func (l *LLM) serve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	defer x.unreserve()
 	defer l.env.Limiter.ExpectBill(r)()
 	defer x.report(r) // also if the response breaks off
-	extra.BeforeProxy, extra.Priced = x.reserve, x.priced
-	tracked, budgets := len(entries) > 1 && rehearsal.Of(ctx) == nil, len(extra.Budgets)
+	extra.BeforeProxy = x.reserve
+	extra.Priced = x.priced
+	tracked := len(entries) > 1 && rehearsal.Of(ctx) == nil
+	budgets := len(extra.Budgets)
 	for {
 		i := max(0, slices.IndexFunc(entries, func(e Entry) bool {
 			return !tracked || l.health.admits(x.target(r, e), c)
@@ -75,7 +77,8 @@ func (l *LLM) serve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 		}
 		policy.Count(r, failovers, x.model)
 		x.unreserve()
-		entries, extra.Budgets = slices.Delete(entries, i, i+1), extra.Budgets[:budgets]
+		entries = slices.Delete(entries, i, i+1)
+		extra.Budgets = extra.Budgets[:budgets]
 	}
 }
 
@@ -240,7 +243,8 @@ func (x *exchange) report(r *http.Request) {
 	}
 
 	// The tier is that of the request's own model. Tools run other models, at their ordinary prices.
-	own, tools := all[0], all[1:]
+	own := all[0]
+	tools := all[1:]
 	own.Model = cmp.Or(x.model, counts.model, defaultModel)
 	x.charge(r, own, x.priceOf(own.Model).tierFactor(x.call.tier, counts.tier))
 	for _, u := range tools {

@@ -11,7 +11,8 @@ import (
 // readForm reads a call that uploads audio or images. Its body goes to the provider unchanged.
 func readForm(body []byte, boundary string, kind llmapi.Kind) (*call, error) {
 	c := &call{kind: kind, form: true}
-	parts, size := multipart.NewReader(bytes.NewReader(body), boundary), 0
+	parts := multipart.NewReader(bytes.NewReader(body), boundary)
+	size := 0
 	for {
 		var value []byte
 		part, err := parts.NextRawPart()

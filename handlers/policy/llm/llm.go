@@ -86,7 +86,8 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 		r.Method == http.MethodConnect {
 		return invalid("This gateway cannot count the tokens of a WebSocket. Use HTTP requests.")
 	}
-	kind, extra := kindOf(r), request.StateOf(r).Extra()
+	kind := kindOf(r)
+	extra := request.StateOf(r).Extra()
 	ids, err := l.storedIDs(r, kind)
 	if err != nil {
 		return err

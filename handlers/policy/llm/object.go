@@ -31,13 +31,15 @@ func (o *objectReader) Write(p []byte) (int, error) {
 		case o.escaped:
 			o.escaped = false
 		case o.inString:
-			o.inString, o.escaped = c != '"', c == '\\'
+			o.inString = c != '"'
+			o.escaped = c == '\\'
 		case c == '"':
 			o.inString = true
 		case c == '{' || c == '[':
 			o.depth++
 			if o.depth == 1 {
-				o.member, start = o.member[:0], i+1
+				o.member = o.member[:0]
+				start = i + 1
 			}
 		case c == '}' || c == ']':
 			o.depth--
@@ -53,7 +55,8 @@ func (o *objectReader) Write(p []byte) (int, error) {
 			start = i
 			if bytes.HasPrefix(o.member, []byte(`"output"`)) {
 				o.endMember(nil)
-				o.member, start = append(o.member, `"output":[`...), i+1
+				o.member = append(o.member, `"output":[`...)
+				start = i + 1
 			}
 		}
 	}

@@ -100,7 +100,8 @@ func (l *LLM) Provision(ctx caddy.Context) error {
 	if l.Models != nil {
 		l.events = request.NewReporter(ctx, l.env.Site, l.env.Values)
 	}
-	l.names, l.health.entries = strings.Join(names, ", "), map[target]failures{}
+	l.names = strings.Join(names, ", ")
+	l.health.entries = map[target]failures{}
 	return nil
 }
 

@@ -56,13 +56,16 @@ func highest(object gjson.Result, paths ...string) (n int) {
 // readChat reads OpenAI's Chat Completions, Completions and embeddings, and the servers that imitate them.
 func readChat(c *counts, doc gjson.Result) {
 	u := first(doc, "usage", "x_groq.usage")
-	input, output, total := highest(u, "prompt_tokens"), highest(u, "completion_tokens"), highest(u, "total_tokens")
+	input := highest(u, "prompt_tokens")
+	output := highest(u, "completion_tokens")
+	total := highest(u, "total_tokens")
 	if input+output+total == 0 { // some servers send zeros until the end, and some never count
 		return
 	}
 	c.input = max(c.input, input)
 	if c.input == 0 {
-		c.input, c.noInput = max(total-output, 0), total == output
+		c.input = max(total-output, 0)
+		c.noInput = total == output
 	}
 	c.output, c.final = max(c.output, output, total-c.input), true // xAI and Gemini count reasoning only in the total
 	c.cached = max(c.cached, highest(u, "prompt_tokens_details.cached_tokens",
@@ -75,7 +78,8 @@ func readChat(c *counts, doc gjson.Result) {
 
 // readResponses reads OpenAI's Responses and images.
 func readResponses(c *counts, doc gjson.Result) {
-	u, status := first(doc, "response.usage", "usage"), doc.Get("response.status").Str
+	u := first(doc, "response.usage", "usage")
+	status := doc.Get("response.status").Str
 	c.input, c.cached = highest(u, "input_tokens"), highest(u, "input_tokens_details.cached_tokens")
 	c.cacheWrite = highest(u, "input_tokens_details.cache_write_tokens")
 	c.output = max(highest(u, "output_tokens"), highest(u, "total_tokens")-c.input)
@@ -89,12 +93,14 @@ func readMessages(c *counts, doc gjson.Result) {
 	if t := messageTokens(u); t.input > 0 {
 		// unchanged
 		if first(u, "cache_read_input_tokens", "cache_creation_input_tokens", "iterations").Type == gjson.Null {
-			t.input, t.cached = t.input+c.cached+c.cacheWrite, c.cached
+			t.input = t.input + c.cached + c.cacheWrite
+			t.cached = c.cached
 		} else {
 			// message_delta may repeat the writes without their lifetimes
 			c.cacheWrite, c.hourWrite = t.cacheWrite, min(cmp.Or(t.hourWrite, c.hourWrite), t.cacheWrite)
 		}
-		c.input, c.cached = t.input, t.cached
+		c.input = t.input
+		c.cached = t.cached
 	}
 	c.output = max(highest(u, "output_tokens"), highest(u, "total_tokens")-c.input)
 	c.final = !doc.Get("message.usage").Exists() || doc.Get("message.stop_reason").Type == gjson.String
@@ -111,7 +117,8 @@ func readMessages(c *counts, doc gjson.Result) {
 
 // messageTokens converts Anthropic's counts, whose input_tokens exclude the cache.
 func messageTokens(u gjson.Result) tally {
-	cached, written := highest(u, "cache_read_input_tokens"), highest(u, "cache_creation_input_tokens")
+	cached := highest(u, "cache_read_input_tokens")
+	written := highest(u, "cache_creation_input_tokens")
 	hour := highest(u, "cache_creation.ephemeral_1h_input_tokens")
 	return tally{highest(u, "input_tokens") + cached + written, cached, written, hour, highest(u, "output_tokens")}
 }
@@ -119,9 +126,11 @@ func messageTokens(u gjson.Result) tally {
 // readCohere reads Cohere's chat and embed. Only the former has tokens, of which the cached ones are a part.
 func readCohere(c *counts, doc gjson.Result) {
 	u := first(doc, "usage", "delta.usage", "meta", "response.meta")
-	units, images := u.Get("tokens"), 0
+	units := u.Get("tokens")
+	images := 0
 	if units.Type == gjson.Null {
-		units, images = u.Get("billed_units"), highest(u, "billed_units.image_tokens")
+		units = u.Get("billed_units")
+		images = highest(u, "billed_units.image_tokens")
 	}
 	c.tally = tally{
 		highest(units, "input_tokens") + images, highest(u, "cached_tokens"), 0, 0, highest(units, "output_tokens"),
@@ -137,7 +146,8 @@ func readGemini(c *counts, doc gjson.Result) {
 	c.input = max(
 		highest(u, "total_input_tokens", "promptTokenCount"), highest(u, "total_tokens", "totalTokenCount")-c.output,
 	)
-	c.cached, c.final = highest(u, "total_cached_tokens", "cachedContentTokenCount"), c.input > 0
+	c.cached = highest(u, "total_cached_tokens", "cachedContentTokenCount")
+	c.final = c.input > 0
 }
 
 // readOllama reads Ollama's own chat, generate and embed.
@@ -148,5 +158,6 @@ func readOllama(c *counts, doc gjson.Result) {
 // readTotal reads embeddings and rerankings that have only a total, such as Voyage's.
 func readTotal(c *counts, doc gjson.Result) {
 	total := doc.Get("usage.total_tokens")
-	c.input, c.final = bounded(total.Num), total.Type == gjson.Number
+	c.input = bounded(total.Num)
+	c.final = total.Type == gjson.Number
 }

@@ -116,7 +116,11 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	if err != nil {
 		return nil, err
 	}
-	model, stream, options, background, messages := top[0], top[1], top[2], top[3], top[4]
+	model := top[0]
+	stream := top[1]
+	options := top[2]
+	background := top[3]
+	messages := top[4]
 	omitted := model.Type == gjson.Null
 	switch {
 	case omitted && kind == llmapi.Other: // it may start work whose tokens no response reports, such as a batch
@@ -245,12 +249,14 @@ func (c *call) setStreamOptions(body []byte, accepted bool) ([]byte, error) {
 
 // rename returns the client's body with the names that a provider has for its models.
 func (c *call) rename(resolve func(name string) string) (body []byte) {
-	original, done := *c.original.Load(), 0
+	original := *c.original.Load()
+	done := 0
 	c.toolModels = nil
 	for _, m := range c.mentions {
 		name := resolve(m.name)
 		if name != m.name {
-			body, done = gjson.AppendJSONString(append(body, original[done:m.start]...), name), m.end
+			body = gjson.AppendJSONString(append(body, original[done:m.start]...), name)
+			done = m.end
 		}
 		if m.name != c.model && validModel(name) {
 			c.toolModels = append(c.toolModels, name)
@@ -271,7 +277,9 @@ func (c *call) prepare(out *http.Request, body []byte) {
 		}
 		return nil, errors.New("the response has begun")
 	}
-	out.Body, out.ContentLength, out.TransferEncoding = &bodyReader{body}, int64(len(body)), nil
+	out.Body = &bodyReader{body}
+	out.ContentLength = int64(len(body))
+	out.TransferEncoding = nil
 	out.Header.Set("Content-Length", strconv.Itoa(len(body)))
 	out.Header.Del("Expect")
 	out.Header.Del("Upgrade")

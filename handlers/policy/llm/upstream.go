@@ -59,7 +59,8 @@ func (u *upstream) observe(res *http.Response) {
 		res.ContentLength = -1
 	}
 	u.lingers.Store(u.meter.counts.ending)
-	u.body, res.Body = res.Body, u
+	u.body = res.Body
+	res.Body = u
 }
 
 // Read implements [io.Reader].

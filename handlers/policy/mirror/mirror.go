@@ -149,9 +149,11 @@ func (m *Mirror) Provision(ctx caddy.Context) error {
 	}
 	m.MaxBody = cmp.Or(m.MaxBody, defaultMirrorBody)
 	m.Concurrency = cmp.Or(m.Concurrency, defaultMirrorCount)
-	m.transport, m.timeout = m.env.Transport(), mirrorTimeout
+	m.transport = m.env.Transport()
+	m.timeout = mirrorTimeout
 	m.events = request.NewReporter(ctx, m.env.Site, m.env.Values)
-	m.logger, m.slots = ctx.Logger(), make(chan struct{}, m.Concurrency)
+	m.logger = ctx.Logger()
+	m.slots = make(chan struct{}, m.Concurrency)
 	return nil
 }
 
@@ -213,7 +215,9 @@ func (m *Mirror) observe(copier gateway.Copier, r *http.Request) (done func()) {
 		return func() {}
 	}
 	c := r.Clone(context.WithoutCancel(r.Context()))
-	c.GetBody, c.TransferEncoding, c.Trailer = nil, nil, nil
+	c.GetBody = nil
+	c.TransferEncoding = nil
+	c.Trailer = nil
 	c.Header.Del("Expect")
 	c.Header.Set(mirrorHeader, "true")
 	return m.record(r, c, to)
@@ -231,7 +235,8 @@ func (m *Mirror) record(r, c *http.Request, to http.RoundTripper) (send func()) 
 		}
 		select {
 		case m.slots <- struct{}{}:
-			c.Body, c.ContentLength = io.NopCloser(bytes.NewReader(data)), int64(len(data))
+			c.Body = io.NopCloser(bytes.NewReader(data))
+			c.ContentLength = int64(len(data))
 			if len(data) == 0 {
 				c.Body = http.NoBody
 			}
@@ -262,9 +267,11 @@ func (m *Mirror) copyOf(r *http.Request) *http.Request {
 		Method: r.Method, URL: m.to.JoinPath("/"), Header: request.EndToEnd(r.Header),
 	}).WithContext(context.WithoutCancel(r.Context()))
 	path := strings.TrimSuffix(m.to.EscapedPath(), "/") + r.URL.EscapedPath()
-	c.URL.Path, c.URL.RawPath = path, ""
+	c.URL.Path = path
+	c.URL.RawPath = ""
 	if plain, err := url.PathUnescape(path); err == nil {
-		c.URL.Path, c.URL.RawPath = plain, path
+		c.URL.Path = plain
+		c.URL.RawPath = path
 	}
 	c.URL.RawQuery = r.URL.RawQuery
 	c.Header.Set(mirrorHeader, "true")

@@ -84,7 +84,8 @@ func Serve(r *http.Request, handlers ...policy.Handler) Result {
 	}
 	r = caddyhttp.PrepareRequest(r, result.Placeholders, result.ResponseRecorder, new(caddyhttp.Server))
 	state := request.StateOf(r)
-	state.Namespace, state.Stats = resource.DefaultNamespace, new(gateway.RouteStats)
+	state.Namespace = resource.DefaultNamespace
+	state.Stats = new(gateway.RouteStats)
 	var from func(i int) caddyhttp.HandlerFunc
 	from = func(i int) caddyhttp.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) error {

@@ -70,14 +70,16 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 	claim, _ := l.claim(at, who, rule)
 	claim.Mode = ratelimit.Below
 	chain, index, header := state.Chain, int(state.Index), w.Header()
-	d, item := rehearsal.Decide(r.Context(), l.env.Limiter, &claim), len(header["Ratelimit"])
+	d := rehearsal.Decide(r.Context(), l.env.Limiter, &claim)
+	item := len(header["Ratelimit"])
 	l.announce(header, rule, ratelimit.Decision{Pass: true, Left: d.Left, More: d.More})
 	reject := func(d ratelimit.Decision) error {
 		reason := "is used up; try again at " + clock.Now().Add(d.More).Round(time.Second).UTC().Format(time.RFC3339)
 		if d.Pass {
-			d, reason = ratelimit.Decision{
+			d = ratelimit.Decision{
 				More: time.Second,
-			}, "is reserved for requests in progress; try again when they have ended, or lower their max_tokens"
+			}
+			reason = "is reserved for requests in progress; try again when they have ended, or lower their max_tokens"
 		}
 		if items := header["Ratelimit"]; item < len(items) {
 			items[item] = rule.remaining(d)

@@ -52,7 +52,9 @@ func (l *RateLimit) UnmarshalJSON(data []byte) error {
 	} else if in.Window != nil {
 		var sliding slidingWindow
 		notes, err := options.Decode("", []byte(`{"window":`+string(in.Window)+`}`), &sliding)
-		l.Window, l.windowErr, l.warnings = sliding.Window, err, notes.Warnings
+		l.Window = sliding.Window
+		l.windowErr = err
+		l.warnings = notes.Warnings
 		if notes.Converted {
 			l.level = state.LevelAccess
 		}

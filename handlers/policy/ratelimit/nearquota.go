@@ -28,7 +28,8 @@ func QuotasOf(limiter *ratelimit.Limiter, table *gateway.Table) map[string]Quota
 		key     ratelimit.Key
 		options *RateLimit
 	}
-	all, known := map[string]Quotas{}, map[identity]*sharedUse{}
+	all := map[string]Quotas{}
+	known := map[identity]*sharedUse{}
 	for u := range uses(limiter, table) {
 		if _, ok := u.consumer(&resource.Consumer{Name: "any"}); !ok ||
 			(u.Period == "" && time.Duration(u.Window) < ratelimit.MinQuota) {

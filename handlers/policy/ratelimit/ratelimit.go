@@ -206,16 +206,21 @@ func (l *RateLimit) prepareKey() error {
 }
 
 func (l *RateLimit) rule(field string, limit int) (r limitRule, err error) {
-	most, scale, unit := ratelimit.MaxLimit, 1, ""
+	most := ratelimit.MaxLimit
+	scale := 1
+	unit := ""
 	if l.isBudget() && l.calendar != nil {
 		most = ratelimit.MaxBudget
 	}
 	switch l.Count {
 	case ratelimit.Tokens:
-		unit, r.budget = `;qu="tokens"`, fmt.Sprintf("budget of %d tokens", limit)
+		unit = `;qu="tokens"`
+		r.budget = fmt.Sprintf("budget of %d tokens", limit)
 	case ratelimit.Cost: // the headers allow only integers
-		unit, r.budget = `;qu="cost-millionths"`, fmt.Sprintf("cost budget of %d", limit)
-		most, scale = most/ratelimit.Million, ratelimit.Million
+		unit = `;qu="cost-millionths"`
+		r.budget = fmt.Sprintf("cost budget of %d", limit)
+		most = most / ratelimit.Million
+		scale = ratelimit.Million
 	}
 	if limit < 1 || limit > most {
 		return r, fmt.Errorf("%s must be from 1 to %d, not %d", field, most, limit)

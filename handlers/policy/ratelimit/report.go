@@ -134,7 +134,9 @@ func rowsOf(totals []ratelimit.Total) (rows []ratelimit.PeriodUsage) {
 		}
 		if t.Quota == "" {
 			row.ModelUsage = &ratelimit.ModelUsage{Model: t.Model, Input: t.Input, Cached: t.Cached, Output: t.Output}
-			row.Used, row.CacheWrite, row.Estimated = t.Input+t.Output, t.CacheWrite, t.Estimated
+			row.Used = t.Input + t.Output
+			row.CacheWrite = t.CacheWrite
+			row.Estimated = t.Estimated
 		}
 		rows = append(rows, row)
 	}
@@ -146,7 +148,8 @@ func rowsOf(totals []ratelimit.Total) (rows []ratelimit.PeriodUsage) {
 func CarryOver(limiter *ratelimit.Limiter, table *gateway.Table, plans map[resource.Key]string) {
 	now := clock.Now()
 	for _, previous := range []bool{true, false} {
-		quotas, month := billedQuotas(limiter, table, now, previous), ratelimit.Months().Period(now, previous)
+		quotas := billedQuotas(limiter, table, now, previous)
+		month := ratelimit.Months().Period(now, previous)
 		for c, plan := range plans {
 			for _, q := range quotas[c.Namespace] {
 				who, _ := q.consumer(&resource.Consumer{Name: c.Name, Plan: plan})

@@ -19,7 +19,8 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	if l.isBudget() {
 		return l.serveBudget(w, r, next)
 	}
-	ctx, state := r.Context(), request.StateOf(r)
+	ctx := r.Context()
+	state := request.StateOf(r)
 	at, who, rule := l.read(r)
 	claim, key := l.claim(at, who, rule)
 	var d ratelimit.Decision
@@ -42,7 +43,8 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 		)
 	}
 
-	earlier, refunded := state.Counted, false
+	earlier := state.Counted
+	refunded := false
 	if entry := l.entry(r, at, rule); entry != nil && !earlier.Has(key) {
 		defer l.env.Limiter.ExpectBill(r)()
 		defer func() { // also if the response breaks off

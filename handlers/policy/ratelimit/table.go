@@ -26,7 +26,8 @@ type use struct {
 // uses yields the valid limits in the chains of a table, in their order within each.
 func uses(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[use] {
 	return func(yield func(use) bool) {
-		env, decoded := &policy.Env{Limiter: limiter}, map[string]*RateLimit{}
+		env := &policy.Env{Limiter: limiter}
+		decoded := map[string]*RateLimit{}
 		for _, chain := range table.Chains() {
 			afterKeyAuth := false
 			for i, step := range chain.Steps {

@@ -29,7 +29,9 @@ func isJSON(media string) bool {
 func (v *Validate) provisionContent() (err error) {
 	v.content = make(map[string]*partSchema, len(v.Content))
 	for _, key := range slices.Sorted(maps.Keys(v.Content)) {
-		option, media, schema := resource.MemberField("content", key), strings.ToLower(key), v.Content[key]
+		option := resource.MemberField("content", key)
+		media := strings.ToLower(key)
+		schema := v.Content[key]
 		parsed, _, _ := mime.ParseMediaType(key)
 		_, twice := v.content[media]
 		switch {
@@ -62,7 +64,8 @@ func (v *Validate) releaseShapes() {
 	}
 	for s, forForms := range needed {
 		if s != nil && !forForms {
-			s.shape, s.properties = nil, nil
+			s.shape = nil
+			s.properties = nil
 		}
 	}
 }
@@ -116,7 +119,8 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 			{"body", fmt.Sprintf("must have at most %d bytes", v.MaxBody)},
 		}, nil
 	}
-	r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	r.ContentLength = int64(len(body))
 	r.TransferEncoding = nil
 	if len(body) == 0 {
 		r.Body = http.NoBody

@@ -114,7 +114,8 @@ func (s *partSchema) group(fields map[string][]string) (trees map[string]*tree, 
 		}
 		members := p.names()
 		owns := func(key string) bool { return fields[key] != nil && (key == name || s.properties[key] == nil) }
-		present, direct := slices.ContainsFunc(members, owns), fields[name] != nil && !slices.Contains(members, name)
+		present := slices.ContainsFunc(members, owns)
+		direct := fields[name] != nil && !slices.Contains(members, name)
 		if direct && !present { // JSON in a form, or an alternative to the object
 			continue
 		}
@@ -167,7 +168,8 @@ func (d *decoder) tree(t *tree, s *shape) any {
 		}
 		return members
 	}
-	list, items := []any{}, s.items()
+	list := []any{}
+	items := s.items()
 	for _, key := range keys {
 		child := t.children[key]
 		if key != "" || child.children != nil {
@@ -229,7 +231,8 @@ func (d *decoder) pairs(items []string, exploded bool, s *shape) any {
 		key, value, ok := strings.Cut(items[0], "=")
 		if !exploded {
 			if key, ok = items[0], len(items) > 1; ok {
-				value, items = items[1], items[1:]
+				value = items[1]
+				items = items[1:]
 			}
 		}
 		if !ok {
@@ -250,7 +253,8 @@ func (d *decoder) values(texts []string, s *shape) any {
 	if len(texts) == 1 && (!s.is("array") || prefersScalar) {
 		return d.scalar(texts[0], s)
 	}
-	list, items := make([]any, len(texts)), s.items()
+	list := make([]any, len(texts))
+	items := s.items()
 	for i, text := range texts {
 		item := items(i)
 		if len(texts) == 1 && d.takesJSON(item) && strings.HasPrefix(strings.TrimSpace(text), "[") {

@@ -72,7 +72,8 @@ func (t *translator) schema(schema any, in scope) any {
 	in.base = false
 	to := object{}
 	for _, keyword := range slices.Sorted(maps.Keys(from)) {
-		value, inner := from[keyword], scope{}
+		value := from[keyword]
+		inner := scope{}
 		if slices.Contains(inPlace, keyword) {
 			inner = in
 			inner.branch = in.branch || keyword != "allOf"
@@ -135,7 +136,8 @@ func (t *translator) reference(ref string, base bool, readOnly []string) string 
 		return ""
 	}
 	if len(readOnly) > 0 { // only names that make a difference need another variant
-		own, s := t.readOnlyOf(objectOf(target)), newShape(t.root, target)
+		own := t.readOnlyOf(objectOf(target))
+		s := newShape(t.root, target)
 		readOnly = slices.DeleteFunc(slices.Clone(readOnly), func(name string) bool {
 			return slices.Contains(own, name) || !s.requires(name)
 		})

@@ -59,7 +59,8 @@ func (s *partSchema) checkForm(fields map[string][]string) []violation {
 			continue
 		}
 		if read == nil {
-			read, styles = maps.Clone(fields), maps.Clone(s.styles)
+			read = maps.Clone(fields)
+			styles = maps.Clone(s.styles)
 		}
 		if member {
 			normal = name

@@ -48,7 +48,8 @@ func (v *Validate) provisionStyles() error {
 	}
 	var errs []error
 	for _, field := range slices.Sorted(maps.Keys(v.Styles)) {
-		option, style := resource.MemberField("styles", field), serialization{}
+		option := resource.MemberField("styles", field)
+		style := serialization{}
 		if resource.StrictJSON(v.Styles[field], &style) != nil {
 			errs = append(
 				errs,
@@ -118,11 +119,13 @@ func (st serialization) unwrap(part, name, text string, isObject bool) (rest, de
 	delimiter = cmp.Or(delimiters[st.Style], ",")
 	switch {
 	case st.Style == "label" && *st.Explode:
-		prefix, delimiter = ".", "."
+		prefix = "."
+		delimiter = "."
 	case st.Style == "label":
 		prefix = "."
 	case st.Style == "matrix" && *st.Explode && isObject:
-		prefix, delimiter = ";", ";"
+		prefix = ";"
+		delimiter = ";"
 	case st.Style == "matrix" && text == ";"+name:
 		prefix = text
 	case st.Style == "matrix":

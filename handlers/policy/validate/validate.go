@@ -228,7 +228,8 @@ func (v *Validate) contentOption(d *caddyfile.Dispenser) error {
 	if !d.NextArg() {
 		return d.ArgErr()
 	}
-	media, schema := d.Val(), json.RawMessage("true")
+	media := d.Val()
+	schema := json.RawMessage("true")
 	if d.NextArg() {
 		schema = json.RawMessage(d.Val())
 		if d.Val() == "body" {

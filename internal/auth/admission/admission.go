@@ -72,7 +72,8 @@ func (s *State) BeginRoute() { s.accepted = false }
 // BeginStep reports that the request has reached a step, and returns what to do if the step's condition holds.
 func (s *State) BeginStep(route Route, step Step) Verdict {
 	denied := s.Denied(route)
-	s.at, s.guardAhead = step.Kind, step.GuardAhead || denied
+	s.at = step.Kind
+	s.guardAhead = step.GuardAhead || denied
 	s.withheld = route.StrictGuards && (step.GuardPending || denied)
 	switch {
 	case denied && step.Delivers:

@@ -95,7 +95,8 @@ func (s *tokenStore) remove(key cacheKey) {
 // add stores a token that has an expiry. It also evicts up to two expired tokens, so that memory follows the number of
 // tokens in use and does not creep up to the limit.
 func (s *tokenStore) add(key cacheKey, token *signed) {
-	size, now := token.size(), clock.Now()
+	size := token.size()
+	now := clock.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for range 2 {

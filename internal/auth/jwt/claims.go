@@ -31,7 +31,8 @@ func NormalizeNumbers(value any) any {
 		return NormalizeNumbers(json.Number(v))
 	case json.Number:
 		f, _ := v.Float64() // infinite if out of range
-		size, integer := math.Abs(f), !strings.ContainsAny(string(v), ".eE")
+		size := math.Abs(f)
+		integer := !strings.ContainsAny(string(v), ".eE")
 		switch {
 		case integer && size > maxSafeInteger:
 			return string(v)

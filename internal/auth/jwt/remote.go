@@ -103,7 +103,9 @@ func (k *Remote) find(ctx context.Context, id, algorithm string, fits func(key a
 	defer k.fetching.Unlock()
 	k.refresh(ctx, found != nil)
 	k.mu.Lock()
-	renewed, none, lastErr := !k.read.Equal(read), k.keys == nil, k.lastErr
+	renewed := !k.read.Equal(read)
+	none := k.keys == nil
+	lastErr := k.lastErr
 	k.mu.Unlock()
 	switch {
 	case none:
@@ -170,7 +172,8 @@ func (k *Remote) refresh(ctx context.Context, known bool) {
 	keys, err := k.fetch(context.WithoutCancel(ctx)) // other requests wait for the result
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.attempted, k.lastErr = time.Now(), err
+	k.attempted = time.Now()
+	k.lastErr = err
 	if err == nil {
 		k.keys, k.read = keys, k.attempted
 	}
@@ -252,7 +255,8 @@ func redactURL(address string) string {
 	if err != nil {
 		return "an invalid URL"
 	}
-	u.User, u.RawQuery = nil, ""
+	u.User = nil
+	u.RawQuery = ""
 	return u.String()
 }
 

@@ -152,7 +152,8 @@ func decodeOperation(raw json.RawMessage, namespace string) (c change.Change, er
 	case op.IfVersion != nil:
 		c.If = state.IfVersion(*op.IfVersion)
 	}
-	c.Increment, c.Adopt = op.Increment, op.Adopt
+	c.Increment = op.Increment
+	c.Adopt = op.Adopt
 	if op.Delete != nil {
 		c.Key, err = Key(kind, op.Delete, namespace)
 		return c, within("delete", err)

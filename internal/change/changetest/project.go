@@ -34,7 +34,8 @@ func RandomProject(rnd *rand.Rand) (objs []resource.Object) {
 		if ns != resource.DefaultNamespace || rnd.IntN(2) == 0 {
 			add("namespace", "", `{"name":%q,"strictPaths":%t}`, ns, rnd.IntN(2) == 0)
 		}
-		routes, paths := rnd.Perm(3), rnd.Perm(4)
+		routes := rnd.Perm(3)
+		paths := rnd.Perm(4)
 		for i, name := range some() {
 			add("service", ns, `{"name":%q,"urls":["http://127.0.0.1:%d"]}`, name, 1+rnd.IntN(2))
 			add("module", ns, `{"name":%q,"payload":"ZXhwb3J0IGZ1bmN0aW9uIHJlcXVlc3RNb2RpZmllcigpe30="}`, name)

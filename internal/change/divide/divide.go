@@ -89,7 +89,8 @@ func (l Limits) Split(ops []Op) ([]Batch, error) {
 		limits: l.orDefaults(), ops: ops, sizes: make([]int, len(ops)), sent: make([]bool, len(ops)),
 		puts: make(map[resource.Key]int, len(ops)), deletions: map[resource.Key]int{},
 	}
-	order, turns := make([]int, len(ops)), make([]int, len(ops))
+	order := make([]int, len(ops))
+	turns := make([]int, len(ops))
 	for i, op := range ops {
 		order[i], turns[i] = i, op.turn()
 		if op.Put == nil {
@@ -152,7 +153,8 @@ type divider struct {
 
 func (d *divider) begin() {
 	d.batches = append(d.batches, Batch{})
-	d.current, d.size = map[int]bool{}, 0
+	d.current = map[int]bool{}
+	d.size = 0
 }
 
 // inseparable returns an operation with those that must not come later: the changes of what it displaces, and what
@@ -200,7 +202,8 @@ func (d *divider) add(i int) {
 			last.DryRun = append(last.DryRun, n)
 		}
 	}
-	last.Ops, d.sent[i] = append(last.Ops, i), true
+	last.Ops = append(last.Ops, i)
+	d.sent[i] = true
 }
 
 // needed returns the operations of earlier batches that one depends on, directly or not, and that the last dry run

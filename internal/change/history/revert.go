@@ -122,7 +122,8 @@ func (u *Undo) Changes(w *change.Writer) ([]change.Change, error) {
 				return nil, err
 			}
 			if u.Reverts == 0 && s.cond.Version != 0 { // a rollback leaves a resource in its present project
-				c.Object, c.Adopt = resource.InProject(c.Object, ""), false
+				c.Object = resource.InProject(c.Object, "")
+				c.Adopt = false
 			}
 		}
 		all = append(all, c)

@@ -39,7 +39,8 @@ func Revived(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.
 	var found []revival
 	lists := map[resource.Key][]byte{}
 	consumers := map[resource.Key]bool{} // whether each is suspended in the backup
-	empty, billed := true, false
+	empty := true
+	billed := false
 	wanted := func(kind string) bool {
 		_, public := resource.ByName(kind)
 		empty = empty && (!public || kind == "namespace") // every cluster starts with a namespace

@@ -50,7 +50,8 @@ func (e *Error) ErrorCode() resource.Code { return e.Code }
 // foreign notes that it was not DGate that refused. A proxy before it that asks for credentials or
 // finds nobody behind it is at the right address all the same; what has no such page or method is not.
 func (e *Error) foreign(target *url.URL) {
-	e.Code, e.Fields = "", nil
+	e.Code = ""
+	e.Fields = nil
 	if e.Status == http.StatusNotFound || e.Status == http.StatusMethodNotAllowed {
 		e.hint = notOurs(target)
 	}

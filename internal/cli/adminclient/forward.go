@@ -18,7 +18,8 @@ func (c *Client) Forward(errors *log.Logger) http.Handler {
 			path := c.address.base.EscapedPath() + strings.TrimPrefix(r.In.URL.EscapedPath(), defaultPath)
 			r.Out.URL = &url.URL{Scheme: c.address.base.Scheme, Host: c.address.base.Host, RawQuery: r.In.URL.RawQuery}
 			if plain, err := url.PathUnescape(path); err == nil {
-				r.Out.URL.Path, r.Out.URL.RawPath = plain, path
+				r.Out.URL.Path = plain
+				r.Out.URL.RawPath = path
 			}
 			r.Out.Host = r.Out.URL.Host
 			for name := range r.Out.Header {

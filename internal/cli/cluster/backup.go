@@ -116,7 +116,8 @@ func (nopCloser) Close() error { return nil }
 func parseRecipients(texts []string) ([]age.Recipient, error) {
 	var all []age.Recipient
 	for _, text := range texts {
-		source, where := text, "--age"
+		source := text
+		where := "--age"
 		if !strings.HasPrefix(text, "age1") {
 			data, err := readKeys(text)
 			if err != nil {
@@ -124,7 +125,8 @@ func parseRecipients(texts []string) ([]age.Recipient, error) {
 					"--age %s is neither a recipient (age1…) nor a recipients file: %w", display.Line(text), err,
 				)
 			}
-			source, where = string(data), "--age "+display.Line(text)
+			source = string(data)
+			where = "--age " + display.Line(text)
 		}
 		found, err := age.ParseRecipients(strings.NewReader(source))
 		if err != nil {
@@ -217,10 +219,12 @@ func (s *commands) confirmRestore(cmd *cobra.Command, name, identity string) err
 
 // restore sends a backup to be restored or previewed, and prints the warnings of the response.
 func (s *commands) restore(cmd *cobra.Command, name, identity string, preview bool) error {
-	call, title := adminclient.Call{Method: http.MethodPost, Path: []string{"cluster", "restore"}}, "restore"
+	call := adminclient.Call{Method: http.MethodPost, Path: []string{"cluster", "restore"}}
+	title := "restore"
 	keep, _ := cmd.Flags().GetBool("keep-instances")
 	if preview {
-		call.Path, title = append(call.Path, "preview"), "restore preview"
+		call.Path = append(call.Path, "preview")
+		title = "restore preview"
 		if keep {
 			call.Query = url.Values{"keepInstances": {"true"}}
 		}

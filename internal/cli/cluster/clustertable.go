@@ -32,7 +32,8 @@ func writeClusterMembers(out io.Writer, members []adminapi.Member) error {
 		for _, m := range members {
 			applied, lag := "", "" // of one that did not answer nothing is known
 			if m.Reachable {
-				applied, lag = strconv.FormatUint(m.Applied, 10), strconv.FormatUint(m.Lag, 10)
+				applied = strconv.FormatUint(m.Applied, 10)
+				lag = strconv.FormatUint(m.Lag, 10)
 			}
 			fmt.Fprintf(
 				w,

@@ -85,7 +85,8 @@ const exportAttempts = 3
 var errInconsistent = errors.New("resources are changing during the export; try again")
 
 func (e *export) run(ctx context.Context, s *commands, client *adminclient.Client, asJSON bool) error {
-	status, w := s.StatusLine(), manifest.Writer{JSON: asJSON, Dir: e.dir, Project: e.project}
+	status := s.StatusLine()
+	w := manifest.Writer{JSON: asJSON, Dir: e.dir, Project: e.project}
 	if e.portable {
 		w.Portable, w.Namespace, w.Project = true, e.namespace, e.project[strings.Index(e.project, "/")+1:]
 	}

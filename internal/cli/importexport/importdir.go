@@ -67,8 +67,10 @@ func (im *importer) readGenerated(source string) (*generated, error) {
 		}
 	}
 	for _, line := range checksumLine.FindAllStringSubmatch(string(header[0]), -1) {
-		sum, name := line[1], line[2]
-		file, content := filepath.Join(im.dir, name), text[len(header[0]):]
+		sum := line[1]
+		name := line[2]
+		file := filepath.Join(im.dir, name)
+		content := text[len(header[0]):]
 		if name != kong.ResourceFile {
 			content, err = im.session.ReadFile(file, manifest.MaxFile)
 			if errors.Is(err, fs.ErrNotExist) {

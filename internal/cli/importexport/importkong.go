@@ -40,7 +40,8 @@ func (im *importer) files(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	files, size := make([]kong.File, len(names)), 0
+	files := make([]kong.File, len(names))
+	size := 0
 	for i, name := range names {
 		text, err := im.session.ReadFile(name, manifest.MaxFile)
 		if err != nil {
@@ -129,7 +130,8 @@ func (im *importer) convertKong(files []kong.File, options kong.Options) (*kong.
 		return nil, errors.New(strings.Join(lines, "\n"))
 	}
 	const shown = 10
-	lines, group := map[string][]string{}, func(f *kong.Finding) string { return f.File + ": " + f.String() }
+	lines := map[string][]string{}
+	group := func(f *kong.Finding) string { return f.File + ": " + f.String() }
 	for _, f := range result.Findings {
 		lines[group(f)] = append(lines[group(f)], fmt.Sprint(f.Line))
 	}

@@ -19,7 +19,8 @@ type projectNames struct {
 
 // assign renames the imported services and routes whose names something else has.
 func (n projectNames) assign(services []*resource.Service, routes []*resource.Route) {
-	byRequests, taken := map[string]*resource.Route{}, map[resource.Key]bool{}
+	byRequests := map[string]*resource.Route{}
+	taken := map[resource.Key]bool{}
 	requests := func(r *resource.Route) string { return r.Claims()[0].Token }
 	for _, stored := range reimport.All[*resource.Route](n.target.stored) {
 		byRequests[requests(stored)] = stored
@@ -46,7 +47,8 @@ func (n projectNames) assign(services []*resource.Service, routes []*resource.Ro
 		if name, ok := renamed[route.Service]; ok {
 			route.Service = name
 		}
-		earlier, same := "", false
+		earlier := ""
+		same := false
 		if old := byRequests[requests(route)]; old != nil {
 			earlier = old.Name
 		}
@@ -60,7 +62,8 @@ func (n projectNames) assign(services []*resource.Service, routes []*resource.Ro
 // choose returns the name for an imported resource. earlier names the stored one that serves its requests, if any.
 // same says that the stored one with its key is a version of it, whoever owns that.
 func (n projectNames) choose(key resource.Key, earlier string, same bool, taken map[resource.Key]bool) string {
-	prefixed, kept := key, key
+	prefixed := key
+	kept := key
 	prefixed.Name, kept.Name = path.Base(n.project)+"-"+key.Name, earlier
 	prefixed.Name = prefixed.Name[:min(len(prefixed.Name), resource.MaxNameLength)]
 	hasFormerPrefix := n.adopt && strings.HasSuffix(earlier, "-"+key.Name) // the project is being renamed

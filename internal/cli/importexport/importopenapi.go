@@ -68,7 +68,8 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 	if im.project != "" {
 		return im.storeOpenAPIProject(cmd, target, found)
 	}
-	routes, follows := reimport.All[*resource.Route](target.stored), func(key resource.Key) bool {
+	routes := reimport.All[*resource.Route](target.stored)
+	follows := func(key resource.Key) bool {
 		if !im.prune || !target.Owns(key) {
 			return false
 		}
@@ -292,7 +293,8 @@ func (im *importer) writeOpenAPI(file string, found *openapi.Found) error {
 func (im *importer) warn(file string, warnings []openapi.Warning) {
 	group := func(w openapi.Warning) openapi.Warning {
 		if !im.session.Flags.Verbose && !strings.Contains(w.Place, "x-kong-") {
-			w.Place, w.Resource = "", resource.Key{}
+			w.Place = ""
+			w.Resource = resource.Key{}
 		}
 		return w
 	}

@@ -125,18 +125,23 @@ func (im *importer) housed(objs []resource.Object, accepted *plan.Plan) []housed
 // can be planned before anything is stored.
 func parts(documents []housed) (all [][]resource.Object) {
 	var part []resource.Object
-	size, added := 0, map[resource.Object]bool{}
+	size := 0
+	added := map[resource.Object]bool{}
 	for _, d := range documents {
 		if len(part) >= partCount || (size+len(d.Data) > partSize && size > 0) {
-			all, part, size = append(all, part), nil, 0
+			all = append(all, part)
+			part = nil
+			size = 0
 			clear(added)
 		}
 		for _, obj := range d.in {
 			if !added[obj] {
-				part, added[obj] = append(part, obj), true
+				part = append(part, obj)
+				added[obj] = true
 			}
 		}
-		part, size = append(part, d.Document), size+len(d.Data)
+		part = append(part, d.Document)
+		size = size + len(d.Data)
 	}
 	if len(part) > 0 {
 		all = append(all, part)
@@ -256,8 +261,11 @@ func keepNamespaceSettings(ctx context.Context, client *adminclient.Client, objs
 		if err := cmp.Or(err, json.Unmarshal(data, &existing)); err != nil {
 			return fmt.Errorf("read %s: %w", ns.Key(), err)
 		}
-		ns.DenyByDefault, ns.StrictPaths, ns.Errors = existing.DenyByDefault, existing.StrictPaths, existing.Errors
-		ns.PreserveHost, ns.StrictGuards = existing.PreserveHost, existing.StrictGuards
+		ns.DenyByDefault = existing.DenyByDefault
+		ns.StrictPaths = existing.StrictPaths
+		ns.Errors = existing.Errors
+		ns.PreserveHost = existing.PreserveHost
+		ns.StrictGuards = existing.StrictGuards
 	}
 	return nil
 }

@@ -39,7 +39,8 @@ func readTarget(ctx context.Context, client *adminclient.Client, name string, ki
 	if resource.CodeOf(err) == resource.NotFound {
 		return t, nil
 	}
-	t.namespace, t.exists = new(resource.Namespace), true
+	t.namespace = new(resource.Namespace)
+	t.exists = true
 	if err := cmp.Or(err, json.Unmarshal(data, t.namespace)); err != nil {
 		return nil, err
 	}
@@ -74,7 +75,8 @@ func (t *importTarget) identify(format, file string, imported []resource.Object)
 
 // changedSecrets asks the server which stored secrets get another value.
 func (t *importTarget) changedSecrets(ctx context.Context, imported []resource.Object) (map[resource.Key]bool, error) {
-	p, changed := new(plan.Plan), map[resource.Key]bool{}
+	p := new(plan.Plan)
+	changed := map[resource.Key]bool{}
 	for _, secret := range reimport.All[*resource.Secret](imported) {
 		if old, ok := t.Stored(secret.Key()).(*resource.Secret); ok {
 			probe := *secret

@@ -32,7 +32,8 @@ func checkGuards(ctx context.Context, s *session.Session, client *adminclient.Cl
 func ProjectElsewhere(files manifest.Files, selected string) lint.Findings {
 	namespace, name, qualified := strings.Cut(files.Project, "/")
 	if !qualified {
-		namespace, name = resource.DefaultNamespace, files.Project
+		namespace = resource.DefaultNamespace
+		name = files.Project
 	}
 	if name == "" || selected == "" || selected == namespace {
 		return nil
@@ -51,9 +52,11 @@ func CheckConfined(files manifest.Files, selected string) error {
 	}
 	for _, r := range files.Resources {
 		key := r.Key()
-		field, namespace := "namespace", key.Namespace
+		field := "namespace"
+		namespace := key.Namespace
 		if key.Kind == "namespace" {
-			field, namespace = "name", key.Name
+			field = "name"
+			namespace = key.Name
 		}
 		if namespace != "" && namespace != selected {
 			return fmt.Errorf(

@@ -92,7 +92,8 @@ func (p *Plan) record(indexes []int, answer *adminclient.Effects) {
 	for i, n := range indexes {
 		p.Effects.Each[n] = answer.Each[i]
 	}
-	p.Effects.Index, p.Effects.ReadOnly = cmp.Or(p.Effects.Index, answer.Index), answer.ReadOnly
+	p.Effects.Index = cmp.Or(p.Effects.Index, answer.Index)
+	p.Effects.ReadOnly = answer.ReadOnly
 	p.Effects.Warnings = append(p.Effects.Warnings, answer.Warnings...)
 }
 

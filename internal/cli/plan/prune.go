@@ -60,7 +60,8 @@ func removals(
 
 // listedIn returns the keys of the files' resources, and the namespaces and collections that they are in.
 func listedIn(files manifest.Files) (map[resource.Key]bool, scopes) {
-	listed, within := map[resource.Key]bool{}, scopes{}
+	listed := map[resource.Key]bool{}
+	within := scopes{}
 	for _, r := range files.Resources {
 		key := r.Key()
 		listed[key] = true

@@ -19,7 +19,8 @@ import (
 func readForReview(
 	s *session.Session, cmd *cobra.Command, reader manifest.Reader, names []string, cause error,
 ) (manifest.Files, error) {
-	reader.WithoutSecrets, reader.NeedsCertificates = true, true
+	reader.WithoutSecrets = true
+	reader.NeedsCertificates = true
 	files, err := reader.Read(names)
 	if err != nil {
 		return files, cause

@@ -199,9 +199,11 @@ func describe(kindName string, d resource.Difference, whole bool) string {
 	if len(d.Old) == 0 || len(d.New) == 0 { // of a resource that there was not before, or is not any more
 		return name + ": " + value(append(d.Old, d.New...))
 	}
-	before, after := value(d.Old), value(d.New)
+	before := value(d.Old)
+	after := value(d.New)
 	if before == after && whole { // the type changes, or what is masked
-		before, after = display.Line(string(d.Old)), display.Line(string(d.New))
+		before = display.Line(string(d.Old))
+		after = display.Line(string(d.New))
 	} else if before == after { // what changes is further back in a long value
 		return name
 	}

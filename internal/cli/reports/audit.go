@@ -108,7 +108,9 @@ func guardList(e audit.Endpoint) string {
 
 // auditNotes returns at most one note of each kind for a route.
 func auditNotes(endpoints []audit.Endpoint) (notes []string) {
-	shared, bypassed, qualified := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	shared := map[string]bool{}
+	bypassed := map[string]bool{}
+	qualified := map[string]bool{}
 	for _, e := range endpoints {
 		route := e.Namespace + "/" + e.Route
 		if e.SharesServiceWith != "" && !shared[route] {
@@ -135,7 +137,8 @@ func auditNotes(endpoints []audit.Endpoint) (notes []string) {
 
 // denialNotes say for each namespace what denyByDefault rejects, or would reject.
 func denialNotes(report audit.Report) (notes []string) {
-	denied, seen := map[string][]audit.Endpoint{}, map[[2]string]bool{}
+	denied := map[string][]audit.Endpoint{}
+	seen := map[[2]string]bool{}
 	for _, e := range report.Endpoints {
 		key := [2]string{e.Namespace, e.Route}
 		if e.Denial != nil && !seen[key] {

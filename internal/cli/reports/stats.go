@@ -42,7 +42,8 @@ func (s *commands) statsCommand() *cobra.Command {
 		"route",
 		"service",
 	)
-	stats.Use, stats.GroupID = "stats", session.GroupNode
+	stats.Use = "stats"
+	stats.GroupID = session.GroupNode
 	stats.Long = `Show requests, status classes and latency over time, from all nodes: of all
 namespaces that you may read, or of one namespace, route or service. The counts of
 a service are its upstream attempts. -o json prints the response of the admin API.`

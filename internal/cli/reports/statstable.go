@@ -77,8 +77,9 @@ func (s *commands) printRanking(kind string, ranking traffic.Ranking) error {
 func (s *commands) printFailures(failures traffic.Failures) error {
 	header := strings.Fields("TIME STATUS TOOK REQUEST NAMESPACE ROUTE CONSUMER CLIENT REASON")
 	// Scripts count columns, so a pipe gets the node only with -o table, and after the others.
-	named, at := s.Flags.Output == session.FormatTable && len(failures.Events) > 0 &&
-		failures.Events[0].NodeName != "", 1
+	named := s.Flags.Output == session.FormatTable && len(failures.Events) > 0 &&
+		failures.Events[0].NodeName != ""
+	at := 1
 	if !s.Terminal {
 		at = len(header)
 	}

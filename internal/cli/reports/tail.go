@@ -39,7 +39,8 @@ and counted. With --since, the failed requests that the nodes have kept come fir
 					"namespace": {s.Flags.Namespace},
 				}
 				show := &tailLines{to: s.Stdout, json: s.ForPrograms(cmd)}
-				show.detailed, show.missing = since != "" || s.Terminal, s.WarnMissing
+				show.detailed = since != "" || s.Terminal
+				show.missing = s.WarnMissing
 				show.named = s.Terminal
 				show.awaitsEarlier = since != ""
 				if show.awaitsEarlier {

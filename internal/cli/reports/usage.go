@@ -39,7 +39,8 @@ The output formats are table, json and csv.`,
 			" usage -n shop --period 2026-12 --by-plan --strict -o csv",
 		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			query, show := url.Values{"namespace": {s.Flags.Namespace}, "period": {period}}, printUsageJSON
+			query := url.Values{"namespace": {s.Flags.Namespace}, "period": {period}}
+			show := printUsageJSON
 			if byPlan {
 				query.Set("by", "plan")
 			}
@@ -59,7 +60,8 @@ The output formats are table, json and csv.`,
 			err := s.Connected(cmd, func(client *adminclient.Client) error {
 				download := func(w io.Writer) error {
 					header, err := client.Download(cmd.Context(), adminclient.Get(query, "api", "v1", "usage"), w)
-					missing, gaps := header.Values(adminapi.MissingHeader), header.Values(adminapi.IncompleteHeader)
+					missing := header.Values(adminapi.MissingHeader)
+					gaps := header.Values(adminapi.IncompleteHeader)
 					s.WarnMissing(missing)
 					for _, gap := range gaps {
 						s.Warn(lint.IncompleteReport.New("%s", display.Line(gap)))

@@ -104,7 +104,8 @@ func (s *commands) checkCanaries(
 	prune, fail bool,
 ) error {
 	all, _ := client.Candidates(ctx) // older servers lack the endpoint
-	listed, namespaces := map[string]bool{}, map[string]bool{s.Flags.Namespace: true}
+	listed := map[string]bool{}
+	namespaces := map[string]bool{s.Flags.Namespace: true}
 	for _, e := range p.Effects.Each {
 		listed[plan.NameOf(e.Kind, e.Key)], namespaces[e.Key["namespace"]] = true, true
 	}

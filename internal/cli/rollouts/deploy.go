@@ -144,7 +144,8 @@ func (d *deployment) run(client *adminclient.Client, p *plan.Plan) error {
 	if err := plan.Show(d.Session, d.cmd, p); err != nil {
 		return err
 	}
-	d.client, d.plan = client.Strict(onlyKnownFindings(p)), p
+	d.client = client.Strict(onlyKnownFindings(p))
+	d.plan = p
 	d.checkFindings()
 	if !d.dryRun && !d.now && p.Differs() {
 		return d.rollOut()

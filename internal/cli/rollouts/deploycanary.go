@@ -133,7 +133,8 @@ func (d *deployment) lackOfRequests(r *candidate.Report) (reasons []reason) {
 
 // watchTraffic returns an observer of the canary that reacts once if its traffic is too thin.
 func (d *deployment) watchTraffic(giveUp context.CancelCauseFunc) func(*candidate.Report) {
-	began, noticed := time.Now(), false
+	began := time.Now()
+	noticed := false
 	return func(r *candidate.Report) {
 		if noticed || !d.isTooThin(r, time.Since(began)) {
 			return
@@ -188,10 +189,12 @@ func (d *deployment) checkStatuses(r *candidate.Report) {
 	var count func(candidate.Group) uint64
 	switch {
 	case strings.Contains(r.Reason, "got a 4xx status"):
-		status, effect = candidate.AnyRejection, " rejects more requests"
+		status = candidate.AnyRejection
+		effect = " rejects more requests"
 		count = func(g candidate.Group) uint64 { return g.Rejected }
 	case candidate.IsAboutRedirects(r.Reason):
-		status, effect = candidate.AnyRedirect, " gets more redirects from its upstream"
+		status = candidate.AnyRedirect
+		effect = " gets more redirects from its upstream"
 		count = func(g candidate.Group) uint64 { return g.Redirected }
 	default:
 		return

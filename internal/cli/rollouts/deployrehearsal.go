@@ -111,7 +111,8 @@ func keyOfChange(c candidate.Change) resource.Key {
 // checkCoverage adds a reason to stop for each change that matters to requests which the rehearsal has not seen.
 func (d *deployment) checkCoverage(r *candidate.Report) {
 	for i, c := range r.Changes {
-		key, reached := keyOfChange(c), slices.Contains(r.Coverage.Reached, i)
+		key := keyOfChange(c)
+		reached := slices.Contains(r.Coverage.Reached, i)
 		// A node that has not reported may have used anything.
 		inUse := slices.Contains(r.Coverage.InUse, i) || (len(r.Missing) > 0 && c.Action == adminapi.Deleted)
 		if c.Kind == "route" && c.Action == adminapi.Deleted { // only a decided request shows that it was renamed

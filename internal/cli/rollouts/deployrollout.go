@@ -82,7 +82,8 @@ func (d *deployment) start(ctx context.Context, own string, query url.Values) (*
 				return w, err
 			}
 			// It has just begun, or the token may not see it. Each attempt makes the server check all changes.
-			other, pause = "another rehearsal or canary", 5*reportPause
+			other = "another rehearsal or canary"
+			pause = 5 * reportPause
 		}
 		if other != announced {
 			announced = other

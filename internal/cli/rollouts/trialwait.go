@@ -168,7 +168,8 @@ func (w *waiter) canary(ctx context.Context, deadline time.Duration) error {
 			w.showProgress("")
 			fmt.Fprintln(w.Notes(w.cmd), display.Line(r.Waiting))
 		}
-		last, waiting = r, r.Waiting != ""
+		last = r
+		waiting = r.Waiting != ""
 
 		if w.observe != nil {
 			w.observe(r)
@@ -194,12 +195,15 @@ func (w *waiter) canary(ctx context.Context, deadline time.Duration) error {
 
 // giveUp aborts the canary because ctx has ended. It returns nil if the canary has just ended by itself.
 func (w *waiter) giveUp(ctx context.Context) error {
-	why, code := "the command was interrupted", session.ExitFailure
+	why := "the command was interrupted"
+	code := session.ExitFailure
 	switch cause := context.Cause(ctx); {
 	case errors.Is(cause, context.DeadlineExceeded):
-		why, code = "inconclusive: the deadline has passed", exitInconclusive
+		why = "inconclusive: the deadline has passed"
+		code = exitInconclusive
 	case errors.Is(cause, errTooQuiet):
-		why, code = "inconclusive: "+cause.Error(), exitInconclusive
+		why = "inconclusive: " + cause.Error()
+		code = exitInconclusive
 	}
 
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxOutage)

@@ -72,7 +72,8 @@ func (s *Session) Client(given func(flag string) bool) (*adminclient.Client, err
 	if !given("show-values") {
 		s.Flags.ShowValues = s.Terminal
 	}
-	options.ShowValues, options.Unattended = s.Flags.ShowValues, s.Flags.Unattended
+	options.ShowValues = s.Flags.ShowValues
+	options.Unattended = s.Flags.Unattended
 	options.Trace, options.Findings, options.Warn = s.Trace(), s.Flags.Findings, s.Warn
 	return adminclient.New(options)
 }
@@ -89,12 +90,14 @@ func (s *Session) Trace() func(adminclient.Exchange) {
 
 // credentials are those of the flags, or else of the environment.
 func (s *Session) credentials(options *adminclient.Options, given func(flag string) bool) error {
-	auth, token := s.Flags.auth, s.Flags.token
+	auth := s.Flags.auth
+	token := s.Flags.token
 	switch {
 	case given("auth") && given("token"):
 		return errors.New("either --auth or --token, not both")
 	case !given("auth") && !given("token"):
-		auth, token = s.Getenv("DGATE_ADMIN_AUTH"), s.Getenv("DGATE_ADMIN_TOKEN")
+		auth = s.Getenv("DGATE_ADMIN_AUTH")
+		token = s.Getenv("DGATE_ADMIN_TOKEN")
 	}
 	options.Token = text.Word(token) // as the server reads those that it compares with
 	if auth == "" || token != "" {

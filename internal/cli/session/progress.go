@@ -74,6 +74,7 @@ func (l *StatusLine) Clear() {
 	if l.timer != nil {
 		l.timer.Stop()
 		fmt.Fprintf(l.to, "\r%s\r", strings.Repeat(" ", l.width))
-		l.timer, l.width = nil, 0
+		l.timer = nil
+		l.width = 0
 	}
 }

@@ -112,7 +112,8 @@ func (h *Hub) WatchAfter(
 ) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	q, id := newQueue(filter), rand.Text()
+	q := newQueue(filter)
+	id := rand.Text()
 	h.mu.Lock()
 	defer h.join(q)()
 	h.here[id] = q

@@ -30,7 +30,8 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 	report.Candidate = slices.ContainsFunc(t.Candidates(), func(c *gateway.Candidate) bool {
 		return c.Runs() && (c.Record.Namespace == "" || selected(c.Record.Namespace))
 	})
-	known, program := classes{}, storedPrograms(func(modules []*resource.Module) (*js.Program, error) {
+	known := classes{}
+	program := storedPrograms(func(modules []*resource.Module) (*js.Program, error) {
 		return g.Scripts.Engine.Compile(context.Background(), script.Sources(modules), g.Options().LimitsOf(modules[0]))
 	})
 	for _, name := range slices.Sorted(maps.Keys(t.Namespaces)) {
@@ -108,7 +109,8 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 		if d := c.denialOf(p, program); d.reason != "" {
 			e.Denial = (&audit.Denial{All: d.all, Reason: d.reason})
 			if d.all && p.NeedsGuard() {
-				e.Access, e.Caveat = audit.Denied, ""
+				e.Access = audit.Denied
+				e.Caveat = ""
 			}
 		}
 		e.Caveat = withServesRefused(e.Caveat, p.Steps)
@@ -116,7 +118,8 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 			e.SharesServiceWith = guarded[e.Service]
 			for _, ref := range resource.ServiceUses(p.Resource) {
 				if other := guarded[ref.Target.Name]; e.SharesServiceWith == "" && other != "" {
-					e.SharesServiceWith, e.SharedService = other, ref.Target.Name
+					e.SharesServiceWith = other
+					e.SharedService = ref.Target.Name
 				}
 			}
 		}
@@ -167,7 +170,8 @@ func (c classes) accessInOrder(p *router.Route, n *resource.Namespace, program p
 		caveat = "clients whom " + asGuard(steps[o.guard]).String() + " refuses can still get content"
 	}
 	if module := falseGuard(p, program); module != "" {
-		steps, caveat = slices.Clone(steps), "no step runs the hook authenticate of module "+module
+		steps = slices.Clone(steps)
+		caveat = "no step runs the hook authenticate of module " + module
 		for i, step := range steps {
 			steps[i].Guard = step.Guard && step.Module != module
 		}

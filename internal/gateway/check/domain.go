@@ -24,7 +24,8 @@ func (c *checker) hostWarnings() {
 			continue
 		}
 		for i, host := range route.HostPatterns() {
-			n, field := c.table.NamespaceOf(host.Text, !c.options.NoDefault), fmt.Sprintf("hosts[%d]", i)
+			n := c.table.NamespaceOf(host.Text, !c.options.NoDefault)
+			field := fmt.Sprintf("hosts[%d]", i)
 			switch {
 			case host.Form != resource.HostExact, n != nil && n.Resource.Name == route.Namespace:
 			case leadsByPort(c.table.Domains, host.Text, route.Namespace):
@@ -71,7 +72,8 @@ func (c *checker) takenHostWarnings() {
 		return
 	}
 	var found lint.Findings
-	after, confined := sync.OnceValue(c.domainsAfter), c.confined()
+	after := sync.OnceValue(c.domainsAfter)
+	confined := c.confined()
 	examine := func(route *resource.Route, isNew bool) {
 		for _, host := range route.HostPatterns() {
 			d := after().Find(host.Text)

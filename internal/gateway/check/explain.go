@@ -23,7 +23,8 @@ import (
 // and leaves their conditions to the caller. Without a route, the match is nil.
 func Explain(g *gateway.Gateway, ns string, r *http.Request) (*gateway.Match, *explain.Answer) {
 	r.URL.RawPath = urlpath.Valid(r.URL.RawPath) // as the handler does
-	t, host := g.Table(), resource.CanonicalHost(r.Host)
+	t := g.Table()
+	host := resource.CanonicalHost(r.Host)
 	scheme := "http"
 	if r.TLS != nil {
 		scheme = "https"
@@ -118,13 +119,16 @@ func ExplainSplit(m gateway.Match, r *http.Request, a *explain.Answer, finish fu
 		return
 	}
 	for _, share := range m.Shares() {
-		own, common := &explain.Answer{Steps: []explain.Step{}, Upstreams: []string{}}, 0
+		own := &explain.Answer{Steps: []explain.Step{}, Upstreams: []string{}}
+		common := 0
 		explainWay(share, r, own)
 		finish(share, own)
 		if share.Chain() != nil {
 			common = share.Chain().Common
 		}
-		a.Steps, a.Module, a.Hooks = own.Steps[:common], own.Module, own.Hooks
+		a.Steps = own.Steps[:common]
+		a.Module = own.Module
+		a.Hooks = own.Hooks
 		a.Split = append(a.Split, explain.Share{
 			Percent: share.Route.Share.Percent, Status: own.Status, Error: own.Error, Steps: own.Steps[common:],
 			Service: share.Names().Service, Upstreams: own.Upstreams,
@@ -195,7 +199,8 @@ func ExplainChoices(m gateway.Match, a *explain.Answer) {
 	for i, step := range a.Steps {
 		ofService := i >= m.Chain().Common
 		if replaceable && ofService && step.State == explain.Runs {
-			a.Steps[i].State, a.Steps[i].Why = explain.Depends, "on "+name+": another service has its own steps"
+			a.Steps[i].State = explain.Depends
+			a.Steps[i].Why = "on " + name + ": another service has its own steps"
 		}
 		if step.State != explain.Skipped && slices.Contains(step.Hooks, name) {
 			note(step.Module)

@@ -104,7 +104,8 @@ func likeness(p *router.Route, path string) (common int, whole bool) {
 		for i < min(len(fixed), len(path)) && strings.EqualFold(fixed[i:i+1], path[i:i+1]) {
 			i++
 		}
-		common, whole = max(common, i), whole || i == len(fixed)
+		common = max(common, i)
+		whole = whole || i == len(fixed)
 	}
 	return common, whole
 }
@@ -195,7 +196,8 @@ func otherHosts(d *router.Domains, namespace string) string {
 	}
 	more := ""
 	if len(patterns) > maxNear {
-		patterns, more = patterns[:maxNear], " and more"
+		patterns = patterns[:maxNear]
+		more = " and more"
 	}
 	return "its namespace has the hosts " + strings.Join(patterns, ", ") + more
 }

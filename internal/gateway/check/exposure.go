@@ -133,7 +133,8 @@ func (c *checker) exposureWarnings() {
 			c.subtreeWarnings(d, near)
 		}
 		if d.base != nil && losesStrictPaths(d.base, d) {
-			lax, laxNamespace = append(lax, "namespace "+d.res.Name), d.res.Key()
+			lax = append(lax, "namespace "+d.res.Name)
+			laxNamespace = d.res.Key()
 		}
 		if d.base != nil && len(d.literal) > 0 && guardsDependOnPath(d.base) {
 			var service resource.Key
@@ -162,7 +163,8 @@ func (c *checker) exposureWarnings() {
 		}
 	}
 	c.canaryWarnings()
-	own, ownLax := len(e.openings), len(lax)
+	own := len(e.openings)
+	ownLax := len(lax)
 	for _, move := range e.hostMoves(c.changes, !c.options.NoDefault) {
 		from, to := c.table.Namespaces[move.from], e.draft(move.to)
 		if from == nil || to.res == nil || !e.budget.Spend(len(from.Routes)) {
@@ -174,7 +176,8 @@ func (c *checker) exposureWarnings() {
 		}
 	}
 	if (len(e.openings) > own || len(lax) > ownLax) && c.confined() {
-		e.openings, lax = e.openings[:own], lax[:ownLax]
+		e.openings = e.openings[:own]
+		lax = lax[:ownLax]
 		c.warn(lint.GuardRemoved.New(
 			"this change may admit more clients: hosts move between namespaces; a token for all namespaces sees the details",
 		))
@@ -217,7 +220,8 @@ func (e *exposure) compareNamespace(d *draft) {
 	}
 	var removed, added []*router.Route
 	for _, name := range d.affected() {
-		from, to := d.stored(name), d.route(name)
+		from := d.stored(name)
+		to := d.route(name)
 		e.checkCondition(from, to)
 		if from != nil && to != nil && router.SameRequests(from.Resource, to.Resource) {
 			how := handover{acknowledged: d.publishes(to) && !e.unattended}
@@ -263,9 +267,11 @@ func (e *exposure) checkCondition(from, to *router.Route) {
 		return
 	}
 	if published := to.Resource.Public && !from.Resource.Public && !e.unattended; !published || readsClient(to) {
-		rule, phrase := lint.GuardWeakened, "the route's condition on the client has changed"
+		rule := lint.GuardWeakened
+		phrase := "the route's condition on the client has changed"
 		if !when.Reads(from.Resource.When).Does(policyinfo.Client | policyinfo.User) {
-			rule, phrase = lint.OpaqueCondition, "the route's condition has changed, and may depend on the client"
+			rule = lint.OpaqueCondition
+			phrase = "the route's condition has changed, and may depend on the client"
 		}
 		var lost loss
 		lost.add(rule, "when", "may admit more clients: "+phrase, false)

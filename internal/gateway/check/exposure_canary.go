@@ -62,7 +62,8 @@ func openedBy(changes []change.Change, table *gateway.Table, namespaces []string
 // uncompiledExposure drafts changes without their modules.
 func uncompiledExposure(changes []change.Change, table *gateway.Table) *exposure {
 	unknown := func(*router.Route, string) *js.Program { return nil }
-	e, routes := newExposure(table, programs{unknown, unknown}), map[resource.Key]*resource.Route{}
+	e := newExposure(table, programs{unknown, unknown})
+	routes := map[resource.Key]*resource.Route{}
 	for _, ch := range changes {
 		if key := ch.Target(); key.Kind == "route" {
 			routes[key], _ = ch.Object.(*resource.Route)

@@ -34,7 +34,8 @@ func (l *loss) add(rule lint.Rule, field, phrase string, known bool) {
 		i, l.reasons = len(l.reasons), append(l.reasons, reason{rule: rule, field: field})
 	}
 	if r := &l.reasons[i]; !slices.Contains(r.phrases, phrase) {
-		r.phrases, l.known = append(r.phrases, phrase), l.known || known
+		r.phrases = append(r.phrases, phrase)
+		l.known = l.known || known
 	}
 }
 
@@ -170,7 +171,8 @@ func (e *exposure) editsFixedResponse(from, to *router.Route) bool {
 // stopsResponding reports whether requests get past the requestHandler of a route, which may have blocked them. That
 // is not so if the change itself puts another handler, or a new guarded route, in its place.
 func (e *exposure) stopsResponding(from, to *router.Route, how handover) bool {
-	old, next := from.Resource, to.Resource
+	old := from.Resource
+	next := to.Resource
 	servedByModule := old.Service == "" && len(old.Modules) > 0
 	takenByGuardedRoute := to.Guarded && !how.vacated && old.Key() != next.Key()
 	if !servedByModule || takenByGuardedRoute {
@@ -261,7 +263,8 @@ func (e *exposure) weakening(from *router.Route, i int, to *router.Route, does r
 
 // guardDifference says why the j-th guard of to may admit a request that the i-th guard of from rejects.
 func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, j int, does readsParts) string {
-	g, h := from.Guards[i], to.Guards[j]
+	g := from.Guards[i]
+	h := to.Guards[j]
 	reads := when.Reads(h.When)
 	switch {
 	case h.When == "":
@@ -287,7 +290,8 @@ func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, 
 	if h.When == "" && h.Known {
 		return ""
 	}
-	before, after := e.stepsBefore(from, i), e.stepsBefore(to, j)
+	before := e.stepsBefore(from, i)
+	after := e.stepsBefore(to, j)
 	before = slices.DeleteFunc(slices.Clone(before), func(step resource.Step) bool {
 		return !step.Guard && isDeclaredNoGuard(to, step.Module) // this change may have added the declaration
 	})

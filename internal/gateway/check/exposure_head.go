@@ -33,7 +33,8 @@ func (t *takeovers) findShadowedHEAD(
 	if overlap.Path(pair.to.pattern()).Within(overlap.Path(pair.from.pattern()), &t.budget) {
 		narrower = pair.to
 	}
-	paths, gets := overlap.Path(narrower.pattern()), t.gets.Overlapping(nil, narrower.key(nil), &t.budget)
+	paths := overlap.Path(narrower.pattern())
+	gets := t.gets.Overlapping(nil, narrower.key(nil), &t.budget)
 	slices.SortFunc(gets, endpoint.compare)
 	for _, get := range gets {
 		example, ok := overlap.Find(paths, overlap.Path(get.pattern()), &t.budget, func(path string) *overlap.Set {

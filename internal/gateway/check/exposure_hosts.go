@@ -131,7 +131,8 @@ func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves [
 
 // hostMovesOn returns the moves among the domains of a port, or for 0 those without ports.
 func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain, withDefault bool) []*hostMove {
-	before, here := e.before.Domains.On(port), maps.Clone(changed)
+	before := e.before.Domains.On(port)
+	here := maps.Clone(changed)
 	for key, d := range here {
 		if d != nil && !slices.Contains(d.Resource.Scopes(), port) {
 			here[key] = nil
@@ -151,7 +152,8 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 	var moves []*hostMove
 	seen := map[[2]string]*hostMove{}
 	for _, pair := range pairs {
-		from, to := pair[0], pair[1]
+		from := pair[0]
+		to := pair[1]
 		host, ok := overlap.Find(overlap.Host(
 			from.pattern,
 		), overlap.Host(to.pattern), &e.budget, func(host string) *overlap.Set {
@@ -267,7 +269,8 @@ func (c hostClaim) rival(all *router.Domains, fallback, host string) *overlap.Se
 
 // newFallback names the namespace of hosts without a domain after the change.
 func (e *exposure) newFallback(changed map[resource.Key]*router.Domain, withDefault bool) string {
-	owners, ported := map[string]bool{}, map[string]bool{}
+	owners := map[string]bool{}
+	ported := map[string]bool{}
 	add := func(d *resource.Domain) {
 		if len(d.Ports) > 0 {
 			ported[d.Namespace] = true

@@ -138,7 +138,8 @@ func (d *draft) guardedPaths(routes []*router.Route) map[string][]*guardedPaths 
 		service string
 		guard   router.Guard
 	}
-	groups, byService := map[key]*guardedPaths{}, map[string][]*guardedPaths{}
+	groups := map[key]*guardedPaths{}
+	byService := map[string][]*guardedPaths{}
 	for _, p := range routes {
 		var paths *upstreamPaths
 		for _, g := range p.Guards {

@@ -113,7 +113,8 @@ func (t *takeovers) pairWithUnmoved(d *draft, moved []*router.Route) {
 	var found []endpoint
 	var gets []string // whatever their rank, their guards decide where HEAD goes
 	visit := func(c *router.Entry) {
-		p, own := c.Route, endpoint{c.Route, c.Index, c.Host}
+		p := c.Route
+		own := endpoint{c.Route, c.Index, c.Host}
 		key = own.key(key)
 		found = t.removed.Overlapping(found[:0], key, &t.budget)
 		removed := len(found)
@@ -189,7 +190,8 @@ func (t *takeovers) pair(from, to endpoint) {
 // acknowledged reports whether the field public of a route covers the requests that it takes. It does not cover those
 // that fall to it because another route or a domain changes, unless the change declares these very paths public.
 func (t *takeovers) acknowledged(from, to endpoint) bool {
-	old, next := from.route.Resource, to.route.Resource
+	old := from.route.Resource
+	next := to.route.Resource
 	switch d := t.after[next.Namespace]; {
 	case !next.Public:
 		return false
@@ -229,7 +231,8 @@ func (t *takeovers) confirm(hosts func(router.HostKey) []router.HostKey) {
 // confirmOn is confirm for one pair and host. The request meets the conditions of the two routes and no others: any
 // further one could only take it elsewhere.
 func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.Router) bool {
-	from, to := overlap.Path(pair.from.pattern()), overlap.Path(pair.to.pattern())
+	from := overlap.Path(pair.from.pattern())
+	to := overlap.Path(pair.to.pattern())
 	o := opening{loss: pair.loss, host: host.String(), from: pair.from.route, to: pair.to.route}
 	q := router.Probe{Host: host, When: [2]string{o.from.Resource.When, o.to.Resource.When}}
 	for _, method := range commonMethods(o.from.Resource, o.to.Resource) {
@@ -240,7 +243,8 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 		isGETRoute := func(c *router.Entry) bool { return c != nil && onlyGET(c.Route) }
 		rival := func(path string) *overlap.Set {
 			if method == http.MethodHead && o.from.Resource.Answers(method) {
-				old, next := t.stored.Router.Find(q, method, path), after.Find(q, method, path)
+				old := t.stored.Router.Find(q, method, path)
+				next := after.Find(q, method, path)
 				joinsGET = joinsGET || isGETRoute(old) || isGETRoute(next)
 			}
 			return cmp.Or(pair.from.rival(t.stored.Router, q, method, path), pair.to.rival(after, q, method, path))
@@ -293,7 +297,8 @@ func commonMethods(a, b *resource.Route) []string {
 
 // describePaths names the narrower pattern, or gives an example if the patterns overlap only in part.
 func (t takeover) describePaths(example string) string {
-	from, to := overlap.Path(t.from.pattern()), overlap.Path(t.to.pattern())
+	from := overlap.Path(t.from.pattern())
+	to := overlap.Path(t.to.pattern())
 	budget := overlap.Budget(baseBudget / maxOpenings)
 	switch {
 	case to.Within(from, &budget):

@@ -44,7 +44,8 @@ type neighborhood struct {
 func (d *draft) neighborhood() *neighborhood {
 	var changed []*router.Route
 	for _, name := range d.affected() {
-		from, to := d.stored(name), d.route(name)
+		from := d.stored(name)
+		to := d.route(name)
 		if to == nil || !to.Resource.Proxies() {
 			continue
 		}
@@ -81,7 +82,8 @@ func (d *draft) neighborhood() *neighborhood {
 
 // laxRouter returns the router of the draft, without strictPaths. It indexes only the affected routes.
 func (d *draft) laxRouter() *router.Router {
-	before, after := map[string]*router.Route{}, map[string]*router.Route{}
+	before := map[string]*router.Route{}
+	after := map[string]*router.Route{}
 	for _, name := range d.affected() {
 		if p := d.stored(name); p != nil {
 			before[name] = p
@@ -139,7 +141,8 @@ func (d *draft) avoids(p, other *router.Route) bool {
 func sameService(a, b *router.Route) bool { return a.Resource.Service == b.Resource.Service }
 
 func (d *draft) wayAvoids(p, other *router.Route) bool {
-	own, theirs := d.service(p.Resource.Service), d.service(other.Resource.Service)
+	own := d.service(p.Resource.Service)
+	theirs := d.service(other.Resource.Service)
 	if own == nil || theirs == nil || d.classes.closed(other) {
 		return false
 	}
@@ -175,7 +178,8 @@ func examples(rt *router.Router, route *router.Route, i int) iter.Seq2[router.Pr
 	return func(yield func(router.Probe, exampleRequests) bool) {
 		for _, host := range route.HostKeys() {
 			p := endpoint{route, i, host}
-			paths, budget := overlap.Path(p.pattern()), overlap.Budget(10*patternBudget)
+			paths := overlap.Path(p.pattern())
+			budget := overlap.Budget(10 * patternBudget)
 			q := router.Probe{Host: host, When: [2]string{route.Resource.When}}
 			for _, method := range route.Resource.Methods {
 				path, ok := overlap.Find(paths, paths, &budget, func(path string) *overlap.Set {

@@ -26,7 +26,8 @@ func (c classes) denialOf(p *router.Route, program programOf) (d denial) {
 		return d
 	}
 	hasHandler := func(module string) bool { return module != "" && has(program(p, module), hook.RequestHandler) }
-	conditional, unmarked := false, ""
+	conditional := false
+	unmarked := ""
 	for i, step := range p.Steps {
 		g := asGuard(step)
 		traits := c.traitsOf(g).Declared(step.Guard)
@@ -120,20 +121,23 @@ func has(prog *js.Program, h int) bool { return prog != nil && prog.Has(h) }
 // checkDenials rejects the changed routes that denyByDefault would close. It warns of those that it closes in part, and
 // of unchanged routes that it begins to close.
 func (c *checker) checkDenials() {
-	e, count := c.exposure, 0
+	e := c.exposure
+	count := 0
 	for _, d := range e.drafts() {
 		if !d.res.DenyByDefault {
 			continue
 		}
 		for _, to := range d.ways(d.affected()) {
-			from, name := d.storedWay(to), to.Resource.Name+shareNote(to)
+			from := d.storedWay(to)
+			name := to.Resource.Name + shareNote(to)
 			if to.Resource.Service != "" && d.service(to.Resource.Service) == nil { // reported elsewhere
 				continue
 			}
 			if len(c.errs) > 0 && slices.ContainsFunc(to.Steps, c.invalidStep) { // once corrected, it may be a guard
 				continue
 			}
-			key, denied := to.Resource.Key(), e.denialOf(to, e.programs.after)
+			key := to.Resource.Key()
+			denied := e.denialOf(to, e.programs.after)
 			edited := c.changed[key] || from == nil
 			switch {
 			case denied.reason == "":

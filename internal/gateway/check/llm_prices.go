@@ -44,7 +44,8 @@ func (u *usageCheck) unpricedWith(route *resource.Route, share []resource.Step) 
 		}
 		return holder.Steps()
 	}
-	own, inherited := slices.Concat(route.Steps(), share), stepsOf("namespace", "", route.Namespace)
+	own := slices.Concat(route.Steps(), share)
+	inherited := stepsOf("namespace", "", route.Namespace)
 	taken := map[string]bool{} // the conditions of earlier llm steps, of which only the first that applies runs
 	for _, step := range slices.Concat(own, stepsOf("service", route.Namespace, route.Service), inherited) {
 		if step.Policy != "llm" || taken[""] || taken[step.When] {

@@ -34,7 +34,8 @@ func (c *checker) identityWarnings() {
 // routesOfAffectedServices returns all routes of each service that has an affected route. The affected ones come
 // first, sorted by name. The others are left out if no step sets an identity header, because no warning is about them.
 func (d *draft) routesOfAffectedServices() map[string][]*router.Route {
-	routes, setsHeaders := map[string][]*router.Route{}, false
+	routes := map[string][]*router.Route{}
+	setsHeaders := false
 	for _, p := range d.ways(d.affected()) {
 		if p.Resource.Service != "" {
 			routes[p.Resource.Service] = append(routes[p.Resource.Service], p)

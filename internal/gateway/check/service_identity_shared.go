@@ -134,7 +134,8 @@ func (c *checker) forgeableElsewhere(d *draft, a applications) {
 
 // forgeable returns such a header of a route and the service that lists it, if the change concerns either of them.
 func (a applications) forgeable(d *draft, p *router.Route) (header, owner string) {
-	service, owners := a.service(p.Resource.Service), map[string]string{}
+	service := a.service(p.Resource.Service)
+	owners := map[string]string{}
 	if service == nil {
 		return "", ""
 	}
@@ -166,7 +167,8 @@ func (c *checker) removedHeaders(d *draft, a applications) {
 	if !d.res.StrictGuards || len(a.reserved) == 0 {
 		return
 	}
-	changed, reported := map[string]resource.IdentityHeader{}, map[string]bool{}
+	changed := map[string]resource.IdentityHeader{}
+	reported := map[string]bool{}
 	for _, s := range d.services {
 		maps.Copy(changed, resource.IdentityHeadersOf(s))
 	}

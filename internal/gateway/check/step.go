@@ -166,7 +166,8 @@ func (c *checker) stepWarnings() {
 	described := map[[sha256.Size]byte]lint.Step{}
 	changes := sync.OnceValue(c.changedRoutes) // few policies ask, but one of a namespace asks for each route
 	for _, run := range c.runs {
-		leads, steps := c.leads(run.of, changes), make([]*lint.Step, len(run.steps))
+		leads := c.leads(run.of, changes)
+		steps := make([]*lint.Step, len(run.steps))
 		for i, step := range run.steps {
 			steps[i] = c.describe(step, leads, described)
 			place := run.places[i]

@@ -41,7 +41,8 @@ func (c *checker) loginPathWarnings() {
 		}
 		l := loginRouting{d, map[string]loginStep{}, map[string]*router.Router{}}
 		// One finding for each path is enough, however many routes have the step.
-		first, takers := map[loginPath]*router.Route{}, map[loginPath]*router.Route{}
+		first := map[loginPath]*router.Route{}
+		takers := map[loginPath]*router.Route{}
 		for p := range d.each {
 			for _, step := range p.Steps {
 				for _, path := range l.read(step).needed {

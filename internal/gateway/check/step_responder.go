@@ -32,10 +32,12 @@ type stepOrder struct {
 }
 
 func (c classes) orderOf(p *router.Route, strictGuards bool, program programOf) stepOrder {
-	o, first := stepOrder{guard: -1, required: -1, early: -1}, -1
+	o := stepOrder{guard: -1, required: -1, early: -1}
+	first := -1
 	for i, step := range slices.Backward(p.Steps) {
 		if c.traitsOf(asGuard(step)).Declared(step.Guard).Admits {
-			o.guard, first = max(o.guard, i), i
+			o.guard = max(o.guard, i)
+			first = i
 			if router.GuardsTheRest(p.Steps, i) {
 				o.required = max(o.required, i)
 			}
@@ -74,7 +76,8 @@ func (c classes) mayServe(p *router.Route, step resource.Step, unadmitted bool, 
 func (c *checker) checkResponders() {
 	e := c.exposure
 	c.warnOfRoutes(func(d *draft, p *router.Route) (f lint.Finding, found bool) {
-		o, key := e.orderOf(p, d.res.StrictGuards, e.programs.after), p.Resource.Key()
+		o := e.orderOf(p, d.res.StrictGuards, e.programs.after)
+		key := p.Resource.Key()
 		switch {
 		case o.responder < 0 && (o.early < 0 || d.res.StrictGuards):
 		case p.NeedsGuard() && e.denialOf(p, e.programs.after).all: // checkDenials reports that

@@ -36,7 +36,8 @@ const unranked = int(^uint(0) >> 1)
 // NewIndex makes an index of patterns.
 func NewIndex(patterns []Ranked) *Index {
 	x := &Index{exact: map[string]int{}, all: unranked}
-	prefixes, suffixes := map[string]int{}, map[string]int{}
+	prefixes := map[string]int{}
+	suffixes := map[string]int{}
 	for _, p := range patterns {
 		switch p.Form {
 		case resource.HostExact:

@@ -139,7 +139,10 @@ func readConsumer(db *state.DB, view *overlay.View, id keyID) (found *keyOwner, 
 	if err != nil {
 		return nil, err
 	}
-	found.Name, found.Plan, found.Tags, found.JSON = consumer.Name, consumer.Plan, consumer.Tags, consumerRecord.Data
+	found.Name = consumer.Name
+	found.Plan = consumer.Plan
+	found.Tags = consumer.Tags
+	found.JSON = consumerRecord.Data
 	found.suspended = consumer.Suspended
 	return found, nil
 }

@@ -79,7 +79,8 @@ func (d *Data) ChangeDocuments(ctx context.Context, changes []hoststate.Change) 
 	if err != nil {
 		return nil, err
 	}
-	all, view := make([]change.Change, len(changes)), overlay.ViewOf(ctx)
+	all := make([]change.Change, len(changes))
+	view := overlay.ViewOf(ctx)
 	about := make(map[resource.Key]bool, len(changes))
 	for i, c := range changes {
 		key := documentKey(c.Key)

@@ -27,7 +27,8 @@ func (d *Data) SecretGeneration(ctx context.Context) (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.feed == nil {
-		s.feed, s.generation = db.Subscribe(db.Applied()), 1
+		s.feed = db.Subscribe(db.Applied())
+		s.generation = 1
 	}
 	changes, resync, err := s.feed.Poll()
 	if err != nil {

@@ -36,11 +36,13 @@ func RouteKey(buf Key, host string, suffix bool, p resource.Pattern) Key {
 			return append(key, anyRest)
 		case c == '{' && !p.Fixed:
 			if !variable {
-				key, variable = append(key, anySegment), true
+				key = append(key, anySegment)
+				variable = true
 			}
 			i += resource.VariableLen(p.Text[i:]) - 1
 		case c == '/' || !variable:
-			key, variable = append(key, max(c, firstLiteral)), false
+			key = append(key, max(c, firstLiteral))
+			variable = false
 		}
 	}
 	return key

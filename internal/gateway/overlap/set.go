@@ -36,7 +36,8 @@ func Host(p resource.HostPattern) *Set {
 	s := &Set{text: regexp.QuoteMeta(p.Text), host: true}
 	switch p.Form {
 	case resource.HostExact:
-		s.text, s.single = p.Text, true
+		s.text = p.Text
+		s.single = true
 	case resource.HostSuffix:
 		s.text = ".*" + s.text
 	case resource.HostPrefix:

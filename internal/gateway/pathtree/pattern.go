@@ -137,7 +137,8 @@ func (p *Pattern) scan(rest string, values []string) ([]string, bool) {
 		if rest == "" || end < 0 || !strings.HasPrefix(rest[end:], each.suffix) || !each.accepts(rest[:end]) {
 			return values, false
 		}
-		values, rest = append(values, rest[:end]), rest[end+len(each.suffix):]
+		values = append(values, rest[:end])
+		rest = rest[end+len(each.suffix):]
 	}
 	if p.wildcard {
 		return append(values, rest), true
@@ -248,9 +249,11 @@ func (p *Pattern) Expr() string {
 // pad lets any text stand at one end of the alternatives that lack the anchor for that end: ^a|b$ matches "ax".
 func pad(tree *syntax.Regexp, anchor syntax.Op) *syntax.Regexp {
 	anything := &syntax.Regexp{Op: syntax.OpStar, Sub: []*syntax.Regexp{{Op: syntax.OpAnyChar}}}
-	padded, edge := []*syntax.Regexp{anything, tree}, 0
+	padded := []*syntax.Regexp{anything, tree}
+	edge := 0
 	if anchor == syntax.OpEndText {
-		padded, edge = []*syntax.Regexp{tree, anything}, len(tree.Sub)-1
+		padded = []*syntax.Regexp{tree, anything}
+		edge = len(tree.Sub) - 1
 	}
 	switch tree.Op {
 	case anchor:

@@ -107,12 +107,15 @@ func excludeSlash(tree *syntax.Regexp) (changed bool) {
 	switch tree.Op {
 	case syntax.OpLiteral:
 		if slices.Contains(tree.Rune, '/') {
-			tree.Op, changed = syntax.OpNoMatch, true
+			tree.Op = syntax.OpNoMatch
+			changed = true
 		}
 	case syntax.OpAnyChar:
-		tree.Op, tree.Rune = syntax.OpCharClass, []rune{0, unicode.MaxRune}
+		tree.Op = syntax.OpCharClass
+		tree.Rune = []rune{0, unicode.MaxRune}
 	case syntax.OpAnyCharNotNL:
-		tree.Op, tree.Rune = syntax.OpCharClass, []rune{0, '\n' - 1, '\n' + 1, unicode.MaxRune}
+		tree.Op = syntax.OpCharClass
+		tree.Rune = []rune{0, '\n' - 1, '\n' + 1, unicode.MaxRune}
 	}
 	if tree.Op != syntax.OpCharClass {
 		return changed

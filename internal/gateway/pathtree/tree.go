@@ -76,7 +76,8 @@ func (t *Tree[T]) updateChild(k key, edit func([]T) []T) {
 		i = len(t.children)
 		t.initials, t.children = t.initials+text[:1], append(t.children, &Tree[T]{label: text})
 	}
-	child, common := t.children[i], 0
+	child := t.children[i]
+	common := 0
 	for common < min(len(text), len(child.label)) && text[common] == child.label[common] {
 		common++
 	}

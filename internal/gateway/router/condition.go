@@ -52,7 +52,8 @@ func newCondition(source string) *condition {
 func conditionFailure(route *resource.Route, err error) *httpmsg.StatusError {
 	status := http.StatusInternalServerError
 	if se, ok := errors.AsType[*httpmsg.StatusError](err); ok {
-		status, err = se.Status, se.Err
+		status = se.Status
+		err = se.Err
 	}
 	return httpmsg.Errorf(status, "route %s: when: %w", route.Name, err)
 }

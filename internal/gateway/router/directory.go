@@ -21,7 +21,8 @@ func (s *search) directory(m *Match, method, path string) *Route {
 	}
 	// A condition that fails for the other path must not fail this request.
 	defer func(err *httpmsg.StatusError) { s.err = err }(s.err)
-	s.reading, s.nth = path+"/", 0
+	s.reading = path + "/"
+	s.nth = 0
 	c := s.lookup(method, s.reading)
 	if c == nil || !c.matcher.Wildcard() || !s.matches(c.matcher, s.reading) {
 		return nil

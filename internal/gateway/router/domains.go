@@ -46,7 +46,8 @@ type Domains struct {
 // NewDomains ranks the domains without ports, and those of each port. The error is about those that have no host
 // because of it.
 func NewDomains(all map[resource.Key]*Domain) (*Domains, error) {
-	scopes, owners := map[int][]*Domain{}, map[string]bool{}
+	scopes := map[int][]*Domain{}
+	owners := map[string]bool{}
 	var ported []*Domain
 	var errs []error
 	for _, each := range all {
@@ -54,7 +55,8 @@ func NewDomains(all map[resource.Key]*Domain) (*Domains, error) {
 			scopes[port] = append(scopes[port], each)
 		}
 		if len(each.Resource.Ports) > 0 {
-			ported, owners[each.Resource.Namespace] = append(ported, each), true
+			ported = append(ported, each)
+			owners[each.Resource.Namespace] = true
 		}
 		errs = append(errs, each.err)
 	}

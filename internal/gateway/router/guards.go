@@ -53,9 +53,11 @@ func (p *Route) setGuards(owners []resource.Key) {
 			headers = append(headers, Guard{header: http.CanonicalHeaderKey(name), portable: traits.Portable})
 		}
 		g := guardOf(step)
-		g.Known, g.portable = traits.Guard != policyinfo.UnknownGuard, traits.Portable
+		g.Known = traits.Guard != policyinfo.UnknownGuard
+		g.portable = traits.Portable
 		if hasParams && traits.Reads.Params != nil { // a request of another route lacks their values
-			g.portable, p.judgesParams = false, p.judgesParams || !traits.NeverRejects
+			g.portable = false
+			p.judgesParams = p.judgesParams || !traits.NeverRejects
 		}
 		if traits.OwnCounters && owners != nil {
 			g.counters = owners[i]

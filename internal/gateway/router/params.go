@@ -43,7 +43,8 @@ func (pr *ParamReader) find(route *Route, path, name string) (value string, matc
 		if !s.matches(p, path) || (best != nil && pathtree.Compare(p, best) >= 0) {
 			continue
 		}
-		best, value = p, ""
+		best = p
+		value = ""
 		for i, found := range s.values {
 			if p.Name(i) == name {
 				value = urlpath.Value(found)

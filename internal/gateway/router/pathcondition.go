@@ -22,7 +22,8 @@ func (m Match) CheckSkipped(step int, u *url.URL, holds func(*url.URL) bool) err
 	}
 	c := m.Route.pathConditions[step]
 	if escaped := u.EscapedPath(); escaped != m.Path { // an earlier step has rewritten it
-		m.Path, m.stripped = urlpath.Clean("/"+strings.TrimPrefix(escaped, "/")), 0
+		m.Path = urlpath.Clean("/" + strings.TrimPrefix(escaped, "/"))
+		m.stripped = 0
 	}
 	paths := []string{u.Path}
 	if m.ambiguous() {

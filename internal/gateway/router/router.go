@@ -67,8 +67,11 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 	if prev != nil {
 		*rt = *prev
 	}
-	rt.hosts, rt.strict = maps.Clone(rt.hosts), strict
-	moved, methodsChange, gained := false, false, map[Guard]int{}
+	rt.hosts = maps.Clone(rt.hosts)
+	rt.strict = strict
+	moved := false
+	methodsChange := false
+	gained := map[Guard]int{}
 	count := func(p *Route, n int) {
 		for _, g := range p.checks {
 			gained[g] += n
@@ -97,7 +100,8 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 		if _, kept := routes[name]; !kept {
 			rt.remove(old.self())
 			count(old.self(), -1)
-			moved, deleted = true, deleted-1
+			moved = true
+			deleted = deleted - 1
 		}
 	}
 	rt.countGuards(gained)

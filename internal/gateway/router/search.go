@@ -53,7 +53,9 @@ func IsPreflight(r *http.Request) bool {
 
 func (s *search) release() {
 	s.Router, s.request, s.conditions, s.reading, s.err = nil, nil, nil, "", nil
-	s.nth, s.repeats, s.testedPath = 0, 0, false
+	s.nth = 0
+	s.repeats = 0
+	s.testedPath = false
 	searches.Put(s)
 }
 
@@ -67,7 +69,8 @@ func (s *search) matches(p *pathtree.Pattern, path string) (ok bool) {
 // A GET route serves HEAD unless another route does. Upstreams run their GET handler for HEAD, so a wider
 // route cannot take HEAD from a GET route whose guards it lacks.
 func (s *search) lookup(method, path string) *Entry {
-	s.folded, s.pathConditions = pathtree.AppendFolded(s.folded[:0], path), s.pathConditions[:0]
+	s.folded = pathtree.AppendFolded(s.folded[:0], path)
+	s.pathConditions = s.pathConditions[:0]
 	c := s.best(method, path)
 	if method != http.MethodHead {
 		return c

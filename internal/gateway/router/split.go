@@ -18,10 +18,14 @@ func NewSplit(route *resource.Route, shares []*Route) *Route {
 	}
 	var headers []Guard
 	for _, share := range shares {
-		p.Guarded, p.preflights = p.Guarded && share.Guarded, p.preflights && share.preflights
-		p.LiteralPaths, p.keepsDots = p.LiteralPaths && share.LiteralPaths, p.keepsDots && share.keepsDots
-		p.NeedsParams, p.judgesParams = p.NeedsParams || share.NeedsParams, p.judgesParams || share.judgesParams
-		p.Steps, p.RewriteKey = append(p.Steps, share.Steps...), max(p.RewriteKey, share.RewriteKey)
+		p.Guarded = p.Guarded && share.Guarded
+		p.preflights = p.preflights && share.preflights
+		p.LiteralPaths = p.LiteralPaths && share.LiteralPaths
+		p.keepsDots = p.keepsDots && share.keepsDots
+		p.NeedsParams = p.NeedsParams || share.NeedsParams
+		p.judgesParams = p.judgesParams || share.judgesParams
+		p.Steps = append(p.Steps, share.Steps...)
+		p.RewriteKey = max(p.RewriteKey, share.RewriteKey)
 		p.Guards, p.checks = union(p.Guards, share.Guards), union(p.checks, share.checks)
 		p.access, headers = union(p.access, share.access), union(headers, share.Protections[len(share.Guards):])
 	}

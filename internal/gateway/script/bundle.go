@@ -101,7 +101,8 @@ func (c *Bundle) limits(opts *Options) js.Limits {
 // load returns the program for the current settings.
 func (c *Bundle) load(ctx context.Context) (*program, error) {
 	opts := c.runtime.options.Load()
-	limits, env := c.limits(opts), opts.Env
+	limits := c.limits(opts)
+	env := opts.Env
 	if u := c.current.Load(); u.fits(limits, env) {
 		return u, nil
 	}

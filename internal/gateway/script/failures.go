@@ -66,7 +66,8 @@ func (s *Runner) report(level zapcore.Level, what string) (some bool) {
 			continue
 		}
 		if what == rescued && f.hook == hook.ErrorHandler {
-			level, what = zapcore.ErrorLevel, tooLate
+			level = zapcore.ErrorLevel
+			what = tooLate
 		}
 		s.runtime.logFailure(level, what, s.names, hook.Hooks[f.hook].Name, f.err)
 	}

@@ -15,7 +15,8 @@ import (
 
 // noteHeaders adds the headers that the hooks have set to the decisions, and undoes their changes of the framing.
 func (s *Runner) noteHeaders() {
-	header, names := s.w.Header(), s.state.Decisions().Headers
+	header := s.w.Header()
+	names := s.state.Decisions().Headers
 	for name, values := range header {
 		before := s.before.get(name)
 		if slices.Equal(values, before) {

@@ -97,7 +97,8 @@ func writtenPrefix(text string, modules []*resource.Module) string {
 			if at < 0 {
 				break
 			}
-			longest, source = end, source[at:]
+			longest = end
+			source = source[at:]
 		}
 	}
 	return text[:longest]

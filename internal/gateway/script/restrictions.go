@@ -17,9 +17,11 @@ func (s *Runner) watchRestriction(header string) {
 	)
 	switch header {
 	case "Content-Security-Policy":
-		warned, lost = &s.warnedOfCSP, lostPolicy
+		warned = &s.warnedOfCSP
+		lost = lostPolicy
 	case "Cache-Control":
-		warned, lost = &s.warnedOfCaching, lostDirective
+		warned = &s.warnedOfCaching
+		lost = lostDirective
 	default:
 		return
 	}

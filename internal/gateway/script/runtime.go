@@ -36,7 +36,8 @@ type Runtime struct {
 // NewRuntime returns a runtime on a new engine. Configure must be called before it is used.
 func NewRuntime(engine js.Options) *Runtime {
 	engine = hook.WithHooks(engine)
-	engine.Data, engine.CheckData = append(engine.Data, "options", "bodies"), checkBodies
+	engine.Data = append(engine.Data, "options", "bodies")
+	engine.CheckData = checkBodies
 	return &Runtime{
 		Events:  new(event.Log),
 		Engine:  js.NewEngine(engine),

@@ -80,7 +80,9 @@ func (s *Runner) fetchUpstream() (target hook.Target, err error) {
 	}
 	if target.Chosen() {
 		d := s.state.Decide()
-		d.Service, d.URL, d.Preferred = cmp.Or(target.Service, d.Service), target.URL, target.Preferred
+		d.Service = cmp.Or(target.Service, d.Service)
+		d.URL = target.URL
+		d.Preferred = target.Preferred
 	}
 	// An unknown address does not fail the request, because an instance can leave at any time.
 	if len(target.Preferred) > 0 && !s.warnedOfAddress.Load() {
@@ -103,7 +105,8 @@ func (s *Runner) handle() error {
 func (s *Runner) decide(host string) {
 	if s.scope.HostChanged() && !s.state.Decisions().OwnHost {
 		d := s.state.Decide()
-		d.OwnHost, d.ClientHost = true, host
+		d.OwnHost = true
+		d.ClientHost = host
 	}
 	if s.last != nil && s.scope.PathChanged() { // after a step, the gateway compares the path with the client's
 		s.state.Decide().OwnPath = true

@@ -142,7 +142,9 @@ func (s *siteWriter) WriteHeader(status int) {
 		s.runner.release() // the rest can take long
 		s.w.WriteHeader(status)
 	case s.runner.repeater.Opaque(status, s.w.Header()):
-		s.state, s.status, s.late = postponed, status, http.Header{}
+		s.state = postponed
+		s.status = status
+		s.late = http.Header{}
 	default:
 		s.modify(status)
 	}
@@ -183,7 +185,8 @@ func (s *siteWriter) modify(status int) {
 		s.run.Refuse(errEventStream)
 		s.finish()
 	default:
-		s.state, s.late = holding, http.Header{}
+		s.state = holding
+		s.late = http.Header{}
 		s.watch = context.AfterFunc(v.vm.Context(), func() { s.cancel(errTimeUp) })
 	}
 }
@@ -211,7 +214,8 @@ func (s *siteWriter) finish() {
 	}
 	s.runner.release()
 	if s.runner.scope.Answered() { // the hook has sent its own response
-		s.state, s.late = dropping, http.Header{}
+		s.state = dropping
+		s.late = http.Header{}
 		return
 	}
 	res, header := s.res, s.w.Header()
@@ -219,7 +223,8 @@ func (s *siteWriter) finish() {
 	if overruled { // the client gets the refusal as it was written
 		clear(header)
 		maps.Copy(header, s.refusal)
-		res, replaced = &http.Response{StatusCode: s.status}, false
+		res = &http.Response{StatusCode: s.status}
+		replaced = false
 	}
 	s.framing.restore(header, res, replaced)
 	s.w.WriteHeader(res.StatusCode)
@@ -230,11 +235,14 @@ func (s *siteWriter) finish() {
 		s.send(io.NopCloser(bytes.NewReader(s.held)), false)
 	}
 	if replaced {
-		s.state, s.late = dropping, http.Header{}
+		s.state = dropping
+		s.late = http.Header{}
 		return
 	}
 	maps.Copy(header, s.late)
-	s.state, s.late, s.held = passing, nil, nil
+	s.state = passing
+	s.late = nil
+	s.held = nil
 }
 
 // send sends a body. One of unknown length may be a stream of events.
@@ -254,7 +262,10 @@ func (s *siteWriter) fail(err error) {
 	if errors.Is(err, hook.ErrBodyTooLarge) { // not the client's
 		err = &httpmsg.StatusError{Status: http.StatusInternalServerError, Err: err}
 	}
-	s.state, s.err, s.late, s.held = failed, err, http.Header{}, nil
+	s.state = failed
+	s.err = err
+	s.late = http.Header{}
+	s.held = nil
 }
 
 // Write implements [http.ResponseWriter].
@@ -291,8 +302,10 @@ const maxPostponed = 64 << 10
 // resume starts the hook on a postponed response. The hook may repeat the request as soon as it reads a header, so it
 // is better that next has returned, and has released its locks and connections.
 func (s *siteWriter) resume() (err error) {
-	body, trailers := s.held, s.late
-	s.held, s.late = nil, nil
+	body := s.held
+	trailers := s.late
+	s.held = nil
+	s.late = nil
 	s.modify(s.status)
 	if len(body) > 0 {
 		_, err = s.Write(body)

@@ -80,7 +80,8 @@ func (r *Reporter) Upstreams(ctx context.Context, q Query) Upstreams {
 			same.Since = up.Since
 		}
 		if up.Healthy < same.Healthy {
-			same.Healthy, same.Total = up.Healthy, up.Total
+			same.Healthy = up.Healthy
+			same.Total = up.Total
 		}
 	}
 	merged, more := truncate(merged, MaxRows)
@@ -118,7 +119,8 @@ func (r *Reporter) Certificates(ctx context.Context, q Query) Certificates {
 	var all []Certificate
 	var omitted int
 	for _, n := range p.ask(ctx, topicCertificates, q) {
-		all, omitted = append(all, n.Certificates...), max(omitted, n.More)
+		all = append(all, n.Certificates...)
+		omitted = max(omitted, n.More)
 	}
 	slices.SortFunc(all, compareCertificates)
 	all, more := truncate(
@@ -150,7 +152,8 @@ func (q *Quotas) Truncate(limit int) {
 	share := func(q *Quota) float64 { return float64(q.Used) / float64(max(q.Limit, 1)) }
 	slices.SortStableFunc(q.Quotas, func(a, b Quota) int { return cmp.Compare(share(&b), share(&a)) })
 	first, more := truncate(q.Quotas, limit)
-	q.Quotas, q.More = slices.Clone(first), q.More+more
+	q.Quotas = slices.Clone(first)
+	q.More = q.More + more
 }
 
 // Quotas returns the consumers that are near a quota.

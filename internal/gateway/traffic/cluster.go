@@ -171,7 +171,8 @@ func (p *poll) ask(ctx context.Context, t topic, q Query) []*nodeResponse {
 		if responses[i] == nil {
 			p.missing = append(p.missing, p.Cluster.NameOf(id))
 		} else {
-			all, responding = append(all, responses[i]), append(responding, id)
+			all = append(all, responses[i])
+			responding = append(responding, id)
 		}
 	}
 	p.others = responding
@@ -242,7 +243,8 @@ func (r *Reporter) Series(ctx context.Context, q Query) Series {
 		if coarsest == slices.MinFunc(nodes, byStep).Timeline.Step || coarsest <= step {
 			break
 		}
-		step, q.Step = coarsest, time.Duration(coarsest)*time.Second
+		step = coarsest
+		q.Step = time.Duration(coarsest) * time.Second
 	}
 	t := nodes[0].Timeline
 	out := Series{
@@ -284,7 +286,8 @@ type Row struct {
 // Ranking returns the routes or services with the most failures or requests. It considers those that are among the
 // first MaxRows of any node.
 func (r *Reporter) Ranking(ctx context.Context, q Query) Ranking {
-	p, t := r.poll(), topicRanking
+	p := r.poll()
+	t := topicRanking
 	if q.ByAddress {
 		t = topicInstances
 	}
@@ -299,7 +302,8 @@ func (r *Reporter) Ranking(ctx context.Context, q Query) Ranking {
 	}
 	from, to := q.seconds()
 	for _, n := range nodes {
-		from, to = min(from, n.Ranking.From), max(to, n.Ranking.To)
+		from = min(from, n.Ranking.From)
+		to = max(to, n.Ranking.To)
 	}
 	out := Ranking{Range{unix(from), unix(to), p.missing}, make([]Row, len(rows))}
 	for i, row := range rows {
@@ -320,7 +324,8 @@ func mergeRows(nodes []*nodeResponse, q *Query) (rows []*rankedRow) {
 		}
 	}
 	slices.SortFunc(rows, func(a, b *rankedRow) int {
-		x, y := q.score(&a.Counts), q.score(&b.Counts)
+		x := q.score(&a.Counts)
+		y := q.score(&b.Counts)
 		return compareRanks(&x, &y, &a.Key, &b.Key)
 	})
 	rows, _ = truncate(rows, q.Limit)

@@ -25,7 +25,8 @@ func (c *coarseCounts) fine() (out Counts) {
 	var lower time.Duration
 	for i, upper := range Bounds {
 		if left := c[firstBucket+i]; left > 0 {
-			density, last := float64(left)/float64(upper-lower), bucketOf(upper)
+			density := float64(left) / float64(upper-lower)
+			last := bucketOf(upper)
 			for bucket := bucketOf(lower + 1); bucket <= last; bucket++ {
 				above := min(uint64(density*float64(upper-upperBound(bucket))+.5), left)
 				out[firstBucket+bucket], left = left-above, above

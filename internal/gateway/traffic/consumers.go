@@ -130,7 +130,8 @@ func (c *Consumers) setRows(counts map[Key]uint64) {
 // busiest adds up the lists of this node that a query selects.
 func (g *consumerLog) busiest(q *Query) Consumers {
 	g.mu.Lock()
-	lists, out := slices.Clone(g.lists), Consumers{CompleteFrom: unix(g.completeFrom)}
+	lists := slices.Clone(g.lists)
+	out := Consumers{CompleteFrom: unix(g.completeFrom)}
 	g.mu.Unlock()
 	from, to := q.seconds()
 	counts := map[Key]uint64{}
@@ -161,7 +162,8 @@ func (g *consumerLog) busiest(q *Query) Consumers {
 func (r *Reporter) Consumers(ctx context.Context, q Query) (out Consumers) {
 	from, to := q.seconds()
 	q.From, q.To = unix(floor(from, minute)), unix(ceil(to, minute))
-	p, counts := r.poll(), map[Key]uint64{}
+	p := r.poll()
+	counts := map[Key]uint64{}
 	for _, n := range p.ask(ctx, topicConsumers, q) {
 		for _, row := range n.Consumers.Rows {
 			counts[Key{Namespace: row.Namespace, Name: row.Name}] += row.Requests

@@ -135,7 +135,9 @@ func (l *failureLog) add(event *tail.Event) {
 }
 
 func (c *class) push(e *entry) {
-	e.older, e.newer, e.next = c.newest, nil, nil
+	e.older = c.newest
+	e.newer = nil
+	e.next = nil
 	c.size++
 	if c.size == 1 {
 		c.oldest = e
@@ -187,13 +189,16 @@ func (c *class) evict() *entry {
 func (g *group) take() *entry {
 	flood := g.size > floodSize
 	for len(g.samples) == 0 || (flood && len(g.samples) <= floodSamples) {
-		g.samples, g.oldest = append(g.samples, g.oldest), g.oldest.next
+		g.samples = append(g.samples, g.oldest)
+		g.oldest = g.oldest.next
 	}
-	chosen, least := 0, math.Inf(1)
+	chosen := 0
+	least := math.Inf(1)
 	for i := floodStart; flood && i < len(g.samples); i++ {
 		end := g.samples[i].end
 		if gap := float64(end-g.samples[i-1].end) / float64(max(g.newest.end-end, 1)); gap <= least {
-			chosen, least = i, gap
+			chosen = i
+			least = gap
 		}
 	}
 	e := g.samples[chosen]

@@ -117,7 +117,9 @@ func verify(file io.ReaderAt, size int64) (coarse bool, _ error) {
 	if size < int64(len(magic))+crc32.Size || size > maxFileSize {
 		return false, errDamaged
 	}
-	head, stored, sum := make([]byte, len(magic)), make([]byte, crc32.Size), crc32.NewIEEE()
+	head := make([]byte, len(magic))
+	stored := make([]byte, crc32.Size)
+	sum := crc32.NewIEEE()
 	_, headErr := file.ReadAt(head, 0)
 	_, bodyErr := io.Copy(sum, io.NewSectionReader(file, 0, size-crc32.Size))
 	_, sumErr := file.ReadAt(stored, size-crc32.Size)
@@ -226,7 +228,8 @@ func (k *keeper) save() {
 	default:
 		pause = max(pause, time.Minute)
 	}
-	k.due, k.failing = time.Now().Add(pause), err != nil
+	k.due = time.Now().Add(pause)
+	k.failing = err != nil
 }
 
 // write replaces the file atomically.

@@ -37,7 +37,8 @@ func (r *reader) number() uint64 {
 	}
 	n, size := binary.Uvarint(r.rest)
 	if size <= 0 {
-		r.rest, r.damaged = nil, true
+		r.rest = nil
+		r.damaged = true
 		return 0
 	}
 	r.rest = r.rest[size:]
@@ -64,7 +65,8 @@ func (r *reader) addTo(c *Counts) {
 		case n == 0:
 			r.unread = false
 		case column >= columns:
-			r.rest, r.damaged = nil, true
+			r.rest = nil
+			r.damaged = true
 		case n&1 != 0:
 			column += n >> 1
 		default:
@@ -88,12 +90,14 @@ func (w *writer) write(id uint32, c *Counts) {
 			continue
 		}
 		if next == 0 {
-			w.data, w.id = binary.AppendUvarint(w.data, uint64(id-w.id)), id
+			w.data = binary.AppendUvarint(w.data, uint64(id-w.id))
+			w.id = id
 		}
 		if i > next {
 			w.data = binary.AppendUvarint(w.data, uint64(i-next)<<1|1)
 		}
-		w.data, next = binary.AppendUvarint(w.data, min(n, math.MaxInt64)<<1), i+1
+		w.data = binary.AppendUvarint(w.data, min(n, math.MaxInt64)<<1)
+		next = i + 1
 	}
 	if next > 0 {
 		w.data = append(w.data, 0)
@@ -103,7 +107,8 @@ func (w *writer) write(id uint32, c *Counts) {
 // finish returns the records, and resets the writer.
 func (w *writer) finish() []byte {
 	data := bytes.Clone(w.data)
-	w.data, w.id = w.data[:0], 0
+	w.data = w.data[:0]
+	w.id = 0
 	return data
 }
 

@@ -23,7 +23,8 @@ func (r *Recorder) HandOver(id, name, path string, send func(message []byte) err
 	handed := &Recorder{totals: r.totals, details: r.details}
 	for _, e := range r.failures.all() {
 		if e.NodeName == "" { // otherwise, this node has taken it over
-			e.Node, e.NodeName = id, name
+			e.Node = id
+			e.NodeName = name
 		}
 		handed.Failed(&e)
 	}

@@ -81,7 +81,8 @@ func (h *history) id(key Key, at int64) uint32 {
 	}
 	if !ok {
 		if n := len(h.free); n > 0 {
-			id, h.free = h.free[n-1], h.free[:n-1]
+			id = h.free[n-1]
+			h.free = h.free[:n-1]
 		} else {
 			id, h.series = uint32(len(h.series)), append(h.series, series{})
 		}

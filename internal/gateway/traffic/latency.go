@@ -38,7 +38,8 @@ func (c *Counts) quantile(q float64) time.Duration {
 	for i, n := range c[firstBucket:] {
 		rank -= float64(n)
 		if n > 0 && rank <= 0 {
-			lower, upper := float64(upperBound(i-1)), float64(upperBound(i))
+			lower := float64(upperBound(i - 1))
+			upper := float64(upperBound(i))
 			return time.Duration(2 * lower * upper / (lower + upper))
 		}
 	}

@@ -69,7 +69,8 @@ func (q *Query) seconds() (from, to int64) {
 
 // scan calls count with each record of the selected series in frames. It must call addTo, or nothing.
 func (h *history) scan(frames []frame, selected func(Key) bool, count func(*frame, *reader)) {
-	wanted, last := make([]bool, len(h.series)), -1
+	wanted := make([]bool, len(h.series))
+	last := -1
 	for id, s := range h.series {
 		if s.Last != 0 && selected(s.Key) {
 			wanted[id], last = true, id
@@ -103,11 +104,17 @@ func (r *Recorder) timeline(q *Query, now time.Time) timeline {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.sample(now.Unix())
-	h, kind, name := r.totals, Namespace, ""
+	h := r.totals
+	kind := Namespace
+	name := ""
 	if q.Route != "" {
-		h, kind, name = r.details, Route, q.Route
+		h = r.details
+		kind = Route
+		name = q.Route
 	} else if q.Service != "" {
-		h, kind, name = r.details, Service, q.Service
+		h = r.details
+		kind = Service
+		name = q.Service
 	}
 	from, to := q.seconds()
 	least := max(int64((q.Step+time.Second-1)/time.Second), (to-from-1)/maxPoints)
@@ -189,7 +196,8 @@ func (r *Recorder) ranking(q *Query, now time.Time) ranking {
 	if keys == nil {
 		keys = h.ranked(frames, q)
 	}
-	out.Rows, out.Truncated = make([]rankedRow, min(len(keys), MaxRows)), len(keys) > MaxRows
+	out.Rows = make([]rankedRow, min(len(keys), MaxRows))
+	out.Truncated = len(keys) > MaxRows
 	byKey := make(map[Key]*Counts, len(out.Rows))
 	for i := range out.Rows {
 		out.Rows[i].Key, byKey[keys[i]] = keys[i], &out.Rows[i].Counts

@@ -87,7 +87,8 @@ func (r *Recorder) recordDetails(queue []changed, at int64) map[string]*Counts {
 		order[i] = uint64(r.details.id(queue[i].key, at))<<32 | uint64(i)
 	}
 	slices.Sort(order)
-	namespaces, c := map[string]*Counts{}, new(Counts)
+	namespaces := map[string]*Counts{}
+	c := new(Counts)
 	for _, position := range order {
 		q := &queue[uint32(position)]
 		q.meter.queued.Store(false) // first, so that a request that is counted meanwhile queues it again

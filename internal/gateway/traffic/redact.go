@@ -85,7 +85,10 @@ func isViolation(reason string) bool {
 // from the schema.
 func hideField(match string) string {
 	groups := field.FindStringSubmatch(match)
-	part, parents, name, required := groups[1], groups[2], groups[3], groups[4]
+	part := groups[1]
+	parents := groups[2]
+	name := groups[3]
+	required := groups[4]
 	switch {
 	case match == "headers.content-type", required != "" && parents == "":
 		return match

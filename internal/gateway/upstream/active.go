@@ -119,7 +119,9 @@ func (t *Target) withScheme(scheme string) *Target {
 	}
 	own := *t
 	own.Scheme = "http"
-	own.Transport.OwnScheme, own.Transport.TLS, own.Transport.HTTP2 = true, scheme == "https", scheme == "h2c"
+	own.Transport.OwnScheme = true
+	own.Transport.TLS = scheme == "https"
+	own.Transport.HTTP2 = scheme == "h2c"
 	if own.Transport.TLS {
 		own.Scheme, own.Transport.ServerName = scheme, (&url.URL{Host: t.Host}).Hostname()
 	} else if t.Transport.TLS {
@@ -227,7 +229,8 @@ func (p *probe) RoundTrip(req *http.Request) (*http.Response, error) {
 			out.Host = p.target.Host
 		}
 	}
-	out.URL.Scheme, out.URL.Host = p.target.Scheme, p.address
+	out.URL.Scheme = p.target.Scheme
+	out.URL.Host = p.address
 	out.Close = !isSafe(out.Method) || out.ContentLength > 0 // it would not be resent if an idle connection were closed
 	if own {
 		out = credentials.sign(out)

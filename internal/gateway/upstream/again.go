@@ -5,6 +5,8 @@ package upstream
 func (x *Exchange) Again() *Exchange {
 	x.unreserve() // or the first request could keep the second from an upstream that limits requests in flight
 	req := x.Request
-	req.Hooks, req.Replaced, req.Attempts = nil, nil, new(Attempts)
+	req.Hooks = nil
+	req.Replaced = nil
+	req.Attempts = new(Attempts)
 	return &Exchange{Request: req, pools: x.pools, pool: x.pool, targets: x.targets, turn: x.turn, scripted: x.scripted}
 }

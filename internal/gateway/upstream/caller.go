@@ -40,7 +40,8 @@ func AsRoute(to http.RoundTripper, req Request, host string) http.RoundTripper {
 	if req.Service == nil || req.Service.Resource.Key() != c.request.Service.Resource.Key() {
 		req.Preferred = nil
 	}
-	req.Service, req.Canary = c.request.Service, c.request.Canary
+	req.Service = c.request.Service
+	req.Canary = c.request.Canary
 	return &caller{pools: c.pools, request: req, relative: true, host: host}
 }
 
@@ -70,7 +71,8 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 		r = r.WithContext(r.Context())
 		r.Host = c.host
 	}
-	x, fw := c.pools.NewExchange(r.Context(), c.request), c.pools.options.Load().Scripted
+	x := c.pools.NewExchange(r.Context(), c.request)
+	fw := c.pools.options.Load().Scripted
 	x.Attempts, x.Traced = new(Attempts), telemetry.Traced(r.Context())
 	if err := x.Redirect(c.chosen); err != nil {
 		return nil, err
@@ -136,7 +138,8 @@ func (c *caller) send(sender Sender, x *Exchange, r *http.Request) (*http.Respon
 		x.finish()
 		return nil, c.failure(r.Context(), cmp.Or(x.err, err))
 	}
-	res.Status, res.Request = statusLine(res.StatusCode), r
+	res.Status = statusLine(res.StatusCode)
+	res.Request = r
 	return res, nil
 }
 
@@ -205,7 +208,8 @@ func (a *arrival) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	}
 	near, far := net.Pipe()
 	a.res.StatusCode, a.res.Status = http.StatusSwitchingProtocols, statusLine(http.StatusSwitchingProtocols)
-	a.res.Header, a.res.Body = http.Header{}, far
+	a.res.Header = http.Header{}
+	a.res.Body = far
 	for name, values := range a.header { // the proxy spells them as RFC 6455 does
 		a.res.Header[http.CanonicalHeaderKey(name)] = values
 	}

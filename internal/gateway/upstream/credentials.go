@@ -104,7 +104,8 @@ func (a *serviceAuth) readCredential(ctx context.Context, c *Credentials) error 
 	}
 	return a.read(ctx, "credential.secret", a.credential.Secret, func(secret string) error {
 		value, err := a.credential.HeaderValue(secret)
-		c.header, c.value = a.credential.HeaderName(), []string{value}
+		c.header = a.credential.HeaderName()
+		c.value = []string{value}
 		return err
 	})
 }

@@ -100,7 +100,8 @@ func (l *lookup) refresh(ctx context.Context, ps *Pools) {
 	if ctx.Err() != nil {
 		return
 	}
-	before, log := l.result.Load(), ps.log().With(zap.String("name", l.key.host))
+	before := l.result.Load()
+	log := ps.log().With(zap.String("name", l.key.host))
 	if len(endpoints) == 0 {
 		endpoints = before.endpoints
 		l.hurry()
@@ -163,7 +164,8 @@ func (k lookupKey) ask(ctx context.Context, server string, before []discovered) 
 		resolved = resolved || len(ips) > 0
 		if resolved || k.srv {
 			kept, lookupErr := unconfirmed(ctx, resolver, record.Target, ips, before)
-			ips, failure = append(ips, kept...), cmp.Or(failure, lookupErr)
+			ips = append(ips, kept...)
+			failure = cmp.Or(failure, lookupErr)
 		}
 		if ctx.Err() != nil {
 			return nil, withServer(cmp.Or(failure, ctx.Err()), server)
@@ -176,7 +178,8 @@ func (k lookupKey) ask(ctx context.Context, server string, before []discovered) 
 		}
 	}
 	if !resolved {
-		endpoints, err = nil, cmp.Or(err, fmt.Errorf("%s has no records", k.host))
+		endpoints = nil
+		err = cmp.Or(err, fmt.Errorf("%s has no records", k.host))
 	}
 	return endpoints, withServer(err, server)
 }
@@ -199,7 +202,8 @@ func unconfirmed(
 		}
 		current, failure := resolver.LookupNetIP(ctx, network, name)
 		if dns, ok := errors.AsType[*net.DNSError](failure); ok && !dns.IsNotFound {
-			current, err = earlier, failure
+			current = earlier
+			err = failure
 		}
 		kept = append(kept, current...)
 	}

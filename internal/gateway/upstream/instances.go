@@ -80,7 +80,8 @@ func (t *Target) atInstances(addresses []string) []*Target {
 	for i, address := range addresses {
 		_, noIP := netip.ParseAddrPort(address)
 		targets[i] = new(*template)
-		targets[i].Dial, targets[i].Transport.Named = address, noIP != nil
+		targets[i].Dial = address
+		targets[i].Transport.Named = noIP != nil
 	}
 	return targets
 }

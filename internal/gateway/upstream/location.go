@@ -44,7 +44,8 @@ func (x *Exchange) relocate(h http.Header) {
 // makePublic changes a URL of the upstream to the one under which the client reaches it. It returns false if the
 // original should stay.
 func (x *Exchange) makePublic(to *url.URL) bool {
-	base, prefix := strings.TrimSuffix(x.target.path, "/"), x.prefix()
+	base := strings.TrimSuffix(x.target.path, "/")
+	prefix := x.prefix()
 	switch {
 	case to.Host == "" && !strings.HasPrefix(to.Path, "/"):
 		// A relative path is right as it is, except that the client would resolve it against /app instead of /app/.
@@ -62,7 +63,9 @@ func (x *Exchange) makePublic(to *url.URL) bool {
 		}
 	case x.namesUpstream(to):
 		// Only the client knows its scheme and port for sure, since there may be other proxies on the way.
-		to.Scheme, to.User, to.Host = "", nil, ""
+		to.Scheme = ""
+		to.User = nil
+		to.Host = ""
 	default:
 		return false
 	}

@@ -9,6 +9,8 @@ import (
 // the client's request, so they record nothing in it. If the service fails and the Worker does not catch the error, the
 // client gets the same status as without the Worker. chosen is as for [Exchange.Redirect].
 func (ps *Pools) Origin(req Request, chosen *url.URL) http.RoundTripper {
-	req.Hooks, req.Steps, req.Attempts = nil, nil, nil
+	req.Hooks = nil
+	req.Steps = nil
+	req.Attempts = nil
 	return &caller{pools: ps, request: req, origin: true, chosen: chosen}
 }

@@ -102,7 +102,9 @@ func (s *Service) newPool(lookups []*lookup, results []*lookupResult, instances 
 // less the labels that name an SRV service and protocol.
 func (t *Target) at(e discovered, srv bool) *Target {
 	own := *t
-	own.Dial, own.priority, own.Transport.Named = e.address.String(), e.priority, false
+	own.Dial = e.address.String()
+	own.priority = e.priority
+	own.Transport.Named = false
 	name, _, _ := net.SplitHostPort(t.Dial) // it was joined from them
 	if srv {
 		for strings.HasPrefix(name, "_") && strings.Contains(name, ".") {

@@ -72,7 +72,8 @@ func (ps *Pools) Configure(options Options) {
 func (ps *Pools) Swap(services []*Service, publish func()) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	options, before := ps.options.Load(), ps.services
+	options := ps.options.Load()
+	before := ps.services
 	ps.services = services
 	ps.bind(options)
 	options.keep(slices.Concat(before, services))
@@ -109,7 +110,8 @@ func (ps *Pools) bind(options *Options) {
 	if ps.closed {
 		return
 	}
-	health, lookups := ps.health, ps.lookups
+	health := ps.health
+	lookups := ps.lookups
 	ps.health, ps.lookups = make(map[trackerKey]*tracker, len(health)), map[lookupKey]*lookup{}
 	for _, s := range ps.services {
 		ps.bindService(s, health, lookups, options)
@@ -175,7 +177,8 @@ func (ps *Pools) bindService(
 // bindChecks prepares the health checks of a target. Their results are kept unless the proxy of the service has
 // changed.
 func (ps *Pools) bindChecks(s *Service, p *pool, t *Target) {
-	h, version := t.health, [32]byte{}
+	h := t.health
+	version := [32]byte{}
 	if s.proxied != nil {
 		version = s.proxied.Key
 	}

@@ -89,10 +89,12 @@ func (s *Service) preferred(p *pool, addresses []string) []*Target {
 		return d.targets
 	}
 	most := min(len(addresses), len(d.targets))
-	targets, seen := make([]*Target, 0, most), make(map[*Target]bool, most)
+	targets := make([]*Target, 0, most)
+	seen := make(map[*Target]bool, most)
 	for _, address := range addresses {
 		if t := s.find(d, address); t != nil && !seen[t] {
-			targets, seen[t] = append(targets, t), true
+			targets = append(targets, t)
+			seen[t] = true
 		}
 	}
 	return targets
@@ -103,7 +105,9 @@ func (s *Service) preferred(p *pool, addresses []string) []*Target {
 func (s *Service) preferredInReplay(addresses []string) (targets []*Target) {
 	for _, t := range s.preferred(s.pool.Load(), addresses) {
 		plain := *t
-		plain.health, plain.baseline, plain.auth = nil, nil, nil
+		plain.health = nil
+		plain.baseline = nil
+		plain.auth = nil
 		targets = append(targets, &plain)
 	}
 	return targets

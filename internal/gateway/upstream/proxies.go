@@ -44,9 +44,17 @@ func newProxied(s *Service) (*Proxied, error) {
 	own := *s.Resource
 	own.Project = ""
 	if !bytes.Contains(own.Proxy, []byte(`"stream_close_delay"`)) {
-		own.Tags, own.Use, own.RetryOn, own.HideDGateHeaders, own.DisableQueryParams = nil, nil, nil, false, false
-		own.LiteralPaths, own.PreserveHost, own.IdentityHeaders = false, resource.Unset, nil
-		own.RetryTimeout, own.RequestTimeout, own.TotalTimeout = 0, 0, 0
+		own.Tags = nil
+		own.Use = nil
+		own.RetryOn = nil
+		own.HideDGateHeaders = false
+		own.DisableQueryParams = false
+		own.LiteralPaths = false
+		own.PreserveHost = resource.Unset
+		own.IdentityHeaders = nil
+		own.RetryTimeout = 0
+		own.RequestTimeout = 0
+		own.TotalTimeout = 0
 	}
 	data, err := resource.Encode(&own)
 	if err != nil {

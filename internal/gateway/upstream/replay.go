@@ -66,15 +66,20 @@ func (x *Exchange) Upstreams() []string {
 // destination describes all of a target but its connections, its state, and the spelling of its URL.
 func (t *Target) destination() string {
 	plain := *t
-	plain.Transport, plain.Index, plain.url, plain.health, plain.baseline, plain.auth =
-		TransportKey{}, 0, "", nil, nil, nil
+	plain.Transport = TransportKey{}
+	plain.Index = 0
+	plain.url = ""
+	plain.health = nil
+	plain.baseline = nil
+	plain.auth = nil
 	plain.path = cmp.Or(plain.path, "/")
 	return fmt.Sprintf("%v", plain)
 }
 
 // HeaderTimeout returns how long one attempt may wait for the response header, or 0 for no limit.
 func (x *Exchange) HeaderTimeout() time.Duration {
-	attempt, total := x.timeouts.attempt, x.timeouts.total
+	attempt := x.timeouts.attempt
+	total := x.timeouts.total
 	if own := x.Service.settings.Transport.ResponseHeaderTimeout; own != nil {
 		attempt = time.Duration(*own)
 	}
@@ -89,14 +94,20 @@ func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
 	own := *s.Resource
 	own.Project = ""
 	// the replay shows their effects
-	own.Name, own.Namespace, own.Tags, own.Use, own.PreserveHost = "", "", nil, nil, resource.Unset
+	own.Name = ""
+	own.Namespace = ""
+	own.Tags = nil
+	own.Use = nil
+	own.PreserveHost = resource.Unset
 	own.HideDGateHeaders, own.DisableQueryParams, own.LiteralPaths = false, false, false  // likewise
 	own.URLs, own.HTTP2Only, own.TLSSkipVerify, own.ConnectTimeout = nil, false, false, 0 // the targets have them
 	if x.targets[0].Transport.Scripted {
-		own.Credential, own.ClientCertificate = nil, ""
+		own.Credential = nil
+		own.ClientCertificate = ""
 	}
 	data, err := resource.Encode(&own)
-	sending, delivery = map[string]string{"service": string(data)}, map[string]string{}
+	sending = map[string]string{"service": string(data)}
+	delivery = map[string]string{}
 	err = cmp.Or(
 		err, splitFields(sending, "service", sending), splitFields(sending, "service proxy", delivery),
 		splitFields(delivery, "service proxy headers", delivery),

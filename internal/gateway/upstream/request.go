@@ -16,7 +16,8 @@ import (
 
 // request returns the request for the selected target. It modifies the header of req.
 func (x *Exchange) request(ctx context.Context, req *http.Request, ownHost bool) *http.Request {
-	svc, t := x.Service.Resource, x.target
+	svc := x.Service.Resource
+	t := x.target
 	out := req.WithContext(ctx)
 	out.URL = x.url(t, req.URL)
 	x.sentURL = out.URL
@@ -83,10 +84,12 @@ func RemoveOwnHeaders(h http.Header) {
 func (r *Request) url(t *Target, in *url.URL) *url.URL {
 	out := &url.URL{Scheme: t.Scheme, Host: t.authority(), RawQuery: in.RawQuery, ForceQuery: in.ForceQuery}
 	if r.Service.Resource.DisableQueryParams {
-		out.RawQuery, out.ForceQuery = "", false
+		out.RawQuery = ""
+		out.ForceQuery = false
 	}
 	out.RawQuery = joinQuery(t.query, out.RawQuery)
-	base, path := t.path, r.Path
+	base := t.path
+	path := r.Path
 	if r.OwnPath {
 		path = "/" + strings.TrimPrefix(in.EscapedPath(), "/")
 		if !r.Dots {

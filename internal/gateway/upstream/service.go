@@ -136,7 +136,8 @@ func Compile(res *resource.Service, prev *Service) (*Service, error) {
 		s.resolvers = resource.Resolvers(res)
 	}
 	if prev != nil {
-		s.turn, s.Stats = prev.turn, prev.Stats
+		s.turn = prev.turn
+		s.Stats = prev.Stats
 	}
 	for i, raw := range res.URLs {
 		u, err := url.Parse(raw)
@@ -152,9 +153,14 @@ func Compile(res *resource.Service, prev *Service) (*Service, error) {
 			return nil, fmt.Errorf("service %s: urls[%d]: %w", res.Name, i, err)
 		}
 		if socket != "" { // it has no origin, so no URL of a script leads to it
-			t.Dial, t.origin, t.Transport.Socket, t.Transport.Named = "unix/"+socket, "", socket, false
+			t.Dial = "unix/" + socket
+			t.origin = ""
+			t.Transport.Socket = socket
+			t.Transport.Named = false
 		}
-		t.Index, t.url, t.auth = i, raw, s.auth
+		t.Index = i
+		t.url = raw
+		t.auth = s.auth
 		s.targets = append(s.targets, t)
 	}
 	var err error
@@ -189,7 +195,9 @@ func (s *Service) target(u *url.URL) (*Target, error) {
 	case "h2c":
 		t.Transport.HTTP2 = true
 	case "https", "wss":
-		t.Transport.TLS, t.Transport.SkipVerify, port = true, s.Resource.TLSSkipVerify, "443"
+		t.Transport.TLS = true
+		t.Transport.SkipVerify = s.Resource.TLSSkipVerify
+		port = "443"
 		t.Transport.AltNames = strings.Join(s.Resource.SubjectAltNames, " ")
 	default:
 		return nil, fmt.Errorf("scheme %q is not http, https, h2c, ws or wss", u.Scheme)
@@ -225,9 +233,12 @@ func (s *Service) scripted(u *url.URL, p *pool) (targets []*Target, _ error) {
 		if matches && t.Scheme == chosen.Scheme && !seen[t.Dial] {
 			seen[t.Dial] = true
 			own := *t
-			own.path, own.query, own.Transport.HTTP2 = chosen.path, chosen.query, chosen.Transport.HTTP2
+			own.path = chosen.path
+			own.query = chosen.query
+			own.Transport.HTTP2 = chosen.Transport.HTTP2
 			if t.Dial == chosen.Dial { // the URL names the host, also for TLS
-				own.Host, own.Transport.ServerName = chosen.Host, ""
+				own.Host = chosen.Host
+				own.Transport.ServerName = ""
 			}
 			targets = append(targets, &own)
 		}

@@ -209,7 +209,8 @@ func (h *tracker) lostAgain(began time.Time) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if served := h.served.Load(); h.lostAt.IsZero() || served != h.lostAfter {
-		h.lostAt, h.lostAfter = time.Now(), served
+		h.lostAt = time.Now()
+		h.lostAfter = served
 		return false
 	}
 	return began.After(h.lostAt)
@@ -240,7 +241,8 @@ func (h *tracker) succeeded() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.condition()&skipped == 0 {
-		h.streak, h.interval = 0, 0
+		h.streak = 0
+		h.interval = 0
 		h.set(failing, false)
 	}
 }
@@ -307,7 +309,8 @@ func (h *tracker) expire() {
 func (h *tracker) forgetChecks() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.lastCheck, h.certain = "", 0
+	h.lastCheck = ""
+	h.certain = 0
 	h.remember(nil)
 	h.set(down|unready, false)
 }
@@ -336,7 +339,9 @@ func (h *tracker) describe(to *TargetHealth) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	c := h.condition()
-	to.Fails, to.Counted, to.Ejected = max(h.streak, len(h.counted)), len(h.counted), c&condemned != 0
+	to.Fails = max(h.streak, len(h.counted))
+	to.Counted = len(h.counted)
+	to.Ejected = c&condemned != 0
 	if c&(skipped|condemned) != 0 {
 		to.Healthy = false
 		to.Error, to.Since = h.problem()

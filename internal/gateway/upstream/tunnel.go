@@ -76,7 +76,8 @@ func (t *tunnel) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	t.client, t.buffers = conn, buffered
+	t.client = conn
+	t.buffers = buffered
 	return &clientEnd{conn, t}, buffered, nil
 }
 

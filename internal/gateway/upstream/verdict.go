@@ -226,7 +226,9 @@ func (x *Exchange) judgeBody(ctx context.Context, end bodyEnd) verdict {
 	case upload.err != nil:
 		v, _ = judgeUpload(ctx, upload)
 	case ctx.Err() != nil && end.sized && v.outcome == tail.Success: // leaving is the normal end of a stream
-		v.outcome, v.status, v.replaces = tail.Client, httpmsg.StatusClientClosed, true
+		v.outcome = tail.Client
+		v.status = httpmsg.StatusClientClosed
+		v.replaces = true
 	case ctx.Err() == nil && end.err != nil:
 		v = verdict{outcome: tail.Upstream, status: http.StatusBadGateway, replaces: true}
 		v.fault = &Fault{
@@ -254,7 +256,8 @@ func (x *Exchange) judgeGRPC(code *grpcCode) verdict {
 func (x *Exchange) record(v verdict) {
 	x.pending = false
 	svc := x.Service.Resource
-	key, meter := traffic.Key{Kind: traffic.Service, Namespace: svc.Namespace, Name: svc.Name}, &x.Service.Stats.meter
+	key := traffic.Key{Kind: traffic.Service, Namespace: svc.Namespace, Name: svc.Name}
+	meter := &x.Service.Stats.meter
 	if x.tracker != nil {
 		key.Address, meter = x.tracker.key.address, &x.tracker.meter
 	}
@@ -272,7 +275,8 @@ func (x *Exchange) record(v verdict) {
 
 // conclude makes a verdict the outcome of the request, unless another follows.
 func (x *Exchange) conclude(v verdict) {
-	x.Attempts.Outcome, x.Attempts.Status = v.outcome, 0
+	x.Attempts.Outcome = v.outcome
+	x.Attempts.Status = 0
 	if v.replaces {
 		x.Attempts.Status = uint16(v.status) //nolint:gosec // a status has three digits
 	}
@@ -294,7 +298,8 @@ func (x *Exchange) failedToServe(v verdict) bool {
 // recordHealth applies a verdict to the upstream. However often a request is retried, it counts at most once against
 // the health of each upstream.
 func (x *Exchange) recordHealth(v verdict) {
-	h, failed := x.tracker, v.evidence >= troubled
+	h := x.tracker
+	failed := v.evidence >= troubled
 	if failed || x.failedToServe(v) {
 		h.failures.Add(1)
 	}

@@ -49,7 +49,8 @@ func (o *object) account(kind string) { o.accountRecord(kind, o, "") }
 func (o *object) accountRecord(kind string, record *object, prefix string) {
 	schema := schemas()[kind]
 	for _, key := range record.keys {
-		path, value := prefix+key.Value, record.values[key.Value]
+		path := prefix + key.Value
+		value := record.values[key.Value]
 		f, known := schema[path]
 		advice := strings.TrimSuffix("; "+f.advice, "; ")
 		switch {

@@ -95,7 +95,8 @@ func (ch *chain) authenticate() {
 		}
 	}
 	ch.authenticates = required != nil || optional != nil
-	rules, first := ch.readACL(), len(ch.steps)
+	rules := ch.readACL()
+	first := len(ch.steps)
 	switch {
 	case required != nil:
 		for _, p := range optional {

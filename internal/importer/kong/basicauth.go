@@ -60,7 +60,8 @@ func convertBasicAuth(p *plugin, v *conversion, rules acl) (m method) {
 				o.invalid("username", "is already used by another credential")
 			}
 			if hash := p.c.passwordHash(u, o); hash != "" {
-				lines, logins = append(lines, "  "+name+" "+hash), append(logins, login{name, u})
+				lines = append(lines, "  "+name+" "+hash)
+				logins = append(logins, login{name, u})
 			}
 		}
 	}
@@ -76,7 +77,8 @@ func convertBasicAuth(p *plugin, v *conversion, rules acl) (m method) {
 
 // passwordHash returns the bcrypt hash of a credential, or "" if it cannot be converted.
 func (c *converter) passwordHash(u *consumer, o *object) string {
-	name, password := o.text("username"), o.text("password")
+	name := o.text("username")
+	password := o.text("password")
 	key := [2]string{name, password}
 	if hash, ok := c.hashes[key]; ok {
 		return hash

@@ -15,7 +15,8 @@ var mediaRange = regexp.MustCompile(`^(?:(?:\*|[\w.+-]+)/\*|[\w.+-]+/[\w.+-]+(?:
 // convertCache stores no response that Kong would not store, and none for longer.
 func convertCache(p *plugin, v *conversion) {
 	config := p.config
-	types, statuses := config.texts("content_type"), config.integers("response_code")
+	types := config.texts("content_type")
+	statuses := config.integers("response_code")
 	if types == nil {
 		types = []string{"text/plain", "application/json"}
 	}
@@ -40,7 +41,8 @@ func convertCache(p *plugin, v *conversion) {
 	if config.omitted != nil {
 		return
 	}
-	store, skip := fmt.Sprintf("%s max-age=%d", cacheRule, config.integer("cache_ttl", 300)), cacheRule+" no-store"
+	store := fmt.Sprintf("%s max-age=%d", cacheRule, config.integer("cache_ttl", 300))
+	skip := cacheRule + " no-store"
 	if config.flag("cache_control", false) {
 		store = "-" + cacheRule
 	}

@@ -68,7 +68,9 @@ var guardPlugins = []string{"jwt", "key-auth", "basic-auth", "acl", "ip-restrict
 
 // precedence ranks the scopes of plugins with the same name. Only the highest runs.
 func (s scope) precedence() int {
-	route, service, consumer := btoi(s.route != nil), btoi(s.service != nil), btoi(s.consumer != nil)
+	route := btoi(s.route != nil)
+	service := btoi(s.service != nil)
+	consumer := btoi(s.consumer != nil)
 	return 8*(route+service+consumer) + 4*consumer + 2*route + service
 }
 
@@ -139,7 +141,8 @@ func (ch *chain) requireTLS(protocols []string) {
 
 // selectPlugins finds the plugin of each name that Kong would run.
 func (ch *chain) selectPlugins() {
-	r, all := ch.route, ch.route.c.plugins
+	r := ch.route
+	all := ch.route.c.plugins
 	candidates := slices.Concat(all[scope{route: r}], all[scope{}])
 	if r.service != nil {
 		candidates = slices.Concat(all[scope{route: r, service: r.service}], all[scope{service: r.service}], candidates)
@@ -168,7 +171,8 @@ func (ch *chain) selectPlugins() {
 func (ch *chain) apply(name string, convert func(*plugin) *conversion) {
 	var everyone []*consumer
 	var order []string
-	consumers, steps := map[string][]*consumer{}, map[string][]step{}
+	consumers := map[string][]*consumer{}
+	steps := map[string][]step{}
 	for _, p := range ch.personal[name] {
 		p.used = p.used || ch.identity != identity{} || ch.blocks != nil
 		indistinguishable := ch.identity.unknown || name == "pre-function" // no condition can select the consumer
@@ -185,7 +189,8 @@ func (ch *chain) apply(name string, convert func(*plugin) *conversion) {
 		}
 		key := string(encode(v.steps))
 		if consumers[key] == nil {
-			order, steps[key] = append(order, key), v.steps
+			order = append(order, key)
+			steps[key] = v.steps
 		}
 		consumers[key], everyone = append(consumers[key], p.consumer), append(everyone, p.consumer)
 		ch.changesIdentity = ch.changesIdentity || v.changesIdentity
@@ -194,7 +199,8 @@ func (ch *chain) apply(name string, convert func(*plugin) *conversion) {
 		}
 	}
 	if ch.identity.placeholder == "" {
-		everyone, order = nil, nil
+		everyone = nil
+		order = nil
 	}
 	for _, key := range order {
 		ch.add(
@@ -207,7 +213,8 @@ func (ch *chain) apply(name string, convert func(*plugin) *conversion) {
 	if p == nil {
 		return
 	}
-	v, others := convert(p), ""
+	v := convert(p)
+	others := ""
 	if everyone != nil {
 		others = not(ch.identity.isOneOf(everyone))
 		if v.uri != nil || v.preserveHost {
@@ -216,7 +223,8 @@ func (ch *chain) apply(name string, convert func(*plugin) *conversion) {
 	}
 	ch.add(v.steps, others, p.route != nil)
 	ch.blocks = append(ch.blocks, v.blocks...)
-	ch.preserveHost, ch.responds = ch.preserveHost || v.preserveHost, ch.responds || (v.responds && everyone == nil)
+	ch.preserveHost = ch.preserveHost || v.preserveHost
+	ch.responds = ch.responds || (v.responds && everyone == nil)
 	ch.changesIdentity = ch.changesIdentity || v.changesIdentity
 	if v.uri != nil {
 		ch.uri = v.uri

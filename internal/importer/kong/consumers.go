@@ -29,14 +29,17 @@ const (
 var credentialLists = []string{aclList, keyList, jwtList, basicList}
 
 func (c *converter) loadConsumers(file *object) {
-	c.owners, c.Usernames = map[string][]*consumer{}, map[string]string{}
+	c.owners = map[string][]*consumer{}
+	c.Usernames = map[string]string{}
 	for _, o := range file.children("consumers", "consumer") {
 		wanted := cmp.Or(o.text("username"), o.text("custom_id"))
 		if wanted == "" {
 			o.invalid("username", "or custom_id is required")
 		}
 		u := &consumer{object: o, name: c.consumerName(o, wanted), credentials: map[string][]*object{}}
-		o.what, u.sent, c.Usernames[u.name] = "consumer "+u.name, u.name, wanted
+		o.what = "consumer " + u.name
+		u.sent = u.name
+		c.Usernames[u.name] = wanted
 		o.account("consumer")
 		c.register("consumer", u, o, "username")
 		for _, list := range credentialLists {

@@ -109,11 +109,13 @@ func (m *match) require(p predicate) (ok bool) {
 
 func (t *tokens) expression() alternatives {
 	defer t.nest()()
-	result, mixed := t.term(), map[string]bool{}
+	result := t.term()
+	mixed := map[string]bool{}
 	for {
 		switch {
 		case t.accept("||"):
-			result, mixed["||"] = append(result, t.term()...), true
+			result = append(result, t.term()...)
+			mixed["||"] = true
 		case t.accept("&&"):
 			var product alternatives
 			for _, right := range t.term() {
@@ -121,7 +123,8 @@ func (t *tokens) expression() alternatives {
 					product = append(product, slices.Concat(left, right))
 				}
 			}
-			result, mixed["&&"] = product, true
+			result = product
+			mixed["&&"] = true
 		default:
 			return result
 		}
@@ -191,7 +194,8 @@ var (
 // convert returns the predicate as a condition, or "".
 func (p predicate) convert(lower bool) string {
 	header, isHeader := strings.CutPrefix(p.field, "http.headers.")
-	comparison, placeholder := comparisons[p.operator], placeholders[p.field]
+	comparison := comparisons[p.operator]
+	placeholder := placeholders[p.field]
 	expr := anchored(comparison, literalRegexp(p.value))
 	if p.operator == "~" {
 		expr = p.value

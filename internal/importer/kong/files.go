@@ -32,7 +32,9 @@ func (c *converter) where(line int) string {
 
 // read combines files as decK does: their lists are joined, and their defaults and shared configurations apply to all.
 func (c *converter) read(files []File) (*object, error) {
-	all, offset, known := c.object("the file", nil), 0, strings.Fields(topLevel)
+	all := c.object("the file", nil)
+	offset := 0
+	known := strings.Fields(topLevel)
 	for _, f := range files {
 		c.offsets = append(c.offsets, Position{f.Name, offset})
 		if len(files) > 1 && !hasContent.Match(f.Content) {
@@ -90,7 +92,8 @@ func (o *object) inherit(defaults *yaml.Node) {
 
 // inherited returns a copy of a mapping with its defaults.
 func (c *converter) inherited(own, defaults *yaml.Node) *yaml.Node {
-	o, merged := c.object("the file", own), &yaml.Node{Kind: yaml.MappingNode, Line: own.Line}
+	o := c.object("the file", own)
+	merged := &yaml.Node{Kind: yaml.MappingNode, Line: own.Line}
 	o.inherit(defaults)
 	for _, key := range o.keys {
 		merged.Content = append(merged.Content, key, o.values[key.Value])

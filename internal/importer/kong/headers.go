@@ -66,7 +66,8 @@ func (ch *chain) describeConsumer(rules acl) {
 // mapHeader returns the steps that set a header to a field of the consumer. The result is not nil.
 func (c *converter) mapHeader(header, field string, valueOf func(*consumer) string) []step {
 	var values []string
-	names, size := map[string][]string{}, 0
+	names := map[string][]string{}
+	size := 0
 	for _, u := range c.consumers {
 		text := valueOf(u)
 		if text == "" {
@@ -75,7 +76,8 @@ func (c *converter) mapHeader(header, field string, valueOf func(*consumer) stri
 		value, ok := token(strings.ReplaceAll(text, "$", "$$"))
 		size += len(u.name)
 		if names[value] == nil {
-			values, size = append(values, value), size+len("request_header "+header+value)
+			values = append(values, value)
+			size = size + len("request_header "+header+value)
 		}
 		if !ok || text[0] == '=' || size > maxMapping {
 			c.report(
@@ -122,7 +124,8 @@ func (c *converter) restoreUsernames() []step {
 			)
 			continue
 		}
-		lines, u.sent = append(lines, line), username
+		lines = append(lines, line)
+		u.sent = username
 	}
 	if lines == nil {
 		return nil

@@ -13,7 +13,8 @@ import (
 
 // convertJWT returns one jwt step for each credential of the consumers that the rules admit.
 func convertJWT(p *plugin, v *conversion, rules acl, sole bool) (m method) {
-	config, c := p.config, p.c
+	config := p.config
+	c := p.c
 	claim := cmp.Or(config.text("key_claim_name"), "iss")
 	const anyKey = "%s: kid is not compared; a token is accepted if the key of any permitted consumer has signed it"
 	if claim == "kid" && len(rules.allow)+len(rules.deny) > 0 { // consumers may share a key

@@ -83,7 +83,8 @@ func (c *converter) matches(ch *chain) (all []*match) {
 }
 
 func (m *match) readPath(path string) {
-	r, c := m.route, m.route.c
+	r := m.route
+	c := m.route.c
 	expr, isRegexp := strings.CutPrefix(path, "~")
 	switch {
 	case isRegexp || (c.legacyPaths && !legacyPrefix.MatchString(path)):

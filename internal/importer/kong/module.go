@@ -36,7 +36,8 @@ func (c *converter) transformerModule(p *plugin, v *conversion, edits []edit) {
 	}
 	var values, statements []string
 	for _, e := range edits {
-		target, name := "headers", string(encode(e.name))
+		target := "headers"
+		name := string(encode(e.name))
 		if e.target == "querystring" {
 			target = "query"
 		}

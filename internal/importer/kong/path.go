@@ -193,13 +193,17 @@ func isLiteral(re *syntax.Regexp) bool {
 
 // toPattern sets the pattern if each variable part of the expression is a whole segment, or the rest of the path.
 func (p *pathRule) toPattern(parts []*syntax.Regexp) bool {
-	pattern, params, consumes := "", map[string]string{}, false
+	pattern := ""
+	params := map[string]string{}
+	consumes := false
 	closed := len(parts) > 0 && parts[len(parts)-1].Op == syntax.OpEndText
 	if closed {
 		parts = parts[:len(parts)-1]
 	}
 	for i, part := range parts {
-		last, inner, name := i == len(parts)-1, part, "p"+strconv.Itoa(i)
+		last := i == len(parts)-1
+		inner := part
+		name := "p" + strconv.Itoa(i)
 		if part.Op == syntax.OpCapture {
 			inner, name = part.Sub[0], cmp.Or(part.Name, name)
 		}
@@ -208,7 +212,9 @@ func (p *pathRule) toPattern(parts []*syntax.Regexp) bool {
 			pattern += patternEscape.Replace(string(part.Rune))
 			continue
 		case last && inner.Op == syntax.OpStar && inner.Sub[0].Op == syntax.OpAnyChar:
-			name, closed, consumes = "*", false, true
+			name = "*"
+			closed = false
+			consumes = true
 		case !strings.HasSuffix(pattern, "/") || !isSegment(inner),
 			last && !closed, !last && (!isLiteral(parts[i+1]) || parts[i+1].Rune[0] != '/'):
 			return false
@@ -230,7 +236,9 @@ func (p *pathRule) toPattern(parts []*syntax.Regexp) bool {
 	if probe.Validate() != nil {
 		return false
 	}
-	p.pattern, p.params, p.consumes = pattern, params, consumes
+	p.pattern = pattern
+	p.params = params
+	p.consumes = consumes
 	return true
 }
 

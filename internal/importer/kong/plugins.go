@@ -12,7 +12,8 @@ import (
 )
 
 func convertCorrelationID(p *plugin, v *conversion) {
-	name, echo := cmp.Or(p.config.text("header_name"), "Kong-Request-ID"), p.config.flag("echo_downstream", false)
+	name := cmp.Or(p.config.text("header_name"), "Kong-Request-ID")
+	echo := p.config.flag("echo_downstream", false)
 	if !headerName.MatchString(name) {
 		p.unsupported(v, false, "header_name")
 		return
@@ -117,7 +118,9 @@ var placeholderLike = regexp.MustCompile("\\{[^{}\"]+\\}|\\{\\$|\\\\[{}]|`")
 
 func convertTermination(p *plugin, v *conversion) {
 	config := p.config
-	status, body, contentType := config.integer("status_code", 503), config.text("body"), config.text("content_type")
+	status := config.integer("status_code", 503)
+	body := config.text("body")
+	contentType := config.text("content_type")
 	if status < 200 || status > 599 {
 		config.invalid("status_code", "must be from 200 to 599")
 	}
@@ -126,7 +129,8 @@ func convertTermination(p *plugin, v *conversion) {
 		message = http.StatusText(status)
 	}
 	if body == "" && message != "" {
-		body, contentType = string(encode(options{{"message", message}})), ""
+		body = string(encode(options{{"message", message}}))
+		contentType = ""
 	}
 	quotedType, ok := token(cmp.Or(contentType, "application/json"))
 	if !ok || placeholderLike.MatchString(body) {
@@ -144,7 +148,8 @@ func convertTermination(p *plugin, v *conversion) {
 	}
 	switch trigger := config.text("trigger"); {
 	case trigger == "":
-		v.responds, s.guard = true, status >= 400
+		v.responds = true
+		s.guard = status >= 400
 	case headerName.MatchString(trigger):
 		config.reportDropped("trigger", trigger)
 		s.when = or("header({"+quote(trigger)+": '*'})", "query({"+quote(trigger)+": '*'})")
@@ -155,20 +160,24 @@ func convertTermination(p *plugin, v *conversion) {
 }
 
 func convertRedirect(p *plugin, v *conversion) {
-	location, status, suffix := p.config.text("location"), p.config.integer("status_code", 301), ""
+	location := p.config.text("location")
+	status := p.config.integer("status_code", 301)
+	suffix := ""
 	u, err := url.Parse(location)
 	if err != nil || u.Scheme == "" || u.Host == "" {
 		p.config.invalid("location", "must be an absolute URL")
 		return
 	}
 	if p.config.flag("keep_incoming_path", false) {
-		location, suffix = u.Scheme+"://"+u.Host, "{uri}"
+		location = u.Scheme + "://" + u.Host
+		suffix = "{uri}"
 	}
 	if quoted, _ := token(location); quoted != location || status/100 != 3 {
 		p.unsupported(v, true, "location")
 		return
 	}
-	v.steps, v.responds = []step{directives("redir " + location + suffix + " " + strconv.Itoa(status))}, true
+	v.steps = []step{directives("redir " + location + suffix + " " + strconv.Itoa(status))}
+	v.responds = true
 }
 
 var (
@@ -185,7 +194,9 @@ func droppedIfBlank(code string) (header string, ok bool) {
 	if m == nil {
 		return "", false
 	}
-	local, read, cleared := m[1], m[2], m[6]
+	local := m[1]
+	read := m[2]
+	cleared := m[6]
 	testsWhatItRead := m[3] == local && m[4] == local && m[5] == local
 	return read, testsWhatItRead && read == cleared && headerName.MatchString(read)
 }

@@ -161,7 +161,8 @@ func hostClasses(m *match) (low, high int) {
 	low = exactHost
 	for _, host := range m.hosts {
 		class := exactHost - btoi(strings.HasPrefix(host, "*"))
-		low, high = min(low, class), max(high, class)
+		low = min(low, class)
+		high = max(high, class)
 	}
 	return low, high
 }

@@ -32,7 +32,8 @@ func (c *converter) convertRoutes() {
 			c.report(Omitted, r.start, "%s is for TCP or UDP; only HTTP is proxied", r.what)
 		default:
 			ch := c.newChain(r)
-			chains, matches = append(chains, ch), append(matches, c.matches(ch)...)
+			chains = append(chains, ch)
+			matches = append(matches, c.matches(ch)...)
 		}
 	}
 	if c.errs != nil {
@@ -41,7 +42,8 @@ func (c *converter) convertRoutes() {
 	clearIdentityOnOpenRoutes(chains)
 	c.prioritize(matches)
 	var outputs []*output
-	merged, named := map[string]*output{}, map[*route]bool{}
+	merged := map[string]*output{}
+	named := map[*route]bool{}
 	for _, m := range matches {
 		if m.shadowed {
 			continue
@@ -53,7 +55,8 @@ func (c *converter) convertRoutes() {
 			twin.Paths = append(twin.Paths, m.path.pattern)
 			continue
 		}
-		out.Name, out.Paths = m.route.name, []string{m.path.pattern}
+		out.Name = m.route.name
+		out.Paths = []string{m.path.pattern}
 		if named[m.route] {
 			out.Name = c.name("route", m.route.name)
 		}
@@ -110,9 +113,10 @@ func (c *converter) convertMatch(m *match) (out *output, v *variant, blocks []*F
 		out.steps = append(out.steps, guardStep("error 503"))
 	}
 	if len(out.steps) >= resource.MaxSteps || len(encode(out.steps)) > resource.MaxUseSize-1024 {
-		blocks, out.steps = append(
+		blocks = append(
 			blocks, c.report(Blocked, r.start, "%s needs more steps than a route can have", r.what),
-		), nil
+		)
+		out.steps = nil
 	}
 	if blocks != nil {
 		out.steps = slices.Insert(out.steps, 0, c.blockingStep(blocks))
@@ -146,7 +150,9 @@ func (c *converter) blockingStep(blocks []*Finding) step {
 
 // forward sets how the route changes the path, and returns the path that the URLs of its service need.
 func (out *output) forward(m *match) (servicePath string, problem *Finding) {
-	r, rule, base := m.route, m.path, m.route.service.path
+	r := m.route
+	rule := m.path
+	base := m.route.service.path
 	strips := m.strips && (rule.test != "" || m.concatenates)
 	s := directives("request_header -X-Forwarded-Prefix")
 	stripsFixedPrefix := strips && rule.regexp == "" && rule.literal != "/"

@@ -147,7 +147,8 @@ func (s *service) variant(path string, preserveHost bool) *variant {
 		return s.variants[i]
 	}
 	v := &variant{Service: new(s.settings), path: path, preserveHost: preserveHost}
-	v.Name, v.Namespace = s.name, s.c.Namespace
+	v.Name = s.name
+	v.Namespace = s.c.Namespace
 	if len(s.variants) > 0 {
 		v.Name = s.c.name("service", s.name)
 	}

@@ -97,7 +97,8 @@ func convertRequestTransformer(p *plugin, v *conversion) {
 			return false
 		}
 		if host, ok := token(e.value.text); e.action == "replace" && ok && !strings.Contains(host, "$(") {
-			v.steps, v.preserveHost = append(v.steps, directives("request_header Host "+host)), true
+			v.steps = append(v.steps, directives("request_header Host "+host))
+			v.preserveHost = true
 		} else if e.action == "replace" || e.action == "append" {
 			v.blocks = append(v.blocks, p.c.report(
 				Blocked, e.value.line, "%s: Host can only be replaced by a fixed value", p.what,
@@ -117,7 +118,8 @@ func convertRequestTransformer(p *plugin, v *conversion) {
 	var lines []string
 	flush := func() {
 		if lines != nil {
-			v.steps, lines = append(v.steps, directives(lines...)), nil
+			v.steps = append(v.steps, directives(lines...))
+			lines = nil
 		}
 	}
 	for i, e := range edits {

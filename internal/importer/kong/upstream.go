@@ -33,7 +33,8 @@ func (c *converter) loadUpstream(o *object) {
 
 func (u *upstream) addTarget(o *object) {
 	o.inherit(u.c.defaults.node("target"))
-	address, weight := o.text("target"), o.integer("weight", 100)
+	address := o.text("target")
+	weight := o.integer("weight", 100)
 	if address == "" {
 		o.invalid("target", "is required")
 	}
@@ -132,8 +133,10 @@ func (u *upstream) weighted() options {
 // activeChecks converts active health checks, unless Kong would never mark a target as unhealthy with them.
 func (u *upstream) activeChecks(scheme string) options {
 	o := u.child("healthchecks").child("active")
-	healthy, unhealthy := o.child("healthy"), o.child("unhealthy")
-	interval, fails := healthy.number("interval", 0), unhealthy.integer("http_failures", 0)
+	healthy := o.child("healthy")
+	unhealthy := o.child("unhealthy")
+	interval := healthy.number("interval", 0)
+	fails := unhealthy.integer("http_failures", 0)
 	switch {
 	case interval <= 0 || max(fails, unhealthy.integer("tcp_failures", 0), unhealthy.integer("timeouts", 0)) <= 0,
 		slices.ContainsFunc(u.omitted, func(path string) bool {

@@ -52,7 +52,8 @@ func (c *converter) parse(text []byte, offset int) (root *yaml.Node, lines int, 
 		if hasContent.Match(line) {
 			line = marker.ReplaceAllFunc(line, func(found []byte) []byte { return c.render(found, offset+lines) })
 		}
-		rendered, marked = append(rendered, line...), append(marked, plain...)
+		rendered = append(rendered, line...)
+		marked = append(marked, plain...)
 		for range bytes.Lines(line) {
 			origins = append(origins, lines)
 		}

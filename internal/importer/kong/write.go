@@ -41,7 +41,8 @@ func (r *Result) Files(writer manifest.Writer) (files []File, err error) {
 	if err := yaml.Unmarshal(plain.Bytes(), &document); err != nil {
 		return nil, err
 	}
-	root, layout := document.Content[0], &layout{seen: map[string]*yaml.Node{}, anchors: map[string]int{}}
+	root := document.Content[0]
+	layout := &layout{seen: map[string]*yaml.Node{}, anchors: map[string]int{}}
 	reasons := map[string][]string{}
 	for _, f := range r.Findings {
 		for _, name := range f.Routes {
@@ -76,7 +77,8 @@ func (r *Result) Files(writer manifest.Writer) (files []File, err error) {
 func (r *Result) referToValue(obj resource.Object, item *yaml.Node) (files []File) {
 	variable := r.sources[obj.Key()]
 	for i := 0; i < len(item.Content); i += 2 {
-		key, value := item.Content[i], item.Content[i+1]
+		key := item.Content[i]
+		value := item.Content[i+1]
 		secret, isSecret := obj.(*resource.Secret)
 		switch {
 		case key.Value == "hash" && variable != "":
@@ -85,9 +87,10 @@ func (r *Result) referToValue(obj resource.Object, item *yaml.Node) (files []Fil
 			value.Value = "{env." + variable + "}"
 		case key.Value == "data" && isSecret:
 			name := path.Join("secrets", secret.Name+".txt")
-			files, value.Value = append(files, File{
+			files = append(files, File{
 				Name: name, Content: []byte(secret.Data + "\n"), Secret: true,
-			}), "{file."+name+"}"
+			})
+			value.Value = "{file." + name + "}"
 		default:
 			continue
 		}
@@ -108,7 +111,8 @@ const shortLine = 90
 func (l *layout) resource(item *yaml.Node) {
 	var kept []*yaml.Node
 	for i := 0; i < len(item.Content); i += 2 {
-		key, value := item.Content[i], item.Content[i+1]
+		key := item.Content[i]
+		value := item.Content[i+1]
 		switch d, err := duration.Parse(value.Value); {
 		case key.Value == "methods" && len(value.Content) == 1 && value.Content[0].Value == "*":
 			continue
@@ -127,7 +131,8 @@ func (l *layout) resource(item *yaml.Node) {
 }
 
 func (l *layout) step(s *yaml.Node) {
-	policy, options := s.Content[0].Value, s.Content[1]
+	policy := s.Content[0].Value
+	options := s.Content[1]
 	inline(options)
 	if policy == "caddy" && strings.Contains(options.Value, "\n") {
 		options.Style = yaml.LiteralStyle

@@ -36,7 +36,8 @@ type assembly struct {
 // whole returns a schema that stands alone.
 func (a *assembly) whole(schema any) any {
 	a.pending = nil
-	root, defs := a.copy(schema, 0), object{}
+	root := a.copy(schema, 0)
+	defs := object{}
 	// By level, so that each definition is copied where it is nearest to the root.
 	for level := 0; level < len(a.pending); level++ {
 		for i := 0; i < len(a.pending[level]); i++ {

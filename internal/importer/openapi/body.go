@@ -46,11 +46,13 @@ func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 			required = r.addSwaggerForm(c, body.Content, content.Schema.Value)
 			break
 		}
-		media, schema := mediaType(key), r.convert(s.schema, nil)
+		media := mediaType(key)
+		schema := r.convert(s.schema, nil)
 		switch isRange := strings.HasSuffix(media, "/*"); {
 		case media == "":
 			r.warn(lint.OpenAPIUnchecked, s.place, "is not a media type, so other media types pass unchecked")
-			media, schema = "*/*", true
+			media = "*/*"
+			schema = true
 		case s.schema.value == nil && (isJSON(media) || isForm(media)):
 			r.warn(lint.OpenAPIUnchecked, s.place, "has no schema, so the body is not checked")
 		case anyString(schema) && (!isJSON(media) || isBinary(schema)):
@@ -126,7 +128,8 @@ func (r *reader) addEncoding(c *checks, s source, media string, schema any, enco
 	for _, keywords := range flatten(schema) {
 		properties, _ := keywords["properties"].(object)
 		for _, name := range slices.Sorted(maps.Keys(properties)) {
-			property, encoding := properties[name], encodings[name]
+			property := properties[name]
+			encoding := encodings[name]
 			if encoding == nil {
 				encoding = new(openapi3.Encoding)
 			}

@@ -48,9 +48,10 @@ func (f *Found) DenyByDefault(guarded func(service string) bool) {
 		case f.open[route]:
 			route.Public, route.Tags = true, append(slices.Clip(route.Tags), publicTag)
 		case guarded != nil:
-			route.Use, f.Incomplete = encode(slices.Insert(steps, 0, step{
+			route.Use = encode(slices.Insert(steps, 0, step{
 				"caddy": encode(closedByDefault), "guard": encode(true),
-			})), true
+			}))
+			f.Incomplete = true
 			f.Warnings = append(f.Warnings, Warning{
 				lint.DeniedByDefault, "paths." + route.Paths[0],
 				"responds 501, because the namespace has denyByDefault; " +

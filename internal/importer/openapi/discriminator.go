@@ -72,7 +72,8 @@ func (r *reader) mappingOf(schema node) (all []mapped) {
 		entry := mapping.member(value)
 		ref := entry.text()
 		if _, _, err := r.lookup("", r.named(ref)); err == nil || !strings.ContainsAny(ref, "#/.") {
-			ref, entry.file = r.named(ref), ""
+			ref = r.named(ref)
+			entry.file = ""
 		}
 		all = append(all, mapped{entry, value, ref})
 	}
@@ -82,7 +83,8 @@ func (r *reader) mappingOf(schema node) (all []mapped) {
 // inheritDiscriminator rewrites a oneOf whose alternatives all extend schemas with the same discriminator, as springdoc
 // writes it. Otherwise most objects would match several of them, and be rejected.
 func (r *reader) inheritDiscriminator(schema node, to object) {
-	property, mapping := "", object{}
+	property := ""
+	mapping := object{}
 	for _, alternative := range schema.member("oneOf").items() {
 		ref := alternative.member("$ref").text()
 		subtype, at, err := r.lookup(alternative.file, ref)
@@ -120,7 +122,8 @@ func (r *reader) discriminating(schema node) node {
 		queue = append(queue, n.member("allOf").items()...)
 		if ref := n.member("$ref").text(); ref != "" {
 			if parent, at, err := r.lookup(n.file, ref); err == nil && !seen[at] {
-				queue, seen[at] = append(queue, parent), true
+				queue = append(queue, parent)
+				seen[at] = true
 			}
 		}
 	}

@@ -33,7 +33,8 @@ func recordedDigest(tags []string) string {
 }
 
 func withDigest[T any](tags []string, written []T) []string {
-	old, next := recordedDigest(tags), digestOf(written)
+	old := recordedDigest(tags)
+	next := digestOf(written)
 	if old == next {
 		return tags
 	}
@@ -73,7 +74,8 @@ var authenticators = []string{"key-auth", "jwt", "auth", "oidc"}
 // CheckSecurity keeps a forgotten --security from leaving routes unguarded in an API whose authentication an earlier
 // import has written. It is called after Merge.
 func (f *Found) CheckSecurity(existing []*resource.Route, owns func(resource.Key) bool) error {
-	stored, wasSecured := map[string]bool{}, false
+	stored := map[string]bool{}
+	wasSecured := false
 	onlyKong := digestOf([]step{{"caddy": encode(closedByKong)}}) // which is written without --security too
 	for _, route := range existing {
 		stored[route.Name] = true
@@ -116,8 +118,10 @@ func guardsOf(use json.RawMessage) (guards []step) {
 // updateGuards adds the imported guards to a route that has none, and replaces those of an earlier import that the user
 // has not edited. Only with follows does it leave a route without any.
 func (f *Found) updateGuards(place string, route *resource.Route, fresh []step, follows bool) {
-	steps, recorded := stepsOf(route.Use), recordedDigest(route.Tags)
-	changed, unedited := recorded != digestOf(fresh), recorded == digestOf(guardsOf(route.Use))
+	steps := stepsOf(route.Use)
+	recorded := recordedDigest(route.Tags)
+	changed := recorded != digestOf(fresh)
+	unedited := recorded == digestOf(guardsOf(route.Use))
 	at := 0
 	for at < len(steps) && (steps[at]["cors"] != nil || steps[at]["ip"] != nil) { // those come first
 		at++

@@ -64,7 +64,8 @@ type access struct {
 // it counts as open only if the user has asked for its security.
 func (r *reader) accessOf(op node, path ...node) (a access) {
 	root := node{value: r.files[""].root}
-	schemes, requirements := root.member("components").member("securitySchemes"), op.member("security")
+	schemes := root.member("components").member("securitySchemes")
+	requirements := op.member("security")
 	if r.swagger {
 		schemes = root.member("securityDefinitions")
 	}

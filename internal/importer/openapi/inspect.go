@@ -12,7 +12,8 @@ func flatten(schema any) (all []object) {
 		keywords, _ := queue[0].(object)
 		all = append(all, keywords)
 		if d, ok := keywords["$ref"].(*definition); ok && !seen[d] {
-			queue, seen[d] = append(queue, d.schema), true
+			queue = append(queue, d.schema)
+			seen[d] = true
 		}
 		for _, keyword := range []string{"allOf", "anyOf", "oneOf"} {
 			list, _ := keywords[keyword].([]any)

@@ -135,7 +135,8 @@ func (r *reader) assertion(keyword string, from, to object) (problem string) {
 		problem = "the content of files is not read"
 	}
 	if problem != "" {
-		keyword, value = lossy, true
+		keyword = lossy
+		value = true
 	}
 	to[keyword] = value
 	return problem
@@ -161,7 +162,8 @@ func distinct(value any) (unique []any, ok bool) {
 			return nil, false
 		}
 		if !seen[text] {
-			unique, seen[text] = append(unique, text), true
+			unique = append(unique, text)
+			seen[text] = true
 		}
 	}
 	return unique, true

@@ -18,8 +18,10 @@ type step = map[string]json.RawMessage
 // follows the description, and so does their authentication unless the user has edited it. The resources that follows
 // selects can also lose their authentication, or get another service. Merge reports whether any route exists already.
 func (f *Found) Merge(existing []*resource.Route, follows func(resource.Key) bool) (again bool) {
-	byClaim, taken := map[string]*resource.Route{}, names{}
-	byName, byPath := map[string]*resource.Route{}, map[string]*resource.Route{}
+	byClaim := map[string]*resource.Route{}
+	taken := names{}
+	byName := map[string]*resource.Route{}
+	byPath := map[string]*resource.Route{}
 	for _, route := range existing {
 		taken[route.Name], byName[route.Name] = 1, route
 		byPath[route.Methods[0]+route.Paths[0]] = route
@@ -27,14 +29,16 @@ func (f *Found) Merge(existing []*resource.Route, follows func(resource.Key) boo
 			byClaim[claim.Token] = route
 		}
 	}
-	used, matched := map[string]bool{}, map[*resource.Route]bool{}
+	used := map[string]bool{}
+	matched := map[*resource.Route]bool{}
 	for _, route := range f.Routes {
 		matched[byClaim[route.Claims()[0].Token]] = true
 		used[route.Name] = taken[route.Name] > 0
 		taken[route.Name] = 1
 	}
 	for i, route := range f.Routes {
-		claims, place := route.Claims(), "paths."+route.Paths[0]
+		claims := route.Claims()
+		place := "paths." + route.Paths[0]
 		old := byClaim[claims[0].Token]
 		named := byName[route.Name]
 		bothUnmatched := old == nil && named != nil && !matched[named]
@@ -48,7 +52,8 @@ func (f *Found) Merge(existing []*resource.Route, follows func(resource.Key) boo
 			plain := resource.Route{Paths: route.Paths, Methods: route.Methods}
 			if base := cmp.Or(byClaim[plain.Claims()[0].Token], byPath[route.Methods[0]+route.Paths[0]]); base != nil {
 				old, owned = new(*base), follows(base.Key())
-				old.Name, old.When = route.Name, route.When
+				old.Name = route.Name
+				old.When = route.When
 				if used[route.Name] {
 					old.Name = taken.unique(route.Name)
 				}
@@ -107,11 +112,12 @@ func (f *Found) SkipForeign(existing []*resource.Route, foreign func(resource.Ke
 		if old == nil || old.Service == route.Service || !foreign(old.Key()) {
 			return false
 		}
-		f.Warnings, f.Incomplete = append(f.Warnings, Warning{
+		f.Warnings = append(f.Warnings, Warning{
 			lint.ImportConflict, "paths." + route.Paths[0], "is skipped, because another import has a route for it; " +
 				"use another namespace or, if this is the same API, pass --service " + old.Service,
 			old.Key(),
-		}), true
+		})
+		f.Incomplete = true
 		return true
 	})
 }
@@ -150,7 +156,8 @@ func (f *Found) update(place string, route resource.Route, imported *resource.Ro
 func withParameterNames(imported *resource.Route, pattern string) json.RawMessage {
 	steps := stepsOf(imported.Use)
 	at := indexOf(steps, "validate")
-	from, to := parameterNames(imported.Paths[0]), parameterNames(pattern)
+	from := parameterNames(imported.Paths[0])
+	to := parameterNames(pattern)
 	if at < 0 || len(from) != len(to) || slices.Equal(from, to) {
 		return imported.Use
 	}
@@ -217,8 +224,10 @@ func indexOf(steps []step, policies ...string) int {
 
 // withValidate puts the imported validate step into an existing list. The option max_body stays.
 func withValidate(use, imported json.RawMessage) json.RawMessage {
-	steps, fresh := stepsOf(use), stepsOf(imported)
-	at, from := indexOf(steps, "validate"), indexOf(fresh, "validate")
+	steps := stepsOf(use)
+	fresh := stepsOf(imported)
+	at := indexOf(steps, "validate")
+	from := indexOf(fresh, "validate")
 	switch {
 	case at >= 0 && from >= 0:
 		options := optionsOf(fresh[from]["validate"])

@@ -101,7 +101,8 @@ func (r *reader) sourceOf(extensions map[string]any) (s source, ok bool) {
 
 // head returns the model of the security of a description, and of the server of Swagger 2.0.
 func (r *reader) head(root node) (*openapi3.T, error) {
-	schemes, from := object{}, root.member("components").member("securitySchemes")
+	schemes := object{}
+	from := root.member("components").member("securitySchemes")
 	if r.swagger {
 		from = root.member("securityDefinitions")
 	}
@@ -172,7 +173,8 @@ func (r *reader) operation(op, ofPath node) (*openapi3.Operation, error) {
 				key[1] = strings.ToLower(fmt.Sprint(p["name"]))
 			}
 			if !seen[key] {
-				parameters, seen[key] = append(parameters, p), true
+				parameters = append(parameters, p)
+				seen[key] = true
 			}
 		}
 	}
@@ -269,7 +271,8 @@ func (r *reader) requestBody(n node) object {
 func (r *reader) content(n node) object {
 	content := object{}
 	for _, name := range slices.Sorted(maps.Keys(n.object())) {
-		media, encoding := n.member(name), object{}
+		media := n.member(name)
+		encoding := object{}
 		for _, field := range slices.Sorted(maps.Keys(media.member("encoding").object())) {
 			encoding[field] = r.pick(media.member("encoding").member(field), encodingFields)
 		}

@@ -158,13 +158,15 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 // reject records an error that prevents the import, because routes would be missing or unguarded.
 func (r *reader) reject(place, problem string) {
 	if w := (Warning{Place: place, Problem: problem}); !r.reported[w] {
-		r.errs, r.reported[w] = append(r.errs, fmt.Errorf("%s %s", place, problem)), true
+		r.errs = append(r.errs, fmt.Errorf("%s %s", place, problem))
+		r.reported[w] = true
 	}
 }
 
 func (r *reader) warn(rule lint.Rule, place, problem string) {
 	if w := (Warning{Rule: rule, Place: place, Problem: problem}); !r.reported[w] {
-		r.found.Warnings, r.reported[w] = append(r.found.Warnings, w), true
+		r.found.Warnings = append(r.found.Warnings, w)
+		r.reported[w] = true
 	}
 }
 
@@ -232,7 +234,8 @@ func (r *reader) route(place, template string, route *resource.Route, op *openap
 		route.Use = withValidate(encode(steps), nil)
 	}
 	query, _, _ := strings.Cut(strings.TrimPrefix(template[len(withoutQuery(template)):], "?"), "#")
-	r.candidates, r.found.hasQuery[route] = append(r.candidates, candidate{route, place, query}), query != ""
+	r.candidates = append(r.candidates, candidate{route, place, query})
+	r.found.hasQuery[route] = query != ""
 }
 
 // claim adds a route, unless another one has its requests.
@@ -272,7 +275,8 @@ func (r *reader) share(place string, first, second *resource.Route) {
 	if string(first.Use) == string(second.Use) {
 		return
 	}
-	guards, more := withValidate(first.Use, nil), withValidate(second.Use, nil)
+	guards := withValidate(first.Use, nil)
+	more := withValidate(second.Use, nil)
 	first.Use = guards
 	if string(guards) != string(more) {
 		first.Use = encode(append(stepsOf(guards), stepsOf(more)...))

@@ -42,7 +42,8 @@ func (r *reader) validate(place string, op *openapi3.Operation, inPath, credenti
 	c := &checks{schemas: object{}, content: object{}, styles: object{}, others: object{}}
 	for _, ref := range op.Parameters {
 		p := ref.Value
-		option, name := optionOf[p.In], p.Name
+		option := optionOf[p.In]
+		name := p.Name
 		if p.In == "header" {
 			name = strings.ToLower(name)
 		}
@@ -137,7 +138,8 @@ func (r *reader) style(s source, option, name string, explode *bool, schema any)
 		return true, nil
 	}
 	if s.collectionFormat != "" && allows(schema, "array") {
-		name, explode = cmp.Or(collectionFormats[s.collectionFormat], standard), new(s.collectionFormat == "multi")
+		name = cmp.Or(collectionFormats[s.collectionFormat], standard)
+		explode = new(s.collectionFormat == "multi")
 	}
 	exploded := *cmp.Or(explode, new(name == "form"))
 	switch isObject := allows(schema, "object"); {

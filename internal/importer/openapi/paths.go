@@ -58,7 +58,8 @@ func withoutQuery(template string) string {
 func (r *reader) patterns(template string, op *openapi3.Operation) (patterns []string, checked map[string]bool) {
 	template, _, _ = strings.Cut(template, "#") // a suffix that only tells operations apart
 	template = withoutQuery(template)
-	taken, fallback := names{}, false
+	taken := names{}
+	fallback := false
 	checked = map[string]bool{}
 	var pattern strings.Builder
 	end := 0
@@ -71,7 +72,8 @@ func (r *reader) patterns(template string, op *openapi3.Operation) (patterns []s
 		end = at[1]
 		name, form, _ := strings.Cut(template[at[0]+1:end-1], "=")
 		if plain := strings.Trim(name, "+*"); plain != name {
-			name, form = plain, "**"
+			name = plain
+			form = "**"
 		}
 		bySchema := false
 		if p := op.Parameters.GetByInAndName("path", name); p != nil && form == "" {

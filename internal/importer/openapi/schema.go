@@ -67,7 +67,8 @@ func (r *reader) indexSchemas(root node) {
 	}
 	all := root.member("components").member("schemas")
 	if r.swagger {
-		all, r.schemas.prefix = root.member("definitions"), "#/definitions/"
+		all = root.member("definitions")
+		r.schemas.prefix = "#/definitions/"
 	}
 	for _, name := range slices.Sorted(maps.Keys(all.object())) {
 		for _, part := range all.member(name).member("allOf").items() {

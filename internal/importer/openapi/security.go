@@ -56,7 +56,8 @@ func (r *reader) authentication(place string, op *openapi3.Operation) (steps []o
 	case single != nil:
 		steps = single
 	case alternatives != nil:
-		steps, used = alternatives[0], alternatives[0]
+		steps = alternatives[0]
+		used = alternatives[0]
 	default:
 		r.skip(
 			place, "responds 501: no policy can enforce its security requirements; replace the first step of its route",

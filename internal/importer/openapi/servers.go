@@ -27,7 +27,8 @@ func (r *reader) server(list node) (origin, base string) {
 	if len(servers) > 1 {
 		r.warn(lint.OpenAPIServer, servers[1].place, "is not used, only the first server is")
 	}
-	text, variables := servers[0].member("url").text(), servers[0].member("variables")
+	text := servers[0].member("url").text()
+	variables := servers[0].member("variables")
 	for name := range variables.object() {
 		text = strings.ReplaceAll(text, "{"+name+"}", fmt.Sprint(variables.member(name).member("default").value))
 	}

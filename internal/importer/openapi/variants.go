@@ -48,7 +48,8 @@ func (r *reader) separateVariants() {
 		variants[token] = append(variants[token], c.tests())
 	}
 	for _, c := range r.candidates {
-		own, all := c.tests(), variants[c.Claims()[0].Token]
+		own := c.tests()
+		all := variants[c.Claims()[0].Token]
 		if own == nil || len(all) == 1 || len(all) > maxVariants {
 			if c.query != "" {
 				r.warn(lint.OpenAPIUnchecked, c.place, "has a query in its path, which is not checked")
@@ -78,7 +79,9 @@ const isPreflight = "header({'Origin': '*', 'Access-Control-Request-Method': '*'
 // AddPreflights adds a route for each path that passes CORS preflight requests to the upstream. They have no
 // credentials.
 func (f *Found) AddPreflights(existing []*resource.Route) {
-	stored, taken, done := map[string]*resource.Route{}, names{}, map[string]bool{}
+	stored := map[string]*resource.Route{}
+	taken := names{}
+	done := map[string]bool{}
 	preflight := func(r *resource.Route) *resource.Route {
 		return &resource.Route{
 			Namespace: r.Namespace, Hosts: r.Hosts, Paths: r.Paths[:1], Methods: []string{"OPTIONS"}, When: isPreflight,
@@ -110,6 +113,7 @@ func (f *Found) AddPreflights(existing []*resource.Route) {
 		} else {
 			added.Name = taken.unique(nameOf(route.Name+"-preflight", ""))
 		}
-		f.Routes, f.open[added] = append(f.Routes, added), true
+		f.Routes = append(f.Routes, added)
+		f.open[added] = true
 	}
 }

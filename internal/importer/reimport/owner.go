@@ -41,7 +41,8 @@ type Import struct {
 // import that the files mostly repeat. An equal source is not enough, because one path can hold the files of several
 // teams in turn. The source is an absolute path, or a word for a channel that can carry any file.
 func New(format, source string, stored, imported []resource.Object) *Import {
-	label, identity := source, []byte(source)
+	label := source
+	identity := []byte(source)
 	if filepath.IsAbs(source) {
 		label = notInNames.ReplaceAllString(filepath.Base(filepath.Dir(source))+"/"+filepath.Base(source), "-")
 	} else {
@@ -61,7 +62,8 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 	im.findShared(imported)
 	// A member of a project may still have a mark, if it was exported.
 	stored = slices.DeleteFunc(slices.Clone(stored), func(o resource.Object) bool { return o.Metadata().Project != "" })
-	owners, sourceName := groupBy(stored, ownerOf), im.name
+	owners := groupBy(stored, ownerOf)
+	sourceName := im.name
 	for n := 2; owners[im.name] != nil; n++ {
 		im.name = fmt.Sprintf("%s-%d", sourceName, n)
 	}
@@ -94,7 +96,8 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 // continues reports whether the files still have most services or most routes of an earlier import. Consumers count
 // only if it has no routes, because teams share them.
 func continues(made, imported []resource.Object) bool {
-	named, claimed := index(imported), claims(imported)
+	named := index(imported)
+	claimed := claims(imported)
 	balance := map[string]int{} // by kind, those that remain minus those that are gone
 	for _, obj := range made {
 		remains := named[obj.Key()] != nil
@@ -118,7 +121,9 @@ func continues(made, imported []resource.Object) bool {
 }
 
 func (im *Import) findShared(imported []resource.Object) {
-	named, claimed, hashes := index(imported), claims(imported), groupBy(
+	named := index(imported)
+	claimed := claims(imported)
+	hashes := groupBy(
 		All[*resource.APIKey](imported), func(k *resource.APIKey) string { return k.Hash },
 	)
 	im.shared = map[resource.Key]bool{}
@@ -143,7 +148,8 @@ func (im *Import) overlap(made []resource.Object) (shared, all int) {
 	for _, obj := range made {
 		route, isRoute := obj.(*resource.Route)
 		if im.shared[obj.Key()] {
-			shared, related = shared+1, related || isRoute || obj.Key().Kind == "service"
+			shared = shared + 1
+			related = related || isRoute || obj.Key().Kind == "service"
 		} else if isRoute && route.When != "" && slices.Equal(route.Methods, []string{"OPTIONS"}) {
 			continue // routes for preflights are added later
 		}

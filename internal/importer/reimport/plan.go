@@ -119,7 +119,9 @@ func (p *planner) warn(rule lint.Rule, key resource.Key, format string, args ...
 
 // nameKeys gives each key the name of the stored one with its hash, or else an unused name.
 func (p *planner) nameKeys(imported []resource.Object) {
-	byHash, taken, last := map[string]string{}, map[string]bool{}, map[string]int{}
+	byHash := map[string]string{}
+	taken := map[string]bool{}
+	last := map[string]int{}
 	for _, k := range All[*resource.APIKey](p.stored) {
 		byHash[k.Hash], taken[k.Name] = k.Name, true
 	}
@@ -161,7 +163,8 @@ func (p *planner) keepSettings(imported []resource.Object) {
 				lint.ImportResetsConsumer, c.Key(), "now stands for another username, so its plan and data are reset",
 			)
 		} else if ok {
-			c.Plan, c.Data = old.Plan, old.Data
+			c.Plan = old.Plan
+			c.Data = old.Data
 		}
 		if old, ok := p.byKey[c.Key()].(*resource.Consumer); ok {
 			c.Suspended = old.Suspended
@@ -205,7 +208,8 @@ func (p *planner) protect(route *resource.Route) {
 		)
 	}
 	if p.admitsRevoked(route) && !bytes.Contains(route.Use, []byte(closedMessage)) {
-		changed, p.plan.Closes = true, true
+		changed = true
+		p.plan.Closes = true
 		p.close(route)
 		p.warn(
 			lint.ImportChangesAccess, route.Key(),
@@ -219,24 +223,28 @@ func (p *planner) protect(route *resource.Route) {
 
 // keep lists a leftover, and takes care that it admits no more than before.
 func (p *planner) keep(obj resource.Object) {
-	state, changed := "", ownerOf(obj) != p.name
+	state := ""
+	changed := ownerOf(obj) != p.name
 	switch obj := obj.(type) {
 	case *resource.APIKey: // it would be valid for every new route
 		state = ", and is revoked"
 		if !obj.ExpiresAt.Passed(time.Now()) {
-			obj.ExpiresAt, changed = resource.Time{Time: time.Unix(revokedAt, 0).UTC()}, true
+			obj.ExpiresAt = resource.Time{Time: time.Unix(revokedAt, 0).UTC()}
+			changed = true
 		}
 	case *resource.Route:
 		if len(obj.Paths) == 0 {
 			p.plan.Delete = append(p.plan.Delete, obj.Key())
 			return
 		}
-		state, changed = ", and still serves", true
+		state = ", and still serves"
+		changed = true
 		p.keepLostSteps(obj)
 		if bytes.Contains(obj.Use, []byte(closedMessage)) {
 			state = ", and responds 501"
 		} else if reason := p.weakening(obj); reason != "" {
-			state, p.plan.Closes = ", and now responds 501, because "+reason, true
+			state = ", and now responds 501, because " + reason
+			p.plan.Closes = true
 			p.close(obj)
 		}
 	}

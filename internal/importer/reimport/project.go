@@ -17,7 +17,8 @@ var derivedKeyName = regexp.MustCompile(`-[0-9a-f]{8}(-\d+)?$`)
 // suspension of a consumer. An import for a project needs nothing else from them, because the server knows the members.
 // usernames is like [Options.Usernames].
 func Inherit(stored, imported []resource.Object, usernames map[string]string) (warnings lint.Findings) {
-	keys, consumers := map[string]*resource.APIKey{}, map[string]*resource.Consumer{}
+	keys := map[string]*resource.APIKey{}
+	consumers := map[string]*resource.Consumer{}
 	for _, old := range All[*resource.APIKey](stored) {
 		keys[old.Hash] = old
 	}

@@ -111,9 +111,11 @@ func loginsOf(obj resource.Object) (logins []login) {
 	var service, use string
 	switch obj := obj.(type) {
 	case *resource.Route:
-		service, use = obj.Service, string(obj.Use)
+		service = obj.Service
+		use = string(obj.Use)
 	case *resource.Service:
-		service, use = obj.Name, string(obj.Use)
+		service = obj.Name
+		use = string(obj.Use)
 	}
 	for _, text := range loginText.FindAllString(use, -1) {
 		logins = append(logins, login{service, text})
@@ -169,7 +171,8 @@ func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
 	if !stored || !imported || bytes.Equal(old.Use, next.Use) {
 		return false
 	}
-	lost, remaining := 0, slices.Concat(route.Steps(), next.Steps())
+	lost := 0
+	remaining := slices.Concat(route.Steps(), next.Steps())
 	for i, step := range old.Steps() {
 		list := consumerList.Find(step.Options)
 		adjustable := step.Policy == "rate-limit" || step.Policy == "cors" || list != nil

@@ -102,11 +102,15 @@ func (b *bundler) bundle() (*bundleOutput, error) {
 const topLevelAwait = "Top-level await"
 
 func (b *bundler) options() api.BuildOptions {
-	format, banner, footer := api.FormatIIFE, "(function("+runtimeParam+"){", "})"
+	format := api.FormatIIFE
+	banner := "(function(" + runtimeParam + "){"
+	footer := "})"
 	// esbuild allows top-level await only in the ES module format. Wrap that output in an async function, so that it
 	// has the same shape as the IIFE format.
 	if b.async {
-		format, banner, footer = api.FormatESModule, banner+"return (async () => {", "})()"+footer
+		format = api.FormatESModule
+		banner = banner + "return (async () => {"
+		footer = "})()" + footer
 	}
 	return api.BuildOptions{
 		Stdin:    &api.StdinOptions{Contents: b.entryCode(), Sourcefile: "entry", Loader: api.LoaderJS},

@@ -65,7 +65,8 @@ func (b *bundler) errors(msgs []api.Message) error {
 		}
 		if l := m.Location; l != nil {
 			if message, ok := b.unresolved[importSite{l.File, m.Text}]; ok {
-				e.Kind, e.Message = Import, message
+				e.Kind = Import
+				e.Message = message
 			}
 			if name, ok := strings.CutPrefix(l.File, nsUser+":"); ok {
 				e.Module = name

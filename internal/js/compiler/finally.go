@@ -55,7 +55,8 @@ func correctFinally(program *ast.Program, code string) {
 	})
 	// "try { let v; … } finally {}" declares the variable without a change to the parent node
 	for try, v := range saved {
-		inner, let := *try, &ast.LexicalDeclaration{Idx: try.Try, Token: jstoken.LET, List: []*ast.Binding{{Target: v}}}
+		inner := *try
+		let := &ast.LexicalDeclaration{Idx: try.Try, Token: jstoken.LET, List: []*ast.Binding{{Target: v}}}
 		*try = ast.TryStatement{Try: try.Try, Body: block(try, let, &inner), Finally: block(v)}
 	}
 }

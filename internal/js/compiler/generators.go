@@ -27,7 +27,8 @@ func correctAsyncGenerators(program *ast.Program, code string) {
 		switch n := node.(type) {
 		case *ast.Binding:
 			if id, ok := n.Target.(*ast.Identifier); ok && n.Initializer != nil && isGeneratorHelper(id.Name.String()) {
-				helper, method = n, nil
+				helper = n
+				method = nil
 			}
 		case *ast.BinaryExpression:
 			if id, ok := n.Right.(*ast.Identifier); ok && n.Operator == jstoken.INSTANCEOF {
@@ -65,7 +66,8 @@ func correctAsyncGenerators(program *ast.Program, code string) {
 // correctGeneratorBodies corrects the functions that esbuild passes to __asyncGenerator. A return statement must await
 // its value before catch and finally blocks run, and the body of a method must be able to use super.
 func correctGeneratorBodies(program *ast.Program, awaits map[unistring.String]unistring.String) {
-	methods, bodies := map[ast.Node]bool{}, map[ast.Node]unistring.String{}
+	methods := map[ast.Node]bool{}
+	bodies := map[ast.Node]unistring.String{}
 	var functions []ast.Node
 	enclosing := func(n ast.Node) ast.Node {
 		for len(functions) > 1 && !spanOf(functions[len(functions)-1]).has(n.Idx0()) {

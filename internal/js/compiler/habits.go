@@ -64,11 +64,13 @@ func definitionOf(node any) (name unistring.String, definition ast.Node) {
 	switch n := node.(type) {
 	case *ast.FunctionDeclaration:
 		if n.Function.Name != nil {
-			name, definition = n.Function.Name.Name, n.Function
+			name = n.Function.Name.Name
+			definition = n.Function
 		}
 	case *ast.Binding:
 		if id, ok := n.Target.(*ast.Identifier); ok {
-			name, definition = id.Name, n.Initializer
+			name = id.Name
+			definition = n.Initializer
 		}
 	}
 	return name, definition

@@ -46,7 +46,9 @@ func (p *Script) findHooks(t *tree, hooks []string) {
 	}
 	walk(t.Program, f.visit)
 	_, wrapped := f.exported["default"].(*ast.DotExpression)
-	p.ESModule, p.Unexported, p.Helpers = !wrapped, map[string]Unexported{}, map[string]Helper{}
+	p.ESModule = !wrapped
+	p.Unexported = map[string]Unexported{}
+	p.Helpers = map[string]Helper{}
 	for _, name := range hooks {
 		if u, ok := f.unexported(name); ok {
 			p.Unexported[name] = u
@@ -65,7 +67,8 @@ func (f *hookFinder) unexported(name string) (u Unexported, ok bool) {
 		value = test.Alternate
 	}
 	if id, ok := f.exported[name].(*ast.Identifier); ok && slices.Contains(f.original.unexported, name) {
-		value, u.Bundled = id, true
+		value = id
+		u.Bundled = true
 	}
 	id, ok := value.(*ast.Identifier)
 	if !ok { // an import from a CommonJS module, or a constant

@@ -161,7 +161,8 @@ func (f *hookFinder) assignment(n *ast.AssignExpression) {
 	var name unistring.String
 	switch left := n.Left.(type) {
 	case *ast.DotExpression:
-		object, name = left.Left, left.Identifier.Name
+		object = left.Left
+		name = left.Identifier.Name
 	case *ast.BracketExpression:
 		object, name = left.Left, keyName(left.Member)
 	default:

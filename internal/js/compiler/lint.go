@@ -38,7 +38,8 @@ func (p *Script) Lint(src Source, o Options) Findings {
 		}
 		o.StubMissing = true
 		b := newBundler([]Source{src}, o)
-		b.whole, b.tsx = true, p.tsx
+		b.whole = true
+		b.tsx = p.tsx
 		if out, err := b.bundle(); err == nil {
 			if t, err := out.parse(); err == nil {
 				p.whole = t.lint(src, o)
@@ -88,9 +89,11 @@ func constantPattern(node any) (regex.Written, bool) {
 	case *ast.RegExpLiteral:
 		return regex.Written{Source: n.Pattern, Flags: n.Flags}, true
 	case *ast.NewExpression:
-		callee, args = n.Callee, n.ArgumentList
+		callee = n.Callee
+		args = n.ArgumentList
 	case *ast.CallExpression:
-		callee, args = n.Callee, n.ArgumentList
+		callee = n.Callee
+		args = n.ArgumentList
 	}
 	if !isNamed(callee, "RegExp") || len(args) == 0 {
 		return regex.Written{}, false

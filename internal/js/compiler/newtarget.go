@@ -15,7 +15,8 @@ func correctNewTarget(program *ast.Program, code string) {
 		return
 	}
 	var functions []*ast.FunctionLiteral // in pre-order: enclosing functions first
-	constructors, seen := map[*ast.FunctionLiteral]bool{}, map[*ast.MetaProperty]bool{}
+	constructors := map[*ast.FunctionLiteral]bool{}
+	seen := map[*ast.MetaProperty]bool{}
 	walk(program, func(node any) {
 		switch node := node.(type) {
 		case *ast.MethodDefinition:

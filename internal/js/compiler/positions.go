@@ -16,18 +16,22 @@ func FindName(src Source, name string) (line, column int) {
 		declared
 		exported
 	)
-	pos, best := -1, -1
-	how, braces := mentioned, 0
+	pos := -1
+	best := -1
+	how := mentioned
+	braces := 0
 	s := scanner{src: string(src.Code)}
 	for s.next() != tokEOF {
 		switch {
 		case s.text == "export", s.text == "exports":
-			how, braces = exported, 0
+			how = exported
+			braces = 0
 		case s.text == "const", s.text == "let", s.text == "var", s.text == "function", s.text == "class":
 			how = max(how, declared)
 		case s.tok == tokOperand && s.text == name:
 			if how > best {
-				pos, best = s.start, how
+				pos = s.start
+				best = how
 			}
 			how = mentioned
 		case s.tok == tokKeyword: // a keyword such as "default", "async" or "as"
@@ -36,7 +40,8 @@ func FindName(src Source, name string) (line, column int) {
 			braces++
 		case how == exported && braces == 1 && (s.tok == tokOperand || s.tok == tokComma): // export { other, name }
 		default:
-			how, braces = mentioned, 0
+			how = mentioned
+			braces = 0
 		}
 	}
 	if pos < 0 {
@@ -52,7 +57,9 @@ var superCall = regexp.MustCompile(`super\s*\(`)
 // superCalls returns the positions of a module's super calls in goja's format: columns count UTF-16 code units.
 func superCalls(src Source) []string {
 	var list []string
-	rest, line, column := src.Code, 1, 1
+	rest := src.Code
+	line := 1
+	column := 1
 	for {
 		at := findWord(superCall, rest)
 		if at == nil {
@@ -69,7 +76,8 @@ func superCalls(src Source) []string {
 // advance returns the line and column at the end of text, given those at its start.
 func advance(line, column int, text []byte) (int, int) {
 	if i := bytes.LastIndexByte(text, '\n'); i >= 0 {
-		line, column = line+bytes.Count(text, []byte("\n")), 1
+		line = line + bytes.Count(text, []byte("\n"))
+		column = 1
 		text = text[i+1:]
 	}
 	for _, r := range string(text) {

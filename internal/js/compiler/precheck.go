@@ -239,7 +239,10 @@ func (r *branch) endExpression(f *frame) {
 	r.deep -= f.ops + f.arrows
 	r.squares += f.ops * f.ops
 	r.cubes += f.arrows * f.arrows * f.arrows
-	f.ops, f.arrows, f.ternary, f.labelled = 0, 0, 0, false
+	f.ops = 0
+	f.arrows = 0
+	f.ternary = 0
+	f.labelled = false
 }
 
 func (r *branch) endStatement(f *frame) {
@@ -270,7 +273,8 @@ func (r *branch) exceeded() string {
 
 // DeepGroup returns the offset of the first group of a regular expression that is nested too deeply, or -1.
 func DeepGroup(text string) int {
-	depth, class := 0, false
+	depth := 0
+	class := false
 	for i := 0; i < len(text); i++ {
 		switch text[i] {
 		case '\\':

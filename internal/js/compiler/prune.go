@@ -89,7 +89,8 @@ type enclosing struct {
 // follow updates the state for the scanner's current token. It records in thisFree which top-level functions do not use
 // "this".
 func (in *enclosing) follow(s *scanner, thisFree map[string]bool) {
-	text, depth := s.src[s.start:s.pos], len(s.control)
+	text := s.src[s.start:s.pos]
+	depth := len(s.control)
 	switch {
 	case depth < in.nested:
 		in.nested = 0
@@ -106,7 +107,8 @@ func (in *enclosing) follow(s *scanner, thisFree map[string]bool) {
 	case text == "(":
 		in.heads = append(in.heads, in.previous)
 	case text == ")" && len(in.heads) > 0:
-		in.head, in.heads = in.heads[len(in.heads)-1], in.heads[:len(in.heads)-1]
+		in.head = in.heads[len(in.heads)-1]
+		in.heads = in.heads[:len(in.heads)-1]
 	case text == "{" && depth > 1 && in.previous == ")":
 		if !slices.Contains([]string{"if", "for", "await", "while", "with", "switch", "catch"}, in.head) {
 			in.nested = depth

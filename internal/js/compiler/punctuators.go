@@ -62,9 +62,11 @@ func regexEnd(s string) (end int, risky bool) {
 				return 0, false
 			}
 		case '[':
-			class, risky = true, true
+			class = true
+			risky = true
 		case ']':
-			class, risky = false, true
+			class = false
+			risky = true
 		case '(', ')', '{', '}', '"', '\'', '`', ';', ',':
 			risky = true
 		case '*':
@@ -104,10 +106,12 @@ func (s *scanner) punctuator(c byte) {
 	case strings.HasPrefix(rest, "++"), strings.HasPrefix(rest, "--"):
 		operand := s.operand
 		s.one(tokPostfix, 2)
-		s.operand, s.ambiguous = operand, true
+		s.operand = operand
+		s.ambiguous = true
 	case c == '!' && s.operand && !strings.HasPrefix(rest, "!="):
 		s.one(tokPostfix, 1) // TypeScript's non-null assertion, x!
-		s.operand, s.ambiguous = true, true
+		s.operand = true
+		s.ambiguous = true
 	case c == '.':
 		n := 1
 		if strings.HasPrefix(rest, "...") {

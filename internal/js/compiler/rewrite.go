@@ -35,7 +35,9 @@ func (p *Script) translateRegexes(program *ast.Program) (err error) {
 			return
 		}
 		if source != literal.Pattern {
-			literal.Pattern, literal.Flags, p.UsesTranslatedRegex = source, flags, true
+			literal.Pattern = source
+			literal.Flags = flags
+			p.UsesTranslatedRegex = true
 		}
 	})
 	return err
@@ -96,7 +98,8 @@ func (p *Script) guardBigInts(program *ast.Program) {
 		case *ast.Binding:
 			if id, ok := node.Target.(*ast.Identifier); ok && strings.HasPrefix(id.Name.String(), "__pow") &&
 				isMathPow(node.Initializer) {
-				node.Initializer, p.UsesPow = guard("pow"), true
+				node.Initializer = guard("pow")
+				p.UsesPow = true
 			}
 		}
 	})

@@ -77,7 +77,9 @@ func (s *scanner) clone() *scanner {
 }
 
 func (s *scanner) next() token {
-	s.fork, s.regex, s.text = nil, false, ""
+	s.fork = nil
+	s.regex = false
+	s.text = ""
 	s.space()
 	s.start = s.pos
 	if s.pos >= len(s.src) {
@@ -109,8 +111,11 @@ func (s *scanner) next() token {
 
 // set records the current token, and the state needed to interpret the next token.
 func (s *scanner) set(tok token, operand, ambiguous bool) {
-	s.tok, s.operand, s.ambiguous = tok, operand, ambiguous
-	s.last, s.member = s.src[s.start], false
+	s.tok = tok
+	s.operand = operand
+	s.ambiguous = ambiguous
+	s.last = s.src[s.start]
+	s.member = false
 	s.lastWord = ""
 }
 
@@ -177,13 +182,15 @@ func (s *scanner) word() {
 		}
 		s.pos++
 	}
-	word, before := s.src[s.start:s.pos], s.lastWord
+	word := s.src[s.start:s.pos]
+	before := s.lastWord
 	if always, ok := keywords[word]; ok && !s.member {
 		s.set(tokKeyword, false, !always)
 	} else {
 		s.set(tokOperand, true, false)
 	}
-	s.text, s.lastWord = word, word
+	s.text = word
+	s.lastWord = word
 	if word == "await" && before == "for" {
 		s.lastWord = "for"
 	}
@@ -293,7 +300,8 @@ func (s *scanner) close(c byte) {
 	if n := len(s.control) - 1; n >= 0 {
 		tmpl := s.tmpl[n]
 		control = s.control[n]
-		s.control, s.tmpl = s.control[:n], s.tmpl[:n]
+		s.control = s.control[:n]
+		s.tmpl = s.tmpl[:n]
 		if tmpl && c == '}' {
 			s.template()
 			if s.tok == tokOperand {

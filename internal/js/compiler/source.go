@@ -76,7 +76,9 @@ func (s Source) applySourceMap(e *Error) {
 		return
 	}
 	if file, line, column, ok := m.Find(e.Line, e.Column); ok {
-		e.File, e.Line, e.Column = file, line, column
+		e.File = file
+		e.Line = line
+		e.Column = column
 	}
 }
 

@@ -70,7 +70,8 @@ func (t *digitTable) sweep() {
 	t.most = max(t.most, len(t.byBox))
 	maps.DeleteFunc(t.byBox, func(_ uintptr, e digitEntry) bool { return e.box.Value() == nil })
 	if len(t.byBox) < t.most/4 { // rebuild the map, because Go maps never shrink
-		t.byBox, t.most = maps.Collect(maps.All(t.byBox)), 0
+		t.byBox = maps.Collect(maps.All(t.byBox))
+		t.most = 0
 	}
 	t.cycle = weak.Make(new(*int))
 }

@@ -204,7 +204,8 @@ func (n *lazyValue) truncate(length int) {
 		}
 	})
 	clear(n.values[length:])
-	n.values, n.elements = n.values[:length], n.elements[:min(length, len(n.elements))]
+	n.values = n.values[:length]
+	n.elements = n.elements[:min(length, len(n.elements))]
 	n.release()
 }
 

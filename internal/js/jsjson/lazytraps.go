@@ -156,7 +156,8 @@ func (c *Codec) reflector() *reflector {
 		return c.reflection
 	}
 	c.prepared = true
-	r, builtin := new(reflector), c.host.Builtin("Reflect")
+	r := new(reflector)
+	builtin := c.host.Builtin("Reflect")
 	for name, f := range map[string]*jsval.Func{
 		"get": &r.get, "has": &r.has, "set": &r.set, "defineProperty": &r.defineProperty, "ownKeys": &r.ownKeys,
 		"preventExtensions": &r.preventExtensions,
@@ -204,7 +205,8 @@ func lazyTraps(obj *goja.Object) *goja.ProxyTrapConfig {
 func (c *Codec) lazyOf(obj *goja.Object) (n *lazyValue) {
 	if traps := lazyTraps(obj); traps != nil {
 		traps.Apply(nil, nil, nil)
-		n, c.found = c.found, nil
+		n = c.found
+		c.found = nil
 	}
 	return n
 }

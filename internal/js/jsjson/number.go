@@ -73,7 +73,8 @@ func (p *parser) numberLiteral() (literal string, plain bool) {
 }
 
 func (p *parser) digits(where string) {
-	text, i := p.text, p.pos
+	text := p.text
+	i := p.pos
 	for i < len(text) && isDigit(text[i]) {
 		i++
 	}

@@ -52,7 +52,9 @@ func (t *recordText) literal(slot int) string {
 // record parses the object at p.pos into a record. If the object is unsuitable, it returns nil and consumes nothing.
 func (p *parser) record() goja.Value {
 	p.codec.host.Checkpoint()
-	s, text, start := p.codec, p.text, p.pos
+	s := p.codec
+	text := p.text
+	start := p.pos
 	limit := maxRecord
 	if p.records.quirks&quirkKeys != 0 {
 		limit = lazySize // a record has no spans, without which copyObject scans nested values again and again
@@ -63,7 +65,8 @@ func (p *parser) record() goja.Value {
 		}
 		return i
 	}
-	signature, offsets := s.signature[:0], s.offsets[:0]
+	signature := s.signature[:0]
+	offsets := s.offsets[:0]
 	i := skipSpace(start + 1)
 	for text[i] != '}' {
 		end := asciiEnd(text, i+1)
@@ -82,7 +85,8 @@ func (p *parser) record() goja.Value {
 			return nil
 		}
 	}
-	s.signature, s.offsets = signature, offsets
+	s.signature = signature
+	s.offsets = offsets
 	if len(offsets) == 0 || i-start < s.RecordFrom {
 		return nil
 	}
@@ -92,7 +96,8 @@ func (p *parser) record() goja.Value {
 	}
 	p.pos = i + 1
 	// Copy the text, so that an item that the script keeps does not retain the whole body.
-	both, size := text[start:p.pos]+string(offsets), p.pos-start
+	both := text[start:p.pos] + string(offsets)
+	size := p.pos - start
 	src := &recordText{text: both[:size], offsets: both[size:], free: p.free, nested: p.records}
 	src.nested.levels--
 	return (&record{codec: p.codec, shape: shape, src: src}).newProxy()
@@ -101,7 +106,8 @@ func (p *parser) record() goja.Value {
 // value returns the value of the key with index i.
 func (r *record) value(i int) goja.Value {
 	r.codec.host.FieldRead()
-	slot, t := r.shape.slots[i], r.src
+	slot := r.shape.slots[i]
+	t := r.src
 	if slot < 0 {
 		return r.own[^slot]
 	}
@@ -109,7 +115,8 @@ func (r *record) value(i int) goja.Value {
 		return t.parsed[slot]
 	}
 	p := parser{codec: r.codec, keepDigits: true}
-	p.text, p.free = t.literal(slot), t.free
+	p.text = t.literal(slot)
+	p.free = t.free
 	large := len(p.text) >= r.codec.RecordFrom
 	if large {
 		p.records = t.nested

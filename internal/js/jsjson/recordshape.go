@@ -102,21 +102,25 @@ func (c *shapeCache) after(change shapeChange) *shape {
 		return s
 	}
 	change.key = strings.Clone(change.key) // it may be a slice of a long string
-	keys, slots := slices.Clone(change.from.keys), slices.Clone(change.from.slots)
-	at, slot := change.from.find(change.key), change.slot
+	keys := slices.Clone(change.from.keys)
+	slots := slices.Clone(change.from.slots)
+	at := change.from.find(change.key)
+	slot := change.slot
 	if at < 0 {
 		at = len(keys)
 	} else {
 		if slot == 0 {
 			slot = slots[at]
 		}
-		keys, slots = slices.Delete(keys, at, at+1), slices.Delete(slots, at, at+1)
+		keys = slices.Delete(keys, at, at+1)
+		slots = slices.Delete(slots, at, at+1)
 	}
 	if change.edit == prependKey {
 		at = 0
 	}
 	if change.edit != deleteKey {
-		keys, slots = slices.Insert(keys, at, change.key), slices.Insert(slots, at, slot)
+		keys = slices.Insert(keys, at, change.key)
+		slots = slices.Insert(slots, at, slot)
 	}
 	s := c.newShape(keys, slots)
 	c.derived[change] = s

@@ -21,7 +21,8 @@ type objectCopier struct {
 
 // Copiers returns the functions for spread and rest by name. Call it before the script can replace a built-in.
 func (c *Codec) Copiers() map[string]jsval.Func {
-	prototype, reflect := c.rt.NewObject().Prototype(), c.host.Builtin("Reflect")
+	prototype := c.rt.NewObject().Prototype()
+	reflect := c.host.Builtin("Reflect")
 	copier := &objectCopier{
 		codec:        c,
 		prototype:    prototype,
@@ -37,7 +38,9 @@ func (c *Codec) Copiers() map[string]jsval.Func {
 // spread implements spread(draft, key, value, ..., source).
 func (c *objectCopier) spread(call goja.FunctionCall) goja.Value {
 	last := len(call.Arguments) - 1
-	draft, pairs, source := call.Arguments[0], call.Arguments[1:last], call.Arguments[last]
+	draft := call.Arguments[0]
+	pairs := call.Arguments[1:last]
+	source := call.Arguments[last]
 	from := recordOf(source)
 	if from != nil && goja.IsNull(draft) && len(pairs) <= 2 { // the usual cases need no ordinary draft
 		if r := from.clone(); len(pairs) == 0 || r.prepend(pairs[0].String(), pairs[1]) {
@@ -116,7 +119,8 @@ func (c *objectCopier) ordinary(draft goja.Value) *goja.Object {
 
 // rest implements rest(source, ...omittedKeys).
 func (c *objectCopier) rest(call goja.FunctionCall) goja.Value {
-	source, omitted := call.Arguments[0].ToObject(c.codec.rt), call.Arguments[1:]
+	source := call.Arguments[0].ToObject(c.codec.rt)
+	omitted := call.Arguments[1:]
 	if r := recordOf(source); r != nil {
 		r = r.clone()
 		for _, key := range omitted {
@@ -124,7 +128,8 @@ func (c *objectCopier) rest(call goja.FunctionCall) goja.Value {
 		}
 		return r.newProxy()
 	}
-	obj, keys := c.codec.rt.CreateObject(nil), c.ownKeys.Call(source).(*goja.Object)
+	obj := c.codec.rt.CreateObject(nil)
+	keys := c.ownKeys.Call(source).(*goja.Object)
 	args := make([]goja.Value, 3) // object, key and value; one allocation serves all calls
 	for i := range keys.Get("length").ToInteger() {
 		c.codec.host.Checkpoint()

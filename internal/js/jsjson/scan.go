@@ -45,7 +45,8 @@ type scanner struct {
 // parser does.
 func scanJSON(c *Codec, text string, lazyFrom int) []jsonSpan {
 	s := scanner{lazyFrom: lazyFrom, keys: make([]string, 0, 32)}
-	s.codec, s.text = c, text
+	s.codec = c
+	s.text = text
 	s.pos = s.scan(0)
 	s.end()
 	slices.SortFunc(s.spans, func(a, b jsonSpan) int { return cmp.Compare(a.start, b.start) })
@@ -102,8 +103,10 @@ func (s *scanner) scan(i int) int {
 func (s *scanner) scanContainer(start int) (end int) {
 	s.codec.host.Checkpoint()
 	span := jsonSpan{start: start}
-	outer, deferred := s.quirks, s.deferred
-	s.quirks, s.pos = 0, start
+	outer := s.quirks
+	deferred := s.deferred
+	s.quirks = 0
+	s.pos = start
 	s.descend()
 	if s.text[start] == '{' {
 		end = s.scanObject(&span)
@@ -111,7 +114,8 @@ func (s *scanner) scanContainer(start int) (end int) {
 		end = s.scanArray(&span)
 	}
 	s.depth--
-	span.size, span.quirks = end-start, s.quirks
+	span.size = end - start
+	span.quirks = s.quirks
 	s.quirks |= outer
 	if span.size-(s.deferred-deferred) < s.lazyFrom {
 		return end
@@ -127,7 +131,8 @@ func (s *scanner) scanContainer(start int) (end int) {
 }
 
 func (s *scanner) scanArray(span *jsonSpan) int {
-	flat, first := true, len(s.elements)
+	flat := true
+	first := len(s.elements)
 	c, i := s.token(span.start + 1)
 	for empty := c == ']'; !empty; i++ {
 		c, i = s.token(i)
@@ -159,19 +164,22 @@ func (s *scanner) expectClosing(i int, closing byte) {
 }
 
 func (s *scanner) scanObject(span *jsonSpan) int {
-	text, first := s.text, len(s.keys)
+	text := s.text
+	first := len(s.keys)
 	var seen [4]uint64 // a Bloom filter of the keys
 	c, i := s.token(span.start + 1)
 	for empty := c == '}'; !empty; i++ {
 		var key string
 		c, i = s.token(i)
 		if end := asciiEnd(text, i+1); c == '"' && byteAt(text, end) == '"' {
-			key, i = text[i+1:end], end+1
+			key = text[i+1 : end]
+			i = end + 1
 		} else {
 			key, i = s.scanKey(i, span)
 		}
 		hash := byte(len(key))*37 + byteAt(key, 0)*11 + byteAt(key, len(key)/2)*5 + byteAt(key, len(key)-1)
-		word, bit := &seen[hash>>6], uint64(1)<<(hash&63)
+		word := &seen[hash>>6]
+		bit := uint64(1) << (hash & 63)
 		span.count++
 		checked := span.count <= maxCheckedKeys
 		reordered := checked && isDigit(byteAt(key, 0)) && arrayIndex(key) >= 0 // JavaScript lists such keys first

@@ -58,7 +58,8 @@ func (s *source) part(pos, size int) source {
 
 // valueEnd returns where the value at a position ends.
 func (s *source) valueEnd(pos int) int {
-	text, depth := s.text, 0
+	text := s.text
+	depth := 0
 	switch text[pos] {
 	case '"':
 		return stringEnd(text, pos+1)
@@ -118,7 +119,8 @@ func asProperties(members []member) []member {
 	if len(members) > fewMembers {
 		places = make(map[string]int32, len(members))
 	}
-	list, indexes := members[:0], false
+	list := members[:0]
+	indexes := false
 	for _, m := range members {
 		if i := findMember(list, places, m.key); i >= 0 {
 			list[i] = m

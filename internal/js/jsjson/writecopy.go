@@ -57,9 +57,11 @@ func (w *writer) lazyMembers(n *lazyValue) {
 	n.open()
 	w.reserve(n.span.size - n.dropped)
 	w.buf = append(w.buf, '{')
-	first, members := len(w.buf), n.members
+	first := len(w.buf)
+	members := n.members
 	for _, i := range n.order() {
-		before, key := len(w.buf), members[i].key
+		before := len(w.buf)
+		key := members[i].key
 		if before > first {
 			w.buf = append(w.buf, ',')
 		}
@@ -88,7 +90,8 @@ func (w *writer) record(obj *goja.Object, r *record) bool {
 	if !w.canCopy() || r.shape == nil {
 		return false
 	}
-	s, t := r.shape, r.src
+	s := r.shape
+	t := r.src
 	w.reserve(len(t.text))
 	if s.pristine && !t.opened {
 		w.copyText(t.text, t.nested.quirks)
@@ -98,7 +101,8 @@ func (w *writer) record(obj *goja.Object, r *record) bool {
 	w.buf = append(w.buf, '{')
 	first := len(w.buf)
 	for i, key := range s.keys {
-		before, slot := len(w.buf), s.slots[i]
+		before := len(w.buf)
+		slot := s.slots[i]
 		if before > first {
 			w.buf = append(w.buf, ',')
 		}
@@ -188,7 +192,8 @@ func (w *writer) copyObject(p *parser, quirks jsonQuirks) {
 		w.copyValue(p, quirks)
 	}
 	w.buf = append(w.buf, '}')
-	p.pos, w.members = end, w.members[:first]
+	p.pos = end
+	w.members = w.members[:first]
 }
 
 // copyTokens writes the input up to end token by token, normalized as JSON.stringify would write it.
@@ -207,19 +212,23 @@ func (w *writer) copyTokens(p *parser, end int, quirks jsonQuirks) {
 				i = j + 1
 				continue
 			}
-			w.buf, p.pos = append(w.buf, text[from:i]...), i
+			w.buf = append(w.buf, text[from:i]...)
+			p.pos = i
 			s, _ := p.str()
 			w.quote(s)
-			i, from = p.pos, p.pos
+			i = p.pos
+			from = p.pos
 		case numbers && (c == '-' || isDigit(c)):
 			p.pos = i
 			if literal, plain := p.numberLiteral(); !plain {
-				w.buf, from = appendShortest(append(w.buf, text[from:i]...), literal), p.pos
+				w.buf = appendShortest(append(w.buf, text[from:i]...), literal)
+				from = p.pos
 			}
 			i = p.pos
 		default:
 			i++
 		}
 	}
-	w.buf, p.pos = append(w.buf, text[from:end]...), end
+	w.buf = append(w.buf, text[from:end]...)
+	p.pos = end
 }

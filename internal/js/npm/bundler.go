@@ -56,7 +56,8 @@ func (b *bundler) build(extra string) (*output, error) {
 	b.extra = extra
 	b.watch(b.Path)
 	o := options()
-	o.AbsWorkingDir, o.PreserveSymlinks = b.dir, b.keepLinks
+	o.AbsWorkingDir = b.dir
+	o.PreserveSymlinks = b.keepLinks
 	o.Outfile = "module.js"
 	o.EntryPoints = []string{b.Path}
 	o.Plugins = []api.Plugin{{Name: "dgate", Setup: b.setup}}

@@ -103,7 +103,8 @@ func (c *Cache) find(name string) *cached {
 		return nil
 	}
 	defer file.Close()
-	r, entry := bufio.NewReader(file), &cached{saved: true}
+	r := bufio.NewReader(file)
+	entry := &cached{saved: true}
 	header, _ := r.ReadBytes('\n') // a truncated header fails to unmarshal below
 	stat, err := file.Stat()
 	if err != nil || json.Unmarshal(header, entry) != nil || entry.Inputs == nil {

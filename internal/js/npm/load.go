@@ -21,7 +21,8 @@ func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	if args.Path == b.Path {
 		code := string(b.Code) + b.extra
 		result, changed := b.configure(args.Path, code+jsx.Runtime(code), loader(args.Path))
-		b.configured, result.ResolveDir = changed, b.from
+		b.configured = changed
+		result.ResolveDir = b.from
 		return result, nil
 	}
 	b.watch(args.Path)

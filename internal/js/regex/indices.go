@@ -40,7 +40,8 @@ func (m *Matcher) Groups(text []rune, at int) ([]Group, error) {
 	for _, g := range match.Groups() {
 		found := Group{Name: g.Name, Begin: -1, End: -1}
 		if len(g.Captures) > 0 {
-			found.Begin, found.End = g.RuneIndex, g.RuneIndex+g.RuneLength
+			found.Begin = g.RuneIndex
+			found.End = g.RuneIndex + g.RuneLength
 		}
 		groups = append(groups, found)
 	}

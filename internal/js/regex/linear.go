@@ -44,9 +44,11 @@ func linearSource(w Written) string {
 		out.WriteString("(?i)")
 	}
 	choice := []bool{false} // for each open group, whether it has a quantifier or alternatives
-	ambiguous, inClass := false, false
+	ambiguous := false
+	inClass := false
 	for rest := w.Source; rest != ""; {
-		c, n := rest[0], 1
+		c := rest[0]
+		n := 1
 		piece := rest[:1]
 		switch {
 		case c == '\\' || c >= utf8.RuneSelf:
@@ -70,7 +72,8 @@ func linearSource(w Written) string {
 				return ""
 			}
 		case c == '(':
-			choice, piece = append(choice, false), "(?:"
+			choice = append(choice, false)
+			piece = "(?:"
 			n = groupOpening(rest)
 			if n == 0 {
 				return ""
@@ -142,7 +145,8 @@ func linearCharacter(s string, inClass, ignoreCase bool) (piece string, n int) {
 			}
 			r = rune(code)
 		case c < utf8.RuneSelf && !isAlphanumeric(c):
-			r, n = rune(c), 2
+			r = rune(c)
+			n = 2
 		default:
 			return "", 0
 		}

@@ -71,7 +71,8 @@ func rewrite(w Written, posix bool) (source, problem string) {
 	var open []int
 	classes := 0
 	for t.pos < len(t.src) {
-		rest, assertion := t.src[t.pos:], -1
+		rest := t.src[t.pos:]
+		assertion := -1
 		if classes == 0 && t.extension() {
 			problem = cmp.Or(
 				problem, "the group "+rest[:3]+"…) is not valid JavaScript; rewrite the pattern without it",
@@ -120,7 +121,8 @@ func rewrite(w Written, posix bool) (source, problem string) {
 				open[len(open)-1] = len(pieces)
 			}
 		case c == ")" && len(open) > 0:
-			assertion, open = open[len(open)-1], open[:len(open)-1]
+			assertion = open[len(open)-1]
+			open = open[:len(open)-1]
 		}
 		pieces = append(pieces, c)
 		if assertion >= 0 && t.atQuantifier() {

@@ -22,9 +22,11 @@ type Options struct {
 // Stream replaces a file atomically with what write produces, with mode 0600. It leaves no temporary file after an
 // error, because the disk may be full. The new name is durable only after [SyncDir].
 func Stream(path string, o Options, write func(*os.File) error) error {
-	temp, flag := o.Temp, os.O_EXCL
+	temp := o.Temp
+	flag := os.O_EXCL
 	if temp == "" {
-		temp, flag = path+".new", os.O_TRUNC
+		temp = path + ".new"
+		flag = os.O_TRUNC
 	}
 	f, err := os.OpenFile(filepath.Clean(temp), os.O_WRONLY|os.O_CREATE|flag, 0o600)
 	if err != nil {

@@ -16,7 +16,8 @@ const Continued = "ghijklmnopqrstuvwxyz0123456789+/"
 // Decode decodes the base64 VLQ fields of a segment.
 func Decode(s string) ([]int, error) {
 	fields := make([]int, 0, 5)
-	n, shift := 0, 0
+	n := 0
+	shift := 0
 	for i := range len(s) {
 		d := strings.IndexByte(digits, s[i])
 		if d < 0 || shift > 30 {
@@ -33,7 +34,8 @@ func Decode(s string) ([]int, error) {
 			n >>= 1
 		}
 		fields = append(fields, n)
-		n, shift = 0, 0
+		n = 0
+		shift = 0
 	}
 	if len(fields) == 0 || shift != 0 {
 		return nil, fmt.Errorf("bad source map segment %q", s)

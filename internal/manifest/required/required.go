@@ -56,7 +56,9 @@ func Complete(n resource.Namespace) (_ *resource.Namespace, lacked []string) {
 		}
 	}
 	slices.Sort(lacked)
-	n.DenyByDefault, n.StrictPaths, n.StrictGuards = true, true, true
+	n.DenyByDefault = true
+	n.StrictPaths = true
+	n.StrictGuards = true
 	n.PreserveHost, n.Errors = cmp.Or(n.PreserveHost, resource.On), cmp.Or(n.Errors, resource.ErrorsJSON)
 	return &n, lacked
 }

@@ -43,14 +43,16 @@ var alreadyExpired = define("already-expired",
 
 // Guessable reports a validated key, token or secret whose value is an unexpanded variable. obj may be nil.
 func Guessable(obj resource.Object) Findings {
-	field, found := "value", false
+	field := "value"
+	found := false
 	switch obj := obj.(type) {
 	case *resource.APIKey:
 		found = obj.Guessable
 	case *resource.Token:
 		found = obj.Guessable
 	case *resource.Secret:
-		field, found = "data", resource.Unexpanded(obj.Data)
+		field = "data"
+		found = resource.Unexpanded(obj.Data)
 	}
 	if !found {
 		return nil

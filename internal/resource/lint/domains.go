@@ -42,7 +42,8 @@ func Domain(d *resource.Domain, takenBy func(host string) string) Findings {
 		if err != nil {
 			continue // validation reports it
 		}
-		field, exact := item("patterns", i), p.Form == resource.HostExact
+		field := item("patterns", i)
+		exact := p.Form == resource.HostExact
 		switch {
 		case p.Warning() != "":
 			f.Add(HostSyntax, field, "pattern %s %s", text, p.Warning())

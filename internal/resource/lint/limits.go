@@ -120,7 +120,8 @@ func Plan(c *resource.Consumer, listed []string) (f Findings) {
 // misspelled reports whether two similar names differ only in case, in the order of letters, or by one extra letter.
 // Names such as tier1 and tier10, or team and test, are different plans.
 func misspelled(a, b string) bool {
-	x, y := bytes.ToLower([]byte(a)), bytes.ToLower([]byte(b))
+	x := bytes.ToLower([]byte(a))
+	y := bytes.ToLower([]byte(b))
 	slices.Sort(x)
 	slices.Sort(y)
 	if len(x) < len(y) {

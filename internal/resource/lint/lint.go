@@ -108,7 +108,8 @@ func (fs *Findings) addIf(condition bool, rule Rule, field, format string, args 
 func (fs Findings) Under(parent, prefix string) Findings {
 	moved := slices.Clone(fs)
 	for i, f := range moved {
-		moved[i].Field, moved[i].Message = strings.Trim(parent+"."+f.Field, "."), prefix+f.Message
+		moved[i].Field = strings.Trim(parent+"."+f.Field, ".")
+		moved[i].Message = prefix + f.Message
 	}
 	return moved
 }

@@ -48,7 +48,8 @@ func KindOf(method, path string) Kind {
 	if len(all) == 0 || method == http.MethodOptions {
 		return Other
 	}
-	last, reads := all[len(all)-1], method == http.MethodGet || method == http.MethodHead
+	last := all[len(all)-1]
+	reads := method == http.MethodGet || method == http.MethodHead
 	switch {
 	case method == http.MethodPost && posts[last] != Other:
 		return posts[last]

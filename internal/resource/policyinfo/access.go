@@ -51,7 +51,8 @@ func (a Access) Loosened(before, after string) (names []string) {
 	if before == after {
 		return nil
 	}
-	old, current := decodeOptions(before), decodeOptions(after)
+	old := decodeOptions(before)
+	current := decodeOptions(after)
 	if old == nil || current == nil {
 		return []string{"options"}
 	}
@@ -91,7 +92,8 @@ func allowsNoMore(before, after any) bool {
 		}
 		return true
 	}
-	was, is := asList(before), asList(after)
+	was := asList(before)
+	is := asList(after)
 	return len(was) == 0 || (len(is) > 0 && covers(was, is))
 }
 

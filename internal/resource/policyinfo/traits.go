@@ -65,7 +65,8 @@ type Traits struct {
 // Declared returns the traits of a step with the given value of its field guard.
 func (t Traits) Declared(guard bool) Traits {
 	if guard && t.Guard == UnknownGuard {
-		t.Admits, t.Opaque = true, false
+		t.Admits = true
+		t.Opaque = false
 	}
 	return t
 }

@@ -191,7 +191,8 @@ func (s *Set) DefineSteps() error {
 			return described(s.policy(p), p.Help, "")
 		})
 	}
-	step, choices := Object(properties), requiring(names)
+	step := Object(properties)
+	choices := requiring(names)
 	if s.file {
 		for _, choice := range choices { // editors would report that "module" is missing
 			choice["errorMessage"] = "A step must name one of: " + strings.Join(names, ", ") + "."

@@ -93,7 +93,8 @@ func (s *Set) goType(t reflect.Type) Schema {
 }
 
 func (s *Set) goStruct(t reflect.Type) Schema {
-	properties, required := Schema{}, []string{}
+	properties := Schema{}
+	required := []string{}
 	flattened := [][]int{{}} // the indexes of t and of the embedded structs whose fields are promoted in JSON
 	for _, f := range reflect.VisibleFields(t) {
 		name, flags, _ := strings.Cut(f.Tag.Get("json"), ",")

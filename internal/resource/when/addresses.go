@@ -13,7 +13,8 @@ import (
 func addressTestOf(e ast.Expr) *policyinfo.AddressTest {
 	var test policyinfo.AddressTest
 	for e.AsCall().FunctionName() == operators.LogicalNot {
-		e, test.Negated = e.AsCall().Args()[0], !test.Negated
+		e = e.AsCall().Args()[0]
+		test.Negated = !test.Negated
 	}
 	test.Matcher = e.AsCall().FunctionName()
 	if matchers[test.Matcher] != policyinfo.Client || e.AsCall().IsMemberFunction() {

@@ -92,7 +92,8 @@ func (a *analysis) visitCall(e ast.Expr) {
 		a.AddPlaceholder(name)
 		return
 	}
-	function, args := e.AsCall().FunctionName(), e.AsCall().Args()
+	function := e.AsCall().FunctionName()
+	args := e.AsCall().Args()
 	if e.AsCall().IsMemberFunction() { // a.matches(b) is matches(a, b)
 		args = append([]ast.Expr{e.AsCall().Target()}, args...)
 	} else if matchers[function] != 0 {

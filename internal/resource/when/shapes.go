@@ -78,7 +78,8 @@ func (s *shaper) join(first, second []string) (joined []string) {
 	second = slices.Compact(second)
 	if len(first)*len(second) > max(maxProduct, len(first), len(second)) {
 		finished := s.join(first, []string{"*"})
-		s.done, first = append(s.done, finished...), []string{"*"}
+		s.done = append(s.done, finished...)
+		first = []string{"*"}
 	}
 	for _, head := range first {
 		for _, tail := range second {

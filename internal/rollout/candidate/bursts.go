@@ -74,7 +74,8 @@ func (f *burstFilter) add(p pair, second int) {
 			r.cost += burstSecondCost * float64(elapsed)
 			if r.seconds == 0 || r.cost > from.cost+burstCost {
 				*r = from // a burst that only changes its level continues
-				r.cost, r.seconds = r.cost+burstCost, r.seconds+1
+				r.cost = r.cost + burstCost
+				r.seconds = r.seconds + 1
 			} else {
 				r.seconds += elapsed
 			}
@@ -82,7 +83,8 @@ func (f *burstFilter) add(p pair, second int) {
 		}
 		for i := range all {
 			if cost := all[i].cost - hysteresis(all[i].seconds); cost < least {
-				f.best, least = all[i], cost
+				f.best = all[i]
+				least = cost
 			}
 		}
 	}

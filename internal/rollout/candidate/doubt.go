@@ -53,7 +53,8 @@ func (j *Judge) doubt(enough evidence) string {
 }
 
 func (r *judgedRoute) describeSlow(signal int) string {
-	slow, name := r.Canary.Slow[signal], percentiles[signal].name
+	slow := r.Canary.Slow[signal]
+	name := percentiles[signal].name
 	if r.Canary.Judged[signal].Requests > 0 {
 		return r.describeLatency(signal, slow)
 	}

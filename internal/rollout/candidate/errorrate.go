@@ -95,7 +95,8 @@ func (t *concurrentTest) add(p pair, margin float64) {
 	}
 	t.intervals++
 	t.recent = pair{t.recent[0].times(decay), t.recent[1].times(decay)}.plus(p)
-	share, failed := p[canary].n/(p[canary].n+p[baseline].n), p[canary].failed-margin*p[canary].n
+	share := p[canary].n / (p[canary].n + p[baseline].n)
+	failed := p[canary].failed - margin*p[canary].n
 	prior := 1 / (t.intervals * (t.intervals + 1)) // these add up to 1
 	for i, risk := range riskRatios {
 		evidence := failed*math.Log(risk) - (failed+p[baseline].failed)*math.Log1p(share*(risk-1))

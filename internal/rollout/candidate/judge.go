@@ -105,7 +105,8 @@ func (j *Judge) Observe(rec *Record, c Counts, nodes int, now time.Time) Decisio
 	j.setMargins(rec)
 	j.enterStep(rec.Schedule, rec.Share)
 	backlog := c.Restarted && nodes > max(j.nodes, 1)
-	j.nodes, j.second = nodes, j.second+1
+	j.nodes = nodes
+	j.second = j.second + 1
 	for _, counts := range c.Routes {
 		j.record(rec, counts, backlog, now)
 	}
@@ -208,7 +209,8 @@ func (j *Judge) route(route Route) *judgedRoute {
 	if j.byRoute == nil {
 		j.byRoute = map[Route]*judgedRoute{}
 	}
-	r, earlier := new(judgedRoute), j.earlier[route.direct()]
+	r := new(judgedRoute)
+	earlier := j.earlier[route.direct()]
 	j.byRoute[route], j.routes = r, append(j.routes, r)
 	bad := [signals]uint64{failures: earlier.Failures, rejections: earlier.Rejected, redirects: earlier.Redirected}
 	for signal, failed := range bad {
@@ -216,7 +218,8 @@ func (j *Judge) route(route Route) *judgedRoute {
 		if signal == rejections || signal == redirects {
 			n -= float64(earlier.Failures)
 		}
-		s, total := sample{n, min(float64(failed), n*maxUsual[signal])}, &j.routes[0].by[signal]
+		s := sample{n, min(float64(failed), n*maxUsual[signal])}
+		total := &j.routes[0].by[signal]
 		r.by[signal].earlier, total.earlier = s, total.earlier.plus(s)
 	}
 	return r
@@ -269,12 +272,18 @@ func (r *judgedRoute) describe(signal int) string {
 	if isLatency(signal) {
 		return r.describeLatency(signal, r.Canary.Judged[signal])
 	}
-	verb, tried, live := "have failed", r.Canary.Failures, r.Live.Failures
+	verb := "have failed"
+	tried := r.Canary.Failures
+	live := r.Live.Failures
 	switch signal {
 	case rejections:
-		verb, tried, live = "got a 4xx status", r.Canary.Rejected, r.Live.Rejected
+		verb = "got a 4xx status"
+		tried = r.Canary.Rejected
+		live = r.Live.Rejected
 	case redirects:
-		verb, tried, live = redirectedVerb, r.Canary.Redirected, r.Live.Redirected
+		verb = redirectedVerb
+		tried = r.Canary.Redirected
+		live = r.Live.Redirected
 	}
 	text := fmt.Sprintf("%d of %d requests %s with the changes", tried, r.Canary.Requests, verb)
 	if r.Live.Requests > 0 {
@@ -321,7 +330,8 @@ func (j *Judge) hold(rec *Record, awaiting []string, now time.Time) string {
 	extend := held < extraSteps*rec.Schedule.Step || (!more && total.Requests+total.Overdue < Enough)
 	awaitRecovery := held < extraSteps*rec.Schedule.Step+maxWait
 	for r, signal := range j.comparisons {
-		c, l := &r.by[signal], j.limits[signal]
+		c := &r.by[signal]
+		l := j.limits[signal]
 		elevated := c.elevated(l) && !j.isOneOfMany(r, signal)
 		if (extend && elevated) || (awaitRecovery && c.failing(l)) {
 			return "waiting for more requests, because " + r.describe(signal)

@@ -58,7 +58,8 @@ func (j *Judge) plainRates(r *judgedRoute, signal int) pair {
 		}
 		return pair{usual, sampleOf(r.Canary.Slow[signal])}
 	}
-	usual, earlier := r.Live.sample(signal), r.by[signal].earlier
+	usual := r.Live.sample(signal)
+	earlier := r.by[signal].earlier
 	if differ := max(excess(usual, earlier, 0), excess(earlier, usual, 0)) > 2; !differ {
 		usual = usual.plus(earlier)
 	}

@@ -141,7 +141,8 @@ func (r *Record) KeepLimits(running *Record) {
 	}
 	r.Max4xx = cmp.Or(r.Max4xx, running.Max4xx)
 	r.By, r.MaxLatency = cmp.Or(r.By, running.By), cmp.Or(r.MaxLatency, running.MaxLatency)
-	r.Strict, r.StrictAll = r.Strict || running.Strict, r.StrictAll || running.StrictAll
+	r.Strict = r.Strict || running.Strict
+	r.StrictAll = r.StrictAll || running.StrictAll
 	r.Ignore = slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Ignore, running.Ignore))))
 }
 
@@ -182,7 +183,8 @@ func (r *Record) assign(request *Open, client string, random func() float64) {
 		request.InCanary = random() < r.Share
 		return
 	}
-	request.InCanary, request.Client = r.takes(client), client
+	request.InCanary = r.takes(client)
+	request.Client = client
 }
 
 // takes tells whether a client address is one of the share. All nodes say the same.

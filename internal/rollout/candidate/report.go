@@ -119,7 +119,8 @@ func NewReport(rec *Record, now time.Time) *Report {
 func (r *Report) Conclude(rec *Record, now time.Time) {
 	if r.Mode == Canary {
 		if r.Stopped != "" && r.State == Running {
-			r.State, r.Reason = Aborted, r.Stopped
+			r.State = Aborted
+			r.Reason = r.Stopped
 		}
 		if IsInconclusive(r.Reason) {
 			r.Verdict = Inconclusive
@@ -128,15 +129,19 @@ func (r *Report) Conclude(rec *Record, now time.Time) {
 		return
 	}
 	untested := r.findUntested(rec.AcceptUntested)
-	r.Exercised, r.InUse, r.Unanswered = nil, nil, ByGroup{}
+	r.Exercised = nil
+	r.InUse = nil
+	r.Unanswered = ByGroup{}
 	reasons := r.reasons(rec, untested)
 	r.Doubts = append([]string{}, reasons...)
 	if r.Counts.Changed > r.ChangedUpstream {
-		r.Verdict, r.Impact = Changed, ImpactResponse
+		r.Verdict = Changed
+		r.Impact = ImpactResponse
 	} else {
 		r.Reasons = reasons
 		if r.Counts.Changed > 0 {
-			r.Verdict, r.Impact = Changed, ImpactUpstream
+			r.Verdict = Changed
+			r.Impact = ImpactUpstream
 		} else if len(r.Reasons) > 0 {
 			r.Verdict = Inconclusive
 		} else {

@@ -58,7 +58,9 @@ type Group struct {
 
 func (g *Group) add(o Group) {
 	g.Served.add(o.Served)
-	g.Rejected, g.Unanswered, g.Overdue = g.Rejected+o.Rejected, g.Unanswered+o.Unanswered, g.Overdue+o.Overdue
+	g.Rejected = g.Rejected + o.Rejected
+	g.Unanswered = g.Unanswered + o.Unanswered
+	g.Overdue = g.Overdue + o.Overdue
 	g.Redirected += o.Redirected
 	for i := range g.Judged {
 		g.Judged[i].add(o.Judged[i])
@@ -156,7 +158,9 @@ const maxRecent = 8
 func (t *Tally) Served(request *Open, status int, failed bool) {
 	hash := fnv.New32a()
 	_, _ = hash.Write([]byte(request.Client))
-	client, took, group := int(hash.Sum32()%clientBuckets), time.Duration(request.latency.Load()), baseline
+	client := int(hash.Sum32() % clientBuckets)
+	took := time.Duration(request.latency.Load())
+	group := baseline
 	if request.InCanary {
 		group = canary
 	}
@@ -225,7 +229,8 @@ func (all *routeTallies) countSlow(request *Open, took time.Duration, route *rou
 		return
 	}
 	own := cmp.Or(route, &all.total)
-	usual, uncached := &own.usual, &own.uncached
+	usual := &own.usual
+	uncached := &own.uncached
 	for signal := aboveMedian; signal <= aboveP95; signal++ {
 		limit := usual.atLeast(signal, all.earlier[request.Route.direct()])
 		if p := percentiles[signal]; usual.n < p.enough { // a warm cache may leave the baseline without any miss
@@ -290,7 +295,8 @@ func (r *routeTally) ignores(recent *[clientBuckets]uint8, client int, total *ro
 		if worst > 2 {
 			return false
 		}
-		onRoute, inTotal = onRoute+r.requests[i], inTotal+total.requests[i]
+		onRoute = onRoute + r.requests[i]
+		inTotal = inTotal + total.requests[i]
 	}
 	return 3*inTotal < total.Live.Requests+total.Canary.Requests && 10*onRoute < 9*(r.Live.Requests+r.Canary.Requests)
 }

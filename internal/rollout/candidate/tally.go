@@ -216,15 +216,18 @@ func (t *Tally) Counts() Counts {
 		Latency:   t.routes.latencies(),
 	}
 	c.Routes = t.routes.counts(t.unanswered())
-	live, tried := c.Routes[0].Live, c.Routes[0].Canary
+	live := c.Routes[0].Live
+	tried := c.Routes[0].Canary
 	c.Live, c.Canary = live.Served, tried.Served
-	c.Rejected, c.Unanswered = ByGroup{live.Rejected, tried.Rejected}, ByGroup{live.Unanswered, tried.Unanswered}
+	c.Rejected = ByGroup{live.Rejected, tried.Rejected}
+	c.Unanswered = ByGroup{live.Unanswered, tried.Unanswered}
 	if reason := t.stopped.Load(); reason != nil {
 		c.Stopped = *reason
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	c.Exercised, c.InUse = slices.Collect(maps.Keys(t.exercised)), t.inUse
+	c.Exercised = slices.Collect(maps.Keys(t.exercised))
+	c.InUse = t.inUse
 	if t.coverage != nil {
 		c.Coverage = t.coverage.plus(&Coverage{
 			Reached:  union(c.Exercised, slices.Collect(maps.Keys(t.reached))),
@@ -234,7 +237,8 @@ func (t *Tally) Counts() Counts {
 	}
 	c.Calls = maps.Clone(t.calls)
 	c.Decided, c.Changed, c.Undecided = t.decided+t.untouched.Load(), t.changed, maps.Clone(t.undecided)
-	c.ChangedUpstream, c.Unverified = t.changedUpstream, t.unverified
+	c.ChangedUpstream = t.changedUpstream
+	c.Unverified = t.unverified
 	for _, f := range t.findings {
 		one := *f
 		one.Examples = slices.Clone(f.Examples)
@@ -246,7 +250,8 @@ func (t *Tally) Counts() Counts {
 // Sum adds up what several nodes have counted.
 func Sum(all ...Counts) Counts {
 	sum := Counts{Undecided: map[string]uint64{}, Findings: []Finding{}, Routes: sumRoutes(all)}
-	sum.Latency, sum.Calls = sumLatencies(all), map[string]Calls{}
+	sum.Latency = sumLatencies(all)
+	sum.Calls = map[string]Calls{}
 	at := map[Difference]int{}
 	for _, c := range all {
 		sum.Requests += c.Requests
@@ -260,7 +265,8 @@ func Sum(all ...Counts) Counts {
 		sum.Canary.add(c.Canary)
 		sum.Rejected.add(c.Rejected)
 		sum.Unanswered.add(c.Unanswered)
-		sum.Stopped, sum.Restarted = cmp.Or(sum.Stopped, c.Stopped), sum.Restarted || c.Restarted
+		sum.Stopped = cmp.Or(sum.Stopped, c.Stopped)
+		sum.Restarted = sum.Restarted || c.Restarted
 		sum.Exercised = append(sum.Exercised, c.Exercised...)
 		sum.InUse = append(sum.InUse, c.InUse...)
 		sum.Coverage = sum.Coverage.plus(c.Coverage)

@@ -28,12 +28,14 @@ func (t *Timeline) add(g Groups, share float64, now time.Time) {
 			continue
 		}
 		for i := range maxPoints / 2 {
-			merged, next := t.Points[2*i], t.Points[2*i+1]
+			merged := t.Points[2*i]
+			next := t.Points[2*i+1]
 			merged.add(next.Groups)
 			merged.Share = next.Share
 			t.Points[i] = merged
 		}
-		t.Step, t.Points = 2*t.Step, t.Points[:maxPoints/2]
+		t.Step = 2 * t.Step
+		t.Points = t.Points[:maxPoints/2]
 	}
 	t.last().add(g.public())
 	t.last().Share = share

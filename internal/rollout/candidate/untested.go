@@ -27,7 +27,8 @@ func (c Change) Is(name string) bool {
 
 // findUntested sets r.Untested, and returns why they make a rehearsal inconclusive, or "".
 func (r *Report) findUntested(accepted []string) string {
-	exercised, inUse := setOf(r.Exercised), setOf(r.InUse)
+	exercised := setOf(r.Exercised)
+	inUse := setOf(r.InUse)
 	var needed []string
 	allAccepted := len(accepted) > 0
 	for i, c := range r.Changes {

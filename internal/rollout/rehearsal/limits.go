@@ -28,7 +28,8 @@ type decisions struct {
 // add requires mu.
 func (all *decisions) add(q question, d ratelimit.Decision) {
 	if all.made == nil {
-		all.made, all.rejected = map[question][]ratelimit.Decision{}, map[ratelimit.Key]ratelimit.Decision{}
+		all.made = map[question][]ratelimit.Decision{}
+		all.rejected = map[ratelimit.Key]ratelimit.Decision{}
 	}
 	d.Receipt = ratelimit.Receipt{} // only the caller that has counted may refund
 	all.made[q] = append(all.made[q], d)
@@ -62,7 +63,8 @@ func (r *Run) decide(claim *ratelimit.Claim) ratelimit.Decision {
 		// The decisions alone would not show that a change resets a quota, or shares one that is used up.
 		r.Did(Effect{Kind: "the counter of a rate limit", Value: claim.Key})
 	}
-	q, all := questionOf(claim), &r.Start.limits
+	q := questionOf(claim)
+	all := &r.Start.limits
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	r.asked[q]++

@@ -19,7 +19,8 @@ const maxNamed = 100
 // Unreadable returns a warning for each data key of a backup that this node cannot decrypt, with the resources that
 // need it.
 func (k *Keyring) Unreadable(backup io.Reader) (warnings lint.Findings, err error) {
-	dataKeys, users := map[string][]byte{}, map[string][]string{}
+	dataKeys := map[string][]byte{}
+	users := map[string][]string{}
 	header, err := state.ScanBackup(backup, func(kind string) bool {
 		return kind == state.DataKey || mayBeSealed(kind)
 	}, func(rec state.Record) error {

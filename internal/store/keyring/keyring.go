@@ -176,7 +176,8 @@ func (k *Keyring) newest(ctx context.Context, db *state.DB) (string, *dataKey, e
 				locked = nil
 				break // old, but ours: the next one is for everybody
 			}
-			problem, locked = err, append(locked, rec.Key.Name)
+			problem = err
+			locked = append(locked, rec.Key.Name)
 		}
 		if len(locked) > 0 {
 			if err := mayBegin(db, locked, problem); err != nil {

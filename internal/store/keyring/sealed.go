@@ -42,12 +42,14 @@ func parseSealed(text string) (sealed, bool) {
 	if err != nil || len(b) < 2 || b[0] != xchacha20poly1305 {
 		return sealed{}, false
 	}
-	name, b := int(b[1]), b[2:]
+	name := int(b[1])
+	b = b[2:]
 	if len(b) < name+chacha20poly1305.NonceSizeX+chacha20poly1305.Overhead {
 		return sealed{}, false
 	}
 	s := sealed{dataKey: string(b[:name])}
-	s.nonce, s.text = b[name:name+chacha20poly1305.NonceSizeX], b[name+chacha20poly1305.NonceSizeX:]
+	s.nonce = b[name : name+chacha20poly1305.NonceSizeX]
+	s.text = b[name+chacha20poly1305.NonceSizeX:]
 	return s, true
 }
 

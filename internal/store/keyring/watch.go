@@ -51,7 +51,8 @@ func (k *Keyring) Watch(ctx context.Context, report func(renewed int, err error)
 		}
 		pause = idle
 		if k.unfinished.Load() {
-			pause, failed = failed, min(2*failed, retryLater)
+			pause = failed
+			failed = min(2*failed, retryLater)
 		} else {
 			failed = retrySoon
 		}

@@ -143,7 +143,8 @@ func stopped(outcomes []Outcome) error {
 
 func failAll(outcomes []Outcome, err error) []Outcome {
 	for i := range outcomes {
-		outcomes[i].Results, outcomes[i].Err = nil, err
+		outcomes[i].Results = nil
+		outcomes[i].Err = err
 	}
 	return outcomes
 }
@@ -183,7 +184,8 @@ func (db *DB) applyBatch(entries []Entry, outcomes []Outcome) (panicked error) {
 				failAll(outcomes[i:], halted)
 				break
 			}
-			b.meta.index, b.meta.term = e.Index, e.Term
+			b.meta.index = e.Index
+			b.meta.term = e.Term
 		}
 		return b.meta.write(tx)
 	})
@@ -288,7 +290,8 @@ func (b *batch) roll(index uint64, id [16]byte, p *plan) {
 		if !e.changed() {
 			continue
 		}
-		keys, deleted = append(keys, e.key), append(deleted, e.new == nil)
+		keys = append(keys, e.key)
+		deleted = append(deleted, e.new == nil)
 		text([]byte(e.key.Kind))
 		text(itemKey(e.key))
 		if e.new == nil {
@@ -303,7 +306,8 @@ func (b *batch) roll(index uint64, id [16]byte, p *plan) {
 	}
 	h.Sum(b.meta.hash[:0])
 	b.meta.changes += uint64(len(keys))
-	b.meta.latest, b.meta.latestIndex = id, index
+	b.meta.latest = id
+	b.meta.latestIndex = index
 	b.hashes = append(b.hashes, hashAt{index, b.meta.hash})
 	if len(keys) > 0 {
 		b.changes = append(b.changes, Change{index, keys, deleted})

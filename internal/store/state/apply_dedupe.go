@@ -61,7 +61,8 @@ func (db *DB) Outcome(cmd *Command) (outcome Outcome, known bool, err error) {
 	err = db.View(func(r *Reader) error {
 		o, err := remembered(r.tx, cmd.ID, written)
 		if o != nil {
-			outcome, known = *o, true
+			outcome = *o
+			known = true
 		}
 		return err
 	})
@@ -160,7 +161,8 @@ func (b *batch) remember(id [16]byte, outcome *Outcome) error {
 		}
 		value = binary.AppendUvarint(binary.AppendUvarint(value, flags), r.Version)
 	}
-	ids, order := b.tx.Bucket(bucketIDs), b.tx.Bucket(bucketIDOrder)
+	ids := b.tx.Bucket(bucketIDs)
+	order := b.tx.Bucket(bucketIDOrder)
 	if err := ids.Put(id[:], value); err != nil {
 		return err
 	}

@@ -56,7 +56,8 @@ func expiredBy(tx *bolt.Tx, now time.Time, limit int) (keys []resource.Key, err 
 	if expiries == nil || now.UnixMilli() < 0 {
 		return nil, nil
 	}
-	end, cursor := binary.BigEndian.AppendUint64(nil, uint64(now.UnixMilli())+1), expiries.Cursor()
+	end := binary.BigEndian.AppendUint64(nil, uint64(now.UnixMilli())+1)
+	cursor := expiries.Cursor()
 	for k, _ := cursor.First(); k != nil && len(keys) < limit && bytes.Compare(k, end) < 0; k, _ = cursor.Next() {
 		key, ok := splitSource(k[min(len(k), 8):])
 		if !ok {

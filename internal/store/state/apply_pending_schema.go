@@ -36,7 +36,8 @@ func (p *plan) dropPending() error {
 		collection, ok := collectionOf(e)
 		drops := ok && e.pending.Violated
 		if e.key.Kind == "collection" && e.changed() {
-			collection, drops = e.key, e.old == nil || e.new == nil || e.old.fingerprint != e.new.fingerprint
+			collection = e.key
+			drops = e.old == nil || e.new == nil || e.old.fingerprint != e.new.fingerprint
 		}
 		if !drops {
 			continue

@@ -136,14 +136,18 @@ func (p *plan) run(i int, c change) error {
 		p.results = append(p.results, result)
 		return nil
 	case c.typ == deleteResource:
-		result.Changed, result.Version = e.new != nil, p.version
-		e.new, e.checked = nil, nil
+		result.Changed = e.new != nil
+		result.Version = p.version
+		e.new = nil
+		e.checked = nil
 	case e.new != nil && bytes.Equal(e.new.data, c.data):
 		result.Version = e.new.version
 		result.Record = e.new.record(c.key)
 		e.checked = c.refs
 	default:
-		result.Created, result.Changed, result.Version = e.new == nil, true, p.version
+		result.Created = e.new == nil
+		result.Changed = true
+		result.Version = p.version
 		next := &stored{
 			created: p.now.UnixNano(), updated: p.now.UnixNano(), version: p.version,
 			data: c.data, refs: withoutFingerprints(c.refs), claims: c.claims, fingerprint: c.fingerprint,
@@ -152,7 +156,8 @@ func (p *plan) run(i int, c change) error {
 		if e.new != nil {
 			next.created = e.new.created
 		}
-		e.new, e.checked = next, c.refs
+		e.new = next
+		e.checked = c.refs
 		result.Record = next.record(c.key)
 	}
 	e.op, e.pending, e.revalidated = i, c.pending, c.revalidated
@@ -164,7 +169,8 @@ func (p *plan) run(i int, c change) error {
 // the initial value in c.data if s is nil.
 func (c change) counted(s *stored) (change, error) {
 	if s != nil {
-		c.data, c.expires = s.data, s.expires
+		c.data = s.data
+		c.expires = s.expires
 	}
 	data, err := c.increment.AddTo(c.data)
 	if err == nil {

@@ -214,7 +214,8 @@ func linkAll(tx *bolt.Tx, effects []*effect) error {
 
 // unlink removes a resource from the reference, claim and expiry indexes.
 func unlink(tx *bolt.Tx, key resource.Key, s *stored) error {
-	refs, claims := tx.Bucket(bucketRefs), tx.Bucket(bucketClaims)
+	refs := tx.Bucket(bucketRefs)
+	claims := tx.Bucket(bucketClaims)
 	for _, r := range s.refs {
 		if err := refs.Delete(refKey(r.Target, key)); err != nil {
 			return err

@@ -56,7 +56,8 @@ func IsBackup(start []byte) bool { return strings.HasPrefix(string(start), backu
 // VerifyBackup reads a whole backup and checks that it is complete and undamaged, and that this version understands
 // every resource in it. It returns the number of resources by kind.
 func VerifyBackup(r io.Reader) (SnapshotHeader, map[string]int, error) {
-	counts, level := map[string]int{}, 1
+	counts := map[string]int{}
+	level := 1
 	m, err := readBackup(r, func(key resource.Key, value []byte) error {
 		counts[key.Kind]++
 		if key.Kind == Instances {

@@ -34,7 +34,8 @@ func (db *DB) LastRestore() (restored Restored, found bool, err error) {
 		if err != nil || !ok {
 			return err
 		}
-		found, restored.Version = true, rec.Version
+		found = true
+		restored.Version = rec.Version
 		if err := json.Unmarshal(rec.Data, &restored); err != nil {
 			return fmt.Errorf("stored %s: %w", restoredKey(), err)
 		}
@@ -45,7 +46,8 @@ func (db *DB) LastRestore() (restored Restored, found bool, err error) {
 
 // note records the restore, for [DB.LastRestore].
 func (r *replacement) note(tx *bolt.Tx, backup meta) error {
-	header, at := backup.header(), r.cmd.Time.UTC()
+	header := backup.header()
+	at := r.cmd.Time.UTC()
 	data, err := json.Marshal(Restored{
 		ID: r.restore.ID, ClusterID: header.ClusterID, Index: header.Index, Taken: header.Taken, At: at,
 	})

@@ -306,8 +306,10 @@ func (r *replacement) describe(backup meta) {
 		h.Write(part)
 	}
 	h.Sum(m.hash[:0])
-	m.index, m.term = r.entry.Index, r.entry.Term
-	m.latest, m.latestIndex = r.cmd.ID, r.entry.Index
+	m.index = r.entry.Index
+	m.term = r.entry.Term
+	m.latest = r.cmd.ID
+	m.latestIndex = r.entry.Index
 	m.changes += r.changed
 	m.origin = backup.sealID()
 	if m.origin == m.clusterID {

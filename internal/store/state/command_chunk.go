@@ -114,7 +114,8 @@ func cutChunkHeader(value []byte) (chunkHeader, []byte, error) {
 
 // putChunk stores a chunk or increments its reference count.
 func (b *batch) putChunk(index uint64, data []byte) error {
-	chunks, order := b.tx.Bucket(bucketChunks), b.tx.Bucket(bucketChunkOrder)
+	chunks := b.tx.Bucket(bucketChunks)
+	order := b.tx.Bucket(bucketChunkOrder)
 	sum := sha256.Sum256(data)
 	header := chunkHeader{index: index}
 	if old := chunks.Get(sum[:]); old != nil {

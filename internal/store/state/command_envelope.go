@@ -120,7 +120,8 @@ func Decode(entry []byte) (*Command, error) {
 	for _, ch := range env.command.changes {
 		switch ch.typ {
 		case setClusterID, replaceClusterID:
-			env.command.ClusterID, env.command.ReplaceID = ch.clusterID, ch.typ == replaceClusterID
+			env.command.ClusterID = ch.clusterID
+			env.command.ReplaceID = ch.typ == replaceClusterID
 			continue
 		case restoreBackup:
 			env.command.Restore = ch.restore()

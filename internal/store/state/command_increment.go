@@ -24,7 +24,8 @@ func (c *Command) After(counted map[int][]byte) *Command {
 	after.Ops = slices.Clone(c.Ops)
 	for i, data := range counted {
 		if i >= 0 && i < len(after.Ops) {
-			after.Ops[i].Data, after.Ops[i].Increment = data, nil
+			after.Ops[i].Data = data
+			after.Ops[i].Increment = nil
 		}
 	}
 	return &after

@@ -127,7 +127,8 @@ func cutChecksum(b []byte) ([]byte, error) {
 	if len(b) < checksumSize {
 		return nil, errMalformed
 	}
-	body, tail := b[:len(b)-checksumSize], b[len(b)-checksumSize:]
+	body := b[:len(b)-checksumSize]
+	tail := b[len(b)-checksumSize:]
 	number, typ, n := protowire.ConsumeTag(tail)
 	if n < 0 || number != checksumField || typ != protowire.Fixed32Type {
 		return nil, errMalformed

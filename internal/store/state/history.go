@@ -85,8 +85,10 @@ func (b *batch) keep(cmd *Command, p *plan) error {
 		}
 		r := Revision{Key: c.key}
 		if old != nil {
-			r.Before, r.Version = ContentOf(old.data), old.version
-			before, size = append(before, old), size+len(old.data)
+			r.Before = ContentOf(old.data)
+			r.Version = old.version
+			before = append(before, old)
+			size = size + len(old.data)
 		}
 		if e.new != nil {
 			r.After = ContentOf(e.new.data)

@@ -83,7 +83,8 @@ func verifyHistory(tx *bolt.Tx) error {
 
 // countHistory recomputes the history's count and size after a restore.
 func (m *meta) countHistory(tx *bolt.Tx) error {
-	m.history, m.historyBytes = 0, 0
+	m.history = 0
+	m.historyBytes = 0
 	if bucket := tx.Bucket(bucketHistory); bucket != nil {
 		err := bucket.ForEach(func(_, value []byte) error {
 			m.history++

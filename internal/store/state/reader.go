@@ -164,7 +164,9 @@ func (r *Reader) Count(kind, namespace, prefix string) int {
 	if bucket == nil {
 		return 0
 	}
-	n, beginning, cursor := 0, join(namespace, prefix), bucket.Cursor()
+	n := 0
+	beginning := join(namespace, prefix)
+	cursor := bucket.Cursor()
 	for k, _ := cursor.Seek(beginning); k != nil && bytes.HasPrefix(k, beginning); k, _ = cursor.Next() {
 		n++
 	}
@@ -186,7 +188,8 @@ func (r *Reader) list(
 			yield(Record{}, err)
 			return
 		}
-		cursor, skip := bucket.Cursor(), offset
+		cursor := bucket.Cursor()
+		skip := offset
 		for k, v := cursor.Seek(startKey); k != nil && bytes.HasPrefix(k, prefix); k, v = cursor.Next() {
 			if may != nil && !may(v) {
 				continue
@@ -235,7 +238,8 @@ func (r *Reader) Level(ctx context.Context, kind, namespace, prefix string) iter
 		if bucket == nil {
 			return
 		}
-		beginning, cursor := join(namespace, prefix), bucket.Cursor()
+		beginning := join(namespace, prefix)
+		cursor := bucket.Cursor()
 		for k, _ := cursor.Seek(beginning); k != nil && bytes.HasPrefix(k, beginning); {
 			if ctx.Err() != nil {
 				yield("", context.Cause(ctx))

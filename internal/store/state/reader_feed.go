@@ -136,7 +136,9 @@ func (s *Subscription) take(waits bool) (changes []Change, resync bool, wake <-c
 	case f.closed:
 		return nil, false, nil, ErrClosed
 	case s.resync || s.generation != f.generation || s.position+feedSize < f.next:
-		s.resync, s.generation, s.position = false, f.generation, f.next
+		s.resync = false
+		s.generation = f.generation
+		s.position = f.next
 		return nil, true, nil, nil
 	}
 	for ; s.position < f.next; s.position++ {

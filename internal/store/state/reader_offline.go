@@ -21,7 +21,8 @@ func StoredNames(dir, kind string) (names []string, err error) {
 		return nil, nil
 	}
 	opts := boltOptions()
-	opts.ReadOnly, opts.InitialMmapSize = true, 0
+	opts.ReadOnly = true
+	opts.InitialMmapSize = 0
 	b, err := bolt.Open(path, 0o600, opts)
 	if err != nil {
 		return nil, fmt.Errorf("open state: %w", err)

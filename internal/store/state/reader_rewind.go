@@ -46,7 +46,9 @@ func (db *DB) AllowRewind(until time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if until.IsZero() || l.until.IsZero() {
-		l.floor, l.entries, l.size = db.Applied(), nil, 0
+		l.floor = db.Applied()
+		l.entries = nil
+		l.size = 0
 	}
 	l.until = until
 }
@@ -56,7 +58,9 @@ func (db *DB) AllowRewind(until time.Time) {
 func (l *rewindLog) reset(index uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.floor, l.entries, l.size = index, nil, 0
+	l.floor = index
+	l.entries = nil
+	l.size = 0
 }
 
 // note records the values that p is about to replace. It runs before the transaction commits, so every change that a
@@ -68,7 +72,9 @@ func (l *rewindLog) note(index uint64, p *plan) {
 		return
 	}
 	if p.now.After(l.until) {
-		l.until, l.entries, l.size = time.Time{}, nil, 0
+		l.until = time.Time{}
+		l.entries = nil
+		l.size = 0
 		return
 	}
 	for _, e := range p.order {

@@ -116,7 +116,8 @@ func (s *Snapshot) Header() SnapshotHeader { return s.meta.header() }
 func (m *meta) header() SnapshotHeader {
 	h := SnapshotHeader{Index: m.index, Term: m.term, ClusterID: m.clusterID, SealID: m.sealID()}
 	if m.taken != 0 {
-		h.Taken, h.WriterLevel = time.Unix(0, m.taken).UTC(), int(m.writer)
+		h.Taken = time.Unix(0, m.taken).UTC()
+		h.WriterLevel = int(m.writer)
 	}
 	return h
 }

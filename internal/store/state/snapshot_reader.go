@@ -107,7 +107,8 @@ func readSnapshot(r io.Reader, magic string, add func(s section, key, value []by
 		if s < lastSection || (s == lastSection && bytes.Compare(key, lastKey) <= 0) {
 			return m, errors.New("its records are out of order")
 		}
-		lastSection, lastKey = s, append(lastKey[:0], key...)
+		lastSection = s
+		lastKey = append(lastKey[:0], key...)
 		if err := add(s, key, value); err != nil {
 			return m, err
 		}

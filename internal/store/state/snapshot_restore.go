@@ -119,7 +119,8 @@ func (l *loader) begin() (err error) {
 
 func (l *loader) commit() error {
 	err := l.tx.Commit()
-	l.tx, l.bytes = nil, 0
+	l.tx = nil
+	l.bytes = 0
 	return err
 }
 

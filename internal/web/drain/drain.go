@@ -17,7 +17,8 @@ func Limit(
 	closing context.Context, w http.ResponseWriter, r *http.Request, interval time.Duration, due func() bool,
 ) (limited *http.Request, release func()) {
 	ctx, cancel := context.WithCancel(r.Context())
-	released, ended := make(chan struct{}), make(chan struct{})
+	released := make(chan struct{})
+	ended := make(chan struct{})
 	wait := func(d time.Duration) bool {
 		select {
 		case <-released:

@@ -69,7 +69,8 @@ func (t *Transport) Send(req *http.Request, a *Attempt) (*http.Response, error) 
 			closeContent(req)
 			return nil, err
 		}
-		a.Stage, a.Conn = Sent, c.nc
+		a.Stage = Sent
+		a.Conn = c.nc
 		res, err := c.roundTrip(req, &httptrace.ClientTrace{Got1xxResponse: a.Interim})
 		lost, ok := errors.AsType[lostError](err)
 		switch {
@@ -113,7 +114,8 @@ func (t *Transport) delegate(req *http.Request, a *Attempt) (*http.Response, err
 	d.lease.follow(res)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	a.Stage, a.Conn = d.stage, d.conn
+	a.Stage = d.stage
+	a.Conn = d.conn
 	timeout, _ := errors.AsType[net.Error](err)
 	switch {
 	case err == nil:
@@ -121,12 +123,16 @@ func (t *Transport) delegate(req *http.Request, a *Attempt) (*http.Response, err
 		if res.ContentLength > 0 &&
 			(res.StatusCode == http.StatusNotModified || res.StatusCode == http.StatusNoContent) {
 			res.Body.Close() //nolint:errcheck // there is none, which HTTP/2 would report as truncated
-			res.Body, res.ContentLength = http.NoBody, 0
+			res.Body = http.NoBody
+			res.ContentLength = 0
 		}
 	case d.stopped == errRefused: //nolint:errorlint // it is not wrapped
-		a.Stage, a.Refused, err = Connecting, true, errRefused
+		a.Stage = Connecting
+		a.Refused = true
+		err = errRefused
 	case d.stopped != nil:
-		a.Stale, err = true, errStale
+		a.Stale = true
+		err = errStale
 	case d.stage == Connected && d.http2 && isInvalidRequest(err):
 		a.Stage = Rejected // HTTP/2 checks a request only when it has a connection
 	case d.reusesHTTP1() && !d.responding && ctx.Err() == nil:
@@ -200,7 +206,8 @@ func (d *delegation) gotConn(info httptrace.GotConnInfo) {
 	if info.WasIdle && d.timeout > 0 { // the pending read began when the connection became idle
 		_ = info.Conn.SetReadDeadline(time.Now().Add(d.timeout))
 	}
-	http2, declined := d.transport.speaksHTTP2(info.Conn), false
+	http2 := d.transport.speaksHTTP2(info.Conn)
+	declined := false
 	if !http2 {
 		declined = d.lease.begin(info)
 	} else if d.body != nil {
@@ -210,8 +217,12 @@ func (d *delegation) gotConn(info httptrace.GotConnInfo) {
 	defer d.mu.Unlock()
 	switch {
 	case d.stopped == nil:
-		d.repeated, d.declined = d.conn == info.Conn, declined
-		d.stage, d.conn, d.reused, d.http2 = Connected, info.Conn, info.Reused, http2
+		d.repeated = d.conn == info.Conn
+		d.declined = declined
+		d.stage = Connected
+		d.conn = info.Conn
+		d.reused = info.Reused
+		d.http2 = http2
 	case !http2: // HTTP/1.1 writes a request before it looks at the context
 		info.Conn.Close() //nolint:errcheck // it was idle
 	}

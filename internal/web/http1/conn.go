@@ -110,13 +110,16 @@ func (c *conn) roundTrip(req *http.Request, trace *httptrace.ClientTrace) (*http
 		return nil, err
 	}
 	res.TLS, c.limit = c.state, idleLimit(res.Header)
-	a.keep, a.unsure = !res.Close && res.StatusCode > 199, res.ContentLength < 0
+	a.keep = !res.Close && res.StatusCode > 199
+	a.unsure = res.ContentLength < 0
 	if switches(res) {
-		a.content, res.Body = a.reader, &stream{a}
+		a.content = a.reader
+		res.Body = &stream{a}
 	} else if req.Method == http.MethodHead || res.ContentLength == 0 {
 		a.end(io.EOF) //nolint:errcheck // the same
 	} else {
-		a.content, res.Body = res.Body, a
+		a.content = res.Body
+		res.Body = a
 	}
 	return res, nil
 }

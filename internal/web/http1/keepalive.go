@@ -76,7 +76,8 @@ func (l *lease) takeOver(nc net.Conn) (announced bool) {
 		before.timer.Stop()
 		announced = true
 	}
-	l.conn, l.all.last[nc] = nc, l
+	l.conn = nc
+	l.all.last[nc] = l
 	return announced
 }
 

@@ -71,7 +71,8 @@ func statusCode(status string) int {
 // fields reads the lines of a header. The length is that of the content, or -1 if the header is not of the usual form.
 func fields(lines string) (_ http.Header, length int64) {
 	count := strings.Count(lines, "\r\n")
-	header, all := make(http.Header, count), make([]string, 0, count)
+	header := make(http.Header, count)
+	all := make([]string, 0, count)
 	length = -1
 	for lines != "" {
 		var line string
@@ -80,7 +81,8 @@ func fields(lines string) (_ http.Header, length int64) {
 		if len(name) == len(line) || !httpguts.ValidHeaderFieldName(name) || !readable(value) {
 			return nil, -1
 		}
-		name, value = textproto.CanonicalMIMEHeaderKey(name), strings.Trim(value, " ")
+		name = textproto.CanonicalMIMEHeaderKey(name)
+		value = strings.Trim(value, " ")
 		switch name {
 		case "Transfer-Encoding", "Trailer", "Pragma":
 			return nil, -1

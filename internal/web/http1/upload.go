@@ -42,7 +42,8 @@ func (c *conn) startUpload(req *http.Request) *upload {
 	buf := uploadBuffers.Get().(*[uploadBufferSize]byte)
 	header := c.appendHeader(buf[:0], req, req.URL.RequestURI())
 	u.out = gatherer{to: c.nc, buf: header[:cap(header)], used: len(header)}
-	body, length := req.Body, req.ContentLength
+	body := req.Body
+	length := req.ContentLength
 	go func() {
 		defer close(u.done)
 		defer uploadBuffers.Put(buf)
@@ -151,7 +152,8 @@ func (g *gatherer) copy(body io.Reader, length int64) (err error) {
 	for n := 0; g.add(n); total += int64(n) {
 		if err == nil && total == length { // a body of HTTP/2 can still fail at its end
 			extra, endErr := io.Copy(io.Discard, body)
-			total, err = total+extra, cmp.Or(endErr, io.EOF)
+			total = total + extra
+			err = cmp.Or(endErr, io.EOF)
 		}
 		switch {
 		case err == nil:
@@ -176,7 +178,8 @@ func (g *gatherer) add(n int) bool {
 	g.used += n
 	if g.streaming || g.used == len(g.buf) {
 		g.flush()
-		g.sent, g.used = 0, 0
+		g.sent = 0
+		g.used = 0
 	}
 	return g.err == nil
 }

@@ -10,7 +10,8 @@ import (
 // AcceptReadable removes the content codings that responseModifier cannot read from Accept-Encoding. Usually there are
 // none, and the header, which may be signed, stays as it is.
 func AcceptReadable(h http.Header) {
-	kept, removed := make([]string, 0, 8), false
+	kept := make([]string, 0, 8)
+	removed := false
 	for _, line := range h["Accept-Encoding"] {
 		for item := range strings.SplitSeq(line, ",") {
 			coding, _, _ := strings.Cut(item, ";")

@@ -75,10 +75,12 @@ func Clean(path string) string {
 func HasHiddenDots(escaped string) bool {
 	start := 0 // of the segment, or -1 in its parameters
 	for i := 0; i < len(escaped); i++ {
-		at, c := i, escaped[i]
+		at := i
+		c := escaped[i]
 		if c == '%' && i+2 < len(escaped) {
 			if decoded, err := strconv.ParseUint(escaped[i+1:i+3], 16, 8); err == nil {
-				c, i = byte(decoded), i+2
+				c = byte(decoded)
+				i = i + 2
 			}
 		}
 		if c != '/' && c != '\\' && c != ';' {

@@ -70,7 +70,8 @@ type span struct {
 
 // locate finds a value between slashes in a path, outside of the spans that are taken.
 func locate(path, value string, taken []span) (span, bool) {
-	path, value = lower(path)+"/", "/"+lower(value)+"/"
+	path = lower(path) + "/"
+	value = "/" + lower(value) + "/"
 	for from := 0; ; {
 		i := strings.Index(path[from:], value)
 		if i < 0 {

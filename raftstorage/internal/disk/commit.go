@@ -46,7 +46,8 @@ func ReadCommitIndex(d Dir) (*CommitIndex, error) {
 	data, err := io.ReadAll(io.LimitReader(f, commitSize+1))
 	if err == nil && len(data) == commitSize {
 		if index := binary.BigEndian.Uint64(data); bytes.Equal(data, encodeCommit(index)) {
-			c.index, c.valid = index, true
+			c.index = index
+			c.valid = true
 		}
 	}
 	return c, f.Close()
@@ -80,7 +81,8 @@ func (c *CommitIndex) Advance(index uint64) error {
 	if err := c.write(encodeCommit(index)); err != nil {
 		return fmt.Errorf("record the commit index: %w", err)
 	}
-	c.index, c.valid = index, true
+	c.index = index
+	c.valid = true
 	return nil
 }
 
@@ -110,7 +112,8 @@ func (c *CommitIndex) Reset() error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.index, c.valid = 0, false
+	c.index = 0
+	c.valid = false
 	return nil
 }
 
@@ -122,7 +125,8 @@ func (c *CommitIndex) Close() (err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.file != nil {
-		err, c.file = c.file.Close(), nil
+		err = c.file.Close()
+		c.file = nil
 	}
 	return err
 }

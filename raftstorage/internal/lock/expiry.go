@@ -32,7 +32,8 @@ func (l *Manager) Watch(stop <-chan struct{}) {
 // records, but only the leader deletes them. Each deletion requires the version that this node saw, so a session that
 // was renewed meanwhile survives. Failures are retried at the next tick.
 func (l *Manager) expire(now time.Time) {
-	calls, stored := l.group.Calls(), map[string]sighting{}
+	calls := l.group.Calls()
+	stored := map[string]sighting{}
 	ops, err := l.endSessionOps(func(rec state.Record, data sessionData) bool {
 		seen := l.seen[rec.Key.Name]
 		if seen.version != rec.Version {

@@ -231,7 +231,8 @@ func (l *Manager) put(ctx context.Context, s *session, attempt string, op state.
 		err     error
 	}
 	s.born(attempt)
-	answers, gone := make(chan answer), make(chan struct{})
+	answers := make(chan answer)
+	gone := make(chan struct{})
 	started := l.start(func() {
 		outcome, err := l.group.Change(l.ctx, op)
 		if err != nil {
@@ -269,7 +270,8 @@ func (l *Manager) look(name string) (rec state.Record, found bool, err error) {
 
 // watch blocks until the named lock may have been released, or the poll interval has passed.
 func (l *Manager) watch(ctx context.Context, name string) error {
-	db, key := l.group.Database(), Key(name)
+	db := l.group.Database()
+	key := Key(name)
 	var index uint64
 	var found bool
 	err := db.View(func(r *state.Reader) (err error) {

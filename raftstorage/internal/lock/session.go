@@ -135,7 +135,8 @@ func (l *Manager) use(ctx context.Context) (*session, error) {
 			return s, nil
 		}
 		if l.opening == nil {
-			l.opening, l.failure = make(chan struct{}), nil
+			l.opening = make(chan struct{})
+			l.failure = nil
 			l.wg.Go(l.open)
 		}
 		opening := l.opening
@@ -159,7 +160,8 @@ func (l *Manager) open() {
 	s, err := l.begin()
 	l.mu.Lock()
 	close(l.opening)
-	l.opening, l.failure = nil, err
+	l.opening = nil
+	l.failure = err
 	if err == nil && !l.closed {
 		l.session = s
 	}

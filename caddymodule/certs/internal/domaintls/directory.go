@@ -258,7 +258,8 @@ func (d *Directory) Misdirected(host string) bool {
 
 // Exact reports whether a domain lists name as an exact pattern, rather than only matching it by wildcard.
 func (d *Directory) Exact(name string) bool {
-	t, name := d.table.Load(), canonical(name)
+	t := d.table.Load()
+	name = canonical(name)
 	lists := func(port int) bool { return t.on(port).exact[name].entry != nil }
 	return lists(0) || slices.ContainsFunc(t.ports, lists)
 }

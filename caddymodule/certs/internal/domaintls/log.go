@@ -82,7 +82,8 @@ func (l *Log) change(name string, change func(*Record)) {
 // evict samples a few records and drops one, preferring one without a backoff.
 func (l *Log) evict() {
 	const few = 16
-	looked, victim := 0, ""
+	looked := 0
+	victim := ""
 	for name, r := range l.records {
 		looked++
 		if looked == 1 || r.Next.IsZero() {

@@ -48,7 +48,8 @@ func ScopeOf(name, kind, problem string) string {
 	if kind != RateLimited {
 		return name
 	}
-	scopes, text := Scopes(name), strings.ToLower(problem)
+	scopes := Scopes(name)
+	text := strings.ToLower(problem)
 	switch {
 	case strings.Contains(text, "from this "): // the limit is per account, IP address or subnet
 		return everything

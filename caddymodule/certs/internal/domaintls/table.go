@@ -203,7 +203,8 @@ func (t *table) ruling(name string) (r ruling, ok bool) {
 func (t *table) pattern(name string, now time.Time) (pattern string, ok bool) {
 	r, ok := t.ruling(name)
 	if e := t.own(name, now); e != nil {
-		r, ok = ruling{entry: e}, true
+		r = ruling{entry: e}
+		ok = true
 	}
 	if !ok || r.names(name) {
 		return name, ok

@@ -80,13 +80,15 @@ func (c *class) compare(call goja.FunctionCall) goja.Value {
 // write implements write(string, offset, length, encoding); only the string is required. It writes whole characters and
 // returns the number of bytes written.
 func (c *class) write(call goja.FunctionCall) goja.Value {
-	b, args := c.this(call), slices.Clone(call.Arguments)
+	b := c.this(call)
+	args := slices.Clone(call.Arguments)
 	if len(args) == 0 || !goja.IsString(args[0]) {
 		c.vm.ThrowType("write: expected a string, got %s", native.TypeName(call.Argument(0)))
 	}
 	name := goja.Undefined()
 	if last := len(args) - 1; last > 0 && goja.IsString(args[last]) {
-		name, args = args[last], args[:last]
+		name = args[last]
+		args = args[:last]
 	}
 	args = append(args, goja.Undefined(), goja.Undefined())
 	if offset := args[1]; !native.Missing(offset) && !(offset.ToFloat() >= 0 && offset.ToFloat() <= float64(len(b))) {
@@ -109,14 +111,18 @@ func (c *class) write(call goja.FunctionCall) goja.Value {
 
 // copy implements copy(target, targetStart, sourceStart, sourceEnd).
 func (c *class) copy(call goja.FunctionCall) goja.Value {
-	source, target := c.this(call), c.data("copy", call.Argument(0))
+	source := c.this(call)
+	target := c.data("copy", call.Argument(0))
 	at := between(call.Argument(1), 0, len(target))
 	return c.vm.Runtime().ToValue(copy(target[at:], part(source, call.Argument(2), call.Argument(3))))
 }
 
 // fill implements fill(value, start, end, encoding); start and end are optional.
 func (c *class) fill(call goja.FunctionCall) goja.Value {
-	b, start, end, name := c.this(call), call.Argument(1), call.Argument(2), call.Argument(3)
+	b := c.this(call)
+	start := call.Argument(1)
+	end := call.Argument(2)
+	name := call.Argument(3)
 	switch {
 	case goja.IsString(start):
 		start, end, name = goja.Undefined(), goja.Undefined(), start
@@ -161,7 +167,9 @@ func (c *class) slice(call goja.FunctionCall) goja.Value {
 // index returns the implementation of indexOf(value, from, encoding), or of lastIndexOf if last is true.
 func index(last bool) func(*class, goja.FunctionCall) goja.Value {
 	return func(c *class, call goja.FunctionCall) goja.Value {
-		b, from, name := c.this(call), call.Argument(1), call.Argument(2)
+		b := c.this(call)
+		from := call.Argument(1)
+		name := call.Argument(2)
 		if goja.IsString(from) {
 			from, name = goja.Undefined(), from
 		}

@@ -18,7 +18,8 @@ var statics = map[string]native.Method[*class]{
 	"concat":      {Arity: 2, Call: (*class).concat},
 	"byteLength":  {Arity: 2, Call: (*class).byteLength},
 	"compare": {Arity: 2, Call: func(c *class, call goja.FunctionCall) goja.Value {
-		a, b := c.data("Buffer.compare", call.Argument(0)), c.data("Buffer.compare", call.Argument(1))
+		a := c.data("Buffer.compare", call.Argument(0))
+		b := c.data("Buffer.compare", call.Argument(1))
 		return c.vm.Runtime().ToValue(bytes.Compare(a, b))
 	}},
 	"isBuffer": {Arity: 1, Call: func(c *class, call goja.FunctionCall) goja.Value {

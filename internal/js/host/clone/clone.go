@@ -50,7 +50,8 @@ func kindOf(v goja.Value) string {
 	if jsjson.IsLazy(obj) {
 		return jsjson.ClassName(obj)
 	}
-	class, tag := obj.ClassName(), native.Text(obj.GetSymbol(goja.SymToStringTag))
+	class := obj.ClassName()
+	tag := native.Text(obj.GetSymbol(goja.SymToStringTag))
 	switch t := obj.ExportType(); t {
 	case reflect.TypeFor[goja.ArrayBuffer]():
 		return "ArrayBuffer"

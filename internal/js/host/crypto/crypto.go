@@ -80,9 +80,11 @@ func randomBytes(vm *js.VM, call goja.FunctionCall) goja.Value {
 
 // randomInt implements randomInt(max) and randomInt(min, max), which return an integer n with min <= n < max.
 func randomInt(vm *js.VM, call goja.FunctionCall) goja.Value {
-	low, high := 0.0, call.Argument(0).ToFloat()
+	low := 0.0
+	high := call.Argument(0).ToFloat()
 	if len(call.Arguments) > 1 && !goja.IsUndefined(call.Argument(1)) {
-		low, high = high, call.Argument(1).ToFloat()
+		low = high
+		high = call.Argument(1).ToFloat()
 	}
 	const safe = 1 << 53
 	integers := low == float64(int64(low)) && high == float64(int64(high))
@@ -111,7 +113,8 @@ func hexEncode(vm *js.VM, call goja.FunctionCall) goja.Value {
 // timingSafeEqual reports whether two strings or buffers are equal. Its running time depends only on their lengths,
 // which therefore should not be secret.
 func timingSafeEqual(vm *js.VM, call goja.FunctionCall) goja.Value {
-	a, b := input(vm, "timingSafeEqual", call.Argument(0)), input(vm, "timingSafeEqual", call.Argument(1))
+	a := input(vm, "timingSafeEqual", call.Argument(0))
+	b := input(vm, "timingSafeEqual", call.Argument(1))
 	return vm.Runtime().ToValue(hmac.Equal(a, b))
 }
 

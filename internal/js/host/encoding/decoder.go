@@ -62,7 +62,8 @@ func decodeUTF8(data []byte, end bool) (text string, rest []byte, ok bool) {
 		for n := 1; n <= min(utf8.UTFMax-1, len(data)); n++ {
 			if tail := data[len(data)-n:]; utf8.RuneStart(tail[0]) {
 				if !utf8.FullRune(tail) {
-					data, rest = data[:len(data)-n], tail
+					data = data[:len(data)-n]
+					rest = tail
 				}
 				break
 			}
@@ -79,7 +80,8 @@ func decodeUTF16(order binary.ByteOrder) func(data []byte, end bool) (text strin
 		}
 		whole := 2 * len(units)
 		if n := len(units); !end && n > 0 && units[n-1]&0xfc00 == 0xd800 { // keep a high surrogate for the next chunk
-			units, whole = units[:n-1], whole-2
+			units = units[:n-1]
+			whole = whole - 2
 		}
 		runes := utf16.Decode(units)
 		ok = slices.Equal(utf16.Encode(runes), units)
@@ -202,7 +204,8 @@ func (d *decoder) decode(call goja.FunctionCall) goja.Value {
 	)
 	d.vm.Work(len(data), func() { text, rest, ok = d.charset.decode(data, !stream) })
 	if d.fatal && !ok {
-		d.rest, d.started = nil, false
+		d.rest = nil
+		d.started = false
 		d.vm.ThrowType("decode: the bytes are not valid %s", strings.ToUpper(d.charset.name))
 	}
 	if d.charset.bom && !d.started && !d.ignoreBOM {

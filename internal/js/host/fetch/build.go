@@ -18,7 +18,8 @@ import (
 // [body.take]. to is the service that receives the request, or nil.
 func (r *Request) build(x *exchange, b *body, to *service) *http.Request {
 	target := *r.url
-	target.Fragment, target.RawFragment = "", ""
+	target.Fragment = ""
+	target.RawFragment = ""
 	// The method and the URL are valid, so http.NewRequest would only parse the URL again.
 	req := &http.Request{
 		Method: r.method, URL: &target, Host: target.Host, Header: r.outgoing(),

@@ -110,7 +110,8 @@ func decoded(x *exchange) *source {
 		resp.Request.Method != http.MethodHead
 	s.coded = err != nil
 	if len(list) > 0 && whole {
-		s.r, s.size = Decode(s.r, list...), -1
+		s.r = Decode(s.r, list...)
+		s.size = -1
 		delete(resp.Header, "Content-Encoding")
 		delete(resp.Header, "Content-Length")
 	}

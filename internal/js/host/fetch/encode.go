@@ -71,7 +71,8 @@ func (e *encoder) decide(head []byte) {
 	case a.copied, !isGzip && isText(head), coding == "zstd" && cannotBeZstd(head):
 		delete(a.Header, "Content-Encoding")
 	case isGzip:
-		e.zip, a.Size = gzip.NewWriter(&e.zipped), -1
+		e.zip = gzip.NewWriter(&e.zipped)
+		a.Size = -1
 	}
 }
 

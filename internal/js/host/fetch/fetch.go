@@ -191,7 +191,8 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 		abort.Listen(x.ctx, vm, req.signal, x.abort)
 	}
 	r := out.attach(req.build(x, content, to))
-	client, permit := c.clientFor(req.redirect), PermitOf(vm)
+	client := c.clientFor(req.redirect)
+	permit := PermitOf(vm)
 	var response goja.Value
 	response, x.aborted = js.Cancelable(vm,
 		func(context.Context) (*exchange, error) {

@@ -64,7 +64,8 @@ type peerScope interface {
 // the peer become those of a route. So do missing ones, if the script passes on the incoming headers. Other values are
 // the script's own, including those that equal a header which no script has read.
 func (c *Client) setForwarded(vm *js.VM, r *Request) {
-	h, passedOn := r.header, r.view.Incoming
+	h := r.header
+	passedOn := r.view.Incoming
 	names := [...]string{forwardedFor, forwardedProto, forwardedHost, forwardedPrefix}
 	scope, ok := vm.Scope().(peerScope)
 	if !ok || (!passedOn && !slices.ContainsFunc(names[:], func(name string) bool { return h[name] != nil })) {

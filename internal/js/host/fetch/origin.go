@@ -105,7 +105,8 @@ func (o *Origin) shares(u *url.URL) (name, both bool) {
 	}
 	for _, sent := range [...]*url.URL{o.URL, parsed} {
 		if sent != nil && hostname(sent) == hostname(u) {
-			name, both = true, both || port(sent) == port(u)
+			name = true
+			both = both || port(sent) == port(u)
 		}
 	}
 	return name, both

@@ -44,7 +44,10 @@ func redirected(req *http.Request, via []*http.Request) error {
 	movedPost := last.Method == http.MethodPost && (status == http.StatusMovedPermanently || status == http.StatusFound)
 	becomesGet := movedPost || (status == http.StatusSeeOther && !read)
 	if becomesGet {
-		req.Method, req.Body, req.GetBody, req.ContentLength = http.MethodGet, nil, nil, 0
+		req.Method = http.MethodGet
+		req.Body = nil
+		req.GetBody = nil
+		req.ContentLength = 0
 		for _, name := range [...]string{"Content-Encoding", "Content-Language", "Content-Location", "Content-Type"} {
 			delete(req.Header, name)
 		}
@@ -58,7 +61,9 @@ func redirected(req *http.Request, via []*http.Request) error {
 		return js.Errorf("a redirect cannot be followed with a body that is a stream")
 	}
 	body, err := last.GetBody()
-	req.Body, req.GetBody, req.ContentLength = body, last.GetBody, last.ContentLength
+	req.Body = body
+	req.GetBody = last.GetBody
+	req.ContentLength = last.ContentLength
 	return err
 }
 

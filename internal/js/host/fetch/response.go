@@ -120,7 +120,8 @@ func (c *classes) readResponse(what string, options goja.Value) *Response {
 	if from, ok := native.Data[*Response](obj); ok && from.status == http.StatusSwitchingProtocols {
 		// Frameworks call new Response(body, response) to change the headers of a response. The copy must keep the
 		// upgraded connection, which from.x holds.
-		r.status, r.x = from.status, from.x
+		r.status = from.status
+		r.x = from.x
 	} else if v := obj.Get("status"); v != nil && !goja.IsUndefined(v) {
 		r.status = c.statusArg(what, v)
 	}

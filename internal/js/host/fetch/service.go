@@ -40,7 +40,8 @@ func (c *Client) Service() js.Export {
 		if !goja.IsString(call.Argument(0)) {
 			vm.ThrowType("service: expected the name of a service, a string, got %s", native.TypeName(call.Argument(0)))
 		}
-		name, obj := call.Argument(0).String(), vm.Runtime().NewObject()
+		name := call.Argument(0).String()
+		obj := vm.Runtime().NewObject()
 		// cannot fail on a new plain object
 		_ = obj.DefineDataPropertySymbol(
 			nameOfService, call.Argument(0), goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE,
@@ -54,7 +55,8 @@ func (c *Client) Service() js.Export {
 
 // toService parses the arguments of service(name).fetch, and throws if they are invalid.
 func (c *Client) toService(vm *js.VM, name string, call goja.FunctionCall) (*Request, *service) {
-	what, input := "service("+strconv.Quote(name)+").fetch", call.Argument(0)
+	what := "service(" + strconv.Quote(name) + ").fetch"
+	input := call.Argument(0)
 	namespace := native.Namespace(vm, what)
 	if c.Services == nil {
 		vm.ThrowType("%s: services are not available here", what)
@@ -72,13 +74,16 @@ func (c *Client) toService(vm *js.VM, name string, call goja.FunctionCall) (*Req
 	}
 	req := web.readRequest(what, input, call.Argument(1))
 	at := *req.url
-	at.Scheme, at.Host = base.Scheme, base.Host
+	at.Scheme = base.Scheme
+	at.Host = base.Host
 	path := at.EscapedPath()
 	if hook, ok := vm.Scope().(routedScope); ok && isIncoming(vm, input) {
 		path, to = hook.AsRouted(path, to)
 	}
 	urlpath.Set(&at, base.EscapedPath()+path)
-	req.url, req.origin, req.trace = &at, nil, nil
+	req.url = &at
+	req.origin = nil
+	req.trace = nil
 	c.setForwarded(vm, req)
 	req.countLoop(vm, what)
 	return req, &service{base, to}

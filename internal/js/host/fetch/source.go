@@ -134,7 +134,8 @@ func (s *source) Open() bool { return !s.sent && s.x.ctx.Err() == nil }
 func (s *source) Buffer(limit int64, deadline time.Time) (int64, error) {
 	defer time.AfterFunc(time.Until(deadline), func() { s.x.cancel(nil) }).Stop()
 	data, err := s.all(limit, nil)
-	s.r, s.err = bytes.NewReader(data), err
+	s.r = bytes.NewReader(data)
+	s.err = err
 	return int64(len(data)), err
 }
 

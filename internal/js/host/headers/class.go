@@ -20,7 +20,8 @@ func Global() js.Global {
 // call of Web or Open has already created the object, Web returns that object and ignores vm.
 func (v *View) Web(vm *js.VM, h http.Header) *goja.Object {
 	if v.obj == nil {
-		v.c, v.web = cacheOf(vm), true
+		v.c = cacheOf(vm)
+		v.web = true
 		v.obj = v.c.headers().Object(v)
 	}
 	v.h = h
@@ -58,7 +59,8 @@ var webMethods = map[string]native.Method[*cache]{
 		return c.vm.Runtime().ToValue(strings.Join(values, ", "))
 	}},
 	"set": {Arity: 2, Call: func(c *cache, call goja.FunctionCall) goja.Value {
-		name, value := c.nameArg("headers.set", call), c.webValue("set", call)
+		name := c.nameArg("headers.set", call)
+		value := c.webValue("set", call)
 		c.of(call.This).set(name, []string{value})
 		return goja.Undefined()
 	}},
@@ -98,7 +100,8 @@ func (c *cache) webValue(method string, call goja.FunctionCall) string {
 }
 
 func webAppend(c *cache, call goja.FunctionCall) goja.Value {
-	name, value := c.nameArg("headers.append", call), c.webValue("append", call)
+	name := c.nameArg("headers.append", call)
+	value := c.webValue("append", call)
 	c.of(call.This).add(name, value)
 	return goja.Undefined()
 }

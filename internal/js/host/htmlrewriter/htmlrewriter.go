@@ -64,12 +64,14 @@ type rule struct {
 // newRule implements rule(handlers, selector) for htmlrewriter.js. selector is undefined if the handlers were passed to
 // HTMLRewriter.onDocument.
 func newRule(vm *js.VM, call goja.FunctionCall) goja.Value {
-	what, names := "HTMLRewriter.onDocument", map[markup.Kind]string{markup.Text: "text", markup.Comment: "comments"}
+	what := "HTMLRewriter.onDocument"
+	names := map[markup.Kind]string{markup.Text: "text", markup.Comment: "comments"}
 	r := &rule{this: call.Argument(0), handlers: map[markup.Kind]goja.Callable{}}
 	if selector := call.Argument(1); goja.IsUndefined(selector) {
 		names[markup.Doctype], names[markup.End] = "doctype", "end"
 	} else {
-		what, names[markup.Element] = "HTMLRewriter.on", "element"
+		what = "HTMLRewriter.on"
+		names[markup.Element] = "element"
 		var err error
 		if r.Selector, err = markup.ParseSelector(selector.String()); err != nil {
 			vm.ThrowType("%s: %v", what, err)
@@ -188,7 +190,8 @@ func (s *session) nextHandler() (handler goja.Callable, this goja.Value) {
 func (s *session) advance() {
 	size := 0
 	if s.fresh {
-		size, s.fresh = s.doc.Buffered(), false
+		size = s.doc.Buffered()
+		s.fresh = false
 	}
 	var err error
 	s.vm.Work(size, func() { s.unit, err = s.doc.Next() })

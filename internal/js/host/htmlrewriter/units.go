@@ -46,7 +46,8 @@ func classesOf(vm *js.VM) *classes {
 
 // object wraps s.unit in a new JavaScript object, to be passed to the script's handlers.
 func (c *classes) object(s *session) goja.Value {
-	vm, kind := s.vm, s.unit.Kind
+	vm := s.vm
+	kind := s.unit.Kind
 	proto := c.prototypes[kind]
 	if proto == nil {
 		proto = newPrototype(vm, kind)
@@ -58,7 +59,8 @@ func (c *classes) object(s *session) goja.Value {
 }
 
 func newPrototype(vm *js.VM, kind markup.Kind) *goja.Object {
-	proto, shape := vm.Runtime().NewObject(), shapes[kind]
+	proto := vm.Runtime().NewObject()
+	shape := shapes[kind]
 	vm.Must(proto.SetSymbol(goja.SymToStringTag, vm.Runtime().ToValue(shape.name)))
 	for _, name := range shape.methods {
 		method := methods[name]
@@ -118,7 +120,8 @@ var escaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
 // inserting wraps insert as a JavaScript method that takes the arguments (content, options).
 func inserting(insert func(*markup.Unit, *markup.Content)) func(*view, goja.FunctionCall) goja.Value {
 	return func(v *view, call goja.FunctionCall) goja.Value {
-		s, content := v.s, new(markup.Content)
+		s := v.s
+		content := new(markup.Content)
 		options, ok := call.Argument(1).(*goja.Object)
 		if !ok && !native.Missing(call.Argument(1)) {
 			s.vm.ThrowType(

@@ -39,7 +39,8 @@ func take(vm *js.VM, limiter *ratelimit.Limiter, call goja.FunctionCall) goja.Va
 		Cost: o.cost,
 	}
 	if o.cost == 0 {
-		claim.Cost, claim.Mode = 1, ratelimit.Peek
+		claim.Cost = 1
+		claim.Mode = ratelimit.Peek
 	}
 	// A rehearsal replays requests against the old and the new configuration and reports the differences. Record the
 	// arguments of take, so that a changed limit is reported. The responses alone may not differ: a rehearsal's

@@ -18,7 +18,8 @@ func (e *coded) Unwrap() error { return e.error }
 
 // Object returns the JavaScript error object, for js.VM.Error.
 func (e *coded) Object(vm *js.VM) *goja.Object {
-	obj, rt := vm.Error(e.error), vm.Runtime()
+	obj := vm.Error(e.error)
+	rt := vm.Runtime()
 	_ = obj.Set("code", string(resource.CodeOf(e.error))) // Set cannot fail on these new objects
 	if wrong := resource.FieldErrors(e.error); len(wrong) > 0 {
 		fields := make([]any, len(wrong))

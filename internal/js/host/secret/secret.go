@@ -38,7 +38,8 @@ func Module(src Source, observe Observer) js.Module {
 // the VM does not depend on it.
 func exists(vm *js.VM, src Source, name string) (found bool) {
 	if of, ok := vm.Scope().(interface{ Namespace() string }); ok && src != nil && of.Namespace() != "" {
-		namespace, ctx := of.Namespace(), vm.Context()
+		namespace := of.Namespace()
+		ctx := vm.Context()
 		vm.Blocking(func() { _, found, _ = src.Secret(ctx, namespace, name) })
 	}
 	return found
@@ -49,14 +50,16 @@ func getSecret(vm *js.VM, src Source, observe Observer, name goja.Value) goja.Va
 	if !goja.IsString(name) {
 		vm.ThrowType("getSecret: expected the name of a secret, a string, got %s", native.TypeName(name))
 	}
-	namespace, ctx := native.Namespace(vm, "getSecret"), vm.Context()
+	namespace := native.Namespace(vm, "getSecret")
+	ctx := vm.Context()
 	if src == nil {
 		return goja.Null()
 	}
 	var value string
 	var ok bool
 	var err error
-	record, id := readsOf(vm, src), secretID{namespace, name.String()}
+	record := readsOf(vm, src)
+	id := secretID{namespace, name.String()}
 	vm.Blocking(func() { value, ok, err = record.read(ctx, id) })
 	if observe != nil {
 		observe(vm, namespace, id.name, ok)

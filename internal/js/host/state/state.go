@@ -85,7 +85,8 @@ func (m module) getDocuments(a *arguments) goja.Value {
 // deleteDocument implements deleteDocument({id, collection}, {ifVersion}), which resolves to its first argument.
 func (m module) deleteDocument(a *arguments) goja.Value {
 	o := a.object(0, "{ id, collection }").expect("id", "collection", "namespace", "data", "expiresAt")
-	key, cond := o.key(a.namespace), a.options(1, "ifVersion").condition()
+	key := o.key(a.namespace)
+	cond := a.options(1, "ifVersion").condition()
 	return write(a, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, m.store.DeleteDocument(ctx, key, cond)
 	}, func(*js.VM, struct{}) goja.Value { return o.obj })

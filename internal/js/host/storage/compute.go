@@ -34,7 +34,8 @@ func (c *Cache) join(vm *js.VM, call goja.FunctionCall) goja.Value {
 	if _, later := goja.AssertFunction(ttl); !later {
 		lifetime(vm, getOrSet, ttl) // an invalid option also fails when the value is cached
 	}
-	s, caller := a.storeFor(vm, k), a.caller
+	s := a.storeFor(vm, k)
+	caller := a.caller
 	value, f, leads := s.flights().join(s, k)
 	turn := vm.Runtime().CreateObject(nil)
 	switch {
@@ -78,7 +79,8 @@ type leader struct {
 
 // finish implements finish(value). It returns a copy, so that the leader gets the same as every other caller.
 func (l *leader) finish(call goja.FunctionCall) goja.Value {
-	vm, ttl := l.vm, l.ttl
+	vm := l.vm
+	ttl := l.ttl
 	data := encode(vm, getOrSet, call.Argument(0))
 	if fn, ok := goja.AssertFunction(ttl); ok {
 		ttl = native.Invoke(fn, goja.Undefined(), call.Argument(0))

@@ -53,7 +53,8 @@ var formats = map[string]format{
 // codec creates the readable and writable sides of a CompressionStream or DecompressionStream. They are joined by a
 // pipe, so a write waits until the readable side is read.
 func codec(vm *js.VM, call goja.FunctionCall) goja.Value {
-	class, name := call.Argument(0).String(), call.Argument(1).String()
+	class := call.Argument(0).String()
+	name := call.Argument(1).String()
 	f, ok := formats[name]
 	if !ok {
 		vm.ThrowType("%s: the format %q is unknown, expected gzip, deflate or deflate-raw", class, name)

@@ -18,9 +18,11 @@ type group struct {
 // pathname, where a slash directly before a group is optional or repeated together with that group, as in "/:id*".
 func groupsOf(pattern string, path bool) []group {
 	var groups []group
-	unnamed, braces := 0, false
+	unnamed := 0
+	braces := false
 	for i := 0; i < len(pattern); {
-		start, name := i, ""
+		start := i
+		name := ""
 		switch pattern[i] {
 		case '\\':
 			i += 2
@@ -58,7 +60,8 @@ func groupsOf(pattern string, path bool) []group {
 					i++
 				}
 			}
-			i, braces = i+1, false
+			i = i + 1
+			braces = false
 		}
 		var m byte
 		m, i = modifier(pattern, i)

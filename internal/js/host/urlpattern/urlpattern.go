@@ -137,7 +137,8 @@ func exec(vm *js.VM, call goja.FunctionCall) goja.Value {
 	for i, c := range [...]spec.URLPatternComponentResult{
 		r.Protocol, r.Username, r.Password, r.Hostname, r.Port, r.Pathname, r.Search, r.Hash,
 	} {
-		component, groups := rt.NewObject(), rt.NewObject()
+		component := rt.NewObject()
+		groups := rt.NewObject()
 		for _, g := range p.groups[i] {
 			v := goja.Undefined()
 			if s := c.Groups[g.name]; s != "" || !g.optional {

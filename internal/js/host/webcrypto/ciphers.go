@@ -28,7 +28,8 @@ func encryption(p params, k *key) transform {
 		c, iv, additional := gcm(p, k)
 		return func(data []byte) ([]byte, error) { return c.Seal(nil, iv, data, additional), nil }
 	case "AES-CBC":
-		c, iv := blockOf(p, k), p.block("iv")
+		c := blockOf(p, k)
+		iv := p.block("iv")
 		return func(data []byte) ([]byte, error) {
 			n := aes.BlockSize - len(data)%aes.BlockSize
 			data = append(bytes.Clone(data), bytes.Repeat([]byte{byte(n)}, n)...)
@@ -58,7 +59,8 @@ func decryption(p params, k *key) transform {
 		c, iv, additional := gcm(p, k)
 		return func(data []byte) ([]byte, error) { return c.Open([]byte{}, iv, data, additional) }
 	case "AES-CBC":
-		c, iv := blockOf(p, k), p.block("iv")
+		c := blockOf(p, k)
+		iv := p.block("iv")
 		return func(data []byte) ([]byte, error) {
 			if len(data) == 0 || len(data)%aes.BlockSize != 0 {
 				return nil, errors.New("no whole blocks")
@@ -115,7 +117,9 @@ func blockOf(p params, k *key) cipher.Block {
 // counter block are incremented, whereas Go increments the whole block. The transform therefore fails if those bits
 // would overflow.
 func ctr(p params, k *key) transform {
-	c, counter, length := blockOf(p, k), p.block("counter"), p.integer("length", 1, 8*aes.BlockSize)
+	c := blockOf(p, k)
+	counter := p.block("counter")
+	length := p.integer("length", 1, 8*aes.BlockSize)
 	limit := new(big.Int).Lsh(big.NewInt(1), uint(length))
 	left := new(big.Int).Sub(limit, new(big.Int).Mod(new(big.Int).SetBytes(counter), limit))
 	return func(data []byte) ([]byte, error) {
@@ -132,7 +136,8 @@ func ctr(p params, k *key) transform {
 func encrypt(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "encrypt", args[0])
 	k := keyArg(p, args[1])
-	do, data := encryption(p, k), bytesOf(vm, "encrypt", args[2])
+	do := encryption(p, k)
+	data := bytesOf(vm, "encrypt", args[2])
 	return job{size: len(data), do: func() (any, error) {
 		secret, err := do(data)
 		if err != nil {
@@ -146,7 +151,8 @@ func encrypt(vm *js.VM, args []goja.Value) job {
 func decrypt(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "decrypt", args[0])
 	k := keyArg(p, args[1])
-	do, data := decryption(p, k), bytesOf(vm, "decrypt", args[2])
+	do := decryption(p, k)
+	data := bytesOf(vm, "decrypt", args[2])
 	return job{slow: k.scheme.slow, size: len(data), do: func() (any, error) {
 		plain, err := do(data)
 		if err != nil { // hide the cause, which could give an attacker a padding oracle

@@ -52,7 +52,8 @@ func deriveBits(vm *js.VM, args []goja.Value) job {
 
 // deriveKey implements deriveKey(algorithm, baseKey, derivedKeyAlgorithm, extractable, usages).
 func deriveKey(vm *js.VM, args []goja.Value) job {
-	p, to := paramsOf(vm, "deriveKey", args[0]), paramsOf(vm, "deriveKey", args[2])
+	p := paramsOf(vm, "deriveKey", args[0])
+	to := paramsOf(vm, "deriveKey", args[2])
 	base := keyArg(p, args[1])
 	k := newKey(to, args[3], args[4])
 	if k.scheme.kty != "oct" {
@@ -142,7 +143,8 @@ func derived(b []byte, err error) (any, error) {
 
 // gcm returns the AES-GCM cipher for p and k, with the IV and the additional data.
 func gcm(p params, k *key) (c cipher.AEAD, iv, additional []byte) {
-	iv, additional = p.bytes("iv"), p.optional("additionalData")
+	iv = p.bytes("iv")
+	additional = p.optional("additionalData")
 	tag := 128
 	if v := p.get("tagLength"); !goja.IsUndefined(v) {
 		tag = p.integer("tagLength", 96, 128)

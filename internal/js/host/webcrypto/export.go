@@ -105,9 +105,11 @@ func (k *key) length(p params) int {
 // pairOf returns a completed job whose result is a key pair. Both keys are copies of k with the given key material, and
 // each keeps only the usages that apply to it.
 func pairOf(k *key, private, public any) job {
-	forPrivate, forPublic := []string{"sign"}, []string{"verify"}
+	forPrivate := []string{"sign"}
+	forPublic := []string{"verify"}
 	if k.scheme.sign == nil {
-		forPrivate, forPublic = k.scheme.usages["private"], nil
+		forPrivate = k.scheme.usages["private"]
+		forPublic = nil
 	}
 	for _, usage := range k.usages {
 		if all := slices.Concat(forPrivate, forPublic); !slices.Contains(all, usage) {
@@ -119,7 +121,8 @@ func pairOf(k *key, private, public any) job {
 	}
 	half := func(material any, usages []string, extractable bool) *key {
 		part := *k
-		part.material, part.extractable = material, extractable
+		part.material = material
+		part.extractable = extractable
 		part.usages = slices.DeleteFunc(slices.Clone(k.usages), func(u string) bool {
 			return !slices.Contains(usages, u)
 		})

@@ -227,7 +227,8 @@ func toJWK(k *key) (*jwk, error) {
 		w.D = d
 		return w, w.point(&m.PublicKey)
 	case ed25519.PublicKey:
-		w.Crv, w.X = "Ed25519", b64(m)
+		w.Crv = "Ed25519"
+		w.X = b64(m)
 	case ed25519.PrivateKey:
 		w.Crv, w.X, w.D = "Ed25519", b64(m.Public().(ed25519.PublicKey)), m.Seed()
 	}
@@ -241,6 +242,7 @@ func (w *jwk) point(pub *ecdsa.PublicKey) error {
 		return err
 	}
 	n := len(p) / 2
-	w.X, w.Y = p[1:1+n], p[1+n:]
+	w.X = p[1 : 1+n]
+	w.Y = p[1+n:]
 	return nil
 }

@@ -164,7 +164,8 @@ func schemeNamed(name string) *scheme {
 
 // writeKey implements writeKey(key, format, type), which returns a JSON Web Key, a PEM string or an ArrayBuffer.
 func writeKey(vm *js.VM, call goja.FunctionCall) goja.Value {
-	k, format := keyOf(vm, "export", call.Argument(0)), call.Argument(1).String()
+	k := keyOf(vm, "export", call.Argument(0))
+	format := call.Argument(1).String()
 	if format == "jwk" {
 		// A scheme without a name and a prefix yields no "alg".
 		w, err := toJWK(&key{scheme: &scheme{kty: k.scheme.kty}, curve: k.curve, material: k.material})
@@ -195,9 +196,11 @@ func (k *key) encode(encoding string) (label string, der []byte, err error) {
 		der, err = x509.MarshalECPrivateKey(m)
 		return "EC PRIVATE KEY", der, err
 	}
-	label, general := "PUBLIC KEY", "spki"
+	label = "PUBLIC KEY"
+	general := "spki"
 	if k.kind() == "private" {
-		label, general = "PRIVATE KEY", "pkcs8"
+		label = "PRIVATE KEY"
+		general = "pkcs8"
 	}
 	if encoding != general {
 		return "", nil, fmt.Errorf("export: the type %s does not fit this key: use %s", encoding, general)

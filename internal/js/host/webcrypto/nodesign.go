@@ -22,7 +22,9 @@ const (
 
 // nodeSign implements signData(algorithm, data, privateKey, options).
 func nodeSign(vm *js.VM, call goja.FunctionCall) goja.Value {
-	s, data, ctx := nodeSigning(vm, "sign", call), bytesOf(vm, "sign", call.Argument(1)), vm.Context()
+	s := nodeSigning(vm, "sign", call)
+	data := bytesOf(vm, "sign", call.Argument(1))
+	ctx := vm.Context()
 	do := func() (any, error) { return s.key.scheme.sign(s, data) }
 	var signature any
 	var err error
@@ -38,7 +40,8 @@ func nodeSign(vm *js.VM, call goja.FunctionCall) goja.Value {
 // nodeVerify implements verifyData(algorithm, data, publicKey, options, signature).
 func nodeVerify(vm *js.VM, call goja.FunctionCall) goja.Value {
 	s := nodeSigning(vm, "verify", call)
-	data, signature := bytesOf(vm, "verify", call.Argument(1)), bytesOf(vm, "verify", call.Argument(4))
+	data := bytesOf(vm, "verify", call.Argument(1))
+	signature := bytesOf(vm, "verify", call.Argument(4))
 	var valid bool
 	var err error
 	vm.Work(len(data), func() { valid, err = s.key.scheme.verify(s, signature, data) })
@@ -50,7 +53,8 @@ func nodeVerify(vm *js.VM, call goja.FunctionCall) goja.Value {
 func nodeSigning(vm *js.VM, what string, call goja.FunctionCall) signing {
 	k, err := keyFor(keyOf(vm, what, call.Argument(2)).material)
 	vm.Must(err)
-	algorithm, options := call.Argument(0), params{vm: vm, what: what, obj: call.Argument(3).ToObject(vm.Runtime())}
+	algorithm := call.Argument(0)
+	options := params{vm: vm, what: what, obj: call.Argument(3).ToObject(vm.Runtime())}
 	s := signing{key: k, hash: nodeHash(options, algorithm)}
 	switch k.scheme.kty {
 	case "OKP":

@@ -129,7 +129,8 @@ func signingOf(p params, k *key) signing {
 func sign(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "sign", args[0])
 	k := keyArg(p, args[1])
-	s, data := signingOf(p, k), bytesOf(vm, "sign", args[2])
+	s := signingOf(p, k)
+	data := bytesOf(vm, "sign", args[2])
 	return job{slow: k.scheme.slow, size: len(data), do: func() (any, error) {
 		signature, err := k.scheme.sign(s, data)
 		if err != nil {
@@ -143,7 +144,9 @@ func sign(vm *js.VM, args []goja.Value) job {
 func verify(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "verify", args[0])
 	k := keyArg(p, args[1])
-	s, signature, data := signingOf(p, k), bytesOf(vm, "verify", args[2]), bytesOf(vm, "verify", args[3])
+	s := signingOf(p, k)
+	signature := bytesOf(vm, "verify", args[2])
+	data := bytesOf(vm, "verify", args[3])
 	return job{size: len(data), do: func() (any, error) {
 		ok, err := k.scheme.verify(s, signature, data)
 		if err != nil {

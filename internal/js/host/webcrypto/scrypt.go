@@ -36,7 +36,8 @@ func Scrypt() []js.Export {
 			return js.Async(vm, readScrypt(vm, call).derive, result)
 		}),
 		native.Function("scryptSync", 4, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-			params, ctx := readScrypt(vm, call), vm.Context()
+			params := readScrypt(vm, call)
+			ctx := vm.Context()
 			var key any
 			var err error
 			vm.Blocking(func() { key, err = params.derive(ctx) })
@@ -90,7 +91,8 @@ func readScrypt(vm *js.VM, call goja.FunctionCall) scryptParams {
 		vm.ThrowType("scrypt: expected an options object, got %s", native.TypeName(call.Argument(3)))
 	}
 	option := func(fallback, limit int64, names ...string) int64 {
-		n, seen := int64(0), false
+		n := int64(0)
+		seen := false
 		for _, name := range names {
 			if options == nil || native.Missing(options.Get(name)) {
 				continue
@@ -98,7 +100,8 @@ func readScrypt(vm *js.VM, call goja.FunctionCall) scryptParams {
 			if seen {
 				vm.ThrowType("scrypt: %s and %s are the same option: set only one", names[0], name)
 			}
-			n, seen = integer(name, options.Get(name), limit), true
+			n = integer(name, options.Get(name), limit)
+			seen = true
 		}
 		if n == 0 { // as in Node.js, 0 selects the default
 			return fallback

@@ -171,7 +171,8 @@ func result(vm *js.VM, v any) goja.Value {
 
 // timingSafeEqual is Cloudflare's extension of crypto.subtle. Unlike the standard methods, it is synchronous.
 func timingSafeEqual(vm *js.VM, call goja.FunctionCall) goja.Value {
-	a, b := bytesOf(vm, "timingSafeEqual", call.Argument(0)), bytesOf(vm, "timingSafeEqual", call.Argument(1))
+	a := bytesOf(vm, "timingSafeEqual", call.Argument(0))
+	b := bytesOf(vm, "timingSafeEqual", call.Argument(1))
 	if len(a) != len(b) {
 		vm.ThrowType("timingSafeEqual: both buffers must have the same byte length: compare their digests instead")
 	}

@@ -165,7 +165,8 @@ func (c *conn) write() {
 			return
 		}
 		c.mu.Lock()
-		batch, closing := c.queue, c.closing
+		batch := c.queue
+		closing := c.closing
 		c.queue = nil
 		c.mu.Unlock()
 		for i, m := range batch {

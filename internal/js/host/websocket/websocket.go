@@ -48,7 +48,8 @@ func connect(vm *js.VM, client *fetch.Client, call goja.FunctionCall) goja.Value
 	default:
 		vm.ThrowType("request is finished")
 	}
-	rt, target := vm.Runtime(), call.Argument(0).String()
+	rt := vm.Runtime()
+	target := call.Argument(0).String()
 	options := &websocket.DialOptions{HTTPHeader: http.Header{}}
 	rt.ForOf(call.Argument(1), func(v goja.Value) bool {
 		options.Subprotocols = append(options.Subprotocols, v.String())

@@ -72,7 +72,8 @@ func (p *params) String() string {
 }
 
 func (p *params) update(list []param) goja.Value {
-	p.list, p.changed = list, true
+	p.list = list
+	p.changed = true
 	return goja.Undefined()
 }
 
@@ -116,7 +117,8 @@ func (c *classes) paramsFrom(v goja.Value) []param {
 			c.vm.ThrowType("URLSearchParams: expected pairs of name and value")
 		}
 		// Get returns nil for a hole in an array.
-		name, value := cmp.Or(pair.Get("0"), goja.Undefined()), cmp.Or(pair.Get("1"), goja.Undefined())
+		name := cmp.Or(pair.Get("0"), goja.Undefined())
+		value := cmp.Or(pair.Get("1"), goja.Undefined())
 		list = append(list, param{name.String(), value.String()})
 		return true
 	})
@@ -191,7 +193,8 @@ var paramsMethods = map[string]native.Method[*classes]{
 		return p.update(append(p.list, param{call.Argument(0).String(), call.Argument(1).String()}))
 	}},
 	"set": {Arity: 2, Call: func(c *classes, call goja.FunctionCall) goja.Value {
-		p, q := c.paramsOf(call.This), param{call.Argument(0).String(), call.Argument(1).String()}
+		p := c.paramsOf(call.This)
+		q := param{call.Argument(0).String(), call.Argument(1).String()}
 		same := func(other param) bool { return other.name == q.name }
 		at := slices.IndexFunc(p.list, same)
 		if at < 0 {
@@ -211,7 +214,8 @@ var paramsMethods = map[string]native.Method[*classes]{
 		return p.update(p.list)
 	}},
 	"forEach": {Arity: 1, Call: func(c *classes, call goja.FunctionCall) goja.Value {
-		p, rt := c.paramsOf(call.This), c.vm.Runtime()
+		p := c.paramsOf(call.This)
+		rt := c.vm.Runtime()
 		fn := native.Callback(c.vm, "URLSearchParams.forEach", call.Argument(0))
 		for _, q := range slices.Clone(p.list) {
 			native.Invoke(fn, call.Argument(1), rt.ToValue(q.value), rt.ToValue(q.name), call.This)

@@ -203,7 +203,8 @@ func (w *webURL) Set(key string, v goja.Value) bool {
 		return true
 	}
 	if w.params != nil && (key == "href" || key == "search") {
-		w.params.list, w.params.changed = parse(w.u.Query()), false
+		w.params.list = parse(w.u.Query())
+		w.params.changed = false
 	}
 	return true
 }

@@ -33,12 +33,14 @@ func Decode(text string) ([]*pem.Block, error) {
 		if commented(text[:at[0]]) {
 			continue
 		}
-		begins, name := text[at[2]:at[3]] == "BEGIN", text[at[4]:at[5]]
+		begins := text[at[2]:at[3]] == "BEGIN"
+		name := text[at[4]:at[5]]
 		switch number := len(blocks) + 1; {
 		case begins && begun >= 0:
 			return nil, fmt.Errorf("is damaged: block %d, %s, has no line -----END %[2]s-----", number, kind)
 		case begins:
-			begun, kind = at[1], name
+			begun = at[1]
+			kind = name
 		case begun < 0 || name != kind:
 			return nil, fmt.Errorf("is damaged: block %d has a line -----END %s----- but no BEGIN line", number, name)
 		default:
@@ -46,7 +48,8 @@ func Decode(text string) ([]*pem.Block, error) {
 			if err != nil {
 				return nil, fmt.Errorf("is damaged: block %d, %s, %w", number, kind, err)
 			}
-			blocks, begun = append(blocks, block), -1
+			blocks = append(blocks, block)
+			begun = -1
 		}
 	}
 	if begun >= 0 {

@@ -112,14 +112,16 @@ func (c *file) readMeta() (root uint64, err error) {
 		if order.Uint32(m) != magic || order.Uint32(m[4:]) != version || order.Uint64(m[56:]) != sum.Sum64() {
 			continue
 		}
-		size, txid := int64(order.Uint32(m[8:])), order.Uint64(m[48:])
+		size := int64(order.Uint32(m[8:]))
+		txid := order.Uint64(m[48:])
 		plausibleSize := size >= 512 && size <= 1<<20
 		wellPlaced := at == 0 || at == size
 		losesToFirst := found && (size != c.pageSize || txid < newest)
 		if !plausibleSize || !wellPlaced || losesToFirst {
 			continue
 		}
-		found, newest = true, txid
+		found = true
+		newest = txid
 		c.pageSize, root, c.high = size, order.Uint64(m[16:]), order.Uint64(m[40:])
 	}
 	if !found {
@@ -204,7 +206,8 @@ func (c *file) branch(p *page, low, high []byte, depth int) error {
 	children := make([]uint64, p.count)
 	for i := range p.count {
 		at := headerSize + i*elementSize
-		pos, ksize := order.Uint32(p.data[at:]), order.Uint32(p.data[at+4:])
+		pos := order.Uint32(p.data[at:])
+		ksize := order.Uint32(p.data[at+4:])
 		children[i] = order.Uint64(p.data[at+8:])
 		key, err := p.slice(at, pos, ksize)
 		if err != nil {
@@ -237,8 +240,10 @@ func (c *file) leaf(p *page, id uint64, low, high []byte, depth int) error {
 	var previous []byte
 	for i := range p.count {
 		at := headerSize + i*elementSize
-		flags, pos := order.Uint32(p.data[at:]), order.Uint32(p.data[at+4:])
-		ksize, vsize := order.Uint32(p.data[at+8:]), order.Uint32(p.data[at+12:])
+		flags := order.Uint32(p.data[at:])
+		pos := order.Uint32(p.data[at+4:])
+		ksize := order.Uint32(p.data[at+8:])
+		vsize := order.Uint32(p.data[at+12:])
 		key, err := p.slice(at, pos, ksize)
 		if err != nil {
 			return err

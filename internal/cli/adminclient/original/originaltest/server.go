@@ -129,7 +129,8 @@ func (s *Server) known(name string) bool {
 }
 
 func (s *Server) list(w http.ResponseWriter, r *http.Request) {
-	kind, namespace := r.PathValue("kind"), s.namespace(r)
+	kind := r.PathValue("kind")
+	namespace := s.namespace(r)
 	if !s.known(namespace) && kind != "collection" {
 		fail(w, http.StatusBadRequest, "namespace not found: "+namespace)
 		return
@@ -173,7 +174,8 @@ func (s *Server) domain(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) documents(w http.ResponseWriter, r *http.Request) {
-	namespace, collection := s.namespace(r), r.URL.Query().Get("collection")
+	namespace := s.namespace(r)
+	collection := r.URL.Query().Get("collection")
 	i := slices.IndexFunc(s.Resources[namespace]["collection"], func(c Resource) bool {
 		return c["name"] == collection
 	})
@@ -185,10 +187,12 @@ func (s *Server) documents(w http.ResponseWriter, r *http.Request) {
 		fail(w, http.StatusForbidden, "collection is private")
 		return
 	}
-	limit, offset := number(r, "limit", 100), number(r, "offset", 0)
+	limit := number(r, "limit", 100)
+	offset := number(r, "offset", 0)
 	behind, most := limit, offset-1 // they are passed on the wrong way round, and counted wrongly
 	if s.Fixed {
-		behind, most = offset, limit
+		behind = offset
+		most = limit
 	}
 	var all []Resource
 	for _, d := range s.Documents[namespace][collection][min(behind, len(s.Documents[namespace][collection])):] {

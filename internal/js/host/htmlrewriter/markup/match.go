@@ -24,7 +24,10 @@ type matches struct {
 func (r *Rewriter) match(u *Unit, parent *matches) matches {
 	e := &r.subject
 	parent.children++
-	e.child, e.node.Type, e.node.Data, e.node.Attr = parent.children, html.ElementNode, u.Name, e.node.Attr[:0]
+	e.child = parent.children
+	e.node.Type = html.ElementNode
+	e.node.Data = u.Name
+	e.node.Attr = e.node.Attr[:0]
 	if r.ofType {
 		if parent.ofType == nil {
 			parent.ofType = map[string]int{}

@@ -156,7 +156,8 @@ func (r *Rewriter) step() (u *Unit, err error) {
 	case t.kind == html.EndTagToken:
 		u = r.endTag(t)
 	case t.kind == html.TextToken && len(top.text) > 0:
-		r.textEnd, u = true, &Unit{Kind: Text, Rules: top.text, raw: t.raw}
+		r.textEnd = true
+		u = &Unit{Kind: Text, Rules: top.text, raw: t.raw}
 	case t.kind == html.CommentToken && string(t.raw) != "</>":
 		u = &Unit{Kind: Comment, Rules: top.comments, raw: t.raw}
 	case t.kind == html.DoctypeToken:
@@ -168,7 +169,8 @@ func (r *Rewriter) step() (u *Unit, err error) {
 }
 
 func (r *Rewriter) startTag(t token) (*Unit, error) {
-	name, top := lower(atom.String(tagName(t.raw))), r.top()
+	name := lower(atom.String(tagName(t.raw)))
+	top := r.top()
 	known := traitsByName()[name]
 	leavesForeignContent := top.inside != htmlNS && known.breaksOut                    // as in <svg><p>
 	impliesEndTag := top.namespace == htmlNS && traitsByName()[top.name].endedBy[name] // as in <li><li>
@@ -257,7 +259,12 @@ func (r *Rewriter) commit(u *Unit) {
 	slices.Reverse(u.prepend)
 	r.insert(u.prepend...)
 	if len(u.Rules) > 0 {
-		u.raw, u.attributes, u.tail, u.before, u.prepend, u.replacement = nil, nil, "", nil, nil, nil
+		u.raw = nil
+		u.attributes = nil
+		u.tail = ""
+		u.before = nil
+		u.prepend = nil
+		u.replacement = nil
 		r.top().start = u
 	}
 	if u.emptied {

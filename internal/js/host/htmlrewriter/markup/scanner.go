@@ -63,7 +63,9 @@ func (s *scanner) write(p []byte) {
 	if s.pos > 0 {
 		s.buf = s.buf[:copy(s.buf, s.buf[s.pos:])]
 	}
-	s.buf, s.pos, s.z = append(s.buf, p...), 0, nil
+	s.buf = append(s.buf, p...)
+	s.pos = 0
+	s.z = nil
 	s.rescans -= rescansPerByte * len(p)
 }
 
@@ -88,10 +90,12 @@ func (s *scanner) next(allowCDATA bool) (token, error) {
 		)
 	}
 	if s.src.drained && !s.eof {
-		s.rescans, s.z = s.rescans+len(rest), nil
+		s.rescans = s.rescans + len(rest)
+		s.z = nil
 		return token{}, nil
 	}
-	s.pos, s.rawTag = s.pos+len(t.raw), ""
+	s.pos = s.pos + len(t.raw)
+	s.rawTag = ""
 	return t, nil
 }
 

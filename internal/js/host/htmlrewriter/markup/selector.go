@@ -68,9 +68,11 @@ func (s *Selector) addComplex(text string) error {
 		if end == len(text) {
 			return nil
 		}
-		combinator, text = ' ', strings.TrimLeft(text[end:], space)
+		combinator = ' '
+		text = strings.TrimLeft(text[end:], space)
 		if rest, ok := strings.CutPrefix(text, ">"); ok {
-			combinator, text = '>', strings.TrimLeft(rest, space)
+			combinator = '>'
+			text = strings.TrimLeft(rest, space)
 		} else if strings.IndexAny(text, "+~") == 0 {
 			return fmt.Errorf("the combinator %c is not supported", text[0])
 		}
@@ -92,7 +94,8 @@ func (s *Selector) compound(text string) (test, error) {
 		if err != nil {
 			return nil, err
 		}
-		tests, text = append(tests, t), text[end:]
+		tests = append(tests, t)
+		text = text[end:]
 	}
 	return func(e *subject) bool { return !slices.ContainsFunc(tests, func(t test) bool { return !t(e) }) }, nil
 }

@@ -64,7 +64,8 @@ func splitAttributes(s string) (list []Attribute, tail string) {
 				a.Value = v[:until(v, space+">")]
 				v = v[len(a.Value):]
 			}
-			a.rest, s = s[:len(s)-len(v)], v
+			a.rest = s[:len(s)-len(v)]
+			s = v
 		}
 		a.Name = lower(a.key)
 		list = append(list, a)
@@ -117,9 +118,10 @@ func (u *Unit) RemoveAttribute(name string) {
 		}
 	}
 	if u.index(name) >= 0 {
-		u.attributes, u.changed = slices.DeleteFunc(u.attributes, func(a Attribute) bool {
+		u.attributes = slices.DeleteFunc(u.attributes, func(a Attribute) bool {
 			return a.Name == name
-		}), true
+		})
+		u.changed = true
 	}
 }
 
@@ -129,7 +131,9 @@ func (u *Unit) Rename(name string) error {
 	if !startsWithLetter || strings.ContainsAny(name, space+"/><\x00") {
 		return fmt.Errorf("%q is not a tag name", name)
 	}
-	u.Name, u.newName, u.changed = lower(name), name, true
+	u.Name = lower(name)
+	u.newName = name
+	u.changed = true
 	return nil
 }
 
@@ -151,7 +155,8 @@ func (u *Unit) startTag() []byte {
 		if a.changed && (a.lead == "" || a.lead[0] == '/') {
 			b = append(b, ' ')
 		}
-		b, previous = append(append(append(b, a.lead...), a.key...), a.rest...), a
+		b = append(append(append(b, a.lead...), a.key...), a.rest...)
+		previous = a
 	}
 	if u.tail[0] == '/' && previous.rest != "" && !quoted(previous) {
 		b = append(b, ' ')

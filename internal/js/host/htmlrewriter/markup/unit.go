@@ -72,7 +72,9 @@ func (u *Unit) Append(c *Content) { u.appended = append(u.appended, c) }
 
 // SetInnerContent replaces the content of an element.
 func (u *Unit) SetInnerContent(c *Content) {
-	u.prepend, u.appended, u.emptied = []*Content{c}, nil, true
+	u.prepend = []*Content{c}
+	u.appended = nil
+	u.emptied = true
 }
 
 // Replace replaces the unit, including its content, with c.
