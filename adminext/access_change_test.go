@@ -18,12 +18,14 @@ func TestJudgedChanges(t *testing.T) {
 		`PUT /dgate/api/v1/domain/a/shop {"patterns":["shop.example"]}`,
 		`PUT /dgate/api/v1/token/passing {"role":"admin","value":"`+textOf("passing")+`","expiresAt":"2999-01-01"}`,
 	)
+
 	local.putTokens(t, "writer: write a", "writeall: write", "reader: read a")
 	const (
 		namespace = `{"kind":"namespace","put":{"name":"a","tags":["x"]}}`
 		domain    = `{"kind":"domain","put":{"name":"shop","namespace":"a","patterns":["shop.example"]}}`
 		service   = `{"kind":"service","put":{"name":"s","namespace":"a","urls":["http://s.example"]}}`
 	)
+
 	token := func(end string) string {
 		return `{"kind":"token","put":{"name":"more","role":"admin","value":"0123456789abcdef","expiresAt":"` + end +
 			`"}}`

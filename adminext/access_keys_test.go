@@ -29,6 +29,7 @@ func serveKeys(t *testing.T) *server {
 		`PUT /dgate/api/v1/key/a/manual {"consumer":"staff","value":"0123456789abcdef-2"}`,
 		`PUT /dgate/api/v1/key/b/foreign {"consumer":"ada","value":"0123456789abcdef-3"}`,
 	)
+
 	local.putTokens(t, "signup: keys a", "signups: keys")
 	return s
 }
@@ -42,6 +43,7 @@ func TestKeysRoleByEndpoint(t *testing.T) {
 			allowed = append(allowed, method+kind, method+kind+"/{namespace}", method+kind+"/{namespace}/{name}")
 		}
 	}
+
 	s := serveKeys(t)
 	fill := strings.NewReplacer("{namespace}", "a", "{index}", "1", "{", "", "}", "")
 	for _, endpoint := range adminext.Endpoints() {
@@ -49,6 +51,7 @@ func TestKeysRoleByEndpoint(t *testing.T) {
 		if path == "/dgate" {
 			path += "/"
 		}
+
 		want := needed(endpoint) != "" && !slices.Contains(allowed, endpoint)
 		for _, token := range []string{"signup", "signups"} {
 			for _, query := range []string{"?namespace=a", "?namespace=a&dryRun=true"} {

@@ -24,6 +24,7 @@ func TestReadTokenCannotGuess(t *testing.T) {
 		`PUT /dgate/api/v1/consumer/a/c {}`, `PUT /dgate/api/v1/key/a/k {"consumer":"c","value":"`+right+`"}`,
 		fmt.Sprintf(`PUT /dgate/api/v1/domain/a/d {"patterns":["shop.example"],"cert":%q,"key":%q}`, cert, key),
 		`PUT /dgate/api/v1/token/t {"role":"admin","value":"`+right+`"}`)
+
 	local.putTokens(t, "reader: read a", "readall: read", "writer: write a")
 	send := func(who, query, kind, fields, guess string) answer {
 		quoted, _ := json.Marshal(guess)
@@ -31,6 +32,7 @@ func TestReadTokenCannotGuess(t *testing.T) {
 			`}}]}`
 		return s.send(t, "POST", "/dgate/api/v1/apply"+query, body, "Authorization", "Bearer "+textOf(who))
 	}
+
 	version := regexp.MustCompile(`,"version":\d+`)
 	const secret, domain = `"name":"s","namespace":"a","data":GUESS`, `"name":"d","namespace":"a","patterns":["shop.example"],"key":GUESS,"cert":%q`
 	for name, tt := range map[string]struct{ kind, fields, want string }{
@@ -61,6 +63,7 @@ func TestReadTokenCannotGuess(t *testing.T) {
 		if tt.kind == "domain" {
 			guesses = [2]string{key, otherKey}
 		}
+
 		for _, who := range []string{"reader", "readall"} {
 			for _, query := range []string{
 				"?dryRun=true", "?dryRun=true&strict=true", "", "?dryRun=false", "?dryRun=1",
@@ -79,6 +82,7 @@ func TestReadTokenCannotGuess(t *testing.T) {
 				}
 			}
 		}
+
 		if got := send(
 			"readall", "?dryRun=true", tt.kind, tt.fields, guesses[1],
 		); !strings.Contains(version.ReplaceAllString(got.body, ""), tt.want) {
@@ -97,6 +101,7 @@ func TestReadTokenCannotGuess(t *testing.T) {
 	); !strings.Contains(got.body, `"action":"unchanged"`) {
 		t.Error(got.body)
 	}
+
 	for _, cert := range []string{cert, otherCert} {
 		if got := send(
 			"writer", "", "domain", fmt.Sprintf(domain, cert), otherKey,

@@ -23,6 +23,7 @@ func serveSite(t *testing.T, app *admintest.App, site *adminext.Site) *server {
 	if err := site.Provision(ctx); err != nil {
 		t.Fatal(err)
 	}
+
 	site.Use(app.Handler())
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_ = site.ServeHTTP(w, r, caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error { return nil }))
@@ -69,6 +70,7 @@ func (s *server) status(t *testing.T, method, path, token string) (int, string) 
 	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+textOf(token))
 	}
+
 	resp, err := s.transport.RoundTrip(req)
 	if err != nil {
 		t.Fatal(err)
@@ -77,6 +79,7 @@ func (s *server) status(t *testing.T, method, path, token string) (int, string) 
 	if resp.StatusCode < 400 {
 		return resp.StatusCode, ""
 	}
+
 	text := make([]byte, 1<<10)
 	n, _ := resp.Body.Read(text)
 	return resp.StatusCode, string(text[:n])
@@ -90,6 +93,7 @@ func needed(endpoint string) string {
 	shows := method == "GET" || path == "/api/v1/unlisted" ||
 		slices.Contains([]string{"/api/v1/explain", "/raftadmin/VerifyLeader", "/raftadmin/Barrier"}, path)
 	command, raft := strings.CutPrefix(path, "/raftadmin/")
+
 	switch {
 	case slices.Contains([]string{"/healthz", "/health", "/readyz", "/readyz/traffic", "/readyz/startup"}, path),
 		strings.HasPrefix(path, "/console/"):
@@ -102,6 +106,7 @@ func needed(endpoint string) string {
 			}, path,
 		):
 		return "admin"
+
 	case raft &&
 		!slices.Contains(
 			[]string{
@@ -111,6 +116,7 @@ func needed(endpoint string) string {
 			command,
 		):
 		return "read*"
+
 	case shows &&
 		(strings.HasPrefix(path, "/cluster/") ||
 			slices.Contains([]string{"/changelog", "/api/v1/domain/{namespace}/{name}/status"}, path)):
@@ -122,6 +128,7 @@ func needed(endpoint string) string {
 	case strings.HasPrefix(path, "/api/v1/namespace"), strings.HasPrefix(path, "/api/v1/domain"):
 		return "write*"
 	}
+
 	return "write"
 }
 
@@ -134,11 +141,13 @@ func TestRoles(t *testing.T) {
 		"writer": {"", "read", "write"}, "writeall": {"", "read", "read*", "write", "write*"},
 		"root": order,
 	}
+
 	s := serveSite(t, admintest.New(t), &adminext.Site{RequireToken: true})
 	local := s.local(t)
 	local.setUp(t, `PUT /dgate/api/v1/namespace/a {}`)
 	local.putTokens(t, "reader: read a", "readall: read", "writer: write a", "writeall: write", "root: admin")
 	path := strings.NewReplacer("{namespace}", "a", "{collection}", "c", "{index}", "1", "{", "", "}", "")
+
 	for _, endpoint := range adminext.Endpoints() {
 		need := needed(endpoint)
 		method, at, _ := strings.Cut(path.Replace(endpoint), " ")
@@ -148,6 +157,7 @@ func TestRoles(t *testing.T) {
 		case strings.HasPrefix(at, "/dgate/api/v1/namespace/"):
 			at = "/dgate/api/v1/namespace/a"
 		}
+
 		for who, allowed := range may {
 			status, text := s.status(t, method, at+"?namespace=a&collection=c", who)
 			refused := status == http.StatusUnauthorized ||

@@ -31,6 +31,7 @@ func TestInvalidRoles(t *testing.T) {
 			t.Errorf("%s: got %v, want %s", role, err, want)
 		}
 	}
+
 	const entry = `{"roles": [{"role": "read", "claim": "a", "values": ["b"]`
 	for config, want := range map[string]string{
 		`{"roles": []}`:                      "roles is empty",

@@ -19,16 +19,19 @@ func TestReadingShowsNoSecrets(t *testing.T) {
 		app.Handler().ServeHTTP(w, adminext.WithToken(r))
 	}))
 	t.Cleanup(site.Close)
+
 	s := &server{app, site.URL + "/dgate/", site.Client().Transport}
 	if got := s.send(t, "PUT", "api/v1/secret", `{"name":"s","data":"`+plainSecret+`"}`); got.status != 201 {
 		t.Fatal(got)
 	}
 	paths := []string{"api/v1/secret/s", "api/v1/secret/default/s", "raftadmin/Stats"}
+
 	for _, segments := range adminext.NodePaths() {
 		if path := strings.Join(segments, "/"); path != "tail" { // which does not end
 			paths = append(paths, path)
 		}
 	}
+
 	for _, kind := range resource.All {
 		paths = append(paths, "api/v1/"+kind.Name+"?namespace=*&collection=c")
 	}
@@ -40,6 +43,7 @@ func TestReadingShowsNoSecrets(t *testing.T) {
 	if len(app.Others.Calls) > 0 {
 		t.Errorf("reading has done this: %v", app.Others.Calls)
 	}
+
 	for _, path := range []string{"cluster/token", "cluster/backup"} {
 		if got := s.send(t, "GET", path, ""); got.status != 403 || !strings.Contains(got.body, "send POST") {
 			t.Errorf("GET %s: %d %s", path, got.status, got.body)

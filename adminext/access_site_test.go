@@ -19,6 +19,7 @@ func TestAccess(t *testing.T) {
 		unknown = "unknown or deleted bearer token"
 		first   = "dgate-cli token create <name> role=admin"
 	)
+
 	as := func(name string) string { return strings.Replace(admin, "%s", name, 1) }
 	sites := map[string]struct {
 		site adminext.Site
@@ -46,6 +47,7 @@ func TestAccess(t *testing.T) {
 			map[string]string{"": first, "line": as("token"), "reader": reader},
 		},
 	}
+
 	for name, tt := range sites {
 		t.Run(name, func(t *testing.T) {
 			s := serveSite(t, admintest.New(t), &tt.site)
@@ -54,11 +56,13 @@ func TestAccess(t *testing.T) {
 			local.setUp(
 				t, `PUT /dgate/api/v1/token/old {"role":"admin","value":"`+textOf("old")+`","expiresAt":"2020-01-01"}`,
 			)
+
 			for token, want := range tt.want {
 				var headers []string
 				if token != "" {
 					headers = []string{"Authorization", "Bearer " + textOf(token)}
 				}
+
 				got := s.send(t, "GET", "/dgate/access", "", headers...)
 				if refused := !strings.HasPrefix(want, `"`); !strings.Contains(got.body, want) ||
 					refused != (got.status == http.StatusUnauthorized) {

@@ -18,12 +18,14 @@ func TestMayHaveSecrets(t *testing.T) {
 		}
 		return r
 	}
+
 	withCertificate := from("192.0.2.1:1")
 	withCertificate.TLS = &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{{}}}}
 	anyCertificate := from("192.0.2.1:1")
 	anyCertificate.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{{}}}
 	rebound := from("127.0.0.1:1")
 	rebound.Host = "pages.example:2019"
+
 	tests := map[string]struct {
 		request *http.Request
 		want    bool
@@ -40,6 +42,7 @@ func TestMayHaveSecrets(t *testing.T) {
 		"a site that authenticates, by a proxy": {WithToken(from("192.0.2.1:1", "X-Forwarded-For")), true},
 		"a site that does not":                  {visiting(from("127.0.0.1:1"), visit{}), false},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			if got := mayHaveSecrets(tt.request); got != tt.want {

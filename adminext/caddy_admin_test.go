@@ -18,11 +18,13 @@ func mounted(t *testing.T) http.Handler {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	admin := info.New().(*adminext.Admin)
 	if err := admin.Provision(caddy.Context{}); err != nil {
 		t.Fatal(err)
 	}
 	mux := http.NewServeMux()
+
 	for _, route := range admin.Routes() {
 		mux.HandleFunc(route.Pattern, func(w http.ResponseWriter, r *http.Request) {
 			if err := route.Handler.ServeHTTP(w, r); err != nil {
@@ -30,6 +32,7 @@ func mounted(t *testing.T) http.Handler {
 			}
 		})
 	}
+
 	return mux
 }
 
@@ -56,6 +59,7 @@ func TestMounted(t *testing.T) {
 			t.Error(err)
 		}
 	})
+
 	mux := mounted(t)
 	tests := map[string]struct {
 		method, path string
@@ -75,6 +79,7 @@ func TestMounted(t *testing.T) {
 		},
 		"a slash that stays a name": {"GET", "/dgate/api/v1/namespace/a%2F..%2Fb", 503, "no dgate app is configured"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			w := httptest.NewRecorder()

@@ -12,6 +12,7 @@ func TestWarningBehindLogin(t *testing.T) {
 		return "dgate_oidc " + matcher + " {\n issuer https://id.test\n client_id a\n" +
 			"client_secret 0123456789abcdef\n" + claim + "\n}\n"
 	}
+
 	const anybody, everyUser, admins = "ANYBODY WHO REACHES", "every user who can log in", "claim groups admins"
 	for site, want := range map[string]string{
 		login("", admins) + "dgate_admin":                                   "",

@@ -28,6 +28,7 @@ func validate(t *testing.T, caddyfile string) (logged string, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	cfg := new(caddy.Config)
 	if err := json.Unmarshal(data, cfg); err != nil {
 		t.Fatal(err)
@@ -37,6 +38,7 @@ func validate(t *testing.T, caddyfile string) (logged string, err error) {
 	if readErr != nil && !os.IsNotExist(readErr) {
 		t.Fatal(readErr)
 	}
+
 	return string(text), err
 }
 
@@ -51,6 +53,7 @@ func TestWarning(t *testing.T) {
 	site := func(host, clientAuth, handler string) string {
 		return "https://" + host + " {\n tls internal {\n client_auth {\n" + clientAuth + "\n}\n}\n" + handler + "\n}\n"
 	}
+
 	tests := map[string]struct {
 		caddyfile string
 		warned    bool
@@ -90,6 +93,7 @@ func TestWarning(t *testing.T) {
 			"https://a {\n tls internal {\n client_auth {\n mode request\n }\n }\n dgate_admin\n}", true,
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			logged, err := validate(t, tt.caddyfile)
@@ -113,6 +117,7 @@ func TestTokenMistakes(t *testing.T) {
 		"nothing": {`""`, "a token must not be empty or contain spaces"},
 		"spaces":  {"{env.DGATE_TEST_SPACE}", "a token must not be empty or contain spaces"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			_, err := validate(t, ":8080 {\n dgate_admin {\n token "+tt.token+"\n }\n}")
@@ -132,6 +137,7 @@ func TestSitePaths(t *testing.T) {
 	if err := site.Provision(ctx); err != nil {
 		t.Fatal(err)
 	}
+
 	const next, api, refused = http.StatusTeapot, http.StatusServiceUnavailable, http.StatusBadRequest
 	tests := map[string]int{
 		"/":                          next,
@@ -152,6 +158,7 @@ func TestSitePaths(t *testing.T) {
 		"/dgate/api/v1/document/default/c/a%2Fb..c":                        api,
 		"/dgate/nothing": http.StatusNotFound,
 	}
+
 	for path, want := range tests {
 		w := httptest.NewRecorder()
 		err := site.ServeHTTP(
@@ -194,12 +201,14 @@ func TestRebinding(t *testing.T) {
 		"our page on an IPv6 one": {"PUT", "[::1]", "Origin: http://[::1]", "", through},
 		"our page with a token":   {"PUT", "admin.example", "Origin: http://admin.example", "t", through},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			site := new(adminext.Site)
 			r := httptest.NewRequestWithContext(
 				t.Context(), tt.method, "/dgate/api/v1/namespace", strings.NewReader(`{"name":"a"}`),
 			)
+
 			r.Host = tt.host
 			if tt.token != "" {
 				site.Tokens = []string{tt.token}
@@ -211,6 +220,7 @@ func TestRebinding(t *testing.T) {
 			if name, value, ok := strings.Cut(tt.header, ": "); ok {
 				r.Header.Set(name, value)
 			}
+
 			w := httptest.NewRecorder()
 			if err := site.ServeHTTP(w, r, nil); err != nil || w.Code != tt.want {
 				t.Errorf("%d %s, want %d, %v", w.Code, w.Body, tt.want, err)
@@ -241,6 +251,7 @@ func TestTokenForms(t *testing.T) {
 			if err := site.Provision(ctx); err != nil {
 				t.Fatal(err)
 			}
+
 			site.Use(admintest.New(t).Handler())
 			r := httptest.NewRequestWithContext(t.Context(), "GET", "/dgate/api/v1/namespace", nil)
 			r.Header.Set("Authorization", "Bearer "+tt.given)

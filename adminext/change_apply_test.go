@@ -38,6 +38,7 @@ func actions(t *testing.T, got answer) (all []string) {
 			}
 		}
 	}
+
 	if err := json.Unmarshal([]byte(got.body), &body); err != nil || got.status != 200 {
 		t.Fatalf("%d %s", got.status, got.body)
 	}
@@ -49,6 +50,7 @@ func actions(t *testing.T, got answer) (all []string) {
 		}
 		all = append(all, text)
 	}
+
 	return all
 }
 
@@ -62,6 +64,7 @@ func TestApply(t *testing.T) {
 		`{"kind":"collection","put":{"name":"c"}}`,
 		`{"kind":"document","put":{"id":"d","collection":"c","data":{"b":1,"a":1.0}}}`,
 	)
+
 	created := []string{
 		"created route n/r", "created namespace /n", "created service n/s", "created secret default/k",
 		"created collection default/c", "created document default/cd",
@@ -75,6 +78,7 @@ func TestApply(t *testing.T) {
 	if diff := cmp.Diff(created, actions(t, s.send(t, "POST", applyPath, all))); diff != "" {
 		t.Errorf("applied (-want +got):\n%s", diff)
 	}
+
 	again := strings.Replace(all, `"ifVersion":0`, `"ifVersion":null`, 1)
 	for _, path := range []string{planPath, applyPath} {
 		for _, action := range actions(t, s.send(t, "POST", path, again)) {
@@ -83,6 +87,7 @@ func TestApply(t *testing.T) {
 			}
 		}
 	}
+
 	next := operations(
 		`{"kind":"service","delete":{"namespace":"n","name":"s"}}`,
 		`{"kind":"route","put":{"name":"r","paths":["/r"],"methods":["GET","PUT"],"namespace":"n","stripPath":true}}`,
@@ -90,6 +95,7 @@ func TestApply(t *testing.T) {
 		`{"kind":"document","delete":{"id":"d","collection":"c"}}`,
 		`{"kind":"collection","delete":{"name":"c"}}`,
 	)
+
 	want := []string{
 		"deleted service n/s",
 		"changed route n/r methods stripPath service",
@@ -97,6 +103,7 @@ func TestApply(t *testing.T) {
 		"deleted document default/cd",
 		"deleted collection default/c",
 	}
+
 	got := s.send(t, "POST", planPath, next)
 	if diff := cmp.Diff(want, actions(t, got)); diff != "" || strings.Contains(got.body, "hunter") {
 		t.Errorf("plan (-want +got):\n%s\n%s", diff, got.body)
@@ -104,6 +111,7 @@ func TestApply(t *testing.T) {
 	if !strings.Contains(got.body, `{"field":"methods","old":["GET"],"new":["GET","PUT"]}`) {
 		t.Errorf("the plan has no values: %s", got.body)
 	}
+
 	got = s.send(t, "POST", applyPath, next)
 	actions(t, got)
 	if got.header.Get("X-DGate-Index") == "0" {
@@ -230,6 +238,7 @@ func TestApplyMistakes(t *testing.T) {
 			body: strings.Repeat(" ", 33<<20), code: "too_large", text: "apply the resources in several batches",
 		},
 	}
+
 	s := newServer(t)
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -246,11 +255,13 @@ func TestApplyMistakes(t *testing.T) {
 					t.Errorf("fields (-want +got):\n%s\n%s", diff, got.Error)
 				}
 			}
+
 			if got := s.send(t, "GET", "/dgate/api/v1/service/default/s", ""); got.status != 404 {
 				t.Errorf("something was stored: %s", got.body)
 			}
 		})
 	}
+
 	if got := s.send(t, "POST", applyPath+"?dryRun=maybe", operations(service)); got.status != 400 {
 		t.Errorf("a dry run, maybe: %d %s", got.status, got.body)
 	}
@@ -274,6 +285,7 @@ func TestApplyRace(t *testing.T) {
 				))
 			})
 		}
+
 		both.Wait()
 		won := 0
 		if answers[0].status != 200 {
@@ -294,12 +306,14 @@ func TestLargeApply(t *testing.T) {
 	if testing.Short() {
 		t.Skip("sends large requests")
 	}
+
 	s := newServer(t)
 	var ops []string
 	for i := range 4 {
 		source := base64Of(strings.Repeat("/", resource.MaxModuleSize-i))
 		ops = append(ops, fmt.Sprintf(`{"kind":"module","put":{"name":"m%d","payload":%q}}`, i, source))
 	}
+
 	if got := s.send(t, "POST", applyPath, operations(ops...)); got.status != 200 {
 		t.Fatalf("%d %.200s", got.status, got.body)
 	}
@@ -326,6 +340,7 @@ func FuzzApply(f *testing.F) {
 	} {
 		f.Add(seed)
 	}
+
 	app := admintest.New(f)
 	handler := app.Handler()
 	post := func(t *testing.T, path, body string) *httptest.ResponseRecorder {
@@ -336,6 +351,7 @@ func FuzzApply(f *testing.F) {
 		}
 		return w
 	}
+
 	f.Fuzz(func(t *testing.T, body string) {
 		plan := post(t, planPath, body)
 		done := post(t, applyPath, body)

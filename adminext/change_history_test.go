@@ -63,6 +63,7 @@ func TestHistory(t *testing.T) {
 		"PUT "+api+`collection {"name":"c"}`,
 		"PUT "+api+`document {"id":"d","collection":"c","data":{}}`, // of a program: not kept
 	)
+
 	for _, body := range []string{
 		`{"kind":"service","put":{"name":"s","urls":["http://b"],"retries":1}},{"kind":"secret","put":{"name":"k","data":"hunter23"}}`,
 		`{"kind":"module","put":{"name":"m","payload":"` + base64Of("export const a = 2;\nexport const b = 1;\n") +
@@ -74,6 +75,7 @@ func TestHistory(t *testing.T) {
 			t.Fatal(got)
 		}
 	}
+
 	all := pasts(t, s.send(t, "GET", "/dgate/history", ""))
 	if diff := cmp.Diff([]string{
 		"command deleted service s", "command changed document ", "command changed module m",
@@ -82,6 +84,7 @@ func TestHistory(t *testing.T) {
 	}, describe(all)); diff != "" {
 		t.Fatalf("(-want +got):\n%s", diff)
 	}
+
 	for query, want := range map[string]int{
 		"limit=3": 3, fmt.Sprint("before=", all[5].Index): 2, "kind=secret": 2, "kind=services&name=s": 3,
 		"kind=service&name=s&limit=1": 1, "author=eve": 0, "namespace=other": 0,
@@ -90,6 +93,7 @@ func TestHistory(t *testing.T) {
 			t.Errorf("%s: %q", query, describe(got))
 		}
 	}
+
 	show := func(i int) string {
 		return describe(pasts(t, s.send(t, "GET", fmt.Sprint("/dgate/history/", all[i].Index), "")))[0]
 	}
@@ -115,6 +119,7 @@ func TestHistory(t *testing.T) {
 	if got := revert(3, ""); got.status != 400 || readError(t, got).Code != "conflict" {
 		t.Errorf("revert of what has changed since: %d %s", got.status, got.body)
 	}
+
 	if got := actions(t, revert(0, "")); !cmp.Equal(got, []string{"created service default/s"}) {
 		t.Errorf("revert: %q", got)
 	}
@@ -125,6 +130,7 @@ func TestHistory(t *testing.T) {
 	if got := pasts(t, s.send(t, "GET", "/dgate/history?limit=1", "")); got[0].Reverts != all[0].Index {
 		t.Errorf("the history does not tell what was reverted: %+v", got)
 	}
+
 	got := s.send(
 		t, "POST", "/dgate/history/rollback",
 		fmt.Sprintf(`{"kind":"service","key":{"name":"s"},"version":%d}`, all[7].Index),
@@ -132,6 +138,7 @@ func TestHistory(t *testing.T) {
 	if got := actions(t, got); !cmp.Equal(got, []string{"changed service default/s"}) {
 		t.Errorf("rollback: %q", got)
 	}
+
 	for _, wrong := range []string{
 		`GET history/x 400`, `GET history/99999 404`, `POST history/99999/revert 404`, `GET history?limit=2000 400`,
 		`GET history?kind=thing 400`,
@@ -152,6 +159,7 @@ func TestLargeTransaction(t *testing.T) {
 	for i := range 130 {
 		ops = append(ops, fmt.Sprintf(`{"kind":"consumer","put":{"name":"c%d"}}`, i))
 	}
+
 	if got := s.send(t, "POST", applyPath, operations(ops...)); got.status != 200 {
 		t.Fatal(got)
 	}
@@ -159,6 +167,7 @@ func TestLargeTransaction(t *testing.T) {
 	if len(last.Changes) != 100 || last.More != 30 {
 		t.Errorf("listed %d changes and %d more", len(last.Changes), last.More)
 	}
+
 	whole := pasts(t, s.send(t, "GET", fmt.Sprint("/dgate/history/", last.Index), ""))[0]
 	if len(whole.Changes) != 130 || whole.More != 0 {
 		t.Errorf("shown %d changes and %d more", len(whole.Changes), whole.More)

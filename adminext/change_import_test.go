@@ -46,6 +46,7 @@ func TestImportFormats(t *testing.T) {
 			if got := s.send(t, "POST", importPath, tt.body); !stored() {
 				t.Fatal(got.body)
 			}
+
 			if got := s.send(
 				t, "GET", "/dgate/api/v1/service/default/shop", "",
 			); !strings.Contains(got.body, `"http://shop`) {
@@ -66,6 +67,7 @@ func TestImportErrors(t *testing.T) {
 	if err := os.WriteFile(file, []byte(`{"get":{"operationId":"`+secret+`"}}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	t.Chdir(filepath.Dir(file))
 	t.Setenv("UPLOAD_TEST", secret)
 	s := newServer(t)
@@ -101,6 +103,7 @@ func TestImportErrors(t *testing.T) {
 			t.Errorf("%.80s: %d %s, want %q", tt.content, got.status, got.body, tt.want)
 		}
 	}
+
 	var services struct{ Count int }
 	if err := json.Unmarshal(
 		[]byte(s.send(t, "GET", "/dgate/api/v1/service", "").body), &services,
@@ -114,6 +117,7 @@ func TestImportStaysInTheNamespacesOfTheToken(t *testing.T) {
 	local := s.local(t)
 	local.setUp(t, `PUT /dgate/api/v1/namespace/a {}`)
 	local.putTokens(t, "writer: write a")
+
 	for body, want := range map[string]int{
 		uploadOf(uploadedFile, `,"namespace":"a"`): http.StatusOK,
 		uploadOf(

@@ -84,6 +84,7 @@ func TestRevertUndoesPrintedIndex(t *testing.T) {
 		t.Skip("takes seconds")
 	}
 	app, root := admintest.New(t), t.TempDir()
+
 	seedtest.Check(t, 12, func(rt *rapid.T) {
 		m := &revertMachine{ctx: t.Context(), root: root, app: restorable{App: app}, file: "file"}
 		defer m.stop(rt)
@@ -120,6 +121,7 @@ func (m *revertMachine) start(t *rapid.T) {
 	if err := node.Open(m.ctx); err != nil {
 		t.Fatal(err)
 	}
+
 	listed := []change.Listed{
 		{
 			File:   "f.yaml",
@@ -170,12 +172,14 @@ func (m *revertMachine) changed(t *rapid.T, w *httptest.ResponseRecorder, after 
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var body struct {
 		Data struct{ Index, Version uint64 }
 	}
 	if json.Unmarshal(w.Body.Bytes(), &body) == nil && max(body.Data.Index, body.Data.Version) != index {
 		t.Fatalf("X-DGate-Index is %d, and the body %s", index, w.Body)
 	}
+
 	m.must(t, "GET", fmt.Sprint("api/v1/service?index=", index), "")
 	m.history = append(slices.Clip(m.history), printed{index, m.model, after})
 	m.model = after
@@ -213,11 +217,13 @@ func (m *revertMachine) apply(t *rapid.T) {
 	for _, name := range rapid.SliceOfNDistinct(rapid.Custom(drawName), 1, 3, rapid.ID).Draw(t, "names") {
 		ops = append(ops, `{"kind": "service", "put": `+drawService(t, after, name)+`}`)
 	}
+
 	body := `{"operations": [` + strings.Join(ops, ",") + `]}`
 	if maps.Equal(m.model, after) || rapid.Bool().Draw(t, "at once") {
 		m.changed(t, m.must(t, "POST", "api/v1/apply", body), after)
 		return
 	}
+
 	m.must(t, "PUT", "candidate?canary=5", body)
 	m.changed(t, m.must(t, "POST", "candidate/promote", ""), after)
 }
@@ -228,6 +234,7 @@ func (m *revertMachine) revert(t *rapid.T) {
 	}
 	p := m.history[len(m.history)-1-rapid.IntRange(0, len(m.history)-1).Draw(t, "age")]
 	path, after := fmt.Sprintf("history/%d/revert", p.index), maps.Clone(m.model)
+
 	for _, name := range []string{"a", "b", "c", "d"} {
 		switch now := m.model[name]; {
 		case p.before[name] == p.after[name], now == p.before[name]:
@@ -242,6 +249,7 @@ func (m *revertMachine) revert(t *rapid.T) {
 			after[name] = p.before[name]
 		}
 	}
+
 	m.changed(t, m.must(t, "POST", path, ""), after)
 }
 
@@ -257,12 +265,14 @@ func (m *revertMachine) restore(t *rapid.T) {
 	if rapid.Bool().Draw(t, "new cluster") {
 		m.newCluster(t)
 	}
+
 	index := m.must(t, "POST", "cluster/restore", b.data).Header().Get("X-DGate-Index")
 	if w := m.send(
 		http.MethodPost, "history/"+index+"/revert", "",
 	); !strings.Contains(w.Body.String(), "restored a backup") {
 		t.Fatalf("index %s is not that of the restore: %d %s", index, w.Code, w.Body)
 	}
+
 	m.model, m.history = b.model, b.history
 }
 
@@ -273,6 +283,7 @@ func (m *revertMachine) check(t *rapid.T) {
 			URLs []string
 		}
 	}
+
 	if err := json.Unmarshal(m.must(t, "GET", "api/v1/service", "").Body.Bytes(), &list); err != nil {
 		t.Fatal(err)
 	}
@@ -280,6 +291,7 @@ func (m *revertMachine) check(t *rapid.T) {
 	for _, s := range list.Data {
 		got[s.Name] = strings.TrimPrefix(s.URLs[0], "http://")
 	}
+
 	if diff := cmp.Diff(m.model, got); diff != "" {
 		t.Fatalf("services (-want +got):\n%s", diff)
 	}

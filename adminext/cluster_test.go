@@ -30,6 +30,7 @@ func TestClusterOperations(t *testing.T) {
 		three(a)
 		a.Others.List[0].Problem = "it does not follow the leader"
 	}
+
 	tests := map[string]struct {
 		method, path, body string
 		change             func(*admintest.App)
@@ -173,12 +174,14 @@ func TestClusterOperations(t *testing.T) {
 			"no cluster secret",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			s := newServer(t)
 			if tt.change != nil {
 				tt.change(s.App)
 			}
+
 			got := s.send(t, tt.method, "/dgate/"+tt.path, tt.body)
 			if got.status != tt.status || !strings.Contains(got.body, tt.text) {
 				t.Errorf("%d %s, want %d with %s", got.status, got.body, tt.status, tt.text)
@@ -207,6 +210,7 @@ func TestTokenIsNotForStrangers(t *testing.T) {
 	if got.status != 403 || strings.Contains(got.body, "a-secret") || len(s.Others.Calls) != 0 {
 		t.Errorf("through a proxy: %d %s", got.status, got.body)
 	}
+
 	for method, path := range map[string]string{"GET": "backup", "POST": "restore"} {
 		if got := s.send(
 			t, method, "/dgate/cluster/"+path, "", "X-Forwarded-For", "203.0.113.7",
@@ -214,11 +218,13 @@ func TestTokenIsNotForStrangers(t *testing.T) {
 			t.Errorf("%s through a proxy: %d %s", path, got.status, got.body)
 		}
 	}
+
 	got = s.send(t, "GET", "/dgate/cluster/token", "")
 	if got.header.Get("Cache-Control") != "no-store" {
 		t.Errorf("headers: %v", got.header)
 	}
 	shown := 0
+
 	for _, entry := range s.Logs.All() {
 		if strings.Contains(entry.Message, "join token") {
 			shown++
@@ -244,6 +250,7 @@ func TestBackupBreaksOff(t *testing.T) {
 		return // it broke off before its beginning was sent
 	}
 	defer resp.Body.Close()
+
 	buf := make([]byte, 4096)
 	for err == nil {
 		_, err = resp.Body.Read(buf)
@@ -258,17 +265,20 @@ func TestNext(t *testing.T) {
 		m.Storage, m.Role = "ok", "voter"
 		return m
 	}
+
 	self := member(adminext.Member{
 		ID: "a", Name: "one", Address: "10.0.0.1:7373", Self: true, Reachable: true, Leader: true,
 	})
 	second := member(adminext.Member{ID: "b", Name: "two", Address: "10.0.0.2:7373", Reachable: true})
 	gone := member(adminext.Member{ID: "c", Name: "three", Address: "10.0.0.3:7373"})
 	alone := adminext.Status{Leader: "a", Members: []adminext.Member{self}}
+
 	with := func(change func(*adminext.Status)) adminext.Status {
 		s := adminext.Status{Leader: "a", Clustered: true, Members: []adminext.Member{self, second}}
 		change(&s)
 		return s
 	}
+
 	tests := map[string]struct {
 		status adminext.Status
 		want   []string // beginnings of what is to do
@@ -389,6 +399,7 @@ func TestNext(t *testing.T) {
 			[]string{"secrets cannot be read here: no key fits"},
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			got := adminext.Next(tt.status)

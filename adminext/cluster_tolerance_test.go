@@ -8,6 +8,7 @@ func TestTolerance(t *testing.T) {
 	up, down, edge := Member{
 		Role: "voter", Reachable: true,
 	}, Member{Role: "voter"}, Member{Role: "edge", Reachable: true}
+
 	for name, tt := range map[string]struct {
 		members []Member
 		want    int

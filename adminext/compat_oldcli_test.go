@@ -12,6 +12,7 @@ func TestOldCLIAndProjects(t *testing.T) {
 	s.setUp(t, "POST "+applyPath+" "+operations(
 		`{"kind":"consumer","put":{"name":"member"},"project":"shop"}`, `{"kind":"consumer","put":{"name":"free"}}`,
 	))
+
 	for _, path := range []string{"/dgate/api/v1/consumer", "/dgate/api/v1/consumer/default/member"} {
 		for agent, shown := range map[string]bool{oldCLI: false, "curl": true} {
 			got := s.send(t, "GET", path, "", "User-Agent", agent)
@@ -20,6 +21,7 @@ func TestOldCLIAndProjects(t *testing.T) {
 			}
 		}
 	}
+
 	for name, want := range map[string]int{"member": http.StatusBadRequest, "free": http.StatusOK} {
 		body := operations(`{"kind":"consumer","delete":{"name":"` + name + `"}}`)
 		if got := s.send(

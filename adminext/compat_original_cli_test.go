@@ -12,6 +12,7 @@ import (
 func TestReplay(t *testing.T) {
 	const payload = "ZXhwb3J0IGNvbnN0IHJlcXVlc3RIYW5kbGVyID0gKGN0eCkgPT4gY3R4LnJlc3BvbnNlKCkuc2VuZCgiaGkiKQo="
 	s := newServer(t)
+
 	// The recorded gets that name no namespace are of default.
 	s.setUp(t,
 		`PUT /dgate/api/v1/module {"name":"m","payload":"`+payload+`"}`,
@@ -19,6 +20,7 @@ func TestReplay(t *testing.T) {
 		`PUT /dgate/api/v1/collection {"name":"c","schema":true}`,
 		`PUT /dgate/api/v1/secret {"name":"k","data":"x"}`,
 	)
+
 	steps := []struct {
 		command, request, body string
 		status                 int
@@ -185,6 +187,7 @@ func TestReplay(t *testing.T) {
 		{"-a user:pw namespace list", "GET /namespace", "", 200, `"data":[{"name":"default",`},
 		{"-Vf namespace create name=v", "PUT /namespace", `{"name":"v"}`, 201, `{"name":"v"}`},
 	}
+
 	for _, step := range steps {
 		method, path, _ := strings.Cut(step.request, " ")
 		headers := []string{"User-Agent", "DGate CLI dev;os=linux;arch=amd64"}
@@ -194,6 +197,7 @@ func TestReplay(t *testing.T) {
 		if strings.HasPrefix(step.command, "-a ") {
 			headers = append(headers, "Authorization", "Basic dXNlcjpwdw==")
 		}
+
 		got := s.send(t, method, "/dgate/api/v1"+path, step.body, headers...)
 		if got.status != step.status || !strings.Contains(bare(got.body), step.data) ||
 			(step.data == "" && got.body != "") {

@@ -27,6 +27,7 @@ func TestDeleteByPath(t *testing.T) {
 	if _, err := writer.Put(t.Context(), svc, state.Condition{}); err != nil {
 		t.Fatal(err)
 	}
+
 	h := New(func() (App, error) { return &writing{store: store, writer: writer}, nil }, zap.NewNop())
 	for _, want := range []int{202, 400} { // there, and then not any more
 		w := httptest.NewRecorder()

@@ -193,6 +193,7 @@ func TestV1Answers(t *testing.T) {
 			`{"error":"namespace not found: zz","status":400,"code":"not_found"}` + "\n",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -205,6 +206,7 @@ func TestV1Answers(t *testing.T) {
 			if diff := cmp.Diff(tt.want, bare(got.body)); diff != "" {
 				t.Errorf("body (-want +got):\n%s", diff)
 			}
+
 			if want := "application/json"; got.body != "" && got.header.Get("Content-Type") != want {
 				t.Errorf("Content-Type = %q", got.header.Get("Content-Type"))
 			}
@@ -334,6 +336,7 @@ func TestV1Refusals(t *testing.T) {
 			"validation_failed",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -348,6 +351,7 @@ func TestV1Refusals(t *testing.T) {
 					tt.code,
 				)
 			}
+
 			if diff := cmp.Diff(tt.want, refused.Error); diff != "" {
 				t.Errorf("text (-want +got):\n%s", diff)
 			}
@@ -382,11 +386,13 @@ func TestWithoutDefaultNamespace(t *testing.T) {
 			t.Errorf("%s %s: %d %s", request[0], request[1], got.status, got.body)
 		}
 	}
+
 	s.setUp(
 		t, `PUT /dgate/api/v1/service {"name":"s","namespace":"default","urls":["http://a"]}`,
 		`GET /dgate/api/v1/namespace`,
 		`PUT /dgate/api/v1/domain {"name":"d","namespace":"default","patterns":["a.com"]}`,
 	)
+
 	if got := s.send(t, "GET", "/dgate/api/v1/domain", ""); !strings.Contains(got.body, `"count":1`) {
 		t.Errorf("domains are not listed without a namespace: %s", got.body)
 	}

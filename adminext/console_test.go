@@ -20,6 +20,7 @@ func TestConsoleNeedsNoToken(t *testing.T) {
 	if err := site.Provision(ctx); err != nil {
 		t.Fatal(err)
 	}
+
 	const through, refused = http.StatusServiceUnavailable, http.StatusUnauthorized
 	for _, tt := range []struct {
 		method, path, accept string

@@ -44,16 +44,19 @@ func TestLargeModule(t *testing.T) {
 	if testing.Short() {
 		t.Skip("sends large requests")
 	}
+
 	s := newServer(t)
 	source := base64Of(strings.Repeat("/", resource.MaxModuleSize))
 	if got := s.send(t, "PUT", "/dgate/api/v1/module/default/m", `{"payload":"`+source+`"}`); got.status != 201 {
 		t.Errorf("the largest module: %d %.200s", got.status, got.body)
 	}
+
 	source = base64Of(strings.Repeat("/", resource.MaxModuleSize+1))
 	got := s.send(t, "PUT", "/dgate/api/v1/module/default/n", `{"payload":"`+source+`"}`)
 	if refused := readError(t, got); refused.Code != "validation_failed" || strings.Contains(got.body, "Ly8v") {
 		t.Errorf("a larger module: %d %.200s", got.status, got.body)
 	}
+
 	source = base64Of(strings.Repeat("/", 5<<20))
 	got = s.send(t, "PUT", "/dgate/api/v1/module/default/o", `{"payload":"`+source+`"}`)
 	want := "the body is larger than 6291456 bytes; module source is limited to 4 MiB"
@@ -72,12 +75,14 @@ func TestBodyWithoutLength(t *testing.T) {
 		}
 	}()
 	defer endless.Close()
+
 	req, err := http.NewRequestWithContext(
 		t.Context(), "PUT", s.url+"/dgate/api/v1/service", struct{ io.Reader }{endless},
 	)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	resp, err := s.transport.RoundTrip(req)
 	if err != nil {
 		t.Skip("the connection was closed before the answer could be read:", err) // allowed by HTTP
@@ -100,6 +105,7 @@ func TestSlowUpload(t *testing.T) {
 		"stuck":               {pieces: 2, size: 6 << 10, pause: 11 * time.Second, status: 408},
 		"a byte now and then": {pieces: 100, size: 1, pause: 9 * time.Second, status: 408},
 	}
+
 	app := admintest.New(t) // outside of the bubble: its file is real
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -122,6 +128,7 @@ func upload(t *testing.T, handler *adminext.Handler, pieces, size int, pause tim
 	defer srv.Close()
 	conn := listener.dial()
 	defer conn.Close()
+
 	head, tail, piece := `{"name":"slow"`, `}`, strings.Repeat(" ", size)
 	length := len(head) + pieces*len(piece) + len(tail)
 	go func() {
@@ -137,6 +144,7 @@ func upload(t *testing.T, handler *adminext.Handler, pieces, size int, pause tim
 		}
 		_, _ = io.WriteString(conn, tail)
 	}()
+
 	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil {
 		t.Fatal(err)
@@ -190,6 +198,7 @@ func FuzzBodies(f *testing.F) {
 			f.Add(i, seed)
 		}
 	}
+
 	app := admintest.New(f)
 	handler := app.Handler()
 	f.Fuzz(func(t *testing.T, kind int, body string) {
@@ -203,6 +212,7 @@ func FuzzBodies(f *testing.F) {
 			readError(t, answer{status: w.Code, body: w.Body.String()})
 			return
 		}
+
 		list := httptest.NewRecorder()
 		handler.ServeHTTP(list, httptest.NewRequest("GET", "/dgate/api/v1/"+name+"?namespace=*", nil))
 		if list.Code != 200 {

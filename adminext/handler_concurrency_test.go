@@ -34,6 +34,7 @@ func TestOneWriterWins(t *testing.T) {
 					statuses[i] = s.send(t, "PUT", tt.path, body, tt.header, tt.value).status
 				})
 			}
+
 			all.Wait()
 			won, lost := 0, 0
 			for _, status := range statuses {

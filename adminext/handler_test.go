@@ -68,6 +68,7 @@ func TestPaths(t *testing.T) {
 			method: "GET", path: "/dgate/api/v1/service/ns1/" + strings.Repeat("a", 5000), status: 404,
 		},
 	}
+
 	s := newServer(t)
 	s.setUp(t, someOfEverything...)
 	before := s.Index()
@@ -129,6 +130,7 @@ func TestCrossOrigin(t *testing.T) {
 		"a program":              {"PUT", nil, 201},
 		"a read":                 {"GET", []string{"Sec-Fetch-Site", "cross-site"}, 200},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			got := s.send(t, tt.method, "/dgate/api/v1/namespace", `{"name":"a"}`, tt.header...)
@@ -148,6 +150,7 @@ func TestIndexAndConsistency(t *testing.T) {
 	if index != strconv.FormatUint(s.Index(), 10) {
 		t.Errorf("X-DGate-Index of a write = %s, want %d", index, s.Index())
 	}
+
 	tests := map[string]struct {
 		query  string
 		status int
@@ -159,6 +162,7 @@ func TestIndexAndConsistency(t *testing.T) {
 		"strong":         {"?consistency=strong", 503, "no_leader"},
 		"something else": {"?consistency=maybe", 400, "bad_request"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			got := s.send(t, "GET", "/dgate/api/v1/namespace"+tt.query, "")
@@ -182,6 +186,7 @@ func TestIndexIsWaitedFor(t *testing.T) {
 	done := make(chan int)
 	waiting := make(chan struct{})
 	app.Waiting = waiting
+
 	go func() {
 		w := httptest.NewRecorder()
 		r := httptest.NewRequest(
@@ -190,6 +195,7 @@ func TestIndexIsWaitedFor(t *testing.T) {
 		handler.ServeHTTP(w, r.WithContext(t.Context()))
 		done <- w.Code
 	}()
+
 	<-waiting
 	if _, err := app.Writer().Put(t.Context(), &resource.Namespace{Name: "late"}, state.Condition{}); err != nil {
 		t.Fatal(err)
@@ -216,6 +222,7 @@ func TestIndexWaitsForTheTable(t *testing.T) {
 	if _, err := app.Writer().Put(t.Context(), &resource.Namespace{Name: "n"}, state.Condition{}); err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, leave := context.WithCancel(t.Context())
 	defer leave()
 	app.Code = lagging{leave: leave}
@@ -266,6 +273,7 @@ func TestOurFaults(t *testing.T) {
 			if n := s.Logs.FilterMessage("admin request failed").Len(); n != 1 {
 				t.Errorf("%d lines in the log, want 1", n)
 			}
+
 			if got := s.send(t, "GET", "/dgate/api/v1/namespace", ""); got.status != 200 {
 				t.Errorf("after it: %d", got.status)
 			}

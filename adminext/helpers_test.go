@@ -45,6 +45,7 @@ func (s *server) send(t *testing.T, method, path, body string, headers ...string
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for i := 0; i < len(headers); i += 2 {
 		req.Header.Add(headers[i], headers[i+1])
 	}
@@ -53,6 +54,7 @@ func (s *server) send(t *testing.T, method, path, body string, headers ...string
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
+
 	data, err := io.ReadAll(resp.Body)
 	if err != nil {
 		t.Fatal(err)

@@ -38,6 +38,7 @@ func TestDocuments(t *testing.T) {
 			offset,
 		)
 	}
+
 	refused := func(status int, code, text string) string {
 		return fmt.Sprintf(`{"error":%q,"status":%d,"code":%q`, text, status, code)
 	}
@@ -339,6 +340,7 @@ func TestDocuments(t *testing.T) {
 			refused(405, "method_not_allowed", "method not allowed; this path supports GET, HEAD"),
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -348,6 +350,7 @@ func TestDocuments(t *testing.T) {
 			if got.status != tt.status {
 				t.Errorf("status = %d, want %d", got.status, tt.status)
 			}
+
 			body := bare(got.body)
 			if tt.status >= 400 {
 				readError(t, got)
@@ -369,6 +372,7 @@ func TestPages(t *testing.T) {
 		`PUT /dgate/api/v1/collection {"name":"c2"}`,
 		`PUT /dgate/api/v1/document/x?collection=c2 1`,
 	)
+
 	const all = 105
 	for i := range all {
 		s.setUp(t, fmt.Sprintf("PUT /dgate/api/v1/document/default/c/%03d %d", i, i))
@@ -384,6 +388,7 @@ func TestPages(t *testing.T) {
 		}
 		return ids
 	}
+
 	if n := len(list("")); n != 100 {
 		t.Errorf("without a limit there are %d documents, want 100", n)
 	}
@@ -392,6 +397,7 @@ func TestPages(t *testing.T) {
 		for offset := 0; offset < all; offset += limit {
 			ids = append(ids, list(fmt.Sprintf("&limit=%d&offset=%d", limit, offset))...)
 		}
+
 		for i, id := range ids {
 			if id != fmt.Sprintf("%03d", i) {
 				t.Fatalf("limit %d: document %d is %s", limit, i, id)
@@ -401,6 +407,7 @@ func TestPages(t *testing.T) {
 			t.Errorf("limit %d: %d documents, want %d", limit, len(ids), all)
 		}
 	}
+
 	s.setUp(t, "DELETE /dgate/api/v1/document/default/c/007")
 	if got := list("&limit=2&offset=50&after=007"); !slices.Equal(got, []string{"008", "009"}) {
 		t.Errorf("after a document that is gone: %v", got)
@@ -408,6 +415,7 @@ func TestPages(t *testing.T) {
 	if got := list("&after=104"); len(got) != 0 {
 		t.Errorf("after the last one: %v", got)
 	}
+
 	s.setUp(t, "DELETE /dgate/api/v1/document?collection=c")
 	if ids := list(""); len(ids) != 0 {
 		t.Errorf("left: %v", ids)
@@ -427,6 +435,7 @@ func TestDeleteMany(t *testing.T) {
 			ID: fmt.Sprint(i), Collection: "c", Namespace: "default", Data: []byte("1"),
 		}
 	}
+
 	if _, err := s.Writer().Apply(t.Context(), changes...); err != nil {
 		t.Fatal(err)
 	}
@@ -447,6 +456,7 @@ func TestDocumentPreconditions(t *testing.T) {
 	if got := s.send(t, "PUT", path, `{"a":"1"}`); got.status != 200 || got.header.Get("ETag") != tag {
 		t.Errorf("an identical put: %d, tag %s, was %s", got.status, got.header.Get("ETag"), tag)
 	}
+
 	if got := s.send(t, "PUT", path, `{"a":"2"}`, "If-Match", tag); got.status != 200 || got.header.Get("ETag") == tag {
 		t.Errorf("put: %d %s", got.status, got.body)
 	}
@@ -460,6 +470,7 @@ func TestDocumentPreconditions(t *testing.T) {
 			t.Errorf("%s: %d %s", strings.Join(tt, " "), got.status, got.body)
 		}
 	}
+
 	got := s.send(t, "DELETE", "/dgate/api/v1/document?namespace=ns1&collection=c", "", "If-Match", tag)
 	if refused := readError(t, got); got.status != 400 || refused.Code != "bad_request" {
 		t.Errorf("delete all: %d %s", got.status, got.body)

@@ -22,12 +22,14 @@ func TestDomains(t *testing.T) {
 		}
 		return string(data)
 	}
+
 	quoted, err := json.Marshal(cert)
 	if err != nil {
 		t.Fatal(err)
 	}
 	s := `{"name":"s","namespace":"default","patterns":["b.com"],"priority":0,"cert":` + string(quoted) +
 		`,"key":"**redacted**","tls":"auto"}`
+
 	tests := map[string]struct {
 		method, path, body string
 		status             int
@@ -80,6 +82,7 @@ func TestDomains(t *testing.T) {
 			"DELETE", "/namespace", `{"name":"default"}`, 400, "cannot delete namespace: default: domains still linked",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -89,6 +92,7 @@ func TestDomains(t *testing.T) {
 				`PUT /dgate/api/v1/domain `+secure(key),
 				`PUT /dgate/api/v1/domain {"name":"d","patterns":["a.com"],"priority":7}`,
 			)
+
 			got := server.send(t, tt.method, "/dgate/api/v1"+tt.path, tt.body)
 			if got.status != tt.status {
 				t.Errorf("status = %d, want %d", got.status, tt.status)
@@ -100,6 +104,7 @@ func TestDomains(t *testing.T) {
 			} else if diff := cmp.Diff(tt.want, bare(got.body)); diff != "" {
 				t.Errorf("body (-want +got):\n%s", diff)
 			}
+
 			if strings.Contains(got.body, "PRIVATE") || strings.Contains(got.body, strings.Split(key, "\n")[1]) {
 				t.Errorf("the answer has the key: %s", got.body)
 			}

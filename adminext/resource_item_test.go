@@ -85,6 +85,7 @@ func TestItems(t *testing.T) {
 			`{"error":"payload must be base64 (standard alphabet, padded)","status":400,"code":"validation_failed","fields":[{"field":"payload","problem":"must be base64 (standard alphabet, padded)"}]}` + "\n",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -97,6 +98,7 @@ func TestItems(t *testing.T) {
 			if diff := cmp.Diff(tt.want, bare(got.body)); diff != "" {
 				t.Errorf("body (-want +got):\n%s", diff)
 			}
+
 			if hasTag := got.header.Get("ETag") != ""; hasTag != (got.status < 300 && got.body != "") {
 				t.Errorf("ETag = %q", got.header.Get("ETag"))
 			}
@@ -113,6 +115,7 @@ func TestRoundTrip(t *testing.T) {
 		`PUT /dgate/api/v1/collection/ns1/c {"schema":{"type":"object"}}`,
 		`PUT /dgate/api/v1/secret/ns1/k {"data":"hunter2"}`,
 	)
+
 	for _, path := range []string{
 		"/namespace/ns1", "/service/ns1/svc1", "/module/ns1/m1", "/route/ns1/r1", "/collection/ns1/c", "/secret/ns1/k",
 	} {
@@ -170,6 +173,7 @@ func TestPreconditions(t *testing.T) {
 		"delete, absent":              {"DELETE", "zz", "If-Match", `"1"`, 412},
 		"delete, absent, any":         {"DELETE", "zz", "If-Match", `*`, 412},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -182,6 +186,7 @@ func TestPreconditions(t *testing.T) {
 			if got.status != tt.status {
 				t.Errorf("status = %d, want %d\n%s", got.status, tt.status, got.body)
 			}
+
 			if tt.status >= 400 {
 				readError(t, got)
 				if s.Index() != before {
@@ -219,6 +224,7 @@ func TestV1Preconditions(t *testing.T) {
 			t.Errorf("%s %s with %s: %s: %d %s", tt.method, tt.path, tt.header, tt.value, got.status, got.body)
 		}
 	}
+
 	tag := s.send(t, "GET", "/dgate/api/v1/route/r1?namespace=ns1", "").header.Get("ETag")
 	if got := s.send(
 		t, "GET", "/dgate/api/v1/route/r1?namespace=ns1", "", "If-None-Match", tag,

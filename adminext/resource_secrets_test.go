@@ -73,6 +73,7 @@ func TestSecrets(t *testing.T) {
 		},
 		"a failed precondition": {"PUT", "/secret/default/s", `{` + given + `}`, 412, ""},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -82,6 +83,7 @@ func TestSecrets(t *testing.T) {
 			if tt.status == 412 {
 				headers = []string{"If-Match", "*"}
 			}
+
 			got := s.send(t, tt.method, "/dgate/api/v1"+tt.path, tt.body, headers...)
 			if got.status != tt.status {
 				t.Errorf("status = %d, want %d", got.status, tt.status)
@@ -93,6 +95,7 @@ func TestSecrets(t *testing.T) {
 			} else if diff := cmp.Diff(tt.want, bare(got.body)); diff != "" {
 				t.Errorf("body (-want +got):\n%s", diff)
 			}
+
 			if strings.Contains(got.body, plainSecret) {
 				t.Errorf("the value is in the answer: %s", got.body)
 			}

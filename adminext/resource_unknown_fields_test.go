@@ -37,6 +37,7 @@ func TestUnknownFields(t *testing.T) {
 			!strings.Contains(got.body, tt.want) || s.Index() != before {
 			t.Errorf("strict %s %s: %d %s", tt.method, tt.path, got.status, got.body)
 		}
+
 		got := s.send(t, tt.method, path, tt.body)
 		header := strings.Join(got.header.Values("X-DGate-Warning"), "\n")
 		if got.status >= 300 || !strings.Contains(header, tt.want) || len(header) > 4096 ||
@@ -44,6 +45,7 @@ func TestUnknownFields(t *testing.T) {
 			t.Errorf("%s %s: %d %q %s", tt.method, tt.path, got.status, header, got.body)
 		}
 	}
+
 	got := s.send(
 		t, "PUT", "/dgate/api/v1/namespace?strict=true",
 		`{"NAME":"n","strict_paths":true,"version":3,"createdAt":"2020-01-01T00:00:00Z"}`,

@@ -69,6 +69,7 @@ func TestHealth(t *testing.T) {
 			"readyz", func(a *admintest.App) { a.Leaderless = true }, 503, `{"status":"no leader"}`,
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			s := newServer(t)
@@ -94,6 +95,7 @@ func TestBanner(t *testing.T) {
 		if got.header.Get("X-Dgate-Watchonly") != "false" || got.header.Get("X-Dgate-Raft-State") != "Leader" {
 			t.Errorf("%s: headers %v", path, got.header)
 		}
+
 		var hash json.Number
 		if err := json.Unmarshal([]byte(got.header.Get("X-Dgate-Changehash")), &hash); err != nil {
 			t.Errorf("%s: X-DGate-ChangeHash: %v", path, err)
@@ -113,6 +115,7 @@ func TestChangelog(t *testing.T) {
 		Count        int
 		Hash, Latest string
 	}
+
 	s := newServer(t)
 	read := func() (l log) {
 		if err := json.Unmarshal([]byte(s.send(t, "GET", "/dgate/changelog", "").body), &l); err != nil {
@@ -120,12 +123,14 @@ func TestChangelog(t *testing.T) {
 		}
 		return l
 	}
+
 	before := read()
 	s.setUp(t, `PUT /dgate/api/v1/namespace {"name":"a"}`)
 	after := read()
 	if after.Count != before.Count+1 || after.Hash == before.Hash || after.Latest == before.Latest {
 		t.Errorf("before %+v, after %+v", before, after)
 	}
+
 	s.setUp(t, `PUT /dgate/api/v1/namespace {"name":"a"}`) // the same: nothing changed
 	if diff := cmp.Diff(after, read()); diff != "" {
 		t.Errorf("an identical put (-before +after):\n%s", diff)
@@ -138,6 +143,7 @@ func TestHashOfIndex(t *testing.T) {
 	var readers sync.WaitGroup
 	var written atomic.Bool
 	var known sync.Map // the hash by path and index
+
 	for range 8 {
 		readers.Go(func() {
 			for !written.Load() {
@@ -153,6 +159,7 @@ func TestHashOfIndex(t *testing.T) {
 			}
 		})
 	}
+
 	for range 300 {
 		if _, err := s.Writer().Apply(t.Context(), change.Change{
 			Object: &resource.Namespace{Name: "n", Tags: []string{rand.Text()}},
@@ -160,6 +167,7 @@ func TestHashOfIndex(t *testing.T) {
 			t.Error(err)
 		}
 	}
+
 	written.Store(true)
 	readers.Wait()
 }
@@ -170,6 +178,7 @@ func TestCluster(t *testing.T) {
 		Data adminext.Status
 		Code int `json:"status_code"`
 	}
+
 	if err := json.Unmarshal([]byte(s.send(t, "GET", "/dgate/cluster/status", "").body), &status); err != nil {
 		t.Fatal(err)
 	}
@@ -177,6 +186,7 @@ func TestCluster(t *testing.T) {
 		status.Data.Applied != s.Index() {
 		t.Errorf("status: %+v", status)
 	}
+
 	got := s.send(t, "GET", "/dgate/cluster/members", "")
 	want := `{"count":1,"data":[{"id":"n1","name":"test","address":"","role":"voter","leader":true,"self":true,"reachable":true,"version":"dev","applied":0,"lag":0,"hash":"","storage":"ok"}],"status_code":200}`
 	if diff := cmp.Diff(want, got.body); diff != "" {

@@ -34,6 +34,7 @@ func TestServiceHealth(t *testing.T) {
 				"\n",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			s := newServer(t)

@@ -20,6 +20,7 @@ func TestReady(t *testing.T) {
 			t.Error(err)
 		}
 	})
+
 	if err := a.node.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -32,6 +33,7 @@ func TestReady(t *testing.T) {
 	if err := os.RemoveAll(dir); err != nil {
 		t.Fatal(err)
 	}
+
 	failed, ok := errors.AsType[adminext.StorageError](a.Ready(t.Context()))
 	if !ok || !strings.Contains(failed.Error(), "was removed or replaced") {
 		t.Errorf("without its directory: %v", failed)

@@ -26,12 +26,14 @@ func TestAdapt(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatal(files, err)
 	}
+
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".caddyfile"), func(t *testing.T) {
 			data, err := os.ReadFile(file)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			source, want, _ := strings.Cut(string(data), separator)
 			got := adapt(t, file, source)
 			if *update {
@@ -54,6 +56,7 @@ func adapt(t *testing.T, file, source string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	config, warnings, err := caddyconfig.GetAdapter("caddyfile").Adapt([]byte(source), map[string]any{"filename": file})
 	if err != nil {
 		return strings.ReplaceAll(err.Error(), dir, "{dir}") + "\n"
@@ -61,12 +64,14 @@ func adapt(t *testing.T, file, source string) string {
 	for _, w := range warnings {
 		t.Errorf("warning: %s", w)
 	}
+
 	var parsed struct {
 		Apps map[string]any `json:"apps"`
 	}
 	if err := json.Unmarshal(config, &parsed); err != nil {
 		t.Fatal(err)
 	}
+
 	var out bytes.Buffer
 	enc := json.NewEncoder(&out)
 	enc.SetEscapeHTML(false)
@@ -74,6 +79,7 @@ func adapt(t *testing.T, file, source string) string {
 	if err := enc.Encode(parsed.Apps); err != nil {
 		t.Fatal(err)
 	}
+
 	return strings.ReplaceAll(out.String(), dir, "{dir}")
 }
 

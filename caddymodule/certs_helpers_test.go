@@ -23,12 +23,14 @@ func certificatesOfOwn(t *testing.T) *cluster.TLS {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "node"}, DNSNames: []string{"node"},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), IsCA: true,
 		BasicConstraintsValid: true,
 		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
+
 	cert, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		t.Fatal(err)
@@ -37,6 +39,7 @@ func certificatesOfOwn(t *testing.T) *cluster.TLS {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	dir := t.TempDir()
 	write := func(name, kind string, der []byte) string {
 		path := filepath.Join(dir, name)
@@ -45,6 +48,7 @@ func certificatesOfOwn(t *testing.T) *cluster.TLS {
 		}
 		return path
 	}
+
 	return &cluster.TLS{
 		CA:   write("ca.pem", "CERTIFICATE", cert),
 		Cert: write("cert.pem", "CERTIFICATE", cert),

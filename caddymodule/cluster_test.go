@@ -21,6 +21,7 @@ func TestClusterMistakes(t *testing.T) {
 	if err := os.WriteFile(file, []byte("no certificate"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	missing := filepath.Join(filepath.Dir(file), "missing.pem")
 	tests := map[string]struct {
 		config cluster.Cluster
@@ -100,6 +101,7 @@ func TestClusterMistakes(t *testing.T) {
 			cluster.Cluster{TLS: &cluster.TLS{CA: file, Cert: file, Key: file}}, file + " contains no PEM certificate",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			got, err := cluster.Resolve(&tt.config, "test")
@@ -123,6 +125,7 @@ func TestClusterOptions(t *testing.T) {
 		Role:        "edge",
 		LeaveOnExit: true,
 	}
+
 	got, err := cluster.Resolve(&c, "v1")
 	if err != nil {
 		t.Fatal(err)

@@ -17,6 +17,7 @@ func TestClusterKeys(t *testing.T) {
 		change(a)
 		return a
 	}
+
 	tests := map[string]struct {
 		app  *App
 		keys int
@@ -36,6 +37,7 @@ func TestClusterKeys(t *testing.T) {
 		}), 1, ""},
 		"own certificates and a secret": {app(func(a *App) { a.Cluster.TLS = certificatesOfOwn(t) }), 2, ""},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			err := tt.app.provisionCluster()

@@ -74,6 +74,7 @@ func spellTest(r *rand.Rand, test string) string {
 		spellings := strings.Split(list, "¦")
 		test = before + spellings[r.IntN(len(spellings))] + after
 	}
+
 	if left, right, compares := strings.Cut(test, " ⇄ "); compares {
 		test = inAnyOrder(r, left, "==", right)
 	}
@@ -106,6 +107,7 @@ func TestSpellingsOfAConditionAreTreatedAlike(t *testing.T) {
 		if i < len(spelledTests) {
 			condition = func(r *rand.Rand) string { return spellTest(r, spelledTests[i]) }
 		}
+
 		first := condition(random)
 		want := upstream.treatmentOf(t, first)
 		fmt.Fprint(&seen, want.Findings, want.Responses)
@@ -116,6 +118,7 @@ func TestSpellingsOfAConditionAreTreatedAlike(t *testing.T) {
 			}
 		}
 	}
+
 	// Equal results would also follow if the conditions decided nothing.
 	for _, outcome := range []string{
 		"200 from chosen after 1 calls", "200 from chosen after 2 calls", "200 from other", ": 400", ": 403",
@@ -166,6 +169,7 @@ func (u *countingUpstream) treatmentOf(t *testing.T, condition string) treatment
 		t.Fatal(err)
 	}
 	defer g.Close()
+
 	got := treatment{Reads: when.Reads(condition)}
 	apply := func(objects ...resource.Object) {
 		var changes []change.Change
@@ -178,6 +182,7 @@ func (u *countingUpstream) treatmentOf(t *testing.T, condition string) treatment
 		}
 		got.Findings = append(got.Findings, results.Warnings...)
 	}
+
 	quoted, _ := json.Marshal(condition)
 	route := func(name, host, service, when, use string) *resource.Route {
 		return &resource.Route{
@@ -185,6 +190,7 @@ func (u *countingUpstream) treatmentOf(t *testing.T, condition string) treatment
 			Service: service, When: when, Use: []byte(strings.ReplaceAll(use, "WHEN", string(quoted))),
 		}
 	}
+
 	apply(
 		&resource.Namespace{Name: "default", StrictPaths: true},
 		&resource.Service{Name: "chosen", Namespace: "default", URLs: []string{"http://chosen"}},
@@ -194,6 +200,7 @@ func (u *countingUpstream) treatmentOf(t *testing.T, condition string) treatment
 		route("guard", "guard.test", "other", "", `[{"caddy": "error 403", "when": WHEN}]`),
 		route("cached", "cache.test", "other", "", `[{"cache": {}}, {"cors": {"origins": "*"}, "when": WHEN}]`),
 	)
+
 	for _, host := range []string{"route.test", "guard.test", "cache.test"} {
 		for _, target := range []string{"/api/a?v=2", "/API/a", "/Admin/", "/admin", "//api/a", "/x?v=1&v=2"} {
 			for _, method := range []string{http.MethodGet, http.MethodOptions} {
@@ -201,6 +208,7 @@ func (u *countingUpstream) treatmentOf(t *testing.T, condition string) treatment
 			}
 		}
 	}
+
 	apply(route("chosen", "route.test", "chosen", "true", `[]`)) // the exposure check reads the old condition
 	return got
 }
@@ -218,6 +226,7 @@ func (u *countingUpstream) sendTwice(g *offline.Gateway, method, url string) str
 		w = httptest.NewRecorder()
 		g.ServeHTTP(w, r)
 	}
+
 	return fmt.Sprintf(
 		"%s %s: %d from %s after %d calls", method, url, w.Code, w.Header().Get("X-Service"), u.calls.Load()-before,
 	)

@@ -24,6 +24,7 @@ func TestEncryptionKeys(t *testing.T) {
 			[]string{"{env.DGATE_TEST_SHORT}"}, "encryption_key must be 32 bytes as hex or base64, or a passphrase",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			keks, err := new(App).parseKEKs(tt.keys)

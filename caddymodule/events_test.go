@@ -48,6 +48,7 @@ func TestEvents(t *testing.T) {
 			t.Error(err)
 		}
 	})
+
 	load := func(name string) *App {
 		config := `{"admin": {"disabled": true}, "apps": {
 			"dgate": {"storage": "memory"},
@@ -56,12 +57,14 @@ func TestEvents(t *testing.T) {
 		if err := caddy.Load([]byte(config), true); err != nil {
 			t.Fatal(err)
 		}
+
 		app, err := caddy.ActiveContext().App("dgate")
 		if err != nil {
 			t.Fatal(err)
 		}
 		return app.(*App)
 	}
+
 	apply := func(a *App, changes ...change.Change) uint64 {
 		results, err := a.Writer().Apply(t.Context(), changes...)
 		if err != nil {
@@ -69,6 +72,7 @@ func TestEvents(t *testing.T) {
 		}
 		return results.Index
 	}
+
 	expect := func(want ...string) {
 		t.Helper()
 		for _, want := range want {
@@ -77,6 +81,7 @@ func TestEvents(t *testing.T) {
 			}
 		}
 	}
+
 	service := &resource.Service{Name: "planted", Namespace: "default", URLs: []string{"http://values.are.not.told"}}
 	const format = `%s: dgate.change_applied dgate {"action":"%s","kind":"%s","name":"%s","namespace":"%s","version":%d}`
 
@@ -85,11 +90,13 @@ func TestEvents(t *testing.T) {
 	index := apply(a, change.Change{Object: &resource.Namespace{Name: "shop"}}, change.Change{Object: service})
 	deleted := apply(a, change.Change{Key: service.Key()})
 	busy.Unlock()
+
 	expect(
 		fmt.Sprintf(format, "first", "put", "namespace", "shop", "", index),
 		fmt.Sprintf(format, "first", "put", "service", "planted", "default", index),
 		fmt.Sprintf(format, "first", "delete", "service", "planted", "default", deleted),
 	)
+
 	index = apply(load("second"), change.Change{Object: service})
 	expect(fmt.Sprintf(format, "second", "put", "service", "planted", "default", index))
 	if n := len(recorded); n > 0 {

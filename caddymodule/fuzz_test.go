@@ -22,6 +22,7 @@ func FuzzCaddyfile(f *testing.F) {
 	} {
 		f.Add(seed)
 	}
+
 	var ours []caddy.ModuleInfo
 	for _, id := range []string{
 		"dgate",
@@ -36,11 +37,13 @@ func FuzzCaddyfile(f *testing.F) {
 		}
 		ours = append(ours, info)
 	}
+
 	f.Fuzz(func(t *testing.T, text string) {
 		tokens, err := caddyfile.Tokenize([]byte(text), "Caddyfile")
 		if err != nil {
 			return
 		}
+
 		for _, info := range ours {
 			module := info.New()
 			if module.(caddyfile.Unmarshaler).UnmarshalCaddyfile(caddyfile.NewDispenser(tokens)) != nil {

@@ -33,6 +33,7 @@ func TestAllowedDomains(t *testing.T) {
 			},
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			patterns, err := parseHosts(tt.texts, zap.NewNop())
@@ -42,6 +43,7 @@ func TestAllowedDomains(t *testing.T) {
 				}
 				return
 			}
+
 			for _, want := range tt.want {
 				if err == nil || !strings.Contains(err.Error(), want) {
 					t.Errorf("error %v, want %s", err, want)

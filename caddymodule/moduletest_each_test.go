@@ -19,6 +19,7 @@ describe.each(["GET", "PUT"])("%s", (method) => test.each([""])("%s", () => expe
 test.skip.each([1])("skipped %s", () => expect(1).toBe(2));
 test.each([[[]], ["ab"], [undefined]])("table %p is rejected", (table) => expect(() => test.each(table)).toThrow("at least one row"));
 `)
+
 	result := moduletest.Runner{Timeout: time.Minute}.Run(t.Context(), path)
 	if result.Err != nil {
 		t.Fatal(result.Err)
@@ -27,6 +28,7 @@ test.each([[[]], ["ab"], [undefined]])("table %p is rejected", (table) => expect
 	for _, test := range result.Tests {
 		failed[test.Name] = test.Err != nil
 	}
+
 	want := map[string]bool{
 		"1 + 2 = 3": false, "2 + 2 = 5": true,
 		`0/1: "%s $&" is 100% %s`: false, "1/2: [1] is 100% %s": false,
@@ -36,6 +38,7 @@ test.each([[[]], ["ab"], [undefined]])("table %p is rejected", (table) => expect
 		"skipped 1":            false,
 		"table [] is rejected": false, "table 'ab' is rejected": false, "table undefined is rejected": false,
 	}
+
 	if diff := cmp.Diff(want, failed); diff != "" {
 		t.Errorf("failed tests (-want +got):\n%s", diff)
 	}

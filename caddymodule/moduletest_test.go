@@ -21,6 +21,7 @@ func run(t *testing.T, path string) {
 	} else if len(result.Tests) == 0 {
 		t.Errorf("%s has no tests", path)
 	}
+
 	for _, test := range result.Tests {
 		if test.Err != nil {
 			t.Errorf("%s: %s: %v\n%+v", path, test.Name, test.Err, test.Lines)
@@ -34,6 +35,7 @@ func TestFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, file := range files {
 		t.Run(filepath.Base(file), func(t *testing.T) {
 			if _, err := os.Stat(filepath.Join(filepath.Dir(file), "package.json")); err == nil {
@@ -61,6 +63,7 @@ test("resolves", () => { expect(Promise.resolve(1)).resolves.toBe(2); });
 test("async", async () => { (async () => { expect(1).toBe(2); })(); });
 test("handled", async () => { const late = Promise.reject(new Error("late")); await null; await expect(late).rejects.toThrow("late"); });
 `)
+
 	result := moduletest.Runner{Timeout: time.Minute}.Run(t.Context(), path)
 	if len(result.Tests) != 3 || result.Tests[2].Err != nil {
 		t.Fatalf("%+v", result)
@@ -79,6 +82,7 @@ func TestUnawaitedRequest(t *testing.T) {
 test("forgotten", () => { gw.fetch("/").then((r) => expect(r.status).toBe(200)); });
 test("awaited", async () => { expect((await gw.fetch("/")).status).toBe(404); });
 `)
+
 	result := moduletest.Runner{Timeout: time.Minute}.Run(t.Context(), path)
 	if len(result.Tests) != 2 || result.Tests[1].Err != nil {
 		t.Fatalf("%+v", result)
@@ -98,6 +102,7 @@ test("nope", async () => {
 	await gw.fetch("/a");
 	await gateway({ namespaces: [{ name: "default", errors: "json" }] }).fetch("/json");
 });`)
+
 	result := moduletest.Runner{Timeout: time.Minute}.Run(t.Context(), path)
 	for _, want := range []string{
 		"responded with 404: no route for /nope",
@@ -143,6 +148,7 @@ test("known", () => add({ ifVersion: 0 }));
 test("unknown", () => add({ ifversion: 0 }));
 test("again", () => add({ version: 0 }));
 `)
+
 	result := moduletest.Runner{Timeout: time.Minute}.Run(t.Context(), path)
 	var lines []int
 	for _, test := range result.Tests {

@@ -43,12 +43,14 @@ func TestTestRunLeavesServerAlone(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
+
 	app, err := caddy.ActiveContext().App("dgate")
 	if err != nil {
 		t.Fatal(err)
 	}
 	a := app.(*App)
 	t.Cleanup(a.node.Limiter.Forget)
+
 	upstream := httptest.NewServer(
 		http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }),
 	)
@@ -56,16 +58,19 @@ func TestTestRunLeavesServerAlone(t *testing.T) {
 	module := &resource.Module{Name: "m", Namespace: "default", Payload: []byte(`import { take } from "dgate/limit";
 export const requestModifier = () => { if (!take("all", 1, "1h").allowed) throw new Error("limited") }`)}
 	put(t, a, module)
+
 	// Responses of both the fake and the real upstream count as failures.
 	put(t, a, &resource.Service{
 		Name: "s", Namespace: "default", URLs: []string{upstream.URL},
 		Proxy: []byte(`{"health_checks":{"passive":{"fail_duration":"1h","unhealthy_status":[200,204]}}}`),
 	})
+
 	put(t, a, &resource.Route{
 		Name: "r", Namespace: "default", Paths: []string{"/"}, Methods: []string{"GET"}, Service: "s",
 		Modules: []string{"m"},
 		Use:     []byte(`[{"rate-limit":{"limit":1,"window":"1h","by":"all"}}]`),
 	})
+
 	registered, _ := errors.AsType[prometheus.AlreadyRegisteredError](
 		a.ctx.GetMetricsRegistry().Register(prometheus.NewGaugeVec(
 			prometheus.GaugeOpts{
@@ -73,6 +78,7 @@ export const requestModifier = () => { if (!take("all", 1, "1h").allowed) throw 
 			},
 			[]string{"upstream"})),
 	)
+
 	healthy := registered.ExistingCollector.(*prometheus.GaugeVec)
 	healthy.WithLabelValues("other.test:80").Set(1)
 	logger, storage := caddy.Log(), certmagic.Default.Storage
@@ -85,6 +91,7 @@ export const requestModifier = () => { if (!take("all", 1, "1h").allowed) throw 
 			t.Fatalf("test run: %+v, %v", got, err)
 		}
 	}
+
 	testRun()
 	if caddy.Log() != logger || certmagic.Default.Storage != storage {
 		t.Error("the default logger or the default certificate storage was replaced")
@@ -92,6 +99,7 @@ export const requestModifier = () => { if (!take("all", 1, "1h").allowed) throw 
 	if !healthy.DeleteLabelValues("other.test:80") {
 		t.Error("the upstream health metric was reset")
 	}
+
 	w := httptest.NewRecorder()
 	r := caddyhttp.PrepareRequest(
 		httptest.NewRequest(http.MethodGet, "/", nil), caddy.NewReplacer(), w, new(caddyhttp.Server),
@@ -99,6 +107,7 @@ export const requestModifier = () => { if (!take("all", 1, "1h").allowed) throw 
 	if err := handlers.NewGateway(a, a.logger).ServeHTTP(w, r, nil); err != nil || w.Code != http.StatusNoContent {
 		t.Fatalf("live request: %d, %v", w.Code, err)
 	}
+
 	testRun() // the live limits are used up now, and the live upstream is unhealthy
 }
 
@@ -108,6 +117,7 @@ func TestOfflineClientAddress(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer g.Close()
+
 	for header, want := range map[string]string{
 		"": "127.0.0.1", "192.0.2.7": "192.0.2.7", "192.0.2.7 , 192.0.2.8": "192.0.2.7",
 	} {

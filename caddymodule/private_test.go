@@ -20,6 +20,7 @@ func TestFields(t *testing.T) {
 	if admin := private.AdminConfig(ctx); admin.Listen != "" {
 		t.Errorf("caddy.Context.cfg: without a configuration, the admin endpoint listens at %s", admin.Listen)
 	}
+
 	app := &caddytls.TLS{Automation: &caddytls.AutomationConfig{OnDemand: new(caddytls.OnDemandConfig)}}
 	if private.HasPermission(app) {
 		t.Error("caddytls.OnDemandConfig.permission: there is a permission module")
@@ -28,6 +29,7 @@ func TestFields(t *testing.T) {
 	if private.Client(issuer) != nil {
 		t.Error("caddytls.ACMEIssuer.issuer: one that nobody has configured has a client")
 	}
+
 	issuer.SetConfig(certmagic.NewDefault())
 	if private.Client(issuer) == nil {
 		t.Error("certmagic.ACMEIssuer.httpClient: there is no client")

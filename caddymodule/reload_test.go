@@ -50,12 +50,14 @@ func TestFailedReloads(t *testing.T) {
 			t.Error(err)
 		}
 	})
+
 	load := func(name, key, loader, app string) error {
 		return caddy.Load([]byte(`{"admin": {"disabled": true`+loader+`}, "apps": {
 			"dgate": {"storage": "memory", "encryption_key": ["`+key+`"]},
 			"events": {"subscriptions": [{"events": ["dgate.change_applied", "dgate.certificate_expiring"], "handlers": [{"handler": "dgate_test", "name": "`+name+`"}]}]}
 		`+app+`}}`), true)
 	}
+
 	right, other := strings.Repeat("a", 64), strings.Repeat("b", 64) // a passphrase would take longer
 	if err := load("right", right, "", ""); err != nil {
 		t.Fatal(err)
@@ -64,11 +66,13 @@ func TestFailedReloads(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	a := app.(*App)
 	secret := &resource.Secret{Name: "s", Namespace: "default", Data: "planted"}
 	put(t, a, secret)
 	await(t, "right: dgate.change_applied")
 	cert, private := resourcetest.Certificate(t, "node.test")
+
 	for i, wrong := range []struct{ loader, app string }{
 		{app: `, "dgate_failing": {}`},
 		{loader: `, "config": {"load": {"module": "dgate_failing"}}`},
@@ -77,6 +81,7 @@ func TestFailedReloads(t *testing.T) {
 			!strings.Contains(err.Error(), errFailing.Error()) {
 			t.Fatalf("the configuration does not fail as it must: %v", err)
 		}
+
 		put(t, a, &resource.Domain{
 			Name: fmt.Sprint("d", i), Namespace: "default", Patterns: []string{"node.test"}, Cert: cert,
 			PrivateKey: private,
@@ -101,12 +106,14 @@ func TestReloadWithKeyOfBackup(t *testing.T) {
 		}}`), true); err != nil {
 			t.Fatal(err)
 		}
+
 		app, err := caddy.ActiveContext().App("dgate")
 		if err != nil {
 			t.Fatal(err)
 		}
 		return app.(*App)
 	}
+
 	before, now := strings.Repeat("b", 64), strings.Repeat("a", 64)
 	var backup bytes.Buffer
 	if _, err := load(`"`+before+`"`).node.Store.Backup(t.Context(), &backup); err != nil {
@@ -118,6 +125,7 @@ func TestReloadWithKeyOfBackup(t *testing.T) {
 	if err := load(`"`+now+`"`).node.Store.Restore(t.Context(), &backup); err != nil {
 		t.Fatal(err)
 	}
+
 	load(`"` + now + `", "` + before + `"`)
 	if locked := load(`"` + now + `"`).node.Keys.Locked(); locked != "" {
 		t.Error(locked)
@@ -130,11 +138,13 @@ func opens(a *App, of resource.Key, key string) error {
 	if err != nil {
 		return err
 	}
+
 	return a.node.Store.DB().View(func(r *state.Reader) error {
 		rec, _, err := r.Get(of)
 		if err != nil {
 			return err
 		}
+
 		secret, err := rec.Object()
 		if err != nil {
 			return err
@@ -142,6 +152,7 @@ func opens(a *App, of resource.Key, key string) error {
 		_, err = keyring.New(a.node.Store, keyring.Source{
 			Keys: func() []*keyring.KEK { return []*keyring.KEK{kek} },
 		}).Open(of, "data", secret.(*resource.Secret).Data)
+
 		return err
 	})
 }

@@ -25,11 +25,13 @@ func TestSecretEditAfterRestore(t *testing.T) {
 	if err := n.Start(ctx); err != nil {
 		t.Fatal(err)
 	}
+
 	var backup bytes.Buffer // without a data key
 	if _, err := n.Store.Backup(ctx, &backup); err != nil {
 		t.Fatal(err)
 	}
 	db, secret := n.Store.DB(), resource.Key{Kind: "secret", Namespace: "default", Name: "s"}
+
 	load := func(value string) *App {
 		a := &App{
 			ctx: caddy.Context{Context: ctx}, logger: zap.NewNop(), node: n,
@@ -43,6 +45,7 @@ func TestSecretEditAfterRestore(t *testing.T) {
 		t.Cleanup(func() { _ = a.Stop() })
 		return a
 	}
+
 	record := func() string {
 		rec, _, err := db.Get(resource.Key{Kind: state.Listed, Namespace: "resource", Name: "secret/default/s"})
 		return fmt.Sprint(string(rec.Data), err)
@@ -55,6 +58,7 @@ func TestSecretEditAfterRestore(t *testing.T) {
 	if err := db.Until(ctx, func() bool { return record() != before }); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, found, err := db.Get(secret); found || err != nil {
 		t.Fatalf("the file was applied over the restore: %v", err)
 	}

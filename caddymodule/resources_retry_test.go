@@ -25,6 +25,7 @@ func TestResourcesWaitForTheStore(t *testing.T) {
 			t.Error(err)
 		}
 	})
+
 	service := &resource.Service{Name: "s", Namespace: "default", URLs: []string{"http://a"}}
 	a := &App{
 		ctx: caddy.Context{Context: t.Context()}, logger: zap.NewNop(), node: n,
@@ -36,6 +37,7 @@ func TestResourcesWaitForTheStore(t *testing.T) {
 	if err := n.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	sub := n.Store.DB().Subscribe(0) // it may be stored already
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -48,6 +50,7 @@ func TestResourcesWaitForTheStore(t *testing.T) {
 			return slices.Contains(c.Keys, service.Key())
 		})
 	}
+
 	if err := a.Stop(); err != nil {
 		t.Error(err)
 	}

@@ -21,6 +21,7 @@ func TestDigestOfExpanded(t *testing.T) {
 	if got := write("namespaces: [{name: a}]\n"); got != "" {
 		t.Errorf("digest %s without the variable", got)
 	}
+
 	t.Setenv("DGATE_TEST_DIR", dir)
 	a, b := write("namespaces: [{name: a}]\n"), write("namespaces: [{name: b}]\n")
 	if a == "" || a == b {

@@ -50,6 +50,7 @@ func store(t *testing.T) *admintest.App {
 			t.Fatal(err)
 		}
 	}
+
 	return app
 }
 
@@ -128,6 +129,7 @@ export const requestHandler = async (ctx) => {
 				answer.Took == 0 {
 				t.Errorf("%+v", answer)
 			}
+
 			var lines []string
 			for _, l := range answer.Lines {
 				lines = append(lines, strings.TrimSpace(l.Level+" "+l.Module+" "+l.Text))
@@ -157,6 +159,7 @@ func TestRefused(t *testing.T) {
 		!strings.Contains(err.Error(), `price.ts:1:11: Unexpected ";"`) {
 		t.Error(err)
 	}
+
 	if _, err := run("", "ftp://a"); resource.CodeOf(err) != resource.BadRequest {
 		t.Error(err)
 	}
@@ -186,6 +189,7 @@ func TestRunBehindGuards(t *testing.T) {
 		}
 		return token
 	}
+
 	valid, withSecret := "Authorization: Bearer "+bearer(
 		"shop",
 	), `{"jwt":{"secret":"sign","audience":"shop","headers":{"X-User":"sub"}}}`
@@ -251,6 +255,7 @@ func TestRunBehindGuards(t *testing.T) {
 			); err != nil {
 				t.Fatal(err)
 			}
+
 			got, err := scratch.Run(t.Context(), app.Store.DB(), adminext.ModuleTest{
 				Module: module, SkipGuards: tt.skip,
 				Request: explain.Request{Method: "GET", URL: "/guarded", Headers: []string{tt.header}},
@@ -272,6 +277,7 @@ func TestRunWithDenyByDefault(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, tt := range []struct {
 		module string
 		skip   bool
@@ -299,6 +305,7 @@ func TestRunAuthenticate(t *testing.T) {
 		Namespace: "shop",
 		Payload:   []byte(`export const authenticate = () => false`),
 	}
+
 	wantRejection := func() {
 		t.Helper()
 		result, err := scratch.Run(t.Context(), app.Store.DB(), adminext.ModuleTest{
@@ -308,11 +315,13 @@ func TestRunAuthenticate(t *testing.T) {
 			t.Errorf("%+v, %v", result, err)
 		}
 	}
+
 	wantRejection()
 	if _, err := app.Writer().Apply(t.Context(), change.Change{Object: module}, change.Change{Object: &resource.Route{
 		Name: "me", Namespace: "shop", Paths: []string{"/me"}, Use: []byte(`[{"authenticate": {"module": "login"}}]`),
 	}}); err != nil {
 		t.Fatal(err)
 	}
+
 	wantRejection()
 }

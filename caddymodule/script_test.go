@@ -17,6 +17,7 @@ func TestScriptErrors(t *testing.T) {
 	if err := os.WriteFile(file, []byte("\nexport const requestHandler = ("), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	tests := map[string]struct {
 		fields string // of the handler
 		app    string // the app's JSON, or none
@@ -67,6 +68,7 @@ func TestScriptErrors(t *testing.T) {
 			fields: `"modules": [` + ok + `]`, app: `{"data": "x"}`, want: `unknown field "data"`,
 		},
 	}
+
 	t.Setenv("DGATE_TEST", "a")
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -77,6 +79,7 @@ func TestScriptErrors(t *testing.T) {
 			if tt.app != "" {
 				apps += `, "dgate": ` + tt.app
 			}
+
 			var config caddy.Config
 			if err := json.Unmarshal([]byte(`{"admin": {"disabled": true}, "apps": {`+apps+`}}`), &config); err != nil {
 				t.Fatal(err)

@@ -20,6 +20,7 @@ func TestTryResourcesInBatches(t *testing.T) {
 	if testing.Short() {
 		t.Skip("checks a large set of resources")
 	}
+
 	t.Setenv("XDG_DATA_HOME", t.TempDir())
 	t.Cleanup(func() { _ = caddy.Stop() })
 	if err := caddy.Load(
@@ -28,6 +29,7 @@ func TestTryResourcesInBatches(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
+
 	app, err := caddy.ActiveContext().App("dgate")
 	if err != nil {
 		t.Fatal(err)
@@ -36,6 +38,7 @@ func TestTryResourcesInBatches(t *testing.T) {
 	add := func(obj resource.Object) {
 		all = append(all, manifest.Resource{Object: obj, Place: fmt.Sprint("f.yaml:", len(all)+1)})
 	}
+
 	key := func(name string, n int) resource.Object {
 		return &resource.APIKey{Name: name, Namespace: "default", Consumer: "c", Hash: fmt.Sprintf("%064x", n)}
 	}
@@ -44,6 +47,7 @@ func TestTryResourcesInBatches(t *testing.T) {
 	for i := range 10_000 {
 		add(key(fmt.Sprint("k", i), i))
 	}
+
 	if warnings, err := app.(*App).TryResources(t.Context(), all); err != nil || len(warnings) > 0 {
 		t.Error(warnings, err)
 	}

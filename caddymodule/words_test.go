@@ -61,6 +61,7 @@ func TestRefusedOptions(t *testing.T) {
 		"a header that is not a list": {`{"global_headers": {"X-A": "a"}}`, `global_headers`},
 		"default_namespace as a word": {`{"default_namespace": "off"}`, `default_namespace`},
 	}
+
 	t.Setenv("DGATE_TEST_TWO", "a,b")
 	t.Setenv("DGATE_TEST_DIR", "/nowhere/at")
 	for name, tt := range tests {

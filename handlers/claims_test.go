@@ -26,6 +26,7 @@ func TestClaimNames(t *testing.T) {
 		"https://shop.test/profile": map[string]any{"level": 7},
 		"a.b":                       "exactly", "a": map[string]any{"b": "within", "c": map[string]any{"d": true}},
 	}
+
 	text := sign(t, jose.ES256, key, "", claims)
 	pass := func(t *testing.T, claim string, required map[string]string, then ...resource.Step) (int, http.Header) {
 		t.Helper()
@@ -37,6 +38,7 @@ func TestClaimNames(t *testing.T) {
 		}
 		return through(t, r, "", append([]resource.Step{jwtStep(t, options)}, then...)...).Code, r.Header
 	}
+
 	tests := map[string]struct {
 		claim, has, lacks string
 	}{
@@ -51,6 +53,7 @@ func TestClaimNames(t *testing.T) {
 		"nothing within a text":      {"sub.roles", "", "ada"},
 		"nothing within a list":      {"realm_access.roles.admin", "", "admin"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			options := `"request_header X-Placeholder \"{http.auth.user.` + tt.claim + `}\""`
@@ -61,6 +64,7 @@ func TestClaimNames(t *testing.T) {
 			if status, _ := pass(t, tt.claim, map[string]string{tt.claim: tt.lacks}); status != 403 {
 				t.Errorf("without %s: got %d", tt.lacks, status)
 			}
+
 			for has := range strings.FieldsSeq(tt.has) {
 				if status, _ := pass(t, tt.claim, map[string]string{tt.claim: has}); status != 200 {
 					t.Errorf("with %s: got %d", has, status)
@@ -68,6 +72,7 @@ func TestClaimNames(t *testing.T) {
 			}
 		})
 	}
+
 	for condition, want := range map[string]int{
 		"{http.auth.user.realm_access.roles}.contains('admin')":                   403,
 		"{http.auth.user.realm_access.roles}.contains('seller')":                  200,

@@ -85,6 +85,7 @@ func TestCORS(t *testing.T) {
 			"200 Allow-Origin=https://a.test Vary=Origin",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			method, headers, _ := strings.Cut(tt.request, " ")
@@ -93,6 +94,7 @@ func TestCORS(t *testing.T) {
 				name, value, _ := strings.Cut(header, "=")
 				r.Header.Set(name, value)
 			}
+
 			w := through(t, r, "", resource.Step{Policy: "cors", Options: json.RawMessage(tt.options)})
 			got := []string{w.Result().Status[:3]}
 			for _, name := range []string{
@@ -102,6 +104,7 @@ func TestCORS(t *testing.T) {
 					got = append(got, name+"="+strings.ReplaceAll(strings.Join(values, " and "), ", ", ","))
 				}
 			}
+
 			if values := w.Result().Header["Vary"]; values != nil {
 				got = append(got, "Vary="+strings.ReplaceAll(strings.Join(values, " and "), ", ", ","))
 			}

@@ -49,12 +49,14 @@ func TestDirectiveSteps(t *testing.T) {
 		"continued":       {"respond \\\nfile_server", `file_server`},
 		"here document":   {"respond <<X\n  a\n  X\nfile_server", "error: line 4: file_server can be used only if"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			options, err := json.Marshal(tt.lines)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			step := resource.Step{Policy: "caddy", Options: options}
 			var got string
 			if err := testPolicies(t).Try("use[0]", step); err != nil {
@@ -68,6 +70,7 @@ func TestDirectiveSteps(t *testing.T) {
 			}
 		})
 	}
+
 	err := testPolicies(t).Try("use[0]", resource.Step{Policy: "caddy", Options: json.RawMessage(`{}`)})
 	if err == nil || err.Error() != "use[0].caddy must be a string, not object" {
 		t.Error(err)
@@ -84,6 +87,7 @@ func TestDirectives(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	const hidden = "forward_auth a.test {\n\turi /\n\thandle_response {\n\t\tfile_server\n\t}\n}"
 	tests := map[string]struct {
 		allowed     Directives
@@ -103,6 +107,7 @@ func TestDirectives(t *testing.T) {
 		"all, import":   {Directives{"*"}, "route {\n\timport a\n}", "line 2: import cannot be used here"},
 		"all, no route": {Directives{"*"}, "log", "log"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			p := NewPolicies(ctx, nil, nil, nil)
@@ -115,6 +120,7 @@ func TestDirectives(t *testing.T) {
 			}
 		})
 	}
+
 	if err := (Directives{"encode", "forwardauth", "a b"}).Check(); err == nil ||
 		strings.Count(err.Error(), "an unknown directive") != 2 {
 		t.Error(err)

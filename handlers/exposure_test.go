@@ -13,6 +13,7 @@ func TestLoosenedDefaults(t *testing.T) {
 		mcp   = `"issuer":"https://id.example/","resource":"https://a.example/mcp"`
 		entra = `"issuer":"https://login.microsoftonline.com/organizations/v2.0"`
 	)
+
 	for _, tt := range []struct{ policy, before, after, want string }{
 		{"jwt", mcp, mcp + `,"audience":["https://a.example/mcp","web"]`, "audience"},
 		{"jwt", mcp, mcp + `,"audience":"https://a.example/mcp"`, ""},

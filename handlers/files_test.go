@@ -22,6 +22,7 @@ func TestReadScript(t *testing.T) {
 		if err := os.WriteFile(file, []byte(tt.content), 0o600); err != nil {
 			t.Fatal(err)
 		}
+
 		modules, err := readScript([]string{file})
 		var got string
 		if err != nil {

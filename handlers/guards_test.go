@@ -29,6 +29,7 @@ func TestCacheBeforeGuards(t *testing.T) {
 		"lines for some": {later: `{"caddy":"error 403","when":"!header({'X-Pass': 'a'})"}`},
 		"behind another": {later: `{"cache":{"ttl":"1m"}},{"ip":{"allow":"192.0.2.1"}}`},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			p := testPolicies(t)
@@ -38,18 +39,21 @@ func TestCacheBeforeGuards(t *testing.T) {
 				if err := n.Validate(); err != nil {
 					t.Fatal(err)
 				}
+
 				steps := n.Steps()
 				chain := &gateway.Chain{Key: [32]byte{key}, Steps: steps, IDs: make([]string, len(steps))}
 				p.Keep([]*gateway.Chain{chain})
 				if err := p.Problem(); err != nil {
 					t.Fatal(err)
 				}
+
 				r := httptest.NewRequest("GET", "/", nil)
 				r.Header.Set("X-Api-Key", "a key")
 				r.Header.Set("X-Pass", "a")
 				w := serve(t, p, chain, r, "192.0.2.1")
 				return w.Header().Get("Cache-Status")
 			}
+
 			const cache = `[{"cache":{"ttl":"1m"}}`
 			if got := send(1, cache+"]"); got != "dgate; fwd=uri-miss; stored" {
 				t.Fatalf("first: %q", got)

@@ -24,6 +24,7 @@ func sendThrough(t *testing.T, namespace, route string, headers ...string) *http
 		}
 		return n.Steps()
 	}
+
 	chain := &gateway.Chain{Steps: append(steps(namespace), steps(route)...), Inherited: len(steps(namespace))}
 	chain.IDs = make([]string, len(chain.Steps))
 	p := testPolicies(t)
@@ -32,6 +33,7 @@ func sendThrough(t *testing.T, namespace, route string, headers ...string) *http
 	if err := p.Problem(); err != nil {
 		t.Fatal(err)
 	}
+
 	r := httptest.NewRequest("GET", "/", nil)
 	for _, header := range headers {
 		name, value, _ := strings.Cut(header, ": ")
@@ -48,6 +50,7 @@ func TestIdentityHeaders(t *testing.T) {
 		jwt     = `{"jwt": {"secret": "a", "headers": {"X-User": "sub"}}`
 		inPlace = `{"key-auth": {"headers": {"X-Api-Key": "id"}}`
 	)
+
 	for name, tt := range map[string]struct{ use, key, want string }{
 		"no such step":     {`{"key-auth": {}}`, "k", `{"X-User":["eve"]}`},
 		"key-auth runs":    {key + "}", "k", `{"X-User":["ada"]}`},

@@ -78,6 +78,7 @@ func TestJWT(t *testing.T) {
 			"exp":   in(time.Hour),
 			"roles": []string{"a", "b"},
 		}
+
 		for name, value := range change {
 			claims[name] = value
 			if value == nil {
@@ -86,6 +87,7 @@ func TestJWT(t *testing.T) {
 		}
 		return claims
 	}
+
 	es := func(change map[string]any) string { return sign(t, jose.ES256, key, "", good(change)) }
 	tests := map[string]struct {
 		token  string
@@ -109,11 +111,13 @@ func TestJWT(t *testing.T) {
 		"two":            {es(nil) + " " + es(map[string]any{"sub": "root"}), 401, "several tokens"},
 		"without scope":  {es(map[string]any{"scope": "reader"}), 403, "the token lacks scope=read"},
 	}
+
 	step := jwtStep(t, map[string]any{
 		"issuer": "https://id.test", "audience": "shop", "key": inPEM(t, key.Public()),
 		"claims":  map[string]string{"scope": "read", "roles": "a"},
 		"headers": map[string]string{"X-User": "sub", "X-Team": "team"},
 	})
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			r := httptest.NewRequest("GET", "/", nil)
@@ -121,6 +125,7 @@ func TestJWT(t *testing.T) {
 			for token := range strings.FieldsSeq(tt.token) {
 				r.Header.Add("Authorization", "bearer "+token)
 			}
+
 			w := through(t, r, "", step)
 			if got := w.Result().Header.Get("WWW-Authenticate"); w.Code != tt.status ||
 				!strings.Contains(got, tt.want) {
@@ -141,6 +146,7 @@ func TestJWTSignatures(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	_, edKey, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -179,6 +185,7 @@ func TestJWTCookies(t *testing.T) {
 		"beside a header":       {"Bearer " + good, "a=1; session=old; session=" + good, 200, "a=1"},
 		"alone beside a header": {"Bearer " + good, "session=old", 200, ""},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			r := httptest.NewRequest("GET", "/", nil)
@@ -186,6 +193,7 @@ func TestJWTCookies(t *testing.T) {
 			if tt.authorization != "" {
 				r.Header.Set("Authorization", tt.authorization)
 			}
+
 			w := through(t, r, "", jwtStep(t, map[string]any{"key": inPEM(t, key.Public()), "cookie": "session"}))
 			if w.Code != tt.status {
 				t.Fatalf("got %d, want %d", w.Code, tt.status)
@@ -204,6 +212,7 @@ func TestJWTSecret(t *testing.T) {
 	p := testPolicies(t)
 	secrets := testSecrets{"good": secret, "short": "it is short", "empty": "", "public": inPEM(t, key.Public())}
 	p.env.Secrets = secrets
+
 	tests := map[string]struct {
 		secret string
 		token  string
@@ -220,6 +229,7 @@ func TestJWTSecret(t *testing.T) {
 		"an empty one":       {"empty", sign(t, jose.HS256, []byte(secret), "", claims), 503},
 		"what all can read":  {"public", sign(t, jose.HS256, []byte(inPEM(t, key.Public())), "", claims), 503},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			step := jwtStep(t, map[string]any{"secret": tt.secret})
@@ -229,6 +239,7 @@ func TestJWTSecret(t *testing.T) {
 			if needs := SecretNeeds(step, secrets[tt.secret]); (needs != "") != (tt.want == 503) {
 				t.Errorf("the secret must have %q", needs)
 			}
+
 			chain := &gateway.Chain{
 				Key: sha256.Sum256([]byte(t.Name())), Steps: []resource.Step{step}, IDs: []string{"a"},
 			}
@@ -239,6 +250,7 @@ func TestJWTSecret(t *testing.T) {
 			}
 		})
 	}
+
 	if err := p.Try("use[0]", jwtStep(t, map[string]any{"shared_secret": secret})); err == nil ||
 		!strings.Contains(err.Error(), "write its name as secret") {
 		t.Errorf("a secret in a resource: got %v", err)
@@ -251,6 +263,7 @@ func TestJWTKeyFile(t *testing.T) {
 	if err := os.WriteFile(file, []byte("\ufeff"+inPEM(t, newKey(t).Public())), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	key := "{file." + file + "}"
 	if err := (&JWT{Key: key}).Provision(caddy.Context{}); err != nil {
 		t.Error(err)

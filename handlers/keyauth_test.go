@@ -91,6 +91,7 @@ func TestKeyAuth(t *testing.T) {
 		"a tag":                {`{"tags":"eu"}`, "/", []string{"X-Api-Key: k"}, 200, ""},
 		"another tag":          {`{"tags":["us"],"plans":"gold"}`, "/", []string{"X-Api-Key: k"}, 403, ""},
 	}
+
 	refusal := ""
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -101,12 +102,14 @@ func TestKeyAuth(t *testing.T) {
 				Steps: []resource.Step{{Policy: "key-auth", Options: []byte(tt.options)}},
 				IDs:   []string{"a"},
 			}
+
 			p.Keep([]*gateway.Chain{chain})
 			r := httptest.NewRequest(http.MethodGet, tt.target, nil)
 			for _, header := range tt.headers {
 				name, value, _ := strings.Cut(header, ": ")
 				r.Header.Add(name, value)
 			}
+
 			w := serve(t, p, chain, r, "192.0.2.1")
 			if w.Code != tt.status {
 				t.Fatalf("status %d, want %d", w.Code, tt.status)
@@ -120,6 +123,7 @@ func TestKeyAuth(t *testing.T) {
 					t.Errorf("the answer %q tells that something else is wrong than for %q", answer, refusal)
 				}
 			}
+
 			if tt.status != 200 {
 				return
 			}
@@ -127,6 +131,7 @@ func TestKeyAuth(t *testing.T) {
 			for name, values := range r.Header {
 				seen = append(seen, name+": "+strings.Join(values, "|"))
 			}
+
 			slices.Sort(seen)
 			if r.URL.RawQuery != "" {
 				seen = append(seen, "?"+r.URL.RawQuery)

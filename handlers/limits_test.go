@@ -48,6 +48,7 @@ func TestLimitsAgainstModel(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	random := seedtest.Rand(1, 1)
 	var tables []limitTable
 	store := changetest.New(t)
@@ -57,6 +58,7 @@ func TestLimitsAgainstModel(t *testing.T) {
 			config, compileLimits(t, store, config.use(""), config.use("a"), config.use("b")),
 		})
 	}
+
 	for seed := range *limitRuns {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			t.Cleanup(clock.Reset)
@@ -86,6 +88,7 @@ func compileLimits(t *testing.T, store *changetest.Store, namespace, a, b []byte
 			Name: name, Namespace: "default", Paths: []string{"/" + name + "/{id}"}, Methods: []string{"*"}, Use: use,
 		}
 	}
+
 	var ops []state.Op
 	for _, object := range []resource.Object{
 		&resource.Namespace{Name: "default", Use: namespace}, route("a", a), route("b", b),
@@ -97,6 +100,7 @@ func compileLimits(t *testing.T, store *changetest.Store, namespace, a, b []byte
 		}
 		ops = append(ops, op)
 	}
+
 	g := gateway.New(js.Options{}, gateway.Options{Logger: zap.NewNop()})
 	outcome := store.Apply(state.Command{Ops: ops})
 	if _, err := g.Load(store.DB()); err != nil || outcome.Err != nil {
@@ -117,6 +121,7 @@ func sendLimited(t *testing.T, p *Policies, g *gateway.Gateway, in modelRequest,
 		repl.Set("http.auth.user.id", "ada")
 		repl.Set("http.auth.user.plan", map[bool]string{true: "gold"}[in.gold])
 	}
+
 	m, err := g.MatchIn(g.Table(), "default", r)
 	if err == nil && m.Chain() != nil {
 		err = errors.Join(p.chains.Add(m.Chain()), p.Serve(
@@ -129,6 +134,7 @@ func sendLimited(t *testing.T, p *Policies, g *gateway.Gateway, in modelRequest,
 			}),
 		))
 	}
+
 	if err == nil {
 		return 0
 	}
@@ -136,6 +142,7 @@ func sendLimited(t *testing.T, p *Policies, g *gateway.Gateway, in modelRequest,
 	if request.StatusOf(err) != http.StatusTooManyRequests || seconds < 1 {
 		t.Fatalf("%v, with Retry-After %d", err, seconds)
 	}
+
 	return time.Duration(seconds) * time.Second
 }
 
@@ -210,11 +217,13 @@ func (c *limitCluster) start(i int) {
 	n.limiter.Store(limiter) // before it greets the others, which respond at once
 	running.Go(func() { keep(ctx) })
 	running.Go(func() { limiter.Share(ctx, limitPeers{c, i}) })
+
 	n.policies = testPolicies(c.t)
 	n.policies.Limiter, n.stop = limiter, func() { cancel(); running.Wait() }
 	for j := range c.nodes {
 		n.greeted[j], c.nodes[j].greeted[i] = false, false
 	}
+
 	synctest.Wait()
 }
 
@@ -223,6 +232,7 @@ func (c *limitCluster) run(crowded bool) {
 		c.start(i)
 		c.t.Cleanup(func() { c.nodes[i].stop() })
 	}
+
 	c.edit()
 	for step := range 120 {
 		node := c.random.IntN(len(c.nodes))
@@ -231,11 +241,13 @@ func (c *limitCluster) run(crowded bool) {
 			c.crowd()
 		case choice < 5:
 			c.parallel(c.request(node))
+
 		case choice < 50:
 			r := c.request(node)
 			for range 1 + c.random.IntN(3)*c.random.IntN(10) {
 				c.send(r)
 			}
+
 		case choice < 57:
 			c.retry(c.request(node))
 		case choice < 66:
@@ -244,12 +256,14 @@ func (c *limitCluster) run(crowded bool) {
 			c.gold = !c.gold
 		case choice < 80:
 			c.restart(node, c.random.IntN(3) == 0)
+
 		case choice < 84:
 			c.nodes[node].cutOff.Store(!c.nodes[node].cutOff.Load())
 			c.note("node %d is cut off: %t", node, c.nodes[node].cutOff.Load())
 			for a := range c.model.all {
 				a.hops++
 			}
+
 		case choice < 90:
 			time.Sleep(time.Duration(c.random.IntN(500)) * time.Millisecond)
 		case choice < 91:
@@ -259,6 +273,7 @@ func (c *limitCluster) run(crowded bool) {
 			spans := []time.Duration{0, 20 * time.Second, time.Hour, 24 * time.Hour, 30 * 24 * time.Hour}
 			c.skip(time.Duration(c.random.Float64() * 1.5 * float64(spans[c.random.IntN(len(spans))])))
 		}
+
 		synctest.Wait()
 	}
 }
@@ -293,17 +308,20 @@ func (c *limitCluster) parallel(r modelRequest) {
 	if slices.ContainsFunc(checks, func(check modelCheck) bool { return !check.tokens }) {
 		return // a limit of requests also counts those that wait, until they are rejected
 	}
+
 	c.note("%+v in parallel", r)
 	var (
 		clients sync.WaitGroup
 		mu      sync.Mutex
 		errs    []error
 	)
+
 	record := func(judge func() error) {
 		mu.Lock()
 		defer mu.Unlock()
 		errs = append(errs, judge())
 	}
+
 	for range 12 {
 		clients.Go(func() {
 			if wait := sendLimited(c.t, c.nodes[r.node].policies, c.table.Gateway, r, func() {
@@ -314,6 +332,7 @@ func (c *limitCluster) parallel(r modelRequest) {
 			}
 		})
 	}
+
 	clients.Wait()
 	c.check(errors.Join(errs...))
 }
@@ -352,11 +371,13 @@ func (c *limitCluster) settle() {
 			}
 		}
 	}
+
 	for from := range c.nodes {
 		for to := range c.nodes {
 			c.nodes[from].greeted[to] = c.nodes[from].greeted[to] || c.connected(from, to)
 		}
 	}
+
 	c.note("settled")
 }
 
@@ -375,6 +396,7 @@ func (c *limitCluster) restart(node int, kill bool) {
 	if kill {
 		c.check(os.WriteFile(c.file(node), last, 0o600))
 	}
+
 	for a := range c.model.all {
 		a.known[node] = a.durable && (a.saved[node] || (a.known[node] && !kill))
 		a.saved[node] = a.known[node]
@@ -383,6 +405,7 @@ func (c *limitCluster) restart(node int, kill bool) {
 			a.origin = -1
 		}
 	}
+
 	c.start(node)
 }
 

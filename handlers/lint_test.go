@@ -24,6 +24,7 @@ func TestOrders(t *testing.T) {
 
 		`{"rate-limit":{"name":"q","window":"month","by":"{http.auth.user.plan}/{http.auth.user.id}"}}`: "1 rate-limit forgets a user's usage when the plan changes, because by has the plan: remove it, and set limits with plans",
 	}
+
 	for use, want := range tests {
 		n := &resource.Route{Use: []byte("[" + use + "]")}
 		steps := n.Steps()

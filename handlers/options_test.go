@@ -42,6 +42,7 @@ func TestOptionConversions(t *testing.T) {
 			t.Errorf("%s: got %+v, levels %d and %d, error %v", text, got, traits.Level, plainTraits.Level, err)
 		}
 	}
+
 	for text, want := range map[string]string{
 		`cache {"ttl":"60"}`:             `ttl needs a unit: write "60s"`,
 		`cache {"ttl":"1M"}`:             "ttl must be a duration",
@@ -93,6 +94,7 @@ func TestOptionWarnings(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", text, got, want)
 		}
 	}
+
 	if got := options.SiteWarnings(&Cache{TTL: 60, Stale: caddy.Duration(time.Second / 2)}); len(got) != 1 ||
 		!strings.Contains(got[0].Message, "ttl as 60ns") {
 		t.Errorf("on a site: %q", got)
@@ -110,11 +112,13 @@ func TestOptionSpellings(t *testing.T) {
 			t.Errorf("version %s: got %d", version, got)
 		}
 	}
+
 	step := stepOf(`cors {"origins":"*","methods":"put"}`)
 	r := httptest.NewRequest("OPTIONS", "/", nil)
 	if got := through(t, r, "", step).Header(); got.Get("Access-Control-Allow-Origin") != "*" {
 		t.Errorf("without Origin: %v", got)
 	}
+
 	r.Header = http.Header{"Origin": {"https://a.test"}, "Access-Control-Request-Method": {"PUT"}}
 	if got := through(t, r, "", step).Header(); got.Get("Access-Control-Allow-Methods") != "put, PUT" {
 		t.Errorf("preflight: %v", got)

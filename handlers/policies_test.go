@@ -48,6 +48,7 @@ func serve(
 	w := httptest.NewRecorder()
 	r := caddyhttp.PrepareRequest(sent, caddy.NewReplacer(), w, nil)
 	caddyhttp.SetVar(r.Context(), caddyhttp.ClientIPVarKey, client)
+
 	err := p.chains.Serve(
 		gateway.Match{Route: &gateway.Route{Route: new(router.Route), Chain: chain}}, w, r,
 		caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
@@ -60,6 +61,7 @@ func serve(
 		t.Log(err)
 		w.WriteHeader(request.StatusOf(err))
 	}
+
 	return w
 }
 
@@ -176,6 +178,7 @@ func TestPolicyOptions(t *testing.T) {
 		},
 		"jwt, leeway": {"jwt", `{"issuer": "https://a.test", "leeway": "-1s"}`, "leeway must not be negative"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			err := testPolicies(t).Try("use[0]", resource.Step{Policy: tt.name, Options: json.RawMessage(tt.options)})
@@ -201,6 +204,7 @@ func TestPolicyExamples(t *testing.T) {
 		if err := yaml.Unmarshal([]byte("- "+info.Example), &step); err != nil {
 			t.Fatal(err)
 		}
+
 		use, err := json.Marshal(step)
 		if err != nil {
 			t.Fatal(err)
@@ -231,6 +235,7 @@ func TestPolicyFailsClosed(t *testing.T) {
 		Steps: []resource.Step{{Policy: "later", Options: json.RawMessage(`{}`)}},
 		IDs:   []string{"route default/a later 1"},
 	}
+
 	p.Keep([]*gateway.Chain{chain})
 	if w := serve(t, p, chain, httptest.NewRequest("GET", "/", nil), ""); w.Code != http.StatusServiceUnavailable {
 		t.Errorf("got %d", w.Code)
@@ -239,6 +244,7 @@ func TestPolicyFailsClosed(t *testing.T) {
 		!strings.HasPrefix(err.Error(), "route default/a later 1: use names an unknown policy") {
 		t.Error(err)
 	}
+
 	p.Keep(nil)
 	if err := p.Problem(); err != nil {
 		t.Error(err)
@@ -255,22 +261,26 @@ func TestPoliciesAreKept(t *testing.T) {
 		Steps: []resource.Step{{Policy: "cors", Options: json.RawMessage(`{"origins":"*"}`)}, ip},
 		IDs:   []string{"b", "a"},
 	}
+
 	p.Keep([]*gateway.Chain{a})
 	first := slices.Collect(p.chains.Handlers)[0]
 	p.Keep([]*gateway.Chain{b})
 	if !slices.Contains(slices.Collect(p.chains.Handlers), first) {
 		t.Error("it was made again")
 	}
+
 	p.Keep(nil)
 	if len(slices.Collect(p.chains.Handlers)) != 0 {
 		t.Errorf("%d are left", len(slices.Collect(p.chains.Handlers)))
 	}
 	p.Keep([]*gateway.Chain{b})
+
 	old := &gateway.Chain{
 		Key:   [32]byte{3},
 		Steps: []resource.Step{ip, {Policy: "caddy", Options: json.RawMessage(`"encode gzip"`)}},
 		IDs:   []string{"a", "b"},
 	}
+
 	// routed by an older table
 	if w := serve(t, p, old, httptest.NewRequest("GET", "/", nil), "192.0.2.1"); w.Code != http.StatusForbidden {
 		t.Errorf("got %d", w.Code)
@@ -298,6 +308,7 @@ func TestIP(t *testing.T) {
 		{`{"deny": "fe80::1"}`, "fe80::1%eth0", 403},
 		{`{"deny": "192.0.2.1"}`, "", 403},
 	}
+
 	for _, tt := range tests {
 		w := through(t, httptest.NewRequest("GET", "/", nil), tt.client, resource.Step{
 			Policy: "ip", Options: json.RawMessage(tt.options),

@@ -46,6 +46,7 @@ func randomConfig(random *rand.Rand) modelConfig {
 		{window: "day", tokens: true},
 		{window: "month", name: "api", tokens: true},
 	}
+
 	config := modelConfig{}
 	for owner, most := range map[string]int{"": 2, "a": 4, "b": 3} {
 		config[owner] = make([]modelLimit, most)
@@ -63,6 +64,7 @@ func randomConfig(random *rand.Rand) modelConfig {
 			config[owner][i] = l
 		}
 	}
+
 	return config
 }
 
@@ -80,6 +82,7 @@ func (c modelConfig) use(owner string) []byte {
 		if modelWindows[l.window] == 0 {
 			step += `, "timezone": "` + modelZone + `"`
 		}
+
 		step += "}"
 		if l.writes {
 			step += `, "when": "method('POST')"`
@@ -89,6 +92,7 @@ func (c modelConfig) use(owner string) []byte {
 	if slices.ContainsFunc(c[owner], func(l modelLimit) bool { return l.tokens }) {
 		steps = slices.Insert(steps, c[owner][0].limit/maxCost%2, `{"llm": {}}`)
 	}
+
 	return []byte("[" + strings.Join(steps, ",") + "]")
 }
 
@@ -115,6 +119,7 @@ func (c modelConfig) checks(r modelRequest) (all []modelCheck) {
 			if r.gold && !r.guest {
 				l.limit *= goldFactor
 			}
+
 			counter := fmt.Sprint(owner, "/", l.window, l.by, l.writes)
 			if l.name != "" {
 				counter = l.name + " " + l.window
@@ -124,6 +129,7 @@ func (c modelConfig) checks(r modelRequest) (all []modelCheck) {
 			} else {
 				counter += fmt.Sprint(r.guest)
 			}
+
 			cost := 1
 			if l.tokens {
 				counter, cost = counter+" tokens", r.cost
@@ -131,6 +137,7 @@ func (c modelConfig) checks(r modelRequest) (all []modelCheck) {
 			all = append(all, modelCheck{l, counter, cost})
 		}
 	}
+
 	return all
 }
 
@@ -178,6 +185,7 @@ func (m *limitModel) count(c modelCheck, node int, now time.Time) (must, may int
 			may, lacks = may+a.cost, lacks || !a.known[node]
 		}
 	}
+
 	return must, may, lacks
 }
 
@@ -197,6 +205,7 @@ func (m *limitModel) admitted(checks []modelCheck, node int, now time.Time) erro
 			m.excess[c.counter] = now
 		}
 	}
+
 	for i, c := range checks {
 		if slices.IndexFunc(checks, func(other modelCheck) bool { return other.counter == c.counter }) == i {
 			a := &admission{at: now, cost: c.cost, origin: node, durable: c.window != "20s"}
@@ -204,6 +213,7 @@ func (m *limitModel) admitted(checks []modelCheck, node int, now time.Time) erro
 			m.log[c.counter] = append(m.log[c.counter], a)
 		}
 	}
+
 	return nil
 }
 

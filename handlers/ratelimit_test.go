@@ -29,6 +29,7 @@ func TestRateLimitClients(t *testing.T) {
 		ip, user, plan, tenant string
 		status                 int
 	}
+
 	tests := map[string]struct {
 		options  string
 		requests []attempt
@@ -79,6 +80,7 @@ func TestRateLimitClients(t *testing.T) {
 			{ip: "192.0.2.2", status: 200},
 		}},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			l := new(RateLimit)
@@ -90,6 +92,7 @@ func TestRateLimitClients(t *testing.T) {
 			if err := l.Provision(caddy.Context{}); err != nil {
 				t.Fatal(err)
 			}
+
 			for i, r := range tt.requests {
 				repl := caddy.NewReplacer()
 				req := httptest.NewRequest(http.MethodGet, "/", nil)
@@ -100,6 +103,7 @@ func TestRateLimitClients(t *testing.T) {
 					repl.Set("http.auth.user.id", r.user)
 					repl.Set("http.auth.user.plan", r.plan)
 				}
+
 				status := 200
 				next := caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error { return nil })
 				if err := l.ServeHTTP(httptest.NewRecorder(), req, next); err != nil {
@@ -135,6 +139,7 @@ func TestRateLimitEncoding(t *testing.T) {
 			t.Errorf("%q: %s, then %s, level %d, error %v", text, data, again, traits.Level, err)
 		}
 	}
+
 	for options, want := range map[string]string{
 		`"window":"1d","timezone":"UTC"`: "rate-limit.timezone needs the window day, week or month",
 		`"window":"day","burst":1`:       "rate-limit.burst needs a sliding window",
@@ -158,12 +163,14 @@ func TestRateLimitFormerPositions(t *testing.T) {
 		writes = `{"rate-limit": {"limit": 3, "window": "1d"}, "when": "method('POST')"}`
 		pace   = `{"rate-limit": {"limit": 100, "window": "1s"}}`
 	)
+
 	store, p := changetest.New(t), testPolicies(t)
 	p.Limiter = ratelimit.New()
 	for _, position := range []string{"1", "2", "2"} {
 		key := ratelimit.NewKey("route default/a rate-limit "+position, "24h0m0s ", "this user", "ada")
 		p.Limiter.Take(key, ratelimit.NewRule(3, 0, 24*time.Hour))
 	}
+
 	limitpolicy.RecordPositions(p.Limiter, compileLimits(t, store, nil, []byte("["+reads+","+writes+"]"), nil).Table())
 	moved := compileLimits(t, store, nil, []byte("["+pace+","+reads+","+writes+"]"), nil)
 	for post, left := range map[bool]int{false: 2, true: 1} {

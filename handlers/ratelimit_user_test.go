@@ -84,6 +84,7 @@ func TestOneCounterForEachUser(t *testing.T) {
 			u.want(429, authOf(c.method, jwtOf("b", "other"))+limit, c.bearer)
 			u.want(429, authOf(jwtOf("b", "other"), c.method)+limit, c.bearer)
 		}
+
 		u.want(429, jwtOf("a", "https://accounts.google.com")+limit, u.token("a", "https://accounts.google.com", "ada"))
 	}
 }

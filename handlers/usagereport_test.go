@@ -23,6 +23,7 @@ func TestReportKeepsTermsOfPreviousPeriod(t *testing.T) {
 		[]byte(`[{"rate-limit": {"name": "shared", "window": "month", "limit": 5, "plans": {"gold": 20}}}]`),
 		[]byte(`[{"rate-limit": {"name": "shared", "window": "month", "limit": 5, "plans": {"gold": 500}}}]`),
 	).Table()
+
 	limiter, ada := ratelimit.New(), ratelimit.Account{Consumer: "ada"}
 	for _, month := range []time.Month{time.March, time.April} {
 		clock.Set(time.Date(2030, month, 15, 0, 0, 0, 0, time.UTC))
@@ -34,6 +35,7 @@ func TestReportKeepsTermsOfPreviousPeriod(t *testing.T) {
 			}, ratelimit.Amounts{Used: 1})
 		}
 	}
+
 	for _, tt := range []struct {
 		previous bool
 		moved    time.Month

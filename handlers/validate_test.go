@@ -16,6 +16,7 @@ func TestValidate(t *testing.T) {
 		"headers": {"required": ["x-client"], "properties": {"x-client": {"enum": ["web", "app"]}}},
 		"max_body": 110
 	}`
+
 	tests := map[string]struct {
 		method, target, body, media string
 		status                      int
@@ -68,6 +69,7 @@ func TestValidate(t *testing.T) {
 		},
 		"other than JSON": {"POST", "/", `item=a`, "application/x-www-form-urlencoded", 415, `"status":415`},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			r := httptest.NewRequest(tt.method, tt.target, strings.NewReader(tt.body))
@@ -82,6 +84,7 @@ func TestValidate(t *testing.T) {
 			}
 		})
 	}
+
 	w := through(t, httptest.NewRequest("GET", "/", nil), "", resource.Step{
 		Policy: "validate", Options: json.RawMessage(options),
 	})

@@ -45,6 +45,7 @@ func TestWhen(t *testing.T) {
 		"in a text, hidden":  {`header({'X-Key': '\x7benv.KEY}'})`, 0, "neither a brace"},
 		"file":               {`file('/etc/passwd')`, 0, "file cannot be used here"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			step := resource.Step{Policy: "ip", Options: deny, When: tt.when}
@@ -185,6 +186,7 @@ func TestShorthandsAreCaddys(t *testing.T) {
 		orig_dir orig_file orig_query client_ip remote remote_host remote_port uuid tls_cipher tls_version
 		tls_client_fingerprint tls_client_issuer tls_client_serial tls_client_subject tls_client_certificate_pem
 		tls_client_certificate_der_base64 upstream_hostport methods http.request.uri.path`)
+
 	for prefix := range strings.FieldsSeq("header cookie query file path labels vars file_match re rp resp err other") {
 		names = append(names, prefix+".", prefix+".A", prefix+".A-B_1", prefix+".A.b")
 	}

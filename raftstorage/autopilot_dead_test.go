@@ -11,6 +11,7 @@ func TestEphemeralEdgeIsRemovedAndRejoins(t *testing.T) {
 		cfg.timing.members.autopilot, cfg.timing.members.vanished = 50*time.Millisecond, time.Second
 		cfg.Cluster.Edge, cfg.Cluster.LeaveOnExit = i > 0, i == 2
 	}
+
 	c := newCluster(t, 1, joining, soon)
 	c.grow(3, 1, soon)
 	lasting, ephemeral := c.nodes[1].Status().ID, c.nodes[2].Status().ID
@@ -23,6 +24,7 @@ func TestEphemeralEdgeIsRemovedAndRejoins(t *testing.T) {
 	if err := c.probe(0); err != nil || c.role(0, lasting) != Edge {
 		t.Errorf("probe: %v; the edge without LeaveOnExit has the role %q", err, c.role(0, lasting))
 	}
+
 	c.isolate(1, false)
 	c.isolate(2, false)
 	c.eventually("rejoin", func() bool { return c.role(0, ephemeral) == Edge && !c.nodes[2].Status().Removed })

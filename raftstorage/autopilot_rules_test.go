@@ -12,6 +12,7 @@ func TestPromotion(t *testing.T) {
 	good := func(id string) candidate {
 		return candidate{id: id, contact: 3 * time.Second, dialled: true, level: 1}
 	}
+
 	with := func(c candidate, change func(*candidate)) candidate { change(&c); return c }
 	leader := candidate{id: "a", voter: true, level: 1}
 	tests := map[string]struct {
@@ -94,6 +95,7 @@ func TestPromotion(t *testing.T) {
 			next: "c", problems: map[string]string{"b": "it is 1000 entries behind"},
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -10,6 +10,7 @@ func TestVacancy(t *testing.T) {
 	up := candidate{id: "up", voter: true}
 	restarting := candidate{id: "restarting", voter: true, downtime: 29 * time.Second}
 	lost := candidate{id: "lost", voter: true, downtime: 31 * time.Second}
+
 	tests := map[string]struct {
 		servers  []candidate
 		open     bool
@@ -24,6 +25,7 @@ func TestVacancy(t *testing.T) {
 			servers: []candidate{up, up, up, restarting, lost}, open: true, replaced: "lost",
 		},
 	}
+
 	for name, tt := range tests {
 		if open, replaced := vacancy(tt.servers, 3, 30*time.Second); open != tt.open || replaced != tt.replaced {
 			t.Errorf("%s: got %t and %q, want %t and %q", name, open, replaced, tt.open, tt.replaced)
@@ -44,6 +46,7 @@ func TestSparesReplaceStoppedVoters(t *testing.T) {
 	c := newCluster(t, 1, joining, soon)
 	c.grow(3, 3, soon)
 	ids := []string{c.nodes[0].Status().ID, c.nodes[1].Status().ID, c.nodes[2].Status().ID}
+
 	for old, id := range ids {
 		stop(t, c.nodes[old])
 		fresh := c.add(joining, soon, func(i int, cfg *Config) { cfg.Cluster.Join = []string{c.address(i - 1)} })
@@ -58,6 +61,7 @@ func TestSparesReplaceStoppedVoters(t *testing.T) {
 	for old := range ids {
 		c.open(old)
 	}
+
 	c.same()
 	for old := range ids {
 		c.rejoins(old)
@@ -80,6 +84,7 @@ func TestSpareHoldsRolloutWhileVoterIsDown(t *testing.T) {
 	if c.probe(spare) == nil {
 		t.Error("the spare passes its startup probe, so a rollout would stop a second voter")
 	}
+
 	c.open(voter)
 	c.rejoins(spare)
 }
@@ -90,6 +95,7 @@ func TestDeadVoterStaysUntilReplaced(t *testing.T) {
 		m := &cfg.timing.members
 		m.autopilot, m.replace, m.dead = 50*time.Millisecond, 300*time.Millisecond, time.Second
 	}
+
 	c := newCluster(t, 1, joining, soon)
 	c.grow(3, 3, soon)
 	c.grow(4, 3, soon, func(_ int, cfg *Config) { cfg.Cluster.Edge = true })
@@ -106,6 +112,7 @@ func TestDeadVoterStaysUntilReplaced(t *testing.T) {
 		"replace and remove the voter",
 		func() bool { return c.role(0, spare) == Voter && c.role(0, voter) == "" },
 	)
+
 	write(t, c.nodes[0], service("a", "http://a"))
 }
 
@@ -120,6 +127,7 @@ func TestEdgeWithoutRecordIsNotPromoted(t *testing.T) {
 		candidates = a.look(t.Context(), a.servers(), nil)
 		return len(candidates) == 2 && candidates[1].healthProblem(a.usedLevel(), 0) == ""
 	})
+
 	candidates[1].reach = ""
 	if next, _ := promotion(candidates, true, a.usedLevel(), 0); next != "" {
 		t.Errorf("the edge %s would become a voter", next)

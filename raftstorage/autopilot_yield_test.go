@@ -25,6 +25,7 @@ func TestOneWayPartitions(t *testing.T) {
 	if c.probe(f) == nil && c.nodes[f].Follows() {
 		t.Error("a node that cannot call its leader has rejoined")
 	}
+
 	ms := mustStore(t, c.nodes[l]).membership
 	if best := ms.autopilot.bestConnected(t.Context(), ms.servers()); best.ID != ms.id() {
 		t.Errorf("a follower that can call no server makes %s the leader", best.ID)

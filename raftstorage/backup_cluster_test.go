@@ -22,6 +22,7 @@ func TestRestoreInACluster(t *testing.T) {
 	t.Parallel()
 	other := start(t, quiet(Config{Dir: t.TempDir(), timing: quick()}))
 	write(t, other, service("restored", "http://a"), big(t, "m", 600<<10))
+
 	want := contents(t, other)
 	data := backup(t, other)
 
@@ -30,6 +31,7 @@ func TestRestoreInACluster(t *testing.T) {
 	away := 3 - lead - follower
 	write(t, c.nodes[lead], service("gone", "http://a"))
 	write(t, c.nodes[lead], state.Op{Key: resource.Key{Kind: state.Setting, Name: "own"}, Data: []byte("x")})
+
 	id := c.nodes[lead].Status().ClusterID
 	c.isolate(away, true)
 
@@ -47,6 +49,7 @@ func TestRestoreInACluster(t *testing.T) {
 			}
 		})
 	}
+
 	err := c.nodes[follower].Restore(t.Context(), bytes.NewReader(data))
 	for tries := 0; err != nil && tries < 5; tries++ { // a busy machine can lose the lock
 		err = c.nodes[follower].Restore(t.Context(), bytes.NewReader(data))
@@ -56,11 +59,13 @@ func TestRestoreInACluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c.isolate(away, false)
 	for i := range c.nodes {
 		c.settled(i)
 	}
 	c.same()
+
 	check := func() {
 		t.Helper()
 		for i, n := range c.nodes {
@@ -70,6 +75,7 @@ func TestRestoreInACluster(t *testing.T) {
 					t.Errorf("node %d: %s is not as it was", i, key)
 				}
 			}
+
 			if _, ok := have[resource.Key{Kind: "service", Namespace: "default", Name: "gone"}]; ok {
 				t.Errorf("node %d has what was not in the backup", i)
 			}
@@ -84,11 +90,13 @@ func TestRestoreInACluster(t *testing.T) {
 			}
 		}
 	}
+
 	check()
 	for i, n := range c.nodes {
 		stop(t, n)
 		c.open(i)
 	}
+
 	for i := range c.nodes {
 		c.settled(i)
 	}
@@ -109,6 +117,7 @@ func TestRestoreWithoutAMajority(t *testing.T) {
 	for i := range c.nodes {
 		c.settled(i)
 	}
+
 	data := backup(t, c.nodes[lead])
 	for i := range c.nodes {
 		c.isolate(i, true)
@@ -119,12 +128,14 @@ func TestRestoreWithoutAMajority(t *testing.T) {
 			t.Errorf("node %d: no backup", i)
 		}
 	}
+
 	if err := c.nodes[lead].Restore(t.Context(), bytes.NewReader(data)); resource.CodeOf(err) != resource.NoLeader {
 		t.Errorf("without a majority: %v", err)
 	}
 	for i := range c.nodes {
 		c.isolate(i, false)
 	}
+
 	c.leads()
 	for i, n := range c.nodes {
 		c.settled(i)
@@ -147,6 +158,7 @@ func TestRestoreWhileLeadersChange(t *testing.T) {
 	for i := range 6 { // one large proposal times out on a busy machine
 		write(t, c.nodes[asked], big(t, numbered("m", i), 512<<10))
 	}
+
 	data := backup(t, c.nodes[asked])
 	write(t, c.nodes[asked], service("gone", "http://a"))
 	ctx, cancel := context.WithCancel(t.Context())
@@ -165,12 +177,14 @@ func TestRestoreWhileLeadersChange(t *testing.T) {
 			sleep(ctx, c.cfgs[0].timing.election/2)
 		}
 	}()
+
 	err := c.nodes[asked].Restore(t.Context(), bytes.NewReader(data))
 	cancel()
 	t.Logf("leadership moved %d times: %v", <-moved, err)
 	for i := range c.nodes {
 		c.settled(i)
 	}
+
 	c.same()
 	_, gone := contents(t, c.nodes[0])[resource.Key{Kind: "service", Namespace: "default", Name: "gone"}]
 	if (err == nil) == gone && !errors.Is(err, context.Canceled) {

@@ -18,6 +18,7 @@ func TestEdgesFollowRestore(t *testing.T) {
 	write(t, c.nodes[0], service("before", "http://a"))
 	c.same()
 	c.reopen(func(_ int, cl *Cluster) { cl.Join = []string{ports.Free(t)} }, 2)
+
 	saved, id, old := backup(t, c.nodes[0]), c.nodes[1].ID(), c.nodes[0].Status().ClusterID
 	c.restoreDisks(t.TempDir())
 	c.open(0)

@@ -49,6 +49,7 @@ func contents(t testing.TB, n *Node) map[resource.Key]string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return all
 }
 
@@ -76,6 +77,7 @@ func TestBackupAndRestore(t *testing.T) {
 	if err := n.Open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	write(t, n, service("a", "http://a"), service("b", "http://b"), big(t, "m", 900<<10))
 	want := contents(t, n)
 	data := backup(t, n)
@@ -84,6 +86,7 @@ func TestBackupAndRestore(t *testing.T) {
 		state.Delete(resource.Key{Kind: "service", Namespace: "default", Name: "b"}, state.Condition{}),
 		service("c", "http://c"),
 	)
+
 	before := n.Status()
 	if err := n.Restore(t.Context(), bytes.NewReader(data)); err != nil {
 		t.Fatal(err)
@@ -101,11 +104,13 @@ func TestBackupAndRestore(t *testing.T) {
 			t.Errorf("files are left: %v %v", left, err)
 		}
 	}
+
 	check(n)
 	after := n.Status()
 	if after.ClusterID != before.ClusterID || after.Term != before.Term || after.Hash == before.Hash {
 		t.Errorf("status: %+v, before %+v", after, before)
 	}
+
 	write(t, n, service("d", "http://d"))
 	write(t, n, state.Delete(resource.Key{Kind: "service", Namespace: "default", Name: "d"}, state.Condition{}))
 	stop(t, n)
@@ -114,6 +119,7 @@ func TestBackupAndRestore(t *testing.T) {
 	if err := n.Snapshot(); err != nil {
 		t.Error(err)
 	}
+
 	memory := start(t, Config{Memory: true})
 	if err := memory.Restore(t.Context(), bytes.NewReader(data)); err != nil {
 		t.Fatal(err)
@@ -130,6 +136,7 @@ func TestRestoreRefusals(t *testing.T) {
 	flipped := bytes.Clone(data)
 	flipped[len(flipped)-1] ^= 1
 	hash := n.Status().Hash
+
 	for name, tt := range map[string]struct {
 		in   io.Reader
 		code resource.Code
@@ -155,6 +162,7 @@ func TestRestoreRefusals(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(errors.New("gone"))
 	if err := n.Restore(ctx, bytes.NewReader(data)); err == nil || !strings.Contains(err.Error(), "gone") {
@@ -182,6 +190,7 @@ func TestRestoresInEachOthersWay(t *testing.T) {
 	if lock == nil || err != nil {
 		t.Fatal(err)
 	}
+
 	write(t, n, other.PutPart(0, []byte("x")))
 	if err := n.Restore(t.Context(), bytes.NewReader(data)); resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("beside another: %v", err)
@@ -189,6 +198,7 @@ func TestRestoresInEachOthersWay(t *testing.T) {
 	if parts := names(t, n, state.Part); len(parts) != 1 {
 		t.Errorf("parts: %v", parts)
 	}
+
 	s, err := n.current()
 	if err != nil {
 		t.Fatal(err)
@@ -196,6 +206,7 @@ func TestRestoresInEachOthersWay(t *testing.T) {
 	if err := s.restorer.tidyParts(t.Context()); err != nil || len(names(t, n, state.Part)) != 1 {
 		t.Errorf("the leader tidies one that goes on: %v", err)
 	}
+
 	s.restorer.dropParts("other")
 	if parts := names(t, n, state.Part); len(parts) != 0 {
 		t.Errorf("parts: %v", parts)
@@ -203,6 +214,7 @@ func TestRestoresInEachOthersWay(t *testing.T) {
 	if err := lock.Unlock(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	// A part that comes late, when its restore has ended, is in nobody's way, and does not stay.
 	for _, restore := range []func() error{
 		func() error { return n.Restore(t.Context(), bytes.NewReader(data)) },

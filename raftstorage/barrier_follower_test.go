@@ -19,6 +19,7 @@ func TestServiceHereRouteThere(t *testing.T) {
 	c := newCluster(t, 3)
 	l, f := c.leads(), c.follower()
 	leader, follower := &change.Writer{Store: c.nodes[l]}, &change.Writer{Store: c.nodes[f]}
+
 	// A writer that hears of no leader for 2 s answers as its node sees things: then it is asked again.
 	step := func(do func() error) {
 		t.Helper()
@@ -33,6 +34,7 @@ func TestServiceHereRouteThere(t *testing.T) {
 			}
 		}
 	}
+
 	for i := range 30 {
 		name := "s" + strconv.Itoa(i)
 		s := resource.MustKind("service").New().(*resource.Service)

@@ -28,12 +28,14 @@ func BenchmarkPropose(b *testing.B) {
 			write(b, n, service("s", "http://a"+strconv.Itoa(i)))
 		}
 	})
+
 	b.Run("128 callers", func(b *testing.B) {
 		n := start(b, Config{Dir: b.TempDir()})
 		b.ReportAllocs()
 		b.SetParallelism(64) // times GOMAXPROCS
 		var i atomic.Int64
 		b.ResetTimer()
+
 		b.RunParallel(func(pb *testing.PB) {
 			for pb.Next() {
 				k := strconv.FormatInt(i.Add(1), 10)

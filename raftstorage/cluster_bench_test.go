@@ -25,6 +25,7 @@ func BenchmarkCluster(b *testing.B) {
 					if at == "follower" {
 						n = c.nodes[c.follower()]
 					}
+
 					var i atomic.Int64
 					var wg sync.WaitGroup
 					b.ResetTimer()
@@ -44,6 +45,7 @@ func BenchmarkCluster(b *testing.B) {
 							}
 						})
 					}
+
 					wg.Wait()
 					b.StopTimer()
 					b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "writes/s")
@@ -66,6 +68,7 @@ func BenchmarkVisible(b *testing.B) {
 		}
 		took = append(took, time.Since(began))
 	}
+
 	slices.Sort(took)
 	b.ReportMetric(float64(took[len(took)/2].Microseconds())/1000, "ms-p50")
 	b.ReportMetric(float64(took[len(took)*99/100].Microseconds())/1000, "ms-p99")
@@ -97,6 +100,7 @@ func BenchmarkLostLeader(b *testing.B) {
 		c.isolate(l, false)
 		c.settled(l)
 	}
+
 	slices.Sort(gaps)
 	b.ReportMetric(float64(gaps[len(gaps)/2].Milliseconds()), "ms-p50")
 	b.ReportMetric(float64(gaps[len(gaps)*99/100].Milliseconds()), "ms-p99")

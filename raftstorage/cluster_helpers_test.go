@@ -45,6 +45,7 @@ func newCluster(t testing.TB, size int, changes ...func(i int, cfg *Config)) *cl
 			c.vote(i)
 		}
 	}
+
 	for i := range size {
 		c.settled(i)
 	}
@@ -62,12 +63,14 @@ func (c *cluster) add(changes ...func(i int, cfg *Config)) int {
 	if i > 0 {
 		cfg.Cluster.Join = []string{c.nodes[0].Status().Address}
 	}
+
 	for _, change := range changes {
 		change(i, &cfg)
 	}
 	cfg.link = func(to string) error { return c.cuts.between(i, to) }
 	c.cfgs, c.nodes = append(c.cfgs, quiet(cfg)), append(c.nodes, nil)
 	c.open(i)
+
 	c.cfgs[i].Cluster.Listen = c.address(i) // also when it is opened again
 	return i
 }

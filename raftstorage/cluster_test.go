@@ -29,12 +29,14 @@ func TestForwarding(t *testing.T) {
 					o.Results[0].Key.Name != name {
 					t.Errorf("outcome %+v", o)
 				}
+
 				if n.DB().Applied() < o.Index {
 					t.Error("the node that was asked does not have it")
 				}
 			})
 		}
 	}
+
 	wg.Wait()
 	c.same()
 	if got := len(names(t, c.nodes[2], "service")); got != 60 {
@@ -53,6 +55,7 @@ func TestForwardedRefusals(t *testing.T) {
 		!errors.As(err, &op) || op.Key.Name != "x" {
 		t.Errorf("got %v", err)
 	}
+
 	route, err := state.Put(
 		&resource.Route{
 			Name: "r", Namespace: "default", Paths: []string{"/"}, Methods: []string{"GET"}, Service: "none",
@@ -62,6 +65,7 @@ func TestForwardedRefusals(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	_, err = n.Propose(t.Context(), route)
 	if fields := resource.FieldErrors(err); resource.CodeOf(err) != resource.ValidationFailed || len(fields) != 1 ||
 		fields[0].Field != "service" {
@@ -90,6 +94,7 @@ func TestSentThrice(t *testing.T) {
 	c := newCluster(t, 3)
 	s := c.nodes[c.follower()].store
 	var wg sync.WaitGroup
+
 	for i := range 30 {
 		op := service(numbered("s", i), "http://a")
 		cmd := state.Command{ID: s.counter.next(s.session), Time: time.Now(), Proposer: "test", Ops: []state.Op{op}}
@@ -97,6 +102,7 @@ func TestSentThrice(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		indexes := make([]uint64, 3)
 		for j := range indexes {
 			wg.Go(func() {
@@ -113,11 +119,13 @@ func TestSentThrice(t *testing.T) {
 				indexes[j] = answer.Index
 			})
 		}
+
 		wg.Wait()
 		if indexes[0] == 0 || indexes[0] != indexes[1] || indexes[1] != indexes[2] {
 			t.Fatalf("applied at %v", indexes)
 		}
 	}
+
 	c.same()
 	for i, n := range c.nodes {
 		if got := n.DB().Changelog().Count; got != 32 { // with namespace default, and the level
@@ -133,11 +141,13 @@ func TestNoLeader(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	f := c.follower()
+
 	for i, n := range c.nodes {
 		if i != f {
 			stop(t, n)
 		}
 	}
+
 	var err error
 	c.eventually("say that nobody leads", func() bool { // it may have been elected by the others just before
 		_, err = c.nodes[f].Propose(t.Context(), service("s", "http://a"))
@@ -149,6 +159,7 @@ func TestNoLeader(t *testing.T) {
 	if err := c.nodes[f].Barrier(t.Context()); resource.CodeOf(err) != resource.NoLeader {
 		t.Errorf("barrier: %v", err)
 	}
+
 	if names := names(t, c.nodes[f], "namespace"); len(names) != 1 {
 		t.Errorf("what it has is not served: %v", names)
 	}
@@ -164,6 +175,7 @@ func TestUnknownOutcome(t *testing.T) {
 	if resource.CodeOf(err) != resource.OutcomeUnknown {
 		t.Error(err)
 	}
+
 	other := (l + 1) % 3
 	write(t, c.nodes[other], service("s", "http://a"))
 	c.isolate(l, false)
@@ -199,6 +211,7 @@ func TestClusterRestart(t *testing.T) {
 		c.open(i)
 		c.settled(i)
 	}
+
 	c.same()
 	for _, n := range c.nodes { // all at once
 		stop(t, n)
@@ -209,6 +222,7 @@ func TestClusterRestart(t *testing.T) {
 			t.Errorf("node %d serves %d services", i, got)
 		}
 	}
+
 	write(t, c.nodes[0], service("after", "http://a"))
 	c.same()
 }
@@ -222,6 +236,7 @@ func TestStepDown(t *testing.T) {
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	var longest time.Duration
+
 	for i := range 20 {
 		wg.Go(func() {
 			for j := 0; ctx.Err() == nil; j++ {
@@ -237,6 +252,7 @@ func TestStepDown(t *testing.T) {
 			}
 		})
 	}
+
 	c.eventually("write", func() bool { return c.nodes[l].DB().Changelog().Count > 200 })
 	// An attempt times out on a busy machine.
 	c.eventually("step down", func() bool { return c.nodes[l].StepDown(t.Context()) == nil })

@@ -27,6 +27,7 @@ func TestDamagedMember(t *testing.T) {
 	c := alone(t)
 	c.grow(3, 3)
 	const i = 2
+
 	dir := c.cfgs[i].Dir
 	key := filepath.Join(dir, keyring.FileName)
 	must(t, os.WriteFile(key, []byte("not touched"), 0o600))
@@ -41,6 +42,7 @@ func TestDamagedMember(t *testing.T) {
 			cutStart(t, c.cfgs[i], 4)
 		},
 	}
+
 	for name, harm := range cases {
 		t.Run(name, func(t *testing.T) {
 			write(t, c.nodes[c.leads()], service("a", "http://"+numbered("a", time.Now().Nanosecond())))
@@ -52,12 +54,14 @@ func TestDamagedMember(t *testing.T) {
 			if now := c.nodes[i].Status(); now.ID == id || !strings.Contains(now.Rebuilt, damagedDir) {
 				t.Errorf("status: %+v", now)
 			}
+
 			c.voters(3)
 			c.same()
 			servers := c.nodes[i].store.membership.servers()
 			if _, there := findServer(servers, id); there || len(servers) != 3 {
 				t.Errorf("members: %+v", servers)
 			}
+
 			asides, err := filepath.Glob(filepath.Join(dir, damagedDir+"*"))
 			if len(asides) != 1 || err != nil {
 				t.Fatalf("set aside: %v %v", asides, err)
@@ -67,15 +71,18 @@ func TestDamagedMember(t *testing.T) {
 					t.Errorf("not set aside: %v", err)
 				}
 			}
+
 			must(t, os.RemoveAll(asides[0]))
 			stop(t, c.nodes[i])
 			c.open(i)
 			if now := c.nodes[i].Status(); now.Rebuilt != "" {
 				t.Errorf("after another start: %s", now.Rebuilt)
 			}
+
 			c.voters(3)
 		})
 	}
+
 	if text, err := os.ReadFile(key); string(text) != "not touched" || err != nil {
 		t.Errorf("the key file: %q %v", text, err)
 	}
@@ -131,6 +138,7 @@ func TestDamageWithoutOthers(t *testing.T) {
 			}
 		}, "this server's files keep getting corrupted"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -140,11 +148,13 @@ func TestDamageWithoutOthers(t *testing.T) {
 			cfg.joins(tt.join...)
 			must(t, os.Truncate(cfg.path(disk.LogFile), 9000))
 			tt.change(cfg)
+
 			before, err := os.ReadDir(cfg.Dir)
 			must(t, err)
 			if err := New(cfg).Open(t.Context()); err == nil || !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("error %v, want …%s…", err, tt.want)
 			}
+
 			after, err := os.ReadDir(cfg.Dir)
 			must(t, err)
 			if len(after) != len(before) {
@@ -163,6 +173,7 @@ func TestSettingAsideInterrupted(t *testing.T) {
 	const i = 1
 	c.settled(i)
 	stop(t, c.nodes[i])
+
 	cfg := c.cfgs[i]
 	id, err := os.ReadFile(cfg.path(serverIDFile))
 	must(t, err)
@@ -171,11 +182,13 @@ func TestSettingAsideInterrupted(t *testing.T) {
 	moves := append(
 		append([]string{serverIDFile, form.File, disk.LogFile, disk.SnapshotDir}, state.FileNames()...), clusterIDFile,
 	)
+
 	for done := range len(moves) {
 		dir := filepath.Join(t.TempDir(), "copy")
 		must(t, os.CopyFS(dir, os.DirFS(cfg.Dir)))
 		half := cfg
 		half.Dir = dir
+
 		for _, name := range moves[:done+1] {
 			if name == form.File {
 				p, err := form.Open(half.path(form.File))
@@ -185,6 +198,7 @@ func TestSettingAsideInterrupted(t *testing.T) {
 			}
 			must(t, os.RemoveAll(half.path(name)))
 		}
+
 		s := &store{data: data{cfg: half.withDefaults(), stop: make(chan struct{})}}
 		if err := s.openOrSetAside(half.Cluster); err != nil {
 			t.Errorf("after %s: %v", moves[done], err)
@@ -196,6 +210,7 @@ func TestSettingAsideInterrupted(t *testing.T) {
 				s.db.Applied(),
 			)
 		}
+
 		must(t, s.closeFiles())
 	}
 }
@@ -208,6 +223,7 @@ func TestAnotherServerAtAnAddress(t *testing.T) {
 	write(t, c.nodes[0], service("a", "http://a"))
 	address := c.address(1)
 	stop(t, c.nodes[1])
+
 	cfg := c.cfgs[1]
 	cfg.Dir = t.TempDir()
 	other := New(cfg)
@@ -216,11 +232,13 @@ func TestAnotherServerAtAnAddress(t *testing.T) {
 	if now := other.Status().Address; now != address {
 		t.Fatalf("it is at %s and not at %s", now, address)
 	}
+
 	ctx, cancel := context.WithTimeout(t.Context(), 5*c.cfgs[0].timing.election)
 	defer cancel()
 	if _, err := c.nodes[0].Propose(ctx, service("b", "http://a")); err == nil {
 		t.Error("a change was agreed on by one of two")
 	}
+
 	c.eventually("notice that there is no majority", func() bool { return c.nodes[0].Status().Leader == "" })
 	if !sleep(t.Context(), 3*c.cfgs[0].timing.election) || c.nodes[0].Status().Leader != "" {
 		t.Error("it was elected with the vote of a server that has nothing")

@@ -18,12 +18,14 @@ func TestGapInTheLog(t *testing.T) {
 	if err := n.Open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	for i := range 10 {
 		write(t, n, service(numbered("s", i), "http://a"))
 	}
 	if err := n.Snapshot(); err != nil {
 		t.Fatal(err)
 	}
+
 	snapshot := n.Status().SnapshotIndex
 	for i := range 10 {
 		write(t, n, service(numbered("t", i), "http://a"))
@@ -42,10 +44,12 @@ func TestGapInTheLog(t *testing.T) {
 		if err := log.DeleteRange(first, last); err != nil {
 			t.Fatal(err)
 		}
+
 		if err := log.Close(); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	cut(4, snapshot)
 	n = New(cfg)
 	if err := n.Open(t.Context()); err != nil {
@@ -54,6 +58,7 @@ func TestGapInTheLog(t *testing.T) {
 	if n.Status().Hash != hash || n.Status().LastIndex < snapshot+10 {
 		t.Errorf("after that: %+v", n.Status())
 	}
+
 	stop(t, n)
 
 	cut(snapshot+2, snapshot+4)

@@ -26,6 +26,7 @@ func filled(t *testing.T, dir string, trim bool) Status {
 	if err := n.Open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	for i := range 30 {
 		write(t, n, service(numbered("s", i), "http://a"))
 		if i == 9 || i == 19 {
@@ -34,6 +35,7 @@ func filled(t *testing.T, dir string, trim bool) Status {
 			}
 		}
 	}
+
 	st := n.Status()
 	stop(t, n)
 	if trim {
@@ -177,6 +179,7 @@ func TestRecovery(t *testing.T) {
 			must(t, os.WriteFile(filepath.Join(dir, disk.LockFile), []byte("1 2020-01-01T00:00:00Z\n"), 0o600))
 		}},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -184,12 +187,14 @@ func TestRecovery(t *testing.T) {
 			if tt.change != nil {
 				tt.change(t, dir)
 			}
+
 			log, err := os.ReadFile(filepath.Join(dir, disk.LogFile))
 			if err != nil && !errors.Is(err, os.ErrNotExist) {
 				t.Fatal(err)
 			}
 			n := New(quiet(Config{Dir: dir}))
 			defer stop(t, n)
+
 			err = n.Open(t.Context())
 			if tt.want != "" {
 				if err == nil || !strings.Contains(err.Error(), tt.want) {
@@ -201,6 +206,7 @@ func TestRecovery(t *testing.T) {
 				}
 				return
 			}
+
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -211,6 +217,7 @@ func TestRecovery(t *testing.T) {
 			if got := len(names(t, n, "service")); got != 30 {
 				t.Errorf("%d services", got)
 			}
+
 			write(t, n, service("more", "http://a"))
 		})
 	}
@@ -223,6 +230,7 @@ func TestSnapshotsBySize(t *testing.T) {
 	must(t, n.Open(t.Context()))
 	sub := n.DB().Subscribe(0)
 	i := 0
+
 	waittest.Until(t, "take a snapshot", func() bool {
 		op, err := state.Put(
 			&resource.Module{Name: "m", Namespace: "default", Payload: []byte(strings.Repeat("x", 700<<10))},
@@ -233,6 +241,7 @@ func TestSnapshotsBySize(t *testing.T) {
 		i++
 		return n.Status().SnapshotIndex > 0
 	})
+
 	t.Logf("after %d writes", i)
 	if _, _, err := sub.Next(t.Context()); err != nil {
 		t.Error(err)
@@ -241,6 +250,7 @@ func TestSnapshotsBySize(t *testing.T) {
 	hash := n.Status().Hash
 	stop(t, n)
 	must(t, os.Remove(filepath.Join(dir, state.FileName)))
+
 	n = start(t, Config{Dir: dir})
 	if diff := cmp.Diff(all, names(t, n, "service")); diff != "" || n.Status().Hash != hash {
 		t.Errorf("after a rebuild (-want +got):\n%s", diff)
@@ -273,12 +283,14 @@ func TestCompaction(t *testing.T) {
 	for i := range 40 {
 		write(t, n, service(numbered("s", i), "http://a/"+strings.Repeat("x", 50<<10)))
 	}
+
 	must(t, n.Snapshot())
 	snapshot := n.Status().SnapshotIndex
 	write(t, n, service("last", "http://a"))
 	hash := n.Status().Hash
 	stop(t, n)
 	editLog(t, dir, func(logs *raftboltdb.BoltStore) error { return logs.DeleteRange(1, snapshot) })
+
 	before, err := os.Stat(filepath.Join(dir, disk.LogFile))
 	must(t, err)
 	n = start(t, Config{Dir: dir, compactSize: 1 << 20})
@@ -287,6 +299,7 @@ func TestCompaction(t *testing.T) {
 	if after.Size() > before.Size()/4 {
 		t.Errorf("%d bytes before, %d after", before.Size(), after.Size())
 	}
+
 	write(t, n, service("more", "http://a"))
 	if n.Status().Hash == hash || len(names(t, n, "service")) != 42 {
 		t.Error("something is missing")
@@ -307,6 +320,7 @@ func TestHalt(t *testing.T) {
 	write(t, n, service("s", "http://a"))
 	future := n.store.raftNode.Load().raft.Apply([]byte{0x7f, 1, 2, 3}, 0)
 	must(t, future.Error())
+
 	check := func(n *Node) {
 		t.Helper()
 		if st := n.Status(); !strings.Contains(st.Halted, "unknown format 127") {
@@ -319,10 +333,12 @@ func TestHalt(t *testing.T) {
 			!strings.Contains(err.Error(), "read-only") {
 			t.Errorf("proposal: %v", err)
 		}
+
 		if err := n.Snapshot(); err == nil || !strings.Contains(err.Error(), "stopped applying") {
 			t.Errorf("snapshot: %v", err)
 		}
 	}
+
 	check(n)
 	stop(t, n)
 	n = start(t, quiet(Config{Dir: dir}))

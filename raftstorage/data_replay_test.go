@@ -20,6 +20,7 @@ func TestReplayWithoutLeader(t *testing.T) {
 	must(t, c.nodes[0].Snapshot())
 	write(t, c.nodes[0], service("before", "http://a"))
 	must(t, c.nodes[0].Snapshot())
+
 	written := write(t, c.nodes[0], service("after", "http://a")).Index
 	stop(t, c.nodes[1])
 	stop(t, c.nodes[0])
@@ -32,6 +33,7 @@ func TestReplayWithoutLeader(t *testing.T) {
 		must(t, err)
 		return log.StoreLog(&raft.Log{Index: last + 1, Term: entry.Term, Type: raft.LogCommand, Data: data})
 	})
+
 	for name, tt := range map[string]struct {
 		harm   func(t *testing.T, cfg Config)
 		serves bool
@@ -52,6 +54,7 @@ func TestReplayWithoutLeader(t *testing.T) {
 			cfg.Dir, cfg.Cluster, cfg.timing, cfg.link = copyDir(t, cfg.Dir), &cluster, brisk(), func(string) error {
 				return errCut
 			}
+
 			cfg.timing.catchUp = time.Millisecond
 			tt.harm(t, cfg)
 			for _, powerCut := range []bool{true, false, true} {
@@ -78,6 +81,7 @@ func TestReplayOfFormerSoleVoter(t *testing.T) {
 	write(t, c.nodes[0], service("a", "http://a"))
 	status, servers := c.nodes[0].Status(), mustStore(t, c.nodes[0]).membership.servers()
 	stop(t, c.nodes[0])
+
 	editLog(t, c.cfgs[0].Dir, func(log *raftboltdb.BoltStore) error {
 		last, err := log.LastIndex()
 		must(t, err)
@@ -86,6 +90,7 @@ func TestReplayOfFormerSoleVoter(t *testing.T) {
 			Index: last + 1, Term: status.Term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(two),
 		})
 	})
+
 	must(t, os.Remove(c.cfgs[0].path(state.FileName)))
 	c.cfgs[0].timing.catchUp, c.cfgs[0].link = time.Millisecond, func(string) error { return errCut }
 	c.open(0)
@@ -104,6 +109,7 @@ func TestFirstNodeWithoutStateWaits(t *testing.T) {
 	must(t, os.Remove(c.cfgs[0].path(state.FileName)))
 	must(t, os.Remove(c.cfgs[0].path(disk.CommitFile)))
 	c.open(0)
+
 	serves := func() bool { _, err := c.nodes[0].CaughtUp(t.Context()); return err == nil }
 	if serves() {
 		t.Error("it serves an empty state")

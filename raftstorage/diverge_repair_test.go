@@ -81,6 +81,7 @@ func (c *cluster) expectServices(i int, want []string) {
 	if st := n.Status(); st.Leader == "" || st.Diverged != "" || n.Barrier(ctx) != nil {
 		return
 	}
+
 	got := names(c.t, n, "service")
 	for _, name := range want {
 		if !slices.Contains(got, name) {
@@ -116,6 +117,7 @@ func restoreAtRandom(t *testing.T, random *rand.Rand) {
 		}
 		dirs[i] = c.diskSnapshot(i)
 	}
+
 	c.restoreDisks(dirs...)
 	order := random.Perm(3)
 	var acknowledged []string
@@ -129,16 +131,19 @@ func restoreAtRandom(t *testing.T, random *rand.Rand) {
 			}
 		}
 	}
+
 	c.open(order[0])
 	c.open(order[1])
 	if random.IntN(4) > 0 {
 		writeSome()
 	}
+
 	c.open(order[2])
 	for range 3 {
 		writeSome()
 		c.moveLeader()
 	}
+
 	c.same()
 	c.voters(3)
 	writeSome()
@@ -151,6 +156,7 @@ func TestNewestDiskIsNotElected(t *testing.T) {
 		t.Skip("runs clusters for seconds")
 	}
 	t.Parallel()
+
 	for _, elections := range []int{0, 1, 4} {
 		t.Run(fmt.Sprint(elections, " elections"), func(t *testing.T) {
 			t.Parallel()
@@ -159,12 +165,14 @@ func TestNewestDiskIsNotElected(t *testing.T) {
 			for range elections {
 				c.moveLeader()
 			}
+
 			for i := range 30 {
 				write(t, c.nodes[0], service(numbered("old", i), "http://a"))
 			}
 			c.restoreDisks(c.diskSnapshot(0), second, third)
 			c.open(1)
 			c.open(2)
+
 			follower := 3 - c.leads()
 			write(t, c.nodes[follower], service("new", "http://a"))
 			stop(t, c.nodes[follower])
@@ -192,6 +200,7 @@ func TestConflict(t *testing.T) {
 	m := n.store.raftNode.Load()
 	e := m.entryAt(write(t, n, service("a", "http://a")).Index)
 	twin, beyond := entryID{e.Index, e.Term, e.Appended + 1}, entryID{e.Index + 100, e.Term, 1}
+
 	for name, tt := range map[string]struct {
 		applied, last entryID
 		conflict      bool
@@ -222,6 +231,7 @@ func TestEdgesFollowRecovery(t *testing.T) {
 	for i := range maxDamaged {
 		must(t, os.Mkdir(c.cfgs[wornOut].path(numbered(damagedDir, i)), 0o700))
 	}
+
 	write(t, c.nodes[0], service("before", "http://a"))
 	c.same()
 	ids := map[int]string{}
@@ -229,6 +239,7 @@ func TestEdgesFollowRecovery(t *testing.T) {
 		ids[i] = c.nodes[i].Status().ID
 		c.eventually("serve", func() bool { _, err := c.nodes[i].CaughtUp(t.Context()); return err == nil })
 	}
+
 	stop(t, c.nodes[1])
 	refusal := ""
 	c.eventually("recover", func() bool {
@@ -239,6 +250,7 @@ func TestEdgesFollowRecovery(t *testing.T) {
 		}
 		return err == nil
 	})
+
 	c.eventually("follow the new leader", func() bool {
 		all := true
 		for i := range ids {
@@ -250,6 +262,7 @@ func TestEdgesFollowRecovery(t *testing.T) {
 		}
 		return all
 	})
+
 	for i, id := range ids {
 		c.repaired(i, id)
 		write(t, c.nodes[i], service(numbered("after", i), "http://a"))
@@ -276,6 +289,7 @@ func TestRepairKeepsQuorum(t *testing.T) {
 		}
 		return strings.Contains(err.Error(), "quorum")
 	})
+
 	write(t, c.nodes[c.leads()], service("a", "http://a"))
 }
 
@@ -291,6 +305,7 @@ func TestRestartDuringRepair(t *testing.T) {
 		found, _ := filepath.Glob(c.cfgs[1].path("resync-*"))
 		return found != nil
 	})
+
 	interrupted := c.diskSnapshot(1)
 	c.isolate(1, true)
 	s.configuring.Unlock()

@@ -18,6 +18,7 @@ func TestRestoredDiskWithUnappliedTerms(t *testing.T) {
 		c.moveLeader()
 		c.settled(0)
 	}
+
 	c.restoreDisks(c.diskSnapshot(0), second, third)
 	c.open(1)
 	c.open(2)
@@ -27,11 +28,13 @@ func TestRestoredDiskWithUnappliedTerms(t *testing.T) {
 		write(t, c.nodes[1], service(name, "http://a"))
 		acknowledged = append(acknowledged, name)
 	}
+
 	c.open(0)
 	c.eventually("get the writes", func() bool {
 		c.expectServices(0, acknowledged)
 		return len(names(t, c.nodes[0], "service")) == len(acknowledged)
 	})
+
 	c.same()
 	// A mixed log yields the right state if the entries that it has missed happen to be raft's own,
 	// so compare logs too.
@@ -85,6 +88,7 @@ func TestTermStartsFindEveryCollision(t *testing.T) {
 	conflicts := func(ours, theirs logView) bool {
 		return slices.ContainsFunc(theirs.termStarts(theirs.at(1)), ours.reusesTerm)
 	}
+
 	logs := allTerms(1)
 	for _, a := range logs {
 		for _, b := range logs {

@@ -19,6 +19,7 @@ func TestDivergedByNothing(t *testing.T) {
 	}); o[0].Err != nil {
 		t.Fatal(o[0].Err)
 	}
+
 	write(t, c.nodes[c.leads()], service("missed", "http://a"))
 	c.same()
 	c.eventually("be well again", func() bool { return c.nodes[f].Status().Diverged == "" })
@@ -31,6 +32,7 @@ func TestComparedSoon(t *testing.T) {
 	f := c.follower()
 	write(t, c.nodes[f], service("s", "http://a"))
 	c.same()
+
 	s := c.nodes[f].store
 	data, err := (&state.Command{Time: time.Now(), Ops: []state.Op{service("wrong", "http://a")}}).Encode()
 	must(t, err)
@@ -49,6 +51,7 @@ func TestCompareStates(t *testing.T) {
 	must(t, n.Open(t.Context()))
 	before, old := n.store.db.AppliedHash()
 	write(t, n, service("s", "http://a"))
+
 	index, hash := n.store.db.AppliedHash()
 	stop(t, n)
 	n = start(t, Config{Dir: dir}) // it remembers what its state is, not what it was

@@ -26,6 +26,7 @@ func logOf(t *testing.T, services int) (dir string) {
 	must(t, n.Open(t.Context()))
 	write(t, n, service(numbered("s", 0), "http://a"))
 	stop(t, n)
+
 	before, err := os.ReadFile(filepath.Join(dir, state.FileName))
 	must(t, err)
 	n = New(logged(t, Config{Dir: dir}))
@@ -33,6 +34,7 @@ func logOf(t *testing.T, services int) (dir string) {
 	for i := 1; i < services; i++ {
 		write(t, n, service(numbered("s", i), "http://a"))
 	}
+
 	stop(t, n)
 	must(t, os.WriteFile(filepath.Join(dir, state.FileName), before, 0o600))
 	return dir
@@ -54,6 +56,7 @@ func TestStoppedWhileStateFails(t *testing.T) {
 		defer close(gaveUp)
 		f.Apply(f.entry(t, newest-1))
 	}()
+
 	waittest.Until(t, "fail to write", func() bool { return f.m.retrying.Failed() != nil })
 	must(t, os.Remove(plugged))
 	end()
@@ -79,6 +82,7 @@ func TestFollowerStoppedWhileStateFails(t *testing.T) {
 	for i := range 300 {
 		write(t, c.nodes[c.leads()], service(numbered("s", i), "http://a"))
 	}
+
 	usual := c.cfgs[f].timing
 	for range 6 { // raft takes one of two ways each time
 		plugged := plug(t, c.cfgs[f].Dir, "dirty")
@@ -86,14 +90,17 @@ func TestFollowerStoppedWhileStateFails(t *testing.T) {
 		slow.retry = time.Hour
 		c.cfgs[f].timing = &slow
 		c.open(f)
+
 		m := c.nodes[f].store.raftNode.Load()
 		c.eventually("have batches that wait", func() bool {
 			waiting, err := strconv.Atoi(m.raft.Stats()["fsm_pending"])
 			return err == nil && waiting > 0 && m.retrying.Failed() != nil
 		})
+
 		must(t, os.Remove(plugged))
 		stop(t, c.nodes[f])
 	}
+
 	c.cfgs[f].timing = usual
 	c.open(f)
 	c.same()
@@ -159,6 +166,7 @@ func TestEndingAppliesNothing(t *testing.T) {
 	must(t, n.Barrier(t.Context()))
 	f, applied := &fsm{m}, n.store.db.Applied()
 	m.cancel()
+
 	cmd := state.Command{ID: [16]byte{1}, Time: time.Now(), Ops: []state.Op{service("late", "http://a")}}
 	data, err := cmd.Encode()
 	must(t, err)

@@ -99,6 +99,7 @@ func names(t testing.TB, n *Node, kind string) (all []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return all
 }
 

@@ -38,9 +38,11 @@ func TestCandidateHasNoLeader(t *testing.T) {
 		disks[i] = &slowTerms{begun: make(chan struct{}), goOn: make(chan struct{})}
 		cfg.faults = disks[i].between
 	})
+
 	l, f := c.leads(), c.follower()
 	id, address := c.nodes[f].Status().ID, c.address(f)
 	disks[f].armed.Store(true)
+
 	// raft gives up if the server lags, and may have another leader then
 	c.eventually("be given the leadership", func() bool {
 		l = c.leads()
@@ -50,6 +52,7 @@ func TestCandidateHasNoLeader(t *testing.T) {
 			defer close(over)
 			_ = given.Error() // it is not given, or was: the other server can vote
 		}()
+
 		select {
 		case <-disks[f].begun:
 			return true
@@ -57,6 +60,7 @@ func TestCandidateHasNoLeader(t *testing.T) {
 			return false
 		}
 	})
+
 	before := c.cuts.messages(l, address)
 	c.eventually("hear from the old leader", func() bool { return c.cuts.messages(l, address) > before+4 })
 	c.isolate(f, true)

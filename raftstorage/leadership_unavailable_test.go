@@ -17,6 +17,7 @@ func failsSoon(t *testing.T, what string, f func(ctx context.Context) error) boo
 	defer cancel()
 	done := make(chan error, 1)
 	go func() { done <- f(ctx) }()
+
 	select {
 	case err := <-done:
 		return err != nil
@@ -38,6 +39,7 @@ func TestAskingALeaderEnds(t *testing.T) {
 		defer m.settled.Store(m.raft.CurrentTerm())
 		return failsSoon(t, "transfer", func(ctx context.Context) error { return c.nodes[l].Transfer(ctx, "") })
 	})
+
 	var follower *Node
 	c.eventually("fail a barrier", func() bool { // the leader's heartbeats arrive, but it cannot be dialed
 		l := c.leads()
@@ -45,5 +47,6 @@ func TestAskingALeaderEnds(t *testing.T) {
 		follower.store.addresses.Set(raft.ServerID(c.nodes[l].Status().ID), raft.ServerAddress(ports.Free(t)))
 		return failsSoon(t, "barrier", follower.Barrier)
 	})
+
 	stop(t, follower) // which also calls the leader
 }

@@ -51,6 +51,7 @@ func TestLocksAreGivenBack(t *testing.T) {
 	if other, err := c.nodes[b].TryLock(t.Context(), "x"); other != nil || err != nil {
 		t.Errorf("two nodes have it: %v, %v", other, err)
 	}
+
 	waiting := make(chan *Lock)
 	go func() { waiting <- c.lock(b, "x") }()
 	mustUnlock(t, k)
@@ -58,6 +59,7 @@ func TestLocksAreGivenBack(t *testing.T) {
 	if next.Token <= k.Token {
 		t.Errorf("the next one got token %d after %d", next.Token, k.Token)
 	}
+
 	mustUnlock(t, next)
 
 	c.lock(a, "of one that stops")
@@ -86,6 +88,7 @@ func TestLocksOfALeaderThatIsCutOff(t *testing.T) {
 	k := c.lock(a, "z")
 	lost := c.lock(lead, "replacing it with the leader's")
 	c.isolate(lead, true)
+
 	gained := c.lock(b, "replacing it with the leader's")
 	if lost.Context().Err() == nil || gained.Token <= lost.Token {
 		t.Errorf("the leader that was cut off has its lock still (token %d, then %d)", lost.Token, gained.Token)
@@ -98,6 +101,7 @@ func TestLocksOfALeaderThatIsCutOff(t *testing.T) {
 	); resource.CodeOf(err) != resource.PreconditionFailed {
 		t.Errorf("work under a lock that was lost: %v", err)
 	}
+
 	write(t, c.nodes[b], gained.Fence(), service("s", "http://held"))
 }
 
@@ -114,6 +118,7 @@ func TestLocksAreShared(t *testing.T) {
 	var all atomic.Int64
 	var turns [3]atomic.Int64
 	var wg sync.WaitGroup
+
 	for i, n := range c.nodes {
 		for range 5 {
 			wg.Go(func() {
@@ -131,6 +136,7 @@ func TestLocksAreShared(t *testing.T) {
 			})
 		}
 	}
+
 	wg.Wait()
 	for i := range turns {
 		if own := turns[i].Load(); own < all.Load()/20 {
@@ -149,6 +155,7 @@ func TestLocksWithoutQuorum(t *testing.T) {
 	a := c.follower()
 	k := c.lock(a, "x")
 	c.isolate(a, true)
+
 	_, err := c.nodes[a].Lock(t.Context(), "y")
 	if code := resource.CodeOf(err); code != resource.NoLeader && code != resource.OutcomeUnknown {
 		t.Errorf("lock: %v", err)
@@ -158,6 +165,7 @@ func TestLocksWithoutQuorum(t *testing.T) {
 	if mine, err := c.nodes[a].Once(t.Context(), "job", "1"); mine || err == nil {
 		t.Errorf("once: %t, %v", mine, err)
 	}
+
 	c.isolate(a, false)
 	mustUnlock(t, c.lock(a, "x"))
 }
@@ -188,6 +196,7 @@ func TestOnceInCluster(t *testing.T) {
 		if slot%4 == 3 {
 			_ = c.raft(c.leads()).LeadershipTransfer().Error() // there may be none
 		}
+
 		wg.Wait()
 		if done != 1 {
 			t.Errorf("slot %d was done %d times", slot, done)
@@ -205,6 +214,7 @@ func TestLockTorture(t *testing.T) {
 	type work struct{ token, index uint64 }
 	var mu sync.Mutex
 	var accepted []work
+
 	ctx, enough := context.WithCancel(t.Context())
 	defer enough()
 	holders := map[uint64]bool{} // those who wrote
@@ -217,6 +227,7 @@ func TestLockTorture(t *testing.T) {
 					if err != nil {
 						continue
 					}
+
 					for range 3 {
 						//nolint:gosec // a test
 						o, err := n.Propose(
@@ -232,11 +243,13 @@ func TestLockTorture(t *testing.T) {
 							mu.Unlock()
 						}
 					}
+
 					_ = k.Unlock(ctx) // it may be lost
 				}
 			})
 		}
 	}
+
 	for round := 0; ctx.Err() == nil; round++ {
 		victim := rand.IntN(3) //nolint:gosec // a test
 		if round%3 == 0 {
@@ -247,6 +260,7 @@ func TestLockTorture(t *testing.T) {
 		c.isolate(victim, false)
 		sleep(ctx, 500*time.Millisecond)
 	}
+
 	wg.Wait()
 	slices.SortFunc(accepted, func(a, b work) int { return cmp.Compare(a.index, b.index) })
 	for i, w := range accepted {
@@ -254,11 +268,13 @@ func TestLockTorture(t *testing.T) {
 			t.Errorf("token %d was accepted at %d, after token %d", w.token, w.index, accepted[i-1].token)
 		}
 	}
+
 	t.Logf("%d writes by %d holders", len(accepted), len(holders))
 	for i := range c.nodes {
 		c.settled(i)
 		mustUnlock(t, c.lock(i, "x"))
 	}
+
 	c.same()
 	// The record can outlast the last Unlock. A node that was cut off until just now may take the lock with a session
 	// that is about to run out. It then loses the lock, and the record stays until the leader expires that session.
@@ -279,6 +295,7 @@ func TestNodeLocks(t *testing.T) {
 	if err := n.Open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	k, err := n.Lock(t.Context(), "x")
 	if err != nil {
 		t.Fatal(err)
@@ -289,11 +306,13 @@ func TestNodeLocks(t *testing.T) {
 	if mine, err := n.Once(t.Context(), "job", "1"); !mine || err != nil {
 		t.Errorf("once: %t, %v", mine, err)
 	}
+
 	write(t, n, k.Fence(), service("a", "http://a"))
 	stop(t, n)
 	if err := k.Unlock(t.Context()); err != nil {
 		t.Errorf("unlock after close: %v", err)
 	}
+
 	again := start(t, Config{Dir: dir})
 	if k, err = again.TryLock(t.Context(), "x"); k == nil || err != nil {
 		t.Errorf("after a restart: %v, %v", k, err)

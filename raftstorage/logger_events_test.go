@@ -20,6 +20,7 @@ func TestNews(t *testing.T) {
 	cfg.Logger = func() *zap.Logger { return zap.New(core) }
 	cfg.timing.leaderWait, cfg.timing.members.silent = time.Millisecond, 0
 	s := mustStore(t, start(t, cfg))
+
 	says := func(level zapcore.Level, msg string, fields ...zap.Field) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -34,6 +35,7 @@ func TestNews(t *testing.T) {
 			t.Errorf("the log does not say once %q: %v", msg, log.All())
 		}
 	}
+
 	other := []zap.Field{zap.String("id", "vm-2"), zap.String("address", "web2:7373")}
 	says(zapcore.InfoLevel, "this node is the cluster leader")
 	s.leading.set(leader{id: "vm-2", address: "web2:7373"})
@@ -48,11 +50,13 @@ func TestNews(t *testing.T) {
 	for range 2 {
 		a.logReachability(servers, map[string]error{"vm-2": refused})
 	}
+
 	says(
 		zapcore.WarnLevel,
 		"a node is unreachable: start it, or if it is lost, remove it with dgate-cli cluster remove",
 		append(other, zap.Error(refused))...,
 	)
+
 	a.contacts.answer("vm-2", nodeInfo{ID: "vm-2"}, nil)
 	for range 2 {
 		a.logReachability(servers, nil)

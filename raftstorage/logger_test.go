@@ -23,6 +23,7 @@ func TestLogger(t *testing.T) {
 	l.Warn("not part of stable configuration, aborting election")
 	l.Error("failed to get log", "index", 1, "error", raft.ErrLogNotFound)
 	l.Named("snapshot").Error("failed", "error", errors.New("no space"), "servers", hclog.Fmt("%d of %d", 1, 3), "odd")
+
 	got := first.TakeAll()
 	if len(got) != 1 {
 		t.Fatalf("%d messages: %+v", len(got), got)
@@ -32,6 +33,7 @@ func TestLogger(t *testing.T) {
 		got[0].Level != zapcore.ErrorLevel {
 		t.Errorf("%+v\nfields (-want +got):\n%s", got[0].Entry, diff)
 	}
+
 	core, second := observer.New(zapcore.DebugLevel)
 	current = zap.New(core) // the configuration was reloaded, with the option debug
 	l.Warn("failed to contact")
@@ -52,6 +54,7 @@ func TestLoggerIsNotFlooded(t *testing.T) {
 			}
 			time.Sleep(time.Second / 5)
 		}
+
 		got := seen.TakeAll()
 		if len(got) != 4 {
 			t.Fatalf("%d messages in 20 s about two servers: %v", len(got), got)

@@ -16,6 +16,7 @@ func TestJoinExpelsNobodyWhoRestarts(t *testing.T) {
 	leader, down := c.leads(), c.follower()
 	id := c.nodes[down].Status().ID
 	stop(t, c.nodes[down])
+
 	s := c.nodes[leader].store
 	stranger := nodeInfo{ID: "stranger", Address: c.cfgs[down].Cluster.Listen, Level: 1, Nonce: "x"}
 	err := s.membership.autopilot.admit(t.Context(), stranger)
@@ -25,6 +26,7 @@ func TestJoinExpelsNobodyWhoRestarts(t *testing.T) {
 	if _, ok := findServer(s.membership.servers(), id); !ok {
 		t.Errorf("%s was only being restarted, and was removed: %v", id, s.membership.servers())
 	}
+
 	c.open(down)
 	if err := s.membership.autopilot.admit(t.Context(), stranger); resource.CodeOf(err) != resource.Conflict ||
 		!strings.Contains(err.Error(), "set advertise") {
@@ -41,6 +43,7 @@ func TestExchangedAddresses(t *testing.T) {
 	c.grow(4, 3)
 	write(t, c.nodes[0], service("a", "http://a"))
 	c.same()
+
 	a := []string{c.address(0), c.address(1), c.address(2), c.address(3)}
 	next := []string{a[1], a[2], a[0], a[3]}
 	c.reopen(func(i int, cl *Cluster) { cl.Listen, cl.Join = next[i], a }, 0, 1, 2)
@@ -58,12 +61,14 @@ func TestExchangedAddresses(t *testing.T) {
 		}
 		return true
 	})
+
 	gone := slices.IndexFunc(c.nodes[:3], func(n *Node) bool { return n.Status().Role != Leader })
 	id := c.nodes[gone].Status().ID
 	c.eventually("remove a voter", func() bool {
 		err := c.nodes[3].Remove(t.Context(), id, false)
 		return err == nil || resource.CodeOf(err) == resource.NotFound
 	})
+
 	c.eventually("promote the spare", func() bool {
 		leader := c.leader()
 		return leader >= 0 && len(votersOf(c.nodes[leader].store.membership.servers())) == 3

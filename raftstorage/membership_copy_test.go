@@ -15,6 +15,7 @@ func (c *cluster) copies(t *testing.T) *cluster {
 		records, _, _ := c.nodes[0].store.membership.records()
 		return len(records) == len(c.nodes)
 	})
+
 	c.same()
 	staging := &cluster{t: t, nodes: make([]*Node, len(c.nodes))}
 	join := make([]string, len(c.nodes))
@@ -25,6 +26,7 @@ func (c *cluster) copies(t *testing.T) *cluster {
 		cfg.Dir, cfg.Cluster = c.diskSnapshot(i), &cl
 		staging.cfgs = append(staging.cfgs, cfg)
 	}
+
 	return staging
 }
 
@@ -42,6 +44,7 @@ func TestCopiedCluster(t *testing.T) {
 			for i := range staging.nodes {
 				staging.open(i)
 			}
+
 			for i, n := range staging.nodes {
 				c.eventually("refuse the copy", func() bool { return n.Status().Superseded })
 				if _, err := n.Propose(t.Context(), service("staging", "http://a")); err == nil {
@@ -52,6 +55,7 @@ func TestCopiedCluster(t *testing.T) {
 					t.Errorf("node %d has moved to %s", i, got)
 				}
 			}
+
 			c.same()
 		})
 	}
@@ -70,6 +74,7 @@ func TestLeaderRefusesCopy(t *testing.T) {
 	if c.nodes[1].Status().Superseded {
 		t.Fatal("the original is excluded")
 	}
+
 	stop(t, c.nodes[1])
 	stop(t, staging.nodes[1])
 	staging.open(1)

@@ -25,6 +25,7 @@ func TestFullDiskDoesNotCountForQuorum(t *testing.T) {
 	if err := c.nodes[1].Leave(t.Context()); resource.CodeOf(err) != resource.Conflict {
 		t.Fatalf("got %v, want a conflict", err)
 	}
+
 	write(t, c.nodes[0], service("b", "http://a"))
 }
 
@@ -48,6 +49,7 @@ func TestStoppedVoterBlocksNeitherTransferNorPromotion(t *testing.T) {
 	c.openAll(0)
 	c.voters(5)
 	c.same()
+
 	l := c.leads()
 	s, stopped := mustStore(t, c.nodes[l]), c.nodes[(l+1)%5].ID()
 	stop(t, c.nodes[(l+1)%5])
@@ -74,6 +76,7 @@ func TestNoRecoveryBesideWorkingCluster(t *testing.T) {
 	c := alone(t)
 	c.grow(3, 1, func(_ int, cfg *Config) { cfg.Cluster.Edge = true })
 	c.same()
+
 	rejects := func(reason string) {
 		t.Helper()
 		s := mustStore(t, c.nodes[2])
@@ -81,6 +84,7 @@ func TestNoRecoveryBesideWorkingCluster(t *testing.T) {
 			return strings.Contains(errorText(s.checkNoLeader(t.Context(), s.membership.servers())), reason)
 		})
 	}
+
 	c.cuts.set(0, c.address(2), true)
 	c.cuts.set(2, c.address(0), true)
 	rejects("follows the leader")
@@ -112,6 +116,7 @@ func TestFirstNodeLosesItsData(t *testing.T) {
 	c.grow(3, 3)
 	c.same()
 	stop(t, c.nodes[0])
+
 	c.cfgs[0].Dir = t.TempDir()
 	c.leads(1, 2)
 	c.open(0)
@@ -119,6 +124,7 @@ func TestFirstNodeLosesItsData(t *testing.T) {
 		s := c.nodes[0].Status()
 		return s.Elsewhere != "" && strings.Contains(s.Joining, "has started a new cluster")
 	})
+
 	c.reopen(func(_ int, cl *Cluster) { cl.Join = []string{c.address(1)} }, 0)
 	c.eventually("rejoin", func() bool {
 		s := c.nodes[0].Status()

@@ -40,6 +40,7 @@ func TestDiscovery(t *testing.T) {
 			"_dgate._tcp.example.com": {{Target: "a.example.com.", Port: 7373}, {Target: "b.example.com.", Port: 7474}},
 		},
 	}
+
 	tests := map[string]struct {
 		entries, want []string
 		problem       string
@@ -73,6 +74,7 @@ func TestDiscovery(t *testing.T) {
 			problem: "join srv://_dgate._tcp.gone.com: no such service",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -100,6 +102,7 @@ func TestJoinEntries(t *testing.T) {
 		"a service and a port": {"srv://_dgate._tcp.example.com:1", "does not name a service"},
 		"too many colons":      {"a:1:2", "is not an address"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -110,6 +113,7 @@ func TestJoinEntries(t *testing.T) {
 			}
 		})
 	}
+
 	for _, good := range []string{"a:1", "a", "[::1]", "dns://a", "srv://_dgate._tcp.a.b"} {
 		if err := CheckJoin(good); err != nil {
 			t.Errorf("%s: %v", good, err)

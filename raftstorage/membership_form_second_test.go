@@ -27,11 +27,13 @@ func TestNoSecondClusterBesideOne(t *testing.T) {
 	for i := range 3 {
 		first = append(first, c.cfgs[i].Cluster.Listen)
 	}
+
 	for i := range 3 {
 		c.cfgs[i].Cluster.Join = first
 		c.nodes[i] = New(c.cfgs[i])
 		c.openOne(i)
 	}
+
 	c.eventually("form a cluster", func() bool {
 		return c.nodes[2].Status().FaultTolerance == 1 && c.nodes[2].Status().ClusterID != ""
 	})
@@ -39,12 +41,14 @@ func TestNoSecondClusterBesideOne(t *testing.T) {
 	stop(t, c.nodes[0])
 	stop(t, c.nodes[1])
 	c.eventually("have no leader", func() bool { return c.nodes[2].Status().Leader == "" })
+
 	rest := append([]string{first[2]}, c.cfgs[3].Cluster.Join[3:]...) // four: fewer than two times expect
 	for i := 3; i < 6; i++ {
 		c.cfgs[i].Cluster.Join = rest
 		c.nodes[i] = New(c.cfgs[i])
 		c.openOne(i)
 	}
+
 	for range 12 { // of their rounds
 		for i, n := range c.nodes[3:] {
 			wake(n.store.membership.joinNow)
@@ -54,6 +58,7 @@ func TestNoSecondClusterBesideOne(t *testing.T) {
 		}
 		sleep(t.Context(), 50*time.Millisecond)
 	}
+
 	c.open(0)
 	c.eventually("be let in", func() bool {
 		for _, n := range c.nodes[2:] {
@@ -92,12 +97,14 @@ func TestProposalGivenUpIsNotBegun(t *testing.T) {
 	for i := 1; i < 3; i++ {
 		servers = append(servers, form.Server{ID: numbered("z", i), Address: c.cfgs[i].Cluster.Listen})
 	}
+
 	host := formHost{s.membership}
 	propose := func(p form.Proposal) form.Proposal {
 		p.Proposer, p.Servers = string(s.id()), servers
 		must(t, s.pledge.Change(func(v *form.Promises) error { v.Promised = &p; return nil }))
 		return p
 	}
+
 	giveUp := func(p form.Proposal) error {
 		_, err := s.membership.former.Answer("release", p.Proposer, p)
 		return err
@@ -111,6 +118,7 @@ func TestProposalGivenUpIsNotBegun(t *testing.T) {
 	if got := s.membership.servers(); len(got) > 0 {
 		t.Errorf("cluster %s was given up and is begun: %v", p.Cluster, got)
 	}
+
 	p = propose(form.Proposal{Cluster: "second", Number: 2})
 	must(t, host.Begin(p))
 	c.eventually("begin", func() bool { return !s.membership.forming.Load() && len(s.membership.servers()) == 3 })
@@ -132,6 +140,7 @@ func TestPromiseIsAskedForAgain(t *testing.T) {
 	c.same()
 	c.settled(0)
 	c.eventually("have a name", func() bool { return leader.db.ClusterID() != "" })
+
 	p := form.Proposal{Cluster: leader.db.ClusterID(), Proposer: string(leader.id()), Number: 1}
 	if err := leader.rpc.call(t.Context(), other.membership.advertised(), "promise", p, nil); err != nil {
 		t.Errorf("the same cluster: %v", err)

@@ -20,6 +20,7 @@ func starters(t testing.TB, n, expect int) *cluster {
 	for range n {
 		addresses = append(addresses, ports.Free(t))
 	}
+
 	for i := range n {
 		cfg := Config{
 			Dir: t.TempDir(), timing: brisk(),
@@ -30,6 +31,7 @@ func starters(t testing.TB, n, expect int) *cluster {
 		joining(i, &cfg)
 		c.cfgs, c.nodes = append(c.cfgs, quiet(cfg)), append(c.nodes, New(quiet(cfg)))
 	}
+
 	return c
 }
 
@@ -46,6 +48,7 @@ func (c *cluster) openAll(pause time.Duration) {
 			}
 		})
 	}
+
 	wg.Wait()
 	for _, n := range c.nodes {
 		c.t.Cleanup(func() { stop(c.t, n) })
@@ -57,12 +60,14 @@ func TestExpectedServersFormOneCluster(t *testing.T) {
 		t.Skip("runs a cluster for seconds")
 	}
 	t.Parallel()
+
 	for round := range 6 {
 		n := 3 + round%3
 		c := starters(t, n, 3)
 		c.openAll(50 * time.Millisecond)
 		c.voters(3)
 		ids := map[string]bool{}
+
 		c.eventually("know their cluster", func() bool {
 			clear(ids)
 			for _, n := range c.nodes {
@@ -73,6 +78,7 @@ func TestExpectedServersFormOneCluster(t *testing.T) {
 		if len(ids) != 1 {
 			t.Fatalf("round %d: %d servers form %d clusters", round, n, len(ids))
 		}
+
 		write(t, c.nodes[n-1], service("a", "http://a"))
 		c.same()
 		for _, n := range c.nodes {
@@ -87,12 +93,14 @@ func TestTooFewServersFormNone(t *testing.T) {
 	for _, cfg := range c.cfgs {
 		cfg.timing.leaderWait = 300 * time.Millisecond
 	}
+
 	c.openAll(0)
 	c.eventually("wait for a third", func() bool {
 		return slices.ContainsFunc(c.nodes, func(n *Node) bool {
 			return n.Status().Joining == "this node is not part of a cluster yet: 2 of the 3 servers needed to bootstrap the cluster are reachable (option expect)"
 		})
 	})
+
 	for _, n := range c.nodes {
 		if _, err := n.Propose(t.Context(), service("a", "http://a")); resource.CodeOf(err) != resource.NoLeader {
 			t.Errorf("a node without a cluster writes: %v", err)
@@ -113,6 +121,7 @@ func TestFormedClusterSurvivesRestart(t *testing.T) {
 	for _, n := range c.nodes {
 		stop(t, n)
 	}
+
 	for i := range c.nodes {
 		c.nodes[i] = New(c.cfgs[i])
 	}

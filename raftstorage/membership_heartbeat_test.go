@@ -33,6 +33,7 @@ func TestNewAddresses(t *testing.T) {
 	c.grow(3, 3)
 	write(t, c.nodes[0], service("a", "http://a"))
 	c.same()
+
 	meet := ports.Free(t)
 	c.reopen(func(i int, cl *Cluster) {
 		cl.Listen, cl.Join = "127.0.0.1:0", []string{meet}
@@ -40,6 +41,7 @@ func TestNewAddresses(t *testing.T) {
 			cl.Listen = meet
 		}
 	}, 0, 1, 2)
+
 	write(t, c.nodes[1], service("b", "http://a"))
 	c.eventually("write the addresses into the configuration", func() bool {
 		for _, n := range c.nodes {
@@ -53,8 +55,10 @@ func TestNewAddresses(t *testing.T) {
 				}
 			}
 		}
+
 		return true
 	})
+
 	c.same()
 }
 
@@ -86,12 +90,14 @@ func TestCopiedDirectory(t *testing.T) {
 	c.same()
 	c.leads(0)
 	stop(t, c.nodes[2])
+
 	clone := copyDir(t, c.cfgs[2].Dir)
 	c.open(2)
 	c.eventually("be noted", func() bool {
 		m := members(t, c.nodes[0])[c.nodes[2].Status().ID]
 		return m.Reachable && m.Problem == ""
 	})
+
 	old := c.nodes[2]
 	id := old.Status().ID
 	// The clone starts elsewhere.
@@ -101,6 +107,7 @@ func TestCopiedDirectory(t *testing.T) {
 	cfg.Dir, cfg.Cluster = clone, &cl
 	c.cfgs, c.nodes = append(c.cfgs, cfg), append(c.nodes, nil)
 	c.open(3)
+
 	gone, left := c.nodes[3], old
 	c.eventually("refuse the copy", func() bool { return gone.Status().Superseded })
 	if got := names(t, gone, "service"); len(got) != 1 {
@@ -110,6 +117,7 @@ func TestCopiedDirectory(t *testing.T) {
 		!strings.Contains(err.Error(), "delete") {
 		t.Errorf("it writes: %v", err)
 	}
+
 	write(t, left, service("b", "http://a"))
 	if all := members(t, c.nodes[0]); len(all) != 3 || all[id].Address != left.Status().Address {
 		t.Errorf("members %+v", all)
@@ -126,6 +134,7 @@ func TestDirectoryOfBefore(t *testing.T) {
 	for i := range 20 {
 		write(t, c.nodes[2], service(numbered("s", i), "http://a"))
 	}
+
 	c.same()
 	id, last := c.nodes[2].Status().ID, c.nodes[2].DB().Applied()
 	c.eventually("be known to whoever leads next", func() bool {
@@ -136,6 +145,7 @@ func TestDirectoryOfBefore(t *testing.T) {
 		}
 		return true
 	})
+
 	stop(t, c.nodes[2])
 	for i := range 2 { // nobody brings its log up to date before it has been heard
 		c.cuts.set(i, c.cfgs[2].Cluster.Listen, true)
@@ -146,6 +156,7 @@ func TestDirectoryOfBefore(t *testing.T) {
 	for i := range 2 {
 		c.cuts.set(i, c.cfgs[2].Cluster.Listen, false)
 	}
+
 	write(t, c.nodes[2], service("after", "http://a"))
 	c.voters(3)
 	c.same()
@@ -159,6 +170,7 @@ func TestPulseOvertaken(t *testing.T) {
 	c.grow(3, 3)
 	i := c.follower()
 	stop(t, c.nodes[i])
+
 	c.cfgs[i].manual = true // it sends no pulse by itself
 	c.open(i)
 	s := mustStore(t, c.nodes[i])
@@ -169,6 +181,7 @@ func TestPulseOvertaken(t *testing.T) {
 		l = mustStore(t, c.nodes[c.leads()])
 		return l.membership.contacts.of(a.ID).applied.before("") > a.Last
 	})
+
 	if replaced, err := l.membership.autopilot.upsert(t.Context(), a); replaced != "" || err != nil {
 		t.Errorf("the leader answers %q, %v", replaced, err)
 	}
@@ -186,6 +199,7 @@ func TestPulseTooLate(t *testing.T) {
 	if _, err := s.membership.autopilot.upsert(ctx, gone); err == nil {
 		t.Error("it is noted")
 	}
+
 	if server, _ := findServer(s.membership.servers(), gone.ID); string(server.Address) == gone.Address {
 		t.Errorf("the server is at %s for the others", server.Address)
 	}
@@ -205,11 +219,13 @@ func TestStrangersAreRefused(t *testing.T) {
 		"that of the one member": {func(cl *Cluster) { cl.Advertise = c.nodes[0].Status().Address }, "set advertise"},
 		"nobody there":           {func(cl *Cluster) { cl.Join = []string{ports.Free(t)} }, "refused"},
 	}
+
 	for name, tt := range tests {
 		i := c.add(joining, func(_ int, cfg *Config) {
 			cfg.Cluster.Join = []string{c.nodes[0].Status().Address}
 			tt.change(cfg.Cluster)
 		})
+
 		c.eventually("say why: "+name, func() bool {
 			why := c.nodes[i].Status().Joining
 			return strings.Contains(why, tt.why)
@@ -217,10 +233,12 @@ func TestStrangersAreRefused(t *testing.T) {
 		if st := c.nodes[i].Status(); st.ClusterID != "" || st.Members != 0 {
 			t.Errorf("%s: %+v", name, st)
 		}
+
 		stop(t, c.nodes[i])
 		c.nodes = c.nodes[:3]
 		c.cfgs = c.cfgs[:3]
 	}
+
 	write(t, c.nodes[0], service("after", "http://a"))
 	if st := c.nodes[0].Status(); st.Members != 3 {
 		t.Errorf("the cluster was harmed: %+v", st)
@@ -238,11 +256,13 @@ func TestUnreachableServer(t *testing.T) {
 		m, ok := members(t, c.nodes[0])[id]
 		return ok && m.Role == NonVoter && !m.Reachable && m.Problem != ""
 	})
+
 	c.eventually("say that it calls, and cannot be called", func() bool {
 		m := members(t, c.nodes[0])[id]
 		return strings.HasPrefix(m.Apart, "it calls from 127.0.0.1, but cannot be reached at "+hidden) &&
 			m.Problem == m.Apart
 	})
+
 	c.eventually("be told so", func() bool {
 		return strings.Contains(c.nodes[i].Status().Joining, "the leader says: it calls from 127.0.0.1")
 	})
@@ -259,6 +279,7 @@ func TestServerThatOneVoterCannotReach(t *testing.T) {
 	i := c.add(joining, func(_ int, cfg *Config) { cfg.Cluster.Join = []string{c.nodes[c.leads()].Status().Address} })
 	other := c.nodes[1-c.leads()]
 	c.cuts.set(1-c.leads(), c.address(i), true)
+
 	id := c.nodes[i].Status().ID
 	c.eventually("say who cannot reach it", func() bool {
 		return strings.Contains(members(t, c.nodes[i])[id].Problem, other.Status().ID+" cannot reach it at")
@@ -275,6 +296,7 @@ func TestLostDirectory(t *testing.T) {
 	write(t, c.nodes[0], service("a", "http://a"))
 	before := c.nodes[2].Status().ID
 	stop(t, c.nodes[2])
+
 	c.cfgs[2].Dir = t.TempDir()
 	c.cfgs[2].Cluster.Join = []string{c.nodes[0].Status().Address, c.nodes[1].Status().Address}
 	c.open(2)
@@ -283,6 +305,7 @@ func TestLostDirectory(t *testing.T) {
 	if _, still := all[before]; still || len(all) != 3 {
 		t.Errorf("members %+v", all)
 	}
+
 	c.same()
 }
 

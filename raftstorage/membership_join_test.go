@@ -22,12 +22,14 @@ func TestUnusedNodeJoins(t *testing.T) {
 	if own == "" || own == c.nodes[0].Status().ClusterID {
 		t.Fatalf("it has cluster %q", own)
 	}
+
 	must(t, c.nodes[i].Join(t.Context(), []string{c.nodes[0].Status().Address}))
 	c.voters(2)
 	c.same()
 	if c.nodes[i].DB() != db {
 		t.Error("it has another state")
 	}
+
 	stop(t, c.nodes[i])
 	c.open(i)
 	write(t, c.nodes[i], service("b", "http://a"))
@@ -53,6 +55,7 @@ func TestNodeWithSafeDefaultsJoins(t *testing.T) {
 	c := alone(t)
 	write(t, c.nodes[0], service("a", "http://a"))
 	i := c.add(joining, func(_ int, cfg *Config) { cfg.Cluster.Join = nil })
+
 	joinWith := func(tags ...string) error {
 		namespace := resource.SafeNamespace(resource.DefaultNamespace)
 		namespace.Tags = tags
@@ -64,6 +67,7 @@ func TestNodeWithSafeDefaultsJoins(t *testing.T) {
 	if joinWith("edited") == nil {
 		t.Fatal("the node has discarded its user's settings")
 	}
+
 	must(t, joinWith())
 	c.voters(2)
 	c.same()
@@ -89,6 +93,7 @@ func TestNodeWithDataDoesNotJoin(t *testing.T) {
 	i := c.add(joining, func(_ int, cfg *Config) { cfg.Cluster.Join = nil })
 	write(t, c.nodes[i], service("mine", "http://a"))
 	err := c.nodes[i].Join(t.Context(), []string{c.nodes[0].Status().Address})
+
 	for _, want := range []string{
 		c.nodes[0].Status().ClusterID, c.nodes[i].Status().ClusterID, "dgate-cli export", "dgate-cli apply -f",
 	} {
@@ -103,6 +108,7 @@ func TestNodeWithDataDoesNotJoin(t *testing.T) {
 		!strings.Contains(err.Error(), "that is this node") {
 		t.Errorf("a node joins itself: %v", err)
 	}
+
 	write(t, c.nodes[i], service("more", "http://a"))
 	// By its configuration it does not either, and says so.
 	cl := *c.cfgs[i].Cluster
@@ -112,6 +118,7 @@ func TestNodeWithDataDoesNotJoin(t *testing.T) {
 	c.eventually("say why it does not join", func() bool {
 		return strings.Contains(members(t, c.nodes[i])[id].Problem, "dgate-cli export")
 	})
+
 	if st := c.nodes[i].Status(); st.Joining != "" || st.Members != 1 {
 		t.Errorf("status %+v", st)
 	}
@@ -129,6 +136,7 @@ func TestInterruptedDrop(t *testing.T) {
 		v.Dropping, v.Joining = true, c.nodes[0].Status().ClusterID
 		return nil
 	}))
+
 	c.cfgs[i].Cluster.Join = []string{c.nodes[0].Status().Address}
 	c.open(i)
 	c.voters(2)
@@ -144,6 +152,7 @@ func TestDropThatFails(t *testing.T) {
 	n, dir := b.nodes[0], b.cfgs[0].Dir
 	obstacle := filepath.Join(dir, state.FileName+".new", "x") // where a state is built
 	must(t, os.MkdirAll(obstacle, 0o700))
+
 	g, err := b.nodes[0].store.membership.ask(t.Context(), a.address(0))
 	must(t, err)
 	if err := n.store.membership.dropOwn(g); err == nil {
@@ -152,6 +161,7 @@ func TestDropThatFails(t *testing.T) {
 	if v := n.store.pledge.Promises(); v.Dropping || v.Joining != "" {
 		t.Errorf("it has promised %+v", v)
 	}
+
 	write(t, n, service("mine", "http://a"))
 	stop(t, n)
 	must(t, os.RemoveAll(filepath.Dir(obstacle)))
@@ -172,12 +182,14 @@ func TestDropComesTooLate(t *testing.T) {
 	g, err := n.store.membership.ask(t.Context(), a.address(0))
 	must(t, err)
 	n.store.configuring.Lock() // a reload is under way
+
 	dropped := make(chan error, 1)
 	go func() { dropped <- n.store.membership.dropOwn(g) }()
 	write(t, n, service("mine", "http://a"))
 	if v := n.store.pledge.Promises(); v.Dropping {
 		t.Error("it has promised to forget what it can be asked to change")
 	}
+
 	n.store.configuring.Unlock()
 	if err := <-dropped; resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("got %v", err)
@@ -185,5 +197,6 @@ func TestDropComesTooLate(t *testing.T) {
 	if got := names(t, n, "service"); len(got) != 1 {
 		t.Errorf("services: %v", got)
 	}
+
 	write(t, n, service("more", "http://a"))
 }

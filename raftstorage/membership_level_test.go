@@ -23,6 +23,7 @@ func TestLevelRisesWithTheLastMember(t *testing.T) {
 			cfg.level = next
 		}
 	}
+
 	c := alone(t)
 	c.grow(3, 3, newer)
 	s := mustStore(t, c.nodes[1])
@@ -32,16 +33,19 @@ func TestLevelRisesWithTheLastMember(t *testing.T) {
 	} else if want := "yet: upgrade " + c.cfgs[0].Cluster.NodeName + ", which"; !strings.Contains(err.Error(), want) {
 		t.Errorf("error %q, want %q", err, want)
 	}
+
 	// The last one is upgraded.
 	stop(t, c.nodes[0])
 	c.eventually("remember what it understands", func() bool {
 		return s.membership.askLevel(t.Context()) == state.FeatureLevel
 	})
+
 	c.cfgs[0].level = next
 	c.open(0)
 	c.eventually("use the next level", func() bool {
 		return s.membership.usedLevel() == next && s.membership.requireLevel(next) == nil
 	})
+
 	write(t, c.nodes[0], service("a", "http://a"))
 	// From now on older ones are not let in, and it does not go back.
 	i := c.add(joining)
@@ -72,6 +76,7 @@ func TestLevelOfANewCluster(t *testing.T) {
 	for _, cfg := range c.cfgs {
 		cfg.timing.members.ask = time.Minute // they answer, however busy the machine is
 	}
+
 	c.openAll(0)
 	for i, n := range c.nodes {
 		name := numbered("ada", i)
@@ -83,6 +88,7 @@ func TestLevelOfANewCluster(t *testing.T) {
 			}
 			return err == nil
 		})
+
 		if all := authors(t, n); len(all) == 0 || all[0] != name {
 			t.Errorf("the change of %s is not the last one in the history: %q", name, all)
 		}
@@ -98,6 +104,7 @@ func TestLevelBehindTheMembers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	write(t, c.nodes[0], old)
 	cmd := state.Command{
 		ID: s.counter.next(s.session), Time: time.Now(), Proposer: "test", Ops: []state.Op{consumer(t, "ada")},
@@ -106,6 +113,7 @@ func TestLevelBehindTheMembers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	wake(s.membership.autopilot.wake)
 	if _, err := s.servePropose(
 		t.Context(), peer.Identity{ServerID: "test"}, httptest.NewRequest(http.MethodPost, "/", bytes.NewReader(data)),

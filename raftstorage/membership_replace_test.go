@@ -35,6 +35,7 @@ func (c *cluster) load(nodes *atomic.Pointer[[]*Node]) *writing {
 			}
 		})
 	}
+
 	return w
 }
 
@@ -47,6 +48,7 @@ func TestReplacingEveryNode(t *testing.T) {
 	now := slices.Clone(c.nodes)
 	first := slices.Clone(now)
 	current.Store(&first)
+
 	w := c.load(&current)
 	defer func() { w.stop(); w.wg.Wait() }()
 	for i := range 3 {
@@ -55,23 +57,28 @@ func TestReplacingEveryNode(t *testing.T) {
 		})
 		fresh := c.nodes[j]
 		c.eventually("be let in", func() bool { return fresh.Status().Members == 4 && fresh.DB().ClusterID() != "" })
+
 		rest := append(slices.Clone(now[1:]), fresh)
 		now = rest
 		current.Store(&rest)
 		old := c.nodes[i]
 		c.eventually("take a node out", func() bool { return old.Leave(t.Context()) == nil })
+
 		c.eventually("have three voters", func() bool {
 			return !slices.ContainsFunc(rest, func(n *Node) bool {
 				return len(votersOf(mustStore(t, n).membership.servers())) != 3
 			})
 		})
+
 		stop(t, old)
 	}
+
 	w.stop()
 	w.wg.Wait()
 	c.nodes, c.cfgs = now, c.cfgs[3:]
 	c.same()
 	got := names(t, c.nodes[2], "service")
+
 	for _, name := range w.acked {
 		if !slices.Contains(got, name) {
 			t.Fatalf("%s was answered and is lost", name)
@@ -80,6 +87,7 @@ func TestReplacingEveryNode(t *testing.T) {
 	if len(w.acked) < 50 {
 		t.Errorf("only %d writes", len(w.acked))
 	}
+
 	t.Logf("%d writes", len(w.acked))
 }
 
@@ -89,16 +97,19 @@ func TestRemovalKeepsQuorum(t *testing.T) {
 	c.grow(3, 3, stableLeader)
 	leader := c.leads()
 	stop(t, c.nodes[(leader+1)%3])
+
 	alive := c.nodes[(leader+2)%3]
 	err := c.nodes[leader].Remove(t.Context(), alive.Status().ID, false)
 	if err == nil {
 		t.Fatal("a healthy voter was removed, and one of two is left")
 	}
+
 	for id, m := range members(t, c.nodes[leader]) {
 		if !m.Reachable {
 			must(t, alive.Remove(t.Context(), id, false))
 		}
 	}
+
 	write(t, alive, service("a", "http://a"))
 	must(t, c.nodes[leader].Remove(t.Context(), alive.Status().ID, false))
 	write(t, c.nodes[leader], service("b", "http://a"))
@@ -115,6 +126,7 @@ func TestRemovalsAtOnce(t *testing.T) {
 		id := c.nodes[i].Status().ID
 		go func() { errs <- c.nodes[leader].Remove(t.Context(), id, false) }()
 	}
+
 	if one, other := <-errs, <-errs; (one == nil) == (other == nil) {
 		t.Errorf("removed: %v, %v", one, other)
 	}
@@ -130,6 +142,7 @@ func TestLeavingOnExit(t *testing.T) {
 	if st := c.nodes[0].Status(); st.Members != 1 {
 		t.Errorf("%d members are left", st.Members)
 	}
+
 	write(t, c.nodes[0], service("a", "http://a"))
 	// Started again, it is let in again.
 	c.open(1)

@@ -44,16 +44,19 @@ func (c *cluster) voters(want int) {
 		}
 		return true
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	if until(ctx, ok) == nil {
 		return
 	}
+
 	for i, n := range c.nodes {
 		if s, err := n.current(); err == nil {
 			c.t.Logf("node %d: %+v\nservers %+v", i, n.Status(), s.membership.servers())
 		}
 	}
+
 	c.t.Fatalf("there are not %d voters", want)
 }
 
@@ -83,6 +86,7 @@ func TestJoining(t *testing.T) {
 	c.grow(4, 3)
 	write(t, c.nodes[3], service("after", "http://a"))
 	c.same()
+
 	c.eventually("know each other", func() bool {
 		spares := 0
 		for _, n := range c.nodes {
@@ -92,6 +96,7 @@ func TestJoining(t *testing.T) {
 				self.Name != st.Name || self.Address != st.Address {
 				return false
 			}
+
 			for _, m := range all {
 				if m.Role == NonVoter && m.Problem == spareProblem(3) {
 					m.Problem = ""
@@ -104,6 +109,7 @@ func TestJoining(t *testing.T) {
 				}
 			}
 		}
+
 		return spares == len(c.nodes)
 	})
 }
@@ -114,11 +120,13 @@ func TestEdge(t *testing.T) {
 	c.grow(2, 1, func(_ int, cfg *Config) { cfg.Cluster.Edge = true })
 	write(t, c.nodes[1], service("a", "http://a"))
 	c.same()
+
 	st := c.nodes[1].Status()
 	c.eventually("be an edge", func() bool {
 		m := members(t, c.nodes[1])[st.ID]
 		return m.Role == Edge && m.Problem == ""
 	})
+
 	// By its configuration it becomes one that votes, and back.
 	cfg := *c.cfgs[1].Cluster
 	cfg.Listen, cfg.Edge = "127.0.0.1:0", false
@@ -133,6 +141,7 @@ func TestRemovingAndLeaving(t *testing.T) {
 	t.Parallel()
 	c := alone(t)
 	c.grow(4, 3)
+
 	// The spare takes the place of who is removed, also if that is the leader.
 	leader := c.leads()
 	id := c.nodes[leader].Status().ID
@@ -140,6 +149,7 @@ func TestRemovingAndLeaving(t *testing.T) {
 		err := c.nodes[(leader+1)%4].Remove(t.Context(), id, false)
 		return err == nil || resource.CodeOf(err) == resource.NotFound
 	})
+
 	c.eventually("know that it was removed", func() bool { return c.nodes[leader].Status().Removed })
 	c.eventually("make the spare a voter", func() bool {
 		voters := 0
@@ -150,6 +160,7 @@ func TestRemovingAndLeaving(t *testing.T) {
 		}
 		return voters == 3
 	})
+
 	if got := names(t, c.nodes[leader], "namespace"); len(got) != 1 {
 		t.Errorf("a node that was removed serves %v", got)
 	}
@@ -161,11 +172,13 @@ func TestRemovingAndLeaving(t *testing.T) {
 	if err := c.nodes[leader].Leave(t.Context()); err != nil {
 		t.Errorf("leaving twice: %v", err)
 	}
+
 	// It comes back when it is told to.
 	must(t, c.nodes[leader].Join(t.Context(), []string{c.nodes[(leader+1)%4].Status().Address}))
 	c.eventually("be back", func() bool {
 		return !c.nodes[leader].Status().Removed && len(members(t, c.nodes[leader])) == 4
 	})
+
 	write(t, c.nodes[leader], service("y", "http://a"))
 	c.same()
 }
@@ -180,6 +193,7 @@ func TestShrinking(t *testing.T) {
 	if err := c.nodes[0].Leave(t.Context()); resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("the last voter leaves: %v", err)
 	}
+
 	write(t, c.nodes[0], service("b", "http://a"))
 	if st := c.nodes[0].Status(); st.Members != 1 || !c.nodes[1].Status().Removed {
 		t.Errorf("status %+v", st)
@@ -192,6 +206,7 @@ func TestTransfer(t *testing.T) {
 	if err := c.nodes[0].Transfer(t.Context(), ""); resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("a transfer to nobody: %v", err)
 	}
+
 	c.grow(3, 3)
 	for i := range c.nodes {
 		c.eventually("give the leadership away", func() bool {
@@ -199,6 +214,7 @@ func TestTransfer(t *testing.T) {
 		})
 		c.leads(i)
 	}
+
 	if err := c.nodes[0].Transfer(t.Context(), "nobody"); resource.CodeOf(err) != resource.NotFound {
 		t.Errorf("a transfer to a stranger: %v", err)
 	}

@@ -17,6 +17,7 @@ func TestApart(t *testing.T) {
 		"another secret": {func(cl *Cluster) { cl.Secret = peer.NewSecret() }, "option secret"},
 		"another name":   {func(cl *Cluster) { cl.Name = "other" }, "option name"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -24,11 +25,13 @@ func TestApart(t *testing.T) {
 			c.grow(3, 3)
 			before := *c.cfgs[2].Cluster
 			c.reopen(func(_ int, cl *Cluster) { tt.change(cl) }, 2)
+
 			id := c.nodes[2].Status().ID
 			c.eventually("tell the others", func() bool {
 				m := members(t, c.nodes[0])[id]
 				return !m.Reachable && strings.Contains(m.Apart, tt.option) && m.Problem == m.Apart
 			})
+
 			c.eventually("tell the node itself", func() bool {
 				st := c.nodes[2].Status()
 				return st.Leader == "" && strings.Contains(st.Apart, tt.option)
@@ -41,6 +44,7 @@ func TestApart(t *testing.T) {
 				}
 				return true
 			})
+
 			_, err := c.nodes[2].Propose(t.Context(), service("x", "http://a"))
 			if err == nil || !strings.Contains(err.Error(), tt.option) {
 				t.Errorf("a change: %v", err)

@@ -13,6 +13,7 @@ func TestCaughtUpSurvivesRestart(t *testing.T) {
 		_, err := c.nodes[1].CaughtUp(t.Context())
 		return err == nil
 	}
+
 	c.eventually("the node has caught up", caughtUp)
 	stop(t, c.nodes[1])
 	c.isolate(1, true)
@@ -29,10 +30,12 @@ func TestCaughtUpSurvivesRestart(t *testing.T) {
 	if caughtUp() {
 		t.Error("a restart has completed a partial state")
 	}
+
 	c.isolate(1, false)
 	c.eventually("the mark is removed without anyone asking", func() bool {
 		_, err := os.Stat(c.cfgs[1].path(partialFile))
 		return os.IsNotExist(err)
 	})
+
 	c.eventually("the node has caught up again", caughtUp)
 }

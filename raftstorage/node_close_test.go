@@ -21,26 +21,31 @@ func TestCloseWithoutLeader(t *testing.T) {
 		c.eventually("say that it joins", func() bool { return c.nodes[i].Status().Joining != "" })
 		stop(t, c.nodes[i])
 	})
+
 	t.Run("no quorum", func(t *testing.T) {
 		t.Parallel()
 		c := newCluster(t, 3, patient)
+
 		// The leader remains. If it stopped, it would start an election that the remaining node might win later.
 		i := c.leads()
 		n := c.nodes[i]
 		stop(t, c.nodes[(i+1)%3])
 		stop(t, c.nodes[(i+2)%3])
 		c.eventually("have no leader", func() bool { return n.Status().Leader == "" && !n.Leads() })
+
 		given := make(chan error, 1)
 		go func() {
 			_, err := n.Propose(t.Context(), service("waits", "http://a"))
 			given <- err
 		}()
+
 		counter := &n.store.counter
 		c.eventually("wait for a leader", func() bool {
 			counter.mu.Lock()
 			defer counter.mu.Unlock()
 			return counter.count > 0
 		})
+
 		stop(t, n)
 		if err := <-given; !errors.Is(err, ErrClosed) {
 			t.Errorf("the change that waited: %v", err)
@@ -68,6 +73,7 @@ func TestCloseKeepsOutcomes(t *testing.T) {
 				}
 			})
 		}
+
 		began.Wait()
 		stop(t, n)
 		ended.Wait()

@@ -17,6 +17,7 @@ func TestConfigureAfterClose(t *testing.T) {
 	n := start(t, Config{Dir: t.TempDir(), timing: quick()})
 	s := n.store
 	stop(t, n)
+
 	for what, configure := range map[string]func() error{
 		"the node":              func() error { return n.Configure(&Cluster{Listen: "127.0.0.1:0"}) },
 		"one that closes later": func() error { return s.configure((&Cluster{Listen: "127.0.0.1:0"}).withDefaults()) },
@@ -56,6 +57,7 @@ func TestRaftIsRevived(t *testing.T) {
 		!strings.Contains(why, "the disk is gone") {
 		t.Errorf("status says %q", why)
 	}
+
 	n.store.configuring.Lock()
 	n.store.snaps = sound
 	n.store.configuring.Unlock()

@@ -16,6 +16,7 @@ func TestFailedConfigureKeepsSecret(t *testing.T) {
 	if err := n.Configure(&wrong); err == nil {
 		t.Fatal("it was accepted")
 	}
+
 	fresh := c.add() // with new connections
 	if _, err := n.store.membership.ask(t.Context(), c.address(fresh)); err != nil {
 		t.Errorf("it calls with another secret: %v", err)
@@ -23,6 +24,7 @@ func TestFailedConfigureKeepsSecret(t *testing.T) {
 	if _, err := c.nodes[fresh].store.membership.ask(t.Context(), c.address(1)); err != nil {
 		t.Errorf("it is called with another secret: %v", err)
 	}
+
 	wrong.Advertise = ""
 	wrong.Secret = peer.NewSecret()
 	if err := n.Configure(&wrong); err != nil {

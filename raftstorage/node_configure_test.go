@@ -24,6 +24,7 @@ func TestConfigure(t *testing.T) {
 	if st := n.Status(); st.Address != "" || st.Members != 1 {
 		t.Errorf("alone: %+v", st)
 	}
+
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	var written atomic.Int64
@@ -40,6 +41,7 @@ func TestConfigure(t *testing.T) {
 			}
 		})
 	}
+
 	secret := peer.NewSecret()
 	for _, c := range []*Cluster{
 		{Listen: "127.0.0.1:0", Secret: secret},
@@ -54,6 +56,7 @@ func TestConfigure(t *testing.T) {
 		if err := until(t.Context(), func() bool { return written.Load() > before+20 || t.Failed() }); err != nil {
 			t.Fatal(err)
 		}
+
 		st := n.Status()
 		if c == nil {
 			if st.Address != "" {
@@ -65,6 +68,7 @@ func TestConfigure(t *testing.T) {
 			st.Members != 1 {
 			t.Errorf("in a cluster: %+v", st)
 		}
+
 		err := until(t.Context(), func() bool {
 			servers := n.store.raftNode.Load().servers()
 			return len(servers) == 1 && string(servers[0].Address) == st.Address
@@ -73,6 +77,7 @@ func TestConfigure(t *testing.T) {
 			t.Error(err)
 		}
 	}
+
 	cancel()
 	wg.Wait()
 	if n.DB() != db {
@@ -91,6 +96,7 @@ func TestConfigureRefused(t *testing.T) {
 	n := start(
 		t, quiet(Config{Dir: t.TempDir(), timing: brisk(), manual: true, Cluster: &Cluster{Listen: "127.0.0.1:0"}}),
 	)
+
 	address := n.Status().Address
 	tests := map[string]struct {
 		c    Cluster
@@ -108,6 +114,7 @@ func TestConfigureRefused(t *testing.T) {
 			Cluster{Listen: "0.0.0.0:0", Secret: peer.NewSecret(), Advertise: "127.0.0.1"}, "127.0.0.1",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			if err := n.Configure(&tt.c); err == nil || !strings.Contains(err.Error(), tt.want) {
@@ -127,6 +134,7 @@ func TestOwnPortInTheWay(t *testing.T) {
 	n := start(
 		t, quiet(Config{Dir: t.TempDir(), timing: brisk(), manual: true, Cluster: &Cluster{Listen: "127.0.0.1:0"}}),
 	)
+
 	address := n.Status().Address
 	must(t, n.Configure(&Cluster{Listen: address})) // as it is, but with its port
 	_, port, err := net.SplitHostPort(n.Status().Address)
@@ -135,6 +143,7 @@ func TestOwnPortInTheWay(t *testing.T) {
 	if got := n.Status().Address; got != "192.0.2.1:"+port {
 		t.Errorf("at %s", got)
 	}
+
 	write(t, n, service("s", "http://a"))
 }
 
@@ -147,6 +156,7 @@ func TestRotation(t *testing.T) {
 	c := newCluster(t, 3, stableLeader)
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
+
 	for i, n := range c.nodes {
 		wg.Go(func() {
 			for j := 0; ctx.Err() == nil; j++ {
@@ -158,6 +168,7 @@ func TestRotation(t *testing.T) {
 			}
 		})
 	}
+
 	old, fresh := c.secret, peer.NewSecret()
 	term := c.raft(0).CurrentTerm()
 	for _, step := range []struct {
@@ -176,12 +187,14 @@ func TestRotation(t *testing.T) {
 			c.eventually("go on", func() bool { return n.DB().Applied() > before+10 })
 		}
 	}
+
 	cancel()
 	wg.Wait()
 	c.same()
 	if got := c.raft(0).CurrentTerm(); got != term {
 		t.Errorf("term %d became %d", term, got)
 	}
+
 	// Who still has the old one is not let in.
 	c.secret = old
 	i := c.add()
@@ -198,6 +211,7 @@ func TestMemberWithoutCluster(t *testing.T) {
 	write(t, c.nodes[0], service("s", "http://a"))
 	c.same()
 	stop(t, c.nodes[1])
+
 	cfg := c.cfgs[1]
 	cfg.Cluster = nil
 	cfg.timing.leaderWait = 100e6
@@ -205,6 +219,7 @@ func TestMemberWithoutCluster(t *testing.T) {
 	if got := names(t, n, "service"); len(got) != 1 {
 		t.Errorf("it serves %v", got)
 	}
+
 	_, err := n.Propose(t.Context(), service("s2", "http://a"))
 	if err == nil || !strings.Contains(err.Error(), "no cluster block") {
 		t.Errorf("got %v", err)
@@ -222,6 +237,7 @@ func TestRemoved(t *testing.T) {
 		c.eventually("step down", func() bool { return c.nodes[2].StepDown(t.Context()) == nil })
 		c.leads(0, 1)
 	}
+
 	c.change(func(r *raft.Raft) error { return r.RemoveServer(raft.ServerID(id), 0, 0).Error() })
 	if got := c.nodes[c.leads(0, 1)].Status(); got.Members != 2 || got.FaultTolerance != 0 {
 		t.Errorf("%+v", got)
@@ -239,12 +255,14 @@ func TestStuckTransfer(t *testing.T) {
 	n := start(t, cfg)
 	m := n.store.raftNode.Load()
 	m.stuck(nil)
+
 	for n.store.raftNode.Load() == m {
 		m.stuck(raft.ErrLeadershipTransferInProgress)
 		if !sleep(t.Context(), time.Millisecond) {
 			t.Fatal("it was not restarted")
 		}
 	}
+
 	write(t, n, service("s", "http://a"))
 }
 
@@ -255,6 +273,7 @@ func TestMemoryCluster(t *testing.T) {
 	for i, n := range c.nodes {
 		write(t, n, service(numbered("s", i), "http://a"))
 	}
+
 	c.same()
 	n := c.nodes[1]
 	cluster := *c.cfgs[1].Cluster

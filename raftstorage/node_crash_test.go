@@ -33,6 +33,7 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
+
 	// These tests wait most of the time, so more of them run at once than there are processors.
 	if err := flag.Set("test.parallel", "16"); err != nil {
 		panic(err)
@@ -47,11 +48,13 @@ func child(dir, first string) error {
 	if err := n.Open(context.Background()); err != nil {
 		return err
 	}
+
 	fmt.Println("open", os.Getpid())
 	start, err := strconv.Atoi(first)
 	if err != nil {
 		return err
 	}
+
 	var next atomic.Int64
 	next.Store(int64(start))
 	var wg sync.WaitGroup
@@ -71,6 +74,7 @@ func child(dir, first string) error {
 			}
 		})
 	}
+
 	wg.Wait()
 	return nil
 }
@@ -80,6 +84,7 @@ func startChild(t *testing.T, dir string, first int) (*exec.Cmd, *bufio.Scanner)
 	if testing.Short() {
 		t.Skip("starts a process")
 	}
+
 	exe, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -91,6 +96,7 @@ func startChild(t *testing.T, dir string, first int) (*exec.Cmd, *bufio.Scanner)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -98,6 +104,7 @@ func startChild(t *testing.T, dir string, first int) (*exec.Cmd, *bufio.Scanner)
 		_ = cmd.Process.Kill() // it is dead already if all went well
 		_ = cmd.Wait()
 	})
+
 	return cmd, bufio.NewScanner(out)
 }
 
@@ -108,6 +115,7 @@ func TestKill(t *testing.T) {
 	if long {
 		rounds = 20
 	}
+
 	dir := t.TempDir()
 	acked := map[string]uint64{}
 	for round := range rounds {
@@ -132,12 +140,14 @@ func TestKill(t *testing.T) {
 				}
 			}
 		}
+
 		if err := cmd.Wait(); err == nil {
 			t.Fatalf("round %d: the child ended by itself", round)
 		}
 		if round%2 == 0 { // the next child opens what the last one left
 			continue
 		}
+
 		n := New(logged(t, Config{Dir: dir}))
 		if err := n.Open(t.Context()); err != nil {
 			t.Fatalf("round %d: %v", round, err)
@@ -145,6 +155,7 @@ func TestKill(t *testing.T) {
 		if n.Status().Rebuilt == "" {
 			t.Errorf("round %d: the state was not rebuilt", round)
 		}
+
 		err := n.DB().View(func(r *state.Reader) error {
 			for name, version := range acked {
 				rec, ok, err := r.Get(resource.Key{Kind: "service", Namespace: "default", Name: name})
@@ -157,8 +168,10 @@ func TestKill(t *testing.T) {
 		if err != nil {
 			t.Fatalf("round %d: lost: %v", round, err)
 		}
+
 		stop(t, n)
 	}
+
 	t.Logf("%d writes", len(acked))
 }
 
@@ -172,6 +185,7 @@ func TestOtherProcess(t *testing.T) {
 		for lines.Scan() {
 		}
 	}()
+
 	n := New(logged(t, Config{Dir: dir}))
 	defer stop(t, n)
 	err := n.Open(t.Context())
@@ -181,6 +195,7 @@ func TestOtherProcess(t *testing.T) {
 	if err := cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
+
 	_ = cmd.Wait() // it was killed
 	if _, err := os.Stat(filepath.Join(dir, disk.LockFile)); err != nil {
 		t.Errorf("no stale lock to test with: %v", err)

@@ -26,12 +26,14 @@ func TestRestart(t *testing.T) {
 	if diff := cmp.Diff([]string{"default"}, names(t, n, "namespace")); diff != "" {
 		t.Errorf("namespaces of a new store (-want +got):\n%s", diff)
 	}
+
 	o := write(t, n, service("s", "http://a"))
 	if n.DB().Applied() < o.Index {
 		t.Error("not applied when Propose returned")
 	}
 	write(t, n, state.Delete(resource.Key{Kind: "service", Namespace: "default", Name: "s"}, state.Condition{}),
 		state.Delete(resource.Key{Kind: "namespace", Name: "default"}, state.Condition{}))
+
 	before := n.Status()
 	stop(t, n)
 	if _, err := os.Stat(filepath.Join(dir, disk.LockFile)); !errors.Is(err, fs.ErrNotExist) {
@@ -42,6 +44,7 @@ func TestRestart(t *testing.T) {
 	if got := names(t, n, "namespace"); got != nil {
 		t.Errorf("a deleted namespace came back: %v", got)
 	}
+
 	after := n.Status()
 	if after.ID != before.ID || after.ClusterID != before.ClusterID || after.Hash != before.Hash {
 		t.Errorf("before %+v\nafter %+v", before, after)
@@ -54,12 +57,14 @@ func TestMemory(t *testing.T) {
 	if err := n.Open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	for i := range 20 {
 		write(t, n, service(numbered("s", i), "http://a"))
 	}
 	if err := n.Snapshot(); err != nil {
 		t.Error(err)
 	}
+
 	write(t, n, service("s", "http://a"))
 	stop(t, n)
 	left, err := os.ReadDir(os.Getenv("TMPDIR"))
@@ -81,11 +86,13 @@ func TestOpenAndClose(t *testing.T) {
 		if _, err := n.Propose(t.Context(), service("s", "http://a")); !errors.Is(err, ErrNotOpen) {
 			t.Errorf("proposal: %v", err)
 		}
+
 		stop(t, n)
 		if err := n.Open(t.Context()); !errors.Is(err, ErrClosed) {
 			t.Errorf("Open after Close: %v", err)
 		}
 	})
+
 	t.Run("from many goroutines", func(t *testing.T) {
 		n := New(logged(t, Config{Dir: t.TempDir()}))
 		var wg sync.WaitGroup
@@ -96,6 +103,7 @@ func TestOpenAndClose(t *testing.T) {
 				}
 			})
 		}
+
 		wg.Wait()
 		for range 8 {
 			wg.Go(func() { stop(t, n) })
@@ -109,6 +117,7 @@ func TestOpenAndClose(t *testing.T) {
 			t.Errorf("snapshot: %v", err)
 		}
 	})
+
 	t.Run("the caller's context ends", func(t *testing.T) {
 		n := New(logged(t, Config{Dir: t.TempDir()}))
 		defer stop(t, n)
@@ -121,6 +130,7 @@ func TestOpenAndClose(t *testing.T) {
 			t.Errorf("again: %v", err)
 		}
 	})
+
 	t.Run("closed while it opens", func(t *testing.T) {
 		n := New(logged(t, Config{Dir: t.TempDir()}))
 		opened := make(chan error)
@@ -128,11 +138,13 @@ func TestOpenAndClose(t *testing.T) {
 		stop(t, n)
 		<-opened
 	})
+
 	t.Run("closed while there are proposals", func(t *testing.T) {
 		n := New(logged(t, Config{Dir: t.TempDir()}))
 		if err := n.Open(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+
 		var wg sync.WaitGroup
 		for i := range 16 {
 			wg.Go(func() {
@@ -148,15 +160,18 @@ func TestOpenAndClose(t *testing.T) {
 				}
 			})
 		}
+
 		write(t, n, service("s", "http://a"))
 		stop(t, n)
 		wg.Wait()
 	})
+
 	t.Run("the directory cannot be made, and then it can", func(t *testing.T) {
 		parent := filepath.Join(t.TempDir(), "file")
 		if err := os.WriteFile(parent, nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
+
 		n := New(logged(t, Config{Dir: filepath.Join(parent, "data")}))
 		defer stop(t, n)
 		if err := n.Open(t.Context()); err == nil {
@@ -169,6 +184,7 @@ func TestOpenAndClose(t *testing.T) {
 			t.Errorf("again: %v", err)
 		}
 	})
+
 	t.Run("no directory", func(t *testing.T) {
 		n := New(Config{})
 		if err := n.Open(t.Context()); err == nil {
@@ -184,6 +200,7 @@ func TestPermissions(t *testing.T) {
 	if err := n.Snapshot(); err != nil {
 		t.Fatal(err)
 	}
+
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -207,12 +224,14 @@ func TestOpenRemovesLeftovers(t *testing.T) {
 	kept := map[string]bool{
 		"resync-123": false, "empty-456/state.db": false, "resync-notes": true, "empty-1.bak/state.db": true,
 	}
+
 	for name := range kept {
 		path := filepath.Join(dir, name)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600)); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	start(t, Config{Dir: dir})
 	for name, want := range kept {
 		if _, err := os.Stat(filepath.Join(dir, name)); (err == nil) != want {

@@ -38,6 +38,7 @@ func TestRejoinedWithFullDisks(t *testing.T) {
 	c := newCluster(t, len(disks), func(i int, cfg *Config) {
 		cfg.faults, cfg.timing.members.alone = disks[i].between, 0
 	})
+
 	full, f := errors.New("no space left"), c.follower()
 	disks[f].fail(full)
 	write(t, c.nodes[(f+1)%3], service("a", "http://a"))
@@ -50,6 +51,7 @@ func TestRejoinedWithFullDisks(t *testing.T) {
 		disks[i].fail(full)
 		t.Cleanup(func() { disks[i].fail(nil) })
 	}
+
 	leader.Barrier(0) // writes to the log
 	for i := range disks {
 		c.rejoins(i)

@@ -23,6 +23,7 @@ func BenchmarkStart(b *testing.B) {
 	n := start(b, cfg)
 	write(b, n, putOp(b, &resource.Collection{Name: "c", Namespace: "default"}))
 	data := fmt.Appendf(nil, "%q", strings.Repeat("x", 198))
+
 	for range documents / perCommand {
 		ops := make([]state.Op, perCommand)
 		for i := range ops {
@@ -30,6 +31,7 @@ func BenchmarkStart(b *testing.B) {
 		}
 		write(b, n, ops...)
 	}
+
 	stop(b, n)
 	measure := func(name string, crashed bool) {
 		b.Run(name, func(b *testing.B) {
@@ -40,6 +42,7 @@ func BenchmarkStart(b *testing.B) {
 						b.Fatal(err)
 					}
 				}
+
 				before := processorTime()
 				n := start(b, cfg)
 				used += processorTime() - before
@@ -47,12 +50,15 @@ func BenchmarkStart(b *testing.B) {
 				if got := len(names(b, n, "document")); got != documents || (n.Status().Rebuilt != "") != crashed {
 					b.Fatalf("%d documents, rebuilt: %q", got, n.Status().Rebuilt)
 				}
+
 				stop(b, n)
 				b.StartTimer()
 			}
+
 			b.ReportMetric(float64(used.Milliseconds())/float64(b.N), "cpu-ms/op")
 		})
 	}
+
 	measure("clean", false)
 	measure("crash, from the log", true)
 	n = start(b, cfg)
@@ -60,6 +66,7 @@ func BenchmarkStart(b *testing.B) {
 	if err := n.Snapshot(); err != nil {
 		b.Fatal(err)
 	}
+
 	stop(b, n)
 	measure("crash, from a snapshot", true)
 }

@@ -14,17 +14,20 @@ func TestSnapshotTime(t *testing.T) {
 	if at := n.Status().SnapshotTime; !at.IsZero() {
 		t.Errorf("a snapshot of %s, and there is none", at)
 	}
+
 	before := applied.Load()
 	write(t, n, service("s", "http://a"))
 	if applied.Load() <= before {
 		t.Error("nobody was told that a change was applied")
 	}
+
 	began := time.Now()
 	must(t, n.Snapshot())
 	taken := n.Status().SnapshotTime
 	if taken.Before(began) || taken.After(time.Now()) {
 		t.Errorf("a snapshot of %s, want one since %s", taken, began)
 	}
+
 	stop(t, n)
 	n = start(t, cfg)
 	// it began a little earlier

@@ -21,6 +21,7 @@ func TestConcurrentProposals(t *testing.T) {
 			}
 		})
 	}
+
 	wg.Wait()
 	if got := len(names(t, n, "service")); got != 200 {
 		t.Errorf("%d services", got)
@@ -41,6 +42,7 @@ func TestRefusedProposals(t *testing.T) {
 			"service not found: x",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			_, err := n.Propose(t.Context(), tt.ops...)
@@ -49,6 +51,7 @@ func TestRefusedProposals(t *testing.T) {
 			}
 		})
 	}
+
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := n.Propose(ctx, service("s", "http://a")); err == nil {
@@ -66,6 +69,7 @@ func TestLargeProposals(t *testing.T) {
 				Namespace: "default",
 				Payload:   []byte(strings.Repeat("abcdefg\n", resource.MaxModuleSize/8)),
 			}
+
 			op, err := state.Put(m, state.Condition{})
 			if err != nil {
 				t.Error(err)
@@ -75,6 +79,7 @@ func TestLargeProposals(t *testing.T) {
 			}
 		})
 	}
+
 	wg.Wait()
 	if got := names(t, n, "module"); len(got) != 2 {
 		t.Errorf("modules: %v", got)
@@ -88,6 +93,7 @@ func TestOverload(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if err := c.admit(1); resource.CodeOf(err) != resource.Overloaded {
 		t.Errorf("too many: %v", err)
 	}

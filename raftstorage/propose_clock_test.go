@@ -35,6 +35,7 @@ func TestWrongClock(t *testing.T) {
 				ID: "session", Collection: "c", Namespace: "default", Data: []byte(`1`),
 				ExpiresAt: resource.Time{Time: time.Now().Add(time.Hour)},
 			}))
+
 			for i, leader := range c.nodes[:2] {
 				c.eventually("lead", func() bool { return leader.Transfer(t.Context(), leader.ID()) == nil })
 				write(t, wrong, service(numbered("s", i), "http://a"))
@@ -42,6 +43,7 @@ func TestWrongClock(t *testing.T) {
 				if names(t, wrong, "document") == nil {
 					t.Fatalf("the document is gone while node %d leads", i)
 				}
+
 				c.eventually("report only the wrong clock", func() bool {
 					all, err := leader.Members(t.Context())
 					return err == nil && !slices.ContainsFunc(all, func(m Member) bool {

@@ -24,6 +24,7 @@ func authors(t testing.TB, n *Node) (all []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return all
 }
 
@@ -35,6 +36,7 @@ func TestHistoryOfCluster(t *testing.T) {
 			cfg.level = state.LevelTrials - 1
 		}
 	}
+
 	c := newCluster(t, 1, joining, older)
 	c.grow(3, 3)
 	by := func(i int, author string, ops ...state.Op) {
@@ -45,6 +47,7 @@ func TestHistoryOfCluster(t *testing.T) {
 			return err == nil
 		})
 	}
+
 	by(1, "nobody", service("a", "http://1"))
 	stop(t, c.nodes[0])
 	c.cfgs[0].level = state.LevelTrials
@@ -54,6 +57,7 @@ func TestHistoryOfCluster(t *testing.T) {
 			return mustStore(t, n).membership.usedLevel() == state.LevelTrials
 		})
 	}
+
 	by(c.follower(), "ada", service("a", "http://2"))
 	doc, err := state.Put(
 		&resource.Collection{Name: "c", Namespace: "default", Type: resource.TypeDocument, Schema: []byte("{}")},
@@ -62,6 +66,7 @@ func TestHistoryOfCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	by(c.follower(), "bob", doc)
 	c.same()
 	for _, n := range c.nodes {

@@ -18,6 +18,7 @@ func TestCountOnAllNodes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	write(t, c.nodes[c.leads()], collection)
 	count, err := state.Put(
 		&resource.Document{ID: "d", Collection: "c", Namespace: "default", Data: []byte(`{}`)}, state.Condition{},
@@ -25,11 +26,13 @@ func TestCountOnAllNodes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	count.Increment = resource.Increment{"n": 1}
 	const clients, each = 4, 10
 	var mu sync.Mutex
 	seen := map[string]bool{}
 	var counting sync.WaitGroup
+
 	for _, n := range c.nodes {
 		for range clients {
 			counting.Go(func() {
@@ -46,6 +49,7 @@ func TestCountOnAllNodes(t *testing.T) {
 			})
 		}
 	}
+
 	counting.Wait()
 	if want := clients * each * len(c.nodes); len(seen) != want {
 		t.Errorf("%d different counts, want %d", len(seen), want)

@@ -12,6 +12,7 @@ func TestReturnedServerCatchesUp(t *testing.T) {
 	leader, away := c.leads(), c.follower()
 	c.isolate(away, true)
 	began := time.Now()
+
 	for i := 0; time.Since(began) < 3*time.Second; i++ { // long enough for raft's pauses to have grown
 		write(t, c.nodes[leader], service(numbered("s", i), "http://a"))
 		select {
@@ -19,10 +20,12 @@ func TestReturnedServerCatchesUp(t *testing.T) {
 		case <-t.Context().Done():
 		}
 	}
+
 	c.isolate(away, false)
 	want := c.nodes[leader].DB().Applied()
 	if err := c.nodes[away].DB().Wait(t.Context(), want); err != nil {
 		t.Fatal(err)
 	}
+
 	c.same()
 }

@@ -20,5 +20,6 @@ func TestAbandonedFuturesEnd(t *testing.T) {
 			})
 		}
 	}
+
 	must(t, m.end())
 }

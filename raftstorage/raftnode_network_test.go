@@ -32,6 +32,7 @@ func slowLink(t *testing.T, to string, bytesPerSecond int) string {
 		mu.Unlock()
 		wg.Wait()
 	})
+
 	copySlowly := func(dst, src net.Conn) {
 		defer dst.Close()
 		buf := make([]byte, 32<<10)
@@ -48,17 +49,20 @@ func slowLink(t *testing.T, to string, bytesPerSecond int) string {
 			}
 		}
 	}
+
 	wg.Go(func() {
 		for {
 			in, err := l.Accept()
 			if err != nil {
 				return
 			}
+
 			out, err := net.Dial("tcp", to)
 			if err != nil {
 				in.Close()
 				continue
 			}
+
 			mu.Lock()
 			open = append(open, in, out)
 			mu.Unlock()
@@ -66,6 +70,7 @@ func slowLink(t *testing.T, to string, bytesPerSecond int) string {
 			wg.Go(func() { copySlowly(in, out) })
 		}
 	})
+
 	return l.Addr().String()
 }
 
@@ -77,6 +82,7 @@ func TestSlowLink(t *testing.T) {
 	takesLong(t)
 	t.Parallel()
 	c := newCluster(t, 1)
+
 	for i := range 100 {
 		m := &resource.Module{
 			Name: numbered("m", i), Namespace: "default", Payload: []byte(strings.Repeat("x", 700<<10)),
@@ -85,12 +91,14 @@ func TestSlowLink(t *testing.T) {
 		must(t, err)
 		write(t, c.nodes[0], op)
 	}
+
 	i := c.add()
 	st := c.nodes[i].Status()
 	link := slowLink(t, st.Address, 8<<20)
 	c.change(func(r *raft.Raft) error {
 		return r.AddNonvoter(raft.ServerID(st.ID), raft.ServerAddress(link), 0, time.Second).Error()
 	})
+
 	began := time.Now()
 	for c.nodes[i].DB().Applied() < c.nodes[0].DB().Applied() {
 		time.Sleep(10 * time.Millisecond) // it is a matter of time
@@ -98,6 +106,7 @@ func TestSlowLink(t *testing.T) {
 			t.Fatalf("at %d of %d", c.nodes[i].DB().Applied(), c.nodes[0].DB().Applied())
 		}
 	}
+
 	t.Logf("caught up in %v", time.Since(began))
 	c.same()
 }
@@ -111,6 +120,7 @@ func TestStall(t *testing.T) {
 		cfg.faults = disks[i].between
 		cfg.timing.stall = 300 * time.Millisecond
 	})
+
 	l := c.leads()
 	write(t, c.nodes[l], service("before", "http://a"))
 	release := disks[l].hang()
@@ -119,12 +129,14 @@ func TestStall(t *testing.T) {
 		_, err := c.nodes[l].Propose(t.Context(), service("hangs", "http://a"))
 		failed <- err
 	}()
+
 	other := c.leads((l+1)%3, (l+2)%3)
 	write(t, c.nodes[other], service("meanwhile", "http://a"))
 	release()
 	if err := <-failed; err != nil {
 		t.Errorf("what hung: %v", err) // it was tried again with the new leader
 	}
+
 	c.settled(l)
 	c.same()
 }
@@ -162,6 +174,7 @@ func TestFarBehind(t *testing.T) {
 	for i := range 50 {
 		write(t, c.nodes[l], service(numbered("s", i), "http://a"))
 	}
+
 	for i := range c.nodes { // whoever leads then
 		if i != f {
 			c.settled(i)
@@ -171,12 +184,14 @@ func TestFarBehind(t *testing.T) {
 			must(t, c.nodes[i].Snapshot())
 		}
 	}
+
 	c.open(f)
 	c.same()
 	c.eventually("have the snapshot", func() bool {
 		st := c.nodes[f].Status()
 		return st.SnapshotIndex >= 50 && st.ClusterID == c.nodes[l].Status().ClusterID
 	})
+
 	stop(t, c.nodes[f])
 	c.open(f)
 	write(t, c.nodes[f], service("after", "http://a"))
@@ -190,6 +205,7 @@ func TestDiverged(t *testing.T) {
 	f := c.follower()
 	write(t, c.nodes[f], service("s", "http://a"))
 	c.same()
+
 	// Another entry at the same index as the next one of the log.
 	s := c.nodes[f].store
 	op := service("wrong", "http://a")
@@ -201,11 +217,13 @@ func TestDiverged(t *testing.T) {
 	}); o[0].Err != nil {
 		t.Fatal(o[0].Err)
 	}
+
 	write(t, c.nodes[c.leads()], service("right", "http://a"))
 	c.same()
 	if got := names(t, c.nodes[f], "service"); len(got) != 2 || got[0] != "right" {
 		t.Errorf("services %v", got)
 	}
+
 	c.eventually("be well again", func() bool { return c.nodes[f].Status().Diverged == "" })
 }
 
@@ -219,6 +237,7 @@ func TestStrangers(t *testing.T) {
 	b.change(func(r *raft.Raft) error {
 		return r.AddNonvoter(raft.ServerID(st.ID), raft.ServerAddress(st.Address), 0, time.Second).Error()
 	})
+
 	for i := range 20 {
 		write(t, b.nodes[0], service(numbered("b", i), "http://a"))
 		write(t, a.nodes[0], service(numbered("a", i), "http://a"))
@@ -228,6 +247,7 @@ func TestStrangers(t *testing.T) {
 		a.nodes[1].Status().ClusterID == b.nodes[0].Status().ClusterID {
 		t.Errorf("%d services, status %+v", len(got), a.nodes[1].Status())
 	}
+
 	err := b.nodes[0].store.rpc.call(t.Context(), st.Address, "compare", comparison{}, nil)
 	if resource.CodeOf(err) != resource.Conflict || !strings.Contains(err.Error(), b.nodes[0].Status().ClusterID) {
 		t.Errorf("asked: %v", err)
@@ -256,6 +276,7 @@ func TestNudge(t *testing.T) {
 			}
 		}
 	}
+
 	c.same()
 	write(t, c.nodes[l], service("after", "http://a"))
 }

@@ -17,12 +17,14 @@ func TestRecover(t *testing.T) {
 	if err := c.nodes[0].Recover(t.Context(), 0); resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("a node that leads recovers: %v", err)
 	}
+
 	c.grow(3, 3)
 	write(t, c.nodes[0], service("a", "http://a"))
 	c.same()
 	if err := c.nodes[1].Recover(t.Context(), 0); resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("a cluster with a leader recovers: %v", err)
 	}
+
 	before := c.nodes[2].Status().ClusterID
 	stop(t, c.nodes[0])
 	stop(t, c.nodes[1])
@@ -32,12 +34,14 @@ func TestRecover(t *testing.T) {
 		!strings.Contains(err.Error(), "check the status again") {
 		t.Errorf("another log than was seen: %v", err)
 	}
+
 	must(t, n.Recover(t.Context(), n.Status().LastIndex))
 	write(t, n, service("b", "http://a"))
 	now := n.Status()
 	if now.ClusterID == before || now.Members != 1 || now.FaultTolerance != 0 {
 		t.Errorf("status %+v", now)
 	}
+
 	// The others come back. They have a majority among them, and keep out of it.
 	c.open(0)
 	c.open(1)
@@ -47,6 +51,7 @@ func TestRecover(t *testing.T) {
 	if st := n.Status(); st.ClusterID != now.ClusterID || st.Term != now.Term {
 		t.Errorf("the old cluster disturbed it: %+v", st)
 	}
+
 	members, err := c.nodes[0].Members(t.Context())
 	must(t, err)
 	for _, m := range members {
@@ -54,18 +59,21 @@ func TestRecover(t *testing.T) {
 			t.Errorf("the old cluster has the member %+v", m)
 		}
 	}
+
 	// One that comes back alone says where the others are.
 	stop(t, c.nodes[0])
 	c.eventually("know of the other cluster", func() bool {
 		why := c.nodes[1].Status().Elsewhere
 		return strings.Contains(why, now.ClusterID) && strings.Contains(why, before)
 	})
+
 	stop(t, c.nodes[1])
 	// After a restart it is the same; a node with a fresh directory joins.
 	stop(t, n)
 	c.cfgs[2].Cluster.Listen = ports.Free(t)
 	c.open(2)
 	write(t, c.nodes[2], service("d", "http://a"))
+
 	c.cfgs[0].Dir = t.TempDir()
 	c.cfgs[0].Cluster.Join = []string{c.nodes[2].Status().Address}
 	c.open(0)
@@ -84,6 +92,7 @@ func TestInterruptedRecovery(t *testing.T) {
 	c.grow(3, 3)
 	write(t, c.nodes[0], service("a", "http://a"))
 	c.same()
+
 	i := c.follower()
 	stop(t, c.nodes[i])
 	p, err := form.Open(c.cfgs[i].path(form.File))
@@ -95,6 +104,7 @@ func TestInterruptedRecovery(t *testing.T) {
 	if v := c.nodes[i].store.pledge.Promises(); v.Recovering != "" {
 		t.Errorf("it still recovers: %+v", v)
 	}
+
 	stop(t, c.nodes[i])
 	c.open(i) // it does not come up again
 	write(t, c.nodes[(i+1)%3], service("c", "http://a"))
@@ -107,11 +117,13 @@ func TestRecoveryWaitsForClusterIDFile(t *testing.T) {
 	id, path := form.NewID(), s.cfg.path(clusterIDFile)
 	must(t, os.MkdirAll(filepath.Join(path+".new", "obstacle"), 0o700))
 	must(t, s.pledge.Change(func(v *form.Promises) error { v.Recovering = id; return nil }))
+
 	for range 2 {
 		if s.finishRecovery(t.Context()) == nil {
 			t.Fatal("the recovery finished with an outdated cluster-id file")
 		}
 	}
+
 	must(t, os.RemoveAll(path+".new"))
 	must(t, s.finishRecovery(t.Context()))
 	if got, err := os.ReadFile(path); string(got) != id+"\n" {

@@ -19,6 +19,7 @@ func TestTell(t *testing.T) {
 			}}
 		}
 	})
+
 	from, one, two := c.nodes[0].Status().ID, c.nodes[1].Status().ID, c.nodes[2].Status().ID
 	if others := strings.Join(c.nodes[0].Others(), " "); others != one+" "+two && others != two+" "+one {
 		t.Errorf("others: %s", others)
@@ -29,11 +30,13 @@ func TestTell(t *testing.T) {
 	if got := <-told; got != from+" hello" {
 		t.Errorf("told %q", got)
 	}
+
 	for _, id := range []string{two, "nobody"} {
 		if err := c.nodes[0].Tell(t.Context(), id, "news", nil); resource.CodeOf(err) != resource.NotFound {
 			t.Errorf("tell %s: %v", id, err)
 		}
 	}
+
 	if others := alone(t).nodes[0].Others(); len(others) > 0 {
 		t.Errorf("others of a node on its own: %v", others)
 	}

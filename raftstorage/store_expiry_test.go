@@ -18,6 +18,7 @@ func TestExpiredAreRemoved(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ops := []state.Op{collection}
 	for i := range 1200 {
 		op, err := state.Put(&resource.Document{
@@ -29,6 +30,7 @@ func TestExpiredAreRemoved(t *testing.T) {
 		}
 		ops = append(ops, op)
 	}
+
 	write(t, n, ops...)
 	s := mustStore(t, n)
 	count := func() (count int) {
@@ -43,6 +45,7 @@ func TestExpiredAreRemoved(t *testing.T) {
 	if count() != len(ops)-1 {
 		t.Fatalf("%d are stored, want %d", count(), len(ops)-1)
 	}
+
 	if err := s.removeExpired(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -59,6 +62,7 @@ func TestRestoreNeedsLevel(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	write(t, n, op)
 	data := backup(t, n)
 	older := start(t, quiet(Config{Memory: true, timing: quick(), level: state.LevelKeys - 1}))

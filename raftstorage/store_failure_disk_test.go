@@ -21,6 +21,7 @@ func TestReadsWithoutLeader(t *testing.T) {
 	if err := n.Open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	write(t, n, service("s", "http://a"))
 	stop(t, n)
 
@@ -30,6 +31,7 @@ func TestReadsWithoutLeader(t *testing.T) {
 	if diff := cmp.Diff([]string{"s"}, names(t, n, "service")); diff != "" {
 		t.Errorf("services (-want +got):\n%s", diff)
 	}
+
 	<-disk.failed
 	if _, err := n.Propose(t.Context(), service("s2", "http://a")); resource.CodeOf(err) != resource.NoLeader {
 		t.Errorf("proposal: %v", err)
@@ -37,6 +39,7 @@ func TestReadsWithoutLeader(t *testing.T) {
 	if st := n.Status(); !strings.Contains(st.StorageFailed, "no space left") || st.Leader != "" {
 		t.Errorf("%+v", st)
 	}
+
 	disk.fail(nil)
 	if _, err := n.store.leading.wait(t.Context()); err != nil {
 		t.Fatal(err)
@@ -60,6 +63,7 @@ func TestDiskFailsWhileWriting(t *testing.T) {
 				_, err := n.Propose(context.Background(), service("s", "http://a"))
 				answered <- err
 			}()
+
 			<-disk.failed
 			if recovers {
 				disk.fail(nil)
@@ -71,6 +75,7 @@ func TestDiskFailsWhileWriting(t *testing.T) {
 			if err := <-answered; resource.CodeOf(err) != resource.OutcomeUnknown {
 				t.Errorf("got %v", err)
 			}
+
 			if _, err := n.Propose(t.Context(), service("s2", "http://a")); resource.CodeOf(err) != resource.NoLeader ||
 				!strings.Contains(err.Error(), "input/output error") {
 				t.Errorf("another one: %v", err)

@@ -22,6 +22,7 @@ func behind(t *testing.T) (dir string) {
 	dir = t.TempDir()
 	path := filepath.Join(dir, state.FileName)
 	var before []byte
+
 	for _, name := range []string{"s1", "s2"} {
 		n := New(logged(t, Config{Dir: dir}))
 		must(t, n.Open(t.Context()))
@@ -33,6 +34,7 @@ func behind(t *testing.T) (dir string) {
 			must(t, err)
 		}
 	}
+
 	must(t, os.WriteFile(path, before, 0o600))
 	return dir
 }
@@ -83,6 +85,7 @@ func TestBehindOnFailingDisk(t *testing.T) {
 			return Config{Dir: dir}, func() { must(t, os.Remove(file)) }
 		},
 	}
+
 	for name, fail := range tests {
 		t.Run(name, func(t *testing.T) {
 			cfg, mend := fail(t, behind(t))
@@ -95,6 +98,7 @@ func TestBehindOnFailingDisk(t *testing.T) {
 			if diff := cmp.Diff(want, names(t, n, "service")); diff != "" {
 				t.Errorf("services (-want +got):\n%s", diff)
 			}
+
 			_, err = n.Propose(t.Context(), service("s3", "http://a"))
 			if resource.CodeOf(err) != resource.NoLeader || !strings.Contains(err.Error(), "no space left") ||
 				!strings.Contains(err.Error(), "free space") {
@@ -106,6 +110,7 @@ func TestBehindOnFailingDisk(t *testing.T) {
 			if err := n.Snapshot(); resource.CodeOf(err) != resource.NoLeader {
 				t.Errorf("snapshot: %v", err)
 			}
+
 			must(t, n.Rejoined(t.Context())) // no other node could take its traffic
 			mend()
 			must(t, n.Barrier(t.Context()))
@@ -126,6 +131,7 @@ func TestNewOnFailingDisk(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 	})
+
 	t.Run("the file of the log", func(t *testing.T) {
 		dir := t.TempDir()
 		path := filepath.Join(dir, disk.LogFile)
@@ -139,6 +145,7 @@ func TestNewOnFailingDisk(t *testing.T) {
 		}
 		must(t, n.Open(t.Context())) // with space
 	})
+
 	t.Run("the log, after the group was begun", func(t *testing.T) {
 		dir := t.TempDir()
 		s := &store{data: data{cfg: Config{Dir: dir}.withDefaults(), stop: make(chan struct{})}}
@@ -151,6 +158,7 @@ func TestNewOnFailingDisk(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 	})
+
 	t.Run("the state", func(t *testing.T) {
 		dir := t.TempDir()
 		plug(t, dir, "dirty")
@@ -180,6 +188,7 @@ func TestDirectoryRemoved(t *testing.T) {
 	n := start(t, quiet(Config{Dir: dir, timing: quick()}))
 	write(t, n, service("s1", "http://a"))
 	away := dir + ".away"
+
 	refused := func(n *Node) {
 		t.Helper()
 		_, err := n.Propose(t.Context(), service("s2", "http://a"))
@@ -192,15 +201,18 @@ func TestDirectoryRemoved(t *testing.T) {
 				t.Errorf("%s: %v", what, err)
 			}
 		}
+
 		if st := n.Status(); !strings.Contains(st.StorageFailed, "was removed or replaced") {
 			t.Errorf("%+v", st)
 		}
 	}
+
 	must(t, os.Rename(dir, away))
 	refused(n)
 	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the directory was made again: %v", err)
 	}
+
 	must(t, os.Mkdir(dir, 0o700))
 	must(t, os.WriteFile(filepath.Join(dir, disk.LogFile), nil, 0o600))
 	refused(n)

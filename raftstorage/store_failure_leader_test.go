@@ -35,11 +35,13 @@ func TestFullDiskOfTheLeader(t *testing.T) {
 	}
 	t.Parallel()
 	disks := make([]*fullDisk, 3)
+
 	c := newCluster(t, 3, func(i int, cfg *Config) {
 		disks[i] = &fullDisk{}
 		cfg.faults = disks[i].between
 		cfg.timing.election, cfg.timing.stall = time.Second, 40*time.Second // longer than the test waits
 	})
+
 	l := c.leads()
 	disks[l].full.Store(true)
 	failed := make(chan error, 1)
@@ -47,6 +49,7 @@ func TestFullDiskOfTheLeader(t *testing.T) {
 		_, err := c.nodes[l].Propose(t.Context(), service("fails", "http://a"))
 		failed <- err
 	}()
+
 	other := c.leads((l+1)%3, (l+2)%3)
 	write(t, c.nodes[other], service("meanwhile", "http://a"))
 	disks[l].full.Store(false)

@@ -45,12 +45,14 @@ func leaveFree(t *testing.T, dir string, free int64) {
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		t.Fatal(err)
 	}
+
 	var st syscall.Statfs_t
 	must(t, syscall.Statfs(dir, &st))
 	size := int64(st.Bavail)*st.Bsize - free
 	if size <= 0 {
 		return
 	}
+
 	f, err := os.Create(path)
 	if state.NoSpace(err) {
 		return
@@ -61,6 +63,7 @@ func leaveFree(t *testing.T, dir string, free int64) {
 	); err != nil && !state.NoSpace(err) {
 		t.Fatal(err)
 	}
+
 	must(t, f.Close())
 }
 
@@ -73,6 +76,7 @@ func TestCrashOnFullDisk(t *testing.T) {
 	for _, i := range seedtest.Rand(1, 2).Perm(services) {
 		write(t, n, service(numbered("s", i), "http://a/"+strings.Repeat("x", 600)))
 	}
+
 	stop(t, n)
 	must(t, os.WriteFile(cfg.path("dirty"), nil, 0o600))
 	leaveFree(t, cfg.Dir, 32<<10)
@@ -91,6 +95,7 @@ func TestSmallDisk(t *testing.T) {
 	t.Parallel()
 	core, logs := observer.New(zapcore.WarnLevel)
 	d := &smallDisks{rnd: seedtest.Rand(1, 2), disk: smallDisk(t, 24<<20), logs: logs}
+
 	d.cluster = newCluster(t, 3, joining, func(i int, cfg *Config) {
 		cfg.timing.retry = 5 * time.Millisecond
 		cfg.SnapshotEntries = 200
@@ -98,12 +103,14 @@ func TestSmallDisk(t *testing.T) {
 			cfg.Dir = filepath.Join(d.disk, "data")
 		}
 	})
+
 	d.cfgs[2].Logger = func() *zap.Logger { return zap.New(core) }
 	d.reopen()
 	steps := 8
 	if long {
 		steps = 25
 	}
+
 	for range steps {
 		d.step()
 		d.check()
@@ -141,6 +148,7 @@ func (d *smallDisks) step() {
 	case 3, 4:
 		d.restarts++
 		d.reopen()
+
 	case 5:
 		var b bytes.Buffer
 		if _, err := d.leading().Backup(ctx, &b); err != nil {
@@ -149,6 +157,7 @@ func (d *smallDisks) step() {
 		if err := d.leading().Restore(ctx, &b); err != nil {
 			d.t.Logf("restore: %v", err)
 		}
+
 	case 6:
 		if err := d.leading().Snapshot(); err != nil {
 			d.t.Logf("snapshot: %v", err)
@@ -169,6 +178,7 @@ func (d *smallDisks) reopen() {
 	if !d.closed {
 		stop(d.t, d.nodes[2])
 	}
+
 	n := New(d.cfgs[2])
 	err := n.Open(d.t.Context())
 	d.closed = err != nil
@@ -198,6 +208,7 @@ func (d *smallDisks) leading() (n *Node) {
 		}
 		return false
 	})
+
 	return n
 }
 

@@ -113,6 +113,7 @@ func TestLayers(t *testing.T) {
 			t.Errorf("%s is in no layer: give it one in layers_test.go", p.ImportPath)
 			continue
 		}
+
 		for _, imported := range p.Imports {
 			if !ours(imported) {
 				continue
@@ -127,6 +128,7 @@ func TestLayers(t *testing.T) {
 				t.Errorf("%s imports %s, which is not below it", p.ImportPath, imported)
 			}
 		}
+
 		for _, rule := range forbidden {
 			if !below(name, rule.who) || name == rule.but {
 				continue
@@ -148,6 +150,7 @@ func TestArchitectureShowsFolders(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var shown []string
 	above := len(layers)
 	for _, row := range regexp.MustCompile(`(?m)^[├└]─ (\w+)`).FindAllStringSubmatch(string(page), -1) {
@@ -158,6 +161,7 @@ func TestArchitectureShowsFolders(t *testing.T) {
 		}
 		shown, above = append(shown, folder), layer
 	}
+
 	for _, p := range list(t) {
 		name := relative(p.ImportPath)
 		if below(name, "internal") && !belowAny(name, shown) {
@@ -175,6 +179,7 @@ func list(t *testing.T) []pkg {
 	if testing.Short() {
 		t.Skip("starts a process")
 	}
+
 	cmd := exec.CommandContext(t.Context(), "go", "list", "-e", "-json=ImportPath,Doc,GoFiles,Imports,Deps", "./...")
 	cmd.Dir = ".." // the root of the module
 	cmd.Stderr = os.Stderr
@@ -182,6 +187,7 @@ func list(t *testing.T) []pkg {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var pkgs []pkg
 	for dec := json.NewDecoder(strings.NewReader(string(out))); dec.More(); {
 		var p pkg
@@ -193,6 +199,7 @@ func list(t *testing.T) []pkg {
 	if len(pkgs) < 2 {
 		t.Fatalf("go list found only %v", pkgs)
 	}
+
 	return pkgs
 }
 

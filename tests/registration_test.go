@@ -41,6 +41,7 @@ func TestModulesCanBeScanned(t *testing.T) {
 				found.registered,
 			)
 		}
+
 		modules += len(found.declared)
 	}
 	if modules == 0 {
@@ -61,11 +62,13 @@ func (m *moduleTypes) visit(node ast.Node) bool {
 			}
 			m.declared = append(m.declared, types.ExprString(receiver))
 		}
+
 	case *ast.CallExpr:
 		if types.ExprString(node.Fun) == "caddy.RegisterModule" {
 			m.registered = append(m.registered, registeredType(node.Args[0]))
 		}
 	}
+
 	return true
 }
 

@@ -28,6 +28,7 @@ func TestListensAt(t *testing.T) {
 		t.Cleanup(func() { _ = f.Close() })
 		return fmt.Sprint("fd/", f.Fd()), l.Addr()
 	}
+
 	tcp, at := fd("tcp", "127.0.0.1:0")
 	unix, _ := fd("unix", filepath.Join(t.TempDir(), "s"))
 	tests := map[string]struct {
@@ -46,6 +47,7 @@ func TestListensAt(t *testing.T) {
 		"an unknown network": {"mesh/host:2019", nil, "unknown network mesh"},
 		"an unknown host":    {"no-such-host.invalid:2019", nil, "no-such-host.invalid"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			addrs, err := listensAt(t.Context(), tt.listen, "127.0.0.1:2019")

@@ -27,6 +27,7 @@ func TestRetryAfter(t *testing.T) {
 		_, _ = w.Write([]byte(r.URL.Query().Get("body")))
 	}))
 	t.Cleanup(authority.Close)
+
 	issuer := new(caddytls.ACMEIssuer)
 	issuer.SetConfig(certmagic.NewDefault())
 	exposeRetryAfter(&caddytls.TLS{
@@ -34,17 +35,20 @@ func TestRetryAfter(t *testing.T) {
 			Policies: []*caddytls.AutomationPolicy{{Issuers: []certmagic.Issuer{issuer}}},
 		},
 	})
+
 	tests := map[string]struct{ path, detail, want string }{
 		"only in the header": {"/refuse", "slow down", "2030-01-05 03:04:05"},
 		"in the text":        {"/refuse", "retry after 2031-01-01 00:00:00 UTC", "2031-01-01 00:00:00"},
 		"a success":          {"/", "slow down", "0001-01-01 00:00:00"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, authority.URL+tt.path, http.NoBody)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			req.URL.RawQuery = url.Values{"body": {`{"detail": "` + tt.detail + `"}`}}.Encode()
 			resp, err := private.Client(issuer).Do(req)
 			if err != nil {

@@ -23,6 +23,7 @@ func backupOf(t *testing.T, objs ...resource.Object) []byte {
 			t.Fatal(err)
 		}
 	}
+
 	db, err := state.Open(t.TempDir(), state.Options{})
 	must(err)
 	defer db.Close()
@@ -33,6 +34,7 @@ func backupOf(t *testing.T, objs ...resource.Object) []byte {
 		must(err)
 		must(db.Apply([]state.Entry{{Index: uint64(i + 1), Term: 1, Data: data}})[0].Err)
 	}
+
 	var backup bytes.Buffer
 	_, err = db.Backup(&backup, time.Now())
 	must(err)
@@ -101,6 +103,7 @@ func TestUpgradeWarnings(t *testing.T) {
 	guarded, pdf := routeWith("version", "/npm/{package}/{version}", guard), routeWith("pdf", "/{name}.pdf", "[]")
 	strict := &resource.Namespace{Name: "default", StrictPaths: true}
 	pattern := routeWith("all", "/*", `[{"key-auth":{},"when":"path_regexp('^/(a|b)/')"}]`)
+
 	for name, tt := range map[string]struct {
 		level int
 		objs  []resource.Object

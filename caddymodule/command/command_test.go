@@ -24,6 +24,7 @@ func TestCommandCompletion(t *testing.T) {
 		"files":                  {[]string{"dgate", "mod", "mk", "payload@="}, ":0\n"},
 		"no script for programs": {[]string{"dgate", "complet"}, ":4\n"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			caddy := &cobra.Command{Use: "caddy"}

@@ -16,6 +16,7 @@ func TestDevWatchesOnlyItsInputs(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	write("r.yaml", `{modules: [{name: m, payloadFile: m.ts}], secrets: [{name: s, data: "{file.key}"}]}`)
 	write("routes.yaml", `routes: [{name: r, paths: [/], modules: [m]}]`)
 	write("m.ts", `export * from "./lib";`)
@@ -24,6 +25,7 @@ func TestDevWatchesOnlyItsInputs(t *testing.T) {
 	if _, err := (manifest.Reader{Env: os.LookupEnv, Watch: d.imported.Add}).Read([]string{d.dir}); err != nil {
 		t.Fatal(err)
 	}
+
 	for name, want := range map[string]bool{
 		"dev.log": false, "out.txt": false, "r.yaml": true, "new.yml": true, "m.ts": true, "lib.ts": true, "key": true,
 	} {

@@ -18,6 +18,7 @@ func TestDevLog(t *testing.T) {
 	} {
 		fmt.Fprint(w, line)
 	}
+
 	const want = `error: no such secret
 503 GET /a 0.0 ms, route a, handled by oidc
 401 GET /a 0.0 ms, route a, handled by jwt: the request has no token

@@ -28,6 +28,7 @@ func TestEveryDurationFlagTakesDays(t *testing.T) {
 			walk(cmd.Commands()...)
 		}
 	}
+
 	walk(append(commands(), cli.Program{}.Command())...)
 	if all := strings.Join(seen, " "); !strings.Contains(all, "timeout") || !strings.Contains(all, "rehearse") {
 		t.Errorf("found only the flags %s", all)

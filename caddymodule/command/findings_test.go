@@ -38,6 +38,7 @@ func TestManyFindings(t *testing.T) {
 	if err := os.WriteFile(name, []byte("routes: []\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	all := make([]finding, 2*maxExcerpts)
 	for i := range all {
 		all[i] = finding{Level: "warning", File: name, Line: 1, Message: "odd"}

@@ -24,6 +24,7 @@ func TestNothingToTest(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	for _, test := range []struct{ name, filter, want string }{
 		{"hello.test.ts", "nope", `no tests were found whose names contain "nope"`},
 		{"hello.ts", "", "no tests were found in DIR/hello.ts: they belong in DIR/hello.test.ts"},

@@ -22,6 +22,7 @@ func TestWatch(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	write(
 		"a.test.ts",
 		`import { test } from "dgate/test"; import { x } from "./lib/x"; test("a", () => { if (x) throw new Error("broken"); });`,
@@ -30,6 +31,7 @@ func TestWatch(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(dir, "lib"), 0o700); err != nil {
 		t.Fatal(err)
 	}
+
 	write("lib/x.ts", "export const x = 0;")
 	ctx, stop := context.WithCancel(t.Context())
 	out, in := io.Pipe()
@@ -38,6 +40,7 @@ func TestWatch(t *testing.T) {
 		done <- tests{Runner: moduletest.Runner{Timeout: time.Minute}}.again(ctx, in, []string{dir})
 		in.Close() //nolint:errcheck // it cannot fail
 	}()
+
 	lines := bufio.NewScanner(out)
 	expect := func(want string) {
 		t.Helper()
@@ -51,11 +54,13 @@ func TestWatch(t *testing.T) {
 		}
 		t.Fatalf("it has ended, want %s", want)
 	}
+
 	expect("2 passed")
 	write(
 		"b.test.ts",
 		`import { test } from "dgate/test"; test("b", () => {}); test("c", () => {}); test("d", () => {});`,
 	)
+
 	expect("3 passed")
 	write("lib/x.ts", "export const x = 12;")
 	expect("1 failed, 3 passed")

@@ -28,6 +28,7 @@ func TestChangesSince050(t *testing.T) {
 		cookies = `requestModifier = (ctx) => ctx.response().cookie("a", "b"),
 			responseModifier = (ctx, up) => up.headers.del("Set-Cookie")`
 	)
+
 	use := func(steps ...string) string { return "use: [" + strings.Join(steps, ", ") + "]" }
 	for _, c := range []struct {
 		a, b, service, code, want string // the fields of two routes and of a's service, and the exports of m
@@ -68,6 +69,7 @@ func TestChangesSince050(t *testing.T) {
 services: [{name: s, urls: [http://s.test], %s}]
 routes: [{name: a, paths: [/a/*], service: s, %s}, {name: b, paths: [/b], %s}]
 `, c.service, c.a, c.b))
+
 		var want string
 		if c.want != "" {
 			want = "route default/a"
@@ -75,6 +77,7 @@ routes: [{name: a, paths: [/a/*], service: s, %s}, {name: b, paths: [/b], %s}]
 		if c.both {
 			want += ", route default/b"
 		}
+
 		later := upgradeWarnings(objs, state.LevelSteps).Messages()
 		warnings := slices.DeleteFunc(upgradeWarnings(objs, state.LevelFindings), func(w lint.Finding) bool {
 			return slices.Contains(later, w.Message)
@@ -84,6 +87,7 @@ routes: [{name: a, paths: [/a/*], service: s, %s}, {name: b, paths: [/b], %s}]
 				t.Errorf("%+v: fails plain --strict, unlike in 0.6.0", c)
 			}
 		}
+
 		got := strings.Join(warnings.Messages(), "\n")
 		effect, routes, _ := strings.Cut(got, "This may affect ")
 		if !strings.Contains(effect, c.want) || routes != want {
@@ -104,6 +108,7 @@ func TestChangesSince060(t *testing.T) {
 
 		redirectWarning, resendWarning, instanceWarning = "foreignRedirects", "sends the host", "names an instance"
 	)
+
 	tests := map[string]struct {
 		namespace, service, standby, route, otherRoute string // fields of these resources
 		code, want                                     string
@@ -165,6 +170,7 @@ namespaces: [{name: default, %s}]
 services: [{name: s, urls: [http://s.test], %s}, {name: standby, urls: [http://standby.test], %s}]
 routes: [{name: a, paths: [/a/*], service: s, %s}, {name: b, paths: [/b], %s}]
 `, tt.namespace, tt.service, tt.standby, tt.route, tt.otherRoute))
+
 			objs = append(
 				objs,
 				&resource.Module{
@@ -190,6 +196,7 @@ routes: [{name: a, paths: [/a/*], service: s, %s}, {name: b, paths: [/b], %s}]
 			if len(got) != 1 || got[0].Rule != lint.UpgradeAffectsRoute {
 				t.Fatalf("got %v, want one warning under upgrade-affects-route", got)
 			}
+
 			effect, routes, _ := strings.Cut(got[0].Message, "This may affect ")
 			if !strings.Contains(effect, tt.want) || routes != "route default/a" {
 				t.Errorf("got %q, want %q for route default/a", got[0].Message, tt.want)
@@ -212,5 +219,6 @@ func storedObjects(t *testing.T, exports, file string) []resource.Object {
 	for _, r := range files.Resources {
 		objs = append(objs, r.Object)
 	}
+
 	return objs
 }

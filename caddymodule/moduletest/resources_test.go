@@ -21,6 +21,7 @@ func TestModulesAreBundledOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	r := resources{file: &file{dir: dir}, files: []string{filepath.Join(dir, "resources.yaml")}}
 
 	if _, err := r.load(); err != nil {
@@ -34,6 +35,7 @@ func TestModulesAreBundledOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var code []byte
 	for _, r := range loaded {
 		if module, ok := r.Object.(*resource.Module); ok {

@@ -26,6 +26,7 @@ func TestNoBackupWhenLeftBehind(t *testing.T) {
 		t.Cleanup(func() { _ = n.Close(context.Background()) })
 		return n
 	}
+
 	await := func(what string, done func() bool) {
 		for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(20 * time.Millisecond) {
 			if time.Now().After(deadline) {
@@ -33,6 +34,7 @@ func TestNoBackupWhenLeftBehind(t *testing.T) {
 			}
 		}
 	}
+
 	ready := func(n *raftstorage.Node) bool { // an empty store is the last reason that Ready checks
 		return errors.Is(backupSource{n}.Ready(t.Context()), backup.ErrUntouched)
 	}
@@ -43,11 +45,13 @@ func TestNoBackupWhenLeftBehind(t *testing.T) {
 	await("three voters", func() bool {
 		return ready(lost[0]) && lost[0].Status().FaultTolerance == 1 && survivor.Status().FaultTolerance == 1
 	})
+
 	for _, n := range lost {
 		if err := n.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	await("the loss of the leader", func() bool { return survivor.Status().Leader == "" })
 	if !ready(survivor) {
 		t.Error("the last copy of the data gets no backup")

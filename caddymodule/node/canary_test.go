@@ -11,6 +11,7 @@ func TestCanaryIsNotItsOwnBaseline(t *testing.T) {
 		return candidate.Group{Served: candidate.Served{Requests: requests, Failures: failures}, Rejected: rejected}
 	}
 	route := candidate.Route{Namespace: "default", Name: "r"}
+
 	for _, c := range []struct{ queried, canary, want candidate.Group }{
 		{group(50, 4, 3), group(0, 0, 0), group(50, 4, 3)},
 		{group(50, 4, 3), group(10, 3, 1), group(40, 1, 2)},

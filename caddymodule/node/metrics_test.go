@@ -15,6 +15,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	documented := map[string]bool{}
 	for line := range strings.Lines(string(page)) {
 		if cell, _, _ := strings.Cut(line, " | "); strings.HasPrefix(cell, "| `dgate_") {
@@ -23,11 +24,13 @@ func TestMetricsAreDocumented(t *testing.T) {
 			}
 		}
 	}
+
 	described := make(chan *prometheus.Desc)
 	go func() {
 		New(Key{Memory: true}).metrics.Describe(described)
 		close(described)
 	}()
+
 	for desc := range described {
 		name := regexp.MustCompile(`fqName: "(\w+)"`).FindStringSubmatch(desc.String())[1]
 		if !documented[name] {
@@ -35,6 +38,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 		}
 		delete(documented, name)
 	}
+
 	for name := range documented {
 		t.Errorf("docs/metrics.md has %s, which does not exist", name)
 	}

@@ -13,6 +13,7 @@ func TestPurgeSince(t *testing.T) {
 	for i := range maxPurges {
 		full = append(full, purge{ID: fmt.Sprint("full", i), What: []byte("x")})
 	}
+
 	last := []purge{{"a", "other", []byte("1")}, {"b", n.process, []byte("2")}, {"c", "other", []byte("3")}}
 	tests := map[string]struct {
 		last      []purge
@@ -27,6 +28,7 @@ func TestPurgeSince(t *testing.T) {
 		"some are gone":    {last, "before", []string{"all"}, "c"},
 		"perhaps too many": {full, "", []string{"all"}, full[maxPurges-1].ID},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			var did []string

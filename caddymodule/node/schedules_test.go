@@ -29,18 +29,21 @@ func TestFailedRuns(t *testing.T) {
 			if (year === 2001) await new Promise(() => setTimeout(() => {}, 20_000));
 		}`),
 	}
+
 	if _, err := n.Writer().Put(t.Context(), m, state.Condition{}); err != nil {
 		t.Fatal(err)
 	}
 	keeper := n.scheduler()
 	jobs, _ := keeper.Jobs()
 	due := func(year int) time.Time { return time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC) }
+
 	claim := func(year int) {
 		t.Helper()
 		if mine, err := n.Store.Once(t.Context(), jobs[0].Name, schedule.Slot(due(year))); !mine || err != nil {
 			t.Fatal(mine, err)
 		}
 	}
+
 	stopped, stop := context.WithCancel(t.Context())
 	stop()
 	for _, run := range []struct {
@@ -73,6 +76,7 @@ func TestFailedRuns(t *testing.T) {
 		if err := n.Destruct(); err != nil {
 			t.Fatal(err)
 		}
+
 		n = start(t, key)
 		n.endSchedules()
 		list, err := n.Schedules()
@@ -91,6 +95,7 @@ func TestRunsFinish(t *testing.T) {
 		}
 		return nil
 	}))
+
 	m := &resource.Module{
 		Name: "long", Namespace: "default", Type: resource.JavaScript, Schedule: "@yearly",
 		Payload: []byte(
@@ -100,6 +105,7 @@ func TestRunsFinish(t *testing.T) {
 	if _, err := n.Writer().Put(t.Context(), m, state.Condition{}); err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, stop := context.WithCancel(t.Context())
 	var run sync.WaitGroup
 	run.Go(func() { _ = n.Gateway.RunScheduled(ctx, m.Key(), time.Now()) })
@@ -109,6 +115,7 @@ func TestRunsFinish(t *testing.T) {
 	n.Gateway.Finish(late)
 	stop()
 	run.Wait()
+
 	select {
 	case <-said:
 	default:
@@ -123,6 +130,7 @@ func TestLostLockCancelsRun(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	n.holding(t.Context(), lock, func(ctx context.Context) {
 		if err := lock.Unlock(ctx); err != nil {
 			t.Fatal(err)
@@ -148,6 +156,7 @@ func start(t *testing.T, key Key, logging ...zap.Option) *Node {
 	if err := n.Use(&Settings{Logger: logger, Gateway: gateway.Options{Logger: logger}}); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := n.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -171,6 +180,7 @@ func TestFutureRunsDoNotCount(t *testing.T) {
 	if keeper.Claimed(job, now) {
 		t.Error("the current run counts as claimed")
 	}
+
 	for _, want := range []bool{true, false} {
 		if mine, err := keeper.Once(t.Context(), job, now); mine != want || err != nil {
 			t.Errorf("claiming the current run: got %t, %v, want %t", mine, err, want)

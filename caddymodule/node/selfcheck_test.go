@@ -16,6 +16,7 @@ func TestFaultsLeaveEnoughNodes(t *testing.T) {
 				faults[i], digits = digits%3, digits/3
 				faulty += min(faults[i], 1)
 			}
+
 			out := 0
 			for self, count := range faults {
 				peers := map[string]PeerCheck{
@@ -24,6 +25,7 @@ func TestFaultsLeaveEnoughNodes(t *testing.T) {
 					"voter":           {Serving: true, Applied: 7, Pool: "voters"},
 					"earlier release": {Serving: true, Applied: 7},
 				}
+
 				for i, count := range faults {
 					if i != self {
 						peers[strconv.Itoa(i)] = PeerCheck{Faults: count, Serving: true, Applied: 7, Pool: "edges"}

@@ -15,6 +15,7 @@ func TestDependencies(t *testing.T) {
 	if err != nil {
 		t.Skip("go list does not work here:", err)
 	}
+
 	for pkg := range strings.FieldsSeq(string(out)) {
 		if strings.HasPrefix(pkg, "github.com/hashicorp/golang-lru/") { // a map and a list, without dependencies
 			continue

@@ -23,6 +23,7 @@ func (f *fixture) certificate(key string, names ...string) {
 		DNSNames: names,
 		NotAfter: time.Now().AddDate(1, 0, 0),
 	}
+
 	cert, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
 	f.check(err)
 	der, err := x509.MarshalPKCS8PrivateKey(private)
@@ -60,6 +61,7 @@ func TestListenerCertificates(t *testing.T) {
 	main := f.gateway("edge/main", "listeners: ["+tlsListener("wide", 443, "*.shop.test", "name: absent}, {name: wide")+
 		tlsListener("narrow", 443, "a.shop.test", "name: narrow")+
 		tlsListener("foreign", 443, "b.shop.test", "namespace: web, name: own")+"]")
+
 	f.gateway("web/other", "listeners: ["+tlsListener("same", 444, "a.shop.test", "name: own")+"]")
 	f.route("shop/r", to("a"))
 	f.sync()
@@ -87,18 +89,21 @@ func TestAutomaticAndIngressCertificates(t *testing.T) {
 	for _, host := range []string{"own", "auto", "plain", "route"} {
 		rules.WriteString(ingressRule(host+".shop.test", "Prefix", "/site", "site"))
 	}
+
 	ingress := f.ingress("web/i", "rules: ["+rules.String()+`],
   tls: [{hosts: [own.shop.test, route.shop.test], secretName: tls}, {hosts: [auto.shop.test]}]`)
 	f.sync()
 	for host, want := range map[string]string{"route": automatic, "own": "web/tls", "auto": automatic, "plain": ""} {
 		f.wantIssuer(host+".shop.test", want)
 	}
+
 	f.want("GET https://route.shop.test/", "shop/a")
 	f.want("GET http://route.shop.test/", "404", "X-Forwarded-Proto", "https")
 	want := "[tls[0]: route.shop.test keeps the certificate that HTTPRoute shop/r gives it]"
 	if got := fmt.Sprint(f.out.Statuses[ingress].Warnings); got != want {
 		t.Errorf("got warnings %s, want %s", got, want)
 	}
+
 	f.certificate("shop/tls", "route.shop.test")
 	f.ingress("shop/i", "tls: [{secretName: tls}], rules: ["+ingressRule("route.shop.test", "Prefix", "/b", "b")+"]")
 	f.sync()

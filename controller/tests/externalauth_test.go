@@ -22,6 +22,7 @@ func (f *fixture) authServer(key string) *httptest.Server {
 		status, _ := strconv.Atoi(r.Header.Get("Authorization"))
 		w.WriteHeader(cmp.Or(status, http.StatusUnauthorized))
 	}))
+
 	f.pod(f.put("Service", key, "spec: {ports: [{name: web, port: 80}]}"), server)
 	return server
 }
@@ -37,12 +38,14 @@ func TestExternalAuth(t *testing.T) {
 	asking := func(more string) string {
 		return to("a") + "filters: [{type: ExternalAuth, externalAuth: {protocol: HTTP, " + more + "}}]"
 	}
+
 	const own = "backendRef: {name: auth, port: 80}, "
 	route := f.route("shop/r",
 		asking(own+"http: {path: /check, allowedResponseHeaders: [X-User, X-Role, X-Saw]}"),
 		at("/body")+asking(own+"forwardBody: {maxSize: 3}, http: {allowedHeaders: [cookie]}"),
 		at("/foreign")+asking("backendRef: {namespace: web, name: site, port: 80}"),
 	)
+
 	f.sync()
 	if len(f.out.Warnings) > 0 {
 		t.Errorf("got the warnings %v", f.out.Warnings)
@@ -77,6 +80,7 @@ func TestAuthURL(t *testing.T) {
 	f.wantHeaders(f.want("POST http://shop.test/x abc", "shop/a", loggedIn...),
 		"Got-X-User", "ada", "Got-X-Role", "", "Set-Cookie", "a=1|b=2", "Got-Content-Length", "3",
 		"Got-X-Saw", "GET shop.test/oauth2/auth?h=shop.test [http://shop.test/x] [s=1] []")
+
 	for status, want := range map[string]string{"202": "shop/a", "403": "403", "302": "500", "503": "500"} {
 		f.want("/", want, "Authorization", status)
 	}

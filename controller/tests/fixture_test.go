@@ -102,6 +102,7 @@ func start(t *testing.T) *fixture {
 		T: t, ip: ip, nodes: []string{ip + ":12000"},
 		objects: object.Map{}, endpoints: map[object.Ref][]*discoveryv1.EndpointSlice{},
 	}
+
 	f.startCaddy()
 	f.restart()
 	f.put("GatewayClass", "dgate", "spec: {controllerName: dgate.io/test}")
@@ -111,6 +112,7 @@ func start(t *testing.T) *fixture {
 	for _, name := range []string{"shop/a", "shop/b", "web/site"} {
 		f.backend(f.put("Service", name, "spec: {ports: [{name: web, port: 80}]}"), name)
 	}
+
 	return f
 }
 
@@ -126,6 +128,7 @@ func (f *fixture) startCaddy() {
 		draining.Wait()
 		cmd.Wait()
 	})
+
 	var log []string
 	for lines := bufio.NewScanner(stderr); lines.Scan(); {
 		log = append(log, lines.Text())
@@ -134,6 +137,7 @@ func (f *fixture) startCaddy() {
 			return
 		}
 	}
+
 	f.Fatal(strings.Join(log, "\n"))
 }
 
@@ -257,6 +261,7 @@ func (f *fixture) send(line string, headers ...string) (string, *http.Response) 
 	if strings.HasPrefix(line, "/") {
 		line = "GET http://shop.test" + line
 	}
+
 	method, url, _ := strings.Cut(line, " ")
 	url, content, _ := strings.Cut(url, " ")
 	req, err := http.NewRequest(method, url, strings.NewReader(content))
@@ -264,6 +269,7 @@ func (f *fixture) send(line string, headers ...string) (string, *http.Response) 
 	for i := 0; i < len(headers); i += 2 {
 		req.Header.Add(headers[i], headers[i+1])
 	}
+
 	req.Host = req.Header.Get("Host")
 	transport := http.Transport{
 		DialContext: f.dial, DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
@@ -273,6 +279,7 @@ func (f *fixture) send(line string, headers ...string) (string, *http.Response) 
 		return err.Error(), nil
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(resp.Body)
 	f.check(err)
 	if resp.StatusCode != http.StatusOK {
@@ -319,6 +326,7 @@ func (f *fixture) admin(method, path, body string) string {
 	req, err := http.NewRequest(method, url, strings.NewReader(body))
 	f.check(err)
 	req.Header.Set("Authorization", "Bearer "+token)
+
 	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
 	f.check(err)
 	defer resp.Body.Close()
@@ -327,6 +335,7 @@ func (f *fixture) admin(method, path, body string) string {
 	if resp.StatusCode >= http.StatusMultipleChoices {
 		f.Fatalf("%s %s: %s", method, path, text)
 	}
+
 	return string(text)
 }
 

@@ -11,12 +11,14 @@ func TestCaseInsensitiveExpressions(t *testing.T) {
 	like := func(expression string) string {
 		return "matches: [{path: {type: RegularExpression, value: '" + expression + "'}}], "
 	}
+
 	f.put("Middleware", "shop/keys", "spec: {use: [key-auth: {}]}")
 	f.route("shop/r",
 		like("(?i)/.*")+to("a"), at("/api")+to("a"), like("(?i)/admin.*")+to("a")+using("keys"),
 		like("(?i)/admin/open.*")+to("b"), at("/admin/docs")+to("b"), like("(?i)^/api/keys.*")+to("a")+using("keys"),
 		like("(?i)/private(?!/health).*")+to("a"),
 	)
+
 	f.sync()
 	for path, want := range map[string]string{
 		"/shop": "shop/a", "/admin": "401", "/ADMIN/x": "401", "/admin/OPEN": "shop/b", "/Admin/open": "shop/b",
@@ -34,11 +36,13 @@ func TestOpenRuleRemovesIdentity(t *testing.T) {
 	route := f.route("shop/r", to("a")+using("open"), at("/b")+to("b")+using("open"),
 		at("/account")+to("a")+using("keys"), at("/token")+to("a")+using("token"))
 	f.sync()
+
 	key := f.issueKey()
 	f.wantHeaders(f.want("/", "shop/a", "X-User", "root"), "Got-X-User", "root")
 	if got := fmt.Sprint(f.out.Statuses[route].Warnings); !strings.Contains(got, "RequestHeaderModifier") {
 		t.Errorf("got the warnings %s", got)
 	}
+
 	f.settings("{gateway: {safeDefaults: true}}")
 	f.sync()
 	f.wantHeaders(f.want("/", "shop/a", "X-User", "root"), "Got-X-User", "")

@@ -24,11 +24,13 @@ func TestIngressRules(t *testing.T) {
 		ingressRule("shop.test", "Prefix", "/a/", "a")+ingressRule("shop.test", "Exact", "/exact", "a")+
 		ingressRule("shop.test", "ImplementationSpecific", "/nginx(/|$)(.*)", "a")+
 		ingressRule("*.wild.test", "ImplementationSpecific", "", "a")+"]")
+
 	f.put(
 		"Ingress",
 		"web/theirs",
 		"spec: {ingressClassName: nginx, rules: ["+ingressRule("", "Prefix", "/", "site")+"]}",
 	)
+
 	f.put("Ingress", "web/classless", "spec: {rules: ["+ingressRule("other.test", "Prefix", "/", "site")+"]}")
 	f.sync()
 	for url, want := range map[string]string{
@@ -38,6 +40,7 @@ func TestIngressRules(t *testing.T) {
 	} {
 		f.want("GET http://"+url, want)
 	}
+
 	isDefault := map[string]string{"ingressclass.kubernetes.io/is-default-class": "true"}
 	f.objects[refOf("IngressClass", "dgate")].SetAnnotations(isDefault)
 	f.sync()
@@ -50,6 +53,7 @@ func TestAnnotations(t *testing.T) {
 	f.put("Middleware", "shop/keys", "spec: {use: [key-auth: {}]}")
 	ingress := f.ingress("shop/i", "rules: ["+ingressRule("", "Prefix", "/admin", "a")+"]")
 	const nginx = "nginx.ingress.kubernetes.io/"
+
 	for _, c := range []struct {
 		annotations  map[string]string
 		want, reason string
@@ -71,6 +75,7 @@ func TestAnnotations(t *testing.T) {
 		f.want("/", "web/site")
 		f.wantProblem(ingress, c.reason)
 	}
+
 	route := f.route("shop/kong", at("/kong")+to("a"))
 	for _, name := range []string{"konghq.com/plugins", "dgate.io/middleware"} {
 		f.objects[route].SetAnnotations(map[string]string{name: "keys"})

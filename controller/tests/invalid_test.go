@@ -12,6 +12,7 @@ func TestInvalidObjectFailsAlone(t *testing.T) {
 	wide := f.route("web/site", to("site"))
 	f.put("ConfigMap", "shop/code", `data: {syntax.ts: "export const = 1", throws.ts: "throw new Error('at load')"}`)
 	f.secret("shop/jwt", "huge", strings.Repeat("hunter2", 10000))
+
 	guarded := at("/admin") + to("a") + using("m")
 	for i, c := range []struct{ rule, use, reason string }{
 		{guarded, "key-auth: {planz: gold}", "planz"},
@@ -74,6 +75,7 @@ func TestChangedModuleFailsOnlyRulesThatDisagree(t *testing.T) {
 		f.put("Middleware", "shop/"+name, "spec: {use: [{module: code/m.ts, options: {"+name+": 1}}]}")
 		f.route("shop/"+name, at("/"+name)+to(name)+using(name))
 	}
+
 	for _, c := range [][2]string{{"", "shop/b"}, {"required: ['a']", "500"}, {"", "shop/b"}} {
 		f.put("ConfigMap", "shop/code", `data: {m.ts: "export const requestModifier = () => {};
   export const options = {properties: {a: {}, b: {}}, `+c[0]+`}"}`)

@@ -12,11 +12,13 @@ func TestKeysAndLimits(t *testing.T) {
 	f.route("shop/api", at("/api")+to("a")+using("keys"))
 	f.route("web/site", to("site"))
 	f.sync()
+
 	key := f.issueKey()
 	f.want("/api", "401")
 	f.want("//api/x", "400")
 	f.want("/api", "shop/a", key...)
 	f.want("/api/x", "shop/a", key...)
+
 	// The counters belong to the Middleware, so an edit of the route does not reset them.
 	f.route("shop/api", at("/v2")+to("a")+using("keys"))
 	f.sync()
@@ -41,6 +43,7 @@ func TestModuleWithSecret(t *testing.T) {
   hello.ts: |
     import { getSecret } from "dgate/secret";
     export const requestHandler = (ctx) => new Response(getSecret(ctx.options.secret));`)
+
 	f.put("Middleware", "shop/m", "spec: {use: [{module: code/hello.ts, options: {secret: words/greeting}}]}")
 	route := f.route("shop/r", using("m"))
 	f.settings("{gateway: {trustedNamespaces: [shop]}}")
@@ -49,6 +52,7 @@ func TestModuleWithSecret(t *testing.T) {
 		f.sync()
 		f.want("/", value)
 	}
+
 	f.settings("{gateway: {trustedNamespaces: [web]}}")
 	f.sync()
 	f.want("/", "500")
@@ -67,6 +71,7 @@ func TestStepsStayInTheirNamespace(t *testing.T) {
 	f.put("ConfigMap", "web/code", `data: {m.ts: "export const requestModifier = () => {}"}`)
 	f.put("Middleware", "web/m", "spec: {use: [jwt: {secret: jwt/key}, module: code/m.ts]}")
 	f.route("web/site", to("site")+using("m"))
+
 	route := f.route("shop/r", at("/shop")+to("a")+using("m"))
 	for step, reason := range map[string]string{
 		"jwt: {secret: jwt/key}":                               "no Secret shop/jwt",
@@ -122,6 +127,7 @@ func TestSafeDefaults(t *testing.T) {
 		"shop/declared", to("a")+using("open"), at("/api")+to("a")+using("keys"),
 		at("/moved")+"filters: [{requestRedirect: {scheme: https}}]", at("/.well-known/acme-challenge/token")+to("b"),
 	)
+
 	for i := range 300 {
 		f.route(fmt.Sprint("shop/r", i), at(fmt.Sprint("/r", i))+to("b"))
 	}
@@ -141,5 +147,6 @@ func TestSafeDefaults(t *testing.T) {
 		f.want("/moved", "302")
 		f.want("/.well-known/acme-challenge/token", "shop/b")
 	}
+
 	f.want("/API/x", "400")
 }

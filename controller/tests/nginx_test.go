@@ -31,6 +31,7 @@ func (f *fixture) annotate(ref object.Ref, pairs ...string) object.Ref {
 		}
 		f.objects[ref].GetAnnotations()[name] = pairs[i+1]
 	}
+
 	f.sync()
 	return ref
 }
@@ -57,6 +58,7 @@ func TestNginxHTTPS(t *testing.T) {
 	f.nginx("shop/same-host", "/b", "b", "ingress.kubernetes.io/ssl-redirect", "false")
 	f.nginx("shop/off", "/off", "b", "ssl-redirect", "false")
 	f.wantProblem(secure, "")
+
 	forged := []string{
 		"X-Real-IP", "192.0.2.9", "X-Forwarded-For", "192.0.2.8", "X-Forwarded-Proto", "https", "X-Scheme", "x",
 		"X-Forwarded-Port", "1",
@@ -126,6 +128,7 @@ func TestNginxRefusesByName(t *testing.T) {
 		f.wantProblem(ingress, name)
 		f.want("/", "500")
 	}
+
 	f.nginx("shop/i", "/", "b", "canary", "true")
 	f.nginx("shop/main", "/", "a", "limit-rps", "1", "server-snippet", "gzip on;",
 		"dgate.io/ignore-annotations", "nginx.ingress.kubernetes.io/server-snippet")
@@ -145,11 +148,13 @@ func TestNginxExpressions(t *testing.T) {
 	f.nginx("shop/bare", "/bare/(.*)", "a", "rewrite-target", "$1")
 	f.nginx("shop/png", `/[a-z/]+\.(png|gif)$`, "b", "use-regex", "true")
 	f.wantProblem(f.nginx("shop/pcre", "/private/(?!a)", "b"), "use-regex")
+
 	for path, want := range map[string]string{
 		"/ADMIN": "403", "/admin/%0a": "403", "/apple": "web/site", "/app/x.png": "shop/b", "/PRIVATE/b": "500",
 	} {
 		f.want(path, want)
 	}
+
 	for path, want := range map[string]string{
 		"/app": "/", "/APP/x/?q=1": "/x/?q=1", "/%61pp/x": "/x", "/app/a%3Fb%2541%20": "/a%3Fb%2541%20",
 		"/id/12/x": "/n12th", "/bare/x": "/x", "/bare/": "/", "/files../x": "/public/x",
@@ -169,6 +174,7 @@ func TestNginxBackends(t *testing.T) {
 	if !strings.HasPrefix(cookie, "route=") || attributes != "Path=/app; HttpOnly; Max-Age=60" {
 		t.Errorf("got the cookie %s with %s", cookie, attributes)
 	}
+
 	for range 10 {
 		f.want("/app", first, "Cookie", cookie)
 	}
@@ -179,6 +185,7 @@ func TestNginxBackends(t *testing.T) {
 		}
 		io.WriteString(w, r.Proto)
 	}))
+
 	server.EnableHTTP2 = true
 	server.StartTLS()
 	f.pod(b, server)
@@ -195,6 +202,7 @@ func TestNginxInventory(t *testing.T) {
 {apiVersion: networking.k8s.io/v1, kind: Ingress,
 metadata: {namespace: shop, name: i, annotations: {nginx.ingress.kubernetes.io/` + annotation + `: "true"}},
 spec: {ingressClassName: nginx, rules: [` + ingressRule("shop.test", "Prefix", "/", "a") + "]}}"
+
 		err := render.Command{
 			Class: "nginx", Namespace: "default", IngressNginx: true,
 			Stdin: strings.NewReader(input), Stdout: io.Discard, Stderr: io.Discard,

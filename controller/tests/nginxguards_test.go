@@ -64,6 +64,7 @@ func TestNginxBasicAuth(t *testing.T) {
 		f.wantHeaders(f.want("/", "shop/a", basic("ada:pässw:ord")...), "Got-Authorization", "")
 		f.want("/", "shop/a", basic("bob:hunter2")...)
 	}
+
 	for _, wrong := range []string{"ada:hunter2", "ada:", "ada", ":", "eve:{SHA}abc=", "ada:" + apr1Hash, "# staff:"} {
 		f.want("/", "401", basic(wrong)...)
 	}
@@ -123,6 +124,7 @@ func TestNginxOtherSpellings(t *testing.T) {
 	f.nginx("shop/same", "/same", "a")
 	f.nginx("shop/hidden", "/metrics", "b")
 	f.annotate(f.ingress("web/exact", "rules: ["+ingressRule("shop.test", "Exact", "/metrics/up", "site")+"]"))
+
 	served := map[string]string{
 		"/metrics": "shop/b", "/metrics//a": "shop/b", "/metrics/up": "web/site",
 		"//same": "shop/a", "/a//b%2Fc": "shop/a",
@@ -136,6 +138,7 @@ func TestNginxOtherSpellings(t *testing.T) {
 			f.want(path, "400")
 		}
 	}
+
 	wantServed()
 
 	// strictPaths adds readings, which must not cost any path its own requests.
@@ -175,6 +178,7 @@ func TestNginxForwardedFor(t *testing.T) {
 		t.Helper()
 		f.wantHeaders(f.want("/", "shop/a", "X-Forwarded-For", "192.0.2.9"), "Got-X-Forwarded-For", chain)
 	}
+
 	wantChain("192.0.2.9, 127.0.0.2")
 
 	class := f.annotate(refOf("IngressClass", "dgate"), "dgate.io/forwarded-for", "client")

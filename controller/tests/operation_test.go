@@ -21,6 +21,7 @@ func TestKeepServing(t *testing.T) {
 		f.want("/", want)
 		f.wantProblem(gateway, problem)
 	}
+
 	const code = `data: {m.ts: "import {getSecret} from 'dgate/secret';
   export const requestModifier = (ctx) => new Response(getSecret(ctx.options.secret))"}`
 	f.put("ConfigMap", "edge/code", code)
@@ -33,6 +34,7 @@ func TestKeepServing(t *testing.T) {
 		strings.Contains(got, "last-valid") {
 		t.Errorf("got the warnings %s", got)
 	}
+
 	edit("edge", typo, "first", "response_sett")
 	f.restart()
 	f.secret("edge/words", "w", "rotated")
@@ -120,6 +122,7 @@ func TestListenerSetBringsItsCertificate(t *testing.T) {
 			"spec: {parentRefs: [{kind: ListenerSet, name: set}], rules: [{"+to(team[1])+"}]}",
 		)
 	}
+
 	f.sync()
 	f.wantProblem(refOf("ListenerSet", "shop/set"), "allowedListeners")
 	f.wantProblem(refOf("HTTPRoute", "shop/r"), "is not accepted")
@@ -127,6 +130,7 @@ func TestListenerSetBringsItsCertificate(t *testing.T) {
 		f.put("ListenerSet", fmt.Sprint("web/s", i), "spec: {parentRef: {namespace: edge, name: main}, listeners: ["+
 			tlsListener("https", 443, fmt.Sprint("h", i, ".test"), "name: tls")+"]}")
 	}
+
 	f.gateway("edge/main", "allowedListeners: {namespaces: {from: All}}, listeners: ["+httpListener+"]")
 	f.sync()
 	f.want("GET https://shop.test/", "shop/a")

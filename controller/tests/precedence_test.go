@@ -32,6 +32,7 @@ func winner(rules []modelRule, r modelRequest) (name string) {
 		return l.port == r.port && hostMatches(l.host, r.host)
 	})]
 	var best []int
+
 	for _, rule := range rules {
 		holds := []bool{
 			cmp.Or(rule.section, l.name) == l.name, hostMatches(rule.host, r.host),
@@ -39,6 +40,7 @@ func winner(rules []modelRule, r modelRequest) (name string) {
 			cmp.Or(rule.method, r.method) == r.method, cmp.Or(rule.header, r.header) == r.header,
 			cmp.Or(rule.query, r.query) == r.query,
 		}
+
 		score := []int{
 			max(len(strings.Trim(rule.host, "*")), len(strings.Trim(l.host, "*"))), map[bool]int{true: 1}[rule.exact],
 			len(rule.path), len(rule.method), len(rule.header), len(rule.query),
@@ -47,6 +49,7 @@ func winner(rules []modelRule, r modelRequest) (name string) {
 			name, best = rule.name, score
 		}
 	}
+
 	return name
 }
 
@@ -57,6 +60,7 @@ func (r modelRule) spec() string {
 		}
 		return fmt.Sprintf(format, value)
 	}
+
 	return "spec: {parentRefs: [{namespace: edge, name: main" + optional(", sectionName: %s", r.section) + "}], " +
 		optional("hostnames: [%q], ", r.host) + "rules: [{" + to("a") +
 		"filters: [{responseHeaderModifier: {set: [{name: Rule, value: " + r.name + "}]}}], " +
@@ -73,6 +77,7 @@ func TestPrecedenceAgainstModel(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	pick := func(values ...string) string { return values[random.IntN(len(values))] }
 	var rules []modelRule
+
 	for range 25 {
 		for range 6 {
 			rule := modelRule{
@@ -83,12 +88,14 @@ func TestPrecedenceAgainstModel(t *testing.T) {
 			rules = append(slices.DeleteFunc(rules, func(r modelRule) bool { return r.name == rule.name }), rule)
 			f.put("HTTPRoute", "shop/"+rule.name, rule.spec())
 		}
+
 		f.sync()
 		for range 60 {
 			r := modelRequest{
 				pick("80", "81"), pick("x.a.test", "y.a.test", "b.test", "example"),
 				pick("/", "/p", "/p/", "/pq", "/p/q", "/p/q/r"), pick("GET", "POST"), pick("1", "2"), pick("1", "2"),
 			}
+
 			got, resp := f.send(
 				fmt.Sprintf("%s http://%s:%s%s?v=%s", r.method, r.host, r.port, r.path, r.query),
 				"V",
@@ -160,6 +167,7 @@ func TestOrdinaryRequestsAreNotAmbiguous(t *testing.T) {
 			at("/Files")+to("a")+using("open"),
 			"matches: [{path: {type: Exact, value: /one}}], "+to("b")+using("open"),
 		)
+
 		f.sync()
 		for _, path := range []string{"/Files", "/Files/", "/Files/a%2Fb", "/Files/https://example.test/A;v=1"} {
 			f.want(path, "shop/a")

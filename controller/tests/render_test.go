@@ -23,11 +23,13 @@ func TestRenderAndCheck(t *testing.T) {
 			"spec: {gatewayClassName: dgate, "+withSettings+", listeners: ["+
 				httpListener+", "+tlsListener("tls", 443, "shop.test", "name: absent")+"]}",
 		)
+
 	app := manifest(refOf("Service", "a"), "spec: {ports: [{port: 80}]}") +
 		manifest(refOf("Secret", "jwt"), "stringData: {key: hunter2}") +
 		manifest(refOf("ConfigMap", "code"), `data: {m.ts: "export const requestModifier = () => {}"}`) +
 		manifest(refOf("HTTPRoute", "r"), routeSpec(at("/api")+to("a")+using("m"))) +
 		"---\n{apiVersion: apps/v1, kind: Deployment}\n"
+
 	for spec, want := range map[string]string{
 		"use: [jwt: {secret: jwt/key, audience: shop}, module: code/m.ts]": "",
 		"public: true, use: [headers: {request_set: {V: 'a{host}'}}]":      "",
@@ -44,11 +46,13 @@ func TestRenderAndCheck(t *testing.T) {
 			[]byte(app+manifest(refOf("Middleware", "m"), "spec: {"+spec+"}")),
 			0o600,
 		)
+
 		var rendered bytes.Buffer
 		err := render.Command{Class: "dgate", Namespace: "shop", Stdout: &rendered, Stderr: io.Discard}.Run(dir)
 		if strings.Contains(rendered.String(), "hunter2") {
 			t.Errorf("the output has a secret: %s", &rendered)
 		}
+
 		// As in a pipe, the check runs even if render has failed, and its exit code counts.
 		check := exec.Command(caddy, "dgate", "check", "--strict=all", "-f", "-")
 		check.Stdin = &rendered

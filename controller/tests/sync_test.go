@@ -16,6 +16,7 @@ func TestRestartAndEndpointsLeaveHistoryAlone(t *testing.T) {
 	f.put("Middleware", "shop/m", "spec: {use: [jwt: {secret: jwt/key}]}")
 	f.route("shop/r", to("a"), at("/api")+to("a")+using("m"))
 	f.sync()
+
 	before, service := f.admin("GET", "history", ""), refOf("Service", "shop/a")
 	for i := range 20 {
 		pod := fmt.Sprint("pod", i)
@@ -28,6 +29,7 @@ func TestRestartAndEndpointsLeaveHistoryAlone(t *testing.T) {
 		}
 		f.want("/", pod)
 	}
+
 	delete(f.endpoints, service)
 	f.check(f.instances.Update(t.Context(), service))
 	f.want("/", "503")
@@ -44,6 +46,7 @@ func TestAuditUndoesManualChanges(t *testing.T) {
 	for _, r := range f.out.Gateways[0].Resources {
 		names[r.Kind] = r.Name
 	}
+
 	for _, c := range [][4]string{
 		{"PUT", "route/NS/" + names["route"], `{"paths": ["/*"], "use": [{"caddy": "respond edited"}]}`, "edited"},
 		{"DELETE", "route/NS/" + names["route"], "", "404"},
@@ -85,6 +88,7 @@ func TestDeletedGatewayKeepsItsKeysToItself(t *testing.T) {
 			t.Errorf("left in %s: %s", list, text)
 		}
 	}
+
 	if text := f.admin("GET", "api/v1/namespace", ""); strings.Contains(text, "edge.next") {
 		t.Errorf("a namespace without data is left: %s", text)
 	}
@@ -102,6 +106,7 @@ func TestPendingUntilEveryNodeServes(t *testing.T) {
 		w.WriteHeader(http.StatusGatewayTimeout)
 	}))
 	defer lagging.Close()
+
 	ready := f.nodes
 	added := f.route("shop/added", at("/added")+to("b"))
 	for _, f.nodes = range [][]string{nil, {lagging.Listener.Addr().String(), ready[0]}} {
@@ -112,6 +117,7 @@ func TestPendingUntilEveryNodeServes(t *testing.T) {
 			t.Errorf("with the nodes %v: got %+v", f.nodes, pending)
 		}
 	}
+
 	f.want("/added", "shop/b")
 	f.nodes = ready
 	f.sync()
@@ -172,6 +178,7 @@ func TestOnlyRealOpeningsWarn(t *testing.T) {
 			t.Errorf("%s: got %v", rule, f.out.Warnings)
 		}
 	}
+
 	f.route("shop/hole", at("/api/orders")+to("a"))
 	f.sync()
 	if !strings.Contains(fmt.Sprint(f.out.Warnings), "no longer requires key-auth") {
@@ -191,11 +198,13 @@ func TestRestoreIsNoticedAndRepaired(t *testing.T) {
 	if f.syncer.Restored(t.Context()) {
 		t.Error("an ordinary change counts as a restore")
 	}
+
 	f.admin("POST", "cluster/restore", backup)
 	f.want("/b", "shop/a")
 	if !f.syncer.Restored(t.Context()) {
 		t.Error("the restore goes unnoticed")
 	}
+
 	f.attempt(true)
 	f.want("/", "new pod")
 	f.want("/b", "shop/b")

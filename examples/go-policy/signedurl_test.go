@@ -41,6 +41,7 @@ func TestValidURL(t *testing.T) {
 	if got := result.Placeholders.ReplaceAll("{http.auth.user.id} {http.dgate.signed_url}", ""); got != "ada valid" {
 		t.Errorf("user and log field: %q", got)
 	}
+
 	if want := map[string]uint64{"signed_url_checks_total/valid": 1}; !maps.Equal(result.Counts, want) {
 		t.Errorf("counted %v, want %v", result.Counts, want)
 	}

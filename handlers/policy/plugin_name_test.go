@@ -20,6 +20,7 @@ func pluginKeeps(t *testing.T, name string) {
 	t.Cleanup(func() { registry = before })
 	plugin := Spec{Name: name, Help: "plugin", New: func(*Env) Handler { return new(namesake) }}
 	builtin := Spec{Name: plugin.Name, New: plugin.New, Traits: Traits{Level: state.LevelFindings}}
+
 	for _, order := range [][2]Spec{{plugin, builtin}, {builtin, plugin}} {
 		delete(registry, plugin.Name)
 		Register(order[0])

@@ -19,6 +19,7 @@ func TestWarnsOfWhatIsOver(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
+
 	for end, want := range map[time.Time][]string{
 		time.Unix(1, 0):           {"key k: its expiresAt is in the past"},
 		time.Now().Add(time.Hour): nil,

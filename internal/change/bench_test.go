@@ -22,12 +22,14 @@ func BenchmarkPut(b *testing.B) {
 	if _, err := w.Apply(b.Context(), change.Change{Object: free}, change.Change{Object: strict}); err != nil {
 		b.Fatal(err)
 	}
+
 	data := func(i int) string { return fmt.Sprintf(`{"n":%d,"name":"somebody"}`, i) }
 	put := func(b *testing.B, obj resource.Object) {
 		if _, err := w.Put(b.Context(), obj, state.Condition{}); err != nil {
 			b.Fatal(err)
 		}
 	}
+
 	for _, bb := range []struct {
 		name string
 		one  func(b *testing.B, i int)
@@ -60,6 +62,7 @@ func BenchmarkPutSecret(b *testing.B) {
 	if _, err := w.Put(b.Context(), service("s", "http://a"), state.Condition{}); err != nil {
 		b.Fatal(err)
 	}
+
 	for part := range 10 {
 		changes := make([]change.Change, 10_000)
 		for i := range changes {
@@ -71,10 +74,12 @@ func BenchmarkPutSecret(b *testing.B) {
 				),
 			}
 		}
+
 		if _, err := w.Apply(b.Context(), changes...); err != nil {
 			b.Fatal(err)
 		}
 	}
+
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		if _, err := w.Put(b.Context(), secret(fmt.Sprint(i)), state.Condition{}); err != nil {

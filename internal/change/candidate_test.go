@@ -46,6 +46,7 @@ func TestPromote(t *testing.T) {
 			if _, err := w.Apply(t.Context(), aService("a", "http://a"), aService("b", "http://b")); err != nil {
 				t.Fatal(err)
 			}
+
 			rec := &candidate.Record{Mode: candidate.Canary}
 			tried := []change.Change{
 				aService("a", "http://a2"),
@@ -59,11 +60,13 @@ func TestPromote(t *testing.T) {
 			if len(rec.Changes) != 3 || isStored(t, store, secret("").Key()) {
 				t.Errorf("it would do %v, and has perhaps done something", rec.Changes)
 			}
+
 			if len(tt.meanwhile) > 0 {
 				if _, err := w.Apply(t.Context(), tt.meanwhile...); err != nil {
 					t.Fatal(err)
 				}
 			}
+
 			changes, results, err := w.Promote(t.Context(), rec.ID)
 			if tt.want != "" {
 				if resource.CodeOf(err) != resource.Conflict || !strings.Contains(err.Error(), tt.want) ||
@@ -76,6 +79,7 @@ func TestPromote(t *testing.T) {
 				isStored(t, store, change.CandidateKey("")) {
 				t.Fatalf("%v, results %+v", err, results)
 			}
+
 			s := results.Each[2].Object.(*resource.Secret)
 			if got, err := seal.Open(s.Key(), "data", s.Data); got != "hunter2" {
 				t.Error("the secret is another one:", err)
@@ -98,6 +102,7 @@ func TestOneCandidate(t *testing.T) {
 	if err := try(candidate.Record{Author: "token/ada"}, "a"); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := try(candidate.Record{}, "b"); resource.CodeOf(err) != resource.Conflict ||
 		!strings.Contains(err.Error(), "token/ada") {
 		t.Errorf("error %v", err)
@@ -111,6 +116,7 @@ func TestOneCandidate(t *testing.T) {
 	if err := try(candidate.Record{Ends: time.Now()}, "b"); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := try(candidate.Record{Mode: candidate.Canary}, "c"); err != nil {
 		t.Errorf("the one that is over stands in the way: %v", err)
 	}
@@ -119,6 +125,7 @@ func TestOneCandidate(t *testing.T) {
 			t.Errorf("aborted: %t, %v", first, err)
 		}
 	}
+
 	if _, _, err := w.Promote(t.Context(), rec.ID); resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("one that was aborted is promoted: %v", err)
 	}

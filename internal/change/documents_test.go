@@ -117,6 +117,7 @@ func TestDocuments(t *testing.T) {
 			[]string{"collection"},
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			store := changetest.New(t)
@@ -127,6 +128,7 @@ func TestDocuments(t *testing.T) {
 			); err != nil {
 				t.Fatal(err)
 			}
+
 			before := store.DB().Applied()
 			_, err := w.Apply(t.Context(), tt.changes...)
 			if tt.code == "" {
@@ -138,12 +140,14 @@ func TestDocuments(t *testing.T) {
 			if err == nil {
 				t.Fatal("accepted")
 			}
+
 			if got := resource.CodeOf(err); got != tt.code {
 				t.Errorf("code %s, want %s", got, tt.code)
 			}
 			if diff := cmp.Diff(tt.want, err.Error()); diff != "" {
 				t.Errorf("text (-want +got):\n%s", diff)
 			}
+
 			var fields []string
 			for _, f := range resource.FieldErrors(err) {
 				fields = append(fields, f.Field)
@@ -166,6 +170,7 @@ func TestDocumentsAreNotRouted(t *testing.T) {
 	if _, err := w.Put(t.Context(), collection("c", ""), state.Condition{}); err != nil {
 		t.Fatal(err)
 	}
+
 	first, err := w.Put(t.Context(), document("c", "d", ` {"b": 1.0, "a": [] }`), state.Condition{Mode: state.Absent})
 	if err != nil || !first.Created {
 		t.Fatal(first, err)
@@ -173,6 +178,7 @@ func TestDocumentsAreNotRouted(t *testing.T) {
 	if got := string(first.Object.(*resource.Document).Data); got != `{"b":1.0,"a":[]}` {
 		t.Errorf("data: %s", got)
 	}
+
 	again, err := w.Put(t.Context(), document("c", "d", `{"b":1.0,"a":[]}`), state.Condition{})
 	if err != nil || again.Changed || again.Object.Metadata().Version != first.Index {
 		t.Errorf("identical put: %+v, %v", again, err)
@@ -201,6 +207,7 @@ func TestSchemaChangesMeanwhile(t *testing.T) {
 		if _, err := direct.Put(t.Context(), collection("c", "true"), state.Condition{}); err != nil {
 			t.Fatal(err)
 		}
+
 		w := change.Writer{Store: &meanwhile{store, func() {
 			if _, err := direct.Put(t.Context(), collection("c", texts), state.Condition{}); err != nil {
 				t.Error(err)
@@ -220,6 +227,7 @@ func TestRacingSchemas(t *testing.T) {
 	if _, err := w.Put(t.Context(), collection("c", objects), state.Condition{}); err != nil {
 		t.Fatal(err)
 	}
+
 	var wg sync.WaitGroup
 	for i := range 4 {
 		wg.Go(func() {
@@ -239,12 +247,14 @@ func TestRacingSchemas(t *testing.T) {
 				if err != nil && resource.CodeOf(err) == resource.Internal {
 					t.Error(err)
 				}
+
 				if err := allValid(store.DB()); err != nil {
 					t.Error(err)
 				}
 			}
 		})
 	}
+
 	wg.Wait()
 }
 
@@ -259,11 +269,13 @@ func allValid(db *state.DB) error {
 			if err != nil {
 				return err
 			}
+
 			doc := obj.(*resource.Document)
 			coll, _, err := r.Get(doc.References()[0].Target)
 			if err != nil {
 				return err
 			}
+
 			owner, err := coll.Object()
 			if err != nil {
 				return err
@@ -272,6 +284,7 @@ func allValid(db *state.DB) error {
 				return fmt.Errorf("%s: %w", rec.Key, err)
 			}
 		}
+
 		return nil
 	})
 }
@@ -283,6 +296,7 @@ func TestOtherSpelling(t *testing.T) {
 	if _, err := w.Put(t.Context(), collection("c", ""), state.Condition{}); err != nil {
 		t.Fatal(err)
 	}
+
 	old, err := state.Put(document("c", "d", `{"a":"x\/y \u00e9","b":1,"a":"\u002f"}`), state.Condition{})
 	if err != nil {
 		t.Fatal(err)
@@ -290,6 +304,7 @@ func TestOtherSpelling(t *testing.T) {
 	if outcome, err := store.Propose(t.Context(), old); err != nil || outcome.Err != nil {
 		t.Fatal(err, outcome.Err)
 	}
+
 	for data, want := range map[string]bool{
 		`{"a":"/","b":1}`: false, `{"a":"/","b":1.0}`: true, `{"b":1,"a":"/"}`: true,
 	} {
@@ -298,6 +313,7 @@ func TestOtherSpelling(t *testing.T) {
 			t.Errorf("%s: %+v, %v", data, plan, err)
 		}
 	}
+
 	if r, err := w.Put(t.Context(), document("c", "d", `{"a":"/","b":1}`), state.Condition{}); err != nil || r.Changed {
 		t.Errorf("%+v, %v", r, err)
 	}

@@ -18,17 +18,20 @@ func TestGuarded(t *testing.T) {
 	if _, err := w.Apply(t.Context(), aService("a", "http://a")); err != nil {
 		t.Fatal(err)
 	}
+
 	rec := &candidate.Record{Mode: candidate.Canary}
 	if _, err := w.Try(t.Context(), rec, aService("a", "http://b")); err != nil {
 		t.Fatal(err)
 	}
 	errForbidden := errors.New("forbidden")
+
 	ctx := change.Guarded(t.Context(), func(c *change.Change) error {
 		if c.Target().Name == "a" {
 			return errForbidden
 		}
 		return nil
 	})
+
 	mistaken := aService("b", "no URL")
 	for name, do := range map[string]func(context.Context) error{
 		"apply": func(ctx context.Context) error {

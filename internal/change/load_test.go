@@ -66,6 +66,7 @@ func fleetObject(word string) resource.Object {
 			Name: name, Role: "read", Namespaces: []string{"*"}, Value: "a-token-that-is-long-enough", Tags: tags,
 		}
 	}
+
 	return &resource.Secret{Name: name, Namespace: "default", Data: value}
 }
 
@@ -127,10 +128,12 @@ func (f *fleet) stored() string {
 		if err != nil {
 			f.Fatal(err)
 		}
+
 		if obj != nil {
 			words = append(words, name+"="+value)
 		}
 	}
+
 	return strings.Join(words, " ")
 }
 
@@ -203,6 +206,7 @@ func TestLoad(t *testing.T) {
 				default:
 					f.load(words[0], change.Edited, words[1:]...)
 				}
+
 				if got := f.stored(); got != want {
 					t.Fatalf("step %d, %s: the store has %q", i, step, got)
 				}
@@ -229,6 +233,7 @@ func TestLoadDuringUpgrade(t *testing.T) {
 	if f.load("A", change.Edited, "s=1", "k=1").Recorded || f.stored() != "s=1 k=1" || len(f.records()) > 0 {
 		t.Fatalf("the store has %q and the records %s", f.stored(), f.records())
 	}
+
 	f.command("k")
 	f.setLevel(state.LevelRollouts)
 	f.load("A", change.RecordOnly, "s=1", "k=1")
@@ -238,6 +243,7 @@ func TestLoadDuringUpgrade(t *testing.T) {
 	if got := f.stored(); got != "s=1" {
 		t.Errorf("the store has %q", got)
 	}
+
 	cmd := state.Command{Ops: []state.Op{{Key: resource.Key{Kind: state.Listed, Name: "a"}}}}
 	if cmd.Level() != state.LevelRollouts {
 		t.Errorf("a record needs level %d", cmd.Level())
@@ -258,6 +264,7 @@ func (f *fleet) records() (all []byte) {
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	return all
 }
 
@@ -286,12 +293,14 @@ func TestLoadAtLimit(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
+
 	t.Parallel()
 	f := newFleet(t, state.LevelRollouts)
 	words := make([]string, state.MaxOps)
 	for i := range words {
 		words[i] = fmt.Sprintf("s%d=1", i)
 	}
+
 	f.load("A", change.Edited, words...)
 	f.command("s7")
 	if skipped := f.load("A", change.Edited, words...).Skipped; len(skipped) != 1 {
@@ -309,6 +318,7 @@ func TestFileWarnings(t *testing.T) {
 	); err == nil || !strings.Contains(err.Error(), "f.yaml") {
 		t.Errorf("a strict plan returns %v", err)
 	}
+
 	for _, tt := range []struct{ command, named string }{
 		{"s=1 k=1 x=1", ""}, // unchanged
 		{"s2=2 s3=1", ""},   // no longer listed, and never listed
@@ -340,6 +350,7 @@ func TestReload(t *testing.T) {
 	if f.stored() != "s=1 r=1 x=2" {
 		t.Errorf("after a reload: %s", f.stored())
 	}
+
 	f.load("b", change.Reloaded, "s=3", "r=1", "k=1", "x=1")
 	f.load("a", change.Reloaded, file...)
 	if f.stored() != "s=3 r=1 x=2" {
@@ -371,6 +382,7 @@ func TestModuleCache(t *testing.T) {
 			m := &resource.Module{
 				Name: "m", Namespace: "default", Type: resource.TypeScript, Payload: []byte(words[1]), Tags: words[2:],
 			}
+
 			var err error
 			switch words[0] {
 			case "load":
@@ -380,6 +392,7 @@ func TestModuleCache(t *testing.T) {
 			case "delete":
 				_, err = f.Apply(t.Context(), change.Change{Key: m.Key()})
 			}
+
 			rec, _, _ := f.store.DB().Get(m.Key())
 			listing, found, _ := f.store.DB().Get(resource.Key{
 				Kind: state.Listed, Namespace: "resource", Name: "module/default/m",
@@ -387,6 +400,7 @@ func TestModuleCache(t *testing.T) {
 			if err != nil || !found {
 				t.Fatalf("step %d: listed: %t, error: %v", i, found, err)
 			}
+
 			got = append(got, fmt.Sprintf("%d %s %s", f.store.DB().Applied(), rec.Data, listing.Data))
 		}
 		if got[0] != got[1] {

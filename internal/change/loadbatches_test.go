@@ -31,6 +31,7 @@ func TestLoadChecksOnlyEdits(t *testing.T) {
 		if code.checked != 1 {
 			t.Errorf("level %d: checked %d resources after one edit", level, code.checked)
 		}
+
 		_, err := f.Load(
 			t.Context(),
 			"A",
@@ -70,6 +71,7 @@ func TestLoadAfterInterruption(t *testing.T) {
 		); err == nil {
 			t.Fatal("the load was not interrupted")
 		}
+
 		f.Code = nil
 		f.load("A", change.Edited, "s="+v, "r="+v)
 		if got := f.stored(); got != "s="+v+" r="+v {
@@ -91,6 +93,7 @@ func TestLoadInBatches(t *testing.T) {
 	if err == nil || f.store.DB().Applied() != before {
 		t.Fatalf("the second batch lacks its service; stored %q, error %v", f.stored(), err)
 	}
+
 	f.load("A", change.Edited, "s=1", "r=1")
 	if n := f.store.DB().Applied() - before; n != 4 {
 		t.Errorf("%d commands, want the node's record, two batches and their listings", n)

@@ -16,11 +16,13 @@ func TestPackagedDefaultsAreOnlyForNewGateways(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		f, listed := newFleet(t, state.LevelProjects), read.Resources[0].Object
 		if !isNew {
 			f.command("s=1", "r=1")
 		}
 		files := change.Files{Projects: []string{read.Project}, Listed: []change.Listed{{Object: listed}}}
+
 		for _, mode := range []change.LoadMode{change.Edited, change.Reloaded} {
 			loaded, err := f.Load(t.Context(), "node", files, mode)
 			if err != nil {

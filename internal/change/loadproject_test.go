@@ -30,6 +30,7 @@ func (f *fleet) loadProjects(node string, mode change.LoadMode, text string) str
 		obj.Metadata().Project = files.Projects[len(files.Projects)-1]
 		files.Listed = append(files.Listed, change.Listed{Object: obj, File: "f.yaml"})
 	}
+
 	f.must(f.Load(state.WithOrigin(f.Context(), state.Origin{Source: "file"}), node, files, mode))
 	var members []string
 	for key, data := range changetest.Contents(f, f.store.DB()) {
@@ -37,6 +38,7 @@ func (f *fleet) loadProjects(node string, mode change.LoadMode, text string) str
 			members = append(members, project+":"+key.Name)
 		}
 	}
+
 	slices.Sort(members)
 	return strings.Join(members, " ")
 }
@@ -87,6 +89,7 @@ func TestProjectsHaveTheirOwnAges(t *testing.T) {
 	var has [3][2]int // by node and team
 	var latest [2]int
 	f.loadProjects("0", change.Edited, "a: sa0 b: sb0")
+
 	for step := range 60 {
 		node, team := rnd.IntN(3), rnd.IntN(2)
 		if rnd.IntN(2) == 0 {
@@ -95,6 +98,7 @@ func TestProjectsHaveTheirOwnAges(t *testing.T) {
 		} else {
 			has[node][team] += rnd.IntN(latest[team] - has[node][team] + 1)
 		}
+
 		mode := []change.LoadMode{change.Edited, change.Reloaded}[rnd.IntN(2)]
 		got := f.loadProjects(fmt.Sprint(node), mode, fmt.Sprintf("a: sa%d b: sb%d", has[node][0], has[node][1]))
 		if want := fmt.Sprintf("a:sa%d b:sb%d", latest[0], latest[1]); got != want {

@@ -47,6 +47,7 @@ func TestProjectAcrossNodes(t *testing.T) {
 	f := newFleetWithOutsiders(t)
 	var versions [][]resource.Object
 	has := map[string]int{}
+
 	for step := range 120 {
 		node := fmt.Sprint(step/10 + rnd.IntN(3))
 		if step == 0 || rnd.IntN(2) == 0 {
@@ -57,6 +58,7 @@ func TestProjectAcrossNodes(t *testing.T) {
 		} else {
 			has[node] += rnd.IntN(len(versions) - has[node])
 		}
+
 		mode := []change.LoadMode{change.Edited, change.Reloaded}[rnd.IntN(2)]
 		f.must(f.Load(t.Context(), node, filesOf("shop", versions[has[node]]), mode))
 		f.wantContents(fmt.Sprintf("step %d, node %s", step, node), versions[len(versions)-1])
@@ -115,11 +117,13 @@ func TestProjectLoads(t *testing.T) {
 				words := strings.Fields(line)
 				found := f.projectStep(words[0], fleetChanges(words[1:]))
 				var got []string
+
 				for key := range changetest.Contents(t, f.store.DB()) {
 					if key.Kind != "namespace" {
 						got = append(got, key.Name)
 					}
 				}
+
 				slices.Sort(got)
 				for _, finding := range found {
 					got = append(got, string(finding.Rule))
@@ -141,6 +145,7 @@ func (f *fleet) projectStep(action string, changes []change.Change) lint.Finding
 			objs = append(objs, c.Object)
 		}
 	}
+
 	files, mode := filesOf("shop", objs), change.Edited
 	switch action {
 	case "cli", "member":
@@ -149,6 +154,7 @@ func (f *fleet) projectStep(action string, changes []change.Change) lint.Finding
 	case "canary":
 		f.must(f.Try(f.Context(), &candidate.Record{Mode: candidate.Canary}, changes...))
 		return nil
+
 	case "none":
 		files = filesOf("", objs)
 	case "other":
@@ -160,6 +166,7 @@ func (f *fleet) projectStep(action string, changes []change.Change) lint.Finding
 	case "revoke":
 		mode = change.RevokeOnly
 	}
+
 	loaded, err := f.Load(state.WithOrigin(f.Context(), state.Origin{Source: "file"}), "A", files, mode)
 	f.must(nil, err)
 	return loaded.Warnings

@@ -57,12 +57,14 @@ func shopFiles(form string) change.Files {
 	list := func(obj resource.Object) {
 		files.Listed = append(files.Listed, change.Listed{Object: resource.InProject(obj, "shop"), File: "f.yaml"})
 	}
+
 	switch form {
 	case "five":
 		list(resource.SafeNamespace("default"))
 	case "line":
 		files.Required = required.Namespaces{{Name: "default", Projects: files.Projects}}
 	}
+
 	list(fleetObject("s=1"))
 	return files
 }

@@ -76,6 +76,7 @@ func TestSchemaChange(t *testing.T) {
 	for i := range 2500 { // more than two pages
 		many = append(many, put(document("c", fmt.Sprintf("%04d", i), fmt.Sprintf(`{"n":%d}`, i%500/499*10))))
 	}
+
 	for name, tt := range map[string]struct {
 		stored, changes []change.Change
 		code            resource.Code
@@ -130,6 +131,7 @@ func TestSchemaChange(t *testing.T) {
 			if f.store.DB().Applied() != before {
 				t.Error("the plan reached the log")
 			}
+
 			_, err := f.Apply(t.Context(), tt.changes...)
 			if diff := cmp.Diff(fmt.Sprint(planned), fmt.Sprint(err)); diff != "" {
 				t.Errorf("(-plan +apply):\n%s", diff)
@@ -139,6 +141,7 @@ func TestSchemaChange(t *testing.T) {
 				f.wantSchema(smallCounts)
 				return
 			}
+
 			wantError(t, err, tt.code, tt.want)
 			f.wantSchema("")
 		})
@@ -196,12 +199,14 @@ func TestSchemaChangeWithWriteInFlight(t *testing.T) {
 	f.must(nil, err)
 	rec, _, err := f.store.DB().Get(collection("c", "").Key())
 	f.must(nil, err)
+
 	late.Against = map[resource.Key]string{rec.Key: rec.Fingerprint}
 	w := change.Writer{Store: &busy{Store: f.store, happens: func(n int) {
 		if n == 2 {
 			wantError(t, f.store.Apply(state.Command{Ops: []state.Op{late}}).Err, resource.Conflict, "try again")
 		}
 	}}}
+
 	f.must(w.Apply(t.Context(), put(collection("c", smallCounts))))
 	f.wantSchema(smallCounts)
 }
@@ -234,11 +239,13 @@ func TestAbandonedSchemaChange(t *testing.T) {
 	f.propose(state.Command{Ops: []state.Op{
 		{Key: state.PendingKey(collection("c", "").Key()), Data: []byte(`{"schema":` + smallCounts + `}`)},
 	}})
+
 	for data, want := range map[string]string{`{"n":2}`: "<nil>", `[]`: "data must be an object"} {
 		if _, err := f.Apply(t.Context(), put(document("c", "d", data))); fmt.Sprint(err) != want {
 			t.Errorf("%s: got %v, want %s", data, err, want)
 		}
 	}
+
 	f.must(f.Apply(t.Context(), put(document("c", "d", `{"n":10}`))))
 	f.wantSchema(objects)
 }
@@ -280,6 +287,7 @@ func TestSchemaChangesUnderLoad(t *testing.T) {
 	)
 	defer writers.Wait()
 	defer stop.Store(true)
+
 	for i := range 3 {
 		writers.Go(func() {
 			for n := 0; !stop.Load(); n++ {
@@ -291,6 +299,7 @@ func TestSchemaChangesUnderLoad(t *testing.T) {
 			}
 		})
 	}
+
 	narrow, wide := put(collection("c", smallCounts)), put(collection("c", "{}"))
 	for range 20 {
 		f.must(f.Apply(t.Context(), narrow))
@@ -304,6 +313,7 @@ func TestSchemaChangesUnderLoad(t *testing.T) {
 		if (changed == nil) == (written == nil) {
 			t.Fatalf("exactly one must succeed, but the change got %v, and the write %v", changed, written)
 		}
+
 		f.must(nil, allValid(f.store.DB()))
 		f.must(f.Apply(t.Context(), wide, put(document("c", "d", `{"n":1}`))))
 	}

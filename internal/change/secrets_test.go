@@ -104,6 +104,7 @@ func TestSecrets(t *testing.T) {
 			want: "secret default/s: tags[0] may only have printable ASCII without spaces and commas; service default/x: urls are required; secret default/s: data is **redacted**, but there is no stored value to keep",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			store := changetest.New(t)
@@ -114,11 +115,13 @@ func TestSecrets(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			sealed := seal.count.Load()
 			plan, planErr := w.Plan(t.Context(), tt.changes...)
 			if seal.count.Load() != sealed {
 				t.Error("something was encrypted for a plan")
 			}
+
 			results, err := w.Apply(t.Context(), tt.changes...)
 			if tt.want != "" {
 				if planErr == nil || planErr.Error() != tt.want {
@@ -132,9 +135,11 @@ func TestSecrets(t *testing.T) {
 				}
 				return
 			}
+
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			// A plan is for changes of different resources.
 			if planErr != nil || (len(tt.changes) == 1 && plan.Each[0].Changed != tt.changed) {
 				t.Errorf("plan %+v, %v", plan, planErr)
@@ -143,6 +148,7 @@ func TestSecrets(t *testing.T) {
 			if last.Changed != tt.changed {
 				t.Errorf("changed: %t", last.Changed)
 			}
+
 			stored := last.Object.(*resource.Secret).Data
 			if got, err := seal.Open(secret("").Key(), "data", stored); err != nil || got != tt.value {
 				t.Errorf("stored %q, which is %q, %v", stored, got, err)
@@ -152,6 +158,7 @@ func TestSecrets(t *testing.T) {
 					t.Error("the caller's object was changed")
 				}
 			}
+
 			answer, err := resource.Marshal(last.Object)
 			if err != nil || !bytes.Contains(answer, []byte(`"data":"**redacted**"`)) {
 				t.Errorf("answered %s, %v", answer, err)
@@ -204,11 +211,13 @@ func TestSecretChangesMeanwhile(t *testing.T) {
 	if _, err := direct.Put(t.Context(), secret("hunter1"), state.Condition{}); err != nil {
 		t.Fatal(err)
 	}
+
 	w := change.Writer{Sealer: seal, Store: &meanwhile{store, func() {
 		if _, err := direct.Put(t.Context(), secret("hunter2"), state.Condition{}); err != nil {
 			t.Error(err)
 		}
 	}}}
+
 	result, err := w.Put(t.Context(), secret(resource.Redacted, "x"), state.Condition{})
 	if err != nil {
 		t.Fatal(err)
@@ -234,6 +243,7 @@ func TestDomainKeys(t *testing.T) {
 	renewed := resourcetest.Renew(t, key, "a.com")
 	other, otherKey := resourcetest.Certificate(t, "a.com")
 	const foreign = "key is **redacted**, but the stored key does not match the certificate in cert"
+
 	put := func(cert, key string) change.Change {
 		return change.Change{
 			Object: &resource.Domain{
@@ -241,6 +251,7 @@ func TestDomainKeys(t *testing.T) {
 			},
 		}
 	}
+
 	tests := map[string]struct {
 		changes []change.Change
 		key     string // afterwards
@@ -263,6 +274,7 @@ func TestDomainKeys(t *testing.T) {
 			want:    "domain default/d: key is **redacted**, but there is no stored value to keep",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			seal := &sealer{}
@@ -270,6 +282,7 @@ func TestDomainKeys(t *testing.T) {
 			if _, err := w.Apply(t.Context(), put(cert, key)); err != nil {
 				t.Fatal(err)
 			}
+
 			results, err := w.Apply(t.Context(), tt.changes...)
 			if tt.want != "" {
 				if err == nil || err.Error() != tt.want {
@@ -280,6 +293,7 @@ func TestDomainKeys(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			d := results.Each[len(results.Each)-1].Object.(*resource.Domain)
 			if d.PrivateKey == "" && tt.key == "" {
 				return

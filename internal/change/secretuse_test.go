@@ -20,17 +20,20 @@ func TestSecretWarnings(t *testing.T) {
 		}
 		return changes
 	}
+
 	route := func(secret string) resource.Object {
 		return &resource.Route{
 			Name: "r", Namespace: "default", Paths: []string{"/"}, Methods: []string{"GET"}, Service: "s",
 			Use: json.RawMessage(fmt.Sprintf(`[{"cors":{}},{"jwt":{"secret":"%s"}}]`, secret)),
 		}
 	}
+
 	namespace := &resource.Namespace{Name: "default", Use: json.RawMessage(`[{"jwt":{"secret":"s"}}]`)}
 	service := &resource.Service{Name: "s", Namespace: "default", URLs: []string{"http://a"}}
 	ofRoute := []string{"route r: use[1].jwt.secret: the secret s must have 5 letters; requests get 503 until it does"}
 	missing := []string{"route r: use[1].jwt.secret: secret s does not exist; requests get 503 until it is created"}
 	remove := change.Change{Key: secret("").Key()}
+
 	tests := map[string]struct {
 		before, changes []change.Change
 		want            []string
@@ -60,6 +63,7 @@ func TestSecretWarnings(t *testing.T) {
 			},
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			w := change.Writer{
@@ -70,6 +74,7 @@ func TestSecretWarnings(t *testing.T) {
 					return ""
 				},
 			}
+
 			if _, err := w.Apply(t.Context(), append(put(service), tt.before...)...); err != nil {
 				t.Fatal(err)
 			}
@@ -77,6 +82,7 @@ func TestSecretWarnings(t *testing.T) {
 			if err != nil || !slices.Equal(plan.Warnings.Messages(), tt.want) {
 				t.Errorf("got %q, %v", plan.Warnings.Messages(), err)
 			}
+
 			bare := change.Writer{Store: w.Store}
 			plan, err = bare.Plan(t.Context(), tt.changes...)
 			tt.want = slices.DeleteFunc(slices.Clone(tt.want), func(w string) bool {

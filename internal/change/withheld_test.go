@@ -57,20 +57,24 @@ func TestFilesDoNotApplyCanaries(t *testing.T) {
 						}
 						f.propose(state.Command{Ops: []state.Op{state.Delete(key, state.Condition{})}})
 					}
+
 				case "abort":
 					f.must(f.EndCandidate(f.admin(), rec.ID))
 				case "promote":
 					_, results, err := f.Promote(f.admin(), rec.ID)
 					f.must(results, err)
+
 				case "cli":
 					f.command(words[1:]...)
 				case "reload":
 					if warnings := f.load("A", change.Reloaded, words[1:]...).Warnings; len(warnings) != 1 {
 						t.Errorf("%s: warnings %q", step, warnings)
 					}
+
 				default:
 					f.load(words[0], change.Edited, words[1:]...)
 				}
+
 				if got := f.stored(); checked && got != want {
 					t.Fatalf("%s: the store has %q", step, got)
 				}
@@ -85,11 +89,13 @@ func TestApplyOwnFiles(t *testing.T) {
 	f := newFleet(t, state.FeatureLevel)
 	f.load("A", change.Edited, "s=1", "r=1", "x=1")
 	f.load("B", change.Edited, "s=1", "r=1", "x=1")
+
 	f.Files = func() (string, []change.Listed, error) {
 		return "A", []change.Listed{
 			{Object: fleetObject("s=2"), File: "f.yaml"}, {Object: fleetObject("x=2"), File: "f.yaml"},
 		}, nil
 	}
+
 	ctx := state.WithOrigin(
 		change.Strict(f.admin(), lint.Options{Strictness: lint.Strict}), state.Origin{Source: "file"},
 	)
@@ -99,11 +105,13 @@ func TestApplyOwnFiles(t *testing.T) {
 			t.Errorf("%s: %v", other, err)
 		}
 	}
+
 	f.must(f.Apply(ctx, fleetChanges([]string{"s=2", "r", "x=2"})...))
 	f.load("B", change.Reloaded, "s=1", "r=1", "x=1")
 	if f.stored() != "s=2 x=2" {
 		t.Errorf("after a reload with the earlier file: %s", f.stored())
 	}
+
 	f.command("s=1")
 	f.load("A", change.Edited, "s=2", "x=2")
 	if f.stored() != "s=1 x=2" {
@@ -119,6 +127,7 @@ func TestRehearsalOfOwnFilesWarns(t *testing.T) {
 		f.Files = func() (string, []change.Listed, error) {
 			return "A", []change.Listed{{Object: fleetObject("s=1")}, {Object: fleetObject("r=1")}}, nil
 		}
+
 		ctx := state.WithOrigin(f.admin(), state.Origin{Source: "file"})
 		results, err := f.Try(
 			ctx, &candidate.Record{Mode: candidate.Rehearsal}, fleetChanges([]string{"s=1", route})...,
@@ -139,6 +148,7 @@ func TestPromotionChecks(t *testing.T) {
 			},
 		}
 	}
+
 	for _, tt := range []struct {
 		meanwhile change.Change
 		aborted   string
@@ -154,6 +164,7 @@ func TestPromotionChecks(t *testing.T) {
 			t.Context(), change.Change{Object: &resource.Namespace{Name: "other"}}, token("write", "*"),
 			change.Change{Object: fleetObject("x=1")},
 		))
+
 		service := fleetObject("s=1").(*resource.Service)
 		service.URLs, service.Credential = []string{"https://a"}, []byte(`{"secret":"x"}`)
 		rec := &candidate.Record{
@@ -162,6 +173,7 @@ func TestPromotionChecks(t *testing.T) {
 			Share:    1,
 			Schedule: &candidate.Schedule{Shares: []float64{1}, Step: time.Second},
 		}
+
 		f.must(f.Try(
 			change.Strict(f.admin(), lint.Options{Strictness: lint.Strict}), rec, change.Change{Object: service},
 		))
@@ -188,11 +200,13 @@ func TestStartWithDependentEdit(t *testing.T) {
 		f.must(obj, err)
 		return obj
 	}
+
 	doc, err := resource.Decode(
 		resource.MustKind("document"),
 		[]byte(`{"id":"d","collection":"c","namespace":"default","data":1}`),
 		resource.Strict,
 	)
+
 	f.must(doc, err)
 	f.must(f.Apply(t.Context(), change.Change{Object: collection("string")}))
 	f.must(f.Try(t.Context(), &candidate.Record{Mode: candidate.Canary}, change.Change{Object: collection("number")}))
@@ -225,6 +239,7 @@ func TestPromotionKeepsItsFindingOptions(t *testing.T) {
 		rec := &candidate.Record{
 			Mode: candidate.Canary, Share: 1, Schedule: &candidate.Schedule{Shares: []float64{1}, Step: time.Second},
 		}
+
 		f.must(f.Try(change.Strict(f.admin(), tt.options), rec, change.Change{Object: service}))
 		f.Code = code{check: func([]change.Change) (lint.Findings, error) {
 			return lint.Findings{tt.appears.New("a warning")}, nil

@@ -49,6 +49,7 @@ func TestPut(t *testing.T) {
 		waited = append(waited, index)
 		return nil
 	}}}
+
 	first, err := w.Put(t.Context(), service("a", "http://a"), state.Condition{})
 	if err != nil {
 		t.Fatal(err)
@@ -56,6 +57,7 @@ func TestPut(t *testing.T) {
 	if !first.Created || !first.Changed || first.Object.Metadata().Version != first.Index {
 		t.Errorf("first put: %+v", first)
 	}
+
 	again, err := w.Put(t.Context(), service("a", "http://a"), state.Condition{})
 	if err != nil {
 		t.Fatal(err)
@@ -66,6 +68,7 @@ func TestPut(t *testing.T) {
 	if diff := cmp.Diff([]uint64{first.Index, first.Index}, waited); diff != "" {
 		t.Errorf("indexes waited for (-want +got):\n%s", diff)
 	}
+
 	gone, err := w.Delete(t.Context(), first.Object.Key(), state.Condition{Mode: state.AtVersion, Version: first.Index})
 	if err != nil || gone.Object != nil || !gone.Changed {
 		t.Errorf("delete: %+v, %v", gone, err)
@@ -78,6 +81,7 @@ func TestRefusals(t *testing.T) {
 	orphan := service("b", "http://b", "x")
 	orphan.Namespace = "nowhere"
 	var typedNil resource.Object
+
 	tests := map[string]struct {
 		changes  []change.Change
 		code     code
@@ -141,6 +145,7 @@ func TestRefusals(t *testing.T) {
 			wantCode: resource.Internal, want: "disk on fire",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			store := changetest.New(t)
@@ -153,6 +158,7 @@ func TestRefusals(t *testing.T) {
 			if got := resource.CodeOf(err); got != tt.wantCode {
 				t.Errorf("code = %s, want %s", got, tt.wantCode)
 			}
+
 			if diff := cmp.Diff(tt.want, err.Error()); diff != "" {
 				t.Errorf("text (-want +got):\n%s", diff)
 			}
@@ -160,6 +166,7 @@ func TestRefusals(t *testing.T) {
 			for _, f := range resource.FieldErrors(err) {
 				fields = append(fields, f.Field)
 			}
+
 			if diff := cmp.Diff(tt.fields, fields); diff != "" {
 				t.Errorf("fields (-want +got):\n%s", diff)
 			}
@@ -179,6 +186,7 @@ func TestApplyIsAllOrNothing(t *testing.T) {
 		}
 		return lint.Findings{{Message: "look at this"}}, nil
 	}}}
+
 	ns := &resource.Namespace{Name: "ns1"}
 	inside := service("s", "http://s")
 	inside.Namespace = "ns1"
@@ -192,6 +200,7 @@ func TestApplyIsAllOrNothing(t *testing.T) {
 	if len(results.Each) != 2 || !results.Each[1].Created || results.Warnings[0].Message != "look at this" {
 		t.Errorf("results: %+v", results)
 	}
+
 	_, err = w.Apply(t.Context(), change.Change{Object: service("t", "http://t")}, change.Change{Key: ns.Key()})
 	if resource.CodeOf(err) != resource.InUse {
 		t.Errorf("deleting a namespace in use: %v", err)
@@ -219,6 +228,7 @@ func TestStoredButNotLive(t *testing.T) {
 	w := change.Writer{
 		Store: store, Code: code{live: func(ctx context.Context, _ uint64) error { return context.DeadlineExceeded }},
 	}
+
 	result, err := w.Put(t.Context(), service("a", "http://a"), state.Condition{})
 	if resource.CodeOf(err) != resource.IndexTimeout || !strings.Contains(err.Error(), "is stored, at index") {
 		t.Errorf("error: %v", err)
@@ -226,6 +236,7 @@ func TestStoredButNotLive(t *testing.T) {
 	if result.Index == 0 {
 		t.Error("the index is lost")
 	}
+
 	record, found := get(t, store, service("a").Key())
 	var stored struct{ Retries int }
 	if !found || json.Unmarshal(record.Data, &stored) != nil || stored.Retries != 3 {
@@ -259,11 +270,13 @@ func TestBehind(t *testing.T) {
 		r.Name, r.Namespace, r.Paths, r.Methods, r.Service = "r", "default", paths, []string{"GET"}, "s"
 		return r
 	}
+
 	op, err := state.Put(service("s", "http://a"), state.Condition{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	always, exists := state.Condition{}, state.Condition{Mode: state.Present}
+
 	tests := map[string]struct {
 		obj      resource.Object
 		cond     state.Condition
@@ -292,6 +305,7 @@ func TestBehind(t *testing.T) {
 			service("t", "http://b"), exists, true, errors.New("cut off"), 1, resource.NoLeader,
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			b := &behind{Store: changetest.New(t), leads: tt.leads, pending: []state.Op{op}, err: tt.err}

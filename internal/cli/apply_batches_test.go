@@ -19,6 +19,7 @@ func TestApplyPrintsIndexOfEachBatch(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
+
 	sh, _ := clusterShell(t)
 	apply := func(first, last string) (indexes []string) {
 		t.Helper()
@@ -27,6 +28,7 @@ func TestApplyPrintsIndexOfEachBatch(t *testing.T) {
 		for i := range 10_000 {
 			fmt.Fprintf(&file, "  - {name: c%d}\n", i)
 		}
+
 		fmt.Fprintf(&file, "  - {name: last, plan: %s}\n", last)
 		if err := os.WriteFile(filepath.Join(sh.dir, "f.yaml"), []byte(file.String()), 0o600); err != nil {
 			t.Fatal(err)
@@ -36,8 +38,10 @@ func TestApplyPrintsIndexOfEachBatch(t *testing.T) {
 		) {
 			indexes = append(indexes, m[1])
 		}
+
 		return indexes
 	}
+
 	both, one := apply("a", "a"), apply("b", "a")
 	if len(both) != 2 || len(one) != 1 {
 		t.Fatalf("indexes %v and %v, want two and one", both, one)
@@ -45,6 +49,7 @@ func TestApplyPrintsIndexOfEachBatch(t *testing.T) {
 	for _, index := range slices.Backward(append(both, one...)) {
 		sh.must(t, "revert "+index)
 	}
+
 	if got := sh.run(t, "consumer list"); got.Code != 0 || strings.Contains(got.Stdout, `"name"`) {
 		t.Errorf("after the reverts: %.300s %s", got.Stdout, got.Stderr)
 	}

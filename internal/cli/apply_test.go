@@ -257,6 +257,7 @@ func TestApply(t *testing.T) {
 			},
 		},
 	}
+
 	index := regexp.MustCompile(`(index:? )\d+`)
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -292,6 +293,7 @@ func TestOvertaken(t *testing.T) {
 		api.ServeHTTP(w, r)
 	}))
 	t.Cleanup(srv.Close)
+
 	sh := newShell(t, gatewayFiles())
 	sh.url, sh.env["KEY"] = srv.URL, "hunter2"
 	want := result{
@@ -304,6 +306,7 @@ func TestOvertaken(t *testing.T) {
 	if got := sh.run(t, "ns get prod -o yaml"); !strings.Contains(got.Stdout, "mine") {
 		t.Errorf("overwritten: %s", got.Stdout)
 	}
+
 	if got := sh.run(t, "svc get users -n prod"); got.Code == 0 {
 		t.Errorf("applied in part: %s", got.Stdout)
 	}
@@ -315,6 +318,7 @@ func TestExportMeanwhile(t *testing.T) {
 	document := func(i int) *resource.Document {
 		return &resource.Document{ID: fmt.Sprintf("d%03d", i), Collection: "c", Namespace: "default", Data: []byte("1")}
 	}
+
 	changes := []change.Change{{Object: &resource.Collection{Name: "c", Namespace: "default"}}}
 	for i := range 120 {
 		changes = append(changes, change.Change{Object: document(i)})
@@ -322,6 +326,7 @@ func TestExportMeanwhile(t *testing.T) {
 	if _, err := app.Writer().Apply(t.Context(), changes...); err != nil {
 		t.Fatal(err)
 	}
+
 	api, pages := app.Handler(), 0
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		api.ServeHTTP(w, r)
@@ -333,6 +338,7 @@ func TestExportMeanwhile(t *testing.T) {
 		}
 	}))
 	t.Cleanup(srv.Close)
+
 	sh := newShell(t, nil)
 	sh.url = srv.URL
 	got := sh.run(t, "export --documents")
@@ -363,6 +369,7 @@ func TestExport(t *testing.T) {
 				"col mk users schema:={\"type\":\"object\",\"required\":[]}",
 				`doc mk e collection=users data:={"z":1E3,"a":[12345678901234567890,"1e5"]}`,
 			)
+
 			file := "-"
 			if strings.Contains(flags, "--dir") {
 				file = "FILES/out"
@@ -371,6 +378,7 @@ func TestExport(t *testing.T) {
 			if got.Code != 0 || strings.Contains(got.Stdout, "hunter2") {
 				t.Fatalf("%d %s\n%s", got.Code, got.Stdout, got.Stderr)
 			}
+
 			sh.stdin = got.Stdout
 			if again := sh.run(t, "diff --prune -f "+file); again.Code != 0 {
 				t.Errorf("not the same: %d %s\n%s\n%s", again.Code, again.Stdout, again.Stderr, got.Stdout)
@@ -413,6 +421,7 @@ routes:
     modules:
       - hi
 `, ""}
+
 	if diff := cmp.Diff(want, sh.run(t, "export -n prod")); diff != "" {
 		t.Errorf("a namespace (-want +got):\n%s", diff)
 	}
@@ -420,6 +429,7 @@ routes:
 	if diff := cmp.Diff(result{0, "", "wrote 4 resources to FILES/new/out/resources.yaml\n"}, got); diff != "" {
 		t.Errorf("a directory (-want +got):\n%s", diff)
 	}
+
 	code, err := os.ReadFile(filepath.Join(sh.dir, "new/out/modules/prod/hi.ts"))
 	if err != nil || string(code) != gatewayFiles()["hi.ts"] {
 		t.Errorf("%s %v", code, err)
@@ -441,11 +451,13 @@ func TestParts(t *testing.T) {
 	if testing.Short() {
 		t.Skip("applies a large set of resources")
 	}
+
 	var file strings.Builder
 	file.WriteString("collections: [{name: c}]\ndocuments:\n")
 	for i := range 10_050 {
 		fmt.Fprintf(&file, "  - {id: '%d', collection: c, data: %d}\n", i, i)
 	}
+
 	file.WriteString("  - {id: old, collection: c, data: 0, expiresAt: '2020-01-01T00:00:00Z'}\n")
 	sh := newShell(t, map[string]string{"many.yaml": file.String()})
 	got := sh.run(t, "apply -f FILES/many.yaml")
@@ -453,6 +465,7 @@ func TestParts(t *testing.T) {
 		!strings.Contains(got.Stderr, "document old: its expiresAt is in the past") {
 		t.Fatalf("%d %.200s", got.Code, got.Stderr)
 	}
+
 	exported := sh.run(t, "export --documents")
 	sh.stdin = exported.Stdout
 	want := result{0, "nothing to change; 10052 resources are as listed\n", ""}

@@ -21,6 +21,7 @@ func FuzzArgs(f *testing.F) {
 	} {
 		f.Add(seed)
 	}
+
 	s := Program{}.start()
 	f.Fuzz(func(t *testing.T, line string) {
 		pairs, positional, err := parseArgs(strings.Fields(line))
@@ -30,17 +31,20 @@ func FuzzArgs(f *testing.F) {
 		if len(pairs)+len(positional) != len(strings.Fields(line)) {
 			t.Fatalf("%q has %d pairs and %d words", line, len(pairs), len(positional))
 		}
+
 		for i := range pairs {
 			if pairs[i].op == asFile {
 				pairs[i].op = asText // no files here
 			}
 		}
+
 		for _, kind := range resource.All {
 			allowed, _ := everyField(kind)
 			in, err := s.readPairs(kind, pairs, allowed)
 			if err != nil {
 				continue
 			}
+
 			var members map[string]any
 			if err := json.Unmarshal(in.echo(false), &members); err != nil {
 				t.Fatalf("%q makes %s: %v", line, in.echo(false), err)

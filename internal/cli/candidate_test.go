@@ -23,6 +23,7 @@ func TestCanaryCommands(t *testing.T) {
 		"s.yaml": "services:\n  - {name: s, urls: [http://a]}\n",
 		"t.yaml": "services:\n  - {name: t, urls: [http://a]}\n",
 	})
+
 	const plan = "+ service default/s\n1 to create, 0 to change, 0 to delete; 0 resources are as listed\n"
 	other := strings.Replace(plan, "default/s", "default/t", 1)
 	for _, tt := range []struct {
@@ -102,12 +103,14 @@ func TestApplyOfRevertedCanary(t *testing.T) {
 		"new.yaml":   "services: [{name: s, urls: [http://b]}]",
 		"added.yaml": "services: [{name: t, urls: [http://b]}]",
 	})
+
 	sh.run(t, "apply -f FILES/old.yaml")
 	const same = "nothing to change; 1 resource is as listed\n"
 	text := func(name string) string {
 		return "a running canary still changes service default/" + name +
 			", and may be promoted; to stop it, run dgate-cli candidate abort"
 	}
+
 	for _, tt := range []struct {
 		canary, flags string
 		want          result
@@ -142,6 +145,7 @@ func TestWaitForFinalCounts(t *testing.T) {
 	}))
 	defer srv.Close()
 	var out bytes.Buffer
+
 	program := cli.Program{Getenv: func(string) string { return "" }}
 	args := []string{"apply", "-f", "-", "--canary", "5%", "--wait", "--admin", srv.URL + "/dgate"}
 	code := program.Run(t.Context(), args, strings.NewReader("services: [{name: s, urls: [http://a]}]"), &out, &out)
@@ -167,22 +171,26 @@ func TestRehearse(t *testing.T) {
 			},
 		},
 	}
+
 	nothing := running
 	nothing.State = candidate.Over
 	same := nothing
 	same.Decided, same.Verdict, same.Untested = 9, candidate.Unchanged, []candidate.Change{
 		{Kind: "route", Key: map[string]string{"namespace": "a", "name": "b"}},
 	}
+
 	upstream := nothing
 	upstream.Verdict, upstream.Impact = candidate.Changed, candidate.ImpactUpstream
 	upstream.Counts = candidate.Counts{Decided: 9, Changed: 2, ChangedUpstream: 2, Findings: []candidate.Finding{
 		{Difference: candidate.Difference{Impact: candidate.ImpactUpstream}, Text: "a timeout", Count: 2},
 	}}
+
 	unsure, both := upstream, upstream
 	unsure.Reasons = []string{"why"}
 	both.Impact, both.Changed, both.Findings = candidate.ImpactResponse, 3, []candidate.Finding{
 		upstream.Findings[0], {Text: "a body", Count: 1},
 	}
+
 	const two, timeout = "rehearsal over\nof 9 requests 2 would change:\n", "2 differ only in the upstream request or a setting\n      2  a timeout\n"
 	const report = `of 12400 requests 37 would change:
      37  200 → 401, route orders, response from the policy jwt
@@ -190,6 +198,7 @@ func TestRehearse(t *testing.T) {
 2 more cannot be decided: the policy oidc may have side effects
 5 more were skipped because of load
 `
+
 	for name, tt := range map[string]struct {
 		tried, last candidate.Report
 		interrupt   bool
@@ -227,11 +236,13 @@ func TestRehearse(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			var deleted atomic.Bool
+
 			srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if r.URL.Path != "/dgate/candidate" {
 					app.Handler().ServeHTTP(w, r)
 					return
 				}
+
 				w.Header().Set("X-DGate-Index", "1")
 				answer := tt.last
 				switch {
@@ -243,15 +254,18 @@ func TestRehearse(t *testing.T) {
 				if r.Method == http.MethodDelete {
 					deleted.Store(true)
 				}
+
 				_ = json.NewEncoder(w).Encode(map[string]any{"data": answer})
 			}))
 			defer srv.Close()
 			var stdout, stderr bytes.Buffer
+
 			program := cli.Program{Getenv: func(string) string { return "" }}
 			args := []string{"apply", "-f", "-", "--rehearse", "60s", "--admin", srv.URL + "/dgate"}
 			if strings.HasPrefix(name, "accept") {
 				args = append(args, "--accept", "upstream")
 			}
+
 			code := program.Run(
 				ctx, args, strings.NewReader("services: [{name: s, urls: [http://a]}]"), &stdout, &stderr,
 			)

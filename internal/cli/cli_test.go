@@ -20,6 +20,7 @@ func TestCommands(t *testing.T) {
 	two := append(users[:1:1], "doc mk a collection=users data:={\"x\":1}", "doc mk b collection=users data:=2")
 	const alice = "{\n  \"id\": \"alice\",\n  \"collection\": \"users\",\n  \"namespace\": \"\",\n  \"data\": {\n    \"age\": 42\n  }\n}\n\n"
 	const redacted = "{\n  \"name\": \"k\",\n  \"namespace\": \"\",\n  \"data\": \"**redacted**\"\n}\n\n"
+
 	tests := map[string]struct {
 		before []string
 		line   string
@@ -550,6 +551,7 @@ func TestCommands(t *testing.T) {
 			line: "sec mk k data:=[\"hunter2\"]", want: result{1, "", "400 error from server: data must be a string\n"},
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -561,6 +563,7 @@ func TestCommands(t *testing.T) {
 				"windows.json": "\xff\xfe{\x00\"\x00a\x00g\x00e\x00\"\x00:\x004\x002\x00}\x00",
 				"bytes":        "\x89PNG",
 			})
+
 			sh.must(t, tt.before...)
 			sh.stdin = tt.stdin
 			maps.Copy(sh.env, tt.env)
@@ -577,6 +580,7 @@ func TestVerbose(t *testing.T) {
 	want := regexp.MustCompile(
 		`^HTTP/1\.1 PUT http://HOST/dgate/api/v1/namespace/v - 201 Created [0-9.]+.?s\n\{\n  "name": "v"\n\}\n\n$`,
 	)
+
 	for _, line := range []string{
 		"-Vf namespace create name=v", "namespace create name=v -V", "namespace -V create name=v",
 	} {
@@ -595,6 +599,7 @@ func TestHelp(t *testing.T) {
 			t.Errorf("%s (-no arguments +got):\n%s", line, diff)
 		}
 	}
+
 	for _, kind := range resource.All {
 		if !strings.Contains(root.Stdout, "  "+kind.Name+" ") {
 			t.Errorf("help does not name %s", kind.Name)
@@ -617,6 +622,7 @@ func TestHelp(t *testing.T) {
 			}
 		}
 	}
+
 	for line, want := range map[string]string{
 		"ns help":              "List the namespaces\n",
 		"svc help":             "List the services of a namespace\n",
@@ -672,6 +678,7 @@ func TestCompletion(t *testing.T) {
 		},
 		"formats": {"__completeNoDesc ns ls -o y", "json\nyaml\ntable\nsource\nvalue\n:4\n"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			if got := sh.run(t, tt.line); got.Stdout != tt.want || got.Code != 0 {
@@ -679,6 +686,7 @@ func TestCompletion(t *testing.T) {
 			}
 		})
 	}
+
 	if got := sh.run(t, "completion bash"); got.Code != 0 || !strings.Contains(got.Stdout, "dgate-cli") {
 		t.Errorf("completion bash: %d", got.Code)
 	}
@@ -691,6 +699,7 @@ func TestStatus(t *testing.T) {
 			t.Errorf("%s: %+v", line, got)
 		}
 	}
+
 	want := regexp.MustCompile(`^id +n1
 (?s:.*)
 role +leader
@@ -704,11 +713,13 @@ NAME +ID +ADDRESS +ROLE +STATE +APPLIED +LAG +VERSION +PROBLEM
 test +n1 +voter +leader \(asked\) +0 +0 +dev
 
 $`)
+
 	if got := sh.run(t, "status -o table"); !want.MatchString(got.Stdout) {
 		t.Errorf("as a table: %s", got.Stdout)
 	}
 	if got := sh.run(t, "changelog"); got.Code != 0 || !strings.Contains(got.Stdout, `"count": `) {
 		t.Errorf("changelog: %+v", got)
 	}
+
 	sh.must(t, "cluster snapshot")
 }

@@ -21,6 +21,7 @@ func clusterShell(t *testing.T) (*shell, *admintest.Cluster) {
 	app := admintest.New(t)
 	app.Others.TokenText = "dgate1:prod:secret:10.0.0.1:7373"
 	app.Others.List = nil
+
 	for _, id := range []string{"n1", "n2", "n3"} {
 		app.Others.List = append(app.Others.List, adminext.Member{
 			ID: id, Name: "name-" + id, Address: "10.0.0." + id[1:] + ":7373", Role: "voter", Leader: id == "n1",
@@ -28,6 +29,7 @@ func clusterShell(t *testing.T) (*shell, *admintest.Cluster) {
 			Reachable: id != "n3", Version: "dev", Storage: "ok", Applied: 7,
 		})
 	}
+
 	srv := httptest.NewServer(app.Handler())
 	t.Cleanup(srv.Close)
 	return &shell{url: srv.URL, dir: t.TempDir(), env: map[string]string{}}, app.Others
@@ -67,6 +69,7 @@ func TestCluster(t *testing.T) {
 		"a topic that is none":  {"cluster explode", 3, "", "", "No help topic for 'explode'"},
 		"completion of members": {"__complete cluster remove ␣", 0, "", "n2\tname-n2 10.0.0.2:7373\n", ""},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			sh, cluster := clusterShell(t)
@@ -99,6 +102,7 @@ func TestBackup(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	sh, cluster := clusterShell(t)
 	cluster.Data = strings.Repeat("all that is stored. ", 10_000)
 	want := cluster.Data
@@ -110,12 +114,14 @@ func TestBackup(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	sh.must(t,
 		"backup -o FILES/plain",
 		"backup --age "+identity.Recipient().String()+" -o FILES/secret",
 		"backup --age FILES/recipients.txt -o FILES/secret2",
 		"-o FILES/before backup",
 	)
+
 	if got := sh.run(t, "backup"); got.Stdout != want ||
 		!strings.Contains(got.Stderr, "backup: 200000 bytes, as of index") {
 		t.Errorf("on the standard output: %d bytes, %s", len(got.Stdout), got.Stderr)
@@ -124,6 +130,7 @@ func TestBackup(t *testing.T) {
 		!strings.Contains(got.Stderr, "FILES/plain exists; use --force") {
 		t.Errorf("a second time: %+v", got)
 	}
+
 	sh.must(t, "backup -o FILES/plain --force")
 	for name, encrypted := range map[string]bool{"plain": false, "secret": true, "secret2": true, "before": false} {
 		data, err := os.ReadFile(filepath.Join(sh.dir, name))
@@ -133,6 +140,7 @@ func TestBackup(t *testing.T) {
 		if encrypted == strings.Contains(string(data), "stored") {
 			t.Errorf("%s: encrypted is not %t", name, encrypted)
 		}
+
 		line := "restore FILES/" + name + " --yes"
 		if encrypted {
 			line += " --identity FILES/key.txt"
@@ -143,12 +151,14 @@ func TestBackup(t *testing.T) {
 			t.Errorf("%s: restored %d bytes, want %d", name, len(cluster.Data), len(want))
 		}
 	}
+
 	refusals := map[string]string{
 		"restore FILES/secret --yes":                                 "specify the identity file with --identity",
 		"restore FILES/plain --identity FILES/key.txt --yes":         "it is not encrypted with age",
 		"restore FILES/secret --identity FILES/recipients.txt --yes": "--identity",
 		"backup --age nobody -o FILES/new":                           "neither a recipient (age1…) nor a recipients file",
 	}
+
 	for line, text := range refusals {
 		if got := sh.run(t, line); got.Code != 1 || !strings.Contains(got.Stderr, text) {
 			t.Errorf("%s: %+v, want %s", line, got, text)
@@ -170,12 +180,14 @@ func TestBackupBreaksOff(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	cluster.BreakOff, cluster.Err = false, nil
 	sh.must(t, "backup --age "+identity.Recipient().String()+" -o FILES/whole")
 	data, err := os.ReadFile(filepath.Join(sh.dir, "whole"))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for name, content := range map[string][]byte{
 		"key.txt": []byte(identity.String()), "cut": data[:len(data)-100_000],
 	} {
@@ -183,6 +195,7 @@ func TestBackupBreaksOff(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	cluster.Calls = nil
 	got = sh.run(t, "restore FILES/cut --identity FILES/key.txt --yes")
 	if got.Code != 1 || !strings.Contains(got.Stderr, "decrypt") || len(cluster.Calls) != 0 {

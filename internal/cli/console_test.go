@@ -21,16 +21,19 @@ func TestConsole(t *testing.T) {
 			io.WriteString(w, "{}") //nolint:errcheck // the command fails
 			return
 		}
+
 		// Caddy's admin endpoint refuses browsers by them
 		for _, name := range []string{"Origin", "Referer", "Cookie", "Sec-Fetch-Mode"} {
 			if r.Header.Get(name) != "" {
 				t.Errorf("the server sees %s", name)
 			}
 		}
+
 		//nolint:errcheck // the test compares it
 		io.WriteString(w, r.Method+" "+r.Host+r.RequestURI+" "+r.Header.Get("Authorization"))
 	}))
 	defer admin.Close()
+
 	ctx, stop := context.WithCancel(t.Context())
 	out, to := io.Pipe()
 	code := make(chan int, 1)
@@ -41,6 +44,7 @@ func TestConsole(t *testing.T) {
 			strings.NewReader(""), to, t.Output(),
 		)
 	}()
+
 	page, err := bufio.NewReader(out).ReadString('\n')
 	if err != nil {
 		t.Fatal(err)
@@ -48,6 +52,7 @@ func TestConsole(t *testing.T) {
 	page = strings.TrimSpace(page)
 	host := strings.TrimPrefix(admin.URL, "http://")
 	base := strings.TrimSuffix(page, "/dgate/")
+
 	for url, want := range map[string]string{
 		page:                           "200 GET " + host + "/edge/dgate/ Bearer secret",
 		page + "api/v1/x%2Fy?a=%20b":   "200 GET " + host + "/edge/dgate/api/v1/x%2Fy?a=%20b Bearer secret",
@@ -58,11 +63,13 @@ func TestConsole(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		r.Header = http.Header{"Origin": {"null"}, "Referer": {page}, "Cookie": {"a=b"}, "Sec-Fetch-Mode": {"navigate"}}
 		res, err := http.DefaultClient.Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		body, err := io.ReadAll(res.Body)
 		res.Body.Close()
 		if err != nil {
@@ -72,6 +79,7 @@ func TestConsole(t *testing.T) {
 			t.Errorf("%s: %s", url, diff)
 		}
 	}
+
 	stop()
 	if got := <-code; got != 0 {
 		t.Errorf("it ends with %d", got)

@@ -26,6 +26,7 @@ func TestCreateOnTerminal(t *testing.T) {
 		if tt.piped {
 			stdout = io.Discard
 		}
+
 		cli.Program{Getenv: func(string) string { return "" }}.Run(
 			t.Context(),
 			strings.Fields("namespace create shop --admin "+sh.url+" "+tt.args),
@@ -33,6 +34,7 @@ func TestCreateOnTerminal(t *testing.T) {
 			stdout,
 			terminal,
 		)
+
 		shown := screen()
 		if strings.Contains(shown, "[y/N]") != tt.asks || strings.Contains(shown, "--safe-defaults") != tt.offers {
 			t.Errorf("%+v shows:\n%s", tt, shown)

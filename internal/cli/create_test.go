@@ -16,6 +16,7 @@ func TestSafeDefaultsAreFrozen(t *testing.T) {
 	if err := json.Unmarshal([]byte(sh.run(t, "namespace get shop").Stdout), &got); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, field := range []string{"name", "version", "createdAt", "updatedAt"} {
 		delete(got, field)
 	}

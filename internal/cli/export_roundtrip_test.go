@@ -55,6 +55,7 @@ func (g generator) value(depth int, twice bool) string {
 	case kind == 3:
 		return numbers[g.IntN(len(numbers))]
 	}
+
 	var members []string
 	for i := range g.IntN(5) {
 		member := g.value(depth-1, twice)
@@ -69,6 +70,7 @@ func (g generator) value(depth int, twice bool) string {
 	if kind == 4 {
 		return "{" + strings.Join(members, ", ") + "}"
 	}
+
 	return "[" + strings.Join(members, ",\n") + "]"
 }
 
@@ -84,18 +86,21 @@ func (g generator) resources() string {
 					strings.NewReplacer("\n", "", "\r", "", "\u2028", "").Replace(code),
 			),
 		)
+
 		lists["modules"] = append(
 			lists["modules"], fmt.Sprintf(`{"name":"m%d","payload":%q,"tags":[%s]}`, i, code, g.tag()),
 		)
 		lists["secrets"] = append(
 			lists["secrets"], fmt.Sprintf(`{"name":"s%d","data":"x","tags":[%s,%s]}`, i, g.tag(), g.tag()),
 		)
+
 		lists["collections"] = append(
 			lists["collections"], fmt.Sprintf(`{"name":"c%d","schema":{"const":%s}}`, i, g.value(3, false)),
 		)
 		lists["services"] = append(lists["services"], fmt.Sprintf(
 			`{"name":"0%d","urls":["http://a/%d"],"requestTimeout":%d,"tags":[%s]}`, i, i, g.IntN(1e10), g.tag(),
 		))
+
 		lists["routes"] = append(lists["routes"], fmt.Sprintf(
 			`{"name":"1e%d","paths":["/%d/{id:[0-9]{1,3}}","/é/%d"],"methods":[%s],"modules":["m%d"],"use":[{"module":"m0","options":{"o":%s}}]}`,
 			i,
@@ -105,6 +110,7 @@ func (g generator) resources() string {
 			i,
 			g.value(2, false),
 		))
+
 		lists["namespaces"] = append(lists["namespaces"], fmt.Sprintf(`{"name":"n%d","tags":[%s]}`, i, g.tag()))
 		lists["domains"] = append(lists["domains"], fmt.Sprintf(
 			`{"name":"d%d","patterns":["*.%d.test"],"priority":%d,"tls":"off"}`, i, i, i-5,
@@ -112,10 +118,12 @@ func (g generator) resources() string {
 		lists["consumers"] = append(
 			lists["consumers"], fmt.Sprintf(`{"name":"u%d","plan":"gold","data":%s}`, i, g.value(3, false)),
 		)
+
 		lists["keys"] = append(lists["keys"], fmt.Sprintf(
 			`{"name":"k%d","consumer":"u%d","value":"0123456789abcdef%d","expiresAt":"2999-01-%02d"}`, i, i, i, i+1,
 		))
 	}
+
 	var file []string
 	for kind, items := range lists {
 		file = append(file, fmt.Sprintf("%q: [%s]", kind, strings.Join(items, ",\n")))
@@ -132,6 +140,7 @@ func TestRoundTrip(t *testing.T) {
 		files[fmt.Sprint(i)] = g.value(4, true)
 		documents = append(documents, fmt.Sprintf("doc mk %d collection=c data@=FILES/%d", i, i))
 	}
+
 	sh := newShell(t, files)
 	sh.must(t, "apply -f FILES/some.json")
 	sh.must(t, documents...)

@@ -39,6 +39,7 @@ func (g generator) oddResources() []resource.Object {
 		&resource.Collection{Name: "c", Namespace: "default"},
 		&resource.Module{Name: "m", Namespace: "default", Payload: []byte("//")},
 	}
+
 	seen := map[resource.Key]bool{}
 	add := func(kind, format string, args ...any) {
 		obj, err := resource.Decode(
@@ -48,6 +49,7 @@ func (g generator) oddResources() []resource.Object {
 			objs, seen[obj.Key()] = append(objs, obj), true
 		}
 	}
+
 	for i := range 30 {
 		inside := func() string { text := g.text(); return text[1 : len(text)-1] }
 		options := []string{
@@ -56,16 +58,19 @@ func (g generator) oddResources() []resource.Object {
 			`"{env.HOME}"`,
 			fmt.Sprintf(`{"%s":1}`, strings.Repeat("long key ", 200)),
 		}[g.IntN(4)]
+
 		add("document", `"collection":"c","id":%s,"data":%s`, g.text(), g.value(4, true))
 		add(
 			"document", `"collection":"c","id":"%d {env.HOME} %s","data":%s,"expiresAt":"2999-01-01T00:00:00.5+02:00"`,
 			i, inside(), g.text(),
 		)
+
 		add("consumer", `"name":"%d","data":%s,"tags":[%s]`, i, g.value(3, true), g.tag())
 		add(
 			"service", `"name":"0x%d","urls":["http://a/%s"],"retries":%d,"retryTimeout":"%dns"`, i, inside(), i%4,
 			g.IntN(3),
 		)
+
 		add("domain", `"name":"d%d","patterns":["/%d%s/"],"priority":%d`, i, i, inside(), -i)
 		add(
 			"route",
@@ -77,6 +82,7 @@ func (g generator) oddResources() []resource.Object {
 			inside(),
 		)
 	}
+
 	return objs
 }
 
@@ -89,6 +95,7 @@ func TestExportAppliesUnchanged(t *testing.T) {
 			if len(objs) < 80 {
 				t.Fatalf("only %d resources are valid", len(objs))
 			}
+
 			source := newShell(t, nil)
 			put(t, source.store, objs...)
 			for _, format := range []string{"yaml", "json"} {
@@ -119,6 +126,7 @@ func TestLargeExport(t *testing.T) {
 	if testing.Short() {
 		t.Skip("exports more than 64 MiB")
 	}
+
 	sh := newShell(t, nil)
 	put(t, sh.store, &resource.Collection{Name: "c", Namespace: "default"})
 	data := json.RawMessage(`"` + strings.Repeat("<", resource.MaxDocumentSize-2) + `"`)
@@ -126,6 +134,7 @@ func TestLargeExport(t *testing.T) {
 	for i := range documents {
 		put(t, sh.store, &resource.Document{ID: fmt.Sprint(i), Collection: "c", Namespace: "default", Data: data})
 	}
+
 	sh.stdin = sh.run(t, "export --documents").Stdout
 	want := result{0, fmt.Sprintf("nothing to change; %d resources are as listed\n", documents+2), ""}
 	if diff := cmp.Diff(want, sh.run(t, "diff -f -")); diff != "" || len(sh.stdin) <= manifest.MaxFile {
@@ -158,6 +167,7 @@ func TestFailedExportWritesNothing(t *testing.T) {
 		}
 		return fail
 	})
+
 	sh.must(t, "mod mk m payload=Ly8x", "export --dir FILES", "mod mk m payload=Ly8y", "col mk c")
 	for i := range 5 { // more than an export keeps in memory
 		put(t, sh.store, &resource.Document{
@@ -167,6 +177,7 @@ func TestFailedExportWritesNothing(t *testing.T) {
 			Data:       []byte(`"` + strings.Repeat("a", 1e6) + `"`),
 		})
 	}
+
 	temporary := t.TempDir()
 	t.Setenv("TMPDIR", temporary)
 	failing.Store(true)
@@ -177,6 +188,7 @@ func TestFailedExportWritesNothing(t *testing.T) {
 			t.Errorf("%s: exit code %d, %d bytes, %s", line, got.Code, len(got.Stdout), got.Stderr)
 		}
 	}
+
 	list, _ := os.ReadFile(filepath.Join(sh.dir, "resources.yaml"))
 	code, _ := os.ReadFile(filepath.Join(sh.dir, "modules/default/m.ts"))
 	left, _ := os.ReadDir(temporary)
@@ -201,8 +213,10 @@ func TestExportStartsOver(t *testing.T) {
 						Methods:   []string{"GET"},
 					})
 			}
+
 			return false
 		})
+
 		got := sh.run(t, "export")
 		if got.Code != wantCode || (wantCode == 1 && (got.Stdout != "" || !strings.Contains(got.Stderr, "try again"))) {
 			t.Errorf("%d changes: %+v", changes, got)
@@ -218,12 +232,14 @@ func TestEnvFile(t *testing.T) {
 		"a.env": "A=a\nB=a\n", "b.env": "A=b\nB=b\nC=b#1\n",
 		"r.yaml": `namespaces: [{name: n, tags: ["A{env.A}", "B{env.B}", "C{env.C}"]}]`,
 	})
+
 	sh.env["A"] = "shell"
 	const flags = " -f FILES/r.yaml --env A,B,C --envfile FILES/a.env --envfile FILES/b.env"
 	if got := sh.run(t, "apply --strict"+flags); got.Code != 1 ||
 		!strings.Contains(got.Stderr, "warning: FILES/b.env:3: the value of C is cut off") {
 		t.Errorf("%+v", got)
 	}
+
 	sh.must(t, "apply"+flags, "diff"+flags)
 	if got := sh.run(t, "export -n n").Stdout; !strings.HasSuffix(got, "- Ashell\n      - Ba\n      - Cb\n") {
 		t.Error(got)

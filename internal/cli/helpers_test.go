@@ -54,12 +54,14 @@ func (sh *shell) run(t *testing.T, line string) result {
 	for i := range args {
 		args[i] = strings.ReplaceAll(args[i], "␣", " ")
 	}
+
 	env := map[string]string{"DGATE_ADMIN_API": sh.url + "/dgate"}
 	maps.Copy(env, sh.env)
 	var stdout, stderr bytes.Buffer
 	program := cli.Program{
 		Version: version.Info{Version: "test"}, Getenv: func(name string) string { return env[name] },
 	}
+
 	program.Limits.Operations = sh.limit
 	program.Setenv = func(name, value string) error {
 		if _, set := env[name]; !set {
@@ -67,6 +69,7 @@ func (sh *shell) run(t *testing.T, line string) result {
 		}
 		return nil
 	}
+
 	code := program.Run(t.Context(), args, strings.NewReader(sh.stdin), &stdout, &stderr)
 	clean := func(b bytes.Buffer) string {
 		return strings.NewReplacer(sh.dir, "FILES", strings.TrimPrefix(sh.url, "http://"), "HOST").Replace(b.String())

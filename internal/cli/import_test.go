@@ -47,6 +47,7 @@ func TestImport(t *testing.T) {
 	if diff := cmp.Diff(result{2, importPlan + "imported\n", notImported}, sh.run(t, line)); diff != "" {
 		t.Fatalf("the import (-want +got):\n%s", diff)
 	}
+
 	for command, want := range map[string]string{
 		"route get users -n shop":                     `"auth",`, // first: it was the entry
 		"domain get shop -n shop":                     `"priority": 7`,
@@ -66,16 +67,19 @@ func TestImport(t *testing.T) {
 	want := "~ service shop/users\n    urls: http://changed → http://users.internal:8080\n    retryTimeout: 0s → 50ms\n" +
 		"0 to create, 1 to change, 0 to delete; 9 resources are as listed\n" +
 		"documents: 0 to create, 1 to change; 1202 resources are as read\nimported\n"
+
 	got := sh.run(t, line)
 	// The collection of the changed document has a schema that it violates.
 	if !strings.Contains(got.Stderr, "document shop/carts/c0007: data") {
 		t.Errorf("%d %s%s", got.Code, got.Stdout, got.Stderr)
 	}
+
 	from.Documents["shop"]["carts"][7]["data"] = originaltest.Resource{"items": "seven"}
 	sh.must(t, "service create users -n shop urls=http://changed")
 	if diff := cmp.Diff(result{0, want, ""}, sh.run(t, line)); diff != "" {
 		t.Errorf("the second import (-want +got):\n%s", diff)
 	}
+
 	sh.must(t, "service get mine -n shop")
 }
 
@@ -116,6 +120,7 @@ func TestImportReferences(t *testing.T) {
 	from.Resources["shop"]["service"][1]["urls"] = []string{"ftp://users"}
 	from.Resources["shop"]["collection"][0]["schema"] = originaltest.Resource{"type": "zzz"}
 	got := sh.run(t, "import -n shop --from "+from.URL())
+
 	for _, want := range []string{
 		"  service shop/users: urls[0]: must have the scheme",
 		"  route shop/users: service: service not found: users\n",
@@ -125,6 +130,7 @@ func TestImportReferences(t *testing.T) {
 			t.Errorf("%d without %q:\n%s", got.Code, want, got.Stderr)
 		}
 	}
+
 	sh.must(t, "service get orders -n shop")
 }
 
@@ -136,12 +142,14 @@ func TestImportToFiles(t *testing.T) {
 	from.Resources["shop"]["module"] = append(from.Resources["shop"]["module"], originaltest.Resource{
 		"name": "../../../pwn", "payload": "MQ==",
 	})
+
 	dir := filepath.Join(sh.dir, "out")
 	if got := sh.run(t, "import --from "+from.URL()+" --dir "+dir); got.Code != 2 || got.Stdout != "" ||
 		!strings.HasPrefix(got.Stderr, "wrote 1214 resources to FILES/out/resources.yaml\nnot imported:\n") ||
 		!strings.Contains(got.Stderr, "  module shop/../../../pwn: name must begin with a letter or a digit\n") {
 		t.Fatalf("%d %s%s", got.Code, got.Stdout, got.Stderr)
 	}
+
 	source, err := os.ReadFile(filepath.Join(dir, "modules/shop/auth.ts"))
 	if err != nil || string(source) != "export const ok = true;\n" {
 		t.Errorf("%s, %v", source, err)
@@ -159,6 +167,7 @@ func TestImportMistakes(t *testing.T) {
 		user, password, _ := r.BasicAuth()
 		return user == "me" && password == "pw"
 	}
+
 	tests := map[string]struct{ line, stdin, want string }{
 		"no server":      {"import", "", "input error: no server to import from; specify it with --from <url>\n"},
 		"no credentials": {"import --from " + from.URL(), "", "read the original: namespaces: 401 error from server\n"},
@@ -174,6 +183,7 @@ func TestImportMistakes(t *testing.T) {
 			"import --from " + sh.url + "/dgate -n no", "", "read the original: the server has no namespace no\n",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			sh.stdin = tt.stdin

@@ -62,6 +62,7 @@ func TestImportKongIncomplete(t *testing.T) {
 	sh.stdin = kongFile +
 		`  - { username: bob, jwt_secrets: [{ key: bob, secret: hidden-0123456789-0123456789-0123456789 }] }
 plugins: [{ name: jwt }, { name: custom }]`
+
 	out := filepath.Join(sh.dir, "out")
 	for _, line := range []string{"import - --dir FILES/out --strict", "import - --dir FILES/out --dry-run"} {
 		got := sh.run(t, line)
@@ -69,6 +70,7 @@ plugins: [{ name: jwt }, { name: custom }]`
 			t.Errorf("%s: exit code %d, and the directory exists: %v", line, got.Code, err == nil)
 		}
 	}
+
 	got := sh.run(t, "import - --dir FILES/out")
 	if got.Code != 2 ||
 		!strings.Contains(
@@ -120,6 +122,7 @@ func TestImportKongRegenerates(t *testing.T) {
   services: [{name: a, host: a, routes: [{name: a, paths: [/a], plugins: [{name: basic-auth}`
 		transformer = `, {name: request-transformer, config: {add: {querystring: ["a:b"]}}}`
 	)
+
 	sh := newShell(t, map[string]string{"kong.yml": head + transformer + "]}]}]}", "other.yml": teamFile("other", "")})
 	read := func(name string) string {
 		text, err := os.ReadFile(filepath.Join(sh.dir, name))
@@ -128,6 +131,7 @@ func TestImportKongRegenerates(t *testing.T) {
 		}
 		return string(text)
 	}
+
 	sh.must(t, command)
 	first := read("out/resources.yaml")
 	sh.save(t, "out/resources.yaml", strings.ReplaceAll(first, "\n", "\r\n"))
@@ -135,6 +139,7 @@ func TestImportKongRegenerates(t *testing.T) {
 	if second := read("out/resources.yaml"); second != first {
 		t.Errorf("first:\n%s\nsecond:\n%s", first, second)
 	}
+
 	sh.prints(t, "import FILES/other.yml --dir FILES/out", 1, "was generated with kong.yml")
 	for _, name := range []string{module, "out/resources.yaml"} {
 		original := read(name)
@@ -142,6 +147,7 @@ func TestImportKongRegenerates(t *testing.T) {
 		sh.prints(t, command, 1, filepath.Base(name)+" already exists, and was edited")
 		sh.save(t, name, original)
 	}
+
 	sh.save(t, "kong.yml", head+"]}]}]}")
 	sh.must(t, command, "apply -f FILES/out")
 	if _, err := os.Stat(filepath.Join(sh.dir, module)); err == nil {

@@ -14,6 +14,7 @@ func TestImportProjectsShareNames(t *testing.T) {
 			"orders.yml": apiFile("api", "http://a/orders", paths),
 			"users.yml":  apiFile("api", "http://b/users", paths),
 		})
+
 		const users = "import FILES/users.yml --preflight --project "
 		sh.must(t, "import FILES/orders.yml --preflight"+first)
 		sh.prints(t, users+"users", 0, "+ route default/users-health", "+ service default/users-api", "0 to change")

@@ -33,6 +33,7 @@ func TestImportOpenAPI(t *testing.T) {
 		"nowhere.yaml": "{openapi: 3.1.0, paths: {/a: {get: {}}}}",
 		"typo.yaml":    "{openapi: 3.1.0, paths: {a: {}, b: {}}}",
 	})
+
 	sh.must(t, "ns mk shop")
 	warning := "warning: FILES/api.yaml: paths./orders.get.parameters[1].schema.format is not checked: it is an unknown format (and 1 more) [openapi-unchecked]\n" +
 		"note: browsers on other origins need a cors step, or --preflight if the API handles CORS itself\n"
@@ -47,6 +48,7 @@ func TestImportOpenAPI(t *testing.T) {
 		"service set Orders -n shop urls=http://localhost:1",
 		`route set listOrders -n shop tags=mine use:=[{"ip":{"deny":"192.0.2.1"}},{"validate":{"query":{"type":"object"}}}]`,
 	)
+
 	if got := sh.run(t, "import FILES/api.yaml -n shop"); got.Code != 0 ||
 		!strings.Contains(got.Stdout, "0 to create, 1 to change, 0 to delete") {
 		t.Errorf("%d %s%s", got.Code, got.Stdout, got.Stderr)
@@ -55,6 +57,7 @@ func TestImportOpenAPI(t *testing.T) {
 		!strings.HasPrefix(got.Stdout, "nothing to change;") {
 		t.Errorf("%d %s%s", got.Code, got.Stdout, got.Stderr)
 	}
+
 	got := sh.run(t, "export -n shop").Stdout
 	for _, want := range []string{"http://localhost:1\n", "mine\n", "deny: 192.0.2.1", "type: integer"} {
 		if !strings.Contains(got, want) {
@@ -99,6 +102,7 @@ func TestImportOpenAPI(t *testing.T) {
 		"import FILES/api.yaml --service users":      "service users not found; create it first\n",
 		"import FILES/api.yaml --from http://a.test": "input error: import takes a file or --from, not both\n",
 	}
+
 	for line, want := range mistakes {
 		if got := sh.run(t, line); got.Code != 1 || !strings.Contains(got.Stderr, want) {
 			t.Errorf("%s: %d %s, want %s", line, got.Code, got.Stderr, want)
@@ -117,6 +121,7 @@ func TestImportOpenAPIToFiles(t *testing.T) {
 		!strings.Contains(got.Stderr, "already exists") {
 		t.Errorf("%d %s", got.Code, got.Stderr)
 	}
+
 	if text, err := os.ReadFile(file); err != nil || string(text) != "# edited" {
 		t.Errorf("%s, %v", text, err)
 	}
@@ -129,6 +134,7 @@ func TestImportManyOperations(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
+
 	paths := make([]string, 10_000)
 	for i := range paths {
 		paths[i] = fmt.Sprintf(`"/p%d": {"get": {}}`, i)
@@ -136,5 +142,6 @@ func TestImportManyOperations(t *testing.T) {
 	sh := newShell(t, map[string]string{
 		"api.json": `{"swagger": "2.0", "host": "a.test", "paths": {` + strings.Join(paths, ",") + `}}`,
 	})
+
 	sh.must(t, "import FILES/api.json", "route get get-p0", "route get get-p9999")
 }

@@ -31,22 +31,26 @@ func randomKong(random *rand.Rand) string {
 			`{name: request-transformer, config: {add: {querystring: ["a:b"]}}}`,
 		}[random.IntN(5)]
 	}
+
 	var names []string
 	services := someOf(random, "s t u", func(_ int, name string) string {
 		names = append(names, name)
 		return fmt.Sprintf("{name: %s, host: h%d, plugins: [%s]}", name, random.IntN(2), plugins())
 	})
+
 	routes := someOf(random, "a b c null", func(i int, name string) string {
 		paths := someOf(random, "x y", func(_ int, path string) string { return fmt.Sprint("/", path, i) })
 		service := names[random.IntN(len(names))]
 		return fmt.Sprintf("{name: %s, paths: [%s], service: %s, plugins: [%s]}", name, paths, service, plugins())
 	})
+
 	consumers := someOf(random, "ada bob α β", func(i int, name string) string {
 		keys := someOf(random, "k l", func(_ int, key string) string { return fmt.Sprintf("{key: %s%016d}", key, i) })
 		return fmt.Sprintf(
 			"{username: %s, keyauth_credentials: [%s], jwt_secrets: [{key: i%d, secret: s%032d}]}", name, keys, i, i,
 		)
 	})
+
 	return fmt.Sprintf(
 		`{_format_version: "3.0", services: [%s], routes: [%s], consumers: [%s]}`, services, routes, consumers,
 	)
@@ -69,11 +73,13 @@ func TestImportProjectForgetsEarlierVersions(t *testing.T) {
 		if seed%4 == 3 {
 			generate, flags = randomAPI, " --preflight"
 		}
+
 		start := func() *shell {
 			sh := newShell(t, map[string]string{"api.yml": teamFile("other", "")})
 			sh.must(t, "import FILES/api.yml --project other", "key create ada-2 consumer=guest value=0123456789abcdef")
 			return sh
 		}
+
 		load := func(sh *shell, text string) string {
 			sh.save(t, "api.yml", text)
 			commands := []string{"import FILES/api.yml --project shop" + flags}
@@ -87,6 +93,7 @@ func TestImportProjectForgetsEarlierVersions(t *testing.T) {
 			}
 			return sh.run(t, "export").Stdout
 		}
+
 		sh := start()
 		before := sh.run(t, "export").Stdout
 		for range 4 {
@@ -96,6 +103,7 @@ func TestImportProjectForgetsEarlierVersions(t *testing.T) {
 				t.Fatalf("seed %d: %s\n(-new +edited gateway):\n%s", seed, text, diff)
 			}
 		}
+
 		sh.save(t, "api.yml", `_format_version: "3.0"`)
 		sh.prints(t, "import FILES/api.yml --project shop", 1, "has no services")
 		sh.must(t, "import FILES/api.yml --project shop --prune")
@@ -114,6 +122,7 @@ func TestImportProjectAdopts(t *testing.T) {
 		t, "import FILES/kong.yml --project shop", 0, "key default/ada-shop stays expired",
 		"consumer default/ada-shop is from an import without a project",
 	)
+
 	sh.must(t, "consumer delete ada-shop")
 	sh.prints(t, "import FILES/kong.yml --project shop", 0, "nothing to change")
 	sh.prints(t, "export", 0, "plan: gold", "!import")
@@ -136,11 +145,13 @@ func TestImportProjectNamespaces(t *testing.T) {
 		"kong.yml": teamFile("a", ""), "api.yml": apiDocument, "workspace.yml": teamFile("b", "_workspace: b,"),
 	})
 	sh.must(t, "namespace create prod")
+
 	for _, name := range []string{"kong", "api"} {
 		command := fmt.Sprintf("import FILES/%s.yml -n staging --project %[1]s", name)
 		sh.must(t, command, command+" --dir FILES/"+name)
 		sh.prints(t, "apply --prune -n prod -f FILES/"+name, 0, "+ route prod/", "!staging")
 	}
+
 	sh.prints(t, "namespace get staging", 0, "!project")
 	sh.prints(t, "route get a -n prod", 0, `"project": "prod/kong"`)
 	sh.prints(t, "import FILES/workspace.yml --project b", 1, "_workspace is b, but the namespace is default")

@@ -41,6 +41,7 @@ func TestImportLeftovers(t *testing.T) {
 	sh.save(
 		t, "blog/kong.yml", `{_format_version: "3.0", services: [{name: blog, host: b, routes: [{paths: [/blog]}]}]}`,
 	)
+
 	sh.must(t, "import FILES/shop/kong.yml", "route create mine paths=/mine service=shop")
 	sh.prints(t, "import FILES/blog/kong.yml --prune", 0, "0 to delete", "other imports: shop/kong.yml")
 
@@ -49,12 +50,14 @@ func TestImportLeftovers(t *testing.T) {
 	sh.prints(t, "import FILES/moved.yml", 0, "route default/b is left over from an earlier import, and still serves",
 		"key default/ada is left over from an earlier import, and is revoked",
 		"route default/mine is not from this import", "!ada-2", "!blog")
+
 	sh.prints(t, "route get mine", 0, "key-auth", "!import:")
 	sh.prints(t, "import FILES/moved.yml", 0, "nothing to change")
 	sh.save(t, "moved.yml", shopFile(limited, "{key: newer}, {key: new}"))
 	sh.prints(
 		t, "import FILES/moved.yml", 2, "now responds 501, because it would admit new keys", "+ key default/ada-3",
 	)
+
 	sh.prints(t, "import FILES/moved.yml --prune", 0, "- route default/b", "- key default/ada\n", "2 to delete")
 	sh.save(t, "shop/kong.yml", `_format_version: "3.0"`)
 	sh.prints(
@@ -144,12 +147,14 @@ func TestImportKongDirectory(t *testing.T) {
 		"deck/a.yaml",
 		`{_format_version: "3.0", services: [{name: shop, host: a, routes: [{name: r, paths: [/]}]}]}`,
 	)
+
 	sh.save(t, "deck/empty.yaml", "# nothing\n")
 	sh.save(
 		t,
 		"deck/more/b.yml",
 		"_format_version: '3.0'\nconsumers: [{username: ada}]\nplugins:\n- {name: key-auth, config: {realm: x}}",
 	)
+
 	sh.prints(
 		t, "import FILES/deck/more/b.yml --dry-run", 2, "b.yml:4: not converted: plugin key-auth applies to no route",
 	)
@@ -165,6 +170,7 @@ func TestImportOpenAPIDenyByDefault(t *testing.T) {
 		"api.yml": `{openapi: 3.0.3, servers: [{url: "http://a"}], components: {securitySchemes: {k: {type: apiKey, in: header, name: K}}},
   paths: {/open: {get: {security: []}}, /silent: {get: {}}, /secured: {get: {security: [{k: []}]}}}}`,
 	})
+
 	sh.must(t, "namespace create shop denyByDefault=true")
 	sh.prints(
 		t, "import FILES/api.yml -n shop", 2, "responds 501, because the namespace has denyByDefault", "!not imported:",
@@ -175,6 +181,7 @@ func TestImportOpenAPIDenyByDefault(t *testing.T) {
 		t, "import FILES/api.yml -n shop --security --preflight", 0, "get-silent becomes public",
 		"+ route shop/get-secured-preflight",
 	)
+
 	sh.prints(t, "route get get-secured -n shop", 0, `!"public"`, `!" 501`, "key-auth")
 	sh.prints(t, "import FILES/api.yml -n shop --security --preflight --strict", 0, "nothing to change")
 	sh.save(t, "api.yml", `{openapi: 3.0.3, servers: [{url: "http://b"}], paths: {/open: {get: {}}}}`)
@@ -248,6 +255,7 @@ func TestImportNameOfOtherImport(t *testing.T) {
 		sh.must(t, "import FILES/one.yml -n "+kind)
 		sh.prints(t, "import FILES/two.yml -n "+kind, 1, kind+" "+kind+"/", "would replace a different one")
 	}
+
 	sh.save(
 		t,
 		"one.yml",
@@ -257,6 +265,7 @@ func TestImportNameOfOtherImport(t *testing.T) {
 			"/a: {get: {parameters: [{name: q, in: query, required: true, schema: {type: integer}}]}}",
 		),
 	)
+
 	sh.save(t, "two.yml", apiFile("Two", "http://b", "/a: {get: {}}, /b: {get: {}}"))
 	sh.must(t, "import FILES/one.yml")
 	sh.prints(t, "import FILES/two.yml", 2, "paths./a is skipped", "+ route default/get-b", "!~ route")

@@ -20,6 +20,7 @@ func TestLastUseOnTerminal(t *testing.T) {
 			w, `{"data": {"keys": [{"namespace": "default", "name": "prod", "lastUsed": "2019-06-15T12:00:00Z"}]}}`,
 		)
 	})
+
 	server := httptest.NewServer(mux)
 	defer server.Close()
 	sh := &shell{url: server.URL, dir: t.TempDir()}

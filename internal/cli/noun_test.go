@@ -25,6 +25,7 @@ func TestGeneratedValueIsShown(t *testing.T) {
 				t.Errorf("%s: want only the value, got %q", kind, got.Stdout)
 			}
 		}
+
 		r, closed := io.Pipe()
 		r.Close()
 		code := cli.Run(t.Context(), []string{"--admin", sh.url, kind, "mk", "lost", field}, nil, closed, io.Discard)
@@ -82,6 +83,7 @@ func TestCompleteNames(t *testing.T) {
 			t.Errorf("%s as a Caddy command: %q, want %d", word, got, want)
 		}
 	}
+
 	for line, want := range map[string]string{
 		"svc get s":                    "shop\n:4",
 		"svc get -V -n prod s":         "stock\n:4",

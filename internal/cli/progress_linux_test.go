@@ -22,6 +22,7 @@ func openTerminal(t *testing.T, typed ...string) (terminal *os.File, screen func
 		t.Skip(err)
 	}
 	t.Cleanup(func() { master.Close() })
+
 	number, err := unix.IoctlGetUint32(int(master.Fd()), unix.TIOCGPTN)
 	if err != nil || unix.IoctlSetPointerInt(int(master.Fd()), unix.TIOCSPTLCK, 0) != nil {
 		t.Skip("no pseudo-terminal")
@@ -30,6 +31,7 @@ func openTerminal(t *testing.T, typed ...string) (terminal *os.File, screen func
 	if err != nil {
 		t.Skip(err)
 	}
+
 	for _, line := range typed {
 		fmt.Fprintln(master, line)
 	}
@@ -38,6 +40,7 @@ func openTerminal(t *testing.T, typed ...string) (terminal *os.File, screen func
 		all, _ := io.ReadAll(master) // it ends with EIO
 		shown <- all
 	}()
+
 	return terminal, func() string {
 		terminal.Close()
 		return string(<-shown)
@@ -74,6 +77,7 @@ func TestProgress(t *testing.T) {
 				t.Errorf("%s does not show %q: %q", tt.line, text, screen)
 			}
 		}
+
 		want := piped.run(t, tt.line)
 		_, left, _ := strings.Cut(screen[max(0, strings.LastIndex(screen, " \r")):], "\r") // after the line is erased
 		left = strings.NewReplacer(watched.dir, "FILES", "\r\n", "\n").Replace(left)

@@ -38,6 +38,7 @@ func TestProjectMatchesLastVersion(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		for range 20 {
 			objs := changetest.RandomProject(rnd)
 			sh.applyText(t, changetest.ProjectFile(t, objs), "--prune", 0)
@@ -52,12 +53,14 @@ func TestProjectMatchesLastVersion(t *testing.T) {
 func TestUnchangedResourcesAlterNothing(t *testing.T) {
 	rnd := seedtest.Rand(1, 2)
 	const limit = 200
+
 	// This service never changes, and always has a finding.
 	const warned = "---\nservices: [{name: w, urls: ['http://w'], use: [jwt: {secret: missing}]}]\n"
 	var padding strings.Builder
 	for i := range limit {
 		fmt.Fprintf(&padding, "---\nconsumers: [{name: padding%d}]\n", i)
 	}
+
 	plain, padded := newShell(t, nil), newShell(t, nil)
 	padded.limit = limit
 	padded.applyText(t, "project: shop\n"+padding.String(), "", 0)
@@ -70,6 +73,7 @@ func TestUnchangedResourcesAlterNothing(t *testing.T) {
 		changes, _, _ := strings.Cut(got.Stdout, ";")
 		return []any{contents, changes, slices.Sorted(strings.Lines(got.Stderr)), strings.Count(got.Stdout, "applied")}
 	}
+
 	for range 8 {
 		file := changetest.ProjectFile(t, changetest.RandomProject(rnd)) + warned
 		if diff := cmp.Diff(outcome(plain, file), outcome(padded, file+padding.String())); diff != "" {
@@ -84,6 +88,7 @@ func TestPruneBeyondOneTransaction(t *testing.T) {
 	if testing.Short() {
 		t.Skip("applies a large set of resources")
 	}
+
 	var file strings.Builder
 	for i := range 5_100 {
 		fmt.Fprintf(
@@ -92,6 +97,7 @@ func TestPruneBeyondOneTransaction(t *testing.T) {
 			i,
 		)
 	}
+
 	sh := newShell(t, nil)
 	sh.applyText(t, file.String(), "", 0)
 	sh.applyText(t, "consumers: []\nkeys: []", "--prune -n default", 0, "10200 to delete")

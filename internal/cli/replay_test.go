@@ -267,6 +267,7 @@ func TestReplay(t *testing.T) {
 			"[\n  {\n    \"name\": \"default\",\n    \"tags\": [\n      \"default\"\n    ]\n  }\n]\n\n",
 		},
 	}
+
 	for _, step := range steps {
 		got := sh.run(t, step.line)
 		got.Stdout = bare(got.Stdout)

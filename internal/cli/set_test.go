@@ -56,6 +56,7 @@ func TestSet(t *testing.T) {
 			`{"at":{"home":3,"work":2},"x":[1]}`,
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -68,6 +69,7 @@ func TestSet(t *testing.T) {
 			if diff := cmp.Diff(tt.want, got); diff != "" {
 				t.Errorf("%s (-want +got):\n%s", tt.line, diff)
 			}
+
 			if tt.show == "" {
 				return
 			}
@@ -85,6 +87,7 @@ func TestSetAtOnce(t *testing.T) {
 	t.Cleanup(direct.Close)
 	other := &shell{url: direct.URL, dir: t.TempDir()}
 	other.must(t, "svc mk s urls=http://a")
+
 	between := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPut {
 			other.must(t, "svc set s tags=x")
@@ -92,6 +95,7 @@ func TestSetAtOnce(t *testing.T) {
 		handler.ServeHTTP(w, r)
 	}))
 	t.Cleanup(between.Close)
+
 	sh := &shell{url: between.URL, dir: t.TempDir()}
 	if got := sh.run(t, "svc set s retries=1"); got.Code != 1 ||
 		!strings.Contains(got.Stderr, "it was modified concurrently") {

@@ -29,6 +29,7 @@ func TestTail(t *testing.T) {
 			Route:  "hi",
 		},
 	}}}
+
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("X-DGate-Index", "1")
 		for _, batch := range batches {
@@ -36,6 +37,7 @@ func TestTail(t *testing.T) {
 		}
 	}))
 	defer srv.Close()
+
 	got := (&shell{url: srv.URL, dir: t.TempDir()}).run(t, "tail")
 	want := result{0, `12:00:00.000 n1 info hi: {
       a: 1�

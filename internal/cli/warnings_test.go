@@ -28,6 +28,7 @@ func TestStrictNeedsServerSupport(t *testing.T) {
 		w.Header().Set("X-DGate-Index", "1")
 	}))
 	defer old.Close()
+
 	sh := &shell{url: old.URL, dir: t.TempDir()}
 	if got := sh.run(t, "route delete a --strict"); got.Code != 1 ||
 		!strings.Contains(got.Stderr, "does not support --strict") {
@@ -44,6 +45,7 @@ func TestDeployNeedsServerSupport(t *testing.T) {
 		w.Header().Set("X-DGate-Index", "1")
 	}))
 	defer old.Close()
+
 	sh := &shell{url: old.URL, dir: t.TempDir()}
 	file := filepath.Join(sh.dir, "shop.yaml")
 	if err := os.WriteFile(file, []byte("project: shop\nconsumers: [{name: ada}]"), 0o600); err != nil {
@@ -66,6 +68,7 @@ func TestStrictAllWithServerWithoutRules(t *testing.T) {
 		w.Header().Set("X-DGate-Warning", "it is open")
 	}))
 	defer old.Close()
+
 	sh := &shell{url: old.URL, dir: t.TempDir()}
 	if got := sh.run(t, "route delete a --strict=all --ignore guard-removed"); got.Stderr != "warning: it is open\n" {
 		t.Errorf("%+v", got)
@@ -94,11 +97,13 @@ func TestWarningsAcrossParts(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it plans 10,000 resources")
 	}
+
 	var file strings.Builder
 	file.WriteString("routes:\n- {name: wide, paths: [/*], methods: [GET]}\ncollections:\n")
 	for i := range 10_000 { // they are sent between the deletions and the routes
 		fmt.Fprintf(&file, "- {name: c%d}\n", i)
 	}
+
 	app := combinationApp{admintest.New(t)}
 	srv := httptest.NewServer(adminext.New(func() (adminext.App, error) { return app, nil }, app.Logger()))
 	defer srv.Close()
@@ -108,5 +113,6 @@ func TestWarningsAcrossParts(t *testing.T) {
 		!strings.Contains(got.Stderr, "warning: opened") {
 		t.Errorf("exit code %d: %s", got.Code, got.Stderr)
 	}
+
 	sh.must(t, "route get guarded")
 }

@@ -55,6 +55,7 @@ func TestDocsLinks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	linked := map[string]bool{}
 	for _, m := range regexp.MustCompile(`\["(.+)", "(.+\.md)#?(.*)"\]`).FindAllStringSubmatch(string(source), -1) {
 		linked[m[1]] = true
@@ -65,11 +66,13 @@ func TestDocsLinks(t *testing.T) {
 			t.Errorf("broken link %s: %v", m[0], err)
 		}
 	}
+
 	for _, k := range resource.All {
 		if !linked[k.Name] {
 			t.Errorf("kind %s has no link", k.Name)
 		}
 	}
+
 	policies, err := policyinfo.List()
 	if err != nil {
 		t.Fatal(err)
@@ -87,6 +90,7 @@ func TestRegistry(t *testing.T) {
 		Kinds    []kind
 		Policies []struct{ Name string }
 	}
+
 	data, err := registryJSON()
 	if err != nil {
 		t.Fatal(err)
@@ -100,6 +104,7 @@ func TestRegistry(t *testing.T) {
 	if len(registry.Kinds) != len(resource.All) || len(registry.Policies) == 0 {
 		t.Fatalf("%d kinds, %d policies", len(registry.Kinds), len(registry.Policies))
 	}
+
 	route := registry.Kinds[slices.IndexFunc(registry.Kinds, func(k kind) bool { return k.Name == "route" })]
 	if i := slices.IndexFunc(route.Fields, func(f field) bool {
 		return f.Name == "service"

@@ -11,6 +11,7 @@ func TestDeclarations(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var all declarations
 	if err := json.Unmarshal(data, &all); err != nil {
 		t.Fatal(err)
@@ -27,6 +28,7 @@ func TestDeclarations(t *testing.T) {
 		}
 		t.Errorf("%s is not declared", name)
 	}
+
 	has(all.Types["Context"].Members, "pathParam", "(name: string): string")
 	has(all.Types["Context"].Members, "request", ": (() => IncomingRequest) & RequestFields & FetchRequest")
 	has(
@@ -34,6 +36,7 @@ func TestDeclarations(t *testing.T) {
 		"getDocument",
 		"<T = any>(id: string, collection: string, options?: ReadOptions | null): Promise<Document<T> | null>",
 	)
+
 	has(all.Hooks, "requestHandler", "(ctx: Context) => MaybePromise<void | Response | OutgoingResponse>")
 	if got := all.Types["IncomingRequest"].Extends; !slices.Contains(got, "FetchRequest") || len(all.Globals) == 0 {
 		t.Errorf("%v, %d globals", got, len(all.Globals))

@@ -31,6 +31,7 @@ func TestFloodsKeepOtherEvents(t *testing.T) {
 		l.Set(Subject{Task: "noisy"}, errDown, nil)
 		l.Set(Subject{Task: "noisy"}, nil, nil)
 	}
+
 	if n := len(l.Events()); n != MaxEvents {
 		t.Errorf("%d events", n)
 	}
@@ -38,6 +39,7 @@ func TestFloodsKeepOtherEvents(t *testing.T) {
 	for i := range MaxEvents {
 		l.Add(time.Now(), Changed, Subject{Task: strconv.Itoa(i)}, "")
 	}
+
 	expect(t, l.Failing(), "rare failing: down") // although its event is gone
 }
 
@@ -50,6 +52,7 @@ func TestAttempts(t *testing.T) {
 			l.Attempted(s, errDown)
 			l.Attempted(s, nil)
 		}
+
 		expect(t, l.Events(), failing, recovered, failing)
 		time.Sleep(settle)
 		l.Attempted(s, nil)

@@ -27,6 +27,7 @@ func TestTrial(t *testing.T) {
 	if len(g.Table().Candidates()) > 0 {
 		t.Fatal("there is a candidate")
 	}
+
 	c := &candidate.Record{Mode: candidate.Canary}
 	if _, err := w.Try(t.Context(), c, aRoute("r1", "/changed"), aRoute("new", "/new")); err != nil {
 		t.Fatal(err)
@@ -39,6 +40,7 @@ func TestTrial(t *testing.T) {
 		}
 		return table.Namespaces["default"].Routes[name], table.Candidate(c.ID).table.Namespaces["default"].Routes[name]
 	}
+
 	if _, err := w.Apply(t.Context(), aRoute("r2", "/later")); err != nil {
 		t.Fatal(err)
 	}
@@ -47,6 +49,7 @@ func TestTrial(t *testing.T) {
 			t.Errorf("%s is not the same", name)
 		}
 	}
+
 	if live, tried := plans("r1"); live == tried || live.Resource.Paths[0] != "/r1" ||
 		tried.Resource.Paths[0] != "/changed" {
 		t.Errorf("r1: %v and %v", live.Resource, tried.Resource)
@@ -54,6 +57,7 @@ func TestTrial(t *testing.T) {
 	if live, tried := plans("new"); live != nil || tried == nil {
 		t.Error("the new route is live, or is not tried")
 	}
+
 	core, logs := observer.New(zap.WarnLevel)
 	g.Configure(Options{Logger: zap.New(core)})
 	for _, path := range []string{"/other", "/another"} {
@@ -68,6 +72,7 @@ func TestTrial(t *testing.T) {
 		!strings.Contains(trial.Problem.Error(), "r1 has changed") {
 		t.Errorf("it goes on although r1 is another one: %+v", trial)
 	}
+
 	restarted := newGateway()
 	if _, err := restarted.Load(w.Store.DB()); err != nil || restarted.Table().Candidate(c.ID).Problem == nil {
 		t.Errorf("after a restart: %+v, %v", restarted.Table().Candidate(c.ID), err)
@@ -87,6 +92,7 @@ func TestTrialEnds(t *testing.T) {
 	if _, err := w.Try(t.Context(), c, aRoute("r0", "/changed")); err != nil {
 		t.Fatal(err)
 	}
+
 	for {
 		g.live.mu.Lock()
 		changed := g.live.changed
@@ -104,6 +110,7 @@ func TestBrokenCandidateStaysBroken(t *testing.T) {
 	service, route := &resource.Service{
 		Name: "new", Namespace: "default", URLs: []string{"http://a"},
 	}, aRoute("r0", "/r0")
+
 	route.Object.(*resource.Route).Service = service.Name
 	if _, err := w.Apply(t.Context(), change.Change{Object: service}); err != nil {
 		t.Fatal(err)
@@ -112,6 +119,7 @@ func TestBrokenCandidateStaysBroken(t *testing.T) {
 	if _, err := w.Try(t.Context(), c, route); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, one := range []change.Change{{Key: service.Key()}, {Object: service}} {
 		if _, err := w.Apply(t.Context(), one); err != nil {
 			t.Fatal(err)

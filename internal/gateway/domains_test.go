@@ -27,6 +27,7 @@ func TestNamespaces(t *testing.T) {
 		}
 		return patterns
 	}
+
 	tests := map[string]struct {
 		changes []change.Change
 		options Options
@@ -165,6 +166,7 @@ func TestNamespaces(t *testing.T) {
 			want:    "404",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			g, w := following(t, 0)
@@ -175,6 +177,7 @@ func TestNamespaces(t *testing.T) {
 			if tt.changes != nil {
 				gatewaytest.Apply(t, w, tt.changes...)
 			}
+
 			g.Configure(tt.options)
 			r := gatewaytest.Request(t, "GET", "/")
 			r.Host = tt.host
@@ -201,6 +204,7 @@ func TestFixedNamespace(t *testing.T) {
 	g.Configure(Options{
 		NoDefault: true, AllowedDomains: []resource.HostPattern{{Form: resource.HostExact, Text: "a.com"}},
 	})
+
 	r := gatewaytest.Request(t, "GET", "/")
 	for namespace, want := range map[string]string{"default": "default", "n1": "n1", "n2": "404"} {
 		if got := outcome(g.MatchIn(g.Table(), namespace, r)); got != want {
@@ -220,6 +224,7 @@ func TestDomainsDoNotCompile(t *testing.T) {
 	if got := outcome(g.MatchIn(g.Table(), "", r)); got != "n1" {
 		t.Errorf("a new domain leads to %s", got)
 	}
+
 	gatewaytest.Apply(t, w, gatewaytest.Domain("n1", "d", 0, "b.com"))
 	if got := outcome(g.MatchIn(g.Table(), "", r)); got != "404" {
 		t.Errorf("a domain that has lost its host leads to %s", got)

@@ -71,6 +71,7 @@ func TestDocumentsDoNotCompile(t *testing.T) {
 	if err := g.Live(t.Context(), index); err != nil {
 		t.Fatal(err)
 	}
+
 	after := g.Table()
 	if after.Index != index || after.Namespaces["default"] != before {
 		t.Errorf(
@@ -81,12 +82,14 @@ func TestDocumentsDoNotCompile(t *testing.T) {
 	if policies.kept.Load() != kept {
 		t.Error("all policies were looked at again")
 	}
+
 	result, err := w.Put(
 		t.Context(), &resource.Service{Name: "s", Namespace: "default", URLs: []string{"http://b"}}, state.Condition{},
 	)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	after = g.Table()
 	if after.Index < result.Index || after.Namespaces["default"] == before ||
 		policies.kept.Load() == kept {
@@ -129,6 +132,7 @@ func TestChangesAtOnce(t *testing.T) {
 					t.Errorf("%s: %v", name, err)
 					return
 				}
+
 				if _, ok := g.Table().Namespaces["default"].Routes[name]; !ok {
 					t.Errorf("%s is said to be in use, and is not", name)
 					return
@@ -136,6 +140,7 @@ func TestChangesAtOnce(t *testing.T) {
 			}
 		})
 	}
+
 	writers.Wait()
 }
 
@@ -161,12 +166,14 @@ func TestWriteWhileClosing(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		written := make(chan error, 1)
 		go func() {
 			w := &change.Writer{Store: store, Code: unchecked{g}}
 			_, err := w.Put(t.Context(), &resource.Namespace{Name: "late"}, state.Condition{})
 			written <- err
 		}()
+
 		synctest.Wait() // the write is stored, and waits for the table
 		closing, cancel := context.WithCancel(t.Context())
 		cancel()

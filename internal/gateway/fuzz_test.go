@@ -18,6 +18,7 @@ func FuzzUpstreamPath(f *testing.F) {
 	} {
 		f.Add(path)
 	}
+
 	f.Fuzz(func(t *testing.T, path string) {
 		if _, err := url.ParseRequestURI(path); err != nil || strings.ContainsAny(path, "?#") {
 			t.Skip()
@@ -28,6 +29,7 @@ func FuzzUpstreamPath(f *testing.F) {
 			if uri == "400" || uri == "404" {
 				continue
 			}
+
 			got, err := url.ParseRequestURI(uri)
 			if err != nil {
 				t.Fatalf("%q leads to %q: %v", path, uri, err)

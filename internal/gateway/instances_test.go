@@ -23,6 +23,7 @@ func BenchmarkUpdateInstances(b *testing.B) {
 		pair[0].Object.(*resource.Service).Instances = fmt.Sprint("list", i)
 		changes = append(changes, pair...)
 	}
+
 	gatewaytest.Apply(b, w, changes...)
 	address := func(i int) []string { return []string{fmt.Sprintf("127.0.0.1:%d", 1+i%60_000)} }
 	for _, size := range []int{10, 100, 1000} {
@@ -33,6 +34,7 @@ func BenchmarkUpdateInstances(b *testing.B) {
 					b.Fatal(err)
 				}
 			}
+
 			var all []string
 			for i := range size {
 				all = append(all, address(i)...)
@@ -42,6 +44,7 @@ func BenchmarkUpdateInstances(b *testing.B) {
 			for i := 0; b.Loop(); i++ {
 				update(change.InstanceUpdate{Remove: address(i), Add: address(i + size)})
 			}
+
 			if h, err := g.Health(b.Context(), "default", "s0"); err != nil || len(h.Upstreams) != size {
 				b.Fatal(len(h.Upstreams), err)
 			}

@@ -34,12 +34,14 @@ func TestPrecompile(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	put("slow", "gate")
 	put("broken", "throw 1")
 	g := New(js.Options{Globals: []js.Global{{Name: "gate", New: func(*js.VM) goja.Value {
 		<-gate
 		return goja.Null()
 	}}}}, Options{Logger: zap.NewNop(), Precompile: true, Limits: js.Limits{CPU: time.Hour, Timeout: time.Hour}})
+
 	gatewaytest.Follow(t, g.Load, store)
 	w.Code = unchecked{g}
 	finish := func() {
@@ -52,6 +54,7 @@ func TestPrecompile(t *testing.T) {
 	if !g.Compiling() {
 		t.Error("ready before the modules have loaded")
 	}
+
 	finish()
 	if errs := g.ModuleErrors(); len(errs) != 1 || !strings.Contains(fmt.Sprint(errs), "module default/broken: ") {
 		t.Errorf("errors: %v", errs)
@@ -60,6 +63,7 @@ func TestPrecompile(t *testing.T) {
 	if g.Compiling() {
 		t.Error("a later change takes the node out of service")
 	}
+
 	finish()
 	if g.ModuleErrors() != nil {
 		t.Errorf("after the repair: %v", g.ModuleErrors())

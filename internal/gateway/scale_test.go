@@ -61,6 +61,7 @@ func (l layout) store(b testing.TB) *changetest.Store {
 	for i := range l.namespaces {
 		all = append(all, &resource.Namespace{Name: l.namespace(i)})
 	}
+
 	for i := range scaleServices {
 		all = append(all, &resource.Service{
 			Name:      fmt.Sprintf("s%d", i),
@@ -68,6 +69,7 @@ func (l layout) store(b testing.TB) *changetest.Store {
 			URLs:      []string{fmt.Sprintf("http://10.0.0.1:%d", 1+i)},
 		})
 	}
+
 	for i := range scaleRoutes {
 		all = append(all, l.route(i))
 	}
@@ -79,6 +81,7 @@ func (l layout) store(b testing.TB) *changetest.Store {
 			TLS:       "auto",
 		})
 	}
+
 	store := changetest.New(b)
 	for batch := range slices.Chunk(all, 1000) {
 		var ops []state.Op
@@ -93,6 +96,7 @@ func (l layout) store(b testing.TB) *changetest.Store {
 			b.Fatal(err, out.Err)
 		}
 	}
+
 	return store
 }
 
@@ -109,6 +113,7 @@ func BenchmarkScale(b *testing.B) {
 					}
 				}
 			})
+
 			before := heap()
 			g, w := follow(b, store)
 			each := float64(heap()-before) / scaleRoutes
@@ -125,6 +130,7 @@ func BenchmarkScale(b *testing.B) {
 				}
 				b.ReportMetric(each, "B/route")
 			})
+
 			b.Run("write", func(b *testing.B) {
 				for i := 0; b.Loop(); i++ {
 					r := l.route(i % scaleRoutes)
@@ -144,6 +150,7 @@ func TestScale(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it stores 10,000 routes")
 	}
+
 	for _, l := range []layout{layouts[0], layouts[2], layouts[4]} {
 		store := l.store(t)
 		before := heap()
@@ -151,6 +158,7 @@ func TestScale(t *testing.T) {
 		if each := (heap() - before) / scaleRoutes; each > 4<<10 {
 			t.Errorf("%s: %d bytes for each route", l.name, each)
 		}
+
 		r := l.request(scaleRoutes - 2)
 		if n := testing.AllocsPerRun(1000, func() {
 			if _, err := g.MatchIn(g.Table(), "", r); err != nil {

@@ -21,6 +21,7 @@ func TestSharesFollowTheirWeights(t *testing.T) {
 		for range 1 + rnd.IntN(8) {
 			entries = append(entries, map[string]int{"weight": rnd.IntN(1 << rnd.IntN(12))})
 		}
+
 		split, _ := resource.PlainJSON(entries)
 		route := &resource.Route{Name: "r", Paths: []string{"/"}, Split: split}
 		objs := &objects{namespace: new(resource.Namespace), routes: map[string]*resource.Route{"r": route}}
@@ -28,6 +29,7 @@ func TestSharesFollowTheirWeights(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		shares, drawn := route.Shares(), []int{}
 		recent, total := make([]float64, len(shares)), make([]float64, len(shares))
 		for i := range requests {
@@ -39,13 +41,16 @@ func TestSharesFollowTheirWeights(t *testing.T) {
 			if i < 99 {
 				continue
 			}
+
 			for _, share := range shares {
 				if math.Abs(recent[share.Index]-share.Percent) >= 2 {
 					t.Fatalf("%s: the 100 requests up to %d went to %v", split, i, recent)
 				}
 			}
+
 			recent[drawn[i-99]]--
 		}
+
 		for _, share := range shares {
 			got, want := total[share.Index], share.Percent*requests/100
 			if math.Abs(got-want) > 5 || (want == 0 && got > 0) {

@@ -21,6 +21,7 @@ func TestAnswers(t *testing.T) {
 		s  RouteStats
 		wg sync.WaitGroup
 	)
+
 	want := map[Response]uint64{}
 	for _, status := range []int{200, 404, 500, 502, 200} {
 		want[Response{Status: status}] += each
@@ -30,6 +31,7 @@ func TestAnswers(t *testing.T) {
 			}
 		})
 	}
+
 	wg.Wait()
 	if diff := cmp.Diff(want, maps.Collect(s.Responses())); diff != "" {
 		t.Errorf("answers (-want +got):\n%s", diff)
@@ -44,11 +46,13 @@ func BenchmarkMeasure(b *testing.B) {
 		service upstream.Stats
 		hook    script.HookStats
 	)
+
 	type key int // as many values as Caddy has in the context of a request
 	ctx := b.Context()
 	for i := range 8 {
 		ctx = context.WithValue(ctx, key(i), i) //nolint:fatcontext // that is what is wanted
 	}
+
 	b.ReportAllocs()
 	for b.Loop() {
 		began := time.Now()

@@ -33,6 +33,7 @@ func BenchmarkScriptSteps(b *testing.B) {
 				})
 				use = append(use, fmt.Sprintf(`{"module":%q}`, name))
 			}
+
 			changes = append(changes, change.Change{Object: &resource.Route{
 				Name: "r", Namespace: "default", Paths: []string{"/"}, Methods: []string{"GET"},
 				Use: json.RawMessage("[" + strings.Join(use, ",") + "]"),
@@ -40,6 +41,7 @@ func BenchmarkScriptSteps(b *testing.B) {
 			if err := g.Live(b.Context(), gatewaytest.Apply(b, w, changes...)); err != nil {
 				b.Fatal(err)
 			}
+
 			b.ReportAllocs()
 			for b.Loop() {
 				r := httptest.NewRequest("GET", "/", nil)

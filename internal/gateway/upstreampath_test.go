@@ -27,6 +27,7 @@ func testNamespace(t testing.TB, svc resource.Service, routes ...*resource.Route
 		namespace: &resource.Namespace{Name: "default"}, services: map[string]*resource.Service{"s": &svc},
 		routes: map[string]*resource.Route{},
 	}
+
 	for i, r := range routes {
 		r.Name, r.Namespace, r.Service = fmt.Sprintf("r%d", i), "default", "s"
 		if err := r.Validate(); err != nil {
@@ -34,6 +35,7 @@ func testNamespace(t testing.TB, svc resource.Service, routes ...*resource.Route
 		}
 		objs.routes[r.Name] = r
 	}
+
 	n, err := compile(objs, nil, script.Bundles{})
 	if err != nil {
 		t.Fatal(err)
@@ -137,6 +139,7 @@ func TestUpstreamURL(t *testing.T) {
 		{"/m/{id}/*", "/m/7/", "/m/7/ /v1/m/7/ /v1/m/7/ / / /v1 /v1/"},
 		{"/deep/a/b/*", "/deep/a/b/c/d", "/deep/a/b/c/d /v1/deep/a/b/c/d /v1/deep/a/b/c/d /c/d /c/d /v1/c/d /v1/c/d"},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.pattern+" "+tt.request, func(t *testing.T) {
 			var got []string
@@ -172,6 +175,7 @@ func TestUpstreamQuery(t *testing.T) {
 		"an empty one":            {service: "http://up/v1", request: "/p?", want: "/v1/p?"},
 		"an empty one is dropped": {service: "http://up/v1", drop: true, request: "/p?", want: "/v1/p"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			route := &resource.Route{Paths: []string{"/p"}, Methods: []string{"GET"}}
@@ -191,6 +195,7 @@ func TestRewrite(t *testing.T) {
 		"route u * /u/{id}/*,/ü/x/{other}/{id}/* =/v2/{id}/{*}; route f * /f/{name}.pdf =/é/{name}; route a * /a* =/x/{*}; route j * /j* =/x{*};"+
 			"route fixed * /fixed =/; route s * /s* strip; route guarded * /a/secret login",
 	)
+
 	for target, want := range map[string]string{
 		"/u/7/a/b?q=%20&r": "/v2/7/a/b?q=%20&r", "/u/%37%2f/%41%2F%25": "/v2/%37%2f/%41%2F%25", "/u/7/": "/v2/7/",
 		"/u/7//a":             "/v2/7//a",
@@ -219,12 +224,14 @@ func TestRewriteKeepsBytes(t *testing.T) {
 			}
 			target += separator
 		}
+
 		got := upstreamURI(t, n, target)
 		if got[0] != '/' {
 			continue
 		}
 		passed++
 		decoded, _ := url.PathUnescape(got)
+
 		// The hyphen between the parameters is the template's, however the client has written it.
 		plain := strings.NewReplacer("%2D", "-").Replace
 		if plain(got) != plain(urlpath.Clean(target)) ||
@@ -244,6 +251,7 @@ func TestServiceAffectsMatching(t *testing.T) {
 	literal := change.Change{
 		Object: &resource.Service{Name: "s", Namespace: "default", URLs: []string{"http://a"}, LiteralPaths: true},
 	}
+
 	for _, step := range []struct {
 		change []change.Change
 		path   string

@@ -16,11 +16,13 @@ func TestNothingReleasedIsGone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Chdir("../..")
 	offered, err := api()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	count := 0
 	for line := range strings.Lines(string(released)) {
 		count++

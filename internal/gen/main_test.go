@@ -30,6 +30,7 @@ func TestNothingIsInvented(t *testing.T) {
 			exports[m.Name] = append(exports[m.Name], e.Name)
 		}
 	}
+
 	module, found := "", 0
 	for line := range strings.Lines(types.Declarations) {
 		if m := moduleLine.FindStringSubmatch(line); m != nil {
@@ -60,6 +61,7 @@ func TestEveryFieldIsExplained(t *testing.T) {
 	if s.modules["dgate"] != "caddymodule.App" {
 		t.Errorf("the app is not among the modules: %v", s.modules)
 	}
+
 	names := slices.Collect(maps.Values(s.modules))
 	for i := 0; i < len(names); i++ {
 		for _, f := range s.fields(names[i]) {
@@ -71,6 +73,7 @@ func TestEveryFieldIsExplained(t *testing.T) {
 			}
 		}
 	}
+
 	for _, kind := range resource.All {
 		for _, f := range kind.Fields {
 			if f.Help == "" {

@@ -9,6 +9,7 @@ func TestPoliciesAreExplained(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, p := range all {
 		if p.Help == "" || p.Example == "" {
 			t.Errorf("%s lacks a comment or an example", p.Name)

@@ -18,6 +18,7 @@ func BenchmarkGoja(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	fn, _ := goja.AssertFunction(v)
 	arg := rt.NewObject()
 	b.ReportAllocs()
@@ -52,6 +53,7 @@ func BenchmarkRequestModifier(b *testing.B) {
 		{"set and get an object", `export function requestModifier(ctx) { ctx.set("k", {a: 1}); return ctx.get("k") }`},
 		{"a property of ctx", `export function requestModifier(ctx) { ctx.user = "u" }`},
 	}
+
 	for _, bm := range benchmarks {
 		b.Run(bm.name, func(b *testing.B) {
 			vm := borrow(b, newPool(b, bm.module, js.Limits{}))
@@ -59,6 +61,7 @@ func BenchmarkRequestModifier(b *testing.B) {
 			r.Header.Set("Authorization", "Bearer x")
 			r.Header.Set("X-Tenant", "t")
 			r.Header.Set("User-Agent", "bench")
+
 			w, in := httptest.NewRecorder(), info()
 			b.ReportAllocs()
 			for b.Loop() {
@@ -80,6 +83,7 @@ func BenchmarkResponseModifier(b *testing.B) {
 		},
 		{"await the body", `export async function responseModifier(ctx, u) { await u.readBody() }`},
 	}
+
 	for _, bm := range benchmarks {
 		b.Run(bm.name, func(b *testing.B) {
 			vm := borrow(b, newPool(b, bm.module, js.Limits{}))
@@ -109,6 +113,7 @@ func BenchmarkAnswer(b *testing.B) {
 			`export default { fetch(request) { return new Response(new URL(request.url).pathname) } }`,
 		},
 	}
+
 	for _, bm := range benchmarks {
 		b.Run(bm.name, func(b *testing.B) {
 			vm := borrow(b, newPool(b, bm.module, js.Limits{}))

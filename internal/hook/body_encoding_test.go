@@ -23,6 +23,7 @@ func packed(t *testing.T, coding, text string) string {
 	var b bytes.Buffer
 	var w io.WriteCloser
 	var err error
+
 	switch coding {
 	case "gzip":
 		return string(gzipped(text))
@@ -36,6 +37,7 @@ func packed(t *testing.T, coding, text string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	_, _ = io.WriteString(w, text)
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
@@ -63,16 +65,19 @@ func TestRequestCodings(t *testing.T) {
 		"not what it says":   {"gzip", text, hook.ErrRequestBody},
 		"more than is taken": {"zstd", packed(t, "zstd", string(make([]byte, 1<<20))), hook.ErrBodyTooLarge},
 	}
+
 	modifier := newPool(
 		t,
 		`export const requestModifier = (ctx) => { const q = ctx.request(); q.headers.set("X-B", q.readJson().b) }`,
 		js.Limits{},
 	)
+
 	worker := newPool(
 		t,
 		`export default { fetch: async (request) => Response.json([(await request.json()).b, request.headers.get("Content-Encoding"), request.headers.get("Digest")]) }`,
 		js.Limits{},
 	)
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			request := func() *http.Request {
@@ -82,6 +87,7 @@ func TestRequestCodings(t *testing.T) {
 				}
 				return r
 			}
+
 			r := request()
 			if _, err := newScope(
 				httptest.NewRecorder(), r,
@@ -94,6 +100,7 @@ func TestRequestCodings(t *testing.T) {
 			if got := r.Header.Get("X-B"); got != "2" || r.Header.Get("Content-Encoding") != tt.coding {
 				t.Errorf("read %q, header %v", got, r.Header)
 			}
+
 			if got := readAll(t, r.Body); got != tt.body {
 				t.Errorf("sent on %q, want %q", got, tt.body)
 			}
@@ -117,6 +124,7 @@ func TestReplacedRequestBody(t *testing.T) {
 	if _, err := newScope(httptest.NewRecorder(), r).RequestModifier(borrow(t, pool)); err != nil {
 		t.Fatal(err)
 	}
+
 	want := http.Header{"Content-Type": {"application/json"}, "Content-Length": {"7"}, "X-Other": {"x"}}
 	if diff := cmp.Diff(want, r.Header); diff != "" {
 		t.Errorf("header (-want +got):\n%s", diff)

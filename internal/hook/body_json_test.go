@@ -33,6 +33,7 @@ func TestJSONNumbersPassThrough(t *testing.T) {
 		},
 		"type in errors": {`try { s.send(b.items) } catch (e) { s.json(e.message.includes("type Array")) }`, `true`},
 	}
+
 	for name, tt := range tests {
 		pool := newPool(t, handlerModule(`const b = q.readJson(); `+tt.code), js.Limits{})
 		for size, body := range longBodies {
@@ -57,6 +58,7 @@ export const responseModifier = async (ctx) => {
 	const b = await ctx.upstream().readJson();
 	ctx.upstream().writeJson([ctx.get("items"), ctx.get("id"), ctx.items, b.items]);
 };`, js.Limits{})
+
 	for size, body := range longBodies {
 		t.Run(size, func(t *testing.T) {
 			r := post(body)
@@ -64,6 +66,7 @@ export const responseModifier = async (ctx) => {
 			if _, err := s.RequestModifier(borrow(t, pool)); err != nil {
 				t.Fatal(err)
 			}
+
 			resp := &http.Response{
 				StatusCode:    http.StatusOK,
 				Header:        http.Header{},

@@ -40,6 +40,7 @@ func poolWithSecrets(t *testing.T, source secrets, code string) *js.Pool {
 		Modules: host.Modules(deps), Globals: host.Globals(deps),
 		Env: func(context.Context) map[string]string { return map[string]string{"STAGE": "variable"} },
 	}))
+
 	program, err := engine.Compile(t.Context(), []js.Source{{Name: "test", Code: []byte(code)}}, lim)
 	if err != nil {
 		t.Fatal(err)
@@ -91,6 +92,7 @@ func TestEnvSecretsAreCurrent(t *testing.T) {
 			scheduled(event, env, ctx) { ctx.waitUntil(new Promise((done) => setTimeout(done)).then(() => seen.push(env.KEY))) },
 			requestModifier() { seen.push(typeof process.env.KEY) },
 		}`))
+
 	call := func(ctx context.Context) string {
 		return failure(newScope(httptest.NewRecorder(), get().WithContext(ctx)).RequestHandler(vm))
 	}
@@ -100,6 +102,7 @@ func TestEnvSecretsAreCurrent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	finish()
 	call(context.WithValue(t.Context(), candidateKey{}, secrets{"ns/KEY": "canary"}))
 	if _, err := newScope(httptest.NewRecorder(), get()).RequestModifier(vm); err != nil {

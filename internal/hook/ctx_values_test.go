@@ -27,6 +27,7 @@ func TestViewsKeepTheirClass(t *testing.T) {
 		}
 	}
 	s.json(changed)`
+
 	if w, err := serve(t, newPool(t, handlerModule(code), js.Limits{}), get()); err != nil || w.Body.String() != "[]" {
 		t.Errorf("changed: %s, error %v", w.Body, err)
 	}
@@ -39,6 +40,7 @@ func TestIgnoredValuesWarn(t *testing.T) {
 	engine := js.NewEngine(hook.WithHooks(js.Options{
 		Modules: []js.Module{storage.New().Module()}, Globals: host.Globals(host.Deps{Fetch: client}),
 	}))
+
 	for _, tt := range []struct{ code, want string }{
 		{`setCache("a", Promise.resolve(1))`, omitted},
 		{`ctx.set("a", { roles: new Set([1]) })`, omitted},
@@ -57,6 +59,7 @@ func TestIgnoredValuesWarn(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		core, logs := observer.New(zap.WarnLevel)
 		pool := engine.NewPool(program, lim, zap.New(core))
 		t.Cleanup(pool.Close)

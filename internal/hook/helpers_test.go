@@ -35,6 +35,7 @@ func poolOf(tb testing.TB, source js.Source, lim js.Limits) *js.Pool {
 		Modules: host.Modules(deps), Globals: host.Globals(deps),
 		Env: func(context.Context) map[string]string { return map[string]string{"GREETING": "hello"} },
 	}))
+
 	program, err := engine.Compile(tb.Context(), []js.Source{source}, lim)
 	if err != nil {
 		tb.Fatalf("compile: %v", err)

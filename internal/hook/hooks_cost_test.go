@@ -46,6 +46,7 @@ func BenchmarkFigures(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
+
 		fn, _ := goja.AssertFunction(v)
 		arg := rt.NewObject()
 		benchtest.Compare(b, modified(b, reading), func() {
@@ -54,6 +55,7 @@ func BenchmarkFigures(b *testing.B) {
 			}
 		})
 	})
+
 	b.Run("awaits a value that is ready, over one that awaits nothing", func(b *testing.B) {
 		benchtest.Compare(b,
 			modified(b, `export async function requestModifier(ctx) { await ctx.request().readBody() }`),

@@ -22,6 +22,7 @@ func TestErrorHandlerOnFailedUpstream(t *testing.T) {
 		Addr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1},
 		Err:  fmt.Errorf("connect: %w", syscall.ECONNREFUSED),
 	}
+
 	tests := map[string]struct {
 		cause error
 		code  string
@@ -45,6 +46,7 @@ func TestErrorHandlerOnFailedUpstream(t *testing.T) {
 		},
 		"status and body": {errors.New("x"), `s.status(502).send("down")`, `down`},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -53,6 +55,7 @@ func TestErrorHandlerOnFailedUpstream(t *testing.T) {
 				"export async function errorHandler(ctx, e) { const s = ctx.response();\n"+tt.code+"\n}",
 				js.Limits{},
 			)
+
 			w := httptest.NewRecorder()
 			answered, err := newScope(w, get()).ErrorHandler(borrow(t, pool), tt.cause)
 			if err != nil || !answered {
@@ -87,6 +90,7 @@ export function requestHandler(ctx) { ctx.response().status(204); ctx.set("seen"
 export async function responseModifier(ctx) { throw thrown = "text" }
 export function errorHandler(ctx, e) { ctx.response().status(500).json([e === thrown, String(e), e.extra === undefined ? null : e.extra.n, ctx.get("seen")]) }
 `
+
 	tests := map[string]struct {
 		response, same bool
 		want           string
@@ -96,6 +100,7 @@ export function errorHandler(ctx, e) { ctx.response().status(500).json([e === th
 		"responseModifier, same VM":   {true, true, `[true,"text",null,null]`},
 		"responseModifier, other VMs": {true, false, `[false,"Error: text",null,null]`},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -109,6 +114,7 @@ export function errorHandler(ctx, e) { ctx.response().status(500).json([e === th
 			} else {
 				err = s.RequestHandler(vm)
 			}
+
 			if err == nil {
 				t.Fatal("the hook has not failed")
 			}

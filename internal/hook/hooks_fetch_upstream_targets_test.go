@@ -28,6 +28,7 @@ func balancer(tb testing.TB, n int, result string) func() {
 	for i := range n {
 		in.Service.URLs = append(in.Service.URLs, fmt.Sprintf("http://app%d.test", i))
 	}
+
 	service, err := proxy.Compile(in.Service, nil)
 	if err != nil {
 		tb.Fatal(err)
@@ -35,6 +36,7 @@ func balancer(tb testing.TB, n int, result string) func() {
 	in.Services = oneService{service: service}
 	vm := borrow(tb, newPool(tb, `export const fetchUpstream = (ctx) => `+result, js.Limits{}))
 	r, w, pools := get(), httptest.NewRecorder(), new(proxy.Pools)
+
 	return func() {
 		target, err := hook.NewScope(w, r, in).FetchUpstream(vm)
 		if err != nil || len(target.Preferred) == 0 {

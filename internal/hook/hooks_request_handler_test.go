@@ -224,6 +224,7 @@ func TestRequestHandler(t *testing.T) {
 		},
 		"randomInt": {code: `s.json(randomInt(5,6))`, want: answer{200, "5"}},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -239,6 +240,7 @@ func TestRequestHandler(t *testing.T) {
 					"answer (-want +got):\n%s", cmp.Diff(answer{tt.want.Status, want}, answer{w.Code, w.Body.String()}),
 				)
 			}
+
 			for name, want := range tt.header {
 				if diff := cmp.Diff(
 					want,
@@ -357,6 +359,7 @@ func TestRequestHandlerThrows(t *testing.T) {
 			`TypeError: createHash: unknown algorithm "md4", expected one of md5, sha1, sha224, sha256, sha384, sha512, sha512-224, sha512-256`,
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -384,6 +387,7 @@ func TestHandlerBody(t *testing.T) {
 			"bad", `try { q.readJson() } catch (e) { s.send(e.name + (e instanceof Error)) }`, `SyntaxErrortrue`,
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -419,6 +423,7 @@ func TestHandlerOverHTTP(t *testing.T) {
 			`await dgate.asyncSleep(0.001); s.location("/x").status(302).end()`, answer{302, ""}, 0,
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -431,6 +436,7 @@ func TestHandlerOverHTTP(t *testing.T) {
 				}
 			}))
 			defer srv.Close()
+
 			resp, err := srv.Client().Transport.RoundTrip(
 				httptest.NewRequestWithContext(t.Context(), http.MethodGet, srv.URL, nil),
 			)
@@ -442,6 +448,7 @@ func TestHandlerOverHTTP(t *testing.T) {
 			if diff := cmp.Diff(tt.want, answer{resp.StatusCode, readAll(t, resp.Body)}); diff != "" {
 				t.Errorf("answer (-want +got):\n%s", diff)
 			}
+
 			if resp.ContentLength != tt.length {
 				t.Errorf("length %d, want %d", resp.ContentLength, tt.length)
 			}

@@ -46,11 +46,13 @@ func sendOn(t *testing.T, to *httptest.Server, r *http.Request, hostSet bool) *h
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	out.RequestURI = ""
 	out.URL.Scheme, out.URL.Host = target.Scheme, target.Host
 	if !hostSet {
 		out.Host = ""
 	}
+
 	resp, err := to.Client().Transport.RoundTrip(out)
 	if err != nil {
 		t.Fatalf("send on: %v", err)
@@ -130,6 +132,7 @@ func TestRequestModifier(t *testing.T) {
 			method: "POST", body: `ab`, code: `q.body = q.body + q.body`, want: echoed{Body: `abab`, Length: "4"},
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -138,6 +141,7 @@ func TestRequestModifier(t *testing.T) {
 				prelude+"export async function requestModifier(ctx) { const q = ctx.request();\n"+tt.code+"\n}",
 				js.Limits{},
 			)
+
 			method := tt.method
 			if method == "" {
 				method = "GET"
@@ -146,17 +150,20 @@ func TestRequestModifier(t *testing.T) {
 			if tt.body != "" {
 				body = strings.NewReader(tt.body)
 			}
+
 			r := httptest.NewRequest(method, "http://client.example/t/a%2Fb?q=1&bad=%zz&q=2", body)
 			s := newScope(httptest.NewRecorder(), r)
 			answered, err := s.RequestModifier(borrow(t, pool))
 			if err != nil || answered {
 				t.Fatalf("answered %v, error %v", answered, err)
 			}
+
 			var got echoed
 			resp := sendOn(t, echo(t, &got), r, s.HostChanged())
 			if h := resp.Header.Get("X-Got"); h != tt.header {
 				t.Errorf("X-Test is %q, want %q", h, tt.header)
 			}
+
 			for _, f := range []struct{ name, want, got string }{
 				{"method", tt.want.Method, got.Method},
 				{"URI", tt.want.URI, got.URI},
@@ -195,6 +202,7 @@ func TestRequestModifierAnswers(t *testing.T) {
 			answer{200, "ab"},
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -208,6 +216,7 @@ func TestRequestModifierAnswers(t *testing.T) {
 			if answered != tt.answered || s.Answered() != tt.answered {
 				t.Errorf("answered: %v, want %v", answered, tt.answered)
 			}
+
 			if diff := cmp.Diff(tt.want, answer{w.Code, w.Body.String()}); diff != "" {
 				t.Errorf("answer (-want +got):\n%s", diff)
 			}
@@ -227,11 +236,13 @@ func TestBodyLimit(t *testing.T) {
 			}
 			return r
 		}
+
 		pool := newPool(t, module, js.Limits{})
 		_, err := newScope(httptest.NewRecorder(), newRequest("/")).RequestModifier(borrow(t, pool))
 		if !errors.Is(err, hook.ErrBodyTooLarge) {
 			t.Errorf("chunked %v: error is %v, want ErrBodyTooLarge", chunked, err)
 		}
+
 		r := newRequest("/?catch")
 		if _, err := newScope(httptest.NewRecorder(), r).RequestModifier(borrow(t, pool)); err != nil {
 			t.Fatal(err)
@@ -269,6 +280,7 @@ func TestFetchUpstream(t *testing.T) {
 			code: `return { get href() { while (true) {} } }`, err: "exceeded the CPU limit of 100ms",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -302,6 +314,7 @@ func TestFailedHookLeavesNoStatus(t *testing.T) {
 		`export function requestHandler(ctx) { ctx.response().status(201); throw 1 } export function errorHandler() {}`,
 		js.Limits{},
 	)
+
 	s := newScope(httptest.NewRecorder(), get())
 	err := s.RequestHandler(borrow(t, pool))
 	if err == nil {
@@ -323,6 +336,7 @@ func TestStreaming(t *testing.T) {
 		),
 		js.Limits{},
 	)
+
 	w := &chunks{ResponseRecorder: httptest.NewRecorder(), flushed: answer}
 	if err := newScope(w, get()).RequestHandler(borrow(t, pool)); err != nil {
 		t.Fatal(err)

@@ -38,23 +38,27 @@ func upstream(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Encoding", "gzip")
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = w.Write(data)
+
 	case "/bomb":
 		w.Header().Set("Content-Encoding", "gzip")
 		_, _ = w.Write(gzipped(string(make([]byte, 1<<20))))
 	case "/compress":
 		w.Header().Set("Content-Encoding", "compress")
 		_, _ = io.WriteString(w, "x")
+
 	case "/503":
 		w.WriteHeader(503)
 		_, _ = io.WriteString(w, "down")
 	case "/304":
 		w.Header().Set("Etag", `"old"`)
 		w.WriteHeader(304)
+
 	case "/204":
 		w.WriteHeader(204)
 	case "/empty":
 	case "/bom":
 		_, _ = io.WriteString(w, "\ufeff{\"a\":1}")
+
 	case "/part":
 		w.Header().Set("Etag", `"strong"`)
 		w.Header().Set("Content-Range", "bytes 0-4/10")
@@ -64,12 +68,14 @@ func upstream(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Last-Modified", "Thu, 01 Jan 1970 00:00:00 GMT")
 		w.WriteHeader(206)
 		_, _ = io.WriteString(w, "plain")
+
 	case "/weak":
 		w.Header().Set("Etag", `W/"weak"`)
 		_, _ = io.WriteString(w, "plain")
 	case "/cut":
 		w.Header().Set("Content-Length", "100")
 		_, _ = io.WriteString(w, "plain")
+
 	case "/big":
 		_, _ = w.Write(make([]byte, 1<<17))
 	default:
@@ -108,6 +114,7 @@ func proxied(t *testing.T, module, method, path string) (*http.Response, string,
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	pool := newPool(t, module, js.Limits{})
 	var failed error
 	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -121,6 +128,7 @@ func proxied(t *testing.T, module, method, path string) (*http.Response, string,
 		failed = m.err
 	}))
 	t.Cleanup(front.Close)
+
 	req, err := http.NewRequestWithContext(t.Context(), method, front.URL+path, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -128,6 +136,7 @@ func proxied(t *testing.T, module, method, path string) (*http.Response, string,
 	req.Header.Set("Accept-Encoding", "gzip")
 	transport := &http.Transport{DisableCompression: true}
 	defer transport.CloseIdleConnections()
+
 	resp, err := transport.RoundTrip(req)
 	if err != nil {
 		t.Fatalf("request: %v", err)
@@ -414,6 +423,7 @@ func TestResponseModifier(t *testing.T) {
 			header: http.Header{"X-A": {"PLAIN"}},
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -421,6 +431,7 @@ func TestResponseModifier(t *testing.T) {
 			if method == "" {
 				method = "GET"
 			}
+
 			resp, body, err := proxied(
 				t,
 				prelude+"export async function responseModifier(ctx, res) { const u = ctx.upstream();\n"+tt.code+"\n}",
@@ -432,6 +443,7 @@ func TestResponseModifier(t *testing.T) {
 			if diff := cmp.Diff(tt.want, answer{resp.StatusCode, body}); diff != "" {
 				t.Errorf("answer (-want +got):\n%s", diff)
 			}
+
 			for name, want := range tt.header {
 				if diff := cmp.Diff(append([]string{}, want...), append([]string{}, resp.Header[name]...)); diff != "" {
 					t.Errorf("header %s (-want +got):\n%s", name, diff)
@@ -464,6 +476,7 @@ func TestResponseModifierLeavesStreamsAlone(t *testing.T) {
 		if err := newScope(httptest.NewRecorder(), get()).ResponseModifier(borrow(t, pool), resp); err != nil {
 			t.Fatal(err)
 		}
+
 		if resp.Body != body || resp.Header.Get("X-A") != "b" {
 			t.Errorf("status %d: body %T, headers %v", status, resp.Body, resp.Header)
 		}
@@ -476,6 +489,7 @@ func TestResponseModifierTimesOut(t *testing.T) {
 		`export async function responseModifier(ctx) { await ctx.upstream().readBody() }`,
 		js.Limits{Timeout: 50 * time.Millisecond},
 	)
+
 	resp := &http.Response{
 		StatusCode: 200, Header: http.Header{}, Body: endless{make(chan struct{})}, ContentLength: -1,
 	}
@@ -483,6 +497,7 @@ func TestResponseModifierTimesOut(t *testing.T) {
 	if js.KindOf(err) != js.Timeout {
 		t.Errorf("error %v, want a timeout", err)
 	}
+
 	resp.Body.Close() // ends the reading
 }
 
@@ -495,6 +510,7 @@ func TestSwitchedProtocols(t *testing.T) {
 		"writes":  {`u.writeJson({ ...await u.readJson(), a: 1 })`, "", true},
 		"refuses": {`u.status(403).writeBody("no")`, "", false},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			pool := newPool(t, "export async function responseModifier(ctx, u) {\n"+tt.code+"\n}", js.Limits{})
@@ -528,6 +544,7 @@ func TestLateBody(t *testing.T) {
 			code: `await Promise.all([u.readBody(), u.readJson().catch(() => 0)])`, wants: true, body: "body",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -537,6 +554,7 @@ func TestLateBody(t *testing.T) {
 					"\n}",
 				js.Limits{},
 			)
+
 			resp := &http.Response{StatusCode: 200, Header: http.Header{}}
 			run := newScope(
 				httptest.NewRecorder(),
@@ -545,6 +563,7 @@ func TestLateBody(t *testing.T) {
 			if run.Done() != tt.done || run.WantsBody() != tt.wants {
 				t.Errorf("done %v, wants body %v", run.Done(), run.WantsBody())
 			}
+
 			run.Deliver([]byte("body"))
 			if err := run.Finish(); err != nil {
 				t.Fatal(err)

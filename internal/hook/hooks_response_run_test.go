@@ -36,6 +36,7 @@ func TestWaitForWantingTheBody(t *testing.T) {
 		"reads without waiting":    {code: `u.readBody()`, wants: true, body: "-"},
 		"asks for an empty answer": {code: `u.status(204)`, body: ""},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -46,6 +47,7 @@ func TestWaitForWantingTheBody(t *testing.T) {
 				httptest.NewRecorder(),
 				get(),
 			).StartResponseModifier(borrow(t, pool), resp, hook.BodyTypes{}, nil)
+
 			run.Wait()
 			if run.WantsBody() != tt.wants {
 				t.Errorf("wants body %v", run.WantsBody())
@@ -54,6 +56,7 @@ func TestWaitForWantingTheBody(t *testing.T) {
 			if err := run.Finish(); failure(err) != tt.err {
 				t.Fatalf("error %v, want %q", err, tt.err)
 			}
+
 			got := "-"
 			if resp.Body != nil {
 				got = readAll(t, resp.Body)
@@ -92,6 +95,7 @@ func TestArrivedBody(t *testing.T) {
 		`export async function responseModifier(ctx, u) { u.writeJson({ ...(await u.readJson()), b: 2 }) }`,
 		js.Limits{},
 	)
+
 	resp := &http.Response{
 		StatusCode: 200, Header: http.Header{}, Body: whole{io.NopCloser(strings.NewReader(`{"a":1}`))},
 	}

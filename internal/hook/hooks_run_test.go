@@ -18,6 +18,7 @@ func TestRunScheduled(t *testing.T) {
 				if (done !== event.scheduledTime / 1000 || event.cron !== "@hourly" || env.GREETING !== "hello") fail(JSON.stringify({ done, event, env }));
 			},
 		};`
+
 	vm := borrow(t, newPool(t, code, js.Limits{}))
 	for i := range 2 {
 		finish, err := hook.RunScheduled(t.Context(), vm, hook.Info{}, "@hourly", time.Unix(int64(i), 0))

@@ -20,6 +20,7 @@ func TestScheduledUnfinished(t *testing.T) {
 		w.Write([]byte("body"))
 	}))
 	t.Cleanup(server.Close)
+
 	t.Run("a race without strictSchedule", func(t *testing.T) {
 		vm := borrow(t, newPool(t, `const url = "`+server.URL+`";
 			export async function scheduled() { await Promise.any([fetch(url), fetch(url + "/never")]) }`, js.Limits{}))
@@ -27,6 +28,7 @@ func TestScheduledUnfinished(t *testing.T) {
 			t.Error(err)
 		}
 	})
+
 	for name, tt := range map[string]struct {
 		code string
 		want js.Kind

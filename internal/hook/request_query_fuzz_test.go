@@ -20,6 +20,7 @@ func FuzzQuery(f *testing.F) {
 		if got := after[name]; !slices.Equal(got, []string{value}) {
 			t.Errorf("%q: %q is %q, want %q alone", query, name, got, value)
 		}
+
 		for other, want := range before {
 			if got := after[other]; other != name && !slices.Equal(got, want) {
 				t.Errorf("%q: %q is %q, want %q", query, other, got, want)

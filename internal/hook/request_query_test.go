@@ -29,6 +29,7 @@ func TestQueryOfClients(t *testing.T) {
 			`"query.valueOf is a method; use query.set(\"valueOf\", value)"`,
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -70,6 +71,7 @@ func TestQueryAgainstSearchParams(t *testing.T) {
 		if (got !== want) throw new Error([i, op, name, got, want].join(" "));
 	}
 	s.send(String(model))`
+
 	r := get()
 	if w, err := serve(
 		t, newPool(t, handlerModule(code), js.Limits{}), r,

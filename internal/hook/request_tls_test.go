@@ -22,12 +22,14 @@ func TestViewTLS(t *testing.T) {
 		DNSNames: []string{"a.test"}, EmailAddresses: []string{"a@b.test"}, IPAddresses: []net.IP{net.IPv6loopback},
 		URIs: []*url.URL{{Scheme: "spiffe", Host: "a", Path: "/b"}},
 	}
+
 	fingerprint := sha256.Sum256([]byte("der"))
 	state := tls.ConnectionState{
 		Version: tls.VersionTLS13, CipherSuite: tls.TLS_AES_128_GCM_SHA256, ServerName: "a.test",
 		NegotiatedProtocol: "h2",
 		PeerCertificates:   []*x509.Certificate{cert},
 	}
+
 	want := &tlsView{Version: "tls1.3", Cipher: "TLS_AES_128_GCM_SHA256", SNI: "a.test", Proto: "h2"}
 	if diff := cmp.Diff(want, viewTLS(&state)); diff != "" {
 		t.Errorf("a certificate that nobody has verified (-want +got):\n%s", diff)
@@ -40,6 +42,7 @@ func TestViewTLS(t *testing.T) {
 	if diff := cmp.Diff(want, viewTLS(&state)); diff != "" {
 		t.Errorf("one that was (-want +got):\n%s", diff)
 	}
+
 	if got := viewTLS(&tls.ConnectionState{Version: tls.VersionTLS12}).Version; got != "tls1.2" {
 		t.Error(got)
 	}

@@ -36,6 +36,7 @@ func hooked(t *testing.T, name, code string) (w *httptest.ResponseRecorder, answ
 		"const B = "+fmt.Sprintf("%q", behind(t))+";\nexport async function "+name+"(ctx) {\n"+code+"\n}",
 		js.Limits{},
 	)
+
 	vm := borrow(t, pool)
 	w = httptest.NewRecorder()
 	s := newScope(w, get())
@@ -54,6 +55,7 @@ func hooked(t *testing.T, name, code string) (w *httptest.ResponseRecorder, answ
 	if err == nil {
 		err = s.SendRest()
 	}
+
 	return w, answered, err
 }
 
@@ -117,6 +119,7 @@ func TestReturnedResponse(t *testing.T) {
 			http.Header{"Content-Length": {"4"}, "Connection": nil},
 		},
 	}
+
 	for name, tt := range tests {
 		for _, fn := range []string{"fetchUpstream", "requestModifier", "requestHandler", "errorHandler"} {
 			t.Run(name+" by "+fn, func(t *testing.T) {
@@ -128,6 +131,7 @@ func TestReturnedResponse(t *testing.T) {
 				if diff := cmp.Diff(tt.want, answer{w.Code, w.Body.String()}); diff != "" {
 					t.Errorf("answer (-want +got):\n%s", diff)
 				}
+
 				for name, want := range tt.header {
 					if diff := cmp.Diff(want, w.Header()[name]); diff != "" {
 						t.Errorf("header %s (-want +got):\n%s", name, diff)
@@ -171,6 +175,7 @@ func TestReturnedResponseFails(t *testing.T) {
 			"",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			w, answered, err := hooked(t, "requestHandler", tt.code)
@@ -235,6 +240,7 @@ func TestResponseModifierReturns(t *testing.T) {
 			err:  "TypeError: body already used",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -242,6 +248,7 @@ func TestResponseModifierReturns(t *testing.T) {
 			if method == "" {
 				method = http.MethodGet
 			}
+
 			code := strings.ReplaceAll(tt.code, "BACK", behind(t))
 			resp, body, err := proxied(
 				t, `export async function responseModifier(ctx, u) { `+code+` }`, method, tt.path,
@@ -252,6 +259,7 @@ func TestResponseModifierReturns(t *testing.T) {
 			if diff := cmp.Diff(tt.want, answer{resp.StatusCode, body}); diff != "" {
 				t.Errorf("answer (-want +got):\n%s", diff)
 			}
+
 			for name, want := range tt.header {
 				if diff := cmp.Diff(want, resp.Header[name]); diff != "" {
 					t.Errorf("header %s (-want +got):\n%s", name, diff)
@@ -278,6 +286,7 @@ func TestWorkerSignal(t *testing.T) {
 		"the client stays":           {code: `await left`, err: "took longer than 300ms"},
 		"nobody asks for the signal": {code: `await fetch(B); return new Response("x")`, err: "canceled by the caller"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -287,6 +296,7 @@ func TestWorkerSignal(t *testing.T) {
 			if strings.Contains(tt.code, "left") {
 				watch = `const left = new Promise((gone) => r.signal.addEventListener("abort", gone));`
 			}
+
 			srv := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 				leave()
 				if watch == "" {
@@ -294,6 +304,7 @@ func TestWorkerSignal(t *testing.T) {
 				}
 			}))
 			defer srv.Close()
+
 			code := fmt.Sprintf("const B = %q; export default { async fetch(r) { %s %s } }", srv.URL, watch, tt.code)
 			w, err := serve(t, newPool(t, code, js.Limits{Timeout: 300 * time.Millisecond}), get().WithContext(ctx))
 			if w.Body.String() != tt.want || failure(err) != tt.err {
@@ -338,6 +349,7 @@ func TestWorker(t *testing.T) {
 		},
 		"an exception": {code: `throw new Error("x")`, want: answer{200, ""}, err: "Error: x"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -347,6 +359,7 @@ func TestWorker(t *testing.T) {
 					";\nexport default { name: 'worker', async fetch(request, env, ctx) {\n"+tt.code+"\n} }",
 				js.Limits{},
 			)
+
 			r := httptest.NewRequest(http.MethodPost, "http://example.com/t/7/a/b?q=1", strings.NewReader("body"))
 			w, err := serve(t, pool, r)
 			if failure(err) != tt.err {
@@ -367,6 +380,7 @@ func TestWaitUntilEnds(t *testing.T) {
 		"computes":      `ctx.waitUntil(new Promise((r) => setTimeout(r, 1)).then(() => { for (;;); }))`,
 		"no promise":    `ctx.waitUntil(5); ctx.waitUntil()`,
 	}
+
 	for name, code := range tests {
 		t.Run(name, func(t *testing.T) {
 			pool := newPool(
@@ -374,11 +388,13 @@ func TestWaitUntilEnds(t *testing.T) {
 				`export default { fetch(request, env, ctx) { `+code+`; return new Response("x") } }`,
 				js.Limits{Timeout: 100 * time.Millisecond},
 			)
+
 			vm := borrow(t, pool)
 			s := newScope(httptest.NewRecorder(), get())
 			if err := s.RequestHandler(vm); err != nil {
 				t.Fatal(err)
 			}
+
 			finish := s.Linger()
 			if finish == nil {
 				if name != "no promise" {
@@ -386,6 +402,7 @@ func TestWaitUntilEnds(t *testing.T) {
 				}
 				return
 			}
+
 			done := make(chan struct{})
 			go func() { finish(); close(done) }()
 			select {
@@ -407,6 +424,7 @@ func TestRedirectStaysHere(t *testing.T) {
 		"dots":                 {"/a/b/c", "../../../../d", "/d"},
 		"another host, wanted": {"/a", "//other.example/x", "//other.example/x"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			r := httptest.NewRequest(http.MethodGet, "http://example.com"+tt.path, nil)
@@ -431,6 +449,7 @@ func TestWaitUntil(t *testing.T) {
 		<-release
 	}))
 	defer srv.Close()
+
 	pool := newPool(t, `export default { fetch(request, env, ctx) {
 	const after = async () => {
 		const post = (text) => fetch("`+srv.URL+`", { method: "POST", body: text });
@@ -443,6 +462,7 @@ func TestWaitUntil(t *testing.T) {
 	ctx.waitUntil(Promise.reject(new Error("lost")));
 	return new Response("answer");
 } }`, js.Limits{})
+
 	vm, err := pool.Get(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -452,11 +472,13 @@ func TestWaitUntil(t *testing.T) {
 	if err := s.RequestHandler(vm); err != nil {
 		t.Fatal(err)
 	}
+
 	done, finish := make(chan struct{}), s.Linger()
 	go func() {
 		finish()
 		close(done)
 	}()
+
 	if err := s.SendRest(); err != nil || w.Body.String() != "answer" {
 		t.Errorf("error %v, body %q", err, w.Body)
 	}
@@ -471,6 +493,7 @@ func TestWaitUntil(t *testing.T) {
 		}
 		release <- struct{}{}
 	}
+
 	<-done
 	pool.Put(vm)
 }

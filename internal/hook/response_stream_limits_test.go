@@ -25,6 +25,7 @@ func TestStreamsRestartTheTimeout(t *testing.T) {
 		if (query.get("by") === "stream") return new Response(ReadableStream.from(all))
 		for await (const chunk of all) ctx.response().send(chunk)
 	}`
+
 	newEngine := func() *js.Engine {
 		deps := host.Deps{Fetch: fetch.New(fetch.Options{})}
 		return js.NewEngine(hook.WithHooks(js.Options{Modules: host.Modules(deps), Globals: host.Globals(deps)}))
@@ -34,6 +35,7 @@ func TestStreamsRestartTheTimeout(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for name, tt := range map[string]struct {
 		query, body string
 		kind        js.Kind
@@ -67,6 +69,7 @@ func TestStreamsRestartTheCPULimit(t *testing.T) {
 	if testing.Short() {
 		t.Skip("computes for seconds")
 	}
+
 	const compute = `for (const end = Date.now() + 5; Date.now() < end; );`
 	for name, code := range map[string]string{
 		"stream": `let n = 300; return new Response(new ReadableStream({ pull(c) { ` + compute +

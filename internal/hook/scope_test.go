@@ -32,6 +32,7 @@ export function requestHandler(ctx) {
 		ctx.get("date").getTime(), ctx.get("buf").byteLength, Array.from(ctx.get("view")), ctx.get("empty"), ctx.get("copy"),
 		ctx.user, ctx.request().user, s.own, s.locals, ctx.fn === undefined]);
 }`
+
 	const want = `[1.5,"ü",true,null,true,{"a":[1,{"b":2}]},1000,2,[2,3],"",{"x":1},{"name":"u2"},"r",5,{"l":[1]},true]`
 	for _, same := range []bool{true, false} {
 		pool := newPool(t, module, js.Limits{})
@@ -44,6 +45,7 @@ export function requestHandler(ctx) {
 		if !same {
 			vm = borrow(t, pool)
 		}
+
 		if err := s.RequestHandler(vm); err != nil {
 			t.Fatal(err)
 		}
@@ -72,6 +74,7 @@ func TestFinishedRequest(t *testing.T) {
 		"service":         `v.name`,
 		"delete":          `delete ctx.x`,
 	}
+
 	for name, code := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -80,6 +83,7 @@ export function requestHandler(now) {
 	if (ctx) { try { `+code+`; now.response().send("used") } catch (e) { now.response().send(e.message) } return }
 	ctx = now; q = ctx.request(); h = q.headers; c = h.clone(); y = q.query; s = ctx.response(); v = ctx.service(); ctx.x = 1; s.send("first")
 }`, js.Limits{})
+
 			vm := borrow(t, pool)
 			for _, want := range []string{"first", "request is finished"} {
 				w := httptest.NewRecorder()
@@ -100,6 +104,7 @@ func TestContextID(t *testing.T) {
 		`export function requestHandler(ctx) { ctx.x = 1; ctx.response().send(JSON.stringify(ctx) + (ctx.id === ctx.id)) }`,
 		js.Limits{},
 	)
+
 	seen := map[string]bool{}
 	for range 3 {
 		w, err := serve(t, pool, get())
@@ -122,6 +127,7 @@ func TestClientLeaves(t *testing.T) {
 		"while it computes":      `for (;;) {}`,
 		"while the body comes":   `q.readBody()`,
 	}
+
 	for name, code := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -164,6 +170,7 @@ func TestHooksTable(t *testing.T) {
 	); diff != "" {
 		t.Errorf("aliases (-want +got):\n%s", diff)
 	}
+
 	for i, h := range hook.Hooks {
 		if h.Doc == "" || len(h.Params) == 0 {
 			t.Errorf("hook %d is not described", i)
@@ -177,6 +184,7 @@ func TestConcurrentScopes(t *testing.T) {
 let kept = [];
 export async function requestModifier(ctx) { try { kept.map(k => k.id) } catch {} kept = [ctx, ctx.request().headers]; ctx.user = { n: 1 }; ctx.request().headers.set("x", "y"); await dgate.asyncSleep(0.001) }
 export async function responseModifier(ctx, u) { const v = await u.readJson(); v.n += ctx.user.n; u.writeJson(v) }`, js.Limits{VMs: 4})
+
 	done := make(chan struct{})
 	for range 8 {
 		go func() {
@@ -188,12 +196,14 @@ export async function responseModifier(ctx, u) { const v = await u.readJson(); v
 					t.Errorf("get: %v", err)
 					return
 				}
+
 				_, err = s.RequestModifier(vm)
 				pool.Put(vm)
 				if err != nil {
 					t.Errorf("requestModifier: %v", err)
 					return
 				}
+
 				resp := &http.Response{
 					StatusCode:    200,
 					Header:        http.Header{},
@@ -204,6 +214,7 @@ export async function responseModifier(ctx, u) { const v = await u.readJson(); v
 					t.Errorf("get: %v", err)
 					return
 				}
+
 				err = s.ResponseModifier(vm, resp)
 				pool.Put(vm)
 				if err != nil {
@@ -216,6 +227,7 @@ export async function responseModifier(ctx, u) { const v = await u.readJson(); v
 			}
 		}()
 	}
+
 	for range 8 {
 		<-done
 	}

@@ -96,6 +96,7 @@ func TestBadInput(t *testing.T) {
 			`const r = await fetch("data:x").catch(e => e); await tryAll([{ fetch, atob, btoa, URL, URLSearchParams, TextEncoder, TextDecoder }, crypto.createHash("md5"), new URL("http://h/?a=b"), new URLSearchParams("a=b"), new TextEncoder(), new TextDecoder()], ["atob", "btoa", "URL", "URLSearchParams", "TextEncoder", "TextDecoder", "update", "digest", "encode", "encodeInto", "decode", "href", "host", "port", "search", "append", "set", "get", "sort", "forEach", "size", "toString"])`,
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -105,6 +106,7 @@ func TestBadInput(t *testing.T) {
 					"\nif (calls < 100) throw new Error('only ' + calls) }",
 				lim,
 			)
+
 			vm := borrow(t, pool)
 			s := newScope(httptest.NewRecorder(), post("body"))
 			var err error
@@ -116,6 +118,7 @@ func TestBadInput(t *testing.T) {
 				}
 				err = s.ResponseModifier(vm, resp)
 			}
+
 			if err != nil {
 				t.Errorf("%v\n%s", err, js.Errors(err)[0].Stack)
 			}

@@ -111,6 +111,7 @@ func TestEveryMethod(t *testing.T) {
 			},
 		},
 	}
+
 	methods := hook.Methods()
 	for object, calls := range tests {
 		for name, tt := range calls {
@@ -122,6 +123,7 @@ func TestEveryMethod(t *testing.T) {
 			})
 		}
 	}
+
 	for object, names := range methods {
 		for _, name := range names {
 			if _, ok := tests[object][name]; !ok {
@@ -138,6 +140,7 @@ func result(t *testing.T, upstream bool, code string) string {
 const keep = async (ctx) => ctx.set("result", JSON.stringify(await snippet(ctx)));
 export const requestModifier = keep, responseModifier = keep, errorHandler = (ctx, e) => { throw ctx.get("result") ?? e };`, js.Limits{},
 	)
+
 	vm := borrow(t, pool)
 	r := httptest.NewRequest(http.MethodPost, "http://example.com/t/7/a/b?q=1&q=2&z=+x", strings.NewReader(`{"b":1}`))
 	r.Header.Set("Cookie", "k=v; l=m")
@@ -151,6 +154,7 @@ export const requestModifier = keep, responseModifier = keep, errorHandler = (ct
 	} else {
 		_, err = s.RequestModifier(vm)
 	}
+
 	if err != nil {
 		return err.Error()
 	}

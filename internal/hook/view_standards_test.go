@@ -47,6 +47,7 @@ func TestStandards(t *testing.T) {
 			`s.redirect("/größe a?b=c d"); return`, `<a href="/gr%C3%B6%C3%9Fe%20a?b=c%20d">Temporary Redirect</a>.`,
 		},
 	}
+
 	for class, args := range map[string]string{
 		"Headers": "", "URL": "'http://a/'", "URLSearchParams": "'a=1'", "Request": "'http://a/'", "Response": "'x'",
 		"TextDecoder": "",
@@ -59,6 +60,7 @@ func TestStandards(t *testing.T) {
 			const a = new A(` + args + `); a.extra = 6;
 			return [a.five, a.own, a.method(), a.extra, a instanceof A, a instanceof ` + class + `]`, `[5,1,6,6,true,true]`}
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

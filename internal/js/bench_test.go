@@ -39,6 +39,7 @@ func heapOf(n int, make func() any) float64 {
 		runtime.ReadMemStats(&stats)
 		return float64(stats.HeapAlloc)
 	}
+
 	keep := append([]any(nil), make())
 	var sizes [5]float64
 	batch := n / len(sizes)
@@ -49,6 +50,7 @@ func heapOf(n int, make func() any) float64 {
 		}
 		sizes[i] = (live() - before) / float64(batch)
 	}
+
 	runtime.KeepAlive(keep)
 	slices.Sort(sizes[:])
 	return sizes[len(sizes)/2]
@@ -63,6 +65,7 @@ func BenchmarkIdleVM(b *testing.B) {
 		"computed": `export function requestHandler(ctx) { return ctx["a" + "b"](1) }`,
 		"string":   `export function requestHandler(ctx) { return "a".repeat(3).padStart(4) + [1].join() }`,
 	}
+
 	for name, code := range modules {
 		b.Run(name, func(b *testing.B) {
 			p := compiled(b, e, Limits{}, ts(code))
@@ -77,12 +80,14 @@ func BenchmarkIdleVM(b *testing.B) {
 			})/1024, "KiB/vm")
 		})
 	}
+
 	b.Run("goja alone", func(b *testing.B) {
 		prog := goja.MustCompile(
 			"x",
 			"var prefix='/api/'; class Counter { #n = 0; next() { return ++this.#n; } }; var counter = new Counter(); (function(){})",
 			false,
 		)
+
 		for b.Loop() {
 		}
 		b.ReportMetric(heapOf(300, func() any {
@@ -164,16 +169,19 @@ func BenchmarkCall(b *testing.B) {
 		b.Run(bm.name, func(b *testing.B) { benchCall(b, "export "+bm.code) })
 		b.Run(bm.name+", goja alone", func(b *testing.B) { benchGoja(b, bm.code) })
 	}
+
 	b.Run("await ready value of go", func(b *testing.B) {
 		benchCall(
 			b, `import { twice } from "dgate/test"; export async function requestHandler(a) { return await twice(2) }`,
 		)
 	})
+
 	b.Run("await go work", func(b *testing.B) {
 		benchCall(
 			b, `import { later } from "dgate/test"; export async function requestHandler(a) { return await later(a) }`,
 		)
 	})
+
 	b.Run("go work and channel alone", func(b *testing.B) {
 		done := make(chan string, 1)
 		b.ReportAllocs()
@@ -182,6 +190,7 @@ func BenchmarkCall(b *testing.B) {
 			<-done
 		}
 	})
+
 	b.Run("setTimeout 0", func(b *testing.B) {
 		benchCall(b, `export async function requestHandler(a) { await new Promise(r => setTimeout(r, 0)) }`)
 	})
@@ -214,6 +223,7 @@ func BenchmarkPool(b *testing.B) {
 			pool.Put(vm)
 		}
 	})
+
 	b.Run("get and put, parallel", func(b *testing.B) {
 		b.ReportAllocs()
 		b.RunParallel(func(pb *testing.PB) {
@@ -227,6 +237,7 @@ func BenchmarkPool(b *testing.B) {
 			}
 		})
 	})
+
 	b.Run("sync.Pool alone", func(b *testing.B) {
 		sp := sync.Pool{New: func() any { return new(VM) }}
 		b.ReportAllocs()
@@ -245,6 +256,7 @@ func BenchmarkJSON(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	bench := func(name string, f func() error) {
 		b.Run(name, func(b *testing.B) {
 			b.SetBytes(int64(len(text)))
@@ -256,6 +268,7 @@ func BenchmarkJSON(b *testing.B) {
 			}
 		})
 	}
+
 	bench("parse", func() error { _, err := vm.ParseJSON(body); return err })
 	bench("parse, goja alone", func() error { _, err := parse(in); return err })
 	bench("stringify", func() error { _, err := vm.Stringify(parsed); return err })
@@ -268,6 +281,7 @@ func BenchmarkJSON(b *testing.B) {
 		_, err = vm.Stringify(v)
 		return err
 	})
+
 	bench("both, goja alone", func() error {
 		v, err := parse(in)
 		if err != nil {
@@ -296,6 +310,7 @@ export function f@(u: Partial<User@>): string {
 }
 `, "@", strconv.Itoa(i)))
 	}
+
 	s.WriteString("export function requestHandler(ctx: any) { return [")
 	for j := range i { // or they would be shaken off
 		s.WriteString("f" + strconv.Itoa(j) + ", ")
@@ -310,6 +325,7 @@ func BenchmarkCompile(b *testing.B) {
 		e := newTestEngine()
 		lim := Limits{CPU: time.Second}.withDefaults()
 		name := strconv.Itoa(size>>10) + " KB"
+
 		b.Run(name, func(b *testing.B) {
 			defer reportCPU(b)()
 			for i := 0; b.Loop(); i++ {
@@ -319,6 +335,7 @@ func BenchmarkCompile(b *testing.B) {
 				}
 			}
 		})
+
 		b.Run(name+", esbuild's transform alone", func(b *testing.B) {
 			defer reportCPU(b)()
 			for b.Loop() {
@@ -327,6 +344,7 @@ func BenchmarkCompile(b *testing.B) {
 				}
 			}
 		})
+
 		b.Run(name+", check of size and nesting", func(b *testing.B) {
 			b.SetBytes(int64(len(code)))
 			b.ReportAllocs()
@@ -336,6 +354,7 @@ func BenchmarkCompile(b *testing.B) {
 				}
 			}
 		})
+
 		b.Run(name+", cached", func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {

@@ -47,6 +47,7 @@ func TestBombs(t *testing.T) {
 		}
 		return
 	}
+
 	for len(names) > 0 {
 		names = names[bombChild(t, names):]
 	}
@@ -60,6 +61,7 @@ func bombChild(t *testing.T, names []string) (n int) {
 	child := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestBombs$", "-test.timeout=0", "-long")
 	child.Env = append(os.Environ(), bombed+"="+names[0])
 	var dying strings.Builder
+
 	child.Stderr = &dying
 	out, err := child.StdoutPipe()
 	if err != nil {
@@ -68,6 +70,7 @@ func bombChild(t *testing.T, names []string) (n int) {
 	if err := child.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	patience := time.AfterFunc(patient, cancel)
 	name := ""
 	for lines := bufio.NewScanner(out); lines.Scan(); {
@@ -86,6 +89,7 @@ func bombChild(t *testing.T, names []string) (n int) {
 			name = ""
 		}
 	}
+
 	patience.Stop()
 	err = child.Wait()
 	if name != "" {
@@ -96,6 +100,7 @@ func bombChild(t *testing.T, names []string) (n int) {
 	} else if err != nil {
 		t.Fatalf("child: %v\n%s", err, dying.String())
 	}
+
 	return n
 }
 
@@ -106,12 +111,14 @@ func explode(t *testing.T, code string) string {
 	took := cpuTime() - start
 	var mem runtime.MemStats
 	runtime.ReadMemStats(&mem)
+
 	verdict := fmt.Sprintf("%v, %d MiB: ", took.Round(time.Millisecond), mem.HeapSys>>20)
 	if e, ok := errors.AsType[*Error](error(res.err)); ok && e != nil {
 		verdict += e.Kind.String() + ": " + inspect.Truncate(e.Message, 100)
 	} else {
 		verdict += "ok: " + inspect.Truncate(res.value, 100)
 	}
+
 	res.vm.forget()
 	debug.FreeOSMemory()
 	return strings.ReplaceAll(verdict, "\n", " ")

@@ -76,6 +76,7 @@ func TestDateRoundTrip(t *testing.T) {
 					t.Fatalf("%q is %v, want %v", s, got, ms)
 				}
 			}
+
 			if got := instantOf(wallOf(ms, zone), zone); got > ms || wallOf(got, zone) != wallOf(ms, zone) {
 				t.Fatalf("the local time of %v is at %v", at, time.UnixMilli(int64(got)))
 			}

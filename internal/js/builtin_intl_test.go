@@ -154,6 +154,7 @@ func TestZoneCacheHasOneSpelling(t *testing.T) {
 			loaded[zone] = true
 		}
 	}
+
 	cached := 0
 	for _, zone := range zones.Range {
 		if loaded[zone] {

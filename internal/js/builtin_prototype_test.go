@@ -9,6 +9,7 @@ func TestProxyAsPrototype(t *testing.T) {
 			`const o = {}; try { ` + code + ` } catch (e) { return e.message.split(":")[0] }`, "cyclic prototype",
 		}
 	}
+
 	evalAll(t, map[string][2]string{
 		"Object":          {colors + `return Object.setPrototypeOf(o, p).color`, "red"},
 		"Reflect":         {colors + `Reflect.setPrototypeOf(o, Object.create(p)); return o.color`, "red"},

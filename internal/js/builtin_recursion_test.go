@@ -43,6 +43,7 @@ func TestDeepStructures(t *testing.T) {
 			"7",
 		},
 	}
+
 	limited := regexp.MustCompile(`^(cpu|heap|stack|throw: RangeError): `)
 	for name, tt := range tests {
 		run := func(t *testing.T, depth int) string {
@@ -53,11 +54,13 @@ func TestDeepStructures(t *testing.T) {
 			}
 			return res.value
 		}
+
 		t.Run(name+"/shallow", func(t *testing.T) {
 			if got := run(t, 3); got != tt.want {
 				t.Errorf("got %q, want %q", got, tt.want)
 			}
 		})
+
 		t.Run(name+"/deep", func(t *testing.T) {
 			takesLong(t)
 			if got := run(t, 1_000_000); got != tt.want && !limited.MatchString(got) {

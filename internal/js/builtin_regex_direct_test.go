@@ -33,11 +33,13 @@ func TestDirectRegexesAgreeWithExec(t *testing.T) {
 			}
 		}
 		return "equal"`
+
 	// Short rounds stay far from the timeout of a call, even on a busy machine.
 	rounds := map[string][2]string{}
 	for i := 1; i < 20; i++ {
 		rounds[fmt.Sprint(i)] = [2]string{fmt.Sprintf("let seed = %d;", i*7919) + round, "equal"}
 	}
+
 	evalAll(t, rounds)
 }
 

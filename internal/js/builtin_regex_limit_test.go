@@ -54,6 +54,7 @@ func TestMatchOutOfTimeIsAnError(t *testing.T) {
 	var busy sync.WaitGroup
 	defer busy.Wait()
 	defer stop.Store(true)
+
 	for range 12 {
 		busy.Go(func() {
 			for !stop.Load() {
@@ -61,6 +62,7 @@ func TestMatchOutOfTimeIsAnError(t *testing.T) {
 			}
 		})
 	}
+
 	t.Run("starved", func(t *testing.T) { outOfTime(t, "test", endless["test"]) })
 }
 
@@ -102,6 +104,7 @@ func TestMatches(t *testing.T) {
 		`/a/`, `/a/g`, `/a/y`, `/(a)|(,)/`, `/(?:)/`, `/(?:)/gu`, `/(?:)/u`, `/(?=a)/`, `/(?=n)(n)(x)?/g`, `/a|$/`,
 		`/,/`, `/(?<x>a)(?!n)/`, `/^/m`, `/\s*/`,
 	}
+
 	operations := []string{
 		`s.split(r)`, `s.split(r, 2)`, `s.split(r, 0)`, `s.match(r)`, `s.search(r)`, `r.exec(s)`, `r.test(s)`,
 		`s.replace(r, "[$1$&]")`,
@@ -109,12 +112,14 @@ func TestMatches(t *testing.T) {
 		`[r.exec(s), r.lastIndex, r.test(s), r.lastIndex]`,
 		`[RegExp.prototype[Symbol.split].name, RegExp.prototype[Symbol.split].length, RegExp.prototype.exec.length]`,
 	}
+
 	for _, s := range subjects {
 		for _, r := range patterns {
 			code := "JSON.stringify([\n"
 			for _, op := range operations {
 				code += "((s, r) => " + op + ")(" + s + ", " + r + "),\n"
 			}
+
 			code += "])"
 			// as specified, not the fast ways
 			want, err := goja.New().RunString("RegExp.prototype.exec = RegExp.prototype.exec;" + code)

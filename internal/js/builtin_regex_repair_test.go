@@ -29,6 +29,7 @@ func TestPatternsOfEarlierReleases(t *testing.T) {
 		if res := call(t, e, unhurried, src); res.err != nil || res.value != "true,false" {
 			t.Errorf("%s: got %q, %v", tt.pattern, res.value, res.err)
 		}
+
 		for _, src := range []Source{src, ts("export const helper = () =>\n" + tt.pattern)} {
 			if got := strings.Join(warningsOf(e, src), "\n"); !strings.Contains(got, tt.warning) ||
 				strings.HasPrefix(got, "main.ts:2:1: ") != (tt.warning != "") {

@@ -15,11 +15,13 @@ func TestSharedRegexes(t *testing.T) {
 		class R extends RegExp { two() { return 2 } }
 		const own = new R("x");
 		export const requestHandler = () => [...all.map(r => r.lastIndex + String(r)), all[0].test("a/b"), all[0].lastIndex, all[0] === all[1], own.two?.(), make("a/b", "g").lastIndex].join(" ")`))
+
 	for range 2 {
 		vm, err := e.newVM(t.Context(), p, Limits{}.withDefaults(), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		run := vm.Start(t.Context(), 0, nil)
 		v, err := run.Wait()
 		//nolint:dupword // two fail
@@ -27,8 +29,10 @@ func TestSharedRegexes(t *testing.T) {
 		if err != nil || v.String() != want {
 			t.Errorf("got  %v, %v\nwant %s", v, err, want)
 		}
+
 		run.End()
 	}
+
 	if n := p.regexes.count.Load(); n > 8 {
 		t.Errorf("%d expressions compiled, want 8 at most", n)
 	}

@@ -50,6 +50,7 @@ func TestTemplateLiterals(t *testing.T) {
 		"function names": {`const k = "a", o = { ['${k}b']() {} }; return o.ab.name`, "ab"},
 		"many parts":     {`const n = [1].length; return '` + strings.Repeat("${n},", 4000) + `'.length`, "8000"},
 	}
+
 	for name, tt := range tests {
 		tests[name] = [2]string{backquoted(tt[0]), tt[1]}
 	}

@@ -236,6 +236,7 @@ func TestLanguage(t *testing.T) {
 			`queueMicrotask(() => { throw new Error("x") }); await null; return "ok"`, "ok",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			if got := eval(t, "export async function requestHandler() { "+tt.code+" }"); got != tt.want {
@@ -264,6 +265,7 @@ func TestBytes(t *testing.T) {
 		"null":        {`null`, "", false},
 		"array":       {`[1, 2]`, "", false},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			v, err := rt.RunString("(" + tt.code + ")")
@@ -276,6 +278,7 @@ func TestBytes(t *testing.T) {
 			}
 		})
 	}
+
 	b := []byte("abc")
 	if got, ok := vm.Bytes(vm.ArrayBuffer(b)); !ok || &got[0] != &b[0] {
 		t.Error("bytes were copied")

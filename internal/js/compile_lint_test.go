@@ -68,6 +68,7 @@ func TestMissingGlobalsFollowRegistry(t *testing.T) {
 	if diff := cmp.Diff(want, warningsOf(NewEngine(Options{}), src)); diff != "" {
 		t.Error(diff)
 	}
+
 	with := NewEngine(Options{Globals: []Global{{"XMLHttpRequest", func(*VM) goja.Value { return goja.Null() }}}})
 	if got := warningsOf(with, src); got != nil {
 		t.Errorf("warnings about a registered global: %q", got)
@@ -76,6 +77,7 @@ func TestMissingGlobalsFollowRegistry(t *testing.T) {
 	for i := range 100 {
 		fmt.Fprintf(&many, "name%d();", i)
 	}
+
 	if n := len(warningsOf(with, ts(many.String()))); n != compiler.MaxFindings {
 		t.Errorf("%d warnings, want %d", n, compiler.MaxFindings)
 	}
@@ -94,6 +96,7 @@ func bundled(t *testing.T, code string, files map[string]string) Source {
 			t.Fatal(err)
 		}
 	}
+
 	bundle, ok, err := npm.File{Path: filepath.Join(dir, "main.ts"), Code: []byte(code)}.Bundle()
 	if !ok {
 		t.Fatalf("not bundled: %v", err)
@@ -125,6 +128,7 @@ func TestUnresolvedImports(t *testing.T) {
 		"node_modules/q/index.js": `import process, { env } from "node:process"; import { setTimeout as later } from "timers";
 			export const q = [process.env.STAGE, env.STAGE, require("process").env.STAGE, later === setTimeout].join()`,
 	}
+
 	for name, tt := range map[string]struct {
 		src Source
 		err string

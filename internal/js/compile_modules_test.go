@@ -126,6 +126,7 @@ export const names = [f2.name, g.name, A.name, h2.name].join();`),
 			},
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			if got := call(t, newTestEngine(), unhurried, tt.sources...); got.value != tt.want || got.err != nil {

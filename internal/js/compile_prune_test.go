@@ -15,6 +15,7 @@ export function inner() { return { get n() { return Object.keys(this) } }.n }`,
 		"node_modules/p/all.js": `export { default as de } from "./de"`,
 		"node_modules/p/de.js":  `export default function () { return /de/ }`,
 	}
+
 	for _, tt := range []struct {
 		code, want string
 		locales    bool

@@ -52,6 +52,7 @@ func TestStrictMode(t *testing.T) {
 			script("other", `module.exports = `+strictness),
 		}},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			res := call(t, newTestEngine(), unhurried, tt.sources...)

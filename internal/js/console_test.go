@@ -99,6 +99,7 @@ func TestConsole(t *testing.T) {
 		"trace":          {`console.trace("a", 1)`, "debug: Trace: a 1\n\tat requestHandler (main.ts:1:44)"},
 		"null prototype": {`console.log(Object.create(null))`, "info: {}"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			res := call(t, newTestEngine(), unhurried, ts(`export function requestHandler() { `+tt.code+` }`))
@@ -122,6 +123,7 @@ func TestConsoleIsBounded(t *testing.T) {
 	if len(res.logs) != 2 {
 		t.Fatalf("%d lines", len(res.logs))
 	}
+
 	for _, line := range res.logs {
 		if len(line) > inspect.MaxLine+100 {
 			t.Errorf("line of %d bytes", len(line))
@@ -156,6 +158,7 @@ func TestConsoleRemembers(t *testing.T) {
 		},
 		"methods by value": {`const { log } = console; [1].forEach(v => log(v))`, []string{"info: 1"}},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			res := call(
@@ -179,6 +182,7 @@ func TestConsoleClocks(t *testing.T) {
 			`export function requestHandler() { console.time("a"); console.timeLog("a", "x", 1); console.timeEnd("a"); console.timeEnd("a") }`,
 		),
 	)
+
 	want := regexp.MustCompile(
 		`^info: a: \d+\.\d{3}ms x 1\ninfo: a: \d+\.\d{3}ms\nwarn: no console.time timer with the label "a"$`,
 	)

@@ -19,6 +19,7 @@ func TestIdleVMIsSmall(t *testing.T) {
 		t.Skip("the race detector adds to it")
 	}
 	e := newTestEngine()
+
 	for name, code := range map[string]string{
 		"small":             smallModule,
 		"indexing an array": strings.Replace(smallModule, "ctx.path.slice", "ctx.paths[ctx.i].slice", 1),
@@ -28,6 +29,7 @@ func TestIdleVMIsSmall(t *testing.T) {
 		if name == "matching" { // what goja makes for regular expressions
 			limit += 25
 		}
+
 		p := compiled(t, e, Limits{}, ts(code))
 		size := heapOf(300, func() any {
 			vm, err := e.newVM(t.Context(), p, Limits{}.withDefaults(), nil)
@@ -36,6 +38,7 @@ func TestIdleVMIsSmall(t *testing.T) {
 			}
 			return vm
 		}) / 1024
+
 		t.Logf("%s: %.1f KiB", name, size)
 		if size > limit {
 			t.Errorf("%s: an idle VM takes %.1f KiB, at most %g are allowed", name, size, limit)
@@ -79,17 +82,20 @@ func BenchmarkFigures(b *testing.B) {
 			<-done
 		})
 	})
+
 	b.Run("await a timer of 0, over a call", func(b *testing.B) {
 		benchtest.Compare(b,
 			called(b, `export async function requestHandler() { await new Promise((r) => setTimeout(r, 0)) }`),
 			called(b, `export function requestHandler() {}`))
 	})
+
 	b.Run("50 waits of 10 ms at once, over one", func(b *testing.B) {
 		const one = `const wait = () => new Promise((r) => setTimeout(r, 10));`
 		benchtest.Compare(b,
 			called(b, one+`export const requestHandler = () => Promise.all(Array.from({ length: 50 }, wait))`),
 			called(b, one+`export const requestHandler = () => wait()`))
 	})
+
 	b.Run("JSON of 10 KB, parse and stringify, over goja's", func(b *testing.B) {
 		text := jsonOf(10000)
 		vm, parse, stringify := jsonVM(b)
@@ -99,12 +105,14 @@ func BenchmarkFigures(b *testing.B) {
 			}
 			return v
 		}
+
 		benchtest.Compare(b, func() {
 			if _, err := vm.Stringify(check(vm.ParseJSON([]byte(text)))); err != nil {
 				b.Fatal(err)
 			}
 		}, func() { _ = []byte(check(stringify(check(parse(vm.Runtime().ToValue(text))))).String()) })
 	})
+
 	b.Run("50 KB of TypeScript", func(b *testing.B) {
 		code, e := typescriptOf(50<<10), newTestEngine()
 		for i := 0; b.Loop(); i++ {

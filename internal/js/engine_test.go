@@ -94,12 +94,14 @@ func call(t *testing.T, e *Engine, lim Limits, sources ...Source) result {
 		t.Fatalf("get: %v", err)
 	}
 	defer pool.Put(vm)
+
 	res := result{vm: vm}
 	run := vm.Start(t.Context(), 0, "scope")
 	v, err := run.Wait()
 	if v != nil {
 		res.value = v.String()
 	}
+
 	errors.As(err, &res.err)
 	run.End()
 	for _, entry := range logs.All() {
@@ -111,6 +113,7 @@ func call(t *testing.T, e *Engine, lim Limits, sources ...Source) result {
 		}
 		res.logs = append(res.logs, line)
 	}
+
 	return res
 }
 
@@ -175,6 +178,7 @@ func TestCall(t *testing.T) {
 			"mat",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			if got := eval(t, tt.code); got != tt.want {
@@ -240,12 +244,14 @@ func TestErrorPosition(t *testing.T) {
 			handler + "  do {} while (true)\n}", `main.ts:4:3: requestHandler: exceeded the CPU limit of 50ms`,
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			lim := unhurried
 			if strings.Contains(tt.want, "CPU limit") {
 				lim.CPU = 50 * time.Millisecond
 			}
+
 			res := call(t, newTestEngine(), lim, ts(tt.code))
 			if res.err == nil {
 				t.Fatal("no error")

@@ -49,6 +49,7 @@ func TestFailed(t *testing.T) {
 		"top level":      {`throw 1`, []string{" throw"}},
 		"nests too deep": {"x" + fmt.Sprint(slices.Repeat([]string{"["}, 2000)), []string{" too_large"}},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			f := new(tally)
@@ -60,6 +61,7 @@ func TestFailed(t *testing.T) {
 					})
 				}}},
 			})
+
 			lim := Limits{CPU: 100 * time.Millisecond}
 			if p, err := e.Compile(t.Context(), []Source{ts(tt.code)}, lim); err == nil {
 				pool := e.NewPool(p, lim, nil)
@@ -73,6 +75,7 @@ func TestFailed(t *testing.T) {
 				run.End()
 				pool.Put(vm)
 			}
+
 			if diff := cmp.Diff(tt.want, f.lines); diff != "" {
 				t.Errorf("told of (-want +got):\n%s", diff)
 			}
@@ -87,6 +90,7 @@ func TestFailedGet(t *testing.T) {
 	lim := Limits{VMs: 1}
 	pool := e.NewPool(compiled(t, e, lim, ts(`export const requestHandler = () => 1`)), lim, nil)
 	defer pool.Close()
+
 	vm, err := pool.Get(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -99,6 +103,7 @@ func TestFailedGet(t *testing.T) {
 	if e.VMs() != 1 || e.Idle() != 0 {
 		t.Errorf("%d VMs, %d idle while one is lent out", e.VMs(), e.Idle())
 	}
+
 	pool.Put(vm)
 	if e.VMs() != 1 || e.Idle() != 1 {
 		t.Errorf("%d VMs, %d idle", e.VMs(), e.Idle())

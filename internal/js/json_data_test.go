@@ -57,6 +57,7 @@ func TestNumbersKeepTheirDigits(t *testing.T) {
 		items    = `[{"id":` + one + `},{"id":` + two + `}]`
 		others   = `[1e400,-1e-400,0.12345678901234567890123,1.50,1.0,1E2,-0,1,100]`
 	)
+
 	tests := map[string]struct{ code, want string }{
 		"untouched": {`write(b.items)`, items},
 		"spread": {
@@ -92,6 +93,7 @@ func TestNumbersKeepTheirDigits(t *testing.T) {
 		"with a replacer": {`write(JSON.stringify(b.items[1], (k, v) => v))`, `"{\"id\":` + two + `}"`},
 		"JSON.parse":      {`write(JSON.parse("[` + one + `,1.0]"))`, `[1234567890123456800,1]`},
 	}
+
 	for name, tt := range tests {
 		for _, padding := range []string{"", strings.Repeat(" ", lazySize)} {
 			t.Run(fmt.Sprint(name, "/", len(padding)), func(t *testing.T) {
@@ -113,11 +115,13 @@ func TestDigitsLiveAsLongAsTheirNumber(t *testing.T) {
 			must(vm.ParseJSON(fmt.Appendf(nil, "9007199254740992.%05d", i)))
 		}
 		runtime.GC()
+
 		for range 5000 {
 			if v := vm.rt.ToValue(int64(9007199254740992)); vm.HasDigits(v) {
 				t.Fatal("a new number has the digits of an old one")
 			}
 		}
+
 		if data, err := vm.WriteJSON(kept); err != nil || string(data) != "9007199254740993" {
 			t.Errorf("got %s, %v", data, err)
 		}
@@ -137,6 +141,7 @@ func retainsLittle(t *testing.T, fn func() any) {
 	if after.HeapAlloc > before.HeapAlloc+2<<20 {
 		t.Errorf("%d bytes are retained", after.HeapAlloc-before.HeapAlloc)
 	}
+
 	runtime.KeepAlive(kept)
 	runtime.KeepAlive(fn) // and the VM that it uses
 }
@@ -156,6 +161,7 @@ func TestNumberConversions(t *testing.T) {
 		if got, _ := vm.Stringify(want); string(got) != want.String() {
 			t.Fatalf("%v is written as %s", want, got)
 		}
+
 		if got, _ := vm.WriteJSON(must(vm.ParseJSON([]byte(literal)))); string(got) != literal {
 			t.Fatalf("%s passes as %s", literal, got)
 		}
@@ -182,6 +188,7 @@ func bodyShapes(size int) map[string]func() bodyShape {
 			return bodyShape{"[" + list + "]", `b[0] = b[b.length - 1]; b.push(1, 2); b.pop()`, "[" + list + ",1]"}
 		}
 	}
+
 	object := func(member func(i int) string) func() bodyShape {
 		return func() bodyShape {
 			list := listOf(size, member)
@@ -192,6 +199,7 @@ func bodyShapes(size int) map[string]func() bodyShape {
 			}
 		}
 	}
+
 	key := func(i int) string { return `"_` + strconv.FormatInt(int64(i), 36) + `":` }
 	nested := func(opening, closing string) string {
 		return strings.Repeat(opening, 9990) + "0" + strings.Repeat(closing, 9990)
@@ -269,6 +277,7 @@ func TestJSONWorkIsLimited(t *testing.T) {
 		t.Skip("computes for seconds")
 	}
 	text := `[{},"` + strings.Repeat("x", 4<<20) + `"]`
+
 	for name, code := range map[string]string{
 		"reading":        `for (;;) read()`,
 		"writing":        `const b = read(); for (;;) write(b)`,
@@ -328,6 +337,7 @@ func TestLazyValuesAndPrototypes(t *testing.T) {
 			t.Errorf("%s: got %s", code, got)
 		}
 	}
+
 	if got := changed(
 		t, unhurried, `{"__proto__":`+text+`}`, `write(Object.assign({}, b).pad.length)`,
 	); got != strconv.Itoa(lazySize) {

@@ -46,6 +46,7 @@ func drawJSON(t *rapid.T) string {
 	keys := rapid.SampledFrom([][]string{scriptKeys[:3], scriptKeys, textKeys}).Draw(t, "keys")
 	values := rapid.SampledFrom([][]string{primitives[:9], primitives}).Draw(t, "values")
 	var b strings.Builder
+
 	pick := func(from []string) { b.WriteString(from[rapid.IntRange(0, len(from)-1).Draw(t, "")]) }
 	var value func(depth int)
 	value = func(depth int) {
@@ -55,11 +56,13 @@ func drawJSON(t *rapid.T) string {
 			pick(values)
 			return
 		}
+
 		brackets := rapid.SampledFrom([]string{"{}", "[]"}).Draw(t, "")
 		b.WriteByte(brackets[0])
 		pick(spaces)
 		count := rapid.IntRange(0, 4).Draw(t, "")
 		wide := depth == 0 && count == 0 && rapid.Bool().Draw(t, "")
+
 		for i := range count + 2*(1-min(depth, 1)) {
 			if i > 0 {
 				b.WriteByte(',')
@@ -75,10 +78,13 @@ func drawJSON(t *rapid.T) string {
 				pick(spaces)
 				b.WriteByte(':')
 			}
+
 			value(depth + 1)
 		}
+
 		b.WriteByte(brackets[1])
 	}
+
 	value(0)
 	return b.String()
 }
@@ -101,16 +107,19 @@ func newStepper(t *rapid.T, vm *js.VM, text string, lazyFrom int) stepper {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	write := func(call goja.FunctionCall) goja.Value {
 		data, err := vm.WriteJSON(call.Argument(0))
 		vm.Must(err)
 		return rt.ToValue(string(data))
 	}
+
 	setUp, _ := goja.AssertFunction(f)
 	script, err := setUp(nil, rt.ToValue(write), rt.ToValue(vm.Inspect))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	root, err := vm.ParseLazyFrom(text, lazyFrom)
 	if err != nil {
 		t.Fatalf("%q: %v", text, err)
@@ -143,12 +152,14 @@ func TestLazyJSONIsOrdinary(t *testing.T) {
 		defer done()
 		other, done := newVM()
 		defer done()
+
 		lazy := newStepper(t, one, text, rapid.SampledFrom([]int{2, 8, 24}).Draw(t, "lazy from"))
 		ordinary := newStepper(t, other, text, math.MaxInt)
 		cases++
 		if jsjson.IsLazy(lazy.root.(*goja.Object)) {
 			lazyCases++
 		}
+
 		var names []string
 		if err := one.Runtime().ExportTo(lazy.script.Get("names"), &names); err != nil {
 			t.Fatal(err)
@@ -158,17 +169,20 @@ func TestLazyJSONIsOrdinary(t *testing.T) {
 			name := names[rapid.IntRange(
 				0, len(names)-1,
 			).Draw(t, "")*rapid.SampledFrom([]int{1, 7, 13}).Draw(t, "")%len(names)]
+
 			path := strings.Join(
 				append([]string{""}, rapid.SliceOfN(rapid.SampledFrom(scriptKeys[:6]), 0, 3).Draw(t, "path")...), "/",
 			)
 			args := []any{
 				name, path, rapid.SampledFrom(scriptKeys).Draw(t, "key"), rapid.IntRange(0, 6).Draw(t, "value"),
 			}
+
 			t.Log(args...)
 			if got, want := lazy.call(t, "step", args...), ordinary.call(t, "step", args...); got != want {
 				t.Fatalf("%q:\nlazy     %s\nordinary %s", args, got, want)
 			}
 		}
+
 		if diff := cmp.Diff(ordinary.call(t, "finish"), lazy.call(t, "finish")); diff != "" {
 			t.Fatalf("at the end (-ordinary +lazy):\n%s", diff)
 		}
@@ -190,12 +204,14 @@ func TestJSONPassesUnharmed(t *testing.T) {
 		}
 		return v
 	}
+
 	seedtest.Check(t, 1000, func(t *rapid.T) {
 		text := strings.ReplaceAll(drawJSON(t), `"\ud83d"`, `"h"`) // which encoding/json takes for the key \xff
 		v, err := vm.ParseLazyFrom(text, rapid.SampledFrom([]int{2, 24, math.MaxInt}).Draw(t, "lazy from"))
 		if err != nil {
 			t.Fatalf("%q: %v", text, err)
 		}
+
 		data, err := vm.WriteJSON(v)
 		if err != nil {
 			t.Fatal(err)
@@ -218,6 +234,7 @@ func TestLazyJSONRejects(t *testing.T) {
 			rapid.SampledFrom([]string{
 				"", `"`, `\`, ",", ":", "]", "}", "[", "0", ".", "e", "-", "\x00", "\n", "\xc3", `\u`,
 			}).Draw(t, "put") + text[to:]
+
 		_, want := vm.ParseLazyFrom(text, math.MaxInt)
 		_, got := vm.ParseLazyFrom(text, 2)
 		if !cmp.Equal(got, want) || (got == nil) != json.Valid([]byte(text)) {

@@ -81,6 +81,7 @@ func randomItem(r *rand.Rand, depth int) string {
 	if r.IntN(5) == 0 {
 		keys = append(keys, pick("secret", `s\u0065cret`, "inner", "1", "é", "__proto__", "toJSON"))
 	}
+
 	var members []string
 	for _, i := range r.Perm(len(keys)) {
 		value := pick(`1`, `1.50`, `9007199254740993`, `null`, `"}\",é"`, `"\u0041\ud800"`, `[ 1,{}]`)
@@ -89,6 +90,7 @@ func randomItem(r *rand.Rand, depth int) string {
 		}
 		members = append(members, `"`+keys[i]+pick(`":`, `":`, `" : `)+value)
 	}
+
 	return "{" + strings.Join(members, ",") + "}"
 }
 
@@ -103,6 +105,7 @@ func recordComparison(tb testing.TB) func(t *testing.T, seed uint64, plan []byte
 		vm.Must(err)
 		return vm.rt.ToValue(string(data))
 	})
+
 	return func(t *testing.T, seed uint64, plan []byte) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		text := "[" + randomItem(r, 4) + "," + randomItem(r, 1) + "]"
@@ -112,6 +115,7 @@ func recordComparison(tb testing.TB) func(t *testing.T, seed uint64, plan []byte
 			list := must(vm.ParseBody([]byte(text)))
 			return must(fn(nil, list, vm.rt.ToValue(plan[:min(len(plan), 48)]), write)).String()
 		}
+
 		want := run(original, math.MaxInt)
 		for _, lazyFrom := range []int{len(text), math.MaxInt} { // the first makes only the list lazy
 			if got := run(lowered, lazyFrom); got != want {

@@ -13,6 +13,7 @@ func TestStringifyArguments(t *testing.T) {
 	theirs, _ := goja.AssertFunction(vm.builtin("JSON").Get("stringify"))
 	ours, _ := goja.AssertFunction(vm.newJSONStringify())
 	const value = `{ b: 1.5, a: [1, "x", null, undefined, () => 1, Symbol()], c: { d: { e: "é\ud83d\ude00\udead\u0001\t\"" } }, n: new Number(3), s: new String("s"), t: new Boolean(false), u: undefined, f() {}, 2: 2, 1: -0, date: new Date(0), m: Object.assign(new Map(), { k: 1 }), x: Infinity, j: { toJSON(k) { return k } }, z: Object.assign(Object.create({ inherited: 1 }), { own: 1 }), g: { get a() { return 1 } }, arr: Object.assign([1], { x: 1 }), p: new Proxy([1, 2], {}), q: new Proxy({ a: 1 }, {}) }`
+
 	tests := map[string]string{
 		"alone":                value,
 		"indent":               value + `, null, 2`,
@@ -40,12 +41,14 @@ func TestStringifyArguments(t *testing.T) {
 		"revoked":              `(() => { const r = Proxy.revocable([], {}); r.revoke(); return r.proxy })()`,
 		"key of half a pair":   `["\ud800"]`,
 	}
+
 	for name, args := range tests {
 		t.Run(name, func(t *testing.T) {
 			v, err := rt.RunProgram(goja.MustCompile("t", "["+args+"]", false))
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			var list []goja.Value
 			if err := rt.ExportTo(v, &list); err != nil {
 				t.Fatal(err)

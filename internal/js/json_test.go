@@ -62,12 +62,14 @@ func sameAsGoja(t *testing.T, vm *VM, parse, stringify func(goja.Value) (goja.Va
 	if (err == nil) != (wantErr == nil) {
 		t.Fatalf("%.200q: got error %v, want %v", text, err, wantErr)
 	}
+
 	if err != nil {
 		return
 	}
 	if halfEscape.MatchString(text) {
 		return // goja replaces them
 	}
+
 	a, errA := stringify(got)
 	b, errB := stringify(want)
 	if errA != nil || errB != nil {
@@ -88,6 +90,7 @@ func sameValue(a, b goja.Value) bool {
 	if !ok || !ok2 {
 		return ok == ok2 && a.SameAs(b) && a.ExportType() == b.ExportType()
 	}
+
 	keys := x.GetOwnPropertyNames()
 	if x.ClassName() != y.ClassName() || !cmp.Equal(keys, y.GetOwnPropertyNames()) || x.Prototype() != y.Prototype() {
 		return false
@@ -97,6 +100,7 @@ func sameValue(a, b goja.Value) bool {
 			return false
 		}
 	}
+
 	return true
 }
 
@@ -186,6 +190,7 @@ func TestJSONInScripts(t *testing.T) {
 		},
 		"key order": {`return Object.keys(JSON.parse('{"b":1,"a":2,"2":3,"1":4}')).join()`, "1,2,b,a"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			if got := eval(t, "export function requestHandler() { "+tt.code+" }"); got != tt.want {
@@ -208,6 +213,7 @@ func TestStringify(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		want, err := stringify(v)
 		if err != nil {
 			t.Fatal(err)
@@ -220,6 +226,7 @@ func TestStringify(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", code, got, want)
 		}
 	}
+
 	for _, code := range []string{
 		`const a = {}; a.a = a; a`, `({ toJSON() { throw new Error("x") } })`, `({ get a() { throw 1 } })`, `1n`,
 	} {
@@ -243,6 +250,7 @@ func jsonOf(n int) string {
 		Attrs map[string]string `json:"attributes"`
 		On    bool              `json:"active"`
 	}
+
 	var items []item
 	for i := 0; ; i++ {
 		items = append(items, item{

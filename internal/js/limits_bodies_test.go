@@ -39,6 +39,7 @@ func bodyEngine(fn func(*VM)) *Engine {
 			})
 		}}
 	}
+
 	return NewEngine(Options{Hooks: testHooks, Globals: []Global{
 		global("read", func(vm *VM, n int) goja.Value {
 			r := vm.BodiesFor(-1).Reader(&slowBody{n})
@@ -84,6 +85,7 @@ func withBodies(
 			_, err = vm.Start(t.Context(), 0, nil, args...).Wait()
 			return err
 		})
+
 		if b := e.budgetFor(lim.withDefaults()); b.partial.Load() != 0 || !b.bytes.TryAcquire(b.capacity) {
 			t.Error("a part of the budget is still reserved")
 		}
@@ -97,6 +99,7 @@ func TestBudgetBoundsBodies(t *testing.T) {
 	var mu sync.Mutex
 	held, most := map[*Bodies]int64{}, int64(0)
 	var computing, mostComputing atomic.Int32
+
 	compute := func(vm *VM) {
 		n := computing.Add(1)
 		defer computing.Add(-1)
@@ -104,25 +107,30 @@ func TestBudgetBoundsBodies(t *testing.T) {
 		mostComputing.Store(max(mostComputing.Load(), n))
 		held[vm.bodies] = vm.bodies.size.Load()
 		var sum int64
+
 		for b, size := range held {
 			if b.ctx.Err() == nil {
 				sum += size
 			}
 		}
+
 		most = max(most, sum)
 		mu.Unlock()
 		<-time.After(5 * time.Millisecond)
 	}
+
 	const code = `export async function requestHandler(a, b, c, wait) {
 		readSync(a); compute()
 		await Promise.all([read(b), read(c)]); compute()
 		await new Promise((done) => setTimeout(done, wait))
 	}`
+
 	withBodies(t, lim, code, compute, func(t *testing.T, e *Engine, call func(...int) error) {
 		e.turns = semaphore.NewWeighted(2)
 		random := seedtest.Rand(1, 2)
 		size := func() int { return 2*smallBody + random.IntN(2<<20) }
 		var wg sync.WaitGroup
+
 		for range 60 {
 			args := []int{size(), size(), size(), random.IntN(200)}
 			wg.Go(func() {
@@ -131,6 +139,7 @@ func TestBudgetBoundsBodies(t *testing.T) {
 				}
 			})
 		}
+
 		wg.Wait()
 	})
 	if most > int64(lim.Heap) || most < int64(lim.Heap)/4 || mostComputing.Load() > 2 {
@@ -144,6 +153,7 @@ func TestBudgetTimesOut(t *testing.T) {
 		try { sync ? readSync(size) : await read(size) } catch { return }
 		await new Promise((done) => setTimeout(done, wait))
 	}`
+
 	const body = 32 << 20
 	withBodies(t, Limits{Heap: 2 * body, Body: body}, code, nil, func(
 		t *testing.T, _ *Engine, call func(...int) error,
@@ -156,6 +166,7 @@ func TestBudgetTimesOut(t *testing.T) {
 				}
 			})
 		}
+
 		expect(0, body, 20000, 0)
 		<-time.After(5 * time.Second)
 		expect(0, body, 20000, 1)
@@ -175,6 +186,7 @@ func TestAllowanceForBodies(t *testing.T) {
 	var heap uint64
 	compute := func(vm *VM) { cpu, heap = vm.slot.cpuLimit(), vm.slot.heapLimit() }
 	const code = `export async function requestHandler(size, times) { while (times--) await read(size); compute() }`
+
 	withBodies(t, Limits{}, code, compute, func(t *testing.T, _ *Engine, call func(...int) error) {
 		for _, tt := range []struct{ size, times, cpu, want int }{
 			{3 * mib, 1, 192, 3}, {smallBody, 1, 4, 0}, {smallBody + 1, 1, 4, 1}, {4 * mib, 5, 640, 10}, {0, 0, 0, 0},
@@ -212,6 +224,7 @@ func TestAllowanceForStreams(t *testing.T) {
 		ChunkReceived(vm, 32<<10)
 		got[2] = vm.slot.cpuLimit() / time.Hour
 	}
+
 	withBodies(t, Limits{}, `export function requestHandler() { compute() }`, compute, func(
 		t *testing.T, _ *Engine, call func(...int) error,
 	) {

@@ -13,11 +13,13 @@ func TestGarbageOfInterruptedScripts(t *testing.T) {
 		nil,
 	)
 	defer pool.Close()
+
 	for range 5 {
 		vm, err := pool.Get(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		run := vm.Start(t.Context(), 0, nil)
 		if _, err := run.Wait(); KindOf(err) != CPU && KindOf(err) != Heap {
 			t.Errorf("got %v", err)

@@ -100,6 +100,7 @@ func TestFreedMemoryIsForgiven(t *testing.T) {
 		c.heap = 100 * mib
 		c.tick(0, 1)
 	}
+
 	if kind := c.calls[0].kind; kind != 0 {
 		t.Errorf("stopped as %v", kind)
 	}

@@ -18,6 +18,7 @@ func TestLimits(t *testing.T) {
 		t.Skip("computes for seconds")
 	}
 	lim := Limits{CPU: 60 * time.Millisecond, Heap: 64 << 20}
+
 	// The machine may be slow and the race detector is.
 	patient := Limits{CPU: 5 * time.Minute, Heap: 32 << 20, Timeout: 5 * time.Minute}
 	tests := map[string]struct {
@@ -53,6 +54,7 @@ func TestLimits(t *testing.T) {
 			Heap,
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			res := call(
@@ -125,6 +127,7 @@ func TestOneCallBombs(t *testing.T) {
 		"async Function":    `(async () => {}).constructor("1")`,
 		"JSON.parse":        `JSON.parse("[".repeat(3e6))`,
 	}
+
 	for name, code := range tests {
 		t.Run(name, func(t *testing.T) {
 			res := call(
@@ -153,6 +156,7 @@ func TestHostileSources(t *testing.T) {
 		"import of a URL":      "import 'https://example.com/a.js'",
 		"import attributes":    "import a from './a.json' with { type: 'json' }; a",
 	}
+
 	for name, code := range tests {
 		t.Run(name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -167,6 +171,7 @@ func TestHostileSources(t *testing.T) {
 			}
 		})
 	}
+
 	if _, err := newTestEngine().Check(
 		t.Context(), Source{Name: "big", Code: make([]byte, compiler.MaxSource+1)}, Limits{},
 	); KindOf(err) != TooLarge {
@@ -185,6 +190,7 @@ func TestTopLevel(t *testing.T) {
 		"panic":    {`import { panics } from "dgate/test"; panics()`, Panic},
 		"throws":   {`throw 1`, Throw},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			e := newTestEngine()
@@ -222,6 +228,7 @@ func TestBlocking(t *testing.T) {
 			return goja.Undefined()
 		})
 	}}}})
+
 	res := call(
 		t, e, Limits{CPU: 50 * time.Millisecond},
 		ts(`export function requestHandler() { for (let i = 0; i < 2; i++) block(); return "ok" }`),
@@ -229,6 +236,7 @@ func TestBlocking(t *testing.T) {
 	if res.value != "ok" {
 		t.Errorf("got %v", res.err)
 	}
+
 	res = call(t, e, Limits{CPU: 50 * time.Millisecond}, ts(`export function requestHandler() { block(); for (;;); }`))
 	if res.err == nil || res.err.Kind != CPU {
 		t.Errorf("got %v, want kind cpu", res.err)
@@ -243,6 +251,7 @@ func TestWatchdogRests(t *testing.T) {
 		if !vm.engine.dog.running.Load() {
 			t.Error("not running after a call")
 		}
+
 		time.Sleep(2 * linger)
 		if vm.engine.dog.running.Load() {
 			t.Error("still running")

@@ -56,6 +56,7 @@ func TestOnlyOwnComputingIsCharged(t *testing.T) {
 		"the machine was, unknown to us": {moment{passed: time.Minute, cpu: time.Minute, wanted: 1}, 0, 100 * slice},
 		"the watchdog is late":           {moment{passed: 50 * ms, cpu: 100 * ms, wanted: 3}, 0, 100 * slice},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			w := newWatched(time.Hour)
@@ -92,6 +93,7 @@ func TestStretches(t *testing.T) {
 		"work in Go":     func(w *watched) { w.work(func() { w.tick(alone) }) },
 		"only Go's work": nil,
 	}
+
 	for name, want := range map[string]Kind{
 		"none": CPU, "a short break": CPU, "waits": 0, "work in Go": CPU, "only Go's work": 0,
 	} {

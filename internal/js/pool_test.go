@@ -17,6 +17,7 @@ func TestPoolIsLIFO(t *testing.T) {
 	if total, _ := pool.Stats(); total != 0 {
 		t.Errorf("%d VMs before the first call", total)
 	}
+
 	a, _ := pool.Get(t.Context())
 	b, _ := pool.Get(t.Context())
 	pool.Put(a)
@@ -29,11 +30,13 @@ func TestPoolIsLIFO(t *testing.T) {
 	if total, idle := pool.Stats(); total != 2 || idle != 2 {
 		t.Errorf("%d VMs, %d idle, want 2, 2", total, idle)
 	}
+
 	d, _ := pool.Get(t.Context())
 	pool.Close()
 	if e.VMs() != 1 || len(e.pools) != 0 {
 		t.Errorf("%d VMs, %d pools after Close", e.VMs(), len(e.pools))
 	}
+
 	pool.Put(d)
 	if e.VMs() != 0 || len(e.dog.slots) != 0 {
 		t.Errorf("%d VMs, %d slots after the last came back", e.VMs(), len(e.dog.slots))
@@ -42,6 +45,7 @@ func TestPoolIsLIFO(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	pool.Put(late)
 	if e.VMs() != 0 {
 		t.Error("a closed pool keeps VMs")
@@ -65,22 +69,26 @@ func TestPoolBusy(t *testing.T) {
 		if _, err := pool.Get(t.Context()); KindOf(err) != Busy || time.Since(start) != poolWait {
 			t.Errorf("got %v after %v, want kind busy after %v", err, time.Since(start), poolWait)
 		}
+
 		ctx, cancel := context.WithTimeout(t.Context(), poolWait/2)
 		if _, err := pool.Get(ctx); KindOf(err) != Timeout {
 			t.Errorf("got %v, want kind timeout", err)
 		}
 		cancel()
+
 		// One comes back, another is thrown away: both make room.
 		time.AfterFunc(poolWait/4, func() { pool.Put(a) })
 		c, err := pool.Get(t.Context())
 		if err != nil || c != a {
 			t.Errorf("got %p, %v, want the VM that came back", c, err)
 		}
+
 		time.AfterFunc(poolWait/4, func() { b.dead = true; pool.Put(b) })
 		d, err := pool.Get(t.Context())
 		if err != nil || d == b {
 			t.Errorf("got %p, %v, want a new VM", d, err)
 		}
+
 		pool.Put(c)
 		pool.Put(d)
 	})
@@ -113,12 +121,14 @@ func TestRoutesShareVMs(t *testing.T) {
 			vms := borrowAll(t, pool, strconv.Itoa(route))
 			got, held = append(got, len(vms)), append(held, vms...)
 		}
+
 		if want := []int{8, 8, 8, 4, 2, 1, 1, 1}; !slices.Equal(got, want) {
 			t.Errorf("the routes got %v VMs, want %v", got, want)
 		}
 		for _, vm := range held {
 			pool.Put(vm)
 		}
+
 		// Idle VMs make room for another pool.
 		other := e.NewPool(p, lim, nil)
 		defer other.Close()
@@ -126,6 +136,7 @@ func TestRoutesShareVMs(t *testing.T) {
 		if len(held) != 8 || e.VMs() != 32 {
 			t.Errorf("another pool got %d VMs, and there are %d in all, want 8 and 32", len(held), e.VMs())
 		}
+
 		for _, vm := range held {
 			other.Put(vm)
 		}
@@ -161,6 +172,7 @@ func TestPoolBoundsCreation(t *testing.T) {
 				pool.maxCreating = 1
 				var ok atomic.Int32
 				var wg sync.WaitGroup
+
 				for range callers {
 					wg.Go(func() {
 						vm, err := pool.Get(t.Context())
@@ -175,6 +187,7 @@ func TestPoolBoundsCreation(t *testing.T) {
 						pool.Put(vm)
 					})
 				}
+
 				wg.Wait()
 				if n := int(ok.Load()); n < tt.minOK || n > tt.maxOK || e.VMs() > tt.maxVMs || pool.creating != 0 {
 					t.Errorf("%d callers got one of %d VMs, and %d are being created", n, e.VMs(), pool.creating)
@@ -195,6 +208,7 @@ func TestPoolTrims(t *testing.T) {
 			}
 			vms = append(vms, vm)
 		}
+
 		for _, vm := range vms {
 			pool.Put(vm)
 		}
@@ -203,6 +217,7 @@ func TestPoolTrims(t *testing.T) {
 			vm, _ := pool.Get(t.Context())
 			pool.Put(vm)
 		}
+
 		if total, _ := pool.Stats(); total != 1 {
 			t.Errorf("%d VMs, want 1", total)
 		}
@@ -223,6 +238,7 @@ func TestPoolReplacesVMs(t *testing.T) {
 	if next, _ := pool.Get(t.Context()); next == vm {
 		t.Error("a VM past its uses was kept")
 	}
+
 	vm, _ = pool.Get(t.Context())
 	vm.Start(t.Context(), 0, "scope") // not ended by its caller
 	pool.Put(vm)
@@ -241,6 +257,7 @@ func TestPoolInParallel(t *testing.T) {
 			`import { later } from "dgate/test"; let n = 0; export const requestHandler = async () => { n++; await later("x"); await new Promise(r => setTimeout(r)); return n }`,
 		),
 	)
+
 	pools := []*Pool{e.NewPool(p, lim, nil), e.NewPool(p, lim, nil)}
 	var wg sync.WaitGroup
 	for i := range 8 {
@@ -252,17 +269,20 @@ func TestPoolInParallel(t *testing.T) {
 					t.Error(err)
 					return
 				}
+
 				run := vm.Start(t.Context(), 0, nil)
 				if i%3 > 0 { // some leave early
 					if _, err := run.Wait(); err != nil {
 						t.Error(err)
 					}
 				}
+
 				run.End()
 				pool.Put(vm)
 			}
 		})
 	}
+
 	wg.Wait()
 	for _, pool := range pools {
 		pool.Close()
@@ -280,6 +300,7 @@ func TestPoolReportsFailedLoad(t *testing.T) {
 		loads++
 		return map[string]string{"N": string(rune('0' + loads))}
 	}
+
 	p := compiled(t, e, Limits{}, ts(`if (process.env.N !== "1") throw new Error("load " + process.env.N)`))
 	pool := e.NewPool(p, Limits{}, nil)
 	if _, err := pool.Get(t.Context()); KindOf(err) != Throw {

@@ -28,6 +28,7 @@ func TestWorkIsNotComputing(t *testing.T) {
 		t.Skip("computes for seconds")
 	}
 	e := workEngine()
+
 	for name, code := range map[string]string{"readJson": `readJson()`, "JSON.parse": `JSON.parse(text)`} {
 		t.Run(name, func(t *testing.T) {
 			res := call(
@@ -46,6 +47,7 @@ func TestWorkEnds(t *testing.T) {
 		t.Skip("computes for seconds")
 	}
 	const forever = 5 * time.Minute
+
 	tests := map[string]struct {
 		lim  Limits
 		code string
@@ -61,6 +63,7 @@ func TestWorkEnds(t *testing.T) {
 		},
 		"thrown out of": {Limits{Timeout: forever}, `try { JSON.parse(text + "x") } catch {} for (;;);`, CPU},
 	}
+
 	e := workEngine()
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

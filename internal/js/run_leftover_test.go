@@ -32,6 +32,7 @@ func TestCallSurvivesRunawayTimer(t *testing.T) {
 				for (const ms of [2, 2]) await new Promise((done) => setTimeout(done, ms));
 				`+tt.hook+` }`)), lim, nil)
 			defer pool.Close()
+
 			for i, want := range []Kind{0, tt.want} {
 				vm, err := pool.Get(t.Context())
 				if err != nil {
@@ -42,6 +43,7 @@ func TestCallSurvivesRunawayTimer(t *testing.T) {
 				}
 				pool.Put(vm)
 			}
+
 			if total, _ := pool.Stats(); total != 0 {
 				t.Error("the VM was kept")
 			}

@@ -23,6 +23,7 @@ export const requestHandler = () => [
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var got []string
 		for i := range 8 {
 			v, err := run.Await(v.(*goja.Object).Get(strconv.Itoa(i)))
@@ -32,6 +33,7 @@ export const requestHandler = () => [
 				got = append(got, v.String())
 			}
 		}
+
 		if diff := cmp.Diff([]string{"a", "reject", "5", "b", "c", "timeout", "timeout", "d"}, got); diff != "" {
 			t.Errorf("settled with (-want +got):\n%s", diff)
 		}

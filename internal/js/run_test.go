@@ -42,6 +42,7 @@ func TestNeverSettles(t *testing.T) {
 		"after go work":       `import { later } from "dgate/test"; export const requestHandler = async () => { await later("x"); await new Promise(() => {}) }`,
 		"cleared timer":       `export const requestHandler = () => new Promise(r => { clearTimeout(setTimeout(r, 60000)) })`,
 	}
+
 	for name, code := range tests {
 		t.Run(name, func(t *testing.T) {
 			res := call(t, newTestEngine(), unhurried, ts(code))
@@ -65,11 +66,13 @@ func TestResume(t *testing.T) {
 			return p
 		})
 	}}}})
+
 	vm := newTestVM(t, e, Limits{}, `export const requestHandler = async () => (await outside()) + 1`)
 	run := vm.Start(t.Context(), 0, nil)
 	if run.Done() || run.Resume() {
 		t.Fatal("done before it was settled")
 	}
+
 	settle(func() { resolve(vm.Runtime().ToValue(1)) })
 	if !run.Resume() {
 		t.Fatal("not done")
@@ -78,12 +81,14 @@ func TestResume(t *testing.T) {
 	if err != nil || v.ToInteger() != 2 {
 		t.Fatalf("got %v, %v", v, err)
 	}
+
 	run.End()
 	settle(func() { t.Error("a completion ran after the end of its call") })
 	next := vm.Start(t.Context(), 0, nil)
 	if next.Resume() {
 		t.Error("settled by the completion of another call")
 	}
+
 	next.End()
 }
 
@@ -103,6 +108,7 @@ func TestTimeout(t *testing.T) {
 			if d := time.Since(start); d != DefaultTimeout {
 				t.Errorf("took %v, want %v", d, DefaultTimeout)
 			}
+
 			run.End()
 			// never has ended with its context, or synctest would say so.
 		},
@@ -158,6 +164,7 @@ func TestTimers(t *testing.T) {
 		"an hour":    {`await new Promise(r => setTimeout(r, 3600000)); return "late"`, "late", time.Hour},
 		"after sync": {`setTimeout(() => { throw new Error("dropped") }, 5); return "first"`, "first", 0},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, Limits{
@@ -187,6 +194,7 @@ func TestForeignContinuation(t *testing.T) {
 			return goja.Undefined()
 		})
 	}}}})
+
 	vm := newTestVM(t, e, Limits{}, `
 		let resolve;
 		export async function requestHandler() { scope(); await new Promise(r => resolve = r); scope() }
@@ -198,6 +206,7 @@ func TestForeignContinuation(t *testing.T) {
 		}
 		run.End()
 	}
+
 	want := []any{"first", uint64(2), nil, uint64(0), "second", uint64(3)}
 	if len(scopes) != len(want) {
 		t.Fatalf("got %v, want %v", scopes, want)
@@ -246,6 +255,7 @@ func TestErrors(t *testing.T) {
 			`const f = async () => { await f() }; return f()`, Stack, "exceeded the call stack limit of 1000",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			res := call(
@@ -258,6 +268,7 @@ func TestErrors(t *testing.T) {
 			if res.err == nil {
 				t.Fatalf("no error, but %s", res.value)
 			}
+
 			if res.err.Kind != tt.kind || res.err.Message != tt.message || res.err.Hook != "requestHandler" ||
 				res.err.Module != "main" {
 				t.Errorf("got %v %q, want %v %q", res.err.Kind, res.err.Message, tt.kind, tt.message)
@@ -282,6 +293,7 @@ func TestStackIsMapped(t *testing.T) {
 	if got := res.err.Error(); !strings.HasPrefix(got, "lib.js:4:") {
 		t.Errorf("got %s", got)
 	}
+
 	for _, want := range []string{"lib.js:4:", "main.ts:5:3"} {
 		if !strings.Contains(res.err.Stack, want) {
 			t.Errorf("no %q in stack:\n%s", want, res.err.Stack)
@@ -326,6 +338,7 @@ func TestAsync(t *testing.T) {
 			t.Errorf("got %q, %v", got.value, got.err)
 		}
 	})
+
 	t.Run("exception in convert", func(t *testing.T) {
 		e := NewEngine(Options{Hooks: testHooks, Globals: []Global{{"f", func(vm *VM) goja.Value {
 			return vm.Func("f", 0, func(goja.FunctionCall) goja.Value {
@@ -335,6 +348,7 @@ func TestAsync(t *testing.T) {
 				})
 			})
 		}}}})
+
 		if got := call(
 			t, e, unhurried, ts(`export const requestHandler = () => f().catch(e => e.name + e.message)`),
 		); got.value != "TypeErrorbad 1" {
@@ -360,6 +374,7 @@ func TestCallAllocations(t *testing.T) {
 	vm := newTestVM(t, e, Limits{}, `export function requestHandler(a) { return a }`)
 	arg := vm.Runtime().ToValue("x")
 	ctx := t.Context()
+
 	own := testing.AllocsPerRun(100, func() {
 		run := vm.Start(ctx, 0, e, arg)
 		if _, err := run.Wait(); err != nil {

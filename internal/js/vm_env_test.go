@@ -55,6 +55,7 @@ func TestTopLevelSecretIsLogged(t *testing.T) {
 		Name: "secrets", HasSecret: func(vm *VM, name string) bool { return vm.Scope() == name },
 	}}})
 	p := compiled(t, e, unhurried, ts(`const { A, B } = process.env; export const requestHandler = () => A + B`))
+
 	for _, secret := range []string{"A", "B", "C"} {
 		core, logs := observer.New(zap.WarnLevel)
 		pool := e.NewPool(p, unhurried, zap.New(core))
@@ -67,6 +68,7 @@ func TestTopLevelSecretIsLogged(t *testing.T) {
 			Retire(vm)
 			pool.Put(vm)
 		}
+
 		pool.Close()
 		want := map[string]int{"A": 1, "B": 1}[secret]
 		if logs.Len() != want || logs.FilterMessageSnippet("process.env."+secret).Len() != want {

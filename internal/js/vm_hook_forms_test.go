@@ -58,6 +58,7 @@ func TestHookForms(t *testing.T) {
 		"not the null one":         `export const requestHandler = null; export default { requestHandler: () => "ok" }`,
 		"generator":                `export function* requestHandler() { }`,
 	}
+
 	for name, code := range tests {
 		for _, lang := range []compiler.Lang{TypeScript, JavaScript} {
 			t.Run(name+" in "+lang.String(), func(t *testing.T) {
@@ -95,6 +96,7 @@ func TestHookMask(t *testing.T) {
 		"a member, exported":  {`export function fetch() {}`, []bool{false, false, false}},
 		"a member, declared":  {`function fetch() {}`, []bool{false, false, false}},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			p := compiled(t, newTestEngine(), Limits{}, ts(tt.code))
@@ -217,6 +219,7 @@ func TestCheck(t *testing.T) {
 			},
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			_, err := newTestEngine().Check(t.Context(), ts(tt.code), Limits{CPU: 50e6})
@@ -334,6 +337,7 @@ func TestImports(t *testing.T) {
 			"12",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			res := call(t, newTestEngine(), unhurried, tt.sources...)
@@ -414,6 +418,7 @@ func TestImportErrors(t *testing.T) {
 			[]failure{{"import", "main.ts:1:10", `No matching export in "lib" for import "b"`}},
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			_, err := newTestEngine().Compile(t.Context(), tt.sources, Limits{})
@@ -435,11 +440,13 @@ func TestCompileCache(t *testing.T) {
 	if a == c {
 		t.Error("other source, same program")
 	}
+
 	numbered := func(i int) *Program { return compiled(t, e, Limits{}, ts("export default "+strconv.Itoa(i))) }
 	var newest []*Program
 	for i := range maxPrograms {
 		newest = append(newest, numbered(i))
 	}
+
 	for i, p := range newest {
 		if numbered(i) != p {
 			t.Fatalf("program %d was evicted before older ones", i)
@@ -457,6 +464,7 @@ func TestModuleIsCompiledOnce(t *testing.T) {
 		if n := e.scripts.next.Load(); n != 1 {
 			t.Errorf("compiled %d times", n)
 		}
+
 		replaced := weak.Make(compiled(t, e, unhurried, ts(`export const requestHandler = () => 2`)).Script)
 		time.Sleep(2 * keepUnused)
 		runtime.GC()
@@ -480,6 +488,7 @@ func TestCompileSurvivesCancellationOfOthers(t *testing.T) {
 			<-first.Done()
 			return vm.Runtime().ToValue(isFirst)
 		}}}})
+
 		start := func(ctx context.Context) chan error {
 			done := make(chan error, 1)
 			go func() {
@@ -489,11 +498,13 @@ func TestCompileSurvivesCancellationOfOthers(t *testing.T) {
 			synctest.Wait()
 			return done
 		}
+
 		running, waiting, patient := start(first), start(second), start(t.Context())
 		cancelSecond()
 		if err := <-waiting; KindOf(err) != Cancelled {
 			t.Errorf("waiting caller: %v", err)
 		}
+
 		cancelFirst()
 		if <-running == nil {
 			t.Error("the first compilation succeeded")
@@ -501,6 +512,7 @@ func TestCompileSurvivesCancellationOfOthers(t *testing.T) {
 		if err := <-patient; err != nil {
 			t.Errorf("remaining caller: %v", err)
 		}
+
 		time.Sleep(time.Minute) // the watchdog ends
 	})
 }

@@ -26,6 +26,7 @@ export class Bound { constructor() { this.requestModifier = this.requestModifier
 export const install = () => { globalThis.requestHandler = () => {} }`
 		app = "import { App } from 'lib'\n"
 	)
+
 	names := []string{"requestHandler", "requestModifier", "errorHandler"}
 	for name, tt := range map[string]struct{ code, hooks, warning string }{
 		"called by fetch": {
@@ -155,6 +156,7 @@ export const install = () => { globalThis.requestHandler = () => {} }`
 				if err != nil {
 					t.Fatal(err)
 				}
+
 				e.dog.remove(&vm.slot)
 				var hooks []string
 				for i, hook := range names {
@@ -165,9 +167,11 @@ export const install = () => { globalThis.requestHandler = () => {} }`
 						hooks = append(hooks, hook)
 					}
 				}
+
 				if got := strings.Join(hooks, " "); got != tt.hooks {
 					t.Errorf("%s: hooks %q, want %q", form, got, tt.hooks)
 				}
+
 				// "?" stands for warnings that depend on the form.
 				if got := strings.Join(p.Warnings().Messages(), "\n"); tt.warning != "?" &&
 					(!strings.Contains(got, tt.warning) || (tt.warning == "" && got != "")) {

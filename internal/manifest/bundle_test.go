@@ -34,6 +34,7 @@ export { word } from "./util.js"
 -- util.ts --
 export const word = "from the file"
 `)
+
 		objs, err := Load([]string{dir}, nil)
 		if err != nil {
 			t.Fatal(err)
@@ -58,6 +59,7 @@ export * from "../shared/app"
 -- shared/app.ts --
 export const word = caches
 `)
+
 	objs, err := Load([]string{filepath.Join(dir, "gateway")}, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -67,6 +69,7 @@ export const word = caches
 	if file != want || line != 1 || column != 21 {
 		t.Errorf("the error is at %s:%d:%d", file, line, column)
 	}
+
 	warning := lint.UndefinedGlobal.At(objs[0].Key(), "payload", "module app: shared/app.ts:1:21: wrong")
 	if file, line, column := objs.Places().Of(warning); file != want || line != 1 || column != 21 {
 		t.Errorf("the warning is at %s:%d:%d", file, line, column)

@@ -21,6 +21,7 @@ func TestDigestOfSecrets(t *testing.T) {
 		}
 		return Digest([]string{filepath.Join(dir, "f.yaml")}, nil)
 	}
+
 	literal := func(value string, modified int64) string {
 		return write("f.yaml", "secrets: [{name: s, data: "+value+"}]\n", modified)
 	}
@@ -28,6 +29,7 @@ func TestDigestOfSecrets(t *testing.T) {
 		two == later {
 		t.Errorf("a secret in the resource file: digests %q, %q and %q", one, two, later)
 	}
+
 	literal("'{file.s.txt}'", 10)
 	if one, two, later := write("s.txt", "one", 10), write("s.txt", "two", 10), write("s.txt", "two", 20); one == "" ||
 		one != two || two == later {

@@ -16,6 +16,7 @@ func TestEditionEqualsItsValuesWrittenOut(t *testing.T) {
 		module  = "modules: [{name: m, payload: eA=="
 		strict  = ", strictPaths: true, strictGuards: true"
 	)
+
 	read := func(text string) resource.Object {
 		files, err := ReadUpload("f.yaml", []byte(text), "")
 		if err != nil {
@@ -23,6 +24,7 @@ func TestEditionEqualsItsValuesWrittenOut(t *testing.T) {
 		}
 		return files.Resources[0].Object
 	}
+
 	for written, added := range map[string]string{
 		service: ", retries: 1, requestTimeout: 15m",
 		service + ", retries: 0, requestTimeout: 0": "",
@@ -55,6 +57,7 @@ services: [{name: s, urls: ['http://s']}, {name: t, urls: ['http://t']}]
 edition: 2
 title: of another program
 `)
+
 	files, err := Reader{Env: environment}.Read([]string{dir})
 	if err != nil {
 		t.Fatal(err)
@@ -64,6 +67,7 @@ title: of another program
 			t.Errorf("the service has another file's defaults: %+v", s)
 		}
 	}
+
 	if got := files.Resources.Required(); len(got) != 1 || got[0].Name != "new" {
 		t.Errorf("required: %+v", got)
 	}

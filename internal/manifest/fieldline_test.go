@@ -22,6 +22,7 @@ export const a = 1;
 -- other.ts --
 export const b = 1;
 `), "f.yaml")
+
 	resources, err := Load([]string{file}, environment)
 	if err != nil {
 		t.Fatal(err)
@@ -39,6 +40,7 @@ export const b = 1;
 			t.Errorf("%v: got %q", tt, got)
 		}
 	}
+
 	for namespace, want := range map[string]string{"default": "m.ts", "other": "other.ts"} {
 		got, line, column := resources.Places().InCode("module " + namespace + "/both: payload: both.ts:1:7: is odd")
 		if filepath.Base(got) != want || line != 1 || column != 7 {
@@ -56,12 +58,14 @@ services: [{name: a, retries: 1, urls: [http://a]}, {name: b,
 {"services":[{"name":"a","retries":1,"urls":["http://a"]},{"name":"b",
 "retries":2,"urls":["http://b"]}]}
 `)
+
 	for _, name := range []string{"flow.yaml", "min.json"} {
 		file := filepath.Join(dir, name)
 		resources, err := Load([]string{file}, environment)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for service, want := range map[string]string{"a": ":1: ", "b": ":2: "} {
 			if got := placeOf(
 				resources, resource.Key{Kind: "service", Namespace: "default", Name: service}, "retries",
@@ -81,6 +85,7 @@ func TestPlacesInPipe(t *testing.T) {
 	if err := exec.CommandContext(t.Context(), "mkfifo", pipe).Run(); err != nil {
 		t.Skip(err)
 	}
+
 	written := make(chan error, 1)
 	go func() { written <- os.WriteFile(pipe, []byte("services:\n  - name: s\n    urls: [http://a]\n"), 0o600) }()
 	resources, err := Load([]string{pipe}, environment)
@@ -90,6 +95,7 @@ func TestPlacesInPipe(t *testing.T) {
 	if err := <-written; err != nil {
 		t.Fatal(err)
 	}
+
 	service := resource.Key{Kind: "service", Namespace: "default", Name: "s"}
 	if got, want := placeOf(resources, service, "urls"), pipe+":2: "; got != want {
 		t.Errorf("got %s, want %s", got, want)

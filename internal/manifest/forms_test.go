@@ -98,6 +98,7 @@ func TestForms(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var all []string
 		for _, o := range objs {
 			data, err := resource.Encode(o.Object)
@@ -106,13 +107,16 @@ func TestForms(t *testing.T) {
 			}
 			all = append(all, string(data))
 		}
+
 		return all
 	}
+
 	writeFiles(t, samples)
 	want := read("f.yaml")
 	if len(want) != 4 || !strings.Contains(strings.Join(want, ""), `{"name":"Zoë 😀","zip":"01067","height":1.75}`) {
 		t.Fatalf("read %s", want)
 	}
+
 	for form, write := range forms {
 		again := map[string]string{}
 		for name, content := range samples {
@@ -229,6 +233,7 @@ func TestRefusedForms(t *testing.T) {
 			if strings.HasSuffix(tt.file, ".json") {
 				list = tt.file
 			}
+
 			_, err := Load([]string{list}, environment)
 			if err == nil {
 				t.Fatal("it was accepted")

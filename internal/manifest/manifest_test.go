@@ -25,6 +25,7 @@ func unpack(t testing.TB, archive string) string {
 			t.Fatal(err)
 		}
 	}
+
 	return dir
 }
 
@@ -53,12 +54,14 @@ export const requestHandler = () => {}
 -- empty.yaml --
 # nothing yet
 `)
+
 	objs, err := Load(
 		[]string{dir + "/b/*.yaml", dir + "/a.json", dir + "/*.yaml", dir + "/none/*.yaml", dir + "/a.json"}, nil,
 	)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var got []string
 	for _, o := range objs {
 		data, err := resource.Encode(o.Object)
@@ -67,6 +70,7 @@ export const requestHandler = () => {}
 		}
 		got = append(got, o.Key().Kind+" "+string(data))
 	}
+
 	want := []string{
 		`namespace {"name":"other"}`,
 		`service {"name":"s","urls":["http://a"],"namespace":"default","retries":3,"retryTimeout":50000000,"connectTimeout":0,"requestTimeout":0,"tlsSkipVerify":false,"http2Only":false}`,
@@ -75,6 +79,7 @@ export const requestHandler = () => {}
 		`module {"name":"m","namespace":"other","payload":"MQ==","moduleType":"typescript"}`,
 		`route {"name":"r","paths":["/r"],"methods":["GET"],"preserveHost":false,"stripPath":false,"service":"s","namespace":"default","modules":["m"]}`,
 	}
+
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("resources (-want +got):\n%s", diff)
 	}
@@ -116,11 +121,13 @@ secrets:
   - name: literal
     data: "{env.API_KEY"
 `)
+
 	objs, err := Load([]string{dir + "/f.yaml"}, environment)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var got []string
+
 	for _, o := range objs {
 		data, err := resource.Encode(o.Object)
 		if err != nil {
@@ -128,6 +135,7 @@ secrets:
 		}
 		got = append(got, string(data))
 	}
+
 	want := []string{
 		`{"name":"users","namespace":"default","schema":{"type":"object","required":["born"]},"visibility":"private","type":"document"}`,
 		`{"id":"alice","collection":"users","namespace":"default","data":{"born":"1990-01-02","age":42,"ratio":0.50,"big":123456789012345678901234567890,"huge":1e400,"hex":255,"phone":"+49301234567","codes":{"200":"OK","true":"yes"},"nothing":null,"list":[{"b":2,"a":1},{"c":3,"b":2,"a":1}],"text":"1e400"}}`,
@@ -156,6 +164,7 @@ secrets:
 -- key.txt --
 {$KEY} ${KEY}
 `)
+
 	env := func(name string) (string, bool) {
 		value, ok := map[string]string{"HOST": "a.example.com", "TEXT": "${KEY}"}[name]
 		return value, ok
@@ -164,6 +173,7 @@ secrets:
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var got []string
 	for _, r := range files.Resources {
 		switch obj := r.Object.(type) {
@@ -177,6 +187,7 @@ secrets:
 			got = append(got, obj.Data)
 		}
 	}
+
 	want := []string{
 		"http://a.example.com:9000", "http://b", "/{file.x}/{id:[0-9]{1,3}}", "a.example.com", "{$KEY} ${KEY}",
 		"${KEY} {$ {}",
@@ -192,10 +203,12 @@ func TestDigest(t *testing.T) {
 		t,
 		"-- f.yaml --\nsecrets:\n  - {name: key, data: '{env.NOT_SET}'}\n-- g.yaml --\nsecrets:\n  - {name: key, data: '{env.OTHER}'}\n",
 	)
+
 	f, g := Digest([]string{dir + "/f.yaml"}, nil), Digest([]string{dir + "/g.yaml"}, nil)
 	if f == "" || f == g {
 		t.Errorf("digests %q and %q", f, g)
 	}
+
 	// A key that is not there yet does not fit the certificate.
 	dir = unpack(
 		t, "-- f.yaml --\ndomains:\n  - {name: d, patterns: [a.example.com], cert: '{env.CERT}', key: '{env.KEY}'}\n",
@@ -325,6 +338,7 @@ func TestMistakes(t *testing.T) {
 			"f.yaml:2: namespace: 1 is not a field of namespace; its fields are name, tags, denyByDefault, strictPaths, strictGuards, preserveHost, errors, use",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			dir := unpack(t, "-- f.yaml --\n"+tt.file)
@@ -350,11 +364,13 @@ func FuzzLoad(f *testing.F) {
 	f.Add([]byte("a: &a [*a, *a]\nservices: *a\n"))
 	f.Add([]byte("services: [{name: &x [*x]}]"))
 	f.Add([]byte("modules: [{name: m, payload: MQ==, ? {a: b} : c}]\n---\n!!binary x: y\n"))
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		file := filepath.Join(t.TempDir(), "f.yaml")
 		if err := os.WriteFile(file, data, 0o600); err != nil {
 			t.Fatal(err)
 		}
+
 		objs, err := Load([]string{file}, environment)
 		if err != nil {
 			return
@@ -373,11 +389,13 @@ func TestRead(t *testing.T) {
 		t,
 		"-- d/b.yml --\nroutes: []\n-- d/a.json --\n{\"services\":[{\"name\":\"s\",\"urls\":[\"http://a\"]}]}\n-- d/sub/c.yaml --\nx\n-- d/B.YAML --\nmodules: []\n-- d/.hidden.yaml --\nx: [\n-- d/tsconfig.json --\n{\"include\": [\"*.ts\"], // all\n}\n-- d/data.json --\n{\"a\":[1]}\n-- d/package.json --\n{\"module\":\"x.js\",\"workspaces\":[\"a\"]}\n-- d/m.ts --\nx\n-- a[1].yaml --\nsecrets:\n-- empty/m.ts --\nx\n-- typo/f.yaml --\nsevices: [{name: s}]\n-- broken/f.yaml --\nroutes: []\n services: []\n",
 	)
+
 	r := Reader{Env: environment, Namespace: "n", Stdin: strings.NewReader("namespaces: [{name: n}]\n")}
 	files, err := r.Read([]string{dir + "/d", Stdin, dir + "/a[1].yaml", dir + "/no*.yaml"})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var got []string
 	for _, r := range files.Resources {
 		got = append(got, strings.TrimPrefix(r.Place, dir)+" "+r.Key().String())
@@ -393,6 +411,7 @@ func TestRead(t *testing.T) {
 	); diff != "" {
 		t.Errorf("kinds (-want +got):\n%s", diff)
 	}
+
 	if diff := cmp.Diff([]string{dir + "/d/data.json"}, files.Passed); diff != "" {
 		t.Errorf("passed over (-want +got):\n%s", diff)
 	}

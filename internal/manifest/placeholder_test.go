@@ -29,6 +29,7 @@ func TestLiteral(t *testing.T) {
 			t.Errorf("literal: %s: %+v", literal, got)
 		}
 	}
+
 	_, err := readString(Reader{}, strings.Replace(secret, "%s", "[tags]", 1))
 	if want := "stdin:1: secret: literal must be true or false"; err == nil || err.Error() != want {
 		t.Errorf("%v, want %s", err, want)
@@ -47,11 +48,13 @@ domains:
 	if _, err := readString(Reader{}, file); err == nil {
 		t.Error("missing values are accepted by default")
 	}
+
 	files, err := readString(Reader{WithoutSecrets: true}, file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var values, hashes []string
+
 	for _, r := range files.Resources {
 		switch obj := r.Object.(type) {
 		case *resource.Domain:
@@ -62,6 +65,7 @@ domains:
 			hashes = append(hashes, obj.Hash)
 		}
 	}
+
 	if diff := cmp.Diff(
 		[]string{"", "", cert, resource.Redacted, resource.Redacted, resource.Redacted, "hunter2"}, values,
 	); diff != "" {
@@ -70,6 +74,7 @@ domains:
 	if hashes[0] == hashes[1] || hashes[0] != hashes[2] {
 		t.Errorf("keys must be equal exactly if their placeholders are: %q", hashes)
 	}
+
 	want := []string{"{env.A}", "{env.EMPTY}", "{env.UNSET}", "{file.none/b}", "{file.none/cert}", "{file.none/key}"}
 	if diff := cmp.Diff(want, files.Missing); diff != "" {
 		t.Errorf("missing (-want +got):\n%s", diff)
@@ -93,6 +98,7 @@ func TestWriteKeepsCodeInline(t *testing.T) {
 		t, "-- node_modules/tax/package.json --\n{}\n-- node_modules/tax/index.js --\nexport const rate = 1\n",
 	)
 	var objs []resource.Object
+
 	for _, m := range [][2]string{
 		{"price", `export { rate } from "tax"`}, {"tax", "export const rate = 2"}, {"Tax", "export const rate = 3"},
 	} {
@@ -100,6 +106,7 @@ func TestWriteKeepsCodeInline(t *testing.T) {
 			Name: m[0], Namespace: "n", Type: resource.TypeScript, Payload: []byte(m[1]),
 		})
 	}
+
 	var names []string
 	var out bytes.Buffer
 	w := Writer{Dir: dir, File: func(name string, _ []byte) error { names = append(names, name); return nil }}

@@ -30,6 +30,7 @@ secrets: []
 -- teams/a/routes.yaml --
 routes: []
 `)
+
 	files, err := Reader{}.Read([]string{dir})
 	if err != nil || len(files.Resources) != 1 || len(files.Passed) != 5 {
 		t.Errorf("got %+v, %v", files, err)
@@ -40,6 +41,7 @@ routes: []
 	if err := os.Symlink("..", dir+"/teams/loop"); err != nil {
 		t.Fatal(err)
 	}
+
 	for pattern, want := range map[string]string{
 		"":               "routes.yaml lists resources, but subdirectories",
 		"/*.yaml":        "routes.yaml lists resources, but subdirectories",
@@ -49,6 +51,7 @@ routes: []
 			t.Errorf("%q: %v, want %q", pattern, found, want)
 		}
 	}
+
 	for _, patterns := range [][]string{
 		{dir, dir + "/teams/*/*.yaml"}, {dir + "/teams/a"}, {dir + "/compose-api.yaml", Stdin},
 	} {

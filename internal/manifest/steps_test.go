@@ -26,6 +26,7 @@ func TestVariablesInSteps(t *testing.T) {
 				"routes: [{name: r, paths: [/], methods: [GET], service: s, use: [" + step + "]}]",
 			),
 		}.Read([]string{Stdin})
+
 		got := fmt.Sprint(err)
 		if err == nil {
 			got = string(files.Resources[0].Object.(*resource.Route).Use)

@@ -33,6 +33,7 @@ func TestVariablesOfEachType(t *testing.T) {
 		route   = "routes: [{name: r, paths: [/], "
 		data    = "documents: [{id: d, collection: c, data: "
 	)
+
 	for _, c := range [][2]string{
 		{`services: [{name: {env.N}, urls: {env.URLS}`, `"name":"7","urls":["http://a","http://b"]`},
 		{`services: [{name: s, urls: ["{env.URLS...}", http://c]`, `["http://a","http://b","http://c"]`},
@@ -95,6 +96,7 @@ func TestVariableThatStaysText(t *testing.T) {
 			t.Errorf("got %s with %v, want %d warnings", got, files.Warnings, warnings)
 		}
 	}
+
 	files, err := readWithVariables("", text)
 	expect(files, err, 1)
 	files, err = ReadUpload("f.yaml", []byte(text), "")
@@ -103,6 +105,7 @@ func TestVariableThatStaysText(t *testing.T) {
 	if err := (Writer{}).Write(&export, []resource.Object{files.Resources[0].Object}); err != nil {
 		t.Fatal(err)
 	}
+
 	files, err = readString(Reader{Listed: []string{"HIDDEN"}}, export.String())
 	expect(files, err, 0)
 }
@@ -174,6 +177,7 @@ routes: [{name: r, paths: [/*], service: s, public: true, use: [%s]}, %s]
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		err = files.CheckGuards(func() (*resource.Namespace, error) {
 			return &resource.Namespace{Name: "staging", Use: []byte(`[{"ip":{}}]`)}, nil
 		})

@@ -84,6 +84,7 @@ func TestWrite(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var objs []resource.Object
 	for i := range files.Resources { // in any order
 		objs = append(objs, files.Resources[len(files.Resources)-1-i].Object)
@@ -100,6 +101,7 @@ func TestWrite(t *testing.T) {
 					return os.WriteFile(file, content, 0o600)
 				}
 			}
+
 			var out bytes.Buffer
 			if err := w.Write(&out, objs); err != nil {
 				t.Fatal(err)
@@ -110,6 +112,7 @@ func TestWrite(t *testing.T) {
 			if err := os.WriteFile(filepath.Join(dir, name), out.Bytes(), 0o600); err != nil {
 				t.Fatal(err)
 			}
+
 			again, err := Reader{Env: environment}.Read([]string{dir})
 			if err != nil {
 				t.Fatalf("%v\n%s", err, &out)
@@ -141,6 +144,7 @@ func TestWritten(t *testing.T) {
 			RetryTimeout: resource.Duration(50e6),
 		},
 	})
+
 	want := `# Secret values cannot be exported. **redacted** keeps the value that a server has
 # already. For another server, put a value there, such as "{env.NAME}".
 services:
@@ -154,6 +158,7 @@ secrets:
     namespace: default
     data: '**redacted**'
 `
+
 	if diff := cmp.Diff(want, out.String()); err != nil || diff != "" {
 		t.Errorf("%v (-want +got):\n%s", err, diff)
 	}
@@ -168,6 +173,7 @@ func FuzzYAML(f *testing.F) {
 			`["01067","0x1","0o7","1_000","1_0","+1",".5","5.","-0","2001-01-01","12:30:00","off","!x","&x","*x","%x","|","> x","{a}","[a","? a","-","- a","a #b","\\ud83d\ufffd"]`,
 		),
 	)
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if len(data) > 1<<12 || !json.Valid(data) {
 			return
@@ -176,6 +182,7 @@ func FuzzYAML(f *testing.F) {
 		if doc.Validate() != nil {
 			return
 		}
+
 		tree, err := YAML(doc.Data)
 		if err != nil {
 			t.Fatal(err)
@@ -187,6 +194,7 @@ func FuzzYAML(f *testing.F) {
 		if again, err := jsonOfFile(text); err != nil || !bytes.Equal(again, doc.Data) {
 			t.Errorf("%s\n%s\n%s\n%v", doc.Data, text, again, err)
 		}
+
 		whole := slices.Concat([]byte(`{"x":`), doc.Data, []byte("}")) // JSON and not YAML
 		if again, err := jsonOfFile(whole); err != nil || !bytes.Equal(again, whole) {
 			t.Errorf("%s\n%s\n%v", whole, again, err)

@@ -53,6 +53,7 @@ func BenchmarkQuotas(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	names := make([]string, 1_000_000)
 	for i := range names {
 		names[i] = "client" + strconv.Itoa(i)
@@ -62,12 +63,14 @@ func BenchmarkQuotas(b *testing.B) {
 		claim.Key = keyOf(name)
 		l.Decide(&claim)
 	}
+
 	size := heap() - before
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		claim.Key = keyOf(names[i*7919%len(names)])
 		l.Decide(&claim)
 	}
+
 	b.ReportMetric(float64(size)/1e6, "MB")
 }
 
@@ -83,6 +86,7 @@ func BenchmarkCounters(b *testing.B) {
 				for _, name := range names {
 					l.Take(keyOf(name), rule)
 				}
+
 				for range nodes {
 					other := New()
 					for _, name := range names {
@@ -90,6 +94,7 @@ func BenchmarkCounters(b *testing.B) {
 					}
 					_ = other.everything(func(message []byte) error { return l.Hear("", message) })
 				}
+
 				b.ReportMetric(float64(heap()-before)/1e6, "MB")
 				runtime.KeepAlive(l)
 			}
@@ -123,6 +128,7 @@ func BenchmarkMessages(b *testing.B) {
 				size = 0
 				l.changes(func(message []byte) { size += len(message) })
 			}
+
 			b.ReportMetric(float64(size)/float64(len(names)), "B/client")
 		})
 	}
@@ -135,12 +141,14 @@ func BenchmarkValkey(b *testing.B) {
 	if address == "" {
 		b.Skip("DGATE_VALKEY names no server")
 	}
+
 	conn, err := net.Dial("tcp", address)
 	if err != nil {
 		b.Fatal(err)
 	}
 	defer conn.Close()
 	r := bufio.NewReader(conn)
+
 	memory := func() (bytes float64) {
 		_, _ = fmt.Fprint(conn, "INFO memory\r\n")
 		for bytes == 0 {
@@ -152,6 +160,7 @@ func BenchmarkValkey(b *testing.B) {
 				bytes, _ = strconv.ParseFloat(strings.TrimSpace(text), 64)
 			}
 		}
+
 		_, _ = fmt.Fprint(conn, "ECHO done\r\n")
 		for line := ""; line != "done\r\n"; {
 			if line, err = r.ReadString('\n'); err != nil {
@@ -160,6 +169,7 @@ func BenchmarkValkey(b *testing.B) {
 		}
 		return bytes
 	}
+
 	size := 0
 	take := func(name string) {
 		key := "orders:" + name
@@ -168,6 +178,7 @@ func BenchmarkValkey(b *testing.B) {
 			len(key),
 			key,
 		)
+
 		size = len(command)
 		_, _ = conn.Write([]byte(command))
 		for range 2 {
@@ -178,11 +189,13 @@ func BenchmarkValkey(b *testing.B) {
 			size += len(line)
 		}
 	}
+
 	before := memory()
 	names := clients()
 	for _, name := range names {
 		take(name)
 	}
+
 	after := memory()
 	for i := 0; b.Loop(); i++ {
 		take(names[i*7919%many])

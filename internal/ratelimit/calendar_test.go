@@ -27,6 +27,7 @@ func TestCalendar(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
+
 				l, key, rule := New(), NewKey("a"), calendar.Rule(1)
 				time.Sleep(time.Until(start) - 1)
 				l.Take(key, rule)
@@ -34,11 +35,13 @@ func TestCalendar(t *testing.T) {
 				if d := l.Take(key, rule); !d.Pass || d.More != end.Sub(start) || calendar.Length() != d.More {
 					t.Errorf("at the start: %+v, length %s, want %s", d, calendar.Length(), end.Sub(start))
 				}
+
 				time.Sleep(time.Until(end) - 1)
 				l = restarted(t, l)
 				if l.Take(key, rule).Pass {
 					t.Error("a second request passes at the end")
 				}
+
 				time.Sleep(time.Nanosecond)
 				if !l.Take(key, rule).Pass {
 					t.Error("no request passes in the next period")

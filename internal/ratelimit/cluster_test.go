@@ -92,6 +92,7 @@ func (s *simulation) knownAt(p passed, node int) time.Duration {
 	case s.until == never:
 		return never
 	}
+
 	return max(p.at+known, s.until+learned)
 }
 
@@ -107,6 +108,7 @@ func TestCluster(t *testing.T) {
 		"joins":     {away: 1, until: 21 * time.Second, silent: true},
 		"restarted": {away: 1, from: 21 * time.Second, until: 23 * time.Second, silent: true},
 	}
+
 	for name, tt := range tests {
 		for _, size := range []int{3, 5} {
 			for _, load := range []float64{0.7, 3, 100} { // times the limit
@@ -133,17 +135,20 @@ func (s *simulation) run(t *testing.T, size, limit int, window, end time.Duratio
 	defer cancel()
 	s.began, s.latency = time.Now(), 50*time.Millisecond
 	s.nodes = make([]atomic.Pointer[Limiter], size)
+
 	start := func(i int) {
 		node := New()
 		node.began = node.began.Add(time.Duration(i) * 3601 * time.Second) // clocks an hour apart
 		s.nodes[i].Store(node)
 		sharing.Go(func() { node.Share(ctx, view{s, i}) })
 	}
+
 	for i := range s.nodes {
 		if !s.silent || !s.isAway(i) {
 			start(i)
 		}
 	}
+
 	key, rule := NewKey("a"), NewRule(limit, 0, window)
 	pause := float64(window) / float64(limit) / load
 	restarted, over := false, false
@@ -153,11 +158,13 @@ func (s *simulation) run(t *testing.T, size, limit int, window, end time.Duratio
 			restarted = true
 			start(s.away)
 		}
+
 		node := min(s.random.IntN(size+2), size+1) % size // the first two get twice as much
 		if s.silent && s.isAway(node) {
 			continue
 		}
 		now, before, lately := s.now(), 0, 0
+
 		for _, p := range all {
 			if p.at > now-window && s.knownAt(p, node) <= now {
 				before++
@@ -166,6 +173,7 @@ func (s *simulation) run(t *testing.T, size, limit int, window, end time.Duratio
 				lately++
 			}
 		}
+
 		over = over || lately > limit
 		switch pass := s.nodes[node].Load().Take(key, rule).Pass; {
 		case pass && before >= limit:
@@ -176,6 +184,7 @@ func (s *simulation) run(t *testing.T, size, limit int, window, end time.Duratio
 			all = append(all, passed{now, node})
 		}
 	}
+
 	return all
 }
 
@@ -186,6 +195,7 @@ func TestMissed(t *testing.T) {
 		var sharing sync.WaitGroup
 		defer sharing.Wait()
 		defer cancel()
+
 		s := &simulation{
 			began:   time.Now(),
 			nodes:   make([]atomic.Pointer[Limiter], 2),
@@ -194,11 +204,13 @@ func TestMissed(t *testing.T) {
 			until:   5 * time.Second,
 			latency: time.Millisecond,
 		}
+
 		for i := range s.nodes {
 			node := New()
 			s.nodes[i].Store(node)
 			sharing.Go(func() { node.Share(ctx, view{s, i}) })
 		}
+
 		time.Sleep(2 * time.Second)
 		key, rule := NewKey("a"), NewRule(9, 0, time.Hour)
 		s.nodes[0].Load().Take(key, rule)
@@ -219,6 +231,7 @@ func FuzzHear(f *testing.F) {
 		f.Add(message)
 		return nil
 	})
+
 	f.Add(newMessage(legacy, 1))
 	f.Add(position{"route a rate-limit 1", 1, 1}.append(newMessage(positions, 1), key))
 	f.Fuzz(func(t *testing.T, message []byte) {

@@ -27,6 +27,7 @@ func TestKeep(t *testing.T) {
 			}
 			return left
 		}
+
 		run := func(test func(l *Limiter)) {
 			ctx, cancel := context.WithCancel(t.Context())
 			var keeping sync.WaitGroup
@@ -37,6 +38,7 @@ func TestKeep(t *testing.T) {
 			cancel()
 			keeping.Wait()
 		}
+
 		run(func(l *Limiter) {
 			use(l, 2)
 			l.Take(NewKey("short"), short)
@@ -46,6 +48,7 @@ func TestKeep(t *testing.T) {
 				t.Error(err)
 			}
 		})
+
 		time.Sleep(time.Hour)
 		run(func(l *Limiter) {
 			if d := l.Take(NewKey("short"), short); d.Left != 9 {
@@ -54,11 +57,13 @@ func TestKeep(t *testing.T) {
 			if left := use(l, 1); left != 6 {
 				t.Errorf("%d are left, want 6", left)
 			}
+
 			time.Sleep(saving + time.Second)
 			saved, err := os.ReadFile(path)
 			if err != nil {
 				t.Error(err)
 			}
+
 			use(l, 5)
 			killed := New()
 			if err := killed.load(saved); err != nil {
@@ -68,6 +73,7 @@ func TestKeep(t *testing.T) {
 				t.Errorf("%d are left after a kill, want 5", left)
 			}
 		})
+
 		time.Sleep(75 * time.Minute) // the first are more than two hours ago, and a part
 		run(func(l *Limiter) {
 			if left := use(l, 1); left != 3 {
@@ -85,6 +91,7 @@ func TestDamaged(t *testing.T) {
 	if err := l.save(path); err != nil {
 		t.Fatal(err)
 	}
+
 	saved, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -111,6 +118,7 @@ func TestOftenRestarted(t *testing.T) {
 			for range 100 {
 				l.Take(key, rule)
 			}
+
 			for !l.Take(key, rule).Pass && time.Since(began) < 2*window {
 				time.Sleep(window / 37)
 				if err := l.save(path); err != nil {
@@ -119,6 +127,7 @@ func TestOftenRestarted(t *testing.T) {
 				l = New()
 				l.Keep(path, zap.NewNop)
 			}
+
 			if after := time.Since(began); after < window || after > window+window/8 {
 				t.Errorf("with a window of %s, a request passes again after %s", window, after)
 			}
@@ -135,6 +144,7 @@ func TestFailedSaveLeavesNoTemporaryFile(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		l := New()
 		l.SetMixed(mixed)
 		l.Take(NewKey("a"), NewRule(10, 0, 2*time.Hour))

@@ -44,12 +44,14 @@ func TestHandOver(t *testing.T) {
 				if err := l.HandOver(ctx, next); err != nil || next.up.HasHandedOver("edge") != upgraded {
 					t.Errorf("node %d: %v; handed over: %t", i, err, next.up.HasHandedOver("edge"))
 				}
+
 				cancel()
 				if l.HandOver(ctx, next) == nil {
 					t.Error("no error, although no node has taken the totals")
 				}
 				l = next.up
 			}
+
 			wantTotals(t, l, false, map[string]int64{"ada": nodes})
 			if err := l.Hear("edge", newMessage(legacy, New().id)); err != nil || l.HasHandedOver("edge") {
 				t.Errorf("a node that has started again counts as stopped: %v", err)

@@ -17,6 +17,7 @@ func TestWindow(t *testing.T) {
 			limit, window := 1+random.IntN(40), time.Duration(1+random.IntN(5000))*time.Second
 			l, key, rule := New(), NewKey("a"), NewRule(limit, 0, window)
 			var passed []time.Time
+
 			for range 400 {
 				time.Sleep(time.Duration(random.ExpFloat64() * float64(window) / float64(limit) / 2))
 				d := l.Take(key, rule)
@@ -27,6 +28,7 @@ func TestWindow(t *testing.T) {
 						t.Fatalf("seed %d: refused at the time that it was told", seed)
 					}
 				}
+
 				passed = append(passed, time.Now())
 				if i := len(passed) - 1 - limit; i >= 0 && passed[len(passed)-1].Sub(passed[i]) < window {
 					t.Fatalf(
@@ -35,6 +37,7 @@ func TestWindow(t *testing.T) {
 					)
 				}
 			}
+
 			time.Sleep(window + window/parts + time.Microsecond)
 			for range limit {
 				if !l.Take(key, rule).Pass {
@@ -54,6 +57,7 @@ func TestBurst(t *testing.T) {
 				t.Errorf("%+v, want %d left, more in 1s", d, left)
 			}
 		}
+
 		for range 5 {
 			if d := l.Take(key, rule); d.Pass || d.More != time.Second {
 				t.Errorf("%+v, want refused for 1s", d)
@@ -63,6 +67,7 @@ func TestBurst(t *testing.T) {
 				t.Errorf("%+v, want the one that there is", d)
 			}
 		}
+
 		time.Sleep(3 * time.Second)
 		if d := l.Take(key, rule); !d.Pass || d.Left != 2 {
 			t.Errorf("%+v, want 2 left", d)

@@ -67,6 +67,7 @@ func TestPools(t *testing.T) {
 				n++
 			}
 		}
+
 		fill(quotas, MaxWindow, Users)
 		fill(crowd, time.Minute, Users)
 		fill(crowd, MaxWindow, Addresses)
@@ -77,6 +78,7 @@ func TestPools(t *testing.T) {
 				t.Errorf("%+v, want %d evictions", s, want)
 			}
 		}
+
 		for range 5 { // finished counters make room in the same pool
 			fill(quotas, time.Hour, Users)
 			time.Sleep(2 * time.Hour)
@@ -86,6 +88,7 @@ func TestPools(t *testing.T) {
 				t.Fatalf("quota %d was evicted", i)
 			}
 		}
+
 		if s := restarted(t, l).Stats()[Users]; s.Counters != quotas || l.Stats()[Users].Evictions != 0 {
 			t.Errorf("after a restart: %+v", s)
 		}
@@ -107,6 +110,7 @@ func TestRefund(t *testing.T) {
 				a.Refund(d.Receipt)
 				sendUpdates(t, a, b)
 			}
+
 			for _, l := range []*Limiter{a, b} {
 				if d := peek(l, q); d.Used != 2 || d.Left < 8 {
 					t.Errorf("mixed %t: %+v", mixed, d)
@@ -122,6 +126,7 @@ func TestReset(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, rule := range []Rule{NewRule(10, 0, MaxWindow), monthly.Rule(10)} {
 		synctest.Test(t, func(t *testing.T) {
 			a, b, away, q := sharing(), sharing(), sharing(), Claim{Key: NewKey("a"), Rule: rule, Cost: 3}
@@ -135,6 +140,7 @@ func TestReset(t *testing.T) {
 			a.Decide(&q)
 			a.Refund(receipt)
 			time.Sleep(72 * time.Hour)
+
 			a, away = restarted(t, a), restarted(t, away)
 			for _, l := range []*Limiter{a, b} {
 				sendSnapshot(t, away, l)
@@ -142,6 +148,7 @@ func TestReset(t *testing.T) {
 			for _, l := range []*Limiter{away, b} {
 				sendSnapshot(t, a, l)
 			}
+
 			for i, l := range []*Limiter{a, b, away} {
 				if d := peek(l, q); d.Used != 3 || d.Left != 7 {
 					t.Errorf("node %d: %+v", i, d)
@@ -195,18 +202,21 @@ func TestMixed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		l, key, path := sharing(), NewKey("a"), filepath.Join(t.TempDir(), "limits")
 		l.SetMixed(true)
 		l.AddPosition(key, "first", time.Hour)
 		time.Sleep(5 * time.Hour)
 		l.Take(key, NewRule(1, 0, time.Hour))
 		l.Take(key, daily.Rule(1))
+
 		check := func(message []byte) error {
 			if kind(message[0]) != legacy {
 				t.Errorf("a message has the kind %d", message[0])
 			}
 			return nil
 		}
+
 		l.changes(func(message []byte) { _ = check(message) })
 		_, _ = l.everything(check), l.save(path)
 		saved, _ := os.ReadFile(path)
@@ -223,6 +233,7 @@ func TestMixed(t *testing.T) {
 		if joined.Take(key, daily.Rule(1)).Pass || !slices.Equal(joined.AppendPositions(nil, key), []string{"first"}) {
 			t.Error("a node that joins after the upgrade lacks a count or the position")
 		}
+
 		time.Sleep(3 * time.Hour)
 		if joined.HasPositions() {
 			t.Error("the position outlives its counts")

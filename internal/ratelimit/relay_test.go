@@ -31,12 +31,14 @@ func TestRelayAfterKill(t *testing.T) {
 				var sharing sync.WaitGroup
 				var removed atomic.Bool
 				t.Cleanup(sharing.Wait)
+
 				start := func(ctx context.Context, i int) *Limiter {
 					node := New()
 					s.nodes[i].Store(node)
 					sharing.Go(func() { node.Share(ctx, shrinking{view{s, i}, &removed}) })
 					return node
 				}
+
 				ctx, kill := context.WithCancel(t.Context())
 				a, b, c := start(t.Context(), 0), start(t.Context(), 1), start(ctx, 2)
 				reset := &Claim{Key: NewKey("reset"), Rule: Months().Rule(9), Cost: 1}
@@ -44,11 +46,13 @@ func TestRelayAfterKill(t *testing.T) {
 				time.Sleep(2 * learned)
 				kill()
 				synctest.Wait()
+
 				key, rule := NewKey("a"), NewRule(9, 0, time.Hour)
 				c.Take(key, rule)
 				c.Reset(reset)
 				c.everything(func(message []byte) error { return a.Hear("c", message) })
 				s.nodes[2].Store(nil)
+
 				switch fate {
 				case "restarted":
 					c = New()
@@ -59,6 +63,7 @@ func TestRelayAfterKill(t *testing.T) {
 				case "unreachable":
 					a.Take(NewKey("other"), rule)
 				}
+
 				time.Sleep(learned)
 				if d := b.Decide(reset); d.Used != 1 {
 					t.Errorf("b counts %d after the reset, want 1", d.Used)

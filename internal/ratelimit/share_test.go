@@ -22,6 +22,7 @@ func readable(level int, message []byte) bool {
 	case level < 16 || message[0] > 8:
 		return false
 	}
+
 	return unbundle(message, func(inner []byte) error {
 		if inner[0] != 6 {
 			return errMessage
@@ -85,6 +86,7 @@ func (m member) Tell(ctx context.Context, to string, message []byte) error {
 	<-link.(chan bool)
 	time.Sleep(m.roundTrip / 2)
 	defer time.Sleep(m.roundTrip / 2)
+
 	l, found := m.nodes.Load(to)
 	if !found || ctx.Err() != nil {
 		return context.Canceled
@@ -131,6 +133,7 @@ func TestSharingKeepsUp(t *testing.T) {
 		if i >= 3 {
 			roundTrip = time.Duration(1+random.IntN(300)) * time.Millisecond
 		}
+
 		t.Run(fmt.Sprintf("level %d, %s", level, roundTrip), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n, a, b := newNetwork(t, level, roundTrip), afterStarts(50+random.IntN(100)), New()
@@ -139,11 +142,13 @@ func TestSharingKeepsUp(t *testing.T) {
 					e.Namespace = strings.Repeat("n", 500)
 					a.AddTotal(e, Amounts{Used: 1})
 				}
+
 				n.join("b", b)
 				n.join("a", a)
 				kill := n.join("edge", New())
 				synctest.Wait()
 				var checks sync.WaitGroup
+
 				for count := range int64(150) {
 					time.Sleep(time.Duration(random.IntN(200)) * time.Millisecond)
 					switch random.IntN(40) {
@@ -153,6 +158,7 @@ func TestSharingKeepsUp(t *testing.T) {
 						kill()
 						kill = n.join(strconv.Itoa(random.IntN(2)), New())
 					}
+
 					serve(a, "ada", strconv.Itoa(random.IntN(5)))
 					checks.Go(func() {
 						time.Sleep(time.Second)
@@ -161,6 +167,7 @@ func TestSharingKeepsUp(t *testing.T) {
 						}
 					})
 				}
+
 				checks.Wait()
 			})
 		})
@@ -180,6 +187,7 @@ func TestEdgeComesAndGoes(t *testing.T) {
 		if served(edge, "history") != 100 {
 			t.Errorf("the edge knows of %d requests, want 100", served(edge, "history"))
 		}
+
 		serve(edge, "ada", "")
 		time.Sleep(learned)
 		n.bytes.Store(0)

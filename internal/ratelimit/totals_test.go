@@ -43,6 +43,7 @@ func TestTotalsRetention(t *testing.T) {
 			if err := first.save(path); err != nil {
 				t.Fatal(err)
 			}
+
 			l.Keep(path, zap.NewNop)
 			wantTotals(t, l, true, map[string]int64{"ada": 1 << 40})
 			wantTotals(t, l, false, map[string]int64{})
@@ -65,6 +66,7 @@ func TestTotalsAreBounded(t *testing.T) {
 		}
 		wantTotals(t, l, false, map[string]int64{"a": 2, otherUsers: 2, "d": 1})
 	})
+
 	long := strings.Repeat("€", 1000)
 	if a, b := shorten(long+"a"), shorten(long+"b"); a == b || len(a) > maxName {
 		t.Errorf("long names become %q and %q", a, b)
@@ -82,16 +84,19 @@ func TestTotalsAreShared(t *testing.T) {
 			want[user] = 3
 			l.AddTotal(quotaEntry(Account{User: user}, Months()), Amounts{Used: 3})
 		}
+
 		l.queueUpdates()
 		messages := <-updates
 		if len(messages) < 2 {
 			t.Errorf("%d messages, want several", len(messages))
 		}
+
 		for _, message := range messages {
 			if other.Hear("l", message[:len(message)-1]) == nil || other.Hear("l", message) != nil {
 				t.Error("want an error for the truncated message only")
 			}
 		}
+
 		wantTotals(t, other, false, want)
 	})
 }
@@ -113,6 +118,7 @@ func TestCarryAcrossReset(t *testing.T) {
 			})
 			wantTotals(t, l, false, map[string]int64{"ada": want})
 		}
+
 		use(older, 5)
 		use(current, 5) // which adds to the totals itself
 		use(older, 10)
@@ -129,6 +135,7 @@ func TestDamagedTotals(t *testing.T) {
 		if err := first.save(path); err != nil {
 			t.Fatal(err)
 		}
+
 		saved, err := os.ReadFile(path + totalsSuffix)
 		if err != nil {
 			t.Fatal(err)

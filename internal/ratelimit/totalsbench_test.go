@@ -22,6 +22,7 @@ func BenchmarkTotalsOfStarts(b *testing.B) {
 			continue // the size of a sealed month does not depend on its starts
 		}
 		clock.Set(day)
+
 		for range 10 {
 			process := New()
 			for row := range 1000 {
@@ -33,17 +34,21 @@ func BenchmarkTotalsOfStarts(b *testing.B) {
 					Plan: "gold", Limit: 100_000, Calendar: Months(),
 				}, Amounts{Used: 200})
 			}
+
 			if err := process.Backup(l.Restore); err != nil {
 				b.Fatal(err)
 			}
 		}
+
 		l.totals.sealIfDue()
 	}
+
 	sent := 0
 	l.everything(func(message []byte) error {
 		sent += len(message)
 		return nil
 	})
+
 	var memory runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&memory)
@@ -51,11 +56,13 @@ func BenchmarkTotalsOfStarts(b *testing.B) {
 	if len(all) != 1000 || all[0].Used != 200*10 {
 		b.Fatal("the totals are incomplete")
 	}
+
 	for b.Loop() {
 		if err := l.saveTotals(path); err != nil {
 			b.Fatal(err)
 		}
 	}
+
 	file, err := os.Stat(path)
 	if err != nil {
 		b.Fatal(err)

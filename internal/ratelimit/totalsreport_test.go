@@ -27,6 +27,7 @@ func TestPlansSurviveOlderRelay(t *testing.T) {
 		billPlan(l, "", 4)
 		billPlan(l, "tier1", 50)
 		billPlan(l, "tier2", 1)
+
 		relayed := func(s *totalShard, e *totalsEncoder) {
 			for key, sum := range s.all {
 				for _, part := range append(slices.Clone(sum.parts), totalPart{older.id, terms{}, Amounts{Used: 7}}) {
@@ -35,6 +36,7 @@ func TestPlansSurviveOlderRelay(t *testing.T) {
 				}
 			}
 		}
+
 		for _, order := range [][]picker{{relayed, allParts()}, {allParts(), relayed}} {
 			to := New()
 			for _, pick := range order {
@@ -42,6 +44,7 @@ func TestPlansSurviveOlderRelay(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			wantTotals(t, to, false, map[string]int64{"ada": 62})
 			got, _ := to.Totals("a", time.Now(), Span{})
 			want := []PlanUsage{{Used: 4}, {Plan: "tier1", Used: 50}, {Plan: "tier2", Used: 8}}
@@ -60,12 +63,14 @@ func TestClosedMonthIsKept(t *testing.T) {
 		billPlan(l, "gold", 50)
 		billPlan(l, "free", 1)
 		want := []PlanUsage{{Plan: "free", Used: 1}, {Plan: "gold", Used: 50}}
+
 		for age := 1; age <= 14; age++ {
 			time.Sleep(time.Until(first.AddDate(0, age, 27)))
 			billPlan(l, "silver", 9)
 			if err := l.save(path); err != nil {
 				t.Fatal(err)
 			}
+
 			l = New()
 			l.Keep(path, zap.NewNop)
 			_, err := ParseSpan("2000-01", time.Now())
@@ -97,11 +102,13 @@ func TestReportGaps(t *testing.T) {
 			utc, _ := LoadCalendar(c.unit, "")
 			now, _ := time.Parse(time.DateTime, c.now)
 			l := New()
+
 			for range 2 {
 				l.AddTotal(quotaEntry(Account{Consumer: "ada"}, tokyo), Amounts{Used: 1})
 				l.AddTotal(quotaEntry(Account{User: "bob"}, utc), Amounts{Used: 1})
 				time.Sleep(time.Until(now))
 			}
+
 			span, err := ParseSpan(c.period, now)
 			if err != nil {
 				t.Fatal(err)

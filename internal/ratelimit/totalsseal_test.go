@@ -78,6 +78,7 @@ func TestSealingChangesNoReport(t *testing.T) {
 				if step == upgrade {
 					n.level.Store(levelSums)
 				}
+
 				for range 10 {
 					time.Sleep(time.Second)
 					e := quotaEntry(Account{Consumer: strconv.Itoa(random.IntN(3))}, Months())
@@ -87,11 +88,13 @@ func TestSealingChangesNoReport(t *testing.T) {
 					nodes[random.IntN(3)].AddTotal(e, more)
 					reference.AddTotal(e, more)
 				}
+
 				restarted := random.IntN(3)
 				backups = append(backups, backupOf(nodes[restarted]))
 				if err := nodes[restarted].saveTotals(path); err != nil {
 					t.Fatal(err)
 				}
+
 				nodes[restarted] = New()
 				nodes[restarted].loadTotals(path, zap.NewNop)
 				for _, record := range backups[random.IntN(len(backups))] {
@@ -99,16 +102,19 @@ func TestSealingChangesNoReport(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
+
 				// In every other step, one node is away with counts that only it has. An edge without data joins.
 				present, complete := append(slices.Clone(nodes), New()), step%2 == 1
 				if !complete {
 					present[random.IntN(3)] = New()
 				}
+
 				var kills []func()
 				for i, l := range present {
 					kills = append(kills, n.join(strconv.Itoa(i), l))
 				}
 				time.Sleep(time.Second)
+
 				for i, kill := range kills {
 					kill()
 					if complete {
@@ -116,6 +122,7 @@ func TestSealingChangesNoReport(t *testing.T) {
 					}
 				}
 			}
+
 			if got := oldParts(nodes[1]); got > 0 { // the last restore went to another node
 				t.Errorf("%d parts of old months remain", got)
 			}
@@ -133,11 +140,13 @@ func TestSealingWaitsForRestore(t *testing.T) {
 			time.Sleep(sealDelay / 2)
 			l.totals.sealIfDue()
 		}
+
 		time.Sleep(sealDelay)
 		l.totals.sealIfDue()
 		if oldParts(l) > 0 {
 			t.Error("the restored parts are not sealed")
 		}
+
 		wantReports(t, l, monthlyReports(source))
 	})
 }
@@ -150,6 +159,7 @@ func TestSealingWithPlansOfOlderRelease(t *testing.T) {
 		billPlan(l, "gold", 50)
 		billPlan(l, "free", 1)
 		want := monthlyReports(l)
+
 		l.totals.each(func(s *totalShard) {
 			for key, sum := range s.all {
 				for _, part := range sum.parts {
@@ -158,6 +168,7 @@ func TestSealingWithPlansOfOlderRelease(t *testing.T) {
 				}
 			}
 		})
+
 		for _, sealed := range []bool{false, true} {
 			time.Sleep(untilOld)
 			l.totals.sealIfDue()
@@ -183,6 +194,7 @@ func TestSumsWaitForUpgrade(t *testing.T) {
 		if a.SendTotals(t.Context(), heirs{b, levelBundles}, "up", "a", month) == nil {
 			t.Error("the older node's report lacks the month without a warning")
 		}
+
 		wantReports(t, b, nil)
 		n.level.Store(levelSums)
 		time.Sleep(learned)
@@ -205,17 +217,20 @@ func TestSealingKeepsLargeCosts(t *testing.T) {
 			}
 			l = next
 		}
+
 		for range 3 {
 			for range 11 {
 				l.AddTotal(e, Amounts{Used: l.Decide(&claim).Receipt.Cost()})
 			}
 			restart()
 		}
+
 		want, month := 33*int64(claim.Cost), Span{Month: time.Now().UTC()}
 		claim.Mode = Below
 		if got := l.Decide(&claim).Used; got != want {
 			t.Errorf("the budget has counted %d, want %d", got, want)
 		}
+
 		time.Sleep(untilOld)
 		restart()
 		all, _ := l.Totals("a", time.Now(), month)
@@ -239,6 +254,7 @@ func TestUnsealedMonthsAreCompact(t *testing.T) {
 		}
 		process.Backup(l.Restore)
 	}
+
 	if each := int64(heap()-before) / (starts * rows); each > 160 {
 		t.Errorf("a row takes %d bytes for each start", each)
 	}
@@ -255,6 +271,7 @@ func TestSnapshotOmitsSettledCounters(t *testing.T) {
 			process.Decide(&Claim{Key: NewKey(name), Rule: Months().Rule(100), Cost: 1, Pool: Users})
 			process.Backup(l.Restore)
 		}
+
 		wantSent := func(want [2]int64) {
 			t.Helper()
 			edge := New()
@@ -263,6 +280,7 @@ func TestSnapshotOmitsSettledCounters(t *testing.T) {
 				t.Errorf("a new node has the counts %v, want %v", got, want)
 			}
 		}
+
 		time.Sleep(time.Until(month.End) - time.Second)
 		wantSent([2]int64{1, 1})
 		time.Sleep(24 * time.Hour)
@@ -281,6 +299,7 @@ func TestSealingByWrongClockIsReported(t *testing.T) {
 		trueTime := time.Now().AddDate(0, 1, 5) // the month has closed, but is too young to be sealed
 		billPlan(ahead, "gold", 50)
 		billPlan(other, "gold", 70)
+
 		_, before := other.Totals("a", trueTime, month)
 
 		time.Sleep(untilOld)

@@ -21,6 +21,7 @@ func TestCharge(t *testing.T) {
 			claim.Mode, claim.Cost = mode, cost
 			return l.Decide(&claim)
 		}
+
 		decide(Charge, 99)
 		if d := decide(Below, 0); !d.Pass || d.Left != 1 {
 			t.Errorf("below the limit: %+v", d)
@@ -29,11 +30,13 @@ func TestCharge(t *testing.T) {
 		if d := decide(Below, 0); d.Pass {
 			t.Errorf("at the limit: %+v", d)
 		}
+
 		decide(Charge, 5000)
 		d := decide(Below, 0)
 		if d.Pass || d.Used != 5100 || d.More > time.Minute+time.Minute/parts {
 			t.Errorf("beyond the limit: %+v", d)
 		}
+
 		time.Sleep(d.More) // virtual time
 		if d := decide(Below, 0); !d.Pass || d.Left != 100 {
 			t.Errorf("after the wait: %+v", d)
@@ -50,6 +53,7 @@ func TestUsageByModel(t *testing.T) {
 		for range charges {
 			l.AddUsage("a", "ada", ModelUsage{Model: "large", Input: MaxLimit, Cached: 1, Output: 2})
 		}
+
 		for i := range maxModels + 1 {
 			l.AddUsage("a", "bob", ModelUsage{Model: fmt.Sprint("m", i), Input: 1})
 		}
@@ -57,6 +61,7 @@ func TestUsageByModel(t *testing.T) {
 		if err := l.everything(func(message []byte) error { return other.Hear("l", message) }); err != nil {
 			t.Fatal(err)
 		}
+
 		for _, node := range []*Limiter{l, other} {
 			if got, want := node.Usage("a", "ada", false), []ModelUsage{
 				{"large", charges * MaxLimit, charges, 2 * charges},
@@ -68,6 +73,7 @@ func TestUsageByModel(t *testing.T) {
 				t.Errorf("bob has used %d models, first %v", len(got), got[0])
 			}
 		}
+
 		time.Sleep(nameLife) // virtual time
 		l.AddUsage("a", "bob", ModelUsage{Model: "new", Input: 1})
 		if got := l.Usage("a", "bob", false); !slices.Equal(got, []ModelUsage{{Model: "new", Input: 1}}) {
@@ -85,6 +91,7 @@ func TestPreviousPeriod(t *testing.T) {
 				[]string{"day", "week", "month"}[i%3],
 				[]string{"", "Pacific/Kiritimati", "Etc/GMT+12", "Europe/Berlin"}[i%4],
 			)
+
 			time.Sleep(time.Duration(random.Int64N(int64(12 * MaxWindow))))
 			l, key, path := New(), NewKey("a"), filepath.Join(t.TempDir(), "counts")
 			restartAt := func(at time.Time) {
@@ -95,6 +102,7 @@ func TestPreviousPeriod(t *testing.T) {
 				l = New()
 				l.Keep(path, zap.NewNop)
 			}
+
 			l.Decide(&Claim{Key: key, Rule: calendar.Rule(9), Cost: 7, Pool: Users})
 			l.AddUsage("a", "ada", ModelUsage{"m", 3, 2, 1})
 			next := calendar.Period(calendar.Period(time.Now(), false).End, false)
@@ -110,6 +118,7 @@ func TestPreviousPeriod(t *testing.T) {
 					t.Errorf("at %s, last month's usage is %v", at, got)
 				}
 			}
+
 			restartAt(next.End.Add(3 * MaxWindow))
 			if l.Stats()[Users].Counters+len(l.Models("a")) != 0 {
 				t.Errorf("months later, there are %v and %v", l.Stats(), l.Models("a"))
@@ -131,6 +140,7 @@ func TestOwners(t *testing.T) {
 		if err := l.everything(func(message []byte) error { return other.Hear("l", message) }); err != nil {
 			t.Fatal(err)
 		}
+
 		if err := l.save(path); err != nil {
 			t.Fatal(err)
 		}
@@ -144,6 +154,7 @@ func TestOwners(t *testing.T) {
 				t.Errorf("node %d has the counters %v", i, node.Stats())
 			}
 		}
+
 		time.Sleep(ownerWindow)
 		if l.OwnedByOther("a", "id", "bob") {
 			t.Error("the owner has not expired")

@@ -36,6 +36,7 @@ func TestAPIKey(t *testing.T) {
 			"expiresAt must be a time such as 2030-12-31T18:00:00Z, or a date",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			obj, err := Decode(
@@ -50,6 +51,7 @@ func TestAPIKey(t *testing.T) {
 				}
 				return
 			}
+
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -59,6 +61,7 @@ func TestAPIKey(t *testing.T) {
 			}
 		})
 	}
+
 	if a, b := NewKeyText("x"), NewKeyText("x"); a == b || !strings.HasPrefix(a, "dgate_x_") {
 		t.Errorf("%s and %s", a, b)
 	}

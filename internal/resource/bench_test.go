@@ -20,6 +20,7 @@ func BenchmarkCheck(b *testing.B) {
 			}
 		})
 	}
+
 	b.Run("compile", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {

@@ -48,6 +48,7 @@ func TestDetailsMaskOnlyCredentials(t *testing.T) {
 		if strings.HasPrefix(step, `{"headers"`) {
 			comparers = append(comparers, Differences)
 		}
+
 		for _, compare := range comparers {
 			for _, pair := range [][2]*Route{{{}, with}, {with, other}, {with, {}}} {
 				got := detailsText(t, compare, pair[0], pair[1])
@@ -65,6 +66,7 @@ func TestDetailsOfFields(t *testing.T) {
 		format := `{"headers":{"request":{"set":{"X-Key":["%d"]}}},"health_checks":{"passive":{"max_fails":%[1]d}}}`
 		return &Service{Proxy: fmt.Appendf(nil, format, n)}
 	}
+
 	split := func(n int) Object {
 		return &Route{Split: fmt.Appendf(nil, `[{"service":"a","weight":9},{"service":"b","weight":%d}]`, n)}
 	}

@@ -45,6 +45,7 @@ func TestDifferencesOfUse(t *testing.T) {
 		},
 		"directives": {`[{"caddy":"basic_auth x"}]`, `[{"caddy":"basic_auth y"}]`, []string{`use[0].caddy  `}},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			all, err := Differences(&Route{Use: json.RawMessage(tt.before)}, &Route{Use: json.RawMessage(tt.after)})
@@ -70,6 +71,7 @@ func TestDifferencesOfBundles(t *testing.T) {
 		}
 		return &Module{Payload: []byte(script + "\n" + m.Comment())}
 	}
+
 	for name, tt := range map[string]struct {
 		before, after *Module
 		want          string

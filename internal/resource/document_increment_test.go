@@ -20,6 +20,7 @@ func TestIncrement(t *testing.T) {
 		"no object":          {`7`, "data must be an object to increment its fields", Increment{"n": 1}},
 		"below all":          {`{"n":-9007199254740991}`, "data.n would exceed 9007199254740991", Increment{"n": -1}},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			const before, after = `{"id":"data","data":`, `,"expiresAt":"2030-12-31T00:00:00Z"}`

@@ -40,6 +40,7 @@ func TestDomain(t *testing.T) {
 	_, other := resourcetest.Certificate(t, "a.com")
 	chain, chainKey := resourcetest.Chain(t, "a.com")
 	none, noneKey := resourcetest.Certificate(t)
+
 	tests := map[string]struct {
 		in   *resource.Domain
 		want []string
@@ -150,6 +151,7 @@ func TestDomain(t *testing.T) {
 			domain(strings.Repeat(cert, 1000), key, "a.com"), []string{"cert must not be larger than 131072 bytes"},
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			if diff := cmp.Diff(tt.want, mistakes(tt.in.Validate())); diff != "" {
@@ -181,6 +183,7 @@ func TestUnusableCertificates(t *testing.T) {
 		}
 		return key
 	}
+
 	short, err := rsa.GenerateKey(rand.Reader, 1024)
 	if err != nil {
 		t.Fatal(err)
@@ -205,12 +208,14 @@ func TestUnusableCertificates(t *testing.T) {
 			curve(elliptic.P256()), []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth}, nil,
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			template := &x509.Certificate{
 				SerialNumber: big.NewInt(1), DNSNames: []string{"a.com"}, ExtKeyUsage: tt.usage,
 				NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
 			}
+
 			der, err := x509.CreateCertificate(rand.Reader, template, template, tt.key.Public(), tt.key)
 			if err != nil {
 				t.Fatal(err)
@@ -219,6 +224,7 @@ func TestUnusableCertificates(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			encode := func(kind string, der []byte) string {
 				return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
 			}
@@ -228,6 +234,7 @@ func TestUnusableCertificates(t *testing.T) {
 			}
 		})
 	}
+
 	t.Run("a chain of another key", func(t *testing.T) {
 		chain, key := resourcetest.Chain(t, "a.com")
 		other, _ := resourcetest.Chain(t, "a.com")
@@ -261,6 +268,7 @@ func TestKeysAreNotRepeated(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			obj, err := resource.Decode(resource.MustKind("domain"), data, resource.Strict)
 			if err == nil {
 				err = obj.Validate()
@@ -289,6 +297,7 @@ func TestCertificateForms(t *testing.T) {
 		},
 		"on one line": {strings.ReplaceAll(cert, "\n", `\n`), strings.ReplaceAll(key, "\n", " ")},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			d := domain(tt.cert, tt.key, "a.com")
@@ -308,6 +317,7 @@ func TestKeeps(t *testing.T) {
 	renewed := resourcetest.Renew(t, key, "a.com", "b.com")
 	other, _ := resourcetest.Certificate(t, "a.com")
 	before := domain(cert, "sealed", "a.com")
+
 	tests := map[string]struct {
 		in   *resource.Domain
 		want []string
@@ -320,6 +330,7 @@ func TestKeeps(t *testing.T) {
 		},
 		"one that is no longer": {domain("", resource.Redacted, "a.com"), nil},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			if diff := cmp.Diff(tt.want, mistakes(tt.in.Keeps(before))); diff != "" {

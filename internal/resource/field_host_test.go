@@ -50,17 +50,20 @@ func TestHostPatterns(t *testing.T) {
 		"one in brackets": {"[2001:DB8::1]", []string{"[2001:db8:0::1]:443"}, []string{"2001:db8::2"}},
 		"an IPv4 address": {"127.0.0.1", []string{"127.0.0.1:80"}, []string{"127.0.0.11"}},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			p, err := ParseHostPattern(tt.pattern)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			for _, host := range tt.yes {
 				if !p.Match(CanonicalHost(host)) {
 					t.Errorf("%s does not match %s", tt.pattern, host)
 				}
 			}
+
 			for _, host := range tt.not {
 				if p.Match(CanonicalHost(host)) {
 					t.Errorf("%s matches %s", tt.pattern, host)
@@ -108,6 +111,7 @@ func TestHostPatternMistakes(t *testing.T) {
 		"too long in Unicode": {strings.Repeat("ü", 4*MaxHost), "must not be longer than 255 bytes"},
 		"too long":            {strings.Repeat("a", MaxHost+1), "must not be longer than 255 bytes"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			_, err := ParseHostPattern(tt.pattern)
@@ -130,12 +134,14 @@ func FuzzHostPattern(f *testing.F) {
 		f.Add(pattern, "a.com:80")
 		f.Add(pattern, "[::1]:80")
 	}
+
 	f.Fuzz(func(t *testing.T, pattern, host string) {
 		canonical := CanonicalHost(host)
 		p, err := ParseHostPattern(pattern)
 		if err != nil {
 			return
 		}
+
 		p.Match(canonical)
 		if p.Form == HostRegexp || p.HasPort() {
 			return

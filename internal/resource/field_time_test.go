@@ -47,6 +47,7 @@ func TestProxyStoresGoDurations(t *testing.T) {
 	if len(members) == 0 {
 		t.Fatalf("no member is a duration: %v", err)
 	}
+
 	for _, m := range members {
 		if got, want := respellDurations(
 			fmt.Appendf(nil, `{%s"1d"}`, m[1]),

@@ -49,17 +49,20 @@ func TestMarshal(t *testing.T) {
 		},
 		"a secret of nothing": {"secret", `{"name":"s","namespace":"n"}`, `{"name":"s","namespace":"n","data":""`},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			obj, err := Decode(MustKind(tt.kind), []byte(tt.json), Strict)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			_ = obj.Validate() // for its canonical form; not all of them are valid
 			stored, err := Encode(obj)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			again, err := DecodeStored(MustKind(tt.kind), stored)
 			if err != nil {
 				t.Fatal(err)
@@ -67,11 +70,13 @@ func TestMarshal(t *testing.T) {
 			if diff := cmp.Diff(obj, again); diff != "" {
 				t.Errorf("stored and read (-want +got):\n%s", diff)
 			}
+
 			*again.Metadata() = Meta{CreatedAt: time.Unix(1, 0), UpdatedAt: time.Unix(2, 0), Version: 3}
 			got, err := Marshal(again)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			want := tt.want + `,"createdAt":"1970-01-01T00:00:01Z","updatedAt":"1970-01-01T00:00:02Z","version":3}`
 			if diff := cmp.Diff(want, string(got)); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
@@ -86,11 +91,13 @@ func TestSecretFields(t *testing.T) {
 	if len(fields) != 1 || fields[0].Name != "data" || fields[0].Value != &s.Data {
 		t.Errorf("secret fields: %v", fields)
 	}
+
 	twin := Clone(s)
 	*SecretFields(twin)[0].Value = "other"
 	if s.Data != "hunter2" {
 		t.Error("the original changed with its clone")
 	}
+
 	with := []string{"domain", "secret", "key", "token"}
 	for _, kind := range All {
 		if has := len(SecretFields(kind.New())) > 0; has != slices.Contains(with, kind.Name) {
@@ -113,6 +120,7 @@ func TestNewDocument(t *testing.T) {
 			strings.Repeat("[", 64) + strings.Repeat("]", 64), "error unmarshalling body: it is nested deeper than 63",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			got := ""
@@ -125,6 +133,7 @@ func TestNewDocument(t *testing.T) {
 			} else if data, err := Encode(doc); err == nil {
 				got = string(data)
 			}
+
 			if diff := cmp.Diff(tt.want, got); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}

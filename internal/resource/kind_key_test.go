@@ -16,6 +16,7 @@ func TestKeyOfEveryKind(t *testing.T) {
 			}
 			values = append(values, "x-"+f)
 		}
+
 		key := k.KeyOf(values...)
 		if key.Kind != k.Name {
 			t.Errorf("%s: key is of kind %q", k.Name, key.Kind)
@@ -61,6 +62,7 @@ func TestCheckKey(t *testing.T) {
 		"a slash in a collection": {key: MustKind("document").KeyOf("n", "c/d", "e"), want: "collection is required"},
 		"nothing of a thing":      {key: Key{Kind: "namespace"}, want: "name is required"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			got := ""
@@ -82,6 +84,7 @@ func FuzzDocumentKey(f *testing.F) {
 	f.Add("n", "", "/")
 	f.Add("n", "c", "\x00")
 	kind := MustKind("document")
+
 	f.Fuzz(func(t *testing.T, namespace, collection, id string) {
 		key := kind.KeyOf(namespace, collection, id)
 		if kind.CheckKey(key) != nil {
@@ -90,6 +93,7 @@ func FuzzDocumentKey(f *testing.F) {
 		if diff := cmp.Diff([]string{namespace, collection, id}, kind.KeyValues(key)); diff != "" {
 			t.Errorf("values (-want +got):\n%s", diff)
 		}
+
 		doc, err := NewDocument(key, []byte("1"))
 		if err != nil {
 			t.Fatal(err)

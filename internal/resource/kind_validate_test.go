@@ -196,6 +196,7 @@ func TestValidate(t *testing.T) {
 			"route", `{"name":"r","namespace":"n","paths":["/","/"],"methods":["GET","GET"],"modules":["a","a"]}`, nil,
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			obj, err := Decode(MustKind(tt.kind), []byte(tt.json), Strict)
@@ -314,6 +315,7 @@ func TestDecode(t *testing.T) {
 				`","urls":null,"namespace":"","retries":3,"retryTimeout":0,"connectTimeout":0,"requestTimeout":0,"tlsSkipVerify":false,"http2Only":false}`,
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			got := ""
@@ -343,6 +345,7 @@ func FuzzDecode(f *testing.F) {
 	} {
 		f.Add([]byte(s))
 	}
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for _, kind := range All {
 			obj, err := Decode(kind, data, Lenient)
@@ -357,6 +360,7 @@ func FuzzDecode(f *testing.F) {
 				key.Namespace = DefaultNamespace
 				obj.SetKey(key)
 			}
+
 			if obj.Validate() != nil {
 				continue
 			}
@@ -364,6 +368,7 @@ func FuzzDecode(f *testing.F) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			request, err := EncodeRequest(obj)
 			if err != nil {
 				t.Fatal(err)
@@ -375,6 +380,7 @@ func FuzzDecode(f *testing.F) {
 			if err := again.Validate(); err != nil {
 				t.Errorf("%s was valid: %v", first, err)
 			}
+
 			second, err := Encode(again)
 			if err != nil || string(first) != string(second) {
 				t.Errorf("%s became %s (%v)", first, second, err)

@@ -15,6 +15,7 @@ func TestStoredMethods(t *testing.T) {
 		"some not": {[]string{"PURGE", "GET", "QUERY"}, []string{"GET"}, []string{"PURGE", "GET", "QUERY"}},
 		"none":     {[]string{"PURGE"}, []string{}, []string{"PURGE"}},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			route := &Route{Name: "r", Namespace: "n", Paths: []string{"/"}, Methods: tt.methods}
@@ -22,6 +23,7 @@ func TestStoredMethods(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			var stored struct{ Methods, AllMethods []string }
 			if err := json.Unmarshal(data, &stored); err != nil {
 				t.Fatal(err)
@@ -31,6 +33,7 @@ func TestStoredMethods(t *testing.T) {
 			); diff != "" {
 				t.Errorf("stored (-want +got):\n%s", diff)
 			}
+
 			again, err := DecodeStored(MustKind("route"), data)
 			if err != nil {
 				t.Fatal(err)

@@ -14,6 +14,7 @@ func TestStoredPreserveHost(t *testing.T) {
 				Methods:      []string{method},
 				PreserveHost: want,
 			}
+
 			data, _ := Encode(route)
 			if want == Unset && method == "*" && string(data) != released {
 				t.Errorf("stored %s, want %s", data, released)

@@ -23,6 +23,7 @@ func TestRouteFields(t *testing.T) {
 	for i := range MaxHostPaths/2 + 1 {
 		many = append(many, fmt.Sprintf(`"h%d"`, i))
 	}
+
 	for fields, want := range map[string]string{
 		`"paths":["/"],"hosts":["A.test.","*.a.test","bücher.test","[::1]","10.0.0.1"]`: "",
 		`"paths":["/{a}/{b:[0-9]{2}}/*"],"rewrite":"/ü %2F/{b}{a}/{*}"`:                 "",
@@ -61,6 +62,7 @@ func TestRouteFields(t *testing.T) {
 			t.Errorf("%.80s: got %q, want %q", fields, got, want)
 		}
 	}
+
 	if err := (&Namespace{Name: "n", Errors: "xml"}).Validate(); err == nil {
 		t.Error("errors: xml is accepted")
 	}

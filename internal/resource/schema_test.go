@@ -103,6 +103,7 @@ func TestSchemas(t *testing.T) {
 			[]string{"schema must not be nested deeper than 63"},
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			if diff := cmp.Diff(tt.want, texts(collection(tt.schema).Validate())); diff != "" {
@@ -119,6 +120,7 @@ func TestCheck(t *testing.T) {
 		"mail":{"format":"email"},"kind":{"enum":["a",1,null]},
 		"address":{"type":"object","required":["zip"],"properties":{"zip":{"type":["string","null"],"pattern":"^[0-9]+$"}}},
 		"tags":{"type":"array","uniqueItems":true,"maxItems":2,"items":{"type":"string"}}}}`
+
 	tests := map[string]struct {
 		schema, data string
 		want         []string
@@ -215,6 +217,7 @@ func TestCheck(t *testing.T) {
 			[]string{"data must be at most 12345678901234567890"},
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			c := collection(tt.schema)
@@ -249,11 +252,13 @@ func TestPrints(t *testing.T) {
 			Type: typ, Schema: []byte(schema), Name: strconv.Itoa(len(schema)), Visibility: schema,
 		}).Fingerprint()
 	}
+
 	first := fingerprint(TypeDocument, `{"a":1,"b":{"c":1.0,"d":"<"}}`)
 	if again := fingerprint(TypeDocument, ` {"b": {"d":"\u003c", "c":1.0}, "a":1}`); first != again {
 		t.Errorf("the order of keys makes a difference: %s and %s", first, again)
 	}
 	seen := map[string]string{first: "the first"}
+
 	for _, other := range []string{`{"a":1,"b":{"c":2,"d":"<"}}`, `{}`, ``, `true`} {
 		for _, typ := range []string{TypeDocument, TypeFetcher} {
 			p := fingerprint(typ, other)
@@ -271,6 +276,7 @@ func TestHostileSchemas(t *testing.T) {
 	if testing.Short() {
 		t.Skip("computes for seconds")
 	}
+
 	var many, chain []string
 	for i := range 2000 {
 		many = append(many, fmt.Sprintf(`"p%d":{"type":"string","pattern":"^a{1,50}$"}`, i))
@@ -280,6 +286,7 @@ func TestHostileSchemas(t *testing.T) {
 			`"a%d":{"allOf":[{"$ref":"#/$defs/a%d"},{"$ref":"#/$defs/a%d"}]}`, i, i+1, i+1,
 		))
 	}
+
 	const slow = `([a-z]{0,30}){30}[0-9]$`
 	letters := `"` + strings.Repeat("a", MaxDocumentSize/4) + `"`
 	nested := strings.Repeat(`{"a":`, 60) + "1" + strings.Repeat("}", 60)
@@ -352,6 +359,7 @@ func TestHostileSchemas(t *testing.T) {
 			`{"uniqueItems":true}`, `[` + strings.Repeat("[],", MaxDocumentSize/3-1) + `1]`, "duplicate items",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -360,6 +368,7 @@ func TestHostileSchemas(t *testing.T) {
 			if err := c.Validate(); err != nil {
 				t.Fatal(err)
 			}
+
 			compiled := time.Since(begin)
 			if err := d.Validate(); err != nil {
 				t.Fatal(err)
@@ -379,6 +388,7 @@ func TestExpressionsOfSchemas(t *testing.T) {
 	if testing.Short() {
 		t.Skip("computes for seconds")
 	}
+
 	for name, pattern := range map[string]string{
 		"loops":    "([a-z]{0,30}){30}([0-9]{0,30}){30}",
 		"any case": "(?i)" + strings.Repeat("[b-豈]", 10),
@@ -408,6 +418,7 @@ func TestCompiledSchemas(t *testing.T) {
 		}
 		return s
 	}
+
 	first, second := take(), take()
 	if first == second || first.budget == second.budget {
 		t.Error("two checks have one schema")
@@ -416,6 +427,7 @@ func TestCompiledSchemas(t *testing.T) {
 	if again := take(); again != first {
 		t.Error("it is compiled again")
 	}
+
 	for range 2*memoSize/len(raw) + 1 {
 		m.put(raw, second)
 	}
@@ -437,6 +449,7 @@ func FuzzSchema(f *testing.F) {
 	} {
 		f.Add([]byte(schema), []byte(`{"a":{"a":[1,"x",null,1e10]}}`))
 	}
+
 	f.Fuzz(func(t *testing.T, schema, data []byte) {
 		c, d := collection(string(schema)), document(string(data))
 		if err := c.Validate(); err != nil {
@@ -448,6 +461,7 @@ func FuzzSchema(f *testing.F) {
 		if c.Fingerprint() != collection(string(c.Schema)).Fingerprint() {
 			t.Error("the fingerprint is another one the second time")
 		}
+
 		if d.Validate() != nil {
 			return
 		}

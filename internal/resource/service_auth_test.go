@@ -35,6 +35,7 @@ func TestServiceResilienceFields(t *testing.T) {
 		if err == nil {
 			err = obj.Validate()
 		}
+
 		var got []string
 		for _, wrong := range FieldErrors(err) {
 			got = append(got, wrong.Field)
@@ -57,6 +58,7 @@ func TestSecretsOfServices(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	certificate := func(expiry time.Time) string {
 		template := &x509.Certificate{NotAfter: expiry}
 		der, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
@@ -65,6 +67,7 @@ func TestSecretsOfServices(t *testing.T) {
 		}
 		return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 	}
+
 	der, err := x509.MarshalPKCS8PrivateKey(private)
 	if err != nil {
 		t.Fatal(err)
@@ -72,6 +75,7 @@ func TestSecretsOfServices(t *testing.T) {
 	cert, key := certificate(time.Now().AddDate(1, 0, 0)), string(
 		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}),
 	)
+
 	uses := SecretUses(&Service{Credential: []byte(`{"secret":"a"}`), ClientCertificate: "b"})
 	for _, tc := range []struct {
 		use         int
@@ -96,6 +100,7 @@ func TestSecretsOfServices(t *testing.T) {
 			t.Errorf("%q: %q, want %q", tc.value, got, tc.want)
 		}
 	}
+
 	if got, err := (Credential{}).HeaderValue("\ufefftoken\r\n"); got != "Bearer token" {
 		t.Errorf("%q, %v", got, err)
 	}

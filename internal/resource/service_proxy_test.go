@@ -145,12 +145,14 @@ func TestProxy(t *testing.T) {
 			[]string{"proxy.a is not a field of proxy; available: " + proxyList},
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			urls := `"http://a","http://b"`
 			if name == "a transport" {
 				urls = `"https://a"`
 			}
+
 			obj, err := Decode(
 				MustKind("service"),
 				[]byte(`{"name":"s","namespace":"n","urls":[`+urls+`],"proxy":`+tt.proxy+`}`),
@@ -159,6 +161,7 @@ func TestProxy(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			var got []string
 			for _, e := range FieldErrors(obj.Validate()) {
 				got = append(got, e.Error())
@@ -193,6 +196,7 @@ func FuzzProxy(f *testing.F) {
 	} {
 		f.Add([]byte(seed))
 	}
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		s := &Service{Name: "s", Namespace: "n", URLs: []string{"http://a", "https://b"}, Proxy: data}
 		if s.Validate() != nil {

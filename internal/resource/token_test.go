@@ -31,6 +31,7 @@ func TestToken(t *testing.T) {
 		"no role":      {`"tags":["a"]`, "role is required: read, write, admin, keys", nil},
 		"another role": {`"role":"root"`, "role must be one of read, write, admin, keys", nil},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			obj, err := Decode(MustKind("token"), []byte(`{"name":"t","value":"`+text+`",`+tt.body+`}`), Strict)
@@ -43,6 +44,7 @@ func TestToken(t *testing.T) {
 				}
 				return
 			}
+
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -50,6 +52,7 @@ func TestToken(t *testing.T) {
 			if err != nil || strings.Contains(string(stored), text) {
 				t.Errorf("%v: stored as %s", err, stored)
 			}
+
 			token := obj.(*Token)
 			if diff := cmp.Diff(tt.in, token.Namespaces); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)

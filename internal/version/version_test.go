@@ -20,11 +20,13 @@ func TestRead(t *testing.T) {
 		{Key: "vcs.revision", Value: "0123456789abcdef0123456789abcdef01234567"},
 		{Key: "vcs.time", Value: "2026-01-02T03:04:05Z"},
 	}
+
 	own := func(version string) debug.Module { return debug.Module{Path: Path, Version: version} }
 	caddy := debug.Module{Path: "caddy", Version: "(devel)"}
 	with := func(m debug.Module) []*debug.Module {
 		return []*debug.Module{{Path: "example.com/other", Version: "v9.9.9"}, &m}
 	}
+
 	dev, devText := Info{Version: "dev", Follows: Release}, "dev (after "+Release+")"
 	folder := own("v1.2.3")
 	folder.Replace = &debug.Module{Path: "/home/ada/dgate", Version: "(devel)"}
@@ -116,12 +118,14 @@ func TestReleaseAgreesWithChangelog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	headings := regexp.MustCompile(`(?m)^## .*`).FindAllString(string(changelog), -1)
 	if len(headings) < 2 || headings[0] != "## Unreleased" {
 		t.Fatalf("got the headings %q, want Unreleased and then the releases", headings)
 	}
 	release := regexp.MustCompile(`^## (\d+\.\d+\.\d+\S*) \([0-9a-f]{7,40}\)$`)
 	newer := ""
+
 	for _, heading := range headings[1:] {
 		match := release.FindStringSubmatch(heading)
 		switch {

@@ -30,6 +30,7 @@ func serving(t *testing.T, dir string) (*Storage, *Client) {
 			t.Errorf("after the end: %v", err)
 		}
 	})
+
 	c, err := Dial(t.Context(), dir)
 	if err != nil {
 		t.Fatal(err)
@@ -55,6 +56,7 @@ func TestClient(t *testing.T) {
 			if got := load(t, s, "a/b.key"); got != "secret" {
 				t.Errorf("stored %q", got)
 			}
+
 			if got, err := c.Load(t.Context(), "a/b.key"); string(got) != "secret" || err != nil {
 				t.Errorf("load: %q, %v", got, err)
 			}
@@ -68,6 +70,7 @@ func TestClient(t *testing.T) {
 			if err := c.Store(t.Context(), "big", make([]byte, MaxValue)); err != nil {
 				t.Errorf("the largest value: %v", err)
 			}
+
 			if err := c.Delete(t.Context(), "a"); err != nil {
 				t.Error(err)
 			}
@@ -94,6 +97,7 @@ func TestClientLocks(t *testing.T) {
 			}
 		}
 	}
+
 	if err := c.Lock(t.Context(), "x"); err != nil {
 		t.Fatal(err)
 	}
@@ -104,6 +108,7 @@ func TestClientLocks(t *testing.T) {
 	if err := c.RenewLockLease(t.Context(), "x", time.Minute); err != nil {
 		t.Error(err)
 	}
+
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
 	if err := c.Lock(ctx, "x"); err == nil {
@@ -112,6 +117,7 @@ func TestClientLocks(t *testing.T) {
 	if err := c.Unlock(t.Context(), "x"); err != nil {
 		t.Error(err)
 	}
+
 	free(true)
 
 	// A process that ends gives back what it has.
@@ -121,6 +127,7 @@ func TestClientLocks(t *testing.T) {
 	if err := c.locks["x"][0].body.Close(); err != nil {
 		t.Error(err)
 	}
+
 	waiting, stop := context.WithTimeout(t.Context(), time.Minute)
 	defer stop()
 	if err := s.Lock(waiting, "x"); err != nil {

@@ -23,11 +23,13 @@ func three(t *testing.T) ([]*Storage, []*counting) {
 	secret, kek := peer.NewSecret(), keyring.NewKEK()
 	var storages []*Storage
 	var nodes []*counting
+
 	for i := range 3 {
 		cluster := &raftstorage.Cluster{NodeName: fmt.Sprint("node", i), Listen: "127.0.0.1:0", Secret: secret}
 		if i > 0 {
 			cluster.Join = []string{nodes[0].Status().Address}
 		}
+
 		n := &counting{Node: raftstorage.New(raftstorage.Config{Dir: t.TempDir(), Cluster: cluster})}
 		if err := n.Open(t.Context()); err != nil {
 			t.Fatal(err)
@@ -38,6 +40,7 @@ func three(t *testing.T) ([]*Storage, []*counting) {
 			Keys: func() []*keyring.KEK { return []*keyring.KEK{kek} },
 		})))
 	}
+
 	waittest.Until(t, "three nodes vote", func() bool {
 		members, err := nodes[0].Members(t.Context())
 		voters := 0
@@ -48,6 +51,7 @@ func three(t *testing.T) ([]*Storage, []*counting) {
 		}
 		return err == nil && voters == 3
 	})
+
 	return storages, nodes
 }
 
@@ -69,6 +73,7 @@ func TestThreeNodes(t *testing.T) {
 			t.Errorf("deleted by another node: %v", err)
 		}
 	}
+
 	store(t, storages[1], "certificates/le/a/a.key", "secret")
 	for i, n := range nodes {
 		if err := n.Barrier(t.Context()); err != nil {
@@ -96,6 +101,7 @@ func TestThreeNodes(t *testing.T) {
 			}
 		})
 	}
+
 	wg.Wait()
 	if orders != 1 {
 		t.Errorf("%d nodes ordered a certificate", orders)
@@ -113,6 +119,7 @@ func TestLostNodes(t *testing.T) {
 	if err := storages[0].Lock(t.Context(), "issue_cert_c"); err != nil {
 		t.Fatal(err)
 	}
+
 	shut(t, nodes[0])
 	if err := storages[1].Lock(t.Context(), "issue_cert_c"); err != nil {
 		t.Error(err)
@@ -127,6 +134,7 @@ func TestLostNodes(t *testing.T) {
 	if list, err := storages[1].List(t.Context(), "certificates", true); err != nil || len(list) != 5 {
 		t.Errorf("list: %v, %v", list, err)
 	}
+
 	steps := map[string]func(s certmagic.Storage) error{
 		"store": func(s certmagic.Storage) error { return s.Store(t.Context(), "x.crt", nil) },
 		"lock":  func(s certmagic.Storage) error { return s.Lock(t.Context(), "y") },
@@ -136,6 +144,7 @@ func TestLostNodes(t *testing.T) {
 			t.Errorf("%s works without a quorum", name)
 		}
 	}
+
 	var wg sync.WaitGroup
 	waiting, cancel := context.WithTimeout(t.Context(), 7*time.Second)
 	defer cancel()
@@ -154,6 +163,7 @@ func TestLostNodes(t *testing.T) {
 			}
 		})
 	}
+
 	wg.Wait()
 	_ = storages[1].Unlock(t.Context(), "issue_cert_c") // it cannot, and is lost later
 }

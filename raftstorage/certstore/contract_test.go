@@ -29,6 +29,7 @@ func answers(t testing.TB, s certmagic.Storage, keys []string) (lines []string) 
 			value, err := s.Load(t.Context(), key)
 			say("load %q: %q %s", key, value, asked(err))
 		}
+
 		for _, recursive := range []bool{false, true} {
 			list, err := s.List(t.Context(), key, recursive)
 			say("list %q %t: %q %s", key, recursive, list, asked(err))
@@ -36,11 +37,13 @@ func answers(t testing.TB, s certmagic.Storage, keys []string) (lines []string) 
 		if !info.IsTerminal {
 			info.Size = 0 // of a directory it means nothing
 		}
+
 		say("stat %q: %t %d %t %s", key, info.IsTerminal, info.Size, key != "" && info.Modified.IsZero(), asked(err))
 		if err == nil && info.Key != key {
 			t.Errorf("stat %q has the key %q", key, info.Key)
 		}
 	}
+
 	return lines
 }
 
@@ -76,6 +79,7 @@ func prune(t testing.TB, root string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, dir := range slices.Backward(dirs) {
 		_ = os.Remove(dir) // fails if it is not empty
 	}
@@ -92,6 +96,7 @@ func TestContract(t *testing.T) {
 		site[:len(site)-1], site + "example.com.crt", site + "example.com.key", "ocsp",
 		"acme/x/challenge_tokens/example.com.json", "ünï code/ö",
 	}
+
 	tests := []struct {
 		name  string
 		steps func(t *testing.T, s certmagic.Storage, do func(what string, err error))
@@ -158,12 +163,14 @@ func TestContract(t *testing.T) {
 			do("unlock", s.Unlock(t.Context(), "issue_cert_*.example.com"))
 		}},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			root := t.TempDir()
 			ours, _ := open(t)
 			var said [2][]string
+
 			for i, s := range []certmagic.Storage{&certmagic.FileStorage{Path: root}, ours} {
 				tt.steps(t, s, func(what string, err error) { said[i] = append(said[i], what+": "+word(err)) })
 				if i == 0 {
@@ -172,6 +179,7 @@ func TestContract(t *testing.T) {
 				}
 				said[i] = append(said[i], answers(t, s, asked)...)
 			}
+
 			for i := range said[0] {
 				if said[0][i] != said[1][i] {
 					t.Errorf("files say %s\n our storage %s", said[0][i], said[1][i])
@@ -189,6 +197,7 @@ func TestRandomSteps(t *testing.T) {
 	files := &certmagic.FileStorage{Path: root}
 	ours, _ := open(t)
 	parts := []string{"a", "b", "a-b", "a.b", "ab"}
+
 	key := func() string {
 		k := parts[random.IntN(len(parts))]
 		for range random.IntN(3) {
@@ -196,6 +205,7 @@ func TestRandomSteps(t *testing.T) {
 		}
 		return k
 	}
+
 	var history []string
 	for i := range 400 {
 		k := key()
@@ -208,11 +218,13 @@ func TestRandomSteps(t *testing.T) {
 			history = append(history, "delete "+k)
 			errs[0], errs[1] = files.Delete(t.Context(), k), ours.Delete(t.Context(), k)
 		}
+
 		prune(t, root)
 		// RemoveAll below a value fails on files, and there is nothing to delete.
 		if word(errs[0]) != word(errs[1]) && !strings.HasPrefix(history[len(history)-1], "delete") {
 			t.Fatalf("%v\nfiles: %v\nours: %v", history, errs[0], errs[1])
 		}
+
 		asked := []string{"", k, key(), key(), filepath.Dir(k)}
 		if asked[4] == "." {
 			asked[4] = ""

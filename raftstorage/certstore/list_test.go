@@ -18,6 +18,7 @@ func TestListIsShallow(t *testing.T) { //nolint:paralleltest // it counts alloca
 			ops = append(ops, state.Op{Key: fileKey(key), Data: []byte(`{}`)})
 		}
 	}
+
 	if _, err := node.Propose(t.Context(), ops...); err != nil {
 		t.Fatal(err)
 	}

@@ -41,6 +41,7 @@ func TestKeysAreEncrypted(t *testing.T) {
 		"something/that/another/plugin/has/stored.js": true,
 		"ocsp/a.com-1234":                             false,
 	}
+
 	value := func(key string) string { return "PLAIN<" + key + ">" }
 	for key := range secret {
 		store(t, s, key, value(key))
@@ -48,6 +49,7 @@ func TestKeysAreEncrypted(t *testing.T) {
 	if err := n.Snapshot(); err != nil {
 		t.Fatal(err)
 	}
+
 	shut(t, n)
 	var everything []byte
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -61,6 +63,7 @@ func TestKeysAreEncrypted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for key, hidden := range secret {
 		if found := bytes.Contains(everything, []byte(value(key))); found == hidden {
 			t.Errorf("%s: in clear %t", key, found)
@@ -90,6 +93,7 @@ func TestWithoutTheKey(t *testing.T) {
 	if got := load(t, locked, "certificates/le/a/a.crt"); got != "public" {
 		t.Errorf("the certificate is %q", got)
 	}
+
 	if _, err := locked.Load(t.Context(), "certificates/le/a/a.key"); resource.CodeOf(err) != resource.Conflict ||
 		!keyring.Locked(err) || errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the key: %v", err)
@@ -117,6 +121,7 @@ func TestMovedValue(t *testing.T) {
 	if _, err := n.Propose(t.Context(), state.Op{Key: fileKey("certificates/le/b/b.key"), Data: rec.Data}); err != nil {
 		t.Fatal(err)
 	}
+
 	if value, err := s.Load(t.Context(), "certificates/le/b/b.key"); err == nil {
 		t.Errorf("loaded %q", value)
 	}
@@ -136,12 +141,14 @@ func TestProbes(t *testing.T) {
 		!s.Exists(t.Context(), "rw_test_123") {
 		t.Errorf("stat: %+v, %v", info, err)
 	}
+
 	if err := s.Delete(t.Context(), "rw_test_123"); err != nil {
 		t.Error(err)
 	}
 	if _, err := s.Load(t.Context(), "rw_test_123"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("after it was deleted: %v", err)
 	}
+
 	for i := range 10 * maxProbes {
 		store(t, s, fmt.Sprintf("rw_test_%d", i), "abc")
 	}
@@ -151,6 +158,7 @@ func TestProbes(t *testing.T) {
 	if n.proposals.Load() != before {
 		t.Error("probes travel")
 	}
+
 	locked := New(n, keyring.New(n, keyring.Source{
 		Keys: func() []*keyring.KEK { return []*keyring.KEK{keyring.NewKEK()} },
 	}))
@@ -173,6 +181,7 @@ func TestFreshness(t *testing.T) {
 			t.Errorf("%s: asked %t", what, got)
 		}
 	}
+
 	asked("nothing was written for long", false, "certificates/le/a/a.crt")
 	asked("a challenge", true, "acme/le/challenge_tokens/a.json")
 	store(t, s, "certificates/le/a/a.crt", "x")
@@ -182,6 +191,7 @@ func TestFreshness(t *testing.T) {
 	if n.barriers.Load() != before {
 		t.Error("asked for what is here")
 	}
+
 	var wg sync.WaitGroup
 	for range 200 {
 		wg.Go(func() { _, _ = s.Load(t.Context(), "acme/le/challenge_tokens/stranger.json") })
@@ -206,6 +216,7 @@ func TestLargeDirectory(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	store(t, s, "ocsp-other", "stays")
 	if err := s.Delete(t.Context(), "ocsp"); err != nil {
 		t.Fatal(err)
@@ -222,6 +233,7 @@ func TestCancelled(t *testing.T) {
 	if err := s.Lock(t.Context(), "a"); err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(errors.New("stopping apps"))
 	for name, err := range map[string]error{
@@ -232,6 +244,7 @@ func TestCancelled(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+
 	if err := s.Unlock(t.Context(), "a"); err != nil {
 		t.Error(err)
 	}
@@ -253,6 +266,7 @@ func TestBadInput(t *testing.T) {
 			t.Errorf("delete %s: %v", what, err)
 		}
 	}
+
 	if err := s.Store(t.Context(), "a", make([]byte, MaxValue+1)); resource.CodeOf(err) != resource.TooLarge {
 		t.Errorf("store too much: %v", err)
 	}
@@ -275,6 +289,7 @@ func TestLeases(t *testing.T) {
 	if err := s.RenewLockLease(t.Context(), "a", time.Minute); err != nil {
 		t.Error(err)
 	}
+
 	lost, _ := s.locks.state("a")
 	if lost != nil {
 		t.Error("lost")
@@ -287,6 +302,7 @@ func TestLeases(t *testing.T) {
 	if err := s.RenewLockLease(t.Context(), "a", time.Minute); err != nil {
 		t.Errorf("the next attempt of an order: %v", err)
 	}
+
 	if other, err := n.TryLock(t.Context(), LockPrefix+"a"); other != nil || err != nil {
 		t.Errorf("it is not locked again: %v, %v", other, err)
 	}
@@ -300,6 +316,7 @@ func TestLeases(t *testing.T) {
 	if err := s.Unlock(t.Context(), "never locked"); err != nil {
 		t.Error(err)
 	}
+
 	if err := s.Store(t.Context(), "a", nil); !errors.Is(err, raftstorage.ErrClosed) && resource.CodeOf(err) == "" {
 		t.Errorf("store after close: %v", err)
 	}
@@ -323,6 +340,7 @@ func loseAll(t *testing.T, n *counting) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := n.Propose(t.Context(), ops...); err != nil {
 		t.Fatal(err)
 	}
@@ -342,6 +360,7 @@ func TestAuthorityIsMadeOnce(t *testing.T) {
 	_, n := open(t)
 	keys := keyring.New(n, keyring.Source{Keys: func() []*keyring.KEK { return nil }, File: t.TempDir() + "/key"})
 	const dir = "pki/authorities/local/"
+
 	loadOrMake := func(s *Storage, who, cert, key string) (string, error) {
 		value, err := s.Load(t.Context(), dir+cert)
 		if err == nil {
@@ -353,11 +372,13 @@ func TestAuthorityIsMadeOnce(t *testing.T) {
 			}
 			return string(value), err
 		}
+
 		if !errors.Is(err, fs.ErrNotExist) {
 			return "", err
 		}
 		return who, errors.Join(s.Store(t.Context(), dir+cert, []byte(who)), s.Store(t.Context(), dir+key, []byte(who)))
 	}
+
 	got := make([][2]string, 5)
 	var wg sync.WaitGroup
 	for i := range got {
@@ -372,12 +393,14 @@ func TestAuthorityIsMadeOnce(t *testing.T) {
 			}
 		})
 	}
+
 	wg.Wait()
 	for i := range got {
 		if got[i] != got[0] || got[i][0] != got[i][1] {
 			t.Errorf("node %d has the authority of %v, and node 0 that of %v", i, got[i], got[0])
 		}
 	}
+
 	s := New(n, keys)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -400,12 +423,14 @@ func TestAuthorityIsWaitedFor(t *testing.T) {
 	if _, err := maker.Load(t.Context(), dir+"root.crt"); !errors.Is(err, fs.ErrNotExist) {
 		t.Fatal(err)
 	}
+
 	store := func(name string) {
 		t.Helper()
 		if err := maker.Store(t.Context(), dir+name, []byte(name)); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	store("root.crt")
 	var found sync.WaitGroup
 	found.Go(func() {
@@ -415,6 +440,7 @@ func TestAuthorityIsWaitedFor(t *testing.T) {
 			}
 		}
 	})
+
 	for _, name := range []string{"root.key", "intermediate.crt", "intermediate.key"} {
 		store(name)
 	}

@@ -26,6 +26,7 @@ func TestAttacks(t *testing.T) {
 	secret, other := secretOf(t, "a"), secretOf(t, "b")
 	v := newVictim(t, secret)
 	now := time.Now()
+
 	tests := map[string]raft.StreamLayer{
 		"without TLS":                &attacker{plain: true},
 		"without a certificate":      &attacker{protocol: RaftProtocol},
@@ -47,6 +48,7 @@ func TestAttacks(t *testing.T) {
 		},
 		"with a certificate signed by a member": &attacker{protocol: RaftProtocol, cert: signedByMember(t, secret)},
 	}
+
 	var wg sync.WaitGroup
 	for name, layer := range tests {
 		wg.Go(func() {
@@ -55,6 +57,7 @@ func TestAttacks(t *testing.T) {
 			}
 		})
 	}
+
 	wg.Wait()
 	if term, applied := v.raft.CurrentTerm(), v.fsm.count(); term != v.term || applied != 0 ||
 		v.raft.State() != raft.Leader {
@@ -63,6 +66,7 @@ func TestAttacks(t *testing.T) {
 			v.raft.State(),
 		)
 	}
+
 	// What was sent is what it takes: a member can do it.
 	m := listen(t, credentials(t, "m", secret), Options{})
 	transport := transportOver(t, m.Raft())
@@ -88,11 +92,13 @@ func attack(t *testing.T, layer raft.StreamLayer, address raft.ServerAddress) er
 	); err == nil {
 		return fmt.Errorf("RequestVote was answered")
 	}
+
 	if err := transport.RequestPreVote(
 		"", address, &raft.RequestPreVoteRequest{RPCHeader: header, Term: term}, &raft.RequestPreVoteResponse{},
 	); err == nil {
 		return fmt.Errorf("RequestPreVote was answered")
 	}
+
 	entries := []*raft.Log{{Index: 3, Term: 1000, Type: raft.LogCommand, Data: []byte("evil")}}
 	if err := transport.AppendEntries(
 		"", address, &raft.AppendEntriesRequest{RPCHeader: header, Term: 1000, Entries: entries, LeaderCommitIndex: 3},
@@ -100,6 +106,7 @@ func attack(t *testing.T, layer raft.StreamLayer, address raft.ServerAddress) er
 	); err == nil {
 		return fmt.Errorf("AppendEntries was answered")
 	}
+
 	snapshot := []byte("evil")
 	if err := transport.InstallSnapshot(
 		"", address,
@@ -115,6 +122,7 @@ func attack(t *testing.T, layer raft.StreamLayer, address raft.ServerAddress) er
 	); err == nil {
 		return fmt.Errorf("InstallSnapshot was answered")
 	}
+
 	if err := transport.TimeoutNow(
 		"", address, &raft.TimeoutNowRequest{RPCHeader: header}, &raft.TimeoutNowResponse{},
 	); err == nil {
@@ -148,6 +156,7 @@ func newVictim(t *testing.T, secret *Secret) *victim {
 	); err != nil {
 		t.Fatal(err)
 	}
+
 	var err error
 	if v.raft, err = raft.NewRaft(config, v.fsm, store, store, raft.NewInmemSnapshotStore(), transport); err != nil {
 		t.Fatal(err)
@@ -157,6 +166,7 @@ func newVictim(t *testing.T, secret *Secret) *victim {
 			t.Error(err)
 		}
 	})
+
 	waittest.Until(t, "the victim leads", func() bool { return v.raft.State() == raft.Leader })
 	v.term = v.raft.CurrentTerm()
 	return v
@@ -215,6 +225,7 @@ func (a *attacker) Dial(address raft.ServerAddress, timeout time.Duration) (net.
 	if a.plain {
 		return new(net.Dialer).DialContext(ctx, "tcp", string(address))
 	}
+
 	c, err := dialTLS(ctx, string(address), a.protocol, a.cert)
 	if err != nil {
 		return nil, err
@@ -225,6 +236,7 @@ func (a *attacker) Dial(address raft.ServerAddress, timeout time.Duration) (net.
 			return nil, fmt.Errorf("not welcome: %q, %w", welcome, err)
 		}
 	}
+
 	return c, nil
 }
 

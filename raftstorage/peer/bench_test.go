@@ -18,6 +18,7 @@ func BenchmarkHandshake(b *testing.B) {
 	to := listen(b, credentials(b, "b", secret), Options{})
 	from := listen(b, credentials(b, "a", secret), Options{})
 	layer := to.Raft()
+
 	go func() {
 		for {
 			c, err := layer.Accept()
@@ -27,6 +28,7 @@ func BenchmarkHandshake(b *testing.B) {
 			c.Close()
 		}
 	}()
+
 	dial := from.Raft()
 	address := raft.ServerAddress(to.Addr().String())
 	b.ReportAllocs()
@@ -47,11 +49,13 @@ func BenchmarkStrangersHandshake(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	leaf, err := foreign.leaf("prod", "evil", time.Now())
 	if err != nil {
 		b.Fatal(err)
 	}
 	b.ReportAllocs()
+
 	for b.Loop() {
 		c, err := dialTLS(b.Context(), address, RaftProtocol, leaf)
 		if err == nil {
@@ -70,6 +74,7 @@ func BenchmarkRPC(b *testing.B) {
 		io.Copy(io.Discard, r.Body)
 		io.WriteString(w, `{"index":12345}`)
 	})})
+
 	address := to.Addr().String()
 	from := listen(b, credentials(b, "a", secret), Options{})
 	body := strings.Repeat("x", 512)
@@ -81,6 +86,7 @@ func BenchmarkRPC(b *testing.B) {
 			}
 		}
 	})
+
 	b.Run("128 callers", func(b *testing.B) {
 		b.ReportAllocs()
 		b.SetParallelism(64)
@@ -92,6 +98,7 @@ func BenchmarkRPC(b *testing.B) {
 			}
 		})
 	})
+
 	b.Run("16 MiB", func(b *testing.B) {
 		big := bytes.Repeat([]byte("x"), 16<<20)
 		b.SetBytes(int64(len(big)))

@@ -24,6 +24,7 @@ func TestAuthorityIsTheSameEverywhere(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	b, err := newAuthority(secretOf(t, "a"), "prod")
 	if err != nil {
 		t.Fatal(err)
@@ -31,6 +32,7 @@ func TestAuthorityIsTheSameEverywhere(t *testing.T) {
 	if !a.cert.Equal(b.cert) {
 		t.Error("two certificates from one secret differ")
 	}
+
 	sum := sha256.Sum256(a.cert.Raw)
 	if got := hex.EncodeToString(sum[:8]); got != "058ac04e6ccb1d7a" {
 		t.Errorf("the certificate is not what it was: %s", got)
@@ -62,6 +64,7 @@ func TestLeafIsRenewed(t *testing.T) {
 	if err := cred.UseSecrets(secretOf(t, "a")); err != nil {
 		t.Fatal(err)
 	}
+
 	made := map[string]bool{}
 	for range 365 {
 		now = now.Add(24 * time.Hour)
@@ -77,6 +80,7 @@ func TestLeafIsRenewed(t *testing.T) {
 	if len(made) < 30 || len(made) > 40 {
 		t.Errorf("%d certificates in a year", len(made))
 	}
+
 	now = now.AddDate(-3, 0, 0) // the clock was wrong, and is set
 	if _, leaf, err := cred.present(); err != nil || now.Before(leaf.Leaf.NotBefore) {
 		t.Errorf("the clock was set back: valid from %v, %v", leaf.Leaf.NotBefore, err)
@@ -105,6 +109,7 @@ func TestRotation(t *testing.T) {
 	for _, id := range []string{"a", "b", "c"} {
 		members = append(members, listen(t, credentials(t, id, before), Options{Handler: http.HandlerFunc(whoami)}))
 	}
+
 	all := func(step string) {
 		t.Helper()
 		for _, from := range members {
@@ -116,11 +121,13 @@ func TestRotation(t *testing.T) {
 			}
 		}
 	}
+
 	anew := func() { // rather than on the connections that exist
 		for _, m := range members {
 			m.client.renew() // it may not have noticed yet, otherwise
 			m.closeConns(func(*conn) bool { return true })
 		}
+
 		waittest.Until(t, "connections are gone", func() bool {
 			for _, m := range members {
 				m.mu.Lock()
@@ -133,6 +140,7 @@ func TestRotation(t *testing.T) {
 			return true
 		})
 	}
+
 	all("at first")
 	for _, step := range []struct {
 		name     string
@@ -152,11 +160,13 @@ func TestRotation(t *testing.T) {
 			all(step.name)
 		}
 	}
+
 	for _, m := range members {
 		if m.logs.Len() > 0 {
 			t.Errorf("%s complained: %v", m.cred.serverID, m.logs.All())
 		}
 	}
+
 	old := listen(t, credentials(t, "d", before), Options{})
 	if _, err := call(t, old, members[0], ""); err == nil {
 		t.Error("the old secret still does")
@@ -175,6 +185,7 @@ func TestRotationUnderTraffic(t *testing.T) {
 	for _, id := range []string{"a", "b", "c"} {
 		members = append(members, listen(t, credentials(t, id, before), Options{Handler: http.HandlerFunc(whoami)}))
 	}
+
 	stop := make(chan struct{})
 	var calls []*atomic.Int64 // of each pair
 	var wg sync.WaitGroup
@@ -198,6 +209,7 @@ func TestRotationUnderTraffic(t *testing.T) {
 			})
 		}
 	}
+
 	for range 3 {
 		for _, step := range [][]*Secret{{before, after}, {after, before}, {after}} {
 			for _, m := range members {
@@ -212,8 +224,10 @@ func TestRotationUnderTraffic(t *testing.T) {
 				}
 			}
 		}
+
 		before, after = after, before
 	}
+
 	close(stop)
 	wg.Wait()
 	for _, m := range members {
@@ -235,6 +249,7 @@ func TestRotationEndsConnections(t *testing.T) {
 	thief := listen(t, credentials(t, "thief", before, after), Options{})
 	to := b.Raft()
 	ends := map[*member]chan struct{}{good: make(chan struct{}), thief: make(chan struct{})}
+
 	for _, m := range []*member{good, thief} {
 		if _, err := call(t, m, b, ""); err != nil {
 			t.Fatal(err)
@@ -246,17 +261,20 @@ func TestRotationEndsConnections(t *testing.T) {
 		if _, err := to.Accept(); err != nil {
 			t.Fatal(err)
 		}
+
 		go func() {
 			io.Copy(io.Discard, c)
 			close(ends[m])
 		}()
 	}
+
 	if err := b.cred.UseSecrets(after, before); err != nil { // as a reload does
 		t.Fatal(err)
 	}
 	if err := b.cred.UseSecrets(after); err != nil {
 		t.Fatal(err)
 	}
+
 	<-ends[thief]
 	waittest.Until(t, "the thief's connections are closed", func() bool {
 		thief.mu.Lock()
@@ -268,12 +286,14 @@ func TestRotationEndsConnections(t *testing.T) {
 		}
 		return true
 	})
+
 	if _, err := call(t, thief, b, ""); !NotSent(err) {
 		t.Errorf("the thief comes again: %v", err)
 	}
 	if _, err := call(t, good, b, ""); err != nil {
 		t.Error(err)
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.accepted[RPCProtocol] != 1 || b.accepted[RaftProtocol] != 1 {

@@ -45,6 +45,7 @@ func sign(t *testing.T, template *x509.Certificate, by *pki) (*x509.Certificate,
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	parent, parentKey := template, key
 	if by != nil {
 		parent, parentKey = by.cert, by.key
@@ -53,6 +54,7 @@ func sign(t *testing.T, template *x509.Certificate, by *pki) (*x509.Certificate,
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
 		t.Fatal(err)
@@ -81,6 +83,7 @@ func (p *pki) files(t *testing.T, dir string, l leaf) Files {
 	if l.dns != "" {
 		template.DNSNames = []string{l.dns}
 	}
+
 	if l.uri != "" {
 		uri, err := url.Parse(l.uri)
 		if err != nil {
@@ -91,11 +94,13 @@ func (p *pki) files(t *testing.T, dir string, l leaf) Files {
 	if l.past {
 		template.NotAfter = time.Now().Add(-time.Minute)
 	}
+
 	cert, key := sign(t, template, p)
 	der, err := x509.MarshalECPrivateKey(key)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	f := Files{
 		CA: filepath.Join(dir, "ca.pem"), Cert: filepath.Join(dir, "cert.pem"), Key: filepath.Join(dir, "key.pem"),
 	}
@@ -128,11 +133,13 @@ func TestOwnPKI(t *testing.T) {
 		f.VerifyName = name
 		return f
 	}
+
 	b := listen(
 		t,
 		withFiles(t, "b", named(own.files(t, t.TempDir(), leaf{dns: "dgate.internal"}), "dgate.internal")),
 		Options{Handler: http.HandlerFunc(whoami)},
 	)
+
 	tests := map[string]struct {
 		files Files
 		err   string // of the one that dials
@@ -159,6 +166,7 @@ func TestOwnPKI(t *testing.T) {
 			files: foreign.files(t, t.TempDir(), leaf{dns: "dgate.internal"}), err: "signed by unknown authority",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			cred := NewCredentials("prod", "a")
@@ -168,6 +176,7 @@ func TestOwnPKI(t *testing.T) {
 				}
 				return
 			}
+
 			answer, err := call(t, listen(t, cred, Options{}), b, "")
 			if tt.err != "" {
 				if !NotSent(err) || !strings.Contains(err.Error(), tt.err) {
@@ -178,6 +187,7 @@ func TestOwnPKI(t *testing.T) {
 				}
 				return
 			}
+
 			want := "{Cluster:prod ServerID: "
 			if strings.Contains(name, "id") {
 				want = "{Cluster:prod ServerID:a "
@@ -200,6 +210,7 @@ func TestOwnPKIChanges(t *testing.T) {
 	if err := cred.UseFiles(own.files(t, dir, leaf{})); err != nil {
 		t.Fatal(err)
 	}
+
 	b := listen(t, cred, Options{Handler: http.HandlerFunc(whoami)})
 	later := func(d time.Duration) { b.clock(start.Add(d)) } // so that files are looked at again
 	serial := func() string {
@@ -214,12 +225,14 @@ func TestOwnPKIChanges(t *testing.T) {
 		}
 		return parsed.SerialNumber.String()
 	}
+
 	first := serial()
 	own.files(t, dir, leaf{})
 	later(filesCheck / 2)
 	if serial() != first {
 		t.Error("the files were looked at again within a second")
 	}
+
 	later(2 * time.Second)
 	second := serial()
 	if second == first {
@@ -228,6 +241,7 @@ func TestOwnPKIChanges(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "key.pem"), []byte("half"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	later(4 * time.Second)
 	if serial() != second {
 		t.Error("a damaged key was used")
@@ -241,6 +255,7 @@ func TestOwnPKIChanges(t *testing.T) {
 	); err != nil {
 		t.Error(err)
 	}
+
 	own.files(t, dir, leaf{})
 	later(6 * time.Second)
 	if third := serial(); third == second || problemOf(cred) != nil {
@@ -292,6 +307,7 @@ func TestFilesErrors(t *testing.T) {
 		"of another cluster":    {leaf: leaf{uri: "dgate://test/node/a"}, err: `it belongs to the cluster "test"`},
 		"nothing wrong with it": {},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -324,6 +340,7 @@ func TestVerifyNameClosesConnections(t *testing.T) {
 	if _, err := call(t, a, b, ""); err != nil {
 		t.Fatal(err)
 	}
+
 	f.VerifyName = "dgate.internal"
 	if err := cred.UseFiles(f); err != nil {
 		t.Fatal(err)

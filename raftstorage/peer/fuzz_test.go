@@ -19,6 +19,7 @@ func FuzzServerFirstBytes(f *testing.F) {
 	f.Add([]byte("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"))
 	f.Add([]byte{0x16, 3, 1, 0, 5, 1, 0, 0, 1, 3})
 	f.Add(clientHello(f))
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		c, err := net.Dial("tcp", b.Addr().String())
 		if err != nil {
@@ -30,6 +31,7 @@ func FuzzServerFirstBytes(f *testing.F) {
 		if _, err := io.Copy(io.Discard, c); timedOut(err) {
 			t.Error("was not hung up on")
 		}
+
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		if b.accepted[RaftProtocol]+b.accepted[RPCProtocol] > 0 {
@@ -61,6 +63,7 @@ func FuzzIdentify(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	foreign, err := newAuthority(secretOf(f, "b"), "prod")
 	if err != nil {
 		f.Fatal(err)
@@ -69,6 +72,7 @@ func FuzzIdentify(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	trust := &trust{cluster: "prod", members: x509.NewCertPool()}
 	trust.members.AddCert(a.cert)
 	f.Add(stranger.Certificate[0])
@@ -78,6 +82,7 @@ func FuzzIdentify(f *testing.F) {
 		if err != nil {
 			t.Skip()
 		}
+
 		id, err := trust.identify(
 			tls.ConnectionState{NegotiatedProtocol: RaftProtocol, PeerCertificates: []*x509.Certificate{cert}},
 			asClient,

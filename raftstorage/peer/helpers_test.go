@@ -61,6 +61,7 @@ func listen(t testing.TB, cred *Credentials, o Options) *member {
 			t.Error(err)
 		}
 	})
+
 	return &member{p, cred, logs}
 }
 

@@ -41,6 +41,7 @@ func TestSlowHandshakes(t *testing.T) {
 	start := time.Now()
 	conns := hold(t, b.Addr().String(), 100)
 	var wg sync.WaitGroup
+
 	for i, c := range conns {
 		if i%2 == 0 {
 			hello := []byte("\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03")
@@ -48,6 +49,7 @@ func TestSlowHandshakes(t *testing.T) {
 				c.Write([]byte{x})
 			}
 		}
+
 		wg.Go(func() {
 			c.SetDeadline(time.Now().Add(time.Minute))
 			if _, err := io.Copy(io.Discard, c); timedOut(err) {
@@ -55,6 +57,7 @@ func TestSlowHandshakes(t *testing.T) {
 			}
 		})
 	}
+
 	if _, err := call(t, a, b, ""); err != nil {
 		t.Error(err)
 	}
@@ -62,6 +65,7 @@ func TestSlowHandshakes(t *testing.T) {
 	if took := time.Since(start); took < limit {
 		t.Errorf("hung up after %v", took)
 	}
+
 	b.complained(t, "it did not finish the handshake in time")
 	waittest.Until(t, "nothing is counted any more", func() bool {
 		b.mu.Lock()
@@ -81,22 +85,26 @@ func TestFloods(t *testing.T) {
 		for _, c := range conns {
 			c.Close()
 		}
+
 		waittest.Until(t, "the address is forgotten", func() bool {
 			b.mu.Lock()
 			defer b.mu.Unlock()
 			return len(b.perIP) == 0 && b.handshakes == 0
 		})
 	})
+
 	t.Run("of handshakes", func(t *testing.T) {
 		t.Parallel()
 		b := listen(t, credentials(t, "b", secretOf(t, "a")), Options{maxHandshakes: 4})
 		refused(t, b, hold(t, b.Addr().String(), 20), 16, "4 other handshakes are in progress")
 	})
+
 	t.Run("of members, per protocol", func(t *testing.T) {
 		t.Parallel()
 		secret := secretOf(t, "a")
 		b := listen(t, credentials(t, "b", secret), Options{MaxRaft: 2, MaxRPC: 2, Handler: http.HandlerFunc(whoami)})
 		to := b.Raft()
+
 		go func() {
 			for {
 				c, err := to.Accept()
@@ -109,6 +117,7 @@ func TestFloods(t *testing.T) {
 				}()
 			}
 		}()
+
 		from := listen(t, credentials(t, "a", secret), Options{}).Raft()
 		var open []net.Conn
 		dial := func() error {
@@ -118,6 +127,7 @@ func TestFloods(t *testing.T) {
 			}
 			return err
 		}
+
 		for i := range 3 {
 			if err := dial(); (err != nil) != (i == 2) {
 				t.Errorf("raft connection %d: %v", i+1, err)
@@ -126,6 +136,7 @@ func TestFloods(t *testing.T) {
 				t.Errorf("raft connection %d: %v", i+1, err)
 			}
 		}
+
 		for i := range 3 {
 			if _, err := call(
 				t, listen(t, credentials(t, fmt.Sprint(i), secret), Options{}), b, "",
@@ -133,6 +144,7 @@ func TestFloods(t *testing.T) {
 				t.Errorf("RPC connection %d: %v", i+1, err)
 			}
 		}
+
 		open[0].Close()
 		waittest.Until(t, "there is room again", func() bool { return dial() == nil })
 	})
@@ -148,6 +160,7 @@ func refused(t *testing.T, b *member, conns []net.Conn, want int, why string) {
 			closed <- struct{}{}
 		}()
 	}
+
 	for range want {
 		select {
 		case <-closed:
@@ -155,12 +168,14 @@ func refused(t *testing.T, b *member, conns []net.Conn, want int, why string) {
 			t.Fatal("too many connections are open")
 		}
 	}
+
 	b.mu.Lock()
 	n := len(b.conns)
 	b.mu.Unlock()
 	if n != len(conns)-want {
 		t.Errorf("%d connections are open, want %d", n, len(conns)-want)
 	}
+
 	b.complained(t, why)
 }
 
@@ -189,6 +204,7 @@ func TestDeadPeer(t *testing.T) {
 	t.Parallel()
 	secret := secretOf(t, "a")
 	stay := make(chan struct{})
+
 	b := listen(t, credentials(t, "b", secret), Options{Handler: http.HandlerFunc(func(
 		_ http.ResponseWriter, r *http.Request,
 	) {
@@ -197,16 +213,19 @@ func TestDeadPeer(t *testing.T) {
 			<-r.Context().Done()
 		}
 	})})
+
 	a := listen(t, credentials(t, "a", secret), Options{})
 	between := newCable(t, b.Addr().String())
 	if _, err := post(t.Context(), a.Client(), between.addr(), ""); err != nil {
 		t.Fatal(err)
 	}
+
 	result := make(chan error, 1)
 	go func() {
 		_, err := post(t.Context(), a.Client(), between.addr(), "stay")
 		result <- err
 	}()
+
 	<-stay
 	between.cut()
 	if err := <-result; err == nil || NotSent(err) { // it would wait for ever otherwise
@@ -226,6 +245,7 @@ func newCable(t *testing.T, to string) *cable {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c := &cable{listener, make(chan struct{})}
 	var wg sync.WaitGroup
 	var mu sync.Mutex
@@ -237,27 +257,32 @@ func newCable(t *testing.T, to string) *cable {
 			if err != nil {
 				return
 			}
+
 			select {
 			case <-c.broken:
 				continue
 			default:
 			}
+
 			if _, err := to.Write(buffer[:n]); err != nil {
 				return
 			}
 		}
 	}
+
 	wg.Go(func() {
 		for {
 			left, err := listener.Accept()
 			if err != nil {
 				return
 			}
+
 			right, err := net.Dial("tcp", to)
 			if err != nil {
 				left.Close()
 				continue
 			}
+
 			mu.Lock()
 			open = append(open, left, right)
 			mu.Unlock()
@@ -274,6 +299,7 @@ func newCable(t *testing.T, to string) *cable {
 		mu.Unlock()
 		wg.Wait()
 	})
+
 	return c
 }
 

@@ -26,6 +26,7 @@ func TestRPC(t *testing.T) {
 	if want := "{Cluster:prod ServerID:a Edge:false} HTTP/2.0"; err != nil || answer != want {
 		t.Fatalf("got %q, %v; want %q", answer, err, want)
 	}
+
 	t.Run("many at once share one connection", func(t *testing.T) {
 		var wg sync.WaitGroup
 		for range 300 {
@@ -35,6 +36,7 @@ func TestRPC(t *testing.T) {
 				}
 			})
 		}
+
 		wg.Wait()
 		b.mu.Lock()
 		defer b.mu.Unlock()
@@ -55,6 +57,7 @@ func TestNotSent(t *testing.T) {
 		entered <- struct{}{}
 		<-r.Context().Done()
 	})})
+
 	a := listen(t, credentials(t, "a", secret), Options{})
 	nobody := listen(t, credentials(t, "c", secret), Options{})
 	nobody.Close()
@@ -68,11 +71,13 @@ func TestNotSent(t *testing.T) {
 		_, err := post(ctx, a.Client(), b.Addr().String(), "x")
 		result <- err
 	}()
+
 	<-entered
 	cancel()
 	if err := <-result; err == nil || NotSent(err) {
 		t.Errorf("given up while it ran: %v", err)
 	}
+
 	go func() {
 		_, err := post(t.Context(), a.Client(), b.Addr().String(), "x")
 		result <- err
@@ -84,6 +89,7 @@ func TestNotSent(t *testing.T) {
 	if err := <-result; err == nil || NotSent(err) {
 		t.Errorf("closed while it ran: %v", err)
 	}
+
 	if _, err := call(t, a, b, ""); !NotSent(err) {
 		t.Errorf("closed before: %v", err)
 	}
@@ -101,6 +107,7 @@ func TestReconnect(t *testing.T) {
 	secret := NewSecret()
 	a := listen(t, credentials(t, "a", secret), Options{})
 	b := listen(t, credentials(t, "b", secret), Options{Handler: http.HandlerFunc(whoami)})
+
 	for range 3 {
 		if _, err := call(t, a, b, ""); err != nil {
 			t.Fatal(err)
@@ -126,6 +133,7 @@ func TestRaftLayer(t *testing.T) {
 	if !NotSent(err) || !strings.Contains(err.Error(), "it accepts no connections for dgate-raft/1") {
 		t.Errorf("raft does not run there: %v", err)
 	}
+
 	first := b.Raft()
 	if got := first.Addr().String(); got != "b.example:7373" {
 		t.Errorf("address is %s", got)
@@ -140,12 +148,14 @@ func TestRaftLayer(t *testing.T) {
 			}
 			accepted <- c
 		}()
+
 		client, err := from.Dial(address, 5*time.Second)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return client, <-accepted
 	}
+
 	client, server := pair(first)
 	if _, err := client.Write([]byte("hello")); err != nil {
 		t.Fatal(err)
@@ -154,6 +164,7 @@ func TestRaftLayer(t *testing.T) {
 	if _, err := io.ReadFull(server, got); err != nil || string(got) != "hello" {
 		t.Fatalf("%q, %v", got, err)
 	}
+
 	second := b.Raft()
 	if _, err := first.Accept(); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("the layer before: %v", err)
@@ -161,6 +172,7 @@ func TestRaftLayer(t *testing.T) {
 	if _, err := client.Read(got); err == nil {
 		t.Error("a connection of the layer before is still open")
 	}
+
 	client, server = pair(second)
 	from.Close()
 	if _, err := server.Read(got); err == nil {
@@ -182,6 +194,7 @@ func TestStall(t *testing.T) {
 	a := listen(t, credentials(t, "a", secret), Options{StallTimeout: stall})
 	b := listen(t, credentials(t, "b", secret), Options{StallTimeout: stall})
 	from, to := a.Raft(), b.Raft()
+
 	connect := func() (net.Conn, net.Conn) {
 		client, err := from.Dial(raft.ServerAddress(b.Addr().String()), 5*time.Second)
 		if err != nil {
@@ -193,6 +206,7 @@ func TestStall(t *testing.T) {
 		}
 		return client, server
 	}
+
 	buffer := make([]byte, 64<<10)
 	t.Run("half a request", func(t *testing.T) {
 		client, server := connect()
@@ -202,6 +216,7 @@ func TestStall(t *testing.T) {
 			t.Errorf("read: %v", err)
 		}
 	})
+
 	t.Run("nothing between two requests", func(t *testing.T) {
 		client, server := connect()
 		for range 2 {
@@ -215,6 +230,7 @@ func TestStall(t *testing.T) {
 			t.Errorf("%q, %v", buffer[:n], err)
 		}
 	})
+
 	t.Run("nobody reads", func(t *testing.T) {
 		client, _ := connect()
 		client.SetDeadline(time.Now().Add(time.Hour)) // as raft does for a big snapshot
@@ -240,6 +256,7 @@ func TestCloseWaits(t *testing.T) {
 		<-r.Context().Done()
 		close(ended)
 	})})
+
 	a := listen(t, credentials(t, "a", secret), Options{})
 	done := make(chan struct{})
 	go func() {
@@ -248,6 +265,7 @@ func TestCloseWaits(t *testing.T) {
 			t.Error("a request to a port that closed was answered")
 		}
 	}()
+
 	<-entered
 	if err := b.Close(); err != nil {
 		t.Error(err)
@@ -257,6 +275,7 @@ func TestCloseWaits(t *testing.T) {
 	default:
 		t.Error("Close did not wait for the handler")
 	}
+
 	<-done
 }
 

@@ -20,12 +20,14 @@ func TestRotationUnderRaft(t *testing.T) {
 	var members []*member
 	var servers []raft.Server
 	var transports []*raft.NetworkTransport
+
 	for _, id := range []string{"a", "b", "c"} {
 		m := listen(t, credentials(t, id, before), Options{})
 		members = append(members, m)
 		transports = append(transports, transportOver(t, m.Raft()))
 		servers = append(servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(m.Addr().String())})
 	}
+
 	var nodes []*raft.Raft
 	for i, server := range servers {
 		config := raft.DefaultConfig()
@@ -38,6 +40,7 @@ func TestRotationUnderRaft(t *testing.T) {
 		); err != nil {
 			t.Fatal(err)
 		}
+
 		node, err := raft.NewRaft(config, new(counter), store, store, raft.NewInmemSnapshotStore(), transports[i])
 		if err != nil {
 			t.Fatal(err)
@@ -47,8 +50,10 @@ func TestRotationUnderRaft(t *testing.T) {
 				t.Error(err)
 			}
 		})
+
 		nodes = append(nodes, node)
 	}
+
 	var leader *raft.Raft
 	waittest.Until(t, "a leader", func() bool {
 		for _, node := range nodes {
@@ -58,6 +63,7 @@ func TestRotationUnderRaft(t *testing.T) {
 		}
 		return leader != nil
 	})
+
 	term := leader.CurrentTerm()
 
 	stop := make(chan struct{})
@@ -77,6 +83,7 @@ func TestRotationUnderRaft(t *testing.T) {
 			}
 		})
 	}
+
 	for _, step := range [][]*Secret{{before, after}, {after, before}, {after}} {
 		for _, m := range members {
 			if err := m.cred.UseSecrets(step[0], step[1:]...); err != nil {
@@ -86,12 +93,14 @@ func TestRotationUnderRaft(t *testing.T) {
 			waittest.Until(t, "writes go on", func() bool { return leader.AppliedIndex() > at+100 || t.Failed() })
 		}
 	}
+
 	for i, node := range nodes {
 		at := leader.AppliedIndex()
 		waittest.Until(t, fmt.Sprintf("node %d follows", i), func() bool {
 			return node.AppliedIndex() >= at || t.Failed()
 		})
 	}
+
 	close(stop)
 	wg.Wait()
 	if now := leader.CurrentTerm(); now != term || leader.State() != raft.Leader {

@@ -47,6 +47,7 @@ func TestRefusals(t *testing.T) {
 		},
 		"a clock that is a bit off": {cluster: "prod", secret: "a", clock: -47 * time.Hour},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -56,6 +57,7 @@ func TestRefusals(t *testing.T) {
 			if err := cred.UseSecrets(secretOf(t, tt.secret)); err != nil {
 				t.Fatal(err)
 			}
+
 			a := listen(t, cred, Options{})
 			_, err := call(t, a, b, "")
 			if tt.dials == "" {
@@ -68,6 +70,7 @@ func TestRefusals(t *testing.T) {
 				!strings.Contains(err.Error(), b.Addr().String()) {
 				t.Errorf("error is %v, want %q in it", err, tt.dials)
 			}
+
 			b.complained(t, tt.complains)
 		})
 	}
@@ -125,6 +128,7 @@ func TestStrangers(t *testing.T) {
 			if _, err := io.Copy(io.Discard, c); timedOut(err) {
 				t.Error("was not hung up on")
 			}
+
 			b.complained(t, tt.complains)
 		})
 	}
@@ -139,12 +143,14 @@ func TestOtherServers(t *testing.T) {
 	secure.Config.ErrorLog = log.New(io.Discard, "", 0)
 	secure.StartTLS()
 	t.Cleanup(secure.Close)
+
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { silent.Close() })
 	a := listen(t, credentials(t, "a", secretOf(t, "a")), Options{HandshakeTimeout: 2 * time.Second})
+
 	for address, want := range map[string]string{
 		web.Listener.Addr().String():    "it does not speak TLS",
 		secure.Listener.Addr().String(): "it speaks TLS, but is not a cluster",
@@ -169,6 +175,7 @@ func TestComplaintsAreLimited(t *testing.T) {
 		io.Copy(io.Discard, c)
 		c.Close()
 	}
+
 	if n := b.logs.Len(); n > 10 {
 		t.Errorf("%d messages", n)
 	}
@@ -183,6 +190,7 @@ func dialTLS(ctx context.Context, address, protocol string, cert *tls.Certificat
 	if cert != nil {
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return cert, nil }
 	}
+
 	c, err := (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err

@@ -18,6 +18,7 @@ func TestParseSecret(t *testing.T) {
 	for i := range key {
 		key[i] = byte(i * 7)
 	}
+
 	longer := slices.Concat(key, []byte{1})
 	base := base64.StdEncoding.EncodeToString(key)
 	tests := map[string]struct {
@@ -44,6 +45,7 @@ func TestParseSecret(t *testing.T) {
 			text: base64.StdEncoding.EncodeToString(key[:28]), err: "at least 32 bytes (43 characters)",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -57,6 +59,7 @@ func TestParseSecret(t *testing.T) {
 				}
 				return
 			}
+
 			if err != nil || !bytes.Equal(s.key, tt.key) {
 				t.Fatalf("key %x, %v; want %x", s.key, err, tt.key)
 			}
@@ -74,6 +77,7 @@ func TestSecretIsRedacted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	encoded, err := json.Marshal(struct{ S *Secret }{s})
 	if err != nil {
 		t.Fatal(err)
@@ -105,6 +109,7 @@ func TestDerive(t *testing.T) {
 		}
 		same[key] = fmt.Sprint(in)
 	}
+
 	// What was derived once must be so for ever.
 	if got := hex.EncodeToString(first(s.Derive("prod", "dgate/kek/v1"))); got != "9d7c8b2a9fbcf1ff" {
 		t.Errorf("derived from a key: %s", got)
@@ -151,6 +156,7 @@ func TestToken(t *testing.T) {
 		"a part of a secret":  {text: "dgate1:prod:abc:a:1", err: "token: the secret must be"},
 		"a name with a slash": {text: "dgate1:a%2Fb:" + secret + ":a:1", err: "letters, digits, hyphens"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -164,6 +170,7 @@ func TestToken(t *testing.T) {
 			if err != nil || fmt.Sprint(got) != fmt.Sprint(tt.want) {
 				t.Fatalf("got %v, %v", got, err)
 			}
+
 			if again, err := ParseToken(got.String()); err != nil || fmt.Sprint(again) != fmt.Sprint(got) {
 				t.Errorf("%s is read as %v, %v", got, again, err)
 			}
@@ -176,6 +183,7 @@ func FuzzParseToken(f *testing.F) {
 	f.Add("dgate1:prod:a+pass%3Aphrase+%2B+more:a:1")
 	f.Add("dgate2:x")
 	f.Add("dgate1:%:%:")
+
 	f.Fuzz(func(t *testing.T, text string) {
 		token, err := ParseToken(text)
 		if err != nil {
@@ -200,6 +208,7 @@ func FuzzParseSecret(f *testing.F) {
 	} {
 		f.Add(text)
 	}
+
 	f.Fuzz(func(t *testing.T, text string) {
 		secret, err := ParseSecret(text)
 		if err != nil {
@@ -209,6 +218,7 @@ func FuzzParseSecret(f *testing.F) {
 			}
 			return
 		}
+
 		again, err := ParseSecret(secret.Text())
 		if err != nil || !bytes.Equal(again.key, secret.key) || again.Text() != secret.Text() {
 			t.Errorf("%q has the text %q, which is another secret, %v", text, secret.Text(), err)

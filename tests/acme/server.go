@@ -77,11 +77,13 @@ func setenv(tb testing.TB, o Options) (restore func()) {
 	variables := map[string]string{
 		"PEBBLE_VA_NOSLEEP": "1", "PEBBLE_AUTHZREUSE": "0", "PEBBLE_WFE_NONCEREJECT": strconv.Itoa(o.BadNonces),
 	}
+
 	for name, value := range variables {
 		if err := os.Setenv(name, value); err != nil { //nolint:usetesting // tests are parallel
 			tb.Fatal(err)
 		}
 	}
+
 	return func() {
 		for name := range variables {
 			_ = os.Unsetenv(name)
@@ -108,12 +110,14 @@ func Start(tb testing.TB, o Options) *Server {
 	authority := ca.New(quiet, store, responder.URL, "rsa", 0, 1, map[string]ca.Profile{
 		"default": {Description: "for tests"},
 	})
+
 	s.issuer = authority.GetIntermediateCert(0).Cert
 	s.signer = authority
 	front := wfe.New(
 		quiet, store, va.New(quiet, o.HTTPPort, o.TLSPort, false, address, store), authority, []string{"acme.test"},
 		false, false, 0, 0,
 	)
+
 	restore()
 	server := httptest.NewUnstartedServer(s.count(front.Handler()))
 	server.Config.ErrorLog = quiet
@@ -126,6 +130,7 @@ func Start(tb testing.TB, o Options) *Server {
 	); err != nil {
 		tb.Fatal(err)
 	}
+
 	return s
 }
 
@@ -172,6 +177,7 @@ func (s *Server) count(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
+
 		body, err := io.ReadAll(r.Body)
 		if err != nil {
 			return
@@ -179,6 +185,7 @@ func (s *Server) count(next http.Handler) http.Handler {
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		names := namesOf(body)
 		s.mu.Lock()
+
 		refuse := s.refuse
 		s.mu.Unlock()
 		for _, name := range names {
@@ -192,6 +199,7 @@ func (s *Server) count(next http.Handler) http.Handler {
 				return
 			}
 		}
+
 		answer := &status{ResponseWriter: w}
 		next.ServeHTTP(answer, r)
 		if answer.code == http.StatusCreated {
@@ -222,8 +230,10 @@ func (s *Server) age(w http.ResponseWriter, r *http.Request, next http.Handler) 
 			w.WriteHeader(http.StatusInternalServerError)
 			return
 		}
+
 		body = append(pem.EncodeToMemory(block), chain...)
 	}
+
 	maps.Copy(w.Header(), answer.Header())
 	w.Header().Del("Content-Length")
 	w.WriteHeader(answer.Code)
@@ -255,6 +265,7 @@ func namesOf(body []byte) []string {
 	if json.Unmarshal(body, &signed) != nil {
 		return nil
 	}
+
 	payload, err := base64.RawURLEncoding.DecodeString(signed.Payload)
 	if err != nil || json.Unmarshal(payload, &order) != nil {
 		return nil
@@ -263,6 +274,7 @@ func namesOf(body []byte) []string {
 	for _, id := range order.Identifiers {
 		names = append(names, id.Value)
 	}
+
 	return names
 }
 
@@ -275,28 +287,33 @@ func (s *Server) serveOCSP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		return
 	}
+
 	request, err := ocsp.ParseRequest(raw)
 	if err != nil {
 		w.WriteHeader(http.StatusBadRequest)
 		return
 	}
+
 	now := time.Now()
 	answer := ocsp.Response{
 		SerialNumber: request.SerialNumber, Status: ocsp.Good,
 		ThisUpdate: now.Add(-time.Second), NextUpdate: now.Add(2 * time.Second),
 	}
+
 	s.mu.Lock()
 	if s.revoked[request.SerialNumber.String()] {
 		answer.Status, answer.RevokedAt, answer.RevocationReason = ocsp.Revoked, now.Add(
 			-time.Second,
 		), ocsp.KeyCompromise
 	}
+
 	s.mu.Unlock()
 	data, err := ocsp.CreateResponse(s.issuer, s.issuer, answer, s.signer.GetIntermediateKey(0))
 	if err != nil {
 		w.WriteHeader(http.StatusInternalServerError)
 		return
 	}
+
 	w.Header().Set("Content-Type", "application/ocsp-response")
 	_, _ = w.Write(data)
 }
@@ -318,6 +335,7 @@ func startDNS() (*challtestsrv.ChallSrv, string, error) {
 				dns.err = err
 				return
 			}
+
 			dns.address = taken.Addr().String()
 			conn, err := net.ListenPacket("udp", dns.address) //nolint:noctx // likewise
 			_ = taken.Close()
@@ -326,6 +344,7 @@ func startDNS() (*challtestsrv.ChallSrv, string, error) {
 				break
 			}
 		}
+
 		dns.server, dns.err = challtestsrv.New(challtestsrv.Config{
 			Log: log.New(io.Discard, "", 0), DNSAddrs: []string{dns.address},
 		})
@@ -335,5 +354,6 @@ func startDNS() (*challtestsrv.ChallSrv, string, error) {
 			go dns.server.Run()
 		}
 	})
+
 	return dns.server, dns.address, dns.err
 }

@@ -77,6 +77,7 @@ func TestApps(t *testing.T) {
 				t,
 				globalOptions+servers+"}\n}\nhttp://:{$SITE_PORT} {\nreverse_proxy "+upstream+"\n}",
 			)
+
 			want := a.use(t, judge, data, "judge")
 			t.Logf("behind reverse_proxy:\n%s", want)
 			for name, route := range routes {
@@ -115,6 +116,7 @@ func (a app) serve(t *testing.T, data string) string {
 			t.Logf("log of the server:\n%s", text)
 		}
 	})
+
 	must(t, harness.Await(func() error {
 		conn, err := net.Dial("tcp", addr)
 		if err == nil {
@@ -122,6 +124,7 @@ func (a app) serve(t *testing.T, data string) string {
 		}
 		return err
 	}))
+
 	return a.scheme + "://" + addr
 }
 
@@ -145,6 +148,7 @@ func (a app) project(t *testing.T, upstream, route string) *harness.Caddy {
 	if out, err := c.Command(t.Context(), "caddy", "dgate", "init", dir).CombinedOutput(); err != nil {
 		t.Fatalf("init: %v\n%s", err, out)
 	}
+
 	c.Caddyfile = filepath.Join(dir, "Caddyfile")
 	edit(t, c.Caddyfile, "{\n", globalOptions)
 	edit(t, c.Caddyfile, "servers {\n", servers)

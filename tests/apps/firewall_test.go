@@ -35,6 +35,7 @@ func TestFirewallOfGuide(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	req.Host = "shop.test"
 	stream, err := harness.Client.Do(req)
 	if err != nil {
@@ -81,6 +82,7 @@ func startFirewall(t *testing.T, order string) *fixture.Gateway {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	example := firewallExample.FindSubmatch(guide)
 	if example == nil {
 		t.Fatal("the guide has no Caddyfile with coraza_waf")
@@ -90,6 +92,7 @@ func startFirewall(t *testing.T, order string) *fixture.Gateway {
 		"order coraza_waf first", order+"\nadmin {$ADMIN_ADDR}\ndefault_bind 127.0.0.1",
 		"shop.example.com {", "http://shop.test:{$SITE_PORT} {",
 	).Replace(string(example[1])))
+
 	c.Program = program
 	fixture.WriteFile(t, c, "resources.yaml", `
 project: shop
@@ -99,6 +102,7 @@ routes:
   - {name: books, paths: [/api/books], service: shop, public: true}
   - {name: api, paths: [/api/*], service: shop, use: [key-auth: {}]}
 `)
+
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}

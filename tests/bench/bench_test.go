@@ -80,6 +80,7 @@ func BenchmarkRequest(b *testing.B) {
 			content := strings.Repeat("x", 200*len(method)/4)
 			b.ReportAllocs()
 			before := processorTime()
+
 			for b.Loop() {
 				w := httptest.NewRecorder()
 				server.ServeHTTP(w, benchmarkRequest("/"+path, content))
@@ -87,6 +88,7 @@ func BenchmarkRequest(b *testing.B) {
 					b.Fatal(w.Code, w.Body)
 				}
 			}
+
 			b.ReportMetric(float64((processorTime()-before).Nanoseconds())/float64(b.N), "cpu-ns/op")
 		})
 	}
@@ -112,6 +114,7 @@ func TestAllocations(t *testing.T) {
 				}
 			})
 		}
+
 		if plain, ours := allocations("/proxy"), allocations(tt.path); ours > tt.share*plain {
 			t.Errorf("%s, content %q: %v allocations, and %v with reverse_proxy", tt.path, tt.content, ours, plain)
 		}
@@ -142,11 +145,13 @@ func serveBenchmarks(b testing.TB, resources, upstream string) *caddyhttp.Server
 	dir := b.TempDir()
 	b.Setenv("XDG_CONFIG_HOME", dir)
 	b.Setenv("XDG_DATA_HOME", dir)
+
 	write := func(name, text string) {
 		if err := os.WriteFile(dir+"/"+name, []byte(text), 0o600); err != nil {
 			b.Fatal(err)
 		}
 	}
+
 	for name, code := range benchmarkModules {
 		write(name, code)
 	}
@@ -186,6 +191,7 @@ http://127.0.0.1:0 {
 	}
 }
 `, upstream)
+
 	config, warnings, err := caddyconfig.GetAdapter("caddyfile").Adapt(
 		[]byte(text), map[string]any{"filename": dir + "/Caddyfile"},
 	)
@@ -196,6 +202,7 @@ http://127.0.0.1:0 {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = caddy.Stop() })
+
 	app, err := caddy.ActiveContext().App("http")
 	if err != nil {
 		b.Fatal(err)
@@ -209,6 +216,7 @@ func dropHost(b testing.TB, config []byte) []byte {
 	if err := json.Unmarshal(config, &c); err != nil {
 		b.Fatal(err)
 	}
+
 	servers := c["apps"].(map[string]any)["http"].(map[string]any)["servers"].(map[string]any)
 	for _, route := range servers["srv0"].(map[string]any)["routes"].([]any) {
 		delete(route.(map[string]any), "match")
@@ -217,6 +225,7 @@ func dropHost(b testing.TB, config []byte) []byte {
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	return out
 }
 
@@ -229,12 +238,14 @@ func quietUpstream(b testing.TB) string {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = l.Close() })
+
 	go func() {
 		for {
 			conn, err := l.Accept()
 			if err != nil {
 				return
 			}
+
 			go func() {
 				defer conn.Close() //nolint:errcheck // nobody would know what to do
 				lines := bufio.NewReader(conn)
@@ -253,6 +264,7 @@ func quietUpstream(b testing.TB) string {
 			}()
 		}
 	}()
+
 	return l.Addr().String()
 }
 
@@ -268,6 +280,7 @@ func TestAllocationsOfSteps(t *testing.T) {
 			}
 		})
 	}
+
 	for _, path := range []string{"/headers", "/response", "/json", "/answer"} {
 		if step, last := allocations(path), allocations(path+"-modules"); step > 1.15*last {
 			t.Errorf("%s: %v allocations in use, and %v in modules", path, step, last)

@@ -37,12 +37,14 @@ func BenchmarkCandidate(b *testing.B) {
 		}),
 	)
 	b.Cleanup(up.Close)
+
 	g := fixture.Start(b, "")
 	g.Service("up", nil, up.URL)
 	g.Service("other", nil, up.URL)
 	const code = `export const requestModifier = (ctx) => { ctx.request().headers.set("X-User", ctx.request().headers.get("X-Customer") ?? "none"); };`
 	g.Route("plain", "up", "", nil)
 	g.Route("module", "up", code, nil)
+
 	plain := fixture.Operation{Kind: "service", Put: fields{"name": "up", "urls": []string{up.URL}, "retries": 1}}
 	modes := []struct {
 		name, query, path string
@@ -71,6 +73,7 @@ func BenchmarkCandidate(b *testing.B) {
 			fixture.Operation{Kind: "module", Put: fields{"name": "module", "payload": []byte(code + "\n")}},
 		},
 	}
+
 	seen := make([][]burst, len(modes))
 	for b.Loop() {
 		for i, m := range modes {
@@ -83,12 +86,14 @@ func BenchmarkCandidate(b *testing.B) {
 					b.Fatal(err)
 				}
 			}
+
 			seen[i] = append(seen[i], loaded(g, m.path))
 			if m.query != "" {
 				g.Do(harness.Request{Method: "DELETE", URL: g.Admin + "/dgate/candidate"})
 			}
 		}
 	}
+
 	for i, m := range modes {
 		b.Logf("%-20s %s", m.name, median(seen[i]))
 	}
@@ -103,6 +108,7 @@ func median(all []burst) string {
 		slices.Sort(values)
 		return values[len(values)/2]
 	}
+
 	return fmt.Sprintf(
 		"%5.0f requests/s; at 500 requests/s %3.0f µs of processor time each, 99th percentile %4.1f ms, %3.0f MiB",
 		middle(func(b burst) float64 { return b.perSecond }),
@@ -129,6 +135,7 @@ func loaded(g *fixture.Gateway, path string) (l burst) {
 			g.T.Errorf("%s: %s", path, res.Status)
 		}
 	}
+
 	var clients sync.WaitGroup
 	end := time.Now().Add(burstTime)
 	for range 16 {
@@ -139,6 +146,7 @@ func loaded(g *fixture.Gateway, path string) (l burst) {
 			}
 		})
 	}
+
 	clients.Wait()
 	l.perSecond = float64(count.Load()) / burstTime.Seconds()
 
@@ -158,6 +166,7 @@ func loaded(g *fixture.Gateway, path string) (l burst) {
 			}
 		})
 	}
+
 	clients.Wait()
 	all := slices.Concat(took...)
 	slices.Sort(all)
@@ -180,6 +189,7 @@ func metric(g *fixture.Gateway, name string) float64 {
 			return value
 		}
 	}
+
 	g.T.Fatalf("no metric %s", name)
 	return 0
 }

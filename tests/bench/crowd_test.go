@@ -28,6 +28,7 @@ func crowd(server *caddyhttp.Server, clients, requests int) (failed int64) {
 			}
 		})
 	}
+
 	asking.Wait()
 	return bad.Load()
 }

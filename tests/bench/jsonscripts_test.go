@@ -150,12 +150,14 @@ func scriptsFiles() map[string]string {
 		"Caddyfile": scriptsCaddyfile, "merge.js": scriptsHandler, "config.capnp": scriptsWorkerd,
 	}
 	var modules, routes, changes strings.Builder
+
 	add := func(name, options, code string) {
 		files[name+".js"] = code
 		fmt.Fprintf(&modules, "\n  - {name: %[1]s, payloadFile: %[1]s.js}", name)
 		fmt.Fprintf(&routes, "\n  - {name: %[1]s, paths: [/%[1]s/*], service: first, use: [{module: %[1]s%[2]s}]}",
 			name, options)
 	}
+
 	for _, s := range pageScripts {
 		add(s.route, "", fmt.Sprintf(scriptsModifier, s.code))
 		fmt.Fprintf(&changes, "%s(page) { %s },", s.route, s.code)
@@ -163,6 +165,7 @@ func scriptsFiles() map[string]string {
 	for name, code := range map[string]string{"front": scriptFront, "events": scriptEvents} {
 		add(name, ", origin: true", "export default { async fetch(request) { "+code+" } }")
 	}
+
 	files["resources.yaml"] = fmt.Sprintf(scriptsResources, &modules, &routes)
 	files["main.js"] = fmt.Sprintf(scriptsWorker, &changes)
 	return files
@@ -179,6 +182,7 @@ func BenchmarkJSONScripts(b *testing.B) {
 	bodies := map[string]string{
 		"1": bookPage(1), "2": bookPage(2), "10": bookPage(10), "200": bookPage(200), "events": events,
 	}
+
 	works := []productionWork{
 		{
 			name: "fetches 1 KB and 2 KB from two services, and merges them", path: "/merge", own: true,
@@ -190,6 +194,7 @@ func BenchmarkJSONScripts(b *testing.B) {
 			modified: strings.ReplaceAll(events, "theirs", "ours"),
 		},
 	}
+
 	for _, s := range pageScripts {
 		for _, kb := range []string{"10", "200"} {
 			works = append(works, productionWork{
@@ -198,6 +203,7 @@ func BenchmarkJSONScripts(b *testing.B) {
 			})
 		}
 	}
+
 	load, files := newProductionLoad(b, bodies), scriptsFiles()
 	var servers []productionServer
 	nginx := startScriptedNginx(b, load.upstreams)
@@ -208,6 +214,7 @@ func BenchmarkJSONScripts(b *testing.B) {
 			}
 		}
 	}
+
 	start := func(name string, args ...string) {
 		s := productionServer{name: name, scripts: true, plain: ports.Free(b)}
 		fill := strings.NewReplacer("$PLAIN", s.plain, "$UP0", load.upstreams[0], "$UP1", load.upstreams[1])
@@ -217,16 +224,19 @@ func BenchmarkJSONScripts(b *testing.B) {
 		}
 		servers = append(servers, s)
 	}
+
 	start("DGate", *scriptsCaddy, "run")
 	workers, err := filepath.Abs("../hooks/testdata/workers")
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	// The command in node_modules/.bin is a wrapper, whose CPU time is not the server's.
 	if found, _ := filepath.Glob(workers + "/node_modules/@cloudflare/workerd-*/bin/workerd"); len(found) > 0 {
 		start("workerd", found[0], "serve", "config.capnp")
 	} else {
 		fmt.Println("workerd is skipped: run npm ci in", workers)
 	}
+
 	compareServers(b, load, append(servers, nginx...), works)
 }

@@ -41,6 +41,7 @@ func BenchmarkLLMStream(b *testing.B) {
 				}
 				return float64((processCPU(b, g.PID()) - before).Microseconds()) / streams
 			}
+
 			for b.Loop() {
 				p, m := measure(without), measure(with)
 				plain, metered, ratios = append(plain, p), append(metered, m), append(ratios, m/p)

@@ -28,11 +28,13 @@ func BenchmarkNewRoute(b *testing.B) {
 				f["name"], f["service"] = fmt.Sprint("r", i), fmt.Sprint("s", i%services)
 				return f
 			}
+
 			var all []fixture.Operation
 			for i := range services {
 				service := fields{"name": fmt.Sprint("s", i), "urls": []string{"http://up.test"}}
 				all = append(all, fixture.Operation{Kind: "service", Put: service})
 			}
+
 			for i := range routes {
 				all = append(all, fixture.Operation{Kind: "route", Put: route(i)})
 			}
@@ -42,6 +44,7 @@ func BenchmarkNewRoute(b *testing.B) {
 			for i := routes; b.Loop(); i++ {
 				g.Put("route", fmt.Sprint("r", i), route(i))
 			}
+
 			b.ReportMetric(1000*(processSeconds(g)-before)/float64(b.N), "cpu-ms/op")
 		})
 	}

@@ -87,6 +87,7 @@ func startScriptedNginx(b *testing.B, upstreams [2]string) (servers []production
 	for _, s := range pageScripts {
 		code[s.route] = s.code
 	}
+
 	for _, language := range []struct {
 		name, directives string
 		modules          []string
@@ -102,6 +103,7 @@ func startScriptedNginx(b *testing.B, upstreams [2]string) (servers []production
 			fmt.Println(language.name, "is skipped: install libnginx-mod-http-lua, lua-cjson and libnginx-mod-http-js")
 			continue
 		}
+
 		for _, file := range language.modules {
 			fmt.Fprintf(&load, "load_module %s;\n", nginxModules+file)
 		}
@@ -109,13 +111,16 @@ func startScriptedNginx(b *testing.B, upstreams [2]string) (servers []production
 			name: "nginx + " + language.name, scripts: true, plain: ports.Free(b),
 			only: []string{"/merge", "/field/10", "/pick/10"}, reorders: true,
 		}
+
 		s.start(b, strings.Fields("nginx -p . -e stderr -c nginx.conf"), map[string]string{
 			"nginx.conf": fmt.Sprintf(scriptsNginx, &load, language.directives),
 			"main.lua":   scriptsLua,
 			"main.js":    fmt.Sprintf(scriptsNJS, code["field"], code["pick"]),
 		}, strings.NewReplacer("$PLAIN", s.plain, "$UP0", upstreams[0], "$UP1", upstreams[1]), "/merge")
+
 		servers = append(servers, s)
 	}
+
 	return servers
 }
 

@@ -72,6 +72,7 @@ func BenchmarkPolicies(b *testing.B) {
 			if bench.header != "" {
 				r.Header.Set(bench.header, bench.value)
 			}
+
 			b.ReportAllocs()
 			before := processorTime()
 			for b.Loop() {
@@ -81,6 +82,7 @@ func BenchmarkPolicies(b *testing.B) {
 					b.Fatal(w.Code, w.Body)
 				}
 			}
+
 			b.ReportMetric(float64((processorTime()-before).Nanoseconds())/float64(b.N), "cpu-ns/op")
 		})
 	}
@@ -105,6 +107,7 @@ func login(b *testing.B, server *caddyhttp.Server) string {
 		}
 		return w.Result()
 	}
+
 	begun := get("http://bench/oidc", "")
 	back, err := harness.Get(begun.Header.Get("Location"))
 	if err != nil {

@@ -74,6 +74,7 @@ func BenchmarkProduction(b *testing.B) {
 		{name: "the same, 10,000 tokens", path: "/stack/1", tokens: 10_000},
 		{name: "a hook changes one field in 10 KB of JSON", path: "/hook/10", modified: productionList(10_000, "ada")},
 	}
+
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
 		b.Fatal(err)
@@ -81,6 +82,7 @@ func BenchmarkProduction(b *testing.B) {
 	load := newProductionLoad(b, map[string]string{
 		"1": productionList(1000, ""), "10": productionList(10_000, ""), "50": productionList(50_000, ""),
 	})
+
 	load.signTokens(b, key)
 	compareServers(b, load, startProductionServers(b, load.upstreams, &key.PublicKey), works)
 }
@@ -99,6 +101,7 @@ func compareServers(b *testing.B, load *productionLoad, servers []productionServ
 			}
 		}
 	}
+
 	header, rule := "| work |", "| --- |"
 	for _, s := range servers {
 		header, rule = header+" "+s.name+" |", rule+" --- |"
@@ -107,6 +110,7 @@ func compareServers(b *testing.B, load *productionLoad, servers []productionServ
 		"\nCPU time per request in µs, medians of %d rounds. In parentheses: without policies and scripts.\n\n%s\n%s\n",
 		b.N, header, rule,
 	)
+
 	for w, work := range works {
 		fmt.Printf("| %s |", work.name)
 		for s, server := range servers {
@@ -121,8 +125,10 @@ func compareServers(b *testing.B, load *productionLoad, servers []productionServ
 			}
 			fmt.Printf(format, (sorted[len(sorted)/2]+sorted[(len(sorted)-1)/2])/2)
 		}
+
 		fmt.Println()
 	}
+
 	fmt.Println()
 }
 
@@ -150,8 +156,10 @@ func newProductionLoad(b *testing.B, responses map[string]string) *productionLoa
 			_, _ = io.WriteString(w, body)
 		}))
 		b.Cleanup(up.Close)
+
 		l.upstreams[i] = up.Listener.Addr().String()
 	}
+
 	return l
 }
 
@@ -180,11 +188,13 @@ func (l *productionLoad) measure(b *testing.B, s productionServer, work producti
 	transport.Protocols.SetHTTP1(!work.http2)
 	transport.Protocols.SetHTTP2(work.http2)
 	defer transport.CloseIdleConnections()
+
 	upload := make([]byte, work.upload)
 	// The first request opens the connection that all HTTP/2 clients share.
 	if err := l.send(transport, s, work, 0, upload, new(bytes.Buffer)); err != nil {
 		b.Fatalf("%s, %s: %v", s.name, work.name, err)
 	}
+
 	var sent atomic.Int64
 	run := func(d time.Duration, atLeast int64) {
 		var clients sync.WaitGroup
@@ -199,11 +209,13 @@ func (l *productionLoad) measure(b *testing.B, s productionServer, work producti
 				}
 			})
 		}
+
 		clients.Wait()
 		if b.Failed() {
 			b.FailNow()
 		}
 	}
+
 	warmUp := int64(0)
 	if s.dgate { // every token has been seen, as after the first minutes in production
 		warmUp = int64(work.tokens)
@@ -211,6 +223,7 @@ func (l *productionLoad) measure(b *testing.B, s productionServer, work producti
 	run(productionWarmUp, warmUp)
 	requests, second, cpu := sent.Load(), l.served[1].Load(), processCPU(b, s.pid)
 	run(productionRun, 0)
+
 	requests, second, cpu = sent.Load()-requests, l.served[1].Load()-second, processCPU(b, s.pid)-cpu
 	if strings.HasPrefix(work.path, "/balanced/") && (second == 0 || second == requests) {
 		b.Fatalf("%s uses only one upstream", s.name)
@@ -231,6 +244,7 @@ func (l *productionLoad) send(
 	} else if work.tokens > 0 {
 		url = "http://" + s.logged
 	}
+
 	req, err := http.NewRequest(method, url+work.path, bytes.NewReader(upload))
 	if err != nil {
 		return err
@@ -242,6 +256,7 @@ func (l *productionLoad) send(
 		"Referer":    {productionOrigin + "/cart"},
 		"User-Agent": {"Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0"},
 	}
+
 	want, received := l.responses[work.path[strings.LastIndex(work.path, "/")+1:]], fmt.Sprint(len(upload))
 	if work.tokens > 0 {
 		req.Header.Set("Authorization", "Bearer "+l.tokens[n%work.tokens])
@@ -255,6 +270,7 @@ func (l *productionLoad) send(
 	if s.scripts && work.modified != "" {
 		want = work.modified
 	}
+
 	res, err := rt.RoundTrip(req)
 	if err != nil {
 		return err
@@ -264,6 +280,7 @@ func (l *productionLoad) send(
 	if _, err := body.ReadFrom(res.Body); err != nil {
 		return err
 	}
+
 	right := res.StatusCode == http.StatusOK && s.sameBody(n, body.Bytes(), want)
 	if !right || res.Header.Get("X-Received") != received ||
 		(s.dgate && work.tokens > 0 && res.Header.Get("Access-Control-Allow-Origin") != productionOrigin) {

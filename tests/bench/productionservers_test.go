@@ -167,12 +167,14 @@ func startProductionServers(b *testing.B, upstreams [2]string, tokenKey *rsa.Pub
 		}
 		return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
 	}
+
 	certified := httptest.NewTLSServer(nil)
 	certified.Close()
 	der, err := x509.MarshalPKCS8PrivateKey(certified.TLS.Certificates[0].PrivateKey)
 	cert, key := encode("CERTIFICATE", certified.Certificate().Raw, nil), encode("PRIVATE KEY", der, err)
 	der, err = x509.MarshalPKIXPublicKey(tokenKey)
 	jwtKey := strconv.Quote(encode("PUBLIC KEY", der, err))
+
 	for _, program := range []struct {
 		name, command string
 		files         map[string]string
@@ -200,19 +202,23 @@ func startProductionServers(b *testing.B, upstreams [2]string, tokenKey *rsa.Pub
 			fmt.Printf("%s is skipped: %s is not in PATH\n", program.name, args[0])
 			continue
 		}
+
 		s := productionServer{
 			name: program.name, dgate: program.name == "DGate", plain: ports.Free(b), logged: ports.Free(b),
 			secure: ports.Free(b), scripts: program.name == "DGate",
 			trust: certified.Client().Transport.(*http.Transport).TLSClientConfig,
 		}
+
 		fill := strings.NewReplacer(
 			"$PLAIN", s.plain, "$LOGGED", s.logged, "$SECURE", s.secure, "$UP0", upstreams[0], "$UP1", upstreams[1],
 			"$JWTKEY", jwtKey,
 		)
 		program.files["cert.pem"], program.files["key.pem"] = cert, key
 		s.start(b, args, program.files, fill, "/balanced/1")
+
 		servers = append(servers, s)
 	}
+
 	return servers
 }
 
@@ -226,6 +232,7 @@ func (s *productionServer) start(
 			b.Fatal(err)
 		}
 	}
+
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "HOME="+dir, "XDG_CONFIG_HOME="+dir, "XDG_DATA_HOME="+dir)
 	p, err := harness.Run(cmd, filepath.Join(dir, "log"))
@@ -237,5 +244,6 @@ func (s *productionServer) start(
 		log, _ := os.ReadFile(filepath.Join(dir, "log"))
 		b.Fatalf("%s does not start: %v\n%s", s.name, err, log)
 	}
+
 	s.pid = cmd.Process.Pid
 }

@@ -33,12 +33,14 @@ func BenchmarkScale(b *testing.B) {
 	g := fixture.Start(b, "")
 	empty := g.Footprint()
 	applyScale(g, up.URL)
+
 	b.Run("request", func(b *testing.B) {
 		for i := 0; b.Loop(); i++ {
 			scaleRequest(g, b, i)
 		}
 		b.ReportMetric(float64(g.Footprint().Heap-empty.Heap)/(scaleNamespaces*perNamespace), "B/route")
 	})
+
 	b.Run("write", func(b *testing.B) {
 		for i := 0; b.Loop(); i++ {
 			data, err := json.Marshal(scaleRoute(i%perNamespace, fmt.Sprint("t", i)))
@@ -53,6 +55,7 @@ func BenchmarkScale(b *testing.B) {
 			}
 		}
 	})
+
 	b.Run("restart", func(b *testing.B) {
 		var serving time.Duration
 		for i := 0; b.Loop(); i++ {
@@ -66,6 +69,7 @@ func BenchmarkScale(b *testing.B) {
 			scaleRequest(g, b, i)
 			serving += time.Since(start)
 		}
+
 		b.ReportMetric(float64(serving.Milliseconds())/float64(b.N), "ms/start")
 	})
 }
@@ -87,6 +91,7 @@ func applyScale(g *fixture.Gateway, upstream string) {
 			}
 			ops = append(ops, string(data))
 		}
+
 		for i := first; i < first+each; i++ {
 			ns := fmt.Sprint("n", i)
 			put("namespace", "", ns, fields{})
@@ -98,6 +103,7 @@ func applyScale(g *fixture.Gateway, upstream string) {
 				})
 			}
 		}
+
 		answer := g.Do(harness.Request{
 			Method: http.MethodPost, URL: g.Admin + "/dgate/api/v1/apply",
 			Body: strings.NewReader(`{"operations":[` + strings.Join(ops, ",") + `]}`),

@@ -49,6 +49,7 @@ func BenchmarkStatistics(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	gw := app.(handlers.App).Gateway()
 	recorder := gw.Traffic
 	for _, tt := range []struct {
@@ -60,6 +61,7 @@ func BenchmarkStatistics(b *testing.B) {
 				"GET /%s?page=2&sort=name HTTP/1.1\r\nHost: bench\r\nUser-Agent: bench\r\nAccept: */*\r\nX-Api-Key: a-key-of-20-characters\r\n\r\n",
 				tt.name,
 			)
+
 			r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(text)))
 			if err != nil {
 				b.Fatal(err)
@@ -67,6 +69,7 @@ func BenchmarkStatistics(b *testing.B) {
 			r.RemoteAddr = "127.0.0.1:1"
 			handle := func() { server.ServeHTTP(httptest.NewRecorder(), r.Clone(b.Context())) }
 			send := connect(b, server.Listeners()[0].Addr().String(), text, tt.status)
+
 			batch := func(with *traffic.Recorder, request func()) float64 {
 				const n = 50
 				gw.Traffic = with
@@ -76,6 +79,7 @@ func BenchmarkStatistics(b *testing.B) {
 				}
 				return float64(processorTime()-before) / float64(n*time.Nanosecond)
 			}
+
 			handle() // which uses up the limit
 			var more, whole []float64
 			for b.Loop() {
@@ -85,6 +89,7 @@ func BenchmarkStatistics(b *testing.B) {
 					more, (batch(recorder, handle)-batch(nil, handle)-batch(nil, handle)+batch(recorder, handle))/2,
 				)
 			}
+
 			slices.Sort(more)
 			slices.Sort(whole)
 			b.ReportMetric(0, "ns/op")
@@ -103,6 +108,7 @@ func connect(b *testing.B, address, request string, status int) func() {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = conn.Close() })
+
 	responses := bufio.NewReader(conn)
 	return func() {
 		if _, err := io.WriteString(conn, request); err != nil {

@@ -18,6 +18,7 @@ func BenchmarkTraffic(b *testing.B) {
 		requests = append(requests, fmt.Appendf(nil, "GET %s HTTP/1.1\r\nHost: bench\r\nUser-Agent: bench\r\n"+
 			"Accept: */*\r\nAccept-Encoding: gzip\r\nAuthorization: Bearer x\r\n\r\n", path))
 	}
+
 	b.SetParallelism(16)
 	b.RunParallel(func(pb *testing.PB) {
 		conn, err := net.Dial("tcp", address)
@@ -26,6 +27,7 @@ func BenchmarkTraffic(b *testing.B) {
 			return
 		}
 		defer conn.Close() //nolint:errcheck // it is over
+
 		answers := bufio.NewReader(conn)
 		for i := 0; pb.Next(); i++ {
 			if _, err := conn.Write(requests[i%len(requests)]); err != nil {
@@ -47,6 +49,7 @@ func skipAnswer(r *bufio.Reader) error {
 	if err == nil && !bytes.HasPrefix(line, []byte("HTTP/1.1 200 ")) {
 		return fmt.Errorf("the answer begins with %q", line)
 	}
+
 	length := 0
 	for err == nil && len(line) > 2 {
 		if line, err = r.ReadSlice('\n'); err == nil {
@@ -58,5 +61,6 @@ func skipAnswer(r *bufio.Reader) error {
 	if err == nil {
 		_, err = r.Discard(length)
 	}
+
 	return err
 }

@@ -21,6 +21,7 @@ func TestTunnelMemory(t *testing.T) {
 		_, _ = io.WriteString(conn, fixture.Switching)
 	}))
 	t.Cleanup(up.Close)
+
 	address := serveBenchmarks(
 		t, benchmarkResources, strings.TrimPrefix(up.URL, "http://"),
 	).Listeners()[0].Addr().String()
@@ -33,6 +34,7 @@ func TestTunnelMemory(t *testing.T) {
 			t.Cleanup(func() { _ = conn.Close() })
 		}
 	}
+
 	used := func() float64 {
 		var m runtime.MemStats
 		for range 3 { // what pools keep is free after two
@@ -41,6 +43,7 @@ func TestTunnelMemory(t *testing.T) {
 		runtime.ReadMemStats(&m)
 		return float64(m.HeapAlloc + m.StackInuse)
 	}
+
 	kib := map[string]float64{}
 	for _, path := range []string{"/none", "/proxy"} {
 		const n = 200
@@ -49,6 +52,7 @@ func TestTunnelMemory(t *testing.T) {
 		open(path, n)
 		kib[path] = (used() - before) / n / 1024 // some of it for the client and the upstream
 	}
+
 	t.Logf("KiB of heap and stacks for each connection: %.0f, with reverse_proxy %.0f", kib["/none"], kib["/proxy"])
 	if kib["/none"] > kib["/proxy"]*2/3 {
 		t.Error("that is too much")

@@ -27,6 +27,7 @@ func TestOverviewBlame(t *testing.T) {
 		t, c, "route/default/checkout",
 		`{"paths": ["/checkout"], "methods": ["GET"], "service": "shop", "modules": ["prices"]}`,
 	)
+
 	put(
 		t, c, "route/default/keyed",
 		`{"paths": ["/keyed"], "methods": ["GET"], "service": "api", "use": [{"key-auth": {}}]}`,
@@ -43,6 +44,7 @@ func TestOverviewBlame(t *testing.T) {
 		t, c, "module/default/prices",
 		moduleOf(`export const requestModifier = () => { throw new Error("no price list"); };`),
 	)
+
 	send(t, c, 2, "/keyed", key, http.StatusUnauthorized)
 	send(t, c, 2, "/signed", "", http.StatusUnauthorized)
 	send(t, c, 1, "/nowhere", "", http.StatusNotFound)
@@ -58,6 +60,7 @@ func TestOverviewBlame(t *testing.T) {
 		p.see(".inspector .began", "not known when "+route+" was last healthy")
 		p.see(".inspector .changes", "changed "+change)
 	}
+
 	p.press(".ranking.routes button", "checkout")
 	p.see(".inspector .began", "checkout")
 	p.await(`!document.querySelector(".inspector .changes").textContent.includes("changed service")`)
@@ -72,11 +75,13 @@ func TestOverviewBlame(t *testing.T) {
 		globalThis.fetch = async (url, options) => (url.pathname.endsWith("/failures") && await held, send(url, options));
 		"";
 	}`)
+
 	p.press(".inspector .links a", "List the requests")
 	p.await(`!!document.querySelector(".live .list-head + *")`)
 	p.run(
 		`(document.querySelector(".live .list-head + *").dispatchEvent(new PointerEvent("pointerenter", { pointerType: "mouse" })), "")`,
 	)
+
 	p.see(".live .pause", "Paused")
 	p.run(`(release(), "")`)
 	p.see(".live .row", "/nowhere")
@@ -94,6 +99,7 @@ func TestOverviewEvents(t *testing.T) {
 	job := moduleOf(`export const scheduled = () => { throw new Error("no feed"); };`)
 	put(t, c, "module/default/rates", `{"schedule": "@every 1s", `+job[1:])
 	put(t, c, "route/default/keyed", `{"paths": ["/keyed"], "use": [{"key-auth": {}}]}`)
+
 	reload := c.Command(t.Context(), "caddy", "reload", "--force", "-c", c.Caddyfile, "-a", "caddyfile")
 	if err := errors.Join(reload.Run(), c.AwaitLog("a scheduled run failed")); err != nil {
 		t.Fatal(err)
@@ -117,6 +123,7 @@ func TestBlameWhileLoading(t *testing.T) {
 	c := harness.Start(t, consoleFile)
 	put(t, c, "route/default/keyed", `{"paths": ["/keyed"], "use": [{"key-auth": {}}]}`)
 	send(t, c, 5, "/keyed", "", http.StatusUnauthorized)
+
 	p := openConsole(t, b, c.Site)
 	p.see(".ranking.routes button", "keyed")
 	p.run(`{
@@ -130,6 +137,7 @@ func TestBlameWhileLoading(t *testing.T) {
 			.observe(document.body, { childList: true, subtree: true });
 		"";
 	}`)
+
 	p.show("#/overview/15m")
 	p.see(".inspector .changes li:first-child", "created route default/keyed")
 }

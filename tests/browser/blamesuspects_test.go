@@ -62,6 +62,7 @@ func (in incident) open(t *testing.T, c *harness.Caddy) *incidentShop {
 		t.Cleanup(server.Close)
 		*address = server.Listener.Addr().String()
 	}
+
 	put(t, c, "namespace/"+s.name, `{}`)
 	for _, r := range [][3]string{
 		{"domain", "shop", `{"patterns": ["` + s.name + `.test"]}`},
@@ -80,6 +81,7 @@ func (in incident) open(t *testing.T, c *harness.Caddy) *incidentShop {
 	} {
 		put(t, c, r[0]+"/"+s.name+"/"+r[1], r[2])
 	}
+
 	return s
 }
 
@@ -91,11 +93,13 @@ func (s *incidentShop) traffic(t *testing.T, orders, routineEach int) time.Time 
 		encode(fmt.Appendf(nil, `{"sub":"ada","exp":%d}`, time.Now().Add(time.Hour).Unix()))
 	mac := hmac.New(sha256.New, []byte(shopSecret))
 	mac.Write([]byte(token))
+
 	header := http.Header{
 		"Host":          {s.name + ".test"},
 		"X-Api-Key":     {shopKey},
 		"Authorization": {"Bearer " + token + "." + encode(mac.Sum(nil))},
 	}
+
 	get := func(path, id string) {
 		ctx, leave := context.WithCancel(t.Context())
 		defer leave()
@@ -105,6 +109,7 @@ func (s *incidentShop) traffic(t *testing.T, orders, routineEach int) time.Time 
 			t.Error(err)
 		}
 	}
+
 	ended := make([]time.Time, orders)
 	var wg sync.WaitGroup
 	for i := range ended {
@@ -116,6 +121,7 @@ func (s *incidentShop) traffic(t *testing.T, orders, routineEach int) time.Time 
 			get("/routine", "routine")
 		}
 	}
+
 	wg.Wait()
 	slices.SortFunc(ended, time.Time.Compare)
 	return ended[len(ended)*3/4].Truncate(barWidth)
@@ -128,6 +134,7 @@ func TestFirstSuspect(t *testing.T) {
 	t.Parallel()
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)
+
 	incidents := []incident{
 		{
 			name:     "slow-instance",
@@ -186,10 +193,12 @@ func TestFirstSuspect(t *testing.T) {
 			"Sloworders",
 		},
 	}
+
 	shops := make([]*incidentShop, len(incidents))
 	for i, in := range incidents {
 		shops[i] = in.open(t, c)
 	}
+
 	// Each round starts with a bar, which leaves a slow machine the most time to finish within it.
 	bars := make([]time.Time, len(shops))
 	round := func(orders, routineEach int) (barsTaken int) {
@@ -202,6 +211,7 @@ func TestFirstSuspect(t *testing.T) {
 		wg.Wait()
 		return 1 + int(time.Since(began)/barWidth)
 	}
+
 	barsTaken := round(routineRequests, 1)
 	for i, in := range incidents {
 		shops[i].broken.Store(true)
@@ -210,6 +220,7 @@ func TestFirstSuspect(t *testing.T) {
 		}
 		put(t, c, "secret/"+in.name+"/unrelated", `{"data": "x"}`)
 	}
+
 	// If the first round has taken several bars, as many routine requests in one bar would be a real rise.
 	round(routineRequests/4, max(1, 4/barsTaken))
 	p := openConsole(t, b, c.Site)
@@ -228,6 +239,7 @@ func TestFirstSuspect(t *testing.T) {
 				p.see(".began ~ .changes li", "changed "+in.kind+" "+s.name+"/"+in.resource)
 				return
 			}
+
 			p.see(first, s.bad)
 			p.see(".inspector .instances", s.good)
 			p.see(".inspector .began", "was still healthy")

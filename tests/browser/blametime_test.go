@@ -49,6 +49,7 @@ func (s *faultyShop) open() {
 		export const requestModifier = () => { JSON.parse(getSecret("SETTINGS".toLowerCase())); };`))
 	s.put("consumer", "globex", `{}`)
 	s.put("key", "prod", `{"consumer": "globex", "value": "`+shopKey+`"}`)
+
 	route := s.put(
 		"route", "orders", `{"paths": ["/orders/*"], "service": "app", "modules": ["hook"], "use": [{"key-auth": {}}]}`,
 	)
@@ -65,6 +66,7 @@ func (s *faultyShop) request() {
 	got, err := harness.Do(s.t.Context(), harness.Request{
 		URL: s.c.Site + s.path, Header: http.Header{"Host": {s.name + ".test"}, "X-Api-Key": {shopKey}},
 	})
+
 	switch {
 	case err != nil || (got.Status == http.StatusOK) != (s.cause == ""):
 		s.t.Fatalf("%s after %q: %v, %v", s.name, s.cause, got, err)
@@ -83,6 +85,7 @@ func (s *faultyShop) cleared() (changes []string) {
 			step = sent.Truncate(barWidth)
 		}
 	}
+
 	for change, done := range s.changes {
 		if done.Before(step) {
 			changes = append(changes, change)
@@ -122,6 +125,7 @@ func TestBlameByTime(t *testing.T) {
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)
 	shops := make([]*faultyShop, shopsPerFault*len(shopFaults))
+
 	for i := range shops {
 		shops[i] = &faultyShop{
 			t: t, c: c, name: fmt.Sprint("shop", i), path: "/orders/7",
@@ -130,6 +134,7 @@ func TestBlameByTime(t *testing.T) {
 		shops[i].open()
 		shops[i].changeHarmlessly()
 	}
+
 	const bars = 3
 	for bar := range bars {
 		nextBar(t, c)
@@ -139,6 +144,7 @@ func TestBlameByTime(t *testing.T) {
 			if kind == 0 { // nothing is recorded around this fault
 				actions = actions[:2]
 			}
+
 			due := bar == bars-1 || (bar > 0 && random.IntN(2) == 0)
 			if due && s.cause == "" {
 				actions = append(actions, func() { s.cause = shopFaults[kind](s) })
@@ -146,9 +152,11 @@ func TestBlameByTime(t *testing.T) {
 			for _, n := range random.Perm(len(actions)) {
 				actions[n]()
 			}
+
 			s.request()
 		}
 	}
+
 	v := visitor{page: openConsole(t, b, c.Site)}
 	for _, s := range shops {
 		v.visit("#/history")
@@ -159,6 +167,7 @@ func TestBlameByTime(t *testing.T) {
 		if s.cause == noCause {
 			v.see(".causes li", "responded with 500")
 		}
+
 		listed := v.run(`document.querySelector(".inspector .began ~ .changes")?.textContent ?? ""`)
 		for _, change := range s.cleared() {
 			if strings.Contains(listed, change) {

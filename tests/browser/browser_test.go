@@ -34,12 +34,14 @@ func newBrowser(t *testing.T) tab {
 	if path == "" {
 		t.Skipf("PATH has no browser: none of %q", programs)
 	}
+
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.ExecPath(path), chromedp.StartTimeout(harness.Patience), chromedp.DisableGPU,
 		chromedp.NoSandbox, // AppArmor denies it on hosted runners, and the browser opens only the tests' pages
 		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true),
 		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"), // it connects to nobody else
 	)
+
 	ctx, end := chromedp.NewExecAllocator(context.WithoutCancel(t.Context()), options...)
 	t.Cleanup(end)
 	return newTab(t, ctx)
@@ -62,6 +64,7 @@ func newTab(t *testing.T, parent context.Context, options ...chromedp.ContextOpt
 			t.Errorf("end of the browser: %v", err)
 		}
 	})
+
 	if err := chromedp.Do(ctx); err != nil { // opens it
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ func TestBusiestConsumers(t *testing.T) {
 	const acmeKey = "acme-0123456789abcdefghij"
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)
+
 	for _, r := range [][2]string{
 		{"service/default/app", `{"urls": ["` + harness.NewUpstream(t, "up", harness.HTTP).URL + `"]}`},
 		{"consumer/default/globex", `{}`},
@@ -24,6 +25,7 @@ func TestBusiestConsumers(t *testing.T) {
 	} {
 		put(t, c, r[0], r[1])
 	}
+
 	send(t, c, 20, "/export", shopKey, http.StatusOK)
 	send(t, c, 1, "/export", shopKey, http.StatusTooManyRequests)
 	send(t, c, 3, "/export", acmeKey, http.StatusOK)

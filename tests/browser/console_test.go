@@ -56,6 +56,7 @@ func TestConsole(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, consoleFile)
 	b := newBrowser(t)
+
 	for _, story := range []struct {
 		name string
 		site string
@@ -117,21 +118,25 @@ func consoleLive(t *testing.T, c *harness.Caddy, p page) {
 				),
 			)+`}`,
 	)
+
 	put(t, c, "route/default/shop", `{"paths": ["/shop/*"], "methods": ["GET"], "service": "up", "modules": ["says"]}`)
 	watch := p.holdTail(c.Site)
 	p.see(".live-state", "Connecting")
 	watch()
 	p.see(".live-state", "Waiting for requests")
+
 	for _, path := range []string{"/shop/tea?x=1", "/nothing/" + strings.ReplaceAll(evil, " ", "%20")} {
 		if _, err := harness.Get(c.Site + path); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	p.see(".row", "/nothing/"+evil)
 	p.press(".row", "/shop/tea")
 	p.see(".panel .console", evil)
 	p.see(".panel .steps", "up")
 	p.see(".panel dd", "default, no domain matches the host")
+
 	// Words match anywhere, so "404" alone would select both requests on a port such as 40445.
 	p.do(chromedp.SendKeys(".filter", "404 nothing"))
 	p.await(`document.querySelectorAll(".live .row").length === 1`)
@@ -160,12 +165,14 @@ func consoleChange(t *testing.T, c *harness.Caddy, p page) {
 	p.checked()
 	p.see(".preview-body", "route default/ids is created")
 	p.press(".preview label", "Resource file")
+
 	file := filepath.Join(t.TempDir(), "shop.yaml")
 	if err := os.WriteFile(
 		file, []byte(p.run(`document.querySelector(".preview-body").textContent`)), 0o600,
 	); err != nil {
 		t.Fatal(err)
 	}
+
 	p.press(".preview label", "Command")
 	command := p.run(`document.querySelector(".preview-body").textContent`)
 	p.press("button", "Create route")
@@ -177,11 +184,13 @@ func consoleChange(t *testing.T, c *harness.Caddy, p page) {
 		t, saved, `"paths":["/{id:[0-9]{1,3}}/shop"]`,
 		`"use":[{"cors":{"origins":"https://shop.example"},"when":"method('GET')"}]`,
 	)
+
 	for _, line := range []string{"dgate-cli diff -f " + file, command} {
 		if out, err := c.Command(t.Context(), "sh", "-c", line).CombinedOutput(); err != nil {
 			t.Errorf("%s: %v\n%s", line, err, out)
 		}
 	}
+
 	if got := get(t, c, "route/default/ids"); got != saved {
 		t.Errorf("the command\n%s\nhas made\n%s\nof\n%s", command, got, saved)
 	}
@@ -202,6 +211,7 @@ func consoleFileOf(t *testing.T, c *harness.Caddy, p page) {
 		"#a", "@a", "*a", "&a", "!a", "%a", "|", ">", "'a'", `"a"`, " a", "a ", "", "a\nb", "a\tb", "{a}", "[a]", "a,b",
 		"é", "\u2028", "1m", "http://a:80/b", evil,
 	}
+
 	data, err := json.Marshal(map[string]any{
 		"texts":  texts,
 		"none":   nil,
@@ -212,6 +222,7 @@ func consoleFileOf(t *testing.T, c *harness.Caddy, p page) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	put(t, c, "consumer/default/odd", `{"data": `+string(data)+`}`)
 	p.show("#/consumer/default/odd")
 	p.press(".preview label", "Resource file")
@@ -233,11 +244,13 @@ func consoleOrder(t *testing.T, c *harness.Caddy, p page) {
 		"route/default/steps",
 		`{"paths": ["/steps"], "methods": ["GET"], "service": "steps", "use": [{"ip": {"deny": "10.0.0.1"}}, {"cors": {"max_age": "5m", "origins": "*"}}, {"cache": {}}]}`,
 	)
+
 	p.show("#/route/default/steps")
 	order := func(want string) {
 		t.Helper()
 		p.await(`[...document.querySelectorAll(".policies b")].map((e) => e.textContent).join() === ` + quoted(want))
 	}
+
 	order("ip,cors,cache")
 	p.await(`!document.querySelector(".cards").textContent.includes("Loading")`) // which moves the form
 	p.do(chromedp.Focus(".policies li:nth-child(3) .handle"), chromedp.KeyEvent(kb.ArrowUp))
@@ -248,6 +261,7 @@ func consoleOrder(t *testing.T, c *harness.Caddy, p page) {
 	p.checked()
 	p.press("button", "Save")
 	p.see(".notice", "is saved")
+
 	want(
 		t,
 		get(t, c, "route/default/steps"),
@@ -261,6 +275,7 @@ func consoleGuardStep(t *testing.T, c *harness.Caddy, p page) {
 		t, c, "route/default/door",
 		`{"paths": ["/door"], "use": [{"guard": true, "module": "door"}, {"caddy": "respond 403"}]}`,
 	)
+
 	p.show("#/route/default/door")
 	p.see(".policies summary", "door guard")
 	p.run(`{
@@ -269,6 +284,7 @@ func consoleGuardStep(t *testing.T, c *harness.Caddy, p page) {
 		when.dispatchEvent(new Event("input"));
 		String(caddy.querySelector("[data-at=guard]").click());
 	}`)
+
 	p.checked()
 	p.press("button", "Save")
 	p.see(".notice", "is saved")
@@ -307,6 +323,7 @@ func consoleKey(t *testing.T, c *harness.Caddy, p page) {
 		t, c, "route/default/keys",
 		`{"paths": ["/keys"], "methods": ["GET"], "service": "nowhere", "use": [{"key-auth": {}}]}`,
 	)
+
 	p.show("#/key/+")
 	p.see("h1", "New key")
 	p.fill("name", "laptop")
@@ -314,6 +331,7 @@ func consoleKey(t *testing.T, c *harness.Caddy, p page) {
 	p.checked()
 	p.press("button", "Create key")
 	p.see(".bearer", "dgate_laptop_")
+
 	key := p.run(`document.querySelector(".bearer").textContent`)
 	for text, status := range map[string]int{key: http.StatusBadGateway, key + "x": http.StatusUnauthorized} {
 		a, err := harness.Do(t.Context(), harness.Request{
@@ -338,6 +356,7 @@ func consoleDocument(t *testing.T, c *harness.Caddy, p page) {
 	p.run(
 		`(e => { e.value = e.value.replace("new", "paid"); e.dispatchEvent(new Event("input")); return ""; })(document.querySelector("[data-at=data]"))`,
 	)
+
 	p.checked()
 	p.press("button", "Save")
 	p.see(".notice", "is saved")
@@ -356,6 +375,7 @@ func consoleManyRoutes(t *testing.T, c *harness.Caddy, p page) {
 			`{"kind": "route", "put": {"name": "z%d", "paths": ["/r%[1]d"], "methods": ["GET"], "service": "up"}}`, i,
 		))
 	}
+
 	put(t, c, "service/default/up", `{"urls": ["http://127.0.0.1:1"]}`)
 	a, err := harness.Do(t.Context(), harness.Request{
 		Method: "POST",
@@ -365,11 +385,13 @@ func consoleManyRoutes(t *testing.T, c *harness.Caddy, p page) {
 	if err != nil || a.Status != http.StatusOK {
 		t.Fatal(a, err)
 	}
+
 	p.show("#/route")
 	p.see(".head", "2,0")
 	if got := p.run(`String(document.querySelectorAll(".row").length < 60)`); got != "true" {
 		t.Error("all rows are in the page")
 	}
+
 	p.do(chromedp.Focus(".rows"), chromedp.KeyEvent(kb.End))
 	p.see(".row[aria-selected=true]", "z1999")
 	p.run(`(document.body.dispatchEvent(new KeyboardEvent("keydown", { key: "/", bubbles: true })), "")`)
@@ -410,6 +432,7 @@ func consoleReader(t *testing.T, c *harness.Caddy, p page) {
 	); strings.Contains(got, "Tokens") {
 		t.Errorf("a reader is led to %s", got)
 	}
+
 	p.show("#/service/default/read")
 	p.see(".locked", "URLs")
 	if got := p.run(

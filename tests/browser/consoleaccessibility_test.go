@@ -19,11 +19,13 @@ func consoleAccessibility(t *testing.T, c *harness.Caddy, p page) {
 	if err != nil {
 		t.Skip("axe-core is not installed: run npm ci in tools")
 	}
+
 	putMall(t, c)
 	put(
 		t, c, "module/mall/long",
 		`{"payload": `+encoded(strings.Repeat("// a comment\nconsole.log('text', 1);\n", 50))+`}`,
 	)
+
 	put(t, c, "collection/mall/carts", `{}`)
 	put(t, c, "document/mall/carts/one", `{"data": [`+strings.Repeat("1,", 99)+`1]}`)
 	p.run(string(axe) + `;""`)
@@ -31,6 +33,7 @@ func consoleAccessibility(t *testing.T, c *harness.Caddy, p page) {
 	pages := strings.FieldsSeq(p.run(`[...document.querySelectorAll(".side nav a")].map((a) => a.hash).join(" ")`) + `
 		#/overview/start #/namespace/mall #/service/mall/till #/module/mall/long #/route/mall/pay #/domain/mall/mall #/collection/mall/carts
 		#/document/mall/carts #/document/mall/carts/one #/consumer/mall/acme #/key/mall/acme-prod #/secret/+ #/token/+ #/nowhere`)
+
 	for hash := range pages {
 		p.visit(hash)
 		p.audit(hash)
@@ -103,6 +106,7 @@ func (p page) audit(name string) {
 			})
 			return none, err
 		})
+
 		found := p.run(`axe.run({ preload: false, resultTypes: ["violations"] }).then(({ violations }) => {
 			const found = violations.flatMap((v) => v.nodes.map((n) => v.id + ": " + n.html + "\n" + n.failureSummary));
 			const main = document.querySelector("main");

@@ -20,6 +20,7 @@ func checkSharedOutage(p page) {
 		});
 		return Response.json(body);
 	}, "")`)
+
 	p.see(".candidate", "Both versions fail")
 	p.run(`(window.fetch = realFetch, "")`)
 }
@@ -30,6 +31,7 @@ func consoleRollout(t *testing.T, c *harness.Caddy, p page) {
 		broken   = `export const requestHandler = () => { throw new Error("` + evil + `") }`
 		repaired = `export const requestHandler = () => new Response("new")`
 	)
+
 	write := func(code string) {
 		p.run(
 			`((e) => (e.focus(), e.select(), document.execCommand("insertText", false, ` + quoted(code) +
@@ -37,6 +39,7 @@ func consoleRollout(t *testing.T, c *harness.Caddy, p page) {
 		)
 		p.checked()
 	}
+
 	startCanary := func(shares, step string) {
 		p.act(
 			"dialog form", "Start a canary",
@@ -44,6 +47,7 @@ func consoleRollout(t *testing.T, c *harness.Caddy, p page) {
 		)
 		p.press("dialog button", "Start canary")
 	}
+
 	putModule(t, c, p, "rolled", `export const requestHandler = () => new Response("old")`)
 	write(broken)
 	p.press("button", "Rehearse")

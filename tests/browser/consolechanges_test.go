@@ -11,6 +11,7 @@ func consoleHistory(t *testing.T, c *harness.Caddy, p page) {
 		put(t, c, "service/default/past", `{"urls": ["http://127.0.0.1:1"]}`)
 		put(t, c, "service/default/past", `{"urls": ["http://127.0.0.1:2"]}`)
 	}
+
 	p.run(`{
 		const send = fetch;
 		globalThis.held = [];
@@ -20,6 +21,7 @@ func consoleHistory(t *testing.T, c *harness.Caddy, p page) {
 		};
 		"";
 	}`)
+
 	p.show("#/service/default/past")
 	p.press(".head a", "History")
 	p.press(".row", "changed service default/past")
@@ -27,11 +29,13 @@ func consoleHistory(t *testing.T, c *harness.Caddy, p page) {
 	p.see(".panel ins", "http://127.0.0.1:2")
 	p.press(".panel button", "Revert …")
 	p.see(".panel .primary", "Revert")
+
 	p.run(`(async () => {
 		document.querySelector(".rows").scrollTop = 1e6;
 		while (!held.length) await new Promise(requestAnimationFrame);
 		return "";
 	})()`)
+
 	p.press(".panel .primary", "Revert")
 	p.see(".notice", "was reverted")
 	p.run(`(held.forEach((go) => go()), "")`) // older changes arrive after the list was begun again
@@ -65,6 +69,7 @@ func consoleCandidate(t *testing.T, c *harness.Caddy, p page) {
 	if _, err := harness.Get(c.Site + "/also"); err != nil {
 		t.Fatal(err)
 	}
+
 	p.see(".findings", "/also")
 	p.press("button", "Promote")
 	p.press("dialog button", "Promote")

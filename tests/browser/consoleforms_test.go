@@ -70,6 +70,7 @@ func consoleIntegers(t *testing.T, c *harness.Caddy, p page) {
 		t, c, "domain/default/first",
 		`{"patterns": ["first.example"], "tls": "off", "namespace": "default", "priority": `+large+`}`,
 	)
+
 	p.show("#/domain")
 	p.press(".row", large)
 	p.await(`document.querySelector("[data-at=priority]")?.value === "` + large + `"`)
@@ -106,6 +107,7 @@ func consoleCommands(t *testing.T, c *harness.Caddy, p page) {
 		p.see(".head:has(button) h1", id)
 		p.press("button", "Delete")
 		p.see("dialog pre", "dgate-cli")
+
 		command := p.run(`document.querySelector("dialog pre").textContent`)
 		p.press("dialog button", "Cancel")
 		p.await(`!document.querySelector("dialog")`)
@@ -114,6 +116,7 @@ func consoleCommands(t *testing.T, c *harness.Caddy, p page) {
 			t.Errorf("%s: %v\n%s", command, err, out)
 		}
 	}
+
 	want(t, get(t, c, "document/default/odd/other"), `"data":1`)
 }
 
@@ -179,12 +182,14 @@ func consoleLostServer(t *testing.T, c *harness.Caddy, p page) {
 	if err := c.Kill(); err != nil {
 		t.Fatal(err)
 	}
+
 	p.see(".offline", "The server has not responded")
 	p.fill("plan", "gold")
 	p.see(".problems", "not saved yet")
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	p.await(`!document.querySelector(".offline").textContent`)
 	p.save()
 	want(t, get(t, c, "consumer/default/patient"), `"plan":"gold"`)

@@ -16,6 +16,7 @@ func TestConsoleBehindLogin(t *testing.T) {
 	b := newBrowser(t)
 	id := openid.New(t)
 	id.Ask = true
+
 	c := harness.Start(t, strings.Replace(consoleFile, "dgate_admin\n", fmt.Sprintf(`dgate_oidc {
 		issuer %s
 		client_id %s
@@ -24,6 +25,7 @@ func TestConsoleBehindLogin(t *testing.T) {
 	}
 	dgate_admin
 	`, id.URL, openid.ClientID, openid.ClientSecret), 1))
+
 	put(t, c, "module/default/login", `{"payload": `+encoded(`export const authenticate = () => {}`)+`}`)
 	put(t, c, "route/default/orders", `{"paths": ["/orders"]}`)
 	want(t, b.open(c.Site+"/dgate/"), loginPage)
@@ -52,6 +54,7 @@ func TestConsoleNamesPersonAndLogsOut(t *testing.T) {
 	b := newBrowser(t)
 	id := openid.New(t)
 	id.Ask = true
+
 	c := harness.Start(t, strings.Replace(consoleFile, "dgate_admin\n", fmt.Sprintf(`dgate_oidc {
 		issuer %s
 		client_id %s
@@ -61,6 +64,7 @@ func TestConsoleNamesPersonAndLogsOut(t *testing.T) {
 	}
 	dgate_admin
 	`, id.URL, openid.ClientID, openid.ClientSecret), 1))
+
 	p := page{b}
 	p.addScript(stepsScript)
 	b.open(c.Site + "/dgate/")
@@ -84,6 +88,7 @@ func TestConsoleRoleByClaim(t *testing.T) {
 	b := newBrowser(t)
 	id := openid.New(t)
 	id.Claims = map[string]any{"groups": []string{"staff"}}
+
 	c := harness.Start(t, strings.Replace(consoleFile, "dgate_admin\n", fmt.Sprintf(`dgate_oidc {
 		issuer %s
 		client_id %s
@@ -97,6 +102,7 @@ func TestConsoleRoleByClaim(t *testing.T) {
 		}
 	}
 	`, id.URL, openid.ClientID, openid.ClientSecret), 1))
+
 	b.open(c.Site + "/dgate/")
 	p := openConsole(t, b, c.Site)
 	p.see(".who", "read-only access in default")

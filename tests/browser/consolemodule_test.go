@@ -30,6 +30,7 @@ func consoleModule(t *testing.T, c *harness.Caddy, p page) {
 	if got := p.run(`String(document.querySelectorAll("main img, main style").length)`); got != "0" {
 		t.Errorf("%s elements were made of code", got)
 	}
+
 	p.do(chromedp.Focus(".source-text"))
 	p.run(`(document.activeElement.setSelectionRange(1e6, 1e6), "")`)
 	p.do(chromedp.KeyEvent(kb.ArrowLeft + kb.Enter + "ctx.response().send(;"))
@@ -43,11 +44,13 @@ func consoleModule(t *testing.T, c *harness.Caddy, p page) {
 	if got := p.run(`document.activeElement.className`); got == "source-text" {
 		t.Error("Tab does not leave the text after Esc")
 	}
+
 	p.do(chromedp.Focus(".source-text"), chromedp.KeyEvent("s", chromedp.KeyModifiers(chromedp.ModifierCtrl)))
 	p.see(".notice", "is saved")
 	if a, err := harness.Get(c.Site + "/typed"); err != nil || a.Status != http.StatusOK || a.Body != "typed" {
 		t.Error(a, err)
 	}
+
 	want(
 		t,
 		get(t, c, "module/default/typed"),
@@ -68,6 +71,7 @@ func consoleModuleTest(t *testing.T, c *harness.Caddy, p page) {
 		while (document.querySelector(".trial [aria-label=URL]").value !== "/tried-out") await new Promise(requestAnimationFrame);
 		return "";
 	})()`)
+
 	p.do(chromedp.Focus(".source-text"))
 	p.run(
 		`(document.activeElement.select(), document.execCommand("insertText", false, ` +
@@ -76,6 +80,7 @@ func consoleModuleTest(t *testing.T, c *harness.Caddy, p page) {
 					"`);\n  nothing();\n}",
 			) + `), "")`,
 	)
+
 	p.do(chromedp.KeyEvent("\r", chromedp.KeyModifiers(chromedp.ModifierCtrl)))
 	p.see(".answer .bad", "was aborted")
 	p.see(".answer .console", evil)
@@ -86,12 +91,14 @@ func consoleModuleTest(t *testing.T, c *harness.Caddy, p page) {
 	); got != "nothing();\n}" {
 		t.Errorf("the cursor is before %q", got)
 	}
+
 	p.do(chromedp.KeyEvent("//"), chromedp.KeyEvent("\r", chromedp.KeyModifiers(chromedp.ModifierCtrl)))
 	p.see(".answer .verdict", "200")
 	p.see(".answer-body", evil)
 	if a, err := harness.Get(c.Site + "/tried-out"); err != nil || a.Body != "old" {
 		t.Error(a, err)
 	}
+
 	// or the page asks whether to leave
 	p.run(`(document.querySelector(".source-text").value = ` + quoted(code) + `, "")`)
 }
@@ -115,6 +122,7 @@ func consoleModuleCompletion(t *testing.T, c *harness.Caddy, p page) {
 	if got := p.run(`document.querySelector(".source-text").value`); got != code {
 		t.Errorf("the code is\n%s", got)
 	}
+
 	p.do(chromedp.KeyEvent("s", chromedp.KeyModifiers(chromedp.ModifierCtrl)))
 	p.see(".notice", "is saved")
 
@@ -145,6 +153,7 @@ func consoleModuleBundle(t *testing.T, c *harness.Caddy, p page) {
 	).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+
 	put(t, c, "route/default/bundled", `{"paths": ["/bundled"], "modules": ["bundled"], "use": [{"key-auth": {}}]}`)
 	p.show("#/module/default/bundled")
 	p.see(".callout", "app.ts was bundled with words")
@@ -159,6 +168,7 @@ func consoleModuleBundle(t *testing.T, c *harness.Caddy, p page) {
 		`document.querySelector(".source-text").value === ` + quoted(source) +
 			` && document.querySelector(".trial [aria-label=URL]").value === "/bundled?typed"`,
 	)
+
 	p.press(".trial button", "Run")
 	p.see(".answer .verdict", "401")
 	p.press(".trial label", "Skip authentication")

@@ -45,6 +45,7 @@ func consoleOptions(t *testing.T, c *harness.Caddy, p page) {
 	p.errorAt("validate.body", "Body is not valid JSON: expected a name in double quotes at line 2, column 3")
 	p.press("[aria-label='Remove validate']", "")
 	p.save()
+
 	want(
 		t,
 		get(t, c, "route/default/options"),
@@ -57,6 +58,7 @@ func consoleOptions(t *testing.T, c *harness.Caddy, p page) {
 	p.await(
 		`!document.querySelector("[data-at='jwt.shared_secret']") && !/on a site/i.test(document.querySelector(".form").textContent)`,
 	)
+
 	p.press("button", "Discard")
 }
 
@@ -66,6 +68,7 @@ func consoleErrorPlaces(t *testing.T, c *harness.Caddy, p page) {
 		{"cors": {"origins": "https://a.example"}}, {"ip": {"deny": "10.0.0.1"}},
 		{"rate-limit": {"limit": 5, "window": "1m", "plans": {"gold plus": 9}}},
 		{"validate": {"content": {"text/csv": true}}}, {"mirror": {"to": "http://127.0.0.1:1", "concurrency": 1}}]}`)
+
 	p.show("#/service/default/places")
 	for _, policy := range []string{"cors", "ip", "rate-limit", "validate", "mirror"} {
 		p.press(".policies summary b", policy)
@@ -86,6 +89,7 @@ func consoleErrorPlaces(t *testing.T, c *harness.Caddy, p page) {
 		want(t, p.run(`String(document.activeElement.dataset.at)`), tt.field)
 		p.replace(tt.field, tt.good)
 	}
+
 	p.press("button", "Discard")
 }
 
@@ -97,6 +101,7 @@ func consoleMapValues(t *testing.T, c *harness.Caddy, p page) {
 		t, c, "route/default/tuned",
 		`{"paths": ["/tuned"], "use": [{"module": "tuned", "options": {`+kept+`,"f":0,"g":0}}]}`,
 	)
+
 	p.show("#/route/default/tuned")
 	p.press("summary", "tuned")
 	p.replace("options.f", "plain text")
@@ -113,6 +118,7 @@ func consoleNewResources(t *testing.T, c *harness.Caddy, p page) {
 		p.press("button", "Create "+kind)
 		p.see(".head", "version")
 	}
+
 	p.show("#/namespace/+/default/name=fair")
 	create("namespace")
 	want(
@@ -120,6 +126,7 @@ func consoleNewResources(t *testing.T, c *harness.Caddy, p page) {
 		get(t, c, "namespace/fair"),
 		`"denyByDefault":true,"strictPaths":true,"strictGuards":true,"preserveHost":true,"errors":"json"`,
 	)
+
 	p.show("#/module/+/fair")
 	p.press("button", "Run")
 	p.see(".answer-body", "hello")
@@ -148,12 +155,14 @@ func consoleNewResources(t *testing.T, c *harness.Caddy, p page) {
 	put(t, c, "consumer/fair/acme", `{}`)
 	put(t, c, "consumer/fair/other", `{}`)
 	put(t, c, "key/fair/prod", `{"consumer": "acme", "value": "`+key+`"}`)
+
 	put(
 		t,
 		c,
 		"route/fair/hello",
 		`{"paths": ["/hello"], "modules": ["starter"], "use": [{"key-auth": {}}, {"rate-limit": {"limit": 9, "window": "30d"}}]}`,
 	)
+
 	put(t, c, "route/fair/orders", `{"paths": ["/orders"], "service": "stall", "use": [{"key-auth": {}}]}`)
 	put(t, c, "route/fair/site", `{"paths": ["/*"], "service": "stall", "public": true}`)
 	for path, body := range map[string]string{"/hello": `{"greeting":"hello"}`, "/orders": ""} {
@@ -165,6 +174,7 @@ func consoleNewResources(t *testing.T, c *harness.Caddy, p page) {
 		}
 		want(t, a.Body, body)
 	}
+
 	p.choose(".switcher", "fair")
 	p.show("#/route")
 	p.texts(".row :is(.badge, .number)", "Guarded|1|0 %|Guarded|1|100 %|Public|0|–")
@@ -172,6 +182,7 @@ func consoleNewResources(t *testing.T, c *harness.Caddy, p page) {
 	p.await(
 		`[...document.querySelectorAll(".row > :is(.number, :has(.badge))")].every((e) => e.clientWidth && e.scrollWidth <= e.clientWidth)`,
 	)
+
 	p.show("#/consumer")
 	p.see(".row .usage", "1 of 9 requests per")
 	p.show("#/key")

@@ -55,6 +55,7 @@ func openConsole(t *testing.T, browser tab, site string) page {
 		t.Errorf(format, args...)
 		interrupt()
 	}
+
 	p := page{newTab(t, browser.ctx, chromedp.WithListener(func(event any) {
 		switch e := event.(type) {
 		case *log.EventEntryAdded:
@@ -69,6 +70,7 @@ func openConsole(t *testing.T, browser tab, site string) page {
 			}
 		}
 	}))}
+
 	// What a step waits for may never happen after such a failure.
 	ctx, cancel := context.WithCancel(p.ctx)
 	context.AfterFunc(healthy, cancel)

@@ -22,6 +22,7 @@ func putMall(t *testing.T, c *harness.Caddy) {
 			harness.NewUpstream(t, "gone", harness.Dead).URL+`"],
 		"proxy": {"health_checks": {"active": {"uri": "/", "timeout": "3m"}}}, "use": [{"rate-limit": {"name": "monthly", "limit": 1, "window": "30d"}}]}`,
 	)
+
 	put(t, c, "route/mall/pay", `{"paths": ["/pay"], "methods": ["GET"], "service": "till", "use": [{"key-auth": {}}]}`)
 	put(t, c, "route/mall/hours", `{"paths": ["/hours"], "methods": ["GET"], "service": "till"}`)
 	put(t, c, "consumer/mall/acme", `{}`)
@@ -58,6 +59,7 @@ func consoleRelations(t *testing.T, c *harness.Caddy, p page) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	p.see("[aria-label=Usage] .badge", "Exhausted")
 	p.texts(".card a", "") // not "New key"
 
@@ -71,6 +73,7 @@ func consoleRelations(t *testing.T, c *harness.Caddy, p page) {
 		{"llm": {"models": {"<b>m": [{"price": {"input": 1000, "output": 10000}}]}}},
 		{"caddy": "respond \u0060{\"usage\": {\"input_tokens\": 1200, \"output_tokens\": 34}}\u0060"}]}`,
 	)
+
 	if _, err := harness.Do(t.Context(), harness.Request{
 		Method: "POST", URL: c.Site + "/chat",
 		Header: http.Header{"Host": {"mall.example"}, "X-Api-Key": {"dgate_acme_0123456789"}},
@@ -78,6 +81,7 @@ func consoleRelations(t *testing.T, c *harness.Caddy, p page) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	p.see("[aria-label=Quotas]", "1,234 of 5,000 tokens per month")
 	p.see("[aria-label=Quotas]", "1.54 spent of 50.00 per day")
 	p.see("[aria-label='Tokens by model']", "<b>m1,234 tokens this month1,200 input, 34 output")
@@ -88,6 +92,7 @@ func consoleSwitcher(t *testing.T, c *harness.Caddy, p page) {
 		put(t, c, "namespace/"+name, `{}`)
 		put(t, c, "consumer/"+name+"/of-"+name, `{}`)
 	}
+
 	p.show("#/consumer/west/of-west")
 	p.see("h1", "of-west")
 	p.choose(".switcher", "east")

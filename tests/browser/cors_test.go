@@ -26,6 +26,7 @@ func TestCORS(t *testing.T) {
 	shop, stranger := newPage(t), newPage(t)
 	c := harness.Start(t, "")
 	put(t, c, "service/default/up", fmt.Sprintf(`{"urls": [%q]}`, harness.NewUpstream(t, "up", harness.HTTP).URL))
+
 	for name, use := range map[string]string{
 		"open":    `{"cors": {"origins": %q, "headers": "X-Order"}}`,
 		"private": `{"cors": {"origins": %q, "credentials": true}}`,
@@ -37,6 +38,7 @@ func TestCORS(t *testing.T) {
 			fmt.Sprintf(`{"paths": ["/%s"], "methods": ["GET", "PUT"], "service": "up", "use": [`+use+`]}`, name, shop),
 		)
 	}
+
 	const unreadable = "TypeError: Failed to fetch"
 	for _, tt := range []struct{ name, page, path, options, status, text string }{
 		{"simple request", shop, "/open", `{}`, "200 ", `"Origin": "` + shop + `"`},

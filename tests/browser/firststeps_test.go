@@ -17,6 +17,7 @@ func TestFirstSteps(t *testing.T) {
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)
 	upstream := harness.NewUpstream(t, "first", harness.HTTP).URL
+
 	enter := func(p page, name, value string) {
 		p.t.Helper()
 		p.await(
@@ -24,6 +25,7 @@ func TestFirstSteps(t *testing.T) {
 				`, e.dispatchEvent(new Event("input"))))(document.querySelector("[name=` + name + `]"))`,
 		)
 	}
+
 	// request runs the command that the page shows, until the page has seen it: its stream may not be connected yet.
 	request := func(p page, path string) {
 		p.t.Helper()
@@ -45,6 +47,7 @@ func TestFirstSteps(t *testing.T) {
 			p.t.Error(err)
 		}
 	}
+
 	choose := func(p page, content string) {
 		p.t.Helper()
 		p.see(".drop", "Choose a file")
@@ -66,11 +69,13 @@ func TestFirstSteps(t *testing.T) {
 		p.do(chromedp.SetValue("[name=preserveHost]", "false"))
 		p.press("button", "Create service and route")
 		request(p, "/")
+
 		want(
 			t,
 			get(t, c, "namespace/default"),
 			`"denyByDefault":true,"strictPaths":true,"strictGuards":true,"preserveHost":true,"errors":"json"`,
 		)
+
 		want(t, get(t, c, "service/default/api"), `"requestTimeout":900000000000`)
 		want(
 			t,
@@ -79,9 +84,11 @@ func TestFirstSteps(t *testing.T) {
 			`"preserveHostSet":true`,
 			`"forwardPrefix":true`,
 		)
+
 		p.press("a", "Show the charts")
 		p.see(".ranking.routes", "None has failed")
 	})
+
 	t.Run("OpenAPI", func(t *testing.T) {
 		p := openConsole(t, b, c.Site)
 		p.press("a", "Add an API")
@@ -91,6 +98,7 @@ func TestFirstSteps(t *testing.T) {
 			p,
 			"openapi: 3.0.3\ninfo: {title: pets}\npaths: {/pets: {post: {operationId: add}}, '/pets/{id}': {get: {operationId: pet}}}",
 		)
+
 		p.see(".plan .problem", "no server host")
 		enter(p, "upstream", upstream)
 		p.see(".plan", "responds 501, because the namespace has denyByDefault")
@@ -102,6 +110,7 @@ func TestFirstSteps(t *testing.T) {
 		if got := get(t, c, "route/default/pet"); got != "404" {
 			t.Errorf("the preview has stored %s", got)
 		}
+
 		p.press(".plan button", "Import")
 		request(p, "/pets/1")
 	})

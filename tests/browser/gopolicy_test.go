@@ -16,6 +16,7 @@ func TestGoPolicyForm(t *testing.T) {
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	p := openConsole(t, newBrowser(t), c.Site)
 	p.press("nav a", "Routes")
 	p.press(".button", "New route")

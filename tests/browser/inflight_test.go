@@ -27,6 +27,7 @@ func TestRequestsInFlight(t *testing.T) {
 	for range 7 {
 		go func() { _, _ = harness.Do(ctx, harness.Request{URL: c.Site + "/reports?delay=1h"}) }()
 	}
+
 	if err := harness.Await(func() error {
 		if up.Requests() < 3+7 {
 			return fmt.Errorf("%d requests have arrived", up.Requests())
@@ -69,5 +70,6 @@ func TestRateAfterStart(t *testing.T) {
 		document.dispatchEvent(new Event("visibilitychange"));
 		"";
 	}`, time.Minute))
+
 	p.see(".totals", "30 per minute since")
 }

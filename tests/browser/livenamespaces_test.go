@@ -15,6 +15,7 @@ func TestLiveNamespaces(t *testing.T) {
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)
 	upstream := harness.NewUpstream(t, "up", harness.HTTP).URL
+
 	for namespace, hook := range map[string]string{"bank": `throw new Error("broken")`, "shop": ""} {
 		put(t, c, "namespace/"+namespace, `{}`)
 		put(t, c, "domain/"+namespace+"/"+namespace, `{"patterns": ["`+namespace+`.test"]}`)
@@ -25,6 +26,7 @@ func TestLiveNamespaces(t *testing.T) {
 			`{"paths": ["/*"], "methods": ["GET"], "service": "up", "modules": ["hook"]}`,
 		)
 	}
+
 	request := func(namespace, path string) {
 		t.Helper()
 		if _, err := harness.Do(t.Context(), harness.Request{
@@ -33,6 +35,7 @@ func TestLiveNamespaces(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	request("bank", "/earlier")
 	p := openConsole(t, b, c.Site)
 	paths := func(want string) {
@@ -42,6 +45,7 @@ func TestLiveNamespaces(t *testing.T) {
 				quoted(want),
 		)
 	}
+
 	p.show("#/live")
 	paths("bank.test/earlier")
 	p.await(`!document.querySelector(".live-note").textContent.includes("Connecting")`)

@@ -88,5 +88,6 @@ func TestOIDCRenewal(t *testing.T) {
 			})
 		})
 	}
+
 	both.Wait()
 }

@@ -23,6 +23,7 @@ func TestOutages(t *testing.T) {
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)
 	urls := `{"urls": ["` + harness.NewUpstream(t, "up", harness.HTTP).URL + `"]`
+
 	for _, r := range [][3]string{
 		{"secret", "billing", `{"data": "expires soon"}`},
 		{"service", "billing", urls + `, "credential": {"secret": "billing"}}`},
@@ -42,6 +43,7 @@ func TestOutages(t *testing.T) {
 	} {
 		put(t, c, r[0]+"/default/"+r[1], r[2])
 	}
+
 	nextBar(t, c)
 	for _, path := range []string{"/home", "/pay", "/keyed", "/keyed", "/quota"} {
 		send(t, c, round, path, shopKey, http.StatusOK)
@@ -49,6 +51,7 @@ func TestOutages(t *testing.T) {
 	nextBar(t, c)
 	put(t, c, "key/default/acme", `{"consumer": "acme", "value": "`+acmeKey+`", "expiresAt": "2020-01-01T00:00:00Z"}`)
 	put(t, c, "consumer/default/unrelated", `{}`)
+
 	for i := range round {
 		send(t, c, 1, "/home", "", http.StatusOK)
 		send(t, c, 3, fmt.Sprintf("/probe%d.php?status=404", i), "", http.StatusNotFound)
@@ -59,6 +62,7 @@ func TestOutages(t *testing.T) {
 		send(t, c, 1, "/keyed", acmeKey, http.StatusUnauthorized)
 		send(t, c, 1, "/quota", shopKey, http.StatusTooManyRequests)
 	}
+
 	p := openConsole(t, b, c.Site)
 	p.await(listedOutages + ` === "keyed,moved,pay,quota"`)
 	p.see(".totals .bad", "160")
@@ -87,6 +91,7 @@ func TestOutagesAmongNoise(t *testing.T) {
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)
 	price := moduleOf(`import { vat } from "rates"; export const requestHandler = () => Response.json(vat.eur);`)
+
 	for _, r := range [][2]string{
 		{"service/default/app", `{"urls": ["` + harness.NewUpstream(t, "up", harness.HTTP).URL + `"]}`},
 		{"secret/default/token", `{"data": "first"}`},
@@ -101,6 +106,7 @@ func TestOutagesAmongNoise(t *testing.T) {
 	} {
 		put(t, c, r[0], r[1])
 	}
+
 	for i := range guarded {
 		route := fmt.Sprintf(`{"paths": ["/admin%d"], "service": "app", "use": [{"key-auth": {}}]}`, i)
 		put(t, c, fmt.Sprint("route/default/admin", i), route)
@@ -114,6 +120,7 @@ func TestOutagesAmongNoise(t *testing.T) {
 	for i := range guarded {
 		send(t, c, 5, fmt.Sprint("/admin", i), "", http.StatusUnauthorized)
 	}
+
 	put(t, c, "module/default/rates", moduleOf(`export const vat = null;`))
 	put(t, c, "route/default/docs", `{"paths": ["/dosc"], "service": "app"}`)
 	put(t, c, "consumer/default/unrelated", `{}`)
@@ -124,6 +131,7 @@ func TestOutagesAmongNoise(t *testing.T) {
 		send(t, c, 1, "/price", "", http.StatusInternalServerError)
 		send(t, c, 1, "/docs", "", http.StatusNotFound)
 	}
+
 	p := openConsole(t, b, c.Site)
 	p.await(listedOutages + ` === "(no route),price"`)
 	p.press(".outages b", "price")
@@ -140,6 +148,7 @@ func TestOutagesNameTheirCause(t *testing.T) {
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)
 	url := harness.NewUpstream(t, "up", harness.HTTP).URL
+
 	for _, r := range [][2]string{
 		{"service/default/stable", `{"urls": ["` + url + `"]}`},
 		{"service/default/next", `{"urls": ["` + url + `?status=500"]}`},
@@ -154,6 +163,7 @@ func TestOutagesNameTheirCause(t *testing.T) {
 	} {
 		put(t, c, r[0], r[1])
 	}
+
 	nextBar(t, c) // in a step with only a few requests, the split could seem to have recovered
 	for _, path := range []string{"/split", "/empty", "/keyed"} {
 		for range 60 {
@@ -163,6 +173,7 @@ func TestOutagesNameTheirCause(t *testing.T) {
 			}
 		}
 	}
+
 	p := openConsole(t, b, c.Site)
 	for route, want := range map[string][2]string{
 		"split": {"Service next", "service next"},
@@ -189,12 +200,14 @@ func TestFailuresOfOneNode(t *testing.T) {
 				listen {$RAFT_ADDR}
 				`+join+`
 			}`, 1)+"http://:{$HTTP_PORT} {\ndgate_admin\n}")
+
 		c.Setenv("REGION", region)
 		if err := c.Start(); err != nil {
 			t.Fatal(err)
 		}
 		return c
 	}
+
 	one := start("gw1", "eu", "")
 	put(t, one, "module/default/region", moduleOf(
 		`export const requestHandler = () => new Response(process.env.REGION[0].toUpperCase());`,
@@ -210,6 +223,7 @@ func TestFailuresOfOneNode(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	for range 10 {
 		send(t, one, 1, "/region", "", http.StatusOK)
 		send(t, two, 1, "/region", "", http.StatusInternalServerError)
@@ -233,6 +247,7 @@ func TestHiddenFailures(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	const working = "export const requestModifier = () => {};"
 	script := filepath.Join(t.TempDir(), "hook.ts")
 	must(os.WriteFile(script, []byte(working), 0o600))
@@ -243,6 +258,7 @@ func TestHiddenFailures(t *testing.T) {
 	put(t, c, "service/default/spare", `{"urls": ["`+harness.NewUpstream(t, "spare", harness.HTTP).URL+`"]}`)
 	put(t, c, "route/default/chat", `{"paths": ["/v1/*"], "methods": ["POST"], "service": "main",
 		"use": [{"llm": {"models": {"fast": [{}, {"service": "spare"}]}}}]}`)
+
 	_, err := harness.Do(t.Context(), harness.Request{
 		Method: "POST", URL: c.Site + "/v1/chat/completions", Body: strings.NewReader(`{"model": "fast"}`),
 		Header: http.Header{"Content-Type": {"application/json"}},
@@ -256,6 +272,7 @@ func TestHiddenFailures(t *testing.T) {
 	p := openConsole(t, b, c.Site)
 	p.see(".tasks", "llm fast of mainfailing")
 	p.see(".tasks", "hook.tsfailing")
+
 	// The canary is aborted at once, so its task may be over.
 	if events := p.fetch("stats/events", "{}"); !strings.Contains(events, "ignoring the candidate") {
 		t.Errorf("no event for the candidate: %s", events)
@@ -276,6 +293,7 @@ func TestOutagesOfServices(t *testing.T) {
 	c := harness.Start(t, consoleFile)
 	url := harness.NewUpstream(t, "up", harness.HTTP).URL
 	instances := func(url string) string { return `{"addresses": ["` + strings.TrimPrefix(url, "http://") + `"]}` }
+
 	for _, r := range [][2]string{
 		{"service/default/app", `{"urls": ["` + url + `"]}`},
 		{"service/default/sessions", `{"urls": ["` + url + `"]}`},
@@ -292,18 +310,21 @@ func TestOutagesOfServices(t *testing.T) {
 	} {
 		put(t, c, r[0], r[1])
 	}
+
 	nextBar(t, c)
 	send(t, c, 30, "/files", shopKey, http.StatusOK)
 	send(t, c, 30, "/cart", "", http.StatusOK)
 	nextBar(t, c)
 	put(t, c, "instances/default/pods", instances(harness.NewUpstream(t, "wrong", harness.HTTP).URL))
 	put(t, c, "consumer/default/unrelated", `{}`)
+
 	for range 30 {
 		send(t, c, 2, "/files", shopKey, http.StatusOK)
 		send(t, c, 3, "/files?status=404", shopKey, http.StatusNotFound)
 		send(t, c, 1, "/cart?status=500", "", http.StatusInternalServerError)
 		send(t, c, 1, "/me", "", http.StatusUnauthorized)
 	}
+
 	p := openConsole(t, b, c.Site)
 	p.see(".upstreams", "sessionsfailing")
 	p.press(".outages b", "cart")
@@ -319,6 +340,7 @@ func TestOutagesOfServices(t *testing.T) {
 	if _, err := harness.Do(t.Context(), deletion); err != nil {
 		t.Fatal(err)
 	}
+
 	p.show("#/overview/1h")
 	p.await(listedOutages + ` === "cart"`)
 }

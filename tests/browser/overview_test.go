@@ -91,6 +91,7 @@ func stageIncidents(t *testing.T, c *harness.Caddy) (dead string) {
 		t, c, "route/default/checkout",
 		`{"paths": ["/checkout"], "methods": ["GET"], "service": "shop", "modules": ["prices"]}`,
 	)
+
 	put(t, c, "route/default/find", `{"paths": ["/find"], "methods": ["GET"], "service": "search"}`)
 	put(t, c, "route/default/reports", `{"paths": ["/reports"], "methods": ["GET"], "service": "shop",
 		"use": [{"key-auth": {}}, {"rate-limit": {"limit": 5, "window": "24h"}}]}`)
@@ -98,6 +99,7 @@ func stageIncidents(t *testing.T, c *harness.Caddy) (dead string) {
 		put(t, c, "consumer/default/"+name, `{}`)
 		put(t, c, "key/default/"+name, fmt.Sprintf(`{"consumer": %q, "value": %q}`, name, key))
 	}
+
 	send(t, c, 5, "/checkout", "", http.StatusOK)
 	send(t, c, 1, "/reports", acme, http.StatusOK)
 	send(t, c, 5, "/reports", globex, http.StatusOK)
@@ -108,6 +110,7 @@ func stageIncidents(t *testing.T, c *harness.Caddy) (dead string) {
 		t, c, "module/default/prices",
 		moduleOf(`export const requestModifier = () => { throw new Error("no price list"); };`),
 	)
+
 	for i := range 4 {
 		put(t, c, "consumer/default/unrelated"+strconv.Itoa(i), `{}`)
 	}
@@ -127,6 +130,7 @@ func TestOverviewIncidents(t *testing.T) {
 	if err := c.Restart(); err != nil {
 		t.Fatal(err)
 	}
+
 	visit := func(t *testing.T) *visitor { t.Helper(); return &visitor{page: openConsole(t, b, c.Site)} }
 
 	t.Run("one dead upstream of two", func(t *testing.T) {
@@ -139,6 +143,7 @@ func TestOverviewIncidents(t *testing.T) {
 		v.see(".causes li:first-child", "refused")
 		v.diagnosed()
 	})
+
 	t.Run("a customer over quota", func(t *testing.T) {
 		v := visit(t)
 		v.see(".quotas li", "globexquota used up")
@@ -150,6 +155,7 @@ func TestOverviewIncidents(t *testing.T) {
 		v.see(".inspector .facts", "127.0.0.1")
 		v.diagnosed()
 	})
+
 	t.Run("a spike leads to its requests in Live", func(t *testing.T) {
 		v := visit(t)
 		v.clickSpike("tone-throttled")
@@ -157,6 +163,7 @@ func TestOverviewIncidents(t *testing.T) {
 		v.press(".live .choice label", "4xx") // only the rows near the viewport exist
 		v.see(".live .row", "globex")
 	})
+
 	t.Run("a reader cannot revert", func(t *testing.T) {
 		v := &visitor{page: openConsole(t, b, "http://"+c.Raft)}
 		v.do(chromedp.SendKeys("#token", reader+kb.Enter))
@@ -165,6 +172,7 @@ func TestOverviewIncidents(t *testing.T) {
 		v.see(".inspector ins", "no price list")
 		v.await(`!/Revert|Add an API/.test(document.querySelector(".overview").textContent)`)
 	})
+
 	t.Run("a bad deploy", func(t *testing.T) {
 		v := visit(t)
 		v.see(".ranking.routes tbody tr:first-child", "checkout")
@@ -190,6 +198,7 @@ func TestOverviewChart(t *testing.T) {
 	for i := range 210 { // more than a page of the history
 		put(t, c, "consumer/default/c"+strconv.Itoa(i), `{}`)
 	}
+
 	put(t, c, "module/default/throws", moduleOf(`export const requestHandler = () => { throw new Error("broken"); };`))
 	put(t, c, "route/default/broken", `{"paths": ["/broken/*"], "methods": ["GET"], "modules": ["throws"]}`)
 	send(t, c, 1, "/broken/"+strings.ReplaceAll(evil, " ", "%20"), "", http.StatusInternalServerError)
@@ -201,6 +210,7 @@ func TestOverviewChart(t *testing.T) {
 	p.await(
 		`[...document.querySelector(".markers").children].reduce((n, e) => n + (parseInt(e.ariaLabel.replace("99+ changes and events (", "")) || 1), 0) >= 212`,
 	)
+
 	p.await(`[...document.querySelectorAll(".markers")].every((lane) => [...lane.children].every((e) =>
 		!e.nextSibling || e.getBoundingClientRect().right <= e.nextSibling.getBoundingClientRect().left))`)
 	p.do(chromedp.Focus(`.marker[tabindex="0"]`), chromedp.KeyEvent(kb.Enter))
@@ -213,12 +223,14 @@ func TestOverviewChart(t *testing.T) {
 	p.see(".choice label:first-child", "–")
 	p.see(".totals", "100")
 	p.do(chromedp.Focus(".plot"), chromedp.KeyEvent(kb.End))
+
 	for range 120 {
 		if p.run(`String(document.activeElement.ariaValueText.includes("5xx: 1"))`) == "true" {
 			break
 		}
 		p.do(chromedp.KeyEvent(kb.ArrowLeft))
 	}
+
 	p.see(".tip:not([hidden])", "5xx1")
 	p.do(chromedp.KeyEvent(kb.Enter))
 	p.see(".causes li", evil)
@@ -233,6 +245,7 @@ func TestOverviewChart(t *testing.T) {
 			? Promise.resolve(Response.json({ data: { events: [], more: 0, missing: ["web2"] } })) : send(url, options);
 		"";
 	}`)
+
 	p.do(chromedp.Focus(".plot"), chromedp.KeyEvent(kb.Enter))
 	p.see(".inspector", "Newer failures have replaced their details")
 	p.see(".inspector .warn", "web2")
@@ -243,6 +256,7 @@ func TestOverviewChart(t *testing.T) {
 		{"kind": "route", "put": {"name": "tried", "paths": ["/tried"], "methods": ["GET"], "modules": ["throws"]}}]}`); err != nil {
 		t.Fatal(err)
 	}
+
 	p.show("#/overview/15m")
 	p.await(`!!document.querySelector(".marker.canary")`)
 	p.see(".recent", "canary")

@@ -22,11 +22,13 @@ func startPortal(t *testing.T, id *openid.Provider) *harness.Caddy {
 	if _, err := os.Stat(filepath.Join(example, "node_modules")); err != nil {
 		t.Skip("the viewer is not installed: run npm ci in examples/portal")
 	}
+
 	c, dir := harness.New(t, ""), t.TempDir()
 	local := strings.NewReplacer(
 		"localhost:2019", strings.TrimPrefix(c.Admin, "http://"), "http://localhost:8080", c.Site,
 		"localhost:8081", ports.Free(t), "localhost:8082", ports.Free(t), "\troot ", "\troot * "+example+"/",
 	)
+
 	for _, name := range []string{"Caddyfile", "resources.yaml", "portal.ts", "admin.ts", "label.ts", "login.ts"} {
 		data, err := os.ReadFile(filepath.Join(example, name))
 		if err != nil {
@@ -36,6 +38,7 @@ func startPortal(t *testing.T, id *openid.Provider) *harness.Caddy {
 			t.Fatal(err)
 		}
 	}
+
 	c.Caddyfile = filepath.Join(dir, "Caddyfile")
 	c.Setenv("OIDC_ISSUER", id.URL)
 	c.Setenv("OIDC_CLIENT_ID", openid.ClientID)
@@ -44,6 +47,7 @@ func startPortal(t *testing.T, id *openid.Provider) *harness.Caddy {
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	return c
 }
 
@@ -91,12 +95,14 @@ func TestPortal(t *testing.T) {
 	c := startPortal(t, p.id)
 	p.addScript(stepsScript)
 	p.open(c.Site)
+
 	ada := p.logIn("auth0|ada")
 	key := p.createKey("<b>Café</b>, 2")
 	want(t, p.callAPI(key), "200 ", "temperature")
 	p.open(c.Site)
 	p.see("#quotas", "1 of 1,000 requests per month")
 	p.await(`!document.querySelector("#keys").textContent.includes("Never")`)
+
 	adasKey := p.run(`fetch("/account").then(r => r.json()).then(({keys: [{name, version}]}) =>
 		"/account/keys?" + new URLSearchParams({name, version}))`)
 
@@ -115,6 +121,7 @@ func TestPortal(t *testing.T) {
 	for _, body := range []string{"", "{", "null", `{"label": 1}`, `{"label": " "}`, long} {
 		want(t, p.post(body), "400 ")
 	}
+
 	want(t, p.fetch("/account", "{}"), `"keys":[]`)
 
 	// The body chooses only the label, and concurrent requests do not exceed the number of keys.
@@ -123,6 +130,7 @@ func TestPortal(t *testing.T) {
 		fetch("/account/keys", {method: "POST", body: '{"label": "b"}'}).then(r => r.status)))
 		.then(s => s.sort().join())`),
 		"201,201,201,201,409,409")
+
 	want(t, get(t, c, "consumer/default/"+bob), `"plan":"free"`)
 	want(t, p.callAPI(key), "200 ")
 
@@ -146,6 +154,7 @@ func TestPortal(t *testing.T) {
 	p.see("#plan", "free")
 	key = p.createKey("Production")
 	want(t, p.fetch(adasKey, `{method: "DELETE"}`), "404 ")
+
 	axe, err := os.ReadFile("../../tools/node_modules/axe-core/axe.min.js")
 	if err != nil {
 		t.Fatal("run npm ci in tools: ", err)
@@ -179,6 +188,7 @@ func TestPortalAccounts(t *testing.T) {
 	p.see("#cancel", "Cancel")
 	p.click("#cancel")
 	p.see("#canceled:not([hidden])", "canceled")
+
 	p.id.Ask = false
 
 	// Only a verified address is stored as one.
@@ -188,6 +198,7 @@ func TestPortalAccounts(t *testing.T) {
 	p.id.Claims = map[string]any{
 		"sub": "ada", "email": "ada@example.com", "email_verified": true, "preferred_username": "ada",
 	}
+
 	p.open(c.Site + "/account/login")
 	p.see("#person", "ada@example.com")
 	ada := p.run(`document.querySelector("#consumer").textContent`)
@@ -198,6 +209,7 @@ func TestPortalAccounts(t *testing.T) {
 	put(t, c, "key/default/older", fmt.Sprintf(
 		`{"consumer": %q, "value": "a-key-of-an-older-portal", "tags": ["label=More+than+ten+characters"]}`, ada,
 	))
+
 	want(t, p.fetch("/account", "{}"), `"label":"More than ten characters"`)
 
 	// The twenty-first key of a day is refused, but revoking still works.
@@ -211,5 +223,6 @@ func TestPortalAccounts(t *testing.T) {
 		}
 		return statuses.join(" ");
 	})()`)
+
 	want(t, statuses, strings.Repeat("201/200 ", 19)+"429/200")
 }

@@ -17,6 +17,7 @@ func TestProjectIsShown(t *testing.T) {
 	if out, err := apply.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+
 	p := openConsole(t, b, c.Site)
 	p.show("#/consumer")
 	p.see(".row", "shop")
@@ -34,6 +35,7 @@ func TestKubernetesOwnerIsShown(t *testing.T) {
 	t.Parallel()
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)
+
 	for _, file := range []string{
 		`{project: k8s.a.web/kubernetes, namespaces: [{name: k8s.a.web}], services: [
 			{name: s, namespace: k8s.a.web, urls: ["http://a.test"], tags: [x, "kubernetes:HTTPRoute/shop/orders"]}]}`,
@@ -45,6 +47,7 @@ func TestKubernetesOwnerIsShown(t *testing.T) {
 			t.Fatalf("%v\n%s", err, out)
 		}
 	}
+
 	const warning = "the controller undoes this; change HTTPRoute shop/orders instead"
 	p := openConsole(t, b, c.Site)
 	p.show("#/consumer/k8s.a.web/ada")

@@ -14,11 +14,13 @@ func TestConsoleShowsSelfCheck(t *testing.T) {
 	c := harness.Start(t, strings.Replace(
 		consoleFile, "\tdgate\n", "\tdgate {\nencryption_key "+strings.Repeat("a1", 32)+"\n}\n", 1,
 	))
+
 	put(t, c, "secret/default/upstream", `{"data": "a value"}`)
 	put(t, c, "route/default/ok", `{"paths": ["/ok"], "use": [{"caddy": "respond ok"}]}`)
 	if err := errors.Join(c.Write(consoleFile), c.Restart()); err != nil {
 		t.Fatal(err)
 	}
+
 	p := openConsole(t, b, c.Site)
 	p.see(".alerts", "fails its self-check: secrets")
 	p.press("nav a", "Cluster")

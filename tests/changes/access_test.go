@@ -49,6 +49,7 @@ func TestTokenStaysInNamespace(t *testing.T) {
 			),
 		)
 	}
+
 	for namespace, text := range map[string]string{"mine": "own", "other": marked} {
 		g.Apply(fmt.Sprintf(tenantOf, namespace, text, code(text)))
 		for _, path := range []string{"/x", "/y"} { // which metrics have
@@ -59,6 +60,7 @@ func TestTokenStaysInNamespace(t *testing.T) {
 			}
 		}
 	}
+
 	g.Apply(
 		`{"operations":[{"kind":"token","put":{"name":"me","role":"write","namespaces":["mine"],"value":"text-of-my-token"}}]}`,
 	)
@@ -70,6 +72,7 @@ func TestTokenStaysInNamespace(t *testing.T) {
 			return strings.HasSuffix(e, "/tail") // which does not end
 		}),
 	}
+
 	secrets := []string{marked, code(marked)}
 	statuses := map[int]int{}
 	for range 600 {
@@ -82,6 +85,7 @@ func TestTokenStaysInNamespace(t *testing.T) {
 			t.Errorf("%s: %d %s", text, got.Status, got.Body)
 		}
 	}
+
 	if diff := cmp.Diff(before, everythingOf(g, "other")); diff != "" {
 		t.Errorf("the token changed another namespace (-want +got):\n%s", diff)
 	}
@@ -129,11 +133,13 @@ func (a *attempts) next(site string) harness.Request {
 	if path == "/dgate" {
 		path += "/"
 	}
+
 	query := a.one("", "collection=x&", "dryRun=true&") + a.one("", "namespace="+a.value("namespace"))
 	a.body = ""
 	if method != http.MethodGet && a.random.IntN(8) > 0 {
 		a.body = a.content(path)
 	}
+
 	return harness.Request{
 		Method: method, URL: site + path + "?" + query, Body: strings.NewReader(a.body),
 		Header: http.Header{"Authorization": {"Bearer text-of-my-token"}},
@@ -166,6 +172,7 @@ func (a *attempts) content(path string) string {
 			ops = append(ops, `{"kind":"`+kind.Name+`",`+op+`}`)
 		}
 		return `{"operations":[` + strings.Join(ops, ",") + `]}`
+
 	case strings.HasSuffix(path, "/rollback"):
 		kind := resource.All[a.random.IntN(len(resource.All))]
 		return `{"kind":"` + kind.Name + `","key":` + a.key(kind) + `}`
@@ -175,6 +182,7 @@ func (a *attempts) content(path string) string {
 			"namespace": a.one("", "mine", "other"),
 		})
 		return string(request)
+
 	case strings.HasSuffix(path, "/run"):
 		return `{"module":"x","namespace":"` + a.value("namespace") + `"}`
 	case strings.HasPrefix(path, "/dgate/api/v1/"):
@@ -183,6 +191,7 @@ func (a *attempts) content(path string) string {
 			return a.object(kind)
 		}
 	}
+
 	return `{"id":"x","yes":true}`
 }
 
@@ -222,6 +231,7 @@ func TestTokenWatches(t *testing.T) {
 			),
 		))
 	}
+
 	g.Apply(
 		`{"operations":[{"kind":"token","put":{"name":"me","role":"read","namespaces":["mine"],"value":"text-of-my-token"}}]}`,
 	)
@@ -229,6 +239,7 @@ func TestTokenWatches(t *testing.T) {
 	for _, host := range []string{"other.example", "none.example", "mine.example"} {
 		g.Do(harness.Request{URL: g.Site + "/x", Header: http.Header{"Host": {host}}})
 	}
+
 	next("GET /x 200 → x · x requestHandler")
 	g.Do(harness.Request{URL: g.Site + "/y", Header: http.Header{"Host": {"mine.example"}}})
 	next("GET /y 200 → text")

@@ -21,6 +21,7 @@ func TestPlanNamesNoOtherNamespace(t *testing.T) {
 		cert,
 		key,
 	)
+
 	g.Apply(`{"operations":[{"kind":"namespace","put":{"name":"mine"}},{"kind":"namespace","put":{"name":"` + marked +
 		`"}},` + domain + `,
 		{"kind":"domain","put":{"name":"d","namespace":"` + marked +
@@ -28,6 +29,7 @@ func TestPlanNamesNoOtherNamespace(t *testing.T) {
 		{"kind":"token","put":{"name":"w","role":"write","namespaces":["mine"],"value":"text-of-the-writer"}},
 		{"kind":"token","put":{"name":"r","role":"read","namespaces":["mine"],"value":"text-of-the-reader"}},
 		{"kind":"token","put":{"name":"a","role":"read","value":"text-of-the-auditor"}}]}`)
+
 	for who, warned := range map[string]bool{"writer": false, "reader": false, "auditor": true} {
 		got := g.Do(harness.Request{
 			Method: http.MethodPost, URL: g.Site + "/dgate/api/v1/apply?dryRun=true",

@@ -30,6 +30,7 @@ func TestAdminBehindLogin(t *testing.T) {
 		dgate_admin
 	}`,
 	)
+
 	jar, _ := cookiejar.New(nil)
 	status, _, err := fixture.ClientKinds["a request"](
 		&http.Client{Jar: jar},
@@ -39,6 +40,7 @@ func TestAdminBehindLogin(t *testing.T) {
 	if err != nil || status != http.StatusOK {
 		t.Fatal("login: ", status, err)
 	}
+
 	site, _ := http.NewRequest(http.MethodGet, g.Site, nil)
 	session := "Cookie: " + jar.Cookies(site.URL)[0].String()
 	const read, write = "GET /dgate/access", "PUT /dgate/api/v1/namespace/a"

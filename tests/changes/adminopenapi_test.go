@@ -38,6 +38,7 @@ func newDescribedAPI(t *testing.T, g *fixture.Gateway) *describedAPI {
 	if got.Status != http.StatusOK {
 		t.Fatal(got)
 	}
+
 	doc, err := openapi3.NewLoader().LoadFromData([]byte(got.Body))
 	if err != nil {
 		t.Fatal(err)
@@ -45,6 +46,7 @@ func newDescribedAPI(t *testing.T, g *fixture.Gateway) *describedAPI {
 	if err := doc.Validate(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	a := &describedAPI{g, t, doc, jsonschema.NewCompiler(), map[string][2]string{}, map[string]bool{}, ""}
 	tree := jsonInstance(t, []byte(got.Body))
 	closeObjects(t, tree)
@@ -52,6 +54,7 @@ func newDescribedAPI(t *testing.T, g *fixture.Gateway) *describedAPI {
 	if err := a.compiler.AddResource("urn:api", tree); err != nil {
 		t.Fatal(err)
 	}
+
 	for path, item := range doc.Paths.Map() {
 		for method, op := range item.Operations() {
 			a.endpoints[op.OperationID] = [2]string{method, path}
@@ -62,6 +65,7 @@ func newDescribedAPI(t *testing.T, g *fixture.Gateway) *describedAPI {
 			}
 		}
 	}
+
 	return a
 }
 
@@ -102,6 +106,7 @@ func (a *describedAPI) call(operation, body string) string {
 	if op.Parameters.GetByInAndName("query", "collection") != nil {
 		query += "&collection=x"
 	}
+
 	path = strings.NewReplacer(
 		"{namespace}", "default", "{name}", "x", "{collection}", "x", "{id}", "x", "{index}", a.index,
 	).Replace(path)
@@ -114,6 +119,7 @@ func (a *describedAPI) call(operation, body string) string {
 	if strings.HasPrefix(body, "{") {
 		a.validate(at+"/requestBody", "application/json", body)
 	}
+
 	resp, err := harness.Client.Do(req)
 	if err != nil {
 		a.t.Fatal(err)
@@ -126,6 +132,7 @@ func (a *describedAPI) call(operation, body string) string {
 	} else {
 		data, _ = io.ReadAll(resp.Body)
 	}
+
 	a.index, a.succeeded[id] = resp.Header.Get("X-DGate-Index"), a.succeeded[id] || resp.StatusCode < 300
 	switch response := op.Responses.Status(resp.StatusCode); {
 	case response == nil:
@@ -136,6 +143,7 @@ func (a *describedAPI) call(operation, body string) string {
 	case response.Value.Content[media] == nil && len(data)+len(response.Value.Content) > 0:
 		a.t.Errorf("%s responds with the undescribed media type %q", id, media)
 	}
+
 	return string(data)
 }
 
@@ -159,11 +167,13 @@ func TestOpenAPI(t *testing.T) {
 	if got, want := len(a.endpoints), len(adminext.Endpoints()); got != want {
 		t.Errorf("%d operations for %d endpoints", got, want)
 	}
+
 	for _, name := range []string{"use", "proxy", "credential"} {
 		if a.doc.Components.Schemas["Service"].Value.Properties[name].Value.Type == nil {
 			t.Errorf("a stored service's %s has no type, so a generated client cannot send it back", name)
 		}
 	}
+
 	encode := func(text string) string { return base64.StdEncoding.EncodeToString([]byte(text)) }
 	const key = "a-key-of-the-consumer"
 	bodies := map[string]string{
@@ -178,12 +188,14 @@ func TestOpenAPI(t *testing.T) {
 		"key":        `,"consumer":"x","expiresAt":"2999-01-01","value":"` + key + `"`,
 		"token":      `,"role":"read","value":"the-text-of-a-token"`,
 	}
+
 	title := func(kind *resource.Kind) string { return strings.ToUpper(kind.Name[:1]) + kind.Name[1:] }
 	for _, kind := range resource.All {
 		put, keys := "put"+title(kind), kind.KeyFields()
 		bodies[kind.Name] = fmt.Sprintf(`{%q:"x"%s}`, keys[len(keys)-1], bodies[kind.Name])
 		a.callAll(bodies[kind.Name], put, put, put+"ByQuery", put+"ByBody")
 	}
+
 	batch := `{"operations":[{"kind":"route","put":{"name":"x","paths":["/x"],"service":"x"}}]}`
 	a.call("apply?dryRun=true", batch)
 	a.call("compare", batch)
@@ -194,11 +206,13 @@ func TestOpenAPI(t *testing.T) {
 	for _, path := range []string{"/x", "/x?status=500", "/x", "/nowhere"} {
 		a.Do(harness.Request{URL: path, Header: http.Header{"X-Api-Key": {key}}})
 	}
+
 	a.call("tail?since=1h", "")
 	a.call("listUsage?format=csv", "")
 	a.call("explain", `{"method":"GET","url":"/x"}`)
 	a.call("testModule", `{"module":`+bodies["module"]+`,"request":{"method":"GET","url":"/x"},"skipGuards":true}`)
 	a.call("runSchedule", `{"module":"x"}`)
+
 	for _, id := range slices.Sorted(maps.Keys(a.endpoints)) {
 		if e := a.endpoints[id]; e[0] == http.MethodGet && id != "tail" {
 			a.callAll("", id)
@@ -207,6 +221,7 @@ func TestOpenAPI(t *testing.T) {
 			}
 		}
 	}
+
 	a.call("continueCandidate?canary=50,100&step=1h", "")
 	a.call("abortCandidate", "")
 	a.call("startCandidate?canary=50", batch)
@@ -214,11 +229,13 @@ func TestOpenAPI(t *testing.T) {
 	a.call("importFile", `{"content":"`+encode("consumers: [{name: y}]")+`"}`)
 	index := a.index
 	a.call("getTransaction", "")
+
 	a.index = index
 	a.call("revert", "")
 	a.call("rollback", `{"kind":"route","key":{"name":"x"}}`)
 	a.callAll("", "resetConsumerUsage", "takeSnapshot", "postRaftSnapshot")
 	backup := a.call("getBackup", "")
+
 	for _, kind := range slices.Backward(resource.All) {
 		for suffix, body := range map[string]string{"": "", "ByQuery": "", "s": "", "ByBody": `{"name":"x"}`} {
 			if id := "delete" + title(kind) + suffix; a.endpoints[id][0] != "" {
@@ -227,6 +244,7 @@ func TestOpenAPI(t *testing.T) {
 			}
 		}
 	}
+
 	a.callAll(backup, "previewRestore", "restoreKeepingInstances", "restore")
 
 	// These cannot succeed on a single node, so only their errors are checked.
@@ -235,6 +253,7 @@ func TestOpenAPI(t *testing.T) {
 		getJoinTokenLocally postRaftAddVoter postRaftAddNonvoter postRaftDemoteVoter postRaftRemoveServer postRaftShutdown
 		postRaftLeadershipTransfer postRaftLeadershipTransferToServer`,
 	)
+
 	a.callAll("", failing...)
 	for id, e := range a.endpoints {
 		if !a.succeeded[id] && !slices.Contains(failing, id) {

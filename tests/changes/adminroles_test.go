@@ -43,6 +43,7 @@ func TestAdminRolesByClaim(t *testing.T) {
 		}
 	}`,
 	)
+
 	member := func(groups ...string) http.Header {
 		provider.Claims = map[string]any{"realm": map[string]any{"groups": groups}}
 		jar, _ := cookiejar.New(nil)
@@ -54,9 +55,11 @@ func TestAdminRolesByClaim(t *testing.T) {
 		); status != 200 {
 			t.Fatal("login: ", status, err)
 		}
+
 		site, _ := url.Parse(g.Site)
 		return http.Header{"Cookie": {jar.Cookies(site)[0].String()}}
 	}
+
 	authorized := func(value string) http.Header { return http.Header{"Authorization": {value}} }
 	admin, writer, reader := member("staff", "Admins"), member("staff", "Shop Admins"), member("staff")
 	const service, stored = `{"urls": ["http://127.0.0.1:1"]}`, "a-stored-token-of-the-pipeline"

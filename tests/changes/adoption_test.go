@@ -14,12 +14,14 @@ func TestFilesAdoptCustomer(t *testing.T) {
 	g.Consumer("partner")
 	key := g.Consumer("listed")
 	g.Put("consumer", "keyless", fixture.Fields{})
+
 	command := func(name, consumers string) []string {
 		fixture.WriteFile(t, g.Caddy, "shop.yaml", "project: shop\n"+
 			"keys: [{name: listed, consumer: listed, value: "+key+", literal: true}]\n"+
 			"consumers: [{name: listed, tags: [staff]}, {name: keyless, tags: [staff]}, "+consumers+"]\n")
 		return []string{name, "-f", filepath.Join(g.Dir, "shop.yaml")}
 	}
+
 	strictly := func(consumers string) []string { return append(command("apply", consumers), "--strict=all") }
 
 	for _, billing := range []string{"{name: billing, plan: gold, tags: [staff]}", "{name: billing, plan: pro}"} {

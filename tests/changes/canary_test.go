@@ -39,10 +39,12 @@ func TestCanaryTimeouts(t *testing.T) {
 			<-r.Context().Done()
 			return
 		}
+
 		_ = http.NewResponseController(w).Flush()
 		<-r.Context().Done()
 	}))
 	t.Cleanup(slow.Close)
+
 	g := fixture.Start(t, fixture.CanarySite)
 	g.Service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
 	g.Route("r", "up", "", nil)
@@ -51,6 +53,7 @@ func TestCanaryTimeouts(t *testing.T) {
 			"canary=100",
 			fixture.Operation{Kind: "service", Put: fields{"name": "up", "urls": []string{slow.URL}}},
 		).ID
+
 		for range 20 {
 			ctx, giveUp := context.WithCancel(t.Context())
 			if path == "/header" {
@@ -62,12 +65,14 @@ func TestCanaryTimeouts(t *testing.T) {
 			}
 			giveUp()
 		}
+
 		r := g.AwaitReport(id, func(r *candidate.Report) bool {
 			return r.Canary.Requests == 20 && (r.Canary.Failures < 20 || r.State == candidate.Aborted)
 		})
 		if r.Canary.Failures != failures {
 			t.Errorf("%s: %+v, want %d failures", path, r.Canary, failures)
 		}
+
 		g.CLI("candidate", "abort")
 	}
 }
@@ -81,6 +86,7 @@ func TestCanaryWidened(t *testing.T) {
 	change := []fixture.Operation{
 		responder("r", "new", http.StatusOK), {Kind: "secret", Put: fields{"name": "s", "data": "planted"}},
 	}
+
 	var id string
 	had := map[int]bool{}
 	for _, share := range []string{"30", "60", "90"} {
@@ -91,6 +97,7 @@ func TestCanaryWidened(t *testing.T) {
 		if same := r.ID == id; same != (share == "60") {
 			t.Errorf("at %s%%, it is the same canary: %t", share, same)
 		}
+
 		id = r.ID
 		for i := range 100 {
 			if g.AsClient(i, "/r") == "new" {
@@ -103,6 +110,7 @@ func TestCanaryWidened(t *testing.T) {
 			t.Errorf("at %s%%, the canary has no more than %d clients", share, before)
 		}
 	}
+
 	metrics := func() string { return g.Do(harness.Request{URL: g.Admin + "/dgate/metrics"}).Body }
 	g.WantText("status", g.CLI("status", "-o", "table"), "canary in namespace default: running for 90% of the clients")
 	g.WantText(
@@ -110,6 +118,7 @@ func TestCanaryWidened(t *testing.T) {
 		g.CLI("explain", "GET", "/r"),
 		"a canary serves 90% of the clients; the change affects this request, which passes route r, step r",
 	)
+
 	g.WantText(
 		"the metrics", metrics(), `dgate_canary_share{namespace="default"} 0.9`,
 		`dgate_canary_requests_total{group="canary",namespace="default"}`,
@@ -117,6 +126,7 @@ func TestCanaryWidened(t *testing.T) {
 	if err := g.AwaitLog(`"canary":"` + id + `"`); err != nil {
 		t.Error(err)
 	}
+
 	g.CLI("candidate", "promote")
 	history := g.CLI("history")
 	g.WantText(
@@ -124,11 +134,13 @@ func TestCanaryWidened(t *testing.T) {
 		"canary adjusted in default: 60% of the clients",
 		"canary aborted in default: on request, at 60% of the clients", "canary promoted: ~ module r, + secret s",
 	)
+
 	g.WantText("status", g.CLI("status", "-o", "table"), "canary promoted in default: after 90% of the clients")
 	started := strings.Fields(strings.Split(history, "\n")[2])[0]
 	g.WantText(
 		"revert", g.CLI("revert", started, "--yes"), "records that a canary was started, and changed no resource",
 	)
+
 	g.Eventually(func() error {
 		if text := metrics(); !strings.Contains(
 			text, `dgate_canary_ended_total{namespace="default",outcome="promoted"} 1`,
@@ -146,6 +158,7 @@ func TestCanarySteps(t *testing.T) {
 	g := fixture.Start(t, fixture.CanarySite)
 	g.Route("r", "", `export const requestHandler = () => new Response("old")`, nil)
 	fixture.WriteFile(t, g.Caddy, "r.yaml", "modules: [{name: r, payloadFile: r.ts}]")
+
 	for _, tt := range []struct {
 		status, code int
 		want, serves string
@@ -157,11 +170,13 @@ func TestCanarySteps(t *testing.T) {
 		cmd := g.Command(
 			t.Context(), "dgate-cli", "apply", "-f", "r.yaml", "--canary", "10%,50%,100%", "--step", "1s", "--wait",
 		)
+
 		ended := make(chan []byte, 1)
 		go func() {
 			out, _ := cmd.CombinedOutput()
 			ended <- out
 		}()
+
 		g.Eventually(func() error { // without requests, it widens but is not promoted
 			if out := g.CLI("candidate", "status"); !strings.Contains(
 				out, "next: promotion; waiting for requests that exercise the changes: 0 of 20",
@@ -170,6 +185,7 @@ func TestCanarySteps(t *testing.T) {
 			}
 			return nil
 		})
+
 		for i := range 20 {
 			g.AsClient(i, "/r")
 		}
@@ -180,6 +196,7 @@ func TestCanarySteps(t *testing.T) {
 			t.Errorf("status %d: clients get %q afterwards", tt.status, got)
 		}
 	}
+
 	g.WantText(
 		"history", g.CLI("history"), "canary adjusted in default: 50% of the clients",
 		"canary aborted in default: 20 of 20 requests have failed",
@@ -202,6 +219,7 @@ func TestCandidatesOfTeams(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, fixture.CanarySite)
 	teams := []string{"blog", "shop"}
+
 	file := func(name, text, more string) {
 		fixture.WriteFile(t, g.Caddy, name+".ts", string(responder("r", text, http.StatusOK).Put["payload"].([]byte)))
 		fixture.WriteFile(t, g.Caddy, name+".yaml", fmt.Sprintf(`namespaces: [{name: %[1]s}]
@@ -210,12 +228,14 @@ modules: [{name: r, payloadFile: %[1]s.ts}]
 routes: [{name: r, paths: [/r], methods: [GET], modules: [r]}]
 `, name)+more)
 	}
+
 	as := func(team string, args ...string) string {
 		cmd := g.Command(t.Context(), "dgate-cli", append(args, "--admin", g.Site+"/dgate")...)
 		cmd.Env = append(cmd.Env, "DGATE_ADMIN_TOKEN=the-token-of-the-team-"+team)
 		out, _ := cmd.CombinedOutput()
 		return string(out)
 	}
+
 	serves := func(team string) string {
 		return g.Do(harness.Request{URL: g.Site + "/r", Header: http.Header{"Host": {team + ".test"}}}).Body
 	}
@@ -228,6 +248,7 @@ routes: [{name: r, paths: [/r], methods: [GET], modules: [r]}]
 			"a public collection", as(team, "apply", "-f", team+".yaml", "-n", team, "--canary", "100%"),
 			"would cover all namespaces", "needs a token for all namespaces",
 		)
+
 		file(team, "new", "")
 		g.WantText(
 			"a canary of "+team,
@@ -238,6 +259,7 @@ routes: [{name: r, paths: [/r], methods: [GET], modules: [r]}]
 	if serves("blog") != "new" || serves("shop") != "new" {
 		t.Error("the canaries do not both serve")
 	}
+
 	for _, args := range [][]string{
 		{"candidate", "list"}, {"candidate", "status", "-o", "json"}, {"history", "-o", "json"},
 	} {
@@ -245,12 +267,14 @@ routes: [{name: r, paths: [/r], methods: [GET], modules: [r]}]
 			t.Errorf("%v shows blog: %s", args, out)
 		}
 	}
+
 	g.WantText("another team's abort", as("blog", "candidate", "abort", "-n", "shop"), "403")
 	g.WantText(
 		"an ambiguous promotion",
 		g.CLI("candidate", "promote"),
 		"there are candidates in namespace blog, namespace shop",
 	)
+
 	fixture.WriteFile(t, g.Caddy, "all.yaml", "domains: [{name: more, patterns: [more.test]}]")
 	g.WantText(
 		"a candidate for all",

@@ -45,6 +45,7 @@ func startCachedSecret(t *testing.T) (g *fixture.Gateway, hold func(client int) 
 		}
 	}))
 	t.Cleanup(gate.Close)
+
 	g = fixture.Start(t, strings.Replace(fixture.CanarySite, "cpu 10s", "cpu 10s\ntimeout 5m", 1))
 	g.Put("secret", "gate", fields{"data": gate.URL})
 	g.Put("secret", "s", fields{"data": "old"})
@@ -74,6 +75,7 @@ func TestCanaryHasItsOwnCache(t *testing.T) {
 	t.Parallel()
 	g, hold := startCachedSecret(t)
 	g.Route("peek", "", cacheImports+`export const requestHandler = () => Response.json(getCache("/a"))`, nil)
+
 	start := func(value string) (id string, inCanary, inBaseline int) {
 		id = g.Try("canary=50", secretChange(value)).ID
 		byValue := map[string]int{}
@@ -82,6 +84,7 @@ func TestCanaryHasItsOwnCache(t *testing.T) {
 		}
 		return id, byValue[value], byValue["old"]
 	}
+
 	g.AsClient(0, "/r/a")
 	g.AsClient(0, "/r/kept")
 
@@ -92,6 +95,7 @@ func TestCanaryHasItsOwnCache(t *testing.T) {
 	g.WantText("the baseline", g.AsClient(inBaseline, "/r/a"), "old")
 	g.AsClient(inBaseline, "/r/delete")
 	g.WantText("after a deletion by the other group", g.AsClient(inCanary, "/r/delete"), "false")
+
 	finish := hold(inCanary)
 	g.WantText("beside the canary's computation", g.AsClient(inBaseline, "/r/slow"), "old")
 	g.CLI("candidate", "abort")
@@ -115,17 +119,20 @@ func TestUndoDropsCachedValues(t *testing.T) {
 			setCache("/b", await getOrSetCache("/slow", () => "not awaited"));
 			return new Response("done");
 		}`, nil)
+
 		g.Route("peek", "", cacheImports+`export const requestHandler = () => Response.json(getCache("/waiting"))`, nil)
 		g.Put("secret", "s", fields{"data": "new"})
 		g.AsClient(0, "/r/a")
 		finish, late := hold(0), make(chan string, 1)
 		go func() { late <- g.AsClient(0, "/late") }()
+
 		g.Eventually(func() error {
 			if got := g.AsClient(0, "/peek"); got != `"yes"` {
 				return fmt.Errorf("no caller waits: %s", got)
 			}
 			return nil
 		})
+
 		g.WantText(undo, g.CLI(strings.Fields(strings.Replace(undo, "INDEX", lastIndex(g), 1))...), "done")
 		g.WantText("beside the undone computation", g.AsClient(0, "/r/slow"), "old")
 		g.WantText("the requests that began before", finish()+<-late, "newdone")
@@ -146,6 +153,7 @@ func TestRehearsalWithWarmCache(t *testing.T) {
 			return new Response(await getOrSetCache("value", () => ` + compute + `));
 		}`
 	}
+
 	edit := func(compute string) fixture.Operation {
 		return fixture.Operation{Kind: "module", Put: fields{"name": "r", "payload": []byte(code(compute))}}
 	}
@@ -209,6 +217,7 @@ func TestRolloutLeavesOtherStorage(t *testing.T) {
 			g.Route("shared", "", counter("shared", "{ shared: true }", `getSecret("s")`), nil)
 			g.Route("importer", "", `import { n } from "lib";`+counter("importer", "{}", "String(n)"),
 				fields{"modules": []string{"importer", "lib"}})
+
 			round := 0
 			count := func(when string, ofIncluded int) {
 				t.Helper()
@@ -221,6 +230,7 @@ func TestRolloutLeavesOtherStorage(t *testing.T) {
 					wantBody(g, when, "/"+module, want)
 				}
 			}
+
 			count("at first", 1)
 			g.Try("canary=100", change)
 			count("in a canary", 1)
@@ -230,6 +240,7 @@ func TestRolloutLeavesOtherStorage(t *testing.T) {
 			count("in the next canary", 1)
 			g.CLI("candidate", "promote")
 			count("after the promotion", 2)
+
 			plan, drops := g.CLI("revert", lastIndex(g), "--credentials", "restore"), 0
 			if name != change.Kind {
 				drops = 1
@@ -238,6 +249,7 @@ func TestRolloutLeavesOtherStorage(t *testing.T) {
 			if strings.Count(plan, "drops from dgate/storage") != drops || !strings.Contains(plan, "done") {
 				t.Errorf("the plan should drop the values of %d modules:\n%s", drops, plan)
 			}
+
 			count("after the undo", 1)
 		})
 	}
@@ -306,6 +318,7 @@ func TestSharedTokenSurvivesAbort(t *testing.T) {
 		fmt.Fprint(w, issued.Add(1))
 	}))
 	t.Cleanup(vendor.Close)
+
 	g := fixture.Start(t, fixture.CanarySite)
 	code := cacheImports + `export const requestHandler = async () => new Response(
 		await getOrSetCache("token", async () => (await fetch("` + vendor.URL + `")).text(), { shared: true }));`
@@ -328,6 +341,7 @@ func TestGuardSeesSessionOfCanary(t *testing.T) {
 			return new Response(version);
 		}`
 	}
+
 	g := fixture.Start(t, fixture.CanarySite)
 	g.Put("secret", "s", fields{"data": "old"})
 	g.Route("login", "", login(`getSecret("s")`), nil)
@@ -336,12 +350,14 @@ func TestGuardSeesSessionOfCanary(t *testing.T) {
 		export const requestModifier = () => {
 			if (!getCache("session")) return new Response(null, { status: 401 });
 		}`)
+
 	respond := fixture.With("caddy", "respond admitted")
 	g.Route("guard", "", "", fixture.Use(fields{"module": "check", "guard": true}, respond))
 	g.Route("auth", "", "", fixture.Use(fixture.With("authenticate", fields{"module": "check"}), respond))
 	g.Route("cached", "", cacheImports+`export const requestHandler = () => new Response(
 		getCache("session") + " " + getCache("version"), { headers: { "Cache-Control": "public, max-age=600" } })`,
 		fields{"modules": []string{"cached"}, "use": []any{fixture.With("cache", fields{})}})
+
 	g.Route("memo", "", cacheImports+`export const requestHandler = () => {
 		if (!getCache("memo") && getCache("session")) setCache("memo", getCache("session"));
 		return new Response(getCache("memo") + " old");
@@ -354,6 +370,7 @@ func TestGuardSeesSessionOfCanary(t *testing.T) {
 		for i := range 60 {
 			clients[g.AsClient(i, "/login")] = i
 		}
+
 		check := func(group string, admitted bool, page string) {
 			t.Helper()
 			for _, path := range []string{"/guard", "/auth"} {
@@ -364,6 +381,7 @@ func TestGuardSeesSessionOfCanary(t *testing.T) {
 			g.WantText(change.Kind, g.AsClient(clients[group], "/cached/"+change.Kind), page)
 			g.WantText(change.Kind, g.AsClient(clients[group], "/memo"), page)
 		}
+
 		check("new", true, "ada old")
 		check("old", false, "null old")
 		g.CLI("candidate", "abort")

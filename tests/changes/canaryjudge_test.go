@@ -21,6 +21,7 @@ func TestJudgedSignals(t *testing.T) {
 	for _, name := range []string{"busy", "quiet", "flaky"} {
 		g.Route(name, "", flaky, nil)
 	}
+
 	send := func(n int, path string) {
 		for i := range n {
 			g.AsClient(i, path)
@@ -32,6 +33,7 @@ func TestJudgedSignals(t *testing.T) {
 	).ID
 	send(120, "/busy")
 	send(20, "/quiet")
+
 	g.WantText(
 		"the reason",
 		g.AwaitReport(id, hasEnded).Reason,
@@ -42,11 +44,13 @@ func TestJudgedSignals(t *testing.T) {
 		t, g.Caddy, "guard.yaml",
 		"routes: [{name: busy, paths: [/busy], methods: [GET], modules: [busy], use: [{key-auth: {}}]}]",
 	)
+
 	g.WantText(
 		"an empty limit",
 		g.CLI("apply", "-f", "guard.yaml", "--canary", "100%", "--max-4xx="),
 		"max4xx must be a percentage",
 	)
+
 	for _, tt := range [][2]string{{"--max-4xx=5%", candidate.Aborted}, {"--max-errors=1%", candidate.Promoted}} {
 		g.CLI("apply", "-f", "guard.yaml", "--canary", "100%", "--step", "1s", tt[0])
 		id = g.AwaitReport("", func(r *candidate.Report) bool { return !hasEnded(r) }).ID
@@ -62,6 +66,7 @@ func TestJudgedSignals(t *testing.T) {
 			send(1, "/flaky/fail")
 		}
 	}
+
 	background()
 	id = g.Try("canary=100&step=1s&minRequests=200", fixture.Operation{
 		Kind: "module", Put: fields{"name": "flaky", "payload": []byte(flaky + ";")},
@@ -81,11 +86,13 @@ func TestRehearsalContinues(t *testing.T) {
 	g.Try("rehearse=1h", fixture.Operation{Kind: "module", Put: fields{"name": "r", "payload": []byte(code)}},
 		fixture.Operation{Kind: "secret", Put: fields{"name": "s", "data": "planted"}},
 		fixture.Operation{Kind: "namespace", Put: fields{"name": "default"}})
+
 	diff := g.Do(harness.Request{URL: g.Admin + "/dgate/candidate/diff"}).Body
 	g.WantText("the diff", diff, "+import", `{"field":"data"}`)
 	if strings.Contains(diff, "planted") {
 		t.Errorf("the diff has the secret: %s", diff)
 	}
+
 	proceed := func(query string) string {
 		return g.Do(harness.Request{Method: http.MethodPost, URL: g.Admin + "/dgate/candidate/canary?" + query}).Body
 	}
@@ -104,6 +111,7 @@ func TestCandidateValueInVariable(t *testing.T) {
 	g := fixture.Start(t, fixture.CanarySite)
 	g.Put("collection", "c", fields{})
 	g.Route("other", "", `export const requestHandler = () => new Response("other")`, nil)
+
 	for kind, tt := range map[string]struct {
 		read string
 		with func(value string) fields
@@ -126,6 +134,7 @@ func TestCandidateValueInVariable(t *testing.T) {
 			let kept; export const requestHandler = async (ctx) => new Response(kept ??= `+tt.read+`)`, nil)
 		g.Try("canary=100", fixture.Operation{Kind: kind, Put: tt.with("old")})
 		g.CLI("candidate", "promote")
+
 		for _, round := range [][3]string{
 			{"canary=100", "first", "first"}, {"canary=100", "second", "second"}, {"rehearse=1h", "third", "old"},
 		} {
@@ -134,16 +143,19 @@ func TestCandidateValueInVariable(t *testing.T) {
 				g.AsClient(i, "/other")
 				g.WantText(kind+", "+round[0], g.AsClient(i, "/"+kind), round[2])
 			}
+
 			r := g.AwaitReport(id, func(r *candidate.Report) bool {
 				return t.Failed() || r.Canary.Requests+r.Counts.Changed >= 3
 			})
 			if r.Touched != 3 || len(r.Routes) > 1 {
 				t.Errorf("%s, %s: %+v", kind, round[0], r)
 			}
+
 			g.CLI("candidate", "abort")
 			g.WantText(kind+" after the abort", g.AsClient(1, "/"+kind), "old")
 		}
 	}
+
 	g.Try("canary=100", fixture.Operation{Kind: "secret", Put: fields{"name": "api-key", "data": "last"}})
 	g.AsClient(1, "/secret")
 	g.CLI("candidate", "promote")
@@ -158,6 +170,7 @@ func TestCanaryOfRarelyReadSecret(t *testing.T) {
 	g.Put("secret", "status", fields{"data": "200"})
 	g.Route("r", "", `import { getSecret } from "dgate/secret";
 		export const requestHandler = (ctx) => new Response("", { status: ctx.request().path.endsWith("pay") ? +getSecret("status") : 200 })`, nil)
+
 	id := g.Try(
 		"canary=100&maxErrors=30",
 		fixture.Operation{Kind: "secret", Put: fields{"name": "status", "data": "500"}},
@@ -167,6 +180,7 @@ func TestCanaryOfRarelyReadSecret(t *testing.T) {
 			g.AsClient(i, path)
 		}
 	}
+
 	g.WantText("the reason", g.AwaitReport(id, hasEnded).Reason, "on route default/r")
 }
 
@@ -176,6 +190,7 @@ func TestCanaryParameters(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, fixture.CanarySite)
 	const batch = `{"operations": [{"kind": "service", "put": {"name": "s", "urls": ["http://up.test"]}}]}`
+
 	for _, tt := range [][2]string{
 		{"PUT /candidate?canary=5&dryRun=true", "does not support dryRun"},
 		{"PUT /candidate?rehearse=1h&maxErrors=5&strict=true", "strict mode rejects"},

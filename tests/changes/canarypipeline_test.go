@@ -29,6 +29,7 @@ func startPriceProject(t *testing.T) *fixture.Gateway {
 	for _, name := range []string{"old", "new"} {
 		fixture.WriteFile(t, g.Caddy, name+".yaml", "project: shop\nmodules: [{name: r, payloadFile: "+name+".ts}]")
 	}
+
 	g.WantText("the first release", g.CLI("apply", "-f", "old.yaml"), "applied")
 	return g
 }
@@ -79,6 +80,7 @@ func TestCanceledJobEndsCandidate(t *testing.T) {
 	_, wait := deployJob(g, "--canary 100% --wait --deadline 1s")
 	g.WantText("the deadline", wait(), "inconclusive: the deadline has passed", "exit 4")
 	wantBody(g, "after the deadline", "/r", "old")
+
 	for _, tt := range [][2]string{
 		{"--rehearse 1h", "no candidates"},
 		{"--canary 100% --wait --deadline 1h", "no candidates"},
@@ -117,6 +119,7 @@ func TestAcceptedResponsesMustBeTested(t *testing.T) {
 	g.AsClient(0, "/rare")
 	fixture.WriteFile(t, g.Caddy, "new.yaml",
 		"project: shop\nmodules: [{name: r, payloadFile: new.ts}, {name: rare, payloadFile: new.ts}]")
+
 	for flag, want := range map[string]string{"": "exit 4", "--accept-untested module/rare": "exit 0"} {
 		var out string
 		g.Eventually(func() error { // on a busy machine, no request may get through in time
@@ -132,6 +135,7 @@ func TestAcceptedResponsesMustBeTested(t *testing.T) {
 			}
 			return nil
 		})
+
 		g.WantText(flag, out, want)
 	}
 }
@@ -145,6 +149,7 @@ func TestCanaryLatencyOmitsCacheHits(t *testing.T) {
 	g.Put("service", "s", fields{"urls": []string{up.URL}})
 	g.Route("r", "s", "", fields{"use": []fields{{"cache": fields{"ttl": "1h"}}}})
 	g.AsClient(0, "/r")
+
 	timeout := fixture.Operation{
 		Kind: "service",
 		Put:  fields{"name": "s", "urls": []string{up.URL}, "requestTimeout": "1m"},
@@ -171,12 +176,14 @@ func TestWarmCacheLeavesNoDoubt(t *testing.T) {
 		fmt.Fprint(w, "page")
 	}))
 	t.Cleanup(up.Close)
+
 	g := fixture.Start(t, fixture.CanarySite)
 	g.Put("service", "s", fields{"urls": []string{up.URL}})
 	g.Route("r", "s", "", fields{"use": []fields{{"cache": fields{"ttl": "1h"}}}})
 	for range 5 { // the route's earlier median is then that of a hit
 		g.AsClient(0, "/r")
 	}
+
 	moved := fixture.Operation{Kind: "service", Put: fields{"name": "s", "urls": []string{up.URL + "/new"}}}
 	id := g.Try("canary=50&canaryBy=request&maxLatency=1ms", moved).ID
 	g.AwaitReport(id, func(r *candidate.Report) bool {

@@ -228,6 +228,7 @@ func (c commit) play(s *shopCopy, harmless bool) {
 		s.edit(c.copied)
 		s.mustRun("apply -f $NS")
 	}
+
 	s.edit(c.edit)
 	out, code := s.deploy(c.flags)
 	printed := printedAcceptance.FindAllString(out, -1)
@@ -248,6 +249,7 @@ func (c commit) play(s *shopCopy, harmless bool) {
 			s.T.Fatalf("with %s:\n%s", accept, out)
 		}
 	}
+
 	if diff, differs := s.cli("diff -f $NS --prune"); differs != code {
 		s.T.Errorf("deploy exits with %d, but diff says:\n%s", code, diff)
 	}
@@ -258,6 +260,7 @@ func TestDeployCommits(t *testing.T) {
 	stride := mark.Sample(t, 10, 1)
 	t.Parallel()
 	g := fixture.Start(t, fixture.WithLimits("cpu 10s"))
+
 	// The commits mostly wait, so more of them run at once than t.Parallel would allow.
 	var running sync.WaitGroup
 	slots := make(chan struct{}, 20)
@@ -275,6 +278,7 @@ func TestDeployCommits(t *testing.T) {
 			})
 		})
 	}
+
 	running.Wait()
 }
 
@@ -292,6 +296,7 @@ func TestDeployBesideOtherCandidates(t *testing.T) {
 	if err := blog.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	lines := bufio.NewScanner(pipe)
 	await := func(want string) {
 		for !strings.Contains(lines.Text(), want) {
@@ -300,6 +305,7 @@ func TestDeployBesideOtherCandidates(t *testing.T) {
 			}
 		}
 	}
+
 	await("waiting for the canary of project shop/shop")
 
 	s.edit("20m → 10m")

@@ -56,6 +56,7 @@ func TestDeployAwaitsRareUpstream(t *testing.T) {
 				}
 				return nil
 			}
+
 			s.edit(tt.edit)
 
 			out, code := s.deployWithShortDeadline("--stop-if-quiet")
@@ -79,6 +80,7 @@ func TestDeployKeepsWaitingForQuietRoute(t *testing.T) {
 		}
 		return nil
 	}
+
 	s.edit("[/export] → [/export], use: [rate-limit: {limit: 9000, window: 1h}]")
 
 	out, _ := s.deployWithShortDeadline("")
@@ -105,6 +107,7 @@ func TestDeployOvertakenBySomeoneElse(t *testing.T) {
 			if err := job.Start(); err != nil {
 				t.Fatal(err)
 			}
+
 			output := bufio.NewReader(pipe)
 			for line := ""; !strings.Contains(line, "rehearsing for"); {
 				var err error
@@ -118,6 +121,7 @@ func TestDeployOvertakenBySomeoneElse(t *testing.T) {
 			if err := job.Wait(); err == nil {
 				t.Error("the job has succeeded")
 			}
+
 			s.WantText("the end of the output", string(rest), "Someone else has ended or overtaken this deployment")
 		})
 	}

@@ -123,6 +123,7 @@ func newShop(t *testing.T, g *fixture.Gateway, namespace string) *shopCopy {
 		case service == "loop":
 			w.Header().Set("Location", "https://"+r.Host+r.URL.Path)
 			w.WriteHeader(http.StatusPermanentRedirect)
+
 		case service == "unmodified":
 			w.WriteHeader(http.StatusNotModified)
 		case service == "dead":
@@ -130,6 +131,7 @@ func newShop(t *testing.T, g *fixture.Gateway, namespace string) *shopCopy {
 		case service == "slow":
 			<-time.After(3 * time.Second)
 		}
+
 		fmt.Fprint(w, "ok")
 	}))
 	t.Cleanup(upstream.Close)
@@ -187,6 +189,7 @@ func (s *shopCopy) send(n int, paths ...string) {
 			}
 		})
 	}
+
 	clients.Wait()
 }
 
@@ -203,6 +206,7 @@ func (s *shopCopy) deploy(flags string) (output string, code int) {
 			res.Body = io.NopCloser(bytes.NewReader(body))
 			var reply struct{ Data candidate.Report }
 			_ = json.Unmarshal(body, &reply) // other responses have no mode
+
 			switch r := reply.Data; {
 			case r.Mode == candidate.Canary && r.State == candidate.Running:
 				s.send(20, s.busy...)
@@ -215,10 +219,12 @@ func (s *shopCopy) deploy(flags string) (output string, code int) {
 					return errors.New("too late")
 				}
 			}
+
 			return err
 		},
 	})
 	defer proxy.Close()
+
 	for length := time.Second; ; length *= 2 {
 		output, code = s.cli(fmt.Sprintf(
 			"deploy -f $NS --admin %s --rehearse %s --step 1s --max-latency 1h --deadline %s %s",

@@ -30,6 +30,7 @@ func TestRevertsUnderLoad(t *testing.T) {
 		g.Module(fmt.Sprint("m", i), "export const requestModifier = () => {}")
 		g.Route(fmt.Sprint("r", i), "up", "", fields{"modules": []string{fmt.Sprint("m", i)}})
 	}
+
 	clients := fixture.StartClients(g, 4, func(c *http.Client) error {
 		resp, err := c.Get(g.Site + "/r1/x")
 		if err != nil {
@@ -42,6 +43,7 @@ func TestRevertsUnderLoad(t *testing.T) {
 		return nil
 	})
 	defer clients.End()
+
 	before := contents(g)
 	for i := range *reverts {
 		n := i % 4
@@ -50,6 +52,7 @@ func TestRevertsUnderLoad(t *testing.T) {
 			g.Module(fmt.Sprint("m", n), fmt.Sprintf(
 				"export const requestModifier = (ctx) => { ctx.request().headers.set('X-I', '%d') }", i,
 			))
+
 		case 1:
 			g.Route(fmt.Sprint("r", n), "up", "", fields{
 				"modules": []string{fmt.Sprint("m", i%3)}, "tags": []string{fmt.Sprint(i)},
@@ -65,6 +68,7 @@ func TestRevertsUnderLoad(t *testing.T) {
 	if cmp.Equal(before, contents(g)) {
 		t.Fatal("nothing has changed")
 	}
+
 	for _, index := range g.History(*reverts) {
 		resp, err := http.Post(fmt.Sprintf("%s/dgate/history/%d/revert", g.Admin, index), "", nil)
 		if err != nil {
@@ -75,6 +79,7 @@ func TestRevertsUnderLoad(t *testing.T) {
 			t.Fatalf("revert %d: status %d", index, resp.StatusCode)
 		}
 	}
+
 	if diff := cmp.Diff(before, contents(g)); diff != "" {
 		t.Errorf("after all reverts (-before +now):\n%s", diff)
 	}
@@ -92,6 +97,7 @@ func contents(g *fixture.Gateway) map[string]any {
 		if err != nil {
 			g.T.Fatal(err)
 		}
+
 		var list map[string]any
 		if err := json.Unmarshal([]byte(got.Body), &list); err != nil {
 			g.T.Fatalf("%s: %s", err, got)
@@ -99,5 +105,6 @@ func contents(g *fixture.Gateway) map[string]any {
 		fixture.DeleteFields(list, "version", "createdAt", "updatedAt")
 		all[kind.Name] = list["data"]
 	}
+
 	return all
 }

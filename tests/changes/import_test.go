@@ -23,6 +23,7 @@ func TestImport(t *testing.T) {
 	for _, service := range shop["service"] {
 		service["urls"] = []string{up.URL}
 	}
+
 	shop["module"] = []originaltest.Resource{
 		{
 			"name": "a-entry",
@@ -33,11 +34,13 @@ func TestImport(t *testing.T) {
 		{"name": "broken", "payload": []byte("export const = 1;")},
 		{"name": "lib", "payload": []byte(`exports.name = "a-entry"`)},
 	}
+
 	for _, route := range shop["route"] {
 		if route["name"] == "users" {
 			route["modules"] = []string{"lib", "a-entry"}
 		}
 	}
+
 	g := fixture.Start(t, fixture.Caddyfile)
 	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 	defer cancel()
@@ -48,6 +51,7 @@ func TestImport(t *testing.T) {
 	if !strings.Contains(string(out), "  module shop/broken: payload: broken.ts:1:14:") {
 		t.Errorf("the module that does not compile:\n%s", out)
 	}
+
 	echo := g.Echo(harness.Request{URL: "/users/7", Header: http.Header{"Host": {"shop.example.com"}}})
 	if echo.Path != "/7" || echo.Headers["X-Entry"] != "a-entry" {
 		t.Errorf("%+v", echo)

@@ -179,15 +179,18 @@ func testImportKong(t *testing.T, deny bool) {
 		strings.Contains(out, "[forgeable-identity]") {
 		t.Errorf("the second import:\n%s", out)
 	}
+
 	if out := g.CLI("audit"); strings.Contains(out, "public: true") != deny {
 		t.Errorf("audit:\n%s", out)
 	}
 	basic := func(login string) string {
 		return "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(login))
 	}
+
 	const adaKey, bobKey, user = "apikey: short", "apikey: bob-key-0123456789", "X-Consumer-Username"
 	const forged = user + ": bob|X-Consumer-Id: 1|X-Anonymous-Consumer: no"
 	adaToken, bobToken := kongToken("https://ada.example/", kongSecret+"ada"), kongToken("ada", kongSecret+"bob")
+
 	// want has what the upstream sees, and after "<" what the client sees. Lists are separated by "|".
 	for _, c := range []struct {
 		request, headers string
@@ -319,6 +322,7 @@ func testImportKong(t *testing.T, deny bool) {
 				header.Add(name, value)
 			}
 		}
+
 		response := g.Do(harness.Request{
 			Method: words[0], URL: words[1], Header: header, Body: strings.NewReader(words[2]),
 		})
@@ -327,12 +331,14 @@ func testImportKong(t *testing.T, deny bool) {
 		seen := map[string]string{
 			"path": echo.Path, "query": echo.Query, "method": echo.Method, "host": echo.Host, "<body": response.Body,
 		}
+
 		for name, value := range echo.Headers {
 			seen[name] = value
 			if value == "" {
 				seen[name] = "(empty)"
 			}
 		}
+
 		for name, values := range response.Header {
 			seen["<"+name] = strings.Join(values, ", ")
 		}
@@ -340,12 +346,14 @@ func testImportKong(t *testing.T, deny bool) {
 			t.Errorf("%s with %s: status %d, want %d", c.request, c.headers, response.Status, c.status)
 			continue
 		}
+
 		for pair := range strings.SplitSeq(c.want, "|") {
 			if name, value, _ := strings.Cut(pair, "="); seen[name] != value {
 				t.Errorf("%s with %s: %s is %q, want %q", c.request, c.headers, name, seen[name], value)
 			}
 		}
 	}
+
 	if response := g.Do(harness.Request{URL: "/id"}); len(response.Header.Get("X-Id")) != 36 ||
 		!strings.Contains(response.Body, response.Header.Get("X-Id")) {
 		t.Errorf("a generated ID:\n%s", response)
@@ -366,6 +374,7 @@ func TestImportKongBehindProxy(t *testing.T) {
 		); code != 0 {
 			t.Fatal(out)
 		}
+
 		for _, scheme := range []string{"http", "https"} {
 			header := http.Header{"X-Forwarded-Proto": {scheme}, "X-Forwarded-Port": {"443"}}
 			if response := g.Do(
@@ -399,6 +408,7 @@ func TestImportKongKeepsOwnRoute(t *testing.T) {
 		if version == "1" {
 			g.CLI("route", "create", "mine", "paths=/mine", "service=s")
 		}
+
 		response := g.Do(harness.Request{URL: "/mine", Header: http.Header{"Authorization": {"Basic YTpi"}}})
 		if response.Status != http.StatusOK || strings.Contains(response.Body, "YTpi") ||
 			g.Do(harness.Request{URL: "/mine"}).Status != http.StatusUnauthorized {
@@ -414,6 +424,7 @@ func TestImportKongRevokesLogins(t *testing.T) {
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	const ada = `{username: ada, basicauth_credentials: [{username: ada, password: b}], jwt_secrets: [{key: ada, secret: ` + kongSecret + `}]}`
 	const limited = `{name: a, paths: [/a], plugins: [{name: rate-limiting, config: {hour: 99}}]}`
+
 	bob := strings.ReplaceAll(ada, "ada", "bob")
 	for plugin, credential := range map[string]string{
 		"basic-auth": "Basic YWRhOmI=", "jwt": strings.TrimPrefix(kongToken("ada", kongSecret), "Authorization: "),
@@ -445,6 +456,7 @@ func TestImportKongReplacesRepeatedHeader(t *testing.T) {
 		http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header()["X-A"] = []string{"1", "2"} }),
 	)
 	t.Cleanup(up.Close)
+
 	g := fixture.Start(t, fixture.Caddyfile)
 	_, out := importKong(g, `{_format_version: "3.0", services: [{url: "`+up.URL+`", routes: [{paths: [/]}]}],
   plugins: [{name: response-transformer, config: {replace: {headers: ["x-a:$1 z", "x-b:z"]}}}]}`)

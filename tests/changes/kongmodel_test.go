@@ -46,11 +46,13 @@ func (r kongRoute) rank(path string, request harness.Request) (rank []int, match
 			})) {
 		return nil, ""
 	}
+
 	for name, values := range r.Headers {
 		if !strings.EqualFold(request.Header.Get(name), values[0]) {
 			return nil, ""
 		}
 	}
+
 	return []int{
 		count(r.Paths != nil) + count(r.Hosts != nil) + count(r.Methods != nil) + count(r.Headers != nil),
 		count(r.Hosts != nil && !strings.Contains(strings.Join(r.Hosts, ""), "*")),
@@ -67,6 +69,7 @@ func (r kongRoute) outcome(path, rule, matched string) string {
 	if r.Strip && matched != "" {
 		rest = path[len(matched):]
 	}
+
 	switch {
 	case r.Handling == "v1":
 		return base + rest
@@ -77,6 +80,7 @@ func (r kongRoute) outcome(path, rule, matched string) string {
 	case path != "/" && strings.HasSuffix(path, "/"):
 		return base + "/"
 	}
+
 	return base
 }
 
@@ -95,6 +99,7 @@ func TestImportKongAgainstModel(t *testing.T) {
 			}
 			return slices.Compact([]string{pick(from...), pick(from...)}[:1+random.IntN(2)])
 		}
+
 		var routes []kongRoute
 		var services []fields
 		for i := range 7 {
@@ -111,6 +116,7 @@ func TestImportKongAgainstModel(t *testing.T) {
 			if r.Hosts != nil && random.IntN(3) == 0 {
 				r.Paths = nil
 			}
+
 			if !strings.Contains(strings.Join(r.Paths, ""), "~") {
 				r.Handling = pick("v0", "v0", "v1")
 			}
@@ -120,10 +126,12 @@ func TestImportKongAgainstModel(t *testing.T) {
 			if name := pick("", "", "", "key-auth", "unknown"); name != "" {
 				r.Plugins = []map[string]string{{"name": name}}
 			}
+
 			routes, services = append(routes, r), append(services, fields{
 				"name": r.Service, "url": up.URL + "/" + r.Name,
 			})
 		}
+
 		text, _ := json.Marshal(fields{"_format_version": "3.0", "services": services, "routes": routes})
 		dir := t.TempDir()
 		if code, out := importKong(g, string(text), "--dir", dir); code == 1 {
@@ -132,6 +140,7 @@ func TestImportKongAgainstModel(t *testing.T) {
 		if out := g.CLI("apply", "-f", dir, "--prune"); !strings.Contains(out, "applied, at") {
 			t.Fatalf("seed %d: %s\n%s", seed, out, text)
 		}
+
 		for range 100 {
 			request := harness.Request{
 				Method: pick("GET", "POST", "PUT"),
@@ -145,6 +154,7 @@ func TestImportKongAgainstModel(t *testing.T) {
 					"X-B":  {pick("on", "off")},
 				},
 			}
+
 			var best []int
 			want := []string{"404", "405"}
 			for _, r := range routes {
@@ -158,12 +168,14 @@ func TestImportKongAgainstModel(t *testing.T) {
 					}
 				}
 			}
+
 			response := g.Do(request)
 			got := fmt.Sprint(response.Status)
 			var echo harness.Echo
 			if response.Status == http.StatusOK && json.Unmarshal([]byte(response.Body), &echo) == nil {
 				got = echo.Path
 			}
+
 			// Kong decodes unreserved characters first, so encoding one must not lead to another upstream path.
 			if last := len(request.URL) - 1; request.URL[last] != '/' {
 				twin, seen := request, harness.Echo{}
@@ -176,9 +188,11 @@ func TestImportKongAgainstModel(t *testing.T) {
 					t.Fatalf("seed %d: %v: got %s, want %s\n%s", seed, twin, path, got, text)
 				}
 			}
+
 			if slices.Contains(want, got) || slices.Contains(want, strings.TrimSuffix(got, "/")+"/?") {
 				continue
 			}
+
 			// Unlike Kong, the gateway rejects /ab if stripping /a turns it into the guarded /a/b.
 			explanation := g.CLI("explain", request.Method, request.Header.Get("Host")+request.URL,
 				"-H", "X-A: "+request.Header.Get("X-A"), "-H", "X-B: "+request.Header.Get("X-B"))

@@ -520,11 +520,13 @@ func TestRefusals(t *testing.T) {
 	g.Put("collection", "c", fields{
 		"schema": fields{"type": "object", "properties": fields{"n": fields{"type": "number"}}},
 	})
+
 	g.Put("document", "c/d", fields{"n": 1})
 	hash := func() string {
 		return g.Do(harness.Request{URL: g.Admin + "/dgate/changelog"}).Body
 	}
 	writes := 0
+
 	for name, tt := range refusals() {
 		t.Run(name, func(t *testing.T) {
 			g := &fixture.Gateway{Caddy: g.Caddy, T: t}
@@ -538,6 +540,7 @@ func TestRefusals(t *testing.T) {
 			if tt.method != "" {
 				req.Method = tt.method
 			}
+
 			answer := g.Do(req)
 			var got struct {
 				Error  string
@@ -545,6 +548,7 @@ func TestRefusals(t *testing.T) {
 				Code   string
 				Fields []struct{ Field, Problem, Value string }
 			}
+
 			if err := json.Unmarshal([]byte(answer.Body), &got); err != nil {
 				t.Fatalf("%v: %s", err, answer)
 			}
@@ -556,6 +560,7 @@ func TestRefusals(t *testing.T) {
 				!strings.Contains(got.Error, tt.says) || got.Error == "" {
 				t.Errorf("%.1000s", answer)
 			}
+
 			var wrong []string
 			for _, f := range got.Fields {
 				wrong = append(wrong, f.Field)
@@ -568,12 +573,14 @@ func TestRefusals(t *testing.T) {
 			if len(answer.Body) > 4000 {
 				t.Errorf("an answer of %d bytes", len(answer.Body))
 			}
+
 			if after := hash(); after != before {
 				t.Errorf("%s became %s", before, after)
 			}
 			if a := g.Do(harness.Request{URL: "/r?body=ok"}); a.Body != "ok" || a.Header.Get("X-Module") != "m" {
 				t.Errorf("a request afterwards: %s", a)
 			}
+
 			g.Service("next", fields{"tags": []string{fmt.Sprint("t", writes)}}, up.URL)
 			writes++
 		})

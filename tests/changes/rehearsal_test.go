@@ -30,6 +30,7 @@ func shop(up, other string) map[string]fixture.Operation {
 		f["name"], f["namespace"] = name, "default"
 		all[name] = fixture.Operation{Kind: kind, Put: f}
 	}
+
 	route := func(name, methods string, f fields) {
 		f["paths"], f["methods"] = []string{"/" + name + "/*"}, []string{methods}
 		if f["service"] == nil {
@@ -37,6 +38,7 @@ func shop(up, other string) map[string]fixture.Operation {
 		}
 		put("route", name, f)
 	}
+
 	put("service", "up", fields{"urls": []string{up}})
 	put("service", "other", fields{"urls": []string{other}})
 	put("module", "prices", fields{"payload": []byte(priceModule)})
@@ -45,6 +47,7 @@ func shop(up, other string) map[string]fixture.Operation {
 		if (path === "/orders/7") throw new Error("seven");
 		ctx.upstream().writeJson({ path });
 	};`)})
+
 	route("orders", "GET", fixture.Use(fixture.With("rate-limit", fields{"limit": 100_000, "window": "1h"})))
 	route(
 		"buy",
@@ -54,6 +57,7 @@ func shop(up, other string) map[string]fixture.Operation {
 			fixture.With("validate", fields{"headers": fields{"required": []string{"x-shop"}}}),
 		),
 	)
+
 	route(
 		"basket",
 		"POST",
@@ -61,6 +65,7 @@ func shop(up, other string) map[string]fixture.Operation {
 			fixture.With("validate", fields{"body": fields{"properties": fields{"count": fields{"maximum": 1000}}}}),
 		),
 	)
+
 	route("price", "GET", fields{"stripPath": true, "modules": []string{"prices"}})
 	return all
 }
@@ -81,16 +86,19 @@ func TestRehearsal(t *testing.T) {
 		all["basket"],
 		all["price"],
 	})
+
 	change := func(name string, f fields) fixture.Operation {
 		op := fixture.Operation{Kind: all[name].Kind, Put: maps.Clone(all[name].Put)}
 		maps.Copy(op.Put, f)
 		return op
 	}
+
 	code := func(before, after string) fields {
 		return fields{"payload": []byte(strings.Replace(priceModule, before, after, 1))}
 	}
 	order := all["buy"].Put["use"].([]any)
 	rounds := 0
+
 	for name, tt := range map[string]struct {
 		change fixture.Operation
 		route  string // that the requests are for
@@ -177,6 +185,7 @@ func TestRehearsal(t *testing.T) {
 			}
 		})
 	}
+
 	if left := g.Do(
 		harness.Request{URL: g.Site + "/orders/1"},
 	).Header.Get("RateLimit"); !strings.Contains(left, ";r=99749;") {
@@ -203,12 +212,14 @@ func testRehearsalOfScripts(t *testing.T) {
 	for _, route := range []string{"orders", "price"} {
 		g.Route(route, "up", `export const requestModifier = () => {}`, nil)
 	}
+
 	effects := `import { addDocument } from "dgate/state";
 		export const requestModifier = async (ctx) => {
 			console.log("this is a candidate");
 			const { data } = await addDocument({ id: "last", collection: "visits", increment: { n: 1 } });
 			ctx.request().headers.set("X-Visits", String(data.n));
 		};`
+
 	r := g.Rehearsed(
 		fixture.Operation{Kind: "module", Put: fields{"name": "orders", "payload": []byte(effects)}},
 		"orders",
@@ -216,12 +227,14 @@ func testRehearsalOfScripts(t *testing.T) {
 	if len(r.Findings) != 1 || r.Findings[0].Parts != "document writes, request header X-Visits" {
 		t.Errorf("findings: %+v", r.Findings)
 	}
+
 	asks := fmt.Sprintf(`export const requestModifier = async () => { await fetch(%q); }`, other.URL)
 	r = g.Rehearsed(fixture.Operation{Kind: "module", Put: fields{"name": "price", "payload": []byte(asks)}}, "price")
 	if why := "a module sends a request to " + strings.TrimPrefix(other.URL, "http://"); len(r.Findings) != 0 ||
 		r.Undecided[why] != 50 {
 		t.Errorf("it is not said that %s: %+v", why, r)
 	}
+
 	// Neither a check of its health nor a copy of a request may come to an upstream that only the candidate has.
 	r = g.Rehearsed(fixture.Operation{Kind: "route", Put: fields{
 		"name": "price", "paths": []string{"/price/*"}, "methods": []string{"*"}, "service": "up", "stripPath": true,
@@ -233,6 +246,7 @@ func testRehearsalOfScripts(t *testing.T) {
 	if other.Requests() != 0 || strings.Contains(g.Log(), "this is a candidate") {
 		t.Error("a script has had an effect")
 	}
+
 	if got := g.Do(harness.Request{
 		URL: g.Admin + "/dgate/api/v1/document/default/visits/last",
 	}); got.Status != http.StatusNotFound {
@@ -247,6 +261,7 @@ func TestRehearsalOfCached(t *testing.T) {
 	g := fixture.Start(t, "")
 	g.Service("up", nil, up.URL)
 	g.Route("cached", "up", "", fixture.Use(fixture.With("cache", fields{"ttl": "1h"})))
+
 	changed := func(steps ...any) fixture.Operation {
 		f := fixture.Use(steps...)
 		maps.Copy(f, fields{
@@ -258,6 +273,7 @@ func TestRehearsalOfCached(t *testing.T) {
 		})
 		return fixture.Operation{Kind: "route", Put: f}
 	}
+
 	if r := g.Rehearsed(changed(fixture.With("cache", fields{"ttl": "2h"})), "cached"); r.Changed != 0 {
 		t.Errorf("findings: %+v", r.Findings)
 	}

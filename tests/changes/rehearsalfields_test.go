@@ -239,6 +239,7 @@ func (f fieldEdit) edit(name string) edit {
 	if owner == "route" || owner == "service" {
 		return edit{owner, before, after, f.request, f.want}
 	}
+
 	before, after = "{"+before+"}", "{"+after+"}"
 	if field == "" {
 		before, after = f.base, f.value
@@ -254,6 +255,7 @@ func registeredFields(t *testing.T) (names []string) {
 			names = append(names, kind+"."+f.Name)
 		}
 	}
+
 	policies, err := policyinfo.List()
 	if err != nil {
 		t.Fatal(err)
@@ -266,6 +268,7 @@ func registeredFields(t *testing.T) (names []string) {
 			names = append(names, p.Name+"."+o.Name)
 		}
 	}
+
 	return names
 }
 
@@ -280,6 +283,7 @@ func TestRehearsalSeesEveryField(t *testing.T) {
 		e.vars, "$KEY", key, "$ISSUER", provider.URL, "$TOKEN", provider.Token(""), "$CA",
 		strconv.Quote(string(fixture.PEM(ca))),
 	)
+
 	provider.Claims = map[string]any{"exp": time.Now().Add(-time.Hour).Unix()}
 	e.vars = append(e.vars, "$EXPIRED", provider.Token(""))
 	e.Put("secret", "a", fields{"data": key})
@@ -291,6 +295,7 @@ func TestRehearsalSeesEveryField(t *testing.T) {
 		"login",
 		`export const authenticate = (ctx) => ({ sub: "a", email: "a", email_verified: false, ...ctx.options })`,
 	)
+
 	e.Module("nobody", `export const authenticate = () => false`)
 	e.Module("tags", `export const requestModifier = (ctx) => Response.json([ctx.route().tags, ctx.service().tags])`)
 	for _, name := range registeredFields(t) {

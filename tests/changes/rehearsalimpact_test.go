@@ -46,11 +46,13 @@ func startEditor(t *testing.T) *editor {
 			w.Header().Set("Content-Type", "text/event-stream")
 			w.(http.Flusher).Flush()
 			fallthrough
+
 		default:
 			fmt.Fprint(w, "data: a\n\n")
 		}
 	}))
 	t.Cleanup(up.Close)
+
 	e := &editor{
 		fixture.Start(t, fixture.WithLimits("cpu 10s")),
 		[]string{
@@ -58,6 +60,7 @@ func startEditor(t *testing.T) *editor {
 		},
 		false,
 	}
+
 	e.Service("twin", nil, up.URL)
 	for name, code := range map[string]string{
 		"logs":    `console.log("done")`,
@@ -67,6 +70,7 @@ func startEditor(t *testing.T) *editor {
 	} {
 		e.Module(name, "let n = 0; export const responseModifier = async (ctx) => { "+code+" }")
 	}
+
 	return e
 }
 
@@ -85,6 +89,7 @@ func (e *editor) resources(kind, text string) (all []fixture.Operation) {
 		}
 		all = append(all, fixture.Operation{Kind: base[0], Put: f})
 	}
+
 	return all
 }
 
@@ -109,6 +114,7 @@ func (e *editor) send(request string) *harness.Answer {
 	if req.Header["Transfer-Encoding"] != nil {
 		req.Body = io.MultiReader(req.Body) // which hides the length
 	}
+
 	return e.Do(req)
 }
 
@@ -120,12 +126,14 @@ func (e *editor) rehearse(t *testing.T, change edit) {
 	e.send(change.request)
 	id := e.Try("rehearse=1h", e.resources(change.kind, change.after)...).ID
 	defer e.Do(harness.Request{Method: http.MethodDelete, URL: e.Admin + "/dgate/candidate"})
+
 	before := e.send(change.request)
 	r := e.AwaitReport(id, func(r *candidate.Report) bool { return r.Decided+fixture.Undecided(r) == 1 })
 	got := cmp.Or(r.Impact, fixture.SeenByNobody)
 	if fixture.Undecided(r)+r.Unverified > 0 {
 		got = fixture.NotDecided
 	}
+
 	got += ": " + fixture.OutcomeOf(r)
 	if !strings.HasPrefix(got, change.want) {
 		t.Errorf("with the live status %d:\n got %s\nwant %s", before.Status, got, change.want)
@@ -148,6 +156,7 @@ func TestRehearsalImpact(t *testing.T) {
 		limited = "use: [rate-limit: {limit: 1, window: 1h}]"
 		differs = ": route r, differs in "
 	)
+
 	cors := func(origins string) string {
 		return "errors: json, use: [key-auth: {}, cors: {origins: [" + origins + "]}]"
 	}

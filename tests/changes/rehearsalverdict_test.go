@@ -31,6 +31,7 @@ func TestRehearsalOfState(t *testing.T) {
 				headers: { "Set-Cookie": "s=" + Math.random() + ctx.id + performance.now() + "; HttpOnly" },
 			});
 		};`
+
 	g := fixture.Start(t, fixture.WithLimits("cpu 10s"))
 	g.Put("collection", "users", fields{})
 	for i, tt := range []struct{ before, after, want string }{
@@ -58,6 +59,7 @@ func TestRehearsalOfState(t *testing.T) {
 			t.Errorf("%s for %s: %s, untested %v; want %s", tt.after, tt.before, got, r.Untested, tt.want)
 		}
 	}
+
 	g.Put("collection", "others", fields{})
 	stricter := fixture.Operation{Kind: "collection", Put: fields{"name": "others", "schema": fields{"type": "object"}}}
 	g.Route("typed", "", `import { getCollection } from "dgate/state";
@@ -76,12 +78,14 @@ func TestRehearsalInconclusive(t *testing.T) {
 	hook := func(value string) string {
 		return `export const responseModifier = (ctx) => ctx.upstream().headers.set("X-Hook", "` + value + `")`
 	}
+
 	module := func(name, code string) fixture.Operation {
 		return fixture.Operation{Kind: "module", Put: fields{"name": name, "payload": []byte(code)}}
 	}
 	counter := func(prefix string) string {
 		return `let n = 0; export const requestHandler = () => new Response("` + prefix + `" + n++)`
 	}
+
 	limit := func(name string) fields {
 		return fixture.With("rate-limit", fields{"limit": 100_000, "window": "1h", "name": name})
 	}
@@ -90,6 +94,7 @@ func TestRehearsalInconclusive(t *testing.T) {
 	g.Route("cached", "up", hook("a"), fields{
 		"use": []fields{fixture.With("cache", fields{"ttl": "1h"})}, "modules": []string{"cached"},
 	})
+
 	g.Route("random", "", counter("a"), nil)
 	route := func(f fields) fixture.Operation {
 		f["name"], f["paths"], f["methods"], f["stripPath"] = "plain", []string{
@@ -97,6 +102,7 @@ func TestRehearsalInconclusive(t *testing.T) {
 		}, []string{"*"}, true
 		return fixture.Operation{Kind: "route", Put: f}
 	}
+
 	g.Module("empty", `export const requestHandler = () => new Response("")`)
 	g.Rehearsed(module("unused", hook("c")), "cached") // fills the cache
 	for _, tt := range []struct {
@@ -162,12 +168,14 @@ func TestCandidateCredentials(t *testing.T) {
 	g.Service("signed", fields{"credential": fields{"secret": "token"}}, up.URL)
 	g.Route("gold", "up", "", fixture.Use(fixture.With("key-auth", fields{"plans": "gold"})))
 	g.Route("signed", "signed", "", nil)
+
 	g.Route(
 		"script",
 		"",
 		`import { getSecret } from "dgate/secret"; export const requestHandler = () => new Response("Bearer " + getSecret("token"))`,
 		nil,
 	)
+
 	status := func(key string) func() string {
 		return func() string {
 			return fmt.Sprint(
@@ -175,6 +183,7 @@ func TestCandidateCredentials(t *testing.T) {
 			)
 		}
 	}
+
 	secret := fixture.Operation{Kind: "secret", Put: fields{"name": "token", "data": "new"}}
 	rotated := fixture.Operation{Kind: "key", Put: fields{"name": "k", "consumer": "ada", "value": newKey}}
 	for name, tt := range map[string]struct {
@@ -217,6 +226,7 @@ func TestCandidateCredentials(t *testing.T) {
 			}
 			g.CLI("candidate", "abort")
 		}
+
 		if got := tt.ask(); got != tt.before {
 			t.Errorf("%s, after the abort: got %s, want %s", name, got, tt.before)
 		}
@@ -226,6 +236,7 @@ func TestCandidateCredentials(t *testing.T) {
 	g.Try("canary=5", fixture.Operation{
 		Kind: "service", Put: fields{"name": "up", "urls": []string{up.URL}, "credential": fields{"secret": "spare"}},
 	})
+
 	if out := g.CLI("secret", "delete", "spare"); !strings.Contains(out, "service up of the running canary needs it") {
 		t.Errorf("a secret of the canary was deleted: %s", out)
 	}
@@ -240,6 +251,7 @@ func TestOpenRequests(t *testing.T) {
 		<-r.Context().Done()
 	}))
 	t.Cleanup(hanging.Close)
+
 	g := fixture.Start(t, "")
 	g.Service("up", nil, hanging.URL)
 	g.Route("r", "up", "", nil)
@@ -249,6 +261,7 @@ func TestOpenRequests(t *testing.T) {
 		go harness.Do(ctx, harness.Request{URL: g.Site + "/r"}) //nolint:errcheck // it ends with the test
 		<-arrived
 	}
+
 	change := fixture.Operation{
 		Kind: "service", Put: fields{"name": "up", "urls": []string{hanging.URL}, "tags": []string{"new"}},
 	}
@@ -261,6 +274,7 @@ func TestOpenRequests(t *testing.T) {
 	}); r.Waiting != "waiting for the responses to 1 requests" {
 		t.Errorf("%+v", r)
 	}
+
 	g.CLI("candidate", "abort")
 
 	g.Eventually(func() error { // on a starved machine, the request may come too late
@@ -275,6 +289,7 @@ func TestOpenRequests(t *testing.T) {
 		}
 		return nil
 	})
+
 	g.Put("consumer", "later", fields{})
 	g.WantText("promote", g.CLI("candidate", "promote"), "changed consumer default/later after the rehearsal began")
 }

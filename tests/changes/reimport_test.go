@@ -40,12 +40,14 @@ func generateKong(c *chooser, upstream string) fields {
 				key+`, {"name": "acl", "config": {"allow": ["staff"]}}`,
 				`{"name": "rate-limiting", "config": {"hour": 1000000}}`) + "]")
 	}
+
 	var services, routes, consumers, keys []fields
 	for _, name := range []string{"s", "t"} {
 		services = append(services, fields{
 			"name": name, "url": upstream + choose(c, name, "", "/v1"), "plugins": plugins(name),
 		})
 	}
+
 	for _, name := range []string{"r0", "r1", "r2", "r3"} {
 		route := fields{
 			"name": choose(c, name, name, name, name+"x", ""), "service": choose(c, name+" service", "s", "t"),
@@ -58,17 +60,20 @@ func generateKong(c *chooser, upstream string) fields {
 			routes = append(routes, route)
 		}
 	}
+
 	for _, name := range []string{"ada", "bob"} {
 		consumers = append(consumers, fields{
 			"username": name, "acls": []fields{{"group": choose(c, name, "staff", "other")}},
 			"jwt_secrets": []fields{{"key": name, "secret": kongSecret + choose(c, name+" secret", "0", "1")}},
 		})
 	}
+
 	for _, key := range []string{"k0", "k1", "k2"} {
 		if owner := choose(c, key, "ada", "bob", ""); owner != "" {
 			keys = append(keys, fields{"consumer": owner, "key": kongSecret + key})
 		}
 	}
+
 	return fields{
 		"_format_version":     "3.0",
 		"services":            services,
@@ -89,11 +94,13 @@ func generateOpenAPI(c *chooser, upstream string) fields {
 				{"name": "v", "in": "query", "schema": fields{"type": choose(c, path+" type", "string", "integer")}},
 			},
 		}
+
 		op[choose(c, path+" extension", "x-a", "x-b", "x-c", "x-d", "x-kong-plugin-opa")] = fields{}
 		if method := choose(c, path, "get", "get", "post", ""); method != "" {
 			paths[path] = fields{method: op}
 		}
 	}
+
 	scheme := func(header string) fields { return fields{"type": "apiKey", "in": "header", "name": header} }
 	return fields{
 		"openapi": "3.0.3", "servers": []fields{{"url": upstream}}, "paths": paths,
@@ -119,6 +126,7 @@ func importOutcomes(g *fixture.Gateway, credentials []string) map[string]string 
 			)
 		}
 	}
+
 	return all
 }
 
@@ -139,6 +147,7 @@ func TestImportAgain(t *testing.T) {
 				kongToken("ada", kongSecret+"0"), kongToken("ada", kongSecret+"1"),
 			)
 		}
+
 		run := func(content fields, args ...string) {
 			text, _ := json.Marshal(content)
 			if err := os.WriteFile(file, text, 0o600); err != nil {
@@ -152,6 +161,7 @@ func TestImportAgain(t *testing.T) {
 				t.Fatalf("seed %d:\n%s", seed, log)
 			}
 		}
+
 		reset := func(deny bool) {
 			run(fields{
 				"namespaces": []fields{{"name": "default", "denyByDefault": deny}}, "routes": []fields{},
@@ -161,6 +171,7 @@ func TestImportAgain(t *testing.T) {
 			}, "apply", "--prune")
 			log = ""
 		}
+
 		load := func(content fields, args ...string) map[string]string {
 			run(content, append(args, flags...)...)
 			return importOutcomes(g, credentials)
@@ -168,12 +179,14 @@ func TestImportAgain(t *testing.T) {
 		c := &chooser{seedtest.Rand(seed, 2), map[string]int{}, 2 + int(seed%5)}
 		a, b := generate(c, up.URL), generate(c, up.URL)
 		reset(false)
+
 		onlyB := load(b, "import")
 		reset(seed%2 == 0)
 		onlyA, kept := load(a, "import"), onlyB
 		if seed%7 != 0 {
 			kept = load(b, "import")
 		}
+
 		pruned := load(b, "import", "--prune")
 		for request, want := range onlyB {
 			if pruned[request] != want || (kept[request][0] == '2' && want[0] != '2' && onlyA[request][0] != '2') {

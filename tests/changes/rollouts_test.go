@@ -21,6 +21,7 @@ func TestCanaryByRequestWithLatency(t *testing.T) {
 	fixture.WriteFile(t, g.Caddy, "r.ts",
 		`export const requestHandler = () => new Promise((done) => setTimeout(done, 150, new Response("new")))`)
 	fixture.WriteFile(t, g.Caddy, "new.yaml", "modules: [{name: r, payloadFile: r.ts}]")
+
 	for _, tt := range [][2]string{
 		{"--canary-by request", "needs --canary"},
 		{"--canary 5 --canary-by user", "must be request or address"},
@@ -30,12 +31,14 @@ func TestCanaryByRequestWithLatency(t *testing.T) {
 	} {
 		g.WantText(tt[0], g.CLI(strings.Fields("apply -f new.yaml "+tt[0])...), tt[1])
 	}
+
 	g.AwaitReport("", func(r *candidate.Report) bool {
 		for range 20 {
 			g.AsClient(1, "/r")
 		}
 		return hasEnded(r)
 	})
+
 	g.WantText("status", g.CLI("candidate", "status"),
 		"latency by more than the limit", "latency (allowed increase: 20ms): median", "ms without")
 }
@@ -45,17 +48,20 @@ func TestRehearsalOfUntestedChanges(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, fixture.CanarySite)
 	const key = "the-key-of-ada-0123456789"
+
 	for _, name := range []string{"s", "idle"} {
 		g.Put("secret", name, fields{"data": "old"})
 		g.Put("collection", name, fields{})
 		g.Put("consumer", name, fields{})
 	}
+
 	g.Put("key", "s", fields{"consumer": "s", "value": key})
 	g.Route("busy", "", `export const requestHandler = () => new Response("7")`, nil)
 	g.Route("idle", "", `export const requestHandler = () => new Response("7")`, nil)
 	g.Route("rare", "", `import { getSecret } from "dgate/secret"; import { getDocument } from "dgate/state";
 		export const requestHandler = async () => new Response(getSecret("s") + await getDocument("a", "s"))`,
 		fixture.Use(fixture.With("key-auth", fields{})))
+
 	g.WantText("the rare request", g.Do(harness.Request{
 		URL: g.Site + "/rare", Header: http.Header{"Authorization": {"Bearer " + key}},
 	}).Body, "old")
@@ -68,6 +74,7 @@ func TestRehearsalOfUntestedChanges(t *testing.T) {
 			fixture.Operation{Kind: "consumer", Put: fields{"name": name, "plan": "gold"}},
 		)
 	}
+
 	for accepted, want := range map[string]string{
 		"": "exercised: module/default/rare, secret/default/s, collection/default/s, consumer/default/s (",
 		"module/rare,collection/default/s,consumer/s":  "exercised: secret/default/s (",
@@ -78,6 +85,7 @@ func TestRehearsalOfUntestedChanges(t *testing.T) {
 		g.AwaitReport(id, func(r *candidate.Report) bool { return strings.Contains(fixture.OutcomeOf(r), want) })
 		g.CLI("candidate", "abort")
 	}
+
 	fixture.WriteFile(t, g.Caddy, "new.yaml", "consumers: [{name: s, plan: gold}]")
 	for name, want := range map[string]string{"consumer/s": "verdict: unchanged", "s": "such as consumer/default/s"} {
 		g.WantText(name, g.CLI("apply", "-f", "new.yaml", "--rehearse", "1s", "--accept-untested", name), want)
@@ -97,6 +105,7 @@ func testRehearsalShowsBodies(t *testing.T) {
 		Response.json({ a: "é".repeat(99), price: "seven", key: getSecret("s"), z: "é".repeat(99) })`
 	g.Put("secret", "s", fields{"data": `open "sesame"`})
 	g.Route("r", "", code, nil)
+
 	changed := []byte(strings.Replace(code, "seven", "eight", 1))
 	id := g.Try("rehearse=1h", fixture.Operation{Kind: "module", Put: fields{"name": "r", "payload": changed}}).ID
 	g.AsClient(0, "/r")
@@ -111,12 +120,14 @@ func testRehearsalShowsBodies(t *testing.T) {
 			}
 		}
 	}
+
 	for _, args := range []string{"status", "status -o json", "list -o json"} {
 		got := g.CLI(strings.Fields("candidate " + args)...)
 		if !strings.Contains(got, "response body") || strings.Contains(got, "seven") {
 			t.Errorf("the piped output of %s is %s", args, got)
 		}
 	}
+
 	g.WantText("status", g.CLI("candidate", "status", "--show-bodies"),
 		"- …é", `"seven","key":"[secret]"`, "+ …é", `"eight"`, "é…\n")
 }
@@ -129,12 +140,14 @@ func TestRevertOfCredentials(t *testing.T) {
 	g.Put("secret", "s", fields{"data": "old key"})
 	g.Route("r", "", code, nil)
 	fixture.WriteFile(t, g.Caddy, "r.ts", strings.Replace(code, "old", "new", 1))
+
 	fixture.WriteFile(
 		t,
 		g.Caddy,
 		"new.yaml",
 		"{modules: [{name: r, payloadFile: r.ts}], secrets: [{name: s, data: new key}]}",
 	)
+
 	g.CLI("apply", "-f", "new.yaml")
 	index := lastIndex(g)
 	for _, tt := range []struct{ flag, says, serves string }{
@@ -158,6 +171,7 @@ func TestRollbackKeepsNewSecretFromOldUpstream(t *testing.T) {
 		))
 		g.WantText("apply", g.CLI("apply", "-f", "new.yaml"), "applied")
 	}
+
 	deploy("/old", "old")
 	deploy("/new", "new")
 	g.WantText("a new secret", g.CLI("rollback", "service", "v"), "use revert "+lastIndex(g)+" --credentials")

@@ -24,11 +24,13 @@ func fileValidator(t *testing.T) func(string) error {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	compiler := jsonschema.NewCompiler()
 	if err := compiler.AddResource("urn:file", jsonInstance(t, data)); err != nil {
 		t.Fatal(err)
 	}
 	schema := compiler.MustCompile("urn:file")
+
 	return func(text string) error {
 		data, err := manifest.JSON([]byte(text))
 		if err != nil {
@@ -59,11 +61,13 @@ func TestSchemaAcceptsExamples(t *testing.T) {
 		"modules: [{name: 2024, payload_file: a.ts, type: javascript, literal: true, version: 3}]",
 		service + "use:\n  - key-auth:\n  - rate-limit: {limit: {env.N}, burst: '{env.N}', window: day}",
 	}
+
 	policies, _ := policyinfo.List()
 	for _, p := range policies {
 		files = append(files, service+"use:\n  - "+p.Example)
 	}
 	fence := regexp.MustCompile("(?s)```yaml[^\n]*\n((?:#[^\n]*\n)*(\\w+):.*?)```")
+
 	for _, pattern := range []string{
 		"../../examples/*/resources.yaml", "../../caddymodule/command/template/*.yaml", "../testdata/formats/*.yaml",
 		"../../docs/*.md", "../../docs/reference/*.md", "../stories/testdata/pages/*.md",
@@ -78,6 +82,7 @@ func TestSchemaAcceptsExamples(t *testing.T) {
 			if filepath.Ext(name) == ".yaml" {
 				files = append(files, string(text))
 			}
+
 			for _, block := range fence.FindAllStringSubmatch(string(text), -1) {
 				if kind, ok := resource.ByName(block[2]); (ok && kind.Plural == block[2]) || block[2] == "project" {
 					files = append(files, block[1])
@@ -90,12 +95,14 @@ func TestSchemaAcceptsExamples(t *testing.T) {
 			t.Errorf("no examples in %s", pattern)
 		}
 	}
+
 	validate := fileValidator(t)
 	for _, text := range files {
 		if err := validate(text); err != nil {
 			t.Errorf("%v\n%s", err, text)
 		}
 	}
+
 	t.Log(len(files), "examples")
 }
 
@@ -108,12 +115,14 @@ func TestSchemaGuidesEditors(t *testing.T) {
 		"KeyAuthPolicy.properties.forward.examples": "true",
 		"Step.oneOf.0.errorMessage":                 "key-auth",
 	}
+
 	policies, _ := policyinfo.List()
 	for _, p := range policies {
 		for _, o := range p.Options {
 			wants[schemas.Name(p.Name)+"Policy.properties."+o.Name+".description"] = o.Help
 		}
 	}
+
 	for path, want := range wants {
 		if got := gjson.GetBytes(data, "definitions."+path).String(); !strings.Contains(got, want) {
 			t.Errorf("%s is %q, want %q", path, got, want)

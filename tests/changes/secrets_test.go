@@ -21,11 +21,13 @@ func TestSecretsStaySecret(t *testing.T) {
 	const secret = "open-sesame-0123456789"
 	g := fixture.Start(t, strings.Replace(harness.DefaultCaddyfile, "{\n", "{\n\tdebug\n", 1))
 	var answers strings.Builder
+
 	ask := func(method, path, body string) {
 		t.Helper()
 		answer := g.Do(harness.Request{Method: method, URL: g.Admin + "/dgate/" + path, Body: strings.NewReader(body)})
 		answers.WriteString(answer.String())
 	}
+
 	object := `{"name":"key","data":"` + secret + `","tags":["x"]}`
 	ask("PUT", "api/v1/secret", object)
 	ask("PUT", "api/v1/secret/default/key", object)
@@ -35,6 +37,7 @@ func TestSecretsStaySecret(t *testing.T) {
 	ask("PUT", "api/v1/secret", strings.Replace(object, `"data":`, `"data":[`, 1))
 	ask("PUT", "api/v1/secret/default/key", strings.Replace(object, `"data":`, `"namespace":"nowhere","data":`, 1))
 	ask("PUT", "api/v1/secret/nowhere/key", object)
+
 	for _, path := range []string{
 		"api/v1/secret", "api/v1/secret/key", "api/v1/secret/default/key", "cluster/status", "changelog",
 	} {
@@ -52,6 +55,7 @@ func TestSecretsStaySecret(t *testing.T) {
 			t.Fatalf("a module reads %s", got)
 		}
 	}
+
 	answer()
 	ask("POST", "cluster/snapshot", "")
 	if err := g.Kill(); err != nil {
@@ -60,6 +64,7 @@ func TestSecretsStaySecret(t *testing.T) {
 	if err := g.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	answer()
 	ask("POST", "cluster/snapshot", "")
 
@@ -74,6 +79,7 @@ func TestSecretsStaySecret(t *testing.T) {
 			}
 		}
 	}
+
 	encrypted := func(where string) bool {
 		for name, text := range texts {
 			if strings.HasSuffix(name, where) && bytes.Contains(text, []byte(`"data":"dg1.`)) {
@@ -82,11 +88,13 @@ func TestSecretsStaySecret(t *testing.T) {
 		}
 		return false
 	}
+
 	for _, where := range []string{"/raft.db", "/state.db", fixture.Uncompressed} {
 		if !encrypted(where) {
 			t.Errorf("no %s was found that has the secret encrypted", where)
 		}
 	}
+
 	info, err := os.Stat(filepath.Join(g.Dir, "data/caddy/dgate/encryption.key"))
 	if err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the key file: %v, %v", info, err)
@@ -107,6 +115,7 @@ func TestSecretsKeepTheirVersion(t *testing.T) {
 		}
 		return answer.Header.Get("ETag")
 	}
+
 	if first, second := tag(), tag(); first != second || first == "" {
 		t.Errorf("the version went from %s to %s", first, second)
 	}

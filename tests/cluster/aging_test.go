@@ -50,6 +50,7 @@ func (a *aging) load(nodes []*node) (stop func()) {
 			}
 		})
 	}
+
 	return func() {
 		cancel()
 		clients.Wait()
@@ -99,6 +100,7 @@ func (a *aging) footprint() (files, heap int) {
 		}
 		files, heap = files+open, heap+live
 	}
+
 	return files, heap
 }
 
@@ -134,6 +136,7 @@ func TestClusterDoesNotAge(t *testing.T) {
 		// Each edge adds log entries, counts and statistics, which have bounds of their own.
 		heapPerEdge = 30 << 10
 	)
+
 	a := startAging(t)
 	spareFiles := 6 + *edgeCount/10 // pooled connections vary, while a leak costs at least one for each edge
 	medianDelay := func(edges int) time.Duration {
@@ -144,6 +147,7 @@ func TestClusterDoesNotAge(t *testing.T) {
 		slices.Sort(delays)
 		return delays[edges/2]
 	}
+
 	first := medianDelay(sample)
 	files, heap := a.footprint()
 	t.Logf("after %d edges: %d descriptors, %d KiB of heap, shared after %s", sample, files, heap>>10, first)
@@ -152,6 +156,7 @@ func TestClusterDoesNotAge(t *testing.T) {
 	if last > max(time.Second, 2*first) {
 		t.Errorf("the delay of sharing has grown from %s to %s", first, last)
 	}
+
 	a.must(await(harness.Patience, func() error {
 		filesNow, heapNow := a.footprint()
 		figures := fmt.Sprintf("after %d edges: %d descriptors, %d KiB of heap", *edgeCount, filesNow, heapNow>>10)
@@ -161,5 +166,6 @@ func TestClusterDoesNotAge(t *testing.T) {
 		t.Logf("%s, shared after %s", figures, last)
 		return nil
 	}))
+
 	a.checkStatistics()
 }

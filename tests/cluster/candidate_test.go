@@ -25,6 +25,7 @@ func answering(routes int, status int, text string) string {
 			"modules": []string{"text-" + text},
 		}})
 	}
+
 	data, err := json.Marshal(map[string]any{"operations": ops})
 	if err != nil {
 		panic(err)
@@ -60,6 +61,7 @@ func TestCanary(t *testing.T) {
 	c.must(await(harness.Patience, func() error { // each serves by it
 		return each(c.nodes, func(n *node) error { _, err := n.report(); return err })
 	}))
+
 	for i := range 20 { // just enough to judge, and only for who knows what all nodes have seen
 		n := c.nodes[i%3]
 		a, err := harness.Get(n.Site + "/r0")
@@ -68,6 +70,7 @@ func TestCanary(t *testing.T) {
 			t.Errorf("%s: %s", n.name, a)
 		}
 	}
+
 	c.must(await(harness.Patience, func() error {
 		return each(c.nodes, func(n *node) error {
 			if r, err := n.report(); err != nil || r.State != candidate.Aborted ||
@@ -81,6 +84,7 @@ func TestCanary(t *testing.T) {
 			return err
 		})
 	}))
+
 	c.must(await(harness.Patience, func() error { // whoever does it says so afterwards
 		told := 0
 		for _, n := range c.nodes {
@@ -102,6 +106,7 @@ func TestPromoteWithoutLeader(t *testing.T) {
 	now := "text0"
 	_, err := c.nodes[0].want(http.MethodPost, "/api/v1/apply", answering(routes, 200, now))
 	c.must(err)
+
 	made := 0
 	for round := range count {
 		next := fmt.Sprint("text", round+1)
@@ -109,18 +114,21 @@ func TestPromoteWithoutLeader(t *testing.T) {
 		leader := c.leader()
 		by := c.nodes[rand.IntN(len(c.nodes))]
 		promoted := make(chan bool, 1)
+
 		go func() {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
 			a, err := by.ask(ctx, http.MethodPost, "/candidate/promote", "")
 			promoted <- err == nil && a.status == http.StatusOK
 		}()
+
 		<-time.After(rand.N(15 * time.Millisecond))
 		c.must(leader.kill())
 		answered := <-promoted
 		c.must(leader.start())
 		c.complete(3)
 		c.converged()
+
 		ended, err := c.nodes[0].ask(t.Context(), http.MethodDelete, "/candidate", "")
 		c.must(err)
 		switch { // one that was promoted is gone
@@ -130,6 +138,7 @@ func TestPromoteWithoutLeader(t *testing.T) {
 		case answered || ended.status != http.StatusOK:
 			t.Fatalf("promoted: %t, but then it is ended with status %d", answered, ended.status)
 		}
+
 		c.must(await(harness.Patience, func() error { // what a node knows is in use a little later
 			texts := map[string]int{}
 			for _, n := range c.nodes {
@@ -144,9 +153,11 @@ func TestPromoteWithoutLeader(t *testing.T) {
 			if texts[now] != 3*routes {
 				return fmt.Errorf("the nodes answer %v, want %s", texts, now)
 			}
+
 			return nil
 		}))
 	}
+
 	t.Logf("%d of %d were promoted", made, count)
 }
 
@@ -161,6 +172,7 @@ func TestCanaryWithoutLeader(t *testing.T) {
 	for _, n := range c.others(left) {
 		c.must(n.kill())
 	}
+
 	c.must(await(harness.Patience, func() error {
 		a, err := harness.Get(left.Site + "/r0")
 		if err == nil && a.Body != "old" {
@@ -168,6 +180,7 @@ func TestCanaryWithoutLeader(t *testing.T) {
 		}
 		return err
 	}))
+
 	for _, n := range c.others(left) {
 		c.must(n.start())
 	}
@@ -190,6 +203,7 @@ func TestCanaryStepsAfterFailover(t *testing.T) {
 	follower := c.followers(leader)[0]
 	_, err := leader.want(http.MethodPost, "/api/v1/apply", answering(1, 200, "old"))
 	c.must(err)
+
 	_, err = follower.want(http.MethodPut, "/candidate?canary=50,100&step=1s", answering(1, 200, "new"))
 	c.must(err)
 	c.must(leader.kill())

@@ -21,6 +21,7 @@ func selfSigned(t testing.TB, name string) (certificate, key string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: name}, DNSNames: []string{name},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(90 * 24 * time.Hour),
@@ -29,6 +30,7 @@ func selfSigned(t testing.TB, name string) (certificate, key string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	pkcs8, err := x509.MarshalPKCS8PrivateKey(private)
 	if err != nil {
 		t.Fatal(err)
@@ -36,6 +38,7 @@ func selfSigned(t testing.TB, name string) (certificate, key string) {
 	encode := func(kind string, b []byte) string {
 		return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: b}))
 	}
+
 	return encode("CERTIFICATE", der), encode("PRIVATE KEY", pkcs8)
 }
 

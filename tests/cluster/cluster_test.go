@@ -39,6 +39,7 @@ func (c *cluster) grow(n int) []*node {
 	for range n {
 		c.add()
 	}
+
 	switch {
 	case n == 1:
 		c.introduce(0)
@@ -47,6 +48,7 @@ func (c *cluster) grow(n int) []*node {
 	default:
 		c.introduce(5)
 	}
+
 	return c.nodes[first:]
 }
 
@@ -69,12 +71,14 @@ func (c *cluster) add() *node {
 	if err != nil {
 		c.t.Fatal(err)
 	}
+
 	c.made++
 	n := &node{
 		Caddy:    caddy,
 		name:     fmt.Sprintf("n%d", c.made),
 		settings: settings{Cluster: "faults", Secret: secret, Host: "127.0.0.1"},
 	}
+
 	n.DataDir = filepath.Join(n.Dir, "dgate")
 	if c.net != nil {
 		c.net.put(n)
@@ -88,6 +92,7 @@ func (c *cluster) add() *node {
 			c.t.Logf("log of %s:\n%s", n.name, lastLines(n.Log(), 120))
 		}
 	})
+
 	return n
 }
 
@@ -135,6 +140,7 @@ func (c *cluster) votes(voters int) error {
 	if err != nil {
 		return err
 	}
+
 	n := 0
 	for _, m := range s.Members {
 		if !m.Reachable && !m.Self && len(s.Members) > 1 {
@@ -147,6 +153,7 @@ func (c *cluster) votes(voters int) error {
 	if n != voters {
 		return fmt.Errorf("%d voters, want %d: %+v", n, voters, s.Members)
 	}
+
 	return nil
 }
 
@@ -181,6 +188,7 @@ func leads(nodes []*node) (*node, error) {
 	if len(found) != 1 {
 		return nil, errors.Join(append(errs, fmt.Errorf("%d leaders", len(found)))...)
 	}
+
 	return found[0], nil
 }
 
@@ -240,6 +248,7 @@ func (c *cluster) agree(d time.Duration, nodes []*node) changes {
 			if err != nil {
 				return err
 			}
+
 			seen = append(seen, fmt.Sprintf("%s %s at %s", n.name, got.hash[:min(len(got.hash), 12)], got.index))
 			if i > 0 && got != last {
 				same = false
@@ -247,13 +256,16 @@ func (c *cluster) agree(d time.Duration, nodes []*node) changes {
 					seen = append(seen, "other hash at the same index")
 				}
 			}
+
 			last = got
 		}
 		if !same {
 			return fmt.Errorf("not the same everywhere: %s", strings.Join(seen, "; "))
 		}
+
 		return nil
 	}))
+
 	return last
 }
 

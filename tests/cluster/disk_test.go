@@ -20,6 +20,7 @@ func (n *node) smallDisk(t testing.TB, size string) {
 	if os.Getuid() != 0 {
 		t.Skip("needs root: nothing can be mounted otherwise")
 	}
+
 	n.DataDir = filepath.Join(t.TempDir(), "disk")
 	if err := os.Mkdir(n.DataDir, 0o700); err != nil {
 		t.Fatal(err)
@@ -43,6 +44,7 @@ func (n *node) fill() (file string, err error) {
 		return "", err
 	}
 	defer f.Close() //nolint:errcheck // what was written counts
+
 	zeros := make([]byte, 64<<10)
 	for len(zeros) > 0 {
 		if _, err := f.Write(zeros); errors.Is(err, syscall.ENOSPC) {
@@ -51,6 +53,7 @@ func (n *node) fill() (file string, err error) {
 			return file, err
 		}
 	}
+
 	return file, nil
 }
 
@@ -78,16 +81,19 @@ func TestDiskFull(t *testing.T) {
 	for _, n := range c.nodes {
 		n.smallDisk(t, "48m")
 	}
+
 	c.start()
 	c.collect(collection)
 	c.collect("big")
 	w := startWorkload(t, c.nodes, 6)
 	w.more(20)
+
 	full := func(n *node, lead bool) {
 		file, err := n.fill()
 		c.must(err)
 		w.use(c.others(n))
 		from := w.now()
+
 		// What is free in the files of the node is used up first.
 		failed := false
 		c.must(await(30*time.Second, func() error {
@@ -98,6 +104,7 @@ func TestDiskFull(t *testing.T) {
 					quote(filler(200_000, rand.Int64())),
 				)
 			}
+
 			err := n.ready()
 			if err == nil {
 				return errors.New("the node whose disk is full says that it is ready")
@@ -106,6 +113,7 @@ func TestDiskFull(t *testing.T) {
 			_, err = leads(c.others(n))
 			return err
 		}))
+
 		gap := w.resumed(from)
 		if !n.Running() {
 			t.Fatalf("%s ended when its disk was full", n.name)
@@ -114,6 +122,7 @@ func TestDiskFull(t *testing.T) {
 			"disk of the leader full: %t; noticed: %t; longest pause of writes %v", lead, failed,
 			gap.Round(time.Millisecond),
 		)
+
 		w.more(20)
 		c.must(await(60*time.Second, func() error {
 			if _, err := n.want(http.MethodGet, "/readyz/traffic", ""); err == nil {
@@ -121,12 +130,14 @@ func TestDiskFull(t *testing.T) {
 			}
 			return nil
 		}))
+
 		c.must(os.Remove(file))
 		c.must(await(60*time.Second, n.ready))
 		c.complete(3)
 		w.use(c.nodes)
 		w.more(20)
 	}
+
 	for range count {
 		leader := c.leader()
 		full(leader, true)
@@ -134,6 +145,7 @@ func TestDiskFull(t *testing.T) {
 			full(c.followers(c.leader())[0], false)
 		}
 	}
+
 	c.settle(w)
 }
 

@@ -60,6 +60,7 @@ var registers = porcupine.Model{
 		case write:
 			return true, in.value
 		}
+
 		holds := value == in.old
 		switch {
 		case out.outcome == refused:
@@ -67,6 +68,7 @@ var registers = porcupine.Model{
 		case holds:
 			return true, in.value
 		}
+
 		return out.outcome == unknown, value
 	},
 	DescribeOperation: func(input, output any) string {
@@ -97,6 +99,7 @@ func (w *workload) linearizable() string {
 			len(w.history),
 			w.ambiguous,
 		)
+
 	case porcupine.Illegal:
 		picture := filepath.Join(os.TempDir(), fmt.Sprintf("%s-%d.html", filepath.Base(w.t.Name()), os.Getpid()))
 		if err := porcupine.VisualizePath(registers, info, picture); err != nil {
@@ -104,6 +107,7 @@ func (w *workload) linearizable() string {
 		}
 		w.t.Errorf("the history is not linearizable: see %s", picture)
 	}
+
 	return string(verdict)
 }
 
@@ -114,12 +118,14 @@ func TestRegisters(t *testing.T) {
 		in.key = "k"
 		return porcupine.Operation{ClientId: client, Input: in, Output: out, Call: call, Return: ret}
 	}
+
 	wrote := func(value string, call, ret int64) porcupine.Operation {
 		return op(0, operation{kind: write, value: value}, result{}, call, ret)
 	}
 	saw := func(value string, call, ret int64) porcupine.Operation {
 		return op(1, operation{kind: read}, result{value: value}, call, ret)
 	}
+
 	swapped := func(old, value string, out outcome, call, ret int64) porcupine.Operation {
 		return op(2, operation{kind: swap, old: old, value: value}, result{outcome: out}, call, ret)
 	}
@@ -159,6 +165,7 @@ func TestRegisters(t *testing.T) {
 			false,
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

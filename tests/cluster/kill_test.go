@@ -21,6 +21,7 @@ func TestKillSingle(t *testing.T) {
 	n.Secret = ""
 	c.must(n.start())
 	c.collect(collection)
+
 	w := startWorkload(t, c.nodes, 6)
 	w.resumed(0)
 	for range count {
@@ -28,6 +29,7 @@ func TestKillSingle(t *testing.T) {
 		c.must(n.start())
 		w.more(50)
 	}
+
 	w.check(c.nodes)
 }
 
@@ -40,6 +42,7 @@ func TestKillLeader(t *testing.T) {
 	w := startWorkload(t, c.nodes, 6)
 	w.resumed(0)
 	var gaps spans
+
 	for range count {
 		leader := c.leader()
 		killed := w.now()
@@ -49,6 +52,7 @@ func TestKillLeader(t *testing.T) {
 		c.complete(3)
 		w.more(20)
 	}
+
 	c.bounded("write gap after kill -9 of the leader", gaps, 4*time.Second)
 	c.settle(w)
 }
@@ -61,6 +65,7 @@ func TestKillAll(t *testing.T) {
 	c.collect(collection)
 	w := startWorkload(t, c.nodes, 6)
 	var outages spans
+
 	for range count {
 		w.more(50 + rand.IntN(50))
 		victim := c.nodes[rand.IntN(len(c.nodes))]
@@ -69,14 +74,17 @@ func TestKillAll(t *testing.T) {
 			defer close(snapshot)
 			_, _ = victim.want(http.MethodPost, "/cluster/snapshot", "")
 		}()
+
 		killed := w.now()
 		for _, n := range c.nodes {
 			c.must(n.kill())
 		}
 		<-snapshot
 		c.start()
+
 		outages = append(outages, w.resumed(killed))
 	}
+
 	t.Logf("write gap after kill -9 of all: %s", outages)
 	c.settle(w)
 }
@@ -92,11 +100,13 @@ func TestPauseLeader(t *testing.T) {
 	c.collect(collection)
 	w := startWorkload(t, c.nodes, 6)
 	w.resumed(0)
+
 	oneLeader := func() error {
 		_, err := leads(c.nodes)
 		return err
 	}
 	var gaps, corrected, elected spans
+
 	for range count {
 		leader := c.leader()
 		paused := w.now()
@@ -106,12 +116,14 @@ func TestPauseLeader(t *testing.T) {
 		if !long {
 			pause = 3500 * time.Millisecond
 		}
+
 		<-time.After(pause)
 		if pause > 3*time.Second {
 			gaps = append(gaps, w.resumed(paused))
 		}
 		w.use(c.nodes)
 		c.must(leader.resume())
+
 		resumed := time.Now()
 		c.must(await(10*time.Second, func() error { // it has stepped down, or is still the only leader
 			if role, _, err := leader.role(); err != nil || role != "leader" {
@@ -119,12 +131,14 @@ func TestPauseLeader(t *testing.T) {
 			}
 			return oneLeader()
 		}))
+
 		corrected = append(corrected, time.Since(resumed))
 		c.must(await(10*time.Second, oneLeader))
 		elected = append(elected, time.Since(resumed))
 		c.complete(3)
 		w.more(20)
 	}
+
 	t.Logf("write gap after SIGSTOP of the leader: %s", gaps)
 	c.bounded("no outdated leader after SIGCONT", corrected, time.Second)
 	c.bounded("one leader again after SIGCONT", elected, 4*time.Second)
@@ -139,6 +153,7 @@ func TestStopLeader(t *testing.T) {
 	w := startWorkload(t, c.nodes, 100)
 	w.more(200)
 	var gaps spans
+
 	for range count {
 		leader := c.leader()
 		from := w.now()
@@ -149,6 +164,7 @@ func TestStopLeader(t *testing.T) {
 		c.complete(3)
 		w.more(200)
 	}
+
 	c.bounded("write gap after a graceful stop of the leader", gaps, 500*time.Millisecond)
 	c.settle(w)
 }
@@ -162,6 +178,7 @@ func TestNoQuorum(t *testing.T) {
 	for _, n := range c.nodes {
 		n.HTTPS = true
 	}
+
 	c.start()
 	c.collect(collection)
 	certificate, key := selfSigned(t, "shop.example.com")
@@ -178,6 +195,7 @@ func TestNoQuorum(t *testing.T) {
 	} {
 		c.put(path, body)
 	}
+
 	c.put("route/default/up", map[string]any{"paths": []string{"/up"}, "methods": []string{"GET"}, "service": "up"})
 	c.put("route/default/hello", map[string]any{
 		"paths": []string{"/hello"}, "methods": []string{"GET"}, "modules": []string{"hello"},
@@ -186,6 +204,7 @@ func TestNoQuorum(t *testing.T) {
 	for _, n := range c.nodes {
 		c.must(n.kill())
 	}
+
 	n := c.nodes[1]
 	began := time.Now()
 	c.must(n.start())
@@ -195,6 +214,7 @@ func TestNoQuorum(t *testing.T) {
 			t.Errorf("GET %s without a quorum: %v, %v", path, got, err)
 		}
 	}
+
 	if got := n.handshake(t, "shop.example.com"); !bytes.Equal(got, pemBytes(t, certificate)) {
 		t.Error("a TLS handshake got another certificate than that of the domain")
 	}
@@ -204,11 +224,13 @@ func TestNoQuorum(t *testing.T) {
 	} else if value, err := valueOf(doc.body); value != "kept" {
 		t.Errorf("document: %q, %v", value, err)
 	}
+
 	c.bounded("from exec to serving without a quorum", spans{time.Since(began)}, 3*time.Second)
 	c.unwritable(n)
 	if err := n.ready(); err == nil {
 		t.Error("a node without a leader says that it is ready")
 	}
+
 	c.start() // and all is well again
 	c.put("document/default/faults/greeting", "again")
 	c.converged()
@@ -232,6 +254,7 @@ func (n *node) refuses(method, path string) error {
 	defer cancel()
 	began := time.Now()
 	a, err := n.ask(ctx, method, path, `"x"`)
+
 	switch {
 	case err != nil:
 		return fmt.Errorf("%s on %s without a leader: %w", method, n.name, err)
@@ -240,6 +263,7 @@ func (n *node) refuses(method, path string) error {
 	case long && time.Since(began) > 6*time.Second:
 		return fmt.Errorf("%s on %s without a leader took %v, want at most 6 s", method, n.name, time.Since(began))
 	}
+
 	return nil
 }
 

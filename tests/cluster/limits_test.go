@@ -22,6 +22,7 @@ func (n *node) limited(t testing.TB) (left int, refused bool) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	resp, err := client.Do(req)
 	if err != nil {
 		t.Fatal(err)
@@ -31,6 +32,7 @@ func (n *node) limited(t testing.TB) (left int, refused bool) {
 	if _, err := fmt.Sscanf(params, "%d;", &left); err != nil {
 		t.Fatalf("%s: %s with RateLimit: %q", n.name, resp.Status, resp.Header.Get("RateLimit"))
 	}
+
 	return left, resp.StatusCode == http.StatusTooManyRequests
 }
 
@@ -40,6 +42,7 @@ func startLimited(t testing.TB, window time.Duration) *cluster {
 	c := startCluster(t, 3)
 	c.put("service/default/none", map[string]any{"urls": []string{"http://127.0.0.1:1"}})
 	var index string
+
 	c.must(await(harness.Patience, func() error { // policies need a level that is agreed on soon
 		a, err := c.nodes[0].want(http.MethodPut, "/api/v1/route/default/limited", fmt.Sprintf(`{
 			"paths": ["/limited"], "methods": ["GET"], "service": "none",
@@ -50,6 +53,7 @@ func startLimited(t testing.TB, window time.Duration) *cluster {
 		}
 		return err
 	}))
+
 	c.served(index)
 	return c
 }
@@ -63,6 +67,7 @@ func TestRateLimit(t *testing.T) {
 	for range limit / 2 {
 		one.limited(t)
 	}
+
 	sent := limit / 2
 	c.must(await(10*time.Second, func() error {
 		left, _ := two.limited(t)
@@ -72,6 +77,7 @@ func TestRateLimit(t *testing.T) {
 		}
 		return nil
 	}))
+
 	for refused := false; !refused; sent++ {
 		_, refused = two.limited(t)
 	}
@@ -79,6 +85,7 @@ func TestRateLimit(t *testing.T) {
 	if sent != limit {
 		t.Errorf("%d passed, want %d", sent, limit)
 	}
+
 	for range count {
 		c.must(one.kill())
 		c.start()
@@ -91,6 +98,7 @@ func TestRateLimit(t *testing.T) {
 			}))
 		}
 	}
+
 	c.must(each(c.nodes, func(n *node) error { return n.Stop() }))
 	c.start()
 	for _, n := range c.nodes {
@@ -108,6 +116,7 @@ func TestRateLimitFlood(t *testing.T) {
 	c := startLimited(t, window)
 	var passed, sent atomic.Int64
 	began := time.Now()
+
 	c.must(each(slices.Repeat(c.nodes, 3), func(n *node) error {
 		for time.Since(began) < time.Duration(count)*window {
 			sent.Add(1)
@@ -117,6 +126,7 @@ func TestRateLimitFlood(t *testing.T) {
 		}
 		return nil
 	}))
+
 	windows := float64(time.Since(began))/float64(window) + 1
 	if most := 2 * windows * limit; float64(passed.Load()) > most { // by far, as messages can be late on a busy machine
 		t.Errorf("%d passed in %.1f windows, want at most %g", passed.Load(), windows, most)

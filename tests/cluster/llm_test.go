@@ -23,6 +23,7 @@ func TestTokenBudget(t *testing.T) {
 		return fmt.Sprintf(`{"paths": ["/v1/*"], "service": "mock", "use": [
 			{"key-auth": {}}, {"rate-limit": {"limit": %d, "window": "month", "count": "tokens"}}, {"llm": {}}]}`, limit)
 	}
+
 	for _, put := range [][2]string{
 		{"secret/default/mock", `{"data": "mock-key"}`},
 		{"service/default/mock", fmt.Sprintf(`{"urls": [%q], "credential": {"secret": "mock"}}`, provider.URL)},
@@ -35,6 +36,7 @@ func TestTokenBudget(t *testing.T) {
 			return err
 		}))
 	}
+
 	send := func(n *node, i, status int) error {
 		path := []string{"/v1/chat/completions", "/v1/responses", "/v1/messages"}[i%3]
 		got, err := harness.Do(t.Context(), harness.Request{
@@ -46,6 +48,7 @@ func TestTokenBudget(t *testing.T) {
 		}
 		return err
 	}
+
 	c.must(each(c.nodes, func(n *node) error {
 		err := await(harness.Patience, func() error { return send(n, 0, http.StatusOK) })
 		for i := 1; i < count && err == nil; i++ {
@@ -63,6 +66,7 @@ func TestTokenBudget(t *testing.T) {
 		))
 		total += u.Input + u.Output
 	}
+
 	want = append(want, fmt.Sprintf(`"used":%d,"remaining"`, total))
 	agree := func() {
 		t.Helper()
@@ -78,6 +82,7 @@ func TestTokenBudget(t *testing.T) {
 			})
 		}))
 	}
+
 	agree()
 	c.must(c.nodes[0].kill())
 	c.start()
@@ -90,6 +95,7 @@ func TestTokenBudget(t *testing.T) {
 		_, err := c.nodes[0].want(http.MethodPut, "/api/v1/route/default/llm", route(total))
 		return err
 	}))
+
 	want = []string{fmt.Sprintf(`"limit":%d,"used":%[1]d,"remaining":0`, total)}
 	agree()
 	c.must(each(c.nodes, func(n *node) error { return send(n, 0, http.StatusTooManyRequests) }))
@@ -103,6 +109,7 @@ func TestCostBudget(t *testing.T) {
 	put := func(path, format string, args ...any) {
 		c.put(path, json.RawMessage(fmt.Sprintf(format, args...)))
 	}
+
 	put("secret/default/mock", `{"data": "mock-key"}`)
 	put("service/default/mock", `{"urls": [%q], "credential": {"secret": "mock"}}`, provider.URL)
 	put("consumer/default/ada", `{}`)
@@ -113,6 +120,7 @@ func TestCostBudget(t *testing.T) {
 			{"model": "at%d", "price": {"input": %[2]de-2, "cached": %de-2, "output": %de-2}}]}}}]}`,
 			limit, cents.Input, cents.Cached, cents.Output)
 	}
+
 	send := func(n *node, i, status int) error {
 		path := []string{"chat/completions", "responses", "messages", "embeddings"}[i%4]
 		got, err := harness.Do(t.Context(), harness.Request{
@@ -124,6 +132,7 @@ func TestCostBudget(t *testing.T) {
 		}
 		return err
 	}
+
 	prices := []llmtest.Tokens{{Input: 25, Cached: 3, Output: 201}, {Input: 9001, Cached: 907, Output: 60013}}
 	for _, cents := range prices {
 		route(50, cents)
@@ -131,12 +140,14 @@ func TestCostBudget(t *testing.T) {
 			c.must(each(c.nodes, func(n *node) error { return send(n, i, http.StatusOK) }))
 		}
 	}
+
 	reports := func(n *node) error {
 		exact := 0 // in hundredths of a millionth
 		for _, cents := range prices {
 			u := provider.Reported(fmt.Sprint("at", cents.Input))
 			exact += (u.Input-u.Cached)*cents.Input + u.Cached*cents.Cached + u.Output*cents.Output
 		}
+
 		for _, path := range []string{"consumer/default/ada/usage", "usage?namespace=default"} {
 			got, err := harness.Get(n.Admin + "/dgate/api/v1/" + path)
 			if err != nil {
@@ -146,8 +157,10 @@ func TestCostBudget(t *testing.T) {
 				return fmt.Errorf("%s: want %de-2 millionths in %s", n.name, exact, got)
 			}
 		}
+
 		return nil
 	}
+
 	c.must(await(harness.Patience, func() error { return each(c.nodes, reports) }))
 	route(1, prices[0])
 	c.must(each(c.nodes, func(n *node) error { return send(n, 0, http.StatusTooManyRequests) }))

@@ -38,6 +38,7 @@ func runLockNode(text string) error {
 	if err := json.Unmarshal([]byte(text), &cfg); err != nil {
 		return err
 	}
+
 	shared, err := peer.ParseSecret(secret)
 	if err != nil {
 		return err
@@ -46,6 +47,7 @@ func runLockNode(text string) error {
 	if err != nil {
 		return err
 	}
+
 	n := raftstorage.New(raftstorage.Config{Dir: cfg.Dir, Logger: func() *zap.Logger { return logger }})
 	if err := n.Configure(&raftstorage.Cluster{
 		Name: "locks", Listen: cfg.Listen, Advertise: cfg.Listen, Join: cfg.Join, Expect: 3, Secret: shared,
@@ -55,11 +57,13 @@ func runLockNode(text string) error {
 	if err := n.Open(context.Background()); err != nil {
 		return err
 	}
+
 	s := &lockServer{node: n, held: map[string]*raftstorage.Lock{}}
 	mux := http.NewServeMux()
 	mux.HandleFunc("/role", func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = fmt.Fprint(w, n.Status().Role, " ", n.Status().Leader)
 	})
+
 	mux.HandleFunc("/lock", s.lock)
 	mux.HandleFunc("/unlock", s.unlock)
 	mux.HandleFunc("/write", s.write)
@@ -117,6 +121,7 @@ func (s *lockServer) write(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "not held here", http.StatusGone)
 		return
 	}
+
 	key := resource.Key{Kind: state.Setting, Name: "written under " + lock.Name}
 	out, err := s.node.Propose(r.Context(), lock.Fence(), state.Op{
 		Key: key, Data: []byte(quote(fmt.Sprint(lock.Token, time.Now().UnixNano()))),
@@ -125,6 +130,7 @@ func (s *lockServer) write(w http.ResponseWriter, r *http.Request) {
 		answerError(w, err)
 		return
 	}
+
 	_, _ = fmt.Fprint(w, out.Index)
 }
 

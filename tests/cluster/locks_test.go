@@ -46,6 +46,7 @@ func (l *locker) post(ctx context.Context, path string, query url.Values) (statu
 	if err != nil {
 		return 0, err.Error()
 	}
+
 	resp, err := client.Do(req)
 	if err != nil {
 		return 0, err.Error()
@@ -55,6 +56,7 @@ func (l *locker) post(ctx context.Context, path string, query url.Values) (statu
 	if err != nil {
 		return 0, err.Error()
 	}
+
 	return resp.StatusCode, strings.TrimSpace(string(text))
 }
 
@@ -101,6 +103,7 @@ func TestLocks(t *testing.T) {
 		tokens:   map[string]bool{},
 		holder:   map[string]*locker{},
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	var clients sync.WaitGroup
 	for i := range 50 {
@@ -110,6 +113,7 @@ func TestLocks(t *testing.T) {
 			}
 		})
 	}
+
 	x.progress(patience, "at first")
 	for range count {
 		x.killHolder(0)
@@ -123,6 +127,7 @@ func TestLocks(t *testing.T) {
 		x.pauseHolder(time.Duration(rand.IntN(4)) * time.Second)
 		x.progress(25*time.Second, "after a short pause")
 	}
+
 	cancel()
 	clients.Wait()
 	x.check()
@@ -139,6 +144,7 @@ func startLockers(t testing.TB) []*locker {
 			},
 		}
 	}
+
 	for _, n := range nodes {
 		for _, other := range nodes {
 			if other != n {
@@ -148,6 +154,7 @@ func startLockers(t testing.TB) []*locker {
 		n.start(t)
 		t.Cleanup(func() { n.process.Kill() })
 	}
+
 	if err := await(40*time.Second, func() error {
 		for _, n := range nodes {
 			if role, leader := n.role(); leader == "" {
@@ -158,6 +165,7 @@ func startLockers(t testing.TB) []*locker {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	return nodes
 }
 
@@ -173,11 +181,13 @@ func (x *torture) turn(ctx context.Context, n *locker, name string) {
 		}
 		return
 	}
+
 	held := url.Values{"name": {name}, "token": {token}}
 	x.mu.Lock()
 	if x.tokens[name+token] {
 		x.t.Errorf("two clients got %s with the token %s", name, token)
 	}
+
 	x.tokens[name+token] = true
 	x.acquired[name] = append(x.acquired[name], time.Since(x.began))
 	x.holder[name] = n
@@ -188,6 +198,7 @@ func (x *torture) turn(ctx context.Context, n *locker, name string) {
 	for range 1 + rand.IntN(3) {
 		x.write(own, n, name, token)
 	}
+
 	if status, _ := n.post(own, "/unlock", held); status == http.StatusOK && rand.IntN(4) == 0 {
 		if x.write(own, n, name, token) {
 			x.t.Errorf("%s was given back, and its token %s was accepted afterwards", name, token)
@@ -209,6 +220,7 @@ func (x *torture) write(ctx context.Context, n *locker, name, token string) bool
 	default:
 		x.t.Errorf("a write under %s: %d %s", name, status, text)
 	}
+
 	return status == http.StatusOK
 }
 
@@ -229,6 +241,7 @@ func (x *torture) progress(within time.Duration, what string) {
 	}); err != nil {
 		x.t.Errorf("%s: %v", what, err)
 	}
+
 	x.t.Logf("%s: everybody goes on after %v", what, (time.Since(x.began) - from).Round(time.Millisecond))
 }
 
@@ -278,6 +291,7 @@ func (x *torture) check() {
 		}
 		writes += len(all)
 	}
+
 	x.t.Logf("%d turns, %d writes accepted, %d refused with an old token", len(x.tokens), writes, x.refused)
 	if writes == 0 {
 		x.t.Error("nothing was written under any lock")

@@ -36,6 +36,7 @@ func rounds(t *testing.T, few, many int) int {
 	if form != "short" {
 		t.Skip("takes seconds: DGATE_FAULTS=short go test ./tests/cluster")
 	}
+
 	t.Parallel()
 	return few
 }

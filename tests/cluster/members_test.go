@@ -90,17 +90,20 @@ func TestReplaceEveryNode(t *testing.T) {
 	w := startWorkload(t, c.nodes, 6)
 	w.more(50)
 	var gaps spans
+
 	for range count {
 		old := slices.Clone(c.nodes)
 		if !long {
 			old = []*node{c.leader()}
 		}
+
 		for _, victim := range old {
 			leader := c.leader()
 			handover := victim == leader
 			from := w.now()
 			fresh := c.joinTo(old, nil)
 			c.joined(fresh, leader)
+
 			id, err := victim.id()
 			c.must(err)
 			w.use(slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return n == victim }))
@@ -110,6 +113,7 @@ func TestReplaceEveryNode(t *testing.T) {
 			} else {
 				c.must(leader.cli("cluster", "remove", id))
 			}
+
 			c.remove(victim)
 			c.complete(3)
 			w.more(20)
@@ -121,6 +125,7 @@ func TestReplaceEveryNode(t *testing.T) {
 			)
 		}
 	}
+
 	c.bounded("pause of writes while a node is replaced", gaps, time.Second)
 	c.settle(w)
 }
@@ -133,6 +138,7 @@ func TestCannotJoin(t *testing.T) {
 	first := c.nodes[0]
 	term := first.term()
 	nobody := ports.Free(t)
+
 	tests := map[string]struct {
 		change func(*node)
 		want   string // in the status of the node
@@ -145,6 +151,7 @@ func TestCannotJoin(t *testing.T) {
 		"another cluster name":   {func(n *node) { n.Cluster = "other" }, `(?i)secret|name`},
 		"the address of another": {func(n *node) { n.Advertise = first.Raft }, `(?i)address`},
 	}
+
 	strangers := map[string]*node{}
 	for name, tt := range tests {
 		n := c.add()
@@ -152,6 +159,7 @@ func TestCannotJoin(t *testing.T) {
 		tt.change(n)
 		strangers[name] = n
 	}
+
 	c.must(each(slices.Collect(maps.Values(strangers)), (*node).start))
 	for name, n := range strangers {
 		re := regexp.MustCompile(tests[name].want)
@@ -168,10 +176,12 @@ func TestCannotJoin(t *testing.T) {
 		}); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
+
 		if err := n.ready(); err == nil {
 			t.Errorf("%s: it says that it is ready", name)
 		}
 	}
+
 	_, err := first.want(http.MethodPut, documentPath("after"), `"written"`)
 	c.must(err)
 	if s, err := first.status(); err != nil || s.Term != term || s.Role != "leader" || len(s.Members) != 1 {
@@ -189,29 +199,34 @@ func TestUnreachableMember(t *testing.T) {
 	nobody := ports.Free(t)
 	n := c.joinTo([]*node{first}, func(n *node) { n.Advertise = nobody })
 	var problem string
+
 	_ = await(10*time.Second, func() error {
 		s, err := first.status()
 		if err != nil {
 			return err
 		}
+
 		for _, m := range s.Members {
 			if m.Address == nobody && m.Problem != "" {
 				problem = m.Problem
 				return nil
 			}
 		}
+
 		joining, err := n.status()
 		if err == nil && joining.Joining != "" && len(s.Members) == 1 {
 			problem = joining.Joining // it was not even admitted, which is as good
 		}
 		return errors.New("nothing is wrong")
 	})
+
 	t.Logf("problem: %s", problem)
 	if problem == "" {
 		t.Error("nobody says why it has no vote")
 	}
 	_, err := first.want(http.MethodPut, documentPath("after"), `"written"`)
 	c.must(err)
+
 	s, err := first.status()
 	c.must(err)
 	for _, m := range s.Members {
@@ -222,6 +237,7 @@ func TestUnreachableMember(t *testing.T) {
 			c.must(first.cli("cluster", "remove", m.ID))
 		}
 	}
+
 	_, err = first.want(http.MethodPut, documentPath("after"), `"again"`)
 	c.must(err)
 	c.remove(n)
@@ -234,6 +250,7 @@ func TestClone(t *testing.T) {
 	c.collect(collection)
 	original := c.followers(c.leader())[0]
 	c.must(original.Stop())
+
 	clone := c.add()
 	clone.Join = []string{c.nodes[0].Raft, c.nodes[1].Raft, c.nodes[2].Raft}
 	c.must(os.CopyFS(clone.DataDir, os.DirFS(original.DataDir)))
@@ -248,6 +265,7 @@ func TestClone(t *testing.T) {
 	}); err != nil {
 		t.Error(err)
 	}
+
 	for i := range 10 { // and it stays so
 		_, err := others[0].want(http.MethodPut, documentPath(fmt.Sprint("clone-", i)), `"x"`)
 		c.must(err)
@@ -255,11 +273,13 @@ func TestClone(t *testing.T) {
 	if original.ready() == nil && clone.ready() == nil {
 		t.Error("both clones say that they are ready")
 	}
+
 	s, err := others[0].status()
 	c.must(err)
 	if len(s.Members) != 3 {
 		t.Errorf("members: %+v", s.Members)
 	}
+
 	for _, n := range []*node{original, clone} {
 		s, err := n.status()
 		t.Logf("%s: ready: %v; %+v, %v", n.name, n.ready(), s, err)
@@ -274,6 +294,7 @@ func TestExpect(t *testing.T) {
 	if long {
 		sizes = []int{2, 3, 4, 5}
 	}
+
 	var times spans
 	for i := range count {
 		for _, size := range sizes {
@@ -281,6 +302,7 @@ func TestExpect(t *testing.T) {
 			c.introduce(3)
 			began := time.Now()
 			c.must(each(c.nodes[:size], (*node).start))
+
 			for _, late := range c.nodes[size:] {
 				<-time.After(time.Duration(rand.IntN(3000)) * time.Millisecond)
 				for _, n := range c.nodes[:size] {
@@ -290,6 +312,7 @@ func TestExpect(t *testing.T) {
 				}
 				c.must(late.start())
 			}
+
 			c.complete(3)
 			times = append(times, time.Since(began))
 			c.collect(collection)
@@ -301,6 +324,7 @@ func TestExpect(t *testing.T) {
 			}
 		}
 	}
+
 	t.Logf("from exec to a complete cluster: %s", times)
 }
 
@@ -325,6 +349,7 @@ func TestNewAddresses(t *testing.T) {
 	c.collect(collection)
 	w := startWorkload(t, c.nodes, 6)
 	var times spans
+
 	for range count {
 		w.more(20)
 		c.must(each(c.nodes, func(n *node) error { return n.Stop() }))
@@ -338,6 +363,7 @@ func TestNewAddresses(t *testing.T) {
 		times = append(times, time.Since(began))
 		c.complete(3)
 	}
+
 	c.bounded("from the start with new addresses to a leader", times, 10*time.Second)
 	c.settle(w)
 }
@@ -350,6 +376,7 @@ func TestGrowAndShrink(t *testing.T) {
 	if long {
 		size = 100
 	}
+
 	c := newCluster(t, 1)
 	first := c.nodes[0]
 	first.Secret = ""
@@ -360,22 +387,26 @@ func TestGrowAndShrink(t *testing.T) {
 	for i := range size {
 		c.put(fmt.Sprintf("document/default/big/%d", i), filler(1000_000, int64(i)))
 	}
+
 	w := startWorkload(t, c.nodes, 6)
 	w.more(20)
 	first.Secret, first.Expect = secret, 0
 	c.must(first.Write(first.text()))
 	c.must(first.Reload())
 	w.more(20)
+
 	began := time.Now()
 	for range 2 {
 		n := c.joinTo([]*node{first}, nil)
 		c.joined(n, first)
 	}
+
 	c.complete(3)
 	t.Logf("from 1 to 3 with %d MB: %v", size, time.Since(began).Round(time.Millisecond))
 	w.use(c.nodes)
 	w.more(50)
 	c.reach(c.leader(), c.nodes)
+
 	for i := range size {
 		for _, n := range c.nodes {
 			if err := n.hasFiller(i); err != nil {
@@ -383,6 +414,7 @@ func TestGrowAndShrink(t *testing.T) {
 			}
 		}
 	}
+
 	w.use([]*node{first})
 	w.more(5)
 	for _, n := range c.others(first) {
@@ -391,6 +423,7 @@ func TestGrowAndShrink(t *testing.T) {
 		c.must(first.cli("cluster", "remove", id))
 		c.remove(n)
 	}
+
 	w.more(20)
 	c.complete(1)
 	c.settle(w)

@@ -40,6 +40,7 @@ func newNetwork(t testing.TB) *network {
 	if _, err := exec.LookPath("ip"); err != nil {
 		t.Skip("needs the command ip of iproute2")
 	}
+
 	sweep()
 	// 198.18.0.0/15 is for tests of networks: nobody else has an address there.
 	id := int(networks.Add(1)) + 7*os.Getpid()
@@ -48,6 +49,7 @@ func newNetwork(t testing.TB) *network {
 		bridge: fmt.Sprintf("%s%s-%d", mark, strconv.FormatInt(int64(os.Getpid()), 36), networks.Load()),
 		hosts:  map[*node]*host{},
 	}
+
 	w.prefix = fmt.Sprintf("198.%d.%d", 18+id/256%2, id%256)
 	if out, err := exec.Command("ip", "link", "add", w.bridge, "type", "bridge").CombinedOutput(); err != nil {
 		t.Skipf("needs a bridge: %v: %s", err, out)
@@ -72,12 +74,14 @@ func sweep() {
 		pid, err := strconv.ParseInt(owner, 36, 32)
 		return ok && err == nil && errors.Is(syscall.Kill(int(pid), 0), syscall.ESRCH)
 	}
+
 	spaces, _ := filepath.Glob("/run/netns/" + mark + "*")
 	for _, space := range spaces {
 		if name := filepath.Base(space); owned(name) {
 			_ = exec.Command("ip", "netns", "del", name).Run()
 		}
 	}
+
 	links, _ := filepath.Glob("/sys/class/net/" + mark + "*")
 	for _, link := range links {
 		if name := filepath.Base(link); owned(name) {
@@ -116,6 +120,7 @@ func (w *network) put(n *node) {
 	w.ip("-n", n.space, "link", "set", "lo", "up")
 	w.ip("-n", n.space, "link", "set", "eth0", "up")
 	w.ip("-n", n.space, "addr", "add", h.address+"/24", "dev", "eth0")
+
 	w.hosts[n] = h
 	n.Host = h.address
 	n.Inside(h.address, w.prefix+".1", "ip", "netns", "exec", n.space)
@@ -187,6 +192,7 @@ func (w *network) limit(n *node, rate string) {
 		if rate == "" {
 			args = []string{"qdisc", "del", "dev", space[0], "root"}
 		}
+
 		name := "tc"
 		if len(space) == 2 {
 			name, args = "ip", append([]string{"netns", "exec", space[1], "tc"}, args...)
@@ -213,6 +219,7 @@ func (w *network) blockPort(to *node) (unblock func()) {
 			}
 		}
 	}
+
 	rules("add")
 	return func() { rules("del") }
 }

@@ -211,6 +211,7 @@ func (n *node) ask(ctx context.Context, method, path, body string, header ...str
 	if err != nil {
 		return nil, err
 	}
+
 	for i := 0; i+1 < len(header); i += 2 {
 		req.Header.Set(header[i], header[i+1])
 	}
@@ -219,6 +220,7 @@ func (n *node) ask(ctx context.Context, method, path, body string, header ...str
 		return nil, err
 	}
 	defer resp.Body.Close() //nolint:errcheck // it has been read
+
 	a := &answer{status: resp.StatusCode, header: resp.Header}
 	a.body, err = io.ReadAll(resp.Body)
 	return a, err
@@ -269,6 +271,7 @@ func (n *node) status() (*status, error) {
 	if a.status != http.StatusOK {
 		return nil, fmt.Errorf("status of %s: %s", n.name, a)
 	}
+
 	var s struct{ Data status }
 	if err := json.Unmarshal(a.body, &s); err != nil {
 		return nil, fmt.Errorf("status of %s: %w in %s", n.name, err, a)

@@ -42,6 +42,7 @@ func TestPartitionLeader(t *testing.T) {
 	w := startWorkload(t, c.nodes, 6)
 	w.more(50)
 	var gaps, refusals, reunions spans
+
 	for range count {
 		leader := c.leader()
 		minority := []*node{leader, c.followers(leader)[0]}
@@ -49,6 +50,7 @@ func TestPartitionLeader(t *testing.T) {
 		c.net.cut(minority, majority)
 		cut := w.now()
 		w.use(majority)
+
 		gaps = append(gaps, w.resumed(cut))
 		c.leaderOf(majority)
 		c.must(await(10*time.Second, func() error {
@@ -63,6 +65,7 @@ func TestPartitionLeader(t *testing.T) {
 			}
 			return nil
 		}))
+
 		began := time.Now()
 		c.unwritable(minority...)
 		for _, n := range minority {
@@ -70,16 +73,19 @@ func TestPartitionLeader(t *testing.T) {
 				t.Errorf("a read on %s, which is cut off: %v", n.name, err)
 			}
 		}
+
 		refusals = append(refusals, time.Since(began))
 		w.more(50)
 		healed := time.Now()
 		c.net.heal()
 		w.use(c.nodes)
+
 		// Clients go on, so nodes are the same only one after the other: each has what the leader had now.
 		c.reach(c.leaderOf(majority), minority)
 		reunions = append(reunions, time.Since(healed))
 		c.complete(5)
 	}
+
 	c.bounded("write gap of the majority when the leader is cut off", gaps, 4*time.Second)
 	t.Logf("refusals of the minority: %s", refusals)
 	c.bounded("from the end of the partition to the state of the others", reunions, 5*time.Second)
@@ -135,6 +141,7 @@ func TestOneWayAndFlapping(t *testing.T) {
 	c.collect(collection)
 	w := startWorkload(t, c.nodes, 6)
 	w.more(20)
+
 	leader := c.leader()
 	victim := c.followers(leader)[0]
 	others := c.others(victim)
@@ -148,6 +155,7 @@ func TestOneWayAndFlapping(t *testing.T) {
 		c.net.heal()
 		c.reach(leader, []*node{victim})
 	})
+
 	c.fewElections("a link that comes and goes", func() {
 		for range count {
 			c.net.cut([]*node{victim}, []*node{leader})
@@ -157,6 +165,7 @@ func TestOneWayAndFlapping(t *testing.T) {
 		}
 		w.more(20)
 	})
+
 	c.complete(3)
 	w.use(c.nodes)
 	w.more(20)
@@ -171,12 +180,14 @@ func TestBridgePartition(t *testing.T) {
 	c.collect(collection)
 	w := startWorkload(t, c.nodes, 6)
 	w.more(20)
+
 	for range count {
 		leader := c.leader()
 		follower := c.followers(leader)[0]
 		middle := c.others(leader, follower)[0]
 		w.use([]*node{middle})
 		c.net.cut([]*node{leader}, []*node{follower})
+
 		settling := 4 * time.Second
 		if long {
 			settling = 10 * time.Second
@@ -188,11 +199,13 @@ func TestBridgePartition(t *testing.T) {
 		if now := middle.term(); now != term || term == 0 {
 			t.Errorf("the term was %d some seconds after the cut, and is %d", term, now)
 		}
+
 		c.net.heal()
 		c.complete(3)
 		w.use(c.nodes)
 		w.more(20)
 	}
+
 	c.settle(w)
 }
 
@@ -204,6 +217,7 @@ func TestSlowFollower(t *testing.T) {
 	if long {
 		rate, size = "1mbit", 8
 	}
+
 	c := startNetwork(t, 3)
 	c.collect(collection)
 	c.collect("big")
@@ -211,6 +225,7 @@ func TestSlowFollower(t *testing.T) {
 	slow := c.followers(leader)[0]
 	w := startWorkload(t, c.others(slow), 6)
 	w.more(20)
+
 	from := w.now()
 	big := func(name string) {
 		for i := range size {
@@ -223,6 +238,7 @@ func TestSlowFollower(t *testing.T) {
 			w.more(20)
 		}
 	}
+
 	big("fast")
 	before := spans(w.latencies(from, w.now()))
 	c.net.limit(slow, rate)
@@ -230,6 +246,7 @@ func TestSlowFollower(t *testing.T) {
 	big("slow")
 	during := spans(w.latencies(from, w.now()))
 	w.stop() // 200 changes a second are more than 1 Mbit/s
+
 	began := time.Now()
 	c.must(await(5*time.Minute, func() error {
 		all, err := leader.changes()
@@ -242,6 +259,7 @@ func TestSlowFollower(t *testing.T) {
 		}
 		return err
 	}))
+
 	t.Logf(
 		"with %d MB more at %s: latency of writes %s, without the limit %s; caught up in %v", size, rate, during,
 		before, time.Since(began).Round(time.Millisecond),
@@ -249,6 +267,7 @@ func TestSlowFollower(t *testing.T) {
 	if long && during.at(99) > 2*before.at(99)+20*time.Millisecond {
 		t.Errorf("p99 of writes: %v with a slow follower, %v before", during.at(99), before.at(99))
 	}
+
 	c.net.limit(slow, "")
 	c.settle(w)
 }
@@ -262,24 +281,28 @@ func TestLeaderPortBlocked(t *testing.T) {
 	w := startPacedWorkload(t, c.nodes, 3, 100*time.Millisecond)
 	w.more(10)
 	var gaps spans
+
 	for range count {
 		leader := c.leader()
 		followers := c.others(leader)
 		w.use(followers)
 		unblock, began := c.net.blockPort(leader), time.Now()
 		c.leaderOf(followers)
+
 		c.must(each(followers, func(n *node) error {
 			return await(harness.Patience, func() error {
 				_, err := n.want(http.MethodPut, "/api/v1/namespace/"+n.name, "{}")
 				return err
 			})
 		}))
+
 		gaps = append(gaps, time.Since(began))
 		unblock()
 		c.complete(3)
 		w.use(c.nodes)
 		w.more(10)
 	}
+
 	c.bounded("write gap of the followers when the leader's port is blocked", gaps, 25*time.Second)
 	c.settle(w)
 }

@@ -21,12 +21,14 @@ func BenchmarkWrites(b *testing.B) {
 			if target.size == 1 {
 				c.nodes[0].Secret = ""
 			}
+
 			c.start()
 			c.collect(collection)
 			n := c.leader()
 			if target.follower {
 				n = c.followers(n)[0]
 			}
+
 			for _, callers := range []int{1, 16, 128} {
 				b.Run(fmt.Sprint("callers=", callers), func(b *testing.B) { n.benchmarkWrites(b, callers) })
 			}
@@ -52,6 +54,7 @@ func (n *node) benchmarkWrites(b *testing.B, callers int) {
 			}
 		})
 	}
+
 	wg.Wait()
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "writes/s")
 	latency.report(b)
@@ -64,6 +67,7 @@ func BenchmarkVisibility(b *testing.B) {
 	c.collect(collection)
 	var times spans
 	leader := c.leader()
+
 	for i := 0; b.Loop(); i++ {
 		writer := c.nodes[i%len(c.nodes)]
 		id := fmt.Sprint("visible-", i)
@@ -71,6 +75,7 @@ func BenchmarkVisibility(b *testing.B) {
 		c.must(err)
 		answered := time.Now()
 		var mu sync.Mutex
+
 		c.must(each(c.others(writer), func(n *node) error {
 			ctx, cancel := context.WithTimeout(context.Background(), quick)
 			defer cancel()
@@ -89,9 +94,11 @@ func BenchmarkVisibility(b *testing.B) {
 				defer mu.Unlock()
 				times = append(times, time.Since(answered))
 			}
+
 			return nil
 		}))
 	}
+
 	times.report(b)
 }
 
@@ -113,6 +120,7 @@ func TestRecovery(t *testing.T) {
 	for i := range 100 {
 		c.put(fmt.Sprintf("document/default/big/%d", i), filler(1000_000, int64(i)))
 	}
+
 	for _, how := range []struct {
 		name string
 		end  func() error

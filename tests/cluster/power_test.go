@@ -24,6 +24,7 @@ func (n *node) volatileDisk(t testing.TB) error {
 	); err != nil {
 		return err
 	}
+
 	n.ext4 = true
 	t.Cleanup(func() {
 		if err := errors.Join(n.end(), n.unmount()); err != nil {
@@ -58,6 +59,7 @@ func shutDownDisk(dir string) error {
 	if err := errors.Join(unix.Fstat(int(f.Fd()), &disk), unix.Stat(filepath.Dir(dir), &parent)); err != nil {
 		return err
 	}
+
 	if disk.Dev == parent.Dev {
 		return fmt.Errorf("%s is not a mount point", dir)
 	}
@@ -73,6 +75,7 @@ func (n *node) dropUnsynced() error {
 	if err := errors.Join(os.WriteFile(unsynced, []byte("lost"), 0o600), shutDownDisk(n.DataDir)); err != nil {
 		return err
 	}
+
 	// A copy gets a new loop device, even if the old one has not been released yet.
 	if err := errors.Join(
 		n.unmount(), run("cp", "--sparse=always", n.image(), n.image()+".new"), os.Rename(n.image()+".new", n.image()),
@@ -83,6 +86,7 @@ func (n *node) dropUnsynced() error {
 	if data, _ := os.ReadFile(unsynced); string(data) == "lost" {
 		return errors.New("an unsynced write has survived the power cut")
 	}
+
 	return nil
 }
 
@@ -125,6 +129,7 @@ func (r *revocations) revoke(nodes []*node) {
 			return await(harness.Patience, func() error { return n.expect("/keyed", key, want) })
 		}))
 	}
+
 	change(http.MethodPut, fmt.Sprintf(`{"consumer": "ada", "value": %q}`, key), http.StatusOK)
 	if r.count%2 == 0 {
 		for _, n := range nodes {
@@ -132,6 +137,7 @@ func (r *revocations) revoke(nodes []*node) {
 			r.c.must(err)
 		}
 	}
+
 	change(http.MethodDelete, "", http.StatusUnauthorized)
 	for _, n := range nodes {
 		r.rejected[n] = append(r.rejected[n], key)
@@ -172,17 +178,20 @@ func TestPowerCut(t *testing.T) {
 	c := &cluster{t: t, net: newNetwork(t)}
 	c.grow(3)
 	c.addEdge()
+
 	for _, n := range c.nodes {
 		if err := n.volatileDisk(t); err != nil {
 			t.Skip(err)
 		}
 	}
+
 	c.must(each(c.nodes, (*node).start))
 	c.complete(3)
 	c.put("consumer/default/ada", map[string]any{})
 	c.put("key/default/quota", map[string]any{"consumer": "ada", "value": quotaKey})
 	c.putKeyedRoute()
 	r := &revocations{c: c, rejected: map[*node][]string{}}
+
 	for range count {
 		r.cutPower(c.nodes...)
 		c.complete(3)

@@ -32,6 +32,7 @@ func (c *cluster) putQuota(before int) {
 		}
 		return err
 	}))
+
 	c.served(index)
 }
 
@@ -42,12 +43,14 @@ func (n *node) useQuota(t *testing.T) int {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	req.Header.Set("X-API-Key", quotaKey)
 	resp, err := client.Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close() //nolint:errcheck // only its header counts
+
 	_, item, _ := strings.Cut(strings.Join(resp.Header.Values("RateLimit"), ","), `/2592000s";r=`)
 	var left int
 	if _, err := fmt.Sscanf(item, "%d;", &left); err != nil {
@@ -84,6 +87,7 @@ func TestMixedVersionsShareQuotas(t *testing.T) {
 	for _, n := range c.nodes {
 		n.Program = old
 	}
+
 	c.start()
 	c.putQuota(1)
 	c.put("consumer/default/ada", map[string]any{})
@@ -103,6 +107,7 @@ func TestMixedVersionsShareQuotas(t *testing.T) {
 			}))
 		}
 	}
+
 	restartAll := func(programs ...string) { // no node can learn from the memory of another
 		c.must(each(c.nodes, func(n *node) error { return n.Stop() }))
 		for i, n := range c.nodes {
@@ -111,6 +116,7 @@ func TestMixedVersionsShareQuotas(t *testing.T) {
 		c.start()
 		c.complete(3)
 	}
+
 	shared()
 	restartAll(current, old, old)
 	shared()
@@ -129,6 +135,7 @@ func TestMixedVersionsShareQuotas(t *testing.T) {
 		c.awaitUsage(0)
 		shared()
 	}
+
 	restartAll(old, current, current)
 	shared()
 
@@ -149,6 +156,7 @@ func TestMixedVersionsShareQuotas(t *testing.T) {
 		_, err := c.nodes[0].want(http.MethodDelete, usagePath, "")
 		return err
 	}))
+
 	c.nodes[0].useQuota(t)
 	c.must(c.nodes[2].start())
 	c.complete(3)

@@ -20,6 +20,7 @@ func (n *node) load(text string) error {
 	if err != nil {
 		return err
 	}
+
 	req.Header.Set("Content-Type", "text/caddyfile")
 	resp, err := client.Do(req)
 	if err != nil {
@@ -29,6 +30,7 @@ func (n *node) load(text string) error {
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("load on %s: %s", n.name, resp.Status)
 	}
+
 	return nil
 }
 
@@ -52,11 +54,13 @@ func TestReloads(t *testing.T) {
 		n.Tags = "warm"
 		c.must(n.load(n.text()))
 	}
+
 	term := c.nodes[0].term()
 	var before, after [3]int
 	for i, n := range c.nodes {
 		before[i] = n.footprint(t)
 	}
+
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var dialled, refusals atomic.Int64
@@ -76,6 +80,7 @@ func TestReloads(t *testing.T) {
 			<-time.After(50 * time.Millisecond)
 		}
 	}()
+
 	tick := time.NewTicker(200 * time.Millisecond)
 	defer tick.Stop()
 	for round := range count {
@@ -91,6 +96,7 @@ func TestReloads(t *testing.T) {
 			t.Errorf("round %d on %s, refused: %t, want %t: %v", round, n.name, err != nil, bad, err)
 		}
 	}
+
 	cancel()
 	<-dialler
 	w.more(20)
@@ -100,6 +106,7 @@ func TestReloads(t *testing.T) {
 	if refusals.Load() > 0 {
 		t.Errorf("the port did not answer %d of %d times", refusals.Load(), dialled.Load())
 	}
+
 	c.settle(w)
 	for i, n := range c.nodes {
 		if err := await(20*time.Second, func() error {
@@ -115,6 +122,7 @@ func TestReloads(t *testing.T) {
 			t.Error(err)
 		}
 	}
+
 	t.Logf(
 		"%d reloads: open files and goroutines %v before, %v after; the port answered %d times", count, before, after,
 		dialled.Load(),
@@ -141,12 +149,14 @@ func (n *node) footprint(t testing.TB) int {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, cancel := context.WithTimeout(t.Context(), quick)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, n.Admin+"/debug/pprof/goroutine?debug=1", http.NoBody)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	resp, err := client.Do(req)
 	if err != nil {
 		t.Fatal(err)
@@ -156,5 +166,6 @@ func (n *node) footprint(t testing.TB) int {
 	if _, err := fmt.Fscanf(resp.Body, "goroutine profile: total %d", &goroutines); err != nil {
 		t.Fatal(err)
 	}
+
 	return files + goroutines
 }

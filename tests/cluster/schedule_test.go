@@ -20,11 +20,13 @@ func TestScheduleNeverOverlaps(t *testing.T) {
 	var running, started atomic.Int32
 	var hang atomic.Bool
 	hung := make(chan struct{}, 1)
+
 	upstream := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		defer running.Add(-1)
 		if n := running.Add(1); n > 1 {
 			t.Errorf("%d runs at once", n)
 		}
+
 		started.Add(1)
 		var done <-chan time.Time
 		if hang.Swap(false) {
@@ -32,17 +34,20 @@ func TestScheduleNeverOverlaps(t *testing.T) {
 		} else {
 			done = time.After(1500 * time.Millisecond)
 		}
+
 		select {
 		case <-done:
 		case <-r.Context().Done():
 		}
 	}))
 	t.Cleanup(upstream.Close)
+
 	c := startCluster(t, 3)
 	put := func(version int) {
 		code := fmt.Appendf(nil, `export const scheduled = async () => { await fetch("%s/%d") }`, upstream.URL, version)
 		c.put("module/default/job", map[string]any{"payload": code, "schedule": "@every 1s"})
 	}
+
 	awaitRuns := func(more int32) {
 		want := started.Load() + more
 		c.must(await(harness.Patience+20*time.Second, func() error { // a dead node's lock lasts that long
@@ -52,6 +57,7 @@ func TestScheduleNeverOverlaps(t *testing.T) {
 			return nil
 		}))
 	}
+
 	for version := range 3 {
 		put(version)
 		awaitRuns(1)
@@ -67,6 +73,7 @@ func TestScheduleNeverOverlaps(t *testing.T) {
 	case <-time.After(harness.Patience):
 		t.Fatal("the job does not run after the manual runs")
 	}
+
 	c.converged()
 	for _, n := range c.nodes {
 		status, err := n.status()
@@ -79,5 +86,6 @@ func TestScheduleNeverOverlaps(t *testing.T) {
 			return
 		}
 	}
+
 	t.Fatal("no node runs the job")
 }

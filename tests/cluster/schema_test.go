@@ -19,6 +19,7 @@ func TestSchemaChangesWhileAllNodesWrite(t *testing.T) {
 		documents = "/api/v1/document/default/typed/"
 		narrow    = `{"schema": {"properties": {"n": {"type": "integer"}}}}`
 	)
+
 	count := rounds(t, 9, 90)
 	c := startCluster(t, 3)
 	c.collect("typed")
@@ -27,6 +28,7 @@ func TestSchemaChangesWhileAllNodesWrite(t *testing.T) {
 		writers sync.WaitGroup
 		stop    atomic.Bool
 	)
+
 	// An election can fail any request on an overloaded machine, so only the errors about the request count.
 	send := func(n *node, path, body string) (got *answer) {
 		if err := await(harness.Patience, func() (err error) {
@@ -40,6 +42,7 @@ func TestSchemaChangesWhileAllNodesWrite(t *testing.T) {
 		}
 		return got
 	}
+
 	succeed := func(n *node, path, body string) {
 		if got := send(n, path, body); got.status/100 != 2 {
 			t.Errorf("PUT %s %s on %s: %s", path, body, n.name, got)
@@ -47,6 +50,7 @@ func TestSchemaChangesWhileAllNodesWrite(t *testing.T) {
 	}
 	defer writers.Wait()
 	defer stop.Store(true)
+
 	for _, n := range c.nodes {
 		writers.Go(func() {
 			for i := 0; !stop.Load() && !t.Failed(); i++ {
@@ -54,6 +58,7 @@ func TestSchemaChangesWhileAllNodesWrite(t *testing.T) {
 			}
 		})
 	}
+
 	for i := range count {
 		changer, writer := c.nodes[i%3], c.nodes[i/3%3]
 		succeed(changer, documents+"odd", `{}`)
@@ -65,13 +70,16 @@ func TestSchemaChangesWhileAllNodesWrite(t *testing.T) {
 		both.Go(func() { changed = send(changer, path, narrow) })
 		both.Go(func() { written = send(writer, documents+"odd", `{"n": "one"}`) })
 		both.Wait()
+
 		changeWon := changed.status/100 == 2 && written.code() == "validation_failed"
 		writeWon := written.status/100 == 2 && changed.code() == "in_use" && strings.Contains(changed.String(), "odd")
 		if !changeWon && !writeWon {
 			t.Fatalf("the change got %s, and the write %s", changed, written)
 		}
+
 		succeed(changer, path, `{"schema": {}}`)
 	}
+
 	stop.Store(true)
 	writers.Wait()
 	c.converged()

@@ -19,12 +19,14 @@ func TestSecretsInModuleVariables(t *testing.T) {
 			export const requestHandler = () => Response.json(kept ??= { vm, value: getSecret("a") })`,
 		"b": `export default { fetch: (request, env) => Response.json(kept ??= { vm, value: env.b }) }`,
 	}
+
 	for name, code := range modules {
 		c.put("module/default/"+name, map[string]any{"payload": []byte("let kept, vm = crypto.randomUUID();" + code)})
 		c.put("route/default/"+name, map[string]any{"paths": []string{"/" + name}, "modules": []string{name}})
 	}
 	type kept struct{ VM, Value string }
 	stored, last := map[string]string{}, map[string]kept{}
+
 	for step := range 20 {
 		name := []string{"a", "b", "unread"}[random.IntN(3)]
 		method, body := http.MethodDelete, ""
@@ -34,6 +36,7 @@ func TestSecretsInModuleVariables(t *testing.T) {
 			stored[name] = strconv.Itoa(random.IntN(3)) // sometimes the same value again
 			method, body = http.MethodPut, `{"data": "`+stored[name]+`"}`
 		}
+
 		_, err := c.nodes[0].want(method, "/api/v1/secret/default/"+name, body)
 		c.must(err)
 		c.converged()
@@ -50,6 +53,7 @@ func TestSecretsInModuleVariables(t *testing.T) {
 				if before, ok := last[url]; ok && before.Value == got.Value && before.VM != got.VM {
 					t.Fatalf("step %d: writing secret %s has replaced the VM of %s", step, name, url)
 				}
+
 				last[url] = got
 			}
 		}

@@ -40,6 +40,7 @@ func startFeatures(c *cluster) *features {
 	c.must(err)
 	c.served(a.header.Get("X-DGate-Index"))
 	f.startSchedule()
+
 	f.running, f.stop = context.WithCancel(c.t.Context())
 	f.repeat(100*time.Millisecond, func(int) { f.quota.use(f.anyNode()) })
 	f.repeat(500*time.Millisecond, f.issueKey)
@@ -129,6 +130,7 @@ func (f *features) runCanary(i int) {
 	if i%3 == 2 {
 		text, status, want = fmt.Sprint("bad-", i), http.StatusInternalServerError, candidate.Aborted
 	}
+
 	var report struct{ Data candidate.Report }
 	read := func(a *answer, err error) error {
 		if err != nil {
@@ -136,6 +138,7 @@ func (f *features) runCanary(i int) {
 		}
 		return json.Unmarshal(a.body, &report)
 	}
+
 	ended := f.retry("start canary "+text, func(n *node) error {
 		return read(n.want(
 			http.MethodPut,
@@ -155,6 +158,7 @@ func (f *features) runCanary(i int) {
 		}
 		return nil
 	})
+
 	switch {
 	case !ended:
 	case report.Data.State != want:
@@ -176,17 +180,20 @@ func (f *features) startSchedule() {
 		}
 		f.runs[r.URL.Path] = true
 	}))
+
 	f.c.must(server.Listener.Close())
 	listener, err := net.Listen("tcp", f.c.net.prefix+".1:0")
 	f.c.must(err)
 	server.Listener = listener
 	server.Start()
 	f.c.t.Cleanup(server.Close)
+
 	code := fmt.Appendf(
 		nil,
 		`export default { async scheduled(run) { await fetch("%s/" + run.scheduledTime, { method: "POST" }) } }`,
 		server.URL,
 	)
+
 	f.c.put("module/default/job", map[string]any{"payload": code, "schedule": "@every 1s"})
 }
 
@@ -202,18 +209,21 @@ func (f *features) finish() {
 	f.stop()
 	f.clients.Wait()
 	f.quota.check()
+
 	f.c.must(await(harness.Patience, func() error {
 		if f.runCount() == runs {
 			return fmt.Errorf("the job does not run after the last fault, and %d times before", runs)
 		}
 		return nil
 	}))
+
 	// so that the log rests
 	f.c.put("module/default/job", map[string]any{
 		"payload": []byte("export const scheduled = () => {}"), "schedule": "@yearly",
 	})
 	f.c.converged()
 	wrong := 0
+
 	for _, n := range f.c.nodes {
 		if line := regexp.MustCompile(`cannot store the abort.*is at version.*`).FindString(n.Log()); line != "" {
 			t.Errorf("%s logs an error because another node has aborted a canary first: %s", n.name, line)
@@ -224,6 +234,7 @@ func (f *features) finish() {
 				t.Errorf("%s responds to %s with %d %s", n.name, key, status, body)
 			}
 		}
+
 		f.c.must(await(harness.Patience, func() error {
 			if _, body, _ := n.request("/r0", ""); body != f.live {
 				return fmt.Errorf("%s serves %s, and the last promoted canary is %s", n.name, body, f.live)
@@ -231,6 +242,7 @@ func (f *features) finish() {
 			return nil
 		}))
 	}
+
 	t.Logf("keys: %d created, every second one revoked, %d wrong responses", len(f.keys), wrong)
 	t.Logf("canaries: %d good ones promoted, %d bad ones aborted", f.promoted, f.aborted)
 	t.Logf("schedule: %d runs for different times", f.runCount())

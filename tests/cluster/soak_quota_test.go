@@ -64,12 +64,14 @@ func (q *quotaClient) check() {
 			least += count
 		}
 	}
+
 	if err := await(harness.Patience, func() error {
 		for i, n := range q.c.nodes {
 			got, err := n.want(http.MethodGet, usagePath, "")
 			if err != nil {
 				return err
 			}
+
 			var usage struct{ Data []struct{ Used int } }
 			if json.Unmarshal(got.body, &usage) != nil || len(usage.Data) != 1 {
 				return fmt.Errorf("%s reports %s", n.name, got)
@@ -84,10 +86,12 @@ func (q *quotaClient) check() {
 				)
 			}
 		}
+
 		return nil
 	}); err != nil {
 		q.c.t.Errorf("quota: %v", err)
 	}
+
 	clear(q.since)
 	clear(q.forgiven)
 }

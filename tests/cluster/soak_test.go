@@ -118,6 +118,7 @@ func (s *soak) roles() map[string]string {
 		}
 		return nil
 	}))
+
 	return roles
 }
 
@@ -129,12 +130,14 @@ func TestSoak(t *testing.T) {
 	backups := t.TempDir()
 	c.grow(4)
 	c.addEdge()
+
 	for _, n := range c.nodes {
 		if err := n.volatileDisk(t); err != nil {
 			t.Logf("power cuts keep the unsynced writes of %s: %v", n.name, err)
 		}
 		n.Backups = backups
 	}
+
 	c.must(each(c.nodes, (*node).start))
 	c.complete(3)
 	c.collect(collection)
@@ -145,16 +148,19 @@ func TestSoak(t *testing.T) {
 	if len(members) != len(c.nodes) {
 		t.Fatalf("members: %v", members)
 	}
+
 	var deck []fault
 	for _, f := range faults() {
 		deck = append(deck, slices.Repeat([]fault{f}, f.weight)...)
 	}
 	injected, gaps := map[string]int{}, spans{}
+
 	for i := range count {
 		f := deck[s.random.IntN(len(deck))]
 		if i < len(faults()) {
 			f = faults()[i]
 		}
+
 		t.Logf("%s fault %d: %s", time.Now().Format(time.TimeOnly), i+1, f.name)
 		began := s.load.now()
 		f.inject(s)
@@ -163,12 +169,14 @@ func TestSoak(t *testing.T) {
 		c.must(each(c.nodes, s.revoked.check))
 		c.complete(3)
 		s.load.more(10)
+
 		gaps = append(gaps, s.load.pause(began, s.load.now()))
 		if now := s.roles(); !maps.Equal(members, now) {
 			t.Fatalf("the members were %v, and are now %v", members, now)
 		}
 		s.quota.check()
 	}
+
 	s.features.finish()
 	c.settle(s.load)
 	c.noneHalted()
@@ -176,6 +184,7 @@ func TestSoak(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(injected)) {
 		t.Logf("%4d × %s", injected[name], name)
 	}
+
 	t.Logf(
 		"%d faults in %v; the %d members kept their roles; write gap: %s", count, s.load.now().Round(time.Second),
 		len(members), gaps,
@@ -192,6 +201,7 @@ func (s *soak) verifyBackups(dir string) (count int) {
 		if len(files) == 0 || len(files) > 3 { // a kill can precede the deletion of the third
 			s.t.Errorf("the backups of %s are %s", id, strings.Join(files, ", "))
 		}
+
 		s.must(err)
 		for _, file := range files {
 			f, err := os.Open(file)
@@ -200,5 +210,6 @@ func (s *soak) verifyBackups(dir string) (count int) {
 			s.must(errors.Join(err, f.Close()))
 		}
 	}
+
 	return count
 }

@@ -365,6 +365,7 @@ func oldRelease(t *testing.T) (program string, level int) {
 	if program == "" {
 		t.Skip("needs the previous release in DGATE_OLD_CADDY: bash .ci/run faults")
 	}
+
 	text, err := os.ReadFile(filepath.Join(filepath.Dir(program), "level"))
 	if err == nil {
 		level, err = strconv.Atoi(strings.TrimSpace(string(text)))
@@ -372,6 +373,7 @@ func oldRelease(t *testing.T) (program string, level int) {
 	if err != nil {
 		t.Fatalf("read the feature level of %s, which .ci/previous writes: %v", program, err)
 	}
+
 	return program, level
 }
 
@@ -386,6 +388,7 @@ func TestMixedVersions(t *testing.T) {
 	for _, n := range c.nodes {
 		n.Program, n.wasOld = old, true
 	}
+
 	c.start()
 	c.collect(collection)
 	w := startWorkload(t, c.nodes, 6)
@@ -397,6 +400,7 @@ func TestMixedVersions(t *testing.T) {
 		w.more(20)
 		c.noneHalted()
 	}
+
 	upgradeSome := func(nodes []*node) {
 		for _, n := range nodes {
 			restart(n, current)
@@ -416,6 +420,7 @@ func TestMixedVersions(t *testing.T) {
 			restart(n, old)
 		}
 	}
+
 	upgradeSome(followers)
 
 	// An upgraded node now leads, and must not forget the old node while that is down.
@@ -461,6 +466,7 @@ func (c *cluster) rejectsFeaturesAbove(level int, n *node) {
 					"%s on %s: got %s, want a conflict that asks for an upgrade", feature.body, n.name, got,
 				)
 			}
+
 			return nil
 		}))
 	}
@@ -477,6 +483,7 @@ func (c *cluster) acceptsFeaturesUpTo(level int, writer *node) {
 			_, err := writer.want(feature.request())
 			return err
 		}))
+
 		c.converged()
 		for _, n := range c.nodes {
 			got, err := n.want(http.MethodGet, feature.path, "")

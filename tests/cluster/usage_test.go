@@ -36,6 +36,7 @@ func startBilling(t *testing.T, program string, random *rand.Rand) *billing {
 	for _, n := range b.nodes {
 		n.Program, n.AccessLog = program, true
 	}
+
 	b.start()
 	b.change(http.MethodPut, "secret/default/mock", `{"data": "mock-key"}`)
 	b.change(http.MethodPut, "secret/default/jwt", `{"data": "`+secret+`"}`)
@@ -101,6 +102,7 @@ func (b *billing) use(accounts ...string) {
 		if n.Program != "" { // an older node shares a count before it knows whether a later limit rejects the request
 			paths = paths[:2]
 		}
+
 		for _, account := range accounts {
 			url := n.Site + "/v1/" + paths[b.random.IntN(len(paths))] + "?account=" + account
 			body := fmt.Sprintf(`{"model": "m%d", "stream": %t}`, b.random.IntN(2), b.random.IntN(2) == 0)
@@ -135,6 +137,7 @@ func (b *billing) logged() (all map[string]bill, requests int) {
 			requests++
 		}
 	}
+
 	return all, requests
 }
 
@@ -146,11 +149,13 @@ func (n *node) reported() (map[string]bill, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		for _, row := range gjson.GetBytes(a.body, "data.#(used>0)#").Array() {
 			account := row.Get("consumer").Str
 			if account == "" {
 				account = row.Get("issuer").Str + "/" + row.Get("user").Str
 			}
+
 			sum := all[account]
 			switch {
 			case row.Get("model").Exists():
@@ -163,9 +168,11 @@ func (n *node) reported() (map[string]bill, error) {
 			default:
 				sum.Requests += row.Get("used").Int()
 			}
+
 			all[account] = sum
 		}
 	}
+
 	return all, nil
 }
 
@@ -177,6 +184,7 @@ func (b *billing) check(after string) {
 		if requests != b.answered {
 			return fmt.Errorf("the logs have %d of %d requests", requests, b.answered)
 		}
+
 		return each(b.running(), func(n *node) error {
 			if n.Program != "" {
 				return nil
@@ -211,6 +219,7 @@ func (b *billing) moveByBackup() {
 		}
 		return nil
 	}
+
 	b.must(await(harness.Patience, func() error {
 		want = b.quotas(b.nodes[0])
 		return agree()
@@ -220,11 +229,13 @@ func (b *billing) moveByBackup() {
 	for _, n := range b.nodes {
 		b.must(os.RemoveAll(n.DataDir))
 	}
+
 	b.start()
 	for range 2 {
 		n := b.anyNode()
 		b.must(await(harness.Patience, func() error { return n.cli("restore", file, "--yes") }))
 	}
+
 	b.addRoute() // waits until all nodes serve
 	b.must(await(harness.Patience, agree))
 }
@@ -242,6 +253,7 @@ func (b *billing) disturb() {
 			b.change(http.MethodDelete, fmt.Sprint("route/default/r", b.renames), "")
 			b.renames++
 			b.addRoute()
+
 		case "deletion":
 			b.deleteConsumer("bob")
 			b.check("deleting bob")
@@ -249,12 +261,14 @@ func (b *billing) disturb() {
 		case "crash":
 			b.must(b.anyNode().kill())
 			b.start()
+
 		case "restart":
 			b.must(each(b.nodes, (*node).Stop))
 			b.start()
 		case "restore":
 			b.moveByBackup()
 		}
+
 		b.check("a " + operations[i])
 	}
 }
@@ -267,6 +281,7 @@ func TestUsageEqualsAccessLog(t *testing.T) {
 	for range count {
 		b.disturb()
 	}
+
 	warns := func(format string) bool {
 		out, err := b.nodes[0].Command(t.Context(), "dgate-cli", "usage", "-o", format).CombinedOutput()
 		b.must(err)
@@ -275,6 +290,7 @@ func TestUsageEqualsAccessLog(t *testing.T) {
 	if warns("csv") {
 		t.Error("the report of a healthy cluster has a warning")
 	}
+
 	b.must(each(b.nodes[1:], (*node).kill))
 	for _, format := range []string{"csv", "json", "table"} {
 		if !warns(format) {
@@ -291,6 +307,7 @@ func TestUpgradeKeepsUsage(t *testing.T) {
 	b.addConsumer("gone")
 	b.use("ada", "bob", "gone")
 	b.deleteConsumer("gone")
+
 	replace := func(n *node, program string) {
 		b.must(n.Stop())
 		n.Program = program
@@ -301,6 +318,7 @@ func TestUpgradeKeepsUsage(t *testing.T) {
 		}
 		b.check("replacing " + n.name)
 	}
+
 	replace(b.nodes[0], "")
 	file := filepath.Join(t.TempDir(), "backup")
 	b.must(b.nodes[0].cli("backup", "-o", file))
@@ -309,6 +327,7 @@ func TestUpgradeKeepsUsage(t *testing.T) {
 	for _, n := range b.nodes {
 		replace(n, "")
 	}
+
 	// This needs the feature level with which backups have usage.
 	b.change(http.MethodPut, "namespace/upgraded", `{"preserveHost": true}`)
 	b.disturb()

@@ -35,12 +35,14 @@ func (n *node) stopUnderLoad(t *testing.T, release func()) (answered int, err er
 		r.Header, r.Close = credentialOf("ada"), true
 		return http.DefaultClient.Do(r)
 	}
+
 	stream, err := call("/held/v1/chat/completions")
 	if err != nil {
 		return 0, err
 	}
 	defer stream.Body.Close()
 	const warmUp = 5
+
 	stopped := make(chan error, 1)
 	for {
 		got, err := call("/v1/chat/completions")
@@ -50,11 +52,13 @@ func (n *node) stopUnderLoad(t *testing.T, release func()) (answered int, err er
 			release()
 			return answered + 1, <-stopped
 		}
+
 		_, _ = io.Copy(io.Discard, got.Body)
 		got.Body.Close()
 		if got.StatusCode != http.StatusOK {
 			return 0, errors.New(got.Status)
 		}
+
 		answered++
 		if answered == warmUp {
 			go func() { stopped <- n.Stop() }()
@@ -69,6 +73,7 @@ func TestUsageOfPassingEdges(t *testing.T) {
 	b := startBilling(t, "", seedtest.Rand(6, 9))
 	const together = 2
 	release := make(chan struct{}, count*together)
+
 	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		w.Header().Set("Content-Type", "text/event-stream")
@@ -85,6 +90,7 @@ func TestUsageOfPassingEdges(t *testing.T) {
 	b.change(http.MethodPut, "route/default/held", `{"paths": ["/held/*"], "service": "held", "use": [
 		{"key-auth": {}}, {"rate-limit": {"limit": 1000000, "window": "month"}},
 		{"rate-limit": {"limit": 1000000000, "window": "month", "count": "tokens"}}, {"llm": {}}]}`)
+
 	complete := func() error { return b.nodes[0].cli("usage", "--strict") }
 	for round := range count {
 		answered := make(chan int, together)
@@ -97,6 +103,7 @@ func TestUsageOfPassingEdges(t *testing.T) {
 			answered <- requests
 			return err
 		}))
+
 		for range together {
 			b.answered += <-answered
 		}

@@ -25,6 +25,7 @@ func (n *node) askAs(t *testing.T, user, method, path, body string) *harness.Ans
 		encode(fmt.Appendf(nil, `{"iss":"staff","sub":%q,"exp":9999999999}`, user))
 	mac := hmac.New(sha256.New, []byte(userSecret))
 	mac.Write([]byte(token))
+
 	got, err := harness.Do(t.Context(), harness.Request{
 		Method: method, URL: n.Site + path, Body: strings.NewReader(body), Header: http.Header{
 			"Authorization": {"Bearer " + token + "." + encode(mac.Sum(nil))}, "Content-Type": {"application/json"},
@@ -33,6 +34,7 @@ func (n *node) askAs(t *testing.T, user, method, path, body string) *harness.Ans
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return got
 }
 
@@ -46,18 +48,21 @@ func TestMixedVersionsKnowUsers(t *testing.T) {
 		_, _ = w.Write(body)
 	}))
 	t.Cleanup(provider.Close)
+
 	c := newCluster(t, 3)
 	for _, n := range c.nodes {
 		n.Program = old
 	}
 	c.start()
 	type fields = map[string]any
+
 	route := func(name string, step fields) {
 		c.put("route/default/"+name, fields{
 			"paths": []string{"/" + name + "/*"}, "methods": []string{"*"}, "service": "provider",
 			"use": []fields{{"jwt": fields{"secret": "users", "issuer": "staff"}}, step},
 		})
 	}
+
 	c.put("secret/default/users", fields{"data": userSecret})
 	c.put("service/default/provider", fields{"urls": []string{provider.URL}})
 	hasOwners, window := level >= state.LevelFindings, "30d"
@@ -65,6 +70,7 @@ func TestMixedVersionsKnowUsers(t *testing.T) {
 		window = "month"
 		route("v1", fields{"llm": fields{}})
 	}
+
 	route("quota", fields{"rate-limit": fields{"limit": quotaLimit, "window": window}})
 
 	left, stored := quotaLimit, 0
@@ -87,6 +93,7 @@ func TestMixedVersionsKnowUsers(t *testing.T) {
 			}
 		}
 	}
+
 	shared()
 	for _, n := range c.nodes {
 		c.must(n.Stop())
@@ -95,6 +102,7 @@ func TestMixedVersionsKnowUsers(t *testing.T) {
 		c.complete(3)
 		shared()
 	}
+
 	c.acceptsFeaturesUpTo(state.FeatureLevel, c.nodes[0])
 	shared()
 }

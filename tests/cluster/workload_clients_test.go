@@ -30,12 +30,14 @@ func (w *workload) client(ctx context.Context) {
 	<-time.After(rand.N(w.pace)) // not all at once
 	tick := time.NewTicker(w.pace)
 	defer tick.Stop()
+
 	for {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
 			return
 		}
+
 		nodes := *w.nodes.Load()
 		n, key := nodes[rand.IntN(len(nodes))], hotKeys[rand.IntN(len(hotKeys))]
 		switch chance := rand.IntN(100); {
@@ -73,6 +75,7 @@ func (s *session) create(n *node) {
 	out, _ := s.put(n, id, value, "If-None-Match", "*")
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	switch out {
 	case done:
 		s.documents[id] = value
@@ -102,6 +105,7 @@ func (s *session) swap(n *node, key string) {
 	if old.value == "" {
 		condition = []string{"If-None-Match", "*"}
 	}
+
 	in := operation{kind: swap, key: key, old: old.value, value: s.value()}
 	call := time.Since(s.began)
 	out, tag := s.put(n, key, in.value, condition...)
@@ -142,6 +146,7 @@ func (s *session) record(in operation, call time.Duration, out outcome, value st
 		op.Return = forever
 		s.name = s.process()
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.history = append(s.history, op)
@@ -158,6 +163,7 @@ func (s *session) put(n *node, id, value string, condition ...string) (out outco
 	a, err := n.ask(ctx, http.MethodPut, documentPath(id), quote(value), condition...)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	switch {
 	case err != nil && refusedToConnect(err):
 		return never, ""
@@ -171,6 +177,7 @@ func (s *session) put(n *node, id, value string, condition ...string) (out outco
 	case a.status == http.StatusPreconditionFailed:
 		return refused, ""
 	}
+
 	s.refusals[a.code()]++
 	switch a.code() {
 	case "no_leader", "overloaded":
@@ -182,6 +189,7 @@ func (s *session) put(n *node, id, value string, condition ...string) (out outco
 	if !n.failedInOldShutdown(a.code()) {
 		s.strange = append(s.strange, fmt.Sprintf("PUT %s on %s: %s", id, n.name, a))
 	}
+
 	s.ambiguous++
 	return unknown, ""
 }
@@ -203,6 +211,7 @@ func (s *session) get(n *node, id string) (v version, err error) {
 		value, err := valueOf(a.body)
 		return version{value, a.header.Get("ETag")}, err
 	}
+
 	if code := a.code(); code != "no_leader" && code != "overloaded" && code != "index_timeout" &&
 		code != "outcome_unknown" && !n.failedInOldShutdown(code) {
 		s.mu.Lock()

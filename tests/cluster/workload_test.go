@@ -75,6 +75,7 @@ func startPacedWorkload(t testing.TB, nodes []*node, clients int, pace time.Dura
 	if clients > 10 { // so many at once on the registers are too hard to check
 		w.fresh = 95
 	}
+
 	w.acked.L = &w.mu
 	w.use(nodes)
 	var ctx context.Context
@@ -111,6 +112,7 @@ func (w *workload) resumed(since time.Duration) time.Duration {
 		w.acked.Broadcast()
 	})
 	defer timeout.Stop()
+
 	late := w.now() + patience*3
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -158,6 +160,7 @@ func longestPause(acks []span, from, to time.Duration) time.Duration {
 			times = append(times, a.ack)
 		}
 	}
+
 	slices.Sort(times)
 	longest := time.Duration(0)
 	last := from
@@ -193,12 +196,14 @@ func (w *workload) check(nodes []*node) {
 			s.read(n, key)
 		}
 	}
+
 	lost := 0
 	for _, n := range nodes {
 		lost += w.lost(n)
 	}
 	operations := len(w.history)
 	verdict := w.linearizable()
+
 	w.t.Logf(
 		"%d new documents acknowledged, %d lost; %d operations on registers, %s; %d without a known outcome, answers: %v",
 		len(w.documents),
@@ -208,6 +213,7 @@ func (w *workload) check(nodes []*node) {
 		w.ambiguous,
 		w.refusals,
 	)
+
 	slices.Sort(w.strange)
 	for i, answer := range slices.Compact(w.strange) {
 		if i == 10 {
@@ -229,6 +235,7 @@ func (w *workload) lost(n *node) int {
 		w.t.Errorf("read documents back: %v", err)
 		return len(w.documents)
 	}
+
 	lost := 0
 	for _, id := range slices.Sorted(maps.Keys(w.documents)) {
 		if got, want := have[id], w.documents[id]; got != want {
@@ -238,6 +245,7 @@ func (w *workload) lost(n *node) int {
 			}
 		}
 	}
+
 	for id := range have {
 		if _, acked := w.documents[id]; strings.HasPrefix(id, "new-") && !acked && !w.uncertain[id] {
 			w.t.Errorf("%s has document %s, which was answered as not written", n.name, id)
@@ -257,12 +265,14 @@ func (n *node) documents(collection string) (map[string]string, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		var got struct {
 			Data []struct {
 				ID   string
 				Data json.RawMessage
 			}
 		}
+
 		if err := json.Unmarshal(a.body, &got); err != nil {
 			return nil, fmt.Errorf("documents of %s: %w in %s", n.name, err, a)
 		}

@@ -75,6 +75,7 @@ func (b *balancer) update(change func()) {
 	maps.DeleteFunc(b.addresses, func(uid, _ string) bool {
 		return !slices.ContainsFunc(b.services, func(s serviceObject) bool { return s.Metadata.UID == uid })
 	})
+
 	b.targets = map[string][]string{}
 	for _, s := range b.services {
 		own := slices.DeleteFunc(slices.Clone(b.slices), func(e endpointSlice) bool {
@@ -82,16 +83,19 @@ func (b *balancer) update(change func()) {
 		})
 		address := b.choose(s)
 		b.addresses[s.Metadata.UID] = address
+
 		for _, port := range s.Spec.Ports {
 			if address != "" && port.Protocol == "TCP" {
 				b.listen(fmt.Sprint(address, ":", port.Port), port.Name, own)
 			}
 		}
+
 		// No cloud is faster than the EndpointSlice controller.
 		if address != s.Status.address() && len(own) > 0 {
 			b.report(s, address)
 		}
 	}
+
 	for front, l := range b.listeners {
 		if _, used := b.targets[front]; !used {
 			l.Close()
@@ -106,6 +110,7 @@ func (b *balancer) choose(s serviceObject) string {
 	if current != "" && (wanted == "" || wanted == current) {
 		return current
 	}
+
 	taken := slices.Collect(maps.Values(b.addresses))
 	if wanted != "" {
 		parsed, _ := netip.ParseAddr(wanted)
@@ -114,6 +119,7 @@ func (b *balancer) choose(s serviceObject) string {
 		}
 		return wanted
 	}
+
 	for range 199 {
 		b.last = b.last%199 + 1
 		if next := fmt.Sprint("10.3.0.", b.last); !slices.Contains(taken, next) {
@@ -135,11 +141,13 @@ func (b *balancer) listen(front, port string, own []endpointSlice) {
 	if b.listeners[front] != nil {
 		return
 	}
+
 	l, err := net.Listen("tcp", front)
 	if err != nil {
 		b.api.t.Error("load balancer: ", err)
 		return
 	}
+
 	b.listeners[front] = l
 	go relay(l, func() []string {
 		b.mu.Lock()
@@ -174,17 +182,20 @@ func relay(l net.Listener, targets func() []string) {
 		io.Copy(to, from)
 		to.(*net.TCPConn).CloseWrite()
 	}
+
 	for {
 		client, err := l.Accept()
 		if err != nil {
 			return
 		}
+
 		go func() {
 			defer client.Close()
 			choice := targets()
 			if len(choice) == 0 {
 				return
 			}
+
 			server, err := net.Dial("tcp", choice[rand.N(len(choice))])
 			if err != nil {
 				return

@@ -22,6 +22,7 @@ func TestChartDefaults(t *testing.T) {
 	}
 	k := newKubernetes(t)
 	k.deploy("--wait")
+
 	id := awaitCluster(t, k.container, podNames(3)...)
 	g := k.gateway("dgate")
 	g.seed()
@@ -30,6 +31,7 @@ func TestChartDefaults(t *testing.T) {
 	if c := k.container("dgate-0"); !c.ReadOnly || c.UID != k.image.UID {
 		t.Errorf("the container is not read-only, or has another user than the image: %+v", c)
 	}
+
 	secret, err := k.secret("dgate")
 	check(t, err)
 
@@ -56,6 +58,7 @@ func TestChartDefaults(t *testing.T) {
 		})
 		k.deploy("caddyfile.site=header X-Stage test")
 	})
+
 	k.awaitSame(id, 3)
 	for _, name := range podNames(3) {
 		response, err := harness.Get("http://" + k.container(name).Address + ":8080/hello")
@@ -76,6 +79,7 @@ func TestChartDefaults(t *testing.T) {
 	check(t, err)
 	header := bearer(k.token)
 	header.Set("Content-Type", "application/apply-patch+yaml")
+
 	wantError(
 		t,
 		request(
@@ -91,6 +95,7 @@ func TestChartDefaults(t *testing.T) {
 	k.deploy()
 	k.awaitSame(id, 3)
 	g.cli("route", "create", "again", "paths=/again", "methods=GET", "modules=hello", "public=true")
+
 	after, err := k.secret("dgate")
 	check(t, err)
 	if !cmp.Equal(secret, after) {
@@ -107,6 +112,7 @@ func TestChartProject(t *testing.T) {
 		return
 	}
 	k := newKubernetes(t)
+
 	deploy := func(step string, wantDefaults bool, values ...string) (strictGuards bool) {
 		t.Helper()
 		k.deploy(append(values, "replicas=1")...)
@@ -118,6 +124,7 @@ func TestChartProject(t *testing.T) {
 		}
 		return strings.Contains(stored, "strictGuards")
 	}
+
 	deploy("an installation as by an older chart", false, "project=false")
 	deploy("an upgrade", false, "project=auto")
 	k.uninstall()
@@ -128,6 +135,7 @@ func TestChartProject(t *testing.T) {
 	if !deploy("a new installation", true) || !deploy("its upgrade", true) {
 		t.Error("a new installation lacks strictGuards")
 	}
+
 	deploy("an installation as by the chart of 0.5.0", true, "strictGuards=false")
 	if deploy("its upgrade", true, "strictGuards=auto") {
 		t.Error("an upgrade has set strictGuards")
@@ -146,6 +154,7 @@ func TestChartScaling(t *testing.T) {
 	}
 	k := newKubernetes(t)
 	k.deploy("replicas=1")
+
 	id := awaitCluster(t, k.container, "dgate-0")
 	g := k.gateway("dgate")
 	g.seed()
@@ -154,6 +163,7 @@ func TestChartScaling(t *testing.T) {
 		k.awaitSame(id, n)
 		g.cli("route", "set", "hello", fmt.Sprint("tags=", t.Name(), n))
 	}
+
 	scale(3)
 
 	t.Log("three empty pods that cannot find the other two do not bootstrap a second cluster")
@@ -163,11 +173,13 @@ func TestChartScaling(t *testing.T) {
 	check(t, k.helm("replicas=5", "ignoreUnreadyPods={dgate-0}"))
 	awaitJoining(t, k.container, "dgate-3", "3 of the 5 servers")
 	awaitJoining(t, k.container, "dgate-4", "3 of the 5 servers")
+
 	ready, err := k.endpoints("kubernetes.io/service-name=dgate")
 	check(t, err)
 	if len(ready) != 2 {
 		t.Errorf("want only the two pods with data to get traffic, got %v", ready)
 	}
+
 	k.hide()
 	g.underLoad(k.awaitRollout)
 	k.awaitSame(id, 5)
@@ -186,6 +198,7 @@ func TestChartScaling(t *testing.T) {
 		k.must("DELETE", core+"/persistentvolumeclaims/"+claim, "", nil)
 		k.awaitNone("persistentvolumeclaims?fieldSelector=metadata.name=" + claim)
 	}
+
 	scale(3)
 }
 
@@ -199,6 +212,7 @@ func TestChartOptions(t *testing.T) {
 	k.must("POST", core+"/persistentvolumeclaims", `{"metadata": {"name": "archive"},
 		"spec": {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}}}`, nil)
 	k.deploy("--values=testdata/values.yaml")
+
 	_, err := k.secret("dgate")
 	wantError(t, err, "status 404")
 	g := k.gateway("own")
@@ -211,6 +225,7 @@ func TestChartOptions(t *testing.T) {
 	response, err := harness.Do(t.Context(), harness.Request{
 		URL: "http://" + address + ":8080/hello?a=b", Header: http.Header{"Host": {"shop.test"}},
 	})
+
 	check(t, err)
 	if response.Header.Get("Location") != "https://shop.test/hello?a=b" {
 		t.Errorf("no redirect: %s", response)
@@ -223,6 +238,7 @@ func TestChartOptions(t *testing.T) {
 		names, _ := filepath.Glob(dir + "/*.backup")
 		return names
 	}
+
 	var backup string
 	known := len(backups())
 	eventually(t, "a backup that began after the changes", func() error {
@@ -233,6 +249,7 @@ func TestChartOptions(t *testing.T) {
 		backup = filepath.Base(names[len(names)-1])
 		return nil
 	})
+
 	k.replace("persistentvolumeclaims/data-dgate-0", "pods/dgate-0")
 	awaitCluster(t, k.container, "dgate-0")
 	_, err = k.container("dgate-0").exec("caddy", "dgate", "restore", "/backups/"+backup, "--yes")
@@ -287,6 +304,7 @@ func TestChartAsSubchart(t *testing.T) {
 	check(t, os.CopyFS(parent+"/charts/dgate", os.DirFS(chart)))
 	check(t, os.WriteFile(parent+"/Chart.yaml", []byte(`{apiVersion: v2, name: shop, version: 1.0.0,
   dependencies: [{name: dgate, version: 0.0.0, condition: dgate.enabled}]}`), 0o600))
+
 	for _, enabled := range []bool{true, false} {
 		out, err := run(
 			"helm", "template", "shop", parent, "--set",
@@ -328,6 +346,7 @@ func TestChartRejectsInvalidValues(t *testing.T) {
 			}
 		})
 	}
+
 	_, err := run("helm", "template", "shop.test", chart)
 	wantError(t, err, "choose a release name")
 }

@@ -98,6 +98,7 @@ func getOverTLS(address, host, path string) error {
 	if response.StatusCode != http.StatusOK {
 		return fmt.Errorf("status %d", response.StatusCode)
 	}
+
 	return response.TLS.PeerCertificates[0].VerifyHostname(host)
 }
 

@@ -65,6 +65,7 @@ func (p *project) create(name string) container {
 	if strings.HasPrefix(s.Image, "busybox:") {
 		c = busyboxImage(t)
 	}
+
 	var err error
 	c.Address, err = p.network.add()
 	check(t, err)
@@ -76,6 +77,7 @@ func (p *project) create(name string) container {
 		_, err := fmt.Sscanf(s.User, "%d:%d", &c.UID, &c.GID)
 		check(t, err)
 	}
+
 	for key, value := range s.Environment {
 		c.Env = append(c.Env, key+"="+value)
 	}
@@ -84,6 +86,7 @@ func (p *project) create(name string) container {
 		check(t, volumeDir(dir, 0, 0, os.ModeSticky|0o777))
 		c.Mounts = append(c.Mounts, mount{dir, target, false})
 	}
+
 	for _, v := range s.Volumes {
 		if v.Type == "volume" {
 			// A new volume has the owner of the image's directory, if there is one.
@@ -96,6 +99,7 @@ func (p *project) create(name string) container {
 		}
 		c.Mounts = append(c.Mounts, mount{v.Source, v.Target, v.ReadOnly})
 	}
+
 	p.containers[name] = c
 	return c
 }
@@ -108,6 +112,7 @@ func busyboxImage(t *testing.T) container {
 	bin := t.TempDir()
 	_, err = run(busybox, "--install", "-s", bin)
 	check(t, err)
+
 	c := container{Dir: "/", Mounts: []mount{{bin, "/bin", true}, {busybox, busybox, true}}}
 	libraries, _ := filepath.Glob("/lib*")
 	for _, dir := range libraries {
@@ -177,11 +182,13 @@ func (p *project) gateway(name string) gateway {
 		p.t.Fatalf("%s does not publish %s:%s", name, hostIP, port)
 		return nil
 	}
+
 	token, err := p.create("secrets").exec("cat", "/run/secrets/dgate/admin-token")
 	check(p.t, err)
 	if len(token) != 64 {
 		p.t.Fatalf("the token has %d characters", len(token))
 	}
+
 	g := gateway{p.t, published("", "8080"), published("127.0.0.1", "8081"), token}
 	eventually(p.t, "the published ports", func() error {
 		site, _ := g.site()
@@ -189,6 +196,7 @@ func (p *project) gateway(name string) gateway {
 		return errors.Join(request(p.t.Context(), "GET", site+"/dgate/readyz/traffic", nil, "", nil),
 			request(p.t.Context(), "GET", admin+"/dgate/readyz", nil, "", nil))
 	})
+
 	return g
 }
 
@@ -199,6 +207,7 @@ func TestComposeSingle(t *testing.T) {
 	p := newProject(t, "single")
 	p.start("dgate")
 	p.awaitHealthy("dgate")
+
 	g := p.gateway("dgate")
 	g.seed()
 	g.checkAccess()
@@ -232,6 +241,7 @@ func TestComposeCluster(t *testing.T) {
 	if p.healthcheck("dgate1") == nil {
 		t.Error("a node without a cluster is healthy")
 	}
+
 	p.start(nodes[1:]...)
 	p.awaitHealthy(nodes...)
 	id := awaitCluster(t, p.container, nodes...)
@@ -240,6 +250,7 @@ func TestComposeCluster(t *testing.T) {
 	for _, name := range nodes {
 		eventually(t, "the route", func() error { return hello("http://" + p.container(name).Address + ":8080") })
 	}
+
 	g.checkAccess()
 
 	t.Log("policies see the client's address, and clients cannot forge it")
@@ -273,6 +284,7 @@ func TestComposeCluster(t *testing.T) {
 		}
 		return nil
 	})
+
 	admin, _ := g.admin()
 	eventually(t, "the load balancer to skip dgate3", func() (err error) {
 		for range 30 {

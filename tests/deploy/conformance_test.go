@@ -24,6 +24,7 @@ func TestKubernetesConformance(t *testing.T) {
 	log, err := os.Create(artifact(t, "suite.log"))
 	check(t, err)
 	defer log.Close()
+
 	// Without a list of features, the suite reads them from the GatewayClass.
 	suite := exec.Command(prebuilt(t, "suite.test"), append([]string{
 		"-test.v", "-gateway-class=dgate", "-conformance-profiles=GATEWAY-HTTP,GATEWAY-GRPC",
@@ -33,11 +34,13 @@ func TestKubernetesConformance(t *testing.T) {
 		"-organization=dgate-io", "-project=caddy-dgate", "-url=https://github.com/dgate-io/caddy-dgate",
 		"-version=development", "-contact=https://github.com/dgate-io/caddy-dgate/issues",
 	}, strings.Fields(more)...)...)
+
 	suite.Stdout, suite.Stderr = log, log
 	if err := suite.Run(); err != nil {
 		failed := submatches(`--- FAIL: (.*)`, readFile(t, log.Name()))
 		t.Errorf("the suite: %v; see %s\n%s", err, log.Name(), strings.Join(failed, "\n"))
 	}
+
 	// The report counts the tests that these flags leave out as passed.
 	if !strings.Contains(more, "-test.run") && !strings.Contains(more, "-test.skip") {
 		checkReport(t, readFile(t, report))
@@ -48,6 +51,7 @@ func TestKubernetesConformance(t *testing.T) {
 			t.Errorf("%s has loaded %d configurations, want 1", name, n)
 		}
 	}
+
 	for _, name := range k.awaitDeployment(namespace, "dgate-controller") {
 		if denied := submatches(`(.*is forbidden: User.*)`, k.log(name)); denied != nil {
 			t.Errorf("the chart's role lacks a permission: %s", denied[0])
@@ -62,6 +66,7 @@ func checkReport(t *testing.T, text string) {
 		Statistics map[string]int
 		Features   []string `yaml:"supportedFeatures"`
 	}
+
 	var report struct {
 		Version  string `yaml:"gatewayAPIVersion"`
 		Profiles []struct {
@@ -69,11 +74,13 @@ func checkReport(t *testing.T, text string) {
 			Core, Extended level
 		}
 	}
+
 	check(t, yaml.Unmarshal([]byte(text), &report))
 	coreTests := map[string]int{"GATEWAY-HTTP": 36, "GATEWAY-GRPC": 14}
 	if report.Version != "v1.6.3" || len(report.Profiles) != len(coreTests) {
 		t.Fatalf("want a report of v1.6.3 with two profiles, got:\n%s", text)
 	}
+
 	for _, p := range report.Profiles {
 		t.Logf("%s: core %v, extended %v with %d features",
 			p.Name, p.Core.Statistics, p.Extended.Statistics, len(p.Extended.Features))
@@ -82,6 +89,7 @@ func checkReport(t *testing.T, text string) {
 				t.Errorf("%s: the result is %q, with %v", p.Name, l.Result, l.Statistics)
 			}
 		}
+
 		if got := p.Core.Statistics["Passed"]; got != coreTests[p.Name] {
 			t.Errorf("%s: %d core tests have passed, want %d", p.Name, got, coreTests[p.Name])
 		}

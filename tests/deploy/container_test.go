@@ -44,6 +44,7 @@ func dgateImage(t *testing.T) container {
 	instruction := func(name string) string { return submatches(`(?m)^`+name+` (.*)`, stage)[0] }
 	caddy, err := exec.LookPath(cmp.Or(os.Getenv("DGATE_CADDY"), "caddy"))
 	check(t, err)
+
 	c := container{
 		Env: strings.Fields(instruction("ENV")), Dir: instruction("WORKDIR"),
 		Mounts: append(libraries(), mount{caddy, instruction("COPY --from=build /src/caddy"), true}),
@@ -52,6 +53,7 @@ func dgateImage(t *testing.T) container {
 	check(t, errors.Join(err,
 		json.Unmarshal([]byte(instruction("ENTRYPOINT")), &c.Entrypoint),
 		json.Unmarshal([]byte(instruction("CMD")), &c.Cmd)))
+
 	return c
 }
 
@@ -131,17 +133,20 @@ func (c container) enter() error {
 	if err := errors.Join(os.MkdirAll(root, 0o755), unix.Mount("tmpfs", root, "tmpfs", 0, "mode=755")); err != nil {
 		return err
 	}
+
 	system := []mount{
 		{"/proc", "/proc", false},
 		{"/dev/null", "/dev/null", false},
 		{"/dev/urandom", "/dev/urandom", false},
 		{namesDir, namesDir, true},
 	}
+
 	for _, m := range slices.Concat(system, c.Mounts) {
 		if err := m.bind(root); err != nil {
 			return fmt.Errorf("mount %s: %w", m.Target, err)
 		}
 	}
+
 	err := errors.Join(
 		os.MkdirAll(root+c.Dir, 0o755),
 		os.MkdirAll(root+"/etc", 0o755),
@@ -150,6 +155,7 @@ func (c container) enter() error {
 	if c.ReadOnly {
 		err = errors.Join(err, unix.Mount("", root, "", unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY, ""))
 	}
+
 	const path = "/usr/bin:/bin"
 	if err := errors.Join(
 		err, unix.Sethostname([]byte(c.Hostname)), unix.Chroot(root), os.Chdir(c.Dir), os.Setenv("PATH", path),
@@ -157,6 +163,7 @@ func (c container) enter() error {
 	); err != nil {
 		return err
 	}
+
 	args := slices.Concat(c.Entrypoint, c.Cmd)
 	program, err := exec.LookPath(args[0])
 	if err != nil {
@@ -170,12 +177,14 @@ func (m mount) bind(root string) error {
 	if err != nil {
 		return err
 	}
+
 	target := root + m.Target
 	if info.IsDir() {
 		err = os.MkdirAll(target, 0o755)
 	} else {
 		err = errors.Join(os.MkdirAll(filepath.Dir(target), 0o755), os.WriteFile(target, nil, 0o644))
 	}
+
 	err = errors.Join(err, unix.Mount(m.Source, target, "", unix.MS_BIND|unix.MS_REC, ""))
 	if m.ReadOnly {
 		err = errors.Join(err, unix.Mount("", target, "", unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY, ""))

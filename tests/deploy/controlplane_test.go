@@ -42,11 +42,13 @@ func newKubernetes(t *testing.T, gates ...string) *kubernetes {
 	k := &kubernetes{t: t, token: rand.Text()}
 	_, keyPEM := newKey(t)
 	key := tempFile(t, keyPEM)
+
 	config := tempFile(t, fmt.Sprintf(`{"apiVersion": "v1", "kind": "Config", "current-context": "test",
 		"clusters": [{"name": "test", "cluster": {"server": %q, "insecure-skip-tls-verify": true}}],
 		"users": [{"name": "test", "user": {"token": %q}}],
 		"contexts": [{"name": "test", "context": {"cluster": "test", "user": "test", "namespace": %q}}]}`, apiServer,
 		k.token, namespace))
+
 	t.Setenv("KUBECONFIG", config)
 	t.Setenv("HOME", t.TempDir())
 
@@ -58,6 +60,7 @@ func newKubernetes(t *testing.T, gates ...string) *kubernetes {
 		"--token-auth-file", tempFile(t, k.token+",test,test,system:masters"),
 		"--service-account-issuer", apiServer, "--service-account-key-file", key, "--service-account-signing-key-file",
 		key)
+
 	eventually(t, "the API server", func() error { return k.call("GET", "/readyz", "", nil) })
 	daemon(
 		t, "kube-controller-manager", "--kubeconfig", config, "--leader-elect=false", "--secure-port=0",
@@ -65,6 +68,7 @@ func newKubernetes(t *testing.T, gates ...string) *kubernetes {
 		"--controllers=statefulset,job,endpointslice,disruption,garbagecollector,pvc-protection,serviceaccount",
 		"--controllers=deployment,replicaset,horizontalpodautoscaling,namespace,root-ca-cert-publisher",
 	)
+
 	k.must("POST", "/api/v1/nodes", `{"metadata": {"name": "machine"},
 		"status": {"addresses": [{"type": "InternalIP", "address": "`+testAddress+`"}]}}`, nil)
 	k.must("POST", "/api/v1/namespaces",
@@ -139,6 +143,7 @@ func (k *kubernetes) awaitRollout() {
 			Spec     struct{ Replicas int }
 			Status   struct{ ObservedGeneration, Replicas, UpdatedReplicas, AvailableReplicas int }
 		}
+
 		k.must("GET", apps+"/statefulsets/dgate", "", &set)
 		s, n := set.Status, set.Spec.Replicas
 		if s.ObservedGeneration != set.Metadata.Generation || s.Replicas != n || s.UpdatedReplicas != n ||

@@ -20,6 +20,7 @@ func TestKubernetesUnderLoad(t *testing.T) {
 	awaitCluster(t, k.container, podNames(3)...)
 	k.backend(namespace, "blue", 2)
 	k.backend(namespace, "green", 1)
+
 	s := site{k, k.addressOf(namespace, "dgate")}
 	s.program("shop", ruleFor("blue"))
 	for _, test := range []struct {
@@ -59,6 +60,7 @@ func (s site) routeChanges() {
 			s.program("shop", change.rules)
 			check(s.t, servedBy(s.address, "shop.test/", change.backend))
 		}
+
 		s.putRoute("narrow", "shop.test", `{matches: [{method: POST}], backendRefs: [{name: green, port: 80}]}`)
 		s.awaitServed("shop.test/", "green")
 		s.must("DELETE", httpRoutes+"narrow", "", nil)
@@ -85,6 +87,7 @@ func (s site) controllerRestart() {
 	s.withoutController(2, func() {
 		s.must("PATCH", httpRoutes+"shop/status", `{"status": {"parents": []}}`, nil)
 	})
+
 	s.awaitCondition(namespace, "shop", "Programmed", "True")
 	s.wantHistory(before)
 
@@ -93,6 +96,7 @@ func (s site) controllerRestart() {
 		s.must("DELETE", httpRoutes+"before-restart", "", nil)
 		s.putRoute("during-restart", "during-restart.test", ruleFor("green"))
 	})
+
 	s.awaitCondition(namespace, "during-restart", "Programmed", "True")
 	check(s.t, servedBy(s.address, "during-restart.test/", "green"))
 	wantError(s.t, servedBy(s.address, "before-restart.test/", ""), "status 404")
@@ -128,6 +132,7 @@ func (s site) apiServerDown() {
 		// 160 polls outlast the Lease, and the interval at which the controller compares everything.
 		consistently(s.t, 160, func() error { return servedByAll(nodes, "shop.test/", "blue") })
 	})
+
 	eventually(s.t, "the API server", func() error {
 		return errors.Join(s.call("GET", "/readyz", "", nil), s.call("GET", httpRoutes+"shop", "", nil))
 	})

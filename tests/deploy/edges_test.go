@@ -20,6 +20,7 @@ func TestKubernetesEdges(t *testing.T) {
 	k := newGatewayCluster(t)
 	k.kubectl("apply", "--server-side", "-f", chart+"/charts/gateway-api/crds")
 	k.deploy("edges.maxReplicas=1")
+
 	g := k.gateway("dgate")
 	g.seed()
 	first := k.awaitEdges(1)[0]
@@ -38,11 +39,13 @@ spec:
   parentRefs: [{name: dgate, sectionName: http}]
   rules: [{backendRefs: [{name: shop, port: 80}]}]
 `)
+
 	k.awaitCondition(namespace, "shop", "Programmed", "True")
 	get := func(address string) error {
 		// A connection for each request, so that the load balancer chooses a node each time.
 		return request(t.Context(), "GET", "http://"+address, http.Header{"Connection": {"close"}}, "", nil)
 	}
+
 	front := k.addressOf(namespace, "dgate")
 	whileRepeating(t, func() error { return get(front) }, func() {
 		// There are no metrics, so the autoscaler follows only its bounds.
@@ -50,6 +53,7 @@ spec:
 		edges := k.awaitEdges(2)
 		targets, err := k.endpoints("gateway.networking.k8s.io/gateway-name=dgate")
 		check(t, err)
+
 		port := k.kubectl("get", "services", "-l", "gateway.networking.k8s.io/gateway-name=dgate",
 			"-o=jsonpath={.items[0].spec.ports[?(@.port==80)].targetPort}")
 		for _, edge := range edges {
@@ -58,6 +62,7 @@ spec:
 				t.Errorf("the Gateway's Service lacks the edge %s: %v", edge, targets)
 			}
 		}
+
 		if n := k.kubectl("get", "pdb", "dgate", "-o=jsonpath={.status.expectedPods}"); n != "3" {
 			t.Errorf("the disruption budget counts %s pods, want the 3 voters", n)
 		}
@@ -73,6 +78,7 @@ func (k *kubernetes) awaitEdges(n int) (addresses []string) {
 	k.kubectl("wait", "deployment/dgate-edge", fmt.Sprint("--for=jsonpath={.spec.replicas}=", n),
 		"--timeout="+patience.String())
 	k.awaitDeployment(namespace, "dgate-edge")
+
 	eventually(k.t, "the members", func() error {
 		status, err := statusOf(k.container("dgate-0"))
 		addresses = nil
@@ -86,6 +92,7 @@ func (k *kubernetes) awaitEdges(n int) (addresses []string) {
 		}
 		return err
 	})
+
 	return addresses
 }
 
@@ -96,6 +103,7 @@ func whileRepeating(t *testing.T, send func() error, f func()) {
 	var client sync.WaitGroup
 	defer client.Wait()
 	defer stop()
+
 	client.Go(func() {
 		sent := 0
 		for tick := time.Tick(50 * time.Millisecond); ctx.Err() == nil; <-tick {
@@ -107,5 +115,6 @@ func whileRepeating(t *testing.T, send func() error, f func()) {
 		}
 		t.Logf("%d requests, none failed", sent)
 	})
+
 	f()
 }

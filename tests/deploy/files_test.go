@@ -68,6 +68,7 @@ func TestEveryAlertHasASectionAndATest(t *testing.T) {
 			t.Errorf("%s fires in no test of testdata/alerts_test.yaml", rule.Alert)
 		}
 	}
+
 	if diff := cmp.Diff(names, submatches(`(?m)^#+ (DGate\w+)$`, readFile(t, repository+page))); diff != "" {
 		t.Errorf("alerts (-) and sections of %s (+) differ:\n%s", page, diff)
 	}

@@ -30,6 +30,7 @@ func request(ctx context.Context, method, url string, header http.Header, body s
 	case result == nil:
 		return nil
 	}
+
 	return json.Unmarshal([]byte(response.Body), result)
 }
 
@@ -91,6 +92,7 @@ func (g gateway) underLoad(f func()) {
 	var client sync.WaitGroup
 	defer client.Wait()
 	defer stop()
+
 	client.Go(func() {
 		sent := 0
 		for tick := time.Tick(50 * time.Millisecond); ctx.Err() == nil; <-tick {
@@ -104,8 +106,10 @@ func (g gateway) underLoad(f func()) {
 				return
 			}
 		}
+
 		g.t.Logf("%d requests, none failed", sent)
 	})
+
 	f()
 }
 
@@ -134,6 +138,7 @@ func awaitCluster(t *testing.T, node func(name string) container, names ...strin
 			if err != nil {
 				return err
 			}
+
 			voters := 0
 			for _, m := range status.Members {
 				if m.Role == "voter" && m.Reachable && slices.Contains(names, m.Name) {
@@ -143,6 +148,7 @@ func awaitCluster(t *testing.T, node func(name string) container, names ...strin
 			if status.Leader == "" || voters != len(names) || len(status.Members) != voters {
 				return fmt.Errorf("%+v", status)
 			}
+
 			id = cmp.Or(id, status.ClusterID)
 			if status.ClusterID != id {
 				t.Fatalf("%s is in cluster %s, and %s in %s", name, status.ClusterID, names[0], id)
@@ -150,6 +156,7 @@ func awaitCluster(t *testing.T, node func(name string) container, names ...strin
 			return nil
 		})
 	}
+
 	return id
 }
 

@@ -43,6 +43,7 @@ func newGatewayCluster(t *testing.T) *kubernetes {
 	if len(target) != 1 {
 		t.Fatal("the Dockerfile does not copy dgate-controller")
 	}
+
 	t.Setenv("PATH", os.Getenv("PATH")+":"+filepath.Dir(controller))
 	k := newKubernetes(t)
 	k.mu.Lock()
@@ -51,6 +52,7 @@ func newGatewayCluster(t *testing.T) *kubernetes {
 		Entrypoint: []string{"/echo-basic"}, Dir: "/", UID: 65532, GID: 65532,
 		Mounts: append(libraries(), mount{echo, "/echo-basic", true}),
 	}
+
 	k.mu.Unlock()
 	return k
 }
@@ -107,6 +109,7 @@ spec:
           # On SIGTERM, the server drops the requests that it has accepted.
           lifecycle: {preStop: {sleep: {seconds: 10}}}
 `, ns, name, replicas, echoImage))
+
 	k.awaitDeployment(ns, name)
 }
 
@@ -122,11 +125,13 @@ func (k *kubernetes) awaitDeployment(ns, name string) (pods []string) {
 			}
 			Status struct{ ObservedGeneration, UpdatedReplicas, AvailableReplicas int }
 		}
+
 		k.must("GET", "/apis/apps/v1/namespaces/"+ns+"/deployments/"+name, "", &d)
 		var labels []string
 		for label, value := range d.Spec.Selector.MatchLabels {
 			labels = append(labels, label+"="+value)
 		}
+
 		var list struct{ Items []pod }
 		k.must("GET", "/api/v1/namespaces/"+ns+"/pods?labelSelector="+strings.Join(labels, ","), "", &list)
 		s, n := d.Status, d.Spec.Replicas
@@ -134,11 +139,13 @@ func (k *kubernetes) awaitDeployment(ns, name string) (pods []string) {
 			len(list.Items) != n {
 			return fmt.Errorf("%d pods, %+v", len(list.Items), d)
 		}
+
 		for _, p := range list.Items {
 			pods = append(pods, p.key())
 		}
 		return nil
 	})
+
 	return pods
 }
 
@@ -168,6 +175,7 @@ func (o statusObject) has(condition, status string) bool {
 			conditions = parent.Conditions
 		}
 	}
+
 	for _, c := range conditions {
 		if c.Type == condition {
 			return c.Status == status && c.ObservedGeneration == o.Metadata.Generation
@@ -218,6 +226,7 @@ func (k *kubernetes) pebble() (ca *acme.Server, flag string) {
 	check(k.t, err)
 	k.forward(testAddress+":14000", directory.Host)
 	k.kubectl("create", "configmap", "pebble", "--from-file=root.pem="+ca.RootFile)
+
 	return ca, "--values=" + tempFile(k.t, `
 caddyfile:
   global: |

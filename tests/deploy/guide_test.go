@@ -25,6 +25,7 @@ func TestKubernetesGuide(t *testing.T) {
 	k.backend("default", "shop", 1)
 	k.kubectl("create", "namespace", "dgate")
 	k.kubectl("config", "set-context", "--current", "--namespace=dgate")
+
 	ca, flag := k.pebble()
 	k.kubectl("config", "set-context", "--current", "--namespace=default")
 	local, err := filepath.Abs(chart)
@@ -41,18 +42,21 @@ func TestKubernetesGuide(t *testing.T) {
 		ca.DNS.AddDNSARecord(host, []string{address})
 		curl += "resolve " + host + ":443:" + address + "\n"
 	}
+
 	check(t, os.WriteFile(os.Getenv("HOME")+"/.curlrc", []byte(curl), 0o600))
 	nodes := strings.Fields(k.kubectl("-n", "dgate", "get", "pods", "dgate-0", "dgate-1", "dgate-2",
 		"-o=jsonpath={.items[*].status.podIP}"))
 	k.forward("127.0.0.1:8081", nodes[0]+":8081")
 	notes, err := run("helm", "-n", "dgate", "get", "notes", "dgate")
 	check(t, err)
+
 	for _, export := range submatches(`export (.*)`, notes) {
 		name, expression, _ := strings.Cut(export, "=")
 		value, err := run("bash", "-c", "printf %s "+expression)
 		check(t, err)
 		t.Setenv(name, value)
 	}
+
 	followGuide(t, rest)
 
 	port := k.kubectl("-n", "dgate", "get", "services", "-l", "gateway.networking.k8s.io/gateway-name=dgate",
@@ -73,6 +77,7 @@ func followGuide(t *testing.T, text string) {
 			check(t, os.WriteFile(filepath.Join(dir, name), []byte(files[name]), 0o600))
 			continue
 		}
+
 		joined := strings.ReplaceAll(block[2], "\\\n", "") // as a shell joins continued lines
 		for step := range strings.SplitSeq(strings.TrimPrefix(joined, "$ "), "\n$ ") {
 			command, want, shown := strings.Cut(strings.TrimSpace(step), "\n")
@@ -108,6 +113,7 @@ func checkSharedCertificate(t *testing.T, ca *acme.Server, host string, nodes []
 		}
 		previous = cert
 	}
+
 	if n := ca.Orders(host); n != 1 {
 		t.Errorf("%d orders for %s, want 1", n, host)
 	}

@@ -71,12 +71,14 @@ func TestHAProxyRollingUpgrade(t *testing.T) {
 	if previous == "" {
 		t.Fatal("DGATE_OLD_CADDY is not set: run bash .ci/deploy")
 	}
+
 	c := &haproxyCluster{t: t, served: map[string]int{}}
 	for i := range 3 {
 		n := harness.New(t, "")
 		n.Program, c.nodes = previous, append(c.nodes, n)
 		check(t, errors.Join(n.Write(c.caddyfile(i, "dgate_admin /dgate/healthz {\nrequire_token\n}")), n.Start()))
 	}
+
 	c.awaitCluster()
 	module, err := json.Marshal(map[string]any{"payload": []byte(haproxyModule)})
 	check(t, err)
@@ -89,6 +91,7 @@ func TestHAProxyRollingUpgrade(t *testing.T) {
 	} {
 		check(t, harness.Put(c.nodes[0].Admin+"/dgate/api/v1/"+put[0], put[1]))
 	}
+
 	for _, n := range c.nodes {
 		n.Program = "" // for its next start
 		c.awaitOK(n.Site + "/read")
@@ -98,6 +101,7 @@ func TestHAProxyRollingUpgrade(t *testing.T) {
 	for i, n := range c.nodes {
 		check(t, errors.Join(n.Write(c.caddyfile(i, "dgate_probes")), n.Reload()))
 	}
+
 	c.restartAll("/dgate/readyz", "/dgate/readyz/traffic")
 
 	for _, n := range c.nodes {
@@ -119,6 +123,7 @@ func TestHAProxyPools(t *testing.T) {
 		check(t, errors.Join(n.Write(c.caddyfile(i, "dgate_probes")), n.Start()))
 		defer n.Kill() // without the delay
 	}
+
 	c.awaitCluster()
 	const key = "a-key-that-will-be-revoked"
 	api, cutOff := c.nodes[0].Admin+"/dgate/api/v1/", c.nodes[2]
@@ -130,6 +135,7 @@ func TestHAProxyPools(t *testing.T) {
 	} {
 		check(t, harness.Put(api+put[0], put[1]))
 	}
+
 	// awaitAll waits until every server of a pool responds with a status.
 	awaitAll := func(url string, status int, pool string) {
 		t.Helper()
@@ -143,6 +149,7 @@ func TestHAProxyPools(t *testing.T) {
 			return nil
 		}))
 	}
+
 	awaitAll(cutOff.Site+"/keyed", http.StatusOK, "")
 
 	otherSecret := strings.Replace(c.caddyfile(2, "dgate_probes"), "three nodes", "one node", 1)
@@ -154,6 +161,7 @@ func TestHAProxyPools(t *testing.T) {
 		}
 		return err
 	}))
+
 	c.awaitOK(cutOff.Site + "/dgate/readyz/traffic")
 	awaitAll(cutOff.Site+"/keyed", http.StatusOK, "")
 	address, stop := c.startHAProxy("/dgate/readyz", "/dgate/readyz/traffic")
@@ -172,6 +180,7 @@ func (c *haproxyCluster) caddyfile(i int, probes string) string {
 	if i > 0 {
 		join = "join " + c.nodes[0].Raft
 	}
+
 	return strings.NewReplacer(
 		"\tdgate {", "admin {$ADMIN_ADDR}\ndefault_bind 127.0.0.1\n"+
 			"dgate {\ncluster {\nsecret \"three nodes behind HAProxy\"\nlisten {$RAFT_ADDR}\n"+join+
@@ -229,6 +238,7 @@ func (c *haproxyCluster) restartAll(current, fallback string) {
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	defer stop()
+
 	for i := range 8 {
 		clients.Go(func() {
 			for tick := time.Tick(25 * time.Millisecond); ctx.Err() == nil; <-tick {
@@ -236,6 +246,7 @@ func (c *haproxyCluster) restartAll(current, fallback string) {
 			}
 		})
 	}
+
 	leader := c.awaitCluster()
 	for _, i := range []int{(leader + 1) % 3, (leader + 2) % 3, leader} {
 		check(c.t, c.nodes[i].Restart())
@@ -266,11 +277,13 @@ func (c *haproxyCluster) request(base string, write bool) {
 	if write {
 		req = harness.Request{Method: http.MethodPost, URL: base + "/write/" + id}
 	}
+
 	got, err := harness.Do(c.t.Context(), req)
 	if err != nil || got.Status != http.StatusOK {
 		c.t.Errorf("%s %s: %v, %v", req.Method, req.URL, got, err)
 		return
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.served[got.Header.Get("X-Server")]++
@@ -293,6 +306,7 @@ func (c *haproxyCluster) expectWritten(n *harness.Caddy) {
 			have[document.ID] = true
 		}
 	}
+
 	if lost := slices.DeleteFunc(slices.Clone(c.written), func(id string) bool { return have[id] }); len(lost) > 0 ||
 		len(have) == 0 {
 		c.t.Errorf("%s has %d documents and lacks %v", n.Admin, len(have), lost)

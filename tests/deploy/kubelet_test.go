@@ -42,6 +42,7 @@ func startKubelet(api *kubernetes, network *network) *kubelet {
 		pids:    map[string]int{},
 		logs:    map[string]*podLog{},
 	}
+
 	k.serveLogs()
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
@@ -54,12 +55,14 @@ func startKubelet(api *kubernetes, network *network) *kubelet {
 				stops[p.Metadata.UID] = k.admit(t.Context(), &running, p)
 			}
 		}
+
 		for uid, stop := range stops {
 			if !wanted[uid] {
 				stop()
 			}
 		}
 	})
+
 	watch(api, "/apis/discovery.k8s.io/v1/endpointslices", func(all []endpointSlice) {
 		k.publishNames(func() { k.slices = all })
 	})
@@ -81,6 +84,7 @@ func (k *kubelet) admit(test context.Context, running *sync.WaitGroup, p pod) co
 			nil,
 		)
 	})
+
 	return cancel
 }
 
@@ -90,11 +94,13 @@ func (k *kubelet) publishNames(change func()) {
 	defer k.mu.Unlock()
 	change()
 	names := map[string]string{pebbleHost: testAddress}
+
 	for _, s := range k.slices {
 		if _, headless := s.Metadata.Labels["service.kubernetes.io/headless"]; !headless {
 			continue
 		}
 		domain := s.service() + "." + s.Metadata.Namespace + ".svc.cluster.local"
+
 		for _, e := range s.ready() {
 			if slices.Contains(k.hidden, e.hostname) {
 				continue
@@ -105,6 +111,7 @@ func (k *kubelet) publishNames(change func()) {
 			}
 		}
 	}
+
 	if err := k.network.publish(names); err != nil {
 		k.api.t.Error("kubelet: ", err)
 	}
@@ -144,6 +151,7 @@ func (k *kubelet) schedule(ctx context.Context, p pod) (volumes map[string]strin
 		}
 		return err
 	})
+
 	return volumes, ok
 }
 
@@ -156,17 +164,20 @@ func (k *kubelet) runPod(ctx context.Context, p pod) (err error) {
 		return err
 	}
 	defer k.network.remove(p.address)
+
 	// The conformance suite waits for this pod, although only its UDP tests use it.
 	if strings.Contains(p.Spec.Containers[0].Image, "coredns") {
 		k.report(ctx, p, "Running", true)
 		return nil
 	}
+
 	k.report(ctx, p, "Running", false)
 	for {
 		phase, err := k.runContainers(ctx, p, volumes)
 		if err != nil || ctx.Err() != nil {
 			return err
 		}
+
 		restart := false
 		if p.Spec.RestartPolicy == "Always" {
 			phase, restart = "Running", k.restarts.Load()
@@ -174,6 +185,7 @@ func (k *kubelet) runPod(ctx context.Context, p pod) (err error) {
 				return errors.New("its container has exited")
 			}
 		}
+
 		k.report(ctx, p, phase, false)
 		if !restart || !pause(ctx, 2*time.Second) {
 			<-ctx.Done()
@@ -189,6 +201,7 @@ func (k *kubelet) runContainers(ctx context.Context, p pod, volumes map[string]s
 		if err != nil {
 			return "", err
 		}
+
 		process, err := startProcess(c.command(), k.openLog(p))
 		if err != nil {
 			return "", err
@@ -200,6 +213,7 @@ func (k *kubelet) runContainers(ctx context.Context, p pod, volumes map[string]s
 			return "Failed", err
 		}
 	}
+
 	return "Succeeded", nil
 }
 
@@ -210,6 +224,7 @@ func (k *kubelet) supervise(ctx context.Context, p pod, spec containerSpec, proc
 	startup, liveness, readiness := spec.prober(p, spec.StartupProbe), spec.prober(p, spec.LivenessProbe), spec.prober(
 		p, spec.ReadinessProbe,
 	)
+
 	for tick := time.Tick(time.Second); ; {
 		select {
 		case <-process.exited:
@@ -218,6 +233,7 @@ func (k *kubelet) supervise(ctx context.Context, p pod, spec containerSpec, proc
 			return k.terminate(p, spec, process)
 		case <-tick:
 		}
+
 		current := liveness
 		if !started {
 			current = startup
@@ -227,6 +243,7 @@ func (k *kubelet) supervise(ctx context.Context, p pod, spec containerSpec, proc
 			process.stop(0)
 			return errors.New("its startup or liveness probe failed")
 		}
+
 		started = started || passed
 		if !started {
 			continue

@@ -28,17 +28,20 @@ func isolated(t *testing.T) bool {
 	if os.Getenv("DGATE_ISOLATED") == t.Name() {
 		return true
 	}
+
 	t.Parallel()
 	if dir := os.Getenv("DGATE_LOGS"); dir != "" {
 		check(t, os.RemoveAll(filepath.Join(dir, t.Name())))
 	}
 	self, err := os.Executable()
 	check(t, err)
+
 	_, subtests, _ := strings.Cut(flag.Lookup("test.run").Value.String(), "/")
 	// DGATE_OUTER_PID names the network namespace for processes outside of it.
 	cmd := exec.Command("sh", "-c", `export DGATE_OUTER_PID=$$; exec unshare "$@"`, "sh",
 		"--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
 		self, "-test.v", "-test.run", "^"+t.Name()+"$/"+subtests)
+
 	cmd.Env = append(os.Environ(), "DGATE_ISOLATED="+t.Name(), "TMPDIR="+t.TempDir(), "NO_PROXY=*", "no_proxy=*")
 	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -120,6 +123,7 @@ func daemon(t *testing.T, name string, args ...string) (without func(f func())) 
 	p, err := harness.Run(exec.Command(name, args...), log)
 	check(t, err)
 	t.Cleanup(func() { p.Kill() })
+
 	return func(f func()) {
 		p.Kill()
 		defer func() {

@@ -21,6 +21,7 @@ func TestKubernetesManual(t *testing.T) {
 	if !isolated(t) {
 		return
 	}
+
 	k := newGatewayCluster(t)
 	k.restarts.Store(true)
 	ca, pebble := k.pebble()
@@ -42,6 +43,7 @@ export PATH=%q KUBECONFIG=%q NO_PROXY='*' no_proxy='*'
 export GATEWAY=%s DGATE_ADMIN_API=http://%s DGATE_ADMIN_TOKEN=%s
 exec nsenter --net=/proc/%s/ns/net "$@"
 `, os.Getenv("PATH"), os.Getenv("KUBECONFIG"), address, l.Addr(), g.token, os.Getenv("DGATE_OUTER_PID")), 0o700))
+
 	t.Logf("the Gateway is at %s. Try %q; delete that script to end the cluster", address, script+" kubectl get pods")
 	for tick := time.Tick(time.Second); err == nil; <-tick {
 		_, err = os.Stat(script)

@@ -28,6 +28,7 @@ func TestMonitoring(t *testing.T) {
 		return
 	}
 	k := newKubernetes(t)
+
 	for _, kind := range []string{"ServiceMonitor", "PrometheusRule"} {
 		plural := strings.ToLower(kind) + "s"
 		k.must("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", fmt.Sprintf(`{
@@ -38,12 +39,14 @@ func TestMonitoring(t *testing.T) {
 			kind), nil)
 		eventually(t, kind, func() error { return k.call("GET", operatorAPI+"/"+plural, "", nil) })
 	}
+
 	// Nothing listens at the pod's port 1, so no certificate can be obtained.
 	k.deploy(
 		"project=false",
 		"monitoring.serviceMonitor=true,monitoring.prometheusRule=true,monitoring.dashboard=true,monitoring.labels.release=watch",
 		"https.enabled=true,caddyfile.tls=ca https://127.0.0.1:1/directory",
 	)
+
 	awaitCluster(t, k.container, podNames(3)...)
 	k.startPrometheus()
 	traffic := k.prepareTraffic()
@@ -59,6 +62,7 @@ func TestMonitoring(t *testing.T) {
 			return nil
 		})
 	}
+
 	expect("the targets", `count(up{job="dgate/edge/dgate", instance=~"dgate-[0-2]"} == 1) == 3`)
 	expect("DGate's own label namespace", `dgate_requests_total{namespace="default", route="hello"}`)
 
@@ -68,6 +72,7 @@ func TestMonitoring(t *testing.T) {
 	for _, expr := range queries {
 		expect("a query of the dashboard", expr)
 	}
+
 	var selectors []string
 	for _, rule := range alertRules(t) {
 		if rule.Alert == "DGateControllerStalled" {
@@ -75,6 +80,7 @@ func TestMonitoring(t *testing.T) {
 		}
 		selectors = append(selectors, submatches(`\b((?:dgate_\w+|up\b)(?:\{[^}]*\})?)`, rule.Expr)...)
 	}
+
 	for _, selector := range selectors {
 		expect("a metric of an alert", selector)
 	}
@@ -84,6 +90,7 @@ func TestMonitoring(t *testing.T) {
 	provoked := []string{
 		"DGateCertificateExpiring", "DGateCertificateFailing", "DGateHighErrorRate", "DGateHookFailures",
 	}
+
 	awaitAlerts := func(want ...string) {
 		t.Helper()
 		slices.Sort(want)
@@ -100,6 +107,7 @@ func TestMonitoring(t *testing.T) {
 			return nil
 		})
 	}
+
 	awaitAlerts(provoked...)
 	k.hide("dgate-0", "dgate-1", "dgate-2") // or the new pods reach dgate-0; Prometheus keeps its connection
 	k.replace("pods/dgate-1", "pods/dgate-2")
@@ -128,11 +136,13 @@ func (k *kubernetes) startPrometheus() {
 			}
 		}
 	}
+
 	k.must("GET", operatorAPI+"/servicemonitors/dgate", "", &monitor)
 	var selector []string
 	for name, value := range monitor.Spec.Selector.MatchLabels {
 		selector = append(selector, name+"="+value)
 	}
+
 	pods, err := k.endpoints(strings.Join(selector, ","))
 	check(t, err)
 	scrape := monitor.Spec.Endpoints[0]
@@ -146,6 +156,7 @@ func (k *kubernetes) startPrometheus() {
 			namespace,
 		))
 	}
+
 	relabelings := strings.NewReplacer(
 		"targetLabel", "target_label", "sourceLabels", "source_labels",
 	).Replace(string(scrape.Relabelings))
@@ -154,6 +165,7 @@ func (k *kubernetes) startPrometheus() {
 			`[{"job_name": "monitor", "honor_labels": %t, "relabel_configs": %s, "static_configs": [%s]}]}`,
 		tempFile(t, string(rules.Spec)), scrape.HonorLabels, relabelings, strings.Join(targets, ","),
 	)
+
 	daemon(
 		t, "prometheus", "--config.file", tempFile(t, config), "--storage.tsdb.path", t.TempDir(),
 		"--web.listen-address", prometheus,
@@ -174,6 +186,7 @@ func query(t *testing.T, expr string) (series []map[string]string) {
 			}
 		}
 	}
+
 	check(t, request(
 		t.Context(), "GET", "http://"+prometheus+"/api/v1/query?query="+url.QueryEscape(expr), nil, "", &response,
 	))
@@ -182,6 +195,7 @@ func query(t *testing.T, expr string) (series []map[string]string) {
 			series = append(series, result.Metric)
 		}
 	}
+
 	return series
 }
 
@@ -197,6 +211,7 @@ func dashboardQueries(t *testing.T, text string) (queries []string) {
 			Targets     []struct{ Expr string }
 		}
 	}
+
 	check(t, json.Unmarshal([]byte(text), &dashboard))
 	values := []string{"$__rate_interval", "1m"}
 	expand := func(expr string) string { return strings.NewReplacer(values...).Replace(expr) }
@@ -213,6 +228,7 @@ func dashboardQueries(t *testing.T, text string) (queries []string) {
 		}
 		values = append(values, "$"+variable.Name, cmp.Or(variable.AllValue, found[0][label]))
 	}
+
 	for _, panel := range dashboard.Panels {
 		if len(panel.Targets) == 0 && panel.Type != "row" {
 			t.Errorf("the panel %s has no query", panel.Title)
@@ -221,6 +237,7 @@ func dashboardQueries(t *testing.T, text string) (queries []string) {
 			queries = append(queries, expand(target.Expr))
 		}
 	}
+
 	return queries
 }
 
@@ -236,6 +253,7 @@ func (k *kubernetes) prepareTraffic() func() {
 	template := &x509.Certificate{
 		DNSNames: []string{"own.test"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	check(t, err)
 	certPEM := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
@@ -244,11 +262,13 @@ func (k *kubernetes) prepareTraffic() func() {
 	g.cli("apply", "-f", "testdata/traffic.yaml")
 	g.cli("domain", "create", "own", "patterns=own.test", "cert@="+tempFile(t, certPEM), "key@="+tempFile(t, keyPEM))
 	g.cli("domain", "create", "failing", "patterns=failing.test")
+
 	address := k.container("dgate-0").Address
 	eventually(t, "the domains", func() error {
 		_, err := k.container("dgate-0").exec("caddy", "dgate", "domain", "get", "failing")
 		return err
 	})
+
 	go getOverTLS(address, "failing.test", "/") // the handshake waits while Caddy retries
 	writes := 0
 	return func() {

@@ -57,6 +57,7 @@ func (n *network) publish(addresses map[string]string) error {
 			fmt.Fprintln(&hosts, address, name)
 		}
 	}
+
 	next := filepath.Join(namesDir, "next")
 	if err := os.WriteFile(next, []byte(hosts.String()), 0o644); err != nil {
 		return err

@@ -35,12 +35,14 @@ func TestPublish(t *testing.T) {
 	for _, dir := range []string{"packaging", "deploy", "controller"} {
 		check(t, os.CopyFS(filepath.Join(checkout, dir), os.DirFS(repository+dir)))
 	}
+
 	t.Chdir(checkout)
 	check(t, os.RemoveAll("deploy/helm/charts/gateway-api/crds"))
 	_, err = run(
 		"sh", "-ec", `git init; git -c user.name=test -c user.email=test@example.test commit --allow-empty -m test
 		for tag in v1.9.1 v1.10.0-rc.1 v1.10.0 v1.11.0-rc.1; do git tag $tag; done`,
 	)
+
 	check(t, err)
 	for tag, flags := range map[string]string{
 		"v1.9.1":       "--latest=false",
@@ -52,12 +54,14 @@ func TestPublish(t *testing.T) {
 				"go":     `[ "$1" = run ] || exec ` + goTool + ` "$@"; echo ` + tag,
 				"docker": "", "gh": "", "helm": `[ "$1" = push ] || exec ` + helm + ` "$@"`,
 			})
+
 			_, err := run("packaging/publish", tag)
 			check(t, err)
 			calls := readFile(t, log)
 			if !strings.Contains(calls, "gh release create "+tag+" --verify-tag --generate-notes "+flags+" dist/") {
 				t.Errorf("want a release with %s:\n%s", flags, calls)
 			}
+
 			images := submatches(`--tag (\S+)`, calls)
 			if latest := slices.Contains(images, defaultImage(t, "deploy/helm")); latest != (flags == "--latest") {
 				t.Errorf("the images are %q", images)
@@ -87,6 +91,7 @@ func TestMaintainerScripts(t *testing.T) {
 	}
 	newNetwork(t) // for its empty /run
 	check(t, os.MkdirAll("/run/systemd/system", 0o755))
+
 	for _, c := range []struct{ name, call, want, unwanted string }{
 		{"dpkg installs", "postinstall configure", "project.yaml.*preset.*restart", "disable"},
 		{"dpkg upgrades or reinstalls", "postinstall configure 1.2.3", " restart", "preset|project.yaml"},

@@ -100,6 +100,7 @@ func (k *kubelet) configure(p pod, spec containerSpec, volumes map[string]string
 	if err != nil {
 		return c, err
 	}
+
 	c.Env = append(slices.Clone(c.Env), "KUBERNETES_SERVICE_HOST="+testAddress, "KUBERNETES_SERVICE_PORT=6443")
 	c.Mounts = slices.Clone(c.Mounts)
 	c.Address, c.Hostname, c.ReadOnly = p.address, p.Metadata.Name, spec.SecurityContext.ReadOnlyRootFilesystem
@@ -110,6 +111,7 @@ func (k *kubelet) configure(p pod, spec containerSpec, volumes map[string]string
 	if spec.Args != nil {
 		c.Cmd = spec.Args
 	}
+
 	for _, m := range spec.VolumeMounts {
 		c.Mounts = append(c.Mounts, mount{filepath.Join(volumes[m.Name], m.SubPath), m.MountPath, m.ReadOnly})
 	}
@@ -126,6 +128,7 @@ func (k *kubelet) configure(p pod, spec containerSpec, volumes map[string]string
 		}
 		c.Env = append(c.Env, env.Name+"="+env.Value)
 	}
+
 	return c, nil
 }
 
@@ -156,6 +159,7 @@ func (s containerSpec) try(p pod, probe *probe) error {
 			port = named.ContainerPort
 		}
 	}
+
 	address := fmt.Sprint(p.address, ":", port)
 	if probe.HTTPGet.Port != nil {
 		return request(ctx, "GET", "http://"+address+probe.HTTPGet.Path, nil, "", nil)
@@ -164,5 +168,6 @@ func (s containerSpec) try(p pod, probe *probe) error {
 	if err != nil {
 		return err
 	}
+
 	return conn.Close()
 }

@@ -61,6 +61,7 @@ func (k *kubelet) logSince(pod string, since time.Time) string {
 	if l == nil {
 		return ""
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var text strings.Builder
@@ -69,6 +70,7 @@ func (k *kubelet) logSince(pod string, since time.Time) string {
 			text.WriteString(chunk.text)
 		}
 	}
+
 	return text.String()
 }
 

@@ -19,6 +19,7 @@ func TestKubernetesReleases(t *testing.T) {
 	const noPods, on = "--set=securityContext.allowPrivilegeEscalation=true", "--set=controller.enabled=true"
 	old := chartBeforeController(t)
 	k := newKubernetes(t)
+
 	helm := func(args ...string) string {
 		t.Helper()
 		out, err := run("helm", args...)
@@ -47,6 +48,7 @@ func TestKubernetesReleases(t *testing.T) {
 		_, err := run("kubectl", "get", "middlewares")
 		return err
 	})
+
 	k.apply(`{apiVersion: dgate.io/v1alpha1, kind: Middleware, metadata: {name: mine}, spec: {use: [ip: {deny: [a]}]}}`)
 
 	helm("install", "second", chart, noPods, on, "--set=controller.gateway=false")
@@ -56,6 +58,7 @@ func TestKubernetesReleases(t *testing.T) {
 			t.Errorf("%s manages the CRD of Middlewares: %t, want %t", release, got, want)
 		}
 	}
+
 	got := k.kubectl("get", "gatewayclasses,gateways", "-o=jsonpath={..controllerName} {..gatewayClassName}")
 	if want := "dgate.io/edge/dgate dgate.io/edge/second-dgate dgate"; got != want {
 		t.Errorf("got the controllers and Gateways %q, want %q", got, want)
@@ -70,6 +73,7 @@ func TestKubernetesReleases(t *testing.T) {
 	if got := k.kubectl("get", "middleware/mine", "-o=jsonpath={.spec.use}"); got != `[{"ip":{"deny":["a"]}}]` {
 		t.Errorf("the Middleware has the steps %s", got)
 	}
+
 	helm("install", "dgate", chart, noPods, on, "--skip-crds")
 }
 
@@ -111,11 +115,13 @@ func TestChartSparePorts(t *testing.T) {
 		if n := strings.Count(adapted, `"via":"dgate"`); n != 1 {
 			t.Errorf("%s: a handshake asks DGate for a certificate %d times", values, n)
 		}
+
 		var config struct {
 			Apps struct {
 				HTTP struct{ Servers map[string]json.RawMessage }
 			}
 		}
+
 		check(t, json.Unmarshal([]byte(adapted), &config))
 		for text, want := range map[string]string{
 			"h2c":          "10000 10001",

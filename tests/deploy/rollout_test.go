@@ -43,6 +43,7 @@ func TestChartStopsBadRollout(t *testing.T) {
 		)
 		k.awaitRollout()
 	})
+
 	k.awaitSame(id, 3)
 }
 
@@ -53,12 +54,14 @@ func TestChartWithMaxUnavailable(t *testing.T) {
 	}
 	k := newKubernetes(t, "MaxUnavailableStatefulSet=true")
 	id, g := k.seeded()
+
 	g.underLoad(func() {
 		k.stalledRollout("existingSecret=wrong")
 		check(t, k.helm(rightKey))
 		k.replace("pods/dgate-2")
 		k.awaitRollout()
 	})
+
 	k.awaitSame(id, 3)
 }
 
@@ -84,6 +87,7 @@ func (k *kubernetes) stalledRollout(value string) {
 	eventually(k.t, "the process", func() error {
 		return request(k.t.Context(), "GET", "http://"+address+":9180/dgate/healthz", nil, "", nil)
 	})
+
 	// 120 polls outlast the probes' periods, an election timeout and minReadySeconds.
 	polls := 0
 	eventually(k.t, "the rollout to stall", func() error {

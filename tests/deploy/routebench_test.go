@@ -37,6 +37,7 @@ func TestKubernetesBenchmark(t *testing.T) {
 	if !isolated(t) {
 		return
 	}
+
 	api, err := run("go", "list", "-C", repository+"controller", "-m", "-f={{.Dir}}", "sigs.k8s.io/gateway-api")
 	check(t, err)
 	k := newGatewayCluster(t)
@@ -51,6 +52,7 @@ func TestKubernetesBenchmark(t *testing.T) {
 			dgate.add(i)
 		}
 	})
+
 	dgate.address = k.container("dgate-0").Address + ":" + k.targetPort("dgate")
 	dgate.pids = []int{k.pid("dgate-0"), k.pid(controller[0])}
 	ours := dgate.measure(routes)
@@ -82,6 +84,7 @@ func (k *kubernetes) traefik(routes int) contender {
 	if help, _ := run("traefik", "--help"); strings.Contains(help, "kubernetesgateway.qps") {
 		flags = append(flags, "--providers.kubernetesGateway.qps=1000", "--providers.kubernetesGateway.burst=1000")
 	}
+
 	version, err := run("traefik", "version")
 	check(k.t, err)
 	k.t.Log("Traefik", strings.Fields(version)[1], flags)
@@ -93,6 +96,7 @@ func (k *kubernetes) traefik(routes int) contender {
 		c.pids = []int{cmd.Process.Pid}
 		return p
 	}
+
 	k.apply(`{apiVersion: gateway.networking.k8s.io/v1, kind: GatewayClass, metadata: {name: traefik},
 		spec: {controllerName: traefik.io/gateway-controller}}`)
 	k.apply(gatewayManifest("traefik", "traefik"))
@@ -143,6 +147,7 @@ func (c contender) measure(routes int) (figures [len(figureNames)]series) {
 	for i := range routes {
 		c.await(i)
 	}
+
 	c.t.Logf("%s: all routes serve and have a status, checked in %.0f s", c.name, time.Since(began).Seconds())
 	ms := func(d time.Duration) float64 { return d.Seconds() * 1000 }
 	for round := range benchRounds {
@@ -150,11 +155,13 @@ func (c contender) measure(routes int) (figures [len(figureNames)]series) {
 		c.settle()
 		began := time.Now()
 		c.add(next)
+
 		for tick := time.Tick(2 * time.Millisecond); c.serves(next) != nil; <-tick {
 			if time.Since(began) > patience {
 				c.t.Fatal(c.serves(next))
 			}
 		}
+
 		latency := time.Since(began)
 		c.await(next)
 
@@ -164,11 +171,13 @@ func (c contender) measure(routes int) (figures [len(figureNames)]series) {
 		c.add(next + 1)
 		c.await(next + 1)
 		c.settle()
+
 		used := c.cpu() - before
 		for i, value := range []float64{ms(latency), ms(used), ms(c.settle()), c.memory("VmRSS"), c.memory("RssAnon")} {
 			figures[i] = append(figures[i], value)
 		}
 	}
+
 	for _, pid := range c.pids {
 		status := readFile(c.t, fmt.Sprintf("/proc/%d/status", pid))
 		c.t.Log(submatches(`(?m)^((?:Name|VmHWM|VmRSS|RssAnon):.*)`, status))

@@ -21,6 +21,7 @@ func TestKubernetesSecondDay(t *testing.T) {
 	k.kubectl("create", "-f", chart+"/charts/gateway-api/crds")
 	k.kubectl("delete", "-f", setsCRD)
 	k.kubectl("wait", "--for=condition=Established", "crd", "--all", "--timeout="+patience.String())
+
 	setToken := func(token string) {
 		k.apply(fmt.Sprintf(`{apiVersion: v1, kind: Secret, metadata: {name: keys},
 			stringData: {cluster-secret: %s, admin-token: %s}}`, strings.Repeat("abcdef0123456789", 4), token))
@@ -31,6 +32,7 @@ func TestKubernetesSecondDay(t *testing.T) {
 		"--values="+tempFile(t, submatches("(?s)```yaml\n(controller:.*?)```", page)[0]),
 		"controller.service.ports[0].port=80,controller.service.ports[0].nodePort=30080",
 		"controller.service.annotations.a=b,controller.gatewayAnnotations.c=d")
+
 	url := "http://" + k.addressOf(namespace, "dgate") + "/app/x"
 	got := k.kubectl("get", "services", "-l", "gateway.networking.k8s.io/gateway-name=dgate",
 		"-o=jsonpath={..annotations.a} {..spec.ports[0].nodePort} {..spec.ipFamilyPolicy} "+
@@ -46,6 +48,7 @@ func TestKubernetesSecondDay(t *testing.T) {
 	inventory, _, _ := strings.Cut(page, "\n## Install")
 	followGuide(t, inventory)
 	k.kubectl("patch", "ingress/shop", "-p", `{"spec": {"ingressClassName": "dgate"}}`)
+
 	awaitPath := func(want string) {
 		t.Helper()
 		eventually(t, want, func() error {
@@ -56,6 +59,7 @@ func TestKubernetesSecondDay(t *testing.T) {
 			return fmt.Errorf("got %s", echo.Path)
 		})
 	}
+
 	awaitPath("/inner/x")
 
 	k.kubectl("create", "-f", setsCRD)
@@ -75,6 +79,7 @@ func TestKubernetesSecondDay(t *testing.T) {
 		check(t, err)
 		metrics.WriteString(response.Body)
 	}
+
 	metric := submatches(`(dgate_controller_\w+)`, readFile(t, chart+"/monitoring/alerts.yaml"))[0]
 	if !regexp.MustCompile(metric + ` [1-9]`).MatchString(metrics.String()) {
 		t.Errorf("no replica reports a synchronization:\n%s", &metrics)

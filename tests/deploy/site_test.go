@@ -41,6 +41,7 @@ func (s site) load() (stop func()) {
 			}
 		})
 	}
+
 	return func() {
 		cancel()
 		clients.Wait()
@@ -59,6 +60,7 @@ func servedBy(address, target, backend string) error {
 		return err
 	}
 	defer response.Body.Close()
+
 	body, err := io.ReadAll(response.Body)
 	var echo struct{ Pod string }
 	json.Unmarshal(body, &echo)
@@ -66,6 +68,7 @@ func servedBy(address, target, backend string) error {
 		err = fmt.Errorf("%s at %s: status %d from the pod %q: %.200s",
 			target, address, response.StatusCode, echo.Pod, body)
 	}
+
 	return err
 }
 
@@ -150,6 +153,7 @@ func (s site) leader() (name string) {
 		}
 		return errors.Join(err, fmt.Errorf("%+v", status))
 	})
+
 	return name
 }
 

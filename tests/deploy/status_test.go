@@ -24,6 +24,7 @@ func (s site) programmed() {
 			}
 		}
 	})
+
 	for i := range 10 {
 		name := fmt.Sprint("new-", i)
 		for j, backend := range backends {
@@ -47,18 +48,21 @@ func (s site) laggingNode() {
 	follower := slices.DeleteFunc(podNames(3), func(name string) bool { return name == leader })[0]
 	lagging := nodes[follower]
 	delete(nodes, follower)
+
 	rules := func(verb string) {
 		for name := range nodes {
 			a, b := s.container(follower).Address, s.container(name).Address
 			check(s.t, ip("-n "+a+" rule "+verb+" to "+b+" blackhole", "-n "+b+" rule "+verb+" to "+a+" blackhole"))
 		}
 	}
+
 	rules("add")
 	heal := sync.OnceFunc(func() { rules("del") })
 	defer heal()
 
 	s.putRoute("lag", "lag.test", ruleFor("green"))
 	eventually(s.t, "the other nodes", func() error { return servedByAll(nodes, "lag.test/", "green") })
+
 	// 80 polls outlast the time that the controller waits for a node.
 	consistently(s.t, 80, func() error {
 		wantError(s.t, servedBy(lagging, "lag.test/", ""), "status 404")
@@ -67,6 +71,7 @@ func (s site) laggingNode() {
 		}
 		return s.allReady()
 	})
+
 	heal()
 	s.awaitCondition(namespace, "lag", "Programmed", "True")
 	check(s.t, servedBy(lagging, "lag.test/", "green"))
@@ -78,6 +83,7 @@ func (s site) invalidObject() {
 		s.apply(`{apiVersion: dgate.io/v1alpha1, kind: Middleware, metadata: {name: office},
 			spec: {use: [{ip: {allow: [` + allow + `]}}]}}`)
 	}
+
 	nodes := s.nodes()
 	middleware("not-an-address")
 	s.putRoute("private", "shop.test", `{matches: [{path: {value: /private}}], backendRefs: [{name: green, port: 80}],
@@ -88,6 +94,7 @@ func (s site) invalidObject() {
 		}
 		return nil
 	})
+
 	s.wantChangesWork("beside-invalid")
 	for _, node := range nodes {
 		wantError(s.t, servedBy(node, "shop.test/private/page", ""), "status 500")
@@ -95,6 +102,7 @@ func (s site) invalidObject() {
 	if shop := s.status(httpRoutes + "shop"); !shop.has("Accepted", "True") || !shop.has("Programmed", "True") {
 		s.t.Errorf("the wider route has the status %+v", shop.Status)
 	}
+
 	middleware("10.0.0.0/8")
 	s.awaitServed("shop.test/private/page", "green")
 }
@@ -105,11 +113,13 @@ func (s site) foreignStatus() {
 		return s.kubectl("get", "httproute", "shared",
 			`--output=jsonpath={.status.parents[?(@.controllerName=="example.test/other")]}`)
 	}
+
 	s.applyRoute("shared", "{name: other}", "shared.test", ruleFor("blue"))
 	s.must("PATCH", path+"/status", `{"status": {"parents": [{
 		"parentRef": {"name": "other"}, "controllerName": "example.test/other",
 		"conditions": [{"type": "Accepted", "status": "True", "reason": "Accepted", "message": "by another",
 			"observedGeneration": 1, "lastTransitionTime": "2026-01-01T00:00:00Z"}]}]}}`, nil)
+
 	want := entry()
 	unchanged := func() {
 		s.t.Helper()
@@ -117,11 +127,13 @@ func (s site) foreignStatus() {
 			s.t.Errorf("the other controller's entry is %q, want %q", got, want)
 		}
 	}
+
 	for _, backend := range []string{"blue", "green"} {
 		s.applyRoute("shared", "{name: other}, {name: dgate}", "shared.test", ruleFor(backend))
 		s.awaitCondition(namespace, "shared", "Programmed", "True")
 		unchanged()
 	}
+
 	s.applyRoute("shared", "{name: other}", "shared.test", ruleFor("blue"))
 	eventually(s.t, "DGate to remove its entry", func() error {
 		if status := fmt.Sprint(s.status(path).Status); strings.Contains(status, controllerName) {
@@ -129,6 +141,7 @@ func (s site) foreignStatus() {
 		}
 		return nil
 	})
+
 	unchanged()
 }
 
@@ -142,6 +155,7 @@ func (s site) ingress() {
 				{path: %s, pathType: Prefix, backend: {service: {name: green, port: {name: http}}}}]}}]}}`,
 			name, annotations, path))
 	}
+
 	put("plain", "/", "")
 	s.awaitServed("ingress.test/private", "green")
 	eventually(s.t, "the address of the Ingress", func() error {
@@ -163,6 +177,7 @@ func (s site) ingress() {
 		}
 		return nil
 	})
+
 	s.wantChangesWork("beside-ingress")
 	wantError(s.t, servedBy(s.address, "ingress.test/private", ""), "status 500")
 	check(s.t, servedBy(s.address, "ingress.test/", "green"))
@@ -179,6 +194,7 @@ func (s site) gatewayDeletion() {
 	address := s.addressOf(namespace, "another")
 	s.applyRoute("another", "{name: another}", "shop.test", ruleFor("green"))
 	s.awaitCondition(namespace, "another", "Programmed", "True")
+
 	node := s.container("dgate-0").Address + ":" + s.targetPort("another")
 	check(s.t, errors.Join(servedBy(address, "shop.test/", "green"), servedBy(node, "shop.test/", "green"),
 		servedBy(s.address, "shop.test/", "blue")))

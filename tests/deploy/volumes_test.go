@@ -43,6 +43,7 @@ func (k *kubelet) volumes(p pod) (map[string]string, error) {
 				return nil, err
 			}
 		}
+
 		source := cmp.Or(v.Projected, v.Secret, v.ConfigMap, v.DownwardAPI, &fileSource{})
 		files := map[string][]byte{}
 		for _, part := range append([]projection{v.projection}, source.Sources...) {
@@ -52,6 +53,7 @@ func (k *kubelet) volumes(p pod) (map[string]string, error) {
 			}
 			maps.Copy(files, more)
 		}
+
 		err := volumeDir(dir, 0, p.Spec.SecurityContext.FSGroup, os.ModeSetgid|0o775)
 		for name, content := range files {
 			err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), content, source.DefaultMode))
@@ -59,8 +61,10 @@ func (k *kubelet) volumes(p pod) (map[string]string, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		dirs[v.Name] = dir
 	}
+
 	return dirs, nil
 }
 
@@ -77,6 +81,7 @@ func (k *kubelet) files(p pod, from projection) (files map[string][]byte, err er
 			files[key] = []byte(text)
 		}
 		files = from.ConfigMap.pick(files)
+
 	case from.DownwardAPI != nil:
 		for _, item := range from.DownwardAPI.Items {
 			files[item.Path] = []byte(p.field(item.FieldRef.FieldPath))
@@ -87,6 +92,7 @@ func (k *kubelet) files(p pod, from projection) (files map[string][]byte, err er
 			`{"spec": {"expirationSeconds": 604800}}`, &issued)
 		files[from.ServiceAccountToken.Path] = []byte(issued.Status.Token)
 	}
+
 	return files, err
 }
 

@@ -42,6 +42,7 @@ func listAndWatch[T any](k *kubernetes, path string, changed func([]T)) error {
 		objects[header.Metadata.UID] = object
 		return header.Metadata.UID
 	}
+
 	var list struct {
 		Metadata struct{ ResourceVersion string }
 		Items    []json.RawMessage
@@ -49,6 +50,7 @@ func listAndWatch[T any](k *kubernetes, path string, changed func([]T)) error {
 	if err := k.call("GET", path, "", &list); err != nil {
 		return err
 	}
+
 	for _, raw := range list.Items {
 		store(raw)
 	}
@@ -60,12 +62,14 @@ func listAndWatch[T any](k *kubernetes, path string, changed func([]T)) error {
 		return err
 	}
 	defer response.Body.Close()
+
 	for events := json.NewDecoder(response.Body); ; {
 		changed(slices.Collect(maps.Values(objects)))
 		var event struct {
 			Type   string
 			Object json.RawMessage
 		}
+
 		if err := events.Decode(&event); err != nil {
 			return err
 		}

@@ -29,6 +29,7 @@ func init() {
 			return policyinfo.Traits{Guard: policyinfo.NoGuard, IdentityHeaders: []string{"X-User"}}
 		},
 	})
+
 	for name, traits := range map[string]policyinfo.Traits{
 		"blocklist": {Guard: policyinfo.PartialGuard, KeepsRequest: true},
 		"opaque":    {Opaque: true},
@@ -39,6 +40,7 @@ func init() {
 			Policy: policyinfo.Policy{Name: name}, Traits: func(json.RawMessage) policyinfo.Traits { return traits },
 		})
 	}
+
 	for _, name := range []string{"login", "address", "compress", "rewrite"} {
 		policyinfo.Register(policyinfo.Entry{
 			Policy: policyinfo.Policy{Name: name}, Traits: func(options json.RawMessage) policyinfo.Traits {
@@ -51,6 +53,7 @@ func init() {
 						RewritesPath: name == "rewrite",
 					}
 				}
+
 				return policyinfo.Traits{
 					Guard:        policyinfo.KnownGuard,
 					Admits:       true,
@@ -76,11 +79,13 @@ func ParseChanges(text string) (changes []change.Change) {
 		if !ok {
 			ns, name = "default", ns
 		}
+
 		route := &resource.Route{Name: name, Namespace: ns}
 		if kind == "route" {
 			route.Methods, route.Paths, args = strings.Split(args[0], ","), strings.Split(args[1], ","), args[2:]
 		}
 		var steps []string
+
 		for _, arg := range args {
 			switch {
 			case arg[0] == '>':
@@ -103,6 +108,7 @@ func ParseChanges(text string) (changes []change.Change) {
 				steps = append(steps, `{"`+arg+`":{}}`)
 			}
 		}
+
 		route.Use = []byte("[" + strings.Join(steps, ",") + "]")
 		var c change.Change
 		switch kind {
@@ -116,6 +122,7 @@ func ParseChanges(text string) (changes []change.Change) {
 				Use:          route.Use,
 				LiteralPaths: slices.Contains(args, "literal"),
 			}
+
 		case "namespace":
 			c.Object = &resource.Namespace{
 				Name:          name,
@@ -124,6 +131,7 @@ func ParseChanges(text string) (changes []change.Change) {
 				StrictGuards:  slices.Contains(args, "guards"),
 				DenyByDefault: slices.Contains(args, "deny"),
 			}
+
 		case "domain":
 			c = Domain(ns, name, 0, args...)
 		case "module":
@@ -131,8 +139,10 @@ func ParseChanges(text string) (changes []change.Change) {
 		default:
 			c.Key = resource.MustKind(kind[1:]).Key(ns, name)
 		}
+
 		changes = append(changes, c)
 	}
+
 	return changes
 }
 
@@ -211,6 +221,7 @@ func Follow[F interface{ Follow(context.Context) error }](
 	if err != nil {
 		tb.Fatal(err)
 	}
+
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		if err := follower.Follow(tb.Context()); err != nil {

@@ -90,6 +90,7 @@ func New(t testing.TB, text string) *Caddy {
 			t.Logf("log of Caddy:\n%s", tail(c.Log()))
 		}
 	})
+
 	return c
 }
 
@@ -128,6 +129,7 @@ func NewIn(dir string) (*Caddy, error) {
 		}
 		addrs[i] = addr
 	}
+
 	c.Admin, c.Site, c.Raft = "http://"+addrs[0], "http://"+addrs[1], addrs[2]
 	c.env = map[string]string{
 		"ADMIN_ADDR":      addrs[0],
@@ -143,6 +145,7 @@ func NewIn(dir string) (*Caddy, error) {
 		"GORACE":          "atexit_sleep_ms=0", // a second for each process otherwise
 		"GOGC":            "400",               // by default a start collects garbage again and again
 	}
+
 	return c, c.Write(DefaultCaddyfile)
 }
 
@@ -208,6 +211,7 @@ func (c *Caddy) start(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = l.Close() }()
+
 	stop := context.AfterFunc(ctx, func() { _ = l.Close() })
 	defer stop()
 
@@ -222,6 +226,7 @@ func (c *Caddy) start(ctx context.Context) error {
 		"--pingback",
 		l.Addr().String(),
 	})
+
 	cmd := c.Command(context.WithoutCancel(ctx), args[0], args[1:]...)
 	cmd.Stdin = strings.NewReader(password)
 	cmd.Env = append(cmd.Env, "GORACE="+c.env["GORACE"]+" exitcode=0") // the log tells of races, see Stop
@@ -229,11 +234,13 @@ func (c *Caddy) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	c.process = p
 	go func() { // an Accept that nobody will answer ends with the process
 		<-p.exited
 		_ = l.Close()
 	}()
+
 	for {
 		conn, err := l.Accept()
 		if err != nil {
@@ -241,6 +248,7 @@ func (c *Caddy) start(ctx context.Context) error {
 			c.process = nil
 			return fmt.Errorf("caddy run: not ready, %w:\n%s", cmp.Or(ctx.Err(), p.err, err), tail(c.Log()))
 		}
+
 		_ = conn.SetDeadline(time.Now().Add(Patience))
 		said, _ := io.ReadAll(conn)
 		_ = conn.Close()
@@ -281,6 +289,7 @@ func (c *Caddy) Stop() error {
 	if err := p.Signal(syscall.SIGTERM); err != nil {
 		return err
 	}
+
 	ctx, cancel := patient()
 	defer cancel()
 	if !p.wait(ctx) {
@@ -293,6 +302,7 @@ func (c *Caddy) Stop() error {
 	if p.err != nil {
 		return fmt.Errorf("caddy run: %w", p.err)
 	}
+
 	if Raced(c.Log()) {
 		return errors.New("caddy run: a data race, see the log")
 	}
@@ -332,6 +342,7 @@ func Await(f func() error) error {
 	defer cancel()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
+
 	for {
 		err := f()
 		if err == nil {

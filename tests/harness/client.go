@@ -51,6 +51,7 @@ func (a *Answer) String() string {
 			}
 		}
 	}
+
 	write(a.Header)
 	b.WriteString("\n" + a.Body)
 	if len(a.Trailer) > 0 {
@@ -117,6 +118,7 @@ func open(ctx context.Context, r Request) (*http.Response, error) {
 func Talk(url string, messages ...string) ([]string, error) {
 	ctx, cancel := patient()
 	defer cancel()
+
 	//nolint:bodyclose // Dial has read it
 	conn, resp, err := websocket.Dial(ctx, url, &websocket.DialOptions{HTTPClient: Client})
 	if err != nil {
@@ -127,6 +129,7 @@ func Talk(url string, messages ...string) ([]string, error) {
 	}
 	defer func() { _ = conn.CloseNow() }()
 	var replies []string
+
 	for _, message := range messages {
 		if err := conn.Write(ctx, websocket.MessageText, []byte(message)); err != nil {
 			return replies, err
@@ -137,6 +140,7 @@ func Talk(url string, messages ...string) ([]string, error) {
 		}
 		replies = append(replies, string(reply))
 	}
+
 	return replies, conn.Close(websocket.StatusNormalClosure, "")
 }
 

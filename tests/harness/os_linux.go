@@ -24,6 +24,7 @@ func memory(pid int) (now, peak int64, err error) {
 	if err != nil {
 		return 0, 0, err
 	}
+
 	for line := range bytes.Lines(status) {
 		var kib int64
 		if n, _ := fmt.Sscanf(string(line), "VmRSS: %d kB", &kib); n == 1 {
@@ -33,6 +34,7 @@ func memory(pid int) (now, peak int64, err error) {
 			peak = kib << 10
 		}
 	}
+
 	// 5 means: forget the peak.
 	return now, peak, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0)
 }

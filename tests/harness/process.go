@@ -21,11 +21,13 @@ func Run(cmd *exec.Cmd, log string) (*Process, error) {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }()
+
 	cmd.Stdout, cmd.Stderr = f, f
 	cmd.SysProcAttr = processAttributes()
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
+
 	p := &Process{cmd: cmd, exited: make(chan struct{})}
 	go func() {
 		p.err = cmd.Wait()

@@ -35,6 +35,7 @@ func (c *Caddy) Reload() error {
 	if err != nil {
 		err = fmt.Errorf("caddy reload: %w:\n%s", err, out)
 	}
+
 	// Caddy may have replaced the admin server before it refused the config.
 	err = errors.Join(err, c.awaitPreviousAdmin(logOffset))
 

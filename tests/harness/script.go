@@ -51,6 +51,7 @@ func Params(dir string, update bool) testscript.Params {
 			}
 		}
 	}
+
 	return testscript.Params{
 		Dir: dir, Cmds: cmds, UpdateScripts: update,
 		RequireExplicitExec: true, RequireUniqueNames: true, Setup: setup,
@@ -96,6 +97,7 @@ func setup(env *testscript.Env) error {
 			}
 		}
 	})
+
 	return w.add("", env.Setenv)
 }
 
@@ -105,6 +107,7 @@ func (w *world) add(name string, setenv func(k, v string)) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
+
 	c, err := NewIn(dir)
 	if err != nil {
 		return err
@@ -114,6 +117,7 @@ func (w *world) add(name string, setenv func(k, v string)) error {
 	if name != "" {
 		suffix = "_" + name
 	}
+
 	for key, value := range c.Env() {
 		setenv(key+suffix, value)
 	}
@@ -161,12 +165,14 @@ func (w *world) upstream(ts *testscript.TestScript, args []string) error {
 	if len(args) == 2 {
 		kind = args[1]
 	}
+
 	u, err := StartUpstream(args[0], kind)
 	if err != nil {
 		return err
 	}
 	ts.Defer(u.Close)
 	ts.Setenv(args[0], u.URL)
+
 	// A Caddyfile may name the upstream too.
 	for _, c := range w.caddies {
 		c.Setenv(args[0], u.URL)
@@ -180,6 +186,7 @@ func (w *world) caddyNode(ts *testscript.TestScript, args []string) error {
 			return err
 		}
 	}
+
 	// Each one knows of the others.
 	for _, c := range w.caddies {
 		for _, name := range args {
@@ -190,6 +197,7 @@ func (w *world) caddyNode(ts *testscript.TestScript, args []string) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -198,6 +206,7 @@ func (w *world) caddyEnv(ts *testscript.TestScript, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	for _, pair := range pairs {
 		key, value, ok := strings.Cut(pair, "=")
 		if !ok {
@@ -206,6 +215,7 @@ func (w *world) caddyEnv(ts *testscript.TestScript, args []string) error {
 		c.Setenv(key, value)
 		ts.Setenv(key, value)
 	}
+
 	return nil
 }
 

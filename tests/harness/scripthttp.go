@@ -20,6 +20,7 @@ func (w *world) fetch(ts *testscript.TestScript, args []string) error {
 		header.Add(name, strings.TrimSpace(value))
 		return nil
 	})
+
 	body := fs.String("d", "", "")
 	want := fs.Int("s", 0, "")
 	has := fs.String("has", "", "")
@@ -28,6 +29,7 @@ func (w *world) fetch(ts *testscript.TestScript, args []string) error {
 	if err := fs.Parse(args); err != nil {
 		return err
 	}
+
 	method, path := "", fs.Arg(0)
 	if fs.NArg() == 2 {
 		method, path = fs.Arg(0), fs.Arg(1)
@@ -55,6 +57,7 @@ func (w *world) fetch(ts *testscript.TestScript, args []string) error {
 		}
 		return err
 	}
+
 	once := func(f func() error) error { return f() }
 	if *until {
 		once = Await
@@ -67,6 +70,7 @@ func (w *world) fetch(ts *testscript.TestScript, args []string) error {
 	} else {
 		_, _ = fmt.Fprint(ts.Stdout(), answer)
 	}
+
 	return nil
 }
 
@@ -76,6 +80,7 @@ func (w *world) events(ts *testscript.TestScript, args []string) error {
 	}
 	ctx, cancel := patient()
 	defer cancel()
+
 	resp, err := open(ctx, Request{URL: siteURL(ts, args[0]), Header: http.Header{"Accept": {"text/event-stream"}}})
 	if err != nil {
 		return err
@@ -88,6 +93,7 @@ func (w *world) events(ts *testscript.TestScript, args []string) error {
 	if err == nil && n == 0 {
 		err = errors.New("no events")
 	}
+
 	return err
 }
 
@@ -108,6 +114,7 @@ func (w *world) upload(ts *testscript.TestScript, args []string) error {
 	if err := fs.Parse(args); err != nil {
 		return err
 	}
+
 	var mib int64
 	if _, err := fmt.Sscan(fs.Arg(0), &mib); err != nil || fs.NArg() != 2 {
 		return usage("upload [-memory MIB] MIB PATH")
@@ -117,12 +124,14 @@ func (w *world) upload(ts *testscript.TestScript, args []string) error {
 	if err != nil {
 		*limit = 0 // nobody can tell
 	}
+
 	ctx, cancel := patient()
 	defer cancel()
 	answer, err := Do(ctx, Request{Method: http.MethodPost, URL: siteURL(ts, fs.Arg(1)), Body: Zeros(mib << 20)})
 	if err != nil {
 		return err
 	}
+
 	_, _ = fmt.Fprint(ts.Stdout(), answer)
 	if *limit > 0 {
 		_, peak, err := memory(pid)
@@ -131,6 +140,7 @@ func (w *world) upload(ts *testscript.TestScript, args []string) error {
 			return fmt.Errorf("Caddy grew from %d MiB to %d MiB", before>>20, peak>>20)
 		}
 	}
+
 	return nil
 }
 

@@ -99,6 +99,7 @@ func StartUpstream(name, kind string) (*Upstream, error) {
 		u.URL = "http://" + addr
 		return u, err
 	}
+
 	u.server = httptest.NewUnstartedServer(u)
 	u.server.Config.Protocols = new(http.Protocols)
 	u.server.Config.Protocols.SetHTTP1(true)
@@ -114,6 +115,7 @@ func StartUpstream(name, kind string) (*Upstream, error) {
 		u.server.Close()
 		return nil, fmt.Errorf("unknown kind of upstream %q", kind)
 	}
+
 	u.URL = u.server.URL
 	return u, nil
 }
@@ -139,11 +141,13 @@ func (u *Upstream) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		close(ack.(chan struct{}))
 		return
 	}
+
 	u.requests.Add(1)
 	if strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {
 		u.websocket(w, r)
 		return
 	}
+
 	query := r.URL.Query()
 	if delay, err := time.ParseDuration(query.Get("delay")); err == nil {
 		select {
@@ -153,6 +157,7 @@ func (u *Upstream) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
+
 	for _, header := range query["header"] {
 		name, value, _ := strings.Cut(header, ":")
 		w.Header().Add(name, value)
@@ -160,6 +165,7 @@ func (u *Upstream) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if typ := query.Get("type"); typ != "" {
 		w.Header().Set("Content-Type", typ)
 	}
+
 	switch {
 	case query.Has("events"):
 		u.events(w, r, number(query, "events"))
@@ -168,11 +174,13 @@ func (u *Upstream) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if _, err := io.CopyN(w, zeros{}, int64(number(query, "bytes"))); err != nil {
 			u.gone.Add(1)
 		}
+
 	case query.Has("abort"):
 		w.Header().Set("Content-Length", "10")
 		_, _ = io.WriteString(w, "half")
 		_ = http.NewResponseController(w).Flush()
 		panic(http.ErrAbortHandler)
+
 	default:
 		u.answer(w, r, query)
 	}
@@ -196,6 +204,7 @@ func (u *Upstream) answer(w http.ResponseWriter, r *http.Request, query url.Valu
 		body = buf.Bytes()
 		w.Header().Set("Content-Encoding", "gzip")
 	}
+
 	if trailer := query.Get("trailer"); trailer != "" {
 		w.Header().Set("Trailer", "X-Trailer")
 		defer w.Header().Set("X-Trailer", trailer)
@@ -233,6 +242,7 @@ func (u *Upstream) echo(r *http.Request) Echo {
 		u.gone.Add(1)
 		echo.Error = err.Error()
 	}
+
 	return echo
 }
 
@@ -262,6 +272,7 @@ func (u *Upstream) websocket(w http.ResponseWriter, r *http.Request) {
 	}
 	defer func() { _ = conn.CloseNow() }()
 	conn.SetReadLimit(-1)
+
 	for {
 		typ, message, err := conn.Read(r.Context())
 		if err != nil {
@@ -283,18 +294,21 @@ func Events(client *http.Client, stream io.Reader, each func(data string)) (int,
 		if !ok {
 			continue
 		}
+
 		n++
 		each(data)
 		var event struct{ Ack string }
 		if err := json.Unmarshal([]byte(data), &event); err != nil {
 			return n, fmt.Errorf("event %d: %w", n, err)
 		}
+
 		resp, err := client.Get(event.Ack)
 		if err != nil {
 			return n, err
 		}
 		_ = resp.Body.Close()
 	}
+
 	return n, lines.Err()
 }
 

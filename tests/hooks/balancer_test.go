@@ -22,6 +22,7 @@ func TestPreferredAddresses(t *testing.T) {
 		g, ups := startTenants(t)
 		a, b, down, foreign := ups["a"].URL, ups["b"].URL, "http://"+ports.Free(t), ups["own"].URL
 		first := fields{"load_balancing": fields{"selection_policy": fields{"policy": "first"}}}
+
 		for _, settings := range []fields{{"retryOn": []int{503}}, {"retryOn": []int{503}, "proxy": first}} {
 			g.Service("app", settings, a, down, b)
 			g.Route("r", "app", preferListed, nil)
@@ -44,12 +45,14 @@ func TestPreferredAddresses(t *testing.T) {
 					}
 				}
 			}
+
 			before := ups["a"].Requests() + ups["b"].Requests()
 			g.Expect("503 GET /r X-To=\n503 GET /r X-To=" + foreign + "\n502 GET /r X-To=" + down)
 			if ups["a"].Requests()+ups["b"].Requests() != before || ups["own"].Requests() > 0 {
 				t.Error("an unlisted address was tried")
 			}
 		}
+
 		if err := g.AwaitLog(`service app does not have the one at index 0`); err != nil {
 			t.Error(err)
 		}
@@ -65,6 +68,7 @@ func TestPreferredAddresses(t *testing.T) {
 				t.Errorf("the cache has served %s for %s", e.Upstream, name)
 			}
 		}
+
 		if n := ups["b"].Requests() - before; n != 1 {
 			t.Errorf("%d requests have passed the cache, want 1", n)
 		}
@@ -78,6 +82,7 @@ func TestCacheIgnoresOrderOfFallbacks(t *testing.T) {
 	g.Service("app", nil, a, b, c)
 	g.Route("r", "app", preferListed, nil)
 	g.Route("cached", "app", "", fixture.Use(fields{"module": "r"}, fixture.With("cache", fields{})))
+
 	for _, tt := range []struct {
 		list []string
 		hit  bool
@@ -104,6 +109,7 @@ func TestResentRequestFollowsList(t *testing.T) {
 		g.Route("r", "app", `import { service } from "dgate";
 		export const responseModifier = (ctx) => service(ctx.queryParam("again")).fetch(ctx.request());
 		`+preferListed, nil)
+
 		for service, want := range map[string]string{"app": "b", "a": "a"} {
 			for range 2 {
 				if e := g.Echo(sentTo(ups["b"].URL, "/r/x?again="+service)); e.Upstream != want {
@@ -125,6 +131,7 @@ func TestBalancerSeesInstances(t *testing.T) {
 	g.Route("edit", "app", head+".sort()", nil)
 	g.Route("hole", "app", head+".map(() => {})", nil)
 	g.Expect("503 GET /all")
+
 	for _, name := range []string{"a", "b"} {
 		address := strings.TrimPrefix(ups[name].URL, "http://")
 		g.CLI("instance", "add", "app", address)
@@ -136,9 +143,11 @@ func TestBalancerSeesInstances(t *testing.T) {
 				t.Errorf("%s: got %q, want %q", path, got, want)
 			}
 		}
+
 		g.CLI("instance", "remove", "app", address)
 		g.AwaitStatus(g.Site+"/all", http.StatusServiceUnavailable)
 	}
+
 	g.CLI("instance", "add", "app", ups["a"].URL[len("http://"):], ups["b"].URL[len("http://"):])
 	g.AwaitStatus(g.Site+"/all", http.StatusOK)
 	g.Expect("500 GET /edit\n500 GET /hole")

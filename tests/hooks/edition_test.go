@@ -21,6 +21,7 @@ func TestModuleEdition(t *testing.T) {
 	put := func(edition int, code string) {
 		g.Put("module", "r", fields{"edition": edition, "payload": []byte(code), "imports": []string{"lib"}})
 	}
+
 	for edition, want := range map[int]string{0: `[""]`, 2026: `[""]`, 2027: `[null]`} {
 		put(edition, `export { requestHandler } from "lib"`)
 		g.WantText("the imported hook", g.Send("GET /r").Body, want)

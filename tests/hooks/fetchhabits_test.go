@@ -29,11 +29,13 @@ func TestFetchHabitsInResponseModifier(t *testing.T) {
 	t.Cleanup(up.Close)
 	g := fixture.Start(t, harness.DefaultCaddyfile)
 	g.Service("up", nil, up.URL)
+
 	const (
 		read     = `const user = await up.json(); delete user.ssn; `
 		isMethod = `\.ts:2:\d+.*upstream\.status is a method`
 		ignored  = `responseModifier returned a value that is not a Response`
 	)
+
 	for i, tt := range []struct{ code, want, warning string }{
 		{`if (!up.ok) return; ` + read + `return up.writeJson(user)`, redacted, ""},
 		{read + `up.writeJson(user); return user`, redacted, ""},
@@ -62,6 +64,7 @@ func TestFetchHabitsInResponseModifier(t *testing.T) {
 			if got := g.Do(harness.Request{URL: "/" + name}).Body; got != tt.want {
 				t.Errorf("%s: got %s, want %s", tt.code, got, tt.want)
 			}
+
 			warned := `(?i:warn).*module\.default\.` + name + `\b.*` + tt.warning
 			if tt.warning == "" {
 				if line := regexp.MustCompile(warned + ".*").FindString(g.Log()); line != "" {
@@ -83,6 +86,7 @@ func TestProxyingHookPassesRedirectsOn(t *testing.T) {
 		}
 	}))
 	t.Cleanup(up.Close)
+
 	g := fixture.Start(t, harness.DefaultCaddyfile)
 	g.Service("up", nil, up.URL)
 	const passed, followed = "302 /home sid=1", "200  "
@@ -130,6 +134,7 @@ func testServiceFetchForwards(t *testing.T, g *fixture.Gateway) {
 	t.Cleanup(up.Close)
 	g.Service("up", nil, up.URL)
 	g.Route("plain", "up", "", nil)
+
 	forged := http.Header{
 		"X-Forwarded-For": {"192.0.2.7", "192.0.2.8"}, "X-Forwarded-Proto": {"https"}, "X-Forwarded-Host": {"a.test"},
 	}
@@ -146,6 +151,7 @@ func testServiceFetchForwards(t *testing.T, g *fixture.Gateway) {
 			}
 		}
 	}
+
 	plain := func(sent http.Header) [3]string {
 		g.Do(harness.Request{URL: "/plain/seen", Header: sent})
 		return <-arrivals
@@ -156,6 +162,7 @@ func testServiceFetchForwards(t *testing.T, g *fixture.Gateway) {
 		handler = head + `export const requestHandler = (ctx) => { const q = ctx.request(); `
 		worker  = head + `export default { fetch: (q) => `
 	)
+
 	for _, code := range []string{
 		handler + `return send(q) }`,
 		handler + `return send({ headers: q.headers.clone() }) }`,
@@ -167,6 +174,7 @@ func testServiceFetchForwards(t *testing.T, g *fixture.Gateway) {
 		check(code, paths, forged, plain(forged))
 		check(code, paths, nil, plain(nil))
 	}
+
 	for _, hook := range []string{"requestModifier", "responseModifier"} {
 		code := head + "export const " + hook + ` = async (ctx) => { await send({ headers: ctx.request().headers }) }`
 		check(code, routeAndStep(g, strings.ToLower(hook), code), forged, plain(forged))
@@ -202,6 +210,7 @@ func testFetchOwnURLThroughMappedPort(t *testing.T) {
 	g.Route("leaf", "", `export const requestHandler = (ctx) => new Response("leaf of " + ctx.request().host)`, nil)
 	g.Route("moved", "", `export const requestHandler = () => Response.redirect("/leaf")`, nil)
 	const sibling = `export default { fetch: (q) => fetch(new URL("/leaf", q.url)) }`
+
 	for _, code := range []string{
 		sibling,
 		`export default { fetch: (q) => fetch(new URL("/moved", q.url).href) }`,
@@ -216,6 +225,7 @@ func testFetchOwnURLThroughMappedPort(t *testing.T) {
 			}
 		}
 	}
+
 	mapped := http.Header{"Host": {"localhost:" + port}}
 	g.Route("front", "up", sibling, fields{"hosts": []string{"localhost"}})
 	g.WantText("in front", g.Do(harness.Request{URL: "/front", Header: mapped}).Body, `"up"`)
@@ -228,6 +238,7 @@ func testFetchOwnURLThroughMappedPort(t *testing.T) {
 		g.Do(harness.Request{URL: "/equal", Header: mapped}).Body,
 		"fetch new URL(path, request.url)",
 	)
+
 	if n := other.Requests(); n != 0 {
 		t.Errorf("the server that the client named got %d requests", n)
 	}
@@ -240,6 +251,7 @@ func TestServiceFetchKeepsOwnForwardedProto(t *testing.T) {
 		fmt.Fprint(w, r.Header.Get("X-Forwarded-Proto"))
 	}))
 	t.Cleanup(up.Close)
+
 	g := fixture.Start(t, harness.DefaultCaddyfile)
 	g.Service("up", nil, up.URL)
 	const head = `import { service } from "dgate"; const name = "x-forwarded-proto";
@@ -252,6 +264,7 @@ func TestServiceFetchKeepsOwnForwardedProto(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", code, got, want)
 		}
 	}
+
 	for _, tt := range []struct{ value, want string }{
 		{`"https"`, "https"},
 		{`h.get("x-forwarded-host") && "https"`, "https"},
@@ -266,6 +279,7 @@ func TestServiceFetchKeepsOwnForwardedProto(t *testing.T) {
 		check(code+`export const requestHandler = (ctx) => send(value(ctx.request().headers))`, nil, tt.want)
 		check(code+`export default { fetch: (q) => send(value(q.headers)) }`, nil, tt.want)
 	}
+
 	g.Module("reads", head+`export const requestModifier = (ctx) => { ctx.set("p", ctx.request().headers.get(name)) }`)
 	check(`export const requestHandler = (ctx) => send(ctx.get("p"))`, fixture.Use(fields{"module": "reads"}), "http")
 }

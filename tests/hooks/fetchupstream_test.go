@@ -49,6 +49,7 @@ func TestFetchUpstreamChooses(t *testing.T) {
 		g.Route("r", "own", pickUpstream, nil)
 		g.Module("bare", pickUpstream)
 		g.Route("bare", "", "", fields{"use": []fields{{"module": "bare"}}}) // modules needs a service
+
 		for _, tt := range []struct{ to, path, want string }{
 			{"own", "/r/x", "own /x own"},
 			{"a", "/r/x", "a /x a"},
@@ -61,6 +62,7 @@ func TestFetchUpstreamChooses(t *testing.T) {
 				t.Errorf("%s to %q: got %q, want %q", tt.path, tt.to, got, tt.want)
 			}
 		}
+
 		if got := g.Do(sentTo("", "/bare")); got.Status != http.StatusNotImplemented {
 			t.Errorf("without a service or a choice: %s", got)
 		}
@@ -70,6 +72,7 @@ func TestFetchUpstreamChooses(t *testing.T) {
 		if err := g.AwaitLog(`there is no service \\"c\\" in the namespace default`); err != nil {
 			t.Error(err)
 		}
+
 		g.WantText(
 			"explain",
 			g.CLI("explain", "GET", "/bare/x"),
@@ -82,6 +85,7 @@ func TestFetchUpstreamChooses(t *testing.T) {
 			`import { service } from "dgate"; export const fetchUpstream = () => service("a")`,
 			nil,
 		)
+
 		if got, err := harness.Talk(g.Site+"/streams", "hello"); err != nil || got[0] != "hello" {
 			t.Errorf("a WebSocket: %v, %v", got, err)
 		}
@@ -101,6 +105,7 @@ func TestChosenServiceIsLikeNamed(t *testing.T) {
 		key := "Authorization: Bearer " + g.Consumer("ada")
 		g.Put("secret", "token", fields{"data": "s3cret"})
 		g.Module("marks", `export const responseModifier = (ctx, up) => { up.headers.set("X-A", ctx.service().name) }`)
+
 		g.Service("a", fields{
 			"credential": fields{"secret": "token", "header": "X-Token"}, "identityHeaders": fields{"X-User": "sub"},
 			"retries": 1, "preserveHost": true,
@@ -109,6 +114,7 @@ func TestChosenServiceIsLikeNamed(t *testing.T) {
 				{"module": "marks"},
 			},
 		}, harness.NewUpstream(t, "down", harness.Dead).URL, ups["a"].URL)
+
 		g.Route("named", "a", "", nil)
 		g.Route("chosen", "own", pickUpstream, nil)
 		forged := []string{"X-User: root", "X-Plan: best", "X-Forwarded-Prefix: /x"}
@@ -135,6 +141,7 @@ func TestChosenServiceIsLikeNamed(t *testing.T) {
 				t.Errorf("%s: named:\n%s\nchosen:\n%s", tt.path, got["named"], got["chosen"])
 			}
 		}
+
 		e := g.Echo(sentTo("a", "/chosen/private/1", append(forged, key)...))
 		if h := e.Headers; h["X-User"] != "ada" || h["X-Plan"] != "gold" || !strings.Contains(h["X-Token"], "s3cret") {
 			t.Errorf("the upstream got %v", h)
@@ -148,12 +155,14 @@ func TestChosenServiceIsLikeNamed(t *testing.T) {
 			pickUpstream,
 			fixture.Use(fixture.With("key-auth", fields{"headers": fields{"X-Plan": "plan"}})),
 		)
+
 		if e := g.Echo(sentTo("b", "/verified", "X-Plan: best", key)); e.Headers["X-Plan"] != "gold" {
 			t.Errorf("the upstream got %v", e.Headers)
 		}
 		if got := g.Do(sentTo("b", "/verified", key)); got.Status != http.StatusTooManyRequests {
 			t.Errorf("beyond the service's limit: %s", got)
 		}
+
 		g.Service("b", nil, ups["a"].URL)
 		if e := g.Echo(sentTo("b", "/verified", key)); e.Upstream != "a" {
 			t.Errorf("after a change of the service, %s responds", e.Upstream)
@@ -168,12 +177,14 @@ func TestChoiceReplacesGuardsOfService(t *testing.T) {
 	g.Service("own", fixture.Use(keyAuth), ups["own"].URL)
 	g.Service("b", fixture.Use(keyAuth), ups["b"].URL)
 	g.Route("r", "own", pickUpstream, nil)
+
 	expect := func(want int, to, path string, headers ...string) {
 		t.Helper()
 		if got := g.Do(sentTo(to, path, headers...)); got.Status != want {
 			t.Errorf("%s to %q with %v: want %d, got %s", path, to, headers, want, got)
 		}
 	}
+
 	expect(401, "", "/r")
 	expect(401, ups["a"].URL, "/r")
 	expect(200, "a", "/r")
@@ -188,6 +199,7 @@ func TestChoiceReplacesGuardsOfService(t *testing.T) {
 	if e := g.Echo(sentTo("a", "/front", key)); e.Upstream != "a" {
 		t.Errorf("%s responds", e.Upstream)
 	}
+
 	g.Module("swap", `import { service } from "dgate";
 		export const fetchUpstream = (ctx) => service(ctx.service().name == "x" ? "y" : "x")`)
 	g.Service("x", fixture.Use(fields{"module": "swap"}), ups["a"].URL)
@@ -208,12 +220,14 @@ func TestCacheKeepsTargetsApart(t *testing.T) {
 	for _, name := range []string{"a", "b"} {
 		g.Service(name+"-cached", fixture.Use(cache), ups[name].URL)
 	}
+
 	g.Module("chooser", pickUpstream)
 	g.Module("host", `export const requestModifier = (ctx) => {
 		if (ctx.request().headers.get("X-To")) ctx.request().host += "";
 	}`)
 	step := fields{"module": "chooser"}
 	const query = "?header=Cache-Control:public,max-age=3600"
+
 	urls, cached := []string{ups["a"].URL, ups["b"].URL}, []string{"a-cached", "b-cached"}
 	for name, tt := range map[string]struct {
 		route   fields
@@ -237,10 +251,12 @@ func TestCacheKeepsTargetsApart(t *testing.T) {
 			}
 			g.Route(fmt.Sprint("bystander", round), "own", "", fields{"tags": []string{name}}) // it empties no cache
 		}
+
 		if got := ups["a"].Requests() - before; got != tt.fetches {
 			t.Errorf("%s: %d requests have reached the upstream, want %d", name, got, tt.fetches)
 		}
 	}
+
 	g.Route("host", "own", "", fixture.Use(fields{"module": "host"}, cache))
 	if a, b := g.Echo(sentTo("", "/host"+query)), g.Echo(sentTo("x", "/host"+query)); a.Host == b.Host {
 		t.Errorf("two requests share the response for the host %s", a.Host)
@@ -254,6 +270,7 @@ func TestRehearsalOfChoice(t *testing.T) {
 	g.Module("marks", `export const responseModifier = (ctx, up) => { up.headers.set("X-A", "1") }`)
 	g.Service("a", fixture.Use(fields{"module": "marks"}), ups["a"].URL)
 	g.Route("r", "own", "", fields{"modules": []string{"chooser"}})
+
 	module := func(name, code string) fixture.Operation {
 		return fixture.Operation{Kind: "module", Put: fields{"name": name, "payload": []byte(code)}}
 	}
@@ -267,22 +284,26 @@ func TestRehearsalOfChoice(t *testing.T) {
 			t.Errorf("%s: impact %q: %s", change.Put["name"], r.Impact, got)
 		}
 	}
+
 	converted := fields{
 		"name": "r", "paths": []string{"/r", "/r/*"}, "stripPath": true, "service": "own",
 		"use": []fields{{"module": "chooser"}},
 	}
 	rehearse(fixture.Operation{Kind: "route", Put: converted}, "", "")
 	g.Put("route", "r", converted)
+
 	rehearse(
 		module("chooser", strings.Replace(pickUpstream, "service(to)", `service("b")`, 1)),
 		fixture.SeenByClient,
 		ups["b"].URL,
 	)
+
 	rehearse(
 		module("marks", `export const responseModifier = (ctx, up) => { up.statusCode = 201 }`),
 		fixture.SeenByClient,
 		"201",
 	)
+
 	rehearse(fixture.Operation{Kind: "service", Put: fields{
 		"name": "a", "urls": []string{ups["a"].URL}, "use": []fields{fixture.With("key-auth", fields{})},
 	}}, fixture.SeenByClient, "401")
@@ -298,6 +319,7 @@ func TestWorkerInFrontOfChosenUpstream(t *testing.T) {
 		`export default { fetch: (request) => fetch(request) }`,
 		fixture.Use(fields{"module": "chooser"}),
 	)
+
 	for to, want := range map[string]string{"": "own", "a": "a", ups["b"].URL: "b"} {
 		if e := g.Echo(sentTo(to, "/r")); e.Upstream != want {
 			t.Errorf("to %q: %s responds", to, e.Upstream)
@@ -311,6 +333,7 @@ func TestWorkerInFrontOfChosenUpstream(t *testing.T) {
 		`export default { fetch: (request) => fetch(request) }`,
 		fixture.Use(fields{"module": "marks"}),
 	)
+
 	if got := gist(g.Do(harness.Request{URL: "/marked?header=X-A:up"}), "X-A"); got != "200 | hook" {
 		t.Errorf("with the header of an earlier hook: %s", got)
 	}
@@ -330,6 +353,7 @@ func TestChoiceByPathParameter(t *testing.T) {
 		export const requestModifier = (ctx) => { ctx.setHeader("X-A", ctx.service().name) };
 		export const responseModifier = (ctx, up) => { up.headers.add("X-A", ctx.service().name) };`,
 		fields{"paths": []string{"/{tenant}/users"}, "methods": []string{"GET", "PUT"}})
+
 	if got := gist(g.Do(harness.Request{URL: "/a/users"}), "X-A"); got != "200 | a,a" {
 		t.Errorf("the hooks see the services %s", got)
 	}
@@ -346,6 +370,7 @@ func TestChoiceUnderLoad(t *testing.T) {
 	t.Parallel()
 	g, ups := startTenants(t)
 	key := "Authorization: Bearer " + g.Consumer("ada")
+
 	change := func(i int) {
 		g.Module("marks", fmt.Sprintf(`export const responseModifier = (ctx, up) => { up.headers.set("X-A", %d) }`, i))
 		for _, name := range []string{"a", "b"} {
@@ -353,12 +378,14 @@ func TestChoiceUnderLoad(t *testing.T) {
 			g.Service(name, fields{"use": steps, "retries": i % 2}, ups[name].URL)
 		}
 	}
+
 	change(0)
 	g.Route("r", "own", pickUpstream, nil)
 	var clients sync.WaitGroup
 	var done atomic.Bool
 	defer clients.Wait()
 	defer done.Store(true)
+
 	for _, to := range []string{"a", "b"} {
 		for want, headers := range map[int][]string{http.StatusOK: {key}, http.StatusUnauthorized: nil} {
 			clients.Go(func() {
@@ -372,6 +399,7 @@ func TestChoiceUnderLoad(t *testing.T) {
 			})
 		}
 	}
+
 	for i := 1; i <= 20; i++ {
 		change(i)
 		if got := g.Do(sentTo("a", "/r", key)).Header.Get("X-A"); got != fmt.Sprint(i) {

@@ -39,11 +39,13 @@ func TestHeadersOfHooks(t *testing.T) {
 				t.Errorf("%s: %s", name, diff)
 			}
 		}
+
 		g.Service("down", nil, harness.NewUpstream(t, "down", harness.Dead).URL)
 		want := "502 | hook"
 		if g.InModules() {
 			want = "502 | "
 		}
+
 		for name, after := range map[string]string{"down": "", "down-modified": "void 0"} {
 			g.Route(name, "down", headerModule(`ctx.setHeader("X-A", "hook")`, after), nil)
 			if got := gist(g.Do(harness.Request{URL: "/" + name}), "X-A"); got != want {
@@ -59,12 +61,14 @@ func TestHeadersOfSiteHooks(t *testing.T) {
 	for name := range fixture.HeaderRules {
 		sites += fmt.Sprintf("dgate_js /%s %[1]s.ts\n", name)
 	}
+
 	g := &fixture.Gateway{Caddy: harness.New(t, strings.Replace(
 		harness.DefaultCaddyfile, "\tdgate\n}", sites+"reverse_proxy "+up.URL+"\n}", 1,
 	)), T: t}
 	for name, tt := range fixture.HeaderRules {
 		fixture.WriteFile(t, g.Caddy, name+".ts", headerModule(tt.Before, tt.After))
 	}
+
 	if err := g.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -84,6 +88,7 @@ func TestHeadersOfHooksBesideSteps(t *testing.T) {
 	g.Module("outer", headerModule(`ctx.setHeader("X-A", "outer"); ctx.setHeader("Vary", "Cookie")`, ""))
 	g.Module("inner", headerModule(`ctx.setHeader("X-A", "inner")`, ""))
 	g.Module("undo", headerModule(`ctx.response().headers.del("X-A")`, ""))
+
 	outer := fields{"module": "outer"}
 	for name, tt := range map[string]struct {
 		later fields
@@ -131,6 +136,7 @@ func TestRequestOfHooks(t *testing.T) {
 				request.host = ctx.options.host;
 				request.headers.set("X-Seen", "[" + request.headers.get("X-DGate-Route") + "]");
 			}`, nil)
+
 		e := g.Echo(harness.Request{URL: "/r", Header: http.Header{"X-Dgate-Route": {"admin"}}})
 		if e.Host != "inner.test" || e.Headers["X-Seen"] != "[]" {
 			t.Errorf("the upstream got the host %s, and the hook saw the route %s", e.Host, e.Headers["X-Seen"])
@@ -146,6 +152,7 @@ func TestReleasedDifferencesOfForms(t *testing.T) {
 		g := fixture.Start(t, harness.DefaultCaddyfile)
 		g.Service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
 		const modifier = "export const responseModifier = async (ctx, up) => "
+
 		get := func(name, code, query string) string {
 			g.Route(name, "up", code, nil)
 			got, err := harness.Get(g.Site + "/" + name + query)
@@ -154,6 +161,7 @@ func TestReleasedDifferencesOfForms(t *testing.T) {
 			}
 			return gist(got)
 		}
+
 		g.Route("path", "up", `export const requestModifier = (ctx) => { ctx.request().path += "" }`, nil)
 		g.Route("socket", "up", modifier+`{ throw new Error("ran") }`, nil)
 		_, refused := harness.Talk(g.Site+"/socket", "a")
@@ -165,6 +173,7 @@ func TestReleasedDifferencesOfForms(t *testing.T) {
 			get("handler", `export const requestHandler = () => new Response("hook")`, "?body=service"),
 			g.Echo(harness.Request{URL: "/path/a"}).Path,
 		}
+
 		want := []string{"500", "500", "aborted", "runs on 101: false", "200 | hook", "/a"}
 		if g.InModules() {
 			want = []string{"200 | a!", "200 | a", "502", "runs on 101: true", "200 | service", "/path/a"}
@@ -187,6 +196,7 @@ func TestUpstreamThatIsNotChosen(t *testing.T) {
 		g.Route("r", "own", code, nil)
 		g.Route("worded", "own", code+`export const errorHandler = () => new Response("", { status: 404 })`, nil)
 		g.Route("bare", "", code, nil)
+
 		got := []int{
 			g.Do(sentTo("a", "/r")).Status, g.Do(sentTo("x", "/r")).Status, g.Do(sentTo("x", "/worded")).Status,
 			g.Do(sentTo("a", "/bare")).Status, ups["own"].Requests(),
@@ -210,6 +220,7 @@ func TestHeadersThatHooksAdd(t *testing.T) {
 		g.Route("r", "up", headerModule(`const h = ctx.response().headers;
 			h.append("x-a", "1"); h.add("X-A", "2"); h.set("Vary", "Origin");
 			ctx.request().headers.add("X-B", "1"); h.set("X-B", "1"); h.add("X-B", "2")`, ""), nil)
+
 		want := "200 | 1,2,up | Origin,Cookie | 1,2"
 		if g.InModules() {
 			want = "200 | 1,2 | Origin | 1,2"
@@ -230,11 +241,13 @@ func TestRequestsOfTheFetchAPIInHooks(t *testing.T) {
 	if kind, typed := e.Headers["Content-Type"]; typed || e.Body != "a" {
 		t.Errorf("a body without a type arrives as %q of the type %q", e.Body, kind)
 	}
+
 	g.Route("returned", "up", `export const requestModifier = (ctx) => new Request(ctx.request().url + "/a")`, nil)
 	g.Do(harness.Request{URL: "/returned"})
 	if err := g.AwaitLog("requestModifier returned a Request, which has no effect"); err != nil {
 		t.Error(err)
 	}
+
 	g.Route("encoded", "up", `export const requestModifier = (ctx) => { ctx.request().path = encodeURI("/a b") }`, nil)
 	g.Do(harness.Request{URL: "/encoded"})
 	if err := g.AwaitLog("request.path was set to a percent-encoded value"); err != nil {
@@ -249,6 +262,7 @@ func TestRescuedResponseModifierAbortsNothing(t *testing.T) {
 	g.Service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
 	g.Route("r", "up", `export const responseModifier = () => { throw new Error("bad") };
 		export const errorHandler = () => new Response("fallback")`, nil)
+
 	got := gist(g.Do(harness.Request{URL: "/r?body=a"}))
 	if err := g.AwaitLog("errorHandler responded"); err != nil || got != "200 | fallback" {
 		t.Fatal(got, err)
@@ -272,6 +286,7 @@ func TestFallbackGetsRequestOfRoute(t *testing.T) {
 		g.Route("rewrite", "down", code, fields{
 			"paths": []string{"/rewrite/{id}"}, "stripPath": false, "rewrite": "/users/{id}",
 		})
+
 		for path, want := range map[string]string{
 			"/strip/a%23b": "/base/a%23b", "/keep/a": "/base/keep/a", "/rewrite/7": "/base/users/7",
 		} {
@@ -291,6 +306,7 @@ func TestWorkerCopiesResponseWithoutBody(t *testing.T) {
 		const response = await fetch(request);
 		return new Response(response.body, response);
 	} }`, nil)
+
 	for _, status := range []int{http.StatusNoContent, http.StatusNotModified} {
 		for _, body := range []string{"", "content"} {
 			req := harness.Request{Method: "PUT", URL: fmt.Sprint("/r?status=", status), Body: strings.NewReader(body)}

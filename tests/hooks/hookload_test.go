@@ -56,12 +56,14 @@ func TestBurstOfLargeBodies(t *testing.T) {
 	g.Service("up", nil, serveBody(t, list))
 	g.Route("route", "up", mapItems, nil)
 	g.Route("step", "up", "", fixture.Use(fields{"module": "route"}))
+
 	g.Route(
 		"request",
 		"",
 		`export const requestHandler = (ctx) => ctx.response().json({ items: ctx.request().readJson().items.map((i) => ({ ...i })), seen: true })`,
 		nil,
 	)
+
 	g.Route("fetch", "", `import { service } from "dgate"
 		export const requestHandler = async () => Response.json({ items: (await (await service("up").fetch("/")).json()).items.map((i) => ({ ...i })), seen: true })`, nil)
 	for path, body := range map[string]string{"/route": "", "/step": "", "/request": list, "/fetch": ""} {
@@ -83,17 +85,20 @@ func TestMemoryBudgetIsUsedUp(t *testing.T) {
 		ctx.request().readBody()
 		for (;;) { ctx.response().send("."); await new Promise((done) => setTimeout(done, 10)) }
 	}`, nil)
+
 	g.Route(
 		"route", "up",
 		`export const responseModifier = async (ctx) => { try { await ctx.upstream().readBody() } catch {} }`, nil,
 	)
 	g.Route("step", "up", "", fixture.Use(fields{"module": "route"}))
+
 	g.Route(
 		"request",
 		"",
 		`export function requestHandler(ctx) { try { ctx.response().send(ctx.request().readBody()) } catch { ctx.response().status(400) } }`,
 		nil,
 	)
+
 	var holders []io.Closer
 	for range 2 {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, g.Site+"/hold", strings.NewReader(body))
@@ -106,6 +111,7 @@ func TestMemoryBudgetIsUsedUp(t *testing.T) {
 		}
 		holders = append(holders, res.Body)
 	}
+
 	large := map[string]string{"/route": "", "/step": "", "/request": body[:100<<10]}
 	var wg sync.WaitGroup
 	for path, sent := range large {
@@ -115,6 +121,7 @@ func TestMemoryBudgetIsUsedUp(t *testing.T) {
 			}
 		})
 	}
+
 	wg.Wait()
 	if got := g.AtOnce(1, "/request", "small", "small"); got["ok"] != 1 {
 		t.Errorf("a small body: %v", got)
@@ -122,6 +129,7 @@ func TestMemoryBudgetIsUsedUp(t *testing.T) {
 	for _, holder := range holders {
 		_ = holder.Close()
 	}
+
 	if err := harness.Await(func() error {
 		if got := g.AtOnce(1, "/route", "", body); got["ok"] != 1 {
 			return fmt.Errorf("afterwards: %v", got)
@@ -142,6 +150,7 @@ func TestHangingUpstreamKeepsToItsRoute(t *testing.T) {
 		<-release
 	}))
 	t.Cleanup(hangs.Close)
+
 	g := fixture.Start(t, fixture.WithLimits(fmt.Sprint("cpu 10s,vms ", vms)))
 	g.Service("hangs", nil, hangs.URL)
 	g.Service("well", nil, serveBody(t, "well"))
@@ -150,6 +159,7 @@ func TestHangingUpstreamKeepsToItsRoute(t *testing.T) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer close(release)
+
 	for how, f := range uses {
 		g.Route(how+"-hangs", "hangs", "", f)
 		g.Route(how+"-well", "well", "", f)
@@ -157,6 +167,7 @@ func TestHangingUpstreamKeepsToItsRoute(t *testing.T) {
 		for range vms {
 			<-arrived
 		}
+
 		if got := g.AtOnce(1, "/"+how+"-hangs", "", "never"); got["503, Retry-After: 1"] != 1 {
 			t.Errorf("%s, beyond the limit: %v", how, got)
 		}
@@ -174,11 +185,13 @@ func TestServiceFetchOnBothPaths(t *testing.T) {
 	g := fixture.Start(t, harness.DefaultCaddyfile)
 	down := httptest.NewServer(nil)
 	down.Close()
+
 	settings := fields{"hideDGateHeaders": true, "retries": 1}
 	g.Service("fast", settings, down.URL, up.URL)
 	withProxy := maps.Clone(settings)
 	withProxy["proxy"] = fields{"flush_interval": 0, "stream_timeout": "1h"}
 	g.Service("slow", withProxy, down.URL, up.URL)
+
 	g.Route("r", "", `import { service } from "dgate"
 		export async function requestHandler(ctx) {
 			const [name, path, init] = ctx.request().readJson(), res = await service(name).fetch(path, init)
@@ -186,6 +199,7 @@ func TestServiceFetchOnBothPaths(t *testing.T) {
 			const body = await res.text().catch(() => "truncated")
 			return Response.json([res.status, res.statusText, headers, body.length > 9999 ? body.length : body.replace(/"remote":"[^"]*"/i, "")])
 		}`, nil)
+
 	for _, call := range [][2]any{
 		{"/echo?a=1", nil},
 		{
@@ -221,6 +235,7 @@ func TestServiceFetchOnBothPaths(t *testing.T) {
 				t.Errorf("%s, %v: %v", name, call, res)
 			}
 		}
+
 		if diff := cmp.Diff(results["slow"], results["fast"]); diff != "" {
 			t.Errorf("%v (-reverse proxy +fast path):\n%s", call, diff)
 		}
@@ -253,6 +268,7 @@ func BenchmarkColdStart(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer os.Remove(entry.Name()) //nolint:errcheck // a temporary file
+
 	_, err = entry.WriteString(`import { z } from "zod"; import _ from "lodash"
 		const query = z.object({ delay: z.string() })
 		export const requestModifier = (ctx) => { query.parse({ delay: _.trim(ctx.request().query.get("delay")) }) }
@@ -260,12 +276,14 @@ func BenchmarkColdStart(b *testing.B) {
 	if err != nil || entry.Close() != nil {
 		b.Fatal("cannot write the module", err)
 	}
+
 	path, err := filepath.Abs(entry.Name())
 	if err != nil {
 		b.Fatal(err)
 	}
 	up := harness.NewUpstream(b, "up", harness.HTTP)
 	failed, peak := 0, 0.0
+
 	for b.Loop() {
 		g := fixture.Start(b, fixture.WithLimits("cpu 100ms"))
 		if out, err := g.Command(
@@ -273,6 +291,7 @@ func BenchmarkColdStart(b *testing.B) {
 		).CombinedOutput(); err != nil {
 			b.Fatalf("%v: %s", err, out)
 		}
+
 		g.Service("up", nil, up.URL)
 		g.Route("r", "up", "", fields{"modules": []string{"m"}})
 		failed += 200 - g.AtOnce(200, "/r?delay=2s&body=done", "", "done")["ok"]
@@ -281,6 +300,7 @@ func BenchmarkColdStart(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
+
 	b.ReportMetric(float64(failed), "failed")
 	b.ReportMetric(peak, "peak-MiB")
 }

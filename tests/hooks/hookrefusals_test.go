@@ -33,6 +33,7 @@ func TestRefusalIsNoFailure(t *testing.T) {
 	g.Module("redirects", `export const requestModifier = (ctx) => ctx.redirect("/login")`)
 	g.Module("throws", `export const requestModifier = () => { throw new Error("no session") }`)
 	g.Module("login", `export const authenticate = () => null`)
+
 	guards := map[string]struct {
 		step fields
 		want int
@@ -49,6 +50,7 @@ func TestRefusalIsNoFailure(t *testing.T) {
 		"throws":    {fields{"module": "throws", "guard": true}, 500},
 		"login":     {fixture.With("authenticate", fields{"module": "login"}), 401},
 	}
+
 	for name, guard := range guards {
 		g.Service(name, fixture.Use(guard.step), down)
 	}
@@ -58,6 +60,7 @@ func TestRefusalIsNoFailure(t *testing.T) {
 		g.Module(name+"-fallback", `import { service } from "dgate";
 			const fallback = async (ctx) => { `+code+` };
 			export const errorHandler = fallback, responseModifier = fallback;`)
+
 		steps := fixture.Use(fields{"module": name + "-fallback"})
 		for service, guard := range guards {
 			g.Route("r", service, "", steps)
@@ -67,6 +70,7 @@ func TestRefusalIsNoFailure(t *testing.T) {
 			}
 		}
 	}
+
 	// A stop waits for background work, so that no call can arrive later.
 	if err := g.Restart(); err != nil || standby.Requests() != 0 {
 		t.Fatalf("refused requests have caused %d calls; restart: %v", standby.Requests(), err)
@@ -86,6 +90,7 @@ func TestRefusalCanBeReworded(t *testing.T) {
 	t.Cleanup(audit.Close)
 	g := fixture.Start(t, harness.DefaultCaddyfile)
 	g.Service("up", fixture.Use(fixture.With("key-auth", fields{})), harness.NewUpstream(t, "up", harness.HTTP).URL)
+
 	for i, tt := range []struct{ code, want string }{
 		{`return new Response("sorry", { status: error.status })`, "401 | true | sorry"},
 		{`return new Response("hidden", { status: 404 })`, "404 | true | hidden"},
@@ -102,6 +107,7 @@ func TestRefusalCanBeReworded(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", tt.code, got, tt.want)
 		}
 	}
+
 	if path := <-logged; path != "/refused" {
 		t.Errorf("the audit log got %s", path)
 	}
@@ -115,6 +121,7 @@ func TestRefusalCanBeReworded(t *testing.T) {
 	g.Module("guard", `export const requestModifier = () => { throw new Error("down") };
 		export const errorHandler = (ctx) => new Response("sorry", { status: +ctx.queryParam("as") })`)
 	g.Route("guard", "open", "", fixture.Use(fields{"module": "guard", "guard": true}))
+
 	for path, want := range map[string]string{
 		"/renews?status=401": "200 | renewed", "/guard?as=200": "500", "/guard?as=503": "503 | sorry",
 	} {
@@ -129,6 +136,7 @@ func TestRefusalIsNoFailureOfSite(t *testing.T) {
 	g := &fixture.Gateway{Caddy: harness.New(t, strings.Replace(
 		harness.DefaultCaddyfile, "\tdgate\n}", "route {\ndgate_js fallback.ts\nerror /closed 403\ndgate\n}\n}", 1,
 	)), T: t}
+
 	fixture.WriteFile(t, g.Caddy, "fallback.ts", `export const errorHandler = () => new Response("content")`)
 	if err := g.Start(); err != nil {
 		t.Fatal(err)
@@ -136,6 +144,7 @@ func TestRefusalIsNoFailureOfSite(t *testing.T) {
 	g.Service("down", nil, harness.NewUpstream(t, "down", harness.Dead).URL)
 	g.Route("open", "down", "", nil)
 	g.Route("guarded", "down", "", fixture.Use(fixture.With("key-auth", fields{})))
+
 	for path, want := range map[string]string{"/closed": "403", "/guarded": "401", "/open": "200 | content"} {
 		if got := gist(g.Do(harness.Request{URL: path})); got != want {
 			t.Errorf("%s: got %s, want %s", path, got, want)
@@ -150,11 +159,13 @@ func TestFailureBeforeGuardIsRefusal(t *testing.T) {
 	g.Service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
 	g.Module("m", `export const requestModifier = (ctx) => { ctx.request().readJson() };
 		export const errorHandler = () => new Response("content")`)
+
 	step, guard := fields{"module": "m"}, fixture.With("key-auth", fields{})
 	g.Route("before", "up", "", fixture.Use(step, guard))
 	g.Route("after", "up", "", fixture.Use(guard, step))
 	g.Route("open", "up", "", fixture.Use(step))
 	key := http.Header{"Authorization": {"Bearer " + g.Consumer("ada")}}
+
 	for path, want := range map[string]string{"/before": "500", "/after": "200 | content", "/open": "200 | content"} {
 		got := g.Do(harness.Request{Method: http.MethodPost, URL: path, Header: key, Body: strings.NewReader("{")})
 		if gist(got) != want {
@@ -173,6 +184,7 @@ func TestRefusedCallIsNotKept(t *testing.T) {
 			page ??= fetch("`+up.URL+`?body=sorry").then((response) => response.text());
 			return new Response(await page, { status: error.status });
 		}`, nil)
+
 	key := http.Header{"Authorization": {"Bearer " + g.Consumer("ada")}}
 	refused, admitted := g.Do(harness.Request{URL: "/r"}), g.Do(harness.Request{URL: "/r", Header: key})
 	if gist(refused) != "401" || gist(admitted) != "502 | sorry" {
@@ -190,6 +202,7 @@ func TestStepServesRefused(t *testing.T) {
 		const page = async (ctx) => new Response(
 			await (await service("up").fetch("/?body=page")).text(), { status: +ctx.queryParam("as") });
 		export const errorHandler = page, responseModifier = page;`)
+
 	page, key := fields{"module": "page", "servesRefused": true}, fixture.With("key-auth", fields{})
 	g.Route("error", "up", "", fixture.Use(page, key))
 	g.Route("response", "up", "", fixture.Use(page, fields{"module": "refuses"}))
@@ -198,6 +211,7 @@ func TestStepServesRefused(t *testing.T) {
 	g.Route("both", "up", "", fixture.Use(fields{"module": "page", "public": true, "servesRefused": true}, key))
 	g.Route("outer", "up", "", fixture.Use(fields{"module": "fallback"}, page, key))
 	g.Route("after", "up", "", fixture.Use(key, page))
+
 	check := func(wants map[string]string) {
 		t.Helper()
 		for path, want := range wants {
@@ -206,6 +220,7 @@ func TestStepServesRefused(t *testing.T) {
 			}
 		}
 	}
+
 	check(map[string]string{
 		"/error?as=401": "401 | page", "/error?as=200": "200 | page", "/response?as=200": "200 | page",
 		"/plain?as=401": "401", "/public?as=401": "401", "/outer?as=401": "401 | page",

@@ -53,11 +53,13 @@ func probes(g *fixture.Gateway,
 			if req.URL == "" {
 				req.URL = "/7/a/b"
 			}
+
 			req.URL = "/" + route + req.URL
 			answer := g.Do(req)
 			if got, want := fmt.Sprintf("%d %s", answer.Status, answer.Body), fill.Replace(row.want); got != want {
 				t.Errorf("answer (-want +got):\n%s", cmp.Diff(want, got))
 			}
+
 			for name, want := range row.header {
 				for i := range want {
 					want[i] = fill.Replace(want[i])
@@ -84,6 +86,7 @@ func TestHandlerResults(t *testing.T) {
 	if err := harness.Put(g.Admin+"/dgate/api/v1/namespace/other", `{}`); err != nil {
 		t.Fatal(err)
 	}
+
 	g.Put("collection", "col", fields{"schema": fields{"type": "object", "required": []string{"a"}}})
 	jsonType := http.Header{"Content-Type": {"application/json"}}
 	probes(g, t, up, "", func(code string) string { return handler(prelude, code) }, map[string]probe{
@@ -222,6 +225,7 @@ func TestHandlerResults(t *testing.T) {
 			want: `200 TypeError: body already used`,
 		},
 	})
+
 	if answer := g.Do(harness.Request{URL: g.Admin + "/dgate/readyz"}); answer.Status != http.StatusOK {
 		t.Errorf("after all that, readyz says %s", answer)
 	}
@@ -283,6 +287,7 @@ func testServiceHookResults(t *testing.T) {
 		`export const requestModifier = (ctx) => { const h = ctx.request().headers; h.set("x-set", "1"); h.del("x-gone") }`,
 		nil,
 	)
+
 	if e := g.Echo(harness.Request{URL: "/change", Header: http.Header{"X-Gone": {"1"}}}); e.Headers["X-Set"] != "1" ||
 		e.Headers["X-Gone"] != "" {
 		t.Errorf("headers that the upstream got: %v", e.Headers)
@@ -293,24 +298,28 @@ func testServiceHookResults(t *testing.T) {
 	}); e.Body != "newbody" || e.Headers["Content-Length"] != "7" {
 		t.Errorf("the upstream got body %q, length %s", e.Body, e.Headers["Content-Length"])
 	}
+
 	g.Route("empty", "up", `export const requestModifier = (ctx) => ctx.request().writeBody("")`, nil)
 	if e := g.Echo(harness.Request{
 		Method: "PUT", URL: "/empty", Body: strings.NewReader("old"),
 	}); e.Body != "" || e.Headers["Content-Length"] != "0" {
 		t.Errorf("the upstream got body %q, length %s", e.Body, e.Headers["Content-Length"])
 	}
+
 	g.Route("read", "up", `export const requestModifier = (ctx) => { ctx.request().readBody() }`, nil)
 	if e := g.Echo(harness.Request{
 		Method: "PUT", URL: "/read", Body: strings.NewReader("original"),
 	}); e.Body != "original" {
 		t.Errorf("the upstream got body %q", e.Body)
 	}
+
 	g.Route("second", "both", `export const fetchUpstream = (ctx) => ctx.service().urls[1]`, nil)
 	for range 2 {
 		if e := g.Echo(harness.Request{URL: "/second/x"}); e.Upstream != "other" || e.Path != "/x" {
 			t.Errorf("upstream %s got path %s", e.Upstream, e.Path)
 		}
 	}
+
 	g.Route(
 		"schemeless", "up",
 		fmt.Sprintf(`export const fetchUpstream = () => %q`, strings.TrimPrefix(other.URL, "http://")+"/q"), nil,
@@ -318,6 +327,7 @@ func testServiceHookResults(t *testing.T) {
 	if e := g.Echo(harness.Request{URL: "/schemeless/x"}); e.Upstream != "other" || e.Path != "/q/x" {
 		t.Errorf("upstream %s got path %s", e.Upstream, e.Path)
 	}
+
 	g.Route(
 		"refused", "dead",
 		`export const errorHandler = (ctx, e) => ctx.response().json([e.message, e instanceof Error])`, nil,
@@ -332,17 +342,20 @@ func testServiceHookResults(t *testing.T) {
 	) + ": connect: connection refused"; refused[0] != want || refused[1] != true {
 		t.Errorf("errorHandler got %q, want %q", refused[0], want)
 	}
+
 	g.Route("hookless", "both", `export const nothing = 1`, fields{"modules": []string{"hookless"}})
 	seen := map[string]int{}
 	for range 4 {
 		seen[g.Echo(harness.Request{URL: "/hookless"}).Upstream]++
 	}
+
 	if diff := cmp.Diff(map[string]int{"up": 2, "other": 2}, seen); diff != "" {
 		t.Errorf("round robin (-want +got):\n%s", diff)
 	}
 	g.Route(
 		"upgrade", "up", `export const responseModifier = (ctx) => { ctx.upstream().headers.set("x-set", "1") }`, nil,
 	)
+
 	//nolint:bodyclose // Dial has read it
 	conn, resp, err := websocket.Dial(
 		t.Context(), g.Site+"/upgrade", &websocket.DialOptions{HTTPClient: harness.Client},

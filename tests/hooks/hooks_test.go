@@ -29,17 +29,20 @@ func testBrokenBodyInHook(t *testing.T) {
 	if answer := g.Do(harness.Request{URL: "/fails?abort"}); answer.Status != 502 {
 		t.Errorf("uncaught: %s", answer)
 	}
+
 	g.Route("handled", "up", read+`export const errorHandler = (ctx, e) => ctx.status(418).send(e.message)`, nil)
 	if answer := g.Do(harness.Request{URL: "/handled?abort"}); answer.Status != 418 ||
 		answer.Body != "read the upstream's body: unexpected EOF" {
 		t.Errorf("handled: %s", answer)
 	}
+
 	g.Route(
 		"caught",
 		"up",
 		`export const responseModifier = async (ctx, up) => { try { await up.readBody() } catch (e) { up.status(203).writeBody("instead") } }`,
 		nil,
 	)
+
 	if answer := g.Do(harness.Request{URL: "/caught?abort"}); answer.Status != 203 || answer.Body != "instead" {
 		t.Errorf("caught: %s", answer)
 	}
@@ -67,6 +70,7 @@ func testWorker(t *testing.T) {
 		return new Response("no such page", { status: 404 });
 	},
 }`, nil)
+
 	tests := map[string]struct {
 		req    harness.Request
 		status int
@@ -81,6 +85,7 @@ func testWorker(t *testing.T) {
 		"no Response":     {harness.Request{URL: "/worker/nothing"}, 500, ""},
 		"what it proxies": {harness.Request{URL: "/worker/proxy?status=503&body=down"}, 503, "down"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			g := &fixture.Gateway{Caddy: g.Caddy, T: t}
@@ -89,6 +94,7 @@ func testWorker(t *testing.T) {
 			}
 		})
 	}
+
 	if e := g.Echo(harness.Request{
 		Method: "PUT", URL: "/worker/proxy", Body: strings.NewReader("sent on"), Header: http.Header{"X-Own": {"1"}},
 	}); e.Method != "PUT" || e.Body != "sent on" || e.Headers["X-Own"] != "1" {
@@ -98,6 +104,7 @@ func testWorker(t *testing.T) {
 		answer.Header.Get("Content-Length") != "12" {
 		t.Errorf("HEAD: %s", answer)
 	}
+
 	before := up.Requests()
 	if answer := g.Do(harness.Request{URL: "/worker/late"}); answer.Body != "at once" {
 		t.Errorf("got %s", answer)
@@ -110,6 +117,7 @@ func testWorker(t *testing.T) {
 	}); err != nil {
 		t.Error(err)
 	}
+
 	answer := g.Do(harness.Request{
 		Method: "PUT", URL: g.Admin + "/dgate/api/v1/route/default/both",
 		Header: http.Header{"Content-Type": {"application/json"}},
@@ -133,6 +141,7 @@ func testReturnedStream(t *testing.T) {
 		"passed on": `return fetch(B)`,
 		"scripted":  `const r = await fetch(B); return new Response(r.body.pipeThrough(new TransformStream()), r)`,
 	}
+
 	n := 0
 	for name, code := range tests {
 		n++
@@ -144,6 +153,7 @@ func testReturnedStream(t *testing.T) {
 				`export const requestHandler = async (ctx) => { const B = "`+up.URL+`/?" + ctx.query(); `+code+` }`,
 				nil,
 			)
+
 			resp, err := harness.Client.Get(g.Site + "/" + route + "?events=5")
 			if err != nil {
 				t.Fatal(err)
@@ -202,6 +212,7 @@ func testRequestIsSettable(t *testing.T) {
 			harness.Echo{Method: "POST", Path: "/base/a%2Fb", Query: "q=1", Body: "sent"},
 		},
 	}
+
 	n := 0
 	for name, tt := range tests {
 		n++
@@ -211,6 +222,7 @@ func testRequestIsSettable(t *testing.T) {
 			g.Route(
 				route, "up", "export const requestModifier = (ctx) => { const q = ctx.request();\n"+tt.code+"\n}", nil,
 			)
+
 			e := g.Echo(harness.Request{
 				Method: "POST", URL: "/" + route + "/a%2Fb?q=1", Body: strings.NewReader("sent"),
 			})
@@ -218,6 +230,7 @@ func testRequestIsSettable(t *testing.T) {
 			if want.Host == "" {
 				want.Host = strings.TrimPrefix(up.URL, "http://")
 			}
+
 			got := harness.Echo{Method: e.Method, Path: e.Path, Query: e.Query, Host: e.Host, Body: e.Body}
 			if diff := cmp.Diff(want, got); diff != "" {
 				t.Errorf("the upstream got (-want +got):\n%s", diff)
@@ -246,6 +259,7 @@ func TestReturnedOnSite(t *testing.T) {
 		"guard.js":   `export const requestModifier = (ctx) => { if (!ctx.queryParam("key")) return new Response("no key", { status: 401 }) }`,
 		"replace.js": `export const responseModifier = async (ctx, up) => new Response(new ReadableStream({ start(c) { c.enqueue(new TextEncoder().encode("in place")); c.close() } }), { status: 203 })`,
 	})
+
 	tests := map[string]struct {
 		path, want string
 	}{
@@ -254,6 +268,7 @@ func TestReturnedOnSite(t *testing.T) {
 		"a guard that does not": {"/guarded?key=1", `200 behind`},
 		"an answer replaced":    {"/replaced", `203 in place`},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			g := &fixture.Gateway{Caddy: g.Caddy, T: t}

@@ -43,23 +43,27 @@ func TestNothingLeaks(t *testing.T) {
 		"the token":                   "planted-token-0123456789",
 		"the encryption key":          "planted passphrase 0123456789",
 	}
+
 	g := &fixture.Gateway{Caddy: harness.New(t, leaking), T: t}
 	g.Setenv("LEAK_KEY", planted["the encryption key"])
 	g.Setenv("LEAK_TOKEN", planted["the token"])
 	if err := g.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	texts := map[string][]byte{}
 	ask := func(method, url, body string, header http.Header) {
 		t.Helper()
 		answer := g.Do(harness.Request{Method: method, URL: url, Body: strings.NewReader(body), Header: header})
 		texts[method+" "+url] = append(texts[method+" "+url], answer.String()...)
 	}
+
 	domain, err := json.Marshal(fields{"patterns": []string{"leak.example.com"}, "cert": cert, "key": key})
 	if err != nil {
 		t.Fatal(err)
 	}
 	authorized := http.Header{"Authorization": {"Bearer " + planted["the token"]}}
+
 	for _, api := range []string{g.Admin, g.Site} {
 		v1 := api + "/dgate/api/v1/"
 		ask("PUT", v1+"domain/default/leak", string(domain), authorized)
@@ -67,6 +71,7 @@ func TestNothingLeaks(t *testing.T) {
 			"PUT", v1+"domain/default/leak",
 			strings.Replace(string(domain), "leak.example.com", "other.example.com", 1), authorized,
 		)
+
 		ask("PUT", v1+"secret/default/leak", `{"data":"`+planted["a secret"]+`"}`, authorized)
 		ask("PUT", v1+"secret/default/leak", `{"data":"`+planted["a secret"]+`","tags":7}`, authorized)
 		ask(
@@ -75,17 +80,20 @@ func TestNothingLeaks(t *testing.T) {
 				strings.Replace(string(domain), "{", `{"name":"leak","namespace":"default",`, 1)+`}]}`,
 			authorized,
 		)
+
 		for _, path := range []string{"domain", "domain/default/leak", "secret", "secret/default/leak"} {
 			ask("GET", v1+path, "", authorized)
 		}
 		ask("GET", v1+"secret", "", http.Header{"Authorization": {"Bearer wrong"}})
 		ask("GET", api+"/dgate/metrics", "", authorized)
 	}
+
 	if stored := texts["GET "+g.Site+"/dgate/api/v1/domain/default/leak"]; !bytes.Contains(
 		stored, []byte(`"key":"**redacted**"`),
 	) {
 		t.Fatalf("the domain was not stored: %s", stored)
 	}
+
 	for _, path := range []string{"/config/", "/metrics"} {
 		ask("GET", g.Admin+path, "", nil)
 	}
@@ -99,6 +107,7 @@ func TestNothingLeaks(t *testing.T) {
 		}
 		texts[command] = out
 	}
+
 	ask("POST", g.Admin+"/dgate/cluster/snapshot", "", nil)
 	fixture.ReadFiles(t, g.Dir, texts)
 	for what, value := range planted {

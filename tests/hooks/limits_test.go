@@ -46,6 +46,7 @@ func TestLimits(t *testing.T) {
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	g := &fixture.Gateway{Caddy: c, T: t}
 	tests := map[string]struct { // by kind
 		code string // of a requestHandler, from the second line of its module
@@ -68,6 +69,7 @@ func TestLimits(t *testing.T) {
 		"body":          {`return ctx.request().readBody()`, 413, "", ""},
 		"refused":       {`return fetch("` + g.Admin + `/config/")`, 500, `\.ts:2:\d+`, "administrative address"},
 	}
+
 	for kind, tt := range tests {
 		g.Route(
 			strings.ReplaceAll(kind, "_", "-"),
@@ -77,6 +79,7 @@ func TestLimits(t *testing.T) {
 			nil,
 		)
 	}
+
 	g.Route("other", "", `export const requestHandler = (ctx) => ctx.response().send("other")`, nil)
 	quiet := meanwhile(g, "/other")
 	exceed := func(kind string) {
@@ -94,17 +97,20 @@ func TestLimits(t *testing.T) {
 					t.Error(err)
 				}
 			}
+
 			counted(g, t, "requestHandler", kind, 1)
 			if answer := g.Do(harness.Request{URL: url + "?ok=1"}); answer.Status != 200 || answer.Body != "ok" {
 				t.Errorf("the next request: %s", answer)
 			}
 		})
 	}
+
 	for kind := range tests {
 		if kind != "heap" { // it follows below, because on a busy machine it takes longer than the timeout
 			exceed(kind)
 		}
 	}
+
 	quiet()
 
 	t.Run("busy", func(t *testing.T) {
@@ -124,6 +130,7 @@ func TestLimits(t *testing.T) {
 				}
 			})
 		}
+
 		all.Wait()
 		close(statuses)
 		got := map[int]int{}
@@ -133,6 +140,7 @@ func TestLimits(t *testing.T) {
 		if got[204] != 2 || got[503] != 2 {
 			t.Errorf("got %v, want two answers and two refusals", got)
 		}
+
 		counted(g, t, "", "busy", 2)
 	})
 
@@ -157,6 +165,7 @@ func TestLimits(t *testing.T) {
 		if err := g.Reload(); err != nil {
 			t.Fatal(err)
 		}
+
 		counted(g, t, "requestHandler", "cpu", 1)
 		g.Do(harness.Request{URL: "/other"}) // new limits replace all VMs
 		if metrics := g.Page(t, "/metrics"); !regexp.MustCompile(`(?m)^dgate_script_vms [1-8]$`).MatchString(metrics) ||
@@ -164,6 +173,7 @@ func TestLimits(t *testing.T) {
 			t.Errorf("no gauges of VMs, or more VMs than there may be:\n%s", metrics)
 		}
 	})
+
 	exceed("heap")
 }
 
@@ -183,6 +193,7 @@ func meanwhile(g *fixture.Gateway, path string) (end func()) {
 			}
 		}
 	}()
+
 	return func() { close(done); <-ended }
 }
 

@@ -27,6 +27,7 @@ func TestModuleHeadersAreRedacted(t *testing.T) {
 			return new Response();
 		}`
 	)
+
 	tests := map[string]struct {
 		service, code, entry string
 		ownRequest           bool // the module makes the request that is logged
@@ -70,6 +71,7 @@ func startLogging(t *testing.T, logCredentials bool) *fixture.Gateway {
 	if logCredentials {
 		text = strings.Replace(text, "grace_period", "servers {\nlog_credentials\n}\ngrace_period", 1)
 	}
+
 	g := fixture.Start(t, text)
 
 	up := harness.NewUpstream(t, "up", harness.HTTP).URL

@@ -114,6 +114,7 @@ func TestModuleData(t *testing.T) {
 	if err := harness.Put(g.Admin+"/dgate/api/v1/namespace/other", `{}`); err != nil {
 		t.Fatal(err)
 	}
+
 	ours, theirs := tenant{g, "default", ""}, tenant{g, "other", "/other"}
 	for _, n := range []tenant{ours, theirs} {
 		n.store("collection", "links", fields{"schema": fields{
@@ -126,12 +127,14 @@ func TestModuleData(t *testing.T) {
 			"paths": []string{"/s/*"}, "methods": []string{"*"}, "modules": []string{"shortener"},
 		})
 	}
+
 	const (
 		link   = `{"url":"http://example.com/a"}`
 		stored = `201 ["default","http://example.com/a"]`
 		exists = `400 ["precondition_failed","document already exists: links/a"]`
 		key    = "key of default"
 	)
+
 	ours.expect(stored, "PUT", "/s/a", link, key)
 	ours.expect(exists, "PUT", "/s/a", link, key)
 	theirs.expect(`401`, "PUT", "/s/a", link, key) // the secret has the same name and another value
@@ -152,6 +155,7 @@ func TestModuleData(t *testing.T) {
 	for i := range 20 {
 		writing.Go(func() { ours.expect(stored, "PUT", fmt.Sprintf("/s/%02d", i), link, key) })
 	}
+
 	writing.Wait()
 	ours.expect(`200 ["00","01","02"]`, "GET", "/s/?limit=3", "", "")
 	ours.expect(`200 {"id":"00","collection":"links"}`, "DELETE", "/s/00", "", key)

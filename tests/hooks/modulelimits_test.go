@@ -25,6 +25,7 @@ func testLimitsOfAModule(t *testing.T) {
 		for (;;);
 	}
 	export const errorHandler = (ctx, error) => new Response(error.message)`
+
 	g.Route("own", "", code, nil)
 	g.Route("other", "", code, nil)
 	expect := func(got, want string) {
@@ -33,6 +34,7 @@ func testLimitsOfAModule(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
+
 	expect(g.AsClient(0, "/own"), "CPU limit of 100ms")
 
 	g.CLI("module", "set", "own", `limits:={"timeout": "1s"}`)
@@ -64,6 +66,7 @@ func testLimitsOfAModule(t *testing.T) {
 			return err
 		})
 	}
+
 	reload("max_cpu 150ms", "CPU limit of 150ms")
 	reload("cpu 120ms\ntimeout 1m", "CPU limit of 120ms")
 	longer := fields{"payload": []byte(code), "limits": fields{"timeout": "3m"}}

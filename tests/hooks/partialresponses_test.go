@@ -39,12 +39,14 @@ func partialUpstream(t *testing.T) (url string, requests func() string) {
 		methods = append(methods, r.Method)
 		mu.Unlock()
 		query, ranged := r.URL.Query(), r.Header["Range"] != nil
+
 		for _, file := range partialFiles {
 			if file.path != r.URL.Path {
 				continue
 			}
 			w.Header().Set("Content-Type", file.contentType)
 			w.Header().Set("Etag", `"1"`)
+
 			switch {
 			case query.Has("signed") && !ranged:
 				http.Error(w, "the signature covers Range", http.StatusForbidden)
@@ -52,17 +54,20 @@ func partialUpstream(t *testing.T) (url string, requests func() string) {
 				w.WriteHeader(http.StatusMethodNotAllowed)
 			case query.Has("changes") && !ranged:
 				io.WriteString(w, "another version")
+
 			case strings.Contains(r.Header.Get("Accept-Encoding"), "br") && !ranged:
 				w.Header().Set("Content-Encoding", "br")
 				packed := brotli.NewWriterLevel(w, brotli.BestSpeed)
 				io.WriteString(packed, file.body)
 				packed.Close()
+
 			default:
 				http.ServeContent(w, r, "", time.Unix(1e9, 0), strings.NewReader(file.body))
 			}
 		}
 	}))
 	t.Cleanup(srv.Close)
+
 	return srv.URL, func() string {
 		mu.Lock()
 		defer mu.Unlock()
@@ -97,6 +102,7 @@ func documentedModifiers(t *testing.T) (modules []string) {
 			}
 		}
 	}
+
 	modules = slices.DeleteFunc(modules, func(m string) bool {
 		return !strings.Contains(m, "export const responseModifier")
 	})
@@ -122,6 +128,7 @@ func randomPartialRequest(random *rand.Rand) harness.Request {
 		{"If-Unmodified-Since", date},
 		{"Accept-Encoding", "gzip, deflate, br, zstd"},
 	}
+
 	for range 1 + random.IntN(2) {
 		field := choices[random.IntN(len(choices))]
 		req.Header.Set(field[0], field[1])
@@ -154,6 +161,7 @@ func TestModuleChangesOnlyWhatItTouches(t *testing.T) {
 	g.Service("up", nil, url)
 	g.Route("without", "up", "", nil)
 	const marks = `export const responseModifier = (ctx, up) => { up.headers.set("X-A", "b") }`
+
 	for i, code := range append(documentedModifiers(t), marks, marks+" // Leaves the body alone.") {
 		for _, prefix := range routeAndStep(g, fmt.Sprint("m", i), code) {
 			for _, file := range partialFiles {
@@ -163,6 +171,7 @@ func TestModuleChangesOnlyWhatItTouches(t *testing.T) {
 				), g.Do(
 					harness.Request{URL: prefix + path},
 				)
+
 				for range 20 {
 					req := randomPartialRequest(random)
 					req.URL = "/without" + path
@@ -189,6 +198,7 @@ func TestModuleChangesOnlyWhatItTouches(t *testing.T) {
 							want.Header = got.Header
 						}
 					}
+
 					if diff := cmp.Diff(withoutBoundary(want), withoutBoundary(got)); diff != "" {
 						t.Fatalf("%+v (-want +got):\n%.2000s\n%s", req, diff, code)
 					}
@@ -204,6 +214,7 @@ func TestPartialResponses(t *testing.T) {
 	url, requests := partialUpstream(t)
 	g := fixture.Start(t, strings.Replace(fixture.Caddyfile, "cpu 1s", "cpu 1s\nbody 50000", 1))
 	g.Service("up", nil, url)
+
 	const (
 		html     = `export const bodies = ["Text/*"];`
 		read     = `await up.readBody()`
@@ -217,6 +228,7 @@ func TestPartialResponses(t *testing.T) {
 		known    = `If-None-Match: "1"`
 		redacted = `<a href="http://example.com/">-</a>`
 	)
+
 	for i, tt := range []struct {
 		export, hook, request, header string
 
@@ -277,6 +289,7 @@ func TestPartialResponses(t *testing.T) {
 			}
 		}
 	}
+
 	for _, message := range []string{"add the type to the module's export bodies", "invalid-bodies"} {
 		if err := g.AwaitLog(message); err != nil {
 			t.Error(err)
@@ -296,6 +309,7 @@ func TestUpgradePassesHTMLRewriter(t *testing.T) {
 		}
 	}))
 	t.Cleanup(up.Close)
+
 	g := fixture.Start(t, fixture.Caddyfile)
 	g.Service("up", nil, up.URL)
 	const code = `export const responseModifier = (ctx, up) => new HTMLRewriter().transform(up)`
@@ -313,6 +327,7 @@ func TestRepeatOnSite(t *testing.T) {
 	if err := os.WriteFile(module, []byte(code), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	g := &fixture.Gateway{Caddy: harness.Start(t, `{
 	admin {$ADMIN_ADDR}
 	default_bind 127.0.0.1
@@ -328,6 +343,7 @@ http://:{$SITE_PORT} {
 		}
 	}
 }`), T: t}
+
 	got := g.Do(harness.Request{URL: "/api/data", Header: http.Header{"Range": {"bytes=2-5"}}})
 	if got.Status != 200 || got.Body != "hello" {
 		t.Error(got)

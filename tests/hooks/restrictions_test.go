@@ -18,6 +18,7 @@ func TestDisplacedRestrictionWarnsOnce(t *testing.T) {
 		csp, caching = "Content-Security-Policy", "Cache-Control"
 		warning      = "has replaced the upstream's "
 	)
+
 	for form, route := range map[string]fields{
 		"step":    fixture.Use(fields{"module": "step"}),
 		"modules": {"modules": []string{"modules"}},
@@ -28,6 +29,7 @@ func TestDisplacedRestrictionWarnsOnce(t *testing.T) {
 			ctx.setHeader("Content-Security-Policy", "sandbox");
 			ctx.setHeader("Cache-Control", ctx.queryParam("own"));
 		}`)
+
 		g.Route(form, "up", "", route)
 		for _, tt := range []struct{ own, upstream, want string }{
 			{"public", caching + ":no-cache", ""},

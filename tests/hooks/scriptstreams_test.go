@@ -26,6 +26,7 @@ func testResponseBeforeFirstRead(t *testing.T) {
 		await new Promise((resolve) => setTimeout(resolve, 1))
 		ctx.write(String(ctx.request().readBody().byteLength))
 	}`, nil)
+
 	for _, size := range []int{1, 10_000} {
 		got := fixture.Post(
 			t.Context(), fixture.NewClient(t, false), fmt.Sprint(g.Site, "/early/?size=", size),
@@ -64,6 +65,7 @@ func testCanceledStreamIsVisiblyBroken(t *testing.T) {
 		}
 		t.Cleanup(func() { _ = conn.Close() })
 		fmt.Fprintf(conn, "GET /%s/ HTTP/1.1\r\nHost: a\r\n\r\n", name)
+
 		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		if err != nil {
 			t.Fatal(err)
@@ -74,6 +76,7 @@ func testCanceledStreamIsVisiblyBroken(t *testing.T) {
 		if body, err := io.ReadAll(res.Body); string(body) != "started" || err == nil {
 			t.Errorf("%s: got %d %q, %v; want an incomplete body", name, res.StatusCode, body, err)
 		}
+
 		_ = res.Body.Close()
 	}
 }
@@ -100,6 +103,7 @@ func testUnreadBodyKeepsConnection(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = conn.Close() })
+
 		responses := bufio.NewReader(conn)
 		for _, size := range []int{1500, 50_000, 10} {
 			for _, repeat := range []int{1, 1000} {
@@ -108,6 +112,7 @@ func testUnreadBodyKeepsConnection(t *testing.T) {
 					conn, "POST /%s/?size=%d HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\n%s", name, size,
 					len(body), body,
 				)
+
 				res, err := http.ReadResponse(responses, nil)
 				if err != nil {
 					t.Fatalf("%s, %d bytes: %v", name, size, err)

@@ -20,17 +20,20 @@ func TestUnreadAnswers(t *testing.T) {
 	g.Service("up", nil, up.URL)
 	g.Route("r", "", `import { service } from "dgate"
 		export const requestHandler = async (ctx) => { const { status } = await service("up").fetch("/"); ctx.response().json({ status }) }`, nil)
+
 	ask := func() {
 		t.Helper()
 		if got := g.Do(harness.Request{URL: "/r"}); got.Body != `{"status":200}` {
 			t.Fatal(got)
 		}
 	}
+
 	ask()
 	before := g.Footprint().Goroutines
 	for range 40 {
 		ask()
 	}
+
 	if err := harness.Await(func() error {
 		if after := g.Footprint().Goroutines; after > before+10 {
 			return fmt.Errorf("%d goroutines, %d before", after, before)

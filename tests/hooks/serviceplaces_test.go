@@ -96,6 +96,7 @@ func TestServiceCallsInEveryPlace(t *testing.T) {
 					"checked":  resultsOfCalls,
 					"flushing": resultsOfCalls,
 				}
+
 				var got map[string]map[string]string
 				g.Eventually(func() error {
 					select {
@@ -105,6 +106,7 @@ func TestServiceCallsInEveryPlace(t *testing.T) {
 						return fmt.Errorf("%s has reported nothing", place)
 					}
 				})
+
 				if diff := cmp.Diff(want, got); diff != "" {
 					t.Errorf("%s (-want +got):\n%s", place, diff)
 				}
@@ -141,6 +143,7 @@ func (p placeOfCode) run(g *fixture.Gateway) {
 	if p.route == nil {
 		route["use"] = []fields{{"module": "m"}}
 	}
+
 	maps.Copy(route, p.route)
 	g.Put("route", "r", route)
 	g.Send("GET /route")
@@ -162,6 +165,7 @@ func startWithServices(t *testing.T, level string) (*fixture.Gateway, <-chan str
 		case "/failing":
 			w.WriteHeader(http.StatusInternalServerError)
 		}
+
 		body, _ := io.ReadAll(r.Body)
 		fmt.Fprintf(w, "%s %s %s %s", r.Method, r.RequestURI, r.Header.Get("X-Note"), body)
 	}))
@@ -178,6 +182,7 @@ func startWithServices(t *testing.T, level string) (*fixture.Gateway, <-chan str
 		"grace_period", "log {\nlevel "+level+"\n}\ngrace_period",
 		"\tdgate\n", "\tdgate_js /site site.js\n\tdgate\n",
 	).Replace(fixture.Caddyfile))
+
 	fixture.WriteFile(t, c, "site.js", callAll+placesOfCode["requestHandler"].code)
 	if err := c.Start(); err != nil {
 		t.Fatal(err)

@@ -25,6 +25,7 @@ func TestSiteBeforeGateway(t *testing.T) {
 			export const responseModifier = async (ctx, up) => { up.writeBody("<" + new TextDecoder().decode(await up.readBody()) + ">") }
 			export const errorHandler = (ctx, e) => { if (e.status === 404) ctx.response().status(404).send("no route") }`,
 	})
+
 	g.Service("up", nil, up.URL)
 	g.Route(
 		"r",
@@ -32,6 +33,7 @@ func TestSiteBeforeGateway(t *testing.T) {
 		`export const responseModifier = async (ctx, up) => { up.writeBody("(" + new TextDecoder().decode(await up.readBody()) + ")") }`,
 		nil,
 	)
+
 	key := http.Header{"X-Key": {"open"}}
 	for name, tt := range map[string]struct {
 		req    harness.Request
@@ -55,11 +57,13 @@ func TestSiteBeforeGateway(t *testing.T) {
 			}
 		})
 	}
+
 	if err := g.AwaitLog(
 		`"dgate":\s*\{"namespace":"default","route":"r","service":"up","upstream":`,
 	); err != nil {
 		t.Error(err)
 	}
+
 	log := g.Log()
 	if got, want := strings.Count(log, `"dgate":`), strings.Count(log, `"msg":"handled request"`); got != want {
 		t.Errorf("%d objects in the log of %d requests", got, want)
@@ -78,6 +82,7 @@ func TestSiteEdits(t *testing.T) {
 			"watched.ts": fmt.Sprintf(answer, "w1"), "reloaded.ts": fmt.Sprintf(answer, "r1"),
 		},
 	)
+
 	want := func(path, text string) {
 		t.Helper()
 		if err := harness.Await(func() error {
@@ -89,6 +94,7 @@ func TestSiteEdits(t *testing.T) {
 			t.Error(err)
 		}
 	}
+
 	want("/watched", "w1")
 	want("/", "r1")
 
@@ -98,6 +104,7 @@ func TestSiteEdits(t *testing.T) {
 	if err := g.AwaitLog(`watched.ts:2:\d+`); err != nil {
 		t.Error(err)
 	}
+
 	want("/watched", "w2, longer")
 	fixture.WriteFile(t, g.Caddy, "watched.ts", fmt.Sprintf(answer, "w3"))
 	want("/watched", "w3")
@@ -106,12 +113,14 @@ func TestSiteEdits(t *testing.T) {
 	if err := g.Reload(); err != nil {
 		t.Fatal(err)
 	}
+
 	want("/", "r2")
 	fixture.WriteFile(t, g.Caddy, "reloaded.ts", "\nexport const requestHandler = 1")
 	if err := g.Reload(); err == nil ||
 		!strings.Contains(err.Error(), "reloaded.ts:2:14: requestHandler must be a function") {
 		t.Errorf("reload: %v", err)
 	}
+
 	want("/", "r2")
 	want("/watched", "w3")
 }
@@ -123,6 +132,7 @@ func TestSiteReloads(t *testing.T) {
 	g := fixture.StartSite(t, "\tdgate_js /watched m.ts {\n\t\twatch\n\t}\n\tdgate_js m.ts", map[string]string{
 		"m.ts": "export const requestHandler = () => {}",
 	})
+
 	edit := func(i int) {
 		t.Helper()
 		text := fmt.Sprint("edit ", i)
@@ -130,6 +140,7 @@ func TestSiteReloads(t *testing.T) {
 			t, g.Caddy, "m.ts",
 			`export const requestHandler = async (ctx) => { await null; ctx.response().send("`+text+`") }`,
 		)
+
 		if err := g.Reload(); err != nil {
 			t.Fatal(err)
 		}
@@ -137,11 +148,13 @@ func TestSiteReloads(t *testing.T) {
 			t.Errorf("%q, want %q", got.Body, text)
 		}
 	}
+
 	edit(0)
 	before := fixture.Goroutines(g)
 	for i := range 10 {
 		edit(i)
 	}
+
 	if err := harness.Await(func() error {
 		if after := fixture.Goroutines(g); after > before+5 {
 			return fmt.Errorf("%d goroutines, and %d before", after, before)
@@ -163,6 +176,7 @@ func TestSiteOpensNoStore(t *testing.T) {
 				ctx.response().send(String((await getCollection("c").catch((e) => e)).code))
 			}`,
 	})
+
 	data := filepath.Join(g.Dir, "data", "caddy", "dgate")
 	if got := g.Do(harness.Request{URL: "/plain"}); got.Body != "plain" {
 		t.Error(got)
@@ -174,6 +188,7 @@ func TestSiteOpensNoStore(t *testing.T) {
 	if _, err := os.Stat(data); !os.IsNotExist(err) {
 		t.Errorf("%s: %v", data, err)
 	}
+
 	var first sync.WaitGroup
 	for range 20 {
 		first.Go(func() {
@@ -182,6 +197,7 @@ func TestSiteOpensNoStore(t *testing.T) {
 			}
 		})
 	}
+
 	first.Wait()
 	if _, err := os.Stat(data); err != nil {
 		t.Error(err)
@@ -208,6 +224,7 @@ func TestSiteGetsAStore(t *testing.T) {
 	if err := g.Reload(); err != nil {
 		t.Fatal(err)
 	}
+
 	g.Route("r", "", `export const requestHandler = (ctx) => ctx.response().send("route")`, nil)
 	if got := g.Do(harness.Request{URL: "/r"}); got.Body != "route" {
 		t.Error(got)

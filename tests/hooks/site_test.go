@@ -26,6 +26,7 @@ func TestSiteNeighbours(t *testing.T) {
 	answer := g.Do(page)
 	etag := answer.Header.Get("ETag")
 	zip := http.Header{"Accept-Encoding": {"gzip"}}
+
 	tests := map[string]struct {
 		req    harness.Request
 		status int
@@ -139,6 +140,7 @@ func TestSiteNeighbours(t *testing.T) {
 			map[string]string{"Allow": "GET, HEAD"},
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			got := g.Do(tt.req)
@@ -148,6 +150,7 @@ func TestSiteNeighbours(t *testing.T) {
 			if got.Status != tt.status || got.Body != tt.body {
 				t.Errorf("%d %q, want %d %q", got.Status, got.Body, tt.status, tt.body)
 			}
+
 			for name, want := range tt.header {
 				if got := got.Header.Get(name); got != want {
 					t.Errorf("%s is %q, want %q", name, got, want)
@@ -155,6 +158,7 @@ func TestSiteNeighbours(t *testing.T) {
 			}
 		})
 	}
+
 	if err := g.AwaitLog(`"dgate":\s*\{"namespace":"default","module":"respond.ts"\}`); err != nil {
 		t.Error(err)
 	}
@@ -176,6 +180,7 @@ func TestSiteStalls(t *testing.T) {
 	}))
 	defer up.Close()
 	t.Setenv("UP", up.URL)
+
 	g := fixture.StartSite(t, `	dgate_js upper.ts {
 		limits {
 			timeout 200ms
@@ -185,6 +190,7 @@ func TestSiteStalls(t *testing.T) {
 	if got := g.Do(harness.Request{URL: "/"}); got.Status != 500 || got.Body != "" {
 		t.Errorf("%d %q", got.Status, got.Body)
 	}
+
 	<-left
 }
 
@@ -202,18 +208,21 @@ func TestSiteStreams(t *testing.T) {
 			t.Errorf("%d events, %v, header %v", n, err, resp.Header)
 		}
 	})
+
 	t.Run("WebSocket", func(t *testing.T) {
 		got, err := harness.Talk(g.Site+"/proxy", "a", "b")
 		if diff := cmp.Diff([]string{"a", "b"}, got); diff != "" || err != nil {
 			t.Errorf("%v (-want +got):\n%s", err, diff)
 		}
 	})
+
 	t.Run("trailers", func(t *testing.T) {
 		got := g.Do(harness.Request{URL: "/proxy?trailer=t"})
 		if got.Trailer.Get("X-Trailer") != "t" || got.Header.Get("X-Touched") != "request" {
 			t.Error(got)
 		}
 	})
+
 	t.Run("a large file", func(t *testing.T) {
 		const size = 64 << 20
 		text := strings.Repeat("0123456789abcdef", size/16)
@@ -223,6 +232,7 @@ func TestSiteStreams(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer resp.Body.Close() //nolint:errcheck // it was read
+
 		hash := sha256.New()
 		if n, err := io.Copy(hash, resp.Body); n != size || err != nil {
 			t.Fatalf("%d bytes, %v", n, err)
@@ -232,6 +242,7 @@ func TestSiteStreams(t *testing.T) {
 			t.Errorf("another file, of %d bytes", resp.ContentLength)
 		}
 	})
+
 	t.Run("a large file, rewritten", func(t *testing.T) { // it is over the limit that there is without another
 		fixture.WriteFile(t, g.Caddy, "rewritten/large", strings.Repeat("x", 11<<20))
 		if got := g.Do(harness.Request{URL: "/rewritten/large"}); got.Status != http.StatusInternalServerError ||
@@ -249,6 +260,7 @@ func TestSiteUnderLoad(t *testing.T) {
 		"/proxy?bytes=20000000", "/respond?name=x", "/files/a", "/rewritten/a", "/proxy?body=x", "/encode",
 		"/fail/throw", "/rescue/b", "/proxy?events=1000",
 	}
+
 	round := func() {
 		var clients sync.WaitGroup
 		for i := range 100 {
@@ -263,19 +275,23 @@ func TestSiteUnderLoad(t *testing.T) {
 				if strings.Contains(path, "events=") || strings.Contains(path, "bytes=") {
 					return // leaves in the middle, or before it has read anything
 				}
+
 				if _, err := io.Copy(io.Discard, resp.Body); err != nil {
 					t.Errorf("%s: %v", path, err)
 				}
 			})
 		}
+
 		clients.Wait()
 	}
+
 	round()
 	harness.Client.CloseIdleConnections()
 	before := fixture.Goroutines(g)
 	for range 5 {
 		round()
 	}
+
 	if err := harness.Await(func() error {
 		harness.Client.CloseIdleConnections()
 		if after := fixture.Goroutines(g); after > before+20 { // connections to the upstream are kept

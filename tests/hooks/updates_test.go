@@ -58,6 +58,7 @@ func BenchmarkNeighbour(b *testing.B) {
 			if code == "" {
 				clients = 0
 			}
+
 			l := fixture.StartClients(g, clients, func(c *http.Client) error {
 				resp, err := c.Get(g.Site + "/bad")
 				if err != nil {
@@ -65,6 +66,7 @@ func BenchmarkNeighbour(b *testing.B) {
 				}
 				return resp.Body.Close()
 			})
+
 			client := &http.Client{Transport: new(http.Transport)}
 			defer client.CloseIdleConnections()
 			var took []time.Duration
@@ -77,6 +79,7 @@ func BenchmarkNeighbour(b *testing.B) {
 				resp.Body.Close() //nolint:errcheck // not read
 				took = append(took, time.Since(start))
 			}
+
 			l.End()
 			slices.Sort(took)
 			b.ReportMetric(0, "ns/op")

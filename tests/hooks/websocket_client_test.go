@@ -15,6 +15,7 @@ func TestWebSocketClient(t *testing.T) {
 	up, other := harness.NewUpstream(t, "up", harness.HTTP), harness.NewUpstream(t, "other", harness.HTTP)
 	g := fixture.Start(t, "")
 	g.Service("up", nil, up.URL)
+
 	g.Route("relay", "", fmt.Sprintf(`import { AsyncLocalStorage } from "node:async_hooks";
 		const user = new AsyncLocalStorage();
 		export default { fetch: (request) => user.run(new URL(request.url).search, () => {
@@ -25,6 +26,7 @@ func TestWebSocketClient(t *testing.T) {
 				socket.onclose = (event) => { out.enqueue(" " + event.code); out.close() };
 			} }));
 		}) };`, up.URL), nil)
+
 	for _, user := range []string{"?ada", "?bob"} {
 		if got, want := g.Do(harness.Request{URL: "/relay" + user}).Body, "hello"+user+" 1000"; got != want {
 			t.Errorf("body = %q, want %q", got, want)
@@ -36,6 +38,7 @@ func TestWebSocketClient(t *testing.T) {
 		`export const requestModifier = async () => { await new Promise((done) => new WebSocket(%q).onclose = done) }`,
 		other.URL,
 	)
+
 	r := g.Rehearsed(
 		fixture.Operation{Kind: "module", Put: fields{"name": "price", "payload": []byte(connects)}},
 		"price",

@@ -50,6 +50,7 @@ func TestWorkerd(t *testing.T) {
 			t.Errorf("workerd: got %q, want %q", got, want)
 		}
 	}
+
 	g, workerd := startWorkerGateway(t), startWorkerd(t, "testdata/workers/plain.js")
 	for _, tt := range workerCases {
 		for handler := range strings.FieldsSeq(tt.handlers) {
@@ -58,6 +59,7 @@ func TestWorkerd(t *testing.T) {
 			})
 		}
 	}
+
 	for _, tt := range packageCases {
 		t.Run(tt.handlers, func(t *testing.T) {
 			file, err := filepath.Abs("testdata/workers/" + tt.handlers + ".js")
@@ -97,6 +99,7 @@ func startWorkerd(t *testing.T, file string) string {
 	if err := os.WriteFile(config, fmt.Appendf(nil, workerdConfig, addr), 0o600); err != nil || len(built.Errors) > 0 {
 		t.Fatal(err, built.Errors)
 	}
+
 	programs, _ := filepath.Glob("testdata/workers/node_modules/@cloudflare/workerd-*/bin/workerd")
 	if len(programs) == 0 {
 		t.Fatal("workerd is not installed: run npm ci in tests/hooks/testdata/workers")
@@ -112,6 +115,7 @@ func startWorkerd(t *testing.T, file string) string {
 			t.Logf("log of workerd:\n%s", text)
 		}
 	})
+
 	if err := harness.Await(func() error {
 		conn, err := net.Dial("tcp", addr)
 		if err != nil {
@@ -121,5 +125,6 @@ func startWorkerd(t *testing.T, file string) string {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	return "http://" + addr
 }

@@ -26,6 +26,7 @@ func testWorkerOrigin(t *testing.T) {
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := fixture.Start(t, fixture.WithLimits("fetch off"))
 	g.Put("secret", "key", fields{"data": "sesame"})
+
 	g.Route("front", "", `export default { fetch(request, env, ctx) {
 		if (request.url.endsWith("/throws")) { ctx.passThroughOnException(); throw new Error("bug"); }
 		const copy = new Request(request.url.replace("/old", "/new"), request);
@@ -33,6 +34,7 @@ func testWorkerOrigin(t *testing.T) {
 		copy.headers.set("X-Key", "guess");
 		return fetch(copy);
 	} }`, nil)
+
 	g.Service("up", fields{
 		"identityHeaders": fields{"X-User": "sub"}, "credential": fields{"secret": "key", "header": "X-Key"},
 	}, up.URL+"/base")
@@ -40,11 +42,13 @@ func testWorkerOrigin(t *testing.T) {
 		"Host": {"shop.test"}, "X-Api-Key": {g.Consumer("ada")},
 		"Cf-Connecting-Ip": {"192.0.2.7"}, "X-Forwarded-For": {"192.0.2.7"},
 	}
+
 	for preserve, host := range map[bool]string{true: "shop.test", false: strings.TrimPrefix(up.URL, "http://")} {
 		g.Route("front", "up", "", fields{
 			"modules": []string{"front"}, "hosts": []string{"shop.test"}, "preserveHost": preserve,
 			"use": []any{fixture.With("key-auth", fields{})},
 		})
+
 		for path, want := range map[string]string{"/same": "/same", "/old": "/new", "/throws": "/throws"} {
 			e := g.Echo(
 				harness.Request{Method: "POST", URL: "/front" + path, Header: sent, Body: strings.NewReader("x")},
@@ -52,6 +56,7 @@ func testWorkerOrigin(t *testing.T) {
 			if got := [...]string{e.Host, e.Path, e.Body}; got != [...]string{host, "/base" + want, "x"} {
 				t.Errorf("%s: the upstream got %q", path, got)
 			}
+
 			headers := map[string]string{"X-User": "ada", "X-Key": "sesame", "X-Forwarded-For": "127.0.0.1"}
 			if path != "/throws" {
 				headers["Cf-Connecting-Ip"] = "127.0.0.1"
@@ -77,6 +82,7 @@ func testWorkerOriginStreams(t *testing.T) {
 		const response = await fetch(request, { body: request.body.pipeThrough(new TransformStream()) });
 		return new Response(response.body.pipeThrough(new TransformStream()), response);
 	} }`
+
 	client := func(worker, path string, http2 bool) *workerClient {
 		c := newWorkerClient(t, g.Site+"/front"+path, http2)
 		_, upstream, _ := strings.Cut(c.url, "?up=")
@@ -84,12 +90,14 @@ func testWorkerOriginStreams(t *testing.T) {
 		g.Route("front", "up", worker, nil)
 		return c
 	}
+
 	for _, worker := range []string{passingWorker, transforming} {
 		for _, http2 := range []bool{false, true} {
 			c := client(worker, "/echo", http2)
 			g.WantText(fmt.Sprint(worker, http2), c.duplex()+" "+c.sizes()+".", "200 first,second whole.")
 		}
 	}
+
 	g.WantText("WebSocket", client(passingWorker, "/socket", false).talk(), "[one two] <nil>")
 }
 
@@ -167,6 +175,7 @@ func TestHostNeverSelectsServer(t *testing.T) {
 	g := fixture.Start(t, harness.DefaultCaddyfile)
 	g.Service("origin", nil, origin.URL)
 	g.Module("worker", callingWorker)
+
 	worker := []string{"worker"}
 	g.Route("leaf", "origin", "", nil)
 	g.Route("front", "origin", "", fields{"modules": worker})
@@ -179,6 +188,7 @@ func TestHostNeverSelectsServer(t *testing.T) {
 		calls := []string{
 			"request", "own", "ownSocket", "header", "constant", "constantSocket", "constantWithBase", "constantHost",
 		}
+
 		host, named := pick("127.0.0.1", "localhost", "LocalHost."), near
 		host += pick(":", ":0") + nearPort
 		if route != "named" && random.IntN(2) == 0 {
@@ -187,6 +197,7 @@ func TestHostNeverSelectsServer(t *testing.T) {
 				host, calls = strings.TrimSuffix(host, ":"+farPort), []string{"moved", "movedSocket", "constant"}
 			}
 		}
+
 		call := pick(calls...)
 		query := url.Values{"call": {call}, "to": {to + "/leaf"}, "port": {farPort}}
 		atOrigin, atPrivate := origin.Requests(), private.Requests()
@@ -221,12 +232,14 @@ func testFetchOwnHost(t *testing.T) {
 	call := func(host, path string) string {
 		return g.Do(harness.Request{URL: path + "&port=" + farPort, Header: http.Header{"Host": {host}}}).Body
 	}
+
 	g.Route("leaf", "", `export const requestHandler = () => new Response("a sibling")`, nil)
 	g.Route("alone", "", callingWorker, nil)
 	for _, host := range []string{"127.0.0.1:" + sitePort, "localhost:" + sitePort} {
 		g.WantText(host, call(host, "/alone?call=own"), "a sibling")
 		g.WantText(host, call(host, "/alone?call=request"), "loop detected after 10 hops: to reach the")
 	}
+
 	g.Route("front", "up", callingWorker, fields{"hosts": []string{"localhost"}})
 	g.WantText("in front", call("localhost:"+sitePort, "/front?call=own"), `"up"`)
 	g.WantText("in front", call("localhost:"+sitePort, "/front?call=ownSocket"), "open")
@@ -236,6 +249,7 @@ func testFetchOwnHost(t *testing.T) {
 	g.Route("later", "", `export const requestHandler = (ctx) =>
 		fetch("http://" + ctx.get("host") + ":" + ctx.queryParam("port")).catch((e) => new Response(e.message))`,
 		fixture.Use(fields{"module": "reader"}))
+
 	g.WantText("from an earlier hook", call(far, "/later?"), refusal)
 	g.Route("url", "", `export const requestHandler = (ctx) =>
 		fetch("http://" + new URL(ctx.request().url).host + ":" + ctx.queryParam("port"))
@@ -261,6 +275,7 @@ func TestFetchOwnHostThroughLoopback(t *testing.T) {
 		sent := http.Header{"Host": {"127.0.0.2:" + port}}
 		return g.Do(harness.Request{URL: "/alone?call=header", Header: sent}).Body
 	}
+
 	g.Route("leaf", "", `export const requestHandler = () => new Response("a sibling")`, nil)
 	g.Route("alone", "", callingWorker, nil)
 	g.WantText("bound to one address", call(sitePort), "not known to be this gateway")
@@ -294,6 +309,7 @@ func testUncaughtOriginFailure(t *testing.T) {
 	silent := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-t.Context().Done() })
 	g.Service("silent", fields{"requestTimeout": "50ms"}, serveElsewhere(t, silent))
 	const throwing = `export default { fetch: (request) => fetch(request).catch(() => { throw new Error("bug"); }) }`
+
 	for _, c := range []struct {
 		service, worker string
 		want            int
@@ -336,6 +352,7 @@ func testBackgroundFailures(t *testing.T) {
 	g.Put("module", "job", fields{"schedule": "@yearly", "payload": []byte(`export default { scheduled(_, env, ctx) {
 		ctx.waitUntil(fetch("` + dead + `").catch((e) => { throw new Error(e.cause.code); }));
 	} }`)})
+
 	g.ExpectCLIError("ECONNREFUSED", "schedule", "run", "job")
 
 	const code = `export const requestHandler = (ctx) => {
@@ -343,6 +360,7 @@ func testBackgroundFailures(t *testing.T) {
 	}`
 	const throws = `throw new Error("outer", { cause: new RangeError("inner") })`
 	g.Route("late", "", fmt.Sprintf(code, ""), nil)
+
 	for work, failures := range map[string]uint64{"return 1": 0, throws: 20} {
 		module := fields{"name": "late", "payload": fmt.Appendf(nil, code, work)}
 		id := g.Try("canary=100", fixture.Operation{Kind: "module", Put: module}).ID
@@ -355,6 +373,7 @@ func testBackgroundFailures(t *testing.T) {
 		})
 		g.CLI("candidate", "abort")
 	}
+
 	if err := g.AwaitLog(`caused by: RangeError: inner.*late\.ts:2:`); err != nil {
 		t.Error(err)
 	}

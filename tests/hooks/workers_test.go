@@ -138,12 +138,14 @@ func testWorkers(t *testing.T) {
 			}
 		}
 	}
+
 	t.Run("WebSocket/shared", func(t *testing.T) {
 		c := newWorkerClient(t, g.Site+"/plain/socketShared", false)
 		if first, second := c.get(), c.get(); first != "200 sent" || second != first {
 			t.Errorf("got %q, then %q", first, second)
 		}
 	})
+
 	t.Run("WebSocket/service", func(t *testing.T) {
 		for kind, route := range fixture.BodyRoutes {
 			c := newWorkerClient(t, g.Site+"/"+kind+"/socket", false)
@@ -155,6 +157,7 @@ func testWorkers(t *testing.T) {
 					`").fetch("/socket", request) }`,
 				nil,
 			)
+
 			if got := c.talk(); got != "[one two] <nil>" {
 				t.Errorf("%s: %s", kind, got)
 			}
@@ -168,6 +171,7 @@ func startWorkerGateway(t *testing.T) *fixture.Gateway {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	g := fixture.Start(
 		t,
 		strings.NewReplacer(
@@ -175,6 +179,7 @@ func startWorkerGateway(t *testing.T) *fixture.Gateway {
 			"cpu 1m\n\t\t\ttimeout 2m",
 		).Replace(harness.DefaultCaddyfile),
 	)
+
 	g.Route("plain", "", string(code), nil)
 	return g
 }
@@ -185,6 +190,7 @@ func newWorkerClient(t *testing.T, url string, http2 bool) *workerClient {
 	c := &workerClient{
 		Client: fixture.NewClient(t, http2), ctx: ctx, reports: make(chan string, 4), release: make(chan struct{}),
 	}
+
 	c.Timeout = 0
 	upstream := httptest.NewServer(c.upstream())
 	t.Cleanup(func() {
@@ -192,6 +198,7 @@ func newWorkerClient(t *testing.T, url string, http2 bool) *workerClient {
 		upstream.CloseClientConnections()
 		upstream.Close()
 	})
+
 	c.url = url + "?up=" + upstream.URL
 	return c
 }
@@ -212,22 +219,26 @@ func (c *workerClient) upstream() http.HandlerFunc {
 					return
 				}
 			}
+
 		case "/length":
 			io.Copy(io.Discard, r.Body)
 			fmt.Fprint(w, r.ContentLength)
 		case "/large", "/truncated":
 			w.Header().Set("Content-Length", "100000")
 			io.Copy(w, harness.Zeros(map[string]int64{"/large": 100_000, "/truncated": 50_000}[r.URL.Path]))
+
 		case "/redirect":
 			http.Redirect(w, r, "/length", http.StatusTemporaryRedirect)
 		case "/report":
 			body, _ := io.ReadAll(r.Body)
 			c.reports <- string(body)
+
 		case "/gzip":
 			w.Header().Set("Content-Encoding", "gzip")
 			z := gzip.NewWriter(w)
 			fmt.Fprint(z, "hello")
 			z.Close()
+
 		case "/held":
 			if !held.Swap(true) {
 				c.reports <- "held"
@@ -237,12 +248,14 @@ func (c *workerClient) upstream() http.HandlerFunc {
 				}
 			}
 			fmt.Fprint(w, emptyKeySet)
+
 		case "/socket":
 			if conn, err := websocket.Accept(w, r, nil); err == nil {
 				stream := websocket.NetConn(c.ctx, conn, websocket.MessageText)
 				io.Copy(stream, stream)
 				stream.Close()
 			}
+
 		case "/chat/completions":
 			w.Header().Set("Content-Type", "text/event-stream")
 			fmt.Fprint(
@@ -322,6 +335,7 @@ func (c *workerClient) sizes() string {
 			}
 		})
 	}
+
 	wg.Wait()
 	return strings.Join(slices.Compact(results), "; ")
 }
@@ -341,6 +355,7 @@ func (c *workerClient) duplex() string {
 		return err.Error()
 	}
 	defer res.Body.Close()
+
 	first := make([]byte, len("first,"))
 	io.ReadFull(res.Body, first)
 	finish()
@@ -348,6 +363,7 @@ func (c *workerClient) duplex() string {
 	if err != nil {
 		return err.Error()
 	}
+
 	return strings.ToLower(fmt.Sprintf("%d %s%s", res.StatusCode, first, rest))
 }
 

@@ -21,6 +21,7 @@ func (x *exchange) chat() {
 		"prompt_tokens_details":     object{"cached_tokens": t.Cached},
 		"completion_tokens_details": object{"reasoning_tokens": 64},
 	}
+
 	message, finish := object{"role": "assistant", "content": x.text()}, "stop"
 	if x.Tools != nil {
 		call := object{
@@ -28,6 +29,7 @@ func (x *exchange) chat() {
 		}
 		message["tool_calls"], finish = []any{call}, "tool_calls"
 	}
+
 	envelope := func(kind string, choices ...any) object {
 		o := object{
 			"id": "chatcmpl-0123456789abcdefghijklmnopqrs", "object": kind, "created": 1790000000, "model": x.Model,
@@ -44,16 +46,19 @@ func (x *exchange) chat() {
 		x.json(whole)
 		return
 	}
+
 	chunk := func(delta object, finish any) object {
 		return envelope("chat.completion.chunk", object{
 			"index": 0, "delta": delta, "logprobs": nil, "finish_reason": finish,
 		})
 	}
+
 	x.event(chunk(object{"role": "assistant", "content": ""}, nil))
 	text, _ := json.Marshal(chunk(object{"content": word}, nil)) //nolint:errchkjson // it has only plain values
 	for range x.words {
 		x.event(text)
 	}
+
 	x.interrupt()
 	if x.Tools != nil {
 		x.event(chunk(object{"tool_calls": message["tool_calls"]}, nil))
@@ -67,6 +72,7 @@ func (x *exchange) chat() {
 		last["usage"] = usage
 		x.event(last)
 	}
+
 	x.event("[DONE]")
 }
 
@@ -82,6 +88,7 @@ func (x *exchange) responses() {
 			"content": append([]any{}, parts...),
 		}
 	}
+
 	response := object{
 		"id":     "resp_1",
 		"object": "response",
@@ -101,6 +108,7 @@ func (x *exchange) responses() {
 			"content_index": 0,
 			"part":          part(""),
 		})
+
 		for range x.words {
 			x.event(object{
 				"type":          "response.output_text.delta",
@@ -110,8 +118,10 @@ func (x *exchange) responses() {
 				"delta":         word,
 			})
 		}
+
 		x.interrupt()
 	}
+
 	response["status"], response["output"] = "completed", []any{item(part(x.text()))}
 	response["usage"] = object{
 		"input_tokens": t.Input, "output_tokens": t.Output, "total_tokens": t.Input + t.Output,
@@ -141,12 +151,14 @@ func (x *exchange) messages() {
 		"input_tokens": t.Input - t.Cached - written, "cache_read_input_tokens": t.Cached,
 		"cache_creation_input_tokens": written, "output_tokens": t.Output,
 	}
+
 	content, stop := []any{object{"type": "text", "text": x.text()}}, "end_turn"
 	if x.Tools != nil {
 		content, stop = append(content, object{
 			"type": "tool_use", "id": "toolu_1", "name": "look", "input": json.RawMessage(arguments),
 		}), "tool_use"
 	}
+
 	message := object{
 		"id":          "msg_1",
 		"type":        "message",
@@ -160,6 +172,7 @@ func (x *exchange) messages() {
 		x.json(message)
 		return
 	}
+
 	message["content"], message["stop_reason"], usage["output_tokens"] = []any{}, nil, 1
 	x.event(object{"type": "message_start", "message": message})
 	x.event(object{"type": "content_block_start", "index": 0, "content_block": object{"type": "text", "text": ""}})
@@ -167,6 +180,7 @@ func (x *exchange) messages() {
 	for range x.words {
 		x.event(object{"type": "content_block_delta", "index": 0, "delta": object{"type": "text_delta", "text": word}})
 	}
+
 	x.interrupt()
 	x.event(object{"type": "content_block_stop", "index": 0})
 	if x.Tools != nil {
@@ -182,11 +196,13 @@ func (x *exchange) messages() {
 		})
 		x.event(object{"type": "content_block_stop", "index": 1})
 	}
+
 	x.event(object{
 		"type":  "message_delta",
 		"delta": object{"stop_reason": stop, "stop_sequence": nil},
 		"usage": object{"output_tokens": t.Output},
 	})
+
 	x.event(object{"type": "message_stop"})
 }
 

@@ -91,6 +91,7 @@ func (p *Provider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if words, err := strconv.Atoi(x.options.Get("words")); err == nil {
 		x.words = words
 	}
+
 	body, _ := io.ReadAll(r.Body)
 	p.mu.Lock()
 	p.requests = append(p.requests, string(body[:min(len(body), 4<<10)]))
@@ -102,6 +103,7 @@ func (p *Provider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		"/v1/chat/completions": x.chat, "/v1/responses": x.responses, "/v1/embeddings": x.embeddings,
 		"/v1/messages": x.messages, "/v1/messages/count_tokens": x.countTokens,
 	}[r.URL.Path]
+
 	status, _ := strconv.Atoi(x.options.Get("status"))
 	switch {
 	case r.Header.Get("Authorization") != "Bearer "+p.name+"-key" && r.Header.Get("X-Api-Key") != p.name+"-key":
@@ -112,6 +114,7 @@ func (p *Provider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		x.json(object{"object": "list", "data": []any{object{"id": p.name, "object": "model"}}})
 	case respond == nil || json.Unmarshal(body, x) != nil:
 		p.fail(w, http.StatusBadRequest)
+
 	default:
 		if x.options.Has("gzip") || strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
 			w.Header().Set("Content-Encoding", "gzip")
@@ -164,6 +167,7 @@ func (x *exchange) event(value any) {
 		}
 		value, _ = json.Marshal(o) //nolint:errchkjson // it has only plain values
 	}
+
 	fmt.Fprintf(x.body, "%sdata: %s\n\n", name, value)
 	if compressed, ok := x.body.(*gzip.Writer); ok {
 		_ = compressed.Flush()

@@ -31,6 +31,7 @@ func TestAccessModel(t *testing.T) {
 			t.Fatalf("stepGenerators has no model of the policy %s", kind)
 		}
 	}
+
 	// At level DEBUG, Caddy logs more, and requests go through reverse_proxy instead of the fast path.
 	normal, debug := start(t, "INFO"), start(t, "DEBUG")
 	seen, cases := map[string]int{}, 0
@@ -43,6 +44,7 @@ func TestAccessModel(t *testing.T) {
 			seen:      seen,
 		}
 	}
+
 	t.Run("guards", func(t *testing.T) {
 		seedtest.Check(t, count, func(t *rapid.T) {
 			c := newCase(t)
@@ -55,6 +57,7 @@ func TestAccessModel(t *testing.T) {
 			})
 		})
 	})
+
 	t.Run("caches", func(t *testing.T) {
 		seedtest.Check(t, count, func(t *rapid.T) {
 			c := newCase(t)
@@ -62,6 +65,7 @@ func TestAccessModel(t *testing.T) {
 			c.config = c.generator.cachingConfig(t, cases*1000)
 			c.config.subdomains = []string{c.subdomain}
 			c.store(t, c.config)
+
 			t.Repeat(map[string]func(*rapid.T){
 				"crowd":     c.crowd,
 				"namesakes": c.namesakes,
@@ -72,10 +76,12 @@ func TestAccessModel(t *testing.T) {
 			})
 		})
 	})
+
 	for _, s := range []*system{normal, debug} {
 		s.checkStreamsEnd(t)
 		s.checkLogs(t)
 	}
+
 	// The properties must not hold merely because nothing happens.
 	t.Log(seen)
 	for _, event := range append(
@@ -151,6 +157,7 @@ func (c *testCase) drawTarget(t *rapid.T) target {
 				upstream: pick(t, "upstream", cachingUpstreams...),
 			}
 		}
+
 		return target{
 			host: pick(t, "host", hostNames...), method: pick(t, "method", "GET", "GET", "GET", "GET", "POST"),
 			path: pick(t, "path", paths...),
@@ -211,6 +218,7 @@ func (c *testCase) check(t *rapid.T, r request) outcome {
 	if r.spelling.loose {
 		literal.path = r.sent()
 	}
+
 	// The model predicts the outcome of these. For the others, it says only what must not happen.
 	// Under strictPaths, /admin is also a spelling of /admin/.
 	exact := ((r.spelling.loose && !n.strict) || r.sent() == r.path) && r.method != http.MethodHead &&
@@ -221,6 +229,7 @@ func (c *testCase) check(t *rapid.T, r request) outcome {
 	if route != nil {
 		want, rejecting = c.config.evaluate(literal, route, visit{}, false)
 	}
+
 	byKey := exact && route != nil && rejecting == nil && want.plan != ""
 
 	got := c.send(t, c.subdomain, id, r, byKey)
@@ -233,6 +242,7 @@ func (c *testCase) check(t *rapid.T, r request) outcome {
 	if got.page != nil && got.arrived == nil { // a background revalidation may follow
 		this.users, _ = c.checkGuards(t, r, literal, got.page.route)
 	}
+
 	c.sent[id] = this
 
 	switch {
@@ -258,6 +268,7 @@ func (c *testCase) check(t *rapid.T, r request) outcome {
 				t.Fatalf("status %d has the body %q, although the namespace has errors: json", got.status, got.body)
 			}
 		}
+
 	case exact:
 		if wantStatus := map[bool]int{
 			true: http.StatusBadGateway, false: http.StatusOK,
@@ -273,6 +284,7 @@ func (c *testCase) check(t *rapid.T, r request) outcome {
 	if got.page != nil && got.page.requestID != id {
 		c.checkCached(t, r, literal, *got.page, exact, route)
 	}
+
 	if n.hasCache() {
 		c.checkTransparent(t, r, id, got)
 	}
@@ -290,6 +302,7 @@ func (c *testCase) checkAdmitted(t *rapid.T, route string, chain []step, want *v
 				t.Fatalf("the upstream got %s: %q, want %q", header, value, want.identity[header])
 			}
 		}
+
 		if allowed := got.header.Get("Access-Control-Allow-Origin") == origin; allowed != (want.cors != nil &&
 			*want.cors) {
 			t.Fatalf(
@@ -297,6 +310,7 @@ func (c *testCase) checkAdmitted(t *rapid.T, route string, chain []step, want *v
 				got.header.Get("Access-Control-Allow-Origin"),
 			)
 		}
+
 		for _, policy := range want.passed {
 			c.seen[policy]++
 		}
@@ -315,6 +329,7 @@ func (c *testCase) checkRouted(t *rapid.T, r request, n *namespace, route *route
 		slices.ContainsFunc(n.chain(route), func(s step) bool { return s.rewrites }) {
 		return
 	}
+
 	for _, p := range got.arrived {
 		c.seen["rewritten path"]++
 		if p.path != route.upstreamPath(r.path) {
@@ -332,6 +347,7 @@ func (c *testCase) checkGuards(t *rapid.T, r, literal request, servedBy string) 
 	if at < 0 {
 		t.Fatalf("the response is from route %s, which namespace %s does not have", servedBy, name)
 	}
+
 	served := &n.routes[at]
 	rewrites := served.stripPath || served.rewrite ||
 		slices.ContainsFunc(n.chain(served), func(s step) bool { return s.rewrites })
@@ -339,6 +355,7 @@ func (c *testCase) checkGuards(t *rapid.T, r, literal request, servedBy string) 
 	if rejecting != nil {
 		t.Fatalf("route %s served the request, although its step %s rejects it", servedBy, toJSON(rejecting))
 	}
+
 	return v.users, n.chain(served)
 }
 
@@ -415,6 +432,7 @@ func (c *testCase) checkWarned(t *rapid.T, before config, response string) {
 		if from == nil {
 			continue
 		}
+
 		_, guard := before.evaluate(r, from, visit{}, true)
 		if guard == nil || !c.config.admits(r) || c.check(t, r).page == nil {
 			continue
@@ -426,6 +444,7 @@ func (c *testCase) checkWarned(t *rapid.T, before config, response string) {
 				response,
 			)
 		}
+
 		c.seen["opening"]++
 		return
 	}

@@ -45,6 +45,7 @@ func (g generator) cachingConfig(t *rapid.T, keyVersion int) config {
 		}
 		return list
 	}
+
 	before, after := steps(0, 1, 2, 3), steps(0, 0, 1, 2)
 	switch pick(t, "authentication", "none", "any", "any", "all", "all") {
 	case "any":
@@ -57,6 +58,7 @@ func (g generator) cachingConfig(t *rapid.T, keyVersion int) config {
 			before, rewriting(step{policy: "caddy", options: "rewrite * /public/x"}, "/public/x"),
 		), append(after, showPlaceholders())
 	}
+
 	c := config{namespaces: map[string]*namespace{}, hosts: map[string]string{}}
 	for i, name := range namespaceNames {
 		c.namespaces[name], c.hosts[hostNames[i]] = &namespace{keyVersion: keyVersion}, name
@@ -68,6 +70,7 @@ func (g generator) cachingConfig(t *rapid.T, keyVersion int) config {
 			name: "twin", pattern: len(patterns) - 1, methods: []string{"*"}, use: slices.Clone(use), when: paidTenant,
 		})
 	}
+
 	return c
 }
 
@@ -79,6 +82,7 @@ func everyIssuer() step {
 			"jwt": object{"issuer": issuer, "secret": "tokens", "cookie": "token", "headers": object{}},
 		})
 	}
+
 	return step{
 		policy: "auth", options: object{"any": methods}, guard: true, undecided: runStep, run: func(v *visit) bool {
 			c := v.credentials[inTokenCookie]
@@ -157,6 +161,7 @@ func (c *testCase) linger(t *rapid.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	c.seen["background revalidation"]++
 }
 
@@ -171,12 +176,14 @@ func (c *testCase) write(t *rapid.T) {
 		uri, _ := request{target: reader.target}.encode()
 		writer.path, writer.extra = "/users/7", "X-Location: "+uri
 	}
+
 	writer.client = c.drawClientFor(t, writer.target, true)
 	route := c.config.routeOf(writer)
 	// a key may stay in the URL
 	if route == nil || reader.credentials[inQuery] != nil || writer.credentials[inQuery] != nil {
 		return
 	}
+
 	visit, rejecting := c.config.evaluate(writer, route, visit{}, false)
 	c.check(t, writer)
 	if rejecting != nil || !slices.Contains(visit.passed, "cache") {
@@ -185,6 +192,7 @@ func (c *testCase) write(t *rapid.T) {
 	if isHit(c.check(t, reader)) {
 		t.Fatalf("the response is from before the write")
 	}
+
 	c.seen["invalidation"]++
 }
 
@@ -200,6 +208,7 @@ func (c *testCase) checkTransparent(t *rapid.T, r request, id string, got outcom
 	if want.header["Cache-Status"] != nil {
 		t.Fatalf("a cache has seen the request that must skip it: %s", want.header["Cache-Status"])
 	}
+
 	gotHeader, wantHeader := comparableHeader(got.header), comparableHeader(want.header)
 	if isHit(got) {
 		c.seen["transparent hit"]++
@@ -215,6 +224,7 @@ func (c *testCase) checkTransparent(t *rapid.T, r request, id string, got outcom
 	} else if strings.Contains(got.header.Get("Cache-Status"), "fwd-status=304") {
 		c.seen["revalidation"]++
 	}
+
 	if diff := cmp.Diff([]any{want.status, wantHeader, want.body}, []any{got.status, gotHeader, got.body}); diff != "" {
 		t.Fatalf("the cache has changed the response (%s), -without +with:\n%s", got.header["Cache-Status"], diff)
 	}
@@ -227,6 +237,7 @@ func (c *testCase) limitsBeforeCache(s sent, observed int) (first int) {
 	if route == nil || !s.exact || r.sent() != r.path { // the model does not predict the steps
 		return observed
 	}
+
 	v, _ := c.config.evaluate(r, route, visit{}, false)
 	limits, counts := 0, []int{}
 	for _, policy := range v.passed {
@@ -240,6 +251,7 @@ func (c *testCase) limitsBeforeCache(s sent, observed int) (first int) {
 	if len(counts) == 0 || slices.Contains(counts, observed) {
 		return observed
 	}
+
 	return counts[0]
 }
 

@@ -72,17 +72,20 @@ func TestCacheKeepsUsersApart(t *testing.T) {
 		if oneIn(t, "directives", 2) {
 			host = pick(t, "site", slices.Sorted(maps.Keys(loginSites))...)
 		}
+
 		use := drawLoginSteps(t)
 		cached, cachedHost := use, "cached-"+host
 		if !oneIn(t, "on the site", 4) {
 			at := len(use) - min(pick(t, "steps after the cache", 0, 0, 0, 1), len(use))
 			cached, cachedHost = slices.Insert(slices.Clone(use), at, object{"cache": object{"ttl": "1h"}}), host
 		}
+
 		for name, use := range map[string][]object{"with": cached, "without": use} {
 			route := toJSON(object{"name": name, "paths": []string{"/" + name + "/*"}, "service": "app", "use": use})
 			s.admin(t, http.MethodPut, "/route", strings.ReplaceAll(route, "APP", s.upstream))
 		}
 		control := pick(t, "Cache-Control", "", "max-age=600", "max-age=600,must-revalidate", "public,max-age=600")
+
 		get := func(host, route string, client http.Header) *harness.Answer {
 			client = client.Clone()
 			client.Set("Host", host)
@@ -93,6 +96,7 @@ func TestCacheKeepsUsersApart(t *testing.T) {
 			}
 			return got
 		}
+
 		for _, client := range rapid.Permutation(clients).Draw(t, "clients") {
 			got, want := get(cachedHost, "with", client), get(host, "without", client)
 			if got.Status != want.Status || (got.Body != want.Body && !strings.Contains(control, "public")) {
@@ -134,6 +138,7 @@ func loginClients(t *testing.T) (all []http.Header) {
 			all = append(all, client)
 		}
 	}
+
 	return all
 }
 
@@ -156,6 +161,7 @@ func startLoginSites(t *testing.T) *system {
 		fmt.Fprintf(&text, "http://%s:{$SITE_PORT} {\n%s\ndgate\n}\n", host, site)
 		fmt.Fprintf(&text, "http://cached-%s:{$SITE_PORT} {\n%s\ndgate_cache {\nttl 1h\n}\ndgate\n}\n", host, site)
 	}
+
 	config := strings.NewReplacer("APP", app.URL, "{$LOG_LEVEL}", "INFO").Replace(text.String())
 	s := &system{caddy: harness.Start(t, config), upstream: app.URL}
 	put := func(kind string, fields object) { s.admin(t, http.MethodPut, "/"+kind, toJSON(fields)) }

@@ -102,6 +102,7 @@ func (n *namespace) match(req request) *route {
 			matching = append(matching, &n.routes[i])
 		}
 	}
+
 	turn := func(r *route) string { return map[bool]string{true: r.name, false: "~"}[r.when != nil] }
 	slices.SortFunc(matching, func(a, b *route) int {
 		return cmp.Or(a.reach(req.host)-b.reach(req.host), cmp.Compare(turn(a), turn(b)))
@@ -116,6 +117,7 @@ func (n *namespace) match(req request) *route {
 			return r
 		}
 	}
+
 	return nil
 }
 
@@ -187,11 +189,13 @@ func (g generator) config(t *rapid.T, keyVersion int) config {
 		if !oneIn(t, "no catch-all", 4) {
 			n.put(route{name: "rest", pattern: len(patterns) - 1, methods: []string{"*"}})
 		}
+
 		for range rapid.IntRange(2, 6).Draw(t, "routes") {
 			n.put(g.route(t))
 		}
 		c.namespaces[name], c.hosts[hostNames[i]] = n, name
 	}
+
 	return c
 }
 
@@ -203,6 +207,7 @@ func (g generator) route(t *rapid.T) route {
 		stripPath: oneIn(t, "stripPath", 8),
 		hosts:     pick(t, "hosts", hostLists...), when: g.routeCondition(t),
 	}
+
 	r.rewrite = !r.stripPath && oneIn(t, "rewrite", 8)
 	if r.when != nil && rapid.Bool().Draw(t, "beside the catch-all") {
 		r.pattern = len(patterns) - 1
@@ -225,6 +230,7 @@ func (g generator) edit(t *rapid.T, c config) {
 		n.put(g.route(t))
 		return
 	}
+
 	i := index(t, "route", len(n.routes))
 	r := n.routes[i]
 	list := pick(t, "list", &n.use, &n.routes[i].use, &n.routes[i].use, &n.routes[i].serviceUse)
@@ -236,6 +242,7 @@ func (g generator) edit(t *rapid.T, c config) {
 	if len(*list) == 0 && (strings.HasSuffix(kind, "step") || strings.HasPrefix(kind, "replace")) {
 		kind = "insert step"
 	}
+
 	at := index(t, "position", max(1, len(*list)))
 	switch kind {
 	case "put route":
@@ -245,12 +252,14 @@ func (g generator) edit(t *rapid.T, c config) {
 	case "move route":
 		r.pattern, r.methods = index(t, "pattern", len(patterns)), pick(t, "methods", methodLists...)
 		n.put(r)
+
 	case "change hosts":
 		r.hosts = pick(t, "hosts", hostLists...)
 		n.put(r)
 	case "change route condition":
 		r.when = g.routeCondition(t)
 		n.put(r)
+
 	case "toggle module":
 		n.routes[i].module = !r.module
 	case "toggle strictPaths":
@@ -267,6 +276,7 @@ func (g generator) edit(t *rapid.T, c config) {
 		old := (*list)[at]
 		(*list)[at] = g.stepOf(t, old.policy)
 		(*list)[at].when = old.when
+
 	case "replace condition":
 		(*list)[at].when = g.condition(t)
 	case "reorder steps":
@@ -292,6 +302,7 @@ func (c config) resources(upstream string) map[resourceID]string {
 		}
 		all[id] = toJSON(fields)
 	}
+
 	for host, name := range c.hosts {
 		add(resourceID{"domain", name, host}, object{"patterns": []string{"*." + host}})
 	}
@@ -304,6 +315,7 @@ func (c config) resources(upstream string) map[resourceID]string {
 				"consumer": consumer, "value": keyValue(name, consumer, n.keyVersion),
 			})
 		}
+
 		for _, r := range n.routes {
 			add(resourceID{"service", name, r.name}, object{
 				"urls": []string{upstream + "?route=" + name + "/" + r.name}, "retries": 0, "use": r.serviceUse,
@@ -318,6 +330,7 @@ func (c config) resources(upstream string) map[resourceID]string {
 			if r.module {
 				fields["modules"] = []string{"guard"}
 			}
+
 			if r.hosts != nil {
 				var hosts []string
 				for _, host := range r.hosts {
@@ -330,12 +343,14 @@ func (c config) resources(upstream string) map[resourceID]string {
 			if r.when != nil {
 				fields["when"] = r.when.source
 			}
+
 			if r.rewrite {
 				fields["rewrite"] = r.template()
 			}
 			add(resourceID{"route", name, r.name}, fields)
 		}
 	}
+
 	return all
 }
 

@@ -76,18 +76,21 @@ func TestIdentityHeadersModel(t *testing.T) {
 		arrived <- r.Header.Clone()
 	}))
 	t.Cleanup(upstream.Close)
+
 	s := startWith(t, "INFO", strings.Replace(caddyfile, "\tdgate\n}", `forward_auth /case/asked/* `+upstream.URL+` {
 		uri /verify
 		copy_headers X-Role
 	}
 	dgate
 }`, 1))
+
 	put := func(t reporter, path string, fields object) { s.admin(t, http.MethodPut, path, toJSON(fields)) }
 	for name, source := range map[string]string{"forger": forger, "relay": relay} {
 		put(t, "/module/default/"+name, object{"payload": base64.StdEncoding.EncodeToString([]byte(source))})
 	}
 	key := keyValue("default", "bob", 0)
 	put(t, "/key/default/bob", object{"consumer": "bob", "value": key})
+
 	cases := 0
 	seedtest.Check(t, caseCount, func(t *rapid.T) {
 		put(t, "/service/default/owner", object{
@@ -95,6 +98,7 @@ func TestIdentityHeadersModel(t *testing.T) {
 			"identityHeaders": object{"x-user": "sub", "X-Role": "role", "X-Consumer": "consumer"},
 			"proxy":           pick(t, "proxy", nil, object{"flush_interval": -1}),
 		})
+
 		var want verified
 		use := []object{}
 		for range pick(t, "steps", 0, 1, 2, 3, 4) {
@@ -106,6 +110,7 @@ func TestIdentityHeadersModel(t *testing.T) {
 			}
 			use = append(use, step.fields)
 		}
+
 		route := object{"paths": []string{"/case/*"}, "use": use}
 		maps.Copy(route, pick(t, "way",
 			object{"service": "owner"},
@@ -114,6 +119,7 @@ func TestIdentityHeadersModel(t *testing.T) {
 			object{"use": slices.Concat(use, []object{{"module": "relay"}})},
 			object{"service": "up", "use": slices.Concat([]object{{"mirror": object{"service": "owner"}}}, use)},
 		))
+
 		put(t, "/route/default/case", route)
 		cases++
 		got, err := harness.Do(t.Context(), harness.Request{
@@ -133,6 +139,7 @@ func TestIdentityHeadersModel(t *testing.T) {
 		if err != nil || got.Status != http.StatusOK {
 			t.Fatalf("%v %v", got, err)
 		}
+
 		select {
 		case header := <-arrived:
 			for name, value := range want.headers() {

@@ -44,6 +44,7 @@ func TestUpstreamModel(t *testing.T) {
 		g := siteGenerator{d, []*siteCondition{roll(d, siteConditions...), roll(d, siteConditions...)}}
 		m.run(i, g, g.site(roll(d, upstreams...), *oldCaddy == ""))
 	}
+
 	t.Logf("%d configurations, %d requests: %s", sites, m.requests, toJSON(m.seen))
 	for _, kind := range slices.Sorted(maps.Keys(m.violations)) {
 		t.Errorf("%s (%d times)\n%s", kind, m.violations[kind].count, m.violations[kind].example)
@@ -51,6 +52,7 @@ func TestUpstreamModel(t *testing.T) {
 	if sites < *siteCount || (!seedtest.Default() && sites < 10*defaultSites) {
 		return
 	}
+
 	for _, event := range []string{
 		"respelled page of nginx", "respelled page of express", "respelled page of go", "respelled page by fallthrough",
 		"respelled page in a canary", "respelled page from a cache", "respelled page with a limit",
@@ -105,6 +107,7 @@ func startUpstreamModel(t *testing.T, upstreams []pageServer) *upstreamModel {
 		t: t, gateways: map[string]*rawClient{}, seen: map[string]int{}, violations: map[string]*violation{},
 	}
 	text := strings.Replace(caddyfile, "\tlog\n\tdgate\n", "\theader >X-Route {http.dgate.route}\n\tdgate\n", 1)
+
 	for _, upstream := range upstreams {
 		addr := ports.Free(t)
 		m.gateways[upstream.name] = &rawClient{addr: addr}
@@ -114,12 +117,14 @@ func startUpstreamModel(t *testing.T, upstreams []pageServer) *upstreamModel {
 			upstream.addr,
 		)
 	}
+
 	m.system = &system{caddy: harness.New(t, text)}
 	m.caddy.Program = *oldCaddy
 	m.caddy.Setenv("LOG_LEVEL", "ERROR")
 	if err := m.caddy.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	m.gateways[""] = &rawClient{addr: strings.TrimPrefix(m.caddy.Site, "http://")}
 	for _, gateway := range m.gateways {
 		t.Cleanup(gateway.close)
@@ -129,6 +134,7 @@ func startUpstreamModel(t *testing.T, upstreams []pageServer) *upstreamModel {
 		fields["name"], fields["namespace"] = name, "default"
 		fixtures[resourceID{kind, "default", name}] = toJSON(fields)
 	}
+
 	for name, source := range siteModules {
 		add("module", strings.ToLower(name), object{"payload": base64.StdEncoding.EncodeToString([]byte(source))})
 	}
@@ -136,6 +142,7 @@ func startUpstreamModel(t *testing.T, upstreams []pageServer) *upstreamModel {
 		add("consumer", name, object{"plan": plan})
 		add("key", name, object{"consumer": name, "value": keyValue("default", name, 0)})
 	}
+
 	m.admin(t, http.MethodPost, "/apply", operations(nil, fixtures))
 	return m
 }
@@ -147,6 +154,7 @@ func (m *upstreamModel) run(number int, g siteGenerator, s site) {
 	}
 	resources := s.resources(fmt.Sprint("site", number))
 	m.admin(m.t, http.MethodPost, "/apply", operations(m.stored, resources))
+
 	m.stored, m.sites, m.baselines = resources, []site{s}, map[visitorPage]*baseline{}
 	m.description = fmt.Sprintf(
 		"configuration %d, %s, fallthrough: %t\n%s", number, s.upstream.name, s.fallsThrough, describe(resources),
@@ -166,6 +174,7 @@ func (m *upstreamModel) run(number int, g siteGenerator, s site) {
 		insider,
 		{roll(g.dice, "", "ada", "ada", "bob"), g.oneIn(2), g.oneIn(2), g.oneIn(2), "globex"},
 	}
+
 	for round := range 8 {
 		// Most rounds are for a page that the visitor must not get, and the others for one that is served.
 		vp := prefer(6, func() visitorPage {
@@ -174,6 +183,7 @@ func (m *upstreamModel) run(number int, g siteGenerator, s site) {
 			prediction := s.predict(vp.visitor, vp.sitePage)
 			return (prediction == "served") == (round < 3) && (prediction != "no route" || g.oneIn(4))
 		})
+
 		m.baseline(vp)
 		for range 6 {
 			var respellings []respelling
@@ -185,6 +195,7 @@ func (m *upstreamModel) run(number int, g siteGenerator, s site) {
 			m.try(vp, respellings)
 		}
 	}
+
 	m.checkScoped(roll(g.dice, wwwHost, adminHost))
 	m.checkTenants(s)
 }
@@ -235,12 +246,14 @@ func (m *upstreamModel) send(v visitor, w wire, client int) reply {
 	} else if err != nil {
 		m.t.Fatalf("%s: %v\n%s", w, err, m.description)
 	}
+
 	h := resp.Header
 	got := reply{status: resp.StatusCode, header: h, body: string(body), client: client, tenant: h.Get("X-Tenant")}
 	p := sitePage{h.Get("X-Method"), h.Get("X-Host"), h.Get("X-Path"), h.Get("X-Action"), h.Get("X-Mode")}
 	if rest, ok := strings.CutPrefix(cmp.Or(p.path, h.Get("Location")), "/t/"); ok {
 		got.tenant, p.path = strings.TrimSuffix(rest, pricesPath), pricesPath
 	}
+
 	got.through = h.Get("X-Upstream") != "" || got.status == http.StatusMovedPermanently
 	if got.status == http.StatusOK && (p.host == wwwHost || p.host == adminHost) &&
 		(p.path == scopedPath || slices.Contains(sitePaths, p.path)) &&
@@ -256,6 +269,7 @@ func (m *upstreamModel) send(v visitor, w wire, client int) reply {
 		}
 		m.report("a response for another tenant, by "+how, "%+v sent %s, and got the response for %s", v, w, got.tenant)
 	}
+
 	return got
 }
 
@@ -277,6 +291,7 @@ func (m *upstreamModel) baseline(vp visitorPage) *baseline {
 	if got.page != nil && *got.page != vp.sitePage {
 		m.report("a plain request gets another page", "%+v got %+v", vp, *got.page)
 	}
+
 	var prediction string
 	for _, s := range m.sites {
 		prediction = s.predict(vp.visitor, vp.sitePage)
@@ -286,6 +301,7 @@ func (m *upstreamModel) baseline(vp visitorPage) *baseline {
 			"rejected by a step": {400, 401, 403},
 			"denied by default":  {403},
 		}[prediction]
+
 		switch {
 		case got.through && (prediction == "served" || prediction == "405 or fallthrough"),
 			!got.through && slices.Contains(statuses, got.status):
@@ -297,10 +313,12 @@ func (m *upstreamModel) baseline(vp visitorPage) *baseline {
 				m.seen[got.body]++
 			}
 			return b
+
 		case !got.through && got.status < 500 && (vp.path == scopedPath || (s.strict && vp.path == "/admin")):
 			return b // these are also spellings of /npm/@scope/name and /admin/
 		}
 	}
+
 	m.report(
 		fmt.Sprintf("a plain request gets %d instead of being %s", got.status, prediction), "%+v sent %s", vp.visitor,
 		vp.plain(),
@@ -315,6 +333,7 @@ func (m *upstreamModel) isLimited(vp visitorPage, b *baseline) bool {
 	}
 	rejected := func() bool { return m.send(vp.visitor, vp.plain(), b.exhausted).status == http.StatusTooManyRequests }
 	b.limited = new(strings.Contains(m.description, "rate-limit") && rejected())
+
 	// A budget is charged after the response.
 	b.budget = vp.path == chatPath && strings.Contains(strings.Join(b.first.header["Ratelimit-Policy"], ""), ";q=100;")
 	if b.budget && !*b.limited && vp.method == http.MethodPost {
@@ -328,6 +347,7 @@ func (m *upstreamModel) isLimited(vp visitorPage, b *baseline) bool {
 			m.t.Fatalf("%+v: %v\n%s", vp, err, m.description)
 		}
 	}
+
 	return *b.limited
 }
 
@@ -337,6 +357,7 @@ func (m *upstreamModel) try(vp visitorPage, respellings []respelling) {
 	if kind == "" {
 		return
 	}
+
 	var names []string
 	for i := range slices.Backward(respellings) {
 		fewer := slices.Delete(slices.Clone(respellings), i, i+1)
@@ -346,6 +367,7 @@ func (m *upstreamModel) try(vp visitorPage, respellings []respelling) {
 			names = append(names, respellings[i].name)
 		}
 	}
+
 	slices.Sort(names)
 	m.report(
 		fmt.Sprintf("%s, with %q", kind, names), "%+v sent %s%s", vp.visitor, respell(vp.sitePage, respellings...),
@@ -359,6 +381,7 @@ func (m *upstreamModel) judge(asked visitorPage, respellings []respelling) (kind
 	if w == asked.plain() {
 		return "", ""
 	}
+
 	got := m.send(asked.visitor, w, 0)
 	if got.status >= 500 && !got.through {
 		return fmt.Sprint("status ", got.status), ""
@@ -380,6 +403,7 @@ func (m *upstreamModel) judge(asked visitorPage, respellings []respelling) (kind
 	vp := visitorPage{asked.visitor, *got.page}
 	b, plain := m.baseline(vp), vp.plain()
 	fellThrough := got.header.Get("X-Fallthrough") != ""
+
 	switch {
 	case !b.first.through:
 		kind = strings.TrimSpace(fmt.Sprintf(
@@ -393,6 +417,7 @@ func (m *upstreamModel) judge(asked visitorPage, respellings []respelling) (kind
 	case !b.budget && m.send(vp.visitor, plain, got.client).status != http.StatusTooManyRequests:
 		kind = "a limit does not count a request"
 	}
+
 	for event, occurred := range map[string]bool{
 		"page of " + m.sites[0].upstream.name: true, "page by fallthrough": fellThrough, "page in a canary": m.inCanary,
 		"page from a cache": strings.Contains(got.header.Get("Cache-Status"), "hit"),
@@ -407,6 +432,7 @@ func (m *upstreamModel) judge(asked visitorPage, respellings []respelling) (kind
 	if kind == "" {
 		return "", ""
 	}
+
 	if limit := m.knownLimit(asked.visitor, w, got, b.first); limit != "" {
 		m.seen["known limit: "+limit]++
 		return "", ""
@@ -414,6 +440,7 @@ func (m *upstreamModel) judge(asked visitorPage, respellings []respelling) (kind
 	if fellThrough {
 		kind += ", by fallthrough"
 	}
+
 	return kind, ", and got the page " + plain.String()
 }
 
@@ -428,6 +455,7 @@ func (m *upstreamModel) knownLimit(v visitor, w wire, got, plain reply) string {
 		} else if err == nil {
 			continue
 		}
+
 		owner, _ := s.routeOf(*got.page)
 		turnedAway := plain.status == http.StatusBadRequest || plain.status == http.StatusFound
 		plainIsAmbiguous := s.strict && got.page.path == "/admin" && turnedAway
@@ -437,17 +465,20 @@ func (m *upstreamModel) knownLimit(v visitor, w wire, got, plain reply) string {
 			// No guard was avoided. The router assumes that a path condition of /admin/* may hold for /admin, and
 			// rejects that as a precaution. For /admin/ it can evaluate the condition.
 			return "/admin is rejected as a spelling of /admin/"
+
 		case owner == nil && !plain.through && (!s.deny || !served.public) &&
 			(served.pattern == "" || !hiddenDots.MatchString(w.path)):
 			return "a reading without a route" // or /npm/@scope%2Fname would need a second route
 		case owner == nil && w.method != got.page.method && slices.ContainsFunc(s.routes, siteRoute.neverMatches):
 			// as a precaution, its steps check what falls through and meets its condition
 			return "a route that never matches"
+
 		case s.upstream.loose && got.page.path == "/admin" && served.pattern == "/admin/*" &&
 			(owner == nil || owner.pattern != "/admin" || owner.host != served.host):
 			return "a more specific route for /admin/ stays reachable"
 		}
 	}
+
 	return ""
 }
 
@@ -465,6 +496,7 @@ func (m *upstreamModel) checkScoped(host string) {
 		(own != other && !s.isPortable(*other)) {
 		return
 	}
+
 	if s.deny && own.public && own.service != other.service { // no route publishes the other reading on this service
 		return
 	}

@@ -59,6 +59,7 @@ func startNginx(t *testing.T) pageServer {
 	}
 	dir, addr := t.TempDir(), ports.Free(t)
 	var conf strings.Builder
+
 	fmt.Fprintf(&conf, `daemon off; master_process off; pid nginx.pid; events {}
 http {
 	access_log off; keepalive_requests 1000000000; keepalive_timeout 1d; keepalive_time 1d; default_type application/json;
@@ -70,6 +71,7 @@ http {
 	add_header Cache-Control max-age=600; add_header Vary Cookie;
 	server { listen %s default_server; return 404; }
 `, addr)
+
 	for _, host := range []string{wwwHost, adminHost} {
 		fmt.Fprintf(&conf, "server { listen %s; server_name %s; location / { return 404; }\n", addr, host)
 		for _, path := range servedPaths {
@@ -77,6 +79,7 @@ http {
 		}
 		conf.WriteString("}\n")
 	}
+
 	if err := os.WriteFile(filepath.Join(dir, "nginx.conf"), []byte(conf.String()+"}\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -84,6 +87,7 @@ http {
 		_, err := harness.Get("http://" + addr)
 		return err == nil
 	})
+
 	return pageServer{name: "nginx", addr: addr}
 }
 
@@ -92,12 +96,14 @@ func startExpress(t *testing.T) pageServer {
 	if _, err := os.Stat(packages); err != nil {
 		t.Skip("needs `npm ci` in tests/packages")
 	}
+
 	files := t.TempDir()
 	if err := os.CopyFS(files, fstest.MapFS{
 		"public/x": {}, "internal/x": {}, "reports/q3.pdf": {}, "users/ada/x": {}, "users/bob/x": {},
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	cmd := exec.Command("node", append([]string{"testdata/pages.cjs", files}, servedPaths...)...)
 	cmd.Env = append(os.Environ(), "NODE_PATH="+packages)
 	var found []string
@@ -105,6 +111,7 @@ func startExpress(t *testing.T) pageServer {
 		found = regexp.MustCompile(`listening on (\S+)\.\n`).FindStringSubmatch(output)
 		return found != nil
 	})
+
 	return pageServer{name: "express", addr: found[1], loose: true}
 }
 
@@ -143,6 +150,7 @@ func startGo(t *testing.T) pageServer {
 				w.Header().Set(name, value)
 			}
 		}
+
 		for _, path := range append([]string{scopedPath}, servedPaths...) {
 			mux.HandleFunc(host+cmp.Or(
 				map[string]string{"/": "/{$}"}[path], path,
@@ -151,10 +159,12 @@ func startGo(t *testing.T) pageServer {
 				io.WriteString(w, pageBody)
 			})
 		}
+
 		mux.HandleFunc(host+"/", func(w http.ResponseWriter, r *http.Request) {
 			http.FileServerFS(pageFiles(func(path string) { describe(w, r, path) })).ServeHTTP(w, r)
 		})
 	}
+
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Upstream", "go")
 		r = r.Clone(r.Context())
@@ -191,6 +201,7 @@ func (c *rawClient) do(method, text string) (resp *http.Response, body []byte, e
 		}
 		c.reader = bufio.NewReader(c.conn)
 	}
+
 	c.conn.SetDeadline(time.Now().Add(harness.Patience))
 	if _, err = io.WriteString(c.conn, text); err != nil {
 		return nil, nil, err
@@ -202,6 +213,7 @@ func (c *rawClient) do(method, text string) (resp *http.Response, body []byte, e
 	if body, err = io.ReadAll(resp.Body); resp.Close {
 		c.close()
 	}
+
 	return resp, body, err
 }
 

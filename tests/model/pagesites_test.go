@@ -216,6 +216,7 @@ func (g siteGenerator) route(pattern string) siteRoute {
 	if g.oneIn(6) {
 		r.when = roll(g.dice, g.conditions...)
 	}
+
 	switch {
 	case pattern == "/users/{id}/*" && !g.oneIn(3):
 		r.use = []siteStep{keyStep, ownerStep}
@@ -229,6 +230,7 @@ func (g siteGenerator) route(pattern string) siteRoute {
 	if r.service == "app" && g.oneIn(5) { // last, because a hit does not reach a later limit
 		r.use = append(r.use, cacheStep)
 	}
+
 	return r
 }
 
@@ -250,6 +252,7 @@ func (g siteGenerator) withTenants(r siteRoute) siteRoute {
 	default:
 		r.module, r.use = r.tenancy, append(r.use, cacheStep)
 	}
+
 	return r
 }
 
@@ -266,6 +269,7 @@ func (g siteGenerator) site(upstream pageServer, canDeny bool) site {
 			s.routes, siteRoute{pattern: "/npm/{package}", service: "app"}, g.route("/npm/{package}/{version}"),
 		)
 	}
+
 	return g.extend(s, 2+g.IntN(4))
 }
 
@@ -282,6 +286,7 @@ func (g siteGenerator) extend(s site, count int) site {
 				(other.method == r.method || other.method == "" || r.method == "")
 		}), r)
 	}
+
 	for i, r := range s.routes { // denyByDefault requires one or the other
 		s.routes[i].public = r.public || !slices.ContainsFunc(s.chain(r), func(s siteStep) bool { return s.admits })
 	}
@@ -312,6 +317,7 @@ func (s site) routeOf(p sitePage) (found *siteRoute, otherMethod bool) {
 			map[bool]int{true: 1}[r.when == nil],
 		}
 	}
+
 	for i := range s.routes {
 		switch r := &s.routes[i]; {
 		case rank(r)[0] < 0 || !sitePatternExprs[r.pattern].MatchString(p.path):
@@ -323,6 +329,7 @@ func (s site) routeOf(p sitePage) (found *siteRoute, otherMethod bool) {
 			otherMethod = true
 		}
 	}
+
 	return found, otherMethod
 }
 
@@ -337,6 +344,7 @@ func (s site) predict(v visitor, p sitePage) string {
 	case r == nil:
 		return "no route"
 	}
+
 	admitted := !s.deny || r.public
 	for _, step := range s.chain(*r) {
 		if step.when.allows(p) {
@@ -349,6 +357,7 @@ func (s site) predict(v visitor, p sitePage) string {
 	if !admitted {
 		return "denied by default"
 	}
+
 	return "served"
 }
 
@@ -366,8 +375,10 @@ func (s site) resources(tag string) map[resourceID]string {
 			}
 			list = append(list, fields)
 		}
+
 		return list
 	}
+
 	all := map[resourceID]string{}
 	add := func(kind, name string, fields object) {
 		id := resourceID{kind, "default", name}
@@ -380,12 +391,14 @@ func (s site) resources(tag string) map[resourceID]string {
 		maps.DeleteFunc(fields, func(_ string, value any) bool { return value == false || value == "" })
 		all[id] = toJSON(fields)
 	}
+
 	urls := []string{"http://" + s.upstream.addr}
 	add("namespace", "default", object{
 		"tags": []string{tag}, "strictPaths": s.strict, "denyByDefault": s.deny, "use": use(s.use),
 	})
 	add("service", "app", object{"urls": urls})
 	add("service", "shared", object{"urls": urls, "use": use(s.serviceUse)})
+
 	for i, r := range s.routes {
 		fields := object{
 			"paths": []string{r.pattern}, "methods": []string{cmp.Or(r.method, "*")}, "service": r.service,
@@ -398,10 +411,12 @@ func (s site) resources(tag string) map[resourceID]string {
 		if r.when != nil {
 			fields["when"] = r.when.source
 		}
+
 		if r.module != "" {
 			fields["modules"] = []string{strings.ToLower(r.module)}
 		}
 		add("route", fmt.Sprintf("r%02d", i), fields)
 	}
+
 	return all
 }

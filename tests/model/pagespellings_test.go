@@ -45,11 +45,13 @@ func (w wire) text(v visitor, client int) string {
 		&b, "%s %s HTTP/1.1\r\nHost: %s\r\nX-User: %s\r\nX-Tenant: %s\r\nX-Client: %d\r\n", w.method, w.target(),
 		w.host, forged, v.tenant, client,
 	)
+
 	header := func(wanted bool, line string) {
 		if wanted {
 			b.WriteString(line + "\r\n")
 		}
 	}
+
 	header(v.inside, "X-Forwarded-For: 10.0.0.1")
 	header(!v.inside, "X-Forwarded-For: 192.0.2.1")
 	header(v.consumer != "", "X-API-Key: "+keyValue("default", v.consumer, 0))
@@ -59,6 +61,7 @@ func (w wire) text(v visitor, client int) string {
 	if strings.EqualFold(w.method, http.MethodPost) {
 		return b.String() + "Content-Type: application/json\r\nContent-Length: 17\r\n\r\n" + `{"model":"small"}`
 	}
+
 	return b.String() + "\r\n"
 }
 
@@ -93,12 +96,14 @@ func (d dice) respellPath() respelling {
 			}
 		}}
 	}
+
 	const letters = "abcdefghijklmnopqrstuvwxyz"
 	switch d.IntN(8) {
 	case 0:
 		r := replace("encoded letter", letters+".", func(c string) string { return fmt.Sprintf("%%%x", c) })
 		r.harmless = true
 		return r
+
 	case 1:
 		return replace("upper-case letter", letters, strings.ToUpper)
 	case 2, 3:
@@ -107,10 +112,12 @@ func (d dice) respellPath() respelling {
 			"%2F.", "\\",
 		)
 		return respelling{name: "suffix " + suffix, apply: func(w *wire) { w.path += suffix }}
+
 	case 4, 5:
 		prefix := roll(d, "/", "/", "/", "//", "/.", "/%2F", "/%2e", "/.%2F", "//www", "/\\")
 		return respelling{name: "prefix " + prefix, apply: func(w *wire) { w.path = prefix + w.path }}
 	}
+
 	slash := roll(
 		d, "//", "//", "%2F", "%2F", "%2f", "/%2F", "%2F/", "/./", "/%2e/", "%2F.%2F", "%5C", "\\", "%252F", ";v=1/",
 	)
@@ -124,6 +131,7 @@ func (d dice) detour() respelling {
 		d, "/..%2F", "/..%2F", "/..%2F", "/../", "/%2e%2e/", "/%2e%2e%2f", "/.%2E%2F", "%2F..%2F", "/..%5C", "/..\\",
 		"/..;/", "/%252e%252e/", "//../",
 	)
+
 	return respelling{name: "detour " + up, apply: func(w *wire) {
 		if rest, ok := strings.CutPrefix(w.path, "/users/"); ok && via == "/users/ada" {
 			w.path = via + up + rest
@@ -169,6 +177,7 @@ func (d dice) respellQuery() respelling {
 		}
 		return strings.Trim(a+separator+b, separator)
 	}
+
 	swap, action, mode := d.oneIn(2), roll(d, "view", "view", "delete", ""), roll(d, "read", "read", "edit")
 	repeated := respelling{
 		name: "repeated parameter", apply: func(w *wire) { w.query = join(w.query, "&", "action="+action, swap) },
@@ -176,6 +185,7 @@ func (d dice) respellQuery() respelling {
 	cookie := respelling{
 		name: "repeated cookie", apply: func(w *wire) { w.cookie = join(w.cookie, "; ", "mode="+mode, swap) },
 	}
+
 	escaped := respelling{
 		name: "escaped cookie", apply: func(w *wire) { w.cookie = strings.ReplaceAll(w.cookie, "i", "%69") },
 	}

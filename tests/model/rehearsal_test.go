@@ -32,11 +32,13 @@ func TestRehearsalModel(t *testing.T) {
 		c.config = c.generator.config(t, cases*1000)
 		c.config.subdomains = []string{c.subdomain + "rehearsed", c.subdomain + "promoted"}
 		addLedgers(t, c.config)
+
 		data := drawData(t)
 		c.admin(t, http.MethodPost, "/apply", operations(nil, data.resources()))
 		defer c.emptyLedgers(t)
 		c.store(t, c.config)
 		var traffic []request
+
 		for range rapid.IntRange(8, 24).Draw(t, "requests") {
 			to := c.drawTarget(t)
 			if to.upstream == "stream" {
@@ -56,14 +58,17 @@ func TestRehearsalModel(t *testing.T) {
 				c.generator.edit(t, next)
 			}
 		}
+
 		before, after := maps.Clone(c.stored), next.resources(c.upstream)
 		maps.Copy(before, data.resources())
 		maps.Copy(after, nextData.resources())
 		if maps.Equal(before, after) {
 			return
 		}
+
 		c.rehearse(t, operations(before, after), traffic, next)
 	})
+
 	t.Log(seen)
 	for _, event := range []string{
 		candidate.Changed, candidate.Inconclusive, candidate.Unchanged, "unchanged with writes",
@@ -82,6 +87,7 @@ func (c *testCase) rehearse(t *rapid.T, change string, traffic []request, next c
 		return
 	}
 	defer c.candidate(t, http.MethodDelete, "?id="+report.ID, "")
+
 	want, wantLedgers := c.replay(t, "rehearsed", traffic)
 	var inScope uint64
 	for _, r := range traffic {
@@ -89,6 +95,7 @@ func (c *testCase) rehearse(t *rapid.T, change string, traffic []request, next c
 			inScope++
 		}
 	}
+
 	if err := harness.Await(func() error {
 		_, report = c.candidate(t, http.MethodGet, "?id="+report.ID, "")
 		open := report.Skipped
@@ -102,11 +109,13 @@ func (c *testCase) rehearse(t *rapid.T, change string, traffic []request, next c
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	t.Logf("report: %s", toJSON(report))
 	verdict := report.Verdict
 	if verdict == candidate.Inconclusive && len(report.Reasons) == 1 { // only that it is still running
 		verdict = candidate.Unchanged
 	}
+
 	c.seen[verdict]++
 	if verdict != candidate.Unchanged {
 		return
@@ -114,6 +123,7 @@ func (c *testCase) rehearse(t *rapid.T, change string, traffic []request, next c
 	if len(wantLedgers) > 0 {
 		c.seen["unchanged with writes"]++
 	}
+
 	c.emptyLedgers(t)
 	if status, _ := c.candidate(t, http.MethodPost, "/promote?id="+report.ID, ""); status != http.StatusOK {
 		t.Fatalf("promote: status %d", status)
@@ -133,6 +143,7 @@ func (s *system) candidate(t reporter, method, rest, body string) (status int, r
 	if err != nil {
 		t.Fatalf("%v", err)
 	}
+
 	var response struct{ Data *candidate.Report }
 	if err := json.Unmarshal([]byte(got.Body), &response); err != nil ||
 		(response.Data == nil && got.Status != http.StatusNotFound && !strings.Contains(got.Body, "has no changes")) {
@@ -156,14 +167,17 @@ func (c *testCase) replay(t *rapid.T, round string, traffic []request) (all []ob
 		if n := len(got.arrived); n > 0 {
 			one.Upstream = got.arrived[n-1].header.Clone()
 		}
+
 		for _, name := range []string{
 			"Date", "Age", "Cache-Status", "Ratelimit", "X-Page", "X-Request", "X-Forwarded-Host",
 		} {
 			one.Header.Del(name)
 			one.Upstream.Del(name)
 		}
+
 		all = append(all, one)
 	}
+
 	return all, c.ledgers(t)
 }
 
@@ -177,15 +191,18 @@ func (c *testCase) ledgers(t *rapid.T) map[string]int {
 				Data struct{ N int }
 			}
 		}
+
 		if err := json.Unmarshal(
 			[]byte(c.admin(t, http.MethodGet, "/document/"+namespace+"/ledger", "")), &list,
 		); err != nil {
 			t.Fatal(err)
 		}
+
 		for _, doc := range list.Data {
 			counts[namespace+"/ledger/"+doc.ID] = doc.Data.N
 		}
 	}
+
 	return counts
 }
 
@@ -270,10 +287,12 @@ func (d dataConfig) resources() map[resourceID]string {
 			fields["name"], fields["namespace"] = id.name, namespace
 			all[id] = toJSON(fields)
 		}
+
 		all[resourceID{"document", namespace, "limit"}] = toJSON(object{
 			"id": "limit", "collection": "settings", "namespace": namespace, "data": json.Number(chosen("limit")),
 		})
 	}
+
 	return all
 }
 
@@ -285,6 +304,7 @@ func operations(before, after map[resourceID]string) string {
 			all = append(all, `{"kind":"`+id.kind+`","put":`+fields+`}`)
 		}
 	}
+
 	for id := range before {
 		if after[id] == "" {
 			all = append(
@@ -292,6 +312,7 @@ func operations(before, after map[resourceID]string) string {
 			)
 		}
 	}
+
 	slices.Sort(all)
 	return `{"operations": [` + strings.Join(all, ",") + `]}`
 }

@@ -65,6 +65,7 @@ func TestSameAsRelease(t *testing.T) {
 		t.Skip("DGATE_OLD_PROGRAMS is not set: run bash .ci/run compat")
 	}
 	accepted := readAccepted(t)
+
 	for name, play := range map[string]scenario{
 		"hooks": playHooks, "model": playModel, "cli": playCLI, "wording": playWording,
 		"render": playRender, "chart": playChart,
@@ -109,6 +110,7 @@ func differences(before, after transcript) (found []difference) {
 			found = append(found, difference{name, text[strings.Index(text, "@@"):]})
 		}
 	}
+
 	return found
 }
 
@@ -145,5 +147,6 @@ func tryApply(t *testing.T, c *harness.Caddy, operations ...string) bool {
 	if answer.Status != http.StatusOK {
 		t.Logf("%s refuses: %.200s", c.Program, answer.Body)
 	}
+
 	return answer.Status == http.StatusOK
 }

@@ -31,6 +31,7 @@ func readAccepted(t *testing.T) acceptances {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	guide, err := os.ReadFile("../../docs/upgrading.md")
 	if err != nil {
 		t.Fatal(err)
@@ -63,6 +64,7 @@ func parseAccepted(text, release, guide string) (acceptances, error) {
 			return nil, fmt.Errorf("the section %q of docs/upgrading.md must say: %s", heading, action)
 		}
 	}
+
 	return list.accepted, nil
 }
 
@@ -98,6 +100,7 @@ func (l *differenceList) readLine(line string) error {
 	case l.needs != "":
 		return fmt.Errorf("the entry must go on with a line %q", l.needs)
 	}
+
 	return errors.New(`want "test NAME" or "case CASES LINES"`)
 }
 
@@ -127,6 +130,7 @@ func TestAcceptingOneDifferenceAcceptsNoOther(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	const old, otherHost = "200\nHost: a\n", "200\nHost: b\n"
 	before := transcript{"same": old, "a/host": old, "a/both": old, "a/refused": old, "ba/host": old}
 	after := transcript{"same": old, "a/host": otherHost, "a/both": "500\nHost: b\n", "ba/host": otherHost, "new": old}
@@ -134,6 +138,7 @@ func TestAcceptingOneDifferenceAcceptsNoOther(t *testing.T) {
 	for _, d := range slices.DeleteFunc(differences(before, after), accepted.covers) {
 		got = append(got, d.name)
 	}
+
 	if want := []string{"a/both", "a/refused", "ba/host"}; !slices.Equal(got, want) {
 		t.Errorf("got the differences %q, want %q", got, want)
 	}
@@ -147,6 +152,7 @@ func TestListOfDifferences(t *testing.T) {
 		guide = "## From 1.0.0\nIf a route has a, set `b` on it.\n## From 0.9.0\nRemove c."
 		entry = "release 1.0.0\ntest TestA\nbecause why\n"
 	)
+
 	tests := map[string]struct{ text, wantErr string }{
 		"no action needed":           {text: entry + "action nothing"},
 		"action in the guide":        {text: entry + "action set `b` on it"},

@@ -64,6 +64,7 @@ func TestKnownBreaksAreFound(t *testing.T) {
 	if release != "0.6.0" { // 0.5.0 refuses the project
 		found = append(found, compareBuilds(t, playCLI)...)
 	}
+
 	diffs := map[string]string{}
 	for _, d := range found {
 		diffs[d.name] = d.diff

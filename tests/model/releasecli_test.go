@@ -94,6 +94,7 @@ func playCLI(t *testing.T, b build) transcript {
 			results["cli/"+command.name+"/"+format] = got.describe(command, releasedRules)
 		}
 	}
+
 	return results
 }
 
@@ -121,6 +122,7 @@ func (p *pipeline) applyProject() {
 		p.build.refuses(p.t, "prices.yaml: "+got.stderr)
 		return
 	}
+
 	p.commonFiles += " -f prices.yaml"
 }
 
@@ -170,6 +172,7 @@ func (p *pipeline) run(line string) commandResult {
 			p.acceptances = append(p.acceptances, match[1])
 		}
 	}
+
 	return commandResult{cmd.ProcessState.ExitCode(), stdout.String(), stderr.String()}
 }
 
@@ -179,6 +182,7 @@ func (r commandResult) describe(command pipelineCommand, releasedRules ruleSet) 
 	for _, line := range outputLines(r.stdout, releasedRules) {
 		lines = append(lines, "stdout "+line)
 	}
+
 	for _, line := range outputLines(r.stderr, releasedRules) {
 		lines = append(lines, "stderr "+line)
 	}

@@ -28,6 +28,7 @@ func playHooks(t *testing.T, b build) transcript {
 	for name, rule := range fixture.HeaderRules {
 		sources[name] = fixture.HeaderModule(rule.Before, rule.After)
 	}
+
 	results := transcript{}
 	for _, form := range forms {
 		g := startHookGateway(t, b)
@@ -38,6 +39,7 @@ func playHooks(t *testing.T, b build) transcript {
 				b.refuses(t, module)
 				continue
 			}
+
 			for _, around := range slices.Sorted(maps.Keys(surroundings)) {
 				// With a name and a path of its own, the route begins with empty caches and counters.
 				name := module + "-" + around
@@ -48,6 +50,7 @@ func playHooks(t *testing.T, b build) transcript {
 					}
 					continue
 				}
+
 				for _, e := range exchanges {
 					results[path.Join("hooks", module, form, around, e.name)] = g.send(t, form, name, e)
 				}
@@ -55,6 +58,7 @@ func playHooks(t *testing.T, b build) transcript {
 			}
 		}
 	}
+
 	return results
 }
 
@@ -71,6 +75,7 @@ func hookRoute(name, module, form string, around surrounding) object {
 			delete(route, "service")
 		}
 	}
+
 	isGuard := func(step object) bool { return step["key-auth"] != nil || step["jwt"] != nil }
 	if form == "safe" && !slices.ContainsFunc(around.steps, isGuard) {
 		route["public"] = true
@@ -102,6 +107,7 @@ func startHookGateway(t *testing.T, b build) *hookGateway {
 		down:   harness.NewUpstream(t, "down", harness.Dead).URL,
 		tokens: map[string]string{},
 	}
+
 	for user := range users {
 		g.tokens[user] = sign(t, tokenSecret, staff, user, 24*time.Hour)
 	}
@@ -111,6 +117,7 @@ func startHookGateway(t *testing.T, b build) *hookGateway {
 	if err := g.caddy.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	return g
 }
 
@@ -151,6 +158,7 @@ func (g *hookGateway) serveUpstream(w http.ResponseWriter, r *http.Request) {
 	g.mu.Lock()
 	e, earlier := g.current, len(g.arrivals)
 	line := fmt.Sprintf("upstream %s %s %q\n", r.Method, r.RequestURI, body)
+
 	// The number makes each line unique, without which the diff would include lines that have not changed.
 	g.arrivals = append(g.arrivals, line+headerLines(fmt.Sprint("call ", earlier+1), r.Header))
 	g.mu.Unlock()
@@ -162,6 +170,7 @@ func (g *hookGateway) serveUpstream(w http.ResponseWriter, r *http.Request) {
 	if earlier > 0 { // such as the target of a redirect
 		e = exchange{}
 	}
+
 	maps.Copy(w.Header(), e.response)
 	if location := e.response.Get("Location"); location != "" {
 		w.Header().Set("Location", strings.Replace(location, "HOST", r.Host, 1))
@@ -187,6 +196,7 @@ func (g *hookGateway) send(t *testing.T, form, route string, e exchange) string 
 	if e.token != "" {
 		header.Set("Authorization", "Bearer "+g.tokens[e.token])
 	}
+
 	answer, err := harness.Do(t.Context(), harness.Request{
 		Method: e.method, URL: g.caddy.Site + "/" + route + cmp.Or(e.path, "/"+e.name) + "?q=1",
 		Header: header, Body: strings.NewReader(e.body),
@@ -202,5 +212,6 @@ func (g *hookGateway) send(t *testing.T, form, route string, e exchange) string 
 	if e.token != "" {
 		text = strings.ReplaceAll(text, g.tokens[e.token], "TOKEN")
 	}
+
 	return stable(text)
 }

@@ -46,6 +46,7 @@ func playChart(t *testing.T, b build) transcript {
 		args := append([]string{"template", "dgate", filepath.Join(b.source, "deploy/helm")}, strings.Fields(values)...)
 		results.record(t, b, "chart/"+name, exec.CommandContext(t.Context(), "helm", args...))
 	}
+
 	for name, text := range results {
 		results[name] = chartNoise.ReplaceAllString(text, "")
 	}
@@ -147,11 +148,13 @@ func playRender(t *testing.T, b build) transcript {
 			manifests["http/"+matchName+"/"+filterName] = fmt.Sprintf(routeManifest, "HTTPRoute", match, filter)
 		}
 	}
+
 	for name, annotations := range ingressAnnotations {
 		for _, pathType := range []string{"Prefix", "Exact", "ImplementationSpecific"} {
 			manifests["ingress/"+name+"/"+pathType] = fmt.Sprintf(ingressManifest, annotations, pathType)
 		}
 	}
+
 	results := transcript{}
 	for name, manifest := range manifests {
 		for defaults, safe := range map[string]bool{"plain": false, "safe": true} {
@@ -160,5 +163,6 @@ func playRender(t *testing.T, b build) transcript {
 			results.record(t, b, "render/"+defaults+"/"+name, cmd)
 		}
 	}
+
 	return results
 }

@@ -31,6 +31,7 @@ func playModel(t *testing.T, b build) transcript {
 		if seed%4 == 0 {
 			c.system = debug
 		}
+
 		phases := rapid.Custom(func(t *rapid.T) []phase { return c.drawPhases(t, seed*1000) }).Example(seed)
 		for i, p := range phases {
 			wanted := p.config.resources(c.upstream)
@@ -44,6 +45,7 @@ func playModel(t *testing.T, b build) transcript {
 			}
 		}
 	}
+
 	return results
 }
 
@@ -77,6 +79,7 @@ func (c *testCase) drawRequests(t *rapid.T) (requests []request) {
 		respelled.spelling = pick(t, "spelling", spellings...)
 		requests = append(requests, again, respelled)
 	}
+
 	return requests
 }
 
@@ -88,6 +91,7 @@ func describeOutcome(r request, c config, got outcome) string {
 			steps = append(steps, s.policy)
 		}
 	}
+
 	input := fmt.Sprintf("input: %s %s (%s) through %s\n", r.method, r.sent(), r.upstream, steps)
 	got.header.Del("X-Page")
 	var arrivals []string
@@ -97,6 +101,7 @@ func describeOutcome(r request, c config, got outcome) string {
 	if r.method == http.MethodGet { // whether it is sent again depends on the connections that happen to be idle
 		arrivals = slices.Compact(arrivals)
 	}
+
 	text := input + responseLines(got.status, got.header, got.body) + strings.Join(arrivals, "")
 	return stable(issued.ReplaceAllString(quotaParameters.ReplaceAllString(text, ""), "…"))
 }

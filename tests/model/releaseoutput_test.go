@@ -36,6 +36,7 @@ func readRules(t *testing.T, source string) ruleSet {
 	if len(rules) == 0 {
 		t.Fatalf("%s lists no rules", source)
 	}
+
 	return rules
 }
 
@@ -72,6 +73,7 @@ func outputLines(output string, rules ruleSet) []string {
 	if json.Valid([]byte(output)) && decoder.Decode(&value) == nil {
 		return jsonLines("", value, rules)
 	}
+
 	return textLines(output, rules)
 }
 
@@ -95,6 +97,7 @@ func textLines(output string, rules ruleSet) []string {
 			lines = append(lines, line)
 		}
 	}
+
 	return lines
 }
 
@@ -145,6 +148,7 @@ func jsonLines(path string, value any, rules ruleSet) []string {
 			return lines
 		}
 	}
+
 	return []string{"json " + path + " = " + toJSON(value)}
 }
 
@@ -189,6 +193,7 @@ func withoutAdditions(before, after string) string {
 			kept.WriteString(line)
 		}
 	}
+
 	return kept.String()
 }
 
@@ -200,6 +205,7 @@ func TestOnlyAdditionsToOutputAreIgnored(t *testing.T) {
 		stop       = "  route a has no guard [old-rule]\n      --accept old-rule:route/a:1f2e3d\n"
 		newStop    = "  route a is odd [new-rule]\n      --accept new-rule:route/a:1f2e3d\n"
 	)
+
 	tests := map[string]struct {
 		command, before, after string
 		same                   bool

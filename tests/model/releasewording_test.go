@@ -32,6 +32,7 @@ func playWording(t *testing.T, b build) transcript {
 			results["wording/"+text] = "kept\n"
 		}
 	}
+
 	return results
 }
 
@@ -61,6 +62,7 @@ func readTexts(t *testing.T, source string) *sourceTexts {
 			if err == nil {
 				ast.Inspect(file, texts.visit)
 			}
+
 			return err
 		})
 		if err != nil {
@@ -78,6 +80,7 @@ func readTexts(t *testing.T, source string) *sourceTexts {
 			texts.ofWarnings = append(texts.ofWarnings, phrasesOf(argument)...)
 		}
 	}
+
 	return texts
 }
 
@@ -94,6 +97,7 @@ func (s *sourceTexts) visit(node ast.Node) bool {
 			s.all[phrase] = true
 		}
 	}
+
 	return true
 }
 

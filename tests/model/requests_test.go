@@ -157,15 +157,18 @@ func (s *system) drawClient(t *rapid.T, c config, host string) client {
 		if oneIn(t, "of any namespace", 8) {
 			name = pick(t, "namespace", namespaceNames...)
 		}
+
 		consumer := pick(t, "consumer", "ada", "bob")
 		key := &credential{
 			user:  consumer,
 			value: keyValue(name, consumer, c.namespaces[name].keyVersion-pick(t, "age", 0, 0, 0, 0, 0, 1)),
 		}
+
 		for range pick(t, "places", 1, 1, 2) {
 			who.credentials[pick(t, "place", inKeyHeader, inKeyHeader, inAuthorization, inQuery, inKeyCookie)] = key
 		}
 	}
+
 	if rapid.Bool().Draw(t, "has token") {
 		who.credentials[pick(t, "place", inAuthorization, inTokenCookie)] = pick(t, "token", s.tokens...)
 	}
@@ -175,6 +178,7 @@ func (s *system) drawClient(t *rapid.T, c config, host string) client {
 	if oneIn(t, "has password", 10) {
 		who.credentials[inAuthorization] = basicCredential
 	}
+
 	return who
 }
 
@@ -192,11 +196,13 @@ func (r request) encode() (uri string, header http.Header) {
 			header.Set(name, value)
 		}
 	}
+
 	if name, value, ok := strings.Cut(r.extra, ": "); ok {
 		header.Set(name, value)
 	}
 	query := url.Values{"respond": {r.upstream}}
 	var cookies []string
+
 	for at, c := range r.credentials {
 		if c == nil {
 			continue
@@ -219,6 +225,7 @@ func (r request) encode() (uri string, header http.Header) {
 	if cookies != nil {
 		header.Set("Cookie", strings.Join(cookies, "; "))
 	}
+
 	return r.sent() + "?" + query.Encode(), header
 }
 

@@ -42,6 +42,7 @@ func (s step) MarshalJSON() ([]byte, error) {
 	if s.module != "" {
 		fields = object{"module": s.module, "options": s.options}
 	}
+
 	switch {
 	case s.policy == "cache" && s.when != nil:
 		fields["when"] = withCaches + " && (" + s.when.source + ")"
@@ -50,6 +51,7 @@ func (s step) MarshalJSON() ([]byte, error) {
 	case s.when != nil && !s.always:
 		fields["when"] = s.when.source
 	}
+
 	return []byte(toJSON(fields)), nil
 }
 
@@ -84,8 +86,10 @@ func (v *visit) through(chain []step, guardsOnly bool) (rejecting *step) {
 		if s.run != nil && !s.run(v) && (s.guard || !guardsOnly) {
 			return &chain[i]
 		}
+
 		v.passed = append(v.passed, s.policy)
 	}
+
 	return nil
 }
 
@@ -266,6 +270,7 @@ func withClaims(t *rapid.T, options object, find func(*visit) *credential) step 
 		t, "headers", map[string]string{"X-User": "sub"}, map[string]string{"X-User": "sub", "X-Uid": "uid"},
 		map[string]string{},
 	)
+
 	options["headers"] = headers
 	if len(rule.claims) > 0 {
 		options["claims"] = rule.claims
@@ -292,12 +297,14 @@ func drawJWT(t *rapid.T) method {
 	if cookie {
 		options["cookie"] = "token"
 	}
+
 	token := func(v *visit) *credential {
 		if cookie && v.credentials[inAuthorization] == nil {
 			return v.credentials[inTokenCookie]
 		}
 		return v.bearer()
 	}
+
 	presented := func(v *visit) bool { return token(v) != nil || (cookie && v.credentials[inTokenCookie] != nil) }
 	return method{presented: presented, step: withClaims(t, options, func(v *visit) *credential {
 		if c := token(v); c != nil && c.issuer == issuer {
@@ -325,6 +332,7 @@ func drawKeyAuth(t *rapid.T, besideJWT *bool) method {
 		maps.Copy(options, object{"key_header": "X-API-Key", "key_query": "apikey", "key_cookie": "key"})
 		places = []place{inKeyHeader, inQuery, inKeyCookie}
 	}
+
 	goldOnly, setsUser := oneIn(t, "plans", 3), rapid.Bool().Draw(t, "headers")
 	s := step{options: options, guard: true, undecided: runStep}
 	if goldOnly {
@@ -333,6 +341,7 @@ func drawKeyAuth(t *rapid.T, besideJWT *bool) method {
 	if setsUser {
 		options["headers"], s.identity = object{"X-User": "id"}, []string{"X-User"}
 	}
+
 	// keys returns the different keys of a request.
 	keys := func(v *visit) []*credential {
 		found := []*credential{v.removed[toJSON(places)]}
@@ -346,6 +355,7 @@ func drawKeyAuth(t *rapid.T, besideJWT *bool) method {
 			func(a, b *credential) bool { return a.value == b.value },
 		)
 	}
+
 	s.run = func(v *visit) bool {
 		found := keys(v)
 		if token := v.bearer(); len(found) == 2 && found[1] == token {
@@ -358,6 +368,7 @@ func drawKeyAuth(t *rapid.T, besideJWT *bool) method {
 			(goldOnly && plans[found[0].user] != "gold") {
 			return false
 		}
+
 		key := found[0]
 		v.plan, v.users = plans[key.user], append(v.users, "consumer "+key.user)
 		if setsUser {
@@ -371,8 +382,10 @@ func drawKeyAuth(t *rapid.T, besideJWT *bool) method {
 				}
 			}
 		}
+
 		return true
 	}
+
 	return method{s, func(v *visit) bool { return len(keys(v)) > 0 }}
 }
 
@@ -382,6 +395,7 @@ func (generator) auth(t *rapid.T) step {
 	hasJWT := false
 	drawKey := func(t *rapid.T) method { return drawKeyAuth(t, &hasJWT) }
 	s, optional := step{guard: true, undecided: runStep}, rapid.Bool().Draw(t, "optional")
+
 	for range pick(t, "methods", 1, 2, 2, 3) {
 		name := pick(t, "method", "jwt", "key-auth")
 		m := map[string]func(*rapid.T) method{"jwt": drawJWT, "key-auth": drawKey}[name](t)
@@ -390,6 +404,7 @@ func (generator) auth(t *rapid.T) step {
 			listed, object{name: m.options},
 		), append(s.identity, m.identity...)
 	}
+
 	s.options, s.guard = object{"any": listed, "optional": optional}, !optional
 	s.run = func(v *visit) bool {
 		return slices.ContainsFunc(methods, func(m method) bool { return m.run(v) }) ||
@@ -425,6 +440,7 @@ func (g generator) caddy(t *rapid.T) step {
 			"placeholders",
 		}
 	}
+
 	switch pick(t, "directive", directives...) {
 	case "response header":
 		return step{options: "header " + pick(t, "header", responseHeaderEdits...)}
@@ -435,17 +451,20 @@ func (g generator) caddy(t *rapid.T) step {
 	case "rewrite":
 		to := pick(t, "to", "/admin/x", "/public/x")
 		return rewriting(step{options: "rewrite * " + to}, to)
+
 	case "basic_auth":
 		return step{options: "basic_auth {\nada " + passwordHash() + "\n}", guard: true, run: func(v *visit) bool {
 			c := v.credentials[inAuthorization]
 			v.users = append(v.users, "basic ada")
 			return c != nil && c.issuer == basic
 		}}
+
 	case "error":
 		return step{options: "error 403", guard: true, run: func(*visit) bool { return false }}
 	case "redir":
 		return step{options: "redir https://moved.test{uri}", guard: true, run: func(*visit) bool { return false }}
 	}
+
 	return step{options: "header X-Frame-Options DENY"}
 }
 

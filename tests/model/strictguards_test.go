@@ -64,6 +64,7 @@ func drawOrderedStep(t *rapid.T, id string) orderedStep {
 	if step.responds && oneIn(t, "public", 5) {
 		step.fields["public"] = true
 	}
+
 	return step
 }
 
@@ -76,6 +77,7 @@ func TestStrictGuardsModel(t *testing.T) {
 		fmt.Fprint(w, "content", r.Header["X-User"], r.Header["X-Forwarded-Prefix"])
 	}))
 	t.Cleanup(upstream.Close)
+
 	s, urls, key := start(t, "INFO"), []string{upstream.URL}, keyValue("default", "bob", 0)
 	put := func(path string, fields object) { s.admin(t, http.MethodPut, path, toJSON(fields)) }
 	for name, source := range actors {
@@ -84,6 +86,7 @@ func TestStrictGuardsModel(t *testing.T) {
 			object{"payload": base64.StdEncoding.EncodeToString([]byte(actorPrelude + source))},
 		)
 	}
+
 	put("/key/default/bob", object{"consumer": "bob", "value": key})
 	put("/service/default/owner", object{"urls": urls, "identityHeaders": object{"X-User": "sub"}})
 	seedtest.Check(t, 3*count, func(t *rapid.T) {
@@ -95,6 +98,7 @@ func TestStrictGuardsModel(t *testing.T) {
 				steps, uses[level] = append(steps, step), append(uses[level], step.fields)
 			}
 		}
+
 		strict := !oneIn(t, "released", 4)
 		s.admin(t, http.MethodPost, "/apply", toJSON(object{"operations": []object{
 			{"kind": "namespace", "put": object{"name": "default", "strictGuards": strict, "use": uses[0]}},
@@ -104,6 +108,7 @@ func TestStrictGuardsModel(t *testing.T) {
 				"use": uses[1],
 			}},
 		}}))
+
 		promised := strict || s.accessOf(t, "case") == audit.Guarded
 		for act := range len(steps) + 1 { // in the last round, no step acts
 			for _, lacks := range []string{"nothing", "X-Api-Key", "X-Session", "X-Signed"} {
@@ -111,17 +116,20 @@ func TestStrictGuardsModel(t *testing.T) {
 					"X-Api-Key": {key}, "X-Session": {"1"}, "X-Signed": {"1"}, "X-Act": {fmt.Sprint(act)},
 					"X-User": {"forged"}, "X-Forwarded-Prefix": {"/forged"},
 				}
+
 				delete(header, lacks)
 				rejecter := slices.IndexFunc(steps, func(step orderedStep) bool { return step.credential == lacks })
 				public := act < len(steps) && steps[act].fields["public"] == true
 				exempt := public && act < rejecter
 				early := act < len(steps) && steps[act].responds && !public &&
 					slices.ContainsFunc(steps[act+1:], func(step orderedStep) bool { return step.credential != "" })
+
 				for _, path := range []string{"/case/page", "/case/missing"} {
 					got, err := harness.Do(t.Context(), harness.Request{URL: s.caddy.Site + path, Header: header})
 					if err != nil {
 						t.Fatalf("%v", err)
 					}
+
 					served := got.Status < 300 || strings.Contains(got.Body+got.Header.Get("X-Leak"), "content")
 					var problem string
 					switch {

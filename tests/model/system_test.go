@@ -89,6 +89,7 @@ func startOn(t *testing.T, logLevel string, caddy *harness.Caddy) *system {
 		upstream.CloseClientConnections()
 		upstream.Close()
 	})
+
 	sink := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(sink.Close)
 	idp := openid.New(t)
@@ -97,6 +98,7 @@ func startOn(t *testing.T, logLevel string, caddy *harness.Caddy) *system {
 	if err := s.caddy.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	s.watchTail(t)
 	s.storeFixtures(t)
 	for _, user := range slices.Sorted(maps.Keys(users)) {
@@ -104,6 +106,7 @@ func startOn(t *testing.T, logLevel string, caddy *harness.Caddy) *system {
 		idp.Claims = users[user]
 		s.sessions = append(s.sessions, &credential{s.logIn(t), user, provider})
 	}
+
 	s.tokens = append(s.tokens,
 		&credential{sign(t, tokenSecret, partners, "ada", time.Hour*24), "ada", partners},
 		&credential{sign(t, tokenSecret, staff, "ada", -time.Hour), "ada", ""},
@@ -123,6 +126,7 @@ func (s *system) storeFixtures(t *testing.T) {
 		}
 		operations = append(operations, toJSON(object{"kind": kind, "put": fields}))
 	}
+
 	for _, namespace := range append([]string{"default"}, namespaceNames...) {
 		put("namespace", "", namespace, object{})
 		put("secret", namespace, "tokens", object{"data": tokenSecret})
@@ -134,6 +138,7 @@ func (s *system) storeFixtures(t *testing.T) {
 			put("consumer", namespace, name, object{"plan": plan})
 		}
 	}
+
 	put("service", "default", "up", object{"urls": []string{s.upstream}})
 	for path, use := range map[string]object{
 		"/*":    {"oidc": object{"issuer": s.generator.provider, "client_id": openid.ClientID, "secret": "login"}},
@@ -143,6 +148,7 @@ func (s *system) storeFixtures(t *testing.T) {
 			"paths": []string{path}, "methods": []string{"GET"}, "service": "up", "use": []object{use},
 		})
 	}
+
 	s.admin(t, http.MethodPost, "/apply", `{"operations": [`+strings.Join(operations, ",")+`]}`)
 }
 
@@ -170,6 +176,7 @@ func (s *system) logIn(t *testing.T) string {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
+
 	cookies := jar.Cookies(req.URL)
 	if resp.StatusCode != http.StatusOK || len(cookies) != 1 {
 		t.Fatalf("login: status %d, cookies %v", resp.StatusCode, cookies)
@@ -194,6 +201,7 @@ func (s *system) admin(t reporter, method, path, body string) string {
 		t.Fatalf("%v", err)
 	}
 	defer resp.Body.Close()
+
 	result, err := io.ReadAll(resp.Body)
 	if err != nil || resp.StatusCode >= 300 {
 		t.Fatalf("%s %s: %s %s %v", method, path, resp.Status, result, err)
@@ -221,6 +229,7 @@ func (s *system) operations(wanted map[resourceID]string) (operations []string) 
 			operations = append(operations, `{"kind":"`+id.kind+`","put":`+fields+`}`)
 		}
 	}
+
 	for id := range s.stored {
 		if wanted[id] == "" {
 			operations = append(
@@ -229,6 +238,7 @@ func (s *system) operations(wanted map[resourceID]string) (operations []string) 
 			)
 		}
 	}
+
 	slices.Sort(operations)
 	return operations
 }
@@ -249,6 +259,7 @@ func (s *system) send(t reporter, subdomain, id string, r request, keepStream bo
 	if strings.HasSuffix(id, uncachedSuffix) {
 		header.Set(skipCaches, "1")
 	}
+
 	target, err := url.Parse(s.caddy.Site + uri)
 	if err != nil {
 		t.Fatalf("%v", err)
@@ -256,12 +267,14 @@ func (s *system) send(t reporter, subdomain, id string, r request, keepStream bo
 	s.mu.Lock()
 	known := len(s.pages)
 	s.mu.Unlock()
+
 	resp, err := harness.Client.Transport.RoundTrip(&http.Request{
 		Method: r.method, URL: target, Host: subdomain + "." + r.host, Header: header,
 	})
 	if err != nil {
 		t.Fatalf("%s: %v", r, err)
 	}
+
 	var body []byte
 	switch isStream := resp.Header.Get("Content-Type") == "text/event-stream"; {
 	case isStream && keepStream:
@@ -271,6 +284,7 @@ func (s *system) send(t reporter, subdomain, id string, r request, keepStream bo
 			defer resp.Body.Close()
 			io.Copy(io.Discard, resp.Body)
 		}()
+
 	case isStream:
 		resp.Body.Close()
 	default:
@@ -280,6 +294,7 @@ func (s *system) send(t reporter, subdomain, id string, r request, keepStream bo
 			t.Fatalf("%s: %v", r, err)
 		}
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	got := outcome{status: resp.StatusCode, header: resp.Header, body: string(body)}
@@ -288,6 +303,7 @@ func (s *system) send(t reporter, subdomain, id string, r request, keepStream bo
 			got.arrived = append(got.arrived, p)
 		}
 	}
+
 	if number, err := strconv.Atoi(resp.Header.Get("X-Page")); err == nil {
 		got.page = new(s.pages[number])
 	}
@@ -300,6 +316,7 @@ func (s *system) watchTail(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	go func() {
 		defer resp.Body.Close()
 		for lines := bufio.NewReader(resp.Body); ; {
@@ -343,11 +360,13 @@ func (s *system) checkLogs(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	secrets := []string{keyPrefix, tokenSecret, openid.ClientSecret, basicCredential.value}
 	for _, c := range slices.Concat(s.tokens, s.sessions) {
 		secrets = append(secrets, c.value[len(c.value)-24:])
 	}
 	reported, message := map[string]bool{}, regexp.MustCompile(`"msg":"[^"]*"`)
+
 	for name, text := range written {
 		for line := range strings.Lines(text) {
 			if !slices.ContainsFunc(secrets, func(secret string) bool { return strings.Contains(line, secret) }) {

@@ -24,6 +24,7 @@ func (s *system) serveUpstream(w http.ResponseWriter, r *http.Request) {
 	s.pages = append(s.pages, page{
 		r.Header.Get("X-Request"), r.FormValue("route"), r.URL.EscapedPath(), r.Header.Clone(),
 	})
+
 	h.Set("X-Page", strconv.Itoa(len(s.pages)-1))
 	s.mu.Unlock()
 	body := fmt.Sprintln(r.FormValue("route"), r.URL.EscapedPath(), r.Header["X-Variant"])
@@ -31,6 +32,7 @@ func (s *system) serveUpstream(w http.ResponseWriter, r *http.Request) {
 	if !strings.HasPrefix(respond, "public") {
 		body += fmt.Sprintln(r.Header["X-User"], r.Header["X-Uid"], r.Header["X-Seen"])
 	}
+
 	switch respond {
 	case "hang up":
 		panic(http.ErrAbortHandler)
@@ -41,15 +43,18 @@ func (s *system) serveUpstream(w http.ResponseWriter, r *http.Request) {
 			<-r.Context().Done()
 		}
 		return
+
 	case "cookie":
 		h.Set("Set-Cookie", "cart=1")
 	case "cdn":
 		h.Set("Cache-Control", "no-store")
 		h.Set("Cdn-Cache-Control", "max-age=600")
+
 	case "":
 	default:
 		h.Set("Cache-Control", respond)
 	}
+
 	if location := r.Header.Get("X-Location"); location != "" {
 		h.Set("Location", location)
 	}

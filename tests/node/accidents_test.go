@@ -37,6 +37,7 @@ func TestUnreadableCountsStopTheStart(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			g.Expect("200 GET /api key\n200 GET /api key")
 			must(g.Stop())
 
@@ -47,6 +48,7 @@ func TestUnreadableCountsStopTheStart(t *testing.T) {
 			if err := g.Start(); err == nil {
 				t.Fatal("the node has started")
 			}
+
 			g.WantText("the log", g.Log(), "read the counts of quotas and usage: open "+file+":")
 
 			must(os.Rename(file+".real", file))
@@ -77,6 +79,7 @@ func TestMetricOfUnsavedUsage(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(obstacle, "content"), 0o700); err != nil {
 		t.Fatal(err)
 	}
+
 	expect("0")
 
 	if err := os.RemoveAll(obstacle); err != nil {

@@ -80,6 +80,7 @@ func startACME(t *testing.T, n int, options acme.Options, issuer string) *nodes 
 		caddy.Setenv("BIND", fmt.Sprintf("127.0.0.%d", i+1))
 		c.all = append(c.all, &https{caddy, t})
 	}
+
 	options.HTTPPort, _ = strconv.Atoi(first["HTTP_PORT"])
 	options.TLSPort, _ = strconv.Atoi(first["HTTPS_PORT"])
 	c.acme = acme.Start(t, options)
@@ -87,6 +88,7 @@ func startACME(t *testing.T, n int, options acme.Options, issuer string) *nodes 
 		h.Setenv("ACME_URL", c.acme.URL)
 		h.Setenv("ACME_ROOT", c.acme.RootFile)
 	}
+
 	c.configure(issuer)
 	t.Cleanup(func() { // at once, which takes a third of the time
 		c.each(func(caddy *harness.Caddy) error {
@@ -96,6 +98,7 @@ func startACME(t *testing.T, n int, options acme.Options, issuer string) *nodes 
 			return caddy.Stop()
 		})
 	})
+
 	c.each((*harness.Caddy).Start)
 	c.all[0].route("default")
 	return c
@@ -117,6 +120,7 @@ func (c *nodes) configure(issuer string) {
 			}
 			cluster += "}\n"
 		}
+
 		if err := h.Write(
 			strings.NewReplacer("{$ACME_OPTIONS}", issuer, "{$CLUSTER}", cluster).Replace(acmeCaddyfile),
 		); err != nil {
@@ -160,6 +164,7 @@ func (c *nodes) served(name string) *x509.Certificate {
 			got, err = h.handshake(name)
 			return err
 		})
+
 		switch {
 		case err != nil:
 			c.t.Errorf("%s from node %d: %v", name, i, err)
@@ -168,8 +173,10 @@ func (c *nodes) served(name string) *x509.Certificate {
 		case leaf != nil && !got.Equal(leaf):
 			c.t.Errorf("%s from node %d: another certificate than from the others", name, i)
 		}
+
 		leaf = got
 	}
+
 	if n := c.acme.Orders(name); n != 1 {
 		c.t.Errorf("%s was ordered %d times", name, n)
 	}
@@ -187,6 +194,7 @@ func TestACME(t *testing.T) {
 	if *long {
 		domains = 100
 	}
+
 	type test struct {
 		name string
 		test func(t *testing.T)
@@ -203,6 +211,7 @@ func TestACME(t *testing.T) {
 			{"one node", func(t *testing.T) { testACME(t, 1, domains) }},
 		}, tests...)
 	}
+
 	var running sync.WaitGroup
 	places := make(chan struct{}, 4)
 	for _, tt := range tests {
@@ -212,6 +221,7 @@ func TestACME(t *testing.T) {
 			t.Run(tt.name, tt.test)
 		})
 	}
+
 	running.Wait()
 }
 
@@ -224,6 +234,7 @@ func testACME(t *testing.T, n, domains int) {
 	for i := range domains {
 		c.all[i%n].domain(fmt.Sprintf("www%d", i), map[string]any{"patterns": []string{name(i)}})
 	}
+
 	var clients sync.WaitGroup
 	slots := make(chan struct{}, 8)
 	for i := range domains {
@@ -233,6 +244,7 @@ func testACME(t *testing.T, n, domains int) {
 			c.served(name(i))
 		})
 	}
+
 	clients.Wait()
 	t.Logf("%d domains are served by %d nodes after %v", domains, n, time.Since(began).Round(time.Millisecond))
 	h := c.all[0]
@@ -246,6 +258,7 @@ func testACME(t *testing.T, n, domains int) {
 			t.Error("a stranger's name was ordered")
 		}
 	})
+
 	t.Run("removed, added again, and moved", func(t *testing.T) {
 		h.domain("moving", map[string]any{"patterns": []string{"moving.test"}})
 		before := c.served("moving.test")
@@ -253,6 +266,7 @@ func testACME(t *testing.T, n, domains int) {
 		if resp, _, err := h.get(nil, "moving.test"); err != nil || resp.StatusCode != 421 {
 			t.Errorf("without its domain: %v %v", resp, err)
 		}
+
 		h.domain("moving", map[string]any{"patterns": []string{"moving.test"}})
 		if after := c.served("moving.test"); !after.Equal(before) {
 			t.Error("it has another certificate when it is back")
@@ -267,6 +281,7 @@ func testACME(t *testing.T, n, domains int) {
 			t.Errorf("it answers %s, %v", body, err)
 		}
 	})
+
 	t.Run("refused", func(t *testing.T) {
 		var refused atomic.Int64
 		c.acme.Refuse(func(name string) *acme.Problem {
@@ -280,6 +295,7 @@ func testACME(t *testing.T, n, domains int) {
 			}
 			return nil
 		})
+
 		h.domain("refused", map[string]any{"patterns": []string{"refused.test"}})
 		if _, err := h.handshake("refused.test"); err == nil {
 			t.Error("there is a certificate")
@@ -287,6 +303,7 @@ func testACME(t *testing.T, n, domains int) {
 		if n == 1 { // it remembers
 			c.each((*harness.Caddy).Restart)
 		}
+
 		orders := refused.Load()
 		for i, other := range c.all { // they have learned of it, and do not try too
 			if _, err := other.handshake("refused.test"); err == nil {
@@ -298,6 +315,7 @@ func testACME(t *testing.T, n, domains int) {
 				t.Errorf("the status at node %d is %+v", i, got)
 			}
 		}
+
 		if after := refused.Load(); orders == 0 || after != orders {
 			t.Errorf("there were %d orders, and %d when other nodes were asked", orders, after)
 		}
@@ -306,6 +324,7 @@ func testACME(t *testing.T, n, domains int) {
 			got.ErrorType != "urn:ietf:params:acme:error:rateLimited" || got.NextTry == nil || got.ErrorTime == nil {
 			t.Errorf("the status is %+v", got)
 		}
+
 		c.acme.Refuse(nil)
 		if _, err := h.handshake("refused.test"); err == nil {
 			t.Error("it is tried again at once")
@@ -313,6 +332,7 @@ func testACME(t *testing.T, n, domains int) {
 		h.domain("refused", map[string]any{"patterns": []string{"refused.test"}, "tags": []string{"again"}})
 		c.served("refused.test")
 		(&fixture.Gateway{T: t, Caddy: h.Caddy}).AwaitEvent("certificate", event.Failing)
+
 		for i, h := range c.all {
 			if a, err := harness.Get(h.Admin + "/dgate/metrics"); err != nil ||
 				strings.Contains(a.Body, `dgate_domain_certificate_failing{domain="refused"`) {
@@ -324,6 +344,7 @@ func testACME(t *testing.T, n, domains int) {
 			}
 		}
 	})
+
 	t.Run("refused for a registered domain", func(t *testing.T) {
 		var refused atomic.Int64
 		c.acme.Refuse(func(name string) *acme.Problem {
@@ -338,6 +359,7 @@ func testACME(t *testing.T, n, domains int) {
 			}
 		})
 		defer c.acme.Refuse(nil)
+
 		patterns := []string{"*.limited.test", "c.limited.test"}
 		h.domain("limited", map[string]any{"patterns": patterns, "tls": "each"})
 		for _, name := range []string{"a.limited.test", "b.limited.test", "c.limited.test"} {
@@ -345,6 +367,7 @@ func testACME(t *testing.T, n, domains int) {
 				t.Errorf("there is a certificate for %s", name)
 			}
 		}
+
 		if n := refused.Load(); n != 1 {
 			t.Errorf("there were %d orders, want one", n)
 		}
@@ -353,10 +376,12 @@ func testACME(t *testing.T, n, domains int) {
 			!strings.Contains(got[0].Error, "too many certificates") {
 			t.Errorf("the status is %+v", got)
 		}
+
 		c.acme.Refuse(nil)
 		h.domain("limited", map[string]any{"patterns": patterns, "tls": "each", "tags": []string{"again"}})
 		c.served("b.limited.test")
 	})
+
 	t.Run("nobody there", func(t *testing.T) {
 		c.acme.DNS.AddDNSARecord("elsewhere.test", []string{"127.0.0.99"})
 		h.domain("elsewhere", map[string]any{"patterns": []string{"elsewhere.test"}})
@@ -367,6 +392,7 @@ func testACME(t *testing.T, n, domains int) {
 			t.Errorf("the status is %+v", got)
 		}
 	})
+
 	t.Run("in advance", func(t *testing.T) {
 		h.domain("early", map[string]any{
 			"patterns": []string{"early1.test", "early2.test", "early3.test"}, "prefetch": true,
@@ -382,16 +408,19 @@ func testACME(t *testing.T, n, domains int) {
 		if err != nil {
 			t.Error(err)
 		}
+
 		for i := range 3 {
 			c.served(fmt.Sprintf("early%d.test", i+1))
 		}
 	})
+
 	t.Run("revoked", func(t *testing.T) {
 		h.domain("revoked", map[string]any{"patterns": []string{"revoked.test"}})
 		before := c.served("revoked.test")
 		c.acme.Revoke(before)
 		c.replaced("revoked.test", before)
 	})
+
 	t.Run("after a restart, without the ACME server", func(t *testing.T) {
 		c.acme.Refuse(func(string) *acme.Problem {
 			return &acme.Problem{Type: "urn:ietf:params:acme:error:serverInternal", Status: 500, Detail: "down"}
@@ -442,6 +471,7 @@ func testACMERenewal(t *testing.T, n int) {
 			case err != nil: // the domain takes a moment to come to the other nodes
 				return err
 			}
+
 			served = true
 			if time.Since(got.NotBefore) > 24*time.Hour {
 				return errors.New("it serves a certificate that is due to be renewed")
@@ -452,6 +482,7 @@ func testACMERenewal(t *testing.T, n int) {
 			t.Errorf("node %d: %v", i, err)
 		}
 	}
+
 	if orders := c.acme.Orders("due.test"); orders != 3 {
 		t.Errorf("there were %d orders, want one and two renewals", orders)
 	}
@@ -463,11 +494,13 @@ func TestACMEChallenges(t *testing.T) {
 	t.Parallel()
 	const n = 3
 	c := startACME(t, n, acme.Options{}, "disable_tlsalpn_challenge")
+
 	for _, kind := range []string{"http", "tlsalpn"} {
 		if kind == "tlsalpn" {
 			c.configure("disable_http_challenge")
 			c.each((*harness.Caddy).Reload)
 		}
+
 		for i := range n {
 			name := fmt.Sprintf("%s%d.test", kind, i)
 			c.acme.DNS.AddDNSARecord(name, []string{c.all[(i+1)%n].Env()["BIND"]}) // not the node that orders
@@ -491,6 +524,7 @@ func testACMELeaderKilled(t *testing.T, leads bool) {
 	if !leads {
 		orders = (leader + 1) % 3
 	}
+
 	c.acme.DNS.AddDNSARecord(name, []string{c.all[(leader+2)%3].Env()["BIND"]}) // who lives, and does not order
 	asked, killed := make(chan struct{}), make(chan struct{})
 	var first sync.Once
@@ -504,6 +538,7 @@ func testACMELeaderKilled(t *testing.T, leads bool) {
 		})
 		return problem
 	})
+
 	c.all[leader].domain("killed", map[string]any{"patterns": []string{name}})
 	answer := make(chan error, 1)
 	go func() {
@@ -515,11 +550,13 @@ func testACMELeaderKilled(t *testing.T, leads bool) {
 			return err
 		})
 	}()
+
 	select {
 	case <-asked:
 	case <-time.After(harness.Patience):
 		t.Fatal("nobody orders")
 	}
+
 	if err := c.all[leader].Kill(); err != nil {
 		t.Fatal(err)
 	}
@@ -527,6 +564,7 @@ func testACMELeaderKilled(t *testing.T, leads bool) {
 	if err := <-answer; err != nil {
 		t.Errorf("the client of the node that orders: %v", err)
 	}
+
 	c.served(name)
 	if err := c.all[leader].Start(); err != nil {
 		t.Fatal(err)
@@ -551,5 +589,6 @@ func (c *nodes) leader() int {
 	if err != nil {
 		c.t.Fatal(err)
 	}
+
 	return found
 }

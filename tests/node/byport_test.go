@@ -40,6 +40,7 @@ func startPorts(t *testing.T) (plain, a, b *https) {
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	at := func(port string) *https {
 		view := harness.New(t, "") // never started
 		view.Admin = c.Admin
@@ -72,6 +73,7 @@ func TestByPortCertificates(t *testing.T) {
 	plain.domain("auto", fields{"patterns": []string{"plain.test"}})
 	plain.certificate("plain.test", "issued")
 	a.certificate("plain.test", "") // although it is cached
+
 	open := func(h *https, namespace string, names ...string) string {
 		h.route(namespace)
 		cert, key := resourcetest.Certificate(t, names...)
@@ -80,6 +82,7 @@ func TestByPortCertificates(t *testing.T) {
 		h.portDomain(namespace+"/exact", names[0], fields{"tls": "off", "cert": cert, "key": key, "priority": 1})
 		return cert
 	}
+
 	ofA, ofB := open(a, "a", "same.test", "mixed.test", "plain.test"), open(b, "b", "same.test")
 	b.portDomain("b/mixed", "mixed.test", fields{})
 	b.portDomain("b/only", "only.test", fields{})
@@ -100,6 +103,7 @@ func TestByPortCertificates(t *testing.T) {
 		}
 		wg.Wait()
 	}
+
 	if s := b.status("b/mixed"); len(s.Warnings) > 0 || s.Names[0].Source != "issued" {
 		t.Errorf("status: %+v", s)
 	}
@@ -129,12 +133,14 @@ func TestByPortRouting(t *testing.T) {
 	options := strings.Replace(httpsOptions, "dgate {", "dgate {\ndefault_namespace off", 1)
 	h := &https{harness.Start(t, options+"http:// {\ndgate {\nby_port\n}\n}\nhttp://:{$SITE_PORT} {\ndgate\n}\n"), t}
 	port := h.Env()["HTTP_PORT"]
+
 	expect := func(url string, status int, text string) {
 		t.Helper()
 		if a, err := harness.Get(url); err != nil || a.Status != status || !strings.Contains(a.Body, text) {
 			t.Errorf("%s: got %v, %v; want %d %s", url, a, err, status, text)
 		}
 	}
+
 	expect(h.Admin+"/dgate/api/v1/namespace?index=1", 200, "")
 	h.route("only")
 	h.remove("namespace/default")
@@ -144,6 +150,7 @@ func TestByPortRouting(t *testing.T) {
 	h.put("domain/gw/all", fmt.Sprintf(domain, port+","+h.Env()["SITE_PORT"]))
 	expect("http://127.0.0.1:"+port, 200, `"gw"`)
 	expect(h.Site, 200, `"only"`)
+
 	out, err := h.Command(t.Context(), "dgate-cli", "explain", "GET", "http://x.test:"+port).CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "its domain all matches") {
 		t.Errorf("explain: %s, %v", out, err)
@@ -156,6 +163,7 @@ func TestByPortRouting(t *testing.T) {
 		}
 		expect(h.Admin+"/dgate/api/v1/namespace?index="+a.Header.Get("X-DGate-Index"), 200, "")
 	}
+
 	for _, ports := range []string{"0", "65536", "1,1"} {
 		err := fixture.PutServed(h.Caddy, "domain/gw/bad", fmt.Sprintf(domain, ports))
 		if err == nil || !strings.Contains(err.Error(), "ports[") {

@@ -23,6 +23,7 @@ func TestByPortBehindProxyProtocol(t *testing.T) {
 		servers = "servers {\nprotocols %s\nlistener_wrappers {\nproxy_protocol {\nallow 127.0.0.1/32\n}\n%s\ntls\n}\n}\n"
 		plain   = "http://:{$SITE_PORT}, http://:{$SECOND_PORT} {\ndgate {\nby_port\n}\n}\n"
 	)
+
 	// Caddy wraps the connection differently in each case.
 	for name, tc := range map[string]struct {
 		scheme, sites, protocols, wrapper string
@@ -42,6 +43,7 @@ func TestByPortBehindProxyProtocol(t *testing.T) {
 			if err := h.Start(); err != nil {
 				t.Fatal(err)
 			}
+
 			ports := []string{h.Env()["SITE_PORT"], second}
 			for _, port := range ports {
 				roots := h.portNamespace(port)
@@ -50,6 +52,7 @@ func TestByPortBehindProxyProtocol(t *testing.T) {
 						DialContext: dialWithProxyHeader(claimed), Protocols: new(http.Protocols),
 						TLSClientConfig: &tls.Config{ServerName: "same.test", RootCAs: roots},
 					}
+
 					tc.speak(transport.Protocols, true)
 					req, _ := http.NewRequestWithContext(
 						t.Context(),
@@ -57,6 +60,7 @@ func TestByPortBehindProxyProtocol(t *testing.T) {
 						tc.scheme+"://127.0.0.1:"+port,
 						nil,
 					)
+
 					res, err := transport.RoundTrip(req)
 					if err != nil {
 						t.Fatalf("port %s as %s: %v", port, claimed, err)
@@ -82,6 +86,7 @@ func (h *https) portNamespace(port string) *x509.CertPool {
 		"paths": []string{"/*"}, "methods": []string{"GET"}, "modules": []string{"m"},
 		"when": "{http.request.local.port} in [" + port + "] && {http.request.remote.host} == '192.0.2.1'",
 	})))
+
 	cert, key := resourcetest.Certificate(h.t, "same.test")
 	const domain = `{"patterns": ["*"], "ports": [%s], "tls": "off", "cert": %q, "key": %q}`
 	h.put("domain/p"+port+"/all", fmt.Sprintf(domain, port, cert, key))

@@ -16,6 +16,7 @@ func TestClusterHasOneAuthority(t *testing.T) {
 	nodes := fixture.FormCluster(t, fixture.CertificateNode)
 	root := authority(t, nodes[0])
 	leaf := handshake(t, nodes[0], "internal.test", root)
+
 	for i, c := range nodes[1:] {
 		if other := authority(t, c); !other.Equal(root) {
 			t.Errorf("node %d has another authority", i+1)
@@ -24,11 +25,13 @@ func TestClusterHasOneAuthority(t *testing.T) {
 			t.Errorf("node %d has another certificate", i+1)
 		}
 	}
+
 	for _, c := range nodes[1:] {
 		if err := c.Kill(); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	// One node alone has no quorum: it goes on, also when it is started again.
 	if err := nodes[0].Restart(); err != nil {
 		t.Fatal(err)
@@ -36,6 +39,7 @@ func TestClusterHasOneAuthority(t *testing.T) {
 	if again := handshake(t, nodes[0], "internal.test", root); !again.Equal(leaf) {
 		t.Error("without the others there is another certificate")
 	}
+
 	beside(t, nodes[0], root, "validate", "export")
 	for i, c := range nodes[1:] {
 		if err := c.Start(); err != nil {
@@ -45,6 +49,7 @@ func TestClusterHasOneAuthority(t *testing.T) {
 			t.Errorf("node %d has another authority", i+1)
 		}
 	}
+
 	beside(t, nodes[1], root, "validate", "export", "import")
 	if err := harness.Await(func() error {
 		got, err := harness.Get(nodes[2].Admin + "/dgate/cluster/status")

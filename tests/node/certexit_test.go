@@ -56,6 +56,7 @@ func locks(t *testing.T, c *harness.Caddy) (names []string) {
 			t.Error(err)
 		}
 	}()
+
 	err := n.DB().View(func(r *state.Reader) error {
 		for rec, err := range r.List(state.Lock, "") {
 			if err != nil {
@@ -68,6 +69,7 @@ func locks(t *testing.T, c *harness.Caddy) (names []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return names
 }
 
@@ -81,16 +83,19 @@ func TestExitWhileOrdering(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer silent.Close()
+
 	c := harness.New(t, ordering)
 	c.Setenv("AUTHORITY", silent.Addr().String())
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	root := authority(t, c)
 	leaf := handshake(t, c, "internal.test", root)
 	if err := c.AwaitLog(`obtaining certificate.*ordered\.test|ordered\.test.*obtaining`); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, round := range []string{"second", "third"} {
 		c.Setenv("ROUND", round)
 		if err := c.Reload(); err != nil {
@@ -100,6 +105,7 @@ func TestExitWhileOrdering(t *testing.T) {
 			t.Error("after a reload there is another certificate")
 		}
 	}
+
 	if err := c.Stop(); err != nil {
 		t.Fatal(err)
 	}
@@ -115,6 +121,7 @@ func TestExitWhileOrdering(t *testing.T) {
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	handshake(t, c, "internal.test", root)
 	if err := c.Kill(); err != nil {
 		t.Fatal(err)
@@ -132,6 +139,7 @@ func TestExitWhileOrdering(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := c.Stop(); err != nil {
 		t.Fatal(err)
 	}

@@ -46,12 +46,14 @@ func authority(t *testing.T, c *harness.Caddy) *x509.Certificate {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var ca struct {
 		Root string `json:"root_certificate"`
 	}
 	if err := json.Unmarshal([]byte(got.Body), &ca); err != nil {
 		t.Fatal(err)
 	}
+
 	block, _ := pem.Decode([]byte(ca.Root))
 	if block == nil {
 		t.Fatalf("no root certificate in %s", got.Body)
@@ -60,6 +62,7 @@ func authority(t *testing.T, c *harness.Caddy) *x509.Certificate {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return root
 }
 
@@ -69,6 +72,7 @@ func handshake(t *testing.T, c *harness.Caddy, name string, root *x509.Certifica
 	pool := x509.NewCertPool()
 	pool.AddCert(root)
 	var leaf *x509.Certificate
+
 	err := harness.Await(func() error {
 		conn, err := tls.DialWithDialer(
 			&net.Dialer{Timeout: time.Minute}, "tcp", "127.0.0.1:"+c.Env()["HTTPS_PORT"],
@@ -83,6 +87,7 @@ func handshake(t *testing.T, c *harness.Caddy, name string, root *x509.Certifica
 	if err != nil {
 		t.Fatalf("%s: %v", name, err)
 	}
+
 	return leaf
 }
 
@@ -112,6 +117,7 @@ func TestCertificateStorage(t *testing.T) {
 			if err := c.Kill(); err != nil {
 				t.Fatal(err)
 			}
+
 			if err := c.Start(); err != nil {
 				t.Fatal(err)
 			}
@@ -135,12 +141,14 @@ func TestCertificateStorageOfAnotherProcess(t *testing.T) {
 	if err := second.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	same := func(c *harness.Caddy, when string) {
 		t.Helper()
 		if !authority(t, c).Equal(root) || !handshake(t, c, "internal.test", root).Equal(leaf) {
 			t.Errorf("%s there is another authority or certificate", when)
 		}
 	}
+
 	same(second, "beside the first process")
 	if err := first.Stop(); err != nil {
 		t.Fatal(err)
@@ -148,11 +156,13 @@ func TestCertificateStorageOfAnotherProcess(t *testing.T) {
 	if err := second.Reload(); err != nil {
 		t.Fatal(err)
 	}
+
 	same(second, "without the first process")
 	beside(t, second, root, "validate", "export", "import")
 	if err := first.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	same(first, "beside the second process")
 }
 
@@ -167,6 +177,7 @@ func beside(t *testing.T, c *harness.Caddy, root *x509.Certificate, commands ...
 		}
 		t.Logf("caddy %s took %v", args[0], time.Since(began))
 	}
+
 	exported := filepath.Join(t.TempDir(), "export.tar")
 	for _, command := range commands {
 		switch command {
@@ -183,6 +194,7 @@ func beside(t *testing.T, c *harness.Caddy, root *x509.Certificate, commands ...
 			run("storage", "import", "--config", c.Caddyfile, "--input", exported)
 		}
 	}
+
 	if again := authority(t, c); !again.Equal(root) {
 		t.Error("there is another authority now")
 	}
@@ -196,6 +208,7 @@ func untar(t *testing.T, path string) map[string]string {
 		t.Fatal(err)
 	}
 	defer f.Close()
+
 	values := map[string]string{}
 	for r := tar.NewReader(f); ; {
 		header, err := r.Next()
@@ -205,6 +218,7 @@ func untar(t *testing.T, path string) map[string]string {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		value, err := io.ReadAll(r)
 		if err != nil {
 			t.Fatal(err)
@@ -230,6 +244,7 @@ func checkKeysHidden(t *testing.T, c *harness.Caddy, archive map[string]string) 
 	if len(keys) < 3 {
 		t.Errorf("%d keys are exported", len(keys))
 	}
+
 	err := filepath.WalkDir(c.Dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() {
 			return err
@@ -257,12 +272,14 @@ func TestCommandsWithoutStore(t *testing.T) {
 	if out, err := c.Command(ctx, "caddy", "validate", "--config", c.Caddyfile).CombinedOutput(); err != nil {
 		t.Errorf("validate: %v\n%s", err, out)
 	}
+
 	out, err := c.Command(
 		ctx, "caddy", "storage", "export", "--config", c.Caddyfile, "--output", filepath.Join(t.TempDir(), "x"),
 	).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "there is no store in") {
 		t.Errorf("export: %v\n%s", err, out)
 	}
+
 	store := filepath.Join(c.Env()["XDG_DATA_HOME"], "caddy", "dgate")
 	if _, err := os.Stat(store); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("%s was made: %v", store, err)
@@ -270,6 +287,7 @@ func TestCommandsWithoutStore(t *testing.T) {
 	if err := c.Write(fmt.Sprintf(sharedCertificates, "\tdgate {\n\t\tdata_dir one\n\t}\n")); err != nil {
 		t.Fatal(err)
 	}
+
 	text, err := os.ReadFile(c.Caddyfile)
 	if err != nil {
 		t.Fatal(err)
@@ -279,6 +297,7 @@ func TestCommandsWithoutStore(t *testing.T) {
 	)); err != nil {
 		t.Fatal(err)
 	}
+
 	out, err = c.Command(ctx, "caddy", "validate", "--config", c.Caddyfile).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "omit the first, or make them the same") {
 		t.Errorf("two data directories: %v\n%s", err, out)

@@ -20,6 +20,7 @@ func TestDefaultCertificate(t *testing.T) {
 		})
 		return cert
 	}
+
 	plain := own("plain", 9, false)
 	h.certificate("", "")
 	first, second := own("first", 2, true), own("second", 1, true)
@@ -29,6 +30,7 @@ func TestDefaultCertificate(t *testing.T) {
 	} {
 		h.certificate(name, want)
 	}
+
 	h.domain("plain", fields{"patterns": []string{"plain.test"}, "tls": "off"})
 	if res, _, err := h.get(nil, "plain.test"); err != nil || res.StatusCode != 200 {
 		t.Errorf("a name that has changed to the default certificate: %v, %v", res, err)
@@ -37,6 +39,7 @@ func TestDefaultCertificate(t *testing.T) {
 	h.certificate("unknown.test", second)
 	h.remove("domain/default/second")
 	h.certificate("unknown.test", "")
+
 	err := fixture.PutServed(h.Caddy, "domain/default/none", `{"patterns": ["none.test"], "defaultCert": true}`)
 	if err == nil || !strings.Contains(err.Error(), "needs cert and key") {
 		t.Errorf("defaultCert without a certificate: %v", err)

@@ -46,6 +46,7 @@ func testNothingFailsSilently(t *testing.T, random *rand.Rand) {
 	g.Service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
 	broken := map[string]*atomic.Bool{}
 	var steps []string
+
 	dependency := func(task string) (url string) {
 		url, broken[task] = breakable(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Cache-Control", "max-age=1, stale-while-revalidate=3600, stale-if-error=3600")
@@ -53,12 +54,14 @@ func testNothingFailsSilently(t *testing.T, random *rand.Rand) {
 		steps = append(steps, task, task)
 		return url
 	}
+
 	call := func(task string) string {
 		return `const call = async () => { if (!(await fetch("` + dependency(task) + `")).ok) throw Error("no feed") };`
 	}
 	g.Put("module", "rates", fields{
 		"schedule": "@every 1s", "payload": []byte(call("job") + `export const scheduled = call`),
 	})
+
 	g.Route("late", "up", call("waitUntil")+`export const requestModifier = (ctx) => { ctx.waitUntil(call()) }`, nil)
 	g.Route("copied", "up", "", fields{"use": []fields{{"mirror": fields{"to": dependency("mirror")}}}})
 	g.Service("cached", nil, dependency("cache revalidation"))
@@ -80,6 +83,7 @@ func testNothingFailsSilently(t *testing.T, random *rand.Rand) {
 					return strings.HasSuffix(e.Name, " of cached") // a consequence of the failed revalidations
 				},
 			)
+
 			for task, broken := range broken {
 				if fixture.HasEvent(failing, task, event.Failing) != broken.Load() {
 					return fmt.Errorf("%s is broken: %t, but failing are %v", task, broken.Load(), failing)
@@ -104,6 +108,7 @@ func TestStaleKeys(t *testing.T) {
 	g := fixture.Start(t, fixture.Caddyfile)
 	g.Service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
 	g.Route("r", "up", "", fields{"use": []fields{{"jwt": fields{"jwks": keys + "/keys?key=hidden"}}}})
+
 	get := func() *harness.Answer {
 		header := http.Header{"Authorization": {"Bearer " + issuer.Token("")}}
 		return g.Do(harness.Request{URL: g.Site + "/r", Header: header})
@@ -111,6 +116,7 @@ func TestStaleKeys(t *testing.T) {
 	if got := get(); got.Status != http.StatusOK {
 		t.Fatal(got)
 	}
+
 	broken.Store(true)
 	issuer.Rotate(elliptic.P256())
 	g.Eventually(func() error {
@@ -123,6 +129,7 @@ func TestStaleKeys(t *testing.T) {
 		}
 		return nil
 	})
+
 	g.WantText("log", g.Log(), "keys are stale", "503 Service Unavailable")
 	if out := g.CLI("stats", "events"); !strings.Contains(out, "JWKS") || strings.Contains(out+g.Log(), "hidden") {
 		t.Error(out)

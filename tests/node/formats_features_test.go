@@ -55,6 +55,7 @@ func (s *stored) checkPolicies() {
 	s.contains(
 		s.get("/cors", 200, "Origin", "https://shop.example"), "Access-Control-Allow-Origin: https://shop.example",
 	)
+
 	s.get("/ip", 403)
 	s.get("/when?guard=on", 403)
 	s.get("/when?guard=off", 200)
@@ -103,6 +104,7 @@ func (s *stored) checkCandidate() {
 		}
 		return err
 	}))
+
 	s.run("dgate-cli", "candidate", "promote")
 	route, err := harness.Get(s.Admin + "/dgate/api/v1/route/default/canary")
 	s.must(err)

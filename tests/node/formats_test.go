@@ -71,6 +71,7 @@ func (s *stored) answers() map[string]any {
 			urls[kind.Name] = s.Admin + "/dgate/api/v1/" + kind.Name + "?namespace=*"
 		}
 	}
+
 	for _, collection := range []string{"default/people", "shop/notes"} {
 		urls[collection] = s.Admin + "/dgate/api/v1/document/" + collection
 	}
@@ -86,6 +87,7 @@ func (s *stored) answers() map[string]any {
 		}
 		all[name] = value
 	}
+
 	return all
 }
 
@@ -97,6 +99,7 @@ func TestFormats(t *testing.T) {
 	if *writeFormat != "" {
 		writeFormats(t, filepath.Join("../testdata/formats", *writeFormat))
 	}
+
 	answers, err := filepath.Glob("../testdata/formats/*/answers.json")
 	if err != nil || len(answers) == 0 {
 		t.Fatalf("no formats: %v", err)
@@ -119,6 +122,7 @@ func testFormat(t *testing.T, dir, source string) {
 	s.must(err)
 	var want map[string]any
 	s.must(json.Unmarshal(text, &want))
+
 	format, err := strconv.Atoi(filepath.Base(dir))
 	s.must(err)
 	// The YAML files say what each format adds.
@@ -134,6 +138,7 @@ func testFormat(t *testing.T, dir, source string) {
 		if hasProject {
 			s.checkUsage()
 		}
+
 		fixture.DeleteFields(want, "version") // these are the new store's own
 		// A restore drops the transactions that are older than 90 days. TestReleasedBackupHistory, in
 		// internal/store/state, checks them at a fixed time.
@@ -150,6 +155,7 @@ func testFormat(t *testing.T, dir, source string) {
 			s.checkStatistics(t)
 			s.listResources()
 		}
+
 		s.start()
 		if hasUsage {
 			s.checkListed()
@@ -158,6 +164,7 @@ func testFormat(t *testing.T, dir, source string) {
 			s.checkDailyQuota()
 		}
 	}
+
 	differ(t, source, want, s.answers())
 	if hasUsage {
 		s.checkFeatures()
@@ -174,6 +181,7 @@ func testFormat(t *testing.T, dir, source string) {
 			s.checkCanaryByRequest()
 		}
 	}
+
 	if hasSteps {
 		s.checkSteps()
 		s.checkUsageByPlan()
@@ -188,6 +196,7 @@ func testFormat(t *testing.T, dir, source string) {
 			s.checkCanaryUnattended()
 		}
 	}
+
 	if hasPolicies {
 		s.checkPolicies()
 		s.checkKeys()
@@ -199,6 +208,7 @@ func testFormat(t *testing.T, dir, source string) {
 			s.checkQuota()
 		}
 	}
+
 	s.changed(t)
 
 	// The log now has entries of both versions. The state must be rebuilt from it after a crash.
@@ -223,11 +233,13 @@ func (s *stored) changed(t *testing.T) {
 	if cmp.Equal(before, s.answers()["route"]) {
 		t.Error("no route has changed")
 	}
+
 	s.run("dgate-cli", "rollback", "route", "hello")
 	after := s.answers()["route"]
 	for _, value := range []any{before, after} {
 		fixture.DeleteFields(value, "version", "updatedAt")
 	}
+
 	if diff := cmp.Diff(before, after); diff != "" {
 		t.Errorf("rolled back (-released +now):\n%s", diff)
 	}
@@ -251,6 +263,7 @@ func writeFormats(t *testing.T, dir string) {
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "project.yaml"))
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "steps.yaml"))
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "declared.yaml"))
+
 	// A deployment records that its files agree with a manual change.
 	s.run(cli, "route", "set", "wiki", "tags=manual")
 	s.run(cli, "route", "set", "wiki", "tags=copied")
@@ -266,11 +279,13 @@ func writeFormats(t *testing.T, dir string) {
 	s.run(cli, "collection", "set", "notes", "-n", "shop", `schema:={"type": "array"}`)
 	s.run(cli, "key", "delete", "revoked")
 	s.run(cli, "key", "delete", "listed")
+
 	s.run(
 		cli, "apply", "-f", filepath.Join(dir, "..", "candidate.yaml"), "--canary", "25%,50%,100%", "--step", "1s",
 		"--min-requests", "1000", "--max-4xx", "90%", "--strict=all", "--ignore", "guard-removed",
 		"--canary-by", "request", "--max-latency", "1m", "--conclusive", "--admin", s.unattendedAdmin(),
 	)
+
 	s.awaitLastShare()
 	s.checkCanaryLimits()
 	s.checkCanaryByRequest()
@@ -282,6 +297,7 @@ func writeFormats(t *testing.T, dir string) {
 	for range storedQuotaUsed {
 		s.get("/quota", 200, "X-API-Key", storedKey)
 	}
+
 	s.use()
 	s.checkUsage()
 	s.checkUsageByPlan()
@@ -292,6 +308,7 @@ func writeFormats(t *testing.T, dir string) {
 	s.checkCost()
 	s.checkCanaryUnattended()
 	s.run(cli, "backup", "--force", "-o", filepath.Join(dir, "backup"))
+
 	text, err := json.MarshalIndent(s.answers(), "", "\t")
 	s.must(err)
 	s.must(os.WriteFile(filepath.Join(dir, "answers.json"), append(text, '\n'), 0o644))
@@ -328,6 +345,7 @@ func common(want, got any) any {
 			}
 			return got
 		}
+
 	case []any:
 		if got, ok := got.([]any); ok && len(got) == len(want) {
 			got = slices.Clone(got)
@@ -337,5 +355,6 @@ func common(want, got any) any {
 			return got
 		}
 	}
+
 	return got
 }

@@ -157,6 +157,7 @@ func (s *stored) use() {
 		s.get("/calendar", 200, "X-API-Key", storedKey)
 	}
 	s.get("/calendar", 401)
+
 	for range 2 {
 		got, err := harness.Do(s.t.Context(), harness.Request{
 			Method: http.MethodPost, URL: s.Site + "/v1/chat/completions",
@@ -174,12 +175,14 @@ func (s *stored) checkUsage() {
 		Name, Model, Window         string
 		Used, Input, Cached, Output int
 	}
+
 	var rows []row
 	s.decode("/api/v1/consumer/default/ada/usage", &rows)
 	got := map[string]row{}
 	for _, r := range rows {
 		got[r.Name+r.Model] = r
 	}
+
 	delete(got, "spend") // another consumer uses that budget; see checkCost
 	s.equal("usage", map[string]row{
 		"":        {Window: "30d", Used: storedQuotaUsed},
@@ -215,6 +218,7 @@ func (s *stored) awaitLastShare() {
 		}
 		return nil
 	}))
+
 	got.Schedule.Due = time.Time{}
 	s.equal(
 		"the canary's schedule",
@@ -244,6 +248,7 @@ func (s *stored) checkStatistics(t *testing.T) {
 			Limit:      10,
 			Namespaces: []string{"default"},
 		}
+
 		total := r.Series(t.Context(), q).Total
 		if total.Requests != 5 || total.Status != (traffic.Classes{Successful: 4, ClientError: 1}) || total.P50 == 0 {
 			t.Errorf("statistics of the route calendar: %+v", total)

@@ -28,6 +28,7 @@ func TestPortIsFreeForServers(t *testing.T) {
 		if _, err := net.Listen("tcp", addr); err == nil {
 			t.Error("two servers share the port")
 		}
+
 		if err := l.Close(); err != nil {
 			t.Fatal(err)
 		}
@@ -64,6 +65,7 @@ func TestStopNoticesAnEarlierEnd(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := c.Stop(); err == nil {
 		t.Error("not noticed")
 	}
@@ -80,6 +82,7 @@ func TestEventsWaitForAcks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	resp, err := harness.Client.Do(req)
 	if err != nil {
 		t.Fatal(err)
@@ -90,6 +93,7 @@ func TestEventsWaitForAcks(t *testing.T) {
 	if err != nil || strings.Count(string(buf[:n]), "data:") != 1 {
 		t.Fatalf("got %q, %v", buf[:n], err)
 	}
+
 	cancel() // without an ack there is no second event, so the upstream notices
 	if err := harness.Await(func() error {
 		if u.Gone() == 0 {
@@ -107,6 +111,7 @@ func TestRaced(t *testing.T) {
 	known := line +
 		"WARNING: DATA RACE\nRead at 0x1 by goroutine 2:\n  github.com/caddyserver/caddy/v2/modules/caddytls.(*TLS).CaddyModule()\n" + line
 	own := line + "WARNING: DATA RACE\nWrite at 0x1 by goroutine 2:\n  main.f()\n" + line
+
 	for log, want := range map[string]bool{
 		"": false, known: false, own: true, own + known: true, known + "text\n" + own: true,
 	} {

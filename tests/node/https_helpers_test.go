@@ -142,6 +142,7 @@ func (h *https) get(client *http.Client, host string) (*http.Response, string, e
 		client = h.client(host)
 		defer client.CloseIdleConnections()
 	}
+
 	req, err := http.NewRequestWithContext(h.t.Context(), http.MethodGet, "https://"+host+"/", nil)
 	if err != nil {
 		return nil, "", err
@@ -151,6 +152,7 @@ func (h *https) get(client *http.Client, host string) (*http.Response, string, e
 		return nil, "", err
 	}
 	defer resp.Body.Close() //nolint:errcheck // it was read
+
 	body, err := io.ReadAll(resp.Body)
 	return resp, string(body), err
 }
@@ -175,12 +177,14 @@ func (h *https) certificate(name, want string) {
 		if err == nil {
 			h.t.Errorf("%s is served with a certificate for %v", name, leaf.DNSNames)
 		}
+
 	case err != nil:
 		h.t.Errorf("%s: %v", name, err)
 	case want == "issued":
 		if leaf.VerifyHostname(name) != nil || !strings.Contains(leaf.Issuer.CommonName, "Caddy Local Authority") {
 			h.t.Errorf("%s is served with a certificate for %v by %s", name, leaf.DNSNames, leaf.Issuer)
 		}
+
 	case !bytes.Equal(fixture.PEM(leaf), []byte(want)):
 		h.t.Errorf("%s is served with a certificate for %v by %s", name, leaf.DNSNames, leaf.Issuer)
 	}
@@ -193,6 +197,7 @@ func (h *https) status(path string) adminext.DomainStatus {
 	if err != nil || a.Status != 200 {
 		h.t.Fatal(a, err)
 	}
+
 	var body struct {
 		Data adminext.DomainStatus `json:"data"`
 	}

@@ -34,11 +34,13 @@ func TestHTTPSLikeAnySite(t *testing.T) {
 	if err != nil || a.Status != 308 || a.Header.Get("Location") != "https://a.test/x?y" {
 		t.Errorf("plain HTTP: %v %v", a, err)
 	}
+
 	resp, body, err := h.get(nil, "a.test")
 	if err != nil || resp.ProtoMajor != 2 || !strings.Contains(resp.Header.Get("Alt-Svc"), "h3=") ||
 		!strings.Contains(body, `"version":"tls1.3"`) || !strings.Contains(body, `"proto":"h2"`) {
 		t.Errorf("HTTP/2: %v %s %v", resp, body, err)
 	}
+
 	h3 := &http3.Transport{
 		TLSClientConfig: &tls.Config{ServerName: "a.test", InsecureSkipVerify: true},
 		Dial: func(ctx context.Context, _ string, config *tls.Config, options *quic.Config) (*quic.Conn, error) {
@@ -46,6 +48,7 @@ func TestHTTPSLikeAnySite(t *testing.T) {
 		},
 	}
 	defer h3.Close() //nolint:errcheck // all is read
+
 	resp, body, err = h.get(&http.Client{Timeout: harness.Patience, Transport: h3}, "a.test")
 	if err != nil || resp.ProtoMajor != 3 || !strings.Contains(body, `"proto":"h3"`) ||
 		!strings.Contains(body, `"sni":"a.test"`) {
@@ -63,6 +66,7 @@ func TestHTTPSClientCertificates(t *testing.T) {
 		"get_certificate dgate\n\t\tclient_auth {\n\t\t\tmode verify_if_given\n\t\t\ttrust_pool file {$CLIENT_CA}\n\t\t}",
 		1,
 	)
+
 	c := harness.New(t, httpsOptions+site)
 	h := &https{c, t}
 	fixture.WriteFile(t, c, "ca.pem", string(fixture.PEM(ca)))
@@ -70,6 +74,7 @@ func TestHTTPSClientCertificates(t *testing.T) {
 	if err := h.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	h.route("default")
 	h.domain("a", map[string]any{"patterns": []string{"a.test"}})
 	browse := func(cert *tls.Certificate) (map[string]any, error) {
@@ -82,6 +87,7 @@ func TestHTTPSClientCertificates(t *testing.T) {
 				return cert, nil // whatever authorities are asked for
 			}
 		}
+
 		_, body, err := h.get(browser, "a.test")
 		if err != nil {
 			return nil, err
@@ -91,9 +97,11 @@ func TestHTTPSClientCertificates(t *testing.T) {
 				Client map[string]any `json:"client"`
 			} `json:"tls"`
 		}
+
 		err = json.Unmarshal([]byte(body), &answer)
 		return answer.TLS.Client, err
 	}
+
 	if client, err := browse(nil); err != nil || client != nil {
 		t.Errorf("a client without a certificate is %v, %v", client, err)
 	}
@@ -104,6 +112,7 @@ func TestHTTPSClientCertificates(t *testing.T) {
 		client["fingerprint"] != hex.EncodeToString(fingerprint[:]) {
 		t.Errorf("a client with one is %v, %v", client, err)
 	}
+
 	other, otherKey := fixture.ClientAuthority(t, "others")
 	if client, err := browse(fixture.ClientCertificate(t, other, otherKey, "mallory")); err == nil {
 		t.Errorf("a client of another authority is let in as %v", client)
@@ -117,11 +126,13 @@ func TestHTTPSManyCertificates(t *testing.T) {
 	h := startHTTPS(t, httpsOptions+httpsSite)
 	_, key := resourcetest.Certificate(t)
 	name := func(i int) string { return "own" + big.NewInt(int64(i)).String() + ".test" }
+
 	put := func(i int) {
 		h.domain("own"+big.NewInt(int64(i)).String(), map[string]any{
 			"patterns": []string{name(i)}, "cert": resourcetest.Renew(t, key, name(i)), "key": key,
 		})
 	}
+
 	handshakes := func(n int) time.Duration {
 		began := time.Now()
 		for i := range n {
@@ -131,6 +142,7 @@ func TestHTTPSManyCertificates(t *testing.T) {
 		}
 		return time.Since(began) / time.Duration(n)
 	}
+
 	for i := range 10 {
 		put(i)
 	}
@@ -140,6 +152,7 @@ func TestHTTPSManyCertificates(t *testing.T) {
 	if *long {
 		count = 1000
 	}
+
 	for i := 10; i < count; i++ {
 		put(i)
 	}
@@ -159,12 +172,14 @@ func TestHTTPSManyCertificates(t *testing.T) {
 			}
 		})
 	}
+
 	for i := count; i < count+20; i++ {
 		put(i)
 		if leaf, err := h.handshake(name(i)); err != nil || leaf.VerifyHostname(name(i)) != nil {
 			t.Errorf("%s is not served when it is stored: %v", name(i), err)
 		}
 	}
+
 	stop.Store(true)
 	clients.Wait()
 	if failed.Load() > 0 {

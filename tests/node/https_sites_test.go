@@ -24,6 +24,7 @@ func startFiles(t *testing.T, caddyfile string, names ...string) (*https, map[st
 		fixture.WriteFile(t, h.Caddy, name+".crt", cert)
 		fixture.WriteFile(t, h.Caddy, name+".key", key)
 	}
+
 	h.Setenv("FILES", h.Dir)
 	if err := h.Start(); err != nil {
 		t.Fatal(err)
@@ -68,6 +69,7 @@ func TestHTTPSPrefetchOfSite(t *testing.T) {
 	if err := h.AwaitLog(`prefetched a certificate.*"c.test"`); err != nil {
 		t.Error(err)
 	}
+
 	h.domain("d", map[string]any{"patterns": []string{"d.test"}, "prefetch": true})
 	if err := h.AwaitLog(`prefetched a certificate.*"d.test"`); err != nil {
 		t.Error(err)
@@ -75,6 +77,7 @@ func TestHTTPSPrefetchOfSite(t *testing.T) {
 	if n := strings.Count(h.Log(), "prefetched a certificate"); n != 2 {
 		t.Errorf("%d certificates were obtained in advance", n)
 	}
+
 	h.certificate("b.test", certs["b.test"])
 }
 
@@ -88,6 +91,7 @@ func TestHTTPSSiteAfterDomain(t *testing.T) {
 	h.domain("own", map[string]any{
 		"patterns": []string{"file.test", "internal.test", "gone.test"}, "cert": own, "key": key,
 	})
+
 	h.domain("issued", map[string]any{"patterns": []string{"issued.test"}})
 	for _, name := range []string{"file.test", "internal.test", "gone.test"} {
 		h.certificate(name, own)
@@ -111,6 +115,7 @@ func TestHTTPSSiteAfterDomain(t *testing.T) {
 			t.Error(err)
 		}
 	}
+
 	fromFile := func(leaf *x509.Certificate) bool {
 		block, _ := pem.Decode([]byte(certs["file.test"]))
 		return string(block.Bytes) == string(leaf.Raw)
@@ -118,6 +123,7 @@ func TestHTTPSSiteAfterDomain(t *testing.T) {
 	fromCaddy := func(leaf *x509.Certificate) bool {
 		return strings.Contains(leaf.Issuer.CommonName, "Caddy Local Authority")
 	}
+
 	await("file.test", fromFile)
 	await("internal.test", fromCaddy)
 	h.remove("domain/default/own")
@@ -138,11 +144,13 @@ func TestHTTPSStrangers(t *testing.T) {
 	for i := range 20 {
 		h.certificate(fmt.Sprintf("stranger%d.each.test", i), "")
 	}
+
 	h.certificate("exact.test", "")
 	var names []string
 	for _, name := range h.status("default/each").Names {
 		names = append(names, fmt.Sprint(name.Name, " ", name.Error != ""))
 	}
+
 	if got, want := strings.Join(names, ", "), "exact.test true, first.each.test false"; got != want {
 		t.Errorf("the names in the status are %s, want %s", got, want)
 	}
@@ -169,6 +177,7 @@ func TestHTTPSOwnAfterIssued(t *testing.T) {
 			if err := h.Start(); err != nil {
 				t.Fatal(err)
 			}
+
 			h.put("namespace/default", `{}`)
 			h.domain("a", map[string]any{"patterns": []string{"a.test"}})
 			h.certificate("a.test", "issued")
@@ -205,6 +214,7 @@ func TestHTTPSReloadEndsRefusals(t *testing.T) {
 	if err != nil {
 		t.Error(err)
 	}
+
 	h.reload(httpsOptions + httpsSite)
 	if err := h.AwaitLog(`prefetched a certificate.*"third.test"`); err != nil {
 		t.Error(err)
@@ -224,16 +234,19 @@ func TestHTTPSWithoutQuorum(t *testing.T) {
 			expect 3
 		}
 `, 1)
+
 	nodes := fixture.FormCluster(t, options+httpsSite)
 	h := &https{nodes[0], t}
 	h.put("namespace/default", `{}`)
 	h.domain("a", map[string]any{"patterns": []string{"old.test", "new.test"}})
 	h.certificate("old.test", "issued")
+
 	for _, other := range nodes[1:] {
 		if err := other.Kill(); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	h.certificate("new.test", "")
 	var got []string
 	for _, name := range h.status("default/a").Names {
@@ -242,5 +255,6 @@ func TestHTTPSWithoutQuorum(t *testing.T) {
 	if fmt.Sprint(got) != "[issued  none waiting for the cluster to have a leader: certificates are in its store]" {
 		t.Errorf("the status is %q", got)
 	}
+
 	h.certificate("old.test", "issued")
 }

@@ -35,6 +35,7 @@ func TestHTTPSDomains(t *testing.T) {
 	h.certificate("x.a.test", cert)
 	h.certificate("new.a.test", cert)
 	h.certificate("x.y.a.test", "issued") // which it is not for
+
 	renewed := resourcetest.Renew(t, key, "a.test", "*.a.test")
 	h.domain("a", map[string]any{
 		"patterns": []string{"a.test", "*.a.test"}, "tls": "off", "cert": renewed, "key": "**redacted**",
@@ -50,6 +51,7 @@ func TestHTTPSDomains(t *testing.T) {
 	h.domain("evil/evil", map[string]any{
 		"patterns": []string{"a.test", "evil.test"}, "priority": -1, "cert": foreign, "key": foreignKey,
 	})
+
 	h.certificate("evil.test", foreign)
 	h.certificate("a.test", "issued")
 	if evil := h.status("evil/evil"); !slices.ContainsFunc(evil.Warnings, func(text string) bool {
@@ -62,6 +64,7 @@ func TestHTTPSDomains(t *testing.T) {
 	h.domain("own", map[string]any{
 		"patterns": []string{"own.test"}, "cert": resourcetest.Renew(t, key, "own.test"), "key": key,
 	})
+
 	before, err := h.handshake("a.test")
 	if err != nil {
 		t.Fatal(err)
@@ -69,6 +72,7 @@ func TestHTTPSDomains(t *testing.T) {
 	if err := h.Restart(); err != nil {
 		t.Fatal(err)
 	}
+
 	own, err := h.handshake("own.test")
 	if err != nil || own.Issuer.CommonName != "test" {
 		t.Errorf("own.test after a restart: %v", err)
@@ -87,6 +91,7 @@ http://:{$SITE_PORT} {
 	dgate
 }
 `)
+
 	h.domain("a", map[string]any{"patterns": []string{"a.test"}})
 	h.domain("b", map[string]any{"patterns": []string{"b.test"}})
 	client := h.client("a.test")
@@ -98,9 +103,11 @@ http://:{$SITE_PORT} {
 			t.Errorf("%s: %v %v %v", when, resp, body, err)
 		}
 	}
+
 	get("with a domain", "a.test", 200)
 	h.remove("domain/default/a")
 	get("without", "a.test", 421)
+
 	// Caddy has the certificate in memory
 	if resp, _, err := h.get(nil, "a.test"); err != nil || resp.StatusCode != 421 {
 		t.Errorf("without, over a new connection: %v %v", resp, err)
@@ -111,6 +118,7 @@ http://:{$SITE_PORT} {
 	}); err != nil || a.Status == 421 {
 		t.Errorf("over plain HTTP: %v %v", a, err)
 	}
+
 	h.put("namespace/other", `{}`)
 	h.route("other")
 	h.domain("other/a", map[string]any{"patterns": []string{"a.test"}})
@@ -118,6 +126,7 @@ http://:{$SITE_PORT} {
 	if _, body, _ := h.get(client, "a.test"); !strings.Contains(body, `"namespace":"other"`) {
 		t.Errorf("it answers %s", body)
 	}
+
 	h.domain("other/a", map[string]any{"patterns": []string{"a.test"}, "tls": "off"})
 	get("when its certificates are off", "a.test", 421)
 }
@@ -130,17 +139,20 @@ func TestHTTPSLimits(t *testing.T) {
 	for i := range 5 {
 		h.certificate(fmt.Sprintf("%d.each.test", i), "issued")
 	}
+
 	h.certificate("5.each.test", "")
 	h.certificate("4.each.test", "issued")
 	if err := h.AwaitLog(`certificate issuance limit reached.*"5.each.test".*"per_namespace"`); err != nil {
 		t.Error(err)
 	}
+
 	h.put("namespace/other", `{}`)
 	h.domain("other/o", map[string]any{"patterns": []string{"other.test"}})
 	h.certificate("other.test", "issued")
 	if err := h.Restart(); err != nil {
 		t.Fatal(err)
 	}
+
 	for i := range 5 {
 		h.certificate(fmt.Sprintf("%d.each.test", i), "issued")
 	}
@@ -153,6 +165,7 @@ func TestHTTPSPrefetch(t *testing.T) {
 	h := startHTTPS(t, httpsOptions+httpsSite)
 	h.domain("pre", map[string]any{"patterns": []string{"a.pre.test", "b.pre.test", "*.c.pre.test"}, "prefetch": true})
 	h.domain("lazy", map[string]any{"patterns": []string{"lazy.test"}})
+
 	err := harness.Await(func() error {
 		for _, name := range h.status("default/pre").Names {
 			if name.Source != "issued" {
@@ -164,6 +177,7 @@ func TestHTTPSPrefetch(t *testing.T) {
 	if err != nil {
 		t.Error(err)
 	}
+
 	if got := h.status("default/lazy").Names[0].Source; got != "none" {
 		t.Errorf("a certificate that nobody wanted is %s", got)
 	}
@@ -183,6 +197,7 @@ func TestHTTPSStatus(t *testing.T) {
 	h.certificate("a.test", "issued")
 	h.certificate("x.each.test", "issued")
 	h.certificate("own.test", cert)
+
 	got := h.status("default/d")
 	var names []string
 	for _, name := range got.Names {
@@ -193,16 +208,19 @@ func TestHTTPSStatus(t *testing.T) {
 			t.Errorf("%+v", name)
 		}
 	}
+
 	if diff := gocmp.Diff(
 		[]string{"a.test issued", "own.test own", "none.test none", "x.each.test issued"}, names,
 	); diff != "" {
 		t.Errorf("names (-want +got):\n%s", diff)
 	}
+
 	own := h.status("default/own")
 	if own.Certificate == nil || len(own.Warnings) != 1 ||
 		!strings.Contains(own.Warnings[0], "the certificate expires in 0 days") {
 		t.Errorf("the status of an own certificate is %+v", own)
 	}
+
 	a, err := harness.Get(h.Admin + "/dgate/metrics")
 	if err != nil {
 		t.Fatal(err)
@@ -217,6 +235,7 @@ func TestHTTPSStatus(t *testing.T) {
 			t.Errorf("the metrics have no %s", want)
 		}
 	}
+
 	for _, secret := range []string{"PRIVATE", strings.Split(key, "\n")[1]} {
 		if strings.Contains(a.Body+h.Log()+string(encode(own)), secret) {
 			t.Errorf("the key is in the metrics, the log, or the status")
@@ -230,6 +249,7 @@ func TestHTTPSExpiring(t *testing.T) {
 	h := startHTTPS(t, httpsOptions+httpsSite)
 	cert, key := resourcetest.Certificate(t, "own.test")
 	h.domain("own", map[string]any{"patterns": []string{"own.test"}, "cert": cert, "key": key})
+
 	for _, want := range []string{
 		`a domain certificate has expired or expires soon.*"domain":"own"`,
 		`"name":"dgate.certificate_expiring".*"domain":"own"`,
@@ -262,6 +282,7 @@ func TestHTTPSRefusals(t *testing.T) {
 			"per_namespace 5", "per_minute 1", "available: per_hour, per_namespace and per_registered_domain",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

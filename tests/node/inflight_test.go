@@ -87,6 +87,7 @@ func testInFlight(t *testing.T) {
 			}
 		},
 	}
+
 	for name, disturb := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -106,11 +107,13 @@ func testInFlight(t *testing.T) {
 					fixture.SocketFlight(g, route),
 				)
 			}
+
 			for _, f := range flights {
 				if err := <-f.Begun; err != nil {
 					t.Fatalf("%s: %v", f.Name, err)
 				}
 			}
+
 			if err := harness.Await(func() error {
 				if up.Requests() != len(flights) {
 					return fmt.Errorf("%d of %d are at the upstream", up.Requests(), len(flights))
@@ -119,6 +122,7 @@ func testInFlight(t *testing.T) {
 			}); err != nil {
 				t.Fatal(err)
 			}
+
 			disturb(t, g)
 			for _, f := range flights {
 				close(f.Land)
@@ -126,6 +130,7 @@ func testInFlight(t *testing.T) {
 					t.Errorf("%s: %v", f.Name, err)
 				}
 			}
+
 			// And the next write works, and is live when it is answered.
 			g.Service("after", nil, up.URL)
 			g.Route("after", "after", "", nil)
@@ -161,6 +166,7 @@ func TestKillUnderWrites(t *testing.T) {
 	if faults {
 		rounds = 20
 	}
+
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := fixture.Start(t, strings.Replace(fixture.Caddyfile, "storage memory", "", 1))
 	g.Service("up", nil, up.URL)
@@ -183,27 +189,32 @@ func TestKillUnderWrites(t *testing.T) {
 				}
 			}
 		}()
+
 		select {
 		case <-first:
 		case <-done:
 			t.Fatal("the first write has failed")
 		}
+
 		//nolint:forbidigo // when the power fails is up to nobody
 		time.Sleep(time.Duration(20+17*round) * time.Millisecond)
 		if err := g.Kill(); err != nil {
 			t.Fatal(err)
 		}
+
 		written := <-done
 		acknowledged = append(acknowledged, written...)
 		if err := g.Start(); err != nil {
 			t.Fatal(err)
 		}
+
 		for _, name := range written {
 			if got := g.Do(harness.Request{URL: "/" + name}); got.Status != http.StatusOK {
 				t.Fatalf("round %d: route %s was acknowledged, and answers %d", round, name, got.Status)
 			}
 		}
 	}
+
 	answer := g.Do(harness.Request{URL: g.Admin + "/dgate/api/v1/route"})
 	for _, name := range acknowledged {
 		if !strings.Contains(answer.Body, `"`+name+`"`) {

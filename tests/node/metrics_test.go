@@ -30,11 +30,13 @@ func testMetrics(t *testing.T) {
 	g.Route("plain", "up", "", nil)
 	g.Route("own", "own", "", nil)
 	g.Route("broken", "down", "", nil)
+
 	g.Route("script", "", `
 		export const requestHandler = (ctx) => {
 			if (ctx.request().query.get("fail")) throw new Error("planted")
 			ctx.response().status(201).send("ok")
 		}`, nil)
+
 	for path, want := range map[string]int{
 		"/plain": 200, "/plain/planted": 200, "/own": 200, "/broken": 502, "/script": 201, "/script?fail=1": 500,
 		"/nowhere/planted": 404,
@@ -43,6 +45,7 @@ func testMetrics(t *testing.T) {
 			t.Fatalf("%s: %s", path, answer)
 		}
 	}
+
 	counted := []string{
 		`dgate_requests_total{code="200",namespace="default",route="plain"} 2`,
 		`dgate_requests_total{code="502",namespace="default",route="broken"} 1`,
@@ -62,6 +65,7 @@ func testMetrics(t *testing.T) {
 		`dgate_usage_save_ok 1`,
 		`dgate_store_snapshot_index 0`,
 	}
+
 	for _, page := range []string{"/metrics", "/dgate/metrics"} {
 		g.Shows(t, page, counted...)
 	}
@@ -69,6 +73,7 @@ func testMetrics(t *testing.T) {
 	if strings.Contains(shown, "planted") || strings.Contains(shown, "caddy_") || strings.Contains(shown, "go_") {
 		t.Errorf("more than our own:\n%s", shown)
 	}
+
 	for _, name := range []string{
 		"store_applied_index", "store_size_bytes", "store_last_index", "table_index",
 		"store_proposal_duration_seconds_count", "store_apply_duration_seconds_count",
@@ -88,11 +93,13 @@ func testMetrics(t *testing.T) {
 		}
 		g.Shows(t, "/metrics", counted...)
 	})
+
 	t.Run("and after a change", func(t *testing.T) {
 		g.Route("plain", "up", "", fields{"tags": []string{"other"}})
 		g.Module("script", `export const requestHandler = (ctx) => ctx.response().send("changed")`)
 		g.Shows(t, "/metrics", counted...)
 	})
+
 	t.Run("what is gone is not shown", func(t *testing.T) {
 		for _, key := range []string{
 			"route/default/plain",
@@ -106,6 +113,7 @@ func testMetrics(t *testing.T) {
 				t.Fatalf("%s: %s", key, answer)
 			}
 		}
+
 		shown := g.Page(t, "/metrics")
 		for _, gone := range []string{`"plain"`, `"script"`, `"broken"`, `"up"`, `"down"`} {
 			if strings.Contains(shown, gone) {
@@ -122,11 +130,13 @@ func TestSiteMetrics(t *testing.T) {
 	g := fixture.StartSite(t, "\tdgate_js hi.js\n", map[string]string{
 		"hi.js": `export const requestHandler = (ctx) => ctx.response().send("hi")`,
 	})
+
 	counted := func(n int) string {
 		return fmt.Sprintf(
 			`dgate_hook_duration_seconds_count{hook="requestHandler",module="hi.js",namespace="default"} %d`, n,
 		)
 	}
+
 	g.Do(harness.Request{URL: "/"})
 	g.Shows(t, "/dgate/metrics", counted(1))
 	if err := g.Write(
@@ -137,6 +147,7 @@ func TestSiteMetrics(t *testing.T) {
 	if err := g.Reload(); err != nil {
 		t.Fatal(err)
 	}
+
 	g.Do(harness.Request{URL: "/"})
 	g.Shows(t, "/dgate/metrics", counted(2))
 }

@@ -26,6 +26,7 @@ func TestMemberWithoutJoinIsReported(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
+
 	if status := first.CLI("status"); strings.Contains(status, "has no join") {
 		t.Errorf("with join: %s", status)
 	}
@@ -40,12 +41,14 @@ func TestLostKeyFileFailsReadyz(t *testing.T) {
 	if err := errors.Join(os.Rename(key, key+".away"), g.Restart()); err != nil {
 		t.Fatal(err)
 	}
+
 	awaitBody(g, "readyz", http.StatusServiceUnavailable, "encryption.key")
 	awaitBody(g, "cluster/status", http.StatusOK, key+" does not exist")
 	g.ExpectStatus(g.Site+"/dgate/readyz/traffic", http.StatusOK) // routes without secrets work
 	if err := os.Rename(key+".away", key); err != nil {
 		t.Fatal(err)
 	}
+
 	awaitBody(g, "readyz", http.StatusOK, `"ok"`)
 }
 
@@ -60,6 +63,7 @@ func TestValidateAfterFlagsCreatesNoStore(t *testing.T) {
 	if out, err := g.Command(t.Context(), "caddy", "--config", config, "validate").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
+
 	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the data directory exists: %v", err)
 	}

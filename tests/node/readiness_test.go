@@ -22,6 +22,7 @@ func narrowLink(t *testing.T, to string, congested *atomic.Bool) string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
+
 	forward := func(in net.Conn) {
 		defer in.Close()
 		out, err := net.Dial("tcp", to)
@@ -33,12 +34,14 @@ func narrowLink(t *testing.T, to string, congested *atomic.Bool) string {
 			defer in.Close()
 			_, _ = io.Copy(in, out)
 		}()
+
 		for {
 			if _, err := io.CopyN(out, in, 64<<10); err != nil || congested.Load() {
 				return
 			}
 		}
 	}
+
 	go func() {
 		for in, err := l.Accept(); err == nil; in, err = l.Accept() {
 			go forward(in)
@@ -54,6 +57,7 @@ func TestReadyMeansCurrent(t *testing.T) {
 	voter.Put("collection", "c", fields{})
 	edge := "role edge\njoin " + voter.Raft
 	var congested atomic.Bool
+
 	slow := fixture.Start(t, probedCaddyfile("", ""))
 	slow.RestartWith(probedCaddyfile("", probedCluster(edge+"\nadvertise "+narrowLink(t, slow.Raft, &congested))))
 	other := fixture.Start(t, probedCaddyfile("", probedCluster(edge)))
@@ -67,6 +71,7 @@ func TestReadyMeansCurrent(t *testing.T) {
 		"large", "", `export const requestHandler = (ctx) => ctx.response().send("`+strings.Repeat("x", 200<<10)+`")`,
 		fields{"paths": []string{"/large"}},
 	)
+
 	awaitBody(slow, "readyz", http.StatusServiceUnavailable, "has applied entry")
 	if err := errors.Join(slow.Stop(), slow.Start()); err != nil {
 		t.Fatal(err)
@@ -81,6 +86,7 @@ func TestReadyMeansCurrent(t *testing.T) {
 		}
 		return nil
 	})
+
 	awaitBody(slow, "readyz/traffic", http.StatusServiceUnavailable, "catching up")
 	if err := other.Kill(); err != nil {
 		t.Fatal(err)

@@ -63,6 +63,7 @@ func TestReloads(t *testing.T) {
 	if err := g.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	g.Service("up", nil, up.URL)
 	g.Route("plain", "up", "", nil)
 	g.Route("script", "up", `export const requestModifier = (ctx) => { ctx.set("seen", "yes") }
@@ -81,6 +82,7 @@ func TestReloads(t *testing.T) {
 	}); err != nil {
 		t.Error(err)
 	}
+
 	t.Logf("before: %+v, after: %+v", before, g.Footprint())
 }
 
@@ -93,6 +95,7 @@ func reloadUnderLoad(g *fixture.Gateway, upstream string, rounds int) {
 			return g.TryPut("service", "other", fields{"urls": []string{upstream}, "retries": i % 10})
 		})
 	})
+
 	for round := 1; round <= rounds; round++ {
 		tag := fmt.Sprint("round", round)
 		text, bad := strings.Replace(reloading, "{$ROUND}", tag, 1), round%4 == 0
@@ -100,6 +103,7 @@ func reloadUnderLoad(g *fixture.Gateway, upstream string, rounds int) {
 			change := badReloads[round/4%len(badReloads)]
 			text = strings.Replace(text, change[0], change[1], 1)
 		}
+
 		err := insist(nil, func() error { return g.LoadConfig(text) })
 		switch {
 		case (err != nil) != bad:
@@ -112,6 +116,7 @@ func reloadUnderLoad(g *fixture.Gateway, upstream string, rounds int) {
 			}
 		}
 	}
+
 	load.End()
 }
 
@@ -121,6 +126,7 @@ func startLoad(g *fixture.Gateway) *fixture.Load {
 	kept, anew := &http.Client{Transport: new(http.Transport)}, &http.Client{
 		Transport: &http.Transport{DisableKeepAlives: true},
 	}
+
 	for _, c := range []struct {
 		name   string
 		client *http.Client
@@ -142,6 +148,7 @@ func startLoad(g *fixture.Gateway) *fixture.Load {
 			g.T.Logf("%s: %d requests, %d connections lost", c.name, all.Load(), lost.Load())
 		})
 	}
+
 	l.AtEnd = append(l.AtEnd, kept.CloseIdleConnections)
 	return l
 }
@@ -151,6 +158,7 @@ func get(l *fixture.Load, c *http.Client, url string) error {
 	if err != nil {
 		return err
 	}
+
 	resp, err := c.Do(req)
 	if err != nil {
 		return err
@@ -160,6 +168,7 @@ func get(l *fixture.Load, c *http.Client, url string) error {
 	if err == nil && (resp.StatusCode != http.StatusOK || string(body) != "ok") {
 		err = fmt.Errorf("%s: %d %q", url, resp.StatusCode, body)
 	}
+
 	return err
 }
 

@@ -21,6 +21,7 @@ func TestRestoreOnNewMachines(t *testing.T) {
 			"data_dir store\nbackup backups\n"+probedCluster(cluster),
 		) + sites + " {\ntls internal\n}\nhttps://*.demand.test {\ntls internal {\non_demand\n}\n}\n"
 	}
+
 	const hello = `export const requestHandler = (ctx) => ctx.response().send("hello")`
 	voter := fixture.Start(t, config("", "old.test"))
 	root := authority(t, voter.Caddy)
@@ -28,6 +29,7 @@ func TestRestoreOnNewMachines(t *testing.T) {
 	for i := range 100 { // the new cluster's log will be shorter than the edge's
 		voter.Put("collection", fmt.Sprint("c", i), fields{})
 	}
+
 	voter.Route("before", "", hello, fields{"paths": []string{"/before"}})
 	edge := fixture.Start(t, config("role edge\njoin "+voter.Raft, "old.test"))
 	edge.AwaitStatus(edge.Site+"/before", http.StatusOK)
@@ -40,6 +42,7 @@ func TestRestoreOnNewMachines(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
+
 	fresh := []*fixture.Gateway{voter, fixture.Start(t, config("role edge\njoin "+voter.Raft, "old.test, new.test"))}
 	names, interim := []string{"old.test", "new.test", "on.demand.test"}, authority(t, voter.Caddy)
 	for _, g := range fresh {
@@ -57,6 +60,7 @@ func TestRestoreOnNewMachines(t *testing.T) {
 			}
 		}
 	}
+
 	awaitBody(edge, "cluster/status", http.StatusOK, "rejoined as a new server")
 	voter.Route("after", "", hello, fields{"paths": []string{"/after"}})
 	edge.AwaitStatus(edge.Site+"/after", http.StatusOK)

@@ -32,6 +32,7 @@ func awaitBackup(g *fixture.Gateway, check func(adminext.BackupStatus) bool) adm
 	}); err != nil {
 		g.T.Fatal(err)
 	}
+
 	return status.Data
 }
 
@@ -63,6 +64,7 @@ func TestScheduledBackup(t *testing.T) {
 	config := func(backup string) string {
 		return probedCaddyfile("", "data_dir store\nencryption_key \"a passphrase for this test\"\nbackup "+backup)
 	}
+
 	g := fixture.Start(t, config("Caddyfile/backups")) // which cannot be a directory
 	g.Put("collection", "c", fields{})
 	status := awaitBackup(g, func(s adminext.BackupStatus) bool { return s.Error != "" })
@@ -70,12 +72,14 @@ func TestScheduledBackup(t *testing.T) {
 		!strings.Contains(next, "not a directory") {
 		t.Errorf("status suggests %q", next)
 	}
+
 	expectLastBackup(g, 0)
 
 	g.Route(
 		"hello", "", `export const requestHandler = (ctx) => ctx.response().send("hello")`,
 		fields{"paths": []string{"/hello"}},
 	)
+
 	if err := errors.Join(g.Write(config("backups {\ninterval 1d\nkeep 1\n}")), g.Reload()); err != nil {
 		t.Fatal(err)
 	}
@@ -83,6 +87,7 @@ func TestScheduledBackup(t *testing.T) {
 	if err := g.Restart(); err != nil {
 		t.Fatal(err)
 	}
+
 	awaitBackup(g, func(s adminext.BackupStatus) bool {
 		return s.File == first.File && time.Since(s.Time) > time.Second
 	})
@@ -98,6 +103,7 @@ func TestScheduledBackup(t *testing.T) {
 	if out, err := g.Command(t.Context(), "dgate-cli", "restore", first.File, "--yes").CombinedOutput(); err != nil {
 		t.Fatalf("restore: %v: %s", err, out)
 	}
+
 	g.AwaitStatus(g.Site+"/hello", http.StatusOK)
 	awaitBackup(g, func(s adminext.BackupStatus) bool { return s.File != "" && s.File != first.File })
 }

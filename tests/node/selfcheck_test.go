@@ -36,11 +36,13 @@ func TestSelfCheck(t *testing.T) {
 	first := fixture.Start(t, probedCaddyfile("", right+probedCluster("")))
 	first.Put("secret", "upstream", fields{"data": "a value"})
 	first.Put("route", "files", fields{"paths": []string{"/files"}, "use": []any{fields{"caddy": "file_server"}}})
+
 	first.Route(
 		"port", "",
 		`const port = process.env.HTTP_PORT.trim(); export const requestHandler = (ctx) => ctx.response().send(port)`,
 		fields{"paths": []string{"/port"}},
 	)
+
 	backup := filepath.Join(t.TempDir(), "backup")
 	first.CLI("backup", "-o", backup)
 
@@ -49,11 +51,13 @@ func TestSelfCheck(t *testing.T) {
 	g := fixture.Start(t, probedCaddyfile("", wrong+probedCluster("role edge\njoin "+first.Raft)))
 	awaitBody(g, "readyz", http.StatusServiceUnavailable, failure)
 	g.ExpectStatus(g.Site+"/dgate/readyz/traffic", http.StatusOK) // no other edge could take its traffic
+
 	healthy := fixture.Start(t, probedCaddyfile("", right+probedCluster("role edge\njoin "+first.Raft)))
 	for _, probe := range probes {
 		awaitBody(g, probe, http.StatusServiceUnavailable, failure)
 		first.AwaitStatus(first.Site+"/dgate/"+probe, http.StatusOK)
 	}
+
 	if err := healthy.Stop(); err != nil {
 		t.Fatal(err)
 	}
@@ -72,6 +76,7 @@ func TestSelfCheck(t *testing.T) {
 			n.AwaitStatus(n.Site+"/dgate/"+probe, http.StatusOK)
 		}
 	}
+
 	first.ExpectCLIError(failure, "cluster", "ready")
 
 	g.RestartWith(strings.Replace(
@@ -90,16 +95,19 @@ func TestIncompleteStateIsNotServed(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
+
 	dir, script := t.TempDir(), filepath.Join(t.TempDir(), "read.js")
 	if err := os.WriteFile(script, []byte(`import { getSecret } from "dgate/secret";
 		export const requestHandler = async (ctx) => ctx.response().send(await getSecret("old"))`), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	first.Put("secret", "old", fields{"data": "a value"})
 	text := probedCaddyfile("", "data_dir "+dir+"\n"+probedCluster("role edge\njoin "+first.Raft))
 	g := fixture.Start(t, strings.Replace(
 		text, "dgate_probes", "dgate_probes\nhandle /script {\ndgate_js * "+script+"\n}", 1,
 	))
+
 	g.AwaitStatus(g.Site+"/dgate/readyz", http.StatusOK)
 	g.ExpectStatus(g.Site+"/script", http.StatusOK)
 	g.CLI("cluster", "snapshot")
@@ -112,12 +120,14 @@ func TestIncompleteStateIsNotServed(t *testing.T) {
 			t.Errorf("the deleted token gets %s, want %d", got, want)
 		}
 	}
+
 	if err := errors.Join(
 		first.Kill(), g.Kill(), os.Remove(filepath.Join(dir, "state.db")),
 		os.Remove(filepath.Join(dir, "commit-index")), g.Start(),
 	); err != nil {
 		t.Fatal(err)
 	}
+
 	expectToken(http.StatusServiceUnavailable)
 	for _, path := range []string{"/any", "/dgate/readyz", "/dgate/readyz/traffic", "/dgate/readyz/startup"} {
 		g.ExpectStatus(g.Site+path, http.StatusServiceUnavailable)
@@ -128,6 +138,7 @@ func TestIncompleteStateIsNotServed(t *testing.T) {
 	if err := first.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	g.AwaitStatus(g.Site+"/dgate/readyz/startup", http.StatusOK)
 	expectToken(http.StatusUnauthorized)
 }
@@ -141,6 +152,7 @@ func TestQuotaIsSavedAtSignal(t *testing.T) {
 		"paths": []string{"/once"},
 		"use":   []any{fields{"rate-limit": fields{"limit": 1, "window": "24h"}}, fields{"caddy": "respond ok"}},
 	})
+
 	g.ExpectStatus(g.Site+"/once", http.StatusOK)
 	if err := g.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
@@ -153,6 +165,7 @@ func TestQuotaIsSavedAtSignal(t *testing.T) {
 	if time.Since(signaled) > 50*time.Second {
 		t.Error("only the save of every minute has written the counts")
 	}
+
 	if err := errors.Join(g.Kill(), g.Start()); err != nil {
 		t.Fatal(err)
 	}
@@ -167,12 +180,14 @@ func TestRestoreWaitsForRoutes(t *testing.T) {
 	for i := range routes {
 		routes[i] = fmt.Sprintf("- {name: r%[1]d, paths: [/r%[1]d], use: [{caddy: respond r%[1]d}]}\n", i)
 	}
+
 	file, backup := filepath.Join(t.TempDir(), "routes.yaml"), filepath.Join(t.TempDir(), "backup")
 	if err := os.WriteFile(file, []byte("routes:\n"+strings.Join(routes, "")), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	g.CLI("apply", "-f", file)
 	g.CLI("backup", "-o", backup)
+
 	empty := fixture.Start(t, probedCaddyfile("", ""))
 	empty.CLI("restore", backup, "--yes")
 	empty.ExpectStatus(empty.Site+"/r999", http.StatusOK)
@@ -189,6 +204,7 @@ func TestKeysChangeNodeByNode(t *testing.T) {
 		export const requestHandler = async (ctx) => ctx.response().send(await getSecret("s"))`, fields{
 		"paths": []string{"/s"},
 	})
+
 	blocks := []string{probedCluster(""), probedCluster("join " + first.Raft)}
 	second := fixture.Start(t, probedCaddyfile("", blocks[1]))
 	second.AwaitStatus(second.Site+"/dgate/readyz/startup", http.StatusOK)
@@ -206,6 +222,7 @@ func TestKeysChangeNodeByNode(t *testing.T) {
 			}
 		}
 	}
+
 	second.RestartWith(probedCaddyfile("", "encryption_key "+newer+"\n"+blocks[1]))
 	second.AwaitStatus(second.Site+"/s", http.StatusOK)
 
@@ -224,6 +241,7 @@ func TestProbesOfAbandonedNodes(t *testing.T) {
 		g.AwaitStatus(g.Site+"/dgate/readyz/startup", http.StatusOK)
 		return g
 	}
+
 	left := join()
 	left.CLI("cluster", "leave")
 	awaitBody(left, "readyz/startup", http.StatusServiceUnavailable, "removed")
@@ -232,12 +250,14 @@ func TestProbesOfAbandonedNodes(t *testing.T) {
 	if err := errors.Join(left.Kill(), lost.Kill()); err != nil {
 		t.Fatal(err)
 	}
+
 	awaitBody(first, "readyz", http.StatusServiceUnavailable, "no leader")
 	first.ExpectStatus(first.Site+"/dgate/readyz/traffic", http.StatusOK)
 	first.CLI("cluster", "recover", "--yes")
 	if err := lost.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	awaitBody(lost, "readyz/traffic", http.StatusServiceUnavailable, "recovered")
 	first.ExpectStatus(first.Site+"/dgate/readyz/traffic", http.StatusOK)
 }

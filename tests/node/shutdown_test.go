@@ -61,6 +61,7 @@ func TestStreamsEndAtExit(t *testing.T) {
 	if err := errors.Join(g.Write(probedCaddyfile("", "tags reloaded")), g.Reload()); err != nil {
 		t.Fatal(err)
 	}
+
 	g.OpenStream(g.Site+"/up?events=1", "text/event-stream")
 	g.OpenStream(g.Admin+"/dgate/tail", "*/*")
 	g.OpenStream(g.AdminSite()+"/dgate/tail", "*/*")
@@ -69,6 +70,7 @@ func TestStreamsEndAtExit(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer socket.CloseNow() //nolint:errcheck // the server has closed it
+
 	upload, stalled := io.Pipe()
 	defer stalled.Close()
 	go func() {
@@ -79,6 +81,7 @@ func TestStreamsEndAtExit(t *testing.T) {
 			Body:   upload,
 		})
 	}()
+
 	if err := g.AwaitLog("restoring a backup"); err != nil {
 		t.Fatal(err)
 	}
@@ -109,6 +112,7 @@ func TestTailAcrossReload(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer cli.Kill()
+
 	shown := func(path string) {
 		t.Helper()
 		if err := harness.Await(func() error {
@@ -123,6 +127,7 @@ func TestTailAcrossReload(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	shown("/before")
 	if err := errors.Join(g.Write(probedCaddyfile("", "tags reloaded")), g.Reload()); err != nil {
 		t.Fatal(err)
@@ -130,6 +135,7 @@ func TestTailAcrossReload(t *testing.T) {
 	if rest, err := io.ReadAll(site); err != nil || !strings.HasSuffix(string(rest), `{"reconnect":true}`+"\n") {
 		t.Errorf("end of a tail: %q, %v", rest, err)
 	}
+
 	shown("/after")
 	for line := ""; !strings.Contains(line, "/after"); {
 		if line, err = local.ReadString('\n'); err != nil {
@@ -147,6 +153,7 @@ func TestProbesInShutdownDelay(t *testing.T) {
 		"shutdown_delay 1h", probedCluster("role edge\nleave_on_exit\njoin "+first.Raft),
 	))
 	defer g.Kill() //nolint:errcheck // it would run for an hour
+
 	probes := []string{"/dgate/healthz", "/dgate/readyz", "/dgate/readyz/traffic"}
 	for _, probe := range probes {
 		if got := g.AwaitStatus(g.Site+probe, http.StatusOK); got.Body != `{"status":"ok"}`+"\n" ||
@@ -154,6 +161,7 @@ func TestProbesInShutdownDelay(t *testing.T) {
 			t.Errorf("%s shows more than a status: %s", probe, got)
 		}
 	}
+
 	g.ExpectStatus(g.Site+"/dgate/api/v1/route", http.StatusNotFound)
 	if err := errors.Join(g.Signal(syscall.SIGTERM), g.AwaitLog("shutdown scheduled")); err != nil {
 		t.Fatal(err)
@@ -163,6 +171,7 @@ func TestProbesInShutdownDelay(t *testing.T) {
 			g.ExpectStatus(base+probe, http.StatusServiceUnavailable)
 		}
 	}
+
 	g.Route(
 		"late", "", `export const requestHandler = (ctx) => ctx.response().send("late")`,
 		fields{"paths": []string{"/late"}},
@@ -176,6 +185,7 @@ func TestProbesInShutdownDelay(t *testing.T) {
 	if got := g.Do(put); got.Status != http.StatusCreated {
 		t.Errorf("a write on the admin site: %s", got)
 	}
+
 	g.ExpectStatus(g.Site+"/late", http.StatusOK)
 	if members := first.Do(harness.Request{
 		URL: first.Admin + "/dgate/cluster/members",
@@ -192,6 +202,7 @@ func TestExitingVoterHoldsRollout(t *testing.T) {
 	first := fixture.Start(t, probedCaddyfile("", probedCluster("")))
 	joining := probedCluster("join " + first.Raft)
 	fixture.Start(t, probedCaddyfile("", joining))
+
 	exiting := fixture.Start(t, probedCaddyfile("shutdown_delay 1h", joining))
 	defer exiting.Kill() //nolint:errcheck // it would run for an hour
 	awaitBody(first, "cluster/status", http.StatusOK, `"faultTolerance":1`)
@@ -225,11 +236,13 @@ func TestProbesOfJoiningNode(t *testing.T) {
 		"hello", "", `export const requestHandler = (ctx) => ctx.response().send("hello")`,
 		fields{"paths": []string{"/hello"}},
 	)
+
 	g := fixture.Start(t, probedCaddyfile("", "")) // as the Debian package starts it
 	g.ExpectStatus(g.Site+"/dgate/readyz/traffic", http.StatusOK)
 	if err := errors.Join(g.Write(block("join "+ports.Free(t))), g.Reload()); err != nil {
 		t.Fatal(err)
 	}
+
 	g.ExpectStatus(g.Site+"/dgate/healthz", http.StatusOK)
 	for _, path := range []string{"/hello", "/keyed", "/dgate/readyz/traffic"} {
 		g.ExpectStatus(g.Site+path, http.StatusServiceUnavailable)
@@ -240,6 +253,7 @@ func TestProbesOfJoiningNode(t *testing.T) {
 			g.ExpectStatus(g.Admin+"/dgate/"+path, status)
 		}
 	}
+
 	expectReady := func(want bool) {
 		t.Helper()
 		if out, err := g.Command(
@@ -248,6 +262,7 @@ func TestProbesOfJoiningNode(t *testing.T) {
 			t.Errorf("cluster ready: %v, %s", err, out)
 		}
 	}
+
 	data := []string{"cluster/backup", "api/v1/namespace", "api/v1/route/default/hello", "history"}
 	expectAdmin(http.StatusServiceUnavailable, data...)
 	expectAdmin(http.StatusOK, "", "console/app.js", "access", "metrics", "cluster/status", "cluster/members")

@@ -35,11 +35,13 @@ func testStatsBlameTheRightParty(t *testing.T) {
 		"before", "s",
 		`export const requestModifier = (ctx) => { throw new Error("bad token " + ctx.query().get("token")) }`, nil,
 	)
+
 	g.Route("after", "s", `export const responseModifier = (ctx: any) => { ctx.nothing.there }`, nil)
 	g.Route(
 		"body", "", `export const requestHandler = async (ctx) => { throw new Error(await ctx.request().readBody()) }`,
 		nil,
 	)
+
 	g.Route("cached", "s", "", fixture.Use(fixture.With("cache", fields{"ttl": "1h"})))
 	g.Route(
 		"quota",
@@ -47,6 +49,7 @@ func testStatsBlameTheRightParty(t *testing.T) {
 		"",
 		fixture.Use(fixture.With("key-auth", fields{}), fixture.With("rate-limit", fields{"limit": 1, "window": "1h"})),
 	)
+
 	g.Route("plain", "s", "", nil)
 	g.Route("half", "half", "", nil)
 	key := http.Header{"X-Api-Key": {g.Consumer("globex")}}
@@ -57,6 +60,7 @@ func testStatsBlameTheRightParty(t *testing.T) {
 	} {
 		g.Do(harness.Request{URL: path})
 	}
+
 	g.Do(harness.Request{Method: http.MethodPost, URL: "/body", Body: strings.NewReader("hidden")})
 	g.Do(harness.Request{URL: "/quota", Header: key})
 	g.Do(harness.Request{URL: "/quota", Header: key})
@@ -68,6 +72,7 @@ func testStatsBlameTheRightParty(t *testing.T) {
 		total.P99 == 0 {
 		t.Errorf("total: %+v", total)
 	}
+
 	for query, want := range map[string]tail.Event{
 		"route=before":    {Status: 500, Reason: "requestModifier: Error: bad token …"},
 		"route=after":     {Status: 500, Service: "s", Reason: "TypeError: Cannot read property 'there' of undefined"},
@@ -84,6 +89,7 @@ func testStatsBlameTheRightParty(t *testing.T) {
 			t.Errorf("%s: got %+v, want %+v", query, e, want)
 		}
 	}
+
 	if e := fixture.QueryStats[traffic.Failures](g, "/failures?service=half").Events; len(e) == 0 ||
 		e[0].Status != http.StatusOK || e[0].FailedUpstream != dead.URL+"/v1" {
 		t.Errorf("the request that another upstream has served: %+v", e)
@@ -96,6 +102,7 @@ func testStatsBlameTheRightParty(t *testing.T) {
 		u[0].Total != 2 {
 		t.Errorf("upstreams: %+v", u)
 	}
+
 	if q := fixture.QueryStats[traffic.Quotas](g, "/quotas").Quotas; len(q) != 1 || q[0].Consumer != "globex" ||
 		q[0].Used != 1 || !slices.Equal(q[0].Of, []string{"route quota"}) {
 		t.Errorf("quotas: %+v", q)
@@ -123,6 +130,7 @@ func TestStatsAcrossChanges(t *testing.T) {
 	g := fixture.Start(t, fixture.Caddyfile)
 	g.Service("s", nil, up.URL)
 	g.Route("r", "s", "", nil)
+
 	route := func(name string) fixture.Operation {
 		return fixture.Operation{
 			Kind: "route",
@@ -131,6 +139,7 @@ func TestStatsAcrossChanges(t *testing.T) {
 			},
 		}
 	}
+
 	g.Rehearsed(route("r"), "r") // 50 requests
 	g.Route("r", "s", "", fields{"tags": []string{"edited"}})
 	g.Do(harness.Request{URL: "/r/1"})
@@ -150,6 +159,7 @@ func TestStatsAcrossChanges(t *testing.T) {
 	if err := g.Reload(); err != nil {
 		t.Fatal(err)
 	}
+
 	g.AwaitCounts("/routes", "default/new 0 0 1", "default/r 51 0 0")
 	g.AwaitCounts("/services", "default/s 51 0 1")
 	if e := g.AwaitFailures("", 1)[0]; e.Canary != id {
@@ -165,6 +175,7 @@ func TestStatsOfCluster(t *testing.T) {
 		strings.Replace(fixture.CertificateNode, "expect 3", "expect 3\nnode_name n{$SITE_PORT}", 1)+
 			"http://:{$SITE_PORT} {\ndgate\n}\n",
 	)
+
 	a, c := &fixture.Gateway{Caddy: nodes[0], T: t}, &fixture.Gateway{Caddy: nodes[2], T: t}
 	for i, node := range nodes {
 		g := &fixture.Gateway{Caddy: node, T: t}
@@ -172,12 +183,14 @@ func TestStatsOfCluster(t *testing.T) {
 		g.Do(harness.Request{URL: fmt.Sprint("/", i)})
 		g.AwaitFailures("", i+1)
 	}
+
 	a.AwaitCounts("/routes", "default/ 0 3 0")
 
 	next := watch(t, a, "?since=1h")
 	for i := range 3 {
 		next(fmt.Sprintf("GET /%d 404", i))
 	}
+
 	c.Do(harness.Request{URL: "/live"})
 	next("GET /live 404")
 
@@ -190,6 +203,7 @@ func TestStatsOfCluster(t *testing.T) {
 		}
 		return fmt.Errorf("not saved yet: %v", files)
 	})
+
 	if err := c.Kill(); err != nil {
 		t.Fatal(err)
 	}
@@ -200,6 +214,7 @@ func TestStatsOfCluster(t *testing.T) {
 		}
 		return nil
 	})
+
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -208,6 +223,7 @@ func TestStatsOfCluster(t *testing.T) {
 	if err := c.Restart(); err != nil {
 		t.Fatal(err)
 	}
+
 	a.AwaitCounts("/routes", "default/ 0 5 0")
 }
 
@@ -227,10 +243,12 @@ func TestStatsRespectNamespaces(t *testing.T) {
 			{"kind":"key","put":{"name":"x","namespace":%[1]q,"consumer":"x","value":"%[1]s-0123456789abcdef"}},
 			{"kind":"route","put":{"name":"x","namespace":%[1]q,"paths":["/x"],"methods":["GET"],"service":"x",
 				"use":[{"key-auth":{}},{"rate-limit":{"limit":1,"window":"1h"}}]}}]}`, ns, dead.URL, cert, key))
+
 		g.Do(harness.Request{
 			URL: "/x", Header: http.Header{"Host": {ns + ".example"}, "X-Api-Key": {ns + "-0123456789abcdef"}},
 		})
 	}
+
 	g.AwaitFailures("", 2)
 	g.Apply(
 		`{"operations":[{"kind":"token","put":{"name":"me","role":"read","namespaces":["mine"],"value":"text-of-my-token"}}]}`,
@@ -240,6 +258,7 @@ func TestStatsRespectNamespaces(t *testing.T) {
 			URL: "/dgate/stats" + path, Header: http.Header{"Authorization": {"Bearer text-of-my-token"}},
 		})
 	}
+
 	for _, path := range []string{
 		"/routes", "/services", "/failures", "/upstreams", "/certificates", "/quotas", "/instances", "/keys",
 	} {
@@ -251,11 +270,13 @@ func TestStatsRespectNamespaces(t *testing.T) {
 			t.Errorf("%s of another namespace: %s", path, got)
 		}
 	}
+
 	for _, query := range []string{"", "?route=x", "?service=x"} {
 		if got := get(query); !strings.Contains(got.Body, `"total":{"requests":1,`) {
 			t.Errorf("%s: %s", query, got)
 		}
 	}
+
 	next := fixture.WatchAt(t, g.Site+"/dgate/tail?since=1h", "text-of-my-token")
 	next("GET /x 502")
 	g.Do(harness.Request{URL: "/live", Header: http.Header{"Host": {"mine.example"}}})
@@ -281,11 +302,13 @@ func TestStatsOmitFieldNames(t *testing.T) {
 		"strict", "", `export const requestHandler = () => {}`,
 		fixture.Use(fixture.With("validate", fields{"body": closed, "cookies": closed})),
 	)
+
 	header := http.Header{"Content-Type": {"application/json"}}
 	g.Do(harness.Request{
 		Method: http.MethodPost, URL: "/strict", Header: header, Body: strings.NewReader(`{"hidden": 1}`),
 	})
 	g.Do(harness.Request{URL: "/strict", Header: http.Header{"Cookie": {"hidden=1"}}})
+
 	for _, e := range g.AwaitFailures("route=strict", 2) {
 		if !strings.Contains(e.Reason, ".… is not a property") || strings.Contains(e.Reason, "hidden") {
 			t.Errorf("reason: %s", e.Reason)

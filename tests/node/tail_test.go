@@ -18,12 +18,14 @@ func testTail(t *testing.T) {
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := fixture.Start(t, fixture.Caddyfile)
 	g.Service("shop", nil, up.URL)
+
 	g.Route(
 		"shop",
 		"shop",
 		`export const requestModifier = (ctx) => { console.log("hello", ctx.request().path); ctx.request().path = "/elsewhere"; }`,
 		fields{"paths": []string{"/shop/{item}"}},
 	)
+
 	g.Route(
 		"broken", "", `export const requestHandler = () => { throw new Error("no") }`,
 		fields{"paths": []string{"/broken"}},
@@ -33,6 +35,7 @@ func testTail(t *testing.T) {
 	for _, path := range []string{"/shop/7?key=secret", "/nowhere", "/broken"} {
 		g.Do(harness.Request{URL: g.Site + path})
 	}
+
 	all("info  hello /shop/7")
 	all("GET /shop/7 200 → shop · shop requestModifier, service shop")
 	all("GET /nowhere 404 →")

@@ -68,6 +68,7 @@ func New(t testing.TB) *Provider {
 	p := &Provider{t: t, codes: map[string]url.Values{}}
 	p.Rotate(elliptic.P256())
 	mux := http.NewServeMux()
+
 	mux.HandleFunc("/.well-known/openid-configuration", func(w http.ResponseWriter, _ *http.Request) {
 		about := map[string]any{
 			"issuer":                                p.URL,
@@ -86,14 +87,17 @@ func New(t testing.TB) *Provider {
 		if p.UserInfo != "" {
 			about["userinfo_endpoint"] = p.URL + "/userinfo"
 		}
+
 		if p.Revocation != 0 {
 			about["revocation_endpoint"] = p.URL + "/revoke"
 		}
 		if p.SecretInForm {
 			about["token_endpoint_auth_methods_supported"] = []string{"client_secret_post"}
 		}
+
 		answer(w, http.StatusOK, about)
 	})
+
 	mux.HandleFunc("/userinfo", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, p.UserInfo) })
 	mux.HandleFunc("/keys", func(w http.ResponseWriter, _ *http.Request) {
 		answer(w, http.StatusOK, jose.JSONWebKeySet{Keys: []jose.JSONWebKey{p.key.Load().Public()}})
@@ -101,11 +105,13 @@ func New(t testing.TB) *Provider {
 	mux.HandleFunc("/login", p.login)
 	mux.HandleFunc("POST /token", p.token)
 	mux.HandleFunc("POST /revoke", p.revoke)
+
 	mux.HandleFunc("/end", func(w http.ResponseWriter, r *http.Request) {
 		if after := r.FormValue("post_logout_redirect_uri"); after != "" {
 			http.Redirect(w, r, after, http.StatusFound) //nolint:gosec // the test has asked for it
 		}
 	})
+
 	p.Server = httptest.NewServer(mux)
 	t.Cleanup(p.Close)
 	return p
@@ -139,6 +145,7 @@ func (p *Provider) login(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, back, http.StatusFound) //nolint:gosec // the test has asked for it
 		return
 	}
+
 	w.Header().Set("Content-Type", "text/html")
 	fmt.Fprintf(w, `<!doctype html><title>Log in</title><a id="ada" href="%s">I am ada</a>`, html.EscapeString(back))
 
@@ -158,6 +165,7 @@ func (p *Provider) token(w http.ResponseWriter, r *http.Request) {
 		p.renewed++
 		ok = r.FormValue("refresh_token") == p.refresh
 	}
+
 	if !p.fromClient(r) || !ok {
 		answer(w, http.StatusBadRequest, map[string]any{"error": "invalid_grant"})
 		return
@@ -166,6 +174,7 @@ func (p *Provider) token(w http.ResponseWriter, r *http.Request) {
 	if p.Expired {
 		expires = -1
 	}
+
 	tokens := map[string]any{
 		"access_token": "x", "token_type": "Bearer", "expires_in": expires, "id_token": p.Token(asked.Get("nonce")),
 	}
@@ -175,6 +184,7 @@ func (p *Provider) token(w http.ResponseWriter, r *http.Request) {
 	if resource := r.FormValue("resource"); resource != "" { // RFC 8707
 		tokens["access_token"] = p.sign(map[string]any{"aud": resource, "scope": asked.Get("scope")})
 	}
+
 	// as OpenID Connect Core, 11 has it
 	if !strings.Contains(asked.Get("scope"), "offline_access") || asked.Get("prompt") == "consent" {
 		if p.refresh == "" || !p.Lasting {
@@ -182,6 +192,7 @@ func (p *Provider) token(w http.ResponseWriter, r *http.Request) {
 		}
 		tokens["refresh_token"] = p.refresh
 	}
+
 	answer(w, http.StatusOK, tokens)
 }
 
@@ -216,6 +227,7 @@ func (p *Provider) sign(claims map[string]any) string {
 		p.t.Error(err)
 		return ""
 	}
+
 	text, err := jwt.Signed(signer).Claims(map[string]any{
 		"iss": p.URL, "sub": "ada", "exp": time.Now().Add(time.Hour).Unix(),
 	}).
@@ -223,6 +235,7 @@ func (p *Provider) sign(claims map[string]any) string {
 	if err != nil {
 		p.t.Error(err)
 	}
+
 	return text
 }
 

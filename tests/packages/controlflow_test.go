@@ -70,6 +70,7 @@ func (f flow) statement(depth int) string {
 			"if (log) return { then: (_, reject) => reject(log(NUMBER)) };",
 		)
 	}
+
 	choices := []string{
 		"try BLOCK finally BLOCK", "try BLOCK finally BLOCK", "try BLOCK catch (e) { log(e); BLOCK }",
 		"try { try BLOCK finally { fail(NUMBER) } } catch {}", // cancels a return
@@ -82,6 +83,7 @@ func (f flow) statement(depth int) string {
 	if depth == 0 || f.IntN(4) == 0 {
 		choices = simple
 	}
+
 	return flowPlaceholder.ReplaceAllStringFunc(f.pick(choices...), func(name string) string {
 		switch name {
 		case "BLOCK":
@@ -101,12 +103,14 @@ func TestControlFlow(t *testing.T) {
 	}
 	random := seedtest.Rand(1, 2)
 	calls := make([]string, 400)
+
 	for i := range calls {
 		f := flow{random, i%4 != 0, i%4 != 1}
 		calls[i] = fmt.Sprintf(
 			"await trace(%s, %q)", f.function(2+random.IntN(2)), f.pick("return", "return", "next", "throw"),
 		)
 	}
+
 	code := flowDriver + "export const test = async () => [[\n" + strings.Join(calls, ",\n") + "]];\n"
 
 	node := exec.CommandContext(t.Context(), "node", "--input-type=module")
@@ -115,6 +119,7 @@ func TestControlFlow(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var want []string
 	if err := json.Unmarshal(out, &want); err != nil {
 		t.Fatal(err)
@@ -123,6 +128,7 @@ func TestControlFlow(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for i, call := range calls {
 		if got := result[0].([]any)[i]; got != want[i] {
 			t.Errorf("%s\nDGate:   %s\nNode.js: %s", call, got, want[i])

@@ -56,11 +56,13 @@ func TestExpress(t *testing.T) {
 	app := startExpress(t)
 	var spellings []string // that Express serves from its guarded part
 	generated := generateSpellings(seedtest.Rand(1, 2))
+
 	for _, path := range generated {
 		if reachesGuarded(t, http.MethodGet, app+path) {
 			spellings = append(spellings, path)
 		}
 	}
+
 	t.Logf("Express accepts %d of %d spellings", len(spellings), len(generated))
 	if len(spellings) < 200 {
 		t.Fatal("too few to prove anything")
@@ -68,6 +70,7 @@ func TestExpress(t *testing.T) {
 	route := func(paths, method, steps string) string {
 		return fmt.Sprintf(`{"paths": [%s], "methods": [%q], "service": "shop", "use": [%s]}`, paths, method, steps)
 	}
+
 	guests := `{"auth": {` + credentials + `, "optional": true}}`
 	conditional := func(when string) map[string]string {
 		return map[string]string{
@@ -75,6 +78,7 @@ func TestExpress(t *testing.T) {
 			"catalog": route(`"/catalog"`, "*", guests),
 		}
 	}
+
 	for name, routes := range map[string]map[string]string{
 		"routes": {
 			"public": route(`"/*"`, "*", guests),
@@ -100,6 +104,7 @@ func TestExpress(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			put("service/default/shop", fmt.Sprintf(`{"urls": [%q]}`, app))
 			put("secret/default/tokens", fmt.Sprintf(`{"data": %q}`, shopSecret))
 			put("consumer/default/ada", `{}`)
@@ -107,11 +112,13 @@ func TestExpress(t *testing.T) {
 			for name, body := range routes {
 				put("route/default/"+name, body)
 			}
+
 			leaked := leaks(t, c.Site, spellings)
 			t.Logf("without strictPaths, %d requests reach the guarded part", len(leaked))
 			if !slices.Contains(leaked, "GET /account/apiKeys/") {
 				t.Errorf("without strictPaths, a trailing slash should get through; these do: %q", leaked)
 			}
+
 			put("namespace/default", `{"strictPaths": true}`)
 			if leaked := leaks(t, c.Site, generated); len(leaked) > 0 {
 				t.Errorf("reached the guarded part without credentials: %q", leaked)
@@ -127,12 +134,14 @@ func checkClients(t *testing.T, site string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	token, err := jwt.Signed(signer).Claims(jwt.Claims{
 		Subject: "grace", Expiry: jwt.NewNumericDate(time.Now().Add(time.Hour)),
 	}).Serialize()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	check := func(path string, header http.Header, want string) {
 		t.Helper()
 		res := send(t, harness.Request{URL: site + path, Header: header})
@@ -140,6 +149,7 @@ func checkClients(t *testing.T, site string) {
 			t.Errorf("%s with %v: %q, want %q", path, header, got, want)
 		}
 	}
+
 	for _, client := range []struct{ header, value, public, guarded string }{
 		{"X-User", "ada", "200 guest", "401"},
 		{"X-Api-Key", shopKey, "200 ada", "200 ada"},
@@ -154,6 +164,7 @@ func checkClients(t *testing.T, site string) {
 			check(path, header, client.guarded[:3])
 		}
 	}
+
 	for _, path := range []string{"/CATALOG/", "/catalog/a//b", "/catalog/a%2Fb;c", "/files//logo.txt"} {
 		check(path, nil, "200")
 	}
@@ -165,6 +176,7 @@ func generateSpellings(random *rand.Rand) []string {
 		options := strings.Fields(list)
 		return options[random.IntN(len(options))]
 	}
+
 	var all []string
 	for n := range 2500 {
 		parts := strings.Split(guardedPaths[n%len(guardedPaths)], "")
@@ -176,12 +188,14 @@ func generateSpellings(random *rand.Rand) []string {
 				if len(parts[i]) == 1 && i > 0 {
 					parts[i] = fmt.Sprintf("%%%02x", parts[i])
 				}
+
 			case 2:
 				parts = append(parts, pick(`/ / // /. ; ;a=b %2F %20 %00 %23 . ?a %2F..%2F..%2F..%2Fcatalog`))
 			case 3:
 				if parts[len(parts)-1] == "/" {
 					parts = parts[:len(parts)-1]
 				}
+
 			default:
 				if j := slices.Index(parts[i:], "/"); j >= 0 {
 					parts[i+j] = pick(
@@ -190,8 +204,10 @@ func generateSpellings(random *rand.Rand) []string {
 				}
 			}
 		}
+
 		all = append(all, "/"+strings.TrimPrefix(strings.Join(parts, ""), "/"))
 	}
+
 	slices.Sort(all)
 	return slices.Compact(all)
 }
@@ -230,11 +246,13 @@ func startExpress(t *testing.T) (url string) {
 	if err := os.CopyFS(files, fstest.MapFS{"logo.txt": {}, "private/payroll.txt": {}}); err != nil {
 		t.Fatal(err)
 	}
+
 	process, err := harness.Run(exec.Command("node", "testdata/shop.js", files), log)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(process.Kill)
+
 	err = harness.Await(func() error {
 		output, err := os.ReadFile(log)
 		url = string(regexp.MustCompile(`http://127\.0\.0\.1:\d+`).Find(output))
@@ -246,5 +264,6 @@ func startExpress(t *testing.T) (url string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return url
 }

@@ -54,6 +54,7 @@ func newMocks(t *testing.T) *mocks {
 			_, _ = io.WriteString(w, response)
 		})
 	}
+
 	mux.HandleFunc("/supabase/realtime/v1/websocket", upgraded(phoenix))
 	mux.HandleFunc("/neon/postgres", upgraded(postgres))
 	mux.HandleFunc("/received/{service}", func(w http.ResponseWriter, r *http.Request) {
@@ -63,6 +64,7 @@ func newMocks(t *testing.T) *mocks {
 			t.Error(err)
 		}
 	})
+
 	m.Server = httptest.NewServer(mux)
 	t.Cleanup(m.Close)
 	return m
@@ -83,6 +85,7 @@ func (m *mocks) record(r *http.Request) (err error) {
 			return err
 		}
 	}
+
 	data, err := io.ReadAll(body)
 	service, _, _ := strings.Cut(r.URL.Path[1:], "/")
 	m.mu.Lock()
@@ -90,6 +93,7 @@ func (m *mocks) record(r *http.Request) (err error) {
 	m.received[service] = append(m.received[service], request{
 		r.URL.RequestURI(), r.Header.Get("Authorization"), string(data),
 	})
+
 	return err
 }
 
@@ -128,6 +132,7 @@ func postgres(ctx context.Context, ws *websocket.Conn) error {
 	if err != nil || len(in) <= 5 {
 		return err
 	}
+
 	//nolint:gosec // n is small
 	sized := func(n int, s string) string { return string(binary.BigEndian.AppendUint32(nil, uint32(n))) + s }
 	message := func(kind, body string) string { return kind + sized(len(body)+4, body) }
@@ -140,5 +145,6 @@ func postgres(ctx context.Context, ws *websocket.Conn) error {
 		out = message("T", "\x00\x01"+column) + message("D", "\x00\x01"+sized(len(query), query)) +
 			message("C", "SELECT 1\x00")
 	}
+
 	return ws.Write(ctx, websocket.MessageBinary, []byte(out+message("Z", "I")))
 }

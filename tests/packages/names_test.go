@@ -33,6 +33,7 @@ export const test = () => [[{ A, f, arrow }, m, c, s].map(({ A, f, arrow }) => [
 			t.Fatal(err)
 		}
 	}
+
 	got, err := run(t, js.NewEngine(js.Options{Hooks: []string{"test"}}), filepath.Join(dir, "main.ts"))
 	if diff := gocmp.Diff(got[1], got[0]); err != nil || diff != "" {
 		t.Errorf("%v, names (-want +got):\n%s", err, diff)

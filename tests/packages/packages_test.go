@@ -52,6 +52,7 @@ func TestPackages(t *testing.T) {
 	if *update {
 		stride = 1
 	}
+
 	engine := newEngine(t)
 	table, works, listed := strings.Builder{}, 0, 0
 	for name, version := range versions(t) {
@@ -59,6 +60,7 @@ func TestPackages(t *testing.T) {
 		if listed%stride != 0 {
 			continue
 		}
+
 		t.Run(name, func(t *testing.T) {
 			got, err := run(t, engine, filepath.Join("cases", name+".ts"))
 			result := "yes"
@@ -71,9 +73,11 @@ func TestPackages(t *testing.T) {
 					t.Errorf("result (-want +got):\n%s", diff)
 				}
 			}
+
 			fmt.Fprintf(&table, "| %s | %s | %s |\n", name, version, result)
 		})
 	}
+
 	t.Logf("%d packages work", works)
 	text := head + table.String()
 	if *update {
@@ -81,6 +85,7 @@ func TestPackages(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	old, err := os.ReadFile(page)
 	if stride > 1 {
 		for row := range strings.Lines(table.String()) {
@@ -104,6 +109,7 @@ func newEngine(t *testing.T) *js.Engine {
 	if _, err := os.Stat("node_modules"); err != nil {
 		t.Skip("the packages are not installed: run `npm ci` in tests/packages")
 	}
+
 	services := newMocks(t)
 	client := fetch.New(fetch.Options{Network: services})
 	t.Cleanup(client.Close)
@@ -121,6 +127,7 @@ func versions(t *testing.T) func(func(name, version string) bool) {
 	var installed struct {
 		Dependencies map[string]string
 	}
+
 	data, err := os.ReadFile("package.json")
 	if err := cmp.Or(err, json.Unmarshal(data, &installed)); err != nil {
 		t.Fatal(err)
@@ -153,6 +160,7 @@ func run(t *testing.T, engine *js.Engine, file string) (pair [2]any, err error) 
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	bundle, ok, err := npm.File{Path: file, Code: code, Limit: resource.MaxModuleSize}.Bundle()
 	if err != nil {
 		return pair, err
@@ -160,6 +168,7 @@ func run(t *testing.T, engine *js.Engine, file string) (pair [2]any, err error) 
 	if !ok {
 		return pair, errors.New("no package is imported")
 	}
+
 	return runBundle(t, engine, bundle)
 }
 
@@ -170,6 +179,7 @@ func runBundle(t *testing.T, engine *js.Engine, bundle []byte) (pair [2]any, err
 	if err != nil {
 		return pair, err
 	}
+
 	pool := engine.NewPool(program, limits, nil)
 	defer pool.Close()
 	vm, err := pool.Get(t.Context())
@@ -177,12 +187,14 @@ func runBundle(t *testing.T, engine *js.Engine, bundle []byte) (pair [2]any, err
 		return pair, err
 	}
 	defer pool.Put(vm)
+
 	call := vm.Start(t.Context(), 0, t) // fetch needs a scope
 	defer call.End()
 	v, err := call.Wait()
 	if err != nil {
 		return pair, err
 	}
+
 	result, err := vm.Stringify(v)
 	if err != nil {
 		return pair, err

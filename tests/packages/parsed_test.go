@@ -19,12 +19,14 @@ func TestParsedBodies(t *testing.T) {
 	if _, err := os.Stat("node_modules"); err != nil {
 		t.Skip("the packages are not installed: run `npm ci` in tests/packages")
 	}
+
 	client := fetch.New(fetch.Options{})
 	t.Cleanup(client.Close)
 	deps := host.Deps{Fetch: client}
 	engine := js.NewEngine(js.Options{
 		Hooks: []string{"test"}, Modules: host.Modules(deps), Globals: host.Globals(deps),
 	})
+
 	got, err := run(t, engine, "testdata/parsed.ts")
 	if err != nil {
 		t.Fatal(err)

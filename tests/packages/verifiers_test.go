@@ -32,6 +32,7 @@ func TestVerifiers(t *testing.T) {
 					}
 					return [results, errors];
 				}`, name, input)
+
 			var want [2]map[string]any
 			if err := json.Unmarshal(inNode(t, code+"console.log(JSON.stringify(await test()))"), &want); err != nil {
 				t.Fatal(err)
@@ -40,11 +41,13 @@ func TestVerifiers(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			got, err := runBundle(t, engine, bundle)
 			if err != nil {
 				t.Fatal(err)
 			}
 			results, errs := got[0].(map[string]any), got[1].(map[string]any)
+
 			for check, result := range want[0] {
 				if accepted := result != false; accepted != strings.HasSuffix(check, "good") {
 					t.Errorf("%s: Node.js returns %v, %v", check, result, want[1][check])
@@ -53,6 +56,7 @@ func TestVerifiers(t *testing.T) {
 					t.Errorf("%s: %v (-Node.js +DGate):\n%s", check, errs[check], diff)
 				}
 			}
+
 			t.Logf("%d checks", len(results))
 		})
 	}

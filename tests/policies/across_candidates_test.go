@@ -22,6 +22,7 @@ func (a *across) candidate(mode string) {
 	for name, p := range crossedPolicies {
 		all = append(all, fixture.Operation{Kind: "route", Put: a.routeOf(name, p.other)})
 	}
+
 	all = append(all, fixture.Operation{Kind: "route", Put: a.routeOf("front", `[{"caddy": "header X-Canary 1"}]`)})
 	data, err := json.Marshal(fields{"operations": all})
 	if err == nil {
@@ -51,6 +52,7 @@ func (a *across) rehearsed(t *testing.T, name string) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	said := slices.Collect(maps.Keys(answer.Data.Undecided))
 	for _, f := range answer.Data.Findings {
 		said = append(said, f.Text)
@@ -62,6 +64,7 @@ func (a *across) rehearsed(t *testing.T, name string) {
 			t.Errorf("the rehearsal has found what does not matter: %s", said[1])
 		}
 	}
+
 	if !slices.ContainsFunc(said, func(text string) bool { return strings.HasPrefix(text, p.found) }) {
 		t.Errorf("the rehearsal has not found %q: %s", p.found, strings.Join(said, "\n"))
 	}
@@ -82,6 +85,7 @@ func (a *across) canary(t *testing.T, name string) {
 			(asked != 0 && status != http.StatusOK) {
 			t.Errorf("%s: status %d, and %d requests upstream", way, status, asked)
 		}
+
 		a.clients++
 		client = a.clients
 	}
@@ -96,11 +100,13 @@ func (a *across) cached(t *testing.T) {
 			t.Errorf("%s: Cache-Status: %s, want %s", req.URL, got, begins)
 		}
 	}
+
 	want(page, "dgate; hit; ttl=7")
 	if front := a.Do(harness.Request{URL: "/front/cache"}).Header; front.Get("X-Canary") == "" ||
 		front.Get("Cache-Status") != "dgate; fwd=uri-miss" {
 		t.Errorf("a cache in front of the gateway keeps what a canary answers, for all clients: %v", front)
 	}
+
 	purged := harness.Request{URL: "/cache/purged"}
 	a.Do(harness.Request{Method: "PURGE", URL: purged.URL})
 	a.abort()

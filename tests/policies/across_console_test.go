@@ -30,12 +30,14 @@ func newConsoleWriter(t *testing.T) consoleWriter {
 	if len(built.Errors) > 0 {
 		t.Fatal(built.Errors)
 	}
+
 	vm := goja.New()
 	if _, err := vm.RunString(
 		"var Intl = { DateTimeFormat: Object }, require = Object;" + string(built.OutputFiles[0].Contents),
 	); err != nil {
 		t.Fatal(err)
 	}
+
 	return func(t *testing.T, kind *resource.Kind, after, before any) (file, command string) {
 		t.Helper()
 		var all []fields
@@ -52,6 +54,7 @@ func newConsoleWriter(t *testing.T) consoleWriter {
 			}
 			all = append(all, one)
 		}
+
 		text, err := json.Marshal(fields{
 			"kind":   fields{"name": kind.Name, "plural": kind.Plural, "keys": kind.KeyFields(), "fields": all},
 			"after":  after,
@@ -60,11 +63,13 @@ func newConsoleWriter(t *testing.T) consoleWriter {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		write, _ := goja.AssertFunction(vm.Get("write"))
 		value, err := write(nil, vm.ToValue(string(text)))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		both := value.Export().([]any)
 		return both[0].(string), both[1].(string)
 	}

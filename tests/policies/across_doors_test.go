@@ -38,6 +38,7 @@ func (c *crossing) api(t *testing.T) {
 		}
 		return answer
 	}
+
 	want(c.store(t, http.Header{"If-None-Match": {"*"}}), http.StatusPreconditionFailed)
 	tag := want(c.send(t, http.MethodGet, path, nil, nil), http.StatusOK).Header.Get("ETag")
 	if again := want(
@@ -45,6 +46,7 @@ func (c *crossing) api(t *testing.T) {
 	).Header.Get("ETag"); tag == "" || again != tag {
 		t.Errorf("the same again has the ETag %s, not %s", again, tag)
 	}
+
 	want(c.store(t, http.Header{"If-Match": {`"1"`}}), http.StatusPreconditionFailed)
 	if all := want(c.send(t, http.MethodGet, list, nil, nil), http.StatusOK); !strings.Contains(all.Body, `"x"`) {
 		t.Errorf("the list lacks it: %s", all)
@@ -66,6 +68,7 @@ func (c *crossing) cli(t *testing.T) {
 		}
 		args = append(args, name+":="+string(data))
 	}
+
 	c.command(t, "create", args...)
 	c.same(t, "create")
 	c.change(t)
@@ -74,6 +77,7 @@ func (c *crossing) cli(t *testing.T) {
 			t.Errorf("get or list lack it: %s", text)
 		}
 	}
+
 	c.reset(t)
 }
 
@@ -107,11 +111,13 @@ func (c *crossing) form(t *testing.T, query string, change fields) (said string)
 	if err := json.Unmarshal([]byte(c.send(t, http.MethodGet, path, nil, nil).Body), &stored); err != nil {
 		t.Fatal(err)
 	}
+
 	put := maps.Clone(stored.Data)
 	maps.Copy(put, change)
 	maps.DeleteFunc(put, func(name string, value any) bool {
 		return value == nil || slices.Contains([]string{"version", "createdAt", "updatedAt"}, name)
 	})
+
 	answer := c.send(
 		t, http.MethodPost, c.Admin+"/dgate/api/v1/apply"+query,
 		fields{"operations": []any{fields{"kind": c.kind.Name, "put": put, "ifVersion": stored.Data["version"]}}}, nil,
@@ -119,6 +125,7 @@ func (c *crossing) form(t *testing.T, query string, change fields) (said string)
 	if answer.Status != http.StatusOK {
 		t.Fatal(answer)
 	}
+
 	return answer.Body
 }
 
@@ -135,12 +142,14 @@ func (c *crossing) console(t *testing.T) {
 	if said := c.run(t, "diff", "-f", file); !strings.Contains(said, "nothing to change") {
 		t.Errorf("the resource file differs: %s", said)
 	}
+
 	emptied := fields{} // what can be
 	for _, f := range c.kind.Fields {
 		if !f.Required && !slices.Contains(c.kind.KeyFields(), f.Name) && f.Name != "hash" {
 			emptied[f.Name] = nil
 		}
 	}
+
 	c.form(t, "", emptied)
 	least := c.now(t)
 	c.reset(t)
@@ -151,6 +160,7 @@ func (c *crossing) console(t *testing.T) {
 	if diff := cmp.Diff(least, c.now(t)); diff != "" || cmp.Equal(least, c.is) {
 		t.Errorf("%s (-form +command):\n%s", command, diff)
 	}
+
 	c.reset(t)
 }
 
@@ -170,6 +180,7 @@ func words(command string) (all []string) {
 			word += string(char)
 		}
 	}
+
 	return append(all, word)
 }
 
@@ -179,6 +190,7 @@ func (c *crossing) candidate(t *testing.T) {
 	changed := c.now(t)
 	c.reset(t)
 	delete(changed, "text")
+
 	route := fields{
 		"name":      "base",
 		"namespace": "shop",
@@ -187,6 +199,7 @@ func (c *crossing) candidate(t *testing.T) {
 		"modules":   []string{"base"},
 		"tags":      []string{c.kind.Name},
 	}
+
 	answer := c.send(
 		t, http.MethodPut, c.Admin+"/dgate/candidate?rehearse=1h",
 		fields{"operations": []any{fields{"kind": "route", "put": route}, fields{"kind": c.kind.Name, "put": changed}}},
@@ -195,6 +208,7 @@ func (c *crossing) candidate(t *testing.T) {
 	if answer.Status != http.StatusOK {
 		t.Fatal(answer)
 	}
+
 	c.same(t, "a rehearsal")
 	c.run(t, "candidate", "promote")
 	now := c.now(t)
@@ -202,6 +216,7 @@ func (c *crossing) candidate(t *testing.T) {
 	if diff := cmp.Diff(changed, now); diff != "" {
 		t.Errorf("(-candidate +promoted):\n%s", diff)
 	}
+
 	c.reset(t)
 }
 
@@ -227,6 +242,7 @@ func (c *crossing) rollback(t *testing.T) {
 			t.Errorf("the history shows: %s", said)
 		}
 	}
+
 	changed := c.now(t)
 	c.command(t, "delete", "x")
 	answer := c.send(
@@ -235,5 +251,6 @@ func (c *crossing) rollback(t *testing.T) {
 	if diff := cmp.Diff(changed, c.now(t)); diff != "" {
 		t.Errorf("(-before +rolled back):\n%s%s", diff, answer)
 	}
+
 	c.reset(t)
 }

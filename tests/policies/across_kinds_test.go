@@ -111,6 +111,7 @@ func (c *crossing) send(t *testing.T, method, url string, body any, header http.
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	answer, err := harness.Do(t.Context(), harness.Request{
 		Method: method, URL: url, Header: header, Body: bytes.NewReader(data),
 	})
@@ -140,12 +141,14 @@ func (c *crossing) now(t *testing.T) map[string]any {
 	if answer.Status == http.StatusNotFound {
 		return nil
 	}
+
 	var got struct{ Data map[string]any }
 	dec := json.NewDecoder(strings.NewReader(answer.Body))
 	dec.UseNumber()
 	if err := dec.Decode(&got); err != nil || answer.Status != http.StatusOK {
 		t.Fatalf("%v %s", err, answer)
 	}
+
 	for _, name := range []string{"version", "createdAt", "updatedAt"} {
 		delete(got.Data, name)
 	}
@@ -198,6 +201,7 @@ func files(t *testing.T, all []*crossing) (changed, deleted map[*crossing]any) {
 	if text := all[0].run(t, "diff", "-f", file); !strings.Contains(text, "nothing to change") {
 		t.Errorf("an export differs: %s", text)
 	}
+
 	apply := func() map[*crossing]any {
 		all[0].run(t, "apply", "-f", file, "--yes")
 		is := map[*crossing]any{}
@@ -206,6 +210,7 @@ func files(t *testing.T, all []*crossing) (changed, deleted map[*crossing]any) {
 		}
 		return is
 	}
+
 	for _, c := range all {
 		c.change(t)
 	}
@@ -215,6 +220,7 @@ func files(t *testing.T, all []*crossing) (changed, deleted map[*crossing]any) {
 			c.command(t, "delete", "x")
 		}
 	}
+
 	return changed, apply()
 }
 
@@ -231,6 +237,7 @@ func startKinds(t *testing.T) *fixture.Gateway {
 		maps.Copy(f, fields{"name": "base", "namespace": "shop"})
 		base = append(base, fixture.Operation{Kind: kind, Put: f})
 	}
+
 	data, err := json.Marshal(fields{"operations": base})
 	if err != nil {
 		t.Fatal(err)
@@ -248,6 +255,7 @@ func (c *crossing) cross(t *testing.T, text string) {
 	if answer := c.store(t, nil); answer.Status != http.StatusCreated {
 		t.Fatal(c.kind.Name, answer)
 	}
+
 	c.is = c.now(t)
 	for _, field := range c.kind.Fields {
 		if _, put := c.put[field.Name]; !put && c.is[field.Name] == nil {
@@ -267,12 +275,14 @@ func TestAcrossKinds(t *testing.T) {
 	text := strings.NewReplacer(
 		"{$CERT}", strings.ReplaceAll(cert, "\n", `\n`), "{$KEY}", strings.ReplaceAll(key, "\n", `\n`),
 	)
+
 	var columns []string
 	for _, door := range doors {
 		columns = append(columns, door.name)
 	}
 	table := newGrid("kind", append(columns, "files", "backup")...)
 	var all []*crossing
+
 	for _, kind := range resource.All {
 		of, ok := crossedKinds[kind.Name]
 		if !ok {
@@ -285,6 +295,7 @@ func TestAcrossKinds(t *testing.T) {
 		}
 		all = append(all, c)
 	}
+
 	changed, deleted := files(t, all)
 	for _, c := range all {
 		table.try(t, c.kind.Name, "files", "", func(t *testing.T) {
@@ -298,6 +309,7 @@ func TestAcrossKinds(t *testing.T) {
 			table.limit(c.kind.Name, "files", "one that was deleted does not come back: "+sealed)
 		}
 	}
+
 	backup(t, all)
 	for _, c := range all {
 		table.try(t, c.kind.Name, "backup", "", func(t *testing.T) { c.same(t, "restore") })

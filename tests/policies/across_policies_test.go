@@ -200,6 +200,7 @@ func startAcross(t *testing.T) *across {
 		copies: harness.NewUpstream(t, "copies", harness.HTTP),
 		others: harness.NewUpstream(t, "others", harness.HTTP),
 	}
+
 	var sites strings.Builder
 	for name, p := range crossedPolicies {
 		site := strings.ReplaceAll(strings.ReplaceAll(strings.ReplaceAll(p.site, "{ ", "{\n"), " }", "\n}"), "; ", "\n")
@@ -209,6 +210,7 @@ func startAcross(t *testing.T) *across {
 			fmt.Fprintf(&sites, "handle /%s/%s* {\n%s\n%s\n}\n", door, name, site, next)
 		}
 	}
+
 	provider := openid.New(t)
 	c := harness.New(t, `{
 	admin {$ADMIN_ADDR}
@@ -237,6 +239,7 @@ https://127.0.0.1 {
 	import site
 }
 `)
+
 	a.Gateway = &fixture.Gateway{Caddy: c, T: t}
 	fixture.WriteFile(t, c, "guard.js", acrossGuard)
 	fixture.WriteFile(t, c, "after.js", acrossAfter)
@@ -245,6 +248,7 @@ https://127.0.0.1 {
 	} {
 		c.Setenv(name, value)
 	}
+
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -257,6 +261,7 @@ https://127.0.0.1 {
 	for name, p := range crossedPolicies {
 		a.Put("route", name, a.routeOf(name, p.use))
 	}
+
 	a.Put("route", "front", a.routeOf("front", "[]"))
 	c.Setenv("SESSION", a.logIn())
 	a.h3 = &http.Client{Transport: newHTTP3(t), Timeout: harness.Patience}
@@ -273,6 +278,7 @@ func (a *across) logIn() string {
 	if err != nil {
 		a.T.Fatal(err)
 	}
+
 	status, _, err := fixture.ClientKinds["a request"](
 		&http.Client{Jar: jar},
 		a.Site+"/oidc",
@@ -281,6 +287,7 @@ func (a *across) logIn() string {
 	if err != nil || status != http.StatusOK {
 		a.T.Fatal("login: ", status, err)
 	}
+
 	req, err := http.NewRequest(http.MethodGet, a.Site, nil)
 	if err != nil {
 		a.T.Fatal(err)
@@ -289,6 +296,7 @@ func (a *across) logIn() string {
 	for _, cookie := range jar.Cookies(req.URL) {
 		all = append(all, cookie.String())
 	}
+
 	return strings.Join(all, "; ")
 }
 
@@ -302,12 +310,14 @@ func TestAcrossPolicies(t *testing.T) {
 			names = append(names, info.Name)
 		}
 	}
+
 	names = append(names, "module") // no policy, but a step as they are
 	for _, name := range names {
 		if _, ok := crossedPolicies[name]; !ok {
 			t.Fatalf("add the policy %s to crossedPolicies: how do requests pass it, and how not?", name)
 		}
 	}
+
 	a := startAcross(t)
 	all, site, h3 := []string{"a request", "WebSocket", "events"}, harness.Client, "https://127.0.0.1:"+
 		a.Env()["HTTPS_PORT"]
@@ -318,6 +328,7 @@ func TestAcrossPolicies(t *testing.T) {
 		if p.site == "" {
 			notOnSites = "it is no directive"
 		}
+
 		g.try(t, name, "WebSocket", "", func(t *testing.T) { a.holds(t, p, site, a.Site+"/"+name, "WebSocket") })
 		g.try(t, name, "events", "", func(t *testing.T) { a.holds(t, p, site, a.Site+"/"+name, "events") })
 		g.try(t, name, "HTTP/3", "", func(t *testing.T) {
@@ -326,12 +337,14 @@ func TestAcrossPolicies(t *testing.T) {
 				a.holds(t, p, a.h3, h3+"/js/"+name, all...)
 			}
 		})
+
 		g.try(t, name, "directive", notOnSites, func(t *testing.T) {
 			a.holds(t, p, site, a.Site+"/site/"+name, all...)
 			a.holds(t, p, site, a.Site+"/front/"+name, all...)
 		})
 		g.try(t, name, "dgate_js", notOnSites, func(t *testing.T) { a.holds(t, p, site, a.Site+"/js/"+name, all...) })
 	}
+
 	for _, path := range []string{"/cache", "/cache", "/cache/purged"} {
 		a.Do(harness.Request{URL: path})
 	}
@@ -340,6 +353,7 @@ func TestAcrossPolicies(t *testing.T) {
 		URL:    "/cors",
 		Header: http.Header{"Origin": {"https://a.test"}, "Access-Control-Request-Method": {"GET"}},
 	})
+
 	for _, name := range names {
 		g.try(t, name, "logs", "", func(t *testing.T) { a.logged(t, name) })
 	}
@@ -350,11 +364,13 @@ func TestAcrossPolicies(t *testing.T) {
 	if a.others.Requests() != 0 {
 		t.Error("a mirror has sent a copy in a rehearsal")
 	}
+
 	a.abort()
 	a.candidate("canary=100")
 	for _, name := range names {
 		g.try(t, name, "canary", "", func(t *testing.T) { a.canary(t, name) })
 	}
+
 	a.cached(t)
 	if err := harness.Await(func() error {
 		if a.others.Requests() != 2 {
@@ -366,6 +382,7 @@ func TestAcrossPolicies(t *testing.T) {
 	}); err != nil {
 		t.Error(err)
 	}
+
 	t.Log(g)
 }
 
@@ -379,6 +396,7 @@ func (a *across) logged(t *testing.T, name string) {
 	if err := a.AwaitLog(`"route":"` + name + `","service":"up","module":"[a-z,]+",` + p.logged); err != nil {
 		t.Error(err)
 	}
+
 	want := fmt.Sprintf("\n%sroute=%q} ", p.metric, name)
 	if err := harness.Await(func() error { // a copy is counted when it has arrived
 		if shown := a.Page(t, "/dgate/metrics"); !strings.Contains(shown, want) ||

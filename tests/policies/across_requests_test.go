@@ -47,6 +47,7 @@ func (a *across) holds(t *testing.T, p crossed, client *http.Client, url string,
 		if !shows(status, header, p.shows) && !(p.silent && way == "WebSocket") {
 			t.Errorf("%s: the answer lacks %q: %v", way, p.shows, header)
 		}
+
 		if who := header.Get("X-Who"); who != "" && who != cmp.Or(p.who, "nobody") {
 			t.Errorf("%s: modules know %s, and not %s", way, who, cmp.Or(p.who, "nobody"))
 		}
@@ -95,6 +96,7 @@ func (h *http3Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Header.Get("Upgrade") == "" {
 		return h.Transport.RoundTrip(r)
 	}
+
 	//nolint:gosec // of the local CA
 	conn, err := quic.DialAddr(
 		r.Context(), r.URL.Host, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{http3.NextProtoH3}}, nil,
@@ -103,6 +105,7 @@ func (h *http3Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	h.t.Cleanup(func() { _ = conn.CloseWithError(0, "") })
+
 	stream, err := h.NewClientConn(conn).OpenRequestStream(context.WithoutCancel(r.Context()))
 	if err != nil {
 		return nil, err
@@ -112,6 +115,7 @@ func (h *http3Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	for _, name := range []string{"Upgrade", "Connection", "Sec-WebSocket-Key"} {
 		connect.Header.Del(name)
 	}
+
 	if err := stream.SendRequestHeader(connect); err != nil {
 		return nil, err
 	}
@@ -119,6 +123,7 @@ func (h *http3Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil || resp.StatusCode != http.StatusOK {
 		return resp, err
 	}
+
 	//nolint:gosec // the protocol wants it
 	accept := sha1.Sum([]byte(r.Header.Get("Sec-WebSocket-Key") + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"))
 	resp.StatusCode, resp.Body = http.StatusSwitchingProtocols, stream
@@ -129,5 +134,6 @@ func (h *http3Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	} {
 		resp.Header.Set(name, value)
 	}
+
 	return resp, nil
 }

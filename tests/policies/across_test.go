@@ -26,12 +26,14 @@ func (g *grid) try(t *testing.T, row, column, except string, test func(t *testin
 	if !slices.Contains(g.rows, row) {
 		g.rows = append(g.rows, row)
 	}
+
 	at := [2]string{row, column}
 	if except != "" {
 		g.cells[at] = "-"
 		g.limit(row, column, except)
 		return
 	}
+
 	g.cells[at] = "FAILS"
 	if t.Run(row+"/"+column, test) {
 		g.cells[at] = "holds"
@@ -56,6 +58,7 @@ func (g *grid) String() string {
 			fmt.Fprintf(&b, " %-*s", max(len(column), 9), cell(column))
 		}
 	}
+
 	line(g.corner, func(column string) string { return column })
 	for _, row := range g.rows {
 		line(row, func(column string) string { return g.cells[[2]string{row, column}] })
@@ -63,5 +66,6 @@ func (g *grid) String() string {
 	for i, reason := range g.reasons {
 		fmt.Fprintf(&b, "\n(%d) %s", i+1, reason)
 	}
+
 	return b.String()
 }

@@ -34,6 +34,7 @@ func TestAmbiguousPathsInConditions(t *testing.T) {
 			"service": "s",
 			"use":     []fields{{"key-auth": fields{}, "when": when}},
 		})
+
 		for _, strict := range []string{"false", "true"} {
 			g.Apply(
 				`{"operations": [{"kind": "namespace", "put": {"name": "default", "strictPaths": ` + strict + `}}]}`,
@@ -44,6 +45,7 @@ func TestAmbiguousPathsInConditions(t *testing.T) {
 					http.StatusOK: tt.public, http.StatusBadRequest: tt.ambiguous + " " + tt.strictOnly,
 				}
 			}
+
 			for want, list := range paths {
 				for path := range strings.FieldsSeq(list) {
 					got := g.Fate(http.MethodGet, "localhost", path, http.Header{})

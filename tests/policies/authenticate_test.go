@@ -49,6 +49,7 @@ func TestAuthenticate(t *testing.T) {
 		options["module"] = "login"
 		return fields{"authenticate": options}
 	}
+
 	g.On("/plain", fixture.Use(login(fields{"headers": fields{"X-User": "sub", "X-Email": "email"}})))
 	g.On("/staff", fixture.Use(login(fields{"claims": fields{"roles": "staff"}})))
 	g.On("/gold", fixture.Use(login(fields{"plans": "gold"})))
@@ -56,11 +57,13 @@ func TestAuthenticate(t *testing.T) {
 		"/when",
 		fixture.Use(login(fields{}), fields{"caddy": "error 409", "when": "'staff' in {http.auth.user.roles}"}),
 	)
+
 	methods := []fields{login(fields{}), {"key-auth": fields{}}, login(fields{"options": fields{"header": "T"}})}
 	g.On("/any", fixture.Use(
 		fields{"auth": fields{"any": methods}},
 		fields{"rate-limit": fields{"limit": 1, "window": "24h", "plans": fields{"gold": 2}}},
 	))
+
 	g.On("/optional", fields{"public": true, "use": []fields{{"auth": fields{"any": methods, "optional": true}}}})
 	for result := range strings.FieldsSeq("false true string list error nameless empty lines promised") {
 		g.Expect("401 GET /plain S=" + result + "\n401 GET /optional S=" + result)
@@ -88,12 +91,14 @@ func TestAuthenticate(t *testing.T) {
 		200 GET /any key
 		200 GET /any T=bob
 		429 GET /any S=bob`)
+
 	for session, want := range map[string]string{"ada": "ada", "numbered": "7", "remote": "remote"} {
 		got := g.Echo(harness.Request{URL: "/plain", Header: http.Header{"S": {session}, "X-Email": {"forged"}}})
 		if got.Headers["X-User"] != want || got.Headers["X-Email"] != "" {
 			t.Errorf("%s: the upstream got %v", session, got.Headers)
 		}
 	}
+
 	g.WantText("explain", g.CLI("explain", "GET", g.Site+"/plain"), "authenticate with module login")
 	g.WantText("audit", strings.Join(strings.Fields(g.CLI("audit")), " "),
 		"guarded * * /plain default/plain authenticate")
@@ -103,11 +108,13 @@ func TestAuthenticate(t *testing.T) {
 		io.WriteString(w, r.Header.Get("X-User")+string(body))
 	}))
 	t.Cleanup(pages.Close)
+
 	g.Service(
 		"pages",
 		fixture.Use(login(fields{"headers": fields{"X-User": "sub"}}), fixture.With("cache", fields{"ttl": "1h"})),
 		pages.URL,
 	)
+
 	g.On("/cached", fields{"service": "pages"})
 	for i, user := range []string{"ada", "bob", "ada", "bob"} {
 		got := g.Send("GET /cached S=" + user)
@@ -115,12 +122,14 @@ func TestAuthenticate(t *testing.T) {
 			t.Errorf("request %d, of %s: %s", i, user, got)
 		}
 	}
+
 	const body = `{"user":"eve"}`
 	if got := g.Do(harness.Request{
 		Method: http.MethodPost, URL: "/cached", Header: http.Header{"S": {"signed"}}, Body: strings.NewReader(body),
 	}); got.Body != "eve"+body {
 		t.Errorf("after the hook has read the body: %s", got)
 	}
+
 	g.Module("login", `export const authenticate = () => ({ sub: "anybody" })`)
 	g.Expect("200 GET /plain\n200 GET /cached")
 }
@@ -131,6 +140,7 @@ func TestAuthenticateMistakes(t *testing.T) {
 	g.Module("login", loginModule)
 	g.Module("only", `export const authenticate = () => {}`)
 	g.Module("private", `function authenticate() { return { sub: "ada" } }`)
+
 	for want, step := range map[string]fields{
 		"use[0].authenticate.module is required":                 fixture.With("authenticate", fields{}),
 		"use[0].authenticate.module needs the hook authenticate": fixture.With("authenticate", fields{"module": "private"}),
@@ -151,6 +161,7 @@ func TestAuthenticateMistakes(t *testing.T) {
 			}
 		}
 	}
+
 	g.On("/a", fixture.Use(fixture.With("authenticate", fields{"module": "only"})))
 	err := g.TryPut("module", "only", fields{"payload": []byte(`export const requestModifier = () => {}`)})
 	if err == nil || !strings.Contains(err.Error(), "breaks route a") {

@@ -27,6 +27,7 @@ func testCacheFollowsRoutes(t *testing.T) {
 				1,
 			), nil
 		}
+
 		g := fixture.Start(t, config)
 		want := func(path string, status int, cacheStatus string) {
 			t.Helper()
@@ -35,18 +36,21 @@ func testCacheFollowsRoutes(t *testing.T) {
 				t.Errorf("cache on the %s, %s: want %d and %q, got %s", place, path, status, cacheStatus, got)
 			}
 		}
+
 		g.Service("up", steps, harness.NewUpstream(t, "up", harness.HTTP).URL)
 		for _, name := range []string{"a", "b"} {
 			g.Route(name, "up", "", fixture.Use(fixture.With("caddy", "rewrite * /page")))
 			want("/"+name, 200, "stored")
 			want("/"+name, 200, "hit")
 		}
+
 		g.Put("secret", "unrelated", fields{"data": "x"})
 		want("/b", 200, "hit")
 		g.Route(
 			"b", "up", `export const requestModifier = () => new Response("", { status: 403 });`,
 			fixture.Use(fixture.With("caddy", "rewrite * /page")),
 		)
+
 		want("/b", 403, "")
 	}
 }
@@ -58,6 +62,7 @@ func TestCacheKeepsGlobalHeadersPerRequest(t *testing.T) {
 	g := fixture.Start(t, strings.Replace(
 		config, "\tdgate {\n", "\tdgate {\nglobal_headers {\nX-Tenant {http.request.header.X-Tenant}\n}\n", 1,
 	))
+
 	g.Service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
 	g.Route("a", "up", "", nil)
 	for _, tenant := range []string{"one", "two"} {

@@ -32,6 +32,7 @@ func TestCachePassesAnnouncedTrailers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		_, announced := res.Trailer["X-Trailer"]
 		_, err = io.Copy(io.Discard, res.Body)
 		res.Body.Close()

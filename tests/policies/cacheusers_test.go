@@ -20,11 +20,13 @@ func TestCacheAfterCustomGuards(t *testing.T) {
 	t.Cleanup(app.Close)
 	g.Service("app", nil, app.URL)
 	g.Module("login", `export const requestModifier = () => {}`)
+
 	cache := fixture.With("cache", fields{})
 	g.On("/forward", fields{
 		"service": "app",
 		"use":     []any{fixture.With("caddy", "forward_auth "+app.URL+" {\nuri /\ncopy_headers X-User\n}"), cache},
 	})
+
 	g.On("/module", fields{"service": "app", "use": []any{fields{"module": "login", "guard": true}, cache}})
 	g.Module("by-url", `export const requestModifier = (ctx) => { ctx.request().path = "/page" }`)
 	g.On("/url", fields{"service": "app", "use": []any{fields{"module": "by-url"}, cache}})
@@ -32,6 +34,7 @@ func TestCacheAfterCustomGuards(t *testing.T) {
 		"service": "app",
 		"use":     []any{fixture.With("key-auth", fields{}), fields{"module": "login", "guard": true}, cache},
 	})
+
 	for path, want := range map[string]string{
 		"/forward":       "[ada false bob false ada true]",
 		"/module":        "[ada false bob false ada false]",
@@ -48,6 +51,7 @@ func TestCacheAfterCustomGuards(t *testing.T) {
 			t.Errorf("%s: got the users and hits %v, want %s", path, got, want)
 		}
 	}
+
 	if err := g.AwaitLog(`"route":"key".*"cache":"bypass"`); err != nil {
 		t.Error(err)
 	}

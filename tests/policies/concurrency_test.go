@@ -21,12 +21,14 @@ func holdStream(t *testing.T, url, key string) (end func()) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	req.Header.Set("X-Api-Key", key)
 
 	res, err := harness.Client.Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	end = func() { _ = res.Body.Close() }
 	t.Cleanup(end)
 
@@ -62,6 +64,7 @@ func holdRequest(t *testing.T, g *fixture.Gateway, up *harness.Upstream, url, ke
 		}
 		return nil
 	})
+
 	return cancel
 }
 
@@ -89,6 +92,7 @@ func TestConcurrencyFreesSlots(t *testing.T) {
 	g := fixture.Start(t, strings.Replace(fixture.Caddyfile, "\tdgate\n}", site+"\tdgate\n}", 1))
 	g.Service("fast", nil, up.URL)
 	g.Service("caddy", fields{"proxy": fields{"flush_interval": -1}}, up.URL)
+
 	one := func() fields { return fields{"use": []fields{fixture.With("concurrency", fields{"limit": 1})}} }
 	g.Route("fast", "fast", "", one())
 	g.Route("caddy", "caddy", "", one())
@@ -122,18 +126,21 @@ func TestConcurrencyAcrossChanges(t *testing.T) {
 	g := fixture.StartWithKey(t, strings.Replace(fixture.Caddyfile, "grace_period 5s", "grace_period 10m", 1))
 	gold := g.Consumer("bob")
 	url := g.Site + "/api"
+
 	route := func(limit int) {
 		g.Route("api", "up", "", fields{"use": []fields{
 			fixture.With("key-auth", fields{}),
 			fixture.With("concurrency", fields{"limit": limit, "plans": fields{"gold": 3}}),
 		}})
 	}
+
 	wantFull := func(when, key string) {
 		t.Helper()
 		if status := statusWithKey(g, url, key); status != http.StatusTooManyRequests {
 			t.Errorf("%s: %d, want 429", when, status)
 		}
 	}
+
 	g.Put("consumer", "ada", fields{"plan": "free"})
 
 	route(1)
@@ -142,6 +149,7 @@ func TestConcurrencyAcrossChanges(t *testing.T) {
 	for range 3 {
 		holdStream(t, url, gold)
 	}
+
 	wantFull("at the limit of a plan", gold)
 
 	// A path that an upstream may take for that of the route does not get around the limit.

@@ -22,6 +22,7 @@ func TestConditionsOnMalformedQueries(t *testing.T) {
 		g.Route("guarded-"+name, "up", "", fields{
 			"paths": []string{"/route-" + name}, "when": when, "use": []any{fixture.With("key-auth", fields{})},
 		})
+
 		for query, want := range map[string][2]int{
 			"admin=1":                               {http.StatusUnauthorized, http.StatusUnauthorized},
 			"admin=1&a=100%":                        {http.StatusUnauthorized, http.StatusUnauthorized},

@@ -82,6 +82,7 @@ func TestKeysInLogs(t *testing.T) {
 					},
 				},
 			}
+
 			for name, url := range map[string]string{"up": up.URL, "dead": dead.URL} {
 				g.Service(name, nil, url)
 				g.Route(name, name, "", fields{"use": use})
@@ -90,6 +91,7 @@ func TestKeysInLogs(t *testing.T) {
 				"X-Token": {key}, "X-Api-Key": {key}, "X-Site-Key": {key}, "Cookie": {"session=" + key},
 				"Referer": {"http://a.test/?k%65y=" + key},
 			}
+
 			for _, req := range []struct {
 				url    string
 				status int
@@ -111,6 +113,7 @@ func TestKeysInLogs(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			// The proxy logs its own warning for a truncated response. The client gets an error.
 			_, _ = harness.Do(t.Context(), harness.Request{URL: g.Site + "/up?abort&key=" + key, Header: header})
 			if err := errors.Join(
@@ -118,6 +121,7 @@ func TestKeysInLogs(t *testing.T) {
 			); err != nil {
 				t.Fatal(err)
 			}
+
 			for line := range strings.Lines(g.Log()) {
 				if !tt.clear && strings.Contains(line, key) {
 					t.Errorf("the log has the key: %s", line)
@@ -133,6 +137,7 @@ func TestRevokedKeysEndRequests(t *testing.T) {
 	g, up := fixture.Start(
 		t, strings.Replace(fixture.Caddyfile, "timeout 2s", "timeout 5m", 1),
 	), harness.NewUpstream(t, "up", harness.HTTP)
+
 	g.Service("fast", nil, up.URL)
 	g.Service("caddy", fields{"proxy": fields{"flush_interval": -1}}, up.URL)
 	gold := fields{"key-auth": fields{"plans": "gold"}}
@@ -143,6 +148,7 @@ func TestRevokedKeysEndRequests(t *testing.T) {
 		"hook", "fast", `export const responseModifier = (ctx) => { ctx.upstream().headers.set("X-Seen", "1") }`,
 		fields{"use": []fields{gold}},
 	)
+
 	routes := []string{"/fast", "/caddy", "/cached", "/hook"}
 
 	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
@@ -157,11 +163,13 @@ func TestRevokedKeysEndRequests(t *testing.T) {
 		t.Cleanup(func() { _ = conn.CloseNow() })
 		return conn
 	}
+
 	get := func(path, key string) (*http.Response, error) {
 		r, _ := http.NewRequestWithContext(ctx, http.MethodGet, g.Site+path, nil)
 		r.Header.Set("X-Api-Key", key)
 		return harness.Client.Do(r)
 	}
+
 	kept := dial("/fast", g.Consumer("kept"))
 
 	statuses := map[string]int{"deleted": 401, "expired": 401, "downgraded": 403}
@@ -175,11 +183,13 @@ func TestRevokedKeysEndRequests(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer stream.Body.Close()
+
 			events := bufio.NewReader(stream.Body)
 			if line, err := events.ReadString('\n'); line != "id: 1\n" {
 				t.Fatalf("%s: got %q, %v", route, line, err)
 			}
 			polled := make(chan error, 1)
+
 			go func() {
 				res, err := get(route+"?delay=1h", key)
 				if err == nil &&
@@ -188,6 +198,7 @@ func TestRevokedKeysEndRequests(t *testing.T) {
 				}
 				polled <- err
 			}()
+
 			ended = append(ended, func() error {
 				_, _, _ = conn.Read(ctx)
 				_, _ = io.Copy(io.Discard, events)
@@ -198,6 +209,7 @@ func TestRevokedKeysEndRequests(t *testing.T) {
 			})
 		}
 	}
+
 	if err := harness.Await(func() error {
 		if want := 1 + 3*len(ended); up.Requests() != want {
 			return fmt.Errorf("the upstream has %d of %d requests", up.Requests(), want)
@@ -211,12 +223,14 @@ func TestRevokedKeysEndRequests(t *testing.T) {
 	g.Put("key", "expired", fields{
 		"consumer": "expired", "value": "the-secret-key-of-expired", "expiresAt": "2020-01-01T00:00:00Z",
 	})
+
 	g.Put("consumer", "downgraded", fields{"plan": "free"})
 	for _, wait := range ended {
 		if err := wait(); err != nil {
 			t.Error(err)
 		}
 	}
+
 	if err := kept.Write(ctx, websocket.MessageText, []byte("still open")); err != nil {
 		t.Fatal(err)
 	}
@@ -245,6 +259,7 @@ func TestAuthOnSite(t *testing.T) {
 	}
 	respond "{header.X-Consumer}|{header.X-Staff}|{header.X-Partner}"
 }`, staff.URL, partners.URL), 1))
+
 	for token, want := range map[string]string{
 		g.Consumer("bob"): "200 bob||", staff.Token(""): "200 |ada|", partners.Token(""): "200 ||ada", "": "200 ||",
 		others.Token(""): "401 ", "an-unknown-key": "401 ",
@@ -292,11 +307,13 @@ func TestRateLimitAfterAuth(t *testing.T) {
 	g := fixture.Start(t, fixture.Caddyfile)
 	g.Service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
 	methods, credentials := []fields{{"key-auth": fields{}}}, []string{g.Consumer("ada")}
+
 	for _, provider := range []*openid.Provider{openid.New(t), openid.New(t)} {
 		methods, credentials = append(
 			methods, fields{"jwt": fields{"issuer": provider.URL}},
 		), append(credentials, provider.Token(""))
 	}
+
 	g.Route(
 		"a",
 		"up",
@@ -306,6 +323,7 @@ func TestRateLimitAfterAuth(t *testing.T) {
 			fixture.With("rate-limit", fields{"limit": 1, "window": "1h"}),
 		),
 	)
+
 	for _, want := range []int{http.StatusOK, http.StatusTooManyRequests} {
 		for i, credential := range credentials {
 			if got := g.Do(harness.Request{

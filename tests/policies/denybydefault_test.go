@@ -20,6 +20,7 @@ func TestDenyByDefaultAtRequestTime(t *testing.T) {
 		"check",
 		`export const requestModifier = (ctx) => { if (!ctx.queryParam("ok")) return new Response("", { status: 402 }) }`,
 	)
+
 	g.Module("handler", `export const requestHandler = (ctx) => ctx.send("secret")`)
 	g.On("/open", nil)
 	g.On("/public/{x}", fields{"public": true})
@@ -38,6 +39,7 @@ func TestDenyByDefaultAtRequestTime(t *testing.T) {
 		"verdict",
 		`export const requestModifier = async (ctx) => ({ no: false, yes: true, nil: null, code: 401, plain: { status: 401 } })[ctx.queryParam("v")]`,
 	)
+
 	g.On("/verdict", fixture.Use(fields{"module": "verdict", "guard": true}))
 	g.Module(
 		"hasty",
@@ -49,6 +51,7 @@ func TestDenyByDefaultAtRequestTime(t *testing.T) {
 			if (ctx.queryParam("later")) ctx.waitUntil(work);
 		}`,
 	)
+
 	g.On("/hasty", fixture.Use(fields{"module": "hasty", "guard": true}))
 	g.On("/handler", fixture.Use(fields{"module": "handler"}, key))
 	g.On("/later", fixture.Use(key, fields{"module": "handler"}))
@@ -58,11 +61,13 @@ func TestDenyByDefaultAtRequestTime(t *testing.T) {
 	g.On("/cached", fixture.Use(
 		fields{"key-auth": fields{}, "when": "header({'X-Api-Key': '*'})"}, fixture.With("cache", fields{"ttl": "1h"}),
 	))
+
 	if err := g.TryPut("route", "wrong", fields{
 		"paths": []string{"/wrong"}, "use": []fields{{"ip": fields{"deny": "192.0.2.1"}, "guard": true}},
 	}); !strings.Contains(fmt.Sprint(err), "use[0].guard") {
 		t.Errorf("a deny list as a guard: %v", err)
 	}
+
 	g.Expect("200 GET /open\n200 GET /cached\n200 GET /public/a%2Fb")
 	g.SetNamespace(`"denyByDefault": true`)
 	g.Expect(`
@@ -106,11 +111,13 @@ func TestDenyByDefaultAtRequestTime(t *testing.T) {
 		403 GET /mirror
 		200 GET /cached key
 		403 GET /cached`)
+
 	if err := g.AwaitLog(
 		`"reason":"[^"]*denyByDefault: no guard has accepted the request, and route open is not public`,
 	); err != nil {
 		t.Error(err)
 	}
+
 	for path, want := range map[string]int{
 		"/open": 403, "/when": 403, "/denylist": 403, "/proxy": 403, "/key": 200, "/public/a": 200,
 	} {
@@ -118,6 +125,7 @@ func TestDenyByDefaultAtRequestTime(t *testing.T) {
 			t.Errorf("explain %s: want %d, got %s", path, want, body)
 		}
 	}
+
 	if err := g.Stop(); err != nil || hidden.Requests() != 0 { // pending copies are sent on shutdown
 		t.Errorf("%d requests reached an upstream without a guard; %v", hidden.Requests(), err)
 	}

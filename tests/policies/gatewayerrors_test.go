@@ -13,6 +13,7 @@ func TestQuotaSkipsGatewayErrors(t *testing.T) {
 	g := fixture.StartWithKey(t, fixture.Caddyfile)
 	g.Service("dead", nil, harness.NewUpstream(t, "dead", harness.Dead).URL)
 	g.Service("slow", fields{"requestTimeout": "10ms", "retries": 0}, harness.NewUpstream(t, "slow", harness.HTTP).URL)
+
 	quota := func(name string, limit int, skips bool) fields {
 		return fields{"use": []fields{
 			fixture.With("key-auth", fields{}),
@@ -21,6 +22,7 @@ func TestQuotaSkipsGatewayErrors(t *testing.T) {
 			}),
 		}}
 	}
+
 	g.Route("up", "up", "", quota("fair", 3, true))
 	g.Route("dead", "dead", "", quota("fair", 3, true))
 	g.Route("slow", "slow", "", quota("fair", 3, true))
@@ -41,6 +43,7 @@ func TestQuotaSkipsGatewayErrors(t *testing.T) {
 		429 GET /up key
 		502 GET /plain key
 		429 GET /plain key`)
+
 	awaitBill(g, ",requests,3,3", ",requests,1,1")
 
 	for _, options := range []fields{

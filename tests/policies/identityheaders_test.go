@@ -15,6 +15,7 @@ func TestIdentityHeaderWarnings(t *testing.T) {
 	g := fixture.Start(t, fixture.Caddyfile)
 	const sets, keys, owned = "key-auth: {headers: {x-user: id}}", "key-auth: {}", "X-USER: sub"
 	rules := regexp.MustCompile(`\w+-identity|guard-removed|error`)
+
 	for _, tt := range []struct{ service, api, site, want string }{
 		{"", sets, "", "forgeable-identity"},
 		{"", sets, "caddy: 'request_header -X-U*'", ""},

@@ -18,6 +18,7 @@ func TestKeyUseOfCluster(t *testing.T) {
 	a, c := &fixture.Gateway{Caddy: nodes[0], T: t}, &fixture.Gateway{Caddy: nodes[2], T: t}
 	c.Eventually(func() error { return c.TryPut("consumer", "any", fields{}) })
 	c.Route("r", "", `export const requestHandler = () => {}`, fixture.Use(fixture.With("key-auth", fields{})))
+
 	key, began := c.Consumer("ada"), time.Now().Truncate(time.Second)
 	await := func(used bool) {
 		t.Helper()
@@ -29,11 +30,13 @@ func TestKeyUseOfCluster(t *testing.T) {
 			return nil
 		})
 	}
+
 	await(false)
 	c.Do(harness.Request{URL: "/r", Header: http.Header{"X-Api-Key": {key}}})
 	if err := c.Restart(); err != nil {
 		t.Fatal(err)
 	}
+
 	await(true)
 	a.Eventually(func() error { return a.TryPut("key", "ada", fields{"consumer": "ada", "value": key + "-new"}) })
 	await(false)
@@ -45,11 +48,13 @@ func TestExpiredKeyBelongsToConsumer(t *testing.T) {
 	const handler = `export const requestHandler = () => {}`
 	g.Route("one", "", handler, fixture.Use(fixture.With("key-auth", fields{})))
 	g.Route("any", "", handler, fixture.Use(fixture.With("auth", fields{"any": []fields{{"key-auth": fields{}}}})))
+
 	key := g.Consumer("ada")
 	g.Put("key", "ada", fields{"consumer": "ada", "value": key, "expiresAt": "2020-01-01T00:00:00Z"})
 	for _, path := range []string{"/one", "/any"} {
 		g.Do(harness.Request{URL: path, Header: http.Header{"X-Api-Key": {key}}})
 	}
+
 	g.AwaitFailures("consumer=ada&status=401", 2)
 	if keys := fixture.QueryStats[traffic.KeyUses](g, "/keys").Keys; len(keys) != 1 || !keys[0].LastUsed.IsZero() {
 		t.Errorf("an expired key counts as used: %+v", keys)

@@ -19,6 +19,7 @@ func TestAuditOfLateGuards(t *testing.T) {
 	g.SetNamespace(`"denyByDefault": true, "strictGuards": true`)
 	g.Service("open", nil, up.URL)
 	g.Service("locked", fixture.Use(fixture.With("key-auth", fields{})), up.URL)
+
 	for name, code := range map[string]string{
 		"link":   `requestModifier = () => Response.redirect("https://files.test/signed")`,
 		"tag":    `requestModifier = (ctx) => { ctx.request().headers.set("X-Tag", "1") }`,
@@ -30,11 +31,13 @@ func TestAuditOfLateGuards(t *testing.T) {
 	} {
 		g.Module(name, "export const "+code)
 	}
+
 	const (
 		key, local = "key-auth: {}", "ip: {allow: [127.0.0.0/8]}"
 		quota      = "rate-limit: {name: q, limit: 99, window: month"
 	)
 	rules := regexp.MustCompile(`avoidable-guard|module-before-guard|\w+-before-authentication|withheld-response`)
+
 	for _, tt := range []struct {
 		service, use string
 		status       int
@@ -69,6 +72,7 @@ func TestAuditOfLateGuards(t *testing.T) {
 		if strings.Join(rules.FindAllString(out, -1), " ") != tt.rule || status != tt.status {
 			t.Errorf("%+v: got %d after\n%s", tt, status, out)
 		}
+
 		var report audit.Report
 		if err := json.Unmarshal([]byte(g.CLI("audit", "-o", "json")), &report); err != nil {
 			t.Fatal(err)

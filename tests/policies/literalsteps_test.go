@@ -15,11 +15,13 @@ func TestHeadersPolicy(t *testing.T) {
 	const literal = `a{host}b \{ "{http.request.host}" {path.id}`
 	g := fixture.Start(t, fixture.Caddyfile)
 	g.Service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
+
 	edit := fixture.With("headers", fields{
 		"request_set": fields{"x-set": literal}, "request_add": fields{"X-Add": 2}, "request_remove": "x-gone",
 		"response_set": fields{"x-set": literal}, "response_add": fields{"X-Add": "2"},
 		"response_remove": []string{"x-gone", "Server", "Content-Type"},
 	})
+
 	cache := fixture.With("cache", fields{"ttl": "1h"})
 	for name, steps := range map[string][]any{"plain": {edit}, "outer": {edit, cache}, "inner": {cache, edit}} {
 		g.Route(name, "up", "", fields{"use": steps})
@@ -30,6 +32,7 @@ func TestHeadersPolicy(t *testing.T) {
 		if h := g.Echo(req).Headers; h["X-Set"] != literal || h["X-Add"] != "1, 2" || h["X-Gone"] != "" {
 			t.Errorf("%s: the upstream got %v", name, h)
 		}
+
 		h := g.Do(req).Header
 		edited := map[string]string{"X-Set": literal, "X-Add": "1,2", "X-Gone": "", "Content-Type": ""}
 		for header, want := range edited {
@@ -38,6 +41,7 @@ func TestHeadersPolicy(t *testing.T) {
 			}
 		}
 	}
+
 	g.Route("closed", "up", "", fields{"use": []any{edit, fixture.With("key-auth", fields{})}})
 	got := g.Do(harness.Request{URL: "/closed"})
 	if got.Status != 401 || len(got.Header["X-Add"]) != 1 || got.Header["Server"] != nil {

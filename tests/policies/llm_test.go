@@ -36,6 +36,7 @@ func awaitUsage(g *fixture.Gateway, consumer string, want map[string]llmtest.Tok
 		if err := json.Unmarshal([]byte(out), &rows); err != nil {
 			return fmt.Errorf("%w: %s", err, out)
 		}
+
 		got, uncharged := map[string]llmtest.Tokens{}, 0
 		for _, row := range rows {
 			if row.Model != "" {
@@ -48,6 +49,7 @@ func awaitUsage(g *fixture.Gateway, consumer string, want map[string]llmtest.Tok
 		if !reflect.DeepEqual(got, want) || uncharged != 0 {
 			return fmt.Errorf("want %v in\n%s", want, out)
 		}
+
 		return nil
 	})
 }
@@ -63,6 +65,7 @@ func TestLLMCounts(t *testing.T) {
 	g.Service(
 		"balanced", fields{"credential": fields{"secret": "main"}, "proxy": fields{"flush_interval": -1}}, g.Main.URL,
 	)
+
 	for _, route := range []fields{
 		fixture.LLMRoute(fixture.Budget(1e9), llm),
 		fixture.LLMRoute(llm, fixture.Budget(1e9), fixture.Budget(1e9)),
@@ -85,6 +88,7 @@ func TestLLMCounts(t *testing.T) {
 			}
 		}
 	}
+
 	g.Put("route", "llm", fixture.LLMRoute(fixture.Budget(1e9), llm))
 	listing := g.Call("/v1/models", "", false, "")
 	listing.Method, listing.Body = http.MethodGet, nil
@@ -102,6 +106,7 @@ func TestLLMCounts(t *testing.T) {
 					Output int `json:"output_tokens"`
 				}
 			}
+
 			_ = json.Unmarshal([]byte(line), &entry)
 			logged = llmtest.Tokens{
 				Input:  logged.Input + entry.DGate.Input,
@@ -112,13 +117,16 @@ func TestLLMCounts(t *testing.T) {
 		if logged != want {
 			return fmt.Errorf("the access log has %v, want %v", logged, want)
 		}
+
 		return nil
 	})
+
 	series := func(name, label string, n int) string {
 		return fmt.Sprintf(`dgate_llm_%s_tokens_total{%s,namespace="default",route="llm"} %d`, name, label, n)
 	}
 	g.Shows(t, "/dgate/metrics", series("input", `model="m"`, want.Input), series("cached", `model="m"`, want.Cached),
 		series("output", `model="m"`, want.Output), series("consumer", `consumer="ada"`, want.Input+want.Output))
+
 	for _, secret := range []string{fixture.LLMPrompt, "main-key", "key-of-ada"} {
 		if strings.Contains(g.Log()+g.Page(t, "/dgate/stats/failures"), secret) {
 			t.Errorf("the log or the failed requests have %q", secret)
@@ -142,6 +150,7 @@ func TestLLMAborts(t *testing.T) {
 	for lines, words := bufio.NewScanner(res.Body), 0; words < 50 && lines.Scan(); { // no event waits for the next
 		words += strings.Count(lines.Text(), "word")
 	}
+
 	g.Put("route", "llm", fixture.LLMRoute(fixture.With("llm", fields{"max_body": "1MiB"}), fixture.Budget(2e9)))
 	_ = res.Body.Close()
 	const input = 13 // the messages have 52 bytes
@@ -162,6 +171,7 @@ func TestLLMAborts(t *testing.T) {
 		}
 		return nil
 	})
+
 	leave()
 	want["(other)"] = llmtest.Tokens{Input: input}
 	awaitUsage(g.Gateway, "ada", want)
@@ -179,6 +189,7 @@ func TestLLMUnreadResponses(t *testing.T) {
 			if (what(ctx) === "block") return new Response("no", { status: 403 });
 			if (what(ctx) === "throw") throw new Error("no");
 		};`)
+
 	route := fixture.LLMRoute(fixture.Budget(1e9), fixture.With("llm", fields{}))
 	route["modules"] = []string{"filter"}
 	g.Put("route", "llm", route)
@@ -187,12 +198,14 @@ func TestLLMUnreadResponses(t *testing.T) {
 			t.Errorf("%s: %s", what, got)
 		}
 	}
+
 	res := g.Open(g.Call(fixture.ChatPath, "m", true, "late"))
 	for lines := bufio.NewScanner(res.Body); lines.Scan(); {
 		if strings.Contains(lines.Text(), `"finish_reason":"stop"`) {
 			break
 		}
 	}
+
 	_ = res.Body.Close()
 	g.Eventually(func() error {
 		if n := strings.Count(g.Log(), `"input_tokens"`); n != 4 || g.Main.Reported("m").Input < 4000 {
@@ -200,5 +213,6 @@ func TestLLMUnreadResponses(t *testing.T) {
 		}
 		return nil
 	})
+
 	awaitUsage(g.Gateway, "ada", map[string]llmtest.Tokens{"m": g.Main.Reported("m")})
 }

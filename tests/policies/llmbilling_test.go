@@ -40,6 +40,7 @@ func TestLLMTimeouts(t *testing.T) {
 	t.Cleanup(silent.Close)
 	g.Service("silent", fields{"requestTimeout": "1s"}, silent.URL)
 	g.Spare.Close()
+
 	slow := fields{"service": "silent", "model": "slow"}
 	quota := fixture.With("rate-limit", fields{"name": "calls", "limit": 77, "window": "month"})
 	for status, llm := range map[string]fields{
@@ -48,6 +49,7 @@ func TestLLMTimeouts(t *testing.T) {
 		g.Put("route", "llm", fixture.LLMRoute(fixture.Budget(1e6), llm, quota))
 		g.WantText("the response", g.Do(g.Call(fixture.ChatPath, "fast", false, "")).String(), status)
 	}
+
 	awaitBill(g.Gateway, ",requests,77,2,", ",tokens,,26,26,0,0,0,26,,\n")
 	awaitUsage(g.Gateway, "ada", map[string]llmtest.Tokens{"slow": {Input: 26}, "fast": g.Main.Reported("fast")})
 }
@@ -63,6 +65,7 @@ func TestLLMOrdinaryCalls(t *testing.T) {
 	}))
 	t.Cleanup(provider.Close)
 	g.Service("main", nil, provider.URL)
+
 	send := func(path, body, reply string) string {
 		r := g.Call("/v1/"+path, "", false, "")
 		r.Body = strings.NewReader(body)
@@ -72,6 +75,7 @@ func TestLLMOrdinaryCalls(t *testing.T) {
 		r.Header.Set("X-Reply", reply)
 		return g.Do(r).String()
 	}
+
 	const part, usage = "--b\r\nContent-Disposition: form-data; name=", `"usage":{"input_tokens":9,"output_tokens":1}}`
 	model := func(name string) string { return part + "model\r\n\r\n" + name + "\r\n" }
 	file := part + "file; filename=a\r\n\r\n" + strings.Repeat("\xff", 32000) + "\r\n--b--\r\n"
@@ -82,6 +86,7 @@ func TestLLMOrdinaryCalls(t *testing.T) {
 		{"audio/translations", model("whisper") + file, "12 more byte"},
 		{"images/edits", file, "{" + usage},
 	}
+
 	g.Put("route", "llm", fixture.LLMRoute(fixture.Budget(1e6), fixture.With("llm", fields{"stream_options": false})))
 	for _, c := range calls {
 		g.WantText(c[0], send(c[0], c[1], c[2]), " 200 ", fmt.Sprint("X-Size: ", len(c[1])))
@@ -95,6 +100,7 @@ func TestLLMOrdinaryCalls(t *testing.T) {
 	} {
 		g.WantText(c[0], send(c[0], c[1], ""), " 400 ", c[2])
 	}
+
 	g.Put("route", "llm", fixture.LLMRoute(fixture.Budget(1e6), models(fields{})))
 	for _, c := range calls {
 		g.WantText("with models, "+c[0], send(c[0], c[1], c[2]), " 400 ")
@@ -116,6 +122,7 @@ func TestLLMOwnResponse(t *testing.T) {
 	for _, name := range []string{"ada", "bob"} {
 		post(name, "/v1/responses", `"input":""`, `{"id":"of-`+name+`","object":"response","usage":{"input_tokens":9}}`)
 	}
+
 	g.Service("main", nil, provider.URL)
 	route := fixture.LLMRoute()
 	route["use"] = []fields{fixture.With("llm", fields{}), fixture.With("key-auth", fields{}), fixture.Budget(1e6)}
@@ -130,6 +137,7 @@ func TestLLMOwnResponse(t *testing.T) {
 		r.Method, r.Body = method, nil
 		g.WantText(request, g.Do(r).String(), status)
 	}
+
 	r := g.Call("/v1/responses/of-bob", "m", false, "")
 	r.Method = http.MethodDelete
 	g.WantText("with a body", g.Do(r).String(), " 403 ")
@@ -144,6 +152,7 @@ func TestBillingFindings(t *testing.T) {
 		limit = `{"rate-limit": {"limit": 9, "window": "day", "count": "tokens", "name": "b"}`
 		some  = `, "when": "method('POST')"}`
 	)
+
 	for use, want := range map[string]string{
 		limit + `}, {"llm": {}` + some:                   "uncharged-budget",
 		limit + `}, {"llm": {}` + some + `, {"llm": {}}`: "",
@@ -178,6 +187,7 @@ func TestExitBillsOpenRequests(t *testing.T) {
 	}))
 	t.Cleanup(endless.Close)
 	g.Service("main", nil, endless.URL)
+
 	quota := fixture.With("rate-limit", fields{"name": "calls", "limit": 77, "window": "month"})
 	g.Put("route", "llm", fixture.LLMRoute(quota, fixture.With("llm", fields{})))
 	res := g.Open(g.Call(fixture.ChatPath, "endless", true, ""))
@@ -188,6 +198,7 @@ func TestExitBillsOpenRequests(t *testing.T) {
 	if _, err := io.ReadAll(res.Body); err == nil {
 		t.Error("the stream looks complete")
 	}
+
 	awaitBill(g.Gateway, ",requests,77,1,", ",endless,")
 }
 
@@ -207,6 +218,7 @@ func TestBackupWithoutUsage(t *testing.T) {
 		}
 		return nil
 	}
+
 	for _, c := range []struct {
 		step fields
 		want bool
@@ -220,6 +232,7 @@ func TestBackupWithoutUsage(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	g.Do(g.Call(fixture.ChatPath, "m", false, ""))
 	g.Eventually(func() error { return check(false) })
 }

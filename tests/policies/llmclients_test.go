@@ -21,6 +21,7 @@ func TestSDKClients(t *testing.T) {
 	if _, err := os.Stat("../packages/node_modules"); err != nil {
 		t.Skip("the packages are not installed: run `npm ci` in tests/packages")
 	}
+
 	example, err := filepath.Abs("../../examples/llm/resources.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -28,6 +29,7 @@ func TestSDKClients(t *testing.T) {
 	openAI, anthropic, local, issuer, mcp := llmtest.New(t, "openai"), llmtest.New(
 		t, "anthropic",
 	), llmtest.New(t, "local"), openid.New(t), ports.Free(t)
+
 	c := harness.New(
 		t,
 		strings.NewReplacer(
@@ -35,6 +37,7 @@ func TestSDKClients(t *testing.T) {
 			"log\ndgate\n",
 		).Replace(harness.DefaultCaddyfile),
 	)
+
 	_, mcpPort, _ := net.SplitHostPort(mcp)
 	for name, value := range map[string]string{
 		"OPENAI_URL": openAI.URL, "OPENAI_API_KEY": "openai-key", "ANTHROPIC_URL": anthropic.URL,
@@ -45,6 +48,7 @@ func TestSDKClients(t *testing.T) {
 	} {
 		c.Setenv(name, value)
 	}
+
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -58,6 +62,7 @@ func TestSDKClients(t *testing.T) {
 		"paths": []string{"/aliases/*"}, "rewrite": "/v1/{*}", "service": "openai",
 		"use": []fields{models(fields{"model": "gpt"}, fields{"service": "local", "model": "qwen"})},
 	})
+
 	// The steps of the namespace now skip the MCP route.
 	g.Apply(strings.ReplaceAll(
 		`{"operations": [{"kind": "namespace", "put": {"name": "default", "use": [{"key-auth": {}, WHEN}, {"llm": {}, WHEN},
@@ -65,6 +70,7 @@ func TestSDKClients(t *testing.T) {
 		"WHEN",
 		`"when": "!path('*/mcp')"`,
 	))
+
 	g.Service("tools", nil, "http://"+mcp)
 	g.Put("route", "mcp", fields{
 		"paths": []string{"/mcp", "/.well-known/oauth-protected-resource/mcp"}, "service": "tools", "use": []fields{
@@ -84,6 +90,7 @@ func TestSDKClients(t *testing.T) {
 	if out, err := c.Command(t.Context(), "node", script).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+
 	awaitUsage(g, "alice", map[string]llmtest.Tokens{
 		"gpt": openAI.Reported("gpt"), "claude": anthropic.Reported("claude"), "qwen": local.Reported("qwen"),
 	})
@@ -93,6 +100,7 @@ func TestSDKClients(t *testing.T) {
 		}
 		return nil
 	})
+
 	for _, secret := range []string{fixture.LLMPrompt, "openai-key", "anthropic-key", "key-of-"} {
 		if strings.Contains(g.Log(), secret) {
 			t.Errorf("the log has %q", secret)

@@ -31,6 +31,7 @@ func TestCostOfResponses(t *testing.T) {
 			"models": fields{"m": []fields{{"price": price}}, "wise": []fields{{"model": "w", "price": flatPrice(7)}}},
 		})))
 	}
+
 	left := 50_000_000
 	charges := func(path, reply string, want int) {
 		t.Helper()
@@ -39,6 +40,7 @@ func TestCostOfResponses(t *testing.T) {
 		g.WantText(reply, post("ada", "/v1/messages/count_tokens", `"a":1`, "{}"),
 			fmt.Sprintf(`"50/month";r=%d;`, left), `"50/month";q=50000000;qu="cost-millionths";w=`)
 	}
+
 	// Each digit of a cost is the count of one kind.
 	route(fields{"input": 1, "cached": "10", "cache_write": 100, "cache_write_1h": 1000, "output": 10000})
 	const anthropic = `"input_tokens":1,"cache_read_input_tokens":2,"cache_creation_input_tokens":7,"output_tokens":5`
@@ -58,6 +60,7 @@ func TestCostOfResponses(t *testing.T) {
 	for _, want := range []int{1, 0, 1, 0, 0, 1} { // 0.4 each
 		charges("embeddings", `{"usage":{"prompt_tokens":20}}`, want)
 	}
+
 	awaitBill(g.Gateway, ",cost,50.000000,0.159029,", ",tokens,1000000000,198,")
 	g.WantText("the table", g.CLI("usage", "--by-plan", "-o", "table"), " 50.000000 ", " 0.159029 ")
 	g.WantText("JSON", g.CLI("usage", "-o", "json"), `"count":"cost","limit":50000000,"used":159029`)
@@ -67,6 +70,7 @@ func TestCostOfResponses(t *testing.T) {
 	for _, want := range []string{" 200 ", "the cost budget of 2000 in this month is used up"} {
 		g.WantText("bob", post("bob", "/v1/embeddings", `"a":1`, `{"usage":{"prompt_tokens":5000001}}`), want)
 	}
+
 	awaitBill(g.Gateway, ",cost,2000.000000,5000.001000,")
 	g.WantText("near quotas", g.CLI("stats", "quotas", "-o", "table"), " 5000.001000 ")
 }
@@ -79,11 +83,13 @@ func TestCostAtRunTime(t *testing.T) {
 		"fast":  []fields{{"price": flatPrice(1)}, {"service": "spare", "price": flatPrice(3)}},
 		"large": []fields{{"price": flatPrice(7)}}, "free": []fields{{}},
 	}})
+
 	budget := onlyWhen("path('/v1/*')", costBudget(50))
 	call := func(model, mock string, want ...string) {
 		t.Helper()
 		g.WantText(model+" "+mock, g.Do(g.Call(fixture.ChatPath, model, false, mock)).String(), want...)
 	}
+
 	g.Put("route", "llm", fixture.LLMRoute(budget, llm))
 	call("fast", "status=429&only=main", " 200 ")
 	call("free", "", " 403 ", "has no price", "invalid_request_error")
@@ -95,6 +101,7 @@ func TestCostAtRunTime(t *testing.T) {
 		const model = ctx.request().headers.get("X-Mock");
 		if (model) ctx.request().writeJson({ model });
 	};`)
+
 	g.Module("worker", `export default { fetch: (request) => fetch(request) };`)
 	hook, worker := fields{"module": "hook"}, fields{"module": "worker", "origin": true}
 	last := fixture.LLMRoute(budget, llm)
@@ -140,11 +147,13 @@ func TestCostChecks(t *testing.T) {
 	g := fixture.StartLLM(t)
 	route := func(steps ...fields) error { return g.TryPut("route", "llm", fixture.LLMRoute(steps...)) }
 	price := func(text string) error { return route(models(fields{"price": json.RawMessage(text)})) }
+
 	service := func(name string, steps ...fields) error {
 		return g.TryPut("service", name, fields{
 			"urls": []string{g.Main.URL}, "credential": fields{"secret": "main"}, "retryOn": []int{429}, "use": steps,
 		})
 	}
+
 	paid, anyModel := fields{"price": flatPrice(1)}, fixture.With("llm", fields{})
 	mixed := models(paid, fields{"service": "spare"})
 	const accepted = "<nil>"
@@ -177,5 +186,6 @@ func TestCostChecks(t *testing.T) {
 	} {
 		g.WantText(fmt.Sprint("change ", i), fmt.Sprint(tt.err), tt.want)
 	}
+
 	g.WantText("a failover", g.Do(g.Call(fixture.ChatPath, "fast", false, "status=429&only=main")).String(), " 200 ")
 }

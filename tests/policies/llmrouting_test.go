@@ -36,12 +36,14 @@ func TestLLMFailover(t *testing.T) {
 	g.Service("endless", fields{"retryOn": []int{429}}, broken.URL+"/body")
 	g.Service("keyless", fields{"credential": fields{"secret": "missing"}}, g.Main.URL)
 	g.Module("rescue", `export const errorHandler = () => new Response("sorry", { status: 503 });`)
+
 	last := fields{"service": "spare", "model": "small"}
 	for _, modules := range [][]string{nil, {"rescue"}} {
 		route := fixture.LLMRoute(fixture.Budget(1e9), models(
 			fields{"service": "dead"}, fields{"service": "silent"}, fields{"service": "endless"},
 			fields{"service": "keyless"}, fields{"model": "big"}, last,
 		))
+
 		route["modules"] = modules
 		g.Put("route", "llm", route)
 		for mock, want := range map[string]string{
@@ -57,6 +59,7 @@ func TestLLMFailover(t *testing.T) {
 			}
 		}
 	}
+
 	if sent := g.Spare.Requests()[0]; sent != `{"model":"small","stream":true,"messages":[{"role":"user","content":"`+
 		fixture.LLMPrompt+`"}],"stream_options":{"include_usage":true}}` {
 		t.Errorf("the second provider got %s", sent)
@@ -66,12 +69,14 @@ func TestLLMFailover(t *testing.T) {
 		"ada",
 		map[string]llmtest.Tokens{"big": g.Main.Reported("big"), "small": g.Spare.Reported("small")},
 	)
+
 	g.WantText("deleting a service", g.CLI("service", "delete", "spare"), "route", "llm")
 	g.Service(
 		"paid",
 		fields{"use": []fields{fixture.With("key-auth", fields{}), fixture.Budget(9), fixture.With("llm", fields{})}},
 		g.Main.URL,
 	)
+
 	g.Put("route", "paid", fields{"paths": []string{"/paid"}, "service": "paid"})
 	g.WantText(
 		"a public route",
@@ -81,6 +86,7 @@ func TestLLMFailover(t *testing.T) {
 		),
 		"reach service paid without its step key-auth",
 	)
+
 	g.WantText("the audit", g.CLI("audit", "-o", "json"), `"sharesServiceWith": "paid"`)
 	g.WantText(
 		"a missing service",
@@ -97,6 +103,7 @@ func TestLLMRejections(t *testing.T) {
 	g.Apply(
 		`{"operations": [{"kind": "namespace", "put": {"name": "default", "errors": "json", "use": [{"cors": {"origins": "*"}}]}}]}`,
 	)
+
 	sliding := fixture.With("rate-limit", fields{"limit": 1000, "window": "1h", "count": "tokens"})
 	g.Put(
 		"route",
@@ -107,6 +114,7 @@ func TestLLMRejections(t *testing.T) {
 			fixture.With("llm", fields{"models": fields{"fast": []fields{{}}, "dead": []fields{{"service": "dead"}}}}),
 		),
 	)
+
 	check := func(model string, edit func(*harness.Request), status int, openAI, anthropic string, more ...string) {
 		t.Helper()
 		for path, want := range map[string]string{
@@ -117,6 +125,7 @@ func TestLLMRejections(t *testing.T) {
 			req.Header.Set("Origin", "https://a.test")
 			edit(&req)
 			got := g.Do(req).String()
+
 			g.WantText(
 				path,
 				got,
@@ -136,11 +145,13 @@ func TestLLMRejections(t *testing.T) {
 			}
 		}
 	}
+
 	unchanged := func(*harness.Request) {}
 	check(
 		"fast", func(r *harness.Request) { r.Header.Del("X-Api-Key") }, 401, "invalid_request_error",
 		"authentication_error", "no valid credentials",
 	)
+
 	check(
 		"fast", func(r *harness.Request) { r.Body = strings.NewReader("{") }, 400, "invalid_request_error",
 		"invalid_request_error", "must be a JSON object",
@@ -149,6 +160,7 @@ func TestLLMRejections(t *testing.T) {
 		"fast", func(r *harness.Request) { r.Header.Set("X-Bad", "1") }, 400, "invalid_request_error",
 		"invalid_request_error", "x-bad",
 	)
+
 	check("slow", unchanged, 404, "invalid_request_error", "not_found_error", "Use one of: dead, fast.")
 	check("dead", unchanged, 502, "server_error", "api_error")
 	g.WantText(
@@ -157,6 +169,7 @@ func TestLLMRejections(t *testing.T) {
 		" 200 ",
 		";r=1000;",
 	)
+
 	check(
 		"fast", unchanged, 429, "insufficient_quota", "rate_limit_error", "X-Should-Retry: false", "Retry-After: 3",
 		"the budget of 1000 tokens",
@@ -171,6 +184,7 @@ func TestLLMNeedsUsage(t *testing.T) {
 	service := func(steps ...fields) error {
 		return g.TryPut("service", "main", fields{"urls": []string{g.Main.URL}, "use": steps})
 	}
+
 	namespace := func(steps ...fields) error {
 		data, _ := json.Marshal(fields{"use": steps}) //nolint:errchkjson // it has only plain values
 		return harness.Put(g.Admin+"/dgate/api/v1/namespace/default", string(data))
@@ -206,11 +220,13 @@ func TestLLMCandidates(t *testing.T) {
 	g := fixture.StartLLM(t)
 	big, small := fields{"model": "big"}, fields{"service": "spare", "model": "small"}
 	g.Put("route", "llm", fixture.LLMRoute(fixture.Budget(1e9), models(small, big)))
+
 	route := func(steps ...fields) fixture.Operation {
 		return fixture.Operation{Kind: "route", Put: fixture.LLMRoute(steps...)}
 	}
 	tagged := route(fixture.Budget(1e9), models(small, big))
 	tagged.Put["tags"] = []string{"new"}
+
 	for _, tt := range []struct {
 		change     fixture.Operation
 		mock, want string
@@ -247,11 +263,13 @@ func TestLLMCandidates(t *testing.T) {
 		}
 		g.CLI("candidate", "abort")
 	}
+
 	g.Try("canary=100", route(fixture.Budget(1e9), models(fields{"service": "new", "model": "tiny"})),
 		fixture.Operation{
 			Kind: "service",
 			Put:  fields{"name": "new", "urls": []string{g.Spare.URL}, "credential": fields{"secret": "spare"}},
 		})
+
 	g.WantText("the canary's response", g.Do(g.Call(fixture.ChatPath, "fast", false, "")).Body, `"model": "tiny"`)
 	awaitUsage(g.Gateway, "ada", map[string]llmtest.Tokens{
 		"big": g.Main.Reported("big"), "small": g.Spare.Reported("small"), "tiny": g.Spare.Reported("tiny"),

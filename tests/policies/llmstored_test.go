@@ -38,6 +38,7 @@ func startScriptedLLM(t *testing.T) (_ *fixture.LLMGateway, post func(consumer, 
 	g.Put("consumer", "bob", fields{"plan": "gold"})
 	g.Put("key", "bob", fields{"consumer": "bob", "value": "key-of-bob-for-these-tests"})
 	g.Put("route", "llm", fixture.LLMRoute(fixture.Budget(1e6), fixture.With("llm", fields{})))
+
 	return g, func(consumer, path, members, reply string) string {
 		r := g.Call(path, "", false, "")
 		r.Header.Set("X-Api-Key", "key-of-"+consumer+"-for-these-tests")
@@ -58,6 +59,7 @@ func TestLLMReferences(t *testing.T) {
 	for i := range 1100 {
 		fmt.Fprintf(&items, `{"id":"%020d"},`, i)
 	}
+
 	for i, c := range []struct{ reply, reference string }{
 		{`{"id":"ID","object":"response"}`, `"previous_response_id":"ID"`},
 		{
@@ -93,6 +95,7 @@ func TestLLMReferences(t *testing.T) {
 		r.Method, r.Body = http.MethodGet, nil
 		g.WantText("ada, in the path of a GET", g.Do(r).String(), " 403 ", "another client")
 	}
+
 	for id, reply := range map[string]string{
 		"msg_4":              `{"object":"response","output":[{"id":"ID"}]}`,
 		"not-stored-in-json": `{"object":"response","output":[{"id":"ID"}],"store":false}`,
@@ -102,6 +105,7 @@ func TestLLMReferences(t *testing.T) {
 		post("bob", path, `"input":"hello"`, strings.ReplaceAll(reply, "ID", id))
 		g.WantText(id, post("ada", path, `"input":[{"id":"`+id+`","content":"hello"}]`, "{}"), " 200 ")
 	}
+
 	g.Put("route", "llm", fixture.LLMRoute(fixture.With("llm", fields{"allow_stored": true})))
 	g.WantText("with allow_stored", post("ada", path, `"previous_response_id":"a-long-unique-id0"`, "{}"), " 200 ")
 }
@@ -115,6 +119,7 @@ func TestLLMOwnersAcrossRoutes(t *testing.T) {
 	jwt := func(issuer string) fields {
 		return fixture.With("jwt", fields{"secret": "jwt", "issuer": issuer, "audience": "llm"})
 	}
+
 	for name, guard := range map[string]fields{
 		"one": jwt("one"), "two": jwt("two"), "any": fixture.With("auth", fields{"any": []fields{jwt("one"), jwt("two")}}),
 		"lone": fixture.With("jwt", fields{"secret": "jwt", "audience": "llm"}),
@@ -128,6 +133,7 @@ func TestLLMOwnersAcrossRoutes(t *testing.T) {
 			"use":     []fields{guard, fixture.With("llm", fields{})},
 		})
 	}
+
 	send := func(route, issuer, members string) string {
 		r := g.Call("/"+route+"/responses", "", false, "")
 		encode := base64.RawURLEncoding.EncodeToString
@@ -139,6 +145,7 @@ func TestLLMOwnersAcrossRoutes(t *testing.T) {
 		r.Body = strings.NewReader(`{"model":"m",` + members + `}`)
 		return g.Do(r).String()
 	}
+
 	const reference = `"previous_response_id":"first"`
 	send("one", "one", `"object":"response","id":"first"`)
 	send("all", "one", `"object":"response","id":"second"`)
@@ -147,6 +154,7 @@ func TestLLMOwnersAcrossRoutes(t *testing.T) {
 		g.WantText("auth of "+issuer, send("any", issuer, reference), want)
 		g.WantText("a method without issuer, "+issuer, send("all", issuer, `"previous_response_id":"second"`), want)
 	}
+
 	g.WantText("that method outside auth", send("lone", "one", `"previous_response_id":"second"`), " 200 ")
 	g.WantText("an issuer that nothing has checked", send("lone", "one", reference), " 403 ")
 	g.WantText("the consumer of that name", post("bob", "/v1/responses", reference, "{}"), " 403 ")
@@ -160,12 +168,14 @@ func TestLLMEndpoints(t *testing.T) {
 	for _, path := range []string{"/v1/moderations", "/v1/api/show", "/v1/detokenize"} {
 		g.WantText(path, post("ada", path, `"input":"hello"`, ""), " 200 ")
 	}
+
 	post("ada", "/v1/moderations", `"input":"hello"`, `{"usage":{"prompt_tokens":7}}`)
 	awaitUsage(g.Gateway, "ada", map[string]llmtest.Tokens{"m": {Input: 7}})
 	post("ada", "/v1/rerank", `"query":"hello"`, `{"meta":{"tokens":{"input_tokens":100}}}`)
 	for _, path := range []string{"/v1/audio/speech", "/v1/images/generations"} {
 		post("ada", path, `"n":1`, `{}`) // an input of one token
 	}
+
 	awaitUsage(g.Gateway, "ada", map[string]llmtest.Tokens{"m": {Input: 109}})
 
 	g.Put("route", "short", fields{
@@ -176,11 +186,13 @@ func TestLLMEndpoints(t *testing.T) {
 		"service": "main",
 		"use":     []fields{fixture.With("llm", fields{})},
 	})
+
 	for path, want := range map[string]bool{"/v1/v2/chat": false, "/v2/chat": true} {
 		if got := post("ada", path, `"stream":true,"messages":[]`, ""); strings.Contains(got, "include_usage") != want {
 			t.Errorf("%s: %s", path, got)
 		}
 	}
+
 	for path, input := range map[string]string{"/v1/messages": "messages", "/v1/completions": "prompt"} {
 		g.Put("route", "short", fields{
 			"paths": []string{
@@ -190,6 +202,7 @@ func TestLLMEndpoints(t *testing.T) {
 			"service": "main",
 			"use":     []fields{fixture.With("llm", fields{})},
 		})
+
 		if got := post(
 			"ada", "/ask", `"stream":true,"`+input+`":[]`, "",
 		); strings.Contains(got, "include_usage") != (input == "prompt") {
@@ -218,6 +231,7 @@ func TestUsageOfSharedQuota(t *testing.T) {
 			"use":     []fields{fixture.With("key-auth", fields{}), quota},
 		})
 	}
+
 	g.WantText("the report", g.CLI("usage", "-o", "csv"), ",requests,10,", ",requests,500,")
 }
 
@@ -231,6 +245,7 @@ func TestUsageOfDeletedConsumer(t *testing.T) {
 	g.CLI("key", "delete", "bob")
 	g.Put("consumer", "idle", fields{})
 	g.CLI("consumer", "delete", "idle")
+
 	for step := range 3 {
 		if step == 1 {
 			g.Put("consumer", "bob", fields{"plan": "gold"})

@@ -22,6 +22,7 @@ func TestLLMIsolation(t *testing.T) {
 	)
 	t.Cleanup(echo.Close)
 	g.Service("main", fields{"credential": fields{"secret": "main", "header": "Api-Key"}}, echo.URL)
+
 	send := func(line string, header ...string) string {
 		method, path, _ := strings.Cut(line, " ")
 		r := g.Call(path, "fast", false, "")
@@ -34,6 +35,7 @@ func TestLLMIsolation(t *testing.T) {
 		}
 		return g.Do(r).String()
 	}
+
 	route := fixture.LLMRoute()
 	route["use"] = []fields{
 		models(
@@ -42,6 +44,7 @@ func TestLLMIsolation(t *testing.T) {
 		fixture.With("key-auth", fields{"forward": true}),
 		fixture.With("caddy", "request_header +Cookie own=1"),
 	}
+
 	g.Put("route", "llm", route)
 	g.Put("route", "short", fields{
 		"paths": []string{"/ask"}, "rewrite": fixture.ChatPath, "service": "main", "use": route["use"],
@@ -56,6 +59,7 @@ func TestLLMIsolation(t *testing.T) {
 	} {
 		g.WantText(line, send(line), " 403 ", "allow_stored")
 	}
+
 	for _, line := range []string{"POST /ask", "GET /v1/files"} {
 		got := send(line, "Cookie", "session=key-of-a-page", "Authorization", "Basic key-of-a-site")
 		g.WantText(line, got, "main-key", "own=1")
@@ -63,6 +67,7 @@ func TestLLMIsolation(t *testing.T) {
 			t.Errorf("%s: %s", line, got)
 		}
 	}
+
 	g.WantText(
 		"the models", send("GET /v1/models"), `"data":[{"created":0,"id":"fast","object":"model","owned_by":"system"}]`,
 	)
@@ -87,6 +92,7 @@ func TestLLMIsolation(t *testing.T) {
 		"a wide route", g.CLI("route", "create", "wide", "paths=/wide/*", "service=main", use), "/wide/* lets through",
 		"service main: set retryOn",
 	)
+
 	if got := g.CLI(
 		"route", "create", "narrow", "paths=/narrow/messages", "service=spare", use,
 	); strings.Contains(got, "lets through") || strings.Contains(got, "retryOn") {
@@ -104,6 +110,7 @@ func TestLLMCredentials(t *testing.T) {
 	t.Cleanup(provider.Close)
 	g.Service("main", fields{"credential": fields{"secret": "main"}}, provider.URL)
 	g.Service("spare", nil, provider.URL)
+
 	g.Put(
 		"route",
 		"llm",
@@ -116,17 +123,20 @@ func TestLLMCredentials(t *testing.T) {
 			),
 		),
 	)
+
 	check := func(model, query string, header ...string) {
 		t.Helper()
 		r := g.Call(fixture.ChatPath+query, model, false, "")
 		for _, name := range header {
 			r.Header.Set(name, "a=key-of-a-site")
 		}
+
 		r.Header.Set("Referer", "https://example.com/?k="+r.Header.Get("X-Api-Key"))
 		r.Header.Set("Idempotency-Key", "once")
 		if got := g.Do(r); got.Status != http.StatusOK {
 			t.Fatal(got)
 		}
+
 		for range 2 {
 			got := <-seen
 			g.WantText(model, got, "api_key=own", "api-version=1", "once")
@@ -135,6 +145,7 @@ func TestLLMCredentials(t *testing.T) {
 			}
 		}
 	}
+
 	for _, model := range []string{"paid", "free"} {
 		check(
 			model, "?key=key-of-a-page&api-version=1", "Cookie", "Api-Key", "Cf-Access-Jwt-Assertion",
@@ -142,6 +153,7 @@ func TestLLMCredentials(t *testing.T) {
 			"Anthropic-Workspace-Id", "Anthropic-User-Profile-Id",
 		)
 	}
+
 	g.Service("main", nil, provider.URL)
 	check("paid", "?api-version=1", "Cookie")
 }
@@ -161,12 +173,14 @@ func TestLLMAccountOfStep(t *testing.T) {
 			for (const name of ["openai-project", "anthropic-workspace-id"]) ctx.request().headers.` + method + `(name, "team");
 		};`
 	}
+
 	g.Module("sets", hook("set"))
 	g.Module("appends", hook("append"))
 	g.Module("writes-back", `export const requestModifier = (ctx) => {
 		const { headers } = ctx.request();
 		for (const [name, value] of [...headers.entries()]) headers.set(name, value.trim());
 	};`)
+
 	g.Module("assigns", `export const requestModifier = (ctx) => {
 		const { headers } = ctx.request();
 		Object.assign(headers, { ...headers.clone(), "X-A": "1" });
@@ -179,6 +193,7 @@ func TestLLMAccountOfStep(t *testing.T) {
 			"request_header %[1]s OpenAI-Project team\nrequest_header %[1]s anthropic-workspace-id team", matcher,
 		))
 	}
+
 	const chosen, none = "[team] [team]", "[] []"
 	for name, tt := range map[string]struct {
 		step fields
@@ -224,6 +239,7 @@ func TestLLMServiceBudgets(t *testing.T) {
 			}
 		}
 	}
+
 	limit := func(window string) fields {
 		return fixture.With("rate-limit", fields{"limit": 500, "window": window, "count": "tokens"})
 	}
@@ -231,6 +247,7 @@ func TestLLMServiceBudgets(t *testing.T) {
 	g.Service("main", fields{"credential": fields{"secret": "main"}, "use": []fields{limit("1h"), llm}}, g.Main.URL)
 	expect("free", 200, 200)
 	expect("paid", 200, 429)
+
 	list := g.Call("/v1/models", "", false, "")
 	list.Method, list.Body = http.MethodGet, nil
 	g.WantText("the models", g.Do(list).String(), `"id":"free"`)
@@ -258,6 +275,7 @@ func TestUsageReport(t *testing.T) {
 		"swap",
 		`export const requestModifier = (ctx) => ctx.request().writeJson({ ...ctx.request().readJson(), model: "=1,2" });`,
 	)
+
 	g.Put(
 		"route",
 		"llm",
@@ -268,6 +286,7 @@ func TestUsageReport(t *testing.T) {
 			fields{"module": "swap"},
 		),
 	)
+
 	call := g.Call("/v1/messages", "", false, "")
 	call.Body = strings.NewReader(`{"model":"m","tools":[{"model":"wise"}]}`)
 	g.Do(call)
@@ -275,6 +294,7 @@ func TestUsageReport(t *testing.T) {
 	for i := range 1000 { // with ada, more than a page
 		puts = append(puts, fmt.Sprintf(`{"kind": "consumer", "put": {"name": "c%d"}}`, i))
 	}
+
 	g.Apply(`{"operations": [` + strings.Join(puts, ",") + `]}`)
 	g.Put("route", "llm", fixture.LLMRoute(fixture.Budget(1000), fixture.With("llm", fields{})))
 	awaitUsage(
@@ -282,12 +302,14 @@ func TestUsageReport(t *testing.T) {
 		"ada",
 		map[string]llmtest.Tokens{"=1,2": {Input: 1, Output: 2}, "wise": {Input: 10, Output: 20}},
 	)
+
 	g.Put("route", "llm", fixture.LLMRoute(fixture.Budget(1000), fixture.Budget(2000), fixture.With("llm", fields{})))
 
 	g.WantText(
 		"CSV", g.CLI("usage", "-o", "csv"), "consumer,plan,quota,model,", "\nada,,budget,,month,",
 		",tokens,2000,33,,,,,,,\n", `ada,,,"'=1,2",month,`, ",30,10,0,20,0,0,,\n",
 	)
+
 	g.WantText("the table", g.CLI("usage", "-o", "table"), "CONSUMER", " =1,2 ", "\nc999 ")
 	for period, want := range map[string]int{"current": 1003, "previous": 0} {
 		var rows []usageRow
@@ -298,6 +320,7 @@ func TestUsageReport(t *testing.T) {
 			t.Errorf("%s: the first row is %+v", period, rows[0])
 		}
 	}
+
 	g.WantText("another period", g.CLI("usage", "--period", "may"), "period must be current or previous")
 	g.WantText("another namespace", g.CLI("usage", "-n", "nowhere"), "not found")
 }

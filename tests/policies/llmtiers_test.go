@@ -28,6 +28,7 @@ func loggedCosts(g *fixture.Gateway, n int) (costs []float64) {
 		}
 		return nil
 	})
+
 	return costs
 }
 
@@ -52,6 +53,7 @@ func TestCostOfTiersAndPictures(t *testing.T) {
 		pictures = `"tool_usage":{"image_gen":{"input_tokens":1,"output_tokens":2}},` + usage
 		nothing  = `"a":1`
 	)
+
 	event := func(response string) string { return `data: {"response":{` + response + "}}\n\n" }
 	tests := []struct {
 		name, members, reply string
@@ -109,6 +111,7 @@ func TestCostOfTiersAndPictures(t *testing.T) {
 	g.Put("route", "llm", fixture.LLMRoute(costBudget(50), fixture.With("llm", fields{
 		"models": fields{"m": []fields{{"price": flatPrice(1)}}},
 	})))
+
 	reply := `{"service_tier":"scale",` + usage + `}`
 	g.WantText("no tiers", post("ada", "/v1/responses", `"service_tier":"scale"`, reply), " 200 ")
 	if got := loggedCosts(g.Gateway, len(tests)+1)[len(tests)]; got != 13 {
@@ -131,6 +134,7 @@ func TestCostOfPictureInUnfinishedStream(t *testing.T) {
 		tools   = `"tools":[{"type":"image_generation","model":"painter"}]`
 		picture = `data: {"type":"response.output_item.added","item":{"type":"image_generation_call"}}` + "\n\n"
 	)
+
 	g.WantText("the stream", post("ada", "/v1/responses", tools, picture+picture), " 200 ")
 
 	if got, want := loggedCosts(g.Gateway, 1)[0], 2*6000*30.0; got != want {
@@ -144,6 +148,7 @@ func TestWarningAboutUnpricedCalls(t *testing.T) {
 	g.Module("worker", `export default { fetch: (request) => fetch(request) };`)
 	g.Module("handler", `export const requestHandler = () => new Response("{}");`)
 	g.Module("hook", `export const requestModifier = () => {};`)
+
 	llm := `{"llm":{"models":{"m":[{"price":{"input":1,"output":1}}]}}}`
 	budget := func(count string) string {
 		return `{"rate-limit":{"name":"b","limit":5,"window":"month","count":"` + count + `"}}`

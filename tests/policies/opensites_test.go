@@ -73,6 +73,7 @@ func startOpenSites(t *testing.T, globalOptions string, sites map[string]string,
 			site,
 		)
 	}
+
 	c := harness.New(t, strings.NewReplacer(";", "\n", "{ ", "{\n", " }", "\n}").Replace(addresses.Replace(text)))
 	fixture.WriteFile(t, c, "resources.yaml", addresses.Replace(resources))
 	if err := c.Start(); err != nil {
@@ -114,6 +115,7 @@ func TestRulesAfterDGate(t *testing.T) {
 		login    = "forward_auth OTHER { uri /verify?status=401 };"
 		fallThru = "dgate { fallthrough };"
 	)
+
 	// request is one that the site's rule was written for. Without a rule, it is one for the rest of the site.
 	tests := map[string]struct {
 		site, request string
@@ -155,6 +157,7 @@ func TestRulesAfterDGate(t *testing.T) {
 		"by-expression": {"@api path_regexp ^/api/; handle @api { dgate }; respond /health ok", "GET /health", false},
 		"php":           {api + "php_fastcgi 127.0.0.1:1; file_server", "GET /a", false},
 	}
+
 	sites := map[string]string{}
 	for name, tt := range tests {
 		sites[name] = tt.site
@@ -177,6 +180,7 @@ func TestRulesOfReplacedProxies(t *testing.T) {
 		login     = "forward_auth OTHER { uri /verify?status=401 };"
 		protected = "handle { " + login + " reverse_proxy APP }"
 	)
+
 	// Without dgate, each site keeps the request from the application.
 	tests := map[string]struct {
 		site    string
@@ -225,6 +229,7 @@ func TestPluginsAfterDGate(t *testing.T) {
 		"inside":      {"handle /api/* { early_firewall; dgate }", false},
 		"other-block": {"handle /other/* { dgate }; handle { late_firewall }", false},
 	}
+
 	sites := map[string]string{}
 	for name, tt := range tests {
 		sites[name] = tt.site
@@ -256,6 +261,7 @@ func TestHiddenProxies(t *testing.T) {
 		"rest":       {"reverse_proxy OTHER; dgate /api/*", "GET /a", false},
 		"blocks":     {"handle /live/* { reverse_proxy OTHER }; handle { dgate }", "GET /live/a", false},
 	}
+
 	sites := map[string]string{}
 	for name, tt := range tests {
 		sites[name] = tt.site
@@ -277,6 +283,7 @@ func TestUnguardedProxies(t *testing.T) {
 		rest     = "handle { reverse_proxy APP };"
 		fallThru = "dgate { fallthrough }; reverse_proxy APP"
 	)
+
 	// request has no key. It is for the route, or for one of its paths at the application.
 	tests := map[string]struct {
 		sites   map[string]string
@@ -399,6 +406,7 @@ func TestRoutesSharedBySites(t *testing.T) {
 		partly = "forward_auth /payroll/all/* OTHER { uri /verify?status=401 }; dgate"
 		public = "public: true"
 	)
+
 	tests := map[string]struct {
 		staff, shop, route, more string
 		reported                 bool

@@ -18,11 +18,13 @@ func TestPreflightBesideCatchAll(t *testing.T) {
 			"paths": []string{path}, "methods": []string{method}, "service": "up", "use": append([]fields{}, steps...),
 		})
 	}
+
 	route("site", "/*", "*")
 	route(
 		"orders", "/orders", "POST", fields{"cors": fields{"origins": "https://a.test"}}, fields{"key-auth": fields{}},
 	)
 	route("keys", "/keys", "POST", fields{"key-auth": fields{}})
+
 	for _, tt := range []struct {
 		path, method string
 		status       int // 200 is from the upstream

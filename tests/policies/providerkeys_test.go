@@ -22,11 +22,13 @@ func TestProviderKeysSurviveReloads(t *testing.T) {
 		"\tdgate_jwt /site {\nissuer "+provider.URL+"\n}\ndgate\n",
 		1,
 	)
+
 	g := fixture.Start(t, config)
 	g.Service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
 	g.Route("site", "up", "", nil)
 	g.Route("route", "up", "", fixture.Use(fixture.With("jwt", fields{"issuer": provider.URL})))
 	header := http.Header{"Authorization": {"Bearer " + provider.Token("")}}
+
 	wantAdmitted := func(when string) {
 		t.Helper()
 		for _, path := range []string{"/site", "/route"} {
@@ -35,6 +37,7 @@ func TestProviderKeysSurviveReloads(t *testing.T) {
 			}
 		}
 	}
+
 	wantAdmitted("before the outage")
 	provider.Close()
 
@@ -44,6 +47,7 @@ func TestProviderKeysSurviveReloads(t *testing.T) {
 	if err := g.Reload(); err != nil {
 		t.Fatal(err)
 	}
+
 	wantAdmitted("after a reload")
 	g.Route(
 		"route",
@@ -51,5 +55,6 @@ func TestProviderKeysSurviveReloads(t *testing.T) {
 		"",
 		fixture.Use(fixture.With("jwt", fields{"issuer": provider.URL, "audience": openid.ClientID})),
 	)
+
 	wantAdmitted("after a change")
 }

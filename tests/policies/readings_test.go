@@ -21,12 +21,14 @@ func TestHostsAreCanonical(t *testing.T) {
 	if err := os.WriteFile(module, []byte("export const responseModifier = () => {}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	g := fixture.StartWithKey(t, strings.Replace(
 		fixture.Caddyfile, "\tdgate\n", "\troute {\n\t\tdgate_js * "+module+"\n\t\tdgate\n\t}\n", 1,
 	))
 	g.On("/matcher", fixture.KeyAuthWhen("host('admin.example.com')"))
 	g.On("/placeholder", fixture.KeyAuthWhen("{host} == 'admin.example.com'"))
 	g.On("/label", fixture.KeyAuthWhen("{labels.2} == 'admin'"))
+
 	for _, path := range []string{"/matcher", "/placeholder", "/label"} {
 		for host, want := range map[string]int{
 			"www.example.com.": 200, "my_app": 200, "[::1]:80": 200, "127.0.0.1:": 200,
@@ -39,6 +41,7 @@ func TestHostsAreCanonical(t *testing.T) {
 			}
 		}
 	}
+
 	g.On("/echo", fields{"preserveHost": true})
 	if got := g.Echo(harness.Request{
 		URL: g.Site + "/echo", Header: http.Header{"Host": {"WWW.example.com.:81"}},
@@ -60,6 +63,7 @@ func TestReadingsOfMethodsAndRepeatedValues(t *testing.T) {
 	g.On("/harmless", fixture.Use(fields{"caddy": "header X-A 1", "when": "method('DELETE')"}))
 	g.On("/route", fixture.Use(fixture.With("key-auth", fields{})))
 	g.Put("route", "shown", fields{"paths": []string{"/route"}, "service": "up", "when": "query({'action': 'show'})"})
+
 	g.Expect(`
 		200 GET /write
 		401 delete /write
@@ -86,6 +90,7 @@ func TestReadingsOfMethodsAndRepeatedValues(t *testing.T) {
 		200 GET /route?action=show&action=show
 		400 GET /route?action=show&action=drop
 		200 GET /route?action=show&action=drop key`)
+
 	if got := g.Send("delete /harmless").Header.Get("X-A"); got != "" {
 		t.Error("a step that cannot reject ran for another reading")
 	}
@@ -103,6 +108,7 @@ func TestOtherReadingsMeetTheirSteps(t *testing.T) {
 		"/login",
 		fixture.Use(fixture.With("rate-limit", fields{"limit": 2, "window": "1h", "by": "{path.user}{client_ip}"})),
 	)
+
 	g.On(
 		"/users/{id}/*",
 		fixture.Use(fixture.With("rate-limit", fields{"limit": 9, "window": "1h", "by": "{path.id}"})),
@@ -114,6 +120,7 @@ func TestOtherReadingsMeetTheirSteps(t *testing.T) {
 	g.On("/small", fixture.Use(fixture.With("caddy", "request_body {\nmax_size 1KB\n}")))
 	g.On("/module/*", fixture.Use(fields{"module": "check"}))
 	g.On("/own/*", fixture.KeyAuthWhen("{path}.startsWith('/own/admin/')"))
+
 	g.Expect(`
 		200 GET /npm/@scope%2Fname key
 		400 GET /npm/@scope%2Fname
@@ -133,6 +140,7 @@ func TestOtherReadingsMeetTheirSteps(t *testing.T) {
 		200 GET /own//admin/x key
 		400 GET /a/..%2Fb key
 		400 GET /a/..;/b`)
+
 	if err := g.AwaitLog(`"reason":"[^\n]*@scope%2Fname[^\n]*literalPaths`); err != nil {
 		t.Error(err)
 	}
@@ -159,6 +167,7 @@ func TestOtherReadingsUseTheirCounters(t *testing.T) {
 	limit := fixture.With("rate-limit", fields{"limit": 2, "window": "1h"})
 	g.On("/a/*", fixture.Use(limit))
 	g.On("/a/login", fixture.Use(limit))
+
 	named := fixture.With("rate-limit", fields{"name": "b", "limit": 2, "window": "1h"})
 	g.On("/b/*", fixture.Use(named))
 	g.On("/b/login", fixture.Use(named))
@@ -166,6 +175,7 @@ func TestOtherReadingsUseTheirCounters(t *testing.T) {
 		"/b/users/{id}",
 		fixture.Use(named, fixture.With("rate-limit", fields{"limit": 1, "window": "1h", "by": "{path.id}"})),
 	)
+
 	g.Expect(`
 		200 GET /a/login
 		200 GET /a//login
@@ -185,6 +195,7 @@ func TestGuardedPathsDoNotFallThrough(t *testing.T) {
 		"\troute {\n\t\tdgate {\n\t\t\tfallthrough\n\t\t}\n\t\treverse_proxy {$UP}\n\t}\n",
 		1,
 	))
+
 	g.Expect("200 GET /a/..%2Fb")
 	g.SetNamespace(`"strictPaths": true`)
 	g.On("/admin/*", fields{"methods": []string{"GET"}, "use": []any{fixture.With("key-auth", fields{})}})
@@ -200,6 +211,7 @@ func TestGuardedPathsDoNotFallThrough(t *testing.T) {
 		302 GET /admin
 		400 GET /shop/..%2Fadmin/x key
 		200 GET /admin%2Fx key`)
+
 	if got := g.Send("GET /shop//../admin/x"); !strings.Contains(got.Body, `"/shop/admin/x"`) {
 		t.Errorf("the next handler must get the path that was checked:\n%s", got)
 	}
@@ -217,6 +229,7 @@ func testCacheKeepsTenantsApart(t *testing.T) {
 	up := harness.NewUpstream(t, "tenants", harness.HTTP).URL
 	const byHeader = "header_regexp('t', 'X-Tenant', '^([a-z]+)$')"
 	cache, rewrite := fixture.With("cache", fields{"ttl": "1h"}), fixture.With("caddy", "rewrite /t/{re.t.1}")
+
 	for name, tt := range map[string]struct {
 		route  fields
 		code   string
@@ -256,6 +269,7 @@ func testCacheKeepsTenantsApart(t *testing.T) {
 		if first := g.Send("GET /" + name + " X-Tenant=acme"); !strings.Contains(first.String(), "acme") {
 			t.Errorf("%s: the response does not show its tenant:\n%s", name, first)
 		}
+
 		tt.stores = tt.stores && (tt.code == "" || g.InModules()) // a step after a cache bypasses it
 		second := g.Send("GET /" + name + " X-Tenant=globex")
 		if strings.Contains(second.String(), "acme") != tt.stores {
@@ -272,6 +286,7 @@ func TestListsInConditions(t *testing.T) {
 	unless := func(claim string) fields {
 		return fields{"caddy": "error 403", "when": "!({query.x} in {http.auth.user." + claim + "})"}
 	}
+
 	for _, claim := range []string{"orgs", "org", "scope", "missing"} {
 		g.On("/"+claim, fixture.Use(fixture.With("jwt", fields{"secret": "j"}), unless(claim)))
 	}
@@ -280,12 +295,14 @@ func TestListsInConditions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	token, err := jwt.Signed(signer).Claims(map[string]any{
 		"exp": 4102444800, "orgs": []string{"acme eu", "beta"}, "org": "acme eu", "scope": "read write",
 	}).Serialize()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for target, want := range map[string]int{
 		"/orgs?x=beta": 200, "/orgs?x=acme+eu": 200, "/orgs?x=acme": 403, "/orgs": 403, "/org?x=acme+eu": 200,
 		"/org?x=acme":    403,

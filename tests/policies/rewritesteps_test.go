@@ -16,6 +16,7 @@ func TestRewritesOfSeparateSteps(t *testing.T) {
 	route := `{"paths": ["/*"], "use": [{"caddy": "rewrite /x /a/x\nrewrite /a/x /never"},
 		{"caddy": "rewrite * /b{path}"}, {"caddy": "rewrite * /b{path}"},
 		{"caddy": "handle {\nrewrite * /c{path}\n}"}, {"caddy": "handle {\nrewrite * /c{path}\n}"}, {"caddy": "respond {path}"}]}`
+
 	a, err := harness.Do(t.Context(), harness.Request{
 		Method: "PUT", URL: c.Admin + "/dgate/api/v1/route/default/r", Body: strings.NewReader(route),
 	})

@@ -28,6 +28,7 @@ func startSites(t *testing.T, sites map[string]string) *fixture.Gateway {
 		dgate { storage memory } }
 		&(rule) { @other not client_ip 10.0.0.0/8; error @other 403 }
 		&(cache) { dgate_cache };`)
+
 	for name, site := range sites {
 		fmt.Fprintf(&text, "http://%s:{$SITE_PORT} { @office client_ip 10.0.0.0/8;", name)
 		fmt.Fprintf(&text, "@outside not client_ip 10.0.0.0/8; %s };", site)
@@ -37,6 +38,7 @@ func startSites(t *testing.T, sites map[string]string) *fixture.Gateway {
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	return &fixture.Gateway{Caddy: c, T: t}
 }
 
@@ -67,11 +69,13 @@ func TestSiteCacheKeepsToLaterRules(t *testing.T) {
 		"unreached":  {"handle { " + cached + " }; error @outside 403", true, 200},
 		"by-url":     {cached + "@old `path('/old') || {query.v} == '1'`; error @old 410", true, 200},
 	}
+
 	sites := map[string]string{}
 	for name, tt := range cases {
 		sites[name] = tt.site
 	}
 	g := startSites(t, sites)
+
 	for name, tt := range cases {
 		get := "GET /a/page Host=" + name + " X-Forwarded-For="
 		g.Expect("200 " + get + "10.0.0.1")
@@ -80,6 +84,7 @@ func TestSiteCacheKeepsToLaterRules(t *testing.T) {
 		}
 		g.Expect(fmt.Sprint(tt.outside, " ", get, "192.0.2.1"))
 	}
+
 	if err := g.AwaitLog(`dgate_cache runs before the matcher client_ip.*route block.*"respond"`); err != nil {
 		t.Error(err)
 	}
@@ -99,6 +104,7 @@ func TestWarningOfSkippedSiteRules(t *testing.T) {
 		"sibling":       "handle /dgate/* { dgate_admin }; handle { error @outside 403 }",
 		"script-header": "@beta header X-Beta 1; reverse_proxy @beta APP; dgate_js app.js",
 	}
+
 	g := startSites(t, sites)
 	if err := g.AwaitLog("serving initial configuration"); err != nil {
 		t.Fatal(err)
@@ -109,6 +115,7 @@ func TestWarningOfSkippedSiteRules(t *testing.T) {
 			t.Errorf("%s: warned: %t", name, warned)
 		}
 	}
+
 	// Both remedies that the warning names work.
 	for _, host := range []string{"ordered", "policy"} {
 		for _, path := range []string{"/", "/dgate/api/v1/route"} {
@@ -140,11 +147,13 @@ func TestWarningOfUnreachableDirective(t *testing.T) {
 		"passing": "dgate; handle /api/* { header X-A b };" + app,
 		"login":   "dgate; forward_auth APP { uri /other }",
 	}
+
 	g := startSites(t, sites)
 	for name := range sites {
 		use := []fields{{"key-auth": fields{}}}
 		g.Put("route", name, fields{"hosts": []string{name}, "paths": []string{"/api/*"}, "use": use})
 	}
+
 	notes := g.CLI("audit")
 	if err := g.AwaitLog("serving initial configuration"); err != nil {
 		t.Fatal(err)

@@ -66,6 +66,7 @@ func TestCaddySteps(t *testing.T) {
 	guard := harness.NewUpstream(t, "guard", harness.HTTP)
 	g := fixture.Start(t, withDirectives("forward_auth tests_plugin"))
 	g.Service("up", nil, up.URL)
+
 	long := strings.Repeat("a", 2000)
 	const hash = "$2a$04$zn35/J4tkXSuWf1FJIfEQ.bxlQ4j6rXjDIvPXqZ1Fm9m0Hn0qa2rq"
 	tests := []struct {
@@ -103,6 +104,7 @@ func TestCaddySteps(t *testing.T) {
 		{"refused", "forward_auth " + guard.URL + " {\n\turi /?status=403&body=no\n}", harness.Request{}, "\nno", 403},
 		{"plugin", "tests_plugin a", harness.Request{}, "X-Tag: a\n", 0},
 	}
+
 	for _, tt := range tests {
 		g.Route(tt.name, "up", "", fixture.Use(fixture.With("caddy", tt.lines)))
 		tt.send.URL = "/" + tt.name + tt.send.URL
@@ -111,6 +113,7 @@ func TestCaddySteps(t *testing.T) {
 			t.Errorf("%s: want %d with %q, got %s", tt.name, max(tt.status, 200), tt.want, answer)
 		}
 	}
+
 	err := g.TryPut("route", "files", fields{
 		"paths":   []string{"/files"},
 		"methods": []string{"GET"},
@@ -132,12 +135,14 @@ func TestStreamsThroughSteps(t *testing.T) {
 	g.Service("up", nil, up.URL)
 	g.Module("around", `export const requestModifier = (ctx) => { ctx.request().headers.set("X-A", "a") }
 		export const errorHandler = () => new Response("failed")`)
+
 	steps := []any{
 		fixture.With("cors", fields{"origins": "*"}), fixture.With("ip", fields{"allow": "127.0.0.1"}),
 		fixture.With("caddy", "encode gzip\ntests_plugin a"),
 		fixture.With("cache", fields{"ttl": "1m"}), fixture.With("mirror", fields{"to": up.URL, "share": "1%"}),
 		fixture.With("module", "around"),
 	}
+
 	g.Route("steps", "up", "", fixture.Use(steps...))
 	flights := []*fixture.Flight{fixture.StreamFlight(g, "/steps"), fixture.SocketFlight(g, "/steps")}
 	for _, f := range flights {
@@ -145,23 +150,27 @@ func TestStreamsThroughSteps(t *testing.T) {
 			t.Fatal(f.Name, err)
 		}
 	}
+
 	g.Route("steps", "up", "", fixture.Use(fixture.With("caddy", "tests_plugin b")))
 	if answer := g.Do(harness.Request{URL: "/steps"}); answer.Header.Get("X-Tag") != "b" ||
 		answer.Header.Get("X-Plugins") != "2" {
 		t.Errorf("the new step runs beside the old one: %s", answer)
 	}
+
 	for _, f := range flights {
 		close(f.Land)
 		if err := <-f.Landed; err != nil {
 			t.Error(f.Name, err)
 		}
 	}
+
 	onePlugin(g, "/steps")
 	if err := g.LoadConfig(strings.Replace(
 		withDirectives("tests_plugin"), "storage memory", "storage memory\n\t\ttags again", 1,
 	)); err != nil {
 		t.Fatal(err)
 	}
+
 	onePlugin(g, "/steps") // that of the new configuration
 }
 
@@ -185,6 +194,7 @@ func TestStepChanges(t *testing.T) {
 	mark.Racing(t)
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
+
 	// where the log is on the heap
 	g := fixture.Start(t, strings.Replace(withDirectives("tests_plugin"), "storage memory", "", 1))
 	g.Service("up", nil, up.URL)
@@ -199,6 +209,7 @@ func TestStepChanges(t *testing.T) {
 		}
 		g.Route("changing", "up", "", fixture.Use(steps[:2+i%2]...))
 	}
+
 	change(0)
 	g.ChangeUnderLoad("X-Tag", *stepChanges, change)
 	onePlugin(g, "/changing")

@@ -35,6 +35,7 @@ func TestStrictGuards(t *testing.T) {
 	g.On("/when", fixture.Use(memo, fields{"key-auth": fields{}, "when": "method('GET')"}))
 	g.On("/chosen", fixture.Use(local, fields{"module": "chooser"}, memo))
 	g.On("/site/*", fixture.Use(fields{"module": "page", "when": "path('/site/robots.txt')", "public": true}, key))
+
 	g.Expect(`
 		403 GET /memo
 		403 HEAD /memo key
@@ -45,6 +46,7 @@ func TestStrictGuards(t *testing.T) {
 		403 GET /chosen
 		200 GET /site/robots.txt
 		401 GET /site/other`)
+
 	if err := g.AwaitLog(`"reason":"[^"]*strictGuards: module memo has responded before`); err != nil {
 		t.Error(err)
 	}
@@ -67,6 +69,7 @@ func TestStrictGuards(t *testing.T) {
 			conn.CloseNow()
 		}
 	}
+
 	err := g.TryPut("service", "wrong", fields{
 		"urls": []string{other.URL}, "use": []fields{{"key-auth": fields{}, "public": true}},
 	})
@@ -81,6 +84,7 @@ func TestWarningsOfSecondServicesAndLoginModules(t *testing.T) {
 	g.Module("roles", `export const authenticate = () => {}, requestModifier = () => {}`)
 	g.Module("form", `export const authenticate = () => {}, requestHandler = () => {}`)
 	const route = "routes: [{name: r, paths: [/r], public: true, service: "
+
 	rules := regexp.MustCompile(`forgeable-identity|removed-header|skipped-hook|unused-authenticate|error`)
 	for _, tt := range []struct{ file, want string }{
 		{`services: [{name: shop, urls: ["http://shop.test"], identityHeaders: {X-User: sub}},
@@ -106,6 +110,7 @@ func TestWarningsOfSecondServicesAndLoginModules(t *testing.T) {
 			t.Errorf("%+v: got\n%s", tt, out)
 		}
 	}
+
 	if out := g.CLI("service", "delete", "shop"); !strings.Contains(out, "forgeable-identity") {
 		t.Errorf("deleting the service that protects the header: %s", out)
 	}
@@ -118,6 +123,7 @@ func TestIdentityHeaderSeparator(t *testing.T) {
 		({ sub: "ada", groups: JSON.parse(ctx.request().headers.get("X-Claim")) })`)
 	g.Service("up", fields{"identityHeaders": fields{"X-Groups": fields{"claim": "groups", "join": ", "}}}, up.URL)
 	g.On("/a", fixture.Use(fixture.With("authenticate", fields{"module": "login"})))
+
 	for claim, want := range map[string]string{
 		`["Billing Admins"]`: "Billing Admins", `["Billing", "Admins"]`: "Billing, Admins",
 		`["a", "b,Admins", " Admins", 7]`: "a, 7", `"b,Admins"`: "", `"one"`: "one", `null`: "",
@@ -128,6 +134,7 @@ func TestIdentityHeaderSeparator(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", claim, got, want)
 		}
 	}
+
 	if out := g.CLI("stats", "events"); strings.Count(out, "omits an item") != 1 {
 		t.Errorf("want one event: %s", out)
 	}

@@ -19,6 +19,7 @@ func TestUsageOfMonth(t *testing.T) {
 	post("bob", fixture.ChatPath, `"messages":[]`, `{"usage":{"prompt_tokens":7}}`)
 	awaitUsage(g.Gateway, "ada", map[string]llmtest.Tokens{"m": {Input: 1}})
 	awaitUsage(g.Gateway, "bob", map[string]llmtest.Tokens{"m": {Input: 57}})
+
 	current := g.CLI("usage", "--strict")
 	g.WantText("JSON", current, `"plans":[{"plan":"free","used":7,"input":7},{"plan":"gold","used":50,"input":50}]`)
 
@@ -34,6 +35,7 @@ func TestUsageOfMonth(t *testing.T) {
 	if got := export(); got != want {
 		t.Errorf("the report is\n%s\nwant\n%s", got, want)
 	}
+
 	for period, want := range map[string]string{"2001-01": "no longer kept", "2999-01": "not begun", "": "must be"} {
 		g.WantText("the period "+period, g.CLI("usage", "--period", period), want)
 	}

@@ -27,6 +27,7 @@ func TestSelectionPolicies(t *testing.T) {
 	g := fixture.Start(t, fixture.Caddyfile)
 	a, b := harness.NewUpstream(t, "a", harness.HTTP), harness.NewUpstream(t, "b", harness.HTTP)
 	dead := harness.NewUpstream(t, "dead", harness.Dead)
+
 	names := func(route string, n int, req harness.Request) (all []string) {
 		t.Helper()
 		req.URL = "/" + route
@@ -51,6 +52,7 @@ func TestSelectionPolicies(t *testing.T) {
 			t.Errorf("all users are sent to %v", both)
 		}
 	})
+
 	t.Run("cookie", func(t *testing.T) {
 		g.Service("cookie", balance(fields{"policy": "cookie", "name": "lb"}), a.URL, b.URL)
 		g.Route("cookie", "cookie", "", nil)
@@ -60,12 +62,14 @@ func TestSelectionPolicies(t *testing.T) {
 		if err := json.Unmarshal([]byte(first.Body), &e); err != nil || !strings.HasPrefix(cookie, "lb=") {
 			t.Fatalf("%v: %s", err, first)
 		}
+
 		for _, name := range names("cookie", 6, harness.Request{Header: http.Header{"Cookie": {cookie}}}) {
 			if name != e.Upstream {
 				t.Errorf("the cookie of %s leads to %s", e.Upstream, name)
 			}
 		}
 	})
+
 	t.Run("least_conn", func(t *testing.T) {
 		g.Service("least", balance(fields{"policy": "least_conn"}), a.URL, b.URL)
 		g.Route("least", "least", "", nil)
@@ -77,17 +81,20 @@ func TestSelectionPolicies(t *testing.T) {
 		if a.Requests()+b.Requests() != before+1 {
 			t.Fatal("there are more requests than the one")
 		}
+
 		free := names("least", 1, harness.Request{})[0]
 		for _, name := range names("least", 6, harness.Request{}) {
 			if name != free {
 				t.Errorf("%s has a connection less than %s", free, name)
 			}
 		}
+
 		close(conn.Land)
 		if err := <-conn.Landed; err != nil {
 			t.Fatal(err)
 		}
 	})
+
 	t.Run("least_conn counts what a script has chosen", func(t *testing.T) {
 		c, d := harness.NewUpstream(t, "c", harness.HTTP), harness.NewUpstream(t, "d", harness.HTTP)
 		g.Service("counted", balance(fields{"policy": "least_conn"}), c.URL, d.URL)
@@ -97,16 +104,19 @@ func TestSelectionPolicies(t *testing.T) {
 		if err := <-conn.Begun; err != nil {
 			t.Fatal(err)
 		}
+
 		for _, name := range names("counted", 6, harness.Request{}) {
 			if name != "d" {
 				t.Errorf("d has a connection less than %s", name)
 			}
 		}
+
 		close(conn.Land)
 		if err := <-conn.Landed; err != nil {
 			t.Fatal(err)
 		}
 	})
+
 	t.Run("round robin is the default, and a dead upstream is passed over", func(t *testing.T) {
 		g.Service("robin", fields{"proxy": fields{"flush_interval": -1}}, a.URL, dead.URL, b.URL)
 		g.Route("robin", "robin", "", nil)
@@ -118,6 +128,7 @@ func TestSelectionPolicies(t *testing.T) {
 			t.Errorf("requests are sent to %v", counts)
 		}
 	})
+
 	t.Run("weights", func(t *testing.T) {
 		g.Service("weights", balance(fields{"policy": "weighted_round_robin", "weights": []int{3, 1}}), a.URL, b.URL)
 		g.Route("weights", "weights", "", nil)
@@ -129,6 +140,7 @@ func TestSelectionPolicies(t *testing.T) {
 			t.Error(diff)
 		}
 	})
+
 	t.Run("a script has the last word", func(t *testing.T) {
 		g.Service("scripted", balance(fields{"policy": "first"}), a.URL, b.URL)
 		g.Route("scripted", "scripted", fmt.Sprintf("export const fetchUpstream = () => %q", b.URL), nil)
@@ -163,6 +175,7 @@ func TestActiveHealth(t *testing.T) {
 		"up", fields{"proxy": fields{"health_checks": fields{"active": fields{"uri": "/health", "interval": "100ms"}}}},
 		urlA, urlB,
 	)
+
 	g.Route("up", "up", "", nil)
 
 	// settled waits until n requests in a row are answered as wanted.
@@ -182,6 +195,7 @@ func TestActiveHealth(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	type upstream struct {
 		URL     string
 		Healthy bool
@@ -190,6 +204,7 @@ func TestActiveHealth(t *testing.T) {
 		Checks    []string
 		Upstreams []upstream
 	}
+
 	health := func(service string) (h found) {
 		t.Helper()
 		out, err := g.Command(t.Context(), "dgate-cli", "service", "health", service).Output()
@@ -201,6 +216,7 @@ func TestActiveHealth(t *testing.T) {
 		}
 		return h
 	}
+
 	settled(map[string]bool{"200a": true, "200b": true})
 	downA.Store(true)
 	settled(map[string]bool{"200b": true})
@@ -208,20 +224,24 @@ func TestActiveHealth(t *testing.T) {
 		h.Checks[0] != "active" {
 		t.Errorf("%+v", h)
 	}
+
 	downB.Store(true)
 	settled(map[string]bool{"503": true})
 	downA.Store(false)
 	settled(map[string]bool{"200a": true})
+
 	// Another change elsewhere does not make it forget.
 	g.Service("other", nil, urlB)
 	if h := health("other"); len(h.Checks) != 0 || len(h.Upstreams) != 1 {
 		t.Errorf("without checks: %+v", h)
 	}
+
 	for range 4 {
 		if answer := g.Do(harness.Request{URL: "/up"}); answer.Body != "a" {
 			t.Errorf("a change of another service made it forget: %s", answer)
 		}
 	}
+
 	downB.Store(false)
 	settled(map[string]bool{"200a": true, "200b": true})
 }
@@ -235,6 +255,7 @@ func TestPassiveHealth(t *testing.T) {
 		"load_balancing": fields{"selection_policy": fields{"policy": "first"}},
 		"health_checks":  fields{"passive": fields{"fail_duration": "1h", "unhealthy_status": []int{503}}},
 	}}
+
 	g.Service("up", passive, a.URL, b.URL)
 	g.Route("up", "up", "", nil)
 	g.Route("script", "up", `export const responseModifier = () => { throw new Error("ours") }`, nil)
@@ -243,9 +264,11 @@ func TestPassiveHealth(t *testing.T) {
 			t.Fatal(answer)
 		}
 	}
+
 	if e := g.Echo(harness.Request{URL: "/up"}); e.Upstream != "a" {
 		t.Errorf("the failure of a script counts as one of the upstream")
 	}
+
 	// A script that chooses an upstream of the service has it checked, too.
 	g.Route("chosen", "up", fmt.Sprintf("export const fetchUpstream = () => %q", a.URL), nil)
 	if answer := g.Do(harness.Request{URL: "/chosen?status=503"}); answer.Status != http.StatusServiceUnavailable {
@@ -254,6 +277,7 @@ func TestPassiveHealth(t *testing.T) {
 	if e := g.Echo(harness.Request{URL: "/up"}); e.Upstream != "b" {
 		t.Errorf("a failing upstream is still used")
 	}
+
 	before := a.Requests()
 	if answer := g.Do(harness.Request{URL: "/chosen"}); answer.Status != http.StatusServiceUnavailable ||
 		a.Requests() != before {
@@ -276,6 +300,7 @@ func TestHealthMetric(t *testing.T) {
 		t,
 		strings.Replace(fixture.Caddyfile, "dgate\n}", "reverse_proxy /own "+up.URL+"\n\tdgate\n}", 1),
 	)
+
 	has := func(u *harness.Upstream) bool {
 		return strings.Contains(g.Do(harness.Request{URL: g.Admin + "/metrics"}).Body,
 			fmt.Sprintf("caddy_reverse_proxy_upstreams_healthy{upstream=%q} ", strings.TrimPrefix(u.URL, "http://")))
@@ -291,6 +316,7 @@ func TestHealthMetric(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	await(up, true)
 	checked := fields{"proxy": fields{"health_checks": fields{"active": fields{"uri": "/"}}}}
 	for _, urls := range [][]string{{dead.URL}, {dead.URL, up.URL}} { // stored, changed
@@ -300,6 +326,7 @@ func TestHealthMetric(t *testing.T) {
 		}
 		await(dead, true)
 	}
+
 	if got := g.Do(harness.Request{
 		Method: http.MethodDelete, URL: g.Admin + "/dgate/api/v1/service/default/checked",
 	}); got.Status >= 300 {
@@ -308,5 +335,6 @@ func TestHealthMetric(t *testing.T) {
 	if !has(up) {
 		t.Error("the end of a service has taken another upstream away")
 	}
+
 	await(dead, false)
 }

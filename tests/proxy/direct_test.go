@@ -40,6 +40,7 @@ func (u *rawUpstream) serve(c net.Conn) {
 		if err != nil {
 			return
 		}
+
 		dump, err := httputil.DumpRequest(r, true)
 		if err != nil {
 			return
@@ -47,6 +48,7 @@ func (u *rawUpstream) serve(c net.Conn) {
 		u.mu.Lock()
 		u.got[r.RequestURI] = append(u.got[r.RequestURI], string(dump))
 		u.mu.Unlock()
+
 		answer := http1test.Answers[r.URL.Query().Get("answer")]
 		if _, err := io.WriteString(c, answer); err != nil || !ends(answer, r) {
 			return
@@ -84,6 +86,7 @@ func listen(t *testing.T, serve func(net.Conn)) string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = l.Close() })
+
 	go func() {
 		for {
 			c, err := l.Accept()
@@ -96,6 +99,7 @@ func listen(t *testing.T, serve func(net.Conn)) string {
 			}()
 		}
 	}()
+
 	return l.Addr().String()
 }
 
@@ -129,17 +133,20 @@ func testDirectIsLikeReverseProxy(t *testing.T) {
 	dial := listen(t, up.serve)
 	certified := httptest.NewTLSServer(nil)
 	defer certified.Close()
+
 	secure := listen(t, func(c net.Conn) {
 		tc := tls.Server(c, &tls.Config{Certificates: certified.TLS.Certificates}) //nolint:gosec // a test
 		defer tc.Close()                                                           //nolint:errcheck // it is over
 		up.serve(tc)
 	})
+
 	site := "\tlog\n"
 	for _, all := range []map[string]string{proxyPlaceholders, proxyTimes} {
 		for field, name := range all {
 			site += "\tlog_append " + field + " {http.reverse_proxy." + name + "}\n"
 		}
 	}
+
 	site += "\theader {\n\t\tdefer\n\t\tX-Seen \"{http.reverse_proxy.upstream.hostport} {http.reverse_proxy.status_code}\"\n\t}\n"
 	site = strings.Replace(fixture.Caddyfile, "\tdgate\n}", site+"\tdgate\n}", 1)
 	var ways [2]*fixture.Gateway
@@ -153,6 +160,7 @@ func testDirectIsLikeReverseProxy(t *testing.T) {
 			"health_checks":  fields{"passive": fields{"unhealthy_request_count": 1000}},
 			"transport":      fields{"protocol": "http", "response_header_timeout": "1h"},
 		}}, "http://"+dial)
+
 		ways[i].Route("balanced", "balanced", "", nil)
 		ways[i].Route("secure", "secure", "", nil)
 		ways[i].Route("raw", "raw", "", nil)
@@ -160,12 +168,14 @@ func testDirectIsLikeReverseProxy(t *testing.T) {
 			"hooked", "raw", `export const responseModifier = (ctx, up) => { up.headers.set("x-hook", "1") }`, nil,
 		)
 	}
+
 	requests := maps.Clone(http1test.Requests)
 	requests["GET, hooked"] = strings.Replace(
 		requests["GET"], "\r\n",
 		"\r\nX-Forwarded-For: 192.0.2.1\r\nX-Forwarded-For: 192.0.2.2\r\nX-Forwarded-Proto: https\r\n"+
 			"X-Forwarded-Host: a.test\r\nX-Forwarded-Host: b.test\r\nConnection: X-Hop\r\nX-Hop: 1\r\nTE: trailers\r\nVia: 1.0 other\r\n", 1,
 	)
+
 	requests["GET, secure"] = requests["GET"]
 	requests["GET, balanced"], requests["POST, balanced"] = requests["GET, hooked"], largePost
 	requests["POST, raw"] = largePost
@@ -179,6 +189,7 @@ func testDirectIsLikeReverseProxy(t *testing.T) {
 					if route == "" {
 						route = "raw"
 					}
+
 					target := "/" + route + query
 					_, rest, _ := strings.Cut(request, " HTTP/1.1")
 					var seen [2]string
@@ -190,6 +201,7 @@ func testDirectIsLikeReverseProxy(t *testing.T) {
 						}
 						seen[i] = answer + "\n" + strings.Join(got, "\n")
 					}
+
 					if diff := cmp.Diff(seen[0], seen[1]); diff != "" {
 						t.Errorf("through Caddy's reverse proxy (-), directly (+):\n%s", diff)
 					}
@@ -197,6 +209,7 @@ func testDirectIsLikeReverseProxy(t *testing.T) {
 			}
 		}
 	})
+
 	want := len(http1test.Answers) * len(requests)
 	if diff := cmp.Diff(accessLog(t, ways[0], want), accessLog(t, ways[1], want)); diff != "" {
 		t.Errorf("access log: through Caddy's reverse proxy (-), directly (+):\n%s", diff)
@@ -222,6 +235,7 @@ func tell(t *testing.T, g *fixture.Gateway, request string) string {
 	if _, err := io.WriteString(c, request); err != nil {
 		t.Fatal(err)
 	}
+
 	answer, err := io.ReadAll(c)
 	if err != nil {
 		t.Fatal(err)
@@ -240,6 +254,7 @@ func accessLog(t *testing.T, g *fixture.Gateway, want int) (lines []string) {
 				!strings.HasPrefix(fmt.Sprint(e["logger"]), "http.log.access") {
 				continue
 			}
+
 			request, _ := e["request"].(map[string]any)
 			if strings.Contains(fmt.Sprint(request["uri"]), "answer=nothing&") {
 				delete(e, "retries") // its retry is not counted if it happened to get a reused connection
@@ -248,6 +263,7 @@ func accessLog(t *testing.T, g *fixture.Gateway, want int) (lines []string) {
 			for _, field := range slices.Sorted(maps.Keys(proxyPlaceholders)) {
 				told += fmt.Sprintf(" %s=%v", field, e[field])
 			}
+
 			for _, field := range slices.Sorted(maps.Keys(proxyTimes)) {
 				told += fmt.Sprintf(" %s %T", field, e[field])
 			}
@@ -256,11 +272,13 @@ func accessLog(t *testing.T, g *fixture.Gateway, want int) (lines []string) {
 		if len(lines) < want {
 			return errors.New("lines are missing in the access log")
 		}
+
 		return nil
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	slices.Sort(lines)
 	return lines
 }
@@ -277,6 +295,7 @@ func TestRequestsAreCounted(t *testing.T) {
 			_, _ = io.WriteString(c, http1test.Answers["a length"])
 		}
 	})
+
 	g.Service("slow", nil, "http://"+dial)
 	g.Route("slow", "slow", "", nil)
 	var clients sync.WaitGroup
@@ -290,12 +309,14 @@ func TestRequestsAreCounted(t *testing.T) {
 		})
 		<-begun
 	}
+
 	count := func() string { return g.Do(harness.Request{URL: g.Admin + "/reverse_proxy/upstreams"}).Body }
 	if got, want := count(), fmt.Sprintf(
 		`[{"address":%q,"num_requests":2,"fails":0}]`, dial,
 	); strings.TrimSpace(got) != want {
 		t.Errorf("%s, want %s", got, want)
 	}
+
 	close(finish)
 	clients.Wait()
 	if err := harness.Await(func() error {
@@ -316,6 +337,7 @@ func TestNoTypeIsGuessed(t *testing.T) {
 			_, _ = io.WriteString(c, "HTTP/1.0 200 OK\r\n\r\n<html>hi") // until the end
 		}
 	})
+
 	g := fixture.Start(t, fixture.Caddyfile)
 	g.Service("raw", nil, "http://"+dial)
 	g.Route("raw", "raw", "", nil)

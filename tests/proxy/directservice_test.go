@@ -30,11 +30,13 @@ func TestBalancingIsLikeReverseProxy(t *testing.T) {
 	} {
 		logged.WriteString(" {http.reverse_proxy." + name + "}")
 	}
+
 	seen := "\theader {\n\t\tdefer\n\t\tX-Seen \"" + logged.String() + "\"\n\t}\n"
 	site := strings.Replace(
 		fixture.Caddyfile, "\tdgate\n}",
 		seen+"\tdgate\n\thandle_errors {\n"+seen+"\t\trespond {err.status_code} {err.status_code}\n\t}\n}", 1,
 	)
+
 	ways := [2]*fixture.Gateway{fixture.Start(t, strings.Replace(site, "{", "{\n\tdebug", 1)), fixture.Start(t, site)}
 	policy := func(name, more string) string {
 		return fmt.Sprintf(`"load_balancing": {"selection_policy": {"policy": %q %s}}`, name, more)
@@ -43,6 +45,7 @@ func TestBalancingIsLikeReverseProxy(t *testing.T) {
 		counted = `, "health_checks": {"passive": {"fail_duration": "1h", "max_fails": 3, "unhealthy_status": [5, 503]}}`
 		failing = `export const responseModifier = (ctx, up) => { if (up.status !== 200) throw new Error("no") }`
 	)
+
 	tests := map[string]struct {
 		proxy     string
 		upstreams []string // kinds; "closing" closes each connection without a response
@@ -89,6 +92,7 @@ func TestBalancingIsLikeReverseProxy(t *testing.T) {
 			proxy: `"load_balancing": {"try_duration": 1}`, upstreams: []string{harness.Dead, harness.HTTP},
 		},
 	}
+
 	closing := func(t *testing.T) string { return "http://" + listen(t, closeAfterRequest) }
 	t.Run("services", func(t *testing.T) {
 		for name, tt := range tests {
@@ -102,6 +106,7 @@ func TestBalancingIsLikeReverseProxy(t *testing.T) {
 						urls = append(urls, harness.NewUpstream(t, fmt.Sprint(i), kind).URL)
 					}
 				}
+
 				// A failing upstream is probed after a second, which changes the selection from then on. Only the first
 				// request, and those that end before a probe can be due, must be alike.
 				probed := slices.ContainsFunc(tt.upstreams, func(kind string) bool { return kind != harness.HTTP })
@@ -115,6 +120,7 @@ func TestBalancingIsLikeReverseProxy(t *testing.T) {
 						if n%3 == 1 {
 							req.Method, req.Body = http.MethodPost, strings.NewReader(strings.Repeat("x", 1000*n))
 						}
+
 						a := g.Do(req)
 						if probed && n > 0 && time.Since(start) >= time.Second {
 							break
@@ -125,12 +131,14 @@ func TestBalancingIsLikeReverseProxy(t *testing.T) {
 						if health.Status != http.StatusOK {
 							t.Fatal(health)
 						}
+
 						got[i] = append(got[i], fmt.Sprint(
 							a.Status, a.Body, a.Header["X-Seen"], a.Header["Set-Cookie"],
 							failsField.FindAllString(health.Body, -1),
 						))
 					}
 				}
+
 				compared := min(len(got[0]), len(got[1]))
 				t.Logf("comparing %d requests", compared)
 				if diff := cmp.Diff(got[0][:compared], got[1][:compared]); diff != "" {
@@ -156,6 +164,7 @@ func TestPathOfRequests(t *testing.T) {
 	g := fixture.Start(t, fixture.Caddyfile)
 	arrived, finish := make(chan string), make(chan struct{})
 	var urls []string
+
 	for range 2 {
 		urls = append(urls, "http://"+listen(t, func(c net.Conn) {
 			closeAfterRequest(c)
@@ -163,12 +172,14 @@ func TestPathOfRequests(t *testing.T) {
 			<-finish
 		}))
 	}
+
 	g.Service("plain", nil, urls[0])
 	g.Service("buffered", fields{"proxy": fields{"response_buffers": 1000}}, urls[0])
 	g.Service("balanced", fields{"proxy": fields{
 		"load_balancing": fields{"selection_policy": fields{"policy": "least_conn"}},
 		"health_checks":  fields{"passive": fields{"fail_duration": "1h", "unhealthy_request_count": 5}},
 	}}, urls...)
+
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	defer close(finish)
@@ -183,11 +194,13 @@ func TestPathOfRequests(t *testing.T) {
 		})
 		return <-arrived
 	}
+
 	for range 5 {
 		if first, second := upload("balanced"), upload("balanced"); first == second {
 			t.Errorf("least_conn selected %s twice", first)
 		}
 	}
+
 	if a := g.Do(harness.Request{URL: "/balanced"}); a.Status != http.StatusServiceUnavailable {
 		t.Errorf("beyond unhealthy_request_count: %s", a)
 	}

@@ -49,6 +49,7 @@ func (z *zone) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 	defer z.mu.Unlock()
 	reply, q := new(dns.Msg).SetReply(query), query.Question[0]
 	reply.Authoritative, reply.Compress = true, true
+
 	for _, record := range z.records {
 		if h := record.Header(); h.Name == q.Name && h.Rrtype == q.Qtype {
 			reply.Answer = append(reply.Answer, record)
@@ -57,6 +58,7 @@ func (z *zone) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 	if z.records == nil || (q.Qtype == dns.TypeA && slices.Contains(z.failing, q.Name)) {
 		reply.Rcode, reply.Answer = dns.RcodeServerFailure, nil
 	}
+
 	_ = w.WriteMsg(reply)
 }
 
@@ -90,6 +92,7 @@ func startReplicas(t *testing.T, n int, start func(*httptest.Server)) (all []rep
 		} else if err != nil {
 			t.Fatal(err)
 		}
+
 		server := &httptest.Server{
 			Listener: l, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				fmt.Fprint(w, i, " ", r.Host)
@@ -98,11 +101,13 @@ func startReplicas(t *testing.T, n int, start func(*httptest.Server)) (all []rep
 				}
 			})},
 		}
+
 		start(server)
 		t.Cleanup(server.Close)
 		all = append(all, replica{server, netip.MustParseAddrPort(l.Addr().String())})
 		port = all[0].addr.Port()
 	}
+
 	return all
 }
 
@@ -152,6 +157,7 @@ func TestDiscoveryUnderLoad(t *testing.T) {
 		t,
 		strings.Replace(fixture.WithLimits("cpu 10s"), "limits {", "resolvers "+z.addr+"\nlimits {", 1),
 	)
+
 	var paths, services []string
 	for mode, url := range map[string]string{
 		"dns": fmt.Sprint("http://orders.test:", replicas[0].addr.Port()), "srv": "http://_http._tcp.orders.test",
@@ -166,6 +172,7 @@ func TestDiscoveryUnderLoad(t *testing.T) {
 			paths, services = append(paths, "/"+name, "/call-"+name), append(services, name)
 		})
 	}
+
 	clients := fixture.NewLoad(g)
 	defer clients.End()
 	for range 2 {
@@ -177,30 +184,35 @@ func TestDiscoveryUnderLoad(t *testing.T) {
 			return err
 		})
 	}
+
 	scale := func(to ...replica) {
 		z.announce(t, to...)
 		for _, name := range services {
 			reaches(g, name, len(to))
 		}
 	}
+
 	scale(replicas...)
 	g.CLI("service", "set", "dns-balanced", "retries=4")
 	replicas[0].kill()
 	replicas[1].kill()
 	scale(replicas[2:]...)
 	replicas[2].kill() // one of three, which DNS goes on listing
+
 	g.Eventually(func() error {
 		if h := serviceHealth(g, "srv-plain"); h.Upstreams[0].Healthy || !h.Upstreams[2].Healthy {
 			return fmt.Errorf("%+v", h)
 		}
 		return nil
 	})
+
 	scale(replicas[4])
 
 	z.set(t)
 	if err := g.AwaitLog("service discovery failed"); err != nil {
 		t.Fatal(err)
 	}
+
 	g.Eventually(func() error {
 		if out := g.CLI("cluster", "status"); !strings.Contains(
 			out, "service default/dns-balanced: discovery: lookup orders.test on "+z.addr,
@@ -209,6 +221,7 @@ func TestDiscoveryUnderLoad(t *testing.T) {
 		}
 		return nil
 	})
+
 	reaches(g, "dns-balanced", 1)
 	g.AwaitEvent("discovery", event.Changed)
 	g.AwaitEvent("discovery", event.Failing)
@@ -218,6 +231,7 @@ func TestDiscoveryDetails(t *testing.T) {
 	t.Parallel()
 	z, replicas := startZone(t), startReplicas(t, 2, (*httptest.Server).StartTLS)
 	g := fixture.Start(t, fixture.WithLimits("cpu 10s"))
+
 	// The test certificate is for example.com.
 	transport := fields{"protocol": "http", "resolver": fields{"addresses": []string{z.addr}}, "tls": fields{
 		"ca": fields{
@@ -225,11 +239,13 @@ func TestDiscoveryDetails(t *testing.T) {
 			"trusted_ca_certs": []string{base64.StdEncoding.EncodeToString(replicas[0].Certificate().Raw)},
 		},
 	}}
+
 	g.Service(
 		"s",
 		fields{"discovery": "srv", "connectTimeout": "1m", "proxy": fields{"transport": transport}},
 		"https://_https._tcp.example.com",
 	)
+
 	g.Route("s", "s", "", nil)
 	g.Route("script", "s", `export const fetchUpstream = (ctx) => ctx.service().urls[0]`, nil)
 	if res := g.Do(harness.Request{URL: "/s"}); res.Status != http.StatusServiceUnavailable {
@@ -240,12 +256,14 @@ func TestDiscoveryDetails(t *testing.T) {
 	z.set(t, "a.test. A "+replicas[0].addr.Addr().String(), "b.test. A "+replicas[1].addr.Addr().String(),
 		fmt.Sprintf("_https._tcp.example.com. SRV 20 1 %d a.test.", port),
 		fmt.Sprintf("_https._tcp.example.com. SRV 10 1 %d b.test.", port))
+
 	g.Eventually(func() error {
 		if h := serviceHealth(g, "s"); len(h.Upstreams) != 2 || len(h.Problems) > 0 {
 			return fmt.Errorf("%+v", h)
 		}
 		return nil
 	})
+
 	for i, r := range slices.Backward(replicas) { // the lower priority is the backup
 		for _, path := range []string{"/s", "/s", "/script", "/script"} {
 			if res := g.Do(harness.Request{URL: path}); res.Body != fmt.Sprintf("%d %s %[2]s", i, "example.com") {
@@ -267,17 +285,20 @@ func TestServiceFieldsKeepTheFastPath(t *testing.T) {
 		<-release
 	}))
 	t.Cleanup(up.Close)
+
 	z := startZone(t)
 	z.set(t, "orders.test. A 127.0.0.1")
 	g := fixture.Start(
 		t,
 		strings.Replace(fixture.WithLimits("cpu 10s"), "limits {", "resolvers "+z.addr+"\nlimits {", 1),
 	)
+
 	g.Put("secret", "key", fields{"data": "key"})
 	url := strings.Replace(up.URL, "127.0.0.1", "orders.test", 1)
 	settings := fields{
 		"discovery": "dns", "retryOn": []int{503}, "totalTimeout": "5m", "credential": fields{"secret": "key"},
 	}
+
 	eachKind(
 		g,
 		t,
@@ -292,6 +313,7 @@ func TestServiceFieldsKeepTheFastPath(t *testing.T) {
 			case got := <-ended:
 				t.Fatal(got)
 			}
+
 			stacks := g.Page(t, "/debug/pprof/goroutine?debug=1")
 			release <- struct{}{}
 			want := "(*fastPath).forward"
@@ -301,6 +323,7 @@ func TestServiceFieldsKeepTheFastPath(t *testing.T) {
 			if !strings.Contains(stacks, want) {
 				t.Errorf("no goroutine is in %s", want)
 			}
+
 			<-ended
 		},
 	)

@@ -36,6 +36,7 @@ func TestDynamicUpstreams(t *testing.T) {
 		}
 	}
 }`, 1))
+
 	a, b := harness.NewUpstream(t, "a", harness.HTTP), harness.NewUpstream(t, "b", harness.HTTP)
 	tls := harness.NewUpstream(t, "tls", harness.TLS)
 	served := func(path string) map[string]bool {
@@ -46,6 +47,7 @@ func TestDynamicUpstreams(t *testing.T) {
 		}
 		return names
 	}
+
 	unavailable := func(path, why string) {
 		t.Helper()
 		if answer := g.Do(harness.Request{URL: path}); answer.Status != http.StatusServiceUnavailable {
@@ -63,6 +65,7 @@ func TestDynamicUpstreams(t *testing.T) {
 			t.Errorf("%s is served by %v", path, got)
 		}
 	}
+
 	g.Service("plain", nil, a.URL, b.URL)
 	if got := served("/plain"); len(got) != 2 {
 		t.Errorf("after the change only %v", got)
@@ -79,10 +82,12 @@ func TestDynamicUpstreams(t *testing.T) {
 		g.Put("service", "more", f)
 		unavailable("/more", "service default/more needs "+need)
 	}
+
 	g.Service("more", nil, tls.URL)
 	if got := served("/able"); !got["tls"] {
 		t.Errorf("with a transport of its own it is served by %v", got)
 	}
+
 	// What is wrong already when a configuration is loaded is said then.
 	if err := g.Write(strings.Replace(
 		fixture.Caddyfile, "dgate\n}", "reverse_proxy {\n\t\tdynamic dgate more\n\t}\n}", 1,
@@ -128,6 +133,7 @@ func TestDynamicUpstreamsAreNotTheAdmin(t *testing.T) {
 		dynamic dgate up
 	}
 }`, 1))
+
 	_, port, err := net.SplitHostPort(strings.TrimPrefix(g.Admin, "http://"))
 	if err != nil {
 		t.Fatal(err)
@@ -141,14 +147,17 @@ func TestDynamicUpstreamsAreNotTheAdmin(t *testing.T) {
 			}
 		}
 	}
+
 	if got := strings.Count(g.Log(), "it is an administrative address of this server"); got < 20 {
 		t.Errorf("%d lines in the log", got)
 	}
+
 	// Transports that dial for themselves get what the name stands for.
 	_, port, err = net.SplitHostPort(fixture.FastCGI(t))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	g.Service("up", nil, "http://localhost:"+port)
 	if got := g.Do(harness.Request{URL: "/php"}); got.Body != "php says " {
 		t.Error(got)

@@ -19,6 +19,7 @@ func TestExplain(t *testing.T) {
 	random := seedtest.Rand(1, 2)
 	seen := map[int]int{}
 	steps := 0
+
 	for range 3 {
 		g.ReplaceAll(randomTable(random, up.URL))
 		for range 100 {
@@ -53,6 +54,7 @@ func randomTable(random *rand.Rand, upstream string) (all []fixture.Operation) {
 				"use":       randomSteps(random, "service"),
 			})
 		}
+
 		routes := 0
 		for _, pattern := range []string{
 			"/", "/a", "/a/", "/a/{id}", "/a/{id:[0-9]+}", "/a/*", "/a/{id}/b", "/{x}/b", "/*", "/caf%C3%A9/*",
@@ -70,6 +72,7 @@ func randomTable(random *rand.Rand, upstream string) (all []fixture.Operation) {
 			}
 		}
 	}
+
 	for i, pattern := range []string{"shop.test", "*.test", "shop.*", "*shop*", "/^[a-z]+$/"} {
 		if random.IntN(2) == 0 {
 			put("domain", fields{
@@ -78,6 +81,7 @@ func randomTable(random *rand.Rand, upstream string) (all []fixture.Operation) {
 			})
 		}
 	}
+
 	return all
 }
 
@@ -94,6 +98,7 @@ func randomSteps(random *rand.Rand, of string) []fields {
 		}
 		steps = append(steps, step)
 	}
+
 	return steps
 }
 

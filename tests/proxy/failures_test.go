@@ -30,6 +30,7 @@ func testFailures(t *testing.T) {
 	g.Service("unknown", nil, "http://no-such-host.invalid")
 	g.Service("slow", fields{"requestTimeout": "100ms", "retries": 0}, up.URL)
 	g.Service("patient", fields{"requestTimeout": "1m", "retries": 0}, up.URL)
+
 	tests := map[string]struct {
 		service, code string
 		path          string // after that of the route
@@ -143,6 +144,7 @@ func testFailures(t *testing.T) {
 			body:    "pay",
 		},
 	}
+
 	for name, tt := range tests {
 		route := strings.ReplaceAll(strings.ReplaceAll(name, " ", "-"), ",", "")
 		g.Route(route, tt.service, tt.code, nil)
@@ -174,11 +176,13 @@ func testFailuresAreLogged(t *testing.T) {
 			"debug\n\tgrace_period",
 		).Replace(fixture.Caddyfile),
 	)
+
 	dead, cut := harness.NewUpstream(t, "dead", harness.Dead).URL, "http://"+peer(t, func(net.Conn) {})
 	g.Service("dead", nil, dead)
 	g.Service("cut", fields{"retries": 0}, cut)
 	g.Service("slow", fields{"retries": 0, "requestTimeout": "10ms"}, "http://"+peer(t, silent))
 	g.Service("proxied", fields{"proxy": fields{"flush_interval": -1}}, dead)
+
 	tests := map[string]struct {
 		service, code string
 		status        int
@@ -212,6 +216,7 @@ func testFailuresAreLogged(t *testing.T) {
 		},
 		"proxied": {service: "proxied", status: 502, logger: "http.handlers.dgate", why: "connection refused"},
 	}
+
 	for name, tt := range tests {
 		g.Route(name, tt.service, tt.code, nil)
 		got := g.Do(harness.Request{URL: "/" + name})
@@ -219,6 +224,7 @@ func testFailuresAreLogged(t *testing.T) {
 			!strings.Contains(got.Header.Get("X-DGate-Error"), tt.why) {
 			t.Errorf("%s: %s", name, got)
 		}
+
 		var lines []string
 		for line := range strings.Lines(g.Log()) {
 			if strings.Contains(line, `"level":"error"`) && strings.Contains(line, `"route":"`+name+`"`) {
@@ -268,6 +274,7 @@ func TestBalanceAndRetry(t *testing.T) {
 			t.Errorf("turns (-want +got):\n%s", diff)
 		}
 	})
+
 	t.Run("a refused connection costs no request, whatever the method", func(t *testing.T) {
 		for range 4 {
 			e := g.Echo(harness.Request{Method: "POST", URL: "/failover", Body: strings.NewReader("once")})
@@ -276,6 +283,7 @@ func TestBalanceAndRetry(t *testing.T) {
 			}
 		}
 	})
+
 	tests := map[string]struct {
 		method, body string
 		route        string
@@ -290,6 +298,7 @@ func TestBalanceAndRetry(t *testing.T) {
 		"PATCH is not":                     {method: "PATCH", body: "x", route: "patient", want: 1},
 		"GET is not, if there are no more": {route: "direct", want: 1},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			before := a.Requests() + b.Requests()
@@ -324,6 +333,7 @@ func testClientLeaves(t *testing.T) {
 	g.Service("up", nil, up.URL)
 	g.Route("plain", "up", "", nil)
 	g.Route("script", "up", `export const responseModifier = (ctx) => {}`, nil)
+
 	for i, route := range []string{"plain", "script"} {
 		err := leave(t, g.Site+"/"+route+"?delay=1h", func() bool { return up.Requests() == i+1 })
 		if err == nil {
@@ -352,6 +362,7 @@ func testOutOfReach(t *testing.T) {
 	g := fixture.Start(t, strings.Replace(fixture.Caddyfile, "timeout 2s", "timeout 2s\n\t\t\tfetch public", 1))
 	_, port, _ := strings.Cut(strings.TrimPrefix(g.Admin, "http://"), ":")
 	g.Service("up", nil, up.URL)
+
 	for name, host := range map[string]string{
 		"ip": "127.0.0.1", "name": "localhost", "any": "0.0.0.0", "mapped": "[::ffff:127.0.0.1]",
 	} {
@@ -362,12 +373,14 @@ func testOutOfReach(t *testing.T) {
 		g.Route(
 			"fetch-"+name, "", `export const requestHandler = async (ctx) => { await fetch("`+admin+`/config/") }`, nil,
 		)
+
 		for route, want := range map[string]int{"service-" + name: 502, "script-" + name: 502, "fetch-" + name: 500} {
 			if got := g.Do(harness.Request{URL: "/" + route}); got.Status != want || got.Body != "" {
 				t.Errorf("%s: %d %q, want %d", route, got.Status, got.Body, want)
 			}
 		}
 	}
+
 	g.Route(
 		"private", "up", `export const fetchUpstream = () => "`+harness.NewUpstream(t, "other", harness.HTTP).URL+`"`,
 		nil,
@@ -375,6 +388,7 @@ func testOutOfReach(t *testing.T) {
 	if got := g.Do(harness.Request{URL: "/private"}); got.Status != 502 {
 		t.Errorf("a script chose a private address, and got %d", got.Status)
 	}
+
 	g.Route("own", "up", `export const fetchUpstream = (ctx) => ctx.service().urls[0]`, nil)
 	if got := g.Do(harness.Request{URL: "/own"}); got.Status != 200 {
 		t.Errorf("a script chose the service's own address, and got %d", got.Status)
@@ -392,6 +406,7 @@ func TestOutOfReachAfterFailedReload(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer busy.Close() //nolint:errcheck // nobody uses it
+
 	moved := g.Env()["RAFT_ADDR"]
 	text := strings.Replace(fixture.Caddyfile, "{$ADMIN_ADDR}", moved, 1) + "\nhttp://:" +
 		strings.TrimPrefix(busy.Addr().String(), "127.0.0.1:") + " {\n\trespond hi\n}\n"
@@ -403,6 +418,7 @@ func TestOutOfReachAfterFailedReload(t *testing.T) {
 	}); got.Status != 400 {
 		t.Fatal(got)
 	}
+
 	g.Admin = "http://" + moved
 	g.Service("admin", nil, g.Admin)
 	g.Route("service", "admin", "", nil)

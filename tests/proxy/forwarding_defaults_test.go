@@ -36,6 +36,7 @@ func TestNearestPreserveHostWins(t *testing.T) {
 			g.Route("r", "up", "", fields{"preserveHost": route})
 			g.SetNamespace(`"preserveHost": ` + []string{"null", "false", "true"}[i/9])
 			want := namespace == true && kind == harness.HTTP
+
 			for _, nearer := range []any{service, route} {
 				if nearer != nil {
 					want = nearer == true
@@ -55,6 +56,7 @@ func TestPreserveHostSurvivesEdits(t *testing.T) {
 	g.On("/off", fields{"preserveHost": false})
 	g.On("/old", fields{"preserveHost": false, "version": 0}) // as dgate-cli 0.4.0 applies a route without the field
 	g.SetNamespace(`"preserveHost": true`)
+
 	run := func(unset, off bool, args ...string) {
 		t.Helper()
 		out := g.CLI(args...)
@@ -64,12 +66,14 @@ func TestPreserveHostSurvivesEdits(t *testing.T) {
 			t.Errorf("after %v: %v\n%s", args, got, out)
 		}
 	}
+
 	run(true, false, "route", "set", "unset", "tags=a")
 	run(true, false, "route", "set", "off", "tags=a")
 	file := filepath.Join(t.TempDir(), "all.yaml")
 	if err := os.WriteFile(file, []byte(g.CLI("export")), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	run(false, false, "route", "set", "unset", "preserveHost=false")
 	run(false, true, "route", "set", "off", "preserveHost:=null")
 	run(true, false, "apply", "-f", file)
@@ -80,6 +84,7 @@ func TestPreserveHostSurvivesEdits(t *testing.T) {
 	if strings.Count(list.Body, `"preserveHost":false`) != 3 || strings.Contains(list.Body, "preserveHostSet") {
 		t.Errorf("dgate-cli 0.4.0 gets %s", list)
 	}
+
 	for _, inheritable := range []bool{true, false} {
 		g.SetNamespace(fmt.Sprintf(`"preserveHost": %t`, inheritable))
 		one := g.Do(harness.Request{
@@ -108,12 +113,14 @@ func TestForwardPrefix(t *testing.T) {
 	g.Route("app", "up", "", fields{"forwardPrefix": true})
 	g.Route("based", "based", "", fields{"forwardPrefix": true})
 	g.Route("root", "up", "", fields{"forwardPrefix": true, "paths": []string{"/*"}})
+
 	for path, want := range map[string]string{"/app": "/app", "/app/a/b": "/app", "/based/": "/based", "/a": ""} {
 		e := g.Echo(harness.Request{URL: path, Header: http.Header{"X-Forwarded-Prefix": {"/forged"}}})
 		if got := e.Headers["X-Forwarded-Prefix"]; got != want {
 			t.Errorf("%s: prefix %q, want %q", path, got, want)
 		}
 	}
+
 	for _, tt := range []struct{ path, sent, want string }{
 		{"/app/a", "/in%2Fx?a=%20#b", "/app/in%2Fx?a=%20#b"},
 		{"/app/a", "/app/in", "/app/in"},
@@ -147,11 +154,13 @@ func TestPrivateRedirectIsLogged(t *testing.T) {
 	g.Route("chosen", "up", "", fields{"preserveHost": false})
 	g.Route("first", "up", "", nil)
 	g.Route("last", "up", "", nil)
+
 	for _, path := range []string{"/chosen", "/first", "/first", "/last"} {
 		if got := location(g, path, up.URL); got != up.URL {
 			t.Errorf("%s: Location %s", path, got)
 		}
 	}
+
 	if err := g.AwaitLog(`set preserveHost.*"last"`); err != nil {
 		t.Fatal(err)
 	}
@@ -181,6 +190,7 @@ func TestStickyServicesHaveOwnCookies(t *testing.T) {
 			}
 		}
 	}
+
 	for _, request := range []string{"GET /query?user=a", "GET /header User=a"} {
 		if got := g.Send(request); got.Status != 200 || got.Header["Set-Cookie"] != nil {
 			t.Errorf("%s uses the fallback: %s", request, got)
@@ -201,6 +211,7 @@ func TestActiveCheckScheme(t *testing.T) {
 			}
 			io.WriteString(w, r.Proto)
 		}))
+
 		health.Config.Protocols = new(http.Protocols)
 		health.Config.Protocols.SetHTTP1(true)
 		health.Config.Protocols.SetUnencryptedHTTP2(tt.check == "h2c")
@@ -210,11 +221,13 @@ func TestActiveCheckScheme(t *testing.T) {
 			health.Start()
 		}
 		t.Cleanup(health.Close)
+
 		port := health.Listener.Addr().(*net.TCPAddr).Port
 		active := fields{"port": port, "interval": "100ms", "expect_body": tt.want}
 		if tt.check != "" {
 			active["scheme"] = tt.check
 		}
+
 		name, up := tt.service+tt.check, harness.NewUpstream(t, "up", harness.HTTP)
 		g.Service(name, fields{"tlsSkipVerify": true, "proxy": fields{"health_checks": fields{"active": active}}},
 			strings.Replace(up.URL, "http", tt.service, 1))
@@ -244,6 +257,7 @@ func testLiteralPathsKeepDots(t *testing.T) {
 	g := fixture.StartWithKey(t, fixture.Caddyfile)
 	g.Service("up", fields{"literalPaths": true}, up.URL)
 	g.Module("auth", needsToken)
+
 	arrives := func(path, want string) {
 		t.Helper()
 		e := g.Echo(harness.Request{URL: path, Header: http.Header{"Token": {"a"}, "X-Api-Key": {fixture.AdaKey}}})
@@ -251,6 +265,7 @@ func testLiteralPathsKeepDots(t *testing.T) {
 			t.Errorf("%s arrives as %s, want %s", path, e.Path, want)
 		}
 	}
+
 	const key = "/b/./a/../%2e/c"
 	for _, f := range []fields{
 		nil,
@@ -263,6 +278,7 @@ func testLiteralPathsKeepDots(t *testing.T) {
 		g.On("/*", f)
 		arrives(key, key)
 	}
+
 	for _, f := range []fields{fixture.KeyAuthWhen("path('/private/*')"), fixture.Use(fields{"caddy": "respond /private/* 403"})} {
 		g.On("/*", f)
 		arrives("/private/../a", "/a")
@@ -272,12 +288,14 @@ func testLiteralPathsKeepDots(t *testing.T) {
 	g.Route("away", "up", `export const fetchUpstream = () => "`+other.URL+`"`, nil)
 	arrives(key, key)
 	g.Expect("400 GET /a/../private/b\n401 GET /private/../a\n400 GET /away/a/../b")
+
 	g.Route(
 		"hidden",
 		"up",
 		"",
 		fields{"paths": []string{"/*"}, "when": "path('/hidden/*')", "modules": []string{"auth"}},
 	)
+
 	arrives("/hidden/../a", "/a")
 }
 
@@ -292,6 +310,7 @@ func testEncodedSlashBesideModule(t *testing.T) {
 	web := harness.NewUpstream(t, "web", harness.HTTP)
 	g.Service("web", nil, web.URL)
 	g.On("/api/{id}", nil)
+
 	fetches := `export const requestHandler = (ctx) =>
 		ctx.request().headers.get("Token") ? fetch("` + web.URL + `") : new Response("", { status: 401 });`
 	const responds = `export const requestHandler = () => new Response("", { status: 403 });`
@@ -317,6 +336,7 @@ func testEncodedSlashBesideModule(t *testing.T) {
 			t.Errorf("%s: got %d, want %d", name, got, tt.want)
 		}
 	}
+
 	for code, want := range map[string]string{setsLanguage: "200", needsToken: "400"} {
 		g.Module("step", code)
 		g.Route("site", "web", "", fields{"paths": []string{"/*"}, "use": []fields{{"module": "step"}}})
@@ -336,6 +356,7 @@ func TestEncodedSlashInsidePublicSite(t *testing.T) {
 	g.On("/api/{id}", fixture.Use(fields{"key-auth": fields{}}))
 	g.Module("any", needsToken)
 	g.Module("away", needsToken+`export const fetchUpstream = () => "`+api.URL+`"`)
+
 	for name, tt := range map[string]struct {
 		site fields
 		want int

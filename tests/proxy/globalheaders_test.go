@@ -40,17 +40,20 @@ func testGlobalHeaders(t *testing.T) {
 	}
 }
 `).Replace(fixture.Caddyfile))
+
 	g.Service("up", nil, up.URL)
 	g.Service("down", nil, harness.NewUpstream(t, "down", harness.Dead).URL)
 	g.Route("up", "up", "", nil)
 	g.Route("down", "down", "", nil)
 	g.Route("answer", "", `export const requestHandler = (ctx) => ctx.response().send("hi")`, nil)
+
 	g.Route(
 		"own",
 		"",
 		`export const requestHandler = (ctx) => { ctx.response().headers.set("X-Served-By", "script"); ctx.response().send("hi") }`,
 		nil,
 	)
+
 	g.Route("empty", "", `export const requestHandler = () => {}`, nil)
 	g.Route(
 		"throws",
@@ -58,6 +61,7 @@ func testGlobalHeaders(t *testing.T) {
 		`export const requestHandler = (ctx) => { ctx.response().headers.set("X-Served-By", "script"); throw new Error("boom") }`,
 		nil,
 	)
+
 	g.Route(
 		"modified", "up",
 		`export const responseModifier = (ctx, upstream) => { upstream.headers.set("X-Served-By", "script") }`, nil,
@@ -82,6 +86,7 @@ func testGlobalHeaders(t *testing.T) {
 		"no route":                          {harness.Request{URL: "/nowhere"}, 404, ours},
 		"no route, but there is a next one": {harness.Request{URL: "/next"}, 200, nil},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			answer := g.Do(tt.request)
@@ -107,6 +112,7 @@ func TestDebugHeaders(t *testing.T) {
 			if debug {
 				text = strings.Replace(text, "{\n", "{\n\tdebug\n", 1)
 			}
+
 			g := fixture.Start(t, text)
 			g.Module("lib", `export const greeting = "hi"`)
 			g.Module("m", `import { greeting } from "./lib"
@@ -114,6 +120,7 @@ func TestDebugHeaders(t *testing.T) {
 					if (ctx.query().has("fail")) throw new Error("boom")
 					ctx.response().send(greeting)
 				}`)
+
 			g.Route("r", "", "", fields{"modules": []string{"m", "lib"}})
 			ok, failed := g.Do(harness.Request{URL: "/r"}), g.Do(harness.Request{URL: "/r?fail"})
 			if ok.Body != "hi" || failed.Status != 500 {
@@ -127,6 +134,7 @@ func TestDebugHeaders(t *testing.T) {
 				}
 				return
 			}
+
 			before := ok.Header.Get("X-DGate-Module")
 			if !strings.HasPrefix(before, "m@") || !strings.Contains(before, ", lib@") {
 				t.Errorf("X-DGate-Module: %q", before)
@@ -135,6 +143,7 @@ func TestDebugHeaders(t *testing.T) {
 				!strings.Contains(failed.Header.Get("X-DGate-Error"), "m.ts:3:") {
 				t.Errorf("a failure:\n%s", failed)
 			}
+
 			g.Module("lib", `export const greeting = "hello"`)
 			if after := g.Do(harness.Request{URL: "/r"}); after.Body != "hello" ||
 				after.Header.Get("X-DGate-Module") == before {

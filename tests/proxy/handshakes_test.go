@@ -49,6 +49,7 @@ func TestFailedHandshakes(t *testing.T) {
 			"proxy": fields{"transport": fields{"protocol": "http", "dial_timeout": "1s"}},
 		}},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			route := strings.ReplaceAll(name, " ", "-")
@@ -56,6 +57,7 @@ func TestFailedHandshakes(t *testing.T) {
 			maps.Copy(f, tt.fields)
 			g.Service(route, f, "https://"+peer(t, tt.serve), up.URL)
 			g.Route(route, route, "", nil)
+
 			before := up.Requests()
 			for range 2 {
 				if e := g.Echo(harness.Request{
@@ -64,6 +66,7 @@ func TestFailedHandshakes(t *testing.T) {
 					t.Errorf("%+v", e)
 				}
 			}
+
 			if n := up.Requests() - before; n != 2 {
 				t.Errorf("2 requests have become %d", n)
 			}
@@ -100,12 +103,14 @@ func TestRetryOfHTTP3(t *testing.T) {
 	if err := harness.AwaitCertificate("127.0.0.1:" + g.Env()["HTTPS_PORT"]); err != nil {
 		t.Fatal(err)
 	}
+
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	cut := peer(t, func(net.Conn) {}) // it has seen the request
 	h3 := &http3.Transport{
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // of the local CA
 	}
 	defer h3.Close() //nolint:errcheck // it is over
+
 	client := http.Client{Transport: h3, Timeout: harness.Patience}
 	for method, want := range map[string]int{"GET": 200, "PUT": 200, "POST": 502} {
 		g.Service(method, nil, "http://"+cut, up.URL)
@@ -116,6 +121,7 @@ func TestRetryOfHTTP3(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		resp, err := client.Do(req)
 		if err != nil {
 			t.Fatal(err)

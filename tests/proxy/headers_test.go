@@ -25,6 +25,7 @@ func leave(t *testing.T, url string, until func() bool) error {
 		})
 		cancel()
 	}()
+
 	_, err := harness.Do(ctx, harness.Request{URL: url})
 	return err
 }
@@ -43,6 +44,7 @@ func testRequestHeaders(t *testing.T) {
 		t,
 		strings.Replace(fixture.Caddyfile, "storage memory", "storage memory\n\t\ttags edge tokyo1", 1),
 	)
+
 	g.Service("up", nil, up.URL)
 	g.Service("hidden", fields{"hideDGateHeaders": true}, up.URL)
 	g.Route("plain", "up", "", nil)
@@ -54,6 +56,7 @@ func testRequestHeaders(t *testing.T) {
 		"query", "up", `export const requestModifier = (ctx) => { ctx.request().query = "?x=1 HTTP/1.0 #y&é=%41" }`,
 		nil,
 	)
+
 	if e := g.Echo(harness.Request{URL: "/query?a=b"}); e.Query != "x=1%20HTTP/1.0%20%23y&%C3%A9=%41" {
 		t.Errorf("a query that a script wrote arrives as %q", e.Query)
 	}
@@ -62,12 +65,14 @@ func testRequestHeaders(t *testing.T) {
 		"rewrites", "up", `export const responseModifier = async (ctx, up) => { up.writeBody(await up.readBody()) }`,
 		nil,
 	)
+
 	for _, method := range []string{http.MethodGet, http.MethodHead} { // the page is the echo of the request
 		if r := g.Do(harness.Request{Method: method, URL: "/rewrites"}); r.Status != 200 ||
 			r.Header.Get("Content-Length") == "" {
 			t.Errorf("%s of a page that a script rewrites: %d %v", method, r.Status, r.Header)
 		}
 	}
+
 	site := strings.TrimPrefix(g.Site, "http://")
 
 	tests := map[string]struct {
@@ -139,6 +144,7 @@ func testRequestHeaders(t *testing.T) {
 			route: "plain", send: http.Header{"X-Many": {"a", "b"}}, want: map[string]string{"X-Many": "a, b"},
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			e := g.Echo(harness.Request{URL: "/" + tt.route, Header: tt.send})
@@ -171,18 +177,21 @@ func testResponseHeaders(t *testing.T) {
 		"before", "up", `export const requestModifier = (ctx) => { ctx.response().headers.set("X-Both", "script") }`,
 		nil,
 	)
+
 	g.Route(
 		"after", "up", `export const responseModifier = (ctx) => { ctx.upstream().headers.set("X-Both", "script") }`,
 		nil,
 	)
 	g.Route("twice", "up", `export const requestModifier = (ctx) => { ctx.response().headers.set("X-Both", "early") }
 		export const responseModifier = (ctx) => { ctx.upstream().headers.set("X-Both", "late") }`, nil)
+
 	g.Route(
 		"fetching",
 		"up",
 		`export const fetchUpstream = (ctx) => { ctx.response().headers.set("Content-Type", "text/x"); return ctx.service().urls[0] }`,
 		nil,
 	)
+
 	g.Route("failing", "up", `export const requestModifier = (ctx) => {
 		for (const [k, v] of [["Content-Length", "10"], ["Set-Cookie", "a=b"], ["X-Failed", "1"]]) ctx.response().headers.set(k, v)
 		throw new Error("x") }`, nil)
@@ -191,18 +200,21 @@ func testResponseHeaders(t *testing.T) {
 		`export const requestModifier = (ctx) => { ctx.response().headers.set("X-Failed", "1"); throw new Error("x") }
 		export const errorHandler = (ctx) => ctx.response().status(500).send("sorry")`, nil,
 	)
+
 	g.Route(
 		"framing",
 		"up",
 		`export const requestModifier = (ctx) => { ctx.response().headers.set("Content-Length", "7"); ctx.response().headers.set("Transfer-Encoding", "chunked") }`,
 		nil,
 	)
+
 	g.Route(
 		"framed",
 		"",
 		`export const requestHandler = (ctx) => { ctx.response().headers.set("Content-Length", "5"); ctx.response().send("0123456789") }`,
 		nil,
 	)
+
 	tests := map[string]struct {
 		path string
 		want http.Header
@@ -232,6 +244,7 @@ func testResponseHeaders(t *testing.T) {
 		},
 		"a field from before without a rival": {"/before", http.Header{"X-Both": {"script"}}},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			answer := g.Do(harness.Request{URL: tt.path})
@@ -252,6 +265,7 @@ func TestUpstreamProtocols(t *testing.T) {
 		_, rest, _ := strings.Cut(u.URL, "://")
 		return scheme + "://" + rest
 	}
+
 	g := fixture.Start(t, fixture.Caddyfile)
 	tests := map[string]struct {
 		url     string
@@ -273,6 +287,7 @@ func TestUpstreamProtocols(t *testing.T) {
 		},
 		"https that nobody vouches for": {url: at("https", tls), want: "502"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			id := strings.ReplaceAll(name, " ", "-")

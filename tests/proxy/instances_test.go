@@ -53,24 +53,28 @@ func TestInstanceUpdatesDisturbNothing(t *testing.T) {
 	g.Service("checked", fields{"instances": "orders", "proxy": fields{
 		"stream_close_delay": "1ms", "health_checks": fields{"passive": fields{"fail_duration": "1h"}},
 	}}, "http://localhost")
+
 	g.Route("plain", "plain", "", nil)
 	g.Route("checked", "checked", "", nil)
 	g.Route("cached", "checked", "", fields{"use": []any{fields{"cache": fields{"ttl": "1h"}}}})
 	canary := g.Try("canary=50&canaryBy=request", fixture.Operation{Kind: "service", Put: fields{
 		"name": "plain", "urls": []string{"http://localhost/v2"}, "instances": "orders", "retries": 0,
 	}})
+
 	history := g.History(1)
 
 	updateOrders(g, http.MethodPost, "add", drains)
 	for range 40 { // the canary and the baseline each have their own entry
 		g.Echo(harness.Request{URL: "/cached"})
 	}
+
 	streams := []*fixture.Flight{fixture.SocketFlight(g, "/plain"), fixture.SocketFlight(g, "/checked")}
 	for _, stream := range streams {
 		if err := <-stream.Begun; err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	updateOrders(g, http.MethodPut, "addresses")
 	g.ExpectStatus(g.Site+"/checked", http.StatusServiceUnavailable)
 	updateOrders(g, http.MethodPut, "addresses", dead)
@@ -96,12 +100,14 @@ func TestInstanceUpdatesDisturbNothing(t *testing.T) {
 			}
 		}
 	}
+
 	for _, stream := range streams {
 		close(stream.Land)
 		if err := <-stream.Landed; err != nil {
 			t.Error(err)
 		}
 	}
+
 	updateOrders(g, http.MethodPost, "add", drains)
 	ejected := adminext.UpstreamHealth{URL: "http://localhost", Address: dead, Fails: 1}
 	if got := serviceHealth(g, "checked").Upstreams; !slices.Contains(got, ejected) {
@@ -110,6 +116,7 @@ func TestInstanceUpdatesDisturbNothing(t *testing.T) {
 	if got := g.History(1); !slices.Equal(got, history) {
 		t.Errorf("the history has grown from %d to %d", history, got)
 	}
+
 	promote := harness.Request{Method: http.MethodPost, URL: g.Admin + "/dgate/candidate/promote?id=" + canary.ID}
 	if got := g.Do(promote); got.Status != http.StatusOK {
 		t.Error(got)
@@ -125,12 +132,14 @@ func TestConcurrentInstanceUpdates(t *testing.T) {
 	for i := range 2010 {
 		all = append(all, fmt.Sprintf("i%04d.test:80", i))
 	}
+
 	updateOrders(g, http.MethodPut, "addresses", all[:2000]...)
 	var writers sync.WaitGroup
 	for i := range 10 {
 		writers.Go(func() { updateOrders(g, http.MethodPost, "remove", strings.ToUpper(all[i])) })
 		writers.Go(func() { updateOrders(g, http.MethodPost, "add", all[2000+i]) })
 	}
+
 	writers.Wait()
 	for _, up := range serviceHealth(g, "orders").Upstreams {
 		got = append(got, up.Address)
@@ -152,6 +161,7 @@ func TestInstancesOutliveConfiguration(t *testing.T) {
 		}
 		return string(out)
 	}
+
 	apply := func(text string) {
 		t.Helper()
 		file := filepath.Join(g.Dir, "shop.yaml")
@@ -160,6 +170,7 @@ func TestInstancesOutliveConfiguration(t *testing.T) {
 		}
 		run("apply", "-f", file, "--prune")
 	}
+
 	serves := func() {
 		t.Helper()
 		g.WantText("echo", g.AwaitStatus(g.Site+"/a", http.StatusOK).Body, `"/v1/a"`, `"localhost"`)
@@ -172,6 +183,7 @@ func TestInstancesOutliveConfiguration(t *testing.T) {
 	if out := run("export"); strings.Contains(out, address) || !strings.Contains(out, "instances: orders") {
 		t.Error(out)
 	}
+
 	apply("")
 	g.ExpectStatus(g.Site+"/a", http.StatusNotFound)
 	run("revert", fmt.Sprint(g.History(1)[0]))
@@ -186,6 +198,7 @@ func TestInstancesOutliveConfiguration(t *testing.T) {
 	if err := g.Restart(); err != nil {
 		t.Fatal(err)
 	}
+
 	serves()
 	g.WantText("list", run("instance", "list"), address)
 }
@@ -207,6 +220,7 @@ func TestInvalidInstances(t *testing.T) {
 			t.Errorf("%s: %s", body, got)
 		}
 	}
+
 	g.ExpectCLIError("name must begin", "instance", "list", "_")
 	g.ExpectCLIError("namespace not found", "instance", "add", "a", "a:1", "--namespace", "none")
 	g.ExpectCLIError("must be one URL", "service", "create", "a", "urls=http://a,http://b", "instances=a")
@@ -228,12 +242,14 @@ func TestRestoreKeepsInstances(t *testing.T) {
 	const rule = "restored-instances"
 	backup := filepath.Join(g.Dir, "backup")
 	g.Service("orders", fields{"instances": "orders"}, "http://localhost")
+
 	has := func(want string) {
 		t.Helper()
 		if got := serviceHealth(g, "orders").Upstreams; len(got) != 1 || got[0].Address != want {
 			t.Errorf("got %v, want %s", got, want)
 		}
 	}
+
 	updateOrders(g, http.MethodPut, "addresses", "old.test:80")
 	expectWarning(g, rule, false, "backup", "-o", backup)
 	expectWarning(g, rule, false, "restore", backup)
@@ -258,6 +274,7 @@ func TestWarningsAboutAddresses(t *testing.T) {
 		}
 		expectWarning(g, rule, want, "apply", "-f", file, "--strict")
 	}
+
 	const service = "services: [{name: a, urls: [http://a], %s}, {name: b, urls: [http://b]}]"
 	updateOrders(g, http.MethodPut, "addresses", "a.test:80")
 	apply("no-instances", false, fmt.Sprintf(service, "instances: blue"))
@@ -290,11 +307,13 @@ func TestInstancesJoinAndDrain(t *testing.T) {
 	g.Service("orders", fields{"instances": "orders", "proxy": fields{
 		"health_checks": fields{"active": fields{"uri": "/health", "timeout": "10m"}},
 	}}, "http://localhost")
+
 	g.Route("orders", "orders", "", nil)
 	stream := fixture.SocketFlight(g, "/orders")
 	if err := <-stream.Begun; err != nil {
 		t.Fatal(err)
 	}
+
 	updateOrders(g, http.MethodPost, "add", starting.Listener.Addr().String())
 	for range 4 {
 		g.ExpectStatus(g.Site+"/orders", http.StatusOK)
@@ -305,6 +324,7 @@ func TestInstancesJoinAndDrain(t *testing.T) {
 	if got := serviceHealth(g, "orders").Draining; got[old] == 0 {
 		t.Errorf("draining: %v, want %s", got, old)
 	}
+
 	close(stream.Land)
 	if err := <-stream.Landed; err != nil {
 		t.Error(err)

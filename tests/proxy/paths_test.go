@@ -64,6 +64,7 @@ func (c *conn) get(t testing.TB, method, target string) string {
 	if _, err := fmt.Fprintf(c, "%s %s HTTP/1.1\r\nHost: localhost\r\n\r\n", method, target); err != nil {
 		t.Fatal(err)
 	}
+
 	answer, err := http.ReadResponse(c.answers, nil)
 	if err != nil {
 		t.Fatalf("%s: %v", target, err)
@@ -76,6 +77,7 @@ func (c *conn) get(t testing.TB, method, target string) string {
 	if answer.StatusCode != http.StatusOK {
 		return answer.Status
 	}
+
 	return string(body)
 }
 
@@ -85,11 +87,13 @@ func startTargets(t *testing.T) *fixture.Gateway {
 		http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.RequestURI) }),
 	)
 	t.Cleanup(up.Close)
+
 	c := harness.New(t, targets)
 	c.Setenv("UP", up.URL)
 	fixture.WriteFile(
 		t, c, "touch.js", `export const requestModifier = (ctx) => { ctx.request().headers.set("X-Touched", "1") }`,
 	)
+
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -98,6 +102,7 @@ func startTargets(t *testing.T) *fixture.Gateway {
 	g.Service("below", nil, up.URL+"/stripped/")
 	g.Module("touch", `export const requestModifier = (ctx) => { ctx.request().headers.set("X-Touched", "1") }`)
 	g.Module("move", `export const requestModifier = (ctx) => { const q = ctx.request(); q.path = "/v2" + q.path }`)
+
 	for name, f := range map[string]fields{
 		"plain":    {"service": "up"},
 		"module":   {"service": "up", "modules": []string{"touch"}},
@@ -107,6 +112,7 @@ func startTargets(t *testing.T) *fixture.Gateway {
 		f["paths"], f["methods"] = []string{"/" + name + "/*"}, []string{"*"}
 		g.Put("route", name, f)
 	}
+
 	return g
 }
 
@@ -125,6 +131,7 @@ func randomTarget(r *rand.Rand, first string) string {
 		}
 		return b.String()
 	}
+
 	for {
 		target := "/" + first + "/" + text(12, "/////")
 		if urlpath.HasDots(target) || urlpath.HasHiddenDots(target) {
@@ -165,6 +172,7 @@ func TestDotsInTargets(t *testing.T) {
 	g.Put("route", "show", fields{
 		"paths": []string{"/show/*"}, "methods": []string{"GET"}, "modules": []string{"show"},
 	})
+
 	g.Module("name", `export const requestModifier = (ctx) => { ctx.request().path = "/v2/" + ctx.pathParam("name") }`)
 	g.Put("route", "name", fields{
 		"paths": []string{"/name/{name}"}, "methods": []string{"GET"}, "modules": []string{"name"}, "service": "up",
@@ -173,6 +181,7 @@ func TestDotsInTargets(t *testing.T) {
 	g.Put("route", "up", fields{
 		"paths": []string{"/up"}, "methods": []string{"GET"}, "modules": []string{"up"}, "service": "up",
 	})
+
 	c := dial(t, g.Site)
 	for target, want := range map[string]string{
 		"/show/public/../secret": "/show/secret",

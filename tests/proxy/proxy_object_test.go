@@ -27,6 +27,7 @@ func TestProxyObject(t *testing.T) {
 		g.Service(name, f, urls...)
 		g.Route(name, name, "", nil)
 	}
+
 	t.Run("headers", func(t *testing.T) {
 		serve("headers", fields{"proxy": fields{"headers": fields{
 			"request": fields{
@@ -40,6 +41,7 @@ func TestProxyObject(t *testing.T) {
 				"replace": fields{"X-Old": []fields{{"search": "a", "replace": "b"}}},
 			},
 		}}}, up.URL)
+
 		answer := g.Do(harness.Request{
 			URL: "/headers?header=X-Secret:x&header=X-Old:aa", Header: http.Header{"X-Gone-1": {"x"}, "X-Add": {"1"}},
 		})
@@ -47,6 +49,7 @@ func TestProxyObject(t *testing.T) {
 		if err := json.Unmarshal([]byte(answer.Body), &e); err != nil {
 			t.Fatal(err, answer)
 		}
+
 		got := []string{
 			e.Host,
 			e.Headers["X-Set"],
@@ -57,22 +60,26 @@ func TestProxyObject(t *testing.T) {
 			answer.Header.Get("X-Old"),
 			e.Headers["X-Dgate-Service"],
 		}
+
 		if diff := cmp.Diff([]string{"inner.example", "1", "1, 2", "", "3", "", "bb", "headers"}, got); diff != "" {
 			t.Error(diff)
 		}
 	})
+
 	t.Run("the path and query of the URL", func(t *testing.T) {
 		serve("path", fields{"proxy": fields{"flush_interval": -1}}, up.URL+"/base?a=b")
 		if e := g.Echo(harness.Request{URL: "/path/x?c=d"}); e.Path != "/base/x" || e.Query != "a=b&c=d" {
 			t.Errorf("%+v", e)
 		}
 	})
+
 	t.Run("TLS", func(t *testing.T) {
 		serve(
 			"untrusted",
 			fields{"connectTimeout": "1m", "proxy": fields{"transport": fields{"protocol": "http"}}},
 			tls.URL,
 		)
+
 		serve(
 			"trusting",
 			fields{
@@ -85,6 +92,7 @@ func TestProxyObject(t *testing.T) {
 			},
 			tls.URL,
 		)
+
 		if answer := g.Do(harness.Request{URL: "/untrusted"}); answer.Status != http.StatusBadGateway {
 			t.Error(answer)
 		}
@@ -92,12 +100,14 @@ func TestProxyObject(t *testing.T) {
 			t.Errorf("%+v", e)
 		}
 	})
+
 	t.Run("timeouts win over the fields", func(t *testing.T) {
 		slow := fields{
 			"requestTimeout": "1ms",
 			"retries":        0,
 			"proxy":          fields{"transport": fields{"protocol": "http", "response_header_timeout": "30s"}},
 		}
+
 		serve("patient", slow, up.URL)
 		if answer := g.Do(harness.Request{URL: "/patient?delay=50ms&body=late"}); answer.Body != "late" {
 			t.Error(answer)
@@ -105,6 +115,7 @@ func TestProxyObject(t *testing.T) {
 		slow["requestTimeout"], slow["proxy"] = "30s", fields{
 			"transport": fields{"protocol": "http", "response_header_timeout": "10ms"},
 		}
+
 		serve("hasty", slow, up.URL)
 		if answer := g.Do(harness.Request{URL: "/hasty?delay=30s"}); answer.Status != http.StatusGatewayTimeout {
 			t.Error(answer)
@@ -114,6 +125,7 @@ func TestProxyObject(t *testing.T) {
 			t.Error(answer)
 		}
 	})
+
 	t.Run("retries win over the field", func(t *testing.T) {
 		first := fields{"policy": "first"}
 		serve(
@@ -121,11 +133,13 @@ func TestProxyObject(t *testing.T) {
 			fields{"retries": 3, "proxy": fields{"load_balancing": fields{"selection_policy": first, "retries": 0}}},
 			dead.URL, up.URL,
 		)
+
 		serve("fields", fields{"proxy": fields{"load_balancing": fields{"selection_policy": first}}}, dead.URL, up.URL)
 		serve("caddy", fields{"retries": 0, "proxy": fields{
 			"load_balancing": fields{"selection_policy": first, "try_duration": "20s", "try_interval": "5ms"},
 			"health_checks":  fields{"passive": fields{"fail_duration": "1h"}},
 		}}, dead.URL, up.URL)
+
 		if answer := g.Do(harness.Request{URL: "/never"}); answer.Status != http.StatusBadGateway {
 			t.Error(answer)
 		}
@@ -135,6 +149,7 @@ func TestProxyObject(t *testing.T) {
 			}
 		}
 	})
+
 	t.Run("without keep-alive", func(t *testing.T) {
 		serve(
 			"closing",
@@ -145,6 +160,7 @@ func TestProxyObject(t *testing.T) {
 			t.Errorf("%+v", e.Headers)
 		}
 	})
+
 	t.Run("buffers", func(t *testing.T) {
 		serve("buffered", fields{"proxy": fields{"request_buffers": 1 << 20, "response_buffers": 1 << 20}}, up.URL)
 		e := g.Echo(harness.Request{Method: http.MethodPost, URL: "/buffered", Body: harness.Zeros(100_000)})
@@ -152,6 +168,7 @@ func TestProxyObject(t *testing.T) {
 			t.Errorf("%+v", e)
 		}
 	})
+
 	t.Run("events are not held back", func(t *testing.T) {
 		resp, err := harness.Client.Get(g.Site + "/path?events=3")
 		if err != nil {
@@ -162,6 +179,7 @@ func TestProxyObject(t *testing.T) {
 			t.Error(n, err)
 		}
 	})
+
 	t.Run("streams end in time", func(t *testing.T) {
 		serve("brief", fields{"proxy": fields{"stream_timeout": "50ms"}}, up.URL)
 		conn := fixture.SocketFlight(g, "/brief")
@@ -174,6 +192,7 @@ func TestProxyObject(t *testing.T) {
 			t.Error("it is still open")
 		}
 	})
+
 	t.Run("streams end some time after a change", func(t *testing.T) {
 		f := func(delay string) fields { return fields{"proxy": fields{"stream_close_delay": delay}} }
 		serve("delayed", f("50ms"), up.URL)
@@ -181,6 +200,7 @@ func TestProxyObject(t *testing.T) {
 		if err := <-conn.Begun; err != nil {
 			t.Fatal(err)
 		}
+
 		g.Service("delayed", f("1h"), up.URL)
 		awaitGoroutines(g, "handleUpgradeResponse", 0)
 		close(conn.Land)
@@ -188,6 +208,7 @@ func TestProxyObject(t *testing.T) {
 			t.Error("it is still open")
 		}
 	})
+
 	t.Run("no pause when no upstream is left", func(t *testing.T) {
 		failing, refusing := harness.NewUpstream(t, "failing", harness.HTTP), harness.NewUpstream(
 			t, "refusing", harness.Dead,
@@ -196,6 +217,7 @@ func TestProxyObject(t *testing.T) {
 			"load_balancing": fields{"selection_policy": fields{"policy": "first"}},
 			"health_checks":  fields{"passive": fields{"fail_duration": "1h", "unhealthy_status": []int{500}}},
 		}}, failing.URL, refusing.URL)
+
 		for _, status := range []int{
 			http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable,
 		} {
@@ -204,6 +226,7 @@ func TestProxyObject(t *testing.T) {
 			}
 		}
 	})
+
 	t.Run("refusals", func(t *testing.T) {
 		tests := map[string]struct {
 			proxy string
@@ -227,6 +250,7 @@ func TestProxyObject(t *testing.T) {
 				`"field":"proxy.headers","problem":"is invalid: `,
 			},
 		}
+
 		for name, tt := range tests {
 			err := g.TryPut("service", "refused", fields{"urls": []string{tls.URL}, "proxy": json.RawMessage(tt.proxy)})
 			if err == nil || !strings.Contains(err.Error(), tt.want) {
@@ -262,6 +286,7 @@ func TestProxyChanges(t *testing.T) {
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := fixture.Start(t, fixture.Caddyfile)
+
 	put := func(i int) {
 		t.Helper()
 		g.Service("up", fields{"proxy": fields{
@@ -269,6 +294,7 @@ func TestProxyChanges(t *testing.T) {
 			"headers":       fields{"request": fields{"set": fields{"X-Change": []string{fmt.Sprint(i)}}}},
 		}}, up.URL)
 	}
+
 	put(0)
 	g.Route("up", "up", "", nil)
 	var sockets []*fixture.Flight
@@ -280,6 +306,7 @@ func TestProxyChanges(t *testing.T) {
 		}
 		sockets = append(sockets, s)
 	}
+
 	open()
 	before := fixture.Goroutines(g)
 	for i := 1; i <= 100; i++ {
@@ -291,6 +318,7 @@ func TestProxyChanges(t *testing.T) {
 			t.Fatalf("change %d is not live: %v", i, e.Headers)
 		}
 	}
+
 	awaitGoroutines(g, "(*checker).run", 1)
 	g.Route(
 		"slow", "up", "export const requestModifier = () => new Promise((resolve) => setTimeout(resolve, 1000))", nil,
@@ -305,6 +333,7 @@ func TestProxyChanges(t *testing.T) {
 		}
 		return err
 	})
+
 	if err := <-slow.Begun; err != nil {
 		t.Fatal(err)
 	}
@@ -316,6 +345,7 @@ func TestProxyChanges(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := g.Write(
 		strings.Replace(fixture.Caddyfile, "dgate\n}", "header X-Reloaded yes\n\tdgate\n}", 1),
 	); err != nil {
@@ -327,6 +357,7 @@ func TestProxyChanges(t *testing.T) {
 	if err := <-slow.Landed; err != nil {
 		t.Error(err)
 	}
+
 	awaitGoroutines(g, "(*checker).run", 1) // the request from before the reload may still be ending
 	for _, path := range []string{"route/default/slow", "route/default/up", "service/default/up"} {
 		if answer := g.Do(harness.Request{
@@ -335,12 +366,14 @@ func TestProxyChanges(t *testing.T) {
 			t.Fatal(answer)
 		}
 	}
+
 	for _, s := range sockets {
 		close(s.Land)
 		if err := <-s.Landed; err != nil {
 			t.Error(err)
 		}
 	}
+
 	if err := harness.Await(func() error {
 		if after := fixture.Goroutines(g); after > before {
 			return fmt.Errorf("%d goroutines, and %d before", after, before)

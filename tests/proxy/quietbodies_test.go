@@ -21,12 +21,14 @@ func TestQuietBodyNamesCaddysOption(t *testing.T) {
 		"grace_period", "servers {\nprotocols h1 h2c\ntimeouts {\nread_body_idle 1s\n}\n}\ngrace_period",
 		"timeout 2s", "timeout 1m", "\tdgate\n}", "log\ndgate\n}",
 	).Replace(fixture.Caddyfile))
+
 	up := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ProtoMajor == 2 {
 			w.(http.Flusher).Flush()
 		}
 		io.Copy(io.Discard, r.Body)
 	}))
+
 	up.Config.Protocols = new(http.Protocols)
 	up.Config.Protocols.SetHTTP1(true)
 	up.Config.Protocols.SetUnencryptedHTTP2(true)
@@ -35,6 +37,7 @@ func TestQuietBodyNamesCaddysOption(t *testing.T) {
 	g.Service("up", fields{"requestTimeout": "15m"}, up.URL)
 	g.Service("duplex", nil, strings.Replace(up.URL, "http", "h2c", 1))
 	const reads = `export const requestModifier = async (ctx) => { await ctx.request().readBody() }`
+
 	for _, tt := range []struct {
 		name, service, code string
 		steps               []any
@@ -58,6 +61,7 @@ func TestQuietBodyNamesCaddysOption(t *testing.T) {
 			defer cancel()
 			context.AfterFunc(ctx, func() { sender.Close() })
 			go io.WriteString(sender, "{")
+
 			req, _ := http.NewRequestWithContext(ctx, "POST", g.Site+"/"+tt.name+"/v1/chat/completions", body)
 			req.ContentLength = tt.length
 			req.Header.Set("Content-Type", "application/json")
@@ -65,11 +69,13 @@ func TestQuietBodyNamesCaddysOption(t *testing.T) {
 			defer transport.CloseIdleConnections()
 			transport.Protocols.SetHTTP1(!tt.http2)
 			transport.Protocols.SetUnencryptedHTTP2(tt.http2)
+
 			res, err := transport.RoundTrip(req)
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer res.Body.Close()
+
 			// On a starved machine, the limit may end a stream before it has begun.
 			if res.StatusCode != tt.status && res.StatusCode != http.StatusRequestTimeout {
 				t.Fatalf("got %s, want %d", res.Status, tt.status)
@@ -98,6 +104,7 @@ func TestRefusedUploadHoldsNoConnection(t *testing.T) {
 			"",
 			fields{"use": []any{fields{"caddy": "respond " + strings.Repeat("x", 3000) + " 403"}}},
 		)
+
 		for _, path := range []string{"/key", "/page", "/unknown"} {
 			for _, body := range []string{"Content-Length: 100\r\n\r\n{", "Transfer-Encoding: chunked\r\n\r\n"} {
 				conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", strings.TrimPrefix(g.Site, "http://"))
@@ -110,6 +117,7 @@ func TestRefusedUploadHoldsNoConnection(t *testing.T) {
 			}
 		}
 	}
+
 	deadline := time.Now().Add(45 * time.Second) // before Caddy's default
 	for i, conn := range conns {
 		_ = conn.SetReadDeadline(deadline)

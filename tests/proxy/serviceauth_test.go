@@ -42,6 +42,7 @@ func testServiceCredential(t *testing.T) {
 				t.Error(out)
 			}
 		})
+
 		eachKind(g, t, level, settings, []string{up.URL}, func(t *testing.T, g *fixture.Gateway, name string) {
 			g.Route("script", name, `export const fetchUpstream = (ctx) => ctx.request().query.get("to")`, nil)
 			for _, value := range []string{"planted-1", "planted-2"} {
@@ -59,11 +60,13 @@ func testServiceCredential(t *testing.T) {
 					}
 				}
 			}
+
 			if e := g.Echo(harness.Request{Method: http.MethodTrace, URL: "/" + name}); e.Headers["X-Api-Key"] != "" {
 				t.Error("TRACE has the credential")
 			}
 			_, _ = harness.Get(g.Site + "/" + name + "?abort") // which logs the request
 		})
+
 		if out := g.CLI("secret", "delete", "key"); !strings.Contains(out, "credential.secret of service") {
 			t.Error(out)
 		}
@@ -97,6 +100,7 @@ func TestServiceClientCertificate(t *testing.T) {
 			_, _ = io.WriteString(w, r.TLS.PeerCertificates[0].Subject.CommonName)
 		}
 	}))
+
 	up.TLS = &tls.Config{ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: x509.NewCertPool()}
 	up.TLS.ClientCAs.AddCert(ca)
 	up.Config.ErrorLog = log.New(io.Discard, "", 0)
@@ -104,12 +108,14 @@ func TestServiceClientCertificate(t *testing.T) {
 	t.Cleanup(up.Close)
 	g := fixture.Start(t, fixture.WithLimits("cpu 10s"))
 	g.Put("secret", "token", fields{"data": "token"})
+
 	settings := fields{
 		"tlsSkipVerify":     true,
 		"connectTimeout":    "1m",
 		"clientCertificate": "client",
 		"credential":        fields{"secret": "token"},
 	}
+
 	eachKind(g, t, "s", settings, []string{up.URL}, func(t *testing.T, g *fixture.Gateway, name string) {
 		for _, subject := range []string{"first", "rotated"} {
 			g.Put("secret", "client", fields{"data": pemOfPair(t, fixture.ClientCertificate(t, ca, caKey, subject))})
@@ -128,6 +134,7 @@ func TestServiceClientCertificate(t *testing.T) {
 	g.Service(
 		"bare", fields{"tlsSkipVerify": true, "connectTimeout": "1m", "credential": fields{"secret": "token"}}, up.URL,
 	)
+
 	g.Route("bare", "bare", "", nil)
 	if res := g.Do(harness.Request{URL: "/bare"}); res.Status != http.StatusBadGateway {
 		t.Error(res)
@@ -137,6 +144,7 @@ func TestServiceClientCertificate(t *testing.T) {
 	settings["proxy"] = fields{
 		"health_checks": fields{"active": fields{"uri": "/", "interval": "100ms", "timeout": "1m"}},
 	}
+
 	g.Service("checked", settings, up.URL)
 	other, otherKey := fixture.ClientAuthority(t, "others")
 	for i, cert := range []*tls.Certificate{fixture.ClientCertificate(t, other, otherKey, "stranger"), fixture.ClientCertificate(t, ca, caKey, "known")} {
@@ -161,6 +169,7 @@ func TestServiceClientCertificate(t *testing.T) {
 		strings.Contains(out, "BEGIN") {
 		t.Error(out)
 	}
+
 	if res := g.Do(harness.Request{URL: "/s-plain"}); res.Status != http.StatusServiceUnavailable {
 		t.Error(res)
 	}
@@ -176,6 +185,7 @@ func TestMirrorToService(t *testing.T) {
 		r.Header.Del("X-Dgate-Route")
 		return fmt.Sprint(r.Method, r.Host, r.RequestURI, r.Header, string(body))
 	}
+
 	staging := httptest.NewServer(
 		http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { seen <- describe(r) }),
 	)
@@ -183,11 +193,13 @@ func TestMirrorToService(t *testing.T) {
 	g := fixture.Start(t, fixture.WithLimits("cpu 10s"))
 	g.Put("secret", "live", fields{"data": "live"})
 	g.Put("secret", "staging", fields{"data": "staging"})
+
 	g.Service(
 		"live",
 		fields{"credential": fields{"secret": "live", "header": "X-Live"}},
 		harness.NewUpstream(t, "live", harness.HTTP).URL+"/v1",
 	)
+
 	g.Module("hook", `export const requestModifier = (ctx) => { ctx.request().headers.set("X-Hook", "1") }`)
 	eachKind(g, t, "staging", fields{
 		"credential": fields{"secret": "staging"},
@@ -196,6 +208,7 @@ func TestMirrorToService(t *testing.T) {
 		g.Route("copied", "live", "", fields{
 			"modules": []string{"hook"}, "use": []fields{{"mirror": fields{"service": name}}},
 		})
+
 		for method, body := range map[string]string{http.MethodGet: "", http.MethodPost: "order"} {
 			send := func(route string) string {
 				g.Do(harness.Request{
@@ -206,11 +219,13 @@ func TestMirrorToService(t *testing.T) {
 				})
 				return <-seen
 			}
+
 			if want, got := send("/direct"), send("/copied"); got != want || !strings.Contains(got, "Bearer staging") {
 				t.Errorf("the copy is\n%s\nand the route sends\n%s", got, want)
 			}
 		}
 	})
+
 	missing := []fields{{"mirror": fields{"service": "nowhere"}}}
 	if err := g.TryPut("route", "wrong", fields{
 		"paths": []string{"/wrong"}, "methods": []string{"GET"}, "service": "live", "use": missing,
@@ -232,6 +247,7 @@ func TestRehearsalOfCredential(t *testing.T) {
 	for _, name := range []string{"old", "new"} {
 		g.Put("secret", name, fields{"data": "planted-" + name})
 	}
+
 	g.Service("up", fields{"credential": fields{"secret": "old"}}, up.URL)
 	g.Route("orders", "up", "", nil)
 	r := g.Rehearsed(
@@ -253,6 +269,7 @@ func TestCheckOfServiceSecrets(t *testing.T) {
 	fixture.WriteFile(t, c, "s.yaml", `secrets: [{name: client, data: planted}]
 services: [{name: s, urls: ["https://a.test"], credential: {secret: key}, clientCertificate: client}]`)
 	out, err := c.Command(t.Context(), "caddy", "dgate", "check", "s.yaml").CombinedOutput()
+
 	for _, want := range []string{
 		"credential.secret: secret key does not exist", "clientCertificate: the secret client must be PEM",
 	} {

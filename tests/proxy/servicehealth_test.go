@@ -25,18 +25,21 @@ func TestUnhealthyUpstreamIsReported(t *testing.T) {
 		strings.Replace(fixture.CertificateNode, "expect 3", "expect 3\nnode_name n{$SITE_PORT}", 1)+
 			"http://:{$SITE_PORT} {\ndgate\n}\n",
 	)
+
 	a, b := &fixture.Gateway{Caddy: nodes[0], T: t}, &fixture.Gateway{Caddy: nodes[1], T: t}
 	up, dead := harness.NewUpstream(t, "up", harness.HTTP), harness.NewUpstream(t, "dead", harness.Dead)
 	address := strings.TrimPrefix(dead.URL, "http://")
 	a.Eventually(func() error {
 		return a.TryPut("service", "s", fields{"urls": []string{up.URL, dead.URL + "/v1?key=hidden"}})
 	})
+
 	a.Eventually(func() error {
 		return a.TryPut("route", "r", fields{"paths": []string{"/r"}, "methods": []string{"GET"}, "service": "s"})
 	})
 	for range 10 {
 		a.Echo(harness.Request{URL: "/r"})
 	}
+
 	if h := serviceHealth(a, "s"); !h.Upstreams[0].Healthy || h.Upstreams[1].Healthy || h.Upstreams[1].Fails == 0 {
 		t.Errorf("%+v", h)
 	}
@@ -50,6 +53,7 @@ func TestUnhealthyUpstreamIsReported(t *testing.T) {
 		}
 		return nil
 	})
+
 	if out := a.CLI("cluster", "status"); !strings.Contains(
 		out, "service default/s: upstream "+address+" is unhealthy",
 	) {
@@ -63,6 +67,7 @@ func TestUnhealthyUpstreamIsReported(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	stream, err := harness.Client.Do(waiting)
 	if err != nil {
 		t.Fatal(err)
@@ -70,6 +75,7 @@ func TestUnhealthyUpstreamIsReported(t *testing.T) {
 	labels := func(address, url string) string {
 		return fmt.Sprintf(`{address=%q,namespace="default",service="s",url=%q}`, address, url)
 	}
+
 	ok := labels(strings.TrimPrefix(up.URL, "http://"), up.URL)
 	inFlight := func(n int) error {
 		page := a.Page(t, "/metrics")
@@ -81,6 +87,7 @@ func TestUnhealthyUpstreamIsReported(t *testing.T) {
 		}
 		return nil
 	}
+
 	a.Eventually(func() error { return inFlight(1) })
 	a.Shows(
 		t, "/metrics", "dgate_upstream_healthy"+ok+" 1", "dgate_upstream_healthy"+labels(address, dead.URL+"/v1")+" 0",
@@ -116,10 +123,12 @@ func TestHealthChecksAreLogged(t *testing.T) {
 			},
 			up.URL,
 		)
+
 		if err := g.AwaitLog(step[1]); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	if n := strings.Count(g.Log(), "its health checks"); n != 2 ||
 		!strings.Contains(g.Log(), `"last_active_check":"status 500"`) {
 		t.Errorf("%d lines:\n%s", n, g.Log())
@@ -133,11 +142,13 @@ func TestSkippingKeepsWeights(t *testing.T) {
 	dead, drained, up := harness.NewUpstream(t, "dead", harness.Dead), harness.NewUpstream(
 		t, "drained", harness.HTTP,
 	), harness.NewUpstream(t, "up", harness.HTTP)
+
 	policy := fields{"policy": "weighted_round_robin", "weights": []int{1, 0, 1}}
 	g.Service(
 		"s", fields{"proxy": fields{"load_balancing": fields{"selection_policy": policy}}}, dead.URL, drained.URL,
 		up.URL,
 	)
+
 	g.Route("r", "s", "", nil)
 	for range 10 {
 		if e := g.Echo(harness.Request{URL: "/r"}); e.Upstream != "up" {
@@ -171,6 +182,7 @@ func TestStalledUploadsAreNoUpstreamFailures(t *testing.T) {
 		_, _ = io.Copy(io.Discard, conn)
 		ended <- struct{}{}
 	})
+
 	passive := fields{"health_checks": fields{"passive": fields{"fail_duration": "1h", "unhealthy_status": []int{5}}}}
 	g.Service("s", fields{"proxy": passive, "requestTimeout": "3s", "connectTimeout": "1m"}, "http://"+up)
 	g.Route("r", "s", "", nil)
@@ -184,6 +196,7 @@ func TestStalledUploadsAreNoUpstreamFailures(t *testing.T) {
 		defer conn.Close() //nolint:errcheck // it is only read from
 		fmt.Fprintf(conn, "POST /r HTTP/1.1\r\nHost: a\r\n%s\r\n\r\n", framing)
 		<-ended
+
 		// an HTTP/1.1 server responds only after its pending read
 		_, _ = io.WriteString(conn, body)
 		res, err := http.ReadResponse(bufio.NewReader(conn), nil) //nolint:bodyclose // with the connection
@@ -202,12 +215,14 @@ func TestActiveCheckOfOwnSite(t *testing.T) {
 	text := strings.NewReplacer(
 		"storage memory", "resources own.yaml", "\tdgate\n", "\tlog\n\trespond ok\n",
 	).Replace(fixture.Caddyfile)
+
 	g := &fixture.Gateway{Caddy: harness.New(t, text), T: t}
 	resources := `services: [{name: s, urls: ["` + g.Site +
 		`"], proxy: {health_checks: {active: {uri: /own, interval: 1h, timeout: 1m}}}}]`
 	if err := os.WriteFile(filepath.Join(g.Dir, "own.yaml"), []byte(resources), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for i := range 8 {
 		if err := g.Start(); err != nil {
 			t.Fatal(err)

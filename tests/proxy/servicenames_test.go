@@ -36,6 +36,7 @@ func testSubjectAltNames(t *testing.T, protocols ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var reached sync.Map // by path
 	sockets := harness.NewUpstream(t, "up", harness.HTTP)
 	up := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -46,6 +47,7 @@ func testSubjectAltNames(t *testing.T, protocols ...string) {
 		}
 		_, _ = io.WriteString(w, r.TLS.ServerName+" "+r.TLS.NegotiatedProtocol)
 	}))
+
 	up.TLS = &tls.Config{
 		Certificates: []tls.Certificate{{Certificate: [][]byte{leaf}, PrivateKey: key}},
 		NextProtos:   protocols, ClientAuth: tls.RequireAnyClientCert,
@@ -53,6 +55,7 @@ func testSubjectAltNames(t *testing.T, protocols ...string) {
 	up.Config.ErrorLog = log.New(io.Discard, "", 0)
 	up.StartTLS()
 	t.Cleanup(up.Close)
+
 	g := fixture.Start(t, fixture.WithLimits("cpu 10s"))
 	g.Module("caller", caller)
 	g.Service("plain", nil, sockets.URL)
@@ -77,27 +80,32 @@ func testSubjectAltNames(t *testing.T, protocols ...string) {
 			root := base64.StdEncoding.EncodeToString(c.root.Raw)
 			config["ca"] = fields{"provider": "inline", "trusted_ca_certs": []string{root}}
 		}
+
 		proxy := fields{"transport": fields{"protocol": "http", "tls": config}}
 		settings := fields{
 			"subjectAltNames": []string{"unused.test", c.altName}, "instances": "pods", "clientCertificate": "client",
 			"connectTimeout": "1m", "proxy": proxy,
 		}
+
 		g.Service(c.name, settings, "https://x")
 		g.Route(c.name, c.name, "", nil)
 		g.Route("call-"+c.name, "", "", fields{"modules": []string{"caller"}})
 		g.Route("copy-"+c.name, "plain", "", fixture.Use(fixture.With("mirror", fields{"service": c.name})))
 		g.Do(harness.Request{URL: "/copy-" + c.name + "/copied-" + c.name})
+
 		for _, path := range []string{"/", "/call-"} {
 			if res := g.Do(harness.Request{URL: path + c.name}); (res.Body == c.sni+" "+protocols[0]) != c.passes {
 				t.Errorf("%s: %v", path+c.name, res)
 			}
 		}
+
 		if _, err := harness.Talk(g.Site+"/"+c.name, "hello"); (err == nil) != c.passes {
 			t.Errorf("%s: WebSocket: %v", c.name, err)
 		}
 		active := fields{"uri": "/check-" + c.name, "interval": "100ms", "timeout": "1m"}
 		proxy["health_checks"] = fields{"active": active}
 		g.Service("check-"+c.name, settings, "https://x")
+
 		g.Eventually(func() error {
 			_, copied := reached.Load("/copied-" + c.name)
 			_, checked := reached.Load("/check-" + c.name)

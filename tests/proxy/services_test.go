@@ -79,6 +79,7 @@ func testRetryOn(t *testing.T) {
 	busy, dead, up := overloaded(t), harness.NewUpstream(
 		t, "dead", harness.Dead,
 	), harness.NewUpstream(t, "up", harness.HTTP)
+
 	retry := fields{"retryOn": []int{429, 503}}
 
 	eachKind(g, t, "spare", retry, []string{
@@ -98,6 +99,7 @@ func testRetryOn(t *testing.T) {
 				}
 			}
 		}
+
 		for i, u := range serviceHealth(g, name).Upstreams {
 			// least_conn chooses at random; a 429 may concern one client
 			if kind := strings.TrimPrefix(name, "spare-"); kind != "balanced" && u.Healthy != (i != 1) {
@@ -134,12 +136,14 @@ func testRetryOn(t *testing.T) {
 		`export const responseModifier = async (ctx) => { ctx.upstream().writeBody("1 " + new TextDecoder().decode(await ctx.upstream().readBody())) }`,
 		nil,
 	)
+
 	if res := g.Do(harness.Request{URL: "/hooked"}); res.Body != "1 slow down\n" {
 		t.Error(res)
 	}
 	large := strings.Repeat("x", 200<<10)
 	g.Service("large", retry, busy, up.URL)
 	g.Route("large", "large", "", nil)
+
 	for _, chunked := range []bool{false, true} {
 		for _, want := range []int{http.StatusTooManyRequests, http.StatusOK} {
 			body := io.Reader(strings.NewReader(large))
@@ -163,6 +167,7 @@ func TestTotalTimeout(t *testing.T) {
 	g := fixture.Start(t, fixture.WithLimits("cpu 10s,timeout 5m"))
 	hangs := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	t.Cleanup(hangs.Close)
+
 	ends := func(t *testing.T, g *fixture.Gateway, name string) {
 		if res := g.Do(harness.Request{URL: "/" + name}); res.Status != http.StatusGatewayTimeout {
 			t.Error(res)
@@ -175,6 +180,7 @@ func TestTotalTimeout(t *testing.T) {
 			t.Error(err)
 		}
 	}
+
 	eachKind(g, t, "hangs", fields{"totalTimeout": "50ms"}, []string{hangs.URL, hangs.URL + "/b"}, ends)
 	insists := fields{"load_balancing": fields{"try_duration": "1h", "try_interval": "5ms"}}
 	eachKind(
@@ -193,6 +199,7 @@ func TestServiceFetchSendsTraceparent(t *testing.T) {
 		if err := c.Start(); err != nil {
 			t.Fatal(err)
 		}
+
 		eachKind(
 			(&fixture.Gateway{Caddy: c, T: t}),
 			t,
@@ -226,6 +233,7 @@ func TestServiceFetchAfterRedirect(t *testing.T) {
 		`import { service } from "dgate"; export const requestHandler = (ctx) => service("s").fetch(ctx.request().query.get("path"))`,
 		nil,
 	)
+
 	first := g.Echo(harness.Request{URL: "/r?path=/"})
 	redirected := g.Echo(harness.Request{URL: "/r?path=" + url.QueryEscape("/?status=302&header=Location:/echo")})
 	for _, name := range []string{"Via", "X-Forwarded-Host"} {

@@ -28,6 +28,7 @@ func wantShares(g *fixture.Gateway, path string, header http.Header, want map[st
 		}
 		got[name+answer.Header.Get("X-Share")]++
 	}
+
 	if diff := cmp.Diff(want, got); diff != "" {
 		g.T.Errorf("%s (-want +got):\n%s", path, diff)
 	}
@@ -41,6 +42,7 @@ func TestSplit(t *testing.T) {
 	g.Module("mark", `export const requestModifier = (ctx) => {
 		ctx.response().headers.set("X-Share", " " + ctx.service().name + ctx.pathParam("id"));
 	}`)
+
 	g.Module(
 		"pick",
 		`import { service } from "dgate"; export const fetchUpstream = (ctx) => service(ctx.queryParam("to"))`,
@@ -48,6 +50,7 @@ func TestSplit(t *testing.T) {
 	on := func(path string, steps []fields, entries ...fields) {
 		g.On(path, fields{"service": "", "use": steps, "split": entries})
 	}
+
 	mark, key := fields{"module": "mark"}, http.Header{"X-Api-Key": {fixture.AdaKey}}
 
 	on("/steps/{id}", nil, splitEntry("up", 7), splitEntry("locked", 0), splitEntry("beta", 3, mark))
@@ -72,6 +75,7 @@ func TestSplit(t *testing.T) {
 	before := beta.Requests()
 	wantShares(g, "/cached", nil, map[string]int{"up": 50, "beta": 50})
 	g.Service("up", fields{"retries": 0, "tlsSkipVerify": true}, strings.Replace(beta.URL, "http", "https", 1))
+
 	on(
 		"/down",
 		nil,
@@ -79,6 +83,7 @@ func TestSplit(t *testing.T) {
 		splitEntry("beta", 1),
 		splitEntry("", 1, fixture.With("caddy", "respond 418")),
 	)
+
 	wantShares(g, "/cached", nil, map[string]int{"502": 50, "beta": 50})
 	if n := beta.Requests() - before; n != 1 {
 		t.Errorf("the cached share reached its service %d times", n)
@@ -98,11 +103,13 @@ func TestChecksAndReportsOfSplits(t *testing.T) {
 			}
 		}
 	}
+
 	apply := func(split string) string {
 		fixture.WriteFile(t, g.Caddy, "shop.yaml", "routes: [{name: r, paths: [/r], split: "+split+"}]")
 		return g.CLI("apply", "-f", g.Dir+"/shop.yaml")
 	}
 	const locked = "[{service: locked, weight: 9}, "
+
 	for split, problem := range map[string]string{
 		"[{service: up}]":                          "split[0].weight is required",
 		"[{service: up, weight: 0}]":               "needs a weight above 0",
@@ -116,11 +123,13 @@ func TestChecksAndReportsOfSplits(t *testing.T) {
 	} {
 		want(apply(split), problem)
 	}
+
 	g.Put("route", "r", fields{"paths": []string{"/r"}, "service": "locked"})
 	want(apply(locked+"{service: up, weight: 1}]"), "no longer requires key-auth")
 	if out := apply(locked + "{service: up, weight: 3}]"); strings.Contains(out, "warning") {
 		t.Errorf("a new weight: %s", out)
 	}
+
 	want(g.CLI("audit", "-o", "table"), "public * * /r default/r (25% up)", "guarded * * /r default/r (75% locked)")
 	want(g.CLI("explain", "GET", "/r", "-o", "table"), "share 75% locked step 1 key-auth", "locked.test/r share 25% up")
 	want(g.CLI("service", "delete", "locked"), "route")

@@ -19,6 +19,7 @@ func TestDirectoryWithoutSlash(t *testing.T) {
 	if err := fixture.PutServed(g.Caddy, "namespace/default", `{"strictPaths": true, "errors": "json"}`); err != nil {
 		t.Fatal(err)
 	}
+
 	g.Service("up", nil, up.URL)
 	g.Route("site", "up", "", fields{"paths": []string{"/*"}})
 	g.Route("tool", "up", "", fields{"forwardPrefix": true})
@@ -30,6 +31,7 @@ func TestDirectoryWithoutSlash(t *testing.T) {
 		guard := fixture.With("ip", fields{"allow": allow})
 		g.Route(name, "up", "", fields{"paths": []string{"/" + name + "/*"}, "use": []any{guard}})
 	}
+
 	browser := http.Header{"Sec-Fetch-Mode": {"navigate"}}
 	for _, tt := range []struct {
 		method, path string
@@ -61,6 +63,7 @@ func TestDirectoryWithoutSlash(t *testing.T) {
 			t.Errorf("%+v reached the upstream", tt)
 		}
 	}
+
 	if out := g.CLI("explain", "GET", "http://localhost/admin"); !strings.Contains(out, "302 Found") {
 		t.Errorf("explain does not show the redirect: %s", out)
 	}
@@ -72,11 +75,13 @@ func TestForwardPrefixLeavesOtherApplications(t *testing.T) {
 	for _, name := range []string{"sso", "shop"} {
 		g.Service(name, nil, harness.NewUpstream(t, name, harness.HTTP).URL)
 	}
+
 	g.Route("sso", "sso", "", fields{"forwardPrefix": true})
 	g.Route("account", "sso", "", nil)
 	g.Route("shop", "shop", "", fields{"hosts": []string{"shop.test"}})
 	g.Route("far", "shop", "", fields{"hosts": []string{"far.test"}})
 	g.Route("site", "shop", "", fields{"paths": []string{"/", "/*"}})
+
 	for sent, want := range map[string]string{
 		"https://shop.test/shop/in?code=1": "https://shop.test/shop/in?code=1",
 		"https://shop.test/account":        "https://shop.test/sso/account",
@@ -88,6 +93,7 @@ func TestForwardPrefixLeavesOtherApplications(t *testing.T) {
 			t.Errorf("%s became %s, want %s", sent, got, want)
 		}
 	}
+
 	g.Route("own", "sso", "", fields{"forwardPrefix": true, "ownRedirects": true})
 	g.Route("unset", "sso", "", fields{"forwardPrefix": true, "ownRedirects": false})
 	g.Route("foreign", "sso", "", fields{"forwardPrefix": true, "foreignRedirects": true})

@@ -39,6 +39,7 @@ func testTracing(t *testing.T) {
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	g := &fixture.Gateway{Caddy: c, T: t}
 	g.Service("up", nil, up.URL)
 	g.Service("down", fields{"retries": 0}, harness.NewUpstream(t, "down", harness.Dead).URL)
@@ -52,6 +53,7 @@ func testTracing(t *testing.T) {
 			t.Fatalf("%s: %s", path, answer)
 		}
 	}
+
 	if err := c.Stop(); err != nil {
 		t.Fatal(err)
 	}
@@ -63,6 +65,7 @@ func testTracing(t *testing.T) {
 			byID[s.SpanContext.SpanID] = s
 		}
 	}
+
 	got := map[string]bool{}
 	for _, s := range byID {
 		if !strings.HasPrefix(s.Name, "dgate.") {
@@ -75,6 +78,7 @@ func testTracing(t *testing.T) {
 		if s.Status.Code == "Error" {
 			line += " failed" + s.Status.Description
 		}
+
 		got[line] = true
 		if s.Name == "dgate.upstream" && s.Status.Code != "Error" {
 			want := "00-" + s.SpanContext.TraceID + "-" + s.SpanContext.SpanID + "-01"
@@ -83,6 +87,7 @@ func testTracing(t *testing.T) {
 			}
 		}
 	}
+
 	want := map[string]bool{
 		"handler > dgate.route namespace=default route=ok service=up module=ok":     true,
 		"dgate.route > dgate.hook hook=requestModifier module=ok":                   true,
@@ -104,6 +109,7 @@ func testTracing(t *testing.T) {
 			"dgate.route > dgate.upstream namespace=default service=down failed":     true,
 		}
 	}
+
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("spans (-want +got):\n%s", diff)
 	}

@@ -21,6 +21,7 @@ func TestTransport(t *testing.T) {
 	up := rawUpstream{got: map[string][]string{}}
 	dial := listen(t, up.serve)
 	site := ""
+
 	for _, transport := range []string{
 		"http {\n\t\t\t\tcompression off\n\t\t\t}", "dgate {\n\t\t\t\tdial_timeout 5s\n\t\t\t}",
 	} {
@@ -32,6 +33,7 @@ func TestTransport(t *testing.T) {
 			transport,
 		)
 	}
+
 	g := fixture.Start(t, strings.Replace(fixture.Caddyfile, "\tdgate\n}", site+"\tdgate\n}", 1))
 	// Uploads are not retried, so they go first: some of the responses below break their connections.
 	for _, request := range []string{http1test.Requests["POST"], largePost} {
@@ -44,6 +46,7 @@ func TestTransport(t *testing.T) {
 			t.Errorf("transport http (-), dgate (+):\n%s", diff)
 		}
 	}
+
 	for name := range http1test.Answers {
 		for _, method := range []string{http.MethodGet, http.MethodHead} {
 			t.Run(name+"/"+method, func(t *testing.T) {

@@ -35,6 +35,7 @@ func testTunnels(t *testing.T) {
 		_, _ = io.WriteString(conn, ",bye")
 		_ = conn.Close()
 	})
+
 	up, secret := httptest.NewServer(echo), httptest.NewTLSServer(echo)
 	t.Cleanup(up.Close)
 	t.Cleanup(secret.Close)
@@ -50,6 +51,7 @@ func testTunnels(t *testing.T) {
 		},
 		"object": {url: up.URL, fields: fields{"proxy": fields{"stream_buffer_size": 4096}}},
 	}
+
 	for name, tt := range tests {
 		g.Service(name, tt.fields, tt.url)
 		g.Route(name, name, tt.code, nil)
@@ -60,6 +62,7 @@ func testTunnels(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer conn.Close() //nolint:errcheck // it is over
+
 			words := make([]byte, 1<<20)
 			_, _ = rand.Read(words)
 			go func() {
@@ -68,6 +71,7 @@ func testTunnels(t *testing.T) {
 				}
 				_ = conn.(*net.TCPConn).CloseWrite()
 			}()
+
 			got, err := io.ReadAll(r)
 			if want := "hello," + string(words) + ",bye"; err != nil || string(got) != want {
 				t.Errorf(
@@ -89,11 +93,13 @@ func TestTunnelsEnd(t *testing.T) {
 		_, _ = io.Copy(io.Discard, conn)
 		close(left)
 	}))
+
 	g.Service(
 		"leaves",
 		nil,
 		"http://"+peer(t, func(conn net.Conn) { _, _ = io.WriteString(conn, fixture.Switching+"bye") }),
 	)
+
 	for name, end := range map[string]func(net.Conn, *bufio.Reader){
 		"waits": func(conn net.Conn, _ *bufio.Reader) { _ = conn.Close(); <-left },
 		"leaves": func(conn net.Conn, r *bufio.Reader) {
@@ -108,11 +114,13 @@ func TestTunnelsEnd(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		count := fmt.Sprintf(`dgate_requests_total{code="101",namespace="default",route=%q} 1`, name)
 		metrics := func() string { return g.Do(harness.Request{URL: g.Admin + "/metrics"}).Body }
 		if strings.Contains(metrics(), count) && name == "waits" {
 			t.Errorf("%s: counted before it has ended", name)
 		}
+
 		end(conn, r)
 		if err := harness.Await(func() error {
 			if got := metrics(); !strings.Contains(got, count) {
@@ -135,11 +143,13 @@ func TestWebSocketsEnd(t *testing.T) {
 	g := fixture.Start(t, fixture.Caddyfile)
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	open := map[string]*websocket.Conn{}
+
 	services := map[string]fields{
 		"plain": nil, "object": {"proxy": fields{"stream_buffer_size": 4096}},
 		"delayed": {"proxy": fields{"stream_close_delay": "1h"}},
 		"newer":   {"proxy": fields{"stream_buffer_size": 2048}},
 	}
+
 	for _, name := range []string{"plain", "object", "delayed", "newer"} {
 		if name == "newer" {
 			if err := g.Write(strings.Replace(fixture.Caddyfile, "\tdgate\n}", "\tlog\n\tdgate\n}", 1)); err != nil {
@@ -149,6 +159,7 @@ func TestWebSocketsEnd(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		g.Service(name, services[name], up.URL)
 		g.Route(name, name, "", nil)
 		conn, _, err := websocket.Dial(t.Context(), g.Site+"/"+name, nil) //nolint:bodyclose // Dial has read it
@@ -156,6 +167,7 @@ func TestWebSocketsEnd(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.CloseNow() //nolint:errcheck // it is over
+
 		open[name] = conn
 		// The proxy registers a connection only after the handshake. An echo shows that it has.
 		if err := conn.Write(t.Context(), websocket.MessageText, []byte(name)); err != nil {
@@ -165,6 +177,7 @@ func TestWebSocketsEnd(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if err := g.Stop(); err != nil {
 		t.Fatal(err)
 	}
@@ -181,6 +194,7 @@ func TestStopWithoutReaders(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, fixture.Caddyfile)
 	var sent atomic.Int64
+
 	up := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		conn, err := websocket.Accept(w, r, nil)
 		for data := make([]byte, 1<<20); err == nil; sent.Add(1) {
@@ -188,6 +202,7 @@ func TestStopWithoutReaders(t *testing.T) {
 		}
 	}))
 	t.Cleanup(up.Close)
+
 	for name, f := range map[string]fields{"plain": nil, "delayed": {"proxy": fields{"stream_close_delay": "1h"}}} {
 		g.Service(name, f, up.URL)
 		g.Route(name, name, "", nil)
@@ -197,6 +212,7 @@ func TestStopWithoutReaders(t *testing.T) {
 		}
 		defer conn.CloseNow() //nolint:errcheck // it is over
 	}
+
 	before := int64(0)
 	if err := harness.Await(func() error { // until all buffers are full
 		if now := sent.Load(); now == 0 || now != before {

@@ -23,6 +23,7 @@ func socketUpstream(t *testing.T) (up *harness.Upstream, dir string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+
 	l, err := net.Listen("unix", dir+"/app")
 	if err != nil {
 		t.Fatal(err)
@@ -46,12 +47,14 @@ func TestUnixSocketService(t *testing.T) {
 	up, dir := socketUpstream(t)
 	g, url := fixture.Start(t, allowingSockets(dir+"/app", dir+"/absent")), "unix:"+dir+"/app"
 	g.Service("checked", fields{"proxy": fields{"health_checks": fields{"active": fields{"uri": "/"}}}}, url)
+
 	g.Eventually(func() error {
 		if up.Requests() == 0 {
 			return fmt.Errorf("no health check has arrived: %+v", serviceHealth(g, "checked"))
 		}
 		return nil
 	})
+
 	eachKind(
 		g,
 		t,
@@ -70,6 +73,7 @@ func TestUnixSocketService(t *testing.T) {
 			}
 		},
 	)
+
 	g.Service("h2c", fields{"http2Only": true}, url)
 	g.Route("h2c", "h2c", "", nil)
 	g.Route("script", "", `import { service } from "dgate";
@@ -77,6 +81,7 @@ func TestUnixSocketService(t *testing.T) {
 	for _, route := range []string{"/h2c", "/script"} {
 		g.WantText(route, g.Echo(harness.Request{URL: route}).Proto, "HTTP/2")
 	}
+
 	g.ExpectCLIError("needs the line: sockets "+dir+"/other", "service", "create", "a", "urls="+url+"/../other")
 	g.ExpectCLIError("absolute path", "service", "create", "a", "urls=unix://app")
 
@@ -92,6 +97,7 @@ func TestUnixSocketService(t *testing.T) {
 	if err := g.LoadConfig(fixture.Caddyfile + dynamic); err != nil {
 		t.Fatal(err)
 	}
+
 	g.AwaitStatus(g.Site+"/h2c", http.StatusBadGateway)
 	g.ExpectStatus("http://127.0.0.1:"+g.Env()["HTTP_PORT"], http.StatusServiceUnavailable)
 }
@@ -107,12 +113,14 @@ func TestServiceCannotUseAdminSocket(t *testing.T) {
 		g.Service(name, nil, "unix:"+dir+"/"+name)
 		g.Route(name, name, "", nil)
 	}
+
 	if err := os.Symlink(dir+"/admin", dir+"/link"); err != nil {
 		t.Fatal(err)
 	}
 	if err := g.LoadConfig(strings.Replace(text, "{$ADMIN_ADDR}", "unix/"+dir+"/admin|0600", 1)); err != nil {
 		t.Fatal(err)
 	}
+
 	g.AwaitStatus(g.Site+"/app", http.StatusOK)
 	for _, name := range []string{"admin", "link"} {
 		g.ExpectStatus(g.Site+"/"+name+"/config/", http.StatusBadGateway)

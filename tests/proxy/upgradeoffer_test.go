@@ -18,6 +18,7 @@ func TestUpgradeToHTTPIsNotForwarded(t *testing.T) {
 		fmt.Fprint(w, r.Header["Upgrade"] != nil)
 	}))
 	defer up.Close()
+
 	for name, service := range map[string]fields{"plain": nil, "proxied": {"proxy": fields{"flush_interval": -1}}} {
 		g.Service(name, service, up.URL)
 		g.Route(name, name, "", nil)

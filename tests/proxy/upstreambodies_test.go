@@ -57,6 +57,7 @@ func startRealServers(t *testing.T) *realServers {
 	for _, name := range []string{"NODE1", "NODE2", "NGINX1", "NGINX2", "PEER1", "PEER2"} {
 		at[name] = ports.Free(t)
 	}
+
 	conf := nginxConf
 	for name, addr := range at {
 		conf = strings.ReplaceAll(conf, name, addr)
@@ -64,6 +65,7 @@ func startRealServers(t *testing.T) *realServers {
 	if err := os.WriteFile(filepath.Join(dir, "nginx.conf"), []byte(conf), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	port := func(name string) string { return at[name][strings.LastIndex(at[name], ":")+1:] }
 	for _, cmd := range []*exec.Cmd{
 		exec.Command("node", "testdata/bodies.cjs", port("NODE1"), port("NODE2")),
@@ -75,6 +77,7 @@ func startRealServers(t *testing.T) *realServers {
 		}
 		t.Cleanup(process.Kill)
 	}
+
 	for _, name := range []string{"NODE1", "NGINX1"} {
 		if err := harness.Await(func() error {
 			_, err := harness.Get("http://" + at[name] + "/seen")
@@ -83,6 +86,7 @@ func startRealServers(t *testing.T) *realServers {
 			t.Fatal(err)
 		}
 	}
+
 	return &realServers{peer: at["PEER1"], peerHTTP2: at["PEER2"], upstreams: map[string]string{
 		"node": "http://" + at["NODE1"], "node2": "h2c://" + at["NODE2"], "nginx": "http://" + at["NGINX1"],
 		"nginx2": "h2c://" + at["NGINX2"], "grpc": "h2c://" + at["GRPC"],
@@ -102,11 +106,13 @@ func startGRPC(t *testing.T) string {
 			case len(message.GetValue()) == 0:
 				return status.Error(codes.Unavailable, "as requested")
 			}
+
 			if err := stream.SendMsg(message); err != nil {
 				return err
 			}
 		}
 	}))
+
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -129,6 +135,7 @@ func (s *realServers) abandon(addr, path, framing, part string) string {
 	if err != nil {
 		return err.Error()
 	}
+
 	fmt.Fprintf(conn, "POST %s?id=%d HTTP/1.1\r\nHost: a\r\n%s\r\n\r\n%s", path, id, framing, part)
 	_, _ = conn.Read(make([]byte, 1)) // the upstream has begun
 	_ = conn.Close()
@@ -136,6 +143,7 @@ func (s *realServers) abandon(addr, path, framing, part string) string {
 	if err != nil {
 		return err.Error()
 	}
+
 	return seen.Body
 }
 
@@ -151,6 +159,7 @@ func TestBodiesAreLikeNginx(t *testing.T) {
 			"timeout 1m",
 		).Replace(fixture.Caddyfile),
 	)
+
 	clients := map[string]*http.Client{s.peer: fixture.NewClient(t, false), s.peerHTTP2: fixture.NewClient(t, true)}
 	for _, upstream := range []string{"node", "node2", "nginx", "nginx2"} {
 		for kind, route := range fixture.BodyRoutes {
@@ -171,6 +180,7 @@ func TestBodiesAreLikeNginx(t *testing.T) {
 								)
 							}
 						}
+
 						for _, size := range sizes {
 							data := randomBytes(size)
 							want := fixture.Post(
@@ -184,6 +194,7 @@ func TestBodiesAreLikeNginx(t *testing.T) {
 							if want != "200 "+fixture.Checksum([]byte(fixture.Checksum(data))) {
 								t.Fatalf("through nginx: %s", want)
 							}
+
 							check("/sum", data, false, want)
 							// nginx ends an upload that a response overtakes
 							if size > 100 && strings.HasPrefix(upstream, "node") {
@@ -207,6 +218,7 @@ func TestBodiesAreLikeNginx(t *testing.T) {
 						}
 					}
 				}
+
 				for framing, part := range map[string]string{
 					"Content-Length: 100000": strings.Repeat("x", 9000), "Transfer-Encoding: chunked": "1\r\nx\r\n",
 				} {
@@ -222,6 +234,7 @@ func TestBodiesAreLikeNginx(t *testing.T) {
 			})
 		}
 	}
+
 	t.Run("GOAWAY", func(t *testing.T) {
 		var all sync.WaitGroup
 		for i := range 8 {
@@ -236,13 +249,16 @@ func TestBodiesAreLikeNginx(t *testing.T) {
 				}
 			})
 		}
+
 		all.Wait()
 	})
+
 	t.Run("gRPC", func(t *testing.T) {
 		g.Service("grpc", fields{"requestTimeout": "1m"}, s.upstreams["grpc"])
 		g.Put("route", "grpc", fields{
 			"paths": []string{"/test.Echo/*"}, "methods": []string{"POST"}, "service": "grpc",
 		})
+
 		for _, sizes := range [][]int{{1}, {3 << 20}, {10, 100_000, 10}, {0}, {10, 0}} {
 			if got, want := converse(
 				t, strings.TrimPrefix(g.Site, "http://"), sizes,
@@ -250,6 +266,7 @@ func TestBodiesAreLikeNginx(t *testing.T) {
 				t.Errorf("messages of %d bytes: got %s, and through nginx %s", sizes, got, want)
 			}
 		}
+
 		for _, e := range g.AwaitFailures("route=grpc", 2) {
 			if e.Status != http.StatusServiceUnavailable || e.Outcome != "upstream" ||
 				e.Reason != "gRPC status UNAVAILABLE" {
@@ -266,12 +283,14 @@ func converse(t *testing.T, addr string, sizes []int) (result string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
+
 	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 	t.Cleanup(cancel)
 	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, "/test.Echo/Talk")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	echo := new(wrapperspb.BytesValue)
 	for _, size := range sizes {
 		_ = stream.SendMsg(wrapperspb.Bytes(randomBytes(size))) // RecvMsg has the status
@@ -280,6 +299,7 @@ func converse(t *testing.T, addr string, sizes []int) (result string) {
 		}
 		result += fixture.Checksum(echo.GetValue()) + ", "
 	}
+
 	_ = stream.CloseSend()
 	return fmt.Sprint(result, stream.RecvMsg(echo))
 }

@@ -39,6 +39,7 @@ func TestUnfinishedBodies(t *testing.T) {
 		if (request.url.endsWith("part")) await request.body.getReader().read()
 		c.close()
 	} })) }`, nil)
+
 	const length, header = 200_000, "POST %s HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n%s"
 	for name, tt := range map[string]struct {
 		path, rest string
@@ -78,11 +79,13 @@ func TestUpgradesAndHTTP2Upstream(t *testing.T) {
 			w.WriteHeader(http.StatusSwitchingProtocols)
 		}
 	}))
+
 	up.EnableHTTP2 = true
 	up.StartTLS()
 	defer up.Close()
 	g.Service("up", fields{"tlsSkipVerify": true, "connectTimeout": "1m"}, up.URL)
 	g.Route("up", "up", "", nil)
+
 	for protocol, want := range map[string]int{"h2c": 200, "websocket": 101, "SPDY/3.1": 101, "tcp": 101} {
 		conn, responses := sendRaw(
 			g,
@@ -102,6 +105,7 @@ func TestActiveChecksDoNotQueue(t *testing.T) {
 	g := fixture.Start(t, fixture.Caddyfile)
 	var busy atomic.Bool
 	var checks atomic.Int64
+
 	up := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/health" {
 			busy.Store(true)
@@ -115,6 +119,7 @@ func TestActiveChecksDoNotQueue(t *testing.T) {
 		"transport":     fields{"protocol": "http", "max_conns_per_host": 1},
 		"health_checks": fields{"active": fields{"uri": "/health", "interval": "100ms", "timeout": "1m"}},
 	}}, up.URL)
+
 	g.Route("up", "up", "", nil)
 	sendRaw(g, "GET /up HTTP/1.1\r\nHost: a\r\n\r\n")
 	g.Eventually(func() error {

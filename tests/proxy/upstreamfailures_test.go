@@ -49,6 +49,7 @@ func sendOnce(req *http.Request) string {
 		return err.Error()
 	}
 	defer conn.Close() //nolint:errcheck // the response was read
+
 	req.Close = true
 	go func() { _ = req.Write(conn) }()
 	res, err := http.ReadResponse(bufio.NewReader(conn), req)
@@ -68,6 +69,7 @@ func TestFailingUpstream(t *testing.T) {
 			"\tdgate\n}", plainProxies, "cpu 1s", "cpu 1m", "timeout 2s", "timeout 1m",
 		).Replace(fixture.Caddyfile),
 	)
+
 	for i, tt := range []struct {
 		method, key string
 		size        int
@@ -89,6 +91,7 @@ func TestFailingUpstream(t *testing.T) {
 				g.Service(name(kind), f, "http://"+ports.Free(t))
 				g.Route(name(kind), service, code, nil)
 			}
+
 			once := fields{"retries": 0}
 			add("plain", once, name("plain"), "")
 			add(
@@ -107,6 +110,7 @@ func TestFailingUpstream(t *testing.T) {
 					`export const requestModifier = (ctx) => { const r = ctx.request(); if (r.contentLength > 0) r.writeBody(r.readBody()) }`,
 				)
 			}
+
 			if tt.method != http.MethodGet || tt.size == 0 {
 				add("fetched", once, "", fmt.Sprintf(fetchingModule, name("fetched")))
 			}
@@ -124,6 +128,7 @@ func TestFailingUpstream(t *testing.T) {
 					}
 					return sendOnce(req)
 				}
+
 				result, err := f.Run(func(addr string) {
 					upstream = addr
 					if services[path] != nil {
@@ -138,8 +143,10 @@ func TestFailingUpstream(t *testing.T) {
 				if err != nil {
 					t.Fatalf("%s: %s: %v", path, f, err)
 				}
+
 				return result
 			}
+
 			for _, f := range http1test.Failures(tt.size > 0) {
 				reference := run(f, "/http")
 				for path := range services {
@@ -169,6 +176,7 @@ func TestEarlyResponseToStalledUpload(t *testing.T) {
 		"{\n\tservers {\n\t\tprotocols h1 h2c\n\t}",
 		1,
 	))
+
 	dial := listen(t, func(c net.Conn) {
 		if r, err := http.ReadRequest(bufio.NewReader(c)); err == nil {
 			part := make([]byte, 4)
@@ -177,12 +185,14 @@ func TestEarlyResponseToStalledUpload(t *testing.T) {
 			_, _ = io.Copy(io.Discard, c)
 		}
 	})
+
 	g.Service("plain", nil, "http://"+dial)
 	g.Service(
 		"balanced",
 		fields{"proxy": fields{"load_balancing": fields{"selection_policy": fields{"policy": "first"}}}},
 		"http://"+dial,
 	)
+
 	g.Route("plain", "plain", "", nil)
 	g.Route("balanced", "balanced", "", nil)
 	h2c := &http.Transport{Protocols: new(http.Protocols)}
@@ -190,6 +200,7 @@ func TestEarlyResponseToStalledUpload(t *testing.T) {
 	defer h2c.CloseIdleConnections()
 	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 	defer cancel()
+
 	for _, path := range []string{"/http", "/dgate", "/plain", "/balanced"} {
 		for _, length := range []int64{100, 32 << 10, 1 << 40} {
 			body, w := io.Pipe()
@@ -198,6 +209,7 @@ func TestEarlyResponseToStalledUpload(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			req.ContentLength = length
 			req.Header.Set("X-Upstream", dial)
 			res, err := h2c.RoundTrip(req)

@@ -23,6 +23,7 @@ func TestSharesWithoutOneUpstream(t *testing.T) {
 	dead, first, last := harness.NewUpstream(t, "dead", harness.Dead), harness.NewUpstream(
 		t, "first", harness.HTTP,
 	), harness.NewUpstream(t, "last", harness.HTTP)
+
 	weighted := fields{"policy": "weighted_round_robin", "weights": []int{50, 49, 1}}
 	for name, tt := range map[string]struct {
 		policy      fields
@@ -37,6 +38,7 @@ func TestSharesWithoutOneUpstream(t *testing.T) {
 			fields{"connectTimeout": "1m", "proxy": fields{"load_balancing": fields{"selection_policy": tt.policy}}},
 			dead.URL, first.URL, last.URL,
 		)
+
 		g.Route(name, name, "", nil)
 		got := map[string]int{}
 		for range 100 {
@@ -65,6 +67,7 @@ func TestUnusualResponses(t *testing.T) {
 			fmt.Fprint(w, "<html>")
 		}
 	}))
+
 	up.EnableHTTP2 = true
 	up.StartTLS()
 	t.Cleanup(up.Close)
@@ -78,6 +81,7 @@ func TestUnusualResponses(t *testing.T) {
 				t.Errorf("%s with nosniff: %v", prefix, res)
 			}
 		}
+
 		_, responses := sendRaw(g, "GET /%s?hints HTTP/1.0\r\nHost: a\r\n\r\n", name)
 		if status, _ := nextResponse(t, responses); status != http.StatusOK {
 			t.Errorf("an HTTP/1.0 client got status %d", status)
@@ -87,6 +91,7 @@ func TestUnusualResponses(t *testing.T) {
 				t.Error(res)
 			}
 		}
+
 		if h := serviceHealth(g, name).Upstreams[0]; h.Fails != 0 {
 			t.Errorf("after 304 with a length: %+v", h)
 		}
@@ -103,11 +108,13 @@ func TestPartialDiscovery(t *testing.T) {
 		"grows.test. A 127.0.0.1",
 		"_s._tcp.test. SRV 1 1 80 a.test.", "_s._tcp.test. SRV 2 1 80 b.test.", "shrinks.test. A 127.0.0.1",
 	}
+
 	z.set(t, append(records, "shrinks.test. AAAA ::1")...)
 	g := fixture.Start(
 		t,
 		strings.Replace(fixture.WithLimits("cpu 10s"), "limits {", "resolvers "+z.addr+"\nlimits {", 1),
 	)
+
 	await := func(name string, upstreams int, failed bool) {
 		g.Eventually(func() error {
 			if h := serviceHealth(g, name); len(h.Upstreams) != upstreams || len(h.Problems) > 0 != failed {
@@ -116,6 +123,7 @@ func TestPartialDiscovery(t *testing.T) {
 			return nil
 		})
 	}
+
 	g.Service("dual", fields{"discovery": "dns"}, "http://dual.test")
 	g.Service("shrinks", fields{"discovery": "dns"}, "http://shrinks.test")
 	g.Service("srv", fields{"discovery": "srv"}, "http://_s._tcp.test")
@@ -124,6 +132,7 @@ func TestPartialDiscovery(t *testing.T) {
 		fields{"discovery": "dns", "proxy": fields{"stream_close_delay": 1, "response_buffers": 4096}},
 		"http://grows.test:"+port,
 	)
+
 	g.Route("grows", "grows", "", nil)
 	for _, name := range []string{"dual", "shrinks", "srv"} {
 		await(name, 2, false)
@@ -159,6 +168,7 @@ func TestBuffersPassStreams(t *testing.T) {
 			}
 		}),
 	)
+
 	g.Route("s", "s", "", nil)
 	for kind, rest := range map[string]string{
 		"text/event-stream":        "\r\n",
@@ -185,6 +195,7 @@ func TestStickyCookieAfterRetries(t *testing.T) {
 	a, b, closing := harness.NewUpstream(
 		t, "a", harness.HTTP,
 	).URL, harness.NewUpstream(t, "b", harness.HTTP).URL, "http://"+listen(t, closeAfterRequest)
+
 	policy := fields{"policy": "cookie", "fallback": fields{"policy": "first"}}
 	for status, urls := range map[int][]string{200: {closing, a}, 429: {a, b}, 502: {closing}} {
 		name := fmt.Sprint("s", status)
@@ -197,6 +208,7 @@ func TestStickyCookieAfterRetries(t *testing.T) {
 			},
 			urls...,
 		)
+
 		g.Route(name, name, "", nil)
 		res := g.Do(harness.Request{URL: fmt.Sprintf("/%s?status=%d", name, status)})
 		if cookies := res.Header["Set-Cookie"]; res.Status != status || len(cookies) != map[int]int{200: 1}[status] {
@@ -213,6 +225,7 @@ func TestActiveCheckWithBody(t *testing.T) {
 	active := fields{
 		"uri": "/?q=a b", "method": "POST", "body": "x", "interval": "100ms", "timeout": "1m", "passes": 10_000,
 	}
+
 	g.Service(
 		"s", fields{"connectTimeout": "1m", "proxy": fields{"health_checks": fields{"active": active}}},
 		"http://"+listen(t, func(c net.Conn) {
@@ -224,12 +237,14 @@ func TestActiveCheckWithBody(t *testing.T) {
 			}
 		}),
 	)
+
 	g.Eventually(func() error {
 		if n := checks.Load(); n < 3 {
 			return fmt.Errorf("%d checks", n)
 		}
 		return nil
 	})
+
 	if h := serviceHealth(g, "s").Upstreams[0]; !h.Healthy {
 		t.Errorf("%+v", h)
 	}

@@ -54,11 +54,13 @@ func testOutcomes(t *testing.T) {
 		closeAfterRequest(c)
 		fmt.Fprint(c, "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhalf")
 	}))
+
 	g.Service("hung", nil, "http://"+listen(t, func(c net.Conn) {
 		closeAfterRequest(c)
 		arrived <- struct{}{}
 		_, _ = io.Copy(io.Discard, c)
 	}))
+
 	g.Module("tag", `export const responseModifier = (ctx) => { ctx.upstream().headers.set("X-Tag", "1") }`)
 	g.Route("status", "up", "", nil)
 	g.Route("broken", "half", "", nil)
@@ -67,6 +69,7 @@ func testOutcomes(t *testing.T) {
 	g.Route("thrown", "up", `export const responseModifier = () => { throw new Error("no") }`, nil)
 	g.Route("guarded", "up", "", fields{"use": []fields{{"key-auth": fields{}}}})
 	g.Route("garbled", "up", "", nil)
+
 	for _, tt := range []struct{ route, query, want string }{
 		{"status", "?status=404", "404 client "},
 		{"status", "?status=500", "500 upstream the upstream responded with 500"},
@@ -88,6 +91,7 @@ func testOutcomes(t *testing.T) {
 		default:
 			_, _ = harness.Do(t.Context(), harness.Request{URL: g.Site + "/" + tt.route + tt.query})
 		}
+
 		e := g.AwaitFailures("route="+tt.route, before+1)[0]
 		if got := fmt.Sprint(
 			e.Status, " ", e.Outcome, " ", e.Reason,
@@ -98,6 +102,7 @@ func testOutcomes(t *testing.T) {
 			t.Error(err)
 		}
 	}
+
 	g.AwaitCounts("/services", "default/half 0 0 2", "default/up 1 2 1", "default/hung 0 1 0")
 }
 
@@ -113,6 +118,7 @@ func TestPassiveChecksAreSeparate(t *testing.T) {
 		fixture.Caddyfile, "\tdgate\n}",
 		"route {\nreverse_proxy /own "+up.URL+" {\nfail_duration 1h\nunhealthy_status 503\n}\ndgate\n}\n}", 1,
 	))
+
 	for name, url := range map[string]string{"a": up.URL, "b": up.URL, "c": other.URL} {
 		g.Service(
 			name,
@@ -125,12 +131,14 @@ func TestPassiveChecksAreSeparate(t *testing.T) {
 		)
 		g.Route(name, name, "", nil)
 	}
+
 	var got []int
 	for _, path := range []string{
 		"/a?status=503", "/a", "/b", "/own", "/own?status=503", "/own", "/b", "/c?status=503",
 	} {
 		got = append(got, g.Do(harness.Request{URL: path}).Status)
 	}
+
 	if want := []int{503, 503, 200, 200, 503, 503, 200, 503}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
@@ -138,6 +146,7 @@ func TestPassiveChecksAreSeparate(t *testing.T) {
 		Address string
 		Fails   int
 	}
+
 	err := json.Unmarshal([]byte(g.Do(harness.Request{URL: g.Admin + "/reverse_proxy/upstreams"}).Body), &list)
 	address := strings.TrimPrefix(other.URL, "http://")
 	if want := fmt.Sprintf(
@@ -145,6 +154,7 @@ func TestPassiveChecksAreSeparate(t *testing.T) {
 	); err != nil || fmt.Sprint(list) != want {
 		t.Errorf("got %v, %v, want %s", list, err, want)
 	}
+
 	g.Shows(t, "/metrics", fmt.Sprintf("caddy_reverse_proxy_upstreams_healthy{upstream=%q} 0", address))
 }
 
@@ -153,6 +163,7 @@ func TestAttemptsAreBounded(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, fixture.Caddyfile)
 	kinds := maps.Clone(fixture.ProxyKinds)
+
 	// net/http sends all of its requests
 	kinds["limited"] = fields{"transport": fields{"protocol": "http", "max_conns_per_host": 100}}
 	for kind, proxy := range kinds {
@@ -168,12 +179,14 @@ func TestAttemptsAreBounded(t *testing.T) {
 				together.Wait()
 			}
 		}))
+
 		g.Route(kind, kind, "", nil)
 		var clients sync.WaitGroup
 		together.Add(10)
 		for range 10 {
 			clients.Go(func() { _, _ = harness.Do(t.Context(), harness.Request{URL: g.Site + "/" + kind}) })
 		}
+
 		clients.Wait()
 		if got := g.Do(harness.Request{URL: "/" + kind + "/fatal"}); got.Status != http.StatusBadGateway ||
 			arrivals.Load() != 2 {
@@ -222,6 +235,7 @@ func TestUnreadBodiesAndKeepAlive(t *testing.T) {
 	g := fixture.Start(t, fixture.Caddyfile)
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g.Service("up", nil, up.URL)
+
 	g.Service("early", nil, "http://"+listen(t, func(c net.Conn) {
 		if r, err := http.ReadRequest(bufio.NewReader(c)); err == nil {
 			_, _ = r.Body.Read(make([]byte, 1))
@@ -229,11 +243,13 @@ func TestUnreadBodiesAndKeepAlive(t *testing.T) {
 			_, _ = io.Copy(io.Discard, c)
 		}
 	}))
+
 	g.Route("up", "up", "", nil)
 	g.Route("early", "early", "", nil)
 	g.Route("guarded", "up", "", fields{"use": []fields{{"key-auth": fields{}}}})
 	g.Route("short", "", `export const requestHandler = () => new Response("x")`, nil)
 	g.Route("long", "", `export const requestHandler = () => new Response("x".repeat(10000))`, nil)
+
 	for _, route := range []string{"up", "guarded", "short", "long"} {
 		_, responses := sendRaw(
 			g,
@@ -245,6 +261,7 @@ func TestUnreadBodiesAndKeepAlive(t *testing.T) {
 			t.Errorf("%s: %.300q, %v", route, all, err)
 		}
 	}
+
 	const smuggled = "GET /up HTTP/1.1\r\nHost: a\r\n\r\n"
 	before := up.Requests()
 	conn, responses := sendRaw(g, "POST /early HTTP/1.1\r\nHost: a\r\nContent-Length: 9000\r\n\r\nx")
@@ -252,6 +269,7 @@ func TestUnreadBodiesAndKeepAlive(t *testing.T) {
 	if err != nil || res.StatusCode != http.StatusNoContent || !res.Close {
 		t.Fatal(res, err)
 	}
+
 	fmt.Fprint(conn, smuggled)
 	if rest, _ := io.ReadAll(responses); len(rest) > 0 || up.Requests() != before {
 		t.Errorf("after the response: %q", rest)
@@ -270,6 +288,7 @@ func TestHTTP2Upstreams(t *testing.T) {
 			<-r.Context().Done()
 		}
 	}))
+
 	up.Config.Protocols = new(http.Protocols)
 	up.Config.Protocols.SetUnencryptedHTTP2(true)
 	up.Start()
@@ -284,6 +303,7 @@ func TestHTTP2Upstreams(t *testing.T) {
 			}
 		}
 	})
+
 	working := "h2c://" + up.Listener.Addr().String()
 	g.Service("up", fields{"proxy": fields{"flush_interval": -1}}, working)
 	g.Route("up", "up", "", nil)
@@ -297,6 +317,7 @@ func TestHTTP2Upstreams(t *testing.T) {
 		}
 		_ = conn.Close()
 	}
+
 	g.AwaitCounts("/routes", "default/up 2 0 0")
 	for name, body := range map[string]string{"empty": "", "full": strings.Repeat("x", 8000)} {
 		g.Service(name, nil, "h2c://"+refusing, working)
@@ -316,12 +337,14 @@ func TestBodiesOutsideTheProxy(t *testing.T) {
 	g := fixture.Start(t, strings.Replace(
 		fixture.Caddyfile, "\tdgate\n}", "\tdgate\nhandle_errors 502 {\nreverse_proxy "+up.URL+"\n}\n}", 1,
 	))
+
 	g.Route("echo", "", `export default { fetch: (request) => new Response(request.body, { status: 400 }) }`, nil)
 	if res := g.Do(harness.Request{
 		Method: http.MethodPost, URL: "/echo", Body: strings.NewReader("body"),
 	}); res.Status != http.StatusBadRequest || res.Body != "body" {
 		t.Errorf("a module that echoes with 400: %s", res)
 	}
+
 	g.Service("closing", nil, "http://"+listen(t, closeAfterRequest))
 	g.Route("closing", "closing", "", nil)
 	if res := g.Do(harness.Request{
@@ -329,6 +352,7 @@ func TestBodiesOutsideTheProxy(t *testing.T) {
 	}); res.Status != http.StatusBadGateway {
 		t.Errorf("an error route after the body was sent: %s", res)
 	}
+
 	g.Service("up", fields{"requestTimeout": "100ms"}, up.URL)
 	g.Route("reading", "up", `export const requestModifier = async (ctx) => { await ctx.request().readBody() }`, nil)
 	g.Route("passing", "", `import { service } from "dgate"
@@ -351,6 +375,7 @@ func TestReadTimeoutDuringUpload(t *testing.T) {
 		fields{"requestTimeout": "1m", "proxy": fields{"transport": fields{"protocol": "http", "read_timeout": "1ms"}}},
 		"http://"+up,
 	)
+
 	g.Route("r", "s", "", nil)
 	conn, _ := sendRaw(g, "POST /r HTTP/1.1\r\nHost: a\r\nContent-Length: 100000000\r\n\r\n")
 	g.Eventually(func() error {
@@ -360,6 +385,7 @@ func TestReadTimeoutDuringUpload(t *testing.T) {
 		}
 		return nil
 	})
+
 	if h := serviceHealth(g, "s").Upstreams[0]; h.Fails != 0 {
 		t.Errorf("%+v", h)
 	}

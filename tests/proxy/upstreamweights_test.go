@@ -18,6 +18,7 @@ func TestWeightsAreInterleaved(t *testing.T) {
 	g := fixture.Start(t, fixture.Caddyfile)
 	a, b := harness.NewUpstream(t, "a", harness.HTTP), harness.NewUpstream(t, "b", harness.HTTP)
 	weighted := fields{"policy": "weighted_round_robin", "weights": []int{70, 30}}
+
 	for name, policy := range map[string]fields{
 		"plain":  weighted,
 		"header": {"policy": "header", "field": "X-User", "fallback": weighted},
@@ -34,6 +35,7 @@ func TestWeightsAreInterleaved(t *testing.T) {
 			if name == "cookie" && g.Echo(again).Upstream != []string{"a", "b"}[turns[i]] {
 				t.Errorf("the session %q has moved", cookie)
 			}
+
 			share := 0
 			for _, n := range turns[max(0, i-9):] {
 				share += n
@@ -60,6 +62,7 @@ func TestAbandonedRequestRunsOnce(t *testing.T) {
 	t.Cleanup(up.Close)
 	g.Service("default", nil, up.URL)
 	g.Service("own", fields{"proxy": fields{"load_balancing": fields{"retries": 3}}}, up.URL)
+
 	for name, method := range map[string]string{"default": http.MethodDelete, "own": http.MethodGet} {
 		g.Route(name, name, "", nil)
 		for _, work := range []string{"0s", "600ms"} {

@@ -23,6 +23,7 @@ func TestStartingPointsHaveTheSafeDefaults(t *testing.T) {
 	if err != nil || len(names) == 0 {
 		t.Fatal("no examples: ", err)
 	}
+
 	names = append(names, "../../packaging/resources.d/project.yaml")
 	for _, dir := range []string{"caddymodule/command/template", "deploy/helm"} {
 		names = append(names, "../../"+dir+"/resources.yaml")
@@ -30,6 +31,7 @@ func TestStartingPointsHaveTheSafeDefaults(t *testing.T) {
 	files := map[string]string{
 		"the tutorial": between(t, read(t, "../../docs/tutorial.md"), "```yaml resources.yaml\n", "```"),
 	}
+
 	for _, name := range names {
 		files[name] = read(t, name)
 	}
@@ -38,18 +40,21 @@ func TestStartingPointsHaveTheSafeDefaults(t *testing.T) {
 	if err != nil || yaml.Unmarshal(data, &want) != nil {
 		t.Fatalf("%s: %v", data, err)
 	}
+
 	for name, text := range files {
 		var file struct {
 			Project    string
 			Edition    int
 			Namespaces []map[string]any
 		}
+
 		if err := yaml.Unmarshal([]byte(text), &file); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
 		if file.Project == "" || (len(file.Namespaces) == 0 && file.Edition == 0) {
 			t.Errorf("%s needs a project, and an edition or a namespace", name)
 		}
+
 		for _, got := range file.Namespaces {
 			if file.Edition != 0 {
 				got = withDefaults(got, want)

@@ -30,6 +30,7 @@ func TestDev(t *testing.T) {
 	if out, err := c.Command(t.Context(), "caddy", "dgate", "init", p.dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+
 	stop := p.serve(c)
 	p.await("+ route hello  GET /hello/{name}")
 	p.get("/hello/ada", http.StatusOK, `{"message":"hello ada"}`)
@@ -44,6 +45,7 @@ func TestDev(t *testing.T) {
 		"hello.ts",
 		"export const requestHandler = (ctx) => {\n\tconsole.log('greets');\n\tctx.response().send('hi');\n};\n",
 	)
+
 	p.await("~ module hello")
 	p.get("/hello/ada", http.StatusOK, "hi")
 	p.await("  hello: greets\n")
@@ -72,11 +74,13 @@ func TestDev(t *testing.T) {
 		"resources.yaml",
 		"routes: [{ name: again, paths: [/again], methods: [GET], modules: [hello] }]\nmodules: [{ name: hello, payloadFile: new.ts }]\n",
 	)
+
 	for range 2 { // what is served is shown, also if nothing differs from the last time
 		stop = p.serve(c)
 		p.await("+ route again  GET /again\n")
 		stop()
 	}
+
 	if text := read(t, p.log); strings.Contains(text, "\x1b") {
 		t.Errorf("a file has colours:\n%q", text)
 	}
@@ -91,6 +95,7 @@ func TestDevEnvFile(t *testing.T) {
 		"hello.ts",
 		`import { getSecret } from "dgate/secret"; export const requestHandler = () => new Response(process.env.STAGE + " " + getSecret("sign"))`,
 	)
+
 	p.save(
 		"resources.yaml",
 		`{modules: [{name: m, payloadFile: hello.ts}], routes: [{name: r, paths: [/], methods: [GET], modules: [m]}], secrets: [{name: sign, data: "{env.SIGN}"}]}`,
@@ -120,12 +125,14 @@ func (p *project) serve(c *harness.Caddy, flags ...string) (stop func()) {
 		p.t.Fatal(err)
 	}
 	defer log.Close() // the process has it
+
 	cmd := c.Command(p.t.Context(), "caddy", "dgate", "dev", p.dir, "--listen", host(c.Site), "--admin", host(c.Admin))
 	cmd.Args = append(cmd.Args, flags...)
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Start(); err != nil {
 		p.t.Fatal(err)
 	}
+
 	return func() {
 		p.t.Helper()
 		if err := cmd.Process.Signal(syscall.SIGINT); err != nil {

@@ -16,11 +16,13 @@ func TestDevImports(t *testing.T) {
 	c := harness.New(t, "")
 	root := t.TempDir()
 	p := &project{t: t, dir: filepath.Join(root, "gateway"), site: c.Site, log: filepath.Join(c.Dir, "dev.log")}
+
 	for _, dir := range []string{p.dir, filepath.Join(root, "shared")} {
 		if err := os.Mkdir(dir, 0o750); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	p.save(
 		"resources.yaml",
 		`{modules: [{name: m, payloadFile: index.ts}], routes: [{name: r, paths: [/], methods: [GET], modules: [m]}]}`,

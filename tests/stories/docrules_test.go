@@ -36,6 +36,7 @@ func TestManualShowsNoScaffolding(t *testing.T) {
 	comment := regexp.MustCompile(`#.*`)
 	stock := regexp.MustCompile(`^{ dgate( { resources \S+ })? }( http://\w*:8080 { dgate })?` +
 		`( http://localhost:\d+ { respond ("[^"]*"|\S+) })?$`)
+
 	for page, text := range manualPages(t) {
 		for _, command := range scaffolding.FindAllString(text, -1) {
 			t.Errorf("%s: %s\nshow the output or …, and `$ echo $?` after a command that fails", page, command)
@@ -69,6 +70,7 @@ func TestManualUsesTheSafeDefaults(t *testing.T) {
 	if err != nil || yaml.Unmarshal(data, &want) != nil {
 		t.Fatalf("%s: %v", data, err)
 	}
+
 	delete(want, "name")
 	setsUp := regexp.MustCompile(`(?m)^project: |^\$ .*dgate-cli (apply|import|(route|service) create) `)
 	creates := regexp.MustCompile(`(?m)^\$ .* namespace (create .*|set .* --safe-defaults)`)
@@ -79,11 +81,13 @@ func TestManualUsesTheSafeDefaults(t *testing.T) {
 		if setsUp.MatchString(text) && len(commands)+len(namespaces) == 0 && !hasEdition {
 			t.Errorf("%s creates resources, but has no edition or namespace with the safe defaults", page)
 		}
+
 		for _, command := range commands {
 			if !strings.Contains(command, " --safe-defaults") {
 				t.Errorf("%s: %s lacks --safe-defaults", page, command)
 			}
 		}
+
 		for _, namespace := range namespaces {
 			for field, value := range want {
 				if namespace[field] != value {
@@ -104,6 +108,7 @@ func listedNamespaces(t *testing.T, page, text string, defaults map[string]any) 
 			Edition    int
 			Namespaces []map[string]any
 		}
+
 		if err := yaml.Unmarshal([]byte(b.text), &file); err != nil {
 			t.Errorf("%s: %v", page, err)
 		}
@@ -114,6 +119,7 @@ func listedNamespaces(t *testing.T, page, text string, defaults map[string]any) 
 			all = append(all, namespace)
 		}
 	}
+
 	return all
 }
 
@@ -131,6 +137,7 @@ func checkStrictly(t *testing.T, c *harness.Caddy, dir string) {
 		}
 		return c.Command(t.Context(), cmp.Or(c.Program, "caddy"), args...).CombinedOutput()
 	}
+
 	steps := console(read(t, filepath.Join(dir, "README.md")))
 	top, _ := fs.Glob(os.DirFS(dir), "*.yaml")
 	nested, _ := fs.Glob(os.DirFS(dir), "*/*.yaml")
@@ -144,6 +151,7 @@ func checkStrictly(t *testing.T, c *harness.Caddy, dir string) {
 		if shown || !isProject.MatchString(read(t, filepath.Join(dir, file))) {
 			continue
 		}
+
 		const shared = "resources*.yaml"
 		if strings.HasPrefix(name, "resources") {
 			name = shared

@@ -21,11 +21,13 @@ func TestDocs(t *testing.T) {
 		t.Skip("the pages use curl: ", err)
 	}
 	ran := 0
+
 	for _, page := range markdownFiles(t) {
 		name, inManual := strings.CutPrefix(page, "../../docs/")
 		if !inManual || page == tutorialPage { // see TestExamples and TestTutorial
 			continue
 		}
+
 		text := read(t, page)
 		if name == "environments.md" { // that page goes on with the same project and tokens
 			text += read(t, "../../docs/pipeline.md")
@@ -35,6 +37,7 @@ func TestDocs(t *testing.T) {
 		if files["Caddyfile"] == "" && !slices.ContainsFunc(slices.Collect(maps.Keys(files)), isTest) {
 			continue
 		}
+
 		ran++
 		t.Run(strings.TrimSuffix(filepath.Base(name), ".md"), func(t *testing.T) {
 			t.Parallel()
@@ -55,6 +58,7 @@ func TestPages(t *testing.T) {
 	if err != nil || len(pages) == 0 {
 		t.Fatal("no pages: ", err)
 	}
+
 	for _, page := range pages {
 		t.Run(strings.TrimSuffix(filepath.Base(page), ".md"), func(t *testing.T) {
 			t.Parallel()
@@ -79,6 +83,7 @@ func runPage(t *testing.T, text string) {
 		}
 		write(t, file, content)
 	}
+
 	runExample(t, dir)
 }
 
@@ -107,6 +112,7 @@ func saveAsRead(text string, files map[string]string) string {
 		files[version] = saved[name]
 		return "```console\n$ cp " + version + " " + name + "\n```"
 	})
+
 	return "```console\n$ rm -f resources*.yaml\n```\n" + text
 }
 
@@ -171,6 +177,7 @@ func TestLinks(t *testing.T) {
 			}
 		}
 	}
+
 	for _, page := range pages {
 		if strings.HasPrefix(page, "../../docs/") && !linked[page] {
 			t.Errorf("no page links to %s", page)
@@ -196,6 +203,7 @@ func markdownFiles(t *testing.T) (files []string) {
 	if err != nil || len(files) == 0 {
 		t.Fatal("no Markdown files: ", err)
 	}
+
 	return files
 }
 
@@ -213,5 +221,6 @@ func anchors(text string) []string {
 			return -1
 		}, strings.TrimSpace(m[1])))
 	}
+
 	return all
 }

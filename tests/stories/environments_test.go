@@ -44,6 +44,7 @@ func (r *revision) file() string {
 	if r.hasKey {
 		key = `{name: ada, consumer: ada, value: "{env.SHOP_KEY}"}`
 	}
+
 	return fmt.Sprintf(`project: shop
 namespaces: [{denyByDefault: %t, use: [%s]}]
 domains: [{name: shop, patterns: [%s], tls: "off"}]
@@ -71,6 +72,7 @@ func (r *revision) response(p probe) string {
 	case r.guard == needsKey && !validKey:
 		return "401"
 	}
+
 	return fmt.Sprintf("%s-%d", p.environment, r.version)
 }
 
@@ -86,6 +88,7 @@ func (p probe) send(t *testing.T, site string) string {
 	if answer.Status == http.StatusOK {
 		return answer.Body
 	}
+
 	return fmt.Sprint(answer.Status)
 }
 
@@ -103,6 +106,7 @@ func TestEnvironmentsAreIndependent(t *testing.T) {
 	p.must(c.Start())
 	p.save("word.ts", `import { getSecret } from "dgate/secret";
 export const requestHandler = () => new Response(getSecret("word"));`)
+
 	names := []string{"default", "prod", "staging"}
 	var probes []probe
 	for _, name := range names {
@@ -113,6 +117,7 @@ export const requestHandler = () => new Response(getSecret("word"));`)
 			}
 		}
 	}
+
 	deployed := map[string]*revision{}
 	for range 8 {
 		next := randomRevision(rnd)
@@ -149,6 +154,7 @@ func TestRemountKeepsRollback(t *testing.T) {
 			write(t, filepath.Join(dir, stamp, name), content)
 			p.must(os.Symlink(filepath.Join("..data", name), filepath.Join(dir, name)))
 		}
+
 		p.must(c.Write(fmt.Sprintf(anyHostSite, "resources "+dir)))
 		p.must(c.Start())
 		if pod == 1 {
@@ -157,6 +163,7 @@ func TestRemountKeepsRollback(t *testing.T) {
 		if got := (probe{environment: "shop"}).send(t, c.Site); got != "good" {
 			t.Errorf("pod %d responds with %s, want good", pod, got)
 		}
+
 		p.must(c.Stop())
 	}
 }

@@ -25,6 +25,7 @@ func TestExamples(t *testing.T) {
 	if err != nil || len(readmes) == 0 {
 		t.Fatal("no examples: ", err)
 	}
+
 	for _, readme := range readmes {
 		t.Run(filepath.Base(filepath.Dir(readme)), func(t *testing.T) {
 			t.Parallel()
@@ -34,6 +35,7 @@ func TestExamples(t *testing.T) {
 			if !missing(readme, "go.mod") {
 				t.Skip("it needs its own build: see TestGoPolicyExample")
 			}
+
 			c := runExample(t, filepath.Dir(readme))
 			if _, err := os.Stat(filepath.Join(c.Env()["XDG_DATA_HOME"], "caddy", "dgate")); err == nil {
 				t.Error(
@@ -66,12 +68,14 @@ func runExampleOn(t *testing.T, dir string, c *harness.Caddy) *harness.Caddy {
 			c.Setenv(name, value)
 		}
 	}
+
 	checkStrictly(t, c, place)
 	if missing(c.Caddyfile, "run.sh") && !missing(c.Caddyfile, "Caddyfile") { // run.sh starts what it needs
 		if err := c.Start(); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	for _, step := range console(read(t, filepath.Join(place, "README.md"))) {
 		if strings.Contains(step.command, "caddy run") {
 			if strings.Contains(step.command, "--config") { // without, this has been done
@@ -83,6 +87,7 @@ func runExampleOn(t *testing.T, dir string, c *harness.Caddy) *harness.Caddy {
 			runBeside(t, c, "sh -c '"+loop+"'")
 			continue
 		}
+
 		ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 		out, err := c.Command(ctx, "sh", "-c", step.command).Output()
 		cancel()
@@ -92,6 +97,7 @@ func runExampleOn(t *testing.T, dir string, c *harness.Caddy) *harness.Caddy {
 			t.Errorf("$ %s\n%s\nREADME shows\n%s", step.command, out, step.output)
 		}
 	}
+
 	if found := misplacedGuard.FindString(c.Log()); found != "" {
 		t.Errorf("the example gets a warning: %s", found)
 	}
@@ -127,6 +133,7 @@ func copyExample(t *testing.T, dir string, c *harness.Caddy) string {
 	addresses := map[string]string{
 		"localhost:2019": host(c.Admin), "localhost:8080": host(c.Site), ":8080": ":" + c.Env()["SITE_PORT"],
 	}
+
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -139,6 +146,7 @@ func copyExample(t *testing.T, dir string, c *harness.Caddy) string {
 			}
 			return cmp.Or(err, fs.SkipDir)
 		}
+
 		if d.IsDir() {
 			return os.MkdirAll(to, 0o700)
 		}
@@ -148,6 +156,7 @@ func copyExample(t *testing.T, dir string, c *harness.Caddy) string {
 			}
 			return addresses[address]
 		}))
+
 		info, err := d.Info()
 		if err != nil {
 			return err
@@ -157,6 +166,7 @@ func copyExample(t *testing.T, dir string, c *harness.Caddy) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return place
 }
 
@@ -189,6 +199,7 @@ func console(text string) []step {
 		case len(steps) > 0 && strings.HasSuffix(steps[len(steps)-1].command, `\`): // the command continues
 			last := &steps[len(steps)-1]
 			last.command = strings.TrimSuffix(last.command, `\`) + strings.TrimSpace(line)
+
 		case line == "$ echo $?\n" && len(steps) > 0:
 			// The page shows how the last command fails. Each step has its own shell, so the two become one.
 			steps[len(steps)-1].command += " 2>&1; echo $?"
@@ -198,5 +209,6 @@ func console(text string) []step {
 			steps[len(steps)-1].output += line
 		}
 	}
+
 	return steps
 }

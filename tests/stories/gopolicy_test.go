@@ -36,6 +36,7 @@ func TestGoPolicyCommands(t *testing.T) {
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	resources := read(t, goPolicy+"/resources.yaml")
 	write(t, filepath.Join(c.Dir, "resources.yaml"), resources)
 	write(
@@ -43,11 +44,13 @@ func TestGoPolicyCommands(t *testing.T) {
 		filepath.Join(c.Dir, "invalid.yaml"),
 		strings.Replace(resources, "secret: link-key", "secret: link-key, max_lifetime: 5s", 1),
 	)
+
 	write(
 		t,
 		filepath.Join(c.Dir, "typo.yaml"),
 		strings.Replace(resources, "secret: link-key", "secret: link-key, bindip: true", 1),
 	)
+
 	write(t, filepath.Join(c.Dir, "links.test.ts"), `import { createHmac } from "node:crypto";
 import { expect, gateway, test } from "dgate/test";
 const key = "correct-horse-battery-staple", url = "/files/a?user=ada&expires=4102444800";
@@ -56,6 +59,7 @@ test("links", async () => {
   expect((await gw.fetch(url)).status).toBe(403);
   expect((await gw.fetch(url + "&signature=" + createHmac("sha256", key).update(url).digest("hex"))).status).toBe(200);
 });`)
+
 	for _, s := range []step{
 		{"dgate-cli policy list", "…signed-url … Requires a URL that is signed and has not expired\n…"},
 		{"! dgate-cli apply -f invalid.yaml", "…use[0].signed-url.max_lifetime must be at least 1m, not 5s…"},
@@ -75,6 +79,7 @@ test("links", async () => {
 			t.Errorf("$ %s: %v\n%s\nwant\n%s", s.command, err, out, s.output)
 		}
 	}
+
 	schema, err := jsonschema.NewCompiler().Compile(filepath.Join(c.Dir, "schema.json"))
 	if err != nil {
 		t.Fatal(err)
@@ -101,6 +106,7 @@ test("links", async () => {
 		!strings.Contains(events.Body, `"policies"`) {
 		t.Errorf("no event names the policies: %v, %v", events, err)
 	}
+
 	if err := c.AwaitLog(`cannot load a policy.*signed-url`); err != nil {
 		t.Error(err)
 	}

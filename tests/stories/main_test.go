@@ -38,6 +38,7 @@ func buildCLI(t *testing.T) (dir string) {
 	if dir != "" {
 		return dir
 	}
+
 	dir = t.TempDir()
 	build := exec.CommandContext(
 		t.Context(),
@@ -49,6 +50,7 @@ func buildCLI(t *testing.T) (dir string) {
 		dir,
 		"github.com/dgate-io/caddy-dgate/cmd/dgate-cli",
 	)
+
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

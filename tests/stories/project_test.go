@@ -24,11 +24,13 @@ func hasMembers(c *harness.Caddy, objs []resource.Object) error {
 		resource.InitialNamespace().Key():                          "",
 		{Kind: "consumer", Namespace: "default", Name: "outsider"}: "",
 	}
+
 	for _, obj := range objs {
 		if obj.Key().Kind != "document" { // one that stayed would keep its collection
 			want[obj.Key()] = "shop"
 		}
 	}
+
 	got := map[resource.Key]string{}
 	for _, kind := range resource.KindNames() {
 		if kind == "document" {
@@ -38,16 +40,19 @@ func hasMembers(c *harness.Caddy, objs []resource.Object) error {
 		if err != nil {
 			return err
 		}
+
 		var list struct {
 			Data []struct{ Namespace, Name, Project string }
 		}
 		if err := json.Unmarshal([]byte(answer.Body), &list); err != nil {
 			return err
 		}
+
 		for _, one := range list.Data {
 			got[resource.Key{Kind: kind, Namespace: one.Namespace, Name: one.Name}] = one.Project
 		}
 	}
+
 	if diff := cmp.Diff(want, got); diff != "" {
 		return errors.New("(-want +got):\n" + diff)
 	}
@@ -100,6 +105,7 @@ func TestProjectWriters(t *testing.T) {
 			default:
 				p.start(c, "")
 			}
+
 			p.must(harness.Await(func() error { return p.cli(c, "consumer create outsider") }))
 			var before []resource.Object
 			for range 4 {
@@ -121,6 +127,7 @@ func TestProjectWriters(t *testing.T) {
 					p.must(hasMembers(c, before))
 					p.must(p.cli(c, "candidate promote"))
 				}
+
 				p.must(hasMembers(c, objs))
 				before = objs
 			}
@@ -140,12 +147,14 @@ func TestProjectInCluster(t *testing.T) {
 		nodes[i], files[i] = caddyWithProject(t)
 		peers = append(peers, nodes[i].Env()["RAFT_ADDR"])
 	}
+
 	for i, c := range nodes {
 		files[i].start(c, fmt.Sprintf(
 			"resources %s\ncluster {\nlisten {$RAFT_ADDR}\njoin %s\nexpect 3\nadvertise {$RAFT_ADDR}\nsecret %s\n}",
 			files[i].dir, strings.Join(peers, " "), "a-secret-of-the-cluster-0123456789abcdef",
 		))
 	}
+
 	p := files[0]
 	reload := func(c *harness.Caddy) error {
 		return c.Command(t.Context(), "caddy", "reload", "--force", "-c", c.Caddyfile, "-a", "caddyfile").Run()
@@ -153,6 +162,7 @@ func TestProjectInCluster(t *testing.T) {
 	for _, c := range nodes {
 		p.must(harness.Await(func() error { return errors.Join(p.cli(c, "consumer create outsider"), reload(c)) }))
 	}
+
 	for step := range 4 {
 		objs, updated := changetest.RandomProject(rnd), step%3
 		files[updated].save("shop.yaml", changetest.ProjectFile(t, objs))

@@ -21,12 +21,14 @@ func TestReadme(t *testing.T) {
 	text := strings.NewReplacer(
 		"localhost:2019", host(g.Admin), "http://:8080", g.Site, "localhost:8081", upstream,
 	).Replace(read(t, "../../Caddyfile.example"))
+
 	dir := t.TempDir()
 	if err := os.CopyFS(filepath.Join(dir, "examples"), os.DirFS("../../examples")); err != nil {
 		t.Fatal(err)
 	}
 	resources := filepath.Join(dir, "examples/hello/resources.yaml")
 	write(t, resources, strings.ReplaceAll(read(t, resources), "localhost:8081", upstream))
+
 	g.Caddyfile = filepath.Join(dir, "Caddyfile")
 	write(t, g.Caddyfile, text)
 	if err := g.Start(); err != nil {
@@ -37,6 +39,7 @@ func TestReadme(t *testing.T) {
 	if !strings.Contains(readme, answer.Body) {
 		t.Errorf("README does not show the answer %s", answer.Body)
 	}
+
 	for line := range strings.Lines(read(t, "../../examples/hello/hello.ts")) {
 		if !strings.HasPrefix(line, "//") && !strings.Contains(readme, line) {
 			t.Errorf("the module in README lacks the line %q of the example", line)
@@ -58,6 +61,7 @@ func TestReadme(t *testing.T) {
 			t.Fatalf("%s: %v\n%s", command, err, out)
 		}
 	}
+
 	answer = get(t, g.Site+"/hi/bob")
 	if !strings.Contains(readme, "\n"+answer.Body+"\n") {
 		t.Errorf("README does not show the answer %s", answer.Body)

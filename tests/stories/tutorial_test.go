@@ -24,6 +24,7 @@ func TestTutorial(t *testing.T) {
 			t.Skip(err)
 		}
 	}
+
 	dir, app := t.TempDir(), ports.Free(t)
 	c := harness.New(t, "")
 	c.Caddyfile = filepath.Join(dir, "Caddyfile")
@@ -45,6 +46,7 @@ func TestTutorial(t *testing.T) {
 			}
 		}
 	}
+
 	// Running this one would order a certificate.
 	if out, err := shell(t, c, "caddy adapt --config Caddyfile.production"); err != nil {
 		t.Errorf("the Caddyfile for production: %v\n%s", err, out)
@@ -59,12 +61,14 @@ func runTutorialStep(t *testing.T, c *harness.Caddy, app string, s step) error {
 			return err
 		}
 		return harness.AwaitCertificate("localhost:" + c.Env()["SITE_PORT"])
+
 	case program == "node":
 		runBeside(t, c, s.command)
 		return harness.Await(func() error {
 			_, err := harness.Get("http://" + app)
 			return err
 		})
+
 	case strings.HasSuffix(s.command, "&"):
 		runBeside(t, c, "sh -c '"+strings.TrimSuffix(s.command, "&")+"'")
 		return nil
@@ -75,10 +79,12 @@ func runTutorialStep(t *testing.T, c *harness.Caddy, app string, s step) error {
 			c.Setenv(name, strings.TrimSpace(read(t, filepath.Join(filepath.Dir(c.Caddyfile), "exported"))))
 		}()
 	}
+
 	out, err := shell(t, c, s.command)
 	if !s.matches(out) {
 		t.Errorf("$ %s\n%s\nthe tutorial shows\n%s", s.command, out, s.output)
 	}
+
 	// A command may fail only as the page shows: with an error, or with a rehearsal's verdict.
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		code := exit.ExitCode()
@@ -87,6 +93,7 @@ func runTutorialStep(t *testing.T, c *harness.Caddy, app string, s step) error {
 			return nil
 		}
 	}
+
 	return err
 }
 
@@ -110,6 +117,7 @@ func patch(t *testing.T, file, hunk string) {
 			after.WriteString(line[1:])
 		}
 	}
+
 	text := read(t, file)
 	if n := strings.Count(text, before.String()); n != 1 {
 		t.Fatalf("this edit matches %s in %d places:\n%s", filepath.Base(file), n, hunk)

@@ -26,11 +26,13 @@ func TestCheck(t *testing.T) {
 		"b/go.mod":             {Data: []byte("module example.com/other")},
 		"b/b_test.go":          {Data: []byte("package b\nfunc FuzzB() {}")},
 	}
+
 	event := func(action, name string) string {
 		return fmt.Sprintf(`{"Action":"output","Package":"example.com/m/a","Test":%[2]q,"Output":"  no disk\n"}
 			{"Action":"output","Package":"example.com/m/a","Test":%[2]q,"Output":"--- SKIP: x\n"}
 			{"Action":%[1]q,"Package":"example.com/m/a","Test":%[2]q}`, action, name)
 	}
+
 	pass, skip := event("pass", "TestA"), event("skip", "TestA")
 	const begin = `{"Action":"run","Package":"example.com/m/a","Test":"TestA"}`
 	sample := begin + `{"Action":"output","Package":"example.com/m/a","Test":"TestA","Output":"` + sampleNotice + `"}`

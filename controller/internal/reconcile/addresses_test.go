@@ -47,6 +47,7 @@ func TestAddressesOfIngress(t *testing.T) {
 		nodePort     = exposure{addresses: []string{"10.96.0.7"}, internal: true}
 		previous     = addresses{{IP: "203.0.113.9"}}
 	)
+
 	tests := map[string]struct {
 		annotation string
 		exposure   exposure
@@ -83,6 +84,7 @@ func TestAddressesOfIngress(t *testing.T) {
 			); err != nil {
 				t.Fatal(err)
 			}
+
 			result := translate.Translate(translate.Input{
 				Objects: manifests.Objects, Controller: "ours", SparePorts: translate.MaxSparePorts,
 			})

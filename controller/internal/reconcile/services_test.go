@@ -25,6 +25,7 @@ func TestWhenGatewayGetsService(t *testing.T) {
 		w.Write(applied)
 	}))
 	defer api.Close()
+
 	for _, c := range []struct {
 		address      gatewayv1.AddressType
 		stored, want bool
@@ -34,6 +35,7 @@ func TestWhenGatewayGetsService(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		cached := controller.cluster.informers["Service"].GetStore()
 		cached.Add(admin)
 		result := translate.Translate(translate.Input{SparePorts: 1, Objects: object.Map{
@@ -43,11 +45,13 @@ func TestWhenGatewayGetsService(t *testing.T) {
 				Listeners: []gatewayv1.Listener{{Port: 80, Protocol: "HTTP"}},
 			}},
 		}})
+
 		s, pending := newServices(controller), map[object.Ref]dgate.Pending{{Kind: "Gateway"}: {Stored: c.stored}}
 		_, err = s.sync(t.Context(), dgate.Outcome{Result: result, Pending: pending})
 		if err != nil || (len(s.applied) == 1) != c.want {
 			t.Errorf("%+v: got %d Services, and the error %v", c, len(s.applied), err)
 		}
+
 		// The next leader learns the ports from the Service.
 		for _, applied := range s.applied {
 			applied.result.Namespace = admin.Namespace

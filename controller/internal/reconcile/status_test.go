@@ -49,6 +49,7 @@ func TestOtherControllersEntriesStay(t *testing.T) {
 	if got := update(&report{}, route); !reflect.DeepEqual(got, []gatewayv1.RouteParentStatus{theirs}) {
 		t.Errorf("after the route has left: got %+v", got)
 	}
+
 	if current, next := (&report{}).statusOf("ours", gatewayRef, &gatewayv1.Gateway{}); current != nil || next != nil {
 		t.Errorf("another controller's Gateway gets %+v", next)
 	}

@@ -43,6 +43,7 @@ func input(t testing.TB, lines ...string) translate.Input {
 			t.Fatal(err)
 		}
 	}
+
 	return translate.Input{Objects: manifests.Objects, Controller: "dgate.io/test", SparePorts: 2}
 }
 
@@ -57,6 +58,7 @@ func reasons(s *translate.Status) string {
 	for _, l := range s.Listeners {
 		all = append(all, l.Conditions[0])
 	}
+
 	for _, p := range s.Parents {
 		all = append(all, p.Conditions...)
 	}
@@ -66,6 +68,7 @@ func reasons(s *translate.Status) string {
 			found = append(found, map[bool]string{false: "!"}[c.True]+c.Type+":"+c.Reason)
 		}
 	}
+
 	return strings.Join(found, " ")
 }
 
@@ -142,6 +145,7 @@ func TestTranslationIsPure(t *testing.T) {
 			{requestHeaderModifier: {set: [{name: Host, value: x}, {name: B, value: x}]}}], %s}]`, i, i%3, i%4, toA),
 		)
 	}
+
 	in := input(t, lines...)
 	first := translate.Translate(in)
 	for range 10 {
@@ -188,6 +192,7 @@ func TestAddresses(t *testing.T) {
 		named    = "{addressType: FQDN, ports: [{name: web, port: 80}], endpoints: [{addresses: [site.web.svc]}]},"
 		noPort   = "{addressType: IPv4, ports: [{name: web, port: 70000}], endpoints: [{addresses: [10.0.0.4]}]},"
 	)
+
 	for text, want := range map[string]string{
 		ready + ready + draining + starting + v6: "10.0.0.1:80",
 		draining + starting:                      "10.0.0.2:80",
@@ -224,6 +229,7 @@ func BenchmarkTranslate(b *testing.B) {
 			rules: [{matches: [{path: {value: /api}}], backendRefs: [{name: s%[1]d, port: 80}]}]`, i,
 		))
 	}
+
 	in := input(b, lines...)
 	b.ReportAllocs()
 	for b.Loop() {

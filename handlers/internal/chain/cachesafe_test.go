@@ -18,6 +18,7 @@ func TestCacheSafeSteps(t *testing.T) {
 			t.Errorf("%s when %q: got %v, %v", data, when, got, err)
 		}
 	}
+
 	for text, want := range map[string]bool{
 		"header X-Frame-Options DENY":                              true,
 		"rewrite * /v2{path}?{query}":                              true,
@@ -35,6 +36,7 @@ func TestCacheSafeSteps(t *testing.T) {
 	} {
 		check(directives.Spec(), text, "", want)
 	}
+
 	for when, want := range map[string]bool{
 		"!path('/a/*') && method('GET')":  true,
 		"{path}.startsWith('/a')":         true,

@@ -88,6 +88,7 @@ func follow(tb testing.TB, p gateway.Policies) func(...change.Change) {
 	if err != nil {
 		tb.Fatal(err)
 	}
+
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		if err := follower.Follow(tb.Context()); err != nil {
@@ -95,6 +96,7 @@ func follow(tb testing.TB, p gateway.Policies) func(...change.Change) {
 		}
 	})
 	tb.Cleanup(wg.Wait)
+
 	w := &change.Writer{Store: store, Code: check.Changes{Gateway: g}}
 	apply := func(changes ...change.Change) {
 		for batch := range slices.Chunk(changes, 1000) {
@@ -103,6 +105,7 @@ func follow(tb testing.TB, p gateway.Policies) func(...change.Change) {
 			}
 		}
 	}
+
 	apply(change.Change{Object: &resource.Service{Name: "s", Namespace: "default", URLs: []string{"http://a.test"}}})
 	return apply
 }
@@ -152,6 +155,7 @@ func TestChangeCompilesOnlyWhatIsNew(t *testing.T) {
 	for n := range routes {
 		all = append(all, route(n, step(n), fmt.Sprint(n)))
 	}
+
 	apply(all...)
 
 	type work struct{ tried, conditions, provisioned int }
@@ -163,6 +167,7 @@ func TestChangeCompilesOnlyWhatIsNew(t *testing.T) {
 	if got := total().conditions; got != routes {
 		t.Fatalf("got %d conditions for %d routes", got, routes)
 	}
+
 	for _, tt := range []struct {
 		name   string
 		change change.Change
@@ -195,6 +200,7 @@ func BenchmarkConditions(b *testing.B) {
 		runtime.ReadMemStats(&m)
 		return float64(m.HeapAlloc)
 	}
+
 	for _, bb := range []struct {
 		name   string
 		tenant func(n int) string
@@ -209,12 +215,14 @@ func BenchmarkConditions(b *testing.B) {
 			for n := range routes {
 				all = append(all, route(n, step, bb.tenant(n)))
 			}
+
 			apply(all...)
 			used := heap() - empty
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
 				apply(route(0, step, bb.tenant(0), fmt.Sprint(i)))
 			}
+
 			b.ReportMetric(used/routes, "B/route")
 		})
 	}
@@ -225,6 +233,7 @@ func TestZeroTraitsAreSafe(t *testing.T) {
 	plainStep, cacheStep := resource.Step{Policy: "plain", Options: json.RawMessage(`{}`)}, resource.Step{
 		Policy: "cache", Options: json.RawMessage(`{"ttl": "1h"}`),
 	}
+
 	// send returns the statuses of two equal requests, and how often the policy and the upstream have got one.
 	send := func(ctx context.Context, s *Set, steps ...resource.Step) string {
 		chain := &gateway.Chain{Steps: steps, IDs: make([]string, len(steps))}
@@ -232,6 +241,7 @@ func TestZeroTraitsAreSafe(t *testing.T) {
 		defer s.Close()
 		var statuses []int
 		upstream := 0
+
 		for range 2 {
 			w := httptest.NewRecorder()
 			r := caddyhttp.PrepareRequest(
@@ -247,10 +257,13 @@ func TestZeroTraitsAreSafe(t *testing.T) {
 			); err != nil {
 				w.Code = request.StatusOf(err)
 			}
+
 			statuses = append(statuses, w.Code)
 		}
+
 		return fmt.Sprintf("%v, policy %d, upstream %d", statuses, countsOf(s.env()).served.Load(), upstream)
 	}
+
 	unset := plainStep
 	unset.When = "int({header.X-Version}) > 1"
 	run := rehearsal.NewRun(ratelimit.New(), new(rehearsal.Start))
@@ -271,6 +284,7 @@ func TestZeroTraitsAreSafe(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", tt.name, tt.got, tt.want)
 		}
 	}
+
 	traits := policyinfo.TraitsOf("plain", plainStep.Options)
 	if traits.Guard != policyinfo.UnknownGuard || traits.KeepsRequest ||
 		!slices.Equal(traits.Access.Loosened(`{"n":1}`, `{"n":2}`), []string{"n"}) {

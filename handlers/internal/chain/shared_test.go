@@ -31,6 +31,7 @@ func TestSharedStepIsNotDecodedForEachRoute(t *testing.T) {
 		use := fmt.Appendf(nil, `[{"counted": {"text": "%d%s"}}]`, decodings.Load(), strings.Repeat("x", 32<<10))
 		return change.Change{Object: &resource.Namespace{Name: "default", Use: use}}
 	}
+
 	work := func(routes int) int64 {
 		apply, before := follow(t, policies{newSet(t)}), decodings.Load()
 		all := []change.Change{namespace()}
@@ -41,6 +42,7 @@ func TestSharedStepIsNotDecodedForEachRoute(t *testing.T) {
 		apply(namespace())
 		return decodings.Load() - before
 	}
+
 	if few, many := work(2), work(50); few == 0 || many != few {
 		t.Errorf("the step was decoded %d times for 2 routes, and %d times for 50", few, many)
 	}

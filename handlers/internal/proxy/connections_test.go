@@ -41,6 +41,7 @@ func newTestTransports(t *testing.T, h http.HandlerFunc) (_ *transports, url str
 		mu    sync.Mutex
 		count int
 	)
+
 	srv := httptest.NewUnstartedServer(h)
 	srv.Config.ConnState = func(_ net.Conn, state http.ConnState) {
 		if state == http.StateNew {
@@ -49,6 +50,7 @@ func newTestTransports(t *testing.T, h http.HandlerFunc) (_ *transports, url str
 			mu.Unlock()
 		}
 	}
+
 	srv.Start()
 	t.Cleanup(srv.Close)
 	conns := newTransports(ctx, portGuard(0))
@@ -62,6 +64,7 @@ func get(ctx context.Context, conns *transports, key upstream.TransportKey, url 
 	if err != nil {
 		return "", err
 	}
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return "", err
@@ -71,6 +74,7 @@ func get(ctx context.Context, conns *transports, key upstream.TransportKey, url 
 		return "", err
 	}
 	defer resp.Body.Close() //nolint:errcheck // it was read
+
 	body, err := io.ReadAll(resp.Body)
 	return string(body), err
 }
@@ -85,6 +89,7 @@ func TestConnectionsAreRenewed(t *testing.T) {
 		}
 		_, _ = io.WriteString(w, r.RemoteAddr)
 	})
+
 	conns.dnsRefresh = 10 * time.Millisecond
 	named := upstream.TransportKey{Named: true}
 	slow := make(chan error, 1)
@@ -92,6 +97,7 @@ func TestConnectionsAreRenewed(t *testing.T) {
 		_, err := get(t.Context(), conns, named, url+"/slow")
 		slow <- err
 	}()
+
 	<-started
 	var last string
 	for seen := map[string]bool{}; len(seen) < 3; seen[last] = true {
@@ -100,16 +106,19 @@ func TestConnectionsAreRenewed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	close(finish)
 	if err := <-slow; err != nil {
 		t.Error(err)
 	}
 	before := dialled()
+
 	for range 3 { // connections to an IP address are not renewed
 		if _, err := get(t.Context(), conns, upstream.TransportKey{}, url); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	if n := dialled() - before; n != 1 {
 		t.Errorf("%d connections to an IP address", n)
 	}
@@ -123,6 +132,7 @@ func TestIdleConnectionsAreKept(t *testing.T) {
 		together.Done()
 		together.Wait()
 	})
+
 	for range 3 {
 		together.Add(many)
 		var clients sync.WaitGroup
@@ -135,6 +145,7 @@ func TestIdleConnectionsAreKept(t *testing.T) {
 		}
 		clients.Wait()
 	}
+
 	if n := dialled(); n != many {
 		t.Errorf("%d connections for %d requests at a time", n, many)
 	}
@@ -149,6 +160,7 @@ func TestNetworkProxy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	rt := &http.Transport{Proxy: http.ProxyURL(by), DialContext: new(net.Dialer).DialContext}
 	defer rt.CloseIdleConnections()
 	egress.Protect(rt, portGuard(2019), false)
@@ -157,6 +169,7 @@ func TestNetworkProxy(t *testing.T) {
 		"a name, and the guarded port": {"http://up.invalid:2019/", ""},
 		"an address":                   {"http://127.0.0.1:2019/", ""},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			asked = ""
@@ -164,6 +177,7 @@ func TestNetworkProxy(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			req.Host = "127.0.0.1:2019"
 			if resp, err := rt.RoundTrip(req); err == nil {
 				_ = resp.Body.Close()
@@ -187,6 +201,7 @@ func TestGuardOfTLS(t *testing.T) {
 	}
 	defer rt.CloseIdleConnections()
 	egress.Protect(rt, portGuard(at.Port()), false)
+
 	req := httptest.NewRequestWithContext(t.Context(), http.MethodGet, srv.URL, nil)
 	resp, err := rt.RoundTrip(req)
 	if err == nil {
@@ -206,12 +221,14 @@ func TestSilentConnectionIsClosed(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close() //nolint:errcheck // the test has ended
+
 	for range 2 {
 		failed := make(chan error)
 		go func() {
 			_, err := get(t.Context(), conns, upstream.TransportKey{HTTP2: true}, "http://"+l.Addr().String())
 			failed <- err
 		}()
+
 		conn, err := l.Accept()
 		if err != nil {
 			t.Fatal(err)

@@ -16,6 +16,7 @@ func TestRequestCounter(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	host := new(reverseproxy.Host)
 	counter.Set(host, 7)
 	if host.NumRequests() != 7 || host.Fails() != 0 {

@@ -24,6 +24,7 @@ func TestRefCount(t *testing.T) {
 		"early is not before the response": {true, "+1 retire !1 -1", "-/-/close/close"},
 		"a response counts once":           {false, "+1 +2 retire !1 !1 -1 !2", "-/-/-/-/-/-/stop"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			state := "-"
@@ -32,6 +33,7 @@ func TestRefCount(t *testing.T) {
 				stop:       func() { state = "stop" },
 				close:      func() { state = "close" },
 			}
+
 			requests := map[string]*ref{}
 			var got []string
 			for event := range strings.FieldsSeq(tt.events) {
@@ -47,6 +49,7 @@ func TestRefCount(t *testing.T) {
 				}
 				got = append(got, state)
 			}
+
 			if got := strings.Join(got, "/"); got != tt.want {
 				t.Errorf("%s leads to %s, want %s", tt.events, got, tt.want)
 			}

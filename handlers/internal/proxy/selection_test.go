@@ -17,12 +17,14 @@ func TestConcurrentRoundRobin(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	service := new(upstream.Proxied)
 	for i := range 32 {
 		service.Targets = append(service.Targets, &upstream.Target{Index: i})
 	}
 	s := newSelector(policy{Selector: new(reverseproxy.RoundRobinSelection)}, service, counter)
 	var clients sync.WaitGroup
+
 	for range 4 {
 		clients.Go(func() {
 			for range 10_000 {
@@ -33,5 +35,6 @@ func TestConcurrentRoundRobin(t *testing.T) {
 			}
 		})
 	}
+
 	clients.Wait()
 }

@@ -30,6 +30,7 @@ func TestOnlyProxiedBodiesPauseWithoutLimit(t *testing.T) {
 		r := &http.Request{ProtoMajor: tt.version, ContentLength: -1}
 		r = r.WithContext(caddyhttp.ContextWithIdleTimeouts(ctx, reader, nil))
 		StateOf(r).LimitBodyIdle(r)
+
 		restore := StateOf(r).KeepBodyIdleOff(r)
 		if inStep := reader.Deadline.Timeout; (inStep == endlessIdle) != (tt.option < 0) {
 			t.Errorf("%s: %s in a step that may proxy", name, inStep)

@@ -14,6 +14,7 @@ func TestResponseForm(t *testing.T) {
 		}
 		return r
 	}
+
 	complete := request("GET", "Accept-Encoding", "gzip") // as for a hook that reads the response
 	for name, tt := range map[string]struct {
 		asked  *http.Request

@@ -25,6 +25,7 @@ func TestEndedRehearsalLeavesNoState(t *testing.T) {
 	if _, err := env.Gateway.Load(changetest.New(t).DB()); err != nil {
 		t.Fatal(err)
 	}
+
 	queue := env.Queue
 	if queue.stateOf("a", env.Chains, env.Gateway.Rehearser("a")) == nil {
 		t.Fatal("the rehearsal has no state")
@@ -33,6 +34,7 @@ func TestEndedRehearsalLeavesNoState(t *testing.T) {
 	if len(queue.states) > 0 {
 		t.Error("the state outlives the rehearsal")
 	}
+
 	late := &Request{
 		env: env, candidate: &gateway.Candidate{Record: &candidate.Record{ID: "a"}, Tally: candidate.NewTally()},
 	}

@@ -65,6 +65,7 @@ func outcome(t *testing.T, a *Auth, headers ...string) string {
 		name, value, _ := strings.Cut(header, ": ")
 		r.Header.Add(name, value)
 	}
+
 	w, sent := httptest.NewRecorder(), r.Header.Clone()
 	var seen []string
 	err := a.ServeHTTP(w, r, caddyhttp.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) error {
@@ -73,6 +74,7 @@ func outcome(t *testing.T, a *Auth, headers ...string) string {
 		}
 		return nil
 	}))
+
 	user, _ := repl.GetString("http.auth.user.id")
 	challenges := w.Header().Values("WWW-Authenticate")
 	if err == nil {
@@ -83,6 +85,7 @@ func outcome(t *testing.T, a *Auth, headers ...string) string {
 	if diff := cmp.Diff(sent, r.Header); diff != "" || user != "" {
 		t.Errorf("a rejected request has the user %q and these changes:\n%s", user, diff)
 	}
+
 	return fmt.Sprint(request.StatusOf(err), challenges)
 }
 
@@ -95,6 +98,7 @@ func TestAuth(t *testing.T) {
 		cookies = `"any": [{"jwt": {"secret": "k", "cookie": "session"}}], "optional": true`
 		broken  = `"any": [{"jwt": {"secret": "missing"}}, {"key-auth": {}}], "optional": true`
 	)
+
 	jwt := hmacToken(t, `"sub": "ada"`)
 	token := "Authorization: Bearer " + jwt
 	invalid := `401 [Bearer error="invalid_token", error_description="it is not a signed JSON Web Token"`
@@ -161,6 +165,7 @@ func TestAuthIssuers(t *testing.T) {
 	intercept(down, "/keys", func(w http.ResponseWriter, _ *http.Request, _ http.Handler) {
 		w.WriteHeader(http.StatusBadGateway)
 	})
+
 	a := newAuth(t, `{"any": [
 		{"jwt": {"issuer": %q}},
 		{"jwt": {"issuer": %q, "tenants": %q, "headers": {"X-Other": "sub"}}},
@@ -168,6 +173,7 @@ func TestAuthIssuers(t *testing.T) {
 		{"jwt": {"issuer": %q, "ca": %q, "headers": {"X-Private": "sub"}}}]}`,
 		down.URL, issuer, tenantB, tenantA, private.URL,
 		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: private.Certificate().Raw}))
+
 	for id, want := range map[*openid.Provider]string{
 		entra: "X-Entra: ada", private: "X-Private: ada", down: "503 []", other: "401 [Bearer error",
 	} {
@@ -176,6 +182,7 @@ func TestAuthIssuers(t *testing.T) {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
+
 	pool := a.methods[0].method.(*JWT).shared.pool
 	if err := a.Cleanup(); err != nil {
 		t.Fatal(err)
@@ -211,12 +218,14 @@ func TestAuthTraits(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		want := Spec().Traits
 		want.Guard, want.Level, want.IdentityHeaders = guard, state.LevelAccess, []string{"X-Plan", "X-User"}
 		want.CredentialHeaders, want.CredentialParams = []string{"X-Key", "Authorization"}, []string{"key"}
 		if diff := cmp.Diff(want, traits, cmp.AllowUnexported(traits.Access)); diff != "" {
 			t.Errorf("optional %t (-want +got):\n%s", optional, diff)
 		}
+
 		warnings := handler.(policy.Linter).Lint(policy.LintContext{})
 		if len(warnings) != 1 || !strings.HasPrefix(warnings[0], "any[0].key-auth admits every consumer") {
 			t.Errorf("got the warnings %q", warnings)
@@ -237,6 +246,7 @@ func TestKeyIsRechecked(t *testing.T) {
 		if got := outcome(t, a, "X-Api-Key: other"); got != "user=bob" {
 			t.Fatal(got)
 		}
+
 		r, _ := preparedRequest()
 		r.Header.Set("X-Api-Key", "k")
 		err := a.ServeHTTP(
@@ -248,6 +258,7 @@ func TestKeyIsRechecked(t *testing.T) {
 				return caddyhttp.Error(499, r.Context().Err())
 			}),
 		)
+
 		if took := time.Since(began); took != time.Minute+recheckInterval ||
 			request.StatusOf(err) != http.StatusUnauthorized {
 			t.Errorf("ended after %v with %v", took, err)

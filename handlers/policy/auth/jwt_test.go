@@ -179,12 +179,14 @@ func TestClaimsEncoding(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
+
 	j.Claims["team"] = "x"
 	const want = `{"claims":{"role":["a","b"],"scope":"read write","team":"x"}}`
 	var o OIDC
 	if err := json.Unmarshal([]byte(want), &o); err != nil || o.Claims["team"] != "x" {
 		t.Errorf("got %v, %v", o.Claims, err)
 	}
+
 	for _, value := range []any{j, &j, o} {
 		if got, err := json.Marshal(value); string(got) != want {
 			t.Errorf("%T: got %s, %v", value, got, err)

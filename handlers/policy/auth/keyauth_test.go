@@ -29,6 +29,7 @@ func TestKeyBesideBearerToken(t *testing.T) {
 		"bob": nil, "eve": nil, "unreadable": errors.New("the store is closed"),
 		"expired": &moduledata.RejectedKeyError{Err: resource.Errorf(resource.Unauthorized, "expired")},
 	}
+
 	for _, tt := range []struct{ methods, key, token, want string }{
 		{alone, "bob", "app.own", "user=bob, " + header + "app.own"},
 		{alone, "bob", jwt, "user=bob, " + header + jwt},

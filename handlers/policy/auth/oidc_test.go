@@ -51,6 +51,7 @@ func newRoute(t *testing.T, env *policy.Env, issuer, options string) *shop {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s := &shop{policy: handler.(*OIDC)}
 	if err := s.policy.Provision(caddy.Context{Context: t.Context()}); err != nil {
 		t.Fatal(err)
@@ -101,6 +102,7 @@ func (b browser) get(accept, url string) (int, string) {
 	if err != nil {
 		b.t.Fatal(err)
 	}
+
 	r.Header.Set("Accept", accept)
 	r.Header.Set("X-Email", "forged@a.test")
 	res, err := b.Do(r)
@@ -109,6 +111,7 @@ func (b browser) get(accept, url string) (int, string) {
 		return 0, ""
 	}
 	defer res.Body.Close() //nolint:errcheck // it was read
+
 	body, err := io.ReadAll(res.Body)
 	if err != nil {
 		b.t.Error(err)
@@ -116,6 +119,7 @@ func (b browser) get(accept, url string) (int, string) {
 	if to := res.Header.Get("Location"); to != "" {
 		return res.StatusCode, to
 	}
+
 	return res.StatusCode, string(body)
 }
 
@@ -156,6 +160,7 @@ func TestOIDC(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	b.Jar.SetCookies(at, []*http.Cookie{{Name: "theme", Value: "dark"}})
 	b.want(data, s.URL, 401, "the request has no valid session")
 
@@ -175,6 +180,7 @@ func TestOIDC(t *testing.T) {
 		html, s.URL+"/oauth2/logout", 303,
 		id.URL+"/end?a=b&client_id=shop&logout_uri="+bye+"&post_logout_redirect_uri="+bye,
 	)
+
 	b.want(data, s.URL, 401, "")
 }
 
@@ -192,6 +198,7 @@ func TestOIDCStates(t *testing.T) {
 	ada.want(
 		html, strings.Replace(ada.back(s.URL), "iss=http", "iss=https", 1), 502, "the callback is from another issuer",
 	)
+
 	ada.want(
 		html, strings.Replace(ada.back(s.URL), "code=", "error=access_denied&x=", 1), 403,
 		`the provider rejected the login: "access_denied"`,
@@ -256,6 +263,7 @@ func TestOIDCOptions(t *testing.T) {
 			`"bye" must be a path such as /oauth2/logout`,
 		},
 	}
+
 	for name, tt := range site {
 		if err := tt.policy.Provision(caddy.Context{}); err == nil || !strings.Contains(err.Error(), tt.want) ||
 			strings.Contains(err.Error(), openid.ClientSecret) {

@@ -44,6 +44,7 @@ func TestLoginAssurance(t *testing.T) {
 				b.want(data, strict.URL, 200, "ada")
 				return
 			}
+
 			b.want(html, b.back(strict.URL), 403, tt.problem)
 			// The session of a route that demands less is no way in.
 			b.want(html, b.back(lax.URL), 303, lax.URL)
@@ -102,6 +103,7 @@ func TestUnverifiedEmail(t *testing.T) {
 		if _, page := b.get(data, s.URL); strings.Contains(page, "@") != (tt.want == 200) {
 			t.Errorf("%+v: the upstream gets %q", tt, page)
 		}
+
 		b.want(data, newShop(t, id.URL, required).URL, tt.want, "")
 	}
 }

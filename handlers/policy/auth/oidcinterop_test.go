@@ -45,6 +45,7 @@ func (b browser) follow(method, to string, form url.Values) (*url.URL, string) {
 	if err != nil {
 		b.t.Fatal(err)
 	}
+
 	r.Header.Set("Accept", html)
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	res, err := (&http.Client{Jar: b.Jar}).Do(r)
@@ -52,6 +53,7 @@ func (b browser) follow(method, to string, form url.Values) (*url.URL, string) {
 		b.t.Fatal(err)
 	}
 	defer res.Body.Close() //nolint:errcheck // it was read
+
 	body, err := io.ReadAll(res.Body)
 	if err != nil {
 		b.t.Fatal(err)
@@ -80,6 +82,7 @@ func TestOIDCInterop(t *testing.T) {
 	if form == nil {
 		t.Fatalf("%s has no form to log in:\n%s", at, page)
 	}
+
 	at, page = b.follow(http.MethodPost, issuer+form[1], url.Values{
 		"id": {form[2]}, "username": {"test-user2"}, "password": {"verysecure"},
 	})
@@ -100,6 +103,7 @@ func TestOIDCInterop(t *testing.T) {
 	if _, _, err := accounts.GetRefreshTokenInfo(t.Context(), "shop", second); err == nil {
 		t.Error("the session goes on at the provider")
 	}
+
 	b.want(html, to, 302, accounts.loggedOut)
 	b.want(data, s.URL, 401, "the request has no valid session")
 }

@@ -25,6 +25,7 @@ func TestManyPendingLogins(t *testing.T) {
 		for i := range 80 {
 			last = b.back(fmt.Sprint(s.URL, tt.page, i))
 		}
+
 		callback, _ := url.Parse(last)
 		if size := len(fmt.Sprint(b.Jar.Cookies(callback))); size > maxPendingBytes {
 			t.Errorf("the callback gets %d bytes of cookies", size)
@@ -78,6 +79,7 @@ func TestTwoOIDCSteps(t *testing.T) {
 	r, _ := preparedRequest()
 	at, _ := url.Parse(first.URL)
 	r.AddCookie(b.Jar.Cookies(at)[0])
+
 	otherSecret := testEnv()
 	otherSecret.Secrets = testSecrets{"login": hmacKey}
 	var got []int
@@ -89,6 +91,7 @@ func TestTwoOIDCSteps(t *testing.T) {
 	} {
 		got = append(got, statusAfter(s.policy, r))
 	}
+
 	if want := []int{200, 200, 403, 401}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

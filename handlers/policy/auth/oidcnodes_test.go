@@ -32,12 +32,14 @@ func TestOIDCNodes(t *testing.T) {
 	first, second := b.back(one.URL+"/1"), b.back(one.URL+"/2") // in two tabs
 	nodes.to = hosts(two.URL)
 	b.want(html, first, 303, one.URL+"/1")
+
 	nodes.to = hosts(one.URL)
 	b.want(html, second, 303, one.URL+"/2")
 	for _, node := range []*shop{two, one} {
 		nodes.to = hosts(node.URL)
 		b.want(data, one.URL, 200, "ada")
 	}
+
 	b.want(html, one.URL+"/oauth2/logout", 303, id.URL+"/end?a=b&client_id=shop&id_token_hint=")
 	nodes.to = hosts(two.URL)
 	b.want(data, one.URL, 401, "the request has no valid session")
@@ -54,6 +56,7 @@ func TestOIDCRoutes(t *testing.T) {
 		s.Renew, s.End = time.Time{}, time.Time{}
 		old = *s
 	})
+
 	b.want(data, one.URL, 200, "ada")
 	one.change(b, func(s *session) { *s = old }) // as in a request of the same moment
 	b.want(data, two.URL, 200, "ada")

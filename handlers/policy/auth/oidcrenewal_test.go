@@ -24,6 +24,7 @@ func TestRenewalRenewsClaims(t *testing.T) {
 		silent  = `{"sub": "ada"}`
 		broken  = "no JSON"
 	)
+
 	for name, tt := range map[string]struct {
 		oldToken      bool // has the group, and is never replaced
 		before, after string
@@ -45,6 +46,7 @@ func TestRenewalRenewsClaims(t *testing.T) {
 			if tt.oldToken {
 				id.Claims = map[string]any{"groups": []string{"admins"}}
 			}
+
 			s, b := newShop(t, id.URL, `, "claims": {"groups": "admins"}`), newBrowser(t)
 			b.want(html, b.back(s.URL), 303, s.URL)
 			b.want(data, s.URL, 200, "ada")
@@ -58,6 +60,7 @@ func TestRenewalRenewsClaims(t *testing.T) {
 					}
 				})
 			}
+
 			id.UserInfo = member
 			s.expire(b)
 			b.want(data, s.URL, 200, "ada ada@a.test")
@@ -86,12 +89,14 @@ func TestRenewalRemembersLogin(t *testing.T) {
 	b := newBrowser(t)
 	b.want(html, b.back(s.URL), 303, s.URL)
 	var released map[string]any
+
 	s.change(b, func(s *session) {
 		released = map[string]any{
 			"IDToken": s.IDToken, "UserInfo": json.RawMessage(`{"team":"a"}`), "Refresh": s.Refresh,
 			"Renew": s.Renew, "End": s.End,
 		}
 	})
+
 	box, _ := newCookieCipher(openid.ClientSecret, id.URL, openid.ClientID)
 	at, _ := url.Parse(s.URL)
 	b.Jar.SetCookies(at, []*http.Cookie{{Name: s.policy.Cookie, Value: box.seal("session", released)}})
@@ -100,6 +105,7 @@ func TestRenewalRemembersLogin(t *testing.T) {
 		b.want(data, s.URL, 200, "ada")
 		s.expire(b)
 	}
+
 	id.Claims = map[string]any{"acr": "password"}
 	b.want(data, s.URL, 401, "not in params.acr_values")
 }
@@ -126,11 +132,13 @@ func TestLogoutRevokes(t *testing.T) {
 			s, b, other := newShop(t, id.URL, tt.options), newBrowser(t), newBrowser(t)
 			b.want(html, b.back(s.URL), 303, s.URL)
 			s.expire(b)
+
 			at, _ := url.Parse(s.URL)
 			other.Jar.SetCookies(at, b.Jar.Cookies(at))
 			if tt.rotated {
 				other.want(data, s.URL, 200, "ada")
 			}
+
 			b.want(html, s.URL+defaultLogout, 303, id.URL+"/end")
 			b.want(data, s.URL, 401, "")
 			s.expire(other)

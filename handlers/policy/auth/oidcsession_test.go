@@ -22,12 +22,14 @@ func (s *shop) change(b browser, fn func(*session)) {
 	if err != nil {
 		b.t.Fatal(err)
 	}
+
 	c := cookies{name: s.policy.Cookie, box: box}
 	at, _ := url.Parse(s.URL)
 	r := httptest.NewRequest(http.MethodGet, "/", nil)
 	for _, cookie := range b.Jar.Cookies(at) {
 		r.AddCookie(cookie)
 	}
+
 	now := c.session(r)
 	if now == nil {
 		b.t.Fatal("there is no session")
@@ -37,6 +39,7 @@ func (s *shop) change(b browser, fn func(*session)) {
 	if err := c.setSession(w, r, now); err != nil {
 		b.t.Fatal(err)
 	}
+
 	b.Jar.SetCookies(at, w.Result().Cookies()) //nolint:bodyclose // it has none
 }
 
@@ -45,6 +48,7 @@ func TestRenewedSessionIsSentAndNotCached(t *testing.T) {
 	s.header = http.Header{"Cache-Control": {"public"}, "Cdn-Cache-Control": {"max-age=60"}, "Set-Cookie": {"app=1"}}
 	b.want(html, b.back(s.URL), 303, s.URL)
 	s.change(b, func(s *session) { s.Renew = time.Time{} })
+
 	for _, want := range []string{"2 [no-store private] []", "1 [public] [max-age=60]"} {
 		res, err := b.Get(s.URL)
 		if err != nil {
@@ -71,6 +75,7 @@ func TestRenewalOutlastsEarlierHandlers(t *testing.T) {
 		clear(client.Header())
 		client.Header().Set("Cdn-Cache-Control", "max-age=60")
 	})
+
 	newRenewalWriter(step, []string{"s=1"}).WriteHeader(http.StatusOK)
 	if got, want := fmt.Sprint(
 		client.Header(),
@@ -97,17 +102,20 @@ func TestOIDCRenewal(t *testing.T) {
 			s.Renew, s.End = time.Time{}, time.Time{}
 			first = *s
 		})
+
 		for n := range 3 {
 			var all sync.WaitGroup
 			for range 8 {
 				all.Go(func() { b.want(data, s.URL, 200, "ada") })
 			}
+
 			all.Wait()
 			if got := id.Renewed(); got != n+1 {
 				t.Errorf("the session was renewed %d times, not %d", got, n+1)
 			}
 			r, _ := s.policy.provider.renewals.Peek(first.refreshHash())
 			r.attempted, r.session.Renew, r.session.End = time.Time{}, time.Time{}, time.Time{}
+
 			s.change(b, func(s *session) {
 				s.Renew, s.End = time.Time{}, time.Time{}
 				if n > 0 {
@@ -159,6 +167,7 @@ func TestOIDCCookies(t *testing.T) {
 	b.want(html, b.back(s.URL), 303, s.URL)
 	at, _ := url.Parse(s.URL)
 	value := b.Jar.Cookies(at)[0].Value
+
 	for _, changed := range []string{"A" + value[1:], "B" + value[1:], value[:len(value)-4], value + "AAAA", "", "%"} {
 		if changed == value {
 			continue
@@ -166,6 +175,7 @@ func TestOIDCCookies(t *testing.T) {
 		b.Jar.SetCookies(at, []*http.Cookie{{Name: "c", Value: changed}})
 		b.want(data, s.URL, 401, "")
 	}
+
 	b.Jar.SetCookies(at, []*http.Cookie{{Name: "c", Value: value}})
 	b.want(data, s.URL, 200, "ada")
 	s.policy.env.Secrets = testSecrets{"login": "another secret of the same client"}
@@ -175,6 +185,7 @@ func TestOIDCCookies(t *testing.T) {
 	if needs := s.policy.SecretNeeds("short"); needs != "16 characters or more" {
 		t.Errorf("the secret must have %q", needs)
 	}
+
 	s.policy.env.Secrets = testSecrets{}
 	b.want(data, s.URL, 503, "there is no secret login")
 

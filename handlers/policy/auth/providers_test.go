@@ -67,12 +67,14 @@ func TestEntraTenants(t *testing.T) {
 			tenants := `, "tenants": "` + strings.ToUpper(tenantA) + `"`
 			wantToken(t, newJWT(t, testEnv(), `{"issuer": %q%s}`, issuer, tenants), id.Token(""), tt.token)
 			s, b := newShop(t, issuer, tenants), newBrowser(t)
+
 			// completes iss
 			b.want(html, strings.Replace(b.back(s.URL), "&state", "/"+tenantA+"/v2.0&state", 1), tt.login, "")
 			b.want(data, s.URL, tt.token, "")
 			if tt.token != 200 {
 				return
 			}
+
 			s.change(b, expireSession)
 			b.want(data, s.URL, 200, "ada")
 			b.want(data, newShop(t, issuer, `, "tenants": "`+tenantB+`"`).URL, 403, "not listed in tenants")
@@ -101,6 +103,7 @@ func TestPrivateCA(t *testing.T) {
 		}
 		own.ServeHTTP(w, r)
 	})
+
 	id.Server = httptest.NewTLSServer(id.Config.Handler)
 	t.Cleanup(id.Close)
 	id.Claims = map[string]any{"kubernetes.io": map[string]any{"namespace": "shop"}}
@@ -110,6 +113,7 @@ func TestPrivateCA(t *testing.T) {
 		t, newJWT(t, env, `{"issuer": %q, "claims": {"kubernetes.io.namespace": "shop"}%s}`, id.URL, ca), id.Token(""),
 		200,
 	)
+
 	wantToken(t, newJWT(t, env, `{"issuer": %q}`, id.URL), id.Token(""), 503)
 
 	s, b := newShop(t, id.URL, ca), newBrowser(t)
@@ -125,6 +129,7 @@ func TestKeysLastWhileUsed(t *testing.T) {
 	first := newJWT(t, env, `{"issuer": %q}`, id.URL)
 	wantToken(t, first, id.Token(""), 200)
 	down.Store(true)
+
 	second := newJWT(t, env, `{"issuer": %q, "audience": "shop"}`, id.URL)
 	first.Cleanup()
 	wantToken(t, second, id.Token(""), 200)
@@ -157,11 +162,13 @@ func TestBusyProviderKeepsSession(t *testing.T) {
 			failWhile(id, tt.path, &down, tt.status, tt.code)
 			b := newBrowser(t)
 			b.want(html, b.back(newShop(t, id.URL, "").URL), 303, "")
+
 			s := newShop(t, id.URL, "") // a node without cached keys
 			s.change(b, expireSession)
 			down.Store(true)
 			b.want(html, s.URL, 503, "")
 			down.Store(false)
+
 			// go-oidc hands out the error of a key request until that request's goroutine has ended. Without the pause
 			// between renewals, the next one can be earlier than that.
 			for status, end := 503, time.Now().Add(time.Minute); status == 503 && time.Now().Before(end); {
@@ -170,6 +177,7 @@ func TestBusyProviderKeepsSession(t *testing.T) {
 				}
 				status, _ = b.get(html, s.URL)
 			}
+
 			b.want(html, s.URL, 200, "ada")
 		})
 	}

@@ -18,6 +18,7 @@ func TestProtectedResource(t *testing.T) {
 		metadata = metadataPrefix + "/mcp"
 		pointer  = `resource_metadata="https://api.test` + metadata + `", scope="read write"`
 	)
+
 	j := newJWT(t, new(policy.Env), options, "a")
 	either := newAuth(t, `{"any": [{"key-auth": {}}, {"jwt": `+options+`}, {"jwt": `+options+`}]}`, "a", "b")
 	for handler, issuers := range map[policy.Handler]string{
@@ -49,6 +50,7 @@ func TestProtectedResource(t *testing.T) {
 			if tt.claims != "" {
 				r.Header.Set(authorization, "Bearer "+hmacToken(t, `"iss": "https://a.test", `+tt.claims))
 			}
+
 			w := httptest.NewRecorder()
 			if err := handler.ServeHTTP(w, r, caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error {
 				return caddyhttp.Error(http.StatusTeapot, nil)
@@ -65,6 +67,7 @@ func TestProtectedResource(t *testing.T) {
 			}
 		}
 	}
+
 	unrouted := policy.LintContext{Routed: func(path string) bool { return path != metadata }}
 	if warnings := j.Lint(unrouted); len(warnings) != 1 || !strings.Contains(warnings[0], metadata) {
 		t.Errorf("without the path, the warnings are %q", warnings)
@@ -87,6 +90,7 @@ func TestAdvertisedScopes(t *testing.T) {
 		!strings.Contains(got[0], "set scopes") {
 		t.Errorf("without scopes, the warnings are %q", got)
 	}
+
 	j := newJWT(t, new(policy.Env), options, `, "scopes": "api://shop/tools"`)
 	if got := j.metadata.challenge("Bearer"); !strings.HasSuffix(got, `scope="api://shop/tools"`) ||
 		j.Lint(policy.LintContext{}) != nil {

@@ -45,6 +45,7 @@ func TestCacheDropsSupersededResponses(t *testing.T) {
 			ct.request("GET /", "")
 			time.Sleep(time.Minute)
 			ct.responds(tt.status, tt.headers)
+
 			respond := ct.answer
 			ct.answer = func(w http.ResponseWriter, r *http.Request) error {
 				if tt.asError {
@@ -54,6 +55,7 @@ func TestCacheDropsSupersededResponses(t *testing.T) {
 				w.Write(make([]byte, 2048))
 				return nil
 			}
+
 			ct.request("GET /", "")
 			synctest.Wait()
 			if got := ct.request("GET /", "").Body.String(); (got == "1") != tt.stays {
@@ -71,6 +73,7 @@ func TestCacheDropsDeletedResourceForAllUsers(t *testing.T) {
 			defer synctest.Wait()
 			return ct.request("GET /", "Accept-Language: "+language).Code
 		}
+
 		ct.responds(200, "Vary: Accept-Language")
 		get("ada", "en")
 		get("ada", "de")
@@ -112,6 +115,7 @@ func TestCacheStoresNoResponseToRequestBody(t *testing.T) {
 			_, err := fmt.Fprint(w, ct.asked.Load())
 			return err
 		}
+
 		ct.before = func(r *http.Request) {
 			r.ProtoMajor, r.ContentLength, r.Body = tt.proto, tt.length, io.NopCloser(strings.NewReader(tt.body))
 		}
@@ -145,6 +149,7 @@ func TestCacheMakesRoomForNewVariants(t *testing.T) {
 		_, err := w.Write(make([]byte, 20000))
 		return err
 	}
+
 	for i := range 10 {
 		ct.request("GET /", fmt.Sprint("Accept-Language: l", i))
 		ct.cache.store.urls.CleanUp()
@@ -169,6 +174,7 @@ func TestCacheRevalidatesWithPlaceholdersAndState(t *testing.T) {
 			request.StateOf(r).SetField("field", "logged")
 			request.StateOf(r).Script.Identity.Issuer = "staff"
 		}}.run
+
 		var seen []string
 		ct.answer = func(w http.ResponseWriter, r *http.Request) error {
 			state, repl := request.StateOf(r), r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
@@ -182,6 +188,7 @@ func TestCacheRevalidatesWithPlaceholdersAndState(t *testing.T) {
 			_, err := io.WriteString(w, "body")
 			return err
 		}
+
 		ct.request("GET /sent", "")
 		time.Sleep(time.Minute)
 		ct.request("GET /sent", "Range: bytes=0-0")

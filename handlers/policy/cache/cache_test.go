@@ -349,6 +349,7 @@ func TestCacheRules(t *testing.T) {
 		{name: "ttl, then a cookie", options: `"ttl":"1m"`, sent: "X: y", then: "Cookie: a=1", want: miss},
 		{name: "ttl, Authorization", options: `"ttl":"1m"`, sent: "X: y", then: "Authorization: a", want: miss},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -357,6 +358,7 @@ func TestCacheRules(t *testing.T) {
 				if tt.then == "" {
 					tt.then = tt.sent
 				}
+
 				first := ct.request("GET /a?b", tt.sent)
 				time.Sleep(tt.after)
 				second := ct.request("GET /a?b", tt.then)
@@ -388,6 +390,7 @@ func TestCacheAnswers(t *testing.T) {
 		{"GET /", "Range: bytes=0-", `206 "1" Content-Range=bytes 0-0/1`},
 		{"GET /", "Range: bytes=-5", `206 "1" Content-Range=bytes 0-0/1`},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.what+" "+tt.headers, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -396,12 +399,14 @@ func TestCacheAnswers(t *testing.T) {
 					200,
 					`Cache-Control: max-age=60; ETag: "a"; Last-Modified: Fri, 31 Dec 1999 00:00:00 GMT; Vary: Accept`,
 				)
+
 				if got := ct.request("GET /", "").Header().Get("Cache-Status"); got != "dgate; fwd=uri-miss; stored" {
 					t.Error(got)
 				}
 				time.Sleep(10 * time.Second)
 				w := ct.request(tt.what, tt.headers)
 				got := fmt.Sprintf("%d %q", w.Code, w.Body)
+
 				for _, name := range []string{
 					"Etag", "Age", "Cache-Status", "Content-Length", "Content-Range", "Vary",
 				} {
@@ -484,6 +489,7 @@ func TestCacheRenews(t *testing.T) {
 			want:    `200 "1" 2, 200 "1" 3`,
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -494,12 +500,14 @@ func TestCacheRenews(t *testing.T) {
 				if tt.then != nil {
 					tt.then(ct)
 				}
+
 				var got []string
 				for range 2 {
 					w := ct.request("GET /", "")
 					synctest.Wait()
 					got = append(got, fmt.Sprintf("%d %q %d", w.Code, w.Body, ct.asked.Load()))
 				}
+
 				if got := strings.Join(got, ", "); got != tt.want {
 					t.Errorf("got  %s\nwant %s", got, tt.want)
 				}
@@ -536,11 +544,13 @@ func TestCacheAsksOnce(t *testing.T) {
 					_, err := io.WriteString(w, "hello")
 					return err
 				}
+
 				ctx, leave := context.WithCancel(t.Context())
 				let := make(chan struct{})
 				go ct.send(ctx, slowClient{httptest.NewRecorder(), let}, "GET /", "")
 				synctest.Wait()
 				var others sync.WaitGroup
+
 				for range 1000 {
 					others.Go(func() {
 						if w := ct.request("GET /", ""); w.Body.String() != "hello" {
@@ -548,6 +558,7 @@ func TestCacheAsksOnce(t *testing.T) {
 						}
 					})
 				}
+
 				synctest.Wait()
 				if first == "leaves" {
 					leave()
@@ -555,6 +566,7 @@ func TestCacheAsksOnce(t *testing.T) {
 				if first != "reads slowly" {
 					close(let)
 				}
+
 				close(ready)
 				others.Wait()
 				if n := ct.asked.Load(); n != 1 {
@@ -563,6 +575,7 @@ func TestCacheAsksOnce(t *testing.T) {
 				if first == "reads slowly" {
 					close(let)
 				}
+
 				leave()
 			})
 		})
@@ -583,16 +596,19 @@ func TestCacheHoldsNothingBack(t *testing.T) {
 				<-finish
 				return nil
 			}
+
 			clients := make([]*httptest.ResponseRecorder, 3)
 			for i := range clients {
 				clients[i] = httptest.NewRecorder()
 				go ct.send(t.Context(), clients[i], "GET /", "")
 			}
+
 			synctest.Wait()
 			want := 3
 			if strings.Contains(header, "max-age") {
 				want = 1
 			}
+
 			got := 0
 			for _, w := range clients {
 				if w.Flushed && w.Body.String() == "part" {
@@ -602,6 +618,7 @@ func TestCacheHoldsNothingBack(t *testing.T) {
 			if got != want {
 				t.Errorf("%s: %d clients have the first part", header, got)
 			}
+
 			close(finish)
 			synctest.Wait()
 		})
@@ -614,6 +631,7 @@ func TestCacheInvalidation(t *testing.T) {
 	answer := func(status int) {
 		ct.responds(status, "Cache-Control: max-age=60; Cache-Tag: a, b; Surrogate-Key: c d")
 	}
+
 	tests := []struct {
 		what, headers string
 		status        int
@@ -631,6 +649,7 @@ func TestCacheInvalidation(t *testing.T) {
 		{"PURGE /", "Surrogate-Key: d", 200, ""},
 		{"PURGE /", "Cache-Tag: x", 200, "1"},
 	}
+
 	for _, tt := range tests {
 		ct.cache.store.urls.InvalidateAll()
 		ct.asked.Store(0)
@@ -643,6 +662,7 @@ func TestCacheInvalidation(t *testing.T) {
 			t.Errorf("%s %s: got %q", tt.what, tt.headers, got)
 		}
 	}
+
 	ct.answer = func(w http.ResponseWriter, r *http.Request) error {
 		if r.Method == http.MethodGet {
 			ct.request("PUT /c", "")
@@ -651,6 +671,7 @@ func TestCacheInvalidation(t *testing.T) {
 		w.WriteHeader(http.StatusOK)
 		return nil
 	}
+
 	ct.request("GET /c", "")
 	if len(ct.cache.store.index.find(target{scheme: "http", host: "shop.test", path: "/c"})) > 0 {
 		t.Error("an answer from before a change was kept")
@@ -674,6 +695,7 @@ func TestCacheSize(t *testing.T) {
 		}
 		return nil
 	}
+
 	for i := range 100 {
 		ct.request(fmt.Sprint("GET /", i), "")
 	}
@@ -685,11 +707,13 @@ func TestCacheSize(t *testing.T) {
 	if n := len(ct.cache.store.index.values); n != urls.EstimatedSize() {
 		t.Errorf("the index has %d URLs, the cache %d", n, urls.EstimatedSize())
 	}
+
 	for range 2 {
 		if w := ct.request("GET /large?more", ""); w.Body.String() != strings.Repeat(body, 5) {
 			t.Errorf("got %d bytes", w.Body.Len())
 		}
 	}
+
 	if n := ct.asked.Load(); n != 102 {
 		t.Errorf("the upstream was asked %d times", n)
 	}
@@ -716,6 +740,7 @@ func TestCacheBrokenAnswer(t *testing.T) {
 		io.WriteString(w, "half") //nolint:errcheck // of a recorder
 		panic(http.ErrAbortHandler)
 	}
+
 	for range 2 {
 		func() {
 			defer func() {
@@ -726,6 +751,7 @@ func TestCacheBrokenAnswer(t *testing.T) {
 			ct.request("GET /", "")
 		}()
 	}
+
 	if n := ct.asked.Load(); n != 2 {
 		t.Errorf("the upstream was asked %d times", n)
 	}
@@ -739,6 +765,7 @@ func BenchmarkCacheHit(b *testing.B) {
 	r := caddyhttp.PrepareRequest(
 		httptest.NewRequestWithContext(b.Context(), "GET", "http://shop.test/a?b", nil), caddy.NewReplacer(), w, nil,
 	)
+
 	b.ReportAllocs()
 	for b.Loop() {
 		clear(w.Header())
@@ -746,6 +773,7 @@ func BenchmarkCacheHit(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
+
 	if n := ct.asked.Load(); n != 1 {
 		b.Errorf("the upstream was asked %d times", n)
 	}
@@ -760,6 +788,7 @@ func TestCacheKeepsNothingFromBehindGuards(t *testing.T) {
 	if err := guard.Provision(caddy.Context{}); err != nil {
 		t.Fatal(err)
 	}
+
 	ct.answer = func(w http.ResponseWriter, r *http.Request) error {
 		return guard.ServeHTTP(w, r, caddyhttp.HandlerFunc(upstream))
 	}

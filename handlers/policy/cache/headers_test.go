@@ -27,11 +27,13 @@ func TestCacheKeepsHeadersOfEarlierSteps(t *testing.T) {
 			rapid.SampledFrom([]string{"add", "set", "delete", "default", "hint"}).Draw(t, "op"), names.Draw(t, "name"),
 		}
 	})
+
 	seedtest.Check(t, 500, func(rt *rapid.T) {
 		ct := newCacheTest(t, "")
 		later, control := rapid.SliceOfN(edits, 0, 4).Draw(rt, "later"), rapid.SampledFrom(
 			[]string{"max-age=600", "no-cache", "no-store"},
 		).Draw(rt, "control")
+
 		ct.answer = func(w http.ResponseWriter, r *http.Request) error {
 			h := w.Header()
 			for _, e := range later {
@@ -46,6 +48,7 @@ func TestCacheKeepsHeadersOfEarlierSteps(t *testing.T) {
 					maps.Copy(h, h.Clone())
 				}
 			}
+
 			h.Set("Cache-Control", control)
 			h.Set("Etag", `"a"`)
 			if r.Header["If-None-Match"] != nil {
@@ -53,13 +56,16 @@ func TestCacheKeepsHeadersOfEarlierSteps(t *testing.T) {
 			} else {
 				w.WriteHeader(http.StatusOK)
 			}
+
 			return nil
 		}
+
 		for i, earlier := range rapid.SliceOfN(rapid.SliceOfN(names, 0, 2), 2, 8).Draw(rt, "earlier") {
 			ct.earlier = ""
 			for _, name := range earlier {
 				ct.earlier += fmt.Sprintf("%s: request%d; ", name, i)
 			}
+
 			want := httptest.NewRecorder()
 			maps.Copy(want.Header(), headersOf(ct.earlier))
 			ct.answer(want, httptest.NewRequest("GET", "/", nil))
@@ -67,6 +73,7 @@ func TestCacheKeepsHeadersOfEarlierSteps(t *testing.T) {
 			for _, name := range []string{"Age", "Date", "Cache-Status", "Content-Length"} {
 				got.Del(name)
 			}
+
 			if diff := cmp.Diff(want.Header(), got); diff != "" {
 				rt.Fatalf("request %d (-without +with the cache):\n%s", i, diff)
 			}
@@ -104,6 +111,7 @@ func TestCacheDoesNotReplayPerRequestHeaders(t *testing.T) {
 				}
 				got = append(got, strings.Join(ct.request("GET /", "").Header().Values(name), " "))
 			}
+
 			if diff := cmp.Diff([]string{"step0 upstream0", "step1", "step2 upstream2", "step3"}, got); diff != "" {
 				t.Errorf("%s:\n%s", name, diff)
 			}

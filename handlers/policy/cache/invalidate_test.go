@@ -50,6 +50,7 @@ func TestCacheInvalidatesWithImplicitStatus(t *testing.T) {
 		ct.responds(200, "")
 		ct.request("GET /", "")
 		stored := ct.cache.store.urls.EstimatedSize
+
 		ct.answer = func(w http.ResponseWriter, _ *http.Request) error {
 			respond(w)
 			if name != "nothing" && stored() > 0 {
@@ -57,6 +58,7 @@ func TestCacheInvalidatesWithImplicitStatus(t *testing.T) {
 			}
 			return nil
 		}
+
 		ct.request("PUT /", "")
 		if stored() > 0 {
 			t.Errorf("%s: the response is still cached", name)
@@ -95,6 +97,7 @@ func TestCacheDoesNotCollapseAcrossWrite(t *testing.T) {
 			_, err := io.WriteString(w, body)
 			return err
 		}
+
 		go ct.request("GET /", "")
 		synctest.Wait()
 		ct.request("PUT /", "")
@@ -117,6 +120,7 @@ func TestCacheStoresDespiteWritesToOtherURLs(t *testing.T) {
 		w.WriteHeader(http.StatusOK)
 		return nil
 	}
+
 	ct.request("GET /", "")
 	if got := ct.request("GET /", "").Header().Get("Cache-Status"); !strings.Contains(got, "hit") {
 		t.Errorf("got %q", got)

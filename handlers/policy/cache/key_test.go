@@ -91,6 +91,7 @@ func TestCachePartitions(t *testing.T) {
 		{token(a, ada), token(b, ada)},
 		{token(a, bob), token(b, ada)},
 	}
+
 	ct := newCacheTest(t, "")
 	ct.responds(200, "Cache-Control: max-age=60")
 	for range 2 {
@@ -101,6 +102,7 @@ func TestCachePartitions(t *testing.T) {
 			}
 		}
 	}
+
 	r := caddyhttp.PrepareRequest(httptest.NewRequest("GET", "/me", nil), caddy.NewReplacer(), request.Discard(), nil)
 	steps{route("a", "/b"), userID("ada"), consumer(a, "ada"), token(b, `{"sub":"ada","roles":["a",1]}`)}.run(r)
 	if n := testing.AllocsPerRun(100, func() { keyOf(r, request.StateOf(r)) }); n > 0 {
@@ -144,6 +146,7 @@ func TestCacheInvalidatesAcrossRoutesAndUsers(t *testing.T) {
 			}
 			return nil
 		}
+
 		reader := steps{route("read", tt.getRewrite), userID("ada")}
 		ct.before = reader.run
 		ct.request("GET /v1/a", "")
@@ -153,6 +156,7 @@ func TestCacheInvalidatesAcrossRoutesAndUsers(t *testing.T) {
 		} else {
 			ct.request(tt.change, "")
 		}
+
 		ct.before = reader.run
 		if ct.request("GET /v1/a", "").Body.String() == "1" {
 			t.Errorf("%+v: the response is still cached", tt)
@@ -168,6 +172,7 @@ func TestCacheRevalidatesAsTheUser(t *testing.T) {
 			_, err := fmt.Fprint(w, userOf(r, request.StateOf(r)).id.Subject, ct.asked.Load())
 			return err
 		}
+
 		ct.request("GET /", "")
 		time.Sleep(time.Minute)
 		ct.request("GET /", "")
@@ -184,6 +189,7 @@ func TestCacheSharesPublicResponses(t *testing.T) {
 	examined := func(r *http.Request) { request.StateOf(r).Script.Examined = true }
 	clients := []steps{{ada}, {bob}, {ada}, {userID("eve")}, {}, {examined}, {bob, route("other", "")}}
 	const shared, apart = "1111234", "1213456" // the response that each client gets
+
 	for _, tt := range []struct{ share, control, sent, want string }{
 		{"true", "public, max-age=60", "", shared},
 		{"true", "s-maxage=60", "Authorization: a", shared},
@@ -217,6 +223,7 @@ func TestCacheStopsSharing(t *testing.T) {
 					t.Errorf("%s: %s by %s got response %s, want %s", personal, what, user, got, body)
 				}
 			}
+
 			ct.responds(200, "Cache-Control: s-maxage=60")
 			want("ada", "GET /", "1")
 			want("eve", "PUT /", "2")

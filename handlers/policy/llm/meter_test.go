@@ -33,11 +33,13 @@ func (r response) pass(hideUsage bool, parts ...[]byte) (client *httptest.Respon
 	m.Header().Set("Content-Type", r.media)
 	m.Header().Set("Content-Encoding", r.encoding)
 	m.WriteHeader(http.StatusOK)
+
 	for _, part := range parts {
 		buffer := bytes.Clone(part)
 		_, _ = m.Write(buffer)
 		clear(buffer) // a proxy reuses it
 	}
+
 	m.end()
 	return client, append(m.counts.usage(m.call), usage{})[0].Usage
 }
@@ -61,6 +63,7 @@ func generate(t testing.TB, path string, stream bool, words int) (response, poli
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, path, strings.NewReader(fmt.Sprintf(
 		`{"model":"m","stream":%t,"stream_options":{"include_usage":true},"tools":[{"usage":{"input_tokens":9999}}]}`,
 		stream)))
+
 	r.Header.Set("X-Api-Key", "mock-key")
 	r.Header.Set(llmtest.Header, fmt.Sprint("words=", words))
 	provider.ServeHTTP(w, r)
@@ -89,6 +92,7 @@ func TestSplitAtAnyByte(t *testing.T) {
 						)
 					}
 				}
+
 				for at := range r.body {
 					check(r.body[:at], r.body[at:])
 				}
@@ -110,6 +114,7 @@ func TestHiddenUsage(t *testing.T) {
 		if len(visible) != len(events)-1 {
 			t.Fatal("the mock has sent no usage chunk")
 		}
+
 		for _, r := range []response{r, r.gzipped()} {
 			for at := range r.body {
 				client, got := r.pass(true, r.body[:at], r.body[at:])
@@ -121,12 +126,14 @@ func TestHiddenUsage(t *testing.T) {
 				}
 			}
 		}
+
 		for _, encoding := range []string{"", "gzip"} {
 			client := httptest.NewRecorder()
 			m := newMeter(client, &call{stream: true, hideUsage: true}, nil)
 			m.Header().Set("Content-Type", eventStream)
 			m.Header().Set("Content-Encoding", encoding)
 			z := gzip.NewWriter(m)
+
 			for _, event := range visible {
 				if encoding == "" {
 					_, _ = io.WriteString(m, event)
@@ -137,6 +144,7 @@ func TestHiddenUsage(t *testing.T) {
 					t.Fatalf("%q: this event waits for the next: %s", encoding, event)
 				}
 			}
+
 			m.end()
 		}
 	}
@@ -150,6 +158,7 @@ func TestMediaTypes(t *testing.T) {
 			if !stream {
 				r = r.replace("\n", "") // so that it is also one JSON line
 			}
+
 			r.body = append([]byte("\n"), r.body...)
 			labeled, _ := r.pass(stream, r.body)
 			for _, r.media = range []string{"", plainJSON, "text/plain", "application/x-ndjson"} {
@@ -174,6 +183,7 @@ func TestUnusualResponses(t *testing.T) {
 	events := func(data ...string) string { return "data: " + strings.Join(data, "\n\ndata: ") + "\n\n" }
 	estimated := func(output int) policy.Usage { return policy.Usage{Input: 7, Output: output, Estimated: true} }
 	const text = `data: {"choices":[{"delta":{"content":"abcdefgh"}}],"usage":null}` + "\n\n"
+
 	for name, tt := range map[string]struct {
 		response
 		want policy.Usage
@@ -336,6 +346,7 @@ func TestLargeResponses(t *testing.T) {
 	if cap(object.member) > 1<<10 || object.counts.input != 1 {
 		t.Errorf("the reader of an object keeps %d bytes, and has counted %+v", cap(object.member), object.counts)
 	}
+
 	var client bytes.Buffer
 	events := &eventReader{counts: new(counts), client: &client}
 	for range maxEvent/len(filler) + 1 {
@@ -364,6 +375,7 @@ func FuzzMeter(f *testing.F) {
 			f.Add(r.body, uint(100), stream, stream)
 		}
 	}
+
 	f.Add([]byte(" id: 1\n\n"), uint(1), false, true)
 	f.Add([]byte(` data: {"choices":[],"usage":{"prompt_tokens":3}}`), uint(1), false, true)
 	f.Fuzz(func(t *testing.T, body []byte, at uint, stream, hide bool) {
@@ -372,6 +384,7 @@ func FuzzMeter(f *testing.F) {
 		if stream {
 			r.media = eventStream
 		}
+
 		whole, want := r.pass(hide, body)
 		split, got := r.pass(hide, body[:at], body[at:])
 		if got != want || got.Input < 0 || got.Output < 0 || whole.Body.String() != split.Body.String() {

@@ -32,6 +32,7 @@ func TestRequests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, tt := range []struct {
 		path, header, body string
 		status             int
@@ -157,6 +158,7 @@ func TestRequests(t *testing.T) {
 			if name, value, ok := strings.Cut(tt.header, ": "); ok {
 				r.Header.Set(name, value)
 			}
+
 			result := policytest.Serve(r, handler)
 			if result.Code != tt.status || (!strings.Contains(result.Reason, tt.want) && tt.status != http.StatusOK) {
 				t.Errorf("%.80s: %d %s; want %d %s", tt.body, result.Code, result.Reason, tt.status, tt.want)
@@ -186,6 +188,7 @@ func TestAuthorization(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for sent, want := range map[string]string{
 		"Bearer sk-own": "Bearer sk-own", "Bearer eyJhbGciOiJFUzI1NiJ9.e30.x": "",
 	} {
@@ -220,6 +223,7 @@ func TestEstimateInput(t *testing.T) {
 	if got := estimateInput([]byte(short), gjson.Parse(short)); got != 3 {
 		t.Errorf("a short prompt has %d tokens, want 3", got)
 	}
+
 	for name, tt := range map[string]struct {
 		body string
 		want int
@@ -243,6 +247,7 @@ func TestHungEntry(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		p := new(hangingProvider)
 		for i, tt := range []struct {
 			pause time.Duration

@@ -54,6 +54,7 @@ func mirrored(t *testing.T, m *Mirror, r *http.Request) *gateway.RouteStats {
 	r = caddyhttp.PrepareRequest(r, caddy.NewReplacer(), w, nil)
 	stats := new(gateway.RouteStats)
 	request.StateOf(r).Stats = stats
+
 	err := m.ServeHTTP(w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 		body, err := io.ReadAll(r.Body)
 		r.Header.Set("X", "changed")
@@ -64,6 +65,7 @@ func mirrored(t *testing.T, m *Mirror, r *http.Request) *gateway.RouteStats {
 	if err != nil {
 		t.Error(err)
 	}
+
 	return stats
 }
 
@@ -85,12 +87,14 @@ func TestMirror(t *testing.T) {
 			t.Errorf("got  %s\nwant %s", got, tt.want)
 		}
 	}
+
 	if stats := mirrored(t, m, newRequest("POST", "/large", "0123456789a")); droppedCopies(stats) != 1 {
 		t.Error("a body that is too large was not left out")
 	}
 	again := newRequest("GET", "/again", "")
 	again.Header.Set("X-Dgate-Mirror", "true")
 	mirrored(t, m, again)
+
 	none := newMirror(t, &Mirror{To: to, Share: "0.0000000001%"})
 	mirrored(t, none, newRequest("GET", "/share", ""))
 	mirrored(t, m, newRequest("GET", "/last", ""))
@@ -105,12 +109,14 @@ func TestMirrorIsBounded(t *testing.T) {
 	to, copies := copiesTo(t, func(http.ResponseWriter, *http.Request) { <-finish })
 	defer close(finish)
 	m := newMirror(t, &Mirror{To: to, Concurrency: 2})
+
 	for i := range 4 {
 		stats := mirrored(t, m, newRequest("GET", "/", ""))
 		if dropped := droppedCopies(stats) == 1; dropped != (i >= 2) {
 			t.Errorf("copy %d: dropped is %v", i, dropped)
 		}
 	}
+
 	<-copies
 	<-copies
 }
@@ -126,6 +132,7 @@ func TestMirrorAtExit(t *testing.T) {
 	if left := awaitCopies(over); left < 1 {
 		t.Errorf("%d copies are on their way", left)
 	}
+
 	close(finish)
 	if left := awaitCopies(t.Context()); left != 0 {
 		t.Errorf("%d copies are left", left)
@@ -144,6 +151,7 @@ func TestMirrorOfEvents(t *testing.T) {
 		case <-t.Context().Done():
 		}
 	})
+
 	m := newMirror(t, &Mirror{To: to})
 	m.timeout = time.Hour
 	mirrored(t, m, newRequest("GET", "/events", ""))
@@ -152,6 +160,7 @@ func TestMirrorOfEvents(t *testing.T) {
 	case <-time.After(time.Minute):
 		t.Fatal("the mirror did not close the event stream")
 	}
+
 	if got, want := <-copies, `GET /events truey ""`; got != want {
 		t.Errorf("got the copy %s, want %s", got, want)
 	}

@@ -68,12 +68,14 @@ func TestIdentity(t *testing.T) {
 	if got := serve(ada, bob).Placeholders.ReplaceKnown(user, ""); got != "bob/" {
 		t.Errorf("the later step does not replace the claims: %s", got)
 	}
+
 	limit := load(t, "once", `{}`)
 	var got []string
 	for _, user := range []policy.Handler{ada, bob, ada} {
 		result := serve(user, limit)
 		got = append(got, fmt.Sprint(result.Code, result.Reason))
 	}
+
 	if want := []string{"200", "200", "429ada at 192.0.2.1"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -51,6 +51,7 @@ func TestSlotIsFreedOnce(t *testing.T) {
 				third = serve(succeed)
 				return nil
 			}
+
 			err := serve(func(http.ResponseWriter, *http.Request) error {
 				_ = serve(end)
 				return serve(second)

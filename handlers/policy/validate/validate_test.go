@@ -52,6 +52,7 @@ func send(t *testing.T, v *Validate, method, target, body string, header ...stri
 	for pair := range slices.Chunk(header, 2) {
 		r.Header.Add(pair[0], pair[1])
 	}
+
 	err := v.ServeHTTP(
 		w, caddyhttp.PrepareRequest(r, caddy.NewReplacer(), w, nil),
 		caddyhttp.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) error {
@@ -64,6 +65,7 @@ func send(t *testing.T, v *Validate, method, target, body string, header ...stri
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if w.Code == http.StatusOK {
 		return ""
 	}
@@ -71,6 +73,7 @@ func send(t *testing.T, v *Validate, method, target, body string, header ...stri
 	if err := json.Unmarshal(w.Body.Bytes(), &problem); err != nil {
 		t.Fatal(err)
 	}
+
 	return fmt.Sprint(w.Code, " ", problem.Errors)
 }
 
@@ -145,6 +148,7 @@ func serialize(style string, explode, isObject bool, items []string) url.Values 
 			joined = append(joined, pair[0]+"="+pair[1])
 		}
 	}
+
 	var text string
 	switch {
 	case style == "deepObject" || (style == "form" && explode && isObject):
@@ -157,6 +161,7 @@ func serialize(style string, explode, isObject bool, items []string) url.Values 
 			}
 		}
 		return fields
+
 	case style == "form" && explode:
 		return url.Values{"v": items}
 	case style == "label" && explode:
@@ -165,6 +170,7 @@ func serialize(style string, explode, isObject bool, items []string) url.Values 
 		text = ";" + strings.Join(joined, ";")
 	case style == "matrix" && explode:
 		text = ";v=" + strings.Join(joined, ";v=")
+
 	default:
 		delimiter := map[string]string{
 			"form":           ",",
@@ -177,6 +183,7 @@ func serialize(style string, explode, isObject bool, items []string) url.Values 
 		}
 		text = map[string]string{"label": ".", "matrix": ";v="}[style] + strings.Join(joined, delimiter[style])
 	}
+
 	return url.Values{"v": {text}}
 }
 
@@ -190,6 +197,7 @@ func TestStylesRoundTrip(t *testing.T) {
 				if style == "json" || (explode && strings.HasSuffix(style, "Delimited")) {
 					continue
 				}
+
 				schema, list, members, items := `{type: array, items: {type: integer}}`, []int{}, map[string]int{}, []string(
 					nil,
 				)
@@ -201,11 +209,13 @@ func TestStylesRoundTrip(t *testing.T) {
 					}
 					items = append(items, fmt.Sprint(value))
 				}
+
 				want, _ := json.Marshal(object{"v": list})
 				if isObject {
 					schema = `{type: object, additionalProperties: {type: integer}}`
 					want, _ = json.Marshal(object{"v": members})
 				}
+
 				v := mustLoad(t, fmt.Sprintf(
 					`{%s: {properties: {v: %s}}, styles: {%[1]s.v: {style: %[3]s, explode: %t}}}`, part, schema, style,
 					explode,
@@ -230,6 +240,7 @@ func TestHeadersAndCookies(t *testing.T) {
 		t, `{headers: {properties: {X-IDs: {type: array, items: {type: integer}}}}, styles: {headers.x-ids: {}},
 		cookies: {required: [n], properties: {n: {type: integer}, s: {maxLength: 3}}}}`,
 	)
+
 	expect(t, "valid", send(t, v, "GET", "/", "", "X-Ids", "1, 2", "X-Ids", "3", "Cookie", `a=b; n="1"; s=a%20b`), "")
 	expect(
 		t, "item", send(t, v, "GET", "/", "", "X-Ids", "1,x", "Cookie", "n=1"), "headers.X-IDs[1] must be an integer",
@@ -246,11 +257,13 @@ func TestContent(t *testing.T) {
 		body: {required: [n], properties: {n: {type: integer}, tags: {type: array, items: {enum: [a, b]}}, note: {maxLength: 3},
 			meta: {type: object, required: [k]}, file: {type: string, format: binary}}},
 		content: {application/x-www-form-urlencoded: body, multipart/form-data: body, text/json: body, "image/*": true, application/json-patch+json: {type: array}}}`)
+
 	const multi = "multipart/form-data; boundary=B"
 	form := func(parts ...string) string {
 		return "--B\r\nContent-Disposition: form-data; name=" +
 			strings.Join(parts, "\r\n--B\r\nContent-Disposition: form-data; name=") + "\r\n--B--\r\n"
 	}
+
 	const n = "n\r\n\r\n1"
 	for _, tt := range []struct{ media, body, want string }{
 		{"application/json", `{"n": 1}`, ""},
@@ -278,6 +291,7 @@ func TestContent(t *testing.T) {
 	} {
 		expect(t, tt.media+" "+tt.body, send(t, v, "POST", "/", tt.body, "Content-Type", tt.media), tt.want)
 	}
+
 	expect(
 		t, "two types", send(t, v, "POST", "/", "{}", "Content-Type", "image/png", "Content-Type", "application/json"),
 		"415",
@@ -348,6 +362,7 @@ func TestOpenAPIDialect(t *testing.T) {
 			expect(t, schema+" "+body, send(t, v, "POST", "/", body, "Content-Type", "application/json"), want)
 		}
 	}
+
 	plain := mustLoad(
 		t, `body: {required: [id], properties: {id: {readOnly: true}, a: {type: string, nullable: true}}}`,
 	)

@@ -53,6 +53,7 @@ func TestCacheKeys(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	ecKey := newKey(t)
 	for algorithm, tt := range map[jose.SignatureAlgorithm]struct {
 		key        any
@@ -72,6 +73,7 @@ func TestCacheKeys(t *testing.T) {
 			); reflect.ValueOf(first).Pointer() != reflect.ValueOf(again).Pointer() {
 				t.Error("the signature is checked again")
 			}
+
 			rules.Keys = tt.other
 			wantVerify(t, &rules, text, "not match any of the issuer's keys")
 			if n := rules.Cache.store.tokens.Len(); n != 0 {
@@ -88,6 +90,7 @@ func TestCacheRotatedKey(t *testing.T) {
 	publish := func(key *ecdsa.PrivateKey, id string) {
 		i.keys.Store(&jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: key.Public(), KeyID: id}}})
 	}
+
 	publish(old, "1")
 	keys := NewRemote("", i.URL, Client(http.DefaultTransport))
 	rules := Rules{Keys: keys, Cache: NewCache()}
@@ -97,6 +100,7 @@ func TestCacheRotatedKey(t *testing.T) {
 		wantVerify(t, &rules, text, "")
 		wantVerify(t, &rules, anonymous, "")
 	}
+
 	publish(newKey(t), "1")
 	keys.attempted, keys.read = time.Time{}, time.Time{}
 	wantVerify(t, &rules, text, "not match any of the issuer's keys")
@@ -123,6 +127,7 @@ func TestCacheRefused(t *testing.T) {
 	wantVerify(t, &rules, lasting(t, newKey(t), jose.ES256), "not match any of the issuer's keys")
 	rules.Issuer = "https://id.test"
 	wantVerify(t, &rules, lasting(t, key, jose.ES256), "another issuer")
+
 	rules.Issuer = ""
 	claims, err := json.Marshal(map[string]any{
 		"sub": strings.Repeat("a", maxCachedToken), "exp": time.Now().Add(time.Hour).Unix(),
@@ -130,6 +135,7 @@ func TestCacheRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	long, err := Sign(claims, key, jose.ES256)
 	if err != nil {
 		t.Fatal(err)
@@ -145,6 +151,7 @@ func BenchmarkVerify(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	text := lasting(b, key, jose.ES256)
 	for name, cache := range map[string]*Cache{"each time": nil, "cached": NewCache()} {
 		b.Run(name, func(b *testing.B) {

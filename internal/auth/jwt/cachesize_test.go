@@ -46,6 +46,7 @@ func TestCacheMemory(t *testing.T) {
 	list := func(element string, n int) string {
 		return `"a":[` + strings.Repeat(element+",", n) + element + "]"
 	}
+
 	var members []string
 	for i := range 460 {
 		members = append(members, fmt.Sprintf(`"%d":0`, i))
@@ -57,6 +58,7 @@ func TestCacheMemory(t *testing.T) {
 		runtime.ReadMemStats(&m)
 		return int(m.HeapAlloc)
 	}
+
 	for name, claims := range map[string]string{
 		"minimal": `"a":1`, "typical": typicalClaims, "a long string": `"a":"` + strings.Repeat("x", 5500) + `"`,
 		"objects": list(`{"":0}`, 800), "arrays": list(`[0]`, 1400), "numbers": list(`1e20`, 1100),
@@ -72,6 +74,7 @@ func TestCacheMemory(t *testing.T) {
 				rules := Rules{Keys: secret(cacheSecret), Cache: &Cache{store}}
 				wantVerify(t, &rules, numbered(t, n, claims), "")
 			}
+
 			if used := heap() - before; used > limit || used < limit/4 {
 				t.Errorf("%d tokens take %d bytes; the limit is %d", store.tokens.Len(), used, limit)
 			}

@@ -23,6 +23,7 @@ func TestFetchErrorsHideCredentials(t *testing.T) {
 		}
 	}))
 	t.Cleanup(server.Close)
+
 	for path, want := range map[string]string{
 		"/empty":   server.URL + "/empty has no keys",
 		"/html":    server.URL + "/html: invalid character",

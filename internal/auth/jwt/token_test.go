@@ -61,12 +61,14 @@ func TestKeysOfIssuer(t *testing.T) {
 	publish := func(keys ...jose.JSONWebKey) { i.keys.Store(&jose.JSONWebKeySet{Keys: keys}) }
 	keys := NewRemote("", i.URL, Client(http.DefaultTransport))
 	rules := Rules{Keys: keys, Issuer: i.URL}
+
 	check := func(key any, id, want string) {
 		t.Helper()
 		claims, err := json.Marshal(map[string]any{"iss": i.URL, "exp": time.Now().Add(time.Hour).Unix()})
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		text, err := Sign(claims, jose.JSONWebKey{Key: key, KeyID: id}, jose.ES256)
 		if err != nil {
 			t.Fatal(err)
@@ -78,15 +80,18 @@ func TestKeysOfIssuer(t *testing.T) {
 				got = "refused"
 			}
 		}
+
 		if got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
+
 	check(first, "1", "no keys")
 	keys.attempted = time.Time{}
 	publish(jose.JSONWebKey{Key: first.Public(), KeyID: "1"}, jose.JSONWebKey{
 		Key: second.Public(), KeyID: "2", Use: "enc",
 	})
+
 	for range 3 {
 		check(first, "1", "accepted")
 	}
@@ -94,6 +99,7 @@ func TestKeysOfIssuer(t *testing.T) {
 	if got := i.asked.Load(); got != 2 {
 		t.Errorf("it was asked for its keys %d times", got)
 	}
+
 	publish(jose.JSONWebKey{Key: second.Public(), KeyID: "2"})
 	keys.attempted = time.Time{}
 	check(second, "2", "accepted")
@@ -101,6 +107,7 @@ func TestKeysOfIssuer(t *testing.T) {
 	keys.attempted = time.Time{}
 	check(first, "1", "accepted") // by a key that has no ID
 	publish(jose.JSONWebKey{Key: second.Public()})
+
 	keys.attempted = time.Time{}
 	i.place.Add(1)
 	check(second, "1", "accepted") // by one that cannot be told from the last, and is elsewhere

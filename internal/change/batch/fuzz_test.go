@@ -20,6 +20,7 @@ func FuzzDecode(f *testing.F) {
 	} {
 		f.Add([]byte(seed))
 	}
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		changes, err := batch.Decode(data, resource.DefaultNamespace)
 		if err != nil {
@@ -30,6 +31,7 @@ func FuzzDecode(f *testing.F) {
 			}
 			return
 		}
+
 		seen := map[resource.Key]bool{}
 		for _, c := range changes {
 			key := c.Target()
@@ -37,6 +39,7 @@ func FuzzDecode(f *testing.F) {
 			if !ok || seen[key] {
 				t.Fatalf("%q has %s, again: %t", data, key, seen[key])
 			}
+
 			seen[key] = true
 			if c.Object == nil && kind.CheckKey(key) != nil {
 				t.Fatalf("%q deletes %q", data, key)

@@ -20,6 +20,7 @@ func TestDivide(t *testing.T) {
 	for i := range 10_000 {
 		put(&resource.Domain{Name: fmt.Sprint("d", i), Namespace: "a"})
 	}
+
 	for i := range 12_000 {
 		consumer := fmt.Sprint("c", i/2)
 		put(&resource.APIKey{Name: fmt.Sprint("k", i), Namespace: "a", Consumer: consumer})
@@ -27,23 +28,27 @@ func TestDivide(t *testing.T) {
 			put(&resource.Consumer{Name: consumer, Namespace: "a"})
 		}
 	}
+
 	for i := range 24 {
 		put(&resource.Document{
 			ID: fmt.Sprint(i), Collection: "c", Namespace: "a", Data: []byte(strings.Repeat("1", 1<<20)),
 		})
 	}
+
 	put(&resource.Collection{Name: "c", Namespace: "a"})
 	for i := range 11_000 {
 		put(&resource.Route{Name: fmt.Sprint("r", i), Namespace: "a", Service: "s", Use: sign})
 	}
 	put(&resource.Service{Name: "s", Namespace: "a"})
 	put(&resource.Module{Name: "m", Namespace: "a"})
+
 	secret := &resource.Secret{Name: "sign", Namespace: "a"}
 	put(secret)
 	batches, err := Limits{}.Split(ops)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	sent := map[int]bool{}
 	for i, batch := range batches {
 		there, size := map[resource.Key]bool{}, 0
@@ -59,21 +64,25 @@ func TestDivide(t *testing.T) {
 		if len(there) > MaxOperations || size > maxBytes {
 			t.Errorf("part %d has %d operations with %d bytes", i, len(there), size)
 		}
+
 		for _, n := range batch.DryRun {
 			if !sent[n] && !slices.Contains(batch.Ops, n) {
 				t.Fatalf("part %d needs %s, which is not sent before", i, ops[n].Put.Key())
 			}
 		}
+
 		for _, n := range batch.Ops {
 			sent[n] = true
 			if ops[n].Put == nil {
 				continue
 			}
+
 			for _, ref := range ops[n].Put.References() {
 				if !there[ref.Target] {
 					t.Fatalf("part %d has %s, and not %s", i, ops[n].Put.Key(), ref.Target)
 				}
 			}
+
 			if _, ok := ops[n].Put.(*resource.Route); ok && !there[secret.Key()] {
 				t.Fatalf("part %d has %s, and not its secret", i, ops[n].Put.Key())
 			}

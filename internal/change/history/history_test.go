@@ -86,6 +86,7 @@ func (w *world) contents() map[string]string {
 	if err != nil {
 		w.Fatal(err)
 	}
+
 	return all
 }
 
@@ -119,6 +120,7 @@ func some(rnd *rand.Rand) change.Change {
 	case 1, 2, 3, 4:
 		return del([]string{"service", "route", "module", "collection", "consumer"}[rnd.IntN(5)], name())
 	}
+
 	switch rnd.IntN(6) {
 	case 0:
 		return service(name(), rnd.IntN(3))
@@ -128,6 +130,7 @@ func some(rnd *rand.Rand) change.Change {
 		return put(&resource.Module{Name: name(), Namespace: "default", Payload: []byte(name())})
 	case 3:
 		return put(&resource.Collection{Name: name(), Namespace: "default", Tags: []string{name()}})
+
 	case 4:
 		doc, err := resource.NewDocument(document(), fmt.Appendf(nil, `{"n":%d}`, rnd.IntN(3)))
 		if err != nil {
@@ -135,6 +138,7 @@ func some(rnd *rand.Rand) change.Change {
 		}
 		return put(doc)
 	}
+
 	return put(&resource.Consumer{Name: name(), Namespace: "default", Tags: []string{name()}})
 }
 
@@ -149,6 +153,7 @@ func TestRevertAll(t *testing.T) {
 				index  uint64
 				before map[string]string
 			}
+
 			var past []moment
 			for range 150 {
 				var changes []change.Change
@@ -166,6 +171,7 @@ func TestRevertAll(t *testing.T) {
 			if len(past) < 30 {
 				t.Fatalf("only %d changes were accepted", len(past))
 			}
+
 			for _, m := range slices.Backward(past) {
 				if err := w.undo(history.Revert(w.db(), m.index, "")); err != nil {
 					t.Fatalf("revert %d: %v", m.index, err)
@@ -197,6 +203,7 @@ func TestRevertRefuses(t *testing.T) {
 	second := w.must("bob", route("r", "s"))
 	third := w.must("", service("s", 2))
 	revert := func(index uint64) error { return w.undo(history.Revert(w.db(), index, "")) }
+
 	refused(
 		t,
 		revert(first),
@@ -205,6 +212,7 @@ func TestRevertRefuses(t *testing.T) {
 		second,
 		third,
 	)
+
 	if err := revert(third); err != nil {
 		t.Fatal(err)
 	}
@@ -215,6 +223,7 @@ func TestRevertRefuses(t *testing.T) {
 		first,
 		second,
 	)
+
 	fourth := w.must("bob", del("route", "r"))
 	fifth := w.must("eve", del("service", "s"))
 	refused(
@@ -224,6 +233,7 @@ func TestRevertRefuses(t *testing.T) {
 		fourth,
 		fifth,
 	)
+
 	refused(t, revert(999), "the history has no transaction 999")
 }
 
@@ -235,6 +245,7 @@ func TestCredentialsStay(t *testing.T) {
 	leaked := w.must("ada", secret("s", "new value"), service("a", 2))
 	gone := w.must("ada", del("secret", "s"))
 	_, err := history.Revert(w.db(), gone, history.Keep)
+
 	refused(
 		t,
 		err,
@@ -251,6 +262,7 @@ func TestCredentialsStay(t *testing.T) {
 	); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
+
 	value := func() string {
 		var rec state.Record
 		err := w.db().View(func(r *state.Reader) (err error) {
@@ -260,12 +272,14 @@ func TestCredentialsStay(t *testing.T) {
 		if err != nil || rec.Data == nil {
 			return ""
 		}
+
 		c, err := w.RestoreChange(rec, state.Condition{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return c.Object.(*resource.Secret).Data
 	}
+
 	key := resource.MustKind("secret").Key("default", "s")
 	for _, tt := range []struct {
 		version uint64
@@ -278,11 +292,13 @@ func TestCredentialsStay(t *testing.T) {
 			t.Errorf("rolled back to %d: %q, want %q", tt.version, got, tt.want)
 		}
 	}
+
 	for _, kind := range []string{"secret", "key", "token"} {
 		if !resource.MustKind(kind).Credential {
 			t.Errorf("%s is no credential", kind)
 		}
 	}
+
 	// One that the transaction has made goes with it.
 	made = w.must("ada", secret("other", "some value"))
 	if err := w.undo(history.Revert(w.db(), made, "")); err != nil {
@@ -299,11 +315,13 @@ func TestRollback(t *testing.T) {
 	key := resource.MustKind("service").Key("default", "a")
 	_, err := history.Rollback(w.db(), key, 0)
 	refused(t, err, "the history does not have service default/a")
+
 	one := w.must("ada", service("a", 1))
 	_, err = history.Rollback(w.db(), key, 0)
 	refused(t, err, "the history has no other version of service default/a")
 	two := w.must("ada", service("a", 2))
 	three := w.must("ada", service("a", 3))
+
 	url := func() string {
 		for k, v := range w.contents() {
 			if k == key.String() {
@@ -312,6 +330,7 @@ func TestRollback(t *testing.T) {
 		}
 		return ""
 	}
+
 	last := url()
 	rollback := func(version uint64) {
 		t.Helper()
@@ -319,12 +338,14 @@ func TestRollback(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	rollback(two)
 	second := url()
 	rollback(0) // the last that was different
 	if url() != last || second == last {
 		t.Error("it is not the version before")
 	}
+
 	gone := w.must("ada", del("service", "a"))
 	_, err = history.Rollback(w.db(), key, gone)
 	if err == nil ||
@@ -333,6 +354,7 @@ func TestRollback(t *testing.T) {
 		)) {
 		t.Errorf("got %v", err)
 	}
+
 	_, err = history.Rollback(w.db(), key, 999)
 	if err == nil || !strings.HasSuffix(err.Error(), fmt.Sprintf("%d, %d, %d", three, two, one)) {
 		t.Errorf("got %v", err)
@@ -359,6 +381,7 @@ func TestDomainComesBackWithItsKey(t *testing.T) {
 			TLS:        "auto",
 		})
 	}
+
 	w.must("ada", domain(1))
 	first := w.contents()
 	second := w.must("ada", domain(2))
@@ -368,6 +391,7 @@ func TestDomainComesBackWithItsKey(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if diff := cmp.Diff(first, w.contents()); diff != "" {
 		t.Errorf("(-before +now):\n%s", diff)
 	}

@@ -26,11 +26,13 @@ func TestRevived(t *testing.T) {
 		}
 		return put(k)
 	}
+
 	token := func(role string) change.Change {
 		return put(&resource.Token{
 			Name: "ci", Role: role, Namespaces: []string{"*"}, Value: "a-token-that-is-long-enough",
 		})
 	}
+
 	w := newWorld(t)
 	w.must(
 		"", put(&resource.Consumer{Name: "ada", Namespace: "default"}), token("admin"), secret("s", "old"),
@@ -38,6 +40,7 @@ func TestRevived(t *testing.T) {
 		key("deleted", "", 0), key("replaced", "", 0), key("expiring", "", 0), key("extended", "", 1),
 		key("expired", "", -1), key("tagged", "", 0),
 	)
+
 	var backup bytes.Buffer
 	if _, err := w.db().Backup(&backup, time.Now()); err != nil {
 		t.Fatal(err)
@@ -50,6 +53,7 @@ func TestRevived(t *testing.T) {
 	if err := other.Store.(*changetest.Store).Apply(state.Command{ClusterID: "other"}).Err; err != nil {
 		t.Fatal(err)
 	}
+
 	for db, want := range map[*state.DB][]string{
 		w.db(): {
 			"the restore revives key default/deleted, which was deleted after the backup",
@@ -68,6 +72,7 @@ func TestRevived(t *testing.T) {
 			t.Errorf("error %v; warnings (-want +got):\n%s", err, diff)
 		}
 	}
+
 	var empty bytes.Buffer
 	if _, err := other.db().Backup(&empty, time.Now()); err != nil {
 		t.Fatal(err)
@@ -88,12 +93,14 @@ func TestRestoreNamesLiftedSuspensions(t *testing.T) {
 	consumer := func(name string, suspended bool) change.Change {
 		return put(&resource.Consumer{Name: name, Namespace: "default", Suspended: suspended})
 	}
+
 	w := newWorld(t)
 	w.must("", consumer("active", false), consumer("always", true), consumer("paid", true), consumer("unpaid", false))
 	var backup bytes.Buffer
 	if _, err := w.db().Backup(&backup, time.Now()); err != nil {
 		t.Fatal(err)
 	}
+
 	w.must("", consumer("paid", false), consumer("unpaid", true), consumer("new", false), consumer("spammer", true))
 
 	got, err := history.Revived(w.db(), &backup, false)

@@ -49,6 +49,7 @@ func TestAddress(t *testing.T) {
 		"a socket, no path":   {in: "unix/", err: "unix// must be followed by the path of a socket"},
 		"a password is quiet": {in: "http://u:secret@a:b", err: `admin address: invalid port ":b" after host`},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			got, err := parseAddress(tt.in, defaultPath)
@@ -70,11 +71,13 @@ func TestSegmentsStaySegments(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, name := range []string{"a/b", "..", ".", "%2F", "a?b", "a#b", "é", "a b", "a;b", "//", "\x00"} {
 		u, err := url.Parse(addr.url([]string{"x", name, "y"}, nil))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		parts := strings.Split(u.EscapedPath(), "/")
 		if len(parts) != 5 {
 			t.Errorf("%q makes %d segments: %s", name, len(parts), u.EscapedPath())
@@ -102,6 +105,7 @@ func recorder(t *testing.T, status int, body string) (*httptest.Server, *[]reque
 		if want := fmt.Sprintf("DGate CLI 1.2;os=%s;arch=%s", runtime.GOOS, runtime.GOARCH); r.UserAgent() != want {
 			t.Errorf("User-Agent = %q, want %q", r.UserAgent(), want)
 		}
+
 		w.Header().Set("Content-Type", "application/json")
 		w.Header().Set("X-DGate-Index", "7")
 		w.WriteHeader(status)
@@ -185,6 +189,7 @@ func TestRequests(t *testing.T) {
 			}, request{Method: "GET", Path: "/dgate/api/v1/namespace"},
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			srv, seen := recorder(t, 200, `{"data":{"name":"x"},"status_code":200,"warnings":["w"]}`)
@@ -224,6 +229,7 @@ func TestErrors(t *testing.T) {
 		},
 		"something else's JSON": {500, "application/json", `["x"]`, "500 error from server"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			if got := errorFrom(tt.status, tt.contentType, []byte(tt.body)).Error(); got != tt.want {
@@ -239,12 +245,14 @@ func TestErrorsAreTyped(t *testing.T) {
 		400,
 		`{"error":"x","status":400,"code":"validation_failed","fields":[{"field":"urls","problem":"are required"}]}`,
 	)
+
 	_, err := newClient(t, Options{Address: srv.URL}).Get(t.Context(), resource.Key{Kind: "namespace", Name: "a"})
 	var refused *Error
 	if !errors.As(err, &refused) || resource.CodeOf(err) != resource.ValidationFailed ||
 		refused.Fields[0].Field != "urls" {
 		t.Errorf("%#v", err)
 	}
+
 	_, err = newClient(t, Options{Address: srv.URL}).Get(t.Context(), resource.Key{Kind: "service", Name: "a"})
 	if err == nil || err.Error() != "namespace is required" {
 		t.Errorf("without a namespace: %v", err)
@@ -267,6 +275,7 @@ func TestNotDGate(t *testing.T) {
 		"a proxy's question":     {401, ``, "401 error from server"},
 		"a proxy without server": {502, `<html>`, "502 error from server"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -274,6 +283,7 @@ func TestNotDGate(t *testing.T) {
 				_, _ = io.WriteString(w, tt.body)
 			}))
 			defer srv.Close()
+
 			c := newClient(t, Options{Address: srv.URL + "/dgate?token=secret"})
 			key := resource.Key{Kind: "namespace", Name: "a"}
 			_, getErr := c.Get(t.Context(), key)
@@ -309,6 +319,7 @@ func TestRedirects(t *testing.T) {
 		"a read":            {302, true, "GET", ""},
 		"a write as a read": {302, true, "PUT", "302 error from server: a PUT is only redirected by 307 and 308"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			*seen = nil
@@ -321,6 +332,7 @@ func TestRedirects(t *testing.T) {
 			}))
 			defer from.Close()
 			var lines int
+
 			c := newClient(t, Options{
 				Address: from.URL, User: "me", Password: "secret", Follow: tt.follow, Trace: func(Exchange) { lines++ },
 			})
@@ -334,6 +346,7 @@ func TestRedirects(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			want := []request{{Method: tt.method, Path: "/dgate/x", Body: `{"a":1}`}} // and no credentials
 			if diff := cmp.Diff(want, *seen); diff != "" || lines != 2 {
 				t.Errorf("%d lines; requests (-want +got):\n%s", lines, diff)
@@ -350,6 +363,7 @@ func TestRedirectsInACircle(t *testing.T) {
 		http.Redirect(w, r, r.URL.Path, http.StatusTemporaryRedirect)
 	}))
 	defer srv.Close()
+
 	_, err := newClient(t, Options{
 		Address: strings.Replace(srv.URL, "://", "://u:p@", 1), Follow: true,
 	}).Get(t.Context(), resource.Key{Kind: "namespace", Name: "a"})
@@ -364,6 +378,7 @@ func TestSocket(t *testing.T) {
 	if err != nil {
 		t.Skip("no unix sockets:", err)
 	}
+
 	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-DGate-Index", "0")
 		_ = json.NewEncoder(w).Encode(map[string]string{"data": r.URL.Path})
@@ -372,6 +387,7 @@ func TestSocket(t *testing.T) {
 	srv.Listener = listener
 	srv.Start()
 	defer srv.Close()
+
 	got, err := newClient(t, Options{Address: "unix/" + path}).Get(
 		t.Context(), resource.Key{Kind: "namespace", Name: "a"},
 	)
@@ -406,6 +422,7 @@ func TestToken(t *testing.T) {
 	if got := (*first)[0].Auth; got != "Bearer s3same" {
 		t.Errorf("Authorization: %q", got)
 	}
+
 	away := httptest.NewServer(http.RedirectHandler(target.URL, http.StatusTemporaryRedirect))
 	defer away.Close()
 	if _, err := newClient(t, Options{

@@ -10,6 +10,7 @@ func TestNarrowUsageTable(t *testing.T) {
 		{"consumer": "ada", "plan": "gold", "quota": "api", "window": "month", "count": "requests", "limit": 9, "used": 3},
 		{"consumer": "bob", "quota": "api", "window": "month", "count": "requests", "limit": 1, "used": 0}
 	]}`
+
 	var out strings.Builder
 	if err := printNarrowUsageTable(&out, strings.NewReader(report)); err != nil {
 		t.Fatal(err)

@@ -20,6 +20,7 @@ func TestStatusLine(t *testing.T) {
 			}
 			screen.Reset()
 		}
+
 		line.Set("first")
 		for i := range 100 {
 			line.Set("%d", i)

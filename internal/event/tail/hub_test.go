@@ -48,6 +48,7 @@ func TestAllNodesAreWatched(t *testing.T) {
 				t.Errorf("%s is watched by nobody", id)
 			}
 		}
+
 		ctx, cancel := context.WithCancel(t.Context())
 		seen := map[string]int{}
 		ended := make(chan error)
@@ -60,6 +61,7 @@ func TestAllNodesAreWatched(t *testing.T) {
 				return nil
 			})
 		}()
+
 		synctest.Wait()
 		for range 20 { // longer than a lease
 			for _, hub := range all {
@@ -68,6 +70,7 @@ func TestAllNodesAreWatched(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 		}
+
 		cancel()
 		if err := <-ended; err != nil {
 			t.Error(err)
@@ -75,6 +78,7 @@ func TestAllNodesAreWatched(t *testing.T) {
 		if want := map[string]int{"a/": 20, "b/": 20, "c/": 20, "missed": 0}; !maps.Equal(seen, want) {
 			t.Errorf("seen: %v, want %v", seen, want)
 		}
+
 		time.Sleep(lease)
 		synctest.Wait()
 		for id, hub := range all {
@@ -92,6 +96,7 @@ func TestSlowReader(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var events, missed uint64
 		ended := make(chan error)
+
 		go func() {
 			ended <- all["a"].Watch(ctx, Filter{}, func(b Batch) error {
 				events, missed = events+uint64(len(b.Events)), missed+b.Missed
@@ -101,6 +106,7 @@ func TestSlowReader(t *testing.T) {
 				return nil
 			})
 		}()
+
 		synctest.Wait()
 		const each = 5000
 		for range each {
@@ -108,6 +114,7 @@ func TestSlowReader(t *testing.T) {
 				hub.Add(Event{Path: "/"})
 			}
 		}
+
 		time.Sleep(10 * time.Minute)
 		cancel()
 		if err := <-ended; err != nil {
@@ -116,6 +123,7 @@ func TestSlowReader(t *testing.T) {
 		if events+missed != 2*each || events > 4*maxQueued || events < maxQueued {
 			t.Errorf("%d events and %d missed, of %d", events, missed, 2*each)
 		}
+
 		time.Sleep(lease)
 	})
 }
@@ -164,6 +172,7 @@ func TestWatchAfter(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		var seen []string
+
 		err := all["a"].WatchAfter(ctx, Filter{}, func(unreached []string) Batch {
 			both := Event{Node: "b", Time: time.Now(), Took: 1, Path: "both"}
 			all["b"].Add(both)
@@ -176,6 +185,7 @@ func TestWatchAfter(t *testing.T) {
 			}
 			return nil
 		})
+
 		if want := []string{"down", "both", "live"}; err != nil || !slices.Equal(seen, want) {
 			t.Errorf("seen %v, want %v: %v", seen, want, err)
 		}

@@ -24,13 +24,16 @@ func BenchmarkGuardedChange(b *testing.B) {
 		if guarded {
 			r.Use = []byte(`[{"login":{}}]`)
 		}
+
 		return change.Change{Object: r}
 	}
+
 	_, w := following(b, 0)
 	all := []change.Change{route("all", "/*", false)}
 	for i := range 10_000 {
 		all = append(all, route(fmt.Sprint("r", i), fmt.Sprintf("/v1/r%d/*", i), true))
 	}
+
 	for batch := range slices.Chunk(all, 1000) {
 		gatewaytest.Apply(b, w, batch...)
 	}
@@ -66,11 +69,13 @@ func BenchmarkApplyHosts(b *testing.B) {
 						Hosts:     []string{fmt.Sprintf("d%d.example.com", i)}, Paths: []string{"/v1/*"},
 					}
 				}
+
 				if _, err := w.Apply(b.Context(), changes...); err != nil ||
 					len(g.Table().Namespaces["default"].Routes) != count {
 					b.Fatal(err)
 				}
 			}
+
 			b.ReportMetric(float64(b.Elapsed().Microseconds())/float64(b.N*count), "µs/route")
 		})
 	}

@@ -16,11 +16,13 @@ func TestPortWarnings(t *testing.T) {
 		c.Object.(*resource.Domain).Ports = []int{port}
 		return c
 	}
+
 	stored := gatewaytest.ParseChanges("namespace m; namespace n; route m/a GET /a login; route n/b * /*")
 	gatewaytest.Apply(t, w, append(stored, on("m", 1))...)
 	if got := checkWarnings(t, g, w, on("n", 2)); len(got) > 0 {
 		t.Errorf("another port: %q", got)
 	}
+
 	got := strings.Join(checkWarnings(t, g, w, on("n", 1)), "\n")
 	if !strings.Contains(got, "competes with") || !strings.Contains(got, "GET /a on ") {
 		t.Errorf("the same port: %q", got)

@@ -22,6 +22,7 @@ func TestDomainWarnings(t *testing.T) {
 	end := time.Now().Add(60 * 24 * time.Hour).UTC()
 	valid := resourcetest.Until(t, key, end, "a.com")
 	soon := resourcetest.Until(t, key, end.Add(-55*24*time.Hour), "a.com")
+
 	tests := map[string]struct {
 		in   resource.Domain
 		want []string
@@ -60,6 +61,7 @@ func TestDomainWarnings(t *testing.T) {
 			[]string{"domain d: pattern a.com:8080 matches nothing, because hosts are compared without their port"},
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			g, w := following(t, 0)
@@ -68,6 +70,7 @@ func TestDomainWarnings(t *testing.T) {
 					t, w, append(gatewaytest.InNamespaces("n1"), gatewaytest.Domain("n1", "other", 0, "a.com"))...,
 				)
 			}
+
 			tt.in.Name, tt.in.Namespace = "d", "default"
 			if tt.in.Cert != "" {
 				tt.in.PrivateKey = key
@@ -94,11 +97,13 @@ func TestDatesOfCertificates(t *testing.T) {
 	_, w := following(t, 0)
 	later := leaf.NotAfter.Add(time.Minute)
 	expired := "expired at " + leaf.NotAfter.Format(time.RFC3339)
+
 	datesOf := func(d *resource.Domain, now time.Time) ([]string, error) {
 		c := &checker{db: w.Store.DB(), changes: []change.Change{{Object: d}}, now: now}
 		c.checkDates()
 		return c.findings.Messages(), errors.Join(c.errs...)
 	}
+
 	check := func(when string, now time.Time, warning, problem string) {
 		t.Helper()
 		warnings, err := datesOf(d, now)
@@ -109,11 +114,13 @@ func TestDatesOfCertificates(t *testing.T) {
 			t.Errorf("%s: %v, want %q", when, err, problem)
 		}
 	}
+
 	check("a valid one", time.Now(), "", "")
 	check(
 		"one of the future", leaf.NotBefore.Add(-time.Minute),
 		"domain d: its certificate is not valid before "+leaf.NotBefore.Format(time.RFC3339), "",
 	)
+
 	check("an expired one", later, "", "cert "+expired)
 	op, err := state.Put(d, state.Condition{}) // the key as it is: nothing reads it here
 	if err != nil {
@@ -122,6 +129,7 @@ func TestDatesOfCertificates(t *testing.T) {
 	if _, err := w.Store.Propose(t.Context(), op); err != nil {
 		t.Fatal(err)
 	}
+
 	check("one that is stored", later, "domain d: its certificate "+expired, "")
 	chained := resource.Clone(d).(*resource.Domain)
 	chained.Cert = resourcetest.Renew(t, key, "a.com") + resourcetest.Expired(t, key)
@@ -152,6 +160,7 @@ func TestTakenHostWarnings(t *testing.T) {
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges(
 		"namespace b; domain b/old old.test; route docs GET /d @docs.test; route lost GET /l @old.test",
 	)...)
+
 	const taken = "domain b/d takes host docs.test from route default/docs"
 	for changes, want := range map[string]string{
 		"domain b/d docs.test": taken,

@@ -17,6 +17,7 @@ func TestHEADJoinsGETWithoutWarning(t *testing.T) {
 		))
 		deletions = append(deletions, fmt.Sprint("-route h", i))
 	}
+
 	for setup, change := range map[string]string{
 		strings.Join(routes, ";"): strings.Join(deletions, ";"),
 		"route a HEAD /api/* login; route d GET /api/docs/* login address; route e GET /* @other.io": "-route a; route b HEAD /{p}/docs/* >s",

@@ -23,6 +23,7 @@ func TestExposureAgainstBruteForce(t *testing.T) {
 	pick := func(from ...string) string { return from[rnd.IntN(len(from))] }
 	guards := func() string { return pick("", "", "login", "address") }
 	var paths []string
+
 	values := []string{"a", "b", "ax", "x", "1", "7", "x.c", "a.c"}
 	for _, first := range values {
 		paths = append(paths, "/"+first, "/"+first+"/")
@@ -30,6 +31,7 @@ func TestExposureAgainstBruteForce(t *testing.T) {
 			paths = append(paths, "/"+first+"/"+second, "/"+first+"/"+second+"/x")
 		}
 	}
+
 	paths = append(paths, "/", "//")
 
 	t.Run("routes", func(t *testing.T) {
@@ -48,6 +50,7 @@ func TestExposureAgainstBruteForce(t *testing.T) {
 			return pick(route, route, route, route, route, "-route "+name, "service t "+guards())
 		})
 	})
+
 	t.Run("hosts and conditions of routes", func(t *testing.T) {
 		hosts := []string{"a.io", "b.io", "x.io", "a.b.io", "x.b.io", "x"}
 		compareWithBruteForce(
@@ -66,6 +69,7 @@ func TestExposureAgainstBruteForce(t *testing.T) {
 			}, [2]string{"p"}, [2]string{"q"}, [2]string{"p", "q"},
 		)
 	})
+
 	t.Run("hosts", func(t *testing.T) {
 		var hosts []string
 		for _, prefix := range []string{"", "a.", "b.", "x.", "1.", "a.x.", "b.x."} {
@@ -91,6 +95,7 @@ func compareWithBruteForce(
 		router.Probe
 		site string // the namespace that its site selects, or ""
 	}
+
 	route := func(table *gateway.Table, q client, method, path string) *router.Route {
 		if n := cmp.Or(table.Namespaces[q.site], table.NamespaceOf(string(q.Host), true)); n != nil {
 			if c := n.Router.Find(q.Probe, method, path); c != nil {
@@ -99,6 +104,7 @@ func compareWithBruteForce(
 		}
 		return nil
 	}
+
 	var probes []client
 	for _, host := range hosts {
 		for _, when := range append(conditions, [2]string{}) {
@@ -107,17 +113,20 @@ func compareWithBruteForce(
 			}
 		}
 	}
+
 	loses := func(from, to *router.Route) bool {
 		return from != nil && to != nil &&
 			slices.ContainsFunc(from.Guards, func(g router.Guard) bool { return !slices.Contains(to.Guards, g) })
 	}
 	var history []string
 	warned := 0
+
 	for i := range steps {
 		before, text := g.Table(), random()
 		if other := random(); i%2 == 0 && strings.Fields(other)[1] != strings.Fields(text)[1] {
 			text += ";" + other
 		}
+
 		results, err := w.Apply(t.Context(), gatewaytest.ParseChanges(text)...)
 		if err != nil {
 			continue // a conflict, or nothing to delete
@@ -125,6 +134,7 @@ func compareWithBruteForce(
 		history = append(history[max(0, len(history)-30):], text)
 		var opened string
 		var mustWarn bool
+
 		for _, q := range probes {
 			for _, method := range methods {
 				for _, path := range paths {
@@ -136,6 +146,7 @@ func compareWithBruteForce(
 				}
 			}
 		}
+
 		warnings := exposureOnly(results.Warnings.Messages())
 		// A route that loses a guard is reported even if other routes shadow it, and HEAD is judged cautiously.
 		takeover := slices.ContainsFunc(warnings, func(w string) bool {
@@ -144,6 +155,7 @@ func compareWithBruteForce(
 		if (mustWarn && len(warnings) == 0) || (opened == "" && takeover) {
 			t.Fatalf("opened %q, warnings %q, after\n%s", opened, warnings, strings.Join(history, "\n"))
 		}
+
 		warned += min(1, len(warnings))
 	}
 	if warned < steps/20 {

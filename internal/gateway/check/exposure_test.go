@@ -44,6 +44,7 @@ func TestExposure(t *testing.T) {
 		tenants = "namespace n; route n/b * /*;" + a + "login"
 		moved   = " no longer requires login (route n/b now takes it from route default/a)"
 	)
+
 	for name, tt := range map[string]struct{ before, change, want string }{
 		"a host takes it": {a + "login", "route b * /* @*.a.io", "GET /a on *.a.io" + taken},
 		"a host is dropped": {
@@ -330,6 +331,7 @@ func TestExposureOfManyRoutes(t *testing.T) {
 	if testing.Short() {
 		count = 500
 	}
+
 	routes := func(tail string) string {
 		var b strings.Builder
 		for i := range count {
@@ -337,6 +339,7 @@ func TestExposureOfManyRoutes(t *testing.T) {
 		}
 		return b.String()
 	}
+
 	_, w := following(t, 0)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges(routes("{x}")+"route all * /*")...)
 	if got := plannedExposure(t, w, routes("*")); len(got) > 0 {
@@ -354,6 +357,7 @@ func TestExposureOfManyHosts(t *testing.T) {
 		}
 		return b.String()
 	}
+
 	_, w := following(t, 0)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges(routes("/api/*")+"route all * /*")...)
 	if got := plannedExposure(t, w, routes("/*")); len(got) > 0 {
@@ -369,11 +373,13 @@ func TestExposureWaitsForTable(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		gatewaytest.Apply(t, &change.Writer{Store: store}, gatewaytest.ParseChanges("route a GET /a login")...)
 		go func() {
 			synctest.Wait()
 			follower.Follow(t.Context())
 		}()
+
 		if got := plannedExposure(t, &change.Writer{Store: store, Code: Changes{g}}, "route a GET /a"); len(got) != 1 {
 			t.Errorf("%q", got)
 		}

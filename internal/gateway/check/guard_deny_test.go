@@ -31,6 +31,7 @@ func TestFindings(t *testing.T) {
 		noGuard = "it has no guard: add one to use, such as key-auth, or set public: true"
 		mirror  = `route a GET /a >s {"compress":{"service":"t"}} `
 	)
+
 	for name, tt := range map[string]struct{ before, change, want string }{
 		"unguarded": {
 			deny,
@@ -185,6 +186,7 @@ func TestFindings(t *testing.T) {
 			for part := range strings.FieldsFuncSeq(tt.before, func(r rune) bool { return r == '|' }) {
 				gatewaytest.Apply(t, w, gatewaytest.ParseChanges(part)...)
 			}
+
 			plan, err := w.Plan(t.Context(), gatewaytest.ParseChanges(tt.change)...)
 			got := plan.Warnings.Messages()
 			want, rejected := strings.CutPrefix(tt.want, "error: ")
@@ -194,6 +196,7 @@ func TestFindings(t *testing.T) {
 			if rejected {
 				got = []string{err.Error()}
 			}
+
 			lines := strings.FieldsFunc(want, func(r rune) bool { return r == '\n' })
 			if len(got) != len(lines) {
 				t.Fatalf("got %q, want %q", got, lines)
@@ -214,6 +217,7 @@ func TestAuditClassification(t *testing.T) {
 		route site GET /10 public {"module":"m"};
 		route office GET /8 {"login":{},"when":"!client_ip('::1')"}; route all GET /9 {"login":{},"when":"!client_ip('::/0')"};
 		route declared GET /5 {"module":"m","guard":true}; route when GET /6 {"login":{},"when":"x"}; route early GET /7 {"module":"h"} login`)...)
+
 	compare := func(want map[string]string) {
 		t.Helper()
 		got := map[string]string{}
@@ -227,16 +231,19 @@ func TestAuditClassification(t *testing.T) {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
 	}
+
 	want := map[string]string{
 		"open": "public all", "public": "public", "list": "public all", "module": "unknown all",
 		"declared": "guarded", "when": "conditional some", "early": "unknown all",
 		"office": "guarded some", "all": "conditional some", "site": "public",
 	}
+
 	compare(want)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("namespace default deny")...)
 	for _, name := range []string{"open", "list", "module", "early"} {
 		want[name] = audit.Denied + " all"
 	}
+
 	compare(want)
 }
 
@@ -250,6 +257,7 @@ func TestChangeThatOpensACanary(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
+
 	for text, want := range map[string]string{
 		"route api * /api/* login":    "in the running canary, GET /api/orders no longer requires login (route orders now takes it from route api)",
 		"route api * /api/* compress": "",
@@ -270,6 +278,7 @@ func TestWarningsOfConfinedChanges(t *testing.T) {
 			"namespace shop; namespace bank; domain bank/portal a.io; route bank/vault * /* login; route shop/r * /*",
 		)...,
 	)
+
 	for _, ch := range append(
 		gatewaytest.ParseChanges("route shop/h GET / @a.io"), gatewaytest.Domain("shop", "a", 1, "a.io"),
 	) {

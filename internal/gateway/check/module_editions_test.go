@@ -16,11 +16,13 @@ func TestEditionFindings(t *testing.T) {
 		m.Edition, m.Imports = edition, imports
 		return c
 	}
+
 	const head = `export const requestHandler = (ctx) => `
 	lib := func(edition int) change.Change { return module("lib", edition, head+"{}") }
 	entry := func(imports ...string) change.Change {
 		return module("m", 2027, `export { requestHandler } from "lib"`, imports...)
 	}
+
 	route := change.Change{Object: &resource.Route{
 		Name: "r", Namespace: "default", Paths: []string{"/r"}, Modules: []string{"m", "lib"},
 	}}
@@ -29,6 +31,7 @@ func TestEditionFindings(t *testing.T) {
 		null            = head + `ctx.json(ctx.request().headers.get("a") === null)`
 		cookie          = head + `ctx.json(ctx.response().getCookie("a") === "b")`
 	)
+
 	type changes = []change.Change
 	for name, tt := range map[string]struct {
 		stored, changes changes
@@ -54,6 +57,7 @@ func TestEditionFindings(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			var got []string
 			for _, f := range plan.Warnings {
 				got = append(got, string(f.Rule))

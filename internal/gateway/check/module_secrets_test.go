@@ -29,6 +29,7 @@ func TestWarnsOfTopLevelSecret(t *testing.T) {
 	module := func(code string) change.Change { return gatewaytest.Module("m", code) }
 	const reads = `const key = process.env.KEY ?? "dev"; export default { fetch: () => new Response(key) }`
 	type changes = []change.Change
+
 	for name, tt := range map[string]struct {
 		stored, changes changes
 		warns           bool
@@ -54,12 +55,14 @@ func TestWarnsOfTopLevelSecret(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			var got []string
 			for _, f := range plan.Warnings {
 				if f.Rule == lint.TopLevelSecret {
 					got = append(got, f.Message)
 				}
 			}
+
 			const want = "module m: m.js:1:25: process.env.KEY is undefined here"
 			if (tt.warns && (len(got) != 1 || !strings.HasPrefix(got[0], want))) || (!tt.warns && got != nil) {
 				t.Errorf("got %q; a warning is expected: %t", got, tt.warns)

@@ -40,11 +40,13 @@ func TestWarnsOfHooksThatDoNotRun(t *testing.T) {
 		gatewaytest.Module("entry", "import { a } from './middle';"+hook),
 		gatewaytest.Module("middle", "export * from './lib'; export const a = 1;"),
 	)
+
 	not := func(name string) string {
 		return `route r: the hooks of module ` + name +
 			` do not run: only the first entry of modules runs, and tag does not import it; add {"module": "` + name +
 			`"} to use to run it first`
 	}
+
 	for modules, want := range map[string]string{
 		"tag auth lib":     not("auth") + "\n" + not("lib"),
 		"tag plain":        "",
@@ -57,6 +59,7 @@ func TestWarnsOfHooksThatDoNotRun(t *testing.T) {
 			t.Errorf("%s (-want +got):\n%s", modules, diff)
 		}
 	}
+
 	gatewaytest.Apply(t, w, testRoute("/r", "GET", "tag plain"))
 	if got := checkWarnings(t, g, w, gatewaytest.Module("plain", hook)); len(got) != 1 {
 		t.Errorf("a listed module that gets a hook: %q", got)
@@ -74,6 +77,7 @@ func TestWarnsOfClosingDomain(t *testing.T) {
 			t.Errorf("%s (-want +got):\n%s", when, diff)
 		}
 	}
+
 	first := gatewaytest.Domain("default", "d", 0, "a.com")
 	check("the first", closes, first)
 	check("with one for all", "", first, gatewaytest.Domain("n1", "rest", -1, "*"))
@@ -87,6 +91,7 @@ func TestWarnsOfRouteThatNobodyAnswers(t *testing.T) {
 	idle := change.Change{
 		Object: &resource.Route{Name: "r", Namespace: "default", Paths: []string{"/r"}, Methods: []string{"GET"}},
 	}
+
 	want := []string{"route r: it has neither a service nor modules, so its requests get 501"}
 	if diff := cmp.Diff(want, checkWarnings(t, g, w, idle)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -97,6 +102,7 @@ func TestWarnsOfRouteThatNobodyAnswers(t *testing.T) {
 			Name: "r", Namespace: "default", Paths: []string{"/r"}, Methods: []string{"GET"}, Modules: []string{"m"},
 		},
 	}
+
 	gatewaytest.Apply(t, w, gatewaytest.Module("m", "export const requestHandler = () => {}"), handled)
 	for code, want := range map[string]string{
 		"export const requestHandler = () => {}": "",
@@ -120,6 +126,7 @@ func TestWarnsOfPatterns(t *testing.T) {
 
 		"/v1/jobs:cancel REPORT": "", "/{id:a?}/{b} PURGE": "", "/a%7B *": "", "/... SUBSCRIBE": "",
 	}
+
 	for text, want := range tests {
 		path, method, _ := strings.Cut(text, " ")
 		if want != "" {

@@ -44,6 +44,7 @@ func TestIndex(t *testing.T) {
 		}
 		return "a" + string(b) + "b"
 	}
+
 	forms := []string{"%s", "*%s", "%s*", "*%s*", "/%s/", "/^%s/"}
 	for range 500 {
 		var texts []string
@@ -53,6 +54,7 @@ func TestIndex(t *testing.T) {
 		if random.IntN(4) == 0 {
 			texts = append(texts, "*")
 		}
+
 		random.Shuffle(len(texts), func(i, j int) { texts[i], texts[j] = texts[j], texts[i] })
 		patterns := parsePatterns(t, texts...)
 		x := NewIndex(patterns)
@@ -98,11 +100,13 @@ func BenchmarkHosts(b *testing.B) {
 		}
 		return texts
 	}
+
 	nested := make([]string, resource.MaxHost)
 	for i := range nested {
 		nested[i] = "*" + strings.Repeat("a", i+1)
 	}
 	mixed := []string{"shop%d.example.com", "*.tenant%d.example.com", "api%d.*"}
+
 	for _, bb := range []struct {
 		name  string
 		texts []string

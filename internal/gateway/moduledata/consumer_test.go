@@ -41,6 +41,7 @@ func TestConsumer(t *testing.T) {
 			}
 		}
 	}
+
 	put := func(objs ...resource.Object) {
 		t.Helper()
 		for _, obj := range objs {
@@ -49,6 +50,7 @@ func TestConsumer(t *testing.T) {
 			}
 		}
 	}
+
 	expect("default", "the key is unknown in the namespace default")
 	ada, key := consumerOf("default", "gold")
 	put(ada, key)
@@ -57,18 +59,21 @@ func TestConsumer(t *testing.T) {
 	other, otherKey := consumerOf("other", "free")
 	put(&resource.Namespace{Name: "other"}, other, otherKey)
 	expect("other", "ada free k")
+
 	ada.Plan = "silver"
 	put(ada)
 	expect("default", "ada silver k")
 	key.ExpiresAt = resource.Time{Time: time.Now().Add(-time.Second)}
 	put(key)
 	expect("default", "the key k has expired")
+
 	key.ExpiresAt = resource.Time{Time: time.Now().Add(time.Hour)}
 	put(key)
 	expect("default", "ada silver k")
 	if _, err := w.Delete(t.Context(), key.Key(), state.Condition{}); err != nil {
 		t.Fatal(err)
 	}
+
 	expect("default", "the key is unknown in the namespace default")
 	expect("other", "ada free k")
 }
@@ -82,6 +87,7 @@ func TestRevoked(t *testing.T) {
 	if _, err := w.Put(t.Context(), ada, state.Condition{}); err != nil {
 		t.Fatal(err)
 	}
+
 	done := make(chan struct{})
 	var readers sync.WaitGroup
 	for range 4 {
@@ -96,6 +102,7 @@ func TestRevoked(t *testing.T) {
 			}
 		})
 	}
+
 	for range 100 {
 		if _, err := w.Put(t.Context(), key, state.Condition{}); err != nil {
 			t.Fatal(err)
@@ -110,6 +117,7 @@ func TestRevoked(t *testing.T) {
 			t.Fatalf("a key that was deleted is that of %s", found.Name)
 		}
 	}
+
 	close(done)
 	readers.Wait()
 }
@@ -133,6 +141,7 @@ func BenchmarkConsumer(b *testing.B) {
 			if _, err := w.Put(b.Context(), ada, state.Condition{}); err != nil {
 				b.Fatal(err)
 			}
+
 			keyText := func(i int) string { return fmt.Sprintf("a key with the number %d", i) }
 			for i := 0; i < count; {
 				var ops []state.Op
@@ -150,12 +159,15 @@ func BenchmarkConsumer(b *testing.B) {
 					if err != nil {
 						b.Fatal(err)
 					}
+
 					ops = append(ops, op)
 				}
+
 				if out, err := store.Propose(b.Context(), ops...); err != nil || out.Err != nil {
 					b.Fatal(err, out.Err)
 				}
 			}
+
 			data := moduledata.New(open(w), nil)
 			find := func(b *testing.B, key func(i int) string, found bool) {
 				b.ReportAllocs()
@@ -165,6 +177,7 @@ func BenchmarkConsumer(b *testing.B) {
 					}
 				}
 			}
+
 			one := keyText(0)
 			b.Run("all", func(b *testing.B) {
 				before := heap()
@@ -179,6 +192,7 @@ func BenchmarkConsumer(b *testing.B) {
 				b.ReportMetric(float64(heap()-before)/(1<<20), "MiB-heap")
 				b.ReportMetric(float64(store.DB().Size())/(1<<20), "MiB-disk")
 			})
+
 			b.Run("known", func(b *testing.B) { find(b, func(int) string { return one }, true) })
 			b.Run("any", func(b *testing.B) { find(b, func(i int) string { return keyText(i * 7919 % count) }, true) })
 			b.Run("unknown", func(b *testing.B) { find(b, func(int) string { return text }, false) })

@@ -39,6 +39,7 @@ func TestSecret(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		s.Data = sealed
 		var ops []state.Op
 		for _, obj := range []resource.Object{&resource.Namespace{Name: namespace}, s} {
@@ -48,10 +49,12 @@ func TestSecret(t *testing.T) {
 			}
 			ops = append(ops, op)
 		}
+
 		if out, err := store.Propose(t.Context(), ops...); err != nil || out.Err != nil {
 			t.Fatal(err, out.Err)
 		}
 	}
+
 	data := moduledata.New(open(&change.Writer{Store: store}), ring)
 	expect := func(namespace, name, want string) {
 		t.Helper()
@@ -59,6 +62,7 @@ func TestSecret(t *testing.T) {
 			t.Errorf("secret %s/%s is %q, %t, %v, want %q", namespace, name, got, ok, err, want)
 		}
 	}
+
 	put("a", "hunter2")
 	put("b", "of b")
 	expect("a", "key", "hunter2")
@@ -100,6 +104,7 @@ func TestNotOpen(t *testing.T) {
 			cancel()
 			data := moduledata.New(tt.writer, nil)
 			doc := hoststate.Change{Key: hoststate.Key{Namespace: "a", Collection: "c", ID: "1"}, Data: []byte(`1`)}
+
 			calls := map[string]func() error{
 				"Document": func() error { _, _, err := data.Document(ctx, "a", doc.Key); return err },
 				"Documents": func() error {
@@ -119,6 +124,7 @@ func TestNotOpen(t *testing.T) {
 				"DeleteCollection": func() error { return data.DeleteCollection(ctx, "a", "c") },
 				"Secret":           func() error { _, _, err := data.Secret(ctx, "a", "key"); return err },
 			}
+
 			for name, call := range calls {
 				if err := call(); err == nil || err.Error() != tt.want {
 					t.Errorf("%s: error %v, want %s", name, err, tt.want)

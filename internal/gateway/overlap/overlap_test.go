@@ -17,6 +17,7 @@ func TestAgainstMatcher(t *testing.T) {
 		`/ /* /a /a/ /a* /a/* /a/1 /{x} /{x}/ /{x}/* /{x}/a /a/{x} /a{x} /a{x}/1 /{x}.a /{x}.{y} /{x}.*
 		/{x:[0-9]+} /{x:[0-9]{2}}/a /{x:[^a]+} /{x:(?i)A} /{x:a|1} /{x:(a|1)} /{x:.+}.a /{x:.+} /%7B /%7B/{x} /é* /{x:\pL}`,
 	)
+
 	paths := []string{"/"}
 	for i := 0; len(paths[i]) < 6; i++ {
 		for _, r := range "a1./{é" {
@@ -25,17 +26,20 @@ func TestAgainstMatcher(t *testing.T) {
 			}
 		}
 	}
+
 	var index Index[string]
 	matchers := map[string]*pathtree.Pattern{}
 	for _, p := range patterns {
 		index.Add(RouteKey(nil, "", true, resource.ParsePattern(p)), p)
 		matchers[p] = pathtree.Compile(p)
 	}
+
 	matches := func(pattern, path string) bool {
 		_, ok := matchers[pattern].Match(path, nil)
 		return ok
 	}
 	budget := Budget(1 << 30)
+
 	for _, a := range patterns {
 		members := slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !matches(a, path) })
 		candidates := index.Overlapping(nil, RouteKey(nil, "", true, resource.ParsePattern(a)), &budget)

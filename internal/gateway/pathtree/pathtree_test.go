@@ -59,6 +59,7 @@ func naive(tokens []token, path string) (splits [][]string) {
 		}
 		return nil
 	}
+
 	first, rest := tokens[0], tokens[1:]
 	for end := range len(path) + 1 {
 		value := path[:end]
@@ -76,6 +77,7 @@ func naive(tokens []token, path string) (splits [][]string) {
 		if !ok {
 			continue
 		}
+
 		for _, split := range naive(rest, path[end:]) {
 			if first.variable() {
 				split = append([]string{value}, split...)
@@ -83,6 +85,7 @@ func naive(tokens []token, path string) (splits [][]string) {
 			splits = append(splits, split)
 		}
 	}
+
 	return splits
 }
 
@@ -104,6 +107,7 @@ func randomPattern(random *rand.Rand) (pattern string, tokens []token) {
 	if random.IntN(4) == 0 {
 		tokens = append(tokens, token{text: "*"})
 	}
+
 	var b strings.Builder
 	for _, t := range tokens {
 		b.WriteString(t.text)
@@ -132,6 +136,7 @@ func TestMatchAgainstNaiveMatcher(t *testing.T) {
 	random := seedtest.Rand(1, 2)
 	var tree *Tree[*Pattern]
 	kept, gained := 0, 0
+
 	for i := range 3000 {
 		if i%30 == 0 {
 			tree = nil
@@ -140,6 +145,7 @@ func TestMatchAgainstNaiveMatcher(t *testing.T) {
 		p, mux := Compile(text), chi.NewRouter()
 		folded := p.Folded()
 		mux.Get(text, http.NotFound)
+
 		tree = tree.Update(p, func(all []*Pattern) []*Pattern { return append(all, p) })
 		for range 40 {
 			path := randomPath(random, tokens)
@@ -147,11 +153,13 @@ func TestMatchAgainstNaiveMatcher(t *testing.T) {
 			valid := func(values []string) bool {
 				return slices.ContainsFunc(splits, func(split []string) bool { return slices.Equal(split, values) })
 			}
+
 			values, ok := p.Match(path, nil)
 			if ok != (len(splits) > 0) || (ok && !valid(values)) {
 				t.Fatalf("%s on %s: %t %q, want one of %q", text, path, ok, values, splits)
 			}
 			before := chi.NewRouteContext()
+
 			// chi also lets a parameter be empty when its regular expression forbids that.
 			if mux.Find(before, "GET", path) != "" &&
 				(valid(before.URLParams.Values) || !slices.Contains(before.URLParams.Values, "")) {
@@ -162,6 +170,7 @@ func TestMatchAgainstNaiveMatcher(t *testing.T) {
 			} else if ok {
 				gained++
 			}
+
 			upper := fold(strings.ToUpper(path))
 			if _, loosely := folded.Match(upper, nil); ok && (!loosely || !slices.Contains(visited(tree, upper), p)) {
 				t.Fatalf("%s on %s: missed by the tree or by the folded pattern (%t)", text, path, loosely)
@@ -197,6 +206,7 @@ func TestUpdate(t *testing.T) {
 	for i, text := range patterns {
 		trees = append(trees, trees[i].Update(Compile(text), func(all []string) []string { return append(all, text) }))
 	}
+
 	last := trees[len(patterns)]
 	for _, text := range patterns {
 		last = last.Update(Compile(text), func(all []string) []string { return slices.Delete(all, 0, 1) })
@@ -204,6 +214,7 @@ func TestUpdate(t *testing.T) {
 	if last != nil {
 		t.Errorf("left after removal: %+v", last)
 	}
+
 	for i, tree := range trees {
 		if got := visited(tree, "/abc/d"); !slices.Equal(got, patterns[:i]) {
 			t.Errorf("tree %d visits %q", i, got)

@@ -39,8 +39,10 @@ func guardedRoutes(t *testing.T, lines ...string) map[string]*Route {
 				r.Use = []byte(`[{"key-auth":{"tags":["admin"]}}]`)
 			}
 		}
+
 		routes = append(routes, r)
 	}
+
 	all := map[string]*Route{}
 	for _, r := range routes {
 		var err error
@@ -48,6 +50,7 @@ func guardedRoutes(t *testing.T, lines ...string) map[string]*Route {
 			t.Fatal(err)
 		}
 	}
+
 	return all
 }
 
@@ -160,12 +163,14 @@ func TestAmbiguousPaths(t *testing.T) {
 			},
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			routes := guardedRoutes(t, tt.routes...)
 			for _, r := range routes {
 				r.LiteralPaths = tt.literal
 			}
+
 			plain := New(routes, nil, nil, false)
 			strict := New(routes, routes, plain, true)
 			for want, requests := range tt.want {
@@ -189,6 +194,7 @@ func TestAmbiguityFollowsChanges(t *testing.T) {
 		n, before = New(routes, before, n, true), routes
 		versions = append(versions, n)
 	}
+
 	for i, want := range []string{"open", "400", "open"} {
 		if got := routeOrStatus(t, versions[i], "//Admin/x"); got != want {
 			t.Errorf("version %d: %s, want %s", i, got, want)

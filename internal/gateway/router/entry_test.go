@@ -22,12 +22,14 @@ func TestClashes(t *testing.T) {
 			&resource.Route{Name: "b", Paths: []string{"/über/{name}", "/other"}, Methods: get},
 			&resource.Route{Name: "c", Paths: []string{"/%c3%bcber/{x}", "/p"}, Methods: get},
 		)
+
 		for target, want := range map[string]string{"/%C3%BCber/1": "b", "/p": "c", "/other": "b"} {
 			m, err := n.Match(gatewaytest.Request(t, "GET", target), nil)
 			if err != nil || m.Route.Resource.Name != want {
 				t.Fatalf("%s: %v, want %s", target, err, want)
 			}
 		}
+
 		if diff := cmp.Diff([]string{"GET /p: a, c", "GET /über/{}: a, b, c"}, n.Clashes); diff != "" {
 			t.Fatalf("clashes (-want +got):\n%s", diff)
 		}
@@ -43,6 +45,7 @@ func TestMatchMethods(t *testing.T) {
 		},
 		&resource.Route{Name: "get", Paths: []string{"/z/{name}"}, Methods: []string{"GET"}},
 	)
+
 	for request, want := range map[string]string{
 		"PROPFIND /x": "dav", "GET /x": "star", "MKCOL /x": "star", "QUERY /x": "star", "CONNECT /x": "star",
 		"PURGE /y/1": "dav", "PURGE /y/1/2": "star", "propfind /y/1": "star",

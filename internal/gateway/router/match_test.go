@@ -31,6 +31,7 @@ func TestMatch(t *testing.T) {
 		&resource.Route{Name: "post", Paths: []string{"/a/b"}, Methods: []string{"POST"}},
 		&resource.Route{Name: "put", Paths: []string{"/*"}, Methods: []string{"PUT"}},
 	)
+
 	tests := map[string]struct {
 		method, path string
 		want         string // route, or status with the methods allowed
@@ -75,6 +76,7 @@ func TestMatch(t *testing.T) {
 		"the method is part of the tree":    {method: "PUT", path: "/a/b", want: "put"},
 		"the star of OPTIONS is not a path": {method: "OPTIONS", path: "*", want: "404"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			got := ""
@@ -101,11 +103,13 @@ func TestMatchSpellings(t *testing.T) {
 		"/über/{id}", "/my files/*", "/%61%62", "/caf%c3%a9", "/x%2Fy", "/x/{a}/50%25/{b}", "/sum(%2A)", "/a%7Bb%7D",
 		"/{id:[0-9]+%}",
 	}
+
 	var routes []*resource.Route
 	for _, pattern := range patterns {
 		routes = append(routes, &resource.Route{Paths: []string{pattern}, Methods: []string{"GET"}})
 	}
 	rt := testRouter(t, routes...)
+
 	for target, want := range map[string]string{
 		"/über/1": "/über/{id}", "/%C3%BCber/1": "/über/{id}", "/%c3%bcber/a(1)": "/über/{id}",
 		"/my%20files/report(1).pdf": "/my files/*", "/my%20file%73/": "/my files/*",

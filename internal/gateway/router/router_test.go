@@ -25,6 +25,7 @@ func testPlans(patterns []string) map[string]*Route {
 			Name: fmt.Sprintf("r%d", i), Namespace: "default", Paths: []string{pattern},
 			Methods: [][]string{{"GET"}, {"*"}, {"POST", "GET"}}[i%3],
 		}
+
 		claims := r.Claims()
 		if r.Validate() != nil || slices.ContainsFunc(claims, func(c resource.Claim) bool { return claimed[c.Token] }) {
 			continue
@@ -32,8 +33,10 @@ func testPlans(patterns []string) map[string]*Route {
 		for _, c := range claims {
 			claimed[c.Token] = true
 		}
+
 		plans[r.Name], _ = NewRoute(r, nil, false) // it has no rewrite
 	}
+
 	return plans
 }
 
@@ -54,6 +57,7 @@ func FuzzRouter(f *testing.F) {
 	f.Add("//\n//{a}\n/{a}//\n/a}b", "///")
 	f.Add("/{a}", "/{a}")
 	f.Add("/{a}.pdf\n/{a}\n/{a:.+}.pdf\n/A/*", "/a/b.c.pdf")
+
 	f.Fuzz(func(t *testing.T, text, path string) {
 		if len(text) > 200 || !strings.HasPrefix(path, "/") || !utf8.ValidString(urlpath.Normalize(text)) {
 			t.Skip()
@@ -64,11 +68,13 @@ func FuzzRouter(f *testing.F) {
 			before := testPlans(patterns)
 			return New(plans, before, New(before, nil, nil, false), false)
 		}
+
 		fresh := New(plans, nil, nil, false)
 		changed := map[string]*Router{
 			"from half of them":  from(patterns[:len(patterns)/2]),
 			"from other methods": from(append([]string{"/x"}, patterns...)),
 		}
+
 		for _, method := range []string{"GET", "POST", "DELETE"} {
 			won, pattern := fresh.pattern(method, path)
 			for _, p := range plans {
@@ -82,6 +88,7 @@ func FuzzRouter(f *testing.F) {
 					)
 				}
 			}
+
 			for name, rt := range changed {
 				if plan, other := rt.pattern(method, path); plan != won {
 					t.Errorf("changed %s: %s %s: found %q, want %q", name, method, path, other, pattern)
@@ -120,6 +127,7 @@ func TestRouterAgreesWithChi(t *testing.T) {
 		}
 		return b.String() + ends[random.IntN(len(ends))]
 	}
+
 	for range 300 {
 		var patterns []string
 		for range 20 {
@@ -127,11 +135,13 @@ func TestRouterAgreesWithChi(t *testing.T) {
 				[]string{"a", "A", "ab", "1", "{p#}", "{p#:[0-9]+}"}, []string{"", "", "/", "/*", "/a*"},
 			))
 		}
+
 		plans, tree := testPlans(patterns), chi.NewRouter()
 		for _, p := range plans {
 			tree.Get(p.Resource.Paths[0], http.NotFound)
 		}
 		rt := New(plans, nil, nil, false)
+
 		for range 50 {
 			path := generate([]string{"a", "A", "ab", "1", "22", "x"}, []string{"", "", "/", "/ab"})
 			want := tree.Find(chi.NewRouteContext(), "GET", path)
@@ -149,12 +159,14 @@ func BenchmarkRouter(b *testing.B) {
 			Paths: []string{fmt.Sprintf("/api/r%d", i), fmt.Sprintf("/api/r%d/{id}", i)}, Methods: []string{"GET"},
 		})
 	}
+
 	for _, mode := range []string{"open", "guards", "strict"} {
 		if mode != "open" {
 			routes[0].Use = []byte(`[{"key-auth":{}}]`)
 		}
 		rt := testRouter(b, routes...)
 		rt.strict = mode == "strict"
+
 		for name, path := range map[string]string{"fixed": "/api/r5000", "parameter": "/api/r5000/0A1b2C3d4E5f"} {
 			b.Run(mode+"/"+name, func(b *testing.B) {
 				r := gatewaytest.Request(b, "GET", path)

@@ -34,6 +34,7 @@ func (testConditions) Holds(route *Route, r *http.Request, as Reading) (holds bo
 	default:
 		return false, 0, errors.New("broken")
 	}
+
 	return holds != negated, 0, nil
 }
 
@@ -58,6 +59,7 @@ func send(t *testing.T, n *Router, request string) (Match, *http.Request, string
 		name, value, _ := strings.Cut(header, "=")
 		r.Header.Set(name, cmp.Or(value, "1"))
 	}
+
 	m, err := n.Match(r, testConditions{})
 	if se, ok := errors.AsType[*httpmsg.StatusError](err); ok {
 		return m, r, strings.TrimSpace(fmt.Sprint(se.Status, " ", strings.Join(se.Allow, ",")))
@@ -163,6 +165,7 @@ func BenchmarkHosts(b *testing.B) {
 				r.Host, requests = strings.Replace(host, "*", "www", 1), append(requests, r)
 			}
 		}
+
 		rt := testRouter(b, routes...)
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()

@@ -79,6 +79,7 @@ func TestWaitUntil(t *testing.T) {
 			},
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -91,18 +92,21 @@ func TestWaitUntil(t *testing.T) {
 				}
 			}))
 			t.Cleanup(notes.Close)
+
 			client := fetch.New(fetch.Options{})
 			t.Cleanup(client.Close)
 			deps := host.Deps{Fetch: client}
 			core, logs := observer.New(zapcore.InfoLevel)
 			rt := script.NewRuntime(js.Options{Modules: host.Modules(deps), Globals: host.Globals(deps)})
 			rt.Configure(script.Options{Logger: zap.New(core)})
+
 			site, err := rt.NewSite(t.Context(), script.SiteOptions{Modules: []*resource.Module{
 				{Name: "m.ts", Payload: []byte(strings.ReplaceAll(tt.code, "URL", `"`+notes.URL+`"`))},
 			}})
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			next := tt.next
 			if next == nil {
 				next = say("next")
@@ -112,11 +116,13 @@ func TestWaitUntil(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			body, _ := io.ReadAll(resp.Body)
 			_ = resp.Body.Close()
 			if got := resp.Status[:4] + string(body); got != tt.want {
 				t.Errorf("answer %q, want %q", got, tt.want)
 			}
+
 			srv.Close() // so that all that the request itself says is in the log
 			site.Close()
 			close(answered)
@@ -125,6 +131,7 @@ func TestWaitUntil(t *testing.T) {
 			for _, e := range logs.All() {
 				got = append(got, e.Message)
 			}
+
 			if diff := cmp.Diff(tt.logs, got); diff != "" {
 				t.Errorf("log (-want +got):\n%s", diff)
 			}

@@ -56,6 +56,7 @@ func TestContentEncodingMatchesBody(t *testing.T) {
 		zipped +
 			`.pipeThrough(new TransformStream({ transform: (data, out) => data.forEach((b) => out.enqueue(Uint8Array.of(b))) }))`,
 	}
+
 	for _, at := range []struct{ hook, coding string }{
 		{"requestHandler", ""}, {"responseModifier", "identity"}, {"responseModifier", "gzip"},
 	} {
@@ -68,6 +69,7 @@ func TestContentEncodingMatchesBody(t *testing.T) {
 				w.Header().Set("Content-Encoding", at.coding)
 				return nil
 			})
+
 			got := w.Body.Bytes()
 			if w.Result().Header.Get("Content-Encoding") == "gzip" {
 				z, err := gzip.NewReader(bytes.NewReader(got))
@@ -102,6 +104,7 @@ func TestWorkerReadsBodyTwice(t *testing.T) {
 			tt.first,
 			tt.second,
 		)
+
 		for _, length := range []int64{tt.size, -1} {
 			r := httptest.NewRequest(http.MethodPost, "/", bytes.NewReader(make([]byte, tt.size)))
 			r.ContentLength = length

@@ -18,6 +18,7 @@ func TestBrokenAnswers(t *testing.T) {
 		return `const later = () => new Promise(done => setTimeout(done, 1));
 			export const requestHandler = async (ctx) => { const r = ctx.response(); ` + body + ` }`
 	}
+
 	tests := map[string]struct {
 		code   string
 		limits js.Limits
@@ -47,6 +48,7 @@ func TestBrokenAnswers(t *testing.T) {
 		"throws after a redirect":   {code: handler(`r.redirect("/a"); throw new Error("x")`), whole: true},
 		"nothing goes wrong at all": {code: handler(`r.send("1"); await later(); r.send("2")`), whole: true},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -57,6 +59,7 @@ func TestBrokenAnswers(t *testing.T) {
 						t.Errorf("%s: %v", protocol, err)
 					}
 				}))
+
 				srv.EnableHTTP2 = protocol == "HTTP/2.0"
 				srv.StartTLS()
 				t.Cleanup(srv.Close)
@@ -70,6 +73,7 @@ func TestBrokenAnswers(t *testing.T) {
 						t.Errorf("%s, want %s", resp.Proto, protocol)
 					}
 				}
+
 				if whole := err == nil; whole != tt.whole {
 					t.Errorf("%s: whole is %t (%v), want %t", protocol, whole, err, tt.whole)
 				}

@@ -32,6 +32,7 @@ func handleOnce(t *testing.T, statements string) (events []event.Event, reason s
 		t.Fatal(err)
 	}
 	defer site.Close()
+
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/s3cret", nil)
 	err = site.Serve(httptest.NewRecorder(), r, "192.0.2.1", new(script.Record), nil)
 	if failed, ok := errors.AsType[*js.Error](err); ok {
@@ -53,6 +54,7 @@ func TestUnawaitedWorkIsAnEvent(t *testing.T) {
 			t.Errorf("%s: got %v, want %s", code, events, want)
 		}
 	}
+
 	for _, code := range []string{"await " + call, `Promise.reject(1); throw Error("reported anyway")`} {
 		if events, _ := handleOnce(t, code); len(events) > 0 {
 			t.Errorf("%s: got %v", code, events)
@@ -66,6 +68,7 @@ func TestReasonsOfFetch(t *testing.T) {
 	secure := httptest.NewTLSServer(http.NotFoundHandler())
 	defer secure.Close()
 	misnamed := strings.Replace(secure.URL, "127.0.0.1", "localhost", 1)
+
 	for code, want := range map[string]string{
 		`await fetch("` + loop.URL + `")`:          "stopped after 20 redirects",
 		`await fetch("` + misnamed + `/" + input)`: "x509: ",

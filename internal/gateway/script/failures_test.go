@@ -37,6 +37,7 @@ func TestNothingCanBeWritten(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	resp, err := http.Get(serve(t, site, say("next")).URL)
 	if err != nil {
 		t.Fatal(err)
@@ -55,6 +56,7 @@ func TestFailuresAreLogged(t *testing.T) {
 		rescued = "warn dgate.module.default.m.ts: a hook failed, and errorHandler responded: hook="
 		broken  = "error dgate.module.default.m.ts: response aborted; the client received only part of it: hook="
 	)
+
 	refuses := func(http.ResponseWriter, *http.Request) error {
 		return &httpmsg.StatusError{Status: http.StatusBadGateway, Err: errors.New("refused")}
 	}
@@ -109,6 +111,7 @@ func TestFailuresAreLogged(t *testing.T) {
 		},
 		"nothing has failed": {code: sorry},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -120,6 +123,7 @@ func TestFailuresAreLogged(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			next := tt.next
 			if next == nil {
 				next = say("next")
@@ -129,6 +133,7 @@ func TestFailuresAreLogged(t *testing.T) {
 				_, _ = io.ReadAll(resp.Body) // whether it breaks off does not matter
 				_ = resp.Body.Close()
 			}
+
 			srv.Close() // so that the handler has returned
 			var got []string
 			for _, e := range logs.All() {
@@ -140,6 +145,7 @@ func TestFailuresAreLogged(t *testing.T) {
 				}
 				got = append(got, line)
 			}
+
 			if diff := cmp.Diff(tt.want, got); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}

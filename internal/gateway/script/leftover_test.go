@@ -37,6 +37,7 @@ func (slowTokens) RoundTrip(r *http.Request) (*http.Response, error) {
 			Request:       r,
 		}, nil
 	}
+
 	select {
 	case <-time.After(20 * time.Millisecond):
 		return &http.Response{
@@ -73,6 +74,7 @@ func withFakeTime(t *testing.T, code string, test func(*testing.T, askFunc, *obs
 	client := fetch.New(fetch.Options{})
 	client.Instead = slowTokens{}
 	deps := host.Deps{Fetch: client}
+
 	synctest.Test(t, func(t *testing.T) {
 		core, logs := observer.New(zap.WarnLevel)
 		rt := script.NewRuntime(js.Options{Modules: host.Modules(deps), Globals: host.Globals(deps)})
@@ -86,6 +88,7 @@ func withFakeTime(t *testing.T, code string, test func(*testing.T, askFunc, *obs
 			t.Fatal(err)
 		}
 		defer site.Close()
+
 		test(t, func(path string, patience time.Duration) string {
 			ctx, hangUp := context.WithCancel(t.Context())
 			defer hangUp()
@@ -98,6 +101,7 @@ func withFakeTime(t *testing.T, code string, test func(*testing.T, askFunc, *obs
 			}
 			return w.Body.String()
 		}, logs)
+
 		time.Sleep(time.Second) // for background work, and a goroutine of esbuild
 	})
 }
@@ -122,6 +126,7 @@ func TestNoRequestHarmsTheNext(t *testing.T) {
 			async backgroundTimeout(ctx) { ctx.waitUntil(sleep(190).then(token)) },
 		};
 		export const requestHandler = async (ctx) => new Response(await endings[ctx.request().path.slice(1)](ctx));`
+
 	endings := strings.Fields(
 		"wait runaway runawayLater throwingTimer abandon throw throwLater forget race timeout overflow never background backgroundTimeout",
 	)
@@ -142,12 +147,14 @@ func TestNoRequestHarmsTheNext(t *testing.T) {
 		millis := func(choices ...int) time.Duration {
 			return time.Duration(choices[random.IntN(len(choices))]) * time.Millisecond
 		}
+
 		t.Run(name, func(t *testing.T) {
 			withFakeTime(t, sharing+handler, func(t *testing.T, ask askFunc, _ *observer.ObservedLogs) {
 				want := ask("/wait", time.Hour)
 				if want != "token" {
 					t.Fatalf("a new VM: %s", want)
 				}
+
 				for range 20 {
 					var history []string
 					for range 1 + random.IntN(3) {

@@ -23,6 +23,7 @@ func TestConditions(t *testing.T) {
 		http.ServeContent(w, r, "page.txt", time.Unix(1e9, 0), strings.NewReader(text))
 		return nil
 	}
+
 	const (
 		rewrites = `export const responseModifier = async (ctx, up) => { const text = new TextDecoder().decode(await up.readBody());
 			up.writeBody(text.replace("USER", ctx.request().headers.get("X-User"))) }`
@@ -30,6 +31,7 @@ func TestConditions(t *testing.T) {
 		html  = `export const responseModifier = (ctx, up) => new HTMLRewriter().onDocument({ end: (e) => e.append("!") }).transform(up)`
 		looks = `export const responseModifier = (ctx, up) => { if (up.headers.get("X-Nothing")) return up.readBody() }`
 	)
+
 	known := http.Header{
 		"If-None-Match": {`W/"1"`}, "If-Modified-Since": {time.Unix(1e9, 0).UTC().Format(http.TimeFormat)},
 	}
@@ -76,6 +78,7 @@ func TestConditions(t *testing.T) {
 		},
 		"other methods, not mine": {code: rewrites, method: "PUT", send: http.Header{"If-Match": {`"2"`}}, status: 412},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -84,6 +87,7 @@ func TestConditions(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			req.Header = tt.send.Clone()
 			if req.Header == nil {
 				req.Header = http.Header{}
@@ -94,6 +98,7 @@ func TestConditions(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer resp.Body.Close()
+
 			body, err := io.ReadAll(resp.Body)
 			if err != nil {
 				t.Fatal(err)

@@ -16,6 +16,7 @@ func TestScriptReason(t *testing.T) {
 			),
 		},
 	}
+
 	for message, want := range map[string]string{
 		"Error: out of stock":              "Error: out of stock",
 		"Error: bad token s3cret of ada":   "Error: bad token …",
@@ -44,6 +45,7 @@ func TestScriptReason(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", message, got, want)
 		}
 	}
+
 	if got := Reason(
 		&js.Error{Kind: js.CPU, Message: "exceeded the CPU limit"}, modules,
 	); got != "exceeded the CPU limit" {

@@ -51,6 +51,7 @@ func loggedSite(t testing.TB, log *zap.Logger, limits js.Limits, modules ...*res
 	if limits.CPU == 0 {
 		limits.CPU = time.Second // machines that run tests are slow
 	}
+
 	client := fetch.New(fetch.Options{})
 	t.Cleanup(client.Close)
 	deps := host.Deps{Fetch: client, Documents: leaderless{}}
@@ -60,6 +61,7 @@ func loggedSite(t testing.TB, log *zap.Logger, limits js.Limits, modules ...*res
 	if err == nil {
 		t.Cleanup(site.Close)
 	}
+
 	return site, err
 }
 
@@ -88,18 +90,21 @@ func get(t testing.TB, srv *httptest.Server, method string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	req.Header.Set("Accept-Encoding", "br, dcb, gzip")
 	resp, err := srv.Client().Do(req)
 	if err != nil {
 		return err.Error()
 	}
 	defer resp.Body.Close() //nolint:errcheck // it was read
+
 	body, err := io.ReadAll(resp.Body)
 	if err != nil {
 		return err.Error()
 	}
 	resp.Header.Del("Date")
 	var head strings.Builder
+
 	_ = resp.Header.Write(&head)
 	out := fmt.Sprintf(
 		"%d %s|%s", resp.StatusCode, strings.TrimSpace(strings.ReplaceAll(head.String(), "\r\n", " ")), body,
@@ -107,6 +112,7 @@ func get(t testing.TB, srv *httptest.Server, method string) string {
 	for _, name := range slices.Sorted(maps.Keys(resp.Trailer)) {
 		out += fmt.Sprintf("|%s: %s", name, resp.Trailer.Get(name))
 	}
+
 	return out
 }
 
@@ -133,6 +139,7 @@ func TestSite(t *testing.T) {
 		_, _ = io.WriteString(zip, "zipped")
 		return zip.Close()
 	}
+
 	trailers := func(w http.ResponseWriter, _ *http.Request) error {
 		w.Header().Set("Trailer", "X-Sum")
 		_, err := io.WriteString(w, "body")
@@ -140,17 +147,20 @@ func TestSite(t *testing.T) {
 		w.Header().Set(http.TrailerPrefix+"X-More", "5")
 		return err
 	}
+
 	stream := func(w http.ResponseWriter, _ *http.Request) error {
 		w.Header().Set("Content-Type", "text/event-stream; charset=utf-8")
 		_, err := io.WriteString(w, "data: 1\n\n")
 		return err
 	}
+
 	refuses := func(status int) script.Next {
 		return func(w http.ResponseWriter, _ *http.Request) error {
 			w.Header().Set("X-Next", "yes")
 			return &httpmsg.StatusError{Status: status, Err: errors.New("next refuses")}
 		}
 	}
+
 	abort := func(w http.ResponseWriter, _ *http.Request) error {
 		for {
 			if _, err := w.Write(make([]byte, 1000)); err != nil {
@@ -158,6 +168,7 @@ func TestSite(t *testing.T) {
 			}
 		}
 	}
+
 	// twice writes again when a timer of the hook is due.
 	twice := func(w http.ResponseWriter, r *http.Request) error {
 		w.Header().Set("Content-Type", "text/plain")
@@ -167,6 +178,7 @@ func TestSite(t *testing.T) {
 		_, err := io.WriteString(w, "xt")
 		return err
 	}
+
 	// patient writes until nobody listens any more.
 	patient := func(w http.ResponseWriter, r *http.Request) error {
 		for {
@@ -176,6 +188,7 @@ func TestSite(t *testing.T) {
 			time.Sleep(50 * time.Millisecond) //nolint:forbidigo // as a slow upstream does
 		}
 	}
+
 	// stalls writes a part and then waits for the rest, as the reverse proxy does.
 	stalls := func(w http.ResponseWriter, r *http.Request) error {
 		_, _ = io.WriteString(w, "a")
@@ -183,6 +196,7 @@ func TestSite(t *testing.T) {
 		<-r.Context().Done()
 		panic(http.ErrAbortHandler)
 	}
+
 	plain := "Content-Length: 4 Content-Type: text/plain|"
 	tests := map[string]struct {
 		code   string
@@ -423,6 +437,7 @@ func TestSite(t *testing.T) {
 			want: "200 Content-Length: 5 Content-Type: text/plain; charset=utf-8|plain",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -430,11 +445,13 @@ func TestSite(t *testing.T) {
 			if next == nil {
 				next = say("next")
 			}
+
 			method := tt.method
 			if method == "" {
 				method = http.MethodGet
 			}
 			srv := serve(t, newSite(t, tt.code, js.Limits{Body: 50, Timeout: 500 * time.Millisecond, VMs: 1}), next)
+
 			for range 2 { // on a new VM, and on a used one
 				if diff := cmp.Diff(tt.want, get(t, srv, method)); diff != "" {
 					t.Errorf("(-want +got):\n%s", diff)
@@ -488,12 +505,14 @@ func TestSiteFlushes(t *testing.T) {
 				_, err := io.WriteString(w, "b\n")
 				return err
 			})
+
 			resp, err := srv.Client().Get(srv.URL)
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer resp.Body.Close() //nolint:errcheck // it was read
 			arrived <- struct{}{}
+
 			lines := bufio.NewScanner(resp.Body)
 			lines.Scan()
 			arrived <- struct{}{}
@@ -527,15 +546,18 @@ func TestSiteUpgrade(t *testing.T) {
 						"HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: echo\r\n\r\n",
 					)
 				}
+
 				_, _ = buf.WriteString("hello\n")
 				return buf.Flush()
 			})
+
 			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, srv.URL, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
 			req.Header.Set("Connection", "Upgrade")
 			req.Header.Set("Upgrade", "echo")
+
 			resp, err := srv.Client().Do(req)
 			if err != nil {
 				t.Fatal(err)
@@ -558,6 +580,7 @@ func TestSiteEarlyHints(t *testing.T) {
 			w.WriteHeader(http.StatusEarlyHints)
 			return say("next")(w, r)
 		})
+
 	var hints []int
 	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{Got1xxResponse: func(
 		code int, _ textproto.MIMEHeader,
@@ -565,6 +588,7 @@ func TestSiteEarlyHints(t *testing.T) {
 		hints = append(hints, code)
 		return nil
 	}})
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, srv.URL, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -590,11 +614,13 @@ func TestSitePanic(t *testing.T) {
 		}
 		return say("next")(w, r)
 	})
+
 	for range 3 {
 		if _, err := srv.Client().Get(srv.URL); err == nil { //nolint:bodyclose // there is none
 			t.Error("half an answer looked like a whole one")
 		}
 	}
+
 	works.Store(true)
 	if got := get(t, srv, http.MethodGet); got != "200 Content-Length: 4 Content-Type: text/plain|next" {
 		t.Error(got)
@@ -616,6 +642,7 @@ func TestSiteRefuses(t *testing.T) {
 		"unknown import":  {code: "import 'x'; export const requestHandler = () => {}", want: `module "x" not found`},
 		"a broken helper": {code: "export const requestHandler = () => {}", helper: "let", want: "h.ts:1:"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -639,6 +666,7 @@ func TestSiteReplace(t *testing.T) {
 	srv := serve(t, site, say("next"))
 	ctx, stop := context.WithCancel(t.Context())
 	var traffic sync.WaitGroup
+
 	for range 4 {
 		traffic.Go(func() {
 			for ctx.Err() == nil {
@@ -648,6 +676,7 @@ func TestSiteReplace(t *testing.T) {
 			}
 		})
 	}
+
 	for i := range 20 {
 		if err := site.Replace(
 			t.Context(), answering(fmt.Sprintf(`export const requestHandler = (ctx) => ctx.response().send("%d")`, i)),
@@ -661,6 +690,7 @@ func TestSiteReplace(t *testing.T) {
 			t.Errorf("after %d: %s", i, got)
 		}
 	}
+
 	stop()
 	traffic.Wait()
 }
@@ -679,6 +709,7 @@ func TestSiteBadBody(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer conn.Close() //nolint:errcheck // it was read
+
 			_, _ = io.WriteString(conn, "POST / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\nno length\r\n")
 			resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 			if err != nil {
@@ -688,6 +719,7 @@ func TestSiteBadBody(t *testing.T) {
 			if resp.StatusCode != http.StatusBadRequest {
 				t.Error(resp.Status)
 			}
+
 			limited := httptest.NewServer(http.MaxBytesHandler(srv.Config.Handler, 3))
 			defer limited.Close()
 			resp, err = limited.Client().Post(limited.URL, "text/plain", strings.NewReader("text"))

@@ -14,6 +14,7 @@ func TestModuleStats(t *testing.T) {
 	if m.use(name) != first {
 		t.Error("a second user has stats of its own")
 	}
+
 	m.drop(name)
 	if m.byName[name] != first {
 		t.Error("the stats went with one of two users")

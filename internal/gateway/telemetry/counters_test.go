@@ -12,6 +12,7 @@ func TestDurations(t *testing.T) {
 	for _, took := range []time.Duration{0, Bounds[0], Bounds[0] + 1, 3 * time.Millisecond, time.Hour} {
 		d.Observe(took)
 	}
+
 	atMost, count, sum := d.Read()
 	var want [len(Bounds)]uint64
 	for i, bound := range Bounds {
@@ -24,6 +25,7 @@ func TestDurations(t *testing.T) {
 			want[i] = 4
 		}
 	}
+
 	if diff := cmp.Diff(want, atMost); diff != "" {
 		t.Errorf("buckets (-want +got):\n%s", diff)
 	}

@@ -73,12 +73,14 @@ func TestSeriesOfNodesWithDifferentSteps(t *testing.T) {
 			nodes["a"].Recorder.Tick(time.Now())
 			nodes["b"].Recorder.Tick(time.Now())
 		}
+
 		began := time.Now()
 		got := nodes["a"].Series(t.Context(), Query{Route: "r", From: start.Add(90 * time.Second), To: began})
 		perStep := uint64(got.Step / (tick * time.Second))
 		if perStep == 1 || !slices.Equal(got.Missing, []string{"HUNG", "OLD"}) || time.Since(began) > askTimeout {
 			t.Errorf("step %s, missing %v, after %s", got.Step, got.Missing, time.Since(began))
 		}
+
 		for _, p := range got.Points[:len(got.Points)-1] {
 			if p.Status.Successful != perStep || p.Status.ServerError != perStep {
 				t.Errorf("want %d of each node: %+v", perStep, p)

@@ -21,6 +21,7 @@ func TestConsumersOfAllNodes(t *testing.T) {
 		for range 10 {
 			wg.Go(func() { a.CountConsumer(cart, &meters[0], "ada", "app") })
 		}
+
 		wg.Wait()
 		b.CountConsumer(cart, &meters[1], "ada", "")
 		b.CountConsumer(Key{Namespace: "bank", Name: "pay"}, &meters[2], "ada", "app")
@@ -59,6 +60,7 @@ func TestConsumersUndercount(t *testing.T) {
 			uncounted[name]++
 			node.Recorder.CountConsumer(Key{Name: strconv.Itoa(i % routes)}, &meters[i%routes], name, strconv.Itoa(i%2))
 		}
+
 		got := node.Consumers(t.Context(), Query{From: start, To: time.Now()})
 		if got.Rows[0].Name != "flood" || len(got.Rows) > MaxRows || got.Undercount > 2*requests/listSize {
 			t.Errorf("%d routes: first %v of %d, undercount %d", routes, got.Rows[0], len(got.Rows), got.Undercount)
@@ -66,6 +68,7 @@ func TestConsumersUndercount(t *testing.T) {
 		for _, row := range got.Rows {
 			uncounted[row.Name] -= row.Requests // wraps around if the count is too high
 		}
+
 		for name, n := range uncounted {
 			if n > got.Undercount {
 				t.Fatalf("%d routes: %s lacks %d requests, want at most %d", routes, name, n, got.Undercount)

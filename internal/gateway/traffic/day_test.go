@@ -32,6 +32,7 @@ func simulateDay(b *testing.B, routes int) {
 	r, now := NewRecorder(), int64(epoch)
 	var busy time.Duration
 	var most uint64
+
 	for due := now; now < epoch+day; now += tick {
 		for i := range sources {
 			sources[i].count(nil, 200+300*(random.IntN(100)/99), 3*perDecade+random.IntN(22), 1)
@@ -40,17 +41,20 @@ func simulateDay(b *testing.B, routes int) {
 		for i := range sources {
 			r.enqueue(sources[i].key, &sources[i].meter)
 		}
+
 		r.Tick(unix(now))
 		if now >= due {
 			_ = r.encode(io.Discard) // it cannot fail
 			due = now + int64(savePause(int64(r.details.size+r.totals.size)).Seconds())
 		}
+
 		busy += processorTime() - began
 		if now%hour == 0 {
 			live, _ := heap()
 			most = max(most, live-min(before, live))
 		}
 	}
+
 	b.ReportMetric(float64(busy)/float64(routes)/(day/tick), "ns/route")
 	b.ReportMetric(100*busy.Seconds()/day, "%core")
 	b.ReportMetric(float64(most)/(1<<20), "MiB")
@@ -59,6 +63,7 @@ func simulateDay(b *testing.B, routes int) {
 		q.Route = sources[0].key.Name
 		b.ReportMetric(float64(r.timeline(q, unix(now)).Step), "s/step-"+name)
 	}
+
 	began := processorTime()
 	r.ranking(&Query{Kind: Route, To: unix(now)}, unix(now))
 	b.ReportMetric(float64((processorTime() - began).Milliseconds()), "ms/ranking")

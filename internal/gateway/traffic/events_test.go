@@ -17,6 +17,7 @@ func TestJobMovesBetweenNodes(t *testing.T) {
 	if len(got.Failing) != 1 || got.Failing[0].Node != "A" || !slices.Equal(got.Missing, []string{"OLD"}) {
 		t.Errorf("after the failure: %+v", got)
 	}
+
 	run.Time, run.Error = began.Add(time.Second), ""
 	nodes["b"].Recorder.Events.Ran(run, began, true)
 	got = nodes["a"].Events(t.Context(), q)

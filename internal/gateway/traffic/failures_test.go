@@ -31,12 +31,14 @@ func TestFloodsKeepOtherFailures(t *testing.T) {
 				log.add(&tail.Event{Status: 429, Route: "r", Consumer: "ada", Module: "kept"})
 			}
 		}
+
 		want := len(log.list(all))
 		for i := range 5000 {
 			e := flood(i)
 			e.Time = unix(epoch + int64(i))
 			log.add(&e)
 		}
+
 		events, kept := log.list(all), log.list(func(e *tail.Event) bool { return e.Module == "kept" })
 		if len(events) != MaxFailures || len(kept) != want || events[len(events)-1].Time != unix(epoch+4999) {
 			t.Errorf("%s: %d failures, with %d of the %d earlier ones", name, len(events), len(kept), want)
@@ -55,6 +57,7 @@ func TestFailureLogInvariants(t *testing.T) {
 			Status: []int{404, 500, 200}[random.IntN(1+i/3000%3)],
 			Route:  fmt.Sprint(random.IntN(1 << (i / 1000 % 12))),
 		}
+
 		key := fmt.Sprint(e.Status, " ", e.Route)
 		counts[key]++
 		e.Path = fmt.Sprint(counts[key])
@@ -62,6 +65,7 @@ func TestFailureLogInvariants(t *testing.T) {
 		if i%499 != 0 {
 			continue
 		}
+
 		events, seen := log.list(all), map[string]int{}
 		if len(events) != min(i+1, MaxFailures) || events[len(events)-1].Time != e.Time {
 			t.Fatalf("after %d: %d failures", i, len(events))
@@ -87,6 +91,7 @@ func TestFloodKeepsItsStart(t *testing.T) {
 		for i := range earlier {
 			log.add(&tail.Event{Status: 500, Time: unix(epoch - (earlier-i)*800)})
 		}
+
 		for i := range int64(7200) {
 			log.add(&tail.Event{Status: 500, Time: unix(epoch + i/2)})
 		}
@@ -94,6 +99,7 @@ func TestFloodKeepsItsStart(t *testing.T) {
 		if first := events[0].Time.Unix() - epoch; first != 0 {
 			t.Errorf("after %d earlier failures: the first record is of second %d", earlier, first)
 		}
+
 		for i := 1; i < len(events); i++ {
 			if gap := events[i].Time.Sub(events[i-1].Time); gap.Minutes() > 15 {
 				t.Errorf("after %d earlier failures: no record for %v", earlier, gap)

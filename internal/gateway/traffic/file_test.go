@@ -42,6 +42,7 @@ func TestDamagedFilesAreRejected(t *testing.T) {
 	if requests, failures, err := load(file); requests != 7 || failures != 1 || err != nil {
 		t.Fatal(requests, failures, err)
 	}
+
 	for i := range file {
 		flipped := slices.Clone(file)
 		flipped[i] ^= 1 << (i % 8)
@@ -93,6 +94,7 @@ func TestSaving(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		wantSaved := func(requests uint64, warnings int) {
 			t.Helper()
 			synctest.Wait()
@@ -103,6 +105,7 @@ func TestSaving(t *testing.T) {
 				t.Fatalf("%d requests, want %d; want %d warnings: %v", got, requests, warnings, logs.All())
 			}
 		}
+
 		check(os.WriteFile(path, []byte(magic+"truncated"), 0o600))
 		r, c := NewRecorder(), route("r")
 		ctx, stop := context.WithCancel(t.Context())

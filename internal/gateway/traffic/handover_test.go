@@ -19,6 +19,7 @@ func TestHandOverChangesNoReport(t *testing.T) {
 			stays, leaves := nodes["a"].Recorder, nodes["b"].Recorder
 			nodes[coarse].Recorder.details.budget = 2000
 			a, b, own := route("r"), route("r"), route("own")
+
 			for range 180 {
 				a.count(stays, 200, 0, 1)
 				own.count(leaves, 404, 0, 2)
@@ -27,6 +28,7 @@ func TestHandOverChangesNoReport(t *testing.T) {
 				stays.Tick(time.Now())
 				leaves.Tick(time.Now())
 			}
+
 			leaves.Failed(&tail.Event{Time: start, Status: 500})
 			stays.addKeys([]keyTime{{1, 20}, {2, 10}})
 			leaves.addKeys([]keyTime{{1, 10}, {2, 20}})
@@ -35,6 +37,7 @@ func TestHandOverChangesNoReport(t *testing.T) {
 			if len(rows) != 2 || len(failures) != 1 {
 				t.Fatal(rows, failures)
 			}
+
 			want := []any{rows, failures, nodes["a"].Series(t.Context(), q).Total, []int64{20, 20}}
 
 			path := filepath.Join(t.TempDir(), "statistics")

@@ -44,11 +44,13 @@ func TestPointsAreExact(t *testing.T) {
 		r, now := NewRecorder(), int64(epoch+random.IntN(day))
 		r.details.budget = 12_000 << (seed % 4)
 		routes := []*counter{route("a"), route("b"), route("c"), route("a")} // a canary can have a second a
+
 		type request struct {
 			at     int64
 			name   string
 			counts Counts
 		}
+
 		var requests []request
 		for begin := now; now < begin+20*hour; {
 			now += []int64{1, tick, tick, minute, 17 * minute, -3 * minute}[random.IntN(6)]
@@ -62,17 +64,20 @@ func TestPointsAreExact(t *testing.T) {
 				one[statusColumn(status)], one[firstBucket+bucket] = n, n
 				requests = append(requests, request{now, c.key.Name, one})
 			}
+
 			r.Tick(unix(now))
 			if r.details.size > r.details.budget {
 				t.Fatalf("seed %d: %d bytes", seed, r.details.size)
 			}
 		}
+
 		for _, name := range []string{"", "a", "b"} {
 			for _, seconds := range []int64{minute, hour, 7 * hour, day} {
 				q := last(seconds, now)
 				q.Route = name
 				got := r.timeline(q, unix(now))
 				want := make([]Counts, len(got.Points))
+
 				for _, req := range requests {
 					if i := (req.at - got.Start) / got.Step; req.at >= got.Start && int(i) < len(want) &&
 						(name == "" || name == req.name) {
@@ -98,6 +103,7 @@ func TestStepsAndExpiry(t *testing.T) {
 		busy.count(r, 200, 0, 1)
 		r.Tick(unix(now))
 	}
+
 	for seconds, want := range map[int64]int64{15 * minute: tick, hour: tick, 6 * hour: minute, day: 5 * minute} {
 		q := last(seconds, now)
 		q.Route = "busy"
@@ -105,6 +111,7 @@ func TestStepsAndExpiry(t *testing.T) {
 			t.Errorf("last %d s: step %d with %d requests, want step %d", seconds, got.Step, got.requests(), want)
 		}
 	}
+
 	if _, ok := r.details.ids[gone.key]; ok || r.details.frames[0].end() < now-day-minute {
 		t.Error("expired data is still there")
 	}
@@ -122,12 +129,14 @@ func TestWrongClockKeepsData(t *testing.T) {
 			c.count(r, 200, 0, 1)
 			r.Tick(unix(now))
 		}
+
 		if got := r.timeline(last(hour, epoch+minute), unix(epoch+minute)).requests(); got != 2 {
 			t.Errorf("after the time %d: %d requests, want 2", wrong, got)
 		}
 		for i := range int64(hour/tick + 2) {
 			r.Tick(unix(epoch + minute + i*tick))
 		}
+
 		if frames := r.details.frames; frames[0].Start < epoch || frames[len(frames)-1].Start > epoch+minute {
 			t.Errorf("frames of the time %d have not expired", wrong)
 		}
@@ -159,6 +168,7 @@ func TestSamplingLosesNothing(t *testing.T) {
 			}
 		})
 	}
+
 	wg.Wait()
 	if got := r.timeline(last(hour, epoch), unix(epoch)).requests(); got != 8000 {
 		t.Errorf("%d requests, want 8000", got)

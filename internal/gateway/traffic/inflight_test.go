@@ -12,6 +12,7 @@ func TestInFlightOfSeveralNodes(t *testing.T) {
 		r := Reporter{InFlight: slices.Values(routes)}
 		return &nodeResponse{InFlight: r.inFlight(&q)}
 	}
+
 	q := Query{Namespaces: []string{"shop"}}
 
 	got := mergeInFlight([]*nodeResponse{

@@ -23,6 +23,7 @@ func TestPercentilesAreWithinTenPercent(t *testing.T) {
 			all[i] = time.Duration(least * math.Pow(10, spread*random.Float64()))
 			m.add(200, bucketOf(all[i]), 1)
 		}
+
 		slices.Sort(all)
 		var c Counts
 		m.take(&c)
@@ -68,11 +69,13 @@ func (l releasedLink) Ask(ctx context.Context, id string, request []byte) ([]byt
 	if err := json.Unmarshal(request, &req); err != nil {
 		return nil, err
 	}
+
 	request, _ = json.Marshal(req)
 	data, err := l.Cluster.Ask(ctx, id, request)
 	if err != nil {
 		return nil, err
 	}
+
 	var res releasedResponse
 	if err := gob.NewDecoder(bytes.NewReader(data)).Decode(&res); err != nil {
 		return nil, err

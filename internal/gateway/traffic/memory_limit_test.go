@@ -40,11 +40,13 @@ func TestMemoryLimit(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
+
 	sources := fleet(activeRoutes, 2000)
 	before, _ := heap()
 	// meters count, and so do the names of deleted routes
 	before -= uint64(len(sources)) * uint64(reflect.TypeFor[Meter]().Size()+32)
 	r, now, peak := NewRecorder(), int64(epoch), map[*history]int{}
+
 	load := func() {
 		for i := range sources {
 			for n := range 16 { // over three decades
@@ -52,6 +54,7 @@ func TestMemoryLimit(t *testing.T) {
 			}
 		}
 	}
+
 	long := strings.Repeat("x", 4096)
 	for i := range MaxFailures {
 		r.Failed(&tail.Event{
@@ -65,6 +68,7 @@ func TestMemoryLimit(t *testing.T) {
 			FailedUpstream: long,
 		})
 	}
+
 	var most uint64
 	for ; now < epoch+day; now += hour {
 		load()
@@ -75,11 +79,13 @@ func TestMemoryLimit(t *testing.T) {
 			peak[r.details], r.details.size,
 		)
 	}
+
 	for h, size := range peak {
 		if size < h.budget*3/4 || h.frames[0].Start != epoch {
 			t.Fatalf("%d of %d bytes were used, and the frames begin at %d", size, h.budget, h.frames[0].Start-epoch)
 		}
 	}
+
 	t.Logf("at most %.1f MiB live", float64(most)/(1<<20))
 	if 2*most > memoryLimit {
 		t.Error("that is more than half of the limit")
@@ -87,6 +93,7 @@ func TestMemoryLimit(t *testing.T) {
 	reporter := newCluster("a")["a"].Reporter
 	reporter.Recorder = r
 	q := Query{Kind: Route, Route: sources[0].key.Name, From: unix(epoch), To: unix(now), Limit: MaxRows}
+
 	for name, use := range map[string]func(){
 		"save":     func() { _ = r.encode(io.Discard) },
 		"sample":   func() { load(); r.Tick(unix(now)) },

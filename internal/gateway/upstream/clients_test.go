@@ -40,6 +40,7 @@ func behaviours() (ordinary, others []behaviour) {
 			c.serve(r)
 		}
 	}
+
 	within := func(patience time.Duration, run func(context.Context, *client)) func(context.Context, *client) {
 		return func(ctx context.Context, c *client) {
 			ctx, cancel := context.WithTimeout(ctx, patience)
@@ -47,17 +48,20 @@ func behaviours() (ordinary, others []behaviour) {
 			run(ctx, c)
 		}
 	}
+
 	reading := func(pause time.Duration) func(context.Context, *client) {
 		return func(ctx context.Context, c *client) {
 			c.pause = pause
 			request("GET", download, "")(ctx, c)
 		}
 	}
+
 	ordinary = []behaviour{
 		{"GET", tail.Success, request("GET", "/", "")},
 		{"POST", tail.Success, request("POST", "/", "xxx")},
 		{"large POST", tail.Success, request("POST", "/", strings.Repeat("x", 5000))},
 	}
+
 	others = []behaviour{
 		{"is throttled", tail.Client, request("GET", throttled, "")},
 		{"sends an invalid request", tail.Gateway, request("GET", invalid, "")},
@@ -73,6 +77,7 @@ func behaviours() (ordinary, others []behaviour) {
 			c.upload(ctx, hurried, false, nil, append([]time.Duration{0, time.Second}, make([]time.Duration, 50)...)...)
 		}},
 	}
+
 	for _, sized := range []bool{false, true} {
 		upload := func(err error, pauses ...time.Duration) func(context.Context, *client) {
 			return func(ctx context.Context, c *client) { c.upload(ctx, "/", sized, err, pauses...) }
@@ -96,6 +101,7 @@ func behaviours() (ordinary, others []behaviour) {
 			},
 		)
 	}
+
 	return ordinary, others
 }
 
@@ -112,6 +118,7 @@ func drawService(rt *rapid.T) resource.Service {
 	if res.TotalTimeout == 0 {
 		res.RequestTimeout = resource.Duration(4 * time.Second)
 	}
+
 	res.Proxy = json.RawMessage(`{"load_balancing": ` +
 		rapid.SampledFrom([]string{
 			`{}`, `{}`, `{"retries": 0}`, `{"retries": 2}`, `{"try_duration": "2s"}`,
@@ -121,6 +128,7 @@ func drawService(rt *rapid.T) resource.Service {
 		`{"passive": {"fail_duration": "30s", "unhealthy_status": [502, 503]}}`,
 		`{"passive": {"fail_duration": "1h", "max_fails": 2, "unhealthy_status": [5], "unhealthy_latency": "2s"}, "active": {"uri": "/", "interval": "5s"}}`,
 	}).Draw(rt, "health_checks") + `}`)
+
 	return res
 }
 
@@ -156,11 +164,13 @@ func TestClientsAreIndependent(t *testing.T) {
 				}).Draw(rt, "pause"),
 				upstream: rapid.IntRange(0, n-1).Draw(rt, "upstream"),
 			}
+
 			switch kind := rapid.IntRange(0, 9).Draw(rt, "kind"); {
 			case kind < 4:
 				e.client, e.times = &others[rapid.IntRange(0, len(others)-1).Draw(rt, "behaviour")], rapid.SampledFrom(
 					[]int{0, maxFails},
 				).Draw(rt, "times")
+
 			case kind < 7:
 				e.client, e.ordinary = &ordinary[rapid.IntRange(0, len(ordinary)-1).Draw(rt, "request")], true
 			case kind == 7:
@@ -172,8 +182,10 @@ func TestClientsAreIndependent(t *testing.T) {
 					responds, busy, refuses, switchOff, hangsUp, hangs, breaksOff, stale,
 				}).Draw(rt, "mode")
 			}
+
 			return e
 		}), 5, 60).Draw(rt, "events")
+
 		var problems []string
 		synctest.Test(t, func(t *testing.T) { problems = play(t.Context(), res, n, working, events) })
 		if problems != nil {
@@ -189,6 +201,7 @@ func play(ctx context.Context, res resource.Service, n, working int, events []ac
 		defer mu.Unlock()
 		problems = append(problems, fmt.Sprintf(format, args...))
 	}
+
 	f := newFleet(resource.Service{}, slices.Repeat([]string{responds}, n)...)
 	f.pools.Traffic = traffic.NewRecorder()
 	defer f.pools.Close()
@@ -196,6 +209,7 @@ func play(ctx context.Context, res resource.Service, n, working int, events []ac
 	f.edit(res)
 	var clients sync.WaitGroup
 	var attempts atomic.Int64
+
 	for i, e := range events {
 		time.Sleep(e.pause)
 		switch {
@@ -204,6 +218,7 @@ func play(ctx context.Context, res resource.Service, n, working int, events []ac
 			f.edit(*e.edit)
 		case e.client == nil:
 			f.set(e.upstream, e.mode)
+
 		default:
 			clients.Go(func() {
 				for range 1 + e.times {
@@ -219,8 +234,10 @@ func play(ctx context.Context, res resource.Service, n, working int, events []ac
 				}
 			})
 		}
+
 		synctest.Wait()
 	}
+
 	clients.Wait()
 	time.Sleep(2 * time.Hour) // pending reads of uploads end
 	for _, entry := range f.logs.FilterLevelExact(1).All() {
@@ -229,6 +246,7 @@ func play(ctx context.Context, res resource.Service, n, working int, events []ac
 			complain("a working upstream was taken out: %s %v", entry.Message, fields)
 		}
 	}
+
 	reporter := traffic.Reporter{Recorder: f.pools.Traffic, Cluster: singleNode{}}
 	var verdicts int64
 	for _, row := range reporter.Ranking(context.Background(), traffic.Query{
@@ -243,6 +261,7 @@ func play(ctx context.Context, res resource.Service, n, working int, events []ac
 		slices.ContainsFunc(f.service.Health().Upstreams, func(up TargetHealth) bool { return up.Requests != 0 }) {
 		complain("not released: %d bytes, %+v", f.pools.buffered.Load(), f.service.Health())
 	}
+
 	return problems
 }
 
@@ -262,6 +281,7 @@ func (c *client) violation(e action, working, n int) string {
 			seen++
 		}
 	}
+
 	most := 1
 	if !slices.ContainsFunc(c.visits, func(v visit) bool { return v.body != "" }) {
 		most += max(1, (&Exchange{Request: Request{Service: s}}).maxResends())
@@ -274,6 +294,7 @@ func (c *client) violation(e action, working, n int) string {
 	case working == n && c.Outcome != e.client.outcome:
 		return "the outcome is wrong"
 	}
+
 	return ""
 }
 

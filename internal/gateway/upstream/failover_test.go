@@ -37,6 +37,7 @@ func TestFailoverInvariants(t *testing.T) {
 			),
 			RetryOn: rapid.SampledFrom([][]int{nil, {503}}).Draw(rt, "retryOn"),
 		}
+
 		n := rapid.IntRange(1, 4).Draw(rt, "upstreams")
 		steps := rapid.SliceOfN(rapid.Custom(func(rt *rapid.T) step {
 			return step{
@@ -48,6 +49,7 @@ func TestFailoverInvariants(t *testing.T) {
 				body:   rapid.SampledFrom([]string{"", "small", "larger than the limit"}).Draw(rt, "body"),
 			}
 		}), 1, 20).Draw(rt, "steps")
+
 		var problem string
 		synctest.Test(t, func(t *testing.T) {
 			f := newFleet(res, make([]string, n)...)
@@ -74,6 +76,7 @@ func (f *fleet) violation(s step, status int, from string, attempts []visit, too
 	movesOn := res.RetryOn != nil && len(s.body) <= 10
 	safe := s.method == "GET" && s.body == ""
 	lastBusy, seen := -1, map[int]bool{}
+
 	for i, v := range attempts {
 		reached, followed := v.mode != refuses && v.mode != switchOff, i < len(attempts)-1
 		switch {
@@ -87,8 +90,10 @@ func (f *fleet) violation(s step, status int, from string, attempts []visit, too
 		case v.mode == busy:
 			lastBusy = v.upstream
 		}
+
 		seen[v.upstream] = true
 	}
+
 	late := res.TotalTimeout > 0 && took >= time.Duration(res.TotalTimeout)
 	passable := func(mode string) bool { return mode == refuses || mode == switchOff || (mode == busy && movesOn) }
 	switch {
@@ -103,9 +108,11 @@ func (f *fleet) violation(s step, status int, from string, attempts []visit, too
 		if status != http.StatusServiceUnavailable || from != fmt.Sprint(lastBusy) {
 			return "the client did not get the last response"
 		}
+
 	case last.mode != responds && from != "":
 		return "the client got a response that hides a possible effect"
 	}
+
 	running := func(up TargetHealth) bool { return up.Requests != 0 }
 	if f.pools.buffered.Load() != 0 || slices.ContainsFunc(f.service.Health().Upstreams, running) {
 		return "something was not released"
@@ -133,6 +140,7 @@ func TestFailingUpstreamIsSkipped(t *testing.T) {
 					time.Sleep(time.Second)
 				}
 			}
+
 			run(100)
 			if want := append(make([]time.Duration, atFirst), 1, 3, 7, 15, 31, 61, 91); !slices.Equal(tried, want) {
 				t.Errorf("%s: tried in the seconds %d, want %d", mode, tried, want)
@@ -143,12 +151,14 @@ func TestFailingUpstreamIsSkipped(t *testing.T) {
 			if up := f.health(1); up.Healthy || up.Error == "" || up.Fails != len(tried) {
 				t.Errorf("%s: %+v", mode, up)
 			}
+
 			f.set(1, responds)
 			run(30)
 			var lines []string
 			for _, entry := range f.logs.All() {
 				lines = append(lines, fmt.Sprint(entry.Message, " ", entry.ContextMap()["address"]))
 			}
+
 			if want := []string{
 				"upstream is unhealthy 192.0.2.1:80", "upstream is healthy again 192.0.2.1:80",
 			}; !slices.Equal(lines, want) || served["1"] < 80 {
@@ -176,9 +186,11 @@ func TestOneProbeAtATime(t *testing.T) {
 						n += attempts[0].upstream
 					})
 				}
+
 				wg.Wait()
 				return n
 			}
+
 			first, skipped := waited(), waited()
 			time.Sleep(firstSkip)
 			if probes := waited(); first != 10 || skipped != 0 || probes != 1 {

@@ -163,17 +163,20 @@ func (c *client) Forward(w http.ResponseWriter, r *http.Request) error {
 	if c.home != nil {
 		via.Picker = c
 	}
+
 	res, err := ExchangeFrom(r.Context()).RoundTrip(r, via)
 	if err != nil {
 		return err
 	}
 	defer res.Body.Close() //nolint:errcheck // it is in memory
 	w.WriteHeader(res.StatusCode)
+
 	for err == nil {
 		if _, err = io.CopyN(w, res.Body, 1); err == nil {
 			time.Sleep(c.pause)
 		}
 	}
+
 	c.broken = !errors.Is(err, io.EOF)
 	return nil
 }
@@ -214,6 +217,7 @@ func (c *client) Send(r *http.Request, _ TransportKey, a *http1.Attempt) (*http.
 		v.mode = invalid
 		return nil, errors.New("invalid header field")
 	}
+
 	a.Stage = http1.Connecting
 	if v.mode == switchOff {
 		sleep(r.Context(), 3*time.Second)
@@ -221,6 +225,7 @@ func (c *client) Send(r *http.Request, _ TransportKey, a *http1.Attempt) (*http.
 	if !v.seen() {
 		return nil, errors.New("no connection")
 	}
+
 	a.Stage = http1.Sent
 	body := r.Body
 	if r.URL.Path == hurried {
@@ -235,11 +240,13 @@ func (c *client) Send(r *http.Request, _ TransportKey, a *http1.Attempt) (*http.
 			return nil, err
 		}
 	}
+
 	data, err := io.ReadAll(body)
 	v.body, v.whole = string(data), err == nil
 	if err != nil {
 		return nil, err
 	}
+
 	a.Stale = v.mode == stale && !a.Fresh
 	if v.mode == hangsUp || a.Stale {
 		return nil, io.EOF
@@ -250,6 +257,7 @@ func (c *client) Send(r *http.Request, _ TransportKey, a *http1.Attempt) (*http.
 	if (v.mode == hangs || r.URL.Path == report) && !sleep(r.Context(), time.Hour) {
 		return nil, context.Cause(r.Context())
 	}
+
 	return respond(r, v), nil
 }
 
@@ -265,6 +273,7 @@ func respond(r *http.Request, v visit) *http.Response {
 	case r.URL.Path == download:
 		length, body = 3, &impatient{ctx: r.Context(), last: time.Now(), left: 3}
 	}
+
 	return &http.Response{StatusCode: status, ContentLength: length, Body: io.NopCloser(body)}
 }
 
@@ -313,6 +322,7 @@ func (b *trickle) Read(p []byte) (int, error) {
 		}
 		return 0, io.EOF
 	}
+
 	select {
 	case <-time.After(b.pauses[0]):
 	case <-b.cut:
@@ -320,6 +330,7 @@ func (b *trickle) Read(p []byte) (int, error) {
 	case <-b.ctx.Done():
 		return 0, io.ErrUnexpectedEOF
 	}
+
 	b.pauses = b.pauses[1:]
 	return copy(p, "x"), nil
 }

@@ -32,6 +32,7 @@ func TestPassiveChecks(t *testing.T) {
 				mode,
 				responds,
 			)
+
 			var counted []int
 			for range 4 {
 				c := &client{fleet: f, home: new(0)}
@@ -42,6 +43,7 @@ func TestPassiveChecks(t *testing.T) {
 			if !slices.Equal(counted, []int{1, 2, 2, 2}) || !f.health(0).Ejected || f.health(1).Counted != 0 {
 				t.Errorf("%s: counted %v, %+v", mode, counted, f.health(0))
 			}
+
 			time.Sleep(time.Minute)
 			if up := f.health(0); up.Ejected || up.Counted != 0 ||
 				f.logs.FilterMessageSnippet("its health checks").Len() != 2 {
@@ -123,6 +125,7 @@ func TestActiveChecksCountInARow(t *testing.T) {
 			n++
 			return map[byte]int{'+': 204, '-': 500}[results[n-1]]
 		}
+
 		res := withChecks(
 			`"active": {"uri": "/health", "interval": "1s", "fails": 3, "passes": 3, "expect_body": "^re"}`,
 		)
@@ -130,6 +133,7 @@ func TestActiveChecksCountInARow(t *testing.T) {
 		f.edit(res)
 		time.Sleep(time.Second / 2)
 		var got string
+
 		for i := range results {
 			got += map[int]string{200: "u", 503: "d"}[f.get(t.Context(), "/").status]
 			res.Tags = []string{got}
@@ -249,6 +253,7 @@ func TestCanaryOfServiceFollowsBaseline(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		own.BelongTo("c", nil)
 		f.pools.Swap([]*Service{live, own}, func() {})
 		for _, want := range []string{"1", "0"} {
@@ -312,11 +317,13 @@ func TestFirstActiveCheck(t *testing.T) {
 			}
 			return http.StatusOK
 		}
+
 		used := func() bool {
 			c := &client{fleet: f, home: new(0)}
 			c.serve(httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", http.NoBody))
 			return c.from == "0"
 		}
+
 		res, urls := withChecks(`"active": {"uri": "/health", "interval": "10s", "fails": 3}`), f.service.Resource.URLs
 		for i := range urls {
 			res.URLs = urls[:i+1]
@@ -326,6 +333,7 @@ func TestFirstActiveCheck(t *testing.T) {
 				t.Errorf("with %d others, used: %t", i, got)
 			}
 		}
+
 		time.Sleep(2 * time.Minute)
 		if !used() {
 			t.Error("it is not used after it has passed")
@@ -351,12 +359,14 @@ func TestActiveCheckDuringStartup(t *testing.T) {
 			options, end := *f.pools.options.Load(), time.Now().Add(c.startup)
 			options.Started = started
 			f.pools.Configure(options)
+
 			f.checks = func(int) int {
 				if time.Now().Before(end) {
 					return c.during
 				}
 				return c.after
 			}
+
 			res := withChecks(`"active": {"uri": "/health"}`)
 			res.URLs = f.service.Resource.URLs
 			f.edit(res)

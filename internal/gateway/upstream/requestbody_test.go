@@ -58,6 +58,7 @@ func TestTrailersChangeOnlyAtTheEndOfTheirAttempt(t *testing.T) {
 			src.Trailer = http.Header{"Sum": nil}
 			b, out := newRequestBody(src, new(atomic.Int64)), *src
 			b.Record()
+
 			err := b.attach(&out)
 			src.Trailer.Set("Sum", "1")
 			if err != nil || fmt.Sprint(out.Trailer) != "map[Sum:[]]" {
@@ -66,6 +67,7 @@ func TestTrailersChangeOnlyAtTheEndOfTheirAttempt(t *testing.T) {
 			if buffered {
 				b.buffer(maxRecorded)
 			}
+
 			switch resend {
 			case "by the transport":
 				out.Body, err = b.Rewind()

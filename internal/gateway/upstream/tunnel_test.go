@@ -38,12 +38,14 @@ func TestTunnelsAreClosed(t *testing.T) {
 			var ps Pools
 			t.Cleanup(ps.tunnels.add(&tunnel{client: front, upstream: back, websocket: tt.websocket, x: new(Exchange)}))
 			told := make(chan string)
+
 			for _, conn := range []net.Conn{client, upstream} {
 				go func() {
 					b, _ := io.ReadAll(conn)
 					told <- string(b)
 				}()
 			}
+
 			go ps.CloseTunnels()
 			got := []string{<-told, <-told}
 			for i, frame := range got {
@@ -51,6 +53,7 @@ func TestTunnelsAreClosed(t *testing.T) {
 					got[i] = frame[:2] + string([]byte{frame[6] ^ frame[2], frame[7] ^ frame[3]})
 				}
 			}
+
 			slices.Sort(got)
 			if diff := cmp.Diff([]string{tt.client, tt.upstream}, got); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
@@ -69,6 +72,7 @@ func TestTunnelsHaveNoBuffers(t *testing.T) {
 		defer close(ended)
 		(&tunnel{client: front, upstream: back, buffers: buffers, x: &Exchange{pools: new(Pools)}}).carry(t.Context())
 	}()
+
 	go client.Write([]byte("hi")) //nolint:errcheck // the other end says what came
 	got := make([]byte, 2)
 	if _, err := io.ReadFull(upstream, got); err != nil || string(got) != "hi" {
@@ -77,6 +81,7 @@ func TestTunnelsHaveNoBuffers(t *testing.T) {
 	if buffers.Reader.Size()+buffers.Writer.Size() > 0 {
 		t.Errorf("there are buffers of %d and %d bytes", buffers.Reader.Size(), buffers.Writer.Size())
 	}
+
 	client.Close()
 	<-ended
 }

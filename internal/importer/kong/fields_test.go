@@ -17,12 +17,14 @@ func withField(kind, path, value string) []File {
 	} else {
 		name = "key-auth"
 	}
+
 	required := map[string]string{
 		"acl":            "allow: [g]",
 		"ip-restriction": "deny: ['::1']",
 		"rate-limiting":  "day: 1",
 		"redirect":       "location: 'http://a'",
 	}
+
 	text := strings.Replace(
 		`{_format_version: "3.0", certificates: [{<certificate> cert: c}], upstreams: [{<upstream> name: u, targets: [{<target> target: a}, {target: b}]}], `+
 			`services: [{<service> host: u, routes: [{<route> name: r, paths: [/], plugins: [{<plugin> name: `+name+
@@ -37,6 +39,7 @@ func withField(kind, path, value string) []File {
 	if kind == basicList {
 		text = strings.Replace(text, "<basic>", basicList+": [{"+entry+" consumer: ada}]", 1)
 	}
+
 	return []File{{Name: "kong.yml", Content: regexp.MustCompile(`<\w+>`).ReplaceAll([]byte(text), nil)}}
 }
 
@@ -52,11 +55,13 @@ func TestFieldsAreAccountedFor(t *testing.T) {
 				classes[path] = f.class
 			}
 		}
+
 		for path, class := range classes {
 			value := "7"
 			if path == "rename.headers" {
 				value = "['a:b']"
 			}
+
 			result, err := Convert(withField(kind, path, value), Options{Namespace: "default"})
 			if err != nil {
 				t.Fatalf("%s: %s: %v", kind, path, err)
@@ -64,6 +69,7 @@ func TestFieldsAreAccountedFor(t *testing.T) {
 			named := slices.ContainsFunc(result.Findings, func(f *Finding) bool {
 				return f.Line == 2 && f.Severity > Differs && strings.Contains(f.Problem, path)
 			})
+
 			all := string(encode(result.Objects))
 			closed := strings.Contains(all, `\" 501`) || (!strings.Contains(all, `"hash"`) && path != "ttl")
 			if named != (class >= omitted) || named != (result.Incomplete() > 0) ||

@@ -21,6 +21,7 @@ func TestUnknownPluginBlocksItsRoutes(t *testing.T) {
 		"name: rate-limiting, config: {minute: 1}", "name: request-termination", "name: acl, config: {deny: [a]}",
 		"name: unknown, enabled: false",
 	}
+
 	for seed := range uint64(300) {
 		random := seedtest.Rand(seed, 0)
 		lines := []string{
@@ -29,6 +30,7 @@ func TestUnknownPluginBlocksItsRoutes(t *testing.T) {
 			"services: [{name: s0, host: a}, {name: s1, host: b}]",
 			"routes:",
 		}
+
 		const routeCount = 4
 		for i := range routeCount {
 			lines = append(lines, fmt.Sprintf(
@@ -36,6 +38,7 @@ func TestUnknownPluginBlocksItsRoutes(t *testing.T) {
 				random.IntN(2) == 0,
 			))
 		}
+
 		scopes := []string{
 			"", ", service: s0", ", service: s1", ", route: r0", ", route: r1", ", route: r2, service: s0",
 		}
@@ -46,6 +49,7 @@ func TestUnknownPluginBlocksItsRoutes(t *testing.T) {
 		for _, scope := range scopes {
 			lines = append(lines, "- {"+known[random.IntN(len(known))]+scope+"}")
 		}
+
 		text := strings.Join(lines, "\n")
 		result := convert(t, text)
 		for _, obj := range result.Objects {
@@ -74,6 +78,7 @@ func FuzzConvert(f *testing.F) {
 			`{paths: ['~/u/(?<id>\d+)/x{2}'], plugins: [{name: request-transformer, config: {replace: {uri: "/$(uri_captures.id)"}}}]}`,
 		),
 	)
+
 	f.Add(withRoutes(
 		`{expression: '!(http.path ~ r#"^/a"# || net.src.ip in 10.0.0.0/8) && lower(http.host) =^ "a"'}`,
 		`{hosts: ["*.a", "a.*"], headers: {a: [~*b]}}`,
@@ -83,11 +88,13 @@ func FuzzConvert(f *testing.F) {
 			`{paths: [/], plugins: [{name: request-transformer, config: {add: {headers: ["a:x$(not headers['b']:sub(1, 2) .. 'c')"]}}}]}`,
 		),
 	)
+
 	f.Add(
 		version +
 			"upstreams: [{name: u, targets: [{target: a, weight: 2}, {target: b}]}]\nservices: [&s {host: u}, {<<: *s, name: b}]",
 	)
 	f.Add(`{"_format_version": "1.1", "routes": [{"paths": ["/a+"], "protocols": ["https"]}]}`)
+
 	f.Fuzz(func(t *testing.T, text string) {
 		kong.Detect([]byte(text))
 		result, err := kong.Convert(file(text), options())

@@ -56,6 +56,7 @@ func routes(result *kong.Result) (all []string) {
 			all = append(all, strings.Join(strings.Fields(strings.NewReplacer("[]", "", "[*]", "").Replace(line)), " "))
 		}
 	}
+
 	return all
 }
 
@@ -67,11 +68,13 @@ func steps(result *kong.Result, name string) (all []string) {
 			holders[obj.Key().Kind+" "+obj.Key().Name] = holder
 		}
 	}
+
 	route := holders["route "+name].(*resource.Route)
 	list := route.Steps()
 	if route.Service != "" {
 		list = append(list, holders["service "+route.Service].Steps()...)
 	}
+
 	for _, s := range list {
 		text := string(s.Options)
 		_ = json.Unmarshal(s.Options, &text)
@@ -85,6 +88,7 @@ func steps(result *kong.Result, name string) (all []string) {
 		}
 		all = append(all, line)
 	}
+
 	return all
 }
 
@@ -117,6 +121,7 @@ func TestPaths(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", path, got, want)
 		}
 	}
+
 	legacy := strings.Replace(withRoutes(`{name: r, paths: ['/a.b', '/u/\d+$'], strip_path: false}`), "3.0", "2.1", 1)
 	if got := routes(convert(t, legacy)); !cmp.Equal(got, []string{"r [/a.b* /u/{p1:[0-9]+}]"}) {
 		t.Errorf("format 2.1: %q", got)
@@ -199,12 +204,14 @@ plugins:
 - {name: cors, route: own}
 - {name: oauth2, protocols: [tcp]}
 `)
+
 	const clear = "caddy request_header -X-Consumer-ID\nrequest_header -X-Consumer-Custom-ID\n" +
 		"request_header -X-Consumer-Username\nrequest_header -X-Consumer-Groups\n" +
 		"request_header -X-Credential-Identifier\nrequest_header -X-Anonymous-Consumer"
 	const key = `key-auth {"key_header":["apikey"],"headers":{"X-Consumer-Username":"id"}}`
 	const eve = `rate-limit {"limit":6,"window":"1h","name":"global"} when {http.auth.user.id} == 'eve'`
 	const others = ` when !({http.auth.user.id} in ['ada', 'bob', 'eve'])`
+
 	for route, want := range map[string][]string{
 		"own": {
 			`cors {"origins":["*"]}`, clear, key,
@@ -272,6 +279,7 @@ services:
 - {name: grpc, url: "grpc://g:9000"}
 - {name: off, url: "http://off", enabled: false, routes: [{paths: [/off]}]}
 `)
+
 	want := []resource.Object{
 		&resource.Service{
 			Name: "pooled", Namespace: "default",
@@ -292,6 +300,7 @@ services:
 			RequestTimeout: 5e9,
 		},
 	}
+
 	got, _ := json.Marshal(result.Objects)
 	wanted, _ := json.Marshal(want)
 	if diff := cmp.Diff(string(wanted), string(got)); diff != "" {
@@ -390,6 +399,7 @@ services:
 consumers:
 - {username: ada, keyauth_credentials: [{key: $optional}, {key: "{vault://env/key}"}]}
 `)
+
 	want := []string{
 		"r [/orders/$HOST/$lower*]", `cors {"origins":["https://a.example"]}`,
 		"caddy header Content-Type application/json\nrespond * `{\"message\":\"a\\\" #b: [\"}` 503",
@@ -397,6 +407,7 @@ consumers:
 	if diff := cmp.Diff(want, append(routes(result), steps(result, "r")...)); diff != "" {
 		t.Error(diff)
 	}
+
 	hash, _ := resource.HashValue(environment["KEY"])
 	if all, _ := json.Marshal(result.Objects); !strings.Contains(string(all), `"http://orders:8080/v1"`) ||
 		strings.Count(string(all), `"hash"`) != 1 || !strings.Contains(string(all), hash) {
@@ -416,6 +427,7 @@ func TestVariablesWithStructure(t *testing.T) {
 	with := func(value string) kong.Options {
 		return kong.Options{Namespace: "default", Getenv: func(string) string { return value }}
 	}
+
 	want := convert(t, head+"deny: [a, b]"+tail)
 	for _, c := range [][2]string{
 		{"deny: [" + deck + "]", "a, b"},
@@ -429,6 +441,7 @@ func TestVariablesWithStructure(t *testing.T) {
 			t.Errorf("%q: %v, %v", c, got, err)
 		}
 	}
+
 	if _, err := kong.Convert(file(head+"deny: "+deck+tail), with("*hidden")); err == nil ||
 		strings.Contains(err.Error(), "hidden") {
 		t.Errorf("got %v", err)
@@ -503,6 +516,7 @@ func TestFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	dir, public := t.TempDir(), findings(result)
 	for _, f := range files {
 		name := filepath.Join(dir, f.Name)
@@ -516,6 +530,7 @@ func TestFiles(t *testing.T) {
 			public += string(f.Content)
 		}
 	}
+
 	for _, want := range []string{
 		`value: "{env.KEY}"`,
 		`data: "{env.JWT_SECRET}"`,
@@ -529,6 +544,7 @@ func TestFiles(t *testing.T) {
 	if strings.Contains(public, "hidden") {
 		t.Errorf("a secret is in\n%s", public)
 	}
+
 	loaded, err := manifest.Load([]string{dir}, func(name string) (string, bool) { return environment[name], true })
 	if err != nil {
 		t.Fatal(err)
@@ -537,6 +553,7 @@ func TestFiles(t *testing.T) {
 	for _, r := range loaded {
 		got[r.Key()] = r.Object
 	}
+
 	for _, obj := range result.Objects {
 		want[obj.Key()] = obj
 	}
@@ -554,6 +571,7 @@ func TestPasswordHashesAreReused(t *testing.T) {
 			}
 		}
 	}
+
 	for text, same := range map[string]bool{
 		withSecrets: true, strings.Replace(withSecrets, "hidden-password", "another", 1): false,
 	} {
@@ -574,6 +592,7 @@ func BenchmarkConvert(b *testing.B) {
 				fmt.Sprintf("{hosts: [h%d.example], paths: [/app]}", i),
 			)
 		}
+
 		text := file(withRoutes(all...))
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			for b.Loop() {

@@ -19,6 +19,7 @@ consumers:
     keyauth_credentials: [{key: $(SHOP_KEY)}]
     basicauth_credentials: [{username: shop, password: $(SHOP_PASSWORD)}]
 `))
+
 	for _, kind := range []string{"key", "password"} {
 		if start := "a " + kind + " of consumer shop works, but "; strings.Count(got, start) != 1 ||
 			!strings.Contains(got, start+"looks like") {

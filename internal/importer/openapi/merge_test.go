@@ -20,12 +20,14 @@ func TestMerge(t *testing.T) {
 			`[{"ip":{"deny":"192.0.2.1"}},{"validate":{"query":{}},"when":"method('GET')"},{"module":"a<b"}]`,
 		),
 	}
+
 	both := &resource.Route{
 		Name: "put-orders-id", Namespace: "default", Paths: []string{"/v1/orders/{n}", "/x"}, Methods: []string{"PUT"},
 	}
 	other := &resource.Route{
 		Name: "post-orders", Namespace: "default", Paths: []string{"/else"}, Methods: []string{"POST"},
 	}
+
 	fresh := string(found.Routes[0].Use)
 	found.Merge([]*resource.Route{mine, both, other}, never)
 	want := *mine
@@ -39,6 +41,7 @@ func TestMerge(t *testing.T) {
 	if diff := cmp.Diff(&want, found.Routes[0]); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
+
 	if last := found.Warnings[len(found.Warnings)-1]; !strings.Contains(
 		last.Problem, "the route put-orders-id also covers",
 	) {
@@ -96,6 +99,7 @@ func TestMergeChangedPaths(t *testing.T) {
 				`, in: path, required: true, schema: {type: integer}}]}}}`,
 		)
 	}
+
 	stored, renamed, moved := describe("/items", "id").Routes, describe(
 		"/items", "item_id",
 	), describe("/v2/items", "id")
@@ -103,6 +107,7 @@ func TestMergeChangedPaths(t *testing.T) {
 	if diff := cmp.Diff(stored, renamed.Routes); diff != "" || !strings.Contains(string(stored[0].Use), `"id"`) {
 		t.Errorf("%s (-stored +merged):\n%s", stored[0].Use, diff)
 	}
+
 	moved.Merge(stored, never)
 	if last := moved.Warnings[len(moved.Warnings)-1]; !strings.Contains(
 		last.Problem, "gets the new route get-2, without the steps of get",

@@ -59,6 +59,7 @@ func checkUse(t *testing.T, what string, found *Found, use, warning string) {
 	if !cmp.Equal(want, got) {
 		t.Errorf("%s:\ngot  %s\nwant %s", what, found.Routes[0].Use, encode(want))
 	}
+
 	var listed []struct{ place, problem string }
 	for _, w := range found.Warnings {
 		listed = append(listed, struct{ place, problem string }{w.Place, w.Problem})
@@ -111,6 +112,7 @@ func TestRead(t *testing.T) {
 	if s := found.Service; s.Name != "Shop-orders-more" || !cmp.Equal(s.URLs, []string{"https://eu.shop.test"}) {
 		t.Errorf("got the service %s at %v", s.Name, s.URLs)
 	}
+
 	var got []string
 	for _, r := range found.Routes {
 		got = append(got, fmt.Sprintf("%s %v%v%s %s", r.Name, r.Methods, r.Paths, r.Service, r.Use))
@@ -125,6 +127,7 @@ func TestRead(t *testing.T) {
 			`"query":{"properties":{"limit":{"exclusiveMinimum":0,"type":"integer"}},"type":"object"}}}]`,
 		`put-orders-id [PUT][/v1/orders/{id}]Shop-orders-more [{"validate":{"content":{"application/json":true,"application/xml":true},"optional_body":true}}]`,
 	}
+
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("routes (-want +got):\n%s", diff)
 	}
@@ -136,6 +139,7 @@ func TestRead(t *testing.T) {
 			Problem: "has no schema, so the body is not checked",
 		},
 	}
+
 	if diff := cmp.Diff(warnings, found.Warnings); diff != "" {
 		t.Errorf("warnings (-want +got):\n%s", diff)
 	}
@@ -317,6 +321,7 @@ func TestLargeSchema(t *testing.T) {
 	for i := range 5000 {
 		wide = append(wide, fmt.Sprintf("property%d: {type: string}", i))
 	}
+
 	found := read(t, "3.1.0", `paths: {/a: {post: {requestBody: {required: true, content: {application/json: {schema: `+
 		`{required: [a], properties: {a: {properties: {id: {readOnly: true}, b: {properties: {`+
 		strings.Join(wide, ", ")+`}}}}}}}}}}}}`)
@@ -333,6 +338,7 @@ func TestFiles(t *testing.T) {
 		"ops/create.yaml":     `{requestBody: {required: true, content: {application/json: {schema: {$ref: "../../shared/Item.yaml"}}}}, responses: {200: {$ref: gone.yaml}}}`,
 		"../shared/Item.yaml": `{properties: {a: {$ref: "#/$defs/Item"}, b: {$ref: "#"}}, $defs: {Item: {type: string}}}`,
 	})
+
 	found := readWith(t, options, `{openapi: 3.1.0, paths: {/a: {post: {$ref: ops/create.yaml}}}}`)
 	const want = `[{validate: {body: {$ref: "#/$defs/Item", $defs: {Item: {properties: {a: {$ref: "#/$defs/2~1Item"}, b: {$ref: "#/$defs/Item"}}}, 2/Item: {type: string}}}}}]`
 	checkUse(t, "files", found, want, "")
@@ -341,6 +347,7 @@ func TestFiles(t *testing.T) {
 		t.Errorf("loaded %s", path)
 		return nil, fs.ErrNotExist
 	}
+
 	for _, ref := range []string{
 		"https://a.test/a", "//a.test/a", `\\a.test\a`, "%2F%2Fa.test/a", "file:///a", "/a.yaml",
 	} {
@@ -371,12 +378,14 @@ func TestPaths(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", paths, got, want)
 		}
 	}
+
 	checkUse(t, "a query", read(t, "3.1.0", `paths: {"/a?b={b}": {get: {}}}`), "null", "has a query in its path")
 	found := read(
 		t,
 		"3.1.0",
 		`paths: {"/{a}": {get: {parameters: [{name: a, in: path, schema: {type: integer}}]}}, "/{b}": {get: {}}, /c*d: {get: {}}}`,
 	)
+
 	checkUse(t, "one pattern", found, "null", "they share a route that checks neither")
 	if !found.Incomplete || !strings.Contains(found.Warnings[0].Problem, "cannot be a route") {
 		t.Errorf("got %+v", found)
@@ -393,6 +402,7 @@ func BenchmarkImport(b *testing.B) {
 				i,
 			)
 		}
+
 		data := json.RawMessage(`{"openapi": "3.1.0", "paths": {` + strings.Join(paths, ",") + `}}`)
 		b.Run(fmt.Sprint(count), func(b *testing.B) {
 			for b.Loop() {

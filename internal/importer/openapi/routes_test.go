@@ -21,6 +21,7 @@ func TestServersAndVariants(t *testing.T) {
 	for _, r := range found.Routes {
 		got = append(got, strings.TrimSpace(fmt.Sprint(r.Service, " ", r.Paths, " ", r.When)))
 	}
+
 	const both = "query({'acl': '*'}) && query({'v': '2'})"
 	want := []string{
 		"api [/upload/a]",
@@ -30,6 +31,7 @@ func TestServersAndVariants(t *testing.T) {
 		"api [/v1/b] " + both,
 		"http://b:81",
 	}
+
 	if diff := cmp.Diff(want, append(got, found.Services()[1].URLs...)); diff != "" || found.Warnings != nil {
 		t.Error(diff, found.Warnings)
 	}
@@ -85,6 +87,7 @@ func TestTimeAndReservedCharacters(t *testing.T) {
 			t.Errorf("%s: %s", version, use)
 		}
 	}
+
 	for text, valid := range map[string]bool{
 		"09:00": true, "09:00:00": true, "23:59:60.5+01:00": true, "24:00:00": false, "noon": false,
 	} {

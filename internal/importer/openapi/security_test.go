@@ -11,6 +11,7 @@ func TestSecurity(t *testing.T) {
 	const key, jwt = `{key-auth: {key_header: X-Key}}`, `{jwt: {issuer: "https://id.test", audience: shop}}`
 	options := withFiles(t, nil)
 	checkUse(t, "without the option", readWith(t, options, head+"{}}}}"), "null", "pass --security")
+
 	options.Security, options.Audience = true, "shop"
 	for _, tt := range []struct{ operation, use, warning string }{
 		{`{parameters: [{name: x-key, in: header, required: true}]}`, "[" + key + "]", ""},
@@ -29,11 +30,13 @@ func TestSecurity(t *testing.T) {
 	} {
 		checkUse(t, tt.operation, readWith(t, options, head+tt.operation+"}}}"), tt.use, tt.warning)
 	}
+
 	if found := readWith(
 		t, options, head+"{security: [{basic: [], key: []}]}}}}",
 	); !strings.HasSuffix(string(found.Routes[0].Use), ` 501"}]`) || !found.Incomplete {
 		t.Errorf("a requirement that cannot be enforced: %+v", found)
 	}
+
 	checkUse(
 		t, "one pattern", readWith(t, options, head+`{security: []}}, "/a#2": {get: {}}}}`), "["+key+"]",
 		"their route enforces both",
@@ -45,11 +48,13 @@ func TestSecurity(t *testing.T) {
 			t.Errorf("%s: %v", scheme, err)
 		}
 	}
+
 	options.Issuer = "https://id.test"
 	found := readWith(
 		t,
 		options,
 		`{swagger: "2.0", securityDefinitions: {o: {type: oauth2}}, paths: {/a: {get: {security: [{o: []}]}}}}`,
 	)
+
 	checkUse(t, "Swagger", found, "["+jwt+"]", "")
 }

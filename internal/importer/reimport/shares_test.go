@@ -25,11 +25,13 @@ func TestImportDoesNotOpenSplit(t *testing.T) {
 			}
 			return p
 		}
+
 		const before, after = `[{"service":"a","use":[{"module":"m"}`, `],"weight":9},{"service":"b","weight":1}]`
 		route := &resource.Route{
 			Name: "mine", Namespace: "default", Paths: []string{"/mine"}, Methods: []string{"*"},
 			Use: []byte(`[{"module":"first"}]`), Split: []byte(before + after),
 		}
+
 		got := plan(append([]resource.Object{route}, plan(nil, []byte("["+guard+"]")).Put...), nil)
 		if len(got.Put) != 2 || string(route.Split) != before+","+guard+after || got.Closes != closes {
 			t.Errorf("%s: split %s after %+v", guard, route.Split, got)

@@ -50,6 +50,7 @@ func TestPrecheckAccepts(t *testing.T) {
 		"string over lines":       "const a = 'b\\\n" + many("(", 1000) + "\\\r\n" + many("(", 1000) + "'",
 		"regex with flags and id": "const a = /b(/" + "\nlet c",
 	}
+
 	for name, code := range tests {
 		t.Run(name, func(t *testing.T) {
 			if err := Precheck(ts(code)); err != nil {
@@ -143,6 +144,7 @@ func TestPrecheckBounds(t *testing.T) {
 			if lo < 10 {
 				t.Errorf("only %d repetitions pass, which ordinary code can exceed", lo)
 			}
+
 			options := Options{HasGlobal: func(string) bool { return false }}
 			_, small := Compile([]Source{ts(code(3))}, options)
 			_, large := Compile([]Source{ts(code(lo))}, options)
@@ -167,6 +169,7 @@ func TestPrecheckPosition(t *testing.T) {
 			fmt.Sprintf("main.ts:2:%d: brackets nest deeper than %d", maxNesting, maxNesting),
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			if err := Precheck(ts(tt.code)); err == nil || err.Error() != tt.want {
@@ -184,6 +187,7 @@ func FuzzPrecheck(f *testing.F) {
 		if Precheck(ts(a)) != nil || strings.ContainsAny(a, "\"'`/\\#<") || strings.ContainsAny(b, "\"'`/\\#<") {
 			return
 		}
+
 		// Without strings, templates, slashes and so on, brackets count as they stand.
 		deep, depth := 0, 1
 		for _, c := range a + b {
@@ -195,6 +199,7 @@ func FuzzPrecheck(f *testing.F) {
 			}
 			deep = max(deep, depth)
 		}
+
 		if err := Precheck(ts(a + b)); err == nil && deep > maxNesting {
 			t.Errorf("accepted at depth %d", deep)
 		}

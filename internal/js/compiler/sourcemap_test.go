@@ -11,6 +11,7 @@ func TestShiftColumns(t *testing.T) {
 		"original comes later":    {"A,EAAA;EAAE", "C,EAAC;GAAE"},
 		"negative and large ones": {"gBAgBD,DAAD", "iBAgBA,DAAD"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			if got, err := shiftColumns(tt.in); err != nil || got != tt.want {
@@ -18,6 +19,7 @@ func TestShiftColumns(t *testing.T) {
 			}
 		})
 	}
+
 	for _, bad := range []string{"!", "g", "gggggggggA"} {
 		if _, err := shiftColumns(bad); err == nil {
 			t.Errorf("%q was accepted", bad)

@@ -24,6 +24,7 @@ const k = (a, b ? () => 1 : (c) => { d += -e * "f" });`+"tag`a${b}c`")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var got, want []any
 	walk(program, func(node any) { got = append(got, node) })
 	walkValue(reflect.ValueOf(program.Body), func(node any) { want = append(want, node) })
@@ -39,6 +40,7 @@ func walkValue(v reflect.Value, f func(node any)) {
 			f(v.Addr().Interface())
 		}
 		walkValue(v.Elem(), f)
+
 	case reflect.Pointer:
 		if v.IsNil() {
 			return
@@ -51,6 +53,7 @@ func walkValue(v reflect.Value, f func(node any)) {
 		if e := v.Elem(); e.Kind() == reflect.Struct {
 			walkValue(e, f)
 		}
+
 	case reflect.Slice:
 		for i := range v.Len() {
 			walkValue(v.Index(i), f)

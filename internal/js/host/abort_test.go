@@ -182,6 +182,7 @@ func TestListenLetsGo(t *testing.T) {
 			return vm.Runtime().ToValue(len(slices.DeleteFunc(listeners, gone)))
 		}),
 	)
+
 	host.Run(t, map[string]hosttest.Case{"one signal": {
 		Code: `const c = new AbortController(); for (let i = 0; i < 1000; i++) listenOnce(c.signal); const few = held() < 50; c.abort(); return few`,
 		Want: `true`,

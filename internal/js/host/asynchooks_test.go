@@ -101,6 +101,7 @@ func TestAsyncLocalStorageInterleaved(t *testing.T) {
 		return { wrong, order: order.join() };
 	}
 	const run = (store, task) => a.run(store, task);`
+
 	asyncHooksHost().Run(t, map[string]hosttest.Case{
 		"stores": {
 			Code: tasks +
@@ -133,6 +134,7 @@ func TestAsyncLocalStorageInSharedVM(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	pool := engine.NewPool(program, h.Limits, nil)
 	defer pool.Close()
 	vm, err := pool.Get(t.Context())
@@ -140,6 +142,7 @@ func TestAsyncLocalStorageInSharedVM(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer pool.Put(vm)
+
 	for _, want := range []string{`[null,1]`, `[null,null,null,null,null,2]`, `[null,null,null,null,null,3]`} {
 		run := vm.Start(t.Context(), 0, nil)
 		v, err := run.Wait()

@@ -19,6 +19,7 @@ func TestBlob(t *testing.T) {
 			[]js.Global{}, blob.Globals(), fetch.Globals(), stream.Globals(), encoding.Globals(), weburl.Globals(),
 		),
 	}
+
 	host.Run(t, map[string]hosttest.Case{
 		"parts": {
 			Code: `const b = new Blob(["é", new Uint8Array([33]), new Blob(["x"]), 1], { type: "Text/Plain" });

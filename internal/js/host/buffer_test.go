@@ -318,6 +318,7 @@ func TestBufferNumbers(t *testing.T) {
 			Err:  `RangeError: writeInt16BE: the value -32769 is out of range, expected -32768 to 32767`,
 		},
 	}
+
 	for name, values := range map[string][]int64{
 		"UInt8":  {0, 200},
 		"UInt16": {0, 40000},
@@ -339,6 +340,7 @@ func TestBufferNumbers(t *testing.T) {
 			}
 		}
 	}
+
 	bufferHost.Run(t, tests)
 }
 
@@ -352,6 +354,7 @@ func FuzzBufferText(f *testing.F) {
 		if err != nil {
 			t.Skip()
 		}
+
 		got, err := bufferHost.Eval(t, `const s = `+string(quoted)+`, from = (e) => Buffer.from(s, e).toString("hex");
 			if (Buffer.from(Buffer.from(s).toString("latin1"), "latin1").toString("hex") !== hex(s)) throw new Error("latin1");
 			if (Buffer.from(Buffer.from(s).toString("base64"), "base64").toString("hex") !== hex(s)) throw new Error("base64");
@@ -360,6 +363,7 @@ func FuzzBufferText(f *testing.F) {
 		if err != nil {
 			t.Fatalf("%q: %v", text, err)
 		}
+
 		var out [2]string
 		if err := json.Unmarshal([]byte(got), &out); err != nil {
 			t.Fatal(err)

@@ -131,6 +131,7 @@ func FuzzStructuredClone(f *testing.F) {
 			t.Skip()
 		}
 		quoted, _ := json.Marshal(text)
+
 		got, err := host.Eval(
 			t,
 			`let v; try { v = JSON.parse(`+string(quoted)+

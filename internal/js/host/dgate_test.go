@@ -15,6 +15,7 @@ func TestDGateModule(t *testing.T) {
 		Modules: append(others, dgate.Module(others)),
 		Prelude: `import dgate, { fail, sleep, asyncSleep, retry } from "dgate"; const timed = async (fn) => { const t = Date.now(); await fn(); return Date.now() - t; };`,
 	}
+
 	host.Run(t, map[string]hosttest.Case{
 		"fail": {Code: `fail("msg")`, Err: `GoError: msg`},
 		"fail, caught": {

@@ -26,6 +26,7 @@ func TestDOMException(t *testing.T) {
 				func(*js.VM, int) goja.Value { return goja.Null() })
 		}),
 	}}
+
 	host.Run(t, map[string]hosttest.Case{
 		"constructed": {
 			Code: `const e = new DOMException("m", "AbortError"); return [e.name, e.message, e.code, e instanceof Error, e instanceof DOMException, String(e), Object.keys(e)]`,

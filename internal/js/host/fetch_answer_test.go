@@ -28,12 +28,14 @@ func call(t *testing.T, host hosttest.Host, request *fetch.RequestInit, code str
 	src := js.Source{
 		Name: "test", Code: []byte(host.Prelude + "\nexport async function test(request) {\n" + code + "\n}"),
 	}
+
 	program, err := engine.Compile(t.Context(), []js.Source{src}, host.Limits)
 	if err != nil {
 		t.Fatal(err)
 	}
 	pool := engine.NewPool(program, host.Limits, nil)
 	t.Cleanup(pool.Close)
+
 	vm, err := pool.Get(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -42,6 +44,7 @@ func call(t *testing.T, host hosttest.Host, request *fetch.RequestInit, code str
 	if request != nil {
 		args = append(args, fetch.NewRequest(vm, *request))
 	}
+
 	run := vm.Start(t.Context(), 0, t, args...)
 	t.Cleanup(func() { run.End(); pool.Put(vm) })
 	v, err := run.Wait()
@@ -67,6 +70,7 @@ func send(ctx context.Context, vm *js.VM, run *js.Run, v goja.Value) (a *fetch.A
 		}
 		return err
 	})
+
 	switch {
 	case err != nil || a == nil:
 	case a.Scripted():
@@ -77,6 +81,7 @@ func send(ctx context.Context, vm *js.VM, run *js.Run, v goja.Value) (a *fetch.A
 		data, err = io.ReadAll(a.Body)
 		pieces = append(pieces, string(data))
 	}
+
 	return a, pieces, err
 }
 
@@ -192,6 +197,7 @@ func TestAnswerOf(t *testing.T) {
 		},
 		"an error": {code: `return Response.error()`, err: "the response is a Response.error()"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -204,6 +210,7 @@ func TestAnswerOf(t *testing.T) {
 					text = failed[0].Message
 				}
 			}
+
 			if diff := cmp.Diff(tt.err, text); diff != "" {
 				t.Errorf("error (-want +got):\n%s", diff)
 			}
@@ -216,6 +223,7 @@ func TestAnswerOf(t *testing.T) {
 			if a == nil {
 				return
 			}
+
 			a.Header.Del("Date")
 			if diff := cmp.Diff(tt.header, a.Header); a.Status != tt.status || a.Scripted() != tt.scripted ||
 				diff != "" {
@@ -234,6 +242,7 @@ func TestAnswerOutlivesCall(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	_ = vm
 	run.End()
 	s.next <- "after the call"
@@ -241,11 +250,13 @@ func TestAnswerOutlivesCall(t *testing.T) {
 	if n, err := io.ReadAtLeast(a.Body, buf, len("after the call")); err != nil || string(buf[:n]) != "after the call" {
 		t.Errorf("read %q, error %v", buf[:n], err)
 	}
+
 	gone := errors.New("the client has left")
 	leave(gone)
 	if _, err := a.Body.Read(buf); !errors.Is(err, gone) {
 		t.Errorf("error %v", err)
 	}
+
 	<-s.left
 }
 
@@ -261,6 +272,7 @@ func TestNewRequest(t *testing.T) {
 			Body: iotest.OneByteReader(strings.NewReader("hello")), Size: 5,
 		}
 	}
+
 	tests := map[string]struct {
 		code, want string
 		change     func(*fetch.RequestInit)
@@ -318,6 +330,7 @@ func TestNewRequest(t *testing.T) {
 			code: `request.headers.set("x-a", "2"); return request.headers.get("x-a")`, want: `"2"`,
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -325,6 +338,7 @@ func TestNewRequest(t *testing.T) {
 			if tt.change != nil {
 				tt.change(request)
 			}
+
 			vm, run, v := call(t, host, request, tt.code)
 			var got []byte
 			err := run.Do(func() error {
@@ -332,6 +346,7 @@ func TestNewRequest(t *testing.T) {
 				got, err = vm.Stringify(v)
 				return err
 			})
+
 			want := strings.ReplaceAll(tt.want, "HERE", strings.TrimPrefix(srv.URL, "http://"))
 			if diff := cmp.Diff(want, string(got)); diff != "" || err != nil {
 				t.Errorf("error %v, result (-want +got):\n%s", err, diff)
@@ -368,6 +383,7 @@ func newStage(t *testing.T) (hosttest.Host, *stage) {
 			}
 		}
 	}))
+
 	client := fetch.New(fetch.Options{})
 	t.Cleanup(func() { client.Close(); srv.Close() })
 	return hosttest.Host{

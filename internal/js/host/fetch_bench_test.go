@@ -19,6 +19,7 @@ func BenchmarkFetchScripts(b *testing.B) {
 	defer srv.Close()
 	client := fetch.New(fetch.Options{})
 	defer client.Close()
+
 	for name, code := range map[string]string{
 		"Nothing":     ``,
 		"FetchJSON":   `await (await fetch(B)).json()`,
@@ -33,18 +34,21 @@ func BenchmarkFetchScripts(b *testing.B) {
 			src := js.Source{
 				Name: "test", Code: []byte(`const B = "` + srv.URL + `"; export async function test() {` + code + `}`),
 			}
+
 			program, err := engine.Compile(b.Context(), []js.Source{src}, js.Limits{})
 			if err != nil {
 				b.Fatal(err)
 			}
 			pool := engine.NewPool(program, js.Limits{}, nil)
 			defer pool.Close()
+
 			vm, err := pool.Get(b.Context())
 			if err != nil {
 				b.Fatal(err)
 			}
 			defer pool.Put(vm)
 			b.ReportAllocs()
+
 			for b.Loop() {
 				run := vm.Start(b.Context(), 0, b)
 				if _, err := run.Wait(); err != nil {
@@ -54,6 +58,7 @@ func BenchmarkFetchScripts(b *testing.B) {
 			}
 		})
 	}
+
 	b.Run("Go", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {

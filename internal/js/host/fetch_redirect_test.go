@@ -26,6 +26,7 @@ func TestFetchRedirects(t *testing.T) {
 			r.Header.Get("Content-Type"),
 		})
 	}
+
 	other := httptest.NewServer(http.HandlerFunc(show))
 	defer other.Close()
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -38,6 +39,7 @@ func TestFetchRedirects(t *testing.T) {
 		w.WriteHeader(status)
 	}))
 	defer srv.Close()
+
 	secrets := `headers: { Authorization: "s", Cookie: "a=1", "Content-Type": "x/y" }`
 	tests := map[string]struct {
 		path, options, to string
@@ -57,6 +59,7 @@ func TestFetchRedirects(t *testing.T) {
 			"/307", `method: "POST", body: "b", ` + secrets, other.URL, []string{"POST", "b", "", "", "", "x/y"},
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			text, err := fetchHostFor(t, fetch.New(fetch.Options{}), srv).Eval(t,
@@ -65,6 +68,7 @@ func TestFetchRedirects(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			var got []string
 			if err := json.Unmarshal([]byte(text), &got); err != nil {
 				t.Fatal(err)

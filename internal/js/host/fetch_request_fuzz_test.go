@@ -18,6 +18,7 @@ func FuzzRequest(f *testing.F) {
 	} {
 		f.Add(url, "GET")
 	}
+
 	f.Add("http://x", "post\r\n")
 	host := hosttest.Host{Globals: fetchGlobals(fetch.New(fetch.Options{}))}
 	f.Fuzz(func(t *testing.T, url, method string) {

@@ -23,12 +23,14 @@ func TestServiceWithoutConnections(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	client.Services = func(_ context.Context, namespace, name string) (*url.URL, http.RoundTripper, error) {
 		if namespace != "ns" || name != "s" {
 			return nil, nil, errors.New("unknown")
 		}
 		return base, srv.Client().Transport, nil
 	}
+
 	host := fetchHostFor(t, client, srv)
 	host.Namespace, host.Prelude = "ns", `import { service } from "dgate"; const { fetch } = service("s");`
 	host.Modules = []js.Module{dgate.Module(nil, client.Service())}

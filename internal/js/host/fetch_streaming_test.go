@@ -191,6 +191,7 @@ func TestFetchStreaming(t *testing.T) {
 			left: true,
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -216,10 +217,12 @@ func TestFetchUpload(t *testing.T) {
 			fmt.Fprintf(w, "%s %d %v %v", body, r.ContentLength, err, r.Header.Get("Content-Type"))
 			return
 		}
+
 		for lines := bufio.NewScanner(r.Body); lines.Scan(); {
 			got <- lines.Text()
 		}
 	}))
+
 	client := fetch.New(fetch.Options{})
 	t.Cleanup(func() { client.Close(); srv.Close() })
 	host := hosttest.Host{
@@ -233,6 +236,7 @@ func TestFetchUpload(t *testing.T) {
 		Prelude: `const B = "` + srv.URL +
 			`"; const fails = (p) => p.then(v => "no error: " + v, e => e instanceof Error ? e.name + ": " + e.message : e);`,
 	}
+
 	host.Run(t, map[string]hosttest.Case{
 		"a stream": {
 			Code: `return (await fetch(B + "/whole", { method: "POST", body: ReadableStream.from(["a", new Uint8Array([98])]), duplex: "half" })).text()`,
@@ -300,6 +304,7 @@ func TestFetchLeaksNothing(t *testing.T) {
 		<-r.Context().Done()
 	}))
 	defer srv.Close()
+
 	client := fetch.New(fetch.Options{})
 	defer client.Close()
 	host := hosttest.Host{Globals: fetchGlobals(client), Prelude: `const B = "` + srv.URL + `";`}
@@ -316,6 +321,7 @@ func TestFetchLeaksNothing(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+
 	client.Close()
 	for running() { // the test's own limit of time ends this
 		runtime.Gosched()

@@ -39,23 +39,27 @@ func server(t *testing.T) *httptest.Server {
 			r.UserAgent(), r.Header.Get("X-A"),
 		)
 	})
+
 	mux.HandleFunc("/redirect", func(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, "/echo", http.StatusTemporaryRedirect)
 	})
 	mux.HandleFunc("/away", func(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, "http://"+r.URL.Query().Get("to"), http.StatusFound)
 	})
+
 	mux.HandleFunc("/slow", func(w http.ResponseWriter, r *http.Request) {
 		select {
 		case <-r.Context().Done():
 		case <-time.After(200 * time.Millisecond):
 		}
 	})
+
 	mux.HandleFunc("/stalls", func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, "begin")
 		_ = http.NewResponseController(w).Flush()
 		<-r.Context().Done()
 	})
+
 	mux.HandleFunc("/big", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(make([]byte, 5000)) })
 	mux.HandleFunc("/two", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ab") })
 	mux.HandleFunc("/whole", func(w http.ResponseWriter, r *http.Request) {
@@ -67,6 +71,7 @@ func server(t *testing.T) *httptest.Server {
 			r.Header.Get("Accept-Encoding"),
 		)
 	})
+
 	mux.HandleFunc("/404", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(404) })
 	srv := httptest.NewServer(mux)
 	t.Cleanup(srv.Close)
@@ -321,6 +326,7 @@ func TestFetchPolicy(t *testing.T) {
 			return []netip.AddrPort{netip.AddrPortFrom(netip.MustParseAddr("192.0.2.1"), a.Port())}
 		}},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -329,11 +335,13 @@ func TestFetchPolicy(t *testing.T) {
 			if tt.forbid != nil {
 				opts.Forbidden = tt.forbid(address(srv))
 			}
+
 			host := fetchHostFor(t, fetch.New(opts), srv)
 			target := srv.URL
 			if tt.host != "" {
 				target = strings.Replace(srv.URL, "127.0.0.1", tt.host, 1)
 			}
+
 			got, err := host.Eval(t, `return (await fetch("`+target+`/404")).status`)
 			switch {
 			case tt.want == "" && (err != nil || got != "404"):
@@ -371,6 +379,7 @@ func TestFetchAllowed(t *testing.T) {
 			policy: fetch.Off, target: "127.0.0.1:2019", allowed: "administrative", forbidden: "administrative",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			client := fetch.New(fetch.Options{Policy: tt.policy, Forbidden: []netip.AddrPort{admin}})
@@ -421,18 +430,21 @@ func TestFetchConfigure(t *testing.T) {
 		},
 		"the same": {func(netip.AddrPort) fetch.Options { return fetch.Options{} }, "ab"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			srv := server(t)
 			client := fetch.New(fetch.Options{})
 			host := fetchHostFor(t, client, srv)
+
 			host.Globals = append(host.Globals, native.Function("reload", 0, func(
 				*js.VM, goja.FunctionCall,
 			) goja.Value {
 				client.Configure(tt.opts(address(srv)))
 				return goja.Undefined()
 			}))
+
 			got, err := host.Eval(t, `const again = () => fetch(B + "/two").then(r => r.text(), e => e.message);
 				const r = await fetch(B + "/two"); reload();
 				const between = await again(); if (await r.text() !== "ab") return "the answer was cut off";

@@ -190,6 +190,7 @@ func FuzzHeaders(f *testing.F) {
 					"\\", "\\\\", "`", "\\`", "$", "\\$", "\r", "\\r",
 				).Replace(strings.ToValidUTF8(s, "?")) + "`"
 		}
+
 		got, err := headersHost.Eval(
 			t,
 			`const h = new Headers(); try { h.set(`+quoted(name)+`, `+quoted(value)+

@@ -23,6 +23,7 @@ func TestModules(t *testing.T) {
 	t.Cleanup(client.Close)
 	deps := host.Deps{Fetch: client}
 	modules := host.Modules(deps)
+
 	for _, m := range modules {
 		h := hosttest.Host{
 			Modules: modules, Globals: host.Globals(deps),
@@ -30,6 +31,7 @@ func TestModules(t *testing.T) {
 				`import whole from %q; import * as all from %q; import dgate from "dgate";`, m.Name, m.Name,
 			),
 		}
+
 		name, ours := strings.CutPrefix(m.Name, "dgate/")
 		cases := map[string]hosttest.Case{
 			"imported and required": {
@@ -49,12 +51,14 @@ func TestModules(t *testing.T) {
 				Want: fmt.Sprintf(`[%d,true,true]`, len(m.Exports)-1),
 			}}
 		}
+
 		if ours {
 			cases["on dgate"] = hosttest.Case{
 				Code: fmt.Sprintf(`return Object.keys(dgate[%q]).join() === Object.keys(whole).join()`, name),
 				Want: `true`,
 			}
 		}
+
 		t.Run(m.Name, func(t *testing.T) { h.Run(t, cases) })
 	}
 }
@@ -69,6 +73,7 @@ func TestBuiltIn(t *testing.T) {
 			names = append(names, m.Name)
 		}
 	}
+
 	slices.Sort(names)
 	if diff := cmp.Diff(names, npm.BuiltIn); diff != "" {
 		t.Errorf("npm.BuiltIn (-want +got):\n%s", diff)
@@ -84,6 +89,7 @@ func TestPage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	page := string(data)
 	client := fetch.New(fetch.Options{})
 	t.Cleanup(client.Close)
@@ -92,6 +98,7 @@ func TestPage(t *testing.T) {
 	_, table, _ := strings.Cut(page, "## Supported APIs")
 	table, _, _ = strings.Cut(table, "\n\nClasses")
 	there, missing := map[string]bool{}, map[string]bool{}
+
 	for line := range strings.Lines(table) {
 		if cells := strings.Split(line, "|"); len(cells) == 6 {
 			for i, cell := range cells[2:5] {
@@ -105,22 +112,26 @@ func TestPage(t *testing.T) {
 			}
 		}
 	}
+
 	delete(there, "env") // the option
 	for _, g := range h.Globals {
 		if !there[g.Name] {
 			t.Errorf("the table lacks %s", g.Name)
 		}
 	}
+
 	for _, name := range npm.BuiltIn {
 		if !strings.Contains(page, "`"+name+"`") {
 			t.Errorf("the page lacks the module %s", name)
 		}
 	}
+
 	for what, names := range map[string]map[string]bool{"undefined": there, "defined": missing} {
 		var tests []string
 		for name := range names {
 			tests = append(tests, fmt.Sprintf(`[%q, typeof %s === "undefined"]`, name, name))
 		}
+
 		slices.Sort(tests)
 		got, err := h.Eval(t, fmt.Sprintf(
 			`return [%s].filter(([, missing]) => missing === %v).map(([name]) => name)`,
@@ -140,6 +151,7 @@ func TestSubclasses(t *testing.T) {
 	deps := host.Deps{Fetch: client}
 	h := hosttest.Host{Modules: host.Modules(deps), Globals: host.Globals(deps)}
 	cases := map[string]hosttest.Case{}
+
 	for class, arguments := range map[string]string{
 		"Request": `"http://localhost/"`, "Response": `"x"`, "Headers": `{}`, "URL": `"http://localhost/"`,
 		"URLSearchParams": `"a=1"`,
@@ -158,5 +170,6 @@ func TestSubclasses(t *testing.T) {
 			Want: `[1,true,true]`,
 		}
 	}
+
 	h.Run(t, cases)
 }

@@ -22,6 +22,7 @@ func keys(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	private, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		t.Fatal(err)
@@ -30,6 +31,7 @@ func keys(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	inPEM := func(kind string, der []byte) string {
 		return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
 	}
@@ -39,6 +41,7 @@ func keys(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return string(data)
 }
 
@@ -52,6 +55,7 @@ func TestJWTModule(t *testing.T) {
 			const fails = (token, options) => verify(token, options).then(() => "accepted", (e) => [e.code, e.message]);`,
 		Globals: encoding.Globals(),
 	}
+
 	host.Run(t, map[string]hosttest.Case{
 		"there and back": {
 			Code: `const { iat, exp, ...rest } = await verify("Bearer " + sign({ sub: "ada", big: 12345678901 }, { secret, expiresIn: 60 }), { secret }); return [rest, exp - iat]`,

@@ -18,6 +18,7 @@ func TestLimitModule(t *testing.T) {
 			Namespace: namespace,
 		}
 	}
+
 	const window = `TypeError: take: the window must be "day", "week", "month", or from 1 second to 31 days: a number of seconds, or a string such as "1m"`
 	host("a").Run(t, map[string]hosttest.Case{
 		"until refused": {
@@ -77,6 +78,7 @@ func TestLimitModule(t *testing.T) {
 		"long window":  {Code: `take("d", 5, Infinity)`, Err: window},
 		"many days":    {Code: `take("d", 5, "1000d")`, Err: window},
 	})
+
 	host("b").Run(t, map[string]hosttest.Case{
 		"another namespace": {Code: `return take("b", 1, 1000).allowed`, Want: `true`},
 	})

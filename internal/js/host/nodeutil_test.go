@@ -17,6 +17,7 @@ func TestNodeUtil(t *testing.T) {
 		Globals: append(encoding.Globals(), buffer.Global(), weburl.Globals()[0]),
 		Prelude: `import util, { format, inspect, types, promisify, inherits } from "node:util"; import * as c from "console"; import own from "node:console";`,
 	}
+
 	host.Run(t, map[string]hosttest.Case{
 		"format": {
 			Code: `return [format("%s is %d, %j %o%%", "a", 1.5, { b: 1 }, [2], "rest"), format({ a: 1 }, "b"), format()]`,

@@ -32,6 +32,7 @@ func TestHostObjectsAreExtensible(t *testing.T) {
 		inherited: (o) => { const child = Object.create(o); child[k] = 1; child.p = 2; return [child[k], child.p, k in o, "p" in o] },
 		"private field": (o) => [Stamp.of(o), Stamp.of(new Stamp(o))],
 	};`
+
 	cases := map[string]hosttest.Case{
 		"a shadowed property": {
 			Code: `const r = Object.defineProperty(new Response("x"), "url", { value: "u" }); return [r.url, Object.keys(r).filter((k) => k === "url"), await r.text()]`,
@@ -46,6 +47,7 @@ func TestHostObjectsAreExtensible(t *testing.T) {
 			Want: `["a=1","a=1"]`,
 		},
 	}
+
 	for _, code := range []string{
 		`new Request("http://a/")`, `new Request("http://a/").clone()`, `new Response()`, `Response.json(1)`,
 		`new Headers()`, `new Response().headers`,
@@ -58,6 +60,7 @@ func TestHostObjectsAreExtensible(t *testing.T) {
 			Want: `[]`,
 		}
 	}
+
 	h.Run(t, cases)
 }
 

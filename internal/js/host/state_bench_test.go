@@ -24,6 +24,7 @@ func BenchmarkGetDocument(b *testing.B) {
 		ID:         "large",
 		Data:       append(append([]byte(`{"x":"`), bytes.Repeat([]byte("x"), 10<<10)...), `"}`...),
 	})
+
 	host := w.host("a")
 	engine := js.NewEngine(js.Options{Hooks: []string{"nothing", "small", "large"}, Modules: host.Modules})
 	program, err := engine.Compile(b.Context(), []js.Source{{Name: "bench", Code: []byte(host.Prelude + `
@@ -33,6 +34,7 @@ func BenchmarkGetDocument(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	pool := engine.NewPool(program, js.Limits{}, nil)
 	defer pool.Close()
 	vm, err := pool.Get(b.Context())
@@ -40,6 +42,7 @@ func BenchmarkGetDocument(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer pool.Put(vm)
+
 	for i, name := range []string{"nothing", "small", "large"} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
@@ -52,6 +55,7 @@ func BenchmarkGetDocument(b *testing.B) {
 			}
 		})
 	}
+
 	data := w.data()
 	for name, id := range map[string]string{"small in Go": "1", "large in Go": "large"} {
 		b.Run(name, func(b *testing.B) {

@@ -31,6 +31,7 @@ func newWorld(tb testing.TB) world {
 		})
 		w.put(tb, &resource.Document{Namespace: ns, Collection: "shared", ID: "1", Data: []byte(`"of ` + ns + `"`)})
 	}
+
 	return w
 }
 
@@ -220,17 +221,20 @@ func TestStatePages(t *testing.T) {
 	w.put(t, &resource.Collection{Namespace: "a", Name: "many"})
 	w.put(t, &resource.Collection{Namespace: "a", Name: "many2"})
 	w.put(t, &resource.Document{Namespace: "a", Collection: "many2", ID: "1", Data: []byte(`1`)})
+
 	for i := range 120 {
 		w.put(t, &resource.Document{
 			Namespace: "a", Collection: "many", ID: string(rune('a'+i/26)) + string(rune('a'+i%26)), Data: []byte(`1`),
 		})
 	}
+
 	w.put(t, &resource.Collection{Namespace: "a", Name: "large"})
 	for _, id := range []string{"1", "2", "3"} {
 		w.put(t, &resource.Document{
 			Namespace: "a", Collection: "large", ID: id, Data: []byte(`"` + strings.Repeat("x", 4000) + `"`),
 		})
 	}
+
 	host := w.host("a")
 	host.Limits.Body = 9000 // two of the large ones
 	host.Prelude += `const page = async (q) => { const l = await getDocuments({ collection: "many", ...q }); return [l.length, l[0]?.id, l.at(-1)?.id] };`

@@ -64,6 +64,7 @@ func TestGetOrSetCacheAcrossCalls(t *testing.T) {
 				first.Limits.Timeout = time.Minute
 				var calls sync.WaitGroup
 				calls.Go(func() { first.Eval(t, tt.first) })
+
 				for range 5 {
 					calls.Go(func() {
 						got, err := h.Eval(t, `await sleep(1);
@@ -77,6 +78,7 @@ func TestGetOrSetCacheAcrossCalls(t *testing.T) {
 						}
 					})
 				}
+
 				calls.Wait()
 				if got, err := h.Eval(t, `return [getCache("k"), getCache("runs")]`); got != tt.after {
 					t.Errorf("afterwards: %s, %v, want %s", got, err, tt.after)
@@ -136,5 +138,6 @@ func TestGetOrSetCacheSharesErrors(t *testing.T) {
 			return %s`, name, tt.thrown, tt.seen,
 		)}
 	}
+
 	h.Run(t, cases)
 }

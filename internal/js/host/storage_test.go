@@ -106,6 +106,7 @@ func TestStorageNamespaces(t *testing.T) {
 		{"b", `deleteCache("k")`, ""},
 		{"a", `return getCache("k")`, `"of a"`},
 	}
+
 	for _, s := range steps {
 		got, err := newStorageHost(cache, s.namespace).Eval(t, s.code)
 		if err != nil || got != s.want {
@@ -125,6 +126,7 @@ func TestStorageExpiry(t *testing.T) {
 			const all = [];
 			for (const pause of [0.4, 0.1, 3599, 1]) { await later(pause); all.push(seen()); }
 			return all`)
+
 		if want := `[[1,2,3],[null,2,3],[null,2,3],[null,null,3]]`; err != nil || got != want {
 			t.Errorf("got %s, %v, want %s", got, err, want)
 		}

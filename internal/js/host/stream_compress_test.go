@@ -13,6 +13,7 @@ func TestCompressionStream(t *testing.T) {
 const bytes = (text) => new TextEncoder().encode(text);
 const join = async (s) => Uint8Array.from((await all(s)).flatMap((c) => [...c]));
 `}
+
 	streamHost.Run(t, map[string]hosttest.Case{
 		"there and back": {
 			Code: `const list = [];

@@ -16,6 +16,7 @@ func TestEndsOfStreams(t *testing.T) {
 		Prelude: streamPrelude + `const tick = () => new Promise((done) => setTimeout(done));`,
 		Globals: slices.Concat(stream.Globals(), abort.Globals(), encoding.Globals()),
 	}
+
 	h.Run(t, map[string]hosttest.Case{
 		"an abort waits for the running write": {
 			Code: `const log = []; let done, signal;

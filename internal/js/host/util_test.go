@@ -18,6 +18,7 @@ func TestReadWriteBody(t *testing.T) {
 			const message = (text, wait = (v) => v) => ({ body: text, readBody() { return wait(bytes(this.body).buffer) }, writeBody(v) { this.body = v } });
 			const change = async (m, fn) => [await readWriteBody(m, fn), m.body];`,
 	}
+
 	host.Run(t, map[string]hosttest.Case{
 		"body read at once": {Code: `return await change(message("é"), (s) => s + "!")`, Want: `["é!","é!"]`},
 		"body that is waited for": {

@@ -24,6 +24,7 @@ func BenchmarkWebCryptoVerify(b *testing.B) {
 			src := js.Source{
 				Name: "test", Code: []byte(code + "\nexport async function test() { return check(await ready) }"),
 			}
+
 			program, err := engine.Compile(b.Context(), []js.Source{src}, js.Limits{})
 			if err != nil {
 				b.Fatal(err)
@@ -31,6 +32,7 @@ func BenchmarkWebCryptoVerify(b *testing.B) {
 			pool := engine.NewPool(program, js.Limits{}, nil)
 			defer pool.Close()
 			b.ReportAllocs()
+
 			for b.Loop() {
 				vm, err := pool.Get(b.Context())
 				if err != nil {

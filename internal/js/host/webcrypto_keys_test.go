@@ -196,6 +196,7 @@ func TestRSA(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	pkcs8, _ := x509.MarshalPKCS8PrivateKey(private)
 	spki, _ := x509.MarshalPKIXPublicKey(&private.PublicKey)
 	sum := sha256.Sum256([]byte("text"))
@@ -215,6 +216,7 @@ func TestRSA(t *testing.T) {
 		const unwrap = (alg) => s.unwrapKey("raw", data, opener, oaep, alg, true, ["sign"]), key = unwrap({ name: "HMAC", hash: "SHA-1" });
 		results.push(await Promise.race([key, "pending"]), out(await s.exportKey("raw", await key), "utf8"), await unwrap("RC4").catch((e) => e.name));
 		return results`)
+
 	got, err := webCryptoHost.Eval(t, code)
 	if err != nil {
 		t.Fatal(err)
@@ -231,6 +233,7 @@ func TestRSAOfOtherKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	curve, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	ec, _ := x509.MarshalPKIXPublicKey(&curve.PublicKey)
 	n, _ := json.Marshal(base64.RawURLEncoding.EncodeToString(small.N.Bytes()))
@@ -312,6 +315,7 @@ func TestRSANumbers(t *testing.T) {
 		},
 		"p and q only": {[]string{n, "3", "3", "3", "3"}, "a private RSA key needs d, p, q, dp, dq and qi"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -323,18 +327,21 @@ func TestRSANumbers(t *testing.T) {
 					"n", "e", "d", "p", "q", "dp", "dq", "qi",
 				}[i]] = base64.RawURLEncoding.EncodeToString(number.Bytes())
 			}
+
 			inner, _ := asn1.Marshal(numbers)
 			pkcs8, _ := asn1.Marshal(struct {
 				Version   int
 				Algorithm pkix.AlgorithmIdentifier
 				Key       []byte
 			}{0, pkix.AlgorithmIdentifier{Algorithm: asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 1, 1}}, inner})
+
 			jwk, _ := json.Marshal(members)
 			got, err := webCryptoHost.Eval(
 				t,
 				`return [await failure(s.importKey("jwk", `+string(jwk)+`, `+sha+
 					`)), await failure(s.importKey("pkcs8", b("`+b64(pkcs8)+`", "base64"), `+sha+`))]`,
 			)
+
 			problem := `"DOM DataError: importKey: ` + tt.want + `"`
 			if want := `[` + problem + `,` + problem + `]`; got != want || err != nil {
 				t.Errorf("got %s, error %v, want %s", got, err, want)

@@ -47,12 +47,14 @@ func serve(t *testing.T) (server *httptest.Server, ended <-chan string) {
 			http.Redirect(w, r, "/echo", http.StatusFound)
 			return
 		}
+
 		ws, err := websocket.Accept(w, r, &websocket.AcceptOptions{Subprotocols: []string{"chat"}})
 		if err != nil {
 			return
 		}
 		defer ws.CloseNow() //nolint:errcheck // the client reports failures
 		ws.SetReadLimit(-1)
+
 		ctx := t.Context()
 		n, _ := strconv.Atoi(r.URL.RawQuery)
 		switch r.URL.Path {
@@ -61,6 +63,7 @@ func serve(t *testing.T) (server *httptest.Server, ended <-chan string) {
 		case "/silent":
 			<-ctx.Done()
 			return
+
 		case "/headers":
 			_ = ws.Write(ctx, websocket.MessageText, []byte(r.Header.Get("Authorization")+" "+r.UserAgent()))
 		case "/invalid":
@@ -71,10 +74,12 @@ func serve(t *testing.T) (server *httptest.Server, ended <-chan string) {
 			for i := range n {
 				_ = ws.Write(ctx, websocket.MessageText, fmt.Appendf(nil, "%-1000d", i))
 			}
+
 		default:
 			reports <- echo(ctx, ws, r.URL.Path == "/echo")
 			return
 		}
+
 		_ = ws.Close(4000, "bye")
 	}))
 	t.Cleanup(server.Close)
@@ -110,6 +115,7 @@ func TestWebSocketClient(t *testing.T) {
 	h.Globals = append(h.Globals, native.Function("hang", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
 		return js.Async(vm, func(ctx context.Context) (int, error) { <-ctx.Done(); return 0, ctx.Err() }, nil)
 	}))
+
 	h.Run(t, map[string]hosttest.Case{
 		"text": {
 			Code: `return talk("/echo", (ws) => { ws.send("é"); ws.send(""); ws.send(1) }, (ws, data, log) => log.push(data) === 3 && ws.close(3001, "done"))`,
@@ -177,6 +183,7 @@ func TestWebSocketClient(t *testing.T) {
 			Want: `"Syntax Syntax Syntax Syntax Syntax Type Type InvalidState InvalidAccess Syntax"`,
 		},
 	})
+
 	if got := h.Load(t, `new WebSocket(base)`); !strings.Contains(got, "connect in a hook") {
 		t.Errorf("at the top level: %q", got)
 	}
@@ -195,6 +202,7 @@ func TestWebSocketEndsWithHook(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	pool := engine.NewPool(program, h.Limits, nil)
 	defer pool.Close()
 	vm, err := pool.Get(t.Context())
@@ -202,6 +210,7 @@ func TestWebSocketEndsWithHook(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer pool.Put(vm)
+
 	for _, want := range []string{"1 undefined", "3 InvalidStateError"} {
 		run := vm.Start(t.Context(), 0, t)
 		if got, err := run.Wait(); err != nil || got.String() != want {
@@ -209,6 +218,7 @@ func TestWebSocketEndsWithHook(t *testing.T) {
 		}
 		run.End()
 	}
+
 	if got, want := <-ended, "a b 1001"; got != want {
 		t.Errorf("the server received %q, want %q", got, want)
 	}
@@ -230,6 +240,7 @@ func TestWebSocketNetworkRules(t *testing.T) {
 		_, _ = io.WriteString(w, "reached")
 	}))
 	defer server.Close()
+
 	for want, options := range map[string]fetch.Options{
 		"connections are disabled": {Policy: fetch.Off},
 		"only public addresses":    {Policy: fetch.Public},

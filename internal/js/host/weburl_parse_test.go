@@ -139,6 +139,7 @@ func TestURLParsing(t *testing.T) {
 		{"file:///C|/a/../..", "", "file:///C:/"},
 		{"/x", "file:///C:/a", "file:///C:/x"},
 	}
+
 	data, err := json.Marshal(rows)
 	if err != nil {
 		t.Fatal(err)
@@ -149,6 +150,7 @@ func TestURLParsing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var hrefs []string
 	if err := json.Unmarshal([]byte(got), &hrefs); err != nil {
 		t.Fatal(err)
@@ -196,6 +198,7 @@ func TestURLSetters(t *testing.T) {
 		{"http://h/#a", "hash", "", "http://h/"},
 		{"http://h/a", "href", "https://o/b", "https://o/b"},
 	}
+
 	data, err := json.Marshal(rows)
 	if err != nil {
 		t.Fatal(err)
@@ -208,6 +211,7 @@ func TestURLSetters(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var hrefs []string
 	if err := json.Unmarshal([]byte(got), &hrefs); err != nil {
 		t.Fatal(err)
@@ -263,6 +267,7 @@ func FuzzURL(f *testing.F) {
 	} {
 		f.Add(seed, "http://b/c")
 	}
+
 	f.Fuzz(func(t *testing.T, text, base string) {
 		args, err := json.Marshal([]string{text, base})
 		if err != nil {

@@ -24,6 +24,7 @@ func TestCacheFollowsInputs(t *testing.T) {
 	} {
 		write(t, filepath.Join(dir, name), code)
 	}
+
 	sibling := false
 	file := npm.File{
 		Path: filepath.Join(dir, "src", "main.ts"),
@@ -32,6 +33,7 @@ func TestCacheFollowsInputs(t *testing.T) {
 		),
 		Module: func(path string) bool { return sibling && path == "./near" },
 	}
+
 	var previous []byte
 	for _, edit := range []string{
 		"link v1", "link v2", "src/lib/a.js a2()", "src/lib/a.ts a3()", "node_modules/p/index.js p3()",
@@ -49,6 +51,7 @@ func TestCacheFollowsInputs(t *testing.T) {
 			sibling = true
 		case "main":
 			file.Code = append(file.Code, text...)
+
 		case "damage":
 			saved, _ := filepath.Glob(filepath.Join(store, "*"))
 			if len(saved) != 1 {
@@ -57,14 +60,17 @@ func TestCacheFollowsInputs(t *testing.T) {
 			data, _ := os.ReadFile(saved[0])
 			write(t, saved[0], string(data[:len(data)-9]))
 			previous = nil
+
 		default:
 			write(t, filepath.Join(dir, name), text)
 		}
+
 		want, _, err := file.Bundle()
 		if err != nil || bytes.Equal(want, previous) {
 			t.Fatalf("%s has no effect: %v", edit, err)
 		}
 		previous = want
+
 		for _, first := range []bool{true, false} {
 			var built atomic.Bool
 			cached := file

@@ -38,6 +38,7 @@ func TestBundle(t *testing.T) {
 	for name, code := range project {
 		write(t, filepath.Join(dir, name), code)
 	}
+
 	tests := map[string]struct {
 		code    string
 		limit   int
@@ -108,6 +109,7 @@ func TestBundle(t *testing.T) {
 			problem: "main.ts:2:7: Expected identifier but found \"=\"",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -122,6 +124,7 @@ func TestBundle(t *testing.T) {
 			if !ok {
 				return
 			}
+
 			for _, part := range tt.has {
 				if !strings.Contains(string(code), part) {
 					t.Errorf("lacks %s:\n%s", part, code)
@@ -130,6 +133,7 @@ func TestBundle(t *testing.T) {
 			if tt.lacks != "" && strings.Contains(string(code), tt.lacks) {
 				t.Errorf("has %s:\n%s", tt.lacks, code)
 			}
+
 			file.Code = code
 			if _, again, err := file.Bundle(); again || err != nil {
 				t.Errorf("the bundle is bundled again, %v", err)
@@ -185,17 +189,20 @@ func TestJSX(t *testing.T) {
 			code: page, config: `{"compilerOptions": {"jsx": }}`, problem: `tsconfig.json:1:29: Unexpected "}" in JSON`,
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
 			write(t, filepath.Join(dir, "node_modules/tiny/package.json"), `{"name": "tiny"}`)
 			write(t, filepath.Join(dir, "node_modules/tiny/index.js"), `export const make = () => "tiny"`)
+
 			write(
 				t,
 				filepath.Join(dir, "node_modules/tiny/jsx-runtime.js"),
 				`export const jsx = () => "tiny runtime", Fragment = 1;`,
 			)
+
 			write(
 				t,
 				filepath.Join(dir, "src/lib/page.tsx"),
@@ -209,6 +216,7 @@ func TestJSX(t *testing.T) {
 					`{"compilerOptions": {"jsx": "react-jsx", "jsxImportSource": "tiny"}}`,
 				)
 			}
+
 			if tt.file == "" {
 				tt.file = "main.tsx"
 			}
@@ -219,6 +227,7 @@ func TestJSX(t *testing.T) {
 			if ok != (tt.has != nil) {
 				t.Fatalf("bundled: %v\n%s", ok, code)
 			}
+
 			for _, part := range tt.has {
 				if !strings.Contains(string(code), part) {
 					t.Errorf("lacks %s:\n%s", part, code)
@@ -235,11 +244,13 @@ func TestPositions(t *testing.T) {
 	for name, code := range project {
 		write(t, filepath.Join(dir, name), code)
 	}
+
 	source := "import { shout } from \"shout\";\n\ninterface A {}\n\nexport const f = (a: A) =>\n  shout(\"here\");\n"
 	bundle, _, err := npm.File{Path: filepath.Join(dir, "main.ts"), Code: []byte(source)}.Bundle()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	code, m := sourcemap.Split(bundle)
 	for word, want := range map[string]string{`"here"`: "main.ts:6", "text.toUpper": "node_modules/shout/index.js:1"} {
 		before, _, _ := strings.Cut(string(code), word)
@@ -276,6 +287,7 @@ func TestEmbedsSource(t *testing.T) {
 	for name, code := range project {
 		write(t, filepath.Join(dir, name), code)
 	}
+
 	comment := "// é" + strings.Repeat("x", 8<<10) + "\n"
 	for _, code := range []string{
 		`import { upper } from "./lib/upper"; export default upper("a" as string);`, `export * from "./lib/upper";`,
@@ -306,6 +318,7 @@ func TestSourceNamesKeepDots(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if _, m := sourcemap.Split(bundle); m.Sources[0] != ".hidden/a.js" {
 		t.Errorf("sources: %q", m.Sources)
 	}

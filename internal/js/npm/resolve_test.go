@@ -48,6 +48,7 @@ func writeWorkspace(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for name, content := range workspace {
 		file := filepath.Join(dir, name)
 		target, link := strings.CutPrefix(content, "-> ")
@@ -62,6 +63,7 @@ func writeWorkspace(t *testing.T) string {
 			t.Skip(err)
 		}
 	}
+
 	return dir
 }
 
@@ -116,6 +118,7 @@ func TestResolve(t *testing.T) {
 		"missing file of a package":  {code: from("dep/none"), err: `main.ts:1:22: "dep/none" matches no file`},
 		"style sheet of the project": {code: `import "./lib/look.css"`, err: "look.css: CSS cannot be imported"},
 	}
+
 	for name, tt := range tests {
 		for _, folder := range []string{"app", "current"} {
 			t.Run(name+" in "+folder, func(t *testing.T) {
@@ -127,6 +130,7 @@ func TestResolve(t *testing.T) {
 				if tt.noModules {
 					file.Module = func(string) bool { return false }
 				}
+
 				code, ok, err := file.Bundle()
 				if (err == nil) != (tt.err == "") || !strings.Contains(text(err), tt.err) {
 					t.Fatalf("error %v, want %q", err, tt.err)
@@ -146,6 +150,7 @@ func TestPositionWithTSConfig(t *testing.T) {
 		Path: filepath.Join(writeWorkspace(t), "current", "main.tsx"),
 		Code: []byte("type A = 1;\n\n\nexport default <b>{here}</b>;"),
 	}
+
 	bundle, _, err := file.Bundle()
 	if err != nil {
 		t.Fatal(err)
@@ -174,6 +179,7 @@ func TestWatch(t *testing.T) {
 			Code:  []byte(from(path)),
 			Watch: func(path string) { watched.Store(path, true) },
 		}
+
 		_, _, _ = file.Bundle() // failures must be watched, too
 		for _, name := range want {
 			if _, ok := watched.Load(filepath.Join(dir, name)); !ok {

@@ -23,6 +23,7 @@ func mount(t *testing.T, dir, stamp string, files map[string]string) {
 	if stamp == "" {
 		return
 	}
+
 	for name, target := range links {
 		if err := os.Symlink(target, filepath.Join(dir, name)); err != nil {
 			t.Fatal(err)
@@ -37,6 +38,7 @@ func bundleInVolume(t *testing.T, root, stamp, code string) string {
 		"main.ts": code, "stored.ts": "export const word = 2", "near.ts": from("./stored"),
 		"index.js": "exports.word = 3", "lib/deep.ts": "export const word = 4",
 	})
+
 	bundle, ok, err := npm.File{
 		Path: filepath.Join(root, "config", "main.ts"), Code: []byte(code),
 		Module: func(path string) bool { return path == "./stored" },
@@ -44,6 +46,7 @@ func bundleInVolume(t *testing.T, root, stamp, code string) string {
 	if err != nil || !ok {
 		t.Fatalf("%s is not bundled: %v", code, err)
 	}
+
 	return string(bundle)
 }
 

@@ -25,11 +25,13 @@ func randomPattern(r *rand.Rand, depth int) string {
 		if depth > 0 && r.IntN(2) == 0 {
 			atom = pick(r, "(", "(?:") + randomPattern(r, depth-1) + ")"
 		}
+
 		b.WriteString(
 			atom + pick(r, "", "", "*", "+", "?", "+?", "{2}", "{1,2}", "{01}", "{,2}") +
 				pick(r, "", "", "", "", "", "|", `\b`, "$"),
 		)
 	}
+
 	return b.String()
 }
 
@@ -45,11 +47,13 @@ func TestLinearAgreesWithBacktracking(t *testing.T) {
 		if linear == nil {
 			continue
 		}
+
 		m, err := NewMatcher(w.Source, w.Flags)
 		if err != nil {
 			continue
 		}
 		compared++
+
 		for range 30 {
 			text := ""
 			for range r.IntN(6) {
@@ -81,6 +85,7 @@ func TestSurrogatesAreLikeOtherCodeUnits(t *testing.T) {
 				`[a\ud83d\ude00]`, `[a\ud83d\ude01]`,
 			) + pick(r, "", "", "", "+", "?", "|")
 		}
+
 		source, _, err := Translate(Written{Source: pattern})
 		if err != nil {
 			t.Fatal(err)
@@ -88,6 +93,7 @@ func TestSurrogatesAreLikeOtherCodeUnits(t *testing.T) {
 		translated, swapped := regexp2.MustCompile(source, regexp2.ECMAScript), regexp2.MustCompile(
 			swap.Replace(pattern), regexp2.ECMAScript,
 		)
+
 		for range 10 {
 			var units, others []rune
 			for range r.IntN(6) {
@@ -98,6 +104,7 @@ func TestSurrogatesAreLikeOtherCodeUnits(t *testing.T) {
 				}
 				others = append(others, c)
 			}
+
 			got, _ := translated.FindRunesMatch(units)
 			want, _ := swapped.FindRunesMatch(others)
 			if (got == nil) != (want == nil) ||

@@ -34,6 +34,7 @@ func TestStream(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			err := Stream("f", tt.options, func(f *os.File) error {
 				_, err := f.WriteString("new")
 				return errors.Join(err, tt.writeErr)
@@ -41,12 +42,14 @@ func TestStream(t *testing.T) {
 			if !errors.Is(err, tt.err) {
 				t.Errorf("got error %v, want %v", err, tt.err)
 			}
+
 			got := files{}
 			names, _ := filepath.Glob("*")
 			for _, name := range names {
 				text, _ := os.ReadFile(name)
 				got[name] = string(text)
 			}
+
 			if diff := cmp.Diff(tt.after, got); diff != "" {
 				t.Errorf("files (-want +got):\n%s", diff)
 			}

@@ -25,6 +25,7 @@ func TestParse(t *testing.T) {
 			t.Errorf("Portable(%q) = %q, want %v", text, Portable(text), want)
 		}
 	}
+
 	for _, text := range []string{
 		"",
 		"d",
@@ -46,6 +47,7 @@ func TestParse(t *testing.T) {
 			t.Errorf("Parse(%.20q) = %v, %v", text, got, err)
 		}
 	}
+
 	if _, err := Parse("30"); err == nil || err.Error() != `needs a unit: write "30s" if that is meant` {
 		t.Errorf("a number: %v", err)
 	}

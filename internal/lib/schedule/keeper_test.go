@@ -51,6 +51,7 @@ func (c *cluster) node(name string) *Keeper {
 			if busy {
 				return true, nil
 			}
+
 			run(ctx)
 			c.mu.Lock()
 			defer c.mu.Unlock()
@@ -114,6 +115,7 @@ func TestKeeper(t *testing.T) {
 			}
 			return func() { cancel(); following.Wait() }
 		}
+
 		wait := func(d time.Duration) { time.Sleep(d); synctest.Wait() }
 
 		stop := follow("a", "b", "c")
@@ -138,6 +140,7 @@ func TestKeeper(t *testing.T) {
 		wait(30 * time.Minute)
 		c.expect(t)
 		c.mu.Lock()
+
 		c.down = false
 		c.mu.Unlock()
 		wait(10 * time.Minute)
@@ -155,6 +158,7 @@ func TestRunsDoNotOverlap(t *testing.T) {
 			lengths, edits := seedtest.Rand(seed, 1), seedtest.Rand(seed, 2)
 			var running atomic.Int32
 			lastDue, lastEnd := start, start
+
 			run := func(ctx context.Context, _ Job, due time.Time) error {
 				defer running.Add(-1)
 				if running.Add(1) > 1 {
@@ -167,10 +171,12 @@ func TestRunsDoNotOverlap(t *testing.T) {
 						lastDue.Sub(start), lastEnd.Sub(start),
 					)
 				}
+
 				sleepUntil(ctx, time.Now().Add(time.Duration(lengths.Int64N(int64(4*interval)))))
 				lastDue, lastEnd = due, time.Now()
 				return nil
 			}
+
 			ctx, cancel := context.WithCancel(t.Context())
 			var following sync.WaitGroup
 			for _, name := range []string{"a", "b", "c"} {
@@ -178,6 +184,7 @@ func TestRunsDoNotOverlap(t *testing.T) {
 				keeper.Run = run
 				following.Go(func() { keeper.Follow(ctx) })
 			}
+
 			for time.Since(start) < 10*time.Minute {
 				sleepUntil(ctx, time.Now().Add(interval+time.Duration(edits.Int64N(int64(time.Minute)))))
 				c.put(Job{"slow", "@every 10s", time.Now()})

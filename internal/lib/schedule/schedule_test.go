@@ -24,6 +24,7 @@ func TestTimes(t *testing.T) {
 		"TZ=Europe/Berlin 0 9 * * *":       {"2026-03-28T08:00:00Z", "2026-03-29T07:00:00Z"},
 		"CRON_TZ=Europe/Berlin 30 2 * * *": {"2026-03-28T01:30:00Z", "2026-03-29T01:30:00Z"},
 	}
+
 	for text, want := range tests {
 		s, err := Parse(text)
 		if err != nil {
@@ -37,6 +38,7 @@ func TestTimes(t *testing.T) {
 			t.Errorf("%s: the last time until %v is %v", text, next, s.Last(next))
 		}
 	}
+
 	for _, text := range []string{
 		"", "* * * *", "* * * * * *", "61 * * * *", "0 0 30 2 *", "@sometimes", "@manual", "@every 10ms", "@every 0d",
 		"@every -1d", "@every d", "@every_start 1h", "TZ=Mars 0 0 * * *",
@@ -116,12 +118,14 @@ func TestClockChanges(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		s, at := mustParse(t, "TZ=Europe/Berlin "+test.text), test.from
 		var runs []string
 		for range 3 {
 			at = s.Next(at)
 			runs = append(runs, at.In(berlin).Format("02 15:04 MST"))
 		}
+
 		if got := strings.Join(runs, ", "); got != test.want {
 			t.Errorf("%s: got %s, want %s", test.text, got, test.want)
 		}
@@ -141,6 +145,7 @@ func TestDailyRunsOnce(t *testing.T) {
 			s := mustParse(t, text)
 			first := s.Next(time.Date(2025, 1, 10, 0, 0, 0, 0, time.UTC))
 			at := first
+
 			for range 365 {
 				next := s.Next(at)
 				for _, between := range []time.Time{
@@ -153,8 +158,10 @@ func TestDailyRunsOnce(t *testing.T) {
 						)
 					}
 				}
+
 				at = next
 			}
+
 			if want := first.AddDate(1, 0, 0); !at.Equal(want) {
 				t.Errorf("%s: 365 runs after %v is %v, want %v", text, first, at, want)
 			}

@@ -24,6 +24,7 @@ func TestMap(t *testing.T) {
 		{{Column: 2, Source: 1, Line: 4, Original: 6}, {Column: 9, Source: 0, Line: 1, Original: 0}},
 		{{Source: 1}},
 	}
+
 	m := &sourcemap.Map{Version: 3, Sources: []string{"a.ts", "b.ts"}}
 	m.SetSegments(lines)
 	code, read := sourcemap.Split([]byte("one\n  two\nthree\n" + m.Comment()))

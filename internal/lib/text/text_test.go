@@ -18,6 +18,7 @@ func TestDecode(t *testing.T) {
 		}
 		return string(data)
 	}
+
 	little := encoded(unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().Bytes([]byte(sample)))
 	big := encoded(unicode.UTF16(unicode.BigEndian, unicode.UseBOM).NewEncoder().Bytes([]byte(sample)))
 	for name, file := range map[string]string{
@@ -38,6 +39,7 @@ func TestDecode(t *testing.T) {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}
 	}
+
 	const cure = "save the file as UTF-8"
 	for name, tt := range map[string]struct{ file, want string }{
 		"Windows-1252": {
@@ -64,6 +66,7 @@ func TestDecode(t *testing.T) {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}
 	}
+
 	if got, err := Decode(nil); err != nil || len(got) != 0 {
 		t.Errorf("nothing: %q, %v", got, err)
 	}

@@ -16,6 +16,7 @@ func TestWord(t *testing.T) {
 			t.Errorf("%s: %q", name, got)
 		}
 	}
+
 	for _, s := range []string{"", `"`, `"a'`, `"a"b`, "\xff"} {
 		if got := Word(s); got != s {
 			t.Errorf("%q became %q", s, got)

@@ -18,6 +18,7 @@ func TestWarnsOfJoinedEntries(t *testing.T) {
 			t.Errorf("%s: %q", path, got)
 		}
 	}
+
 	for url, want := range map[string]int{
 		"http://a,http://b": 1, "http://a/v1, https://b/v1": 1, "http://a/x,y": 0, "http://a/?to=http://b": 0,
 	} {
@@ -36,17 +37,20 @@ func TestWarnsOfForeignSyntax(t *testing.T) {
 			t.Errorf("%v %v %s: %q", r.Methods, r.Paths, r.Rewrite, got)
 		}
 	}
+
 	for _, end := range []string{
 		"{proxy+}", "{p...}", "{*p}", "{**p}", "{*}", "{p=**}", "{p?}", "{p:.*}", "{p:path}", "{id:int}/b",
 		".*", "(.+)", "[0-9]+", `\d+`, "(b|c)/*", "b$", "<id>", "<int:id>", "[id]", "[...p]",
 	} {
 		check(resource.Route{Paths: []string{"/a/" + end}}, 1)
 	}
+
 	for _, end := range []string{
 		"{p:.+}.pdf", "{id:[0-9]+}", "{t:(b|c)}", "$metadata", "Items({id})", "c++", ".well-known/*", "shop.v1.*",
 	} {
 		check(resource.Route{Paths: []string{"/a/" + end}}, 0)
 	}
+
 	for url, want := range map[string]int{
 		"http://a/u/{id}": 1, "http://a/*": 1, "http://a/{proxy+}": 1, "http://a/:id": 1, "http://a/?q={id}": 0,
 	} {
@@ -55,6 +59,7 @@ func TestWarnsOfForeignSyntax(t *testing.T) {
 			t.Errorf("%s: %v, %q", url, err, Service(&s))
 		}
 	}
+
 	for _, method := range []string{"ANY", "ALL", "GET|POST"} {
 		check(resource.Route{Methods: []string{method}}, 1)
 	}
@@ -88,6 +93,7 @@ func TestParameterFindings(t *testing.T) {
 		Name: "r", Namespace: "shop", Paths: []string{"/{id}/{file}"},
 		Use: []byte(`[{"caddy":"header X {path.id}{path.file}{path.dir}","when":"{path.uid} == ''"}]`),
 	}
+
 	route := Resource{"route", "shop", "r"}
 	want := Findings{
 		{
@@ -100,6 +106,7 @@ func TestParameterFindings(t *testing.T) {
 				"rename the parameter",
 		},
 	}
+
 	if diff := cmp.Diff(want, Route(r, when.Reads)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}

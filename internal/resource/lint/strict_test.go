@@ -17,6 +17,7 @@ func TestStrictFailsOnTheSameRulesForever(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var failing []string
 	for _, doc := range Docs() {
 		if (Options{Strictness: Strict}).Fails(Finding{Rule: doc.Rule}) {
@@ -26,6 +27,7 @@ func TestStrictFailsOnTheSameRulesForever(t *testing.T) {
 			t.Errorf("%s passes --strict=all", doc.Rule)
 		}
 	}
+
 	if diff := cmp.Diff(strings.Fields(string(released)), failing); diff != "" {
 		t.Errorf("(-0.4.0 +now):\n%s", diff)
 	}

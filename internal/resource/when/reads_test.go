@@ -53,6 +53,7 @@ func TestNames(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
+
 	if !Reads(`header({{query.name}: '1'})`).ComputedNames {
 		t.Error("a computed name went unnoticed")
 	}
@@ -86,6 +87,7 @@ func TestManyAlternativesKeepTheirWords(t *testing.T) {
 	for i := range 100 {
 		fmt.Fprintf(&pattern, "/(Left%dx|Right%[1]dx)", i)
 	}
+
 	var shapes []string
 	for _, c := range Reads("path_regexp('" + pattern.String() + "')").Comparisons {
 		shapes = append(shapes, c.Value)
@@ -93,6 +95,7 @@ func TestManyAlternativesKeepTheirWords(t *testing.T) {
 	if len(shapes) > 100*maxProduct {
 		t.Errorf("%d shapes", len(shapes))
 	}
+
 	for i := range 100 {
 		if word := fmt.Sprintf("Right%dx", i); !strings.Contains(strings.Join(shapes, " "), word) {
 			t.Errorf("%s is missing", word)

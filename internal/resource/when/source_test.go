@@ -39,6 +39,7 @@ func TestNoPackageSearchesConditions(t *testing.T) {
 		case !strings.HasSuffix(name, ".go"), strings.HasSuffix(name, "_test.go"):
 			return nil
 		}
+
 		source, err := fs.ReadFile(root, name)
 		if err != nil {
 			return err
@@ -47,6 +48,7 @@ func TestNoPackageSearchesConditions(t *testing.T) {
 		if err != nil {
 			return err
 		}
+
 		for node := range ast.Preorder(file) {
 			if call, ok := node.(*ast.CallExpr); !ok || !searchesCondition(call) {
 				continue
@@ -57,6 +59,7 @@ func TestNoPackageSearchesConditions(t *testing.T) {
 				t.Errorf("%s searches the text of a condition", files.Position(node.Pos()))
 			}
 		}
+
 		return nil
 	})
 	if err != nil || exempt == 0 {

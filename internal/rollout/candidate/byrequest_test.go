@@ -36,6 +36,7 @@ func rollOutByRequest(t *testing.T, random *rand.Rand, clients int, rate float64
 	if added != (regression{}) {
 		worst, r.rec.MaxLatency = 0.1, 100*time.Millisecond // harm shows only in requests that would succeed
 	}
+
 	for i := range callers {
 		callers[i].median = 2 * math.Pow(50, random.Float64())
 		switch random.IntN(8) {
@@ -45,6 +46,7 @@ func rollOutByRequest(t *testing.T, random *rand.Rand, clients int, rate float64
 			callers[i].rejected = worst * random.Float64()
 		}
 	}
+
 	assigned := map[float64]sample{}
 	state, _ := r.play(3*((1+extraSteps)*step+int(maxWait.Seconds())), func(int) {
 		for at := random.ExpFloat64(); at < rate; at += random.ExpFloat64() {
@@ -59,6 +61,7 @@ func rollOutByRequest(t *testing.T, random *rand.Rand, clients int, rate float64
 					took += time.Second
 				}
 			}
+
 			if random.Float64() < c.rejected {
 				status = http.StatusTooManyRequests
 			}
@@ -66,6 +69,7 @@ func rollOutByRequest(t *testing.T, random *rand.Rand, clients int, rate float64
 			r.nodes[random.IntN(len(r.nodes))].Served(&request, status, random.Float64() < c.failing)
 		}
 	})
+
 	for share, s := range assigned {
 		if math.Abs(s.failed-share*s.n) > 3+6*math.Sqrt(s.n*share*(1-share)) {
 			t.Errorf("the step of %s served %v of %v requests", Percent(share), s.failed, s.n)
@@ -74,6 +78,7 @@ func rollOutByRequest(t *testing.T, random *rand.Rand, clients int, rate float64
 	if state == Aborted && added == (regression{}) {
 		t.Log("harmless, at", Percent(r.rec.Share), r.rec.Aborted)
 	}
+
 	return state
 }
 
@@ -127,6 +132,7 @@ func TestLatencyLimit(t *testing.T) {
 		r.nodes[0].SetEarlier(map[Route]Earlier{
 			route: {Group{Served: Served{Requests: 500}}, Latency{P50: 10 * ms, P95: 10 * ms}},
 		})
+
 		state, _ := r.play(1000, func(second int) {
 			for i := range 20 {
 				request, took := Open{Route: route, InCanary: i%2 == 0 || tt.share == 1, maxLatency: tt.limit}, tt.live
@@ -139,6 +145,7 @@ func TestLatencyLimit(t *testing.T) {
 				r.nodes[0].Served(&request, http.StatusOK, false)
 			}
 		})
+
 		p95 := r.counts().Latency.Canary.P95
 		if state != tt.want || (state == Promoted && (p95-tt.tried).Abs() > tt.tried/10) {
 			t.Errorf("%s: %s %q with a p95 of %s, want %s", name, state, r.rec.Aborted, p95, tt.want)

@@ -24,6 +24,7 @@ func TestTakes(t *testing.T) {
 	if taken < 400 || taken > 600 {
 		t.Errorf("%d of 10,000 clients, want 5%%", taken)
 	}
+
 	for share, want := range map[float64]bool{0: false, 1: true} {
 		if r := (Record{Mode: Canary, Share: share}); r.takes("10.0.0.1") != want {
 			t.Errorf("a share of %v takes a client: %t", share, !want)
@@ -39,6 +40,7 @@ func TestSum(t *testing.T) {
 		a.Touched()
 		a.Differs(d, Example{Method: "GET", URL: "a/1"})
 	}
+
 	b.Untouched()
 	b.Touched()
 	b.Differs(d, Example{Method: "GET", URL: "a/2"})

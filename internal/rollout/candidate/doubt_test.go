@@ -14,6 +14,7 @@ func TestDoubt(t *testing.T) {
 		status, ms int
 		cache      string
 	}
+
 	type cycle []response
 	ok, slow, missing := response{200, 5, ""}, response{200, 1600, ""}, response{404, 5, ""}
 	failed, hit, miss := response{503, 1, ""}, response{200, 1, "hit"}, response{200, 400, "miss"}
@@ -43,6 +44,7 @@ func TestDoubt(t *testing.T) {
 			earlier := map[Route]Earlier{route: {Group{Served: tt.earlier}, quick}}
 			r.nodes[0].SetEarlier(earlier)
 			r.judge.setEarlier(earlier)
+
 			state, _ := r.play(5000, func(second int) {
 				for group, responses := range []cycle{tt.live, tt.tried} {
 					if second >= tt.n || responses == nil {
@@ -56,10 +58,12 @@ func TestDoubt(t *testing.T) {
 					if one == hit {
 						request.Saved = time.Duration(miss.ms) * time.Millisecond
 					}
+
 					request.latency.Store(int64(one.ms) * int64(time.Millisecond))
 					r.nodes[0].Served(&request, one.status, one == failed)
 				}
 			})
+
 			report := NewReport(r.rec, r.now)
 			report.Conclude(r.rec, r.now)
 			r.judge.Describe(report)
@@ -67,6 +71,7 @@ func TestDoubt(t *testing.T) {
 			if conclusive && tt.doubt != "" {
 				want = Aborted + Inconclusive
 			}
+
 			said := report.Reason + strings.Join(report.Doubts, "")
 			if got != want || !strings.Contains(said, tt.doubt) || (said == "") != (tt.doubt == "") {
 				t.Errorf("%s, conclusive %t: %s %q, want %s %q", name, conclusive, got, said, want, tt.doubt)

@@ -46,6 +46,7 @@ func TestJudge(t *testing.T) {
 		r.judge.setEarlier(map[Route]Earlier{{Namespace: "n", Name: "r"}: {Group: Group{Served: Served{1000, failed}}}})
 		return r
 	}
+
 	twoFail := func(status, healthy int) func(*run, int) {
 		return func(r *run, _ int) {
 			r.rec.Max4xx = new(0.05)
@@ -60,6 +61,7 @@ func TestJudge(t *testing.T) {
 			}
 		}
 	}
+
 	for name, tt := range map[string]struct {
 		run      *run
 		traffic  func(r *run, second int)
@@ -192,6 +194,7 @@ func TestFaultsPromoteNoBrokenCanary(t *testing.T) {
 					r.judge, restarted = Judge{}, true
 				}
 			}
+
 			var reached []Counts
 			for _, n := range r.nodes[:1+random.IntN(3)] {
 				reached = append(reached, n.Counts())
@@ -220,16 +223,19 @@ func TestReportIsBounded(t *testing.T) {
 	for i := range maxRoutes {
 		r.send(fmt.Sprint(i), false, 1, 0, 0)
 	}
+
 	report := NewReport(r.rec, r.now)
 	report.Counts = r.counts()
 	if len(report.Routes) != 1+maxRoutes || report.Live.Requests != maxRoutes {
 		t.Errorf("%d routes and %+v", len(report.Routes), report.Live)
 	}
+
 	r.judge.Describe(report)
 	var sum Groups
 	for _, p := range report.Timeline.Points {
 		sum.add(p.Groups)
 	}
+
 	if n := len(report.Timeline.Points); n > maxPoints || sum.Canary.Requests != 1000 ||
 		len(report.Routes) != shownRoutes || report.Routes[0].Name != "worst" {
 		t.Errorf("%d points with %+v, and the routes %+v", n, sum, report.Routes)

@@ -35,6 +35,7 @@ func (n noisyRollout) play(random *rand.Rand, rate float64) (state, reason strin
 	if n.brokenOnce {
 		r.send("rare", true, 1, 1, http.StatusBadGateway)
 	}
+
 	state, seconds = r.play(7200, func(int) {
 		for at := random.ExpFloat64(); at < rate; at += random.ExpFloat64() {
 			route := strconv.Itoa(n.route(random))
@@ -43,6 +44,7 @@ func (n noisyRollout) play(random *rand.Rand, rate float64) (state, reason strin
 			if request.InCanary && (n.only == "" || n.only == route) {
 				m.failing, m.slow = m.failing+n.added.failing, m.slow+n.added.slow
 			}
+
 			took := time.Duration(20 * math.Exp(random.NormFloat64()/2) * float64(time.Millisecond))
 			if random.Float64() < m.slow {
 				took += time.Second
@@ -50,10 +52,12 @@ func (n noisyRollout) play(random *rand.Rand, rate float64) (state, reason strin
 			if random.Float64() < m.missing {
 				status = http.StatusNotFound
 			}
+
 			request.latency.Store(int64(took))
 			r.nodes[0].Served(&request, status, random.Float64() < m.failing)
 		}
 	})
+
 	return state, r.rec.Aborted, seconds
 }
 
@@ -63,6 +67,7 @@ func TestUnattendedRollouts(t *testing.T) {
 	rates := mark.Sample(t, []int{1}, []int{1, 10, 100})
 	t.Parallel()
 	usual := mix{failing: 0.003, missing: 0.02}
+
 	for i, tt := range []struct {
 		name    string
 		rollout noisyRollout
@@ -82,6 +87,7 @@ func TestUnattendedRollouts(t *testing.T) {
 			if tt.rollout.brokenOnce { // chance plays no part, and every step is extended
 				runs = 1
 			}
+
 			random, wrong := seedtest.Rand(uint64(200+i), uint64(rate)), 0
 			for range runs {
 				if state, reason, _ := tt.rollout.play(random, float64(rate)); state != tt.want {
@@ -89,6 +95,7 @@ func TestUnattendedRollouts(t *testing.T) {
 					t.Log(state, reason)
 				}
 			}
+
 			t.Logf("%s, %d/s: %d of %d were not %s", tt.name, rate, wrong, runs, tt.want)
 			allowed := 0
 			if tt.want == Promoted {
@@ -116,6 +123,7 @@ func TestManyRoutes(t *testing.T) {
 		// patience is twice the time of the three steps, in seconds.
 		patience = 2 * 3 * 300
 	)
+
 	alike := func(random *rand.Rand) int { return random.IntN(routes) }
 	longTail := func(random *rand.Rand) int { return min(routes-1, int(8*random.ExpFloat64())) }
 	noise, harm := mix{failing: 0.007}, mix{failing: 1.0 / 6}

@@ -60,6 +60,7 @@ func (r *run) play(seconds int, traffic func(second int)) (string, int) {
 			r.rec.Share, r.rec.Schedule.Due = share, r.now.Add(r.rec.Schedule.Step)
 		}
 	}
+
 	return Running, seconds
 }
 
@@ -94,6 +95,7 @@ func (s scenario) simulate(random *rand.Rand, background, added float64) (state 
 		address string
 		rank    float64
 	}, []int{20, 200, 2000}[random.IntN(3)])
+
 	for i := range clients {
 		clients[i].address, clients[i].rank = strconv.Itoa(random.IntN(1e9)), random.Float64()
 	}
@@ -103,6 +105,7 @@ func (s scenario) simulate(random *rand.Rand, background, added float64) (state 
 		{Namespace: "n", Name: "c"},
 		{Namespace: "n", Name: "d"},
 	}
+
 	first, outage := 500/(s.rate*float64(s.step)*1.3), s.outages(random, background)
 	return r.play(3*((1+extraSteps)*s.step+int(maxWait.Seconds())), func(int) {
 		usual := 0.0
@@ -112,18 +115,21 @@ func (s scenario) simulate(random *rand.Rand, background, added float64) (state 
 		case "bursts":
 			usual = outage()
 		}
+
 		for at := random.ExpFloat64(); at < s.rate; at += random.ExpFloat64() {
 			u := random.Float64()
 			client, risk := clients[1+int(u*math.Sqrt(u)*float64(len(clients)-1))], usual // some send more than others
 			if s.pattern == "client" && random.Float64() < background {
 				client, risk = clients[0], 1
 			}
+
 			request := Open{InCanary: client.rank < r.rec.Share, Client: client.address, Route: routes[0]}
 			if random.Float64() >= first {
 				request.Route = routes[1+random.IntN(len(routes)-1)]
 			} else if request.InCanary {
 				risk += added
 			}
+
 			r.nodes[random.IntN(len(r.nodes))].Served(&request, http.StatusOK, random.Float64() < risk)
 		}
 	})
@@ -157,6 +163,7 @@ func TestRolloutsAtScale(t *testing.T) {
 			if s.rate == 1000 && n < 100 { // these take the longest
 				n = max(1, n/4)
 			}
+
 			t.Run(fmt.Sprint(s.rate, "-", row.pattern, "-", row.background), func(t *testing.T) {
 				var aborted, missed, took, longest int
 				for range n {
@@ -165,6 +172,7 @@ func TestRolloutsAtScale(t *testing.T) {
 					if harmless == Running || harmful == Running {
 						t.Fatal("a rollout has not ended")
 					}
+
 					took, longest = took+seconds, max(longest, seconds)
 					if harmless == Aborted {
 						aborted++
@@ -173,6 +181,7 @@ func TestRolloutsAtScale(t *testing.T) {
 						missed++
 					}
 				}
+
 				planned := float64(3 * s.step)
 				t.Logf(
 					"%s: of %d, %d harmless aborted, %d harmful promoted; harmless took %.1f times the plan, at most %.1f",
@@ -183,6 +192,7 @@ func TestRolloutsAtScale(t *testing.T) {
 					float64(took)/float64(n)/planned,
 					float64(longest)/planned,
 				)
+
 				all, allAborted, allMissed = all+n, allAborted+aborted, allMissed+missed
 				if tooMany(aborted, n) ||
 					tooMany(missed, n) {

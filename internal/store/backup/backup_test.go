@@ -64,6 +64,7 @@ func inBubble(t *testing.T, test func(t *testing.T, source *fakeSource, dir stri
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var data bytes.Buffer
 	if _, err = db.Backup(&data, time.Now()); errors.Join(err, db.Close()) != nil {
 		t.Fatal(err)
@@ -118,6 +119,7 @@ func TestRestartsAndReloadsKeepTheSchedule(t *testing.T) {
 			pass(7 * time.Minute)
 			stop()
 		}
+
 		expectFiles(t, dir, at("020000"), at("030000"))
 		for name, want := range map[string]os.FileMode{"": 0o700, at("030000"): 0o600} {
 			if info, err := os.Stat(filepath.Join(dir, name)); err != nil ||
@@ -136,6 +138,7 @@ func TestOnlyOwnFilesAreDeleted(t *testing.T) {
 			"dgate-a-19990101T000000Z.backup.age", "dgate-a-19990101T000000.5Z.backup", ".dgate-b-incomplete",
 			"dgate-a-20990101T000000Z.backup",
 		}
+
 		const directory = "dgate-a-19980101T000000Z.backup"
 		err := os.MkdirAll(filepath.Join(dir, directory), 0o700)
 		for _, name := range append(slices.Clone(foreign), ".dgate-a-incomplete") {
@@ -144,6 +147,7 @@ func TestOnlyOwnFilesAreDeleted(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		start(t, source, dir)
 		pass(2 * time.Hour)
 		expectFiles(t, dir, append(foreign, directory, at("010000"), at("020000"))...)
@@ -163,6 +167,7 @@ func TestFailureLosesNothing(t *testing.T) {
 					filepath.Base(got.Last.Path) != at("010000") {
 					t.Errorf("status: %+v", got)
 				}
+
 				source.set(nil, false, nil)
 				pass(time.Minute)
 				expectFiles(t, dir, at("010000"), at("020300"))
@@ -182,11 +187,13 @@ func TestDamagedFileIsReplacedAfterRestart(t *testing.T) {
 		if err := os.Truncate(s.Status().Last.Path, 10); err != nil {
 			t.Fatal(err)
 		}
+
 		source.set(errors.New("joining"), false, nil)
 		s, _ = start(t, source, dir)
 		if got := s.Status(); got.Last != (File{}) || got.Problem == nil || got.Failures != 0 {
 			t.Errorf("status: %+v", got)
 		}
+
 		source.set(nil, false, nil)
 		pass(time.Second)
 		expectFiles(t, dir, at("000000"), at("000101"))
@@ -223,6 +230,7 @@ func TestLowerKeepFreesAFullDisk(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
+
 				s.Configure(Options{Dir: dir, Interval: time.Hour, Keep: 1})
 				synctest.Wait()
 				expectFiles(t, dir, want...)

@@ -61,6 +61,7 @@ func dataKeys(t testing.TB, store *changetest.Store) (keys []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return keys
 }
 
@@ -69,11 +70,13 @@ func TestRoundTrip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	tests := map[string]keyring.Source{
 		"a key":        configured(keyring.NewKEK()),
 		"a passphrase": configured(passphrase),
 		"a file":       {File: filepath.Join(t.TempDir(), keyring.FileName)},
 	}
+
 	for name, source := range tests {
 		t.Run(name, func(t *testing.T) {
 			store := changetest.New(t)
@@ -87,6 +90,7 @@ func TestRoundTrip(t *testing.T) {
 					t.Error("two ciphertexts of one value are equal")
 				}
 			}
+
 			text := seal(t, k, plain)
 			opens(t, keyring.New(store, source), text) // as after a restart
 			if n := len(dataKeys(t, store)); n != 1 {
@@ -116,6 +120,7 @@ func TestMovedValues(t *testing.T) {
 		"plain text":        {secret, "data", plain},
 		"nothing":           {secret, "data", ""},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			got, err := k.Open(tt.key, tt.field, tt.text)
@@ -140,11 +145,13 @@ func TestNothingInTheClear(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var snapshot bytes.Buffer
 	if _, err := store.DB().Snapshot(&snapshot); err != nil {
 		t.Fatal(err)
 	}
 	stored := text + strings.Join(dataKeys(t, store), "\n") + snapshot.String()
+
 	for _, leak := range []string{
 		plain, base64.RawURLEncoding.EncodeToString([]byte(plain))[:16], string(bytes.TrimSpace(kek)),
 	} {
@@ -160,6 +167,7 @@ func TestRace(t *testing.T) {
 	kek := keyring.NewKEK()
 	texts := make([]string, 16)
 	var wg sync.WaitGroup
+
 	for i := range texts {
 		node := keyring.New(store, configured(kek))
 		wg.Go(func() {
@@ -169,11 +177,13 @@ func TestRace(t *testing.T) {
 			}
 		})
 	}
+
 	wg.Wait()
 	k := keyring.New(store, configured(kek))
 	for _, text := range texts {
 		opens(t, k, text)
 	}
+
 	if n := len(dataKeys(t, store)); n != 1 {
 		t.Errorf("there are %d data keys, want 1", n)
 	}
@@ -189,11 +199,13 @@ func TestYearlyKey(t *testing.T) {
 		if n := len(dataKeys(t, store)); n != 1 {
 			t.Errorf("after 364 days there are %d data keys, want 1", n)
 		}
+
 		time.Sleep(2 * 24 * time.Hour)
 		second := seal(t, k, plain)
 		if n := len(dataKeys(t, store)); n != 2 {
 			t.Errorf("after a year there are %d data keys, want 2", n)
 		}
+
 		opens(t, k, first)
 		opens(t, k, second)
 	})

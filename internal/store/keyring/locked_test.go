@@ -30,11 +30,13 @@ func TestAnotherKEK(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	propose(t, store, op)
 	passphrase, err := keyring.ParseKEK("correct horse battery staple")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	before := dataKeys(t, store)
 	for name, source := range map[string]keyring.Source{
 		"another key":  configured(keyring.NewKEK()),
@@ -51,6 +53,7 @@ func TestAnotherKEK(t *testing.T) {
 			if _, err := k.Unlock(t.Context()); !keyring.Locked(err) {
 				t.Errorf("Unlock: error %v", err)
 			}
+
 			_, err = k.Seal(t.Context(), resource.Key{Kind: "secret", Namespace: "default", Name: "new"}, "data", plain)
 			if resource.CodeOf(err) != resource.Conflict || !keyring.Locked(err) ||
 				!strings.Contains(err.Error(), want) {
@@ -58,6 +61,7 @@ func TestAnotherKEK(t *testing.T) {
 			}
 		})
 	}
+
 	if now := dataKeys(t, store); len(now) != 1 || now[0] != before[0] {
 		t.Errorf("data keys changed from %v to %v", before, now)
 	}
@@ -86,6 +90,7 @@ func TestManyLockedKeys(t *testing.T) {
 		}
 		ops = append(ops, op)
 	}
+
 	propose(t, store, ops...)
 	k := keyring.New(store, configured(keyring.NewKEK()))
 	for _, name := range "abcdefghij" {
@@ -93,6 +98,7 @@ func TestManyLockedKeys(t *testing.T) {
 			Key: resource.Key{Kind: state.DataKey, Name: string(name)}, Data: []byte(`{"version":1}`),
 		})
 	}
+
 	allocs := testing.AllocsPerRun(5, func() {
 		if _, err := k.Unlock(t.Context()); err != nil {
 			t.Error(err)

@@ -52,6 +52,7 @@ func TestParseKEK(t *testing.T) {
 			"", "must be 32 bytes as hex or base64, or a passphrase of at least 16 characters",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			kek, err := keyring.ParseKEK(tt.text)
@@ -60,12 +61,14 @@ func TestParseKEK(t *testing.T) {
 			}
 		})
 	}
+
 	store := changetest.New(t)
 	a, errA := keyring.ParseKEK(hexKey)
 	b, errB := keyring.ParseKEK(base64Key)
 	if errA != nil || errB != nil {
 		t.Fatal(errA, errB)
 	}
+
 	opens(t, keyring.New(store, configured(b)), seal(t, keyring.New(store, configured(a)), plain))
 }
 
@@ -77,11 +80,13 @@ func TestFormsOfOneKey(t *testing.T) {
 	for _, b := range []byte(key + "\r\n") {
 		utf16.Write([]byte{b, 0})
 	}
+
 	quoted, fromWindows := `"`+key+`"`, "\xff\xfe"+utf16.String()
 	forms := map[string]string{
 		"in quotes, as docker leaves them": quoted, "in single quotes": "'" + key + "'", "before a comma": key + ",",
 		"with a byte-order mark": "\ufeff" + key, "in UTF-16": fromWindows,
 	}
+
 	reads := func(t *testing.T, store *changetest.Store, with, text string) {
 		t.Helper()
 		before := dataKeys(t, store)
@@ -94,6 +99,7 @@ func TestFormsOfOneKey(t *testing.T) {
 			t.Errorf("data keys changed:\n%s", diff)
 		}
 	}
+
 	store := changetest.New(t)
 	text := seal(t, withKey(t, store, key), plain)
 	for name, form := range forms {
@@ -130,6 +136,7 @@ func TestFile(t *testing.T) {
 	if _, err := os.Stat(file); !os.IsNotExist(err) {
 		t.Errorf("the key file exists already: %v", err)
 	}
+
 	seal(t, k, plain)
 	info, err := os.Stat(file)
 	if err != nil {
@@ -149,6 +156,7 @@ func TestDamagedFile(t *testing.T) {
 	if err := os.WriteFile(file, []byte("oops-secret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	_, err := keyring.New(changetest.New(t), keyring.Source{File: file}).Seal(t.Context(), secret, "data", plain)
 	want := "encrypt secret default/k: encryption key file: " + file +
 		" does not hold 32 bytes as hex or base64; restore it from a backup"
@@ -171,6 +179,7 @@ func TestChangeOfKEK(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	steps := []struct {
 		name        string
 		with, after keyring.Source
@@ -180,12 +189,14 @@ func TestChangeOfKEK(t *testing.T) {
 		{"key to passphrase", configured(passphrase, second), configured(passphrase)},
 		{"passphrase to key", configured(first, passphrase), configured(first)},
 	}
+
 	for _, step := range steps {
 		k := keyring.New(store, step.with)
 		opens(t, k, text)
 		if renewed, err := k.Unlock(t.Context()); err != nil || renewed != 1 {
 			t.Fatal(step.name, renewed, err)
 		}
+
 		stored := dataKeys(t, store)
 		k = keyring.New(store, step.after)
 		opens(t, k, text)
@@ -205,6 +216,7 @@ func TestChangeInMemory(t *testing.T) {
 	keks := []*keyring.KEK{keyring.NewKEK()}
 	k := keyring.New(store, keyring.Source{Keys: func() []*keyring.KEK { return keks }, File: file})
 	text := seal(t, k, plain)
+
 	for _, next := range [][]*keyring.KEK{{keyring.NewKEK()}, nil} {
 		keks = next
 		if _, err := k.Unlock(t.Context()); err != nil {

@@ -50,6 +50,7 @@ func TestWatchTriesAgain(t *testing.T) {
 		k := keyring.New(store, configured(newer, older))
 		var renewed atomic.Int64
 		var failed atomic.Value
+
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan struct{})
 		go func() {
@@ -61,6 +62,7 @@ func TestWatchTriesAgain(t *testing.T) {
 				}
 			})
 		}()
+
 		store.down.Store(true)
 		if _, err := k.Unlock(t.Context()); resource.CodeOf(err) != resource.NoLeader {
 			t.Errorf("without a leader: %v", err)
@@ -69,11 +71,13 @@ func TestWatchTriesAgain(t *testing.T) {
 		if renewed.Load() != 0 || failed.Load() == nil {
 			t.Error("it should have been tried again, without success")
 		}
+
 		store.down.Store(false)
 		time.Sleep(time.Minute)
 		if renewed.Load() != 1 {
 			t.Errorf("%d renewed", renewed.Load())
 		}
+
 		opens(t, keyring.New(store, configured(newer)), text)
 		cancel()
 		<-ended
@@ -91,6 +95,7 @@ func TestRestoredFromAnotherCluster(t *testing.T) {
 		if _, err := from.DB().Backup(&backup, time.Now()); err != nil {
 			t.Fatal(err)
 		}
+
 		store := changetest.New(t)
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan struct{})
@@ -98,6 +103,7 @@ func TestRestoredFromAnotherCluster(t *testing.T) {
 			defer close(ended)
 			keyring.New(store, configured(common, old)).Watch(ctx, func(int, error) {})
 		}()
+
 		synctest.Wait()
 		if err := restore(store, backup.Bytes()); err != nil {
 			t.Fatal(err)
@@ -130,16 +136,19 @@ func TestTwoNodes(t *testing.T) {
 		second := keyring.New(store, keyring.Source{
 			File: filepath.Join(t.TempDir(), keyring.FileName), Keys: func() []*keyring.KEK { return sources[1] },
 		})
+
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan struct{}, 2)
 		for _, k := range []*keyring.Keyring{first, second} {
 			go func() { k.Watch(ctx, func(int, error) {}); ended <- struct{}{} }()
 		}
+
 		synctest.Wait()
 		seal(t, second, "something of the cluster")
 		if err := restore(store, backup.Bytes()); err != nil {
 			t.Fatal(err)
 		}
+
 		synctest.Wait()
 		for _, k := range []*keyring.Keyring{first, second} {
 			opens(t, k, text)
@@ -147,6 +156,7 @@ func TestTwoNodes(t *testing.T) {
 				t.Errorf("locked: %s", locked)
 			}
 		}
+
 		opens(t, keyring.New(store, configured(common)), text)
 
 		// The first one has the next KEK already.
@@ -154,11 +164,13 @@ func TestTwoNodes(t *testing.T) {
 		if renewed, err := first.Unlock(t.Context()); renewed != 1 || err != nil {
 			t.Errorf("%d renewed: %v", renewed, err)
 		}
+
 		before := dataKeys(t, store)
 		time.Sleep(5 * time.Minute)
 		if after := dataKeys(t, store); after[0] != before[0] {
 			t.Error("one node undoes what the other did")
 		}
+
 		opens(t, second, text)
 		cancel()
 		<-ended
@@ -184,6 +196,7 @@ func TestLockedForStatus(t *testing.T) {
 	if locked := wrong.Locked(); locked != "" {
 		t.Errorf("with nothing stored: %s", locked)
 	}
+
 	file := resource.Key{Kind: state.File, Name: "certificates/a/a.key"}
 	text, err := right.Seal(t.Context(), file, "value", plain)
 	if err != nil {
@@ -192,6 +205,7 @@ func TestLockedForStatus(t *testing.T) {
 	if locked := wrong.Locked(); locked != "" {
 		t.Errorf("with a key that nothing uses: %s", locked)
 	}
+
 	propose(t, store, state.Op{Key: file, Data: append([]byte{'s'}, text...)})
 	if locked := wrong.Locked(); !strings.Contains(locked, file.Name) ||
 		!strings.Contains(locked, "give this node the encryption_key") {
@@ -203,6 +217,7 @@ func TestLockedForStatus(t *testing.T) {
 	if locked := right.Locked(); locked != "" {
 		t.Errorf("with the right key: %s", locked)
 	}
+
 	if _, err := wrong.Unlock(t.Context()); !keyring.Locked(err) {
 		t.Errorf("Unlock: %v", err)
 	}

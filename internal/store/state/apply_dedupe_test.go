@@ -16,6 +16,7 @@ func TestForgottenCommand(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
+
 	index := uint64(0)
 	apply := func(id byte, since uint64, data string) Outcome {
 		t.Helper()
@@ -25,6 +26,7 @@ func TestForgottenCommand(t *testing.T) {
 			Since: since,
 			Ops:   []Op{{Key: resource.Key{Kind: Setting, Name: "x"}, Data: []byte(data)}},
 		}
+
 		entry, err := cmd.Encode()
 		if err != nil {
 			t.Fatal(err)
@@ -32,11 +34,13 @@ func TestForgottenCommand(t *testing.T) {
 		index++
 		return db.Apply([]Entry{{Index: index, Term: 1, Data: entry}})[0]
 	}
+
 	for id := byte(1); id <= 8; id++ {
 		if o := apply(id, 0, string('a'+rune(id))); o.Err != nil {
 			t.Fatal(o.Err)
 		}
 	}
+
 	if o := apply(1, 0, "b"); o.Err != nil || o.Index != 1 {
 		t.Errorf("while it is remembered: %+v", o)
 	}
@@ -45,6 +49,7 @@ func TestForgottenCommand(t *testing.T) {
 			t.Fatal(o.Err)
 		}
 	}
+
 	if o := apply(1, 0, "b"); !errors.Is(o.Err, ErrForgotten) || resource.CodeOf(o.Err) != resource.OutcomeUnknown {
 		t.Errorf("when it is forgotten: %+v", o)
 	}
@@ -95,6 +100,7 @@ func TestLevelOfSchedules(t *testing.T) {
 	if got := (&Command{Ops: []Op{put(t, module)}}).Level(); got != 1 {
 		t.Errorf("without a schedule: got %d", got)
 	}
+
 	module.Schedule = "@daily"
 	if got := (&Command{Ops: []Op{put(t, module)}}).Level(); got != LevelSchedules {
 		t.Errorf("got %d, want %d", got, LevelSchedules)

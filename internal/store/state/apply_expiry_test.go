@@ -32,6 +32,7 @@ func TestExpiry(t *testing.T) {
 		s.ids++
 		return s.command(Command{ID: [16]byte{2, byte(s.ids)}, Time: when, Ops: ops})
 	}
+
 	data := func(o Outcome) string {
 		t.Helper()
 		if o.Err != nil {
@@ -43,6 +44,7 @@ func TestExpiry(t *testing.T) {
 		}
 		return string(doc.(*resource.Document).Data)
 	}
+
 	first := count(t, "a")
 	first.Expires = end
 	if got := data(at(end.Add(-2), first)); got != `{"n":1}` {
@@ -56,6 +58,7 @@ func TestExpiry(t *testing.T) {
 	if got := data(at(end.Add(-time.Second), count(t, "a"))); got != `{"n":2}` {
 		t.Errorf("a second count is %s", got)
 	}
+
 	// The end stays when it counts; a copy knows it, too.
 	var snapshot bytes.Buffer
 	if _, err := s.Snapshot(&snapshot); err != nil {
@@ -67,6 +70,7 @@ func TestExpiry(t *testing.T) {
 	if found, err := s.Expired(end); !found || err != nil {
 		t.Errorf("nothing has expired: %v", err)
 	}
+
 	if got := data(at(end, count(t, "a", Condition{Mode: Absent}))); got != `{"n":1}` {
 		t.Errorf("at its end it counts on: %s", got)
 	}
@@ -93,6 +97,7 @@ func TestExpiredIsNotRead(t *testing.T) {
 	for id, end := range map[string]time.Time{"a": past, "b": {}, "c": past, "d": future} {
 		s.must(put(t, counter(id, end)))
 	}
+
 	if _, found := s.get(key("document", "c/a")); found {
 		t.Error("a was read")
 	}
@@ -123,6 +128,7 @@ func TestCountedAgain(t *testing.T) {
 	if first.Err != nil || again.Err != nil || !bytes.Equal(first.Results[0].Data, again.Results[0].Data) {
 		t.Errorf("%s, then %s; %v, %v", first.Results[0].Data, again.Results[0].Data, first.Err, again.Err)
 	}
+
 	s.must(count(t, "a"))
 	if o := s.command(cmd); resource.CodeOf(o.Err) != resource.OutcomeUnknown {
 		t.Errorf("after another count: %+v", o)
@@ -137,6 +143,7 @@ func TestExpiredDoNotLink(t *testing.T) {
 	for i := range maxExpired + 1 {
 		ops = append(ops, put(t, counter(strconv.Itoa(i), end)))
 	}
+
 	s.must(ops...)
 	remove := Delete(key("collection", "c"), Condition{})
 	if o := s.command(Command{

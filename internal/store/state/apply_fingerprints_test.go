@@ -17,6 +17,7 @@ func TestPrints(t *testing.T) {
 	old, other := collection("c", `{"type":"object"}`), collection("c", `{"type":"string"}`)
 	doc := func(id, data string, against *resource.Collection) Op { return document(t, "c", id, data, against) }
 	gone := Delete(resource.MustKind("document").KeyOf("default", "c", "d"), Condition{})
+
 	// The store has: collection c (objects), document d in it, collection empty.
 	tests := map[string]struct {
 		ops  []Op
@@ -95,6 +96,7 @@ func TestPrints(t *testing.T) {
 			"cannot delete namespace: default: collections still linked",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			s := open(t)
@@ -111,6 +113,7 @@ func TestPrints(t *testing.T) {
 				}
 				return
 			}
+
 			if outcome.Err == nil {
 				t.Fatal("accepted")
 			}
@@ -134,6 +137,7 @@ func TestEncodePrints(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	got, err := Decode(data)
 	if err != nil {
 		t.Fatal(err)
@@ -154,6 +158,7 @@ func TestRecordsWithoutFingerprints(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s, err := decodeStored(value, true)
 	if err != nil {
 		t.Fatal(err)
@@ -165,6 +170,7 @@ func TestRecordsWithoutFingerprints(t *testing.T) {
 	if diff := cmp.Diff(want, s, cmp.AllowUnexported(stored{})); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
+
 	if again := hex.EncodeToString(want.encode()); again != hex.EncodeToString(value) {
 		t.Errorf("it is written differently: %s", again)
 	}
@@ -179,6 +185,7 @@ func TestPages(t *testing.T) {
 			ops = append(ops, document(t, coll, id, fmt.Sprintf("%q", coll), nil))
 		}
 	}
+
 	s.must(ops...)
 	tests := map[string]struct {
 		prefix string
@@ -193,6 +200,7 @@ func TestPages(t *testing.T) {
 		"no such":          {"b/", 0, nil, 0},
 		"a negative start": {"ab/", -1, []string{"ab/1", "ab/10", "ab/2", "ab/~", "ab/é/x"}, 5},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			err := s.View(func(r *Reader) error {
@@ -209,6 +217,7 @@ func TestPages(t *testing.T) {
 						t.Errorf("page (-want +got):\n%s", diff)
 					}
 				}
+
 				if n := r.Count("document", "default", tt.prefix); n != tt.count {
 					t.Errorf("count %d, want %d", n, tt.count)
 				}
@@ -227,6 +236,7 @@ func TestPagesOfNobody(t *testing.T) {
 	s.must(put(t, collection("a", "")), document(t, "a", "1", `1`, nil), document(t, "a", "2", `2`, nil))
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
+
 	err := s.View(func(r *Reader) error {
 		for rec, err := range r.Page(ctx, "document", "default", "a/", 1) {
 			if err != nil {

@@ -23,11 +23,13 @@ func TestNotUnderstood(t *testing.T) {
 		}
 		return data
 	}
+
 	// edit puts a field into the envelope and a right checksum at its end.
 	edit := func(t *testing.T, add func([]byte) []byte) []byte {
 		data := valid(t, nil)
 		return appendChecksum(add(data[:len(data)-checksumSize]))
 	}
+
 	tests := map[string]struct {
 		entry func(t *testing.T) []byte
 		want  string // "" means it is applied
@@ -63,6 +65,7 @@ func TestNotUnderstood(t *testing.T) {
 			return edit(t, func(b []byte) []byte { return protowire.AppendTag(b, 3, protowire.StartGroupType) })
 		}, "malformed"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			s := open(t)
@@ -77,6 +80,7 @@ func TestNotUnderstood(t *testing.T) {
 					}),
 				},
 			}
+
 			outcomes := s.Apply(entries)
 			if outcomes[0].Err != nil {
 				t.Errorf("the entry before: %v", outcomes[0].Err)
@@ -87,6 +91,7 @@ func TestNotUnderstood(t *testing.T) {
 				}
 				return
 			}
+
 			var halt *HaltError
 			for _, o := range append(outcomes[1:], s.Apply(entries[2:])...) {
 				if !errors.As(o.Err, &halt) || halt.Index != 3 || !strings.Contains(halt.Reason, tt.want) {
@@ -99,6 +104,7 @@ func TestNotUnderstood(t *testing.T) {
 			if _, ok := s.get(key("service", "a")); !ok {
 				t.Error("what was applied cannot be read any more")
 			}
+
 			if _, err := s.BeginSnapshot(); !errors.As(err, &halt) {
 				t.Errorf("snapshot: %v", err)
 			}
@@ -114,6 +120,7 @@ func TestPanic(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var entries []Entry
 	for i, op := range []Op{
 		put(t, service("b", "http://b")), put(t, route("r", "", nil, get, "/r")), put(t, service("c", "http://c")),
@@ -125,6 +132,7 @@ func TestPanic(t *testing.T) {
 		}
 		entries = append(entries, Entry{Index: s.index + uint64(i) + 1, Term: 1, Data: data})
 	}
+
 	outcomes := s.Apply(entries)
 	if outcomes[0].Err != nil || outcomes[0].Results == nil {
 		t.Errorf("before: %+v", outcomes[0])

@@ -55,6 +55,7 @@ func (s *script) internal(name string) Op {
 	case 3:
 		return Op{Key: session, Data: []byte(s.name()), If: s.condition()}
 	}
+
 	return Op{Key: lock, Data: []byte(s.name()), If: s.condition(), Needs: []resource.Key{session}}
 }
 
@@ -73,6 +74,7 @@ func (s *script) op() Op {
 		}
 		return Delete(kind.Key(ns, name), s.condition())
 	}
+
 	var obj resource.Object
 	var against map[resource.Key]string
 	var increment resource.Increment
@@ -81,12 +83,14 @@ func (s *script) op() Op {
 		obj = &resource.Namespace{Name: ns, Tags: []string{s.name()}}
 	case 1, 2:
 		obj = &resource.Service{Name: name, Namespace: ns, URLs: []string{"http://" + s.name()}}
+
 	case 3, 4:
 		code := s.name()
 		if s.rnd.IntN(10) == 0 {
 			code = strings.Repeat(code, 400<<10) // travels in chunks
 		}
 		obj = &resource.Module{Name: name, Namespace: ns, Payload: []byte(code)}
+
 	case 5, 6:
 		obj = s.collection(ns, name)
 	case 7, 8:
@@ -101,6 +105,7 @@ func (s *script) op() Op {
 			increment = resource.Increment{s.name(): int64(s.rnd.IntN(9) - 4), s.name(): 1}
 		}
 		against = map[resource.Key]string{c.Key(): c.Fingerprint()}
+
 	case 9:
 		obj = &resource.Secret{Name: name, Namespace: ns, Data: s.name()}
 	default:
@@ -118,6 +123,7 @@ func (s *script) op() Op {
 		_ = r.Validate() // paths that say the same twice are as good as others here
 		obj = r
 	}
+
 	op, err := Put(obj, s.condition())
 	if err != nil {
 		s.t.Fatal(err)
@@ -148,6 +154,7 @@ func (s *script) command() Command {
 	for range 1 + s.rnd.IntN(4) {
 		cmd.Ops = append(cmd.Ops, s.op())
 	}
+
 	// An increment keeps the fingerprint in the data, so checkDocuments cannot see that its result was validated
 	// against another one. That needs a command with two versions of the collection.
 	for i, op := range cmd.Ops {
@@ -162,6 +169,7 @@ func (s *script) command() Command {
 	if s.rnd.IntN(20) == 0 {
 		cmd.ClusterID, cmd.ReplaceID = "c"+s.name(), true
 	}
+
 	if s.rnd.IntN(3) > 0 {
 		cmd.Origin = &Origin{Author: s.name()}
 	}
@@ -177,11 +185,13 @@ func (s *script) log(commands int) (entries []Entry, last map[uint64]Command) {
 		entries = append(entries, e)
 		s.now = e.Index
 	}
+
 	first := Command{ClusterID: "c", Ops: []Op{put(s.t, namespace("default"))}, Time: testTime}
 	data, err := first.Encode()
 	if err != nil {
 		s.t.Fatal(err)
 	}
+
 	add(Entry{Data: data})
 	var backup []byte
 	for i := range commands {
@@ -193,11 +203,13 @@ func (s *script) log(commands int) (entries []Entry, last map[uint64]Command) {
 		if i > commands/4 && s.rnd.IntN(20) == 0 {
 			backup = backupOf(s.t, entries)
 		}
+
 		cmd := s.command()
 		data, err := cmd.Encode()
 		if err != nil {
 			s.t.Fatal(err)
 		}
+
 		parts := Split(data)
 		if s.rnd.IntN(10) == 0 {
 			parts = append(parts, parts[0]) // something is sent twice, or out of order
@@ -212,6 +224,7 @@ func (s *script) log(commands int) (entries []Entry, last map[uint64]Command) {
 			add(Entry{NoOp: true, Data: []byte("configuration")})
 		}
 	}
+
 	return entries, last
 }
 
@@ -224,6 +237,7 @@ func (s *script) restore(backup []byte) (entries [][]byte) {
 	if s.rnd.IntN(8) == 0 {
 		cmd.Ops = cmd.Ops[:1]
 	}
+
 	s.ids++
 	last := Command{
 		ID:      [16]byte{7: byte(s.ids), 8: byte(s.ids >> 8)},
@@ -232,6 +246,7 @@ func (s *script) restore(backup []byte) (entries [][]byte) {
 		Restore: r,
 		Origin:  &Origin{},
 	}
+
 	for _, cmd := range []Command{cmd, last, last} {
 		data, err := cmd.Encode()
 		if err != nil {
@@ -239,5 +254,6 @@ func (s *script) restore(backup []byte) (entries [][]byte) {
 		}
 		entries = append(entries, Split(data)...)
 	}
+
 	return entries
 }

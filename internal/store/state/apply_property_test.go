@@ -23,6 +23,7 @@ func backupOf(t *testing.T, entries []Entry) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	db.Apply(entries)
 	var buf bytes.Buffer
 	if _, err := db.Backup(&buf, testTime); err != nil {
@@ -31,6 +32,7 @@ func backupOf(t *testing.T, entries []Entry) []byte {
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	return buf.Bytes()
 }
 
@@ -48,29 +50,34 @@ func TestDeterminism(t *testing.T) {
 	if testing.Short() {
 		rounds = 3
 	}
+
 	var forgotten atomic.Int64
 	t.Cleanup(func() {
 		if forgotten.Load() == 0 {
 			t.Error("no command came too late")
 		}
 	})
+
 	for round := range rounds {
 		t.Run(fmt.Sprint(round), func(t *testing.T) {
 			t.Parallel()
 			s := &script{t: t, rnd: seedtest.Rand(uint64(round), 7)}
 			log, commands := s.log(150)
 			appliedAt := map[[16]byte]uint64{}
+
 			one := run(t, log, func(db *DB, rest []Entry) (int, *DB) {
 				// Whatever was tried again, nothing was applied twice.
 				latest := db.current()
 				if at, ok := appliedAt[latest.latest]; ok && at != latest.latestIndex && latest.latest != [16]byte{} {
 					t.Errorf("the command of entry %d was applied again at %d", at, latest.latestIndex)
 				}
+
 				appliedAt[latest.latest] = latest.latestIndex
 				cmd, ok := commands[rest[0].Index]
 				if !ok {
 					return 1, db
 				}
+
 				// A retry that was applied before is answered from memory, not judged again.
 				if db.remembers(t, rest[0].Data) {
 					return 1, db
@@ -84,9 +91,11 @@ func TestDeterminism(t *testing.T) {
 				if diff := cmp.Diff(describe(checked), describe(outcome.Err)); diff != "" {
 					t.Errorf("entry %d: Apply and Check disagree (-check +apply):\n%s", rest[0].Index, diff)
 				}
+
 				checkDocuments(t, db)
 				return 1, db
 			})
+
 			var random *rand.Rand
 			for name, step := range map[string]func(*DB, []Entry) (int, *DB){
 				"batches": func(db *DB, rest []Entry) (int, *DB) { return 1 + random.IntN(20), db },
@@ -124,6 +133,7 @@ func checkDocuments(t *testing.T, db *DB) {
 			if err != nil {
 				return err
 			}
+
 			doc := obj.(*resource.Document)
 			coll, _, err := r.Get(doc.References()[0].Target)
 			if err != nil {
@@ -133,6 +143,7 @@ func checkDocuments(t *testing.T, db *DB) {
 				t.Errorf("%s was checked against %s, its collection is %s", rec.Key, doc.Data, coll.Fingerprint)
 			}
 		}
+
 		return nil
 	})
 	if err != nil {
@@ -146,6 +157,7 @@ func (db *DB) remembers(t *testing.T, data []byte) bool {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var known bool
 	err = db.View(func(r *Reader) error {
 		known = r.tx.Bucket(bucketIDs).Get(cmd.ID[:]) != nil
@@ -154,6 +166,7 @@ func (db *DB) remembers(t *testing.T, data []byte) bool {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return known
 }
 
@@ -164,6 +177,7 @@ func run(t *testing.T, log []Entry, step func(*DB, []Entry) (int, *DB)) map[stri
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for done := 0; done < len(log); {
 		var n int
 		n, db = step(db, log[done:])
@@ -176,6 +190,7 @@ func run(t *testing.T, log []Entry, step func(*DB, []Entry) (int, *DB)) map[stri
 		}
 		done += n
 	}
+
 	if err := db.Halted(); err != nil {
 		t.Fatal(err)
 	}
@@ -183,6 +198,7 @@ func run(t *testing.T, log []Entry, step func(*DB, []Entry) (int, *DB)) map[stri
 	if err := db.Close(); err != nil {
 		t.Error(err)
 	}
+
 	return all
 }
 
@@ -209,6 +225,7 @@ func copied(t *testing.T, db *DB) *DB {
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	db, err := Open(t.TempDir(), Options{window: smallWindow, bounds: smallBounds})
 	if err != nil {
 		t.Fatal(err)
@@ -216,6 +233,7 @@ func copied(t *testing.T, db *DB) *DB {
 	if err := db.Restore(&buf); err != nil {
 		t.Fatal(err)
 	}
+
 	return db
 }
 
@@ -228,6 +246,7 @@ func dump(t *testing.T, db *DB) map[string]string {
 		}
 		return hex.EncodeToString(b)
 	}
+
 	var walk func(path string, b *bolt.Bucket)
 	walk = func(path string, b *bolt.Bucket) {
 		err := b.ForEach(func(k, v []byte) error {
@@ -242,6 +261,7 @@ func dump(t *testing.T, db *DB) map[string]string {
 			t.Fatal(err)
 		}
 	}
+
 	err := db.View(func(r *Reader) error {
 		return r.tx.ForEach(func(name []byte, b *bolt.Bucket) error { walk(string(name), b); return nil })
 	})

@@ -119,6 +119,7 @@ func TestMistakes(t *testing.T) {
 			code: resource.InUse, text: "service default/s: cannot delete service: s: routes still linked",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			s := open(t)
@@ -127,6 +128,7 @@ func TestMistakes(t *testing.T) {
 				put(t, route("r1", "s", []string{"m"}, get, "/r1")),
 				put(t, route("u", "", nil, []string{"*"}, "/u/{id}")),
 			)
+
 			hash := s.Hash()
 			checked := s.Check(tt.ops)
 			outcome := s.apply(tt.ops...)
@@ -139,6 +141,7 @@ func TestMistakes(t *testing.T) {
 				}
 				return
 			}
+
 			if outcome.Err == nil {
 				t.Fatal("accepted")
 			}
@@ -148,6 +151,7 @@ func TestMistakes(t *testing.T) {
 			if diff := cmp.Diff(tt.text, outcome.Err.Error()); diff != "" {
 				t.Errorf("text (-want +got):\n%s", diff)
 			}
+
 			var fields []string
 			for _, f := range resource.FieldErrors(outcome.Err) {
 				fields = append(fields, f.Field+": "+f.Problem)
@@ -180,12 +184,14 @@ func TestPutTwice(t *testing.T) {
 	if r := first.Results[0]; !r.Created || !r.Changed || r.Version != first.Index {
 		t.Errorf("first put: %+v", r)
 	}
+
 	hash, log := s.Hash(), s.Changelog()
 	same := s.must(put(t, service("s", "http://a")))
 	if r := same.Results[0]; r.Created || r.Changed || r.Version != first.Index ||
 		!r.UpdatedAt.Equal(first.Results[0].UpdatedAt) {
 		t.Errorf("identical put: %+v", r)
 	}
+
 	log.Index = same.Index // it was applied
 	if s.Hash() != hash || s.Changelog() != log {
 		t.Error("an identical put changed the hash or the changelog")
@@ -196,6 +202,7 @@ func TestPutTwice(t *testing.T) {
 		!r.UpdatedAt.After(r.CreatedAt) {
 		t.Errorf("second put: %+v", r)
 	}
+
 	rec, ok := s.get(key("service", "s"))
 	if !ok {
 		t.Fatal("not stored")
@@ -203,6 +210,7 @@ func TestPutTwice(t *testing.T) {
 	if diff := cmp.Diff(r.Record, rec); diff != "" {
 		t.Errorf("result and record (-result +record):\n%s", diff)
 	}
+
 	obj, err := rec.Object()
 	if err != nil {
 		t.Fatal(err)

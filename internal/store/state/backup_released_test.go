@@ -17,6 +17,7 @@ func TestReleasedBackupHistory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	header, _, err := VerifyBackup(bytes.NewReader(backup))
 	if err != nil {
 		t.Fatal(err)
@@ -36,6 +37,7 @@ func TestReleasedBackupHistory(t *testing.T) {
 				return err
 			}
 			line := fmt.Sprintf("%s: %d", tx.Source, len(tx.Changes))
+
 			for _, c := range tx.Changes {
 				if !c.Before.Exists() {
 					continue
@@ -48,10 +50,13 @@ func TestReleasedBackupHistory(t *testing.T) {
 					line += fmt.Sprintf(", with the old %s %s", c.Key.Kind, c.Key.Name)
 				}
 			}
+
 			got = append(got, line)
 		}
+
 		return nil
 	})
+
 	want := []string{
 		"restore: 0",
 		"command: 1, with the old key revoked",
@@ -60,6 +65,7 @@ func TestReleasedBackupHistory(t *testing.T) {
 		"file: 24", // policies.yaml
 		"file: 13", // resources.yaml
 	}
+
 	if diff := cmp.Diff(want, got); err != nil || diff != "" {
 		t.Errorf("%v, transactions and their numbers of changes (-want +got):\n%s", err, diff)
 	}

@@ -70,6 +70,7 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 		put(t, service("moved", "http://old")),
 		put(t, route("r", "moved", nil, get, "/r")),
 	)
+
 	from.must(own("old")...)
 	data := from.backup()
 
@@ -80,6 +81,7 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 		put(t, service("gone", "http://new")),
 		put(t, route("other", "gone", nil, get, "/r")),
 	)
+
 	to.must(own("new")...)
 	lock, _ := to.get(resource.Key{Kind: Lock, Name: "l"})
 	before := Command{ID: [16]byte{0xaa}, Ops: []Op{put(t, service("gone", "http://before"))}}
@@ -97,6 +99,7 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 		}
 		return err
 	})
+
 	if err := errors.Join(err, during); err != nil {
 		t.Fatal(err)
 	}
@@ -113,11 +116,13 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 				)
 			}
 		}
+
 		for _, kind := range internalKinds {
 			k := resource.Key{Kind: kind, Namespace: "x", Name: "a"}
 			if kind == Lock {
 				k = resource.Key{Kind: kind, Name: "l"}
 			}
+
 			rec, ok := to.get(k)
 			want := map[string]string{
 				DataKey: "old", Job: "old", File: "old", Instances: "old", Part: "", PendingSchema: "",
@@ -130,6 +135,7 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 				t.Errorf("%s: %q %v, want %q", kind, rec.Data, ok, text)
 			}
 		}
+
 		if got, _ := to.get(lock.Key); got.Version != lock.Version {
 			t.Errorf("the token of a lock went from %d to %d", lock.Version, got.Version)
 		}
@@ -137,6 +143,7 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 			t.Errorf("the id is %s, bound to %s", to.ClusterID(), to.SealID())
 		}
 	}
+
 	check(to)
 	if to.Hash() == hash || to.Changelog().Count == changes || to.Applied() != to.index {
 		t.Errorf("description: %+v at %d", to.Changelog(), to.Applied())
@@ -148,6 +155,7 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 		r.Index != from.index || !r.Taken.Equal(testTime) {
 		t.Errorf("last restore: %+v %v %v", r, ok, err)
 	}
+
 	// References and claims are those of the backup.
 	if o := to.apply(del("service", "moved")); resource.CodeOf(o.Err) != resource.InUse {
 		t.Errorf("delete of what a restored route needs: %v", o.Err)
@@ -157,6 +165,7 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 	); resource.CodeOf(o.Err) != resource.ValidationFailed {
 		t.Errorf("a path that a restored route has: %v", o.Err)
 	}
+
 	// What was applied before is not applied again, restoring included.
 	hash = to.Hash()
 	if o := to.command(before); o.Err != nil || to.Hash() != hash {
@@ -165,6 +174,7 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 	if o := to.command(cmds[len(cmds)-1]); o.Err != nil || to.Hash() != hash {
 		t.Errorf("restored again: %+v", o)
 	}
+
 	to.reopen()
 	check(to)
 	if to.Hash() != hash || to.Rebuilt() != "" {
@@ -182,6 +192,7 @@ func TestRestoreInABatch(t *testing.T) {
 	from.must(put(t, service("restored", "http://a")))
 	data := from.backup()
 	var entries []Entry
+
 	add := func(cmds ...Command) {
 		for _, cmd := range cmds {
 			encoded, err := cmd.Encode()
@@ -191,17 +202,20 @@ func TestRestoreInABatch(t *testing.T) {
 			entries = append(entries, Entry{Index: uint64(len(entries) + 1), Term: 1, Data: encoded})
 		}
 	}
+
 	add(Command{ClusterID: "c", Ops: []Op{put(t, namespace("default"))}}, Command{
 		ID: [16]byte{1}, Ops: []Op{put(t, service("before", "http://a"))},
 	})
 	add(restoring("r", data, 200)...)
 	add(restoring("s", data[:len(data)-1], 200)...) // refused
 	add(Command{ID: [16]byte{2}, Ops: []Op{put(t, service("after", "http://a"))}})
+
 	for name, size := range map[string]int{"at once": len(entries), "by threes": 3, "one by one": 1} {
 		db, err := Open(t.TempDir(), Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		s := &store{TB: t, DB: db}
 		var refused int
 		for rest := entries; len(rest) > 0; rest = rest[min(size, len(rest)):] {
@@ -214,6 +228,7 @@ func TestRestoreInABatch(t *testing.T) {
 				}
 			}
 		}
+
 		for service, want := range map[string]bool{"before": false, "restored": true, "after": true} {
 			if _, ok := s.get(key("service", service)); ok != want {
 				t.Errorf("%s: service %s exists: %v", name, service, ok)
@@ -242,6 +257,7 @@ func TestRefusedBackups(t *testing.T) {
 		!strings.Contains(err.Error(), "is a backup and not a snapshot") {
 		t.Errorf("a backup in place of a snapshot: %v", err)
 	}
+
 	dangling := open(t)
 	dangling.must(put(t, service("a", "http://a")), put(t, route("r", "a", nil, get, "/r")))
 	if err := dangling.handle.bolt.Update(func(tx *bolt.Tx) error {
@@ -249,6 +265,7 @@ func TestRefusedBackups(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	flipped := bytes.Clone(good)
 	flipped[len(flipped)/2] ^= 1
 	all := restoring("r", good, 100)
@@ -286,6 +303,7 @@ func TestRefusedBackups(t *testing.T) {
 			"refers to service default/a, which does not exist",
 		},
 	}
+
 	for _, tt := range tests {
 		s := open(t)
 		s.must(put(t, service("kept", "http://a")))
@@ -297,6 +315,7 @@ func TestRefusedBackups(t *testing.T) {
 		}
 		s.must(put(t, service("more", "http://a"))) // and goes on
 	}
+
 	if _, err := (&Command{Restore: &Restore{ID: "r"}, Ops: []Op{del("service", "a")}}).Encode(); err == nil {
 		t.Error("a restore together with something else can be proposed")
 	}
@@ -316,6 +335,7 @@ func TestRestoreOfANewerVersion(t *testing.T) {
 	if s.Applied() != s.index-1 {
 		t.Errorf("applied %d of %d", s.Applied(), s.index)
 	}
+
 	s.whileHalted(t)
 }
 
@@ -338,6 +358,7 @@ func TestRestoreOnAFullDisk(t *testing.T) {
 	s.must(put(t, service("gone", "http://a")))
 	cmds := restoring("r", data, 100)
 	s.restore(cmds[:len(cmds)-1])
+
 	entry, err := cmds[len(cmds)-1].Encode()
 	if err != nil {
 		t.Fatal(err)
@@ -348,6 +369,7 @@ func TestRestoreOnAFullDisk(t *testing.T) {
 	if err := os.WriteFile(s.newPath()+"/x", nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	s.index++
 	batch := []Entry{{Index: s.index, Term: 1, Data: entry}, {Index: s.index + 1, Term: 1, NoOp: true}}
 	for _, o := range s.Apply(batch) {
@@ -355,17 +377,20 @@ func TestRestoreOnAFullDisk(t *testing.T) {
 			t.Fatalf("%+v", o)
 		}
 	}
+
 	if _, ok := s.get(key("service", "gone")); !ok || s.Applied() != s.index-1 {
 		t.Error("something was applied")
 	}
 	if err := os.RemoveAll(s.newPath()); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, o := range s.Apply(batch) {
 		if o.Err != nil {
 			t.Fatal(o.Err)
 		}
 	}
+
 	if _, ok := s.get(key("service", "gone")); ok {
 		t.Error("nothing was restored")
 	}
@@ -388,6 +413,7 @@ func TestVersionsAfterRestore(t *testing.T) {
 			t.Errorf("version %d is of entry %d, not %d", r.Version, got, s.index)
 		}
 	}
+
 	for i := range 20 {
 		change(from, fmt.Sprintf("http://old%d", i))
 	}
@@ -400,6 +426,7 @@ func TestVersionsAfterRestore(t *testing.T) {
 	if o := to.restore(cmds); o.Err != nil {
 		t.Fatal(o.Err)
 	}
+
 	rec, _ := to.get(key("service", "a"))
 	if url, ok := known[rec.Version]; ok {
 		t.Errorf("what was restored has version %d, which was %s", rec.Version, url)
@@ -409,6 +436,7 @@ func TestVersionsAfterRestore(t *testing.T) {
 	for i := range 30 {
 		change(to, fmt.Sprintf("http://new%d", i))
 	}
+
 	// Also if the clock of the next one is wrong.
 	data = to.backup()
 	last := open(t)
@@ -417,5 +445,6 @@ func TestVersionsAfterRestore(t *testing.T) {
 	if o := last.restore(cmds); o.Err != nil {
 		t.Fatal(o.Err)
 	}
+
 	change(last, "http://last")
 }

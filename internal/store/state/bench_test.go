@@ -45,6 +45,7 @@ func BenchmarkApply(b *testing.B) {
 				if err != nil {
 					b.Fatal(err)
 				}
+
 				for _, part := range Split(data) {
 					s.index++
 					entries = append(entries, Entry{Index: s.index, Term: 1, Data: part})
@@ -53,13 +54,16 @@ func BenchmarkApply(b *testing.B) {
 				if len(entries) < tt.batch {
 					continue
 				}
+
 				for _, o := range s.Apply(entries) {
 					if o.Err != nil {
 						b.Fatal(o.Err)
 					}
 				}
+
 				entries = entries[:0]
 			}
+
 			b.ReportMetric(float64(s.Size()>>10), "KiB")
 		})
 	}
@@ -71,6 +75,7 @@ func BenchmarkGet(b *testing.B) {
 	for i := range 5000 {
 		ops = append(ops, put(b, service("s"+strconv.Itoa(i), "http://a")))
 	}
+
 	s.must(ops...)
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
@@ -99,6 +104,7 @@ func BenchmarkDocuments(b *testing.B) {
 		}
 		s.must(ops...)
 	}
+
 	prefix := resource.InThatCollection("c")
 	page := func(r *Reader, offset int) error {
 		n := 0
@@ -110,6 +116,7 @@ func BenchmarkDocuments(b *testing.B) {
 		}
 		return nil
 	}
+
 	for _, bb := range []struct {
 		name string
 		read func(r *Reader) error
@@ -136,6 +143,7 @@ func BenchmarkDocuments(b *testing.B) {
 			}
 		})
 	}
+
 	b.Run("refuse to delete the collection", func(b *testing.B) {
 		b.ReportAllocs()
 		ops := []Op{del("collection", "c")}
@@ -145,6 +153,7 @@ func BenchmarkDocuments(b *testing.B) {
 			}
 		}
 	})
+
 	b.Run("check that all can be deleted", func(b *testing.B) {
 		ops := []Op{}
 		for i := range documents - 1 {

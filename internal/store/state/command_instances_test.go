@@ -12,6 +12,7 @@ func TestInstancesAndSocketsNeedTheirLevel(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, op := range []Op{
 		list,
 		put(t, &resource.Service{Name: "a", Namespace: "a", URLs: []string{"http://a"}, Instances: "a"}),

@@ -48,6 +48,7 @@ func TestLevelFromRegistry(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			decoded, err := Decode(entry)
 			if err != nil {
 				t.Fatal(err)
@@ -55,6 +56,7 @@ func TestLevelFromRegistry(t *testing.T) {
 			if cmd.Level() != tt.want || decoded.Level() != tt.want {
 				t.Errorf("level %d, decoded %d, want %d", cmd.Level(), decoded.Level(), tt.want)
 			}
+
 			record, _ := json.Marshal(candidate.Record{Command: entry})
 			if got, want := levelOfData(resource.Key{Kind: Candidate}, record), max(tt.want, LevelTrials); got != want {
 				t.Errorf("as a candidate: level %d, want %d", got, want)

@@ -20,6 +20,7 @@ func TestEncode(t *testing.T) {
 			Delete(key("module", "m"), Condition{Mode: Present}),
 		},
 	}
+
 	data, err := cmd.Encode()
 	if err != nil {
 		t.Fatal(err)
@@ -28,6 +29,7 @@ func TestEncode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	got.changes = nil
 	if diff := cmp.Diff(
 		&cmd, got, cmp.AllowUnexported(Command{}),
@@ -43,6 +45,7 @@ func TestEncodeRefuses(t *testing.T) {
 	for range 6 {
 		ops = append(ops, put(t, big))
 	}
+
 	tests := map[string]struct {
 		ops  []Op
 		code resource.Code
@@ -58,6 +61,7 @@ func TestEncodeRefuses(t *testing.T) {
 			[]Op{{Key: resource.Key{Kind: "svc", Namespace: "default", Name: "x"}}}, resource.BadRequest,
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			cmd := Command{Time: testTime, Ops: tt.ops}
@@ -79,6 +83,7 @@ func TestLargeCommand(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	parts := Split(data)
 	if len(parts) < 4 {
 		t.Fatalf("%d bytes in %d parts", len(data), len(parts))
@@ -88,12 +93,14 @@ func TestLargeCommand(t *testing.T) {
 			t.Errorf("part %d has %d bytes", i, len(p))
 		}
 	}
+
 	chunks, end := parts[:len(parts)-1], parts[len(parts)-1]
 	t.Run("without its parts", func(t *testing.T) {
 		if o := s.entries(end); !errors.Is(o.Err, ErrChunksMissing) || resource.CodeOf(o.Err) != resource.Overloaded {
 			t.Errorf("got %v", o.Err)
 		}
 	})
+
 	t.Run("two proposers send the same parts", func(t *testing.T) {
 		s.entries(append(chunks, chunks...)...)
 		if o := s.entries(end); o.Err != nil || !o.Results[0].Created {
@@ -105,10 +112,12 @@ func TestLargeCommand(t *testing.T) {
 		if o := s.entries(end); o.Err != nil || !o.Results[0].Created {
 			t.Fatalf("second, with the same id: %+v", o)
 		}
+
 		if s.current().chunkBytes != 0 {
 			t.Errorf("%d bytes of parts are left", s.current().chunkBytes)
 		}
 	})
+
 	t.Run("parts that nobody wants are dropped by age", func(t *testing.T) {
 		s.entries(chunks...)
 		if s.current().chunkBytes == 0 {
@@ -120,6 +129,7 @@ func TestLargeCommand(t *testing.T) {
 			t.Errorf("%d bytes of parts are left", s.current().chunkBytes)
 		}
 	})
+
 	t.Run("and by size", func(t *testing.T) {
 		s.entries(chunks...)
 		for i := range chunkBudget / chunkSize {
@@ -140,6 +150,7 @@ func TestRetry(t *testing.T) {
 	cmd := Command{
 		ID: [16]byte{5}, Time: testTime, Ops: []Op{put(t, service("a", "http://a"), Condition{Mode: Absent})},
 	}
+
 	first := s.command(cmd)
 	hash := s.Hash()
 	cmd.Time = cmd.Time.Add(time.Hour)
@@ -150,6 +161,7 @@ func TestRetry(t *testing.T) {
 	if s.Hash() != hash {
 		t.Error("a retry changed the state")
 	}
+
 	cmd.Ops = append(cmd.Ops, put(t, service("b", "http://a")))
 	if o := s.command(cmd); resource.CodeOf(o.Err) != resource.Conflict {
 		t.Errorf("another command with the same id: %v", o.Err)
@@ -158,6 +170,7 @@ func TestRetry(t *testing.T) {
 	if o := s.command(refused); o.Err == nil {
 		t.Fatal("accepted")
 	}
+
 	s.must(put(t, service("x", "http://a")))
 	if o := s.command(refused); o.Err != nil {
 		t.Errorf("a command that was refused once, tried again: %v", o.Err)
@@ -170,6 +183,7 @@ func TestMistakesAreBounded(t *testing.T) {
 	for i := range 1000 {
 		ops = append(ops, del("service", strings.Repeat("x", 1+i%100)+string(rune('a'+i/100))))
 	}
+
 	err := s.apply(ops...).Err
 	if err == nil || len(err.Error()) > 64<<10 || !strings.HasSuffix(err.Error(), "and 900 more") {
 		t.Errorf("%d bytes", len(err.Error()))

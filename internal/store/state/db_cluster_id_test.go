@@ -18,6 +18,7 @@ func TestClusterIDs(t *testing.T) {
 	if s.SealID() != "" {
 		t.Errorf("bound to %q before there is an id", s.SealID())
 	}
+
 	steps := []struct {
 		what          string
 		cmd           Command
@@ -57,6 +58,7 @@ func TestClusterIDs(t *testing.T) {
 			true,
 		},
 	}
+
 	for _, step := range steps {
 		before := s.Hash()
 		o := s.command(step.cmd)
@@ -69,10 +71,12 @@ func TestClusterIDs(t *testing.T) {
 		if s.ClusterID() != step.id || s.SealID() != step.seal {
 			t.Errorf("%s: the id is %s, bound to %s", step.what, s.ClusterID(), s.SealID())
 		}
+
 		if (s.Hash() != before) != step.hashIsAnother {
 			t.Errorf("%s: the hash changed: %v", step.what, s.Hash() != before)
 		}
 	}
+
 	s.reopen()
 	if s.ClusterID() != "four" || s.SealID() != "one" {
 		t.Errorf("after a restart: the id is %s, bound to %s", s.ClusterID(), s.SealID())
@@ -95,12 +99,14 @@ func TestOutcome(t *testing.T) {
 	if _, known, err := s.Outcome(&cmd); known || err != nil {
 		t.Errorf("before: %v %v", known, err)
 	}
+
 	want := s.command(cmd)
 	if want.Err != nil {
 		t.Fatal(want.Err)
 	}
 	other := copied(t, s.DB)
 	defer func() { _ = other.Close() }()
+
 	got, known, err := other.Outcome(&cmd)
 	if !known || err != nil {
 		t.Fatal(known, err)
@@ -108,6 +114,7 @@ func TestOutcome(t *testing.T) {
 	if diff := cmp.Diff(want, got, cmpopts.EquateEmpty()); diff != "" {
 		t.Errorf("-first +remembered:\n%s", diff)
 	}
+
 	cmd.Ops = cmd.Ops[:1]
 	if o, known, err := other.Outcome(&cmd); !known || err != nil || resource.CodeOf(o.Err) != resource.Conflict {
 		t.Errorf("another command with its id: %+v %v %v", o, known, err)
@@ -131,6 +138,7 @@ func TestOutcomeIsItsOwn(t *testing.T) {
 	if want.Err != nil {
 		t.Fatal(want.Err)
 	}
+
 	for what, op := range map[string]Op{
 		"written": put(t, service("a", "http://other")), "removed": del("service", "a"),
 	} {

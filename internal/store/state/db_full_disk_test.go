@@ -31,6 +31,7 @@ func TestFullDisk(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	plug := full(t, dir)
 	db, err := Open(dir, Options{})
 	if err != nil {
@@ -41,6 +42,7 @@ func TestFullDisk(t *testing.T) {
 			t.Error(err)
 		}
 	}()
+
 	entry := []Entry{{Index: db.Applied() + 1, Term: 1, NoOp: true}}
 	var storage *StorageError
 	if err := db.Apply(entry)[0].Err; !errors.As(err, &storage) || !errors.Is(err, syscall.ENOSPC) {
@@ -52,6 +54,7 @@ func TestFullDisk(t *testing.T) {
 	if err := db.Apply(entry)[0].Err; err != nil || db.Applied() != entry[0].Index {
 		t.Errorf("with space: %v, applied %d", err, db.Applied())
 	}
+
 	if _, err := os.Stat(filepath.Join(dir, dirtyFile)); err != nil {
 		t.Errorf("there is no mark: %v", err)
 	}

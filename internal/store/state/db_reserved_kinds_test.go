@@ -14,6 +14,7 @@ func TestLocks(t *testing.T) {
 	acquire := func(by string) Op {
 		return Op{Key: key, Data: []byte(by), If: Condition{Mode: Absent}, Needs: []resource.Key{session(by).Key}}
 	}
+
 	s := open(t)
 	s.must(session("a"), session("b"))
 	token := s.must(acquire("a")).Results[0].Version
@@ -42,6 +43,7 @@ func TestLocks(t *testing.T) {
 			resource.PreconditionFailed,
 		},
 	}
+
 	for _, tt := range refused {
 		if o := s.apply(tt.ops...); resource.CodeOf(o.Err) != tt.code {
 			t.Errorf("%s: %v, want %s", tt.what, o.Err, tt.code)
@@ -52,6 +54,7 @@ func TestLocks(t *testing.T) {
 	if r := held.Results[0]; r.Changed || r.Version != token || string(r.Data) != "a" {
 		t.Errorf("a fence answers %+v", r)
 	}
+
 	s.must(Delete(key, Condition{Mode: AtVersion, Version: token}), Delete(session("a").Key, Condition{}))
 	if next := s.must(acquire("b")).Results[0].Version; next <= token {
 		t.Errorf("the token went from %d to %d", token, next)
@@ -66,6 +69,7 @@ func TestInternalOpsRoundTrip(t *testing.T) {
 		{Key: lock, Data: []byte("d"), Needs: []resource.Key{{Kind: Session, Name: "s"}}},
 		Require(lock, Condition{Mode: Present}),
 	}}
+
 	data, err := cmd.Encode()
 	if err != nil {
 		t.Fatal(err)

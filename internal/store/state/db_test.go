@@ -64,6 +64,7 @@ func TestUncleanEnd(t *testing.T) {
 			}
 		}},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			s := open(t)
@@ -73,6 +74,7 @@ func TestUncleanEnd(t *testing.T) {
 			if tt.dirty {
 				files = append(files, dirtyFile)
 			}
+
 			for _, file := range files {
 				data, err := os.ReadFile(filepath.Join(s.dir, file))
 				if err != nil {
@@ -85,6 +87,7 @@ func TestUncleanEnd(t *testing.T) {
 			if tt.change != nil {
 				tt.change(t, dir)
 			}
+
 			db, err := Open(dir, Options{})
 			if err != nil {
 				t.Fatal(err)
@@ -92,6 +95,7 @@ func TestUncleanEnd(t *testing.T) {
 			if got := db.Rebuilt(); !strings.Contains(got, tt.rebuilt) || (got == "") != (tt.rebuilt == "") {
 				t.Errorf("rebuilt %q, want %q", got, tt.rebuilt)
 			}
+
 			// The log brings it all back.
 			for _, o := range db.Apply(s.log) {
 				if o.Err != nil {
@@ -104,6 +108,7 @@ func TestUncleanEnd(t *testing.T) {
 			if err := db.Close(); err != nil {
 				t.Fatal(err)
 			}
+
 			if _, err := os.Stat(filepath.Join(dir, dirtyFile)); !errors.Is(err, os.ErrNotExist) {
 				t.Errorf("dirty after Close: %v", err)
 			}
@@ -121,6 +126,7 @@ func flip(t *testing.T, path, text string) {
 	if !bytes.Contains(data, []byte(text)) {
 		t.Fatalf("%s has no %q", path, text)
 	}
+
 	other := append([]byte{text[0] ^ 1}, text[1:]...)
 	if err := os.WriteFile(path, bytes.ReplaceAll(data, []byte(text), other), 0o600); err != nil {
 		t.Fatal(err)
@@ -140,6 +146,7 @@ func TestNewerFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -172,6 +179,7 @@ func TestClose(t *testing.T) {
 			}
 		})
 	}
+
 	<-entered
 	if err := s.Close(); err != nil {
 		t.Error(err)
@@ -183,6 +191,7 @@ func TestClose(t *testing.T) {
 	if o := s.Apply([]Entry{{Index: 9, NoOp: true}}); !errors.Is(o[0].Err, ErrClosed) {
 		t.Errorf("Apply: %v", o[0].Err)
 	}
+
 	if err := s.Restore(bytes.NewReader(nil)); !errors.Is(err, ErrClosed) {
 		t.Errorf("Restore: %v", err)
 	}
@@ -199,6 +208,7 @@ func TestList(t *testing.T) {
 			s.must(put(t, &resource.Service{Name: name, Namespace: ns, URLs: []string{"http://a"}}))
 		}
 	}
+
 	list := func(kind, namespace string) (all []string) {
 		err := s.View(func(r *Reader) error {
 			for rec, err := range r.List(kind, namespace) {
@@ -212,8 +222,10 @@ func TestList(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		return all
 	}
+
 	for name, tt := range map[string]struct{ got, want []string }{
 		"one namespace": {list("service", "default"), []string{"service default/b", "service default/z"}},
 		"all": {
@@ -240,6 +252,7 @@ func TestReferrers(t *testing.T) {
 		put(t, route("r2", "s", nil, get, "/2")), put(t, route("r1", "s", nil, get, "/1")),
 		put(t, route("r3", "s2", nil, get, "/3")),
 	)
+
 	var got []string
 	err := s.View(func(r *Reader) error {
 		for k, err := range r.Referrers(key("service", "s")) {
@@ -250,6 +263,7 @@ func TestReferrers(t *testing.T) {
 		}
 		return nil
 	})
+
 	if diff := cmp.Diff([]string{"route default/r1", "route default/r2"}, got); diff != "" || err != nil {
 		t.Errorf("%v (-want +got):\n%s", err, diff)
 	}

@@ -42,6 +42,7 @@ func fill(t *testing.T, dir string, free int64) {
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		t.Fatal(err)
 	}
+
 	var st syscall.Statfs_t
 	if err := syscall.Statfs(dir, &st); err != nil {
 		t.Fatal(err)
@@ -50,6 +51,7 @@ func fill(t *testing.T, dir string, free int64) {
 	if size <= 0 {
 		return
 	}
+
 	f, err := os.Create(path)
 	if err != nil {
 		return // full already
@@ -79,6 +81,7 @@ func TestFullDiskSame(t *testing.T) {
 	if testing.Short() {
 		rounds = 1
 	}
+
 	for seed := range rounds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
@@ -88,12 +91,14 @@ func TestFullDiskSame(t *testing.T) {
 			for range 120 {
 				p.step()
 			}
+
 			fill(t, p.dir, 1<<30)
 			p.catchUp()
 			p.compare()
 			for _, r := range p.reading {
 				r.Release()
 			}
+
 			if err := p.small.Close(); err != nil {
 				t.Error(err)
 			}
@@ -127,6 +132,7 @@ func (p *pair) reopen() {
 			p.t.Fatal(err)
 		}
 	}
+
 	db, err := Open(p.dir, Options{})
 	if err != nil {
 		p.t.Fatal(err)
@@ -134,6 +140,7 @@ func (p *pair) reopen() {
 	if db.Rebuilt() != "" {
 		p.t.Fatalf("it was thrown away: %s", db.Rebuilt())
 	}
+
 	p.small = db
 }
 
@@ -154,6 +161,7 @@ func (p *pair) feed(entries []Entry) {
 			}
 			p.pending = p.pending[1:]
 		}
+
 		p.compare()
 	}
 }
@@ -177,6 +185,7 @@ func (p *pair) compare() {
 	if at != p.good.Applied() {
 		return
 	}
+
 	var a, b bytes.Buffer
 	if _, err := p.good.Snapshot(&a); err != nil {
 		p.t.Fatal(err)
@@ -198,6 +207,7 @@ func (p *pair) write() {
 		cmds := restoring(id, data, 30_000)
 		cmds[len(cmds)-1].ID[2] = byte(p.good.index)
 		p.good.restore(cmds)
+
 	case 1, 2, 3:
 		p.good.apply(Delete(service(fmt.Sprint("s", p.rnd.IntN(40)), "http://a").Key(), Condition{}))
 	default:
@@ -206,6 +216,7 @@ func (p *pair) write() {
 			p.good.apply(put(p.t, service(name, "http://a/"+strings.Repeat("x", p.rnd.IntN(1+p.rnd.IntN(20_000))))))
 		}
 	}
+
 	p.feed(p.good.log[before:])
 }
 
@@ -217,12 +228,14 @@ func (p *pair) step() {
 	case 2:
 		fill(p.t, p.dir, 1<<30)
 		p.feed(nil)
+
 	case 3:
 		p.restarts++
 		p.reopen()
 		if _, err := boltfile.Check(p.small.path()); err != nil {
 			p.t.Fatal(err)
 		}
+
 	case 4:
 		var snap bytes.Buffer
 		if _, err := p.good.Snapshot(&snap); err != nil {
@@ -237,6 +250,7 @@ func (p *pair) step() {
 		}
 		p.restored++
 		p.pending = nil
+
 	case 5:
 		if len(p.reading) > 2 {
 			p.reading[0].Release()
@@ -247,6 +261,7 @@ func (p *pair) step() {
 			p.t.Fatal(err)
 		}
 		p.reading = append(p.reading, snap)
+
 	case 6:
 		for _, r := range p.reading {
 			var b bytes.Buffer
@@ -257,6 +272,7 @@ func (p *pair) step() {
 				p.t.Fatal(err)
 			}
 		}
+
 	default:
 		p.write()
 	}

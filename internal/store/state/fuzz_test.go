@@ -24,12 +24,14 @@ func FuzzEntry(f *testing.F) {
 		put(f, route("r", "s", nil, get, "/r")), del("service", "s"),
 		put(f, collection("c", `{"type":"object"}`)), document(f, "c", "d", `{}`, collection("c", `{"type":"object"}`)),
 	}}
+
 	data, err := cmd.Encode()
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Add(data)
 	restore := &Restore{ID: "r", Sum: [32]byte{1}}
+
 	for _, cmd := range []Command{
 		{ID: [16]byte{2}, ClusterID: "d", ReplaceID: true},
 		{Restore: restore, Origin: &Origin{}},
@@ -51,11 +53,13 @@ func FuzzEntry(f *testing.F) {
 		}
 		f.Add(more)
 	}
+
 	for _, part := range Split(bytes.Repeat(data, 1+MaxEntry/len(data))) {
 		if len(part) < 1000 {
 			f.Add(part)
 		}
 	}
+
 	f.Add([]byte{2, 3})
 	f.Add([]byte{})
 	db, err := Open(f.TempDir(), Options{})
@@ -63,6 +67,7 @@ func FuzzEntry(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Cleanup(func() { db.Close() })
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		defer modest(t)()
 		// Once as it is, once with a checksum that is right, to get further in.
@@ -70,6 +75,7 @@ func FuzzEntry(f *testing.F) {
 		if len(data) > checksumSize {
 			whole = appendChecksum(bytes.Clone(data[:len(data)-checksumSize]))
 		}
+
 		for _, entry := range [][]byte{data, whole} {
 			db.halted = nil
 			outcome := db.Apply([]Entry{{Index: db.Applied() + 1, Term: 1, Data: entry}})[0]
@@ -80,6 +86,7 @@ func FuzzEntry(f *testing.F) {
 			if storage, ok := errors.AsType[*StorageError](outcome.Err); ok {
 				t.Fatalf("the database refused: %v", storage)
 			}
+
 			env, err := decodeEnvelope(entry)
 			if err != nil {
 				continue
@@ -124,6 +131,7 @@ func FuzzMeta(f *testing.F) {
 		origin:      "o",
 		taken:       8,
 	}
+
 	f.Add(m.encode())
 	f.Add((&meta{}).encode())
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -148,6 +156,7 @@ func FuzzOutcome(f *testing.F) {
 		ID:  [16]byte{5},
 		Ops: []Op{put(f, service("s", "http://a")), del("service", "s"), put(f, service("t", "http://a"))},
 	}
+
 	s.command(cmd)
 	err := s.View(func(r *Reader) error {
 		f.Add(bytes.Clone(r.tx.Bucket(bucketIDs).Get(cmd.ID[:])))
@@ -156,6 +165,7 @@ func FuzzOutcome(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		defer modest(t)()
 		err := s.handle.bolt.Update(func(tx *bolt.Tx) error { return tx.Bucket(bucketIDs).Put(cmd.ID[:], data) })
@@ -176,11 +186,13 @@ func FuzzBackup(f *testing.F) {
 	s.must(own("x")...)
 	good := s.backup()
 	f.Add(good)
+
 	header := bytes.Clone(good[:bytes.Index(good, []byte{0x28, 0xb5, 0x2f, 0xfd})])
 	dec, err := zstd.NewReader(bytes.NewReader(good[len(header):]), zstd.WithDecoderConcurrency(1))
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	body, err := io.ReadAll(dec)
 	if err != nil {
 		f.Fatal(err)
@@ -190,12 +202,14 @@ func FuzzBackup(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	target := open(f)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		target.TB = t
 		defer modest(t)()
 		sum := sha256.Sum256(append(bytes.Clone(header), data...))
 		framed := append(bytes.Clone(header), enc.EncodeAll(append(bytes.Clone(data), sum[:]...), nil)...)
+
 		for _, in := range [][]byte{data, framed} {
 			_, _, sound := VerifyBackup(bytes.NewReader(in))
 			cmds := restoring("r", in, PartSize)
@@ -209,6 +223,7 @@ func FuzzBackup(f *testing.F) {
 				target.halted, target.index = nil, target.Applied()
 				continue
 			}
+
 			if sound == nil && o.Err != nil && resource.CodeOf(o.Err) != resource.ValidationFailed {
 				t.Fatalf("a sound backup: %v", o.Err)
 			}
@@ -228,12 +243,14 @@ func FuzzSnapshot(f *testing.F) {
 	if _, err := s.DB.Snapshot(&buf); err != nil {
 		f.Fatal(err)
 	}
+
 	f.Add(buf.Bytes())
 	header := bytes.Clone(buf.Bytes()[:bytes.Index(buf.Bytes(), []byte{0x28, 0xb5, 0x2f, 0xfd})])
 	dec, err := zstd.NewReader(bytes.NewReader(buf.Bytes()[len(header):]), zstd.WithDecoderConcurrency(1))
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	body, err := io.ReadAll(dec)
 	if err != nil {
 		f.Fatal(err)
@@ -243,6 +260,7 @@ func FuzzSnapshot(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	target := open(f)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		defer modest(t)()

@@ -33,6 +33,7 @@ func open(t testing.TB) *store {
 			t.Error(err)
 		}
 	})
+
 	s := &store{TB: t, DB: db, dir: dir}
 	s.must(put(t, namespace("default", "default")))
 	return s
@@ -44,6 +45,7 @@ func (s *store) reopen() {
 	if err := s.Close(); err != nil {
 		s.Fatal(err)
 	}
+
 	db, err := Open(s.dir, Options{})
 	if err != nil {
 		s.Fatal(err)

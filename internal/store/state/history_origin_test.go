@@ -21,6 +21,7 @@ func TestOriginKeeps(t *testing.T) {
 		"a condition":                {"command", []Op{Require(key("service", "s"), Condition{})}, false},
 		"what the store has itself":  {"command", []Op{{Key: restoredKey(), Data: []byte("{}")}}, false},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			if got := (Origin{Source: tt.source}).Keeps(tt.ops); got != tt.want {
@@ -36,11 +37,13 @@ func TestOriginNeedsItsLevel(t *testing.T) {
 	if level := cmd.Level(); level != 1 {
 		t.Errorf("without: level %d", level)
 	}
+
 	cmd.Origin = &Origin{Author: strings.Repeat("é", maxOrigin)}
 	data, err := cmd.Encode()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	got, err := Decode(data)
 	if err != nil {
 		t.Fatal(err)

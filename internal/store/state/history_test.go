@@ -42,6 +42,7 @@ func (s *store) history() (all []string) {
 	if err != nil {
 		s.Fatal(err)
 	}
+
 	return all
 }
 
@@ -54,6 +55,7 @@ func (s *store) was(r *Reader, key resource.Key, c Content) string {
 	if err != nil || !found {
 		return fmt.Sprintf("? %v", err)
 	}
+
 	obj, err := rec.Object()
 	if err != nil {
 		return err.Error()
@@ -72,11 +74,13 @@ func TestHistory(t *testing.T) {
 	s.must(put(t, service("b", "http://other")))
 	s.by("bob", del("service", "a"), put(t, service("b", "http://2")))
 	s.by("ada", put(t, service("a", "http://1")))
+
 	want := []string{
 		"8 ada a: - → http://1",
 		"7 bob a: http://2 → - b: http://other → http://2",
 		"4 ada a: http://1 → http://2 b: - → ?",
 	}
+
 	check := func(t *testing.T, s *store) {
 		t.Helper()
 		got := s.history()
@@ -87,11 +91,13 @@ func TestHistory(t *testing.T) {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
 	}
+
 	check(t, s)
 	var snapshot bytes.Buffer
 	if _, err := s.Snapshot(&snapshot); err != nil {
 		t.Fatal(err)
 	}
+
 	backup := s.backup()
 	s.reopen()
 	check(t, s)
@@ -100,6 +106,7 @@ func TestHistory(t *testing.T) {
 	if err := restored.Restore(&snapshot); err != nil {
 		t.Fatal(err)
 	}
+
 	check(t, restored)
 	if a, b := s.current(), restored.current(); a != b {
 		t.Errorf("restored: %+v, want %+v", b, a)
@@ -109,6 +116,7 @@ func TestHistory(t *testing.T) {
 	if header, _, err := VerifyBackup(bytes.NewReader(backup)); err != nil || header.Level != LevelTrials {
 		t.Errorf("the backup needs level %d: %v", header.Level, err)
 	}
+
 	other := open(t)
 	other.by("eve", put(t, service("gone", "http://1")))
 	cmds := restoring("r", backup, 1<<20)
@@ -117,6 +125,7 @@ func TestHistory(t *testing.T) {
 	if o := other.restore(cmds); o.Err != nil {
 		t.Fatal(o.Err)
 	}
+
 	m := other.current()
 	at := m.version(other.index)
 	want = append([]string{fmt.Sprintf("%d ada", at)}, want...)
@@ -133,6 +142,7 @@ func TestHistoryIsBounded(t *testing.T) {
 			m := &resource.Module{Name: "m", Namespace: "default", Payload: bytes.Repeat([]byte{byte('a' + i)}, 4<<10)}
 			s.by("ada", put(t, m))
 		}
+
 		m := s.current()
 		if m.history < 5 || m.history > 14 || m.historyBytes > 64<<10 {
 			t.Errorf("%d transactions with %d bytes", m.history, m.historyBytes)
@@ -142,11 +152,13 @@ func TestHistoryIsBounded(t *testing.T) {
 			t.Errorf("counted %+v, there is %+v; %v", m, again, err)
 		}
 	})
+
 	t.Run("age", func(t *testing.T) {
 		t.Parallel()
 		s := open(t)
 		s.by("ada", put(t, service("a", "http://1")))
 		s.by("ada", put(t, service("a", "http://2")))
+
 		o := s.command(Command{
 			Time:   testTime.Add(maxHistoryAge + time.Hour),
 			Ops:    []Op{put(t, service("a", "http://3"))},
@@ -156,6 +168,7 @@ func TestHistoryIsBounded(t *testing.T) {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
 	})
+
 	t.Run("count", func(t *testing.T) {
 		t.Parallel()
 		s := bounded(t, bounds{3, 64 << 10})
@@ -166,6 +179,7 @@ func TestHistoryIsBounded(t *testing.T) {
 			t.Errorf("got %q", got)
 		}
 	})
+
 	t.Run("one that is too large", func(t *testing.T) {
 		t.Parallel()
 		s := bounded(t, bounds{100, 64 << 10})
@@ -177,6 +191,7 @@ func TestHistoryIsBounded(t *testing.T) {
 			s.must(put(t, m))
 			drop = append(drop, del("module", m.Name))
 		}
+
 		s.by("ada", put(t, service("a", "http://1")))
 		s.by("ada", drop...)
 		if m := s.current(); m.history != 2 || m.historyBytes > 4<<10 {
@@ -207,6 +222,7 @@ func TestHistoryBefore(t *testing.T) {
 	s := open(t)
 	s.command(Command{ClusterID: "c"})
 	a, b := s.by("ada", put(t, service("a", "http://1"))).Index, s.by("ada", put(t, service("b", "http://1"))).Index
+
 	for before, want := range map[uint64][]uint64{0: {b, a}, a: nil, b: {a}, b + 1: {b, a}} {
 		var got []uint64
 		err := s.View(func(r *Reader) error {

@@ -30,11 +30,13 @@ func TestSubscription(t *testing.T) {
 	o := s.must(put(t, service("a", "http://a")), put(t, service("b", "http://a")))
 	s.must(put(t, service("a", "http://a"))) // nothing changes
 	s.apply(del("service", "x"))             // refused
+
 	gone := s.must(del("service", "b"))
 	want := []Change{
 		{o.Index, []resource.Key{key("service", "a"), key("service", "b")}, []bool{false, false}},
 		{gone.Index, []resource.Key{key("service", "b")}, []bool{true}},
 	}
+
 	got, resync := next(t, fromNow)
 	if diff := cmp.Diff(want, got); diff != "" || resync {
 		t.Errorf("resync %v, changes (-want +got):\n%s", resync, diff)
@@ -45,6 +47,7 @@ func TestSubscription(t *testing.T) {
 	); diff != "" {
 		t.Errorf("from the start (-want +got):\n%s", diff)
 	}
+
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, _, err := fromNow.Next(ctx); !errors.Is(err, context.Canceled) {
@@ -65,6 +68,7 @@ func TestSubscriptionMisses(t *testing.T) {
 		}
 		s.entries(datas...)
 	}
+
 	tests := map[string]struct {
 		do     func(s *store) *Subscription
 		resync bool
@@ -114,6 +118,7 @@ func TestSubscriptionMisses(t *testing.T) {
 			return sub
 		}, true},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			s := open(t)
@@ -135,6 +140,7 @@ func TestWait(t *testing.T) {
 	if err := s.Wait(t.Context(), s.Applied()); err != nil {
 		t.Errorf("for what is applied: %v", err)
 	}
+
 	waited := make(chan error)
 	last := s.Applied() + 2
 	go func() { waited <- s.Wait(t.Context(), last) }()
@@ -143,6 +149,7 @@ func TestWait(t *testing.T) {
 	if err := <-waited; err != nil {
 		t.Error(err)
 	}
+
 	go func() { waited <- s.Wait(t.Context(), last+100) }()
 	if err := s.Close(); err != nil {
 		t.Fatal(err)

@@ -30,6 +30,7 @@ func TestRewind(t *testing.T) {
 		}
 		return outcome.Index
 	}
+
 	doc := func(data string) *resource.Document {
 		return &resource.Document{ID: "d", Collection: "c", Namespace: "default", Data: fmt.Appendf(nil, "%q", data)}
 	}
@@ -46,12 +47,14 @@ func TestRewind(t *testing.T) {
 			return string(rec.Data)
 		}
 	}
+
 	created := put(&resource.Collection{Name: "c", Namespace: "default"})
 	if got := at(created); got != "unknown" {
 		t.Errorf("without a rehearsal: %s", got)
 	}
 	db.AllowRewind(time.Now().Add(time.Hour))
 	first, second, third := put(doc("one")), put(doc("two")), put(doc("three"))
+
 	for index, want := range map[uint64]string{
 		created - 1: "unknown", created: "absent", first: "one", second: "two", third: "current",
 	} {
@@ -59,6 +62,7 @@ func TestRewind(t *testing.T) {
 			t.Errorf("at %d: %s, want %s", index, got, want)
 		}
 	}
+
 	var snapshot bytes.Buffer
 	if _, err := db.Snapshot(&snapshot); err != nil {
 		t.Fatal(err)
@@ -66,6 +70,7 @@ func TestRewind(t *testing.T) {
 	if err := db.Restore(&snapshot); err != nil {
 		t.Fatal(err)
 	}
+
 	put(doc("four"))
 	if at(second) != "unknown" || !strings.Contains(at(third), "three") {
 		t.Errorf("before a restore: %s, want unknown; at the restore: %s, want three", at(second), at(third))
@@ -77,6 +82,7 @@ func TestRewind(t *testing.T) {
 	if at(third) != "unknown" || at(last) != "current" {
 		t.Error("the log is not bounded")
 	}
+
 	db.AllowRewind(time.Now().Add(-time.Second))
 	put(doc("late"))
 	if at(last) != "unknown" {

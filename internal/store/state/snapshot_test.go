@@ -19,6 +19,7 @@ func TestViewAcrossRestore(t *testing.T) {
 	if header.Index != s.index {
 		t.Errorf("header: %+v", header)
 	}
+
 	s.must(put(t, service("new", "http://a")))
 	old := s.handle
 	err = s.View(func(r *Reader) error {
@@ -28,6 +29,7 @@ func TestViewAcrossRestore(t *testing.T) {
 		if _, ok, err := r.Get(key("service", "new")); !ok || err != nil {
 			t.Errorf("the view changed: %v %v", ok, err)
 		}
+
 		return s.View(func(r *Reader) error {
 			if _, ok, err := r.Get(key("service", "new")); ok || err != nil {
 				t.Errorf("a new view shows the old state: %v %v", ok, err)
@@ -38,6 +40,7 @@ func TestViewAcrossRestore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	<-old.drained
 	if old.err != nil {
 		t.Error(old.err)
@@ -45,6 +48,7 @@ func TestViewAcrossRestore(t *testing.T) {
 	if s.Applied() != header.Index {
 		t.Errorf("applied %d", s.Applied())
 	}
+
 	s.index = header.Index
 	s.must(put(t, service("more", "http://a")))
 	hash := s.Hash()
@@ -61,6 +65,7 @@ func TestBadSnapshots(t *testing.T) {
 	if _, err := s.DB.Snapshot(&buf); err != nil {
 		t.Fatal(err)
 	}
+
 	good := buf.Bytes()
 	hash := s.Hash()
 	try := func(name string, data []byte) {
@@ -71,6 +76,7 @@ func TestBadSnapshots(t *testing.T) {
 			t.Fatalf("%s: the state changed", name)
 		}
 	}
+
 	for n := range good {
 		if n%7 == 0 || n > len(good)-10 {
 			try("cut off", good[:n])
@@ -81,6 +87,7 @@ func TestBadSnapshots(t *testing.T) {
 			try("damaged", flipped)
 		}
 	}
+
 	try("longer", append(bytes.Clone(good), good...))
 	try("a huge length", append(bytes.Clone(good[:9]), 0xff, 0xff, 0xff, 0xff, 0x0f))
 	if _, err := os.Stat(s.newPath()); !errors.Is(err, os.ErrNotExist) {

@@ -25,6 +25,7 @@ func TestLimitEndsBlockedWrite(t *testing.T) {
 		}
 	}))
 	defer server.Close()
+
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL, http.NoBody)
 	if err != nil {
 		t.Fatal(err)

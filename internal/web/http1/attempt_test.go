@@ -25,6 +25,7 @@ func TestResponseAfterFailedWrite(t *testing.T) {
 			_, _ = io.WriteString(server, "HTTP/1.1 413 Content Too Large\r\nContent-Length: 3\r\n\r\nbig")
 		}()
 		defer time.Sleep(time.Second)
+
 		settings := &http.Transport{
 			DialContext: func(context.Context, string, string) (net.Conn, error) { return client, nil },
 		}
@@ -35,6 +36,7 @@ func TestResponseAfterFailedWrite(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		res, err := http1.New(settings, settings).Send(req, new(http1.Attempt))
 		if err != nil {
 			t.Fatal(err)
@@ -62,12 +64,14 @@ func TestHeaderMayBeModifiedAfterSend(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	req.Header.Set("Attempt", "1")
 	var other retaining
 	//nolint:bodyclose // there is none
 	if _, err := http1.New(new(http.Transport), &other).Send(req, new(http1.Attempt)); err == nil {
 		t.Fatal("no error")
 	}
+
 	req.Header.Set("Attempt", "2")
 	if got := other.req.Header.Get("Attempt"); got != "1" {
 		t.Errorf("the first attempt has the header of attempt %q", got)

@@ -70,6 +70,7 @@ func TestSentAgain(t *testing.T) {
 			method: "DELETE", header: http.Header{"X-Idempotency-Key": {"1"}}, want: []string{"DELETE"}, fails: true,
 		},
 	}
+
 	for name, tt := range tests {
 		for scheme, listen := range upstreams {
 			t.Run(name+"/"+scheme, func(t *testing.T) {
@@ -82,6 +83,7 @@ func TestSentAgain(t *testing.T) {
 					}
 					got.next(from)
 				})
+
 				rt := newTransport(t, nil)
 				if _, err := ask(rt, request(t, "GET", url, "")); err != nil {
 					t.Fatal(err)
@@ -92,6 +94,7 @@ func TestSentAgain(t *testing.T) {
 				if _, err := ask(rt, req); (err != nil) != tt.fails {
 					t.Errorf("error %v", err)
 				}
+
 				got.mu.Lock()
 				defer got.mu.Unlock()
 				if diff := cmp.Diff(append([]string{"GET"}, tt.want...), got.list); diff != "" {
@@ -134,6 +137,7 @@ func TestIdleConnections(t *testing.T) {
 			then: "HTTP/1.1 408 Request Timeout\r\nConnection: close\r\n\r\n", closes: true, dials: 3,
 		},
 	}
+
 	for name, tt := range tests {
 		for scheme, listen := range upstreams {
 			t.Run(name+"/"+scheme, func(t *testing.T) {
@@ -155,6 +159,7 @@ func TestIdleConnections(t *testing.T) {
 						done <- struct{}{}
 					}
 				})
+
 				rt := newTransport(t, func(s *http.Transport) {
 					dial := s.DialContext
 					s.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -162,6 +167,7 @@ func TestIdleConnections(t *testing.T) {
 						return dial(ctx, network, addr)
 					}
 				})
+
 				for range 3 {
 					got, err := ask(rt, request(t, "POST", url, ""))
 					if err != nil || got != "hi" {
@@ -190,6 +196,7 @@ func TestConnectionsEnd(t *testing.T) {
 		}
 		closed <- struct{}{}
 	})
+
 	wantClosed := func(t *testing.T) {
 		t.Helper()
 		select {
@@ -198,6 +205,7 @@ func TestConnectionsEnd(t *testing.T) {
 			t.Fatal("the idle connection is still open")
 		}
 	}
+
 	t.Run("by a timer", func(t *testing.T) {
 		rt := newTransport(t, func(s *http.Transport) { s.IdleConnTimeout = time.Millisecond })
 		if _, err := ask(rt, request(t, "GET", url, "")); err != nil {
@@ -205,6 +213,7 @@ func TestConnectionsEnd(t *testing.T) {
 		}
 		wantClosed(t)
 	})
+
 	t.Run("when there are enough", func(t *testing.T) {
 		rt := newTransport(t, func(s *http.Transport) { s.MaxIdleConnsPerHost = 1 })
 		var open []io.ReadCloser
@@ -215,6 +224,7 @@ func TestConnectionsEnd(t *testing.T) {
 			}
 			open = append(open, res.Body)
 		}
+
 		for _, body := range open {
 			_, _ = io.ReadAll(body)
 		}
@@ -222,6 +232,7 @@ func TestConnectionsEnd(t *testing.T) {
 		rt.Close()
 		wantClosed(t)
 	})
+
 	t.Run("after Close", func(t *testing.T) {
 		rt := newTransport(t, nil)
 		rt.Close()
@@ -245,6 +256,7 @@ func TestRequestEnds(t *testing.T) {
 			closed <- struct{}{}
 		}
 	}
+
 	t.Run("while it waits for the answer", func(t *testing.T) {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		gone := errors.New("gone")
@@ -255,6 +267,7 @@ func TestRequestEnds(t *testing.T) {
 		}
 		<-closed
 	})
+
 	t.Run("while it reads the answer", func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() { <-begun; cancel() }()
@@ -267,8 +280,10 @@ func TestRequestEnds(t *testing.T) {
 		if (got != "hi" && got != "") || !errors.Is(err, context.Canceled) {
 			t.Errorf("%q, error %v", got, err)
 		}
+
 		<-closed
 	})
+
 	t.Run("when it closes the answer", func(t *testing.T) {
 		res, err := newTransport(t, nil).RoundTrip(request(
 			t, "GET", upstream(t, serve("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhi")), "",
@@ -276,13 +291,16 @@ func TestRequestEnds(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		<-begun
 		_ = res.Body.Close()
 		if _, err := res.Body.Read(make([]byte, 1)); err == nil {
 			t.Error("a closed answer can be read")
 		}
+
 		<-closed
 	})
+
 	t.Run("when the header is late", func(t *testing.T) {
 		rt := newTransport(t, func(s *http.Transport) { s.ResponseHeaderTimeout = time.Millisecond })
 		go func() { <-begun }()
@@ -303,6 +321,7 @@ func TestTrace(t *testing.T) {
 			_, _ = io.WriteString(c, hi)
 		}
 	})
+
 	rt := newTransport(t, nil)
 	var got []string
 	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{
@@ -312,11 +331,13 @@ func TestTrace(t *testing.T) {
 		WroteHeaders:         func() { got = append(got, "sent") },
 		GotFirstResponseByte: func() { got = append(got, "answered") },
 	})
+
 	for range 2 {
 		if _, err := ask(rt, request(t, "GET", url, "").WithContext(ctx)); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	if diff := cmp.Diff([]string{"new", "sent", "answered", "kept", "sent", "answered"}, got); diff != "" {
 		t.Error(diff)
 	}

@@ -88,11 +88,13 @@ func upstream(t testing.TB, serve func(net.Conn)) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var (
 		served sync.WaitGroup
 		mu     sync.Mutex
 		open   []net.Conn
 	)
+
 	served.Go(func() {
 		for {
 			c, err := l.Accept()
@@ -117,6 +119,7 @@ func upstream(t testing.TB, serve func(net.Conn)) string {
 		mu.Unlock()
 		served.Wait()
 	})
+
 	return "http://" + l.Addr().String()
 }
 

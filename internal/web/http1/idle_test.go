@@ -13,6 +13,7 @@ func TestOldConnectionsAreNotTaken(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close() //nolint:errcheck // the test ends
+
 	i := &idle{most: 1, limit: time.Hour, conns: map[string][]*conn{}}
 	for age, taken := range map[time.Duration]bool{0: true, 2 * time.Hour: false} {
 		nc, err := net.Dial("tcp", l.Addr().String())
@@ -27,5 +28,6 @@ func TestOldConnectionsAreNotTaken(t *testing.T) {
 		}
 		c.close()
 	}
+
 	i.close()
 }

@@ -50,6 +50,7 @@ func (tt idleCase) run(t *testing.T, delegated, send bool) {
 		w.Header().Set("Keep-Alive", tt.keepAlive)
 		w.Header().Set("Peer", r.RemoteAddr)
 	}))
+
 	up.EnableHTTP2 = tt.protocol == "h2"
 	if tt.protocol == "" {
 		up.Start()
@@ -57,11 +58,13 @@ func (tt idleCase) run(t *testing.T, delegated, send bool) {
 		up.StartTLS()
 	}
 	defer up.Close()
+
 	s := settings(new(net.Dialer).DialContext)
 	s.TLSClientConfig, s.ForceAttemptHTTP2 = &tls.Config{InsecureSkipVerify: true}, up.EnableHTTP2
 	if delegated {
 		s.MaxConnsPerHost = 1
 	}
+
 	rt := http1.New(s, s)
 	defer s.CloseIdleConnections()
 	defer rt.Close()
@@ -69,6 +72,7 @@ func (tt idleCase) run(t *testing.T, delegated, send bool) {
 	if send {
 		do = func(req *http.Request) (*http.Response, error) { return rt.Send(req, new(http1.Attempt)) }
 	}
+
 	peer := func() string {
 		req, _ := http.NewRequest(tt.method, up.URL, strings.NewReader(tt.body))
 		if tt.protocol == "" {
@@ -81,6 +85,7 @@ func (tt idleCase) run(t *testing.T, delegated, send bool) {
 		res.Body.Close()
 		return res.Header.Get("Peer")
 	}
+
 	first := peer()
 	want := tt.reuses || (delegated && tt.body != "")
 	if reused := peer() == first; reused != want || calls.Load() != 2 {

@@ -36,6 +36,7 @@ func TestKeepAliveTimeout(t *testing.T) {
 					io.WriteString(c, "HTTP/1.1 200 OK\r\nKeep-Alive: max=9, timeout=1\r\nContent-Length: "+tt.ending)
 				}
 			})
+
 			s := settings(new(net.Dialer).DialContext)
 			rt := http1.New(s, s)
 			defer rt.Close()
@@ -45,6 +46,7 @@ func TestKeepAliveTimeout(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			io.Copy(io.Discard, res.Body)
 			res.Body.Close()
 			select {

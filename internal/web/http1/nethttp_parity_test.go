@@ -58,6 +58,7 @@ func throughProxy(
 		rt.TLSClientConfig.ServerName = "example.com"
 	}
 	defer rt.CloseIdleConnections()
+
 	proxy := httputil.ReverseProxy{
 		Transport: transport(rt), Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(&url.URL{Scheme: scheme, Host: "up"})
@@ -68,6 +69,7 @@ func throughProxy(
 			w.WriteHeader(http.StatusBadGateway)
 		},
 	}
+
 	srv := httptest.NewServer(&proxy)
 	defer srv.Close()
 	client, err := net.Dial("tcp", srv.Listener.Addr().String())
@@ -78,6 +80,7 @@ func throughProxy(
 	if _, err := io.WriteString(client, request); err != nil {
 		t.Fatal(err)
 	}
+
 	got, err := io.ReadAll(client)
 	if err != nil {
 		t.Fatal(err)
@@ -105,6 +108,7 @@ func FuzzAnswer(f *testing.F) {
 		f.Add(answer, byte(0))
 		f.Add(answer, byte(1))
 	}
+
 	f.Fuzz(func(t *testing.T, answer string, method byte) {
 		verb := []string{"GET", "HEAD", "POST"}[method%3]
 		read := func(transport func(*http.Transport) http.RoundTripper) string {
@@ -129,6 +133,7 @@ func describe(t *testing.T, method string, rt http.RoundTripper) string {
 		fmt.Fprintln(&s, code, h)
 		return nil
 	}})
+
 	req := httptest.NewRequestWithContext(ctx, method, "http://up/", nil)
 	req.RequestURI = ""
 	res, err := rt.RoundTrip(req)
@@ -136,6 +141,7 @@ func describe(t *testing.T, method string, rt http.RoundTripper) string {
 		return s.String() + err.Error()
 	}
 	defer res.Body.Close()
+
 	body, err := io.ReadAll(bufio.NewReader(res.Body))
 	fmt.Fprintln(
 		&s, res.Proto, res.Status, res.Header, res.ContentLength, res.TransferEncoding, res.Close, res.Uncompressed,
@@ -150,6 +156,7 @@ func FuzzRequest(f *testing.F) {
 	f.Add("/a%2Fb?c=d&e", "example.com:80", "User-Agent", "", "c")
 	f.Add("/ä b", "[fe80::1%25en0]:1", "x-lower", " a\t", "Accept")
 	f.Add("//", "", "Via", "1.1 a, 1.1 b", "Content-Length")
+
 	f.Fuzz(func(t *testing.T, path, host, name, value, other string) {
 		send := func(method string, transport func(*http.Transport) http.RoundTripper) string {
 			conn := newScript(hi)
@@ -159,6 +166,7 @@ func FuzzRequest(f *testing.F) {
 			if method == http.MethodPut {
 				req.Body, req.ContentLength = io.NopCloser(strings.NewReader("hello")), 5
 			}
+
 			req.RequestURI, req.Host = "", host
 			req.URL.Path, req.URL.RawQuery, _ = strings.Cut(path, "?")
 			req.Header = http.Header{name: {value, other}, other: {value}, "Via": {"1.1 Caddy"}}
@@ -170,8 +178,10 @@ func FuzzRequest(f *testing.F) {
 			if _, err := io.Copy(io.Discard, res.Body); err != nil {
 				t.Error(err)
 			}
+
 			return conn.request()
 		}
+
 		for _, method := range []string{http.MethodGet, http.MethodPut} {
 			want := send(method, func(s *http.Transport) http.RoundTripper { return s })
 			if got := send(method, func(s *http.Transport) http.RoundTripper { return http1.New(s, s) }); want != got {

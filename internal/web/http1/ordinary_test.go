@@ -85,6 +85,7 @@ func TestOrdinary(t *testing.T) {
 			},
 		},
 	}
+
 	up := upstream(t, func(c net.Conn) { _ = c.Close() })
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -92,6 +93,7 @@ func TestOrdinary(t *testing.T) {
 			if tt.settings != nil {
 				tt.settings(s)
 			}
+
 			req := request(t, tt.method, up, tt.body)
 			if tt.request != nil {
 				tt.request(req)
@@ -122,6 +124,7 @@ func TestAllocations(t *testing.T) {
 			}
 		}
 	})
+
 	rt := newTransport(t, nil)
 	req, buf := request(t, "GET", url, ""), make([]byte, 99)
 	got := testing.AllocsPerRun(200, func() {

@@ -31,6 +31,7 @@ func TestReadTimeoutExcludesIdleTime(t *testing.T) {
 				_, _ = io.WriteString(far, "HTTP/1.1 204 No Content\r\nKeep-Alive: timeout=600\r\n\r\n")
 			}
 		}()
+
 		settings := &http.Transport{
 			MaxConnsPerHost: 1,
 			DialContext:     func(context.Context, string, string) (net.Conn, error) { return minuteConn{near}, nil },
@@ -38,6 +39,7 @@ func TestReadTimeoutExcludesIdleTime(t *testing.T) {
 		defer settings.CloseIdleConnections()
 		transport := New(settings, settings)
 		transport.ReadTimeout = time.Minute
+
 		for range 2 {
 			req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://upstream.test", http.NoBody)
 			res, err := transport.Send(req, new(Attempt))

@@ -17,6 +17,7 @@ func TestFieldsKept(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for i := range tt.fields {
 			req.Header[fmt.Sprintf("X%0*d", tt.length, i)] = []string{""}
 		}

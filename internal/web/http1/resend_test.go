@@ -18,11 +18,13 @@ func TestFailingUpstream(t *testing.T) {
 		size     int
 		inMemory bool
 	}
+
 	for _, method := range []string{"GET", "HEAD", "OPTIONS", "POST", "PUT", "PATCH", "DELETE"} {
 		bodies, keys := []body{{}, {5, true}}, []string{"", "X-Idempotency-Key"}
 		if method == http.MethodPost {
 			bodies, keys = append(bodies, body{5, false}, body{100_000, true}), append(keys, "Idempotency-Key")
 		}
+
 		for _, b := range bodies {
 			for _, key := range keys {
 				t.Run(fmt.Sprint(method, b, key), func(t *testing.T) {
@@ -39,6 +41,7 @@ func TestFailingUpstream(t *testing.T) {
 							return req
 						}
 					}
+
 					for _, f := range http1test.Failures(b.size > 0) {
 						s := settings(new(net.Dialer).DialContext)
 						reference := failWith(t, f, s, prepare(false))
@@ -93,5 +96,6 @@ func failWith(
 	if err != nil {
 		t.Fatalf("%s: %v", f, err)
 	}
+
 	return result
 }

@@ -22,6 +22,7 @@ func TestArrived(t *testing.T) {
 		"in chunks":         {"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhi\r\n0\r\n\r\n", false},
 		"longer than space": {"HTTP/1.1 200 OK\r\nContent-Length: 5000\r\n\r\n" + string(make([]byte, 5000)), false},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			rt := http1.New(
@@ -29,6 +30,7 @@ func TestArrived(t *testing.T) {
 				refused{t},
 			)
 			defer rt.Close()
+
 			res, err := rt.RoundTrip(request(t, http.MethodGet, "http://up/", ""))
 			if err != nil {
 				t.Fatal(err)

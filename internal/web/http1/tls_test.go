@@ -75,6 +75,7 @@ func TestTLS(t *testing.T) {
 			}
 		}
 	}
+
 	for name, tt := range map[string]struct {
 		serve  func(net.Conn)
 		client *tls.Config
@@ -103,12 +104,14 @@ func TestTLS(t *testing.T) {
 				defer res.Body.Close()
 				return res.Status + " " + res.TLS.PeerCertificates[0].Subject.String()
 			}
+
 			s := settings((&net.Dialer{Timeout: time.Minute}).DialContext)
 			s.TLSClientConfig = tt.client
 			if name == "no handshake" {
 				s.TLSHandshakeTimeout = 10 * time.Millisecond
 			}
 			defer s.CloseIdleConnections()
+
 			own := http1.New(s, refused{t})
 			defer own.Close()
 			got, want := tell(own), tell(s)
@@ -131,6 +134,7 @@ func TestHTTP2IsLeftToOthers(t *testing.T) {
 	srv.EnableHTTP2 = true
 	srv.StartTLS()
 	defer srv.Close()
+
 	others := srv.Client().Transport.(*http.Transport)
 	defer others.CloseIdleConnections()
 	dials := 0
@@ -138,6 +142,7 @@ func TestHTTP2IsLeftToOthers(t *testing.T) {
 		dials++
 		return new(net.Dialer).DialContext(ctx, network, addr)
 	})
+
 	s.TLSClientConfig = &tls.Config{RootCAs: others.TLSClientConfig.RootCAs, NextProtos: []string{"h2", "http/1.1"}}
 	rt := http1.New(s, others)
 	defer rt.Close()
@@ -182,6 +187,7 @@ func TestUnaskedAnswerInTLS(t *testing.T) {
 			wire.held = nil
 		}
 	})
+
 	rt := newTransport(t, nil)
 	for range 3 {
 		if got, err := ask(

@@ -63,12 +63,14 @@ func TestUploadBytes(t *testing.T) {
 			for i := range body {
 				body[i] = byte(random.Uint32())
 			}
+
 			padding := strings.Repeat("x", random.IntN(1<<random.IntN(18)))
 			prepare := func(from io.Reader) *http.Request {
 				req := post(t, "http://up/", from, int64(len(body)))
 				req.Header.Set("X-Padding", padding)
 				return req
 			}
+
 			var want strings.Builder
 			if err := prepare(strings.NewReader(string(body))).Write(&want); err != nil {
 				t.Fatal(err)
@@ -100,16 +102,19 @@ func TestUploadWrites(t *testing.T) {
 				}
 			}
 		})
+
 		send := func(body io.Reader, length int) {
 			if _, err := ask(rt, post(t, "http://up/", body, int64(length))); err != nil {
 				t.Error(err)
 			}
 		}
+
 		expect := func(suffix string) {
 			if got := <-writes; !strings.HasSuffix(got, suffix) {
 				t.Errorf("wrote %.200q, want it to end in %.20q", got, suffix)
 			}
 		}
+
 		whole := strings.Repeat("x", 32<<10) + "!"
 		go send(iotest.HalfReader(strings.NewReader(whole)), len(whole))
 		expect("\r\n\r\n" + whole)
@@ -121,6 +126,7 @@ func TestUploadWrites(t *testing.T) {
 			_, _ = io.WriteString(client, piece)
 			expect(piece)
 		}
+
 		_ = client.Close()
 		synctest.Wait()
 	})
@@ -173,6 +179,7 @@ func TestEarlyResponse(t *testing.T) {
 					t.Skip("the reset may discard the response")
 				}
 				t.Parallel()
+
 				url := listen(t, func(c net.Conn) {
 					if _, err := http.ReadRequest(bufio.NewReader(c)); err == nil {
 						_, _ = io.WriteString(c, hi)
@@ -181,12 +188,14 @@ func TestEarlyResponse(t *testing.T) {
 						<-t.Context().Done()
 					}
 				})
+
 				var body io.Reader = endless{}
 				if name == "the client stalls" {
 					r, w := io.Pipe()
 					defer w.Close()
 					body = r
 				}
+
 				rt := newTransport(t, nil)
 				for _, req := range []*http.Request{post(t, url, body, 1<<40), request(t, "POST", url, "")} {
 					if got, err := ask(rt, req); got != "hi" || err != nil {
@@ -210,6 +219,7 @@ func TestUploadEchoed(t *testing.T) {
 			_, _ = io.Copy(httputil.NewChunkedWriter(c), req.Body)
 			_, _ = io.WriteString(c, "0\r\n\r\n")
 		})
+
 		const size = 16 << 20 // more than the sockets buffer
 		if got, err := ask(
 			newTransport(t, nil), post(t, url, io.LimitReader(endless{}, size), size),
@@ -229,6 +239,7 @@ func TestStalledUploadMemory(t *testing.T) {
 		runtime.ReadMemStats(&m)
 		return int(m.HeapAlloc)
 	}
+
 	synctest.Test(t, func(t *testing.T) {
 		rt := piped(t, 0, func(c net.Conn) { _, _ = io.Copy(io.Discard, c) })
 		body, client := io.Pipe()
@@ -237,6 +248,7 @@ func TestStalledUploadMemory(t *testing.T) {
 		for range uploads {
 			running.Go(func() { _, _ = ask(rt, post(t, "http://up/", body, 1<<20)) })
 		}
+
 		time.Sleep(time.Second)
 		if each := (heap() - before) / uploads; each > 70<<10 {
 			t.Errorf("each upload holds %d bytes", each)

@@ -20,6 +20,7 @@ func TestInterceptor(t *testing.T) {
 		"ReadFrom":    func(w *Interceptor) { w.ReadFrom(strings.NewReader("body")) },
 		"Flush":       func(w *Interceptor) { http.NewResponseController(w).Flush(); io.WriteString(w, "body") },
 	}
+
 	for name, write := range writes {
 		for mode, want := range map[string]string{
 			"pass":   `hook [103 200], client 200 "200" "body", diverted ""`,
@@ -30,6 +31,7 @@ func TestInterceptor(t *testing.T) {
 			var seen []int
 			client := &Recorder{Discard: Discard{}, Body: &body}
 			w := &Interceptor{ResponseWriter: client}
+
 			w.Hook = hookFunc(func(status int) {
 				seen = append(seen, status)
 				w.Header().Set("X-Hook", fmt.Sprint(status))
@@ -38,6 +40,7 @@ func TestInterceptor(t *testing.T) {
 					w.Body = &diverted
 				}
 			})
+
 			w.WriteHeader(http.StatusEarlyHints)
 			write(w)
 			w.Header().Set("X-Hook", "too late")

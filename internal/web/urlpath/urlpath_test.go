@@ -32,6 +32,7 @@ func TestNormal(t *testing.T) {
 		"/ü/%C3%BC":  {"/ü/ü", "/ü/ü"},
 		"/a(1)!%28":  {"/a(1)!(", "/a(1)!("},
 	}
+
 	for target, want := range tests {
 		t.Run(target, func(t *testing.T) {
 			u := parse(t, target)
@@ -54,6 +55,7 @@ func FuzzNormal(f *testing.F) {
 	f.Add("/%25%32F", "/%2F")
 	f.Add("/%2525", "/%25")
 	f.Add("/%61", "/a")
+
 	f.Fuzz(func(t *testing.T, a, b string) {
 		segments := func(target string) (normal, decoded string) {
 			u, err := url.ParseRequestURI(target)
@@ -63,6 +65,7 @@ func FuzzNormal(f *testing.F) {
 			if got := urlpath.Value(urlpath.Normal(u)); got != u.Path {
 				t.Errorf("Value(Normal(%q)) = %q, want %q", target, got, u.Path)
 			}
+
 			var all []string
 			for segment := range strings.SplitSeq(target, "/") {
 				text, err := url.PathUnescape(segment)
@@ -71,8 +74,10 @@ func FuzzNormal(f *testing.F) {
 				}
 				all = append(all, text)
 			}
+
 			return urlpath.Normal(u), strings.Join(all, "\x00/\x00")
 		}
+
 		normalA, decodedA := segments(a)
 		normalB, decodedB := segments(b)
 		if (normalA == normalB) != (decodedA == decodedB) {
@@ -107,6 +112,7 @@ func TestRespell(t *testing.T) {
 		"the star alone":                  {"/a%2Fb", "/*", "/%2A"},
 		"what scripts see of broken text": {"/%FFa/b", "/v2/\uFFFDa/b", "/v2/%FFa/b"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			if got := urlpath.Respell(parse(t, tt.before), tt.path); got != tt.want {
@@ -139,9 +145,11 @@ func TestHasHiddenDots(t *testing.T) {
 		if got := urlpath.HasHiddenDots(path); got != want {
 			t.Fatalf("%s: got %t", path, got)
 		}
+
 		for _, part := range parts[:len(parts)*min(depth, 1)] {
 			walk(path+part, depth-1)
 		}
 	}
+
 	walk("/", 5)
 }

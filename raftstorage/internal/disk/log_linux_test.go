@@ -25,6 +25,7 @@ func TestDirectoryOfAnotherOwner(t *testing.T) {
 	if os.Chmod(".", 0o770) == nil {
 		t.Fatal("the test still owns the directory")
 	}
+
 	log, err := OpenLog(Dir{Path: ".", Logger: zap.NewNop})
 	if err != nil {
 		t.Fatal(err)

@@ -15,6 +15,7 @@ func TestLogCache(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	store := raft.NewInmemStore()
 	cache := NewLogCache(store)
 	for i := uint64(1); i <= 2*cachedEntries; i++ {
@@ -24,6 +25,7 @@ func TestLogCache(t *testing.T) {
 		}
 		must(cache.StoreLog(&raft.Log{Index: i, Data: data}))
 	}
+
 	for i := uint64(1); i <= 2*cachedEntries; i++ {
 		var got raft.Log
 		if err := cache.GetLog(i, &got); err != nil || got.Index != i {
@@ -33,6 +35,7 @@ func TestLogCache(t *testing.T) {
 	if cache.ring[(2*cachedEntries-4)%cachedEntries] != nil {
 		t.Error("a large entry is kept")
 	}
+
 	must(cache.DeleteRange(2*cachedEntries-10, 2*cachedEntries))
 	if err := cache.GetLog(2*cachedEntries, new(raft.Log)); !errors.Is(err, raft.ErrLogNotFound) {
 		t.Errorf("deleted: %v", err)

@@ -75,6 +75,7 @@ func (g *gathering) call(from, address, method string, in, out any) error {
 	if err != nil {
 		return err
 	}
+
 	s := g.servers[address]
 	if s == nil || !s.up || g.rnd.Float64() < g.loss {
 		return errors.New("unreachable")
@@ -89,6 +90,7 @@ func (g *gathering) call(from, address, method string, in, out any) error {
 	if g.rnd.Float64() < g.loss && method == methodPromise {
 		g.late = append(g.late, func() { _, _ = handle() })
 	}
+
 	answer, err := handle()
 	if g.rnd.Float64() < g.loss {
 		return errors.New("the answer was lost")
@@ -96,6 +98,7 @@ func (g *gathering) call(from, address, method string, in, out any) error {
 	if f, ok := answer.(fate); ok && err == nil {
 		*out.(*fate) = f
 	}
+
 	return err
 }
 
@@ -105,6 +108,7 @@ func (g *gathering) step(t *testing.T, address string) {
 	if s.cluster != "" || !s.up {
 		return
 	}
+
 	for id, servers := range g.formed {
 		if slices.ContainsFunc(servers, func(o Server) bool { return o.ID == s.self.ID }) {
 			if bound := s.pledge.Promises().Cluster(); bound != id {
@@ -114,12 +118,14 @@ func (g *gathering) step(t *testing.T, address string) {
 			return
 		}
 	}
+
 	var waiting []Server
 	for _, other := range g.servers {
 		if other != s && other.up && other.cluster == "" && g.rnd.Float64() >= g.loss {
 			waiting = append(waiting, other.self)
 		}
 	}
+
 	if _, err := s.Round(t.Context(), Sight{Waiting: waiting}); err != nil {
 		t.Error(err)
 	}
@@ -131,6 +137,7 @@ func (g *gathering) run(t *testing.T, expect int) {
 	for a := range g.servers {
 		addresses = append(addresses, a)
 	}
+
 	slices.Sort(addresses)
 	for range 3000 {
 		if len(g.late) > 0 && g.rnd.IntN(3) == 0 {
@@ -176,6 +183,7 @@ func TestPromises(t *testing.T) {
 	if err := p.promise(Proposal{Cluster: "c2", Proposer: "b", Number: 9}); resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("a second proposer: %v", err)
 	}
+
 	must(t, p.promise(Proposal{Cluster: "c3", Proposer: "a", Number: 2}))
 	if err := p.promise(one); resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("a proposal that came late: %v", err)
@@ -183,17 +191,20 @@ func TestPromises(t *testing.T) {
 	if err := p.Join("c9"); err == nil {
 		t.Error("a server that has promised joins another cluster")
 	}
+
 	p, err = Open(path)
 	must(t, err)
 	if got := p.Promises().Cluster(); got != "c3" {
 		t.Errorf("after a restart it is bound to %q", got)
 	}
+
 	must(t, p.release("c1"))
 	must(t, p.release("c3"))
 	must(t, p.Join("c9"))
 	if err := p.promise(one); resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("a promise while joining: %v", err)
 	}
+
 	must(t, p.Refused("c9"))
 	must(t, p.promise(one))
 	must(t, p.Kept())

@@ -41,12 +41,14 @@ func newGround(t testing.TB, timing Timing) *ground {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	g := &ground{t: t, db: db, timing: timing}
 	t.Cleanup(func() {
 		if err := db.Close(); err != nil {
 			t.Error(err)
 		}
 	})
+
 	watching, _ := g.node("leader")
 	stop, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
@@ -94,6 +96,7 @@ func (s *side) Change(ctx context.Context, ops ...state.Op) (state.Outcome, erro
 			return state.Outcome{}, resource.Errorf(resource.NoLeader, "given up")
 		}
 	}
+
 	o, err := s.apply(ops...)
 	if s.behind.Swap(false) {
 		return state.Outcome{}, resource.Errorf(resource.IndexTimeout, "behind")
@@ -101,6 +104,7 @@ func (s *side) Change(ctx context.Context, ops ...state.Op) (state.Outcome, erro
 	if s.forget.Load() {
 		return state.Outcome{}, resource.Errorf(resource.OutcomeUnknown, "lost")
 	}
+
 	return o, err
 }
 

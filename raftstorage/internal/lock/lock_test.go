@@ -23,6 +23,7 @@ func TestLockExcludes(t *testing.T) {
 		var inside, most, total atomic.Int64
 		var tokens sync.Map
 		var wg sync.WaitGroup
+
 		for _, server := range []string{"a", "b", "c"} {
 			l, _ := g.node(server)
 			for range 4 {
@@ -42,6 +43,7 @@ func TestLockExcludes(t *testing.T) {
 				})
 			}
 		}
+
 		wg.Wait()
 		if most.Load() != 1 || total.Load() != 60 {
 			t.Errorf("%d at once, %d in all", most.Load(), total.Load())
@@ -58,6 +60,7 @@ func TestLockOrder(t *testing.T) {
 		const callers = 8
 		order := make(chan int, callers)
 		var wg sync.WaitGroup
+
 		for i := range callers {
 			wg.Go(func() {
 				k := mustLock(t, l, "x")
@@ -70,6 +73,7 @@ func TestLockOrder(t *testing.T) {
 				return len(l.queues["x"]) == i+2
 			})
 		}
+
 		mustUnlock(t, first)
 		wg.Wait()
 		for i := range callers {
@@ -93,6 +97,7 @@ func TestTryLock(t *testing.T) {
 		if !tryLock(t, b, "y") {
 			t.Error("another lock is not free")
 		}
+
 		mustUnlock(t, k)
 		if !tryLock(t, a, "x") || !tryLock(t, b, "x") {
 			t.Error("the lock is not free after it was given back")
@@ -112,6 +117,7 @@ func TestLockGivesUp(t *testing.T) {
 		a, _ := g.node("a")
 		b, _ := g.node("b")
 		k := mustLock(t, a, "x")
+
 		for name, l := range map[string]*Manager{"same node": a, "other node": b} {
 			ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 			if _, err := l.Acquire(ctx, "x", true); !errors.Is(err, context.DeadlineExceeded) {
@@ -119,6 +125,7 @@ func TestLockGivesUp(t *testing.T) {
 			}
 			cancel()
 		}
+
 		mustUnlock(t, k)
 		if !tryLock(t, b, "x") || !tryLock(t, a, "x") {
 			t.Error("who has given up is in the way")
@@ -138,6 +145,7 @@ func TestLockWithLostAnswers(t *testing.T) {
 		if _, err := a.Acquire(t.Context(), "x", true); resource.CodeOf(err) != resource.OutcomeUnknown {
 			t.Fatalf("the answer was lost: %v", err)
 		}
+
 		side.forget.Store(false)
 		mustUnlock(t, mustLock(t, b, "x"))
 
@@ -146,6 +154,7 @@ func TestLockWithLostAnswers(t *testing.T) {
 		if err := k.Unlock(t.Context()); resource.CodeOf(err) != resource.NoLeader {
 			t.Errorf("unlock without a leader: %v", err)
 		}
+
 		mustUnlock(t, k)
 		side.cut.Store(false)
 		mustUnlock(t, mustLock(t, b, "y"))
@@ -166,6 +175,7 @@ func TestLockThatComesTooLate(t *testing.T) {
 		if _, err := a.Acquire(ctx, "x", true); !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatal(err)
 		}
+
 		close(side.holding)
 		waittest.Until(t, "lock state", func() bool { return tryLock(t, b, "x") })
 		if !tryLock(t, a, "x") {
@@ -189,6 +199,7 @@ func TestLockerCloses(t *testing.T) {
 			_, err := a.Acquire(t.Context(), "x", true)
 			waiting <- err
 		}()
+
 		a.Close()
 		if err := <-waiting; !errors.Is(err, errGone) {
 			t.Errorf("who waits: %v", err)
@@ -196,6 +207,7 @@ func TestLockerCloses(t *testing.T) {
 		if !tryLock(t, b, "x") {
 			t.Error("the lock is not free")
 		}
+
 		mustUnlock(t, k)
 		if !errors.Is(context.Cause(k.Context()), errGone) {
 			t.Errorf("lost because %v", context.Cause(k.Context()))
@@ -217,6 +229,7 @@ func TestLockNames(t *testing.T) {
 				t.Errorf("%s: %v", what, err)
 			}
 		}
+
 		for _, name := range []string{
 			"issue_cert_*.example.com", "ünïcode", "a/b/../c", strings.Repeat("x", maxLockName),
 		} {
@@ -249,8 +262,10 @@ func TestOnce(t *testing.T) {
 					})
 				}
 			}
+
 			wg.Wait()
 		}
+
 		l, _ := g.node("late")
 		for i, slot := range slots {
 			if n := done[i].Load(); n != 1 {
@@ -260,6 +275,7 @@ func TestOnce(t *testing.T) {
 				t.Errorf("slot %s again: %t, %v", slot, mine, err)
 			}
 		}
+
 		if mine, err := l.Once(t.Context(), "other", slots[0]); !mine || err != nil {
 			t.Errorf("another job: %t, %v", mine, err)
 		}
@@ -278,6 +294,7 @@ func TestIndexTimeout(t *testing.T) {
 		if _, err := a.Acquire(t.Context(), "x", true); resource.CodeOf(err) != resource.IndexTimeout {
 			t.Fatal(err)
 		}
+
 		side.behind.Store(true)
 		if mine, err := a.Once(t.Context(), "job", "1"); !mine || err != nil {
 			t.Errorf("Once: %t, %v", mine, err)

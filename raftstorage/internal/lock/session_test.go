@@ -24,6 +24,7 @@ func TestLockOfCrashedNode(t *testing.T) {
 		lost := mustLock(t, a, "x")
 		killed := time.Now()
 		kill(a)
+
 		k := mustLock(t, b, "x")
 		if waited := time.Since(killed); waited < timing.TTL/3 || waited > 3*timing.TTL {
 			t.Errorf("the lock was free after %v; a session lasts %v", waited, timing.TTL)
@@ -31,6 +32,7 @@ func TestLockOfCrashedNode(t *testing.T) {
 		if k.Token <= lost.Token {
 			t.Errorf("token %d after %d", k.Token, lost.Token)
 		}
+
 		mustUnlock(t, lost)
 		if o, err := g.apply(lost.Fence()); err == nil {
 			t.Errorf("work under a lock that was lost: %+v", o)
@@ -58,11 +60,13 @@ func TestLockIsLostFirst(t *testing.T) {
 		a, side := g.node("a")
 		b, _ := g.node("b")
 		k := mustLock(t, a, "x")
+
 		for end := time.Now().Add(2 * g.timing.TTL); time.Now().Before(end); time.Sleep(time.Millisecond) {
 			if k.Context().Err() != nil {
 				t.Fatalf("lost while the leader is there: %v", context.Cause(k.Context()))
 			}
 		}
+
 		side.cut.Store(true)
 		got := make(chan *Lock)
 		go func() { got <- mustLock(t, b, "x") }()
@@ -75,6 +79,7 @@ func TestLockIsLostFirst(t *testing.T) {
 		case <-got:
 			t.Error("somebody else has the lock, and its holder does not know")
 		}
+
 		side.cut.Store(false)
 		mustUnlock(t, mustLock(t, a, "x"))
 	})
@@ -93,6 +98,7 @@ func TestLockOfEndedSession(t *testing.T) {
 		); err != nil {
 			t.Fatal(err)
 		}
+
 		ended(t, k, 5*time.Second)
 		if cause := context.Cause(k.Context()); !errors.Is(cause, errSessionGone) {
 			t.Errorf("lost because %v", cause)
@@ -112,6 +118,7 @@ func TestSessionBesideRelease(t *testing.T) {
 		if _, err := g.apply(state.Op{Key: theirs, Data: []byte(`{"server":"old"}`)}); err != nil {
 			t.Fatal(err)
 		}
+
 		a, side := g.node("a")
 		k := mustLock(t, a, "x")
 		waittest.Until(t, "lock state", func() bool { return side.kept.Load() > 3 }) // longer than a session lasts
@@ -122,6 +129,7 @@ func TestSessionBesideRelease(t *testing.T) {
 		if !lives() {
 			t.Error("the session of an older member was ended")
 		}
+
 		g.older.Store(false)
 		waittest.Until(t, "lock state", func() bool { return !lives() })
 		mustUnlock(t, k)
@@ -138,6 +146,7 @@ func TestIdleSession(t *testing.T) {
 		g := newGround(t, timing)
 		a, side := g.node("a")
 		mustUnlock(t, mustLock(t, a, "x"))
+
 		sessions := func() (n int) {
 			_ = g.db.View(func(r *state.Reader) error { n = r.Count(state.Session, "", ""); return nil })
 			return n
@@ -148,6 +157,7 @@ func TestIdleSession(t *testing.T) {
 		if more := side.changes.Load(); more != calls {
 			t.Errorf("%d calls without a lock", more-calls)
 		}
+
 		mustUnlock(t, mustLock(t, a, "x"))
 	})
 }
@@ -163,6 +173,7 @@ func TestReclaim(t *testing.T) {
 		a, _ := g.node("a")
 		b, _ := g.node("b")
 		mustLock(t, a, "x")
+
 		kept := mustLock(t, b, "y")
 		kill(a)
 		again, side := g.node("a")

@@ -20,6 +20,7 @@ func TestHeartbeatWaiters(t *testing.T) {
 			func(r *heartbeatWaiters, _ chan struct{}) { r.notify("b"); r.notify("b") }, false, heartbeatWait,
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -31,6 +32,7 @@ func TestHeartbeatWaiters(t *testing.T) {
 					time.Sleep(time.Second)
 					tt.happens(&r, done)
 				}()
+
 				if got := r.await("a", done); got != tt.want || time.Since(began) != tt.after {
 					t.Errorf("%t after %s, want %t after %s", got, time.Since(began), tt.want, tt.after)
 				}

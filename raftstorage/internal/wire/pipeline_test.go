@@ -53,17 +53,20 @@ func TestPipelineEnds(t *testing.T) {
 				full, &Transport{stalled: func() error { return nil }, addresses: &Addresses{}}, "s", "a:1",
 			)
 			defer p.Close() //nolint:errcheck // it never fails
+
 			for _, a := range []answered{{success: true}, answer} {
 				full.answers <- a
 				if got := <-p.Consumer(); got != raft.AppendFuture(a) {
 					t.Errorf("got %v", got)
 				}
 			}
+
 			sent := make(chan error, 1)
 			go func() {
 				_, err := p.AppendEntries(&raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{})
 				sent <- err
 			}()
+
 			select {
 			case err := <-sent:
 				if !errors.Is(err, raft.ErrPipelineShutdown) {

@@ -44,17 +44,20 @@ func TestSizeLimits(t *testing.T) {
 	if got := r.of("a"); got != maxAppendBytes {
 		t.Errorf("%d bytes, though no request was too large", got)
 	}
+
 	for want := maxAppendBytes / 2; want >= minAppendBytes; want /= 2 {
 		r.adjust("a", r.of("a"), slow)
 		if got := r.of("a"); got != want {
 			t.Errorf("%d bytes, want %d", got, want)
 		}
 	}
+
 	r.adjust("a", minAppendBytes, errors.New("msgpack encode error: write tcp: i/o timeout"))
 	if got := r.of("a"); got != minAppendBytes || r.of("b") != maxAppendBytes {
 		t.Errorf("%d bytes, and %d for another", got, r.of("b"))
 	}
 	r.adjust("a", 10, nil) // says nothing about large ones
+
 	for want := 2 * minAppendBytes; want <= maxAppendBytes; want *= 2 {
 		r.adjust("a", r.of("a"), nil)
 		if got := r.of("a"); got != want {

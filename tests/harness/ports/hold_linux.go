@@ -44,11 +44,13 @@ func bind() (addr string, release func(), err error) {
 			_ = unix.Close(fd)
 		}
 	}()
+
 	for _, option := range []int{unix.SO_REUSEADDR, unix.SO_REUSEPORT} {
 		if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, option, 1); err != nil {
 			return "", nil, err
 		}
 	}
+
 	if err := unix.Bind(fd, &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}); err != nil {
 		return "", nil, err
 	}
@@ -56,6 +58,7 @@ func bind() (addr string, release func(), err error) {
 	if err != nil {
 		return "", nil, err
 	}
+
 	addr = net.JoinHostPort("127.0.0.1", strconv.Itoa(name.(*unix.SockaddrInet4).Port))
 	return addr, func() { _ = unix.Close(fd) }, nil
 }

@@ -50,6 +50,7 @@ func TestAllow(t *testing.T) {
 		stored("under", "auto", 0, "*.auto.each.com"),
 		with(stored("own", "each", 0, "own.com", "*.wild.com"), cert, key),
 	)
+
 	tests := map[string]struct {
 		names []string
 		by    string // the domain
@@ -76,6 +77,7 @@ func TestAllow(t *testing.T) {
 		"a certificate of its own":           {[]string{"own.com", "x.wild.com"}, "", domaintls.ErrOwn},
 		"what its wildcard is not for":       {[]string{"x.y.wild.com"}, "own", nil},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -98,6 +100,7 @@ func TestOwnCertificates(t *testing.T) {
 	broad, broadKey := resourcetest.Certificate(t, "*.b.com")
 	older := resourcetest.Expired(t, oldKey, "w.b.com")
 	foreign, foreignKey := resourcetest.Certificate(t, "a.com", "z.b.com", "taken.com")
+
 	domains := []*resource.Domain{
 		with(stored("exact", "auto", 0, "a.com", "x.b.com"), exact, exactKey),
 		with(stored("wild", "auto", 0, "*.b.com", "127.0.0.1"), wild, wildKey),
@@ -105,6 +108,7 @@ func TestOwnCertificates(t *testing.T) {
 		with(stored("older", "auto", 9, "w.b.com"), older, oldKey),
 		with(stored("broad", "auto", 9, "y.b.com"), broad, broadKey),
 	}
+
 	for _, domain := range domains {
 		domain.Namespace = "n"
 	}
@@ -112,6 +116,7 @@ func TestOwnCertificates(t *testing.T) {
 		with(stored("foreign", "auto", -1, "a.com", "z.b.com", "taken.com"), foreign, foreignKey),
 		stored("taker", "auto", 0, "/^taken/"),
 	)...)
+
 	tests := map[string]string{
 		"a.com":     exact, // not the one that has expired
 		"A.com":     exact,
@@ -125,6 +130,7 @@ func TestOwnCertificates(t *testing.T) {
 		"other.com": "", // no pattern has it
 		"127.0.0.1": wild,
 	}
+
 	for name, want := range tests {
 		got := d.Certificate(name)
 		switch {
@@ -144,6 +150,7 @@ func TestLockedKeys(t *testing.T) {
 	cert, key := resourcetest.Certificate(t, "a.com")
 	k := &keys{locked: errors.New("locked")}
 	d := domaintls.New(k)
+
 	d.Update(
 		slices.Values([]*resource.Domain{
 			with(stored("a", "auto", 0, "a.com"), cert, key), stored("b", "auto", 0, "b.com"),
@@ -155,6 +162,7 @@ func TestLockedKeys(t *testing.T) {
 	if _, err := d.Allow("a.com"); !errors.Is(err, domaintls.ErrOwn) || !strings.Contains(err.Error(), "locked") {
 		t.Error(err)
 	}
+
 	if _, err := d.Allow("b.com"); err != nil {
 		t.Error(err)
 	}
@@ -162,6 +170,7 @@ func TestLockedKeys(t *testing.T) {
 	if domain.Err == nil || domain.Own == nil || !domain.HasOwn {
 		t.Errorf("the domain is %+v", domain)
 	}
+
 	k.locked = nil
 	d.Retry()
 	if d.Certificate("a.com") == nil {
@@ -175,12 +184,14 @@ func TestMisdirected(t *testing.T) {
 	cert, key := resourcetest.Certificate(t, "own.com")
 	all := []*resource.Domain{stored("a", "auto", 0, "a.com"), with(stored("own", "off", 0, "own.com"), cert, key)}
 	d := directory(t, all...)
+
 	check := func(when string, host string, want bool) {
 		t.Helper()
 		if got := d.Misdirected(host); got != want {
 			t.Errorf("%s: misdirected(%s) is %v", when, host, got)
 		}
 	}
+
 	check("before", "a.com", false)
 	d.Granted("a.com")
 	d.Granted("own.com")
@@ -203,6 +214,7 @@ func TestMisdirectedWildcards(t *testing.T) {
 		with(stored("own", "off", 0, "*.own.com", "x.one.com", "*.two.com"), cert, key),
 		stored("each", "each", 0, "*.each.com", "a.each.org"), stored("kept", "auto", 0, "kept.each.com"),
 	}
+
 	d := directory(t, all...)
 	for i := range 200_000 {
 		d.Granted(fmt.Sprintf("n%d.own.com", i))
@@ -210,6 +222,7 @@ func TestMisdirectedWildcards(t *testing.T) {
 	for _, name := range []string{"x.one.com", "a.each.com", "kept.each.com", "a.each.org", "stranger.com"} {
 		d.Granted(name)
 	}
+
 	d.Update(slices.Values(all[2:]))
 	for host, want := range map[string]bool{
 		"n0.own.com": true, "n199999.own.com": true, "never.own.com": true, "own.com": false,
@@ -273,6 +286,7 @@ func BenchmarkCertificate(b *testing.B) {
 		d := directory(b, domains...)
 		runtime.GC()
 		runtime.ReadMemStats(&after)
+
 		for what, name := range map[string]string{"exact": "www7.example.com", "wildcard": "shop.tenant7.example.com"} {
 			b.Run(fmt.Sprintf("%d domains/%s", n, what), func(b *testing.B) {
 				b.ReportAllocs()

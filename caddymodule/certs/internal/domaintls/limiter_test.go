@@ -17,6 +17,7 @@ func TestLimiter(t *testing.T) {
 	minute := func(n int) time.Time { return begin.Add(time.Duration(n) * time.Minute) }
 	l := domaintls.NewLimiter()
 	l.Configure(domaintls.Limits{PerHour: 3, PerNamespace: 2})
+
 	steps := []struct {
 		what, namespace, name string
 		minute                int
@@ -32,6 +33,7 @@ func TestLimiter(t *testing.T) {
 		{"it, an hour after the first", "c", "5.com", 60, "", 0},
 		{"and another", "d", "6.com", 61, "per_hour", 70},
 	}
+
 	for _, step := range steps {
 		err := l.Take(domaintls.Order{Name: step.name, Namespace: step.namespace}, minute(step.minute))
 		limited, _ := errors.AsType[*domaintls.LimitError](err)
@@ -42,6 +44,7 @@ func TestLimiter(t *testing.T) {
 			t.Errorf("%s: %v", step.what, err)
 		}
 	}
+
 	inHour, refused := l.Counts(minute(62))
 	if diff := cmp.Diff(map[string]int{"a": 1, "b": 1, "c": 1}, inHour); diff != "" {
 		t.Errorf("in this hour (-want +got):\n%s", diff)
@@ -54,6 +57,7 @@ func TestLimiter(t *testing.T) {
 	if diff := cmp.Diff(want, refused); diff != "" {
 		t.Errorf("refused (-want +got):\n%s", diff)
 	}
+
 	l.Configure(domaintls.Limits{})
 	for i := range 100 {
 		if err := l.Take(domaintls.Order{Name: fmt.Sprint(i), Namespace: "a"}, minute(63)); err != nil {
@@ -68,6 +72,7 @@ func TestLimiterOfRegisteredDomains(t *testing.T) {
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	l := domaintls.NewLimiter()
 	l.Configure(domaintls.Limits{PerHour: 6, PerRegisteredDomain: 2, Issuers: "le"})
+
 	take := func(name, issuers, want string) {
 		t.Helper()
 		limited, _ := errors.AsType[*domaintls.LimitError](l.Take(domaintls.Order{Name: name, Issuers: issuers}, now))
@@ -75,6 +80,7 @@ func TestLimiterOfRegisteredDomains(t *testing.T) {
 			t.Errorf("%s from %s: %v, want %q", name, issuers, limited, want)
 		}
 	}
+
 	take("a.example.co.uk", "le", "")
 	take("example.co.uk", "le", "")
 	take("b.example.co.uk", "le", "per_registered_domain")
@@ -85,6 +91,7 @@ func TestLimiterOfRegisteredDomains(t *testing.T) {
 	take("c.example.co.uk", "le", "per_registered_domain")
 	take("127.0.0.1", "le", "")
 	take("127.0.0.2", "le", "per_hour")
+
 	now = now.Add(6 * 24 * time.Hour)
 	take("d.example.co.uk", "le", "per_registered_domain")
 	now = now.Add(24 * time.Hour)

@@ -17,6 +17,7 @@ func TestLogEvicts(t *testing.T) {
 	for i := range 150_000 {
 		l.Obtained(fmt.Sprintf("n%d", i))
 	}
+
 	if _, waits := l.Waits("failed", now, 1, ""); !waits {
 		t.Error("the failure is forgotten")
 	}
@@ -38,6 +39,7 @@ func TestLogRetries(t *testing.T) {
 		if budget < 0 {
 			t.Errorf("attempt %d makes too many validations", i)
 		}
+
 		r := l.Failed("a", now, domaintls.Failure{Problem: "no", Type: "dns", Version: 1})
 		if _, waits := l.Waits("a", r.Next.Add(-time.Second), 1, ""); !waits || !r.Next.After(now) ||
 			r.Next.Sub(now) > 6*time.Hour {
@@ -46,6 +48,7 @@ func TestLogRetries(t *testing.T) {
 		if _, waits := l.Waits("a", now, 2, ""); waits {
 			t.Error("a change of the domain does not let it be tried")
 		}
+
 		budget = min(5, budget+r.Next.Sub(now).Minutes()/12)
 		now = r.Next
 	}
@@ -63,6 +66,7 @@ func TestLogSettles(t *testing.T) {
 	if r, _ := l.Get("a"); r.Failed.IsZero() {
 		t.Error("the certificate from before ends the failure")
 	}
+
 	l.Served("a", after)
 	if r, _ := l.Get("a"); !r.Failed.IsZero() || !r.Next.IsZero() || r.Leaf != after {
 		t.Errorf("the record is %+v", r)
@@ -78,6 +82,7 @@ func TestLogLearnsAndReconsiders(t *testing.T) {
 	l.Learn("a", domaintls.Record{
 		Failed: now, Next: now.Add(time.Hour), Failure: domaintls.Failure{Problem: "later", Type: "dns", Version: 1},
 	})
+
 	l.Learn("a", domaintls.Record{
 		Failed: now.Add(-time.Hour), Failure: domaintls.Failure{Problem: "earlier", Version: 1},
 	})
@@ -87,6 +92,7 @@ func TestLogLearnsAndReconsiders(t *testing.T) {
 	if r, waits := l.Waits("a", now, 1, ""); !waits || r.Problem != "later" {
 		t.Errorf("the record is %+v", r)
 	}
+
 	for _, name := range []string{"limited", "local"} {
 		if r, waits := l.Waits(name, now, 1, ""); waits || !r.Failed.IsZero() {
 			t.Errorf("%s: %+v", name, r)

@@ -50,6 +50,7 @@ func TestScopeOf(t *testing.T) {
 		{"a.example.com", "slow down", "*.example.com"},
 		{"127.0.0.1", "slow down", "127.0.0.1"},
 	}
+
 	for _, tt := range tests {
 		if got := domaintls.ScopeOf(tt.name, domaintls.RateLimited, tt.problem); got != tt.want {
 			t.Errorf("%s: %s is about %s, want %s", tt.name, tt.problem, got, tt.want)
@@ -67,6 +68,7 @@ func TestLogScopes(t *testing.T) {
 	l.Failed("*.example.com", now, domaintls.Failure{
 		Problem: "too many, retry after 2030-01-05 03:04:05 UTC", Issuers: "le", Version: 7,
 	})
+
 	tests := map[string]struct {
 		name    string
 		at      time.Time
@@ -81,11 +83,13 @@ func TestLogScopes(t *testing.T) {
 		"another issuer":         {"b.example.com", now, 3, "zerossl", false},
 		"another domain":         {"example.net", now, 3, "le", false},
 	}
+
 	for name, tt := range tests {
 		if _, waits := l.Waits(tt.name, tt.at, tt.version, tt.issuers); waits != tt.want {
 			t.Errorf("%s waits: %v", name, waits)
 		}
 	}
+
 	if all := l.All(); len(all) != 0 {
 		t.Errorf("there are names: %v", all)
 	}
@@ -93,6 +97,7 @@ func TestLogScopes(t *testing.T) {
 	if _, ok := l.Get("*.example.com"); !ok {
 		t.Error("the failure is forgotten too early")
 	}
+
 	l.Forget(until.Add(25 * time.Hour))
 	if _, ok := l.Get("*.example.com"); ok {
 		t.Error("the failure does not end")

@@ -45,6 +45,7 @@ func shown(t *testing.T, found *original.Found) (lines []string) {
 		}
 		lines = append(lines, obj.Key().Kind+" "+string(data))
 	}
+
 	for collection, n := range documents {
 		lines = append(lines, fmt.Sprintf("%d documents in %s", n, collection))
 	}
@@ -107,6 +108,7 @@ func TestRead(t *testing.T) {
 			},
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			from := originaltest.Start(t)
@@ -131,6 +133,7 @@ func TestCredentials(t *testing.T) {
 		user, password, _ := r.BasicAuth()
 		return user+":"+password == "me:pw" || r.Header.Get("X-DGate-Key") == "key" || r.URL.Query().Get("key") == "key"
 	}
+
 	tests := map[string]struct {
 		options adminclient.Options
 		header  http.Header
@@ -145,6 +148,7 @@ func TestCredentials(t *testing.T) {
 		"in the query": {options: adminclient.Options{Address: from.URL() + "?key=key"}, ok: true},
 		"wrong":        {options: adminclient.Options{User: "me", Password: "wrong"}},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			found, err := read(t, from, "", tt.options, tt.header)

@@ -16,6 +16,7 @@ func TestBound(t *testing.T) {
 	for i := range fits {
 		c.set(k(i), make([]byte, size), time.Time{})
 	}
+
 	c.get(k(0))
 	c.set(k(fits), make([]byte, 2*size), time.Time{})
 	for i, want := range map[int]bool{0: true, 1: false, 2: false, 3: true, fits - 1: true, fits: true} {
@@ -23,6 +24,7 @@ func TestBound(t *testing.T) {
 			t.Errorf("%d is there: %t, want %t", i, got, want)
 		}
 	}
+
 	for i := range 2 * fits { // the same values again and again take no room of their own
 		c.set(k(i%5), []byte("1"), time.Time{})
 	}
@@ -32,6 +34,7 @@ func TestBound(t *testing.T) {
 	if c.size != 0 || c.entries.Len() != 0 {
 		t.Errorf("%d bytes and %d entries are left of nothing", c.size, c.entries.Len())
 	}
+
 	for i := range maxTotal/overhead + 1000 { // entries of no size are bounded as well
 		c.set(k(i), nil, time.Time{})
 	}

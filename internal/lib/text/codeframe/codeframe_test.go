@@ -40,6 +40,7 @@ func TestFrames(t *testing.T) {
 		},
 		"hardly a window": {long, 1, 50, codeframe.Style{Width: 3}, "  > 1 | …\n      | ^\n"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			var b strings.Builder

@@ -45,6 +45,7 @@ func TestForms(t *testing.T) {
 		"spaces that cannot be broken":  strings.ReplaceAll(both, "\n", "\u00a0\n"),
 		"without the padding of base64": strings.ReplaceAll(both, "=", ""),
 	}
+
 	want, _ := pem.Decode([]byte(own))
 	last, _ := pem.Decode([]byte(other))
 	for name, text := range tests {
@@ -91,6 +92,7 @@ func TestDamaged(t *testing.T) {
 			"is damaged: block 2, CERTIFICATE, is empty",
 		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			if got, err := Decode(tt.text); err == nil || err.Error() != tt.want {
@@ -113,6 +115,7 @@ func TestPrivateKey(t *testing.T) {
 		"encrypted long ago, one line": {strings.ReplaceAll(old, "\n", " "), protected},
 		"none":                         {own, "must have a private key in PEM"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			blocks, err := Decode(tt.text)

@@ -19,17 +19,20 @@ func sample(t testing.TB) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for round := range 3 {
 		err = db.Update(func(tx *bolt.Tx) error {
 			b, err := tx.CreateBucketIfNotExists([]byte("tree"))
 			if err != nil {
 				return err
 			}
+
 			for i := range 800 {
 				if err := b.Put(fmt.Appendf(nil, "%05d", i), bytes.Repeat([]byte{byte(i + round)}, 60)); err != nil {
 					return err
 				}
 			}
+
 			small, err := b.CreateBucketIfNotExists([]byte("inline"))
 			if err != nil {
 				return err
@@ -37,12 +40,14 @@ func sample(t testing.TB) []byte {
 			if err := small.Put([]byte("k"), []byte("v")); err != nil {
 				return err
 			}
+
 			return b.Put([]byte("large"), make([]byte, 20_000))
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -50,6 +55,7 @@ func sample(t testing.TB) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return data
 }
 
@@ -62,6 +68,7 @@ func TestSound(t *testing.T) {
 	if report.Used < 50_000 || report.Used >= report.Size {
 		t.Errorf("%+v", report)
 	}
+
 	for name, path := range map[string]string{
 		"absent": filepath.Join(t.TempDir(), "none"),
 		"empty":  os.DevNull,
@@ -83,6 +90,7 @@ func TestDamaged(t *testing.T) {
 			refused++
 			return
 		}
+
 		passed++
 		if err := os.WriteFile(path, data, 0o600); err != nil {
 			t.Fatal(err)
@@ -91,6 +99,7 @@ func TestDamaged(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: passed, but bbolt says %v", name, err)
 		}
+
 		err = db.View(func(tx *bolt.Tx) error {
 			return tx.ForEach(func(_ []byte, b *bolt.Bucket) error {
 				return b.ForEach(func(_, _ []byte) error { return nil })
@@ -103,6 +112,7 @@ func TestDamaged(t *testing.T) {
 			t.Error(err)
 		}
 	}
+
 	for at := 0; at < len(good); {
 		data := bytes.Clone(good)
 		data[at] ^= 0xff
@@ -113,6 +123,7 @@ func TestDamaged(t *testing.T) {
 			at += 1777
 		}
 	}
+
 	for n := 1; n < len(good); n += 4001 {
 		try(fmt.Sprintf("cut at %d", n), good[:n])
 	}

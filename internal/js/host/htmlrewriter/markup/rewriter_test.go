@@ -32,8 +32,10 @@ func rewrite(rules []markup.Rule, chunks []string, limit int64, handle func(*mar
 		case r.Hungry():
 			r.Close()
 		}
+
 		out = append(out, r.Take()...)
 	}
+
 	return string(out), nil
 }
 
@@ -64,6 +66,7 @@ func observe(tb testing.TB, chunks []string, edit bool) (units []string, out str
 	rules := []markup.Rule{
 		rule(tb, "*", markup.Element), {Kinds: markup.Text | markup.Comment | markup.Doctype | markup.End},
 	}
+
 	out, err := rewrite(rules, chunks, 1<<30, func(u *markup.Unit) {
 		units = append(units, fmt.Sprint(u.Kind, u.Name, u.Namespace, u.Text()))
 		if u.Kind == markup.Element {
@@ -78,6 +81,7 @@ func observe(tb testing.TB, chunks []string, edit bool) (units []string, out str
 	if err != nil {
 		tb.Fatal(err)
 	}
+
 	return units, out
 }
 
@@ -89,6 +93,7 @@ func checkSplits(tb testing.TB, doc string, splits ...[]string) {
 		if !edit && want != doc {
 			tb.Fatalf("%.300q became %.300q", doc, want)
 		}
+
 		for _, chunks := range splits {
 			if units, got := observe(tb, chunks, edit); got != want || !slices.Equal(units, wantUnits) {
 				tb.Fatalf(
@@ -165,6 +170,7 @@ func TestSelectors(t *testing.T) {
 			}
 			return s
 		}
+
 		doc, selector := "<html><head></head><body>"+tree(5), ""
 		for i := range 1 + rng.IntN(3) {
 			if i > 0 {
@@ -175,11 +181,13 @@ func TestSelectors(t *testing.T) {
 					":first-child", ":first-of-type", ":nth-child(2)", ":nth-child(odd)", ":nth-child(-n + 2)",
 					":nth-of-type(2n)", ":nth-child(3n-1)", ":not(.b, :first-child)")
 		}
+
 		var got, want []string
 		root, _ := html.Parse(strings.NewReader(doc))
 		for _, n := range cascadia.MustCompile(selector).MatchAll(root) {
 			want = append(want, n.Attr[0].Val)
 		}
+
 		_, err := rewrite([]markup.Rule{rule(t, selector, markup.Element)}, []string{doc}, 1<<20, func(u *markup.Unit) {
 			got = append(got, u.Attributes()[0].Value)
 		})
@@ -212,12 +220,14 @@ func TestAttributes(t *testing.T) {
 		}
 		return all, true
 	}
+
 	rng, rules := seedtest.Rand(7, 8), []markup.Rule{rule(t, "x", markup.Element)}
 	for range 20000 {
 		tag := "<x "
 		for range rng.IntN(10) {
 			tag += pick(rng, "a", "B", " ", " ", "=", "/", `"`, `'`, ` c="1"`, " a=2", "\n")
 		}
+
 		want, ok := attributes(tag + ">")
 		if !ok {
 			continue
@@ -233,6 +243,7 @@ func TestAttributes(t *testing.T) {
 				}
 			}
 		})
+
 		if got, _ := attributes(out); !cmp.Equal(got, want) {
 			t.Fatalf("%q became %q, which has %q; want %q", tag+">", out, got, want)
 		}
