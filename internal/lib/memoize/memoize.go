@@ -29,22 +29,22 @@ type entry[T any] struct {
 
 // Get returns the value of a key, and calls compute if it has none. Callers share values, and must not modify them.
 func (t *Table[T]) Get(key []byte, compute func() T) T {
-	hash, e, found := t.lookup(key)
-	if found && e.key == string(key) {
-		return e.value
+	hash, cached, found := t.lookup(key)
+	if found && cached.key == string(key) {
+		return cached.value
 	}
-	e = entry[T]{string(key), compute()}
+	cached = entry[T]{string(key), compute()}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.entries.Remove(hash) // Add would replace an entry without subtracting its size
-	t.entries.Add(hash, e)
-	for t.keyBytes += len(e.key); t.keyBytes > maxKeyBytes; {
+	t.entries.Add(hash, cached)
+	for t.keyBytes += len(cached.key); t.keyBytes > maxKeyBytes; {
 		t.entries.RemoveOldest()
 	}
-	return e.value
+	return cached.value
 }
 
-func (t *Table[T]) lookup(key []byte) (hash uint64, e entry[T], found bool) {
+func (t *Table[T]) lookup(key []byte) (hash uint64, cached entry[T], found bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.entries == nil {
@@ -53,6 +53,6 @@ func (t *Table[T]) lookup(key []byte) (hash uint64, e entry[T], found bool) {
 		t.entries, _ = simplelru.NewLRU(maxEntries, func(_ uint64, old entry[T]) { t.keyBytes -= len(old.key) })
 	}
 	hash = maphash.Bytes(t.seed, key)
-	e, found = t.entries.Get(hash)
-	return hash, e, found
+	cached, found = t.entries.Get(hash)
+	return hash, cached, found
 }

@@ -26,14 +26,14 @@ type Stamp struct {
 
 // Files are the stamps of some files. That of one that cannot be looked at has only the name.
 func Files(names []string) []Stamp {
-	out := make([]Stamp, len(names))
+	stamps := make([]Stamp, len(names))
 	for i, name := range names {
-		out[i].name = name
+		stamps[i].name = name
 		if info, err := os.Stat(name); err == nil {
-			out[i] = Stamp{name, info.ModTime(), info.Size()}
+			stamps[i] = Stamp{name, info.ModTime(), info.Size()}
 		}
 	}
-	return out
+	return stamps
 }
 
 // Below are the stamps of the files in and below folders whose base names are wanted, but for hidden ones and packages.
@@ -71,25 +71,25 @@ func Changed(before, now []Stamp) (names []string) {
 
 // Start looks after each pause, and calls changed when the stamps differ from seen, and then have stayed the
 // same for a pause: editors write a file in several steps.
-func Start(pause time.Duration, seen []Stamp, look func() []Stamp, changed func(context.Context)) *Watch {
+func Start(pause time.Duration, previous []Stamp, poll func() []Stamp, changed func(context.Context)) *Watch {
 	ctx, cancel := context.WithCancel(context.Background())
 	w := &Watch{cancel: cancel}
 	w.done.Go(func() {
 		tick := time.NewTicker(pause)
 		defer tick.Stop()
-		used := seen
+		reported := previous
 		for {
 			select {
 			case <-tick.C:
 			case <-ctx.Done():
 				return
 			}
-			now := look()
-			if !slices.Equal(now, used) && slices.Equal(now, seen) {
-				used = now
+			now := poll()
+			if !slices.Equal(now, reported) && slices.Equal(now, previous) {
+				reported = now
 				changed(ctx)
 			}
-			seen = now
+			previous = now
 		}
 	})
 	return w
@@ -103,10 +103,10 @@ func (w *Watch) Stop() {
 
 // Set has files that are discovered while a watch runs. The zero value is empty, and it is safe for concurrent use.
 type Set struct {
-	mu    sync.Mutex
-	known map[string]bool
-	names []string
-	first []Stamp // of names, when they were added
+	mu      sync.Mutex
+	known   map[string]bool
+	names   []string
+	initial []Stamp // of names, when they were added
 }
 
 // Add adds a file, which need not exist. Call it before reading the file, so that no change is missed.
@@ -120,7 +120,7 @@ func (s *Set) Add(name string) {
 		s.known = map[string]bool{}
 	}
 	s.known[name] = true
-	s.names, s.first = append(s.names, name), append(s.first, Files([]string{name})...)
+	s.names, s.initial = append(s.names, name), append(s.initial, Files([]string{name})...)
 }
 
 // Stamps returns the stamps of the files that changed since they were added. Adding a file is thus not a change.
@@ -128,7 +128,7 @@ func (s *Set) Stamps() (changed []Stamp) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, now := range Files(s.names) {
-		if now != s.first[i] {
+		if now != s.initial[i] {
 			changed = append(changed, now)
 		}
 	}
