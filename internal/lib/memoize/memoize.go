@@ -38,7 +38,8 @@ func (t *Table[T]) Get(key []byte, compute func() T) T {
 	defer t.mu.Unlock()
 	t.entries.Remove(hash) // Add would replace an entry without subtracting its size
 	t.entries.Add(hash, cached)
-	for t.keyBytes += len(cached.key); t.keyBytes > maxKeyBytes; {
+	t.keyBytes += len(cached.key)
+	for t.keyBytes > maxKeyBytes {
 		t.entries.RemoveOldest()
 	}
 	return cached.value

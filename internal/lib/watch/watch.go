@@ -120,7 +120,8 @@ func (s *Set) Add(name string) {
 		s.known = map[string]bool{}
 	}
 	s.known[name] = true
-	s.names, s.initial = append(s.names, name), append(s.initial, Files([]string{name})...)
+	s.names = append(s.names, name)
+	s.initial = append(s.initial, Files([]string{name})...)
 }
 
 // Stamps returns the stamps of the files that changed since they were added. Adding a file is thus not a change.
