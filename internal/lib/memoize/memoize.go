@@ -33,11 +33,14 @@ func (t *Table[T]) Get(key []byte, compute func() T) T {
 	if found && cached.key == string(key) {
 		return cached.value
 	}
+
 	cached = entry[T]{string(key), compute()}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.entries.Remove(hash) // Add would replace an entry without subtracting its size
 	t.entries.Add(hash, cached)
+
 	t.keyBytes += len(cached.key)
 	for t.keyBytes > maxKeyBytes {
 		t.entries.RemoveOldest()
@@ -50,9 +53,10 @@ func (t *Table[T]) lookup(key []byte) (hash uint64, cached entry[T], found bool)
 	defer t.mu.Unlock()
 	if t.entries == nil {
 		t.seed = maphash.MakeSeed()
-		// fails only for a size below 1
+		// NewLRU fails only for a size below 1.
 		t.entries, _ = simplelru.NewLRU(maxEntries, func(_ uint64, old entry[T]) { t.keyBytes -= len(old.key) })
 	}
+
 	hash = maphash.Bytes(t.seed, key)
 	cached, found = t.entries.Get(hash)
 	return hash, cached, found

@@ -1,4 +1,4 @@
-// Package watch tells when files change. It looks at them again and again, which works on every file system.
+// Package watch reports when files change. It polls them, which works on every file system.
 package watch
 
 import (
@@ -11,20 +11,20 @@ import (
 	"time"
 )
 
-// Watch looks whether files change.
+// Watch polls files in a goroutine.
 type Watch struct {
 	cancel context.CancelFunc
 	done   sync.WaitGroup
 }
 
-// Stamp tells versions of a file apart.
+// Stamp identifies a version of a file.
 type Stamp struct {
 	name     string
 	modified time.Time
 	size     int64
 }
 
-// Files are the stamps of some files. That of one that cannot be looked at has only the name.
+// Files returns the stamps of some files. If a file cannot be examined, its stamp has only the name.
 func Files(names []string) []Stamp {
 	stamps := make([]Stamp, len(names))
 	for i, name := range names {
@@ -36,14 +36,15 @@ func Files(names []string) []Stamp {
 	return stamps
 }
 
-// Below are the stamps of the files in and below folders whose base names are wanted, but for hidden ones and packages.
+// Below returns the stamps of the files in and below folders whose base names are wanted. It skips hidden files and
+// folders, and node_modules.
 func Below(wanted func(name string) bool, folders ...string) []Stamp {
 	var names []string
 	for _, folder := range folders {
 		_ = filepath.WalkDir(folder, func(path string, entry os.DirEntry, err error) error {
 			switch {
 			case err != nil:
-				return nil // it has gone meanwhile
+				return nil // it has been deleted meanwhile
 			case path != folder && strings.HasPrefix(entry.Name(), "."), entry.Name() == "node_modules":
 				if entry.IsDir() {
 					return filepath.SkipDir
@@ -57,7 +58,7 @@ func Below(wanted func(name string) bool, folders ...string) []Stamp {
 	return Files(names)
 }
 
-// Changed names the files that are not the same in two lists.
+// Changed returns the names of the files that differ between two lists, or are in only one.
 func Changed(before, now []Stamp) (names []string) {
 	for _, pair := range [][2][]Stamp{{before, now}, {now, before}} {
 		for _, s := range pair[0] {
@@ -69,8 +70,8 @@ func Changed(before, now []Stamp) (names []string) {
 	return names
 }
 
-// Start looks after each pause, and calls changed when the stamps differ from seen, and then have stayed the
-// same for a pause: editors write a file in several steps.
+// Start calls poll after each pause. It calls changed when the stamps differ from previous, and have then stayed the
+// same for a pause, because editors write a file in several steps.
 func Start(pause time.Duration, previous []Stamp, poll func() []Stamp, changed func(context.Context)) *Watch {
 	ctx, cancel := context.WithCancel(context.Background())
 	w := &Watch{cancel: cancel}
@@ -78,12 +79,14 @@ func Start(pause time.Duration, previous []Stamp, poll func() []Stamp, changed f
 		tick := time.NewTicker(pause)
 		defer tick.Stop()
 		reported := previous
+
 		for {
 			select {
 			case <-tick.C:
 			case <-ctx.Done():
 				return
 			}
+
 			now := poll()
 			if !slices.Equal(now, reported) && slices.Equal(now, previous) {
 				reported = now
@@ -116,9 +119,11 @@ func (s *Set) Add(name string) {
 	if s.known[name] {
 		return
 	}
+
 	if s.known == nil {
 		s.known = map[string]bool{}
 	}
+
 	s.known[name] = true
 	s.names = append(s.names, name)
 	s.initial = append(s.initial, Files([]string{name})...)
