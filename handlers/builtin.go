@@ -25,8 +25,8 @@ import (
 )
 
 func init() {
-	models := llm.Spec()
-	models.Traits.Level = state.LevelTokens
+	llmSpec := llm.Spec()
+	llmSpec.Traits.Level = state.LevelTokens
 	builtin := []policy.Spec{
 		auth.Spec(),
 		auth.JWTSpec(),
@@ -38,7 +38,7 @@ func init() {
 		directives.Spec(),
 		headers.Spec(),
 		ip.Spec(),
-		models,
+		llmSpec,
 		mirror.Spec(),
 		ratelimit.Spec(),
 		ratelimit.ConcurrencySpec(),

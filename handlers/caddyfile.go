@@ -42,7 +42,7 @@ func (h *Gateway) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		}
 		switch d.Val() {
 		case "namespace":
-			if err := namespaceOption(d, &h.Namespace); err != nil {
+			if err := parseNamespaceOption(d, &h.Namespace); err != nil {
 				return err
 			}
 		case "by_port":
@@ -62,12 +62,12 @@ func (h *Gateway) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return nil
 }
 
-// namespaceOption reads the option namespace.
-func namespaceOption(d *caddyfile.Dispenser, to *string) error {
-	if !d.AllArgs(to) {
+// parseNamespaceOption reads the option namespace.
+func parseNamespaceOption(d *caddyfile.Dispenser, namespace *string) error {
+	if !d.AllArgs(namespace) {
 		return d.ArgErr()
 	}
-	if err := options.CheckNamespace(*to); err != nil {
+	if err := options.CheckNamespace(*namespace); err != nil {
 		return d.WrapErr(err)
 	}
 	return nil
@@ -124,7 +124,7 @@ func (h *Script) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		}
 		switch d.Val() {
 		case "namespace":
-			if err := namespaceOption(d, &h.Namespace); err != nil {
+			if err := parseNamespaceOption(d, &h.Namespace); err != nil {
 				return err
 			}
 		case "limits":
@@ -140,7 +140,7 @@ func (h *Script) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 				return err
 			}
 		case "edition":
-			if err := editionOption(d, &h.Edition); err != nil {
+			if err := parseEditionOption(d, &h.Edition); err != nil {
 				return err
 			}
 		case "watch":
@@ -163,8 +163,8 @@ func (h *Script) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return nil
 }
 
-// editionOption reads the argument of the option edition.
-func editionOption(d *caddyfile.Dispenser, edition *int) error {
+// parseEditionOption reads the argument of the option edition.
+func parseEditionOption(d *caddyfile.Dispenser, edition *int) error {
 	var year string
 	if !d.AllArgs(&year) {
 		return d.ArgErr()

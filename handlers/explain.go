@@ -20,8 +20,8 @@ import (
 )
 
 // Explain reports how a request would be routed. It sends nothing and runs no script.
-func Explain(ctx context.Context, app App, q explain.Request) (*explain.Answer, error) {
-	r, err := q.HTTP(ctx)
+func Explain(ctx context.Context, app App, query explain.Request) (*explain.Answer, error) {
+	r, err := query.HTTP(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -32,27 +32,27 @@ func Explain(ctx context.Context, app App, q explain.Request) (*explain.Answer, 
 	request.NormalizeHost(r)
 	// Sites are unknown here, so a port that a domain lists stands for one with by_port.
 	port, _ := strconv.Atoi((&url.URL{Host: r.Host}).Port())
-	if q.Namespace == "" && app.Gateway().Table().Domains.Ports[port] != nil {
-		q.Namespace = gateway.ByPort
+	if query.Namespace == "" && app.Gateway().Table().Domains.Ports[port] != nil {
+		query.Namespace = gateway.ByPort
 		*r = *r.WithContext(context.WithValue(r.Context(), http.LocalAddrContextKey, &net.TCPAddr{Port: port}))
 	}
-	canaries := check.CanaryNotes(app.Gateway(), q.Namespace, r)
-	m, a := check.Explain(app.Gateway(), q.Namespace, r)
-	a.Notes = append(a.Notes, canaries...)
+	canaryNotes := check.CanaryNotes(app.Gateway(), query.Namespace, r)
+	match, answer := check.Explain(app.Gateway(), query.Namespace, r)
+	answer.Notes = append(answer.Notes, canaryNotes...)
 	if unserved(app.Policies().ctx, r) {
-		a.Notes = append(
-			a.Notes,
+		answer.Notes = append(
+			answer.Notes,
 			"no site with the directive dgate matches the host "+resource.CanonicalHost(r.Host)+
 				", so this request would not reach the gateway; a site address such as http://:8080 matches all hosts",
 		)
 	}
-	if m == nil {
-		return a, nil
+	if match == nil {
+		return answer, nil
 	}
-	if m.Routing.Ambiguity != nil {
-		a.Notes = append(a.Notes, "the request is served if it passes the steps that its other readings require")
+	if match.Routing.Ambiguity != nil {
+		answer.Notes = append(answer.Notes, "the request is served if it passes the steps that its other readings require")
 	}
-	check.ExplainSplit(*m, r, a, func(m gateway.Match, a *explain.Answer) {
+	check.ExplainSplit(*match, r, answer, func(m gateway.Match, a *explain.Answer) {
 		request.StateOf(r).Names = m.Names()
 		if err := app.Policies().chains.Explain(m, r, a.Steps); err != nil {
 			a.Status, a.Error = http.StatusServiceUnavailable, err.Error()
@@ -62,5 +62,5 @@ func Explain(ctx context.Context, app App, q explain.Request) (*explain.Answer, 
 		}
 		check.ExplainChoices(m, a)
 	})
-	return a, nil
+	return answer, nil
 }

@@ -28,15 +28,15 @@ type ScriptModule struct {
 	Source string `json:"source"`
 }
 
-// types maps file extensions to module types.
-var types = map[string]string{
+// moduleTypeByExt maps file extensions to module types.
+var moduleTypeByExt = map[string]string{
 	".ts": resource.TypeScript, ".mts": resource.TypeScript, ".cts": resource.TypeScript, ".tsx": resource.TypeScript,
 	".js": resource.JavaScript, ".mjs": resource.JavaScript, ".cjs": resource.JavaScript, ".jsx": resource.JavaScript,
 	".json": resource.JavaScript, // data, which the others import
 }
 
 // isScript reports whether a file has the extension of a module.
-func isScript(file string) bool { return types[strings.ToLower(filepath.Ext(file))] != "" }
+func isScript(file string) bool { return moduleTypeByExt[strings.ToLower(filepath.Ext(file))] != "" }
 
 // readScript reads the files of a script, of which the first is the entry.
 func readScript(files []string) ([]ScriptModule, error) {
@@ -57,15 +57,15 @@ func readScript(files []string) ([]ScriptModule, error) {
 			return nil, fmt.Errorf("%s: %w", file, err)
 		}
 		modules[i] = ScriptModule{
-			Name: filepath.ToSlash(name), Type: types[strings.ToLower(filepath.Ext(file))], Source: source,
+			Name: filepath.ToSlash(name), Type: moduleTypeByExt[strings.ToLower(filepath.Ext(file))], Source: source,
 		}
-		code, ok, err := npm.File{
+		code, bundled, err := npm.File{
 			Path: file, Code: []byte(source), Module: importsSibling(file, files), Limit: resource.MaxModuleSize,
 		}.Bundle()
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", file, err)
 		}
-		if ok {
+		if bundled {
 			modules[i].Type = resource.JavaScript
 			modules[i].Source = string(code)
 		}
@@ -106,8 +106,8 @@ func readSource(file string) (string, error) {
 	return string(data), nil
 }
 
-// resources converts script modules to module resources.
-func resources(modules []ScriptModule, edition int) ([]*resource.Module, error) {
+// toModuleResources converts script modules to module resources.
+func toModuleResources(modules []ScriptModule, edition int) ([]*resource.Module, error) {
 	out := make([]*resource.Module, len(modules))
 	seen := map[string]bool{}
 	for i, m := range modules {

@@ -70,9 +70,9 @@ func (l *Limits) Over(base js.Limits) js.Limits {
 func (l *Limits) Set(name, value string) (known bool, err error) {
 	switch name {
 	case "cpu":
-		l.CPU, err = positiveDuration(value)
+		l.CPU, err = parsePositiveDuration(value)
 	case "timeout":
-		l.Timeout, err = positiveDuration(value)
+		l.Timeout, err = parsePositiveDuration(value)
 	case "heap":
 		l.Heap, err = options.ParseSize(value, 1<<20)
 	case "vms":
@@ -113,8 +113,8 @@ func EachLimit(d *caddyfile.Dispenser, set func(name, value string) (known bool,
 	return nil
 }
 
-// positiveDuration reads a duration such as 100ms.
-func positiveDuration(text string) (caddy.Duration, error) {
+// parsePositiveDuration reads a duration such as 100ms.
+func parsePositiveDuration(text string) (caddy.Duration, error) {
 	span, err := duration.Parse(text)
 	if err != nil || span <= 0 {
 		return 0, fmt.Errorf("must be a duration such as 100ms, not %q", text)

@@ -88,9 +88,9 @@ func (p *Policies) TryCondition(when string) (warnings []string, err error) {
 
 // Holds implements [gateway.Conditions].
 func (p *Policies) Holds(
-	condition *gateway.Chain, r *http.Request, as router.Reading,
+	condition *gateway.Chain, r *http.Request, reading router.Reading,
 ) (holds bool, repeats int, _ error) {
-	return p.chains.Holds(condition, r, as)
+	return p.chains.Holds(condition, r, reading)
 }
 
 // LiveInput implements [gateway.Conditions].

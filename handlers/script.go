@@ -80,8 +80,8 @@ func (h *Script) Provision(ctx caddy.Context) error {
 		return err
 	}
 	app.(App).PrepareServer(ctx)
-	seen := watch.Files(h.Files) // before reading, so that no change is missed
-	modules, err := h.read()
+	stamps := watch.Files(h.Files) // before reading, so that no change is missed
+	modules, err := h.readModules()
 	if err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (h *Script) Provision(ctx caddy.Context) error {
 		if node, ok := app.(interface{ Events() *event.Log }); ok {
 			h.events = node.Events()
 		}
-		h.watch = watch.Start(watchInterval, seen, func() []watch.Stamp { return watch.Files(h.Files) }, h.changed)
+		h.watch = watch.Start(watchInterval, stamps, func() []watch.Stamp { return watch.Files(h.Files) }, h.reload)
 	}
 	return nil
 }
@@ -113,25 +113,25 @@ func (h *Script) check() error {
 	return errors.Join(resource.CheckEdition(h.Edition), h.Limits.Check())
 }
 
-// read returns the embedded modules, or loads them from the files.
-func (h *Script) read() ([]*resource.Module, error) {
+// readModules returns the embedded modules, or loads them from the files.
+func (h *Script) readModules() ([]*resource.Module, error) {
 	if len(h.Files) == 0 {
-		return resources(h.Modules, h.Edition)
+		return toModuleResources(h.Modules, h.Edition)
 	}
 	modules, err := readScript(h.Files)
 	if err != nil {
 		return nil, err
 	}
-	return resources(modules, h.Edition)
+	return toModuleResources(modules, h.Edition)
 }
 
-// changed reloads the files.
-func (h *Script) changed(ctx context.Context) {
-	modules, err := h.read()
+// reload reloads the files.
+func (h *Script) reload(ctx context.Context) {
+	modules, err := h.readModules()
 	if err == nil {
 		err = h.site.Replace(ctx, modules)
 	}
-	h.report(ctx, modules, err)
+	h.recordReload(ctx, modules, err)
 	switch {
 	case ctx.Err() != nil:
 	case err != nil:
@@ -145,13 +145,13 @@ func (h *Script) changed(ctx context.Context) {
 	}
 }
 
-// report records whether the changed files have loaded. A failure ends with ctx, when they are no longer watched.
-func (h *Script) report(ctx context.Context, modules []*resource.Module, err error) {
+// recordReload records whether the changed files have loaded. A failure ends with ctx, when they are no longer watched.
+func (h *Script) recordReload(ctx context.Context, modules []*resource.Module, err error) {
 	if h.events == nil || ctx.Err() != nil {
 		return
 	}
-	if failed, ok := errors.AsType[*js.Error](err); ok {
-		err = errors.New(script.Reason(failed, modules))
+	if scriptErr, ok := errors.AsType[*js.Error](err); ok {
+		err = errors.New(script.Reason(scriptErr, modules))
 	}
 	h.events.Set(event.Subject{Task: "dgate_js", Name: h.Files[0]}, err, func() bool { return ctx.Err() == nil })
 }

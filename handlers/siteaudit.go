@@ -24,19 +24,21 @@ func AuditSites(ctx caddy.Context, report *audit.Report) {
 
 // auditInterceptions adds a caveat to the guarded endpoints whose requests another directive takes before dgate.
 func auditInterceptions(ctx caddy.Context, report *audit.Report) {
-	domains := map[string][]string{}
+	hostsByNamespace := map[string][]string{}
 	for _, n := range report.Namespaces {
-		domains[n.Name] = n.Hosts
+		hostsByNamespace[n.Name] = n.Hosts
 	}
 	for _, server := range serversOf(ctx) {
 		hosts := []string{"*"} // for a site without a host
 		for _, place := range site.Find(server, isGateway) {
 			hosts = append(hosts, place.Hosts...)
 		}
-		for i, e := range report.Endpoints {
-			hides := func(host string) bool { return siteHides(server, host, &e, domains[e.Namespace]) }
-			if len(e.Guards) > 0 && !strings.HasSuffix(e.Caveat, siteCaveat) && slices.ContainsFunc(hosts, hides) {
-				report.Endpoints[i].Caveat = strings.TrimPrefix(e.Caveat+"; "+siteCaveat, "; ")
+		for i, endpoint := range report.Endpoints {
+			hides := func(host string) bool {
+				return siteHides(server, host, &endpoint, hostsByNamespace[endpoint.Namespace])
+			}
+			if len(endpoint.Guards) > 0 && !strings.HasSuffix(endpoint.Caveat, siteCaveat) && slices.ContainsFunc(hosts, hides) {
+				report.Endpoints[i].Caveat = strings.TrimPrefix(endpoint.Caveat+"; "+siteCaveat, "; ")
 			}
 		}
 	}
@@ -46,18 +48,18 @@ func isGateway(h caddyhttp.MiddlewareHandler) bool { return caddy.GetModuleName(
 
 // siteHides reports whether the site of a host would serve an endpoint if no earlier directive responded. The
 // pattern serves as the path, so a block that takes only some of its paths, such as static files, does not count.
-func siteHides(server *caddyhttp.Server, host string, e *audit.Endpoint, domains []string) bool {
+func siteHides(server *caddyhttp.Server, host string, endpoint *audit.Endpoint, domains []string) bool {
 	method := http.MethodGet
-	if len(e.Methods) > 0 && e.Methods[0] != "*" {
-		method = e.Methods[0]
+	if len(endpoint.Methods) > 0 && endpoint.Methods[0] != "*" {
+		method = endpoint.Methods[0]
 	}
 	overlaps := func(pattern string) bool { return matchesHost(pattern, host) || matchesHost(host, pattern) }
-	hidden, ok := site.Intercepted(server, isGateway, method, host, e.Path).(*Gateway)
+	hidden, ok := site.Intercepted(server, isGateway, method, host, endpoint.Path).(*Gateway)
 	switch {
-	case !ok, len(e.Hosts) > 0 && !slices.ContainsFunc(e.Hosts, overlaps):
+	case !ok, len(endpoint.Hosts) > 0 && !slices.ContainsFunc(endpoint.Hosts, overlaps):
 		return false
 	case hidden.Namespace != "":
-		return hidden.Namespace == e.Namespace
+		return hidden.Namespace == endpoint.Namespace
 	default:
 		return slices.ContainsFunc(domains, overlaps)
 	}
