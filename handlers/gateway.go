@@ -102,10 +102,12 @@ func (h *Gateway) Provision(ctx caddy.Context) error {
 	if err != nil {
 		return fmt.Errorf("dgate app: %w", err)
 	}
-	h.app, h.logger = app.(App), ctx.Logger()
+	h.app = app.(App)
+	h.logger = ctx.Logger()
 	h.debug = request.Debugging(h.logger)
 	h.headers = h.app.GlobalHeaderList()
-	h.closing, h.place = serverClosing(ctx), site.Of(ctx, h)
+	h.closing = serverClosing(ctx)
+	h.place = site.Of(ctx, h)
 	if loader, ok := app.(FileLoader); ok {
 		h.firstLoadDone = loader.FirstLoadDone()
 	}

@@ -140,7 +140,8 @@ type PolicyInfo struct {
 func PolicyInfos() (all []PolicyInfo) {
 	for _, name := range policy.Names() {
 		spec, _ := policy.Lookup(name)
-		all = append(all, PolicyInfo{name, reflect.TypeOf(spec.New(new(policy.Env))).Elem(), spec.Example})
+		options := reflect.TypeOf(spec.New(new(policy.Env))).Elem()
+		all = append(all, PolicyInfo{Name: name, Options: options, Example: spec.Example})
 	}
 	return all
 }
