@@ -27,6 +27,7 @@ import (
 func init() {
 	llmSpec := llm.Spec()
 	llmSpec.Traits.Level = state.LevelTokens
+
 	builtin := []policy.Spec{
 		auth.Spec(),
 		auth.JWTSpec(),
@@ -45,6 +46,8 @@ func init() {
 		redirect.Spec(),
 		validate.Spec(),
 	}
+
+	// Caddy's directives are ordered as they are registered, so the policies are sorted by phase first.
 	slices.SortStableFunc(builtin, func(a, b policy.Spec) int { return cmp.Compare(a.Traits.Phase, b.Traits.Phase) })
 	for _, spec := range builtin {
 		policy.Register(spec)
@@ -63,6 +66,7 @@ func registerDirective(spec policy.Spec, module caddy.Module) {
 		handler := spec.New(policy.SiteEnv())
 		return handler, handler.(caddyfile.Unmarshaler).UnmarshalCaddyfile(h.Dispenser)
 	})
+
 	if spec.Traits.Phase == policy.PhaseDelivery {
 		httpcaddyfile.RegisterDirectiveOrder(name, httpcaddyfile.After, "encode")
 	} else {

@@ -30,9 +30,11 @@ func restoreSocketAddr(r *http.Request) {
 	if !ok || ctx.Value(http.LocalAddrContextKey) == addr {
 		return
 	}
-	// In place, because placeholders would not follow later changes to a copy.
+
+	// The request is changed in place, because Caddy's placeholders would not follow later changes to a copy.
 	*r = *r.WithContext(context.WithValue(ctx, http.LocalAddrContextKey, addr))
-	// An earlier handler may have made such a copy.
+
+	// An earlier handler may have made such a copy already, so the placeholder is also set directly.
 	if repl, ok := ctx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
 		repl.Set("http.request.local.port", addr.Port)
 	}

@@ -35,11 +35,13 @@ func (h *Gateway) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	if d.NextArg() {
 		return d.Errf("dgate takes a matcher and a block, not %q", d.Val())
 	}
+
 	var once Once
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
 		if err := once.Check(d); err != nil {
 			return err
 		}
+
 		switch d.Val() {
 		case "namespace":
 			if err := parseNamespaceOption(d, &h.Namespace); err != nil {
@@ -62,7 +64,7 @@ func (h *Gateway) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return nil
 }
 
-// parseNamespaceOption reads the option namespace.
+// parseNamespaceOption reads the argument of the option namespace.
 func parseNamespaceOption(d *caddyfile.Dispenser, namespace *string) error {
 	if !d.AllArgs(namespace) {
 		return d.ArgErr()
@@ -79,12 +81,15 @@ func parseScript(h httpcaddyfile.Helper) ([]httpcaddyfile.ConfigValue, error) {
 	if h.NextArg() && isScript(h.Val()) && (h.Val()[0] == '/' || h.Val()[0] == '@') {
 		return nil, h.Errf("%s is read as a matcher; for the file of that name write: dgate_js * %[1]s", h.Val())
 	}
+
+	// Rewind to the name of the directive, because the check above has consumed the matcher.
 	h.Reset()
 	h.Next()
 	matchers, err := h.ExtractMatcherSet()
 	if err != nil {
 		return nil, err
 	}
+
 	s := new(Script)
 	if err := s.UnmarshalCaddyfile(h.Dispenser); err != nil {
 		return nil, err
@@ -117,11 +122,13 @@ func (h *Script) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	if err != nil {
 		return d.Err("dgate_js needs a module file: dgate_js [<matcher>] <file...>")
 	}
+
 	var once Once
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
 		if err := once.Check(d); err != nil {
 			return err
 		}
+
 		switch d.Val() {
 		case "namespace":
 			if err := parseNamespaceOption(d, &h.Namespace); err != nil {
@@ -152,10 +159,13 @@ func (h *Script) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 			return d.Errf("unrecognized dgate_js option %q; available: edition, namespace, limits and watch", d.Val())
 		}
 	}
+
 	modules, err := readScript(h.Files)
 	if err != nil {
 		return d.WrapErr(err)
 	}
+
+	// Embedding the sources in the configuration lets a reload detect edits.
 	if !h.Watch {
 		h.Modules = modules
 		h.Files = nil
@@ -169,6 +179,7 @@ func parseEditionOption(d *caddyfile.Dispenser, edition *int) error {
 	if !d.AllArgs(&year) {
 		return d.ArgErr()
 	}
+
 	*edition, _ = strconv.Atoi(year) // 0 if it is not a number
 	if *edition == 0 || resource.CheckEdition(*edition) != nil {
 		return d.Errf("edition must be %d or %d, not %q", resource.Edition2026, resource.Edition2027, year)

@@ -28,14 +28,17 @@ func Explain(ctx context.Context, app App, query explain.Request) (*explain.Answ
 	if err := app.Wait(ctx); err != nil {
 		return nil, err
 	}
+
 	r = caddyhttp.PrepareRequest(r, caddy.NewReplacer(), request.Discard(), new(caddyhttp.Server))
 	request.NormalizeHost(r)
-	// Sites are unknown here, so a port that a domain lists stands for one with by_port.
+
+	// The sites are unknown here, so a port that a domain lists is assumed to belong to a site with by_port.
 	port, _ := strconv.Atoi((&url.URL{Host: r.Host}).Port())
 	if query.Namespace == "" && app.Gateway().Table().Domains.Ports[port] != nil {
 		query.Namespace = gateway.ByPort
 		*r = *r.WithContext(context.WithValue(r.Context(), http.LocalAddrContextKey, &net.TCPAddr{Port: port}))
 	}
+
 	canaryNotes := check.CanaryNotes(app.Gateway(), query.Namespace, r)
 	match, answer := check.Explain(app.Gateway(), query.Namespace, r)
 	answer.Notes = append(answer.Notes, canaryNotes...)
@@ -46,12 +49,14 @@ func Explain(ctx context.Context, app App, query explain.Request) (*explain.Answ
 				", so this request would not reach the gateway; a site address such as http://:8080 matches all hosts",
 		)
 	}
+
 	if match == nil {
 		return answer, nil
 	}
 	if match.Routing.Ambiguity != nil {
 		answer.Notes = append(answer.Notes, "the request is served if it passes the steps that its other readings require")
 	}
+
 	check.ExplainSplit(*match, r, answer, func(m gateway.Match, a *explain.Answer) {
 		request.StateOf(r).Names = m.Names()
 		if err := app.Policies().chains.Explain(m, r, a.Steps); err != nil {

@@ -32,7 +32,7 @@ type ScriptModule struct {
 var moduleTypeByExt = map[string]string{
 	".ts": resource.TypeScript, ".mts": resource.TypeScript, ".cts": resource.TypeScript, ".tsx": resource.TypeScript,
 	".js": resource.JavaScript, ".mjs": resource.JavaScript, ".cjs": resource.JavaScript, ".jsx": resource.JavaScript,
-	".json": resource.JavaScript, // data, which the others import
+	".json": resource.JavaScript, // data that other modules import
 }
 
 // isScript reports whether a file has the extension of a module.
@@ -52,6 +52,7 @@ func readScript(files []string) ([]ScriptModule, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		name, err := filepath.Rel(filepath.Dir(files[0]), file)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", file, err)
@@ -59,6 +60,7 @@ func readScript(files []string) ([]ScriptModule, error) {
 		modules[i] = ScriptModule{
 			Name: filepath.ToSlash(name), Type: moduleTypeByExt[strings.ToLower(filepath.Ext(file))], Source: source,
 		}
+
 		code, bundled, err := npm.File{
 			Path: file, Code: []byte(source), Module: importsSibling(file, files), Limit: resource.MaxModuleSize,
 		}.Bundle()
@@ -92,7 +94,8 @@ func readSource(file string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	defer f.Close() //nolint:errcheck // it was read
+	defer f.Close() //nolint:errcheck  // the file is only read
+
 	data, err := io.ReadAll(io.LimitReader(f, resource.MaxModuleSize+1))
 	switch {
 	case err != nil:
@@ -100,6 +103,7 @@ func readSource(file string) (string, error) {
 	case len(data) > resource.MaxModuleSize:
 		return "", fmt.Errorf("%s: must not be larger than %d bytes", file, resource.MaxModuleSize)
 	}
+
 	if data, err = text.Decode(data); err != nil {
 		return "", fmt.Errorf("%s: %w", file, err)
 	}
@@ -117,6 +121,7 @@ func toModuleResources(modules []ScriptModule, edition int) ([]*resource.Module,
 		case seen[m.Name]:
 			return nil, fmt.Errorf("module %s is listed twice", m.Name)
 		}
+
 		seen[m.Name] = true
 		m.Type = cmp.Or(m.Type, resource.TypeScript)
 		switch m.Type {
@@ -124,13 +129,14 @@ func toModuleResources(modules []ScriptModule, edition int) ([]*resource.Module,
 		default:
 			return nil, fmt.Errorf("module %s: type must be typescript or javascript, not %q", m.Name, m.Type)
 		}
+
 		out[i] = &resource.Module{Name: m.Name, Type: m.Type, Payload: []byte(m.Source), Edition: edition}
 	}
 	return out, nil
 }
 
-// Beside makes a path that is relative to the Caddyfile absolute. One that begins with a
-// placeholder is left as it is.
+// Beside returns the absolute form of a path that is relative to the Caddyfile. A path that begins with a
+// placeholder is returned unchanged.
 func Beside(d *caddyfile.Dispenser, path string) string {
 	if filepath.IsAbs(path) || (len(path) > 0 && path[0] == '{') {
 		return path

@@ -79,8 +79,8 @@ type Gateway struct {
 	logger  *zap.Logger
 	debug   bool
 	closing context.Context    // see serverClosing
-	place   func() *site.Place // nil if offline
-	offline bool               // no Caddy server logs its errors
+	place   func() *site.Place // the handler's position in its site; nil if offline
+	offline bool               // outside a Caddy server, which would log errors
 
 	firstLoadDone <-chan struct{} // see FileLoader
 }
@@ -98,10 +98,12 @@ func (h *Gateway) Provision(ctx caddy.Context) error {
 	if h.ByPort && h.Namespace != "" {
 		return errors.New("by_port and namespace both select the namespace; remove one")
 	}
+
 	app, err := ctx.App("dgate")
 	if err != nil {
 		return fmt.Errorf("dgate app: %w", err)
 	}
+
 	h.app = app.(App)
 	h.logger = ctx.Logger()
 	h.debug = request.Debugging(h.logger)
@@ -111,6 +113,7 @@ func (h *Gateway) Provision(ctx caddy.Context) error {
 	if loader, ok := app.(FileLoader); ok {
 		h.firstLoadDone = loader.FirstLoadDone()
 	}
+
 	h.app.PrepareServer(ctx)
 	request.PrepareBodyIdle(ctx)
 	if h.ByPort {

@@ -17,7 +17,7 @@ const readyTimeout = 10 * time.Second
 
 // clusteredApp is an [App] whose store can be open before it has the resources of its cluster.
 type clusteredApp interface {
-	// AwaitResources returns nil once the routing table has them. It may fail without waiting.
+	// AwaitResources returns nil once the routing table has the cluster's resources. It may fail without waiting.
 	AwaitResources(ctx context.Context) error
 }
 
@@ -30,6 +30,7 @@ func awaitResources(ctx context.Context, app App) error {
 			return err
 		}
 	}
+
 	if clustered, ok := app.(clusteredApp); ok {
 		return clustered.AwaitResources(ctx)
 	}
@@ -86,7 +87,7 @@ func isEventSource(r *http.Request) bool {
 	return len(accept) == 1 && accept[0] == "text/event-stream" && r.Method == http.MethodGet
 }
 
-// limitEventSource ends a subscription when Caddy exits. It outlives reloads.
+// limitEventSource arranges for a subscription to end when Caddy exits. A reload does not end it.
 func limitEventSource(
 	closing context.Context, w http.ResponseWriter, r *http.Request,
 ) (limited *http.Request, release func()) {

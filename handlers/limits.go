@@ -42,6 +42,7 @@ func (l *Limits) Check() error {
 	if l == nil {
 		return nil
 	}
+
 	var errs []error
 	for _, limit := range [...]struct {
 		name     string
@@ -97,11 +98,13 @@ func EachLimit(d *caddyfile.Dispenser, set func(name, value string) (known bool,
 		if err := once.Check(d); err != nil {
 			return err
 		}
+
 		name := d.Val()
 		value, ok := duration.Join(d.RemainingArgs())
 		if !ok {
 			return d.ArgErr()
 		}
+
 		known, err := set(name, value)
 		switch {
 		case !known:

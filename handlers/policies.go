@@ -25,7 +25,7 @@ type Policies struct {
 	Announce func(ctx context.Context, purge []byte) error
 	// Directives are allowed in the policy caddy, in addition to the default ones.
 	Directives Directives
-	// Isolated is as in [policy.Env].
+	// Isolated sets the field of the same name in [policy.Env].
 	Isolated bool
 	// Limiter counts requests for rate limits. Default: that of the process.
 	Limiter *ratelimit.Limiter
@@ -67,8 +67,8 @@ func (*Policies) Describe(step resource.Step, routed func(path string) bool) *li
 	return chain.Describe(step, policy.LintContext{Routed: routed})
 }
 
-// Warnings reports what is probably unintended in the steps of a resource, which it calls by names. routed is as in
-// [policy.LintContext].
+// Warnings reports what is probably unintended in the steps of a resource. names has the name by which the warnings
+// refer to each step. For routed, see [policy.LintContext].
 func (p *Policies) Warnings(steps []resource.Step, names []string, routed func(path string) bool) []string {
 	described := make([]*lint.Step, len(steps))
 	for i, step := range steps {
@@ -119,7 +119,7 @@ func (p *Policies) Purge(message []byte) {
 	}
 }
 
-// SecretNeeds returns the requirement of a step that a secret does not meet, or "".
+// SecretNeeds returns the requirement of a step's policy that secret does not meet, or "" if there is none.
 func SecretNeeds(step resource.Step, secret string) string {
 	if spec, ok := policy.Lookup(step.Policy); ok {
 		if checker, ok := spec.New(new(policy.Env)).(policy.SecretChecker); ok {

@@ -72,6 +72,7 @@ func (*Script) CaddyModule() caddy.ModuleInfo {
 func (h *Script) Provision(ctx caddy.Context) error {
 	h.logger = ctx.Logger()
 	h.debug = request.Debugging(h.logger)
+
 	app, err := ctx.App("dgate")
 	if err != nil {
 		return fmt.Errorf("dgate app: %w", err)
@@ -80,6 +81,7 @@ func (h *Script) Provision(ctx caddy.Context) error {
 		return err
 	}
 	app.(App).PrepareServer(ctx)
+
 	stamps := watch.Files(h.Files) // before reading, so that no change is missed
 	modules, err := h.readModules()
 	if err != nil {
@@ -88,6 +90,7 @@ func (h *Script) Provision(ctx caddy.Context) error {
 	if h.site, err = app.(App).Site(ctx, modules, h.Namespace, h.Limits); err != nil {
 		return err
 	}
+
 	if h.Watch {
 		if node, ok := app.(interface{ Events() *event.Log }); ok {
 			h.events = node.Events()
@@ -107,6 +110,7 @@ func (h *Script) check() error {
 	case h.Watch && len(h.Files) == 0:
 		return errors.New("watch requires files")
 	}
+
 	if err := options.CheckNamespace(h.Namespace); err != nil {
 		return err
 	}
@@ -125,15 +129,16 @@ func (h *Script) readModules() ([]*resource.Module, error) {
 	return toModuleResources(modules, h.Edition)
 }
 
-// reload reloads the files.
+// reload loads the watched files after they have changed. If that fails, the previous version keeps running.
 func (h *Script) reload(ctx context.Context) {
 	modules, err := h.readModules()
 	if err == nil {
 		err = h.site.Replace(ctx, modules)
 	}
 	h.recordReload(ctx, modules, err)
+
 	switch {
-	case ctx.Err() != nil:
+	case ctx.Err() != nil: // the handler has been unloaded
 	case err != nil:
 		h.logger.Error(
 			"cannot load the changed files; keeping the previous version",
@@ -145,7 +150,8 @@ func (h *Script) reload(ctx context.Context) {
 	}
 }
 
-// recordReload records whether the changed files have loaded. A failure ends with ctx, when they are no longer watched.
+// recordReload records in the event log whether the changed files have loaded. A failure is cleared when ctx is done,
+// because the files are no longer watched then.
 func (h *Script) recordReload(ctx context.Context, modules []*resource.Module, err error) {
 	if h.events == nil || ctx.Err() != nil {
 		return
@@ -175,9 +181,11 @@ func (h *Script) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 		w = upload
 		defer upload.End()
 	}
+
 	if httpmsg.AsksPart(r) { // responseModifier may need the whole response as well
 		next = request.Repeatable(r, next)
 	}
+
 	client := request.ClientIP(r)
 	err := h.site.Serve(w, r, client, &request.StateOf(r).Record, func(w http.ResponseWriter, r *http.Request) error {
 		return request.WithStatus(next.ServeHTTP(w, r))

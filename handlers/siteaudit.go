@@ -15,8 +15,8 @@ import (
 const siteCaveat = "a site responds before dgate, so no guard runs there: " +
 	"move dgate into its handle or route block (see unreachable-directive)"
 
-// AuditSites adds caveats and notes on the requests that sites let avoid a guard, or one of their own rules. All
-// servers must be provisioned.
+// AuditSites adds caveats and notes about requests that, because of how a site is configured, bypass a guard or one of
+// the site's own rules. All servers must be provisioned.
 func AuditSites(ctx caddy.Context, report *audit.Report) {
 	auditInterceptions(ctx, report)
 	auditOpenSites(ctx, report)
@@ -28,11 +28,13 @@ func auditInterceptions(ctx caddy.Context, report *audit.Report) {
 	for _, n := range report.Namespaces {
 		hostsByNamespace[n.Name] = n.Hosts
 	}
+
 	for _, server := range serversOf(ctx) {
 		hosts := []string{"*"} // for a site without a host
 		for _, place := range site.Find(server, isGateway) {
 			hosts = append(hosts, place.Hosts...)
 		}
+
 		for i, endpoint := range report.Endpoints {
 			hides := func(host string) bool {
 				return siteHides(server, host, &endpoint, hostsByNamespace[endpoint.Namespace])
@@ -46,13 +48,15 @@ func auditInterceptions(ctx caddy.Context, report *audit.Report) {
 
 func isGateway(h caddyhttp.MiddlewareHandler) bool { return caddy.GetModuleName(h) == "dgate" }
 
-// siteHides reports whether the site of a host would serve an endpoint if no earlier directive responded. The
-// pattern serves as the path, so a block that takes only some of its paths, such as static files, does not count.
+// siteHides reports whether the site of a host would serve an endpoint, were it not for an earlier directive that
+// responds first. The endpoint's pattern is used as the request path, so a block that takes only some of its paths,
+// such as static files, does not count.
 func siteHides(server *caddyhttp.Server, host string, endpoint *audit.Endpoint, domains []string) bool {
 	method := http.MethodGet
 	if len(endpoint.Methods) > 0 && endpoint.Methods[0] != "*" {
 		method = endpoint.Methods[0]
 	}
+
 	overlaps := func(pattern string) bool { return matchesHost(pattern, host) || matchesHost(host, pattern) }
 	hidden, ok := site.Intercepted(server, isGateway, method, host, endpoint.Path).(*Gateway)
 	switch {
