@@ -20,32 +20,33 @@ const sourceHeader = "X-DGate-Source"
 // sources are the valid values of sourceHeader.
 var sources = []string{"command", "file", "console"}
 
-// configured is the author name that the history records for a static token. Static tokens have no name of their own.
-const configured = "token"
+// staticTokenAuthor is the author name that the history records for a static token. Static tokens have no name of their
+// own.
+const staticTokenAuthor = "token"
 
-// visit holds the credentials that a [Site] found in a request.
-type visit struct {
-	// token is true if the request has a static token from the configuration.
-	token bool
+// siteCredentials holds the credentials that a [Site] found in a request.
+type siteCredentials struct {
+	// hasStaticToken is true if the request has a static token from the configuration.
+	hasStaticToken bool
 	// bearer is the request's bearer token if that is not a static token, and "" otherwise.
 	bearer string
-	// foreign is true if the bearer token may be meant for an authentication handler that runs before the site.
-	foreign bool
+	// hasOuterAuth is true if the bearer token may be meant for an authentication handler that runs before the site.
+	hasOuterAuth bool
 	// granted is what [Site.Roles] gives the user, or nil if that option does not apply.
 	granted *rights
 }
 
-type visitKey struct{}
+type siteCredentialsKey struct{}
 
-// visiting returns a copy of r whose context holds v, which marks the request as received by a [Site].
-func visiting(r *http.Request, v visit) *http.Request {
-	return r.WithContext(context.WithValue(r.Context(), visitKey{}, v))
+// withSiteCredentials returns a copy of r whose context holds v, which marks the request as received by a [Site].
+func withSiteCredentials(r *http.Request, creds siteCredentials) *http.Request {
+	return r.WithContext(context.WithValue(r.Context(), siteCredentialsKey{}, creds))
 }
 
-// visitOf returns the value set by [visiting], and whether a [Site] received the request.
-func visitOf(r *http.Request) (v visit, site bool) {
-	v, site = r.Context().Value(visitKey{}).(visit)
-	return v, site
+// siteCredentialsOf returns the value set by [withSiteCredentials], and whether a [Site] received the request.
+func siteCredentialsOf(r *http.Request) (creds siteCredentials, viaSite bool) {
+	creds, viaSite = r.Context().Value(siteCredentialsKey{}).(siteCredentials)
+	return creds, viaSite
 }
 
 // identify sets c.rights to the caller's permissions. A caller whose bearer token matches a token resource gets that
@@ -54,15 +55,15 @@ func visitOf(r *http.Request) (v visit, site bool) {
 // access, because either it has already been authenticated or no authentication is required.
 func (c *call) identify() error {
 	c.rights = rights{Author: author(c.r), Role: resource.RoleAdmin, Namespaces: []string{resource.Everywhere}}
-	v, _ := visitOf(c.r)
-	if v.granted != nil {
-		c.rights = *v.granted
+	creds, _ := siteCredentialsOf(c.r)
+	if creds.granted != nil {
+		c.rights = *creds.granted
 	}
-	if claims := claimsOf(c.r); claims != nil && !v.token {
+	if claims := claimsOf(c.r); claims != nil && !creds.hasStaticToken {
 		// dgate_oidc has removed an email address that the provider marks as unverified.
 		c.rights.Person = cmp.Or(claims.Text("email"), claims.Text("preferred_username"))
 	}
-	if v.bearer == "" {
+	if creds.bearer == "" {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(c.r.Context(), maxWait)
@@ -71,18 +72,18 @@ func (c *call) identify() error {
 	if err != nil {
 		return err
 	}
-	token, err := storedToken(db, v.bearer)
+	token, err := storedToken(db, creds.bearer)
 	if app, ok := c.app.(clusteredApp); ok && token != nil {
 		// A node that is still catching up may hold a token that the cluster has since deleted.
 		if err := app.AwaitResources(ctx); err != nil {
 			return resource.Errorf(resource.Overloaded, "stored tokens cannot be verified: %v", err)
 		}
-		token, err = storedToken(db, v.bearer) // the node may have caught up meanwhile
+		token, err = storedToken(db, creds.bearer) // the node may have caught up meanwhile
 	}
 	switch {
 	case err != nil:
 		return err
-	case token == nil && v.foreign && (user(c.r) != "" || !resource.IsKeyText(v.bearer)):
+	case token == nil && creds.hasOuterAuth && (authenticatedUser(c.r) != "" || !resource.IsKeyText(creds.bearer)):
 		return nil // the token was meant for an authentication handler that ran before the Site
 	case token == nil:
 		return resource.Errorf(resource.Unauthorized, "unknown or deleted bearer token")
@@ -103,7 +104,7 @@ func (c *call) recheckToken() error {
 	if err := c.identify(); err != nil {
 		return err
 	}
-	if now := c.rights.token; now == nil || now.Version != before.Version {
+	if current := c.rights.token; current == nil || current.Version != before.Version {
 		return resource.Errorf(resource.Unauthorized, "the token %s was changed", before.Name)
 	}
 	return nil
@@ -140,20 +141,20 @@ func (c *call) origin() state.Origin {
 // is "token" for a static token, the user ID set by an authentication handler, or the subject of the client
 // certificate. It returns "" for unauthenticated requests.
 func author(r *http.Request) string {
-	if v, _ := visitOf(r); v.token {
-		return configured
+	if creds, _ := siteCredentialsOf(r); creds.hasStaticToken {
+		return staticTokenAuthor
 	}
-	if name := user(r); name != "" {
+	if name := authenticatedUser(r); name != "" {
 		return name
 	}
-	if certified(r) {
+	if hasClientCertificate(r) {
 		return r.TLS.VerifiedChains[0][0].Subject.String()
 	}
 	return ""
 }
 
-// user returns the user ID set by an authentication handler, or "".
-func user(r *http.Request) string {
+// authenticatedUser returns the user ID set by an authentication handler, or "".
+func authenticatedUser(r *http.Request) string {
 	repl, ok := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
 	if !ok {
 		return ""
@@ -162,5 +163,5 @@ func user(r *http.Request) string {
 	return name
 }
 
-// certified reports whether a request has a verified client certificate.
-func certified(r *http.Request) bool { return r.TLS != nil && len(r.TLS.VerifiedChains) > 0 }
+// hasClientCertificate reports whether a request has a verified client certificate.
+func hasClientCertificate(r *http.Request) bool { return r.TLS != nil && len(r.TLS.VerifiedChains) > 0 }

@@ -10,16 +10,16 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// admit returns an error unless the caller has the permission e.need. For a dry run, the lower permission e.dryRun is
-// enough. If the caller is admitted only because of e.dryRun, admit sets c.review. It rejects a dry run that the
-// endpoint would execute as a real change.
-func (c *call) admit(e endpoint) error {
-	err := c.rights.meet(e.need)
+// checkAccess returns an error unless the caller has the permission e.need. For a dry run, the lower permission
+// e.dryRun is enough. If the caller is admitted only because of e.dryRun, admit sets c.review. It rejects a dry run
+// that the endpoint would execute as a real change.
+func (c *call) checkAccess(e endpoint) error {
+	err := c.rights.require(e.need)
 	if e.keys && c.rights.Role == resource.RoleKeys {
 		err = nil
 	}
-	dryRun, invalid := c.flag("dryRun")
-	wantsDryRun := dryRun || invalid != nil
+	dryRun, flagErr := c.flag("dryRun")
+	wantsDryRun := dryRun || flagErr != nil
 	wouldChange := e.dryRun == 0 && !c.readOnly(e)
 	if err == nil && wantsDryRun && wouldChange {
 		return resource.Errorf(
@@ -31,12 +31,12 @@ func (c *call) admit(e endpoint) error {
 		return err
 	}
 	c.review = true
-	return c.rights.meet(e.dryRun)
+	return c.rights.require(e.dryRun)
 }
 
 // readOnly reports whether the call changes nothing, even without dryRun.
 func (c *call) readOnly(e endpoint) bool {
-	return c.r.Method == http.MethodGet || c.r.Method == http.MethodHead || e.need == reads
+	return c.r.Method == http.MethodGet || c.r.Method == http.MethodHead || e.need == permRead
 }
 
 // plan reports the effects of changes without applying them.
@@ -53,30 +53,30 @@ func (c *call) plan(changes []change.Change) (change.Plan, error) {
 // caller with the write role may therefore submit any resource that it can read, as long as the resource is unchanged.
 //
 // In a dry run, a read token counts as a write token for the same namespaces.
-func (c *call) authorizeChange(asked *change.Change) error {
-	may := c.rights
-	if c.review && needOf(asked.Target().Kind, true) != administrates {
-		may.Role = resource.RoleWrite
+func (c *call) authorizeChange(requested *change.Change) error {
+	effective := c.rights
+	if c.review && permissionFor(requested.Target().Kind, true) != permAdmin {
+		effective.Role = resource.RoleWrite
 	}
-	asked.Confined = !may.everywhere()
-	err := may.reach(asked.Target(), true)
-	submitsReadOnly := err != nil && asked.Object != nil && may.see(asked.Target()) == nil
-	if submitsReadOnly && c.keep(asked) {
-		return may.meet(writes)
+	requested.Confined = !effective.coversAllNamespaces()
+	err := effective.checkResource(requested.Target(), true)
+	submitsReadOnly := err != nil && requested.Object != nil && effective.checkRead(requested.Target()) == nil
+	if submitsReadOnly && c.pinIfUnchanged(requested) {
+		return effective.require(permWrite)
 	}
 	if err != nil {
 		return err
 	}
-	if may.Role == resource.RoleKeys {
-		return c.checkOutsideProjects(asked)
+	if effective.Role == resource.RoleKeys {
+		return c.checkOutsideProjects(requested)
 	}
-	return may.checkTokenExpiry(asked.Object)
+	return effective.checkTokenExpiry(requested.Object)
 }
 
-// keep reports whether a change would leave the stored resource unmodified. If so, it adds a version precondition to
-// the change, so that the change cannot overwrite a concurrent update.
-func (c *call) keep(asked *change.Change) bool {
-	obj := resource.Clone(asked.Object)
+// pinIfUnchanged reports whether a change would leave the stored resource unmodified. If so, it adds a version
+// precondition to the change, so that the change cannot overwrite a concurrent update.
+func (c *call) pinIfUnchanged(requested *change.Change) bool {
+	obj := resource.Clone(requested.Object)
 	// Redact a domain's private key, so that the comparison below ignores it. Validate checks that the key matches the
 	// certificate, so comparing the certificates is enough. In a dry run by a read-only token (c.review), skip that
 	// validation, because the caller must not learn whether the key is valid.
@@ -103,27 +103,27 @@ func (c *call) keep(asked *change.Change) bool {
 	// In a dry run by a read token, leave asked.Object unredacted. Writer.Preview redacts the private key itself, and
 	// tells the caller that the key was not compared.
 	if !c.review {
-		asked.Object = obj
+		requested.Object = obj
 	}
-	asked.Object = resource.InProject(asked.Object, before.Metadata().Project)
-	if asked.If.Mode != state.Absent && asked.If.Mode != state.AtVersion {
-		asked.If = state.Condition{Mode: state.AtVersion, Version: record.Version}
+	requested.Object = resource.InProject(requested.Object, before.Metadata().Project)
+	if requested.If.Mode != state.Absent && requested.If.Mode != state.AtVersion {
+		requested.If = state.Condition{Mode: state.AtVersion, Version: record.Version}
 	}
 	return true
 }
 
 // checkTokenExpiry rejects a new or changed token that would expire after the caller's token. Otherwise a caller could
 // extend its own access.
-func (a *rights) checkTokenExpiry(obj resource.Object) error {
-	made, ok := obj.(*resource.Token)
-	if !ok || a.token == nil || a.token.ExpiresAt.IsZero() {
+func (r *rights) checkTokenExpiry(obj resource.Object) error {
+	newToken, ok := obj.(*resource.Token)
+	if !ok || r.token == nil || r.token.ExpiresAt.IsZero() {
 		return nil
 	}
-	if end := a.token.ExpiresAt; made.ExpiresAt.IsZero() || made.ExpiresAt.After(end.Time) {
+	if callerExpiry := r.token.ExpiresAt; newToken.ExpiresAt.IsZero() || newToken.ExpiresAt.After(callerExpiry.Time) {
 		return forbidden(
 			"%s expires at %s, and cannot create or change a token that expires later",
-			a.Author,
-			end.Format(time.RFC3339),
+			r.Author,
+			callerExpiry.Format(time.RFC3339),
 		)
 	}
 	return nil

@@ -24,15 +24,15 @@ func (m methods) forKeys() methods {
 
 // checkOutsideProjects keeps [resource.RoleKeys] from changing members of a project. That includes all keys
 // of a member, because a new key would let the caller act as that consumer.
-func (c *call) checkOutsideProjects(asked *change.Change) error {
-	target := asked.Target()
+func (c *call) checkOutsideProjects(requested *change.Change) error {
+	target := requested.Target()
 	stored, _, err := c.db.Get(target)
 	if err != nil {
 		return err
 	}
 	project := resource.ProjectOf(stored.Data)
 	consumers := []string{gjson.GetBytes(stored.Data, "consumer").Str}
-	if key, ok := asked.Object.(*resource.APIKey); ok {
+	if key, ok := requested.Object.(*resource.APIKey); ok {
 		consumers = append(consumers, key.Consumer)
 	}
 	for _, name := range consumers {
@@ -45,5 +45,5 @@ func (c *call) checkOutsideProjects(asked *change.Change) error {
 	if project == "" {
 		return nil
 	}
-	return c.rights.meetFor("a change of "+target.String()+", which concerns the project "+project+",", writes)
+	return c.rights.requireFor("a change of "+target.String()+", which concerns the project "+project+",", permWrite)
 }

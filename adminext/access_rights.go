@@ -10,48 +10,48 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// need is the permission that an endpoint requires. The zero value denies every request.
-type need uint8
+// permission is the permission that an endpoint requires. The zero value denies every request.
+type permission uint8
 
 // The permissions that endpoints can require. If an endpoint accepts a token that is limited to some namespaces, it
 // must not expose or change any other namespace.
 const (
-	_             need = iota
-	free               // no token
-	reads              // role read, in at least one namespace
-	readsAll           // role read, in all namespaces
-	writes             // role write, in at least one namespace
-	writesAll          // role write, in all namespaces
-	administrates      // role admin
+	_            permission = iota
+	permPublic              // no token
+	permRead                // role read, in at least one namespace
+	permReadAll             // role read, in all namespaces
+	permWrite               // role write, in at least one namespace
+	permWriteAll            // role write, in all namespaces
+	permAdmin               // role admin
 )
 
-// needed maps each permission to its minimum role and scope.
-var needed = [...]Need{
-	free: {}, reads: {Role: resource.RoleRead}, readsAll: {resource.RoleRead, true},
-	writes: {Role: resource.RoleWrite}, writesAll: {resource.RoleWrite, true},
-	administrates: {resource.RoleAdmin, true},
+// requirements maps each permission to its minimum role and scope.
+var requirements = [...]Need{
+	permPublic: {}, permRead: {Role: resource.RoleRead}, permReadAll: {resource.RoleRead, true},
+	permWrite: {Role: resource.RoleWrite}, permWriteAll: {resource.RoleWrite, true},
+	permAdmin: {resource.RoleAdmin, true},
 }
 
-// needOf returns the permission required to read or change resources of a kind.
-func needOf(kind string, change bool) need {
+// permissionFor returns the permission required to read or change resources of a kind.
+func permissionFor(kind string, isChange bool) permission {
 	switch {
 	case kind == "token":
-		return administrates
-	case !change:
-		return reads
+		return permAdmin
+	case !isChange:
+		return permRead
 	case kind == "namespace", kind == "domain": // a domain can take hosts away from other namespaces
-		return writesAll
+		return permWriteAll
 	}
-	return writes
+	return permWrite
 }
 
-// needing returns a copy of m in which each endpoint requires at least the permission that needOf returns for kind. For
-// example, all endpoints for the kind "token" require the admin role.
-func (m methods) needing(kind string) methods {
+// restrictedFor returns a copy of m in which each endpoint requires at least the permission that permissionFor returns
+// for kind. For example, all endpoints for the kind "token" require the admin role.
+func (m methods) restrictedFor(kind string) methods {
 	all := methods{}
 	for method, e := range m {
 		if e.need != 0 {
-			e.need = max(e.need, needOf(kind, e.need >= writes))
+			e.need = max(e.need, permissionFor(kind, e.need >= permWrite))
 		}
 		all[method] = e
 	}
@@ -72,72 +72,75 @@ type rights struct {
 	token *resource.Token // the caller's stored token, or nil
 }
 
-func (a *rights) everywhere() bool { return slices.Contains(a.Namespaces, resource.Everywhere) }
+func (r *rights) coversAllNamespaces() bool {
+	return slices.Contains(r.Namespaces, resource.Everywhere)
+}
 
-// within reports whether the rights cover a namespace.
-func (a *rights) within(namespace string) bool {
-	return a.everywhere() || slices.Contains(a.Namespaces, namespace)
+// coversNamespace reports whether the rights cover a namespace.
+func (r *rights) coversNamespace(namespace string) bool {
+	return r.coversAllNamespaces() || slices.Contains(r.Namespaces, namespace)
 }
 
 func forbidden(format string, args ...any) error {
 	return refuse(http.StatusForbidden, resource.Unauthorized, format, args...)
 }
 
-// meet returns an error unless the rights satisfy n. [resource.RoleKeys] satisfies only free.
-func (a *rights) meet(n need) error { return a.meetFor("this", n) }
+// require returns an error unless the rights satisfy n. [resource.RoleKeys] satisfies only free.
+func (r *rights) require(perm permission) error { return r.requireFor("this", perm) }
 
-func (a *rights) meetFor(what string, n need) error {
-	least := needed[n]
+func (r *rights) requireFor(action string, perm permission) error {
+	minimum := requirements[perm]
 	switch {
-	case n == free:
+	case perm == permPublic:
 		return nil
-	case least.Role == "" || slices.Index(resource.Roles, a.Role) < slices.Index(resource.Roles, least.Role):
-		return forbidden("%s needs the role %s, and %s has the role %s", what, least.Role, a.Author, a.Role)
-	case least.Everywhere && !a.everywhere():
+	case minimum.Role == "" || slices.Index(resource.Roles, r.Role) < slices.Index(resource.Roles, minimum.Role):
+		return forbidden("%s needs the role %s, and %s has the role %s", action, minimum.Role, r.Author, r.Role)
+	case minimum.Everywhere && !r.coversAllNamespaces():
 		grant := "token"
-		if a.token == nil {
+		if r.token == nil {
 			grant = "role"
 		}
-		return forbidden("%s needs a %s for all namespaces, and %s is limited to %s", what, grant, a.Author, a.names())
+		return forbidden("%s needs a %s for all namespaces, and %s is limited to %s", action, grant, r.Author, r.namespaceList())
 	}
 	return nil
 }
 
-func (a *rights) names() string { return strings.Join(a.Namespaces, ", ") }
+func (r *rights) namespaceList() string { return strings.Join(r.Namespaces, ", ") }
 
-// in returns an error if the caller may not access the namespace. The result does not reveal whether the namespace
-// exists.
-func (a *rights) in(namespace string) error {
-	if a.within(namespace) {
+// checkNamespace returns an error if the caller may not access the namespace. The result does not reveal whether the
+// namespace exists.
+func (r *rights) checkNamespace(namespace string) error {
+	if r.coversNamespace(namespace) {
 		return nil
 	}
 	return forbidden(
-		"%s is limited to the namespace %s and cannot access %q", a.Author, strings.Join(a.Namespaces, " or "),
+		"%s is limited to the namespace %s and cannot access %q", r.Author, strings.Join(r.Namespaces, " or "),
 		namespace,
 	)
 }
 
-// see returns an error if the caller may not read a resource. The result does not reveal whether the resource exists.
-func (a *rights) see(key resource.Key) error { return a.reach(key, false) }
+// checkRead returns an error if the caller may not read a resource. The result does not reveal whether the resource
+// exists.
+func (r *rights) checkRead(key resource.Key) error { return r.checkResource(key, false) }
 
-func (a *rights) reach(key resource.Key, change bool) error {
-	if a.Role == resource.RoleKeys && managedByKeys(key.Kind) {
-		return a.in(key.Namespace)
+func (r *rights) checkResource(key resource.Key, isChange bool) error {
+	if r.Role == resource.RoleKeys && managedByKeys(key.Kind) {
+		return r.checkNamespace(key.Namespace)
 	}
-	what := "this"
-	if change {
-		what = "a change of " + key.String()
+	action := "this"
+	if isChange {
+		action = "a change of " + key.String()
 	}
-	if err := a.meetFor(what, needOf(key.Kind, change)); err != nil {
+	if err := r.requireFor(action, permissionFor(key.Kind, isChange)); err != nil {
 		return err
 	}
 	switch {
 	case key.Kind == "namespace":
-		return a.in(key.Name)
+		return r.checkNamespace(key.Name)
 	case key.Namespace == "": // global resources require access to all namespaces
-		return a.meet(readsAll)
+		return r.require(permReadAll)
 	}
-	return a.in(key.Namespace)
+	return r.checkNamespace(key.Namespace)
 }
 
 // showAccess responds with the caller's rights.

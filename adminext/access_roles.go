@@ -32,7 +32,7 @@ func (g RoleGrant) scope() []string {
 	return slices.Clone(g.Namespaces)
 }
 
-func (g RoleGrant) check() error {
+func (g RoleGrant) validate() error {
 	errs := (&resource.Token{Role: g.Role, Namespaces: g.scope()}).CheckRights()
 	if g.Role == resource.RoleKeys {
 		errs = append(errs, errors.New("the role keys is only for tokens: use read, write or admin"))
@@ -65,7 +65,7 @@ func (s *Site) checkRoles() error {
 		))
 	}
 	for i, g := range s.Roles {
-		if err := g.check(); err != nil {
+		if err := g.validate(); err != nil {
 			errs = append(errs, fmt.Errorf("roles[%d]: %w", i, err))
 		}
 	}
@@ -94,13 +94,13 @@ func (s *Site) rightsOfUser(r *http.Request) (*rights, error) {
 		}
 		if len(namespaces) > 0 {
 			slices.Sort(namespaces)
-			return &rights{Author: user(r), Role: role, Namespaces: slices.Compact(namespaces)}, nil
+			return &rights{Author: authenticatedUser(r), Role: role, Namespaces: slices.Compact(namespaces)}, nil
 		}
 	}
 	return nil, forbidden(
 		"%s has no role: no claim of this login matches a role of dgate_admin; ask an administrator for access, "+
 			"or try again in a minute if the login provider has been failing",
-		user(r),
+		authenticatedUser(r),
 	)
 }
 

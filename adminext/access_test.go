@@ -24,10 +24,10 @@ func TestOrigin(t *testing.T) {
 		"a user": {func(r *http.Request) *http.Request {
 			repl := caddy.NewReplacer()
 			repl.Set("http.auth.user.id", "ada")
-			return visiting(r.WithContext(contextWith(r, repl)), visit{})
+			return withSiteCredentials(r.WithContext(contextWith(r, repl)), siteCredentials{})
 		}, state.Origin{Author: "ada"}},
 		"nobody, on a site": {func(r *http.Request) *http.Request {
-			return visiting(r.WithContext(contextWith(r, caddy.NewReplacer())), visit{})
+			return withSiteCredentials(r.WithContext(contextWith(r, caddy.NewReplacer())), siteCredentials{})
 		}, state.Origin{}},
 		"a certificate": {func(r *http.Request) *http.Request {
 			r.TLS = &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{subject}}}

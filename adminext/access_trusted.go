@@ -8,33 +8,33 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// trusted returns an error unless the request may use an endpoint that exposes or replaces all stored data. The request
-// must be authenticated or local. A remote request must also be a POST, because a client that is limited to GET is not
-// meant to read secrets.
-func (c *call) trusted(what string) error {
+// requireTrusted returns an error unless the request may use an endpoint that exposes or replaces all stored data. The
+// request must be authenticated or local. A remote request must also be a POST, because a client that is limited to GET
+// is not meant to read secrets.
+func (c *call) requireTrusted(action string) error {
 	switch {
 	case c.rights.token == nil && !mayHaveSecrets(c.r):
-		c.audit("refusing " + what + ": the request is neither authenticated nor from this machine")
+		c.audit("refusing " + action + ": the request is neither authenticated nor from this machine")
 		return refuse(
 			http.StatusForbidden, resource.Unauthorized,
 			"%s requires a local request to Caddy's admin endpoint (by localhost or an IP address) or an "+
-				"authenticated one: dgate_admin { token … }, basic_auth or client certificates", what,
+				"authenticated one: dgate_admin { token … }, basic_auth or client certificates", action,
 		)
-	case c.r.Method != http.MethodPost && remote(c.r):
-		c.audit("refusing " + what + ": the request is not a POST")
+	case c.r.Method != http.MethodPost && isRemote(c.r):
+		c.audit("refusing " + action + ": the request is not a POST")
 		return refuse(
 			http.StatusForbidden, resource.Unauthorized,
-			"%s exposes all secrets: send POST instead of %s, as the current dgate-cli does", what, c.r.Method,
+			"%s exposes all secrets: send POST instead of %s, as the current dgate-cli does", action, c.r.Method,
 		)
 	}
 	return nil
 }
 
-// remote reports whether a request arrived through a [Site] or over TLS, rather than on Caddy's local admin endpoint.
+// isRemote reports whether a request arrived through a [Site] or over TLS, rather than on Caddy's local admin endpoint.
 // An operator may have restricted such a client to GET requests in order to make it read-only.
-func remote(r *http.Request) bool {
-	_, site := visitOf(r)
-	return site || r.TLS != nil
+func isRemote(r *http.Request) bool {
+	_, viaSite := siteCredentialsOf(r)
+	return viaSite || r.TLS != nil
 }
 
 type joinToken struct {
@@ -56,11 +56,11 @@ func clusterToken(c *call) (*reply, error) {
 // mayHaveSecrets reports whether a request was authenticated, or reached Caddy's admin endpoint from this machine:
 // over loopback or a Unix socket, and without proxy headers.
 func mayHaveSecrets(r *http.Request) bool {
-	if certified(r) {
+	if hasClientCertificate(r) {
 		return true
 	}
-	if v, site := visitOf(r); site {
-		return v.token || user(r) != ""
+	if creds, viaSite := siteCredentialsOf(r); viaSite {
+		return creds.hasStaticToken || authenticatedUser(r) != ""
 	}
 	for _, name := range []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "Via", "X-Real-Ip"} {
 		if r.Header.Get(name) != "" {
@@ -71,7 +71,7 @@ func mayHaveSecrets(r *http.Request) bool {
 	if local != nil && local.Network() == "unix" {
 		return true
 	}
-	if !rebindingSafe(r.Host) {
+	if !isRebindingSafe(r.Host) {
 		return false // possible DNS rebinding
 	}
 	remote, err := netip.ParseAddrPort(r.RemoteAddr)

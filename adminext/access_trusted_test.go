@@ -40,7 +40,7 @@ func TestMayHaveSecrets(t *testing.T) {
 		"a certificate that nobody has checked": {anyCertificate, false},
 		"a site that authenticates":             {WithToken(from("192.0.2.1:1")), true},
 		"a site that authenticates, by a proxy": {WithToken(from("192.0.2.1:1", "X-Forwarded-For")), true},
-		"a site that does not":                  {visiting(from("127.0.0.1:1"), visit{}), false},
+		"a site that does not":                  {withSiteCredentials(from("127.0.0.1:1"), siteCredentials{}), false},
 	}
 
 	for name, tt := range tests {

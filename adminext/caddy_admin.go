@@ -62,7 +62,7 @@ var ErrNoStore = refuse(http.StatusServiceUnavailable, resource.Internal,
 // appLookup returns a function that finds the dgate app of the running config. Call the function for each request. It
 // prefers [caddy.ActiveContext] to the module's provisioning context (own), because after a failed reload the
 // provisioning context belongs to a config that never ran.
-func appLookup(own caddy.Context) func() (App, error) {
+func appLookup(provisioned caddy.Context) func() (App, error) {
 	return func() (App, error) {
 		switch active := caddy.ActiveContext(); {
 		case active.Context != nil:
@@ -73,8 +73,8 @@ func appLookup(own caddy.Context) func() (App, error) {
 				resource.NoLeader,
 				"Caddy is still starting (joining a cluster takes a few seconds); try again",
 			)
-		case own.Err() == nil: // during shutdown_delay and grace_period, Caddy has no active config
-			return appOf(own)
+		case provisioned.Err() == nil: // during shutdown_delay and grace_period, Caddy has no active config
+			return appOf(provisioned)
 		}
 		return nil, refuse(http.StatusServiceUnavailable, resource.NoLeader, "Caddy is shutting down")
 	}

@@ -108,7 +108,7 @@ func parseRole(d *caddyfile.Dispenser) (g RoleGrant, err error) {
 			return g, d.Errf("unrecognized role option %q; expected claim or namespaces", d.Val())
 		}
 	}
-	if err := g.check(); err != nil {
+	if err := g.validate(); err != nil {
 		return g, d.Errf("role %s: %v", g.Role, err)
 	}
 	return g, nil

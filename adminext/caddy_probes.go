@@ -54,7 +54,7 @@ func (p *Probes) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 	case "/dgate/readyz/traffic":
 		probe = readyForTraffic
 	case "/dgate/readyz/startup":
-		probe = started
+		probe = startupProbe
 	}
 	if probe == nil || (r.Method != http.MethodGet && r.Method != http.MethodHead) {
 		return next.ServeHTTP(w, r)
@@ -94,8 +94,8 @@ type TrafficReporter interface {
 
 // readyForTraffic is the probe for load balancers. Unlike readyz, it needs neither a leader nor a writable disk.
 func readyForTraffic(c *call) (*reply, error) {
-	if c.draining() {
-		return shuttingDown(), nil
+	if c.isDraining() {
+		return shuttingDownReply(), nil
 	}
 	if app, ok := c.app.(TrafficReporter); ok {
 		if err := app.ReadyForTraffic(c.r.Context()); err != nil {
@@ -105,9 +105,9 @@ func readyForTraffic(c *call) (*reply, error) {
 	return healthz(c)
 }
 
-// started is the startup probe. It fails while the node has not rejoined its cluster, or while its self-check finds
-// more faults than a peer's. A failing probe pauses a rolling restart.
-func started(c *call) (*reply, error) {
+// startupProbe is the startup probe. It fails while the node has not rejoined its cluster, or while its self-check
+// finds more faults than a peer's. A failing probe pauses a rolling restart.
+func startupProbe(c *call) (*reply, error) {
 	if app, ok := c.app.(interface{ Started(context.Context) error }); ok && !caddy.Exiting() {
 		if err := app.Started(c.r.Context()); err != nil {
 			return c.notReady(resource.Errorf(resource.Overloaded, "%v", err)), nil
@@ -116,9 +116,9 @@ func started(c *call) (*reply, error) {
 	return healthz(c)
 }
 
-// draining reports whether the request's listener is about to close. That is the case during Caddy's shutdown_delay, on
-// exit or reload.
-func (c *call) draining() bool {
+// isDraining reports whether the request's listener is about to close. That is the case during Caddy's shutdown_delay,
+// on exit or reload.
+func (c *call) isDraining() bool {
 	if caddy.Exiting() {
 		return true
 	}
@@ -131,7 +131,7 @@ func (c *call) draining() bool {
 	return closing == true
 }
 
-func shuttingDown() *reply {
+func shuttingDownReply() *reply {
 	rep := jsonReply(http.StatusServiceUnavailable, health{Status: "shutting down"})
 	rep.header.Set("Retry-After", retryAfter)
 	return rep

@@ -23,21 +23,21 @@ const (
 //
 // A config reload does not interrupt requests, except for /dgate/tail streams served by a [Site] (site is true). Those
 // clients are told to reconnect, so that they are authenticated against the new configuration.
-func (h *Handler) serveUntil(closing context.Context, site bool, w http.ResponseWriter, r *http.Request) {
+func (h *Handler) serveUntil(closing context.Context, viaSite bool, w http.ResponseWriter, r *http.Request) {
 	grace := exitGrace
-	due := caddy.Exiting
+	shouldInterrupt := caddy.Exiting
 	segments, _ := splitPath(r.URL)
-	tail := has(segments, "tail")
-	if tail && site {
+	isTail := has(segments, "tail")
+	if isTail && viaSite {
 		grace = 0
-		due = func() bool { return true }
-	} else if tail {
+		shouldInterrupt = func() bool { return true }
+	} else if isTail {
 		grace = tailGrace
 	}
-	r, release := drain.Limit(closing, w, r, grace, due)
+	r, release := drain.Limit(closing, w, r, grace, shouldInterrupt)
 	defer release()
 	h.ServeHTTP(w, r)
-	streamed := tail && site && w.Header().Get("Content-Type") == "application/x-ndjson"
+	streamed := isTail && viaSite && w.Header().Get("Content-Type") == "application/x-ndjson"
 	endedByReload := streamed && closing.Err() != nil && !caddy.Exiting()
 	if endedByReload {
 		_, _ = io.WriteString(w, `{"reconnect":true}`+"\n") // the client may be gone

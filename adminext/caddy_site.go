@@ -47,11 +47,11 @@ type Site struct {
 	// has full access.
 	Roles []RoleGrant `json:"roles,omitempty"`
 
-	handler *Handler
-	closing context.Context     // done when the server stops accepting connections
-	sums    [][sha256.Size]byte // SHA-256 hashes of Tokens
-	open    bool                // no known authentication applies
-	foreign bool                // a bearer token may be meant for an earlier handler
+	handler         *Handler
+	closing         context.Context     // done when the server stops accepting connections
+	tokenHashes     [][sha256.Size]byte // SHA-256 hashes of Tokens
+	unauthenticated bool                // no known authentication applies
+	hasOuterAuth    bool                // a bearer token may be meant for an earlier handler
 }
 
 // CaddyModule implements [caddy.Module].
@@ -78,19 +78,19 @@ func (s *Site) Provision(ctx caddy.Context) error {
 		if resource.Unexpanded(token) {
 			ctx.Logger().Warn("token " + resource.UnexpandedProblem)
 		}
-		s.sums = append(s.sums, sha256.Sum256([]byte(token)))
+		s.tokenHashes = append(s.tokenHashes, sha256.Sum256([]byte(token)))
 	}
 	s.handler = New(appLookup(ctx), ctx.Logger())
-	server, ok := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
+	server, hasServer := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
 	s.closing = ctx
-	if ok {
+	if hasServer {
 		s.closing = drain.Closing(ctx, server)
 	}
-	if !s.closed() {
-		s.foreign = ok && guarded(ctx, server)
-		s.open = !s.foreign && (!ok || !demandsCertificates(server))
+	if !s.requiresCredentials() {
+		s.hasOuterAuth = hasServer && followsAuthenticator(ctx, server)
+		s.unauthenticated = !s.hasOuterAuth && (!hasServer || !requiresClientCertificates(server))
 	}
-	if ok && s.open {
+	if hasServer && s.unauthenticated {
 		warnIfOpen(ctx, server)
 	}
 	return nil
@@ -98,7 +98,7 @@ func (s *Site) Provision(ctx caddy.Context) error {
 
 // warnIfOpen logs who on other machines can use a site that requires no token.
 func warnIfOpen(ctx caddy.Context, server *caddyhttp.Server) {
-	addresses := public(server.Listen)
+	addresses := publicAddresses(server.Listen)
 	switch login := loginBefore(ctx, server); {
 	case len(addresses) == 0:
 	case login == nil:
@@ -122,58 +122,60 @@ func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 	if !strings.HasPrefix(r.URL.EscapedPath(), "/"+prefix+"/") {
 		return next.ServeHTTP(w, r)
 	}
-	v, err := s.admit(r)
+	creds, err := s.admit(r)
 	if err != nil {
 		rep, _ := errorReply(err)
 		rep.write(w, 0) // index 0 reveals nothing about the store
 		return nil
 	}
-	s.handler.serveUntil(s.closing, true, w, visiting(r, v))
+	s.handler.serveUntil(s.closing, true, w, withSiteCredentials(r, creds))
 	return nil
 }
 
-// closed reports whether requests need a token or a role.
-func (s *Site) closed() bool { return len(s.sums) > 0 || s.RequireToken || len(s.Roles) > 0 }
+// requiresCredentials reports whether requests need a token or a role.
+func (s *Site) requiresCredentials() bool {
+	return len(s.tokenHashes) > 0 || s.RequireToken || len(s.Roles) > 0
+}
 
 // admit returns the credentials in r, or an error if r must not reach the API. It verifies only the static tokens in
 // s.Tokens. Any other bearer token is verified later, by [call.identify].
-func (s *Site) admit(r *http.Request) (visit, error) {
+func (s *Site) admit(r *http.Request) (siteCredentials, error) {
 	// Caddy's matchers see the decoded, cleaned path. With dot segments, a request could be authenticated for a
 	// different path than the one served here.
 	for segment := range strings.SplitSeq(r.URL.Path, "/") {
 		if segment == "." || segment == ".." {
-			return visit{}, resource.Errorf(
+			return siteCredentials{}, resource.Errorf(
 				resource.BadRequest, "the path must not contain . or .. segments, even percent-encoded",
 			)
 		}
 	}
-	token := bearer(r)
+	token := bearerToken(r)
 	// A page that has rebound its own host name to this server has neither a login nor a certificate.
-	anonymous := token == "" && user(r) == "" && !certified(r)
+	anonymous := token == "" && authenticatedUser(r) == "" && !hasClientCertificate(r)
 	switch {
-	case s.open && anonymous && fromBrowser(r) && !rebindingSafe(r.Host):
-		return visit{}, refuse(
+	case s.unauthenticated && anonymous && fromBrowser(r) && !isRebindingSafe(r.Host):
+		return siteCredentials{}, refuse(
 			http.StatusForbidden,
 			resource.Unauthorized,
 			"browsers may only use localhost or an IP address here: dgate_admin has no token",
 		)
-	case isFree(r):
-		return visit{}, nil
+	case isPublicRequest(r):
+		return siteCredentials{}, nil
 	case s.isStaticToken(token):
-		return visit{token: true}, nil
-	case token != "" || !s.closed():
-		return visit{bearer: token, foreign: s.foreign}, nil
+		return siteCredentials{hasStaticToken: true}, nil
+	case token != "" || !s.requiresCredentials():
+		return siteCredentials{bearer: token, hasOuterAuth: s.hasOuterAuth}, nil
 	case len(s.Roles) > 0:
 		granted, err := s.rightsOfUser(r)
-		return visit{granted: granted}, err
+		return siteCredentials{granted: granted}, err
 	case s.RequireToken:
-		return visit{}, resource.Errorf(
+		return siteCredentials{}, resource.Errorf(
 			resource.Unauthorized,
 			"a bearer token is needed: Authorization: Bearer <token>. Create the first one locally on the node, "+
 				"where Caddy's admin endpoint needs none: dgate-cli token create <name> role=admin",
 		)
 	}
-	return visit{}, resource.Errorf(resource.Unauthorized, "a bearer token is needed: Authorization: Bearer <token>")
+	return siteCredentials{}, resource.Errorf(resource.Unauthorized, "a bearer token is needed: Authorization: Bearer <token>")
 }
 
 // fromBrowser reports whether a request has an Origin or Sec-Fetch-Site header. Browsers send at least one of these
@@ -182,16 +184,16 @@ func fromBrowser(r *http.Request) bool {
 	return r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != ""
 }
 
-// rebindingSafe reports whether a host is localhost or an IP address. Any other name allows DNS rebinding: its owner
+// isRebindingSafe reports whether a host is localhost or an IP address. Any other name allows DNS rebinding: its owner
 // could serve a page, and then point the name at this server so that the page can call the API.
-func rebindingSafe(hostport string) bool {
+func isRebindingSafe(hostport string) bool {
 	host := (&url.URL{Host: hostport}).Hostname()
 	_, err := netip.ParseAddr(host)
 	return err == nil || strings.EqualFold(host, "localhost")
 }
 
-// bearer returns the request's bearer token, or "".
-func bearer(r *http.Request) string {
+// bearerToken returns the request's bearer token, or "".
+func bearerToken(r *http.Request) string {
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(scheme, "Bearer") {
 		return ""
@@ -203,16 +205,16 @@ func bearer(r *http.Request) string {
 func (s *Site) isStaticToken(token string) bool {
 	given := sha256.Sum256([]byte(token))
 	found := 0
-	for _, sum := range s.sums {
+	for _, sum := range s.tokenHashes {
 		found |= subtle.ConstantTimeCompare(sum[:], given[:])
 	}
 	return found == 1
 }
 
-// isFree reports whether a request needs no token.
-func isFree(r *http.Request) bool {
+// isPublicRequest reports whether a request needs no token.
+func isPublicRequest(r *http.Request) bool {
 	e, err := (&call{r: r}).route()
-	return (err == nil && e.need == free) || forConsole(r)
+	return (err == nil && e.need == permPublic) || forConsole(r)
 }
 
 var (

@@ -13,9 +13,9 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddytls"
 )
 
-// demandsCertificates reports whether only clients with a trusted certificate reach the route that is being
+// requiresClientCertificates reports whether only clients with a trusted certificate reach the route that is being
 // provisioned. The sites of a server have separate connection policies.
-func demandsCertificates(server *caddyhttp.Server) bool {
+func requiresClientCertificates(server *caddyhttp.Server) bool {
 	return len(server.TLSConnPolicies) > 0 && !slices.ContainsFunc(serverNames(server), func(name string) bool {
 		for _, policy := range server.TLSConnPolicies {
 			undecided := len(policy.MatchersRaw)
@@ -26,7 +26,7 @@ func demandsCertificates(server *caddyhttp.Server) bool {
 				}
 				undecided--
 			}
-			if open := !policy.Drop && !verifies(policy.ClientAuthentication); open || undecided == 0 {
+			if open := !policy.Drop && !verifiesClients(policy.ClientAuthentication); open || undecided == 0 {
 				return open
 			}
 		}
@@ -54,23 +54,23 @@ func serverNames(server *caddyhttp.Server) (names []string) {
 	return names
 }
 
-// verifies reports whether clients need a certificate that the configuration trusts. The mode require ignores the trust
-// pool, and require_and_verify without one accepts the certificates of public CAs.
-func verifies(client *caddytls.ClientAuthentication) bool {
+// verifiesClients reports whether clients need a certificate that the configuration trusts. The mode require ignores
+// the trust pool, and require_and_verify without one accepts the certificates of public CAs.
+func verifiesClients(client *caddytls.ClientAuthentication) bool {
 	if client == nil || !slices.Contains([]string{"", "require", "require_and_verify"}, client.Mode) {
 		return false
 	}
 	//nolint:staticcheck // Caddy still accepts the deprecated fields
-	pool := len(client.CARaw)+len(client.TrustedCACerts)+len(client.TrustedCACertPEMFiles) > 0
+	hasTrustPool := len(client.CARaw)+len(client.TrustedCACerts)+len(client.TrustedCACertPEMFiles) > 0
 	//nolint:staticcheck // as above
-	return (pool && client.Mode != "require") || len(client.VerifiersRaw)+len(client.TrustedLeafCerts) > 0
+	return (hasTrustPool && client.Mode != "require") || len(client.VerifiersRaw)+len(client.TrustedLeafCerts) > 0
 }
 
-// guarded reports whether an authentication handler precedes the dgate_admin handler that is being provisioned. It
-// recognizes only Caddy's authentication handler and a reverse proxy with handle_response, as in forward_auth. The
-// check is approximate: it ignores matchers and the order of handlers within a route.
-func guarded(ctx caddy.Context, server *caddyhttp.Server) bool {
-	return slices.ContainsFunc(enclosingRoutes(ctx, server), authenticates)
+// followsAuthenticator reports whether an authentication handler precedes the dgate_admin handler that is being
+// provisioned. It recognizes only Caddy's authentication handler and a reverse proxy with handle_response, as in
+// forward_auth. The check is approximate: it ignores matchers and the order of handlers within a route.
+func followsAuthenticator(ctx caddy.Context, server *caddyhttp.Server) bool {
+	return slices.ContainsFunc(enclosingRoutes(ctx, server), hasAuthenticator)
 }
 
 // enclosingRoutes returns the lists of routes that lead to the handler that is being provisioned.
@@ -84,13 +84,13 @@ func enclosingRoutes(ctx caddy.Context, server *caddyhttp.Server) []caddyhttp.Ro
 	return lists
 }
 
-// authenticates reports whether routes has an authenticator in or before the route that is being provisioned. Caddy
+// hasAuthenticator reports whether routes has an authenticator in or before the route that is being provisioned. Caddy
 // provisions routes in order and then clears their HandlersRaw, so the search stops after the first route that still
 // has HandlersRaw.
-func authenticates(routes caddyhttp.RouteList) bool {
+func hasAuthenticator(routes caddyhttp.RouteList) bool {
 	for _, route := range routes {
-		if slices.ContainsFunc(route.Handlers, authenticator) ||
-			slices.ContainsFunc(route.HandlersRaw, rawAuthenticator) {
+		if slices.ContainsFunc(route.Handlers, isAuthenticator) ||
+			slices.ContainsFunc(route.HandlersRaw, isRawAuthenticator) {
 			return true
 		}
 		if len(route.HandlersRaw) > 0 {
@@ -100,7 +100,7 @@ func authenticates(routes caddyhttp.RouteList) bool {
 	return false
 }
 
-func authenticator(handler caddyhttp.MiddlewareHandler) bool {
+func isAuthenticator(handler caddyhttp.MiddlewareHandler) bool {
 	switch h := handler.(type) {
 	case *caddyauth.Authentication:
 		return true
@@ -110,7 +110,7 @@ func authenticator(handler caddyhttp.MiddlewareHandler) bool {
 	return false
 }
 
-func rawAuthenticator(raw json.RawMessage) bool {
+func isRawAuthenticator(raw json.RawMessage) bool {
 	var h struct {
 		Handler        string            `json:"handler"`
 		HandleResponse []json.RawMessage `json:"handle_response"`
@@ -121,8 +121,8 @@ func rawAuthenticator(raw json.RawMessage) bool {
 	return h.Handler == "authentication" || (h.Handler == "reverse_proxy" && len(h.HandleResponse) > 0)
 }
 
-// public returns the listen addresses that other machines can reach.
-func public(listen []string) []string {
+// publicAddresses returns the listen addresses that other machines can reach.
+func publicAddresses(listen []string) []string {
 	return slices.DeleteFunc(slices.Clone(listen), func(text string) bool {
 		address, err := caddy.ParseNetworkAddress(text)
 		if err != nil {

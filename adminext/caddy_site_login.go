@@ -7,22 +7,22 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 )
 
-// login is a dgate_oidc handler in front of a [Site].
-type login struct {
+// oidcLogin is a dgate_oidc handler in front of a [Site].
+type oidcLogin struct {
 	Handler string
 	Claims  map[string]json.RawMessage
 }
 
 // loginBefore returns a dgate_oidc handler that every request passes before the dgate_admin handler that is being
 // provisioned, or nil. It only selects a warning: access depends on the identity of each request.
-func loginBefore(ctx caddy.Context, server *caddyhttp.Server) *login {
+func loginBefore(ctx caddy.Context, server *caddyhttp.Server) *oidcLogin {
 	for _, routes := range enclosingRoutes(ctx, server) {
 		for _, route := range routes {
-			own := len(route.HandlersRaw) > 0 // see authenticates
-			if l := loginOf(route); l != nil && (own || len(route.MatcherSets) == 0) {
+			isCurrent := len(route.HandlersRaw) > 0 // see authenticates
+			if l := loginOf(route); l != nil && (isCurrent || len(route.MatcherSets) == 0) {
 				return l
 			}
-			if own {
+			if isCurrent {
 				break
 			}
 		}
@@ -31,17 +31,17 @@ func loginBefore(ctx caddy.Context, server *caddyhttp.Server) *login {
 }
 
 // loginOf returns the first dgate_oidc handler of a route, unless dgate_admin precedes it.
-func loginOf(route caddyhttp.Route) *login {
+func loginOf(route caddyhttp.Route) *oidcLogin {
 	for _, handler := range route.Handlers {
 		if m, ok := handler.(caddy.Module); ok && m.CaddyModule().ID.Name() == "dgate_oidc" {
-			var l login
+			var l oidcLogin
 			if data, err := json.Marshal(handler); err == nil && json.Unmarshal(data, &l) == nil {
 				return &l
 			}
 		}
 	}
 	for _, raw := range route.HandlersRaw {
-		var l login
+		var l oidcLogin
 		_ = json.Unmarshal(raw, &l) // Caddy reports invalid JSON
 		switch l.Handler {
 		case "dgate_oidc":

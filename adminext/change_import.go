@@ -84,7 +84,7 @@ func importFile(c *call) (*reply, error) {
 		}
 	}
 	for _, n := range found.required { // an error would name its routes
-		if err := c.rights.in(n.Name); err != nil {
+		if err := c.rights.checkNamespace(n.Name); err != nil {
 			return nil, err
 		}
 	}
@@ -144,7 +144,7 @@ func (c *call) readUpload() (file upload, warnings lint.Findings, err error) {
 			resource.TooLarge, "%s is larger than %d MiB%s", file.Name, maxUpload>>20, uploadHint,
 		)
 	}
-	if err := c.rights.in(file.Namespace); err != nil {
+	if err := c.rights.checkNamespace(file.Namespace); err != nil {
 		return file, nil, err
 	}
 	err = c.db.View(func(r *state.Reader) error {

@@ -29,7 +29,7 @@ func listProjects(c *call) (*reply, error) {
 		only = ""
 	}
 	if only != "" {
-		if err := c.rights.in(only); err != nil {
+		if err := c.rights.checkNamespace(only); err != nil {
 			return nil, err
 		}
 	}
@@ -38,7 +38,7 @@ func listProjects(c *call) (*reply, error) {
 		if rec.Key.Kind == "namespace" {
 			namespace = rec.Key.Name
 		}
-		if (only != "" && namespace != only) || c.rights.see(rec.Key) != nil {
+		if (only != "" && namespace != only) || c.rights.checkRead(rec.Key) != nil {
 			return
 		}
 		members[project]++
@@ -105,8 +105,8 @@ func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*r
 	}
 	var forbidden lint.Findings
 	changes, kept, err := change.Prune(c.db, []string{project}, listed, func(key resource.Key) bool {
-		err := may.reach(key, true)
-		if err != nil && may.see(key) == nil {
+		err := may.checkResource(key, true)
+		if err != nil && may.checkRead(key) == nil {
 			forbidden = append(forbidden, lint.StillInEffect.At(key, "", "%s is not listed, but stays: %v", key, err))
 		}
 		return err != nil
@@ -139,7 +139,7 @@ func (c *call) madeByFiles(listed map[resource.Key]bool) (adminapi.Applied, erro
 				}
 				// Before its creation, the name belonged to another resource.
 				settled[rev.Key] = fromFile || !rev.Before.Exists()
-				if !fromFile || c.rights.see(rev.Key) != nil {
+				if !fromFile || c.rights.checkRead(rev.Key) != nil {
 					continue
 				}
 				rec, found, err := r.Get(rev.Key)

@@ -25,7 +25,7 @@ func (c *call) checkOldPrune(changes []change.Change) error {
 		return nil
 	}
 	for _, one := range changes {
-		if one.Object != nil || c.rights.see(one.Key) != nil {
+		if one.Object != nil || c.rights.checkRead(one.Key) != nil {
 			continue
 		}
 		record, _, err := c.db.Get(one.Key)

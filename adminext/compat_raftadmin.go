@@ -54,9 +54,9 @@ type raftRequest struct {
 
 func raftAdminMethods(command string) methods {
 	if slices.Contains(raftChanges, command) {
-		return methods{http.MethodPost: {run: runRaftAdmin, need: administrates}}
+		return methods{http.MethodPost: {run: runRaftAdmin, need: permAdmin}}
 	}
-	e := endpoint{run: runRaftAdmin, need: readsAll}
+	e := endpoint{run: runRaftAdmin, need: permReadAll}
 	return methods{http.MethodGet: e, http.MethodPost: e}
 }
 

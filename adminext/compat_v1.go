@@ -10,16 +10,16 @@ import (
 
 // v1Collection holds the original DGate's endpoints at /api/v1/<kind>.
 var v1Collection = methods{
-	http.MethodGet:    {run: listV1, need: reads},
-	http.MethodPut:    {run: putV1, need: writes},
-	http.MethodDelete: {run: deleteBodyV1, need: writes},
+	http.MethodGet:    {run: listV1, need: permRead},
+	http.MethodPut:    {run: putV1, need: permWrite},
+	http.MethodDelete: {run: deleteBodyV1, need: permWrite},
 }
 
 // v1One returns the original DGate's endpoints at /api/v1/<kind>/<name>. The rest of the key is in the query.
 func v1One(kind *resource.Kind) methods {
-	m := methods{http.MethodGet: {run: getV1, need: reads}}
+	m := methods{http.MethodGet: {run: getV1, need: permRead}}
 	if quirkOf(kind.Name).byPath {
-		m[http.MethodDelete] = endpoint{run: deleteOneV1, need: writes}
+		m[http.MethodDelete] = endpoint{run: deleteOneV1, need: permWrite}
 	}
 	return m
 }

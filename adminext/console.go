@@ -26,7 +26,7 @@ func front(c *call) (*reply, error) {
 
 // consoleFile returns the endpoint that serves one of the console's files.
 func consoleFile(name string) methods {
-	return methods{http.MethodGet: {alive: true, need: free, run: func(c *call) (*reply, error) {
+	return methods{http.MethodGet: {alive: true, need: permPublic, run: func(c *call) (*reply, error) {
 		return &reply{sent: true}, console.Serve(c.w, c.r, name)
 	}}}
 }

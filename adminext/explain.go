@@ -34,16 +34,16 @@ func explained(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !c.rights.everywhere() {
-		if !c.rights.within(answer.Namespace) {
+	if !c.rights.coversAllNamespaces() {
+		if !c.rights.coversNamespace(answer.Namespace) {
 			return nil, forbidden(
 				"no domain routes this request to a namespace of %s: specify one of %s",
 				c.rights.Author,
-				c.rights.names(),
+				c.rights.namespaceList(),
 			)
 		}
 		answer.Others = slices.DeleteFunc(answer.Others, func(o explain.Other) bool {
-			return !c.rights.within(o.Namespace)
+			return !c.rights.coversNamespace(o.Namespace)
 		})
 	}
 	return c.warnedReply(http.StatusOK, answer, warnings), nil

@@ -16,7 +16,9 @@ func contextWith(r *http.Request, repl *caddy.Replacer) context.Context {
 }
 
 // WithToken marks a request as one to a site, with a token of its configuration.
-func WithToken(r *http.Request) *http.Request { return visiting(r, visit{token: true}) }
+func WithToken(r *http.Request) *http.Request {
+	return withSiteCredentials(r, siteCredentials{hasStaticToken: true})
+}
 
 // NodePaths are the paths that are not about the resources of one kind.
 func NodePaths() (paths [][]string) {
@@ -31,7 +33,7 @@ func (s *Site) Use(h *Handler) { s.handler = h }
 
 // WithBearer marks a request as one to a site behind something else that takes bearer tokens.
 func WithBearer(r *http.Request, token string) *http.Request {
-	return visiting(r, visit{bearer: token, foreign: true})
+	return withSiteCredentials(r, siteCredentials{bearer: token, hasOuterAuth: true})
 }
 
 // WithUser marks a request as one of a user whom an authentication handler knows.

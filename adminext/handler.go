@@ -115,7 +115,7 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 		return nil, refuse(http.StatusForbidden, resource.Unauthorized, "cross-origin writes are not allowed")
 	}
 	e, err := c.route()
-	if v, _ := visitOf(c.r); err != nil && v.bearer == "" {
+	if v, _ := siteCredentialsOf(c.r); err != nil && v.bearer == "" {
 		h.indexOf(c)
 		return nil, err
 	}
@@ -128,7 +128,7 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 		return nil, err // leave c.index at 0, so that X-DGate-Index reveals nothing to an unauthenticated caller
 	}
 	c.index = c.app.Index()
-	if err := cmp.Or(notFound, c.admit(e)); err != nil {
+	if err := cmp.Or(notFound, c.checkAccess(e)); err != nil {
 		return nil, err
 	}
 	c.r = c.r.WithContext(change.Guarded(state.WithOrigin(c.r.Context(), c.origin()), c.authorizeChange))
@@ -144,7 +144,7 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 		return nil, err
 	}
 	if e.everything != "" {
-		if err := c.trusted(e.everything); err != nil {
+		if err := c.requireTrusted(e.everything); err != nil {
 			return nil, err
 		}
 	}
@@ -235,23 +235,23 @@ func (c *call) awaitTable(ctx context.Context, index uint64) error {
 type endpoint struct {
 	run func(*call) (*reply, error)
 	// need is the permission that the caller must have.
-	need need
+	need permission
 	// dryRun is the permission that is enough for requests with dryRun=true. It is zero if the endpoint has no dry run.
-	dryRun need
+	dryRun permission
 	// keys is true if the endpoint also admits [resource.RoleKeys].
 	keys bool
 	// alive is true if the endpoint works without opening the store.
 	alive bool
-	// everything is set on endpoints that expose or replace all secrets, which [call.trusted] restricts. The value
-	// names the operation in error messages, for example "a backup".
+	// everything is set on endpoints that expose or replace all secrets, which [call.requireTrusted] restricts. The
+	// value names the operation in error messages, for example "a backup".
 	everything string
 }
 
-// secretEndpoints returns the GET and POST endpoints for an operation that exposes all secrets. [call.trusted] accepts
-// GET only from the node's own machine. Remote clients must use POST, so that a client that an operator has restricted
-// to GET cannot read secrets.
+// secretEndpoints returns the GET and POST endpoints for an operation that exposes all secrets. [call.requireTrusted]
+// accepts GET only from the node's own machine. Remote clients must use POST, so that a client that an operator has
+// restricted to GET cannot read secrets.
 func secretEndpoints(run func(*call) (*reply, error), what string) methods {
-	e := endpoint{run: run, need: administrates, everything: what}
+	e := endpoint{run: run, need: permAdmin, everything: what}
 	return methods{http.MethodGet: e, http.MethodPost: e}
 }
 
@@ -288,16 +288,16 @@ func (c *call) methodsOf(segments []string) (methods, error) {
 	}
 	switch {
 	case has(segments, "schema", "resources"):
-		return methods{http.MethodGet: {run: resourceSchema, alive: true, need: reads}}, nil
+		return methods{http.MethodGet: {run: resourceSchema, alive: true, need: permRead}}, nil
 	case has(segments, "schema", "openapi"):
 		// Listing this path in nodePaths would cause an initialization cycle.
-		return methods{http.MethodGet: {run: openAPI, alive: true, need: reads}}, nil
+		return methods{http.MethodGet: {run: openAPI, alive: true, need: permRead}}, nil
 	case len(segments) >= 3 && has(segments[:3], "api", "v1", "instances"):
 		c.key = segments[3:]
 		return instanceMethods(c.key)
 	case memberPath(segments):
 		c.key = segments[2:]
-		return methods{http.MethodDelete: {run: deleteMember, need: administrates}}, nil
+		return methods{http.MethodDelete: {run: deleteMember, need: permAdmin}}, nil
 	case historyPath(segments):
 		c.key = segments[1:]
 		return historyMethods(segments), nil
@@ -318,7 +318,7 @@ func (c *call) methodsOf(segments []string) (methods, error) {
 	if isSubresource := len(c.key) > len(kind.KeyFields()); managedByKeys(kind.Name) && !isSubresource {
 		found = found.forKeys()
 	}
-	return found.needing(kind.Name), err
+	return found.restrictedFor(kind.Name), err
 }
 
 // methodsOfKind returns the resource endpoints for the path in c.key.

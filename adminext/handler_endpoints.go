@@ -23,7 +23,7 @@ type Need struct {
 func Needs() map[string]Need {
 	all := map[string]Need{}
 	for name, e := range endpoints() {
-		all[name] = needed[e.need]
+		all[name] = requirements[e.need]
 	}
 	return all
 }

@@ -32,7 +32,7 @@ func schedules(c *call) (*reply, error) {
 	}
 	seen := []Schedule{}
 	for _, s := range list {
-		if c.rights.within(s.Namespace) {
+		if c.rights.coversNamespace(s.Namespace) {
 			seen = append(seen, s)
 		}
 	}
@@ -52,7 +52,7 @@ func runScheduled(c *call) (*reply, error) {
 	if asked.Module == "" {
 		return nil, resource.Errorf(resource.BadRequest, "module must name the module to run")
 	}
-	if err := c.rights.in(asked.Namespace); err != nil {
+	if err := c.rights.checkNamespace(asked.Namespace); err != nil {
 		return nil, err
 	}
 	c.audit("running a scheduled module")

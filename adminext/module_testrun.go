@@ -95,7 +95,7 @@ func testModule(c *call) (*reply, error) {
 	if err := module.Validate(); err != nil {
 		return nil, resource.ValidationError(err)
 	}
-	if err := c.rights.in(module.Namespace); err != nil {
+	if err := c.rights.checkNamespace(module.Namespace); err != nil {
 		return nil, err
 	}
 	ctx := state.WithOrigin(c.r.Context(), state.Origin{}) // the module's writes are not attributed to the caller

@@ -179,7 +179,7 @@ func (op operation) describe(method, path string, e endpoint) object {
 	if op.request != nil {
 		result["requestBody"] = op.request
 	}
-	switch need := needed[e.need]; {
+	switch need := requirements[e.need]; {
 	case need.Role == "":
 		result["security"] = []object{}
 	case e.keys:

@@ -47,7 +47,7 @@ func (c *call) get(key resource.Key) (*reply, error) {
 }
 
 func (c *call) read(key resource.Key) (record state.Record, err error) {
-	if err := c.rights.see(key); err != nil {
+	if err := c.rights.checkRead(key); err != nil {
 		return record, err
 	}
 	kind := resource.MustKind(key.Kind)
@@ -69,7 +69,7 @@ func (c *call) read(key resource.Key) (record state.Record, err error) {
 // it lists the resources in all namespaces that the caller may see.
 func (c *call) list(namespace string) ([]json.RawMessage, error) {
 	if namespace != "" {
-		if err := c.rights.in(namespace); err != nil {
+		if err := c.rights.checkNamespace(namespace); err != nil {
 			return nil, err
 		}
 	}
@@ -86,7 +86,7 @@ func (c *call) list(namespace string) ([]json.RawMessage, error) {
 			if err != nil {
 				return err
 			}
-			if c.rights.see(record.Key) != nil {
+			if c.rights.checkRead(record.Key) != nil {
 				continue
 			}
 			if filtered && gjson.GetBytes(record.Data, "consumer").Str != consumers[0] {

@@ -14,22 +14,22 @@ import (
 // v1Documents holds the original DGate's document endpoints without an ID in the path. They take the collection from
 // the query, or the document from the body.
 var v1Documents = methods{
-	http.MethodGet:    {run: listDocumentsV1, need: reads},
-	http.MethodPut:    {run: putDocumentV1, need: writes},
-	http.MethodDelete: {run: deleteDocumentsV1, need: writes},
+	http.MethodGet:    {run: listDocumentsV1, need: permRead},
+	http.MethodPut:    {run: putDocumentV1, need: permWrite},
+	http.MethodDelete: {run: deleteDocumentsV1, need: permWrite},
 }
 
 // v1Document holds the original DGate's endpoints for one document, whose ID is in the path.
 var v1Document = methods{
-	http.MethodGet:    {run: getDocumentV1, need: reads},
-	http.MethodPut:    {run: putDataV1, need: writes},
-	http.MethodDelete: {run: deleteDocumentV1, need: writes},
+	http.MethodGet:    {run: getDocumentV1, need: permRead},
+	http.MethodPut:    {run: putDataV1, need: permWrite},
+	http.MethodDelete: {run: deleteDocumentV1, need: permWrite},
 }
 
 // documents holds the endpoint that lists a collection at /document/<namespace>/<collection>. Unlike the v1 listing, it
 // also serves private collections.
 var documents = methods{
-	http.MethodGet: {run: listDocuments, need: reads},
+	http.MethodGet: {run: listDocuments, need: permRead},
 }
 
 // documentsBody is a document listing in the original DGate's format. It adds the "data" and "status_code" fields,

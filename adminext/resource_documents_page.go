@@ -56,7 +56,7 @@ func (c *call) page(of resource.Key) (p page, err error) {
 
 // eachDocument calls the given function for each document in page p of a collection.
 func (c *call) eachDocument(of resource.Key, p page, take func(state.Record) error) error {
-	if err := c.rights.see(of); err != nil {
+	if err := c.rights.checkRead(of); err != nil {
 		return err
 	}
 	prefix := resource.InThatCollection(c.kind.KeyValues(of)[1])

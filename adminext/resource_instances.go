@@ -37,12 +37,12 @@ type instancesEdit struct {
 func instanceMethods(key []string) (methods, error) {
 	switch len(key) {
 	case 0:
-		return methods{http.MethodGet: {run: listInstances, need: reads}}, nil
+		return methods{http.MethodGet: {run: listInstances, need: permRead}}, nil
 	case 2:
 		return methods{
-			http.MethodGet:  {run: getInstances, need: reads},
-			http.MethodPut:  {run: replaceInstances, need: writes},
-			http.MethodPost: {run: editInstances, need: writes},
+			http.MethodGet:  {run: getInstances, need: permRead},
+			http.MethodPut:  {run: replaceInstances, need: permWrite},
+			http.MethodPost: {run: editInstances, need: permWrite},
 		}, nil
 	}
 	return nil, pageNotFound()
@@ -56,7 +56,7 @@ func listInstances(c *call) (*reply, error) {
 	namespace := c.r.URL.Query().Get("namespace")
 	if namespace == "" || namespace == resource.Everywhere {
 		namespace = ""
-	} else if err := c.rights.in(namespace); err != nil {
+	} else if err := c.rights.checkNamespace(namespace); err != nil {
 		return nil, err
 	}
 	all := []adminapi.InstanceList{}
@@ -66,7 +66,7 @@ func listInstances(c *call) (*reply, error) {
 			if err = cmp.Or(readErr, err); err != nil {
 				return err
 			}
-			if key := rec.Key; c.rights.within(key.Namespace) {
+			if key := rec.Key; c.rights.coversNamespace(key.Namespace) {
 				all = append(all, adminapi.InstanceList{Namespace: key.Namespace, Name: key.Name, Addresses: addresses})
 			}
 		}
@@ -77,7 +77,7 @@ func listInstances(c *call) (*reply, error) {
 
 func getInstances(c *call) (*reply, error) {
 	key := c.instancesKey()
-	if err := cmp.Or(c.rights.see(key), resource.CheckInstanceList(key)); err != nil {
+	if err := cmp.Or(c.rights.checkRead(key), resource.CheckInstanceList(key)); err != nil {
 		return nil, err
 	}
 	rec, _, err := c.db.Get(key)
@@ -112,7 +112,7 @@ func editInstances(c *call) (*reply, error) {
 
 // readInstances decodes the body of an update.
 func (c *call) readInstances(body any) error {
-	if err := c.rights.see(c.instancesKey()); err != nil {
+	if err := c.rights.checkRead(c.instancesKey()); err != nil {
 		return err
 	}
 	if c.r.Header["If-Match"] != nil || c.r.Header["If-None-Match"] != nil {

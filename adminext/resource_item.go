@@ -9,9 +9,9 @@ import (
 
 // item holds the endpoints that address one resource by its path.
 var item = methods{
-	http.MethodGet:    {run: getItem, need: reads},
-	http.MethodPut:    {run: putItem, need: writes},
-	http.MethodDelete: {run: deleteItem, need: writes},
+	http.MethodGet:    {run: getItem, need: permRead},
+	http.MethodPut:    {run: putItem, need: permWrite},
+	http.MethodDelete: {run: deleteItem, need: permWrite},
 }
 
 func getItem(c *call) (*reply, error) { return c.get(c.kind.KeyOf(c.key...)) }

@@ -34,7 +34,7 @@ type statsQuery func(context.Context, *traffic.Reporter, traffic.Query) (any, er
 // consistency and index.
 func statistics(run statsQuery, params ...string) methods {
 	params = append(params, "namespace", "consistency", "index")
-	return methods{http.MethodGet: {need: reads, run: func(c *call) (*reply, error) {
+	return methods{http.MethodGet: {need: permRead, run: func(c *call) (*reply, error) {
 		values := c.r.URL.Query()
 		for _, name := range slices.Sorted(maps.Keys(values)) {
 			if !slices.Contains(params, name) {
@@ -51,7 +51,7 @@ func statistics(run statsQuery, params ...string) methods {
 		if q.Namespaces, err = c.visible(values.Get("namespace")); err != nil {
 			return nil, err
 		}
-		q.NodeEvents = c.rights.everywhere()
+		q.NodeEvents = c.rights.coversAllNamespaces()
 		reporter, err := c.stats()
 		if err != nil {
 			return nil, err
@@ -73,11 +73,11 @@ func (c *call) stats() (*traffic.Reporter, error) {
 func (c *call) visible(namespace string) ([]string, error) {
 	switch {
 	case namespace != "" && namespace != everywhere:
-		return []string{namespace}, c.rights.in(namespace)
-	case c.rights.everywhere():
+		return []string{namespace}, c.rights.checkNamespace(namespace)
+	case c.rights.coversAllNamespaces():
 		return nil, nil
 	case len(c.rights.Namespaces) == 0:
-		return nil, c.rights.in(everywhere)
+		return nil, c.rights.checkNamespace(everywhere)
 	}
 	return c.rights.Namespaces, nil
 }

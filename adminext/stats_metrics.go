@@ -35,12 +35,12 @@ func metrics(c *call) (*reply, error) {
 
 // seenMetrics filters metrics to the namespaces that the caller may see.
 func (c *call) seenMetrics(all []*dto.Metric) []*dto.Metric {
-	if c.rights.everywhere() {
+	if c.rights.coversAllNamespaces() {
 		return all
 	}
 	return slices.DeleteFunc(all, func(m *dto.Metric) bool {
 		return !slices.ContainsFunc(m.GetLabel(), func(l *dto.LabelPair) bool {
-			return l.GetName() == "namespace" && c.rights.within(l.GetValue())
+			return l.GetName() == "namespace" && c.rights.coversNamespace(l.GetValue())
 		})
 	})
 }

@@ -29,10 +29,10 @@ func watch(c *call) (*reply, error) {
 	}
 	switch {
 	case filter.Namespace != "":
-		if err := c.rights.in(filter.Namespace); err != nil {
+		if err := c.rights.checkNamespace(filter.Namespace); err != nil {
 			return nil, err
 		}
-	case !c.rights.everywhere():
+	case !c.rights.coversAllNamespaces():
 		filter.Namespaces = c.rights.Namespaces
 	}
 	if err := c.checkFilter(filter); err != nil {
@@ -105,7 +105,7 @@ func (c *call) checkFilter(f tail.Filter) error {
 			return err
 		}
 		for route, err := range r.List("route", f.Namespace) {
-			if err != nil || (route.Key.Name == f.Route && c.rights.within(route.Key.Namespace)) {
+			if err != nil || (route.Key.Name == f.Route && c.rights.coversNamespace(route.Key.Namespace)) {
 				return err
 			}
 		}

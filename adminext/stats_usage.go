@@ -30,8 +30,8 @@ const usageSegment = "usage"
 
 // consumerUsage are the endpoints of a consumer's quotas.
 var consumerUsage = methods{
-	http.MethodGet:    {run: usage, need: reads, keys: true},
-	http.MethodDelete: {run: usage, need: writes},
+	http.MethodGet:    {run: usage, need: permRead, keys: true},
+	http.MethodDelete: {run: usage, need: permWrite},
 }
 
 func usage(c *call) (*reply, error) {

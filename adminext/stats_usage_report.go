@@ -58,7 +58,7 @@ func usageReport(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.rights.in(namespace); err != nil {
+	if err := c.rights.checkNamespace(namespace); err != nil {
 		return nil, err
 	}
 	var span ratelimit.Span

@@ -23,42 +23,42 @@ var nodePaths = []struct {
 	path    []string
 	methods methods
 }{
-	{nil, methods{http.MethodGet: {run: front, alive: true, need: reads}}},
+	{nil, methods{http.MethodGet: {run: front, alive: true, need: permRead}}},
 	{[]string{"console", "app.js"}, consoleFile("app.js")},
 	{[]string{"console", "app.css"}, consoleFile("app.css")},
-	{[]string{"healthz"}, methods{http.MethodGet: {run: healthz, alive: true, need: free}}},
-	{[]string{"health"}, methods{http.MethodGet: {run: healthz, alive: true, need: free}}},
-	{[]string{"readyz"}, methods{http.MethodGet: {run: readyz, alive: true, need: free}}},
-	{[]string{"readyz", "traffic"}, methods{http.MethodGet: {run: readyForTraffic, alive: true, need: free}}},
-	{[]string{"readyz", "startup"}, methods{http.MethodGet: {run: started, alive: true, need: free}}},
-	{[]string{"access"}, methods{http.MethodGet: {run: showAccess, alive: true, need: reads}}},
-	{[]string{"api", "v1", "apply"}, methods{http.MethodPost: {run: apply, need: writes, dryRun: reads}}},
-	{[]string{"api", "v1", "compare"}, methods{http.MethodPost: {run: compare, need: writes, dryRun: reads}}},
-	{[]string{"api", "v1", "unlisted"}, methods{http.MethodPost: {run: unlisted, need: reads}}},
-	{[]string{"api", "v1", "project"}, methods{http.MethodGet: {run: listProjects, need: reads}}},
-	{[]string{"api", "v1", "audit"}, methods{http.MethodGet: {run: auditRoutes, need: reads}}},
-	{[]string{"api", "v1", "usage"}, methods{http.MethodGet: {run: usageReport, need: reads, keys: true}}},
-	{[]string{"api", "v1", "explain"}, methods{http.MethodPost: {run: explained, need: reads}}},
-	{[]string{"api", "v1", "import"}, methods{http.MethodPost: {run: importFile, need: writes, dryRun: writes}}},
-	{[]string{"api", "v1", "policy"}, methods{http.MethodGet: {run: policies, alive: true, need: reads}}},
-	{[]string{"api", "v1", "module-test"}, methods{http.MethodPost: {run: testModule, need: writes}}},
-	{[]string{"api", "v1", "schedule"}, methods{http.MethodGet: {run: schedules, need: reads}}},
-	{[]string{"api", "v1", "schedule", "run"}, methods{http.MethodPost: {run: runScheduled, need: writes}}},
+	{[]string{"healthz"}, methods{http.MethodGet: {run: healthz, alive: true, need: permPublic}}},
+	{[]string{"health"}, methods{http.MethodGet: {run: healthz, alive: true, need: permPublic}}},
+	{[]string{"readyz"}, methods{http.MethodGet: {run: readyz, alive: true, need: permPublic}}},
+	{[]string{"readyz", "traffic"}, methods{http.MethodGet: {run: readyForTraffic, alive: true, need: permPublic}}},
+	{[]string{"readyz", "startup"}, methods{http.MethodGet: {run: startupProbe, alive: true, need: permPublic}}},
+	{[]string{"access"}, methods{http.MethodGet: {run: showAccess, alive: true, need: permRead}}},
+	{[]string{"api", "v1", "apply"}, methods{http.MethodPost: {run: apply, need: permWrite, dryRun: permRead}}},
+	{[]string{"api", "v1", "compare"}, methods{http.MethodPost: {run: compare, need: permWrite, dryRun: permRead}}},
+	{[]string{"api", "v1", "unlisted"}, methods{http.MethodPost: {run: unlisted, need: permRead}}},
+	{[]string{"api", "v1", "project"}, methods{http.MethodGet: {run: listProjects, need: permRead}}},
+	{[]string{"api", "v1", "audit"}, methods{http.MethodGet: {run: auditRoutes, need: permRead}}},
+	{[]string{"api", "v1", "usage"}, methods{http.MethodGet: {run: usageReport, need: permRead, keys: true}}},
+	{[]string{"api", "v1", "explain"}, methods{http.MethodPost: {run: explained, need: permRead}}},
+	{[]string{"api", "v1", "import"}, methods{http.MethodPost: {run: importFile, need: permWrite, dryRun: permWrite}}},
+	{[]string{"api", "v1", "policy"}, methods{http.MethodGet: {run: policies, alive: true, need: permRead}}},
+	{[]string{"api", "v1", "module-test"}, methods{http.MethodPost: {run: testModule, need: permWrite}}},
+	{[]string{"api", "v1", "schedule"}, methods{http.MethodGet: {run: schedules, need: permRead}}},
+	{[]string{"api", "v1", "schedule", "run"}, methods{http.MethodPost: {run: runScheduled, need: permWrite}}},
 	{
 		[]string{"candidate"},
 		methods{
-			http.MethodGet:    {run: candidateReport, need: reads},
-			http.MethodPut:    {run: tryCandidate, need: writes},
-			http.MethodDelete: {run: endCandidate, need: writes},
+			http.MethodGet:    {run: candidateReport, need: permRead},
+			http.MethodPut:    {run: tryCandidate, need: permWrite},
+			http.MethodDelete: {run: endCandidate, need: permWrite},
 		},
 	},
-	{[]string{"candidates"}, methods{http.MethodGet: {run: listCandidates, need: reads}}},
-	{[]string{"candidate", "diff"}, methods{http.MethodGet: {run: candidateDiff, need: reads}}},
-	{[]string{"candidate", "canary"}, methods{http.MethodPost: {run: continueAsCanary, need: writes}}},
-	{[]string{"candidate", "promote"}, methods{http.MethodPost: {run: promoteCandidate, need: writes}}},
-	{[]string{"history"}, methods{http.MethodGet: {run: listHistory, need: reads}}},
-	{[]string{"history", "rollback"}, methods{http.MethodPost: {run: rollback, need: writes, dryRun: writes}}},
-	{[]string{"tail"}, methods{http.MethodGet: {run: watch, need: reads}}},
+	{[]string{"candidates"}, methods{http.MethodGet: {run: listCandidates, need: permRead}}},
+	{[]string{"candidate", "diff"}, methods{http.MethodGet: {run: candidateDiff, need: permRead}}},
+	{[]string{"candidate", "canary"}, methods{http.MethodPost: {run: continueAsCanary, need: permWrite}}},
+	{[]string{"candidate", "promote"}, methods{http.MethodPost: {run: promoteCandidate, need: permWrite}}},
+	{[]string{"history"}, methods{http.MethodGet: {run: listHistory, need: permRead}}},
+	{[]string{"history", "rollback"}, methods{http.MethodPost: {run: rollback, need: permWrite, dryRun: permWrite}}},
+	{[]string{"tail"}, methods{http.MethodGet: {run: watch, need: permRead}}},
 	{[]string{"stats"}, statistics(statsSeries, "since", "until", "route", "service", "step")},
 	{[]string{"stats", "routes"}, statistics(statsRoutes, "since", "until", "sort", "limit")},
 	{[]string{"stats", "services"}, statistics(statsServices, "since", "until", "sort", "limit")},
@@ -74,29 +74,29 @@ var nodePaths = []struct {
 	{[]string{"stats", "upstreams"}, statistics(statsUpstreams)},
 	{[]string{"stats", "certificates"}, statistics(statsCertificates)},
 	{[]string{"stats", "quotas"}, statistics(statsQuotas, "limit")},
-	{[]string{"metrics"}, methods{http.MethodGet: {run: metrics, alive: true, need: reads}}},
-	{[]string{"changelog"}, methods{http.MethodGet: {run: changelog, need: readsAll}}},
-	{[]string{"cluster", "status"}, methods{http.MethodGet: {run: clusterStatus, need: readsAll}}},
-	{[]string{"cluster", "members"}, methods{http.MethodGet: {run: clusterMembers, need: readsAll}}},
-	{[]string{"cluster", "snapshot"}, methods{http.MethodPost: {run: clusterSnapshot, need: administrates}}},
-	{[]string{"cluster", "join"}, methods{http.MethodPost: {run: clusterJoin, need: administrates}}},
-	{[]string{"cluster", "leave"}, methods{http.MethodPost: {run: clusterLeave, need: administrates}}},
-	{[]string{"cluster", "remove"}, methods{http.MethodPost: {run: clusterRemove, need: administrates}}},
-	{[]string{"cluster", "transfer"}, methods{http.MethodPost: {run: clusterTransfer, need: administrates}}},
-	{[]string{"cluster", "recover"}, methods{http.MethodPost: {run: clusterRecover, need: administrates}}},
+	{[]string{"metrics"}, methods{http.MethodGet: {run: metrics, alive: true, need: permRead}}},
+	{[]string{"changelog"}, methods{http.MethodGet: {run: changelog, need: permReadAll}}},
+	{[]string{"cluster", "status"}, methods{http.MethodGet: {run: clusterStatus, need: permReadAll}}},
+	{[]string{"cluster", "members"}, methods{http.MethodGet: {run: clusterMembers, need: permReadAll}}},
+	{[]string{"cluster", "snapshot"}, methods{http.MethodPost: {run: clusterSnapshot, need: permAdmin}}},
+	{[]string{"cluster", "join"}, methods{http.MethodPost: {run: clusterJoin, need: permAdmin}}},
+	{[]string{"cluster", "leave"}, methods{http.MethodPost: {run: clusterLeave, need: permAdmin}}},
+	{[]string{"cluster", "remove"}, methods{http.MethodPost: {run: clusterRemove, need: permAdmin}}},
+	{[]string{"cluster", "transfer"}, methods{http.MethodPost: {run: clusterTransfer, need: permAdmin}}},
+	{[]string{"cluster", "recover"}, methods{http.MethodPost: {run: clusterRecover, need: permAdmin}}},
 	{[]string{"cluster", "token"}, secretEndpoints(clusterToken, "the join token")},
 	{[]string{"cluster", "backup"}, secretEndpoints(clusterBackup, "a backup")},
 	{
 		[]string{"cluster", "restore"},
-		methods{http.MethodPost: {run: clusterRestore, need: administrates, everything: "a restore"}},
+		methods{http.MethodPost: {run: clusterRestore, need: permAdmin, everything: "a restore"}},
 	},
 	{
 		[]string{"cluster", "restore", "keep-instances"},
-		methods{http.MethodPost: {run: restoreKeepingInstances, need: administrates, everything: "a restore"}},
+		methods{http.MethodPost: {run: restoreKeepingInstances, need: permAdmin, everything: "a restore"}},
 	},
 	{
 		[]string{"cluster", "restore", "preview"},
-		methods{http.MethodPost: {run: previewRestore, need: administrates, everything: "a restore"}},
+		methods{http.MethodPost: {run: previewRestore, need: permAdmin, everything: "a restore"}},
 	},
 }
 
@@ -142,7 +142,7 @@ type health struct {
 // healthz reports that the process is running, and not about to exit.
 func healthz(c *call) (*reply, error) {
 	if caddy.Exiting() {
-		return shuttingDown(), nil
+		return shuttingDownReply(), nil
 	}
 	return jsonReply(http.StatusOK, health{Status: "ok", Version: c.app.Version()}), nil
 }
@@ -153,8 +153,8 @@ const readyWait = time.Second
 // readyz reports whether the node accepts writes. It opens the store if necessary; if that fails, the node is not
 // ready.
 func readyz(c *call) (*reply, error) {
-	if c.draining() {
-		return shuttingDown(), nil
+	if c.isDraining() {
+		return shuttingDownReply(), nil
 	}
 	if err := c.open(); err != nil {
 		return c.notReady(err), nil
@@ -240,9 +240,9 @@ func changelog(c *call) (*reply, error) {
 func auditRoutes(c *call) (*reply, error) {
 	name := c.r.URL.Query().Get("namespace")
 	if name == "" || name == everywhere {
-		return dataReply(http.StatusOK, c.app.Audit(c.rights.within)), nil
+		return dataReply(http.StatusOK, c.app.Audit(c.rights.coversNamespace)), nil
 	}
-	if err := c.rights.in(name); err != nil {
+	if err := c.rights.checkNamespace(name); err != nil {
 		return nil, err
 	}
 	report := c.app.Audit(func(namespace string) bool { return namespace == name })

@@ -53,7 +53,7 @@ type UpstreamHealth struct {
 	Fails int `json:"fails"`
 }
 
-var serviceHealth = methods{http.MethodGet: {run: getHealth, need: reads}}
+var serviceHealth = methods{http.MethodGet: {run: getHealth, need: permRead}}
 
 // healthSegment is the last path segment of a service's health endpoint.
 const healthSegment = "health"
