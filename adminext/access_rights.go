@@ -27,9 +27,12 @@ const (
 
 // requirements maps each permission to its minimum role and scope.
 var requirements = [...]Need{
-	permPublic: {}, permRead: {Role: resource.RoleRead}, permReadAll: {resource.RoleRead, true},
-	permWrite: {Role: resource.RoleWrite}, permWriteAll: {resource.RoleWrite, true},
-	permAdmin: {resource.RoleAdmin, true},
+	permPublic:   {},
+	permRead:     {Role: resource.RoleRead},
+	permReadAll:  {Role: resource.RoleRead, Everywhere: true},
+	permWrite:    {Role: resource.RoleWrite},
+	permWriteAll: {Role: resource.RoleWrite, Everywhere: true},
+	permAdmin:    {Role: resource.RoleAdmin, Everywhere: true},
 }
 
 // permissionFor returns the permission required to read or change resources of a kind.
@@ -100,7 +103,9 @@ func (r *rights) requireFor(action string, perm permission) error {
 		if r.token == nil {
 			grant = "role"
 		}
-		return forbidden("%s needs a %s for all namespaces, and %s is limited to %s", action, grant, r.Author, r.namespaceList())
+		return forbidden(
+			"%s needs a %s for all namespaces, and %s is limited to %s", action, grant, r.Author, r.namespaceList(),
+		)
 	}
 	return nil
 }

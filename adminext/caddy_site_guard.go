@@ -16,22 +16,35 @@ import (
 // requiresClientCertificates reports whether only clients with a trusted certificate reach the route that is being
 // provisioned. The sites of a server have separate connection policies.
 func requiresClientCertificates(server *caddyhttp.Server) bool {
-	return len(server.TLSConnPolicies) > 0 && !slices.ContainsFunc(serverNames(server), func(name string) bool {
-		for _, policy := range server.TLSConnPolicies {
-			undecided := len(policy.MatchersRaw)
-			var sni caddytls.MatchServerName
-			if name != "" && json.Unmarshal(policy.MatchersRaw["sni"], &sni) == nil {
-				if !sni.Match(&tls.ClientHelloInfo{ServerName: name}) {
-					continue
-				}
-				undecided--
-			}
-			if open := !policy.Drop && !verifiesClients(policy.ClientAuthentication); open || undecided == 0 {
-				return open
-			}
-		}
-		return false // the handshake fails
+	if len(server.TLSConnPolicies) == 0 {
+		return false
+	}
+	return !slices.ContainsFunc(serverNames(server), func(name string) bool {
+		return acceptsUnverifiedClients(server, name)
 	})
+}
+
+// acceptsUnverifiedClients reports whether a client without a trusted certificate may complete a handshake for a TLS
+// server name. Only the sni matcher is evaluated, so a policy with other matchers may or may not apply.
+func acceptsUnverifiedClients(server *caddyhttp.Server, name string) bool {
+	for _, policy := range server.TLSConnPolicies {
+		unevaluatedMatchers := len(policy.MatchersRaw)
+		var sni caddytls.MatchServerName
+		if name != "" && json.Unmarshal(policy.MatchersRaw["sni"], &sni) == nil {
+			if !sni.Match(&tls.ClientHelloInfo{ServerName: name}) {
+				continue
+			}
+			unevaluatedMatchers--
+		}
+
+		if !policy.Drop && !verifiesClients(policy.ClientAuthentication) {
+			return true
+		}
+		if unevaluatedMatchers == 0 {
+			return false // this policy certainly applies, so later ones do not
+		}
+	}
+	return false // the handshake fails
 }
 
 // serverNames returns the TLS server names that lead to the route that is being provisioned. "" stands for any name.
