@@ -30,7 +30,7 @@ type siteCredentials struct {
 	hasStaticToken bool
 	// bearer is the request's bearer token if that is not a static token, and "" otherwise.
 	bearer string
-	// hasOuterAuth is true if the bearer token may be meant for an authentication handler that runs before the site.
+	// hasOuterAuth is true if an authentication handler runs before the site, so the bearer token may be meant for it.
 	hasOuterAuth bool
 	// granted is what [Site.Roles] gives the user, or nil if that option does not apply.
 	granted *rights
@@ -59,6 +59,7 @@ func (c *call) identify() error {
 	if creds.granted != nil {
 		c.rights = *creds.granted
 	}
+
 	if claims := claimsOf(c.r); claims != nil && !creds.hasStaticToken {
 		// dgate_oidc has removed an email address that the provider marks as unverified.
 		c.rights.Person = cmp.Or(claims.Text("email"), claims.Text("preferred_username"))
@@ -66,12 +67,14 @@ func (c *call) identify() error {
 	if creds.bearer == "" {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(c.r.Context(), maxWait)
 	defer cancel()
 	db, err := c.app.State(ctx)
 	if err != nil {
 		return err
 	}
+
 	token, err := storedToken(db, creds.bearer)
 	if app, ok := c.app.(clusteredApp); ok && token != nil {
 		// A node that is still catching up may hold a token that the cluster has since deleted.
@@ -80,6 +83,7 @@ func (c *call) identify() error {
 		}
 		token, err = storedToken(db, creds.bearer) // the node may have caught up meanwhile
 	}
+
 	switch {
 	case err != nil:
 		return err
@@ -90,6 +94,7 @@ func (c *call) identify() error {
 	case token.ExpiresAt.Passed(clock.Now()):
 		return resource.Errorf(resource.Unauthorized, "the token %s has expired", token.Name)
 	}
+
 	c.rights = rights{Author: "token/" + token.Name, Role: token.Role, Namespaces: token.Namespaces, token: token}
 	return nil
 }
@@ -101,12 +106,14 @@ func (c *call) recheckToken() error {
 	if before == nil {
 		return nil
 	}
+
 	if err := c.identify(); err != nil {
 		return err
 	}
 	if current := c.rights.token; current == nil || current.Version != before.Version {
 		return resource.Errorf(resource.Unauthorized, "the token %s was changed", before.Name)
 	}
+
 	return nil
 }
 
@@ -119,6 +126,7 @@ func storedToken(db *state.DB, text string) (token *resource.Token, err error) {
 		if err != nil || !found {
 			return err
 		}
+
 		obj, err := record.Object()
 		if err == nil {
 			token = obj.(*resource.Token)

@@ -11,13 +11,14 @@ import (
 )
 
 // checkAccess returns an error unless the caller has the permission e.need. For a dry run, the lower permission
-// e.dryRun is enough. If the caller is admitted only because of e.dryRun, admit sets c.review. It rejects a dry run
-// that the endpoint would execute as a real change.
+// e.dryRun is enough. If the caller is admitted only because of e.dryRun, checkAccess sets c.review. It rejects a dry
+// run that the endpoint would execute as a real change.
 func (c *call) checkAccess(e endpoint) error {
 	err := c.rights.require(e.need)
 	if e.keys && c.rights.Role == resource.RoleKeys {
 		err = nil
 	}
+
 	dryRun, flagErr := c.flag("dryRun")
 	wantsDryRun := dryRun || flagErr != nil
 	wouldChange := e.dryRun == 0 && !c.readOnly(e)
@@ -27,9 +28,11 @@ func (c *call) checkAccess(e endpoint) error {
 			"this endpoint does not support dryRun, so nothing was changed; preview changes with POST /dgate/api/v1/apply?dryRun=true",
 		)
 	}
+
 	if err == nil || e.dryRun == 0 || !dryRun {
 		return err
 	}
+
 	c.review = true
 	return c.rights.require(e.dryRun)
 }
@@ -59,11 +62,13 @@ func (c *call) authorizeChange(requested *change.Change) error {
 		effective.Role = resource.RoleWrite
 	}
 	requested.Confined = !effective.coversAllNamespaces()
+
 	err := effective.checkResource(requested.Target(), true)
 	submitsReadOnly := err != nil && requested.Object != nil && effective.checkRead(requested.Target()) == nil
 	if submitsReadOnly && c.pinIfUnchanged(requested) {
 		return effective.require(permWrite)
 	}
+
 	if err != nil {
 		return err
 	}
@@ -86,11 +91,14 @@ func (c *call) pinIfUnchanged(requested *change.Change) bool {
 	if c.db == nil || obj.Validate() != nil {
 		return false
 	}
+
 	before, record, err := state.Load[resource.Object](c.db, obj.Key())
 	if err != nil || before == nil {
 		return false
 	}
-	obj.Metadata().Project = before.Metadata().Project // adopting it would be a change
+
+	obj.Metadata().Project = before.Metadata().Project // moving it to another project would be a change
+	// Compare with the stored bytes, after restoring the secrets that the caller has sent as redacted.
 	after := resource.Clone(obj)
 	for i, f := range resource.SecretFields(after) {
 		if *f.Value == resource.Redacted {
@@ -100,8 +108,9 @@ func (c *call) pinIfUnchanged(requested *change.Change) bool {
 	if data, err := resource.Encode(after); err != nil || !bytes.Equal(data, record.Data) {
 		return false
 	}
-	// In a dry run by a read token, leave asked.Object unredacted. Writer.Preview redacts the private key itself, and
-	// tells the caller that the key was not compared.
+
+	// In a dry run by a read token, leave requested.Object unredacted. Writer.Preview redacts the private key itself,
+	// and tells the caller that the key was not compared.
 	if !c.review {
 		requested.Object = obj
 	}

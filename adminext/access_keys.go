@@ -30,7 +30,9 @@ func (c *call) checkOutsideProjects(requested *change.Change) error {
 	if err != nil {
 		return err
 	}
+
 	project := resource.ProjectOf(stored.Data)
+	// If the target is a key, both its stored consumer and its new consumer count.
 	consumers := []string{gjson.GetBytes(stored.Data, "consumer").Str}
 	if key, ok := requested.Object.(*resource.APIKey); ok {
 		consumers = append(consumers, key.Consumer)
@@ -42,6 +44,7 @@ func (c *call) checkOutsideProjects(requested *change.Change) error {
 		}
 		project = cmp.Or(project, resource.ProjectOf(consumer.Data))
 	}
+
 	if project == "" {
 		return nil
 	}

@@ -48,8 +48,8 @@ func permissionFor(kind string, isChange bool) permission {
 	return permWrite
 }
 
-// restrictedFor returns a copy of m in which each endpoint requires at least the permission that permissionFor returns
-// for kind. For example, all endpoints for the kind "token" require the admin role.
+// restrictedFor returns a copy of m in which each endpoint requires at least the permission that [permissionFor]
+// returns for kind. For example, all endpoints for the kind "token" require the admin role.
 func (m methods) restrictedFor(kind string) methods {
 	all := methods{}
 	for method, e := range m {
@@ -88,9 +88,10 @@ func forbidden(format string, args ...any) error {
 	return refuse(http.StatusForbidden, resource.Unauthorized, format, args...)
 }
 
-// require returns an error unless the rights satisfy n. [resource.RoleKeys] satisfies only free.
+// require returns an error unless the rights include perm. [resource.RoleKeys] includes only permPublic.
 func (r *rights) require(perm permission) error { return r.requireFor("this", perm) }
 
+// requireFor is like [rights.require], and names action as the subject of the error message.
 func (r *rights) requireFor(action string, perm permission) error {
 	minimum := requirements[perm]
 	switch {
@@ -128,10 +129,12 @@ func (r *rights) checkNamespace(namespace string) error {
 // exists.
 func (r *rights) checkRead(key resource.Key) error { return r.checkResource(key, false) }
 
+// checkResource returns an error if the caller may not read a resource or, if isChange is true, may not change it.
 func (r *rights) checkResource(key resource.Key, isChange bool) error {
 	if r.Role == resource.RoleKeys && managedByKeys(key.Kind) {
 		return r.checkNamespace(key.Namespace)
 	}
+
 	action := "this"
 	if isChange {
 		action = "a change of " + key.String()
@@ -139,6 +142,7 @@ func (r *rights) checkResource(key resource.Key, isChange bool) error {
 	if err := r.requireFor(action, permissionFor(key.Kind, isChange)); err != nil {
 		return err
 	}
+
 	switch {
 	case key.Kind == "namespace":
 		return r.checkNamespace(key.Name)

@@ -25,6 +25,7 @@ type RoleGrant struct {
 	Namespaces []string `json:"namespaces,omitempty"`
 }
 
+// scope returns the namespaces that the grant applies to.
 func (g RoleGrant) scope() []string {
 	if g.Namespaces == nil {
 		return []string{resource.Everywhere}
@@ -37,6 +38,7 @@ func (g RoleGrant) validate() error {
 	if g.Role == resource.RoleKeys {
 		errs = append(errs, errors.New("the role keys is only for tokens: use read, write or admin"))
 	}
+
 	if g.Claim == "" || len(g.Values) == 0 || slices.Contains(g.Values, "") {
 		errs = append(errs, errors.New("a claim and its values are required, such as: claim groups developers"))
 	}
@@ -47,6 +49,7 @@ func (g RoleGrant) validate() error {
 			))
 		}
 	}
+
 	return errors.Join(errs...)
 }
 
@@ -64,6 +67,7 @@ func (s *Site) checkRoles() error {
 			"require_token would reject the users who have a role: remove it; everyone else still needs a token",
 		))
 	}
+
 	for i, g := range s.Roles {
 		if err := g.validate(); err != nil {
 			errs = append(errs, fmt.Errorf("roles[%d]: %w", i, err))
@@ -82,6 +86,7 @@ func (s *Site) rightsOfUser(r *http.Request) (*rights, error) {
 			"a login with dgate_oidc or a bearer token is needed: Authorization: Bearer <token>",
 		)
 	}
+
 	for _, role := range slices.Backward(resource.Roles) {
 		var namespaces []string
 		for _, g := range s.Roles {
@@ -89,6 +94,7 @@ func (s *Site) rightsOfUser(r *http.Request) (*rights, error) {
 				namespaces = append(namespaces, g.scope()...)
 			}
 		}
+
 		if slices.Contains(namespaces, resource.Everywhere) {
 			namespaces = []string{resource.Everywhere}
 		}
@@ -97,6 +103,7 @@ func (s *Site) rightsOfUser(r *http.Request) (*rights, error) {
 			return &rights{Author: authenticatedUser(r), Role: role, Namespaces: slices.Compact(namespaces)}, nil
 		}
 	}
+
 	return nil, forbidden(
 		"%s has no role: no claim of this login matches a role of dgate_admin; ask an administrator for access, "+
 			"or try again in a minute if the login provider has been failing",

@@ -48,6 +48,7 @@ func clusterToken(c *call) (*reply, error) {
 		return nil, withConflictStatus(err)
 	}
 	c.audit("showing the join token")
+
 	rep := dataReply(http.StatusOK, joinToken{token})
 	rep.header.Set("Cache-Control", "no-store")
 	return rep, nil
@@ -62,15 +63,18 @@ func mayHaveSecrets(r *http.Request) bool {
 	if creds, viaSite := siteCredentialsOf(r); viaSite {
 		return creds.hasStaticToken || authenticatedUser(r) != ""
 	}
+
 	for _, name := range []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "Via", "X-Real-Ip"} {
 		if r.Header.Get(name) != "" {
 			return false
 		}
 	}
+
 	local, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
 	if local != nil && local.Network() == "unix" {
 		return true
 	}
+
 	if !isRebindingSafe(r.Host) {
 		return false // possible DNS rebinding
 	}

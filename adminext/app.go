@@ -22,6 +22,7 @@ type App interface {
 	State(ctx context.Context) (*state.DB, error)
 	// Index returns the last applied index, or 0 if the store is not open. It does not open the store.
 	Index() uint64
+
 	// Writer returns the writer that validates and commits resource changes. It is called after State.
 	Writer() *change.Writer
 	// Barrier returns once this node has applied everything committed before the call.
@@ -34,6 +35,7 @@ type App interface {
 	Status(ctx context.Context) (Status, error)
 	// Operations returns the cluster operations. It is called after State.
 	Operations() Cluster
+
 	// Health returns the health of a service's upstreams. It is called after State.
 	Health(namespace, service string) (ServiceHealth, error)
 	// DomainStatus describes a domain's certificates. It is called after State.
@@ -43,17 +45,20 @@ type App interface {
 	// TokenUsage lists the LLM tokens that a consumer has used, by model. If reset is true, it first clears the
 	// counters.
 	TokenUsage(consumer *resource.Consumer, reset bool) []ModelUsage
+
 	// Explain describes how a request would be routed. It is called after State.
 	Explain(ctx context.Context, request explain.Request) (*explain.Answer, error)
 	// Audit lists routes with their access control policies, in the namespaces for which selected returns true. It is
 	// called after State.
 	Audit(selected func(namespace string) bool) *audit.Report
+
 	// Schedules lists the modules with a schedule. It is called after State.
 	Schedules() ([]Schedule, error)
 	// RunScheduled runs a module's "scheduled" hook on this node, after waiting for any run in progress.
 	RunScheduled(ctx context.Context, module resource.Key) error
 	// TestModule runs a module against a request, without side effects. It is called after State.
 	TestModule(ctx context.Context, test ModuleTest) (*ModuleTestResult, error)
+
 	// Candidate returns the cluster-wide report of the newest rehearsal or canary, or nil if there is none. It is
 	// called after State.
 	Candidate() *candidate.Report
@@ -61,6 +66,7 @@ type App interface {
 	Tail() *tail.Hub
 	// Snapshot writes a snapshot of the store now.
 	Snapshot(ctx context.Context) error
+
 	// DefaultNamespace returns the namespace to use when a request does not specify one. It returns "" if requests must
 	// specify a namespace.
 	DefaultNamespace() string
@@ -82,12 +88,14 @@ type Status struct {
 	ClusterID string `json:"clusterId"`
 	// Address is where other nodes reach this one, empty if they cannot.
 	Address string `json:"address"`
+
 	// Role is one of leader, follower, candidate and edge.
 	Role string `json:"role"`
 	// Leader is the id of the leader, empty if there is none.
 	Leader string `json:"leader"`
 	// LeaderAddress is the leader's address, empty if there is no leader or it runs standalone.
 	LeaderAddress string `json:"leaderAddress"`
+
 	// Term is the Raft term.
 	Term uint64 `json:"term"`
 	// Index is the last entry of the node's log.
@@ -96,12 +104,14 @@ type Status struct {
 	Applied uint64 `json:"applied"`
 	// Hash is equal on all nodes that have applied the same entries.
 	Hash string `json:"hash"`
+
 	// FaultTolerance is how many more voters can fail before the cluster loses quorum.
 	FaultTolerance int `json:"faultTolerance"`
 	// Table describes the routing table in use.
 	Table TableStatus `json:"table"`
 	// Storage is "ok", or describes a read or write failure.
 	Storage string `json:"storage"`
+
 	// Joining is why the node has not joined a cluster, empty if it has.
 	Joining string `json:"joining,omitempty"`
 	// Removed is true if the node was removed from the cluster.
@@ -119,12 +129,14 @@ type Status struct {
 	Halted string `json:"halted,omitempty"`
 	// Secrets is why secrets cannot be read, empty if they can.
 	Secrets string `json:"secrets,omitempty"`
+
 	// SelfCheck lists what does not work on this node. It is empty if the self-check passes.
 	SelfCheck adminapi.Faults `json:"selfCheck"`
 	// Rebuilt is why the node rebuilt its state at startup, if it did.
 	Rebuilt string `json:"rebuilt,omitempty"`
 	// Backup describes this node's scheduled backups, if it has any.
 	Backup *BackupStatus `json:"backup,omitempty"`
+
 	// Members lists the cluster's nodes. It is set only in the cluster status.
 	Members []Member `json:"members"`
 	// Services lists the problems that this node has with services, such as unusable secrets, failed discovery and

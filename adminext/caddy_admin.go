@@ -46,9 +46,11 @@ func (a *Admin) Routes() []caddy.AdminRoute {
 				a.closing = drain.Closing(a.closing, server)
 			}
 		})
+
 		a.handler.serveUntil(a.closing, false, w, r)
 		return nil
 	})
+
 	return append(
 		[]caddy.AdminRoute{{Pattern: "/dgate", Handler: serve}, {Pattern: "/dgate/", Handler: serve}},
 		upstreamsRoutes()...,
@@ -60,7 +62,7 @@ var ErrNoStore = refuse(http.StatusServiceUnavailable, resource.Internal,
 	"no dgate app is configured; put these lines at the top of the Caddyfile and reload: {\n\tdgate\n}")
 
 // appLookup returns a function that finds the dgate app of the running config. Call the function for each request. It
-// prefers [caddy.ActiveContext] to the module's provisioning context (own), because after a failed reload the
+// prefers [caddy.ActiveContext] to the module's provisioning context, because after a failed reload the
 // provisioning context belongs to a config that never ran.
 func appLookup(provisioned caddy.Context) func() (App, error) {
 	return func() (App, error) {
@@ -80,6 +82,7 @@ func appLookup(provisioned caddy.Context) func() (App, error) {
 	}
 }
 
+// appOf returns the dgate app of a config. It returns [ErrNoStore] if the config has none.
 func appOf(ctx caddy.Context) (App, error) {
 	found, err := ctx.AppIfConfigured("dgate")
 	if errors.Is(err, caddy.ErrNotConfigured) || (err == nil && found == nil) {
@@ -88,6 +91,7 @@ func appOf(ctx caddy.Context) (App, error) {
 	if err != nil {
 		return nil, &statusError{http.StatusServiceUnavailable, fmt.Errorf("the dgate app is not available: %w", err)}
 	}
+
 	app, ok := found.(App)
 	if !ok {
 		return nil, fmt.Errorf("the dgate app is a %T, which has no admin API", found)

@@ -46,6 +46,7 @@ func (s *Site) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	if d.NextArg() {
 		return d.Errf("dgate_admin takes a matcher and a block, not %q", d.Val())
 	}
+
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
 		switch d.Val() {
 		case "token":
@@ -84,10 +85,12 @@ func listArgs(d *caddyfile.Dispenser) (list []string) {
 	return list
 }
 
+// parseRole parses and validates the arguments and the block of a role option.
 func parseRole(d *caddyfile.Dispenser) (g RoleGrant, err error) {
 	if !d.AllArgs(&g.Role) {
 		return g, d.Err("role takes read, write or admin, and a block with a line such as: claim groups developers")
 	}
+
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
 		switch d.Val() {
 		case "claim":
@@ -108,6 +111,7 @@ func parseRole(d *caddyfile.Dispenser) (g RoleGrant, err error) {
 			return g, d.Errf("unrecognized role option %q; expected claim or namespaces", d.Val())
 		}
 	}
+
 	if err := g.validate(); err != nil {
 		return g, d.Errf("role %s: %v", g.Role, err)
 	}

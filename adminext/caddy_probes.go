@@ -59,6 +59,7 @@ func (p *Probes) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 	if probe == nil || (r.Method != http.MethodGet && r.Method != http.MethodHead) {
 		return next.ServeHTTP(w, r)
 	}
+
 	code, status := p.run(probe, r)
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
@@ -73,9 +74,11 @@ func (p *Probes) run(probe func(*call) (*reply, error), r *http.Request) (code i
 	if err != nil {
 		return http.StatusServiceUnavailable, statusNotReady
 	}
+
 	r = r.Clone(r.Context())
 	r.URL.RawQuery = "" // anonymous clients must not make the node wait for an index or ask the leader
 	rep, err := probe(&call{app: app, r: r, log: app.Logger()})
+
 	var body health
 	if err != nil || json.Unmarshal(rep.body, &body) != nil {
 		return http.StatusServiceUnavailable, statusNotReady
@@ -122,6 +125,7 @@ func (c *call) isDraining() bool {
 	if caddy.Exiting() {
 		return true
 	}
+
 	ctx := c.r.Context()
 	repl, ok := ctx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
 	if !ok || ctx.Value(caddyhttp.ServerCtxKey) == nil {

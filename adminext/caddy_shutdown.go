@@ -21,8 +21,8 @@ const (
 // serveUntil serves a request, and limits how long the request may delay a shutdown. The closing context is canceled
 // when the server stops accepting connections.
 //
-// A config reload does not interrupt requests, except for /dgate/tail streams served by a [Site] (site is true). Those
-// clients are told to reconnect, so that they are authenticated against the new configuration.
+// A config reload does not interrupt requests, except for /dgate/tail streams served by a [Site]. Those clients are
+// told to reconnect, so that they are authenticated against the new configuration.
 func (h *Handler) serveUntil(closing context.Context, viaSite bool, w http.ResponseWriter, r *http.Request) {
 	grace := exitGrace
 	shouldInterrupt := caddy.Exiting
@@ -34,9 +34,11 @@ func (h *Handler) serveUntil(closing context.Context, viaSite bool, w http.Respo
 	} else if isTail {
 		grace = tailGrace
 	}
+
 	r, release := drain.Limit(closing, w, r, grace, shouldInterrupt)
 	defer release()
 	h.ServeHTTP(w, r)
+
 	streamed := isTail && viaSite && w.Header().Get("Content-Type") == "application/x-ndjson"
 	endedByReload := streamed && closing.Err() != nil && !caddy.Exiting()
 	if endedByReload {

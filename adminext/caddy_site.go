@@ -51,7 +51,7 @@ type Site struct {
 	closing         context.Context     // done when the server stops accepting connections
 	tokenHashes     [][sha256.Size]byte // SHA-256 hashes of Tokens
 	unauthenticated bool                // no known authentication applies
-	hasOuterAuth    bool                // a bearer token may be meant for an earlier handler
+	hasOuterAuth    bool                // an authentication handler runs first, and may own the bearer token
 }
 
 // CaddyModule implements [caddy.Module].
@@ -65,6 +65,7 @@ func (s *Site) Provision(ctx caddy.Context) error {
 	if err := s.checkRoles(); err != nil {
 		return err
 	}
+
 	repl := caddy.NewReplacer()
 	for _, token := range s.Tokens {
 		token, err := repl.ReplaceOrErr(token, true, true)
@@ -80,12 +81,14 @@ func (s *Site) Provision(ctx caddy.Context) error {
 		}
 		s.tokenHashes = append(s.tokenHashes, sha256.Sum256([]byte(token)))
 	}
+
 	s.handler = New(appLookup(ctx), ctx.Logger())
 	server, hasServer := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
 	s.closing = ctx
 	if hasServer {
 		s.closing = drain.Closing(ctx, server)
 	}
+
 	if !s.requiresCredentials() {
 		s.hasOuterAuth = hasServer && followsAuthenticator(ctx, server)
 		s.unauthenticated = !s.hasOuterAuth && (!hasServer || !requiresClientCertificates(server))
@@ -125,9 +128,11 @@ func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 	creds, err := s.admit(r)
 	if err != nil {
 		rep, _ := errorReply(err)
+
 		rep.write(w, 0) // index 0 reveals nothing about the store
 		return nil
 	}
+
 	s.handler.serveUntil(s.closing, true, w, withSiteCredentials(r, creds))
 	return nil
 }
@@ -149,6 +154,7 @@ func (s *Site) admit(r *http.Request) (siteCredentials, error) {
 			)
 		}
 	}
+
 	token := bearerToken(r)
 	// A page that has rebound its own host name to this server has neither a login nor a certificate.
 	anonymous := token == "" && authenticatedUser(r) == "" && !hasClientCertificate(r)

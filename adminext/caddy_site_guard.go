@@ -49,12 +49,14 @@ func acceptsUnverifiedClients(server *caddyhttp.Server, name string) bool {
 
 // serverNames returns the TLS server names that lead to the route that is being provisioned. "" stands for any name.
 func serverNames(server *caddyhttp.Server) (names []string) {
+	// Caddy clears HandlersRaw once it has provisioned a route, so the first route that has it is the current one.
 	i := slices.IndexFunc(server.Routes, func(route caddyhttp.Route) bool { return len(route.HandlersRaw) > 0 })
 	hasMatchers := i >= 0 && len(server.Routes[i].MatcherSets) > 0
 	hostIsServerName := server.StrictSNIHost != nil && *server.StrictSNIHost
 	if !hasMatchers || !hostIsServerName {
 		return []string{""}
 	}
+
 	for _, set := range server.Routes[i].MatcherSets {
 		hosts := []string{""}
 		for _, matcher := range set {
@@ -73,6 +75,7 @@ func verifiesClients(client *caddytls.ClientAuthentication) bool {
 	if client == nil || !slices.Contains([]string{"", "require", "require_and_verify"}, client.Mode) {
 		return false
 	}
+
 	//nolint:staticcheck // Caddy still accepts the deprecated fields
 	hasTrustPool := len(client.CARaw)+len(client.TrustedCACerts)+len(client.TrustedCACertPEMFiles) > 0
 	//nolint:staticcheck // as above
@@ -113,6 +116,7 @@ func hasAuthenticator(routes caddyhttp.RouteList) bool {
 	return false
 }
 
+// isAuthenticator reports whether a handler is Caddy's authentication handler, or a proxy like that of forward_auth.
 func isAuthenticator(handler caddyhttp.MiddlewareHandler) bool {
 	switch h := handler.(type) {
 	case *caddyauth.Authentication:
@@ -123,6 +127,7 @@ func isAuthenticator(handler caddyhttp.MiddlewareHandler) bool {
 	return false
 }
 
+// isRawAuthenticator is like [isAuthenticator] for the JSON of a handler that has not been provisioned yet.
 func isRawAuthenticator(raw json.RawMessage) bool {
 	var h struct {
 		Handler        string            `json:"handler"`

@@ -18,7 +18,7 @@ type oidcLogin struct {
 func loginBefore(ctx caddy.Context, server *caddyhttp.Server) *oidcLogin {
 	for _, routes := range enclosingRoutes(ctx, server) {
 		for _, route := range routes {
-			isCurrent := len(route.HandlersRaw) > 0 // see authenticates
+			isCurrent := len(route.HandlersRaw) > 0 // see hasAuthenticator
 			if l := loginOf(route); l != nil && (isCurrent || len(route.MatcherSets) == 0) {
 				return l
 			}
@@ -40,6 +40,7 @@ func loginOf(route caddyhttp.Route) *oidcLogin {
 			}
 		}
 	}
+
 	for _, raw := range route.HandlersRaw {
 		var l oidcLogin
 		_ = json.Unmarshal(raw, &l) // Caddy reports invalid JSON
