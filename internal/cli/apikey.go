@@ -17,26 +17,26 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// keyToMake are the fields of a key or a token that is created: it gets a name if none is given.
-func keyToMake(k *resource.Kind) (allowed, required []string) {
+// newKeyFields are the fields of a key or a token that is created: it gets a name if none is given.
+func newKeyFields(k *resource.Kind) (allowed, required []string) {
 	allowed, required = everyField(k)
 	return allowed, without(required, "name")
 }
 
 // needsValue reports whether the input is a key or a token whose value must be generated.
 func (in *input) needsValue() bool {
-	return display.IsBearer(in.kind) && in.word("hash") == "" && in.word("value") == ""
+	return display.IsBearer(in.kind) && in.stringValue("hash") == "" && in.stringValue("value") == ""
 }
 
 // warnAboutScope warns if -n appears to limit a new token. It cannot begin to do so, because scripts that pass -n to
 // every command rely on the tokens that they get.
 func (s *commands) warnAboutScope(in *input) {
-	selectsOne := s.Flags.Namespace != "" && s.Flags.Namespace != session.AllNamespaces
-	if in.kind.Name != "token" || !selectsOne || in.values["namespaces"] != nil {
+	selectsNamespace := s.Flags.Namespace != "" && s.Flags.Namespace != session.AllNamespaces
+	if in.kind.Name != "token" || !selectsNamespace || in.values["namespaces"] != nil {
 		return
 	}
 	fix := "namespaces=" + display.Line(s.Flags.Namespace)
-	if in.word("role") == resource.RoleAdmin { // which cannot be limited
+	if in.stringValue("role") == resource.RoleAdmin { // which cannot be limited
 		fix = "role=write " + fix
 	}
 	s.Warn(lint.UnscopedToken.New("this token is for all namespaces, because -n does not limit it: write %s", fix))
@@ -45,30 +45,30 @@ func (s *commands) warnAboutScope(in *input) {
 // runCreateKey creates a key or a token and prints it. The server gets its hash, so that only whoever runs the
 // command ever sees the text.
 func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
-	if in.word("name") == "" {
+	if in.stringValue("name") == "" {
 		in.values["name"] = display.Quote(strings.ToLower(rand.Text()[:12]))
 	}
 	if err := in.kind.CheckKey(in.key()); err != nil {
 		return fmt.Errorf("input error: %w", err)
 	}
-	if resource.Unexpanded(in.word("value")) {
+	if resource.Unexpanded(in.stringValue("value")) {
 		s.Warn(lint.GuessableCredential.At(in.key(), "value", "value %s", resource.UnexpandedProblem))
 	}
 	if err := s.CheckStrict(); err != nil {
 		return err
 	}
 	if !in.needsValue() {
-		if err := in.hashValue(in.word("value")); err != nil {
+		if err := in.hashValue(in.stringValue("value")); err != nil {
 			return err
 		}
 		return runCreate(ctx, s, client, in)
 	}
-	text := resource.NewKeyText(in.word("name"))
+	text := resource.NewKeyText(in.stringValue("name"))
 	if err := in.hashValue(text); err != nil {
 		return err
 	}
 	written, err := client.Put(ctx, in.key(), in.body(), adminclient.Condition{Absent: true})
-	if s.keptExisting(in, err) {
+	if s.reportIfKept(in, err) {
 		if s.Flags.Output == session.FormatValue { // a script would go on with an empty credential
 			return errors.New("-o value has nothing to print, because the value of an existing one is not stored")
 		}
@@ -77,9 +77,9 @@ func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, 
 	if err != nil {
 		return err
 	}
-	broken := make(chan os.Signal, 1)
-	signal.Notify(broken, syscall.SIGPIPE) // so that a closed pipe is a write error
-	defer signal.Stop(broken)
+	sigpipe := make(chan os.Signal, 1)
+	signal.Notify(sigpipe, syscall.SIGPIPE) // so that a closed pipe is a write error
+	defer signal.Stop(sigpipe)
 	s.Warn(written.Warnings...)
 	fmt.Fprintln(s.Stderr, "keep the value: it is not stored, and cannot be shown again")
 	delete(in.values, "hash")
@@ -92,8 +92,8 @@ func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, 
 	if err == nil {
 		return nil
 	}
-	if failed := client.Delete(ctx, in.key(), adminclient.Condition{}); failed != nil {
-		return fmt.Errorf("%w; the value is lost, and deleting %s failed: %w", err, in.key(), failed)
+	if deleteErr := client.Delete(ctx, in.key(), adminclient.Condition{}); deleteErr != nil {
+		return fmt.Errorf("%w; the value is lost, and deleting %s failed: %w", err, in.key(), deleteErr)
 	}
 	return fmt.Errorf("%w; %s was deleted, because its value could not be shown", err, in.key())
 }

@@ -24,9 +24,9 @@ import (
 func (p Program) Complete(
 	ctx context.Context, args []string, word string,
 ) ([]cobra.Completion, cobra.ShellCompDirective) {
-	line := slices.Concat([]string{cobra.ShellCompRequestCmd}, args, []string{word})
+	commandLine := slices.Concat([]string{cobra.ShellCompRequestCmd}, args, []string{word})
 	var out bytes.Buffer
-	if p.Run(ctx, line, strings.NewReader(""), &out, io.Discard) != exitOK {
+	if p.Run(ctx, commandLine, strings.NewReader(""), &out, io.Discard) != exitOK {
 		return nil, cobra.ShellCompDirectiveError
 	}
 	// A line for each completion, and then one with a colon and the directive.
@@ -110,10 +110,10 @@ func (s *commands) storedNames(
 	case resource.InCollection:
 		call.Path = append(call.Path, namespace, given["collection"])
 	}
-	var all []struct{ Name, ID string }
-	s.lookup(cmd, call, &all)
-	for _, one := range all {
-		if name := cmp.Or(one.Name, one.ID); strings.HasPrefix(name, prefix) && shellSafe.MatchString(name) {
+	var stored []struct{ Name, ID string }
+	s.lookup(cmd, call, &stored)
+	for _, item := range stored {
+		if name := cmp.Or(item.Name, item.ID); strings.HasPrefix(name, prefix) && shellSafe.MatchString(name) {
 			found = append(found, name)
 		}
 	}
@@ -136,11 +136,11 @@ func (s *commands) completeArgs(kind *resource.Kind, allowed []string) cobra.Com
 		if !isPair {
 			field = nameField
 		}
-		target, refers := resource.ByName(field)
+		target, takesExisting := resource.ByName(field)
 		if field == nameField {
-			target, refers = kind, cmd.Name() != "create" && !slices.ContainsFunc(args, isName)
+			target, takesExisting = kind, cmd.Name() != "create" && !slices.ContainsFunc(args, isName)
 		}
-		takesStoredName := refers && slices.Contains(allowed, field)
+		takesStoredName := takesExisting && slices.Contains(allowed, field)
 		if f, ok := kind.FieldByName(field); ok && takesStoredName && !f.Secret {
 			start := strings.LastIndexAny(word, "=,") + 1
 			if found := s.storedNames(cmd, target.Name, args, word[start:]); len(found) > 0 {
@@ -172,11 +172,11 @@ func (s *commands) completeIndexes(
 	cmd *cobra.Command, args []string, _ string,
 ) (indexes []cobra.Completion, _ cobra.ShellCompDirective) {
 	query := url.Values{"limit": {"20"}, "namespace": {strings.TrimPrefix(s.Flags.Namespace, session.AllNamespaces)}}
-	var all []resource.Transaction
+	var transactions []resource.Transaction
 	if filterHistory(query, args) == nil {
-		s.lookup(cmd, adminclient.Get(query, "history"), &all)
+		s.lookup(cmd, adminclient.Get(query, "history"), &transactions)
 	}
-	for _, t := range all {
+	for _, t := range transactions {
 		indexes = append(
 			indexes, cobra.CompletionWithDesc(strconv.FormatUint(t.Index, 10), t.Time.Local().Format(time.DateTime)),
 		)

@@ -42,17 +42,17 @@ commands can reach, with the same credentials. Only someone who knows the URL ca
 			if err != nil {
 				return err
 			}
-			key := "/" + strings.ToLower(rand.Text())
+			secretPrefix := "/" + strings.ToLower(rand.Text())
 			errorLog := log.New(s.Stderr, "", 0)
 			server := &http.Server{
-				Handler: http.StripPrefix(key, client.Forward(errorLog)), ErrorLog: errorLog,
+				Handler: http.StripPrefix(secretPrefix, client.Forward(errorLog)), ErrorLog: errorLog,
 				ReadHeaderTimeout: 10 * time.Second,
 			}
 			stop := context.AfterFunc(cmd.Context(), func() { server.Close() })
 			defer stop()
 			host, _, _ := net.SplitHostPort(listen) // as it was written: browsers know localhost
 			_, port, _ := net.SplitHostPort(listener.Addr().String())
-			fmt.Fprintf(s.Stdout, "http://%s%s/dgate/\n", net.JoinHostPort(cmp.Or(host, "localhost"), port), key)
+			fmt.Fprintf(s.Stdout, "http://%s%s/dgate/\n", net.JoinHostPort(cmp.Or(host, "localhost"), port), secretPrefix)
 			fmt.Fprintln(s.Stderr, "open this address in your browser; press Ctrl+C to stop")
 			if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 				return err

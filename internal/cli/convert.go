@@ -68,80 +68,80 @@ func invalidJSON(p pair, data []byte) error {
 	if p.op == asFile {
 		place = " in " + p.value
 	}
-	if wrong, ok := errors.AsType[*json.SyntaxError](err); ok && wrong.Offset > 0 {
-		before := data[:wrong.Offset-1]
-		behind := data[wrong.Offset-1:]
+	if syntaxErr, ok := errors.AsType[*json.SyntaxError](err); ok && syntaxErr.Offset > 0 {
+		before := data[:syntaxErr.Offset-1]
+		rest := data[syntaxErr.Offset-1:]
 		place += fmt.Sprintf(
 			" at line %d, byte %d", 1+bytes.Count(before, []byte("\n")), len(before)-bytes.LastIndexByte(before, '\n'),
 		)
-		err = manifest.NotJSON(behind, err)
+		err = manifest.NotJSON(rest, err)
 	}
 	return fmt.Errorf("error parsing values: invalid json for key '%s'%s: %w", p.key, place, err)
 }
 
-func fromText(field *resource.Field, p pair, word string) (json.RawMessage, error) {
+func fromText(field *resource.Field, p pair, text string) (json.RawMessage, error) {
 	switch field.Type {
 	case "strings":
-		return list(p, word)
+		return fromCommaList(p, text)
 	case "int":
-		n, err := strconv.Atoi(word)
+		n, err := strconv.Atoi(text)
 		if errors.Is(err, strconv.ErrSyntax) {
-			return nil, fmt.Errorf("input error: %s must be an integer, not %q", p.key, word)
+			return nil, fmt.Errorf("input error: %s must be an integer, not %q", p.key, text)
 		}
-		return scalar(n, p, err)
+		return encodeScalar(n, p, err)
 	case "ints":
 		numbers := []int{}
-		for _, item := range strings.FieldsFunc(word, func(r rune) bool { return r == ',' || r == ' ' }) {
+		for _, item := range strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ' ' }) {
 			n, err := strconv.Atoi(item)
 			if err != nil {
-				return nil, fmt.Errorf("input error: %s takes comma-separated integers, not %q", p.key, word)
+				return nil, fmt.Errorf("input error: %s takes comma-separated integers, not %q", p.key, text)
 			}
 			numbers = append(numbers, n)
 		}
 		return resource.PlainJSON(numbers)
 	case "bool":
-		b, err := strconv.ParseBool(word)
+		b, err := strconv.ParseBool(text)
 		if err != nil {
-			return nil, fmt.Errorf("input error: %s must be true or false, not %q", p.key, word)
+			return nil, fmt.Errorf("input error: %s must be true or false, not %q", p.key, text)
 		}
 		return resource.PlainJSON(b)
 	case "duration":
 		if strings.HasSuffix(p.key, "_ms") {
-			ms, err := strconv.ParseInt(word, 10, 64)
+			ms, err := strconv.ParseInt(text, 10, 64)
 			if errors.Is(err, strconv.ErrSyntax) {
-				return nil, fmt.Errorf("input error: %s must be an integer number of milliseconds, not %q", p.key, word)
+				return nil, fmt.Errorf("input error: %s must be an integer number of milliseconds, not %q", p.key, text)
 			}
-			return milliseconds(float64(ms), p, err)
+			return fromMilliseconds(float64(ms), p, err)
 		}
-		d, err := duration.Parse(word)
+		d, err := duration.Parse(text)
 		if err == nil && d > 0 && d < time.Millisecond {
 			return display.Quote(d.String()), nil // the server takes such a number for one without its unit
 		}
-		return scalar(int64(d), p, err)
+		return encodeScalar(int64(d), p, err)
 	case "json":
-		if strings.HasPrefix(word, "{") || strings.HasPrefix(word, "[") {
+		if strings.HasPrefix(text, "{") || strings.HasPrefix(text, "[") {
 			return nil, fmt.Errorf(
 				"input error: %s=… is a string; for JSON use %s:='{…}' or %s@=<file>", p.key, p.key, p.key,
 			)
 		}
-		return display.Quote(word), nil
+		return display.Quote(text), nil
 	default: // text, base64, and kinds of values that are newer than this code
-		return display.Quote(word), nil
+		return display.Quote(text), nil
 	}
 }
 
-// list converts words between commas; the spaces around them are for the reader.
-func list(p pair, word string) (json.RawMessage, error) {
-	word = strings.TrimSpace(word)
+// fromCommaList converts words between commas; the spaces around them are for the reader.
+func fromCommaList(p pair, text string) (json.RawMessage, error) {
+	text = strings.TrimSpace(text)
 	switch {
-	case word == "":
+	case text == "":
 		return json.RawMessage("[]"), nil
-	case word[0] == '[':
+	case text[0] == '[':
 		return nil, fmt.Errorf(
 			`input error: %s takes comma-separated values; for a JSON list use %s:='["a"]'`, p.key, p.key,
 		)
 	}
-	return resource.PlainJSON(resource.SplitList(word))
+	return resource.PlainJSON(resource.SplitList(text))
 }
 
 // fromJSON converts a JSON value, as leniently as the original did: fractions are cut off, and a
@@ -159,9 +159,9 @@ func fromJSON(field *resource.Field, p pair) (json.RawMessage, error) {
 	case float64:
 		switch {
 		case field.Type == "duration" && strings.HasSuffix(p.key, "_ms"):
-			return milliseconds(v, p, nil)
+			return fromMilliseconds(v, p, nil)
 		case field.Type == "int" || field.Type == "duration":
-			return whole(p)
+			return truncateNumber(p)
 		}
 	}
 	var out bytes.Buffer
@@ -171,8 +171,8 @@ func fromJSON(field *resource.Field, p pair) (json.RawMessage, error) {
 	return out.Bytes(), nil
 }
 
-// whole cuts off the fraction of a number, and leaves those without one as precise as they are.
-func whole(p pair) (json.RawMessage, error) {
+// truncateNumber cuts off the fraction of a number, and leaves those without one as precise as they are.
+func truncateNumber(p pair) (json.RawMessage, error) {
 	text := strings.TrimSpace(p.value)
 	if _, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return json.RawMessage(text), nil
@@ -181,21 +181,21 @@ func whole(p pair) (json.RawMessage, error) {
 	if err == nil && math.Abs(f) >= 1<<63 {
 		err = strconv.ErrRange
 	}
-	return scalar(int64(f), p, err)
+	return encodeScalar(int64(f), p, err)
 }
 
-func milliseconds(ms float64, p pair, err error) (json.RawMessage, error) {
+func fromMilliseconds(ms float64, p pair, err error) (json.RawMessage, error) {
 	if err == nil && math.Abs(ms) >= float64(math.MaxInt64/int64(time.Millisecond)) {
 		err = strconv.ErrRange
 	}
-	return scalar(int64(ms*float64(time.Millisecond)), p, err)
+	return encodeScalar(int64(ms*float64(time.Millisecond)), p, err)
 }
 
-// scalar is the JSON of a value, unless err says that it is none.
-func scalar(v any, p pair, err error) (json.RawMessage, error) {
+// encodeScalar is the JSON of a value, unless err says that it is none.
+func encodeScalar(v any, p pair, err error) (json.RawMessage, error) {
 	if err != nil {
-		if reason := new(strconv.NumError); errors.As(err, &reason) {
-			err = fmt.Errorf("%q: %w", reason.Num, reason.Err)
+		if numErr := new(strconv.NumError); errors.As(err, &numErr) {
+			err = fmt.Errorf("%q: %w", numErr.Num, numErr.Err)
 		}
 		return nil, fmt.Errorf("input error: error decoding '%s': %w", p.key, err)
 	}

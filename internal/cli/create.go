@@ -63,7 +63,7 @@ func runCreate(ctx context.Context, s *commands, client *adminclient.Client, in 
 // createIfAbsent creates a resource, or prints the one that exists. The server decides, so there is no race.
 func createIfAbsent(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
 	written, err := in.put(ctx, client, in.body(), nil, adminclient.Condition{Absent: true})
-	if s.keptExisting(in, err) {
+	if s.reportIfKept(in, err) {
 		stored, err := client.Get(ctx, in.key())
 		if err != nil {
 			return err
@@ -78,8 +78,8 @@ func createIfAbsent(ctx context.Context, s *commands, client *adminclient.Client
 	return s.Print(in.kind, in.echo(s.Terminal))
 }
 
-// keptExisting reports whether a write has failed only as --if-absent intends, and tells the user. err may be nil.
-func (s *commands) keptExisting(in *input, err error) bool {
+// reportIfKept reports whether a write has failed only as --if-absent intends, and tells the user. err may be nil.
+func (s *commands) reportIfKept(in *input, err error) bool {
 	if !s.ifAbsent || err == nil || resource.CodeOf(err) != resource.PreconditionFailed {
 		return false
 	}

@@ -25,12 +25,12 @@ func (s *commands) documentFlags(cmd *cobra.Command, v verb) {
 	}
 }
 
-// required are the keys that must be given, of those that usually must.
-func (s *commands) required(kind *resource.Kind, usually []string) []string {
+// requiredKeys are the keys that must be given, of those that usually must.
+func (s *commands) requiredKeys(kind *resource.Kind, usual []string) []string {
 	if s.all {
-		return without(usually, kind.KeyFields()[len(kind.KeyFields())-1])
+		return without(usual, kind.KeyFields()[len(kind.KeyFields())-1])
 	}
-	return usually
+	return usual
 }
 
 func listDocuments(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
@@ -63,11 +63,11 @@ func (in *input) put(
 	if in.kind.Scope != resource.InCollection {
 		return client.Put(ctx, in.key(), body, cond)
 	}
-	old := &input{kind: in.kind, values: before}
+	expirySource := &input{kind: in.kind, values: before}
 	if in.values["expiresAt"] != nil {
-		old = in
+		expirySource = in
 	}
-	return client.PutUntil(ctx, in.key(), old.word("expiresAt"), body, cond)
+	return client.PutUntil(ctx, in.key(), expirySource.stringValue("expiresAt"), body, cond)
 }
 
 func deleteAll(ctx context.Context, client *adminclient.Client, in *input) error {
@@ -79,7 +79,7 @@ func deleteAll(ctx context.Context, client *adminclient.Client, in *input) error
 }
 
 func (in *input) collection() (namespace, collection string, err error) {
-	if in.word("id") != "" {
+	if in.stringValue("id") != "" {
 		return "", "", errors.New("input error: either an id or --all, not both")
 	}
 	values := in.keyValues()

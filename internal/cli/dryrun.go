@@ -28,16 +28,16 @@ func (s *commands) dryRun(ctx context.Context, cmd *cobra.Command, client *admin
 	if err != nil {
 		return err
 	}
-	all := adminapi.Applied{Results: []adminapi.Effect{}}
+	applied := adminapi.Applied{Results: []adminapi.Effect{}}
 	for batch := range slices.Chunk(ops, divide.MaxOperations) {
 		effects, err := client.Plan(ctx, batch)
 		if err != nil {
 			return withLinked(ctx, client, in.key(), err)
 		}
 		s.Warn(effects.Warnings...)
-		all.Index, all.ReadOnly, all.Results = effects.Index, effects.ReadOnly, append(all.Results, effects.Each...)
+		applied.Index, applied.ReadOnly, applied.Results = effects.Index, effects.ReadOnly, append(applied.Results, effects.Each...)
 	}
-	data, err := resource.PlainJSON(all)
+	data, err := resource.PlainJSON(applied)
 	if err != nil {
 		return err
 	}
@@ -45,7 +45,7 @@ func (s *commands) dryRun(ctx context.Context, cmd *cobra.Command, client *admin
 		plan.Show(
 			s.Session,
 			cmd,
-			&plan.Plan{Ops: ops, Effects: &adminclient.Effects{Each: all.Results, JSON: data}},
+			&plan.Plan{Ops: ops, Effects: &adminclient.Effects{Each: applied.Results, JSON: data}},
 		),
 		s.CheckStrict(),
 	)

@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// usage is what follows the verb in the first line of help.
-func usage(kind *resource.Kind, allowed, required []string) string {
+// usageSuffix is what follows the verb in the first line of help.
+func usageSuffix(kind *resource.Kind, allowed, required []string) string {
 	name := kind.KeyFields()[len(kind.KeyFields())-1]
 	if !slices.Contains(allowed, name) {
 		return ""
@@ -25,8 +25,8 @@ func usage(kind *resource.Kind, allowed, required []string) string {
 	return " <" + name + ">"
 }
 
-// summary is what a verb does, in a line.
-func summary(kind *resource.Kind, v verb) string {
+// verbSummary is what a verb does, in a line.
+func verbSummary(kind *resource.Kind, v verb) string {
 	if !v.several {
 		return fmt.Sprintf(v.short, kind.Name)
 	}
@@ -54,8 +54,8 @@ func examplesOf(kind *resource.Kind, v verb) []string {
 	return []string{name}
 }
 
-// example is what help shows of them.
-func example(program string, kind *resource.Kind, v verb) string {
+// exampleText is what help shows of them.
+func exampleText(program string, kind *resource.Kind, v verb) string {
 	var lines []string
 	for _, line := range examplesOf(kind, v) {
 		lines = append(lines, "  "+strings.Join([]string{program, kind.Name, v.name, line}, " "))
@@ -82,15 +82,15 @@ func fieldHelp(kind *resource.Kind, fields func(*resource.Kind) (allowed, requir
 		if !slices.Contains(allowed, f.Name) {
 			continue
 		}
-		kindOf := cmp.Or(typeHelp[f.Type], f.Type)
-		need := "optional"
+		typeName := cmp.Or(typeHelp[f.Type], f.Type)
+		requirement := "optional"
 		switch {
 		case slices.Contains(required, f.Name):
-			need = "required"
+			requirement = "required"
 		case f.Default != "":
-			need = "default: " + f.Default
+			requirement = "default: " + f.Default
 		}
-		_, _ = table.Write([]byte("  " + f.Name + "\t" + kindOf + "\t" + need + "\t" + f.Help + "\n"))
+		_, _ = table.Write([]byte("  " + f.Name + "\t" + typeName + "\t" + requirement + "\t" + f.Help + "\n"))
 	}
 	_ = table.Flush() // a strings.Builder takes everything
 	return strings.TrimRight(b.String(), "\n")

@@ -49,7 +49,7 @@ Each line is a transaction; pass its index to revert to undo it.`,
 			if err := filterHistory(query, args); err != nil {
 				return err
 			}
-			show := session.Decoded(func(all []resource.Transaction) error { return s.printHistory(all, limit) })
+			show := session.Decoded(func(transactions []resource.Transaction) error { return s.printHistory(transactions, limit) })
 			if s.ForPrograms(cmd) {
 				show = s.PrintData
 			}
@@ -64,8 +64,8 @@ Each line is a transaction; pass its index to revert to undo it.`,
 	return cmd
 }
 
-// kindOf finds a kind by a word of the command line.
-func kindOf(word string) (*resource.Kind, error) {
+// parseKind finds a kind by a word of the command line.
+func parseKind(word string) (*resource.Kind, error) {
 	kind, ok := resource.ByName(word)
 	if !ok {
 		return nil, fmt.Errorf(
@@ -78,7 +78,7 @@ func kindOf(word string) (*resource.Kind, error) {
 // filterHistory adds the kind and the name in args, if any, to a query.
 func filterHistory(query url.Values, args []string) error {
 	if len(args) > 0 {
-		kind, err := kindOf(args[0])
+		kind, err := parseKind(args[0])
 		if err != nil {
 			return err
 		}
@@ -90,76 +90,76 @@ func filterHistory(query url.Values, args []string) error {
 	return nil
 }
 
-func (s *commands) printHistory(all []resource.Transaction, limit int) error {
-	if len(all) == 0 {
+func (s *commands) printHistory(transactions []resource.Transaction, limit int) error {
+	if len(transactions) == 0 {
 		_, err := fmt.Fprintln(s.Stdout, "no changes")
 		return err
 	}
-	named := slices.ContainsFunc(all, func(t resource.Transaction) bool { return t.Author != "" })
+	withAuthor := slices.ContainsFunc(transactions, func(t resource.Transaction) bool { return t.Author != "" })
 	table := display.Tabbed(func(w *tabwriter.Writer) {
-		fmt.Fprintln(w, strings.Join(historyRow(named, "INDEX", "TIME", "AUTHOR", "SOURCE", "CHANGES"), "\t"))
-		for _, t := range all {
+		fmt.Fprintln(w, strings.Join(historyRow(withAuthor, "INDEX", "TIME", "AUTHOR", "SOURCE", "CHANGES"), "\t"))
+		for _, t := range transactions {
 			if s.Terminal { // scripts rely on the subject
 				t.Author = cmp.Or(t.Person, t.Author)
 			}
 			row := historyRow(
-				named,
+				withAuthor,
 				strconv.FormatUint(t.Index, 10),
 				t.Time.Local().Format("2006-01-02 15:04:05"),
 				display.Shorten(
 					display.Line(cmp.Or(t.Author, "-")),
 				),
 				display.Line(cmp.Or(t.Source, "api")),
-				changesOf(t),
+				summarizeChanges(t),
 			)
 			fmt.Fprintln(w, strings.Join(row, "\t"))
 		}
 	})
-	if _, err := s.Stdout.Write(display.TrimLines(table)); err != nil || len(all) < limit {
+	if _, err := s.Stdout.Write(display.TrimLines(table)); err != nil || len(transactions) < limit {
 		return err
 	}
-	_, err := fmt.Fprintf(s.Stderr, "for older ones: --before %d\n", all[len(all)-1].Index)
+	_, err := fmt.Fprintf(s.Stderr, "for older ones: --before %d\n", transactions[len(transactions)-1].Index)
 	return err
 }
 
 // historyRow leaves out the author where nobody has to say who he is.
-func historyRow(named bool, index, time, author, source, changes string) []string {
-	if !named {
+func historyRow(withAuthor bool, index, time, author, source, changes string) []string {
+	if !withAuthor {
 		return []string{index, time, source, changes}
 	}
 	return []string{index, time, author, source, changes}
 }
 
-// changesOf is what a transaction did, on a line that is not too long.
-func changesOf(t resource.Transaction) string {
+// summarizeChanges is what a transaction did, on a line that is not too long.
+func summarizeChanges(tx resource.Transaction) string {
 	const maxSummary = 70
-	if len(t.Changes) == 0 {
+	if len(tx.Changes) == 0 {
 		return "restored a backup"
 	}
 	var text string
 	switch {
-	case t.Changes[0].Kind == resource.CanaryKind && t.Canary != nil:
-		return display.Line(t.Canary.String())
-	case t.Canary != nil:
+	case tx.Changes[0].Kind == resource.CanaryKind && tx.Canary != nil:
+		return display.Line(tx.Canary.String())
+	case tx.Canary != nil:
 		text = "canary promoted: "
 	}
-	if t.Reverts != 0 {
-		text = fmt.Sprintf("reverted %d: ", t.Reverts)
+	if tx.Reverts != 0 {
+		text = fmt.Sprintf("reverted %d: ", tx.Reverts)
 	}
-	for i, c := range t.Changes {
-		one := plan.Signs[c.Action] + " " + strings.Replace(
+	for i, c := range tx.Changes {
+		entry := plan.Signs[c.Action] + " " + strings.Replace(
 			plan.NameOf(c.Kind, c.Key),
 			" "+resource.DefaultNamespace+"/",
 			" ",
 			1,
 		)
-		if i > 0 && len(text)+len(one) > maxSummary {
-			return fmt.Sprintf("%s and %d more", text, len(t.Changes)-i+t.More)
+		if i > 0 && len(text)+len(entry) > maxSummary {
+			return fmt.Sprintf("%s and %d more", text, len(tx.Changes)-i+tx.More)
 		}
 		if i > 0 {
 			text += ", "
 		}
-		text += display.Shorten(one)
+		text += display.Shorten(entry)
 	}
 	return text
 }
@@ -168,7 +168,7 @@ func (s *commands) showHistoryCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "show <index>", Short: "Show a transaction with the fields that it changed",
 		Example: "  " + s.Name + " history show 1240",
-		Args:    takesIndex("history show"), ValidArgsFunction: s.completeIndexes,
+		Args:    indexArg("history show"), ValidArgsFunction: s.completeIndexes,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			show := session.Decoded(s.printTransaction)
 			if s.ForPrograms(cmd) {
@@ -181,8 +181,8 @@ func (s *commands) showHistoryCommand() *cobra.Command {
 	return cmd
 }
 
-// takesIndex is for commands about one transaction.
-func takesIndex(command string) cobra.PositionalArgs {
+// indexArg is for commands about one transaction.
+func indexArg(command string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		if len(args) == 1 {
 			if _, err := strconv.ParseUint(args[0], 10, 64); err == nil {
@@ -193,33 +193,33 @@ func takesIndex(command string) cobra.PositionalArgs {
 	}
 }
 
-func (s *commands) printTransaction(t resource.Transaction) error {
+func (s *commands) printTransaction(tx resource.Transaction) error {
 	by := ""
-	if t.Author != "" {
-		by = " by " + display.Line(t.Author)
+	if tx.Author != "" {
+		by = " by " + display.Line(tx.Author)
 	}
-	if s.Terminal && t.Person != "" {
-		by += " (" + display.Line(t.Person) + ")"
+	if s.Terminal && tx.Person != "" {
+		by += " (" + display.Line(tx.Person) + ")"
 	}
 	fmt.Fprintf(
-		s.Stdout, "transaction %d%s, %s (%s)\n", t.Index, by, t.Time.Local().Format("2006-01-02 15:04:05"),
-		display.Line(cmp.Or(t.Source, "api")),
+		s.Stdout, "transaction %d%s, %s (%s)\n", tx.Index, by, tx.Time.Local().Format("2006-01-02 15:04:05"),
+		display.Line(cmp.Or(tx.Source, "api")),
 	)
 	switch {
-	case t.Reverts != 0:
-		fmt.Fprintf(s.Stdout, "reverted %d\n", t.Reverts)
-	case t.Canary != nil:
-		fmt.Fprintln(s.Stdout, display.Line(t.Canary.String()))
-		t.Changes = slices.DeleteFunc(t.Changes, func(c resource.Revision) bool {
+	case tx.Reverts != 0:
+		fmt.Fprintf(s.Stdout, "reverted %d\n", tx.Reverts)
+	case tx.Canary != nil:
+		fmt.Fprintln(s.Stdout, display.Line(tx.Canary.String()))
+		tx.Changes = slices.DeleteFunc(tx.Changes, func(c resource.Revision) bool {
 			return c.Kind == resource.CanaryKind
 		})
-	case len(t.Changes) == 0:
+	case len(tx.Changes) == 0:
 		fmt.Fprintln(s.Stdout, "restored a backup")
 	}
-	for _, c := range t.Changes {
+	for _, c := range tx.Changes {
 		plan.ShowChange(s.Session, c.Action, c.Kind, c.Key, c.Fields)
-		shown := slices.ContainsFunc(c.Fields, func(d resource.Difference) bool { return d.Field == "project" })
-		if c.Project != "" && !shown {
+		projectShown := slices.ContainsFunc(c.Fields, func(d resource.Difference) bool { return d.Field == "project" })
+		if c.Project != "" && !projectShown {
 			fmt.Fprintf(s.Stdout, "    project: %s\n", display.Line(c.Project))
 		}
 		if c.Unknown {

@@ -17,10 +17,10 @@ import (
 
 // input is what the arguments of one command say about a resource.
 type input struct {
-	kind   *resource.Kind
-	values map[string]json.RawMessage // by field name
-	pairs  []pair                     // as they were typed
-	bundle bool                       // whether packages are in the code of a file now
+	kind    *resource.Kind
+	values  map[string]json.RawMessage // by field name
+	pairs   []pair                     // as they were typed
+	bundled bool                       // whether packages are in the code of a file now
 }
 
 // readInput reads arguments that may set the fields allowed. A positional argument is the last of
@@ -31,12 +31,12 @@ func (s *commands) readInput(kind *resource.Kind, args []string, allowed []strin
 		return nil, err
 	}
 	keys := kind.KeyFields()
-	last := keys[len(keys)-1]
+	nameField := keys[len(keys)-1]
 	// In "name=a b", b is reported as an unexpected argument, and not as a second name.
-	first := len(positional) > 0 && positional[0] == args[0]
-	mayBeName := len(positional) > 0 && slices.Contains(allowed, last)
-	if mayBeName && (first || !names(kind, pairs, last, positional[0])) {
-		pairs = append(pairs, pair{key: last, op: asText, value: positional[0]})
+	isFirstArg := len(positional) > 0 && positional[0] == args[0]
+	mayBeName := len(positional) > 0 && slices.Contains(allowed, nameField)
+	if mayBeName && (isFirstArg || !setsOtherValue(kind, pairs, nameField, positional[0])) {
+		pairs = append(pairs, pair{key: nameField, op: asText, value: positional[0]})
 		positional = positional[1:]
 	}
 	if len(positional) > 0 {
@@ -48,11 +48,11 @@ func (s *commands) readInput(kind *resource.Kind, args []string, allowed []strin
 	return s.readPairs(kind, pairs, allowed)
 }
 
-// names tells whether the pairs give a field another value than word.
-func names(kind *resource.Kind, pairs []pair, field, word string) bool {
+// setsOtherValue tells whether the pairs give a field another value than word.
+func setsOtherValue(kind *resource.Kind, pairs []pair, field, value string) bool {
 	return slices.ContainsFunc(pairs, func(p pair) bool {
 		f, ok := kind.FieldByName(p.key)
-		return ok && f.Name == field && p.value != word
+		return ok && f.Name == field && p.value != value
 	})
 }
 
@@ -66,7 +66,7 @@ func (s *commands) readPairs(kind *resource.Kind, pairs []pair, allowed []string
 			unused = append(unused, p.key)
 			continue
 		}
-		value, err := convert(field, p, func(name string) ([]byte, error) { return s.readField(in, field, name) })
+		value, err := convert(field, p, func(name string) ([]byte, error) { return s.readFieldFile(in, field, name) })
 		if err != nil {
 			return nil, err
 		}
@@ -77,7 +77,7 @@ func (s *commands) readPairs(kind *resource.Kind, pairs []pair, allowed []string
 	}
 	if len(unused) > 0 {
 		return nil, fmt.Errorf(
-			"input error: unused keys found - %s%s", strings.Join(unused, ", "), suggestion(unused, allowed),
+			"input error: unused keys found - %s%s", strings.Join(unused, ", "), suggestKey(unused, allowed),
 		)
 	}
 	for _, p := range pairs {
@@ -86,8 +86,8 @@ func (s *commands) readPairs(kind *resource.Kind, pairs []pair, allowed []string
 	return in, nil
 }
 
-// suggestion names the nearest key to the first that is unknown.
-func suggestion(unused, allowed []string) string {
+// suggestKey names the nearest key to the first that is unknown.
+func suggestKey(unused, allowed []string) string {
 	if len(allowed) == 0 {
 		return ""
 	}
@@ -108,9 +108,9 @@ func (in *input) require(fields []string) error {
 	return nil
 }
 
-// one makes sure that a resource is meant, and not those of all namespaces.
-func (in *input) one() error {
-	if in.kind.Scope != resource.Global && in.word("namespace") == session.AllNamespaces {
+// checkOneNamespace makes sure that a resource is meant, and not those of all namespaces.
+func (in *input) checkOneNamespace() error {
+	if in.kind.Scope != resource.Global && in.stringValue("namespace") == session.AllNamespaces {
 		return session.ErrAllNamespaces
 	}
 	return nil
@@ -122,24 +122,24 @@ const maxHint = 100
 // withHint adds advice to err if the user seems to have sent a file's name instead of its content, by writing
 // payload=auth.ts for payload@=auth.ts.
 func (in *input) withHint(err error) error {
-	refused, ok := errors.AsType[*adminclient.Error](err)
+	apiErr, ok := errors.AsType[*adminclient.Error](err)
 	if !ok {
 		return err
 	}
 	for _, p := range in.pairs {
 		field, ok := in.kind.FieldByName(p.key)
-		wrong := func(f *resource.FieldError) bool { return ok && f.Field == field.Name }
+		isAboutField := func(f *resource.FieldError) bool { return ok && f.Field == field.Name }
 		takesFile := ok && field.Type == "bytes"
 		mayBeFileName := p.op == asText && p.value != "" && len(p.value) <= maxHint
-		if takesFile && mayBeFileName && slices.ContainsFunc(refused.Fields, wrong) {
+		if takesFile && mayBeFileName && slices.ContainsFunc(apiErr.Fields, isAboutField) {
 			return fmt.Errorf("%w; to send a file: %s@=%s", err, p.key, p.value)
 		}
 	}
 	return err
 }
 
-// word is the value of a text field, empty if it was not given.
-func (in *input) word(field string) string {
+// stringValue is the value of a text field, empty if it was not given.
+func (in *input) stringValue(field string) string {
 	var text string
 	_ = json.Unmarshal(in.values[field], &text) // what is no text is refused with the whole object
 	return text
@@ -149,7 +149,7 @@ func (in *input) word(field string) string {
 func (in *input) keyValues() []string {
 	var values []string
 	for _, name := range in.kind.KeyFields() {
-		value := in.word(name)
+		value := in.stringValue(name)
 		if field, ok := in.kind.FieldByName(name); value == "" && ok {
 			value = field.Default
 		}
@@ -172,20 +172,20 @@ func (in *input) body() json.RawMessage {
 }
 
 // render is object, with further fields and their values where they were not given.
-func (in *input) render(further map[string]string) json.RawMessage {
+func (in *input) render(fallbacks map[string]string) json.RawMessage {
 	var members []display.Member
 	for _, f := range in.kind.Fields {
 		if value, ok := in.values[f.Name]; ok {
 			members = append(members, display.Member{Name: f.Name, Value: value})
-		} else if text, ok := further[f.Name]; ok {
+		} else if text, ok := fallbacks[f.Name]; ok {
 			members = append(members, display.Member{Name: f.Name, Value: json.RawMessage(text)})
 		}
 	}
 	return display.ObjectOf(members)
 }
 
-// readField reads the file that a field is to have. Code gets the packages that it imports.
-func (s *commands) readField(in *input, field *resource.Field, name string) ([]byte, error) {
+// readFieldFile reads the file that a field is to have. Code gets the packages that it imports.
+func (s *commands) readFieldFile(in *input, field *resource.Field, name string) ([]byte, error) {
 	content, err := s.ReadFile(name, in.kind.MaxBody)
 	if err != nil || field != display.SourceField(in.kind) || name == "-" {
 		return content, err
@@ -194,6 +194,6 @@ func (s *commands) readField(in *input, field *resource.Field, name string) ([]b
 	if err != nil || !ok {
 		return content, err
 	}
-	in.bundle = true
+	in.bundled = true
 	return code, nil
 }

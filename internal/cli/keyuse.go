@@ -16,19 +16,19 @@ import (
 
 // printStored prints the result of get or list. On a terminal, it adds the last use of keys.
 func (s *commands) printStored(ctx context.Context, client *adminclient.Client, in *input, data json.RawMessage) error {
-	table := s.Flags.Output == session.FormatTable
+	asTable := s.Flags.Output == session.FormatTable
 	keysOnTerminal := s.Terminal && in.kind.Name == "key"
-	if !keysOnTerminal || (!table && !display.IsObject(data)) {
+	if !keysOnTerminal || (!asTable && !display.IsObject(data)) {
 		return s.Print(in.kind, data)
 	}
 	var uses traffic.KeyUses
-	query := url.Values{"namespace": {in.key().Namespace}, "key": {in.word("name")}}
+	query := url.Values{"namespace": {in.key().Namespace}, "key": {in.stringValue("name")}}
 	response, err := client.Untraced().Data(ctx, adminclient.Get(query, "stats", "keys"))
 	if err != nil || json.Unmarshal(response, &uses) != nil || len(uses.Keys) == 0 { // older servers lack the endpoint
 		return s.Print(in.kind, data)
 	}
 	s.WarnMissing(uses.Missing)
-	if table {
+	if asTable {
 		return s.printKeyTable(in.kind, data, uses)
 	}
 	fmt.Fprintln(s.Stderr, "last used:", display.LastUse(uses.Keys[0], uses.Missing))
@@ -42,20 +42,20 @@ func (s *commands) printKeyTable(kind *resource.Kind, data json.RawMessage, uses
 	if err != nil {
 		return err
 	}
-	used := map[[2]string]string{}
+	lastUse := map[[2]string]string{}
 	for _, k := range uses.Keys {
-		used[[2]string{k.Namespace, k.Name}] = display.LastUse(k, uses.Missing)
+		lastUse[[2]string{k.Namespace, k.Name}] = display.LastUse(k, uses.Missing)
 	}
 	for _, row := range rows {
 		row[column] = display.Quote(
-			used[[2]string{display.Cell(nil, row["namespace"]), display.Cell(nil, row["name"])}],
+			lastUse[[2]string{display.Cell(nil, row["namespace"]), display.Cell(nil, row["name"])}],
 		)
 		delete(row, "hash")
 	}
 	if data, err = resource.PlainJSON(rows); err != nil {
 		return err
 	}
-	wider := *kind
-	wider.Fields = slices.Concat(kind.Fields, []resource.Field{{Name: column}})
-	return s.Print(&wider, data)
+	withLastUse := *kind
+	withLastUse.Fields = slices.Concat(kind.Fields, []resource.Field{{Name: column}})
+	return s.Print(&withLastUse, data)
 }

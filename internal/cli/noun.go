@@ -85,12 +85,12 @@ func (s *commands) nounCommands() []*cobra.Command {
 			Use: kind.Name, Aliases: append([]string{kind.Plural}, kind.Aliases...),
 			Short: "Manage " + kind.Plural, Long: kind.Help + "\n\n" + fieldHelp(kind, everyField),
 			GroupID: session.GroupResources,
-			Example: example(s.Name, kind, verbs[0]),
+			Example: exampleText(s.Name, kind, verbs[0]),
 			RunE:    session.HelpOrNoTopic,
 		}
 		for _, v := range verbs {
 			if display.IsBearer(kind) && v.name == "create" {
-				v.fields = keyToMake
+				v.fields = newKeyFields
 				v.run = runCreateKey
 			}
 			noun.AddCommand(s.verbCommand(kind, v))
@@ -118,22 +118,22 @@ func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 		shown = kind
 	}
 	cmd := &cobra.Command{
-		Use:     v.name + usage(kind, allowed, required),
+		Use:     v.name + usageSuffix(kind, allowed, required),
 		Aliases: v.aliases,
-		Short:   summary(kind, v),
-		Long:    summary(kind, v) + ".\n\n" + fieldHelp(kind, v.fields),
-		Example: example(s.Name, kind, v),
+		Short:   verbSummary(kind, v),
+		Long:    verbSummary(kind, v) + ".\n\n" + fieldHelp(kind, v.fields),
+		Example: exampleText(s.Name, kind, v),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s.warnAboutFile(cmd, args)
 			in, err := s.readInput(kind, args, allowed)
 			if err != nil {
 				return err
 			}
-			if err := in.require(s.required(kind, required)); err != nil {
+			if err := in.require(s.requiredKeys(kind, required)); err != nil {
 				return err
 			}
 			if !v.several {
-				if err := in.one(); err != nil {
+				if err := in.checkOneNamespace(); err != nil {
 					return err
 				}
 			}
@@ -196,7 +196,7 @@ func runList(ctx context.Context, s *commands, client *adminclient.Client, in *i
 	}
 	var within []string
 	for _, name := range without(in.kind.KeyFields(), in.kind.KeyFields()[len(in.kind.KeyFields())-1]) {
-		within = append(within, in.word(name))
+		within = append(within, in.stringValue(name))
 	}
 	data, err := client.List(ctx, in.kind, within...)
 	if err != nil {

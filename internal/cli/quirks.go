@@ -21,7 +21,7 @@ var echoed = map[string]map[string]string{
 func (in *input) echo(terminal bool) []byte {
 	shown := &input{kind: in.kind, values: maps.Clone(in.values)}
 	for _, f := range in.kind.Fields {
-		if f.Secret && in.word(f.Name) != "" {
+		if f.Secret && in.stringValue(f.Name) != "" {
 			shown.values[f.Name] = display.Quote(resource.Redacted)
 		}
 	}
@@ -57,7 +57,7 @@ func deduce(in *input, p pair) {
 		return
 	}
 	extension := strings.ToLower(filepath.Ext(p.value))
-	if in.bundle {
+	if in.bundled {
 		extension = ".js"
 	}
 	if value, ok := rule.byExtension[extension]; ok {

@@ -74,7 +74,7 @@ on one that would be deleted. If it changed or deleted secrets, keys or tokens,
 --credentials must say what to do with them. The plan lists the values that are
 dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
 		Example: "  " + s.Name + " revert 1240 --dry-run",
-		Args:    takesIndex("revert"), ValidArgsFunction: s.completeIndexes,
+		Args:    indexArg("revert"), ValidArgsFunction: s.completeIndexes,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			index, err := strconv.ParseUint(args[0], 10, 64)
 			if err != nil {
@@ -122,7 +122,7 @@ undoes the first. Asks for confirmation if run in a terminal.`,
 		),
 		ValidArgsFunction: s.completeKindAndName,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			kind, err := kindOf(args[0])
+			kind, err := parseKind(args[0])
 			if err != nil {
 				return err
 			}
@@ -131,7 +131,7 @@ undoes the first. Asks for confirmation if run in a terminal.`,
 			if err != nil {
 				return err
 			}
-			if err := errors.Join(in.require(required), in.one()); err != nil {
+			if err := errors.Join(in.require(required), in.checkOneNamespace()); err != nil {
 				return err
 			}
 			return s.Connected(cmd, func(client *adminclient.Client) error {
