@@ -132,13 +132,17 @@ func (s *commands) completeArgs(kind *resource.Kind, allowed []string) cobra.Com
 	nameField := kind.KeyFields()[len(kind.KeyFields())-1]
 	isName := func(arg string) bool { return !strings.Contains(arg, "=") || strings.HasPrefix(arg, nameField+"=") }
 	return func(cmd *cobra.Command, args []string, word string) ([]cobra.Completion, cobra.ShellCompDirective) {
+		// A word without "=" is the name of the resource.
 		field, _, isPair := strings.Cut(word, "=")
 		if !isPair {
 			field = nameField
 		}
+
+		// A field that is named after a kind refers to a resource of that kind.
 		target, takesExisting := resource.ByName(field)
 		if field == nameField {
-			target, takesExisting = kind, cmd.Name() != "create" && !slices.ContainsFunc(args, isName)
+			target = kind
+			takesExisting = cmd.Name() != "create" && !slices.ContainsFunc(args, isName)
 		}
 		takesStoredName := takesExisting && slices.Contains(allowed, field)
 		if f, ok := kind.FieldByName(field); ok && takesStoredName && !f.Secret {

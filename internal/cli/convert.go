@@ -71,9 +71,9 @@ func invalidJSON(p pair, data []byte) error {
 	if syntaxErr, ok := errors.AsType[*json.SyntaxError](err); ok && syntaxErr.Offset > 0 {
 		before := data[:syntaxErr.Offset-1]
 		rest := data[syntaxErr.Offset-1:]
-		place += fmt.Sprintf(
-			" at line %d, byte %d", 1+bytes.Count(before, []byte("\n")), len(before)-bytes.LastIndexByte(before, '\n'),
-		)
+		line := 1 + bytes.Count(before, []byte("\n"))
+		column := len(before) - bytes.LastIndexByte(before, '\n')
+		place += fmt.Sprintf(" at line %d, byte %d", line, column)
 		err = manifest.NotJSON(rest, err)
 	}
 	return fmt.Errorf("error parsing values: invalid json for key '%s'%s: %w", p.key, place, err)

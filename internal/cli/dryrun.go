@@ -35,20 +35,16 @@ func (s *commands) dryRun(ctx context.Context, cmd *cobra.Command, client *admin
 			return withLinked(ctx, client, in.key(), err)
 		}
 		s.Warn(effects.Warnings...)
-		applied.Index, applied.ReadOnly, applied.Results = effects.Index, effects.ReadOnly, append(applied.Results, effects.Each...)
+		applied.Index = effects.Index
+		applied.ReadOnly = effects.ReadOnly
+		applied.Results = append(applied.Results, effects.Each...)
 	}
 	data, err := resource.PlainJSON(applied)
 	if err != nil {
 		return err
 	}
-	return cmp.Or(
-		plan.Show(
-			s.Session,
-			cmd,
-			&plan.Plan{Ops: ops, Effects: &adminclient.Effects{Each: applied.Results, JSON: data}},
-		),
-		s.CheckStrict(),
-	)
+	p := &plan.Plan{Ops: ops, Effects: &adminclient.Effects{Each: applied.Results, JSON: data}}
+	return cmp.Or(plan.Show(s.Session, cmd, p), s.CheckStrict())
 }
 
 func setOperations(

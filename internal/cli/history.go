@@ -31,11 +31,7 @@ func (s *commands) historyCommand() *cobra.Command {
 Each line is a transaction; pass its index to revert to undo it.`,
 		Example: "  " + s.Name + " history\n  " + s.Name + " history route users\n  " +
 			s.Name + " history show 1240",
-		Args: session.ArgCount(
-			0,
-			2,
-			"input error: history takes a kind and a name, as in history route users",
-		),
+		Args:              session.ArgCount(0, 2, "input error: history takes a kind and a name, as in history route users"),
 		ValidArgsFunction: s.completeKindAndName,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			query := url.Values{
@@ -106,9 +102,7 @@ func (s *commands) printHistory(transactions []resource.Transaction, limit int) 
 				withAuthor,
 				strconv.FormatUint(t.Index, 10),
 				t.Time.Local().Format("2006-01-02 15:04:05"),
-				display.Shorten(
-					display.Line(cmp.Or(t.Author, "-")),
-				),
+				display.Shorten(display.Line(cmp.Or(t.Author, "-"))),
 				display.Line(cmp.Or(t.Source, "api")),
 				summarizeChanges(t),
 			)
@@ -147,12 +141,8 @@ func summarizeChanges(tx resource.Transaction) string {
 		text = fmt.Sprintf("reverted %d: ", tx.Reverts)
 	}
 	for i, c := range tx.Changes {
-		entry := plan.Signs[c.Action] + " " + strings.Replace(
-			plan.NameOf(c.Kind, c.Key),
-			" "+resource.DefaultNamespace+"/",
-			" ",
-			1,
-		)
+		name := strings.Replace(plan.NameOf(c.Kind, c.Key), " "+resource.DefaultNamespace+"/", " ", 1)
+		entry := plan.Signs[c.Action] + " " + name
 		if i > 0 && len(text)+len(entry) > maxSummary {
 			return fmt.Sprintf("%s and %d more", text, len(tx.Changes)-i+tx.More)
 		}

@@ -47,9 +47,8 @@ func (s *commands) printKeyTable(kind *resource.Kind, data json.RawMessage, uses
 		lastUse[[2]string{k.Namespace, k.Name}] = display.LastUse(k, uses.Missing)
 	}
 	for _, row := range rows {
-		row[column] = display.Quote(
-			lastUse[[2]string{display.Cell(nil, row["namespace"]), display.Cell(nil, row["name"])}],
-		)
+		key := [2]string{display.Cell(nil, row["namespace"]), display.Cell(nil, row["name"])}
+		row[column] = display.Quote(lastUse[key])
 		delete(row, "hash")
 	}
 	if data, err = resource.PlainJSON(rows); err != nil {
