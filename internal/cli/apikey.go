@@ -17,7 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// newKeyFields are the fields of a key or a token that is created: it gets a name if none is given.
+// newKeyFields returns the fields for creating a key or a token. The name is optional, because one can be generated.
 func newKeyFields(k *resource.Kind) (allowed, required []string) {
 	allowed, required = everyField(k)
 	return allowed, without(required, "name")
@@ -28,15 +28,16 @@ func (in *input) needsValue() bool {
 	return display.IsBearer(in.kind) && in.stringValue("hash") == "" && in.stringValue("value") == ""
 }
 
-// warnAboutScope warns if -n appears to limit a new token. It cannot begin to do so, because scripts that pass -n to
-// every command rely on the tokens that they get.
+// warnAboutScope warns if -n appears to limit a new token. The flag cannot be made to limit it, because scripts that
+// pass -n to every command rely on getting tokens for all namespaces.
 func (s *commands) warnAboutScope(in *input) {
 	selectsNamespace := s.Flags.Namespace != "" && s.Flags.Namespace != session.AllNamespaces
 	if in.kind.Name != "token" || !selectsNamespace || in.values["namespaces"] != nil {
 		return
 	}
+
 	fix := "namespaces=" + display.Line(s.Flags.Namespace)
-	if in.stringValue("role") == resource.RoleAdmin { // which cannot be limited
+	if in.stringValue("role") == resource.RoleAdmin { // an admin token cannot be limited to namespaces
 		fix = "role=write " + fix
 	}
 	s.Warn(lint.UnscopedToken.New("this token is for all namespaces, because -n does not limit it: write %s", fix))
@@ -51,23 +52,28 @@ func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, 
 	if err := in.kind.CheckKey(in.key()); err != nil {
 		return fmt.Errorf("input error: %w", err)
 	}
+
 	if resource.Unexpanded(in.stringValue("value")) {
 		s.Warn(lint.GuessableCredential.At(in.key(), "value", "value %s", resource.UnexpandedProblem))
 	}
 	if err := s.CheckStrict(); err != nil {
 		return err
 	}
+
+	// A value or hash that the user has supplied is stored like any other resource.
 	if !in.needsValue() {
 		if err := in.hashValue(in.stringValue("value")); err != nil {
 			return err
 		}
 		return runCreate(ctx, s, client, in)
 	}
+
 	text := resource.NewKeyText(in.stringValue("name"))
 	if err := in.hashValue(text); err != nil {
 		return err
 	}
 	written, err := client.Put(ctx, in.key(), in.body(), adminclient.Condition{Absent: true})
+
 	if s.reportIfKept(in, err) {
 		if s.Flags.Output == session.FormatValue { // a script would go on with an empty credential
 			return errors.New("-o value has nothing to print, because the value of an existing one is not stored")
@@ -77,13 +83,16 @@ func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, 
 	if err != nil {
 		return err
 	}
+
 	sigpipe := make(chan os.Signal, 1)
 	signal.Notify(sigpipe, syscall.SIGPIPE) // so that a closed pipe is a write error
 	defer signal.Stop(sigpipe)
+
 	s.Warn(written.Warnings...)
 	fmt.Fprintln(s.Stderr, "keep the value: it is not stored, and cannot be shown again")
 	delete(in.values, "hash")
 	in.values["value"] = display.Quote(text)
+
 	if s.Flags.Output == session.FormatValue {
 		_, err = fmt.Fprintln(s.Stdout, text)
 	} else {
@@ -92,13 +101,15 @@ func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, 
 	if err == nil {
 		return nil
 	}
+
+	// Nobody has seen the value, so the credential is useless.
 	if deleteErr := client.Delete(ctx, in.key(), adminclient.Condition{}); deleteErr != nil {
 		return fmt.Errorf("%w; the value is lost, and deleting %s failed: %w", err, in.key(), deleteErr)
 	}
 	return fmt.Errorf("%w; %s was deleted, because its value could not be shown", err, in.key())
 }
 
-// hashValue puts the hash of a text, if there is one, in place of the text.
+// hashValue replaces the field value with the hash of text. It does nothing if text is empty.
 func (in *input) hashValue(text string) error {
 	if text == "" {
 		return nil
@@ -107,6 +118,7 @@ func (in *input) hashValue(text string) error {
 	if err != nil {
 		return fmt.Errorf("input error: %w", err)
 	}
+
 	delete(in.values, "value")
 	in.values["hash"] = display.Quote(hash)
 	return nil

@@ -30,6 +30,7 @@ func parseArgs(args []string) (pairs []pair, positional []string, err error) {
 			positional = append(positional, arg)
 			continue
 		}
+
 		p := pair{key: left, op: asText, value: value}
 		switch {
 		case strings.HasSuffix(left, ":"):
@@ -39,11 +40,12 @@ func parseArgs(args []string) (pairs []pair, positional []string, err error) {
 			p.key = strings.TrimSuffix(left, "@")
 			p.op = asFile
 		}
+
 		if p.key == "" {
 			return nil, nil, fmt.Errorf("invalid key-value pair: %s", arg)
 		}
 		if p.value == "" {
-			p.op = asText // nothing is nothing, whatever it was to be
+			p.op = asText // an empty value is neither parsed as JSON nor read as a file name
 		}
 		pairs = append(pairs, p)
 	}

@@ -20,7 +20,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Complete completes the word after args, for a program that this one is a command of.
+// Complete returns the shell completions of word, which follows args. It is for a program that embeds these commands,
+// such as Caddy.
 func (p Program) Complete(
 	ctx context.Context, args []string, word string,
 ) ([]cobra.Completion, cobra.ShellCompDirective) {
@@ -29,13 +30,15 @@ func (p Program) Complete(
 	if p.Run(ctx, commandLine, strings.NewReader(""), &out, io.Discard) != exitOK {
 		return nil, cobra.ShellCompDirectiveError
 	}
-	// A line for each completion, and then one with a colon and the directive.
+
+	// Cobra prints a line for each completion, and then one with a colon and the directive.
 	lines := strings.Split(strings.TrimSuffix(out.String(), "\n"), "\n")
 	last := len(lines) - 1
 	directive, err := strconv.Atoi(strings.TrimPrefix(lines[last], ":"))
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError
 	}
+
 	if strings.Contains(word, "=") && !strings.HasPrefix(word, "-") {
 		last = 0 // Caddy's bash script would repeat the field name, as in service=service=shop
 	}
@@ -52,12 +55,14 @@ func completeKeys(kind *resource.Kind, allowed []string) cobra.CompletionFunc {
 		if err != nil || strings.Contains(toComplete, "=") {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
+
 		var keys []cobra.Completion
 		for _, f := range kind.Fields {
 			given := slices.ContainsFunc(pairs, func(p pair) bool { return p.key == f.Name })
 			if given || !slices.Contains(allowed, f.Name) {
 				continue
 			}
+
 			op := "="
 			switch {
 			case f.Type == "bytes" || f.Secret:
@@ -77,7 +82,8 @@ const completionTimeout = 5 * time.Second
 // shellSafe matches the names that need no quoting. Others are not offered, because clients may choose document IDs.
 var shellSafe = regexp.MustCompile(`^\w[\w.@/-]*$`)
 
-// lookup decodes a response for a completion. It never prompts or prints; on an error, there is nothing to offer.
+// lookup makes a call for a completion and decodes the response. It never prompts or prints, and it ignores errors,
+// which leave nothing to offer.
 func (s *commands) lookup(cmd *cobra.Command, call adminclient.Call, into any) {
 	quiet := *s.Session
 	quiet.Stdin = strings.NewReader("")
@@ -85,6 +91,7 @@ func (s *commands) lookup(cmd *cobra.Command, call adminclient.Call, into any) {
 	quiet.Stderr = io.Discard
 	quiet.Terminal = false
 	quiet.Flags.Output = session.FormatJSON
+
 	ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
 	defer cancel()
 	_ = quiet.Connected(cmd, func(client *adminclient.Client) error {
@@ -102,6 +109,7 @@ func (s *commands) storedNames(
 	for _, p := range pairs {
 		given[p.key] = p.value
 	}
+
 	namespace := cmp.Or(given["namespace"], s.Flags.Namespace, resource.DefaultNamespace)
 	call := adminclient.Get(nil, "api", "v1", kind)
 	switch resource.MustKind(kind).Scope {
@@ -110,6 +118,7 @@ func (s *commands) storedNames(
 	case resource.InCollection:
 		call.Path = append(call.Path, namespace, given["collection"])
 	}
+
 	var stored []struct{ Name, ID string }
 	s.lookup(cmd, call, &stored)
 	for _, item := range stored {
@@ -131,6 +140,7 @@ func (s *commands) completeNames(kind string) cobra.CompletionFunc {
 func (s *commands) completeArgs(kind *resource.Kind, allowed []string) cobra.CompletionFunc {
 	nameField := kind.KeyFields()[len(kind.KeyFields())-1]
 	isName := func(arg string) bool { return !strings.Contains(arg, "=") || strings.HasPrefix(arg, nameField+"=") }
+
 	return func(cmd *cobra.Command, args []string, word string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		// A word without "=" is the name of the resource.
 		field, _, isPair := strings.Cut(word, "=")
@@ -144,8 +154,10 @@ func (s *commands) completeArgs(kind *resource.Kind, allowed []string) cobra.Com
 			target = kind
 			takesExisting = cmd.Name() != "create" && !slices.ContainsFunc(args, isName)
 		}
+
 		takesStoredName := takesExisting && slices.Contains(allowed, field)
 		if f, ok := kind.FieldByName(field); ok && takesStoredName && !f.Secret {
+			// Only the last item of a list such as field=a,b is completed.
 			start := strings.LastIndexAny(word, "=,") + 1
 			if found := s.storedNames(cmd, target.Name, args, word[start:]); len(found) > 0 {
 				for i := range found {
@@ -154,6 +166,7 @@ func (s *commands) completeArgs(kind *resource.Kind, allowed []string) cobra.Com
 				return found, cobra.ShellCompDirectiveNoFileComp
 			}
 		}
+
 		return completeKeys(kind, allowed)(cmd, args, word)
 	}
 }
@@ -180,6 +193,7 @@ func (s *commands) completeIndexes(
 	if filterHistory(query, args) == nil {
 		s.lookup(cmd, adminclient.Get(query, "history"), &transactions)
 	}
+
 	for _, t := range transactions {
 		indexes = append(
 			indexes, cobra.CompletionWithDesc(strconv.FormatUint(t.Index, 10), t.Time.Local().Format(time.DateTime)),

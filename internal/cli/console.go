@@ -18,7 +18,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 )
 
-// consoleCommand serves the console of the server on this machine.
+// consoleCommand returns the command that makes the server's web console available at a local URL.
 func (s *commands) consoleCommand() *cobra.Command {
 	listen := "localhost:0"
 	cmd := &cobra.Command{
@@ -33,15 +33,20 @@ commands can reach, with the same credentials. Only someone who knows the URL ca
 				return err
 			}
 			defer client.Close()
+
+			// Fail now if the server is unreachable or rejects the credentials.
 			if _, err := client.Do(cmd.Context(), adminclient.Call{
 				Method: http.MethodGet, Path: []string{"access"},
 			}); err != nil {
 				return err
 			}
+
 			listener, err := new(net.ListenConfig).Listen(cmd.Context(), "tcp", listen)
 			if err != nil {
 				return err
 			}
+
+			// Requests are forwarded with the user's credentials, so only a random path gives access.
 			secretPrefix := "/" + strings.ToLower(rand.Text())
 			errorLog := log.New(s.Stderr, "", 0)
 			server := &http.Server{
@@ -50,7 +55,8 @@ commands can reach, with the same credentials. Only someone who knows the URL ca
 			}
 			stop := context.AfterFunc(cmd.Context(), func() { server.Close() })
 			defer stop()
-			host, _, _ := net.SplitHostPort(listen) // as it was written: browsers know localhost
+
+			host, _, _ := net.SplitHostPort(listen) // keep the host as the user wrote it, such as localhost
 			_, port, _ := net.SplitHostPort(listener.Addr().String())
 			fmt.Fprintf(s.Stdout, "http://%s%s/dgate/\n", net.JoinHostPort(cmp.Or(host, "localhost"), port), secretPrefix)
 			fmt.Fprintln(s.Stderr, "open this address in your browser; press Ctrl+C to stop")
@@ -60,6 +66,7 @@ commands can reach, with the same credentials. Only someone who knows the URL ca
 			return nil
 		},
 	}
+
 	cmd.Flags().StringVar(&listen, "listen", listen, "`address` to listen on")
 	return cmd
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// convert turns a value as it was typed into the JSON of its field. readFile reads what asFile names.
+// convert turns a command-line value into the JSON of its field. readFile reads the file of a key@=file pair.
 func convert(field *resource.Field, p pair, readFile func(string) ([]byte, error)) (json.RawMessage, error) {
 	switch p.op {
 	case asJSON:
@@ -40,8 +40,8 @@ func convert(field *resource.Field, p pair, readFile func(string) ([]byte, error
 	}
 }
 
-// fromFile converts the content of a file: source code as base64, text and JSON as they are,
-// anything else as if it had been typed. The line break that ends a file is no part of a secret.
+// fromFile converts the content of a file. Source code becomes base64, text and JSON stay as they are, and anything
+// else is converted as if it had been typed. A secret loses its final line break.
 func fromFile(field *resource.Field, p pair, content []byte) (json.RawMessage, error) {
 	switch field.Type {
 	case "bytes":
@@ -55,19 +55,21 @@ func fromFile(field *resource.Field, p pair, content []byte) (json.RawMessage, e
 	case "strings", "int", "ints", "bool", "duration", "time":
 		return fromText(field, p, strings.TrimSpace(string(content)))
 	}
+
 	if !json.Valid(content) {
 		return nil, invalidJSON(p, content)
 	}
 	return content, nil
 }
 
-// invalidJSON says where a value stops being JSON, and why.
+// invalidJSON returns an error that says where and why data, the value of p, is not valid JSON.
 func invalidJSON(p pair, data []byte) error {
 	place := ""
 	err := json.Unmarshal(data, new(any))
 	if p.op == asFile {
 		place = " in " + p.value
 	}
+
 	if syntaxErr, ok := errors.AsType[*json.SyntaxError](err); ok && syntaxErr.Offset > 0 {
 		before := data[:syntaxErr.Offset-1]
 		rest := data[syntaxErr.Offset-1:]
@@ -79,16 +81,19 @@ func invalidJSON(p pair, data []byte) error {
 	return fmt.Errorf("error parsing values: invalid json for key '%s'%s: %w", p.key, place, err)
 }
 
+// fromText converts text to the JSON of the field's type. p is the argument that the text came from.
 func fromText(field *resource.Field, p pair, text string) (json.RawMessage, error) {
 	switch field.Type {
 	case "strings":
 		return fromCommaList(p, text)
+
 	case "int":
 		n, err := strconv.Atoi(text)
 		if errors.Is(err, strconv.ErrSyntax) {
 			return nil, fmt.Errorf("input error: %s must be an integer, not %q", p.key, text)
 		}
 		return encodeScalar(n, p, err)
+
 	case "ints":
 		numbers := []int{}
 		for _, item := range strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ' ' }) {
@@ -99,12 +104,14 @@ func fromText(field *resource.Field, p pair, text string) (json.RawMessage, erro
 			numbers = append(numbers, n)
 		}
 		return resource.PlainJSON(numbers)
+
 	case "bool":
 		b, err := strconv.ParseBool(text)
 		if err != nil {
 			return nil, fmt.Errorf("input error: %s must be true or false, not %q", p.key, text)
 		}
 		return resource.PlainJSON(b)
+
 	case "duration":
 		if strings.HasSuffix(p.key, "_ms") {
 			ms, err := strconv.ParseInt(text, 10, 64)
@@ -113,11 +120,14 @@ func fromText(field *resource.Field, p pair, text string) (json.RawMessage, erro
 			}
 			return fromMilliseconds(float64(ms), p, err)
 		}
+
 		d, err := duration.Parse(text)
 		if err == nil && d > 0 && d < time.Millisecond {
-			return display.Quote(d.String()), nil // the server takes such a number for one without its unit
+			// The server would take such a small number of nanoseconds for a value whose unit was forgotten.
+			return display.Quote(d.String()), nil
 		}
 		return encodeScalar(int64(d), p, err)
+
 	case "json":
 		if strings.HasPrefix(text, "{") || strings.HasPrefix(text, "[") {
 			return nil, fmt.Errorf(
@@ -125,12 +135,13 @@ func fromText(field *resource.Field, p pair, text string) (json.RawMessage, erro
 			)
 		}
 		return display.Quote(text), nil
-	default: // text, base64, and kinds of values that are newer than this code
+
+	default: // text, base64, and field types that this code does not know
 		return display.Quote(text), nil
 	}
 }
 
-// fromCommaList converts words between commas; the spaces around them are for the reader.
+// fromCommaList converts comma-separated values to a JSON list. Spaces around them are ignored.
 func fromCommaList(p pair, text string) (json.RawMessage, error) {
 	text = strings.TrimSpace(text)
 	switch {
@@ -144,13 +155,14 @@ func fromCommaList(p pair, text string) (json.RawMessage, error) {
 	return resource.PlainJSON(resource.SplitList(text))
 }
 
-// fromJSON converts a JSON value, as leniently as the original did: fractions are cut off, and a
-// string stands for a list or a duration too.
+// fromJSON converts a key:=json value as leniently as the original DGate CLI did: fractions are cut off, and a string
+// is also accepted for a list or a duration.
 func fromJSON(field *resource.Field, p pair) (json.RawMessage, error) {
 	var value any
 	if err := json.Unmarshal([]byte(p.value), &value); err != nil {
 		return nil, invalidJSON(p, []byte(p.value))
 	}
+
 	switch v := value.(type) {
 	case string:
 		if field.Type == "strings" || field.Type == "duration" {
@@ -164,6 +176,7 @@ func fromJSON(field *resource.Field, p pair) (json.RawMessage, error) {
 			return truncateNumber(p)
 		}
 	}
+
 	var out bytes.Buffer
 	if err := json.Compact(&out, []byte(p.value)); err != nil {
 		return nil, invalidJSON(p, []byte(p.value))
@@ -171,12 +184,14 @@ func fromJSON(field *resource.Field, p pair) (json.RawMessage, error) {
 	return out.Bytes(), nil
 }
 
-// truncateNumber cuts off the fraction of a number, and leaves those without one as precise as they are.
+// truncateNumber drops the fraction of a JSON number. An integer is not converted to a float, so it keeps its
+// precision.
 func truncateNumber(p pair) (json.RawMessage, error) {
 	text := strings.TrimSpace(p.value)
 	if _, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return json.RawMessage(text), nil
 	}
+
 	f, err := strconv.ParseFloat(text, 64)
 	if err == nil && math.Abs(f) >= 1<<63 {
 		err = strconv.ErrRange
@@ -184,6 +199,8 @@ func truncateNumber(p pair) (json.RawMessage, error) {
 	return encodeScalar(int64(f), p, err)
 }
 
+// fromMilliseconds converts milliseconds to the JSON of a duration, in nanoseconds. err is the error of parsing ms, if
+// any.
 func fromMilliseconds(ms float64, p pair, err error) (json.RawMessage, error) {
 	if err == nil && math.Abs(ms) >= float64(math.MaxInt64/int64(time.Millisecond)) {
 		err = strconv.ErrRange
@@ -191,7 +208,7 @@ func fromMilliseconds(ms float64, p pair, err error) (json.RawMessage, error) {
 	return encodeScalar(int64(ms*float64(time.Millisecond)), p, err)
 }
 
-// encodeScalar is the JSON of a value, unless err says that it is none.
+// encodeScalar returns the JSON of v. If err, the error of parsing v, is not nil, it returns an input error instead.
 func encodeScalar(v any, p pair, err error) (json.RawMessage, error) {
 	if err != nil {
 		if numErr := new(strconv.NumError); errors.As(err, &numErr) {

@@ -26,12 +26,14 @@ func (s *commands) safeDefaultsFlag(cmd *cobra.Command) {
 	)
 }
 
+// runCreate stores a resource and prints it. On a terminal, it asks before it replaces an existing one.
 func runCreate(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
 	if s.ifAbsent {
 		return createIfAbsent(ctx, s, client, in)
 	}
 
-	before, _ := client.Untraced().Get(ctx, in.key()) // if it cannot be read, there is nothing to tell
+	before, _ := client.Untraced().Get(ctx, in.key()) // only for the prompt and the note, so errors are ignored
+
 	// A script inherits the standard input of its terminal, so there is no prompt with redirected output either.
 	interactive := s.Terminal && session.IsTerminal(s.Stdin) && session.IsTerminal(s.Stderr)
 	if before != nil && interactive && !s.yes {
@@ -43,10 +45,12 @@ func runCreate(ctx context.Context, s *commands, client *adminclient.Client, in 
 			return err
 		}
 	}
+
 	written, err := in.put(ctx, client, in.body(), nil, adminclient.Condition{})
 	if err != nil {
 		return in.withHint(err)
 	}
+
 	if note := replaced(in.kind, in.key(), before, written.Object); note != "" {
 		fmt.Fprintln(s.Stderr, note)
 	}
@@ -57,6 +61,7 @@ func runCreate(ctx context.Context, s *commands, client *adminclient.Client, in 
 				"for the settings of a new project, repeat the command with --safe-defaults",
 		)
 	}
+
 	return s.Print(in.kind, in.echo(s.Terminal))
 }
 
@@ -78,7 +83,8 @@ func createIfAbsent(ctx context.Context, s *commands, client *adminclient.Client
 	return s.Print(in.kind, in.echo(s.Terminal))
 }
 
-// reportIfKept reports whether a write has failed only as --if-absent intends, and tells the user. err may be nil.
+// reportIfKept reports whether err only means that --if-absent has left an existing resource alone. If so, it also
+// tells the user. err may be nil.
 func (s *commands) reportIfKept(in *input, err error) bool {
 	if !s.ifAbsent || err == nil || resource.CodeOf(err) != resource.PreconditionFailed {
 		return false
@@ -87,16 +93,18 @@ func (s *commands) reportIfKept(in *input, err error) bool {
 	return true
 }
 
-// addSafeDefaults sets the fields of a namespace that were not given.
+// addSafeDefaults gives the fields of a namespace that the user has not set the values of --safe-defaults.
 func (in *input) addSafeDefaults() error {
 	data, err := resource.PlainJSON(resource.SafeNamespace(in.key().Name))
 	if err != nil {
 		return err
 	}
+
 	var values map[string]json.RawMessage
 	if err := json.Unmarshal(data, &values); err != nil {
 		return err
 	}
+
 	maps.Copy(values, in.values)
 	in.values = values
 	return nil

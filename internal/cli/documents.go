@@ -25,7 +25,7 @@ func (s *commands) documentFlags(cmd *cobra.Command, v verb) {
 	}
 }
 
-// requiredKeys are the keys that must be given, of those that usually must.
+// requiredKeys returns the keys that must be given: the usual ones, but without the ID if --all is set.
 func (s *commands) requiredKeys(kind *resource.Kind, usual []string) []string {
 	if s.all {
 		return without(usual, kind.KeyFields()[len(kind.KeyFields())-1])
@@ -42,6 +42,7 @@ func listDocuments(ctx context.Context, s *commands, client *adminclient.Client,
 	if err != nil {
 		return err
 	}
+
 	rows, err := display.Rows(data)
 	if err != nil {
 		return err
@@ -52,7 +53,8 @@ func listDocuments(ctx context.Context, s *commands, client *adminclient.Client,
 	return s.Print(in.kind, data)
 }
 
-// put stores the resource. A document ends when it is given, or else as before.
+// put stores body as the resource. A document expires at the expiresAt of the input, or else at that of before, which
+// has the fields of the stored document.
 func (in *input) put(
 	ctx context.Context,
 	client *adminclient.Client,
@@ -63,6 +65,7 @@ func (in *input) put(
 	if in.kind.Scope != resource.InCollection {
 		return client.Put(ctx, in.key(), body, cond)
 	}
+
 	expirySource := &input{kind: in.kind, values: before}
 	if in.values["expiresAt"] != nil {
 		expirySource = in
@@ -78,10 +81,12 @@ func deleteAll(ctx context.Context, client *adminclient.Client, in *input) error
 	return client.DeleteDocuments(ctx, namespace, collection)
 }
 
+// collection returns the collection that a command on all of its documents refers to.
 func (in *input) collection() (namespace, collection string, err error) {
 	if in.stringValue("id") != "" {
 		return "", "", errors.New("input error: either an id or --all, not both")
 	}
+
 	values := in.keyValues()
 	if values[0] == session.AllNamespaces {
 		return "", "", errors.New("input error: documents require a single namespace, not *")

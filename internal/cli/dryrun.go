@@ -28,6 +28,7 @@ func (s *commands) dryRun(ctx context.Context, cmd *cobra.Command, client *admin
 	if err != nil {
 		return err
 	}
+
 	applied := adminapi.Applied{Results: []adminapi.Effect{}}
 	for batch := range slices.Chunk(ops, divide.MaxOperations) {
 		effects, err := client.Plan(ctx, batch)
@@ -39,6 +40,7 @@ func (s *commands) dryRun(ctx context.Context, cmd *cobra.Command, client *admin
 		applied.ReadOnly = effects.ReadOnly
 		applied.Results = append(applied.Results, effects.Each...)
 	}
+
 	data, err := resource.PlainJSON(applied)
 	if err != nil {
 		return err
@@ -47,6 +49,7 @@ func (s *commands) dryRun(ctx context.Context, cmd *cobra.Command, client *admin
 	return cmp.Or(plan.Show(s.Session, cmd, p), s.CheckStrict())
 }
 
+// setOperations returns the operation that set would perform: a put that requires the version that was read.
 func setOperations(
 	ctx context.Context, _ *commands, client *adminclient.Client, in *input,
 ) ([]adminclient.Operation, error) {
@@ -58,6 +61,7 @@ func setOperations(
 	if err != nil {
 		return nil, err
 	}
+
 	if in.kind.Scope == resource.InCollection { // body is only the document's data
 		maps.Copy(before, in.values)
 		before["data"] = body
@@ -65,6 +69,7 @@ func setOperations(
 			return nil, err
 		}
 	}
+
 	obj, err := resource.Decode(in.kind, body, resource.Strict)
 	if err != nil {
 		return nil, fmt.Errorf("input error: %w", err)
@@ -73,12 +78,14 @@ func setOperations(
 	return []adminclient.Operation{{Put: obj, Version: &version}}, nil
 }
 
+// deleteOperations returns the operations that delete would perform. With --all, there is one for each document.
 func deleteOperations(
 	ctx context.Context, s *commands, client *adminclient.Client, in *input,
 ) (ops []adminclient.Operation, err error) {
 	if !s.all {
 		return []adminclient.Operation{{Delete: in.key()}}, nil
 	}
+
 	namespace, collection, err := in.collection()
 	if err != nil {
 		return nil, err

@@ -10,7 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// usageSuffix is what follows the verb in the first line of help.
+// usageSuffix returns the arguments that follow the verb in the usage line of its help.
 func usageSuffix(kind *resource.Kind, allowed, required []string) string {
 	name := kind.KeyFields()[len(kind.KeyFields())-1]
 	if !slices.Contains(allowed, name) {
@@ -25,11 +25,12 @@ func usageSuffix(kind *resource.Kind, allowed, required []string) string {
 	return " <" + name + ">"
 }
 
-// verbSummary is what a verb does, in a line.
+// verbSummary returns the one-line description of a verb for a kind.
 func verbSummary(kind *resource.Kind, v verb) string {
 	if !v.several {
 		return fmt.Sprintf(v.short, kind.Name)
 	}
+
 	text := fmt.Sprintf(v.short, kind.Plural)
 	switch kind.Scope {
 	case resource.InNamespace:
@@ -40,8 +41,8 @@ func verbSummary(kind *resource.Kind, v verb) string {
 	return text
 }
 
-// examplesOf are those of a verb and kind: if none are written, the name that is created in the
-// first one of create is enough.
+// examplesOf returns the example arguments of a verb for a kind. If the kind has none for that verb, a verb for one
+// resource gets the name from the first example of create.
 func examplesOf(kind *resource.Kind, v verb) []string {
 	lines := kind.Examples[v.name]
 	switch {
@@ -50,11 +51,12 @@ func examplesOf(kind *resource.Kind, v verb) []string {
 	case v.several:
 		return []string{"-o table"}
 	}
+
 	name, _, _ := strings.Cut(kind.Examples["create"][0], " ")
 	return []string{name}
 }
 
-// exampleText is what help shows of them.
+// exampleText returns the examples of a verb as whole command lines, for its help.
 func exampleText(program string, kind *resource.Kind, v verb) string {
 	var lines []string
 	for _, line := range examplesOf(kind, v) {
@@ -75,6 +77,7 @@ func fieldHelp(kind *resource.Kind, fields func(*resource.Kind) (allowed, requir
 	if len(allowed) == 0 {
 		return "It takes no fields."
 	}
+
 	var b strings.Builder
 	b.WriteString("Fields:\n")
 	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
@@ -82,6 +85,7 @@ func fieldHelp(kind *resource.Kind, fields func(*resource.Kind) (allowed, requir
 		if !slices.Contains(allowed, f.Name) {
 			continue
 		}
+
 		typeName := cmp.Or(typeHelp[f.Type], f.Type)
 		requirement := "optional"
 		switch {
@@ -92,6 +96,7 @@ func fieldHelp(kind *resource.Kind, fields func(*resource.Kind) (allowed, requir
 		}
 		_, _ = table.Write([]byte("  " + f.Name + "\t" + typeName + "\t" + requirement + "\t" + f.Help + "\n"))
 	}
-	_ = table.Flush() // a strings.Builder takes everything
+
+	_ = table.Flush() // writing to a strings.Builder cannot fail
 	return strings.TrimRight(b.String(), "\n")
 }

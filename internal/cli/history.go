@@ -18,11 +18,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// historyCommand lists what people have changed.
+// historyCommand returns the command that lists transactions.
 func (s *commands) historyCommand() *cobra.Command {
 	var author string
 	var before uint64
 	limit := 20
+
 	cmd := &cobra.Command{
 		Use:     "history [<kind> [<name>]]",
 		Short:   "Show the change history (audit log)",
@@ -45,6 +46,7 @@ Each line is a transaction; pass its index to revert to undo it.`,
 			if err := filterHistory(query, args); err != nil {
 				return err
 			}
+
 			show := session.Decoded(func(transactions []resource.Transaction) error { return s.printHistory(transactions, limit) })
 			if s.ForPrograms(cmd) {
 				show = s.PrintData
@@ -52,6 +54,7 @@ Each line is a transaction; pass its index to revert to undo it.`,
 			return s.Call(cmd, adminclient.Get(query, "history"), show)
 		},
 	}
+
 	cmd.Flags().StringVar(&author, "author", "", "only changes made by this `name`")
 	cmd.Flags().IntVar(&limit, "limit", limit, "the `number` of transactions to show, up to 1000")
 	cmd.Flags().Uint64Var(&before, "before", 0, "only transactions before this `index`")
@@ -60,7 +63,7 @@ Each line is a transaction; pass its index to revert to undo it.`,
 	return cmd
 }
 
-// parseKind finds a kind by a word of the command line.
+// parseKind returns the kind that a command-line argument names.
 func parseKind(word string) (*resource.Kind, error) {
 	kind, ok := resource.ByName(word)
 	if !ok {
@@ -86,16 +89,18 @@ func filterHistory(query url.Values, args []string) error {
 	return nil
 }
 
+// printHistory prints a table of transactions. If there are limit of them, it also says how to get older ones.
 func (s *commands) printHistory(transactions []resource.Transaction, limit int) error {
 	if len(transactions) == 0 {
 		_, err := fmt.Fprintln(s.Stdout, "no changes")
 		return err
 	}
+
 	withAuthor := slices.ContainsFunc(transactions, func(t resource.Transaction) bool { return t.Author != "" })
 	table := display.Tabbed(func(w *tabwriter.Writer) {
 		fmt.Fprintln(w, strings.Join(historyRow(withAuthor, "INDEX", "TIME", "AUTHOR", "SOURCE", "CHANGES"), "\t"))
 		for _, t := range transactions {
-			if s.Terminal { // scripts rely on the subject
+			if s.Terminal { // scripts rely on Author, so only a terminal shows Person
 				t.Author = cmp.Or(t.Person, t.Author)
 			}
 			row := historyRow(
@@ -109,6 +114,7 @@ func (s *commands) printHistory(transactions []resource.Transaction, limit int) 
 			fmt.Fprintln(w, strings.Join(row, "\t"))
 		}
 	})
+
 	if _, err := s.Stdout.Write(display.TrimLines(table)); err != nil || len(transactions) < limit {
 		return err
 	}
@@ -116,7 +122,7 @@ func (s *commands) printHistory(transactions []resource.Transaction, limit int) 
 	return err
 }
 
-// historyRow leaves out the author where nobody has to say who he is.
+// historyRow returns the cells of a row, with or without the author's column.
 func historyRow(withAuthor bool, index, time, author, source, changes string) []string {
 	if !withAuthor {
 		return []string{index, time, source, changes}
@@ -124,12 +130,13 @@ func historyRow(withAuthor bool, index, time, author, source, changes string) []
 	return []string{index, time, author, source, changes}
 }
 
-// summarizeChanges is what a transaction did, on a line that is not too long.
+// summarizeChanges describes a transaction in one short line.
 func summarizeChanges(tx resource.Transaction) string {
 	const maxSummary = 70
 	if len(tx.Changes) == 0 {
 		return "restored a backup"
 	}
+
 	var text string
 	switch {
 	case tx.Changes[0].Kind == resource.CanaryKind && tx.Canary != nil:
@@ -140,6 +147,7 @@ func summarizeChanges(tx resource.Transaction) string {
 	if tx.Reverts != 0 {
 		text = fmt.Sprintf("reverted %d: ", tx.Reverts)
 	}
+
 	for i, c := range tx.Changes {
 		name := strings.Replace(plan.NameOf(c.Kind, c.Key), " "+resource.DefaultNamespace+"/", " ", 1)
 		entry := plan.Signs[c.Action] + " " + name
@@ -171,7 +179,7 @@ func (s *commands) showHistoryCommand() *cobra.Command {
 	return cmd
 }
 
-// indexArg is for commands about one transaction.
+// indexArg returns a check that a command has exactly one argument, the index of a transaction.
 func indexArg(command string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		if len(args) == 1 {
@@ -183,6 +191,7 @@ func indexArg(command string) cobra.PositionalArgs {
 	}
 }
 
+// printTransaction prints a transaction with the fields that it changed.
 func (s *commands) printTransaction(tx resource.Transaction) error {
 	by := ""
 	if tx.Author != "" {
@@ -195,6 +204,7 @@ func (s *commands) printTransaction(tx resource.Transaction) error {
 		s.Stdout, "transaction %d%s, %s (%s)\n", tx.Index, by, tx.Time.Local().Format("2006-01-02 15:04:05"),
 		display.Line(cmp.Or(tx.Source, "api")),
 	)
+
 	switch {
 	case tx.Reverts != 0:
 		fmt.Fprintf(s.Stdout, "reverted %d\n", tx.Reverts)
@@ -206,6 +216,7 @@ func (s *commands) printTransaction(tx resource.Transaction) error {
 	case len(tx.Changes) == 0:
 		fmt.Fprintln(s.Stdout, "restored a backup")
 	}
+
 	for _, c := range tx.Changes {
 		plan.ShowChange(s.Session, c.Action, c.Kind, c.Key, c.Fields)
 		projectShown := slices.ContainsFunc(c.Fields, func(d resource.Difference) bool { return d.Field == "project" })

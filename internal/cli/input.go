@@ -15,21 +15,22 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// input is what the arguments of one command say about a resource.
+// input holds the fields of a resource that the arguments of one command give.
 type input struct {
 	kind    *resource.Kind
 	values  map[string]json.RawMessage // by field name
 	pairs   []pair                     // as they were typed
-	bundled bool                       // whether packages are in the code of a file now
+	bundled bool                       // whether npm packages were bundled into the code of a file
 }
 
-// readInput reads arguments that may set the fields allowed. A positional argument is the last of
-// the key fields: the name.
+// readInput parses arguments that may set the allowed fields. A positional argument is the value of the last key field,
+// which is the resource's name or ID.
 func (s *commands) readInput(kind *resource.Kind, args []string, allowed []string) (*input, error) {
 	pairs, positional, err := parseArgs(args)
 	if err != nil {
 		return nil, err
 	}
+
 	keys := kind.KeyFields()
 	nameField := keys[len(keys)-1]
 	// In "name=a b", b is reported as an unexpected argument, and not as a second name.
@@ -42,13 +43,14 @@ func (s *commands) readInput(kind *resource.Kind, args []string, allowed []strin
 	if len(positional) > 0 {
 		return nil, fmt.Errorf("input error: unexpected argument %q; values are given as key=value", positional[0])
 	}
+
 	if s.Flags.Namespace != "" && slices.Contains(allowed, "namespace") {
 		pairs = append(pairs, pair{key: "namespace", op: asText, value: s.Flags.Namespace})
 	}
 	return s.readPairs(kind, pairs, allowed)
 }
 
-// setsOtherValue tells whether the pairs give a field another value than word.
+// setsOtherValue reports whether one of the pairs sets field to something other than value.
 func setsOtherValue(kind *resource.Kind, pairs []pair, field, value string) bool {
 	return slices.ContainsFunc(pairs, func(p pair) bool {
 		f, ok := kind.FieldByName(p.key)
@@ -56,7 +58,7 @@ func setsOtherValue(kind *resource.Kind, pairs []pair, field, value string) bool
 	})
 }
 
-// readPairs converts pairs to fields.
+// readPairs converts pairs to fields. It rejects keys that are not allowed, and a field that gets two different values.
 func (s *commands) readPairs(kind *resource.Kind, pairs []pair, allowed []string) (*input, error) {
 	in := &input{kind: kind, values: map[string]json.RawMessage{}, pairs: pairs}
 	var unused []string
@@ -66,6 +68,7 @@ func (s *commands) readPairs(kind *resource.Kind, pairs []pair, allowed []string
 			unused = append(unused, p.key)
 			continue
 		}
+
 		value, err := convert(field, p, func(name string) ([]byte, error) { return s.readFieldFile(in, field, name) })
 		if err != nil {
 			return nil, err
@@ -75,18 +78,20 @@ func (s *commands) readPairs(kind *resource.Kind, pairs []pair, allowed []string
 		}
 		in.values[field.Name] = value
 	}
+
 	if len(unused) > 0 {
 		return nil, fmt.Errorf(
 			"input error: unused keys found - %s%s", strings.Join(unused, ", "), suggestKey(unused, allowed),
 		)
 	}
+
 	for _, p := range pairs {
 		deduce(in, p)
 	}
 	return in, nil
 }
 
-// suggestKey names the nearest key to the first that is unknown.
+// suggestKey returns a hint with the allowed key that is closest to the first unknown one.
 func suggestKey(unused, allowed []string) string {
 	if len(allowed) == 0 {
 		return ""
@@ -94,7 +99,7 @@ func suggestKey(unused, allowed []string) string {
 	return resource.FieldHint(unused[0], "the keys are", allowed)
 }
 
-// require reports the fields that are missing.
+// require returns an error that names those of the fields that were not given, if there are any.
 func (in *input) require(fields []string) error {
 	var missing []string
 	for _, f := range fields {
@@ -108,7 +113,7 @@ func (in *input) require(fields []string) error {
 	return nil
 }
 
-// checkOneNamespace makes sure that a resource is meant, and not those of all namespaces.
+// checkOneNamespace returns an error if the input selects all namespaces instead of one.
 func (in *input) checkOneNamespace() error {
 	if in.kind.Scope != resource.Global && in.stringValue("namespace") == session.AllNamespaces {
 		return session.ErrAllNamespaces
@@ -126,6 +131,7 @@ func (in *input) withHint(err error) error {
 	if !ok {
 		return err
 	}
+
 	for _, p := range in.pairs {
 		field, ok := in.kind.FieldByName(p.key)
 		isAboutField := func(f *resource.FieldError) bool { return ok && f.Field == field.Name }
@@ -138,14 +144,14 @@ func (in *input) withHint(err error) error {
 	return err
 }
 
-// stringValue is the value of a text field, empty if it was not given.
+// stringValue returns the value of a string field, or "" if it was not given.
 func (in *input) stringValue(field string) string {
 	var text string
-	_ = json.Unmarshal(in.values[field], &text) // what is no text is refused with the whole object
+	_ = json.Unmarshal(in.values[field], &text) // a value of another type is rejected later, with the whole object
 	return text
 }
 
-// keyValues are the values of the key fields, with the defaults for those that were not given.
+// keyValues returns the values of the key fields, with the defaults for those that were not given.
 func (in *input) keyValues() []string {
 	var values []string
 	for _, name := range in.kind.KeyFields() {
@@ -160,10 +166,10 @@ func (in *input) keyValues() []string {
 
 func (in *input) key() resource.Key { return in.kind.KeyOf(in.keyValues()...) }
 
-// object is the JSON of what was given, in the order of the fields.
+// object returns the given fields as a JSON object, in the order in which the kind lists them.
 func (in *input) object() json.RawMessage { return in.render(nil) }
 
-// body is what is sent to store the resource: the object, or the data of a document.
+// body returns the request body that stores the resource: the object, or the data of a document.
 func (in *input) body() json.RawMessage {
 	if in.kind.Scope == resource.InCollection {
 		return in.values["data"]
@@ -171,7 +177,7 @@ func (in *input) body() json.RawMessage {
 	return in.object()
 }
 
-// render is object, with further fields and their values where they were not given.
+// render is like object, but takes fields that were not given from fallbacks, whose values are JSON.
 func (in *input) render(fallbacks map[string]string) json.RawMessage {
 	var members []display.Member
 	for _, f := range in.kind.Fields {
@@ -184,12 +190,14 @@ func (in *input) render(fallbacks map[string]string) json.RawMessage {
 	return display.ObjectOf(members)
 }
 
-// readFieldFile reads the file that a field is to have. Code gets the packages that it imports.
+// readFieldFile reads the file of a key@=file pair. Source code is bundled with the npm packages that it imports,
+// unless it comes from standard input.
 func (s *commands) readFieldFile(in *input, field *resource.Field, name string) ([]byte, error) {
 	content, err := s.ReadFile(name, in.kind.MaxBody)
 	if err != nil || field != display.SourceField(in.kind) || name == "-" {
 		return content, err
 	}
+
 	code, ok, err := npm.File{Path: name, Code: content, Limit: resource.MaxModuleSize}.Bundle()
 	if err != nil || !ok {
 		return content, err

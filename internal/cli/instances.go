@@ -18,11 +18,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// instanceCommand is about the lists that services take their addresses from.
+// instanceCommand returns the commands that manage the lists from which services take their addresses.
 func (s *commands) instanceCommand() *cobra.Command {
 	add := s.editInstancesCommand("add", "Add instances to a list")
 	remove := s.editInstancesCommand("remove", "Remove instances from a list; their open requests finish")
 	remove.Aliases = []string{"rm"}
+
 	instances := &cobra.Command{
 		Use: "instance", Aliases: []string{"instances"}, Short: "Add and remove the instances of services",
 		GroupID: session.GroupResources, RunE: session.HelpOrNoTopic, Example: add.Example,
@@ -53,6 +54,7 @@ func (s *commands) listInstancesCommand() *cobra.Command {
 	}
 }
 
+// editInstancesCommand returns the command for a verb, add or remove. The verb is also the field of the request body.
 func (s *commands) editInstancesCommand(verb, short string) *cobra.Command {
 	example := "instance " + verb + " orders 10.0.0.7:8080"
 	return &cobra.Command{
@@ -67,6 +69,7 @@ func (s *commands) editInstancesCommand(verb, short string) *cobra.Command {
 				if err != nil {
 					return err
 				}
+
 				var counts adminapi.InstanceCounts
 				emptied := json.Unmarshal(data, &counts) == nil && counts.Removed > 0 && counts.Total == 0
 				s.noteListUse(cmd.Context(), client.Untraced(), args[0], emptied)
@@ -76,8 +79,8 @@ func (s *commands) editInstancesCommand(verb, short string) *cobra.Command {
 	}
 }
 
-// noteListUse points out a name that may be mistyped. That is no error, because a list is filled before a service
-// switches to it. It also warns if a list that is in use has been emptied.
+// noteListUse prints a note if no service uses the list, because its name may be mistyped. That is not an error, since
+// a list is filled before a service switches to it. It also warns if a list that is in use has been emptied.
 func (s *commands) noteListUse(ctx context.Context, client *adminclient.Client, name string, emptied bool) {
 	used := false
 	err := plan.EachOf(
@@ -92,6 +95,7 @@ func (s *commands) noteListUse(ctx context.Context, client *adminclient.Client, 
 			return err
 		},
 	)
+
 	if used && emptied {
 		s.Warn(lint.NoInstances.New("the list of instances %s is now empty, so its services respond with 503", name))
 	}

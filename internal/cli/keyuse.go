@@ -21,12 +21,14 @@ func (s *commands) printStored(ctx context.Context, client *adminclient.Client, 
 	if !keysOnTerminal || (!asTable && !display.IsObject(data)) {
 		return s.Print(in.kind, data)
 	}
+
 	var uses traffic.KeyUses
 	query := url.Values{"namespace": {in.key().Namespace}, "key": {in.stringValue("name")}}
 	response, err := client.Untraced().Data(ctx, adminclient.Get(query, "stats", "keys"))
 	if err != nil || json.Unmarshal(response, &uses) != nil || len(uses.Keys) == 0 { // older servers lack the endpoint
 		return s.Print(in.kind, data)
 	}
+
 	s.WarnMissing(uses.Missing)
 	if asTable {
 		return s.printKeyTable(in.kind, data, uses)
@@ -42,7 +44,8 @@ func (s *commands) printKeyTable(kind *resource.Kind, data json.RawMessage, uses
 	if err != nil {
 		return err
 	}
-	lastUse := map[[2]string]string{}
+
+	lastUse := map[[2]string]string{} // by namespace and name
 	for _, k := range uses.Keys {
 		lastUse[[2]string{k.Namespace, k.Name}] = display.LastUse(k, uses.Missing)
 	}
@@ -54,6 +57,7 @@ func (s *commands) printKeyTable(kind *resource.Kind, data json.RawMessage, uses
 	if data, err = resource.PlainJSON(rows); err != nil {
 		return err
 	}
+
 	withLastUse := *kind
 	withLastUse.Fields = slices.Concat(kind.Fields, []resource.Field{{Name: column}})
 	return s.Print(&withLastUse, data)
