@@ -12,7 +12,7 @@ import (
 // capJoin replaces the join method of o with a version that limits the size of its result. The length function returns
 // the number of elements in the method's receiver.
 func (vm *VM) capJoin(o *goja.Object, length func(*goja.Object) goja.Value) error {
-	return vm.method(o, "join", 1, func(call goja.FunctionCall) goja.Value {
+	return vm.defineMethod(o, "join", 1, func(call goja.FunctionCall) goja.Value {
 		this := call.This.ToObject(vm.rt)
 		return vm.join(this, length(this), call.Argument(0))
 	})
@@ -20,8 +20,8 @@ func (vm *VM) capJoin(o *goja.Object, length func(*goja.Object) goja.Value) erro
 
 func lengthProperty(o *goja.Object) goja.Value { return o.Get("length") }
 
-// elements converts the length of an array-like object, and throws if it has too many elements.
-func (vm *VM) elements(what string, length goja.Value) int64 {
+// checkedLength converts the length of an array-like object, and throws if it has too many elements.
+func (vm *VM) checkedLength(what string, length goja.Value) int64 {
 	n := jsval.OrUndefined(length).ToInteger()
 	vm.capCount(what, float64(n))
 	return max(n, 0)
@@ -37,7 +37,7 @@ func (vm *VM) join(o *goja.Object, length, separator goja.Value) goja.Value {
 	}
 	vm.joining = append(vm.joining, o)
 	defer func() { vm.joining = vm.joining[:len(vm.joining)-1] }()
-	n := vm.elements("join", length)
+	n := vm.checkedLength("join", length)
 	sep := vm.rt.ToValue(",").(goja.String)
 	if !goja.IsUndefined(separator) {
 		sep = vm.toString(separator)
@@ -65,9 +65,9 @@ func (vm *VM) join(o *goja.Object, length, separator goja.Value) goja.Value {
 // checkElements throws if the receiver has too many elements.
 func (vm *VM) checkElements(name string, call *goja.FunctionCall) { vm.capLength(name, call.This) }
 
-// keepTies wraps the comparator of a sort. goja reads the result -0, as from -1 * (a - b), as "less", which would
+// keepSortStable wraps the comparator of a sort. goja reads the result -0, as from -1 * (a - b), as "less", which would
 // reverse equal elements.
-func (vm *VM) keepTies(_ string, call *goja.FunctionCall) {
+func (vm *VM) keepSortStable(_ string, call *goja.FunctionCall) {
 	if _, ok := goja.AssertFunction(call.Argument(0)); !ok {
 		return
 	}
@@ -112,7 +112,7 @@ func (vm *VM) checkConcat(name string, call *goja.FunctionCall) {
 // result is always a plain array.
 func (vm *VM) flat(call goja.FunctionCall) goja.Value {
 	o := call.This.ToObject(vm.rt)
-	n := vm.elements("flat", o.Get("length"))
+	n := vm.checkedLength("flat", o.Get("length"))
 	depth := int64(1)
 	if v := call.Argument(0); !goja.IsUndefined(v) {
 		depth = v.ToInteger()
@@ -120,7 +120,7 @@ func (vm *VM) flat(call goja.FunctionCall) goja.Value {
 	return vm.rt.NewArray(vm.flatten(nil, o, n, depth, 0)...)
 }
 
-func (vm *VM) flatten(to []any, o *goja.Object, n, depth int64, level int) []any {
+func (vm *VM) flatten(result []any, o *goja.Object, n, depth int64, level int) []any {
 	if level > vm.limits.Stack {
 		vm.Throw(&RangeError{"flat: arrays are nested too deeply"})
 	}
@@ -130,12 +130,12 @@ func (vm *VM) flatten(to []any, o *goja.Object, n, depth int64, level int) []any
 			continue
 		}
 		if inner, ok := v.(*goja.Object); ok && depth > 0 && jsval.IsArray(vm.rt, inner) {
-			to = vm.flatten(to, inner, vm.elements("flat", inner.Get("length")), depth-1, level+1)
+			result = vm.flatten(result, inner, vm.checkedLength("flat", inner.Get("length")), depth-1, level+1)
 		} else {
-			to = append(to, v)
+			result = append(result, v)
 		}
 		vm.checkpoint()
-		vm.capCount("flat", float64(len(to)))
+		vm.capCount("flat", float64(len(result)))
 	}
-	return to
+	return result
 }

@@ -19,10 +19,10 @@ import (
 // maxBigInt is the maximum size, in bits, of the result of a checked operation.
 const maxBigInt = 1 << 20
 
-func (vm *VM) tooBig() { vm.Throw(&RangeError{"Maximum BigInt size exceeded"}) }
+func (vm *VM) throwBigIntTooLarge() { vm.Throw(&RangeError{"Maximum BigInt size exceeded"}) }
 
-// bigOf returns the value of v if it is a BigInt, or nil.
-func bigOf(v goja.Value) *big.Int {
+// bigIntOf returns the value of v if it is a BigInt, or nil.
+func bigIntOf(v goja.Value) *big.Int {
 	if v == nil || jsval.IsObject(v) || v.ExportType() != jsval.BigIntType {
 		return nil
 	}
@@ -30,8 +30,8 @@ func bigOf(v goja.Value) *big.Int {
 	return n
 }
 
-// primitive implements ToPrimitive with the hint "number".
-func (vm *VM) primitive(v goja.Value) goja.Value {
+// toPrimitive implements ToPrimitive with the hint "number".
+func (vm *VM) toPrimitive(v goja.Value) goja.Value {
 	obj, ok := v.(*goja.Object)
 	if !ok {
 		return v
@@ -51,9 +51,9 @@ func (vm *VM) primitive(v goja.Value) goja.Value {
 	return v
 }
 
-// numeric converts v to a number or a BigInt.
-func (vm *VM) numeric(v goja.Value) goja.Value {
-	v = vm.primitive(v)
+// toNumeric converts v to a number or a BigInt.
+func (vm *VM) toNumeric(v goja.Value) goja.Value {
+	v = vm.toPrimitive(v)
 	if v.ExportType() == jsval.BigIntType {
 		return v
 	}
@@ -66,29 +66,29 @@ func (vm *VM) shift(call goja.FunctionCall) goja.Value {
 	// Converting an object can run script code, and JavaScript converts the left operand first. To keep that order,
 	// return a wrapper whose valueOf converts and checks v when the operator needs it.
 	if jsval.IsObject(v) {
-		later := vm.rt.CreateObject(nil)
-		_ = later.Set("valueOf", func(goja.FunctionCall) goja.Value {
-			return vm.shift(goja.FunctionCall{Arguments: []goja.Value{vm.primitive(v)}})
+		wrapper := vm.rt.CreateObject(nil)
+		_ = wrapper.Set("valueOf", func(goja.FunctionCall) goja.Value {
+			return vm.shift(goja.FunctionCall{Arguments: []goja.Value{vm.toPrimitive(v)}})
 		})
-		return later
+		return wrapper
 	}
-	if n := bigOf(v); n != nil && n.CmpAbs(big.NewInt(maxBigInt)) > 0 {
-		vm.tooBig()
+	if n := bigIntOf(v); n != nil && n.CmpAbs(big.NewInt(maxBigInt)) > 0 {
+		vm.throwBigIntTooLarge()
 	}
 	return v
 }
 
 // newPow returns the implementation of the ** operator.
 func (vm *VM) newPow() func(goja.FunctionCall) goja.Value {
-	ofNumbers := jsval.Native(vm.builtin("Math").Get("pow"))
+	mathPow := jsval.Native(vm.builtin("Math").Get("pow"))
 	return func(call goja.FunctionCall) goja.Value {
-		x := vm.numeric(call.Argument(0))
-		y := vm.numeric(call.Argument(1))
-		base := bigOf(x)
-		exponent := bigOf(y)
+		x := vm.toNumeric(call.Argument(0))
+		y := vm.toNumeric(call.Argument(1))
+		base := bigIntOf(x)
+		exponent := bigIntOf(y)
 		switch {
 		case base == nil && exponent == nil:
-			return ofNumbers(goja.FunctionCall{Arguments: []goja.Value{x, y}})
+			return mathPow(goja.FunctionCall{Arguments: []goja.Value{x, y}})
 		case base == nil || exponent == nil:
 			vm.ThrowType("Cannot mix BigInt and other types, use explicit conversions")
 		case exponent.Sign() < 0:
@@ -98,7 +98,7 @@ func (vm *VM) newPow() func(goja.FunctionCall) goja.Value {
 				exponent = big.NewInt(2 - int64(exponent.Bit(0)))
 			}
 		case exponent.BitLen() > 32 || (uint64(base.BitLen())-1)*exponent.Uint64() > maxBigInt:
-			vm.tooBig()
+			vm.throwBigIntTooLarge()
 		}
 		return vm.rt.ToValue(new(big.Int).Exp(base, exponent, nil))
 	}
@@ -108,7 +108,7 @@ func newBigInt(vm *VM) goja.Value {
 	original := vm.builtin("BigInt")
 	convert := jsval.Native(original)
 	fn := vm.Func("BigInt", 1, func(call goja.FunctionCall) goja.Value {
-		v := vm.primitive(call.Argument(0))
+		v := vm.toPrimitive(call.Argument(0))
 		if s, ok := v.(goja.String); ok {
 			return vm.parseBigInt(s)
 		}
@@ -118,15 +118,15 @@ func newBigInt(vm *VM) goja.Value {
 	_ = fn.DefineDataProperty("prototype", proto, goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE)
 	_ = proto.DefineDataProperty("constructor", fn, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 	_ = vm.localizeNumbers("BigInt")
-	_ = vm.method(fn, "asUintN", 2, func(call goja.FunctionCall) goja.Value { return vm.wrap(call, false) })
-	_ = vm.method(fn, "asIntN", 2, func(call goja.FunctionCall) goja.Value { return vm.wrap(call, true) })
+	_ = vm.defineMethod(fn, "asUintN", 2, func(call goja.FunctionCall) goja.Value { return vm.truncateBigInt(call, false) })
+	_ = vm.defineMethod(fn, "asIntN", 2, func(call goja.FunctionCall) goja.Value { return vm.truncateBigInt(call, true) })
 	return fn
 }
 
 // parseBigInt implements BigInt(string). Parsing takes quadratic time, so the length of s is limited.
 func (vm *VM) parseBigInt(s goja.String) goja.Value {
 	if s.Length() > maxBigInt/3 {
-		vm.tooBig()
+		vm.throwBigIntTooLarge()
 	}
 	text := strings.Trim(s.String(), whiteSpace)
 	digits := text
@@ -153,7 +153,7 @@ func (vm *VM) parseBigInt(s goja.String) goja.Value {
 	n, ok := new(big.Int).SetString(digits, base)
 	validOnlyInGo := ok && (digits[0] == '-' || digits[0] == '+' || strings.Contains(digits, "_"))
 	if !ok || validOnlyInGo {
-		vm.Throw(&SyntaxError{Message: "Cannot convert " + inspect.Truncate(s.String(), maxName) + " to a BigInt"})
+		vm.Throw(&SyntaxError{Message: "Cannot convert " + inspect.Truncate(s.String(), maxQuoted) + " to a BigInt"})
 	}
 	if text != "" && text[0] == '-' {
 		n.Neg(n)
@@ -164,12 +164,12 @@ func (vm *VM) parseBigInt(s goja.String) goja.Value {
 const (
 	// whiteSpace holds the characters that string-to-number conversions trim.
 	whiteSpace = "\t\n\v\f\r \u00a0\u1680\u2000\u2001\u2002\u2003\u2004\u2005\u2006\u2007\u2008\u2009\u200a\u2028\u2029\u202f\u205f\u3000\ufeff"
-	// maxName is the maximum length of a string quoted in a message.
-	maxName = 100
+	// maxQuoted is the maximum length of a string quoted in a message.
+	maxQuoted = 100
 )
 
-// wrap implements BigInt.asUintN and BigInt.asIntN.
-func (vm *VM) wrap(call goja.FunctionCall, signed bool) goja.Value {
+// truncateBigInt implements BigInt.asUintN and BigInt.asIntN.
+func (vm *VM) truncateBigInt(call goja.FunctionCall, signed bool) goja.Value {
 	bits := call.Argument(0).ToNumber().ToFloat()
 	if bits != bits {
 		bits = 0
@@ -177,28 +177,28 @@ func (vm *VM) wrap(call goja.FunctionCall, signed bool) goja.Value {
 	if bits <= -1 || bits > 1<<53-1 {
 		vm.Throw(&RangeError{"Invalid value: not (convertible to) a safe integer"})
 	}
-	v := vm.primitive(call.Argument(1))
-	x := bigOf(v)
+	v := vm.toPrimitive(call.Argument(1))
+	x := bigIntOf(v)
 	if x == nil {
 		if _, ok := v.(goja.String); !ok && (v.ExportType() == nil || v.ExportType().Kind() != reflect.Bool) {
 			vm.ThrowType("Cannot convert %s to a BigInt", v.String())
 		}
 		fn, _ := goja.AssertFunction(vm.rt.GlobalObject().Get("BigInt"))
-		x = bigOf(jsval.Must(fn(goja.Undefined(), v)))
+		x = bigIntOf(jsval.Must(fn(goja.Undefined(), v)))
 	}
 	size := x.BitLen() // excluding the sign
 	if x.Sign() < 0 {
 		size = new(big.Int).Not(x).BitLen()
 	}
-	free := int64(bits)
+	valueBits := int64(bits)
 	if signed {
-		free--
+		valueBits--
 	}
-	if int64(size) <= free && (signed || x.Sign() >= 0) {
+	if int64(size) <= valueBits && (signed || x.Sign() >= 0) {
 		return vm.rt.ToValue(x)
 	}
 	if bits > maxBigInt {
-		vm.tooBig()
+		vm.throwBigIntTooLarge()
 	}
 	modulus := new(big.Int).Lsh(big.NewInt(1), uint(bits))
 	n := new(big.Int).Mod(x, modulus)

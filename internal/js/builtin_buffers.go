@@ -21,18 +21,18 @@ func newBuffer(name string) func(*VM) goja.Value {
 }
 
 func (vm *VM) capBuffer(name string) goja.Value {
-	width := 1.0
+	elementSize := 1.0
 	vm.capTransfer()
 	if strings.HasPrefix(name, "Big") {
 		vm.rt.Get("BigInt")
 	}
 	if w := vm.builtin(name).Get("BYTES_PER_ELEMENT"); w != nil {
-		width = w.ToFloat()
+		elementSize = w.ToFloat()
 		vm.capTypedArrays(vm.builtin(name))
 	}
 	return vm.capConstructor(name, func(call *goja.ConstructorCall) {
-		n := vm.requested(call.Argument(0))
-		if n*width > float64(vm.limits.Heap) {
+		n := vm.requestedElements(call.Argument(0))
+		if n*elementSize > float64(vm.limits.Heap) {
 			vm.Throw(&RangeError{fmt.Sprintf("%s: more than %d bytes", name, vm.limits.Heap)})
 		}
 		if n > shortIteration {
@@ -72,20 +72,20 @@ const maxElements = 32 << 20
 
 // capTypedArrays adds limits to the methods that all typed arrays inherit from %TypedArray%. That class has no global
 // name, so it is reached through the argument, which may be any typed array constructor.
-func (vm *VM) capTypedArrays(one *goja.Object) {
-	common := one.Get("prototype").(*goja.Object).Prototype()
-	if vm.typed {
+func (vm *VM) capTypedArrays(constructor *goja.Object) {
+	sharedProto := constructor.Get("prototype").(*goja.Object).Prototype()
+	if vm.typedArraysCapped {
 		return
 	}
-	vm.typed = true
+	vm.typedArraysCapped = true
 	describe := jsval.Native(vm.builtin("Object").Get("getOwnPropertyDescriptor"))
 	length := jsval.Native(
-		describe(goja.FunctionCall{Arguments: []goja.Value{common, vm.rt.ToValue("length")}}).(*goja.Object).Get("get"),
+		describe(goja.FunctionCall{Arguments: []goja.Value{sharedProto, vm.rt.ToValue("length")}}).(*goja.Object).Get("get"),
 	)
-	_ = vm.capJoin(common, func(o *goja.Object) goja.Value { return length(goja.FunctionCall{This: o}) })
-	_ = vm.limit(common, "sort", vm.keepTies)
-	_ = vm.limit(common, "toSorted", vm.keepTies)
-	_ = vm.limit(one.Prototype(), "from", func(_ string, call *goja.FunctionCall) {
+	_ = vm.capJoin(sharedProto, func(o *goja.Object) goja.Value { return length(goja.FunctionCall{This: o}) })
+	_ = vm.limit(sharedProto, "sort", vm.keepSortStable)
+	_ = vm.limit(sharedProto, "toSorted", vm.keepSortStable)
+	_ = vm.limit(constructor.Prototype(), "from", func(_ string, call *goja.FunctionCall) {
 		if s, ok := call.Argument(0).(goja.String); ok { // goja cannot create a typed array from a primitive string
 			call.Arguments = append([]goja.Value{s.ToObject(vm.rt)}, call.Arguments[1:]...)
 		}
@@ -127,8 +127,8 @@ func (vm *VM) capConstructor(name string, check func(*goja.ConstructorCall)) *go
 	return capped
 }
 
-// requested returns the number of elements that a buffer constructor's argument specifies.
-func (vm *VM) requested(v goja.Value) float64 {
+// requestedElements returns the number of elements that a buffer constructor's argument specifies.
+func (vm *VM) requestedElements(v goja.Value) float64 {
 	obj, ok := v.(*goja.Object)
 	if !ok {
 		return v.ToFloat()

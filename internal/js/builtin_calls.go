@@ -99,30 +99,30 @@ func (vm *VM) capPrototypes() error {
 // proxy. A property lookup would then recurse forever without running any JavaScript. goja itself rejects only cycles
 // that contain no proxy.
 func (vm *VM) checkPrototype(v, proto goja.Value) {
-	first, _ := proto.(*goja.Object)
-	for first != nil && first.ExportType() != jsval.ProxyType {
-		first = first.Prototype()
+	firstProxy, _ := proto.(*goja.Object)
+	for firstProxy != nil && firstProxy.ExportType() != jsval.ProxyType {
+		firstProxy = firstProxy.Prototype()
 	}
-	changed, _ := v.(*goja.Object)
-	for changed != nil && changed.ExportType() == jsval.ProxyType {
-		p, _ := jsval.ProxyOf(changed)
-		changed = p.Target()
+	target, _ := v.(*goja.Object)
+	for target != nil && target.ExportType() == jsval.ProxyType {
+		p, _ := jsval.ProxyOf(target)
+		target = p.Target()
 	}
 	seen := map[*goja.Object]bool{}
-	for todo := []*goja.Object{first}; len(todo) > 0; todo = todo[1:] {
-		obj := todo[0]
+	for queue := []*goja.Object{firstProxy}; len(queue) > 0; queue = queue[1:] {
+		obj := queue[0]
 		vm.checkpoint()
 		if obj == nil || seen[obj] {
 			continue
 		}
 		seen[obj] = true
-		if obj == changed {
+		if obj == target {
 			vm.ThrowType("cyclic prototype: the target or handler of a proxy cannot inherit from that proxy")
 		}
 		if p, ok := jsval.ProxyOf(obj); ok {
-			todo = append(todo, p.Target(), p.Handler())
+			queue = append(queue, p.Target(), p.Handler())
 		} else {
-			todo = append(todo, obj.Prototype())
+			queue = append(queue, obj.Prototype())
 		}
 	}
 }

@@ -7,15 +7,15 @@ import "github.com/dop251/goja"
 // or advance an iterator. This package intercepts both operations and calls VM.checkpoint, which checks for an
 // interrupt.
 
-// stopped is the panic value that unwinds a native function after an interrupt.
-type stopped struct{ stack []goja.StackFrame }
+// interruptPanic is the panic value that unwinds a native function after an interrupt.
+type interruptPanic struct{ stack []goja.StackFrame }
 
-func (*stopped) Error() string { return "interrupted" }
+func (*interruptPanic) Error() string { return "interrupted" }
 
 // checkpoint stops the script if the watchdog has interrupted it. Long-running native functions call it. It costs one
 // atomic load.
 func (vm *VM) checkpoint() {
 	if vm.halt.Load() {
-		panic(&stopped{vm.rt.CaptureCallStack(0, nil)})
+		panic(&interruptPanic{vm.rt.CaptureCallStack(0, nil)})
 	}
 }

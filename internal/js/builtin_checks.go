@@ -34,18 +34,18 @@ func tooLong(what string, n int) error {
 // arguments.
 func (vm *VM) limit(o *goja.Object, name string, check func(name string, call *goja.FunctionCall)) error {
 	fn := o.Get(name).(*goja.Object)
-	return vm.limited(o, name, int(fn.Get("length").ToInteger()), jsval.Native(fn), check)
+	return vm.defineChecked(o, name, int(fn.Get("length").ToInteger()), jsval.Native(fn), check)
 }
 
-// limited defines a method on o that runs the check function and then the original implementation.
-func (vm *VM) limited(
+// defineChecked defines a method on o that runs the check function and then the original implementation.
+func (vm *VM) defineChecked(
 	o *goja.Object,
 	name string,
 	arity int,
 	original func(goja.FunctionCall) goja.Value,
 	check func(name string, call *goja.FunctionCall),
 ) error {
-	return vm.method(o, name, arity, func(call goja.FunctionCall) goja.Value {
+	return vm.defineMethod(o, name, arity, func(call goja.FunctionCall) goja.Value {
 		check(name, &call)
 		return original(call)
 	})
@@ -57,15 +57,15 @@ func (vm *VM) limited(
 func (vm *VM) limitDepth(o *goja.Object, name string, check func(name string, call *goja.FunctionCall)) error {
 	fn := o.Get(name).(*goja.Object)
 	original := jsval.Native(fn)
-	return vm.method(o, name, int(fn.Get("length").ToInteger()), func(call goja.FunctionCall) goja.Value {
+	return vm.defineMethod(o, name, int(fn.Get("length").ToInteger()), func(call goja.FunctionCall) goja.Value {
 		if check != nil {
 			check(name, &call)
 		}
-		if vm.nested >= vm.limits.Stack {
+		if vm.nativeDepth >= vm.limits.Stack {
 			vm.Throw(&RangeError{name + ": calls are nested too deeply"})
 		}
-		vm.nested++
-		defer func() { vm.nested-- }()
+		vm.nativeDepth++
+		defer func() { vm.nativeDepth-- }()
 		return original(call)
 	})
 }
@@ -96,12 +96,12 @@ func (vm *VM) capLength(what string, v goja.Value) {
 
 // capCount throws if n elements are too many for one call of a built-in.
 func (vm *VM) capCount(what string, n float64) {
-	if most := vm.slot.arrayLimit(); n > float64(most) {
-		vm.Throw(&RangeError{fmt.Sprintf("%s: more than %d elements", what, most)})
+	if limit := vm.slot.arrayLimit(); n > float64(limit) {
+		vm.Throw(&RangeError{fmt.Sprintf("%s: more than %d elements", what, limit)})
 	}
 }
 
-// method defines a method with the property attributes of a built-in.
-func (vm *VM) method(o *goja.Object, name string, arity int, fn func(goja.FunctionCall) goja.Value) error {
+// defineMethod defines a method with the property attributes of a built-in.
+func (vm *VM) defineMethod(o *goja.Object, name string, arity int, fn func(goja.FunctionCall) goja.Value) error {
 	return o.DefineDataProperty(name, vm.Func(name, arity, fn), goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 }

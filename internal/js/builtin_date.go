@@ -32,10 +32,10 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 		host := vm.rt.NewObject()
 		_ = host.Set("Original", original)
 		_ = host.Set("parse", parse)
-		_ = host.Set("instant", convert(instantOf))
-		_ = host.Set("wall", convert(wallOf))
-		made := vm.scripted("date.js", host).(*goja.Object)
-		class := made.Get("Date").(*goja.Object)
+		_ = host.Set("instant", convert(toUTC))
+		_ = host.Set("wall", convert(toLocalTime))
+		exports := vm.runPolyfill("date.js", host).(*goja.Object)
+		class := exports.Get("Date").(*goja.Object)
 		_ = class.DefineDataProperty("length", original.Get("length"), goja.FLAG_FALSE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 		_ = class.DefineDataProperty("prototype", proto, goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE)
 		_ = class.DefineDataProperty("parse", parse, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
@@ -44,14 +44,14 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 		}
 		_ = proto.DefineDataProperty("constructor", class, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 		for _, name := range [...]string{"toLocaleString", "toLocaleDateString", "toLocaleTimeString"} {
-			_ = vm.method(proto, name, 0, localePolyfill.method(vm, name))
+			_ = vm.defineMethod(proto, name, 0, localePolyfill.method(vm, name))
 		}
 		if start, end := time.Unix(0, 0).In(zone).ZoneBounds(); start.IsZero() && end.IsZero() {
 			return class // Date's built-in setHours etc. are correct if the zone's UTC offset never changes
 		}
 		for _, part := range [...]string{"FullYear", "Month", "Date", "Hours", "Minutes", "Seconds", "Milliseconds"} {
-			set := jsval.Native(made.Get("setter"))(goja.FunctionCall{Arguments: []goja.Value{vm.rt.ToValue(part)}})
-			_ = vm.method(
+			set := jsval.Native(exports.Get("setter"))(goja.FunctionCall{Arguments: []goja.Value{vm.rt.ToValue(part)}})
+			_ = vm.defineMethod(
 				proto,
 				"set"+part,
 				int(jsval.Integer(proto.Get("set"+part).(*goja.Object).Get("length"))),
@@ -62,8 +62,8 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 	}
 }
 
-// wallOf converts a time value to local time in zone, in milliseconds since 1970-01-01 00:00 local time.
-func wallOf(t float64, zone *time.Location) float64 {
+// toLocalTime converts a time value to local time in zone, in milliseconds since 1970-01-01 00:00 local time.
+func toLocalTime(t float64, zone *time.Location) float64 {
 	if !(math.Abs(t) <= maxTimeValue+2*millisPerDay) {
 		return math.NaN()
 	}
@@ -71,13 +71,13 @@ func wallOf(t float64, zone *time.Location) float64 {
 	return t + float64(offset)*1000
 }
 
-// instantOf is the inverse of wallOf. As ECMA-262 requires, a repeated or skipped local time uses the offset before the
-// transition.
-func instantOf(wall float64, zone *time.Location) float64 {
-	withOffsetAt := func(t float64) float64 { return wall - (wallOf(t, zone) - t) }
+// toUTC is the inverse of toLocalTime. As ECMA-262 requires, a repeated or skipped local time uses the offset before
+// the transition.
+func toUTC(wall float64, zone *time.Location) float64 {
+	withOffsetAt := func(t float64) float64 { return wall - (toLocalTime(t, zone) - t) }
 	before := withOffsetAt(wall - millisPerDay)
 	after := withOffsetAt(wall + millisPerDay)
-	if wallOf(before, zone) != wall && wallOf(after, zone) == wall {
+	if toLocalTime(before, zone) != wall && toLocalTime(after, zone) == wall {
 		return after
 	}
 	return before

@@ -29,8 +29,8 @@ var (
 type dateFields struct {
 	year, month, day, hour, minute, second, milli int
 
-	zoned  bool // false for local time
-	offset int  // in minutes
+	hasZone bool // false for local time
+	offset  int  // in minutes
 }
 
 // parseDate implements Date.parse. It accepts the ECMA-262 format and the additional formats of V8, such as HTTP and
@@ -57,8 +57,8 @@ func parseDate(s string, zone *time.Location) float64 {
 	t := float64(
 		time.Date(d.year, time.Month(d.month), d.day, d.hour, d.minute-d.offset, d.second, 0, time.UTC).Unix(),
 	)*1000 + float64(d.milli)
-	if !d.zoned {
-		t = instantOf(t, zone)
+	if !d.hasZone {
+		t = toUTC(t, zone)
 	}
 	if math.Abs(t) > maxTimeValue {
 		return math.NaN()
@@ -87,7 +87,7 @@ func (d *dateFields) readOffset(s string) int {
 	if m == nil || dateNumber(m[2]) > 23 || dateNumber(m[3]) > 59 {
 		return 0
 	}
-	d.zoned, d.offset = true, dateNumber(m[1]+"1")*(dateNumber(m[2])*60+dateNumber(m[3]))
+	d.hasZone, d.offset = true, dateNumber(m[1]+"1")*(dateNumber(m[2])*60+dateNumber(m[3]))
 	return len(m[0])
 }
 
@@ -102,44 +102,44 @@ func (d *dateFields) readISO(m []string) bool {
 		d.day = dateNumber(m[3])
 	}
 	d.setTime(m[4:8])
-	d.zoned = m[4] == "" || m[8] == "z"
+	d.hasZone = m[4] == "" || m[8] == "z"
 	return m[1] != "-000000" && (len(m[8]) < 2 || d.readOffset(m[8]) > 0)
 }
 
 // readLegacy reads a date that is not in ISO format. Words before the first number, such as the weekday, are ignored.
 func (d *dateFields) readLegacy(s string) bool {
 	var numbers []string
-	timed := false
+	hasTime := false
 	for s != "" {
 		m := dateToken.FindStringSubmatch(s)
 		token := m[0]
 		rest := s[len(m[0]):]
-		started := timed || len(numbers) > 0
+		sawNumber := hasTime || len(numbers) > 0
 		switch c := token[0]; {
 		case m[1] != "":
-			if timed || startsWithDigit(rest) {
+			if hasTime || startsWithDigit(rest) {
 				return false
 			}
-			timed = true
+			hasTime = true
 			d.setTime(m[1:])
 		case startsWithDigit(token):
 			numbers = append(numbers, token)
 			rest = strings.TrimPrefix(rest, "-")
-		case (c == '+' || c == '-') && (timed || d.zoned):
+		case (c == '+' || c == '-') && (hasTime || d.hasZone):
 			n := d.readOffset(s)
 			if n == 0 {
 				return false
 			}
 			rest = s[n:]
 		case isDateWord(token):
-			if d.readWord(token, timed, started) {
-				if !timed && !d.zoned {
+			if d.readWord(token, hasTime, sawNumber) {
+				if !hasTime && !d.hasZone {
 					rest = strings.TrimPrefix(rest, "-") // as in 18-Apr-2021
 				}
-			} else if started || startsWithDigit(rest) {
+			} else if sawNumber || startsWithDigit(rest) {
 				return false
 			}
-		case started && strings.Contains("+-):", token):
+		case sawNumber && strings.Contains("+-):", token):
 			return false
 		}
 		s = rest
@@ -150,13 +150,13 @@ func (d *dateFields) readLegacy(s string) bool {
 func startsWithDigit(s string) bool { return s != "" && s[0] >= '0' && s[0] <= '9' }
 
 // readWord reads a month, AM or PM, or a time zone, and reports whether the word is one of these.
-func (d *dateFields) readWord(word string, timed, started bool) bool {
+func (d *dateFields) readWord(word string, hasTime, sawNumber bool) bool {
 	months := []string{"jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"}
 	if i := slices.Index(months, word[:min(3, len(word))]); i >= 0 {
 		d.month = i + 1
 		return true
 	}
-	onTwelveHourClock := timed && d.hour <= 12
+	onTwelveHourClock := hasTime && d.hour <= 12
 	if onTwelveHourClock && (word == "am" || word == "pm") {
 		d.hour %= 12
 		if word == "pm" {
@@ -165,11 +165,11 @@ func (d *dateFields) readWord(word string, timed, started bool) bool {
 		return true
 	}
 	hours, ok := zoneHours(word)
-	if ok && started {
-		d.zoned = true
+	if ok && sawNumber {
+		d.hasZone = true
 		d.offset = hours * 60
 	}
-	return ok && started
+	return ok && sawNumber
 }
 
 // zoneHours returns the UTC offset for an RFC 5322 or European time zone abbreviation.
@@ -184,11 +184,11 @@ func zoneHours(name string) (hours int, ok bool) {
 // setDay sets the year, month and day from the numbers that are not part of the time of day. The first number is the
 // year if it cannot be a day.
 func (d *dateFields) setDay(numbers []string) bool {
-	most := 3
+	maxNumbers := 3
 	if d.month != 0 { // the month was given by name
-		most = 2
+		maxNumbers = 2
 	}
-	if len(numbers) == 0 || len(numbers) > most {
+	if len(numbers) == 0 || len(numbers) > maxNumbers {
 		return false
 	}
 	numbers = append(numbers, "1", "1")

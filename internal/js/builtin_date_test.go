@@ -77,7 +77,7 @@ func TestDateRoundTrip(t *testing.T) {
 				}
 			}
 
-			if got := instantOf(wallOf(ms, zone), zone); got > ms || wallOf(got, zone) != wallOf(ms, zone) {
+			if got := toUTC(toLocalTime(ms, zone), zone); got > ms || toLocalTime(got, zone) != toLocalTime(ms, zone) {
 				t.Fatalf("the local time of %v is at %v", at, time.UnixMilli(int64(got)))
 			}
 		}

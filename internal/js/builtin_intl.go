@@ -30,26 +30,26 @@ var readLocales = sync.OnceValue(func() localeData {
 	text, _ := polyfillFiles.ReadFile("polyfill/intl.txt") // reading an embedded file cannot fail
 	d := localeData{values: map[string]string{}}
 	for line := range strings.Lines(string(text)) {
-		f := strings.SplitN(strings.TrimSuffix(line, "\n"), "\t", 3)
-		if len(d.locales) == 0 || d.locales[len(d.locales)-1] != f[0] {
-			d.locales = append(d.locales, f[0])
+		fields := strings.SplitN(strings.TrimSuffix(line, "\n"), "\t", 3)
+		if len(d.locales) == 0 || d.locales[len(d.locales)-1] != fields[0] {
+			d.locales = append(d.locales, fields[0])
 		}
-		d.values[f[0]+" "+f[1]] = f[2]
+		d.values[fields[0]+" "+fields[1]] = fields[2]
 	}
 	return d
 })
 
 func newIntl(vm *VM) goja.Value {
-	d := readLocales()
+	data := readLocales()
 	host := vm.rt.NewObject()
-	locales := make([]any, len(d.locales))
-	for i, l := range d.locales {
+	locales := make([]any, len(data.locales))
+	for i, l := range data.locales {
 		locales[i] = l
 	}
 	_ = host.Set("locales", vm.rt.NewArray(locales...))
 	for name, fn := range map[string]func(goja.FunctionCall) goja.Value{
 		"data": func(call goja.FunctionCall) goja.Value {
-			return vm.rt.ToValue(d.values[call.Argument(0).String()+" "+call.Argument(1).String()])
+			return vm.rt.ToValue(data.values[call.Argument(0).String()+" "+call.Argument(1).String()])
 		},
 		"zone":     func(goja.FunctionCall) goja.Value { return vm.rt.ToValue(localZone()) },
 		"fields":   vm.timeFields,
@@ -60,10 +60,10 @@ func newIntl(vm *VM) goja.Value {
 			return goja.Undefined()
 		},
 		"unknown": func(call goja.FunctionCall) goja.Value {
-			vm.prog.english.Do(func() {
+			vm.prog.unknownLocaleWarning.Do(func() {
 				vm.log.Warn(
 					"Intl has no data for the locale "+
-						strconv.Quote(inspect.Truncate(call.Argument(0).String(), maxName))+
+						strconv.Quote(inspect.Truncate(call.Argument(0).String(), maxQuoted))+
 						"; falling back to English",
 					zap.String("module", vm.prog.entry),
 				)
@@ -73,7 +73,7 @@ func newIntl(vm *VM) goja.Value {
 	} {
 		_ = host.Set(name, fn)
 	}
-	return vm.scripted("intl.js", host)
+	return vm.runPolyfill("intl.js", host)
 }
 
 // localZone returns the name of the default time zone.
@@ -94,7 +94,7 @@ func (vm *VM) timeFields(call goja.FunctionCall) goja.Value {
 	name := call.Argument(1).String()
 	zone, err := loadZone(name)
 	if err != nil {
-		vm.Throw(&RangeError{"Invalid time zone specified: " + inspect.Truncate(name, maxName)})
+		vm.Throw(&RangeError{"Invalid time zone specified: " + inspect.Truncate(name, maxQuoted)})
 	}
 	t := time.UnixMilli(call.Argument(0).ToInteger()).In(zone)
 	abbreviation, offset := t.Zone()
@@ -139,10 +139,10 @@ func (vm *VM) plural(call goja.FunctionCall) goja.Value {
 		n, _ := strconv.Atoi("0" + s[max(0, len(s)-9):]) // nine digits are enough for plural rules, and cannot overflow
 		return n
 	}
-	shown := strings.TrimRight(fraction, "0")
+	trimmed := strings.TrimRight(fraction, "0")
 	form := rules.MatchPlural(
-		language.Make(call.Argument(0).String()), number(whole), len(fraction), len(shown), number(fraction),
-		number(shown),
+		language.Make(call.Argument(0).String()), number(whole), len(fraction), len(trimmed), number(fraction),
+		number(trimmed),
 	)
 	return vm.rt.ToValue(
 		[...]string{
@@ -178,16 +178,16 @@ func (vm *VM) collator(call goja.FunctionCall) goja.Value {
 	case "accent":
 		options = append(options, collate.IgnoreCase)
 	}
-	plain := func(s string) string { return s }
+	prepare := func(s string) string { return s }
 	if call.Argument(1).String() == "case" {
-		plain = withoutMarks
+		prepare = withoutMarks
 	}
 	if call.Argument(2).ToBoolean() {
 		options = append(options, collate.Numeric)
 		// collate sorts 1.0.5 after 1.1.0, because it gives zero no weight. A leading 1 avoids zero and keeps the
 		// order.
-		letters := plain
-		plain = func(s string) string { return digitRun.ReplaceAllString(letters(s), "1$1") }
+		prepareLetters := prepare
+		prepare = func(s string) string { return digitRun.ReplaceAllString(prepareLetters(s), "1$1") }
 	}
 	c := collate.New(language.Make(call.Argument(0).String()), options...)
 	return vm.Func("", 2, func(call goja.FunctionCall) goja.Value {
@@ -195,6 +195,6 @@ func (vm *VM) collator(call goja.FunctionCall) goja.Value {
 		b := vm.toString(call.Argument(1))
 		vm.checkLength("compare", a, maxNormalized)
 		vm.checkLength("compare", b, maxNormalized)
-		return vm.rt.ToValue(c.CompareString(plain(a.String()), plain(b.String())))
+		return vm.rt.ToValue(c.CompareString(prepare(a.String()), prepare(b.String())))
 	})
 }

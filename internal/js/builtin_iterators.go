@@ -81,7 +81,7 @@ func newIterator(vm *VM) goja.Value {
 	for _, name := range [...]string{"concat", "zip", "zipKeyed"} {
 		fn := class.Get(name).(*goja.Object)
 		original := jsval.Native(fn)
-		_ = vm.method(class, name, int(fn.Get("length").ToInteger()), func(call goja.FunctionCall) goja.Value {
+		_ = vm.defineMethod(class, name, int(fn.Get("length").ToInteger()), func(call goja.FunctionCall) goja.Value {
 			helper := original(call)
 			vm.watchIterator(helper)
 			return helper

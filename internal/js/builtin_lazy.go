@@ -24,53 +24,53 @@ type hiddenMethod struct {
 	arity    int
 }
 
-// hide removes the listed built-ins from o until they are first accessed.
-func (vm *VM) hide(o *goja.Object, list []builtinLimit) error {
-	c := &lazyBuiltins{vm: vm, owner: o, hidden: make([]hiddenMethod, len(list))}
+// deferLimits removes the listed built-ins from o until they are first accessed.
+func (vm *VM) deferLimits(o *goja.Object, list []builtinLimit) error {
+	lazy := &lazyBuiltins{vm: vm, owner: o, hidden: make([]hiddenMethod, len(list))}
 	for i := range list {
-		g := &list[i]
-		c.hidden[i].builtinLimit = g
-		if fn, ok := o.Get(g.name).(*goja.Object); ok {
-			c.hidden[i].original, c.hidden[i].arity = jsval.Native(fn), int(fn.Get("length").ToInteger())
-			if err := o.Delete(g.name); err != nil {
+		limit := &list[i]
+		lazy.hidden[i].builtinLimit = limit
+		if fn, ok := o.Get(limit.name).(*goja.Object); ok {
+			lazy.hidden[i].original, lazy.hidden[i].arity = jsval.Native(fn), int(fn.Get("length").ToInteger())
+			if err := o.Delete(limit.name); err != nil {
 				return err
 			}
 		}
 	}
-	c.self = vm.rt.NewDynamicObject(c)
-	vm.lazyBuiltins = append(vm.lazyBuiltins, c)
-	return errors.Join(c.self.SetPrototype(o.Prototype()), o.SetPrototype(c.self))
+	lazy.self = vm.rt.NewDynamicObject(lazy)
+	vm.lazyBuiltins = append(vm.lazyBuiltins, lazy)
+	return errors.Join(lazy.self.SetPrototype(o.Prototype()), o.SetPrototype(lazy.self))
 }
 
 // Get moves the named built-in back to its object, with its limit installed. Get also checks for an interrupt. goja
 // calls it for every missing array element, so this check makes loops over sparse arrays interruptible.
-func (c *lazyBuiltins) Get(name string) goja.Value {
-	c.vm.checkpoint()
-	i := c.index(name)
+func (l *lazyBuiltins) Get(name string) goja.Value {
+	l.vm.checkpoint()
+	i := l.index(name)
 	if i < 0 {
 		return nil
 	}
-	m := c.hidden[i]
-	c.hidden = slices.Delete(c.hidden, i, i+1)
-	if (m.original != nil && c.vm.method(c.owner, name, m.arity, m.original) != nil) ||
-		m.install(c.vm, c.owner, name) != nil {
+	m := l.hidden[i]
+	l.hidden = slices.Delete(l.hidden, i, i+1)
+	if (m.original != nil && l.vm.defineMethod(l.owner, name, m.arity, m.original) != nil) ||
+		m.install(l.vm, l.owner, name) != nil {
 		return nil
 	}
-	return c.owner.Get(name)
+	return l.owner.Get(name)
 }
 
-func (c *lazyBuiltins) Has(name string) bool {
-	c.vm.checkpoint()
-	return c.index(name) >= 0
+func (l *lazyBuiltins) Has(name string) bool {
+	l.vm.checkpoint()
+	return l.index(name) >= 0
 }
 
-func (c *lazyBuiltins) index(name string) int {
-	return slices.IndexFunc(c.hidden, func(m hiddenMethod) bool { return m.name == name })
+func (l *lazyBuiltins) index(name string) int {
+	return slices.IndexFunc(l.hidden, func(m hiddenMethod) bool { return m.name == name })
 }
 
-func (c *lazyBuiltins) Set(string, goja.Value) bool { return false }
-func (c *lazyBuiltins) Delete(string) bool          { return true }
-func (c *lazyBuiltins) Keys() []string              { return nil }
+func (l *lazyBuiltins) Set(string, goja.Value) bool { return false }
+func (l *lazyBuiltins) Delete(string) bool          { return true }
+func (l *lazyBuiltins) Keys() []string              { return nil }
 
 // reveal defines the built-in methods or globals of v that are normally added on first access, so that functions such
 // as Object.hasOwn see them as own properties. If key is a string, only that property is defined. Otherwise all are
@@ -86,13 +86,13 @@ func (vm *VM) reveal(v, key goja.Value) {
 		}
 		return
 	}
-	for _, c := range vm.lazyBuiltins {
-		if c.owner != obj {
+	for _, lazy := range vm.lazyBuiltins {
+		if lazy.owner != obj {
 			continue
 		}
-		name, one := key.(goja.String)
-		for _, m := range slices.Clone(c.hidden) {
-			if !one || name.String() == m.name {
+		name, isSingleKey := key.(goja.String)
+		for _, m := range slices.Clone(lazy.hidden) {
+			if !isSingleKey || name.String() == m.name {
 				obj.Get(m.name) // calling c.Get directly would overwrite a value that the script has assigned
 			}
 		}
@@ -114,21 +114,21 @@ func (vm *VM) revealAll(name string, call *goja.FunctionCall) {
 // scripts call hasOwnProperty very often.
 func (vm *VM) revealOwn(proto *goja.Object) error {
 	original := jsval.Native(proto.Get("hasOwnProperty"))
-	return vm.method(proto, "hasOwnProperty", 1, func(call goja.FunctionCall) goja.Value {
+	return vm.defineMethod(proto, "hasOwnProperty", 1, func(call goja.FunctionCall) goja.Value {
 		vm.reveal(call.This, call.Argument(0))
 		return original(call)
 	})
 }
 
-// skipLazyBuiltins wraps getPrototypeOf so that scripts never see the lazyBuiltins objects that [VM.hide] inserts into
-// prototype chains.
+// skipLazyBuiltins wraps getPrototypeOf so that scripts never see the lazyBuiltins objects that [VM.deferLimits]
+// inserts into prototype chains.
 func (vm *VM) skipLazyBuiltins(o *goja.Object, name string) error {
 	original := jsval.Native(o.Get(name))
-	return vm.method(o, name, 1, func(call goja.FunctionCall) goja.Value {
+	return vm.defineMethod(o, name, 1, func(call goja.FunctionCall) goja.Value {
 		proto := original(call)
 		if obj, ok := proto.(*goja.Object); ok {
-			for _, c := range vm.lazyBuiltins {
-				if c.self == obj {
+			for _, lazy := range vm.lazyBuiltins {
+				if lazy.self == obj {
 					return obj.Prototype()
 				}
 			}

@@ -29,16 +29,16 @@ func checked(check func(vm *VM, name string, call *goja.FunctionCall), names ...
 	return limits
 }
 
-// nesting returns a builtinLimit that restricts recursion depth. It is for built-ins that can recurse without running
-// JavaScript.
-func nesting(name string) builtinLimit {
+// depthLimited returns a builtinLimit that restricts recursion depth. It is for built-ins that can recurse without
+// running JavaScript.
+func depthLimited(name string) builtinLimit {
 	return builtinLimit{name, func(vm *VM, o *goja.Object, name string) error { return vm.limitDepth(o, name, nil) }}
 }
 
 // replaced returns a builtinLimit that replaces the named built-in with fn.
 func replaced(name string, arity int, fn func(*VM, goja.FunctionCall) goja.Value) builtinLimit {
 	return builtinLimit{name, func(vm *VM, o *goja.Object, name string) error {
-		return vm.method(o, name, arity, func(call goja.FunctionCall) goja.Value { return fn(vm, call) })
+		return vm.defineMethod(o, name, arity, func(call goja.FunctionCall) goja.Value { return fn(vm, call) })
 	}}
 }
 
@@ -69,7 +69,7 @@ var builtinLimits = map[string][]builtinLimit{
 		[]builtinLimit{
 			{"join", func(vm *VM, o *goja.Object, _ string) error { return vm.capJoin(o, lengthProperty) }},
 			replaced("flat", 0, (*VM).flat),
-			nesting("toString"),
+			depthLimited("toString"),
 			{"toLocaleString", (*VM).arrayToLocaleString},
 		},
 		checked((*VM).checkKeys, "keys"),
@@ -77,7 +77,7 @@ var builtinLimits = map[string][]builtinLimit{
 		checked((*VM).checkElements, "fill", "map", "toReversed", "toSpliced", "with"),
 		checked(func(vm *VM, name string, call *goja.FunctionCall) {
 			vm.checkElements(name, call)
-			vm.keepTies(name, call)
+			vm.keepSortStable(name, call)
 		}, "sort", "toSorted"),
 		// Check the length only for array-like objects. On a huge sparse array, these methods can be interrupted,
 		// because reading a missing element calls lazyBuiltins.Get.
@@ -95,7 +95,7 @@ var builtinLimits = map[string][]builtinLimit{
 		{"apply", func(vm *VM, o *goja.Object, name string) error { return vm.limitDepth(o, name, vm.checkApply) }},
 		{"bind", func(vm *VM, o *goja.Object, name string) error { return vm.limit(o, name, vm.checkCall) }},
 	},
-	"Error.prototype": {nesting("toString")},
+	"Error.prototype": {depthLimited("toString")},
 	"Object": slices.Concat(
 		[]builtinLimit{
 			{"getPrototypeOf", (*VM).skipLazyBuiltins},
@@ -124,26 +124,26 @@ var builtinLimits = map[string][]builtinLimit{
 // such as Array, because a script can reach the same objects without that lookup, for example as [].constructor or
 // through a caught error.
 func (vm *VM) installBuiltinLimits() error {
-	str := vm.rt.ToValue("").ToObject(
+	stringProto := vm.rt.ToValue("").ToObject(
 		vm.rt,
 	).Prototype()
-	array := vm.rt.NewArray().Prototype()
-	object := vm.rt.NewObject().Prototype()
-	failure, _ := vm.builtin("Error").Get("prototype").(*goja.Object)
+	arrayProto := vm.rt.NewArray().Prototype()
+	objectProto := vm.rt.NewObject().Prototype()
+	errorProto, _ := vm.builtin("Error").Get("prototype").(*goja.Object)
 	errs := []error{
-		vm.hide(str, builtinLimits["String.prototype"]),
-		vm.hide(array, builtinLimits["Array.prototype"]),
-		vm.hide(vm.rt.ToValue(vm.flat).(*goja.Object).Prototype(), builtinLimits["Function.prototype"]),
-		vm.hide(failure, builtinLimits["Error.prototype"]),
+		vm.deferLimits(stringProto, builtinLimits["String.prototype"]),
+		vm.deferLimits(arrayProto, builtinLimits["Array.prototype"]),
+		vm.deferLimits(vm.rt.ToValue(vm.flat).(*goja.Object).Prototype(), builtinLimits["Function.prototype"]),
+		vm.deferLimits(errorProto, builtinLimits["Error.prototype"]),
 		// vm.hide cannot defer this limit: the prototype of Object.prototype is immutable
-		vm.limitDepth(object, "toLocaleString", nil),
-		vm.revealOwn(object),
-		vm.addLegacyAccessors(object),
-		vm.capStringIterator(str),
+		vm.limitDepth(objectProto, "toLocaleString", nil),
+		vm.revealOwn(objectProto),
+		vm.addLegacyAccessors(objectProto),
+		vm.capStringIterator(stringProto),
 		vm.localizeNumbers("Number"),
 	}
 	for _, class := range [...]string{"Array", "Object", "String"} {
-		errs = append(errs, vm.hide(vm.builtin(class), builtinLimits[class]))
+		errs = append(errs, vm.deferLimits(vm.builtin(class), builtinLimits[class]))
 	}
 	if vm.prog.UsesBigInt {
 		// initialize BigInt now, because a literal can use its methods without looking up the global

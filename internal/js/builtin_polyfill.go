@@ -19,9 +19,9 @@ var polyfillFiles embed.FS
 // polyfillPrograms caches the compiled polyfill files by name.
 var polyfillPrograms sync.Map //nolint:gochecknoglobals // a cache
 
-// scripted runs a polyfill file as a function body and returns its result. The file can access the given value as the
-// variable "host".
-func (vm *VM) scripted(file string, host goja.Value) goja.Value {
+// runPolyfill runs a polyfill file as a function body and returns its result. The file can access the given value as
+// the variable "host".
+func (vm *VM) runPolyfill(file string, host goja.Value) goja.Value {
 	prog, ok := polyfillPrograms.Load(file)
 	if !ok {
 		code, err := polyfillFiles.ReadFile("polyfill/" + file)
@@ -42,7 +42,7 @@ type polyfill string
 // first call.
 func (p polyfill) method(vm *VM, key string) func(goja.FunctionCall) goja.Value {
 	return func(call goja.FunctionCall) goja.Value {
-		methods := vm.Value(p, func(vm *VM) any { return vm.scripted(string(p), goja.Undefined()) }).(*goja.Object)
+		methods := vm.Value(p, func(vm *VM) any { return vm.runPolyfill(string(p), goja.Undefined()) }).(*goja.Object)
 		return jsval.Native(methods.Get(key))(call)
 	}
 }
@@ -78,7 +78,7 @@ var errorNames = []string{
 func newErrorClass(name string) func(*VM) goja.Value {
 	return func(vm *VM) goja.Value {
 		if base := vm.builtin("Error"); base.Get("captureStackTrace") == nil {
-			_ = vm.method(base, "captureStackTrace", 2, errorPolyfill.method(vm, "captureStackTrace"))
+			_ = vm.defineMethod(base, "captureStackTrace", 2, errorPolyfill.method(vm, "captureStackTrace"))
 			_ = base.Set("stackTraceLimit", 10)
 		}
 		return vm.builtin(name)
@@ -89,7 +89,7 @@ func newErrorClass(name string) func(*VM) goja.Value {
 // Object.prototype.
 func (vm *VM) addLegacyAccessors(proto *goja.Object) error {
 	add := func(name string, arity int) error {
-		return vm.method(proto, name, arity, accessorPolyfill.method(vm, name))
+		return vm.defineMethod(proto, name, arity, accessorPolyfill.method(vm, name))
 	}
 	return errors.Join(
 		add("__defineGetter__", 2), add("__defineSetter__", 2), add("__lookupGetter__", 1), add("__lookupSetter__", 1),
@@ -99,7 +99,7 @@ func (vm *VM) addLegacyAccessors(proto *goja.Object) error {
 // localizeNumbers replaces the toLocaleString method of Number or BigInt with a version based on Intl. goja's version
 // wrongly treats the locale argument as a radix.
 func (vm *VM) localizeNumbers(class string) error {
-	return vm.method(
+	return vm.defineMethod(
 		vm.builtin(class).Get("prototype").(*goja.Object), "toLocaleString", 0, localePolyfill.method(vm, class),
 	)
 }
@@ -109,7 +109,7 @@ func (vm *VM) localizeNumbers(class string) error {
 func (vm *VM) localeCompare(proto *goja.Object, name string) error {
 	plain := jsval.Native(proto.Get(name))
 	localized := localePolyfill.method(vm, name)
-	return vm.limited(proto, name, 1, func(call goja.FunctionCall) goja.Value {
+	return vm.defineChecked(proto, name, 1, func(call goja.FunctionCall) goja.Value {
 		if goja.IsUndefined(call.Argument(1)) && goja.IsUndefined(call.Argument(2)) {
 			return plain(call)
 		}
@@ -121,12 +121,12 @@ func (vm *VM) localeCompare(proto *goja.Object, name string) error {
 // arrayToLocaleString replaces Array.prototype.toLocaleString with a version that passes its arguments on to the
 // elements, and that limits the array's length and nesting depth.
 func (vm *VM) arrayToLocaleString(proto *goja.Object, name string) error {
-	if err := vm.method(proto, name, 0, localePolyfill.method(vm, "Array")); err != nil {
+	if err := vm.defineMethod(proto, name, 0, localePolyfill.method(vm, "Array")); err != nil {
 		return err
 	}
 	return vm.limitDepth(proto, name, vm.checkElements)
 }
 
 func (vm *VM) addFromAsync(class *goja.Object, name string) error {
-	return vm.method(class, name, 1, arrayPolyfill.method(vm, name))
+	return vm.defineMethod(class, name, 1, arrayPolyfill.method(vm, name))
 }

@@ -136,7 +136,7 @@ func (vm *VM) pad(method string, call goja.FunctionCall, start bool) goja.Value 
 // capReplace limits the length of the result of String.prototype.replace or replaceAll.
 func (vm *VM) capReplace(proto *goja.Object, name string) error {
 	original, _ := goja.AssertFunction(proto.Get(name))
-	return vm.method(proto, name, 2, func(call goja.FunctionCall) goja.Value {
+	return vm.defineMethod(proto, name, 2, func(call goja.FunctionCall) goja.Value {
 		if delegates(call) {
 			return jsval.Must(original(call.This, call.Arguments...))
 		}

@@ -51,7 +51,7 @@ func newWeakRef(vm *VM) goja.Value {
 	_ = proto.DefineDataPropertySymbol(
 		goja.SymToStringTag, vm.rt.ToValue("WeakRef"), goja.FLAG_FALSE, goja.FLAG_TRUE, goja.FLAG_FALSE,
 	)
-	_ = vm.method(proto, "deref", 0, func(call goja.FunctionCall) goja.Value {
+	_ = vm.defineMethod(proto, "deref", 0, func(call goja.FunctionCall) goja.Value {
 		obj, _ := call.This.(*goja.Object)
 		if obj == nil {
 			vm.ThrowType("WeakRef.prototype.deref called on an incompatible receiver")
@@ -71,5 +71,5 @@ func newWeakRef(vm *VM) goja.Value {
 }
 
 func newFinalizationRegistry(vm *VM) goja.Value {
-	return vm.scripted("finalization.js", goja.Undefined())
+	return vm.runPolyfill("finalization.js", goja.Undefined())
 }

@@ -30,18 +30,18 @@ const (
 // Program is a bundle that is ready to run. It is immutable and may be shared.
 type Program struct {
 	*compiler.Script
-	entry     string
-	entryFile string
-	standard  bool
-	mask      uint32
-	member    uint32            // as in VM
-	firstRun  bool              // true until Engine.tryVM has run the top-level code to set mask, warnings and data
-	warnings  lint.Findings     // warnings about how the module defines its hooks
-	data      map[string][]byte // JSON of the exports that Options.Data names
-	unset     []unsetVariable   // what the first run has not found in process.env
-	regexes   *sharedRegexes
-	english   *sync.Once // warns once that Intl lacks a locale
-	warned    *sync.Map  // the messages that WarnOnce has logged
+	entry                string
+	entryFile            string
+	standard             bool
+	mask                 uint32
+	member               uint32            // as in VM
+	firstRun             bool              // true until Engine.tryVM has run the top-level code to set mask, warnings and data
+	warnings             lint.Findings     // warnings about how the module defines its hooks
+	data                 map[string][]byte // JSON of the exports that Options.Data names
+	unset                []unsetVariable   // what the first run has not found in process.env
+	regexes              *sharedRegexes
+	unknownLocaleWarning *sync.Once // warns once that Intl lacks a locale
+	warned               *sync.Map  // the messages that WarnOnce has logged
 }
 
 // Has reports whether the program defines the hook at the given index of Options.Hooks.
@@ -219,14 +219,14 @@ func (e *Engine) build(sources []Source, stubs bool) (p *Program, err error) {
 		return nil, compileError(err)
 	}
 	return &Program{
-		Script:    script,
-		firstRun:  true,
-		entry:     sources[0].Name,
-		entryFile: sources[0].File(),
-		standard:  sources[0].StandardObjects,
-		regexes:   new(sharedRegexes),
-		english:   new(sync.Once),
-		warned:    new(sync.Map),
+		Script:               script,
+		firstRun:             true,
+		entry:                sources[0].Name,
+		entryFile:            sources[0].File(),
+		standard:             sources[0].StandardObjects,
+		regexes:              new(sharedRegexes),
+		unknownLocaleWarning: new(sync.Once),
+		warned:               new(sync.Map),
 	}, nil
 }
 

@@ -37,7 +37,7 @@ func panicError(x any) error {
 		return x
 	case *goja.Exception:
 		return x
-	case *stopped:
+	case *interruptPanic:
 		return x
 	}
 	return &goError{x, debug.Stack()}
@@ -61,7 +61,7 @@ func (vm *VM) failure(err error, kind Kind) *Error {
 		own         *Error
 		gopanic     *goError
 		interrupted *goja.InterruptedError
-		halted      *stopped
+		halted      *interruptPanic
 		overflow    *goja.StackOverflowError
 		exception   *goja.Exception
 	)

@@ -104,17 +104,17 @@ type VM struct {
 	turn      *time.Timer // expires the call's permit to process a large body (see admit); nil without one
 	share     *share      // VM count of the route that has borrowed this VM
 
-	nested    int  // nesting depth of the built-ins that limitDepth wraps
-	typed     bool // capTypedArrays has run
-	uses      int
-	idleSince time.Time
-	exceeded  string            // describes the regular expression limit that caused the interrupt, or ""
-	halt      atomic.Bool       // whether the script was interrupted; read by checkpoint
-	data      map[string][]byte // set by a program's first run; see Program.Data
-	abandoned bool              // the module's top-level code ended with timers or operations pending
-	dead      bool              // interrupted, overflowed or panicked: must not run again
-	retired   bool              // a call left work unfinished, so the pool must discard the VM
-	warning   string            // a warning about unfinished work, which the pool logs
+	nativeDepth       int  // nesting depth of the built-ins that limitDepth wraps
+	typedArraysCapped bool // capTypedArrays has run
+	uses              int
+	idleSince         time.Time
+	exceeded          string            // describes the regular expression limit that caused the interrupt, or ""
+	halt              atomic.Bool       // whether the script was interrupted; read by checkpoint
+	data              map[string][]byte // set by a program's first run; see Program.Data
+	abandoned         bool              // the module's top-level code ended with timers or operations pending
+	dead              bool              // interrupted, overflowed or panicked: must not run again
+	retired           bool              // a call left work unfinished, so the pool must discard the VM
+	warning           string            // a warning about unfinished work, which the pool logs
 
 	conditions []func(context.Context) bool // see ReuseWhile
 	unset      []unsetVariable              // nil once warnUnset has run

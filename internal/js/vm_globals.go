@@ -134,7 +134,7 @@ func newJSON(vm *VM) goja.Value {
 // newMath returns Math with a log10 that is exact for powers of ten, on which code that counts digits relies.
 func newMath(vm *VM) goja.Value {
 	obj := vm.builtin("Math")
-	_ = vm.method(obj, "log10", 1, func(call goja.FunctionCall) goja.Value {
+	_ = vm.defineMethod(obj, "log10", 1, func(call goja.FunctionCall) goja.Value {
 		x := call.Argument(0).ToFloat()
 		log := math.Log10(x)
 		if n := math.Round(log); math.Pow10(int(n)) == x {
