@@ -79,9 +79,8 @@ func (vm *VM) capTypedArrays(constructor *goja.Object) {
 	}
 	vm.typedArraysCapped = true
 	describe := jsval.Native(vm.builtin("Object").Get("getOwnPropertyDescriptor"))
-	length := jsval.Native(
-		describe(goja.FunctionCall{Arguments: []goja.Value{sharedProto, vm.rt.ToValue("length")}}).(*goja.Object).Get("get"),
-	)
+	descriptor := describe(goja.FunctionCall{Arguments: []goja.Value{sharedProto, vm.rt.ToValue("length")}})
+	length := jsval.Native(descriptor.(*goja.Object).Get("get"))
 	_ = vm.capJoin(sharedProto, func(o *goja.Object) goja.Value { return length(goja.FunctionCall{This: o}) })
 	_ = vm.limit(sharedProto, "sort", vm.keepSortStable)
 	_ = vm.limit(sharedProto, "toSorted", vm.keepSortStable)

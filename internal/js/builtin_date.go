@@ -50,13 +50,9 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 			return class // Date's built-in setHours etc. are correct if the zone's UTC offset never changes
 		}
 		for _, part := range [...]string{"FullYear", "Month", "Date", "Hours", "Minutes", "Seconds", "Milliseconds"} {
-			set := jsval.Native(exports.Get("setter"))(goja.FunctionCall{Arguments: []goja.Value{vm.rt.ToValue(part)}})
-			_ = vm.defineMethod(
-				proto,
-				"set"+part,
-				int(jsval.Integer(proto.Get("set"+part).(*goja.Object).Get("length"))),
-				jsval.Native(set),
-			)
+			setter := jsval.Native(exports.Get("setter"))(goja.FunctionCall{Arguments: []goja.Value{vm.rt.ToValue(part)}})
+			arity := int(jsval.Integer(proto.Get("set" + part).(*goja.Object).Get("length")))
+			_ = vm.defineMethod(proto, "set"+part, arity, jsval.Native(setter))
 		}
 		return class
 	}

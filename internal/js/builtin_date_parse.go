@@ -54,9 +54,8 @@ func parseDate(s string, zone *time.Location) float64 {
 	if !ok || !validDay || !validTime {
 		return math.NaN()
 	}
-	t := float64(
-		time.Date(d.year, time.Month(d.month), d.day, d.hour, d.minute-d.offset, d.second, 0, time.UTC).Unix(),
-	)*1000 + float64(d.milli)
+	instant := time.Date(d.year, time.Month(d.month), d.day, d.hour, d.minute-d.offset, d.second, 0, time.UTC)
+	t := float64(instant.Unix())*1000 + float64(d.milli)
 	if !d.hasZone {
 		t = toUTC(t, zone)
 	}
@@ -75,9 +74,10 @@ func dateNumber(s string) int {
 
 // setTime sets the time of day from m, which holds the hours, minutes, seconds and fraction of a second.
 func (d *dateFields) setTime(m []string) {
-	d.hour, d.minute, d.second, d.milli = dateNumber(m[0]), dateNumber(m[1]), dateNumber(m[2]), dateNumber(
-		(m[3] + "000")[:3],
-	)
+	d.hour = dateNumber(m[0])
+	d.minute = dateNumber(m[1])
+	d.second = dateNumber(m[2])
+	d.milli = dateNumber((m[3] + "000")[:3])
 }
 
 // readOffset stores the UTC offset at the start of s in d. It returns the number of bytes read, or 0 if s does not
@@ -87,7 +87,10 @@ func (d *dateFields) readOffset(s string) int {
 	if m == nil || dateNumber(m[2]) > 23 || dateNumber(m[3]) > 59 {
 		return 0
 	}
-	d.hasZone, d.offset = true, dateNumber(m[1]+"1")*(dateNumber(m[2])*60+dateNumber(m[3]))
+
+	sign := dateNumber(m[1] + "1")
+	d.hasZone = true
+	d.offset = sign * (dateNumber(m[2])*60 + dateNumber(m[3]))
 	return len(m[0])
 }
 
@@ -197,13 +200,19 @@ func (d *dateFields) setDay(numbers []string) bool {
 	var year string
 	switch {
 	case d.month != 0 && yearFirst:
-		year, d.day = numbers[0], dateNumber(numbers[1])
+		year = numbers[0]
+		d.day = dateNumber(numbers[1])
 	case d.month != 0:
-		d.day, year = first, numbers[1]
+		d.day = first
+		year = numbers[1]
 	case yearFirst:
-		year, d.month, d.day = numbers[0], dateNumber(numbers[1]), dateNumber(numbers[2])
+		year = numbers[0]
+		d.month = dateNumber(numbers[1])
+		d.day = dateNumber(numbers[2])
 	default:
-		d.month, d.day, year = first, dateNumber(numbers[1]), numbers[2]
+		d.month = first
+		d.day = dateNumber(numbers[1])
+		year = numbers[2]
 	}
 	d.year = dateNumber(year)
 	if len(year) <= 2 {

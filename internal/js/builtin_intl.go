@@ -144,16 +144,16 @@ func (vm *VM) plural(call goja.FunctionCall) goja.Value {
 		language.Make(call.Argument(0).String()), number(whole), len(fraction), len(trimmed), number(fraction),
 		number(trimmed),
 	)
-	return vm.rt.ToValue(
-		[...]string{
-			plural.Other: "other",
-			plural.Zero:  "zero",
-			plural.One:   "one",
-			plural.Two:   "two",
-			plural.Few:   "few",
-			plural.Many:  "many",
-		}[form],
-	)
+
+	categories := [...]string{
+		plural.Other: "other",
+		plural.Zero:  "zero",
+		plural.One:   "one",
+		plural.Two:   "two",
+		plural.Few:   "few",
+		plural.Many:  "many",
+	}
+	return vm.rt.ToValue(categories[form])
 }
 
 // withoutMarks removes accents and other nonspacing marks from s.

@@ -48,8 +48,8 @@ func (vm *VM) watchArrayIterators() {
 // Other loops over a sparse array check for an interrupt when they read a missing element, but the keys iterator never
 // reads elements.
 func (vm *VM) checkKeys(_ string, call *goja.FunctionCall) {
-	if obj, ok := call.This.(*goja.Object); !ok || !isPlainArray(obj) ||
-		obj.Get("length").ToInteger() > shortIteration {
+	obj, ok := call.This.(*goja.Object)
+	if !ok || !isPlainArray(obj) || obj.Get("length").ToInteger() > shortIteration {
 		vm.watchArrayIterators()
 	}
 }

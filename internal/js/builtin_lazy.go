@@ -31,7 +31,8 @@ func (vm *VM) deferLimits(o *goja.Object, list []builtinLimit) error {
 		limit := &list[i]
 		lazy.hidden[i].builtinLimit = limit
 		if fn, ok := o.Get(limit.name).(*goja.Object); ok {
-			lazy.hidden[i].original, lazy.hidden[i].arity = jsval.Native(fn), int(fn.Get("length").ToInteger())
+			lazy.hidden[i].original = jsval.Native(fn)
+			lazy.hidden[i].arity = int(fn.Get("length").ToInteger())
 			if err := o.Delete(limit.name); err != nil {
 				return err
 			}
@@ -52,8 +53,13 @@ func (l *lazyBuiltins) Get(name string) goja.Value {
 	}
 	m := l.hidden[i]
 	l.hidden = slices.Delete(l.hidden, i, i+1)
-	if (m.original != nil && l.vm.defineMethod(l.owner, name, m.arity, m.original) != nil) ||
-		m.install(l.vm, l.owner, name) != nil {
+
+	if m.original != nil {
+		if err := l.vm.defineMethod(l.owner, name, m.arity, m.original); err != nil {
+			return nil
+		}
+	}
+	if err := m.install(l.vm, l.owner, name); err != nil {
 		return nil
 	}
 	return l.owner.Get(name)

@@ -124,9 +124,7 @@ var builtinLimits = map[string][]builtinLimit{
 // such as Array, because a script can reach the same objects without that lookup, for example as [].constructor or
 // through a caught error.
 func (vm *VM) installBuiltinLimits() error {
-	stringProto := vm.rt.ToValue("").ToObject(
-		vm.rt,
-	).Prototype()
+	stringProto := vm.rt.ToValue("").ToObject(vm.rt).Prototype()
 	arrayProto := vm.rt.NewArray().Prototype()
 	objectProto := vm.rt.NewObject().Prototype()
 	errorProto, _ := vm.builtin("Error").Get("prototype").(*goja.Object)
