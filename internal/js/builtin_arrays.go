@@ -35,13 +35,16 @@ func (vm *VM) join(o *goja.Object, length, separator goja.Value) goja.Value {
 	if len(vm.joining) >= vm.limits.Stack {
 		vm.Throw(&RangeError{"join: arrays are nested too deeply"})
 	}
+
 	vm.joining = append(vm.joining, o)
 	defer func() { vm.joining = vm.joining[:len(vm.joining)-1] }()
+
 	n := vm.checkedLength("join", length)
 	sep := vm.rt.ToValue(",").(goja.String)
 	if !goja.IsUndefined(separator) {
 		sep = vm.toString(separator)
 	}
+
 	var b goja.StringBuilder
 	size := 0
 	for i := range n {
@@ -50,11 +53,13 @@ func (vm *VM) join(o *goja.Object, length, separator goja.Value) goja.Value {
 			b.WriteString(sep)
 			size += sep.Length()
 		}
+
 		if v := o.Get(strconv.FormatInt(i, 10)); v != nil && !goja.IsUndefined(v) && !goja.IsNull(v) {
 			s := vm.toString(v)
 			b.WriteString(s)
 			size += s.Length()
 		}
+
 		if size > maxString {
 			vm.Throw(tooLong("join", maxString))
 		}
@@ -102,6 +107,7 @@ func (vm *VM) checkConcat(name string, call *goja.FunctionCall) {
 			}
 		}
 	}
+
 	if units > 2*maxString {
 		vm.Throw(tooLong(name, 2*maxString))
 	}
@@ -113,27 +119,34 @@ func (vm *VM) checkConcat(name string, call *goja.FunctionCall) {
 func (vm *VM) flat(call goja.FunctionCall) goja.Value {
 	o := call.This.ToObject(vm.rt)
 	n := vm.checkedLength("flat", o.Get("length"))
+
 	depth := int64(1)
 	if v := call.Argument(0); !goja.IsUndefined(v) {
 		depth = v.ToInteger()
 	}
+
 	return vm.rt.NewArray(vm.flatten(nil, o, n, depth, 0)...)
 }
 
+// flatten appends the first n elements of o to result, and flattens nested arrays up to depth. level is the current
+// depth of recursion.
 func (vm *VM) flatten(result []any, o *goja.Object, n, depth int64, level int) []any {
 	if level > vm.limits.Stack {
 		vm.Throw(&RangeError{"flat: arrays are nested too deeply"})
 	}
+
 	for i := range n {
 		v := o.Get(strconv.FormatInt(i, 10))
 		if v == nil {
 			continue
 		}
+
 		if inner, ok := v.(*goja.Object); ok && depth > 0 && jsval.IsArray(vm.rt, inner) {
 			result = vm.flatten(result, inner, vm.checkedLength("flat", inner.Get("length")), depth-1, level+1)
 		} else {
 			result = append(result, v)
 		}
+
 		vm.checkpoint()
 		vm.capCount("flat", float64(len(result)))
 	}

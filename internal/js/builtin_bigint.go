@@ -36,6 +36,7 @@ func (vm *VM) toPrimitive(v goja.Value) goja.Value {
 	if !ok {
 		return v
 	}
+
 	if fn, ok := goja.AssertFunction(jsval.OrUndefined(obj.GetSymbol(goja.SymToPrimitive))); ok {
 		v = jsval.Must(fn(obj, vm.rt.ToValue("number")))
 	} else {
@@ -45,6 +46,7 @@ func (vm *VM) toPrimitive(v goja.Value) goja.Value {
 			}
 		}
 	}
+
 	if jsval.IsObject(v) {
 		vm.ThrowType("Cannot convert object to primitive value")
 	}
@@ -72,6 +74,7 @@ func (vm *VM) shift(call goja.FunctionCall) goja.Value {
 		})
 		return wrapper
 	}
+
 	if n := bigIntOf(v); n != nil && n.CmpAbs(big.NewInt(maxBigInt)) > 0 {
 		vm.throwBigIntTooLarge()
 	}
@@ -86,6 +89,7 @@ func (vm *VM) newPow() func(goja.FunctionCall) goja.Value {
 		y := vm.toNumeric(call.Argument(1))
 		base := bigIntOf(x)
 		exponent := bigIntOf(y)
+
 		switch {
 		case base == nil && exponent == nil:
 			return mathPow(goja.FunctionCall{Arguments: []goja.Value{x, y}})
@@ -94,16 +98,19 @@ func (vm *VM) newPow() func(goja.FunctionCall) goja.Value {
 		case exponent.Sign() < 0:
 			vm.Throw(&RangeError{"Exponent must be non-negative"})
 		case base.BitLen() <= 1: // 0, 1 or -1
+			// Only the parity of the exponent matters, so 1 or 2 gives the same result.
 			if exponent.Sign() > 0 {
 				exponent = big.NewInt(2 - int64(exponent.Bit(0)))
 			}
 		case exponent.BitLen() > 32 || (uint64(base.BitLen())-1)*exponent.Uint64() > maxBigInt:
 			vm.throwBigIntTooLarge()
 		}
+
 		return vm.rt.ToValue(new(big.Int).Exp(base, exponent, nil))
 	}
 }
 
+// newBigInt creates the global BigInt, with size limits on its conversions.
 func newBigInt(vm *VM) goja.Value {
 	original := vm.builtin("BigInt")
 	convert := jsval.Native(original)
@@ -114,9 +121,11 @@ func newBigInt(vm *VM) goja.Value {
 		}
 		return convert(goja.FunctionCall{Arguments: []goja.Value{v}})
 	})
+
 	proto := original.Get("prototype").(*goja.Object)
 	_ = fn.DefineDataProperty("prototype", proto, goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE)
 	_ = proto.DefineDataProperty("constructor", fn, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
+
 	_ = vm.localizeNumbers("BigInt")
 	_ = vm.defineMethod(fn, "asUintN", 2, func(call goja.FunctionCall) goja.Value { return vm.truncateBigInt(call, false) })
 	_ = vm.defineMethod(fn, "asIntN", 2, func(call goja.FunctionCall) goja.Value { return vm.truncateBigInt(call, true) })
@@ -128,6 +137,7 @@ func (vm *VM) parseBigInt(s goja.String) goja.Value {
 	if s.Length() > maxBigInt/3 {
 		vm.throwBigIntTooLarge()
 	}
+
 	text := strings.Trim(s.String(), whiteSpace)
 	digits := text
 	base := 10
@@ -135,7 +145,7 @@ func (vm *VM) parseBigInt(s goja.String) goja.Value {
 	case text == "":
 		digits = "0"
 	case len(text) > 2 && text[0] == '0':
-		switch text[1] | 0x20 {
+		switch text[1] | 0x20 { // in lower case
 		case 'x':
 			digits = text[2:]
 			base = 16
@@ -147,14 +157,17 @@ func (vm *VM) parseBigInt(s goja.String) goja.Value {
 			base = 2
 		}
 	}
+
 	if base == 10 && (digits[0] == '-' || digits[0] == '+') {
 		digits = digits[1:]
 	}
+
 	n, ok := new(big.Int).SetString(digits, base)
 	validOnlyInGo := ok && (digits[0] == '-' || digits[0] == '+' || strings.Contains(digits, "_"))
 	if !ok || validOnlyInGo {
 		vm.Throw(&SyntaxError{Message: "Cannot convert " + inspect.Truncate(s.String(), maxQuoted) + " to a BigInt"})
 	}
+
 	if text != "" && text[0] == '-' {
 		n.Neg(n)
 	}
@@ -171,25 +184,30 @@ const (
 // truncateBigInt implements BigInt.asUintN and BigInt.asIntN.
 func (vm *VM) truncateBigInt(call goja.FunctionCall, signed bool) goja.Value {
 	bits := call.Argument(0).ToNumber().ToFloat()
-	if bits != bits {
+	if bits != bits { // NaN
 		bits = 0
 	}
 	if bits <= -1 || bits > 1<<53-1 {
 		vm.Throw(&RangeError{"Invalid value: not (convertible to) a safe integer"})
 	}
+
 	v := vm.toPrimitive(call.Argument(1))
 	x := bigIntOf(v)
 	if x == nil {
+		// Of the other primitives, only strings and booleans can be converted.
 		if _, ok := v.(goja.String); !ok && (v.ExportType() == nil || v.ExportType().Kind() != reflect.Bool) {
 			vm.ThrowType("Cannot convert %s to a BigInt", v.String())
 		}
 		fn, _ := goja.AssertFunction(vm.rt.GlobalObject().Get("BigInt"))
 		x = bigIntOf(jsval.Must(fn(goja.Undefined(), v)))
 	}
+
 	size := x.BitLen() // excluding the sign
 	if x.Sign() < 0 {
 		size = new(big.Int).Not(x).BitLen()
 	}
+
+	// A value that already fits is returned as it is, however large bits is.
 	valueBits := int64(bits)
 	if signed {
 		valueBits--
@@ -197,9 +215,11 @@ func (vm *VM) truncateBigInt(call goja.FunctionCall, signed bool) goja.Value {
 	if int64(size) <= valueBits && (signed || x.Sign() >= 0) {
 		return vm.rt.ToValue(x)
 	}
+
 	if bits > maxBigInt {
 		vm.throwBigIntTooLarge()
 	}
+
 	modulus := new(big.Int).Lsh(big.NewInt(1), uint(bits))
 	n := new(big.Int).Mod(x, modulus)
 	if signed && bits >= 1 && n.Bit(int(bits)-1) == 1 {

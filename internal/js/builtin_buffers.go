@@ -20,16 +20,19 @@ func newBuffer(name string) func(*VM) goja.Value {
 	return func(vm *VM) goja.Value { return vm.capBuffer(name) }
 }
 
+// capBuffer returns the named buffer constructor, wrapped so that it refuses excessive sizes.
 func (vm *VM) capBuffer(name string) goja.Value {
 	elementSize := 1.0
 	vm.capTransfer()
 	if strings.HasPrefix(name, "Big") {
-		vm.rt.Get("BigInt")
+		vm.rt.Get("BigInt") // initializes the lazy global, whose methods the elements can reach
 	}
+
 	if w := vm.builtin(name).Get("BYTES_PER_ELEMENT"); w != nil {
 		elementSize = w.ToFloat()
 		vm.capTypedArrays(vm.builtin(name))
 	}
+
 	return vm.capConstructor(name, func(call *goja.ConstructorCall) {
 		n := vm.requestedElements(call.Argument(0))
 		if n*elementSize > float64(vm.limits.Heap) {
@@ -56,6 +59,7 @@ func (vm *VM) capTransfer() {
 				if goja.IsUndefined(call.Argument(0)) {
 					return
 				}
+
 				n := call.Argument(0).ToNumber()
 				if n.ToFloat() > float64(min(vm.limits.Heap, maxElements)) {
 					vm.Throw(&RangeError{fmt.Sprintf("%s: more than %d bytes", name, min(vm.limits.Heap, maxElements))})
@@ -78,9 +82,11 @@ func (vm *VM) capTypedArrays(constructor *goja.Object) {
 		return
 	}
 	vm.typedArraysCapped = true
+
 	describe := jsval.Native(vm.builtin("Object").Get("getOwnPropertyDescriptor"))
 	descriptor := describe(goja.FunctionCall{Arguments: []goja.Value{sharedProto, vm.rt.ToValue("length")}})
 	length := jsval.Native(descriptor.(*goja.Object).Get("get"))
+
 	_ = vm.capJoin(sharedProto, func(o *goja.Object) goja.Value { return length(goja.FunctionCall{This: o}) })
 	_ = vm.limit(sharedProto, "sort", vm.keepSortStable)
 	_ = vm.limit(sharedProto, "toSorted", vm.keepSortStable)
@@ -103,6 +109,7 @@ func (vm *VM) capConstructor(name string, check func(*goja.ConstructorCall)) *go
 		}
 		return obj
 	}).(*goja.Object)
+
 	// capped and its prototype property are ordinary objects, so the calls below cannot fail.
 	_ = capped.SetPrototype(original.Prototype()) // inheriting from original would expose it to scripts
 	for _, static := range original.GetOwnPropertyNames() {
@@ -117,10 +124,12 @@ func (vm *VM) capConstructor(name string, check func(*goja.ConstructorCall)) *go
 		}
 		_ = capped.DefineDataProperty(static, original.Get(static), writable, configurable, goja.FLAG_FALSE)
 	}
+
 	if capped.GetSymbol(goja.SymSpecies) == nil { // typed arrays inherit Symbol.species
 		species := vm.Func("get [Symbol.species]", 0, func(call goja.FunctionCall) goja.Value { return call.This })
 		_ = capped.DefineAccessorPropertySymbol(goja.SymSpecies, species, nil, goja.FLAG_TRUE, goja.FLAG_FALSE)
 	}
+
 	proto := original.Get("prototype").(*goja.Object)
 	_ = proto.DefineDataProperty("constructor", capped, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 	return capped

@@ -65,6 +65,7 @@ func (vm *VM) checkReceiver(fn, this goja.Value) {
 	if !ok || obj.ClassName() == "Array" {
 		return
 	}
+
 	if f, ok := fn.(*goja.Object); ok {
 		if name := f.Get("name"); name != nil && arrayMethods[name.String()] {
 			vm.capLength(name.String(), obj)
@@ -72,6 +73,7 @@ func (vm *VM) checkReceiver(fn, this goja.Value) {
 	}
 }
 
+// newProxy returns the global Proxy, after it has installed the check for prototype cycles that proxies make necessary.
 func newProxy(vm *VM) goja.Value {
 	if err := vm.capPrototypes(); err != nil {
 		panic(err) // only possible with an incompatible version of goja
@@ -85,11 +87,13 @@ func (vm *VM) capPrototypes() error {
 	proto := object.Get("prototype").(*goja.Object)
 	describe := jsval.Native(object.Get("getOwnPropertyDescriptor"))
 	accessor := describe(goja.FunctionCall{Arguments: []goja.Value{proto, vm.rt.ToValue("__proto__")}}).(*goja.Object)
+
 	if err := vm.limit(accessor, "set", func(_ string, call *goja.FunctionCall) {
 		vm.checkPrototype(call.This, call.Argument(0))
 	}); err != nil {
 		return err
 	}
+
 	return proto.DefineAccessorProperty(
 		"__proto__", accessor.Get("get"), accessor.Get("set"), goja.FLAG_TRUE, goja.FLAG_FALSE,
 	)
@@ -103,11 +107,13 @@ func (vm *VM) checkPrototype(v, proto goja.Value) {
 	for firstProxy != nil && firstProxy.ExportType() != jsval.ProxyType {
 		firstProxy = firstProxy.Prototype()
 	}
+
 	target, _ := v.(*goja.Object)
 	for target != nil && target.ExportType() == jsval.ProxyType {
 		p, _ := jsval.ProxyOf(target)
 		target = p.Target()
 	}
+
 	seen := map[*goja.Object]bool{}
 	for queue := []*goja.Object{firstProxy}; len(queue) > 0; queue = queue[1:] {
 		obj := queue[0]
@@ -116,6 +122,7 @@ func (vm *VM) checkPrototype(v, proto goja.Value) {
 			continue
 		}
 		seen[obj] = true
+
 		if obj == target {
 			vm.ThrowType("cyclic prototype: the target or handler of a proxy cannot inherit from that proxy")
 		}

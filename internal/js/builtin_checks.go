@@ -61,6 +61,7 @@ func (vm *VM) limitDepth(o *goja.Object, name string, check func(name string, ca
 		if check != nil {
 			check(name, &call)
 		}
+
 		if vm.nativeDepth >= vm.limits.Stack {
 			vm.Throw(&RangeError{name + ": calls are nested too deeply"})
 		}

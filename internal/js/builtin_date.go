@@ -20,22 +20,27 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 	return func(vm *VM) goja.Value {
 		original := vm.builtin("Date")
 		proto := original.Get("prototype").(*goja.Object)
+
 		convert := func(fn func(float64, *time.Location) float64) func(goja.FunctionCall) goja.Value {
 			return func(call goja.FunctionCall) goja.Value {
 				return vm.rt.ToValue(fn(call.Argument(0).ToFloat(), zone))
 			}
 		}
+
 		parse := vm.Func("parse", 1, func(call goja.FunctionCall) goja.Value {
 			return vm.rt.ToValue(parseDate(vm.toString(call.Argument(0)).String(), zone))
 		})
+
 		// host, class and proto are ordinary objects, so setting their properties cannot fail.
 		host := vm.rt.NewObject()
 		_ = host.Set("Original", original)
 		_ = host.Set("parse", parse)
 		_ = host.Set("instant", convert(toUTC))
 		_ = host.Set("wall", convert(toLocalTime))
+
 		exports := vm.runPolyfill("date.js", host).(*goja.Object)
 		class := exports.Get("Date").(*goja.Object)
+
 		_ = class.DefineDataProperty("length", original.Get("length"), goja.FLAG_FALSE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 		_ = class.DefineDataProperty("prototype", proto, goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE)
 		_ = class.DefineDataProperty("parse", parse, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
@@ -43,12 +48,15 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 			_ = class.DefineDataProperty(name, original.Get(name), goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 		}
 		_ = proto.DefineDataProperty("constructor", class, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
+
 		for _, name := range [...]string{"toLocaleString", "toLocaleDateString", "toLocaleTimeString"} {
 			_ = vm.defineMethod(proto, name, 0, localePolyfill.method(vm, name))
 		}
+
 		if start, end := time.Unix(0, 0).In(zone).ZoneBounds(); start.IsZero() && end.IsZero() {
 			return class // Date's built-in setHours etc. are correct if the zone's UTC offset never changes
 		}
+
 		for _, part := range [...]string{"FullYear", "Month", "Date", "Hours", "Minutes", "Seconds", "Milliseconds"} {
 			setter := jsval.Native(exports.Get("setter"))(goja.FunctionCall{Arguments: []goja.Value{vm.rt.ToValue(part)}})
 			arity := int(jsval.Integer(proto.Get("set" + part).(*goja.Object).Get("length")))
@@ -60,7 +68,7 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 
 // toLocalTime converts a time value to local time in zone, in milliseconds since 1970-01-01 00:00 local time.
 func toLocalTime(t float64, zone *time.Location) float64 {
-	if !(math.Abs(t) <= maxTimeValue+2*millisPerDay) {
+	if !(math.Abs(t) <= maxTimeValue+2*millisPerDay) { // also true for NaN
 		return math.NaN()
 	}
 	_, offset := time.UnixMilli(int64(t)).In(zone).Zone()

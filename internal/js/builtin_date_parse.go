@@ -39,6 +39,7 @@ func parseDate(s string, zone *time.Location) float64 {
 	if len(s) > maxDateLength {
 		return math.NaN()
 	}
+
 	s = strings.ToLower(s)
 	var d dateFields
 	var ok bool
@@ -47,6 +48,7 @@ func parseDate(s string, zone *time.Location) float64 {
 	} else {
 		ok = d.readLegacy(s)
 	}
+
 	midnight := d.hour == 24 && d.minute+d.second+d.milli == 0
 	validDay := 1 <= d.month && d.month <= 12 && 1 <= d.day && d.day <= 31
 	validHour := d.hour <= 23 || midnight
@@ -54,8 +56,10 @@ func parseDate(s string, zone *time.Location) float64 {
 	if !ok || !validDay || !validTime {
 		return math.NaN()
 	}
+
 	instant := time.Date(d.year, time.Month(d.month), d.day, d.hour, d.minute-d.offset, d.second, 0, time.UTC)
 	t := float64(instant.Unix())*1000 + float64(d.milli)
+
 	if !d.hasZone {
 		t = toUTC(t, zone)
 	}
@@ -94,6 +98,8 @@ func (d *dateFields) readOffset(s string) int {
 	return len(m[0])
 }
 
+// readISO fills d from the submatches of isoDate: year, month, day, four parts of the time, and the UTC offset. It
+// reports whether the year and the offset are valid.
 func (d *dateFields) readISO(m []string) bool {
 	d.year = dateNumber(m[1])
 	d.month = 1
@@ -104,8 +110,9 @@ func (d *dateFields) readISO(m []string) bool {
 	if m[3] != "" {
 		d.day = dateNumber(m[3])
 	}
+
 	d.setTime(m[4:8])
-	d.hasZone = m[4] == "" || m[8] == "z"
+	d.hasZone = m[4] == "" || m[8] == "z" // a date without a time is in UTC
 	return m[1] != "-000000" && (len(m[8]) < 2 || d.readOffset(m[8]) > 0)
 }
 
@@ -118,8 +125,9 @@ func (d *dateFields) readLegacy(s string) bool {
 		token := m[0]
 		rest := s[len(m[0]):]
 		sawNumber := hasTime || len(numbers) > 0
+
 		switch c := token[0]; {
-		case m[1] != "":
+		case m[1] != "": // a time of day
 			if hasTime || startsWithDigit(rest) {
 				return false
 			}
@@ -147,6 +155,7 @@ func (d *dateFields) readLegacy(s string) bool {
 		}
 		s = rest
 	}
+
 	return d.setDay(numbers)
 }
 
@@ -159,6 +168,7 @@ func (d *dateFields) readWord(word string, hasTime, sawNumber bool) bool {
 		d.month = i + 1
 		return true
 	}
+
 	onTwelveHourClock := hasTime && d.hour <= 12
 	if onTwelveHourClock && (word == "am" || word == "pm") {
 		d.hour %= 12
@@ -167,6 +177,7 @@ func (d *dateFields) readWord(word string, hasTime, sawNumber bool) bool {
 		}
 		return true
 	}
+
 	hours, ok := zoneHours(word)
 	if ok && sawNumber {
 		d.hasZone = true
@@ -194,7 +205,8 @@ func (d *dateFields) setDay(numbers []string) bool {
 	if len(numbers) == 0 || len(numbers) > maxNumbers {
 		return false
 	}
-	numbers = append(numbers, "1", "1")
+
+	numbers = append(numbers, "1", "1") // missing numbers default to 1
 	first := dateNumber(numbers[0])
 	yearFirst := first < 1 || first > 31 || len(numbers[0]) > 3
 	var year string
@@ -214,9 +226,10 @@ func (d *dateFields) setDay(numbers []string) bool {
 		d.day = dateNumber(numbers[1])
 		year = numbers[2]
 	}
+
 	d.year = dateNumber(year)
 	if len(year) <= 2 {
-		d.year = 1950 + (d.year+50)%100
+		d.year = 1950 + (d.year+50)%100 // two digits stand for 1950 to 2049
 	}
 	return true
 }

@@ -26,6 +26,8 @@ type localeData struct {
 	values  map[string]string // keyed by locale + " " + key
 }
 
+// readLocales parses intl.txt. Each line has a locale, a key and a value, separated by tabs, and the lines of a locale
+// are adjacent.
 var readLocales = sync.OnceValue(func() localeData {
 	text, _ := polyfillFiles.ReadFile("polyfill/intl.txt") // reading an embedded file cannot fail
 	d := localeData{values: map[string]string{}}
@@ -39,6 +41,7 @@ var readLocales = sync.OnceValue(func() localeData {
 	return d
 })
 
+// newIntl creates the global Intl from intl.js, and gives that script the native functions that it needs.
 func newIntl(vm *VM) goja.Value {
 	data := readLocales()
 	host := vm.rt.NewObject()
@@ -47,6 +50,7 @@ func newIntl(vm *VM) goja.Value {
 		locales[i] = l
 	}
 	_ = host.Set("locales", vm.rt.NewArray(locales...))
+
 	for name, fn := range map[string]func(goja.FunctionCall) goja.Value{
 		"data": func(call goja.FunctionCall) goja.Value {
 			return vm.rt.ToValue(data.values[call.Argument(0).String()+" "+call.Argument(1).String()])
@@ -96,6 +100,7 @@ func (vm *VM) timeFields(call goja.FunctionCall) goja.Value {
 	if err != nil {
 		vm.Throw(&RangeError{"Invalid time zone specified: " + inspect.Truncate(name, maxQuoted)})
 	}
+
 	t := time.UnixMilli(call.Argument(0).ToInteger()).In(zone)
 	abbreviation, offset := t.Zone()
 	return vm.rt.NewArray(t.Year(), int(t.Month()), t.Day(), int(t.Weekday()), t.Hour(), t.Minute(), t.Second(),
@@ -105,12 +110,14 @@ func (vm *VM) timeFields(call goja.FunctionCall) goja.Value {
 // zones caches the loaded time zones, of which there are a few hundred at most.
 var zones sync.Map //nolint:gochecknoglobals // a cache
 
+// loadZone returns the time zone for an IANA name or a fixed offset such as +01:00.
 func loadZone(name string) (*time.Location, error) {
 	// The file system accepts many spellings of a name, such as Europe//Berlin. Only the latest one is cached.
 	key := strings.ToLower(path.Clean(name))
 	if zone, ok := zones.Load(key); ok && zone.(*time.Location).String() == name {
 		return zone.(*time.Location), nil
 	}
+
 	if strings.EqualFold(name, "utc") || strings.EqualFold(name, "gmt") {
 		return time.UTC, nil
 	}
@@ -120,6 +127,7 @@ func loadZone(name string) (*time.Location, error) {
 	if name == "" || name == "Local" {
 		return nil, os.ErrNotExist
 	}
+
 	zone, err := time.LoadLocation(name)
 	if err == nil {
 		zones.Store(key, zone)
@@ -127,18 +135,21 @@ func loadZone(name string) (*time.Location, error) {
 	return zone, err
 }
 
-// plural returns the CLDR plural category of a number.
+// plural returns the CLDR plural category of a number. Its arguments are the locale, the type of rules, and the digits
+// before and after the decimal point.
 func (vm *VM) plural(call goja.FunctionCall) goja.Value {
 	rules := plural.Cardinal
 	if call.Argument(1).String() == "ordinal" {
 		rules = plural.Ordinal
 	}
+
 	whole := call.Argument(2).String()
 	fraction := call.Argument(3).String()
 	number := func(s string) int {
 		n, _ := strconv.Atoi("0" + s[max(0, len(s)-9):]) // nine digits are enough for plural rules, and cannot overflow
 		return n
 	}
+
 	trimmed := strings.TrimRight(fraction, "0")
 	form := rules.MatchPlural(
 		language.Make(call.Argument(0).String()), number(whole), len(fraction), len(trimmed), number(fraction),
@@ -169,7 +180,8 @@ func withoutMarks(s string) string {
 // digitRun matches a number, and captures it without leading zeros.
 var digitRun = regexp.MustCompile(`0*(\d+)`)
 
-// collator returns a function that compares strings in a locale's collation order.
+// collator returns a function that compares strings in a locale's collation order. Its arguments are the locale and
+// the options sensitivity and numeric of Intl.Collator.
 func (vm *VM) collator(call goja.FunctionCall) goja.Value {
 	var options []collate.Option
 	switch call.Argument(1).String() {
@@ -178,6 +190,7 @@ func (vm *VM) collator(call goja.FunctionCall) goja.Value {
 	case "accent":
 		options = append(options, collate.IgnoreCase)
 	}
+
 	prepare := func(s string) string { return s }
 	if call.Argument(1).String() == "case" {
 		prepare = withoutMarks
@@ -189,6 +202,7 @@ func (vm *VM) collator(call goja.FunctionCall) goja.Value {
 		prepareLetters := prepare
 		prepare = func(s string) string { return digitRun.ReplaceAllString(prepareLetters(s), "1$1") }
 	}
+
 	c := collate.New(language.Make(call.Argument(0).String()), options...)
 	return vm.Func("", 2, func(call goja.FunctionCall) goja.Value {
 		a := vm.toString(call.Argument(0))

@@ -24,6 +24,7 @@ func (vm *VM) watchIterator(iterator goja.Value) {
 	if !ok || obj.Prototype() == nil {
 		return
 	}
+
 	proto := obj.Prototype()
 	vm.Value(watchedIterators{proto}, func(*VM) any {
 		if !isFunction(proto.Get("next")) {

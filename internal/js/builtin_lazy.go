@@ -18,6 +18,7 @@ type lazyBuiltins struct {
 	hidden      []hiddenMethod
 }
 
+// hiddenMethod is a built-in that has been removed from its object until its first use.
 type hiddenMethod struct {
 	*builtinLimit
 	original func(goja.FunctionCall) goja.Value // nil if goja does not implement the method
@@ -38,6 +39,7 @@ func (vm *VM) deferLimits(o *goja.Object, list []builtinLimit) error {
 			}
 		}
 	}
+
 	lazy.self = vm.rt.NewDynamicObject(lazy)
 	vm.lazyBuiltins = append(vm.lazyBuiltins, lazy)
 	return errors.Join(lazy.self.SetPrototype(o.Prototype()), o.SetPrototype(lazy.self))
@@ -51,6 +53,7 @@ func (l *lazyBuiltins) Get(name string) goja.Value {
 	if i < 0 {
 		return nil
 	}
+
 	m := l.hidden[i]
 	l.hidden = slices.Delete(l.hidden, i, i+1)
 
@@ -86,20 +89,23 @@ func (vm *VM) reveal(v, key goja.Value) {
 	if !ok {
 		return
 	}
+
 	if obj == vm.rt.GlobalObject() {
 		if name, ok := key.(goja.String); ok && vm.isGlobal(name.String()) {
 			obj.Get(name.String())
 		}
 		return
 	}
+
 	for _, lazy := range vm.lazyBuiltins {
 		if lazy.owner != obj {
 			continue
 		}
+
 		name, isSingleKey := key.(goja.String)
 		for _, m := range slices.Clone(lazy.hidden) {
 			if !isSingleKey || name.String() == m.name {
-				obj.Get(m.name) // calling c.Get directly would overwrite a value that the script has assigned
+				obj.Get(m.name) // calling lazy.Get directly would overwrite a value that the script has assigned
 			}
 		}
 	}
@@ -116,8 +122,8 @@ func (vm *VM) revealAll(name string, call *goja.FunctionCall) {
 	vm.reveal(call.Argument(0), nil)
 }
 
-// revealOwn wraps Object.prototype.hasOwnProperty to call reveal. It avoids VM.limit, whose wrapper allocates, because
-// scripts call hasOwnProperty very often.
+// revealOwn wraps Object.prototype.hasOwnProperty to call reveal. It avoids VM.limit, whose wrapper allocates,
+// because scripts call hasOwnProperty very often.
 func (vm *VM) revealOwn(proto *goja.Object) error {
 	original := jsval.Native(proto.Get("hasOwnProperty"))
 	return vm.defineMethod(proto, "hasOwnProperty", 1, func(call goja.FunctionCall) goja.Value {

@@ -128,21 +128,24 @@ func (vm *VM) installBuiltinLimits() error {
 	arrayProto := vm.rt.NewArray().Prototype()
 	objectProto := vm.rt.NewObject().Prototype()
 	errorProto, _ := vm.builtin("Error").Get("prototype").(*goja.Object)
+
 	errs := []error{
 		vm.deferLimits(stringProto, builtinLimits["String.prototype"]),
 		vm.deferLimits(arrayProto, builtinLimits["Array.prototype"]),
 		vm.deferLimits(vm.rt.ToValue(vm.flat).(*goja.Object).Prototype(), builtinLimits["Function.prototype"]),
 		vm.deferLimits(errorProto, builtinLimits["Error.prototype"]),
-		// vm.hide cannot defer this limit: the prototype of Object.prototype is immutable
+		// vm.deferLimits cannot defer this limit, because the prototype of Object.prototype is immutable.
 		vm.limitDepth(objectProto, "toLocaleString", nil),
 		vm.revealOwn(objectProto),
 		vm.addLegacyAccessors(objectProto),
 		vm.capStringIterator(stringProto),
 		vm.localizeNumbers("Number"),
 	}
+
 	for _, class := range [...]string{"Array", "Object", "String"} {
 		errs = append(errs, vm.deferLimits(vm.builtin(class), builtinLimits[class]))
 	}
+
 	if vm.prog.UsesBigInt {
 		// initialize BigInt now, because a literal can use its methods without looking up the global
 		vm.rt.Get("BigInt")
