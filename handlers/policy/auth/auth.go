@@ -37,7 +37,7 @@ type Auth struct {
 	Optional bool `json:"optional,omitempty"`
 
 	env       *policy.Env
-	methods   []alternative
+	methods   []configuredMethod
 	traits    policy.Traits
 	resources []*protectedResource
 }
@@ -47,15 +47,15 @@ type method interface {
 	policy.Handler
 	policy.TraitsAdjuster
 	caddy.Provisioner
-	// presented reports whether a request has credentials where the method looks for them. failure is from verify.
-	presented(r *http.Request, failure error) bool
+	// hasCredentials reports whether a request has credentials where the method looks for them. failure is from verify.
+	hasCredentials(r *http.Request, failure error) bool
 	// verify returns the handler that sets the identity and continues, or an error for reject.
 	verify(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (caddyhttp.HandlerFunc, error)
 	// reject sets the challenge and returns the error with its status.
 	reject(w http.ResponseWriter, err error) error
 }
 
-type alternative struct {
+type configuredMethod struct {
 	method
 	field    string        // as in any[0].jwt
 	warnings lint.Findings // from decoding
@@ -83,8 +83,8 @@ func (*Auth) CaddyModule() caddy.ModuleInfo {
 	return caddy.ModuleInfo{ID: "http.handlers.dgate_auth", New: func() caddy.Module { return new(Auth) }}
 }
 
-// decode returns the methods, not yet provisioned.
-func (a *Auth) decode() (all []alternative, _ error) {
+// decodeMethods returns the methods, not yet provisioned.
+func (a *Auth) decodeMethods() (methods []configuredMethod, _ error) {
 	var steps []map[string]json.RawMessage
 	if json.Unmarshal(a.Any, &steps) != nil || len(steps) == 0 || len(steps) > resource.MaxSteps {
 		return nil, resource.Invalid(
@@ -99,28 +99,28 @@ func (a *Auth) decode() (all []alternative, _ error) {
 				field, "", "must have one of key-auth, jwt and authenticate, and nothing else; it has %q", names,
 			)
 		}
-		m := alternative{method: methodSpecs[names[0]]().New(a.env).(method), field: field + "." + names[0]}
+		m := configuredMethod{method: methodSpecs[names[0]]().New(a.env).(method), field: field + "." + names[0]}
 		notes, err := options.Decode(m.field, step[names[0]], m.method)
 		if err != nil {
 			return nil, err
 		}
 		m.warnings = notes.Warnings
-		all = append(all, m)
+		methods = append(methods, m)
 	}
-	return all, nil
+	return methods, nil
 }
 
 // Provision implements [caddy.Provisioner].
 func (a *Auth) Provision(ctx caddy.Context) (err error) {
-	if a.methods, err = a.decode(); err != nil {
+	if a.methods, err = a.decodeMethods(); err != nil {
 		return err
 	}
-	modules := 0
+	moduleCount := 0
 	for _, m := range a.methods {
 		m.AdjustTraits(&a.traits)
 		if scripted, ok := m.method.(*authenticate); ok {
-			scripted.position = modules
-			modules++
+			scripted.position = moduleCount
+			moduleCount++
 		}
 		if err := m.Provision(ctx); err != nil {
 			return resource.Invalid(m.field, "", "is invalid: %s", err)
@@ -130,7 +130,7 @@ func (a *Auth) Provision(ctx caddy.Context) (err error) {
 		}
 	}
 	if len(a.methods) > 1 {
-		a.separateMethods(modules > 0)
+		a.separateMethods(moduleCount > 0)
 	}
 	return nil
 }
@@ -168,7 +168,7 @@ func (a *Auth) Cleanup() (err error) {
 
 // AdjustTraits implements [policy.TraitsAdjuster].
 func (a *Auth) AdjustTraits(t *policy.Traits) {
-	methods, _ := a.decode() // Provision reports the error
+	methods, _ := a.decodeMethods() // Provision reports the error
 	for _, m := range methods {
 		m.AdjustTraits(t)
 	}
@@ -183,10 +183,10 @@ func (a *Auth) Lint(where policy.LintContext) []string { return a.Findings(where
 // Findings returns the warnings of Lint with their rules.
 func (a *Auth) Findings(where policy.LintContext) lint.Findings {
 	var found lint.Findings
-	methods, _ := a.decode() // Provision reports the error
+	methods, _ := a.decodeMethods() // Provision reports the error
 	for _, m := range methods {
-		own := append(m.warnings, policy.Findings(m.method, where)...)
-		found = append(found, own.Under(m.field, m.field+" ")...)
+		methodFindings := append(m.warnings, policy.Findings(m.method, where)...)
+		found = append(found, methodFindings.Under(m.field, m.field+" ")...)
 	}
 	return found
 }
@@ -200,25 +200,25 @@ func (a *Auth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 		}
 	}
 	var failures []error
-	guest := a.Optional
+	anonymous := a.Optional
 	for _, m := range a.methods {
 		admit, err := m.verify(w, r, next)
 		if err == nil {
-			a.dropIdentity(r)
+			a.dropIdentityHeaders(r)
 			return admit(w, r)
 		}
 		failures = append(failures, err)
-		guest = guest && !m.presented(r, err)
+		anonymous = anonymous && !m.hasCredentials(r, err)
 	}
-	if guest {
-		a.dropIdentity(r)
+	if anonymous {
+		a.dropIdentityHeaders(r)
 		return next.ServeHTTP(w, r)
 	}
 	return a.reject(w, r, failures)
 }
 
-// dropIdentity removes the client's identity headers of all methods. On a route, the chain has done so.
-func (a *Auth) dropIdentity(r *http.Request) {
+// dropIdentityHeaders removes the client's identity headers of all methods. On a route, the chain has done so.
+func (a *Auth) dropIdentityHeaders(r *http.Request) {
 	if a.env == nil || a.env.Site {
 		for _, name := range a.traits.IdentityHeaders {
 			r.Header.Del(name)
@@ -234,11 +234,11 @@ func (a *Auth) reject(w http.ResponseWriter, r *http.Request, failures []error) 
 	errs := map[int]error{}
 	for i, m := range a.methods {
 		logOwner(r, failures[i])
-		scratch := request.Discard()
-		err := m.reject(scratch, failures[i])
+		recorder := request.Discard()
+		err := m.reject(recorder, failures[i])
 		status := request.StatusOf(err)
 		errs[status] = err
-		challenges[status] = append(challenges[status], scratch.Header().Values("WWW-Authenticate")...)
+		challenges[status] = append(challenges[status], recorder.Header().Values("WWW-Authenticate")...)
 		reasons = append(reasons, m.field+": "+failures[i].Error())
 	}
 	request.StateOf(r).Reason = strings.Join(reasons, "; ")
@@ -253,7 +253,7 @@ func (a *Auth) reject(w http.ResponseWriter, r *http.Request, failures []error) 
 	return err
 }
 
-func (j *JWT) presented(r *http.Request, _ error) bool {
+func (j *JWT) hasCredentials(r *http.Request, _ error) bool {
 	token, several := j.token(r)
 	// A cookie counts even where it is not the one to verify, because a guest's request keeps it.
 	return token != "" || several || (j.Cookie != "" && strings.Join(cookieValues(r, j.Cookie), "") != "")
@@ -267,7 +267,7 @@ func (j *JWT) verify(_ http.ResponseWriter, r *http.Request, next caddyhttp.Hand
 	}, err
 }
 
-func (k *KeyAuth) presented(r *http.Request, _ error) bool {
+func (k *KeyAuth) hasCredentials(r *http.Request, _ error) bool {
 	key, _, _ := k.key(r)
 	return key != ""
 }

@@ -183,7 +183,7 @@ func TestAuthIssuers(t *testing.T) {
 		}
 	}
 
-	pool := a.methods[0].method.(*JWT).shared.pool
+	pool := a.methods[0].method.(*JWT).issuerRef.pool
 	if err := a.Cleanup(); err != nil {
 		t.Fatal(err)
 	}

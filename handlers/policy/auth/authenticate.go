@@ -108,28 +108,28 @@ func (a *authenticate) verify(
 	s := request.StateOf(r)
 	// Namespaces share this handler, so the script belongs to the route.
 	script := s.Chain.Source.Authenticators[int(s.Index)][a.position]
-	sent := r.Header.Clone()
-	verdict, err := script.Authenticate(w, r, s.Chain.Match.HookInfo(request.ClientIP(r), &s.Trace))
-	if err != nil || verdict.Responded { // the request ends here, so no other method is tried
+	headerBefore := r.Header.Clone()
+	result, err := script.Authenticate(w, r, s.Chain.Match.HookInfo(request.ClientIP(r), &s.Trace))
+	if err != nil || result.Responded { // the request ends here, so no other method is tried
 		return func(http.ResponseWriter, *http.Request) error { return err }, nil
 	}
 	// A cache must know what the hook tells the upstream besides its claims, such as the tenant that a user has
 	// selected. These headers also stay if another method of auth admits the request.
-	s.AddIdentity(r.Header, changedHeaders(sent, r.Header))
-	if verdict.Rejection != nil {
-		return nil, fmt.Errorf("module %s: %w", a.Module, verdict.Rejection)
+	s.AddIdentity(r.Header, changedHeaders(headerBefore, r.Header))
+	if result.Rejection != nil {
+		return nil, fmt.Errorf("module %s: %w", a.Module, result.Rejection)
 	}
-	claims := verdict.Claims
+	claims := result.Claims
 	if !a.TrustUnverifiedEmail {
 		claims = withoutUnverifiedEmail(claims)
 	}
-	if claim := a.required.missing(claims); claim != "" {
+	if claim := a.required.describeUnmet(claims); claim != "" {
 		return nil, fmt.Errorf("%w %s", errLacksClaim, claim)
 	}
 	return func(w http.ResponseWriter, r *http.Request) error {
-		who := identity.OfUser(claims)
-		who.Issuer, who.Method = cmp.Or(who.Issuer, a.method.Label), &a.method
-		request.SetIdentity(r, a, who)
+		user := identity.OfUser(claims)
+		user.Issuer, user.Method = cmp.Or(user.Issuer, a.method.Label), &a.method
+		request.SetIdentity(r, a, user)
 		setClaimHeaders(r, claims, a.Headers)
 		return next.ServeHTTP(w, r)
 	}, nil
@@ -145,7 +145,7 @@ func changedHeaders(before, after http.Header) (names []string) {
 	return names
 }
 
-func (*authenticate) presented(_ *http.Request, failure error) bool {
+func (*authenticate) hasCredentials(_ *http.Request, failure error) bool {
 	return !errors.Is(failure, hook.ErrNoCredentials)
 }
 

@@ -59,8 +59,8 @@ func decodeValues(data json.RawMessage) []any {
 	return []any{value}
 }
 
-// missing describes the first rule that claims do not satisfy, or returns "".
-func (rules claimRules) missing(claims identity.Claims) string {
+// describeUnmet describes the first rule that claims do not satisfy, or returns "".
+func (rules claimRules) describeUnmet(claims identity.Claims) string {
 	for _, rule := range rules {
 		claim := claims.Lookup(rule.name)
 		if slices.ContainsFunc(rule.values, func(want string) bool {
@@ -96,8 +96,8 @@ func hasScopes(claim any, want string) (found bool) {
 	granted, _ := claim.(string)
 	for scope := range strings.FieldsSeq(want) {
 		found = hasValue(claim, scope)
-		for each := range strings.SplitSeq(granted, " ") {
-			found = found || each == scope
+		for grantedScope := range strings.SplitSeq(granted, " ") {
+			found = found || grantedScope == scope
 		}
 		if !found {
 			return false

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// bearer returns the token of an Authorization value, or "" for another scheme.
-func bearer(value string) string {
+// bearerToken returns the token of an Authorization value, or "" for another scheme.
+func bearerToken(value string) string {
 	if scheme, token, _ := strings.Cut(value, " "); strings.EqualFold(scheme, "Bearer") {
 		return strings.TrimSpace(token)
 	}
@@ -36,27 +36,27 @@ func cookieName(part string) string {
 }
 
 // dropCookies removes the matching cookies from a request, except for the first keep of them.
-func dropCookies(r *http.Request, keep int, named func(name string) bool) {
-	var left []string
+func dropCookies(r *http.Request, keep int, matches func(name string) bool) {
+	var remaining []string
 	for _, line := range r.Header["Cookie"] {
-		line = without(line, ";", func(part string) bool {
-			if !named(cookieName(part)) {
+		line = removeElements(line, ";", func(part string) bool {
+			if !matches(cookieName(part)) {
 				return false
 			}
 			keep--
 			return keep < 0
 		})
 		if line != "" {
-			left = append(left, line)
+			remaining = append(remaining, line)
 		}
 	}
-	r.Header["Cookie"] = left
-	if left == nil {
+	r.Header["Cookie"] = remaining
+	if remaining == nil {
 		delete(r.Header, "Cookie")
 	}
 }
 
-// without removes the matching elements from a separated list.
-func without(text, separator string, out func(string) bool) string {
-	return strings.TrimSpace(strings.Join(slices.DeleteFunc(strings.Split(text, separator), out), separator))
+// removeElements removes the matching elements from a separated list.
+func removeElements(text, separator string, matches func(string) bool) string {
+	return strings.TrimSpace(strings.Join(slices.DeleteFunc(strings.Split(text, separator), matches), separator))
 }

@@ -33,17 +33,17 @@ func (j *JWT) UnmarshalJSON(data []byte) error {
 	}
 	splitClaims(&j.Claims, j.ClaimValues)
 	j.level = featureLevel(data, j.ClaimValues)
-	var given struct {
+	var present struct {
 		Leeway           *caddy.Duration
 		Resource, Scopes json.RawMessage
 	}
-	if json.Unmarshal(data, &given) == nil && given.Leeway != nil {
+	if json.Unmarshal(data, &present) == nil && present.Leeway != nil {
 		j.Leeway = cmp.Or(j.Leeway, noLeeway)
 	}
-	if given.Resource != nil {
+	if present.Resource != nil {
 		j.level = max(j.level, state.LevelTokens)
 	}
-	if given.Scopes != nil {
+	if present.Scopes != nil {
 		j.level = max(j.level, state.LevelDeny)
 	}
 	return nil
@@ -71,50 +71,50 @@ func (o *OIDC) UnmarshalJSON(data []byte) error {
 // featureLevel returns the level that a node needs to load the options. An older node rejects a new option even if it
 // is empty.
 func featureLevel(data []byte, nonStringClaims map[string]json.RawMessage) int {
-	var given struct {
+	var present struct {
 		Tenants, CA, Hints json.RawMessage
 		TrustEmail         json.RawMessage `json:"trust_unverified_email"`
 		SkipRevocation     json.RawMessage `json:"skip_revocation"`
 	}
-	_ = json.Unmarshal(data, &given) // the caller reports invalid JSON
-	if given.SkipRevocation != nil {
+	_ = json.Unmarshal(data, &present) // the caller reports invalid JSON
+	if present.SkipRevocation != nil {
 		return state.LevelDeclared
 	}
-	if given.TrustEmail != nil || given.Hints != nil {
+	if present.TrustEmail != nil || present.Hints != nil {
 		return state.LevelFindings
 	}
-	if len(nonStringClaims) > 0 || given.Tenants != nil || given.CA != nil {
+	if len(nonStringClaims) > 0 || present.Tenants != nil || present.CA != nil {
 		return state.LevelAccess
 	}
 	return 0
 }
 
-func mergeClaims(plain map[string]string, other map[string]json.RawMessage) map[string]json.RawMessage {
+func mergeClaims(stringClaims map[string]string, otherClaims map[string]json.RawMessage) map[string]json.RawMessage {
 	all := map[string]json.RawMessage{}
-	maps.Copy(all, other)
-	for name, value := range plain {
+	maps.Copy(all, otherClaims)
+	for name, value := range stringClaims {
 		all[name], _ = json.Marshal(value) // a string cannot fail
 	}
 	return all
 }
 
 // splitClaims moves the strings of all to plain.
-func splitClaims(plain *map[string]string, all map[string]json.RawMessage) {
+func splitClaims(stringClaims *map[string]string, all map[string]json.RawMessage) {
 	for name, data := range all {
 		var value string
 		if json.Unmarshal(data, &value) != nil {
 			continue
 		}
-		if *plain == nil {
-			*plain = map[string]string{}
+		if *stringClaims == nil {
+			*stringClaims = map[string]string{}
 		}
-		(*plain)[name] = value
+		(*stringClaims)[name] = value
 		delete(all, name)
 	}
 }
 
 // claimOption reads the Caddyfile option `claim <name> <values...>`.
-func claimOption(d *caddyfile.Dispenser, plain *map[string]string, other *map[string]json.RawMessage) func() error {
+func claimOption(d *caddyfile.Dispenser, stringClaims *map[string]string, otherClaims *map[string]json.RawMessage) func() error {
 	return func() (err error) {
 		args := d.RemainingArgs()
 		if len(args) < 2 {
@@ -125,23 +125,23 @@ func claimOption(d *caddyfile.Dispenser, plain *map[string]string, other *map[st
 		if slices.ContainsFunc(values[:len(values)-1], func(v string) bool { return strings.HasSuffix(v, ",") }) {
 			return d.Errf("claim %s: separate values with spaces, not commas", name)
 		}
-		if _, ok := (*plain)[name]; ok || (*other)[name] != nil {
+		if _, ok := (*stringClaims)[name]; ok || (*otherClaims)[name] != nil {
 			caddy.Log().Warn(
 				d.Errf(
 					"claim %s replaces an earlier line for the same claim: put all values on one line", name,
 				).Error(),
 			)
 		}
-		if *other == nil {
-			*other = map[string]json.RawMessage{}
+		if *otherClaims == nil {
+			*otherClaims = map[string]json.RawMessage{}
 		}
 		var value any = values
 		if len(values) == 1 || isScope(name) {
 			value = strings.Join(values, " ")
 		}
-		delete(*plain, name)
-		(*other)[name], err = json.Marshal(value)
-		splitClaims(plain, *other)
+		delete(*stringClaims, name)
+		(*otherClaims)[name], err = json.Marshal(value)
+		splitClaims(stringClaims, *otherClaims)
 		return err
 	}
 }

@@ -93,15 +93,15 @@ type JWT struct {
 	// Allowed clock skew. Default: 1m.
 	Leeway caddy.Duration `json:"leeway,omitempty"`
 
-	env      *policy.Env
-	required claimRules
-	level    int // see featureLevel
-	shared   issuerRef
-	events   *request.Reporter
-	keys     jwt.Keys // nil if Secret is set
-	cache    *jwt.Cache
-	metadata *protectedResource // nil without Resource
-	method   identity.Method
+	env       *policy.Env
+	required  claimRules
+	level     int // see featureLevel
+	issuerRef issuerRef
+	events    *request.Reporter
+	keys      jwt.Keys // nil if Secret is set
+	cache     *jwt.Cache
+	metadata  *protectedResource // nil without Resource
+	method    identity.Method
 }
 
 // JWTSpec describes the policy jwt.
@@ -168,7 +168,7 @@ func (j *JWT) signer() string {
 }
 
 // Cleanup implements [caddy.CleanerUpper].
-func (j *JWT) Cleanup() error { return j.shared.release() }
+func (j *JWT) Cleanup() error { return j.issuerRef.release() }
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (j *JWT) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
@@ -196,15 +196,15 @@ func (j *JWT) reject(w http.ResponseWriter, err error) error {
 // accept sets the identity of a request whose token was verified.
 func (j *JWT) accept(r *http.Request, claims map[string]any) {
 	if j.Cookie != "" {
-		checked := 0
+		verifiedCookies := 0
 		if j.inCookie(r) {
-			checked = 1
+			verifiedCookies = 1
 		}
-		dropCookies(r, checked, func(name string) bool { return name == j.Cookie })
+		dropCookies(r, verifiedCookies, func(name string) bool { return name == j.Cookie })
 	}
-	who := identity.OfUser(claims)
-	who.Method = &j.method
-	request.SetIdentity(r, j, who)
+	user := identity.OfUser(claims)
+	user.Method = &j.method
+	request.SetIdentity(r, j, user)
 	setClaimHeaders(r, claims, j.Headers)
 }
 
@@ -215,16 +215,16 @@ type bearerError struct {
 	description string
 }
 
-func (r *bearerError) Error() string { return r.description }
+func (e *bearerError) Error() string { return e.description }
 
-var quotable = strings.NewReplacer(`"`, "'", `\`, `\\`)
+var quotedStringEscaper = strings.NewReplacer(`"`, "'", `\`, `\\`)
 
 // challenge returns the value of WWW-Authenticate.
-func (r *bearerError) challenge() string {
-	if r.code == "" {
+func (e *bearerError) challenge() string {
+	if e.code == "" {
 		return "Bearer"
 	}
-	return fmt.Sprintf(`Bearer error="%s", error_description="%s"`, r.code, quotable.Replace(r.description))
+	return fmt.Sprintf(`Bearer error="%s", error_description="%s"`, e.code, quotedStringEscaper.Replace(e.description))
 }
 
 // check verifies the token of a request and returns its claims. It does not change the request.
@@ -251,13 +251,13 @@ func (j *JWT) check(r *http.Request) (map[string]any, error) {
 		}
 	}
 	claims, err := rules.Verify(r.Context(), text)
-	stale := j.reportKeys(r.Context())
+	refreshErr := j.reportKeyFetch(r.Context())
 	if invalid, ok := errors.AsType[*jwt.InvalidError](err); ok {
 		rejected := &bearerError{http.StatusUnauthorized, "invalid_token", invalid.Reason}
-		if stale != nil && errors.Is(err, jwt.ErrSignature) { // the client gets only the challenge of rejected
+		if refreshErr != nil && errors.Is(err, jwt.ErrSignature) { // the client gets only the challenge of rejected
 			subject := request.SubjectOf(r.Context(), "JWT", request.StateOf(r).Route)
 			j.events.Warn(r.Context(), subject, "a token got 401 while the issuer's keys are stale", "")
-			return nil, fmt.Errorf("%w, which are stale: %s", rejected, traffic.Redact(stale.Error(), "", nil))
+			return nil, fmt.Errorf("%w, which are stale: %s", rejected, traffic.Redact(refreshErr.Error(), "", nil))
 		}
 		return nil, rejected
 	}
@@ -267,7 +267,7 @@ func (j *JWT) check(r *http.Request) (map[string]any, error) {
 	if !j.TrustUnverifiedEmail {
 		claims = withoutUnverifiedEmail(claims)
 	}
-	if claim := j.required.missing(claims); claim != "" {
+	if claim := j.required.describeUnmet(claims); claim != "" {
 		return nil, &bearerError{http.StatusForbidden, "insufficient_scope", "the token lacks " + claim}
 	}
 	return claims, nil
@@ -277,7 +277,7 @@ func (j *JWT) check(r *http.Request) (map[string]any, error) {
 func (j *JWT) token(r *http.Request) (text string, several bool) {
 	if !j.inCookie(r) {
 		lines := r.Header[authorization]
-		return bearer(strings.Join(lines, "")), len(lines) > 1
+		return bearerToken(strings.Join(lines, "")), len(lines) > 1
 	}
 	if values := cookieValues(r, j.Cookie); len(values) > 0 {
 		text = values[0]

@@ -15,19 +15,19 @@ import (
 
 // provisionKeys sets up the key source.
 func (j *JWT) provisionKeys(ctx caddy.Context) (err error) {
-	var given []string
+	var sources []string
 	for _, option := range [...]struct{ name, value string }{
 		{"key", j.Key}, {"jwks", j.JWKS}, {"secret", j.Secret}, {"shared_secret", j.SharedSecret},
 	} {
 		if option.value != "" {
-			given = append(given, option.name)
+			sources = append(sources, option.name)
 		}
 	}
 	switch {
-	case len(given) > 1:
-		return fmt.Errorf("%s exclude each other", strings.Join(given, " and "))
-	case j.CA != "" && j.JWKS == "" && len(given) > 0:
-		return fmt.Errorf("ca has no effect with %s, because no keys are fetched: remove it", given[0])
+	case len(sources) > 1:
+		return fmt.Errorf("%s exclude each other", strings.Join(sources, " and "))
+	case j.CA != "" && j.JWKS == "" && len(sources) > 0:
+		return fmt.Errorf("ca has no effect with %s, because no keys are fetched: remove it", sources[0])
 	case j.Key != "":
 		text, err := replaceOnSite(j.env, j.Key)
 		if err != nil {
@@ -68,16 +68,16 @@ func (j *JWT) provisionKeys(ctx caddy.Context) (err error) {
 }
 
 func (j *JWT) useRemoteKeys(key issuerKey) error {
-	shared, err := j.shared.acquire(j.env, key)
+	shared, err := j.issuerRef.acquire(j.env, key)
 	if err == nil {
 		j.keys = shared.keys
 	}
 	return err
 }
 
-// reportKeys records the result of the last fetch of the issuer's keys, if any, and returns its error. It runs for each
-// request, because namespaces share the keys, and each must learn of a failure.
-func (j *JWT) reportKeys(ctx context.Context) error {
+// reportKeyFetch records the result of the last fetch of the issuer's keys, if any, and returns its error. It runs for
+// each request, because namespaces share the keys, and each must learn of a failure.
+func (j *JWT) reportKeyFetch(ctx context.Context) error {
 	remote, ok := j.keys.(*jwt.Remote)
 	if !ok {
 		return nil

@@ -65,11 +65,11 @@ type KeyAuth struct {
 	// Only for sites: the namespace in which keys are looked up. Default: `default`.
 	Namespace string `json:"namespace,omitempty" use:"-"`
 
-	env       *policy.Env
-	challenge string
-	places    string // identifies where it looks for keys
-	bareKeys  bool   // whether Authorization may have a key without a scheme
-	watches   *sync.Pool
+	env          *policy.Env
+	challenge    string
+	keyLocations string // identifies where it looks for keys
+	bareKeys     bool   // whether Authorization may have a key without a scheme
+	watches      *sync.Pool
 
 	// forOtherMethod reports whether another method of auth decides about a bearer token. It may be nil.
 	forOtherMethod func(token string) bool
@@ -114,7 +114,7 @@ func (k *KeyAuth) Provision(ctx caddy.Context) error {
 		k.Namespace = resource.DefaultNamespace
 	}
 	k.watches = &sync.Pool{New: k.newWatch}
-	explicit := len(k.KeyHeader) > 0
+	headersConfigured := len(k.KeyHeader) > 0
 	k.KeyHeader = k.keyHeaders()
 	k.challenge = "ApiKey"
 	for i, name := range k.KeyHeader {
@@ -124,10 +124,10 @@ func (k *KeyAuth) Provision(ctx caddy.Context) error {
 		k.KeyHeader[i] = http.CanonicalHeaderKey(name)
 		if k.KeyHeader[i] == authorization {
 			k.challenge = "Bearer"
-			k.bareKeys = explicit
+			k.bareKeys = headersConfigured
 		}
 	}
-	k.places = fmt.Sprintf("%q %q %q", slices.Sorted(slices.Values(k.KeyHeader)), k.KeyQuery, k.KeyCookie)
+	k.keyLocations = fmt.Sprintf("%q %q %q", slices.Sorted(slices.Values(k.KeyHeader)), k.KeyQuery, k.KeyCookie)
 	if k.KeyCookie != "" {
 		if err := (&http.Cookie{Name: k.KeyCookie}).Valid(); err != nil {
 			return fmt.Errorf("key_cookie: %q is not a valid cookie name", k.KeyCookie)
@@ -236,9 +236,9 @@ func (k *KeyAuth) lookup(ctx context.Context, namespace, key string) (*policy.Co
 	if err != nil {
 		return nil, err
 	}
-	listed := func(tag string) bool { return slices.Contains(k.Tags, tag) }
+	isAllowedTag := func(tag string) bool { return slices.Contains(k.Tags, tag) }
 	planAllowed := len(k.Plans) == 0 || slices.Contains(k.Plans, c.Plan)
-	allowed := planAllowed && (len(k.Tags) == 0 || slices.ContainsFunc(c.Tags, listed))
+	allowed := planAllowed && (len(k.Tags) == 0 || slices.ContainsFunc(c.Tags, isAllowedTag))
 	if !allowed {
 		return c, &moduledata.RejectedKeyError{Owner: c, Err: fmt.Errorf("consumer %s %w", c.Name, errNotAllowed)}
 	}
@@ -293,12 +293,12 @@ var consumerFields = map[string]func(*policy.Consumer) string{
 }
 
 // keyError hides from the client what is wrong with its key.
-type keyError struct{ why error }
+type keyError struct{ cause error }
 
 func (keyError) Error() string { return "the request has no valid key" }
 
 // Reason returns the cause, for module tests.
-func (e keyError) Reason() string { return e.why.Error() }
+func (e keyError) Reason() string { return e.cause.Error() }
 
 // AdjustTraits implements [policy.TraitsAdjuster].
 func (k *KeyAuth) AdjustTraits(t *policy.Traits) {

@@ -29,12 +29,12 @@ func (k *KeyAuth) key(r *http.Request) (key, token string, several bool) {
 	}
 	for _, name := range k.KeyHeader {
 		if name == authorization && len(r.Header[name]) == 1 {
-			token = bearer(r.Header[name][0])
+			token = bearerToken(r.Header[name][0])
 			continue
 		}
 		for _, value := range r.Header[name] {
 			if name == authorization {
-				value = bearer(value)
+				value = bearerToken(value)
 			}
 			take(value)
 		}
@@ -45,7 +45,7 @@ func (k *KeyAuth) key(r *http.Request) (key, token string, several bool) {
 	if k.KeyCookie != "" {
 		take(cookieValues(r, k.KeyCookie)...)
 	}
-	if removed := request.StateOf(r).Removed(); removed != nil && removed.Places == k.places {
+	if removed := request.StateOf(r).Removed(); removed != nil && removed.Places == k.keyLocations {
 		take(removed.Value)
 	}
 	if key == "" || key == token {
@@ -60,17 +60,17 @@ func (k *KeyAuth) key(r *http.Request) (key, token string, several bool) {
 
 // strip removes a key from a request, and leaves every other byte as it is.
 func (k *KeyAuth) strip(r *http.Request, key string) {
-	request.StateOf(r).SetRemoved(&request.RemovedCredential{Places: k.places, Value: key})
+	request.StateOf(r).SetRemoved(&request.RemovedCredential{Places: k.keyLocations, Value: key})
 	for _, name := range k.KeyHeader {
 		if name != authorization ||
 			slices.ContainsFunc(r.Header[name], func(value string) bool {
-				return value == key || bearer(value) == key
+				return value == key || bearerToken(value) == key
 			}) {
 			delete(r.Header, name)
 		}
 	}
 	if k.KeyQuery != "" && r.URL.RawQuery != "" {
-		r.URL.RawQuery = without(r.URL.RawQuery, "&", func(part string) bool {
+		r.URL.RawQuery = removeElements(r.URL.RawQuery, "&", func(part string) bool {
 			name, _, _ := strings.Cut(part, "=")
 			name, err := url.QueryUnescape(name)
 			return err == nil && name == k.KeyQuery

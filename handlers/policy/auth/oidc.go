@@ -305,7 +305,7 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 	if !o.TrustUnverifiedEmail {
 		claims = withoutUnverifiedEmail(claims)
 	}
-	if claim := o.required.missing(claims); claim != "" {
+	if claim := o.required.describeUnmet(claims); claim != "" {
 		return caddyhttp.Error(http.StatusForbidden, errors.New("the user lacks "+claim))
 	}
 	c.cookies.strip(r)

@@ -87,7 +87,7 @@ func (p *protectedResource) challenge(bearer string) string {
 	}
 	bearer += ` resource_metadata="` + p.url + `"`
 	if len(p.Scopes) > 0 {
-		bearer += `, scope="` + quotable.Replace(strings.Join(p.Scopes, " ")) + `"`
+		bearer += `, scope="` + quotedStringEscaper.Replace(strings.Join(p.Scopes, " ")) + `"`
 	}
 	return bearer
 }

@@ -96,7 +96,7 @@ func TestAdvertisedScopes(t *testing.T) {
 		j.Lint(policy.LintContext{}) != nil {
 		t.Errorf("the challenge is %s, with the warnings %q", got, j.Lint(policy.LintContext{}))
 	}
-	if claim := j.required.missing(map[string]any{"scp": "tools"}); claim != "" {
+	if claim := j.required.describeUnmet(map[string]any{"scp": "tools"}); claim != "" {
 		t.Errorf("a token with the short name lacks %s", claim)
 	}
 	if _, err := provisionJWT(t, new(policy.Env), `{"secret": "k", "scopes": "a"}`); err == nil {
