@@ -146,8 +146,12 @@ func (a *Auth) separateMethods(hasModule bool) {
 			method.forOtherMethod = func(token string) bool {
 				return hasModule || (hasJWT && strings.Count(token, ".") >= 2)
 			}
+
 		case *JWT:
-			hasJWT, method.method.Label = true, cmp.Or(method.Issuer, m.field)
+			hasJWT = true
+			method.method.Label = cmp.Or(method.Issuer, m.field)
+
+			// Inline keys all have the same signer, so each one after the first is identified by its position.
 			if method.method.Signer == inlineSigner && hasInlineKey {
 				method.method.Signer = m.field
 			}

@@ -128,7 +128,8 @@ func (a *authenticate) verify(
 	}
 	return func(w http.ResponseWriter, r *http.Request) error {
 		user := identity.OfUser(claims)
-		user.Issuer, user.Method = cmp.Or(user.Issuer, a.method.Label), &a.method
+		user.Issuer = cmp.Or(user.Issuer, a.method.Label)
+		user.Method = &a.method
 		request.SetIdentity(r, a, user)
 		setClaimHeaders(r, claims, a.Headers)
 		return next.ServeHTTP(w, r)

@@ -24,8 +24,9 @@ func checkHeaders(headers map[string]string) error {
 
 func checkClaimHeaders(headers map[string]string) error {
 	for header, claim := range headers {
-		if slices.Contains([]string{"sub", "email", "name", "preferred_username", "scope"}, header) &&
-			strings.HasPrefix(strings.ToLower(claim), "x-") {
+		// Catch an entry that was written the wrong way round, such as sub: X-User.
+		headerIsClaimName := slices.Contains([]string{"sub", "email", "name", "preferred_username", "scope"}, header)
+		if headerIsClaimName && strings.HasPrefix(strings.ToLower(claim), "x-") {
 			return fmt.Errorf("headers: %s is a header and %s a claim: write %[1]s: %[2]s", claim, header)
 		}
 		if err := checkClaimName(claim); err != nil {

@@ -56,7 +56,8 @@ func dropCookies(r *http.Request, keep int, matches func(name string) bool) {
 	}
 }
 
-// removeElements removes the matching elements from a separated list.
+// removeElements removes the matching elements from a list whose elements are joined by separator.
 func removeElements(text, separator string, matches func(string) bool) string {
-	return strings.TrimSpace(strings.Join(slices.DeleteFunc(strings.Split(text, separator), matches), separator))
+	remaining := slices.DeleteFunc(strings.Split(text, separator), matches)
+	return strings.TrimSpace(strings.Join(remaining, separator))
 }

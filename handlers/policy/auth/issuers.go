@@ -57,7 +57,8 @@ func (ref *issuerRef) acquire(env *policy.Env, key issuerKey) (_ *issuerState, e
 		}
 	}
 	type poolKey struct{}
-	ref.pool, ref.key = policy.Shared(env, poolKey{}, caddy.NewUsagePool), key
+	ref.pool = policy.Shared(env, poolKey{}, caddy.NewUsagePool)
+	ref.key = key
 	value, _, err := ref.pool.LoadOrNew(key, func() (caddy.Destructor, error) {
 		s := &issuerState{transport: env.Transport()}
 		if roots != nil {

@@ -146,7 +146,9 @@ func (j *JWT) Provision(ctx caddy.Context) (err error) {
 	if j.Resource != "" && len(j.Audience) == 0 {
 		j.Audience = policy.StringList{j.Resource}
 	}
-	j.cache, j.method.Signer = jwt.NewCache(), j.signer()
+
+	j.cache = jwt.NewCache()
+	j.method.Signer = j.signer()
 	return j.provisionKeys(ctx)
 }
 
@@ -232,9 +234,11 @@ func (j *JWT) check(r *http.Request) (map[string]any, error) {
 	text, several := j.token(r)
 	switch {
 	case several: // the upstream could read the unverified one
-		return nil, &bearerError{http.StatusUnauthorized, "invalid_token", "the request has several tokens"}
+		return nil, &bearerError{
+			status: http.StatusUnauthorized, code: "invalid_token", description: "the request has several tokens",
+		}
 	case text == "":
-		return nil, &bearerError{http.StatusUnauthorized, "", "the request has no token"}
+		return nil, &bearerError{status: http.StatusUnauthorized, description: "the request has no token"}
 	}
 	rules := jwt.Rules{
 		Keys:     j.keys,
@@ -253,8 +257,9 @@ func (j *JWT) check(r *http.Request) (map[string]any, error) {
 	claims, err := rules.Verify(r.Context(), text)
 	refreshErr := j.reportKeyFetch(r.Context())
 	if invalid, ok := errors.AsType[*jwt.InvalidError](err); ok {
-		rejected := &bearerError{http.StatusUnauthorized, "invalid_token", invalid.Reason}
-		if refreshErr != nil && errors.Is(err, jwt.ErrSignature) { // the client gets only the challenge of rejected
+		rejected := &bearerError{status: http.StatusUnauthorized, code: "invalid_token", description: invalid.Reason}
+		if refreshErr != nil && errors.Is(err, jwt.ErrSignature) {
+			// The details are for the operator. The client gets only the challenge of rejected.
 			subject := request.SubjectOf(r.Context(), "JWT", request.StateOf(r).Route)
 			j.events.Warn(r.Context(), subject, "a token got 401 while the issuer's keys are stale", "")
 			return nil, fmt.Errorf("%w, which are stale: %s", rejected, traffic.Redact(refreshErr.Error(), "", nil))
@@ -268,7 +273,9 @@ func (j *JWT) check(r *http.Request) (map[string]any, error) {
 		claims = withoutUnverifiedEmail(claims)
 	}
 	if claim := j.required.describeUnmet(claims); claim != "" {
-		return nil, &bearerError{http.StatusForbidden, "insufficient_scope", "the token lacks " + claim}
+		return nil, &bearerError{
+			status: http.StatusForbidden, code: "insufficient_scope", description: "the token lacks " + claim,
+		}
 	}
 	return claims, nil
 }

@@ -238,8 +238,8 @@ func (k *KeyAuth) lookup(ctx context.Context, namespace, key string) (*policy.Co
 	}
 	isAllowedTag := func(tag string) bool { return slices.Contains(k.Tags, tag) }
 	planAllowed := len(k.Plans) == 0 || slices.Contains(k.Plans, c.Plan)
-	allowed := planAllowed && (len(k.Tags) == 0 || slices.ContainsFunc(c.Tags, isAllowedTag))
-	if !allowed {
+	tagsAllowed := len(k.Tags) == 0 || slices.ContainsFunc(c.Tags, isAllowedTag)
+	if !planAllowed || !tagsAllowed {
 		return c, &moduledata.RejectedKeyError{Owner: c, Err: fmt.Errorf("consumer %s %w", c.Name, errNotAllowed)}
 	}
 	return c, nil
@@ -333,9 +333,13 @@ func (k *KeyAuth) Findings(policy.LintContext) lint.Findings {
 // header can be repeated.
 func (k *KeyAuth) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return options.Block(d, map[string]func() error{
-		"key_header": options.Strings(d, &k.KeyHeader), "key_query": options.String(d, &k.KeyQuery),
-		"key_cookie": options.String(d, &k.KeyCookie), "header": options.Pair(d, &k.Headers),
-		"plans": options.Strings(d, &k.Plans), "tags": options.Strings(d, &k.Tags), "forward": options.Flag(&k.Forward),
-		"namespace": options.String(d, &k.Namespace),
+		"key_header": options.Strings(d, &k.KeyHeader),
+		"key_query":  options.String(d, &k.KeyQuery),
+		"key_cookie": options.String(d, &k.KeyCookie),
+		"header":     options.Pair(d, &k.Headers),
+		"plans":      options.Strings(d, &k.Plans),
+		"tags":       options.Strings(d, &k.Tags),
+		"forward":    options.Flag(&k.Forward),
+		"namespace":  options.String(d, &k.Namespace),
 	}, "header")
 }
