@@ -47,20 +47,27 @@ type method interface {
 	policy.Handler
 	policy.TraitsAdjuster
 	caddy.Provisioner
-	// hasCredentials reports whether a request has credentials where the method looks for them. failure is from verify.
+
+	// hasCredentials reports whether a request has credentials where the method looks for them. failure is the error
+	// that verify returned.
 	hasCredentials(r *http.Request, failure error) bool
-	// verify returns the handler that sets the identity and continues, or an error for reject.
+
+	// verify checks the credentials of a request. It returns a handler that sets the identity and calls next, or an
+	// error to pass to reject.
 	verify(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (caddyhttp.HandlerFunc, error)
+
 	// reject sets the challenge and returns the error with its status.
 	reject(w http.ResponseWriter, err error) error
 }
 
+// configuredMethod is one entry of the option any.
 type configuredMethod struct {
 	method
-	field    string        // as in any[0].jwt
-	warnings lint.Findings // from decoding
+	field    string        // the entry's path in messages, such as any[0].jwt
+	warnings lint.Findings // found while decoding its options
 }
 
+// methodSpecs holds the policies that the option any accepts, by name.
 var methodSpecs = map[string]func() policy.Spec{
 	"jwt": JWTSpec, "key-auth": KeyAuthSpec, policyinfo.Authenticate: AuthenticateSpec,
 }
@@ -83,7 +90,7 @@ func (*Auth) CaddyModule() caddy.ModuleInfo {
 	return caddy.ModuleInfo{ID: "http.handlers.dgate_auth", New: func() caddy.Module { return new(Auth) }}
 }
 
-// decodeMethods returns the methods, not yet provisioned.
+// decodeMethods decodes the option any. The methods that it returns are not yet provisioned.
 func (a *Auth) decodeMethods() (methods []configuredMethod, _ error) {
 	var steps []map[string]json.RawMessage
 	if json.Unmarshal(a.Any, &steps) != nil || len(steps) == 0 || len(steps) > resource.MaxSteps {
@@ -91,6 +98,7 @@ func (a *Auth) decodeMethods() (methods []configuredMethod, _ error) {
 			"any", "", `must be a list of 1 to %d methods, such as [{"key-auth": {}}]`, resource.MaxSteps,
 		)
 	}
+
 	for i, step := range steps {
 		names := slices.Sorted(maps.Keys(step))
 		field := fmt.Sprintf("any[%d]", i)
@@ -99,6 +107,7 @@ func (a *Auth) decodeMethods() (methods []configuredMethod, _ error) {
 				field, "", "must have one of key-auth, jwt and authenticate, and nothing else; it has %q", names,
 			)
 		}
+
 		m := configuredMethod{method: methodSpecs[names[0]]().New(a.env).(method), field: field + "." + names[0]}
 		notes, err := options.Decode(m.field, step[names[0]], m.method)
 		if err != nil {
@@ -115,6 +124,7 @@ func (a *Auth) Provision(ctx caddy.Context) (err error) {
 	if a.methods, err = a.decodeMethods(); err != nil {
 		return err
 	}
+
 	moduleCount := 0
 	for _, m := range a.methods {
 		m.AdjustTraits(&a.traits)
@@ -122,6 +132,7 @@ func (a *Auth) Provision(ctx caddy.Context) (err error) {
 			scripted.position = moduleCount
 			moduleCount++
 		}
+
 		if err := m.Provision(ctx); err != nil {
 			return resource.Invalid(m.field, "", "is invalid: %s", err)
 		}
@@ -129,14 +140,15 @@ func (a *Auth) Provision(ctx caddy.Context) (err error) {
 			a.resources = mergeResource(a.resources, j.metadata)
 		}
 	}
+
 	if len(a.methods) > 1 {
 		a.separateMethods(moduleCount > 0)
 	}
 	return nil
 }
 
-// separateMethods keeps the users of the methods apart, and keeps an API key from overriding a token that another
-// method would verify.
+// separateMethods makes sure that users of different methods have different identities, and keeps an API key from
+// overriding a token that another method would verify.
 func (a *Auth) separateMethods(hasModule bool) {
 	hasJWT := false
 	hasInlineKey := false
@@ -144,6 +156,7 @@ func (a *Auth) separateMethods(hasModule bool) {
 		switch method := m.method.(type) {
 		case *KeyAuth:
 			method.forOtherMethod = func(token string) bool {
+				// A module may accept any token. A JWT has at least two dots.
 				return hasModule || (hasJWT && strings.Count(token, ".") >= 2)
 			}
 
@@ -203,6 +216,7 @@ func (a *Auth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 			return p.serve(w, r)
 		}
 	}
+
 	var failures []error
 	anonymous := a.Optional
 	for _, m := range a.methods {
@@ -214,6 +228,7 @@ func (a *Auth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 		failures = append(failures, err)
 		anonymous = anonymous && !m.hasCredentials(r, err)
 	}
+
 	if anonymous {
 		a.dropIdentityHeaders(r)
 		return next.ServeHTTP(w, r)
@@ -221,7 +236,8 @@ func (a *Auth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 	return a.reject(w, r, failures)
 }
 
-// dropIdentityHeaders removes the client's identity headers of all methods. On a route, the chain has done so.
+// dropIdentityHeaders removes the identity headers of all methods, in case the client has sent them. On a route, the
+// chain has already removed them.
 func (a *Auth) dropIdentityHeaders(r *http.Request) {
 	if a.env == nil || a.env.Site {
 		for _, name := range a.traits.IdentityHeaders {
@@ -231,13 +247,15 @@ func (a *Auth) dropIdentityHeaders(r *http.Request) {
 }
 
 // reject returns the most specific failure: valid credentials without permission, then credentials that cannot be
-// checked, then invalid ones. A 401 has the challenges of all methods, and the log their reasons.
+// checked, then invalid ones. A 401 has the challenges of all methods, and the log gets the reasons of all methods.
+// failures has one error for each method.
 func (a *Auth) reject(w http.ResponseWriter, r *http.Request, failures []error) error {
 	var reasons []string
 	challenges := map[int][]string{}
 	errs := map[int]error{}
 	for i, m := range a.methods {
 		logOwner(r, failures[i])
+		// Only the challenges for the final status are sent, so each method sets its own on a separate writer.
 		recorder := request.Discard()
 		err := m.reject(recorder, failures[i])
 		status := request.StatusOf(err)
@@ -245,9 +263,11 @@ func (a *Auth) reject(w http.ResponseWriter, r *http.Request, failures []error) 
 		challenges[status] = append(challenges[status], recorder.Header().Values("WWW-Authenticate")...)
 		reasons = append(reasons, m.field+": "+failures[i].Error())
 	}
+
 	request.StateOf(r).Reason = strings.Join(reasons, "; ")
 	err := cmp.Or[error](errs[http.StatusForbidden], errs[http.StatusServiceUnavailable],
 		caddyhttp.Error(http.StatusUnauthorized, errors.New("the request has no valid credentials")))
+
 	// A challenge with parameters sorts after its bare scheme, and is sent first because some clients read only one.
 	for _, challenge := range slices.Backward(
 		slices.Compact(slices.Sorted(slices.Values(challenges[request.StatusOf(err)]))),
@@ -257,12 +277,14 @@ func (a *Auth) reject(w http.ResponseWriter, r *http.Request, failures []error) 
 	return err
 }
 
+// hasCredentials implements [method].
 func (j *JWT) hasCredentials(r *http.Request, _ error) bool {
 	token, several := j.token(r)
-	// A cookie counts even where it is not the one to verify, because a guest's request keeps it.
+	// The cookie counts even if the token is read from the header, because an anonymous request would forward it.
 	return token != "" || several || (j.Cookie != "" && strings.Join(cookieValues(r, j.Cookie), "") != "")
 }
 
+// verify implements [method].
 func (j *JWT) verify(_ http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (caddyhttp.HandlerFunc, error) {
 	claims, err := j.check(r)
 	return func(w http.ResponseWriter, r *http.Request) error {
@@ -271,11 +293,13 @@ func (j *JWT) verify(_ http.ResponseWriter, r *http.Request, next caddyhttp.Hand
 	}, err
 }
 
+// hasCredentials implements [method].
 func (k *KeyAuth) hasCredentials(r *http.Request, _ error) bool {
 	key, _, _ := k.key(r)
 	return key != ""
 }
 
+// verify implements [method].
 func (k *KeyAuth) verify(
 	_ http.ResponseWriter,
 	r *http.Request,
@@ -304,9 +328,11 @@ func (a *Auth) UnmarshalCaddyfile(d *caddyfile.Dispenser) (err error) {
 			return m.UnmarshalCaddyfile(d.NewFromNextSegment())
 		}
 	}
+
 	if err := options.Block(d, read, "key_auth", "jwt"); err != nil {
 		return err
 	}
+
 	a.Any, err = json.Marshal(steps)
 	return err
 }

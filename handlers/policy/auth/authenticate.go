@@ -49,7 +49,7 @@ type authenticate struct {
 	env      *policy.Env
 	required claimRules
 	method   identity.Method
-	position int // among the methods of its step that run a module
+	position int // its index among the methods of the step that run a module
 }
 
 // AuthenticateSpec describes the policy authenticate.
@@ -73,20 +73,22 @@ func (a *authenticate) Provision(caddy.Context) (err error) {
 	if a.Module == "" {
 		return policy.OptionError("module", "is required: the name of a module that exports authenticate")
 	}
+
 	if a.required, err = compileClaims(a.Claims); err != nil {
 		return err
 	}
 	if len(a.Plans) > 0 {
 		a.required = append(a.required, claimRule{name: "plan", values: a.Plans})
 	}
+
 	a.method = identity.Method{Signer: "module:" + a.Module, Label: "module:" + a.Module}
 	return checkClaimHeaders(a.Headers)
 }
 
-// AdjustTraits implements [policy.TraitsAdjuster]. It also adjusts those of auth.
+// AdjustTraits implements [policy.TraitsAdjuster]. The policy auth also calls it with its own traits.
 func (a *authenticate) AdjustTraits(t *policy.Traits) {
 	t.Level = max(t.Level, state.LevelFindings)
-	t.KeepsRequest = false // a hook can change it
+	t.KeepsRequest = false // the hook can change the request
 	t.IdentityHeaders = slices.AppendSeq(t.IdentityHeaders, maps.Keys(a.Headers))
 }
 
@@ -102,23 +104,27 @@ func (a *authenticate) ServeHTTP(w http.ResponseWriter, r *http.Request, next ca
 
 var errLacksClaim = errors.New("the user lacks")
 
+// verify implements [method]. It runs the module's hook, and checks the claims that the hook returns.
 func (a *authenticate) verify(
 	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler,
 ) (caddyhttp.HandlerFunc, error) {
 	s := request.StateOf(r)
 	// Namespaces share this handler, so the script belongs to the route.
 	script := s.Chain.Source.Authenticators[int(s.Index)][a.position]
+
 	headerBefore := r.Header.Clone()
 	result, err := script.Authenticate(w, r, s.Chain.Match.HookInfo(request.ClientIP(r), &s.Trace))
 	if err != nil || result.Responded { // the request ends here, so no other method is tried
 		return func(http.ResponseWriter, *http.Request) error { return err }, nil
 	}
-	// A cache must know what the hook tells the upstream besides its claims, such as the tenant that a user has
-	// selected. These headers also stay if another method of auth admits the request.
+
+	// A cache must know which headers the hook sets for the upstream besides its claims, such as the tenant that a user
+	// has selected. These headers also stay if another method of auth admits the request.
 	s.AddIdentity(r.Header, changedHeaders(headerBefore, r.Header))
 	if result.Rejection != nil {
 		return nil, fmt.Errorf("module %s: %w", a.Module, result.Rejection)
 	}
+
 	claims := result.Claims
 	if !a.TrustUnverifiedEmail {
 		claims = withoutUnverifiedEmail(claims)
@@ -126,6 +132,7 @@ func (a *authenticate) verify(
 	if claim := a.required.describeUnmet(claims); claim != "" {
 		return nil, fmt.Errorf("%w %s", errLacksClaim, claim)
 	}
+
 	return func(w http.ResponseWriter, r *http.Request) error {
 		user := identity.OfUser(claims)
 		user.Issuer = cmp.Or(user.Issuer, a.method.Label)
@@ -146,10 +153,12 @@ func changedHeaders(before, after http.Header) (names []string) {
 	return names
 }
 
+// hasCredentials implements [method].
 func (*authenticate) hasCredentials(_ *http.Request, failure error) bool {
 	return !errors.Is(failure, hook.ErrNoCredentials)
 }
 
+// reject implements [method]. It sets no challenge.
 func (*authenticate) reject(_ http.ResponseWriter, err error) error {
 	if errors.Is(err, errLacksClaim) {
 		return caddyhttp.Error(http.StatusForbidden, err)

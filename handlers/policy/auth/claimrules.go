@@ -21,11 +21,13 @@ type claimRule struct {
 // claimRules is the compiled option claims. All rules must match.
 type claimRules []claimRule
 
+// compileClaims validates the option claims, and returns its rules sorted by name.
 func compileClaims(claims map[string]json.RawMessage) (rules claimRules, _ error) {
 	for _, name := range slices.Sorted(maps.Keys(claims)) {
 		if err := checkClaimName(name); err != nil {
 			return nil, fmt.Errorf("claims: %w", err)
 		}
+
 		rule := claimRule{name: name}
 		for _, value := range decodeValues(claims[name]) {
 			switch value.(type) {
@@ -39,6 +41,7 @@ func compileClaims(claims map[string]json.RawMessage) (rules claimRules, _ error
 				return nil, fmt.Errorf("claims.%s must be a string, a number, a boolean or a list of them", name)
 			}
 		}
+
 		if len(rule.values) == 0 {
 			return nil, fmt.Errorf("claims.%s must list at least one value", name)
 		}
@@ -59,7 +62,7 @@ func decodeValues(data json.RawMessage) []any {
 	return []any{value}
 }
 
-// describeUnmet describes the first rule that claims do not satisfy, or returns "".
+// describeUnmet describes the first rule that claims do not satisfy. It returns "" if they satisfy all rules.
 func (rules claimRules) describeUnmet(claims identity.Claims) string {
 	for _, rule := range rules {
 		claim := claims.Lookup(rule.name)
@@ -68,6 +71,7 @@ func (rules claimRules) describeUnmet(claims identity.Claims) string {
 		}) {
 			continue
 		}
+
 		if len(rule.values) > 1 { // the client must not learn who else is allowed
 			return "an accepted value of " + rule.name
 		}
@@ -91,7 +95,8 @@ func hasValue(claim any, want string) bool {
 	return equal(claim)
 }
 
-// hasScopes reports whether a claim grants all scopes of want, which must have at least one.
+// hasScopes reports whether a claim grants all the space-separated scopes of want, which must have at least one. The
+// claim may be a list or a space-separated string.
 func hasScopes(claim any, want string) (found bool) {
 	granted, _ := claim.(string)
 	for scope := range strings.FieldsSeq(want) {

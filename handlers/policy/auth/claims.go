@@ -22,6 +22,7 @@ func checkHeaders(headers map[string]string) error {
 	return nil
 }
 
+// checkClaimHeaders validates the option headers, which maps header names to claim names.
 func checkClaimHeaders(headers map[string]string) error {
 	for header, claim := range headers {
 		// Catch an entry that was written the wrong way round, such as sub: X-User.
@@ -46,7 +47,8 @@ func checkClaimName(name string) error {
 	return nil
 }
 
-// setClaimHeaders replaces the request headers of the option headers with verified claims.
+// setClaimHeaders sets each request header in headers to the value of its claim. It removes the client's own values,
+// also where the claim is missing.
 func setClaimHeaders(r *http.Request, claims identity.Claims, headers map[string]string) {
 	request.DropConnectionFields(r.Header)
 	for header, claim := range headers {

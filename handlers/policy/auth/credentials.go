@@ -50,6 +50,7 @@ func dropCookies(r *http.Request, keep int, matches func(name string) bool) {
 			remaining = append(remaining, line)
 		}
 	}
+
 	r.Header["Cookie"] = remaining
 	if remaining == nil {
 		delete(r.Header, "Cookie")

@@ -20,7 +20,7 @@ import (
 
 // MarshalJSON implements [json.Marshaler].
 func (j JWT) MarshalJSON() ([]byte, error) {
-	type fields JWT
+	type fields JWT // drops the methods, which avoids recursion
 	j.ClaimValues = mergeClaims(j.Claims, j.ClaimValues)
 	return json.Marshal(fields(j))
 }
@@ -31,8 +31,11 @@ func (j *JWT) UnmarshalJSON(data []byte) error {
 	if err := resource.StrictJSON(data, (*fields)(j)); err != nil {
 		return err
 	}
+
 	splitClaims(&j.Claims, j.ClaimValues)
 	j.level = featureLevel(data, j.ClaimValues)
+
+	// Decode again, to distinguish options that are present but empty from absent ones.
 	var present struct {
 		Leeway           *caddy.Duration
 		Resource, Scopes json.RawMessage
@@ -68,8 +71,8 @@ func (o *OIDC) UnmarshalJSON(data []byte) error {
 	return err
 }
 
-// featureLevel returns the level that a node needs to load the options. An older node rejects a new option even if it
-// is empty.
+// featureLevel returns the feature level that a node needs to load the options in data. An older node rejects a new
+// option even if it is empty.
 func featureLevel(data []byte, nonStringClaims map[string]json.RawMessage) int {
 	var present struct {
 		Tenants, CA, Hints json.RawMessage
@@ -77,6 +80,7 @@ func featureLevel(data []byte, nonStringClaims map[string]json.RawMessage) int {
 		SkipRevocation     json.RawMessage `json:"skip_revocation"`
 	}
 	_ = json.Unmarshal(data, &present) // the caller reports invalid JSON
+
 	if present.SkipRevocation != nil {
 		return state.LevelDeclared
 	}
@@ -89,6 +93,7 @@ func featureLevel(data []byte, nonStringClaims map[string]json.RawMessage) int {
 	return 0
 }
 
+// mergeClaims returns the required claims of both maps in a new one. A string claim wins over another of the same name.
 func mergeClaims(stringClaims map[string]string, otherClaims map[string]json.RawMessage) map[string]json.RawMessage {
 	all := map[string]json.RawMessage{}
 	maps.Copy(all, otherClaims)
@@ -98,7 +103,7 @@ func mergeClaims(stringClaims map[string]string, otherClaims map[string]json.Raw
 	return all
 }
 
-// splitClaims moves the strings of all to plain.
+// splitClaims moves the entries of all whose values are strings to stringClaims, which it creates if necessary.
 func splitClaims(stringClaims *map[string]string, all map[string]json.RawMessage) {
 	for name, data := range all {
 		var value string
@@ -108,6 +113,7 @@ func splitClaims(stringClaims *map[string]string, all map[string]json.RawMessage
 		if *stringClaims == nil {
 			*stringClaims = map[string]string{}
 		}
+
 		(*stringClaims)[name] = value
 		delete(all, name)
 	}
@@ -120,6 +126,7 @@ func claimOption(d *caddyfile.Dispenser, stringClaims *map[string]string, otherC
 		if len(args) < 2 {
 			return d.ArgErr()
 		}
+
 		name := args[0]
 		values := args[1:]
 		if slices.ContainsFunc(values[:len(values)-1], func(v string) bool { return strings.HasSuffix(v, ",") }) {
@@ -132,13 +139,16 @@ func claimOption(d *caddyfile.Dispenser, stringClaims *map[string]string, otherC
 				).Error(),
 			)
 		}
+
 		if *otherClaims == nil {
 			*otherClaims = map[string]json.RawMessage{}
 		}
 		var value any = values
+		// Several values are alternatives, except for scopes, which are all required.
 		if len(values) == 1 || isScope(name) {
 			value = strings.Join(values, " ")
 		}
+
 		delete(*stringClaims, name)
 		(*otherClaims)[name], err = json.Marshal(value)
 		splitClaims(stringClaims, *otherClaims)

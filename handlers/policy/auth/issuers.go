@@ -39,10 +39,11 @@ func (s *issuerState) Destruct() error {
 
 // issuerRef is a handler's reference to an [issuerState].
 type issuerRef struct {
-	pool *caddy.UsagePool // nil if there is none
+	pool *caddy.UsagePool // nil while no state is acquired
 	key  issuerKey
 }
 
+// acquire returns the shared state for key, and creates it if no other handler uses it. The caller must call release.
 func (ref *issuerRef) acquire(env *policy.Env, key issuerKey) (_ *issuerState, err error) {
 	var roots *x509.CertPool
 	if key.ca != "" {
@@ -64,6 +65,7 @@ func (ref *issuerRef) acquire(env *policy.Env, key issuerKey) (_ *issuerState, e
 		if roots != nil {
 			s.transport.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
 		}
+
 		client := jwt.Client(s.transport)
 		s.keys = jwt.NewRemote(key.jwks, key.issuer, client)
 		if key.clientID != "" {
@@ -74,6 +76,7 @@ func (ref *issuerRef) acquire(env *policy.Env, key issuerKey) (_ *issuerState, e
 	return value.(*issuerState), err
 }
 
+// release gives up the reference. It does nothing if there is none.
 func (ref *issuerRef) release() (err error) {
 	if ref.pool != nil {
 		_, err = ref.pool.Delete(ref.key)
@@ -93,6 +96,7 @@ func parseRoots(text string) (*x509.CertPool, error) {
 			"must contain PEM certificates, not a file name; a site can read a file with {file.<path>}",
 		)
 	}
+
 	roots := x509.NewCertPool()
 	for i, block := range blocks {
 		cert, err := x509.ParseCertificate(block.Bytes)
@@ -106,7 +110,8 @@ func parseRoots(text string) (*x509.CertPool, error) {
 	return roots, nil
 }
 
-// replaceOnSite replaces placeholders on a site. The author of a resource may not read files or the environment.
+// replaceOnSite replaces the placeholders in text, but only on a site, because the author of a resource may not read
+// files or the environment.
 func replaceOnSite(env *policy.Env, text string) (string, error) {
 	if !env.Site {
 		return text, nil

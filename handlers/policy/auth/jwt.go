@@ -93,9 +93,10 @@ type JWT struct {
 	// Allowed clock skew. Default: 1m.
 	Leeway caddy.Duration `json:"leeway,omitempty"`
 
-	env       *policy.Env
-	required  claimRules
-	level     int // see featureLevel
+	env      *policy.Env
+	required claimRules
+	level    int // see featureLevel
+
 	issuerRef issuerRef
 	events    *request.Reporter
 	keys      jwt.Keys // nil if Secret is set
@@ -128,18 +129,21 @@ func (j *JWT) Provision(ctx caddy.Context) (err error) {
 	j.env.LogWarnings(ctx, j)
 	j.env = cmp.Or(j.env, policy.SiteEnv())
 	j.events = request.NewReporter(ctx, j.env.Site, j.env.Values)
+
 	if j.Leeway == 0 {
 		j.Leeway = caddy.Duration(jwt.Leeway)
 	}
 	if j.Leeway < 0 {
 		return errors.New("leeway must not be negative")
 	}
+
 	if j.required, err = compileClaims(mergeClaims(j.Claims, j.ClaimValues)); err != nil {
 		return err
 	}
 	if err := cmp.Or(checkClaimHeaders(j.Headers), jwt.CheckTenants(j.Issuer, j.Tenants)); err != nil {
 		return err
 	}
+
 	if j.metadata, err = newProtectedResource(j); err != nil {
 		return err
 	}
@@ -153,7 +157,7 @@ func (j *JWT) Provision(ctx caddy.Context) (err error) {
 }
 
 // inlineSigner is the signer of the options key and shared_secret. It does not depend on their values, so that users
-// keep their counts through a rotation.
+// keep their rate limit counts when the key is rotated.
 const inlineSigner = "key"
 
 // signer returns the [identity.Method.Signer] of the step.
@@ -178,6 +182,7 @@ func (j *JWT) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 	if j.metadata.requested(r) {
 		return j.metadata.serve(w, r)
 	}
+
 	claims, err := j.check(r)
 	if err != nil {
 		return j.reject(w, err)
@@ -198,12 +203,14 @@ func (j *JWT) reject(w http.ResponseWriter, err error) error {
 // accept sets the identity of a request whose token was verified.
 func (j *JWT) accept(r *http.Request, claims map[string]any) {
 	if j.Cookie != "" {
+		// Only the cookie that was verified may reach the upstream.
 		verifiedCookies := 0
 		if j.inCookie(r) {
 			verifiedCookies = 1
 		}
 		dropCookies(r, verifiedCookies, func(name string) bool { return name == j.Cookie })
 	}
+
 	user := identity.OfUser(claims)
 	user.Method = &j.method
 	request.SetIdentity(r, j, user)
@@ -240,6 +247,7 @@ func (j *JWT) check(r *http.Request) (map[string]any, error) {
 	case text == "":
 		return nil, &bearerError{status: http.StatusUnauthorized, description: "the request has no token"}
 	}
+
 	rules := jwt.Rules{
 		Keys:     j.keys,
 		Issuer:   j.Issuer,
@@ -254,6 +262,7 @@ func (j *JWT) check(r *http.Request) (map[string]any, error) {
 			return nil, err
 		}
 	}
+
 	claims, err := rules.Verify(r.Context(), text)
 	refreshErr := j.reportKeyFetch(r.Context())
 	if invalid, ok := errors.AsType[*jwt.InvalidError](err); ok {
@@ -269,6 +278,7 @@ func (j *JWT) check(r *http.Request) (map[string]any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if !j.TrustUnverifiedEmail {
 		claims = withoutUnverifiedEmail(claims)
 	}
@@ -286,6 +296,7 @@ func (j *JWT) token(r *http.Request) (text string, several bool) {
 		lines := r.Header[authorization]
 		return bearerToken(strings.Join(lines, "")), len(lines) > 1
 	}
+
 	if values := cookieValues(r, j.Cookie); len(values) > 0 {
 		text = values[0]
 	}
@@ -302,6 +313,7 @@ func (j *JWT) AdjustTraits(t *policy.Traits) {
 	t.Level = max(t.Level, j.level)
 	t.IdentityHeaders = slices.AppendSeq(t.IdentityHeaders, maps.Keys(j.Headers))
 	t.CredentialHeaders = append(t.CredentialHeaders, authorization)
+
 	if j.Resource != "" {
 		t.Access = policyinfo.WithDefault(t.Access, "audience", j.Resource)
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/auth/jwt"
 )
 
-// provisionKeys sets up the key source.
+// provisionKeys checks that the options select exactly one source of keys, and sets it up.
 func (j *JWT) provisionKeys(ctx caddy.Context) (err error) {
 	var sources []string
 	for _, option := range [...]struct{ name, value string }{
@@ -23,11 +23,13 @@ func (j *JWT) provisionKeys(ctx caddy.Context) (err error) {
 			sources = append(sources, option.name)
 		}
 	}
+
 	switch {
 	case len(sources) > 1:
 		return fmt.Errorf("%s exclude each other", strings.Join(sources, " and "))
 	case j.CA != "" && j.JWKS == "" && len(sources) > 0:
 		return fmt.Errorf("ca has no effect with %s, because no keys are fetched: remove it", sources[0])
+
 	case j.Key != "":
 		text, err := replaceOnSite(j.env, j.Key)
 		if err != nil {
@@ -36,11 +38,13 @@ func (j *JWT) provisionKeys(ctx caddy.Context) (err error) {
 		if j.keys, err = jwt.Public(text); err != nil {
 			return fmt.Errorf("key %w", err)
 		}
+
 	case j.JWKS != "":
 		if err := checkURL("jwks", j.JWKS); err != nil {
 			return err
 		}
 		return j.useRemoteKeys(issuerKey{jwks: j.JWKS, ca: j.CA})
+
 	case j.SharedSecret != "" && !j.env.Site:
 		return errors.New(
 			"shared_secret could be read by everybody who can read resources: store it in a secret, and write its name as secret",
@@ -53,20 +57,24 @@ func (j *JWT) provisionKeys(ctx caddy.Context) (err error) {
 		if j.keys, err = jwt.Secret([]byte(text)); err != nil {
 			return fmt.Errorf("shared_secret: %w", err)
 		}
+
 	case j.Secret != "" && j.env.Site:
 		return errors.New("secret is for resources: on a site, use shared_secret, such as {env.JWT_SECRET}")
-	case j.Secret != "":
+	case j.Secret != "": // read for each request: see secretKeys
+
 	case j.Issuer != "":
 		if err := checkURL("issuer", j.Issuer); err != nil {
 			return fmt.Errorf("%w, or jwks, key or secret must say where its keys are", err)
 		}
 		return j.useRemoteKeys(issuerKey{issuer: j.Issuer, ca: j.CA})
+
 	default:
 		return errors.New("issuer, jwks, key or secret is required")
 	}
 	return nil
 }
 
+// useRemoteKeys makes the handler verify tokens with the fetched keys of an issuer.
 func (j *JWT) useRemoteKeys(key issuerKey) error {
 	shared, err := j.issuerRef.acquire(j.env, key)
 	if err == nil {

@@ -66,8 +66,8 @@ type KeyAuth struct {
 	Namespace string `json:"namespace,omitempty" use:"-"`
 
 	env          *policy.Env
-	challenge    string
-	keyLocations string // identifies where it looks for keys
+	challenge    string // the value of WWW-Authenticate
+	keyLocations string // identifies the headers, parameter and cookie that are searched for keys
 	bareKeys     bool   // whether Authorization may have a key without a scheme
 	watches      *sync.Pool
 
@@ -113,7 +113,9 @@ func (k *KeyAuth) Provision(ctx caddy.Context) error {
 	if k.Namespace == "" {
 		k.Namespace = resource.DefaultNamespace
 	}
+
 	k.watches = &sync.Pool{New: k.newWatch}
+
 	headersConfigured := len(k.KeyHeader) > 0
 	k.KeyHeader = k.keyHeaders()
 	k.challenge = "ApiKey"
@@ -128,11 +130,13 @@ func (k *KeyAuth) Provision(ctx caddy.Context) error {
 		}
 	}
 	k.keyLocations = fmt.Sprintf("%q %q %q", slices.Sorted(slices.Values(k.KeyHeader)), k.KeyQuery, k.KeyCookie)
+
 	if k.KeyCookie != "" {
 		if err := (&http.Cookie{Name: k.KeyCookie}).Valid(); err != nil {
 			return fmt.Errorf("key_cookie: %q is not a valid cookie name", k.KeyCookie)
 		}
 	}
+
 	if err := checkHeaders(k.Headers); err != nil {
 		return err
 	}
@@ -141,6 +145,8 @@ func (k *KeyAuth) Provision(ctx caddy.Context) error {
 			return fmt.Errorf("headers: %s must be id, plan, tags or key, not %q", header, name)
 		}
 	}
+
+	// On a site, the handler gets the consumers from the app, and has its credentials redacted from logs.
 	if !k.env.Site {
 		return nil
 	}
@@ -153,6 +159,7 @@ func (k *KeyAuth) Provision(ctx caddy.Context) error {
 		RequireStore() error
 	})
 	k.env.Consumers = store.Consumers()
+
 	var traits policy.Traits
 	k.AdjustTraits(&traits)
 	redact.Add(traits.CredentialHeaders, traits.CredentialParams)
@@ -168,6 +175,7 @@ func (k *KeyAuth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 	if err == nil {
 		return k.admit(w, r, next, key, consumer)
 	}
+
 	if consumer != nil {
 		k.setConsumer(r, consumer) // the log of a 403 names it
 	} else {
@@ -187,7 +195,8 @@ func logOwner(r *http.Request, err error) {
 
 var errNotAllowed = errors.New("does not have the required plan or tag")
 
-// check finds the consumer of a request without changing it.
+// check returns the key of a request and its consumer. It does not change the request. If the consumer lacks a required
+// plan or tag, it is returned together with the error.
 func (k *KeyAuth) check(r *http.Request) (key string, consumer *policy.Consumer, err error) {
 	key, token, several := k.key(r)
 	switch {
@@ -198,6 +207,7 @@ func (k *KeyAuth) check(r *http.Request) (key string, consumer *policy.Consumer,
 	case token != "":
 		err = k.checkApplicationToken(r, token)
 	}
+
 	if err == nil {
 		consumer, err = k.lookup(r.Context(), k.namespace(r), key)
 	}
@@ -208,11 +218,13 @@ func severalKeysError() error {
 	return resource.Errorf(resource.Unauthorized, "the request has several different keys")
 }
 
-// checkApplicationToken rejects a bearer token beside a key if it is a credential for the gateway, even an expired one.
+// checkApplicationToken checks a bearer token that comes with a key, and would be forwarded to the upstream. It rejects
+// the token if it is a credential for the gateway, even an expired one.
 func (k *KeyAuth) checkApplicationToken(r *http.Request, token string) error {
 	if k.forOtherMethod != nil && k.forOtherMethod(token) {
 		return resource.Errorf(resource.Unauthorized, "the request also has a token for another method")
 	}
+
 	_, err := k.env.Consumers.Consumer(r.Context(), k.namespace(r), token)
 	if _, hasOwner := errors.AsType[*moduledata.RejectedKeyError](err); hasOwner || err == nil {
 		return severalKeysError()
@@ -223,6 +235,7 @@ func (k *KeyAuth) checkApplicationToken(r *http.Request, token string) error {
 	return err
 }
 
+// namespace returns the namespace in which the keys of a request are looked up.
 func (k *KeyAuth) namespace(r *http.Request) string {
 	if k.env.Site {
 		return k.Namespace
@@ -230,12 +243,14 @@ func (k *KeyAuth) namespace(r *http.Request) string {
 	return request.StateOf(r).Namespace
 }
 
-// lookup returns the owner of a key, also with errNotAllowed.
+// lookup returns the consumer that owns a key. If it lacks a required plan or tag, it is returned with an error that
+// wraps errNotAllowed.
 func (k *KeyAuth) lookup(ctx context.Context, namespace, key string) (*policy.Consumer, error) {
 	c, err := k.env.Consumers.Consumer(ctx, namespace, key)
 	if err != nil {
 		return nil, err
 	}
+
 	isAllowedTag := func(tag string) bool { return slices.Contains(k.Tags, tag) }
 	planAllowed := len(k.Plans) == 0 || slices.Contains(k.Plans, c.Plan)
 	tagsAllowed := len(k.Tags) == 0 || slices.ContainsFunc(c.Tags, isAllowedTag)
@@ -245,6 +260,7 @@ func (k *KeyAuth) lookup(ctx context.Context, namespace, key string) (*policy.Co
 	return c, nil
 }
 
+// reject implements [method].
 func (k *KeyAuth) reject(w http.ResponseWriter, err error) error {
 	switch {
 	case errors.Is(err, errNotAllowed), errors.Is(err, moduledata.ErrSuspended):
@@ -264,6 +280,7 @@ func (k *KeyAuth) admit(
 	if !k.Forward {
 		k.strip(r, key)
 	}
+
 	request.DropConnectionFields(r.Header)
 	for header, field := range k.Headers {
 		r.Header.Del(header)
@@ -271,6 +288,7 @@ func (k *KeyAuth) admit(
 			r.Header.Set(header, value)
 		}
 	}
+
 	return k.serveWatched(w, r, next, key, consumer.Name)
 }
 
