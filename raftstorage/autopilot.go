@@ -22,7 +22,7 @@ import (
 // removes dead ones.
 type autopilot struct {
 	*membership
-	changing sync.Mutex    // held while the raft configuration is changed
+	changeMu sync.Mutex    // held while the raft configuration is changed
 	wake     chan struct{} // wakes the loop in autopilot.lead
 }
 
@@ -35,13 +35,13 @@ func (a *autopilot) lead(ctx context.Context) {
 	defer a.contacts.forgetFollowers()
 	ticker := time.NewTicker(a.timing.lead)
 	defer ticker.Stop()
-	var lastAutopilot time.Time
+	var lastDeadCheck time.Time
 	for {
-		if err := a.leadOnce(ctx); err != nil && ctx.Err() == nil {
+		if err := a.reconcile(ctx); err != nil && ctx.Err() == nil {
 			a.log().Warn("autopilot failed to reconcile cluster members", zap.Error(err))
 		}
-		if time.Since(lastAutopilot) >= a.timing.autopilot {
-			lastAutopilot = time.Now()
+		if time.Since(lastDeadCheck) >= a.timing.autopilot {
+			lastDeadCheck = time.Now()
 			if err := a.removeDead(ctx); err != nil && ctx.Err() == nil {
 				a.log().Warn("failed to remove a dead server", zap.Error(err))
 			}
@@ -55,9 +55,9 @@ func (a *autopilot) lead(ctx context.Context) {
 	}
 }
 
-// leadAlone finishes any pending [Node.Recover] and raises the feature level, retrying until both succeed or ctx is
-// done. A standalone node runs it instead of [autopilot.lead].
-func (a *autopilot) leadAlone(ctx context.Context) {
+// leadStandalone finishes any pending [Node.Recover] and raises the feature level, retrying until both succeed or ctx
+// is done. A standalone node runs it instead of [autopilot.lead].
+func (a *autopilot) leadStandalone(ctx context.Context) {
 	for pause := retryPause; ; pause = min(2*pause, maxRetryPause) {
 		records, _, err := a.records()
 		if err == nil {
@@ -70,17 +70,17 @@ func (a *autopilot) leadAlone(ctx context.Context) {
 	}
 }
 
-// leadOnce runs one reconciliation pass. It finishes any pending [Node.Recover], updates the member records, raises the
-// feature level if possible, and promotes, demotes or replaces at most one server.
-func (a *autopilot) leadOnce(ctx context.Context) error {
+// reconcile runs one reconciliation pass. It finishes any pending [Node.Recover], updates the member records, raises
+// the feature level if possible, and promotes, demotes or replaces at most one server.
+func (a *autopilot) reconcile(ctx context.Context) error {
 	if err := a.finishRecovery(ctx); err != nil {
 		return err
 	}
 	// Update the leader's own member record. upsertErr is returned only at the end, so that it does not prevent the
 	// remaining steps.
-	replaced, upsertErr := a.upsert(ctx, a.nodeInfo())
-	if replaced != "" {
-		a.supersede(replaced)
+	stopReason, upsertErr := a.upsertMember(ctx, a.nodeInfo())
+	if stopReason != "" {
+		a.supersede(stopReason)
 		return nil
 	}
 	// Read the member records before the raft configuration. A joining server is added to the configuration before its
@@ -92,7 +92,7 @@ func (a *autopilot) leadOnce(ctx context.Context) error {
 	servers := a.servers()
 	for id := range records {
 		if _, member := findServer(servers, id); !member {
-			if err := a.forget(ctx, id); err != nil {
+			if err := a.deleteRecord(ctx, id); err != nil {
 				return err
 			}
 		}
@@ -103,40 +103,40 @@ func (a *autopilot) leadOnce(ctx context.Context) error {
 	if len(servers) == 1 {
 		return upsertErr
 	}
-	return errors.Join(upsertErr, a.promote(ctx, a.look(ctx, servers, records)))
+	return errors.Join(upsertErr, a.adjustVoters(ctx, a.collectCandidates(ctx, servers, records)))
 }
 
 // pulseValidity is how long this leader assumes that a member can reach it after the member's last pulse (periodic
 // status report). It must allow for members at feature level 1, which send a pulse only every 30 s.
 const pulseValidity = 2 * time.Minute
 
-// look collects the health of each server from its pulses (periodic status reports). A server is queried directly if it
-// sends no pulses, does not follow this leader, or is eligible for promotion.
-func (a *autopilot) look(ctx context.Context, servers []raft.Server, records map[string]memberRecord) []candidate {
-	var asked []raft.Server
+// collectCandidates collects the health of each server from its pulses (periodic status reports). A server is queried
+// directly if it sends no pulses, does not follow this leader, or is eligible for promotion.
+func (a *autopilot) collectCandidates(ctx context.Context, servers []raft.Server, records map[string]memberRecord) []candidate {
+	var toQuery []raft.Server
 	voters := votersOf(servers)
 	down := func(s raft.Server) bool { return a.contacts.of(string(s.ID)).downtime() > 0 }
-	places := len(voters) < a.voterTarget() || slices.ContainsFunc(voters, down)
+	hasVacancy := len(voters) < a.voterTarget() || slices.ContainsFunc(voters, down)
 	for _, server := range servers {
 		c := a.contacts.of(string(server.ID))
-		willing := places && server.Suffrage != raft.Voter && records[string(server.ID)].Role != Edge
+		promotable := hasVacancy && server.Suffrage != raft.Voter && records[string(server.ID)].Role != Edge
 		outOfTouch := c.follows.IsZero() || time.Since(c.called) > 2*a.timing.pulse
-		if server.ID == a.id() || willing || outOfTouch {
-			asked = append(asked, server)
+		if server.ID == a.id() || promotable || outOfTouch {
+			toQuery = append(toQuery, server)
 		}
 	}
 	// Read this leader's indexes before querying the servers. Otherwise, entries appended during the queries would make
 	// the servers appear to lag.
 	last := a.raftNow().LastIndex()
 	applied := a.db.Applied()
-	infos, errs := a.askMembers(ctx, asked)
-	problems := map[string]error{}
-	for i, server := range asked {
+	infos, errs := a.askMembers(ctx, toQuery)
+	queryErrs := map[string]error{}
+	for i, server := range toQuery {
 		a.contacts.answer(string(server.ID), infos[i], errs[i])
-		problems[string(server.ID)] = errs[i]
+		queryErrs[string(server.ID)] = errs[i]
 		a.notifyStray(ctx, infos[i])
 	}
-	a.logReachability(servers, problems)
+	a.logReachability(servers, queryErrs)
 	now := time.Now()
 	candidates := make([]candidate, len(servers))
 	for i, server := range servers {
@@ -148,17 +148,17 @@ func (a *autopilot) look(ctx context.Context, servers []raft.Server, records map
 		}
 		c := candidate{
 			id: id, voter: server.Suffrage == raft.Voter, edge: edge, level: known.said.Level,
-			reach: notAsked, downtime: known.downtime(),
-			storage: known.said.Storage, apart: apart(problems[id], known.calledFrom(), a.whereIs(server)),
-			dialled: now.Sub(known.called) < pulseValidity,
+			reachProblem: reachNotChecked, downtime: known.downtime(),
+			storageProblem: known.said.Storage, unreachable: apart(queryErrs[id], known.calledFrom(), a.whereIs(server)),
+			reachesLeader: now.Sub(known.called) < pulseValidity,
 		}
 		if !known.follows.IsZero() {
 			c.contact = max(now.Sub(known.follows), 1)
 		}
 		// Compute the lag only for servers that were queried just now. An older report would overstate it.
-		if _, fresh := problems[id]; fresh {
+		if _, fresh := queryErrs[id]; fresh {
 			c.lag = last - min(last, known.said.Last)
-			c.behind = applied - min(applied, known.said.Applied)
+			c.applyLag = applied - min(applied, known.said.Applied)
 		}
 		candidates[i] = c
 	}
@@ -170,12 +170,12 @@ func (a *autopilot) voterTarget() int {
 	if c := a.clusterConfig(); c != nil {
 		return voterTarget(c.Expect)
 	}
-	return usualVoters
+	return defaultVoters
 }
 
-// promote promotes, demotes or replaces at most one server.
-func (a *autopilot) promote(ctx context.Context, candidates []candidate) error {
-	edge := demotion(candidates)
+// adjustVoters promotes, demotes or replaces at most one server.
+func (a *autopilot) adjustVoters(ctx context.Context, candidates []candidate) error {
+	edge := pickDemotion(candidates)
 	if edge != "" {
 		if err := a.demote(ctx, edge); !errors.Is(err, errVoteNeeded) {
 			return err
@@ -183,14 +183,14 @@ func (a *autopilot) promote(ctx context.Context, candidates []candidate) error {
 	}
 	level := a.usedLevel()
 	servers := a.servers()
-	open, replaced := vacancy(candidates, a.voterTarget(), a.timing.replace)
+	open, downVoter := findVacancy(candidates, a.voterTarget(), a.timing.replace)
 	for i, c := range candidates {
 		spare := !c.voter && !c.edge
 		if open && spare && c.healthProblem(level, a.timing.steady) == "" {
-			candidates[i].reach = a.reached(ctx, servers, c.id, candidates)
+			candidates[i].reachProblem = a.checkReachable(ctx, servers, c.id, candidates)
 		}
 	}
-	next, problems := promotion(candidates, open, level, a.timing.steady)
+	next, problems := pickPromotion(candidates, open, level, a.timing.steady)
 	if edge != "" {
 		problems[edge] = errVoteNeeded.Error()
 	}
@@ -201,22 +201,22 @@ func (a *autopilot) promote(ctx context.Context, candidates []candidate) error {
 	if next == "" {
 		return nil
 	}
-	if replaced != "" {
+	if downVoter != "" {
 		// Demote first. Neither step then needs more running voters than there are, and if the leader fails between
 		// them, its successor fills the vacancy. The old voter remains a member, and is a spare if it returns.
-		if err := a.demote(ctx, replaced); errors.Is(err, errVoteNeeded) {
+		if err := a.demote(ctx, downVoter); errors.Is(err, errVoteNeeded) {
 			return nil // another voter has just failed too
 		} else if err != nil {
 			return err
 		}
-		a.log().Warn("a spare replaces a voter that is down", zap.String("voter", replaced), zap.String("spare", next))
+		a.log().Warn("a spare replaces a voter that is down", zap.String("voter", downVoter), zap.String("spare", next))
 	}
-	a.changing.Lock()
-	defer a.changing.Unlock()
+	a.changeMu.Lock()
+	defer a.changeMu.Unlock()
 	server, ok := findServer(a.servers(), next)
-	asked, _ := findServer(servers, next)
+	checked, _ := findServer(servers, next)
 	m := a.running()
-	stillPromotable := ok && server == asked && server.Suffrage != raft.Voter
+	stillPromotable := ok && server == checked && server.Suffrage != raft.Voter
 	if m == nil || !stillPromotable {
 		return nil // the server was changed or removed during the reachability check
 	}
@@ -235,13 +235,13 @@ var errVoteNeeded = errors.New(
 // demote makes server id a non-voter. It is used for voters that are down, or configured never to vote (Cluster.Edge).
 // If id is this leader, demote transfers leadership instead, and the next leader performs the demotion.
 func (a *autopilot) demote(ctx context.Context, id string) error {
-	a.changing.Lock()
-	defer a.changing.Unlock()
-	if a.mayRemove(ctx, a.servers(), raft.Server{ID: raft.ServerID(id), Suffrage: raft.Voter}, false) != nil {
+	a.changeMu.Lock()
+	defer a.changeMu.Unlock()
+	if a.checkRemovable(ctx, a.servers(), raft.Server{ID: raft.ServerID(id), Suffrage: raft.Voter}, false) != nil {
 		return errVoteNeeded
 	}
 	if id == string(a.id()) {
-		return a.handOver(ctx, "")
+		return a.transferLeadership(ctx, "")
 	}
 	m := a.running()
 	if m == nil {
@@ -262,12 +262,12 @@ type reachRequest struct {
 
 // serveReach checks, on behalf of the leader, that this node can reach a server.
 func (ms *membership) serveReach(ctx context.Context, _ peer.Identity, in reachRequest) (any, error) {
-	g, err := ms.ask(ctx, in.Address)
+	info, err := ms.ask(ctx, in.Address)
 	switch {
 	case err != nil:
 		return nil, resource.Errorf(resource.Conflict, "%v", err)
-	case g.ID != in.ID:
-		return nil, resource.Errorf(resource.Conflict, "server %s responds at %s", g.ID, in.Address)
+	case info.ID != in.ID:
+		return nil, resource.Errorf(resource.Conflict, "server %s responds at %s", info.ID, in.Address)
 	}
 	return struct{}{}, nil
 }
@@ -281,12 +281,12 @@ func (a *autopilot) reachFrom(ctx context.Context, from raft.Server, in reachReq
 	return a.call(ctx, a.whereIs(from), "reach", in, nil)
 }
 
-// reached asks every voter to connect to the given server at its configured address. It returns a description of the
-// first failure, or "" if all succeed. Voters that are down are skipped, because a new voter is then needed most.
-func (a *autopilot) reached(ctx context.Context, servers []raft.Server, id string, candidates []candidate) string {
+// checkReachable asks every voter to connect to the given server at its configured address. It returns a description of
+// the first failure, or "" if all succeed. Voters that are down are skipped, because a new voter is then needed most.
+func (a *autopilot) checkReachable(ctx context.Context, servers []raft.Server, id string, candidates []candidate) string {
 	target, ok := findServer(servers, id)
 	if !ok {
-		return notAsked
+		return reachNotChecked
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*a.timing.ask)
 	defer cancel()

@@ -50,9 +50,9 @@ func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, in nodeIn
 	if err := a.admit(ctx, in); err != nil {
 		return nil, err
 	}
-	replaced, err := a.upsert(ctx, in)
-	if err == nil && replaced != "" {
-		err = resource.Errorf(resource.Conflict, "%s", replaced)
+	stopReason, err := a.upsertMember(ctx, in)
+	if err == nil && stopReason != "" {
+		err = resource.Errorf(resource.Conflict, "%s", stopReason)
 	}
 	wake(a.wake)
 	return struct{}{}, err
@@ -73,8 +73,8 @@ func checkAdvertised(address string) error {
 // member has lost its data and returned with a new ID, so the old ID is removed. If there is no response, the join is
 // rejected, because the member may only be restarting.
 func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
-	a.changing.Lock()
-	defer a.changing.Unlock()
+	a.changeMu.Lock()
+	defer a.changeMu.Unlock()
 	servers := a.servers()
 	if _, ok := findServer(servers, joiner.ID); ok {
 		return nil // already a member; upsert handles address changes
@@ -89,7 +89,7 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 				joiner.Address, other.ID,
 			)
 		}
-		switch g, err := a.ask(ctx, joiner.Address); {
+		switch responder, err := a.ask(ctx, joiner.Address); {
 		case err != nil:
 			return resource.Errorf(
 				resource.Conflict,
@@ -98,10 +98,10 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 				joiner.Address,
 				other.ID, other.ID,
 			)
-		case g.ID != joiner.ID:
+		case responder.ID != joiner.ID:
 			return resource.Errorf(
 				resource.Conflict, "server %s advertises the address %s, where server %s responds: set advertise",
-				joiner.ID, joiner.Address, g.ID,
+				joiner.ID, joiner.Address, responder.ID,
 			)
 		case a.whereIs(other) != joiner.Address: // other has moved, but raft still lists its old address
 			if err := a.moveServer(string(other.ID), a.whereIs(other)); err != nil {
@@ -113,7 +113,7 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 			"a server was replaced by another one at its address", zap.String("gone", string(other.ID)),
 			zap.String("new", joiner.ID), zap.String("address", joiner.Address),
 		)
-		if err := a.expel(ctx, string(other.ID)); err != nil {
+		if err := a.removeServer(ctx, string(other.ID)); err != nil {
 			return err
 		}
 	}
@@ -133,8 +133,8 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 	return nil
 }
 
-// expel removes a server from the configuration and deletes its record. The caller holds a.changing.
-func (a *autopilot) expel(ctx context.Context, id string) error {
+// removeServer removes a server from the configuration and deletes its record. The caller holds a.changing.
+func (a *autopilot) removeServer(ctx context.Context, id string) error {
 	m := a.running()
 	if m == nil {
 		return notLeader()
@@ -142,11 +142,11 @@ func (a *autopilot) expel(ctx context.Context, id string) error {
 	if err := m.result(m.raft.RemoveServer(raft.ServerID(id), 0, a.timing.change)); err != nil {
 		return changeError("remove server "+id, err)
 	}
-	return a.forget(ctx, id)
+	return a.deleteRecord(ctx, id)
 }
 
-// forget deletes a server's member record.
-func (a *autopilot) forget(ctx context.Context, id string) error {
+// deleteRecord deletes a server's member record.
+func (a *autopilot) deleteRecord(ctx context.Context, id string) error {
 	a.contacts.forget(id)
 	records, versions, err := a.records()
 	if _, known := records[id]; !known || err != nil {
@@ -165,12 +165,12 @@ func (a *autopilot) forget(ctx context.Context, id string) error {
 
 // changeError wraps the error of a raft configuration change. The code is no_leader if the change never reached the
 // log, and otherwise outcome_unknown. The caller can retry in both cases.
-func changeError(what string, err error) error {
+func changeError(action string, err error) error {
 	code := resource.OutcomeUnknown
 	if neverApplied(err) {
 		return &resource.Error{
 			Code: resource.NoLeader, Message: errNotLeader.Error(), Err: errors.Join(errNotLeader, err),
 		}
 	}
-	return &resource.Error{Code: code, Message: what + ": " + err.Error(), Err: err}
+	return &resource.Error{Code: code, Message: action + ": " + err.Error(), Err: err}
 }

@@ -9,10 +9,10 @@ import (
 )
 
 // removeDead removes at most one non-voter that has been unresponsive for days, or for minutes if it is ephemeral. It
-// never removes a voter, but a voter becomes a non-voter as soon as a spare replaces it; see [vacancy].
+// never removes a voter, but a voter becomes a non-voter as soon as a spare replaces it; see [findVacancy].
 func (a *autopilot) removeDead(ctx context.Context) error {
-	a.changing.Lock()
-	defer a.changing.Unlock()
+	a.changeMu.Lock()
+	defer a.changeMu.Unlock()
 	records, _, err := a.records()
 	if err != nil {
 		return err
@@ -24,7 +24,7 @@ func (a *autopilot) removeDead(ctx context.Context) error {
 		vanished := records[id].Ephemeral && min(c.downtime(), time.Since(c.called)) > a.timing.vanished
 		if server.Suffrage != raft.Voter && (vanished || c.downtime() > a.timing.dead) {
 			a.log().Warn("removing a dead server from the cluster", zap.String("server", id))
-			return a.expel(ctx, id)
+			return a.removeServer(ctx, id)
 		}
 	}
 	return nil

@@ -14,23 +14,23 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// upsert updates a server's member record and address from its status report g. It runs only on the leader. If the
-// sender must stop using its server ID, for example because its data directory is a stale copy, upsert returns the
+// upsertMember updates a server's member record and address from its status report g. It runs only on the leader. If
+// the sender must stop using its server ID, for example because its data directory is a stale copy, upsert returns the
 // reason.
-func (a *autopilot) upsert(ctx context.Context, g nodeInfo) (replaced string, err error) {
+func (a *autopilot) upsertMember(ctx context.Context, info nodeInfo) (stopReason string, err error) {
 	records, _, err := a.records()
 	if err != nil {
 		return "", err
 	}
-	if record, known := records[g.ID]; known && record.Nonce == g.Nonce {
-		a.contacts.pulse(g)
-		server, _ := findServer(a.servers(), g.ID)
-		if sameRecord(record, recordOf(g, record)) && string(server.Address) == g.Address {
+	if record, known := records[info.ID]; known && record.Nonce == info.Nonce {
+		a.contacts.pulse(info)
+		server, _ := findServer(a.servers(), info.ID)
+		if sameRecord(record, recordOf(info, record)) && string(server.Address) == info.Address {
 			return "", nil // nothing to update, so do not wait for a.changing
 		}
 	}
-	a.changing.Lock()
-	defer a.changing.Unlock()
+	a.changeMu.Lock()
+	defer a.changeMu.Unlock()
 	if err := context.Cause(ctx); err != nil {
 		// The request ended while we waited for the lock, possibly because the sender restarted. Saving g now could
 		// overwrite the record of the sender's new process.
@@ -40,56 +40,56 @@ func (a *autopilot) upsert(ctx context.Context, g nodeInfo) (replaced string, er
 	if err != nil {
 		return "", err
 	}
-	record, known := records[g.ID]
-	before := a.contacts.of(g.ID).applied.before(g.Nonce)
+	record, known := records[info.ID]
+	confirmedIndex := a.contacts.of(info.ID).applied.before(info.Nonce)
 	switch {
-	case slices.Contains(record.Before, g.Nonce):
-		return copied(g.ID), nil
-	case known && record.Nonce != g.Nonce && g.Last < before:
+	case slices.Contains(record.Before, info.Nonce):
+		return copiedDirMessage(info.ID), nil
+	case known && record.Nonce != info.Nonce && info.Last < confirmedIndex:
 		return fmt.Sprintf(
 			"the data directory is older than what server %s has confirmed (its log ends at %d, and %d was applied): "+
-				"delete it, so that this node joins as a new server", g.ID, g.Last, before,
+				"delete it, so that this node joins as a new server", info.ID, info.Last, confirmedIndex,
 		), nil
 	}
-	a.contacts.pulse(g)
-	next := recordOf(g, record)
-	moved := a.moveServer(g.ID, g.Address) // the record is saved below even if the move fails
+	a.contacts.pulse(info)
+	next := recordOf(info, record)
+	moveErr := a.moveServer(info.ID, info.Address) // the record is saved below even if the move fails
 	if known && sameRecord(record, next) {
-		return "", moved
+		return "", moveErr
 	}
-	saved := a.saveRecord(ctx, g.ID, next, state.IfVersion(versions[g.ID]))
-	if saved == nil && next.Level != record.Level {
+	saveErr := a.saveRecord(ctx, info.ID, next, state.IfVersion(versions[info.ID]))
+	if saveErr == nil && next.Level != record.Level {
 		wake(a.wake) // the cluster's feature level may be able to rise now
 	}
-	return "", errors.Join(moved, saved)
+	return "", errors.Join(moveErr, saveErr)
 }
 
 // recordOf builds a server's member record from its status report g and its previous record. If the server has
 // restarted, the nonce that identified its previous process is appended to the Before list.
-func recordOf(g nodeInfo, before memberRecord) memberRecord {
+func recordOf(info nodeInfo, previous memberRecord) memberRecord {
 	next := memberRecord{
-		Name:    g.Name,
-		Address: g.Address,
+		Name:    info.Name,
+		Address: info.Address,
 		Role:    Voter,
-		Version: g.Version,
-		Level:   g.Level,
-		Nonce:   g.Nonce,
-		Before:  before.Before,
+		Version: info.Version,
+		Level:   info.Level,
+		Nonce:   info.Nonce,
+		Before:  previous.Before,
 	}
-	if g.Edge {
+	if info.Edge {
 		next.Role = Edge
-		next.Ephemeral = g.Ephemeral
+		next.Ephemeral = info.Ephemeral
 	}
-	if before.Nonce != g.Nonce && before.Nonce != "" {
-		next.Before = append(slices.Clone(before.Before), before.Nonce)
+	if previous.Nonce != info.Nonce && previous.Nonce != "" {
+		next.Before = append(slices.Clone(previous.Before), previous.Nonce)
 		next.Before = next.Before[max(0, len(next.Before)-noncesKept):]
 	}
 	return next
 }
 
-// copied returns the error message for a process whose server ID was taken over. That happens when a second process
-// starts on a copy of the data directory.
-func copied(id string) string {
+// copiedDirMessage returns the error message for a process whose server ID was taken over. That happens when a second
+// process starts on a copy of the data directory.
+func copiedDirMessage(id string) string {
 	return "another process with a copy of this data directory is server " + id +
 		" now: delete the data directory of this one"
 }
@@ -124,27 +124,27 @@ func (a *autopilot) moveServer(id, address string) error {
 		return a.writeAddress(server, address)
 	}
 	other := servers[i]
-	now := a.whereIs(other)
+	otherAddress := a.whereIs(other)
 	if other.ID == a.id() {
-		now = a.advertised()
+		otherAddress = a.advertised()
 	}
-	if now == address || now == "" {
+	if otherAddress == address || otherAddress == "" {
 		return resource.Errorf(
 			resource.Conflict, "server %s advertises the address %s of server %s", id, address, other.ID,
 		)
 	}
-	if err := a.writeAddress(other, string(other.ID)+placeholder); err != nil {
+	if err := a.writeAddress(other, string(other.ID)+placeholderSuffix); err != nil {
 		return err
 	}
 	if err := a.writeAddress(server, address); err != nil {
 		return err
 	}
-	return a.moveServer(string(other.ID), now) // the recursion ends at a server whose address is up to date
+	return a.moveServer(string(other.ID), otherAddress) // the recursion ends at a server whose address is up to date
 }
 
-// placeholder is appended to a server ID to form a unique address, which moveServer uses temporarily while servers swap
-// addresses. That address is never dialed, because the transport prefers a server's last reported address.
-const placeholder = ".invalid:1"
+// placeholderSuffix is appended to a server ID to form a unique address, which moveServer uses temporarily while
+// servers swap addresses. That address is never dialed, because the transport prefers a server's last reported address.
+const placeholderSuffix = ".invalid:1"
 
 // writeAddress changes the address of a server in the configuration.
 func (a *autopilot) writeAddress(server raft.Server, address string) error {

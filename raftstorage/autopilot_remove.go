@@ -19,36 +19,36 @@ func (a *autopilot) serveRemove(ctx context.Context, _ peer.Identity, in removal
 	}
 	// Hold the lock from the quorum check until the server is removed. Otherwise, two concurrent removals could each
 	// pass the check and together leave the cluster without a quorum.
-	a.changing.Lock()
-	defer a.changing.Unlock()
+	a.changeMu.Lock()
+	defer a.changeMu.Unlock()
 	servers := a.servers()
 	server, err := a.findMember(servers, in.ID)
 	if err != nil {
 		return nil, err
 	}
-	if err := a.mayRemove(ctx, servers, server, in.Force); err != nil {
+	if err := a.checkRemovable(ctx, servers, server, in.Force); err != nil {
 		return nil, err
 	}
 	if server.ID == a.id() {
-		if err := a.handOver(ctx, ""); err != nil {
+		if err := a.transferLeadership(ctx, ""); err != nil {
 			return nil, err
 		}
 		return nil, notLeader() // the caller retries with the new leader, which removes this server
 	}
-	if err := a.expel(ctx, string(server.ID)); err != nil {
+	if err := a.removeServer(ctx, string(server.ID)); err != nil {
 		return nil, err
 	}
 	a.log().Info("a server was removed from the cluster", zap.String("server", string(server.ID)))
-	told, cancel := context.WithTimeout(ctx, a.timing.ask)
+	notifyCtx, cancel := context.WithTimeout(ctx, a.timing.ask)
 	defer cancel()
 	// This call is best effort: the server also learns of its removal when it next reports to the leader.
-	_ = a.call(told, a.whereIs(server), "removed", nil, nil)
+	_ = a.call(notifyCtx, a.whereIs(server), "removed", nil, nil)
 	wake(a.wake) // a non-voter may now be promoted
 	return struct{}{}, nil
 }
 
-// mayRemove returns an error if removing server would lose quorum.
-func (a *autopilot) mayRemove(ctx context.Context, servers []raft.Server, server raft.Server, force bool) error {
+// checkRemovable returns an error if removing server would lose quorum.
+func (a *autopilot) checkRemovable(ctx context.Context, servers []raft.Server, server raft.Server, force bool) error {
 	if server.Suffrage != raft.Voter {
 		return nil
 	}
@@ -89,12 +89,12 @@ func (a *autopilot) serveTransfer(ctx context.Context, _ peer.Identity, in remov
 	if !a.leads() {
 		return nil, notLeader()
 	}
-	return struct{}{}, a.handOver(ctx, in.ID)
+	return struct{}{}, a.transferLeadership(ctx, in.ID)
 }
 
-// handOver transfers leadership to the server with the given ID or name. An empty string selects a healthy
-// voter. handOver returns when the transfer completes or times out.
-func (a *autopilot) handOver(ctx context.Context, to string) error {
+// transferLeadership transfers leadership to the server with the given ID or name. An empty string selects a healthy
+// voter. transferLeadership returns when the transfer completes or times out.
+func (a *autopilot) transferLeadership(ctx context.Context, to string) error {
 	m := a.running()
 	if m == nil {
 		return notLeader()

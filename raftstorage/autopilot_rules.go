@@ -14,48 +14,49 @@ import (
 const (
 	steadyContact = 2 * time.Second // required uninterrupted contact with the leader
 	maxLag        = 250             // limit on lag, in log entries
-	usualVoters   = 3
+	defaultVoters = 3
 	maxVoters     = 5
 )
 
 // candidate holds the facts from which the leader decides whether to promote or demote a server. It is unrelated to
 // raft's candidate state.
 type candidate struct {
-	id       string
-	voter    bool          // the raft configuration lists the server as a voter
-	edge     bool          // configured never to vote
-	contact  time.Duration // duration of uninterrupted contact with this leader; 0 if not following
-	downtime time.Duration // how long the server has not responded to this leader; 0 if it responds
-	lag      uint64        // number of entries by which the server's log trails the leader's
-	dialled  bool          // the server has reached the leader at the leader's advertised address
-	level    int           // the highest feature level that the server supports
-	apart    string        // why the server is unreachable although it is running, or ""
-	storage  string        // the server's storage error, or ""
-	behind   uint64        // how far the server's applied index trails the leader's
-	// reach says why a voter cannot connect to the server. It is "" if all voters can, and notAsked before the check.
-	reach string
+	id             string
+	voter          bool          // the raft configuration lists the server as a voter
+	edge           bool          // configured never to vote
+	contact        time.Duration // duration of uninterrupted contact with this leader; 0 if not following
+	downtime       time.Duration // how long the server has not responded to this leader; 0 if it responds
+	lag            uint64        // number of entries by which the server's log trails the leader's
+	reachesLeader  bool          // the server has reached the leader at the leader's advertised address
+	level          int           // the highest feature level that the server supports
+	unreachable    string        // why the server is unreachable although it is running, or ""
+	storageProblem string        // the server's storage error, or ""
+	applyLag       uint64        // how far the server's applied index trails the leader's
+	// reachProblem says why a voter cannot connect to the server. It is "" if all voters can, and reachNotChecked
+	// before the check.
+	reachProblem string
 }
 
-// notAsked is the value of candidate.reach until the voters have tried to connect to the candidate.
-const notAsked = "the voters have not tried to reach it yet"
+// reachNotChecked is the value of candidate.reach until the voters have tried to connect to the candidate.
+const reachNotChecked = "the voters have not tried to reach it yet"
 
 // problem says why the non-voter c cannot be promoted, or returns "". level is the cluster's feature level, and steady
 // is how long c must have been in uninterrupted contact with the leader.
 func (c candidate) problem(level int, steady time.Duration) string {
-	return cmp.Or(c.healthProblem(level, steady), c.reach)
+	return cmp.Or(c.healthProblem(level, steady), c.reachProblem)
 }
 
 // healthProblem is like problem but skips the reachability check.
 func (c candidate) healthProblem(level int, steady time.Duration) string {
 	switch {
-	case c.apart != "":
-		return c.apart
-	case c.storage != "":
+	case c.unreachable != "":
+		return c.unreachable
+	case c.storageProblem != "":
 		return "it is not promoted while its storage is failing: " +
-			strings.TrimPrefix(c.storage, "the storage of this node fails: ")
+			strings.TrimPrefix(c.storageProblem, "the storage of this node fails: ")
 	case c.contact == 0:
 		return "it does not follow the leader"
-	case !c.dialled:
+	case !c.reachesLeader:
 		return "it has not reached the leader at its advertised address"
 	case c.level < level:
 		return fmt.Sprintf("it supports feature level %d and the cluster uses level %d: upgrade it", c.level, level)
@@ -63,8 +64,8 @@ func (c candidate) healthProblem(level int, steady time.Duration) string {
 		return "it is promoted once it has been stable for a few seconds"
 	case c.lag >= maxLag:
 		return fmt.Sprintf("it is %d entries behind", c.lag)
-	case c.behind >= maxLag:
-		return fmt.Sprintf("it has the log, but its state is %d entries behind", c.behind)
+	case c.applyLag >= maxLag:
+		return fmt.Sprintf("it has the log, but its state is %d entries behind", c.applyLag)
 	}
 	return ""
 }
@@ -72,37 +73,37 @@ func (c candidate) healthProblem(level int, steady time.Duration) string {
 // spareProblem is the status of a non-voter that is not promoted because there are enough voters.
 func spareProblem(voters int) string { return fmt.Sprintf("spare: %d voters are enough", voters) }
 
-// vacancy says whether the cluster needs a new voter, because it has fewer than target or because one has been down for
-// longer than patience. In the second case, replaced is the ID of that voter.
-func vacancy(servers []candidate, target int, patience time.Duration) (open bool, replaced string) {
+// findVacancy says whether the cluster needs a new voter, because it has fewer than target or because one has been down
+// for longer than patience. In the second case, replaced is the ID of that voter.
+func findVacancy(servers []candidate, target int, maxDowntime time.Duration) (open bool, replaced string) {
 	if countVoters(servers) < target {
 		return true, ""
 	}
 	for _, c := range servers {
-		if c.voter && c.downtime > patience {
+		if c.voter && c.downtime > maxDowntime {
 			return true, c.id
 		}
 	}
 	return false, ""
 }
 
-// promotion picks the server to promote if there is an open [vacancy]; next is "" if there is none. Servers are
+// pickPromotion picks the server to promote if there is an open [findVacancy]; next is "" if there is none. Servers are
 // promoted one at a time. problems explains, by server ID, why the other non-voters are not promoted.
-func promotion(
+func pickPromotion(
 	servers []candidate, open bool, level int, steady time.Duration,
 ) (next string, problems map[string]string) {
 	problems = map[string]string{}
 	voters := countVoters(servers)
-	willing := slices.DeleteFunc(slices.Clone(servers), func(c candidate) bool { return c.voter || c.edge })
-	slices.SortFunc(willing, func(a, b candidate) int {
+	spares := slices.DeleteFunc(slices.Clone(servers), func(c candidate) bool { return c.voter || c.edge })
+	slices.SortFunc(spares, func(a, b candidate) int {
 		return cmp.Or(cmp.Compare(b.contact, a.contact), cmp.Compare(a.id, b.id))
 	})
-	for _, c := range willing {
+	for _, c := range spares {
 		problem := c.problem(level, steady)
 		switch {
 		case problem == "" && open && next == "":
 			next = c.id
-		case !open && (problem == "" || problem == notAsked):
+		case !open && (problem == "" || problem == reachNotChecked):
 			problems[c.id] = spareProblem(voters)
 		case problem == "":
 			problems[c.id] = "" // eligible, but only one server is promoted per pass
@@ -113,8 +114,8 @@ func promotion(
 	return next, problems
 }
 
-// demotion returns the ID of a voter that is configured as an edge, or "". It never picks the last voter.
-func demotion(servers []candidate) string {
+// pickDemotion returns the ID of a voter that is configured as an edge, or "". It never picks the last voter.
+func pickDemotion(servers []candidate) string {
 	voters := countVoters(servers)
 	for _, c := range servers {
 		if c.voter && c.edge && voters > 1 {
@@ -135,4 +136,4 @@ func countVoters(servers []candidate) (voters int) {
 
 func quorum(voters int) int { return voters/2 + 1 }
 
-func voterTarget(expect int) int { return min(max(usualVoters, expect), maxVoters) }
+func voterTarget(expect int) int { return min(max(defaultVoters, expect), maxVoters) }

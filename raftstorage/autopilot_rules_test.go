@@ -10,7 +10,7 @@ import (
 func TestPromotion(t *testing.T) {
 	t.Parallel()
 	good := func(id string) candidate {
-		return candidate{id: id, contact: 3 * time.Second, dialled: true, level: 1}
+		return candidate{id: id, contact: 3 * time.Second, reachesLeader: true, level: 1}
 	}
 
 	with := func(c candidate, change func(*candidate)) candidate { change(&c); return c }
@@ -29,17 +29,17 @@ func TestPromotion(t *testing.T) {
 			problems: map[string]string{"c": ""},
 		},
 		"a disk that fails": {
-			servers:  []candidate{leader, with(good("b"), func(c *candidate) { c.storage = "no space" })},
+			servers:  []candidate{leader, with(good("b"), func(c *candidate) { c.storageProblem = "no space" })},
 			target:   3,
 			problems: map[string]string{"b": "it is not promoted while its storage is failing: no space"},
 		},
 		"an old state": {
-			servers:  []candidate{leader, with(good("b"), func(c *candidate) { c.behind = 250 })},
+			servers:  []candidate{leader, with(good("b"), func(c *candidate) { c.applyLag = 250 })},
 			target:   3,
 			problems: map[string]string{"b": "it has the log, but its state is 250 entries behind"},
 		},
 		"there, but apart": {
-			servers:  []candidate{leader, with(good("b"), func(c *candidate) { c.contact, c.apart = 0, "it calls" })},
+			servers:  []candidate{leader, with(good("b"), func(c *candidate) { c.contact, c.unreachable = 0, "it calls" })},
 			target:   3,
 			problems: map[string]string{"b": "it calls"},
 		},
@@ -76,12 +76,12 @@ func TestPromotion(t *testing.T) {
 			servers: []candidate{leader, with(good("b"), func(c *candidate) { c.lag = 249 })}, target: 3, next: "b",
 		},
 		"one way only": {
-			servers:  []candidate{leader, with(good("b"), func(c *candidate) { c.dialled = false })},
+			servers:  []candidate{leader, with(good("b"), func(c *candidate) { c.reachesLeader = false })},
 			target:   3,
 			problems: map[string]string{"b": "it has not reached the leader at its advertised address"},
 		},
 		"a voter cannot": {
-			servers:  []candidate{leader, with(good("b"), func(c *candidate) { c.reach = "voter z: refused" })},
+			servers:  []candidate{leader, with(good("b"), func(c *candidate) { c.reachProblem = "voter z: refused" })},
 			target:   3,
 			problems: map[string]string{"b": "voter z: refused"},
 		},
@@ -99,8 +99,8 @@ func TestPromotion(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			open, _ := vacancy(tt.servers, tt.target, time.Minute)
-			next, problems := promotion(tt.servers, open, 1, steadyContact)
+			open, _ := findVacancy(tt.servers, tt.target, time.Minute)
+			next, problems := pickPromotion(tt.servers, open, 1, steadyContact)
 			if next != tt.next {
 				t.Errorf("next %q, want %q", next, tt.next)
 			}
@@ -116,10 +116,10 @@ func TestPromotion(t *testing.T) {
 
 func TestDemotion(t *testing.T) {
 	t.Parallel()
-	if got := demotion([]candidate{{id: "a", voter: true}, {id: "b", voter: true, edge: true}}); got != "b" {
+	if got := pickDemotion([]candidate{{id: "a", voter: true}, {id: "b", voter: true, edge: true}}); got != "b" {
 		t.Errorf("an edge that votes: %q is demoted", got)
 	}
-	if got := demotion([]candidate{{id: "a", voter: true, edge: true}, {id: "b"}}); got != "" {
+	if got := pickDemotion([]candidate{{id: "a", voter: true, edge: true}, {id: "b"}}); got != "" {
 		t.Errorf("the only voter: %q is demoted", got)
 	}
 }

@@ -27,7 +27,7 @@ func TestVacancy(t *testing.T) {
 	}
 
 	for name, tt := range tests {
-		if open, replaced := vacancy(tt.servers, 3, 30*time.Second); open != tt.open || replaced != tt.replaced {
+		if open, replaced := findVacancy(tt.servers, 3, 30*time.Second); open != tt.open || replaced != tt.replaced {
 			t.Errorf("%s: got %t and %q, want %t and %q", name, open, replaced, tt.open, tt.replaced)
 		}
 	}
@@ -124,12 +124,12 @@ func TestEdgeWithoutRecordIsNotPromoted(t *testing.T) {
 	a := mustStore(t, c.nodes[0]).membership.autopilot
 	var candidates []candidate
 	c.eventually("be healthy", func() bool {
-		candidates = a.look(t.Context(), a.servers(), nil)
+		candidates = a.collectCandidates(t.Context(), a.servers(), nil)
 		return len(candidates) == 2 && candidates[1].healthProblem(a.usedLevel(), 0) == ""
 	})
 
-	candidates[1].reach = ""
-	if next, _ := promotion(candidates, true, a.usedLevel(), 0); next != "" {
+	candidates[1].reachProblem = ""
+	if next, _ := pickPromotion(candidates, true, a.usedLevel(), 0); next != "" {
 		t.Errorf("the edge %s would become a voter", next)
 	}
 }

@@ -43,7 +43,7 @@ func (a *autopilot) yieldIfUnreachable(ctx context.Context) {
 			"other nodes cannot connect to this leader; transferring leadership. Check its cluster port and advertise address",
 			a.named(best.ID, a.whereIs(best))...,
 		)
-		if err := a.handOver(ctx, string(best.ID)); err != nil {
+		if err := a.transferLeadership(ctx, string(best.ID)); err != nil {
 			a.log().Warn("failed to transfer leadership; retrying", zap.Error(err))
 		}
 	}

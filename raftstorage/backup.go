@@ -71,8 +71,8 @@ func newSpool(dir string) (*spool, error) {
 
 func (f *spool) discard() error {
 	err := f.Close()
-	if removed := os.Remove(f.Name()); removed != nil && !errors.Is(removed, os.ErrNotExist) {
-		err = errors.Join(err, removed)
+	if removeErr := os.Remove(f.Name()); removeErr != nil && !errors.Is(removeErr, os.ErrNotExist) {
+		err = errors.Join(err, removeErr)
 	}
 	return err
 }

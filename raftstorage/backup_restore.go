@@ -23,12 +23,13 @@ const (
 	maxBackup = 4 << 30
 	// partsInFlight is how many backup chunks (parts) are uploaded to the raft log concurrently.
 	partsInFlight = 4
-	// restorePatience is how long Restore retries uploading one chunk, or proposing the command that applies them all.
-	restorePatience = time.Minute
+	// restoreRetryTimeout is how long Restore retries uploading one chunk, or proposing the command that applies them
+	// all.
+	restoreRetryTimeout = time.Minute
 	// restoreLock names the lock that is held during a restore.
 	restoreLock = "dgate/restore"
-	// partsAtOnce is how many uploaded backup chunks one command deletes.
-	partsAtOnce = 500
+	// partsPerDelete is how many uploaded backup chunks one command deletes.
+	partsPerDelete = 500
 )
 
 // Restore replaces all user data, on all nodes, with the backup in r. The cluster keeps its ID, members, sessions,
@@ -91,10 +92,10 @@ func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader)
 	if err := s.restorer.clearParts(ctx); err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
-	sending, cancel := context.WithCancelCause(ctx)
+	uploadCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(lock.Context(), func() { cancel(context.Cause(lock.Context())) })()
-	err = s.restorer.sendParts(sending, restore, f)
+	err = s.restorer.sendParts(uploadCtx, restore, f)
 	if err == nil {
 		err = n.endRestore(ctx, s, restore)
 	}
@@ -120,8 +121,8 @@ type restorer struct {
 	propose func(context.Context, state.Command) (state.Outcome, error)
 }
 
-// tidyEvery is how often the leader looks for backup chunks left by abandoned restores.
-const tidyEvery = 10 * time.Second
+// partCleanupInterval is how often the leader looks for backup chunks left by abandoned restores.
+const partCleanupInterval = 10 * time.Second
 
 // unlockRestore releases the restore lock. After a failure the lock manager keeps retrying.
 func (r *restorer) unlockRestore(lock *Lock) {
@@ -178,7 +179,7 @@ func (r *restorer) sendParts(ctx context.Context, restore *state.Restore, backup
 			slots <- struct{}{}
 			wg.Go(func() {
 				defer func() { <-slots }()
-				err := r.insist(ctx, func(ctx context.Context) error {
+				err := r.retryTransient(ctx, func(ctx context.Context) error {
 					_, err := r.propose(ctx, state.Command{Ops: []state.Op{restore.PutPart(number, part[:n])}})
 					return err
 				})
@@ -198,9 +199,9 @@ func (r *restorer) sendParts(ctx context.Context, restore *state.Restore, backup
 	return context.Cause(ctx)
 }
 
-// insist retries an idempotent operation on transient errors, for up to restorePatience.
-func (r *restorer) insist(ctx context.Context, do func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, restorePatience)
+// retryTransient retries an idempotent operation on transient errors, for up to restoreRetryTimeout.
+func (r *restorer) retryTransient(ctx context.Context, do func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, restoreRetryTimeout)
 	defer cancel()
 	for {
 		err := do(ctx)
@@ -221,7 +222,7 @@ func (r *restorer) insist(ctx context.Context, do func(context.Context) error) e
 // longer than the proposal timeout, so after an error, endRestore checks whether the restore has succeeded anyway.
 func (n *Node) endRestore(ctx context.Context, s *store, restore *state.Restore) error {
 	origin := state.OriginOf(ctx).AtLevel(s.db.UsedLevel())
-	return s.restorer.insist(ctx, func(ctx context.Context) error {
+	return s.restorer.retryTransient(ctx, func(ctx context.Context) error {
 		_, err := s.propose(ctx, state.Command{
 			Restore: restore, Anew: s.membership.allSupport(state.LevelAnew), Origin: &origin,
 			KeepInstances: state.KeepsInstances(ctx),
@@ -229,10 +230,10 @@ func (n *Node) endRestore(ctx context.Context, s *store, restore *state.Restore)
 		if err == nil || resource.CodeOf(err) == resource.ValidationFailed {
 			return err
 		}
-		if current := n.Barrier(ctx); current != nil {
+		if barrierErr := n.Barrier(ctx); barrierErr != nil {
 			return err
 		}
-		if last, found, problem := s.db.LastRestore(); problem == nil && found && last.ID == restore.ID {
+		if last, found, readErr := s.db.LastRestore(); readErr == nil && found && last.ID == restore.ID {
 			return nil // the restore was applied despite the error
 		}
 		return err
@@ -249,8 +250,9 @@ func (r *restorer) clearParts(ctx context.Context) error {
 	return r.deleteParts(ctx, old)
 }
 
-// tidyParts deletes the backup chunks left by abandoned restores. It does nothing while a restore is running.
-func (r *restorer) tidyParts(ctx context.Context) error {
+// deleteAbandonedParts deletes the backup chunks left by abandoned restores. It does nothing while a restore is
+// running.
+func (r *restorer) deleteAbandonedParts(ctx context.Context) error {
 	// Check the restore lock and list the chunks in one read transaction. Otherwise, a restore could start between the
 	// two reads, and its chunks would be deleted.
 	var old []state.Op
@@ -268,10 +270,10 @@ func (r *restorer) tidyParts(ctx context.Context) error {
 	return r.deleteParts(ctx, old)
 }
 
-// tidy periodically deletes the backup chunks left by abandoned restores. It runs only on the leader.
-func (r *restorer) tidy(ctx context.Context) {
-	for sleep(ctx, tidyEvery) {
-		if err := r.tidyParts(ctx); err != nil && ctx.Err() == nil {
+// runPartCleanup periodically deletes the backup chunks left by abandoned restores. It runs only on the leader.
+func (r *restorer) runPartCleanup(ctx context.Context) {
+	for sleep(ctx, partCleanupInterval) {
+		if err := r.deleteAbandonedParts(ctx); err != nil && ctx.Err() == nil {
 			r.log().Warn("failed to remove the parts of an abandoned restore; retrying later", zap.Error(err))
 		}
 	}
@@ -296,8 +298,8 @@ func deletePartOpsIn(r *state.Reader, id string) (ops []state.Op, err error) {
 	return ops, nil
 }
 
-// dropParts deletes the backup chunks uploaded by the failed restore id. If it cannot, [restorer.tidy] or the next
-// restore deletes them.
+// dropParts deletes the backup chunks uploaded by the failed restore id. If it cannot, [restorer.runPartCleanup] or the
+// next restore deletes them.
 func (r *restorer) dropParts(id string) {
 	ctx, cancel := context.WithTimeout(context.Background(), r.cfg.timing.propose)
 	defer cancel()
@@ -308,7 +310,7 @@ func (r *restorer) dropParts(id string) {
 }
 
 func (r *restorer) deleteParts(ctx context.Context, ops []state.Op) error {
-	for chunk := range slices.Chunk(ops, partsAtOnce) {
+	for chunk := range slices.Chunk(ops, partsPerDelete) {
 		if _, err := r.propose(ctx, state.Command{Ops: chunk}); err != nil {
 			return err
 		}

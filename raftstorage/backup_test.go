@@ -203,7 +203,7 @@ func TestRestoresInEachOthersWay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.restorer.tidyParts(t.Context()); err != nil || len(names(t, n, state.Part)) != 1 {
+	if err := s.restorer.deleteAbandonedParts(t.Context()); err != nil || len(names(t, n, state.Part)) != 1 {
 		t.Errorf("the leader tidies one that goes on: %v", err)
 	}
 
@@ -218,7 +218,7 @@ func TestRestoresInEachOthersWay(t *testing.T) {
 	// A part that comes late, when its restore has ended, is in nobody's way, and does not stay.
 	for _, restore := range []func() error{
 		func() error { return n.Restore(t.Context(), bytes.NewReader(data)) },
-		func() error { return s.restorer.tidyParts(t.Context()) },
+		func() error { return s.restorer.deleteAbandonedParts(t.Context()) },
 	} {
 		write(t, n, other.PutPart(1, []byte("x")))
 		if err := restore(); err != nil || len(names(t, n, state.Part)) != 0 {

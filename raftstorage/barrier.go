@@ -27,7 +27,7 @@ func (n *Node) Barrier(ctx context.Context) error {
 	case s.stopped():
 		return closedError()
 	}
-	return noBarrier(err)
+	return barrierError(err)
 }
 
 // catchUp asks the leader for the index of the last committed change, and waits until this node has applied it.
@@ -66,20 +66,20 @@ func (s *store) serveBarrier(ctx context.Context, _ peer.Identity, _ *http.Reque
 // readIndex returns an index that covers everything committed before the call, and waits until this leader has applied
 // it. A standalone node appends a barrier entry, which also proves that its disk works. A cluster member instead
 // confirms its leadership with a quorum.
-func (m *raftNode) readIndex(ctx context.Context) (uint64, error) {
-	if !m.networked {
-		if err := m.barrier(ctx); err != nil {
+func (rn *raftNode) readIndex(ctx context.Context) (uint64, error) {
+	if !rn.networked {
+		if err := rn.barrier(ctx); err != nil {
 			return 0, err
 		}
-		return m.s.db.Applied(), nil
+		return rn.s.db.Applied(), nil
 	}
-	term := m.raft.CurrentTerm()
-	if err := m.settle(ctx); err != nil { // commits the entries of earlier terms
+	term := rn.raft.CurrentTerm()
+	if err := rn.settle(ctx); err != nil { // commits the entries of earlier terms
 		return 0, err
 	}
-	committed := m.raft.CommitIndex()
+	committed := rn.raft.CommitIndex()
 	verified := make(chan error, 1)
-	go func() { verified <- m.result(m.raft.VerifyLeader()) }()
+	go func() { verified <- rn.result(rn.raft.VerifyLeader()) }()
 	select {
 	case err := <-verified:
 		if err != nil {
@@ -88,22 +88,22 @@ func (m *raftNode) readIndex(ctx context.Context) (uint64, error) {
 	case <-ctx.Done():
 		return 0, context.Cause(ctx)
 	}
-	if m.raft.CurrentTerm() != term || m.settled.Load() != term {
+	if rn.raft.CurrentTerm() != term || rn.settled.Load() != term {
 		return 0, raft.ErrNotLeader
 	}
-	index, err := m.visible(committed)
+	index, err := rn.lastFSMIndex(committed)
 	if err != nil {
 		return 0, err
 	}
-	return index, m.s.db.Wait(ctx, index)
+	return index, rn.s.db.Wait(ctx, index)
 }
 
-// visible returns the index of the last entry, at or before index, that raft passes to the FSM. Raft's internal entries
-// are never passed on, so waiting for one to be applied could block forever.
-func (m *raftNode) visible(index uint64) (uint64, error) {
-	for ; index > m.s.db.Applied(); index-- {
+// lastFSMIndex returns the index of the last entry, at or before index, that raft passes to the FSM. Raft's internal
+// entries are never passed on, so waiting for one to be applied could block forever.
+func (rn *raftNode) lastFSMIndex(index uint64) (uint64, error) {
+	for ; index > rn.s.db.Applied(); index-- {
 		var entry raft.Log
-		if err := m.retrying.GetLog(index, &entry); err != nil {
+		if err := rn.retrying.GetLog(index, &entry); err != nil {
 			if errors.Is(err, raft.ErrLogNotFound) {
 				continue
 			}
@@ -117,30 +117,30 @@ func (m *raftNode) visible(index uint64) (uint64, error) {
 }
 
 // barrier waits until the whole log is applied or ctx is done.
-func (m *raftNode) barrier(ctx context.Context) error {
+func (rn *raftNode) barrier(ctx context.Context) error {
 	deadline, ok := ctx.Deadline()
 	if !ok {
-		deadline = time.Now().Add(m.s.cfg.timing.propose)
+		deadline = time.Now().Add(rn.s.cfg.timing.propose)
 	}
 	applied := make(chan error, 1)
 	// Raft's timeout covers only enqueuing the barrier. We must bound the wait for the result, which can hang on a
 	// failing disk.
 	var future raft.Future
-	if !m.unlessStopping(func() { future = m.raft.Barrier(max(time.Until(deadline), time.Millisecond)) }) {
+	if !rn.unlessStopping(func() { future = rn.raft.Barrier(max(time.Until(deadline), time.Millisecond)) }) {
 		return raft.ErrNotLeader
 	}
-	go func() { applied <- m.result(future) }()
+	go func() { applied <- rn.result(future) }()
 	select {
 	case err := <-applied:
 		return err
-	case <-m.ctx.Done():
+	case <-rn.ctx.Done():
 		return raft.ErrRaftShutdown
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 }
 
-func noBarrier(err error) error {
+func barrierError(err error) error {
 	return &resource.Error{Code: resource.NoLeader, Message: "there is no leader to confirm the commit index", Err: err}
 }
 

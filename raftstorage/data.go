@@ -31,11 +31,11 @@ type data struct {
 	partial   atomic.Bool   // the state is new or was lost, and has yet to catch up with the cluster
 	completed atomic.Uint64 // the index at which this process caught up, or 0
 
-	rebuilt string                 // why the state was rebuilt, or ""
-	behind  bool                   // at startup, the log had entries that db had not applied
-	keeping sync.Mutex             // held while the cluster-id file is written
-	keptID  atomic.Pointer[string] // the last ID that was read from the cluster-id file, or whose write was attempted
-	stop    chan struct{}          // closed on shutdown, to abort all waits
+	rebuildReason  string                 // why the state was rebuilt, or ""
+	behindAtStart  bool                   // at startup, the log had entries that db had not applied
+	clusterIDMu    sync.Mutex             // held while the cluster-id file is written
+	savedClusterID atomic.Pointer[string] // the last ID that was read from the cluster-id file, or whose write was attempted
+	stop           chan struct{}          // closed on shutdown, to abort all waits
 }
 
 func (d *data) log() *zap.Logger { return d.cfg.Logger() }
@@ -78,7 +78,7 @@ func (d *data) configuration() (raft.Configuration, error) {
 	return known, nil
 }
 
-func (d *data) soleVoter(conf raft.Configuration) bool {
+func (d *data) isSoleVoter(conf raft.Configuration) bool {
 	voters := votersOf(conf.Servers)
 	return len(voters) == 1 && voters[0].ID == d.id()
 }

@@ -63,7 +63,7 @@ func (d *data) checkClusterID() error {
 	data, err := os.ReadFile(path)
 	switch kept := strings.TrimSpace(string(data)); {
 	case err == nil && kept == id:
-		d.keptID.Store(&id)
+		d.savedClusterID.Store(&id)
 		return nil
 	case err == nil && kept != "" && kept != d.db.SealID() && d.pledge.Promises().Recovering != id:
 		return fmt.Errorf(
@@ -79,7 +79,7 @@ func (d *data) checkClusterID() error {
 // blocks raft from applying entries, which is acceptable because most clusters set their ID only once.
 func (d *data) followClusterID() {
 	id := d.db.ClusterID()
-	if kept := d.keptID.Load(); id == "" || kept == nil || *kept == id {
+	if kept := d.savedClusterID.Load(); id == "" || kept == nil || *kept == id {
 		// There is no new ID to write, or checkClusterID has not verified the file yet.
 		return
 	}
@@ -102,10 +102,10 @@ func (d *data) writeClusterID() error {
 	if d.cfg.Memory {
 		return nil
 	}
-	d.keeping.Lock()
-	defer d.keeping.Unlock()
+	d.clusterIDMu.Lock()
+	defer d.clusterIDMu.Unlock()
 	id := d.db.ClusterID()
-	defer d.keptID.Store(&id) // even after an error, or followClusterID would retry for every log entry
+	defer d.savedClusterID.Store(&id) // even after an error, or followClusterID would retry for every log entry
 	if id == "" {
 		return nil
 	}

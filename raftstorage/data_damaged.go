@@ -38,7 +38,7 @@ func (d *data) openOrSetAside(c *Cluster) error {
 	if closed := d.closeFiles(); closed != nil {
 		return errors.Join(err, closed)
 	}
-	if d.rebuilt == "" && !othersKnown(d.cfg) { // a discarded state, like an unreadable one, says nothing about peers
+	if d.rebuildReason == "" && !othersKnown(d.cfg) { // a discarded state, like an unreadable one, says nothing about peers
 		return err
 	}
 	dir, failed := setAside(d.cfg, time.Now())
@@ -50,7 +50,7 @@ func (d *data) openOrSetAside(c *Cluster) error {
 	if again := d.openFiles(c); again != nil {
 		return errors.Join(again, err)
 	}
-	d.rebuilt = fmt.Sprintf("the data directory was damaged, its files are in %s: %v", dir, err)
+	d.rebuildReason = fmt.Sprintf("the data directory was damaged, its files are in %s: %v", dir, err)
 	return nil
 }
 
@@ -65,7 +65,7 @@ func (d *data) closeFiles() (err error) {
 		d.files = nil
 	}
 	err = errors.Join(err, d.commit.Close())
-	d.behind = false
+	d.behindAtStart = false
 	d.upkeep.snapshotIndex.Store(0)
 	d.upkeep.taken.Store(0)
 	return err

@@ -49,11 +49,11 @@ func (d *data) openFiles(c *Cluster) (err error) {
 	if fresh && d.db.Applied() > 0 {
 		return d.logLost()
 	}
-	d.rebuilt = d.db.Rebuilt()
-	if d.rebuilt == "" && d.db.Applied() == 0 && !fresh {
-		d.rebuilt = "state.db was missing"
+	d.rebuildReason = d.db.Rebuilt()
+	if d.rebuildReason == "" && d.db.Applied() == 0 && !fresh {
+		d.rebuildReason = "state.db was missing"
 	}
-	if d.rebuilt != "" {
+	if d.rebuildReason != "" {
 		if err := d.markRebuilding(); err != nil {
 			return err
 		}
@@ -296,7 +296,7 @@ func (d *data) checkConsistency() error {
 			return d.cfg.dir().DamagedLog(fmt.Errorf("entry %d has the index %d", i, entry.Index))
 		}
 		if entry.Type == raft.LogCommand || entry.Type == raft.LogConfiguration {
-			d.behind = i > applied
+			d.behindAtStart = i > applied
 		}
 		if entry.Type == raft.LogCommand {
 			if err := state.Verify(entry.Data); err != nil {

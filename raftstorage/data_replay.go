@@ -18,19 +18,19 @@ import (
 
 // recordCommit durably records that index is committed, so that a replay after a crash reaches it. A sole voter records
 // nothing, because its whole log is committed.
-func (m *raftNode) recordCommit(index uint64) error {
-	if recorded, _ := m.s.commit.Get(); index <= recorded {
+func (rn *raftNode) recordCommit(index uint64) error {
+	if recorded, _ := rn.s.commit.Get(); index <= recorded {
 		return nil
 	}
 	// Raft can apply entries before startMember has set m.raft. Read that field only once m is stored in m.s.raftNode,
 	// which happens afterward.
-	if m.s.raftNode.Load() == m {
-		if m.s.soleVoter(raft.Configuration{Servers: m.servers()}) {
+	if rn.s.raftNode.Load() == rn {
+		if rn.s.isSoleVoter(raft.Configuration{Servers: rn.servers()}) {
 			return nil
 		}
-		index = max(index, m.raft.CommitIndex()) // saves an fsync for each committed batch that is still queued
+		index = max(index, rn.raft.CommitIndex()) // saves an fsync for each committed batch that is still queued
 	}
-	return m.s.commit.Advance(index)
+	return rn.s.commit.Advance(index)
 }
 
 // markRebuilding writes a marker file before the state is rebuilt. If the rebuild is interrupted, the marker tells the
@@ -82,7 +82,7 @@ func (d *data) replay() error {
 		d.log().Error("failed to apply the committed log entries", zap.Error(err))
 		return nil // not fatal: raft delivers the entries again once it runs
 	}
-	d.behind = d.behind && recorded < last
+	d.behindAtStart = d.behindAtStart && recorded < last
 	// Earlier releases did not write the commit index, so record at least the applied index.
 	if err := d.commit.Advance(d.db.Applied()); err != nil && !state.NoSpace(err) {
 		return err
@@ -98,7 +98,7 @@ func (d *data) lastAsSoleVoter(last uint64) (index uint64, err error) {
 		return 0, fmt.Errorf("list snapshots: %w", err)
 	}
 	snapshot := d.upkeep.snapshotIndex.Load()
-	sole := len(snaps) > 0 && d.soleVoter(snaps[0].Configuration)
+	sole := len(snaps) > 0 && d.isSoleVoter(snaps[0].Configuration)
 	if sole {
 		index = snapshot
 	}
@@ -109,7 +109,7 @@ func (d *data) lastAsSoleVoter(last uint64) (index uint64, err error) {
 				return err
 			}
 			if entry.Type == raft.LogConfiguration {
-				sole = d.soleVoter(raft.DecodeConfiguration(entry.Data))
+				sole = d.isSoleVoter(raft.DecodeConfiguration(entry.Data))
 			}
 			if sole {
 				index = i

@@ -33,9 +33,9 @@ func (e entryID) collides(other entryID) bool {
 
 // entryAt identifies an entry of the log. It returns the zero value if the entry cannot be read, usually because a
 // snapshot has replaced it. It does not wait for a failing disk.
-func (m *raftNode) entryAt(index uint64) entryID {
+func (rn *raftNode) entryAt(index uint64) entryID {
 	var entry raft.Log
-	if disk.Safely(func() error { return m.retrying.Logs.GetLog(index, &entry) }) != nil {
+	if disk.Safely(func() error { return rn.retrying.Logs.GetLog(index, &entry) }) != nil {
 		return entryID{}
 	}
 	id := entryID{Index: index, Term: entry.Term}
@@ -46,36 +46,36 @@ func (m *raftNode) entryAt(index uint64) entryID {
 }
 
 // appliedEntry identifies the last entry that the state contains.
-func (m *raftNode) appliedEntry() entryID {
-	index, term := m.s.db.AppliedEntry()
-	if logged := m.entryAt(index); logged.Term == term {
+func (rn *raftNode) appliedEntry() entryID {
+	index, term := rn.s.db.AppliedEntry()
+	if logged := rn.entryAt(index); logged.Term == term {
 		return logged
 	}
 	return entryID{Index: index, Term: term}
 }
 
 // lacks reports whether an entry is known not to be part of this server's log.
-func (m *raftNode) lacks(e entryID) bool {
-	ours := m.entryAt(e.Index)
+func (rn *raftNode) lacks(e entryID) bool {
+	ours := rn.entryAt(e.Index)
 	if ours.Index == 0 {
-		return e.Index > m.raft.LastIndex()
+		return e.Index > rn.raft.LastIndex()
 	}
 	return ours.Term != e.Term || ours.collides(e)
 }
 
 // conflict says why this server cannot lead g in term, or returns "". Unless a disk has forgotten something, a server
 // that has a conflict could not win or keep that term anyway.
-func (m *raftNode) conflict(g nodeInfo, term uint64) string {
-	if e := g.AppliedEntry; m.lacks(e) {
-		return fmt.Sprintf("it has applied entry %d of term %d, which server %s lacks", e.Index, e.Term, m.s.id())
+func (rn *raftNode) conflict(g nodeInfo, term uint64) string {
+	if e := g.AppliedEntry; rn.lacks(e) {
+		return fmt.Sprintf("it has applied entry %d of term %d, which server %s lacks", e.Index, e.Term, rn.s.id())
 	}
 	// Raft overwrites unapplied entries by itself, but only if their terms differ from the leader's.
 	e := g.LastEntry
-	if m.entryAt(e.Index).collides(e) || (e.Term == term && m.lacks(e)) {
+	if rn.entryAt(e.Index).collides(e) || (e.Term == term && rn.lacks(e)) {
 		return fmt.Sprintf("its entry %d is from another leader of term %d", e.Index, e.Term)
 	}
 	for _, start := range g.TermStarts {
-		if m.logView().reusesTerm(start) {
+		if rn.logView().reusesTerm(start) {
 			return fmt.Sprintf("its entry %d is from another leader of term %d", start.Index, start.Term)
 		}
 	}
@@ -83,21 +83,21 @@ func (m *raftNode) conflict(g nodeInfo, term uint64) string {
 }
 
 // mayLead implements [wire.Options.MayLead]. A server that it rejects has no leader, and so fails its probes.
-func (m *raftNode) mayLead(address raft.ServerAddress, term uint64) error {
-	if m.s.raftNode.Load() != m { // m.raft may not be set yet
+func (rn *raftNode) mayLead(address raft.ServerAddress, term uint64) error {
+	if rn.s.raftNode.Load() != rn { // m.raft may not be set yet
 		return errors.New("raft is still starting")
 	}
-	if !m.s.membership.ownsID(m.ctx) {
+	if !rn.s.membership.ownsID(rn.ctx) {
 		return errors.New("this process has given up its server ID")
 	}
-	if why := m.s.divergence(); why != "" {
+	if why := rn.s.divergence(); why != "" {
 		return fmt.Errorf("this node has diverged: %s", why)
 	}
-	g, err := m.s.membership.ask(m.ctx, string(address))
+	g, err := rn.s.membership.ask(rn.ctx, string(address))
 	if err != nil {
 		return err
 	}
-	if why := m.conflict(g, term); why != "" {
+	if why := rn.conflict(g, term); why != "" {
 		return fmt.Errorf("cannot lead server %s: %s", g.ID, why)
 	}
 	return nil
@@ -106,10 +106,10 @@ func (m *raftNode) mayLead(address raft.ServerAddress, term uint64) error {
 // confirmConflict returns a member's conflict with this leader, if a quorum is on the leader's side. A leader that has
 // been deposed without knowing it lacks entries too. The proof is a committed entry, because raft's VerifyLeader also
 // counts non-voters.
-func (m *raftNode) confirmConflict(ctx context.Context, g nodeInfo) string {
-	term := m.raft.CurrentTerm()
-	why := m.conflict(g, term)
-	if why == "" || m.barrier(ctx) != nil || m.raft.CurrentTerm() != term {
+func (rn *raftNode) confirmConflict(ctx context.Context, g nodeInfo) string {
+	term := rn.raft.CurrentTerm()
+	why := rn.conflict(g, term)
+	if why == "" || rn.barrier(ctx) != nil || rn.raft.CurrentTerm() != term {
 		return ""
 	}
 	return why

@@ -21,7 +21,7 @@ type logView struct {
 	last uint64
 }
 
-func (m *raftNode) logView() logView { return logView{at: m.entryAt, last: m.raft.LastIndex()} }
+func (rn *raftNode) logView() logView { return logView{at: rn.entryAt, last: rn.raft.LastIndex()} }
 
 // firstAfter returns the first entry after index whose term is at least term, or the zero value. A binary search finds
 // it, because terms never decrease within a log.

@@ -94,7 +94,7 @@ func (g storeLocks) Current(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, g.s.cfg.timing.propose, errors.New("timed out"))
 	defer cancel()
 	if err := g.s.catchUp(ctx); err != nil {
-		return noBarrier(err)
+		return barrierError(err)
 	}
 	return nil
 }

@@ -14,26 +14,26 @@ import (
 // This file logs cluster events for operators. Raft's own messages about them are debug output; see [routine].
 
 // logLeaderChanges logs leader changes, and warns when there has been no leader for so long that writes are rejected.
-func (m *raftNode) logLeaderChanges(ctx context.Context) {
+func (rn *raftNode) logLeaderChanges(ctx context.Context) {
 	var last leader
 	told := false // whether the "no leader" warning has been logged for this outage
 	for {
-		now, changed := m.s.leading.get()
+		now, changed := rn.s.leading.get()
 		var late <-chan time.Time
 		switch {
 		case !now.known() && !told:
-			late = time.After(m.s.cfg.timing.leaderWait)
+			late = time.After(rn.s.cfg.timing.leaderWait)
 		case now.known() && (told || now.id != last.id):
-			m.tellLeader(now)
+			rn.tellLeader(now)
 			last = now
 			told = false
 		}
 		select {
 		case <-changed:
 		case <-late:
-			told = len(m.servers()) > 0 && !m.s.membership.isRemoved()
+			told = len(rn.servers()) > 0 && !rn.s.membership.isRemoved()
 			if told {
-				m.s.log().Warn(
+				rn.s.log().Warn(
 					"the cluster has no leader and rejects writes; see dgate-cli status", event.StateOf("cluster"),
 				)
 			}
@@ -43,13 +43,13 @@ func (m *raftNode) logLeaderChanges(ctx context.Context) {
 	}
 }
 
-func (m *raftNode) tellLeader(now leader) {
-	log := m.s.log().With(event.StateOf("cluster"))
+func (rn *raftNode) tellLeader(now leader) {
+	log := rn.s.log().With(event.StateOf("cluster"))
 	if now.self {
 		log.Info("this node is the cluster leader", zap.Uint64("term", now.term))
 		return
 	}
-	log.Info("another node is the cluster leader", m.s.membership.named(now.id, now.address)...)
+	log.Info("another node is the cluster leader", rn.s.membership.named(now.id, now.address)...)
 }
 
 // logReachability logs members that have become unreachable or reachable again. errs holds the query errors by ID.

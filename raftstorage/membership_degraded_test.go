@@ -101,8 +101,8 @@ func TestStuckRemovalReturns(t *testing.T) {
 	t.Parallel()
 	c := alone(t)
 	a := mustStore(t, c.nodes[0]).membership.autopilot
-	a.changing.Lock() // as if an earlier change could not commit
-	defer a.changing.Unlock()
+	a.changeMu.Lock() // as if an earlier change could not commit
+	defer a.changeMu.Unlock()
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if err := c.nodes[0].Remove(ctx, "other", false); resource.CodeOf(err) != resource.OutcomeUnknown {

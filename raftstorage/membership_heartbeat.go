@@ -246,7 +246,7 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 		return nil, err
 	}
 	if slices.Contains(records[g.ID].Before, g.Nonce) {
-		answer.Decided, answer.ReplacedBy = true, copied(g.ID)
+		answer.Decided, answer.ReplacedBy = true, copiedDirMessage(g.ID)
 		return answer, nil
 	}
 	if !ms.leads() {
@@ -272,7 +272,7 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 		answer.Diverged = why
 		return answer, nil
 	}
-	replaced, err := ms.autopilot.upsert(ctx, g)
+	replaced, err := ms.autopilot.upsertMember(ctx, g)
 	if err != nil {
 		ms.log().Warn("failed to record a member", zap.String("member", g.ID), zap.Error(err))
 		return answer, nil
@@ -282,7 +282,7 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 	switch {
 	case replaced == "":
 		answer.Compared, answer.Diverged = compareStates(ms.db, g.Applied, g.Hash)
-	case replaced != copied(g.ID):
+	case replaced != copiedDirMessage(g.ID):
 		answer.Diverged = "its data directory is older than what this server has acknowledged"
 	}
 	return answer, nil

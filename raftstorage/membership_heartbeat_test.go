@@ -182,7 +182,7 @@ func TestPulseOvertaken(t *testing.T) {
 		return l.membership.contacts.of(a.ID).applied.before("") > a.Last
 	})
 
-	if replaced, err := l.membership.autopilot.upsert(t.Context(), a); replaced != "" || err != nil {
+	if replaced, err := l.membership.autopilot.upsertMember(t.Context(), a); replaced != "" || err != nil {
 		t.Errorf("the leader answers %q, %v", replaced, err)
 	}
 }
@@ -196,7 +196,7 @@ func TestPulseTooLate(t *testing.T) {
 	gone.Nonce, gone.Address = "of an earlier process", ports.Free(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := s.membership.autopilot.upsert(ctx, gone); err == nil {
+	if _, err := s.membership.autopilot.upsertMember(ctx, gone); err == nil {
 		t.Error("it is noted")
 	}
 

@@ -165,8 +165,8 @@ func (c contact) calledFrom() string {
 func apartFrom(servers []candidate, self raft.ServerID) map[string]string {
 	found := map[string]string{}
 	for _, c := range servers {
-		if c.apart != "" && c.id != string(self) {
-			found[c.id] = c.apart
+		if c.unreachable != "" && c.id != string(self) {
+			found[c.id] = c.unreachable
 		}
 	}
 	return found

@@ -31,7 +31,7 @@ func (n *Node) CaughtUp(ctx context.Context) (index uint64, err error) {
 		return s.completed.Load(), nil
 	}
 	if leader, _ := s.leading.get(); !leader.known() {
-		if s.db.ClusterID() != "" || s.rebuilt != "" {
+		if s.db.ClusterID() != "" || s.rebuildReason != "" {
 			return 0, errors.New("this node's data is incomplete, and there is no leader to catch up with")
 		}
 		return 0, errNotJoined

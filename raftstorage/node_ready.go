@@ -17,8 +17,8 @@ import (
 // A storage failure ends the wait. An existing store then keeps retrying in the background, but a new store has nothing
 // to serve and fails to open.
 func (s *store) ready(ctx context.Context) error {
-	if s.rebuilt != "" {
-		s.log().Warn("rebuilding the state from snapshot and log", zap.String("reason", s.rebuilt))
+	if s.rebuildReason != "" {
+		s.log().Warn("rebuilding the state from snapshot and log", zap.String("reason", s.rebuildReason))
 	}
 	ctx, cancel := s.retryingStore().WhileWorking(ctx)
 	defer cancel()
@@ -45,7 +45,7 @@ func (s *store) ready(ctx context.Context) error {
 				"this node serves nothing before a cluster admits it", zap.String("reason", s.notAdmitted(err)),
 			)
 		}
-	case s.behind:
+	case s.behindAtStart:
 		if err := s.caughtUp(ctx); err != nil {
 			s.log().Error(
 				"the latest changes have not arrived yet; serving the previous state",

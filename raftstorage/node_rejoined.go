@@ -23,7 +23,7 @@ func (n *Node) Rejoined(ctx context.Context) error {
 	}
 	ms, c, readOnly := s.membership, s.clusterConfig(), s.writable()
 	switch l, _ := s.leading.get(); {
-	case s.soleVoter(raft.Configuration{Servers: ms.servers()}):
+	case s.isSoleVoter(raft.Configuration{Servers: ms.servers()}):
 		return nil
 	case c == nil:
 		return errors.New(cmp.Or(ms.isolationReason(), "this node is not the leader yet"))

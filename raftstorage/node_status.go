@@ -91,7 +91,7 @@ func (n *Node) Status() Status {
 		Applied:       applied,
 		Hash:          hash,
 		SnapshotIndex: s.upkeep.snapshotIndex.Load(),
-		Rebuilt:       s.rebuilt,
+		Rebuilt:       s.rebuildReason,
 		Joining:       s.membership.waiting(),
 		Elsewhere:     cmp.Or(s.membership.recovered(), s.membership.strayReason()),
 		Apart:         s.membership.disconnectedReason(),
@@ -113,31 +113,31 @@ func (n *Node) Status() Status {
 }
 
 // inCluster fills in the membership fields of st.
-func (m *raftNode) inCluster(st *Status) {
+func (rn *raftNode) inCluster(st *Status) {
 	voters := 0
 	self := false
 	votes := false
-	servers := m.servers()
+	servers := rn.servers()
 	for _, server := range servers {
 		if server.Suffrage == raft.Voter {
 			voters++
-			votes = votes || server.ID == m.s.id()
+			votes = votes || server.ID == rn.s.id()
 		}
-		self = self || server.ID == m.s.id()
+		self = self || server.ID == rn.s.id()
 	}
 	st.Members = len(servers)
 	st.FaultTolerance = max(voters-1, 0) / 2
-	st.Superseded, st.Diverged = m.s.membership.isReplaced(), m.s.divergence()
+	st.Superseded, st.Diverged = rn.s.membership.isReplaced(), rn.s.divergence()
 	// A repair removes this server, and then replays raft configurations from before it rejoined.
-	if repairing := st.Diverged != "" || st.LastIndex <= m.s.repairs.index.Load(); !repairing {
-		st.Removed = len(servers) > 0 && (!self || m.s.membership.isRemoved())
+	if repairing := st.Diverged != "" || st.LastIndex <= rn.s.repairs.index.Load(); !repairing {
+		st.Removed = len(servers) > 0 && (!self || rn.s.membership.isRemoved())
 	}
-	if done := m.s.repairs.done.Load(); done != nil {
+	if done := rn.s.repairs.done.Load(); done != nil {
 		st.Rebuilt = *done
 	}
-	if c := m.s.cluster.Load(); c != nil {
+	if c := rn.s.cluster.Load(); c != nil {
 		st.Name = c.NodeName
-		st.Address = string(m.address)
+		st.Address = string(rn.address)
 		st.Edge = c.Edge && !votes
 		st.WithoutJoin = len(servers) > 1 && c.bootstrapsAlone()
 	}

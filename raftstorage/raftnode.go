@@ -128,28 +128,28 @@ func (s *store) startMember(c *Cluster, p place) (_ *raftNode, err error) {
 }
 
 // duties returns the leader's background loops. Their context is done when leadership is lost.
-func (m *raftNode) duties() []func(ctx context.Context) {
-	if m.networked {
+func (rn *raftNode) duties() []func(ctx context.Context) {
+	if rn.networked {
 		return []func(context.Context){
-			m.s.membership.autopilot.lead, m.s.membership.autopilot.yieldIfUnreachable, m.s.restorer.tidy, m.s.expire,
+			rn.s.membership.autopilot.lead, rn.s.membership.autopilot.yieldIfUnreachable, rn.s.restorer.runPartCleanup, rn.s.expire,
 		}
 	}
-	return []func(context.Context){m.s.membership.autopilot.leadAlone, m.s.restorer.tidy, m.s.expire}
+	return []func(context.Context){rn.s.membership.autopilot.leadStandalone, rn.s.restorer.runPartCleanup, rn.s.expire}
 }
 
 // loop runs f until m is stopped; f must return when its context is done.
-func (m *raftNode) loop(f func(ctx context.Context)) { m.wg.Go(func() { f(m.ctx) }) }
+func (rn *raftNode) loop(f func(ctx context.Context)) { rn.wg.Go(func() { f(rn.ctx) }) }
 
 // settings returns raft's options. A sole voter needs no other votes, so it starts with half the usual election
 // timeout, or with soloTimeout if it is standalone.
-func (m *raftNode) settings(c *Cluster, servers raft.Configuration) *raft.Config {
+func (rn *raftNode) settings(c *Cluster, servers raft.Configuration) *raft.Config {
 	conf := raft.DefaultConfig()
-	conf.LocalID = m.s.id()
-	usual := m.s.cfg.timing.election
+	conf.LocalID = rn.s.id()
+	usual := rn.s.cfg.timing.election
 	conf.HeartbeatTimeout = usual
 	conf.ElectionTimeout = usual
 	conf.LeaderLeaseTimeout = usual / 2
-	if m.s.soleVoter(servers) {
+	if rn.s.isSoleVoter(servers) {
 		conf.HeartbeatTimeout = usual / 2
 		conf.ElectionTimeout = usual / 2
 		if c == nil {
@@ -163,10 +163,10 @@ func (m *raftNode) settings(c *Cluster, servers raft.Configuration) *raft.Config
 	conf.ShutdownOnRemove = false
 	conf.TrailingLogs = maxTrailing
 	conf.SnapshotInterval = snapshotInterval
-	conf.SnapshotThreshold = m.s.cfg.SnapshotEntries
+	conf.SnapshotThreshold = rn.s.cfg.SnapshotEntries
 	conf.NoSnapshotRestoreOnStart = true // openFiles has already restored the snapshot if needed
 	conf.NoLegacyTelemetry = true
-	conf.Logger = newLogger(m.s.cfg.Logger)
+	conf.Logger = newLogger(rn.s.cfg.Logger)
 	return conf
 }
 
@@ -190,16 +190,16 @@ func newRaft(
 // following returns the known leader's address and ID, or empty values while this node is a candidate. Raft's own value
 // can be stale for a candidate. If a heartbeat arrives during a leadership transfer to this server, raft reports the
 // previous leader until the election ends.
-func (m *raftNode) following() (raft.ServerAddress, raft.ServerID) {
-	if m.raft.State() == raft.Candidate {
+func (rn *raftNode) following() (raft.ServerAddress, raft.ServerID) {
+	if rn.raft.State() == raft.Candidate {
 		return "", ""
 	}
-	return m.raft.LeaderWithID()
+	return rn.raft.LeaderWithID()
 }
 
 // servers returns the servers of the latest configuration.
-func (m *raftNode) servers() []raft.Server {
-	future := m.raft.GetConfiguration()
+func (rn *raftNode) servers() []raft.Server {
+	future := rn.raft.GetConfiguration()
 	if future.Error() != nil {
 		return nil
 	}
@@ -208,13 +208,13 @@ func (m *raftNode) servers() []raft.Server {
 
 // checkServers returns an error if this node is standalone and its raft configuration lists only another server, which
 // means that the log belongs to that server.
-func (m *raftNode) checkServers() error {
-	servers := m.servers()
-	if len(servers) == 1 && servers[0].ID != m.s.id() && !m.networked {
+func (rn *raftNode) checkServers() error {
+	servers := rn.servers()
+	if len(servers) == 1 && servers[0].ID != rn.s.id() && !rn.networked {
 		return fmt.Errorf(
 			"the log is that of server %s, and this directory is that of server %s: they do not belong together",
 			servers[0].ID,
-			m.s.id(),
+			rn.s.id(),
 		)
 	}
 	return nil
@@ -222,33 +222,33 @@ func (m *raftNode) checkServers() error {
 
 // followLeadership publishes leader changes and runs the leader tasks while this node leads. It must keep draining
 // notify, because raft blocks when the channel is full.
-func (m *raftNode) followLeadership(notify <-chan bool, seen <-chan raft.Observation) {
+func (rn *raftNode) followLeadership(notify <-chan bool, seen <-chan raft.Observation) {
 	var ruling sync.WaitGroup
 	resign := context.CancelFunc(func() {})
 	defer func() {
 		resign()
 		ruling.Wait()
-		m.s.leading.set(leader{})
+		rn.s.leading.set(leader{})
 	}()
 	before := leader{}
 	for {
-		now := m.leader()
+		now := rn.leader()
 		if now != before {
 			resign()
-			m.s.leading.set(now)
+			rn.s.leading.set(now)
 			if now.self {
-				m.led.Store(true)
-				wake(m.s.upkeep.wake)
+				rn.led.Store(true)
+				wake(rn.s.upkeep.wake)
 				var ctx context.Context
-				ctx, resign = context.WithCancel(m.ctx)
-				ruling.Go(func() { m.runLeader(ctx) })
+				ctx, resign = context.WithCancel(rn.ctx)
+				ruling.Go(func() { rn.runLeader(ctx) })
 			}
 			before = now
 		}
 		select {
 		case <-notify:
 		case <-seen:
-		case <-m.ctx.Done():
+		case <-rn.ctx.Done():
 			resign()
 			return
 		}
@@ -256,15 +256,15 @@ func (m *raftNode) followLeadership(notify <-chan bool, seen <-chan raft.Observa
 }
 
 // leader returns the current leader according to raft.
-func (m *raftNode) leader() leader {
-	if m.raft.State() == raft.Leader {
-		return leader{self: true, id: m.s.id(), term: m.raft.CurrentTerm()}
+func (rn *raftNode) leader() leader {
+	if rn.raft.State() == raft.Leader {
+		return leader{self: true, id: rn.s.id(), term: rn.raft.CurrentTerm()}
 	}
-	address, id := m.following()
-	if id == "" || id == m.s.id() {
+	address, id := rn.following()
+	if id == "" || id == rn.s.id() {
 		return leader{}
 	}
-	return leader{id: id, address: string(m.s.addresses.Of(id, address))}
+	return leader{id: id, address: string(rn.s.addresses.Of(id, address))}
 }
 
 // sleep waits for span. It returns false if ctx is done first.

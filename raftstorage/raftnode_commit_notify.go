@@ -50,23 +50,23 @@ func (n *nudges) take(busy map[raft.ServerID]bool) map[raft.ServerID]uint64 {
 }
 
 // nudge sends the commit notifications queued in m.nudges until ctx is done. At most one is in flight per follower.
-func (m *raftNode) nudge(ctx context.Context) {
+func (rn *raftNode) nudge(ctx context.Context) {
 	var sending sync.WaitGroup
 	defer sending.Wait()
 	busy := map[raft.ServerID]bool{}
 	sent := make(chan raft.ServerID)
 	for {
 		select {
-		case <-m.nudges.wake:
+		case <-rn.nudges.wake:
 		case id := <-sent:
 			delete(busy, id)
 		case <-ctx.Done():
 			return
 		}
-		for id, index := range m.nudges.take(busy) {
+		for id, index := range rn.nudges.take(busy) {
 			busy[id] = true
 			sending.Go(func() {
-				m.sendNudge(id, index)
+				rn.sendNudge(id, index)
 				select {
 				case sent <- id:
 				case <-ctx.Done():
@@ -78,19 +78,19 @@ func (m *raftNode) nudge(ctx context.Context) {
 
 // sendNudge tells a server that index is committed, if this node leads. Errors are ignored, because raft sends the
 // commit index itself shortly after.
-func (m *raftNode) sendNudge(id raft.ServerID, index uint64) {
-	t, ok := m.transport.(*wire.Transport)
-	server, found := findServer(m.servers(), string(id))
+func (rn *raftNode) sendNudge(id raft.ServerID, index uint64) {
+	t, ok := rn.transport.(*wire.Transport)
+	server, found := findServer(rn.servers(), string(id))
 	var entry raft.Log
-	if !ok || !found || id == m.s.id() || m.logs.GetLog(index, &entry) != nil {
+	if !ok || !found || id == rn.s.id() || rn.logs.GetLog(index, &entry) != nil {
 		return
 	}
 	// Terms only increase, so if the term is the same before and after the state check, this server led in that term.
-	term := m.raft.CurrentTerm()
-	if m.raft.State() != raft.Leader || m.raft.CurrentTerm() != term {
+	term := rn.raft.CurrentTerm()
+	if rn.raft.State() != raft.Leader || rn.raft.CurrentTerm() != term {
 		return
 	}
-	self := m.s.id()
+	self := rn.s.id()
 	request := &raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{
 			ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(self), Addr: t.EncodePeer(self, t.LocalAddr()),

@@ -12,15 +12,15 @@ const forgetEvery = 2 * time.Second
 
 // forgetDeparted drops the connections and addresses of former members until ctx is done. It runs on every node,
 // because followers learn addresses from the leader, and a former leader still has its connections.
-func (m *raftNode) forgetDeparted(ctx context.Context) {
-	ms := m.s.membership
+func (rn *raftNode) forgetDeparted(ctx context.Context) {
+	ms := rn.s.membership
 	for sleep(ctx, forgetEvery) {
-		servers := m.servers()
+		servers := rn.servers()
 		member := func(id string) bool {
 			_, found := findServer(servers, id)
 			return found
 		}
-		m.transport.(*wire.Transport).Retain(member)
+		rn.transport.(*wire.Transport).Retain(member)
 		for id, w := range ms.contacts.whereabouts() {
 			// A server that was seen recently may be in a configuration that this node has yet to receive.
 			if !member(id) && w.Age > ms.timing.vanished.Milliseconds() {

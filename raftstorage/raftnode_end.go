@@ -11,25 +11,25 @@ import (
 
 // finish stops new proposals and barriers from reaching raft, and waits for the pending ones to complete. It gives up
 // if storage is failing, or after finishTime in case the disk hangs.
-func (m *raftNode) finish() {
-	if m.ending.Swap(true) {
+func (rn *raftNode) finish() {
+	if rn.ending.Swap(true) {
 		return // finish has already run, and a stopped raft would never complete the barrier below
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), finishTime)
 	defer cancel()
-	for !m.handing.TryLock() { // succeeds once every call of unlessStopping has returned
-		if m.retrying.Failed() != nil || !sleep(ctx, retryPause) {
+	for !rn.handing.TryLock() { // succeeds once every call of unlessStopping has returned
+		if rn.retrying.Failed() != nil || !sleep(ctx, retryPause) {
 			return
 		}
 	}
-	m.handing.Unlock()
-	if m.retrying.Failed() != nil {
+	rn.handing.Unlock()
+	if rn.retrying.Failed() != nil {
 		return
 	}
 	answered := make(chan struct{})
 	go func() {
 		defer close(answered)
-		_ = m.result(m.raft.Barrier(finishTime)) // the barrier completes only after all pending entries
+		_ = rn.result(rn.raft.Barrier(finishTime)) // the barrier completes only after all pending entries
 	}()
 	for {
 		select {
@@ -38,7 +38,7 @@ func (m *raftNode) finish() {
 		case <-ctx.Done():
 			return
 		case <-time.After(retryPause):
-			if m.retrying.Failed() != nil {
+			if rn.retrying.Failed() != nil {
 				return
 			}
 		}
@@ -51,37 +51,37 @@ const finishTime = 5 * time.Second
 // result waits for a future, or until raft exits. Raft abandons the futures in its buffered channels when it stops, so
 // their Error method alone would block forever. Their field ShutdownCh prevents that, but raft leaves it nil, and their
 // types are unexported.
-func (m *raftNode) result(future raft.Future) error {
+func (rn *raftNode) result(future raft.Future) error {
 	if shutdown := reflect.Indirect(reflect.ValueOf(future)).FieldByName("ShutdownCh"); shutdown.CanSet() {
-		shutdown.Set(reflect.ValueOf(m.stopped))
+		shutdown.Set(reflect.ValueOf(rn.stopped))
 	}
 	return future.Error()
 }
 
 // end stops raft and m's goroutines, waiting up to the shutdown timeout.
-func (m *raftNode) end() error {
-	if m.raft != nil {
-		m.finish()
+func (rn *raftNode) end() error {
+	if rn.raft != nil {
+		rn.finish()
 	}
-	m.cancel()
+	rn.cancel()
 	done := make(chan error, 1)
 	go func() {
 		var err error
-		if m.raft != nil {
-			stopped := m.raft.Shutdown()
-			if t, ok := m.transport.(raft.WithClose); ok {
+		if rn.raft != nil {
+			stopped := rn.raft.Shutdown()
+			if t, ok := rn.transport.(raft.WithClose); ok {
 				err = t.Close() // unblocks raft's network calls
 			}
 			err = errors.Join(err, stopped.Error())
-		} else if t, ok := m.transport.(raft.WithClose); ok {
+		} else if t, ok := rn.transport.(raft.WithClose); ok {
 			err = t.Close()
 		}
-		m.stopOnce.Do(func() { close(m.stopped) })
-		m.wg.Wait()
-		m.endOnce.Do(func() { close(m.ended) })
+		rn.stopOnce.Do(func() { close(rn.stopped) })
+		rn.wg.Wait()
+		rn.endOnce.Do(func() { close(rn.ended) })
 		done <- err
 	}()
-	timer := time.NewTimer(m.s.cfg.timing.shutdown)
+	timer := time.NewTimer(rn.s.cfg.timing.shutdown)
 	defer timer.Stop()
 	select {
 	case err := <-done:

@@ -13,8 +13,8 @@ import (
 
 // runLeader runs when this node becomes leader. It applies the entries of earlier terms, assigns a cluster ID if there
 // is none, and then runs the leader's background loops until ctx is done.
-func (m *raftNode) runLeader(ctx context.Context) {
-	for _, step := range []func(context.Context) error{m.settle, m.nameCluster} {
+func (rn *raftNode) runLeader(ctx context.Context) {
+	for _, step := range []func(context.Context) error{rn.settle, rn.nameCluster} {
 		for pause := retryPause; ; pause = min(2*pause, maxRetryPause) {
 			err := step(ctx)
 			if err == nil {
@@ -23,71 +23,71 @@ func (m *raftNode) runLeader(ctx context.Context) {
 			if !sleep(ctx, pause) {
 				return
 			}
-			m.s.log().Warn("leader initialization failed; retrying", zap.Error(err))
+			rn.s.log().Warn("leader initialization failed; retrying", zap.Error(err))
 		}
 	}
-	if err := m.correctAddress(ctx); err != nil { // autopilot retries this
-		m.s.log().Warn("the address of this leader is not known to its cluster yet", zap.Error(err))
+	if err := rn.correctAddress(ctx); err != nil { // autopilot retries this
+		rn.s.log().Warn("the address of this leader is not known to its cluster yet", zap.Error(err))
 	}
-	if m.s.cfg.manual {
+	if rn.s.cfg.manual {
 		return
 	}
 	var all sync.WaitGroup
-	for _, duty := range m.duties() {
+	for _, duty := range rn.duties() {
 		all.Go(func() { duty(ctx) })
 	}
 	all.Wait()
 }
 
 // settle waits until all entries of earlier terms are applied here.
-func (m *raftNode) settle(ctx context.Context) error {
-	term := m.raft.CurrentTerm()
-	if m.settled.Load() == term {
+func (rn *raftNode) settle(ctx context.Context) error {
+	term := rn.raft.CurrentTerm()
+	if rn.settled.Load() == term {
 		return nil
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, m.s.cfg.timing.propose, errors.New("timed out"))
+	ctx, cancel := context.WithTimeoutCause(ctx, rn.s.cfg.timing.propose, errors.New("timed out"))
 	defer cancel()
-	if err := m.barrier(ctx); err != nil {
+	if err := rn.barrier(ctx); err != nil {
 		return fmt.Errorf("apply the log: %w", err)
 	}
-	if m.raft.CurrentTerm() == term {
-		m.settled.Store(term)
-		m.readyOnce.Do(func() { close(m.ready) })
+	if rn.raft.CurrentTerm() == term {
+		rn.settled.Store(term)
+		rn.readyOnce.Do(func() { close(rn.ready) })
 	}
 	return nil
 }
 
 // nameCluster assigns the cluster an ID if it has none yet; see [store.firstCommand].
-func (m *raftNode) nameCluster(ctx context.Context) error {
-	if m.s.db.ClusterID() != "" {
+func (rn *raftNode) nameCluster(ctx context.Context) error {
+	if rn.s.db.ClusterID() != "" {
 		return nil
 	}
-	return m.s.firstCommand(ctx)
+	return rn.s.firstCommand(ctx)
 }
 
 // correctAddress writes this leader's advertised address to the raft configuration if it differs. For example, a
 // formerly standalone node is still listed with the placeholder [localAddress].
-func (m *raftNode) correctAddress(context.Context) error {
-	if !m.networked {
+func (rn *raftNode) correctAddress(context.Context) error {
+	if !rn.networked {
 		return nil
 	}
-	for _, server := range m.servers() {
-		if server.ID == m.s.id() && server.Suffrage == raft.Voter && server.Address != m.address {
-			return m.result(m.raft.AddVoter(server.ID, m.address, 0, m.s.cfg.timing.propose))
+	for _, server := range rn.servers() {
+		if server.ID == rn.s.id() && server.Suffrage == raft.Voter && server.Address != rn.address {
+			return rn.result(rn.raft.AddVoter(server.ID, rn.address, 0, rn.s.cfg.timing.propose))
 		}
 	}
 	return nil
 }
 
 // stepDown gives leadership to another voter, if this node is the leader and another voter exists.
-func (m *raftNode) stepDown(ctx context.Context) error {
-	if m.raft.State() != raft.Leader || m.s.soleVoter(raft.Configuration{Servers: m.servers()}) {
+func (rn *raftNode) stepDown(ctx context.Context) error {
+	if rn.raft.State() != raft.Leader || rn.s.isSoleVoter(raft.Configuration{Servers: rn.servers()}) {
 		return nil
 	}
-	m.transferring.Store(true)
-	defer m.transferring.Store(false)
+	rn.transferring.Store(true)
+	defer rn.transferring.Store(false)
 	given := make(chan error, 1)
-	go func() { given <- m.result(m.transferToAny(ctx)) }() // bounded by the election timeout
+	go func() { given <- rn.result(rn.transferToAny(ctx)) }() // bounded by the election timeout
 	select {
 	case err := <-given:
 		return err
@@ -98,30 +98,30 @@ func (m *raftNode) stepDown(ctx context.Context) error {
 
 // transferToAny starts a leadership transfer to a healthy voter. Raft's own choice is only the fallback: it compares
 // log positions, so in an idle cluster it may choose a voter that is down.
-func (m *raftNode) transferToAny(ctx context.Context) raft.Future {
-	if next, found := m.successor(ctx); found {
-		return m.raft.LeadershipTransferToServer(next.ID, next.Address)
+func (rn *raftNode) transferToAny(ctx context.Context) raft.Future {
+	if next, found := rn.successor(ctx); found {
+		return rn.raft.LeadershipTransferToServer(next.ID, next.Address)
 	}
-	return m.raft.LeadershipTransfer()
+	return rn.raft.LeadershipTransfer()
 }
 
 // successorWait bounds the search for a successor, and leaves most of transferTime for the transfer.
 const successorWait = 500 * time.Millisecond
 
 // successor returns the first other voter to report that it has all committed entries and can lead.
-func (m *raftNode) successor(ctx context.Context) (next raft.Server, found bool) {
+func (rn *raftNode) successor(ctx context.Context) (next raft.Server, found bool) {
 	ctx, cancel := context.WithTimeout(ctx, successorWait)
 	defer cancel()
-	ms, voters, committed := m.s.membership, votersOf(m.servers()), m.raft.CommitIndex()
+	ms, voters, committed := rn.s.membership, votersOf(rn.servers()), rn.raft.CommitIndex()
 	healthy := make(chan raft.Server, len(voters))
 	var wg sync.WaitGroup
 	for _, voter := range voters {
-		if voter.ID == m.s.id() {
+		if voter.ID == rn.s.id() {
 			continue
 		}
 		wg.Go(func() {
 			g, err := ms.ask(ctx, ms.whereIs(voter))
-			followsUs := err == nil && g.ID == string(voter.ID) && g.Leader == string(m.s.id())
+			followsUs := err == nil && g.ID == string(voter.ID) && g.Leader == string(rn.s.id())
 			canLead := followsUs && g.storesEntries() && !g.Edge
 			if canLead && g.Last >= committed {
 				healthy <- voter
@@ -137,10 +137,10 @@ func (m *raftNode) successor(ctx context.Context) (next raft.Server, found bool)
 
 // unlessStopping runs f, which submits work to raft. During shutdown it skips f and returns false, because raft never
 // resolves futures that are still queued when it stops.
-func (m *raftNode) unlessStopping(f func()) bool {
-	m.handing.RLock()
-	defer m.handing.RUnlock()
-	if m.ending.Load() {
+func (rn *raftNode) unlessStopping(f func()) bool {
+	rn.handing.RLock()
+	defer rn.handing.RUnlock()
+	if rn.ending.Load() {
 		return false
 	}
 	f()

@@ -13,17 +13,17 @@ import (
 
 // try submits one command to raft, without retrying, and waits for its outcome. entries holds the command's log entries
 // in order; a large command has several (see [state.Split]).
-func (m *raftNode) try(ctx context.Context, entries [][]byte) (outcome state.Outcome, err error) {
+func (rn *raftNode) try(ctx context.Context, entries [][]byte) (outcome state.Outcome, err error) {
 	// Waiting for the outcome delays a shutdown too. Otherwise m.ctx could be canceled after raft has responded but
 	// before this goroutine has read the response, and a known outcome would be reported as unknown.
-	if !m.unlessStopping(func() { outcome, err = m.apply(ctx, entries) }) {
+	if !rn.unlessStopping(func() { outcome, err = rn.apply(ctx, entries) }) {
 		return state.Outcome{}, raft.ErrNotLeader
 	}
 	return outcome, err
 }
 
 // apply does the work of [raftNode.try].
-func (m *raftNode) apply(ctx context.Context, entries [][]byte) (state.Outcome, error) {
+func (rn *raftNode) apply(ctx context.Context, entries [][]byte) (state.Outcome, error) {
 	type answer struct {
 		outcome state.Outcome
 		err     error
@@ -32,12 +32,12 @@ func (m *raftNode) apply(ctx context.Context, entries [][]byte) (state.Outcome, 
 	futures := make([]raft.ApplyFuture, len(entries))
 	deadline, _ := ctx.Deadline() // store.propose always sets a deadline
 	for i, e := range entries {
-		futures[i] = m.raft.Apply(e, max(time.Until(deadline), time.Millisecond))
+		futures[i] = rn.raft.Apply(e, max(time.Until(deadline), time.Millisecond))
 	}
 	go func() {
 		var a answer
 		for _, f := range futures {
-			a.err = m.result(f)
+			a.err = rn.result(f)
 			if a.err != nil {
 				break
 			}
@@ -47,9 +47,9 @@ func (m *raftNode) apply(ctx context.Context, entries [][]byte) (state.Outcome, 
 	}()
 	select {
 	case a := <-answered:
-		m.stuck(a.err)
+		rn.stuck(a.err)
 		return a.outcome, a.err
-	case <-m.ctx.Done():
+	case <-rn.ctx.Done():
 		return state.Outcome{}, raft.ErrRaftShutdown
 	case <-ctx.Done():
 		return state.Outcome{}, context.Cause(ctx)
@@ -58,23 +58,23 @@ func (m *raftNode) apply(ctx context.Context, entries [][]byte) (state.Outcome, 
 
 // stuck is called with the result of each proposal. A leadership transfer can hang forever, so stuck restarts raft once
 // proposals have failed with ErrLeadershipTransferInProgress for three election timeouts.
-func (m *raftNode) stuck(err error) {
+func (rn *raftNode) stuck(err error) {
 	if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
-		m.stuckSince.Store(nil)
+		rn.stuckSince.Store(nil)
 		return
 	}
 	now := time.Now()
-	since := m.stuckSince.Load()
+	since := rn.stuckSince.Load()
 	if since == nil {
-		m.stuckSince.Store(&now)
+		rn.stuckSince.Store(&now)
 		return
 	}
-	if now.Sub(*since) < 3*m.s.cfg.timing.election {
+	if now.Sub(*since) < 3*rn.s.cfg.timing.election {
 		return
 	}
-	if m.restarting.CompareAndSwap(false, true) {
-		m.s.log().Error("leadership transfer is stuck; restarting raft")
-		go m.s.restartStuck() // not tracked in m.wg, because the restart waits for m.wg
+	if rn.restarting.CompareAndSwap(false, true) {
+		rn.s.log().Error("leadership transfer is stuck; restarting raft")
+		go rn.s.restartStuck() // not tracked in m.wg, because the restart waits for m.wg
 	}
 }
 

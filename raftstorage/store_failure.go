@@ -35,15 +35,15 @@ func (s *store) retryingStore() *disk.RetryingStore {
 
 // checkPlace records a storage failure while raft.db is missing from its path or has been replaced. Writes cannot
 // detect that: they still succeed on the open file, but the data is lost when the file is closed.
-func (m *raftNode) checkPlace() {
-	if m.files == nil || m.ctx.Err() != nil { // a repair moves the file while raft is stopped
+func (rn *raftNode) checkPlace() {
+	if rn.files == nil || rn.ctx.Err() != nil { // a repair moves the file while raft is stopped
 		return
 	}
-	moved, err := m.files.Moved()
+	moved, err := rn.files.Moved()
 	if moved {
-		err = &goneError{m.s.cfg.Dir, err}
+		err = &goneError{rn.s.cfg.Dir, err}
 	}
-	m.retrying.Note("look for "+disk.LogFile, err)
+	rn.retrying.Note("look for "+disk.LogFile, err)
 }
 
 // goneError reports that the data directory was removed or replaced while in use.

@@ -65,8 +65,8 @@ func (u *upkeep) trailing() uint64 {
 
 // maintain takes a snapshot whenever the log has grown enough (see Config.SnapshotBytes), and keeps raft's settings up
 // to date with [raftNode.tune]. It runs until ctx is done.
-func (m *raftNode) maintain(ctx context.Context) {
-	s := m.s
+func (rn *raftNode) maintain(ctx context.Context) {
+	s := rn.s
 	var again <-chan time.Time
 	for {
 		select {
@@ -76,7 +76,7 @@ func (m *raftNode) maintain(ctx context.Context) {
 			return
 		}
 		again = nil
-		m.tune()
+		rn.tune()
 		if s.upkeep.bytesSince.Load() < max(s.cfg.SnapshotBytes, s.db.Size()) {
 			continue
 		}
@@ -84,7 +84,7 @@ func (m *raftNode) maintain(ctx context.Context) {
 			again = time.After(wait)
 			continue
 		}
-		if err := m.snapshot(); err != nil && !errors.Is(err, raft.ErrRaftShutdown) {
+		if err := rn.snapshot(); err != nil && !errors.Is(err, raft.ErrRaftShutdown) {
 			s.log().Error("snapshot failed", zap.Error(err))
 			again = time.After(s.cfg.timing.snapshotGap)
 		}
@@ -93,28 +93,28 @@ func (m *raftNode) maintain(ctx context.Context) {
 
 // tune updates how many log entries raft keeps after a snapshot. Once this node has been leader, tune also replaces the
 // short startup heartbeat and election timeouts with the normal ones.
-func (m *raftNode) tune() {
-	conf := m.raft.ReloadableConfig()
-	conf.TrailingLogs = m.s.upkeep.trailing()
-	if m.led.Load() {
-		conf.HeartbeatTimeout = m.s.cfg.timing.election
-		conf.ElectionTimeout = m.s.cfg.timing.election
+func (rn *raftNode) tune() {
+	conf := rn.raft.ReloadableConfig()
+	conf.TrailingLogs = rn.s.upkeep.trailing()
+	if rn.led.Load() {
+		conf.HeartbeatTimeout = rn.s.cfg.timing.election
+		conf.ElectionTimeout = rn.s.cfg.timing.election
 	}
-	if conf == m.raft.ReloadableConfig() {
+	if conf == rn.raft.ReloadableConfig() {
 		return
 	}
-	if err := m.raft.ReloadConfig(conf); err != nil {
-		m.s.log().Error("raft rejected its configuration", zap.Error(err))
+	if err := rn.raft.ReloadConfig(conf); err != nil {
+		rn.s.log().Error("raft rejected its configuration", zap.Error(err))
 	}
 }
 
 // snapshot takes a snapshot, unless no entries were applied since the last one. While storage is failing, it returns
 // that error without calling raft, which would block.
-func (m *raftNode) snapshot() error {
-	if err := m.s.storageFailure(); err != nil {
+func (rn *raftNode) snapshot() error {
+	if err := rn.s.storageFailure(); err != nil {
 		return err
 	}
-	err := m.raft.Snapshot().Error()
+	err := rn.raft.Snapshot().Error()
 	if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return fmt.Errorf("snapshot: %w", err)
 	}
