@@ -166,11 +166,10 @@ func (a *autopilot) deleteRecord(ctx context.Context, id string) error {
 // changeError wraps the error of a raft configuration change. The code is no_leader if the change never reached the
 // log, and otherwise outcome_unknown. The caller can retry in both cases.
 func changeError(action string, err error) error {
-	code := resource.OutcomeUnknown
 	if neverApplied(err) {
 		return &resource.Error{
 			Code: resource.NoLeader, Message: errNotLeader.Error(), Err: errors.Join(errNotLeader, err),
 		}
 	}
-	return &resource.Error{Code: code, Message: action + ": " + err.Error(), Err: err}
+	return &resource.Error{Code: resource.OutcomeUnknown, Message: action + ": " + err.Error(), Err: err}
 }

@@ -72,7 +72,8 @@ func (a *autopilot) bestConnected(ctx context.Context, servers []raft.Server) ra
 		}
 		return c
 	}
-	best, voters := raft.Server{ID: a.id()}, votersOf(servers)
+	best := raft.Server{ID: a.id()}
+	voters := votersOf(servers)
 	for _, voter := range voters {
 		c := count(voter.ID)
 		if c.voters >= quorum(len(voters)) && c.exceeds(count(best.ID)) &&

@@ -63,7 +63,8 @@ func (d *data) configuration() (raft.Configuration, error) {
 	}
 	var known raft.Configuration
 	if len(snaps) > 0 {
-		known, first = snaps[0].Configuration, max(first, snaps[0].Index+1)
+		known = snaps[0].Configuration
+		first = max(first, snaps[0].Index+1)
 	}
 	for i := last; i >= first && i > 0; i-- {
 		var entry raft.Log
