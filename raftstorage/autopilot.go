@@ -31,10 +31,13 @@ func (a *autopilot) lead(ctx context.Context) {
 	if !a.ownsID(ctx) {
 		return
 	}
+
 	a.contacts.forgetFollowers()
 	defer a.contacts.forgetFollowers()
+
 	ticker := time.NewTicker(a.timing.lead)
 	defer ticker.Stop()
+
 	var lastDeadCheck time.Time
 	for {
 		if err := a.reconcile(ctx); err != nil && ctx.Err() == nil {
@@ -46,6 +49,7 @@ func (a *autopilot) lead(ctx context.Context) {
 				a.log().Warn("failed to remove a dead server", zap.Error(err))
 			}
 		}
+
 		select {
 		case <-ctx.Done():
 			return
@@ -76,6 +80,7 @@ func (a *autopilot) reconcile(ctx context.Context) error {
 	if err := a.finishRecovery(ctx); err != nil {
 		return err
 	}
+
 	// Update the leader's own member record. upsertErr is returned only at the end, so that it does not prevent the
 	// remaining steps.
 	stopReason, upsertErr := a.upsertMember(ctx, a.nodeInfo())
@@ -83,12 +88,14 @@ func (a *autopilot) reconcile(ctx context.Context) error {
 		a.supersede(stopReason)
 		return nil
 	}
+
 	// Read the member records before the raft configuration. A joining server is added to the configuration before its
 	// record is written. In the opposite order, we could see a record without its server and delete it as stale.
 	records, _, err := a.records()
 	if err != nil {
 		return err
 	}
+
 	servers := a.servers()
 	for id := range records {
 		if _, member := findServer(servers, id); !member {
@@ -97,9 +104,11 @@ func (a *autopilot) reconcile(ctx context.Context) error {
 			}
 		}
 	}
+
 	if err := a.raiseLevel(ctx, servers, records); err != nil {
 		return err
 	}
+
 	if len(servers) == 1 {
 		return upsertErr
 	}
@@ -110,13 +119,14 @@ func (a *autopilot) reconcile(ctx context.Context) error {
 // status report). It must allow for members at feature level 1, which send a pulse only every 30 s.
 const pulseValidity = 2 * time.Minute
 
-// collectCandidates collects the health of each server from its pulses (periodic status reports). A server is queried
+// collectCandidates gathers the health of each server from its pulses (periodic status reports). A server is queried
 // directly if it sends no pulses, does not follow this leader, or is eligible for promotion.
 func (a *autopilot) collectCandidates(ctx context.Context, servers []raft.Server, records map[string]memberRecord) []candidate {
 	var toQuery []raft.Server
 	voters := votersOf(servers)
 	down := func(s raft.Server) bool { return a.contacts.of(string(s.ID)).downtime() > 0 }
 	hasVacancy := len(voters) < a.voterTarget() || slices.ContainsFunc(voters, down)
+
 	for _, server := range servers {
 		c := a.contacts.of(string(server.ID))
 		promotable := hasVacancy && server.Suffrage != raft.Voter && records[string(server.ID)].Role != Edge
@@ -125,10 +135,12 @@ func (a *autopilot) collectCandidates(ctx context.Context, servers []raft.Server
 			toQuery = append(toQuery, server)
 		}
 	}
+
 	// Read this leader's indexes before querying the servers. Otherwise, entries appended during the queries would make
 	// the servers appear to lag.
 	last := a.raftNow().LastIndex()
 	applied := a.db.Applied()
+
 	infos, errs := a.askMembers(ctx, toQuery)
 	queryErrs := map[string]error{}
 	for i, server := range toQuery {
@@ -137,15 +149,18 @@ func (a *autopilot) collectCandidates(ctx context.Context, servers []raft.Server
 		a.notifyStray(ctx, infos[i])
 	}
 	a.logReachability(servers, queryErrs)
+
 	now := time.Now()
 	candidates := make([]candidate, len(servers))
 	for i, server := range servers {
 		id := string(server.ID)
 		known := a.contacts.of(id)
+
 		edge := known.said.Edge // a server that is joining has no record yet
 		if record, ok := records[id]; ok {
 			edge = record.Role == Edge
 		}
+
 		c := candidate{
 			id: id, voter: server.Suffrage == raft.Voter, edge: edge, level: known.said.Level,
 			reachProblem: reachNotChecked, downtime: known.downtime(),
@@ -153,13 +168,14 @@ func (a *autopilot) collectCandidates(ctx context.Context, servers []raft.Server
 			reachesLeader: now.Sub(known.called) < pulseValidity,
 		}
 		if !known.follows.IsZero() {
-			c.contact = max(now.Sub(known.follows), 1)
+			c.contact = max(now.Sub(known.follows), 1) // never 0, which means "not following"
 		}
 		// Compute the lag only for servers that were queried just now. An older report would overstate it.
 		if _, fresh := queryErrs[id]; fresh {
 			c.lag = last - min(last, known.said.Last)
 			c.applyLag = applied - min(applied, known.said.Applied)
 		}
+
 		candidates[i] = c
 	}
 	return candidates
@@ -175,12 +191,15 @@ func (a *autopilot) voterTarget() int {
 
 // adjustVoters promotes, demotes or replaces at most one server.
 func (a *autopilot) adjustVoters(ctx context.Context, candidates []candidate) error {
+	// A voter that is configured as an edge is demoted first, unless the quorum needs its vote.
 	edge := pickDemotion(candidates)
 	if edge != "" {
 		if err := a.demote(ctx, edge); !errors.Is(err, errVoteNeeded) {
 			return err
 		}
 	}
+
+	// If there is a vacancy, check that the voters can reach each healthy spare (a non-voter that may vote).
 	level := a.usedLevel()
 	servers := a.servers()
 	open, downVoter := findVacancy(candidates, a.voterTarget(), a.timing.replace)
@@ -190,17 +209,22 @@ func (a *autopilot) adjustVoters(ctx context.Context, candidates []candidate) er
 			candidates[i].reachProblem = a.checkReachable(ctx, servers, c.id, candidates)
 		}
 	}
+
+	// Pick the server to promote, and record for the status why the others are not promoted.
 	next, problems := pickPromotion(candidates, open, level, a.timing.steady)
 	if edge != "" {
 		problems[edge] = errVoteNeeded.Error()
 	}
 	maps.Copy(problems, apartFrom(candidates, a.id()))
+
 	for _, server := range servers {
 		a.contacts.edit(string(server.ID), func(c *contact) { c.problem = problems[string(server.ID)] })
 	}
+
 	if next == "" {
 		return nil
 	}
+
 	if downVoter != "" {
 		// Demote first. Neither step then needs more running voters than there are, and if the leader fails between
 		// them, its successor fills the vacancy. The old voter remains a member, and is a spare if it returns.
@@ -211,8 +235,10 @@ func (a *autopilot) adjustVoters(ctx context.Context, candidates []candidate) er
 		}
 		a.log().Warn("a spare replaces a voter that is down", zap.String("voter", downVoter), zap.String("spare", next))
 	}
+
 	a.changeMu.Lock()
 	defer a.changeMu.Unlock()
+
 	server, ok := findServer(a.servers(), next)
 	checked, _ := findServer(servers, next)
 	m := a.running()
@@ -220,14 +246,17 @@ func (a *autopilot) adjustVoters(ctx context.Context, candidates []candidate) er
 	if m == nil || !stillPromotable {
 		return nil // the server was changed or removed during the reachability check
 	}
+
 	if err := m.result(m.raft.AddVoter(server.ID, server.Address, 0, a.timing.change)); err != nil {
 		return changeError("promote server "+next, err)
 	}
+
 	a.log().Info("server promoted to voter", zap.String("server", next), zap.String("address", string(server.Address)))
 	wake(a.wake)
 	return nil
 }
 
+// errVoteNeeded is returned by [autopilot.demote] if the cluster would lose its quorum.
 var errVoteNeeded = errors.New(
 	"it has the role edge, but remains a voter until the other voters have a quorum without it",
 )
@@ -237,12 +266,14 @@ var errVoteNeeded = errors.New(
 func (a *autopilot) demote(ctx context.Context, id string) error {
 	a.changeMu.Lock()
 	defer a.changeMu.Unlock()
+
 	if a.checkRemovable(ctx, a.servers(), raft.Server{ID: raft.ServerID(id), Suffrage: raft.Voter}, false) != nil {
 		return errVoteNeeded
 	}
 	if id == string(a.id()) {
 		return a.transferLeadership(ctx, "")
 	}
+
 	m := a.running()
 	if m == nil {
 		return nil
@@ -250,6 +281,7 @@ func (a *autopilot) demote(ctx context.Context, id string) error {
 	if err := m.result(m.raft.DemoteVoter(raft.ServerID(id), 0, a.timing.change)); err != nil {
 		return changeError("demote server "+id, err)
 	}
+
 	a.log().Info("server demoted to non-voter", zap.String("server", id))
 	return nil
 }
@@ -288,14 +320,17 @@ func (a *autopilot) checkReachable(ctx context.Context, servers []raft.Server, i
 	if !ok {
 		return reachNotChecked
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, 3*a.timing.ask)
 	defer cancel()
+
 	problems := make([]string, len(candidates))
 	var wg sync.WaitGroup
 	for i, c := range candidates {
 		if !c.voter || !a.contacts.of(c.id).silent.IsZero() {
 			continue
 		}
+
 		voter, _ := findServer(servers, c.id)
 		wg.Go(func() {
 			in := reachRequest{id, string(target.Address)}
@@ -304,6 +339,7 @@ func (a *autopilot) checkReachable(ctx context.Context, servers []raft.Server, i
 			}
 		})
 	}
+
 	wg.Wait()
 	return cmp.Or(problems...)
 }
@@ -315,15 +351,18 @@ func (a *autopilot) raiseLevel(ctx context.Context, servers []raft.Server, recor
 	if common <= a.usedLevel() {
 		return nil
 	}
+
 	op, err := putLevel(common)
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, a.timing.change)
 	defer cancel()
 	if _, err := a.propose(ctx, state.Command{Ops: []state.Op{op}}); err != nil {
 		return fmt.Errorf("raise cluster feature level: %w", err)
 	}
+
 	a.log().Info("cluster feature level raised: all members support the newer format", zap.Int("level", common))
 	return nil
 }

@@ -37,9 +37,11 @@ func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, in nodeIn
 			in.Level, cluster, a.usedLevel(),
 		)
 	}
+
 	if err := checkAdvertised(in.Address); err != nil {
 		return nil, err
 	}
+
 	records, _, err := a.records()
 	if err != nil {
 		return nil, err
@@ -47,9 +49,11 @@ func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, in nodeIn
 	if why := a.runsTwice(ctx, in, records[in.ID]); why != "" {
 		return nil, resource.Errorf(resource.Conflict, "%s", why)
 	}
+
 	if err := a.admit(ctx, in); err != nil {
 		return nil, err
 	}
+
 	stopReason, err := a.upsertMember(ctx, in)
 	if err == nil && stopReason != "" {
 		err = resource.Errorf(resource.Conflict, "%s", stopReason)
@@ -58,6 +62,7 @@ func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, in nodeIn
 	return struct{}{}, err
 }
 
+// checkAdvertised returns an error if a joining server's address is not one that other servers can dial.
 func checkAdvertised(address string) error {
 	if _, _, err := splitAddress(address); err != nil {
 		return resource.Errorf(
@@ -75,10 +80,12 @@ func checkAdvertised(address string) error {
 func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 	a.changeMu.Lock()
 	defer a.changeMu.Unlock()
+
 	servers := a.servers()
 	if _, ok := findServer(servers, joiner.ID); ok {
-		return nil // already a member; upsert handles address changes
+		return nil // already a member; upsertMember handles address changes
 	}
+
 	for _, other := range servers {
 		if a.whereIs(other) != joiner.Address && string(other.Address) != joiner.Address {
 			continue
@@ -89,6 +96,7 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 				joiner.Address, other.ID,
 			)
 		}
+
 		switch responder, err := a.ask(ctx, joiner.Address); {
 		case err != nil:
 			return resource.Errorf(
@@ -109,6 +117,7 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 			}
 			continue
 		}
+
 		a.log().Warn(
 			"a server was replaced by another one at its address", zap.String("gone", string(other.ID)),
 			zap.String("new", joiner.ID), zap.String("address", joiner.Address),
@@ -117,6 +126,7 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 			return err
 		}
 	}
+
 	m := a.running()
 	if m == nil {
 		return notLeader()
@@ -126,6 +136,7 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 	)); err != nil {
 		return changeError("add server "+joiner.ID, err)
 	}
+
 	a.log().Info(
 		"server joined the cluster", zap.String("server", joiner.ID), zap.String("name", joiner.Name),
 		zap.String("address", joiner.Address),
@@ -133,7 +144,7 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 	return nil
 }
 
-// removeServer removes a server from the configuration and deletes its record. The caller holds a.changing.
+// removeServer removes a server from the configuration and deletes its record. The caller holds a.changeMu.
 func (a *autopilot) removeServer(ctx context.Context, id string) error {
 	m := a.running()
 	if m == nil {
@@ -148,10 +159,12 @@ func (a *autopilot) removeServer(ctx context.Context, id string) error {
 // deleteRecord deletes a server's member record.
 func (a *autopilot) deleteRecord(ctx context.Context, id string) error {
 	a.contacts.forget(id)
+
 	records, versions, err := a.records()
 	if _, known := records[id]; !known || err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, a.timing.change)
 	defer cancel()
 	_, err = a.propose(ctx, state.Command{

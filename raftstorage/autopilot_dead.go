@@ -13,14 +13,17 @@ import (
 func (a *autopilot) removeDead(ctx context.Context) error {
 	a.changeMu.Lock()
 	defer a.changeMu.Unlock()
+
 	records, _, err := a.records()
 	if err != nil {
 		return err
 	}
+
 	for _, server := range a.servers() {
 		id := string(server.ID)
 		c := a.contacts.of(id)
-		// An edge whose pulses still arrive would take its removal for an operator's, and stay out.
+		// An ephemeral edge counts as gone only if its status reports have stopped too. One that is still running would
+		// assume that an operator had removed it, and would not rejoin.
 		vanished := records[id].Ephemeral && min(c.downtime(), time.Since(c.called)) > a.timing.vanished
 		if server.Suffrage != raft.Voter && (vanished || c.downtime() > a.timing.dead) {
 			a.log().Warn("removing a dead server from the cluster", zap.String("server", id))

@@ -14,32 +14,36 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// upsertMember updates a server's member record and address from its status report g. It runs only on the leader. If
-// the sender must stop using its server ID, for example because its data directory is a stale copy, upsert returns the
-// reason.
+// upsertMember updates a server's member record and address from its status report. It runs only on the leader. If the
+// sender must stop using its server ID, for example because its data directory is a stale copy, stopReason says why.
 func (a *autopilot) upsertMember(ctx context.Context, info nodeInfo) (stopReason string, err error) {
 	records, _, err := a.records()
 	if err != nil {
 		return "", err
 	}
+
 	if record, known := records[info.ID]; known && record.Nonce == info.Nonce {
 		a.contacts.pulse(info)
 		server, _ := findServer(a.servers(), info.ID)
 		if sameRecord(record, recordOf(info, record)) && string(server.Address) == info.Address {
-			return "", nil // nothing to update, so do not wait for a.changing
+			return "", nil // nothing to update, so do not wait for a.changeMu
 		}
 	}
+
 	a.changeMu.Lock()
 	defer a.changeMu.Unlock()
 	if err := context.Cause(ctx); err != nil {
-		// The request ended while we waited for the lock, possibly because the sender restarted. Saving g now could
+		// The request ended while we waited for the lock, possibly because the sender restarted. Saving info now could
 		// overwrite the record of the sender's new process.
 		return "", err
 	}
+
 	records, versions, err := a.records()
 	if err != nil {
 		return "", err
 	}
+
+	// Reject a process that another has superseded, and a new process whose log lacks entries that were applied.
 	record, known := records[info.ID]
 	confirmedIndex := a.contacts.of(info.ID).applied.before(info.Nonce)
 	switch {
@@ -51,12 +55,14 @@ func (a *autopilot) upsertMember(ctx context.Context, info nodeInfo) (stopReason
 				"delete it, so that this node joins as a new server", info.ID, info.Last, confirmedIndex,
 		), nil
 	}
+
 	a.contacts.pulse(info)
 	next := recordOf(info, record)
 	moveErr := a.moveServer(info.ID, info.Address) // the record is saved below even if the move fails
 	if known && sameRecord(record, next) {
 		return "", moveErr
 	}
+
 	saveErr := a.saveRecord(ctx, info.ID, next, state.IfVersion(versions[info.ID]))
 	if saveErr == nil && next.Level != record.Level {
 		wake(a.wake) // the cluster's feature level may be able to rise now
@@ -64,7 +70,7 @@ func (a *autopilot) upsertMember(ctx context.Context, info nodeInfo) (stopReason
 	return "", errors.Join(moveErr, saveErr)
 }
 
-// recordOf builds a server's member record from its status report g and its previous record. If the server has
+// recordOf builds a server's member record from its status report and its previous record. If the server has
 // restarted, the nonce that identified its previous process is appended to the Before list.
 func recordOf(info nodeInfo, previous memberRecord) memberRecord {
 	next := memberRecord{
@@ -76,10 +82,12 @@ func recordOf(info nodeInfo, previous memberRecord) memberRecord {
 		Nonce:   info.Nonce,
 		Before:  previous.Before,
 	}
+
 	if info.Edge {
 		next.Role = Edge
 		next.Ephemeral = info.Ephemeral
 	}
+
 	if previous.Nonce != info.Nonce && previous.Nonce != "" {
 		next.Before = append(slices.Clone(previous.Before), previous.Nonce)
 		next.Before = next.Before[max(0, len(next.Before)-noncesKept):]
@@ -99,11 +107,13 @@ func sameRecord(a, b memberRecord) bool {
 		a.Level == b.Level && a.Nonce == b.Nonce && a.Ephemeral == b.Ephemeral
 }
 
+// saveRecord commits the member record of server id, if cond holds.
 func (a *autopilot) saveRecord(ctx context.Context, id string, r memberRecord, cond state.Condition) error {
 	data, err := json.Marshal(r)
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, a.timing.change)
 	defer cancel()
 	_, err = a.propose(ctx, state.Command{Ops: []state.Op{{Key: memberKey(id), Data: data, If: cond}}})
@@ -112,17 +122,19 @@ func (a *autopilot) saveRecord(ctx context.Context, id string, r memberRecord, c
 
 // moveServer updates a server's address in the raft configuration. The configuration must never list an address twice,
 // but servers can swap addresses. So if another member is still listed at the address, that member is moved too, to the
-// address that it last reported. The caller holds a.changing.
+// address that it last reported. The caller holds a.changeMu.
 func (a *autopilot) moveServer(id, address string) error {
 	servers := a.servers()
 	server, ok := findServer(servers, id)
 	if !ok || string(server.Address) == address || address == "" {
 		return nil
 	}
+
 	i := slices.IndexFunc(servers, func(other raft.Server) bool { return string(other.Address) == address })
 	if i < 0 {
 		return a.writeAddress(server, address)
 	}
+
 	other := servers[i]
 	otherAddress := a.whereIs(other)
 	if other.ID == a.id() {
@@ -133,6 +145,7 @@ func (a *autopilot) moveServer(id, address string) error {
 			resource.Conflict, "server %s advertises the address %s of server %s", id, address, other.ID,
 		)
 	}
+
 	if err := a.writeAddress(other, string(other.ID)+placeholderSuffix); err != nil {
 		return err
 	}
@@ -152,6 +165,8 @@ func (a *autopilot) writeAddress(server raft.Server, address string) error {
 	if m == nil {
 		return errors.New("this node is being restarted")
 	}
+
+	// Adding a server that is already a member only updates its address.
 	var future raft.Future
 	if server.Suffrage == raft.Voter {
 		future = m.raft.AddVoter(server.ID, raft.ServerAddress(address), 0, a.timing.change)
@@ -161,6 +176,7 @@ func (a *autopilot) writeAddress(server raft.Server, address string) error {
 	if err := m.result(future); err != nil {
 		return fmt.Errorf("new address of server %s: %w", server.ID, err)
 	}
+
 	a.log().Info("a server has a new address", zap.String("server", string(server.ID)), zap.String("address", address))
 	return nil
 }

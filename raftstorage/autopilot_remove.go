@@ -17,10 +17,12 @@ func (a *autopilot) serveRemove(ctx context.Context, _ peer.Identity, in removal
 	if !a.leads() {
 		return nil, notLeader()
 	}
+
 	// Hold the lock from the quorum check until the server is removed. Otherwise, two concurrent removals could each
 	// pass the check and together leave the cluster without a quorum.
 	a.changeMu.Lock()
 	defer a.changeMu.Unlock()
+
 	servers := a.servers()
 	server, err := a.findMember(servers, in.ID)
 	if err != nil {
@@ -29,16 +31,19 @@ func (a *autopilot) serveRemove(ctx context.Context, _ peer.Identity, in removal
 	if err := a.checkRemovable(ctx, servers, server, in.Force); err != nil {
 		return nil, err
 	}
+
 	if server.ID == a.id() {
 		if err := a.transferLeadership(ctx, ""); err != nil {
 			return nil, err
 		}
 		return nil, notLeader() // the caller retries with the new leader, which removes this server
 	}
+
 	if err := a.removeServer(ctx, string(server.ID)); err != nil {
 		return nil, err
 	}
 	a.log().Info("a server was removed from the cluster", zap.String("server", string(server.ID)))
+
 	notifyCtx, cancel := context.WithTimeout(ctx, a.timing.ask)
 	defer cancel()
 	// This call is best effort: the server also learns of its removal when it next reports to the leader.
@@ -47,11 +52,13 @@ func (a *autopilot) serveRemove(ctx context.Context, _ peer.Identity, in removal
 	return struct{}{}, nil
 }
 
-// checkRemovable returns an error if removing server would lose quorum.
+// checkRemovable returns an error if removing server would lose quorum. With force, only removing the last voter is an
+// error.
 func (a *autopilot) checkRemovable(ctx context.Context, servers []raft.Server, server raft.Server, force bool) error {
 	if server.Suffrage != raft.Voter {
 		return nil
 	}
+
 	voters := votersOf(servers)
 	if len(voters) == 1 {
 		return resource.Errorf(
@@ -61,6 +68,7 @@ func (a *autopilot) checkRemovable(ctx context.Context, servers []raft.Server, s
 	if force {
 		return nil
 	}
+
 	healthy := 0
 	infos, errs := a.askMembers(ctx, voters)
 	var faulty []string
@@ -73,6 +81,7 @@ func (a *autopilot) checkRemovable(ctx context.Context, servers []raft.Server, s
 			faulty = append(faulty, string(voter.ID))
 		}
 	}
+
 	if remaining := len(voters) - 1; healthy < quorum(remaining) {
 		return resource.Errorf(
 			resource.Conflict,
@@ -99,6 +108,7 @@ func (a *autopilot) transferLeadership(ctx context.Context, to string) error {
 	if m == nil {
 		return notLeader()
 	}
+
 	var future raft.Future
 	if to == "" {
 		future = m.transferToAny(ctx)
@@ -114,6 +124,7 @@ func (a *autopilot) transferLeadership(ctx context.Context, to string) error {
 		}
 		future = m.raft.LeadershipTransferToServer(server.ID, server.Address)
 	}
+
 	done := make(chan error, 1)
 	go func() { done <- m.result(future) }()
 	select {

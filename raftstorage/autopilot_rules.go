@@ -32,12 +32,13 @@ type candidate struct {
 	unreachable    string        // why the server is unreachable although it is running, or ""
 	storageProblem string        // the server's storage error, or ""
 	applyLag       uint64        // how far the server's applied index trails the leader's
+
 	// reachProblem says why a voter cannot connect to the server. It is "" if all voters can, and reachNotChecked
 	// before the check.
 	reachProblem string
 }
 
-// reachNotChecked is the value of candidate.reach until the voters have tried to connect to the candidate.
+// reachNotChecked is the value of candidate.reachProblem until the voters have tried to connect to the candidate.
 const reachNotChecked = "the voters have not tried to reach it yet"
 
 // problem says why the non-voter c cannot be promoted, or returns "". level is the cluster's feature level, and steady
@@ -73,8 +74,8 @@ func (c candidate) healthProblem(level int, steady time.Duration) string {
 // spareProblem is the status of a non-voter that is not promoted because there are enough voters.
 func spareProblem(voters int) string { return fmt.Sprintf("spare: %d voters are enough", voters) }
 
-// findVacancy says whether the cluster needs a new voter, because it has fewer than target or because one has been down
-// for longer than patience. In the second case, replaced is the ID of that voter.
+// findVacancy reports whether the cluster needs a new voter, because it has fewer than target or because one has been
+// down for longer than maxDowntime. In the second case, replaced is the ID of that voter.
 func findVacancy(servers []candidate, target int, maxDowntime time.Duration) (open bool, replaced string) {
 	if countVoters(servers) < target {
 		return true, ""
@@ -87,17 +88,20 @@ func findVacancy(servers []candidate, target int, maxDowntime time.Duration) (op
 	return false, ""
 }
 
-// pickPromotion picks the server to promote if there is an open [findVacancy]; next is "" if there is none. Servers are
+// pickPromotion picks the server to promote if a vacancy is open; next is "" if there is none. Servers are
 // promoted one at a time. problems explains, by server ID, why the other non-voters are not promoted.
 func pickPromotion(
 	servers []candidate, open bool, level int, steady time.Duration,
 ) (next string, problems map[string]string) {
 	problems = map[string]string{}
 	voters := countVoters(servers)
+
+	// Prefer the spare that has been in contact with the leader for longest.
 	spares := slices.DeleteFunc(slices.Clone(servers), func(c candidate) bool { return c.voter || c.edge })
 	slices.SortFunc(spares, func(a, b candidate) int {
 		return cmp.Or(cmp.Compare(b.contact, a.contact), cmp.Compare(a.id, b.id))
 	})
+
 	for _, c := range spares {
 		problem := c.problem(level, steady)
 		switch {
@@ -136,4 +140,5 @@ func countVoters(servers []candidate) (voters int) {
 
 func quorum(voters int) int { return voters/2 + 1 }
 
+// voterTarget returns the desired number of voters in a cluster that is configured to expect that many servers.
 func voterTarget(expect int) int { return min(max(defaultVoters, expect), maxVoters) }

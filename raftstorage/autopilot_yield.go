@@ -22,6 +22,7 @@ const missedPulses = 3
 // include that server.
 type connectivity struct{ voters, members int }
 
+// exceeds reports whether c is better than other. Voters count first, and members break a tie.
 func (c connectivity) exceeds(other connectivity) bool {
 	return cmp.Or(cmp.Compare(c.voters, other.voters), cmp.Compare(c.members, other.members)) > 0
 }
@@ -35,10 +36,12 @@ func (a *autopilot) yieldIfUnreachable(ctx context.Context) {
 		if !slices.ContainsFunc(servers, a.followsWithoutPulse) {
 			continue
 		}
+
 		best := a.bestConnected(ctx, servers)
 		if best.ID == a.id() || ctx.Err() != nil {
 			continue
 		}
+
 		a.log().Warn(
 			"other nodes cannot connect to this leader; transferring leadership. Check its cluster port and advertise address",
 			a.named(best.ID, a.whereIs(best))...,
@@ -72,6 +75,7 @@ func (a *autopilot) bestConnected(ctx context.Context, servers []raft.Server) ra
 		}
 		return c
 	}
+
 	best := raft.Server{ID: a.id()}
 	voters := votersOf(servers)
 	for _, voter := range voters {
@@ -91,9 +95,11 @@ type link struct{ from, to raft.ServerID }
 func (a *autopilot) probeLinks(ctx context.Context, servers []raft.Server) map[link]bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*a.timing.ask)
 	defer cancel()
+
 	reaches := map[link]bool{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
+
 	for _, from := range servers {
 		for _, to := range servers {
 			if from.ID == to.ID || (from.Suffrage != raft.Voter && to.Suffrage != raft.Voter) {
@@ -107,6 +113,7 @@ func (a *autopilot) probeLinks(ctx context.Context, servers []raft.Server) map[l
 			})
 		}
 	}
+
 	wg.Wait()
 	return reaches
 }

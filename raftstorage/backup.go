@@ -22,6 +22,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (state.SnapshotHeader, e
 	if err != nil {
 		return state.SnapshotHeader{}, err
 	}
+
 	header, err := s.backup(ctx, time.Now().UTC(), &stoppable{withContext(ctx, w), s.stop})
 	if err != nil {
 		return state.SnapshotHeader{}, fmt.Errorf("backup: %w", err)
@@ -46,6 +47,7 @@ func (s *store) backup(ctx context.Context, now time.Time, w io.Writer) (header 
 	if err != nil {
 		return header, err
 	}
+
 	defer func() { err = errors.Join(err, f.discard()) }()
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return header, err
@@ -60,6 +62,7 @@ type spool struct{ *os.File }
 // spoolPattern matches spool files. A killed process can leave one behind on systems that cannot unlink open files.
 const spoolPattern = "spool-*.tmp"
 
+// newSpool creates a spool file in dir. It unlinks the file at once, so that a crash leaves nothing behind.
 func newSpool(dir string) (*spool, error) {
 	f, err := os.CreateTemp(dir, spoolPattern)
 	if err != nil {
@@ -69,6 +72,7 @@ func newSpool(dir string) (*spool, error) {
 	return &spool{f}, nil
 }
 
+// discard closes the file, and removes it if it still exists.
 func (f *spool) discard() error {
 	err := f.Close()
 	if removeErr := os.Remove(f.Name()); removeErr != nil && !errors.Is(removeErr, os.ErrNotExist) {

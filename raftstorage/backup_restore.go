@@ -47,10 +47,12 @@ func (n *Node) Restore(ctx context.Context, r io.Reader) error {
 	if err := s.writable(); err != nil {
 		return err
 	}
+
 	f, err := newSpool(s.cfg.Dir)
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
+
 	err = n.restoreFrom(ctx, s, f, r)
 	return errors.Join(err, f.discard())
 }
@@ -65,22 +67,27 @@ func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader)
 	case size > maxBackup:
 		return resource.Errorf(resource.TooLarge, "a backup must not be larger than %d bytes", maxBackup)
 	}
+
 	header, counts, err := verifyBackup(f)
 	if err != nil {
 		return err
 	}
+
 	if state.KeepsInstances(ctx) {
 		header.Level = max(header.Level, state.LevelKeepInstances)
 	}
 	if err := s.membership.awaitLevel(ctx, header.Level); err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
+
 	id := randomHex(8)
 	restore := &state.Restore{ID: id}
 	sum.Sum(restore.Sum[:0])
+
 	if err := n.Barrier(ctx); err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
+
 	lock, err := n.TryLock(ctx, restoreLock)
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
@@ -89,9 +96,12 @@ func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader)
 		return resource.Errorf(resource.Conflict, "another backup is being restored; try again when it has finished")
 	}
 	defer s.restorer.unlockRestore(lock)
+
 	if err := s.restorer.clearParts(ctx); err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
+
+	// Uploading stops if the lock is lost.
 	uploadCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(lock.Context(), func() { cancel(context.Cause(lock.Context())) })()
@@ -103,9 +113,11 @@ func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader)
 		s.restorer.dropParts(id)
 		return fmt.Errorf("restore: %w", err)
 	}
+
 	s.log().Warn("a backup was restored",
 		zap.String("cluster", header.ClusterID), zap.Uint64("index", header.Index), zap.Time("taken", header.Taken),
 		zap.Any("resources", counts))
+
 	if s.cfg.RestoreUsage != nil {
 		if err := state.ScanUsage(io.NewSectionReader(f, 0, size), s.cfg.RestoreUsage); err != nil {
 			return fmt.Errorf("the resources are restored, but not the usage: %w", err)
@@ -151,6 +163,7 @@ func verifyBackup(f *spool) (header state.SnapshotHeader, counts map[string]int,
 			"the backup is encrypted with age: decrypt it first, dgate-cli restore does so with --identity",
 		)
 	}
+
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return header, nil, fmt.Errorf("restore: %w", err)
 	}
@@ -160,6 +173,7 @@ func verifyBackup(f *spool) (header state.SnapshotHeader, counts map[string]int,
 			Code: resource.ValidationFailed, Message: "nothing was restored: " + err.Error(), Err: err,
 		}
 	}
+
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return header, nil, fmt.Errorf("restore: %w", err)
 	}
@@ -170,6 +184,7 @@ func verifyBackup(f *spool) (header state.SnapshotHeader, counts map[string]int,
 func (r *restorer) sendParts(ctx context.Context, restore *state.Restore, backup io.Reader) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, partsInFlight)
 	for number := 0; ctx.Err() == nil; number++ {
@@ -188,6 +203,7 @@ func (r *restorer) sendParts(ctx context.Context, restore *state.Restore, backup
 				}
 			})
 		}
+
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			break
 		}
@@ -195,6 +211,7 @@ func (r *restorer) sendParts(ctx context.Context, restore *state.Restore, backup
 			cancel(err)
 		}
 	}
+
 	wg.Wait()
 	return context.Cause(ctx)
 }
@@ -203,11 +220,13 @@ func (r *restorer) sendParts(ctx context.Context, restore *state.Restore, backup
 func (r *restorer) retryTransient(ctx context.Context, do func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, restoreRetryTimeout)
 	defer cancel()
+
 	for {
 		err := do(ctx)
 		if !resource.Passes(err) {
 			return err
 		}
+
 		select {
 		case <-time.After(r.cfg.timing.retry):
 		case <-ctx.Done():
@@ -230,6 +249,7 @@ func (n *Node) endRestore(ctx context.Context, s *store, restore *state.Restore)
 		if err == nil || resource.CodeOf(err) == resource.ValidationFailed {
 			return err
 		}
+
 		if barrierErr := n.Barrier(ctx); barrierErr != nil {
 			return err
 		}
@@ -264,6 +284,7 @@ func (r *restorer) deleteAbandonedParts(ctx context.Context) error {
 		old, err = deletePartOpsIn(reader, "")
 		return err
 	})
+
 	if err != nil {
 		return err
 	}
@@ -288,6 +309,7 @@ func (r *restorer) deletePartOps(id string) (ops []state.Op, err error) {
 	return ops, err
 }
 
+// deletePartOpsIn is like [restorer.deletePartOps], but uses an open read transaction.
 func deletePartOpsIn(r *state.Reader, id string) (ops []state.Op, err error) {
 	for rec, err := range r.List(state.Part, id) {
 		if err != nil {
@@ -303,12 +325,14 @@ func deletePartOpsIn(r *state.Reader, id string) (ops []state.Op, err error) {
 func (r *restorer) dropParts(id string) {
 	ctx, cancel := context.WithTimeout(context.Background(), r.cfg.timing.propose)
 	defer cancel()
+
 	own, err := r.deletePartOps(id)
 	if err = errors.Join(err, r.deleteParts(ctx, own)); err != nil {
 		r.log().Warn("failed to remove the parts of a failed restore; they are removed later", zap.Error(err))
 	}
 }
 
+// deleteParts commits the delete operations in batches.
 func (r *restorer) deleteParts(ctx context.Context, ops []state.Op) error {
 	for chunk := range slices.Chunk(ops, partsPerDelete) {
 		if _, err := r.propose(ctx, state.Command{Ops: chunk}); err != nil {

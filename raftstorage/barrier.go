@@ -19,8 +19,10 @@ func (n *Node) Barrier(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.propose, errors.New("timed out"))
 	defer cancel()
+
 	switch err = s.catchUp(ctx); {
 	case err == nil:
 		return nil
@@ -55,6 +57,7 @@ func (s *store) serveBarrier(ctx context.Context, _ peer.Identity, _ *http.Reque
 	if m == nil || m.transferring.Load() || m.raft.State() != raft.Leader {
 		return nil, notLeader()
 	}
+
 	index, err := m.readIndex(ctx)
 	if errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipLost) ||
 		errors.Is(err, raft.ErrRaftShutdown) {
@@ -73,10 +76,13 @@ func (rn *raftNode) readIndex(ctx context.Context) (uint64, error) {
 		}
 		return rn.s.db.Applied(), nil
 	}
+
 	term := rn.raft.CurrentTerm()
 	if err := rn.settle(ctx); err != nil { // commits the entries of earlier terms
 		return 0, err
 	}
+
+	// The commit index is valid only if this node is still the leader after reading it.
 	committed := rn.raft.CommitIndex()
 	verified := make(chan error, 1)
 	go func() { verified <- rn.result(rn.raft.VerifyLeader()) }()
@@ -88,9 +94,11 @@ func (rn *raftNode) readIndex(ctx context.Context) (uint64, error) {
 	case <-ctx.Done():
 		return 0, context.Cause(ctx)
 	}
+
 	if rn.raft.CurrentTerm() != term || rn.settled.Load() != term {
 		return 0, raft.ErrNotLeader
 	}
+
 	index, err := rn.lastFSMIndex(committed)
 	if err != nil {
 		return 0, err
@@ -122,6 +130,7 @@ func (rn *raftNode) barrier(ctx context.Context) error {
 	if !ok {
 		deadline = time.Now().Add(rn.s.cfg.timing.propose)
 	}
+
 	applied := make(chan error, 1)
 	// Raft's timeout covers only enqueuing the barrier. We must bound the wait for the result, which can hang on a
 	// failing disk.
@@ -129,6 +138,7 @@ func (rn *raftNode) barrier(ctx context.Context) error {
 	if !rn.unlessStopping(func() { future = rn.raft.Barrier(max(time.Until(deadline), time.Millisecond)) }) {
 		return raft.ErrNotLeader
 	}
+
 	go func() { applied <- rn.result(future) }()
 	select {
 	case err := <-applied:

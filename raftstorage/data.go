@@ -57,15 +57,19 @@ func (d *data) configuration() (raft.Configuration, error) {
 	if err != nil {
 		return none, err
 	}
+
 	snaps, err := d.snaps.List()
 	if err != nil {
 		return none, fmt.Errorf("list snapshots: %w", err)
 	}
+
 	var known raft.Configuration
 	if len(snaps) > 0 {
 		known = snaps[0].Configuration
 		first = max(first, snaps[0].Index+1)
 	}
+
+	// The last configuration entry after the snapshot, if any, is newer than the snapshot's.
 	for i := last; i >= first && i > 0; i-- {
 		var entry raft.Log
 		if err := d.retrying.GetLog(i, &entry); err != nil {
@@ -79,6 +83,7 @@ func (d *data) configuration() (raft.Configuration, error) {
 	return known, nil
 }
 
+// isSoleVoter reports whether this server is the only voter in conf.
 func (d *data) isSoleVoter(conf raft.Configuration) bool {
 	voters := votersOf(conf.Servers)
 	return len(voters) == 1 && voters[0].ID == d.id()
