@@ -75,14 +75,14 @@ func (l *Limits) Set(name, value string) (known bool, err error) {
 	case "timeout":
 		l.Timeout, err = parsePositiveDuration(value)
 	case "heap":
-		l.Heap, err = options.ParseSize(value, 1<<20) // at least 1 MiB
+		l.Heap, err = options.ParseSize(value, 1<<20) // a smaller number needs a unit
 	case "vms":
 		if l.VMs, err = strconv.Atoi(value); err != nil || l.VMs < 1 {
 			err = fmt.Errorf("must be a positive integer, not %q", value)
 		}
 	case "body":
 		var n uint64
-		n, err = options.ParseSize(value, 1<<10) // at least 1 KiB
+		n, err = options.ParseSize(value, 1<<10) // a smaller number needs a unit
 		l.Body = int64(n)                        //nolint:gosec // bounded by ParseSize
 	default:
 		return false, nil
