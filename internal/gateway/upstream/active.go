@@ -54,15 +54,15 @@ type Prober interface {
 // checker runs the active checks of one upstream, one at a time.
 type checker struct {
 	*activeCheck
-	pools   *Pools
-	tracker *tracker
-	subject atomic.Pointer[subject]
-	stop    context.CancelFunc // nil until it has started
-	against int                // results in a row that contradict the state of the upstream
+	pools           *Pools
+	tracker         *tracker
+	upstream        atomic.Pointer[checkedUpstream]
+	stop            context.CancelFunc // nil until it has started
+	contraryResults int                // results in a row that contradict the state of the upstream
 }
 
-// subject is the current version of the upstream that is checked.
-type subject struct {
+// checkedUpstream is the current version of the upstream that is checked.
+type checkedUpstream struct {
 	target  *Target
 	service *Proxied
 }
@@ -75,7 +75,7 @@ func (c *checker) run(ctx context.Context) {
 	for starting := c.pools.options.Load().starting(); ; starting = nil {
 		var repeat <-chan struct{}
 		if prober, ok := c.pools.options.Load().Scripted.(Prober); ok {
-			p := &probe{subject: *c.subject.Load(), prober: prober}
+			p := &probe{checkedUpstream: *c.upstream.Load(), prober: prober}
 			result, passed := c.check(ctx, p)
 			if starting != nil && p.refused {
 				repeat = starting
@@ -117,17 +117,17 @@ func (t *Target) withScheme(scheme string) *Target {
 	if scheme == "" {
 		return t
 	}
-	own := *t
-	own.Scheme = "http"
-	own.Transport.OwnScheme = true
-	own.Transport.TLS = scheme == "https"
-	own.Transport.HTTP2 = scheme == "h2c"
-	if own.Transport.TLS {
-		own.Scheme, own.Transport.ServerName = scheme, (&url.URL{Host: t.Host}).Hostname()
+	checked := *t
+	checked.Scheme = "http"
+	checked.Transport.OwnScheme = true
+	checked.Transport.TLS = scheme == "https"
+	checked.Transport.HTTP2 = scheme == "h2c"
+	if checked.Transport.TLS {
+		checked.Scheme, checked.Transport.ServerName = scheme, (&url.URL{Host: t.Host}).Hostname()
 	} else if t.Transport.TLS {
-		own.auth = nil // a credential that is meant for TLS must not travel without it
+		checked.auth = nil // a credential that is meant for TLS must not travel without it
 	}
-	return &own
+	return &checked
 }
 
 // send sends the request of a check, and judges the response.
@@ -151,8 +151,8 @@ func (c *checker) send(ctx context.Context, p *probe) (result string, passed boo
 		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	}
 	res, err := client.Do(req)
-	if failure, ok := errors.AsType[*url.Error](err); ok { // whose URL may hold a key
-		return failure.Err.Error(), false
+	if urlErr, ok := errors.AsType[*url.Error](err); ok { // whose URL may hold a key
+		return urlErr.Err.Error(), false
 	}
 	defer res.Body.Close() //nolint:errcheck // it has been read
 	result, passed = "status "+strconv.Itoa(res.StatusCode), statusMatches(res.StatusCode, cmp.Or(c.ExpectStatus, 2))
@@ -172,40 +172,40 @@ func (c *checker) send(ctx context.Context, p *probe) (result string, passed boo
 
 // record counts a result, and reports whether it has changed the state of the upstream.
 func (c *checker) record(ctx context.Context, result string, passed, connected bool) bool {
-	h := c.tracker
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	tr := c.tracker
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
 	if ctx.Err() != nil { // the checker has been stopped
 		return false
 	}
-	if passed || h.lastCheck == "" {
-		h.set(unready, !passed)
+	if passed || tr.lastCheck == "" {
+		tr.set(unready, !passed)
 	}
-	h.lastCheck = result
-	if connected && h.condition()&skipped != 0 && h.unreachable {
-		h.until = h.since.Add(firstSkip)
+	tr.lastCheck = result
+	if connected && tr.condition()&skipped != 0 && tr.unreachable {
+		tr.until = tr.since.Add(firstSkip)
 	}
 	needed := math.MaxInt
-	switch isDown := h.condition()&down != 0; {
+	switch isDown := tr.condition()&down != 0; {
 	case passed && isDown:
 		needed = c.Passes
 	case !passed && !isDown:
 		needed = c.Fails
 	default:
-		c.against = -1
+		c.contraryResults = -1
 	}
-	c.against++
-	if c.against < needed {
+	c.contraryResults++
+	if c.contraryResults < needed {
 		return false
 	}
-	c.against = 0
-	h.set(down, !passed)
+	c.contraryResults = 0
+	tr.set(down, !passed)
 	return true
 }
 
 // probe is the transport of one check. All of its requests go to one address, also after a redirect to another host.
 type probe struct {
-	subject
+	checkedUpstream
 	prober    Prober
 	address   string
 	connected bool // to the upstream's own port
@@ -216,8 +216,8 @@ type probe struct {
 // port gets the client certificate.
 func (p *probe) RoundTrip(req *http.Request) (*http.Response, error) {
 	var credentials *Credentials
-	own := req.URL.Host == p.target.authority()
-	if own || req.Response == nil {
+	isOwnAddress := req.URL.Host == p.target.authority()
+	if isOwnAddress || req.Response == nil {
 		// Without them the check is sent anyway: a missing secret is reported elsewhere, and is no fault of the
 		// upstream.
 		credentials, _ = p.target.auth.current(req.Context())
@@ -232,13 +232,13 @@ func (p *probe) RoundTrip(req *http.Request) (*http.Response, error) {
 	out.URL.Scheme = p.target.Scheme
 	out.URL.Host = p.address
 	out.Close = !isSafe(out.Method) || out.ContentLength > 0 // it would not be resent if an idle connection were closed
-	if own {
+	if isOwnAddress {
 		out = credentials.sign(out)
 	}
-	key := credentials.transport(p.target)
+	key := credentials.transportKey(p.target)
 	key.SkipVerify = key.TLS && p.service.Service.TLSSkipVerify // also if only the check uses TLS
 	res, err := p.prober.Probe(p.service, key, out)
-	p.connected = p.connected || (own && err == nil)
+	p.connected = p.connected || (isOwnAddress && err == nil)
 	p.refused = err != nil && req.Context().Err() == nil // Caddy's DialError hides the exact cause
 	return res, err
 }

@@ -56,12 +56,12 @@ func (x *Exchange) To(s *Service) http.RoundTripper {
 
 // caller sends the gateway's own requests to a service.
 type caller struct {
-	pools    *Pools
-	request  Request
-	relative bool     // each request has its own path, which begins with that of the service
-	origin   bool     // the requests replace the client's; see [Pools.Origin]
-	host     string   // replaces that of each request, unless it is ""
-	chosen   *url.URL // by a script, or nil
+	pools     *Pools
+	request   Request
+	relative  bool     // each request has its own path, which begins with that of the service
+	origin    bool     // the requests replace the client's; see [Pools.Origin]
+	host      string   // replaces that of each request, unless it is ""
+	scriptURL *url.URL // by a script, or nil
 }
 
 // RoundTrip implements [http.RoundTripper].
@@ -72,41 +72,41 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 		r.Host = c.host
 	}
 	x := c.pools.NewExchange(r.Context(), c.request)
-	fw := c.pools.options.Load().Scripted
+	forwarder := c.pools.options.Load().Scripted
 	x.Attempts, x.Traced = new(Attempts), telemetry.Traced(r.Context())
-	if err := x.Redirect(c.chosen); err != nil {
+	if err := x.Redirect(c.scriptURL); err != nil {
 		return nil, err
 	}
 	if c.relative {
 		x.Path = strings.TrimPrefix(r.URL.EscapedPath(), strings.TrimSuffix(x.Service.targets[0].path, "/"))
 	}
-	if sender, ok := fw.(Sender); ok && x.Proxied() == nil && sender.CanSend(r) {
+	if sender, ok := forwarder.(Sender); ok && x.Proxied() == nil && sender.CanSend(r) {
 		return c.send(sender, x, r)
 	}
-	a := arrive(r)
+	pipe := newResponsePipe(r)
 	// Otherwise the forwarder would wait forever for a script that does not read the body.
-	unread := context.AfterFunc(r.Context(), func() { _ = a.body.CloseWithError(context.Cause(r.Context())) })
-	go a.serve(c.pools.log(), func() error {
-		defer unread()
+	stopAfterFunc := context.AfterFunc(r.Context(), func() { _ = pipe.body.CloseWithError(context.Cause(r.Context())) })
+	go pipe.serve(c.pools.log(), func() error {
+		defer stopAfterFunc()
 		if r.Body != nil {
 			//nolint:errcheck // a round tripper must close it, and all of it that matters has been read
 			defer r.Body.Close()
 		}
-		return x.Forward(a, r, fw)
+		return x.Forward(pipe, r, forwarder)
 	})
 	select {
-	case <-a.begun:
-		return a.res, nil
-	case err := <-a.failed:
-		return nil, c.failure(r.Context(), err)
+	case <-pipe.headerWritten:
+		return pipe.res, nil
+	case err := <-pipe.failed:
+		return nil, c.wrapError(r.Context(), err)
 	}
 }
 
-// failure is the error of a request without a response.
-func (c *caller) failure(ctx context.Context, err error) error {
+// wrapError is the error of a request without a response.
+func (c *caller) wrapError(ctx context.Context, err error) error {
 	code := httpmsg.UpstreamError(ctx, err).Status
-	if status, ok := errors.AsType[*httpmsg.StatusError](err); ok {
-		err = status.Err
+	if statusErr, ok := errors.AsType[*httpmsg.StatusError](err); ok {
+		err = statusErr.Err
 	}
 	if name := c.request.Service.Resource.Name; !strings.HasPrefix(err.Error(), "service "+name) {
 		err = fmt.Errorf("service %s: %w", name, err)
@@ -130,13 +130,13 @@ type Sender interface {
 // send is RoundTrip with a [Sender].
 func (c *caller) send(sender Sender, x *Exchange, r *http.Request) (*http.Response, error) {
 	var res *http.Response
-	own, err := x.prepare(nil, r)
+	prepared, err := x.prepare(nil, r)
 	if err == nil {
-		res, err = sender.Send(own, x.finish)
+		res, err = sender.Send(prepared, x.finish)
 	}
 	if err != nil {
 		x.finish()
-		return nil, c.failure(r.Context(), cmp.Or(x.err, err))
+		return nil, c.wrapError(r.Context(), cmp.Or(x.err, err))
 	}
 	res.Status = statusLine(res.StatusCode)
 	res.Request = r
@@ -145,74 +145,74 @@ func (c *caller) send(sender Sender, x *Exchange, r *http.Request) (*http.Respon
 
 func statusLine(status int) string { return strconv.Itoa(status) + " " + http.StatusText(status) }
 
-// arrival turns the output of a running handler into a streaming response.
-type arrival struct {
-	header http.Header
-	res    *http.Response // once begun is closed
-	body   *io.PipeWriter
-	begun  chan struct{}
-	failed chan error // why there is no response
+// responsePipe turns the output of a running handler into a streaming response.
+type responsePipe struct {
+	header        http.Header
+	res           *http.Response // once begun is closed
+	body          *io.PipeWriter
+	headerWritten chan struct{}
+	failed        chan error // why there is no response
 }
 
-func arrive(r *http.Request) *arrival {
+func newResponsePipe(r *http.Request) *responsePipe {
 	body, w := io.Pipe()
-	return &arrival{
-		header: http.Header{}, body: w, begun: make(chan struct{}), failed: make(chan error, 1),
+	return &responsePipe{
+		header: http.Header{}, body: w, headerWritten: make(chan struct{}), failed: make(chan error, 1),
 		res: &http.Response{Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Body: body, Request: r},
 	}
 }
 
-func (a *arrival) serve(log *zap.Logger, handler func() error) {
+func (rp *responsePipe) serve(log *zap.Logger, handler func() error) {
 	err := io.ErrUnexpectedEOF // if it panics, as the reverse proxy does when a body breaks off
 	defer func() {
 		if x := recover(); x != nil && x != http.ErrAbortHandler { //nolint:errorlint // it is compared as it is thrown
 			log.Error("a call to a service panicked", zap.Any("panic", x), zap.Stack("stack"))
 			err = fmt.Errorf("panic: %v", x)
 		}
-		if a.res.StatusCode == 0 && err != nil {
-			a.failed <- err
+		if rp.res.StatusCode == 0 && err != nil {
+			rp.failed <- err
 			return
 		}
-		a.WriteHeader(http.StatusOK)
-		_ = a.body.CloseWithError(err) // it cannot fail; nil is the end
+		rp.WriteHeader(http.StatusOK)
+		_ = rp.body.CloseWithError(err) // it cannot fail; nil is the end
 	}()
 	err = handler()
 }
 
 // Header implements [http.ResponseWriter].
-func (a *arrival) Header() http.Header { return a.header }
+func (rp *responsePipe) Header() http.Header { return rp.header }
 
 // WriteHeader implements [http.ResponseWriter].
-func (a *arrival) WriteHeader(status int) {
-	if a.res.StatusCode != 0 || (status >= 100 && status <= 199) {
+func (rp *responsePipe) WriteHeader(status int) {
+	if rp.res.StatusCode != 0 || (status >= 100 && status <= 199) {
 		return
 	}
-	a.res.StatusCode, a.res.Status = status, statusLine(status)
-	a.res.Header, a.res.ContentLength = a.header.Clone(), httpmsg.ContentLength(a.header)
-	close(a.begun)
+	rp.res.StatusCode, rp.res.Status = status, statusLine(status)
+	rp.res.Header, rp.res.ContentLength = rp.header.Clone(), httpmsg.ContentLength(rp.header)
+	close(rp.headerWritten)
 }
 
 // Write implements [http.ResponseWriter].
-func (a *arrival) Write(p []byte) (int, error) {
-	a.WriteHeader(http.StatusOK)
-	return a.body.Write(p)
+func (rp *responsePipe) Write(p []byte) (int, error) {
+	rp.WriteHeader(http.StatusOK)
+	return rp.body.Write(p)
 }
 
 // FlushError is for [http.ResponseController]. The pipe has no buffer.
-func (*arrival) FlushError() error { return nil }
+func (*responsePipe) FlushError() error { return nil }
 
 // Hijack implements [http.Hijacker]. The response gets the status 101 and the connection as its body.
-func (a *arrival) Hijack() (net.Conn, *bufio.ReadWriter, error) {
-	if a.res.StatusCode != 0 {
+func (rp *responsePipe) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	if rp.res.StatusCode != 0 {
 		return nil, nil, http.ErrNotSupported
 	}
-	near, far := net.Pipe()
-	a.res.StatusCode, a.res.Status = http.StatusSwitchingProtocols, statusLine(http.StatusSwitchingProtocols)
-	a.res.Header = http.Header{}
-	a.res.Body = far
-	for name, values := range a.header { // the proxy spells them as RFC 6455 does
-		a.res.Header[http.CanonicalHeaderKey(name)] = values
+	handlerEnd, callerEnd := net.Pipe()
+	rp.res.StatusCode, rp.res.Status = http.StatusSwitchingProtocols, statusLine(http.StatusSwitchingProtocols)
+	rp.res.Header = http.Header{}
+	rp.res.Body = callerEnd
+	for name, values := range rp.header { // the proxy spells them as RFC 6455 does
+		rp.res.Header[http.CanonicalHeaderKey(name)] = values
 	}
-	close(a.begun)
-	return near, bufio.NewReadWriter(bufio.NewReader(near), bufio.NewWriter(near)), nil
+	close(rp.headerWritten)
+	return handlerEnd, bufio.NewReadWriter(bufio.NewReader(handlerEnd), bufio.NewWriter(handlerEnd)), nil
 }

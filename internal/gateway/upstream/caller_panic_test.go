@@ -13,7 +13,7 @@ import (
 
 func TestPanicOfCallLogsItsStack(t *testing.T) {
 	core, logs := observer.New(zap.ErrorLevel)
-	a := arrive(httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil))
+	a := newResponsePipe(httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil))
 
 	a.serve(zap.New(core), brokenForwarder)
 

@@ -44,8 +44,8 @@ func (c *Credentials) sign(r *http.Request) *http.Request {
 	return &out
 }
 
-// transport returns the key of t's connections, with the client certificate.
-func (c *Credentials) transport(t *Target) TransportKey {
+// transportKey returns the key of t's connections, with the client certificate.
+func (c *Credentials) transportKey(t *Target) TransportKey {
 	key := t.Transport
 	if c != nil && key.TLS {
 		key.Certificate = c.certificate
@@ -102,7 +102,7 @@ func (a *serviceAuth) readCredential(ctx context.Context, c *Credentials) error 
 	if a.credential.Secret == "" {
 		return nil
 	}
-	return a.read(ctx, "credential.secret", a.credential.Secret, func(secret string) error {
+	return a.readSecret(ctx, "credential.secret", a.credential.Secret, func(secret string) error {
 		value, err := a.credential.HeaderValue(secret)
 		c.header = a.credential.HeaderName()
 		c.value = []string{value}
@@ -115,7 +115,7 @@ func (a *serviceAuth) readCertificate(ctx context.Context, c, last *Credentials)
 	if a.res.ClientCertificate == "" {
 		return nil
 	}
-	return a.read(ctx, "clientCertificate", a.res.ClientCertificate, func(secret string) (err error) {
+	return a.readSecret(ctx, "clientCertificate", a.res.ClientCertificate, func(secret string) (err error) {
 		c.pem = secret
 		if last != nil && last.pem == secret {
 			c.certificate = last.certificate
@@ -126,8 +126,8 @@ func (a *serviceAuth) readCertificate(ctx context.Context, c, last *Credentials)
 	})
 }
 
-// read passes a secret to parse.
-func (a *serviceAuth) read(ctx context.Context, field, name string, parse func(string) error) error {
+// readSecret passes a secret to parse.
+func (a *serviceAuth) readSecret(ctx context.Context, field, name string, parse func(string) error) error {
 	secret, ok, err := a.pools.Secrets.Secret(ctx, a.res.Namespace, name)
 	switch {
 	case err != nil:

@@ -35,8 +35,8 @@ type lookupKey struct {
 	servers string // DNS servers, separated by commas; empty for those of the system
 }
 
-// discovered is an address from DNS.
-type discovered struct {
+// endpoint is an address from DNS.
+type endpoint struct {
 	address  netip.AddrPort
 	priority int    // 0 for the best SRV records
 	name     string // of its A or AAAA record
@@ -44,7 +44,7 @@ type discovered struct {
 
 // lookupResult is the last good list, and why the last lookup has failed, if it has.
 type lookupResult struct {
-	endpoints []discovered
+	endpoints []endpoint
 	err       error
 }
 
@@ -72,8 +72,8 @@ func (ps *Pools) startLookup(key lookupKey) *lookup {
 	return l
 }
 
-// hurry asks for an early lookup.
-func (l *lookup) hurry() {
+// refreshSoon asks for an early lookup.
+func (l *lookup) refreshSoon() {
 	select {
 	case l.wake <- struct{}{}:
 	default:
@@ -104,7 +104,7 @@ func (l *lookup) refresh(ctx context.Context, ps *Pools) {
 	log := ps.log().With(zap.String("name", l.key.host))
 	if len(endpoints) == 0 {
 		endpoints = before.endpoints
-		l.hurry()
+		l.refreshSoon()
 	}
 	l.result.Store(&lookupResult{endpoints, err})
 	ps.reportLookup(l, before)
@@ -123,16 +123,16 @@ func (l *lookup) refresh(ctx context.Context, ps *Pools) {
 }
 
 // resolve asks the DNS servers in order, until one has the name. A list that is too long is cut, with an error.
-func (k lookupKey) resolve(ctx context.Context, before []discovered) (endpoints []discovered, err error) {
+func (k lookupKey) resolve(ctx context.Context, before []endpoint) (endpoints []endpoint, err error) {
 	for server := range strings.SplitSeq(k.servers, ",") {
-		if endpoints, err = k.ask(ctx, server, before); len(endpoints) > 0 {
+		if endpoints, err = k.query(ctx, server, before); len(endpoints) > 0 {
 			break
 		}
 	}
-	slices.SortFunc(endpoints, func(a, b discovered) int {
+	slices.SortFunc(endpoints, func(a, b endpoint) int {
 		return cmp.Or(a.address.Compare(b.address), a.priority-b.priority, cmp.Compare(a.name, b.name))
 	})
-	endpoints = slices.CompactFunc(endpoints, func(a, b discovered) bool { return a.address == b.address })
+	endpoints = slices.CompactFunc(endpoints, func(a, b endpoint) bool { return a.address == b.address })
 	best := math.MaxInt
 	for _, e := range endpoints {
 		best = min(best, e.priority)
@@ -148,8 +148,8 @@ func (k lookupKey) resolve(ctx context.Context, before []discovered) (endpoints 
 	return endpoints, err
 }
 
-// ask queries one DNS server, or those of the system. SRV targets that do not exist are left out, with an error.
-func (k lookupKey) ask(ctx context.Context, server string, before []discovered) (endpoints []discovered, err error) {
+// query queries one DNS server, or those of the system. SRV targets that do not exist are left out, with an error.
+func (k lookupKey) query(ctx context.Context, server string, before []endpoint) (endpoints []endpoint, err error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	resolver := resolverFor(server)
@@ -160,19 +160,19 @@ func (k lookupKey) ask(ctx context.Context, server string, before []discovered) 
 	}
 	resolved := false
 	for _, record := range records {
-		ips, failure := resolver.LookupNetIP(ctx, "ip", record.Target)
+		ips, recordErr := resolver.LookupNetIP(ctx, "ip", record.Target)
 		resolved = resolved || len(ips) > 0
 		if resolved || k.srv {
-			kept, lookupErr := unconfirmed(ctx, resolver, record.Target, ips, before)
-			ips = append(ips, kept...)
-			failure = cmp.Or(failure, lookupErr)
+			retained, lookupErr := recheckMissingFamilies(ctx, resolver, record.Target, ips, before)
+			ips = append(ips, retained...)
+			recordErr = cmp.Or(recordErr, lookupErr)
 		}
 		if ctx.Err() != nil {
-			return nil, withServer(cmp.Or(failure, ctx.Err()), server)
+			return nil, withServer(cmp.Or(recordErr, ctx.Err()), server)
 		}
-		err = cmp.Or(err, failure)
+		err = cmp.Or(err, recordErr)
 		for _, ip := range ips {
-			endpoints = append(endpoints, discovered{
+			endpoints = append(endpoints, endpoint{
 				netip.AddrPortFrom(ip.Unmap(), record.Port), int(record.Priority), record.Target,
 			})
 		}
@@ -184,11 +184,11 @@ func (k lookupKey) ask(ctx context.Context, server string, before []discovered) 
 	return endpoints, withServer(err, server)
 }
 
-// unconfirmed returns the earlier addresses of a name whose whole family is missing from ips, unless DNS confirms that
-// they are gone. The resolver hides a failed query for one family if the other has records.
-func unconfirmed(
-	ctx context.Context, resolver *net.Resolver, name string, ips []netip.Addr, before []discovered,
-) (kept []netip.Addr, err error) {
+// recheckMissingFamilies returns the earlier addresses of a name whose whole family is missing from ips, unless DNS
+// confirms that they are gone. The resolver hides a failed query for one family if the other has records.
+func recheckMissingFamilies(
+	ctx context.Context, resolver *net.Resolver, name string, ips []netip.Addr, before []endpoint,
+) (retained []netip.Addr, err error) {
 	for _, network := range [...]string{"ip4", "ip6"} {
 		inFamily := func(ip netip.Addr) bool { return ip.Unmap().Is4() == (network == "ip4") }
 		var earlier []netip.Addr
@@ -200,14 +200,14 @@ func unconfirmed(
 		if earlier == nil || slices.ContainsFunc(ips, inFamily) {
 			continue
 		}
-		current, failure := resolver.LookupNetIP(ctx, network, name)
-		if dns, ok := errors.AsType[*net.DNSError](failure); ok && !dns.IsNotFound {
+		current, lookupErr := resolver.LookupNetIP(ctx, network, name)
+		if dns, ok := errors.AsType[*net.DNSError](lookupErr); ok && !dns.IsNotFound {
 			current = earlier
-			err = failure
+			err = lookupErr
 		}
-		kept = append(kept, current...)
+		retained = append(retained, current...)
 	}
-	return kept, err
+	return retained, err
 }
 
 // resolverFor returns a resolver that asks server: an IP address with an optional port.

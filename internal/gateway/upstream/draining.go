@@ -5,11 +5,11 @@ import "slices"
 // retire stops the checks of the trackers that are no longer in use, and keeps them for [Pools.Draining]. Even an idle
 // one stays until the next call, because a request that has the old pool may still choose it. The caller holds mu.
 func (ps *Pools) retire(before map[trackerKey]*tracker) {
-	ps.retired = slices.DeleteFunc(ps.retired, func(h *tracker) bool { return h.requests() == 0 })
-	for key, h := range before {
+	ps.retired = slices.DeleteFunc(ps.retired, func(tr *tracker) bool { return tr.requests() == 0 })
+	for key, tr := range before {
 		if ps.health[key] == nil {
-			h.stopChecks()
-			ps.retired = append(ps.retired, h)
+			tr.stopChecks()
+			ps.retired = append(ps.retired, tr)
 		}
 	}
 }
@@ -19,10 +19,10 @@ func (ps *Pools) Draining(s *Service) map[string]int {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	requests := map[string]int{}
-	for _, h := range ps.retired {
-		own := h.key.namespace == s.Resource.Namespace && h.key.service == s.Resource.Name
-		if n := h.requests(); own && n > 0 {
-			requests[h.key.address] += n
+	for _, tr := range ps.retired {
+		isOfService := tr.key.namespace == s.Resource.Namespace && tr.key.service == s.Resource.Name
+		if n := tr.requests(); isOfService && n > 0 {
+			requests[tr.key.address] += n
 		}
 	}
 	for _, t := range s.pool.Load().targets {

@@ -11,35 +11,35 @@ import (
 )
 
 // reportHealth records that an upstream has become unhealthy or has recovered. The caller holds h.mu.
-func (ps *Pools) reportHealth(h *tracker) {
-	if ps.Traffic == nil || h.key.canary != "" { // a canary has its own report
+func (ps *Pools) reportHealth(tr *tracker) {
+	if ps.Traffic == nil || tr.key.canary != "" { // a canary has its own report
 		return
 	}
 	var err error
-	if problem, _ := h.problem(); problem != "" {
+	if problem, _ := tr.problem(); problem != "" {
 		err = errors.New(problem)
 	}
-	subject := event.Subject{Namespace: h.key.namespace, Task: "upstream", Name: h.key.address + " of " + h.key.service}
+	subject := event.Subject{Namespace: tr.key.namespace, Task: "upstream", Name: tr.key.address + " of " + tr.key.service}
 	ps.Traffic.Events.Set(subject, err, func() bool {
 		ps.mu.Lock()
 		defer ps.mu.Unlock()
-		return ps.health[h.key] == h
+		return ps.health[tr.key] == tr
 	})
 }
 
 // reportLookup records the latest result of a lookup in each namespace that uses it.
 func (ps *Pools) reportLookup(l *lookup, before *lookupResult) {
-	now := l.result.Load()
-	moved := len(before.endpoints) > 0 && !slices.Equal(now.endpoints, before.endpoints)
-	notable := moved || now.err != nil || before.err != nil
+	latest := l.result.Load()
+	changed := len(before.endpoints) > 0 && !slices.Equal(latest.endpoints, before.endpoints)
+	notable := changed || latest.err != nil || before.err != nil
 	if ps.Traffic == nil || !notable {
 		return
 	}
 	for namespace := range ps.namespacesOf(l) {
 		subject := event.Subject{Namespace: namespace, Task: "discovery", Name: l.key.host}
-		ps.Traffic.Events.Set(subject, now.err, func() bool { return ps.namespacesOf(l)[namespace] })
-		if moved {
-			ps.Traffic.Events.Add(time.Now(), event.Changed, subject, describeMove(before.addresses(), now.addresses()))
+		ps.Traffic.Events.Set(subject, latest.err, func() bool { return ps.namespacesOf(l)[namespace] })
+		if changed {
+			ps.Traffic.Events.Add(time.Now(), event.Changed, subject, describeAddressChange(before.addresses(), latest.addresses()))
 		}
 	}
 }
@@ -60,7 +60,7 @@ func (ps *Pools) namespacesOf(l *lookup) map[string]bool {
 func (ps *Pools) reportInstances(list [2]string, before, now []string) {
 	if ps.Traffic != nil && len(before) > 0 && !slices.Equal(before, now) {
 		subject := event.Subject{Namespace: list[0], Task: "instances", Name: list[1]}
-		ps.Traffic.Events.Add(time.Now(), event.Changed, subject, describeMove(before, now))
+		ps.Traffic.Events.Add(time.Now(), event.Changed, subject, describeAddressChange(before, now))
 	}
 }
 
@@ -71,14 +71,14 @@ func (r *lookupResult) addresses() (all []string) {
 	return all
 }
 
-func describeMove(before, now []string) string {
+func describeAddressChange(before, now []string) string {
 	return fmt.Sprintf("new addresses (%d before, %d now)", len(before), len(now)) +
 		listMissing("; added ", now, before) + listMissing("; removed ", before, now)
 }
 
 // listMissing returns a label and the first few addresses that others lacks, or "" if it has them all.
 func listMissing(label string, addresses, others []string) string {
-	const listed = 4
+	const maxListed = 4
 	others = slices.Sorted(slices.Values(others))
 	missing := slices.DeleteFunc(slices.Clone(addresses), func(address string) bool {
 		_, found := slices.BinarySearch(others, address)
@@ -87,8 +87,8 @@ func listMissing(label string, addresses, others []string) string {
 	if len(missing) == 0 {
 		return ""
 	}
-	if len(missing) > listed {
-		missing = append(missing[:listed], "…")
+	if len(missing) > maxListed {
+		missing = append(missing[:maxListed], "…")
 	}
 	return label + strings.Join(missing, ", ")
 }

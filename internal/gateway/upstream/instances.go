@@ -75,7 +75,7 @@ func (ps *Pools) instancesOf(s *Service, options *Options) []string {
 
 // atInstances returns a configured target at each address of a list.
 func (t *Target) atInstances(addresses []string) []*Target {
-	template := t.at(discovered{}, false)
+	template := t.at(endpoint{}, false)
 	targets := make([]*Target, len(addresses))
 	for i, address := range addresses {
 		_, noIP := netip.ParseAddrPort(address)

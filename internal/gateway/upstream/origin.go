@@ -12,5 +12,5 @@ func (ps *Pools) Origin(req Request, chosen *url.URL) http.RoundTripper {
 	req.Hooks = nil
 	req.Steps = nil
 	req.Attempts = nil
-	return &caller{pools: ps, request: req, origin: true, chosen: chosen}
+	return &caller{pools: ps, request: req, origin: true, scriptURL: chosen}
 }

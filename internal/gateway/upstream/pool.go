@@ -100,7 +100,7 @@ func (s *Service) newPool(lookups []*lookup, results []*lookupResult, instances 
 
 // at returns a configured target at a discovered address. The Host header and the TLS name stay those of the URL,
 // less the labels that name an SRV service and protocol.
-func (t *Target) at(e discovered, srv bool) *Target {
+func (t *Target) at(e endpoint, srv bool) *Target {
 	own := *t
 	own.Dial = e.address.String()
 	own.priority = e.priority

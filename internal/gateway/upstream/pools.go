@@ -192,7 +192,7 @@ func (ps *Pools) bindChecks(s *Service, p *pool, t *Target) {
 			h.checker = &checker{activeCheck: active, pools: ps, tracker: h}
 			ps.starting = append(ps.starting, h.checker)
 		}
-		h.checker.subject.Store(&subject{t, p.proxied})
+		h.checker.upstream.Store(&checkedUpstream{t, p.proxied})
 	}
 }
 
@@ -209,11 +209,11 @@ func (ps *Pools) startChecks() {
 }
 
 // stopChecks ends the active checks. The caller holds Pools.mu.
-func (h *tracker) stopChecks() {
-	if h.checker != nil && h.checker.stop != nil {
-		h.checker.stop()
+func (tr *tracker) stopChecks() {
+	if tr.checker != nil && tr.checker.stop != nil {
+		tr.checker.stop()
 	}
-	h.checker = nil
+	tr.checker = nil
 }
 
 // Close ends discovery and health checks.

@@ -43,10 +43,10 @@ func (s *Service) ForReplay() *Service {
 func (x *Exchange) Replay(
 	req *http.Request, respond func(*http.Request) (*http.Response, error),
 ) (*http.Response, error) {
-	x.take(x.targets[0], false)
+	x.beginAttempt(x.targets[0], false)
 	res, err := respond(x.request(req.Context(), req, false))
 	if err != nil {
-		err = x.describe(err)
+		err = x.withAddress(err)
 		x.conclude(verdict{outcome: tail.Upstream, fault: &Fault{URL: x.target.label(), Err: err}})
 		return nil, err
 	}

@@ -15,7 +15,7 @@ import (
 // gets that when the exchange ends.
 func (x *Exchange) deliver(res *http.Response) error {
 	x.timeouts.upload.unlimit()
-	if x.pending {
+	if x.awaitsResult {
 		v := x.judgeStatus(res.StatusCode)
 		if x.tracker != nil && v.evidence == healthy {
 			x.tracker.responded(x.began)

@@ -135,47 +135,47 @@ type countedFailure struct {
 }
 
 // backOff doubles the time until the next probe. The caller holds mu.
-func (h *tracker) backOff(now time.Time) {
-	h.interval = min(max(2*h.interval, firstSkip), maxSkip)
-	h.until = now.Add(h.interval)
+func (tr *tracker) backOff(now time.Time) {
+	tr.interval = min(max(2*tr.interval, firstSkip), maxSkip)
+	tr.until = now.Add(tr.interval)
 }
 
-func (h *tracker) condition() condition { return condition(h.state.Load()) }
+func (tr *tracker) condition() condition { return condition(tr.state.Load()) }
 
 // set adds or removes a condition, and logs a change in the result of the health checks. The caller holds mu.
-func (h *tracker) set(c condition, on bool) {
-	before := h.condition()
+func (tr *tracker) set(c condition, on bool) {
+	before := tr.condition()
 	after := before &^ c
 	if on {
 		after |= c
 	}
-	h.state.Store(uint32(after))
+	tr.state.Store(uint32(after))
 	if (before^after)&(skipped|condemned) != 0 {
-		h.report(h)
+		tr.report(tr)
 	}
 	switch {
 	case before&condemned == 0 && after&condemned != 0:
-		h.outSince = time.Now()
-		h.log().Warn(
+		tr.outSince = time.Now()
+		tr.log().Warn(
 			"upstream fails its health checks",
-			zap.String("last_active_check", h.lastCheck),
-			zap.Int("recent_failures", len(h.counted)),
+			zap.String("last_active_check", tr.lastCheck),
+			zap.Int("recent_failures", len(tr.counted)),
 		)
 	case before&condemned != 0 && after&condemned == 0:
-		h.log().Info("upstream passes its health checks again")
+		tr.log().Info("upstream passes its health checks again")
 	}
 }
 
 // forCanary returns the tracker for the requests of a canary that shares the service with the baseline.
-func (h *tracker) forCanary(id string) *tracker {
+func (tr *tracker) forCanary(id string) *tracker {
 	for {
-		before := h.canary.Load()
+		before := tr.canary.Load()
 		if before != nil && before.key.canary == id {
 			return before
 		}
-		own := &tracker{key: h.key, logger: h.logger, report: h.report}
+		own := &tracker{key: tr.key, logger: tr.logger, report: tr.report}
 		own.key.canary = id
-		if h.canary.CompareAndSwap(before, own) {
+		if tr.canary.CompareAndSwap(before, own) {
 			return own
 		}
 	}
@@ -183,185 +183,185 @@ func (h *tracker) forCanary(id string) *tracker {
 
 // probe reports whether a probe of a skipped upstream is due. With claim, the caller's next attempt becomes that probe,
 // and the caller must call endProbe.
-func (h *tracker) probe(now time.Time, claim bool) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.probing || now.Before(h.until) {
+func (tr *tracker) probe(now time.Time, claim bool) bool {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	if tr.probing || now.Before(tr.until) {
 		return false
 	}
-	h.probing = claim
+	tr.probing = claim
 	return true
 }
 
 // endProbe delays the next probe if this one has failed.
-func (h *tracker) endProbe(failed bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.probing = false
-	if failed && h.condition()&skipped != 0 {
-		h.backOff(time.Now())
+func (tr *tracker) endProbe(failed bool) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	tr.probing = false
+	if failed && tr.condition()&skipped != 0 {
+		tr.backOff(time.Now())
 	}
 }
 
 // lostAgain records the loss of a reused connection. It reports whether one was lost before this attempt began, with no
 // complete response since. That is no longer a race with the upstream's idle timeout.
-func (h *tracker) lostAgain(began time.Time) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if served := h.served.Load(); h.lostAt.IsZero() || served != h.lostAfter {
-		h.lostAt = time.Now()
-		h.lostAfter = served
+func (tr *tracker) lostAgain(began time.Time) bool {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	if served := tr.served.Load(); tr.lostAt.IsZero() || served != tr.lostAfter {
+		tr.lostAt = time.Now()
+		tr.lostAfter = served
 		return false
 	}
-	return began.After(h.lostAt)
+	return began.After(tr.lostAt)
 }
 
 // responded records an acceptable response header. That ends the skipping, because the body may be an endless stream.
 // The streak ends only with a complete response.
-func (h *tracker) responded(began time.Time) {
-	if h.condition()&skipped == 0 {
+func (tr *tracker) responded(began time.Time) {
+	if tr.condition()&skipped == 0 {
 		return
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
 	// Skipping lasts at least firstSkip, which also limits how often a flapping upstream is logged.
-	if h.condition()&skipped != 0 && began.Sub(h.since) >= firstSkip {
-		h.log().Info("upstream is healthy again", zap.Duration("after", time.Since(h.since)))
-		h.since = began
-		h.set(skipped, false)
+	if tr.condition()&skipped != 0 && began.Sub(tr.since) >= firstSkip {
+		tr.log().Info("upstream is healthy again", zap.Duration("after", time.Since(tr.since)))
+		tr.since = began
+		tr.set(skipped, false)
 	}
 }
 
 // succeeded records a complete response.
-func (h *tracker) succeeded() {
-	h.served.Add(1)
-	if h.condition()&(failing|skipped) != failing {
+func (tr *tracker) succeeded() {
+	tr.served.Add(1)
+	if tr.condition()&(failing|skipped) != failing {
 		return
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.condition()&skipped == 0 {
-		h.streak = 0
-		h.interval = 0
-		h.set(failing, false)
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	if tr.condition()&skipped == 0 {
+		tr.streak = 0
+		tr.interval = 0
+		tr.set(failing, false)
 	}
 }
 
 // failed records a failure that counts toward skipping the upstream.
-func (h *tracker) failed(began time.Time, cause error, unreachable bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if began.Before(h.since) {
+func (tr *tracker) failed(began time.Time, cause error, unreachable bool) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	if began.Before(tr.since) {
 		return
 	}
-	h.streak, h.reason, h.unreachable = h.streak+1, cause.Error(), unreachable
-	h.set(failing, true)
-	if h.condition()&skipped == 0 && (unreachable || h.streak >= maxFails) {
-		h.since = time.Now()
-		h.backOff(h.since)
-		h.set(skipped, true)
-		h.log().Warn("upstream is unhealthy", zap.Error(cause))
+	tr.streak, tr.reason, tr.unreachable = tr.streak+1, cause.Error(), unreachable
+	tr.set(failing, true)
+	if tr.condition()&skipped == 0 && (unreachable || tr.streak >= maxFails) {
+		tr.since = time.Now()
+		tr.backOff(tr.since)
+		tr.set(skipped, true)
+		tr.log().Warn("upstream is unhealthy", zap.Error(cause))
 	}
 }
 
 // count adds a failure to the passive checks.
-func (h *tracker) count(checks *passiveCheck, certain bool) {
+func (tr *tracker) count(checks *passiveCheck, certain bool) {
 	if !checks.counts() {
 		return
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.maxFails = max(checks.MaxFails, 1)
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	tr.maxFails = max(checks.MaxFails, 1)
 	if certain {
-		h.certain++
+		tr.certain++
 	}
-	h.remember(append(h.counted, countedFailure{time.Now().Add(time.Duration(checks.FailDuration)), certain}))
+	tr.remember(append(tr.counted, countedFailure{time.Now().Add(time.Duration(checks.FailDuration)), certain}))
 }
 
 // remember replaces the failures of the passive checks. The caller holds mu.
-func (h *tracker) remember(counted []countedFailure) {
-	h.counted = counted
-	h.recent.Store(int64(len(counted)))
-	h.set(demoted, len(counted) > 0 && len(counted) >= h.maxFails)
-	h.set(ejected, h.certain > 0 && h.certain >= h.maxFails)
-	if h.expiry != nil {
-		h.expiry.Stop()
+func (tr *tracker) remember(counted []countedFailure) {
+	tr.counted = counted
+	tr.recent.Store(int64(len(counted)))
+	tr.set(demoted, len(counted) > 0 && len(counted) >= tr.maxFails)
+	tr.set(ejected, tr.certain > 0 && tr.certain >= tr.maxFails)
+	if tr.expiry != nil {
+		tr.expiry.Stop()
 	}
 	if len(counted) > 0 {
-		h.expiry = time.AfterFunc(time.Until(counted[0].expires), h.expire)
+		tr.expiry = time.AfterFunc(time.Until(counted[0].expires), tr.expire)
 	}
 }
 
-func (h *tracker) expire() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	left := h.counted
+func (tr *tracker) expire() {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	left := tr.counted
 	for now := time.Now(); len(left) > 0 && !now.Before(left[0].expires); {
 		if left[0].certain {
-			h.certain--
+			tr.certain--
 		}
 		left = left[1:]
 	}
-	h.remember(left)
+	tr.remember(left)
 }
 
 // forgetChecks drops the results of active and passive checks.
-func (h *tracker) forgetChecks() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.lastCheck = ""
-	h.certain = 0
-	h.remember(nil)
-	h.set(down|unready, false)
+func (tr *tracker) forgetChecks() {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	tr.lastCheck = ""
+	tr.certain = 0
+	tr.remember(nil)
+	tr.set(down|unready, false)
 }
 
-func (h *tracker) log() *zap.Logger {
-	log := h.logger().With(zap.String("namespace", h.key.namespace), zap.String("service", h.key.service),
-		zap.String("url", h.key.url), zap.String("address", h.key.address))
-	if h.key.canary != "" {
-		return log.With(zap.String("canary", h.key.canary))
+func (tr *tracker) log() *zap.Logger {
+	log := tr.logger().With(zap.String("namespace", tr.key.namespace), zap.String("service", tr.key.service),
+		zap.String("url", tr.key.url), zap.String("address", tr.key.address))
+	if tr.key.canary != "" {
+		return log.With(zap.String("canary", tr.key.canary))
 	}
 	return log
 }
 
 // requests counts those in flight, including a canary's.
-func (h *tracker) requests() int {
-	n := h.inFlight.Load()
-	if canary := h.canary.Load(); canary != nil {
+func (tr *tracker) requests() int {
+	n := tr.inFlight.Load()
+	if canary := tr.canary.Load(); canary != nil {
 		n += canary.inFlight.Load()
 	}
 	return int(n)
 }
 
 // describe fills in the state of the upstream.
-func (h *tracker) describe(to *TargetHealth) {
-	to.Label, to.Requests, to.Failures = h.key.url, h.requests(), h.failures.Load()
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	c := h.condition()
-	to.Fails = max(h.streak, len(h.counted))
-	to.Counted = len(h.counted)
+func (tr *tracker) describe(to *TargetHealth) {
+	to.Label, to.Requests, to.Failures = tr.key.url, tr.requests(), tr.failures.Load()
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	c := tr.condition()
+	to.Fails = max(tr.streak, len(tr.counted))
+	to.Counted = len(tr.counted)
 	to.Ejected = c&condemned != 0
 	if c&(skipped|condemned) != 0 {
 		to.Healthy = false
-		to.Error, to.Since = h.problem()
+		to.Error, to.Since = tr.problem()
 	}
 }
 
 // problem says why and since when the upstream is unhealthy. It returns "" for a healthy one. The caller holds mu.
-func (h *tracker) problem() (text string, since time.Time) {
-	switch c := h.condition(); {
+func (tr *tracker) problem() (text string, since time.Time) {
+	switch c := tr.condition(); {
 	case c&skipped != 0:
-		return h.reason, h.since
+		return tr.reason, tr.since
 	case c&condemned == 0:
 		return "", since
 	}
 	text = "fails its health checks"
-	if h.lastCheck != "" {
-		text += "; last active check: " + h.lastCheck
+	if tr.lastCheck != "" {
+		text += "; last active check: " + tr.lastCheck
 	}
-	if len(h.counted) > 0 {
-		text += "; recent passive failures: " + strconv.Itoa(len(h.counted))
+	if len(tr.counted) > 0 {
+		text += "; recent passive failures: " + strconv.Itoa(len(tr.counted))
 	}
-	return text, h.outSince
+	return text, tr.outSince
 }

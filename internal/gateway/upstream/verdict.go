@@ -111,11 +111,11 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (verdict, error)
 	// An empty case leaves the evidence inconclusive.
 	switch {
 	case ctx.Err() != nil:
-		return x.judgeDeparture(upload), x.describe(fmt.Errorf(
+		return x.judgeDeparture(upload), x.withAddress(fmt.Errorf(
 			"the client left after %s without a response: %w", x.waited.Round(time.Millisecond), err,
 		))
 	case x.Stage == http1.Rejected && !timedOut:
-		return verdict{outcome: tail.Gateway, status: http.StatusBadGateway}, x.describe(err)
+		return verdict{outcome: tail.Gateway, status: http.StatusBadGateway}, x.withAddress(err)
 	case x.Refused:
 		v.evidence = troubled
 	case x.Stage == http1.Connecting && queued:
@@ -123,7 +123,7 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (verdict, error)
 		v.evidence = unreachable
 	case timedOut && upload.unfinished && failedIn(err, "read"): // read_timeout also runs during an upload
 	case x.Stage == http1.Connecting, timedOut:
-		v.evidence = x.suspicion(!x.passive().tooSlow(x.waited)) // unhealthy_latency applies even if others were served
+		v.evidence = x.suspicion(!x.passiveCheck().tooSlow(x.waited)) // unhealthy_latency applies even if others were served
 	case upload.slow: // upstreams close connections to slow clients
 	case closedAsIdle && x.tracker != nil && !x.tracker.lostAgain(x.began):
 	case upload.unfinished: // an upstream may also reject an upload by closing
@@ -131,7 +131,7 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (verdict, error)
 	default:
 		v.evidence = x.suspicion(x.waited >= longWait)
 	}
-	v.fault = &Fault{URL: x.target.label(), Err: x.describe(err), Overdue: timedOut && x.Stage == http1.Sent}
+	v.fault = &Fault{URL: x.target.label(), Err: x.withAddress(err), Overdue: timedOut && x.Stage == http1.Sent}
 	return v, v.fault.Err
 }
 
@@ -170,7 +170,7 @@ func (x *Exchange) judgeDeparture(upload progress) verdict {
 	v.outcome = tail.Upstream
 	v.fault = &Fault{
 		URL: x.target.label(),
-		Err: x.describe(fmt.Errorf(
+		Err: x.withAddress(fmt.Errorf(
 			"no response within the %s that the client waited", x.waited.Round(time.Millisecond),
 		)),
 	}
@@ -207,7 +207,7 @@ func (x *Exchange) judgeStatus(status int) verdict {
 	if v.outcome == tail.Upstream || v.evidence != healthy {
 		v.fault = &Fault{URL: x.target.label(), Status: status}
 	}
-	if checks := x.passive(); checks.counts() {
+	if checks := x.passiveCheck(); checks.counts() {
 		upload := x.timeouts.upload.progress()
 		clientAtFault := upload.err != nil || upload.waiting
 		v.listed = !clientAtFault && (checks.listsStatus(status) || checks.tooSlow(x.waited))
@@ -233,7 +233,7 @@ func (x *Exchange) judgeBody(ctx context.Context, end bodyEnd) verdict {
 		v = verdict{outcome: tail.Upstream, status: http.StatusBadGateway, replaces: true}
 		v.fault = &Fault{
 			URL: x.target.label(),
-			Err: x.describe(fmt.Errorf("the response with status %d broke off: %w", end.status, end.err)),
+			Err: x.withAddress(fmt.Errorf("the response with status %d broke off: %w", end.status, end.err)),
 		}
 		if !end.heldUp && !upload.slow { // upstreams close connections to slow clients
 			v.evidence = x.suspicion(time.Since(x.began) >= longWait)
@@ -248,13 +248,13 @@ func (x *Exchange) judgeGRPC(code *grpcCode) verdict {
 	if code.status >= http.StatusInternalServerError {
 		v.outcome, v.fault = tail.Upstream, &Fault{URL: x.target.label(), Err: errors.New("gRPC status " + code.name)}
 	}
-	v.listed = !code.clients && x.passive().listsStatus(code.status)
+	v.listed = !code.clients && x.passiveCheck().listsStatus(code.status)
 	return v
 }
 
 // record applies the verdict on the current attempt.
 func (x *Exchange) record(v verdict) {
-	x.pending = false
+	x.awaitsResult = false
 	svc := x.Service.Resource
 	key := traffic.Key{Kind: traffic.Service, Namespace: svc.Namespace, Name: svc.Name}
 	meter := &x.Service.Stats.meter
@@ -265,7 +265,7 @@ func (x *Exchange) record(v verdict) {
 	x.conclude(v)
 	if v.evidence == unreachable {
 		for _, l := range x.pool.lookups {
-			l.hurry()
+			l.refreshSoon()
 		}
 	}
 	if x.tracker != nil {
@@ -320,9 +320,9 @@ func (x *Exchange) recordHealth(v verdict) {
 	}
 	switch {
 	case v.evidence == unreachable:
-		h.count(x.passive(), true)
+		h.count(x.passiveCheck(), true)
 	case v.listed: // the request may be the cause if it was only slow, or has already failed elsewhere
-		h.count(x.passive(), len(x.blamed) == 1 && x.passive().listsStatus(v.status))
+		h.count(x.passiveCheck(), len(x.blamed) == 1 && x.passiveCheck().listsStatus(v.status))
 	case v.evidence == suspect:
 		x.suspects = append(x.suspects, h)
 	}
@@ -333,7 +333,7 @@ func (x *Exchange) recordHealth(v verdict) {
 func (x *Exchange) countSuspects(responded bool) {
 	if responded || len(x.suspects) == 1 {
 		for _, h := range x.suspects {
-			h.count(x.passive(), false)
+			h.count(x.passiveCheck(), false)
 		}
 	}
 	x.suspects = nil
