@@ -123,7 +123,8 @@ func (t *Target) withScheme(scheme string) *Target {
 	checked.Transport.TLS = scheme == "https"
 	checked.Transport.HTTP2 = scheme == "h2c"
 	if checked.Transport.TLS {
-		checked.Scheme, checked.Transport.ServerName = scheme, (&url.URL{Host: t.Host}).Hostname()
+		checked.Scheme = scheme
+		checked.Transport.ServerName = (&url.URL{Host: t.Host}).Hostname()
 	} else if t.Transport.TLS {
 		checked.auth = nil // a credential that is meant for TLS must not travel without it
 	}
@@ -155,7 +156,8 @@ func (c *checker) send(ctx context.Context, p *probe) (result string, passed boo
 		return urlErr.Err.Error(), false
 	}
 	defer res.Body.Close() //nolint:errcheck // it has been read
-	result, passed = "status "+strconv.Itoa(res.StatusCode), statusMatches(res.StatusCode, cmp.Or(c.ExpectStatus, 2))
+	result = "status " + strconv.Itoa(res.StatusCode)
+	passed = statusMatches(res.StatusCode, cmp.Or(c.ExpectStatus, 2)) // 2 stands for any 2xx
 	body := io.LimitReader(res.Body, cmp.Or(c.MaxSize, maxCheckBody))
 	if !passed || c.ExpectBody == nil {
 		_, _ = io.Copy(io.Discard, body) // so that the connection can be reused

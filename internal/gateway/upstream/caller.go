@@ -73,7 +73,8 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	x := c.pools.NewExchange(r.Context(), c.request)
 	forwarder := c.pools.options.Load().Scripted
-	x.Attempts, x.Traced = new(Attempts), telemetry.Traced(r.Context())
+	x.Attempts = new(Attempts)
+	x.Traced = telemetry.Traced(r.Context())
 	if err := x.Redirect(c.scriptURL); err != nil {
 		return nil, err
 	}
@@ -84,7 +85,7 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 		return c.send(sender, x, r)
 	}
 	pipe := newResponsePipe(r)
-	// Otherwise the forwarder would wait forever for a script that does not read the body.
+	// Closing the pipe keeps the forwarder from waiting forever for a script that does not read the body.
 	stopAfterFunc := context.AfterFunc(r.Context(), func() { _ = pipe.body.CloseWithError(context.Cause(r.Context())) })
 	go pipe.serve(c.pools.log(), func() error {
 		defer stopAfterFunc()
@@ -157,8 +158,11 @@ type responsePipe struct {
 func newResponsePipe(r *http.Request) *responsePipe {
 	body, w := io.Pipe()
 	return &responsePipe{
-		header: http.Header{}, body: w, headerWritten: make(chan struct{}), failed: make(chan error, 1),
-		res: &http.Response{Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Body: body, Request: r},
+		header:        http.Header{},
+		res:           &http.Response{Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Body: body, Request: r},
+		body:          w,
+		headerWritten: make(chan struct{}),
+		failed:        make(chan error, 1),
 	}
 }
 
@@ -187,8 +191,11 @@ func (rp *responsePipe) WriteHeader(status int) {
 	if rp.res.StatusCode != 0 || (status >= 100 && status <= 199) {
 		return
 	}
-	rp.res.StatusCode, rp.res.Status = status, statusLine(status)
-	rp.res.Header, rp.res.ContentLength = rp.header.Clone(), httpmsg.ContentLength(rp.header)
+
+	rp.res.StatusCode = status
+	rp.res.Status = statusLine(status)
+	rp.res.Header = rp.header.Clone()
+	rp.res.ContentLength = httpmsg.ContentLength(rp.header)
 	close(rp.headerWritten)
 }
 
@@ -207,7 +214,8 @@ func (rp *responsePipe) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 		return nil, nil, http.ErrNotSupported
 	}
 	handlerEnd, callerEnd := net.Pipe()
-	rp.res.StatusCode, rp.res.Status = http.StatusSwitchingProtocols, statusLine(http.StatusSwitchingProtocols)
+	rp.res.StatusCode = http.StatusSwitchingProtocols
+	rp.res.Status = statusLine(http.StatusSwitchingProtocols)
 	rp.res.Header = http.Header{}
 	rp.res.Body = callerEnd
 	for name, values := range rp.header { // the proxy spells them as RFC 6455 does

@@ -90,7 +90,8 @@ func (a *serviceAuth) current(ctx context.Context) (*Credentials, error) {
 	if a.overlay != nil {
 		view = a.overlay.View(overlay.InCanary)
 	}
-	c, ctx := &Credentials{index: index}, view.With(ctx)
+	c := &Credentials{index: index}
+	ctx = view.With(ctx)
 	if err := errors.Join(a.readCredential(ctx, c), a.readCertificate(ctx, c, last)); err != nil {
 		return nil, err
 	}

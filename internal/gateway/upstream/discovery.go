@@ -106,7 +106,7 @@ func (l *lookup) refresh(ctx context.Context, ps *Pools) {
 		endpoints = before.endpoints
 		l.refreshSoon()
 	}
-	l.result.Store(&lookupResult{endpoints, err})
+	l.result.Store(&lookupResult{endpoints: endpoints, err: err})
 	ps.reportLookup(l, before)
 	switch {
 	case err != nil && before.err == nil:
@@ -125,7 +125,8 @@ func (l *lookup) refresh(ctx context.Context, ps *Pools) {
 // resolve asks the DNS servers in order, until one has the name. A list that is too long is cut, with an error.
 func (k lookupKey) resolve(ctx context.Context, before []endpoint) (endpoints []endpoint, err error) {
 	for server := range strings.SplitSeq(k.servers, ",") {
-		if endpoints, err = k.query(ctx, server, before); len(endpoints) > 0 {
+		endpoints, err = k.query(ctx, server, before)
+		if len(endpoints) > 0 {
 			break
 		}
 	}
@@ -173,7 +174,9 @@ func (k lookupKey) query(ctx context.Context, server string, before []endpoint) 
 		err = cmp.Or(err, recordErr)
 		for _, ip := range ips {
 			endpoints = append(endpoints, endpoint{
-				netip.AddrPortFrom(ip.Unmap(), record.Port), int(record.Priority), record.Target,
+				address:  netip.AddrPortFrom(ip.Unmap(), record.Port),
+				priority: int(record.Priority),
+				name:     record.Target,
 			})
 		}
 	}
