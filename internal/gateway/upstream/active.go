@@ -22,10 +22,10 @@ import (
 const (
 	checkInterval = 30 * time.Second
 	checkTimeout  = 5 * time.Second
-	maxCheckBody  = 64 << 20 // without max_size
+	maxCheckBody  = 64 << 20 // applies unless max_size is set
 )
 
-// activeCheck is health_checks.active.
+// activeCheck holds the settings of health_checks.active.
 type activeCheck struct {
 	URI             string            `json:"uri"`
 	Scheme          string            `json:"scheme"`
@@ -54,22 +54,25 @@ type Prober interface {
 // checker runs the active checks of one upstream, one at a time.
 type checker struct {
 	*activeCheck
-	pools           *Pools
-	tracker         *tracker
-	upstream        atomic.Pointer[checkedUpstream]
-	stop            context.CancelFunc // nil until it has started
-	contraryResults int                // results in a row that contradict the state of the upstream
+	pools    *Pools
+	tracker  *tracker
+	upstream atomic.Pointer[checkedUpstream]
+	stop     context.CancelFunc // nil until it has started
+
+	contraryResults int // results in a row that contradict the upstream's current state
 }
 
-// checkedUpstream is the current version of the upstream that is checked.
+// checkedUpstream is the current version of the upstream that a checker checks.
 type checkedUpstream struct {
 	target  *Target
 	service *Proxied
 }
 
+// run checks the upstream at once and then at every interval, until ctx ends.
 func (c *checker) run(ctx context.Context) {
 	ticker := time.NewTicker(cmp.Or(time.Duration(c.Interval), checkInterval))
 	defer ticker.Stop()
+
 	// The upstream may be a site of this process that is not listening yet. A first check that is refused during
 	// startup therefore does not count, and is repeated when startup ends.
 	for starting := c.pools.options.Load().starting(); ; starting = nil {
@@ -83,6 +86,7 @@ func (c *checker) run(ctx context.Context) {
 				prober.Changed(p.address, passed)
 			}
 		}
+
 		select {
 		case <-ticker.C:
 		case <-repeat:
@@ -96,13 +100,15 @@ func (c *checker) run(ctx context.Context) {
 func (c *checker) check(ctx context.Context, p *probe) (result string, passed bool) {
 	p.address = p.target.authority()
 	if c.Port != 0 {
-		host, _, _ := net.SplitHostPort(p.address) // it was joined from them
+		host, _, _ := net.SplitHostPort(p.address) // the address was built by net.JoinHostPort
 		p.address = net.JoinHostPort(host, strconv.Itoa(c.Port))
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(time.Duration(c.Timeout), checkTimeout))
 	defer cancel()
 	p.target = p.target.withScheme(c.Scheme)
 	result, passed = c.send(ctx, p)
+
 	// Without TLS, no version is negotiated, and the second port of a gRPC server often speaks only HTTP/1.1.
 	assumedH2C := c.Scheme == "" && p.target.Transport.HTTP2 && !p.target.Transport.TLS
 	if assumedH2C && p.refused && p.address != p.target.authority() {
@@ -117,11 +123,13 @@ func (t *Target) withScheme(scheme string) *Target {
 	if scheme == "" {
 		return t
 	}
+
 	checked := *t
 	checked.Scheme = "http"
 	checked.Transport.OwnScheme = true
 	checked.Transport.TLS = scheme == "https"
 	checked.Transport.HTTP2 = scheme == "h2c"
+
 	if checked.Transport.TLS {
 		checked.Scheme = scheme
 		checked.Transport.ServerName = (&url.URL{Host: t.Host}).Hostname()
@@ -140,6 +148,7 @@ func (c *checker) send(ctx context.Context, p *probe) (result string, passed boo
 	if err != nil {
 		return err.Error(), false
 	}
+
 	for name, values := range c.Headers {
 		for _, value := range values {
 			req.Header.Add(name, value)
@@ -147,15 +156,17 @@ func (c *checker) send(ctx context.Context, p *probe) (result string, passed boo
 	}
 	req.Host = cmp.Or(req.Header.Get("Host"), p.target.Host)
 	req.Header.Del("Host")
+
 	client := http.Client{Transport: p}
 	if !c.FollowRedirects {
 		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	}
 	res, err := client.Do(req)
-	if urlErr, ok := errors.AsType[*url.Error](err); ok { // whose URL may hold a key
+	if urlErr, ok := errors.AsType[*url.Error](err); ok { // unwrapped, because its URL may hold a key
 		return urlErr.Err.Error(), false
 	}
 	defer res.Body.Close() //nolint:errcheck // it has been read
+
 	result = "status " + strconv.Itoa(res.StatusCode)
 	passed = statusMatches(res.StatusCode, cmp.Or(c.ExpectStatus, 2)) // 2 stands for any 2xx
 	body := io.LimitReader(res.Body, cmp.Or(c.MaxSize, maxCheckBody))
@@ -163,6 +174,7 @@ func (c *checker) send(ctx context.Context, p *probe) (result string, passed boo
 		_, _ = io.Copy(io.Discard, body) // so that the connection can be reused
 		return result, passed
 	}
+
 	switch data, err := io.ReadAll(body); {
 	case err != nil:
 		return result + ", but the body broke off: " + err.Error(), false
@@ -180,13 +192,19 @@ func (c *checker) record(ctx context.Context, result string, passed, connected b
 	if ctx.Err() != nil { // the checker has been stopped
 		return false
 	}
+
+	// An upstream is unready if its very first check fails, and stays so until a check passes.
 	if passed || tr.lastCheck == "" {
 		tr.set(unready, !passed)
 	}
 	tr.lastCheck = result
+
+	// The check has reached an upstream that is skipped as unreachable, so the skip shrinks to its shortest length.
 	if connected && tr.condition()&skipped != 0 && tr.unreachable {
 		tr.until = tr.since.Add(firstSkip)
 	}
+
+	// The state changes after enough results in a row that contradict it.
 	needed := math.MaxInt
 	switch isDown := tr.condition()&down != 0; {
 	case passed && isDown:
@@ -194,12 +212,13 @@ func (c *checker) record(ctx context.Context, result string, passed, connected b
 	case !passed && !isDown:
 		needed = c.Fails
 	default:
-		c.contraryResults = -1
+		c.contraryResults = -1 // the increment below makes it 0
 	}
 	c.contraryResults++
 	if c.contraryResults < needed {
 		return false
 	}
+
 	c.contraryResults = 0
 	tr.set(down, !passed)
 	return true
@@ -210,7 +229,7 @@ type probe struct {
 	checkedUpstream
 	prober    Prober
 	address   string
-	connected bool // to the upstream's own port
+	connected bool // a request has reached the upstream's own port
 	refused   bool // the connection failed before the check timed out
 }
 
@@ -220,10 +239,11 @@ func (p *probe) RoundTrip(req *http.Request) (*http.Response, error) {
 	var credentials *Credentials
 	isOwnAddress := req.URL.Host == p.target.authority()
 	if isOwnAddress || req.Response == nil {
-		// Without them the check is sent anyway: a missing secret is reported elsewhere, and is no fault of the
+		// Without credentials the check is sent anyway: a missing secret is reported elsewhere, and is no fault of the
 		// upstream.
 		credentials, _ = p.target.auth.current(req.Context())
 	}
+
 	out := req.Clone(req.Context())
 	if out.Host == "" {
 		out.Host = req.URL.Host
@@ -233,12 +253,15 @@ func (p *probe) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	out.URL.Scheme = p.target.Scheme
 	out.URL.Host = p.address
-	out.Close = !isSafe(out.Method) || out.ContentLength > 0 // it would not be resent if an idle connection were closed
+	// A request that is not safe to resend gets a new connection, because an idle one may have been closed.
+	out.Close = !isSafe(out.Method) || out.ContentLength > 0
+
 	if isOwnAddress {
 		out = credentials.sign(out)
 	}
 	key := credentials.transportKey(p.target)
 	key.SkipVerify = key.TLS && p.service.Service.TLSSkipVerify // also if only the check uses TLS
+
 	res, err := p.prober.Probe(p.service, key, out)
 	p.connected = p.connected || (isOwnAddress && err == nil)
 	p.refused = err != nil && req.Context().Err() == nil // Caddy's DialError hides the exact cause

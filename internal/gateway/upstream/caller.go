@@ -21,8 +21,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
-// Caller returns a transport for the requests of scripts to a service, and the URL with which theirs begin. canary is
-// as in [Request].
+// Caller returns a transport for the requests of scripts to a service, and the base URL of those requests. canary is as
+// in [Request].
 func (ps *Pools) Caller(s *Service, canary string) (base *url.URL, to http.RoundTripper) {
 	base = &url.URL{Scheme: s.targets[0].Scheme, Host: s.targets[0].Host}
 	urlpath.Set(base, strings.TrimSuffix(s.targets[0].path, "/"))
@@ -37,9 +37,11 @@ func AsRoute(to http.RoundTripper, req Request, host string) http.RoundTripper {
 	if !ok { // a rehearsal sends nothing
 		return to
 	}
+
 	if req.Service == nil || req.Service.Resource.Key() != c.request.Service.Resource.Key() {
 		req.Preferred = nil
 	}
+
 	req.Service = c.request.Service
 	req.Canary = c.request.Canary
 	return &caller{pools: c.pools, request: req, relative: true, host: host}
@@ -60,17 +62,18 @@ type caller struct {
 	request   Request
 	relative  bool     // each request has its own path, which begins with that of the service
 	origin    bool     // the requests replace the client's; see [Pools.Origin]
-	host      string   // replaces that of each request, unless it is ""
-	scriptURL *url.URL // by a script, or nil
+	host      string   // replaces the Host of each request, unless it is ""
+	scriptURL *url.URL // the upstream that a script has chosen, or nil
 }
 
 // RoundTrip implements [http.RoundTripper].
 func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = telemetry.InjectTrace(r)
 	if c.host != "" {
-		r = r.WithContext(r.Context())
+		r = r.WithContext(r.Context()) // a shallow copy
 		r.Host = c.host
 	}
+
 	x := c.pools.NewExchange(r.Context(), c.request)
 	forwarder := c.pools.options.Load().Scripted
 	x.Attempts = new(Attempts)
@@ -81,9 +84,11 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 	if c.relative {
 		x.Path = strings.TrimPrefix(r.URL.EscapedPath(), strings.TrimSuffix(x.Service.targets[0].path, "/"))
 	}
+
 	if sender, ok := forwarder.(Sender); ok && x.Proxied() == nil && sender.CanSend(r) {
 		return c.send(sender, x, r)
 	}
+
 	pipe := newResponsePipe(r)
 	// Closing the pipe keeps the forwarder from waiting forever for a script that does not read the body.
 	stopAfterFunc := context.AfterFunc(r.Context(), func() { _ = pipe.body.CloseWithError(context.Cause(r.Context())) })
@@ -95,6 +100,7 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		return x.Forward(pipe, r, forwarder)
 	})
+
 	select {
 	case <-pipe.headerWritten:
 		return pipe.res, nil
@@ -103,7 +109,7 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 }
 
-// wrapError is the error of a request without a response.
+// wrapError returns the error for a request that got no response. It names the service.
 func (c *caller) wrapError(ctx context.Context, err error) error {
 	code := httpmsg.UpstreamError(ctx, err).Status
 	if statusErr, ok := errors.AsType[*httpmsg.StatusError](err); ok {
@@ -112,6 +118,7 @@ func (c *caller) wrapError(ctx context.Context, err error) error {
 	if name := c.request.Service.Resource.Name; !strings.HasPrefix(err.Error(), "service "+name) {
 		err = fmt.Errorf("service %s: %w", name, err)
 	}
+
 	// A 4xx would blame the client for a request that the Worker has made.
 	if c.origin && code >= http.StatusInternalServerError {
 		return &httpmsg.StatusError{Status: code, Err: err}
@@ -139,6 +146,7 @@ func (c *caller) send(sender Sender, x *Exchange, r *http.Request) (*http.Respon
 		x.finish()
 		return nil, c.wrapError(r.Context(), cmp.Or(x.err, err))
 	}
+
 	res.Status = statusLine(res.StatusCode)
 	res.Request = r
 	return res, nil
@@ -146,13 +154,13 @@ func (c *caller) send(sender Sender, x *Exchange, r *http.Request) (*http.Respon
 
 func statusLine(status int) string { return strconv.Itoa(status) + " " + http.StatusText(status) }
 
-// responsePipe turns the output of a running handler into a streaming response.
+// responsePipe is a ResponseWriter that turns the output of a running handler into a streaming response.
 type responsePipe struct {
 	header        http.Header
-	res           *http.Response // once begun is closed
+	res           *http.Response // ready once headerWritten is closed
 	body          *io.PipeWriter
 	headerWritten chan struct{}
-	failed        chan error // why there is no response
+	failed        chan error // receives the error if there is no response
 }
 
 func newResponsePipe(r *http.Request) *responsePipe {
@@ -166,20 +174,23 @@ func newResponsePipe(r *http.Request) *responsePipe {
 	}
 }
 
+// serve runs handler. Its error goes to rp.failed if the response has not begun, and otherwise ends the body.
 func (rp *responsePipe) serve(log *zap.Logger, handler func() error) {
-	err := io.ErrUnexpectedEOF // if it panics, as the reverse proxy does when a body breaks off
+	err := io.ErrUnexpectedEOF // remains if handler panics, as the reverse proxy does when a body breaks off
 	defer func() {
 		if x := recover(); x != nil && x != http.ErrAbortHandler { //nolint:errorlint // it is compared as it is thrown
 			log.Error("a call to a service panicked", zap.Any("panic", x), zap.Stack("stack"))
 			err = fmt.Errorf("panic: %v", x)
 		}
+
 		if rp.res.StatusCode == 0 && err != nil {
 			rp.failed <- err
 			return
 		}
 		rp.WriteHeader(http.StatusOK)
-		_ = rp.body.CloseWithError(err) // it cannot fail; nil is the end
+		_ = rp.body.CloseWithError(err) // it cannot fail, and a nil error means EOF
 	}()
+
 	err = handler()
 }
 
@@ -213,6 +224,7 @@ func (rp *responsePipe) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	if rp.res.StatusCode != 0 {
 		return nil, nil, http.ErrNotSupported
 	}
+
 	handlerEnd, callerEnd := net.Pipe()
 	rp.res.StatusCode = http.StatusSwitchingProtocols
 	rp.res.Status = statusLine(http.StatusSwitchingProtocols)
@@ -221,6 +233,7 @@ func (rp *responsePipe) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	for name, values := range rp.header { // the proxy spells them as RFC 6455 does
 		rp.res.Header[http.CanonicalHeaderKey(name)] = values
 	}
+
 	close(rp.headerWritten)
 	return handlerEnd, bufio.NewReadWriter(bufio.NewReader(handlerEnd), bufio.NewWriter(handlerEnd)), nil
 }

@@ -27,8 +27,8 @@ type Credentials struct {
 	header      string
 	value       []string
 	certificate *tls.Certificate
-	pem         string // that certificate was parsed from
-	index       uint64 // of the store, before reading
+	pem         string // the text that certificate was parsed from
+	index       uint64 // the store's index before the secrets were read
 }
 
 // sign returns r with the credential. It does not modify r, whose header may be logged. A response to TRACE would
@@ -37,6 +37,7 @@ func (c *Credentials) sign(r *http.Request) *http.Request {
 	if c == nil || c.value == nil || r.Method == http.MethodTrace {
 		return r
 	}
+
 	out := *r
 	out.Header = make(http.Header, len(r.Header)+1)
 	maps.Copy(out.Header, r.Header)
@@ -78,15 +79,18 @@ func (a *serviceAuth) current(ctx context.Context) (*Credentials, error) {
 	if a.pools == nil || a.pools.Secrets == nil {
 		return nil, errors.New("secrets are not available here")
 	}
-	index, err := a.pools.Secrets.Applied(ctx) // not that of the table, which writers of secrets do not wait for
+
+	index, err := a.pools.Secrets.Applied(ctx) // not the index of the routing table, which writers of secrets do not wait for
 	if err != nil {
 		return nil, err
 	}
+
 	last := a.last.Load()
 	if last != nil && last.index == index {
 		return last, nil
 	}
-	var view *overlay.View // not that of the request: the result is shared
+
+	var view *overlay.View // not the request's view, because the result is shared
 	if a.overlay != nil {
 		view = a.overlay.View(overlay.InCanary)
 	}
@@ -95,10 +99,12 @@ func (a *serviceAuth) current(ctx context.Context) (*Credentials, error) {
 	if err := errors.Join(a.readCredential(ctx, c), a.readCertificate(ctx, c, last)); err != nil {
 		return nil, err
 	}
+
 	a.last.Store(c)
 	return c, nil
 }
 
+// readCredential sets the header and value of c, if the service has a credential.
 func (a *serviceAuth) readCredential(ctx context.Context, c *Credentials) error {
 	if a.credential.Secret == "" {
 		return nil
@@ -111,7 +117,8 @@ func (a *serviceAuth) readCredential(ctx context.Context, c *Credentials) error 
 	})
 }
 
-// readCertificate keeps the last certificate if it is the same, and so its connections.
+// readCertificate sets the client certificate of c. If the secret is unchanged, it reuses the certificate of last, so
+// that the connections made with it stay in use.
 func (a *serviceAuth) readCertificate(ctx context.Context, c, last *Credentials) error {
 	if a.res.ClientCertificate == "" {
 		return nil
@@ -127,7 +134,7 @@ func (a *serviceAuth) readCertificate(ctx context.Context, c, last *Credentials)
 	})
 }
 
-// readSecret passes a secret to parse.
+// readSecret passes the value of a secret to parse. field is the service's field that names the secret, for errors.
 func (a *serviceAuth) readSecret(ctx context.Context, field, name string, parse func(string) error) error {
 	secret, ok, err := a.pools.Secrets.Secret(ctx, a.res.Namespace, name)
 	switch {
@@ -136,6 +143,7 @@ func (a *serviceAuth) readSecret(ctx context.Context, field, name string, parse 
 	case !ok:
 		return fmt.Errorf("%s: secret %s does not exist", field, name)
 	}
+
 	if err := parse(secret); err != nil {
 		return fmt.Errorf("%s: the secret %s %w", field, name, err)
 	}
@@ -148,6 +156,7 @@ func (s *Service) SecretsProblem(ctx context.Context) string {
 	if err != nil {
 		return err.Error() + "; requests get 503"
 	}
+
 	if c != nil && c.certificate != nil {
 		if problem := resource.CertificateDateProblem(c.certificate, time.Now()); problem != "" {
 			return "clientCertificate: the secret " + s.Resource.ClientCertificate + " " + problem
@@ -156,7 +165,7 @@ func (s *Service) SecretsProblem(ctx context.Context) string {
 	return ""
 }
 
-// BelongTo makes the service that of a candidate: it has its own health, and reads the candidate's secrets.
+// BelongTo assigns the service to a candidate, so that it has its own health and reads the candidate's secrets.
 func (s *Service) BelongTo(id string, overlay *overlay.Overlay) {
 	s.canary = id
 	if s.auth != nil {

@@ -39,16 +39,16 @@ type lookupKey struct {
 type endpoint struct {
 	address  netip.AddrPort
 	priority int    // 0 for the best SRV records
-	name     string // of its A or AAAA record
+	name     string // the name of its A or AAAA record
 }
 
-// lookupResult is the last good list, and why the last lookup has failed, if it has.
+// lookupResult holds the last list of endpoints that was not empty, and the error of the last lookup, if any.
 type lookupResult struct {
 	endpoints []endpoint
 	err       error
 }
 
-// lookup resolves one name again and again.
+// lookup resolves one name periodically.
 type lookup struct {
 	key    lookupKey
 	result atomic.Pointer[lookupResult]
@@ -62,6 +62,7 @@ func (ps *Pools) startLookup(key lookupKey) *lookup {
 	ctx, stop := context.WithCancel(context.Background())
 	l := &lookup{key: key, ready: make(chan struct{}), wake: make(chan struct{}, 1), stop: stop}
 	l.result.Store(new(lookupResult))
+
 	go func() {
 		l.refresh(ctx, ps)
 		close(l.ready)
@@ -80,12 +81,13 @@ func (l *lookup) refreshSoon() {
 	}
 }
 
-// sleep waits until the next lookup is due. It returns false if ctx ends.
+// sleep waits until the next lookup is due, and at least for minLookupInterval. It returns false if ctx ends.
 func (l *lookup) sleep(ctx context.Context) bool {
 	select {
 	case <-time.After(minLookupInterval):
 	case <-ctx.Done():
 	}
+
 	select {
 	case <-time.After(lookupInterval - minLookupInterval):
 	case <-l.wake:
@@ -94,12 +96,13 @@ func (l *lookup) sleep(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
-// refresh looks the name up once.
+// refresh looks the name up once, and publishes the result. If it finds nothing, the earlier addresses stay in use.
 func (l *lookup) refresh(ctx context.Context, ps *Pools) {
 	endpoints, err := l.key.resolve(ctx, l.result.Load().endpoints)
 	if ctx.Err() != nil {
 		return
 	}
+
 	before := l.result.Load()
 	log := ps.log().With(zap.String("name", l.key.host))
 	if len(endpoints) == 0 {
@@ -108,6 +111,7 @@ func (l *lookup) refresh(ctx context.Context, ps *Pools) {
 	}
 	l.result.Store(&lookupResult{endpoints: endpoints, err: err})
 	ps.reportLookup(l, before)
+
 	switch {
 	case err != nil && before.err == nil:
 		log.Warn("service discovery failed", zap.Int("addresses_in_use", len(endpoints)), zap.Error(err))
@@ -130,10 +134,14 @@ func (k lookupKey) resolve(ctx context.Context, before []endpoint) (endpoints []
 			break
 		}
 	}
+
+	// Each address is kept once, with its best priority.
 	slices.SortFunc(endpoints, func(a, b endpoint) int {
 		return cmp.Or(a.address.Compare(b.address), a.priority-b.priority, cmp.Compare(a.name, b.name))
 	})
 	endpoints = slices.CompactFunc(endpoints, func(a, b endpoint) bool { return a.address == b.address })
+
+	// Priorities are shifted so that the best is 0.
 	best := math.MaxInt
 	for _, e := range endpoints {
 		best = min(best, e.priority)
@@ -141,6 +149,7 @@ func (k lookupKey) resolve(ctx context.Context, before []endpoint) (endpoints []
 	for i := range endpoints {
 		endpoints[i].priority -= best
 	}
+
 	if len(endpoints) > resource.MaxURLs {
 		return endpoints[:resource.MaxURLs], fmt.Errorf(
 			"%s has %d addresses, of which only %d are used", k.host, len(endpoints), resource.MaxURLs,
@@ -154,11 +163,14 @@ func (k lookupKey) query(ctx context.Context, server string, before []endpoint) 
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	resolver := resolverFor(server)
+
+	// Without SRV, the host and port of the URL stand in for the only record.
 	port, _ := strconv.ParseUint(k.port, 10, 16) // it was validated with the URL
 	records := []*net.SRV{{Target: k.host, Port: uint16(port)}}
 	if k.srv {
 		_, records, err = resolver.LookupSRV(ctx, "", "", k.host)
 	}
+
 	resolved := false
 	for _, record := range records {
 		ips, recordErr := resolver.LookupNetIP(ctx, "ip", record.Target)
@@ -171,6 +183,7 @@ func (k lookupKey) query(ctx context.Context, server string, before []endpoint) 
 		if ctx.Err() != nil {
 			return nil, withServer(cmp.Or(recordErr, ctx.Err()), server)
 		}
+
 		err = cmp.Or(err, recordErr)
 		for _, ip := range ips {
 			endpoints = append(endpoints, endpoint{
@@ -180,6 +193,7 @@ func (k lookupKey) query(ctx context.Context, server string, before []endpoint) 
 			})
 		}
 	}
+
 	if !resolved {
 		endpoints = nil
 		err = cmp.Or(err, fmt.Errorf("%s has no records", k.host))
@@ -187,8 +201,9 @@ func (k lookupKey) query(ctx context.Context, server string, before []endpoint) 
 	return endpoints, withServer(err, server)
 }
 
-// recheckMissingFamilies returns the earlier addresses of a name whose whole family is missing from ips, unless DNS
-// confirms that they are gone. The resolver hides a failed query for one family if the other has records.
+// recheckMissingFamilies queries each IP family in which a name had addresses before, but has none in ips. It returns
+// the addresses found, or the earlier ones if the query fails. This is needed because the resolver hides a failed query
+// for one family if the other has records.
 func recheckMissingFamilies(
 	ctx context.Context, resolver *net.Resolver, name string, ips []netip.Addr, before []endpoint,
 ) (retained []netip.Addr, err error) {
@@ -203,6 +218,7 @@ func recheckMissingFamilies(
 		if earlier == nil || slices.ContainsFunc(ips, inFamily) {
 			continue
 		}
+
 		current, lookupErr := resolver.LookupNetIP(ctx, network, name)
 		if dns, ok := errors.AsType[*net.DNSError](lookupErr); ok && !dns.IsNotFound {
 			current = earlier
@@ -226,7 +242,7 @@ func resolverFor(server string) *net.Resolver {
 	}}
 }
 
-// withServer corrects a DNS error, which names the system's server whichever was asked.
+// withServer corrects a DNS error, which always names the system's server, even if another was asked.
 func withServer(err error, server string) error {
 	dns, ok := errors.AsType[*net.DNSError](err)
 	if !ok || server == "" {

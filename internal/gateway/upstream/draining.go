@@ -18,6 +18,7 @@ func (ps *Pools) retire(before map[trackerKey]*tracker) {
 func (ps *Pools) Draining(s *Service) map[string]int {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
+
 	requests := map[string]int{}
 	for _, tr := range ps.retired {
 		isOfService := tr.key.namespace == s.Resource.Namespace && tr.key.service == s.Resource.Name
@@ -25,6 +26,7 @@ func (ps *Pools) Draining(s *Service) map[string]int {
 			requests[tr.key.address] += n
 		}
 	}
+
 	for _, t := range s.pool.Load().targets {
 		delete(requests, t.Dial)
 	}

@@ -10,15 +10,17 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/event"
 )
 
-// reportHealth records that an upstream has become unhealthy or has recovered. The caller holds h.mu.
+// reportHealth records that an upstream has become unhealthy or has recovered. The caller holds tr.mu.
 func (ps *Pools) reportHealth(tr *tracker) {
 	if ps.Traffic == nil || tr.key.canary != "" { // a canary has its own report
 		return
 	}
+
 	var err error
 	if problem, _ := tr.problem(); problem != "" {
 		err = errors.New(problem)
 	}
+
 	subject := event.Subject{Namespace: tr.key.namespace, Task: "upstream", Name: tr.key.address + " of " + tr.key.service}
 	ps.Traffic.Events.Set(subject, err, func() bool {
 		ps.mu.Lock()
@@ -35,6 +37,7 @@ func (ps *Pools) reportLookup(l *lookup, before *lookupResult) {
 	if ps.Traffic == nil || !notable {
 		return
 	}
+
 	for namespace := range ps.namespacesOf(l) {
 		subject := event.Subject{Namespace: namespace, Task: "discovery", Name: l.key.host}
 		ps.Traffic.Events.Set(subject, latest.err, func() bool { return ps.namespacesOf(l)[namespace] })
@@ -44,9 +47,11 @@ func (ps *Pools) reportLookup(l *lookup, before *lookupResult) {
 	}
 }
 
+// namespacesOf returns the set of namespaces whose services use a lookup.
 func (ps *Pools) namespacesOf(l *lookup) map[string]bool {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
+
 	namespaces := map[string]bool{}
 	for _, s := range ps.services {
 		if slices.Contains(s.pool.Load().lookups, l) {
@@ -56,7 +61,8 @@ func (ps *Pools) namespacesOf(l *lookup) map[string]bool {
 	return namespaces
 }
 
-// reportInstances records the change of a list that had addresses. The history does not have these changes.
+// reportInstances records an event when an instance list that had addresses changes, because the history does not show
+// these changes. list holds the namespace and the name.
 func (ps *Pools) reportInstances(list [2]string, before, now []string) {
 	if ps.Traffic != nil && len(before) > 0 && !slices.Equal(before, now) {
 		subject := event.Subject{Namespace: list[0], Task: "instances", Name: list[1]}
@@ -84,6 +90,7 @@ func listMissing(label string, addresses, others []string) string {
 		_, found := slices.BinarySearch(others, address)
 		return found
 	})
+
 	if len(missing) == 0 {
 		return ""
 	}

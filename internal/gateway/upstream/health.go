@@ -18,7 +18,7 @@ type Health struct {
 
 // TargetHealth is the state of one upstream.
 type TargetHealth struct {
-	// URL is that of the service.
+	// URL is the service's URL that the upstream comes from.
 	URL string
 	// Label is URL without its query, for logs and metrics.
 	Label string
@@ -32,7 +32,7 @@ type TargetHealth struct {
 	Error string
 	// Since is when it stopped being healthy, if that is known.
 	Since time.Time
-	// Requests counts those in flight.
+	// Requests counts the requests in flight.
 	Requests int
 	// Counted is the number of failures that passive checks remember.
 	Counted int

@@ -35,21 +35,25 @@ func (x *Exchange) setIdentityHeaders(r *http.Request) {
 	if s.IdentityHeaders == nil {
 		return
 	}
+
 	header := make(http.Header, len(r.Header)+len(s.IdentityHeaders))
 	maps.Copy(header, r.Header)
 	r.Header = header
+
 	who, known := r.Context().Value(identityKey{}).(Identity)
 	for name, entry := range s.IdentityHeaders {
 		delete(header, name)
 		if !known {
 			continue
 		}
+
 		var value string
 		if entry.Join == "" {
 			value = who.Field(entry.Claim)
 		} else {
 			value = x.joinItems(name, who.Items(entry.Claim), entry.Join)
 		}
+
 		// HTTP drops spaces at either end, which would turn the user "ada " into "ada".
 		if value != "" && strings.Trim(value, " \t") == value && httpguts.ValidHeaderFieldValue(value) {
 			header[name] = []string{value}
@@ -64,6 +68,7 @@ func (x *Exchange) joinItems(header string, items []string, join string) string 
 	kept := slices.DeleteFunc(items, func(item string) bool {
 		return strings.Contains(item, separator) || strings.TrimSpace(item) != item
 	})
+
 	if service := x.Service.Resource; len(kept) < len(items) && x.pools.Traffic != nil {
 		subject := event.Subject{Namespace: service.Namespace, Task: "identityHeaders", Name: service.Name}
 		x.pools.Traffic.Events.Warn(subject, "a list omits an item with its separator or with outer spaces", header)
