@@ -42,7 +42,7 @@ func Explain(ctx context.Context, app App, query explain.Request) (*explain.Answ
 	canaryNotes := check.CanaryNotes(app.Gateway(), query.Namespace, r)
 	match, answer := check.Explain(app.Gateway(), query.Namespace, r)
 	answer.Notes = append(answer.Notes, canaryNotes...)
-	if unserved(app.Policies().ctx, r) {
+	if isUnservedHost(app.Policies().ctx, r) {
 		answer.Notes = append(
 			answer.Notes,
 			"no site with the directive dgate matches the host "+resource.CanonicalHost(r.Host)+

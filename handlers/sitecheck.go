@@ -222,10 +222,10 @@ func matchesHost(pattern, host string) bool {
 }
 
 // eachRoute calls a function for the routes of a namespace by name, and for a split with each of its shares.
-func eachRoute(n *gateway.Namespace, use func(*gateway.Route)) {
+func eachRoute(n *gateway.Namespace, visit func(*gateway.Route)) {
 	for _, name := range slices.Sorted(maps.Keys(n.Routes)) {
 		for _, way := range n.Routes[name].Ways() {
-			use(gateway.RouteOf(way))
+			visit(gateway.RouteOf(way))
 		}
 	}
 }

@@ -104,9 +104,9 @@ func (c *siteCheck) findEntrances() map[string]*entrances {
 }
 
 // compare returns a message if the route has a rule at one entrance that it lacks at that of another site or host.
-func (all *entrances) compare(route *gateway.Route) string {
-	for _, protected := range all.protected {
-		for _, open := range all.open {
+func (es *entrances) compare(route *gateway.Route) string {
+	for _, protected := range es.protected {
+		for _, open := range es.open {
 			fix := fixFor(route, protected, open)
 			if fix == "" {
 				continue

@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// earlyDirectives can respond before most of a site's rules run. Each selects the rules that may be meant for it.
-var earlyDirectives = map[string]func(site.Rule) bool{
+// earlyDirectiveRules can respond before most of a site's rules run. Each selects the rules that may be meant for it.
+var earlyDirectiveRules = map[string]func(site.Rule) bool{
 	"dgate_admin": func(rule site.Rule) bool { return rule.CoversBelow("/dgate/") },
 	// A later matcher on a header may well be for one that the script sets.
 	"dgate_js": func(rule site.Rule) bool { return rule.Reads&(policyinfo.Client|policyinfo.User) != 0 },
@@ -53,10 +53,10 @@ func WarnOfSkippedRules(ctx caddy.Context, logger *zap.Logger) {
 		)
 	}
 	for _, server := range serversOf(ctx) {
-		for directive, meant := range earlyDirectives {
+		for directive, isMeantFor := range earlyDirectiveRules {
 			isDirective := func(h caddyhttp.MiddlewareHandler) bool { return caddy.GetModuleName(h) == directive }
 			for _, place := range site.Find(server, isDirective) {
-				i := slices.IndexFunc(place.Later, meant)
+				i := slices.IndexFunc(place.Later, isMeantFor)
 				if i < 0 {
 					continue
 				}

@@ -7,9 +7,9 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 )
 
-// unserved tells whether no site with the directive dgate answers for the host of r, so that Caddy answers in its
+// isUnservedHost tells whether no site with the directive dgate answers for the host of r, so that Caddy answers in its
 // place. It is false if that cannot be told.
-func unserved(ctx caddy.Context, r *http.Request) bool {
+func isUnservedHost(ctx caddy.Context, r *http.Request) bool {
 	found, err := ctx.AppIfConfigured("http")
 	app, ok := found.(*caddyhttp.App)
 	if err != nil || !ok {
@@ -34,31 +34,31 @@ func gatewaysFor(routes caddyhttp.RouteList, r *http.Request) (count int, reache
 	for _, route := range routes {
 		for _, handler := range route.Handlers {
 			n := 0
-			inner := false
+			leadsToGateway := false
 			switch h := handler.(type) {
 			case *Gateway:
 				n = 1
-				inner = true
+				leadsToGateway = true
 			case *caddyhttp.Subroute:
-				n, inner = gatewaysFor(h.Routes, r)
+				n, leadsToGateway = gatewaysFor(h.Routes, r)
 			}
 			count += n
-			reached = reached || (inner && hasHost(route.MatcherSets, r))
+			reached = reached || (leadsToGateway && acceptsHost(route.MatcherSets, r))
 		}
 	}
 	return count, reached
 }
 
-// hasHost tells whether matchers let the host of r pass, whatever else they want.
-func hasHost(sets caddyhttp.MatcherSets, r *http.Request) bool {
+// acceptsHost tells whether matchers let the host of r pass, whatever else they want.
+func acceptsHost(sets caddyhttp.MatcherSets, r *http.Request) bool {
 	for _, set := range sets {
-		fits := true
+		accepted := true
 		for _, matcher := range set {
 			if hosts, ok := matcher.(*caddyhttp.MatchHost); ok && !hosts.Match(r) {
-				fits = false
+				accepted = false
 			}
 		}
-		if fits {
+		if accepted {
 			return true
 		}
 	}

@@ -89,9 +89,9 @@ func (u *Upstreams) Provision(ctx caddy.Context) error {
 		}
 	}
 	if table := u.app.Gateway().Table(); table != nil {
-		now, cancel := context.WithCancel(ctx)
+		canceled, cancel := context.WithCancel(ctx)
 		cancel() // do not wait for discovery
-		_, err := u.dials(now)
+		_, err := u.dialAddresses(canceled)
 		if err != nil {
 			ctx.Logger().Warn("requests will get 503", zap.Error(err))
 		}
@@ -119,7 +119,7 @@ func resolveAllowed(ctx context.Context, guard Guard, dial string) (string, erro
 	if err != nil {
 		return "", fmt.Errorf("upstream: %w", err)
 	}
-	number, err := net.DefaultResolver.LookupPort(ctx, "tcp", port)
+	portNumber, err := net.DefaultResolver.LookupPort(ctx, "tcp", port)
 	if err != nil {
 		return "", fmt.Errorf("upstream: %w", err)
 	}
@@ -128,15 +128,15 @@ func resolveAllowed(ctx context.Context, guard Guard, dial string) (string, erro
 		return "", fmt.Errorf("upstream: %w", err)
 	}
 	for _, ip := range ips {
-		if err := guard.Forbidden(netip.AddrPortFrom(ip, uint16(number))); err != nil { //nolint:gosec // a port
+		if err := guard.Forbidden(netip.AddrPortFrom(ip, uint16(portNumber))); err != nil { //nolint:gosec // a port
 			return "", err
 		}
 	}
 	return net.JoinHostPort(ips[0].Unmap().String(), port), nil
 }
 
-// dials returns the current addresses of the upstreams.
-func (u *Upstreams) dials(ctx context.Context) ([]string, error) {
+// dialAddresses returns the current addresses of the upstreams.
+func (u *Upstreams) dialAddresses(ctx context.Context) ([]string, error) {
 	service, err := u.app.Gateway().Table().Service(u.Namespace, u.Service)
 	if err != nil {
 		return nil, err
@@ -160,7 +160,7 @@ func (u *Upstreams) GetUpstreams(r *http.Request) ([]*reverseproxy.Upstream, err
 	if err := awaitResources(r.Context(), u.app); err != nil {
 		return nil, errors.Join(fmt.Errorf("service %s/%s", u.Namespace, u.Service), err)
 	}
-	dials, err := u.dials(r.Context())
+	dials, err := u.dialAddresses(r.Context())
 	if err != nil {
 		return nil, err
 	}

@@ -19,16 +19,16 @@ type upstreamHealth struct {
 }
 
 // find looks up the gauge in Caddy's registry.
-func (u *upstreamHealth) find(in *prometheus.Registry) {
+func (u *upstreamHealth) find(registry *prometheus.Registry) {
 	if u.gauge != nil {
 		return
 	}
 	probe := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: healthName, Help: healthHelp}, []string{"upstream"})
-	err := in.Register(probe)
+	err := registry.Register(probe)
 	if registered, ok := errors.AsType[prometheus.AlreadyRegisteredError](err); ok {
 		u.gauge, _ = registered.ExistingCollector.(*prometheus.GaugeVec)
 	} else if err == nil {
-		in.Unregister(probe)
+		registry.Unregister(probe)
 	}
 	if u.gauge != nil {
 		u.registry = prometheus.NewRegistry()
@@ -79,21 +79,21 @@ func (HealthCollector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements [prometheus.Collector].
 func (c HealthCollector) Collect(out chan<- prometheus.Metric) {
-	own := c()
-	if len(own) == 0 {
+	healthByAddress := c()
+	if len(healthByAddress) == 0 {
 		return
 	}
 	provisioning.Lock()
 	reported := health.read()
-	found := health.gauge != nil
+	hasGauge := health.gauge != nil
 	provisioning.Unlock()
 	desc := prometheus.NewDesc(healthName, healthHelp, []string{"upstream"}, nil)
-	for address, healthy := range own {
+	for address, healthy := range healthByAddress {
 		value := 0.0
 		if healthy {
 			value = 1
 		}
-		if _, taken := reported[address]; found && !taken {
+		if _, taken := reported[address]; hasGauge && !taken {
 			out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, address)
 		}
 	}

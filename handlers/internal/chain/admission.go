@@ -13,19 +13,19 @@ import (
 
 // planAdmission describes each step to package admission. Chains that begin with their guards need no gate.
 func (c *compiled) planAdmission(chain *gateway.Chain) {
-	ahead := false
-	pending := false
+	guardAhead := false
+	guardPending := false
 	for i, st := range slices.Backward(c.steps) {
 		source := chain.Steps[st.index]
-		lastGuard := st.class.Admits && !pending
+		lastGuard := st.class.Admits && !guardPending
 		// Clients need the responses of these policies to get credentials, such as the metadata of jwt.
 		servesLogin := st.class.Identifies && source.Modules() == nil
-		pending = pending || (st.class.Admits && router.GuardsTheRest(chain.Steps, st.index))
+		guardPending = guardPending || (st.class.Admits && router.GuardsTheRest(chain.Steps, st.index))
 		c.steps[i].admission = admission.Step{
 			Kind: kindOf(st.class), Delivers: st.class.Delivers, Opaque: st.class.Opaque, Public: source.Public,
-			GuardAhead: ahead, GuardPending: pending, Exempt: source.Public || lastGuard || servesLogin,
+			GuardAhead: guardAhead, GuardPending: guardPending, Exempt: source.Public || lastGuard || servesLogin,
 		}
-		ahead = ahead || st.class.Admits
+		guardAhead = guardAhead || st.class.Admits
 	}
 	behindGate := false
 	for i, st := range c.steps {

@@ -9,19 +9,19 @@ import (
 
 // cacheSafe reports whether a cache may stand before a step, which it then skips on a hit. That requires the step to
 // treat all requests for a URL alike. Limits and mirrors are the exception: after a cache, they are meant for misses.
-func cacheSafe(t *policy.Traits, condition string) bool {
+func cacheSafe(traits *policy.Traits, condition string) bool {
 	switch {
-	case !t.CacheSafe:
+	case !traits.CacheSafe:
 		return false
-	case condition == "" || t.Phase == policy.PhaseLimit || t.Phase == policy.PhaseDelivery:
+	case condition == "" || traits.Phase == policy.PhaseLimit || traits.Phase == policy.PhaseDelivery:
 		return true
 	}
-	return t.Phase != policy.PhaseAny && followsURL(when.Reads(condition)) // a step without a phase can do anything
+	return traits.Phase != policy.PhaseAny && dependsOnlyOnURL(when.Reads(condition)) // a step without a phase can do anything
 }
 
-// capturesFollowURL reports whether the placeholders {re.*} of a chain are known to follow from the URL: they are set,
-// and only by conditions that read nothing else.
-func capturesFollowURL(chain *gateway.Chain, steps []step) (known bool) {
+// capturesDependOnlyOnURL reports whether the placeholders {re.*} of a chain are known to follow from the URL: they are
+// set, and only by conditions that read nothing else.
+func capturesDependOnlyOnURL(chain *gateway.Chain, steps []step) (known bool) {
 	var conditions []policyinfo.Reads
 	if chain.Captures != nil {
 		conditions = append(conditions, when.Reads(chain.Captures.When))
@@ -33,7 +33,7 @@ func capturesFollowURL(chain *gateway.Chain, steps []step) (known bool) {
 		conditions = append(conditions, st.when.Reads())
 	}
 	for _, reads := range conditions {
-		if reads.SetsCaptures && !followsURL(reads) {
+		if reads.SetsCaptures && !dependsOnlyOnURL(reads) {
 			return false
 		}
 		known = known || reads.SetsCaptures
@@ -41,5 +41,7 @@ func capturesFollowURL(chain *gateway.Chain, steps []step) (known bool) {
 	return known
 }
 
-// followsURL reports whether a condition follows from the method and the URL, provided that its captures do.
-func followsURL(reads policyinfo.Reads) bool { return reads.Only(policyinfo.URL | policyinfo.Captures) }
+// dependsOnlyOnURL reports whether a condition follows from the method and the URL, provided that its captures do.
+func dependsOnlyOnURL(reads policyinfo.Reads) bool {
+	return reads.Only(policyinfo.URL | policyinfo.Captures)
+}

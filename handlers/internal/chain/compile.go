@@ -25,11 +25,11 @@ type compiled struct {
 
 	errorWriters []step // those with a [policy.ErrorWriter]
 
-	// identity lists the headers that steps set from verified credentials. Those in ambiguous also carry the
+	// identityHeaders lists the headers that steps set from verified credentials. Those in ambiguous also carry the
 	// credentials, so they can be removed only after the last step.
-	identity, ambiguous []string
-	credentials         request.Credentials
-	reportsUsage        bool
+	identityHeaders, ambiguousHeaders []string
+	credentials                       request.Credentials
+	reportsUsage                      bool
 
 	params        router.ParamReader
 	readsCaptures bool // whether a step has a placeholder such as {re.1}
@@ -42,15 +42,15 @@ type compiled struct {
 }
 
 type step struct {
-	index     int                  // in the source chain
-	next      int                  // the step that follows if this one runs
-	when      *condition.Condition // nil for all requests
-	handler   policy.Handler       // nil for a module, whose script belongs to the route
-	traits    *policy.Traits
-	class     policyinfo.Traits
-	admission admission.Step
-	watched   bool // it may examine the client, and a cache follows
-	splits    bool // it edits only some requests, and a cache follows
+	index          int                  // in the source chain
+	next           int                  // the step that follows if this one runs
+	when           *condition.Condition // nil for all requests
+	handler        policy.Handler       // nil for a module, whose script belongs to the route
+	traits         *policy.Traits
+	class          policyinfo.Traits
+	admission      admission.Step
+	examinesClient bool // it may examine the client, and a cache follows
+	splitsCache    bool // it edits only some requests, and a cache follows
 
 	setHeaders []string // those of a [headerSetter], if the chain has llm
 }
@@ -65,7 +65,7 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 	c := newCompiled()
 	if chain.When != "" {
 		c.when, c.err = s.loadCondition(c, "when", chain.When)
-		c.personal = !followsURL(c.when.Reads())
+		c.personal = !dependsOnlyOnURL(c.when.Reads())
 		return c
 	}
 	steps := make([]step, len(chain.Steps))
@@ -80,7 +80,7 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 	for _, st := range steps {
 		if st.when.Reads().Does(policyinfo.Captures) || st.class.Reads.Does(policyinfo.Captures) {
 			c.readsCaptures = true
-			c.personal = c.personal || (st.traits.Phase != policy.PhaseLimit && !capturesFollowURL(chain, steps))
+			c.personal = c.personal || (st.traits.Phase != policy.PhaseLimit && !capturesDependOnlyOnURL(chain, steps))
 		}
 	}
 	c.steps = arrange(chain, steps)
@@ -109,8 +109,10 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 	return c
 }
 
-// rejects reports whether a phase is one that admits or rejects requests.
-func rejects(p policy.Phase) bool { return p >= policy.PhaseAccess && p <= policy.PhaseValidation }
+// isRejectingPhase reports whether a phase is one that admits or rejects requests.
+func isRejectingPhase(p policy.Phase) bool {
+	return p >= policy.PhaseAccess && p <= policy.PhaseValidation
+}
 
 // arrange returns the steps in the order in which they run. Those of an exclusive policy are grouped at the position
 // of the first, the namespace's last, and the one that runs skips the rest of its group.
@@ -119,14 +121,14 @@ func arrange(chain *gateway.Chain, steps []step) []step {
 	for _, st := range steps {
 		group := []step{st}
 		if st.traits.Exclusive {
-			same := func(other step) bool {
+			samePolicy := func(other step) bool {
 				return other.traits.Exclusive && chain.Steps[other.index].Policy == chain.Steps[st.index].Policy
 			}
-			if slices.ContainsFunc(arranged, same) {
+			if slices.ContainsFunc(arranged, samePolicy) {
 				continue
 			}
 			group = slices.Concat(steps[chain.Inherited:], steps[:chain.Inherited])
-			group = slices.DeleteFunc(group, func(other step) bool { return !same(other) })
+			group = slices.DeleteFunc(group, func(other step) bool { return !samePolicy(other) })
 		}
 		for i := range group {
 			group[i].next = len(arranged) + len(group)
@@ -144,11 +146,11 @@ func (c *compiled) collectHeaders() {
 	}
 	for _, st := range c.steps {
 		for _, name := range st.traits.IdentityHeaders {
-			list := &c.identity
+			list := &c.identityHeaders
 			if slices.ContainsFunc(c.credentials.Headers, func(other string) bool {
 				return strings.EqualFold(name, other)
 			}) {
-				list = &c.ambiguous
+				list = &c.ambiguousHeaders
 			}
 			*list = append(*list, http.CanonicalHeaderKey(name))
 		}

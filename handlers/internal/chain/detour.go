@@ -39,15 +39,15 @@ func (e *End) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 
 // ServeService implements [gateway.ServiceSteps].
 func (e *End) ServeService(m gateway.Match, w http.ResponseWriter, r *http.Request) error {
-	before := new(run)
+	previous := new(run)
 	after := -1
 	if chain := m.Chain(); chain != nil {
 		after = chain.Common - 1
 	}
-	if left := request.StateOf(r).Chain; left != nil {
-		before.chain.Edits = left.Edits
+	if abandoned := request.StateOf(r).Chain; abandoned != nil {
+		previous.chain.Edits = abandoned.Edits
 	}
-	return request.WithStatus(e.Chains.resume(m, before, after, w, r, e))
+	return request.WithStatus(e.Chains.resume(m, previous, after, w, r, e))
 }
 
 // diverted reports whether a hook has chosen another service than that of the chain.
@@ -78,7 +78,7 @@ func (l *link) detour(after int, w http.ResponseWriter, r *http.Request) error {
 
 // resume is Serve for a request that has passed the steps up to an index in another run.
 func (s *Set) resume(
-	m gateway.Match, before *run, after int, w http.ResponseWriter, r *http.Request, last caddyhttp.Handler,
+	m gateway.Match, previous *run, after int, w http.ResponseWriter, r *http.Request, last caddyhttp.Handler,
 ) error {
 	state := request.StateOf(r)
 	state.Names, state.Revision = m.Names(), m.Revision()
@@ -92,19 +92,19 @@ func (s *Set) resume(
 		return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: c.err}
 	}
 	run := s.newRun(c, m, state, last)
-	run.chain.Edits = before.chain.Edits
-	run.sent = before.sent
-	run.reserved = before.reserved
-	run.unverified = before.unverified
-	run.detours = before.detours + 1
+	run.chain.Edits = previous.chain.Edits
+	run.sent = previous.sent
+	run.reserved = previous.reserved
+	run.unverified = previous.unverified
+	run.detours = previous.detours + 1
 	state.Chain = &run.chain
-	capturesUnset := before.compiled == nil || !before.readsCaptures
+	capturesUnset := previous.compiled == nil || !previous.readsCaptures
 	if when := m.Chain().Captures; when != nil && c.readsCaptures && capturesUnset {
 		s.setCaptures(when, r)
 	}
 
 	// As in begin, but the identity headers of the common steps were removed at the start, and may be verified by now.
-	var common []string
+	var commonHeaders []string
 	entry := &run.links[0]
 	for _, st := range c.steps {
 		if st.index <= after {
@@ -112,19 +112,19 @@ func (s *Set) resume(
 		}
 		if st.index < m.Chain().Common {
 			for _, name := range st.traits.IdentityHeaders {
-				common = append(common, http.CanonicalHeaderKey(name))
+				commonHeaders = append(commonHeaders, http.CanonicalHeaderKey(name))
 			}
 		}
 	}
-	m.DropIdentityHeaders(r.Header, slices.Concat(c.credentials.Headers, common))
-	for _, name := range c.identity {
-		if !slices.Contains(common, name) {
+	m.DropIdentityHeaders(r.Header, slices.Concat(c.credentials.Headers, commonHeaders))
+	for _, name := range c.identityHeaders {
+		if !slices.Contains(commonHeaders, name) {
 			delete(r.Header, name)
 		}
 	}
 	run.remember(state, r)
-	if before.sent == nil {
-		for _, name := range common {
+	if previous.sent == nil {
+		for _, name := range commonHeaders {
 			delete(run.sent, name)
 		}
 	}

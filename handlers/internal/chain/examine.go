@@ -17,8 +17,8 @@ func (c *compiled) markForCaches(chain *gateway.Chain) {
 	cacheFollows := chain.Open // a chosen service may have one
 	for i, st := range slices.Backward(c.steps) {
 		if cacheFollows {
-			c.steps[i].watched = c.mayExamine(&st, chain.Steps[st.index].Policy)
-			c.steps[i].splits = st.when != nil && !st.traits.KeepsRequest
+			c.steps[i].examinesClient = c.mayExamine(&st, chain.Steps[st.index].Policy)
+			c.steps[i].splitsCache = st.when != nil && !st.traits.KeepsRequest
 		}
 		cacheFollows = cacheFollows || st.class.Caches
 	}
@@ -44,22 +44,22 @@ func (c *compiled) mayExamine(st *step, policyName string) bool {
 
 // describesClient reports whether placeholders say more about a client than its identity does.
 func (c *compiled) describesClient(reads policyinfo.Reads) bool {
-	fromClient := func(header string) bool { return !slices.Contains(c.identity, header) }
+	fromClient := func(header string) bool { return !slices.Contains(c.identityHeaders, header) }
 	return reads.May(policyinfo.Client) || reads.Cookies != nil || slices.ContainsFunc(reads.Headers, fromClient)
 }
 
 // watchIdentity is called when a step runs, and returns what follows it. If the step passes a request on that it may
 // have examined, without naming a user, that is recorded for the cache.
 func (st *step) watchIdentity(r *http.Request, next caddyhttp.Handler) caddyhttp.Handler {
-	if st.splits {
+	if st.splitsCache {
 		request.StateOf(r).Chain.NoteEdit(st.index)
 	}
-	if !st.watched {
+	if !st.examinesClient {
 		return next
 	}
-	before := request.LoginOf(r)
+	loginBefore := request.LoginOf(r)
 	return caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
-		if request.LoginOf(r) == before && !st.namesInHeaders(r.Header) {
+		if request.LoginOf(r) == loginBefore && !st.namesInHeaders(r.Header) {
 			request.StateOf(r).Script.Examined = true
 		}
 		return next.ServeHTTP(w, r)

@@ -24,7 +24,7 @@ func Describe(source resource.Step, where policy.LintContext) *lint.Step {
 		st.Exclusive = traits.Exclusive
 		st.Authenticates = traits.Phase == policy.PhaseAuthentication
 		st.Preflights = traits.Phase == policy.PhaseCORS
-		st.Rejects = rejects(traits.Phase)
+		st.Rejects = isRejectingPhase(traits.Phase)
 	}
 	if hint := options.VariableHint(string(source.Options)); hint != "" {
 		st.Advice.Add(lint.UnexpandedVariable, "", "uses the name of a variable, not its value: %s", hint)

@@ -65,7 +65,7 @@ func (st *step) applies(r *http.Request) (bool, error) {
 		return matches, nil
 	case !errors.Is(err, condition.ErrUnset):
 		return false, fmt.Errorf("use: when: %w", err)
-	case st.traits.Guard == policy.KnownGuard || rejects(st.traits.Phase):
+	case st.traits.Guard == policy.KnownGuard || isRejectingPhase(st.traits.Phase):
 		return true, nil
 	case st.traits.Guard == policy.NoGuard && st.traits.Phase != policy.PhaseAny:
 		return false, nil

@@ -84,7 +84,7 @@ func (s *Set) newRun(c *compiled, m gateway.Match, state *request.State, last ca
 
 // remember keeps what the client has sent, as far as the steps need that later.
 func (run *run) remember(state *request.State, r *http.Request) {
-	if (run.ambiguous != nil || run.reserved != nil) && run.sent == nil {
+	if (run.ambiguousHeaders != nil || run.reserved != nil) && run.sent == nil {
 		run.sent = r.Header.Clone()
 	}
 	if !run.reportsUsage {
@@ -140,7 +140,7 @@ func (s *Set) begin(c *compiled, chain *request.Chain, state *request.State, r *
 		s.setCaptures(when, r)
 	}
 	chain.Match.DropIdentityHeaders(r.Header, c.credentials.Headers)
-	for _, name := range c.identity {
+	for _, name := range c.identityHeaders {
 		delete(r.Header, name)
 	}
 	return chain.Match.DropReservedHeaders(r.Header, c.credentials.Headers)
@@ -166,7 +166,7 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 			next.admits = false
 		}
 		if applies && st.class.Caches {
-			state.AddIdentity(r.Header, l.identity)
+			state.AddIdentity(r.Header, l.identityHeaders)
 		}
 		switch verdict := progress.BeginStep(l.route, st.admission); {
 		case err != nil:
@@ -237,7 +237,7 @@ func (l *link) leave(w http.ResponseWriter, r *http.Request, state *request.Stat
 		return l.detour(l.chain.Source.Common-1, w, r)
 	}
 	state.Script.Admission.LeaveChain()
-	for _, name := range append(slices.Clip(l.ambiguous), l.reserved...) {
+	for _, name := range append(slices.Clip(l.ambiguousHeaders), l.reserved...) {
 		if slices.Equal(r.Header[name], l.sent[name]) {
 			delete(r.Header, name)
 		}

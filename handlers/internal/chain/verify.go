@@ -56,7 +56,7 @@ func (s *Set) verifyAs(
 	if c.err != nil {
 		return false, &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: c.err}
 	}
-	if c.ambiguous != nil { // the route's own steps may need the credential in such a header
+	if c.ambiguousHeaders != nil { // the route's own steps may need the credential in such a header
 		return false, m.Routing.Ambiguity.Err
 	}
 	// Without cancellation, the copy reads the placeholders of r at once, instead of when r has ended.
@@ -69,7 +69,7 @@ func (s *Set) verifyAs(
 	}
 	s.begin(c, chain, request.StateOf(detached), detached)
 	var handler caddyhttp.Handler = caddyhttp.HandlerFunc(func(_ http.ResponseWriter, verified *http.Request) error {
-		for _, name := range c.identity {
+		for _, name := range c.identityHeaders {
 			if identity[name] == nil {
 				identity[name] = verified.Header[name]
 			}
