@@ -52,7 +52,12 @@ func arrivalsAt(s *site.Site, host, path string) []arrival {
 	var all []arrival
 	for i, stop := range stops {
 		if stop.Reached && stop.Role == site.Gateway {
-			all = append(all, arrival{sample, stop.Handler.(*Gateway), stop.Path, site.AccessTo(stops[:i+1])})
+			all = append(all, arrival{
+				sample:  sample,
+				gateway: stop.Handler.(*Gateway),
+				path:    stop.Path,
+				access:  site.AccessTo(stops[:i+1]),
+			})
 		}
 	}
 	return all

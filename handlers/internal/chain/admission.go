@@ -22,8 +22,13 @@ func (c *compiled) planAdmission(chain *gateway.Chain) {
 		servesLogin := st.class.Identifies && source.Modules() == nil
 		guardPending = guardPending || (st.class.Admits && router.GuardsTheRest(chain.Steps, st.index))
 		c.steps[i].admission = admission.Step{
-			Kind: kindOf(st.class), Delivers: st.class.Delivers, Opaque: st.class.Opaque, Public: source.Public,
-			GuardAhead: guardAhead, GuardPending: guardPending, Exempt: source.Public || lastGuard || servesLogin,
+			Kind:         kindOf(st.class),
+			Delivers:     st.class.Delivers,
+			Opaque:       st.class.Opaque,
+			Public:       source.Public,
+			GuardAhead:   guardAhead,
+			GuardPending: guardPending,
+			Exempt:       source.Public || lastGuard || servesLogin,
 		}
 		guardAhead = guardAhead || st.class.Admits
 	}

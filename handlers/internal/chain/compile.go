@@ -80,7 +80,8 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 	for _, st := range steps {
 		if st.when.Reads().Does(policyinfo.Captures) || st.class.Reads.Does(policyinfo.Captures) {
 			c.readsCaptures = true
-			c.personal = c.personal || (st.traits.Phase != policy.PhaseLimit && !capturesDependOnlyOnURL(chain, steps))
+			mayVary := st.traits.Phase != policy.PhaseLimit && !capturesDependOnlyOnURL(chain, steps)
+			c.personal = c.personal || mayVary
 		}
 	}
 	c.steps = arrange(chain, steps)
@@ -146,10 +147,11 @@ func (c *compiled) collectHeaders() {
 	}
 	for _, st := range c.steps {
 		for _, name := range st.traits.IdentityHeaders {
-			list := &c.identityHeaders
-			if slices.ContainsFunc(c.credentials.Headers, func(other string) bool {
+			isCredential := slices.ContainsFunc(c.credentials.Headers, func(other string) bool {
 				return strings.EqualFold(name, other)
-			}) {
+			})
+			list := &c.identityHeaders
+			if isCredential {
 				list = &c.ambiguousHeaders
 			}
 			*list = append(*list, http.CanonicalHeaderKey(name))

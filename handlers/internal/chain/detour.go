@@ -81,7 +81,8 @@ func (s *Set) resume(
 	m gateway.Match, previous *run, after int, w http.ResponseWriter, r *http.Request, last caddyhttp.Handler,
 ) error {
 	state := request.StateOf(r)
-	state.Names, state.Revision = m.Names(), m.Revision()
+	state.Names = m.Names()
+	state.Revision = m.Revision()
 	if m.Chain() == nil {
 		return last.ServeHTTP(w, r)
 	}

@@ -38,13 +38,15 @@ func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) (r
 			out.State = explain.Skipped
 			out.Why = "another step of this policy takes precedence"
 		case st.when != nil && st.when.LiveInput() != "":
-			out.State, out.Why = explain.Depends, "on "+st.when.LiveInput()
+			out.State = explain.Depends
+			out.Why = "on " + st.when.LiveInput()
 		case ambiguity != nil || errors.As(err, new(*httpmsg.StatusError)):
 			rejection = cmp.Or(rejection, ambiguity, err)
 			out.State = explain.Depends
 			out.Why = "its condition holds for another reading of the path"
 		case err != nil:
-			out.State, out.Why = explain.Depends, "it fails: "+request.Reason(err)
+			out.State = explain.Depends
+			out.Why = "it fails: " + request.Reason(err)
 		case !runs:
 			out.State = explain.Skipped
 			out.Why = "its condition does not hold"
