@@ -26,11 +26,11 @@ type siteFinding struct {
 	rule    lint.Rule
 	message string
 
-	namespaces []string // those that it concerns
+	namespaces []string // the namespaces that the finding concerns
 	route      string   // "" if it concerns the site itself
 }
 
-// siteCheck has the sites of all servers.
+// siteCheck holds what the checks need: the sites of all servers, and the routing table.
 type siteCheck struct {
 	sites       []*site.Site
 	withGateway map[*site.Site]bool
@@ -89,7 +89,7 @@ func WarnOfOpenSites(ctx caddy.Context, logger *zap.Logger) {
 		message string
 	}
 
-	// Thousands of routes may have the same finding.
+	// Thousands of routes may have the same finding, so each message is logged once, with the first few routes.
 	const maxRoutes = 10
 	var entries []entry
 	routes := map[entry][]string{}
@@ -172,7 +172,7 @@ func (c *siteCheck) hiddenDirectives() []siteFinding {
 	return found
 }
 
-// effectAndFix ends the message about a directive that dgate hides.
+// effectAndFix returns the end of the message about a directive that dgate hides: the consequence, and the remedy.
 func effectAndFix(hidden *site.Hidden) string {
 	const forOthers = ". If it is for other requests, give it its own handle block"
 
@@ -221,7 +221,7 @@ func matchesHost(pattern, host string) bool {
 	return matches
 }
 
-// eachRoute calls a function for the routes of a namespace by name, and for a split with each of its shares.
+// eachRoute calls visit for the routes of a namespace, in order of name. A split route is visited once for each share.
 func eachRoute(n *gateway.Namespace, visit func(*gateway.Route)) {
 	for _, name := range slices.Sorted(maps.Keys(n.Routes)) {
 		for _, way := range n.Routes[name].Ways() {

@@ -52,7 +52,8 @@ func (c *siteCheck) findUnguardedSite(route *gateway.Route) (_ *site.Site, path 
 	for _, target := range route.Service.URLTargets() {
 		address := comparableAddress(target.Dial)
 
-		// The guarded paths then have other names at the service, so any request may be for one of them.
+		// If the route changes the path, the service knows the guarded paths by other names, so any request may be for
+		// one.
 		changesPath := route.Resource.StripPath || route.Resource.Rewrite != "" || target.HasPath()
 
 		for _, s := range c.proxySites[address] {
@@ -94,6 +95,8 @@ func (p *proxyProbe) findOpenPath() string {
 	return ""
 }
 
+// reachesProxy reports whether a request that belongs to the route can reach a reverse_proxy to the route's service,
+// other than through an allow list of another site or on a path that is declared public.
 func (p *proxyProbe) reachesProxy(host, path string) bool {
 	fallsThrough := func(handler caddyhttp.MiddlewareHandler, path string) bool {
 		h := handler.(*Gateway)
@@ -145,6 +148,7 @@ func (p *proxyProbe) isDeclaredPublic(host, path string) bool {
 	return true
 }
 
+// hasPath reports whether one of the route's patterns may match path.
 func (p *proxyProbe) hasPath(path string) bool {
 	return slices.ContainsFunc(p.route.Resource.Paths, func(pattern string) bool { return mayMatch(pattern, path) })
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 )
 
-// samplesOf returns the paths with which to follow the requests for a pattern of a route through a site: the pattern,
-// and those of the site's own that are within it. Each also comes with the prefixes that the site removes.
+// samplesOf returns sample paths with which to follow a route's pattern through a site: the pattern itself, and the
+// site's own paths that fall within it. Each is also tried with the prefixes that the site strips.
 func samplesOf(s *site.Site, pattern string) []string {
 	paths := []string{pattern}
 	for _, prefix := range s.StrippedPrefixes {
@@ -35,7 +35,7 @@ func mayMatch(pattern, path string) bool {
 	return path == pattern
 }
 
-// arrival is a sample at a dgate handler.
+// arrival is a sample request that has reached a dgate handler, with the access rule that it passed on its way.
 type arrival struct {
 	sample  site.Sample
 	gateway *Gateway

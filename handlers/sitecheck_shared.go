@@ -18,7 +18,7 @@ type entrance struct {
 	gateway *Gateway
 }
 
-// entrances are those to the routes of one namespace. One can be in both lists.
+// entrances lists the entrances to the routes of one namespace. An entrance can be in both lists.
 type entrances struct {
 	protected []entrance // with a rule for some path
 	open      []entrance // with a path that no allow list protects

@@ -14,7 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// earlyDirectiveRules can respond before most of a site's rules run. Each selects the rules that may be meant for it.
+// earlyDirectiveRules lists the directives that can respond before most of a site's rules run. The function of each
+// reports whether a rule may have been meant to protect that directive.
 var earlyDirectiveRules = map[string]func(site.Rule) bool{
 	"dgate_admin": func(rule site.Rule) bool { return rule.CoversBelow("/dgate/") },
 	// A later matcher on a header may well be for one that the script sets.
@@ -52,6 +53,7 @@ func WarnOfSkippedRules(ctx caddy.Context, logger *zap.Logger) {
 			zap.String("site", name), zap.String("rule", string(lint.UnreachableDirective)),
 		)
 	}
+
 	for _, server := range serversOf(ctx) {
 		for directive, isMeantFor := range earlyDirectiveRules {
 			isDirective := func(h caddyhttp.MiddlewareHandler) bool { return caddy.GetModuleName(h) == directive }
@@ -60,6 +62,7 @@ func WarnOfSkippedRules(ctx caddy.Context, logger *zap.Logger) {
 				if i < 0 {
 					continue
 				}
+
 				rule := place.Later[i]
 				logger.Warn(
 					fmt.Sprintf(

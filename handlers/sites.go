@@ -7,19 +7,21 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 )
 
-// isUnservedHost tells whether no site with the directive dgate answers for the host of r, so that Caddy answers in its
-// place. It is false if that cannot be told.
+// isUnservedHost reports whether no site with the directive dgate serves the host of r, so that Caddy would respond
+// instead of the gateway. It returns false if that cannot be determined.
 func isUnservedHost(ctx caddy.Context, r *http.Request) bool {
 	found, err := ctx.AppIfConfigured("http")
 	app, ok := found.(*caddyhttp.App)
 	if err != nil || !ok {
 		return false
 	}
+
 	gateways := 0
 	for _, server := range app.Servers {
-		if len(server.NamedRoutes) > 0 { // who invokes them is not known
+		if len(server.NamedRoutes) > 0 { // it is unknown which sites invoke them
 			return false
 		}
+
 		n, reached := gatewaysFor(server.Routes, r)
 		if reached {
 			return false
@@ -29,7 +31,7 @@ func isUnservedHost(ctx caddy.Context, r *http.Request) bool {
 	return gateways > 0
 }
 
-// gatewaysFor counts the gateways in routes, and tells whether a request for the host of r can reach one.
+// gatewaysFor counts the dgate handlers in routes, and reports whether a request for the host of r can reach one.
 func gatewaysFor(routes caddyhttp.RouteList, r *http.Request) (count int, reached bool) {
 	for _, route := range routes {
 		for _, handler := range route.Handlers {
@@ -42,6 +44,7 @@ func gatewaysFor(routes caddyhttp.RouteList, r *http.Request) (count int, reache
 			case *caddyhttp.Subroute:
 				n, leadsToGateway = gatewaysFor(h.Routes, r)
 			}
+
 			count += n
 			reached = reached || (leadsToGateway && acceptsHost(route.MatcherSets, r))
 		}
@@ -49,7 +52,7 @@ func gatewaysFor(routes caddyhttp.RouteList, r *http.Request) (count int, reache
 	return count, reached
 }
 
-// acceptsHost tells whether matchers let the host of r pass, whatever else they want.
+// acceptsHost reports whether any of the matcher sets accepts the host of r. Other matchers than host are ignored.
 func acceptsHost(sets caddyhttp.MatcherSets, r *http.Request) bool {
 	for _, set := range sets {
 		accepted := true

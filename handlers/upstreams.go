@@ -55,6 +55,7 @@ func (u *Upstreams) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	if !d.AllArgs(&u.Service) {
 		return d.Err("dynamic dgate takes the name of a service: dynamic dgate [<namespace>/]<service>")
 	}
+
 	if namespace, name, ok := strings.Cut(u.Service, "/"); ok {
 		u.Namespace = namespace
 		u.Service = name
@@ -74,12 +75,15 @@ func (u *Upstreams) Provision(ctx caddy.Context) error {
 	if err := resource.MustKind(key.Kind).CheckKey(key); err != nil {
 		return fmt.Errorf("upstreams of a service: %w", err)
 	}
+
 	app, err := ctx.App("dgate")
 	if err != nil {
 		return fmt.Errorf("dgate app: %w", err)
 	}
 	u.app = app.(App)
 	u.app.PrepareServer(ctx)
+
+	// The modules that are being provisioned include the reverse proxy that this source belongs to.
 	for _, m := range ctx.Modules() {
 		if h, ok := m.(*reverseproxy.Handler); ok {
 			u.hasTransport = h.Transport != nil // Caddy creates the default transport later
@@ -88,6 +92,7 @@ func (u *Upstreams) Provision(ctx caddy.Context) error {
 			}
 		}
 	}
+
 	if table := u.app.Gateway().Table(); table != nil {
 		canceled, cancel := context.WithCancel(ctx)
 		cancel() // do not wait for discovery
@@ -119,14 +124,17 @@ func resolveAllowed(ctx context.Context, guard Guard, dial string) (string, erro
 	if err != nil {
 		return "", fmt.Errorf("upstream: %w", err)
 	}
+
 	portNumber, err := net.DefaultResolver.LookupPort(ctx, "tcp", port)
 	if err != nil {
 		return "", fmt.Errorf("upstream: %w", err)
 	}
+
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // also accepts IP addresses
 	if err != nil {
 		return "", fmt.Errorf("upstream: %w", err)
 	}
+
 	for _, ip := range ips {
 		if err := guard.Forbidden(netip.AddrPortFrom(ip, uint16(portNumber))); err != nil { //nolint:gosec // a port
 			return "", err
@@ -141,11 +149,13 @@ func (u *Upstreams) dialAddresses(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	dials, unsupported := service.Dials(ctx)
 	if slices.ContainsFunc(dials, func(dial string) bool { return strings.HasPrefix(dial, "unix/") }) {
 		// The transport of the reverse proxy would not ask whether the socket is allowed.
 		return nil, fmt.Errorf("service %s/%s has a Unix socket: use the dgate directive", u.Namespace, u.Service)
 	}
+
 	if unsupported != nil && !u.hasTransport {
 		err = fmt.Errorf(
 			"%w, but dynamic upstreams provide only addresses: give the reverse_proxy a transport, or use the dgate directive",
@@ -160,10 +170,12 @@ func (u *Upstreams) GetUpstreams(r *http.Request) ([]*reverseproxy.Upstream, err
 	if err := awaitResources(r.Context(), u.app); err != nil {
 		return nil, errors.Join(fmt.Errorf("service %s/%s", u.Namespace, u.Service), err)
 	}
+
 	dials, err := u.dialAddresses(r.Context())
 	if err != nil {
 		return nil, err
 	}
+
 	upstreams := make([]*reverseproxy.Upstream, len(dials))
 	for i, dial := range dials {
 		if u.guard != nil {

@@ -25,6 +25,7 @@ var (
 func Provision(ctx caddy.Context, h *reverseproxy.Handler) error {
 	provisioning.Lock()
 	defer provisioning.Unlock()
+
 	err := errors.Join(h.Provision(ctx), redact.Proxy(h))
 	health.find(ctx.GetMetricsRegistry())
 	return err

@@ -23,6 +23,8 @@ func (u *upstreamHealth) find(registry *prometheus.Registry) {
 	if u.gauge != nil {
 		return
 	}
+
+	// A registry has no lookup, but the error for a duplicate registration contains the existing collector.
 	probe := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: healthName, Help: healthHelp}, []string{"upstream"})
 	err := registry.Register(probe)
 	if registered, ok := errors.AsType[prometheus.AlreadyRegisteredError](err); ok {
@@ -30,6 +32,7 @@ func (u *upstreamHealth) find(registry *prometheus.Registry) {
 	} else if err == nil {
 		registry.Unregister(probe)
 	}
+
 	if u.gauge != nil {
 		u.registry = prometheus.NewRegistry()
 		u.registry.MustRegister(u.gauge)
@@ -42,6 +45,7 @@ func (u *upstreamHealth) read() map[string]float64 {
 	if u.gauge == nil {
 		return values
 	}
+
 	families, _ := u.registry.Gather() // a single gauge cannot be inconsistent
 	for _, family := range families {
 		for _, m := range family.GetMetric() {
@@ -63,6 +67,7 @@ func SaveHealth() (restore func()) {
 	provisioning.Lock()
 	defer provisioning.Unlock()
 	before := health.read()
+
 	return func() {
 		provisioning.Lock()
 		defer provisioning.Unlock()
@@ -83,10 +88,12 @@ func (c HealthCollector) Collect(out chan<- prometheus.Metric) {
 	if len(healthByAddress) == 0 {
 		return
 	}
+
 	provisioning.Lock()
 	reported := health.read()
 	hasGauge := health.gauge != nil
 	provisioning.Unlock()
+
 	desc := prometheus.NewDesc(healthName, healthHelp, []string{"upstream"}, nil)
 	for address, healthy := range healthByAddress {
 		value := 0.0

@@ -13,14 +13,17 @@ import (
 
 // planAdmission describes each step to package admission. Chains that begin with their guards need no gate.
 func (c *compiled) planAdmission(chain *gateway.Chain) {
+	// Going backward shows for each step whether a guard still follows it.
 	guardAhead := false
 	guardPending := false
 	for i, st := range slices.Backward(c.steps) {
 		source := chain.Steps[st.index]
 		lastGuard := st.class.Admits && !guardPending
+
 		// Clients need the responses of these policies to get credentials, such as the metadata of jwt.
 		servesLogin := st.class.Identifies && source.Modules() == nil
 		guardPending = guardPending || (st.class.Admits && router.GuardsTheRest(chain.Steps, st.index))
+
 		c.steps[i].admission = admission.Step{
 			Kind:         kindOf(st.class),
 			Delivers:     st.class.Delivers,
@@ -32,6 +35,8 @@ func (c *compiled) planAdmission(chain *gateway.Chain) {
 		}
 		guardAhead = guardAhead || st.class.Admits
 	}
+
+	// A step that may serve content is gated. An exempt step is gated only if it follows such a step.
 	behindGate := false
 	for i, st := range c.steps {
 		if st.admission.Exempt {
@@ -43,7 +48,7 @@ func (c *compiled) planAdmission(chain *gateway.Chain) {
 	}
 }
 
-// kindOf says how a step refuses requests.
+// kindOf classifies a step by how it rejects requests.
 func kindOf(class policyinfo.Traits) admission.Kind {
 	switch {
 	case class.Admits, class.Identifies:

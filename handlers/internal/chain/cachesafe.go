@@ -19,19 +19,21 @@ func cacheSafe(traits *policy.Traits, condition string) bool {
 	return traits.Phase != policy.PhaseAny && dependsOnlyOnURL(when.Reads(condition)) // a step without a phase can do anything
 }
 
-// capturesDependOnlyOnURL reports whether the placeholders {re.*} of a chain are known to follow from the URL: they are
-// set, and only by conditions that read nothing else.
+// capturesDependOnlyOnURL reports whether the placeholders {re.*} of a chain are known to be determined by the URL:
+// some condition sets them, and all conditions that do so read nothing else.
 func capturesDependOnlyOnURL(chain *gateway.Chain, steps []step) (known bool) {
 	var conditions []policyinfo.Reads
 	if chain.Captures != nil {
 		conditions = append(conditions, when.Reads(chain.Captures.When))
 	}
+
 	for _, st := range steps {
 		if st.class.Reads.SetsCaptures { // in a directive, whose matcher may read anything
 			return false
 		}
 		conditions = append(conditions, st.when.Reads())
 	}
+
 	for _, reads := range conditions {
 		if reads.SetsCaptures && !dependsOnlyOnURL(reads) {
 			return false
@@ -41,7 +43,8 @@ func capturesDependOnlyOnURL(chain *gateway.Chain, steps []step) (known bool) {
 	return known
 }
 
-// dependsOnlyOnURL reports whether a condition follows from the method and the URL, provided that its captures do.
+// dependsOnlyOnURL reports whether the result of a condition is determined by the method and the URL, provided that
+// the captures that it reads are.
 func dependsOnlyOnURL(reads policyinfo.Reads) bool {
 	return reads.Only(policyinfo.URL | policyinfo.Captures)
 }

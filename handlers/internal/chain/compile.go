@@ -25,8 +25,8 @@ type compiled struct {
 
 	errorWriters []step // those with a [policy.ErrorWriter]
 
-	// identityHeaders lists the headers that steps set from verified credentials. Those in ambiguous also carry the
-	// credentials, so they can be removed only after the last step.
+	// identityHeaders are set by steps from verified credentials. ambiguousHeaders are too, but also carry the
+	// credentials themselves, so they can be removed only after the last step.
 	identityHeaders, ambiguousHeaders []string
 	credentials                       request.Credentials
 	reportsUsage                      bool
@@ -41,14 +41,16 @@ type compiled struct {
 	round int          // the last call of Keep that listed it
 }
 
+// step is one compiled policy or module of a chain.
 type step struct {
-	index          int                  // in the source chain
-	next           int                  // the step that follows if this one runs
-	when           *condition.Condition // nil for all requests
-	handler        policy.Handler       // nil for a module, whose script belongs to the route
-	traits         *policy.Traits
-	class          policyinfo.Traits
-	admission      admission.Step
+	index     int                  // in the source chain
+	next      int                  // the step that follows if this one runs
+	when      *condition.Condition // nil for all requests
+	handler   policy.Handler       // nil for a module, whose script belongs to the route
+	traits    *policy.Traits
+	class     policyinfo.Traits
+	admission admission.Step
+
 	examinesClient bool // it may examine the client, and a cache follows
 	splitsCache    bool // it edits only some requests, and a cache follows
 
@@ -61,6 +63,7 @@ func newCompiled() *compiled {
 	return c
 }
 
+// compile builds the steps of a chain, or the condition of a route. It stores any error in the result.
 func (s *Set) compile(chain *gateway.Chain) *compiled {
 	c := newCompiled()
 	if chain.When != "" {
@@ -68,6 +71,7 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 		c.personal = !dependsOnlyOnURL(c.when.Reads())
 		return c
 	}
+
 	steps := make([]step, len(chain.Steps))
 	for i, source := range chain.Steps {
 		var err error
@@ -77,6 +81,7 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 		}
 		steps[i].index = i
 	}
+
 	for _, st := range steps {
 		if st.when.Reads().Does(policyinfo.Captures) || st.class.Reads.Does(policyinfo.Captures) {
 			c.readsCaptures = true
@@ -84,6 +89,8 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 			c.personal = c.personal || mayVary
 		}
 	}
+
+	// A cache is bypassed if a later step may respond differently to requests for the same URL.
 	c.steps = arrange(chain, steps)
 	for i, st := range slices.Backward(c.steps) {
 		if cacher, ok := st.handler.(policy.Cacher); ok && c.personal {
@@ -91,19 +98,23 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 		}
 		c.personal = c.personal || !cacheSafe(st.traits, chain.Steps[st.index].When)
 	}
+
 	c.collectHeaders()
 	c.planAdmission(chain)
 	c.markForCaches(chain)
+
 	for _, st := range c.steps {
 		if _, ok := st.handler.(policy.ErrorWriter); ok {
 			c.errorWriters = append(c.errorWriters, st)
 		}
 	}
+
 	c.reportsUsage = slices.ContainsFunc(steps, func(st step) bool { return st.traits.ReportsUsage })
 	if c.reportsUsage {
 		c.findSetHeaders()
 	}
-	// only after concurrent changes
+
+	// Such a chain can result only from concurrent changes.
 	if i := slices.IndexFunc(steps, func(st step) bool { return st.traits.NeedsUsage }); i >= 0 && !c.reportsUsage {
 		c.err = fmt.Errorf("%s: no step counts tokens: add llm", chain.IDs[i])
 	}
@@ -115,8 +126,8 @@ func isRejectingPhase(p policy.Phase) bool {
 	return p >= policy.PhaseAccess && p <= policy.PhaseValidation
 }
 
-// arrange returns the steps in the order in which they run. Those of an exclusive policy are grouped at the position
-// of the first, the namespace's last, and the one that runs skips the rest of its group.
+// arrange returns the steps in the order in which they run. The steps of an exclusive policy form a group at the
+// position of the first, with the namespace's steps at the end. The step that runs skips the rest of its group.
 func arrange(chain *gateway.Chain, steps []step) []step {
 	arranged := make([]step, 0, len(steps))
 	for _, st := range steps {
@@ -128,9 +139,11 @@ func arrange(chain *gateway.Chain, steps []step) []step {
 			if slices.ContainsFunc(arranged, samePolicy) {
 				continue
 			}
+
 			group = slices.Concat(steps[chain.Inherited:], steps[:chain.Inherited])
 			group = slices.DeleteFunc(group, func(other step) bool { return !samePolicy(other) })
 		}
+
 		for i := range group {
 			group[i].next = len(arranged) + len(group)
 		}
@@ -139,12 +152,14 @@ func arrange(chain *gateway.Chain, steps []step) []step {
 	return arranged
 }
 
+// collectHeaders gathers the credential and identity headers of all steps, and has the credentials redacted in logs.
 func (c *compiled) collectHeaders() {
 	for _, st := range c.steps {
 		redact.Add(st.traits.CredentialHeaders, st.traits.CredentialParams)
 		c.credentials.Headers = append(c.credentials.Headers, st.traits.CredentialHeaders...)
 		c.credentials.Params = append(c.credentials.Params, st.traits.CredentialParams...)
 	}
+
 	for _, st := range c.steps {
 		for _, name := range st.traits.IdentityHeaders {
 			isCredential := slices.ContainsFunc(c.credentials.Headers, func(other string) bool {

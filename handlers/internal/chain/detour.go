@@ -44,13 +44,14 @@ func (e *End) ServeService(m gateway.Match, w http.ResponseWriter, r *http.Reque
 	if chain := m.Chain(); chain != nil {
 		after = chain.Common - 1
 	}
+
 	if abandoned := request.StateOf(r).Chain; abandoned != nil {
 		previous.chain.Edits = abandoned.Edits
 	}
 	return request.WithStatus(e.Chains.resume(m, previous, after, w, r, e))
 }
 
-// diverted reports whether a hook has chosen another service than that of the chain.
+// diverted reports whether a hook has chosen a service other than the one that this chain belongs to.
 func (l *link) diverted(state *request.State) bool {
 	if !l.chain.Source.Open {
 		return false
@@ -59,16 +60,18 @@ func (l *link) diverted(state *request.State) bool {
 	return service != "" && service != l.chain.Match.Route.Names.Service
 }
 
-// detour continues in the chain of the chosen service, after the step with an index.
+// detour continues the request in the chain of the chosen service, following the step whose index is after.
 func (l *link) detour(after int, w http.ResponseWriter, r *http.Request) error {
 	state := request.StateOf(r)
 	state.Script.Admission.GuardsUnknown() // if this fails, the guards of no service have seen the request
 	service := state.Script.Decisions().Service
+
 	if l.detours == maxDetours {
 		return httpmsg.Errorf(
 			http.StatusLoopDetected, "fetchUpstream has changed the service %d times, last to %s", maxDetours, service,
 		)
 	}
+
 	m, err := l.chain.Match.Via(r.Context(), service)
 	if err != nil {
 		return err
@@ -76,7 +79,7 @@ func (l *link) detour(after int, w http.ResponseWriter, r *http.Request) error {
 	return l.set.resume(m, l.run, after, w, r, l.last)
 }
 
-// resume is Serve for a request that has passed the steps up to an index in another run.
+// resume is like Serve, for a request that has already passed the steps up to the index after in the run previous.
 func (s *Set) resume(
 	m gateway.Match, previous *run, after int, w http.ResponseWriter, r *http.Request, last caddyhttp.Handler,
 ) error {
@@ -86,12 +89,14 @@ func (s *Set) resume(
 	if m.Chain() == nil {
 		return last.ServeHTTP(w, r)
 	}
+
 	m.UseServiceModules(r.Context())
 	c := s.acquireOnDemand(m.Chain())
 	defer s.release(c)
 	if c.err != nil {
 		return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: c.err}
 	}
+
 	run := s.newRun(c, m, state, last)
 	run.chain.Edits = previous.chain.Edits
 	run.sent = previous.sent
@@ -99,6 +104,7 @@ func (s *Set) resume(
 	run.unverified = previous.unverified
 	run.detours = previous.detours + 1
 	state.Chain = &run.chain
+
 	capturesUnset := previous.compiled == nil || !previous.readsCaptures
 	if when := m.Chain().Captures; when != nil && c.readsCaptures && capturesUnset {
 		s.setCaptures(when, r)
@@ -117,12 +123,14 @@ func (s *Set) resume(
 			}
 		}
 	}
+
 	m.DropIdentityHeaders(r.Header, slices.Concat(c.credentials.Headers, commonHeaders))
 	for _, name := range c.identityHeaders {
 		if !slices.Contains(commonHeaders, name) {
 			delete(r.Header, name)
 		}
 	}
+
 	run.remember(state, r)
 	if previous.sent == nil {
 		for _, name := range commonHeaders {

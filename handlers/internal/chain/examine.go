@@ -48,8 +48,8 @@ func (c *compiled) describesClient(reads policyinfo.Reads) bool {
 	return reads.May(policyinfo.Client) || reads.Cookies != nil || slices.ContainsFunc(reads.Headers, fromClient)
 }
 
-// watchIdentity is called when a step runs, and returns what follows it. If the step passes a request on that it may
-// have examined, without naming a user, that is recorded for the cache.
+// watchIdentity is called when a step runs, and returns the handler that follows it. If the step may have examined the
+// client and passes the request on without identifying a user, that is recorded for the cache.
 func (st *step) watchIdentity(r *http.Request, next caddyhttp.Handler) caddyhttp.Handler {
 	if st.splitsCache {
 		request.StateOf(r).Chain.NoteEdit(st.index)
@@ -57,6 +57,7 @@ func (st *step) watchIdentity(r *http.Request, next caddyhttp.Handler) caddyhttp
 	if !st.examinesClient {
 		return next
 	}
+
 	loginBefore := request.LoginOf(r)
 	return caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 		if request.LoginOf(r) == loginBefore && !st.namesInHeaders(r.Header) {

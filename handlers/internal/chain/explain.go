@@ -11,9 +11,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// Explain sets the state of each step for a request, without running any. steps are in the order of the chain. The
-// error is one that the request gets regardless of its credentials, or that of an ambiguity unless they satisfy a
-// guard.
+// Explain sets the state of each step for a request, without running any. steps are in the order of the chain. It
+// returns the error that the request gets regardless of its credentials, or the error of an ambiguous path, which the
+// request gets unless its credentials satisfy a guard.
 func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) (rejection error) {
 	if m.Routing.Ambiguity != nil {
 		rejection = m.Routing.Ambiguity.Err
@@ -26,10 +26,12 @@ func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) (r
 	if m.Chain() == nil {
 		return cmp.Or(rejection, denied)
 	}
+
 	c := s.acquire(m.Chain())
 	defer s.release(c)
 	chain := &request.Chain{Source: m.Chain(), Match: m, Params: &c.params}
 	s.begin(c, chain, request.StateOf(r), r)
+
 	next := 0
 	for i, st := range c.steps {
 		out := &steps[st.index]
@@ -61,6 +63,7 @@ func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) (r
 			out.State = explain.Runs
 			next = st.next
 		}
+
 		if (st.class.Admits || st.admission.Public) && out.State != explain.Skipped {
 			denied = nil
 		}
