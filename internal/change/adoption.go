@@ -12,7 +12,7 @@ import (
 // adoptionWarnings reports the consumers that a project's files take over, if that gives another plan or other tags to
 // keys which the files do not list. Where customers choose their names, those may be a stranger's.
 func (a *attempt) adoptionWarnings(ctx context.Context) (warnings lint.Findings, _ error) {
-	if !a.problems.none() || !state.OriginOf(ctx).Deploys() {
+	if !a.problems.isEmpty() || !state.OriginOf(ctx).Deploys() {
 		return nil, nil
 	}
 

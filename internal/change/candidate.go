@@ -72,13 +72,13 @@ func Operations(c *candidate.Record) ([]state.Op, error) {
 	return cmd.Ops, nil
 }
 
-func putCandidate(c *candidate.Record, version uint64) (state.Op, error) {
+func putCandidateOp(c *candidate.Record, version uint64) (state.Op, error) {
 	data, err := json.Marshal(c)
 	return state.Op{Key: CandidateKey(c.Namespace), Data: data, If: state.IfVersion(version)}, err
 }
 
-// withEvent has the history record what the next command does to a canary, if all nodes can.
-func withEvent(ctx context.Context, db *state.DB, c *candidate.Record, action, detail string) context.Context {
+// withCanaryEvent has the history record what the next command does to a canary, if all nodes can.
+func withCanaryEvent(ctx context.Context, db *state.DB, c *candidate.Record, action, detail string) context.Context {
 	if c.Mode != candidate.Canary || db.UsedLevel() < state.LevelRollouts {
 		return ctx
 	}
@@ -87,8 +87,8 @@ func withEvent(ctx context.Context, db *state.DB, c *candidate.Record, action, d
 	return state.WithOrigin(ctx, origin)
 }
 
-// shareOf describes the share of a canary for the history.
-func shareOf(c *candidate.Record) string { return candidate.Portion(c.Share, c.By) }
+// describeShare describes the share of a canary for the history.
+func describeShare(c *candidate.Record) string { return candidate.Portion(c.Share, c.By) }
 
 // CanaryEnd finds the transaction that has promoted or aborted a canary, or nil.
 func CanaryEnd(db *state.DB, id string) (end *state.Transaction, err error) {
@@ -116,14 +116,14 @@ func (w *Writer) currentDB(ctx context.Context) (*state.DB, error) {
 	if db == nil {
 		return nil, resource.Errorf(resource.NoLeader, "the store is not open yet")
 	}
-	if f, ok := w.Store.(follower); ok {
-		return db, f.Barrier(ctx)
+	if node, ok := w.Store.(follower); ok {
+		return db, node.Barrier(ctx)
 	}
 	return db, nil
 }
 
-// commit proposes operations on candidates, and waits until this node serves by them.
-func (w *Writer) commit(ctx context.Context, ops ...state.Op) (index uint64, err error) {
+// commitCandidateOps proposes operations on candidates, and waits until this node serves by them.
+func (w *Writer) commitCandidateOps(ctx context.Context, ops ...state.Op) (index uint64, err error) {
 	outcome, err := w.Store.Propose(ctx, ops...)
 	if err = cmp.Or(err, outcome.Err); err != nil || w.Code == nil {
 		return outcome.Index, err

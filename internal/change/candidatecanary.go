@@ -18,7 +18,7 @@ func (w *Writer) TryAgain(ctx context.Context, c, stored *candidate.Record) (Res
 	}
 	var changes []Change
 	for _, op := range ops {
-		one := Change{Key: op.Key, If: op.If}
+		change := Change{Key: op.Key, If: op.If}
 		rec := state.Record{Key: op.Key, Data: op.Data}
 		if op.Only { // listed but unchanged
 			var found bool
@@ -33,12 +33,12 @@ func (w *Writer) TryAgain(ctx context.Context, c, stored *candidate.Record) (Res
 			}
 		}
 		if !op.Delete {
-			if one, err = w.RestoreChange(rec, op.If); err != nil {
+			if change, err = w.RestoreChange(rec, op.If); err != nil {
 				return Results{}, err
 			}
-			one.Increment = op.Increment
+			change.Increment = op.Increment
 		}
-		changes = append(changes, one)
+		changes = append(changes, change)
 	}
 	c.Follows = stored.ID
 	if stored.Deployment {
@@ -46,7 +46,7 @@ func (w *Writer) TryAgain(ctx context.Context, c, stored *candidate.Record) (Res
 	}
 	results, err := w.Try(asStrictAs(ctx, stored), c, changes...)
 	if resource.CodeOf(err) == resource.PreconditionFailed {
-		err = changed(err)
+		err = outdatedCandidateError(err)
 	}
 	return results, err
 }
@@ -60,14 +60,14 @@ func CandidateDiff(
 	if err != nil {
 		return nil, err
 	}
-	all := []resource.Revision{}
+	revisions := []resource.Revision{}
 	for _, op := range ops {
 		if op.Only || !visible(op.Key) {
 			continue
 		}
-		p, err := planned(r, op, compare)
-		if err == nil && p.Created {
-			p.Differences, err = createdFields(op, compare)
+		plan, err := planOp(r, op, compare)
+		if err == nil && plan.Created {
+			plan.Differences, err = createdFields(op, compare)
 		}
 		if err != nil {
 			return nil, err
@@ -76,13 +76,13 @@ func CandidateDiff(
 		if err != nil {
 			return nil, err
 		}
-		one := describe(op, p.Created)
-		all = append(all, resource.Revision{
-			Kind: one.Kind, Key: one.Key, Action: one.Action, Fields: p.Differences,
+		change := describeOp(op, plan.Created)
+		revisions = append(revisions, resource.Revision{
+			Kind: change.Kind, Key: change.Key, Action: change.Action, Fields: plan.Differences,
 			Project: cmp.Or(resource.ProjectOf(op.Data), resource.ProjectOf(stored.Data)),
 		})
 	}
-	return all, nil
+	return revisions, nil
 }
 
 func createdFields(op state.Op, compare resource.Comparer) ([]resource.Difference, error) {

@@ -16,8 +16,8 @@ func Isolated(ctx context.Context) context.Context {
 	return context.WithValue(context.WithValue(ctx, guardKey{}, nil), strictKey{}, nil)
 }
 
-// allowed asks the one who guards the context.
-func allowed(ctx context.Context, changes []Change) error {
+// checkAllowed asks the one who guards the context.
+func checkAllowed(ctx context.Context, changes []Change) error {
 	allow, ok := ctx.Value(guardKey{}).(func(*Change) error)
 	if !ok {
 		return nil

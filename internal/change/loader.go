@@ -236,7 +236,7 @@ func (l *loader) readItems() error {
 			return err
 		}
 		if !it.same {
-			if it.version, it.same, err = l.stored(one.Object); err != nil {
+			if it.version, it.same, err = l.compareWithStored(one.Object); err != nil {
 				return err
 			}
 		}
@@ -368,7 +368,7 @@ func (l *loader) seal(ctx context.Context, key resource.Key, secret string) (str
 	if secret == "" {
 		return "", nil
 	}
-	return l.writer.sealed(ctx)(key, secretsField, "", secret)
+	return l.writer.newSealer(ctx)(key, secretsField, "", secret)
 }
 
 // release records that the node's files no longer list a resource. If their edition, which has the given serial, was

@@ -114,7 +114,7 @@ func (l *loader) adoption(key resource.Key, project string) (Change, error) {
 	if obj == nil {
 		return Change{}, resource.Errorf(resource.PreconditionFailed, "%s was deleted meanwhile", key)
 	}
-	obj = resource.InProject(keepingSecrets(obj), project)
+	obj = resource.InProject(withSecretsKept(obj), project)
 	return Change{Object: obj, If: state.IfVersion(rec.Version), Adopt: true}, nil
 }
 
@@ -268,7 +268,7 @@ func (l *loader) displacedByEdits() (map[resource.Key]bool, error) {
 		if !it.apply || it.same {
 			continue
 		}
-		keys, err := displaced(l.db, it.Object)
+		keys, err := displacedKeys(l.db, it.Object)
 		if err != nil {
 			return nil, err
 		}

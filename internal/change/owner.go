@@ -33,12 +33,12 @@ func (a *attempt) assignOwners(ctx context.Context) error {
 		if asked == "" && !fromFile {
 			continue
 		}
-		_, same, err := a.stored(c.Object)
+		_, same, err := a.compareWithStored(c.Object)
 		if err != nil {
 			return err
 		}
 		// A preview cannot compare secrets, and assumes that they are equal.
-		if unchanged := same || len(c.sealed) > 0; !unchanged || !mayList(c.Object) {
+		if unchanged := same || len(c.sealed) > 0; !unchanged || !isShareable(c.Object) {
 			return resource.Errorf(
 				resource.Conflict,
 				"%s belongs to the project %s; apply it with that project's files, or take it over with apply --adopt",
@@ -49,9 +49,9 @@ func (a *attempt) assignOwners(ctx context.Context) error {
 	return nil
 }
 
-// mayList reports whether files may list an unchanged resource that another project owns. An export does, and
+// isShareable reports whether files may list an unchanged resource that another project owns. An export does, and
 // several projects may share a namespace.
-func mayList(obj resource.Object) bool {
+func isShareable(obj resource.Object) bool {
 	return obj.Metadata().Project == "" || obj.Key().Kind == "namespace"
 }
 

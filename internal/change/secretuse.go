@@ -120,7 +120,7 @@ func (a *attempt) secretAfter(
 	if changes && obj.(*resource.Secret).Data != resource.Redacted {
 		return obj.(*resource.Secret).Data, true, nil
 	}
-	left, _, err := storedSecret(a.db, place{key, "data"})
+	left, _, err := storedSecret(a.db, fieldRef{key, "data"})
 	if left.text != "" && a.writer.Sealer != nil {
 		value, _ = a.writer.Sealer.Open(key, "data", left.text) // the log has the error, and the secret may be right
 	}

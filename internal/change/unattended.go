@@ -32,7 +32,7 @@ func MarkOld(db *state.DB, changes []Change, found lint.Findings, plan func([]Ch
 			return err
 		}
 		if obj != nil {
-			stored = append(stored, Change{Object: keepingSecrets(obj)})
+			stored = append(stored, Change{Object: withSecretsKept(obj)})
 		}
 	}
 	if stored == nil {
