@@ -125,7 +125,8 @@ func (w *Writer) currentDB(ctx context.Context) (*state.DB, error) {
 // commitCandidateOps proposes operations on candidates, and waits until this node serves by them.
 func (w *Writer) commitCandidateOps(ctx context.Context, ops ...state.Op) (index uint64, err error) {
 	outcome, err := w.Store.Propose(ctx, ops...)
-	if err = cmp.Or(err, outcome.Err); err != nil || w.Code == nil {
+	err = cmp.Or(err, outcome.Err)
+	if err != nil || w.Code == nil {
 		return outcome.Index, err
 	}
 	return outcome.Index, w.Code.Live(ctx, outcome.Index)
