@@ -12,7 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// CandidateKey is where the candidate of a namespace is stored, or that of all namespaces.
+// CandidateKey returns the key under which the candidate of a namespace is stored. The empty namespace stands for a
+// candidate that covers all namespaces.
 func CandidateKey(namespace string) resource.Key {
 	return resource.Key{Kind: state.Candidate, Namespace: namespace, Name: "candidate"}
 }
@@ -20,7 +21,7 @@ func CandidateKey(namespace string) resource.Key {
 // Candidate is a stored candidate.
 type Candidate struct {
 	*candidate.Record
-	// Version is for conditions.
+	// Version is the version of the stored record, for use in preconditions.
 	Version uint64
 }
 
@@ -32,17 +33,19 @@ func Candidates(r *state.Reader) (all []*Candidate, err error) {
 		if err != nil {
 			return nil, err
 		}
+
 		c := &Candidate{Record: new(candidate.Record), Version: rec.Version}
 		if err := json.Unmarshal(rec.Data, c.Record); err != nil {
 			return nil, fmt.Errorf("the stored candidate: %w", err)
 		}
 		all = append(all, c)
 	}
+
 	slices.SortStableFunc(all, func(a, b *Candidate) int { return a.Began.Compare(b.Began) })
 	return all, nil
 }
 
-// StoredCandidates is [Candidates] in a view of its own.
+// StoredCandidates calls [Candidates] in a new read transaction.
 func StoredCandidates(db *state.DB) (all []*Candidate, err error) {
 	err = db.View(func(r *state.Reader) (err error) {
 		all, err = Candidates(r)
@@ -51,7 +54,7 @@ func StoredCandidates(db *state.DB) (all []*Candidate, err error) {
 	return all, err
 }
 
-// candidateByID fails with the code not_found if there is no such candidate.
+// candidateByID returns the stored candidate with an ID. It fails with the code not_found if there is none.
 func candidateByID(db *state.DB, id string) (*Candidate, error) {
 	all, err := StoredCandidates(db)
 	if i := slices.IndexFunc(all, func(c *Candidate) bool { return c.ID == id }); i >= 0 {
@@ -63,7 +66,8 @@ func candidateByID(db *state.DB, id string) (*Candidate, error) {
 // ErrNoCandidate returns the error for a candidate that does not exist.
 func ErrNoCandidate() error { return resource.Errorf(resource.NotFound, "there is no candidate") }
 
-// Operations are those of a candidate. What it leaves as it is comes as a condition.
+// Operations decodes the operations that promoting a candidate would commit. For a resource that the candidate lists
+// but does not change, the operation is only a precondition.
 func Operations(c *candidate.Record) ([]state.Op, error) {
 	cmd, err := state.Decode(c.Command)
 	if err != nil {
@@ -72,16 +76,19 @@ func Operations(c *candidate.Record) ([]state.Op, error) {
 	return cmd.Ops, nil
 }
 
+// putCandidateOp returns the operation that stores c, provided that the stored record still has the given version.
 func putCandidateOp(c *candidate.Record, version uint64) (state.Op, error) {
 	data, err := json.Marshal(c)
 	return state.Op{Key: CandidateKey(c.Namespace), Data: data, If: state.IfVersion(version)}, err
 }
 
-// withCanaryEvent has the history record what the next command does to a canary, if all nodes can.
+// withCanaryEvent returns a context whose commands appear in the history as an action on the canary c. It returns ctx
+// itself if c is no canary, or if the cluster's feature level is too low to record such events.
 func withCanaryEvent(ctx context.Context, db *state.DB, c *candidate.Record, action, detail string) context.Context {
 	if c.Mode != candidate.Canary || db.UsedLevel() < state.LevelRollouts {
 		return ctx
 	}
+
 	origin := state.OriginOf(ctx)
 	origin.Canary = state.CanaryEvent{ID: c.ID, Namespace: c.Namespace, Action: action, Detail: detail}
 	return state.WithOrigin(ctx, origin)
@@ -90,7 +97,7 @@ func withCanaryEvent(ctx context.Context, db *state.DB, c *candidate.Record, act
 // describeShare describes the share of a canary for the history.
 func describeShare(c *candidate.Record) string { return candidate.Portion(c.Share, c.By) }
 
-// CanaryEnd finds the transaction that has promoted or aborted a canary, or nil.
+// CanaryEnd returns the transaction that has promoted or aborted a canary, or nil if there is none.
 func CanaryEnd(db *state.DB, id string) (end *state.Transaction, err error) {
 	err = db.View(func(r *state.Reader) error {
 		for t, err := range r.History(0) {
@@ -100,6 +107,8 @@ func CanaryEnd(db *state.DB, id string) (end *state.Transaction, err error) {
 			if t.Canary.ID != id {
 				continue
 			}
+
+			// The history is read backwards, so this is the latest event of the canary.
 			if t.Canary.Action == candidate.Promoted || t.Canary.Action == candidate.Aborted {
 				end = t
 			}
@@ -122,7 +131,7 @@ func (w *Writer) currentDB(ctx context.Context) (*state.DB, error) {
 	return db, nil
 }
 
-// commitCandidateOps proposes operations on candidates, and waits until this node serves by them.
+// commitCandidateOps proposes operations on candidates, and waits until they are in effect on this node.
 func (w *Writer) commitCandidateOps(ctx context.Context, ops ...state.Op) (index uint64, err error) {
 	outcome, err := w.Store.Propose(ctx, ops...)
 	err = cmp.Or(err, outcome.Err)

@@ -16,11 +16,12 @@ func (w *Writer) TryAgain(ctx context.Context, c, stored *candidate.Record) (Res
 	if err != nil {
 		return Results{}, err
 	}
+
 	var changes []Change
 	for _, op := range ops {
 		change := Change{Key: op.Key, If: op.If}
 		rec := state.Record{Key: op.Key, Data: op.Data}
-		if op.Only { // listed but unchanged
+		if op.Only { // the resource is listed but unchanged, so its data is the stored one
 			var found bool
 			if err := w.Store.DB().View(func(r *state.Reader) (err error) {
 				rec, found, err = r.Get(op.Key)
@@ -32,6 +33,7 @@ func (w *Writer) TryAgain(ctx context.Context, c, stored *candidate.Record) (Res
 				continue
 			}
 		}
+
 		if !op.Delete {
 			if change, err = w.RestoreChange(rec, op.If); err != nil {
 				return Results{}, err
@@ -40,10 +42,12 @@ func (w *Writer) TryAgain(ctx context.Context, c, stored *candidate.Record) (Res
 		}
 		changes = append(changes, change)
 	}
+
 	c.Follows = stored.ID
 	if stored.Deployment {
 		ctx = state.AsDeployment(ctx)
 	}
+
 	results, err := w.Try(asStrictAs(ctx, stored), c, changes...)
 	if resource.CodeOf(err) == resource.PreconditionFailed {
 		err = outdatedCandidateError(err)
@@ -60,11 +64,13 @@ func CandidateDiff(
 	if err != nil {
 		return nil, err
 	}
+
 	revisions := []resource.Revision{}
 	for _, op := range ops {
 		if op.Only || !visible(op.Key) {
 			continue
 		}
+
 		plan, err := planOp(r, op, compare)
 		if err == nil && plan.Created {
 			plan.Differences, err = createdFields(op, compare)
@@ -72,10 +78,12 @@ func CandidateDiff(
 		if err != nil {
 			return nil, err
 		}
+
 		stored, _, err := r.Get(op.Key)
 		if err != nil {
 			return nil, err
 		}
+
 		change := describeOp(op, plan.Created)
 		revisions = append(revisions, resource.Revision{
 			Kind: change.Kind, Key: change.Key, Action: change.Action, Fields: plan.Differences,
@@ -85,12 +93,14 @@ func CandidateDiff(
 	return revisions, nil
 }
 
+// createdFields lists the fields of the resource that op creates, as differences without old values.
 func createdFields(op state.Op, compare resource.Comparer) ([]resource.Difference, error) {
 	kind := resource.MustKind(op.Key.Kind)
 	created, err := resource.DecodeStored(kind, op.Data)
 	if err != nil {
 		return nil, err
 	}
+
 	empty := kind.New()
 	empty.SetKey(op.Key)
 	fields, err := compare(empty, created)
