@@ -19,7 +19,7 @@ func (c *call) checkAccess(e endpoint) error {
 		err = nil
 	}
 
-	dryRun, flagErr := c.flag("dryRun")
+	dryRun, flagErr := c.boolParam("dryRun")
 	wantsDryRun := dryRun || flagErr != nil
 	wouldChange := e.dryRun == 0 && !c.readOnly(e)
 	if err == nil && wantsDryRun && wouldChange {

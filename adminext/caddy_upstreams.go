@@ -47,9 +47,9 @@ func upstreamsRoutes() []caddy.AdminRoute {
 	return nil
 }
 
-func serveUpstreams(w http.ResponseWriter, r *http.Request, caddys caddy.AdminHandler) error {
+func serveUpstreams(w http.ResponseWriter, r *http.Request, caddyHandler caddy.AdminHandler) error {
 	var body bytes.Buffer
-	if err := caddys.ServeHTTP(
+	if err := caddyHandler.ServeHTTP(
 		&httpwriter.Recorder{Discard: httpwriter.Discard(w.Header()), Body: &body}, r,
 	); err != nil {
 		return err
@@ -59,14 +59,14 @@ func serveUpstreams(w http.ResponseWriter, r *http.Request, caddys caddy.AdminHa
 		return err
 	}
 	list = slices.DeleteFunc(list, func(up upstreamStatus) bool { return up.Address == upstream.Placeholder })
-	own := serviceUpstreams()
+	ofServices := serviceUpstreams()
 	for i, up := range list {
-		list[i].Requests += own[up.Address].Requests
-		list[i].Fails += own[up.Address].Fails
-		delete(own, up.Address)
+		list[i].Requests += ofServices[up.Address].Requests
+		list[i].Fails += ofServices[up.Address].Fails
+		delete(ofServices, up.Address)
 	}
-	for _, address := range slices.Sorted(maps.Keys(own)) {
-		list = append(list, own[address])
+	for _, address := range slices.Sorted(maps.Keys(ofServices)) {
+		list = append(list, ofServices[address])
 	}
 	return json.NewEncoder(w).Encode(list)
 }

@@ -20,8 +20,8 @@ const (
 	defaultMaxErrors = 0.01
 )
 
-// readTrial parses the rehearsal or canary parameters of a query.
-func readTrial(rawQuery string) (*candidate.Record, error) {
+// parseCandidateQuery parses the rehearsal or canary parameters of a query.
+func parseCandidateQuery(rawQuery string) (*candidate.Record, error) {
 	query, err := url.ParseQuery(rawQuery)
 	if err != nil {
 		return nil, resource.Errorf(resource.BadRequest, "invalid query: write 5%%25 for 5%%, or 5")
@@ -50,11 +50,11 @@ func readTrial(rawQuery string) (*candidate.Record, error) {
 		}
 	}
 
-	read := readRehearsal
+	parse := parseRehearsalQuery
 	if canary != "" {
-		read = readCanary
+		parse = parseCanaryQuery
 	}
-	record, err := read(query)
+	record, err := parse(query)
 	if err != nil {
 		return nil, err
 	}
@@ -68,18 +68,18 @@ func readTrial(rawQuery string) (*candidate.Record, error) {
 	return record, nil
 }
 
-func readRehearsal(query url.Values) (*candidate.Record, error) {
+func parseRehearsalQuery(query url.Values) (*candidate.Record, error) {
 	d, err := readDuration(query, "rehearse")
 	if err != nil {
 		return nil, err
 	}
-	r := &candidate.Record{Mode: candidate.Rehearsal, Ends: time.Now().Add(d).UTC()}
+	record := &candidate.Record{Mode: candidate.Rehearsal, Ends: time.Now().Add(d).UTC()}
 	for _, list := range query["acceptUntested"] {
 		if list != "" {
-			r.AcceptUntested = append(r.AcceptUntested, strings.Split(list, ",")...)
+			record.AcceptUntested = append(record.AcceptUntested, strings.Split(list, ",")...)
 		}
 	}
-	return r, readPercentage(query, "maxUndecided", &r.MaxUndecided)
+	return record, readPercentage(query, "maxUndecided", &record.MaxUndecided)
 }
 
 // ignoredParameters warns about the parameters of a rehearsal or canary that have no effect. They are not errors,
@@ -101,10 +101,10 @@ func ignoredParameters(query url.Values) (warnings lint.Findings) {
 	return warnings
 }
 
-func readCanary(query url.Values) (*candidate.Record, error) {
+func parseCanaryQuery(query url.Values) (*candidate.Record, error) {
 	var shares []float64
 	for text := range strings.SplitSeq(query.Get("canary"), ",") {
-		share, err := percentage(strings.TrimSpace(text))
+		share, err := parsePercentage(strings.TrimSpace(text))
 		switch {
 		case err != nil || share == 0:
 			return nil, resource.Errorf(
@@ -119,34 +119,34 @@ func readCanary(query url.Values) (*candidate.Record, error) {
 		}
 		shares = append(shares, share)
 	}
-	r := &candidate.Record{
+	record := &candidate.Record{
 		Mode:             candidate.Canary,
 		Share:            shares[0],
 		By:               query.Get("canaryBy"),
 		MaxErrors:        defaultMaxErrors,
 		DefaultMaxErrors: query.Get("maxErrors") == "",
 	}
-	if err := readPercentage(query, "maxErrors", &r.MaxErrors); err != nil {
+	if err := readPercentage(query, "maxErrors", &record.MaxErrors); err != nil {
 		return nil, err
 	}
 	if query.Has("max4xx") { // reject an empty value, so that an unset CI variable cannot disable the check
-		limit, err := percentage(query.Get("max4xx"))
+		limit, err := parsePercentage(query.Get("max4xx"))
 		if err != nil {
 			return nil, resource.Errorf(
 				resource.BadRequest, "max4xx must be a percentage such as 5%%, not %q", query.Get("max4xx"),
 			)
 		}
-		r.Max4xx = &limit
+		record.Max4xx = &limit
 	}
-	if query.Has("canaryBy") && r.By != candidate.ByRequest && r.By != candidate.ByAddress {
-		return nil, resource.Errorf(resource.BadRequest, "canaryBy must be request or address, not %q", r.By)
+	if query.Has("canaryBy") && record.By != candidate.ByRequest && record.By != candidate.ByAddress {
+		return nil, resource.Errorf(resource.BadRequest, "canaryBy must be request or address, not %q", record.By)
 	}
 	if text := query.Get("maxLatency"); query.Has("maxLatency") {
 		limit, err := duration.Parse(text)
 		if err != nil || limit < time.Millisecond || limit > maxDuration {
 			return nil, resource.Errorf(resource.BadRequest, "maxLatency must be from 1ms to 24h, not %q", text)
 		}
-		r.MaxLatency = limit
+		record.MaxLatency = limit
 	}
 	for _, text := range query["expect"] {
 		expected, ok := candidate.ParseExpectation(text)
@@ -157,7 +157,7 @@ func readCanary(query url.Values) (*candidate.Record, error) {
 				text,
 			)
 		}
-		r.Expected = append(r.Expected, expected)
+		record.Expected = append(record.Expected, expected)
 	}
 	if query.Get("step") == "" {
 		if len(shares) > 1 {
@@ -165,25 +165,25 @@ func readCanary(query url.Values) (*candidate.Record, error) {
 				resource.BadRequest, "a canary with several shares needs step, the duration of each, such as 5m",
 			)
 		}
-		return r, nil
+		return record, nil
 	}
 	step, err := readDuration(query, "step")
 	if err != nil {
 		return nil, err
 	}
-	r.Schedule = &candidate.Schedule{Shares: shares, Step: step, MinRequests: candidate.Enough}
-	r.Awaited = query["await"]
+	record.Schedule = &candidate.Schedule{Shares: shares, Step: step, MinRequests: candidate.Enough}
+	record.Awaited = query["await"]
 	if text := query.Get("conclusive"); query.Has("conclusive") {
-		if r.Conclusive, err = strconv.ParseBool(text); err != nil {
+		if record.Conclusive, err = strconv.ParseBool(text); err != nil {
 			return nil, resource.Errorf(resource.BadRequest, "conclusive must be true or false, not %q", text)
 		}
 	}
 	if text := query.Get("minRequests"); text != "" {
-		if r.Schedule.MinRequests, err = strconv.ParseUint(text, 10, 64); err != nil {
+		if record.Schedule.MinRequests, err = strconv.ParseUint(text, 10, 64); err != nil {
 			return nil, resource.Errorf(resource.BadRequest, "minRequests must be a number such as 20, not %q", text)
 		}
 	}
-	return r, nil
+	return record, nil
 }
 
 func readDuration(query url.Values, name string) (time.Duration, error) {
@@ -197,15 +197,15 @@ func readDuration(query url.Values, name string) (time.Duration, error) {
 // readPercentage parses the named query parameter into value. An empty or missing parameter leaves value unchanged.
 func readPercentage(query url.Values, name string, value *float64) (err error) {
 	if text := query.Get(name); text != "" {
-		if *value, err = percentage(text); err != nil {
+		if *value, err = parsePercentage(text); err != nil {
 			return resource.Errorf(resource.BadRequest, "%s must be a percentage such as 1%%, not %q", name, text)
 		}
 	}
 	return nil
 }
 
-// percentage parses a number from 0 to 100 as a fraction. Both "5%" and "5" yield 0.05.
-func percentage(text string) (float64, error) {
+// parsePercentage parses a number from 0 to 100 as a fraction. Both "5%" and "5" yield 0.05.
+func parsePercentage(text string) (float64, error) {
 	n, err := strconv.ParseFloat(strings.TrimSuffix(text, "%"), 64)
 	if err == nil && !(n >= 0 && n <= 100) {
 		err = strconv.ErrRange

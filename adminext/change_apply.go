@@ -14,7 +14,7 @@ import (
 
 // apply applies several changes atomically. With dryRun it only reports their effects.
 func apply(c *call) (*reply, error) {
-	dryRun, err := c.flag("dryRun")
+	dryRun, err := c.boolParam("dryRun")
 	if err != nil {
 		return nil, err
 	}
@@ -39,7 +39,7 @@ func (c *call) readBatch() ([]change.Change, error) {
 	if err != nil {
 		return nil, err
 	}
-	namesProject := func(one change.Change) bool { return one.Object != nil && one.Object.Metadata().Project != "" }
+	namesProject := func(ch change.Change) bool { return ch.Object != nil && ch.Object.Metadata().Project != "" }
 	if c.origin().Source == "" && slices.ContainsFunc(changes, namesProject) {
 		c.r = c.r.WithContext(state.AsDeployment(c.r.Context()))
 	}
@@ -51,28 +51,28 @@ func (c *call) applyOrPlan(
 	changes []change.Change, dryRun bool,
 ) (body adminapi.Applied, warnings lint.Findings, err error) {
 	if dryRun {
-		return c.planAll(changes)
+		return c.planChanges(changes)
 	}
-	all, err := c.app.Writer().Apply(c.r.Context(), changes...)
-	c.index = max(c.index, all.Index)
-	c.warn(all.Warnings)
-	return applyBodyOf(changes, all), all.Warnings, err
+	results, err := c.app.Writer().Apply(c.r.Context(), changes...)
+	c.index = max(c.index, results.Index)
+	c.warn(results.Warnings)
+	return applyBodyOf(changes, results), results.Warnings, err
 }
 
 // applyBodyOf builds the response body for applied changes.
-func applyBodyOf(changes []change.Change, all change.Results) adminapi.Applied {
-	body := adminapi.Applied{Index: all.Transaction, Results: []adminapi.Effect{}}
-	for i, r := range all.Each {
-		one := outcome(changes[i], r.Created, r.Changed)
+func applyBodyOf(changes []change.Change, results change.Results) adminapi.Applied {
+	body := adminapi.Applied{Index: results.Transaction, Results: []adminapi.Effect{}}
+	for i, r := range results.Each {
+		effect := effectOf(changes[i], r.Created, r.Changed)
 		if r.Object != nil {
-			one.Version = r.Object.Metadata().Version
+			effect.Version = r.Object.Metadata().Version
 		}
-		body.Results = append(body.Results, one)
+		body.Results = append(body.Results, effect)
 	}
 	return body
 }
 
-func (c *call) planAll(changes []change.Change) (body adminapi.Applied, warnings lint.Findings, err error) {
+func (c *call) planChanges(changes []change.Change) (body adminapi.Applied, warnings lint.Findings, err error) {
 	plan, err := c.plan(changes)
 	if err == nil && change.IsUnattended(c.r.Context()) {
 		err = change.MarkOld(c.db, changes, plan.Warnings, c.plan)
@@ -84,36 +84,36 @@ func (c *call) planAll(changes []change.Change) (body adminapi.Applied, warnings
 func (c *call) planBody(changes []change.Change, plan change.Plan) adminapi.Applied {
 	c.index = max(c.index, plan.Index)
 	body := adminapi.Applied{Index: c.db.VersionOf(plan.Index), Results: []adminapi.Effect{}, ReadOnly: c.review}
-	for i, p := range plan.Each {
-		one := outcome(changes[i], p.Created, p.Changed)
-		one.Version = p.Version
-		one.Fields = p.Differences
-		one.Uncompared = p.Uncompared
-		one.Uncompiled = p.Uncompiled
-		one.Copied = p.Copied
-		for _, key := range p.Displaces {
-			one.Displaces = append(one.Displaces, key.Name)
+	for i, planned := range plan.Each {
+		effect := effectOf(changes[i], planned.Created, planned.Changed)
+		effect.Version = planned.Version
+		effect.Fields = planned.Differences
+		effect.Uncompared = planned.Uncompared
+		effect.Uncompiled = planned.Uncompiled
+		effect.Copied = planned.Copied
+		for _, key := range planned.Displaces {
+			effect.Displaces = append(effect.Displaces, key.Name)
 		}
-		body.Results = append(body.Results, one)
+		body.Results = append(body.Results, effect)
 	}
 	return body
 }
 
-func outcome(c change.Change, created, changed bool) adminapi.Effect {
-	one := adminapi.Effect{Kind: c.Target().Kind, Key: c.Target().Fields(), Action: adminapi.Unchanged}
+func effectOf(c change.Change, created, changed bool) adminapi.Effect {
+	effect := adminapi.Effect{Kind: c.Target().Kind, Key: c.Target().Fields(), Action: adminapi.Unchanged}
 	switch {
 	case c.Object == nil:
-		one.Action = adminapi.Deleted
+		effect.Action = adminapi.Deleted
 	case created:
-		one.Action = adminapi.Created
+		effect.Action = adminapi.Created
 	case changed:
-		one.Action = adminapi.Changed
+		effect.Action = adminapi.Changed
 	}
-	return one
+	return effect
 }
 
-// flag parses a boolean query parameter.
-func (c *call) flag(name string) (bool, error) {
+// boolParam parses a boolean query parameter.
+func (c *call) boolParam(name string) (bool, error) {
 	switch c.r.URL.Query().Get(name) {
 	case "", "false":
 		return false, nil

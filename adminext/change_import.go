@@ -40,8 +40,8 @@ type upload struct {
 	target resource.Namespace // the stored namespace to import into; zero if it does not exist
 }
 
-// converted holds the resources read from an upload.
-type converted struct {
+// conversion holds the resources read from an upload.
+type conversion struct {
 	format   string
 	objects  []resource.Object
 	required required.Namespaces
@@ -58,7 +58,7 @@ type importResult struct {
 // namespaces, because replacing a route could drop its access control policies. Only dgate-cli import can merge a file
 // with existing routes while keeping those policies.
 func importFile(c *call) (*reply, error) {
-	dryRun, err := c.flag("dryRun")
+	dryRun, err := c.boolParam("dryRun")
 	if err != nil {
 		return nil, err
 	}
@@ -66,37 +66,37 @@ func importFile(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	found, err := file.convert()
+	conv, err := file.convert()
 	if err != nil {
 		return nil, err
 	}
-	if found.kong != nil && found.kong.Workspace != "" {
-		err := c.db.View(func(r *state.Reader) error { return checkWorkspace(r, file.Namespace, found.kong) })
+	if conv.kong != nil && conv.kong.Workspace != "" {
+		err := c.db.View(func(r *state.Reader) error { return checkWorkspace(r, file.Namespace, conv.kong) })
 		if err != nil {
 			return nil, err
 		}
 	}
-	changes := make([]change.Change, len(found.objects))
-	for i, obj := range found.objects {
+	changes := make([]change.Change, len(conv.objects))
+	for i, obj := range conv.objects {
 		changes[i].Object = obj
 		if obj.Key().Kind != "namespace" {
 			changes[i].If = state.Condition{Mode: state.Absent}
 		}
 	}
-	for _, n := range found.required { // an error would name its routes
+	for _, n := range conv.required { // an error would name its routes
 		if err := c.rights.checkNamespace(n.Name); err != nil {
 			return nil, err
 		}
 	}
-	changes, kept, err := change.WithRequired(c.db, found.required, changes)
+	changes, keptWarnings, err := change.WithRequired(c.db, conv.required, changes)
 	if err != nil {
 		return nil, err
 	}
-	found.warnings = append(found.warnings, kept...)
-	if err := change.CheckStrict(c.r.Context(), found.warnings); err != nil {
+	conv.warnings = append(conv.warnings, keptWarnings...)
+	if err := change.CheckStrict(c.r.Context(), conv.warnings); err != nil {
 		return nil, err
 	}
-	body, more, err := c.applyOrPlan(changes, dryRun)
+	body, applyWarnings, err := c.applyOrPlan(changes, dryRun)
 	if resource.CodeOf(err) == resource.PreconditionFailed {
 		return nil, resource.Errorf(
 			resource.PreconditionFailed, "%v; an upload only creates resources%s", err, uploadHint,
@@ -106,7 +106,7 @@ func importFile(c *call) (*reply, error) {
 		return nil, err
 	}
 	return c.warnedReply(
-		http.StatusOK, importResult{body, found.format}, append(append(warnings, found.warnings...), more...),
+		http.StatusOK, importResult{body, conv.format}, append(append(warnings, conv.warnings...), applyWarnings...),
 	), nil
 }
 
@@ -162,41 +162,41 @@ func (c *call) readUpload() (file upload, warnings lint.Findings, err error) {
 }
 
 // convert detects the format of the file and returns its resources.
-func (u upload) convert() (found converted, err error) {
+func (u upload) convert() (conv conversion, err error) {
 	if u.Content, err = text.Decode(u.Content); err != nil {
-		return found, resource.Errorf(resource.BadRequest, "%s: %v", u.Name, err)
+		return conv, resource.Errorf(resource.BadRequest, "%s: %v", u.Name, err)
 	}
 	document := openAPIDocument(u.Content)
 	switch {
 	case document != nil:
-		found, err = u.fromOpenAPI(document)
+		conv, err = u.fromOpenAPI(document)
 	case u.Upstream != "" || u.Security:
 		err = errors.New("upstream and security are only for OpenAPI documents")
 	case kong.Detect(u.Content):
-		found, err = u.fromKong()
+		conv, err = u.fromKong()
 	default:
-		found, err = u.fromResourceFile()
+		conv, err = u.fromResourceFile()
 	}
 	switch {
-	case err != nil && found.format == "openapi": // the error names the missing "upstream" field
-		return found, resource.ValidationError(err)
+	case err != nil && conv.format == "openapi": // the error names the missing "upstream" field
+		return conv, resource.ValidationError(err)
 	case err != nil:
-		return found, resource.Errorf(resource.BadRequest, "%v", err)
-	case len(found.objects) == 0:
-		return found, resource.Errorf(resource.BadRequest, "%s has no resources", u.Name)
-	case len(found.objects) > state.MaxOps:
-		return found, resource.Errorf(
+		return conv, resource.Errorf(resource.BadRequest, "%v", err)
+	case len(conv.objects) == 0:
+		return conv, resource.Errorf(resource.BadRequest, "%s has no resources", u.Name)
+	case len(conv.objects) > state.MaxOps:
+		return conv, resource.Errorf(
 			resource.TooLarge, "%s has more than %d resources%s", u.Name, state.MaxOps, uploadHint,
 		)
-	case found.format != "resources":
+	case conv.format != "resources":
 		// Mark the resources as imported. Their source is recorded as "upload" rather than the file name, because two
 		// uploads with the same name may be unrelated.
-		owner := reimport.New(found.format, "upload", nil, found.objects)
-		for _, obj := range found.objects {
+		owner := reimport.New(conv.format, "upload", nil, conv.objects)
+		for _, obj := range conv.objects {
 			owner.Mark(obj)
 		}
 	}
-	return found, nil
+	return conv, nil
 }
 
 // openAPIDocument returns content as JSON if it has a top-level "openapi" or "swagger" field, and nil otherwise.
@@ -209,7 +209,7 @@ func openAPIDocument(content []byte) json.RawMessage {
 	return document
 }
 
-func (u upload) fromOpenAPI(document json.RawMessage) (converted, error) {
+func (u upload) fromOpenAPI(document json.RawMessage) (conversion, error) {
 	api, err := openapi.Read(document, openapi.Options{
 		Namespace: u.Namespace, Name: u.Name, Security: u.Security,
 		Load: func(string) (json.RawMessage, error) {
@@ -217,62 +217,62 @@ func (u upload) fromOpenAPI(document json.RawMessage) (converted, error) {
 		},
 	})
 	if err != nil {
-		return converted{}, fmt.Errorf("%s: %w", u.Name, err)
+		return conversion{}, fmt.Errorf("%s: %w", u.Name, err)
 	}
-	found := converted{format: "openapi"}
+	conv := conversion{format: "openapi"}
 	if u.Upstream != "" {
 		api.Service.URLs = []string{u.Upstream}
 	}
 	for _, service := range api.Services() {
 		if service.URLs == nil {
-			return found, resource.Invalid("upstream", "", "is required, because the document specifies no server host")
+			return conv, resource.Invalid("upstream", "", "is required, because the document specifies no server host")
 		}
 		if u.Upstream != "" {
 			service.URLs = api.Service.URLs
 		}
-		found.objects = append(found.objects, service)
+		conv.objects = append(conv.objects, service)
 	}
 	api.Merge(nil, nil)
 	if u.target.DenyByDefault {
 		api.DenyByDefault(func(string) bool { return openapi.HasGuard(&u.target) })
 	}
 	for _, route := range api.Routes {
-		found.objects = append(found.objects, route)
+		conv.objects = append(conv.objects, route)
 	}
 	for _, w := range api.Warnings {
-		found.warnings = append(found.warnings, w.Finding(""))
+		conv.warnings = append(conv.warnings, w.Finding(""))
 	}
-	return found, nil
+	return conv, nil
 }
 
-func (u upload) fromKong() (converted, error) {
-	unset := false
+func (u upload) fromKong() (conversion, error) {
+	usesEnv := false
 	result, err := kong.Convert([]kong.File{{Name: u.Name, Content: u.Content}}, kong.Options{
 		DenyByDefault: u.target.DenyByDefault, Namespace: u.Namespace, MaxPasswords: maxUploadPasswords,
-		Getenv: func(string) string { unset = true; return "" },
+		Getenv: func(string) string { usesEnv = true; return "" },
 	})
-	if err != nil && unset {
-		return converted{}, fmt.Errorf("%w\nan uploaded file has no environment variables; use dgate-cli import", err)
+	if err != nil && usesEnv {
+		return conversion{}, fmt.Errorf("%w\nan uploaded file has no environment variables; use dgate-cli import", err)
 	}
 	if err != nil {
-		return converted{}, err
+		return conversion{}, err
 	}
-	found := converted{format: "kong", objects: result.Objects, kong: result}
+	conv := conversion{format: "kong", objects: result.Objects, kong: result}
 	for _, f := range result.Findings {
-		found.warnings = append(found.warnings, f.Warning())
+		conv.warnings = append(conv.warnings, f.Warning())
 	}
-	return found, nil
+	return conv, nil
 }
 
-func (u upload) fromResourceFile() (converted, error) {
+func (u upload) fromResourceFile() (conversion, error) {
 	listed, err := manifest.ReadUpload(u.Name, u.Content, u.Namespace)
 	if err == nil {
 		u.target.Name = u.Namespace // It may not be stored.
 		err = listed.CheckGuards(func() (*resource.Namespace, error) { return &u.target, nil })
 	}
-	found := converted{format: "resources", required: listed.Resources.Required(), warnings: listed.Warnings}
+	conv := conversion{format: "resources", required: listed.Resources.Required(), warnings: listed.Warnings}
 	for _, r := range listed.Resources {
-		found.objects = append(found.objects, r.Object)
+		conv.objects = append(conv.objects, r.Object)
 	}
-	return found, err
+	return conv, err
 }

@@ -24,12 +24,12 @@ type projectSummary struct {
 func listProjects(c *call) (*reply, error) {
 	members := map[string]int{}
 	namespaces := map[string]map[string]bool{}
-	only := c.r.URL.Query().Get("namespace")
-	if only == everywhere {
-		only = ""
+	filter := c.r.URL.Query().Get("namespace")
+	if filter == everywhere {
+		filter = ""
 	}
-	if only != "" {
-		if err := c.rights.checkNamespace(only); err != nil {
+	if filter != "" {
+		if err := c.rights.checkNamespace(filter); err != nil {
 			return nil, err
 		}
 	}
@@ -38,7 +38,7 @@ func listProjects(c *call) (*reply, error) {
 		if rec.Key.Kind == "namespace" {
 			namespace = rec.Key.Name
 		}
-		if (only != "" && namespace != only) || c.rights.checkRead(rec.Key) != nil {
+		if (filter != "" && namespace != filter) || c.rights.checkRead(rec.Key) != nil {
 			return
 		}
 		members[project]++
@@ -67,8 +67,8 @@ func compare(c *call) (*reply, error) {
 	return okReply(c.planBody(changes, plan), err)
 }
 
-// unlisted reports the stored resources that a set of resource files has left behind, within the caller's scope.
-func unlisted(c *call) (*reply, error) {
+// listUnlisted reports the stored resources that a set of resource files has left behind, within the caller's scope.
+func listUnlisted(c *call) (*reply, error) {
 	data, err := readUpTo(batch.MaxBody, "; split the project", c.w, c.r)
 	if err != nil {
 		return nil, err
@@ -89,7 +89,7 @@ func unlisted(c *call) (*reply, error) {
 		}
 	}
 	if files.Project == "" {
-		return okReply(c.madeByFiles(listed))
+		return okReply(c.unlistedFromFiles(listed))
 	}
 	project, err := resource.ProjectID(files.Project, "")
 	if err != nil {
@@ -99,15 +99,15 @@ func unlisted(c *call) (*reply, error) {
 }
 
 func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*reply, error) {
-	may := c.rights
-	if may.Role == resource.RoleRead { // its diff shows what a write token would delete
-		may.Role = resource.RoleWrite
+	effective := c.rights
+	if effective.Role == resource.RoleRead { // its diff shows what a write token would delete
+		effective.Role = resource.RoleWrite
 	}
-	var forbidden lint.Findings
-	changes, kept, err := change.Prune(c.db, []string{project}, listed, func(key resource.Key) bool {
-		err := may.checkResource(key, true)
-		if err != nil && may.checkRead(key) == nil {
-			forbidden = append(forbidden, lint.StillInEffect.At(key, "", "%s is not listed, but stays: %v", key, err))
+	var deniedWarnings lint.Findings
+	changes, keptWarnings, err := change.Prune(c.db, []string{project}, listed, func(key resource.Key) bool {
+		err := effective.checkResource(key, true)
+		if err != nil && effective.checkRead(key) == nil {
+			deniedWarnings = append(deniedWarnings, lint.StillInEffect.At(key, "", "%s is not listed, but stays: %v", key, err))
 		}
 		return err != nil
 	})
@@ -115,16 +115,16 @@ func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*r
 		return nil, err
 	}
 	effects := make([]adminapi.Effect, len(changes))
-	for i, one := range changes {
-		effects[i] = outcome(one, false, true)
-		effects[i].Version = one.If.Version
+	for i, ch := range changes {
+		effects[i] = effectOf(ch, false, true)
+		effects[i].Version = ch.If.Version
 	}
 	body := adminapi.Applied{Index: c.db.VersionOf(c.db.Applied()), Results: effects}
-	return c.warnedReply(http.StatusOK, body, slices.Concat(kept, forbidden).Few()), nil
+	return c.warnedReply(http.StatusOK, body, slices.Concat(keptWarnings, deniedWarnings).Few()), nil
 }
 
-// madeByFiles returns the unlisted resources without a project that the history shows a file to have stored.
-func (c *call) madeByFiles(listed map[resource.Key]bool) (adminapi.Applied, error) {
+// unlistedFromFiles returns the unlisted resources without a project that the history shows a file to have stored.
+func (c *call) unlistedFromFiles(listed map[resource.Key]bool) (adminapi.Applied, error) {
 	body := adminapi.Applied{Index: c.db.VersionOf(c.db.Applied()), Results: []adminapi.Effect{}}
 	settled := listed
 	err := c.db.View(func(r *state.Reader) error {

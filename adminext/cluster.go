@@ -38,12 +38,12 @@ type Cluster interface {
 	Token(ctx context.Context) (string, error)
 }
 
-// maxRequest is the maximum size, in bytes, of small JSON request bodies such as those of cluster operations.
-const maxRequest = 64 << 10
+// maxSmallBody is the maximum size, in bytes, of small JSON request bodies such as those of cluster operations.
+const maxSmallBody = 64 << 10
 
 // readRequest decodes the JSON request body into dst. If the body is empty, dst is not modified.
 func (c *call) readRequest(dst any) error {
-	data, err := readUpTo(maxRequest, "", c.w, c.r)
+	data, err := readUpTo(maxSmallBody, "", c.w, c.r)
 	if err != nil || len(data) == 0 {
 		return err
 	}
@@ -55,10 +55,10 @@ func (c *call) readRequest(dst any) error {
 
 func clusterStatus(c *call) (*reply, error) {
 	var failing, events []string
-	var asking sync.WaitGroup // so that an unreachable node delays the response only once
-	asking.Go(func() { failing, events = c.eventSummaries() })
+	var wg sync.WaitGroup // so that an unreachable node delays the response only once
+	wg.Go(func() { failing, events = c.eventSummaries() })
 	status, err := c.fullStatus()
-	asking.Wait()
+	wg.Wait()
 	status.Failing = failing
 	status.Events = events
 	return okReply(status, err)
@@ -108,7 +108,7 @@ func clusterJoin(c *call) (*reply, error) {
 		)
 	}
 	c.audit("joining another cluster", zap.Strings("addresses", request.Addresses))
-	return c.done(c.app.Operations().Join(c.r.Context(), request.Addresses))
+	return c.operationReply(c.app.Operations().Join(c.r.Context(), request.Addresses))
 }
 
 func clusterLeave(c *call) (*reply, error) {
@@ -116,7 +116,7 @@ func clusterLeave(c *call) (*reply, error) {
 		return nil, err
 	}
 	c.audit("leaving the cluster")
-	return c.done(c.app.Operations().Leave(c.r.Context()))
+	return c.operationReply(c.app.Operations().Leave(c.r.Context()))
 }
 
 type transferRequest struct {
@@ -128,7 +128,7 @@ func clusterTransfer(c *call) (*reply, error) {
 	if err := c.readRequest(&request); err != nil {
 		return nil, err
 	}
-	return c.done(c.transfer(request.ID))
+	return c.operationReply(c.transfer(request.ID))
 }
 
 // transfer moves leadership to the member with the given ID, name or address, or to any member if to is empty.
@@ -185,18 +185,18 @@ func clusterRecover(c *call) (*reply, error) {
 		)
 	}
 	c.audit("recovering as a single-node cluster")
-	return c.done(c.app.Operations().Recover(c.r.Context(), request.LastIndex))
+	return c.operationReply(c.app.Operations().Recover(c.r.Context(), request.LastIndex))
 }
 
 // audit logs an operation with the caller's address and identity.
-func (c *call) audit(what string, fields ...zap.Field) {
-	c.log.Info("admin API: "+what, append(
+func (c *call) audit(action string, fields ...zap.Field) {
+	c.log.Info("admin API: "+action, append(
 		fields, zap.String("remote", c.r.RemoteAddr), zap.String("author", c.rights.Author),
 	)...)
 }
 
-// done responds to a cluster operation with the node's resulting status.
-func (c *call) done(err error, warnings ...lint.Finding) (*reply, error) {
+// operationReply responds to a cluster operation with the node's resulting status.
+func (c *call) operationReply(err error, warnings ...lint.Finding) (*reply, error) {
 	if err != nil {
 		return nil, withConflictStatus(err)
 	}
@@ -213,7 +213,7 @@ func (c *call) done(err error, warnings ...lint.Finding) (*reply, error) {
 // withConflictStatus gives a Conflict or InUse error the HTTP status 409, unless err already has an explicit status. By
 // default these codes map to 400, which the resource endpoints need for compatibility with the original DGate.
 func withConflictStatus(err error) error {
-	if _, own := errors.AsType[*statusError](err); own {
+	if _, hasStatus := errors.AsType[*statusError](err); hasStatus {
 		return err
 	}
 	switch resource.CodeOf(err) {

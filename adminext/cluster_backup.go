@@ -114,14 +114,14 @@ func (c *call) restore(keepInstances bool) (*reply, error) {
 		return err
 	})
 	if err != nil {
-		return c.done(err)
+		return c.operationReply(err)
 	}
 	c.index = c.app.Index()
 	if last, found, err := c.db.LastRestore(); err == nil && found {
 		c.written = c.db.EntryOf(last.Version)
 	}
 	c.warn(warnings)
-	return c.done(nil, warnings...)
+	return c.operationReply(nil, warnings...)
 }
 
 // restoreWarnings warns about secrets in a backup that this node cannot decrypt, and about revoked credentials that a

@@ -77,7 +77,7 @@ func (c *call) removeMember(name string, force bool) (*reply, error) {
 		return nil, err
 	}
 	c.audit("removing a member", zap.String("id", id), zap.Bool("force", force))
-	return c.done(c.app.Operations().Remove(c.r.Context(), id, force))
+	return c.operationReply(c.app.Operations().Remove(c.r.Context(), id, force))
 }
 
 // memberID resolves a member's ID, name or address to its ID.

@@ -71,7 +71,7 @@ func runRaftAdmin(c *call) (*reply, error) {
 	}
 	var request raftRequest
 	if c.r.Method == http.MethodPost {
-		data, err := readUpTo(maxRequest, "", c.w, c.r)
+		data, err := readUpTo(maxSmallBody, "", c.w, c.r)
 		if err != nil {
 			return nil, err
 		}

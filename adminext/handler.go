@@ -298,7 +298,7 @@ func (c *call) methodsOf(segments []string) (methods, error) {
 	case memberPath(segments):
 		c.key = segments[2:]
 		return methods{http.MethodDelete: {run: deleteMember, need: permAdmin}}, nil
-	case historyPath(segments):
+	case isHistoryPath(segments):
 		c.key = segments[1:]
 		return historyMethods(segments), nil
 	case raftAdminPath(segments):

@@ -35,7 +35,7 @@ func (c *call) readsData(e endpoint) bool {
 	}
 	switch segments[0] {
 	case "api", "history", "candidate", "candidates":
-		dryRun, _ := c.flag("dryRun") // ignore an invalid value here; the endpoint's handler reports it
+		dryRun, _ := c.boolParam("dryRun") // ignore an invalid value here; the endpoint's handler reports it
 		return c.readOnly(e) || dryRun
 	}
 	return has(segments, "cluster", "backup")

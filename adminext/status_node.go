@@ -34,7 +34,7 @@ var nodePaths = []struct {
 	{[]string{"access"}, methods{http.MethodGet: {run: showAccess, alive: true, need: permRead}}},
 	{[]string{"api", "v1", "apply"}, methods{http.MethodPost: {run: apply, need: permWrite, dryRun: permRead}}},
 	{[]string{"api", "v1", "compare"}, methods{http.MethodPost: {run: compare, need: permWrite, dryRun: permRead}}},
-	{[]string{"api", "v1", "unlisted"}, methods{http.MethodPost: {run: unlisted, need: permRead}}},
+	{[]string{"api", "v1", "unlisted"}, methods{http.MethodPost: {run: listUnlisted, need: permRead}}},
 	{[]string{"api", "v1", "project"}, methods{http.MethodGet: {run: listProjects, need: permRead}}},
 	{[]string{"api", "v1", "audit"}, methods{http.MethodGet: {run: auditRoutes, need: permRead}}},
 	{[]string{"api", "v1", "usage"}, methods{http.MethodGet: {run: usageReport, need: permRead, keys: true}}},
