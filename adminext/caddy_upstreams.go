@@ -49,9 +49,8 @@ func upstreamsRoutes() []caddy.AdminRoute {
 
 func serveUpstreams(w http.ResponseWriter, r *http.Request, caddyHandler caddy.AdminHandler) error {
 	var body bytes.Buffer
-	if err := caddyHandler.ServeHTTP(
-		&httpwriter.Recorder{Discard: httpwriter.Discard(w.Header()), Body: &body}, r,
-	); err != nil {
+	recorder := &httpwriter.Recorder{Discard: httpwriter.Discard(w.Header()), Body: &body}
+	if err := caddyHandler.ServeHTTP(recorder, r); err != nil {
 		return err
 	}
 	var list []upstreamStatus
@@ -82,7 +81,11 @@ func serviceUpstreams() map[string]upstreamStatus {
 	if app, ok := found.(interface{ Gateway() *gateway.Gateway }); ok {
 		for up := range app.Gateway().Addresses() {
 			sum := all[up.Address]
-			all[up.Address] = upstreamStatus{up.Address, sum.Requests + up.Requests, sum.Fails + up.Counted}
+			all[up.Address] = upstreamStatus{
+				Address:  up.Address,
+				Requests: sum.Requests + up.Requests,
+				Fails:    sum.Fails + up.Counted,
+			}
 		}
 	}
 	return all

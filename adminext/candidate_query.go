@@ -102,22 +102,9 @@ func ignoredParameters(query url.Values) (warnings lint.Findings) {
 }
 
 func parseCanaryQuery(query url.Values) (*candidate.Record, error) {
-	var shares []float64
-	for text := range strings.SplitSeq(query.Get("canary"), ",") {
-		share, err := parsePercentage(strings.TrimSpace(text))
-		switch {
-		case err != nil || share == 0:
-			return nil, resource.Errorf(
-				resource.BadRequest, "canary must be a share of the clients such as 5%%, not %q", text,
-			)
-		case len(shares) > 0 && share <= shares[len(shares)-1], len(shares) == maxShares:
-			return nil, resource.Errorf(
-				resource.BadRequest,
-				"canary must list up to %d shares in ascending order, such as 5%%,25%%,100%%",
-				maxShares,
-			)
-		}
-		shares = append(shares, share)
+	shares, err := parseShares(query.Get("canary"))
+	if err != nil {
+		return nil, err
 	}
 	record := &candidate.Record{
 		Mode:             candidate.Canary,
@@ -184,6 +171,28 @@ func parseCanaryQuery(query url.Values) (*candidate.Record, error) {
 		}
 	}
 	return record, nil
+}
+
+// parseShares parses a comma-separated list of ascending percentages as fractions.
+func parseShares(list string) ([]float64, error) {
+	var shares []float64
+	for text := range strings.SplitSeq(list, ",") {
+		share, err := parsePercentage(strings.TrimSpace(text))
+		switch {
+		case err != nil || share == 0:
+			return nil, resource.Errorf(
+				resource.BadRequest, "canary must be a share of the clients such as 5%%, not %q", text,
+			)
+		case len(shares) > 0 && share <= shares[len(shares)-1], len(shares) == maxShares:
+			return nil, resource.Errorf(
+				resource.BadRequest,
+				"canary must list up to %d shares in ascending order, such as 5%%,25%%,100%%",
+				maxShares,
+			)
+		}
+		shares = append(shares, share)
+	}
+	return shares, nil
 }
 
 func readDuration(query url.Values, name string) (time.Duration, error) {

@@ -105,9 +105,9 @@ func importFile(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.warnedReply(
-		http.StatusOK, importResult{body, conv.format}, append(append(warnings, conv.warnings...), applyWarnings...),
-	), nil
+	warnings = append(warnings, conv.warnings...)
+	warnings = append(warnings, applyWarnings...)
+	return c.warnedReply(http.StatusOK, importResult{Applied: body, Format: conv.format}, warnings), nil
 }
 
 // checkWorkspace fails if the namespace has routes or keys from another workspace of Kong.
@@ -138,7 +138,8 @@ func (c *call) readUpload() (file upload, warnings lint.Findings, err error) {
 			Err:     err,
 		}
 	}
-	file.Name, file.Namespace = cmp.Or(file.Name, "upload"), cmp.Or(file.Namespace, c.app.DefaultNamespace())
+	file.Name = cmp.Or(file.Name, "upload")
+	file.Namespace = cmp.Or(file.Namespace, c.app.DefaultNamespace())
 	if len(file.Content) > maxUpload {
 		return file, nil, resource.Errorf(
 			resource.TooLarge, "%s is larger than %d MiB%s", file.Name, maxUpload>>20, uploadHint,
@@ -249,7 +250,10 @@ func (u upload) fromKong() (conversion, error) {
 	usesEnv := false
 	result, err := kong.Convert([]kong.File{{Name: u.Name, Content: u.Content}}, kong.Options{
 		DenyByDefault: u.target.DenyByDefault, Namespace: u.Namespace, MaxPasswords: maxUploadPasswords,
-		Getenv: func(string) string { usesEnv = true; return "" },
+		Getenv: func(string) string {
+			usesEnv = true
+			return ""
+		},
 	})
 	if err != nil && usesEnv {
 		return conversion{}, fmt.Errorf("%w\nan uploaded file has no environment variables; use dgate-cli import", err)

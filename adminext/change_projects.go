@@ -51,8 +51,12 @@ func listProjects(c *call) (*reply, error) {
 	})
 	list := []projectSummary{}
 	for _, name := range slices.Sorted(maps.Keys(members)) {
-		in := slices.Sorted(maps.Keys(namespaces[name]))
-		list = append(list, projectSummary{name, append([]string{}, in...), members[name]})
+		names := slices.Sorted(maps.Keys(namespaces[name]))
+		list = append(list, projectSummary{
+			Name:       name,
+			Namespaces: append([]string{}, names...), // not nil, which JSON would encode as null
+			Members:    members[name],
+		})
 	}
 	return okReply(list, err)
 }
@@ -107,7 +111,8 @@ func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*r
 	changes, keptWarnings, err := change.Prune(c.db, []string{project}, listed, func(key resource.Key) bool {
 		err := effective.checkResource(key, true)
 		if err != nil && effective.checkRead(key) == nil {
-			deniedWarnings = append(deniedWarnings, lint.StillInEffect.At(key, "", "%s is not listed, but stays: %v", key, err))
+			warning := lint.StillInEffect.At(key, "", "%s is not listed, but stays: %v", key, err)
+			deniedWarnings = append(deniedWarnings, warning)
 		}
 		return err != nil
 	})
