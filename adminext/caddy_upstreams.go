@@ -33,6 +33,7 @@ func upstreamsRoutes() []caddy.AdminRoute {
 	if err != nil {
 		return nil
 	}
+
 	router, _ := info.New().(caddy.AdminRouter)
 	for _, route := range router.Routes() {
 		if route.Pattern == upstreamsPath {
@@ -47,17 +48,21 @@ func upstreamsRoutes() []caddy.AdminRoute {
 	return nil
 }
 
+// serveUpstreams responds with the list of Caddy's own handler, merged with the upstreams of DGate's services.
 func serveUpstreams(w http.ResponseWriter, r *http.Request, caddyHandler caddy.AdminHandler) error {
 	var body bytes.Buffer
 	recorder := &httpwriter.Recorder{Discard: httpwriter.Discard(w.Header()), Body: &body}
 	if err := caddyHandler.ServeHTTP(recorder, r); err != nil {
 		return err
 	}
+
 	var list []upstreamStatus
 	if err := json.Unmarshal(body.Bytes(), &list); err != nil {
 		return err
 	}
 	list = slices.DeleteFunc(list, func(up upstreamStatus) bool { return up.Address == upstream.Placeholder })
+
+	// Add the counters to the addresses that Caddy has listed, and then append the other addresses.
 	ofServices := serviceUpstreams()
 	for i, up := range list {
 		list[i].Requests += ofServices[up.Address].Requests
@@ -67,6 +72,7 @@ func serveUpstreams(w http.ResponseWriter, r *http.Request, caddyHandler caddy.A
 	for _, address := range slices.Sorted(maps.Keys(ofServices)) {
 		list = append(list, ofServices[address])
 	}
+
 	return json.NewEncoder(w).Encode(list)
 }
 
@@ -77,6 +83,7 @@ func serviceUpstreams() map[string]upstreamStatus {
 	if active.Context == nil {
 		return all
 	}
+
 	found, _ := active.AppIfConfigured("dgate")
 	if app, ok := found.(interface{ Gateway() *gateway.Gateway }); ok {
 		for up := range app.Gateway().Addresses() {

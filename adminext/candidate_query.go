@@ -26,6 +26,7 @@ func parseCandidateQuery(rawQuery string) (*candidate.Record, error) {
 	if err != nil {
 		return nil, resource.Errorf(resource.BadRequest, "invalid query: write 5%%25 for 5%%, or 5")
 	}
+
 	rehearse := query.Get("rehearse")
 	canary := query.Get("canary")
 	if (rehearse == "") == (canary == "") {
@@ -33,6 +34,8 @@ func parseCandidateQuery(rawQuery string) (*candidate.Record, error) {
 			resource.BadRequest, "either rehearse, such as 60s, or canary, such as 5%%, is required",
 		)
 	}
+
+	// In each pair, the first parameter needs the second.
 	for _, pair := range [...][2]string{
 		{"step", "canary"},
 		{"max4xx", "canary"},
@@ -73,6 +76,7 @@ func parseRehearsalQuery(query url.Values) (*candidate.Record, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	record := &candidate.Record{Mode: candidate.Rehearsal, Ends: time.Now().Add(d).UTC()}
 	for _, list := range query["acceptUntested"] {
 		if list != "" {
@@ -101,6 +105,7 @@ func ignoredParameters(query url.Values) (warnings lint.Findings) {
 	return warnings
 }
 
+// parseCanaryQuery parses the shares, the limits and the schedule of a canary.
 func parseCanaryQuery(query url.Values) (*candidate.Record, error) {
 	shares, err := parseShares(query.Get("canary"))
 	if err != nil {
@@ -113,6 +118,7 @@ func parseCanaryQuery(query url.Values) (*candidate.Record, error) {
 		MaxErrors:        defaultMaxErrors,
 		DefaultMaxErrors: query.Get("maxErrors") == "",
 	}
+
 	if err := readPercentage(query, "maxErrors", &record.MaxErrors); err != nil {
 		return nil, err
 	}
@@ -125,9 +131,11 @@ func parseCanaryQuery(query url.Values) (*candidate.Record, error) {
 		}
 		record.Max4xx = &limit
 	}
+
 	if query.Has("canaryBy") && record.By != candidate.ByRequest && record.By != candidate.ByAddress {
 		return nil, resource.Errorf(resource.BadRequest, "canaryBy must be request or address, not %q", record.By)
 	}
+
 	if text := query.Get("maxLatency"); query.Has("maxLatency") {
 		limit, err := duration.Parse(text)
 		if err != nil || limit < time.Millisecond || limit > maxDuration {
@@ -135,6 +143,7 @@ func parseCanaryQuery(query url.Values) (*candidate.Record, error) {
 		}
 		record.MaxLatency = limit
 	}
+
 	for _, text := range query["expect"] {
 		expected, ok := candidate.ParseExpectation(text)
 		if !ok {
@@ -146,6 +155,8 @@ func parseCanaryQuery(query url.Values) (*candidate.Record, error) {
 		}
 		record.Expected = append(record.Expected, expected)
 	}
+
+	// The remaining parameters describe a schedule, which only a canary with step has.
 	if query.Get("step") == "" {
 		if len(shares) > 1 {
 			return nil, resource.Errorf(
@@ -154,12 +165,14 @@ func parseCanaryQuery(query url.Values) (*candidate.Record, error) {
 		}
 		return record, nil
 	}
+
 	step, err := readDuration(query, "step")
 	if err != nil {
 		return nil, err
 	}
 	record.Schedule = &candidate.Schedule{Shares: shares, Step: step, MinRequests: candidate.Enough}
 	record.Awaited = query["await"]
+
 	if text := query.Get("conclusive"); query.Has("conclusive") {
 		if record.Conclusive, err = strconv.ParseBool(text); err != nil {
 			return nil, resource.Errorf(resource.BadRequest, "conclusive must be true or false, not %q", text)
@@ -216,7 +229,7 @@ func readPercentage(query url.Values, name string, value *float64) (err error) {
 // parsePercentage parses a number from 0 to 100 as a fraction. Both "5%" and "5" yield 0.05.
 func parsePercentage(text string) (float64, error) {
 	n, err := strconv.ParseFloat(strings.TrimSuffix(text, "%"), 64)
-	if err == nil && !(n >= 0 && n <= 100) {
+	if err == nil && !(n >= 0 && n <= 100) { // written as a negation, so that NaN fails too
 		err = strconv.ErrRange
 	}
 	return n / 100, err

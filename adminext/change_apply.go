@@ -18,10 +18,12 @@ func apply(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	changes, err := c.readBatch()
 	if err != nil {
 		return nil, err
 	}
+
 	body, warnings, err := c.applyOrPlan(changes, dryRun)
 	if err != nil {
 		return nil, batch.Locate(err, changes)
@@ -39,6 +41,8 @@ func (c *call) readBatch() ([]change.Change, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// A batch that names a project is a deployment, even if the client has not said that it comes from a file.
 	namesProject := func(ch change.Change) bool { return ch.Object != nil && ch.Object.Metadata().Project != "" }
 	if c.origin().Source == "" && slices.ContainsFunc(changes, namesProject) {
 		c.r = c.r.WithContext(state.AsDeployment(c.r.Context()))
@@ -53,6 +57,7 @@ func (c *call) applyOrPlan(
 	if dryRun {
 		return c.planChanges(changes)
 	}
+
 	results, err := c.app.Writer().Apply(c.r.Context(), changes...)
 	c.index = max(c.index, results.Index)
 	c.warn(results.Warnings)
@@ -72,6 +77,7 @@ func applyBodyOf(changes []change.Change, results change.Results) adminapi.Appli
 	return body
 }
 
+// planChanges returns the response body and the warnings of a dry run.
 func (c *call) planChanges(changes []change.Change) (body adminapi.Applied, warnings lint.Findings, err error) {
 	plan, err := c.plan(changes)
 	if err == nil && change.IsUnattended(c.r.Context()) {
@@ -84,6 +90,7 @@ func (c *call) planChanges(changes []change.Change) (body adminapi.Applied, warn
 func (c *call) planBody(changes []change.Change, plan change.Plan) adminapi.Applied {
 	c.index = max(c.index, plan.Index)
 	body := adminapi.Applied{Index: c.db.VersionOf(plan.Index), Results: []adminapi.Effect{}, ReadOnly: c.review}
+
 	for i, planned := range plan.Each {
 		effect := effectOf(changes[i], planned.Created, planned.Changed)
 		effect.Version = planned.Version
@@ -99,6 +106,7 @@ func (c *call) planBody(changes []change.Change, plan change.Plan) adminapi.Appl
 	return body
 }
 
+// effectOf names the resource of a change, and says whether it is deleted, created, changed or unchanged.
 func effectOf(c change.Change, created, changed bool) adminapi.Effect {
 	effect := adminapi.Effect{Kind: c.Target().Kind, Key: c.Target().Fields(), Action: adminapi.Unchanged}
 	switch {

@@ -62,10 +62,12 @@ func importFile(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	file, warnings, err := c.readUpload()
 	if err != nil {
 		return nil, err
 	}
+
 	conv, err := file.convert()
 	if err != nil {
 		return nil, err
@@ -76,6 +78,7 @@ func importFile(c *call) (*reply, error) {
 			return nil, err
 		}
 	}
+
 	changes := make([]change.Change, len(conv.objects))
 	for i, obj := range conv.objects {
 		changes[i].Object = obj
@@ -83,7 +86,9 @@ func importFile(c *call) (*reply, error) {
 			changes[i].If = state.Condition{Mode: state.Absent}
 		}
 	}
-	for _, n := range conv.required { // an error would name its routes
+
+	// Check access first, because an error of WithRequired would name the routes of the namespace.
+	for _, n := range conv.required {
 		if err := c.rights.checkNamespace(n.Name); err != nil {
 			return nil, err
 		}
@@ -92,10 +97,12 @@ func importFile(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	conv.warnings = append(conv.warnings, keptWarnings...)
 	if err := change.CheckStrict(c.r.Context(), conv.warnings); err != nil {
 		return nil, err
 	}
+
 	body, applyWarnings, err := c.applyOrPlan(changes, dryRun)
 	if resource.CodeOf(err) == resource.PreconditionFailed {
 		return nil, resource.Errorf(
@@ -105,6 +112,7 @@ func importFile(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	warnings = append(warnings, conv.warnings...)
 	warnings = append(warnings, applyWarnings...)
 	return c.warnedReply(http.StatusOK, importResult{Applied: body, Format: conv.format}, warnings), nil
@@ -126,6 +134,7 @@ func checkWorkspace(r *state.Reader, namespace string, result *kong.Result) erro
 	return nil
 }
 
+// readUpload decodes the request body, fills in its defaults, and loads the namespace to import into.
 func (c *call) readUpload() (file upload, warnings lint.Findings, err error) {
 	data, err := readUpTo(2*maxUpload, uploadHint, c.w, c.r) // allow for base64, which makes the file a third larger
 	if err != nil {
@@ -138,6 +147,7 @@ func (c *call) readUpload() (file upload, warnings lint.Findings, err error) {
 			Err:     err,
 		}
 	}
+
 	file.Name = cmp.Or(file.Name, "upload")
 	file.Namespace = cmp.Or(file.Namespace, c.app.DefaultNamespace())
 	if len(file.Content) > maxUpload {
@@ -145,9 +155,11 @@ func (c *call) readUpload() (file upload, warnings lint.Findings, err error) {
 			resource.TooLarge, "%s is larger than %d MiB%s", file.Name, maxUpload>>20, uploadHint,
 		)
 	}
+
 	if err := c.rights.checkNamespace(file.Namespace); err != nil {
 		return file, nil, err
 	}
+
 	err = c.db.View(func(r *state.Reader) error {
 		record, found, err := r.Get(resource.Key{Kind: "namespace", Name: file.Namespace})
 		if !found {
@@ -158,6 +170,7 @@ func (c *call) readUpload() (file upload, warnings lint.Findings, err error) {
 	if err != nil {
 		return file, nil, err
 	}
+
 	warnings, err = c.checkUnknown(data, file)
 	return file, warnings, err
 }
@@ -167,6 +180,7 @@ func (u upload) convert() (conv conversion, err error) {
 	if u.Content, err = text.Decode(u.Content); err != nil {
 		return conv, resource.Errorf(resource.BadRequest, "%s: %v", u.Name, err)
 	}
+
 	document := openAPIDocument(u.Content)
 	switch {
 	case document != nil:
@@ -178,6 +192,7 @@ func (u upload) convert() (conv conversion, err error) {
 	default:
 		conv, err = u.fromResourceFile()
 	}
+
 	switch {
 	case err != nil && conv.format == "openapi": // the error names the missing "upstream" field
 		return conv, resource.ValidationError(err)
@@ -210,6 +225,7 @@ func openAPIDocument(content []byte) json.RawMessage {
 	return document
 }
 
+// fromOpenAPI converts an OpenAPI document to services and routes.
 func (u upload) fromOpenAPI(document json.RawMessage) (conversion, error) {
 	api, err := openapi.Read(document, openapi.Options{
 		Namespace: u.Namespace, Name: u.Name, Security: u.Security,
@@ -220,6 +236,7 @@ func (u upload) fromOpenAPI(document json.RawMessage) (conversion, error) {
 	if err != nil {
 		return conversion{}, fmt.Errorf("%s: %w", u.Name, err)
 	}
+
 	conv := conversion{format: "openapi"}
 	if u.Upstream != "" {
 		api.Service.URLs = []string{u.Upstream}
@@ -233,6 +250,7 @@ func (u upload) fromOpenAPI(document json.RawMessage) (conversion, error) {
 		}
 		conv.objects = append(conv.objects, service)
 	}
+
 	api.Merge(nil, nil)
 	if u.target.DenyByDefault {
 		api.DenyByDefault(func(string) bool { return openapi.HasGuard(&u.target) })
@@ -240,6 +258,7 @@ func (u upload) fromOpenAPI(document json.RawMessage) (conversion, error) {
 	for _, route := range api.Routes {
 		conv.objects = append(conv.objects, route)
 	}
+
 	for _, w := range api.Warnings {
 		conv.warnings = append(conv.warnings, w.Finding(""))
 	}
@@ -261,6 +280,7 @@ func (u upload) fromKong() (conversion, error) {
 	if err != nil {
 		return conversion{}, err
 	}
+
 	conv := conversion{format: "kong", objects: result.Objects, kong: result}
 	for _, f := range result.Findings {
 		conv.warnings = append(conv.warnings, f.Warning())
@@ -271,9 +291,10 @@ func (u upload) fromKong() (conversion, error) {
 func (u upload) fromResourceFile() (conversion, error) {
 	listed, err := manifest.ReadUpload(u.Name, u.Content, u.Namespace)
 	if err == nil {
-		u.target.Name = u.Namespace // It may not be stored.
+		u.target.Name = u.Namespace // the namespace may not be stored yet
 		err = listed.CheckGuards(func() (*resource.Namespace, error) { return &u.target, nil })
 	}
+
 	conv := conversion{format: "resources", required: listed.Resources.Required(), warnings: listed.Warnings}
 	for _, r := range listed.Resources {
 		conv.objects = append(conv.objects, r.Object)

@@ -33,6 +33,7 @@ func listProjects(c *call) (*reply, error) {
 			return nil, err
 		}
 	}
+
 	err := change.EachMember(c.db, func(project string, rec state.Record) {
 		namespace := rec.Key.Namespace
 		if rec.Key.Kind == "namespace" {
@@ -41,6 +42,7 @@ func listProjects(c *call) (*reply, error) {
 		if (filter != "" && namespace != filter) || c.rights.checkRead(rec.Key) != nil {
 			return
 		}
+
 		members[project]++
 		if members[project] == 1 {
 			namespaces[project] = map[string]bool{}
@@ -49,6 +51,7 @@ func listProjects(c *call) (*reply, error) {
 			namespaces[project][namespace] = true
 		}
 	})
+
 	list := []projectSummary{}
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		names := slices.Sorted(maps.Keys(namespaces[name]))
@@ -71,7 +74,7 @@ func compare(c *call) (*reply, error) {
 	return okReply(c.planBody(changes, plan), err)
 }
 
-// listUnlisted reports the stored resources that a set of resource files has left behind, within the caller's scope.
+// listUnlisted reports the stored resources that a set of resource files no longer lists, within the caller's scope.
 func listUnlisted(c *call) (*reply, error) {
 	data, err := readUpTo(batch.MaxBody, "; split the project", c.w, c.r)
 	if err != nil {
@@ -81,6 +84,7 @@ func listUnlisted(c *call) (*reply, error) {
 	if err := resource.StrictJSON(data, &files); err != nil {
 		return nil, resource.Errorf(resource.BadRequest, "invalid body: %v", err)
 	}
+
 	listed := map[resource.Key]bool{}
 	for kind, namespaces := range files.Listed {
 		if k, ok := resource.ByName(kind); !ok || k.Name != kind {
@@ -92,6 +96,7 @@ func listUnlisted(c *call) (*reply, error) {
 			}
 		}
 	}
+
 	if files.Project == "" {
 		return okReply(c.unlistedFromFiles(listed))
 	}
@@ -102,11 +107,14 @@ func listUnlisted(c *call) (*reply, error) {
 	return c.unlistedMembers(project, listed)
 }
 
+// unlistedMembers responds with the deletions that would remove the members of a project that are not listed. A member
+// that the caller may read but not delete gets a warning instead.
 func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*reply, error) {
 	effective := c.rights
-	if effective.Role == resource.RoleRead { // its diff shows what a write token would delete
+	if effective.Role == resource.RoleRead { // a reader's diff shows what a write token would delete
 		effective.Role = resource.RoleWrite
 	}
+
 	var deniedWarnings lint.Findings
 	changes, keptWarnings, err := change.Prune(c.db, []string{project}, listed, func(key resource.Key) bool {
 		err := effective.checkResource(key, true)
@@ -119,6 +127,7 @@ func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*r
 	if err != nil {
 		return nil, err
 	}
+
 	effects := make([]adminapi.Effect, len(changes))
 	for i, ch := range changes {
 		effects[i] = effectOf(ch, false, true)
@@ -128,15 +137,17 @@ func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*r
 	return c.warnedReply(http.StatusOK, body, slices.Concat(keptWarnings, deniedWarnings).Few()), nil
 }
 
-// unlistedFromFiles returns the unlisted resources without a project that the history shows a file to have stored.
+// unlistedFromFiles returns the unlisted resources without a project that, according to the history, were stored from
+// a resource file. It modifies listed.
 func (c *call) unlistedFromFiles(listed map[resource.Key]bool) (adminapi.Applied, error) {
 	body := adminapi.Applied{Index: c.db.VersionOf(c.db.Applied()), Results: []adminapi.Effect{}}
-	settled := listed
+	settled := listed // the resources whose older transactions do not matter
 	err := c.db.View(func(r *state.Reader) error {
 		for t, err := range r.History(0) {
 			if err != nil {
 				return err
 			}
+
 			fromFile := t.Source == "file"
 			for _, rev := range t.Changes {
 				if settled[rev.Key] {
@@ -147,6 +158,7 @@ func (c *call) unlistedFromFiles(listed map[resource.Key]bool) (adminapi.Applied
 				if !fromFile || c.rights.checkRead(rev.Key) != nil {
 					continue
 				}
+
 				rec, found, err := r.Get(rev.Key)
 				if err != nil {
 					return err

@@ -55,10 +55,12 @@ func (c *call) readRequest(dst any) error {
 
 func clusterStatus(c *call) (*reply, error) {
 	var failing, events []string
-	var wg sync.WaitGroup // so that an unreachable node delays the response only once
+	// Both calls query other nodes. They run concurrently, so that an unreachable node delays the response only once.
+	var wg sync.WaitGroup
 	wg.Go(func() { failing, events = c.eventSummaries() })
 	status, err := c.fullStatus()
 	wg.Wait()
+
 	status.Failing = failing
 	status.Events = events
 	return okReply(status, err)
@@ -76,6 +78,7 @@ func (c *call) fullStatus() (Status, error) {
 	if status.Candidates, err = c.candidateSummaries(); err != nil {
 		return Status{}, err
 	}
+
 	status.FaultTolerance = tolerance(status.Members)
 	status.Next = nextSteps(status)
 	return status, nil
@@ -107,6 +110,7 @@ func clusterJoin(c *call) (*reply, error) {
 			`addresses must name at least one member of the other cluster: {"addresses": ["10.0.0.1:7373"]}`,
 		)
 	}
+
 	c.audit("joining another cluster", zap.Strings("addresses", request.Addresses))
 	return c.operationReply(c.app.Operations().Join(c.r.Context(), request.Addresses))
 }
@@ -138,6 +142,7 @@ func (c *call) transfer(to string) (err error) {
 			return err
 		}
 	}
+
 	c.audit("transferring leadership", zap.String("to", to))
 	if err = c.app.Operations().Transfer(c.r.Context(), to); err == nil {
 		c.awaitLeader()
@@ -154,6 +159,7 @@ const (
 func (c *call) awaitLeader() {
 	ctx, cancel := context.WithTimeout(c.r.Context(), transferWait)
 	defer cancel()
+
 	poll := time.NewTicker(transferPoll)
 	defer poll.Stop()
 	for {
@@ -184,6 +190,7 @@ func clusterRecover(c *call) (*reply, error) {
 				`and permanently excludes the other members. Make sure that they cannot start: a majority of them would form a second cluster. Send {"yes": true} to confirm`,
 		)
 	}
+
 	c.audit("recovering as a single-node cluster")
 	return c.operationReply(c.app.Operations().Recover(c.r.Context(), request.LastIndex))
 }
@@ -195,11 +202,12 @@ func (c *call) audit(action string, fields ...zap.Field) {
 	)...)
 }
 
-// operationReply responds to a cluster operation with the node's resulting status.
+// operationReply responds to a cluster operation with its error, or else with the node's resulting status.
 func (c *call) operationReply(err error, warnings ...lint.Finding) (*reply, error) {
 	if err != nil {
 		return nil, withConflictStatus(err)
 	}
+
 	status, err := c.app.Status(c.r.Context())
 	if err != nil {
 		return nil, err
@@ -207,6 +215,7 @@ func (c *call) operationReply(err error, warnings ...lint.Finding) (*reply, erro
 	status.Members, _ = c.members() // ignore the error, because the operation itself has succeeded
 	status.FaultTolerance = tolerance(status.Members)
 	status.Next = nextSteps(status)
+
 	return c.warnedReply(http.StatusOK, status, warnings), nil
 }
 
