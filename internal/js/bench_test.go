@@ -109,7 +109,7 @@ func BenchmarkNewVM(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		e.dog.remove(&vm.slot)
+		e.watchdog.remove(&vm.slot)
 	}
 }
 

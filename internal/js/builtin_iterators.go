@@ -65,7 +65,7 @@ func isPlainArray(obj *goja.Object) bool {
 func (vm *VM) capStringIterator(proto *goja.Object) error {
 	original := jsval.Native(proto.GetSymbol(goja.SymIterator))
 	fn := vm.Func("[Symbol.iterator]", 0, func(call goja.FunctionCall) goja.Value {
-		s := vm.subject(&call)
+		s := vm.coerceThis(&call)
 		iterator := original(call)
 		if s.Length() > shortIteration {
 			vm.watchIterator(iterator)

@@ -118,7 +118,7 @@ func (vm *VM) revealOne(_ string, call *goja.FunctionCall) {
 }
 
 func (vm *VM) revealAll(name string, call *goja.FunctionCall) {
-	vm.checkText(name, call)
+	vm.checkStringArguments(name, call)
 	vm.reveal(call.Argument(0), nil)
 }
 

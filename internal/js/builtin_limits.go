@@ -103,7 +103,7 @@ var builtinLimits = map[string][]builtinLimit{
 			{"entries", (*VM).listRecords},
 			{"values", (*VM).listRecords},
 		},
-		checked((*VM).checkText, "assign"),
+		checked((*VM).checkStringArguments, "assign"),
 		checked(
 			(*VM).revealAll, "getOwnPropertyNames", "getOwnPropertyDescriptors", "freeze", "seal", "preventExtensions",
 		),

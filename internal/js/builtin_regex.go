@@ -23,7 +23,7 @@ func (vm *VM) installMatching() error {
 		if m == nil {
 			return match(call)
 		}
-		if vm.rejects(m, call.This.(*goja.Object), call.Argument(0)) {
+		if vm.cannotMatch(m, call.This.(*goja.Object), call.Argument(0)) {
 			return goja.Null()
 		}
 		found := match(call)
@@ -32,24 +32,24 @@ func (vm *VM) installMatching() error {
 	}
 	execFn := vm.Func("exec", 1, exec)
 	// The shortcuts are only correct if the script has overridden nothing that split and replace would call.
-	unmodified := func(v goja.Value) (*goja.Object, bool) {
+	asUnmodified := func(v goja.Value) (*goja.Object, bool) {
 		re, ok := v.(*goja.Object)
 		return re, ok && vm.isPlainRegExp(re) && proto.Get("exec") == execFn
 	}
 	genericSplit := jsval.Native(proto.GetSymbol(goja.SymSplit))
 	split := vm.Func("[Symbol.split]", 2, func(call goja.FunctionCall) goja.Value {
-		re, ok := unmodified(call.This)
+		re, ok := asUnmodified(call.This)
 		if !ok || proto.Get("constructor") != vm.regex {
 			return genericSplit(call)
 		}
 		if parts := vm.splitDirectly(re, call); parts != nil {
 			return parts
 		}
-		return vm.splitAt(exec, re, call)
+		return vm.splitWithExec(exec, re, call)
 	})
 	genericReplace := jsval.Native(proto.GetSymbol(goja.SymReplace))
 	replace := vm.Func("[Symbol.replace]", 2, func(call goja.FunctionCall) goja.Value {
-		if re, ok := unmodified(call.This); ok {
+		if re, ok := asUnmodified(call.This); ok {
 			if text := vm.replaceDirectly(re, call); text != nil {
 				return text
 			}
@@ -63,9 +63,9 @@ func (vm *VM) installMatching() error {
 		proto.Delete("compile"))
 }
 
-// splitAt implements RegExp.prototype[Symbol.split] for an unmodified RegExp. goja's version is too slow once exec has
-// been replaced: it tries to match at every position, and decodes the whole string each time.
-func (vm *VM) splitAt(exec func(goja.FunctionCall) goja.Value, re *goja.Object, call goja.FunctionCall) goja.Value {
+// splitWithExec implements RegExp.prototype[Symbol.split] for an unmodified RegExp. goja's version is too slow once
+// exec has been replaced: it tries to match at every position, and decodes the whole string each time.
+func (vm *VM) splitWithExec(exec func(goja.FunctionCall) goja.Value, re *goja.Object, call goja.FunctionCall) goja.Value {
 	s := vm.toString(call.Argument(0))
 	flags := strings.NewReplacer("y", "", "g", "", "d", "", "v", "u").Replace(re.Get("flags").String()) + "g"
 	splitter, err := vm.rt.New(vm.builtin("RegExp"), re, vm.rt.ToValue(flags))
@@ -77,43 +77,43 @@ func (vm *VM) splitAt(exec func(goja.FunctionCall) goja.Value, re *goja.Object, 
 		limit = uint32(v.ToInteger())
 	}
 	var parts []any
-	from := 0
+	partStart := 0
 	for uint32(len(parts)) < limit {
 		found, ok := exec(goja.FunctionCall{This: splitter, Arguments: []goja.Value{s}}).(*goja.Object)
 		if !ok {
 			break
 		}
-		at := int(found.Get("index").ToInteger())
+		matchStart := int(found.Get("index").ToInteger())
 		end := int(splitter.Get("lastIndex").ToInteger())
 		switch {
 		case s.Length() == 0:
 			return vm.rt.NewArray()
-		case at < s.Length() && end == from: // empty match directly after the previous one
+		case matchStart < s.Length() && end == partStart: // empty match directly after the previous one
 			if err := splitter.Set("lastIndex", nextIndex(s, end, strings.Contains(flags, "u"))); err != nil {
 				panic(err)
 			}
 			continue
-		case at < s.Length():
-			parts = append(parts, s.Substring(from, at))
+		case matchStart < s.Length():
+			parts = append(parts, s.Substring(partStart, matchStart))
 			for i := range found.Get("length").ToInteger() - 1 {
 				parts = append(parts, found.Get(vm.rt.ToValue(i+1).String()))
 			}
-			from = end
+			partStart = end
 			continue
 		}
 		break
 	}
 	if uint32(len(parts)) < limit {
-		parts = append(parts, s.Substring(from, s.Length()))
+		parts = append(parts, s.Substring(partStart, s.Length()))
 	}
 	return vm.rt.NewArray(parts[:min(len(parts), int(limit))]...)
 }
 
 // nextIndex returns the index of the character after the one at i.
 func nextIndex(s goja.String, i int, unicode bool) int {
-	high := func(c uint16) bool { return c&0xfc00 == 0xd800 }
-	low := func(c uint16) bool { return c&0xfc00 == 0xdc00 }
-	if unicode && i+1 < s.Length() && high(s.CharAt(i)) && low(s.CharAt(i+1)) {
+	isHighSurrogate := func(c uint16) bool { return c&0xfc00 == 0xd800 }
+	isLowSurrogate := func(c uint16) bool { return c&0xfc00 == 0xdc00 }
+	if unicode && i+1 < s.Length() && isHighSurrogate(s.CharAt(i)) && isLowSurrogate(s.CharAt(i+1)) {
 		return i + 2
 	}
 	return i + 1
@@ -140,15 +140,15 @@ func newRegExp(vm *VM) goja.Value { return vm.useRegExp() }
 func (vm *VM) useRegExp() *goja.Object {
 	if vm.regex == nil {
 		vm.regex = vm.capConstructor("RegExp", vm.translatePattern)
-		escape := vm.limit(vm.regex, "escape", func(name string, call *goja.FunctionCall) {
+		escapeErr := vm.limit(vm.regex, "escape", func(name string, call *goja.FunctionCall) {
 			s, _ := call.Argument(0).(goja.String)
 			vm.checkLength(name, s, maxString)
 		})
-		if err := errors.Join(escape, vm.installMatching()); err != nil {
+		if err := errors.Join(escapeErr, vm.installMatching()); err != nil {
 			panic(err) // only possible with an incompatible version of goja
 		}
 		if vm.prog.UsesTranslatedRegex {
-			vm.showWritten()
+			vm.installOriginalGetters()
 		}
 	}
 	return vm.regex
@@ -168,6 +168,6 @@ func (vm *VM) capturesWithinMatch(re *goja.Object) bool {
 	if !vm.isPlainRegExp(re) {
 		return false
 	}
-	w, _ := vm.writtenAs(re)
+	w, _ := vm.originalPattern(re)
 	return !strings.Contains(w.Source, "(?=") && !strings.Contains(w.Source, "(?<=")
 }

@@ -31,8 +31,8 @@ const (
 	maxDirectPattern = 1 << 10 // bytes
 )
 
-// indirectSyntax matches named groups, and what goja may rewrite when it compiles a pattern or reports its source.
-var indirectSyntax = regexp.MustCompile(`\(\?<[^=!]|\\u[dD]|\\c|[^\x00-\x{fffc}]`)
+// unsupportedSyntax matches named groups, and what goja may rewrite when it compiles a pattern or reports its source.
+var unsupportedSyntax = regexp.MustCompile(`\(\?<[^=!]|\\u[dD]|\\c|[^\x00-\x{fffc}]`)
 
 var directFlags = map[rune]regexp2.RegexOptions{
 	'g': 0, 'i': regexp2.IgnoreCase, 'm': regexp2.Multiline, 's': regexp2.Singleline, 'u': regexp2.Unicode,
@@ -53,7 +53,7 @@ func (d *directRegexes) get(w regex.Written) *regexp2.Regexp {
 }
 
 func compileDirect(w regex.Written) *regexp2.Regexp {
-	if indirectSyntax.MatchString(w.Source) {
+	if unsupportedSyntax.MatchString(w.Source) {
 		return nil
 	}
 	options := regexp2.ECMAScript
@@ -81,7 +81,7 @@ func (c capture) in(s goja.String) goja.Value {
 // directMatches is the result of a search.
 type directMatches struct {
 	captures []capture // for each match, the whole match and then its groups
-	width    int       // captures per match
+	perMatch int       // captures per match
 	global   bool      // whether the expression has the g flag
 }
 
@@ -90,7 +90,7 @@ func (vm *VM) findDirectly(re *goja.Object, s goja.String, all bool) *directMatc
 	if vm.matcherOf(re) != nil {
 		return nil
 	}
-	w, _ := vm.writtenAs(re)
+	w, _ := vm.originalPattern(re)
 	rx := vm.prog.regexes.direct.get(w)
 	if rx == nil {
 		return nil
@@ -99,7 +99,7 @@ func (vm *VM) findDirectly(re *goja.Object, s goja.String, all bool) *directMatc
 	if w.Has('u') && slices.ContainsFunc(units, utf16.IsSurrogate) {
 		return nil
 	}
-	found := &directMatches{width: 1, global: w.Has('g')}
+	found := &directMatches{perMatch: 1, global: w.Has('g')}
 	err := rx.FindRunesMatches(units, 0, func(m regexp2.MatchView) bool {
 		found.add(m)
 		return (all || found.global) && !vm.halt.Load()
@@ -128,9 +128,9 @@ func codeUnits(s goja.String) []rune {
 }
 
 func (d *directMatches) add(m regexp2.MatchView) {
-	d.width = m.GroupCount()
+	d.perMatch = m.GroupCount()
 	previous := 0
-	for i := range d.width {
+	for i := range d.perMatch {
 		start, length, matched := m.GroupRange(i)
 		// Like goja's exec, take a group that ends before the previous one for a leftover of an earlier repetition.
 		if !matched || start+length < previous {
@@ -154,19 +154,19 @@ func (vm *VM) splitDirectly(re *goja.Object, call goja.FunctionCall) goja.Value 
 		return nil
 	}
 	parts := make([]any, 0, len(found.captures)+1)
-	from := 0
-	for match := range slices.Chunk(found.captures, found.width) {
+	partStart := 0
+	for match := range slices.Chunk(found.captures, found.perMatch) {
 		vm.checkpoint()
-		if match[0].end == from || match[0].start == s.Length() {
+		if match[0].end == partStart || match[0].start == s.Length() {
 			continue // an empty match does not separate at the start of a part or at the end of the text
 		}
-		parts = append(parts, s.Substring(from, match[0].start))
-		from = match[0].end
+		parts = append(parts, s.Substring(partStart, match[0].start))
+		partStart = match[0].end
 		for _, group := range match[1:] {
 			parts = append(parts, group.in(s))
 		}
 	}
-	return vm.rt.NewArray(append(parts, s.Substring(from, s.Length()))...)
+	return vm.rt.NewArray(append(parts, s.Substring(partStart, s.Length()))...)
 }
 
 // replaceDirectly implements RegExp.prototype[Symbol.replace].
@@ -186,11 +186,11 @@ func (vm *VM) replaceDirectly(re *goja.Object, call goja.FunctionCall) goja.Valu
 	}
 	var b goja.StringBuilder
 	b.Grow(s.Length())
-	from := 0
-	for match := range slices.Chunk(found.captures, found.width) {
+	copied := 0
+	for match := range slices.Chunk(found.captures, found.perMatch) {
 		vm.checkpoint()
-		b.WriteSubstring(s, from, match[0].start)
-		from = match[0].end
+		b.WriteSubstring(s, copied, match[0].start)
+		copied = match[0].end
 		if isTemplate {
 			vm.substitute(&b, template, s, match)
 			continue
@@ -202,13 +202,13 @@ func (vm *VM) replaceDirectly(re *goja.Object, call goja.FunctionCall) goja.Valu
 		args = append(args, vm.rt.ToValue(match[0].start), s)
 		b.WriteString(vm.toString(jsval.Must(replacer(goja.Undefined(), args...))))
 	}
-	b.WriteSubstring(s, from, s.Length())
+	b.WriteSubstring(s, copied, s.Length())
 	return b.String()
 }
 
 // substitute writes template, with references such as $1 replaced by parts of s.
 func (vm *VM) substitute(b *goja.StringBuilder, template, s goja.String, match []capture) {
-	from := 0
+	copied := 0
 	n := template.Length()
 	for i := 0; i+1 < n; i++ {
 		if template.CharAt(i) != '$' {
@@ -235,14 +235,14 @@ func (vm *VM) substitute(b *goja.StringBuilder, template, s goja.String, match [
 			}
 			part = match[group]
 		}
-		b.WriteSubstring(template, from, i)
+		b.WriteSubstring(template, copied, i)
 		if part.start >= 0 {
 			b.WriteSubstring(source, part.start, part.end)
 		}
-		from = end
+		copied = end
 		i = end - 1
 	}
-	b.WriteSubstring(template, from, n)
+	b.WriteSubstring(template, copied, n)
 }
 
 // groupNumber reads up to two digits at start, as long as their value stays below limit.

@@ -37,7 +37,7 @@ func init() {
 // that timed out is therefore retried until the attempts have used a quarter of matchLimit in CPU time.
 func (vm *VM) limitMatch(exec func(goja.FunctionCall) goja.Value) func(goja.FunctionCall) goja.Value {
 	return func(call goja.FunctionCall) goja.Value {
-		spent := vm.slot.used()
+		cpuAtStart := vm.slot.used()
 		for {
 			v, err := tryMatch(exec, call)
 			switch {
@@ -46,7 +46,7 @@ func (vm *VM) limitMatch(exec func(goja.FunctionCall) goja.Value) func(goja.Func
 				return v
 			case err == regexp2.ErrBacktrackingStackLimit: //nolint:errorlint // tryMatch does not wrap
 				vm.stopMatch("the backtracking limit")
-			case vm.slot.used()-spent >= matchLimit/4:
+			case vm.slot.used()-cpuAtStart >= matchLimit/4:
 				vm.stopMatch(matchTimeLimit())
 			}
 			vm.checkpoint()
@@ -69,24 +69,25 @@ func (vm *VM) stopMatch(limit string) {
 // message in an unexported string type. All other panics, including script exceptions, are propagated.
 func tryMatch(exec func(goja.FunctionCall) goja.Value, call goja.FunctionCall) (v goja.Value, err error) {
 	defer func() {
-		x := recover()
-		if x == nil {
+		recovered := recover()
+		if recovered == nil {
 			return
 		}
-		if _, thrown := x.(goja.Value); !thrown && reflect.TypeOf(x).Kind() == reflect.String {
+		if _, thrown := recovered.(goja.Value); !thrown && reflect.TypeOf(recovered).Kind() == reflect.String {
 			for _, err = range [...]error{regexp2.ErrMatchTimeout, regexp2.ErrBacktrackingStackLimit} {
-				if strings.HasPrefix(reflect.ValueOf(x).String(), err.Error()) {
+				if strings.HasPrefix(reflect.ValueOf(recovered).String(), err.Error()) {
 					return
 				}
 			}
 		}
-		panic(x)
+		panic(recovered)
 	}()
 	return exec(call), nil
 }
 
-// rejects reports whether re is certain not to match text. It uses Go's linear-time regexp engine; see [regex.Linear].
-func (vm *VM) rejects(m *regexMatcher, re *goja.Object, text goja.Value) bool {
+// cannotMatch reports whether re is certain not to match text. It uses Go's linear-time regexp engine; see
+// [regex.Linear].
+func (vm *VM) cannotMatch(m *regexMatcher, re *goja.Object, text goja.Value) bool {
 	s, ok := text.(goja.String)
 	// Skip the check if lastIndex is not zero. Otherwise, each step of a global search would rescan the whole string.
 	if m.linear == nil || !ok || !re.Get("lastIndex").StrictEquals(vm.rt.ToValue(0)) {
@@ -100,22 +101,22 @@ func (vm *VM) rejects(m *regexMatcher, re *goja.Object, text goja.Value) bool {
 type textReader struct {
 	vm               *VM
 	text             goja.String
-	at               int
+	pos              int
 	unicode          bool
 	foldsDifferently bool // saw U+017F or U+212A, which Go and JavaScript may case-fold differently
 }
 
 func (r *textReader) ReadRune() (c rune, size int, err error) {
 	r.vm.checkpoint()
-	if r.at >= r.text.Length() {
+	if r.pos >= r.text.Length() {
 		return 0, 0, io.EOF
 	}
-	c = rune(r.text.CharAt(r.at))
-	size = nextIndex(r.text, r.at, r.unicode) - r.at
+	c = rune(r.text.CharAt(r.pos))
+	size = nextIndex(r.text, r.pos, r.unicode) - r.pos
 	if size == 2 {
-		c = utf16.DecodeRune(c, rune(r.text.CharAt(r.at+1)))
+		c = utf16.DecodeRune(c, rune(r.text.CharAt(r.pos+1)))
 	}
-	r.at += size
+	r.pos += size
 	r.foldsDifferently = r.foldsDifferently || c == '\u017f' || c == '\u212a'
 	return c, size, nil
 }

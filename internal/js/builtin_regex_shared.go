@@ -17,7 +17,7 @@ import (
 type sharedRegexes struct {
 	programs sync.Map // compiled literals, by flags and source
 	count    atomic.Int32
-	warned   atomic.Bool // whether warnOfPattern has logged its warning
+	warned   atomic.Bool // whether warnAboutPattern has logged its warning
 	direct   directRegexes
 }
 

@@ -13,8 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/regex"
 )
 
-// writtenRegex is a VM's state for regular expressions that were translated for goja.
-type writtenRegex struct {
+// translationState is a VM's state for regular expressions that were translated for goja.
+type translationState struct {
 	source   func(goja.FunctionCall) goja.Value // goja's getter, which returns the translated source
 	matchers map[string]*regexMatcher           // by translated source
 }
@@ -34,43 +34,43 @@ const maxMatchers = 100
 func (vm *VM) translatePattern(call *goja.ConstructorCall) {
 	pattern := call.Argument(0)
 	flags := call.Argument(1)
-	var w regex.Written
+	var written regex.Written
 	source := "" // the pattern that goja would compile without translation
 	if obj, ok := pattern.(*goja.Object); ok {
 		if !isRegExp(obj) || goja.IsUndefined(flags) {
 			return
 		}
-		w, source = vm.writtenAs(obj)
+		written, source = vm.originalPattern(obj)
 	} else if !goja.IsUndefined(pattern) {
 		vm.checkPattern(pattern)
-		w.Source = vm.patternText(pattern)
-		source = w.Source
+		written.Source = vm.patternText(pattern)
+		source = written.Source
 	}
 	if !goja.IsUndefined(flags) {
-		w.Flags = flags.String()
+		written.Flags = flags.String()
 	}
-	translated, flagsLeft, err := regex.Translate(w)
+	translated, gojaFlags, err := regex.Translate(written)
 	if err != nil {
-		vm.Throw(&SyntaxError{Message: "Invalid regular expression: /" + w.Source + "/" + w.Flags + ": " + err.Error()})
+		vm.Throw(&SyntaxError{Message: "Invalid regular expression: /" + written.Source + "/" + written.Flags + ": " + err.Error()})
 	}
-	vm.warnOfPattern(w)
-	if translated != source || flagsLeft != w.Flags {
-		vm.showWritten()
-		call.Arguments = []goja.Value{vm.rt.ToValue(translated), vm.rt.ToValue(flagsLeft)}
+	vm.warnAboutPattern(written)
+	if translated != source || gojaFlags != written.Flags {
+		vm.installOriginalGetters()
+		call.Arguments = []goja.Value{vm.rt.ToValue(translated), vm.rt.ToValue(gojaFlags)}
 	}
-	vm.shareRegex(call, translated, flagsLeft)
+	vm.shareRegex(call, translated, gojaFlags)
 }
 
-// warnOfPattern logs the warning, if any, for a pattern that was built at run time. It logs at most once per program.
-// The pattern may contain a secret, so the log shows its position instead of its text.
-func (vm *VM) warnOfPattern(w regex.Written) {
+// warnAboutPattern logs the warning, if any, for a pattern that was built at run time. It logs at most once per
+// program. The pattern may contain a secret, so the log shows its position instead of its text.
+func (vm *VM) warnAboutPattern(w regex.Written) {
 	if vm.prog.regexes.warned.Load() || vm.prog.firstRun {
 		return
 	}
 	if warning := regex.Warning(w); warning != "" && !vm.prog.regexes.warned.Swap(true) {
-		at := &Error{Message: warning}
-		vm.locate(at, vm.rt.CaptureCallStack(maxFrames, nil))
-		vm.log.Warn(at.Error())
+		located := &Error{Message: warning}
+		vm.locate(located, vm.rt.CaptureCallStack(maxFrames, nil))
+		vm.log.Warn(located.Error())
 	}
 }
 
@@ -81,7 +81,7 @@ func (vm *VM) patternText(pattern goja.Value) string {
 		return text
 	}
 	var b strings.Builder
-	for r := (textReader{vm: vm, text: s, unicode: true}); r.at < s.Length(); {
+	for r := (textReader{vm: vm, text: s, unicode: true}); r.pos < s.Length(); {
 		if c, _, _ := r.ReadRune(); utf16.IsSurrogate(c) {
 			fmt.Fprintf(&b, `\u%x`, c)
 		} else {
@@ -96,10 +96,10 @@ func isRegExp(obj *goja.Object) bool {
 	return !proxy && obj.ClassName() == "RegExp"
 }
 
-// writtenAs returns the original form of a regular expression, and the source that goja compiled.
-func (vm *VM) writtenAs(obj *goja.Object) (w regex.Written, source string) {
-	if vm.written != nil {
-		source = vm.written.source(goja.FunctionCall{This: obj}).String()
+// originalPattern returns the original form of a regular expression, and the source that goja compiled.
+func (vm *VM) originalPattern(obj *goja.Object) (w regex.Written, source string) {
+	if vm.translation != nil {
+		source = vm.translation.source(goja.FunctionCall{This: obj}).String()
 		if w, ok := regex.Original(source); ok {
 			return w, source
 		}
@@ -109,15 +109,16 @@ func (vm *VM) writtenAs(obj *goja.Object) (w regex.Written, source string) {
 	return regex.Written{Source: source, Flags: obj.Get("flags").String()}, source
 }
 
-// showWritten makes the RegExp.prototype getters report the original source and flags instead of the translated ones.
-func (vm *VM) showWritten() {
-	if vm.written != nil {
+// installOriginalGetters makes the RegExp.prototype getters report the original source and flags instead of the
+// translated ones.
+func (vm *VM) installOriginalGetters() {
+	if vm.translation != nil {
 		return
 	}
-	vm.written = &writtenRegex{matchers: map[string]*regexMatcher{}}
+	vm.translation = &translationState{matchers: map[string]*regexMatcher{}}
 	proto := vm.regexPrototype()
 	describe := jsval.Native(vm.builtin("Object").Get("getOwnPropertyDescriptor"))
-	getter := func(name string, get func(regex.Written) goja.Value) func(goja.FunctionCall) goja.Value {
+	overrideGetter := func(name string, get func(regex.Written) goja.Value) func(goja.FunctionCall) goja.Value {
 		original := func(goja.FunctionCall) goja.Value { return vm.rt.ToValue(false) }
 		if d, ok := describe(goja.FunctionCall{
 			Arguments: []goja.Value{proto, vm.rt.ToValue(name)},
@@ -126,7 +127,7 @@ func (vm *VM) showWritten() {
 		}
 		fn := vm.Func("get "+name, 0, func(call goja.FunctionCall) goja.Value {
 			if obj, ok := call.This.(*goja.Object); ok && isRegExp(obj) {
-				if w, ok := regex.Original(vm.written.source(call).String()); ok {
+				if w, ok := regex.Original(vm.translation.source(call).String()); ok {
 					return get(w)
 				}
 			}
@@ -135,31 +136,31 @@ func (vm *VM) showWritten() {
 		_ = proto.DefineAccessorProperty(name, fn, nil, goja.FLAG_TRUE, goja.FLAG_FALSE)
 		return original
 	}
-	vm.written.source = getter("source", func(w regex.Written) goja.Value { return vm.rt.ToValue(w.Escaped()) })
-	getter("flags", func(w regex.Written) goja.Value {
+	vm.translation.source = overrideGetter("source", func(w regex.Written) goja.Value { return vm.rt.ToValue(w.Escaped()) })
+	overrideGetter("flags", func(w regex.Written) goja.Value {
 		flags := []byte(w.Flags)
 		slices.Sort(flags)
 		return vm.rt.ToValue(string(flags))
 	})
-	getter("hasIndices", func(w regex.Written) goja.Value { return vm.rt.ToValue(w.Has('d')) })
-	getter("unicodeSets", func(w regex.Written) goja.Value { return vm.rt.ToValue(w.Has('v')) })
+	overrideGetter("hasIndices", func(w regex.Written) goja.Value { return vm.rt.ToValue(w.Has('d')) })
+	overrideGetter("unicodeSets", func(w regex.Written) goja.Value { return vm.rt.ToValue(w.Has('v')) })
 }
 
 // matcherOf returns the cached regexMatcher for re, creating it if necessary. It returns nil unless re is a RegExp
 // whose pattern [regex.Translate] has rewritten.
 func (vm *VM) matcherOf(re goja.Value) *regexMatcher {
 	obj, ok := re.(*goja.Object)
-	if vm.written == nil || !ok || !isRegExp(obj) {
+	if vm.translation == nil || !ok || !isRegExp(obj) {
 		return nil
 	}
-	source := vm.written.source(goja.FunctionCall{This: obj}).String()
-	m, ok := vm.written.matchers[source]
+	source := vm.translation.source(goja.FunctionCall{This: obj}).String()
+	m, ok := vm.translation.matchers[source]
 	if !ok {
 		m = newRegexMatcher(source)
-		if len(vm.written.matchers) >= maxMatchers {
-			clear(vm.written.matchers)
+		if len(vm.translation.matchers) >= maxMatchers {
+			clear(vm.translation.matchers)
 		}
-		vm.written.matchers[source] = m
+		vm.translation.matchers[source] = m
 	}
 	return m
 }
@@ -205,15 +206,15 @@ func (vm *VM) setGroup(groups *goja.Object, name string, v goja.Value) {
 }
 
 // indices builds the indices array of a match.
-func (vm *VM) indices(m *regexMatcher, text goja.String, at int) goja.Value {
+func (vm *VM) indices(m *regexMatcher, text goja.String, matchStart int) goja.Value {
 	var characters []rune
-	var places []int // code unit offset of each character
+	var offsets []int // code unit offset of each character
 	start := 0
 	for i := 0; i < text.Length(); i++ {
-		if i == at {
+		if i == matchStart {
 			start = len(characters)
 		}
-		places = append(places, i)
+		offsets = append(offsets, i)
 		c := rune(text.CharAt(i))
 		if m.unicode && i+1 < text.Length() {
 			if r := utf16.DecodeRune(c, rune(text.CharAt(i+1))); r != '\ufffd' {
@@ -223,8 +224,8 @@ func (vm *VM) indices(m *regexMatcher, text goja.String, at int) goja.Value {
 		}
 		characters = append(characters, c)
 	}
-	places = append(places, text.Length())
-	if at == text.Length() {
+	offsets = append(offsets, text.Length())
+	if matchStart == text.Length() {
 		start = len(characters)
 	}
 	groups, err := m.Groups(characters, start)
@@ -236,7 +237,7 @@ func (vm *VM) indices(m *regexMatcher, text goja.String, at int) goja.Value {
 	for _, g := range groups {
 		v := goja.Undefined()
 		if g.Begin >= 0 {
-			v = vm.rt.NewArray(places[g.Begin], places[g.End])
+			v = vm.rt.NewArray(offsets[g.Begin], offsets[g.End])
 		}
 		all = append(all, v)
 		if g.Name != "" && strings.Trim(g.Name, "0123456789") != "" {

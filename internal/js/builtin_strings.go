@@ -30,8 +30,8 @@ func (vm *VM) checkRope(s goja.String) {
 	}
 }
 
-// flatTemplate is the length up to which copying the parts of a template literal is cheaper than building a rope.
-const flatTemplate = 1 << 10
+// maxFlatTemplate is the length up to which copying the parts of a template literal is cheaper than building a rope.
+const maxFlatTemplate = 1 << 10
 
 // joinTemplate converts the parts of a template literal to strings and joins them. A long result is a rope, and has the
 // same limit as the result of +.
@@ -46,7 +46,7 @@ func (vm *VM) joinTemplate(call goja.FunctionCall) goja.Value {
 		parts = append(parts, s)
 		length = length + s.Length()
 	}
-	if length <= flatTemplate {
+	if length <= maxFlatTemplate {
 		var b goja.StringBuilder
 		b.Grow(length)
 		for _, s := range parts {
@@ -137,7 +137,7 @@ func (vm *VM) pad(method string, call goja.FunctionCall, start bool) goja.Value 
 func (vm *VM) capReplace(proto *goja.Object, name string) error {
 	original, _ := goja.AssertFunction(proto.Get(name))
 	return vm.defineMethod(proto, name, 2, func(call goja.FunctionCall) goja.Value {
-		if delegates(call) {
+		if mayDelegate(call) {
 			return jsval.Must(original(call.This, call.Arguments...))
 		}
 		s := vm.thisString(name, call)
@@ -151,26 +151,26 @@ func (vm *VM) capReplace(proto *goja.Object, name string) error {
 	})
 }
 
-// delegates reports whether a string method's receiver and pattern argument are both objects. In that case, the
+// mayDelegate reports whether a string method's receiver and pattern argument are both objects. In that case, the
 // receiver must not be converted to a string yet, because the method may pass it to a method of the pattern, such as
 // Symbol.replace.
-func delegates(call goja.FunctionCall) bool {
+func mayDelegate(call goja.FunctionCall) bool {
 	return jsval.IsObject(call.This) && jsval.IsObject(call.Argument(0))
 }
 
 // replacedLength returns an upper bound on the length of s.replace(pattern, replacement), or 0 if no check is needed. A
 // replacer function needs none, because it can be interrupted.
 func (vm *VM) replacedLength(name string, replace goja.Callable, s goja.String, call goja.FunctionCall) float64 {
-	with, ok := call.Argument(1).(goja.String)
+	replacement, ok := call.Argument(1).(goja.String)
 	if !ok {
 		return 0
 	}
-	template := strings.ReplaceAll(with.String(), "$$", "")
-	sides := strings.Count(template, "$`") + strings.Count(template, "$'")
-	groups := float64(strings.Count(template, "$") - sides)
+	template := strings.ReplaceAll(replacement.String(), "$$", "")
+	contextRefs := strings.Count(template, "$`") + strings.Count(template, "$'")
+	groupRefs := float64(strings.Count(template, "$") - contextRefs)
 	length := float64(s.Length())
-	each := float64(with.Length()) + float64(sides)*length // length of one replacement, excluding capture groups
-	if (length+1)*(each+groups*length)+length <= maxString {
+	perMatch := float64(replacement.Length()) + float64(contextRefs)*length // length of one replacement, excluding capture groups
+	if (length+1)*(perMatch+groupRefs*length)+length <= maxString {
 		return 0 // within the limit even if every position matches
 	}
 	pattern, ok := call.Argument(0).(*goja.Object)
@@ -180,13 +180,13 @@ func (vm *VM) replacedLength(name string, replace goja.Callable, s goja.String, 
 		if name == "replaceAll" {
 			matches = strings.Count(s.String(), text.String())
 		}
-		return length + float64(matches)*(each+(groups-1)*float64(text.Length()))
+		return length + float64(matches)*(perMatch+(groupRefs-1)*float64(text.Length()))
 	}
 	vm.checkLength(name, s, maxArray)
-	if (length+1)*each+(groups+1)*length <= maxString && vm.capturesWithinMatch(pattern) {
+	if (length+1)*perMatch+(groupRefs+1)*length <= maxString && vm.capturesWithinMatch(pattern) {
 		return 0 // matches do not overlap, so each reference to a group adds the text at most once
 	}
-	last := pattern.Get("lastIndex")
+	lastIndex := pattern.Get("lastIndex")
 	jsval.Must(replace(s, pattern, vm.rt.ToValue(func(match goja.FunctionCall) goja.Value {
 		longest := 0 // a group in a lookahead can be longer than the match
 		for _, v := range match.Arguments {
@@ -196,18 +196,18 @@ func (vm *VM) replacedLength(name string, replace goja.Callable, s goja.String, 
 				break
 			}
 		}
-		length += each + groups*float64(longest)
+		length += perMatch + groupRefs*float64(longest)
 		return vm.rt.ToValue("")
 	})))
-	if last != nil {
-		vm.Must(pattern.Set("lastIndex", last)) // undo the change that matching makes to a sticky pattern
+	if lastIndex != nil {
+		vm.Must(pattern.Set("lastIndex", lastIndex)) // undo the change that matching makes to a sticky pattern
 	}
 	return length
 }
 
-// subject converts the receiver of a string method to a string in place and returns it. It returns nil for null and
+// coerceThis converts the receiver of a string method to a string in place and returns it. It returns nil for null and
 // undefined, for which the method itself throws.
-func (vm *VM) subject(call *goja.FunctionCall) goja.String {
+func (vm *VM) coerceThis(call *goja.FunctionCall) goja.String {
 	if call.This == nil || goja.IsUndefined(call.This) || goja.IsNull(call.This) {
 		return nil
 	}
@@ -226,15 +226,15 @@ func (vm *VM) checkLength(name string, s goja.String, limit int) {
 
 // checkNormalized throws if the receiver of a string method is too long for Unicode normalization.
 func (vm *VM) checkNormalized(name string, call *goja.FunctionCall) {
-	vm.checkLength(name, vm.subject(call), maxNormalized)
+	vm.checkLength(name, vm.coerceThis(call), maxNormalized)
 }
 
 // checkSearch applies size limits to the string methods that take a regular expression or a pattern string.
 func (vm *VM) checkSearch(name string, call *goja.FunctionCall) {
-	if delegates(*call) {
+	if mayDelegate(*call) {
 		return
 	}
-	vm.checkLength(name, vm.subject(call), maxArray) // there may be a match for every character
+	vm.checkLength(name, vm.coerceThis(call), maxArray) // there may be a match for every character
 	if pattern := call.Argument(0); !goja.IsUndefined(pattern) && !jsval.IsObject(pattern) {
 		vm.checkPattern(pattern)
 		if regex.Special(regex.Written{Source: vm.patternText(pattern)}) {
@@ -253,10 +253,10 @@ func (vm *VM) checkSearch(name string, call *goja.FunctionCall) {
 
 // checkSplit throws if split would return too many parts.
 func (vm *VM) checkSplit(name string, call *goja.FunctionCall) {
-	if delegates(*call) {
+	if mayDelegate(*call) {
 		return
 	}
-	s := vm.subject(call)
+	s := vm.coerceThis(call)
 	if s == nil || s.Length() <= maxArray {
 		return
 	}
@@ -276,9 +276,9 @@ func (vm *VM) checkSplit(name string, call *goja.FunctionCall) {
 	}
 }
 
-// checkText throws if a string argument is too long. It protects built-ins such as Object.keys, which treat each
-// character of a string as a property.
-func (vm *VM) checkText(name string, call *goja.FunctionCall) {
+// checkStringArguments throws if a string argument is too long. It protects built-ins such as Object.keys, which treat
+// each character of a string as a property.
+func (vm *VM) checkStringArguments(name string, call *goja.FunctionCall) {
 	for _, v := range call.Arguments {
 		if obj, ok := v.(*goja.Object); ok && obj.ClassName() == "String" {
 			v = vm.toString(obj)

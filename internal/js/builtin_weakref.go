@@ -18,20 +18,20 @@ func (*weakRef) Has(string) bool             { return false }
 func (*weakRef) Delete(string) bool          { return true }
 func (*weakRef) Keys() []string              { return nil }
 
-// hold keeps target from being garbage collected until the running call ends.
-func (vm *VM) hold(ref *weakRef, target *goja.Object) {
+// keepAlive keeps target from being garbage collected until the running call ends.
+func (vm *VM) keepAlive(ref *weakRef, target *goja.Object) {
 	if ref.held == nil {
 		ref.held = target
-		vm.held = append(vm.held, ref)
+		vm.heldWeakRefs = append(vm.heldWeakRefs, ref)
 	}
 }
 
 // releaseWeakRefs drops the strong references to WeakRef targets when a call ends.
 func (vm *VM) releaseWeakRefs() {
-	for _, ref := range vm.held {
+	for _, ref := range vm.heldWeakRefs {
 		ref.held = nil
 	}
-	vm.held = nil
+	vm.heldWeakRefs = nil
 }
 
 func newWeakRef(vm *VM) goja.Value {
@@ -41,7 +41,7 @@ func newWeakRef(vm *VM) goja.Value {
 			vm.ThrowType("WeakRef: target must be an object")
 		}
 		ref := &weakRef{target: weak.Make(target)}
-		vm.hold(ref, target)
+		vm.keepAlive(ref, target)
 		obj := vm.rt.NewDynamicObject(ref)
 		_ = obj.SetPrototype(call.This.Prototype())
 		return obj
@@ -64,7 +64,7 @@ func newWeakRef(vm *VM) goja.Value {
 		if target == nil {
 			return goja.Undefined()
 		}
-		vm.hold(ref, target)
+		vm.keepAlive(ref, target)
 		return target
 	})
 	return class

@@ -32,10 +32,10 @@ type Program struct {
 	*compiler.Script
 	entry                string
 	entryFile            string
-	standard             bool
-	mask                 uint32
-	member               uint32            // as in VM
-	firstRun             bool              // true until Engine.tryVM has run the top-level code to set mask, warnings and data
+	standardObjects      bool
+	hookMask             uint32
+	memberMask           uint32            // as in VM
+	firstRun             bool              // true until Engine.runTrial has run the top-level code to set mask, warnings and data
 	warnings             lint.Findings     // warnings about how the module defines its hooks
 	data                 map[string][]byte // JSON of the exports that Options.Data names
 	unset                []unsetVariable   // what the first run has not found in process.env
@@ -45,10 +45,10 @@ type Program struct {
 }
 
 // Has reports whether the program defines the hook at the given index of Options.Hooks.
-func (p *Program) Has(hook int) bool { return p.mask&(1<<hook) != 0 }
+func (p *Program) Has(hook int) bool { return p.hookMask&(1<<hook) != 0 }
 
 // Member is like [VM.Member].
-func (p *Program) Member(hook int) bool { return p.member&(1<<hook) != 0 }
+func (p *Program) Member(hook int) bool { return p.memberMask&(1<<hook) != 0 }
 
 // Data returns the JSON encoding of an export named by Options.Data, or nil if the export is missing or is a function.
 // A value that cannot be serialized yields null.
@@ -61,7 +61,7 @@ func (p *Program) Imports(module string) bool { return p.Imported[module] }
 func (p *Program) Warnings() lint.Findings { return slices.Concat(p.warnings, p.Findings.Patterns) }
 
 // StandardObjects returns that field of the entry's [Source].
-func (p *Program) StandardObjects() bool { return p.standard }
+func (p *Program) StandardObjects() bool { return p.standardObjects }
 
 // Entry returns the name of the entry module.
 func (p *Program) Entry() string { return p.entry }
@@ -87,7 +87,7 @@ func (e *Engine) CheckWithSecrets(
 	if err != nil {
 		return nil, err
 	}
-	vm, err := e.tryVM(ctx, p, lim, src)
+	vm, err := e.runTrial(ctx, p, lim, src)
 	if vm != nil && vm.abandoned {
 		warnings.Add(lint.TopLevelWork, "", abandoned)
 	}
@@ -103,12 +103,12 @@ func (e *Engine) CheckWithSecrets(
 		if !isSecret(u.name) {
 			continue
 		}
-		read := u.asSecret()
-		read.Kind = KindOf(err)
-		if read.Kind == Throw || read.Kind == Reject {
-			err = errors.Join(err, read)
+		secretErr := u.asSecret()
+		secretErr.Kind = KindOf(err)
+		if secretErr.Kind == Throw || secretErr.Kind == Reject {
+			err = errors.Join(err, secretErr)
 		} else {
-			warnings.Add(lint.TopLevelSecret, "", "%s", read)
+			warnings.Add(lint.TopLevelSecret, "", "%s", secretErr)
 		}
 	}
 	return slices.Concat(warnings, p.warnings, e.lint(p, src)), err
@@ -134,7 +134,7 @@ func (e *Engine) Compile(ctx context.Context, sources []Source, lim Limits) (*Pr
 			if err != nil {
 				return nil, err
 			}
-			if _, err := e.tryVM(ctx, p, lim, sources[0]); err != nil {
+			if _, err := e.runTrial(ctx, p, lim, sources[0]); err != nil {
 				return nil, err
 			}
 			e.programs.put(key, p)
@@ -150,9 +150,9 @@ func (e *Engine) Compile(ctx context.Context, sources []Source, lim Limits) (*Pr
 	return p, err
 }
 
-// tryVM runs the top-level code of p on a temporary VM, and records in p the hooks and the data that the module
+// runTrial runs the top-level code of p on a temporary VM, and records in p the hooks and the data that the module
 // exports. If a hook is not a function, the error gives the position of its name in entry.
-func (e *Engine) tryVM(ctx context.Context, p *Program, lim Limits, entry Source) (*VM, error) {
+func (e *Engine) runTrial(ctx context.Context, p *Program, lim Limits, entry Source) (*VM, error) {
 	vm, err := e.newVM(ctx, p, lim, nil)
 	if failed, ok := errors.AsType[*Error](err); ok && failed.Kind == NotFunction {
 		failed.Line, failed.Column = compiler.FindName(entry, strings.Fields(failed.Message)[0])
@@ -160,13 +160,13 @@ func (e *Engine) tryVM(ctx context.Context, p *Program, lim Limits, entry Source
 	if err != nil {
 		return nil, err
 	}
-	e.dog.remove(&vm.slot)
+	e.watchdog.remove(&vm.slot)
 	p.firstRun = false
 	p.data = vm.data
-	p.member = vm.member
+	p.memberMask = vm.member
 	for i, fn := range vm.hooks {
 		if fn != nil {
-			p.mask |= 1 << i
+			p.hookMask |= 1 << i
 		}
 	}
 	if e.checkData != nil {
@@ -179,16 +179,16 @@ func (e *Engine) tryVM(ctx context.Context, p *Program, lim Limits, entry Source
 func contentHash(sources []Source, setting uint64) (sum [32]byte) {
 	h := sha256.New()
 	var n [8]byte
-	field := func(b []byte) {
+	writeField := func(b []byte) {
 		binary.LittleEndian.PutUint64(n[:], uint64(len(b)))
 		h.Write(n[:])
 		h.Write(b)
 	}
 	for _, s := range sources {
-		field([]byte(s.Name))
-		field([]byte{byte(s.Lang)})
-		field(strconv.AppendBool(nil, s.StandardObjects))
-		field(s.Code)
+		writeField([]byte(s.Name))
+		writeField([]byte{byte(s.Lang)})
+		writeField(strconv.AppendBool(nil, s.StandardObjects))
+		writeField(s.Code)
 	}
 	binary.LittleEndian.PutUint64(n[:], setting)
 	h.Write(n[:])
@@ -201,7 +201,7 @@ func contentHash(sources []Source, setting uint64) (sum [32]byte) {
 func (e *Engine) build(sources []Source, stubs bool) (p *Program, err error) {
 	defer func() {
 		if kind := KindOf(err); kind != 0 {
-			e.failed("", kind)
+			e.countFailure("", kind)
 		}
 	}()
 	defer func() {
@@ -214,7 +214,7 @@ func (e *Engine) build(sources []Source, stubs bool) (p *Program, err error) {
 			}
 		}
 	}()
-	script, err := e.script(sources, stubs)
+	script, err := e.compileCached(sources, stubs)
 	if err != nil {
 		return nil, compileError(err)
 	}
@@ -223,7 +223,7 @@ func (e *Engine) build(sources []Source, stubs bool) (p *Program, err error) {
 		firstRun:             true,
 		entry:                sources[0].Name,
 		entryFile:            sources[0].File(),
-		standard:             sources[0].StandardObjects,
+		standardObjects:      sources[0].StandardObjects,
 		regexes:              new(sharedRegexes),
 		unknownLocaleWarning: new(sync.Once),
 		warned:               new(sync.Map),

@@ -15,31 +15,31 @@ import (
 // configuration can reuse the code compiled while planning it.
 const keepUnused = 2 * time.Minute
 
-// recent is a cache of weak references, keyed by content hash. A value stays cached while it is referenced elsewhere.
-// The cache also holds strong references to its newest values, limited in number by maxPrograms and in age by
-// keepUnused.
-type recent[T any] struct {
+// weakCache is a cache of weak references, keyed by content hash. A value stays cached while it is referenced
+// elsewhere. The cache also holds strong references to its newest values, limited in number by maxPrograms and in age
+// by keepUnused.
+type weakCache[T any] struct {
 	index *sync.Map // holds weak.Pointer[T] values; allocated separately so that cleanups do not retain ring
 	ring  [maxPrograms]atomic.Pointer[T]
 	next  atomic.Uint64
 }
 
-func newRecent[T any]() *recent[T] { return &recent[T]{index: new(sync.Map)} }
+func newWeakCache[T any]() *weakCache[T] { return &weakCache[T]{index: new(sync.Map)} }
 
-func (r *recent[T]) get(key [32]byte) *T {
-	if w, ok := r.index.Load(key); ok {
+func (c *weakCache[T]) get(key [32]byte) *T {
+	if w, ok := c.index.Load(key); ok {
 		return w.(weak.Pointer[T]).Value()
 	}
 	return nil
 }
 
-func (r *recent[T]) put(key [32]byte, v *T) {
+func (c *weakCache[T]) put(key [32]byte, v *T) {
 	w := weak.Make(v)
-	slot := r.next.Add(1) % maxPrograms
-	r.index.Store(key, w)
-	r.ring[slot].Store(v)
-	runtime.AddCleanup(v, func(index *sync.Map) { index.CompareAndDelete(key, w) }, r.index)
-	owner := weak.Make(r)
+	slot := c.next.Add(1) % maxPrograms
+	c.index.Store(key, w)
+	c.ring[slot].Store(v)
+	runtime.AddCleanup(v, func(index *sync.Map) { index.CompareAndDelete(key, w) }, c.index)
+	owner := weak.Make(c)
 	time.AfterFunc(keepUnused, func() {
 		if r := owner.Value(); r != nil {
 			r.ring[slot].CompareAndSwap(w.Value(), nil)
@@ -47,17 +47,17 @@ func (r *recent[T]) put(key [32]byte, v *T) {
 	})
 }
 
-// script compiles sources, or returns a cached result. If the entry module imports only host modules, the other sources
-// cannot affect the result and are left out of the cache key.
-func (e *Engine) script(sources []Source, stubs bool) (*compiler.Script, error) {
+// compileCached compiles sources, or returns a cached result. If the entry module imports only host modules, the other
+// sources cannot affect the result and are left out of the cache key.
+func (e *Engine) compileCached(sources []Source, stubs bool) (*compiler.Script, error) {
 	const (
-		closed = iota
+		selfContained = iota
 		linked
 		stubbed
 	)
-	shadows := slices.ContainsFunc(sources[1:], func(s Source) bool { return e.modules[s.Name] != nil })
-	alone := contentHash(sources[:1], closed)
-	if script := e.scripts.get(alone); script != nil && !shadows {
+	shadowsHostModule := slices.ContainsFunc(sources[1:], func(s Source) bool { return e.modules[s.Name] != nil })
+	entryOnlyKey := contentHash(sources[:1], selfContained)
+	if script := e.scripts.get(entryOnlyKey); script != nil && !shadowsHostModule {
 		return script, nil
 	}
 	key := contentHash(sources, map[bool]uint64{false: linked, true: stubbed}[stubs])
@@ -70,8 +70,8 @@ func (e *Engine) script(sources []Source, stubs bool) (*compiler.Script, error) 
 	if err != nil {
 		return nil, err
 	}
-	if script.SelfContained && !shadows {
-		key = alone
+	if script.SelfContained && !shadowsHostModule {
+		key = entryOnlyKey
 	}
 	e.scripts.put(key, script)
 	return script, nil

@@ -75,24 +75,24 @@ type Options struct {
 // Engine compiles modules and runs them. There is one per process. An Engine
 // needs no closing: its watchdog ends by itself when no script is running.
 type Engine struct {
-	hooks     []hookName
-	data      []string
-	checkData func(*Program) lint.Findings
-	modules   map[string]*Module
-	globals   map[string]*Export
-	env       func(context.Context) map[string]string
-	failed    func(hook string, kind Kind)
-	hasSecret func(*VM, string) bool // see Module.HasSecret
-	replays   bool
+	hooks        []hookName
+	data         []string
+	checkData    func(*Program) lint.Findings
+	modules      map[string]*Module
+	globals      map[string]*Export
+	env          func(context.Context) map[string]string
+	countFailure func(hook string, kind Kind)
+	hasSecret    func(*VM, string) bool // see Module.HasSecret
+	replays      bool
 
 	compilerOptions compiler.Options
 
-	dog     *watchdog
-	cache   programCache // the compilations in progress, keyed by contentHash
-	garbage collector
+	watchdog *watchdog
+	cache    programCache // the compilations in progress, keyed by contentHash
+	garbage  collector
 
-	programs *recent[Program]
-	scripts  *recent[compiler.Script]
+	programs *weakCache[Program]
+	scripts  *weakCache[compiler.Script]
 
 	vms   atomic.Int64 // number of live VMs
 	vmMax atomic.Int64 // limit on vms: four times the largest Limits.VMs of any pool
@@ -131,23 +131,23 @@ func NewEngine(o Options) *Engine {
 		panic("js: more than 32 hooks")
 	}
 	e := &Engine{
-		data:      o.Data,
-		checkData: o.CheckData,
-		modules:   make(map[string]*Module, len(o.Modules)),
-		globals:   make(map[string]*Export, len(o.Globals)+len(builtinGlobals)),
-		env:       o.Env,
-		failed:    o.Failed,
-		replays:   o.Replays,
-		turns:     semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))),
-		cache:     otter.Must(&otter.Options[[32]byte, *Program]{}),
+		data:         o.Data,
+		checkData:    o.CheckData,
+		modules:      make(map[string]*Module, len(o.Modules)),
+		globals:      make(map[string]*Export, len(o.Globals)+len(builtinGlobals)),
+		env:          o.Env,
+		countFailure: o.Failed,
+		replays:      o.Replays,
+		turns:        semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))),
+		cache:        otter.Must(&otter.Options[[32]byte, *Program]{}),
 	}
 	e.compilerOptions = compiler.Options{Data: o.Data, Host: map[string]compiler.HostModule{}}
 	e.compilerOptions.HasGlobal = func(name string) bool {
 		return e.globals[name] != nil || slices.Contains(originalNames(), name)
 	}
-	e.programs, e.scripts = newRecent[Program](), newRecent[compiler.Script]()
-	if e.failed == nil {
-		e.failed = func(string, Kind) {}
+	e.programs, e.scripts = newWeakCache[Program](), newWeakCache[compiler.Script]()
+	if e.countFailure == nil {
+		e.countFailure = func(string, Kind) {}
 	}
 	for _, name := range o.Hooks {
 		h := hookName{name: name, member: o.Members[name], lenient: slices.Contains(o.Lenient, name)}
@@ -178,6 +178,6 @@ func NewEngine(o Options) *Engine {
 	for i := range o.Globals {
 		e.globals[o.Globals[i].Name] = &o.Globals[i]
 	}
-	e.dog = newWatchdog()
+	e.watchdog = newWatchdog()
 	return e
 }

@@ -197,7 +197,7 @@ func TestTopLevel(t *testing.T) {
 			if _, err := e.Compile(t.Context(), []Source{ts(tt.code)}, Limits{}); KindOf(err) != tt.kind {
 				t.Errorf("got %v, want kind %v", err, tt.kind)
 			}
-			if len(e.dog.slots) != 0 {
+			if len(e.watchdog.slots) != 0 {
 				t.Error("the watchdog still has the VM")
 			}
 		})
@@ -248,16 +248,16 @@ func TestWatchdogRests(t *testing.T) {
 	inBubble(t, Limits{}, `export const requestHandler = () => {}`, func(t *testing.T, vm *VM) {
 		run := vm.Start(t.Context(), 0, nil)
 		run.End()
-		if !vm.engine.dog.running.Load() {
+		if !vm.engine.watchdog.running.Load() {
 			t.Error("not running after a call")
 		}
 
 		time.Sleep(2 * linger)
-		if vm.engine.dog.running.Load() {
+		if vm.engine.watchdog.running.Load() {
 			t.Error("still running")
 		}
 		vm.Start(t.Context(), 0, nil).End()
-		if !vm.engine.dog.running.Load() {
+		if !vm.engine.watchdog.running.Load() {
 			t.Error("not running again")
 		}
 	})

@@ -192,7 +192,7 @@ func (p *Pool) await(ctx context.Context, q *queue, limit time.Duration) (*VM, *
 // failed adds the module name to an error of Get, and reports the failure to Options.Failed.
 func (p *Pool) failed(e *Error) error {
 	e.Module = p.prog.entry
-	p.engine.failed("", e.Kind)
+	p.engine.countFailure("", e.Kind)
 	return e
 }
 
@@ -236,11 +236,11 @@ func (p *Pool) Put(vm *VM) {
 // discard releases a VM that will not run again. If the script was interrupted for any reason, discard may also force a
 // garbage collection. A script that allocates in a loop can leave garbage of several times the size of the live heap.
 func (e *Engine) discard(vm *VM) {
-	e.dog.remove(&vm.slot)
+	e.watchdog.remove(&vm.slot)
 	if vm.slot.fired != 0 || vm.runaways > 0 {
 		vm.forget()
 		if e.garbage.collect(vm.limits.Heap / 4) {
-			e.dog.reread()
+			e.watchdog.reread()
 		}
 	}
 }
@@ -272,7 +272,7 @@ func (p *Pool) trim() {
 // drop discards the n least recently used idle VMs. p.mu must be held.
 func (p *Pool) drop(n int) {
 	for _, vm := range p.idle[:n] {
-		p.engine.dog.remove(&vm.slot)
+		p.engine.watchdog.remove(&vm.slot)
 		p.engine.vms.Add(-1)
 	}
 	p.count -= n

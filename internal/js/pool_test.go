@@ -38,8 +38,8 @@ func TestPoolIsLIFO(t *testing.T) {
 	}
 
 	pool.Put(d)
-	if e.VMs() != 0 || len(e.dog.slots) != 0 {
-		t.Errorf("%d VMs, %d slots after the last came back", e.VMs(), len(e.dog.slots))
+	if e.VMs() != 0 || len(e.watchdog.slots) != 0 {
+		t.Errorf("%d VMs, %d slots after the last came back", e.VMs(), len(e.watchdog.slots))
 	}
 	late, err := pool.Get(t.Context())
 	if err != nil {
@@ -287,8 +287,8 @@ func TestPoolInParallel(t *testing.T) {
 	for _, pool := range pools {
 		pool.Close()
 	}
-	if e.VMs() != 0 || len(e.dog.slots) != 0 {
-		t.Errorf("%d VMs, %d slots are left", e.VMs(), len(e.dog.slots))
+	if e.VMs() != 0 || len(e.watchdog.slots) != 0 {
+		t.Errorf("%d VMs, %d slots are left", e.VMs(), len(e.watchdog.slots))
 	}
 }
 
@@ -306,7 +306,7 @@ func TestPoolReportsFailedLoad(t *testing.T) {
 	if _, err := pool.Get(t.Context()); KindOf(err) != Throw {
 		t.Errorf("got %v, want kind throw", err)
 	}
-	if total, _ := pool.Stats(); total != 0 || e.VMs() != 0 || len(e.dog.slots) != 0 {
+	if total, _ := pool.Stats(); total != 0 || e.VMs() != 0 || len(e.watchdog.slots) != 0 {
 		t.Error("something is left of the VM that failed")
 	}
 }

@@ -249,7 +249,7 @@ func (r *Run) End() {
 		*r.unfinished = r.fail(&Error{Kind: Unfinished, Message: failUnfinished}).err
 	}
 	if r.err != nil && !r.err.touched {
-		vm.engine.failed(r.hook, r.err.Kind)
+		vm.engine.countFailure(r.hook, r.err.Kind)
 	}
 	r.handOver()
 	vm.active = false
@@ -275,7 +275,7 @@ func (r *Run) End() {
 		*c = asyncContext{enqueue: c.enqueue}
 	}
 	clear(vm.args[:])
-	if vm.held != nil {
+	if vm.heldWeakRefs != nil {
 		vm.releaseWeakRefs()
 	}
 	if len(vm.causes) > 0 {

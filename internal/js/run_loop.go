@@ -220,7 +220,7 @@ func (r *Run) Await(v goja.Value) (goja.Value, error) {
 	}
 	// End normally reports r.err to Options.Failed. Report it here, because it is about to be cleared.
 	if r.err != nil && !r.err.touched {
-		vm.engine.failed(r.hook, r.err.Kind)
+		vm.engine.countFailure(r.hook, r.err.Kind)
 	}
 	r.promise = p
 	r.value = nil

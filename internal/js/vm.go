@@ -125,17 +125,17 @@ type scriptMemory struct {
 	rt           *goja.Runtime
 	hooks        []goja.Callable // indexed like Options.Hooks; nil for hooks that the module lacks
 	values       map[any]any
-	original     *goja.Object    // goja's own global object
-	regex        *goja.Object    // the RegExp constructor; nil until regular expressions are used
-	written      *writtenRegex   // nil until a regular expression is translated
-	lazyBuiltins []*lazyBuiltins // one per object with limited built-ins
-	held         []*weakRef      // WeakRefs whose targets must stay alive until the call ends
-	joining      []*goja.Object  // arrays that are being joined
-	json         *jsjson.Codec   // nil until JSON is parsed or written
-	causes       []cause         // Go errors that this call has converted to JavaScript errors
-	rejected     []*goja.Promise // promises of this call that were rejected without a handler
-	context      *asyncContext   // nil until SetAsyncContext sets a value
-	recorder     *unsetRecorder  // nil unless the top level is running and has used process
+	original     *goja.Object      // goja's own global object
+	regex        *goja.Object      // the RegExp constructor; nil until regular expressions are used
+	translation  *translationState // nil until a regular expression is translated
+	lazyBuiltins []*lazyBuiltins   // one per object with limited built-ins
+	heldWeakRefs []*weakRef        // WeakRefs whose targets must stay alive until the call ends
+	joining      []*goja.Object    // arrays that are being joined
+	json         *jsjson.Codec     // nil until JSON is parsed or written
+	causes       []cause           // Go errors that this call has converted to JavaScript errors
+	rejected     []*goja.Promise   // promises of this call that were rejected without a handler
+	context      *asyncContext     // nil until SetAsyncContext sets a value
+	recorder     *unsetRecorder    // nil unless the top level is running and has used process
 	args         [4]goja.Value
 }
 

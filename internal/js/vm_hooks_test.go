@@ -157,7 +157,7 @@ export const install = () => { globalThis.requestHandler = () => {} }`
 					t.Fatal(err)
 				}
 
-				e.dog.remove(&vm.slot)
+				e.watchdog.remove(&vm.slot)
 				var hooks []string
 				for i, hook := range names {
 					if vm.Member(i) {

@@ -23,7 +23,7 @@ func (e *Engine) newVM(ctx context.Context, p *Program, lim Limits, log *zap.Log
 	vm.slot.timeout = lim.Timeout
 	vm.slot.heap = lim.Heap
 	vm.slot.fire = func(k Kind) { vm.halt.Store(true); vm.rt.Interrupt(k) }
-	e.dog.add(&vm.slot)
+	e.watchdog.add(&vm.slot)
 	vm.slot.cpu = max(lim.CPU, loadCPU)
 	if err := vm.load(ctx); err != nil {
 		e.discard(vm)
