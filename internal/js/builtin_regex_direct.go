@@ -178,7 +178,10 @@ func (vm *VM) replaceDirectly(re *goja.Object, call goja.FunctionCall) goja.Valu
 		return nil
 	}
 	found := vm.findDirectly(re, s, false)
-	if found == nil || (found.global && re.Set("lastIndex", 0) != nil) {
+	if found == nil {
+		return nil
+	}
+	if found.global && re.Set("lastIndex", 0) != nil {
 		return nil
 	}
 	if len(found.captures) == 0 {

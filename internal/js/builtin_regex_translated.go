@@ -120,9 +120,8 @@ func (vm *VM) installOriginalGetters() {
 	describe := jsval.Native(vm.builtin("Object").Get("getOwnPropertyDescriptor"))
 	overrideGetter := func(name string, get func(regex.Written) goja.Value) func(goja.FunctionCall) goja.Value {
 		original := func(goja.FunctionCall) goja.Value { return vm.rt.ToValue(false) }
-		if d, ok := describe(goja.FunctionCall{
-			Arguments: []goja.Value{proto, vm.rt.ToValue(name)},
-		}).(*goja.Object); ok {
+		descriptor := describe(goja.FunctionCall{Arguments: []goja.Value{proto, vm.rt.ToValue(name)}})
+		if d, ok := descriptor.(*goja.Object); ok {
 			original = jsval.Native(d.Get("get"))
 		}
 		fn := vm.Func("get "+name, 0, func(call goja.FunctionCall) goja.Value {

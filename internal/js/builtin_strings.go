@@ -44,7 +44,7 @@ func (vm *VM) joinTemplate(call goja.FunctionCall) goja.Value {
 	for _, v := range call.Arguments {
 		s := vm.templateText(v)
 		parts = append(parts, s)
-		length = length + s.Length()
+		length += s.Length()
 	}
 	if length <= maxFlatTemplate {
 		var b goja.StringBuilder
@@ -186,6 +186,8 @@ func (vm *VM) replacedLength(name string, replace goja.Callable, s goja.String, 
 	if (length+1)*perMatch+(groupRefs+1)*length <= maxString && vm.capturesWithinMatch(pattern) {
 		return 0 // matches do not overlap, so each reference to a group adds the text at most once
 	}
+
+	// The estimates are too coarse, so measure the matches in a dry run.
 	lastIndex := pattern.Get("lastIndex")
 	jsval.Must(replace(s, pattern, vm.rt.ToValue(func(match goja.FunctionCall) goja.Value {
 		longest := 0 // a group in a lookahead can be longer than the match

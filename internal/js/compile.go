@@ -30,15 +30,19 @@ const (
 // Program is a bundle that is ready to run. It is immutable and may be shared.
 type Program struct {
 	*compiler.Script
-	entry                string
-	entryFile            string
-	standardObjects      bool
-	hookMask             uint32
-	memberMask           uint32            // as in VM
-	firstRun             bool              // true until Engine.runTrial has run the top-level code to set mask, warnings and data
-	warnings             lint.Findings     // warnings about how the module defines its hooks
-	data                 map[string][]byte // JSON of the exports that Options.Data names
-	unset                []unsetVariable   // what the first run has not found in process.env
+	entry           string // the name of the entry module
+	entryFile       string
+	standardObjects bool
+
+	// Engine.runTrial sets these from a first run of the top-level code.
+	firstRun   bool              // true until that run has ended
+	hookMask   uint32            // bit i is set if hook i is defined
+	memberMask uint32            // as in VM
+	warnings   lint.Findings     // warnings about how the module defines its hooks
+	data       map[string][]byte // JSON of the exports that Options.Data names
+	unset      []unsetVariable   // the variables that the run did not find in process.env
+
+	// All VMs of the program share these.
 	regexes              *sharedRegexes
 	unknownLocaleWarning *sync.Once // warns once that Intl lacks a locale
 	warned               *sync.Map  // the messages that WarnOnce has logged
@@ -125,22 +129,22 @@ func (e *Engine) Compile(ctx context.Context, sources []Source, lim Limits) (*Pr
 	lim = lim.withDefaults()
 	// Concurrent callers share one compilation. If the caller that started it cancels, another caller restarts it.
 	key := contentHash(sources, uint64(lim.CPU))
-	p, err := e.cache.Get(
-		ctx, key, otter.LoaderFunc[[32]byte, *Program](func(ctx context.Context, key [32]byte) (*Program, error) {
-			if p := e.programs.get(key); p != nil {
-				return p, nil
-			}
-			p, err := e.build(sources, false)
-			if err != nil {
-				return nil, err
-			}
-			if _, err := e.runTrial(ctx, p, lim, sources[0]); err != nil {
-				return nil, err
-			}
-			e.programs.put(key, p)
+	load := func(ctx context.Context, key [32]byte) (*Program, error) {
+		if p := e.programs.get(key); p != nil {
 			return p, nil
-		}),
-	)
+		}
+
+		p, err := e.build(sources, false)
+		if err != nil {
+			return nil, err
+		}
+		if _, err := e.runTrial(ctx, p, lim, sources[0]); err != nil {
+			return nil, err
+		}
+		e.programs.put(key, p)
+		return p, nil
+	}
+	p, err := e.cache.Get(ctx, key, otter.LoaderFunc[[32]byte, *Program](load))
 	if err == nil {
 		e.cache.Invalidate(key)
 	}
