@@ -30,6 +30,7 @@ func (vm *VM) runPolyfill(file string, host goja.Value) goja.Value {
 		}
 		prog, _ = polyfillPrograms.LoadOrStore(file, goja.MustCompile(file, "((host) => {"+string(code)+"})", true))
 	}
+
 	fn, _ := goja.AssertFunction(jsval.Must(vm.rt.RunProgram(prog.(*goja.Program))))
 	return jsval.Must(fn(goja.Undefined(), host))
 }
@@ -113,6 +114,7 @@ func (vm *VM) localeCompare(proto *goja.Object, name string) error {
 		if goja.IsUndefined(call.Argument(1)) && goja.IsUndefined(call.Argument(2)) {
 			return plain(call)
 		}
+
 		call.This = vm.thisString(name, call)
 		return localized(call)
 	}, vm.checkNormalized)

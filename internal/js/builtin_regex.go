@@ -23,19 +23,23 @@ func (vm *VM) installMatching() error {
 		if m == nil {
 			return match(call)
 		}
+
 		if vm.cannotMatch(m, call.This.(*goja.Object), call.Argument(0)) {
 			return goja.Null()
 		}
+
 		found := match(call)
 		vm.completeMatch(m, call.Argument(0), found)
 		return found
 	}
 	execFn := vm.Func("exec", 1, exec)
+
 	// The shortcuts are only correct if the script has overridden nothing that split and replace would call.
 	asUnmodified := func(v goja.Value) (*goja.Object, bool) {
 		re, ok := v.(*goja.Object)
 		return re, ok && vm.isPlainRegExp(re) && proto.Get("exec") == execFn
 	}
+
 	genericSplit := jsval.Native(proto.GetSymbol(goja.SymSplit))
 	split := vm.Func("[Symbol.split]", 2, func(call goja.FunctionCall) goja.Value {
 		re, ok := asUnmodified(call.This)
@@ -47,6 +51,7 @@ func (vm *VM) installMatching() error {
 		}
 		return vm.splitWithExec(exec, re, call)
 	})
+
 	genericReplace := jsval.Native(proto.GetSymbol(goja.SymReplace))
 	replace := vm.Func("[Symbol.replace]", 2, func(call goja.FunctionCall) goja.Value {
 		if re, ok := asUnmodified(call.This); ok {
@@ -56,6 +61,7 @@ func (vm *VM) installMatching() error {
 		}
 		return genericReplace(call)
 	})
+
 	return errors.Join(
 		proto.DefineDataProperty("exec", execFn, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE),
 		proto.DefineDataPropertySymbol(goja.SymSplit, split, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE),
@@ -72,10 +78,12 @@ func (vm *VM) splitWithExec(exec func(goja.FunctionCall) goja.Value, re *goja.Ob
 	if err != nil {
 		panic(err)
 	}
+
 	limit := uint32(1<<32 - 1)
 	if v := call.Argument(1); !goja.IsUndefined(v) {
 		limit = uint32(v.ToInteger())
 	}
+
 	var parts []any
 	partStart := 0
 	for uint32(len(parts)) < limit {
@@ -83,6 +91,7 @@ func (vm *VM) splitWithExec(exec func(goja.FunctionCall) goja.Value, re *goja.Ob
 		if !ok {
 			break
 		}
+
 		matchStart := int(found.Get("index").ToInteger())
 		end := int(splitter.Get("lastIndex").ToInteger())
 		switch {
@@ -101,8 +110,10 @@ func (vm *VM) splitWithExec(exec func(goja.FunctionCall) goja.Value, re *goja.Ob
 			partStart = end
 			continue
 		}
+		// The match is at the end of the text, where it separates nothing.
 		break
 	}
+
 	if uint32(len(parts)) < limit {
 		parts = append(parts, s.Substring(partStart, s.Length()))
 	}
@@ -144,6 +155,7 @@ func (vm *VM) useRegExp() *goja.Object {
 			s, _ := call.Argument(0).(goja.String)
 			vm.checkLength(name, s, maxString)
 		})
+
 		if err := errors.Join(escapeErr, vm.installMatching()); err != nil {
 			panic(err) // only possible with an incompatible version of goja
 		}

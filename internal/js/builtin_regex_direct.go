@@ -38,13 +38,16 @@ var directFlags = map[rune]regexp2.RegexOptions{
 	'g': 0, 'i': regexp2.IgnoreCase, 'm': regexp2.Multiline, 's': regexp2.Singleline, 'u': regexp2.Unicode,
 }
 
+// get returns the compiled pattern, or nil if it cannot be matched directly or does not fit into the cache.
 func (d *directRegexes) get(w regex.Written) *regexp2.Regexp {
 	if rx, ok := d.compiled.Load(w); ok {
 		return rx.(*regexp2.Regexp)
 	}
+
 	if len(w.Source) > maxDirectPattern || d.count.Load() >= maxDirectRegexes {
 		return nil
 	}
+
 	d.count.Add(1)
 	w.Source = strings.Clone(w.Source) // it may be a slice of a long string
 	rx := compileDirect(w)
@@ -52,10 +55,12 @@ func (d *directRegexes) get(w regex.Written) *regexp2.Regexp {
 	return rx
 }
 
+// compileDirect compiles a pattern for regexp2. It returns nil if the pattern must be left to goja.
 func compileDirect(w regex.Written) *regexp2.Regexp {
 	if unsupportedSyntax.MatchString(w.Source) {
 		return nil
 	}
+
 	options := regexp2.ECMAScript
 	for _, flag := range w.Flags {
 		option, ok := directFlags[flag]
@@ -64,6 +69,7 @@ func compileDirect(w regex.Written) *regexp2.Regexp {
 		}
 		options |= option
 	}
+
 	rx, _ := regexp2.Compile(w.Source, options) // nil if invalid
 	return rx
 }
@@ -71,6 +77,7 @@ func compileDirect(w regex.Written) *regexp2.Regexp {
 // capture is the position of a group in a text. Both offsets are -1 if the group did not match.
 type capture struct{ start, end int }
 
+// in returns the text of the group in s, or undefined if the group did not match.
 func (c capture) in(s goja.String) goja.Value {
 	if c.start < 0 {
 		return goja.Undefined()
@@ -90,15 +97,18 @@ func (vm *VM) findDirectly(re *goja.Object, s goja.String, all bool) *directMatc
 	if vm.matcherOf(re) != nil {
 		return nil
 	}
+
 	w, _ := vm.originalPattern(re)
 	rx := vm.prog.regexes.direct.get(w)
 	if rx == nil {
 		return nil
 	}
+
 	units := codeUnits(s)
 	if w.Has('u') && slices.ContainsFunc(units, utf16.IsSurrogate) {
 		return nil
 	}
+
 	found := &directMatches{perMatch: 1, global: w.Has('g')}
 	err := rx.FindRunesMatches(units, 0, func(m regexp2.MatchView) bool {
 		found.add(m)
@@ -111,6 +121,7 @@ func (vm *VM) findDirectly(re *goja.Object, s goja.String, all bool) *directMatc
 	return found
 }
 
+// codeUnits returns the UTF-16 code units of s, one in each rune.
 func codeUnits(s goja.String) []rune {
 	units := make([]rune, s.Length())
 	if !isUTF16(s) {
@@ -121,18 +132,21 @@ func codeUnits(s goja.String) []rune {
 			return units
 		}
 	}
+
 	for i := range units {
 		units[i] = rune(s.CharAt(i))
 	}
 	return units
 }
 
+// add appends the positions of a match and of its groups.
 func (d *directMatches) add(m regexp2.MatchView) {
 	d.perMatch = m.GroupCount()
 	previous := 0
 	for i := range d.perMatch {
 		start, length, matched := m.GroupRange(i)
-		// Like goja's exec, take a group that ends before the previous one for a leftover of an earlier repetition.
+		// Like goja's exec, treat a group that ends before the previous one starts as a leftover of an earlier
+		// repetition.
 		if !matched || start+length < previous {
 			start = -1
 			length = 0
@@ -149,10 +163,12 @@ func (vm *VM) splitDirectly(re *goja.Object, call goja.FunctionCall) goja.Value 
 	if !ok || s.Length() == 0 || !goja.IsUndefined(call.Argument(1)) {
 		return nil
 	}
+
 	found := vm.findDirectly(re, s, true)
 	if found == nil {
 		return nil
 	}
+
 	parts := make([]any, 0, len(found.captures)+1)
 	partStart := 0
 	for match := range slices.Chunk(found.captures, found.perMatch) {
@@ -160,12 +176,14 @@ func (vm *VM) splitDirectly(re *goja.Object, call goja.FunctionCall) goja.Value 
 		if match[0].end == partStart || match[0].start == s.Length() {
 			continue // an empty match does not separate at the start of a part or at the end of the text
 		}
+
 		parts = append(parts, s.Substring(partStart, match[0].start))
 		partStart = match[0].end
 		for _, group := range match[1:] {
 			parts = append(parts, group.in(s))
 		}
 	}
+
 	return vm.rt.NewArray(append(parts, s.Substring(partStart, s.Length()))...)
 }
 
@@ -177,6 +195,7 @@ func (vm *VM) replaceDirectly(re *goja.Object, call goja.FunctionCall) goja.Valu
 	if !isText || !(isTemplate || isFunction) || !goja.IsNumber(re.Get("lastIndex")) {
 		return nil
 	}
+
 	found := vm.findDirectly(re, s, false)
 	if found == nil {
 		return nil
@@ -187,6 +206,7 @@ func (vm *VM) replaceDirectly(re *goja.Object, call goja.FunctionCall) goja.Valu
 	if len(found.captures) == 0 {
 		return s
 	}
+
 	var b goja.StringBuilder
 	b.Grow(s.Length())
 	copied := 0
@@ -194,10 +214,12 @@ func (vm *VM) replaceDirectly(re *goja.Object, call goja.FunctionCall) goja.Valu
 		vm.checkpoint()
 		b.WriteSubstring(s, copied, match[0].start)
 		copied = match[0].end
+
 		if isTemplate {
 			vm.substitute(&b, template, s, match)
 			continue
 		}
+
 		args := make([]goja.Value, 0, len(match)+2)
 		for _, group := range match {
 			args = append(args, group.in(s))
@@ -205,6 +227,7 @@ func (vm *VM) replaceDirectly(re *goja.Object, call goja.FunctionCall) goja.Valu
 		args = append(args, vm.rt.ToValue(match[0].start), s)
 		b.WriteString(vm.toString(jsval.Must(replacer(goja.Undefined(), args...))))
 	}
+
 	b.WriteSubstring(s, copied, s.Length())
 	return b.String()
 }
@@ -218,17 +241,18 @@ func (vm *VM) substitute(b *goja.StringBuilder, template, s goja.String, match [
 			continue
 		}
 		vm.checkpoint()
+
 		source := s
 		part := match[0]
 		end := i + 2
 		switch template.CharAt(i + 1) {
-		case '&':
+		case '&': // the whole match, which part already is
 		case '$':
 			source = template
 			part = capture{i, i + 1}
-		case '`':
+		case '`': // the text before the match
 			part = capture{0, part.start}
-		case '\'':
+		case '\'': // the text after the match
 			part = capture{part.end, s.Length()}
 		default:
 			var group int
@@ -238,6 +262,7 @@ func (vm *VM) substitute(b *goja.StringBuilder, template, s goja.String, match [
 			}
 			part = match[group]
 		}
+
 		b.WriteSubstring(template, copied, i)
 		if part.start >= 0 {
 			b.WriteSubstring(source, part.start, part.end)

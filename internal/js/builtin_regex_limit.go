@@ -93,6 +93,7 @@ func (vm *VM) cannotMatch(m *regexMatcher, re *goja.Object, text goja.Value) boo
 	if m.linear == nil || !ok || !re.Get("lastIndex").StrictEquals(vm.rt.ToValue(0)) {
 		return false
 	}
+
 	r := &textReader{vm: vm, text: s, unicode: m.unicode}
 	return !m.linear.MatchReader(r) && !r.foldsDifferently
 }
@@ -111,11 +112,13 @@ func (r *textReader) ReadRune() (c rune, size int, err error) {
 	if r.pos >= r.text.Length() {
 		return 0, 0, io.EOF
 	}
+
 	c = rune(r.text.CharAt(r.pos))
 	size = nextIndex(r.text, r.pos, r.unicode) - r.pos
 	if size == 2 {
 		c = utf16.DecodeRune(c, rune(r.text.CharAt(r.pos+1)))
 	}
+
 	r.pos += size
 	r.foldsDifferently = r.foldsDifferently || c == '\u017f' || c == '\u212a'
 	return c, size, nil

@@ -31,16 +31,21 @@ func (s *sharedRegexes) literal(source, flags string) *goja.Program {
 	if p, ok := s.programs.Load(key); ok {
 		return p.(*goja.Program)
 	}
+
 	if source == "" || strings.ContainsRune(source, utf8.RuneError) || s.count.Add(1) > maxShared {
 		return nil
 	}
+
+	// Parse a placeholder and replace its fields, so that the pattern is never parsed as JavaScript source.
 	program, err := goja.Parse("", "/x/")
 	if err != nil {
 		return nil
 	}
+
 	literal := program.Body[0].(*ast.ExpressionStatement).Expression.(*ast.RegExpLiteral)
 	literal.Pattern = source
 	literal.Flags = flags
+
 	p, _ := goja.CompileAST(program, false) // nil if invalid; the constructor reports the error
 	s.programs.Store(key, p)
 	return p
@@ -49,7 +54,7 @@ func (s *sharedRegexes) literal(source, flags string) *goja.Program {
 // shareRegex replaces the arguments of a RegExp constructor call with a cached regular expression, so that the pattern
 // is not compiled again.
 func (vm *VM) shareRegex(call *goja.ConstructorCall, source, flags string) {
-	// share only at the top level, and not for subclasses
+	// Share only in top-level code, during which vm.hooks is still nil, and not for subclasses.
 	if vm.hooks != nil || (call.NewTarget != nil && call.NewTarget != vm.regex) {
 		return
 	}

@@ -46,14 +46,17 @@ func (vm *VM) translatePattern(call *goja.ConstructorCall) {
 		written.Source = vm.patternText(pattern)
 		source = written.Source
 	}
+
 	if !goja.IsUndefined(flags) {
 		written.Flags = flags.String()
 	}
+
 	translated, gojaFlags, err := regex.Translate(written)
 	if err != nil {
 		vm.Throw(&SyntaxError{Message: "Invalid regular expression: /" + written.Source + "/" + written.Flags + ": " + err.Error()})
 	}
 	vm.warnAboutPattern(written)
+
 	if translated != source || gojaFlags != written.Flags {
 		vm.installOriginalGetters()
 		call.Arguments = []goja.Value{vm.rt.ToValue(translated), vm.rt.ToValue(gojaFlags)}
@@ -80,6 +83,7 @@ func (vm *VM) patternText(pattern goja.Value) string {
 	if text := s.String(); !strings.ContainsRune(text, '\ufffd') {
 		return text
 	}
+
 	var b strings.Builder
 	for r := (textReader{vm: vm, text: s, unicode: true}); r.pos < s.Length(); {
 		if c, _, _ := r.ReadRune(); utf16.IsSurrogate(c) {
@@ -116,14 +120,18 @@ func (vm *VM) installOriginalGetters() {
 		return
 	}
 	vm.translation = &translationState{matchers: map[string]*regexMatcher{}}
+
 	proto := vm.regexPrototype()
 	describe := jsval.Native(vm.builtin("Object").Get("getOwnPropertyDescriptor"))
+	// overrideGetter makes a getter call get for translated expressions. It returns goja's getter, or one that yields
+	// false if goja has none.
 	overrideGetter := func(name string, get func(regex.Written) goja.Value) func(goja.FunctionCall) goja.Value {
 		original := func(goja.FunctionCall) goja.Value { return vm.rt.ToValue(false) }
 		descriptor := describe(goja.FunctionCall{Arguments: []goja.Value{proto, vm.rt.ToValue(name)}})
 		if d, ok := descriptor.(*goja.Object); ok {
 			original = jsval.Native(d.Get("get"))
 		}
+
 		fn := vm.Func("get "+name, 0, func(call goja.FunctionCall) goja.Value {
 			if obj, ok := call.This.(*goja.Object); ok && isRegExp(obj) {
 				if w, ok := regex.Original(vm.translation.source(call).String()); ok {
@@ -135,6 +143,7 @@ func (vm *VM) installOriginalGetters() {
 		_ = proto.DefineAccessorProperty(name, fn, nil, goja.FLAG_TRUE, goja.FLAG_FALSE)
 		return original
 	}
+
 	vm.translation.source = overrideGetter("source", func(w regex.Written) goja.Value { return vm.rt.ToValue(w.Escaped()) })
 	overrideGetter("flags", func(w regex.Written) goja.Value {
 		flags := []byte(w.Flags)
@@ -152,6 +161,7 @@ func (vm *VM) matcherOf(re goja.Value) *regexMatcher {
 	if vm.translation == nil || !ok || !isRegExp(obj) {
 		return nil
 	}
+
 	source := vm.translation.source(goja.FunctionCall{This: obj}).String()
 	m, ok := vm.translation.matchers[source]
 	if !ok {
@@ -170,6 +180,7 @@ func (vm *VM) completeMatch(m *regexMatcher, text, found goja.Value) {
 	if !ok {
 		return
 	}
+
 	if groups, ok := match.Get("groups").(*goja.Object); ok {
 		merged := vm.rt.CreateObject(nil)
 		for _, name := range groups.Keys() {
@@ -177,6 +188,7 @@ func (vm *VM) completeMatch(m *regexMatcher, text, found goja.Value) {
 		}
 		_ = match.Set("groups", merged)
 	}
+
 	if m.Matcher != nil {
 		_ = match.Set("indices", vm.indices(m, vm.toString(text), int(match.Get("index").ToInteger())))
 	}
@@ -188,6 +200,7 @@ func newRegexMatcher(source string) *regexMatcher {
 	if !ok {
 		return nil
 	}
+
 	m := &regexMatcher{unicode: w.Has('u') || w.Has('v'), linear: regex.Linear(w)}
 	if w.Has('d') {
 		_, flags, _ := regex.Translate(w)
@@ -206,6 +219,7 @@ func (vm *VM) setGroup(groups *goja.Object, name string, v goja.Value) {
 
 // indices builds the indices array of a match.
 func (vm *VM) indices(m *regexMatcher, text goja.String, matchStart int) goja.Value {
+	// The matcher counts characters, but JavaScript counts code units.
 	var characters []rune
 	var offsets []int // code unit offset of each character
 	start := 0
@@ -223,14 +237,17 @@ func (vm *VM) indices(m *regexMatcher, text goja.String, matchStart int) goja.Va
 		}
 		characters = append(characters, c)
 	}
+
 	offsets = append(offsets, text.Length())
 	if matchStart == text.Length() {
 		start = len(characters)
 	}
+
 	groups, err := m.Groups(characters, start)
 	if err != nil {
 		vm.stopMatch(matchTimeLimit())
 	}
+
 	var all []any
 	var named *goja.Object
 	for _, g := range groups {
@@ -239,13 +256,15 @@ func (vm *VM) indices(m *regexMatcher, text goja.String, matchStart int) goja.Va
 			v = vm.rt.NewArray(offsets[g.Begin], offsets[g.End])
 		}
 		all = append(all, v)
-		if g.Name != "" && strings.Trim(g.Name, "0123456789") != "" {
+
+		if g.Name != "" && strings.Trim(g.Name, "0123456789") != "" { // unnamed groups have their number as a name
 			if named == nil {
 				named = vm.rt.CreateObject(nil)
 			}
 			vm.setGroup(named, g.Name, v)
 		}
 	}
+
 	list := vm.rt.NewArray(all...)
 	_ = list.Set("groups", goja.Undefined())
 	if named != nil {

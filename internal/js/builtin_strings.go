@@ -39,6 +39,7 @@ func (vm *VM) joinTemplate(call goja.FunctionCall) goja.Value {
 	if len(call.Arguments) == 1 {
 		return vm.templateText(call.Arguments[0])
 	}
+
 	parts := make([]goja.String, 0, 16)
 	length := 0
 	for _, v := range call.Arguments {
@@ -46,6 +47,7 @@ func (vm *VM) joinTemplate(call goja.FunctionCall) goja.Value {
 		parts = append(parts, s)
 		length += s.Length()
 	}
+
 	if length <= maxFlatTemplate {
 		var b goja.StringBuilder
 		b.Grow(length)
@@ -54,6 +56,7 @@ func (vm *VM) joinTemplate(call goja.FunctionCall) goja.Value {
 		}
 		return b.String()
 	}
+
 	rope := parts[0]
 	for _, s := range parts[1:] {
 		rope = rope.Concat(s)
@@ -62,7 +65,8 @@ func (vm *VM) joinTemplate(call goja.FunctionCall) goja.Value {
 	return rope
 }
 
-// templateText is the standard's ToString. goja's method of that name returns other primitives than strings unchanged.
+// templateText implements ToString of ECMA-262. goja's method of that name returns all primitives unchanged, even those
+// that are not strings.
 func (vm *VM) templateText(v goja.Value) goja.String {
 	if s, ok := v.(goja.String); ok { // ToString would allocate
 		return s
@@ -81,12 +85,13 @@ func (vm *VM) templateText(v goja.Value) goja.String {
 func (vm *VM) repeat(call goja.FunctionCall) goja.Value {
 	s := vm.thisString("repeat", call)
 	count := math.Trunc(call.Argument(0).ToFloat())
-	if count != count {
+	if count != count { // NaN
 		count = 0
 	}
 	if count < 0 || math.IsInf(count, 1) {
 		vm.Throw(&RangeError{"Invalid count value"})
 	}
+
 	if count == 0 || s.Length() == 0 {
 		return vm.rt.ToValue("")
 	}
@@ -100,6 +105,7 @@ func (vm *VM) repeated(s goja.String, n int) goja.String {
 	if text := s.String(); len(text) == s.Length() { // ASCII
 		return vm.rt.ToValue(strings.Repeat(text, n)).(goja.String)
 	}
+
 	var b goja.StringBuilder
 	b.Grow(s.Length() * n)
 	for range n {
@@ -112,9 +118,10 @@ func (vm *VM) repeated(s goja.String, n int) goja.String {
 func (vm *VM) pad(method string, call goja.FunctionCall, start bool) goja.Value {
 	s := vm.thisString(method, call)
 	length := call.Argument(0).ToFloat()
-	if !(length >= float64(s.Length()+1)) {
+	if !(length >= float64(s.Length()+1)) { // also true for NaN
 		return s
 	}
+
 	filler := vm.rt.ToValue(" ").(goja.String)
 	if v := call.Argument(1); !goja.IsUndefined(v) {
 		filler = vm.toString(v)
@@ -122,9 +129,11 @@ func (vm *VM) pad(method string, call goja.FunctionCall, start bool) goja.Value 
 	if filler.Length() == 0 {
 		return s
 	}
+
 	if length > maxString {
 		vm.Throw(tooLong(method, maxString))
 	}
+
 	n := int(length) - s.Length()
 	fill := vm.repeated(filler, n/filler.Length()+1).Substring(0, n)
 	if start {
@@ -140,6 +149,7 @@ func (vm *VM) capReplace(proto *goja.Object, name string) error {
 		if mayDelegate(call) {
 			return jsval.Must(original(call.This, call.Arguments...))
 		}
+
 		s := vm.thisString(name, call)
 		if jsval.IsObject(call.Argument(1)) {
 			vm.checkLength(name, s, maxArray) // goja collects all matches before it calls the replacer function
@@ -165,6 +175,7 @@ func (vm *VM) replacedLength(name string, replace goja.Callable, s goja.String, 
 	if !ok {
 		return 0
 	}
+
 	template := strings.ReplaceAll(replacement.String(), "$$", "")
 	contextRefs := strings.Count(template, "$`") + strings.Count(template, "$'")
 	groupRefs := float64(strings.Count(template, "$") - contextRefs)
@@ -173,6 +184,7 @@ func (vm *VM) replacedLength(name string, replace goja.Callable, s goja.String, 
 	if (length+1)*(perMatch+groupRefs*length)+length <= maxString {
 		return 0 // within the limit even if every position matches
 	}
+
 	pattern, ok := call.Argument(0).(*goja.Object)
 	if !ok {
 		text := vm.toString(call.Argument(0))
@@ -182,6 +194,7 @@ func (vm *VM) replacedLength(name string, replace goja.Callable, s goja.String, 
 		}
 		return length + float64(matches)*(perMatch+(groupRefs-1)*float64(text.Length()))
 	}
+
 	vm.checkLength(name, s, maxArray)
 	if (length+1)*perMatch+(groupRefs+1)*length <= maxString && vm.capturesWithinMatch(pattern) {
 		return 0 // matches do not overlap, so each reference to a group adds the text at most once
@@ -236,14 +249,17 @@ func (vm *VM) checkSearch(name string, call *goja.FunctionCall) {
 	if mayDelegate(*call) {
 		return
 	}
+
 	vm.checkLength(name, vm.coerceThis(call), maxArray) // there may be a match for every character
 	if pattern := call.Argument(0); !goja.IsUndefined(pattern) && !jsval.IsObject(pattern) {
 		vm.checkPattern(pattern)
+		// A pattern that needs translation has to pass through the wrapped RegExp constructor.
 		if regex.Special(regex.Written{Source: vm.patternText(pattern)}) {
 			flags := ""
 			if name == "matchAll" {
 				flags = "g"
 			}
+
 			re, err := vm.rt.New(vm.regex, pattern, vm.rt.ToValue(flags))
 			if err != nil {
 				panic(err)
@@ -258,14 +274,17 @@ func (vm *VM) checkSplit(name string, call *goja.FunctionCall) {
 	if mayDelegate(*call) {
 		return
 	}
+
 	s := vm.coerceThis(call)
 	if s == nil || s.Length() <= maxArray {
 		return
 	}
+
 	separator := call.Argument(0)
 	if jsval.IsObject(separator) {
 		vm.checkLength(name, s, maxArray)
 	}
+
 	if limit := call.Argument(1); !goja.IsUndefined(limit) {
 		limit = limit.ToNumber() // only once, because valueOf may return a different number each time
 		call.Arguments = []goja.Value{separator, limit}
@@ -273,6 +292,7 @@ func (vm *VM) checkSplit(name string, call *goja.FunctionCall) {
 			return
 		}
 	}
+
 	if !goja.IsUndefined(separator) && strings.Count(s.String(), separator.String()) > maxArray {
 		vm.Throw(&RangeError{fmt.Sprintf("split: more than %d parts", maxArray)})
 	}

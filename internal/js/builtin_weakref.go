@@ -34,12 +34,14 @@ func (vm *VM) releaseWeakRefs() {
 	vm.heldWeakRefs = nil
 }
 
+// newWeakRef creates the global WeakRef.
 func newWeakRef(vm *VM) goja.Value {
 	class := vm.rt.ToValue(func(call goja.ConstructorCall) *goja.Object {
 		target, ok := call.Argument(0).(*goja.Object)
 		if !ok {
 			vm.ThrowType("WeakRef: target must be an object")
 		}
+
 		ref := &weakRef{target: weak.Make(target)}
 		vm.keepAlive(ref, target)
 		obj := vm.rt.NewDynamicObject(ref)
@@ -47,10 +49,12 @@ func newWeakRef(vm *VM) goja.Value {
 		return obj
 	}).(*goja.Object)
 	_ = class.DefineDataProperty("name", vm.rt.ToValue("WeakRef"), goja.FLAG_FALSE, goja.FLAG_TRUE, goja.FLAG_FALSE)
+
 	proto := class.Get("prototype").(*goja.Object)
 	_ = proto.DefineDataPropertySymbol(
 		goja.SymToStringTag, vm.rt.ToValue("WeakRef"), goja.FLAG_FALSE, goja.FLAG_TRUE, goja.FLAG_FALSE,
 	)
+
 	_ = vm.defineMethod(proto, "deref", 0, func(call goja.FunctionCall) goja.Value {
 		obj, _ := call.This.(*goja.Object)
 		if obj == nil {
@@ -60,6 +64,7 @@ func newWeakRef(vm *VM) goja.Value {
 		if !ok {
 			vm.ThrowType("WeakRef.prototype.deref called on an incompatible receiver")
 		}
+
 		target := ref.target.Value()
 		if target == nil {
 			return goja.Undefined()

@@ -64,7 +64,7 @@ func (p *Program) Imports(module string) bool { return p.Imported[module] }
 // Warnings returns warnings about hooks and regular expressions that behaved differently in earlier releases.
 func (p *Program) Warnings() lint.Findings { return slices.Concat(p.warnings, p.Findings.Patterns) }
 
-// StandardObjects returns that field of the entry's [Source].
+// StandardObjects returns the StandardObjects field of the entry module's [Source].
 func (p *Program) StandardObjects() bool { return p.standardObjects }
 
 // Entry returns the name of the entry module.
@@ -91,6 +91,7 @@ func (e *Engine) CheckWithSecrets(
 	if err != nil {
 		return nil, err
 	}
+
 	vm, err := e.runTrial(ctx, p, lim, src)
 	if vm != nil && vm.abandoned {
 		warnings.Add(lint.TopLevelWork, "", abandoned)
@@ -98,11 +99,13 @@ func (e *Engine) CheckWithSecrets(
 	if err == nil && p.SelfContained {
 		e.programs.put(contentHash([]Source{src}, uint64(lim.CPU)), p)
 	}
+
 	failed, ok := errors.AsType[*Error](err)
 	usedStub := ok && p.Stubbed && failed.touched
 	if usedStub && failed.Kind != Cancelled {
 		err = nil
 	}
+
 	for _, u := range p.unset {
 		if !isSecret(u.name) {
 			continue
@@ -115,6 +118,7 @@ func (e *Engine) CheckWithSecrets(
 			warnings.Add(lint.TopLevelSecret, "", "%s", secretErr)
 		}
 	}
+
 	return slices.Concat(warnings, p.warnings, e.lint(p, src)), err
 }
 
@@ -127,6 +131,7 @@ func (e *Engine) Compile(ctx context.Context, sources []Source, lim Limits) (*Pr
 		return nil, &Error{Kind: Import, Message: "no module"}
 	}
 	lim = lim.withDefaults()
+
 	// Concurrent callers share one compilation. If the caller that started it cancels, another caller restarts it.
 	key := contentHash(sources, uint64(lim.CPU))
 	load := func(ctx context.Context, key [32]byte) (*Program, error) {
@@ -145,8 +150,9 @@ func (e *Engine) Compile(ctx context.Context, sources []Source, lim Limits) (*Pr
 		return p, nil
 	}
 	p, err := e.cache.Get(ctx, key, otter.LoaderFunc[[32]byte, *Program](load))
+
 	if err == nil {
-		e.cache.Invalidate(key)
+		e.cache.Invalidate(key) // e.programs keeps the result from now on
 	}
 	if err != nil && KindOf(err) == 0 && ctx.Err() != nil {
 		return nil, contextError(ctx)
@@ -164,6 +170,7 @@ func (e *Engine) runTrial(ctx context.Context, p *Program, lim Limits, entry Sou
 	if err != nil {
 		return nil, err
 	}
+
 	e.watchdog.remove(&vm.slot)
 	p.firstRun = false
 	p.data = vm.data
@@ -173,6 +180,7 @@ func (e *Engine) runTrial(ctx context.Context, p *Program, lim Limits, entry Sou
 			p.hookMask |= 1 << i
 		}
 	}
+
 	if e.checkData != nil {
 		p.warnings = append(p.warnings, e.checkData(p)...)
 	}
@@ -188,12 +196,14 @@ func contentHash(sources []Source, setting uint64) (sum [32]byte) {
 		h.Write(n[:])
 		h.Write(b)
 	}
+
 	for _, s := range sources {
 		writeField([]byte(s.Name))
 		writeField([]byte{byte(s.Lang)})
 		writeField(strconv.AppendBool(nil, s.StandardObjects))
 		writeField(s.Code)
 	}
+
 	binary.LittleEndian.PutUint64(n[:], setting)
 	h.Write(n[:])
 	h.Sum(sum[:0])
@@ -218,10 +228,12 @@ func (e *Engine) build(sources []Source, stubs bool) (p *Program, err error) {
 			}
 		}
 	}()
+
 	script, err := e.compileCached(sources, stubs)
 	if err != nil {
 		return nil, compileError(err)
 	}
+
 	return &Program{
 		Script:               script,
 		firstRun:             true,

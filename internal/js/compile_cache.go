@@ -39,6 +39,7 @@ func (c *weakCache[T]) put(key [32]byte, v *T) {
 	c.index.Store(key, w)
 	c.ring[slot].Store(v)
 	runtime.AddCleanup(v, func(index *sync.Map) { index.CompareAndDelete(key, w) }, c.index)
+
 	owner := weak.Make(c)
 	time.AfterFunc(keepUnused, func() {
 		if r := owner.Value(); r != nil {
@@ -50,26 +51,31 @@ func (c *weakCache[T]) put(key [32]byte, v *T) {
 // compileCached compiles sources, or returns a cached result. If the entry module imports only host modules, the other
 // sources cannot affect the result and are left out of the cache key.
 func (e *Engine) compileCached(sources []Source, stubs bool) (*compiler.Script, error) {
+	// These settings keep the keys of the three kinds of result apart.
 	const (
 		selfContained = iota
 		linked
 		stubbed
 	)
+
 	shadowsHostModule := slices.ContainsFunc(sources[1:], func(s Source) bool { return e.modules[s.Name] != nil })
 	entryOnlyKey := contentHash(sources[:1], selfContained)
 	if script := e.scripts.get(entryOnlyKey); script != nil && !shadowsHostModule {
 		return script, nil
 	}
+
 	key := contentHash(sources, map[bool]uint64{false: linked, true: stubbed}[stubs])
 	if script := e.scripts.get(key); script != nil {
 		return script, nil
 	}
+
 	options := e.compilerOptions
 	options.StubMissing = stubs
 	script, err := compiler.Compile(sources, options)
 	if err != nil {
 		return nil, err
 	}
+
 	if script.SelfContained && !shadowsHostModule {
 		key = entryOnlyKey
 	}
