@@ -212,7 +212,7 @@ func (a *Auth) Findings(where policy.LintContext) lint.Findings {
 func (a *Auth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	request.StateOf(r).MarkPersonal()
 	for _, p := range a.resources {
-		if p.requested(r) {
+		if p.isRequested(r) {
 			return p.serve(w, r)
 		}
 	}
@@ -295,7 +295,7 @@ func (j *JWT) verify(_ http.ResponseWriter, r *http.Request, next caddyhttp.Hand
 
 // hasCredentials implements [method].
 func (k *KeyAuth) hasCredentials(r *http.Request, _ error) bool {
-	key, _, _ := k.key(r)
+	key, _, _ := k.findKey(r)
 	return key != ""
 }
 

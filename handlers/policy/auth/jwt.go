@@ -179,7 +179,7 @@ func (j *JWT) Cleanup() error { return j.issuerRef.release() }
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (j *JWT) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	request.StateOf(r).MarkPersonal()
-	if j.metadata.requested(r) {
+	if j.metadata.isRequested(r) {
 		return j.metadata.serve(w, r)
 	}
 
@@ -194,7 +194,7 @@ func (j *JWT) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 // reject sets the challenge for an error of check, and returns it with its status.
 func (j *JWT) reject(w http.ResponseWriter, err error) error {
 	if rejected, ok := errors.AsType[*bearerError](err); ok {
-		w.Header().Add("WWW-Authenticate", j.metadata.challenge(rejected.challenge()))
+		w.Header().Add("WWW-Authenticate", j.metadata.extendChallenge(rejected.challenge()))
 		return caddyhttp.Error(rejected.status, err)
 	}
 	return caddyhttp.Error(http.StatusServiceUnavailable, err)

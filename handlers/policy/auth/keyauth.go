@@ -198,7 +198,7 @@ var errNotAllowed = errors.New("does not have the required plan or tag")
 // check returns the key of a request and its consumer. It does not change the request. If the consumer lacks a required
 // plan or tag, it is returned together with the error.
 func (k *KeyAuth) check(r *http.Request) (key string, consumer *policy.Consumer, err error) {
-	key, token, several := k.key(r)
+	key, token, several := k.findKey(r)
 	switch {
 	case key == "":
 		err = resource.Errorf(resource.Unauthorized, "the request has no key")
@@ -278,7 +278,7 @@ func (k *KeyAuth) admit(
 ) error {
 	k.setConsumer(r, consumer)
 	if !k.Forward {
-		k.strip(r, key)
+		k.removeKey(r, key)
 	}
 
 	request.DropConnectionFields(r.Header)

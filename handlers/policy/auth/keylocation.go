@@ -17,10 +17,10 @@ func (k *KeyAuth) keyHeaders() []string {
 	return k.KeyHeader
 }
 
-// key returns the key of a request, or "", and whether it also has a different one. A different bearer token beside a
-// key is returned as token instead, because it may be the application's own.
-func (k *KeyAuth) key(r *http.Request) (key, token string, several bool) {
-	take := func(values ...string) {
+// findKey returns the key of a request, or "", and whether it also has a different one. A different bearer token beside
+// a key is returned as token instead, because it may be the application's own.
+func (k *KeyAuth) findKey(r *http.Request) (key, token string, several bool) {
+	collect := func(values ...string) {
 		for _, value := range values {
 			if value != "" {
 				key, several = value, several || (key != "" && key != value)
@@ -36,30 +36,30 @@ func (k *KeyAuth) key(r *http.Request) (key, token string, several bool) {
 			if name == authorization {
 				value = bearerToken(value)
 			}
-			take(value)
+			collect(value)
 		}
 	}
 	if k.KeyQuery != "" && r.URL.RawQuery != "" {
-		take(r.URL.Query()[k.KeyQuery]...)
+		collect(r.URL.Query()[k.KeyQuery]...)
 	}
 	if k.KeyCookie != "" {
-		take(cookieValues(r, k.KeyCookie)...)
+		collect(cookieValues(r, k.KeyCookie)...)
 	}
 	if removed := request.StateOf(r).Removed(); removed != nil && removed.Places == k.keyLocations {
-		take(removed.Value)
+		collect(removed.Value)
 	}
 	if key == "" || key == token {
 		key = token
 		token = ""
 	}
 	if key == "" && k.bareKeys { // beside a key, a value without a scheme is for the upstream
-		take(r.Header[authorization]...)
+		collect(r.Header[authorization]...)
 	}
 	return key, token, several
 }
 
-// strip removes a key from a request, and leaves every other byte as it is.
-func (k *KeyAuth) strip(r *http.Request, key string) {
+// removeKey removes a key from a request, and leaves every other byte as it is.
+func (k *KeyAuth) removeKey(r *http.Request, key string) {
 	request.StateOf(r).SetRemoved(&request.RemovedCredential{Places: k.keyLocations, Value: key})
 	for _, name := range k.KeyHeader {
 		if name != authorization ||

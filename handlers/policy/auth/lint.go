@@ -17,7 +17,7 @@ func (j *JWT) Lint(where policy.LintContext) []string { return j.Findings(where)
 
 // Findings returns the warnings of Lint with their rules.
 func (j *JWT) Findings(where policy.LintContext) lint.Findings {
-	advice := lint.JWT{
+	step := lint.JWT{
 		Tokens: withIssuer(j.Issuer, lint.Tokens{
 			Tenants: j.Tenants, Scopes: j.Scopes, Headers: j.Headers,
 			Claims: j.Claims, ClaimValues: decodeClaims(j.ClaimValues), Place: placeOf(j.env, where),
@@ -25,9 +25,9 @@ func (j *JWT) Findings(where policy.LintContext) lint.Findings {
 		Audience: j.Audience, Resource: j.Resource, JWKS: j.JWKS, Key: j.Key, Cookie: j.Cookie,
 	}
 	if p, _ := newProtectedResource(j); p != nil { // Provision reports the error
-		advice.MetadataPath = p.path
+		step.MetadataPath = p.path
 	}
-	return advice.Findings()
+	return step.Findings()
 }
 
 // Lint implements [policy.Linter].
@@ -49,11 +49,11 @@ func (o *OIDC) Findings(where policy.LintContext) lint.Findings {
 
 // Findings returns the warnings about the options.
 func (a *authenticate) Findings(where policy.LintContext) lint.Findings {
-	advice := lint.Authenticate{Plans: a.Plans, Tokens: lint.Tokens{Headers: a.Headers, Place: placeOf(a.env, where)}}
-	others := maps.Clone(a.Claims)
-	splitClaims(&advice.Claims, others)
-	advice.ClaimValues = decodeClaims(others)
-	return advice.Findings()
+	step := lint.Authenticate{Plans: a.Plans, Tokens: lint.Tokens{Headers: a.Headers, Place: placeOf(a.env, where)}}
+	otherClaims := maps.Clone(a.Claims)
+	splitClaims(&step.Claims, otherClaims)
+	step.ClaimValues = decodeClaims(otherClaims)
+	return step.Findings()
 }
 
 // withIssuer adds what is known about an issuer. Package lint cannot ask package jwt, which dgate-cli does not link.

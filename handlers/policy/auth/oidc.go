@@ -100,12 +100,12 @@ type OIDC struct {
 	// Name of the session cookie. Default: derived from issuer and client_id.
 	Cookie string `json:"cookie,omitempty"`
 
-	env      *policy.Env
-	required claimRules
-	level    int // see featureLevel
-	shared   issuerRef
-	provider *provider
-	demands  assurance
+	env       *policy.Env
+	required  claimRules
+	level     int // see featureLevel
+	issuerRef issuerRef
+	provider  *provider
+	assurance assurance
 }
 
 // minClientSecret is the minimum length of a client secret. A shorter one could be brute-forced from a cookie.
@@ -149,7 +149,7 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 	if o.ClientID == "" {
 		return errors.New("client_id is required")
 	}
-	if err := o.checkSecret(ctx); err != nil {
+	if err := o.provisionSecret(ctx); err != nil {
 		return err
 	}
 	if o.required, err = compileClaims(mergeClaims(o.Claims, o.ClaimValues)); err != nil {
@@ -168,16 +168,16 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 			return fmt.Errorf("hints: %q must be max_age or acr_values; no other parameter is enforced", name)
 		}
 	}
-	o.demands = assuranceOf(o.Params, o.Hints)
+	o.assurance = assuranceOf(o.Params, o.Hints)
 	if len(o.Scopes) == 0 {
 		o.Scopes = policy.StringList{"profile", "email"}
 	}
-	for path, standard := range map[*string]string{&o.Callback: defaultCallback, &o.Logout: defaultLogout} {
+	for path, defaultPath := range map[*string]string{&o.Callback: defaultCallback, &o.Logout: defaultLogout} {
 		if *path == "" {
-			*path = standard
+			*path = defaultPath
 		}
 		if !strings.HasPrefix(*path, "/") || strings.ContainsAny(*path, "?#;") {
-			return fmt.Errorf("%q must be a path such as %s", *path, standard)
+			return fmt.Errorf("%q must be a path such as %s", *path, defaultPath)
 		}
 	}
 	if o.LoggedOut != "" && !strings.HasPrefix(o.LoggedOut, "/") {
@@ -191,7 +191,7 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 	if err := (&http.Cookie{Name: o.Cookie}).Valid(); err != nil {
 		return fmt.Errorf("cookie: %q is not a valid cookie name", o.Cookie)
 	}
-	shared, err := o.shared.acquire(o.env, issuerKey{issuer: o.Issuer, clientID: o.ClientID, ca: o.CA})
+	shared, err := o.issuerRef.acquire(o.env, issuerKey{issuer: o.Issuer, clientID: o.ClientID, ca: o.CA})
 	if err != nil {
 		return err
 	}
@@ -201,7 +201,7 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 	return nil
 }
 
-func (o *OIDC) checkSecret(ctx caddy.Context) (err error) {
+func (o *OIDC) provisionSecret(ctx caddy.Context) (err error) {
 	switch {
 	case !o.env.Site && o.ClientSecret != "":
 		return errors.New(
@@ -240,8 +240,8 @@ func (*OIDC) SecretNeeds(secret string) string {
 	return ""
 }
 
-// client returns the OAuth client for one request.
-func (o *OIDC) client(r *http.Request) (*client, error) {
+// newClient returns the OAuth client for one request.
+func (o *OIDC) newClient(r *http.Request) (*client, error) {
 	secret := o.ClientSecret
 	if !o.env.Site {
 		value, err := o.env.Secret(r, o.Secret)
@@ -253,14 +253,14 @@ func (o *OIDC) client(r *http.Request) (*client, error) {
 		}
 		secret = value
 	}
-	box, err := newCookieCipher(secret, o.Issuer, o.ClientID)
+	cipher, err := newCookieCipher(secret, o.Issuer, o.ClientID)
 	if err != nil {
 		return nil, err
 	}
 	return &client{
 		OIDC:    o,
 		secret:  secret,
-		cookies: cookies{name: o.Cookie, box: box, secure: strings.HasPrefix(origin(r), "https:")},
+		cookies: cookies{name: o.Cookie, cipher: cipher, secure: strings.HasPrefix(origin(r), "https:")},
 	}, nil
 }
 
@@ -270,12 +270,12 @@ const (
 )
 
 // Cleanup implements [caddy.CleanerUpper].
-func (o *OIDC) Cleanup() error { return o.shared.release() }
+func (o *OIDC) Cleanup() error { return o.issuerRef.release() }
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	request.StateOf(r).MarkPersonal()
-	c, err := o.client(r)
+	c, err := o.newClient(r)
 	if err != nil {
 		return caddyhttp.Error(http.StatusServiceUnavailable, err)
 	}
@@ -285,9 +285,9 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 	case o.Logout:
 		return c.logOut(w, r)
 	}
-	earlier := len(w.Header()["Set-Cookie"])
+	cookiesBefore := len(w.Header()["Set-Cookie"])
 	claims, err := c.authenticate(w, r)
-	if renewed := w.Header()["Set-Cookie"][earlier:]; len(renewed) > 0 {
+	if renewed := w.Header()["Set-Cookie"][cookiesBefore:]; len(renewed) > 0 {
 		w = newRenewalWriter(w, renewed)
 	}
 	if err != nil {
@@ -296,7 +296,7 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 	if claims == nil {
 		return c.beginLogin(w, r, errors.New("the request has no valid session"))
 	}
-	if err := o.demands.check(claims); err != nil { // routes that demand less share the session
+	if err := o.assurance.check(claims); err != nil { // routes that demand less share the session
 		return c.beginLogin(w, r, err)
 	}
 	if err := jwt.CheckIssuer(claims, o.Issuer, o.Tenants); err != nil { // routes with other tenants share the session

@@ -23,12 +23,13 @@ import (
 )
 
 const (
-	// maxCookie is the maximum length of a cookie value. Browsers allow 4096 bytes including name and attributes.
-	maxCookie = 3800
-	// maxPlain is the size above which a value is compressed. Smaller ones fit into one cookie as they are.
-	maxPlain = 2700
-	// maxCookies is the maximum number of cookies of a session. Caddy rejects requests with over 16 KiB of headers.
-	maxCookies = 3
+	// maxCookieValue is the maximum length of a cookie value. Browsers allow 4096 bytes including name and attributes.
+	maxCookieValue = 3800
+	// maxUncompressed is the size above which a value is compressed. Smaller ones fit into one cookie as they are.
+	maxUncompressed = 2700
+	// maxSessionCookies is the maximum number of cookies of a session. Caddy rejects requests with over 16 KiB of
+	// headers.
+	maxSessionCookies = 3
 )
 
 // cookieCipher encrypts and authenticates cookies with a key derived from the client secret.
@@ -46,23 +47,23 @@ func newCookieCipher(secret, issuer, clientID string) (cookieCipher, error) {
 }
 
 // seal encrypts a value. It can be opened for the same purpose only.
-func (b cookieCipher) seal(purpose string, value any) string {
+func (c cookieCipher) seal(purpose string, value any) string {
 	plain, _ := json.Marshal(value) // strings and times cannot fail
-	if len(plain) > maxPlain {
+	if len(plain) > maxUncompressed {
 		plain = compress(plain)
 	}
-	nonce := make([]byte, b.aead.NonceSize(), b.aead.NonceSize()+len(plain)+b.aead.Overhead())
+	nonce := make([]byte, c.aead.NonceSize(), c.aead.NonceSize()+len(plain)+c.aead.Overhead())
 	_, _ = rand.Read(nonce) // never fails
-	return base64.RawURLEncoding.EncodeToString(b.aead.Seal(nonce, nonce, plain, []byte(purpose)))
+	return base64.RawURLEncoding.EncodeToString(c.aead.Seal(nonce, nonce, plain, []byte(purpose)))
 }
 
 // open decrypts a value and reports whether it is authentic.
-func (b cookieCipher) open(purpose, text string, value any) bool {
+func (c cookieCipher) open(purpose, text string, value any) bool {
 	data, err := base64.RawURLEncoding.DecodeString(text)
-	if err != nil || len(data) < b.aead.NonceSize() {
+	if err != nil || len(data) < c.aead.NonceSize() {
 		return false
 	}
-	plain, err := b.aead.Open(nil, data[:b.aead.NonceSize()], data[b.aead.NonceSize():], []byte(purpose))
+	plain, err := c.aead.Open(nil, data[:c.aead.NonceSize()], data[c.aead.NonceSize():], []byte(purpose))
 	if err != nil {
 		return false
 	}
@@ -75,11 +76,11 @@ func (b cookieCipher) open(purpose, text string, value any) bool {
 
 // compress returns plain in zlib format.
 func compress(plain []byte) []byte {
-	var small bytes.Buffer
-	w := zlib.NewWriter(&small)
+	var compressed bytes.Buffer
+	w := zlib.NewWriter(&compressed)
 	_, _ = w.Write(plain) // writing to a buffer cannot fail
 	_ = w.Close()
-	return small.Bytes()
+	return compressed.Bytes()
 }
 
 // defaultCookieName returns a name that differs between clients, so that several can share a host.
@@ -92,24 +93,24 @@ func defaultCookieName(issuer, clientID string) string {
 // logins.
 type cookies struct {
 	name   string
-	box    cookieCipher
+	cipher cookieCipher
 	secure bool
 }
 
-// part returns the name of the i-th session cookie.
-func (c cookies) part(i int) string {
+// partName returns the name of the i-th session cookie.
+func (c cookies) partName(i int) string {
 	if i == 0 {
 		return c.name
 	}
 	return c.name + "." + strconv.Itoa(i)
 }
 
-func (c cookies) set(w http.ResponseWriter, name, path, value string, age int) {
+func (c cookies) set(w http.ResponseWriter, name, path, value string, maxAge int) {
 	http.SetCookie(w, &http.Cookie{
 		Name:     name,
 		Path:     path,
 		Value:    value,
-		MaxAge:   age,
+		MaxAge:   maxAge,
 		Secure:   c.secure,
 		HttpOnly: true,
 		SameSite: http.SameSiteLaxMode,
@@ -119,27 +120,27 @@ func (c cookies) set(w http.ResponseWriter, name, path, value string, age int) {
 // session returns the session of a request, or nil.
 func (c cookies) session(r *http.Request) *session {
 	var text strings.Builder
-	for i := range maxCookies {
-		part, err := r.Cookie(c.part(i))
+	for i := range maxSessionCookies {
+		part, err := r.Cookie(c.partName(i))
 		if err != nil {
 			break
 		}
 		text.WriteString(part.Value)
 	}
 	s := new(session)
-	if text.Len() == 0 || !c.box.open("session", text.String(), s) {
+	if text.Len() == 0 || !c.cipher.open("session", text.String(), s) {
 		return nil
 	}
 	return s
 }
 
 func (c cookies) setSession(w http.ResponseWriter, r *http.Request, s *session) error {
-	text := c.box.seal("session", s)
-	if most := maxCookies * maxCookie; len(text) > most {
+	text := c.cipher.seal("session", s)
+	if limit := maxSessionCookies * maxCookieValue; len(text) > limit {
 		return fmt.Errorf(
 			"the session needs %d bytes of cookies, but the limit is %d: configure the provider to omit claims, such as groups",
 			len(text),
-			most,
+			limit,
 		)
 	}
 	c.setParts(w, r, text)
@@ -149,13 +150,13 @@ func (c cookies) setSession(w http.ResponseWriter, r *http.Request, s *session) 
 func (c cookies) endSession(w http.ResponseWriter, r *http.Request) { c.setParts(w, r, "") }
 
 func (c cookies) setParts(w http.ResponseWriter, r *http.Request, text string) {
-	for i := range maxCookies {
-		part := text[:min(len(text), maxCookie)]
+	for i := range maxSessionCookies {
+		part := text[:min(len(text), maxCookieValue)]
 		text = text[len(part):]
 		if part != "" {
-			c.set(w, c.part(i), "/", part, 0)
-		} else if _, err := r.Cookie(c.part(i)); err == nil {
-			c.set(w, c.part(i), "/", "", -1)
+			c.set(w, c.partName(i), "/", part, 0)
+		} else if _, err := r.Cookie(c.partName(i)); err == nil {
+			c.set(w, c.partName(i), "/", "", -1)
 		}
 	}
 }

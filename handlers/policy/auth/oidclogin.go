@@ -25,12 +25,12 @@ import (
 const (
 	// loginTimeout is how long a user may take to log in.
 	loginTimeout = time.Hour
-	// maxReturn is the maximum length of the URL to return to.
-	maxReturn = 2000
-	// maxPage is the maximum length of that URL in a session, which is sent with every request.
-	maxPage = 200
-	// maxHint is the maximum length of id_token_hint. Many servers reject a URL of 8 KiB.
-	maxHint = 4000
+	// maxReturnURL is the maximum length of the URL to return to.
+	maxReturnURL = 2000
+	// maxSessionReturnURL is the maximum length of that URL in a session, which is sent with every request.
+	maxSessionReturnURL = 200
+	// maxIDTokenHint is the maximum length of id_token_hint. Many servers reject a URL of 8 KiB.
+	maxIDTokenHint = 4000
 )
 
 // client serves one request with the current client secret.
@@ -44,8 +44,8 @@ type client struct {
 // passes them to later steps of the same client. It holds a function, which {http.vars.*} cannot print.
 func (c *client) authenticate(w http.ResponseWriter, r *http.Request) (map[string]any, error) {
 	variable := "dgate.oidc." + c.Cookie
-	if earlier, ok := caddyhttp.GetVar(r.Context(), variable).(func(*client) map[string]any); ok {
-		return earlier(c), nil
+	if claimsFor, ok := caddyhttp.GetVar(r.Context(), variable).(func(*client) map[string]any); ok {
+		return claimsFor(c), nil
 	}
 	s, err := c.session(w, r)
 	if s == nil || err != nil {
@@ -113,25 +113,25 @@ func (c *client) beginLogin(w http.ResponseWriter, r *http.Request, reason error
 	}
 	config := c.config(origin(r) + c.Callback)
 	meta, err := c.provider.setEndpoint(r.Context(), config)
-	if err == nil && meta.multiTenant() && len(c.Tenants) == 0 {
+	if err == nil && meta.isMultiTenant() && len(c.Tenants) == 0 {
 		err = errors.New("the issuer is multi-tenant: list the allowed tenant IDs in tenants")
 	}
 	if err != nil {
 		return caddyhttp.Error(http.StatusServiceUnavailable, err)
 	}
-	l := login{
+	pending := login{
 		Verifier: oauth2.GenerateVerifier(),
 		Nonce:    rand.Text(),
 		Return:   originalURL(r).RequestURI(),
 		End:      time.Now().Add(loginTimeout),
-		Demands:  c.demands,
+		Demands:  c.assurance,
 	}
-	if !strings.HasPrefix(l.Return, "/") || len(l.Return) > maxReturn {
-		l.Return = "/"
+	if !strings.HasPrefix(pending.Return, "/") || len(pending.Return) > maxReturnURL {
+		pending.Return = "/"
 	}
 	state := rand.Text()
-	c.cookies.setLogin(w, r, c.Callback, state, &l)
-	params := []oauth2.AuthCodeOption{oidc.Nonce(l.Nonce), oauth2.S256ChallengeOption(l.Verifier)}
+	c.cookies.setLogin(w, r, c.Callback, state, &pending)
+	params := []oauth2.AuthCodeOption{oidc.Nonce(pending.Nonce), oauth2.S256ChallengeOption(pending.Verifier)}
 	for name, value := range c.Params {
 		params = append(params, oauth2.SetAuthURLParam(name, value))
 	}
@@ -142,14 +142,14 @@ func (c *client) beginLogin(w http.ResponseWriter, r *http.Request, reason error
 // finishLogin handles the callback from the provider.
 func (c *client) finishLogin(w http.ResponseWriter, r *http.Request) error {
 	query := originalURL(r).Query()
-	l := c.cookies.takeLogin(w, r, c.Callback, query.Get("state"))
-	if l == nil || time.Now().After(l.End) {
+	pending := c.cookies.takeLogin(w, r, c.Callback, query.Get("state"))
+	if pending == nil || time.Now().After(pending.End) {
 		// The Back button repeats a finished callback, and another tab may have logged in meanwhile.
 		if s, _ := c.session(w, r); s != nil && cmp.Or(s.Page, "/") != c.Callback {
 			redirect(w, r, origin(r)+cmp.Or(s.Page, "/"))
 			return nil
 		}
-		return unknownLogin(w, r)
+		return rejectUnknownLogin(w, r)
 	}
 	if err := c.checkCallbackIssuer(r.Context(), query.Get("iss")); err != nil {
 		return caddyhttp.Error(http.StatusBadGateway, err)
@@ -159,7 +159,7 @@ func (c *client) finishLogin(w http.ResponseWriter, r *http.Request) error {
 			"the provider rejected the login: %q %q", problem, query.Get("error_description"),
 		))
 	}
-	s, err := c.provider.exchange(r.Context(), c.config(origin(r)+c.Callback), query.Get("code"), l, c.Tenants)
+	s, err := c.provider.exchange(r.Context(), c.config(origin(r)+c.Callback), query.Get("code"), pending, c.Tenants)
 	if _, ok := errors.AsType[*jwt.InvalidError](err); ok {
 		return caddyhttp.Error(http.StatusForbidden, err)
 	}
@@ -170,16 +170,16 @@ func (c *client) finishLogin(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return caddyhttp.Error(http.StatusBadGateway, err)
 	}
-	if err := l.Demands.check(claims); err != nil { // the page would begin one login after another
+	if err := pending.Demands.check(claims); err != nil { // the page would begin one login after another
 		return caddyhttp.Error(http.StatusForbidden, err)
 	}
-	if len(l.Return) <= maxPage {
-		s.Page = l.Return
+	if len(pending.Return) <= maxSessionReturnURL {
+		s.Page = pending.Return
 	}
 	if err := c.cookies.setSession(w, r, s); err != nil {
 		return caddyhttp.Error(http.StatusBadGateway, err)
 	}
-	redirect(w, r, origin(r)+l.Return) // with the origin, //example.com stays a path
+	redirect(w, r, origin(r)+pending.Return) // with the origin, //example.com stays a path
 	return nil
 }
 
@@ -209,25 +209,25 @@ func (c *client) logOut(w http.ResponseWriter, r *http.Request) error {
 	if s != nil && s.Refresh != "" && !c.SkipRevocation {
 		c.provider.revoke(r.Context(), c.config(""), s)
 	}
-	after := c.LoggedOut
-	if strings.HasPrefix(after, "/") {
-		after = origin(r) + after
+	location := c.LoggedOut
+	if strings.HasPrefix(location, "/") {
+		location = origin(r) + location
 	}
-	if end := c.provider.endSessionURL(r.Context()); end != nil {
-		query := end.Query()
+	if logoutURL := c.provider.endSessionURL(r.Context()); logoutURL != nil {
+		query := logoutURL.Query()
 		query.Set("client_id", c.ClientID)
-		if s != nil && len(s.IDToken) <= maxHint { // without it, the provider may ask for confirmation
+		if s != nil && len(s.IDToken) <= maxIDTokenHint { // without it, the provider may ask for confirmation
 			query.Set("id_token_hint", s.IDToken)
 		}
-		if after != "" {
-			query.Set("post_logout_redirect_uri", after)
-			query.Set("logout_uri", after) // Amazon Cognito's name for it
+		if location != "" {
+			query.Set("post_logout_redirect_uri", location)
+			query.Set("logout_uri", location) // Amazon Cognito's name for it
 		}
-		end.RawQuery = query.Encode()
-		after = end.String()
+		logoutURL.RawQuery = query.Encode()
+		location = logoutURL.String()
 	}
-	if after != "" {
-		redirect(w, r, after)
+	if location != "" {
+		redirect(w, r, location)
 		return nil
 	}
 	w.Header().Set("Cache-Control", "no-store")
@@ -262,8 +262,8 @@ const unknownLoginPage = `<!doctype html><meta charset="utf-8"><title>Login expi
 <p>If you came from a bookmark, bookmark the site instead of its login page.
 `
 
-// unknownLogin responds to a callback without a pending login, unless the site has error pages of its own.
-func unknownLogin(w http.ResponseWriter, r *http.Request) error {
+// rejectUnknownLogin responds to a callback without a pending login, unless the site has error pages of its own.
+func rejectUnknownLogin(w http.ResponseWriter, r *http.Request) error {
 	err := errors.New("this login did not begin in this browser, or too long ago; open the page again")
 	server, _ := r.Context().Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
 	if !strings.Contains(r.Header.Get("Accept"), "text/html") || (server != nil && server.Errors != nil) {

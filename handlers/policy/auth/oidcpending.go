@@ -51,14 +51,14 @@ func (c cookies) loginPath(callback string) string {
 // setLogin stores a pending login in the browser.
 func (c cookies) setLogin(w http.ResponseWriter, r *http.Request, callback, state string, l *login) {
 	const markerOverhead = 24 // numbers and separators
-	value := c.box.seal("login "+state, l)
-	age := int(loginTimeout.Seconds())
+	value := c.cipher.seal("login "+state, l)
+	maxAge := int(loginTimeout.Seconds())
 	page, _, _ := strings.Cut(l.Return, "?")
-	m := loginMarker{page: crc32.ChecksumIEEE([]byte(page)), path: c.loginPath(callback)}
-	m.size = len(c.loginName(state)) + len(value) + len(c.markerName(state)) + len(m.path) + markerOverhead
-	c.set(w, c.loginName(state), m.path, value, age)
-	c.set(w, c.markerName(state), "/", fmt.Sprintf(markerFormat, m.size, m.page, m.path), age)
-	c.evictLogins(w, r, m)
+	marker := loginMarker{page: crc32.ChecksumIEEE([]byte(page)), path: c.loginPath(callback)}
+	marker.size = len(c.loginName(state)) + len(value) + len(c.markerName(state)) + len(marker.path) + markerOverhead
+	c.set(w, c.loginName(state), marker.path, value, maxAge)
+	c.set(w, c.markerName(state), "/", fmt.Sprintf(markerFormat, marker.size, marker.page, marker.path), maxAge)
+	c.evictLogins(w, r, marker)
 }
 
 // evictLogins makes room for a new login. Logins of the same page go first, so that a page that keeps reloading does
@@ -106,7 +106,7 @@ func (c cookies) takeLogin(w http.ResponseWriter, r *http.Request, callback, sta
 	}
 	c.deleteLogin(w, c.loginPath(callback), state)
 	l := new(login)
-	if !c.box.open("login "+state, cookie.Value, l) {
+	if !c.cipher.open("login "+state, cookie.Value, l) {
 		return nil
 	}
 	return l

@@ -45,10 +45,10 @@ type provider struct {
 	events   atomic.Pointer[request.Reporter]        // likewise
 	renewals *lru.Cache[[sha256.Size]byte, *renewal] // by refresh token, old and new ones
 
-	mu        sync.Mutex // held during discovery
-	meta      *metadata
-	attempted time.Time // of the last discovery
-	err       error     // of that attempt
+	mu          sync.Mutex // held during discovery
+	meta        *metadata
+	lastAttempt time.Time // of the last discovery
+	err         error     // of that attempt
 }
 
 // metadata is a discovery document.
@@ -62,14 +62,14 @@ type metadata struct {
 	SendsIssuer any `json:"authorization_response_iss_parameter_supported"`
 }
 
-func (m *metadata) multiTenant() bool { return strings.Contains(m.Issuer, jwt.TenantPlaceholder) }
+func (m *metadata) isMultiTenant() bool { return strings.Contains(m.Issuer, jwt.TenantPlaceholder) }
 
 // renewal is the latest state of a session. A refresh token may work only once, and a page sends concurrent requests.
 type renewal struct {
-	mu        sync.Mutex // held during the token request
-	session   *session   // the latest
-	attempted time.Time
-	err       error
+	mu          sync.Mutex // held during the token request
+	session     *session   // the latest
+	lastAttempt time.Time
+	err         error
 }
 
 func newProvider(issuer string, client *http.Client, keys *jwt.Remote) *provider {
@@ -81,13 +81,13 @@ func newProvider(issuer string, client *http.Client, keys *jwt.Remote) *provider
 func (p *provider) discover(ctx context.Context) (*metadata, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	pause := jwt.RetryInterval
+	interval := jwt.RetryInterval
 	if p.meta != nil {
-		pause = metadataTTL
+		interval = metadataTTL
 	}
-	if time.Since(p.attempted) >= pause {
+	if time.Since(p.lastAttempt) >= interval {
 		meta, err := p.fetchMetadata(context.WithoutCancel(ctx)) // other requests wait for the result
-		p.attempted = time.Now()
+		p.lastAttempt = time.Now()
 		p.err = err
 		if err == nil {
 			p.meta = meta
@@ -153,7 +153,7 @@ func (p *provider) exchange(
 	if err != nil {
 		return nil, err
 	}
-	s, id, err := p.session(ctx, meta, config, token, tenants)
+	s, id, err := p.newSession(ctx, meta, config, token, tenants)
 	switch {
 	case err != nil:
 		return nil, err
@@ -171,8 +171,8 @@ func (p *provider) exchange(
 	return s, s.setClaims(p.userInfo(ctx, meta, token, id.Subject), nil)
 }
 
-// session verifies a token response. id is nil if the response has no ID token.
-func (p *provider) session(
+// newSession verifies a token response. id is nil if the response has no ID token.
+func (p *provider) newSession(
 	ctx context.Context, meta *metadata, config *oauth2.Config, token *oauth2.Token, tenants []string,
 ) (s *session, id *oidc.IDToken, err error) {
 	now := time.Now()
@@ -183,9 +183,9 @@ func (p *provider) session(
 	s.IDToken, _ = token.Extra("id_token").(string)
 	if s.IDToken != "" {
 		id, err = meta.Verifier(&oidc.Config{
-			ClientID: config.ClientID, SkipIssuerCheck: meta.multiTenant(),
+			ClientID: config.ClientID, SkipIssuerCheck: meta.isMultiTenant(),
 		}).Verify(p.clientContext(ctx), s.IDToken)
-		if err == nil && meta.multiTenant() { // the library knows neither the issuers nor the keys of tenants
+		if err == nil && meta.isMultiTenant() { // the library knows neither the issuers nor the keys of tenants
 			rules := jwt.Rules{Keys: p.keys, Issuer: p.issuer, Tenants: tenants, Leeway: jwt.Leeway}
 			_, err = rules.Verify(ctx, s.IDToken)
 		}
@@ -196,37 +196,37 @@ func (p *provider) session(
 // renew returns the latest state of a session, with one token request for all concurrent callers. A session that
 // cannot be renewed stays valid until it expires.
 func (p *provider) renew(ctx context.Context, config *oauth2.Config, s *session) (*session, error) {
-	r := &renewal{session: s}
-	if before, ok, _ := p.renewals.PeekOrAdd(s.refreshHash(), r); ok {
-		r = before
+	shared := &renewal{session: s}
+	if existing, ok, _ := p.renewals.PeekOrAdd(s.refreshHash(), shared); ok {
+		shared = existing
 	}
-	if !r.mu.TryLock() {
+	if !shared.mu.TryLock() {
 		if time.Now().Before(s.End) { // a valid session need not wait for a slow provider
 			return s, nil
 		}
-		r.mu.Lock()
+		shared.mu.Lock()
 	}
-	defer r.mu.Unlock()
-	if s.End.After(r.session.End) { // another node has renewed it
-		r.session = s
+	defer shared.mu.Unlock()
+	if s.End.After(shared.session.End) { // another node has renewed it
+		shared.session = s
 	}
-	if time.Now().After(r.session.Renew) && time.Since(r.attempted) >= jwt.RetryInterval {
-		next, err := p.refresh(context.WithoutCancel(ctx), config, r.session)
+	if time.Now().After(shared.session.Renew) && time.Since(shared.lastAttempt) >= jwt.RetryInterval {
+		next, err := p.refresh(context.WithoutCancel(ctx), config, shared.session)
 		// invalid_grant is the normal end of one user's session, and says nothing about the provider.
 		if rejected, ok := errors.AsType[*oauth2.RetrieveError](err); !ok || rejected.ErrorCode != "invalid_grant" {
 			p.report(ctx, "OIDC refresh", err)
 		}
-		r.attempted = time.Now()
-		r.err = err
+		shared.lastAttempt = time.Now()
+		shared.err = err
 		if next != nil {
-			r.session = next
-			p.renewals.Add(next.refreshHash(), r)
+			shared.session = next
+			p.renewals.Add(next.refreshHash(), shared)
 		}
 	}
-	if r.err != nil && time.Now().After(r.session.End) {
-		return nil, r.err
+	if shared.err != nil && time.Now().After(shared.session.End) {
+		return nil, shared.err
 	}
-	return r.session, nil
+	return shared.session, nil
 }
 
 func (s *session) refreshHash() [sha256.Size]byte { return sha256.Sum256([]byte(s.Refresh)) }
@@ -242,12 +242,12 @@ func (p *provider) refresh(ctx context.Context, config *oauth2.Config, old *sess
 	if err != nil {
 		return nil, err
 	}
-	before, err := old.claims()
+	oldClaims, err := old.claims()
 	if err != nil {
 		return nil, err
 	}
-	tenant, _ := before["tid"].(string)
-	s, id, err := p.session(ctx, meta, config, token, []string{tenant})
+	tenant, _ := oldClaims["tid"].(string)
+	s, id, err := p.newSession(ctx, meta, config, token, []string{tenant})
 	switch {
 	case err != nil:
 		retry := *old
@@ -256,17 +256,17 @@ func (p *provider) refresh(ctx context.Context, config *oauth2.Config, old *sess
 	case id == nil: // a refresh response need not have one
 		s.IDToken = old.IDToken
 		s.Outdated = true
-	case before["sub"] != id.Subject:
+	case oldClaims["sub"] != id.Subject:
 		return nil, errors.New("the refreshed ID token has another subject")
 	}
 	s.Page = old.Page
 	s.Renewable = old.Renewable
-	info := p.userInfo(ctx, meta, token, before["sub"])
-	if err := s.setClaims(info, before); err != nil {
+	info := p.userInfo(ctx, meta, token, oldClaims["sub"])
+	if err := s.setClaims(info, oldClaims); err != nil {
 		return nil, err
 	}
-	if soon := time.Now().Add(userInfoRetry); info == nil && len(s.Renewable) > 0 && soon.Before(s.Renew) {
-		s.Renew = soon
+	if retryAt := time.Now().Add(userInfoRetry); info == nil && len(s.Renewable) > 0 && retryAt.Before(s.Renew) {
+		s.Renew = retryAt
 	}
 	return s, nil
 }

@@ -39,9 +39,9 @@ var (
 func (s *session) claims() (map[string]any, error) {
 	claims, err := s.tokenClaims()
 	if err == nil && s.UserInfo != nil {
-		var others map[string]any
-		others, err = parseClaimSet(s.UserInfo)
-		for name, value := range others {
+		var userInfoClaims map[string]any
+		userInfoClaims, err = parseClaimSet(s.UserInfo)
+		for name, value := range userInfoClaims {
 			if claims[name] == nil {
 				claims[name] = value
 			}
@@ -82,32 +82,32 @@ func parseClaimSet(data []byte) (claims map[string]any, err error) {
 
 // setClaims stores the claims that the ID token lacks. info is the UserInfo response, and before has the claims of the
 // session that this one renews. Both may be nil.
-func (s *session) setClaims(info map[string]json.RawMessage, before map[string]any) error {
-	others := map[string]any{}
+func (s *session) setClaims(info map[string]json.RawMessage, oldClaims map[string]any) error {
+	extra := map[string]any{}
 	for _, name := range loginClaims {
-		others[name] = before[name]
+		extra[name] = oldClaims[name]
 	}
 	if info == nil { // otherwise, an unverified address in the ID token would become trusted
-		others["email_verified"] = before["email_verified"]
+		extra["email_verified"] = oldClaims["email_verified"]
 	}
 	for name, value := range info {
-		others[name] = value
+		extra[name] = value
 		fixed := slices.Contains(protocolClaims, name) || slices.Contains(loginClaims, name)
 		if !fixed && !slices.Contains(s.Renewable, name) {
 			s.Renewable = append(slices.Clip(s.Renewable), name) // the previous session shares the array
 		}
 	}
-	known, err := s.tokenClaims()
+	inToken, err := s.tokenClaims()
 	if err != nil {
 		return err
 	}
-	for name, value := range others {
-		if value == nil || known[name] != nil {
-			delete(others, name)
+	for name, value := range extra {
+		if value == nil || inToken[name] != nil {
+			delete(extra, name)
 		}
 	}
-	if len(others) > 0 {
-		s.UserInfo, err = json.Marshal(others)
+	if len(extra) > 0 {
+		s.UserInfo, err = json.Marshal(extra)
 	}
 	return err
 }

@@ -23,7 +23,7 @@ func (s *shop) change(b browser, fn func(*session)) {
 		b.t.Fatal(err)
 	}
 
-	c := cookies{name: s.policy.Cookie, box: box}
+	c := cookies{name: s.policy.Cookie, cipher: box}
 	at, _ := url.Parse(s.URL)
 	r := httptest.NewRequest(http.MethodGet, "/", nil)
 	for _, cookie := range b.Jar.Cookies(at) {
@@ -114,7 +114,7 @@ func TestOIDCRenewal(t *testing.T) {
 				t.Errorf("the session was renewed %d times, not %d", got, n+1)
 			}
 			r, _ := s.policy.provider.renewals.Peek(first.refreshHash())
-			r.attempted, r.session.Renew, r.session.End = time.Time{}, time.Time{}, time.Time{}
+			r.lastAttempt, r.session.Renew, r.session.End = time.Time{}, time.Time{}, time.Time{}
 
 			s.change(b, func(s *session) {
 				s.Renew, s.End = time.Time{}, time.Time{}
@@ -154,7 +154,7 @@ func TestOIDCRotation(t *testing.T) {
 	s := newShop(t, id.URL, "")
 	for _, curve := range []elliptic.Curve{elliptic.P256(), elliptic.P256(), elliptic.P384()} {
 		id.Rotate(curve)
-		s.policy.provider.attempted = time.Now().Add(-metadataTTL)
+		s.policy.provider.lastAttempt = time.Now().Add(-metadataTTL)
 		b := newBrowser(t)
 		b.want(html, b.back(s.URL), 303, s.URL)
 	}

@@ -173,7 +173,7 @@ func TestBusyProviderKeepsSession(t *testing.T) {
 			// between renewals, the next one can be earlier than that.
 			for status, end := 503, time.Now().Add(time.Minute); status == 503 && time.Now().Before(end); {
 				for _, r := range s.policy.provider.renewals.Values() {
-					r.attempted = time.Time{}
+					r.lastAttempt = time.Time{}
 				}
 				status, _ = b.get(html, s.URL)
 			}

@@ -53,8 +53,8 @@ func newProtectedResource(j *JWT) (*protectedResource, error) {
 	return p, nil
 }
 
-// requested reports whether r asks for the metadata. p may be nil.
-func (p *protectedResource) requested(r *http.Request) bool {
+// isRequested reports whether r asks for the metadata. p may be nil.
+func (p *protectedResource) isRequested(r *http.Request) bool {
 	return p != nil && strings.TrimSuffix(r.URL.Path, "/") == p.path
 }
 
@@ -77,19 +77,19 @@ func (p *protectedResource) serve(w http.ResponseWriter, r *http.Request) error 
 	return policy.Reject(http.StatusMethodNotAllowed, "The metadata of a protected resource can only be read.")
 }
 
-// challenge adds the parameters that lead a client to the metadata. p may be nil.
-func (p *protectedResource) challenge(bearer string) string {
+// extendChallenge adds the parameters that lead a client to the metadata. p may be nil.
+func (p *protectedResource) extendChallenge(challenge string) string {
 	if p == nil {
-		return bearer
+		return challenge
 	}
-	if bearer != "Bearer" {
-		bearer += ","
+	if challenge != "Bearer" {
+		challenge += ","
 	}
-	bearer += ` resource_metadata="` + p.url + `"`
+	challenge += ` resource_metadata="` + p.url + `"`
 	if len(p.Scopes) > 0 {
-		bearer += `, scope="` + quotedStringEscaper.Replace(strings.Join(p.Scopes, " ")) + `"`
+		challenge += `, scope="` + quotedStringEscaper.Replace(strings.Join(p.Scopes, " ")) + `"`
 	}
-	return bearer
+	return challenge
 }
 
 // mergeResource adds the metadata of a method of auth to a list. Methods with the same resource list all their issuers.

@@ -92,7 +92,7 @@ func TestAdvertisedScopes(t *testing.T) {
 	}
 
 	j := newJWT(t, new(policy.Env), options, `, "scopes": "api://shop/tools"`)
-	if got := j.metadata.challenge("Bearer"); !strings.HasSuffix(got, `scope="api://shop/tools"`) ||
+	if got := j.metadata.extendChallenge("Bearer"); !strings.HasSuffix(got, `scope="api://shop/tools"`) ||
 		j.Lint(policy.LintContext{}) != nil {
 		t.Errorf("the challenge is %s, with the warnings %q", got, j.Lint(policy.LintContext{}))
 	}
