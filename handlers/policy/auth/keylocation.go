@@ -23,7 +23,8 @@ func (k *KeyAuth) findKey(r *http.Request) (key, token string, several bool) {
 	collect := func(values ...string) {
 		for _, value := range values {
 			if value != "" {
-				key, several = value, several || (key != "" && key != value)
+				several = several || (key != "" && key != value)
+				key = value
 			}
 		}
 	}

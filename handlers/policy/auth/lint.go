@@ -58,8 +58,10 @@ func (a *authenticate) Findings(where policy.LintContext) lint.Findings {
 
 // withIssuer adds what is known about an issuer. Package lint cannot ask package jwt, which dgate-cli does not link.
 func withIssuer(issuer string, t lint.Tokens) lint.Tokens {
-	t.Issuer, t.FixedIssuer = issuer, strings.ReplaceAll(issuer, jwt.TenantPlaceholder, "")
-	t.Google, t.MultiTenant = jwt.IsGoogle(issuer), jwt.IsMultiTenant(issuer)
+	t.Issuer = issuer
+	t.FixedIssuer = strings.ReplaceAll(issuer, jwt.TenantPlaceholder, "")
+	t.Google = jwt.IsGoogle(issuer)
+	t.MultiTenant = jwt.IsMultiTenant(issuer)
 	return t
 }
 

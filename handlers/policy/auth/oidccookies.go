@@ -174,7 +174,8 @@ type renewalWriter struct {
 
 func newRenewalWriter(w http.ResponseWriter, cookies []string) *renewalWriter {
 	rw := &renewalWriter{cookies: slices.Clone(cookies)}
-	rw.ResponseWriter, rw.Hook = w, rw
+	rw.ResponseWriter = w
+	rw.Hook = rw
 	rw.BeforeHeader(0) // error responses do not pass this writer
 	request.EditLast(w, rw.protect)
 	return rw

@@ -265,7 +265,9 @@ func (p *provider) refresh(ctx context.Context, config *oauth2.Config, old *sess
 	if err := s.setClaims(info, oldClaims); err != nil {
 		return nil, err
 	}
-	if retryAt := time.Now().Add(userInfoRetry); info == nil && len(s.Renewable) > 0 && retryAt.Before(s.Renew) {
+	// Without UserInfo, the claims that came from it may be lost, so try again soon.
+	lostUserInfo := info == nil && len(s.Renewable) > 0
+	if retryAt := time.Now().Add(userInfoRetry); lostUserInfo && retryAt.Before(s.Renew) {
 		s.Renew = retryAt
 	}
 	return s, nil

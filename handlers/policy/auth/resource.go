@@ -48,8 +48,9 @@ func newProtectedResource(j *JWT) (*protectedResource, error) {
 	if j.Scopes != nil {
 		p.Scopes = strings.Fields(strings.Join(j.Scopes, " "))
 	}
-	p.path, p.url = metadataPrefix+u.Path, u.Scheme+"://"+u.Host+metadataPrefix+u.EscapedPath()
-	p.path, p.url = strings.TrimSuffix(p.path, "/"), strings.TrimSuffix(p.url, "/")
+
+	p.path = strings.TrimSuffix(metadataPrefix+u.Path, "/")
+	p.url = strings.TrimSuffix(u.Scheme+"://"+u.Host+metadataPrefix+u.EscapedPath(), "/")
 	return p, nil
 }
 
