@@ -17,8 +17,8 @@ func (k *KeyAuth) keyHeaders() []string {
 	return k.KeyHeader
 }
 
-// findKey returns the key of a request, or "", and whether it also has a different one. A different bearer token beside
-// a key is returned as token instead, because it may be the application's own.
+// findKey returns the key of a request, or "". several is true if the request also has a different key. A different
+// bearer token beside a key is returned as token instead, because it may be the application's own.
 func (k *KeyAuth) findKey(r *http.Request) (key, token string, several bool) {
 	collect := func(values ...string) {
 		for _, value := range values {
@@ -28,6 +28,7 @@ func (k *KeyAuth) findKey(r *http.Request) (key, token string, several bool) {
 			}
 		}
 	}
+
 	for _, name := range k.KeyHeader {
 		if name == authorization && len(r.Header[name]) == 1 {
 			token = bearerToken(r.Header[name][0])
@@ -40,15 +41,20 @@ func (k *KeyAuth) findKey(r *http.Request) (key, token string, several bool) {
 			collect(value)
 		}
 	}
+
 	if k.KeyQuery != "" && r.URL.RawQuery != "" {
 		collect(r.URL.Query()[k.KeyQuery]...)
 	}
 	if k.KeyCookie != "" {
 		collect(cookieValues(r, k.KeyCookie)...)
 	}
+
+	// An earlier step that looks in the same locations may have removed the key from the request.
 	if removed := request.StateOf(r).Removed(); removed != nil && removed.Places == k.keyLocations {
 		collect(removed.Value)
 	}
+
+	// The bearer token is the key if there is no other.
 	if key == "" || key == token {
 		key = token
 		token = ""
@@ -59,10 +65,12 @@ func (k *KeyAuth) findKey(r *http.Request) (key, token string, several bool) {
 	return key, token, several
 }
 
-// removeKey removes a key from a request, and leaves every other byte as it is.
+// removeKey removes a key from a request, and leaves every other byte as it is. It saves the key for later steps.
 func (k *KeyAuth) removeKey(r *http.Request, key string) {
 	request.StateOf(r).SetRemoved(&request.RemovedCredential{Places: k.keyLocations, Value: key})
+
 	for _, name := range k.KeyHeader {
+		// Authorization stays if it has the application's own credentials.
 		if name != authorization ||
 			slices.ContainsFunc(r.Header[name], func(value string) bool {
 				return value == key || bearerToken(value) == key
@@ -70,6 +78,7 @@ func (k *KeyAuth) removeKey(r *http.Request, key string) {
 			delete(r.Header, name)
 		}
 	}
+
 	if k.KeyQuery != "" && r.URL.RawQuery != "" {
 		r.URL.RawQuery = removeElements(r.URL.RawQuery, "&", func(part string) bool {
 			name, _, _ := strings.Cut(part, "=")
@@ -78,6 +87,7 @@ func (k *KeyAuth) removeKey(r *http.Request, key string) {
 		})
 		r.RequestURI = r.URL.RequestURI() // later handlers log it
 	}
+
 	if k.KeyCookie != "" {
 		dropCookies(r, 0, func(name string) bool { return name == k.KeyCookie })
 	}

@@ -56,7 +56,8 @@ func (a *authenticate) Findings(where policy.LintContext) lint.Findings {
 	return step.Findings()
 }
 
-// withIssuer adds what is known about an issuer. Package lint cannot ask package jwt, which dgate-cli does not link.
+// withIssuer returns t with the fields that describe an issuer filled in. Package lint cannot ask package jwt, which
+// dgate-cli does not link.
 func withIssuer(issuer string, t lint.Tokens) lint.Tokens {
 	t.Issuer = issuer
 	t.FixedIssuer = strings.ReplaceAll(issuer, jwt.TenantPlaceholder, "")

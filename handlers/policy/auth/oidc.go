@@ -143,6 +143,7 @@ func (*OIDC) CaddyModule() caddy.ModuleInfo {
 func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 	o.env.LogWarnings(ctx, o)
 	o.env = cmp.Or(o.env, policy.SiteEnv())
+
 	if err := checkURL("issuer", o.Issuer); err != nil {
 		return err
 	}
@@ -152,12 +153,14 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 	if err := o.provisionSecret(ctx); err != nil {
 		return err
 	}
+
 	if o.required, err = compileClaims(mergeClaims(o.Claims, o.ClaimValues)); err != nil {
 		return err
 	}
 	if err := cmp.Or(checkClaimHeaders(o.Headers), jwt.CheckTenants(o.Issuer, o.Tenants)); err != nil {
 		return err
 	}
+
 	for name := range o.Params {
 		if slices.Contains(reservedParams, name) {
 			return fmt.Errorf("params: %s is reserved for this policy", name)
@@ -169,6 +172,7 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 		}
 	}
 	o.assurance = assuranceOf(o.Params, o.Hints)
+
 	if len(o.Scopes) == 0 {
 		o.Scopes = policy.StringList{"profile", "email"}
 	}
@@ -185,22 +189,27 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 			return err
 		}
 	}
+
 	if o.Cookie == "" {
 		o.Cookie = defaultCookieName(o.Issuer, o.ClientID)
 	}
 	if err := (&http.Cookie{Name: o.Cookie}).Valid(); err != nil {
 		return fmt.Errorf("cookie: %q is not a valid cookie name", o.Cookie)
 	}
+
 	shared, err := o.issuerRef.acquire(o.env, issuerKey{issuer: o.Issuer, clientID: o.ClientID, ca: o.CA})
 	if err != nil {
 		return err
 	}
+
 	o.provider = shared.provider
 	o.provider.logger.Store(ctx.Logger())
 	o.provider.events.Store(request.NewReporter(ctx, o.env.Site, o.env.Values))
 	return nil
 }
 
+// provisionSecret checks that the client secret is given in the way that a site or a resource requires. On a site, it
+// also replaces the placeholders in ClientSecret.
 func (o *OIDC) provisionSecret(ctx caddy.Context) (err error) {
 	switch {
 	case !o.env.Site && o.ClientSecret != "":
@@ -216,6 +225,7 @@ func (o *OIDC) provisionSecret(ctx caddy.Context) (err error) {
 	case o.ClientSecret == "":
 		return errors.New("client_secret is required, such as {env.CLIENT_SECRET}")
 	}
+
 	if o.ClientSecret, err = siteSecret(ctx, "client_secret", o.ClientSecret); err != nil {
 		return fmt.Errorf("client_secret: %w", err)
 	}
@@ -240,7 +250,7 @@ func (*OIDC) SecretNeeds(secret string) string {
 	return ""
 }
 
-// newClient returns the OAuth client for one request.
+// newClient returns the OAuth client for one request, with the current value of the client secret.
 func (o *OIDC) newClient(r *http.Request) (*client, error) {
 	secret := o.ClientSecret
 	if !o.env.Site {
@@ -253,6 +263,7 @@ func (o *OIDC) newClient(r *http.Request) (*client, error) {
 		}
 		secret = value
 	}
+
 	cipher, err := newCookieCipher(secret, o.Issuer, o.ClientID)
 	if err != nil {
 		return nil, err
@@ -279,12 +290,15 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 	if err != nil {
 		return caddyhttp.Error(http.StatusServiceUnavailable, err)
 	}
+
 	switch originalURL(r).Path {
 	case o.Callback:
 		return c.finishLogin(w, r)
 	case o.Logout:
 		return c.logOut(w, r)
 	}
+
+	// A cookie that authenticate adds has a renewed session, and must reach the browser whatever later handlers do.
 	cookiesBefore := len(w.Header()["Set-Cookie"])
 	claims, err := c.authenticate(w, r)
 	if renewed := w.Header()["Set-Cookie"][cookiesBefore:]; len(renewed) > 0 {
@@ -293,21 +307,25 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 	if err != nil {
 		return caddyhttp.Error(http.StatusServiceUnavailable, err)
 	}
+
 	if claims == nil {
 		return c.beginLogin(w, r, errors.New("the request has no valid session"))
 	}
-	if err := o.assurance.check(claims); err != nil { // routes that demand less share the session
+	// Routes with lower requirements or other tenants may share the session, so it is checked for each request.
+	if err := o.assurance.check(claims); err != nil {
 		return c.beginLogin(w, r, err)
 	}
-	if err := jwt.CheckIssuer(claims, o.Issuer, o.Tenants); err != nil { // routes with other tenants share the session
+	if err := jwt.CheckIssuer(claims, o.Issuer, o.Tenants); err != nil {
 		return caddyhttp.Error(http.StatusForbidden, err)
 	}
+
 	if !o.TrustUnverifiedEmail {
 		claims = withoutUnverifiedEmail(claims)
 	}
 	if claim := o.required.describeUnmet(claims); claim != "" {
 		return caddyhttp.Error(http.StatusForbidden, errors.New("the user lacks "+claim))
 	}
+
 	c.cookies.strip(r)
 	caddyhttp.SetVar(r.Context(), "dgate.logout", &o.Logout) // for the console; a pointer needs no allocation
 	request.SetIdentity(r, o, identity.OfUser(claims))

@@ -44,11 +44,12 @@ func selectsLoginPage(value string) bool {
 	return strings.HasPrefix(value, "idp:") || strings.HasPrefix(value, "tenant:")
 }
 
-// check says why the login with these claims is not good enough, or returns nil.
+// check returns an error if the login with these claims is too weak or too old.
 func (a assurance) check(claims identity.Claims) error {
 	if len(a.ACR) > 0 && !slices.Contains(a.ACR, claims.Text("acr")) {
 		return fmt.Errorf("the login has the acr %q, which is not in params.acr_values", claims.Text("acr"))
 	}
+
 	if a.MaxAge == nil {
 		return nil
 	}
@@ -56,11 +57,13 @@ func (a assurance) check(claims identity.Claims) error {
 	if err != nil {
 		return errors.New("the ID token has no auth_time, which params.max_age requires")
 	}
+
 	now := float64(time.Now().Unix())
 	// No session could meet a max_age of 0. It asks for a token that was issued for a new login.
 	if issued, err := strconv.ParseFloat(claims.Text("iat"), 64); err == nil && *a.MaxAge == 0 {
 		now = issued
 	}
+
 	if now-loggedIn > float64(*a.MaxAge)+jwt.Leeway.Seconds() {
 		return errors.New("the login is older than params.max_age")
 	}

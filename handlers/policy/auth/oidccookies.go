@@ -25,8 +25,10 @@ import (
 const (
 	// maxCookieValue is the maximum length of a cookie value. Browsers allow 4096 bytes including name and attributes.
 	maxCookieValue = 3800
+
 	// maxUncompressed is the size above which a value is compressed. Smaller ones fit into one cookie as they are.
 	maxUncompressed = 2700
+
 	// maxSessionCookies is the maximum number of cookies of a session. Caddy rejects requests with over 16 KiB of
 	// headers.
 	maxSessionCookies = 3
@@ -46,27 +48,31 @@ func newCookieCipher(secret, issuer, clientID string) (cookieCipher, error) {
 	return cookieCipher{aead}, err
 }
 
-// seal encrypts a value. It can be opened for the same purpose only.
+// seal encrypts the JSON of value, and returns it in base64. Only a call of open with the same purpose can decrypt it.
 func (c cookieCipher) seal(purpose string, value any) string {
 	plain, _ := json.Marshal(value) // strings and times cannot fail
 	if len(plain) > maxUncompressed {
 		plain = compress(plain)
 	}
+
 	nonce := make([]byte, c.aead.NonceSize(), c.aead.NonceSize()+len(plain)+c.aead.Overhead())
 	_, _ = rand.Read(nonce) // never fails
 	return base64.RawURLEncoding.EncodeToString(c.aead.Seal(nonce, nonce, plain, []byte(purpose)))
 }
 
-// open decrypts a value and reports whether it is authentic.
+// open decrypts text into value, and reports whether it is authentic.
 func (c cookieCipher) open(purpose, text string, value any) bool {
 	data, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || len(data) < c.aead.NonceSize() {
 		return false
 	}
+
 	plain, err := c.aead.Open(nil, data[:c.aead.NonceSize()], data[c.aead.NonceSize():], []byte(purpose))
 	if err != nil {
 		return false
 	}
+
+	// What does not begin like a JSON object is compressed.
 	if plain[0] != '{' {
 		r, err := zlib.NewReader(bytes.NewReader(plain))
 		return err == nil && json.NewDecoder(r).Decode(value) == nil
@@ -105,6 +111,7 @@ func (c cookies) partName(i int) string {
 	return c.name + "." + strconv.Itoa(i)
 }
 
+// set adds a cookie to the response. maxAge is in seconds: 0 lasts until the browser closes, and -1 deletes the cookie.
 func (c cookies) set(w http.ResponseWriter, name, path, value string, maxAge int) {
 	http.SetCookie(w, &http.Cookie{
 		Name:     name,
@@ -127,6 +134,7 @@ func (c cookies) session(r *http.Request) *session {
 		}
 		text.WriteString(part.Value)
 	}
+
 	s := new(session)
 	if text.Len() == 0 || !c.cipher.open("session", text.String(), s) {
 		return nil
@@ -134,6 +142,7 @@ func (c cookies) session(r *http.Request) *session {
 	return s
 }
 
+// setSession stores s in the browser. It fails if s does not fit into the session cookies.
 func (c cookies) setSession(w http.ResponseWriter, r *http.Request, s *session) error {
 	text := c.cipher.seal("session", s)
 	if limit := maxSessionCookies * maxCookieValue; len(text) > limit {
@@ -149,10 +158,12 @@ func (c cookies) setSession(w http.ResponseWriter, r *http.Request, s *session) 
 
 func (c cookies) endSession(w http.ResponseWriter, r *http.Request) { c.setParts(w, r, "") }
 
+// setParts spreads text over the session cookies, and deletes those of the request that are no longer needed.
 func (c cookies) setParts(w http.ResponseWriter, r *http.Request, text string) {
 	for i := range maxSessionCookies {
 		part := text[:min(len(text), maxCookieValue)]
 		text = text[len(part):]
+
 		if part != "" {
 			c.set(w, c.partName(i), "/", part, 0)
 		} else if _, err := r.Cookie(c.partName(i)); err == nil {
@@ -161,7 +172,7 @@ func (c cookies) setParts(w http.ResponseWriter, r *http.Request, text string) {
 	}
 }
 
-// strip removes the cookies from a request, because the upstream could replay them.
+// strip removes the session and login cookies from a request, because the upstream could replay them.
 func (c cookies) strip(r *http.Request) {
 	dropCookies(r, 0, func(name string) bool { return name == c.name || strings.HasPrefix(name, c.name+".") })
 }
@@ -192,11 +203,13 @@ func (w *renewalWriter) protect(header http.Header) {
 			header["Set-Cookie"] = append(slices.Clip(header["Set-Cookie"]), cookie)
 		}
 	}
+
 	for name := range header {
 		if strings.HasSuffix(name, "-Cache-Control") || name == "Surrogate-Control" || name == "X-Accel-Expires" {
 			delete(header, name)
 		}
 	}
+
 	header.Set("Cache-Control", "no-store")
 	// A site's deferred header directive runs later still, but replaces only the canonical spelling.
 	header[strings.ToLower("Cache-Control")] = []string{"private"}

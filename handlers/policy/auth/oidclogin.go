@@ -25,10 +25,13 @@ import (
 const (
 	// loginTimeout is how long a user may take to log in.
 	loginTimeout = time.Hour
-	// maxReturnURL is the maximum length of the URL to return to.
+
+	// maxReturnURL is the maximum length of the URL to return to after a login.
 	maxReturnURL = 2000
+
 	// maxSessionReturnURL is the maximum length of that URL in a session, which is sent with every request.
 	maxSessionReturnURL = 200
+
 	// maxIDTokenHint is the maximum length of id_token_hint. Many servers reject a URL of 8 KiB.
 	maxIDTokenHint = 4000
 )
@@ -40,17 +43,20 @@ type client struct {
 	cookies cookies
 }
 
-// authenticate returns the claims of a request's session, or nil. The session cookie is stripped, so a request variable
-// passes them to later steps of the same client. It holds a function, which {http.vars.*} cannot print.
+// authenticate returns the claims of a request's session, or nil. The session cookie is removed from the request
+// afterwards, so a request variable passes the claims to later steps that use the same OAuth client. The variable holds
+// a function, so that {http.vars.*} cannot print the claims.
 func (c *client) authenticate(w http.ResponseWriter, r *http.Request) (map[string]any, error) {
 	variable := "dgate.oidc." + c.Cookie
 	if claimsFor, ok := caddyhttp.GetVar(r.Context(), variable).(func(*client) map[string]any); ok {
 		return claimsFor(c), nil
 	}
+
 	s, err := c.session(w, r)
 	if s == nil || err != nil {
 		return nil, err
 	}
+
 	claims, err := s.claims()
 	caddyhttp.SetVar(r.Context(), variable, func(later *client) map[string]any {
 		if later.Issuer != c.Issuer || later.ClientID != c.ClientID || !constantTimeEqual(later.secret, c.secret) {
@@ -73,6 +79,7 @@ func (c *client) session(w http.ResponseWriter, r *http.Request) (*session, erro
 	case s.Refresh == "":
 		return nil, nil
 	}
+
 	renewed, err := c.provider.renew(r.Context(), c.config(""), s)
 	if endsSession(err) {
 		return nil, nil
@@ -89,6 +96,7 @@ func endsSession(err error) bool {
 	if !ok {
 		return false
 	}
+
 	status := failure.Response.StatusCode
 	unavailable := status >= http.StatusInternalServerError || status == http.StatusTooManyRequests ||
 		status == http.StatusRequestTimeout
@@ -111,6 +119,7 @@ func (c *client) beginLogin(w http.ResponseWriter, r *http.Request, reason error
 	if r.Method != http.MethodGet || !strings.Contains(r.Header.Get("Accept"), "text/html") {
 		return caddyhttp.Error(http.StatusUnauthorized, reason)
 	}
+
 	config := c.config(origin(r) + c.Callback)
 	meta, err := c.provider.setEndpoint(r.Context(), config)
 	if err == nil && meta.isMultiTenant() && len(c.Tenants) == 0 {
@@ -119,6 +128,7 @@ func (c *client) beginLogin(w http.ResponseWriter, r *http.Request, reason error
 	if err != nil {
 		return caddyhttp.Error(http.StatusServiceUnavailable, err)
 	}
+
 	pending := login{
 		Verifier: oauth2.GenerateVerifier(),
 		Nonce:    rand.Text(),
@@ -129,8 +139,10 @@ func (c *client) beginLogin(w http.ResponseWriter, r *http.Request, reason error
 	if !strings.HasPrefix(pending.Return, "/") || len(pending.Return) > maxReturnURL {
 		pending.Return = "/"
 	}
+
 	state := rand.Text()
 	c.cookies.setLogin(w, r, c.Callback, state, &pending)
+
 	params := []oauth2.AuthCodeOption{oidc.Nonce(pending.Nonce), oauth2.S256ChallengeOption(pending.Verifier)}
 	for name, value := range c.Params {
 		params = append(params, oauth2.SetAuthURLParam(name, value))
@@ -151,6 +163,7 @@ func (c *client) finishLogin(w http.ResponseWriter, r *http.Request) error {
 		}
 		return rejectUnknownLogin(w, r)
 	}
+
 	if err := c.checkCallbackIssuer(r.Context(), query.Get("iss")); err != nil {
 		return caddyhttp.Error(http.StatusBadGateway, err)
 	}
@@ -159,6 +172,7 @@ func (c *client) finishLogin(w http.ResponseWriter, r *http.Request) error {
 			"the provider rejected the login: %q %q", problem, query.Get("error_description"),
 		))
 	}
+
 	s, err := c.provider.exchange(r.Context(), c.config(origin(r)+c.Callback), query.Get("code"), pending, c.Tenants)
 	if _, ok := errors.AsType[*jwt.InvalidError](err); ok {
 		return caddyhttp.Error(http.StatusForbidden, err)
@@ -166,13 +180,16 @@ func (c *client) finishLogin(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return caddyhttp.Error(http.StatusBadGateway, fmt.Errorf("the code exchange failed: %w", err))
 	}
+
 	claims, err := s.claims()
 	if err != nil {
 		return caddyhttp.Error(http.StatusBadGateway, err)
 	}
-	if err := pending.Demands.check(claims); err != nil { // the page would begin one login after another
+	// Redirecting to the page with such a session would start a loop of logins.
+	if err := pending.Demands.check(claims); err != nil {
 		return caddyhttp.Error(http.StatusForbidden, err)
 	}
+
 	if len(pending.Return) <= maxSessionReturnURL {
 		s.Page = pending.Return
 	}
@@ -188,6 +205,7 @@ func (c *client) checkCallbackIssuer(ctx context.Context, issuer string) error {
 	if issuer != "" && !c.isIssuer(issuer) {
 		return fmt.Errorf("the callback is from another issuer, %q", issuer)
 	}
+
 	meta, err := c.provider.discover(ctx)
 	if err == nil && issuer == "" && meta.SendsIssuer == true {
 		return errors.New("the callback lacks the parameter iss, which the provider advertises")
@@ -209,6 +227,7 @@ func (c *client) logOut(w http.ResponseWriter, r *http.Request) error {
 	if s != nil && s.Refresh != "" && !c.SkipRevocation {
 		c.provider.revoke(r.Context(), c.config(""), s)
 	}
+
 	location := c.LoggedOut
 	if strings.HasPrefix(location, "/") {
 		location = origin(r) + location
@@ -226,6 +245,7 @@ func (c *client) logOut(w http.ResponseWriter, r *http.Request) error {
 		logoutURL.RawQuery = query.Encode()
 		location = logoutURL.String()
 	}
+
 	if location != "" {
 		redirect(w, r, location)
 		return nil
@@ -269,6 +289,7 @@ func rejectUnknownLogin(w http.ResponseWriter, r *http.Request) error {
 	if !strings.Contains(r.Header.Get("Accept"), "text/html") || (server != nil && server.Errors != nil) {
 		return caddyhttp.Error(http.StatusBadRequest, err)
 	}
+
 	request.StateOf(r).Reason = err.Error()
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.Header().Set("Cache-Control", "no-store")

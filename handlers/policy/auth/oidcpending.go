@@ -30,11 +30,12 @@ type login struct {
 // do not receive that cookie, delete it.
 type loginMarker struct {
 	state string
-	size  int    // of both cookies, approximately
+	size  int    // approximate size of both cookies
 	page  uint32 // checksum of the page that started the login
-	path  string // of the login cookie
+	path  string // path of the login cookie
 }
 
+// markerFormat is the format of a marker cookie's value: size, page and path.
 const markerFormat = "%d:%x:%s"
 
 func (c cookies) loginName(state string) string  { return c.name + ".login." + state }
@@ -53,16 +54,19 @@ func (c cookies) setLogin(w http.ResponseWriter, r *http.Request, callback, stat
 	const markerOverhead = 24 // numbers and separators
 	value := c.cipher.seal("login "+state, l)
 	maxAge := int(loginTimeout.Seconds())
+
 	page, _, _ := strings.Cut(l.Return, "?")
 	marker := loginMarker{page: crc32.ChecksumIEEE([]byte(page)), path: c.loginPath(callback)}
 	marker.size = len(c.loginName(state)) + len(value) + len(c.markerName(state)) + len(marker.path) + markerOverhead
+
 	c.set(w, c.loginName(state), marker.path, value, maxAge)
 	c.set(w, c.markerName(state), "/", fmt.Sprintf(markerFormat, marker.size, marker.page, marker.path), maxAge)
 	c.evictLogins(w, r, marker)
 }
 
-// evictLogins makes room for a new login. Logins of the same page go first, so that a page that keeps reloading does
-// not displace other tabs. Browsers send the oldest cookies first.
+// evictLogins deletes pending logins until the added one fits. Logins of the same page go first, so that a page that
+// keeps reloading does not displace other tabs. Otherwise the oldest go first, because browsers send cookies in that
+// order.
 func (c cookies) evictLogins(w http.ResponseWriter, r *http.Request, added loginMarker) {
 	var samePage, otherPages []loginMarker
 	used := added.size
@@ -73,6 +77,7 @@ func (c cookies) evictLogins(w http.ResponseWriter, r *http.Request, added login
 			available -= len(cookie.Name) + len(cookie.Value)
 			continue
 		}
+
 		m := loginMarker{state: state}
 		if _, err := fmt.Sscanf(cookie.Value, markerFormat, &m.size, &m.page, &m.path); err != nil {
 			continue
@@ -84,6 +89,7 @@ func (c cookies) evictLogins(w http.ResponseWriter, r *http.Request, added login
 			otherPages = append(otherPages, m)
 		}
 	}
+
 	for _, m := range slices.Concat(samePage, otherPages) {
 		if used <= min(available, maxPendingBytes) {
 			return
@@ -98,13 +104,14 @@ func (c cookies) deleteLogin(w http.ResponseWriter, path, state string) {
 	c.set(w, c.loginName(state), path, "", -1)
 }
 
-// takeLogin returns and deletes the pending login with a state, or returns nil.
+// takeLogin returns the pending login for an OAuth state, and deletes its cookies. It returns nil if there is none.
 func (c cookies) takeLogin(w http.ResponseWriter, r *http.Request, callback, state string) *login {
 	cookie, err := r.Cookie(c.loginName(state))
 	if err != nil {
 		return nil
 	}
 	c.deleteLogin(w, c.loginPath(callback), state)
+
 	l := new(login)
 	if !c.cipher.open("login "+state, cookie.Value, l) {
 		return nil

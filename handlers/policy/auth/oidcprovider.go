@@ -26,29 +26,35 @@ import (
 const (
 	// defaultSessionTTL applies if the token response has no expires_in.
 	defaultSessionTTL = time.Hour
+
 	// metadataTTL is how long the discovery document is cached.
 	metadataTTL = 10 * time.Minute
+
 	// maxRenewals is how many refresh tokens are remembered for requests that still have an old one.
 	maxRenewals = 1000
+
 	// userInfoRetry is how soon a session is renewed again after it has lost the claims of UserInfo.
 	userInfoRetry = 30 * time.Second
+
 	// revocationTimeout is how long a logout waits for the revocation endpoint.
 	revocationTimeout = 5 * time.Second
 )
 
 // provider is an OpenID provider, as seen by one client.
 type provider struct {
-	issuer   string
-	client   *http.Client
-	keys     *jwt.Remote                             // for multi-tenant ID tokens
-	logger   atomic.Pointer[zap.Logger]              // of the newest configuration
-	events   atomic.Pointer[request.Reporter]        // likewise
-	renewals *lru.Cache[[sha256.Size]byte, *renewal] // by refresh token, old and new ones
+	issuer string
+	client *http.Client
+	keys   *jwt.Remote // verifies the ID tokens of a multi-tenant issuer
+
+	logger atomic.Pointer[zap.Logger]       // from the newest configuration
+	events atomic.Pointer[request.Reporter] // from the newest configuration
+
+	renewals *lru.Cache[[sha256.Size]byte, *renewal] // by the hash of a refresh token, old or new
 
 	mu          sync.Mutex // held during discovery
 	meta        *metadata
-	lastAttempt time.Time // of the last discovery
-	err         error     // of that attempt
+	lastAttempt time.Time // time of the last discovery
+	err         error     // error of the last discovery
 }
 
 // metadata is a discovery document.
@@ -64,7 +70,8 @@ type metadata struct {
 
 func (m *metadata) isMultiTenant() bool { return strings.Contains(m.Issuer, jwt.TenantPlaceholder) }
 
-// renewal is the latest state of a session. A refresh token may work only once, and a page sends concurrent requests.
+// renewal is the latest state of a session, shared by its requests. They must not renew it separately, because a
+// refresh token may work only once.
 type renewal struct {
 	mu          sync.Mutex // held during the token request
 	session     *session   // the latest
@@ -81,6 +88,7 @@ func newProvider(issuer string, client *http.Client, keys *jwt.Remote) *provider
 func (p *provider) discover(ctx context.Context) (*metadata, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	interval := jwt.RetryInterval
 	if p.meta != nil {
 		interval = metadataTTL
@@ -93,6 +101,7 @@ func (p *provider) discover(ctx context.Context) (*metadata, error) {
 			p.meta = meta
 		}
 	}
+
 	p.report(ctx, "OIDC discovery", p.err)
 	if p.meta == nil {
 		return nil, fmt.Errorf("OpenID Connect discovery failed: %w", p.err)
@@ -102,19 +111,22 @@ func (p *provider) discover(ctx context.Context) (*metadata, error) {
 
 // report records the result of a call to the provider, in the namespace of the request.
 func (p *provider) report(ctx context.Context, task string, err error) {
-	if err != nil { // the libraries append the response's body, which may repeat a token, after a line break
+	// Keep only the first line, because the libraries append the response's body, which may repeat a token.
+	if err != nil {
 		line, _, _ := strings.Cut(err.Error(), "\n")
 		err = errors.New(line)
 	}
 	p.events.Load().Attempted(ctx, request.SubjectOf(ctx, task, p.issuer), err)
 }
 
+// fetchMetadata downloads the discovery document, and checks its issuer.
 func (p *provider) fetchMetadata(ctx context.Context) (*metadata, error) {
-	// checked below
+	// The library's check of the issuer is disabled, because CheckDiscoveredIssuer replaces it.
 	discovered, err := oidc.NewProvider(oidc.InsecureIssuerURLContext(p.clientContext(ctx), p.issuer), p.issuer)
 	if err != nil {
 		return nil, err
 	}
+
 	meta := &metadata{Provider: discovered}
 	if err := discovered.Claims(meta); err != nil {
 		return nil, err
@@ -133,6 +145,7 @@ func (p *provider) setEndpoint(ctx context.Context, config *oauth2.Config) (*met
 	if err != nil {
 		return nil, err
 	}
+
 	config.Endpoint = meta.Endpoint()
 	config.Endpoint.AuthStyle = oauth2.AuthStyleInHeader
 	if len(meta.AuthMethods) > 0 && !slices.Contains(meta.AuthMethods, "client_secret_basic") {
@@ -153,6 +166,7 @@ func (p *provider) exchange(
 	if err != nil {
 		return nil, err
 	}
+
 	s, id, err := p.newSession(ctx, meta, config, token, tenants)
 	switch {
 	case err != nil:
@@ -162,6 +176,7 @@ func (p *provider) exchange(
 	case !constantTimeEqual(id.Nonce, l.Nonce):
 		return nil, errors.New("the ID token has the wrong nonce")
 	}
+
 	if s.Refresh == "" && slices.Contains(config.Scopes, oidc.ScopeOfflineAccess) {
 		p.logger.Load().Warn(
 			"the provider sent no refresh token despite offline_access: it may need the parameter prompt=consent",
@@ -171,7 +186,7 @@ func (p *provider) exchange(
 	return s, s.setClaims(p.userInfo(ctx, meta, token, id.Subject), nil)
 }
 
-// newSession verifies a token response. id is nil if the response has no ID token.
+// newSession verifies a token response, and returns its session. id is nil if the response has no ID token.
 func (p *provider) newSession(
 	ctx context.Context, meta *metadata, config *oauth2.Config, token *oauth2.Token, tenants []string,
 ) (s *session, id *oidc.IDToken, err error) {
@@ -179,8 +194,10 @@ func (p *provider) newSession(
 	if token.Expiry.IsZero() {
 		token.Expiry = now.Add(defaultSessionTTL)
 	}
+	// Renewal is due after three quarters of the token's lifetime.
 	s = &session{Refresh: token.RefreshToken, Renew: now.Add(token.Expiry.Sub(now) * 3 / 4), End: token.Expiry}
 	s.IDToken, _ = token.Extra("id_token").(string)
+
 	if s.IDToken != "" {
 		id, err = meta.Verifier(&oidc.Config{
 			ClientID: config.ClientID, SkipIssuerCheck: meta.isMultiTenant(),
@@ -200,6 +217,7 @@ func (p *provider) renew(ctx context.Context, config *oauth2.Config, s *session)
 	if existing, ok, _ := p.renewals.PeekOrAdd(s.refreshHash(), shared); ok {
 		shared = existing
 	}
+
 	if !shared.mu.TryLock() {
 		if time.Now().Before(s.End) { // a valid session need not wait for a slow provider
 			return s, nil
@@ -207,15 +225,18 @@ func (p *provider) renew(ctx context.Context, config *oauth2.Config, s *session)
 		shared.mu.Lock()
 	}
 	defer shared.mu.Unlock()
+
 	if s.End.After(shared.session.End) { // another node has renewed it
 		shared.session = s
 	}
+
 	if time.Now().After(shared.session.Renew) && time.Since(shared.lastAttempt) >= jwt.RetryInterval {
 		next, err := p.refresh(context.WithoutCancel(ctx), config, shared.session)
 		// invalid_grant is the normal end of one user's session, and says nothing about the provider.
 		if rejected, ok := errors.AsType[*oauth2.RetrieveError](err); !ok || rejected.ErrorCode != "invalid_grant" {
 			p.report(ctx, "OIDC refresh", err)
 		}
+
 		shared.lastAttempt = time.Now()
 		shared.err = err
 		if next != nil {
@@ -223,6 +244,7 @@ func (p *provider) renew(ctx context.Context, config *oauth2.Config, s *session)
 			p.renewals.Add(next.refreshHash(), shared)
 		}
 	}
+
 	if shared.err != nil && time.Now().After(shared.session.End) {
 		return nil, shared.err
 	}
@@ -242,6 +264,7 @@ func (p *provider) refresh(ctx context.Context, config *oauth2.Config, old *sess
 	if err != nil {
 		return nil, err
 	}
+
 	oldClaims, err := old.claims()
 	if err != nil {
 		return nil, err
@@ -259,12 +282,14 @@ func (p *provider) refresh(ctx context.Context, config *oauth2.Config, old *sess
 	case oldClaims["sub"] != id.Subject:
 		return nil, errors.New("the refreshed ID token has another subject")
 	}
+
 	s.Page = old.Page
 	s.Renewable = old.Renewable
 	info := p.userInfo(ctx, meta, token, oldClaims["sub"])
 	if err := s.setClaims(info, oldClaims); err != nil {
 		return nil, err
 	}
+
 	// Without UserInfo, the claims that came from it may be lost, so try again soon.
 	lostUserInfo := info == nil && len(s.Renewable) > 0
 	if retryAt := time.Now().Add(userInfoRetry); lostUserInfo && retryAt.Before(s.Renew) {
@@ -281,6 +306,7 @@ func (p *provider) userInfo(
 	if meta.UserInfoEndpoint() == "" {
 		return nil
 	}
+
 	info, err := meta.UserInfo(p.clientContext(ctx), oauth2.StaticTokenSource(token))
 	if err == nil && info.Subject != subject {
 		err = errors.New("UserInfo has another subject")
@@ -288,6 +314,7 @@ func (p *provider) userInfo(
 	if err == nil {
 		err = info.Claims(&claims)
 	}
+
 	p.report(ctx, "OIDC UserInfo", err)
 	if err != nil {
 		p.logger.Load().Warn(
@@ -305,6 +332,7 @@ func (p *provider) revoke(ctx context.Context, config *oauth2.Config, s *session
 	if err != nil || meta.Revocation == "" {
 		return
 	}
+
 	if r, ok := p.renewals.Peek(s.refreshHash()); ok { // another request may have replaced the token
 		r.mu.Lock()
 		if !s.End.After(r.session.End) {
@@ -312,20 +340,23 @@ func (p *provider) revoke(ctx context.Context, config *oauth2.Config, s *session
 		}
 		r.mu.Unlock()
 	}
+
 	ctx = context.WithoutCancel(ctx) // the user may close the page at once
 	p.report(ctx, "OIDC revocation", p.postRevocation(ctx, config, meta.Revocation, s.Refresh))
 }
 
-// postRevocation authenticates the client in the same way as a token request.
+// postRevocation asks the endpoint to revoke a refresh token. It authenticates the client as a token request does.
 func (p *provider) postRevocation(ctx context.Context, config *oauth2.Config, endpoint, token string) error {
 	ctx, cancel := context.WithTimeout(ctx, revocationTimeout)
 	defer cancel()
+
 	form := url.Values{"token": {token}, "token_type_hint": {"refresh_token"}}
 	inForm := config.Endpoint.AuthStyle == oauth2.AuthStyleInParams
 	if inForm {
 		form.Set("client_id", config.ClientID)
 		form.Set("client_secret", config.ClientSecret)
 	}
+
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, endpoint, strings.NewReader(form.Encode()))
 	if err != nil {
 		return err
@@ -334,11 +365,13 @@ func (p *provider) postRevocation(ctx context.Context, config *oauth2.Config, en
 	if !inForm {
 		r.SetBasicAuth(url.QueryEscape(config.ClientID), url.QueryEscape(config.ClientSecret))
 	}
+
 	res, err := p.client.Do(r)
 	if err != nil {
 		return err
 	}
 	defer res.Body.Close()
+
 	if res.StatusCode >= http.StatusMultipleChoices {
 		return fmt.Errorf("the revocation endpoint responded with %d", res.StatusCode)
 	}

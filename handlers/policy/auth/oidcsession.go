@@ -15,7 +15,7 @@ import (
 // session is stored in the cookies of a logged-in user. Other releases read it, so its field names must not change.
 type session struct {
 	IDToken  string          // verified when it was received
-	UserInfo json.RawMessage `json:",omitempty"` // claims that tokenClaims lacks, an object
+	UserInfo json.RawMessage `json:",omitempty"` // a JSON object with the claims that tokenClaims lacks
 	Refresh  string          // token that renews the session; empty if there is none
 	Renew    time.Time       // when renewal is due
 	End      time.Time
@@ -23,8 +23,8 @@ type session struct {
 
 	// Outdated is true if the last renewal brought no ID token.
 	Outdated bool `json:",omitempty"`
-	// Renewable names the claims that the UserInfo endpoint has sent so far. An outdated ID token does not count for
-	// them, because a provider may omit a list such as groups once it is empty.
+	// Renewable names the claims that the UserInfo endpoint has sent so far. Their values in an outdated ID token are
+	// ignored, because a provider may omit a list such as groups once it is empty.
 	Renewable []string `json:",omitempty"`
 }
 
@@ -50,6 +50,7 @@ func (s *session) claims() (map[string]any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	jwt.NormalizeNumbers(claims)
 	return claims, nil
 }
@@ -64,6 +65,7 @@ func (s *session) tokenClaims() (map[string]any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	claims, err := parseClaimSet(data)
 	if s.Outdated {
 		for _, name := range s.Renewable {
@@ -73,6 +75,7 @@ func (s *session) tokenClaims() (map[string]any, error) {
 	return claims, err
 }
 
+// parseClaimSet decodes a JSON object, and keeps its numbers as [json.Number].
 func parseClaimSet(data []byte) (claims map[string]any, err error) {
 	dec := json.NewDecoder(bytes.NewReader(data))
 	dec.UseNumber()
@@ -80,8 +83,8 @@ func parseClaimSet(data []byte) (claims map[string]any, err error) {
 	return claims, err
 }
 
-// setClaims stores the claims that the ID token lacks. info is the UserInfo response, and before has the claims of the
-// session that this one renews. Both may be nil.
+// setClaims stores in s.UserInfo the claims that the ID token lacks. info is the UserInfo response, and oldClaims are
+// the claims of the session that this one renews. Both may be nil.
 func (s *session) setClaims(info map[string]json.RawMessage, oldClaims map[string]any) error {
 	extra := map[string]any{}
 	for _, name := range loginClaims {
@@ -90,6 +93,7 @@ func (s *session) setClaims(info map[string]json.RawMessage, oldClaims map[strin
 	if info == nil { // otherwise, an unverified address in the ID token would become trusted
 		extra["email_verified"] = oldClaims["email_verified"]
 	}
+
 	for name, value := range info {
 		extra[name] = value
 		fixed := slices.Contains(protocolClaims, name) || slices.Contains(loginClaims, name)
@@ -97,6 +101,7 @@ func (s *session) setClaims(info map[string]json.RawMessage, oldClaims map[strin
 			s.Renewable = append(slices.Clip(s.Renewable), name) // the previous session shares the array
 		}
 	}
+
 	inToken, err := s.tokenClaims()
 	if err != nil {
 		return err
@@ -106,6 +111,7 @@ func (s *session) setClaims(info map[string]json.RawMessage, oldClaims map[strin
 			delete(extra, name)
 		}
 	}
+
 	if len(extra) > 0 {
 		s.UserInfo, err = json.Marshal(extra)
 	}

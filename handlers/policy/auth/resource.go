@@ -17,7 +17,7 @@ type protectedResource struct {
 	Methods  []string `json:"bearer_methods_supported"`
 	Scopes   []string `json:"scopes_supported,omitempty"`
 
-	path, url string // of the metadata
+	path, url string // where the metadata is served
 }
 
 const metadataPrefix = "/.well-known/oauth-protected-resource"
@@ -32,6 +32,7 @@ func newProtectedResource(j *JWT) (*protectedResource, error) {
 	if j.Resource == "" {
 		return nil, nil
 	}
+
 	u, err := url.Parse(j.Resource)
 	plainURL := err == nil && isWebURL(u) && u.User == nil
 	if !plainURL || strings.ContainsAny(j.Resource, "?#{*\"\\ ") {
@@ -43,6 +44,7 @@ func newProtectedResource(j *JWT) (*protectedResource, error) {
 	if j.Issuer == "" {
 		return nil, policy.OptionError("resource", "needs issuer, where clients get their tokens")
 	}
+
 	p := &protectedResource{Resource: j.Resource, Issuers: []string{j.Issuer}, Methods: []string{"header"}}
 	p.Scopes = strings.Fields(j.Claims["scope"] + " " + j.Claims["scp"])
 	if j.Scopes != nil {
@@ -65,6 +67,7 @@ func (p *protectedResource) serve(w http.ResponseWriter, r *http.Request) error 
 	if h["Access-Control-Allow-Origin"] == nil {
 		h.Set("Access-Control-Allow-Origin", "*")
 	}
+
 	switch r.Method {
 	case http.MethodGet, http.MethodHead:
 		h.Set("Content-Type", "application/json")
@@ -74,15 +77,17 @@ func (p *protectedResource) serve(w http.ResponseWriter, r *http.Request) error 
 		w.WriteHeader(http.StatusNoContent)
 		return nil
 	}
+
 	h.Set("Allow", "GET, HEAD, OPTIONS")
 	return policy.Reject(http.StatusMethodNotAllowed, "The metadata of a protected resource can only be read.")
 }
 
-// extendChallenge adds the parameters that lead a client to the metadata. p may be nil.
+// extendChallenge adds the parameters that lead a client to the metadata to a Bearer challenge. p may be nil.
 func (p *protectedResource) extendChallenge(challenge string) string {
 	if p == nil {
 		return challenge
 	}
+
 	if challenge != "Bearer" {
 		challenge += ","
 	}
