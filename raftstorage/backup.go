@@ -23,7 +23,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (state.SnapshotHeader, e
 		return state.SnapshotHeader{}, err
 	}
 
-	header, err := s.backup(ctx, time.Now().UTC(), &stoppable{withContext(ctx, w), s.stop})
+	header, err := s.backup(ctx, time.Now().UTC(), &stoppableWriter{withContext(ctx, w), s.stop})
 	if err != nil {
 		return state.SnapshotHeader{}, fmt.Errorf("backup: %w", err)
 	}
@@ -37,7 +37,7 @@ func (s *store) backup(ctx context.Context, now time.Time, w io.Writer) (header 
 		return s.db.BackupWith(w, now, s.cfg.BackupUsage)
 	}
 
-	header, err = s.db.BackupWith(&stoppable{withContext(ctx, f), s.stop}, now, s.cfg.BackupUsage)
+	header, err = s.db.BackupWith(&stoppableWriter{withContext(ctx, f), s.stop}, now, s.cfg.BackupUsage)
 	if err != nil {
 		err = errors.Join(err, f.discard())
 	}

@@ -53,7 +53,7 @@ func (d *data) setID(id raft.ServerID) { d.identity.Store(&id) }
 // configuration returns the latest raft configuration in the log or snapshots; it is empty if there is none.
 func (d *data) configuration() (raft.Configuration, error) {
 	var none raft.Configuration
-	first, last, err := d.logEnds()
+	first, last, err := d.logBounds()
 	if err != nil {
 		return none, err
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/disk"
 )
 
-// currentTerm is the key under which raft keeps its term.
-var currentTerm = []byte("CurrentTerm")
+// currentTermKey is the key under which raft keeps its term.
+var currentTermKey = []byte("CurrentTerm")
 
 // bootstrap makes this node the only voter of a new cluster. Unlike raft.BootstrapCluster, it can complete a bootstrap
 // that was interrupted between writing the term and writing the first entry.
@@ -31,7 +31,7 @@ func (d *data) bootstrapAs(servers []raft.Server) error {
 	if last, err := d.retrying.LastIndex(); err != nil || last > 0 {
 		return errors.Join(errors.New("bootstrap: a log already exists"), err)
 	}
-	term, err := d.retrying.GetUint64(currentTerm)
+	term, err := d.retrying.GetUint64(currentTermKey)
 	if err != nil && !disk.IsAnswer(err) {
 		return fmt.Errorf("bootstrap: %w", err)
 	}
@@ -40,7 +40,7 @@ func (d *data) bootstrapAs(servers []raft.Server) error {
 			"the log is empty, but this server has been in term %d: restore the data directory from a backup", term,
 		)
 	}
-	if err := d.retrying.SetUint64(currentTerm, 1); err != nil {
+	if err := d.retrying.SetUint64(currentTermKey, 1); err != nil {
 		return fmt.Errorf("bootstrap: %w", err)
 	}
 	conf := raft.Configuration{Servers: servers}
@@ -57,39 +57,39 @@ func (d *data) bootstrapAs(servers []raft.Server) error {
 func (d *data) checkClusterID() error {
 	id := d.db.ClusterID()
 	if d.cfg.Memory || id == "" {
-		return d.keepClusterID()
+		return d.saveClusterID()
 	}
 	path := d.cfg.path(clusterIDFile)
 	data, err := os.ReadFile(path)
-	switch kept := strings.TrimSpace(string(data)); {
-	case err == nil && kept == id:
+	switch savedID := strings.TrimSpace(string(data)); {
+	case err == nil && savedID == id:
 		d.savedClusterID.Store(&id)
 		return nil
-	case err == nil && kept != "" && kept != d.db.SealID() && d.pledge.Promises().Recovering != id:
+	case err == nil && savedID != "" && savedID != d.db.SealID() && d.pledge.Promises().Recovering != id:
 		return fmt.Errorf(
-			"the state is of cluster %s and the data directory of cluster %s: they do not belong together", id, kept,
+			"the state is of cluster %s and the data directory of cluster %s: they do not belong together", id, savedID,
 		)
 	case err != nil && !errors.Is(err, os.ErrNotExist):
 		return fmt.Errorf("data directory: %w", err)
 	}
-	return d.keepClusterID()
+	return d.saveClusterID()
 }
 
-// followClusterID updates the cluster-id file when the state's cluster ID is first set or changes. Writing the file
+// syncClusterIDFile updates the cluster-id file when the state's cluster ID is first set or changes. Writing the file
 // blocks raft from applying entries, which is acceptable because most clusters set their ID only once.
-func (d *data) followClusterID() {
+func (d *data) syncClusterIDFile() {
 	id := d.db.ClusterID()
-	if kept := d.savedClusterID.Load(); id == "" || kept == nil || *kept == id {
+	if savedID := d.savedClusterID.Load(); id == "" || savedID == nil || *savedID == id {
 		// There is no new ID to write, or checkClusterID has not verified the file yet.
 		return
 	}
-	if err := d.keepClusterID(); err != nil {
+	if err := d.saveClusterID(); err != nil {
 		d.log().Error("failed to write the copy of the cluster ID; retrying at the next start", zap.Error(err))
 	}
 }
 
-// keepClusterID writes the cluster-id file. A full disk is not an error.
-func (d *data) keepClusterID() error {
+// saveClusterID writes the cluster-id file. A full disk is not an error.
+func (d *data) saveClusterID() error {
 	err := d.writeClusterID()
 	if state.NoSpace(err) {
 		d.log().Warn("no space for the copy of the cluster's id", zap.Error(err)) // retried at the next start
@@ -105,7 +105,7 @@ func (d *data) writeClusterID() error {
 	d.clusterIDMu.Lock()
 	defer d.clusterIDMu.Unlock()
 	id := d.db.ClusterID()
-	defer d.savedClusterID.Store(&id) // even after an error, or followClusterID would retry for every log entry
+	defer d.savedClusterID.Store(&id) // even after an error, or syncClusterIDFile would retry for every log entry
 	if id == "" {
 		return nil
 	}

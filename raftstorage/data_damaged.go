@@ -32,23 +32,23 @@ func (d *data) openOrSetAside(c *Cluster) error {
 	if err == nil {
 		return nil
 	}
-	if problem := d.maySetAside(c, err); problem != nil {
-		return problem
+	if reportErr := d.checkSetAside(c, err); reportErr != nil {
+		return reportErr
 	}
-	if closed := d.closeFiles(); closed != nil {
-		return errors.Join(err, closed)
+	if closeErr := d.closeFiles(); closeErr != nil {
+		return errors.Join(err, closeErr)
 	}
-	if d.rebuildReason == "" && !othersKnown(d.cfg) { // a discarded state, like an unreadable one, says nothing about peers
+	if d.rebuildReason == "" && !hasOtherMembers(d.cfg) { // a discarded state, like an unreadable one, says nothing about peers
 		return err
 	}
-	dir, failed := setAside(d.cfg, time.Now())
-	if failed != nil {
-		return errors.Join(err, failed)
+	dir, moveErr := setAside(d.cfg, time.Now())
+	if moveErr != nil {
+		return errors.Join(err, moveErr)
 	}
 	d.log().Error("the data directory is damaged: moving its files aside and rejoining the cluster as a new server",
 		zap.String("files", dir), zap.Error(err))
-	if again := d.openFiles(c); again != nil {
-		return errors.Join(again, err)
+	if reopenErr := d.openFiles(c); reopenErr != nil {
+		return errors.Join(reopenErr, err)
 	}
 	d.rebuildReason = fmt.Sprintf("the data directory was damaged, its files are in %s: %v", dir, err)
 	return nil
@@ -71,31 +71,31 @@ func (d *data) closeFiles() (err error) {
 	return err
 }
 
-// maySetAside decides whether the files may be moved aside after opening them failed with err. It returns nil if so,
+// checkSetAside decides whether the files may be moved aside after opening them failed with err. It returns nil if so,
 // and otherwise the error to report.
-func (d *data) maySetAside(c *Cluster, err error) error {
+func (d *data) checkSetAside(c *Cluster, err error) error {
 	var damage *disk.DamageError
 	canRejoin := c != nil && len(c.Join) > 0
 	if !errors.As(err, &damage) || !canRejoin || isEnvironmentError(err) {
 		return err
 	}
-	id, read := os.ReadFile(d.cfg.path(clusterIDFile))
-	if read != nil || strings.TrimSpace(string(id)) == "" {
+	id, readErr := os.ReadFile(d.cfg.path(clusterIDFile))
+	if readErr != nil || strings.TrimSpace(string(id)) == "" {
 		return err // without the ID, the node would not know which cluster to rejoin
 	}
-	if full := d.checkAsideLimit(); full != nil {
-		return fmt.Errorf("%w; %w", err, full)
+	if limitErr := d.checkAsideLimit(); limitErr != nil {
+		return fmt.Errorf("%w; %w", err, limitErr)
 	}
 	return nil
 }
 
 // checkAsideLimit returns an error if files have been set aside so often that an operator must intervene.
 func (d *data) checkAsideLimit() error {
-	before, err := filepath.Glob(d.cfg.path(damagedDir + "*"))
-	if err != nil || len(before) >= maxDamaged {
+	existing, err := filepath.Glob(d.cfg.path(damagedDir + "*"))
+	if err != nil || len(existing) >= maxDamaged {
 		return fmt.Errorf(
 			"%d directories %s* already exist: this server's files keep getting corrupted; check its disk and delete them",
-			len(before),
+			len(existing),
 			d.cfg.path(damagedDir),
 		)
 	}
@@ -108,9 +108,9 @@ func isEnvironmentError(err error) bool {
 		errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM)
 }
 
-// othersKnown reports whether the stored state lists other members. If the state is unreadable, othersKnown assumes
-// that there are some, because it is called only on nodes that have a join list.
-func othersKnown(cfg Config) bool {
+// hasOtherMembers reports whether the stored state lists other members. If the state is unreadable, hasOtherMembers
+// assumes that there are some, because it is called only on nodes that have a join list.
+func hasOtherMembers(cfg Config) bool {
 	names, err := state.StoredNames(cfg.Dir, state.Member)
 	if err != nil {
 		return true
@@ -148,11 +148,11 @@ func setAside(cfg Config, now time.Time) (dir string, err error) {
 	if err := move(serverIDFile); err != nil {
 		return dir, err
 	}
-	bound, err := form.Open(cfg.path(form.File))
+	pledge, err := form.Open(cfg.path(form.File))
 	if err != nil {
 		return dir, err
 	}
-	if err := bound.Change(func(v *form.Promises) error {
+	if err := pledge.Change(func(v *form.Promises) error {
 		*v = form.Promises{Joining: strings.TrimSpace(string(id))}
 		return nil
 	}); err != nil {

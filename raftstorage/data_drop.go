@@ -21,7 +21,7 @@ func (d *data) dropCluster(joining string) error {
 	if err != nil {
 		return err
 	}
-	if err := d.emptyState(); err != nil {
+	if err := d.clearState(); err != nil {
 		// The log is still complete, so cancel the drop and stay in the current cluster.
 		return errors.Join(
 			err, d.pledge.Change(func(v *form.Promises) error { v.Dropping, v.Joining = false, ""; return nil }),
@@ -30,8 +30,8 @@ func (d *data) dropCluster(joining string) error {
 	return d.finishDrop() // if this fails, it is retried before raft next starts
 }
 
-// emptyState replaces the state with an empty one.
-func (d *data) emptyState() (err error) {
+// clearState replaces the state with an empty one.
+func (d *data) clearState() (err error) {
 	dir, err := os.MkdirTemp(d.cfg.Dir, "empty-")
 	if err != nil {
 		return fmt.Errorf("data directory: %w", err)
@@ -41,17 +41,17 @@ func (d *data) emptyState() (err error) {
 	if err != nil {
 		return err
 	}
-	var nothing bytes.Buffer
-	if _, err := empty.Snapshot(&nothing); err != nil {
+	var snapshot bytes.Buffer
+	if _, err := empty.Snapshot(&snapshot); err != nil {
 		return errors.Join(err, empty.Close())
 	}
-	return errors.Join(empty.Close(), d.db.Restore(&nothing))
+	return errors.Join(empty.Close(), d.db.Restore(&snapshot))
 }
 
 // finishDrop completes dropCluster once the state is empty. It deletes the log, snapshots and cluster-id file, and
 // resets raft's term. Raft must be stopped.
 func (d *data) finishDrop() error {
-	first, last, err := d.logEnds()
+	first, last, err := d.logBounds()
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (d *data) finishDrop() error {
 			return fmt.Errorf("empty the log: %w", err)
 		}
 	}
-	for _, key := range [][]byte{currentTerm, []byte("LastVoteTerm")} {
+	for _, key := range [][]byte{currentTermKey, []byte("LastVoteTerm")} {
 		if err := d.stable.SetUint64(key, 0); err != nil {
 			return fmt.Errorf("empty the log: %w", err)
 		}

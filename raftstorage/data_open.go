@@ -40,14 +40,14 @@ func (d *data) openFiles(c *Cluster) (err error) {
 		return err
 	}
 	d.setID(raft.ServerID(id))
-	if err := d.begin(c, fresh); err != nil {
+	if err := d.initDirectory(c, fresh); err != nil {
 		return err
 	}
 	if d.db, err = state.Open(d.cfg.Dir, state.Options{}); err != nil {
 		return err
 	}
 	if fresh && d.db.Applied() > 0 {
-		return d.logLost()
+		return d.logLostError()
 	}
 	d.rebuildReason = d.db.Rebuilt()
 	if d.rebuildReason == "" && d.db.Applied() == 0 && !fresh {
@@ -87,7 +87,7 @@ func (d *data) openMemoryLog() {
 	d.snaps = &disk.Snapshots{SnapshotStore: raft.NewInmemSnapshotStore()}
 }
 
-// removeLeftovers deletes the temporary files of a repair or emptyState that a crash interrupted. The caller holds the
+// removeLeftovers deletes the temporary files of a repair or clearState that a crash interrupted. The caller holds the
 // directory's lock.
 func (d *data) removeLeftovers() {
 	temporary := regexp.MustCompile(`^(resync|empty)-\d+$`)
@@ -152,7 +152,7 @@ func (d *data) isFresh() (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("list snapshots: %w", err)
 	}
-	term, err := d.retrying.GetUint64(currentTerm)
+	term, err := d.retrying.GetUint64(currentTermKey)
 	if err != nil && !disk.IsAnswer(err) {
 		return false, fmt.Errorf("read log: %w", err)
 	}
@@ -165,23 +165,23 @@ func (d *data) isFresh() (bool, error) {
 	hasState := err == nil && info.Size() > 0
 	switch {
 	case len(snaps) > 0 || (hasState && !joining):
-		return false, d.logLost()
+		return false, d.logLostError()
 	case err != nil && !errors.Is(err, os.ErrNotExist):
 		return false, fmt.Errorf("data directory: %w", err)
 	}
 	return true, nil
 }
 
-func (d *data) logLost() error {
+func (d *data) logLostError() error {
 	return disk.Damaged(fmt.Errorf(
 		"the log in %s is empty, but there is a state or a snapshot: restore %s from a backup", d.cfg.Dir, disk.LogFile,
 	))
 }
 
-// begin prepares a new (fresh) data directory: it either bootstraps a one-node cluster or writes joiningFile. It must
-// run before state.db is created, because isFresh reports damage if state.db exists with neither a log nor joiningFile.
-// If fresh is false, begin only removes joiningFile.
-func (d *data) begin(c *Cluster, fresh bool) error {
+// initDirectory prepares a new (fresh) data directory: it either bootstraps a one-node cluster or writes joiningFile.
+// It must run before state.db is created, because isFresh reports damage if state.db exists with neither a log nor
+// joiningFile. If fresh is false, begin only removes joiningFile.
+func (d *data) initDirectory(c *Cluster, fresh bool) error {
 	path := d.cfg.path(joiningFile)
 	switch {
 	case !fresh:
@@ -208,7 +208,7 @@ func (d *data) restoreNewestSnapshot() error {
 	}
 	var problems []error
 	for _, meta := range list {
-		err := d.restore(meta)
+		err := d.restoreSnapshot(meta)
 		if err == nil {
 			d.upkeep.restored(meta)
 			return nil
@@ -232,8 +232,8 @@ func (d *data) restoreNewestSnapshot() error {
 	return disk.Damaged(errors.Join(append(problems, err)...))
 }
 
-// restore loads a snapshot into the state, unless the state already includes the snapshot's last entry.
-func (d *data) restore(meta *raft.SnapshotMeta) error {
+// restoreSnapshot loads a snapshot into the state, unless the state already includes the snapshot's last entry.
+func (d *data) restoreSnapshot(meta *raft.SnapshotMeta) error {
 	header, err := d.snaps.Header(meta.ID)
 	if err != nil {
 		return err
@@ -248,8 +248,8 @@ func (d *data) restore(meta *raft.SnapshotMeta) error {
 	return errors.Join(d.db.Restore(r), r.Close())
 }
 
-// logEnds returns the first and last index of the log, or 0 if it is empty.
-func (d *data) logEnds() (first, last uint64, err error) {
+// logBounds returns the first and last index of the log, or 0 if it is empty.
+func (d *data) logBounds() (first, last uint64, err error) {
 	if first, err = d.retrying.FirstIndex(); err == nil {
 		last, err = d.retrying.LastIndex()
 	}
@@ -262,7 +262,7 @@ func (d *data) logEnds() (first, last uint64, err error) {
 // checkConsistency verifies, before raft starts, that the log, state and snapshot are consistent and that no log entry
 // is corrupt.
 func (d *data) checkConsistency() error {
-	first, last, err := d.logEnds()
+	first, last, err := d.logBounds()
 	if err != nil {
 		return err
 	}

@@ -351,7 +351,7 @@ func TestHalt(t *testing.T) {
 // TestInterruptedBootstrap ends right after the first of the two writes that make a group.
 func TestInterruptedBootstrap(t *testing.T) {
 	dir := t.TempDir()
-	editLog(t, dir, func(logs *raftboltdb.BoltStore) error { return logs.SetUint64(currentTerm, 1) })
+	editLog(t, dir, func(logs *raftboltdb.BoltStore) error { return logs.SetUint64(currentTermKey, 1) })
 	n := start(t, Config{Dir: dir})
 	write(t, n, service("s", "http://a"))
 }

@@ -22,7 +22,7 @@ func (d *data) appendRecovery(id, address string) error {
 	if err != nil {
 		return err
 	}
-	return d.appendAlone(address)
+	return d.appendSoleVoterConfig(address)
 }
 
 // checkRecovering cancels a [Node.Recover] that was interrupted after it saved the new cluster ID, but before it
@@ -46,15 +46,15 @@ func (d *data) checkRecovering(servers []raft.Server) {
 	}
 }
 
-// appendAlone appends, in a new term, a configuration with only this server. Raft must be stopped.
-func (d *data) appendAlone(address string) error {
+// appendSoleVoterConfig appends, in a new term, a configuration with only this server. Raft must be stopped.
+func (d *data) appendSoleVoterConfig(address string) error {
 	last, err := d.retrying.LastIndex()
 	if err != nil {
 		return fmt.Errorf("read log: %w", err)
 	}
-	var before raft.Log
+	var lastEntry raft.Log
 	if last > 0 {
-		if err := d.retrying.GetLog(last, &before); err != nil {
+		if err := d.retrying.GetLog(last, &lastEntry); err != nil {
 			return fmt.Errorf("read log: %w", err)
 		}
 	}
@@ -62,23 +62,23 @@ func (d *data) appendAlone(address string) error {
 	if err != nil {
 		return fmt.Errorf("list snapshots: %w", err)
 	}
-	term := before.Term
+	term := lastEntry.Term
 	if len(snaps) > 0 {
 		last = max(last, snaps[0].Index)
 		term = max(term, snaps[0].Term)
 	}
-	now, err := d.retrying.GetUint64(currentTerm)
+	storedTerm, err := d.retrying.GetUint64(currentTermKey)
 	if err != nil && !disk.IsAnswer(err) {
 		return fmt.Errorf("read log: %w", err)
 	}
-	term = max(term, now) + 1
+	term = max(term, storedTerm) + 1
 	alone := raft.Configuration{
 		Servers: []raft.Server{{Suffrage: raft.Voter, ID: d.id(), Address: raft.ServerAddress(address)}},
 	}
 	if address == "" {
 		alone.Servers[0].Address = localAddress
 	}
-	if err := d.retrying.SetUint64(currentTerm, term); err != nil {
+	if err := d.retrying.SetUint64(currentTermKey, term); err != nil {
 		return fmt.Errorf("write log: %w", err)
 	}
 	entry := &raft.Log{

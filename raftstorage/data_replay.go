@@ -46,7 +46,7 @@ func (d *data) markRebuilding() error {
 // replay cannot bring it up to a known commit index, it may lack changes that this node served earlier. replay then
 // leaves partialFile or rebuildingFile on disk, so that nothing is served until the node has caught up with a leader.
 func (d *data) replay() error {
-	_, last, err := d.logEnds()
+	_, last, err := d.logBounds()
 	if err != nil {
 		return err
 	}
@@ -63,7 +63,7 @@ func (d *data) replay() error {
 			return err
 		}
 	}
-	if !known && committed < last && d.has(rebuildingFile) {
+	if !known && committed < last && d.hasMarker(rebuildingFile) {
 		d.log().Error(
 			"the commit index is missing or does not match the log; serving nothing until this node has caught up with a leader",
 			zap.String("file", d.cfg.path(disk.CommitFile)),
@@ -73,7 +73,7 @@ func (d *data) replay() error {
 		)
 	}
 	committed = max(committed, recorded)
-	if err = d.applyLog(committed, fillBatch); state.NoSpace(err) {
+	if err = d.applyLog(committed, applyBatchSize); state.NoSpace(err) {
 		// A full disk has only the space that the discarded state took. A transaction needs room for a copy of each
 		// page that it changes, so smaller ones may still fit.
 		err = d.applyLog(committed, 1)
@@ -127,12 +127,12 @@ func (d *data) lastAsSoleVoter(last uint64) (index uint64, err error) {
 func (d *data) applyLog(last uint64, batchSize int) error {
 	var batch []state.Entry
 	for i := max(d.db.Applied(), d.upkeep.snapshotIndex.Load()) + 1; i <= last; i++ {
-		var l raft.Log
-		if err := d.retrying.GetLog(i, &l); err != nil {
+		var entry raft.Log
+		if err := d.retrying.GetLog(i, &entry); err != nil {
 			return fmt.Errorf("read log: %w", err)
 		}
-		if l.Type == raft.LogCommand || l.Type == raft.LogConfiguration {
-			batch = append(batch, entryOf(&l))
+		if entry.Type == raft.LogCommand || entry.Type == raft.LogConfiguration {
+			batch = append(batch, entryOf(&entry))
 		}
 		if len(batch) == 0 || (len(batch) < batchSize && i < last) {
 			continue
@@ -147,8 +147,8 @@ func (d *data) applyLog(last uint64, batchSize int) error {
 	return nil
 }
 
-// has reports whether the named marker file exists. If that cannot be determined, it returns true.
-func (d *data) has(name string) bool {
+// hasMarker reports whether the named marker file exists. If that cannot be determined, it returns true.
+func (d *data) hasMarker(name string) bool {
 	_, err := os.Stat(d.cfg.path(name))
 	return !errors.Is(err, os.ErrNotExist)
 }

@@ -63,18 +63,18 @@ func (rn *raftNode) lacks(e entryID) bool {
 	return ours.Term != e.Term || ours.collides(e)
 }
 
-// conflict says why this server cannot lead g in term, or returns "". Unless a disk has forgotten something, a server
-// that has a conflict could not win or keep that term anyway.
-func (rn *raftNode) conflict(g nodeInfo, term uint64) string {
-	if e := g.AppliedEntry; rn.lacks(e) {
+// findConflict says why this server cannot lead g in term, or returns "". Unless a disk has forgotten something, a
+// server that has a conflict could not win or keep that term anyway.
+func (rn *raftNode) findConflict(member nodeInfo, term uint64) string {
+	if e := member.AppliedEntry; rn.lacks(e) {
 		return fmt.Sprintf("it has applied entry %d of term %d, which server %s lacks", e.Index, e.Term, rn.s.id())
 	}
 	// Raft overwrites unapplied entries by itself, but only if their terms differ from the leader's.
-	e := g.LastEntry
+	e := member.LastEntry
 	if rn.entryAt(e.Index).collides(e) || (e.Term == term && rn.lacks(e)) {
 		return fmt.Sprintf("its entry %d is from another leader of term %d", e.Index, e.Term)
 	}
-	for _, start := range g.TermStarts {
+	for _, start := range member.TermStarts {
 		if rn.logView().reusesTerm(start) {
 			return fmt.Sprintf("its entry %d is from another leader of term %d", start.Index, start.Term)
 		}
@@ -93,12 +93,12 @@ func (rn *raftNode) mayLead(address raft.ServerAddress, term uint64) error {
 	if why := rn.s.divergence(); why != "" {
 		return fmt.Errorf("this node has diverged: %s", why)
 	}
-	g, err := rn.s.membership.ask(rn.ctx, string(address))
+	member, err := rn.s.membership.ask(rn.ctx, string(address))
 	if err != nil {
 		return err
 	}
-	if why := rn.conflict(g, term); why != "" {
-		return fmt.Errorf("cannot lead server %s: %s", g.ID, why)
+	if why := rn.findConflict(member, term); why != "" {
+		return fmt.Errorf("cannot lead server %s: %s", member.ID, why)
 	}
 	return nil
 }
@@ -106,9 +106,9 @@ func (rn *raftNode) mayLead(address raft.ServerAddress, term uint64) error {
 // confirmConflict returns a member's conflict with this leader, if a quorum is on the leader's side. A leader that has
 // been deposed without knowing it lacks entries too. The proof is a committed entry, because raft's VerifyLeader also
 // counts non-voters.
-func (rn *raftNode) confirmConflict(ctx context.Context, g nodeInfo) string {
+func (rn *raftNode) confirmConflict(ctx context.Context, member nodeInfo) string {
 	term := rn.raft.CurrentTerm()
-	why := rn.conflict(g, term)
+	why := rn.findConflict(member, term)
 	if why == "" || rn.barrier(ctx) != nil || rn.raft.CurrentTerm() != term {
 		return ""
 	}
@@ -122,7 +122,7 @@ func compareStates(db *state.DB, index uint64, hash string) (compared bool, dive
 	if !ok || ours == hash {
 		return ok, ""
 	}
-	return true, fmt.Sprintf("at index %d the hash of the state is %s instead of %s", index, short(hash), short(ours))
+	return true, fmt.Sprintf("at index %d the hash of the state is %s instead of %s", index, shortHash(hash), shortHash(ours))
 }
 
-func short(hash string) string { return hash[:min(len(hash), 12)] }
+func shortHash(hash string) string { return hash[:min(len(hash), 12)] }

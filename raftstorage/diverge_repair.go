@@ -42,14 +42,14 @@ func (s *store) divergence() string {
 // resumeRepair continues a repair that a restart has interrupted, as soon as a leader responds. The node would
 // otherwise conclude that an operator has removed it.
 func (s *store) resumeRepair() {
-	if s.has(repairingFile) {
+	if s.hasMarker(repairingFile) {
 		why := "it was restarted during a repair"
 		s.repairs.needed.Store(&why)
 	}
 }
 
-// repair starts an attempt to rejoin through the leader that from names, unless one is running.
-func (s *store) repair(why string, from nodeInfo) {
+// startRepair starts an attempt to rejoin through the leader that from names, unless one is running.
+func (s *store) startRepair(why string, from nodeInfo) {
 	if !s.repairs.running.CompareAndSwap(false, true) {
 		return
 	}
@@ -98,7 +98,7 @@ func (s *store) rejoin(ctx context.Context, from nodeInfo) error {
 	return s.restart(func() error {
 		s.abandon(s.place, place{}) // the port's certificate names the old server
 		s.place = place{}
-		if err := s.startOver(header, f); err != nil {
+		if err := s.resetAsNewServer(header, f); err != nil {
 			return s.abandonRepair(err)
 		}
 		s.membership.rejoinThrough(peers)
@@ -132,10 +132,10 @@ func (s *store) fetchState(ctx context.Context, from nodeInfo, f *os.File) (head
 	return header, err
 }
 
-// startOver makes this node a new server with an empty log and the state in r. Raft must be stopped. When the log
-// arrives, the entries that the state contains are skipped.
-func (s *store) startOver(header state.SnapshotHeader, r io.Reader) error {
-	done := "this node rejoined as a new server, because " + s.divergence()
+// resetAsNewServer makes this node a new server with an empty log and the state in r. Raft must be stopped. When the
+// log arrives, the entries that the state contains are skipped.
+func (s *store) resetAsNewServer(header state.SnapshotHeader, r io.Reader) error {
+	summary := "this node rejoined as a new server, because " + s.divergence()
 	if s.cfg.Memory {
 		s.openMemoryLog()
 		s.setID(raft.ServerID(newServerID()))
@@ -144,7 +144,7 @@ func (s *store) startOver(header state.SnapshotHeader, r io.Reader) error {
 		if err != nil {
 			return err
 		}
-		done += "; its files are in " + dir
+		summary += "; its files are in " + dir
 	}
 	s.upkeep.snapshotIndex.Store(0)
 	s.upkeep.taken.Store(0)
@@ -152,11 +152,11 @@ func (s *store) startOver(header state.SnapshotHeader, r io.Reader) error {
 	if err := s.db.Restore(r); err != nil {
 		return err
 	}
-	s.log().Warn(done)
-	s.repairs.done.Store(&done)
+	s.log().Warn(summary)
+	s.repairs.done.Store(&summary)
 	s.repairs.index.Store(header.Index)
 	s.repairs.needed.Store(nil)
-	return s.keepClusterID()
+	return s.saveClusterID()
 }
 
 // replaceFiles moves this server's files to dir, and creates those of a new server for the state that header describes.
@@ -205,14 +205,14 @@ func (s *store) serveSnapshot(ctx context.Context, from peer.Identity, r *http.R
 	if err != nil {
 		return nil, err
 	}
-	return stream(func(w io.Writer) error {
+	return streamResult(func(w io.Writer) error {
 		defer snap.Release()
 		return snap.Write(w)
 	}), nil
 }
 
-// stream is an RPC result that writes the response body itself, instead of being encoded as JSON.
-type stream func(w io.Writer) error
+// streamResult is an RPC result that writes the response body itself, instead of being encoded as JSON.
+type streamResult func(w io.Writer) error
 
 // WriteTo implements [io.WriterTo]. The count is unused and always 0.
-func (f stream) WriteTo(w io.Writer) (int64, error) { return 0, f(w) }
+func (f streamResult) WriteTo(w io.Writer) (int64, error) { return 0, f(w) }

@@ -215,7 +215,7 @@ func TestConflict(t *testing.T) {
 		"uncommitted entry of a reused term":    {entryID{}, twin, true},
 		"more entries than their term's leader": {e, beyond, true},
 	} {
-		why := m.conflict(nodeInfo{AppliedEntry: tt.applied, LastEntry: tt.last}, e.Term)
+		why := m.findConflict(nodeInfo{AppliedEntry: tt.applied, LastEntry: tt.last}, e.Term)
 		if (why != "") != tt.conflict {
 			t.Errorf("%s: %q", name, why)
 		}
@@ -300,7 +300,7 @@ func TestRestartDuringRepair(t *testing.T) {
 	c.same()
 	s, id := c.nodes[1].store, c.nodes[1].ID()
 	s.configuring.Lock() // holds the repair back before it replaces the files
-	s.repair("a test says so", c.nodes[0].store.membership.nodeInfo())
+	s.startRepair("a test says so", c.nodes[0].store.membership.nodeInfo())
 	c.eventually("fetch the state", func() bool {
 		found, _ := filepath.Glob(c.cfgs[1].path("resync-*"))
 		return found != nil
@@ -330,7 +330,7 @@ func TestOlderSnapshotKeepsState(t *testing.T) {
 	_, err := n.DB().Snapshot(&older)
 	must(t, err)
 	write(t, n, service("a", "http://a"))
-	must(t, (&fsm{m: n.store.raftNode.Load()}).Restore(io.NopCloser(&older)))
+	must(t, (&fsm{node: n.store.raftNode.Load()}).Restore(io.NopCloser(&older)))
 	if names(t, n, "service") == nil {
 		t.Error("the state has moved backwards")
 	}

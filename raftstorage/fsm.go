@@ -14,7 +14,7 @@ import (
 )
 
 // fsm is what raft applies committed entries to. It has no state of its own.
-type fsm struct{ m *raftNode }
+type fsm struct{ node *raftNode }
 
 var _ raft.BatchingFSM = (*fsm)(nil)
 
@@ -29,42 +29,42 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	for i, l := range logs {
 		entries[i] = entryOf(l)
 	}
-	defer func(began time.Time) { f.m.s.cfg.Applied(time.Since(began)) }(time.Now())
-	haltedBefore := f.m.s.db.Halted() != nil
+	defer func(began time.Time) { f.node.s.cfg.Applied(time.Since(began)) }(time.Now())
+	haltedBefore := f.node.s.db.Halted() != nil
 	var outcomes []state.Outcome
-	f.m.retrying.Retry("write state", func() error {
-		if f.m.ctx.Err() != nil {
+	f.node.retrying.Retry("write state", func() error {
+		if f.node.ctx.Err() != nil {
 			return nil
 		}
-		if err := f.m.recordCommit(entries[len(entries)-1].Index); err != nil {
+		if err := f.node.recordCommit(entries[len(entries)-1].Index); err != nil {
 			return err
 		}
-		if err := f.fill(entries[0].Index); err != nil {
+		if err := f.fillGap(entries[0].Index); err != nil {
 			return err
 		}
-		for _, o := range f.m.s.db.Apply(entries[len(outcomes):]) {
-			if storage := new(state.StorageError); errors.As(o.Err, &storage) {
-				f.m.retrying.Blocked(true)
-				return storage // the rest of the batch failed too; the retry resumes at this entry
+		for _, outcome := range f.node.s.db.Apply(entries[len(outcomes):]) {
+			if storageErr := new(state.StorageError); errors.As(outcome.Err, &storageErr) {
+				f.node.retrying.Blocked(true)
+				return storageErr // the rest of the batch failed too; the retry resumes at this entry
 			}
-			outcomes = append(outcomes, o)
+			outcomes = append(outcomes, outcome)
 		}
 		return nil
 	})
-	f.m.retrying.Blocked(false)
-	if err := f.m.s.db.Halted(); err != nil && !haltedBefore {
-		f.m.s.log().Error("this node is read-only from now on and needs a newer version of the program", zap.Error(err))
+	f.node.retrying.Blocked(false)
+	if err := f.node.s.db.Halted(); err != nil && !haltedBefore {
+		f.node.s.log().Error("this node is read-only from now on and needs a newer version of the program", zap.Error(err))
 	}
-	f.m.s.followClusterID()
-	answers := make([]any, len(logs)) // one per entry, or raft panics
-	for i := range answers {
+	f.node.s.syncClusterIDFile()
+	results := make([]any, len(logs)) // one per entry, or raft panics
+	for i := range results {
 		if i < len(outcomes) {
-			answers[i] = outcomes[i]
+			results[i] = outcomes[i]
 		} else {
-			answers[i] = state.Outcome{Index: logs[i].Index, Err: state.ErrClosed}
+			results[i] = state.Outcome{Index: logs[i].Index, Err: state.ErrClosed}
 		}
 	}
-	return answers
+	return results
 }
 
 func entryOf(l *raft.Log) state.Entry {
@@ -74,35 +74,35 @@ func entryOf(l *raft.Log) state.Entry {
 // Snapshot implements raft.FSM. It returns an error during a storage failure, because the data directory may have been
 // deleted. Writing a snapshot would recreate the directory, and the next start would find a snapshot without a log.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
-	if f.m.ctx.Err() != nil {
+	if f.node.ctx.Err() != nil {
 		// Entries are not applied during shutdown, but raft would still count them as part of the snapshot.
 		return nil, ErrClosed
 	}
-	if err := f.m.s.storageFailure(); err != nil {
+	if err := f.node.s.storageFailure(); err != nil {
 		return nil, err
 	}
-	snap, err := f.m.s.db.BeginSnapshot()
+	snap, err := f.node.s.db.BeginSnapshot()
 	if err != nil {
 		return nil, err
 	}
-	return &fsmSnapshot{f.m, snap}, nil
+	return &fsmSnapshot{f.node, snap}, nil
 }
 
 // Restore implements raft.FSM. Raft calls it when a leader sends a snapshot.
 func (f *fsm) Restore(r io.ReadCloser) error {
-	var start bytes.Buffer
-	header, err := state.ReadSnapshotHeader(io.TeeReader(r, &start))
+	var headerBytes bytes.Buffer
+	header, err := state.ReadSnapshotHeader(io.TeeReader(r, &headerBytes))
 	// After a repair, the state is newer than the leader's snapshot, and must not move backwards.
-	if err == nil && header.Index >= f.m.s.db.Applied() {
-		err = f.m.s.db.Restore(io.MultiReader(&start, r))
+	if err == nil && header.Index >= f.node.s.db.Applied() {
+		err = f.node.s.db.Restore(io.MultiReader(&headerBytes, r))
 	}
 	if err = errors.Join(err, r.Close()); err == nil {
-		f.m.s.upkeep.snapshotTaken(header.Index)
-		f.m.s.followClusterID()
+		f.node.s.upkeep.snapshotTaken(header.Index)
+		f.node.s.syncClusterIDFile()
 		// The snapshot is already durable. The commit index is advanced only so that a later loss of the snapshot is
 		// detected.
-		if err := f.m.s.commit.Advance(f.m.s.db.Applied()); err != nil {
-			f.m.s.log().Warn("failed to record an installed snapshot", zap.Error(err))
+		if err := f.node.s.commit.Advance(f.node.s.db.Applied()); err != nil {
+			f.node.s.log().Warn("failed to record an installed snapshot", zap.Error(err))
 		}
 	}
 	return err
@@ -110,16 +110,16 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 
 // fsmSnapshot is a snapshot that has yet to be persisted.
 type fsmSnapshot struct {
-	m    *raftNode
+	node *raftNode
 	snap *state.Snapshot
 }
 
 // Persist implements raft.FSMSnapshot. It syncs the state to disk before closing sink. Once sink is closed, raft
 // deletes old log entries, so unsynced changes could no longer be replayed from the log.
-func (p *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
-	err := p.snap.Write(&stoppable{sink, p.m.ctx.Done()})
+func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
+	err := s.snap.Write(&stoppableWriter{sink, s.node.ctx.Done()})
 	if err == nil {
-		err = p.m.s.db.Sync()
+		err = s.node.s.db.Sync()
 	}
 	if err == nil {
 		err = sink.Close()
@@ -127,20 +127,20 @@ func (p *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("snapshot: %w", err), sink.Cancel())
 	}
-	p.m.s.upkeep.snapshotTaken(p.snap.Header().Index)
+	s.node.s.upkeep.snapshotTaken(s.snap.Header().Index)
 	return nil
 }
 
 // Release implements raft.FSMSnapshot.
-func (p *fsmSnapshot) Release() { p.snap.Release() }
+func (s *fsmSnapshot) Release() { s.snap.Release() }
 
-// stoppable is a writer that fails with ErrClosed once stop is closed, so that a long copy cannot delay shutdown.
-type stoppable struct {
+// stoppableWriter is a writer that fails with ErrClosed once stop is closed, so that a long copy cannot delay shutdown.
+type stoppableWriter struct {
 	w    io.Writer
 	stop <-chan struct{}
 }
 
-func (w *stoppable) Write(b []byte) (int, error) {
+func (w *stoppableWriter) Write(b []byte) (int, error) {
 	select {
 	case <-w.stop:
 		return 0, ErrClosed

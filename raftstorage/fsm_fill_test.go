@@ -48,8 +48,8 @@ func TestStoppedWhileStateFails(t *testing.T) {
 	plugged := plug(t, dir, "dirty")
 	f := machine(t, dir)
 	ctx, end := context.WithCancel(t.Context())
-	f.m.ctx, f.m.retrying = ctx, f.m.s.newRetryingStore(ctx.Done())
-	f.m.retrying.Pause = time.Hour
+	f.node.ctx, f.node.retrying = ctx, f.node.s.newRetryingStore(ctx.Done())
+	f.node.retrying.Pause = time.Hour
 	newest := last(t, f)
 	gaveUp := make(chan struct{})
 	go func() {
@@ -57,13 +57,13 @@ func TestStoppedWhileStateFails(t *testing.T) {
 		f.Apply(f.entry(t, newest-1))
 	}()
 
-	waittest.Until(t, "fail to write", func() bool { return f.m.retrying.Failed() != nil })
+	waittest.Until(t, "fail to write", func() bool { return f.node.retrying.Failed() != nil })
 	must(t, os.Remove(plugged))
 	end()
 	<-gaveUp
-	before := f.m.s.db.Applied()
+	before := f.node.s.db.Applied()
 	f.Apply(f.entry(t, newest))
-	if got := f.m.s.db.Applied(); got != before {
+	if got := f.node.s.db.Applied(); got != before {
 		t.Errorf("applied %d after %d: there is a hole", got, before)
 	}
 }
@@ -121,13 +121,13 @@ func machine(t *testing.T, dir string) *fsm {
 func (f *fsm) entry(t *testing.T, index uint64) *raft.Log {
 	t.Helper()
 	var l raft.Log
-	must(t, f.m.logs.GetLog(index, &l))
+	must(t, f.node.logs.GetLog(index, &l))
 	return &l
 }
 
 func last(t *testing.T, f *fsm) uint64 {
 	t.Helper()
-	last, err := f.m.logs.LastIndex()
+	last, err := f.node.logs.LastIndex()
 	must(t, err)
 	return last
 }
@@ -137,7 +137,7 @@ func TestFill(t *testing.T) {
 	t.Parallel()
 	f := machine(t, logOf(t, 150))
 	f.Apply(f.entry(t, last(t, f)))
-	n := &Node{store: f.m.s}
+	n := &Node{store: f.node.s}
 	if got := len(names(t, n, "service")); got != 150 {
 		t.Errorf("%d services", got)
 	}
@@ -147,13 +147,13 @@ func TestFill(t *testing.T) {
 func TestFillWithout(t *testing.T) {
 	t.Parallel()
 	f := machine(t, logOf(t, 5))
-	applied := f.m.s.db.Applied()
+	applied := f.node.s.db.Applied()
 	l := f.entry(t, last(t, f))
-	err := f.fill(l.Index + 3)
+	err := f.fillGap(l.Index + 3)
 	if err == nil || !strings.Contains(err.Error(), "neither in the log nor in a snapshot") {
 		t.Errorf("got %v", err)
 	}
-	if got := f.m.s.db.Applied(); got > l.Index {
+	if got := f.node.s.db.Applied(); got > l.Index {
 		t.Errorf("applied %d, before it was %d", got, applied)
 	}
 }

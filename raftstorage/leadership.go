@@ -23,10 +23,10 @@ func (l leader) known() bool { return l.self || l.id != "" }
 // leadership tracks the current leader and notifies waiters of changes.
 type leadership struct {
 	mu      sync.Mutex
-	now     leader
+	current leader
 	changed chan struct{} // created by get; closed and set to nil when the leader changes
 	ended   bool
-	due     due
+	target  catchUpTarget
 }
 
 // end wakes all waiters on shutdown.
@@ -46,14 +46,14 @@ func (l *leadership) hasEnded() bool {
 	return l.ended
 }
 
-func (l *leadership) set(now leader) {
+func (l *leadership) set(current leader) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if now == l.now {
+	if current == l.current {
 		return
 	}
-	l.now = now
-	l.due = due{}
+	l.current = current
+	l.target = catchUpTarget{}
 	if l.changed != nil {
 		close(l.changed)
 		l.changed = nil
@@ -67,15 +67,15 @@ func (l *leadership) get() (leader, <-chan struct{}) {
 	if l.changed == nil {
 		l.changed = make(chan struct{})
 	}
-	return l.now, l.changed
+	return l.current, l.changed
 }
 
 // wait blocks until a leader is known, ctx is done or this node is closed.
 func (l *leadership) wait(ctx context.Context) (leader, error) {
 	for {
-		now, changed := l.get()
-		if now.known() {
-			return now, nil
+		current, changed := l.get()
+		if current.known() {
+			return current, nil
 		}
 		if l.hasEnded() {
 			return leader{}, ErrClosed
@@ -93,10 +93,10 @@ var errDeposed = errors.New("leadership lost")
 
 // whileLeading returns a context that is canceled, with the cause errDeposed, once the given leader is no longer the
 // current one. Without it, an RPC to an unreachable leader would keep waiting long after a new election.
-func (l *leadership) whileLeading(ctx context.Context, of leader) (context.Context, context.CancelFunc) {
+func (l *leadership) whileLeading(ctx context.Context, expected leader) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	now, changed := l.get()
-	if now != of {
+	current, changed := l.get()
+	if current != expected {
 		cancel(errDeposed)
 	}
 	go func() {
@@ -109,11 +109,11 @@ func (l *leadership) whileLeading(ctx context.Context, of leader) (context.Conte
 	return ctx, func() { cancel(nil) }
 }
 
-// other pauses between retries. It returns as soon as the current leader differs from the given one, the timeout
-// passes, or ctx is done.
-func (l *leadership) other(ctx context.Context, than leader, timeout time.Duration) {
-	now, changed := l.get()
-	if now != than {
+// waitForChange pauses between retries. It returns as soon as the current leader differs from the given one, the
+// timeout passes, or ctx is done.
+func (l *leadership) waitForChange(ctx context.Context, previous leader, timeout time.Duration) {
+	current, changed := l.get()
+	if current != previous {
 		return
 	}
 	timer := time.NewTimer(timeout)

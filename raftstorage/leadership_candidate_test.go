@@ -22,7 +22,7 @@ func (d *slowTerms) between(logs raft.LogStore, stable raft.StableStore) (raft.L
 }
 
 func (d *slowTerms) SetUint64(key []byte, v uint64) error {
-	if bytes.Equal(key, currentTerm) && d.armed.CompareAndSwap(true, false) {
+	if bytes.Equal(key, currentTermKey) && d.armed.CompareAndSwap(true, false) {
 		close(d.begun)
 		<-d.goOn
 	}

@@ -6,8 +6,8 @@ import (
 	"fmt"
 )
 
-// due is how much of the current leader's log a follower must have applied to count as current.
-type due struct {
+// catchUpTarget is how much of the current leader's log a follower must have applied to count as current.
+type catchUpTarget struct {
 	known    bool   // the leader has told its commit index
 	index    uint64 // that index, or a later value of reported
 	reported uint64 // the leader's applied index at the last pulse
@@ -20,36 +20,36 @@ func (n *Node) Behind(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_ = until(ctx, func() bool { err = s.checkDue(); return err == nil }) // err says more than the timeout
+	_ = until(ctx, func() bool { err = s.checkCaughtUp(); return err == nil }) // err says more than the timeout
 	return err
 }
 
-func (s *store) checkDue() error {
+func (s *store) checkCaughtUp() error {
 	s.leading.mu.Lock()
-	d := s.leading.due
+	target := s.leading.target
 	s.leading.mu.Unlock()
 	switch applied := s.db.Applied(); {
 	case len(s.membership.servers()) == 1 || s.membership.leads():
 		return nil
-	case !d.known:
+	case !target.known:
 		return errors.New("this node is catching up: no leader has confirmed the commit index yet")
-	case applied < d.index:
-		return fmt.Errorf("this node is catching up: it has applied entry %d of %d", applied, d.index)
+	case applied < target.index:
+		return fmt.Errorf("this node is catching up: it has applied entry %d of %d", applied, target.index)
 	}
 	return nil
 }
 
-// askCommitIndex asks each leader that this node finds, or finds again, for its commit index, until ctx is done.
-func (s *store) askCommitIndex(ctx context.Context) {
+// trackCommitIndex asks each leader that this node finds, or finds again, for its commit index, until ctx is done.
+func (s *store) trackCommitIndex(ctx context.Context) {
 	for ctx.Err() == nil {
 		l, changed := s.leading.get()
 		if l.known() && !l.self {
 			var answer agreed
-			asking, cancel := context.WithTimeout(ctx, s.cfg.timing.propose)
-			err := s.callLeader(asking, "barrier", nil, &answer)
+			callCtx, cancel := context.WithTimeout(ctx, s.cfg.timing.propose)
+			err := s.callLeader(callCtx, "barrier", nil, &answer)
 			cancel()
 			if err != nil {
-				s.leading.other(ctx, l, s.cfg.timing.members.joinFirst)
+				s.leading.waitForChange(ctx, l, s.cfg.timing.members.joinFirst)
 				continue
 			}
 			s.leading.noteCommitted(changed, answer.Index)
@@ -66,18 +66,18 @@ func (l *leadership) noteCommitted(changed <-chan struct{}, index uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.changed == changed {
-		l.due.known = true
-		l.due.index = max(l.due.index, index)
+		l.target.known = true
+		l.target.index = max(l.target.index, index)
 	}
 }
 
 // noteApplied records the applied index of g, if that is the leader. The index becomes due only with the next pulse,
 // because healthy followers also lag briefly.
-func (l *leadership) noteApplied(g nodeInfo) {
+func (l *leadership) noteApplied(info nodeInfo) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if string(l.now.id) == g.ID {
-		l.due.index = max(l.due.index, l.due.reported)
-		l.due.reported = g.Applied
+	if string(l.current.id) == info.ID {
+		l.target.index = max(l.target.index, l.target.reported)
+		l.target.reported = info.Applied
 	}
 }

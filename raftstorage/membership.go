@@ -73,8 +73,8 @@ type host interface {
 	bootstrapAs(servers []raft.Server) error
 	dropCluster(joining string) error
 	finishRecovery(context.Context) error
-	divergence() string               // why the state must be replaced, or ""
-	repair(why string, from nodeInfo) // replaces the state with that of the leader that from names
+	divergence() string                    // why the state must be replaced, or ""
+	startRepair(why string, from nodeInfo) // replaces the state with that of the leader that from names
 	checkNoLeader(context.Context, []raft.Server) error
 	retire() // stops raft permanently; the last state is still served
 }

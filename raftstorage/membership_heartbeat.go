@@ -153,10 +153,10 @@ func (ms *membership) heard(ctx context.Context, a echo) {
 	case !a.Decided:
 		return
 	case a.Diverged != "" && ms.db.Halted() == nil:
-		ms.repair(a.Diverged, a.nodeInfo)
+		ms.startRepair(a.Diverged, a.nodeInfo)
 		return
 	case a.ReplacedBy == "" && ms.divergence() != "": // an earlier attempt may have removed this server already
-		ms.repair(ms.divergence(), a.nodeInfo)
+		ms.startRepair(ms.divergence(), a.nodeInfo)
 		return
 	}
 	c := ms.clusterConfig()

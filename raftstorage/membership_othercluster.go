@@ -72,7 +72,7 @@ func (ms *membership) followRecovery(ctx context.Context, g nodeInfo) {
 		return
 	}
 	if ms.checkNoLeader(ctx, servers) == nil {
-		ms.repair("its cluster was recovered as cluster "+g.Cluster, g)
+		ms.startRepair("its cluster was recovered as cluster "+g.Cluster, g)
 	}
 }
 

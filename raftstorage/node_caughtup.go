@@ -48,7 +48,7 @@ func (s *store) findPartial(c *Cluster) error {
 	if s.db.ClusterID() == "" && !c.bootstrapsAlone() {
 		return s.markPartial()
 	}
-	s.partial.Store(s.has(partialFile) || s.has(rebuildingFile))
+	s.partial.Store(s.hasMarker(partialFile) || s.hasMarker(rebuildingFile))
 	return nil
 }
 

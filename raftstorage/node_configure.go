@@ -195,7 +195,7 @@ func (s *store) stopMember() error {
 // and opens the cluster port if p has none.
 func (s *store) start(c *Cluster, p place) (err error) {
 	if s.pledge.Promises().Dropping {
-		err := s.emptyState()
+		err := s.clearState()
 		if err == nil {
 			err = s.finishDrop()
 		}

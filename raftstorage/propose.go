@@ -163,7 +163,7 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 		}
 		// Pause with ctx rather than with the waiting context. After an unknown outcome, retries can continue past that
 		// context's deadline, and an expired context would skip the pause.
-		s.leading.other(ctx, l, pause)
+		s.leading.waitForChange(ctx, l, pause)
 		if uncertain == nil && waiting.Err() != nil {
 			return giveUp(err)
 		}

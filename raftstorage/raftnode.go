@@ -122,7 +122,7 @@ func (s *store) startMember(c *Cluster, p place) (_ *raftNode, err error) {
 	}
 	if m.networked && !s.cfg.manual {
 		m.loop(s.membership.maintainMembership)
-		m.loop(s.askCommitIndex)
+		m.loop(s.trackCommitIndex)
 	}
 	return m, nil
 }

@@ -126,7 +126,7 @@ func (d *faultyDisk) StoreLogs(logs []*raft.Log) error {
 }
 
 func (d *faultyDisk) SetUint64(key []byte, v uint64) error {
-	if d.terms && bytes.Equal(key, currentTerm) {
+	if d.terms && bytes.Equal(key, currentTermKey) {
 		return d.StableStore.SetUint64(key, v)
 	}
 	return errors.Join(d.check(), ifNil(d.check(), func() error { return d.StableStore.SetUint64(key, v) }))
