@@ -17,15 +17,22 @@ import (
 // dropCluster deletes this server's state, log and snapshots, so that it can join another cluster. joining is that
 // cluster's ID. Raft must be stopped. If dropCluster is interrupted, the next start completes it.
 func (d *data) dropCluster(joining string) error {
-	err := d.pledge.Change(func(v *form.Promises) error { v.Dropping, v.Joining = true, joining; return nil })
+	err := d.pledge.Change(func(v *form.Promises) error {
+		v.Dropping = true
+		v.Joining = joining
+		return nil
+	})
 	if err != nil {
 		return err
 	}
 	if err := d.clearState(); err != nil {
 		// The log is still complete, so cancel the drop and stay in the current cluster.
-		return errors.Join(
-			err, d.pledge.Change(func(v *form.Promises) error { v.Dropping, v.Joining = false, ""; return nil }),
-		)
+		cancelErr := d.pledge.Change(func(v *form.Promises) error {
+			v.Dropping = false
+			v.Joining = ""
+			return nil
+		})
+		return errors.Join(err, cancelErr)
 	}
 	return d.finishDrop() // if this fails, it is retried before raft next starts
 }

@@ -82,7 +82,8 @@ func (d *data) openLog() (err error) {
 // openMemoryLog creates an empty log and snapshot store in memory.
 func (d *data) openMemoryLog() {
 	logs := raft.NewInmemStore()
-	d.logs, d.stable = logs, logs
+	d.logs = logs
+	d.stable = logs
 	d.retrying = d.newRetryingStore(d.stop)
 	d.snaps = &disk.Snapshots{SnapshotStore: raft.NewInmemSnapshotStore()}
 }

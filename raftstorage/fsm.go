@@ -29,7 +29,8 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	for i, l := range logs {
 		entries[i] = entryOf(l)
 	}
-	defer func(began time.Time) { f.node.s.cfg.Applied(time.Since(began)) }(time.Now())
+	began := time.Now()
+	defer func() { f.node.s.cfg.Applied(time.Since(began)) }()
 	haltedBefore := f.node.s.db.Halted() != nil
 	var outcomes []state.Outcome
 	f.node.retrying.Retry("write state", func() error {

@@ -20,7 +20,11 @@ func (n *Node) Behind(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_ = until(ctx, func() bool { err = s.checkCaughtUp(); return err == nil }) // err says more than the timeout
+	// The error of the last check is more informative than a timeout.
+	_ = until(ctx, func() bool {
+		err = s.checkCaughtUp()
+		return err == nil
+	})
 	return err
 }
 
