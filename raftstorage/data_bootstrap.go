@@ -26,11 +26,12 @@ func (d *data) bootstrap(address string) (raft.Configuration, error) {
 	return alone, d.bootstrapAs(alone.Servers)
 }
 
-// bootstrapAs bootstraps a cluster of these servers. Raft must not run meanwhile, see [store.restart].
+// bootstrapAs bootstraps a cluster of the given servers. Raft must be stopped; see [store.restart].
 func (d *data) bootstrapAs(servers []raft.Server) error {
 	if last, err := d.retrying.LastIndex(); err != nil || last > 0 {
 		return errors.Join(errors.New("bootstrap: a log already exists"), err)
 	}
+
 	term, err := d.retrying.GetUint64(currentTermKey)
 	if err != nil && !disk.IsAnswer(err) {
 		return fmt.Errorf("bootstrap: %w", err)
@@ -40,9 +41,11 @@ func (d *data) bootstrapAs(servers []raft.Server) error {
 			"the log is empty, but this server has been in term %d: restore the data directory from a backup", term,
 		)
 	}
+
 	if err := d.retrying.SetUint64(currentTermKey, 1); err != nil {
 		return fmt.Errorf("bootstrap: %w", err)
 	}
+
 	conf := raft.Configuration{Servers: servers}
 	entry := &raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(conf)}
 	if err := d.retrying.StoreLog(entry); err != nil {
@@ -59,6 +62,7 @@ func (d *data) checkClusterID() error {
 	if d.cfg.Memory || id == "" {
 		return d.saveClusterID()
 	}
+
 	path := d.cfg.path(clusterIDFile)
 	data, err := os.ReadFile(path)
 	switch savedID := strings.TrimSpace(string(data)); {
@@ -72,6 +76,7 @@ func (d *data) checkClusterID() error {
 	case err != nil && !errors.Is(err, os.ErrNotExist):
 		return fmt.Errorf("data directory: %w", err)
 	}
+
 	return d.saveClusterID()
 }
 
@@ -83,6 +88,7 @@ func (d *data) syncClusterIDFile() {
 		// There is no new ID to write, or checkClusterID has not verified the file yet.
 		return
 	}
+
 	if err := d.saveClusterID(); err != nil {
 		d.log().Error("failed to write the copy of the cluster ID; retrying at the next start", zap.Error(err))
 	}
@@ -98,17 +104,21 @@ func (d *data) saveClusterID() error {
 	return err
 }
 
+// writeClusterID writes the state's cluster ID, if it has one, to the cluster-id file, and removes joiningFile.
 func (d *data) writeClusterID() error {
 	if d.cfg.Memory {
 		return nil
 	}
+
 	d.clusterIDMu.Lock()
 	defer d.clusterIDMu.Unlock()
+
 	id := d.db.ClusterID()
 	defer d.savedClusterID.Store(&id) // even after an error, or syncClusterIDFile would retry for every log entry
 	if id == "" {
 		return nil
 	}
+
 	if err := errors.Join(
 		atomicfile.Write(d.cfg.path(clusterIDFile), []byte(id+"\n"), true), atomicfile.Remove(d.cfg.path(joiningFile)),
 	); err != nil {

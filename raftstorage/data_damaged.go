@@ -32,21 +32,28 @@ func (d *data) openOrSetAside(c *Cluster) error {
 	if err == nil {
 		return nil
 	}
+
 	if reportErr := d.checkSetAside(c, err); reportErr != nil {
 		return reportErr
 	}
 	if closeErr := d.closeFiles(); closeErr != nil {
 		return errors.Join(err, closeErr)
 	}
-	if d.rebuildReason == "" && !hasOtherMembers(d.cfg) { // a discarded state, like an unreadable one, says nothing about peers
+
+	// A node without peers keeps its files. A state that was discarded, like an unreadable one, cannot show that there
+	// are no peers.
+	if d.rebuildReason == "" && !hasOtherMembers(d.cfg) {
 		return err
 	}
+
 	dir, moveErr := setAside(d.cfg, time.Now())
 	if moveErr != nil {
 		return errors.Join(err, moveErr)
 	}
+
 	d.log().Error("the data directory is damaged: moving its files aside and rejoining the cluster as a new server",
 		zap.String("files", dir), zap.Error(err))
+
 	if reopenErr := d.openFiles(c); reopenErr != nil {
 		return errors.Join(reopenErr, err)
 	}
@@ -64,6 +71,7 @@ func (d *data) closeFiles() (err error) {
 		err = errors.Join(err, d.files.Close())
 		d.files = nil
 	}
+
 	err = errors.Join(err, d.commit.Close())
 	d.behindAtStart = false
 	d.upkeep.snapshotIndex.Store(0)
@@ -79,10 +87,12 @@ func (d *data) checkSetAside(c *Cluster, err error) error {
 	if !errors.As(err, &damage) || !canRejoin || isEnvironmentError(err) {
 		return err
 	}
+
 	id, readErr := os.ReadFile(d.cfg.path(clusterIDFile))
 	if readErr != nil || strings.TrimSpace(string(id)) == "" {
 		return err // without the ID, the node would not know which cluster to rejoin
 	}
+
 	if limitErr := d.checkAsideLimit(); limitErr != nil {
 		return fmt.Errorf("%w; %w", err, limitErr)
 	}
@@ -115,6 +125,7 @@ func hasOtherMembers(cfg Config) bool {
 	if err != nil {
 		return true
 	}
+
 	self, err := os.ReadFile(cfg.path(serverIDFile))
 	if err != nil {
 		return len(names) > 1 // assume that one of the names is this server's
@@ -132,10 +143,12 @@ func setAside(cfg Config, now time.Time) (dir string, err error) {
 	if err != nil {
 		return "", fmt.Errorf("data directory: %w", err)
 	}
+
 	dir = cfg.path(damagedDir + now.UTC().Format("20060102-150405.000"))
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return "", fmt.Errorf("set damaged files aside: %w", err)
 	}
+
 	move := func(names ...string) error {
 		for _, name := range names {
 			err := os.Rename(cfg.path(name), filepath.Join(dir, name))
@@ -145,9 +158,12 @@ func setAside(cfg Config, now time.Time) (dir string, err error) {
 		}
 		return atomicfile.SyncDir(cfg.Dir)
 	}
+
 	if err := move(serverIDFile); err != nil {
 		return dir, err
 	}
+
+	// Record the cluster to rejoin before the cluster-id file is moved.
 	pledge, err := form.Open(cfg.path(form.File))
 	if err != nil {
 		return dir, err
@@ -158,6 +174,7 @@ func setAside(cfg Config, now time.Time) (dir string, err error) {
 	}); err != nil {
 		return dir, err
 	}
+
 	if err := move(append(
 		[]string{disk.LogFile, disk.SnapshotDir, disk.CommitFile, rebuildingFile, repairingFile}, state.FileNames()...,
 	)...); err != nil {

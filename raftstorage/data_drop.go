@@ -25,6 +25,7 @@ func (d *data) dropCluster(joining string) error {
 	if err != nil {
 		return err
 	}
+
 	if err := d.clearState(); err != nil {
 		// The log is still complete, so cancel the drop and stay in the current cluster.
 		cancelErr := d.pledge.Change(func(v *form.Promises) error {
@@ -37,17 +38,19 @@ func (d *data) dropCluster(joining string) error {
 	return d.finishDrop() // if this fails, it is retried before raft next starts
 }
 
-// clearState replaces the state with an empty one.
+// clearState empties the state by restoring the snapshot of a new, temporary one.
 func (d *data) clearState() (err error) {
 	dir, err := os.MkdirTemp(d.cfg.Dir, "empty-")
 	if err != nil {
 		return fmt.Errorf("data directory: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+
 	empty, err := state.Open(dir, state.Options{})
 	if err != nil {
 		return err
 	}
+
 	var snapshot bytes.Buffer
 	if _, err := empty.Snapshot(&snapshot); err != nil {
 		return errors.Join(err, empty.Close())
@@ -62,9 +65,11 @@ func (d *data) finishDrop() error {
 	if err != nil {
 		return err
 	}
+
 	if err := errors.Join(d.markPartial(), d.commit.Reset()); err != nil {
 		return err
 	}
+
 	if !d.cfg.Memory {
 		if err := os.RemoveAll(d.cfg.path(disk.SnapshotDir)); err != nil {
 			return fmt.Errorf("snapshot directory: %w", err)
@@ -80,16 +85,19 @@ func (d *data) finishDrop() error {
 	} else {
 		d.snaps = &disk.Snapshots{SnapshotStore: raft.NewInmemSnapshotStore()}
 	}
+
 	if last > 0 {
 		if err := d.logs.DeleteRange(first, last); err != nil {
 			return fmt.Errorf("empty the log: %w", err)
 		}
 	}
+
 	for _, key := range [][]byte{currentTermKey, []byte("LastVoteTerm")} {
 		if err := d.stable.SetUint64(key, 0); err != nil {
 			return fmt.Errorf("empty the log: %w", err)
 		}
 	}
+
 	d.upkeep.snapshotIndex.Store(0)
 	d.upkeep.taken.Store(0)
 	return d.pledge.Change(func(v *form.Promises) error { v.Dropping = false; return nil })

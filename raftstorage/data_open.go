@@ -22,15 +22,18 @@ func (d *data) openFiles(c *Cluster) (err error) {
 		return err
 	}
 	d.removeLeftovers()
+
 	if d.pledge, err = form.Open(d.cfg.path(form.File)); err != nil {
 		return err
 	}
 	if d.commit, err = disk.ReadCommitIndex(d.cfg.dir()); err != nil {
 		return err
 	}
+
 	if err := d.resumeDrop(); err != nil {
 		return err
 	}
+
 	fresh, err := d.isFresh()
 	if err != nil {
 		return err
@@ -40,15 +43,18 @@ func (d *data) openFiles(c *Cluster) (err error) {
 		return err
 	}
 	d.setID(raft.ServerID(id))
+
 	if err := d.initDirectory(c, fresh); err != nil {
 		return err
 	}
+
 	if d.db, err = state.Open(d.cfg.Dir, state.Options{}); err != nil {
 		return err
 	}
 	if fresh && d.db.Applied() > 0 {
 		return d.logLostError()
 	}
+
 	d.rebuildReason = d.db.Rebuilt()
 	if d.rebuildReason == "" && d.db.Applied() == 0 && !fresh {
 		d.rebuildReason = "state.db was missing"
@@ -58,6 +64,7 @@ func (d *data) openFiles(c *Cluster) (err error) {
 			return err
 		}
 	}
+
 	if err := d.restoreNewestSnapshot(); err != nil {
 		return err
 	}
@@ -72,6 +79,7 @@ func (d *data) openLog() (err error) {
 	if d.files, err = disk.OpenLog(d.cfg.dir()); err != nil {
 		return err
 	}
+
 	d.logs = d.files
 	d.stable = d.files
 	d.retrying = d.newRetryingStore(d.stop)
@@ -98,6 +106,7 @@ func (d *data) removeLeftovers() {
 			err = errors.Join(err, os.RemoveAll(d.cfg.path(entry.Name())))
 		}
 	}
+
 	if err != nil {
 		d.log().Warn("failed to delete temporary files in the data directory", zap.Error(err))
 	}
@@ -109,11 +118,13 @@ func (d *data) openMemory() error {
 	if err != nil {
 		return fmt.Errorf("temporary directory: %w", err)
 	}
+
 	d.cfg.Dir = dir
 	d.openMemoryLog()
 	if d.db, err = state.Open(dir, state.Options{}); err != nil {
 		return errors.Join(err, removeMemory(dir))
 	}
+
 	d.setID(raft.ServerID(newServerID()))
 	d.pledge, err = form.Open("")
 	return err
@@ -133,6 +144,7 @@ func (d *data) newRetryingStore(stop <-chan struct{}) *disk.RetryingStore {
 	if d.cfg.faults != nil {
 		logs, stable = d.cfg.faults(logs, stable)
 	}
+
 	return disk.NewRetryingStore(disk.Options{
 		Logs: logs, Stable: stable, Logger: d.log, Pause: d.cfg.timing.retry, Stop: stop, Grown: d.logGrew,
 		Stall: d.cfg.timing.stall,
@@ -149,6 +161,7 @@ func (d *data) isFresh() (bool, error) {
 	if last > 0 {
 		return false, nil
 	}
+
 	snaps, err := d.snaps.List()
 	if err != nil {
 		return false, fmt.Errorf("list snapshots: %w", err)
@@ -160,6 +173,7 @@ func (d *data) isFresh() (bool, error) {
 	if len(snaps) > 0 && term >= snaps[0].Term {
 		return false, nil // a snapshot has replaced all of the log
 	}
+
 	_, err = os.Stat(d.cfg.path(joiningFile))
 	joining := err == nil
 	info, err := os.Stat(d.cfg.path(state.FileName))
@@ -181,7 +195,7 @@ func (d *data) logLostError() error {
 
 // initDirectory prepares a new (fresh) data directory: it either bootstraps a one-node cluster or writes joiningFile.
 // It must run before state.db is created, because isFresh reports damage if state.db exists with neither a log nor
-// joiningFile. If fresh is false, begin only removes joiningFile.
+// joiningFile. If fresh is false, it only removes joiningFile.
 func (d *data) initDirectory(c *Cluster, fresh bool) error {
 	path := d.cfg.path(joiningFile)
 	switch {
@@ -195,6 +209,7 @@ func (d *data) initDirectory(c *Cluster, fresh bool) error {
 		_, err := d.bootstrap(address)
 		return errors.Join(err, atomicfile.Remove(path))
 	}
+
 	if err := atomicfile.Write(path, nil, true); err != nil {
 		return fmt.Errorf("data directory: %w", err)
 	}
@@ -207,6 +222,7 @@ func (d *data) restoreNewestSnapshot() error {
 	if err != nil {
 		return fmt.Errorf("list snapshots: %w", err)
 	}
+
 	var problems []error
 	for _, meta := range list {
 		err := d.restoreSnapshot(meta)
@@ -217,15 +233,18 @@ func (d *data) restoreNewestSnapshot() error {
 		if state.NoSpace(err) {
 			return fmt.Errorf("no space to restore snapshot %s: %w", meta.ID, err)
 		}
+
 		d.log().Error(
 			"a snapshot cannot be used; trying the previous one", zap.String("snapshot", meta.ID), zap.Error(err),
 		)
 		d.snaps.Hide(meta.ID)
 		problems = append(problems, fmt.Errorf("snapshot %s: %w", meta.ID, err))
 	}
+
 	if len(problems) == 0 {
 		return nil
 	}
+
 	first, err := d.retrying.FirstIndex()
 	if err == nil && first == 1 {
 		return nil // the log starts at entry 1, so no snapshot is needed
@@ -242,6 +261,7 @@ func (d *data) restoreSnapshot(meta *raft.SnapshotMeta) error {
 	if d.db.Applied() >= header.Index {
 		return nil
 	}
+
 	_, r, err := d.snaps.Open(meta.ID)
 	if err != nil {
 		return err
@@ -267,6 +287,7 @@ func (d *data) checkConsistency() error {
 	if err != nil {
 		return err
 	}
+
 	snapshot := d.upkeep.snapshotIndex.Load()
 	applied := d.db.Applied()
 	switch {
@@ -283,6 +304,7 @@ func (d *data) checkConsistency() error {
 			max(last, snapshot),
 		))
 	}
+
 	for i := first; i <= last && i > 0; i++ {
 		var entry raft.Log
 		err := d.retrying.GetLog(i, &entry)
@@ -296,6 +318,7 @@ func (d *data) checkConsistency() error {
 		if entry.Index != i {
 			return d.cfg.dir().DamagedLog(fmt.Errorf("entry %d has the index %d", i, entry.Index))
 		}
+
 		if entry.Type == raft.LogCommand || entry.Type == raft.LogConfiguration {
 			d.behindAtStart = i > applied
 		}
@@ -304,6 +327,7 @@ func (d *data) checkConsistency() error {
 				return d.cfg.dir().DamagedLog(fmt.Errorf("entry %d: %w", i, err))
 			}
 		}
+
 		if i == applied && entry.Term != d.db.AppliedTerm() {
 			return disk.Damaged(fmt.Errorf(
 				"the state has entry %d of term %d and the log that of term %d: they do not belong together", i,

@@ -22,6 +22,7 @@ func (d *data) appendRecovery(id, address string) error {
 	if err != nil {
 		return err
 	}
+
 	return d.appendSoleVoterConfig(address)
 }
 
@@ -37,6 +38,7 @@ func (d *data) checkRecovering(servers []raft.Server) {
 	if alreadyAlone := len(servers) == 1 && servers[0].ID == d.id(); alreadyAlone {
 		return
 	}
+
 	d.log().Warn(
 		"a recovery was interrupted before it began; this server is still a member of its cluster",
 		zap.String("cluster", d.db.ClusterID()),
@@ -58,6 +60,8 @@ func (d *data) appendSoleVoterConfig(address string) error {
 			return fmt.Errorf("read log: %w", err)
 		}
 	}
+
+	// The new entry follows both the log and the newest snapshot, in a term above any that this server has seen.
 	snaps, err := d.snaps.List()
 	if err != nil {
 		return fmt.Errorf("list snapshots: %w", err)
@@ -67,17 +71,20 @@ func (d *data) appendSoleVoterConfig(address string) error {
 		last = max(last, snaps[0].Index)
 		term = max(term, snaps[0].Term)
 	}
+
 	storedTerm, err := d.retrying.GetUint64(currentTermKey)
 	if err != nil && !disk.IsAnswer(err) {
 		return fmt.Errorf("read log: %w", err)
 	}
 	term = max(term, storedTerm) + 1
+
 	alone := raft.Configuration{
 		Servers: []raft.Server{{Suffrage: raft.Voter, ID: d.id(), Address: raft.ServerAddress(address)}},
 	}
 	if address == "" {
 		alone.Servers[0].Address = localAddress
 	}
+
 	if err := d.retrying.SetUint64(currentTermKey, term); err != nil {
 		return fmt.Errorf("write log: %w", err)
 	}

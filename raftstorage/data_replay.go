@@ -22,8 +22,9 @@ func (rn *raftNode) recordCommit(index uint64) error {
 	if recorded, _ := rn.s.commit.Get(); index <= recorded {
 		return nil
 	}
-	// Raft can apply entries before startMember has set m.raft. Read that field only once m is stored in m.s.raftNode,
-	// which happens afterward.
+
+	// Raft can apply entries before rn.raft is set. Read that field only once rn is stored in rn.s.raftNode, which
+	// happens afterward.
 	if rn.s.raftNode.Load() == rn {
 		if rn.s.isSoleVoter(raft.Configuration{Servers: rn.servers()}) {
 			return nil
@@ -51,10 +52,12 @@ func (d *data) replay() error {
 		return err
 	}
 	last = max(last, d.upkeep.snapshotIndex.Load())
+
 	committed, err := d.lastAsSoleVoter(last)
 	if err != nil {
 		return err
 	}
+
 	recorded, known := d.commit.Get()
 	if recorded > last { // the log or a snapshot has lost entries
 		recorded = 0
@@ -63,6 +66,7 @@ func (d *data) replay() error {
 			return err
 		}
 	}
+
 	if !known && committed < last && d.hasMarker(rebuildingFile) {
 		d.log().Error(
 			"the commit index is missing or does not match the log; serving nothing until this node has caught up with a leader",
@@ -72,6 +76,7 @@ func (d *data) replay() error {
 			os.Rename(d.cfg.path(rebuildingFile), d.cfg.path(partialFile)), atomicfile.SyncDir(d.cfg.Dir),
 		)
 	}
+
 	committed = max(committed, recorded)
 	if err = d.applyLog(committed, applyBatchSize); state.NoSpace(err) {
 		// A full disk has only the space that the discarded state took. A transaction needs room for a copy of each
@@ -82,6 +87,7 @@ func (d *data) replay() error {
 		d.log().Error("failed to apply the committed log entries", zap.Error(err))
 		return nil // not fatal: raft delivers the entries again once it runs
 	}
+
 	d.behindAtStart = d.behindAtStart && recorded < last
 	// Earlier releases did not write the commit index, so record at least the applied index.
 	if err := d.commit.Advance(d.db.Applied()); err != nil && !state.NoSpace(err) {
@@ -97,11 +103,13 @@ func (d *data) lastAsSoleVoter(last uint64) (index uint64, err error) {
 	if err != nil {
 		return 0, fmt.Errorf("list snapshots: %w", err)
 	}
+
 	snapshot := d.upkeep.snapshotIndex.Load()
 	sole := len(snaps) > 0 && d.isSoleVoter(snaps[0].Configuration)
 	if sole {
 		index = snapshot
 	}
+
 	err = disk.Safely(func() error { // raft panics on a configuration that it cannot decode
 		for i := snapshot + 1; i <= last; i++ {
 			var entry raft.Log
@@ -117,6 +125,7 @@ func (d *data) lastAsSoleVoter(last uint64) (index uint64, err error) {
 		}
 		return nil
 	})
+
 	if err != nil {
 		return 0, d.cfg.dir().DamagedLog(err)
 	}
@@ -137,6 +146,7 @@ func (d *data) applyLog(last uint64, batchSize int) error {
 		if len(batch) == 0 || (len(batch) < batchSize && i < last) {
 			continue
 		}
+
 		// Checking the last outcome is enough: a failure of this node, such as a disk error, also fails all later
 		// entries of the batch.
 		if err := d.db.Apply(batch)[len(batch)-1].Err; isLocal(err) {

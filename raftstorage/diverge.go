@@ -25,7 +25,8 @@ type entryID struct {
 	Appended int64 `json:"appended,omitempty"`
 }
 
-// collides reports whether two entries of one index differ although raft would take them for the same.
+// collides reports whether two entries at the same index differ, although raft would treat them as equal because their
+// terms match.
 func (e entryID) collides(other entryID) bool {
 	known := e.Appended != 0 && other.Appended != 0
 	return known && e.Term == other.Term && e.Appended != other.Appended
@@ -38,6 +39,7 @@ func (rn *raftNode) entryAt(index uint64) entryID {
 	if disk.Safely(func() error { return rn.retrying.Logs.GetLog(index, &entry) }) != nil {
 		return entryID{}
 	}
+
 	id := entryID{Index: index, Term: entry.Term}
 	if !entry.AppendedAt.IsZero() {
 		id.Appended = entry.AppendedAt.UnixNano()
@@ -63,17 +65,19 @@ func (rn *raftNode) lacks(e entryID) bool {
 	return ours.Term != e.Term || ours.collides(e)
 }
 
-// findConflict says why this server cannot lead g in term, or returns "". Unless a disk has forgotten something, a
-// server that has a conflict could not win or keep that term anyway.
+// findConflict says why this server cannot lead member in term, or returns "". Unless a disk has lost data, a server
+// that has a conflict could not win or keep that term anyway.
 func (rn *raftNode) findConflict(member nodeInfo, term uint64) string {
 	if e := member.AppliedEntry; rn.lacks(e) {
 		return fmt.Sprintf("it has applied entry %d of term %d, which server %s lacks", e.Index, e.Term, rn.s.id())
 	}
+
 	// Raft overwrites unapplied entries by itself, but only if their terms differ from the leader's.
 	e := member.LastEntry
 	if rn.entryAt(e.Index).collides(e) || (e.Term == term && rn.lacks(e)) {
 		return fmt.Sprintf("its entry %d is from another leader of term %d", e.Index, e.Term)
 	}
+
 	for _, start := range member.TermStarts {
 		if rn.logView().reusesTerm(start) {
 			return fmt.Sprintf("its entry %d is from another leader of term %d", start.Index, start.Term)
@@ -84,7 +88,7 @@ func (rn *raftNode) findConflict(member nodeInfo, term uint64) string {
 
 // mayLead implements [wire.Options.MayLead]. A server that it rejects has no leader, and so fails its probes.
 func (rn *raftNode) mayLead(address raft.ServerAddress, term uint64) error {
-	if rn.s.raftNode.Load() != rn { // m.raft may not be set yet
+	if rn.s.raftNode.Load() != rn { // rn.raft may not be set yet
 		return errors.New("raft is still starting")
 	}
 	if !rn.s.membership.ownsID(rn.ctx) {
@@ -93,6 +97,7 @@ func (rn *raftNode) mayLead(address raft.ServerAddress, term uint64) error {
 	if why := rn.s.divergence(); why != "" {
 		return fmt.Errorf("this node has diverged: %s", why)
 	}
+
 	member, err := rn.s.membership.ask(rn.ctx, string(address))
 	if err != nil {
 		return err
@@ -103,9 +108,9 @@ func (rn *raftNode) mayLead(address raft.ServerAddress, term uint64) error {
 	return nil
 }
 
-// confirmConflict returns a member's conflict with this leader, if a quorum is on the leader's side. A leader that has
-// been deposed without knowing it lacks entries too. The proof is a committed entry, because raft's VerifyLeader also
-// counts non-voters.
+// confirmConflict returns the reason why a member's log conflicts with this leader's, or "". It reports a conflict only
+// after a quorum has confirmed the leadership, because a leader that has been deposed without knowing it also lacks
+// entries. It confirms by committing an entry, since raft's VerifyLeader also counts non-voters.
 func (rn *raftNode) confirmConflict(ctx context.Context, member nodeInfo) string {
 	term := rn.raft.CurrentTerm()
 	why := rn.findConflict(member, term)

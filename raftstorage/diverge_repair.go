@@ -48,16 +48,19 @@ func (s *store) resumeRepair() {
 	}
 }
 
-// startRepair starts an attempt to rejoin through the leader that from names, unless one is running.
+// startRepair starts an attempt to rejoin the cluster in the background, unless one is running. from is a member's
+// status report, which names the leader.
 func (s *store) startRepair(why string, from nodeInfo) {
 	if !s.repairs.running.CompareAndSwap(false, true) {
 		return
 	}
+
 	if s.repairs.needed.Swap(&why) == nil {
 		s.log().Error(
 			"this node's state has diverged from the cluster; rejoining as a new server", zap.String("reason", why),
 		)
 	}
+
 	ctx := s.raftNode.Load().ctx
 	s.later(func() {
 		defer s.repairs.running.Store(false)
@@ -73,8 +76,10 @@ func (s *store) rejoin(ctx context.Context, from nodeInfo) error {
 	if err := s.checkAsideLimit(); err != nil {
 		return s.abandonRepair(err)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.timing.open)
 	defer cancel()
+
 	// Leave first. The leader refuses if its quorum needs this server, which can never vote again without its files.
 	if from.Cluster == s.db.ClusterID() {
 		err := s.call(ctx, from.LeaderAddress, "remove", removal{ID: string(s.id())}, nil)
@@ -85,15 +90,18 @@ func (s *store) rejoin(ctx context.Context, from nodeInfo) error {
 			return fmt.Errorf("data directory: %w", err)
 		}
 	}
+
 	f, err := os.CreateTemp(s.cfg.Dir, "resync-*")
 	if err != nil {
 		return fmt.Errorf("data directory: %w", err)
 	}
 	defer func() { _ = errors.Join(f.Close(), os.Remove(f.Name())) }() // only a temporary file
+
 	header, err := s.fetchState(ctx, from, f)
 	if err != nil {
 		return fmt.Errorf("fetch the leader's state: %w", err)
 	}
+
 	peers := s.membership.places([]string{from.LeaderAddress})
 	return s.restart(func() error {
 		s.abandon(s.place, place{}) // the port's certificate names the old server
@@ -114,20 +122,23 @@ func (s *store) abandonRepair(err error) error {
 	return err
 }
 
-// fetchState writes the state of the leader that from names to f, verifies it, and rewinds f.
+// fetchState downloads the state of the leader at from.LeaderAddress to f, verifies it, and rewinds f.
 func (s *store) fetchState(ctx context.Context, from nodeInfo, f *os.File) (header state.SnapshotHeader, err error) {
 	if err := s.call(ctx, from.LeaderAddress, "snapshot", nil, f); err != nil {
 		return header, err
 	}
+
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return header, err
 	}
 	if header, err = state.VerifySnapshot(f); err != nil {
 		return header, err
 	}
+
 	if header.ClusterID != from.Cluster {
 		return header, fmt.Errorf("it is of cluster %s instead of %s", header.ClusterID, from.Cluster)
 	}
+
 	_, err = f.Seek(0, io.SeekStart)
 	return header, err
 }
@@ -136,6 +147,7 @@ func (s *store) fetchState(ctx context.Context, from nodeInfo, f *os.File) (head
 // log arrives, the entries that the state contains are skipped.
 func (s *store) resetAsNewServer(header state.SnapshotHeader, r io.Reader) error {
 	summary := "this node rejoined as a new server, because " + s.divergence()
+
 	if s.cfg.Memory {
 		s.openMemoryLog()
 		s.setID(raft.ServerID(newServerID()))
@@ -146,12 +158,14 @@ func (s *store) resetAsNewServer(header state.SnapshotHeader, r io.Reader) error
 		}
 		summary += "; its files are in " + dir
 	}
+
 	s.upkeep.snapshotIndex.Store(0)
 	s.upkeep.taken.Store(0)
 	s.completed.Store(0)
 	if err := s.db.Restore(r); err != nil {
 		return err
 	}
+
 	s.log().Warn(summary)
 	s.repairs.done.Store(&summary)
 	s.repairs.index.Store(header.Index)
@@ -165,12 +179,14 @@ func (d *data) replaceFiles(header state.SnapshotHeader) (dir string, err error)
 	if dir, err = setAside(d.cfg, time.Now()); err != nil {
 		return "", err
 	}
+
 	if err := errors.Join(d.files.Close(), d.commit.Reset()); err != nil {
 		return "", err
 	}
 	if err := d.openLog(); err != nil {
 		return "", err
 	}
+
 	err = d.pledge.Change(func(v *form.Promises) error {
 		*v = form.Promises{Joining: header.ClusterID}
 		return nil
@@ -178,11 +194,13 @@ func (d *data) replaceFiles(header state.SnapshotHeader) (dir string, err error)
 	if err != nil {
 		return "", err
 	}
+
 	id, err := serverID(d.cfg, true)
 	if err != nil {
 		return "", err
 	}
 	d.setID(raft.ServerID(id))
+
 	// After a crash, this index keeps the node from serving a state that it has rebuilt from only a part of the log.
 	return dir, d.commit.Advance(header.Index)
 }
@@ -201,6 +219,7 @@ func (s *store) serveSnapshot(ctx context.Context, from peer.Identity, r *http.R
 	if _, err := s.serveBarrier(ctx, from, r); err != nil {
 		return nil, err
 	}
+
 	snap, err := s.db.BeginSnapshot()
 	if err != nil {
 		return nil, err

@@ -29,6 +29,7 @@ func (l logView) firstAfter(index, term uint64) entryID {
 	if index >= l.last || l.at(l.last).Term < term {
 		return entryID{}
 	}
+
 	low := index + 1
 	high := l.last
 	for low < high {
@@ -62,6 +63,7 @@ func (l logView) reusesTerm(e entryID) bool {
 	if ours.Index == 0 || ours.Term >= e.Term {
 		return ours.collides(e)
 	}
+
 	// A term starts at the same index in every log, unless it has had two leaders.
 	return l.firstAfter(e.Index, e.Term).Term == e.Term
 }

@@ -29,9 +29,11 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	for i, l := range logs {
 		entries[i] = entryOf(l)
 	}
+
 	began := time.Now()
 	defer func() { f.node.s.cfg.Applied(time.Since(began)) }()
 	haltedBefore := f.node.s.db.Halted() != nil
+
 	var outcomes []state.Outcome
 	f.node.retrying.Retry("write state", func() error {
 		if f.node.ctx.Err() != nil {
@@ -43,6 +45,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		if err := f.fillGap(entries[0].Index); err != nil {
 			return err
 		}
+
 		for _, outcome := range f.node.s.db.Apply(entries[len(outcomes):]) {
 			if storageErr := new(state.StorageError); errors.As(outcome.Err, &storageErr) {
 				f.node.retrying.Blocked(true)
@@ -53,11 +56,14 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		return nil
 	})
 	f.node.retrying.Blocked(false)
+
 	if err := f.node.s.db.Halted(); err != nil && !haltedBefore {
 		f.node.s.log().Error("this node is read-only from now on and needs a newer version of the program", zap.Error(err))
 	}
 	f.node.s.syncClusterIDFile()
-	results := make([]any, len(logs)) // one per entry, or raft panics
+
+	// Raft panics unless there is one result for each entry. Entries that were not applied get ErrClosed.
+	results := make([]any, len(logs))
 	for i := range results {
 		if i < len(outcomes) {
 			results[i] = outcomes[i]
@@ -82,6 +88,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if err := f.node.s.storageFailure(); err != nil {
 		return nil, err
 	}
+
 	snap, err := f.node.s.db.BeginSnapshot()
 	if err != nil {
 		return nil, err
@@ -91,15 +98,18 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 
 // Restore implements raft.FSM. Raft calls it when a leader sends a snapshot.
 func (f *fsm) Restore(r io.ReadCloser) error {
+	// Reading the header consumes the start of the stream, so keep a copy for Restore.
 	var headerBytes bytes.Buffer
 	header, err := state.ReadSnapshotHeader(io.TeeReader(r, &headerBytes))
 	// After a repair, the state is newer than the leader's snapshot, and must not move backwards.
 	if err == nil && header.Index >= f.node.s.db.Applied() {
 		err = f.node.s.db.Restore(io.MultiReader(&headerBytes, r))
 	}
+
 	if err = errors.Join(err, r.Close()); err == nil {
 		f.node.s.upkeep.snapshotTaken(header.Index)
 		f.node.s.syncClusterIDFile()
+
 		// The snapshot is already durable. The commit index is advanced only so that a later loss of the snapshot is
 		// detected.
 		if err := f.node.s.commit.Advance(f.node.s.db.Applied()); err != nil {
@@ -128,6 +138,7 @@ func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("snapshot: %w", err), sink.Cancel())
 	}
+
 	s.node.s.upkeep.snapshotTaken(s.snap.Header().Index)
 	return nil
 }

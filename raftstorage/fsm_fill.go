@@ -10,7 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// applyBatchSize is how many entries fsm.fill and data.applyLog read from the log and apply at once.
+// applyBatchSize is how many entries fsm.fillGap and data.applyLog read from the log and apply at once.
 const applyBatchSize = 64
 
 // fillGap applies any commands that raft skipped between the applied index and the given index. A gap usually holds
@@ -21,6 +21,7 @@ func (f *fsm) fillGap(before uint64) error {
 	if db.Halted() != nil {
 		return nil // a halted state applies nothing
 	}
+
 	var missing []state.Entry
 	for i := db.Applied() + 1; i < before; i++ {
 		var entry raft.Log
@@ -33,6 +34,7 @@ func (f *fsm) fillGap(before uint64) error {
 		case err != nil:
 			return err
 		}
+
 		if entry.Type == raft.LogCommand {
 			missing = append(missing, state.Entry{Index: entry.Index, Term: entry.Term, Data: entry.Data})
 		}
@@ -47,12 +49,13 @@ func (f *fsm) fillGap(before uint64) error {
 }
 
 // skipSnapshotted handles an entry that is missing from the log. If the newest snapshot includes the entry and has been
-// applied, covered returns the snapshot's last index. Otherwise it returns an error.
+// applied, it returns the snapshot's last index. Otherwise it returns an error.
 func (f *fsm) skipSnapshotted(index uint64) (uint64, error) {
 	snaps, err := f.node.s.snaps.List()
 	if err != nil {
 		return 0, fmt.Errorf("list snapshots: %w", err)
 	}
+
 	if len(snaps) > 0 && snaps[0].Index >= index {
 		header, err := f.node.s.snaps.Header(snaps[0].ID)
 		if err != nil {
@@ -62,17 +65,21 @@ func (f *fsm) skipSnapshotted(index uint64) (uint64, error) {
 			return snaps[0].Index, nil
 		}
 	}
+
 	return 0, fmt.Errorf("entry %d is missing: the state ends at %d, and it is neither in the log nor in a snapshot; "+
 		"restart this node, and if that does not help, delete its data directory and let it join again", index,
 		f.node.s.db.Applied())
 }
 
+// applyMissing applies entries that raft has skipped. It returns only storage errors.
 func (f *fsm) applyMissing(entries []state.Entry) error {
 	if len(entries) == 0 {
 		return nil
 	}
+
 	f.node.s.log().Warn("applying log entries that were skipped",
 		zap.Uint64("first", entries[0].Index), zap.Uint64("last", entries[len(entries)-1].Index))
+
 	for _, o := range f.node.s.db.Apply(entries) {
 		if storageErr := new(state.StorageError); errors.As(o.Err, &storageErr) {
 			return storageErr

@@ -46,12 +46,14 @@ func (l *leadership) hasEnded() bool {
 	return l.ended
 }
 
+// set records the current leader. If that is a change, it resets the catch-up target and wakes all waiters.
 func (l *leadership) set(current leader) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if current == l.current {
 		return
 	}
+
 	l.current = current
 	l.target = catchUpTarget{}
 	if l.changed != nil {
@@ -80,6 +82,7 @@ func (l *leadership) wait(ctx context.Context) (leader, error) {
 		if l.hasEnded() {
 			return leader{}, ErrClosed
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -99,6 +102,7 @@ func (l *leadership) whileLeading(ctx context.Context, expected leader) (context
 	if current != expected {
 		cancel(errDeposed)
 	}
+
 	go func() {
 		select {
 		case <-changed:
@@ -116,6 +120,7 @@ func (l *leadership) waitForChange(ctx context.Context, previous leader, timeout
 	if current != previous {
 		return
 	}
+
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	select {

@@ -8,18 +8,20 @@ import (
 
 // catchUpTarget is how much of the current leader's log a follower must have applied to count as current.
 type catchUpTarget struct {
-	known    bool   // the leader has told its commit index
-	index    uint64 // that index, or a later value of reported
-	reported uint64 // the leader's applied index at the last pulse
+	known    bool   // the leader has reported its commit index
+	index    uint64 // the commit index, or an earlier value of reported if that is higher
+	reported uint64 // the leader's applied index at the last pulse (periodic status report)
 }
 
-// Behind returns an error unless this node has applied what was committed when it found its leader, and what that
-// leader had applied at the last pulse but one. It waits for that until ctx is done, and makes no network calls.
+// Behind returns an error unless this node has applied everything that was committed when it found its leader, and
+// everything that the leader had applied at the second-to-last pulse (periodic status report). It waits for that until
+// ctx is done, and makes no network calls.
 func (n *Node) Behind(ctx context.Context) error {
 	s, err := n.current()
 	if err != nil {
 		return err
 	}
+
 	// The error of the last check is more informative than a timeout.
 	_ = until(ctx, func() bool {
 		err = s.checkCaughtUp()
@@ -28,10 +30,12 @@ func (n *Node) Behind(ctx context.Context) error {
 	return err
 }
 
+// checkCaughtUp returns an error if this node is a follower that has not reached its [catchUpTarget].
 func (s *store) checkCaughtUp() error {
 	s.leading.mu.Lock()
 	target := s.leading.target
 	s.leading.mu.Unlock()
+
 	switch applied := s.db.Applied(); {
 	case len(s.membership.servers()) == 1 || s.membership.leads():
 		return nil
@@ -43,7 +47,7 @@ func (s *store) checkCaughtUp() error {
 	return nil
 }
 
-// trackCommitIndex asks each leader that this node finds, or finds again, for its commit index, until ctx is done.
+// trackCommitIndex asks the leader for its commit index whenever this node finds a leader, until ctx is done.
 func (s *store) trackCommitIndex(ctx context.Context) {
 	for ctx.Err() == nil {
 		l, changed := s.leading.get()
@@ -58,6 +62,7 @@ func (s *store) trackCommitIndex(ctx context.Context) {
 			}
 			s.leading.noteCommitted(changed, answer.Index)
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -65,7 +70,8 @@ func (s *store) trackCommitIndex(ctx context.Context) {
 	}
 }
 
-// noteCommitted makes index due, unless the leader has changed since [leadership.get] returned the channel.
+// noteCommitted raises the catch-up target to index, unless the leader has changed since [leadership.get] returned the
+// channel.
 func (l *leadership) noteCommitted(changed <-chan struct{}, index uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -75,8 +81,8 @@ func (l *leadership) noteCommitted(changed <-chan struct{}, index uint64) {
 	}
 }
 
-// noteApplied records the applied index of g, if that is the leader. The index becomes due only with the next pulse,
-// because healthy followers also lag briefly.
+// noteApplied records the applied index in a status report, if it comes from the leader. The index becomes the catch-up
+// target only with the next report, because healthy followers also lag briefly.
 func (l *leadership) noteApplied(info nodeInfo) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
