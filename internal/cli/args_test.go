@@ -22,7 +22,7 @@ func FuzzArgs(f *testing.F) {
 		f.Add(seed)
 	}
 
-	s := Program{}.start()
+	s := Program{}.newCommands()
 	f.Fuzz(func(t *testing.T, line string) {
 		pairs, positional, err := parseArgs(strings.Fields(line))
 		if err != nil {

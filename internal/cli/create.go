@@ -51,7 +51,7 @@ func runCreate(ctx context.Context, s *commands, client *adminclient.Client, in 
 		return in.withHint(err)
 	}
 
-	if note := replaced(in.kind, in.key(), before, written.Object); note != "" {
+	if note := describeReplacement(in.kind, in.key(), before, written.Object); note != "" {
 		fmt.Fprintln(s.Stderr, note)
 	}
 	s.Warn(written.Warnings...)
@@ -73,7 +73,7 @@ func createIfAbsent(ctx context.Context, s *commands, client *adminclient.Client
 		if err != nil {
 			return err
 		}
-		return s.Print(in.kind, withoutFiles(in.kind, stored))
+		return s.Print(in.kind, withoutSource(in.kind, stored))
 	}
 	if err != nil {
 		return in.withHint(err)

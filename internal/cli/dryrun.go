@@ -33,7 +33,7 @@ func (s *commands) dryRun(ctx context.Context, cmd *cobra.Command, client *admin
 	for batch := range slices.Chunk(ops, divide.MaxOperations) {
 		effects, err := client.Plan(ctx, batch)
 		if err != nil {
-			return withLinked(ctx, client, in.key(), err)
+			return withLinkedNames(ctx, client, in.key(), err)
 		}
 		s.Warn(effects.Warnings...)
 		applied.Index = effects.Index
@@ -53,11 +53,11 @@ func (s *commands) dryRun(ctx context.Context, cmd *cobra.Command, client *admin
 func setOperations(
 	ctx context.Context, _ *commands, client *adminclient.Client, in *input,
 ) ([]adminclient.Operation, error) {
-	before, version, err := in.stored(ctx, client)
+	before, version, err := in.fetchStored(ctx, client)
 	if err != nil {
 		return nil, err
 	}
-	body, err := in.over(before)
+	body, err := in.mergeInto(before)
 	if err != nil {
 		return nil, err
 	}

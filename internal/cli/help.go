@@ -27,7 +27,7 @@ func usageSuffix(kind *resource.Kind, allowed, required []string) string {
 
 // verbSummary returns the one-line description of a verb for a kind.
 func verbSummary(kind *resource.Kind, v verb) string {
-	if !v.several {
+	if !v.onScope {
 		return fmt.Sprintf(v.short, kind.Name)
 	}
 
@@ -48,7 +48,7 @@ func examplesOf(kind *resource.Kind, v verb) []string {
 	switch {
 	case len(lines) > 0:
 		return lines
-	case v.several:
+	case v.onScope:
 		return []string{"-o table"}
 	}
 

@@ -86,7 +86,7 @@ func (s *commands) readPairs(kind *resource.Kind, pairs []pair, allowed []string
 	}
 
 	for _, p := range pairs {
-		deduce(in, p)
+		deduceFromExtension(in, p)
 	}
 	return in, nil
 }

@@ -24,20 +24,20 @@ type verb struct {
 	short   string
 	// fields are those that may be given, and those of them that must be.
 	fields func(*resource.Kind) (allowed, required []string)
-	// several tells that it is about all resources of a scope, and not about one.
-	several bool
+	// onScope tells that it is about all resources of a scope, and not about one.
+	onScope bool
 	run     func(context.Context, *commands, *adminclient.Client, *input) error
 }
 
-// showing is the verb that shows one resource.
-const showing = "get"
+// getVerb is the verb that shows one resource.
+const getVerb = "get"
 
 var verbs = []verb{
 	{"create", []string{"mk", "put"}, "Create or replace a %s", everyField, false, runCreate},
-	{"set", nil, "Update selected fields of a %s", settable, false, runSet},
+	{"set", nil, "Update selected fields of a %s", settableFields, false, runSet},
 	{"delete", []string{"rm"}, "Delete a %s", keyFields, false, runDelete},
 	{"list", []string{"ls"}, "List the %s", scopeFields, true, runList},
-	{showing, nil, "Show a %s", keyFields, false, runGet},
+	{getVerb, nil, "Show a %s", keyFields, false, runGet},
 }
 
 func everyField(k *resource.Kind) (allowed, required []string) {
@@ -50,8 +50,8 @@ func everyField(k *resource.Kind) (allowed, required []string) {
 	return allowed, required
 }
 
-// settable are all fields; only the key is required.
-func settable(k *resource.Kind) (allowed, required []string) {
+// settableFields are all fields; only the key is required.
+func settableFields(k *resource.Kind) (allowed, required []string) {
 	allowed, _ = everyField(k)
 	_, required = keyFields(k)
 	return allowed, required
@@ -68,9 +68,9 @@ func keyFields(k *resource.Kind) (allowed, required []string) {
 }
 
 func scopeFields(k *resource.Kind) (allowed, required []string) {
-	last := k.KeyFields()[len(k.KeyFields())-1]
+	nameField := k.KeyFields()[len(k.KeyFields())-1]
 	all, needed := keyFields(k)
-	return without(all, last), without(needed, last)
+	return without(all, nameField), without(needed, nameField)
 }
 
 func without(words []string, word string) []string {
@@ -96,10 +96,10 @@ func (s *commands) nounCommands() []*cobra.Command {
 			noun.AddCommand(s.verbCommand(kind, v))
 		}
 		if kind.Name == "service" {
-			noun.AddCommand(s.verbCommand(kind, subresource("health", "Show the upstream health of a %s")))
+			noun.AddCommand(s.verbCommand(kind, subresourceVerb("health", "Show the upstream health of a %s")))
 		}
 		if kind.Name == "domain" {
-			noun.AddCommand(s.verbCommand(kind, subresource("status", "Show the certificates of a %s")))
+			noun.AddCommand(s.verbCommand(kind, subresourceVerb("status", "Show the certificates of a %s")))
 		}
 		if kind.Name == "consumer" {
 			noun.AddCommand(s.usageCommand(kind))
@@ -113,9 +113,9 @@ func (s *commands) nounCommands() []*cobra.Command {
 func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 	allowed, required := v.fields(kind)
 	var dryRun bool
-	var shown *resource.Kind // what the output may be the source of
-	if v.name == showing {
-		shown = kind
+	var sourceKind *resource.Kind // what the output may be the source of
+	if v.name == getVerb {
+		sourceKind = kind
 	}
 	cmd := &cobra.Command{
 		Use:     v.name + usageSuffix(kind, allowed, required),
@@ -132,7 +132,7 @@ func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 			if err := in.require(s.requiredKeys(kind, required)); err != nil {
 				return err
 			}
-			if !v.several {
+			if !v.onScope {
 				if err := in.checkOneNamespace(); err != nil {
 					return err
 				}
@@ -141,7 +141,7 @@ func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 				s.warnAboutScope(in)
 			}
 			printsValue := s.Flags.Output == session.FormatValue && v.name == "create" && in.needsValue()
-			if err := s.CheckOutput(shown); err != nil && !printsValue {
+			if err := s.CheckOutput(sourceKind); err != nil && !printsValue {
 				return err
 			}
 			client, err := s.Client(cmd.Flags().Changed)
@@ -187,18 +187,18 @@ func runDelete(ctx context.Context, s *commands, client *adminclient.Client, in 
 	if s.all {
 		return deleteAll(ctx, client, in)
 	}
-	return withLinked(ctx, client, in.key(), client.Delete(ctx, in.key(), adminclient.Condition{}))
+	return withLinkedNames(ctx, client, in.key(), client.Delete(ctx, in.key(), adminclient.Condition{}))
 }
 
 func runList(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
 	if in.kind.Scope == resource.InCollection {
 		return listDocuments(ctx, s, client, in)
 	}
-	var within []string
+	var scope []string
 	for _, name := range without(in.kind.KeyFields(), in.kind.KeyFields()[len(in.kind.KeyFields())-1]) {
-		within = append(within, in.stringValue(name))
+		scope = append(scope, in.stringValue(name))
 	}
-	data, err := client.List(ctx, in.kind, within...)
+	data, err := client.List(ctx, in.kind, scope...)
 	if err != nil {
 		return err
 	}
@@ -213,8 +213,8 @@ func runGet(ctx context.Context, s *commands, client *adminclient.Client, in *in
 	return s.printStored(ctx, client, in, data)
 }
 
-// subresource returns the verb that shows a subresource, such as the health of a service.
-func subresource(name, short string) verb {
+// subresourceVerb returns the verb that shows a subresource, such as the health of a service.
+func subresourceVerb(name, short string) verb {
 	return verb{name, nil, short, keyFields, false, func(
 		ctx context.Context, s *commands, client *adminclient.Client, in *input,
 	) error {
@@ -229,18 +229,18 @@ func subresource(name, short string) verb {
 // maxLinked is how many resources an error names that stand in the way.
 const maxLinked = 5
 
-// withLinked completes the error of a server that "routes [are] still linked" to a resource: it names them.
-func withLinked(ctx context.Context, client *adminclient.Client, key resource.Key, err error) error {
+// withLinkedNames completes the error of a server that "routes [are] still linked" to a resource: it names them.
+func withLinkedNames(ctx context.Context, client *adminclient.Client, key resource.Key, err error) error {
 	if resource.CodeOf(err) != resource.InUse {
 		return err
 	}
-	at := slices.IndexFunc(resource.All, func(k *resource.Kind) bool {
+	kindIndex := slices.IndexFunc(resource.All, func(k *resource.Kind) bool {
 		return k.Scope != resource.InCollection && strings.HasSuffix(err.Error(), " "+k.Plural+" still linked")
 	})
-	if at < 0 {
+	if kindIndex < 0 {
 		return err
 	}
-	kind := resource.All[at]
+	kind := resource.All[kindIndex]
 	var names []string
 	// what cannot be read is not named
 	_ = plan.EachOf(ctx, client.Untraced(), kind, cmp.Or(key.Namespace, key.Name), func(data json.RawMessage) error {

@@ -29,7 +29,7 @@ func (s *commands) policyCommand() *cobra.Command {
 			Example: "  " + s.Name + " policy list",
 			Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 			RunE: func(cmd *cobra.Command, _ []string) error {
-				return s.askPolicies(cmd, func(all []policyinfo.Policy) (any, string, error) {
+				return s.printPolicies(cmd, func(all []policyinfo.Policy) (any, string, error) {
 					return all, policyList(all), nil
 				})
 			},
@@ -39,7 +39,7 @@ func (s *commands) policyCommand() *cobra.Command {
 			Example: "  " + s.Name + " policy show cors",
 			Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 			RunE: func(cmd *cobra.Command, args []string) error {
-				return s.askPolicies(cmd, func(all []policyinfo.Policy) (any, string, error) {
+				return s.printPolicies(cmd, func(all []policyinfo.Policy) (any, string, error) {
 					names := make([]string, len(all))
 					for i, p := range all {
 						names[i] = p.Name
@@ -59,16 +59,16 @@ func (s *commands) policyCommand() *cobra.Command {
 	return policies
 }
 
-// askPolicies asks the server for its policies, and prints what choose makes of them: a text for people, or data
+// printPolicies asks the server for its policies, and prints what choose makes of them: a text for people, or data
 // as -o asks for.
-func (s *commands) askPolicies(
-	cmd *cobra.Command, choose func([]policyinfo.Policy) (data any, text string, err error),
+func (s *commands) printPolicies(
+	cmd *cobra.Command, format func([]policyinfo.Policy) (data any, text string, err error),
 ) error {
 	return s.Call(
 		cmd,
 		adminclient.Get(nil, "api", "v1", "policy"),
 		s.Last(session.Decoded(func(all []policyinfo.Policy) error {
-			chosen, text, err := choose(all)
+			chosen, text, err := format(all)
 			if err != nil {
 				return err
 			}
@@ -85,8 +85,8 @@ func (s *commands) askPolicies(
 func policyList(all []policyinfo.Policy) string {
 	return display.Tabbed(func(w *tabwriter.Writer) {
 		for _, p := range all {
-			first, _, _ := strings.Cut(p.Help, ". ")
-			fmt.Fprintf(w, "%s\t%s\n", display.Line(p.Name), display.Line(strings.TrimSuffix(first, ".")))
+			firstSentence, _, _ := strings.Cut(p.Help, ". ")
+			fmt.Fprintf(w, "%s\t%s\n", display.Line(p.Name), display.Line(strings.TrimSuffix(firstSentence, ".")))
 		}
 	})
 }

@@ -52,10 +52,10 @@ func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 }
 
 // Command is the tree of commands, to read what there is.
-func (p Program) Command() *cobra.Command { return p.start().rootCommand(p.Commands) }
+func (p Program) Command() *cobra.Command { return p.newCommands().rootCommand(p.Commands) }
 
-// start begins a session, with defaults for what is not set.
-func (p Program) start() *commands {
+// newCommands begins a session, with defaults for what is not set.
+func (p Program) newCommands() *commands {
 	p.Name = cmp.Or(p.Name, "dgate-cli")
 	if p.Version == (version.Info{}) {
 		p.Version = version.Get()
@@ -73,7 +73,7 @@ func (p Program) start() *commands {
 
 // Run runs the program with args, which do not begin with the program's name, and gives the exit code.
 func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	s := p.start()
+	s := p.newCommands()
 	s.Stdin = stdin
 	s.Stdout = stdout
 	s.Stderr = stderr
@@ -93,7 +93,7 @@ func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout
 		return exitOK
 	}
 	if cmd == root {
-		err = cmp.Or(verbFirst(root, args), err)
+		err = cmp.Or(checkVerbFirst(root, args), err)
 	}
 	if message := err.Error(); message != "" {
 		fmt.Fprintln(stderr, text.Printable(message))

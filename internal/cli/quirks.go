@@ -9,9 +9,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// echoed are the fields that the original client printed after a create although they were not
+// echoedDefaults are the fields that the original client printed after a create although they were not
 // given, with their JSON. A kind that is not listed prints what was given, and its namespace.
-var echoed = map[string]map[string]string{
+var echoedDefaults = map[string]map[string]string{
 	"route":  {"preserveHost": "false", "stripPath": "false"},
 	"domain": {"priority": "0", "cert": `""`, "key": `""`},
 }
@@ -28,19 +28,19 @@ func (in *input) echo(terminal bool) []byte {
 	if f := display.SourceField(in.kind); f != nil {
 		delete(shown.values, f.Name)
 	}
-	further := map[string]string{}
+	fallbacks := map[string]string{}
 	if in.kind.Scope != resource.Global {
-		further["namespace"] = `""`
+		fallbacks["namespace"] = `""`
 		if terminal {
-			further["namespace"] = string(display.Quote(in.key().Namespace))
+			fallbacks["namespace"] = string(display.Quote(in.key().Namespace))
 		}
 	}
-	maps.Copy(further, echoed[in.kind.Name])
-	return shown.render(further)
+	maps.Copy(fallbacks, echoedDefaults[in.kind.Name])
+	return shown.render(fallbacks)
 }
 
-// deduced are fields whose value shows in the name of a file that another field is read from.
-var deduced = map[string]struct {
+// extensionRules are fields whose value shows in the name of a file that another field is read from.
+var extensionRules = map[string]struct {
 	from, field string
 	byExtension map[string]string
 }{
@@ -49,9 +49,10 @@ var deduced = map[string]struct {
 	}},
 }
 
-// deduce sets a field listed in [deduced] from the extension of the file that p names, unless the user has set it.
-func deduce(in *input, p pair) {
-	rule, ok := deduced[in.kind.Name]
+// deduceFromExtension sets a field listed in [extensionRules] from the extension of the file that p names, unless the
+// user has set it.
+func deduceFromExtension(in *input, p pair) {
+	rule, ok := extensionRules[in.kind.Name]
 	isSourceFile := ok && p.key == rule.from && p.op == asFile
 	if !isSourceFile || in.values[rule.field] != nil {
 		return

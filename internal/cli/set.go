@@ -18,11 +18,11 @@ import (
 // runSet changes the fields that are given and leaves the others, unless somebody else has changed
 // the resource in between.
 func runSet(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
-	before, version, err := in.stored(ctx, client)
+	before, version, err := in.fetchStored(ctx, client)
 	if err != nil {
 		return err
 	}
-	body, err := in.over(before)
+	body, err := in.mergeInto(before)
 	if err != nil {
 		return err
 	}
@@ -34,14 +34,14 @@ func runSet(ctx context.Context, s *commands, client *adminclient.Client, in *in
 		return in.withHint(err)
 	}
 	s.Warn(written.Warnings...)
-	return s.Print(in.kind, withoutFiles(in.kind, written.Object))
+	return s.Print(in.kind, withoutSource(in.kind, written.Object))
 }
 
-// stored returns the fields and the version of the resource that set changes.
-func (in *input) stored(
+// fetchStored returns the fields and the version of the resource that set changes.
+func (in *input) fetchStored(
 	ctx context.Context, client *adminclient.Client,
 ) (fields map[string]json.RawMessage, version uint64, err error) {
-	if !in.saysMore() {
+	if !in.hasNonKeyField() {
 		return nil, 0, errors.New("input error: nothing to set; values are given as key=value")
 	}
 	data, err := client.Get(ctx, in.key())
@@ -57,8 +57,8 @@ func (in *input) stored(
 	return fields, version, nil
 }
 
-// saysMore tells whether something is given beside the name of the resource.
-func (in *input) saysMore() bool {
+// hasNonKeyField tells whether something is given beside the name of the resource.
+func (in *input) hasNonKeyField() bool {
 	for field := range in.values {
 		if !slices.Contains(in.kind.KeyFields(), field) {
 			return true
@@ -67,13 +67,13 @@ func (in *input) saysMore() bool {
 	return false
 }
 
-// over is what is sent to store the resource with the given fields in place of those of before.
-func (in *input) over(before map[string]json.RawMessage) (json.RawMessage, error) {
+// mergeInto is what is sent to store the resource with the given fields in place of those of before.
+func (in *input) mergeInto(before map[string]json.RawMessage) (json.RawMessage, error) {
 	if in.kind.Scope == resource.InCollection {
 		if in.values["data"] == nil {
 			return before["data"], nil
 		}
-		return merge(before["data"], in.values["data"])
+		return mergePatch(before["data"], in.values["data"])
 	}
 	// The body has a version, so the server takes its numbers for ones that it has sent, and does not check them.
 	for _, p := range in.pairs {
@@ -84,7 +84,7 @@ func (in *input) over(before map[string]json.RawMessage) (json.RawMessage, error
 		}
 	}
 	merged := maps.Clone(before)
-	if rule, ok := deduced[in.kind.Name]; ok && in.values[rule.from] != nil {
+	if rule, ok := extensionRules[in.kind.Name]; ok && in.values[rule.from] != nil {
 		delete(merged, rule.field) // it belongs to the file of before
 	}
 	if in.kind.Name == "route" && in.values["preserveHost"] != nil {
@@ -94,9 +94,9 @@ func (in *input) over(before map[string]json.RawMessage) (json.RawMessage, error
 	return resource.PlainJSON(merged)
 }
 
-// merge puts the members of an object over those of another one, and removes those that are null, as
+// mergePatch puts the members of an object over those of another one, and removes those that are null, as
 // RFC 7396 has it. What is no object takes the place of what was there.
-func merge(before, patch json.RawMessage) (json.RawMessage, error) {
+func mergePatch(before, patch json.RawMessage) (json.RawMessage, error) {
 	var members, changes map[string]json.RawMessage
 	if json.Unmarshal(patch, &changes) != nil || changes == nil {
 		return patch, nil
@@ -109,7 +109,7 @@ func merge(before, patch json.RawMessage) (json.RawMessage, error) {
 			delete(members, name)
 			continue
 		}
-		merged, err := merge(members[name], value)
+		merged, err := mergePatch(members[name], value)
 		if err != nil {
 			return nil, err
 		}
@@ -118,8 +118,8 @@ func merge(before, patch json.RawMessage) (json.RawMessage, error) {
 	return resource.PlainJSON(members)
 }
 
-// withoutFiles leaves out the fields that are whole files, which nobody wants to read again.
-func withoutFiles(kind *resource.Kind, object json.RawMessage) json.RawMessage {
+// withoutSource leaves out the fields that are whole files, which nobody wants to read again.
+func withoutSource(kind *resource.Kind, object json.RawMessage) json.RawMessage {
 	stored := &input{kind: kind}
 	if display.SourceField(kind) == nil || json.Unmarshal(object, &stored.values) != nil {
 		return object
@@ -128,17 +128,17 @@ func withoutFiles(kind *resource.Kind, object json.RawMessage) json.RawMessage {
 	return stored.object()
 }
 
-// replaced says in a line which fields of a resource a create has changed, with what they were; ""
+// describeReplacement says in a line which fields of a resource a create has changed, with what they were; ""
 // if it is as before. A create takes away what it does not give.
-func replaced(kind *resource.Kind, key resource.Key, before, after json.RawMessage) string {
-	var was, is map[string]json.RawMessage
-	if json.Unmarshal(before, &was) != nil || json.Unmarshal(after, &is) != nil {
+func describeReplacement(kind *resource.Kind, key resource.Key, before, after json.RawMessage) string {
+	var oldFields, newFields map[string]json.RawMessage
+	if json.Unmarshal(before, &oldFields) != nil || json.Unmarshal(after, &newFields) != nil {
 		return ""
 	}
 	var changes []string
 	for _, f := range kind.Fields {
-		switch old := was[f.Name]; {
-		case bytes.Equal(old, is[f.Name]):
+		switch old := oldFields[f.Name]; {
+		case bytes.Equal(old, newFields[f.Name]):
 		case f.Quiet || f.Type == "bytes":
 			changes = append(changes, f.Name)
 		case old == nil:

@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// verbFirst returns an error if args have the verb before the kind, as in "get routes".
-func verbFirst(root *cobra.Command, args []string) error {
+// checkVerbFirst returns an error if args have the verb before the kind, as in "get routes".
+func checkVerbFirst(root *cobra.Command, args []string) error {
 	_ = root.ParseFlags(args) // the words before an unknown flag are enough
 	words := root.Flags().Args()
 	if len(words) < 2 {
@@ -27,7 +27,7 @@ func verbFirst(root *cobra.Command, args []string) error {
 		!slices.ContainsFunc(verbs, func(v verb) bool { return v.name == name || slices.Contains(v.aliases, name) }) {
 		return nil
 	}
-	if name == showing && len(words) == 2 {
+	if name == getVerb && len(words) == 2 {
 		name = "list"
 	}
 	return session.Exit(session.ExitFailure, session.UnknownCommand(root, words[0], kind.Name+" "+name))

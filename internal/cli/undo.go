@@ -18,10 +18,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// undoing are the flags of commands that undo changes.
-type undoing struct{ yes, dryRun bool }
+// undoFlags are the flags of commands that undo changes.
+type undoFlags struct{ yes, dryRun bool }
 
-func (u *undoing) register(s *commands, cmd *cobra.Command) {
+func (u *undoFlags) register(s *commands, cmd *cobra.Command) {
 	s.StrictFlag(cmd)
 	s.ShowValuesFlag(cmd)
 	cmd.Flags().BoolVarP(&u.yes, "yes", "y", false, "do not ask for confirmation")
@@ -29,7 +29,7 @@ func (u *undoing) register(s *commands, cmd *cobra.Command) {
 }
 
 // run shows what undo would change, asks, and has it done.
-func (u *undoing) run(s *commands, cmd *cobra.Command, undo func(dryRun bool) (*adminclient.Effects, error)) error {
+func (u *undoFlags) run(s *commands, cmd *cobra.Command, undo func(dryRun bool) (*adminclient.Effects, error)) error {
 	effects, err := undo(true)
 	if err != nil {
 		return err
@@ -63,7 +63,7 @@ func (u *undoing) run(s *commands, cmd *cobra.Command, undo func(dryRun bool) (*
 }
 
 func (s *commands) revertCommand() *cobra.Command {
-	var u undoing
+	var u undoFlags
 	var credentials string
 	cmd := &cobra.Command{
 		Use: "revert <index>", Short: "Undo a transaction", GroupID: session.GroupHistory,
@@ -83,7 +83,7 @@ dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
 			return s.Connected(cmd, func(client *adminclient.Client) error {
 				return u.run(s, cmd, func(dryRun bool) (*adminclient.Effects, error) {
 					effects, err := client.Revert(cmd.Context(), index, credentials, dryRun)
-					if err == nil && credentials != "keep" && slices.ContainsFunc(effects.Warnings, skipsCredential) {
+					if err == nil && credentials != "keep" && slices.ContainsFunc(effects.Warnings, isSkippedCredentialWarning) {
 						return nil, errors.New(
 							"this server cannot restore credentials: use --credentials keep, and rollback for each",
 						)
@@ -102,13 +102,14 @@ dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
 	return cmd
 }
 
-// skipsCredential recognizes the warning of a server up to 0.4.0, which always keeps credentials and names no rules.
-func skipsCredential(f lint.Finding) bool {
+// isSkippedCredentialWarning recognizes the warning of a server up to 0.4.0, which always keeps credentials and names
+// no rules.
+func isSkippedCredentialWarning(f lint.Finding) bool {
 	return strings.Contains(f.Message, "revert does not restore secrets")
 }
 
 func (s *commands) rollbackCommand() *cobra.Command {
-	var u undoing
+	var u undoFlags
 	var version uint64
 	cmd := &cobra.Command{
 		Use: "rollback <kind> <name>", Short: "Restore an earlier version of a resource", GroupID: session.GroupHistory,

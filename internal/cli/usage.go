@@ -18,7 +18,7 @@ import (
 // usageCommand shows or resets the quotas of a consumer.
 func (s *commands) usageCommand(consumer *resource.Kind) *cobra.Command {
 	var reset bool
-	v := subresource("usage", "Show or reset the quotas and LLM tokens of a %s")
+	v := subresourceVerb("usage", "Show or reset the quotas and LLM tokens of a %s")
 	v.run = func(ctx context.Context, s *commands, client *adminclient.Client, in *input) (err error) {
 		var data json.RawMessage
 		if reset {
@@ -40,7 +40,7 @@ func (s *commands) usageCommand(consumer *resource.Kind) *cobra.Command {
 func (s *commands) printUsage(data json.RawMessage) error {
 	var rows []json.RawMessage
 	_ = json.Unmarshal(data, &rows) // printData reports the error
-	models := slices.IndexFunc(rows, func(row json.RawMessage) bool {
+	firstModel := slices.IndexFunc(rows, func(row json.RawMessage) bool {
 		return bytes.HasPrefix(row, []byte(`{"model":`))
 	})
 	if s.Flags.Output != session.FormatTable || len(rows) == 0 {
@@ -49,14 +49,14 @@ func (s *commands) printUsage(data json.RawMessage) error {
 	for i, row := range rows {
 		rows[i] = formatAmounts(row)
 	}
-	if models <= 0 {
+	if firstModel <= 0 {
 		return s.PrintValue(rows)
 	}
-	if err := s.PrintValue(rows[:models]); err != nil {
+	if err := s.PrintValue(rows[:firstModel]); err != nil {
 		return err
 	}
 	fmt.Fprintln(s.Stdout)
-	return s.PrintValue(rows[models:])
+	return s.PrintValue(rows[firstModel:])
 }
 
 // formatAmounts converts the millionths of a cost. It edits the JSON, whose order of members is that of the columns.

@@ -38,8 +38,8 @@ func parseAddress(raw, defaultPath string) (address, error) {
 	}
 	u, err := url.Parse(raw)
 	if err != nil {
-		if reason, ok := errors.AsType[*url.Error](err); ok { // its text repeats the URL, which may have a password
-			err = reason.Err
+		if urlErr, ok := errors.AsType[*url.Error](err); ok { // its text repeats the URL, which may have a password
+			err = urlErr.Err
 		}
 		return address{}, fmt.Errorf("admin address: %w", err)
 	}
@@ -79,9 +79,9 @@ func (a address) url(segments []string, query url.Values) string {
 		escaped.WriteString("/" + escapeSegment(s))
 	}
 	u.Path, u.RawPath = path.String(), escaped.String()
-	all := u.Query()
-	maps.Copy(all, query)
-	u.RawQuery = all.Encode()
+	merged := u.Query()
+	maps.Copy(merged, query)
+	u.RawQuery = merged.Encode()
 	return u.String()
 }
 

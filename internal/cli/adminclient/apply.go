@@ -89,7 +89,7 @@ func (c *Client) Unlisted(ctx context.Context, project string, listed iter.Seq[r
 		}
 		names[key.Kind][key.Namespace] = append(names[key.Kind][key.Namespace], key.Name)
 	}
-	effects, _, err := c.effects(ctx, Call{
+	effects, _, err := c.fetchEffects(ctx, Call{
 		Method: http.MethodPost, Path: []string{"api", "v1", "unlisted"},
 		JSON: adminapi.Listing{Project: project, Listed: names},
 	})
@@ -100,44 +100,44 @@ func (c *Client) Unlisted(ctx context.Context, project string, listed iter.Seq[r
 func Unsupported(err error) bool { return err != nil && resource.CodeOf(err) == resource.NotFound }
 
 func (c *Client) apply(ctx context.Context, endpoint string, ops []Operation, query url.Values) (*Effects, error) {
-	effects, answer, err := c.effects(ctx, Call{
+	effects, response, err := c.fetchEffects(ctx, Call{
 		Method: http.MethodPost,
 		Path:   []string{"api", "v1", endpoint},
 		Query:  query,
 		JSON:   map[string]any{"operations": ops},
 	})
 	if err == nil && len(effects.Each) != len(ops) {
-		err = unexpected(answer)
+		err = unexpected(response)
 	}
 	return effects, err
 }
 
-// effects sends a call that applies or plans changes, and decodes its results.
-func (c *Client) effects(ctx context.Context, call Call) (*Effects, *Answer, error) {
-	body, answer, err := c.envelope(ctx, call)
+// fetchEffects sends a call that applies or plans changes, and decodes its results.
+func (c *Client) fetchEffects(ctx context.Context, call Call) (*Effects, *Answer, error) {
+	body, response, err := c.envelope(ctx, call)
 	if err != nil {
 		return nil, nil, err
 	}
 	var data adminapi.Applied
 	if json.Unmarshal(body.Data, &data) != nil {
-		return nil, nil, unexpected(answer)
+		return nil, nil, unexpected(response)
 	}
 	return &Effects{
 		Index: data.Index, Each: data.Results, JSON: body.Data, Warnings: body.Warnings, ReadOnly: data.ReadOnly,
 		Drops: data.Drops,
-	}, answer, nil
+	}, response, nil
 }
 
 // Try has the server try several changes on live requests. The query says how.
 func (c *Client) Try(ctx context.Context, ops []Operation, query url.Values) (*candidate.Report, error) {
-	return c.report(ctx, Call{
+	return c.fetchReport(ctx, Call{
 		Method: http.MethodPut, Path: []string{"candidate"}, Query: query, JSON: map[string]any{"operations": ops},
 	})
 }
 
 // Candidate reports how the candidate with an ID does.
 func (c *Client) Candidate(ctx context.Context, id string) (*candidate.Report, error) {
-	return c.report(ctx, Call{Method: http.MethodGet, Path: []string{"candidate"}, Query: url.Values{"id": {id}}})
+	return c.fetchReport(ctx, Call{Method: http.MethodGet, Path: []string{"candidate"}, Query: url.Values{"id": {id}}})
 }
 
 // Candidates reports on all candidates that the caller may see.
@@ -151,10 +151,10 @@ func (c *Client) Candidates(ctx context.Context) (all []candidate.Report, _ erro
 
 // Abort ends the candidate with an ID, and gives its last report.
 func (c *Client) Abort(ctx context.Context, id string) (*candidate.Report, error) {
-	return c.report(ctx, Call{Method: http.MethodDelete, Path: []string{"candidate"}, Query: url.Values{"id": {id}}})
+	return c.fetchReport(ctx, Call{Method: http.MethodDelete, Path: []string{"candidate"}, Query: url.Values{"id": {id}}})
 }
 
-func (c *Client) report(ctx context.Context, call Call) (*candidate.Report, error) {
+func (c *Client) fetchReport(ctx context.Context, call Call) (*candidate.Report, error) {
 	data, err := c.Data(ctx, call)
 	if err != nil {
 		return nil, err
@@ -183,6 +183,6 @@ func (c *Client) undo(ctx context.Context, path []string, query url.Values, body
 	if dryRun {
 		query.Set("dryRun", "true")
 	}
-	effects, _, err := c.effects(ctx, Call{Method: http.MethodPost, Path: path, Query: query, JSON: body})
+	effects, _, err := c.fetchEffects(ctx, Call{Method: http.MethodPost, Path: path, Query: query, JSON: body})
 	return effects, err
 }
