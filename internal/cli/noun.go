@@ -33,11 +33,14 @@ type verb struct {
 const getVerb = "get"
 
 var verbs = []verb{
-	{"create", []string{"mk", "put"}, "Create or replace a %s", everyField, false, runCreate},
-	{"set", nil, "Update selected fields of a %s", settableFields, false, runSet},
-	{"delete", []string{"rm"}, "Delete a %s", keyFields, false, runDelete},
-	{"list", []string{"ls"}, "List the %s", scopeFields, true, runList},
-	{getVerb, nil, "Show a %s", keyFields, false, runGet},
+	{
+		name: "create", aliases: []string{"mk", "put"}, short: "Create or replace a %s",
+		fields: everyField, run: runCreate,
+	},
+	{name: "set", short: "Update selected fields of a %s", fields: settableFields, run: runSet},
+	{name: "delete", aliases: []string{"rm"}, short: "Delete a %s", fields: keyFields, run: runDelete},
+	{name: "list", aliases: []string{"ls"}, short: "List the %s", fields: scopeFields, onScope: true, run: runList},
+	{name: getVerb, short: "Show a %s", fields: keyFields, run: runGet},
 }
 
 func everyField(k *resource.Kind) (allowed, required []string) {
@@ -242,11 +245,11 @@ func withLinkedNames(ctx context.Context, client *adminclient.Client, key resour
 	}
 	kind := resource.All[kindIndex]
 	var names []string
-	// what cannot be read is not named
+	// Errors are ignored: a resource that cannot be read is left out.
 	_ = plan.EachOf(ctx, client.Untraced(), kind, cmp.Or(key.Namespace, key.Name), func(data json.RawMessage) error {
+		pointsToKey := func(r resource.Reference) bool { return r.Target == key }
 		obj, err := resource.Decode(kind, data, resource.Lenient)
-		if err == nil &&
-			slices.ContainsFunc(obj.References(), func(r resource.Reference) bool { return r.Target == key }) {
+		if err == nil && slices.ContainsFunc(obj.References(), pointsToKey) {
 			names = append(names, display.Line(obj.Key().Name))
 		}
 		return nil

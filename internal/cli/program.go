@@ -142,15 +142,9 @@ func (s *commands) rootCommand(extra func() []*cobra.Command) *cobra.Command {
 	}
 	s.Flags.Register(root.PersistentFlags(), s.Getenv)
 	root.AddGroup(
-		&cobra.Group{
-			ID:    session.GroupResources,
-			Title: "Resources:",
-		},
+		&cobra.Group{ID: session.GroupResources, Title: "Resources:"},
 		&cobra.Group{ID: session.GroupFiles, Title: "Resource files:"},
-		&cobra.Group{
-			ID:    session.GroupHistory,
-			Title: "History:",
-		},
+		&cobra.Group{ID: session.GroupHistory, Title: "History:"},
 		&cobra.Group{ID: session.GroupNode, Title: "Server:"},
 	)
 	if extra != nil {

@@ -41,10 +41,11 @@ func (in *input) echo(terminal bool) []byte {
 
 // extensionRules are fields whose value shows in the name of a file that another field is read from.
 var extensionRules = map[string]struct {
-	from, field string
+	from        string // the field that is read from a file
+	field       string // the field that is deduced
 	byExtension map[string]string
 }{
-	"module": {"payload", "moduleType", map[string]string{
+	"module": {from: "payload", field: "moduleType", byExtension: map[string]string{
 		".js": resource.JavaScript, ".mjs": resource.JavaScript, ".cjs": resource.JavaScript,
 	}},
 }

@@ -21,10 +21,11 @@ func checkVerbFirst(root *cobra.Command, args []string) error {
 	if len(words) < 2 {
 		return nil
 	}
+
 	kind, ok := resource.ByName(words[1])
 	name := cmp.Or(session.Synonyms[words[0]], words[0])
-	if !ok ||
-		!slices.ContainsFunc(verbs, func(v verb) bool { return v.name == name || slices.Contains(v.aliases, name) }) {
+	hasName := func(v verb) bool { return v.name == name || slices.Contains(v.aliases, name) }
+	if !ok || !slices.ContainsFunc(verbs, hasName) {
 		return nil
 	}
 	if name == getVerb && len(words) == 2 {

@@ -78,7 +78,8 @@ func (a address) url(segments []string, query url.Values) string {
 		path.WriteString("/" + s)
 		escaped.WriteString("/" + escapeSegment(s))
 	}
-	u.Path, u.RawPath = path.String(), escaped.String()
+	u.Path = path.String()
+	u.RawPath = escaped.String()
 	merged := u.Query()
 	maps.Copy(merged, query)
 	u.RawQuery = merged.Encode()

@@ -38,10 +38,13 @@ func (o Operation) MarshalJSON() (data []byte, err error) {
 		Adopt     bool              `json:"adopt,omitempty"`
 	}{IfVersion: o.Version, Adopt: o.Adopt}
 	if o.Put == nil {
-		op.Kind, op.Delete = o.Delete.Kind, o.Delete.Fields()
+		op.Kind = o.Delete.Kind
+		op.Delete = o.Delete.Fields()
 		return resource.PlainJSON(op)
 	}
-	op.Kind, op.Project = o.Put.Key().Kind, o.Put.Metadata().Project
+
+	op.Kind = o.Put.Key().Kind
+	op.Project = o.Put.Metadata().Project
 	if op.Put, err = resource.EncodeRequest(o.Put); err != nil {
 		return nil, err
 	}
