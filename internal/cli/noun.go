@@ -17,19 +17,19 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// verb is what can be done with the resources of every kind.
+// verb is a subcommand that every kind of resource has, such as create.
 type verb struct {
 	name    string
 	aliases []string
-	short   string
-	// fields are those that may be given, and those of them that must be.
+	short   string // the summary, with %s for the kind
+	// fields returns the fields that may be given, and those of them that must be.
 	fields func(*resource.Kind) (allowed, required []string)
-	// onScope tells that it is about all resources of a scope, and not about one.
+	// onScope is true if the verb applies to all resources of a namespace or collection, and not to one.
 	onScope bool
 	run     func(context.Context, *commands, *adminclient.Client, *input) error
 }
 
-// getVerb is the verb that shows one resource.
+// getVerb is the name of the verb that shows one resource.
 const getVerb = "get"
 
 var verbs = []verb{
@@ -43,6 +43,7 @@ var verbs = []verb{
 	{name: getVerb, short: "Show a %s", fields: keyFields, run: runGet},
 }
 
+// everyField returns the names of all fields of a kind, and of those that are required.
 func everyField(k *resource.Kind) (allowed, required []string) {
 	for _, f := range k.Fields {
 		allowed = append(allowed, f.Name)
@@ -53,13 +54,14 @@ func everyField(k *resource.Kind) (allowed, required []string) {
 	return allowed, required
 }
 
-// settableFields are all fields; only the key is required.
+// settableFields allows all fields, and requires only those of the key.
 func settableFields(k *resource.Kind) (allowed, required []string) {
 	allowed, _ = everyField(k)
 	_, required = keyFields(k)
 	return allowed, required
 }
 
+// keyFields returns the names of the fields that identify a resource, and of those that are required.
 func keyFields(k *resource.Kind) (allowed, required []string) {
 	for _, name := range k.KeyFields() {
 		allowed = append(allowed, name)
@@ -70,6 +72,7 @@ func keyFields(k *resource.Kind) (allowed, required []string) {
 	return allowed, required
 }
 
+// scopeFields is like keyFields, but without the resource's own name, which leaves its namespace and collection.
 func scopeFields(k *resource.Kind) (allowed, required []string) {
 	nameField := k.KeyFields()[len(k.KeyFields())-1]
 	all, needed := keyFields(k)
@@ -80,7 +83,7 @@ func without(words []string, word string) []string {
 	return slices.DeleteFunc(slices.Clone(words), func(w string) bool { return w == word })
 }
 
-// nounCommands makes a command for each kind, with its verbs below.
+// nounCommands returns a command for each kind, with its verbs as subcommands.
 func (s *commands) nounCommands() []*cobra.Command {
 	var nouns []*cobra.Command
 	for _, kind := range resource.All {
@@ -91,6 +94,7 @@ func (s *commands) nounCommands() []*cobra.Command {
 			Example: exampleText(s.Name, kind, verbs[0]),
 			RunE:    session.HelpOrNoTopic,
 		}
+
 		for _, v := range verbs {
 			if display.IsBearer(kind) && v.name == "create" {
 				v.fields = newKeyFields
@@ -98,6 +102,7 @@ func (s *commands) nounCommands() []*cobra.Command {
 			}
 			noun.AddCommand(s.verbCommand(kind, v))
 		}
+
 		if kind.Name == "service" {
 			noun.AddCommand(s.verbCommand(kind, subresourceVerb("health", "Show the upstream health of a %s")))
 		}
@@ -107,19 +112,22 @@ func (s *commands) nounCommands() []*cobra.Command {
 		if kind.Name == "consumer" {
 			noun.AddCommand(s.usageCommand(kind))
 		}
+
 		noun.AddCommand(session.HelpCommand(noun))
 		nouns = append(nouns, noun)
 	}
 	return append(nouns, s.instanceCommand())
 }
 
+// verbCommand returns the command for one verb of a kind.
 func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 	allowed, required := v.fields(kind)
 	var dryRun bool
-	var sourceKind *resource.Kind // what the output may be the source of
+	var sourceKind *resource.Kind // set if the command can print a resource's source code
 	if v.name == getVerb {
 		sourceKind = kind
 	}
+
 	cmd := &cobra.Command{
 		Use:     v.name + usageSuffix(kind, allowed, required),
 		Aliases: v.aliases,
@@ -135,6 +143,7 @@ func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 			if err := in.require(s.requiredKeys(kind, required)); err != nil {
 				return err
 			}
+
 			if !v.onScope {
 				if err := in.checkOneNamespace(); err != nil {
 					return err
@@ -147,11 +156,13 @@ func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 			if err := s.CheckOutput(sourceKind); err != nil && !printsValue {
 				return err
 			}
+
 			client, err := s.Client(cmd.Flags().Changed)
 			if err != nil {
 				return err
 			}
 			defer client.Close()
+
 			if s.safeDefaults {
 				if err := in.addSafeDefaults(); err != nil {
 					return err
@@ -167,6 +178,7 @@ func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 		},
 		ValidArgsFunction: s.completeArgs(kind, allowed),
 	}
+
 	if kind.Scope == resource.InCollection {
 		s.documentFlags(cmd, v)
 	}
@@ -183,6 +195,7 @@ func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 		cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the changes without applying them")
 		s.ShowValuesFlag(cmd)
 	}
+
 	return cmd
 }
 
@@ -197,10 +210,12 @@ func runList(ctx context.Context, s *commands, client *adminclient.Client, in *i
 	if in.kind.Scope == resource.InCollection {
 		return listDocuments(ctx, s, client, in)
 	}
+
 	var scope []string
 	for _, name := range without(in.kind.KeyFields(), in.kind.KeyFields()[len(in.kind.KeyFields())-1]) {
 		scope = append(scope, in.stringValue(name))
 	}
+
 	data, err := client.List(ctx, in.kind, scope...)
 	if err != nil {
 		return err
@@ -229,14 +244,17 @@ func subresourceVerb(name, short string) verb {
 	}}
 }
 
-// maxLinked is how many resources an error names that stand in the way.
+// maxLinked is the most referring resources that an error names.
 const maxLinked = 5
 
-// withLinkedNames completes the error of a server that "routes [are] still linked" to a resource: it names them.
+// withLinkedNames adds names to an error such as "routes still linked", with which the server refuses to delete key. It
+// returns other errors unchanged.
 func withLinkedNames(ctx context.Context, client *adminclient.Client, key resource.Key, err error) error {
 	if resource.CodeOf(err) != resource.InUse {
 		return err
 	}
+
+	// Only the message says which kind refers to the resource.
 	kindIndex := slices.IndexFunc(resource.All, func(k *resource.Kind) bool {
 		return k.Scope != resource.InCollection && strings.HasSuffix(err.Error(), " "+k.Plural+" still linked")
 	})
@@ -244,6 +262,7 @@ func withLinkedNames(ctx context.Context, client *adminclient.Client, key resour
 		return err
 	}
 	kind := resource.All[kindIndex]
+
 	var names []string
 	// Errors are ignored: a resource that cannot be read is left out.
 	_ = plan.EachOf(ctx, client.Untraced(), kind, cmp.Or(key.Namespace, key.Name), func(data json.RawMessage) error {
@@ -254,6 +273,7 @@ func withLinkedNames(ctx context.Context, client *adminclient.Client, key resour
 		}
 		return nil
 	})
+
 	if len(names) == 0 {
 		return err
 	}

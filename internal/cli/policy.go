@@ -15,7 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// policyCommand explains the policies of the server, which may have another version than this program.
+// policyCommand returns the commands that describe policies. They ask the server, which may have another version than
+// this program.
 func (s *commands) policyCommand() *cobra.Command {
 	policies := &cobra.Command{
 		Use: "policy", Aliases: []string{"policies"}, Short: "Show the policies that resources can use",
@@ -23,6 +24,7 @@ func (s *commands) policyCommand() *cobra.Command {
 		Example: "  " + s.Name + " policy show cors",
 		Long:    "Show the policies that namespaces, routes and services can list in their use field.",
 	}
+
 	policies.AddCommand(
 		&cobra.Command{
 			Use: "list", Aliases: []string{"ls"}, Short: "List the policies",
@@ -44,6 +46,7 @@ func (s *commands) policyCommand() *cobra.Command {
 					for i, p := range all {
 						names[i] = p.Name
 					}
+
 					i := slices.Index(names, args[0])
 					if i < 0 {
 						return nil, "", fmt.Errorf(
@@ -59,8 +62,8 @@ func (s *commands) policyCommand() *cobra.Command {
 	return policies
 }
 
-// printPolicies asks the server for its policies, and prints what choose makes of them: a text for people, or data
-// as -o asks for.
+// printPolicies fetches the server's policies, and prints one of the results of format: the data if -o asks for a
+// format for programs, or else the text.
 func (s *commands) printPolicies(
 	cmd *cobra.Command, format func([]policyinfo.Policy) (data any, text string, err error),
 ) error {
@@ -81,7 +84,7 @@ func (s *commands) printPolicies(
 	)
 }
 
-// policyList has a line for each policy.
+// policyList returns a line for each policy, with the first sentence of its help.
 func policyList(all []policyinfo.Policy) string {
 	return display.Tabbed(func(w *tabwriter.Writer) {
 		for _, p := range all {
@@ -91,12 +94,13 @@ func policyList(all []policyinfo.Policy) string {
 	})
 }
 
-// policyHelp is all about one policy.
+// policyHelp returns the description of a policy, with its example and its options.
 func policyHelp(p policyinfo.Policy) string {
 	text := display.Line(p.Help) + "\n\nExample:\n  use:\n    - " + display.Line(p.Example) + "\n"
 	if len(p.Options) == 0 {
 		return text
 	}
+
 	return text + "\nOptions:\n" + display.Tabbed(func(w *tabwriter.Writer) {
 		for _, o := range p.Options {
 			help := o.Help

@@ -28,33 +28,33 @@ const exitOK = 0
 // GroupAuthors is the group of commands for authors of modules.
 const GroupAuthors = "authors"
 
-// Program is a command line under some name. The zero value is dgate-cli.
+// Program is the command line tool, configured for the binary that contains it. The zero value is dgate-cli.
 type Program struct {
 	// Name is what help calls the program, such as "caddy dgate".
 	Name string
-	// Version is what the command version prints; the server sees the first part. Default: that of the build.
+	// Version is what the version command prints. Its first part is also sent to the server. Default: that of the
+	// build.
 	Version version.Info
 	// Getenv reads the environment. Default: [os.Getenv].
 	Getenv func(string) string
 	// Setenv sets a variable of an --envfile, unless it is set. Default: [envfile.Setenv].
 	Setenv func(name, value string) error
-	// Commands makes the commands that this program has beside those of dgate-cli: what needs the script
-	// engine, or Caddy. Their group is [GroupAuthors], their errors can have an exit code, see [Exit].
-	// Default: none.
+	// Commands returns the commands that this program has besides those of dgate-cli, which need the script engine or
+	// Caddy. Their group is [GroupAuthors], and their errors can carry an exit code; see [Exit]. Default: none.
 	Commands func() []*cobra.Command
 	// Limits bound the batches of apply. Default: those of a server.
 	Limits divide.Limits
 }
 
-// Run runs dgate-cli with args, which do not begin with the program's name, and gives the exit code.
+// Run runs dgate-cli with args, which do not begin with the program's name, and returns the exit code.
 func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	return Program{}.Run(ctx, args, stdin, stdout, stderr)
 }
 
-// Command is the tree of commands, to read what there is.
+// Command returns the tree of commands, for callers that inspect it.
 func (p Program) Command() *cobra.Command { return p.newCommands().rootCommand(p.Commands) }
 
-// newCommands begins a session, with defaults for what is not set.
+// newCommands begins a session, with defaults for the fields of p that are not set.
 func (p Program) newCommands() *commands {
 	p.Name = cmp.Or(p.Name, "dgate-cli")
 	if p.Version == (version.Info{}) {
@@ -66,32 +66,37 @@ func (p Program) newCommands() *commands {
 	if p.Setenv == nil {
 		p.Setenv = envfile.Setenv
 	}
+
 	return &commands{Session: &session.Session{
 		Name: p.Name, Version: p.Version, Getenv: p.Getenv, Setenv: p.Setenv, Limits: p.Limits,
 	}}
 }
 
-// Run runs the program with args, which do not begin with the program's name, and gives the exit code.
+// Run runs the program with args, which do not begin with the program's name, and returns the exit code.
 func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	s := p.newCommands()
 	s.Stdin = stdin
 	s.Stdout = stdout
 	s.Stderr = stderr
+
 	root := s.rootCommand(p.Commands)
 	if p.Commands == nil {
 		root.AddCommand(caddyOnlyCommands()...)
 	}
+
 	if args == nil {
-		args = []string{} // cobra would take those of the process
+		args = []string{} // for nil, cobra would use os.Args
 	}
 	root.SetArgs(args)
 	root.SetIn(stdin)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
+
 	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {
 		return exitOK
 	}
+
 	if cmd == root {
 		err = cmp.Or(checkVerbFirst(root, args), err)
 	}
@@ -113,10 +118,10 @@ type commands struct {
 	all           bool
 }
 
-// Exit is an error that ends the program with a code of its own. Without a text nothing is printed.
+// Exit returns an error that ends the program with the given exit code. If text is empty, nothing is printed.
 func Exit(code int, text string) error { return session.Exit(code, text) }
 
-// rootCommand builds the tree anew: it is short, and shares nothing between runs.
+// rootCommand builds a new tree of commands, so that runs share nothing. extra is [Program.Commands], and may be nil.
 func (s *commands) rootCommand(extra func() []*cobra.Command) *cobra.Command {
 	name, _, _ := strings.Cut(s.Name, " ")
 	root := &cobra.Command{
@@ -129,7 +134,7 @@ func (s *commands) rootCommand(extra func() []*cobra.Command) *cobra.Command {
 			s.Name + ` route create users 'paths=/users/*' service=users use:='[{"key-auth":{}}]'`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
-		// A script for the shell completes programs, not the commands of another one.
+		// A completion script is for a whole program, so there is none if this is a subcommand of another.
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: s.Name != name},
 		RunE:              func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
@@ -140,6 +145,7 @@ func (s *commands) rootCommand(extra func() []*cobra.Command) *cobra.Command {
 			return nil
 		},
 	}
+
 	s.Flags.Register(root.PersistentFlags(), s.Getenv)
 	root.AddGroup(
 		&cobra.Group{ID: session.GroupResources, Title: "Resources:"},
@@ -147,6 +153,7 @@ func (s *commands) rootCommand(extra func() []*cobra.Command) *cobra.Command {
 		&cobra.Group{ID: session.GroupHistory, Title: "History:"},
 		&cobra.Group{ID: session.GroupNode, Title: "Server:"},
 	)
+
 	if extra != nil {
 		root.AddGroup(&cobra.Group{ID: GroupAuthors, Title: "Development, without a server:"})
 		root.AddCommand(extra()...)
@@ -159,6 +166,7 @@ func (s *commands) rootCommand(extra func() []*cobra.Command) *cobra.Command {
 	root.AddCommand(s.historyCommand(), s.revertCommand(), s.rollbackCommand())
 	root.AddCommand(s.nodeCommands()...)
 	root.AddCommand(s.versionCommand())
+
 	root.SetHelpCommand(session.HelpCommand(root))
 	_ = root.RegisterFlagCompletionFunc(
 		"output",
@@ -177,7 +185,7 @@ To start a project, run "caddy dgate init <directory>".
 Values are given as key=value; lists are separated by commas, durations are
 written like 50ms. key:=json takes a JSON value, key@=file the content of a file.`
 
-// caddyOnlyCommands are hidden commands that point to those of caddy dgate.
+// caddyOnlyCommands returns hidden commands that fail with the advice to use caddy dgate.
 func caddyOnlyCommands() (commands []*cobra.Command) {
 	for _, name := range []string{"init", "dev", "test", "check"} {
 		text := name + " is not part of dgate-cli: run caddy dgate " + name + ", with a Caddy that has the DGate plugin"
@@ -202,7 +210,7 @@ func (s *commands) printVersion() error {
 	return err
 }
 
-// nodeCommands are about the server, not about resources.
+// nodeCommands returns the commands that ask about the server instead of managing resources.
 func (s *commands) nodeCommands() []*cobra.Command {
 	changelog := s.RequestCommand(
 		"changelog", "Show the change count and a state hash for comparing nodes", http.MethodGet, "changelog",

@@ -10,7 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 )
 
-// projectCommand is about the owners of resources.
+// projectCommand returns the command that lists projects, which own resources.
 func (s *commands) projectCommand() *cobra.Command {
 	example := "  " + s.Name + " project list"
 	projects := &cobra.Command{
@@ -18,6 +18,7 @@ func (s *commands) projectCommand() *cobra.Command {
 		GroupID: session.GroupFiles, RunE: session.HelpOrNoTopic, Example: example,
 		Long: "A project is declared by resource files, and exists as long as it has members.",
 	}
+
 	list := &cobra.Command{
 		Use: "list", Aliases: []string{"ls"}, Short: "List the projects of all namespaces, or of the one in -n",
 		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions, Example: example,
@@ -29,6 +30,7 @@ func (s *commands) projectCommand() *cobra.Command {
 			return s.Call(cmd, call, s.Last(s.PrintData))
 		},
 	}
+
 	projects.AddCommand(list, session.HelpCommand(projects))
 	return projects
 }

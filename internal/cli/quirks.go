@@ -9,15 +9,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// echoedDefaults are the fields that the original client printed after a create although they were not
-// given, with their JSON. A kind that is not listed prints what was given, and its namespace.
+// echoedDefaults has the fields, with their JSON values, that the original CLI printed after a create even if they were
+// not given. A kind that is not listed prints only the given fields and its namespace.
 var echoedDefaults = map[string]map[string]string{
 	"route":  {"preserveHost": "false", "stripPath": "false"},
 	"domain": {"priority": "0", "cert": `""`, "key": `""`},
 }
 
-// echo is the answer to a create: the input, as the original client printed it, without secrets and
-// files. A terminal gets the actual namespace instead of an empty one.
+// echo returns the output of create: the input as the original CLI printed it, without secrets and source code. A
+// terminal gets the actual namespace instead of an empty one.
 func (in *input) echo(terminal bool) []byte {
 	shown := &input{kind: in.kind, values: maps.Clone(in.values)}
 	for _, f := range in.kind.Fields {
@@ -25,9 +25,11 @@ func (in *input) echo(terminal bool) []byte {
 			shown.values[f.Name] = display.Quote(resource.Redacted)
 		}
 	}
+
 	if f := display.SourceField(in.kind); f != nil {
 		delete(shown.values, f.Name)
 	}
+
 	fallbacks := map[string]string{}
 	if in.kind.Scope != resource.Global {
 		fallbacks["namespace"] = `""`
@@ -39,7 +41,8 @@ func (in *input) echo(terminal bool) []byte {
 	return shown.render(fallbacks)
 }
 
-// extensionRules are fields whose value shows in the name of a file that another field is read from.
+// extensionRules has, by kind, a field whose value follows from the extension of the file that another field is read
+// from.
 var extensionRules = map[string]struct {
 	from        string // the field that is read from a file
 	field       string // the field that is deduced
@@ -58,6 +61,7 @@ func deduceFromExtension(in *input, p pair) {
 	if !isSourceFile || in.values[rule.field] != nil {
 		return
 	}
+
 	extension := strings.ToLower(filepath.Ext(p.value))
 	if in.bundled {
 		extension = ".js"

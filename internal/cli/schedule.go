@@ -10,7 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 )
 
-// scheduleCommand is about modules that run at certain times.
+// scheduleCommand returns the commands for modules that run on a schedule.
 func (s *commands) scheduleCommand() *cobra.Command {
 	schedules := &cobra.Command{
 		Use: "schedule", Aliases: []string{"schedules"}, Short: "List and run scheduled jobs (cron)",
@@ -18,12 +18,14 @@ func (s *commands) scheduleCommand() *cobra.Command {
 		Example: "  " + s.Name + " schedule list",
 		Long:    "List scheduled modules, or run one now.",
 	}
+
 	list := s.RequestCommand(
 		"list", "List scheduled modules with their next run, last run and last error", http.MethodGet, "api", "v1",
 		"schedule",
 	)
 	list.Aliases = []string{"ls"}
 	list.Example = "  " + s.Name + " schedule list"
+
 	schedules.AddCommand(list, s.runScheduleCommand(), session.HelpCommand(schedules))
 	return schedules
 }

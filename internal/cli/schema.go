@@ -8,7 +8,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/schemas"
 )
 
-// schemaCommand prints the server's descriptions of its formats.
+// schemaCommand returns the commands that print the server's schemas. Each subcommand is named like its endpoint.
 func (s *commands) schemaCommand() *cobra.Command {
 	run := func(cmd *cobra.Command, _ []string) error {
 		return s.Connected(cmd, func(client *adminclient.Client) error {
@@ -19,6 +19,7 @@ func (s *commands) schemaCommand() *cobra.Command {
 			return s.PrintData(response.Body)
 		})
 	}
+
 	resources := &cobra.Command{
 		Use: "resources", Short: "Print the JSON Schema of resource files",
 		Example: "  " + s.Name + " schema resources > " + schemas.FileName,
@@ -28,6 +29,7 @@ func (s *commands) schemaCommand() *cobra.Command {
 		Use: "schema", Short: "Print schemas of resource files and the admin API", Example: resources.Example,
 		GroupID: session.GroupNode, RunE: session.HelpOrNoTopic,
 	}
+
 	schema.AddCommand(resources, &cobra.Command{
 		Use: "openapi", Short: "Print the OpenAPI description of the admin API",
 		Example: "  " + s.Name + " schema openapi -o yaml",

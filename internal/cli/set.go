@@ -15,8 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// runSet changes the fields that are given and leaves the others, unless somebody else has changed
-// the resource in between.
+// runSet changes the given fields and keeps the others. It fails if someone else changes the resource between the read
+// and the write.
 func runSet(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
 	before, version, err := in.fetchStored(ctx, client)
 	if err != nil {
@@ -26,6 +26,7 @@ func runSet(ctx context.Context, s *commands, client *adminclient.Client, in *in
 	if err != nil {
 		return err
 	}
+
 	written, err := in.put(ctx, client, body, before, adminclient.Condition{Version: version})
 	if resource.CodeOf(err) == resource.PreconditionFailed {
 		return fmt.Errorf("%w; it was modified concurrently, so run the command again", err)
@@ -33,6 +34,7 @@ func runSet(ctx context.Context, s *commands, client *adminclient.Client, in *in
 	if err != nil {
 		return in.withHint(err)
 	}
+
 	s.Warn(written.Warnings...)
 	return s.Print(in.kind, withoutSource(in.kind, written.Object))
 }
@@ -44,6 +46,7 @@ func (in *input) fetchStored(
 	if !in.hasNonKeyField() {
 		return nil, 0, errors.New("input error: nothing to set; values are given as key=value")
 	}
+
 	data, err := client.Get(ctx, in.key())
 	if err != nil {
 		return nil, 0, err
@@ -57,7 +60,7 @@ func (in *input) fetchStored(
 	return fields, version, nil
 }
 
-// hasNonKeyField tells whether something is given beside the name of the resource.
+// hasNonKeyField reports whether a field was given besides those that identify the resource.
 func (in *input) hasNonKeyField() bool {
 	for field := range in.values {
 		if !slices.Contains(in.kind.KeyFields(), field) {
@@ -67,7 +70,7 @@ func (in *input) hasNonKeyField() bool {
 	return false
 }
 
-// mergeInto is what is sent to store the resource with the given fields in place of those of before.
+// mergeInto returns the request body that stores the resource whose fields are before, with the given fields replaced.
 func (in *input) mergeInto(before map[string]json.RawMessage) (json.RawMessage, error) {
 	if in.kind.Scope == resource.InCollection {
 		if in.values["data"] == nil {
@@ -75,7 +78,9 @@ func (in *input) mergeInto(before map[string]json.RawMessage) (json.RawMessage, 
 		}
 		return mergePatch(before["data"], in.values["data"])
 	}
-	// The body has a version, so the server takes its numbers for ones that it has sent, and does not check them.
+
+	// The body has a version, so the server assumes that its durations came from the server, and does not check their
+	// units.
 	for _, p := range in.pairs {
 		if f, ok := in.kind.FieldByName(p.key); ok && f.Type == "duration" {
 			if err := resource.CheckUnit(f.Name, in.values[f.Name]); err != nil {
@@ -83,9 +88,10 @@ func (in *input) mergeInto(before map[string]json.RawMessage) (json.RawMessage, 
 			}
 		}
 	}
+
 	merged := maps.Clone(before)
 	if rule, ok := extensionRules[in.kind.Name]; ok && in.values[rule.from] != nil {
-		delete(merged, rule.field) // it belongs to the file of before
+		delete(merged, rule.field) // it described the previous file
 	}
 	if in.kind.Name == "route" && in.values["preserveHost"] != nil {
 		delete(merged, "version") // so that false counts; see resource.HostMarker
@@ -94,8 +100,8 @@ func (in *input) mergeInto(before map[string]json.RawMessage) (json.RawMessage, 
 	return resource.PlainJSON(merged)
 }
 
-// mergePatch puts the members of an object over those of another one, and removes those that are null, as
-// RFC 7396 has it. What is no object takes the place of what was there.
+// mergePatch applies a JSON merge patch (RFC 7396): the members of patch replace those of before, and null removes one.
+// A patch that is not an object replaces the whole value.
 func mergePatch(before, patch json.RawMessage) (json.RawMessage, error) {
 	var members, changes map[string]json.RawMessage
 	if json.Unmarshal(patch, &changes) != nil || changes == nil {
@@ -104,6 +110,7 @@ func mergePatch(before, patch json.RawMessage) (json.RawMessage, error) {
 	if json.Unmarshal(before, &members) != nil || members == nil {
 		members = map[string]json.RawMessage{}
 	}
+
 	for name, value := range changes {
 		if string(bytes.TrimSpace(value)) == "null" {
 			delete(members, name)
@@ -118,7 +125,7 @@ func mergePatch(before, patch json.RawMessage) (json.RawMessage, error) {
 	return resource.PlainJSON(members)
 }
 
-// withoutSource leaves out the fields that are whole files, which nobody wants to read again.
+// withoutSource removes a resource's source code from its JSON, because it is too long to print back.
 func withoutSource(kind *resource.Kind, object json.RawMessage) json.RawMessage {
 	stored := &input{kind: kind}
 	if display.SourceField(kind) == nil || json.Unmarshal(object, &stored.values) != nil {
@@ -128,17 +135,18 @@ func withoutSource(kind *resource.Kind, object json.RawMessage) json.RawMessage 
 	return stored.object()
 }
 
-// describeReplacement says in a line which fields of a resource a create has changed, with what they were; ""
-// if it is as before. A create takes away what it does not give.
+// describeReplacement returns a line that names the fields that a create has changed, with their old values, or "" if
+// it changed none. Unlike set, create clears the fields that are not given.
 func describeReplacement(kind *resource.Kind, key resource.Key, before, after json.RawMessage) string {
 	var oldFields, newFields map[string]json.RawMessage
 	if json.Unmarshal(before, &oldFields) != nil || json.Unmarshal(after, &newFields) != nil {
 		return ""
 	}
+
 	var changes []string
 	for _, f := range kind.Fields {
 		switch old := oldFields[f.Name]; {
-		case bytes.Equal(old, newFields[f.Name]):
+		case bytes.Equal(old, newFields[f.Name]): // unchanged
 		case f.Quiet || f.Type == "bytes":
 			changes = append(changes, f.Name)
 		case old == nil:
@@ -147,6 +155,7 @@ func describeReplacement(kind *resource.Kind, key resource.Key, before, after js
 			changes = append(changes, f.Name+" (was "+display.Shorten(display.Line(string(old)))+")")
 		}
 	}
+
 	if len(changes) == 0 {
 		return ""
 	}

@@ -14,7 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// checkVerbFirst returns an error if args have the verb before the kind, as in "get routes".
+// checkVerbFirst returns an error that suggests the right order if args have the verb before the kind, as in "get
+// routes".
 func checkVerbFirst(root *cobra.Command, args []string) error {
 	_ = root.ParseFlags(args) // the words before an unknown flag are enough
 	words := root.Flags().Args()
@@ -28,7 +29,7 @@ func checkVerbFirst(root *cobra.Command, args []string) error {
 	if !ok || !slices.ContainsFunc(verbs, hasName) {
 		return nil
 	}
-	if name == getVerb && len(words) == 2 {
+	if name == getVerb && len(words) == 2 { // "get routes" names no resource
 		name = "list"
 	}
 	return session.Exit(session.ExitFailure, session.UnknownCommand(root, words[0], kind.Name+" "+name))
@@ -40,6 +41,7 @@ func (s *commands) warnAboutFile(cmd *cobra.Command, args []string) {
 		return arg == "-" ||
 			(!strings.Contains(arg, "=") && slices.Contains([]string{".", ".yaml", ".yml", ".json"}, filepath.Ext(arg)))
 	}
+
 	if i := slices.IndexFunc(args, isFile); i >= 0 && cmd.Flags().Changed("follow") {
 		advice := "to apply a resource file, run %s apply -f %s"
 		if cmd.Name() == "delete" {

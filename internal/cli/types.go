@@ -10,7 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/types"
 )
 
-// typesCommand prints the declarations for authors of modules. It needs no server.
+// typesCommand returns the command that prints the TypeScript declarations for modules. It needs no server.
 func (s *commands) typesCommand() *cobra.Command {
 	var edition int
 	cmd := &cobra.Command{
@@ -23,6 +23,7 @@ func (s *commands) typesCommand() *cobra.Command {
 			if err := resource.CheckEdition(edition); err != nil {
 				return err
 			}
+
 			text := types.Declarations
 			if edition == resource.Edition2027 {
 				text += types.Edition2027

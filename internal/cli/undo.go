@@ -18,7 +18,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// undoFlags are the flags of commands that undo changes.
+// undoFlags are the flags of revert and rollback.
 type undoFlags struct{ yes, dryRun bool }
 
 func (u *undoFlags) register(s *commands, cmd *cobra.Command) {
@@ -28,13 +28,15 @@ func (u *undoFlags) register(s *commands, cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&u.dryRun, "dry-run", false, "show the changes without applying them")
 }
 
-// run shows what undo would change, asks, and has it done.
+// run calls undo as a dry run and shows the changes. Once the user has confirmed them, it calls undo again to make
+// them.
 func (u *undoFlags) run(s *commands, cmd *cobra.Command, undo func(dryRun bool) (*adminclient.Effects, error)) error {
 	effects, err := undo(true)
 	if err != nil {
 		return err
 	}
 	s.Warn(effects.Warnings...)
+
 	if s.ForPrograms(cmd) {
 		err = plan.Print(s.Session, effects.JSON)
 	} else {
@@ -45,17 +47,19 @@ func (u *undoFlags) run(s *commands, cmd *cobra.Command, undo func(dryRun bool) 
 			fmt.Fprintln(s.Stderr, "drops from dgate/storage:", display.Line(values))
 		}
 	}
+
 	if err := cmp.Or(err, s.CheckStrict()); err != nil || u.dryRun || !plan.Differs(effects) {
 		return err
 	}
 	if err := s.Confirm(u.yes); err != nil {
 		return err
 	}
+
 	if effects, err = undo(false); err != nil {
 		return err
 	}
 	s.Warn(effects.Warnings...)
-	if !plan.Differs(effects) { // it was undone in the meantime
+	if !plan.Differs(effects) { // someone else has undone it in the meantime
 		return nil
 	}
 	_, err = fmt.Fprintf(s.Notes(cmd), "done, at index %d\n", effects.Index)
@@ -93,6 +97,7 @@ dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
 			})
 		},
 	}
+
 	cmd.Flags().
 		StringVar(&credentials, "credentials", "", "`restore|keep` changed and deleted secrets, keys and tokens")
 	_ = cmd.RegisterFlagCompletionFunc(
@@ -102,8 +107,8 @@ dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
 	return cmd
 }
 
-// isSkippedCredentialWarning recognizes the warning of a server up to 0.4.0, which always keeps credentials and names
-// no rules.
+// isSkippedCredentialWarning recognizes the warning of a server up to 0.4.0, which always keeps credentials. It matches
+// the message, because such a server does not name the rule.
 func isSkippedCredentialWarning(f lint.Finding) bool {
 	return strings.Contains(f.Message, "revert does not restore secrets")
 }
@@ -135,6 +140,7 @@ undoes the first. Asks for confirmation if run in a terminal.`,
 			if err := errors.Join(in.require(required), in.checkOneNamespace()); err != nil {
 				return err
 			}
+
 			return s.Connected(cmd, func(client *adminclient.Client) error {
 				return u.run(s, cmd, func(dryRun bool) (*adminclient.Effects, error) {
 					return client.Rollback(cmd.Context(), in.key(), version, dryRun)
@@ -142,6 +148,7 @@ undoes the first. Asks for confirmation if run in a terminal.`,
 			})
 		},
 	}
+
 	cmd.Flags().Uint64Var(&version, "to", 0, "`version` to restore: an index shown by history")
 	_ = cmd.RegisterFlagCompletionFunc("to", s.completeIndexes)
 	u.register(s, cmd)

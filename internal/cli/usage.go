@@ -15,7 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// usageCommand shows or resets the quotas of a consumer.
+// usageCommand returns the command that shows or resets the quotas of a consumer.
 func (s *commands) usageCommand(consumer *resource.Kind) *cobra.Command {
 	var reset bool
 	v := subresourceVerb("usage", "Show or reset the quotas and LLM tokens of a %s")
@@ -31,27 +31,31 @@ func (s *commands) usageCommand(consumer *resource.Kind) *cobra.Command {
 		}
 		return s.printUsage(data)
 	}
+
 	cmd := s.verbCommand(consumer, v)
 	cmd.Flags().BoolVar(&reset, "reset", false, "clear the counts on all nodes")
 	return cmd
 }
 
-// printUsage prints the quotas and the tokens by model, which follow them in one list, as two tables.
+// printUsage prints a list that has a consumer's quotas, followed by its LLM tokens by model. In table format, these
+// become two tables.
 func (s *commands) printUsage(data json.RawMessage) error {
 	var rows []json.RawMessage
-	_ = json.Unmarshal(data, &rows) // printData reports the error
+	_ = json.Unmarshal(data, &rows) // PrintData reports invalid JSON
 	firstModel := slices.IndexFunc(rows, func(row json.RawMessage) bool {
 		return bytes.HasPrefix(row, []byte(`{"model":`))
 	})
 	if s.Flags.Output != session.FormatTable || len(rows) == 0 {
 		return s.PrintData(data)
 	}
+
 	for i, row := range rows {
 		rows[i] = formatAmounts(row)
 	}
-	if firstModel <= 0 {
+	if firstModel <= 0 { // there is only one sort of row
 		return s.PrintValue(rows)
 	}
+
 	if err := s.PrintValue(rows[:firstModel]); err != nil {
 		return err
 	}
@@ -59,7 +63,8 @@ func (s *commands) printUsage(data json.RawMessage) error {
 	return s.PrintValue(rows[firstModel:])
 }
 
-// formatAmounts converts the millionths of a cost. It edits the JSON, whose order of members is that of the columns.
+// formatAmounts formats the amounts of a quota, which are in millionths if they are costs. It edits the JSON as text to
+// keep the order of the members, which is that of the columns.
 func formatAmounts(row []byte) []byte {
 	var q ratelimit.Quota
 	_ = json.Unmarshal(row, &q) // any other row stays as it is

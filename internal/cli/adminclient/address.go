@@ -12,27 +12,28 @@ import (
 // DefaultAddress is where Caddy's admin endpoint listens by default.
 const DefaultAddress = "http://localhost:2019"
 
-// defaultPath is where the admin API is below an address without a path.
+// defaultPath is the path of the admin API if the address has none.
 const defaultPath = "/dgate"
 
-// address is where requests go.
+// address is the parsed address of an admin API.
 type address struct {
 	base   url.URL // without a trailing slash, and without credentials
 	user   *url.Userinfo
 	socket string // path of a unix socket, or empty
 }
 
-// parseAddress reads what people write: a URL, with or without scheme and path, or unix//path. An
-// address without a path gets the given one.
+// parseAddress parses a URL, whose scheme and path are optional, or unix//path. An address without a path gets
+// defaultPath.
 func parseAddress(raw, defaultPath string) (address, error) {
 	raw = strings.TrimSpace(raw)
 	if path, ok := unixPath(raw); ok {
 		if path == "" {
 			return address{}, errors.New("unix// must be followed by the path of a socket")
 		}
-		// Caddy does not check the host of requests that come over a socket, but it must be one.
+		// Caddy does not check the host of requests that come over a socket, but a URL needs one.
 		return address{base: url.URL{Scheme: "http", Host: "127.0.0.1", Path: defaultPath}, socket: path}, nil
 	}
+
 	if !strings.Contains(raw, "://") {
 		raw = "http://" + raw
 	}
@@ -43,6 +44,7 @@ func parseAddress(raw, defaultPath string) (address, error) {
 		}
 		return address{}, fmt.Errorf("admin address: %w", err)
 	}
+
 	switch {
 	case u.Scheme != "http" && u.Scheme != "https":
 		return address{}, fmt.Errorf("admin address: the scheme must be http or https, not %q", u.Scheme)
@@ -51,14 +53,16 @@ func parseAddress(raw, defaultPath string) (address, error) {
 	case u.Fragment != "":
 		return address{}, errors.New("admin address: it must not have a fragment")
 	}
+
 	u.Path = cmp.Or(strings.TrimRight(u.Path, "/"), defaultPath)
 	u.RawPath = ""
 	user := u.User
-	u.User = nil // it must not end up in messages
+	u.User = nil // credentials must not appear in messages
 	return address{base: *u, user: user}, nil
 }
 
-// unixPath recognises unix//path as in Caddy's configuration, also with |mode, and unix:///path.
+// unixPath returns the socket path of unix//path, as in Caddy's configuration, or of unix:///path. It drops a |mode
+// suffix.
 func unixPath(raw string) (string, bool) {
 	path, ok := strings.CutPrefix(raw, "unix://")
 	if !ok {
@@ -68,7 +72,7 @@ func unixPath(raw string) (string, bool) {
 	return path, ok
 }
 
-// url joins the segments, escaped, and the query to the base.
+// url returns the base URL with the escaped segments and the query added.
 func (a address) url(segments []string, query url.Values) string {
 	u := a.base
 	var path, escaped strings.Builder
@@ -86,7 +90,7 @@ func (a address) url(segments []string, query url.Values) string {
 	return u.String()
 }
 
-// escapeSegment keeps one name one segment, whatever it is made of.
+// escapeSegment escapes a name so that it stays one path segment, even if it is "." or "..".
 func escapeSegment(s string) string {
 	if s == "." || s == ".." {
 		return strings.ReplaceAll(s, ".", "%2E")

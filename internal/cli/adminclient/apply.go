@@ -16,18 +16,17 @@ import (
 
 // Operation is one of several changes that are made together.
 type Operation struct {
-	// Put is what to store; nil removes what Delete names.
+	// Put is the resource to store. If it is nil, the operation is a deletion.
 	Put resource.Object
-	// Delete is what to remove; unused if there is something to put.
+	// Delete is the resource to remove. It is ignored if Put is set.
 	Delete resource.Key
-	// Version is that of the resource which the change is meant for, 0 if it must not exist; nil
-	// is any.
+	// Version is the version that the stored resource must have, or 0 if it must not exist. nil means any.
 	Version *uint64
 	// Adopt takes the resource from another project.
 	Adopt bool
 }
 
-// MarshalJSON implements [json.Marshaler]. It has the values of secret fields.
+// MarshalJSON implements [json.Marshaler]. The result includes the values of secret fields.
 func (o Operation) MarshalJSON() (data []byte, err error) {
 	op := struct {
 		Kind      string            `json:"kind"`
@@ -37,6 +36,7 @@ func (o Operation) MarshalJSON() (data []byte, err error) {
 		Project   string            `json:"project,omitempty"`
 		Adopt     bool              `json:"adopt,omitempty"`
 	}{IfVersion: o.Version, Adopt: o.Adopt}
+
 	if o.Put == nil {
 		op.Kind = o.Delete.Kind
 		op.Delete = o.Delete.Fields()
@@ -51,15 +51,15 @@ func (o Operation) MarshalJSON() (data []byte, err error) {
 	return resource.PlainJSON(op)
 }
 
-// Effects is what becomes of several operations.
+// Effects is the result of applying or planning several operations.
 type Effects struct {
-	// Index is that of the change, or of the state that a plan was made on.
+	// Index is the index of the transaction, or of the state that a plan was made on.
 	Index uint64
-	// Each has the effects, in the order of the operations.
+	// Each has the effect of each operation, in their order.
 	Each []adminapi.Effect
-	// JSON is the answer for programs.
+	// JSON is the data of the response, for output to programs.
 	JSON json.RawMessage
-	// Warnings are things to look at, although the operations are accepted.
+	// Warnings are about operations that were accepted, but are probably not intended.
 	Warnings lint.Findings
 	// Drops describes what a planned undo drops from dgate/storage.
 	Drops []string
@@ -67,31 +67,32 @@ type Effects struct {
 	ReadOnly bool
 }
 
-// Apply makes several changes, all or none.
+// Apply performs the operations atomically.
 func (c *Client) Apply(ctx context.Context, ops []Operation) (*Effects, error) {
 	return c.apply(ctx, "apply", ops, nil)
 }
 
-// Plan says what Apply would do, and refuses what it would refuse. The versions in the answer are
-// those that the plan was made on.
+// Plan returns what Apply would do, and fails where Apply would. The versions in the result are those that the plan was
+// made on.
 func (c *Client) Plan(ctx context.Context, ops []Operation) (*Effects, error) {
 	return c.apply(ctx, "apply", ops, url.Values{"dryRun": {"true"}})
 }
 
-// Compare says which operations would have an effect, without validating them together.
+// Compare returns which operations would have an effect, without validating them together.
 func (c *Client) Compare(ctx context.Context, ops []Operation) (*Effects, error) {
 	return c.apply(ctx, "compare", ops, url.Values{"dryRun": {"true"}})
 }
 
 // Unlisted returns the effects of pruning a project. Without one, it lists the other resources that came from files.
 func (c *Client) Unlisted(ctx context.Context, project string, listed iter.Seq[resource.Key]) (*Effects, error) {
-	names := map[string]map[string][]string{}
+	names := map[string]map[string][]string{} // by kind and namespace
 	for key := range listed {
 		if names[key.Kind] == nil {
 			names[key.Kind] = map[string][]string{}
 		}
 		names[key.Kind][key.Namespace] = append(names[key.Kind][key.Namespace], key.Name)
 	}
+
 	effects, _, err := c.fetchEffects(ctx, Call{
 		Method: http.MethodPost, Path: []string{"api", "v1", "unlisted"},
 		JSON: adminapi.Listing{Project: project, Listed: names},
@@ -102,6 +103,7 @@ func (c *Client) Unlisted(ctx context.Context, project string, listed iter.Seq[r
 // Unsupported reports whether [Client.Compare] or [Client.Unlisted] failed because the server lacks the endpoint.
 func Unsupported(err error) bool { return err != nil && resource.CodeOf(err) == resource.NotFound }
 
+// apply posts operations to an endpoint, and checks that the response has an effect for each.
 func (c *Client) apply(ctx context.Context, endpoint string, ops []Operation, query url.Values) (*Effects, error) {
 	effects, response, err := c.fetchEffects(ctx, Call{
 		Method: http.MethodPost,
@@ -121,6 +123,7 @@ func (c *Client) fetchEffects(ctx context.Context, call Call) (*Effects, *Answer
 	if err != nil {
 		return nil, nil, err
 	}
+
 	var data adminapi.Applied
 	if json.Unmarshal(body.Data, &data) != nil {
 		return nil, nil, unexpected(response)
@@ -131,14 +134,14 @@ func (c *Client) fetchEffects(ctx context.Context, call Call) (*Effects, *Answer
 	}, response, nil
 }
 
-// Try has the server try several changes on live requests. The query says how.
+// Try starts a rehearsal or canary of the operations on live requests. The query has its options.
 func (c *Client) Try(ctx context.Context, ops []Operation, query url.Values) (*candidate.Report, error) {
 	return c.fetchReport(ctx, Call{
 		Method: http.MethodPut, Path: []string{"candidate"}, Query: query, JSON: map[string]any{"operations": ops},
 	})
 }
 
-// Candidate reports how the candidate with an ID does.
+// Candidate returns the current report of the candidate with an ID.
 func (c *Client) Candidate(ctx context.Context, id string) (*candidate.Report, error) {
 	return c.fetchReport(ctx, Call{Method: http.MethodGet, Path: []string{"candidate"}, Query: url.Values{"id": {id}}})
 }
@@ -152,7 +155,7 @@ func (c *Client) Candidates(ctx context.Context) (all []candidate.Report, _ erro
 	return all, err
 }
 
-// Abort ends the candidate with an ID, and gives its last report.
+// Abort ends the candidate with an ID, and returns its last report.
 func (c *Client) Abort(ctx context.Context, id string) (*candidate.Report, error) {
 	return c.fetchReport(ctx, Call{Method: http.MethodDelete, Path: []string{"candidate"}, Query: url.Values{"id": {id}}})
 }
@@ -166,7 +169,7 @@ func (c *Client) fetchReport(ctx context.Context, call Call) (*candidate.Report,
 	return r, json.Unmarshal(data, r)
 }
 
-// Revert undoes a transaction, or says what it would do. credentials is restore, keep or empty.
+// Revert undoes a transaction, or with dryRun only plans that. credentials is restore, keep or empty.
 func (c *Client) Revert(ctx context.Context, index uint64, credentials string, dryRun bool) (*Effects, error) {
 	query := url.Values{}
 	if credentials != "" {
@@ -175,8 +178,8 @@ func (c *Client) Revert(ctx context.Context, index uint64, credentials string, d
 	return c.undo(ctx, []string{"history", strconv.FormatUint(index, 10), "revert"}, query, nil, dryRun)
 }
 
-// Rollback brings back a version of a resource, or says what that would change. Version 0 is the last one that was
-// different.
+// Rollback restores a version of a resource, or with dryRun only plans that. Version 0 means the most recent one that
+// differs from the current one.
 func (c *Client) Rollback(ctx context.Context, key resource.Key, version uint64, dryRun bool) (*Effects, error) {
 	body := map[string]any{"kind": key.Kind, "key": key.Fields(), "version": version}
 	return c.undo(ctx, []string{"history", "rollback"}, url.Values{}, body, dryRun)
