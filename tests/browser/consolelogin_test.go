@@ -2,7 +2,6 @@ package browser
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
@@ -17,14 +16,14 @@ func TestConsoleBehindLogin(t *testing.T) {
 	id := openid.New(t)
 	id.Ask = true
 
-	c := harness.Start(t, strings.Replace(consoleFile, "dgate_admin\n", fmt.Sprintf(`dgate_oidc {
+	c := harness.Start(t, harness.Replace(consoleFile, "dgate_admin\n", fmt.Sprintf(`dgate_oidc {
 		issuer %s
 		client_id %s
 		client_secret %q
 		logged_out /dgate/
 	}
 	dgate_admin
-	`, id.URL, openid.ClientID, openid.ClientSecret), 1))
+	`, id.URL, openid.ClientID, openid.ClientSecret)))
 
 	put(t, c, "module/default/login", `{"payload": `+encoded(`export const authenticate = () => {}`)+`}`)
 	put(t, c, "route/default/orders", `{"paths": ["/orders"]}`)
@@ -55,7 +54,7 @@ func TestConsoleNamesPersonAndLogsOut(t *testing.T) {
 	id := openid.New(t)
 	id.Ask = true
 
-	c := harness.Start(t, strings.Replace(consoleFile, "dgate_admin\n", fmt.Sprintf(`dgate_oidc {
+	c := harness.Start(t, harness.Replace(consoleFile, "dgate_admin\n", fmt.Sprintf(`dgate_oidc {
 		issuer %s
 		client_id %s
 		client_secret %q
@@ -63,7 +62,7 @@ func TestConsoleNamesPersonAndLogsOut(t *testing.T) {
 		logged_out /dgate/
 	}
 	dgate_admin
-	`, id.URL, openid.ClientID, openid.ClientSecret), 1))
+	`, id.URL, openid.ClientID, openid.ClientSecret)))
 
 	p := page{b}
 	p.addScript(stepsScript)
@@ -89,7 +88,7 @@ func TestConsoleRoleByClaim(t *testing.T) {
 	id := openid.New(t)
 	id.Claims = map[string]any{"groups": []string{"staff"}}
 
-	c := harness.Start(t, strings.Replace(consoleFile, "dgate_admin\n", fmt.Sprintf(`dgate_oidc {
+	c := harness.Start(t, harness.Replace(consoleFile, "dgate_admin\n", fmt.Sprintf(`dgate_oidc {
 		issuer %s
 		client_id %s
 		client_secret %q
@@ -101,7 +100,7 @@ func TestConsoleRoleByClaim(t *testing.T) {
 			namespaces default
 		}
 	}
-	`, id.URL, openid.ClientID, openid.ClientSecret), 1))
+	`, id.URL, openid.ClientID, openid.ClientSecret)))
 
 	b.open(c.Site + "/dgate/")
 	p := openConsole(t, b, c.Site)

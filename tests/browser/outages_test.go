@@ -192,14 +192,14 @@ func TestFailuresOfOneNode(t *testing.T) {
 	t.Parallel()
 	b := newBrowser(t)
 	start := func(name, region, join string) *harness.Caddy {
-		c := harness.New(t, strings.Replace(harness.DefaultCaddyfile, "dgate {", `dgate {
+		c := harness.New(t, harness.Replace(harness.DefaultCaddyfile, "dgate {", `dgate {
 			env REGION
 			cluster {
 				node_name `+name+`
 				secret "two nodes of one cluster"
 				listen {$RAFT_ADDR}
 				`+join+`
-			}`, 1)+"http://:{$HTTP_PORT} {\ndgate_admin\n}")
+			}`)+"http://:{$HTTP_PORT} {\ndgate_admin\n}")
 
 		c.Setenv("REGION", region)
 		if err := c.Start(); err != nil {
@@ -251,7 +251,7 @@ func TestHiddenFailures(t *testing.T) {
 	const working = "export const requestModifier = () => {};"
 	script := filepath.Join(t.TempDir(), "hook.ts")
 	must(os.WriteFile(script, []byte(working), 0o600))
-	file := strings.Replace(consoleFile, "dgate_admin\n", "dgate_admin\ndgate_js /js "+script+" {\nwatch\n}\n", 1)
+	file := harness.Replace(consoleFile, "dgate_admin\n", "dgate_admin\ndgate_js /js "+script+" {\nwatch\n}\n")
 	c := harness.Start(t, file)
 	must(os.WriteFile(script, []byte("export const ="), 0o600), c.AwaitLog("keeping the previous version"))
 	put(t, c, "service/default/main", `{"urls": ["`+harness.NewUpstream(t, "main", harness.Dead).URL+`"]}`)

@@ -11,8 +11,8 @@ import (
 func TestConsoleShowsSelfCheck(t *testing.T) {
 	t.Parallel()
 	b := newBrowser(t)
-	c := harness.Start(t, strings.Replace(
-		consoleFile, "\tdgate\n", "\tdgate {\nencryption_key "+strings.Repeat("a1", 32)+"\n}\n", 1,
+	c := harness.Start(t, harness.Replace(
+		consoleFile, "\tdgate\n", "\tdgate {\nencryption_key "+strings.Repeat("a1", 32)+"\n}\n",
 	))
 
 	put(t, c, "secret/default/upstream", `{"data": "a value"}`)

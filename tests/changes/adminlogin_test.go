@@ -16,7 +16,7 @@ func TestAdminBehindLogin(t *testing.T) {
 	provider := openid.New(t)
 	g := fixture.Start(
 		t,
-		strings.Replace(fixture.SiteOptions, "grace_period", "dgate {\nstorage memory\n}\ngrace_period", 1)+`
+		harness.Replace(fixture.SiteOptions, "grace_period", "dgate {\nstorage memory\n}\ngrace_period")+`
 		@login not host tokens.test open.test
 		dgate_oidc @login {
 			issuer `+provider.URL+`

@@ -17,7 +17,7 @@ func TestAdminRolesByClaim(t *testing.T) {
 	provider := openid.New(t)
 	g := fixture.Start(
 		t,
-		strings.Replace(fixture.SiteOptions, "grace_period", "dgate {\nstorage memory\n}\ngrace_period", 1)+`
+		harness.Replace(fixture.SiteOptions, "grace_period", "dgate {\nstorage memory\n}\ngrace_period")+`
 		@login not header Authorization *
 		dgate_oidc @login {
 			issuer `+provider.URL+`

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
@@ -46,7 +47,7 @@ func startCachedSecret(t *testing.T) (g *fixture.Gateway, hold func(client int) 
 	}))
 	t.Cleanup(gate.Close)
 
-	g = fixture.Start(t, strings.Replace(fixture.CanarySite, "cpu 10s", "cpu 10s\ntimeout 5m", 1))
+	g = fixture.Start(t, harness.Replace(fixture.CanarySite, "cpu 10s", "cpu 10s\ntimeout 5m"))
 	g.Put("secret", "gate", fields{"data": gate.URL})
 	g.Put("secret", "s", fields{"data": "old"})
 	g.Route("r", "", cachedSecret, nil)

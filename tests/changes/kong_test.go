@@ -366,7 +366,7 @@ func TestImportKongBehindProxy(t *testing.T) {
 	for proxies, trusted := range map[string]bool{"private_ranges": true, "192.0.2.1": false} {
 		g := fixture.Start(
 			t,
-			strings.Replace(fixture.Caddyfile, "{", "{\nservers {\ntrusted_proxies static "+proxies+"\n}", 1),
+			harness.Replace(fixture.Caddyfile, "{", "{\nservers {\ntrusted_proxies static "+proxies+"\n}"),
 		)
 		if code, out := importKong(
 			g, `{_format_version: "3.0", services: [{url: "`+up.URL+

@@ -19,7 +19,7 @@ import (
 func TestSecretsStaySecret(t *testing.T) {
 	t.Parallel()
 	const secret = "open-sesame-0123456789"
-	g := fixture.Start(t, strings.Replace(harness.DefaultCaddyfile, "{\n", "{\n\tdebug\n", 1))
+	g := fixture.Start(t, harness.Replace(harness.DefaultCaddyfile, "{\n", "{\n\tdebug\n"))
 	var answers strings.Builder
 
 	ask := func(method, path, body string) {

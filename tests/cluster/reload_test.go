@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
 // load replaces the configuration of a node as `caddy reload` does.
@@ -90,7 +92,7 @@ func TestReloads(t *testing.T) {
 		text, bad := n.text(), round%4 == 3
 		if bad {
 			change := refusedConfigs[round/4%len(refusedConfigs)]
-			text = strings.Replace(text, change[0], change[1], 1)
+			text = harness.Replace(text, change[0], change[1])
 		}
 		if err := insist(func() error { return n.load(text) }); (err != nil) != bad {
 			t.Errorf("round %d on %s, refused: %t, want %t: %v", round, n.name, err != nil, bad, err)

@@ -152,7 +152,7 @@ func TestHAProxyPools(t *testing.T) {
 
 	awaitAll(cutOff.Site+"/keyed", http.StatusOK, "")
 
-	otherSecret := strings.Replace(c.caddyfile(2, "dgate_probes"), "three nodes", "one node", 1)
+	otherSecret := harness.Replace(c.caddyfile(2, "dgate_probes"), "three nodes", "one node")
 	check(t, errors.Join(cutOff.Kill(), cutOff.Write(otherSecret), cutOff.Start()))
 	check(t, harness.Await(func() error {
 		got, err := harness.Do(t.Context(), harness.Request{Method: http.MethodDelete, URL: api + "key/default/ada"})

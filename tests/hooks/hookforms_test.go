@@ -62,8 +62,8 @@ func TestHeadersOfSiteHooks(t *testing.T) {
 		sites += fmt.Sprintf("dgate_js /%s %[1]s.ts\n", name)
 	}
 
-	g := &fixture.Gateway{Caddy: harness.New(t, strings.Replace(
-		harness.DefaultCaddyfile, "\tdgate\n}", sites+"reverse_proxy "+up.URL+"\n}", 1,
+	g := &fixture.Gateway{Caddy: harness.New(t, harness.Replace(
+		harness.DefaultCaddyfile, "\tdgate\n}", sites+"reverse_proxy "+up.URL+"\n}",
 	)), T: t}
 	for name, tt := range fixture.HeaderRules {
 		fixture.WriteFile(t, g.Caddy, name+".ts", headerModule(tt.Before, tt.After))

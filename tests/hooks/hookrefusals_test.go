@@ -133,8 +133,8 @@ func TestRefusalCanBeReworded(t *testing.T) {
 
 func TestRefusalIsNoFailureOfSite(t *testing.T) {
 	t.Parallel()
-	g := &fixture.Gateway{Caddy: harness.New(t, strings.Replace(
-		harness.DefaultCaddyfile, "\tdgate\n}", "route {\ndgate_js fallback.ts\nerror /closed 403\ndgate\n}\n}", 1,
+	g := &fixture.Gateway{Caddy: harness.New(t, harness.Replace(
+		harness.DefaultCaddyfile, "\tdgate\n}", "route {\ndgate_js fallback.ts\nerror /closed 403\ndgate\n}\n}",
 	)), T: t}
 
 	fixture.WriteFile(t, g.Caddy, "fallback.ts", `export const errorHandler = () => new Response("content")`)

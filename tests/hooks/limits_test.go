@@ -159,7 +159,7 @@ func TestLimits(t *testing.T) {
 	})
 
 	t.Run("reload", func(t *testing.T) {
-		if err := g.Write(strings.Replace(limited, "3s", "10m", 1)); err != nil {
+		if err := g.Write(harness.Replace(limited, "3s", "10m")); err != nil {
 			t.Fatal(err)
 		}
 		if err := g.Reload(); err != nil {

@@ -67,9 +67,9 @@ func TestModuleHeadersAreRedacted(t *testing.T) {
 }
 
 func startLogging(t *testing.T, logCredentials bool) *fixture.Gateway {
-	text := strings.Replace(fixture.Caddyfile, "\tdgate\n", "\tlog\n\tdgate\n", 1)
+	text := harness.Replace(fixture.Caddyfile, "\tdgate\n", "\tlog\n\tdgate\n")
 	if logCredentials {
-		text = strings.Replace(text, "grace_period", "servers {\nlog_credentials\n}\ngrace_period", 1)
+		text = harness.Replace(text, "grace_period", "servers {\nlog_credentials\n}\ngrace_period")
 	}
 
 	g := fixture.Start(t, text)

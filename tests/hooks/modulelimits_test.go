@@ -18,7 +18,7 @@ func TestLimitsOfAModule(t *testing.T) {
 
 func testLimitsOfAModule(t *testing.T) {
 	t.Parallel()
-	config := func(limits string) string { return strings.Replace(fixture.CanarySite, "cpu 10s", limits, 1) }
+	config := func(limits string) string { return harness.Replace(fixture.CanarySite, "cpu 10s", limits) }
 	g := fixture.Start(t, config("max_cpu 2s"))
 	const code = `export async function requestHandler(ctx) {
 		if (ctx.queryParam("wait")) await new Promise((done) => setTimeout(done, 1e6));

@@ -212,7 +212,7 @@ func TestModuleChangesOnlyWhatItTouches(t *testing.T) {
 func TestPartialResponses(t *testing.T) {
 	t.Parallel()
 	url, requests := partialUpstream(t)
-	g := fixture.Start(t, strings.Replace(fixture.Caddyfile, "cpu 1s", "cpu 1s\nbody 50000", 1))
+	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "cpu 1s", "cpu 1s\nbody 50000"))
 	g.Service("up", nil, url)
 
 	const (

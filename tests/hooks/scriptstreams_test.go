@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
 // A client may send the rest of its body only after the response has begun, also if nothing has read the body yet.
@@ -20,7 +21,7 @@ func TestResponseBeforeFirstRead(t *testing.T) {
 
 func testResponseBeforeFirstRead(t *testing.T) {
 	t.Parallel()
-	g := fixture.Start(t, strings.ReplaceAll(fixture.Caddyfile, "timeout 2s", "timeout 1m"))
+	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "timeout 2s", "timeout 1m"))
 	g.Route("early", "", `export const requestHandler = async (ctx) => {
 		ctx.write("x".repeat(Number(ctx.request().query.get("size"))))
 		await new Promise((resolve) => setTimeout(resolve, 1))
@@ -47,7 +48,7 @@ func TestCanceledStreamIsVisiblyBroken(t *testing.T) {
 
 func testCanceledStreamIsVisiblyBroken(t *testing.T) {
 	t.Parallel()
-	g := fixture.Start(t, strings.ReplaceAll(fixture.Caddyfile, "timeout 2s", "timeout 1m"))
+	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "timeout 2s", "timeout 1m"))
 	for name, code := range map[string]string{
 		"handler": `export const requestHandler = async (ctx) => {
 			ctx.write("started")
@@ -89,7 +90,7 @@ func TestUnreadBodyKeepsConnection(t *testing.T) {
 
 func testUnreadBodyKeepsConnection(t *testing.T) {
 	t.Parallel()
-	g := fixture.Start(t, strings.ReplaceAll(fixture.Caddyfile, "timeout 2s", "timeout 1m"))
+	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "timeout 2s", "timeout 1m"))
 	for name, code := range map[string]string{
 		"json":     `ctx.response().json(text.slice(2))`,
 		"send":     `ctx.response().send(text)`,

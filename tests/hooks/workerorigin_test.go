@@ -261,7 +261,7 @@ func testFetchOwnHost(t *testing.T) {
 	g.WantText("domain", call(far, "/alone?call=moved"), `"far"`)
 	g.Put("domain", "d", fields{"patterns": []string{"127.*"}})
 	g.WantText("wildcard", call(far, "/alone?call=moved"), refusal)
-	g.RestartWith(strings.Replace(harness.DefaultCaddyfile, "http://:", "http://"+far+":", 1))
+	g.RestartWith(harness.Replace(harness.DefaultCaddyfile, "http://:", "http://"+far+":"))
 	g.WantText("site", call(far, "/alone?call=moved"), `"far"`)
 }
 
@@ -279,7 +279,7 @@ func TestFetchOwnHostThroughLoopback(t *testing.T) {
 	g.Route("leaf", "", `export const requestHandler = () => new Response("a sibling")`, nil)
 	g.Route("alone", "", callingWorker, nil)
 	g.WantText("bound to one address", call(sitePort), "not known to be this gateway")
-	g.RestartWith(strings.Replace(harness.DefaultCaddyfile, "default_bind 127.0.0.1", "", 1))
+	g.RestartWith(harness.Replace(harness.DefaultCaddyfile, "default_bind 127.0.0.1", ""))
 	g.WantText("own port", call(sitePort), "a sibling")
 	g.WantText("other port", call(farPort), "use the port that Caddy listens on")
 }

@@ -156,7 +156,7 @@ func startLoginSites(t *testing.T) *system {
 	}))
 	t.Cleanup(app.Close)
 	var text strings.Builder
-	text.WriteString(strings.Replace(caddyfile, "storage memory", "storage memory\ndirectives forward_auth", 1))
+	text.WriteString(harness.Replace(caddyfile, "storage memory", "storage memory\ndirectives forward_auth"))
 	for host, site := range loginSites {
 		fmt.Fprintf(&text, "http://%s:{$SITE_PORT} {\n%s\ndgate\n}\n", host, site)
 		fmt.Fprintf(&text, "http://cached-%s:{$SITE_PORT} {\n%s\ndgate_cache {\nttl 1h\n}\ndgate\n}\n", host, site)

@@ -77,12 +77,12 @@ func TestIdentityHeadersModel(t *testing.T) {
 	}))
 	t.Cleanup(upstream.Close)
 
-	s := startWith(t, "INFO", strings.Replace(caddyfile, "\tdgate\n}", `forward_auth /case/asked/* `+upstream.URL+` {
+	s := startWith(t, "INFO", harness.Replace(caddyfile, "\tdgate\n}", `forward_auth /case/asked/* `+upstream.URL+` {
 		uri /verify
 		copy_headers X-Role
 	}
 	dgate
-}`, 1))
+}`))
 
 	put := func(t reporter, path string, fields object) { s.admin(t, http.MethodPut, path, toJSON(fields)) }
 	for name, source := range map[string]string{"forger": forger, "relay": relay} {

@@ -106,7 +106,7 @@ func startUpstreamModel(t *testing.T, upstreams []pageServer) *upstreamModel {
 	m := &upstreamModel{
 		t: t, gateways: map[string]*rawClient{}, seen: map[string]int{}, violations: map[string]*violation{},
 	}
-	text := strings.Replace(caddyfile, "\tlog\n\tdgate\n", "\theader >X-Route {http.dgate.route}\n\tdgate\n", 1)
+	text := harness.Replace(caddyfile, "\tlog\n\tdgate\n", "\theader >X-Route {http.dgate.route}\n\tdgate\n")
 
 	for _, upstream := range upstreams {
 		addr := ports.Free(t)

@@ -13,7 +13,7 @@ import (
 
 // startWithQuota starts a node with a data directory, whose route /api has a monthly quota. It returns that directory.
 func startWithQuota(t *testing.T) (*fixture.Gateway, string) {
-	g := fixture.Start(t, strings.Replace(fixture.Caddyfile, "storage memory", "data_dir store", 1))
+	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "storage memory", "data_dir store"))
 	g.Put("consumer", "ada", fields{})
 	g.Put("key", "ada", fields{"consumer": "ada", "value": fixture.AdaKey})
 	g.Put("route", "api", fields{"paths": []string{"/api"}, "use": []fields{
@@ -99,7 +99,7 @@ func TestBackupWithoutDataDirectory(t *testing.T) {
 	backup := filepath.Join(t.TempDir(), "backup")
 	g.CLI("backup", "-o", backup)
 
-	restored := fixture.Start(t, strings.Replace(fixture.Caddyfile, "storage memory", "data_dir store", 1))
+	restored := fixture.Start(t, harness.Replace(fixture.Caddyfile, "storage memory", "data_dir store"))
 	restored.CLI("restore", backup, "--yes")
 	restored.Expect("200 GET /api key")
 }

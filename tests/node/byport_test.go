@@ -130,7 +130,7 @@ func TestByPortCertificates(t *testing.T) {
 
 func TestByPortRouting(t *testing.T) {
 	t.Parallel()
-	options := strings.Replace(httpsOptions, "dgate {", "dgate {\ndefault_namespace off", 1)
+	options := harness.Replace(httpsOptions, "dgate {", "dgate {\ndefault_namespace off")
 	h := &https{harness.Start(t, options+"http:// {\ndgate {\nby_port\n}\n}\nhttp://:{$SITE_PORT} {\ndgate\n}\n"), t}
 	port := h.Env()["HTTP_PORT"]
 

@@ -37,7 +37,7 @@ func TestByPortBehindProxyProtocol(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			options := fmt.Sprintf(servers, tc.protocols, tc.wrapper)
-			h := &https{harness.New(t, strings.Replace(httpsOptions, "dgate {", options+"dgate {", 1)+tc.sites), t}
+			h := &https{harness.New(t, harness.Replace(httpsOptions, "dgate {", options+"dgate {")+tc.sites), t}
 			_, second, _ := net.SplitHostPort(h.Raft) // unused without a cluster
 			h.Setenv("SECOND_PORT", second)
 			if err := h.Start(); err != nil {

@@ -292,8 +292,8 @@ func TestCommandsWithoutStore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Write(strings.Replace(
-		string(text), "storage dgate", "storage dgate {\n\t\tdata_dir two\n\t}", 1,
+	if err := c.Write(harness.Replace(
+		string(text), "storage dgate", "storage dgate {\n\t\tdata_dir two\n\t}",
 	)); err != nil {
 		t.Fatal(err)
 	}

@@ -49,7 +49,7 @@ func TestDefaultCertificate(t *testing.T) {
 func TestDefaultCertificateBesideAnotherPermission(t *testing.T) {
 	t.Parallel()
 	ask := "ask " + harness.NewUpstream(t, "ask", harness.HTTP).URL
-	h := startHTTPS(t, strings.Replace(httpsOptions, "permission dgate", ask, 1)+httpsSite)
+	h := startHTTPS(t, harness.Replace(httpsOptions, "permission dgate", ask)+httpsSite)
 	cert, key := resourcetest.Certificate(t, "a.test")
 	h.domain("a", fields{"patterns": []string{"a.test"}, "cert": cert, "key": key, "defaultCert": true})
 	h.certificate("", cert)

@@ -60,11 +60,10 @@ func TestHTTPSLikeAnySite(t *testing.T) {
 func TestHTTPSClientCertificates(t *testing.T) {
 	t.Parallel()
 	ca, caKey := fixture.ClientAuthority(t, "clients")
-	site := strings.Replace(
+	site := harness.Replace(
 		httpsSite,
 		"get_certificate dgate",
 		"get_certificate dgate\n\t\tclient_auth {\n\t\t\tmode verify_if_given\n\t\t\ttrust_pool file {$CLIENT_CA}\n\t\t}",
-		1,
 	)
 
 	c := harness.New(t, httpsOptions+site)

@@ -138,7 +138,7 @@ func TestHTTPSSiteAfterDomain(t *testing.T) {
 // Names under a wildcard that are refused are not remembered one by one, and not logged one by one.
 func TestHTTPSStrangers(t *testing.T) {
 	t.Parallel()
-	h := startHTTPS(t, strings.Replace(httpsOptions, "per_namespace 5", "per_namespace 1", 1)+httpsSite)
+	h := startHTTPS(t, harness.Replace(httpsOptions, "per_namespace 5", "per_namespace 1")+httpsSite)
 	h.domain("each", map[string]any{"patterns": []string{"*.each.test", "exact.test"}, "tls": "each"})
 	h.certificate("first.each.test", "issued")
 	for i := range 20 {
@@ -171,7 +171,7 @@ func TestHTTPSOwnAfterIssued(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			h := &https{harness.New(t, httpsOptions+strings.Replace(httpsSite, "\tdgate\n}", "\t"+handler+"\n}", 1)), t}
+			h := &https{harness.New(t, httpsOptions+harness.Replace(httpsSite, "\tdgate\n}", "\t"+handler+"\n}")), t}
 			fixture.WriteFile(t, h.Caddy, "site.js", `export const requestModifier = () => {}`)
 			h.Setenv("FILES", h.Dir)
 			if err := h.Start(); err != nil {
@@ -192,7 +192,7 @@ func TestHTTPSOwnAfterIssued(t *testing.T) {
 func TestHTTPSReloadEndsRefusals(t *testing.T) {
 	mark.Racing(t)
 	t.Parallel()
-	limited := strings.Replace(httpsOptions, "per_namespace 5", "per_namespace 1", 1)
+	limited := harness.Replace(httpsOptions, "per_namespace 5", "per_namespace 1")
 	h := startHTTPS(t, limited+httpsSite)
 	h.domain("a", map[string]any{"patterns": []string{"first.test", "second.test"}})
 	h.certificate("first.test", "issued")
@@ -225,7 +225,7 @@ func TestHTTPSReloadEndsRefusals(t *testing.T) {
 // a certificate go on.
 func TestHTTPSWithoutQuorum(t *testing.T) {
 	t.Parallel()
-	options := strings.Replace(httpsOptions, "\tdgate {\n", `	storage dgate
+	options := harness.Replace(httpsOptions, "\tdgate {\n", `	storage dgate
 	dgate {
 		cluster {
 			secret "the secret of these tests"
@@ -233,7 +233,7 @@ func TestHTTPSWithoutQuorum(t *testing.T) {
 			join {$MEMBERS}
 			expect 3
 		}
-`, 1)
+`)
 
 	nodes := fixture.FormCluster(t, options+httpsSite)
 	h := &https{nodes[0], t}

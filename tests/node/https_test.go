@@ -286,7 +286,7 @@ func TestHTTPSRefusals(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := harness.New(t, strings.Replace(httpsOptions+httpsSite, tt.old, tt.new, 1))
+			c := harness.New(t, harness.Replace(httpsOptions+httpsSite, tt.old, tt.new))
 			out, err := c.Command(
 				t.Context(), "caddy", "validate", "--config", c.Caddyfile, "--adapter", "caddyfile",
 			).CombinedOutput()

@@ -64,7 +64,7 @@ func testInFlight(t *testing.T) {
 			}
 		},
 		"a reload": func(t *testing.T, g *fixture.Gateway) {
-			if err := g.Write(strings.Replace(text, "dgate\n}", "header X-Reloaded yes\n\tdgate\n}", 1)); err != nil {
+			if err := g.Write(harness.Replace(text, "dgate\n}", "header X-Reloaded yes\n\tdgate\n}")); err != nil {
 				t.Fatal(err)
 			}
 			if err := g.Reload(); err != nil {
@@ -73,9 +73,9 @@ func testInFlight(t *testing.T) {
 		},
 		"a reload that fails": func(t *testing.T, g *fixture.Gateway) {
 			for _, bad := range []string{
-				strings.Replace(text, "storage memory", "storage persistent", 1), // cannot change: Provision
+				harness.Replace(text, "storage memory", "storage persistent"), // cannot change: Provision
 				// no such file: Provision
-				strings.Replace(text, "storage memory", "storage memory\n\t\tresources no.yaml", 1),
+				harness.Replace(text, "storage memory", "storage memory\n\t\tresources no.yaml"),
 				text + "\n:1 {\n\tbind 203.0.113.1\n\tdgate\n}\n", // cannot listen: Start
 			} {
 				if err := g.Write(bad); err != nil {
@@ -168,7 +168,7 @@ func TestKillUnderWrites(t *testing.T) {
 	}
 
 	up := harness.NewUpstream(t, "up", harness.HTTP)
-	g := fixture.Start(t, strings.Replace(fixture.Caddyfile, "storage memory", "", 1))
+	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "storage memory", ""))
 	g.Service("up", nil, up.URL)
 	acknowledged := []string{}
 	for round := range rounds {

@@ -85,7 +85,7 @@ func testMetrics(t *testing.T) {
 	}
 
 	t.Run("counting goes on after a reload", func(t *testing.T) {
-		if err := g.Write(strings.Replace(fixture.Caddyfile, "2s", "3s", 1)); err != nil {
+		if err := g.Write(harness.Replace(fixture.Caddyfile, "2s", "3s")); err != nil {
 			t.Fatal(err)
 		}
 		if err := g.Reload(); err != nil {
@@ -140,7 +140,7 @@ func TestSiteMetrics(t *testing.T) {
 	g.Do(harness.Request{URL: "/"})
 	g.Shows(t, "/dgate/metrics", counted(1))
 	if err := g.Write(
-		strings.Replace(fixture.SiteOptions, "grace_period 5s", "grace_period 6s", 1) + "\tdgate_js hi.js\n}\n",
+		harness.Replace(fixture.SiteOptions, "grace_period 5s", "grace_period 6s") + "\tdgate_js hi.js\n}\n",
 	); err != nil {
 		t.Fatal(err)
 	}

@@ -98,10 +98,10 @@ func reloadUnderLoad(g *fixture.Gateway, upstream string, rounds int) {
 
 	for round := 1; round <= rounds; round++ {
 		tag := fmt.Sprint("round", round)
-		text, bad := strings.Replace(reloading, "{$ROUND}", tag, 1), round%4 == 0
+		text, bad := harness.Replace(reloading, "{$ROUND}", tag), round%4 == 0
 		if bad {
 			change := badReloads[round/4%len(badReloads)]
-			text = strings.Replace(text, change[0], change[1], 1)
+			text = harness.Replace(text, change[0], change[1])
 		}
 
 		err := insist(nil, func() error { return g.LoadConfig(text) })

@@ -79,8 +79,8 @@ func TestSelfCheck(t *testing.T) {
 
 	first.ExpectCLIError(failure, "cluster", "ready")
 
-	g.RestartWith(strings.Replace(
-		probedCaddyfile("", right+probedCluster("role edge\njoin "+first.Raft)), "one cluster", "another", 1,
+	g.RestartWith(harness.Replace(
+		probedCaddyfile("", right+probedCluster("role edge\njoin "+first.Raft)), "one cluster", "another",
 	))
 	awaitBody(g, "readyz/startup", http.StatusServiceUnavailable, "secret")
 }
@@ -104,8 +104,8 @@ func TestIncompleteStateIsNotServed(t *testing.T) {
 
 	first.Put("secret", "old", fields{"data": "a value"})
 	text := probedCaddyfile("", "data_dir "+dir+"\n"+probedCluster("role edge\njoin "+first.Raft))
-	g := fixture.Start(t, strings.Replace(
-		text, "dgate_probes", "dgate_probes\nhandle /script {\ndgate_js * "+script+"\n}", 1,
+	g := fixture.Start(t, harness.Replace(
+		text, "dgate_probes", "dgate_probes\nhandle /script {\ndgate_js * "+script+"\n}",
 	))
 
 	g.AwaitStatus(g.Site+"/dgate/readyz", http.StatusOK)
@@ -226,7 +226,7 @@ func TestKeysChangeNodeByNode(t *testing.T) {
 	second.RestartWith(probedCaddyfile("", "encryption_key "+newer+"\n"+blocks[1]))
 	second.AwaitStatus(second.Site+"/s", http.StatusOK)
 
-	second.RestartWith(strings.Replace(probedCaddyfile("", blocks[1]), "one cluster", "another", 1))
+	second.RestartWith(harness.Replace(probedCaddyfile("", blocks[1]), "one cluster", "another"))
 	awaitBody(second, "readyz/traffic", http.StatusServiceUnavailable, "secret")
 	first.ExpectStatus(first.Site+"/dgate/readyz/traffic", http.StatusOK)
 }

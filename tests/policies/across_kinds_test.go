@@ -227,7 +227,7 @@ func files(t *testing.T, all []*crossing) (changed, deleted map[*crossing]any) {
 // startKinds runs a Caddy whose site has the routes of the namespace shop, with what the resources of crossedKinds
 // need.
 func startKinds(t *testing.T) *fixture.Gateway {
-	g := fixture.Start(t, strings.Replace(fixture.Caddyfile, "\tdgate\n}", "\tdgate {\n\t\tnamespace shop\n\t}\n}", 1))
+	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "\tdgate\n}", "\tdgate {\n\t\tnamespace shop\n\t}\n}"))
 	base := []fixture.Operation{{Kind: "namespace", Put: fields{"name": "shop"}}}
 	for kind, f := range map[string]fields{
 		"service": {"urls": []string{"http://localhost:1"}}, "module": {"payload": []byte(tellSecret)},

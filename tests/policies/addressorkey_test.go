@@ -1,16 +1,16 @@
 package policies
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
 func TestAddressOrKey(t *testing.T) {
 	t.Parallel()
-	g := fixture.StartWithKey(t, strings.Replace(
-		fixture.Caddyfile, "\tdgate {\n", "servers {\ntrusted_proxies static 127.0.0.1\n}\n\tdgate {\n", 1,
+	g := fixture.StartWithKey(t, harness.Replace(
+		fixture.Caddyfile, "\tdgate {\n", "servers {\ntrusted_proxies static 127.0.0.1\n}\n\tdgate {\n",
 	))
 
 	g.SetNamespace(`"denyByDefault": true`)

@@ -20,11 +20,10 @@ func testCacheFollowsRoutes(t *testing.T) {
 	for _, place := range []string{"service", "site"} {
 		config, steps := fixture.Caddyfile, fixture.Use(fixture.With("cache", fields{"ttl": "1h"}))
 		if place == "site" {
-			config, steps = strings.Replace(
+			config, steps = harness.Replace(
 				fixture.Caddyfile,
 				"\tdgate\n",
 				"\tdgate_cache {\nttl 1h\n}\ndgate\n",
-				1,
 			), nil
 		}
 
@@ -58,9 +57,9 @@ func testCacheFollowsRoutes(t *testing.T) {
 // A cache in front of the gateway does not replay a global header that was computed for another request.
 func TestCacheKeepsGlobalHeadersPerRequest(t *testing.T) {
 	t.Parallel()
-	config := strings.Replace(fixture.Caddyfile, "\tdgate\n", "\tdgate_cache {\nttl 1h\n}\ndgate\n", 1)
-	g := fixture.Start(t, strings.Replace(
-		config, "\tdgate {\n", "\tdgate {\nglobal_headers {\nX-Tenant {http.request.header.X-Tenant}\n}\n", 1,
+	config := harness.Replace(fixture.Caddyfile, "\tdgate\n", "\tdgate_cache {\nttl 1h\n}\ndgate\n")
+	g := fixture.Start(t, harness.Replace(
+		config, "\tdgate {\n", "\tdgate {\nglobal_headers {\nX-Tenant {http.request.header.X-Tenant}\n}\n",
 	))
 
 	g.Service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)

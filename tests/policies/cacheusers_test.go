@@ -8,11 +8,12 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
 func TestCacheAfterCustomGuards(t *testing.T) {
 	t.Parallel()
-	g := fixture.StartWithKey(t, strings.Replace(withDirectives("forward_auth"), "\tdgate\n", "\tlog\n\tdgate\n", 1))
+	g := fixture.StartWithKey(t, harness.Replace(withDirectives("forward_auth"), "\tdgate\n", "\tlog\n\tdgate\n"))
 	app := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-User", r.Header.Get("X-Token"))
 		w.Header().Set("Cache-Control", "max-age=3600, "+r.URL.RawQuery)

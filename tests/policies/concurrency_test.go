@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"strings"
 	"testing"
 
 	"github.com/coder/websocket"
@@ -89,7 +88,7 @@ func TestConcurrencyFreesSlots(t *testing.T) {
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	site := "\troute /site {\n\t\tdgate_concurrency {\n\t\t\tlimit 1\n\t\t}\n\t\treverse_proxy " + up.URL + "\n\t}\n"
-	g := fixture.Start(t, strings.Replace(fixture.Caddyfile, "\tdgate\n}", site+"\tdgate\n}", 1))
+	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "\tdgate\n}", site+"\tdgate\n}"))
 	g.Service("fast", nil, up.URL)
 	g.Service("caddy", fields{"proxy": fields{"flush_interval": -1}}, up.URL)
 
@@ -123,7 +122,7 @@ func TestConcurrencyFreesSlots(t *testing.T) {
 func TestConcurrencyAcrossChanges(t *testing.T) {
 	t.Parallel()
 	mark.Racing(t)
-	g := fixture.StartWithKey(t, strings.Replace(fixture.Caddyfile, "grace_period 5s", "grace_period 10m", 1))
+	g := fixture.StartWithKey(t, harness.Replace(fixture.Caddyfile, "grace_period 5s", "grace_period 10m"))
 	gold := g.Consumer("bob")
 	url := g.Site + "/api"
 

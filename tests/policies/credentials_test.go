@@ -135,7 +135,7 @@ func TestKeysInLogs(t *testing.T) {
 func TestRevokedKeysEndRequests(t *testing.T) {
 	t.Parallel()
 	g, up := fixture.Start(
-		t, strings.Replace(fixture.Caddyfile, "timeout 2s", "timeout 5m", 1),
+		t, harness.Replace(fixture.Caddyfile, "timeout 2s", "timeout 5m"),
 	), harness.NewUpstream(t, "up", harness.HTTP)
 
 	g.Service("fast", nil, up.URL)
@@ -242,7 +242,7 @@ func TestRevokedKeysEndRequests(t *testing.T) {
 func TestAuthOnSite(t *testing.T) {
 	t.Parallel()
 	staff, partners, others := openid.New(t), openid.New(t), openid.New(t)
-	g := fixture.Start(t, strings.Replace(fixture.Caddyfile, "\tdgate\n}", fmt.Sprintf(`
+	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "\tdgate\n}", fmt.Sprintf(`
 	dgate_auth {
 		key_auth {
 			header X-Consumer id
@@ -258,7 +258,7 @@ func TestAuthOnSite(t *testing.T) {
 		optional
 	}
 	respond "{header.X-Consumer}|{header.X-Staff}|{header.X-Partner}"
-}`, staff.URL, partners.URL), 1))
+}`, staff.URL, partners.URL)))
 
 	for token, want := range map[string]string{
 		g.Consumer("bob"): "200 bob||", staff.Token(""): "200 |ada|", partners.Token(""): "200 ||ada", "": "200 ||",

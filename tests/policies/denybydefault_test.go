@@ -13,7 +13,7 @@ import (
 // denyByDefault is turned on last, so it meets routes that could not be stored under it.
 func TestDenyByDefaultAtRequestTime(t *testing.T) {
 	t.Parallel()
-	g := fixture.StartWithKey(t, strings.Replace(withDirectives("reverse_proxy"), "\tdgate\n", "\tlog\n\tdgate\n", 1))
+	g := fixture.StartWithKey(t, harness.Replace(withDirectives("reverse_proxy"), "\tdgate\n", "\tlog\n\tdgate\n"))
 	hidden := harness.NewUpstream(t, "hidden", harness.HTTP)
 	key := fixture.With("key-auth", fields{})
 	g.Module(

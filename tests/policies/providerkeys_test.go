@@ -2,7 +2,6 @@ package policies
 
 import (
 	"net/http"
-	"strings"
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
@@ -16,11 +15,10 @@ func TestProviderKeysSurviveReloads(t *testing.T) {
 	mark.Racing(t)
 	t.Parallel()
 	provider := openid.New(t)
-	config := strings.Replace(
+	config := harness.Replace(
 		fixture.Caddyfile,
 		"\tdgate\n",
 		"\tdgate_jwt /site {\nissuer "+provider.URL+"\n}\ndgate\n",
-		1,
 	)
 
 	g := fixture.Start(t, config)
@@ -41,7 +39,7 @@ func TestProviderKeysSurviveReloads(t *testing.T) {
 	wantAdmitted("before the outage")
 	provider.Close()
 
-	if err := g.Write(strings.Replace(config, "dgate_jwt", "header X-Reloaded yes\ndgate_jwt", 1)); err != nil {
+	if err := g.Write(harness.Replace(config, "dgate_jwt", "header X-Reloaded yes\ndgate_jwt")); err != nil {
 		t.Fatal(err)
 	}
 	if err := g.Reload(); err != nil {

@@ -22,8 +22,8 @@ func TestHostsAreCanonical(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	g := fixture.StartWithKey(t, strings.Replace(
-		fixture.Caddyfile, "\tdgate\n", "\troute {\n\t\tdgate_js * "+module+"\n\t\tdgate\n\t}\n", 1,
+	g := fixture.StartWithKey(t, harness.Replace(
+		fixture.Caddyfile, "\tdgate\n", "\troute {\n\t\tdgate_js * "+module+"\n\t\tdgate\n\t}\n",
 	))
 	g.On("/matcher", fixture.KeyAuthWhen("host('admin.example.com')"))
 	g.On("/placeholder", fixture.KeyAuthWhen("{host} == 'admin.example.com'"))
@@ -99,7 +99,7 @@ func TestReadingsOfMethodsAndRepeatedValues(t *testing.T) {
 // A request whose other reading belongs to another route meets that route's steps, or gets 400.
 func TestOtherReadingsMeetTheirSteps(t *testing.T) {
 	t.Parallel()
-	g := fixture.StartWithKey(t, strings.Replace(fixture.Caddyfile, "\tdgate\n", "\tlog\n\tdgate\n", 1))
+	g := fixture.StartWithKey(t, harness.Replace(fixture.Caddyfile, "\tdgate\n", "\tlog\n\tdgate\n"))
 	g.SetNamespace(`"strictPaths": true`)
 	g.Module("check", `export const requestModifier = (ctx) => { if (ctx.request().query.has("bad")) throw 1 }`)
 	g.On("/*", fixture.Use(fixture.With("cors", fields{"origins": "*"}), fixture.With("cache", fields{"ttl": "1h"})))
@@ -189,11 +189,10 @@ func TestOtherReadingsUseTheirCounters(t *testing.T) {
 
 func TestGuardedPathsDoNotFallThrough(t *testing.T) {
 	t.Parallel()
-	g := fixture.StartWithKey(t, strings.Replace(
+	g := fixture.StartWithKey(t, harness.Replace(
 		fixture.Caddyfile,
 		"\tdgate\n",
 		"\troute {\n\t\tdgate {\n\t\t\tfallthrough\n\t\t}\n\t\treverse_proxy {$UP}\n\t}\n",
-		1,
 	))
 
 	g.Expect("200 GET /a/..%2Fb")

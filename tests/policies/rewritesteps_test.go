@@ -12,7 +12,7 @@ import (
 // Caddy runs only the first matching rewrite of a block. That must not reach beyond one step.
 func TestRewritesOfSeparateSteps(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, strings.Replace(fixture.Caddyfile, "storage memory", "storage memory\ndirectives handle", 1))
+	c := harness.Start(t, harness.Replace(fixture.Caddyfile, "storage memory", "storage memory\ndirectives handle"))
 	route := `{"paths": ["/*"], "use": [{"caddy": "rewrite /x /a/x\nrewrite /a/x /never"},
 		{"caddy": "rewrite * /b{path}"}, {"caddy": "rewrite * /b{path}"},
 		{"caddy": "handle {\nrewrite * /c{path}\n}"}, {"caddy": "handle {\nrewrite * /c{path}\n}"}, {"caddy": "respond {path}"}]}`

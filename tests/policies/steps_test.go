@@ -56,7 +56,7 @@ func (p *plugin) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 
 // withDirectives lets resources use more directives than the harmless ones.
 func withDirectives(names string) string {
-	return strings.Replace(fixture.Caddyfile, "\tdgate {\n", "\tdgate {\n\t\tdirectives "+names+"\n", 1)
+	return harness.Replace(fixture.Caddyfile, "\tdgate {\n", "\tdgate {\n\t\tdirectives "+names+"\n")
 }
 
 // Directives of Caddy work as steps as they do on a site.
@@ -165,8 +165,8 @@ func TestStreamsThroughSteps(t *testing.T) {
 	}
 
 	onePlugin(g, "/steps")
-	if err := g.LoadConfig(strings.Replace(
-		withDirectives("tests_plugin"), "storage memory", "storage memory\n\t\ttags again", 1,
+	if err := g.LoadConfig(harness.Replace(
+		withDirectives("tests_plugin"), "storage memory", "storage memory\n\t\ttags again",
 	)); err != nil {
 		t.Fatal(err)
 	}
@@ -196,7 +196,7 @@ func TestStepChanges(t *testing.T) {
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 
 	// where the log is on the heap
-	g := fixture.Start(t, strings.Replace(withDirectives("tests_plugin"), "storage memory", "", 1))
+	g := fixture.Start(t, harness.Replace(withDirectives("tests_plugin"), "storage memory", ""))
 	g.Service("up", nil, up.URL)
 	change := func(i int) {
 		steps := []any{

@@ -16,7 +16,7 @@ import (
 // tests/model tries the steps in any order. These are the responses and the guards that it does not generate.
 func TestStrictGuards(t *testing.T) {
 	t.Parallel()
-	g := fixture.StartWithKey(t, strings.Replace(withDirectives("reverse_proxy"), "\tdgate\n", "\tlog\n\tdgate\n", 1))
+	g := fixture.StartWithKey(t, harness.Replace(withDirectives("reverse_proxy"), "\tdgate\n", "\tlog\n\tdgate\n"))
 	g.SetNamespace(`"denyByDefault": true, "strictGuards": true, "errors": "json"`)
 	other := harness.NewUpstream(t, "other", harness.HTTP)
 	key, local := fixture.With("key-auth", fields{}), fixture.With("ip", fields{"allow": "127.0.0.0/8"})

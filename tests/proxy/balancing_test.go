@@ -298,7 +298,7 @@ func TestHealthMetric(t *testing.T) {
 	up, dead := harness.NewUpstream(t, "up", harness.HTTP), harness.NewUpstream(t, "dead", harness.Dead)
 	g := fixture.Start(
 		t,
-		strings.Replace(fixture.Caddyfile, "dgate\n}", "reverse_proxy /own "+up.URL+"\n\tdgate\n}", 1),
+		harness.Replace(fixture.Caddyfile, "dgate\n}", "reverse_proxy /own "+up.URL+"\n\tdgate\n}"),
 	)
 
 	has := func(u *harness.Upstream) bool {

@@ -148,10 +148,10 @@ func testDirectIsLikeReverseProxy(t *testing.T) {
 	}
 
 	site += "\theader {\n\t\tdefer\n\t\tX-Seen \"{http.reverse_proxy.upstream.hostport} {http.reverse_proxy.status_code}\"\n\t}\n"
-	site = strings.Replace(fixture.Caddyfile, "\tdgate\n}", site+"\tdgate\n}", 1)
+	site = harness.Replace(fixture.Caddyfile, "\tdgate\n}", site+"\tdgate\n}")
 	var ways [2]*fixture.Gateway
-	site = strings.Replace(site, "{", "{\n\tservers {\n\t\ttrusted_proxies static private_ranges\n\t}", 1)
-	for i, text := range []string{strings.Replace(site, "{", "{\n\tdebug", 1), site} {
+	site = harness.Replace(site, "{", "{\n\tservers {\n\t\ttrusted_proxies static private_ranges\n\t}")
+	for i, text := range []string{harness.Replace(site, "{", "{\n\tdebug"), site} {
 		ways[i] = fixture.Start(t, text)
 		ways[i].Service("raw", fields{"retries": 1}, "http://"+dial)
 		ways[i].Service("secure", fields{"retries": 1, "tlsSkipVerify": true}, "https://"+secure)

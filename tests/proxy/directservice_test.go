@@ -32,12 +32,12 @@ func TestBalancingIsLikeReverseProxy(t *testing.T) {
 	}
 
 	seen := "\theader {\n\t\tdefer\n\t\tX-Seen \"" + logged.String() + "\"\n\t}\n"
-	site := strings.Replace(
+	site := harness.Replace(
 		fixture.Caddyfile, "\tdgate\n}",
-		seen+"\tdgate\n\thandle_errors {\n"+seen+"\t\trespond {err.status_code} {err.status_code}\n\t}\n}", 1,
+		seen+"\tdgate\n\thandle_errors {\n"+seen+"\t\trespond {err.status_code} {err.status_code}\n\t}\n}",
 	)
 
-	ways := [2]*fixture.Gateway{fixture.Start(t, strings.Replace(site, "{", "{\n\tdebug", 1)), fixture.Start(t, site)}
+	ways := [2]*fixture.Gateway{fixture.Start(t, harness.Replace(site, "{", "{\n\tdebug")), fixture.Start(t, site)}
 	policy := func(name, more string) string {
 		return fmt.Sprintf(`"load_balancing": {"selection_policy": {"policy": %q %s}}`, name, more)
 	}

@@ -155,7 +155,7 @@ func TestDiscoveryUnderLoad(t *testing.T) {
 	z.announce(t, replicas[:2]...)
 	g := fixture.Start(
 		t,
-		strings.Replace(fixture.WithLimits("cpu 10s"), "limits {", "resolvers "+z.addr+"\nlimits {", 1),
+		harness.Replace(fixture.WithLimits("cpu 10s"), "limits {", "resolvers "+z.addr+"\nlimits {"),
 	)
 
 	var paths, services []string
@@ -290,7 +290,7 @@ func TestServiceFieldsKeepTheFastPath(t *testing.T) {
 	z.set(t, "orders.test. A 127.0.0.1")
 	g := fixture.Start(
 		t,
-		strings.Replace(fixture.WithLimits("cpu 10s"), "limits {", "resolvers "+z.addr+"\nlimits {", 1),
+		harness.Replace(fixture.WithLimits("cpu 10s"), "limits {", "resolvers "+z.addr+"\nlimits {"),
 	)
 
 	g.Put("secret", "key", fields{"data": "key"})

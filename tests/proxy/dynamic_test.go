@@ -16,7 +16,7 @@ import (
 func TestDynamicUpstreams(t *testing.T) {
 	mark.Racing(t)
 	t.Parallel()
-	g := fixture.Start(t, strings.Replace(fixture.Caddyfile, "dgate\n}", `reverse_proxy /plain {
+	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "dgate\n}", `reverse_proxy /plain {
 		dynamic dgate plain
 	}
 	reverse_proxy /named {
@@ -35,7 +35,7 @@ func TestDynamicUpstreams(t *testing.T) {
 			tls_insecure_skip_verify
 		}
 	}
-}`, 1))
+}`))
 
 	a, b := harness.NewUpstream(t, "a", harness.HTTP), harness.NewUpstream(t, "b", harness.HTTP)
 	tls := harness.NewUpstream(t, "tls", harness.TLS)
@@ -89,8 +89,8 @@ func TestDynamicUpstreams(t *testing.T) {
 	}
 
 	// What is wrong already when a configuration is loaded is said then.
-	if err := g.Write(strings.Replace(
-		fixture.Caddyfile, "dgate\n}", "reverse_proxy {\n\t\tdynamic dgate more\n\t}\n}", 1,
+	if err := g.Write(harness.Replace(
+		fixture.Caddyfile, "dgate\n}", "reverse_proxy {\n\t\tdynamic dgate more\n\t}\n}",
 	)); err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +105,7 @@ func TestDynamicUpstreams(t *testing.T) {
 // No service leads a reverse proxy to Caddy's own admin endpoint, however it is written.
 func TestDynamicUpstreamsAreNotTheAdmin(t *testing.T) {
 	t.Parallel()
-	g := fixture.Start(t, strings.Replace(fixture.Caddyfile, "dgate\n}", `handle /php {
+	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "dgate\n}", `handle /php {
 		reverse_proxy {
 			dynamic dgate up
 			transport fastcgi {
@@ -132,7 +132,7 @@ func TestDynamicUpstreamsAreNotTheAdmin(t *testing.T) {
 	reverse_proxy {
 		dynamic dgate up
 	}
-}`, 1))
+}`))
 
 	_, port, err := net.SplitHostPort(strings.TrimPrefix(g.Admin, "http://"))
 	if err != nil {

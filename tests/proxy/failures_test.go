@@ -359,7 +359,7 @@ func TestOutOfReach(t *testing.T) {
 
 func testOutOfReach(t *testing.T) {
 	up := harness.NewUpstream(t, "up", harness.HTTP)
-	g := fixture.Start(t, strings.Replace(fixture.Caddyfile, "timeout 2s", "timeout 2s\n\t\t\tfetch public", 1))
+	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "timeout 2s", "timeout 2s\n\t\t\tfetch public"))
 	_, port, _ := strings.Cut(strings.TrimPrefix(g.Admin, "http://"), ":")
 	g.Service("up", nil, up.URL)
 
@@ -408,7 +408,7 @@ func TestOutOfReachAfterFailedReload(t *testing.T) {
 	defer busy.Close() //nolint:errcheck // nobody uses it
 
 	moved := g.Env()["RAFT_ADDR"]
-	text := strings.Replace(fixture.Caddyfile, "{$ADMIN_ADDR}", moved, 1) + "\nhttp://:" +
+	text := harness.Replace(fixture.Caddyfile, "{$ADMIN_ADDR}", moved) + "\nhttp://:" +
 		strings.TrimPrefix(busy.Addr().String(), "127.0.0.1:") + " {\n\trespond hi\n}\n"
 	if got := g.Do(harness.Request{
 		Method: "POST",

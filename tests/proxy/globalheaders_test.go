@@ -110,7 +110,7 @@ func TestDebugHeaders(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			text := fixture.Caddyfile
 			if debug {
-				text = strings.Replace(text, "{\n", "{\n\tdebug\n", 1)
+				text = harness.Replace(text, "{\n", "{\n\tdebug\n")
 			}
 
 			g := fixture.Start(t, text)

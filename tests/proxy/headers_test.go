@@ -42,7 +42,7 @@ func testRequestHeaders(t *testing.T) {
 	host := strings.TrimPrefix(up.URL, "http://")
 	g := fixture.Start(
 		t,
-		strings.Replace(fixture.Caddyfile, "storage memory", "storage memory\n\t\ttags edge tokyo1", 1),
+		harness.Replace(fixture.Caddyfile, "storage memory", "storage memory\n\t\ttags edge tokyo1"),
 	)
 
 	g.Service("up", nil, up.URL)

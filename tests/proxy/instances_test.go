@@ -151,7 +151,7 @@ func TestConcurrentInstanceUpdates(t *testing.T) {
 
 func TestInstancesOutliveConfiguration(t *testing.T) {
 	t.Parallel()
-	g := fixture.Start(t, strings.Replace(fixture.Caddyfile, "storage memory", "", 1))
+	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "storage memory", ""))
 	_, address := newInstance(t, "up", harness.HTTP)
 	run := func(args ...string) string {
 		t.Helper()

@@ -347,7 +347,7 @@ func TestProxyChanges(t *testing.T) {
 	}
 
 	if err := g.Write(
-		strings.Replace(fixture.Caddyfile, "dgate\n}", "header X-Reloaded yes\n\tdgate\n}", 1),
+		harness.Replace(fixture.Caddyfile, "dgate\n}", "header X-Reloaded yes\n\tdgate\n}"),
 	); err != nil {
 		t.Fatal(err)
 	}

@@ -95,7 +95,7 @@ func TestRefusedUploadHoldsNoConnection(t *testing.T) {
 	t.Parallel()
 	var conns []net.Conn
 	for _, option := range []string{"", "servers {\ntimeouts {\nread_body_idle -1s\n}\n}\n"} {
-		g := fixture.Start(t, strings.Replace(fixture.Caddyfile, "grace_period", option+"grace_period", 1))
+		g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "grace_period", option+"grace_period"))
 		g.Service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
 		g.Route("key", "up", "", fields{"use": []any{fixture.With("key-auth", fields{})}})
 		g.Route(

@@ -26,7 +26,7 @@ func testServiceCredential(t *testing.T) {
 	t.Parallel()
 	up, foreign := harness.NewUpstream(t, "up", harness.HTTP), harness.NewUpstream(t, "foreign", harness.HTTP)
 	for level, option := range map[string]string{"info": "", "debug": "debug\n"} {
-		g := fixture.Start(t, strings.Replace(fixture.WithLimits("cpu 10s"), "grace_period", option+"grace_period", 1))
+		g := fixture.Start(t, harness.Replace(fixture.WithLimits("cpu 10s"), "grace_period", option+"grace_period"))
 		settings := fields{"credential": fields{"secret": "key", "header": "x-api-key"}}
 		eachKind(g, t, level+"-early", settings, []string{up.URL}, func(t *testing.T, g *fixture.Gateway, name string) {
 			if res := g.Do(harness.Request{URL: "/" + name}); res.Status != http.StatusServiceUnavailable {

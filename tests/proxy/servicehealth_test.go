@@ -22,7 +22,7 @@ func TestUnhealthyUpstreamIsReported(t *testing.T) {
 	t.Parallel()
 	nodes := fixture.FormCluster(
 		t,
-		strings.Replace(fixture.CertificateNode, "expect 3", "expect 3\nnode_name n{$SITE_PORT}", 1)+
+		harness.Replace(fixture.CertificateNode, "expect 3", "expect 3\nnode_name n{$SITE_PORT}")+
 			"http://:{$SITE_PORT} {\ndgate\n}\n",
 	)
 

@@ -194,7 +194,7 @@ func TestServiceFetchSendsTraceparent(t *testing.T) {
 	t.Parallel()
 	up, trace := harness.NewUpstream(t, "up", harness.HTTP), strings.Repeat("ab", 16)
 	for site, directive := range map[string]string{"tracing": "tracing\n", "passing": ""} {
-		c := harness.New(t, strings.Replace(fixture.WithLimits("cpu 10s"), "\tdgate\n}\n", directive+"\tdgate\n}\n", 1))
+		c := harness.New(t, harness.Replace(fixture.WithLimits("cpu 10s"), "\tdgate\n}\n", directive+"\tdgate\n}\n"))
 		c.Setenv("OTEL_TRACES_EXPORTER", "none")
 		if err := c.Start(); err != nil {
 			t.Fatal(err)

@@ -14,7 +14,7 @@ func TestDirectoryWithoutSlash(t *testing.T) {
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := fixture.Start(
 		t,
-		strings.Replace(fixture.Caddyfile, "\tdgate\n}", "handle_path /outer/* {\ndgate\n}\ndgate\n}", 1),
+		harness.Replace(fixture.Caddyfile, "\tdgate\n}", "handle_path /outer/* {\ndgate\n}\ndgate\n}"),
 	)
 	if err := fixture.PutServed(g.Caddy, "namespace/default", `{"strictPaths": true, "errors": "json"}`); err != nil {
 		t.Fatal(err)

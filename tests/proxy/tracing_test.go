@@ -33,7 +33,7 @@ func TestTracing(t *testing.T) {
 func testTracing(t *testing.T) {
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
-	c := harness.New(t, strings.Replace(fixture.Caddyfile, "\tdgate\n}\n", "\ttracing\n\tdgate\n}\n", 1))
+	c := harness.New(t, harness.Replace(fixture.Caddyfile, "\tdgate\n}\n", "\ttracing\n\tdgate\n}\n"))
 	c.Setenv("OTEL_TRACES_EXPORTER", "console")
 	c.Setenv("OTEL_BSP_SCHEDULE_DELAY", "10")
 	if err := c.Start(); err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/web/http1/http1test"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
 // Clients and upstreams see no difference between a reverse proxy with the transport dgate and one with http. Both try
@@ -34,7 +35,7 @@ func TestTransport(t *testing.T) {
 		)
 	}
 
-	g := fixture.Start(t, strings.Replace(fixture.Caddyfile, "\tdgate\n}", site+"\tdgate\n}", 1))
+	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "\tdgate\n}", site+"\tdgate\n}"))
 	// Uploads are not retried, so they go first: some of the responses below break their connections.
 	for _, request := range []string{http1test.Requests["POST"], largePost} {
 		see := func(transport string) string {

@@ -86,7 +86,7 @@ func testTunnels(t *testing.T) {
 // A side that leaves takes the other one with it, and the request is counted and logged then.
 func TestTunnelsEnd(t *testing.T) {
 	t.Parallel()
-	g := fixture.Start(t, strings.Replace(fixture.Caddyfile, "\tdgate\n}", "\tlog\n\tdgate\n}", 1))
+	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "\tdgate\n}", "\tlog\n\tdgate\n}"))
 	left := make(chan struct{})
 	g.Service("waits", nil, "http://"+peer(t, func(conn net.Conn) {
 		_, _ = io.WriteString(conn, fixture.Switching)
@@ -152,7 +152,7 @@ func TestWebSocketsEnd(t *testing.T) {
 
 	for _, name := range []string{"plain", "object", "delayed", "newer"} {
 		if name == "newer" {
-			if err := g.Write(strings.Replace(fixture.Caddyfile, "\tdgate\n}", "\tlog\n\tdgate\n}", 1)); err != nil {
+			if err := g.Write(harness.Replace(fixture.Caddyfile, "\tdgate\n}", "\tlog\n\tdgate\n}")); err != nil {
 				t.Fatal(err)
 			}
 			if err := g.Reload(); err != nil {

@@ -38,7 +38,7 @@ func socketUpstream(t *testing.T) (up *harness.Upstream, dir string) {
 }
 
 func allowingSockets(paths ...string) string {
-	return strings.Replace(fixture.Caddyfile, "limits {", "sockets "+strings.Join(paths, " ")+"\nlimits {", 1)
+	return harness.Replace(fixture.Caddyfile, "limits {", "sockets "+strings.Join(paths, " ")+"\nlimits {")
 }
 
 func TestUnixSocketService(t *testing.T) {
@@ -117,7 +117,7 @@ func TestServiceCannotUseAdminSocket(t *testing.T) {
 	if err := os.Symlink(dir+"/admin", dir+"/link"); err != nil {
 		t.Fatal(err)
 	}
-	if err := g.LoadConfig(strings.Replace(text, "{$ADMIN_ADDR}", "unix/"+dir+"/admin|0600", 1)); err != nil {
+	if err := g.LoadConfig(harness.Replace(text, "{$ADMIN_ADDR}", "unix/"+dir+"/admin|0600")); err != nil {
 		t.Fatal(err)
 	}
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
 // nextResponse reads a whole response, and returns its status and whether it announces the end of the connection.
@@ -32,7 +33,7 @@ func nextResponse(t *testing.T, from *bufio.Reader) (status int, closing bool) {
 // told.
 func TestUnfinishedBodies(t *testing.T) {
 	t.Parallel()
-	g := fixture.Start(t, strings.ReplaceAll(fixture.Caddyfile, "timeout 2s", "timeout 1m"))
+	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "timeout 2s", "timeout 1m"))
 	g.Route("w", "", `export default { fetch: (request) => new Response(new ReadableStream({ async start(c) {
 		c.enqueue(new Uint8Array(5000))
 		await new Promise((resolve) => setTimeout(resolve, 50))

@@ -165,16 +165,14 @@ func TestFailingUpstream(t *testing.T) {
 // proxy.
 func TestEarlyResponseToStalledUpload(t *testing.T) {
 	t.Parallel()
-	g := fixture.Start(t, strings.Replace(
-		strings.Replace(
+	g := fixture.Start(t, harness.Replace(
+		harness.Replace(
 			fixture.Caddyfile,
 			"\tdgate\n}",
 			plainProxies,
-			1,
 		),
 		"{",
 		"{\n\tservers {\n\t\tprotocols h1 h2c\n\t}",
-		1,
 	))
 
 	dial := listen(t, func(c net.Conn) {

@@ -112,7 +112,7 @@ func TestPartialDiscovery(t *testing.T) {
 	z.set(t, append(records, "shrinks.test. AAAA ::1")...)
 	g := fixture.Start(
 		t,
-		strings.Replace(fixture.WithLimits("cpu 10s"), "limits {", "resolvers "+z.addr+"\nlimits {", 1),
+		harness.Replace(fixture.WithLimits("cpu 10s"), "limits {", "resolvers "+z.addr+"\nlimits {"),
 	)
 
 	await := func(name string, upstreams int, failed bool) {

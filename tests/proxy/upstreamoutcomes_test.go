@@ -47,7 +47,7 @@ func TestOutcomes(t *testing.T) {
 
 func testOutcomes(t *testing.T) {
 	t.Parallel()
-	g := fixture.Start(t, strings.Replace(fixture.Caddyfile, "\tdgate\n}", "\tlog\n\tdgate\n}", 1))
+	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "\tdgate\n}", "\tlog\n\tdgate\n}"))
 	up, arrived := harness.NewUpstream(t, "up", harness.HTTP), make(chan struct{}, 1)
 	g.Service("up", nil, up.URL)
 	g.Service("half", nil, "http://"+listen(t, func(c net.Conn) {
@@ -114,9 +114,9 @@ func queryFailures(g *fixture.Gateway, route string) []tail.Event {
 func TestPassiveChecksAreSeparate(t *testing.T) {
 	t.Parallel()
 	up, other := harness.NewUpstream(t, "up", harness.HTTP), harness.NewUpstream(t, "other", harness.HTTP)
-	g := fixture.Start(t, strings.Replace(
+	g := fixture.Start(t, harness.Replace(
 		fixture.Caddyfile, "\tdgate\n}",
-		"route {\nreverse_proxy /own "+up.URL+" {\nfail_duration 1h\nunhealthy_status 503\n}\ndgate\n}\n}", 1,
+		"route {\nreverse_proxy /own "+up.URL+" {\nfail_duration 1h\nunhealthy_status 503\n}\ndgate\n}\n}",
 	))
 
 	for name, url := range map[string]string{"a": up.URL, "b": up.URL, "c": other.URL} {
@@ -334,8 +334,8 @@ func TestHTTP2Upstreams(t *testing.T) {
 func TestBodiesOutsideTheProxy(t *testing.T) {
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
-	g := fixture.Start(t, strings.Replace(
-		fixture.Caddyfile, "\tdgate\n}", "\tdgate\nhandle_errors 502 {\nreverse_proxy "+up.URL+"\n}\n}", 1,
+	g := fixture.Start(t, harness.Replace(
+		fixture.Caddyfile, "\tdgate\n}", "\tdgate\nhandle_errors 502 {\nreverse_proxy "+up.URL+"\n}\n}",
 	))
 
 	g.Route("echo", "", `export default { fetch: (request) => new Response(request.body, { status: 400 }) }`, nil)
