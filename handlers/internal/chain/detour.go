@@ -99,8 +99,8 @@ func (s *Set) resume(
 
 	run := s.newRun(c, m, state, last)
 	run.chain.Edits = previous.chain.Edits
-	run.sent = previous.sent
-	run.reserved = previous.reserved
+	run.clientHeaders = previous.clientHeaders
+	run.reservedHeaders = previous.reservedHeaders
 	run.unverified = previous.unverified
 	run.detours = previous.detours + 1
 	state.Chain = &run.chain
@@ -131,10 +131,10 @@ func (s *Set) resume(
 		}
 	}
 
-	run.remember(state, r)
-	if previous.sent == nil {
+	run.saveClientRequest(state, r)
+	if previous.clientHeaders == nil {
 		for _, name := range commonHeaders {
-			delete(run.sent, name)
+			delete(run.clientHeaders, name)
 		}
 	}
 	return run.end(state, r, entry.ServeHTTP(w, r))

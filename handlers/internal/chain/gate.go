@@ -24,24 +24,24 @@ func (run *run) serveGated(
 	g := &gate{state: &request.StateOf(r).Script.Admission, step: st.admission, preflight: router.IsPreflight(r)}
 	g.ResponseWriter, g.Hook = w, g
 	if !st.admission.Exempt {
-		g.before = w.Header().Clone()
+		g.earlierHeaders = w.Header().Clone()
 	}
 	defer func() {
 		if !g.Drop {
 			return
 		}
 		// A proxy panics if it cannot write a whole body. The client has got nothing, so the connection can stay.
-		if x := recover(); x != nil && x != http.ErrAbortHandler { //nolint:errorlint // it is compared as it is thrown
-			panic(x)
+		if panicValue := recover(); panicValue != nil && panicValue != http.ErrAbortHandler { //nolint:errorlint // it is compared as it is thrown
+			panic(panicValue)
 		}
 		clear(w.Header())
-		maps.Copy(w.Header(), g.before)
+		maps.Copy(w.Header(), g.earlierHeaders)
 		source := run.chain.Source.Steps[st.index]
 		err = httpmsg.Errorf(http.StatusForbidden,
 			"strictGuards: %s has responded before the guards have accepted the request: "+
 				"move it after them, or set public: true on its step", cmp.Or(source.Policy, "module "+source.Module))
 	}()
-	if err = serve(g); err == nil && !g.begun {
+	if err = serve(g); err == nil && !g.decided {
 		g.BeforeHeader(http.StatusOK) // which the server would send
 	}
 	return err
@@ -53,10 +53,10 @@ var errWithheld = errors.New("strictGuards withholds the response")
 // gate is the response writer of a step that runs while a guard has yet to accept the request.
 type gate struct {
 	httpwriter.Interceptor
-	state            *admission.State
-	step             admission.Step
-	before           http.Header // the response headers of earlier steps
-	preflight, begun bool
+	state              *admission.State
+	step               admission.Step
+	earlierHeaders     http.Header // the response headers of earlier steps
+	preflight, decided bool
 }
 
 // BeforeHeader decides on the response.
@@ -64,14 +64,14 @@ func (g *gate) BeforeHeader(status int) {
 	if !httpwriter.Final(status) {
 		return
 	}
-	g.begun = true
+	g.decided = true
 	switch {
 	case g.state.MaySend(g.step, status):
 	case g.preflight && status != http.StatusSwitchingProtocols:
 		// Any client can make its request look like a preflight, so it gets only what a browser reads.
 		g.Body = io.Discard
 		maps.DeleteFunc(g.Header(), func(name string, _ []string) bool {
-			return g.before[name] == nil && name != "Vary" && !strings.HasPrefix(name, "Access-Control-")
+			return g.earlierHeaders[name] == nil && name != "Vary" && !strings.HasPrefix(name, "Access-Control-")
 		})
 	default:
 		g.Drop = true
@@ -89,7 +89,7 @@ func (g *gate) Write(p []byte) (int, error) {
 
 // ReadFrom implements [io.ReaderFrom].
 func (g *gate) ReadFrom(r io.Reader) (int64, error) {
-	if !g.begun || g.Drop {
+	if !g.decided || g.Drop {
 		return io.Copy(struct{ io.Writer }{g}, r)
 	}
 	return g.Interceptor.ReadFrom(r)
@@ -106,7 +106,7 @@ func (g *gate) FlushError() error {
 
 // Hijack implements [http.Hijacker].
 func (g *gate) Hijack() (net.Conn, *bufio.ReadWriter, error) {
-	if !g.begun {
+	if !g.decided {
 		g.BeforeHeader(http.StatusSwitchingProtocols)
 	}
 	if g.Drop {

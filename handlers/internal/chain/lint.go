@@ -9,13 +9,13 @@ import (
 )
 
 // Describe returns what the lint rules need to know about a step, without provisioning it.
-func Describe(source resource.Step, where policy.LintContext) *lint.Step {
+func Describe(source resource.Step, lintCtx policy.LintContext) *lint.Step {
 	reads := when.Reads(source.When)
 	st := &lint.Step{Step: source, Condition: lint.Condition{Reads: reads, Unset: options.UnsetPlaceholders(reads)}}
 	if spec, ok := policy.Lookup(source.Policy); ok {
 		handler, traits, _ := spec.Decode(new(policy.Env), source.Options) // Try reports the error
 		notes, _ := options.Decode(source.Policy, source.Options, spec.New(new(policy.Env)))
-		st.Advice = append(policy.Findings(handler, where), notes.Warnings...)
+		st.Advice = append(policy.Findings(handler, lintCtx), notes.Warnings...)
 
 		_, st.Caches = handler.(policy.Cacher)
 		st.CacheSafe = cacheSafe(&traits, source.When)

@@ -73,7 +73,7 @@ func (s *Set) newStep(c *compiled, field string, source resource.Step) (st step,
 			resource.Hint(source.Policy, "there are", policy.Names()),
 		)
 	}
-	p := s.load(c, partKey{source.Policy, source.OptionsText()}, func() *part {
+	p := s.loadPart(c, partKey{source.Policy, source.OptionsText()}, func() *part {
 		return s.newHandler(spec, source.Options)
 	})
 	st.handler, st.traits, st.class = p.handler, &p.traits, p.class.Declared(source.Guard)
@@ -88,15 +88,15 @@ func (s *Set) newStep(c *compiled, field string, source resource.Step) (st step,
 	return st, p.err
 }
 
-// load finds or creates a part, which c holds from then on.
-func (s *Set) load(c *compiled, key partKey, create func() *part) *part {
+// loadPart finds or creates a part, which c holds from then on.
+func (s *Set) loadPart(c *compiled, key partKey, create func() *part) *part {
 	c.parts = append(c.parts, key)
-	value, _, _ := s.pool.LoadOrNew(key, func() (caddy.Destructor, error) { return recovering(key, create), nil })
+	value, _, _ := s.pool.LoadOrNew(key, func() (caddy.Destructor, error) { return createRecovering(key, create), nil })
 	return value.(*part)
 }
 
 func (s *Set) loadCondition(c *compiled, field, source string) (*condition.Condition, error) {
-	p := s.load(c, partKey{source: source}, func() *part {
+	p := s.loadPart(c, partKey{source: source}, func() *part {
 		when, err := s.compiler.Compile(source)
 		return &part{when: when, err: err}
 	})
@@ -106,26 +106,26 @@ func (s *Set) loadCondition(c *compiled, field, source string) (*condition.Condi
 	return p.when, nil
 }
 
-// recovering turns a panic into an error. A plugin that panics on a stored step would otherwise stop every node.
-func recovering(key partKey, create func() *part) (p *part) {
+// createRecovering turns a panic into an error. A plugin that panics on a stored step would otherwise stop every node.
+func createRecovering(key partKey, create func() *part) (p *part) {
 	defer func() {
-		if x := recover(); x != nil {
-			p = &part{err: resource.Invalid(key.policy, "", "panicked while loading: %v", x)}
+		if panicValue := recover(); panicValue != nil {
+			p = &part{err: resource.Invalid(key.policy, "", "panicked while loading: %v", panicValue)}
 		}
 	}()
 	return create()
 }
 
-func (s *Set) newHandler(spec policy.Spec, data json.RawMessage) *part {
+func (s *Set) newHandler(spec policy.Spec, options json.RawMessage) *part {
 	env := s.env()
 	env.Handlers = s.Handlers
-	handler, traits, err := spec.Decode(env, data)
+	handler, traits, err := spec.Decode(env, options)
 	if err != nil {
 		return &part{err: err}
 	}
 	if s.rehearsal && traits.Rehearsal != policy.Run {
 		_, caches := handler.(policy.Cacher)
-		handler = standIn{spec.Name, traits.Rehearsal, string(data), caches}
+		handler = standIn{spec.Name, traits.Rehearsal, string(options), caches}
 	}
 	if provisioner, ok := handler.(caddy.Provisioner); ok {
 		err = provisioner.Provision(s.ctx)
@@ -133,12 +133,12 @@ func (s *Set) newHandler(spec policy.Spec, data json.RawMessage) *part {
 	if validator, ok := handler.(caddy.Validator); ok && err == nil {
 		err = validator.Validate()
 	}
-	if option, ok := err.(*resource.FieldError); ok { //nolint:errorlint // a wrapped one is not about an option
-		err = resource.Invalid(spec.Name+"."+option.Field, option.Value, "%s", option.Problem)
+	if optionErr, ok := err.(*resource.FieldError); ok { //nolint:errorlint // a wrapped one is not about an option
+		err = resource.Invalid(spec.Name+"."+optionErr.Field, optionErr.Value, "%s", optionErr.Problem)
 	} else if err != nil {
 		err = resource.Invalid(spec.Name, "", "is invalid: %s", err)
 	}
-	return &part{handler: handler, traits: traits, class: policyinfo.TraitsOf(spec.Name, data), err: err}
+	return &part{handler: handler, traits: traits, class: policyinfo.TraitsOf(spec.Name, options), err: err}
 }
 
 // standIn replaces a policy that must not run in a rehearsal.

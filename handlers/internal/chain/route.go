@@ -21,7 +21,7 @@ func (s *Set) TryCondition(when string) error {
 }
 
 // Holds evaluates the condition of a route. It sets no placeholder, because the route may be a candidate's.
-func (s *Set) Holds(when *gateway.Chain, r *http.Request, as router.Reading) (holds bool, repeats int, err error) {
+func (s *Set) Holds(when *gateway.Chain, r *http.Request, reading router.Reading) (holds bool, repeats int, err error) {
 	c := s.acquire(when)
 	defer s.release(c)
 	if c.err != nil {
@@ -31,12 +31,12 @@ func (s *Set) Holds(when *gateway.Chain, r *http.Request, as router.Reading) (ho
 		request.StateOf(r).MarkPersonal()
 	}
 	u := r.URL
-	if as.Path != "" {
-		u = &url.URL{Path: as.Path, RawQuery: u.RawQuery}
+	if reading.Path != "" {
+		u = &url.URL{Path: reading.Path, RawQuery: u.RawQuery}
 	}
 	holds, err = c.when.MatchAs(r, condition.Reading{
-		Method: as.Method, URL: u, Nth: as.Nth, Param: func(name string) string {
-			for _, p := range as.Params {
+		Method: reading.Method, URL: u, Nth: reading.Nth, Param: func(name string) string {
+			for _, p := range reading.Params {
 				if p.Name == name {
 					return p.Value
 				}

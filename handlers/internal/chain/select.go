@@ -20,15 +20,15 @@ func (st *step) selects(chain *request.Chain, r *http.Request) (runs bool, ambig
 	if runs, err = st.applies(r); runs || err != nil || st.class.NeverRejects {
 		return runs, nil, err
 	}
-	holds := func(u *url.URL) bool {
+	holdsFor := func(u *url.URL) bool {
 		return st.when.MatchAny(r, u, func(name string) string {
 			return chain.Params.ParamIn(chain.Match.Routing, u.Path, name)
 		})
 	}
-	if st.when.Varies(r) && holds(r.URL) {
+	if st.when.Varies(r) && holdsFor(r.URL) {
 		return true, nil, nil
 	}
-	ambiguity = chain.Match.Routing.CheckSkipped(st.index, r.URL, holds)
+	ambiguity = chain.Match.Routing.CheckSkipped(st.index, r.URL, holdsFor)
 	if ambiguity != nil && st.class.Guard == policy.UnknownGuard {
 		return false, nil, ambiguity
 	}

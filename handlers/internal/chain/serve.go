@@ -19,15 +19,15 @@ import (
 // run is one request on its way through a chain.
 type run struct {
 	*compiled
-	set   *Set
-	chain request.Chain
-	last  caddyhttp.Handler
-	links []link
-	short [3]link     // holds the links of up to two steps, which saves an allocation
-	sent  http.Header // the client's values of the ambiguous headers
+	set           *Set
+	chain         request.Chain
+	last          caddyhttp.Handler
+	links         []link
+	inlineLinks   [3]link     // holds the links of up to two steps, which saves an allocation
+	clientHeaders http.Header // the client's values of the ambiguous headers
 
-	// reserved lists the headers of strictGuards that carry credentials, and so are removed after the last step.
-	reserved []string
+	// reservedHeaders lists the headers of strictGuards that carry credentials, and so are removed after the last step.
+	reservedHeaders []string
 
 	route      admission.Route
 	unverified bool  // the request is an ambiguous preflight
@@ -56,8 +56,8 @@ func (s *Set) Serve(m gateway.Match, w http.ResponseWriter, r *http.Request, las
 		return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: c.err}
 	}
 	run := s.newRun(c, m, state, last)
-	run.reserved = s.begin(c, &run.chain, state, r)
-	run.remember(state, r)
+	run.reservedHeaders = s.begin(c, &run.chain, state, r)
+	run.saveClientRequest(state, r)
 	// A browser sends its preflight without credentials, and the step responds to it.
 	run.unverified = m.Routing.Ambiguity != nil && m.Route.RespondsToPreflight(r)
 	if m.Routing.Ambiguity == nil || run.unverified {
@@ -74,7 +74,7 @@ func (s *Set) newRun(c *compiled, m gateway.Match, state *request.State, last ca
 		compiled: c, set: s, last: last, route: m.Route.Admission(),
 		chain: request.Chain{Source: m.Chain(), Match: m, Params: &c.params, Errors: c},
 	}
-	run.links = append(slices.Grow(run.short[:0], len(c.steps)+1), link{run: run, after: -1})
+	run.links = append(slices.Grow(run.inlineLinks[:0], len(c.steps)+1), link{run: run, after: -1})
 	for i := range c.steps {
 		st := &c.steps[i]
 		run.links = append(run.links, link{run, int16(st.next), int16(st.index), st.class.Admits})
@@ -82,10 +82,10 @@ func (s *Set) newRun(c *compiled, m gateway.Match, state *request.State, last ca
 	return run
 }
 
-// remember keeps what the client has sent, as far as the steps need that later.
-func (run *run) remember(state *request.State, r *http.Request) {
-	if (run.ambiguousHeaders != nil || run.reserved != nil) && run.sent == nil {
-		run.sent = r.Header.Clone()
+// saveClientRequest keeps what the client has sent, as far as the steps need that later.
+func (run *run) saveClientRequest(state *request.State, r *http.Request) {
+	if (run.ambiguousHeaders != nil || run.reservedHeaders != nil) && run.clientHeaders == nil {
+		run.clientHeaders = r.Header.Clone()
 	}
 	if !run.reportsUsage {
 		return
@@ -168,15 +168,15 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		if applies && st.class.Caches {
 			state.AddIdentity(r.Header, l.identityHeaders)
 		}
-		switch verdict := progress.BeginStep(l.route, st.admission); {
+		switch decision := progress.BeginStep(l.route, st.admission); {
 		case err != nil:
 			progress.GuardsUnknown() // the step may have been one
 			return err
-		case !applies, verdict == admission.Skip:
+		case !applies, decision == admission.Skip:
 			continue
-		case verdict == admission.Deny:
+		case decision == admission.Deny:
 			return l.chain.Match.Denied(&state.Trace)
-		case verdict == admission.RunGated:
+		case decision == admission.RunGated:
 			return l.serveGated(st, w, r, func(w http.ResponseWriter) error {
 				return next.runStep(st, w, r, state, ambiguity)
 			})
@@ -237,8 +237,8 @@ func (l *link) leave(w http.ResponseWriter, r *http.Request, state *request.Stat
 		return l.detour(l.chain.Source.Common-1, w, r)
 	}
 	state.Script.Admission.LeaveChain()
-	for _, name := range append(slices.Clip(l.ambiguousHeaders), l.reserved...) {
-		if slices.Equal(r.Header[name], l.sent[name]) {
+	for _, name := range append(slices.Clip(l.ambiguousHeaders), l.reservedHeaders...) {
+		if slices.Equal(r.Header[name], l.clientHeaders[name]) {
 			delete(r.Header, name)
 		}
 	}

@@ -82,12 +82,12 @@ func (s *Set) Keep(chains []*gateway.Chain) {
 		}
 	}
 	if !s.closed && !s.rehearsal {
-		s.report()
+		s.reportProblem()
 	}
 }
 
-// report tells the node's events whether all policies are loaded.
-func (s *Set) report() {
+// reportProblem tells the node's events whether all policies are loaded.
+func (s *Set) reportProblem() {
 	if values := s.env().Values; values != nil {
 		if log, ok := values.Load(event.ValueKey{}); ok {
 			log.(*event.Log).Set(

@@ -77,18 +77,18 @@ func (s *Set) verifyAs(
 		request.StateOf(r).Counted, passed = request.StateOf(verified).Counted, true // a named limit counts it once
 		return nil
 	})
-	limited := false
+	limitFollows := false
 	for _, st := range slices.Backward(c.steps) {
 		missing := m.Route == nil || !m.Route.Runs(other.Route, st.index)
 		if !st.class.Portable {
 			continue
 		}
 		// Authentication that the matched route runs too is still needed here before a limit, which may count by user.
-		identifiesForLimit := limited && st.when == nil && st.traits.Phase == policy.PhaseAuthentication
+		identifiesForLimit := limitFollows && st.when == nil && st.traits.Phase == policy.PhaseAuthentication
 		if needed := missing || identifiesForLimit; !needed {
 			continue
 		}
-		limited = limited || st.traits.Phase == policy.PhaseLimit
+		limitFollows = limitFollows || st.traits.Phase == policy.PhaseLimit
 		next := handler
 		handler = caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 			request.StateOf(r).Enter(chain, st.index)

@@ -101,18 +101,18 @@ func forbiddenPlaceholder(name string) error {
 }
 
 // inspect rejects a node that could read more than the request, and selects how its placeholders are read.
-func (c *Condition) inspect(e ast.Expr) error {
-	if text, ok := e.AsLiteral().(types.String); ok &&
+func (c *Condition) inspect(expr ast.Expr) error {
+	if text, ok := expr.AsLiteral().(types.String); ok &&
 		(hasBrace(string(text)) || strings.Contains(string(text), placeholderFunc+"("+requestVar)) {
 		return when.ErrBrace
 	}
-	if e.Kind() != ast.CallKind {
+	if expr.Kind() != ast.CallKind {
 		return nil
 	}
-	switch name, args := e.AsCall().FunctionName(), e.AsCall().Args(); {
+	switch name, args := expr.AsCall().FunctionName(), expr.AsCall().Args(); {
 	case name == placeholderFunc && len(args) == 2:
 		// A plugin may set any placeholder below http., so one that is merely unknown gets only a warning.
-		key, _ := when.PlaceholderOf(e)
+		key, _ := when.PlaceholderOf(expr)
 		if !strings.HasPrefix(key, "http.") {
 			return forbiddenPlaceholder(key)
 		}
@@ -127,15 +127,15 @@ func (c *Condition) inspect(e ast.Expr) error {
 	case !slices.Contains(operators, name):
 		return fmt.Errorf("%s cannot be used here", strings.Trim(name, "_@"))
 	case name == "@in" && args[1].AsCall().FunctionName() == placeholderFunc:
-		readWith(listFunc, args[1])
+		setPlaceholderReader(listFunc, args[1])
 	case strings.ContainsAny(name, "<>") && !hasLiteral(args, types.StringType):
-		readWith(orderedFunc, args...)
+		setPlaceholderReader(orderedFunc, args...)
 	case needsTypes(name, args) && !hasLiteral(args, types.StringType):
-		readWith(typedFunc, args...)
+		setPlaceholderReader(typedFunc, args...)
 	case hasLiteral(args, types.NullType): // an unset placeholder equals both '' and null
-		readWith(nullableFunc, args...)
+		setPlaceholderReader(nullableFunc, args...)
 	case hasLiteral(args, types.StringType) && !needsTypes(name, args) && name != "_?_:_":
-		readWith(stringFunc, args...)
+		setPlaceholderReader(stringFunc, args...)
 	}
 	return nil
 }
@@ -149,8 +149,8 @@ func needsTypes(operator string, args []ast.Expr) bool {
 		})
 }
 
-// readWith replaces the function that reads the placeholders among args.
-func readWith(function string, args ...ast.Expr) {
+// setPlaceholderReader replaces the function that reads the placeholders among args.
+func setPlaceholderReader(function string, args ...ast.Expr) {
 	for _, arg := range args {
 		if arg.AsCall().FunctionName() == placeholderFunc {
 			arg.SetKindCase(ast.NewExprFactory().NewCall(arg.ID(), function, arg.AsCall().Args()...))
@@ -159,10 +159,10 @@ func readWith(function string, args ...ast.Expr) {
 }
 
 // hasLiteral reports whether args, or a list among them, has a literal of one of the types.
-func hasLiteral(args []ast.Expr, of ...ref.Type) bool {
+func hasLiteral(args []ast.Expr, wanted ...ref.Type) bool {
 	return slices.ContainsFunc(args, func(e ast.Expr) bool {
-		return (e.Kind() == ast.LiteralKind && slices.Contains(of, e.AsLiteral().Type())) ||
-			hasLiteral(e.AsList().Elements(), of...)
+		return (e.Kind() == ast.LiteralKind && slices.Contains(wanted, e.AsLiteral().Type())) ||
+			hasLiteral(e.AsList().Elements(), wanted...)
 	})
 }
 
@@ -184,7 +184,7 @@ func (c *Condition) Match(r *http.Request) (bool, error) {
 		r.Method = http.MethodGet
 	}
 	if c.queryNames != nil {
-		if _, err := wellFormed(r.URL.RawQuery, c.queryNames); err != nil {
+		if _, err := dropMalformedPairs(r.URL.RawQuery, c.queryNames); err != nil {
 			return false, err
 		}
 	}

@@ -46,7 +46,7 @@ func NewCompiler(ctx caddy.Context) *Compiler {
 }
 
 func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
-	function := func(name string, arg, result *cel.Type, call func(input, ref.Val) ref.Val) cel.EnvOption {
+	declare := func(name string, arg, result *cel.Type, call func(input, ref.Val) ref.Val) cel.EnvOption {
 		return cel.Function(
 			name, cel.Overload(name, []*cel.Type{requestType(), arg}, result),
 			cel.SingletonBinaryBinding(func(r, arg ref.Val) ref.Val {
@@ -57,12 +57,12 @@ func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
 			}),
 		)
 	}
-	all := []cel.EnvOption{cel.Variable(requestVar, requestType())}
+	opts := []cel.EnvOption{cel.Variable(requestVar, requestType())}
 	for name, unset := range map[string]ref.Val{
 		placeholderFunc: types.String(""), stringFunc: types.String(""), orderedFunc: types.String(""),
 		nullableFunc: types.NullValue, typedFunc: types.NullValue,
 	} {
-		all = append(all, function(name, cel.StringType, cel.DynType, func(in input, key ref.Val) ref.Val {
+		opts = append(opts, declare(name, cel.StringType, cel.DynType, func(in input, key ref.Val) ref.Val {
 			switch value := in.placeholder(string(key.(types.String))).(type) {
 			case nil:
 				return unset
@@ -70,7 +70,7 @@ func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
 				if value == "" { // also a missing header or claim
 					return unset
 				} else if name == typedFunc || name == orderedFunc {
-					return typed(value)
+					return parseTyped(value)
 				}
 				return types.String(value)
 			case pkix.Name:
@@ -83,23 +83,23 @@ func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
 			}
 		}))
 	}
-	all = append(all, function(listFunc, cel.StringType, cel.ListType(cel.StringType), func(
+	opts = append(opts, declare(listFunc, cel.StringType, cel.ListType(cel.StringType), func(
 		in input, key ref.Val,
 	) ref.Val {
 		return types.NewStringList(types.DefaultTypeAdapter, in.list(string(key.(types.String))))
 	}))
-	all = append(all, function(itemsFunc, cel.StringType, cel.DynType, func(in input, key ref.Val) ref.Val {
+	opts = append(opts, declare(itemsFunc, cel.StringType, cel.DynType, func(in input, key ref.Val) ref.Val {
 		return types.NewStringList(types.DefaultTypeAdapter, in.items(string(key.(types.String))))
 	}))
-	all = append(all, function(typedItemsFunc, cel.StringType, cel.DynType, func(in input, key ref.Val) ref.Val {
+	opts = append(opts, declare(typedItemsFunc, cel.StringType, cel.DynType, func(in input, key ref.Val) ref.Val {
 		var items []ref.Val
 		for _, item := range in.items(string(key.(types.String))) {
-			items = append(items, typed(item))
+			items = append(items, parseTyped(item))
 		}
 		return types.NewRefValList(types.DefaultTypeAdapter, items)
 	}))
 	for name := range matchers {
-		all = append(all, function(name, cel.DynType, cel.BoolType, func(in input, args ref.Val) ref.Val {
+		opts = append(opts, declare(name, cel.DynType, cel.BoolType, func(in input, args ref.Val) ref.Val {
 			m, err := newMatcher(ctx, name, args)
 			if err != nil {
 				return types.WrapErr(err)
@@ -107,11 +107,11 @@ func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
 			return in.match(m)
 		}))
 	}
-	return cel.NewEnv(all...)
+	return cel.NewEnv(opts...)
 }
 
-// typed returns the boolean or number that a string spells, or else the string.
-func typed(text string) ref.Val {
+// parseTyped returns the boolean or number that a string spells, or else the string.
+func parseTyped(text string) ref.Val {
 	if text == "true" || text == "false" {
 		return types.Bool(text == "true")
 	}

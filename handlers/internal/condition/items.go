@@ -45,7 +45,7 @@ func rewriteForItems(tree *ast.AST) {
 	w.rewrite(tree.Expr(), false)
 }
 
-func (w *itemRewriter) id() int64 {
+func (w *itemRewriter) nextID() int64 {
 	w.lastID++
 	return w.lastID
 }
@@ -64,7 +64,7 @@ func (w *itemRewriter) rewrite(e ast.Expr, negated bool) {
 		w.rewrite(call.Args()[2], negated)
 	case celops.NotEquals:
 		if negated {
-			equals := w.NewCall(w.id(), celops.Equals, call.Args()...)
+			equals := w.NewCall(w.nextID(), celops.Equals, call.Args()...)
 			w.extend(equals)
 			e.SetKindCase(w.NewCall(e.ID(), celops.LogicalNot, equals))
 		}
@@ -83,22 +83,22 @@ func (w *itemRewriter) extend(comparison ast.Expr) {
 		return
 	}
 	reader := claim.AsCall()
-	items := w.copy(w.NewCall(0, itemReaders[reader.FunctionName()], reader.Args()...))
-	values := w.NewCall(w.id(), celops.Add, w.NewList(w.id(), []ast.Expr{w.copy(claim)}, nil), items)
+	items := w.copyWithNewIDs(w.NewCall(0, itemReaders[reader.FunctionName()], reader.Args()...))
+	values := w.NewCall(w.nextID(), celops.Add, w.NewList(w.nextID(), []ast.Expr{w.copyWithNewIDs(claim)}, nil), items)
 	claim.SetKindCase(w.NewIdent(claim.ID(), item))
 	comparison.SetKindCase(w.NewComprehension(
 		comparison.ID(), values, item, found,
-		w.NewLiteral(w.id(), types.False), // the initial result
-		w.NewLiteral(w.id(), types.True),  // whether to continue
-		w.NewCall(w.id(), celops.LogicalOr, w.NewIdent(w.id(), found), w.copy(comparison)),
-		w.NewIdent(w.id(), found),
+		w.NewLiteral(w.nextID(), types.False), // the initial result
+		w.NewLiteral(w.nextID(), types.True),  // whether to continue
+		w.NewCall(w.nextID(), celops.LogicalOr, w.NewIdent(w.nextID(), found), w.copyWithNewIDs(comparison)),
+		w.NewIdent(w.nextID(), found),
 	))
 }
 
-// copy returns an expression with new IDs, by which CEL records the types of nodes.
-func (w *itemRewriter) copy(e ast.Expr) ast.Expr {
+// copyWithNewIDs returns an expression with new IDs, by which CEL records the types of nodes.
+func (w *itemRewriter) copyWithNewIDs(e ast.Expr) ast.Expr {
 	e = w.CopyExpr(e)
-	e.RenumberIDs(func(int64) int64 { return w.id() })
+	e.RenumberIDs(func(int64) int64 { return w.nextID() })
 	return e
 }
 

@@ -77,9 +77,9 @@ var matchers = map[string]struct {
 }
 
 // regexp returns the last argument as a pattern. With the full number of arguments, the first names its captures.
-func (a arguments) regexp(full int) *caddyhttp.MatchRegexp {
+func (a arguments) regexp(maxArgs int) *caddyhttp.MatchRegexp {
 	re := &caddyhttp.MatchRegexp{Pattern: a.list[len(a.list)-1]}
-	if len(a.list) == full {
+	if len(a.list) == maxArgs {
 		re.Name = a.list[0]
 	}
 	return re

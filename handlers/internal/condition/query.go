@@ -24,19 +24,19 @@ func (e malformedQueryError) Error() string {
 // Is makes steps and routes treat the parameter like any other value that the request lacks.
 func (malformedQueryError) Is(target error) bool { return target == ErrUnset }
 
-// wellFormed returns a query without its malformed pairs. It fails if one of those may be a named parameter to an
-// upstream, such as one that also splits at semicolons.
-func wellFormed(raw string, names []string) (string, error) {
+// dropMalformedPairs returns a query without its malformed pairs. It fails if one of those may be a named parameter to
+// an upstream, such as one that also splits at semicolons.
+func dropMalformedPairs(raw string, names []string) (string, error) {
 	if strings.Count(raw, "&") >= maxQueryPairs-1 {
 		return "", malformedQueryError{names[0]}
 	}
 	if !strings.ContainsAny(raw, ";%") {
 		return raw, nil
 	}
-	var kept []string
+	var valid []string
 	for pair := range strings.SplitSeq(raw, "&") {
 		if _, err := url.QueryUnescape(pair); err == nil && !strings.Contains(pair, ";") {
-			kept = append(kept, pair)
+			valid = append(valid, pair)
 			continue
 		}
 		for piece := range strings.SplitSeq(pair, ";") {
@@ -45,7 +45,7 @@ func wellFormed(raw string, names []string) (string, error) {
 			}
 		}
 	}
-	return strings.Join(kept, "&"), nil
+	return strings.Join(valid, "&"), nil
 }
 
 // queryMatcher is Caddy's matcher, which by itself matches no query that has any malformed pair. A client could add
@@ -64,7 +64,7 @@ func newQueryMatcher(fields map[string][]string) matcher {
 
 // MatchWithError implements [caddyhttp.RequestMatcherWithError].
 func (m queryMatcher) MatchWithError(r *http.Request) (bool, error) {
-	query, err := wellFormed(r.URL.RawQuery, m.names)
+	query, err := dropMalformedPairs(r.URL.RawQuery, m.names)
 	if err != nil {
 		return false, err
 	}
