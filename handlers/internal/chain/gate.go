@@ -22,7 +22,8 @@ func (run *run) serveGated(
 	st *step, w http.ResponseWriter, r *http.Request, serve func(http.ResponseWriter) error,
 ) (err error) {
 	g := &gate{state: &request.StateOf(r).Script.Admission, step: st.admission, preflight: router.IsPreflight(r)}
-	g.ResponseWriter, g.Hook = w, g
+	g.ResponseWriter = w
+	g.Hook = g
 	if !st.admission.Exempt {
 		g.earlierHeaders = w.Header().Clone()
 	}
@@ -53,10 +54,11 @@ var errWithheld = errors.New("strictGuards withholds the response")
 // gate is the response writer of a step that runs while a guard has yet to accept the request.
 type gate struct {
 	httpwriter.Interceptor
-	state              *admission.State
-	step               admission.Step
-	earlierHeaders     http.Header // the response headers of earlier steps
-	preflight, decided bool
+	state          *admission.State
+	step           admission.Step
+	earlierHeaders http.Header // the response headers of earlier steps
+	preflight      bool
+	decided        bool // BeforeHeader has seen the final status
 }
 
 // BeforeHeader decides on the response.

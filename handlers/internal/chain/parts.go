@@ -63,7 +63,9 @@ func (s *Set) newStep(c *compiled, field string, source resource.Step) (st step,
 		}
 	}
 	if source.Module != "" {
-		st.traits, st.class, st.when = new(policy.Traits), source.Traits(), st.when.AnyItem()
+		st.traits = new(policy.Traits)
+		st.class = source.Traits()
+		st.when = st.when.AnyItem()
 		return st, nil
 	}
 	spec, ok := policy.Lookup(source.Policy)
@@ -76,7 +78,9 @@ func (s *Set) newStep(c *compiled, field string, source resource.Step) (st step,
 	p := s.loadPart(c, partKey{source.Policy, source.OptionsText()}, func() *part {
 		return s.newHandler(spec, source.Options)
 	})
-	st.handler, st.traits, st.class = p.handler, &p.traits, p.class.Declared(source.Guard)
+	st.handler = p.handler
+	st.traits = &p.traits
+	st.class = p.class.Declared(source.Guard)
 	if !st.class.NeverRejects {
 		st.when = st.when.AnyItem()
 	}
@@ -125,7 +129,7 @@ func (s *Set) newHandler(spec policy.Spec, options json.RawMessage) *part {
 	}
 	if s.rehearsal && traits.Rehearsal != policy.Run {
 		_, caches := handler.(policy.Cacher)
-		handler = standIn{spec.Name, traits.Rehearsal, string(options), caches}
+		handler = standIn{name: spec.Name, mode: traits.Rehearsal, options: string(options), caches: caches}
 	}
 	if provisioner, ok := handler.(caddy.Provisioner); ok {
 		err = provisioner.Provision(s.ctx)

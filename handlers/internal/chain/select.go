@@ -47,10 +47,13 @@ func (st *step) admits(chain *request.Chain, r *http.Request) bool {
 	params := func(u *url.URL) func(string) string {
 		return func(name string) string { return chain.Params.ParamIn(chain.Match.Routing, u.Path, name) }
 	}
-	return (st.when.Repeats(r) == 0 || st.when.MatchEveryValue(r, params(r.URL))) &&
-		chain.Match.Routing.CheckSkipped(st.index, r.URL, func(u *url.URL) bool {
-			return !st.when.MatchAny(r, u, params(u))
-		}) == nil
+	holdsForEveryValue := st.when.Repeats(r) == 0 || st.when.MatchEveryValue(r, params(r.URL))
+	if !holdsForEveryValue {
+		return false
+	}
+
+	failsFor := func(u *url.URL) bool { return !st.when.MatchAny(r, u, params(u)) }
+	return chain.Match.Routing.CheckSkipped(st.index, r.URL, failsFor) == nil
 }
 
 // applies evaluates the condition of a step. If that needs a value which the request lacks, the stricter choice is

@@ -77,7 +77,8 @@ func (s *Set) newRun(c *compiled, m gateway.Match, state *request.State, last ca
 	run.links = append(slices.Grow(run.inlineLinks[:0], len(c.steps)+1), link{run: run, after: -1})
 	for i := range c.steps {
 		st := &c.steps[i]
-		run.links = append(run.links, link{run, int16(st.next), int16(st.index), st.class.Admits})
+		next := link{run: run, from: int16(st.next), after: int16(st.index), admits: st.class.Admits}
+		run.links = append(run.links, next)
 	}
 	return run
 }
@@ -195,7 +196,8 @@ func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *
 			denied = l.chain.Match.Denied(&state.Trace)
 		}
 		info := l.chain.Match.HookInfo(request.ClientIP(r), &state.Trace)
-		info.Guard, info.ServesRefused = st.class.Admits, l.chain.Source.Steps[st.index].ServesRefused
+		info.Guard = st.class.Admits
+		info.ServesRefused = l.chain.Source.Steps[st.index].ServesRefused
 		r = request.PassIdentity(&l.chain.Match, r)
 		rest := st.watchIdentity(r, l)
 		return l.chain.Source.Scripts[st.index].Serve(w, r, info, denied, func(

@@ -16,8 +16,8 @@ import (
 
 // asAmbiguity replaces a guard's rejection with the error of the reading for which it has run, unless that is nil.
 func asAmbiguity(rejection, ambiguity error) error {
-	if status := request.StatusOf(rejection); ambiguity != nil &&
-		(status == http.StatusUnauthorized || status == http.StatusForbidden) {
+	status := request.StatusOf(rejection)
+	if ambiguity != nil && (status == http.StatusUnauthorized || status == http.StatusForbidden) {
 		return ambiguity
 	}
 	return rejection
@@ -74,7 +74,8 @@ func (s *Set) verifyAs(
 				identity[name] = verified.Header[name]
 			}
 		}
-		request.StateOf(r).Counted, passed = request.StateOf(verified).Counted, true // a named limit counts it once
+		request.StateOf(r).Counted = request.StateOf(verified).Counted // so that a named limit counts it once
+		passed = true
 		return nil
 	})
 	limitFollows := false

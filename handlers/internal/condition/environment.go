@@ -69,7 +69,8 @@ func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
 			case string:
 				if value == "" { // also a missing header or claim
 					return unset
-				} else if name == typedFunc || name == orderedFunc {
+				}
+				if name == typedFunc || name == orderedFunc {
 					return parseTyped(value)
 				}
 				return types.String(value)

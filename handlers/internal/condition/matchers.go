@@ -31,48 +31,44 @@ var matchers = map[string]struct {
 	build     func(arguments) matcher
 }{
 	"method": {
-		"'GET', 'HEAD'", 1, math.MaxInt, "", func(a arguments) matcher { return caddyhttp.MatchMethod(a.list) },
+		example: "'GET', 'HEAD'", min: 1, max: math.MaxInt,
+		build: func(a arguments) matcher { return caddyhttp.MatchMethod(a.list) },
 	},
 	"path": {
-		"'/admin/*'", 1, math.MaxInt, "", func(a arguments) matcher { return caddyhttp.MatchPath(a.list) },
+		example: "'/admin/*'", min: 1, max: math.MaxInt,
+		build: func(a arguments) matcher { return caddyhttp.MatchPath(a.list) },
 	},
 	"host": {
-		"'example.com'", 1, math.MaxInt, "", func(a arguments) matcher { return caddyhttp.MatchHost(a.list) },
+		example: "'example.com'", min: 1, max: math.MaxInt,
+		build: func(a arguments) matcher { return caddyhttp.MatchHost(a.list) },
 	},
 	"protocol": {
-		"'https'",
-		1,
-		1,
-		"the protocol",
-		func(a arguments) matcher { return caddyhttp.MatchProtocol(strings.ToLower(a.list[0])) },
+		example: "'https'", min: 1, max: 1, liveInput: "the protocol",
+		build: func(a arguments) matcher { return caddyhttp.MatchProtocol(strings.ToLower(a.list[0])) },
 	},
 	"client_ip": {
-		"'10.0.0.0/8'",
-		1,
-		math.MaxInt,
-		"the address of the client",
-		func(a arguments) matcher { return &caddyhttp.MatchClientIP{Ranges: a.list} },
+		example: "'10.0.0.0/8'", min: 1, max: math.MaxInt, liveInput: "the address of the client",
+		build: func(a arguments) matcher { return &caddyhttp.MatchClientIP{Ranges: a.list} },
 	},
 	"remote_ip": {
-		"'10.0.0.0/8'",
-		1,
-		math.MaxInt,
-		"the address of the client",
-		func(a arguments) matcher { return &caddyhttp.MatchRemoteIP{Ranges: a.list} },
+		example: "'10.0.0.0/8'", min: 1, max: math.MaxInt, liveInput: "the address of the client",
+		build: func(a arguments) matcher { return &caddyhttp.MatchRemoteIP{Ranges: a.list} },
 	},
-	"query": {"{'debug': '1'}", 0, 0, "", func(a arguments) matcher { return newQueryMatcher(a.fields) }},
+	"query": {
+		example: "{'debug': '1'}",
+		build:   func(a arguments) matcher { return newQueryMatcher(a.fields) },
+	},
 	"header": {
-		"{'X-Beta': '1'}", 0, 0, "", func(a arguments) matcher { return caddyhttp.MatchHeader(a.fields) },
+		example: "{'X-Beta': '1'}",
+		build:   func(a arguments) matcher { return caddyhttp.MatchHeader(a.fields) },
 	},
 	"path_regexp": {
-		"'^/v[12]/'", 1, 2, "", func(a arguments) matcher { return &caddyhttp.MatchPathRE{MatchRegexp: *a.regexp(2)} },
+		example: "'^/v[12]/'", min: 1, max: 2,
+		build: func(a arguments) matcher { return &caddyhttp.MatchPathRE{MatchRegexp: *a.regexp(2)} },
 	},
 	"header_regexp": {
-		"'Accept', 'json$'",
-		2,
-		3,
-		"",
-		func(a arguments) matcher { return caddyhttp.MatchHeaderRE{a.list[len(a.list)-2]: a.regexp(3)} },
+		example: "'Accept', 'json$'", min: 2, max: 3,
+		build: func(a arguments) matcher { return caddyhttp.MatchHeaderRE{a.list[len(a.list)-2]: a.regexp(3)} },
 	},
 }
 
@@ -103,8 +99,9 @@ func newMatcher(ctx caddy.Context, name string, args ref.Val) (matcher, error) {
 		return nil, fmt.Errorf("%s takes arguments such as %[1]s(%s)", name, spec.example)
 	}
 	// An argument may come from the client, and the matcher would expand {env.SECRET}. It expands nothing in a pattern.
-	if text := fmt.Sprint(a.list, a.fields); hasBrace(text) ||
-		(strings.Contains(text, "{") && !strings.HasSuffix(name, "_regexp")) {
+	text := fmt.Sprint(a.list, a.fields)
+	takesPattern := strings.HasSuffix(name, "_regexp")
+	if hasBrace(text) || (strings.Contains(text, "{") && !takesPattern) {
 		return nil, when.ErrBrace
 	}
 	m := spec.build(a)
