@@ -17,7 +17,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
-// serveGated calls serve with a gate for a step. If that withholds the response, the error has status 403.
+// serveGated calls serve with a [gate] as the response writer of a step. If the gate withholds the response, the
+// headers that the step has set are undone and the result is an error with status 403.
 func (run *run) serveGated(
 	st *step, w http.ResponseWriter, r *http.Request, serve func(http.ResponseWriter) error,
 ) (err error) {
@@ -27,28 +28,34 @@ func (run *run) serveGated(
 	if !st.admission.Exempt {
 		g.earlierHeaders = w.Header().Clone()
 	}
+
 	defer func() {
 		if !g.Drop {
 			return
 		}
-		// A proxy panics if it cannot write a whole body. The client has got nothing, so the connection can stay.
+
+		// A proxy aborts with a panic if it cannot write a whole body. The client has received nothing, so the
+		// connection can stay open.
 		if panicValue := recover(); panicValue != nil && panicValue != http.ErrAbortHandler { //nolint:errorlint // it is compared as it is thrown
 			panic(panicValue)
 		}
+
 		clear(w.Header())
 		maps.Copy(w.Header(), g.earlierHeaders)
+
 		source := run.chain.Source.Steps[st.index]
 		err = httpmsg.Errorf(http.StatusForbidden,
 			"strictGuards: %s has responded before the guards have accepted the request: "+
 				"move it after them, or set public: true on its step", cmp.Or(source.Policy, "module "+source.Module))
 	}()
+
 	if err = serve(g); err == nil && !g.decided {
-		g.BeforeHeader(http.StatusOK) // which the server would send
+		g.BeforeHeader(http.StatusOK) // the status that the server would send
 	}
 	return err
 }
 
-// errWithheld ends a step that is writing a body, which may be an endless stream.
+// errWithheld stops a step from writing a withheld body, which may be an endless stream.
 var errWithheld = errors.New("strictGuards withholds the response")
 
 // gate is the response writer of a step that runs while a guard has yet to accept the request.
@@ -61,14 +68,15 @@ type gate struct {
 	decided        bool // BeforeHeader has seen the final status
 }
 
-// BeforeHeader decides on the response.
+// BeforeHeader decides whether the response is sent, reduced to its CORS headers, or withheld.
 func (g *gate) BeforeHeader(status int) {
 	if !httpwriter.Final(status) {
 		return
 	}
+
 	g.decided = true
 	switch {
-	case g.state.MaySend(g.step, status):
+	case g.state.MaySend(g.step, status): // the response goes out unchanged
 	case g.preflight && status != http.StatusSwitchingProtocols:
 		// Any client can make its request look like a preflight, so it gets only what a browser reads.
 		g.Body = io.Discard
@@ -92,6 +100,7 @@ func (g *gate) Write(p []byte) (int, error) {
 // ReadFrom implements [io.ReaderFrom].
 func (g *gate) ReadFrom(r io.Reader) (int64, error) {
 	if !g.decided || g.Drop {
+		// The wrapper hides this method from io.Copy, so that the data goes through Write.
 		return io.Copy(struct{ io.Writer }{g}, r)
 	}
 	return g.Interceptor.ReadFrom(r)

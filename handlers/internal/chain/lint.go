@@ -12,6 +12,7 @@ import (
 func Describe(source resource.Step, lintCtx policy.LintContext) *lint.Step {
 	reads := when.Reads(source.When)
 	st := &lint.Step{Step: source, Condition: lint.Condition{Reads: reads, Unset: options.UnsetPlaceholders(reads)}}
+
 	if spec, ok := policy.Lookup(source.Policy); ok {
 		handler, traits, _ := spec.Decode(new(policy.Env), source.Options) // Try reports the error
 		notes, _ := options.Decode(source.Policy, source.Options, spec.New(new(policy.Env)))
@@ -26,6 +27,7 @@ func Describe(source resource.Step, lintCtx policy.LintContext) *lint.Step {
 		st.Preflights = traits.Phase == policy.PhaseCORS
 		st.Rejects = isRejectingPhase(traits.Phase)
 	}
+
 	if hint := options.VariableHint(string(source.Options)); hint != "" {
 		st.Advice.Add(lint.UnexpandedVariable, "", "uses the name of a variable, not its value: %s", hint)
 	}

@@ -36,10 +36,11 @@ func (p *part) Destruct() error {
 	return nil
 }
 
-// Try checks a step. Errors name a field below the given one.
+// Try checks that a step can be loaded. Errors name a field below the given one.
 func (s *Set) Try(field string, source resource.Step) error {
 	c := newCompiled()
 	defer s.release(c)
+
 	st, err := s.newStep(c, field, source)
 	if err == nil && source.Guard && !st.class.Admits {
 		return resource.Invalid(
@@ -54,7 +55,7 @@ func (s *Set) Try(field string, source resource.Step) error {
 	return err
 }
 
-// newStep loads the parts of a step, which c holds from then on.
+// newStep loads the condition and the handler of a step. c keeps a reference to them until it is released.
 func (s *Set) newStep(c *compiled, field string, source resource.Step) (st step, _ error) {
 	if source.When != "" {
 		var err error
@@ -62,12 +63,14 @@ func (s *Set) newStep(c *compiled, field string, source resource.Step) (st step,
 			return st, err
 		}
 	}
+
 	if source.Module != "" {
 		st.traits = new(policy.Traits)
 		st.class = source.Traits()
 		st.when = st.when.AnyItem()
 		return st, nil
 	}
+
 	spec, ok := policy.Lookup(source.Policy)
 	if !ok {
 		return st, resource.Invalid(
@@ -75,6 +78,7 @@ func (s *Set) newStep(c *compiled, field string, source resource.Step) (st step,
 			resource.Hint(source.Policy, "there are", policy.Names()),
 		)
 	}
+
 	p := s.loadPart(c, partKey{source.Policy, source.OptionsText()}, func() *part {
 		return s.newHandler(spec, source.Options)
 	})
@@ -84,6 +88,8 @@ func (s *Set) newStep(c *compiled, field string, source resource.Step) (st step,
 	if !st.class.NeverRejects {
 		st.when = st.when.AnyItem()
 	}
+
+	// The error is shared with other steps, so this step's field is added to a copy.
 	if invalid, ok := errors.AsType[*resource.FieldError](p.err); ok {
 		located := *invalid
 		located.Field = field + "." + located.Field
@@ -92,7 +98,7 @@ func (s *Set) newStep(c *compiled, field string, source resource.Step) (st step,
 	return st, p.err
 }
 
-// loadPart finds or creates a part, which c holds from then on.
+// loadPart finds or creates a part. c keeps a reference to it until it is released.
 func (s *Set) loadPart(c *compiled, key partKey, create func() *part) *part {
 	c.parts = append(c.parts, key)
 	value, _, _ := s.pool.LoadOrNew(key, func() (caddy.Destructor, error) { return createRecovering(key, create), nil })
@@ -110,7 +116,8 @@ func (s *Set) loadCondition(c *compiled, field, source string) (*condition.Condi
 	return p.when, nil
 }
 
-// createRecovering turns a panic into an error. A plugin that panics on a stored step would otherwise stop every node.
+// createRecovering calls create, and turns a panic into an error. A plugin that panics on a stored step would otherwise
+// stop every node.
 func createRecovering(key partKey, create func() *part) (p *part) {
 	defer func() {
 		if panicValue := recover(); panicValue != nil {
@@ -120,6 +127,7 @@ func createRecovering(key partKey, create func() *part) (p *part) {
 	return create()
 }
 
+// newHandler decodes, provisions and validates the handler of a policy. It stores any error in the result.
 func (s *Set) newHandler(spec policy.Spec, options json.RawMessage) *part {
 	env := s.env()
 	env.Handlers = s.Handlers
@@ -127,16 +135,19 @@ func (s *Set) newHandler(spec policy.Spec, options json.RawMessage) *part {
 	if err != nil {
 		return &part{err: err}
 	}
+
 	if s.rehearsal && traits.Rehearsal != policy.Run {
 		_, caches := handler.(policy.Cacher)
 		handler = standIn{name: spec.Name, mode: traits.Rehearsal, options: string(options), caches: caches}
 	}
+
 	if provisioner, ok := handler.(caddy.Provisioner); ok {
 		err = provisioner.Provision(s.ctx)
 	}
 	if validator, ok := handler.(caddy.Validator); ok && err == nil {
 		err = validator.Validate()
 	}
+
 	if optionErr, ok := err.(*resource.FieldError); ok { //nolint:errorlint // a wrapped one is not about an option
 		err = resource.Invalid(spec.Name+"."+optionErr.Field, optionErr.Value, "%s", optionErr.Problem)
 	} else if err != nil {
@@ -161,6 +172,7 @@ func (s standIn) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 		}
 		return next.ServeHTTP(w, r)
 	}
+
 	err := fmt.Errorf("the policy %s may have side effects", s.name)
 	rehearsal.Of(r.Context()).Undecided(err.Error())
 	return err

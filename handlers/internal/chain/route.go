@@ -27,9 +27,12 @@ func (s *Set) Holds(when *gateway.Chain, r *http.Request, reading router.Reading
 	if c.err != nil {
 		return false, 0, &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: c.err}
 	}
-	if c.personal { // a cache in front of the gateway cannot tell which route another request gets
+
+	// A cache in front of the gateway cannot know which route another request for this URL would get.
+	if c.personal {
 		request.StateOf(r).MarkPersonal()
 	}
+
 	u := r.URL
 	if reading.Path != "" {
 		u = &url.URL{Path: reading.Path, RawQuery: u.RawQuery}
@@ -44,6 +47,7 @@ func (s *Set) Holds(when *gateway.Chain, r *http.Request, reading router.Reading
 			return ""
 		},
 	})
+
 	if errors.Is(err, condition.ErrUnset) {
 		err = &httpmsg.StatusError{Status: http.StatusBadRequest, Err: err}
 	}
@@ -62,12 +66,12 @@ func (s *Set) LiveInput(when *gateway.Chain) string {
 
 // setCaptures sets the placeholders {re.*} from the regular expressions in the condition of the matched route.
 func (s *Set) setCaptures(when *gateway.Chain, r *http.Request) {
-	if s.rehearsal { // which adds chains as it meets them
-		_ = s.Add(when) // c.err below
+	if s.rehearsal { // a rehearsal adds chains as it encounters them
+		_ = s.Add(when) // the error is also in c.err
 	}
 	c := s.acquire(when)
 	defer s.release(c)
 	if c.err == nil {
-		_, _ = c.when.Match(r) // routing has used the result
+		_, _ = c.when.Match(r) // only the captures are needed; routing has used the result
 	}
 }

@@ -13,13 +13,16 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 )
 
-// selects reports whether a step runs for a request. One that can reject it runs if its condition holds for any
-// reading. If that is another reading of the path, ambiguity is its 400 error. That is err for a step which is not
-// built in, because it may judge by the path as it was sent.
+// selects reports whether a step runs for a request. A step that can reject the request runs if its condition holds
+// for any reading, that is, any way in which an upstream may interpret the request.
+//
+// If the condition holds only for another reading of the path, ambiguity is the 400 error for that reading. For a step
+// that is not built in, that error is returned as err instead, because the step may judge by the path as it was sent.
 func (st *step) selects(chain *request.Chain, r *http.Request) (runs bool, ambiguity, err error) {
 	if runs, err = st.applies(r); runs || err != nil || st.class.NeverRejects {
 		return runs, nil, err
 	}
+
 	holdsFor := func(u *url.URL) bool {
 		return st.when.MatchAny(r, u, func(name string) string {
 			return chain.Params.ParamIn(chain.Match.Routing, u.Path, name)
@@ -28,6 +31,7 @@ func (st *step) selects(chain *request.Chain, r *http.Request) (runs bool, ambig
 	if st.when.Varies(r) && holdsFor(r.URL) {
 		return true, nil, nil
 	}
+
 	ambiguity = chain.Match.Routing.CheckSkipped(st.index, r.URL, holdsFor)
 	if ambiguity != nil && st.class.Guard == policy.UnknownGuard {
 		return false, nil, ambiguity
@@ -41,9 +45,10 @@ func (st *step) admits(chain *request.Chain, r *http.Request) bool {
 	if !st.class.Admits || st.when == nil {
 		return st.class.Admits
 	}
-	if _, err := st.when.Match(r); err != nil { // it runs as a precaution, which opens nothing
+	if _, err := st.when.Match(r); err != nil { // the step runs only as a precaution
 		return false
 	}
+
 	params := func(u *url.URL) func(string) string {
 		return func(name string) string { return chain.Params.ParamIn(chain.Match.Routing, u.Path, name) }
 	}
@@ -62,6 +67,7 @@ func (st *step) applies(r *http.Request) (bool, error) {
 	if st.when == nil {
 		return true, nil
 	}
+
 	matches, err := st.when.Match(r)
 	switch {
 	case err == nil:

@@ -26,7 +26,7 @@ type run struct {
 	inlineLinks   [3]link     // holds the links of up to two steps, which saves an allocation
 	clientHeaders http.Header // the client's values of the ambiguous headers
 
-	// reservedHeaders lists the headers of strictGuards that carry credentials, and so are removed after the last step.
+	// reservedHeaders are the headers of strictGuards that carry credentials, and so are removed after the last step.
 	reservedHeaders []string
 
 	route      admission.Route
@@ -34,10 +34,10 @@ type run struct {
 	detours    uint8 // how often a hook has replaced its service
 }
 
-// link is the rest of a chain after one step.
+// link is the handler that a step calls as its next: it runs the rest of the chain.
 type link struct {
 	*run
-	from   int16
+	from   int16 // the position in steps at which to continue
 	after  int16 // the index of the step in the source chain
 	admits bool  // the step is a guard, so a request that gets here has been accepted
 }
@@ -50,15 +50,18 @@ func (s *Set) Serve(m gateway.Match, w http.ResponseWriter, r *http.Request, las
 	if chain == nil {
 		return s.Verify(m, w, r, last)
 	}
+
 	c := s.acquire(chain)
 	defer s.release(c)
 	if c.err != nil {
 		return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: c.err}
 	}
+
 	run := s.newRun(c, m, state, last)
 	run.reservedHeaders = s.begin(c, &run.chain, state, r)
 	run.saveClientRequest(state, r)
-	// A browser sends its preflight without credentials, and the step responds to it.
+
+	// An ambiguous preflight is not verified: a browser sends it without credentials, and a step responds to it.
 	run.unverified = m.Routing.Ambiguity != nil && m.Route.RespondsToPreflight(r)
 	if m.Routing.Ambiguity == nil || run.unverified {
 		return run.end(state, r, run.links[0].ServeHTTP(w, r))
@@ -66,14 +69,17 @@ func (s *Set) Serve(m gateway.Match, w http.ResponseWriter, r *http.Request, las
 	return run.end(state, r, s.Verify(m, w, r, &run.links[0]))
 }
 
+// newRun returns a run with one link for the start of the chain, followed by one for each step.
 func (s *Set) newRun(c *compiled, m gateway.Match, state *request.State, last caddyhttp.Handler) *run {
 	if c.personal {
 		state.MarkPersonal()
 	}
+
 	run := &run{
 		compiled: c, set: s, last: last, route: m.Route.Admission(),
 		chain: request.Chain{Source: m.Chain(), Match: m, Params: &c.params, Errors: c},
 	}
+
 	run.links = append(slices.Grow(run.inlineLinks[:0], len(c.steps)+1), link{run: run, after: -1})
 	for i := range c.steps {
 		st := &c.steps[i]
@@ -83,7 +89,7 @@ func (s *Set) newRun(c *compiled, m gateway.Match, state *request.State, last ca
 	return run
 }
 
-// saveClientRequest keeps what the client has sent, as far as the steps need that later.
+// saveClientRequest copies the headers and the query that the client has sent, if later steps need the originals.
 func (run *run) saveClientRequest(state *request.State, r *http.Request) {
 	if (run.ambiguousHeaders != nil || run.reservedHeaders != nil) && run.clientHeaders == nil {
 		run.clientHeaders = r.Header.Clone()
@@ -91,6 +97,7 @@ func (run *run) saveClientRequest(state *request.State, r *http.Request) {
 	if !run.reportsUsage {
 		return
 	}
+
 	extra := state.Extra()
 	if run.detours == 0 || extra.Sent == nil {
 		extra.Sent = r.Header.Clone()
@@ -103,7 +110,8 @@ func (run *run) saveClientRequest(state *request.State, r *http.Request) {
 	}
 }
 
-// end records why a request has ended with err, which may be nil, and who writes that error. It returns err.
+// end records why a request has ended with err, which may be nil, and which step writes the error response. It returns
+// err.
 func (run *run) end(state *request.State, r *http.Request, err error) error {
 	if err != nil && state.Policy != "" && state.Reason == "" {
 		state.Reason = request.Reason(err)
@@ -111,6 +119,7 @@ func (run *run) end(state *request.State, r *http.Request, err error) error {
 	if err == nil {
 		return nil
 	}
+
 	if st := run.errorWriter(r); st != nil {
 		extra := state.Extra()
 		extra.WriteError = st.handler.(policy.ErrorWriter).WriteError
@@ -119,7 +128,7 @@ func (run *run) end(state *request.State, r *http.Request, err error) error {
 	return err
 }
 
-// errorWriter returns the first step that applies of those that write error responses, or nil.
+// errorWriter returns the first step that writes error responses and applies to the request, or nil.
 func (c *compiled) errorWriter(r *http.Request) *step {
 	for i, st := range c.errorWriters {
 		if applies, _ := st.applies(r); applies { // the request has failed already
@@ -132,14 +141,15 @@ func (c *compiled) errorWriter(r *http.Request) *step {
 // Formatted reports whether a step writes the error responses of a request.
 func (c *compiled) Formatted(r *http.Request) bool { return c.errorWriter(r) != nil }
 
-// begin prepares a request for the first step: it gets the placeholders of its route, and loses the identity headers
-// that the client has sent. The result is that of [gateway.Match.DropReservedHeaders].
+// begin prepares a request for the first step: it sets the placeholders of the route, and removes the identity headers
+// that the client has sent. It returns the result of [gateway.Match.DropReservedHeaders].
 func (s *Set) begin(c *compiled, chain *request.Chain, state *request.State, r *http.Request) (reserved []string) {
 	state.Chain = chain
 	state.Index = 0
 	if when := chain.Source.Captures; when != nil && c.readsCaptures {
 		s.setCaptures(when, r)
 	}
+
 	chain.Match.DropIdentityHeaders(r.Header, c.credentials.Headers)
 	for _, name := range c.identityHeaders {
 		delete(r.Header, name)
@@ -155,13 +165,16 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	if l.admits {
 		progress.Accept()
 	}
+
 	if int(l.after) < l.chain.Source.Common && l.diverted(state) {
 		return l.detour(int(l.after), w, r)
 	}
+
 	for i := int(l.from); i < len(l.steps); i++ {
 		st := &l.steps[i]
 		next := &l.links[i+1]
 		applies, ambiguity, err := st.selects(&l.chain, r)
+
 		reliesOnStep := applies && progress.Denied(l.route) && next.admits // passing this step would admit the request
 		if reliesOnStep && (ambiguity != nil || !st.admits(&l.chain, r)) {
 			next.admits = false
@@ -169,9 +182,10 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		if applies && st.class.Caches {
 			state.AddIdentity(r.Header, l.identityHeaders)
 		}
+
 		switch decision := progress.BeginStep(l.route, st.admission); {
 		case err != nil:
-			progress.GuardsUnknown() // the step may have been one
+			progress.GuardsUnknown() // the step may have been a guard
 			return err
 		case !applies, decision == admission.Skip:
 			continue
@@ -184,17 +198,19 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		}
 		return next.runStep(st, w, r, state, ambiguity)
 	}
+
 	progress.EndSteps(l.route)
 	return l.leave(w, r, state)
 }
 
 // runStep runs the step that precedes l. ambiguity is the result of [step.selects].
 func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *request.State, ambiguity error) error {
-	if st.handler == nil {
+	if st.handler == nil { // the step is a module
 		var denied error
 		if !l.admits && !st.admission.Public {
 			denied = l.chain.Match.Denied(&state.Trace)
 		}
+
 		info := l.chain.Match.HookInfo(request.ClientIP(r), &state.Trace)
 		info.Guard = st.class.Admits
 		info.ServesRefused = l.chain.Source.Steps[st.index].ServesRefused
@@ -206,12 +222,14 @@ func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *
 			return request.WithStatus(rest.ServeHTTP(w, r))
 		})
 	}
+
 	state.Enter(&l.chain, st.index)
 	err := st.serve(w, r, state, st.watchIdentity(r, st.noteSetHeaders(l)))
 	stoppedHere := err != nil && state.Policy != "" && state.Chain == &l.chain && int(state.Index) == st.index
 	if !stoppedHere {
 		return err
 	}
+
 	// This step has rejected the request.
 	if state.Limited {
 		l.extendRetryAfter(w.Header(), r)
@@ -233,27 +251,33 @@ func (st *step) serve(w http.ResponseWriter, r *http.Request, state *request.Sta
 	})
 }
 
-// leave follows the last step.
+// leave finishes the chain after its last step: it removes the credential headers that no step has replaced, and
+// passes the request to the final handler.
 func (l *link) leave(w http.ResponseWriter, r *http.Request, state *request.State) error {
-	if l.diverted(state) { // by a step of the service, whose other steps have run all the same
+	// A step of the service has chosen another service. The service's other steps have run nevertheless.
+	if l.diverted(state) {
 		return l.detour(l.chain.Source.Common-1, w, r)
 	}
+
 	state.Script.Admission.LeaveChain()
 	for _, name := range append(slices.Clip(l.ambiguousHeaders), l.reservedHeaders...) {
 		if slices.Equal(r.Header[name], l.clientHeaders[name]) {
 			delete(r.Header, name)
 		}
 	}
+
 	if ambiguity := l.chain.Match.Routing.Ambiguity; ambiguity != nil {
 		if l.unverified { // the step has passed the preflight on
 			return ambiguity.Err
 		}
-		state.MarkPersonal() // a cache among the steps does not know the user whom Verify has seen
+		state.MarkPersonal() // a cache among the steps does not know the user that Verify saw
 	}
+
 	extra := state.PeekExtra()
 	if extra == nil || state.Script.Admission.Denied(l.route) || l.chain.Match.Routing.Rejection != nil {
 		return l.last.ServeHTTP(w, r)
 	}
+
 	if err := state.Script.Veto(r); err != nil { // also here, because a module may respond in place of the proxy
 		return err
 	}
@@ -263,17 +287,19 @@ func (l *link) leave(w http.ResponseWriter, r *http.Request, state *request.Stat
 	return l.last.ServeHTTP(w, r)
 }
 
-// extendRetryAfter raises the Retry-After of a rate limit's rejection to when the limits from l on admit the request,
-// too. It stops at a step that may change what they count by.
+// extendRetryAfter raises the Retry-After of a rate limit's rejection to the time at which the limits from l on would
+// admit the request too. It stops at a step that may change the keys by which those limits count.
 func (l *link) extendRetryAfter(header http.Header, r *http.Request) {
 	seconds, err := strconv.ParseInt(header.Get("Retry-After"), 10, 64)
 	if err != nil {
 		return
 	}
+
 	for _, st := range l.steps[l.from:] {
 		if applies, err := st.applies(r); err == nil && !applies {
 			continue
 		}
+
 		if throttler, ok := st.handler.(policy.Throttler); ok {
 			request.StateOf(r).Enter(&l.chain, st.index)
 			seconds = max(seconds, int64(math.Ceil(throttler.RetryAfter(r).Seconds())))
@@ -281,11 +307,12 @@ func (l *link) extendRetryAfter(header http.Header, r *http.Request) {
 			break
 		}
 	}
+
 	header.Set("Retry-After", strconv.FormatInt(seconds, 10))
 }
 
-// ServeCORS runs the first step that applies of a chain of CORS steps, then last. It leaves the request's state as it
-// is, because that describes the error to which last responds.
+// ServeCORS runs the first applicable step of a chain of CORS steps, and then last. It leaves the request's state
+// unchanged, because that state describes the error to which last responds.
 func (s *Set) ServeCORS(chain *gateway.Chain, w http.ResponseWriter, r *http.Request, last caddyhttp.Handler) error {
 	c := s.acquire(chain)
 	defer s.release(c)

@@ -60,19 +60,22 @@ func (s *Set) ForRehearsal() *Set {
 	return set
 }
 
-// Keep compiles the chains that are new and releases those that are not listed. Requests in flight finish on theirs.
+// Keep compiles the chains that are new and releases those that are not listed. Requests in flight finish with the
+// chains that they have acquired.
 func (s *Set) Keep(chains []*gateway.Chain) {
 	s.updating.Lock()
 	defer s.updating.Unlock()
 	if s.closed {
 		chains = nil
 	}
+
 	s.round++
 	for _, chain := range chains {
 		if !chain.OnDemand || s.chains[chain.Key] != nil {
 			s.add(chain).round = s.round
 		}
 	}
+
 	for key, c := range s.chains {
 		if c.round != s.round {
 			s.mu.Lock()
@@ -81,12 +84,13 @@ func (s *Set) Keep(chains []*gateway.Chain) {
 			s.release(c)
 		}
 	}
+
 	if !s.closed && !s.rehearsal {
 		s.reportProblem()
 	}
 }
 
-// reportProblem tells the node's events whether all policies are loaded.
+// reportProblem records in the node's event log whether all policies are loaded.
 func (s *Set) reportProblem() {
 	if values := s.env().Values; values != nil {
 		if log, ok := values.Load(event.ValueKey{}); ok {
@@ -109,15 +113,18 @@ func (s *Set) Add(chain *gateway.Chain) error {
 	return s.add(chain).err
 }
 
+// add returns the compiled form of a chain, which it compiles and stores if necessary. The caller holds s.updating.
 func (s *Set) add(chain *gateway.Chain) *compiled {
 	c := s.chains[chain.Key]
 	if c != nil {
 		return c
 	}
+
 	c = s.compile(chain)
 	if c.err != nil && !s.rehearsal { // it was checked before it was stored, but perhaps by another build
 		s.ctx.Logger().Error("cannot load a policy; routes that use it respond with 503", zap.Error(c.err))
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.chains[chain.Key] = c
@@ -151,16 +158,18 @@ func (s *Set) acquire(chain *gateway.Chain) *compiled {
 	return s.compile(chain) // the request was routed by a table that has been replaced since
 }
 
-// acquireOnDemand is acquire for the chain of a chosen service, which it adds to the set. One with an error is not
-// added, or a client could make the node report a problem.
+// acquireOnDemand is like acquire for the chain of a service that a hook has chosen, and adds that chain to the set. A
+// chain with an error is not added, or a client could make the node report a problem.
 func (s *Set) acquireOnDemand(chain *gateway.Chain) *compiled {
 	if c := s.find(chain); c != nil {
 		return c
 	}
+
 	c := s.compile(chain)
 	if c.err != nil {
 		return c
 	}
+
 	s.updating.Lock()
 	defer s.updating.Unlock()
 	s.mu.Lock()
@@ -172,6 +181,7 @@ func (s *Set) acquireOnDemand(chain *gateway.Chain) *compiled {
 	return c
 }
 
+// release drops a reference to c. The last one releases its handlers and conditions.
 func (s *Set) release(c *compiled) {
 	if c.refs.Add(-1) > 0 {
 		return
@@ -199,12 +209,14 @@ func (s *Set) Handlers(yield func(policy.Handler) bool) {
 func (s *Set) Problem() error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+
 	var all []error
 	for _, c := range s.chains {
 		if c.err != nil {
 			all = append(all, c.err)
 		}
 	}
+
 	slices.SortFunc(all, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
 	return errors.Join(slices.CompactFunc(all, func(a, b error) bool { return a.Error() == b.Error() })...)
 }

@@ -8,8 +8,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 )
 
-// The policy llm removes the client's choice of an account at the provider, and keeps that of a step. If both choose
-// the same account, only the step can tell that it has set the header. Modules do so through their Headers object.
+// The policy llm removes the headers by which a client chooses an account at the provider, but keeps them if a step has
+// set them. If both choose the same account, comparing values cannot show who set a header, so steps record it. Modules
+// do so through their Headers object.
 
 // headerSetter is a policy that sets request headers.
 type headerSetter interface {

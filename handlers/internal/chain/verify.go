@@ -14,7 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// asAmbiguity replaces a guard's rejection with the error of the reading for which it has run, unless that is nil.
+// asAmbiguity returns ambiguity instead of a guard's 401 or 403, if the guard has run only because of another reading
+// of the path. Otherwise ambiguity is nil, and it returns rejection.
 func asAmbiguity(rejection, ambiguity error) error {
 	status := request.StatusOf(rejection)
 	if ambiguity != nil && (status == http.StatusUnauthorized || status == http.StatusForbidden) {
@@ -23,13 +24,15 @@ func asAmbiguity(rejection, ambiguity error) error {
 	return rejection
 }
 
-// Verify passes a request to next if it meets the steps that its other readings require, and that its route lacks. The
-// match may have no route. The steps judge a copy, so the request gets nothing from them but their identity headers.
+// Verify handles a request whose path an upstream may read as that of other routes. It passes the request to next only
+// if it satisfies the steps of those routes that its own route lacks. The match may have no route. The steps run on a
+// copy, so the request gets nothing from them but their identity headers.
 func (s *Set) Verify(m gateway.Match, w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	ambiguity := m.Routing.Ambiguity
 	if len(ambiguity.Routes) == 0 {
 		return ambiguity.Err
 	}
+
 	request.StateOf(r).MarkPersonal()
 	identity := http.Header{}
 	for _, other := range ambiguity.Routes {
@@ -37,6 +40,7 @@ func (s *Set) Verify(m gateway.Match, w http.ResponseWriter, r *http.Request, ne
 			return err
 		}
 	}
+
 	for name, values := range identity {
 		r.Header[name] = values
 		if values == nil {
@@ -46,8 +50,9 @@ func (s *Set) Verify(m gateway.Match, w http.ResponseWriter, r *http.Request, ne
 	return next.ServeHTTP(w, r)
 }
 
-// verifyAs is Verify for one other route. It runs the missing steps regardless of their conditions, and before a limit
-// also the authentication that it may count by. It adds the identity headers that the request is to have to identity.
+// verifyAs does the work of Verify for one other route. It runs the missing steps regardless of their conditions. Ahead
+// of a limit it also runs the authentication steps, because the limit may count by user. It adds the identity headers
+// that the request should get to identity.
 func (s *Set) verifyAs(
 	other *gateway.Route, m gateway.Match, w http.ResponseWriter, r *http.Request, identity http.Header,
 ) (passed bool, err error) {
@@ -59,6 +64,7 @@ func (s *Set) verifyAs(
 	if c.ambiguousHeaders != nil { // the route's own steps may need the credential in such a header
 		return false, m.Routing.Ambiguity.Err
 	}
+
 	// Without cancellation, the copy reads the placeholders of r at once, instead of when r has ended.
 	detached := request.Detach(r.Context(), r.WithContext(context.WithoutCancel(r.Context())), w)
 	request.StateOf(detached).Names = other.Names
@@ -68,6 +74,7 @@ func (s *Set) verifyAs(
 		Params: &c.params,
 	}
 	s.begin(c, chain, request.StateOf(detached), detached)
+
 	var handler caddyhttp.Handler = caddyhttp.HandlerFunc(func(_ http.ResponseWriter, verified *http.Request) error {
 		for _, name := range c.identityHeaders {
 			if identity[name] == nil {
@@ -78,6 +85,8 @@ func (s *Set) verifyAs(
 		passed = true
 		return nil
 	})
+
+	// Wrap the final handler in the steps, from the last to the first.
 	limitFollows := false
 	for _, st := range slices.Backward(c.steps) {
 		missing := m.Route == nil || !m.Route.Runs(other.Route, st.index)
@@ -89,6 +98,7 @@ func (s *Set) verifyAs(
 		if needed := missing || identifiesForLimit; !needed {
 			continue
 		}
+
 		limitFollows = limitFollows || st.traits.Phase == policy.PhaseLimit
 		next := handler
 		handler = caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
@@ -96,6 +106,7 @@ func (s *Set) verifyAs(
 			return st.handler.ServeHTTP(w, r, next)
 		})
 	}
+
 	if err = handler.ServeHTTP(w, detached); err != nil {
 		return false, asAmbiguity(err, m.Routing.Ambiguity.Err)
 	}

@@ -43,7 +43,8 @@ var operators = []string{
 	"startsWith", "endsWith", "contains", "matches", "size", "int", "double",
 }
 
-// knownInAdvance and connectionSpecific tell the placeholders that follow from a method, URL and headers.
+// These patterns identify the placeholders whose values are determined by the method, URL and headers alone: those
+// that match knownInAdvance, but not connectionSpecific.
 var (
 	knownInAdvance     = regexp.MustCompile(`^http\.(request|dgate)\.`)
 	connectionSpecific = regexp.MustCompile(`^http\.request\.(remote|tls|proto|local|uuid|duration)`)
@@ -58,25 +59,30 @@ func (cc *Compiler) Compile(source string) (*Condition, error) {
 	return c, err
 }
 
+// compile compiles an expression, for which anyItem selects the variant of [Condition.AnyItem].
 func (cc *Compiler) compile(source string, anyItem bool) (*Condition, error) {
 	parsed, err := when.Parse(source)
 	if err != nil {
 		return nil, err
 	}
+
 	c := &Condition{reads: fields{when.Reads(source)}}
 	env, err := cc.env()
 	if err != nil {
 		return nil, err
 	}
+
 	ast.PostOrderVisit(
 		parsed.NativeRep().Expr(), ast.NewExprVisitor(func(e ast.Expr) { err = cmp.Or(err, c.inspect(e)) }),
 	)
 	if err != nil {
 		return nil, err
 	}
+
 	if anyItem {
 		rewriteForItems(parsed.NativeRep())
 	}
+
 	checked, issues := env.Check(parsed)
 	if issues.Err() != nil {
 		return nil, errors.New(issues.Errors()[0].Message)
@@ -84,11 +90,12 @@ func (cc *Compiler) compile(source string, anyItem bool) (*Condition, error) {
 	if checked.OutputType() != cel.BoolType {
 		return nil, fmt.Errorf("the result must be a bool, not %s", checked.OutputType())
 	}
+
 	c.program, err = env.Program(checked, cel.EvalOptions(cel.OptOptimize), cel.CustomDecorator(cc.precompileMatcher))
 	return c, err
 }
 
-// hasBrace reports whether a string has a brace outside of repeat counts.
+// hasBrace reports whether a string has a brace outside of a regular expression's repeat counts, such as {2,3}.
 func hasBrace(text string) bool {
 	return strings.Contains(resource.RepeatCount.ReplaceAllString(text, ""), "{")
 }
@@ -106,9 +113,11 @@ func (c *Condition) inspect(expr ast.Expr) error {
 		(hasBrace(string(text)) || strings.Contains(string(text), placeholderFunc+"("+requestVar)) {
 		return when.ErrBrace
 	}
+
 	if expr.Kind() != ast.CallKind {
 		return nil
 	}
+
 	switch name, args := expr.AsCall().FunctionName(), expr.AsCall().Args(); {
 	case name == placeholderFunc && len(args) == 2:
 		// A plugin may set any placeholder below http., so one that is merely unknown gets only a warning.
@@ -149,7 +158,7 @@ func needsTypes(operator string, args []ast.Expr) bool {
 		})
 }
 
-// setPlaceholderReader replaces the function that reads the placeholders among args.
+// setPlaceholderReader makes the placeholders among args be read by another function, which returns a suitable type.
 func setPlaceholderReader(function string, args ...ast.Expr) {
 	for _, arg := range args {
 		if arg.AsCall().FunctionName() == placeholderFunc {
@@ -183,16 +192,20 @@ func (c *Condition) Match(r *http.Request) (bool, error) {
 		r = r.WithContext(r.Context())
 		r.Method = http.MethodGet
 	}
+
 	if c.queryNames != nil {
 		if _, err := dropMalformedPairs(r.URL.RawQuery, c.queryNames); err != nil {
 			return false, err
 		}
 	}
+
 	in := input{r}
 	result, _, err := c.program.Eval(in)
 	if err == nil {
 		return result == types.True, nil
 	}
+
+	// If a placeholder is unset, it is taken to be the cause of the failure.
 	for _, key := range c.reads.Placeholders {
 		if value := in.placeholder(key); value == nil || value == "" {
 			return false, fmt.Errorf("%w: {%s}", ErrUnset, key)

@@ -20,6 +20,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/when"
 )
 
+// These are the names of the variable and the functions in the CEL environment. Each function reads a placeholder.
 const (
 	requestVar      = when.RequestVar
 	placeholderFunc = when.PlaceholderFunc // returns '' for an unset placeholder
@@ -45,6 +46,7 @@ func NewCompiler(ctx caddy.Context) *Compiler {
 	return &Compiler{ctx, sync.OnceValues(func() (*cel.Env, error) { return newEnvironment(ctx) })}
 }
 
+// newEnvironment declares the request variable, the functions that read placeholders, and the matchers.
 func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
 	declare := func(name string, arg, result *cel.Type, call func(input, ref.Val) ref.Val) cel.EnvOption {
 		return cel.Function(
@@ -57,7 +59,10 @@ func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
 			}),
 		)
 	}
+
 	opts := []cel.EnvOption{cel.Variable(requestVar, requestType())}
+
+	// The readers of single values differ in what they return for an unset placeholder, and in how they convert.
 	for name, unset := range map[string]ref.Val{
 		placeholderFunc: types.String(""), stringFunc: types.String(""), orderedFunc: types.String(""),
 		nullableFunc: types.NullValue, typedFunc: types.NullValue,
@@ -84,6 +89,7 @@ func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
 			}
 		}))
 	}
+
 	opts = append(opts, declare(listFunc, cel.StringType, cel.ListType(cel.StringType), func(
 		in input, key ref.Val,
 	) ref.Val {
@@ -99,6 +105,7 @@ func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
 		}
 		return types.NewRefValList(types.DefaultTypeAdapter, items)
 	}))
+
 	for name := range matchers {
 		opts = append(opts, declare(name, cel.DynType, cel.BoolType, func(in input, args ref.Val) ref.Val {
 			m, err := newMatcher(ctx, name, args)
@@ -111,7 +118,7 @@ func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
 	return cel.NewEnv(opts...)
 }
 
-// parseTyped returns the boolean or number that a string spells, or else the string.
+// parseTyped returns the boolean or number that text represents, or else text as a string.
 func parseTyped(text string) ref.Val {
 	if text == "true" || text == "false" {
 		return types.Bool(text == "true")
@@ -135,6 +142,7 @@ func (cc *Compiler) precompileMatcher(node interpreter.Interpretable) (interpret
 	if !ok {
 		return node, nil
 	}
+
 	m, err := newMatcher(cc.ctx, call.Function(), args.Value())
 	return interpreter.NewCall(
 		node.ID(), call.Function(), call.OverloadID(), call.Args()[:1],
@@ -145,10 +153,12 @@ func (cc *Compiler) precompileMatcher(node interpreter.Interpretable) (interpret
 // input is a request as CEL sees it: both the set of variables and the value of the only one.
 type input struct{ r *http.Request }
 
+// placeholder returns the value of a placeholder, or nil if it is unknown.
 func (in input) placeholder(key string) any {
 	if key == "http.request.method" {
 		return in.r.Method
 	}
+
 	value, _ := in.r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Get(key)
 	if name, ofUser := strings.CutPrefix(key, "http.auth.user."); ofUser && value == "" {
 		return request.StateOf(in.r).Script.Identity.Claims.Opaque(name)
@@ -162,13 +172,15 @@ func (in input) list(key string) []string {
 	if text == "" {
 		return nil
 	}
+
 	name, ofUser := strings.CutPrefix(key, "http.auth.user.")
 	if claims := request.StateOf(in.r).Script.Identity.Claims; claims != nil && ofUser {
-		// unless a key's consumer takes precedence
+		// The claim is used only if the placeholder's value comes from it. The consumer of a key may take precedence.
 		if items := claims.Members(name); strings.Join(items, " ") == text || claims.Opaque(name) == text {
 			return items
 		}
 	}
+
 	if ofUser && name == "tags" {
 		return strings.Fields(text)
 	}
@@ -183,6 +195,7 @@ func (in input) match(m matcher) ref.Val {
 	return types.Bool(matches)
 }
 
+// The following methods make input an [interpreter.Activation] and a [ref.Val].
 func (in input) ResolveName(name string) (any, bool)    { return in, name == requestVar }
 func (input) Parent() interpreter.Activation            { return nil }
 func (input) ConvertToNative(reflect.Type) (any, error) { return nil, errors.ErrUnsupported }

@@ -21,7 +21,7 @@ func (c *Condition) AnyItem() *Condition {
 	return c.anyItem
 }
 
-// itemReaders has the function that lists the items of a claim, for each function that reads it as one value.
+// itemReaders maps each function that reads a claim as one value to the function that lists the claim's items.
 var itemReaders = map[string]string{placeholderFunc: itemsFunc, stringFunc: itemsFunc, typedFunc: typedItemsFunc}
 
 // items is like list, but does not split a claim that is a string. A rule for read-only tokens, `scope == 'read'`, must
@@ -82,9 +82,11 @@ func (w *itemRewriter) extend(comparison ast.Expr) {
 	if claim == nil {
 		return
 	}
+
 	reader := claim.AsCall()
 	items := w.copyWithNewIDs(w.NewCall(0, itemReaders[reader.FunctionName()], reader.Args()...))
 	values := w.NewCall(w.nextID(), celops.Add, w.NewList(w.nextID(), []ast.Expr{w.copyWithNewIDs(claim)}, nil), items)
+
 	claim.SetKindCase(w.NewIdent(claim.ID(), item))
 	comparison.SetKindCase(w.NewComprehension(
 		comparison.ID(), values, item, found,
@@ -95,7 +97,7 @@ func (w *itemRewriter) extend(comparison ast.Expr) {
 	))
 }
 
-// copyWithNewIDs returns an expression with new IDs, by which CEL records the types of nodes.
+// copyWithNewIDs copies an expression. The copy needs its own IDs, because CEL records the types of nodes by ID.
 func (w *itemRewriter) copyWithNewIDs(e ast.Expr) ast.Expr {
 	e = w.CopyExpr(e)
 	e.RenumberIDs(func(int64) int64 { return w.nextID() })

@@ -26,8 +26,8 @@ type arguments struct {
 // matchers lists Caddy's matchers that read nothing but the request.
 var matchers = map[string]struct {
 	example   string
-	min, max  int // the number of strings, or 0 for a map
-	liveInput string
+	min, max  int    // the number of strings, or 0 for a map
+	liveInput string // see [Condition.LiveInput]
 	build     func(arguments) matcher
 }{
 	"method": {
@@ -72,7 +72,7 @@ var matchers = map[string]struct {
 	},
 }
 
-// regexp returns the last argument as a pattern. With the full number of arguments, the first names its captures.
+// regexp returns the last argument as a pattern. If all maxArgs arguments are given, the first names its captures.
 func (a arguments) regexp(maxArgs int) *caddyhttp.MatchRegexp {
 	re := &caddyhttp.MatchRegexp{Pattern: a.list[len(a.list)-1]}
 	if len(a.list) == maxArgs {
@@ -85,6 +85,7 @@ func (a arguments) regexp(maxArgs int) *caddyhttp.MatchRegexp {
 func newMatcher(ctx caddy.Context, name string, args ref.Val) (matcher, error) {
 	spec := matchers[name]
 	list := args.(traits.Lister)
+
 	var a arguments
 	valid := false
 	if spec.max == 0 && list.Size() == types.IntOne {
@@ -98,12 +99,14 @@ func newMatcher(ctx caddy.Context, name string, args ref.Val) (matcher, error) {
 	if !valid {
 		return nil, fmt.Errorf("%s takes arguments such as %[1]s(%s)", name, spec.example)
 	}
+
 	// An argument may come from the client, and the matcher would expand {env.SECRET}. It expands nothing in a pattern.
 	text := fmt.Sprint(a.list, a.fields)
 	takesPattern := strings.HasSuffix(name, "_regexp")
 	if hasBrace(text) || (strings.Contains(text, "{") && !takesPattern) {
 		return nil, when.ErrBrace
 	}
+
 	m := spec.build(a)
 	if provisioner, ok := m.(caddy.Provisioner); ok {
 		return m, provisioner.Provision(ctx)

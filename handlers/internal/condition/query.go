@@ -11,7 +11,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 )
 
-// maxQueryPairs is the number of pairs from which package url parses none.
+// maxQueryPairs is the number of pairs at which package url refuses to parse a query.
 const maxQueryPairs = 10_000
 
 // malformedQueryError is the error of a condition that reads a parameter which upstreams may parse differently.
@@ -24,8 +24,8 @@ func (e malformedQueryError) Error() string {
 // Is makes steps and routes treat the parameter like any other value that the request lacks.
 func (malformedQueryError) Is(target error) bool { return target == ErrUnset }
 
-// dropMalformedPairs returns a query without its malformed pairs. It fails if one of those may be a named parameter to
-// an upstream, such as one that also splits at semicolons.
+// dropMalformedPairs returns a raw query without its malformed pairs. It fails if an upstream may read such a pair as
+// one of the named parameters, for example because it also splits at semicolons.
 func dropMalformedPairs(raw string, names []string) (string, error) {
 	if strings.Count(raw, "&") >= maxQueryPairs-1 {
 		return "", malformedQueryError{names[0]}
@@ -33,12 +33,14 @@ func dropMalformedPairs(raw string, names []string) (string, error) {
 	if !strings.ContainsAny(raw, ";%") {
 		return raw, nil
 	}
+
 	var valid []string
 	for pair := range strings.SplitSeq(raw, "&") {
 		if _, err := url.QueryUnescape(pair); err == nil && !strings.Contains(pair, ";") {
 			valid = append(valid, pair)
 			continue
 		}
+
 		for piece := range strings.SplitSeq(pair, ";") {
 			if i := slices.IndexFunc(names, func(name string) bool { return setsParam(piece, name) }); i >= 0 {
 				return "", malformedQueryError{names[i]}
@@ -48,8 +50,8 @@ func dropMalformedPairs(raw string, names []string) (string, error) {
 	return strings.Join(valid, "&"), nil
 }
 
-// queryMatcher is Caddy's matcher, which by itself matches no query that has any malformed pair. A client could add
-// one to skip a guard.
+// queryMatcher wraps Caddy's query matcher, which does not match if any pair of the query is malformed. A client could
+// otherwise add such a pair to skip a guard.
 type queryMatcher struct {
 	caddyhttp.MatchQuery
 	names []string
@@ -68,6 +70,7 @@ func (m queryMatcher) MatchWithError(r *http.Request) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+
 	if query != r.URL.RawQuery {
 		r = r.WithContext(r.Context())
 		r.URL = &url.URL{RawQuery: query}
