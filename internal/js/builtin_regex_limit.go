@@ -60,7 +60,7 @@ func matchTimeLimit() string { return "the time limit of " + matchLimit.String()
 // stopMatch stops the script because a match exceeded the named limit.
 func (vm *VM) stopMatch(limit string) {
 	if vm.slot.interrupt(CPU) {
-		vm.exceeded = limit
+		vm.exceededMatchLimit = limit
 	}
 	vm.checkpoint()
 }

@@ -101,7 +101,7 @@ func (e *Engine) CheckWithSecrets(
 	}
 
 	failed, ok := errors.AsType[*Error](err)
-	usedStub := ok && p.Stubbed && failed.touched
+	usedStub := ok && p.Stubbed && failed.usedStub
 	if usedStub && failed.Kind != Cancelled {
 		err = nil
 	}

@@ -15,8 +15,8 @@ import (
 const (
 	// maxLines is the maximum number of lines that one hook call may write to the console.
 	maxLines = 1000
-	// maxLogged is the maximum number of bytes that one hook call may write to the console.
-	maxLogged = 256 << 10
+	// maxLoggedBytes is the maximum number of bytes that one hook call may write to the console.
+	maxLoggedBytes = 256 << 10
 )
 
 var consoleMethods = map[string]func(c *console, args []goja.Value){
@@ -30,7 +30,7 @@ var consoleMethods = map[string]func(c *console, args []goja.Value){
 	"assert": func(c *console, args []goja.Value) {
 		if len(args) == 0 || !args[0].ToBoolean() {
 			c.write(zapcore.ErrorLevel, func() string {
-				return "Assertion failed" + after(": ", c.vm.Format(args[min(1, len(args)):]))
+				return "Assertion failed" + prefixIfAny(": ", c.vm.Format(args[min(1, len(args)):]))
 			})
 		}
 	},
@@ -44,15 +44,15 @@ var consoleMethods = map[string]func(c *console, args []goja.Value){
 	},
 	"countReset": func(c *console, args []goja.Value) { delete(c.counts, labelOf(args)) },
 	"time": func(c *console, args []goja.Value) {
-		if c.clocks == nil {
-			c.clocks = map[string]time.Time{}
+		if c.timerStarts == nil {
+			c.timerStarts = map[string]time.Time{}
 		}
-		c.clocks[labelOf(args)] = time.Now()
+		c.timerStarts[labelOf(args)] = time.Now()
 	},
-	"timeLog": (*console).elapsed,
+	"timeLog": (*console).logElapsed,
 	"timeEnd": func(c *console, args []goja.Value) {
-		c.elapsed(args[:min(1, len(args))])
-		delete(c.clocks, labelOf(args))
+		c.logElapsed(args[:min(1, len(args))])
+		delete(c.timerStarts, labelOf(args))
 	},
 	"group": (*console).group, "groupCollapsed": (*console).group,
 	"groupEnd": func(c *console, _ []goja.Value) { c.indent = strings.TrimSuffix(c.indent, "  ") },
@@ -60,13 +60,13 @@ var consoleMethods = map[string]func(c *console, args []goja.Value){
 
 // console is the console state of a VM. It is reset for each call.
 type console struct {
-	vm     *VM
-	call   uint64
-	lines  int
-	bytes  int
-	indent string
-	counts map[string]int
-	clocks map[string]time.Time
+	vm          *VM
+	call        uint64
+	lines       int
+	bytes       int
+	indent      string
+	counts      map[string]int
+	timerStarts map[string]time.Time
 }
 
 type consoleKey struct{}
@@ -129,13 +129,13 @@ func (c *console) write(level zapcore.Level, line func() string) {
 	}
 	c.lines++
 	c.bytes += len(entry.Message)
-	if c.lines > maxLines || c.bytes > maxLogged {
+	if c.lines > maxLines || c.bytes > maxLoggedBytes {
 		c.lines = maxLines + 1
 		c.vm.log.Warn(
 			fmt.Sprintf(
 				"console output is limited to %d lines and %d KiB per call; the rest is dropped",
 				maxLines,
-				maxLogged>>10,
+				maxLoggedBytes>>10,
 			),
 			c.vm.consoleFields()...,
 		)
@@ -158,7 +158,7 @@ func (c *console) trace(args []goja.Value) {
 		stack := c.vm.newError("Error", "").Get("stack").String()
 		_, stack, _ = strings.Cut(cleanStack(stack), "\n") // drop the message line
 		_, stack, _ = strings.Cut(stack, "\n")             // drop the frame of console.trace
-		return strings.TrimRight("Trace"+after(": ", c.vm.Format(args))+"\n"+stack, "\n")
+		return strings.TrimRight("Trace"+prefixIfAny(": ", c.vm.Format(args))+"\n"+stack, "\n")
 	})
 }
 
@@ -171,10 +171,10 @@ func (c *console) dir(args []goja.Value) {
 	})
 }
 
-// elapsed logs the time since console.time was called with the label.
-func (c *console) elapsed(args []goja.Value) {
+// logElapsed logs the time since console.time was called with the label.
+func (c *console) logElapsed(args []goja.Value) {
 	label := labelOf(args)
-	start, ok := c.clocks[label]
+	start, ok := c.timerStarts[label]
 	if !ok {
 		c.write(zapcore.WarnLevel, func() string {
 			return fmt.Sprintf("no console.time timer with the label %q", label)
@@ -184,7 +184,7 @@ func (c *console) elapsed(args []goja.Value) {
 	d := time.Since(start)
 	c.write(zapcore.InfoLevel, func() string {
 		return fmt.Sprintf("%s: %.3fms", label, float64(d.Microseconds())/1000) +
-			after(" ", c.vm.Format(args[min(1, len(args)):]))
+			prefixIfAny(" ", c.vm.Format(args[min(1, len(args)):]))
 	})
 }
 
@@ -207,8 +207,8 @@ func labelOf(args []goja.Value) string {
 	return inspect.Truncate(args[0].String(), 1000)
 }
 
-// after returns separator + text, or "" if text is empty.
-func after(separator, text string) string {
+// prefixIfAny returns separator + text, or "" if text is empty.
+func prefixIfAny(separator, text string) string {
 	if text == "" {
 		return ""
 	}

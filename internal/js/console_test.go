@@ -198,7 +198,7 @@ func TestConsoleOfACallIsBounded(t *testing.T) {
 		lines int
 	}{
 		"lines": {`for (let i = 0; i < 5000; i++) console.log(i)`, maxLines + 1},
-		"bytes": {`const s = "x".repeat(10000); for (let i = 0; i < 100; i++) console.log(s)`, maxLogged/10000 + 1},
+		"bytes": {`const s = "x".repeat(10000); for (let i = 0; i < 100; i++) console.log(s)`, maxLoggedBytes/10000 + 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			res := call(t, newTestEngine(), unhurried, ts("export function requestHandler() { "+tt.code+" }"))

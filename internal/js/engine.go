@@ -94,12 +94,12 @@ type Engine struct {
 	programs *weakCache[Program]
 	scripts  *weakCache[compiler.Script]
 
-	vms   atomic.Int64 // number of live VMs
-	vmMax atomic.Int64 // limit on vms: four times the largest Limits.VMs of any pool
-	lent  atomic.Int64 // sum of share.lent over all pools: VMs that callers hold or are about to get
+	vms     atomic.Int64 // number of live VMs
+	vmMax   atomic.Int64 // limit on vms: four times the largest Limits.VMs of any pool
+	lentVMs atomic.Int64 // sum of share.lent over all pools: VMs that callers hold or are about to get
 
-	budgets sync.Map            // maps a capacity and a body limit to their *budget
-	turns   *semaphore.Weighted // permits to process a large body, one per processor
+	budgets     sync.Map            // maps a capacity and a body limit to their *budget
+	bodyPermits *semaphore.Weighted // permits to process a large body, one per processor
 
 	poolsMu sync.Mutex
 	pools   []*Pool // pools that may have VMs
@@ -138,7 +138,7 @@ func NewEngine(o Options) *Engine {
 		env:          o.Env,
 		countFailure: o.Failed,
 		replays:      o.Replays,
-		turns:        semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))),
+		bodyPermits:  semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))),
 		cache:        otter.Must(&otter.Options[[32]byte, *Program]{}),
 	}
 	e.compilerOptions = compiler.Options{Data: o.Data, Host: map[string]compiler.HostModule{}}

@@ -69,7 +69,7 @@ type Error struct {
 	// Err is the cause, if it is a Go error.
 	Err error
 
-	touched bool // the script used a placeholder for an unresolved import, so Engine.Check ignores this error
+	usedStub bool // the script used a placeholder for an unresolved import, so Engine.Check ignores this error
 }
 
 // Error returns position, hook and message: "auth.ts:3:7: requestHandler: TypeError: x is not a function".

@@ -20,13 +20,13 @@ func (r *Run) fail(e *Error) *Run {
 	return r
 }
 
-// goError wraps a Go panic.
-type goError struct {
+// goPanicError wraps a Go panic.
+type goPanicError struct {
 	value any
 	stack []byte
 }
 
-func (p *goError) Error() string { return fmt.Sprint("panic: ", p.value) }
+func (p *goPanicError) Error() string { return fmt.Sprint("panic: ", p.value) }
 
 // panicError turns a recovered panic into an error.
 func panicError(x any) error {
@@ -40,26 +40,26 @@ func panicError(x any) error {
 	case *interruptPanic:
 		return x
 	}
-	return &goError{x, debug.Stack()}
+	return &goPanicError{x, debug.Stack()}
 }
 
-// panicFailure is like [VM.failure], but converts a recovered panic. It runs no JavaScript.
-func (vm *VM) panicFailure(x any) *Error {
+// convertPanic is like [VM.failure], but converts a recovered panic. It runs no JavaScript.
+func (vm *VM) convertPanic(x any) *Error {
 	err := panicError(x)
 	if ex, ok := errors.AsType[*goja.Exception](err); ok {
 		e := &Error{Kind: Throw, Message: "exception", Value: ex.Value()}
 		vm.locate(e, ex.Stack())
 		return e
 	}
-	return vm.failure(err, Throw)
+	return vm.convertError(err, Throw)
 }
 
-// failure converts an error from goja to an *Error. An exception gets the given kind. After an interrupt, a stack
+// convertError converts an error from goja to an *Error. An exception gets the given kind. After an interrupt, a stack
 // overflow or a Go panic, failure also sets vm.dead, because the VM cannot safely run again.
-func (vm *VM) failure(err error, kind Kind) *Error {
+func (vm *VM) convertError(err error, kind Kind) *Error {
 	var (
-		own         *Error
-		gopanic     *goError
+		scriptErr   *Error
+		gopanic     *goPanicError
 		interrupted *goja.InterruptedError
 		halted      *interruptPanic
 		overflow    *goja.StackOverflowError
@@ -69,11 +69,11 @@ func (vm *VM) failure(err error, kind Kind) *Error {
 	case errors.As(err, &interrupted):
 		fired := vm.slot.leave()
 		vm.slot.enter()
-		return vm.interrupted(fired, interrupted.Stack())
+		return vm.interruptError(fired, interrupted.Stack())
 	case errors.As(err, &halted):
 		fired := vm.slot.leave()
 		vm.slot.enter()
-		return vm.interrupted(fired, halted.stack)
+		return vm.interruptError(fired, halted.stack)
 	case errors.As(err, &overflow):
 		vm.dead = true
 		e := &Error{Kind: Stack, Message: fmt.Sprintf("exceeded the call stack limit of %d", vm.limits.Stack)}
@@ -84,15 +84,15 @@ func (vm *VM) failure(err error, kind Kind) *Error {
 		cause, _ := gopanic.value.(error)
 		return &Error{Kind: Panic, Message: gopanic.Error(), Stack: string(gopanic.stack), Err: cause}
 	case errors.As(err, &exception):
-		return vm.thrown(exception.Value(), exception.Stack(), kind)
-	case errors.As(err, &own):
-		return own
+		return vm.thrownError(exception.Value(), exception.Stack(), kind)
+	case errors.As(err, &scriptErr):
+		return scriptErr
 	}
 	return &Error{Kind: kind, Message: err.Error(), Err: err}
 }
 
-// interrupted returns the error for an interrupt of the given kind. It sets vm.dead, so that the VM is not reused.
-func (vm *VM) interrupted(kind Kind, stack []goja.StackFrame) *Error {
+// interruptError returns the error for an interrupt of the given kind. It sets vm.dead, so that the VM is not reused.
+func (vm *VM) interruptError(kind Kind, stack []goja.StackFrame) *Error {
 	vm.dead = true
 	e := &Error{Kind: kind}
 	switch kind {
@@ -101,8 +101,8 @@ func (vm *VM) interrupted(kind Kind, stack []goja.StackFrame) *Error {
 		if vm.slot.cpuLimit() > vm.slot.cpu {
 			e.Message += fmt.Sprintf(", raised to %s for a large body or a stream", vm.slot.cpuLimit())
 		}
-		if vm.exceeded != "" {
-			e.Message = "a regular expression match exceeded " + vm.exceeded
+		if vm.exceededMatchLimit != "" {
+			e.Message = "a regular expression match exceeded " + vm.exceededMatchLimit
 		}
 	case Heap:
 		e.Message = fmt.Sprintf("exceeded the heap limit of %d MiB", vm.limits.Heap>>20)
@@ -110,17 +110,17 @@ func (vm *VM) interrupted(kind Kind, stack []goja.StackFrame) *Error {
 			e.Message += fmt.Sprintf(", raised to %d MiB for a large body", vm.slot.heapLimit()>>20)
 		}
 	case Busy:
-		g := vm.slot.growth
+		growth := vm.slot.growth
 		e.Message = fmt.Sprintf(
 			"stopped under memory pressure: the heap grew by %d MiB, at least %d MiB of it while this script ran",
-			(g.peak-g.base)>>20,
-			g.own>>20,
+			(growth.peak-growth.base)>>20,
+			growth.own>>20,
 		)
-		if vm.own != nil && contextKind(vm.own) == Busy {
-			e.Message = context.Cause(vm.own).Error()
+		if vm.callCtx != nil && contextKind(vm.callCtx) == Busy {
+			e.Message = context.Cause(vm.callCtx).Error()
 		}
 	case Timeout:
-		e.Message = vm.tookLonger()
+		e.Message = vm.timeoutMessage()
 	case Cancelled:
 		e.Message = "canceled by the caller"
 		e.Err = context.Canceled
@@ -135,7 +135,7 @@ func (vm *VM) interrupted(kind Kind, stack []goja.StackFrame) *Error {
 // contextKind classifies why ctx is done: overload, a timeout or cancellation by the caller.
 func contextKind(ctx context.Context) Kind {
 	switch cause := context.Cause(ctx); {
-	case errors.Is(cause, errNoMemory), errors.Is(cause, errNoTurn):
+	case errors.Is(cause, errNoMemory), errors.Is(cause, errNoPermit):
 		return Busy
 	case errors.Is(cause, context.DeadlineExceeded), errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return Timeout
@@ -145,13 +145,13 @@ func contextKind(ctx context.Context) Kind {
 
 func (vm *VM) contextError(ctx context.Context) *Error {
 	e := contextError(ctx)
-	if e.Kind == Timeout && ctx == vm.own && vm.ctx.Err() == nil { // Limits.Timeout expired, not the caller's deadline
-		e.Message = vm.tookLonger()
+	if e.Kind == Timeout && ctx == vm.callCtx && vm.ctx.Err() == nil { // Limits.Timeout expired, not the caller's deadline
+		e.Message = vm.timeoutMessage()
 	}
 	return e
 }
 
-func (vm *VM) tookLonger() string { return fmt.Sprintf("took longer than %s", vm.limits.Timeout) }
+func (vm *VM) timeoutMessage() string { return fmt.Sprintf("took longer than %s", vm.limits.Timeout) }
 
 func contextError(ctx context.Context) *Error {
 	switch contextKind(ctx) {
@@ -163,18 +163,18 @@ func contextError(ctx context.Context) *Error {
 	return &Error{Kind: Cancelled, Message: "canceled by the caller", Err: context.Cause(ctx)}
 }
 
-// rejection keeps vm.rejected up to date. goja calls it when p is rejected without a handler, and again if a handler is
-// added later.
-func (vm *VM) rejection(p *goja.Promise, op goja.PromiseRejectionOperation) {
+// trackRejection keeps vm.rejected up to date. goja calls it when p is rejected without a handler, and again if a
+// handler is added later.
+func (vm *VM) trackRejection(p *goja.Promise, op goja.PromiseRejectionOperation) {
 	if op == goja.PromiseRejectionReject {
 		vm.rejected = append(vm.rejected, p)
 		return
 	}
-	vm.handled(p)
+	vm.markHandled(p)
 }
 
-// handled removes p from the list of unhandled rejections.
-func (vm *VM) handled(p *goja.Promise) {
+// markHandled removes p from the list of unhandled rejections.
+func (vm *VM) markHandled(p *goja.Promise) {
 	if i := slices.Index(vm.rejected, p); i >= 0 {
 		vm.rejected = slices.Delete(vm.rejected, i, i+1)
 	}
@@ -193,7 +193,7 @@ func (r *Run) Unhandled() []*Error {
 		if vm.dead {
 			break
 		}
-		all = append(all, vm.thrown(p.Result(), nil, Reject)) // vm.thrown recovers from any panic itself
+		all = append(all, vm.thrownError(p.Result(), nil, Reject)) // vm.thrown recovers from any panic itself
 	}
 	clear(vm.rejected)
 	vm.rejected = vm.rejected[:0]

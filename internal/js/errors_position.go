@@ -21,13 +21,14 @@ var framePC = regexp.MustCompile(`:(\d+):(\d+)\(\d+\)`)
 // framePosition finds file, line and column in a line of a stack.
 var framePosition = regexp.MustCompile(`^\s*at (?:.* \()?(([^()\s]+):(\d+):(\d+))\)?$`)
 
-// thrown converts a thrown value or rejection reason to an error. If frames is nil, the position comes from the value's
-// stack property. Reading the value may run JavaScript; if that exceeds a limit, the error reports the limit instead.
-func (vm *VM) thrown(v goja.Value, frames []goja.StackFrame, kind Kind) *Error {
+// thrownError converts a thrown value or rejection reason to an error. If frames is nil, the position comes from the
+// value's stack property. Reading the value may run JavaScript; if that exceeds a limit, the error reports the limit
+// instead.
+func (vm *VM) thrownError(v goja.Value, frames []goja.StackFrame, kind Kind) *Error {
 	e := &Error{Kind: kind, Value: v}
-	if err := vm.protect(func() { vm.describe(e, v) }); err != nil {
+	if err := vm.protect(func() { vm.describeThrown(e, v) }); err != nil {
 		if _, ok := errors.AsType[*goja.Exception](err); !ok {
-			return vm.failure(err, kind)
+			return vm.convertError(err, kind)
 		}
 		e.Message = "unreadable exception"
 	}
@@ -45,29 +46,29 @@ func (vm *VM) thrown(v goja.Value, frames []goja.StackFrame, kind Kind) *Error {
 	}
 	if err := vm.protect(func() { appendCauses(vm, e) }); err != nil {
 		if _, ok := errors.AsType[*goja.Exception](err); !ok {
-			return vm.failure(err, kind)
+			return vm.convertError(err, kind)
 		}
 	}
 	return e
 }
 
-// maxChain is how many causes of an exception are shown. The chain may be a cycle.
-const maxChain = 5
+// maxCauseChain is how many causes of an exception are shown. The chain may be a cycle.
+const maxCauseChain = 5
 
 // appendCauses adds the chain of the thrown value's cause properties to e.Stack. It may run JavaScript.
 func appendCauses(vm *VM, e *Error) {
 	v := e.Value
-	for range maxChain {
+	for range maxCauseChain {
 		obj, ok := v.(*goja.Object)
 		if !ok || obj.ClassName() != "Error" {
 			return
 		}
-		v = present(obj, "cause")
+		v = presentProperty(obj, "cause")
 		if v == nil {
 			return
 		}
 		var inner Error
-		vm.describe(&inner, v)
+		vm.describeThrown(&inner, v)
 		if c := vm.causeOf(v); c != nil {
 			vm.locate(&inner, c.caller)
 		}
@@ -75,8 +76,8 @@ func appendCauses(vm *VM, e *Error) {
 	}
 }
 
-// describe sets the message and stack trace of e from the thrown value v.
-func (vm *VM) describe(e *Error, v goja.Value) {
+// describeThrown sets the message and stack trace of e from the thrown value v.
+func (vm *VM) describeThrown(e *Error, v goja.Value) {
 	obj, ok := v.(*goja.Object)
 	if !ok || obj.ClassName() != "Error" {
 		e.Message = vm.Inspect(v)
@@ -109,7 +110,7 @@ func cleanStack(s string) string { return framePC.ReplaceAllString(s, ":$1:$2") 
 // skipped, so that the position is that of the code that created the error.
 func (vm *VM) parseStack(e *Error, stack string) {
 	var frames []string
-	inside := true // whether every frame so far is a super() call
+	inSuperCalls := true // whether every frame so far is a super() call
 	for line := range strings.Lines(stack) {
 		line = strings.TrimSpace(line)
 		if !strings.HasPrefix(line, "at ") {
@@ -118,14 +119,14 @@ func (vm *VM) parseStack(e *Error, stack string) {
 		if len(frames) < maxFrames {
 			frames = append(frames, line)
 		}
-		if e.Line != 0 && !inside {
+		if e.Line != 0 && !inSuperCalls {
 			continue
 		}
 		m := framePosition.FindStringSubmatch(line)
 		if m == nil {
 			continue
 		}
-		inside = inside && slices.Contains(vm.prog.SuperCalls, m[1])
+		inSuperCalls = inSuperCalls && slices.Contains(vm.prog.SuperCalls, m[1])
 		if _, ok := vm.prog.Files[m[2]]; ok {
 			e.File = m[2]
 			e.Line, _ = strconv.Atoi(m[3])
@@ -172,13 +173,13 @@ func (vm *VM) causeOf(v goja.Value) *cause {
 	return nil
 }
 
-// caller returns the top two stack frames: a native function and its caller.
-func (vm *VM) caller() []goja.StackFrame {
+// captureCaller returns the top two stack frames: a native function and its caller.
+func (vm *VM) captureCaller() []goja.StackFrame {
 	return vm.rt.CaptureCallStack(2, make([]goja.StackFrame, 0, 2))
 }
 
-// calledAt records where the script called the asynchronous function that produced the error object obj.
-func (vm *VM) calledAt(obj *goja.Object, caller []goja.StackFrame) {
+// recordCallSite records where the script called the asynchronous function that produced the error object obj.
+func (vm *VM) recordCallSite(obj *goja.Object, caller []goja.StackFrame) {
 	if c := vm.causeOf(obj); c != nil && c.caller == nil {
 		c.caller = caller
 	}
@@ -194,9 +195,9 @@ type cause struct {
 // maxCauses is the maximum length of VM.causes. Further error objects in the same call lose the link to their Go error.
 const maxCauses = 32
 
-// remember records that the JavaScript error obj was created from err, so that the call's error can wrap err if the
-// script does not catch obj. The record is dropped when the call ends.
-func (vm *VM) remember(obj *goja.Object, err error) {
+// rememberCause records that the JavaScript error obj was created from err, so that the call's error can wrap err if
+// the script does not catch obj. The record is dropped when the call ends.
+func (vm *VM) rememberCause(obj *goja.Object, err error) {
 	if len(vm.causes) < maxCauses && vm.active {
 		vm.causes = append(vm.causes, cause{obj: obj, err: err})
 	}

@@ -14,7 +14,7 @@ const freeBodies = 8
 type jsonHost struct {
 	*VM
 
-	stretch int64 // slot.number when granted was last reset; that number changes whenever the script waits
+	resetAt int64 // slot.number when granted was last reset; that number changes whenever the script waits
 	granted int64 // bytes of JSON that Grant has counted since that reset
 }
 
@@ -23,8 +23,8 @@ func (h *jsonHost) Grant(size int) bool {
 	if size < jsjson.MinGrant {
 		return false
 	}
-	if h.stretch != h.slot.number {
-		h.stretch = h.slot.number
+	if h.resetAt != h.slot.number {
+		h.resetAt = h.slot.number
 		h.granted = 0
 	}
 	h.granted += int64(size)

@@ -33,9 +33,9 @@ const (
 
 // cpuLimit returns the current CPU limit, including the allowance for bodies and streams.
 func (s *slot) cpuLimit() time.Duration {
-	more := s.buffered.Load()/bytesPerCPU + min(s.chunks.Load(), maxChunks)/chunksPerCPU
-	more += min(s.fields.Load(), maxFields) / fieldsPerCPU
-	return max(s.cpu, s.cpu*time.Duration(1+more)) // max guards against overflow
+	extra := s.buffered.Load()/bytesPerCPU + min(s.chunks.Load(), maxChunks)/chunksPerCPU
+	extra += min(s.fields.Load(), maxFields) / fieldsPerCPU
+	return max(s.cpu, s.cpu*time.Duration(1+extra)) // max guards against overflow
 }
 
 // heapLimit returns the limit on heap growth, including the allowance for large bodies.
@@ -45,7 +45,7 @@ func (s *slot) heapLimit() uint64 {
 		return s.heap
 	}
 	perByte := uint64(heapPerByte)
-	if s.dog.objects.Load() < s.dog.spare {
+	if s.watchdog.objects.Load() < s.watchdog.spare {
 		perByte = spareHeapPerByte
 	}
 	const mib = 1 << 20
@@ -65,8 +65,8 @@ func spareHeap() uint64 {
 	return 0
 }
 
-// allow raises the CPU and heap limits for a call that has buffered size bytes of bodies.
-func (s *slot) allow(size int64) {
+// allowForBody raises the CPU and heap limits for a call that has buffered size bytes of bodies.
+func (s *slot) allowForBody(size int64) {
 	if size >= bytesPerCPU && size > s.buffered.Load() {
 		s.buffered.Store(size)
 	}

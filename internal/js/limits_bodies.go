@@ -15,9 +15,9 @@ const (
 	smallBody = 64 << 10
 	// maxQueueWait is the longest time that a call waits for other calls to release a resource.
 	maxQueueWait = 10 * time.Second
-	// maxTurn is the longest time that a call may hold one of the permits to process a large body (Engine.turns).
+	// maxPermitTime is the longest time that a call may hold one of the permits to process a large body (Engine.turns).
 	// Permits expire so that runaway scripts cannot block the processing of all large bodies.
-	maxTurn = 5 * time.Second
+	maxPermitTime = 5 * time.Second
 )
 
 // Cancellation causes for a call that has waited too long.
@@ -25,7 +25,7 @@ var (
 	errNoMemory = &LimitError{
 		Kind: Busy, Message: "timed out waiting for memory: other requests hold too many large bodies (limit heap)",
 	}
-	errNoTurn = &LimitError{
+	errNoPermit = &LimitError{
 		Kind: Busy, Message: "timed out waiting for a processor: all are busy with the large bodies of other requests",
 	}
 )
@@ -72,7 +72,7 @@ type Bodies struct {
 	maxWait time.Duration
 
 	size  atomic.Int64 // total bytes buffered so far
-	fresh atomic.Bool  // whether a large body has grown since VM.admit last ran
+	grown atomic.Bool  // whether a large body has grown since VM.admit last ran
 
 	lock     *semaphore.Weighted // guards the fields below; stays held while Add waits for the budget
 	reserved int64
@@ -99,7 +99,7 @@ func (vm *VM) Bodies() *Bodies {
 // small body, which needs no reservation. [Bodies.Reader] accepts a nil receiver.
 func (vm *VM) BodiesFor(size int64) *Bodies {
 	if size >= 0 && size <= smallBody {
-		vm.slot.allow(size)
+		vm.slot.allowForBody(size)
 		return nil
 	}
 	return vm.Bodies()
@@ -142,21 +142,21 @@ func (b *Bodies) Add(n int) {
 	if size <= smallBody {
 		return
 	}
-	b.fresh.Store(true)
+	b.grown.Store(true)
 	if b.lock.Acquire(b.ctx, 1) != nil {
 		return
 	}
 	defer b.lock.Release(1)
-	more := size - b.reserved
-	if more <= 0 {
+	missing := size - b.reserved
+	if missing <= 0 {
 		return
 	}
-	if b.budget.addPartial(more) {
-		if b.budget.bytes.TryAcquire(more) {
+	if b.budget.addPartial(missing) {
+		if b.budget.bytes.TryAcquire(missing) {
 			b.reserved = size
 			return
 		}
-		b.budget.partial.Add(-more)
+		b.budget.partial.Add(-missing)
 	}
 	if b.acquire(b.budget.bytes, b.budget.full-b.reserved, errNoMemory) {
 		b.budget.partial.Add(-b.reserved)
@@ -198,27 +198,27 @@ func (b *Bodies) release() {
 	b.budget.bytes.Release(b.reserved)
 }
 
-// admit raises the call's CPU and heap limits in proportion to its buffered bodies. It is called just before a script
-// receives the result of asynchronous or blocking Go code, between vm.slot.enter and vm.slot.leave.
+// admitBodies raises the call's CPU and heap limits in proportion to its buffered bodies. It is called just before a
+// script receives the result of asynchronous or blocking Go code, between vm.slot.enter and vm.slot.leave.
 //
 // If a large body has grown, admit also waits for a permit from Engine.turns. There is one permit per processor. Parsed
 // bodies are many times larger than their text, so more concurrency would only use more memory. If the call's context
 // is done after the wait, admit interrupts the script and returns false.
-func (vm *VM) admit() bool {
+func (vm *VM) admitBodies() bool {
 	b := vm.bodies
 	if b == nil {
 		return true
 	}
-	vm.slot.allow(min(b.size.Load(), b.budget.full))
-	if !b.fresh.Swap(false) {
+	vm.slot.allowForBody(min(b.size.Load(), b.budget.full))
+	if !b.grown.Swap(false) {
 		return true
 	}
 	vm.slot.leave()
 	b.trim()
 	vm.slot.growth.chargeBodies(uint64(b.size.Load()))
-	if vm.turn == nil && b.ctx.Err() == nil && b.acquire(vm.engine.turns, 1, errNoTurn) {
-		turns := vm.engine.turns
-		vm.turn = time.AfterFunc(maxTurn, func() { turns.Release(1) })
+	if vm.permitTimer == nil && b.ctx.Err() == nil && b.acquire(vm.engine.bodyPermits, 1, errNoPermit) {
+		permits := vm.engine.bodyPermits
+		vm.permitTimer = time.AfterFunc(maxPermitTime, func() { permits.Release(1) })
 	}
 	vm.slot.enter()
 	if b.ctx.Err() != nil {
@@ -228,10 +228,10 @@ func (vm *VM) admit() bool {
 	return true
 }
 
-// endTurn releases the call's permit to process a large body, if it holds one.
-func (vm *VM) endTurn() {
-	if vm.turn != nil && vm.turn.Stop() {
-		vm.engine.turns.Release(1)
+// releasePermit releases the call's permit to process a large body, if it holds one.
+func (vm *VM) releasePermit() {
+	if vm.permitTimer != nil && vm.permitTimer.Stop() {
+		vm.engine.bodyPermits.Release(1)
 	}
-	vm.turn = nil
+	vm.permitTimer = nil
 }

@@ -126,7 +126,7 @@ func TestBudgetBoundsBodies(t *testing.T) {
 	}`
 
 	withBodies(t, lim, code, compute, func(t *testing.T, e *Engine, call func(...int) error) {
-		e.turns = semaphore.NewWeighted(2)
+		e.bodyPermits = semaphore.NewWeighted(2)
 		random := seedtest.Rand(1, 2)
 		size := func() int { return 2*smallBody + random.IntN(2<<20) }
 		var wg sync.WaitGroup
@@ -235,10 +235,10 @@ func TestAllowanceForStreams(t *testing.T) {
 }
 
 func TestAllowanceNeedsSpareMemory(t *testing.T) {
-	s := slot{dog: &watchdog{spare: 1000 * mib}, heap: DefaultHeap}
-	s.allow(2 * mib)
+	s := slot{watchdog: &watchdog{spare: 1000 * mib}, heap: DefaultHeap}
+	s.allowForBody(2 * mib)
 	for used, want := range map[uint64]uint64{999: 256 + 2*384, 1000: 256 + 2*64} {
-		s.dog.objects.Store(used * mib)
+		s.watchdog.objects.Store(used * mib)
 		if s.heapLimit() != want*mib {
 			t.Errorf("with a heap of %d MiB: a limit of %d MiB, want %d", used, s.heapLimit()>>20, want)
 		}

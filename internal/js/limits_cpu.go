@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// slice is the Go scheduler's time slice: how long a goroutine runs while others are runnable.
-const slice = 10 * time.Millisecond
+// timeSlice is the Go scheduler's time slice: how long a goroutine runs while others are runnable.
+const timeSlice = 10 * time.Millisecond
 
 // epoch is the origin of the watchdog's clock. It lies one tick in the past, so that no reading is zero: callTiming.at
 // uses zero to mean that no tick has seen the call.
@@ -15,55 +15,56 @@ var epoch = time.Now().Add(-tick) //nolint:gochecknoglobals // it never changes
 
 // clocks holds the clock and scheduler readings that the watchdog takes at each tick.
 type clocks struct {
-	real       time.Duration // wall time since epoch
+	wall       time.Duration // wall time since epoch
 	cpu        time.Duration // CPU time that the process has used
 	processors int           // GOMAXPROCS
-	wanted     int           // goroutines that are running or waiting for a processor, excluding the watchdog's
+	runnable   int           // goroutines that are running or waiting for a processor, excluding the watchdog's
 	roundDone  bool          // whether a scheduler round has completed; see watchdog.queue
 }
 
 func (w *watchdog) readClocks() clocks {
-	wanted := []metrics.Sample{
+	samples := []metrics.Sample{
 		{Name: "/sched/goroutines/running:goroutines"}, {Name: "/sched/goroutines/runnable:goroutines"},
 	}
-	metrics.Read(wanted)
+	metrics.Read(samples)
 	return clocks{
-		real:       time.Since(epoch),
+		wall:       time.Since(epoch),
 		cpu:        cpuTime(),
 		processors: runtime.GOMAXPROCS(0),
-		wanted:     int(wanted[0].Value.Uint64()+wanted[1].Value.Uint64()) - 1,
-		roundDone:  !w.queued.Load(),
+		runnable:   int(samples[0].Value.Uint64()+samples[1].Value.Uint64()) - 1,
+		roundDone:  !w.inRound.Load(),
 	}
 }
 
-// queue yields the processor and clears w.queued when it runs again. The time in between is one scheduler round: about
-// as long as a preempted script waits for a processor.
-func (w *watchdog) queue() {
+// timeSchedulerRound yields the processor and clears w.queued when it runs again. The time in between is one scheduler
+// round: about as long as a preempted script waits for a processor.
+func (w *watchdog) timeSchedulerRound() {
 	runtime.Gosched()
-	w.queued.Store(false)
+	w.inRound.Store(false)
 }
 
-// share estimates the CPU time that a script has used since the last tick, if it was active throughout. scripts is the
-// number of active scripts. Go does not report CPU time per goroutine, so the estimate rests on three facts:
+// estimateScriptCPU estimates the CPU time that a script has used since the last tick, if it was active throughout.
+// scripts is the number of active scripts. Go does not report CPU time per goroutine, so the estimate rests on three
+// facts:
 //
 //   - While there are more runnable goroutines than processors, each runs for one slice per scheduler round. Among
 //     hundreds, a script waits nearly all the time.
 //   - The process may be stopped, throttled or starved while a goroutine holds a processor. The process's CPU time
 //     shows how much it really ran.
 //   - The clocks of a suspended machine may not show the suspension, so no tick charges more than one slice.
-func (w *watchdog) share(now clocks, scripts int) time.Duration {
-	passed := now.real - w.last.real
+func (w *watchdog) estimateScriptCPU(now clocks, scripts int) time.Duration {
+	elapsed := now.wall - w.last.wall
 	cpu := now.cpu - w.last.cpu
 	w.last = now
-	wanted := max(now.wanted, scripts, 1)
-	had := passed
-	if wanted > now.processors {
+	runnable := max(now.runnable, scripts, 1)
+	onProcessor := elapsed
+	if runnable > now.processors {
 		if now.roundDone {
-			w.left = slice
+			w.sliceLeft = timeSlice
 		}
-		had = min(passed, w.left)
-		w.left -= had
+		onProcessor = min(elapsed, w.sliceLeft)
+		w.sliceLeft -= onProcessor
 	}
-	given := float64(cpu) / float64(passed) / float64(min(wanted, now.processors))
-	return min(time.Duration(min(given, 1)*float64(had)), slice)
+	cpuFraction := float64(cpu) / float64(elapsed) / float64(min(runnable, now.processors))
+	return min(time.Duration(min(cpuFraction, 1)*float64(onProcessor)), timeSlice)
 }

@@ -20,7 +20,7 @@ func newCrowded(calls int) *crowded {
 	c.dog.baseline.Store(c.heap)
 	for range calls {
 		w := newWatched(time.Hour)
-		w.dog, w.heap = c.dog, DefaultHeap
+		w.watchdog, w.heap = c.dog, DefaultHeap
 		w.begin(nil) //nolint:staticcheck // a slot may have no context
 		c.dog.slots, c.calls = append(c.dog.slots, &w.slot), append(c.calls, w)
 	}
@@ -31,7 +31,7 @@ func newCrowded(calls int) *crowded {
 func (c *crowded) tick(grow uint64, wanted int) {
 	c.heap += grow
 	now := c.dog.last
-	now.real, now.cpu, now.wanted, now.processors = now.real+tick, now.cpu+tick, wanted, 2
+	now.wall, now.cpu, now.runnable, now.processors = now.wall+tick, now.cpu+tick, wanted, 2
 	c.dog.look(now, heapSize{objects: c.heap, baseline: c.heap})
 }
 

@@ -23,25 +23,25 @@ type watchdog struct {
 	spare   uint64       // heap size below which calls with large bodies get a higher heap limit
 	ticks   atomic.Int64 // counts the ticks
 	running atomic.Bool  // whether the watchdog is ticking
-	queued  atomic.Bool  // whether a call of watchdog.queue is in progress
+	inRound atomic.Bool  // whether a call of watchdog.queue is in progress
 
 	// These heap readings from the last tick are used by scripts that start or resume before the next tick.
 	objects, baseline atomic.Uint64
 	parallel          atomic.Int64 // number of running scripts, capped at the number of processors
 
-	mu    sync.Mutex
-	slots []*slot
-	timer *time.Timer
-	idle  time.Duration // time since a script was last seen
-	last  clocks        // clock readings at the last tick
-	left  time.Duration // part of the Go scheduler's time slice not yet charged to scripts; see watchdog.share
-	heap  heapReader
+	mu        sync.Mutex
+	slots     []*slot
+	timer     *time.Timer
+	idle      time.Duration // time since a script was last seen
+	last      clocks        // clock readings at the last tick
+	sliceLeft time.Duration // part of the Go scheduler's time slice not yet charged to scripts; see watchdog.share
+	heap      heapReader
 }
 
 func newWatchdog() *watchdog { return &watchdog{spare: spareHeap()} }
 
 func (w *watchdog) add(s *slot) {
-	s.dog = w
+	s.watchdog = w
 	w.mu.Lock()
 	w.slots = append(w.slots, s)
 	w.mu.Unlock()
@@ -87,8 +87,8 @@ func (w *watchdog) tick() {
 	defer w.mu.Unlock()
 	if w.look(w.readClocks(), w.readHeap()) {
 		w.idle = 0
-		if !w.queued.Swap(true) {
-			go w.queue()
+		if !w.inRound.Swap(true) {
+			go w.timeSchedulerRound()
 		}
 	} else {
 		w.idle += tick
@@ -124,13 +124,13 @@ func (w *watchdog) look(now clocks, heap heapSize) bool {
 			running++
 		}
 	}
-	share := w.share(now, running)
+	share := w.estimateScriptCPU(now, running)
 	w.ticks.Add(1)
 	w.parallel.Store(int64(min(running, now.processors)))
 	// suspects is the number of goroutines among which the heap growth is divided. It is the larger of two counts: the
 	// running scripts, or one script plus the goroutines waiting for a processor, which may have allocated since the
 	// last tick. Other running goroutines are not counted, because they may belong to the garbage collector.
-	suspects := max(running, now.wanted-now.processors+1)
+	suspects := max(running, now.runnable-now.processors+1)
 	for _, s := range w.slots {
 		if stretch := s.stretch.Load(); stretch > 0 {
 			s.inspect(stretch, share, heap, suspects)

@@ -19,9 +19,9 @@ import (
 // If [slot.leave] finds a negative value, it waits on mu for the inspection to end. The VM's goroutine then owns the
 // fields again, and a late interrupt cannot affect the next call.
 type slot struct {
-	stretch atomic.Int64
-	dog     *watchdog
-	fire    func(Kind) // interrupts the VM
+	stretch  atomic.Int64
+	watchdog *watchdog
+	fire     func(Kind) // interrupts the VM
 
 	mu    sync.Mutex // held while stretch is negative
 	fired Kind       // reason for the interrupt, or 0
@@ -53,8 +53,8 @@ type callTiming struct {
 
 // begin resets the slot for a new call.
 func (s *slot) begin(ctx context.Context) {
-	s.dog.wake()
-	s.ctx, s.seen, s.growth = ctx, callTiming{}, newGrowth(s.dog.baseline.Load())
+	s.watchdog.wake()
+	s.ctx, s.seen, s.growth = ctx, callTiming{}, newGrowth(s.watchdog.baseline.Load())
 	s.buffered.Store(0)
 	s.fields.Store(0)
 	s.streamed = 0
@@ -68,8 +68,8 @@ func (s *slot) enter() {
 	if s.chunks.Load() != 0 && s.fired == 0 { // after an interrupt, VM.interrupted needs s.chunks to report the limit
 		s.chunks.Store(0)
 	}
-	s.dog.wake()
-	s.measured = s.dog.objects.Load() > s.growth.base
+	s.watchdog.wake()
+	s.measured = s.watchdog.objects.Load() > s.growth.base
 	if s.measured {
 		s.growth.observe(readHeapSize(), 0)
 	}
@@ -82,7 +82,7 @@ func (s *slot) measure() (fired Kind) {
 	if !s.measured {
 		return 0
 	}
-	s.growth.observe(readHeapSize(), max(int(s.dog.parallel.Load()), 1))
+	s.growth.observe(readHeapSize(), max(int(s.watchdog.parallel.Load()), 1))
 	s.fired = s.growth.verdict(s.heapLimit())
 	if s.fired != 0 {
 		s.fire(s.fired)
@@ -99,7 +99,7 @@ func (s *slot) restart() {
 // resume marks the script as running again, without resetting its CPU time.
 func (s *slot) resume() {
 	s.stretch.Store(s.number)
-	s.dog.wake()
+	s.watchdog.wake()
 }
 
 // leave marks the script as not running. It returns the reason that the script was interrupted, or 0.
@@ -165,7 +165,7 @@ func (s *slot) inspect(stretch int64, share time.Duration, heap heapSize, suspec
 	}
 	seen := &s.seen
 	if seen.at == 0 {
-		seen.at = s.dog.last.real
+		seen.at = s.watchdog.last.wall
 	}
 	if seen.last != stretch && !s.measured {
 		suspects = 0 // do not charge the script: the heap may have grown before it started or resumed
@@ -194,7 +194,7 @@ func (s *slot) verdict() Kind {
 	switch {
 	case s.seen.spent > s.cpuLimit():
 		return CPU
-	case s.dog.last.real-s.seen.at > s.timeout:
+	case s.watchdog.last.wall-s.seen.at > s.timeout:
 		return Timeout
 	case s.ctx != nil && s.ctx.Err() != nil:
 		return contextKind(s.ctx)

@@ -25,20 +25,20 @@ type watched struct {
 }
 
 func newWatched(cpu time.Duration) *watched {
-	w := &watched{slot: slot{dog: newWatchdog(), cpu: cpu, timeout: time.Hour, heap: 1 << 40}}
+	w := &watched{slot: slot{watchdog: newWatchdog(), cpu: cpu, timeout: time.Hour, heap: 1 << 40}}
 	w.fire = func(k Kind) { w.kind = k }
-	w.dog.running.Store(true)
-	w.dog.slots = []*slot{&w.slot}
+	w.watchdog.running.Store(true)
+	w.watchdog.slots = []*slot{&w.slot}
 	return w
 }
 
 func (w *watched) tick(m moment) {
-	now := w.dog.last
-	now.real += m.passed
+	now := w.watchdog.last
+	now.wall += m.passed
 	now.cpu += m.cpu
-	now.wanted, now.processors = m.wanted, 2
+	now.runnable, now.processors = m.wanted, 2
 	now.roundDone = !m.waiting
-	w.dog.look(now, w.size)
+	w.watchdog.look(now, w.size)
 }
 
 // A script is charged for what it can have computed itself, and for no time of others.
@@ -50,11 +50,11 @@ func TestOnlyOwnComputingIsCharged(t *testing.T) {
 		"alone":                          {alone, 500 * ms, 500 * ms},
 		"beside another":                 {moment{passed: 5 * ms, cpu: 10 * ms, wanted: 2}, 500 * ms, 500 * ms},
 		"others take the processors":     {moment{passed: 5 * ms, cpu: ms, wanted: 2}, 50 * ms, 50 * ms},
-		"hundreds wait for their turn":   {moment{passed: 5 * ms, cpu: 10 * ms, wanted: 300, waiting: true}, 0, slice},
+		"hundreds wait for their turn":   {moment{passed: 5 * ms, cpu: 10 * ms, wanted: 300, waiting: true}, 0, timeSlice},
 		"the process is throttled":       {moment{passed: 100 * ms, cpu: ms, wanted: 1}, 100 * ms, 100 * ms},
 		"the process was stopped":        {moment{passed: time.Minute, wanted: 1}, 0, 0},
-		"the machine was, unknown to us": {moment{passed: time.Minute, cpu: time.Minute, wanted: 1}, 0, 100 * slice},
-		"the watchdog is late":           {moment{passed: 50 * ms, cpu: 100 * ms, wanted: 3}, 0, 100 * slice},
+		"the machine was, unknown to us": {moment{passed: time.Minute, cpu: time.Minute, wanted: 1}, 0, 100 * timeSlice},
+		"the watchdog is late":           {moment{passed: 50 * ms, cpu: 100 * ms, wanted: 3}, 0, 100 * timeSlice},
 	}
 
 	for name, tt := range tests {

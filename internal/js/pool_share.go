@@ -26,12 +26,12 @@ func (p *Pool) shareOf(route string) *share {
 // that, its VM count must be below both Limits.VMs and the engine's remaining capacity. The second condition keeps some
 // VMs available even when several routes are overloaded. p.mu must be held.
 func (p *Pool) lend(s *share) bool {
-	left := p.engine.vmMax.Load() - p.engine.lent.Load()
+	left := p.engine.vmMax.Load() - p.engine.lentVMs.Load()
 	if s.lent > 0 && (s.lent >= p.limits.VMs || int64(s.lent) >= left) {
 		return false
 	}
 	s.lent++
-	p.engine.lent.Add(1)
+	p.engine.lentVMs.Add(1)
 	return true
 }
 
@@ -39,7 +39,7 @@ func (p *Pool) lend(s *share) bool {
 // p.mu must be held.
 func (p *Pool) takeBack(s *share) {
 	s.lent--
-	p.engine.lent.Add(-1)
+	p.engine.lentVMs.Add(-1)
 	for len(s.waiting) > 0 && p.lend(s) {
 		s.waiting.grant(nil)
 	}

@@ -140,7 +140,7 @@ func TestRoutesShareVMs(t *testing.T) {
 		for _, vm := range held {
 			other.Put(vm)
 		}
-		if n := e.lent.Load(); n != 0 {
+		if n := e.lentVMs.Load(); n != 0 {
 			t.Errorf("%d VMs still count as lent", n)
 		}
 	})

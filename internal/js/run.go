@@ -97,7 +97,7 @@ func (r *Run) first(fn goja.Callable, args []goja.Value) {
 	v, err := fn(goja.Undefined(), args...)
 	switch {
 	case err != nil:
-		r.fail(r.vm.failure(err, Throw))
+		r.fail(r.vm.convertError(err, Throw))
 	case !r.done: // r.done is set if a native function has already failed the run
 		r.returned(v)
 		r.turn()
@@ -114,7 +114,7 @@ func (r *Run) again() {
 // catch is deferred around all code that may run JavaScript. It recovers a panic and fails the run with it.
 func (r *Run) catch() {
 	if x := recover(); x != nil {
-		r.fail(r.vm.panicFailure(x))
+		r.fail(r.vm.convertPanic(x))
 	}
 }
 
@@ -137,9 +137,9 @@ func (r *Run) leave() {
 		fired = vm.slot.measure()
 	}
 	if fired != 0 && !vm.dead {
-		r.fail(vm.interrupted(fired, nil))
+		r.fail(vm.interruptError(fired, nil))
 	}
-	vm.endTurn()
+	vm.releasePermit()
 }
 
 // returned records the hook's return value.
@@ -161,13 +161,13 @@ func (r *Run) settle() {
 		r.value = p.Result()
 		r.done = true
 	case goja.PromiseStateRejected:
-		r.vm.handled(p)
+		r.vm.markHandled(p)
 		// If the call was canceled or timed out, report that instead of the rejection, which it may have caused.
 		if r.vm.Context().Err() != nil {
-			r.fail(r.vm.contextError(r.vm.own))
+			r.fail(r.vm.contextError(r.vm.callCtx))
 			return
 		}
-		r.fail(r.vm.thrown(p.Result(), nil, Reject))
+		r.fail(r.vm.thrownError(p.Result(), nil, Reject))
 	}
 }
 
@@ -204,9 +204,9 @@ func (r *Run) Resume() bool {
 		return true
 	}
 	if vm := r.vm; vm.Context().Err() != nil {
-		r.fail(vm.contextError(vm.own))
+		r.fail(vm.contextError(vm.callCtx))
 	} else if vm.loop.ready() {
-		vm.slot.ctx = vm.own
+		vm.slot.ctx = vm.callCtx
 		if r.waited {
 			vm.slot.enter()
 		} else {
@@ -228,7 +228,7 @@ func (r *Run) WaitEach(before func()) (goja.Value, error) {
 		if before != nil {
 			before()
 		}
-		r.vm.loop.wait(r.vm.own)
+		r.vm.loop.wait(r.vm.callCtx)
 		r.waited = true
 	}
 	if r.err != nil {
@@ -248,7 +248,7 @@ func (r *Run) End() {
 	if r.unfinished != nil && r.err == nil && vm.loop.busy() {
 		*r.unfinished = r.fail(&Error{Kind: Unfinished, Message: failUnfinished}).err
 	}
-	if r.err != nil && !r.err.touched {
+	if r.err != nil && !r.err.usedStub {
 		vm.engine.countFailure(r.hook, r.err.Kind)
 	}
 	r.handOver()
@@ -267,7 +267,7 @@ func (r *Run) End() {
 	if vm.bodies != nil {
 		vm.bodies.release()
 	}
-	vm.own, vm.cancel, vm.deadline, vm.ctx, vm.slot.ctx = nil, nil, nil, nil, nil
+	vm.callCtx, vm.cancel, vm.deadline, vm.ctx, vm.slot.ctx = nil, nil, nil, nil, nil
 	vm.bodies = nil
 	vm.streaming = false
 	vm.loop.reset()

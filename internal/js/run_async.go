@@ -39,7 +39,7 @@ func Cancelable[T any](
 		reject(vm.Error(errAsync))
 		return p, func(goja.Value) {}
 	}
-	caller := vm.caller()
+	caller := vm.captureCaller()
 	settle, waive := vm.waivable()
 	ctx := vm.Context()
 	log := vm.log
@@ -48,7 +48,7 @@ func Cancelable[T any](
 		settle(func() {
 			if err != nil {
 				obj := vm.Error(err)
-				vm.calledAt(obj, caller)
+				vm.recordCallSite(obj, caller)
 				reject(obj)
 				return
 			}
@@ -56,9 +56,9 @@ func Cancelable[T any](
 			if ex := vm.rt.Try(func() { out = convert(vm, v) }); ex != nil {
 				if obj, ok := ex.Value().(*goja.Object); ok {
 					if vm.causeOf(obj) == nil {
-						vm.remember(obj, nil)
+						vm.rememberCause(obj, nil)
 					}
-					vm.calledAt(obj, caller)
+					vm.recordCallSite(obj, caller)
 				}
 				reject(ex.Value())
 				return
@@ -78,7 +78,7 @@ func recovered[T any](ctx context.Context, log *zap.Logger, work func(context.Co
 	defer func() {
 		if x := recover(); x != nil {
 			log.Error("an asynchronous operation panicked", zap.Any("panic", x), zap.Stack("stack"))
-			err = &goError{x, debug.Stack()}
+			err = &goPanicError{x, debug.Stack()}
 		}
 	}()
 	return work(ctx)
@@ -98,7 +98,7 @@ func (vm *VM) settler(settle func(any) error) func(goja.Value) {
 			v = goja.Undefined()
 		}
 		if err := settle(v); err != nil {
-			vm.run.fail(vm.failure(err, Throw))
+			vm.run.fail(vm.convertError(err, Throw))
 		}
 	}
 }
@@ -113,15 +113,15 @@ func (vm *VM) Blocking(fn func()) {
 	if vm.slot.leave() == 0 {
 		vm.slot.measure()
 	}
-	vm.endTurn()
-	before := vm.slot.dog.ticks.Load()
+	vm.releasePermit()
+	before := vm.slot.watchdog.ticks.Load()
 	defer func() {
-		if vm.slot.dog.ticks.Load()-before > 1 {
+		if vm.slot.watchdog.ticks.Load()-before > 1 {
 			vm.slot.enter() // fn blocked for more than one watchdog tick, so reset the script's CPU time
 		} else {
 			vm.slot.resume()
 		}
-		vm.admit()
+		vm.admitBodies()
 	}()
 	fn()
 }
@@ -181,7 +181,7 @@ func (vm *VM) Error(err error) *goja.Object {
 		obj = vm.newError("Error", ex.Value().String())
 	case errors.As(err, &own):
 		obj = own.Object(vm)
-		vm.remember(obj, err)
+		vm.rememberCause(obj, err)
 		return obj
 	case errors.As(err, &te):
 		obj = vm.newError("TypeError", err.Error())
@@ -195,7 +195,7 @@ func (vm *VM) Error(err error) *goja.Object {
 	if errors.As(err, &named) {
 		_ = obj.DefineDataProperty("name", vm.rt.ToValue(named.Name()), goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 	}
-	vm.remember(obj, err)
+	vm.rememberCause(obj, err)
 	return obj
 }
 
@@ -227,7 +227,7 @@ func (vm *VM) ThrowType(format string, args ...any) {
 	err := Errorf(format, args...)
 	obj := vm.rt.NewTypeError("%s", err.Error())
 	if len(vm.causes) < maxCauses/2 { // leave room for the causes that decide how a run has failed
-		vm.remember(obj, err)
+		vm.rememberCause(obj, err)
 	}
 	panic(obj)
 }

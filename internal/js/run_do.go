@@ -13,7 +13,7 @@ func (r *Run) Do(fn func() error) error {
 	vm.slot.enter()
 	var err error
 	if x := vm.protect(func() { err = fn() }); x != nil {
-		e := vm.failure(x, Throw)
+		e := vm.convertError(x, Throw)
 		r.fail(e)
 		err = e
 	}

@@ -120,7 +120,7 @@ func (r *Run) survive() {
 	vm.rt.ClearInterrupt()
 	vm.halt.Store(false)
 	vm.slot.fired = 0
-	vm.exceeded = ""
+	vm.exceededMatchLimit = ""
 	vm.dead = false
 	vm.foreign = false
 	vm.retired = true
@@ -151,7 +151,7 @@ func (r *Run) handOver() {
 	case vm.share == nil:
 		// No route has borrowed the VM yet, so this call ran the top-level code. Keep the VM, because that code would
 		// leave the same unfinished work on a replacement.
-	case vm.dead, !r.done, vm.own != nil && vm.own.Err() != nil:
+	case vm.dead, !r.done, vm.callCtx != nil && vm.callCtx.Err() != nil:
 		vm.retired = true
 	case l.busy():
 		vm.retired = true

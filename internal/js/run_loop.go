@@ -196,7 +196,7 @@ func (r *Run) WaitUntil(enough func() bool) bool {
 		if enough() {
 			return false
 		}
-		r.vm.loop.wait(r.vm.own)
+		r.vm.loop.wait(r.vm.callCtx)
 		r.waited = true
 	}
 	return true
@@ -219,7 +219,7 @@ func (r *Run) Await(v goja.Value) (goja.Value, error) {
 		return nil, errors.New("js: the VM has been interrupted and cannot run any more")
 	}
 	// End normally reports r.err to Options.Failed. Report it here, because it is about to be cleared.
-	if r.err != nil && !r.err.touched {
+	if r.err != nil && !r.err.usedStub {
 		vm.engine.countFailure(r.hook, r.err.Kind)
 	}
 	r.promise = p

@@ -125,7 +125,7 @@ func (t *timers) reset() {
 // uncaught handles an error from a callback that the script does not await. An exception is only reported. An
 // interrupt, a stack overflow or a Go panic fails the running call.
 func (vm *VM) uncaught(err error, msg string) {
-	e := vm.failure(err, Throw)
+	e := vm.convertError(err, Throw)
 	if vm.dead {
 		vm.run.fail(e)
 		return
@@ -135,13 +135,13 @@ func (vm *VM) uncaught(err error, msg string) {
 }
 
 func (vm *VM) complete(fn func()) {
-	if !vm.admit() {
-		vm.run.fail(vm.contextError(vm.own))
+	if !vm.admitBodies() {
+		vm.run.fail(vm.contextError(vm.callCtx))
 		return
 	}
 	err := vm.protect(fn)
 	if err != nil {
-		vm.run.fail(vm.failure(err, Throw))
+		vm.run.fail(vm.convertError(err, Throw))
 	}
 }
 

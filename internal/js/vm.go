@@ -96,25 +96,25 @@ type VM struct {
 	runaways  int      // timers of earlier calls that exceeded a limit; see Run.survive
 	unread    []Unread // bodies to buffer when the call ends; see TrackUnread
 
-	own       context.Context // ctx with Limits.Timeout applied; nil until VM.Context creates it
-	cancel    context.CancelCauseFunc
-	deadline  *time.Timer // cancels vm.own when the call times out
-	streaming bool        // whether the script has sent part of a response since its CPU limit restarted
-	bodies    *Bodies     // nil until the call buffers a body that may be large
-	turn      *time.Timer // expires the call's permit to process a large body (see admit); nil without one
-	share     *share      // VM count of the route that has borrowed this VM
+	callCtx     context.Context // ctx with Limits.Timeout applied; nil until VM.Context creates it
+	cancel      context.CancelCauseFunc
+	deadline    *time.Timer // cancels vm.own when the call times out
+	streaming   bool        // whether the script has sent part of a response since its CPU limit restarted
+	bodies      *Bodies     // nil until the call buffers a body that may be large
+	permitTimer *time.Timer // expires the call's permit to process a large body (see admit); nil without one
+	share       *share      // VM count of the route that has borrowed this VM
 
-	nativeDepth       int  // nesting depth of the built-ins that limitDepth wraps
-	typedArraysCapped bool // capTypedArrays has run
-	uses              int
-	idleSince         time.Time
-	exceeded          string            // describes the regular expression limit that caused the interrupt, or ""
-	halt              atomic.Bool       // whether the script was interrupted; read by checkpoint
-	data              map[string][]byte // set by a program's first run; see Program.Data
-	abandoned         bool              // the module's top-level code ended with timers or operations pending
-	dead              bool              // interrupted, overflowed or panicked: must not run again
-	retired           bool              // a call left work unfinished, so the pool must discard the VM
-	warning           string            // a warning about unfinished work, which the pool logs
+	nativeDepth        int  // nesting depth of the built-ins that limitDepth wraps
+	typedArraysCapped  bool // capTypedArrays has run
+	uses               int
+	idleSince          time.Time
+	exceededMatchLimit string            // describes the regular expression limit that caused the interrupt, or ""
+	halt               atomic.Bool       // whether the script was interrupted; read by checkpoint
+	data               map[string][]byte // set by a program's first run; see Program.Data
+	abandoned          bool              // the module's top-level code ended with timers or operations pending
+	dead               bool              // interrupted, overflowed or panicked: must not run again
+	retired            bool              // a call left work unfinished, so the pool must discard the VM
+	warning            string            // a warning about unfinished work, which the pool logs
 
 	conditions []func(context.Context) bool // see ReuseWhile
 	unset      []unsetVariable              // nil once warnUnset has run
@@ -215,13 +215,13 @@ func (vm *VM) Context() context.Context {
 	if !vm.active {
 		return ended
 	}
-	if vm.own == nil {
+	if vm.callCtx == nil {
 		ctx, cancel := context.WithCancelCause(vm.ctx)
-		vm.own = ctx
+		vm.callCtx = ctx
 		vm.cancel = cancel
 		vm.deadline = time.AfterFunc(vm.limits.Timeout, func() { cancel(context.DeadlineExceeded) })
 	}
-	return vm.own
+	return vm.callCtx
 }
 
 // ContextValue returns a value of the running call's context, or nil. It is cheaper than [VM.Context].

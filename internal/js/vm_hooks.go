@@ -28,14 +28,14 @@ func (b *bundleArg) extract() ([]goja.Callable, *Error) {
 		}
 	})
 	if ex != nil {
-		return nil, vm.failure(ex, Throw)
+		return nil, vm.convertError(ex, Throw)
 	}
 	return hooks, failed
 }
 
 func (b *bundleArg) hook(i int, h hookName) (goja.Callable, *Error) {
 	if h.explicit {
-		fn, _ := goja.AssertFunction(present(objectAt(b.obj, "exported"), h.name))
+		fn, _ := goja.AssertFunction(presentProperty(objectAt(b.obj, "exported"), h.name))
 		return fn, nil
 	}
 	for _, name := range append([]string{h.name}, h.aliases...) {
@@ -84,18 +84,18 @@ func (b *bundleArg) callable(name string, v goja.Value, this *goja.Object) (goja
 // find returns the exported value with the given name, or nil. The value may be a named export, a member of the default
 // export, or a default-exported function of that name. For a member, the second result is the default export.
 func (b *bundleArg) find(name string) (v goja.Value, this *goja.Object) {
-	if v := present(objectAt(b.obj, "exported"), name); v != nil && !b.vm.prog.Unexported[name].Bundled {
+	if v := presentProperty(objectAt(b.obj, "exported"), name); v != nil && !b.vm.prog.Unexported[name].Bundled {
 		return v, nil
 	}
 	if def := b.defaultExport(); def != nil {
-		if v := present(def, name); v != nil && !b.isHelper(name) {
+		if v := presentProperty(def, name); v != nil && !b.isHelper(name) {
 			return v, def
 		}
 		if _, ok := goja.AssertFunction(def); ok && def.Get("name").String() == name {
 			return def, nil
 		}
 	}
-	return present(objectAt(objectAt(b.obj, "declared"), "exports"), name), nil
+	return presentProperty(objectAt(objectAt(b.obj, "declared"), "exports"), name), nil
 }
 
 // isHelper reports whether the default export's method with this name only happens to be named like a hook. That is the
@@ -134,7 +134,7 @@ func (b *bundleArg) unexported(name string) goja.Value {
 	if u.Bundled {
 		from = "exported"
 	}
-	v := present(objectAt(b.obj, from), name)
+	v := presentProperty(objectAt(b.obj, from), name)
 	if v == nil {
 		return nil
 	}
@@ -180,7 +180,7 @@ func (b *bundleArg) member(h hookName) goja.Value {
 	if h.member == "" {
 		return nil
 	}
-	return present(b.defaultExport(), h.member)
+	return presentProperty(b.defaultExport(), h.member)
 }
 
 // warn adds a message to [Program.Warnings], without duplicates. It does nothing once the program has been validated,
@@ -200,12 +200,13 @@ func (b *bundleArg) defaultExport() *goja.Object {
 }
 
 func objectAt(obj *goja.Object, name string) *goja.Object {
-	found, _ := present(obj, name).(*goja.Object)
+	found, _ := presentProperty(obj, name).(*goja.Object)
 	return found
 }
 
-// present returns the named property of obj, or nil if the property is missing, undefined or null. obj may be nil.
-func present(obj *goja.Object, name string) goja.Value {
+// presentProperty returns the named property of obj, or nil if the property is missing, undefined or null. obj may be
+// nil.
+func presentProperty(obj *goja.Object, name string) goja.Value {
 	if obj == nil {
 		return nil
 	}

@@ -70,7 +70,7 @@ func (vm *VM) load(ctx context.Context) error {
 		}
 		return nil
 	}
-	r.err.touched = b.touched()
+	r.err.usedStub = b.touched()
 	return r.err
 }
 
@@ -80,7 +80,7 @@ func (vm *VM) prepare() error {
 	rt.SetMaxCallStackSize(vm.limits.Stack)
 	vm.setSources()
 	rt.SetParserOptions(vm.refuseParsing())
-	rt.SetPromiseRejectionTracker(vm.rejection)
+	rt.SetPromiseRejectionTracker(vm.trackRejection)
 	rt.SetAsyncContextTracker((*asyncTracker)(vm))
 	return vm.installGlobals()
 }
