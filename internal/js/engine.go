@@ -145,7 +145,8 @@ func NewEngine(o Options) *Engine {
 	e.compilerOptions.HasGlobal = func(name string) bool {
 		return e.globals[name] != nil || slices.Contains(originalNames(), name)
 	}
-	e.programs, e.scripts = newWeakCache[Program](), newWeakCache[compiler.Script]()
+	e.programs = newWeakCache[Program]()
+	e.scripts = newWeakCache[compiler.Script]()
 	if e.countFailure == nil {
 		e.countFailure = func(string, Kind) {}
 	}
@@ -157,17 +158,20 @@ func NewEngine(o Options) *Engine {
 		h.explicit = slices.Contains(o.Explicit, name)
 		e.hooks = append(e.hooks, h)
 		if h.explicit {
-			e.compilerOptions.Data = append(slices.Clip(e.compilerOptions.Data), name) // it only has to keep the export
+			// The compiler only has to keep the export, as it does for data.
+			e.compilerOptions.Data = append(slices.Clip(e.compilerOptions.Data), name)
 			continue
 		}
-		e.compilerOptions.Hooks = append(append(e.compilerOptions.Hooks, name), h.aliases...)
+		e.compilerOptions.Hooks = append(e.compilerOptions.Hooks, name)
+		e.compilerOptions.Hooks = append(e.compilerOptions.Hooks, h.aliases...)
 	}
 	for i, m := range o.Modules {
 		host := compiler.HostModule{Unavailable: m.Refused}
 		for _, x := range m.Exports {
 			host.Exports = append(host.Exports, x.Name)
 		}
-		e.modules[m.Name], e.compilerOptions.Host[m.Name] = &o.Modules[i], host
+		e.modules[m.Name] = &o.Modules[i]
+		e.compilerOptions.Host[m.Name] = host
 		if m.HasSecret != nil {
 			e.hasSecret = m.HasSecret
 		}

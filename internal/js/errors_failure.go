@@ -145,7 +145,7 @@ func contextKind(ctx context.Context) Kind {
 
 func (vm *VM) contextError(ctx context.Context) *Error {
 	e := contextError(ctx)
-	if e.Kind == Timeout && ctx == vm.callCtx && vm.ctx.Err() == nil { // Limits.Timeout expired, not the caller's deadline
+	if e.Kind == Timeout && ctx == vm.callCtx && vm.ctx.Err() == nil { // the caller's own deadline has not passed
 		e.Message = vm.timeoutMessage()
 	}
 	return e

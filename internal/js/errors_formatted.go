@@ -14,7 +14,7 @@ type FormattedError struct {
 
 // Errorf formats an error like [fmt.Sprintf].
 func Errorf(format string, args ...any) *FormattedError {
-	return &FormattedError{format, args, fmt.Sprintf(format, args...)}
+	return &FormattedError{Format: format, Args: args, message: fmt.Sprintf(format, args...)}
 }
 
 // Error returns the message.

@@ -49,7 +49,8 @@ func (s *slot) heapLimit() uint64 {
 		perByte = spareHeapPerByte
 	}
 	const mib = 1 << 20
-	return max(s.heap, s.heap+(size+mib-1)/mib*mib*perByte)
+	roundedSize := (size + mib - 1) / mib * mib
+	return max(s.heap, s.heap+roundedSize*perByte)
 }
 
 // arrayLimit returns the maximum number of elements that one call of a built-in may process. The limit grows with the

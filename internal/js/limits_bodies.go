@@ -47,10 +47,11 @@ type budget struct {
 func (e *Engine) budgetFor(lim Limits) *budget {
 	const huge = 1 << 50 // prevents overflows
 	full := min(lim.Body, huge)
-	key := [2]int64{max(int64(min(lim.Heap, huge)), 2*full), full}
+	capacity := max(int64(min(lim.Heap, huge)), 2*full)
+	key := [2]int64{capacity, full}
 	b, ok := e.budgets.Load(key)
 	if !ok {
-		b, _ = e.budgets.LoadOrStore(key, &budget{capacity: key[0], full: full, bytes: semaphore.NewWeighted(key[0])})
+		b, _ = e.budgets.LoadOrStore(key, &budget{capacity: capacity, full: full, bytes: semaphore.NewWeighted(capacity)})
 	}
 	return b.(*budget)
 }
@@ -84,8 +85,11 @@ func (vm *VM) Bodies() *Bodies {
 	if vm.bodies == nil {
 		ctx := vm.Context()
 		b := &Bodies{
-			budget: vm.engine.budgetFor(vm.limits), lock: semaphore.NewWeighted(1),
-			ctx: ctx, fail: vm.cancel, maxWait: min(maxQueueWait, vm.limits.Timeout/3),
+			budget:  vm.engine.budgetFor(vm.limits),
+			lock:    semaphore.NewWeighted(1),
+			ctx:     ctx,
+			fail:    vm.cancel,
+			maxWait: min(maxQueueWait, vm.limits.Timeout/3),
 		}
 		if !vm.active {
 			return b // outside a call, ctx is canceled, so b reserves nothing
