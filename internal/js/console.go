@@ -61,7 +61,7 @@ var consoleMethods = map[string]func(c *console, args []goja.Value){
 // console is the console state of a VM. It is reset for each call.
 type console struct {
 	vm          *VM
-	call        uint64
+	call        uint64 // the value of vm.call to which this state belongs
 	lines       int
 	bytes       int
 	indent      string
@@ -97,6 +97,7 @@ var consoleNames = []string{
 	"count", "countReset", "time", "timeLog", "timeEnd", "group", "groupCollapsed", "groupEnd",
 }
 
+// newConsoleMethod returns a function that creates the named method of console.
 func newConsoleMethod(name string) func(*VM) goja.Value {
 	return func(vm *VM) goja.Value {
 		return vm.Func(name, 0, func(call goja.FunctionCall) goja.Value {
@@ -119,18 +120,21 @@ func (c *console) write(level zapcore.Level, line func() string) {
 	if c.lines > maxLines {
 		return
 	}
+
 	entry := c.vm.log.Check(level, "")
 	if entry == nil {
 		return
 	}
+
 	entry.Message = line()
 	if c.indent != "" {
 		entry.Message = c.indent + strings.ReplaceAll(entry.Message, "\n", "\n"+c.indent)
 	}
+
 	c.lines++
 	c.bytes += len(entry.Message)
 	if c.lines > maxLines || c.bytes > maxLoggedBytes {
-		c.lines = maxLines + 1
+		c.lines = maxLines + 1 // drops all further output
 		c.vm.log.Warn(
 			fmt.Sprintf(
 				"console output is limited to %d lines and %d KiB per call; the rest is dropped",
@@ -181,6 +185,7 @@ func (c *console) logElapsed(args []goja.Value) {
 		})
 		return
 	}
+
 	d := time.Since(start)
 	c.write(zapcore.InfoLevel, func() string {
 		return fmt.Sprintf("%s: %.3fms", label, float64(d.Microseconds())/1000) +

@@ -72,8 +72,8 @@ type Options struct {
 	Replays bool
 }
 
-// Engine compiles modules and runs them. There is one per process. An Engine
-// needs no closing: its watchdog ends by itself when no script is running.
+// Engine compiles modules and runs them. There is one per process. An Engine needs no closing: its watchdog ends by
+// itself when no script is running.
 type Engine struct {
 	hooks        []hookName
 	data         []string
@@ -130,6 +130,7 @@ func NewEngine(o Options) *Engine {
 	if len(o.Hooks) > 32 {
 		panic("js: more than 32 hooks")
 	}
+
 	e := &Engine{
 		data:         o.Data,
 		checkData:    o.CheckData,
@@ -141,15 +142,18 @@ func NewEngine(o Options) *Engine {
 		bodyPermits:  semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))),
 		cache:        otter.Must(&otter.Options[[32]byte, *Program]{}),
 	}
+
 	e.compilerOptions = compiler.Options{Data: o.Data, Host: map[string]compiler.HostModule{}}
 	e.compilerOptions.HasGlobal = func(name string) bool {
 		return e.globals[name] != nil || slices.Contains(originalNames(), name)
 	}
 	e.programs = newWeakCache[Program]()
 	e.scripts = newWeakCache[compiler.Script]()
+
 	if e.countFailure == nil {
 		e.countFailure = func(string, Kind) {}
 	}
+
 	for _, name := range o.Hooks {
 		h := hookName{name: name, member: o.Members[name], lenient: slices.Contains(o.Lenient, name)}
 		if alias, ok := o.Aliases[name]; ok {
@@ -157,6 +161,7 @@ func NewEngine(o Options) *Engine {
 		}
 		h.explicit = slices.Contains(o.Explicit, name)
 		e.hooks = append(e.hooks, h)
+
 		if h.explicit {
 			// The compiler only has to keep the export, as it does for data.
 			e.compilerOptions.Data = append(slices.Clip(e.compilerOptions.Data), name)
@@ -165,6 +170,7 @@ func NewEngine(o Options) *Engine {
 		e.compilerOptions.Hooks = append(e.compilerOptions.Hooks, name)
 		e.compilerOptions.Hooks = append(e.compilerOptions.Hooks, h.aliases...)
 	}
+
 	for i, m := range o.Modules {
 		host := compiler.HostModule{Unavailable: m.Refused}
 		for _, x := range m.Exports {
@@ -176,12 +182,14 @@ func NewEngine(o Options) *Engine {
 			e.hasSecret = m.HasSecret
 		}
 	}
+
 	for i := range builtinGlobals {
 		e.globals[builtinGlobals[i].Name] = &builtinGlobals[i]
 	}
 	for i := range o.Globals {
 		e.globals[o.Globals[i].Name] = &o.Globals[i]
 	}
+
 	e.watchdog = newWatchdog()
 	return e
 }

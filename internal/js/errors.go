@@ -83,6 +83,7 @@ func (e *Error) Error() string {
 	case e.Module != "":
 		b.WriteString(e.Module + ": ")
 	}
+
 	if e.Hook != "" {
 		b.WriteString(e.Hook + ": ")
 	}
@@ -107,6 +108,7 @@ func Errors(err error) []*Error {
 		}
 		return all
 	}
+
 	if e, ok := errors.AsType[*Error](err); ok {
 		return []*Error{e}
 	}

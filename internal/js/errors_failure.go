@@ -11,6 +11,7 @@ import (
 	"github.com/dop251/goja"
 )
 
+// fail ends the run with e, and returns r.
 func (r *Run) fail(e *Error) *Run {
 	e.Module = cmp.Or(e.Module, r.vm.prog.entry)
 	e.Hook = r.hook
@@ -55,7 +56,7 @@ func (vm *VM) convertPanic(x any) *Error {
 }
 
 // convertError converts an error from goja to an *Error. An exception gets the given kind. After an interrupt, a stack
-// overflow or a Go panic, failure also sets vm.dead, because the VM cannot safely run again.
+// overflow or a Go panic, it also sets vm.dead, because the VM cannot safely run again.
 func (vm *VM) convertError(err error, kind Kind) *Error {
 	var (
 		scriptErr   *Error
@@ -65,8 +66,10 @@ func (vm *VM) convertError(err error, kind Kind) *Error {
 		overflow    *goja.StackOverflowError
 		exception   *goja.Exception
 	)
+
 	switch {
 	case errors.As(err, &interrupted):
+		// Only leave reveals why the script was interrupted. The caller expects the slot to be entered.
 		fired := vm.slot.leave()
 		vm.slot.enter()
 		return vm.interruptError(fired, interrupted.Stack())
@@ -88,6 +91,7 @@ func (vm *VM) convertError(err error, kind Kind) *Error {
 	case errors.As(err, &scriptErr):
 		return scriptErr
 	}
+
 	return &Error{Kind: kind, Message: err.Error(), Err: err}
 }
 
@@ -128,6 +132,7 @@ func (vm *VM) interruptError(kind Kind, stack []goja.StackFrame) *Error {
 		e.Kind = Cancelled
 		e.Message = "interrupted"
 	}
+
 	vm.locate(e, stack)
 	return e
 }
@@ -143,6 +148,7 @@ func contextKind(ctx context.Context) Kind {
 	return Cancelled
 }
 
+// contextError is like the function of that name, but mentions Limits.Timeout if that is what has expired.
 func (vm *VM) contextError(ctx context.Context) *Error {
 	e := contextError(ctx)
 	if e.Kind == Timeout && ctx == vm.callCtx && vm.ctx.Err() == nil { // the caller's own deadline has not passed
@@ -153,6 +159,7 @@ func (vm *VM) contextError(ctx context.Context) *Error {
 
 func (vm *VM) timeoutMessage() string { return fmt.Sprintf("took longer than %s", vm.limits.Timeout) }
 
+// contextError returns the error of a call that ends because ctx is done.
 func contextError(ctx context.Context) *Error {
 	switch contextKind(ctx) {
 	case Busy:
@@ -187,14 +194,16 @@ func (r *Run) Unhandled() []*Error {
 	if len(vm.rejected) == 0 {
 		return nil
 	}
+
 	vm.slot.enter()
 	var all []*Error
 	for _, p := range vm.rejected[:min(len(vm.rejected), 10)] {
 		if vm.dead {
 			break
 		}
-		all = append(all, vm.thrownError(p.Result(), nil, Reject)) // vm.thrown recovers from any panic itself
+		all = append(all, vm.thrownError(p.Result(), nil, Reject)) // vm.thrownError recovers from any panic itself
 	}
+
 	clear(vm.rejected)
 	vm.rejected = vm.rejected[:0]
 	if fired := vm.slot.leave(); fired != 0 {

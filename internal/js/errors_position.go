@@ -18,7 +18,7 @@ const maxFrames = 20
 // framePC matches the position and bytecode offset at the end of a goja stack frame.
 var framePC = regexp.MustCompile(`:(\d+):(\d+)\(\d+\)`)
 
-// framePosition finds file, line and column in a line of a stack.
+// framePosition matches a line of a stack trace. It captures the whole position, and then its file, line and column.
 var framePosition = regexp.MustCompile(`^\s*at (?:.* \()?(([^()\s]+):(\d+):(\d+))\)?$`)
 
 // thrownError converts a thrown value or rejection reason to an error. If frames is nil, the position comes from the
@@ -32,9 +32,11 @@ func (vm *VM) thrownError(v goja.Value, frames []goja.StackFrame, kind Kind) *Er
 		}
 		e.Message = "unreadable exception"
 	}
+
 	if e.Line == 0 {
 		vm.locate(e, frames)
 	}
+
 	if c := vm.causeOf(v); c != nil {
 		e.Err = c.err
 		if limit, ok := errors.AsType[*LimitError](c.err); ok {
@@ -44,6 +46,7 @@ func (vm *VM) thrownError(v goja.Value, frames []goja.StackFrame, kind Kind) *Er
 			vm.locate(e, c.caller)
 		}
 	}
+
 	if err := vm.protect(func() { appendCauses(vm, e) }); err != nil {
 		if _, ok := errors.AsType[*goja.Exception](err); !ok {
 			return vm.convertError(err, kind)
@@ -67,6 +70,7 @@ func appendCauses(vm *VM, e *Error) {
 		if v == nil {
 			return
 		}
+
 		var inner Error
 		vm.describeThrown(&inner, v)
 		if c := vm.causeOf(v); c != nil {
@@ -83,6 +87,7 @@ func (vm *VM) describeThrown(e *Error, v goja.Value) {
 		e.Message = vm.Inspect(v)
 		return
 	}
+
 	e.Message = inspect.Truncate(obj.String(), inspect.MaxLine)
 	if isFrozenArrayError(obj) {
 		e.Message = "TypeError: Cannot assign to an element of a frozen array; change a copy, as from slice() or toSorted()"
@@ -116,9 +121,11 @@ func (vm *VM) parseStack(e *Error, stack string) {
 		if !strings.HasPrefix(line, "at ") {
 			continue
 		}
+
 		if len(frames) < maxFrames {
 			frames = append(frames, line)
 		}
+
 		if e.Line != 0 && !inSuperCalls {
 			continue
 		}
@@ -126,6 +133,7 @@ func (vm *VM) parseStack(e *Error, stack string) {
 		if m == nil {
 			continue
 		}
+
 		inSuperCalls = inSuperCalls && slices.Contains(vm.prog.SuperCalls, m[1])
 		if _, ok := vm.prog.Files[m[2]]; ok {
 			e.File = m[2]
@@ -133,6 +141,7 @@ func (vm *VM) parseStack(e *Error, stack string) {
 			e.Column, _ = strconv.Atoi(m[4])
 		}
 	}
+
 	e.Stack = strings.Join(frames, "\n")
 }
 
@@ -147,6 +156,7 @@ func (vm *VM) locate(e *Error, frames []goja.StackFrame) {
 			e.Line = pos.Line
 			e.Column = pos.Column
 		}
+
 		if len(lines) == maxFrames {
 			break
 		}
@@ -156,6 +166,7 @@ func (vm *VM) locate(e *Error, frames []goja.StackFrame) {
 			lines = append(lines, "at "+f.FuncName()+" ("+pos.String()+")")
 		}
 	}
+
 	if e.Stack == "" {
 		e.Stack = strings.Join(lines, "\n")
 	}

@@ -18,19 +18,23 @@ type jsonHost struct {
 	granted int64 // bytes of JSON that Grant has counted since that reset
 }
 
-// Grant draws on a finite allowance, so that a script that processes JSON in an endless loop is stopped.
+// Grant reports whether processing size bytes of JSON is exempt from the CPU limit. It draws on a finite allowance, so
+// that a script that processes JSON in an endless loop is stopped.
 func (h *jsonHost) Grant(size int) bool {
 	if size < jsjson.MinGrant {
 		return false
 	}
+
 	if h.resetAt != h.slot.number {
 		h.resetAt = h.slot.number
 		h.granted = 0
 	}
+
 	h.granted += int64(size)
 	return h.granted/freeBodies <= max(h.limits.Body, DefaultBody)
 }
 
+// SetExempt starts or ends a period that does not count against the CPU limit, and returns the previous setting.
 func (h *jsonHost) SetExempt(exempt bool) (was bool) {
 	was = h.slot.working
 	if was != exempt && h.slot.entered() {
@@ -41,6 +45,7 @@ func (h *jsonHost) SetExempt(exempt bool) (was bool) {
 	return was
 }
 
+// CheckOutput throws if the serialized JSON has outgrown the heap limit. It also checks for an interrupt.
 func (h *jsonHost) CheckOutput(size int) {
 	h.checkpoint()
 	if uint64(size) > h.limits.Heap {
@@ -48,6 +53,7 @@ func (h *jsonHost) CheckOutput(size int) {
 	}
 }
 
+// AllowProxies installs the check for prototype cycles that proxies need, and reports whether that succeeded.
 func (h *jsonHost) AllowProxies() bool {
 	return h.protect(func() { h.Must(h.capPrototypes()) }) == nil
 }

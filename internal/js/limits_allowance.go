@@ -44,10 +44,12 @@ func (s *slot) heapLimit() uint64 {
 	if size <= smallBody {
 		return s.heap
 	}
+
 	perByte := uint64(heapPerByte)
 	if s.watchdog.objects.Load() < s.watchdog.spare {
 		perByte = spareHeapPerByte
 	}
+
 	const mib = 1 << 20
 	roundedSize := (size + mib - 1) / mib * mib
 	return max(s.heap, s.heap+roundedSize*perByte)

@@ -15,8 +15,8 @@ const (
 	smallBody = 64 << 10
 	// maxQueueWait is the longest time that a call waits for other calls to release a resource.
 	maxQueueWait = 10 * time.Second
-	// maxPermitTime is the longest time that a call may hold one of the permits to process a large body (Engine.turns).
-	// Permits expire so that runaway scripts cannot block the processing of all large bodies.
+	// maxPermitTime is the longest time that a call may hold one of the permits to process a large body
+	// (Engine.bodyPermits). Permits expire so that runaway scripts cannot block the processing of all large bodies.
 	maxPermitTime = 5 * time.Second
 )
 
@@ -49,6 +49,7 @@ func (e *Engine) budgetFor(lim Limits) *budget {
 	full := min(lim.Body, huge)
 	capacity := max(int64(min(lim.Heap, huge)), 2*full)
 	key := [2]int64{capacity, full}
+
 	b, ok := e.budgets.Load(key)
 	if !ok {
 		b, _ = e.budgets.LoadOrStore(key, &budget{capacity: capacity, full: full, bytes: semaphore.NewWeighted(capacity)})
@@ -73,7 +74,7 @@ type Bodies struct {
 	maxWait time.Duration
 
 	size  atomic.Int64 // total bytes buffered so far
-	grown atomic.Bool  // whether a large body has grown since VM.admit last ran
+	grown atomic.Bool  // whether a large body has grown since VM.admitBodies last ran
 
 	lock     *semaphore.Weighted // guards the fields below; stays held while Add waits for the budget
 	reserved int64
@@ -147,14 +148,17 @@ func (b *Bodies) Add(n int) {
 		return
 	}
 	b.grown.Store(true)
+
 	if b.lock.Acquire(b.ctx, 1) != nil {
 		return
 	}
 	defer b.lock.Release(1)
+
 	missing := size - b.reserved
 	if missing <= 0 {
 		return
 	}
+
 	if b.budget.addPartial(missing) {
 		if b.budget.bytes.TryAcquire(missing) {
 			b.reserved = size
@@ -162,6 +166,8 @@ func (b *Bodies) Add(n int) {
 		}
 		b.budget.partial.Add(-missing)
 	}
+
+	// No partial reservation is available, so wait for a full one.
 	if b.acquire(b.budget.bytes, b.budget.full-b.reserved, errNoMemory) {
 		b.budget.partial.Add(-b.reserved)
 		b.reserved = b.budget.full
@@ -205,18 +211,20 @@ func (b *Bodies) release() {
 // admitBodies raises the call's CPU and heap limits in proportion to its buffered bodies. It is called just before a
 // script receives the result of asynchronous or blocking Go code, between vm.slot.enter and vm.slot.leave.
 //
-// If a large body has grown, admit also waits for a permit from Engine.turns. There is one permit per processor. Parsed
-// bodies are many times larger than their text, so more concurrency would only use more memory. If the call's context
-// is done after the wait, admit interrupts the script and returns false.
+// If a large body has grown, admitBodies also waits for a permit from Engine.bodyPermits. There is one permit per
+// processor. Parsed bodies are many times larger than their text, so more concurrency would only use more memory. If
+// the call's context is done after the wait, admitBodies interrupts the script and returns false.
 func (vm *VM) admitBodies() bool {
 	b := vm.bodies
 	if b == nil {
 		return true
 	}
+
 	vm.slot.allowForBody(min(b.size.Load(), b.budget.full))
 	if !b.grown.Swap(false) {
 		return true
 	}
+
 	vm.slot.leave()
 	b.trim()
 	vm.slot.growth.chargeBodies(uint64(b.size.Load()))
@@ -224,6 +232,7 @@ func (vm *VM) admitBodies() bool {
 		permits := vm.engine.bodyPermits
 		vm.permitTimer = time.AfterFunc(maxPermitTime, func() { permits.Release(1) })
 	}
+
 	vm.slot.enter()
 	if b.ctx.Err() != nil {
 		vm.slot.interrupt(contextKind(b.ctx))
@@ -234,7 +243,7 @@ func (vm *VM) admitBodies() bool {
 
 // releasePermit releases the call's permit to process a large body, if it holds one.
 func (vm *VM) releasePermit() {
-	if vm.permitTimer != nil && vm.permitTimer.Stop() {
+	if vm.permitTimer != nil && vm.permitTimer.Stop() { // otherwise the timer has released the permit
 		vm.engine.bodyPermits.Release(1)
 	}
 	vm.permitTimer = nil

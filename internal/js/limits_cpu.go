@@ -19,7 +19,7 @@ type clocks struct {
 	cpu        time.Duration // CPU time that the process has used
 	processors int           // GOMAXPROCS
 	runnable   int           // goroutines that are running or waiting for a processor, excluding the watchdog's
-	roundDone  bool          // whether a scheduler round has completed; see watchdog.queue
+	roundDone  bool          // whether a scheduler round has completed; see timeSchedulerRound
 }
 
 func (w *watchdog) readClocks() clocks {
@@ -36,7 +36,7 @@ func (w *watchdog) readClocks() clocks {
 	}
 }
 
-// timeSchedulerRound yields the processor and clears w.queued when it runs again. The time in between is one scheduler
+// timeSchedulerRound yields the processor and clears w.inRound when it runs again. The time in between is one scheduler
 // round: about as long as a preempted script waits for a processor.
 func (w *watchdog) timeSchedulerRound() {
 	runtime.Gosched()
@@ -56,6 +56,7 @@ func (w *watchdog) estimateScriptCPU(now clocks, scripts int) time.Duration {
 	elapsed := now.wall - w.last.wall
 	cpu := now.cpu - w.last.cpu
 	w.last = now
+
 	runnable := max(now.runnable, scripts, 1)
 	onProcessor := elapsed
 	if runnable > now.processors {
@@ -65,6 +66,7 @@ func (w *watchdog) estimateScriptCPU(now clocks, scripts int) time.Duration {
 		onProcessor = min(elapsed, w.sliceLeft)
 		w.sliceLeft -= onProcessor
 	}
+
 	cpuFraction := float64(cpu) / float64(elapsed) / float64(min(runnable, now.processors))
 	return min(time.Duration(min(cpuFraction, 1)*float64(onProcessor)), timeSlice)
 }
