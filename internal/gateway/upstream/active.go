@@ -75,7 +75,7 @@ func (c *checker) run(ctx context.Context) {
 
 	// The upstream may be a site of this process that is not listening yet. A first check that is refused during
 	// startup therefore does not count, and is repeated when startup ends.
-	for starting := c.pools.options.Load().starting(); ; starting = nil {
+	for starting := c.pools.options.Load().pendingStartup(); ; starting = nil {
 		var repeat <-chan struct{}
 		if prober, ok := c.pools.options.Load().Scripted.(Prober); ok {
 			p := &probe{checkedUpstream: *c.upstream.Load(), prober: prober}

@@ -53,7 +53,7 @@ func (ps *Pools) UseInstances() {
 	}
 	ps.retire(health)
 	if slices.ContainsFunc(affected, func(s *Service) bool { return s.proxied != nil }) {
-		options.keep(ps.services)
+		options.keepProxies(ps.services)
 	}
 	ps.startChecks()
 }
@@ -75,7 +75,7 @@ func (ps *Pools) instancesOf(s *Service, options *Options) []string {
 
 // atInstances returns a configured target at each address of a list.
 func (t *Target) atInstances(addresses []string) []*Target {
-	template := t.at(endpoint{}, false)
+	template := t.atEndpoint(endpoint{}, false)
 	targets := make([]*Target, len(addresses))
 	for i, address := range addresses {
 		_, noIP := netip.ParseAddrPort(address)

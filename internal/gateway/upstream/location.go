@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
-// prefix returns the value of X-Forwarded-Prefix, or "" if nothing has been stripped.
-func (r *Request) prefix() string {
+// forwardedPrefix returns the value of X-Forwarded-Prefix, or "" if nothing has been stripped.
+func (r *Request) forwardedPrefix() string {
 	// Two leading slashes would turn a path parameter into the host of a redirect.
 	prefix := strings.Trim(r.Stripped, "/")
 	if prefix == "" || r.OwnPath {
@@ -24,9 +24,9 @@ func (r *Request) prefix() string {
 	return "/" + prefix
 }
 
-// relocate rewrites the Location of a response for forwardPrefix. Without that option, it reports one that the client
-// probably cannot follow.
-func (x *Exchange) relocate(h http.Header) {
+// rewriteLocation rewrites the Location of a response for forwardPrefix. Without that option, it reports one that the
+// client probably cannot follow.
+func (x *Exchange) rewriteLocation(h http.Header) {
 	values := h["Location"]
 	if len(values) != 1 || x.ClientHost == "" {
 		return
@@ -35,7 +35,7 @@ func (x *Exchange) relocate(h http.Header) {
 	switch {
 	case err != nil || (to.Scheme != "" && to.Host == ""):
 	case !x.ForwardPrefix:
-		x.reportPrivate(to)
+		x.warnOfPrivateRedirect(to)
 	case x.makePublic(to):
 		h["Location"] = []string{to.String()}
 	}
@@ -45,7 +45,7 @@ func (x *Exchange) relocate(h http.Header) {
 // original should stay.
 func (x *Exchange) makePublic(to *url.URL) bool {
 	base := strings.TrimSuffix(x.target.path, "/")
-	prefix := x.prefix()
+	prefix := x.forwardedPrefix()
 	switch {
 	case to.Host == "" && !strings.HasPrefix(to.Path, "/"):
 		// A relative path is right as it is, except that the client would resolve it against /app instead of /app/.
@@ -136,13 +136,13 @@ func hasHost(u *url.URL, host string) bool {
 	return strings.EqualFold(strings.TrimSuffix(u.Host, port), strings.TrimSuffix(host, port))
 }
 
-// reportPrivate logs a redirect to the upstream's private address, unless the operator has chosen the Host header that
-// causes it. It does so once for each route and version of the service.
-func (x *Exchange) reportPrivate(to *url.URL) {
+// warnOfPrivateRedirect logs a redirect to the upstream's private address, unless the operator has chosen the Host
+// header that causes it. It does so once for each route and version of the service.
+func (x *Exchange) warnOfPrivateRedirect(to *url.URL) {
 	svc := x.Service.Resource
-	chosen := cmp.Or(x.RouteHost, svc.PreserveHost, x.NamespaceHost) == resource.Off || x.preservesHost()
-	misleads := hasHost(to, x.target.Host) && !hasHost(to, x.ClientHost)
-	if chosen || !misleads || !isPrivate(x.Conn) {
+	hostIsConfigured := cmp.Or(x.RouteHost, svc.PreserveHost, x.NamespaceHost) == resource.Off || x.preservesHost()
+	pointsAtUpstream := hasHost(to, x.target.Host) && !hasHost(to, x.ClientHost)
+	if hostIsConfigured || !pointsAtUpstream || !isPrivate(x.Conn) {
 		return
 	}
 	if _, reported := x.Service.logged.LoadOrStore(x.Route[0], true); !reported {

@@ -8,9 +8,9 @@ import (
 // Origin returns a transport for the requests that a Worker sends in place of req. They may be concurrent and outlive
 // the client's request, so they record nothing in it. If the service fails and the Worker does not catch the error, the
 // client gets the same status as without the Worker. chosen is as for [Exchange.Redirect].
-func (ps *Pools) Origin(req Request, chosen *url.URL) http.RoundTripper {
+func (ps *Pools) Origin(req Request, scriptURL *url.URL) http.RoundTripper {
 	req.Hooks = nil
 	req.Steps = nil
 	req.Attempts = nil
-	return &caller{pools: ps, request: req, origin: true, scriptURL: chosen}
+	return &caller{pools: ps, request: req, origin: true, scriptURL: scriptURL}
 }

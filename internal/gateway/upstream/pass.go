@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// buffers holds the large buffers of tunnels.
-var buffers = sync.Pool{New: func() any { return new([32 << 10]byte) }} //nolint:gochecknoglobals // a pool
+// tunnelBuffers holds the large buffers of tunnels.
+var tunnelBuffers = sync.Pool{New: func() any { return new([32 << 10]byte) }} //nolint:gochecknoglobals // a pool
 
 // passAny copies from a reader that cannot be polled, such as a TLS connection. It waits with a small buffer, and
 // borrows a large one while there is more to read.
@@ -16,9 +16,9 @@ func passAny(to io.Writer, from io.Reader) error {
 	for more := false; ; {
 		var err error
 		if more {
-			large := buffers.Get().(*[32 << 10]byte)
+			large := tunnelBuffers.Get().(*[32 << 10]byte)
 			more, err = passOnce(to, from, large[:])
-			buffers.Put(large)
+			tunnelBuffers.Put(large)
 		} else {
 			more, err = passOnce(to, from, small)
 		}

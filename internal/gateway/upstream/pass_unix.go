@@ -20,7 +20,7 @@ func pass(to io.Writer, from io.Reader) error {
 	if err != nil {
 		return err
 	}
-	var r ready
+	var r rawReader
 	read := r.read
 	for {
 		if err := raw.Read(read); err != nil {
@@ -29,30 +29,30 @@ func pass(to io.Writer, from io.Reader) error {
 		if r.n > 0 {
 			_, err = to.Write(r.buf[:r.n])
 		}
-		buffers.Put(r.buf)
+		tunnelBuffers.Put(r.buf)
 		if err = errors.Join(r.err, err); err != nil || r.n == 0 {
 			return err
 		}
 	}
 }
 
-// ready is the result of a non-blocking read.
-type ready struct {
+// rawReader is the result of a non-blocking read.
+type rawReader struct {
 	buf *[32 << 10]byte
 	n   int
 	err error
 }
 
 // read is for [syscall.RawConn], which calls it again when there is something to read.
-func (r *ready) read(fd uintptr) bool {
-	r.buf = buffers.Get().(*[32 << 10]byte)
+func (r *rawReader) read(fd uintptr) bool {
+	r.buf = tunnelBuffers.Get().(*[32 << 10]byte)
 	for {
 		r.n, r.err = syscall.Read(int(fd), r.buf[:])
 		switch {
 		case errors.Is(r.err, syscall.EINTR):
 			continue
 		case errors.Is(r.err, syscall.EAGAIN):
-			buffers.Put(r.buf)
+			tunnelBuffers.Put(r.buf)
 			return false
 		}
 		r.n, r.err = max(r.n, 0), os.NewSyscallError("read", r.err)

@@ -20,11 +20,12 @@ type pool struct {
 	instances []string        // of its list, likewise
 	bound     bool            // targets have their health
 
-	listed atomic.Pointer[directory] // nil until a script needs it
+	cachedDirectory atomic.Pointer[directory] // nil until a script needs it
 }
 
-// current returns the pool of the service. Before its first addresses are known, it waits for them, up to totalTimeout.
-func (s *Service) current(ctx context.Context) *pool {
+// currentPool returns the pool of the service. Before its first addresses are known, it waits for them, up to
+// totalTimeout.
+func (s *Service) currentPool(ctx context.Context) *pool {
 	p := s.pool.Load()
 	if len(p.targets) == 0 && s.Resource.TotalTimeout > 0 {
 		var cancel context.CancelFunc
@@ -84,7 +85,7 @@ func (s *Service) newPool(lookups []*lookup, results []*lookupResult, instances 
 			continue
 		}
 		for _, e := range results[0].endpoints {
-			p.targets = append(p.targets, configured.at(e, s.Resource.Discovery == resource.DiscoverySRV))
+			p.targets = append(p.targets, configured.atEndpoint(e, s.Resource.Discovery == resource.DiscoverySRV))
 		}
 		results = results[1:]
 	}
@@ -98,22 +99,22 @@ func (s *Service) newPool(lookups []*lookup, results []*lookupResult, instances 
 	return p
 }
 
-// at returns a configured target at a discovered address. The Host header and the TLS name stay those of the URL,
-// less the labels that name an SRV service and protocol.
-func (t *Target) at(e endpoint, srv bool) *Target {
-	own := *t
-	own.Dial = e.address.String()
-	own.priority = e.priority
-	own.Transport.Named = false
+// atEndpoint returns a configured target at a discovered address. The Host header and the TLS name stay those of the
+// URL, less the labels that name an SRV service and protocol.
+func (t *Target) atEndpoint(e endpoint, srv bool) *Target {
+	target := *t
+	target.Dial = e.address.String()
+	target.priority = e.priority
+	target.Transport.Named = false
 	name, _, _ := net.SplitHostPort(t.Dial) // it was joined from them
 	if srv {
 		for strings.HasPrefix(name, "_") && strings.Contains(name, ".") {
 			_, name, _ = strings.Cut(name, ".")
 		}
-		own.Host = name
+		target.Host = name
 	}
-	if own.Transport.TLS {
-		own.Transport.ServerName = strings.TrimSuffix(name, ".")
+	if target.Transport.TLS {
+		target.Transport.ServerName = strings.TrimSuffix(name, ".")
 	}
-	return &own
+	return &target
 }

@@ -26,8 +26,8 @@ type Options struct {
 	Started <-chan struct{}
 }
 
-// starting returns Started while it is open, and nil afterwards.
-func (o *Options) starting() <-chan struct{} {
+// pendingStartup returns Started while it is open, and nil afterwards.
+func (o *Options) pendingStartup() <-chan struct{} {
 	select {
 	case <-o.Started:
 		return nil
@@ -46,13 +46,13 @@ type Pools struct {
 	tunnels  openTunnels
 	buffered atomic.Int64 // bytes of request bodies that are kept for retries
 
-	mu       sync.Mutex
-	services []*Service // those in use
-	health   map[trackerKey]*tracker
-	retired  []*tracker // of removed upstreams, which may still have requests
-	lookups  map[lookupKey]*lookup
-	starting []*checker // those that wait for their proxies
-	closed   bool
+	mu              sync.Mutex
+	services        []*Service // those in use
+	health          map[trackerKey]*tracker
+	retired         []*tracker // of removed upstreams, which may still have requests
+	lookups         map[lookupKey]*lookup
+	pendingCheckers []*checker // those that wait for their proxies
+	closed          bool
 
 	instances InstanceLists
 	staged    [][2]string // the lists that have changed since UseInstances
@@ -63,7 +63,7 @@ func (ps *Pools) Configure(options Options) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	ps.bind(&options)
-	options.keep(ps.services)
+	options.keepProxies(ps.services)
 	ps.options.Store(&options)
 	ps.startChecks()
 }
@@ -73,26 +73,26 @@ func (ps *Pools) Swap(services []*Service, publish func()) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	options := ps.options.Load()
-	before := ps.services
+	oldServices := ps.services
 	ps.services = services
 	ps.bind(options)
-	options.keep(slices.Concat(before, services))
+	options.keepProxies(slices.Concat(oldServices, services))
 	publish()
-	options.keep(services)
+	options.keepProxies(services)
 	ps.startChecks()
 }
 
-// rediscovered puts the current results of all lookups in use.
-func (ps *Pools) rediscovered() {
+// applyDiscovery puts the current results of all lookups in use.
+func (ps *Pools) applyDiscovery() {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	ps.bind(ps.options.Load())
-	ps.options.Load().keep(ps.services)
+	ps.options.Load().keepProxies(ps.services)
 	ps.startChecks()
 }
 
-// keep creates the proxies of some services, and retires all others.
-func (o *Options) keep(services []*Service) {
+// keepProxies creates the proxies of some services, and retires all others.
+func (o *Options) keepProxies(services []*Service) {
 	if o.Proxies == nil {
 		return
 	}
@@ -110,18 +110,18 @@ func (ps *Pools) bind(options *Options) {
 	if ps.closed {
 		return
 	}
-	health := ps.health
-	lookups := ps.lookups
-	ps.health, ps.lookups = make(map[trackerKey]*tracker, len(health)), map[lookupKey]*lookup{}
+	oldHealth := ps.health
+	oldLookups := ps.lookups
+	ps.health, ps.lookups = make(map[trackerKey]*tracker, len(oldHealth)), map[lookupKey]*lookup{}
 	for _, s := range ps.services {
-		ps.bindService(s, health, lookups, options)
+		ps.bindService(s, oldHealth, oldLookups, options)
 	}
-	for key, l := range lookups {
+	for key, l := range oldLookups {
 		if ps.lookups[key] == nil {
 			l.stop()
 		}
 	}
-	ps.retire(health)
+	ps.retire(oldHealth)
 }
 
 // bindService replaces the pool of a service, unless it is up to date.
@@ -140,9 +140,9 @@ func (ps *Pools) bindService(
 			lookups, results = append(lookups, ps.lookups[key]), append(results, ps.lookups[key].result.Load())
 		}
 	}
-	same := func(a, b *lookupResult) bool { return slices.Equal(a.endpoints, b.endpoints) }
+	sameEndpoints := func(a, b *lookupResult) bool { return slices.Equal(a.endpoints, b.endpoints) }
 	instances := ps.instancesOf(s, options)
-	sameLookups := slices.Equal(lookups, p.lookups) && slices.EqualFunc(results, p.results, same)
+	sameLookups := slices.Equal(lookups, p.lookups) && slices.EqualFunc(results, p.results, sameEndpoints)
 	if !p.bound || !sameLookups || !slices.Equal(instances, p.instances) {
 		if !p.bound && s.auth != nil {
 			s.auth.pools = ps
@@ -177,35 +177,35 @@ func (ps *Pools) bindService(
 // bindChecks prepares the health checks of a target. Their results are kept unless the proxy of the service has
 // changed.
 func (ps *Pools) bindChecks(s *Service, p *pool, t *Target) {
-	h := t.health
+	tr := t.health
 	version := [32]byte{}
 	if s.proxied != nil {
 		version = s.proxied.Key
 	}
-	if h.version != version {
-		h.stopChecks()
-		h.forgetChecks()
-		h.version = version
+	if tr.version != version {
+		tr.stopChecks()
+		tr.forgetChecks()
+		tr.version = version
 	}
 	if active := s.settings.HealthChecks.Active; active != nil {
-		if h.checker == nil {
-			h.checker = &checker{activeCheck: active, pools: ps, tracker: h}
-			ps.starting = append(ps.starting, h.checker)
+		if tr.checker == nil {
+			tr.checker = &checker{activeCheck: active, pools: ps, tracker: tr}
+			ps.pendingCheckers = append(ps.pendingCheckers, tr.checker)
 		}
-		h.checker.upstream.Store(&checkedUpstream{t, p.proxied})
+		tr.checker.upstream.Store(&checkedUpstream{t, p.proxied})
 	}
 }
 
 // startChecks starts the new checkers. The caller holds mu.
 func (ps *Pools) startChecks() {
-	for _, c := range ps.starting {
+	for _, c := range ps.pendingCheckers {
 		if c.tracker.checker == c {
 			var ctx context.Context
 			ctx, c.stop = context.WithCancel(context.Background())
 			go c.run(ctx)
 		}
 	}
-	ps.starting = nil
+	ps.pendingCheckers = nil
 }
 
 // stopChecks ends the active checks. The caller holds Pools.mu.
@@ -223,8 +223,8 @@ func (ps *Pools) Close() {
 	for _, l := range ps.lookups {
 		l.stop()
 	}
-	for _, h := range ps.health {
-		h.stopChecks()
+	for _, tr := range ps.health {
+		tr.stopChecks()
 	}
 	ps.closed = true
 }

@@ -16,7 +16,7 @@ type directory struct {
 
 // directory returns that of the pool, and builds it on first use.
 func (p *pool) directory() *directory {
-	if d := p.listed.Load(); d != nil {
+	if d := p.cachedDirectory.Load(); d != nil {
 		return d
 	}
 	d := &directory{byAddress: make(map[string]*Target, len(p.targets))}
@@ -31,8 +31,8 @@ func (p *pool) directory() *directory {
 			d.byAddress[key] = t
 		}
 	}
-	p.listed.CompareAndSwap(nil, d)
-	return p.listed.Load()
+	p.cachedDirectory.CompareAndSwap(nil, d)
+	return p.cachedDirectory.Load()
 }
 
 // address returns the service's URL, with the host and port of an instance or a discovered address in place of its own.
@@ -55,16 +55,16 @@ func (t *Target) normalized() string {
 // Addresses returns the URLs of the service's current upstreams, whatever their health. The slice is the same until
 // they change, and must not be modified. It waits if discovery has not yet found the first ones.
 func (s *Service) Addresses(ctx context.Context) []string {
-	return s.current(ctx).directory().addresses
+	return s.currentPool(ctx).directory().addresses
 }
 
 // HasAddress reports whether [Request.Preferred] can name an address.
 func (s *Service) HasAddress(address string) bool {
-	return s.find(s.pool.Load().directory(), address) != nil
+	return s.findTarget(s.pool.Load().directory(), address) != nil
 }
 
-// find returns the target with an address, or nil.
-func (s *Service) find(d *directory, address string) *Target {
+// findTarget returns the target with an address, or nil.
+func (s *Service) findTarget(d *directory, address string) *Target {
 	if t := d.byAddress[address]; t != nil {
 		return t
 	}
@@ -88,11 +88,11 @@ func (s *Service) preferred(p *pool, addresses []string) []*Target {
 	if slices.Equal(addresses, d.addresses) {
 		return d.targets
 	}
-	most := min(len(addresses), len(d.targets))
-	targets := make([]*Target, 0, most)
-	seen := make(map[*Target]bool, most)
+	capacity := min(len(addresses), len(d.targets))
+	targets := make([]*Target, 0, capacity)
+	seen := make(map[*Target]bool, capacity)
 	for _, address := range addresses {
-		if t := s.find(d, address); t != nil && !seen[t] {
+		if t := s.findTarget(d, address); t != nil && !seen[t] {
 			targets = append(targets, t)
 			seen[t] = true
 		}
@@ -104,11 +104,11 @@ func (s *Service) preferred(p *pool, addresses []string) []*Target {
 // rehearsal shows which requests a new balancer moves.
 func (s *Service) preferredInReplay(addresses []string) (targets []*Target) {
 	for _, t := range s.preferred(s.pool.Load(), addresses) {
-		plain := *t
-		plain.health = nil
-		plain.baseline = nil
-		plain.auth = nil
-		targets = append(targets, &plain)
+		clone := *t
+		clone.health = nil
+		clone.baseline = nil
+		clone.auth = nil
+		targets = append(targets, &clone)
 	}
 	return targets
 }

@@ -41,30 +41,30 @@ func newProxied(s *Service) (*Proxied, error) {
 	}
 	// An edit that the proxy does not notice keeps it, and the results of its health checks. With stream_close_delay,
 	// every edit is to end the streams.
-	own := *s.Resource
-	own.Project = ""
-	if !bytes.Contains(own.Proxy, []byte(`"stream_close_delay"`)) {
-		own.Tags = nil
-		own.Use = nil
-		own.RetryOn = nil
-		own.HideDGateHeaders = false
-		own.DisableQueryParams = false
-		own.LiteralPaths = false
-		own.PreserveHost = resource.Unset
-		own.IdentityHeaders = nil
-		own.RetryTimeout = 0
-		own.RequestTimeout = 0
-		own.TotalTimeout = 0
+	keyed := *s.Resource
+	keyed.Project = ""
+	if !bytes.Contains(keyed.Proxy, []byte(`"stream_close_delay"`)) {
+		keyed.Tags = nil
+		keyed.Use = nil
+		keyed.RetryOn = nil
+		keyed.HideDGateHeaders = false
+		keyed.DisableQueryParams = false
+		keyed.LiteralPaths = false
+		keyed.PreserveHost = resource.Unset
+		keyed.IdentityHeaders = nil
+		keyed.RetryTimeout = 0
+		keyed.RequestTimeout = 0
+		keyed.TotalTimeout = 0
 	}
-	data, err := resource.Encode(&own)
+	data, err := resource.Encode(&keyed)
 	if err != nil {
 		return nil, fmt.Errorf("service %s: %w", s.Resource.Name, err)
 	}
 	return &Proxied{Key: sha256.Sum256(data), Service: s.Resource, Targets: s.targets}, nil
 }
 
-// beyond returns an error that names what a target needs beyond its address, or nil.
-func (s *Service) beyond(t *Target) error {
+// needsMoreThanAddress returns an error that names what a target needs beyond its address, or nil.
+func (s *Service) needsMoreThanAddress(t *Target) error {
 	var need string
 	switch {
 	case t.Transport.TLS:
@@ -94,19 +94,19 @@ func (x *Exchange) Proxied() *Proxied { return x.pool.proxied }
 
 // Dials returns the host:port of each upstream, backups last. If the service needs more than its addresses, beyond says
 // what.
-func (s *Service) Dials(ctx context.Context) (dials []string, beyond error) {
+func (s *Service) Dials(ctx context.Context) (dials []string, unsupported error) {
 	seen := map[string]bool{}
 	byPriority := func(a, b *Target) int { return a.priority - b.priority }
-	for _, target := range slices.SortedStableFunc(slices.Values(s.current(ctx).targets), byPriority) {
+	for _, target := range slices.SortedStableFunc(slices.Values(s.currentPool(ctx).targets), byPriority) {
 		if !seen[target.Dial] {
 			seen[target.Dial] = true
 			dials = append(dials, target.Dial)
 		}
-		if beyond == nil {
-			beyond = s.beyond(target)
+		if unsupported == nil {
+			unsupported = s.needsMoreThanAddress(target)
 		}
 	}
-	return dials, beyond
+	return dials, unsupported
 }
 
 // TryProxy reports what is wrong with the `proxy` object of a service that is otherwise valid.

@@ -20,22 +20,22 @@ import (
 // ForReplay returns a copy of the service for a rehearsal. It has no health state and no credentials, and its own
 // counters.
 func (s *Service) ForReplay() *Service {
-	own := *s
-	own.live = s
-	own.turn, own.Stats, own.replayed, own.pool = new(atomic.Uint32), new(Stats), true, new(atomic.Pointer[pool])
+	clone := *s
+	clone.live = s
+	clone.turn, clone.Stats, clone.replayed, clone.pool = new(atomic.Uint32), new(Stats), true, new(atomic.Pointer[pool])
 	configured := &pool{proxied: s.proxied}
 	for _, t := range s.targets {
-		plain := *t
-		plain.auth = nil
-		configured.targets = append(configured.targets, &plain)
+		target := *t
+		target.auth = nil
+		configured.targets = append(configured.targets, &target)
 	}
 	if !bytes.Contains(s.Resource.Proxy, []byte(`"selection_policy"`)) { // the order is irrelevant to round robin
 		slices.SortFunc(configured.targets, func(a, b *Target) int {
 			return cmp.Compare(a.destination(), b.destination())
 		})
 	}
-	own.pool.Store(configured)
-	return &own
+	clone.pool.Store(configured)
+	return &clone
 }
 
 // Replay is [Exchange.RoundTrip] for a rehearsal. It gives respond the request for the first upstream, and makes no
@@ -44,14 +44,14 @@ func (x *Exchange) Replay(
 	req *http.Request, respond func(*http.Request) (*http.Response, error),
 ) (*http.Response, error) {
 	x.beginAttempt(x.targets[0], false)
-	res, err := respond(x.request(req.Context(), req, false))
+	res, err := respond(x.buildRequest(req.Context(), req, false))
 	if err != nil {
 		err = x.withAddress(err)
 		x.conclude(verdict{outcome: tail.Upstream, fault: &Fault{URL: x.target.label(), Err: err}})
 		return nil, err
 	}
 	x.conclude(x.judgeStatus(res.StatusCode))
-	return res, x.modify(res)
+	return res, x.runResponseHooks(res)
 }
 
 // Upstreams are the addresses that the exchange can choose from.
@@ -65,23 +65,23 @@ func (x *Exchange) Upstreams() []string {
 
 // destination describes all of a target but its connections, its state, and the spelling of its URL.
 func (t *Target) destination() string {
-	plain := *t
-	plain.Transport = TransportKey{}
-	plain.Index = 0
-	plain.url = ""
-	plain.health = nil
-	plain.baseline = nil
-	plain.auth = nil
-	plain.path = cmp.Or(plain.path, "/")
-	return fmt.Sprintf("%v", plain)
+	clone := *t
+	clone.Transport = TransportKey{}
+	clone.Index = 0
+	clone.url = ""
+	clone.health = nil
+	clone.baseline = nil
+	clone.auth = nil
+	clone.path = cmp.Or(clone.path, "/")
+	return fmt.Sprintf("%v", clone)
 }
 
 // HeaderTimeout returns how long one attempt may wait for the response header, or 0 for no limit.
 func (x *Exchange) HeaderTimeout() time.Duration {
 	attempt := x.timeouts.attempt
 	total := x.timeouts.total
-	if own := x.Service.settings.Transport.ResponseHeaderTimeout; own != nil {
-		attempt = time.Duration(*own)
+	if headerTimeout := x.Service.settings.Transport.ResponseHeaderTimeout; headerTimeout != nil {
+		attempt = time.Duration(*headerTimeout)
 	}
 	return min(cmp.Or(attempt, total), cmp.Or(total, attempt))
 }
@@ -91,21 +91,21 @@ func (x *Exchange) HeaderTimeout() time.Duration {
 // by default.
 func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
 	s := x.Service
-	own := *s.Resource
-	own.Project = ""
+	remaining := *s.Resource
+	remaining.Project = ""
 	// the replay shows their effects
-	own.Name = ""
-	own.Namespace = ""
-	own.Tags = nil
-	own.Use = nil
-	own.PreserveHost = resource.Unset
-	own.HideDGateHeaders, own.DisableQueryParams, own.LiteralPaths = false, false, false  // likewise
-	own.URLs, own.HTTP2Only, own.TLSSkipVerify, own.ConnectTimeout = nil, false, false, 0 // the targets have them
+	remaining.Name = ""
+	remaining.Namespace = ""
+	remaining.Tags = nil
+	remaining.Use = nil
+	remaining.PreserveHost = resource.Unset
+	remaining.HideDGateHeaders, remaining.DisableQueryParams, remaining.LiteralPaths = false, false, false        // likewise
+	remaining.URLs, remaining.HTTP2Only, remaining.TLSSkipVerify, remaining.ConnectTimeout = nil, false, false, 0 // the targets have them
 	if x.targets[0].Transport.Scripted {
-		own.Credential = nil
-		own.ClientCertificate = ""
+		remaining.Credential = nil
+		remaining.ClientCertificate = ""
 	}
-	data, err := resource.Encode(&own)
+	data, err := resource.Encode(&remaining)
 	sending = map[string]string{"service": string(data)}
 	delivery = map[string]string{}
 	err = cmp.Or(

@@ -14,49 +14,49 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
-// request returns the request for the selected target. It modifies the header of req.
-func (x *Exchange) request(ctx context.Context, req *http.Request, ownHost bool) *http.Request {
+// buildRequest returns the request for the selected target. It modifies the header of req.
+func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost bool) *http.Request {
 	svc := x.Service.Resource
 	t := x.target
 	out := req.WithContext(ctx)
 	out.URL = x.url(t, req.URL)
 	x.sentURL = out.URL
 	switch {
-	case ownHost:
+	case keepHost:
 	case x.Host != "":
 		out.Host = x.Host
 	case !x.preservesHost():
 		out.Host = t.Host
 	}
-	h := out.Header
+	header := out.Header
 	if x.ForwardPrefix {
-		delete(h, "X-Forwarded-Prefix")
-		if prefix := x.prefix(); prefix != "" {
-			h["X-Forwarded-Prefix"] = []string{prefix}
+		delete(header, "X-Forwarded-Prefix")
+		if prefix := x.forwardedPrefix(); prefix != "" {
+			header["X-Forwarded-Prefix"] = []string{prefix}
 		}
 	}
-	own := [...][]string{x.Route, x.Service.name, x.Service.namespace, x.pools.options.Load().Tags}
-	for i, name := range ownHeaders {
-		if own[i] == nil || svc.HideDGateHeaders {
-			delete(h, name)
+	routingValues := [...][]string{x.Route, x.Service.name, x.Service.namespace, x.pools.options.Load().Tags}
+	for i, name := range routingHeaders {
+		if routingValues[i] == nil || svc.HideDGateHeaders {
+			delete(header, name)
 		} else {
-			h[name] = own[i]
+			header[name] = routingValues[i]
 		}
 	}
 	if auth := x.Service.auth; auth != nil && auth.credential.Secret != "" && !t.Transport.Scripted {
-		delete(h, auth.credential.HeaderName())
+		delete(header, auth.credential.HeaderName())
 	}
-	if x.Traced && h["Traceparent"] != nil { // Caddy has asked for it to be passed on
-		propagation.TraceContext{}.Inject(ctx, propagation.HeaderCarrier(h))
+	if x.Traced && header["Traceparent"] != nil { // Caddy has asked for it to be passed on
+		propagation.TraceContext{}.Inject(ctx, propagation.HeaderCarrier(header))
 	}
-	upgrade := h["Upgrade"]
+	upgrade := header["Upgrade"]
 	offersH2C := len(upgrade) == 1 && upgrade[0] == "h2c"
 	if offersH2C && (t.Transport.TLS || t.Transport.HTTP2) { // the connection may use HTTP/2, which rejects the offer
-		delete(h, "Upgrade")
-		delete(h, "Connection")
+		delete(header, "Upgrade")
+		delete(header, "Connection")
 	}
 	if x.Readable {
-		httpmsg.AcceptReadable(h)
+		httpmsg.AcceptReadable(header)
 	}
 	return out
 }
@@ -70,12 +70,12 @@ func (x *Exchange) preservesHost() bool {
 	return x.NamespaceHost == resource.On && !x.target.Transport.TLS
 }
 
-// ownHeaders say where a request was routed. Those that a client sent are removed.
-var ownHeaders = [...]string{"X-Dgate-Route", "X-Dgate-Service", "X-Dgate-Namespace", "X-Dgate-Tags"}
+// routingHeaders say where a request was routed. Those that a client sent are removed.
+var routingHeaders = [...]string{"X-Dgate-Route", "X-Dgate-Service", "X-Dgate-Namespace", "X-Dgate-Tags"}
 
 // RemoveOwnHeaders removes the X-DGate-* headers that a client has sent.
 func RemoveOwnHeaders(h http.Header) {
-	for _, name := range ownHeaders {
+	for _, name := range routingHeaders {
 		delete(h, name)
 	}
 }

@@ -16,29 +16,29 @@ import (
 func (x *Exchange) deliver(res *http.Response) error {
 	x.timeouts.upload.unlimit()
 	if x.awaitsResult {
-		v := x.judgeStatus(res.StatusCode)
-		if x.tracker != nil && v.evidence == healthy {
+		result := x.judgeStatus(res.StatusCode)
+		if x.tracker != nil && result.evidence == healthy {
 			x.tracker.responded(x.began)
 		}
-		if v.evidence != healthy || v.listed || res.StatusCode == http.StatusSwitchingProtocols {
-			x.record(v)
-		} else if v.fault != nil {
-			x.Attempts.Fault = v.fault
+		if result.evidence != healthy || result.listed || res.StatusCode == http.StatusSwitchingProtocols {
+			x.record(result)
+		} else if result.fault != nil {
+			x.Attempts.Fault = result.fault
 		}
 		x.endProbe(false)
 	}
 	if res.StatusCode != http.StatusSwitchingProtocols {
 		x.response.watch(res)
 	}
-	return x.modify(res)
+	return x.runResponseHooks(res)
 }
 
-// modify passes the final response to the observer and the hooks.
-func (x *Exchange) modify(res *http.Response) error {
+// runResponseHooks passes the final response to the observer and the hooks.
+func (x *Exchange) runResponseHooks(res *http.Response) error {
 	if x.Attempts.OnResult != nil {
 		x.Attempts.OnResult(res, nil)
 	}
-	x.relocate(res.Header)
+	x.rewriteLocation(res.Header)
 	if x.tunnel != nil {
 		x.tunnel.intercept(res)
 	}
@@ -69,30 +69,30 @@ type responseBody struct {
 	io.ReadCloser
 	res *http.Response // only for its trailers; nil unless it is gRPC
 
-	mu     sync.Mutex
-	end    bodyEnd
-	closed bool
-	left   int64     // bytes, or negative if the length is unknown
-	idle   time.Time // since the last read, or zero
+	mu        sync.Mutex
+	progress  bodyProgress
+	closed    bool
+	remaining int64     // bytes, or negative if the length is unknown
+	idleSince time.Time // since the last read, or zero
 }
 
-// bodyEnd is how far a response body has got.
-type bodyEnd struct {
-	status   int       // 0 if there is no response
-	sized    bool      // it has a length
-	complete bool      // it was read to its end
-	heldUp   bool      // its reader has paused for long
-	err      error     // why it broke off, or nil
-	grpc     *grpcCode // nil unless it is a gRPC call that has failed
+// bodyProgress is how far a response body has got.
+type bodyProgress struct {
+	status       int       // 0 if there is no response
+	hasLength    bool      // it has a length
+	complete     bool      // it was read to its end
+	readerPaused bool      // its reader has paused for long
+	err          error     // why it broke off, or nil
+	grpc         *grpcCode // nil unless it is a gRPC call that has failed
 }
 
 func (b *responseBody) watch(res *http.Response) {
-	b.end = bodyEnd{status: res.StatusCode, sized: res.ContentLength >= 0, complete: res.Body == http.NoBody}
-	b.left = res.ContentLength
+	b.progress = bodyProgress{status: res.StatusCode, hasLength: res.ContentLength >= 0, complete: res.Body == http.NoBody}
+	b.remaining = res.ContentLength
 	if res.ProtoMajor == 2 && res.StatusCode == http.StatusOK && isGRPC(res.Header) {
-		b.res, b.end.grpc = res, grpcFailure(res.Header)
+		b.res, b.progress.grpc = res, grpcFailure(res.Header)
 	}
-	if !b.end.complete {
+	if !b.progress.complete {
 		b.ReadCloser, res.Body = res.Body, b
 	}
 }
@@ -100,28 +100,28 @@ func (b *responseBody) watch(res *http.Response) {
 // Read implements [io.Reader].
 func (b *responseBody) Read(p []byte) (int, error) {
 	b.mu.Lock()
-	b.end.heldUp = b.end.heldUp || (!b.idle.IsZero() && time.Since(b.idle) >= longWait)
+	b.progress.readerPaused = b.progress.readerPaused || (!b.idleSince.IsZero() && time.Since(b.idleSince) >= longWait)
 	b.mu.Unlock()
 	n, err := b.ReadCloser.Read(p)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.left > 0 {
-		b.left -= int64(n)
+	if b.remaining > 0 {
+		b.remaining -= int64(n)
 	}
 	// the client has left before HTTP/2 ended the stream
-	if b.left == 0 && b.res == nil && errors.Is(err, context.Canceled) {
+	if b.remaining == 0 && b.res == nil && errors.Is(err, context.Canceled) {
 		err = io.EOF
 	}
 	switch {
 	case err == nil:
-		b.idle = time.Now()
-	case b.closed || b.end.complete:
+		b.idleSince = time.Now()
+	case b.closed || b.progress.complete:
 	case err != io.EOF: //nolint:errorlint // readers return it unwrapped
-		b.end.err = err
+		b.progress.err = err
 	default:
-		b.end.complete = true
-		if b.res != nil && b.end.grpc == nil {
-			b.end.grpc = grpcFailure(b.res.Trailer)
+		b.progress.complete = true
+		if b.res != nil && b.progress.grpc == nil {
+			b.progress.grpc = grpcFailure(b.res.Trailer)
 		}
 	}
 	return n, err
@@ -141,10 +141,10 @@ func (b *responseBody) Close() error {
 	return b.ReadCloser.Close()
 }
 
-func (b *responseBody) state() bodyEnd {
+func (b *responseBody) state() bodyProgress {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.end
+	return b.progress
 }
 
 // isGRPC reports whether a message has the content type of gRPC, but not that of gRPC-Web.
@@ -159,9 +159,9 @@ func isGRPC(h http.Header) bool {
 
 // grpcCode is a gRPC status other than OK.
 type grpcCode struct {
-	name    string
-	status  int  // its equivalent in HTTP, as google.rpc.Code has it
-	clients bool // any client can cause it, by its deadline or by calling an unknown method
+	name           string
+	status         int  // its equivalent in HTTP, as google.rpc.Code has it
+	clientCanCause bool // any client can cause it, by its deadline or by calling an unknown method
 }
 
 //nolint:gochecknoglobals // a table

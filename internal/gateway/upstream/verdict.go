@@ -216,7 +216,7 @@ func (x *Exchange) judgeStatus(status int) verdict {
 }
 
 // judgeBody returns the verdict on an attempt whose response header was acceptable, when its request has ended.
-func (x *Exchange) judgeBody(ctx context.Context, end bodyEnd) verdict {
+func (x *Exchange) judgeBody(ctx context.Context, end bodyProgress) verdict {
 	v := x.judgeStatus(end.status)
 	upload := x.timeouts.upload.result(ctx)
 	switch {
@@ -225,7 +225,7 @@ func (x *Exchange) judgeBody(ctx context.Context, end bodyEnd) verdict {
 	case end.complete:
 	case upload.err != nil:
 		v, _ = judgeUpload(ctx, upload)
-	case ctx.Err() != nil && end.sized && v.outcome == tail.Success: // leaving is the normal end of a stream
+	case ctx.Err() != nil && end.hasLength && v.outcome == tail.Success: // leaving is the normal end of a stream
 		v.outcome = tail.Client
 		v.status = httpmsg.StatusClientClosed
 		v.replaces = true
@@ -235,7 +235,7 @@ func (x *Exchange) judgeBody(ctx context.Context, end bodyEnd) verdict {
 			URL: x.target.label(),
 			Err: x.withAddress(fmt.Errorf("the response with status %d broke off: %w", end.status, end.err)),
 		}
-		if !end.heldUp && !upload.slow { // upstreams close connections to slow clients
+		if !end.readerPaused && !upload.slow { // upstreams close connections to slow clients
 			v.evidence = x.suspicion(time.Since(x.began) >= longWait)
 		}
 	}
@@ -248,7 +248,7 @@ func (x *Exchange) judgeGRPC(code *grpcCode) verdict {
 	if code.status >= http.StatusInternalServerError {
 		v.outcome, v.fault = tail.Upstream, &Fault{URL: x.target.label(), Err: errors.New("gRPC status " + code.name)}
 	}
-	v.listed = !code.clients && x.passiveCheck().listsStatus(code.status)
+	v.listed = !code.clientCanCause && x.passiveCheck().listsStatus(code.status)
 	return v
 }
 
