@@ -15,7 +15,7 @@ import (
 // run that the endpoint would execute as a real change.
 func (c *call) checkAccess(e endpoint) error {
 	err := c.rights.require(e.need)
-	if e.keys && c.rights.Role == resource.RoleKeys {
+	if e.admitsKeysRole && c.rights.Role == resource.RoleKeys {
 		err = nil
 	}
 
@@ -33,7 +33,7 @@ func (c *call) checkAccess(e endpoint) error {
 		return err
 	}
 
-	c.review = true
+	c.readerDryRun = true
 	return c.rights.require(e.dryRun)
 }
 
@@ -44,7 +44,7 @@ func (c *call) readOnly(e endpoint) bool {
 
 // plan reports the effects of changes without applying them.
 func (c *call) plan(changes []change.Change) (change.Plan, error) {
-	if c.review {
+	if c.readerDryRun {
 		return c.app.Writer().Preview(c.r.Context(), changes...)
 	}
 	return c.app.Writer().Plan(c.r.Context(), changes...)
@@ -58,7 +58,7 @@ func (c *call) plan(changes []change.Change) (change.Plan, error) {
 // In a dry run, a read token counts as a write token for the same namespaces.
 func (c *call) authorizeChange(requested *change.Change) error {
 	effective := c.rights
-	if c.review && permissionFor(requested.Target().Kind, true) != permAdmin {
+	if c.readerDryRun && permissionFor(requested.Target().Kind, true) != permAdmin {
 		effective.Role = resource.RoleWrite
 	}
 	requested.Confined = !effective.coversAllNamespaces()
@@ -85,7 +85,7 @@ func (c *call) pinIfUnchanged(requested *change.Change) bool {
 	// Redact a domain's private key, so that the comparison below ignores it. Validate checks that the key matches the
 	// certificate, so comparing the certificates is enough. In a dry run by a read-only token (c.review), skip that
 	// validation, because the caller must not learn whether the key is valid.
-	if d, ok := obj.(*resource.Domain); ok && d.PrivateKey != "" && (c.review || d.Validate() == nil) {
+	if d, ok := obj.(*resource.Domain); ok && d.PrivateKey != "" && (c.readerDryRun || d.Validate() == nil) {
 		d.PrivateKey = resource.Redacted
 	}
 	if c.db == nil || obj.Validate() != nil {
@@ -111,7 +111,7 @@ func (c *call) pinIfUnchanged(requested *change.Change) bool {
 
 	// In a dry run by a read token, leave requested.Object unredacted. Writer.Preview redacts the private key itself,
 	// and tells the caller that the key was not compared.
-	if !c.review {
+	if !c.readerDryRun {
 		requested.Object = obj
 	}
 	requested.Object = resource.InProject(requested.Object, before.Metadata().Project)

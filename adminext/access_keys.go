@@ -16,7 +16,7 @@ func managedByKeys(kind string) bool { return kind == "consumer" || kind == "key
 func (m methods) forKeys() methods {
 	all := methods{}
 	for method, e := range m {
-		e.keys = true
+		e.admitsKeysRole = true
 		all[method] = e
 	}
 	return all

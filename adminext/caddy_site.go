@@ -220,7 +220,7 @@ func (s *Site) isStaticToken(token string) bool {
 // isPublicRequest reports whether a request needs no token.
 func isPublicRequest(r *http.Request) bool {
 	e, err := (&call{r: r}).route()
-	return (err == nil && e.need == permPublic) || forConsole(r)
+	return (err == nil && e.need == permPublic) || isConsolePageRequest(r)
 }
 
 var (

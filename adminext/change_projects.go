@@ -25,7 +25,7 @@ func listProjects(c *call) (*reply, error) {
 	members := map[string]int{}
 	namespaces := map[string]map[string]bool{}
 	filter := c.r.URL.Query().Get("namespace")
-	if filter == everywhere {
+	if filter == allNamespaces {
 		filter = ""
 	}
 	if filter != "" {
@@ -70,7 +70,7 @@ func compare(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	plan, err := c.app.Writer().Compare(c.r.Context(), c.review, changes...)
+	plan, err := c.app.Writer().Compare(c.r.Context(), c.readerDryRun, changes...)
 	return okReply(c.planBody(changes, plan), err)
 }
 

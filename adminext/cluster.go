@@ -79,7 +79,7 @@ func (c *call) fullStatus() (Status, error) {
 		return Status{}, err
 	}
 
-	status.FaultTolerance = tolerance(status.Members)
+	status.FaultTolerance = faultTolerance(status.Members)
 	status.Next = nextSteps(status)
 	return status, nil
 }
@@ -213,7 +213,7 @@ func (c *call) operationReply(err error, warnings ...lint.Finding) (*reply, erro
 		return nil, err
 	}
 	status.Members, _ = c.members() // ignore the error, because the operation itself has succeeded
-	status.FaultTolerance = tolerance(status.Members)
+	status.FaultTolerance = faultTolerance(status.Members)
 	status.Next = nextSteps(status)
 
 	return c.warnedReply(http.StatusOK, status, warnings), nil

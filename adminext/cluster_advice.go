@@ -12,14 +12,14 @@ import (
 // lagWarning is how many log entries a member may lag before the status reports it.
 const lagWarning = 1000
 
-// shownServices is the maximum number of service problems that nextSteps lists. The same limit applies separately to
-// modules that fail to load.
-const shownServices = 10
+// maxListedProblems is the maximum number of service problems that nextSteps lists. The same limit applies separately
+// to modules that fail to load.
+const maxListedProblems = 10
 
 // nextSteps returns suggested actions for the operator, most important first.
 func nextSteps(s Status) []string {
-	todo := []string{}
-	add := func(format string, args ...any) { todo = append(todo, fmt.Sprintf(format, args...)) }
+	steps := []string{}
+	add := func(format string, args ...any) { steps = append(steps, fmt.Sprintf(format, args...)) }
 	switch {
 	case s.Superseded && s.Diverged != "":
 		add("this node has diverged from the leader: %s; then restart Caddy here", s.Diverged)
@@ -36,8 +36,8 @@ func nextSteps(s Status) []string {
 		)
 	case s.Joining != "":
 		add("%s", s.Joining)
-	case moved(s) != "":
-		todo = append(todo, splitBrainSteps(s)...)
+	case otherClusterIDs(s) != "":
+		steps = append(steps, splitBrainSteps(s)...)
 	}
 	if s.Halted != "" {
 		add("this node has stopped applying changes: %s", s.Halted)
@@ -57,74 +57,74 @@ func nextSteps(s Status) []string {
 	if s.Table.Policies != "" {
 		add("this node responds with 503 on routes whose policy failed to load: %s", s.Table.Policies)
 	}
-	modules := 0
+	failedModules := 0
 	for _, fault := range s.SelfCheck { // other kinds of fault were reported above, from their own status fields
 		switch {
 		case fault.Check == adminapi.CheckLeader && s.Leader != "":
 			add("%s", fault.Error)
 		case fault.Check == adminapi.CheckModules:
-			modules++
-			if modules <= shownServices {
+			failedModules++
+			if failedModules <= maxListedProblems {
 				add("this node cannot load %s", fault.Error)
 			}
 		}
 	}
-	if more := modules - shownServices; more > 0 {
+	if more := failedModules - maxListedProblems; more > 0 {
 		add("%d more modules fail to load: see the field selfCheck", more)
 	}
 	if warning := s.Backup.warning(); warning != "" {
 		add("%s", warning)
 	}
 	outsideCluster := s.Superseded || s.Removed || s.Joining != ""
-	if len(todo) > 0 && outsideCluster {
-		return todo // this node's view of the other members is stale
+	if len(steps) > 0 && outsideCluster {
+		return steps // this node's view of the other members is stale
 	}
-	todo = append(append(todo, memberSteps(s)...), s.Services[:min(len(s.Services), shownServices)]...)
-	if more := len(s.Services) - shownServices; more > 0 {
+	steps = append(append(steps, memberSteps(s)...), s.Services[:min(len(s.Services), maxListedProblems)]...)
+	if more := len(s.Services) - maxListedProblems; more > 0 {
 		add("services have %d more problems: see the field services", more)
 	}
-	return todo
+	return steps
 }
 
 // memberSteps returns the suggested actions that concern members.
 func memberSteps(s Status) []string {
-	todo := []string{}
-	add := func(format string, args ...any) { todo = append(todo, fmt.Sprintf(format, args...)) }
+	steps := []string{}
+	add := func(format string, args ...any) { steps = append(steps, fmt.Sprintf(format, args...)) }
 	voters := 0
-	reachable := 0
-	waiting := 0
+	reachableVoters := 0
+	nonvoters := 0
 	versions := map[string]bool{}
 	for _, m := range s.Members {
 		if m.Role == "voter" {
 			voters++
 			if m.Reachable {
-				reachable++
+				reachableVoters++
 			}
 		}
 		if m.Role == "nonvoter" { // includes spare nodes, which are promoted when the cluster needs another voter
-			waiting++
+			nonvoters++
 		}
 		if m.Version != "" {
 			versions[m.Version] = true
 		}
 	}
-	todo = append(todo, incompatibleSteps(s)...)
+	steps = append(steps, incompatibleSteps(s)...)
 	peerHasLeader := slices.ContainsFunc(s.Members, func(m Member) bool {
 		return strings.HasPrefix(m.Problem, "it follows the leader ")
 	})
 	leaderless := s.Leader == "" && voters > 0 && !peerHasLeader
-	if leaderless && moved(s) == "" && !anyApart(s) {
-		if quorum := voters/2 + 1; reachable < quorum {
+	if leaderless && otherClusterIDs(s) == "" && !anyApart(s) {
+		if quorum := voters/2 + 1; reachableVoters < quorum {
 			add(
 				"no quorum: %d of %d voters are reachable, and %d are required for writes: start the others or fix the network. If they are permanently lost, make sure that they cannot start, then run: dgate-cli cluster recover --yes",
-				reachable,
+				reachableVoters,
 				voters,
 				quorum,
 			)
 		} else {
 			add(
 				"there is no leader, though %d of %d voters are reachable: one should be elected within seconds; if not, check that the voters can reach each other",
-				reachable,
+				reachableVoters,
 				voters,
 			)
 		}
@@ -152,22 +152,22 @@ func memberSteps(s Status) []string {
 			add("%s: storage failure: %s", name, strings.TrimPrefix(m.Storage, "the storage of this node fails: "))
 		}
 	}
-	todo = append(todo, sameNames(s)...)
+	steps = append(steps, duplicateNameSteps(s)...)
 	if len(versions) > 1 {
 		add("the nodes run different versions: upgrade the rest, one at a time")
 	}
 	switch {
-	case !s.Clustered || s.Leader == "" || waiting > 0:
+	case !s.Clustered || s.Leader == "" || nonvoters > 0:
 	case voters == 1:
-		add("no failure tolerance: add two more voters (use the same cluster block with join %s)", addressOf(s))
+		add("no failure tolerance: add two more voters (use the same cluster block with join %s)", joinAddress(s))
 	case voters == 2:
-		add("no failure tolerance: add one more voter (use the same cluster block with join %s)", addressOf(s))
+		add("no failure tolerance: add one more voter (use the same cluster block with join %s)", joinAddress(s))
 	}
-	return todo
+	return steps
 }
 
-// addressOf returns this node's cluster address, which a new node can use to join, or a placeholder if it has none.
-func addressOf(s Status) string {
+// joinAddress returns this node's cluster address, which a new node can use to join, or a placeholder if it has none.
+func joinAddress(s Status) string {
 	for _, m := range s.Members {
 		if m.Self && m.Address != "" {
 			return m.Address

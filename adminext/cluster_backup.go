@@ -46,30 +46,30 @@ const maxBackup = 64 << 30
 // clusterBackup streams a backup. A failure midway aborts the connection; a truncated backup never passes verification.
 func clusterBackup(c *call) (*reply, error) {
 	c.audit("writing a backup")
-	to := &lazyHeaderWriter{c: c}
-	err := c.app.Operations().Backup(c.r.Context(), to)
+	out := &lazyHeaderWriter{c: c}
+	err := c.app.Operations().Backup(c.r.Context(), out)
 	switch {
-	case err != nil && to.began:
+	case err != nil && out.headerSent:
 		c.log.Error("backup interrupted", zap.Error(err))
 		panic(http.ErrAbortHandler) // the status has been sent; aborting signals the failure
 	case err != nil:
 		return nil, withConflictStatus(err)
 	}
-	to.begin()
+	out.writeHeader()
 	return &reply{sent: true}, nil
 }
 
 // lazyHeaderWriter delays the response header until the first write.
 type lazyHeaderWriter struct {
-	c     *call
-	began bool
+	c          *call
+	headerSent bool
 }
 
-func (w *lazyHeaderWriter) begin() {
-	if w.began {
+func (w *lazyHeaderWriter) writeHeader() {
+	if w.headerSent {
 		return
 	}
-	w.began = true
+	w.headerSent = true
 	header := w.c.w.Header()
 	header.Set("Content-Type", "application/octet-stream")
 	header.Set("Content-Disposition", fmt.Sprintf(
@@ -77,13 +77,13 @@ func (w *lazyHeaderWriter) begin() {
 	))
 	header.Set("Cache-Control", "no-store")
 	header.Set("X-Content-Type-Options", "nosniff")
-	header.Set("X-DGate-Index", strconv.FormatUint(w.c.shownIndex(), 10))
+	header.Set("X-DGate-Index", strconv.FormatUint(w.c.responseIndex(), 10))
 	w.c.w.WriteHeader(http.StatusOK)
 }
 
 // Write implements [io.Writer].
 func (w *lazyHeaderWriter) Write(data []byte) (int, error) {
-	w.begin()
+	w.writeHeader()
 	return w.c.w.Write(data)
 }
 
@@ -99,18 +99,18 @@ func (c *call) restore(keepInstances bool) (*reply, error) {
 	err := c.readBackup(func(body io.Reader) error {
 		// Compare the backup with the current state while it streams to the store. The store reads the whole backup
 		// before it changes anything, so the comparison sees the old state.
-		compared, w := io.Pipe()
-		forwarded := make(chan struct{})
+		forwardedBody, w := io.Pipe()
+		done := make(chan struct{})
 		go func() {
-			defer close(forwarded)
+			defer close(done)
 			tee := &stickyErrorReader{r: io.TeeReader(body, w)}
 			warnings, _ = c.restoreWarnings(tee, keepInstances) // Restore also detects a damaged backup
 			_, err := io.Copy(io.Discard, tee)
 			w.CloseWithError(err)
 		}()
-		err := c.app.Operations().Restore(state.WithKeepInstances(c.r.Context(), keepInstances), compared)
-		_ = compared.Close()
-		<-forwarded
+		err := c.app.Operations().Restore(state.WithKeepInstances(c.r.Context(), keepInstances), forwardedBody)
+		_ = forwardedBody.Close()
+		<-done
 		return err
 	})
 	if err != nil {
@@ -127,24 +127,24 @@ func (c *call) restore(keepInstances bool) (*reply, error) {
 // restoreWarnings warns about secrets in a backup that this node cannot decrypt, and about revoked credentials that a
 // restore would make valid again.
 func (c *call) restoreWarnings(backup io.Reader, keepInstances bool) (lint.Findings, error) {
-	keys, ok := c.app.Operations().(interface {
+	checker, ok := c.app.Operations().(interface {
 		Unreadable(io.Reader) (lint.Findings, error)
 	})
 	if !ok {
 		return history.Revived(c.db, backup, keepInstances)
 	}
 	var unreadable lint.Findings
-	var failed error
+	var unreadableErr error
 	var wg sync.WaitGroup
 	copied, w := io.Pipe()
 	wg.Go(func() {
-		unreadable, failed = keys.Unreadable(copied)
+		unreadable, unreadableErr = checker.Unreadable(copied)
 		_, _ = io.Copy(io.Discard, copied) // drain the pipe, so that an early error does not block the writer
 	})
 	revived, err := history.Revived(c.db, io.TeeReader(backup, w), keepInstances)
 	_ = w.Close()
 	wg.Wait()
-	return append(unreadable, revived...), cmp.Or(err, failed)
+	return append(unreadable, revived...), cmp.Or(err, unreadableErr)
 }
 
 // stickyErrorReader remembers the first error from r, and returns it from all later reads.
@@ -154,11 +154,11 @@ type stickyErrorReader struct {
 }
 
 // Read implements [io.Reader].
-func (k *stickyErrorReader) Read(p []byte) (n int, err error) {
-	if k.err == nil {
-		n, k.err = k.r.Read(p)
+func (s *stickyErrorReader) Read(p []byte) (n int, err error) {
+	if s.err == nil {
+		n, s.err = s.r.Read(p)
 	}
-	return n, k.err
+	return n, s.err
 }
 
 // previewRestore responds with the warnings that a restore would produce, and changes nothing. It has its own path
@@ -178,10 +178,10 @@ func previewRestore(c *call) (*reply, error) {
 // readBackup calls the given function with the request body. It enforces the size limit and the read deadlines for
 // backups.
 func (c *call) readBackup(read func(io.Reader) error) error {
-	deadline := http.NewResponseController(c.w)
+	controller := http.NewResponseController(c.w)
 	body := http.MaxBytesReader(c.w, c.r.Body, maxBackup)
-	err := read(&deadlineReader{from: body, deadline: deadline.SetReadDeadline, start: time.Now()})
+	err := read(&deadlineReader{body: body, setDeadline: controller.SetReadDeadline, start: time.Now()})
 	// an expired deadline could cancel the request; see readUpTo
-	_ = deadline.SetReadDeadline(time.Now().Add(time.Hour))
+	_ = controller.SetReadDeadline(time.Now().Add(time.Hour))
 	return err
 }

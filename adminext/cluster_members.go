@@ -14,9 +14,9 @@ import (
 // Member is a node of the cluster.
 type Member = adminapi.Member
 
-// tolerance returns how many more voters can fail without losing quorum. Voters that are unreachable, are shutting down
-// or have failing storage count as already failed.
-func tolerance(members []Member) int {
+// faultTolerance returns how many more voters can fail without losing quorum. Voters that are unreachable, are shutting
+// down or have failing storage count as already failed.
+func faultTolerance(members []Member) int {
 	voters := 0
 	healthy := 0
 	for _, m := range members {
@@ -86,25 +86,25 @@ func (c *call) memberID(name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	var found, all []string
+	var matchingIDs, descriptions []string
 	for _, m := range members {
 		if m.ID == name {
 			return m.ID, nil
 		}
 		if m.Name == name || m.Address == name {
-			found = append(found, m.ID)
+			matchingIDs = append(matchingIDs, m.ID)
 		}
-		all = append(all, fmt.Sprintf("%s (%s)", m.ID, m.Name))
+		descriptions = append(descriptions, fmt.Sprintf("%s (%s)", m.ID, m.Name))
 	}
-	switch len(found) {
+	switch len(matchingIDs) {
 	case 1:
-		return found[0], nil
+		return matchingIDs[0], nil
 	case 0:
 		return "", resource.Errorf(
-			resource.NotFound, "no member has the id, name or address %q; members: %s", name, strings.Join(all, ", "),
+			resource.NotFound, "no member has the id, name or address %q; members: %s", name, strings.Join(descriptions, ", "),
 		)
 	}
 	return "", resource.Errorf(
-		resource.BadRequest, "%q is the name of several members: specify one of %s", name, strings.Join(found, ", "),
+		resource.BadRequest, "%q is the name of several members: specify one of %s", name, strings.Join(matchingIDs, ", "),
 	)
 }

@@ -24,7 +24,7 @@ func TestTolerance(t *testing.T) {
 		"three, and one is exiting":  {[]Member{up, up, {Role: "voter", Reachable: true, Exiting: true}}, 0},
 		"nobody is in a cluster yet": {nil, 0},
 	} {
-		if got := tolerance(tt.members); got != tt.want {
+		if got := faultTolerance(tt.members); got != tt.want {
 			t.Errorf("%s: %d, want %d", name, got, tt.want)
 		}
 	}

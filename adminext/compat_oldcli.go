@@ -24,11 +24,11 @@ func (c *call) checkOldPrune(changes []change.Change) error {
 	if !c.fromOldCLI() || c.origin().Source != "file" {
 		return nil
 	}
-	for _, one := range changes {
-		if one.Object != nil || c.rights.checkRead(one.Key) != nil {
+	for _, ch := range changes {
+		if ch.Object != nil || c.rights.checkRead(ch.Key) != nil {
 			continue
 		}
-		record, _, err := c.db.Get(one.Key)
+		record, _, err := c.db.Get(ch.Key)
 		if err != nil {
 			return err
 		}
@@ -36,7 +36,7 @@ func (c *call) checkOldPrune(changes []change.Change) error {
 			return resource.Errorf(
 				resource.Conflict,
 				"--prune would delete %s, which belongs to the project %s; use dgate-cli 0.5.0 or later, which spares it",
-				one.Key,
+				ch.Key,
 				project,
 			)
 		}

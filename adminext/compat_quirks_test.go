@@ -19,7 +19,7 @@ import (
 func TestDeleteByPath(t *testing.T) {
 	before := quirks["service"]
 	t.Cleanup(func() { quirks["service"] = before })
-	quirks["service"] = quirk{byPath: true}
+	quirks["service"] = quirk{deletesByPath: true}
 
 	store := changetest.New(t)
 	writer := &change.Writer{Store: store}

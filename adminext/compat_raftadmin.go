@@ -22,8 +22,8 @@ var raftAdmin = map[string]func(*call, raftRequest) (*reply, error){
 	"AddNonvoter":                addServer,
 	"DemoteVoter":                demoteVoter,
 	"RemoveServer":               removeServer,
-	"LeadershipTransfer":         transferLead,
-	"LeadershipTransferToServer": transferLead,
+	"LeadershipTransfer":         transferLeadership,
+	"LeadershipTransferToServer": transferLeadership,
 	"VerifyLeader":               raftBarrier,
 	"Barrier":                    raftBarrier,
 	"Snapshot":                   raftSnapshot,
@@ -95,8 +95,8 @@ func runRaftAdmin(c *call) (*reply, error) {
 	return run(c, request)
 }
 
-// raftDone returns the response to a command with side effects.
-func (c *call) raftDone(err error) (*reply, error) {
+// raftChangeReply returns the response to a command with side effects.
+func (c *call) raftChangeReply(err error) (*reply, error) {
 	if err != nil {
 		return nil, withConflictStatus(err)
 	}
@@ -118,7 +118,7 @@ func addServer(c *call, request raftRequest) (*reply, error) {
 	}
 	for _, m := range members {
 		if m.ID == request.ID && (request.Address == "" || m.Address == request.Address) {
-			return c.raftDone(nil)
+			return c.raftChangeReply(nil)
 		}
 	}
 	return nil, resource.Errorf(
@@ -138,21 +138,21 @@ func removeServer(c *call, request raftRequest) (*reply, error) {
 	if _, err := c.removeMember(cmp.Or(request.ID, request.Address), false); err != nil {
 		return nil, err
 	}
-	return c.raftDone(nil)
+	return c.raftChangeReply(nil)
 }
 
-func transferLead(c *call, request raftRequest) (*reply, error) {
-	return c.raftDone(c.transfer(cmp.Or(request.ID, request.Address)))
+func transferLeadership(c *call, request raftRequest) (*reply, error) {
+	return c.raftChangeReply(c.transfer(cmp.Or(request.ID, request.Address)))
 }
 
 func raftBarrier(c *call, _ raftRequest) (*reply, error) {
 	ctx, cancel := context.WithTimeout(c.r.Context(), maxWait)
 	defer cancel()
-	return c.raftDone(c.app.Barrier(ctx))
+	return c.raftChangeReply(c.app.Barrier(ctx))
 }
 
 func raftSnapshot(c *call, _ raftRequest) (*reply, error) {
-	return c.raftDone(c.app.Snapshot(c.r.Context()))
+	return c.raftChangeReply(c.app.Snapshot(c.r.Context()))
 }
 
 func raftShutdown(*call, raftRequest) (*reply, error) {
@@ -270,9 +270,9 @@ func raftReady(c *call, _ raftRequest) (*reply, error) {
 	}{status.Leader, status.LeaderAddress, code == http.StatusOK, title(status.Role), ready}), nil
 }
 
-// memberPath reports whether a path is cluster/members/<id>.
-func memberPath(segments []string) bool {
+// isMemberPath reports whether a path is cluster/members/<id>.
+func isMemberPath(segments []string) bool {
 	return len(segments) == 3 && has(segments[:2], "cluster", "members")
 }
 
-func raftAdminPath(segments []string) bool { return len(segments) == 2 && segments[0] == "raftadmin" }
+func isRaftAdminPath(segments []string) bool { return len(segments) == 2 && segments[0] == "raftadmin" }

@@ -15,34 +15,34 @@ var v1Collection = methods{
 	http.MethodDelete: {run: deleteBodyV1, need: permWrite},
 }
 
-// v1One returns the original DGate's endpoints at /api/v1/<kind>/<name>. The rest of the key is in the query.
-func v1One(kind *resource.Kind) methods {
+// v1ItemMethods returns the original DGate's endpoints at /api/v1/<kind>/<name>. The rest of the key is in the query.
+func v1ItemMethods(kind *resource.Kind) methods {
 	m := methods{http.MethodGet: {run: getV1, need: permRead}}
-	if quirkOf(kind.Name).byPath {
+	if quirkOf(kind.Name).deletesByPath {
 		m[http.MethodDelete] = endpoint{run: deleteOneV1, need: permWrite}
 	}
 	return m
 }
 
-// everywhere is the value of the "namespace" query parameter that selects all namespaces.
-const everywhere = "*"
+// allNamespaces is the value of the "namespace" query parameter that selects all namespaces.
+const allNamespaces = "*"
 
 func listV1(c *call) (*reply, error) {
-	namespace, err := c.scope()
+	namespace, err := c.listNamespace()
 	if err != nil {
 		return nil, err
 	}
 	return c.listReply(http.StatusOK, namespace, nil)
 }
 
-// scope returns the namespace of a listing, or "" for all.
-func (c *call) scope() (string, error) {
+// listNamespace returns the namespace of a listing, or "" for all.
+func (c *call) listNamespace() (string, error) {
 	if c.kind.Scope == resource.Global {
 		return "", nil
 	}
 	given := c.r.URL.Query().Get("namespace")
 	defaultsToAll := given == "" && c.app.DefaultNamespace() == "" && quirkOf(c.kind.Name).listsAll
-	if given == everywhere || defaultsToAll {
+	if given == allNamespaces || defaultsToAll {
 		return "", nil
 	}
 	return c.namespace(given)
@@ -53,8 +53,8 @@ func (c *call) listReply(status int, namespace string, warnings lint.Findings) (
 	if err != nil {
 		return nil, err
 	}
-	found, messages := c.shown(warnings)
-	return jsonReply(status, listBody[json.RawMessage]{len(data), data, found, status, messages}), nil
+	findings, messages := c.shown(warnings)
+	return jsonReply(status, listBody[json.RawMessage]{len(data), data, findings, status, messages}), nil
 }
 
 // putV1 stores the object in the body, and responds with all resources of its kind and namespace.
@@ -69,13 +69,13 @@ func putV1(c *call) (*reply, error) {
 	}
 	result, err := c.putDecoded(obj, body)
 	if err != nil {
-		return nil, asV1(err, http.StatusBadRequest)
+		return nil, withV1Status(err, http.StatusBadRequest)
 	}
 	return c.listReply(http.StatusCreated, obj.Key().Namespace, append(warnings, result.Warnings...))
 }
 
-// complete sets the namespace of obj to the default namespace, if obj needs a namespace and has none.
-func (c *call) complete(obj resource.Object) error {
+// applyDefaultNamespace sets the namespace of obj to the default namespace, if obj needs a namespace and has none.
+func (c *call) applyDefaultNamespace(obj resource.Object) error {
 	if c.kind.Scope == resource.Global {
 		return nil
 	}
@@ -106,9 +106,9 @@ func deleteOneV1(c *call) (*reply, error) {
 func (c *call) deleteV1(key resource.Key) (*reply, error) {
 	quirk := quirkOf(c.kind.Name)
 	if err := c.remove(key); err != nil {
-		return nil, asV1(err, quirk.absent)
+		return nil, withV1Status(err, quirk.absentStatus)
 	}
-	return emptyReply(quirk.deleted), nil
+	return emptyReply(quirk.deletedStatus), nil
 }
 
 func getV1(c *call) (*reply, error) {
@@ -136,10 +136,10 @@ func (c *call) keyV1() (resource.Key, error) {
 	return key, err
 }
 
-// asV1 overrides the HTTP status of a not-found error from a write, to match the original DGate.
-func asV1(err error, absent int) error {
+// withV1Status overrides the HTTP status of a not-found error from a write, to match the original DGate.
+func withV1Status(err error, absentStatus int) error {
 	if resource.CodeOf(err) == resource.NotFound {
-		return &statusError{absent, err}
+		return &statusError{absentStatus, err}
 	}
 	return err
 }

@@ -7,11 +7,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/console"
 )
 
-// front handles GET /dgate/. It serves the web console to browsers, and a plain-text banner to other clients.
-func front(c *call) (*reply, error) {
+// serveRoot handles GET /dgate/. It serves the web console to browsers, and a plain-text banner to other clients.
+func serveRoot(c *call) (*reply, error) {
 	if !console.Wanted(c.r) {
 		c.w.Header().Add("Vary", "Accept")
-		if err := c.open(); err != nil {
+		if err := c.openStore(); err != nil {
 			return nil, err
 		}
 		return banner(c)
@@ -26,14 +26,14 @@ func front(c *call) (*reply, error) {
 
 // consoleFile returns the endpoint that serves one of the console's files.
 func consoleFile(name string) methods {
-	return methods{http.MethodGet: {alive: true, need: permPublic, run: func(c *call) (*reply, error) {
+	return methods{http.MethodGet: {storeless: true, need: permPublic, run: func(c *call) (*reply, error) {
 		return &reply{sent: true}, console.Serve(c.w, c.r, name)
 	}}}
 }
 
-// forConsole reports whether r requests the web console's HTML page. The page can be served without authentication,
-// because it contains no stored data and prompts for a token itself.
-func forConsole(r *http.Request) bool {
+// isConsolePageRequest reports whether r requests the web console's HTML page. The page can be served without
+// authentication, because it contains no stored data and prompts for a token itself.
+func isConsolePageRequest(r *http.Request) bool {
 	return (r.Method == http.MethodGet || r.Method == http.MethodHead) && r.URL.EscapedPath() == "/"+prefix+"/" &&
 		console.Wanted(r)
 }

@@ -9,12 +9,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// maxExplained limits the body of an explain request, in bytes.
-const maxExplained = 1 << 20
+// maxExplainBody limits the body of an explain request, in bytes.
+const maxExplainBody = 1 << 20
 
-// explained describes how a request would be routed. It changes nothing, and is a POST only because it takes a body.
-func explained(c *call) (*reply, error) {
-	data, err := readUpTo(maxExplained, "", c.w, c.r)
+// explainRequest describes how a request would be routed. It changes nothing, and is a POST only because it takes a
+// body.
+func explainRequest(c *call) (*reply, error) {
+	data, err := readUpTo(maxExplainBody, "", c.w, c.r)
 	if err != nil {
 		return nil, err
 	}

@@ -25,15 +25,15 @@ const maxWait = 5 * time.Second
 
 // Handler is the admin API.
 type Handler struct {
-	lookup func() (App, error)
-	log    *zap.Logger
-	cross  *http.CrossOriginProtection
+	lookup      func() (App, error)
+	log         *zap.Logger
+	crossOrigin *http.CrossOriginProtection
 }
 
 // New returns the admin API handler. The handler calls lookup on each request to get the current app. It uses the app's
 // logger, or log if no app is available.
 func New(lookup func() (App, error), log *zap.Logger) *Handler {
-	return &Handler{lookup: lookup, log: log, cross: http.NewCrossOriginProtection()}
+	return &Handler{lookup: lookup, log: log, crossOrigin: http.NewCrossOriginProtection()}
 }
 
 // call holds the state of one request.
@@ -48,9 +48,9 @@ type call struct {
 	// instead of the index field above, which may also cover later changes by other clients.
 	written uint64
 
-	rights   rights       // the caller's permissions
-	findings lint.Options // what to do about warnings
-	review   bool         // true in a dry run by a read-only token
+	rights       rights       // the caller's permissions
+	lintOptions  lint.Options // what to do about warnings
+	readerDryRun bool         // true in a dry run by a read-only token
 
 	kind *resource.Kind // the kind in the path; nil for other endpoints
 	key  []string       // decoded path parameters, such as namespace and name
@@ -70,14 +70,14 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			c.logInternal(err)
 		}
 	}
-	rep.write(w, c.shownIndex())
+	rep.write(w, c.responseIndex())
 }
 
-// shownIndex returns the value of the X-DGate-Index header, which clients pass back as ?index= to read their own
+// responseIndex returns the value of the X-DGate-Index header, which clients pass back as ?index= to read their own
 // writes. The value normally uses the numbering of resource versions and the history, which differs from the Raft log
 // index after a restore. Nodes of earlier releases can only wait for a log index, so the log index is returned until
 // all nodes are upgraded.
-func (c *call) shownIndex() uint64 {
+func (c *call) responseIndex() uint64 {
 	index := cmp.Or(c.written, c.index)
 	if c.db == nil || c.db.VersionOf(index) == index || c.db.UsedLevel() < state.LevelRollouts {
 		return index
@@ -111,15 +111,15 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 			rep, err = nil, &panicError{p, debug.Stack()}
 		}
 	}()
-	if err := h.cross.Check(c.r); err != nil {
+	if err := h.crossOrigin.Check(c.r); err != nil {
 		return nil, refuse(http.StatusForbidden, resource.Unauthorized, "cross-origin writes are not allowed")
 	}
 	e, err := c.route()
-	if v, _ := siteCredentialsOf(c.r); err != nil && v.bearer == "" {
-		h.indexOf(c)
+	if creds, _ := siteCredentialsOf(c.r); err != nil && creds.bearer == "" {
+		h.loadIndex(c)
 		return nil, err
 	}
-	notFound := err
+	routeErr := err
 	if c.app, err = h.lookup(); err != nil {
 		return nil, err
 	}
@@ -128,7 +128,7 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 		return nil, err // leave c.index at 0, so that X-DGate-Index reveals nothing to an unauthenticated caller
 	}
 	c.index = c.app.Index()
-	if err := cmp.Or(notFound, c.checkAccess(e)); err != nil {
+	if err := cmp.Or(routeErr, c.checkAccess(e)); err != nil {
 		return nil, err
 	}
 	c.r = c.r.WithContext(change.Guarded(state.WithOrigin(c.r.Context(), c.origin()), c.authorizeChange))
@@ -143,13 +143,13 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 	if err := c.readStrict(); err != nil {
 		return nil, err
 	}
-	if e.everything != "" {
-		if err := c.requireTrusted(e.everything); err != nil {
+	if e.secretAction != "" {
+		if err := c.requireTrusted(e.secretAction); err != nil {
 			return nil, err
 		}
 	}
-	if !e.alive {
-		if err := c.open(); err != nil {
+	if !e.storeless {
+		if err := c.openStore(); err != nil {
 			return nil, err
 		}
 		if err := c.requireData(e); err != nil {
@@ -159,16 +159,16 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 	return e.run(c)
 }
 
-// indexOf sets c.index for an error response that is sent before the app has been looked up.
-func (h *Handler) indexOf(c *call) {
+// loadIndex sets c.index for an error response that is sent before the app has been looked up.
+func (h *Handler) loadIndex(c *call) {
 	if app, err := h.lookup(); err == nil {
 		c.index = app.Index()
 	}
 }
 
-// open opens the store and sets c.db. It then waits until this node's state is as recent as the "consistency" and
+// openStore opens the store and sets c.db. It then waits until this node's state is as recent as the "consistency" and
 // "index" query parameters require.
-func (c *call) open() error {
+func (c *call) openStore() error {
 	ctx, cancel := context.WithTimeout(c.r.Context(), maxWait)
 	defer cancel()
 	var err error
@@ -179,7 +179,7 @@ func (c *call) open() error {
 	query := c.r.URL.Query()
 	mode := query.Get("consistency")
 	// Strict mode defaults to strong consistency, because a follower with stale data could miss a warning.
-	if mode == "" && c.findings.Strictness != lint.Lenient {
+	if mode == "" && c.lintOptions.Strictness != lint.Lenient {
 		mode = "strong"
 	}
 	switch mode {
@@ -201,7 +201,7 @@ func (c *call) open() error {
 		}
 		if err := c.db.WaitVersion(ctx, index); errors.Is(err, context.DeadlineExceeded) {
 			return resource.Errorf(
-				resource.IndexTimeout, "this node has applied index %d, and not yet %d", c.shownIndex(), index,
+				resource.IndexTimeout, "this node has applied index %d, and not yet %d", c.responseIndex(), index,
 			)
 		} else if err != nil {
 			return err
@@ -238,20 +238,20 @@ type endpoint struct {
 	need permission
 	// dryRun is the permission that is enough for requests with dryRun=true. It is zero if the endpoint has no dry run.
 	dryRun permission
-	// keys is true if the endpoint also admits [resource.RoleKeys].
-	keys bool
-	// alive is true if the endpoint works without opening the store.
-	alive bool
-	// everything is set on endpoints that expose or replace all secrets, which [call.requireTrusted] restricts. The
+	// admitsKeysRole is true if the endpoint also admits [resource.RoleKeys].
+	admitsKeysRole bool
+	// storeless is true if the endpoint works without opening the store.
+	storeless bool
+	// secretAction is set on endpoints that expose or replace all secrets, which [call.requireTrusted] restricts. The
 	// value names the operation in error messages, for example "a backup".
-	everything string
+	secretAction string
 }
 
 // secretEndpoints returns the GET and POST endpoints for an operation that exposes all secrets. [call.requireTrusted]
 // accepts GET only from the node's own machine. Remote clients must use POST, so that a client that an operator has
 // restricted to GET cannot read secrets.
-func secretEndpoints(run func(*call) (*reply, error), what string) methods {
-	e := endpoint{run: run, need: permAdmin, everything: what}
+func secretEndpoints(run func(*call) (*reply, error), action string) methods {
+	e := endpoint{run: run, need: permAdmin, secretAction: action}
 	return methods{http.MethodGet: e, http.MethodPost: e}
 }
 
@@ -288,20 +288,20 @@ func (c *call) methodsOf(segments []string) (methods, error) {
 	}
 	switch {
 	case has(segments, "schema", "resources"):
-		return methods{http.MethodGet: {run: resourceSchema, alive: true, need: permRead}}, nil
+		return methods{http.MethodGet: {run: resourceSchema, storeless: true, need: permRead}}, nil
 	case has(segments, "schema", "openapi"):
 		// Listing this path in nodePaths would cause an initialization cycle.
-		return methods{http.MethodGet: {run: openAPI, alive: true, need: permRead}}, nil
+		return methods{http.MethodGet: {run: openAPI, storeless: true, need: permRead}}, nil
 	case len(segments) >= 3 && has(segments[:3], "api", "v1", "instances"):
 		c.key = segments[3:]
 		return instanceMethods(c.key)
-	case memberPath(segments):
+	case isMemberPath(segments):
 		c.key = segments[2:]
 		return methods{http.MethodDelete: {run: deleteMember, need: permAdmin}}, nil
 	case isHistoryPath(segments):
 		c.key = segments[1:]
 		return historyMethods(segments), nil
-	case raftAdminPath(segments):
+	case isRaftAdminPath(segments):
 		c.key = segments[1:]
 		return raftAdminMethods(segments[1]), nil
 	}
@@ -344,7 +344,7 @@ func (c *call) methodsOfKind(kind *resource.Kind) (methods, error) {
 		if inCollection {
 			return v1Document, nil
 		}
-		return v1One(kind), nil
+		return v1ItemMethods(kind), nil
 	case 2:
 		if inCollection {
 			return documents, nil

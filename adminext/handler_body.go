@@ -32,16 +32,16 @@ func readUpTo(limit int64, hint string, w http.ResponseWriter, r *http.Request) 
 		w.Header().Set("Connection", "close") // avoid draining the body
 		return nil, tooLarge
 	}
-	deadline := http.NewResponseController(w)
+	controller := http.NewResponseController(w)
 	body := http.MaxBytesReader(w, r.Body, limit)
-	data, err := io.ReadAll(&deadlineReader{from: body, deadline: deadline.SetReadDeadline, start: time.Now()})
+	data, err := io.ReadAll(&deadlineReader{body: body, setDeadline: controller.SetReadDeadline, start: time.Now()})
 	// The body has been read, so move the read deadline far ahead. If the deadline expired, net/http could cancel the
 	// request while the change is being applied. Clearing the deadline would not work, because a site would then
 	// reapply its read_body timeout. SetReadDeadline fails only if w does not support deadlines.
-	_ = deadline.SetReadDeadline(time.Now().Add(time.Hour))
-	var over *http.MaxBytesError
+	_ = controller.SetReadDeadline(time.Now().Add(time.Hour))
+	var overLimit *http.MaxBytesError
 	switch {
-	case errors.As(err, &over):
+	case errors.As(err, &overLimit):
 		return nil, tooLarge
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return nil, refuse(http.StatusRequestTimeout, resource.BadRequest, "timed out reading the body")
@@ -59,23 +59,23 @@ var sourceLimits = map[string]string{
 
 // deadlineReader extends the deadline before each read, as long as the upload makes progress.
 type deadlineReader struct {
-	from     io.Reader
-	deadline func(time.Time) error
-	start    time.Time
-	read     int64
+	body        io.Reader
+	setDeadline func(time.Time) error
+	start       time.Time
+	bytesRead   int64
 }
 
-func (p *deadlineReader) Read(b []byte) (int, error) {
-	_ = p.deadline(p.next(time.Now()))
-	n, err := p.from.Read(b)
-	p.read += int64(n)
+func (r *deadlineReader) Read(b []byte) (int, error) {
+	_ = r.setDeadline(r.nextDeadline(time.Now()))
+	n, err := r.body.Read(b)
+	r.bytesRead += int64(n)
 	return n, err
 }
 
-// next returns the deadline for a read that starts now.
-func (p *deadlineReader) next(now time.Time) time.Time {
+// nextDeadline returns the deadline for a read that starts now.
+func (r *deadlineReader) nextDeadline(now time.Time) time.Time {
 	pause := now.Add(uploadPause)
-	total := p.start.Add(uploadGrace + time.Duration(p.read)*time.Second/uploadRate)
+	total := r.start.Add(uploadGrace + time.Duration(r.bytesRead)*time.Second/uploadRate)
 	if total.Before(pause) {
 		return total
 	}

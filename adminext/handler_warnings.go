@@ -24,9 +24,9 @@ func (c *call) readStrict() error {
 			return resource.Errorf(resource.BadRequest, "ignore: %v", err)
 		}
 	}
-	c.findings = lint.Options{Strictness: strictness, Ignore: query["ignore"]}
-	c.r = c.r.WithContext(change.Strict(c.r.Context(), c.findings))
-	if c.findings.Strictness != lint.Lenient {
+	c.lintOptions = lint.Options{Strictness: strictness, Ignore: query["ignore"]}
+	c.r = c.r.WithContext(change.Strict(c.r.Context(), c.lintOptions))
+	if c.lintOptions.Strictness != lint.Lenient {
 		c.w.Header().Set("X-DGate-Strict", "true")
 		c.w.Header().Add("X-DGate-Strict", "all")
 	}
@@ -38,7 +38,7 @@ func (c *call) readStrict() error {
 // Before 0.5.0, dgate-cli --strict fails on each of those messages. So for dgate-cli, they leave out the rules that are
 // newer than 0.4.0. Later versions of it read the findings instead.
 func (c *call) shown(all lint.Findings) (found lint.Findings, messages []string) {
-	found = c.findings.Shown(all)
+	found = c.lintOptions.Shown(all)
 	isCLI := strings.HasPrefix(c.r.UserAgent(), "DGate CLI ")
 	for _, f := range found {
 		newForFiles := f.Rule == lint.RevivedCredential && c.origin().Deploys()
@@ -57,7 +57,7 @@ func (c *call) warnedReply(status int, data any, warnings lint.Findings) *reply 
 
 // warn logs the warnings of a response, because an automated client may ignore them.
 func (c *call) warn(warnings lint.Findings) {
-	for _, f := range c.findings.Shown(warnings) {
+	for _, f := range c.lintOptions.Shown(warnings) {
 		c.log.Warn(
 			"change accepted with a warning", zap.String("warning", f.Message), zap.String("rule", string(f.Rule)),
 		)

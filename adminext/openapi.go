@@ -147,7 +147,7 @@ func (op operation) describe(method, path string, e endpoint) object {
 			})
 		}
 	}
-	if method == http.MethodGet && !e.alive {
+	if method == http.MethodGet && !e.storeless {
 		op.parameters += " consistency index"
 	}
 	headers := object{"X-DGate-Index": object{"$ref": "#/components/headers/Index"}}
@@ -182,7 +182,7 @@ func (op operation) describe(method, path string, e endpoint) object {
 	switch need := requirements[e.need]; {
 	case need.Role == "":
 		result["security"] = []object{}
-	case e.keys:
+	case e.admitsKeysRole:
 		result["description"] = fmt.Sprintf("A token needs the role %s or keys.", need.Role)
 	case need.Everywhere:
 		result["description"] = fmt.Sprintf("A token needs the role %s in all namespaces.", need.Role)

@@ -339,7 +339,7 @@ func (d describer) addKind(all map[string]operation, kind *resource.Kind) {
 	body := requiredBody(d.Resource(kind))
 	one := d.envelope(d.Stored(kind))
 	list := d.list(d.Stored(kind))
-	deleted := responses{quirkOf(kind.Name).deleted: nil}
+	deleted := responses{quirkOf(kind.Name).deletedStatus: nil}
 	key := inJSON(object{
 		"type":                 "object",
 		"additionalProperties": true,

@@ -168,7 +168,7 @@ func deleteDocumentsV1(c *call) (*reply, error) {
 	if err := c.removeAll(key); err != nil {
 		return nil, err
 	}
-	return emptyReply(quirkOf(c.kind.Name).deleted), nil
+	return emptyReply(quirkOf(c.kind.Name).deletedStatus), nil
 }
 
 func (c *call) discardV1(key resource.Key) (*reply, error) {
@@ -181,7 +181,7 @@ func (c *call) discardV1(key resource.Key) (*reply, error) {
 	if err := c.remove(key); err != nil {
 		return nil, err
 	}
-	return emptyReply(quirkOf(c.kind.Name).deleted), nil
+	return emptyReply(quirkOf(c.kind.Name).deletedStatus), nil
 }
 
 // queried returns the key of the document with the given ID, using the "namespace" and "collection" query parameters.

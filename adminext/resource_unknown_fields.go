@@ -29,7 +29,7 @@ func (c *call) decodeLenient(body []byte) (resource.Object, lint.Findings, error
 		return nil, nil, err
 	}
 	warnings := lint.UnknownFields(c.kind, body)
-	incomplete := c.complete(obj)
+	incomplete := c.applyDefaultNamespace(obj)
 	for i := range warnings {
 		warnings[i].Resource = lint.Resource(obj.Key())
 	}
@@ -45,7 +45,7 @@ func (c *call) reportUnknown(warnings lint.Findings) error {
 	if err := change.CheckStrict(c.r.Context(), warnings); err != nil {
 		return err
 	}
-	for _, f := range c.findings.Shown(warnings) {
+	for _, f := range c.lintOptions.Shown(warnings) {
 		c.log.Warn(
 			"admin request has an unknown field", zap.String("path", c.r.URL.Path), zap.String("warning", f.Message),
 			zap.String("rule", string(f.Rule)),

@@ -72,12 +72,12 @@ func (c *call) stats() (*traffic.Reporter, error) {
 // namespaces.
 func (c *call) visible(namespace string) ([]string, error) {
 	switch {
-	case namespace != "" && namespace != everywhere:
+	case namespace != "" && namespace != allNamespaces:
 		return []string{namespace}, c.rights.checkNamespace(namespace)
 	case c.rights.coversAllNamespaces():
 		return nil, nil
 	case len(c.rights.Namespaces) == 0:
-		return nil, c.rights.checkNamespace(everywhere)
+		return nil, c.rights.checkNamespace(allNamespaces)
 	}
 	return c.rights.Namespaces, nil
 }

@@ -24,7 +24,7 @@ func watch(c *call) (*reply, error) {
 			return nil, resource.Errorf(resource.BadRequest, "errors must be true or false")
 		}
 	}
-	if filter.Namespace == everywhere {
+	if filter.Namespace == allNamespaces {
 		filter.Namespace = ""
 	}
 	switch {
@@ -50,7 +50,7 @@ func watch(c *call) (*reply, error) {
 	header.Set("Content-Type", "application/x-ndjson")
 	header.Set("Cache-Control", "no-store")
 	header.Set("X-Content-Type-Options", "nosniff")
-	header.Set("X-DGate-Index", strconv.FormatUint(c.shownIndex(), 10))
+	header.Set("X-DGate-Index", strconv.FormatUint(c.responseIndex(), 10))
 	flush, lines := http.NewResponseController(c.w).Flush, json.NewEncoder(c.w)
 	// Ignore the error: the stream ends only when the request is canceled or the client's token becomes invalid, and in
 	// both cases there is nothing more to send.

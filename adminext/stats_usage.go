@@ -30,7 +30,7 @@ const usageSegment = "usage"
 
 // consumerUsage are the endpoints of a consumer's quotas.
 var consumerUsage = methods{
-	http.MethodGet:    {run: usage, need: permRead, keys: true},
+	http.MethodGet:    {run: usage, need: permRead, admitsKeysRole: true},
 	http.MethodDelete: {run: usage, need: permWrite},
 }
 

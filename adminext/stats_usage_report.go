@@ -42,7 +42,7 @@ func checkUsageParams(query url.Values) error {
 			return badParam("%s must be %s", name, strings.Join(choices, " or "))
 		}
 	}
-	if query.Get("namespace") == everywhere {
+	if query.Get("namespace") == allNamespaces {
 		return badParam("namespace must name one namespace")
 	}
 	return nil
@@ -94,7 +94,7 @@ func usageReport(c *call) (*reply, error) {
 	header.Set("Content-Type", media)
 	header.Set("Cache-Control", "no-store")
 	header.Set("X-Content-Type-Options", "nosniff")
-	header.Set("X-DGate-Index", strconv.FormatUint(c.shownIndex(), 10))
+	header.Set("X-DGate-Index", strconv.FormatUint(c.responseIndex(), 10))
 	for _, node := range report.Missing {
 		header.Add(adminapi.MissingHeader, node)
 	}

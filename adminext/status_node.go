@@ -23,24 +23,24 @@ var nodePaths = []struct {
 	path    []string
 	methods methods
 }{
-	{nil, methods{http.MethodGet: {run: front, alive: true, need: permRead}}},
+	{nil, methods{http.MethodGet: {run: serveRoot, storeless: true, need: permRead}}},
 	{[]string{"console", "app.js"}, consoleFile("app.js")},
 	{[]string{"console", "app.css"}, consoleFile("app.css")},
-	{[]string{"healthz"}, methods{http.MethodGet: {run: healthz, alive: true, need: permPublic}}},
-	{[]string{"health"}, methods{http.MethodGet: {run: healthz, alive: true, need: permPublic}}},
-	{[]string{"readyz"}, methods{http.MethodGet: {run: readyz, alive: true, need: permPublic}}},
-	{[]string{"readyz", "traffic"}, methods{http.MethodGet: {run: readyForTraffic, alive: true, need: permPublic}}},
-	{[]string{"readyz", "startup"}, methods{http.MethodGet: {run: startupProbe, alive: true, need: permPublic}}},
-	{[]string{"access"}, methods{http.MethodGet: {run: showAccess, alive: true, need: permRead}}},
+	{[]string{"healthz"}, methods{http.MethodGet: {run: healthz, storeless: true, need: permPublic}}},
+	{[]string{"health"}, methods{http.MethodGet: {run: healthz, storeless: true, need: permPublic}}},
+	{[]string{"readyz"}, methods{http.MethodGet: {run: readyz, storeless: true, need: permPublic}}},
+	{[]string{"readyz", "traffic"}, methods{http.MethodGet: {run: readyForTraffic, storeless: true, need: permPublic}}},
+	{[]string{"readyz", "startup"}, methods{http.MethodGet: {run: startupProbe, storeless: true, need: permPublic}}},
+	{[]string{"access"}, methods{http.MethodGet: {run: showAccess, storeless: true, need: permRead}}},
 	{[]string{"api", "v1", "apply"}, methods{http.MethodPost: {run: apply, need: permWrite, dryRun: permRead}}},
 	{[]string{"api", "v1", "compare"}, methods{http.MethodPost: {run: compare, need: permWrite, dryRun: permRead}}},
 	{[]string{"api", "v1", "unlisted"}, methods{http.MethodPost: {run: listUnlisted, need: permRead}}},
 	{[]string{"api", "v1", "project"}, methods{http.MethodGet: {run: listProjects, need: permRead}}},
 	{[]string{"api", "v1", "audit"}, methods{http.MethodGet: {run: auditRoutes, need: permRead}}},
-	{[]string{"api", "v1", "usage"}, methods{http.MethodGet: {run: usageReport, need: permRead, keys: true}}},
-	{[]string{"api", "v1", "explain"}, methods{http.MethodPost: {run: explained, need: permRead}}},
+	{[]string{"api", "v1", "usage"}, methods{http.MethodGet: {run: usageReport, need: permRead, admitsKeysRole: true}}},
+	{[]string{"api", "v1", "explain"}, methods{http.MethodPost: {run: explainRequest, need: permRead}}},
 	{[]string{"api", "v1", "import"}, methods{http.MethodPost: {run: importFile, need: permWrite, dryRun: permWrite}}},
-	{[]string{"api", "v1", "policy"}, methods{http.MethodGet: {run: policies, alive: true, need: permRead}}},
+	{[]string{"api", "v1", "policy"}, methods{http.MethodGet: {run: policies, storeless: true, need: permRead}}},
 	{[]string{"api", "v1", "module-test"}, methods{http.MethodPost: {run: testModule, need: permWrite}}},
 	{[]string{"api", "v1", "schedule"}, methods{http.MethodGet: {run: schedules, need: permRead}}},
 	{[]string{"api", "v1", "schedule", "run"}, methods{http.MethodPost: {run: runScheduled, need: permWrite}}},
@@ -74,7 +74,7 @@ var nodePaths = []struct {
 	{[]string{"stats", "upstreams"}, statistics(statsUpstreams)},
 	{[]string{"stats", "certificates"}, statistics(statsCertificates)},
 	{[]string{"stats", "quotas"}, statistics(statsQuotas, "limit")},
-	{[]string{"metrics"}, methods{http.MethodGet: {run: metrics, alive: true, need: permRead}}},
+	{[]string{"metrics"}, methods{http.MethodGet: {run: metrics, storeless: true, need: permRead}}},
 	{[]string{"changelog"}, methods{http.MethodGet: {run: changelog, need: permReadAll}}},
 	{[]string{"cluster", "status"}, methods{http.MethodGet: {run: clusterStatus, need: permReadAll}}},
 	{[]string{"cluster", "members"}, methods{http.MethodGet: {run: clusterMembers, need: permReadAll}}},
@@ -88,15 +88,15 @@ var nodePaths = []struct {
 	{[]string{"cluster", "backup"}, secretEndpoints(clusterBackup, "a backup")},
 	{
 		[]string{"cluster", "restore"},
-		methods{http.MethodPost: {run: clusterRestore, need: permAdmin, everything: "a restore"}},
+		methods{http.MethodPost: {run: clusterRestore, need: permAdmin, secretAction: "a restore"}},
 	},
 	{
 		[]string{"cluster", "restore", "keep-instances"},
-		methods{http.MethodPost: {run: restoreKeepingInstances, need: permAdmin, everything: "a restore"}},
+		methods{http.MethodPost: {run: restoreKeepingInstances, need: permAdmin, secretAction: "a restore"}},
 	},
 	{
 		[]string{"cluster", "restore", "preview"},
-		methods{http.MethodPost: {run: previewRestore, need: permAdmin, everything: "a restore"}},
+		methods{http.MethodPost: {run: previewRestore, need: permAdmin, secretAction: "a restore"}},
 	},
 }
 
@@ -156,7 +156,7 @@ func readyz(c *call) (*reply, error) {
 	if c.isDraining() {
 		return shuttingDownReply(), nil
 	}
-	if err := c.open(); err != nil {
+	if err := c.openStore(); err != nil {
 		return c.notReady(err), nil
 	}
 	ctx, cancel := context.WithTimeout(c.r.Context(), readyWait)
@@ -239,7 +239,7 @@ func changelog(c *call) (*reply, error) {
 // auditRoutes lists routes with their guards, in one namespace or in all that the caller may read.
 func auditRoutes(c *call) (*reply, error) {
 	name := c.r.URL.Query().Get("namespace")
-	if name == "" || name == everywhere {
+	if name == "" || name == allNamespaces {
 		return dataReply(http.StatusOK, c.app.Audit(c.rights.coversNamespace)), nil
 	}
 	if err := c.rights.checkNamespace(name); err != nil {
