@@ -79,7 +79,8 @@ func nextSteps(s Status) []string {
 	if len(steps) > 0 && outsideCluster {
 		return steps // this node's view of the other members is stale
 	}
-	steps = append(append(steps, memberSteps(s)...), s.Services[:min(len(s.Services), maxListedProblems)]...)
+	steps = append(steps, memberSteps(s)...)
+	steps = append(steps, s.Services[:min(len(s.Services), maxListedProblems)]...)
 	if more := len(s.Services) - maxListedProblems; more > 0 {
 		add("services have %d more problems: see the field services", more)
 	}
@@ -141,8 +142,7 @@ func memberSteps(s Status) []string {
 			add("%s is unreachable: start it, or if it is lost: dgate-cli cluster remove %s", name, m.ID)
 			continue
 		case strings.HasPrefix(m.Problem, "spare: "): // a spare node needs no action from the operator
-		// nextSteps reports this node's faults in detail
-		case m.Self && m.Problem == adminapi.SelfCheckFailed(m.FailedChecks):
+		case m.Self && m.Problem == adminapi.SelfCheckFailed(m.FailedChecks): // nextSteps reports these in detail
 		case m.Problem != "":
 			add("%s: %s", name, m.Problem)
 		case m.Lag > lagWarning:

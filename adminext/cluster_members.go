@@ -31,7 +31,9 @@ func faultTolerance(members []Member) int {
 			healthy++
 		}
 	}
-	return max(healthy-(voters/2+1), 0)
+
+	quorum := voters/2 + 1
+	return max(healthy-quorum, 0)
 }
 
 func (c *call) members() ([]Member, error) {

@@ -9,7 +9,9 @@ import (
 // splitBrainSteps returns advice for a cluster that has split in two because it was recovered without some of its
 // members. Only an operator can decide which cluster to keep.
 func splitBrainSteps(s Status) []string {
-	problem := fmt.Sprintf("another cluster was recovered: %s; this node is in cluster %s", otherClusterIDs(s), s.ClusterID)
+	problem := fmt.Sprintf(
+		"another cluster was recovered: %s; this node is in cluster %s", otherClusterIDs(s), s.ClusterID,
+	)
 	if s.Leader == "" {
 		problem += ", which has no leader"
 	} else {

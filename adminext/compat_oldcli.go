@@ -69,10 +69,11 @@ func (c *call) marshalOne(record state.Record) (json.RawMessage, error) {
 		{Kind: "namespace", Name: record.Key.Namespace},
 		{Kind: "service", Namespace: record.Key.Namespace, Name: gjson.GetBytes(record.Data, "service").Str},
 	}
-	if slices.ContainsFunc(parents, func(key resource.Key) bool {
+	mayInheritPreserveHost := slices.ContainsFunc(parents, func(key resource.Key) bool {
 		parent, err := c.read(key)
 		return err == nil && gjson.GetBytes(parent.Data, "preserveHost").Bool()
-	}) {
+	})
+	if mayInheritPreserveHost {
 		return marshal(record)
 	}
 	return c.marshalListed(record)

@@ -104,7 +104,7 @@ func (c *call) raftChangeReply(err error) (*reply, error) {
 	rep := jsonReply(http.StatusAccepted, struct {
 		Index uint64 `json:"index"`
 		Error string `json:"error"`
-	}{c.index, ""})
+	}{Index: c.index})
 	rep.header.Set("X-Raft-Index", strconv.FormatUint(c.index, 10))
 	return rep, nil
 }
@@ -177,7 +177,7 @@ func raftConfiguration(c *call, _ raftRequest) (*reply, error) {
 		if m.Role == "voter" {
 			suffrage = "voter"
 		}
-		servers = append(servers, server{suffrage, m.ID, m.Address})
+		servers = append(servers, server{Suffrage: suffrage, ID: m.ID, Address: m.Address})
 	}
 	return jsonReply(http.StatusOK, struct {
 		Servers []server `json:"servers"`
@@ -189,7 +189,7 @@ func raftState(c *call, _ raftRequest) (*reply, error) {
 	return jsonReply(http.StatusOK, struct {
 		Index uint64 `json:"index"`
 		State string `json:"State"`
-	}{0, status.Role}), err
+	}{State: status.Role}), err
 }
 
 func raftLeader(c *call, _ raftRequest) (*reply, error) {

@@ -34,6 +34,6 @@ func consoleFile(name string) methods {
 // isConsolePageRequest reports whether r requests the web console's HTML page. The page can be served without
 // authentication, because it contains no stored data and prompts for a token itself.
 func isConsolePageRequest(r *http.Request) bool {
-	return (r.Method == http.MethodGet || r.Method == http.MethodHead) && r.URL.EscapedPath() == "/"+prefix+"/" &&
-		console.Wanted(r)
+	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
+	return isRead && r.URL.EscapedPath() == "/"+prefix+"/" && console.Wanted(r)
 }

@@ -108,7 +108,8 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 			if err, ok := p.(error); ok && errors.Is(err, http.ErrAbortHandler) {
 				panic(p)
 			}
-			rep, err = nil, &panicError{p, debug.Stack()}
+			rep = nil
+			err = &panicError{value: p, stack: debug.Stack()}
 		}
 	}()
 	if err := h.crossOrigin.Check(c.r); err != nil {
@@ -199,11 +200,14 @@ func (c *call) openStore() error {
 		if err != nil {
 			return resource.Errorf(resource.BadRequest, "index must be a number, as in X-DGate-Index")
 		}
-		if err := c.db.WaitVersion(ctx, index); errors.Is(err, context.DeadlineExceeded) {
+
+		err = c.db.WaitVersion(ctx, index)
+		if errors.Is(err, context.DeadlineExceeded) {
 			return resource.Errorf(
 				resource.IndexTimeout, "this node has applied index %d, and not yet %d", c.responseIndex(), index,
 			)
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
 		if err := c.awaitTable(ctx, index); err != nil {
@@ -218,11 +222,14 @@ func (c *call) openStore() error {
 // change instead, because the table skips entries that change nothing. A resource that fails to compile is no error
 // here, or clients could not repair it.
 func (c *call) awaitTable(ctx context.Context, index uint64) error {
-	code, latest := c.app.Writer().Code, c.db.Changelog().LatestIndex
+	code := c.app.Writer().Code
+	latest := c.db.Changelog().LatestIndex
 	if code == nil || latest == 0 {
 		return nil
 	}
-	if changes, missed, err := c.db.Subscribe(latest - 1).Poll(); err != nil || (!missed && len(changes) == 0) {
+
+	changes, missed, err := c.db.Subscribe(latest - 1).Poll()
+	if err != nil || (!missed && len(changes) == 0) {
 		return err // the entry only named a new or recovered cluster, so the table skips it too
 	}
 	if code.Live(ctx, latest) != nil && ctx.Err() != nil {
@@ -315,7 +322,8 @@ func (c *call) methodsOf(segments []string) (methods, error) {
 	c.kind = kind
 	c.key = segments[3:]
 	found, err := c.methodsOfKind(kind)
-	if isSubresource := len(c.key) > len(kind.KeyFields()); managedByKeys(kind.Name) && !isSubresource {
+	isSubresource := len(c.key) > len(kind.KeyFields())
+	if managedByKeys(kind.Name) && !isSubresource {
 		found = found.forKeys()
 	}
 	return found.restrictedFor(kind.Name), err
@@ -323,7 +331,9 @@ func (c *call) methodsOf(segments []string) (methods, error) {
 
 // methodsOfKind returns the resource endpoints for the path in c.key.
 func (c *call) methodsOfKind(kind *resource.Kind) (methods, error) {
-	switch subresource := c.key[min(len(c.key), len(kind.KeyFields())):]; {
+	// Segments after the key fields name a subresource, such as the health of a service.
+	subresource := c.key[min(len(c.key), len(kind.KeyFields())):]
+	switch {
 	case kind.Name == "service" && has(subresource, healthSegment):
 		return serviceHealth, nil
 	case kind.Name == "domain" && has(subresource, "status"):
