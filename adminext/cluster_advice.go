@@ -20,6 +20,8 @@ const maxListedProblems = 10
 func nextSteps(s Status) []string {
 	steps := []string{}
 	add := func(format string, args ...any) { steps = append(steps, fmt.Sprintf(format, args...)) }
+
+	// Problems with this node's membership exclude each other, so only the most serious one is reported.
 	switch {
 	case s.Superseded && s.Diverged != "":
 		add("this node has diverged from the leader: %s; then restart Caddy here", s.Diverged)
@@ -39,6 +41,7 @@ func nextSteps(s Status) []string {
 	case otherClusterIDs(s) != "":
 		steps = append(steps, splitBrainSteps(s)...)
 	}
+
 	if s.Halted != "" {
 		add("this node has stopped applying changes: %s", s.Halted)
 	}
@@ -57,6 +60,7 @@ func nextSteps(s Status) []string {
 	if s.Table.Policies != "" {
 		add("this node responds with 503 on routes whose policy failed to load: %s", s.Table.Policies)
 	}
+
 	failedModules := 0
 	for _, fault := range s.SelfCheck { // other kinds of fault were reported above, from their own status fields
 		switch {
@@ -72,13 +76,16 @@ func nextSteps(s Status) []string {
 	if more := failedModules - maxListedProblems; more > 0 {
 		add("%d more modules fail to load: see the field selfCheck", more)
 	}
+
 	if warning := s.Backup.warning(); warning != "" {
 		add("%s", warning)
 	}
+
 	outsideCluster := s.Superseded || s.Removed || s.Joining != ""
 	if len(steps) > 0 && outsideCluster {
 		return steps // this node's view of the other members is stale
 	}
+
 	steps = append(steps, memberSteps(s)...)
 	steps = append(steps, s.Services[:min(len(s.Services), maxListedProblems)]...)
 	if more := len(s.Services) - maxListedProblems; more > 0 {
@@ -91,6 +98,7 @@ func nextSteps(s Status) []string {
 func memberSteps(s Status) []string {
 	steps := []string{}
 	add := func(format string, args ...any) { steps = append(steps, fmt.Sprintf(format, args...)) }
+
 	voters := 0
 	reachableVoters := 0
 	nonvoters := 0
@@ -109,6 +117,7 @@ func memberSteps(s Status) []string {
 			versions[m.Version] = true
 		}
 	}
+
 	steps = append(steps, incompatibleSteps(s)...)
 	peerHasLeader := slices.ContainsFunc(s.Members, func(m Member) bool {
 		return strings.HasPrefix(m.Problem, "it follows the leader ")
@@ -130,6 +139,7 @@ func memberSteps(s Status) []string {
 			)
 		}
 	}
+
 	for _, m := range s.Members {
 		name := displayName(m)
 		switch {
@@ -148,14 +158,17 @@ func memberSteps(s Status) []string {
 		case m.Lag > lagWarning:
 			add("%s is %d entries behind: check its disk and network speed", name, m.Lag)
 		}
+
 		if !m.Self && m.Storage != "" && m.Storage != storageOK {
 			add("%s: storage failure: %s", name, strings.TrimPrefix(m.Storage, "the storage of this node fails: "))
 		}
 	}
+
 	steps = append(steps, duplicateNameSteps(s)...)
 	if len(versions) > 1 {
 		add("the nodes run different versions: upgrade the rest, one at a time")
 	}
+
 	switch {
 	case !s.Clustered || s.Leader == "" || nonvoters > 0:
 	case voters == 1:

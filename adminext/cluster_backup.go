@@ -55,6 +55,7 @@ func clusterBackup(c *call) (*reply, error) {
 	case err != nil:
 		return nil, withConflictStatus(err)
 	}
+
 	out.writeHeader()
 	return &reply{sent: true}, nil
 }
@@ -70,6 +71,7 @@ func (w *lazyHeaderWriter) writeHeader() {
 		return
 	}
 	w.headerSent = true
+
 	header := w.c.w.Header()
 	header.Set("Content-Type", "application/octet-stream")
 	header.Set("Content-Disposition", fmt.Sprintf(
@@ -90,7 +92,8 @@ func (w *lazyHeaderWriter) Write(data []byte) (int, error) {
 // clusterRestore replaces the state with the backup in the request body.
 func clusterRestore(c *call) (*reply, error) { return c.restore(false) }
 
-// restoreKeepingInstances has its own path because earlier releases would ignore a parameter and replace the lists.
+// restoreKeepingInstances is like [clusterRestore], but keeps the current lists of registered instances. It has its own
+// path because earlier releases would ignore a parameter and replace the lists.
 func restoreKeepingInstances(c *call) (*reply, error) { return c.restore(true) }
 
 func (c *call) restore(keepInstances bool) (*reply, error) {
@@ -108,18 +111,22 @@ func (c *call) restore(keepInstances bool) (*reply, error) {
 			_, err := io.Copy(io.Discard, tee)
 			w.CloseWithError(err)
 		}()
+
 		err := c.app.Operations().Restore(state.WithKeepInstances(c.r.Context(), keepInstances), forwardedBody)
 		_ = forwardedBody.Close()
 		<-done
 		return err
 	})
+
 	if err != nil {
 		return c.operationReply(err)
 	}
+
 	c.index = c.app.Index()
 	if last, found, err := c.db.LastRestore(); err == nil && found {
 		c.written = c.db.EntryOf(last.Version)
 	}
+
 	c.warn(warnings)
 	return c.operationReply(nil, warnings...)
 }
@@ -133,6 +140,8 @@ func (c *call) restoreWarnings(backup io.Reader, keepInstances bool) (lint.Findi
 	if !ok {
 		return history.Revived(c.db, backup, keepInstances)
 	}
+
+	// Both checks read the whole backup, so one of them gets a copy through a pipe.
 	var unreadable lint.Findings
 	var unreadableErr error
 	var wg sync.WaitGroup
@@ -141,6 +150,7 @@ func (c *call) restoreWarnings(backup io.Reader, keepInstances bool) (lint.Findi
 		unreadable, unreadableErr = checker.Unreadable(copied)
 		_, _ = io.Copy(io.Discard, copied) // drain the pipe, so that an early error does not block the writer
 	})
+
 	revived, err := history.Revived(c.db, io.TeeReader(backup, w), keepInstances)
 	_ = w.Close()
 	wg.Wait()
@@ -181,7 +191,8 @@ func (c *call) readBackup(read func(io.Reader) error) error {
 	controller := http.NewResponseController(c.w)
 	body := http.MaxBytesReader(c.w, c.r.Body, maxBackup)
 	err := read(&deadlineReader{body: body, setDeadline: controller.SetReadDeadline, start: time.Now()})
-	// an expired deadline could cancel the request; see readUpTo
+
+	// Move the deadline far ahead, because its expiry could cancel the request. See readUpTo.
 	_ = controller.SetReadDeadline(time.Now().Add(time.Hour))
 	return err
 }

@@ -74,10 +74,12 @@ func (c *call) removeMember(name string, force bool) (*reply, error) {
 	if name == "" {
 		return nil, resource.Errorf(resource.BadRequest, `id must name the member to remove: {"id": "<id>"}`)
 	}
+
 	id, err := c.memberID(name)
 	if err != nil {
 		return nil, err
 	}
+
 	c.audit("removing a member", zap.String("id", id), zap.Bool("force", force))
 	return c.operationReply(c.app.Operations().Remove(c.r.Context(), id, force))
 }
@@ -88,6 +90,7 @@ func (c *call) memberID(name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	var matchingIDs, descriptions []string
 	for _, m := range members {
 		if m.ID == name {
@@ -98,6 +101,7 @@ func (c *call) memberID(name string) (string, error) {
 		}
 		descriptions = append(descriptions, fmt.Sprintf("%s (%s)", m.ID, m.Name))
 	}
+
 	switch len(matchingIDs) {
 	case 1:
 		return matchingIDs[0], nil

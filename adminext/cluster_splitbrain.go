@@ -17,6 +17,7 @@ func splitBrainSteps(s Status) []string {
 	} else {
 		problem += ", and both may accept writes (split brain)"
 	}
+
 	steps := []string{problem + ": decide which one to keep, and empty the data_dir of the other's members"}
 	if addresses := otherClusterAddresses(s); addresses != "" {
 		steps = append(steps, fmt.Sprintf(
@@ -24,6 +25,7 @@ func splitBrainSteps(s Status) []string {
 			addresses,
 		))
 	}
+
 	for _, m := range s.Members {
 		if m.ClusterID != "" && s.Leader != "" {
 			steps = append(steps, fmt.Sprintf(
@@ -53,7 +55,10 @@ func incompatibleSteps(s Status) []string {
 			others++
 		}
 	}
+
 	const advice = "no node is lost, so do not remove or recover: fix the configuration and reload"
+
+	// If most other nodes are incompatible, the fault probably lies with this one.
 	if len(incompatible) > 1 && 2*len(incompatible) > others {
 		var reasons []string
 		for _, m := range incompatible {
@@ -71,6 +76,7 @@ func incompatibleSteps(s Status) []string {
 			),
 		}
 	}
+
 	steps := []string{}
 	for _, m := range incompatible {
 		steps = append(steps, fmt.Sprintf("%s is running but incompatible: %s; %s", displayName(m), m.Apart, advice))
@@ -99,6 +105,7 @@ func duplicateNameSteps(s Status) []string {
 			duplicates = append(duplicates, m.Name)
 		}
 	}
+
 	steps := []string{}
 	for _, name := range duplicates {
 		steps = append(steps, fmt.Sprintf(
@@ -119,6 +126,7 @@ func otherClusterAddresses(s Status) string {
 	return joinMovedMembers(s, " ", func(m Member) string { return m.Address })
 }
 
+// joinMovedMembers joins the distinct values of one field of the members that now belong to another cluster.
 func joinMovedMembers(s Status, separator string, field func(Member) string) string {
 	var found []string
 	for _, m := range s.Members {

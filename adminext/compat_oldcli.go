@@ -24,10 +24,12 @@ func (c *call) checkOldPrune(changes []change.Change) error {
 	if !c.fromOldCLI() || c.origin().Source != "file" {
 		return nil
 	}
+
 	for _, ch := range changes {
 		if ch.Object != nil || c.rights.checkRead(ch.Key) != nil {
 			continue
 		}
+
 		record, _, err := c.db.Get(ch.Key)
 		if err != nil {
 			return err
@@ -44,12 +46,15 @@ func (c *call) checkOldPrune(changes []change.Change) error {
 	return nil
 }
 
-// marshalListed is marshal, without the project and [resource.HostMarker] for a client that rejects them.
+// marshalListed encodes a record for a listing. For an old dgate-cli, it omits the project and [resource.HostMarker],
+// which that client rejects.
 func (c *call) marshalListed(record state.Record) (json.RawMessage, error) {
 	if !c.fromOldCLI() {
 		return marshal(record)
 	}
+
 	if project := resource.ProjectOf(record.Data); project != "" {
+		// The project is the last member of the stored JSON.
 		record.Data = slices.Concat(bytes.TrimSuffix(record.Data, resource.ProjectMark(project)), []byte("}"))
 	}
 	data, err := marshal(record)
@@ -59,12 +64,14 @@ func (c *call) marshalListed(record state.Record) (json.RawMessage, error) {
 	return data, err
 }
 
-// marshalOne is marshalListed, except for a route that could inherit preserveHost: true. That keeps its marker, or
-// dgate-cli set would change its Host header by sending it back.
+// marshalOne encodes a single record like [call.marshalListed], except that a route that could inherit
+// preserveHost: true keeps its marker. Otherwise "dgate-cli set" would change the Host header by sending the route
+// back.
 func (c *call) marshalOne(record state.Record) (json.RawMessage, error) {
 	if !c.fromOldCLI() || record.Key.Kind != "route" {
 		return c.marshalListed(record)
 	}
+
 	parents := []resource.Key{
 		{Kind: "namespace", Name: record.Key.Namespace},
 		{Kind: "service", Namespace: record.Key.Namespace, Name: gjson.GetBytes(record.Data, "service").Str},

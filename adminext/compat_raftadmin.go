@@ -69,6 +69,7 @@ func runRaftAdmin(c *call) (*reply, error) {
 			strings.Join(slices.Sorted(maps.Keys(raftAdmin)), ", "),
 		)
 	}
+
 	var request raftRequest
 	if c.r.Method == http.MethodPost {
 		data, err := readUpTo(maxSmallBody, "", c.w, c.r)
@@ -81,6 +82,7 @@ func runRaftAdmin(c *call) (*reply, error) {
 					resource.BadRequest, `the body must be JSON such as {"id": "…", "address": "…"}`,
 				)
 			}
+
 			ignored := unknownFields(data, reflect.TypeOf(request))
 			if request.PrevIndex != 0 {
 				ignored = append(ignored, lint.UnknownParameter.New(
@@ -100,6 +102,7 @@ func (c *call) raftChangeReply(err error) (*reply, error) {
 	if err != nil {
 		return nil, withConflictStatus(err)
 	}
+
 	c.index = c.app.Index()
 	rep := jsonReply(http.StatusAccepted, struct {
 		Index uint64 `json:"index"`
@@ -116,11 +119,13 @@ func addServer(c *call, request raftRequest) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, m := range members {
 		if m.ID == request.ID && (request.Address == "" || m.Address == request.Address) {
 			return c.raftChangeReply(nil)
 		}
 	}
+
 	return nil, resource.Errorf(
 		resource.BadRequest,
 		"servers cannot be added through this API: set join to a member's address in the new node's "+
@@ -166,6 +171,7 @@ func raftConfiguration(c *call, _ raftRequest) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	type server struct {
 		Suffrage string `json:"suffrage"`
 		ID       string `json:"id"`
@@ -179,6 +185,7 @@ func raftConfiguration(c *call, _ raftRequest) (*reply, error) {
 		}
 		servers = append(servers, server{Suffrage: suffrage, ID: m.ID, Address: m.Address})
 	}
+
 	return jsonReply(http.StatusOK, struct {
 		Servers []server `json:"servers"`
 	}{servers}), nil
@@ -222,6 +229,7 @@ func raftLastContact(c *call, _ raftRequest) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, m := range members {
 		if m.Self {
 			return jsonReply(http.StatusOK, struct {
@@ -237,6 +245,7 @@ func raftStats(c *call, _ raftRequest) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	stats := map[string]string{
 		"applied_index":  strconv.FormatUint(status.Applied, 10),
 		"commit_index":   strconv.FormatUint(status.Applied, 10),
@@ -255,12 +264,14 @@ func raftReady(c *call, _ raftRequest) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	ready := "ok"
 	code := http.StatusOK
 	if err := c.app.Ready(c.r.Context()); err != nil || status.Leader == "" {
 		ready = "not ready"
 		code = http.StatusServiceUnavailable
 	}
+
 	return dataReply(code, struct {
 		Leader     string `json:"leader"`
 		LeaderAddr string `json:"leader_addr"`

@@ -40,6 +40,7 @@ func (c *call) listNamespace() (string, error) {
 	if c.kind.Scope == resource.Global {
 		return "", nil
 	}
+
 	given := c.r.URL.Query().Get("namespace")
 	defaultsToAll := given == "" && c.app.DefaultNamespace() == "" && quirkOf(c.kind.Name).listsAll
 	if given == allNamespaces || defaultsToAll {
@@ -48,11 +49,13 @@ func (c *call) listNamespace() (string, error) {
 	return c.namespace(given)
 }
 
+// listReply responds with all resources of c.kind in a namespace, or in all namespaces if that is "".
 func (c *call) listReply(status int, namespace string, warnings lint.Findings) (*reply, error) {
 	data, err := c.list(namespace)
 	if err != nil {
 		return nil, err
 	}
+
 	findings, messages := c.shown(warnings)
 	return jsonReply(status, listBody[json.RawMessage]{len(data), data, findings, status, messages}), nil
 }
@@ -67,6 +70,7 @@ func putV1(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	result, err := c.putDecoded(obj, body)
 	if err != nil {
 		return nil, withV1Status(err, http.StatusBadRequest)
@@ -79,6 +83,7 @@ func (c *call) applyDefaultNamespace(obj resource.Object) error {
 	if c.kind.Scope == resource.Global {
 		return nil
 	}
+
 	key := obj.Key()
 	namespace, err := c.namespace(key.Namespace)
 	key.Namespace = namespace
@@ -128,6 +133,7 @@ func (c *call) keyV1() (resource.Key, error) {
 		values[i] = c.r.URL.Query().Get(f)
 	}
 	key := c.kind.KeyOf(values...)
+
 	if c.kind.Scope == resource.Global {
 		return key, nil
 	}

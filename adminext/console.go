@@ -16,6 +16,7 @@ func serveRoot(c *call) (*reply, error) {
 		}
 		return banner(c)
 	}
+
 	if !strings.HasSuffix(c.r.URL.Path, "/") { // redirect to /dgate/, so that the page's relative asset URLs resolve
 		rep := emptyReply(http.StatusPermanentRedirect)
 		rep.header.Set("Location", prefix+"/")

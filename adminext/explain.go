@@ -31,10 +31,13 @@ func explainRequest(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	answer, err := c.app.Explain(c.r.Context(), request)
 	if err != nil {
 		return nil, err
 	}
+
+	// A caller that is limited to some namespaces learns nothing about the others.
 	if !c.rights.coversAllNamespaces() {
 		if !c.rights.coversNamespace(answer.Namespace) {
 			return nil, forbidden(

@@ -38,11 +38,12 @@ func New(lookup func() (App, error), log *zap.Logger) *Handler {
 
 // call holds the state of one request.
 type call struct {
-	app   App
-	db    *state.DB // nil for endpoints that need no store
-	w     http.ResponseWriter
-	r     *http.Request
-	log   *zap.Logger
+	app App
+	db  *state.DB // nil for endpoints that need no store
+	w   http.ResponseWriter
+	r   *http.Request
+	log *zap.Logger
+
 	index uint64 // the response reflects at least this log index
 	// written is the log index of the change that this request committed, or 0. If set, it is used for X-DGate-Index
 	// instead of the index field above, which may also cover later changes by other clients.
@@ -112,19 +113,24 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 			err = &panicError{value: p, stack: debug.Stack()}
 		}
 	}()
+
 	if err := h.crossOrigin.Check(c.r); err != nil {
 		return nil, refuse(http.StatusForbidden, resource.Unauthorized, "cross-origin writes are not allowed")
 	}
+
+	// A request with an unverified bearer token learns of a routing error only after the token has been checked.
 	e, err := c.route()
 	if creds, _ := siteCredentialsOf(c.r); err != nil && creds.bearer == "" {
 		h.loadIndex(c)
 		return nil, err
 	}
 	routeErr := err
+
 	if c.app, err = h.lookup(); err != nil {
 		return nil, err
 	}
 	c.log = c.app.Logger()
+
 	if err := c.identify(); err != nil {
 		return nil, err // leave c.index at 0, so that X-DGate-Index reveals nothing to an unauthenticated caller
 	}
@@ -132,8 +138,9 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 	if err := cmp.Or(routeErr, c.checkAccess(e)); err != nil {
 		return nil, err
 	}
+
 	c.r = c.r.WithContext(change.Guarded(state.WithOrigin(c.r.Context(), c.origin()), c.authorizeChange))
-	// This is no query parameter, because older servers would warn about that, and so fail in strict mode.
+	// This is a header because older servers warn about an unknown query parameter, and so fail in strict mode.
 	if c.r.Header.Get("X-DGate-Show-Values") == "true" {
 		c.r = c.r.WithContext(change.WithDetails(c.r.Context()))
 	}
@@ -141,6 +148,7 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 		c.r = c.r.WithContext(change.Unattended(c.r.Context()))
 		c.w.Header().Set("X-DGate-Unattended", "true") // so that clients can detect an older server
 	}
+
 	if err := c.readStrict(); err != nil {
 		return nil, err
 	}
@@ -149,6 +157,7 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 			return nil, err
 		}
 	}
+
 	if !e.storeless {
 		if err := c.openStore(); err != nil {
 			return nil, err
@@ -172,11 +181,13 @@ func (h *Handler) loadIndex(c *call) {
 func (c *call) openStore() error {
 	ctx, cancel := context.WithTimeout(c.r.Context(), maxWait)
 	defer cancel()
+
 	var err error
 	if c.db, err = c.app.State(ctx); err != nil {
 		return err
 	}
 	c.index = c.db.Applied()
+
 	query := c.r.URL.Query()
 	mode := query.Get("consistency")
 	// Strict mode defaults to strong consistency, because a follower with stale data could miss a warning.
@@ -195,6 +206,7 @@ func (c *call) openStore() error {
 	default:
 		return resource.Errorf(resource.BadRequest, "consistency must be local or strong")
 	}
+
 	if text := query.Get("index"); text != "" {
 		index, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
@@ -214,13 +226,14 @@ func (c *call) openStore() error {
 			return err
 		}
 	}
+
 	c.index = c.db.Applied()
 	return nil
 }
 
-// awaitTable waits until the routing table and the certificates reflect index, which is applied. It waits for the last
-// change instead, because the table skips entries that change nothing. A resource that fails to compile is no error
-// here, or clients could not repair it.
+// awaitTable waits until the routing table and the certificates reflect index, which this node has already applied. The
+// table skips entries that change nothing, so the wait is for the latest change and not for index itself. A resource
+// that fails to compile is not an error here, because clients could then not repair it.
 func (c *call) awaitTable(ctx context.Context, index uint64) error {
 	code := c.app.Writer().Code
 	latest := c.db.Changelog().LatestIndex
@@ -232,6 +245,7 @@ func (c *call) awaitTable(ctx context.Context, index uint64) error {
 	if err != nil || (!missed && len(changes) == 0) {
 		return err // the entry only named a new or recovered cluster, so the table skips it too
 	}
+
 	if code.Live(ctx, latest) != nil && ctx.Err() != nil {
 		return resource.Errorf(resource.IndexTimeout, "this node has index %d, but does not serve it yet", index)
 	}
@@ -271,10 +285,12 @@ func (c *call) route() (endpoint, error) {
 	if !ok {
 		return endpoint{}, pageNotFound()
 	}
+
 	found, err := c.methodsOf(segments)
 	if err != nil {
 		return endpoint{}, err
 	}
+
 	method := c.r.Method
 	if method == http.MethodHead {
 		method = http.MethodGet // net/http leaves the body out
@@ -293,6 +309,7 @@ func (c *call) methodsOf(segments []string) (methods, error) {
 			return p.methods, nil
 		}
 	}
+
 	switch {
 	case has(segments, "schema", "resources"):
 		return methods{http.MethodGet: {run: resourceSchema, storeless: true, need: permRead}}, nil
@@ -312,6 +329,7 @@ func (c *call) methodsOf(segments []string) (methods, error) {
 		c.key = segments[1:]
 		return raftAdminMethods(segments[1]), nil
 	}
+
 	if len(segments) < 3 || !has(segments[:2], "api", "v1") {
 		return nil, pageNotFound()
 	}
@@ -319,6 +337,7 @@ func (c *call) methodsOf(segments []string) (methods, error) {
 	if !ok || kind.Name != segments[2] { // reject plurals and aliases, so that each resource has one path
 		return nil, pageNotFound()
 	}
+
 	c.kind = kind
 	c.key = segments[3:]
 	found, err := c.methodsOfKind(kind)
@@ -341,6 +360,7 @@ func (c *call) methodsOfKind(kind *resource.Kind) (methods, error) {
 	case kind.Name == "consumer" && has(subresource, usageSegment):
 		return consumerUsage, nil
 	}
+
 	inCollection := kind.Scope == resource.InCollection
 	switch len(c.key) {
 	case 0:

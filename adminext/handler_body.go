@@ -32,13 +32,16 @@ func readUpTo(limit int64, hint string, w http.ResponseWriter, r *http.Request) 
 		w.Header().Set("Connection", "close") // avoid draining the body
 		return nil, tooLarge
 	}
+
 	controller := http.NewResponseController(w)
 	body := http.MaxBytesReader(w, r.Body, limit)
 	data, err := io.ReadAll(&deadlineReader{body: body, setDeadline: controller.SetReadDeadline, start: time.Now()})
+
 	// The body has been read, so move the read deadline far ahead. If the deadline expired, net/http could cancel the
 	// request while the change is being applied. Clearing the deadline would not work, because a site would then
 	// reapply its read_body timeout. SetReadDeadline fails only if w does not support deadlines.
 	_ = controller.SetReadDeadline(time.Now().Add(time.Hour))
+
 	var overLimit *http.MaxBytesError
 	switch {
 	case errors.As(err, &overLimit):

@@ -28,6 +28,8 @@ func Needs() map[string]Need {
 	return all
 }
 
+// endpoints returns all endpoints by method and path. It routes every path that may exist, with placeholders for its
+// parameters.
 func endpoints() map[string]endpoint {
 	paths := [][]string{
 		{"cluster", "members", "{id}"},
@@ -38,12 +40,14 @@ func endpoints() map[string]endpoint {
 		{"schema", "resources"},
 		{"schema", "openapi"},
 	}
+
 	for _, p := range nodePaths {
 		paths = append(paths, p.path)
 	}
 	for name := range maps.Keys(raftAdmin) {
 		paths = append(paths, []string{"raftadmin", name})
 	}
+
 	for _, kind := range resource.All {
 		path := []string{"api", "v1", kind.Name}
 		paths = append(paths, slices.Clone(path))
@@ -56,6 +60,7 @@ func endpoints() map[string]endpoint {
 			append(path, "status"),
 		)
 	}
+
 	all := map[string]endpoint{}
 	for _, path := range paths {
 		found, err := new(call).methodsOf(path)
