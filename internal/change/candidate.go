@@ -131,8 +131,8 @@ func (w *Writer) currentDB(ctx context.Context) (*state.DB, error) {
 	return db, nil
 }
 
-// commitCandidateOps proposes operations on candidates, and waits until they are in effect on this node.
-func (w *Writer) commitCandidateOps(ctx context.Context, ops ...state.Op) (index uint64, err error) {
+// commitOps proposes operations on candidates, and waits until they are in effect on this node.
+func (w *Writer) commitOps(ctx context.Context, ops ...state.Op) (index uint64, err error) {
 	outcome, err := w.Store.Propose(ctx, ops...)
 	err = cmp.Or(err, outcome.Err)
 	if err != nil || w.Code == nil {

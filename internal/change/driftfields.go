@@ -12,16 +12,16 @@ import (
 // fieldValues has the JSON of each field of a resource, but the plaintext of secret fields.
 type fieldValues map[string]string
 
-// versions are those of a [drift], in a form that can be compared.
-type versions struct {
-	next, now fieldValues
-	earlier   []fieldValues
-	restored  bool // whether now comes from a revert or a rollback
+// driftVersions are those of a [drift], in a form that can be compared.
+type driftVersions struct {
+	next, current fieldValues
+	earlier       []fieldValues
+	restored      bool // whether now comes from a revert or a rollback
 }
 
-func (d *drift) versions(sealer Sealer) (v versions, err error) {
-	v.restored = d.last.Reverts != 0 || d.last.Rollback
-	if v.now, err = storedValues(d.now, sealer); err != nil {
+func (d *drift) decodeVersions(sealer Sealer) (v driftVersions, err error) {
+	v.restored = d.lastEdit.Reverts != 0 || d.lastEdit.Rollback
+	if v.current, err = storedValues(d.current, sealer); err != nil {
 		return v, err
 	}
 	if v.next, err = valuesOf(d.next); err != nil {
@@ -29,7 +29,7 @@ func (d *drift) versions(sealer Sealer) (v versions, err error) {
 	}
 	for _, f := range resource.SecretFields(d.next) {
 		if sealer == nil || *f.Value == resource.Redacted {
-			v.next[f.Name] = v.now[f.Name]
+			v.next[f.Name] = v.current[f.Name]
 		}
 	}
 	for _, rec := range d.earlier {
@@ -77,34 +77,34 @@ func storedValues(rec state.Record, sealer Sealer) (fieldValues, error) {
 	return valuesOf(obj)
 }
 
-// returns reports whether a field gets a value that a manual change has replaced.
-func (v versions) returns(field string) bool {
+// restoresOldValue reports whether a field gets a value that a manual change has replaced.
+func (v driftVersions) restoresOldValue(field string) bool {
 	return slices.ContainsFunc(v.earlier, func(old fieldValues) bool { return old[field] == v.next[field] })
 }
 
 func isCredentialValue(f resource.Field) bool { return f.Secret || f.Name == "hash" }
 
-// newCredential reports whether the deployment gives a credential a value that it has not had.
-func (v versions) newCredential(kind *resource.Kind) bool {
+// hasNewCredential reports whether the deployment gives a credential a value that it has not had.
+func (v driftVersions) hasNewCredential(kind *resource.Kind) bool {
 	return slices.ContainsFunc(kind.Fields, func(f resource.Field) bool {
-		return isCredentialValue(f) && v.next[f.Name] != v.now[f.Name] && !v.returns(f.Name)
+		return isCredentialValue(f) && v.next[f.Name] != v.current[f.Name] && !v.restoresOldValue(f.Name)
 	})
 }
 
-// undone returns the fields in which the deployment does not keep the manual changes.
-func (v versions) undone(kind *resource.Kind) (fields []string) {
+// undoneFields returns the fields in which the deployment does not keep the manual changes.
+func (v driftVersions) undoneFields(kind *resource.Kind) (fields []string) {
 	if len(v.earlier) == 0 {
 		return nil
 	}
-	deployed, rotates := v.earlier[len(v.earlier)-1], v.newCredential(kind)
+	deployed, rotates := v.earlier[len(v.earlier)-1], v.hasNewCredential(kind)
 	for _, f := range kind.Fields {
-		ofOldValue := isCredentialValue(f) || f.Name == "expiresAt"
-		if v.next[f.Name] == v.now[f.Name] || (rotates && ofOldValue) {
+		changesWithRotation := isCredentialValue(f) || f.Name == "expiresAt"
+		if v.next[f.Name] == v.current[f.Name] || (rotates && changesWithRotation) {
 			continue
 		}
 		// New code may lack a fix that was made by hand, and a new role may lift a restriction.
 		mayReplace := !kind.Credential && (f.Type != "bytes" || v.restored)
-		if v.returns(f.Name) || !keepsEdit(deployed[f.Name], v.now[f.Name], v.next[f.Name], mayReplace) {
+		if v.restoresOldValue(f.Name) || !keepsEdit(deployed[f.Name], v.current[f.Name], v.next[f.Name], mayReplace) {
 			fields = append(fields, f.Name)
 		}
 	}
@@ -117,17 +117,17 @@ func (v versions) undone(kind *resource.Kind) (fields []string) {
 // With mayReplace, next may also have a third value where the edit has changed a single one. The files then change that
 // value on purpose, often after a deployment that copied the edit and therefore left no history.
 func keepsEdit(before, after, next string, mayReplace bool) bool {
-	was := leavesOf(before)
-	is := leavesOf(after)
-	will := leavesOf(next)
-	for l, n := range is.counts {
-		single := was.scalars[l.path] == 1 && is.scalars[l.path] == 1 && will.scalars[l.path] == 1
-		if replaced := mayReplace && single; n > was.counts[l] && will.counts[l] < n && !replaced {
+	beforeLeaves := leavesOf(before)
+	afterLeaves := leavesOf(after)
+	nextLeaves := leavesOf(next)
+	for l, n := range afterLeaves.counts {
+		single := beforeLeaves.scalars[l.path] == 1 && afterLeaves.scalars[l.path] == 1 && nextLeaves.scalars[l.path] == 1
+		if replaced := mayReplace && single; n > beforeLeaves.counts[l] && nextLeaves.counts[l] < n && !replaced {
 			return false
 		}
 	}
-	for l, n := range was.counts {
-		if n > is.counts[l] && will.counts[l] > is.counts[l] {
+	for l, n := range beforeLeaves.counts {
+		if n > afterLeaves.counts[l] && nextLeaves.counts[l] > afterLeaves.counts[l] {
 			return false
 		}
 	}

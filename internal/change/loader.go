@@ -24,8 +24,8 @@ const (
 	totalEditions = 50_000
 )
 
-// joinTime is how long the record of a node that is not a cluster member is kept. The node may still be joining.
-const joinTime = time.Hour
+// joinGracePeriod is how long the record of a node that is not a cluster member is kept. The node may still be joining.
+const joinGracePeriod = time.Hour
 
 // loader decides which resources of a node's files (the Caddyfile's option resources) to apply. A loader serves one try
 // of [Writer.Load]. It plans the changes and the records described below, which Load then stores together.
@@ -105,54 +105,54 @@ const joinTime = time.Hour
 // one of them fails that condition, and plans again with a new loader.
 type loader struct {
 	*attempt
-	files     Files
-	listed    map[resource.Key]bool
-	standings map[string]*standing // by declared project, or under "" for files without one
-	mode      LoadMode
-	keep      int // how many editions each listing keeps
-	room      int // the size of after beyond which serials of removed resources are dropped
-	// before and after have the serials that the node loaded last time and this time, by listing name.
-	before, after map[string]uint64
-	items         []item
-	records       []state.Op
+	files          Files
+	listed         map[resource.Key]bool
+	projects       map[string]*projectStatus // by declared project, or under "" for files without one
+	mode           LoadMode
+	editionsToKeep int // how many editions each listing keeps
+	maxSerials     int // the size of after beyond which serials of removed resources are dropped
+	// oldSerials and after have the serials that the node loaded last time and this time, by listing name.
+	oldSerials, newSerials map[string]uint64
+	items                  []item
+	records                []state.Op
 	// warnings about deleted credentials that are applied again, and about withheld resources
-	revived lint.Findings
+	applyWarnings lint.Findings
 	// withheldRemovals are the unlisted members whose deletion is part of a canary that was not promoted.
 	withheldRemovals map[resource.Key]bool
-	inTheWay         map[resource.Key]bool // see [loader.displacedByEdits]
+	displaced        map[resource.Key]bool // see [loader.displacedByEdits]
 	removals         []Change
 	due              required.Namespaces // the requirements that this load has to meet
-	left             lint.Findings       // warnings about resources that are no longer listed
+	unlistedWarnings lint.Findings       // warnings about resources that are no longer listed
 }
 
 // item is the decision about one resource.
 type item struct {
 	Listed
-	*standing        // of its project
-	digest    string // see [digests]; empty until it is known
-	secret    string
-	owner     string // the project of the stored resource
-	version   uint64 // of the stored resource, or 0 if there is none
-	same      bool   // whether the stored resource equals the listed one
-	suspended bool   // whether the stored resource is a suspended consumer
-	apply     bool
-	withheld  bool // see [loader.markWithheld]
+	*projectStatus        // of its project
+	digest         string // see [digests]; empty until it is known
+	secretDigest   string
+	owner          string // the project of the stored resource
+	version        uint64 // of the stored resource, or 0 if there is none
+	same           bool   // whether the stored resource equals the listed one
+	suspended      bool   // whether the stored resource is a suspended consumer
+	apply          bool
+	withheld       bool // see [loader.markWithheld]
 }
 
-func loaderKey(node string) resource.Key {
-	return resource.Key{Kind: state.Listed, Namespace: loaders, Name: node}
+func nodeRecordKey(node string) resource.Key {
+	return resource.Key{Kind: state.Listed, Namespace: nodesNamespace, Name: node}
 }
 
 // plan decides what to apply (l.items) and delete (l.removals), and prepares the updated records (l.records).
 func (l *loader) plan(ctx context.Context, node string) error {
 	listed := l.files.Listed
-	own, err := readJSON(l.db, loaderKey(node), &l.before)
+	nodeRecord, err := readJSON(l.db, nodeRecordKey(node), &l.oldSerials)
 	if err != nil {
 		return err
 	}
-	l.after = make(map[string]uint64, len(listed))
-	l.keep = min(maxEditions, totalEditions/min(max(len(listed), len(l.before), 1), state.MaxOps))
-	l.room = max(len(listed), state.MaxOps) + state.MaxOps
+	l.newSerials = make(map[string]uint64, len(listed))
+	l.editionsToKeep = min(maxEditions, totalEditions/min(max(len(listed), len(l.oldSerials), 1), state.MaxOps))
+	l.maxSerials = max(len(listed), state.MaxOps) + state.MaxOps
 	if err := l.readItems(); err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ func (l *loader) plan(ctx context.Context, node string) error {
 		return err
 	}
 	for _, project := range l.files.Projects {
-		if err := l.judgeProject(ctx, project); err != nil {
+		if err := l.planProject(ctx, project); err != nil {
 			return err
 		}
 	}
@@ -168,17 +168,17 @@ func (l *loader) plan(ctx context.Context, node string) error {
 		it := &l.items[i]
 		key := it.Object.Key()
 		if it.withheld {
-			if serial, ok := l.before[listingKey(key).Name]; ok {
-				l.after[listingKey(key).Name] = serial
+			if serial, ok := l.oldSerials[listingKey(key).Name]; ok {
+				l.newSerials[listingKey(key).Name] = serial
 			}
 			continue
 		}
-		err := l.update(listingKey(key), func(list *listing, name string) (err error) {
+		err := l.updateListing(listingKey(key), func(list *listing, name string) (err error) {
 			deleted := it.version == 0 && list.latest().Digest != ""
 			if it.apply, err = l.decide(ctx, *it, list, name); it.apply && deleted &&
 				resource.MustKind(key.Kind).Credential {
-				l.revived = append(
-					l.revived,
+				l.applyWarnings = append(
+					l.applyWarnings,
 					lint.RevivedCredential.At(
 						key, "", "%s was deleted, and is created again because its entry in %s has changed", key,
 						it.File,
@@ -191,10 +191,10 @@ func (l *loader) plan(ctx context.Context, node string) error {
 			return err
 		}
 	}
-	if err := l.judgeRequirements(ctx); err != nil {
+	if err := l.planRequirements(ctx); err != nil {
 		return err
 	}
-	if l.inTheWay, err = l.displacedByEdits(); err != nil {
+	if l.displaced, err = l.displacedByEdits(); err != nil {
 		return err
 	}
 	if err := l.prune(); err != nil {
@@ -203,40 +203,40 @@ func (l *loader) plan(ctx context.Context, node string) error {
 	if err := l.releaseUnlisted(); err != nil {
 		return err
 	}
-	if err := l.write(loaderKey(node), own, l.after); err != nil {
+	if err := l.writeRecord(nodeRecordKey(node), nodeRecord, l.newSerials); err != nil {
 		return err
 	}
-	return l.forgetNodes(node)
+	return l.deleteFormerNodeRecords(node)
 }
 
 // readItems compares the listed resources with the stored ones.
 func (l *loader) readItems() error {
-	l.standings = map[string]*standing{"": {}}
+	l.projects = map[string]*projectStatus{"": {}}
 	for _, project := range l.files.Projects {
-		l.standings[project] = new(standing)
+		l.projects[project] = new(projectStatus)
 	}
 	l.listed = make(map[resource.Key]bool, len(l.files.Listed))
-	for _, one := range l.files.Listed {
-		if err := one.Object.Validate(); err != nil { // for the canonical form
-			return fmt.Errorf("%s: %w", one.Object.Key(), resource.ValidationError(err))
+	for _, listed := range l.files.Listed {
+		if err := listed.Object.Validate(); err != nil { // for the canonical form
+			return fmt.Errorf("%s: %w", listed.Object.Key(), resource.ValidationError(err))
 		}
-		l.listed[one.Object.Key()] = true
+		l.listed[listed.Object.Key()] = true
 	}
-	modules := l.writer.Modules.hash(l.files.Listed)
-	for _, one := range l.files.Listed {
-		rec, _, err := l.db.Get(one.Object.Key())
+	moduleHashes := l.writer.Modules.hash(l.files.Listed)
+	for _, listed := range l.files.Listed {
+		rec, _, err := l.db.Get(listed.Object.Key())
 		if err != nil {
 			return err
 		}
-		it := item{Listed: one, version: rec.Version, owner: resource.ProjectOf(rec.Data), suspended: suspended(rec)}
-		it.standing = cmp.Or(l.standings[one.project()], l.standings[""])
-		if h, ok := modules[one.Object.Key()]; ok {
+		it := item{Listed: listed, version: rec.Version, owner: resource.ProjectOf(rec.Data), suspended: isSuspendedConsumer(rec)}
+		it.projectStatus = cmp.Or(l.projects[listed.project()], l.projects[""])
+		if h, ok := moduleHashes[listed.Object.Key()]; ok {
 			it.digest, it.same = h.digest, maphash.Bytes(h.seed, rec.Data) == h.hash
-		} else if it.digest, it.secret, err = digests(one.Object); err != nil {
+		} else if it.digest, it.secretDigest, err = digests(listed.Object); err != nil {
 			return err
 		}
 		if !it.same {
-			if it.version, it.same, err = l.compareWithStored(one.Object); err != nil {
+			if it.version, it.same, err = l.compareWithStored(listed.Object); err != nil {
 				return err
 			}
 		}
@@ -245,16 +245,16 @@ func (l *loader) readItems() error {
 	return nil
 }
 
-// update lets edit change a listing, and adds the operation that stores it.
-func (l *loader) update(key resource.Key, edit func(list *listing, name string) error) error {
+// updateListing lets edit change a listing, and adds the operation that stores it.
+func (l *loader) updateListing(key resource.Key, edit func(list *listing, name string) error) error {
 	var list listing
 	rec, err := readJSON(l.db, key, &list)
 	if err != nil {
 		return err
 	}
 	last := list.latest()
-	keep := l.keep
-	if listedAs(key.Name).Kind == projectKind {
+	keep := l.editionsToKeep
+	if parseListingName(key.Name).Kind == projectKind {
 		keep = maxEditions
 	}
 	if err := edit(&list, key.Name); err != nil {
@@ -263,11 +263,11 @@ func (l *loader) update(key resource.Key, edit func(list *listing, name string) 
 	if list.latest() != last {
 		list.Editions = list.Editions[max(len(list.Editions)-keep, 0):]
 	}
-	return l.write(key, rec, list)
+	return l.writeRecord(key, rec, list)
 }
 
-// write adds the operation that replaces a record, unless it has the value already.
-func (l *loader) write(key resource.Key, old state.Record, value any) error {
+// writeRecord adds the operation that replaces a record, unless it has the value already.
+func (l *loader) writeRecord(key resource.Key, old state.Record, value any) error {
 	data, err := json.Marshal(value)
 	if err == nil && !bytes.Equal(data, old.Data) {
 		l.records = append(l.records, state.Op{Key: key, Data: data, If: state.IfVersion(old.Version)})
@@ -278,68 +278,68 @@ func (l *loader) write(key resource.Key, old state.Record, value any) error {
 // decide reports whether to apply a resource, by the four cases described at [loader]. It updates the listing, and sets
 // the node's serial in l.after.
 func (l *loader) decide(ctx context.Context, it item, list *listing, name string) (apply bool, err error) {
-	key := listingKey(listedAs(name))
+	key := listingKey(parseListingName(name))
 	public := it.digest
-	secret := it.secret
+	secret := it.secretDigest
 	if public == "" {
 		if public, secret, err = digests(it.Object); err != nil {
 			return false, err
 		}
 	}
-	before := l.before[name]
-	i, readable := l.find(key, list, public, secret)
-	oldest := before // going back to an edition with a lower serial is a rollback
+	oldSerial := l.oldSerials[name]
+	i, readable := l.findEdition(key, list, public, secret)
+	rollbackBelow := oldSerial // going back to an edition with a lower serial is a rollback
 	if it.age == editedFiles {
-		oldest = list.latest().Serial // this node may have missed versions of the project
+		rollbackBelow = list.latest().Serial // this node may have missed versions of the project
 	}
 	if it.age == outdatedFiles {
-		l.after[name] = before
+		l.newSerials[name] = oldSerial
 		if i >= 0 {
-			l.after[name] = max(before, list.Editions[i].Serial)
+			l.newSerials[name] = max(oldSerial, list.Editions[i].Serial)
 		}
 		return false, nil
 	}
-	if i < 0 || (l.mode != RecordOnly && list.Editions[i].Serial < oldest) {
+	if i < 0 || (l.mode != RecordOnly && list.Editions[i].Serial < rollbackBelow) {
 		if !readable {
 			i = -1 // it may be another node's edition, so it stays
 		}
 		e := edition{Digest: public}
-		if e.Secrets, err = l.seal(ctx, key, secret); err != nil {
+		if e.Secrets, err = l.sealDigest(ctx, key, secret); err != nil {
 			return false, err
 		}
 		if l.mode == RecordOnly && !it.same && len(list.Editions) > 0 { // another node's edition is in use
 			list.Editions = slices.Insert(list.Editions, 0, e)
-			l.after[name] = before
+			l.newSerials[name] = oldSerial
 			return false, nil
 		}
-		list.File, l.after[name] = it.File, list.push(e, i)
+		list.File, l.newSerials[name] = it.File, list.push(e, i)
 		return true, nil
 	}
 	e := &list.Editions[i]
-	l.after[name] = before
+	l.newSerials[name] = oldSerial
 	switch {
 	case readable:
-		l.after[name] = max(e.Serial, before)
+		l.newSerials[name] = max(e.Serial, oldSerial)
 		if e.Serial == list.latest().Serial {
 			list.File = it.File
-			kind, isResource := resource.ByName(listedAs(name).Kind)
+			kind, isResource := resource.ByName(parseListingName(name).Kind)
 			restorable := isResource && !kind.Credential && !it.suspended
 			return l.mode == Reloaded && restorable, nil
 		}
 		it.lags = true
-	case e.Serial == before:
+	case e.Serial == oldSerial:
 		// This fails while the keys of a restored backup are missing. The reload that adds them tries again.
-		if sealed, err := l.seal(ctx, key, secret); err == nil {
+		if sealed, err := l.sealDigest(ctx, key, secret); err == nil {
 			e.Secrets = sealed
 		}
 	}
 	return false, nil
 }
 
-// find returns the index of an edition, or -1. A restore can replace the key that [edition.Secrets] was encrypted
-// with. If no edition is known to match, one that may match is returned as not readable: the one that the node
-// loaded last, or else the latest.
-func (l *loader) find(key resource.Key, list *listing, public, secret string) (index int, readable bool) {
+// findEdition returns the index of an edition, or -1. A restore can replace the key that [edition.Secrets] was
+// encrypted with. If no edition is known to match, one that may match is returned as not readable: the one that the
+// node loaded last, or else the latest.
+func (l *loader) findEdition(key resource.Key, list *listing, public, secret string) (index int, readable bool) {
 	index = -1
 	for i, e := range slices.Backward(list.Editions) {
 		if e.Digest != public || (e.Secrets == "") != (secret == "") {
@@ -354,7 +354,7 @@ func (l *loader) find(key resource.Key, list *listing, public, secret string) (i
 		switch plain, err := l.writer.Sealer.Open(key, secretsField, e.Secrets); {
 		case err == nil && plain == secret:
 			return i, true
-		case err != nil && (index < 0 || e.Serial == l.before[key.Name]):
+		case err != nil && (index < 0 || e.Serial == l.oldSerials[key.Name]):
 			index = i
 		}
 	}
@@ -364,36 +364,36 @@ func (l *loader) find(key resource.Key, list *listing, public, secret string) (i
 // secretsField is what [edition.Secrets] is bound to, besides the key of its listing.
 const secretsField = "secrets"
 
-func (l *loader) seal(ctx context.Context, key resource.Key, secret string) (string, error) {
+func (l *loader) sealDigest(ctx context.Context, key resource.Key, secret string) (string, error) {
 	if secret == "" {
 		return "", nil
 	}
 	return l.writer.newSealer(ctx)(key, secretsField, "", secret)
 }
 
-// release records that the node's files no longer list a resource. If their edition, which has the given serial, was
-// the latest, no file defines it any more. The node keeps the serial, so that listing it again counts as an edit.
-func (l *loader) release(list *listing, name string, serial uint64) {
-	i := slices.IndexFunc(list.Editions, func(e edition) bool { return e.Digest == "" })
+// recordRemoval records that the node's files no longer list a resource. If their edition, which has the given serial,
+// was the latest, no file defines it any more. The node keeps the serial, so that listing it again counts as an edit.
+func (l *loader) recordRemoval(list *listing, name string, serial uint64) {
+	removalIndex := slices.IndexFunc(list.Editions, func(e edition) bool { return e.Digest == "" })
 	if latest := list.latest(); latest.Digest != "" && latest.Serial == serial {
-		serial = list.push(edition{}, i)
-	} else if i >= 0 {
-		serial = max(serial, list.Editions[i].Serial)
+		serial = list.push(edition{}, removalIndex)
+	} else if removalIndex >= 0 {
+		serial = max(serial, list.Editions[removalIndex].Serial)
 	}
-	if len(l.after) < l.room {
-		l.after[name] = serial
+	if len(l.newSerials) < l.maxSerials {
+		l.newSerials[name] = serial
 	}
 }
 
-// forgetNodes deletes the records of former members.
-func (l *loader) forgetNodes(self string) error {
+// deleteFormerNodeRecords deletes the records of former members.
+func (l *loader) deleteFormerNodeRecords(self string) error {
 	return l.db.View(func(r *state.Reader) error {
-		for rec, err := range r.List(state.Listed, loaders) {
+		for rec, err := range r.List(state.Listed, nodesNamespace) {
 			_, member, memberErr := r.Get(resource.Key{Kind: state.Member, Name: rec.Key.Name})
 			if err := errors.Join(err, memberErr); err != nil {
 				return err
 			}
-			if !member && rec.Key.Name != self && time.Since(rec.UpdatedAt) > joinTime {
+			if !member && rec.Key.Name != self && time.Since(rec.UpdatedAt) > joinGracePeriod {
 				l.records = append(l.records, state.Delete(rec.Key, state.IfVersion(rec.Version)))
 			}
 		}
@@ -401,9 +401,9 @@ func (l *loader) forgetNodes(self string) error {
 	})
 }
 
-// split turns the plan into the changes to store, and the resources that differ from the store but are skipped. It
-// first adds the missing resources that applied ones refer to, directly or indirectly.
-func (l *loader) split() (changes []Change, skipped []Listed, err error) {
+// changesToApply turns the plan into the changes to store, and the resources that differ from the store but are
+// skipped. It first adds the missing resources that applied ones refer to, directly or indirectly.
+func (l *loader) changesToApply() (changes []Change, skipped []Listed, err error) {
 	missing := map[resource.Key]*item{}
 	var applied []*item
 	for i := range l.items {
@@ -422,7 +422,7 @@ func (l *loader) split() (changes []Change, skipped []Listed, err error) {
 		}
 	}
 	for _, it := range l.items {
-		mayAdopt := it.age != outdatedFiles && !it.withheld && l.mayTake(it.owner)
+		mayAdopt := it.age != outdatedFiles && !it.withheld && l.mayAdoptFrom(it.owner)
 		adopts := mayAdopt && it.version != 0 && it.owner != it.project()
 		if !it.same && !it.apply && !it.withheld {
 			skipped = append(skipped, it.Listed)
@@ -432,7 +432,7 @@ func (l *loader) split() (changes []Change, skipped []Listed, err error) {
 		case it.apply && needsWrite:
 			changes = append(changes, Change{Object: it.Object, Adopt: adopts})
 		case adopts:
-			c, err := l.adoption(it.Object.Key(), it.project())
+			c, err := l.adoptionChange(it.Object.Key(), it.project())
 			if err != nil {
 				return nil, nil, err
 			}

@@ -11,31 +11,31 @@ import (
 // withoutMisplacedDefaults leaves out the package's project if that is still as installed, but the gateway was set up
 // without it. That happens when a new node joins an older cluster, whose routes the safe defaults would close.
 func withoutMisplacedDefaults(db *state.DB, node string, files Files) (Files, lint.Findings, error) {
-	packaged := func(one Listed) bool { return one.project() == resource.PackagedProject }
-	i := slices.IndexFunc(files.Listed, packaged)
-	if i < 0 || slices.ContainsFunc(files.Listed[i+1:], packaged) || !resource.IsAsInstalled(files.Listed[i].Object) {
+	isPackaged := func(listed Listed) bool { return listed.project() == resource.PackagedProject }
+	i := slices.IndexFunc(files.Listed, isPackaged)
+	if i < 0 || slices.ContainsFunc(files.Listed[i+1:], isPackaged) || !resource.IsAsInstalled(files.Listed[i].Object) {
 		return files, nil, nil
 	}
-	if misplaced, err := setUpWithoutDefaults(db, node); err != nil || !misplaced {
+	if misplaced, err := wasSetUpWithoutDefaults(db, node); err != nil || !misplaced {
 		return files, nil, err
 	}
 	skipped := lint.FileEditSkipped.New(
 		"skipping the package's defaults, because this gateway was set up without them: delete %s",
 		files.Listed[i].File,
 	)
-	files.Listed = slices.DeleteFunc(slices.Clone(files.Listed), packaged)
+	files.Listed = slices.DeleteFunc(slices.Clone(files.Listed), isPackaged)
 	files.Projects = slices.DeleteFunc(slices.Clone(files.Projects), func(project string) bool {
 		return project == resource.PackagedProject
 	})
 	return files, lint.Findings{skipped}, nil
 }
 
-func setUpWithoutDefaults(db *state.DB, node string) (without bool, err error) {
-	var before map[string]uint64
-	if _, err := readJSON(db, loaderKey(node), &before); err != nil {
+func wasSetUpWithoutDefaults(db *state.DB, node string) (without bool, err error) {
+	var serials map[string]uint64
+	if _, err := readJSON(db, nodeRecordKey(node), &serials); err != nil {
 		return false, err
 	}
-	loaded := func(project string) bool { _, ok := before[projectListing(project).Name]; return ok }
+	loaded := func(project string) bool { _, ok := serials[projectListing(project).Name]; return ok }
 	err = db.View(func(r *state.Reader) error {
 		stored, _, err := r.Get(defaultNamespace)
 		owner := resource.ProjectOf(stored.Data)

@@ -26,21 +26,21 @@ const (
 	outdatedFiles
 )
 
-// standing is what a load has found out about the files of one project.
-type standing struct {
+// projectStatus is what a load has found out about the files of one project.
+type projectStatus struct {
 	age       age
 	lags      bool // whether the cluster has a later edition of one of the resources
 	withholds bool // whether one of the resources is withheld
 }
 
-// standingOf returns the standing that decides about an unlisted resource with this owner. One that is in no declared
+// statusOf returns the standing that decides about an unlisted resource with this owner. One that is in no declared
 // project may have been in any of the files, so it has to wait for all of them.
-func (l *loader) standingOf(owner string) (all standing) {
+func (l *loader) statusOf(owner string) (all projectStatus) {
 	if slices.Contains(l.files.Projects, owner) {
-		return *l.standings[owner]
+		return *l.projects[owner]
 	}
-	for _, s := range l.standings {
-		all = standing{max(all.age, s.age), all.lags || s.lags, all.withholds || s.withholds}
+	for _, s := range l.projects {
+		all = projectStatus{max(all.age, s.age), all.lags || s.lags, all.withholds || s.withholds}
 	}
 	return all
 }
@@ -52,33 +52,33 @@ func projectListing(project string) resource.Key {
 	return listingKey(resource.Key{Kind: projectKind, Name: project})
 }
 
-// judgeProject sets the age of a project, and records its edition as a whole.
-func (l *loader) judgeProject(ctx context.Context, project string) error {
+// planProject sets the age of a project, and records its edition as a whole.
+func (l *loader) planProject(ctx context.Context, project string) error {
 	var publics, secrets []string
 	for _, it := range l.items {
 		if it.project() != project {
 			continue
 		}
 		publics = append(publics, it.Object.Key().Kind+it.digest)
-		if it.secret != "" {
-			secrets = append(secrets, it.digest+it.secret)
+		if it.secretDigest != "" {
+			secrets = append(secrets, it.digest+it.secretDigest)
 		}
 	}
-	whole := item{digest: digestOfAll(publics), standing: l.standings[project]}
+	whole := item{digest: digestOfAll(publics), projectStatus: l.projects[project]}
 	if secrets != nil {
-		whole.secret = digestOfAll(secrets)
+		whole.secretDigest = digestOfAll(secrets)
 	}
 	key := projectListing(project)
-	return l.update(key, func(list *listing, name string) error {
+	return l.updateListing(key, func(list *listing, name string) error {
 		verdict := editedFiles
-		if i, _ := l.find(key, list, whole.digest, whole.secret); i >= 0 && list.Editions[i].Serial >= l.before[name] {
+		if i, _ := l.findEdition(key, list, whole.digest, whole.secretDigest); i >= 0 && list.Editions[i].Serial >= l.oldSerials[name] {
 			verdict = outdatedFiles
 			if i == len(list.Editions)-1 {
 				verdict = latestFiles
 			}
 		}
 		if partial := l.files.Incomplete || whole.withholds; partial && verdict != outdatedFiles {
-			l.after[name] = l.before[name]
+			l.newSerials[name] = l.oldSerials[name]
 			return nil
 		}
 		_, err := l.decide(ctx, whole, list, name)
@@ -95,18 +95,18 @@ func digestOfAll(digests []string) string {
 	return digest([]byte(strings.Join(digests, " ")))
 }
 
-// mayTake reports whether the files may take over a resource: it has no project, or one that they declare, or declared
-// when this node loaded them last. Outdated files do not show whether their project has given it up.
-func (l *loader) mayTake(owner string) bool {
-	_, ours := l.before[projectListing(owner).Name]
+// mayAdoptFrom reports whether the files may take over a resource: it has no project, or one that they declare, or
+// declared when this node loaded them last. Outdated files do not show whether their project has given it up.
+func (l *loader) mayAdoptFrom(owner string) bool {
+	_, ours := l.oldSerials[projectListing(owner).Name]
 	if slices.Contains(l.files.Projects, owner) {
-		ours = l.standings[owner].age != outdatedFiles
+		ours = l.projects[owner].age != outdatedFiles
 	}
 	return owner == "" || (ours && !l.files.Incomplete)
 }
 
-// adoption returns the change that moves a stored resource into a project, and leaves it as it is.
-func (l *loader) adoption(key resource.Key, project string) (Change, error) {
+// adoptionChange returns the change that moves a stored resource into a project, and leaves it as it is.
+func (l *loader) adoptionChange(key resource.Key, project string) (Change, error) {
 	obj, rec, err := state.Load[resource.Object](l.db, key)
 	if err != nil {
 		return Change{}, err
@@ -121,7 +121,7 @@ func (l *loader) adoption(key resource.Key, project string) (Change, error) {
 // prune decides which members of the projects to delete.
 func (l *loader) prune() error {
 	projects := slices.DeleteFunc(slices.Clone(l.files.Projects), func(project string) bool {
-		return l.standings[project].age == outdatedFiles
+		return l.projects[project].age == outdatedFiles
 	})
 	if len(projects) == 0 || l.mode == RecordOnly {
 		return nil
@@ -135,14 +135,14 @@ func (l *loader) prune() error {
 		if err != nil {
 			failed = err
 		} else if reason != "" {
-			l.left = append(l.left, lint.StillInEffect.At(key, "", "%s is not listed, but stays: %s", key, reason))
+			l.unlistedWarnings = append(l.unlistedWarnings, lint.StillInEffect.At(key, "", "%s is not listed, but stays: %s", key, reason))
 		}
 		return reason != ""
 	})
 	if failed != nil {
 		return failed
 	}
-	l.removals, l.left = removals, append(l.left, kept...)
+	l.removals, l.unlistedWarnings = removals, append(l.unlistedWarnings, kept...)
 	return err
 }
 
@@ -156,16 +156,16 @@ func (l *loader) reasonToSpare(key resource.Key) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	project := l.standingOf(owner)
+	project := l.statusOf(owner)
 	last := list.latest()
-	removedHere := last.Digest != "" && last.Serial == l.before[listingKey(key).Name]
+	removedHere := last.Digest != "" && last.Serial == l.oldSerials[listingKey(key).Name]
 	broughtBack := last.Digest == "" && last.Serial != 0
 	switch {
 	// A member that conflicts with a listed resource cannot be in a missing file: it was renamed.
-	case l.files.Incomplete && !l.inTheWay[key]:
+	case l.files.Incomplete && !l.displaced[key]:
 		return "nothing is deleted while a pattern of the option resources matches no resource file", nil
 	// Revoking a key cannot wait for a canary that has nothing to do with it.
-	case l.withheldRemovals[key], project.withholds && !revocable(key):
+	case l.withheldRemovals[key], project.withholds && !isKeyOrToken(key):
 		return "the files have the changes of a canary that is running or was aborted", nil
 	case project.lags:
 		return "a later version of the files has been applied", nil
@@ -175,8 +175,8 @@ func (l *loader) reasonToSpare(key resource.Key) (string, error) {
 	return "a restart undoes no command; caddy reload --force deletes it", nil
 }
 
-// revocable reports whether deleting a resource can only take access away.
-func revocable(key resource.Key) bool { return key.Kind == "key" || key.Kind == "token" }
+// isKeyOrToken reports whether deleting a resource can only take access away.
+func isKeyOrToken(key resource.Key) bool { return key.Kind == "key" || key.Kind == "token" }
 
 // noteLeftover handles a leftover: a stored resource outside the project that this node's files used to list, and that
 // no file defines any more. Normally it stays, with a warning.
@@ -190,20 +190,20 @@ func (l *loader) noteLeftover(key resource.Key, list *listing, justRemoved bool)
 		return err
 	}
 	owner := obj.Metadata().Project
-	if slices.Contains(l.files.Projects, owner) || !l.mayTake(owner) || l.files.Required.Has(key) {
+	if slices.Contains(l.files.Projects, owner) || !l.mayAdoptFrom(owner) || l.files.Required.Has(key) {
 		return nil
 	}
 	public, _, err := digests(obj)
 	asListed := slices.ContainsFunc(list.Editions, func(e edition) bool { return e.Digest == public })
 	message := fmt.Sprintf("%s is no longer in %s", key, list.File)
 	switch {
-	case l.inTheWay[key] && (asListed || justRemoved):
+	case l.displaced[key] && (asListed || justRemoved):
 		l.removals = append(l.removals, Change{Key: key, If: state.IfVersion(rec.Version)})
-		l.left = append(l.left, lint.ReplacedLeftover.At(
+		l.unlistedWarnings = append(l.unlistedWarnings, lint.ReplacedLeftover.At(
 			key, "", "%s, and is deleted because it conflicts with a listed %s", message, key.Kind,
 		))
 	case asListed || key != defaultNamespace: // that one can only be edited, not deleted
-		l.left = append(l.left, lint.StillInEffect.At(
+		l.unlistedWarnings = append(l.unlistedWarnings, lint.StillInEffect.At(
 			key, "", "%s, but is still in effect; delete it with dgate-cli %s delete", message, key.Kind,
 		))
 	}
@@ -219,37 +219,37 @@ func (l *loader) releaseUnlisted() error {
 		name := listingKey(c.Target()).Name
 		pruned[name], names = true, append(names, name)
 	}
-	for name := range l.before {
-		inProject = inProject || listedAs(name).Kind == projectKind
-		if _, listed := l.after[name]; !listed && !pruned[name] {
+	for name := range l.oldSerials {
+		inProject = inProject || parseListingName(name).Kind == projectKind
+		if _, listed := l.newSerials[name]; !listed && !pruned[name] {
 			names = append(names, name)
 		}
 	}
 	slices.Sort(names)
 	for _, name := range names {
-		key := listedAs(name)
+		key := parseListingName(name)
 		owner, err := ownerOf(l.db, key)
 		if err != nil {
 			return err
 		}
 		// If this load cannot decide about deletions, a later one does, and needs to know what this node used to list.
-		project := l.standingOf(owner)
+		project := l.statusOf(owner)
 		partial := l.files.Incomplete || project.withholds
 		postponed := project.age == outdatedFiles || (inProject && partial)
 		if postponed && !pruned[name] {
-			l.after[name] = l.before[name]
+			l.newSerials[name] = l.oldSerials[name]
 			continue
 		}
 		if key.Kind == projectKind {
 			continue
 		}
-		if err := l.update(listingKey(key), func(list *listing, name string) error {
+		if err := l.updateListing(listingKey(key), func(list *listing, name string) error {
 			if pruned[name] {
-				l.release(list, name, list.latest().Serial)
+				l.recordRemoval(list, name, list.latest().Serial)
 				return nil
 			}
 			justRemoved := list.latest().Digest != ""
-			l.release(list, name, l.before[name])
+			l.recordRemoval(list, name, l.oldSerials[name])
 			if list.latest().Digest != "" {
 				return nil // another node lists it
 			}

@@ -12,7 +12,7 @@ import (
 // and leaves it a member. Files may change only the members of their own project, and adopt resources that have none.
 func (a *attempt) assignOwners(ctx context.Context) error {
 	fromFile := state.OriginOf(ctx).Source == "file"
-	fromModule := !fromFile && ctx.Value(guardKey{}) == nil
+	fromModule := !fromFile && ctx.Value(authorizerKey{}) == nil
 	a.changes = slices.Clone(a.changes) // another attempt starts from what the caller asked for
 	for i, c := range a.changes {
 		if c.Object == nil || c.Adopt {

@@ -58,8 +58,8 @@ func routeOwners(db *state.DB, namespace string, changes []Change) (map[string]s
 // one that a command has overridden since, which a restart must not undo.
 const requirementKind = "requirement"
 
-// judgeRequirements sets l.due, by the rules for a listed resource.
-func (l *loader) judgeRequirements(ctx context.Context) error {
+// planRequirements sets l.due, by the rules for a listed resource.
+func (l *loader) planRequirements(ctx context.Context) error {
 	for _, n := range l.files.Required {
 		if l.listed[n.Key()] { // by another project
 			continue
@@ -85,15 +85,15 @@ func (l *loader) judgeRequirements(ctx context.Context) error {
 func (l *loader) decideRequirement(ctx context.Context, n required.Namespace) (due bool, err error) {
 	key := listingKey(resource.Key{Kind: requirementKind, Name: n.Name})
 	current := slices.IndexFunc(n.Projects, func(project string) bool {
-		s := l.standingOf(project)
+		s := l.statusOf(project)
 		return s.age != outdatedFiles && !s.withholds
 	})
 	if current < 0 {
-		l.after[key.Name] = l.before[key.Name]
+		l.newSerials[key.Name] = l.oldSerials[key.Name]
 		return false, nil
 	}
-	it := item{digest: requirementKind, standing: &standing{age: l.standingOf(n.Projects[current]).age}}
-	err = l.update(key, func(list *listing, name string) (err error) {
+	it := item{digest: requirementKind, projectStatus: &projectStatus{age: l.statusOf(n.Projects[current]).age}}
+	err = l.updateListing(key, func(list *listing, name string) (err error) {
 		due, err = l.decide(ctx, it, list, name)
 		return err
 	})
@@ -102,9 +102,9 @@ func (l *loader) decideRequirement(ctx context.Context, n required.Namespace) (d
 
 func (l *loader) warnIfUnmet(n required.Namespace, stored *resource.Namespace) {
 	if _, lacked := required.Complete(*stored); len(lacked) > 0 {
-		l.left = append(l.left, lint.FileEditSkipped.At(
+		l.unlistedWarnings = append(l.unlistedWarnings, lint.FileEditSkipped.At(
 			n.Key(), "", "%s lacks {%s}, which the edition at %s needs; to set that, run dgate-cli apply on the files",
-			n.Key(), someNames(lacked), n.Place,
+			n.Key(), joinFirstNames(lacked), n.Place,
 		))
 	}
 }

@@ -18,7 +18,7 @@ const maxWithheld = 20
 
 func withheldKey(of resource.Key) resource.Key {
 	key := listingKey(of)
-	key.Namespace = withheld
+	key.Namespace = withheldNamespace
 	return key
 }
 
@@ -71,7 +71,7 @@ func (a *attempt) withholdStored(ctx context.Context) error {
 			}
 		}
 		if len(l.records) > 0 {
-			if _, err := a.writer.applyWith(ctx, nil, l.records); err != nil {
+			if _, err := a.writer.applyWithRecords(ctx, nil, l.records); err != nil {
 				return err
 			}
 		}
@@ -96,18 +96,18 @@ func (l *loader) setWithheld(ctx context.Context, one Change, c *candidate.Recor
 	if err != nil || public == "" {
 		return err
 	}
-	if i, readable := l.find(key, &list, public, secret); readable {
+	if i, readable := l.findEdition(key, &list, public, secret); readable {
 		list.Editions = slices.Delete(list.Editions, i, i+1)
 	}
 	if c != nil {
 		e := edition{Digest: public, Canary: c.ID}
-		if e.Secrets, err = l.seal(ctx, key, secret); err != nil {
+		if e.Secrets, err = l.sealDigest(ctx, key, secret); err != nil {
 			return err
 		}
 		list.Editions = append(list.Editions[max(len(list.Editions)+1-maxWithheld, 0):], e)
 	}
 	if len(list.Editions) > 0 {
-		return l.write(key, rec, list)
+		return l.writeRecord(key, rec, list)
 	}
 	if rec.Version != 0 {
 		l.records = append(l.records, state.Delete(key, state.IfVersion(rec.Version)))
@@ -130,7 +130,7 @@ func (l *loader) removalDigest(key resource.Key) (string, error) {
 func (l *loader) markWithheldRemovals(lists map[resource.Key]*listing, fixed func(canary string) bool) error {
 	l.withheldRemovals = map[resource.Key]bool{}
 	for name, list := range lists {
-		key := listedAs(name.Name)
+		key := parseListingName(name.Name)
 		if l.listed[key] {
 			continue
 		}
@@ -149,7 +149,7 @@ func (l *loader) markWithheldRemovals(lists map[resource.Key]*listing, fixed fun
 func readWithheld(db *state.DB) (map[resource.Key]*listing, error) {
 	all := map[resource.Key]*listing{}
 	return all, db.View(func(r *state.Reader) error {
-		for rec, err := range r.List(state.Listed, withheld) {
+		for rec, err := range r.List(state.Listed, withheldNamespace) {
 			if err != nil {
 				return err
 			}
@@ -183,8 +183,8 @@ func (l *loader) markWithheld(ctx context.Context) error {
 			continue
 		}
 		public := it.digest
-		secret := it.secret
-		switch at, found := l.find(key, list, public, secret); {
+		secret := it.secretDigest
+		switch at, found := l.findEdition(key, list, public, secret); {
 		case found && it.same: // a command has applied it since
 			err = l.setWithheld(ctx, Change{Object: it.Object}, nil)
 		case found:
@@ -207,7 +207,7 @@ func (l *loader) markWithheld(ctx context.Context) error {
 		for _, it := range all {
 			it.withholds = true
 		}
-		l.revived = append(l.revived, lint.FileEditSkipped.New(
+		l.applyWarnings = append(l.applyWarnings, lint.FileEditSkipped.New(
 			"skipping %s: the change is that of a canary that is running or was aborted; "+
 				"undo it in the files, or apply them with dgate-cli apply -f %s", itemNames(all), all[0].File,
 		))
@@ -220,7 +220,7 @@ func (l *loader) unlisted(it *item, public, secret string) bool {
 	var list listing
 	key := listingKey(it.Object.Key())
 	_, err := readJSON(l.db, key, &list) // plan reads it again, and returns the error
-	i, _ := l.find(key, &list, public, secret)
+	i, _ := l.findEdition(key, &list, public, secret)
 	return err == nil && i < 0
 }
 
@@ -252,5 +252,5 @@ func itemNames(items []*item) string {
 	for i, it := range items {
 		names[i] = it.Object.Key().String()
 	}
-	return someNames(names)
+	return joinFirstNames(names)
 }
