@@ -96,7 +96,9 @@ func (v driftVersions) undoneFields(kind *resource.Kind) (fields []string) {
 	if len(v.earlier) == 0 {
 		return nil
 	}
-	deployed, rotates := v.earlier[len(v.earlier)-1], v.hasNewCredential(kind)
+
+	deployed := v.earlier[len(v.earlier)-1]
+	rotates := v.hasNewCredential(kind)
 	for _, f := range kind.Fields {
 		changesWithRotation := isCredentialValue(f) || f.Name == "expiresAt"
 		if v.next[f.Name] == v.current[f.Name] || (rotates && changesWithRotation) {
@@ -120,9 +122,13 @@ func keepsEdit(before, after, next string, mayReplace bool) bool {
 	beforeLeaves := leavesOf(before)
 	afterLeaves := leavesOf(after)
 	nextLeaves := leavesOf(next)
+
+	// Whatever the edit has added must still be there.
 	for l, n := range afterLeaves.counts {
-		single := beforeLeaves.scalars[l.path] == 1 && afterLeaves.scalars[l.path] == 1 && nextLeaves.scalars[l.path] == 1
-		if replaced := mayReplace && single; n > beforeLeaves.counts[l] && nextLeaves.counts[l] < n && !replaced {
+		single := beforeLeaves.scalars[l.path] == 1 && afterLeaves.scalars[l.path] == 1 &&
+			nextLeaves.scalars[l.path] == 1
+		replaced := mayReplace && single
+		if n > beforeLeaves.counts[l] && nextLeaves.counts[l] < n && !replaced {
 			return false
 		}
 	}
@@ -143,7 +149,7 @@ type leaves struct {
 }
 
 func leavesOf(value string) leaves {
-	all := leaves{map[leaf]int{}, map[string]int{}}
+	all := leaves{counts: map[leaf]int{}, scalars: map[string]int{}}
 	var walk func(path string, value gjson.Result)
 	walk = func(path string, value gjson.Result) {
 		if value.Type == gjson.Null {

@@ -175,8 +175,8 @@ func (l *loader) plan(ctx context.Context, node string) error {
 		}
 		err := l.updateListing(listingKey(key), func(list *listing, name string) (err error) {
 			deleted := it.version == 0 && list.latest().Digest != ""
-			if it.apply, err = l.decide(ctx, *it, list, name); it.apply && deleted &&
-				resource.MustKind(key.Kind).Credential {
+			it.apply, err = l.decide(ctx, *it, list, name)
+			if it.apply && deleted && resource.MustKind(key.Kind).Credential {
 				l.applyWarnings = append(
 					l.applyWarnings,
 					lint.RevivedCredential.At(
@@ -228,10 +228,18 @@ func (l *loader) readItems() error {
 		if err != nil {
 			return err
 		}
-		it := item{Listed: listed, version: rec.Version, owner: resource.ProjectOf(rec.Data), suspended: isSuspendedConsumer(rec)}
+		it := item{
+			Listed:    listed,
+			version:   rec.Version,
+			owner:     resource.ProjectOf(rec.Data),
+			suspended: isSuspendedConsumer(rec),
+		}
 		it.projectStatus = cmp.Or(l.projects[listed.project()], l.projects[""])
+
+		// Cached hashes save encoding a module again.
 		if h, ok := moduleHashes[listed.Object.Key()]; ok {
-			it.digest, it.same = h.digest, maphash.Bytes(h.seed, rec.Data) == h.hash
+			it.digest = h.digest
+			it.same = maphash.Bytes(h.seed, rec.Data) == h.hash
 		} else if it.digest, it.secretDigest, err = digests(listed.Object); err != nil {
 			return err
 		}
@@ -312,7 +320,9 @@ func (l *loader) decide(ctx context.Context, it item, list *listing, name string
 			l.newSerials[name] = oldSerial
 			return false, nil
 		}
-		list.File, l.newSerials[name] = it.File, list.push(e, i)
+
+		list.File = it.File
+		l.newSerials[name] = list.push(e, i)
 		return true, nil
 	}
 	e := &list.Editions[i]
@@ -417,7 +427,8 @@ func (l *loader) changesToApply() (changes []Change, skipped []Listed, err error
 	for i := 0; i < len(applied); i++ {
 		for _, ref := range applied[i].Object.References() {
 			if it := missing[ref.Target]; it != nil && !it.apply {
-				it.apply, applied = true, append(applied, it)
+				it.apply = true
+				applied = append(applied, it)
 			}
 		}
 	}

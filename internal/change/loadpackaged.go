@@ -35,7 +35,10 @@ func wasSetUpWithoutDefaults(db *state.DB, node string) (without bool, err error
 	if _, err := readJSON(db, nodeRecordKey(node), &serials); err != nil {
 		return false, err
 	}
-	loaded := func(project string) bool { _, ok := serials[projectListing(project).Name]; return ok }
+	loaded := func(project string) bool {
+		_, ok := serials[projectListing(project).Name]
+		return ok
+	}
 	err = db.View(func(r *state.Reader) error {
 		stored, _, err := r.Get(defaultNamespace)
 		owner := resource.ProjectOf(stored.Data)
