@@ -9,16 +9,18 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// fieldValues has the JSON of each field of a resource, but the plaintext of secret fields.
+// fieldValues maps each field of a resource to its JSON, or for a secret field to its plaintext.
 type fieldValues map[string]string
 
-// driftVersions are those of a [drift], in a form that can be compared.
+// driftVersions holds the versions of a [drift] in a form that can be compared field by field.
 type driftVersions struct {
 	next, current fieldValues
 	earlier       []fieldValues
-	restored      bool // whether now comes from a revert or a rollback
+	restored      bool // current comes from a revert or a rollback
 }
 
+// decodeVersions decodes the versions of the resource. A secret field counts as unchanged if the deployment keeps its
+// stored value, or if there is no sealer to decrypt that.
 func (d *drift) decodeVersions(sealer Sealer) (v driftVersions, err error) {
 	v.restored = d.lastEdit.Reverts != 0 || d.lastEdit.Rollback
 	if v.current, err = storedValues(d.current, sealer); err != nil {
@@ -27,11 +29,13 @@ func (d *drift) decodeVersions(sealer Sealer) (v driftVersions, err error) {
 	if v.next, err = valuesOf(d.next); err != nil {
 		return v, err
 	}
+
 	for _, f := range resource.SecretFields(d.next) {
 		if sealer == nil || *f.Value == resource.Redacted {
 			v.next[f.Name] = v.current[f.Name]
 		}
 	}
+
 	for _, rec := range d.earlier {
 		values, err := storedValues(rec, sealer)
 		if err != nil {
@@ -51,13 +55,15 @@ func valuesOf(obj resource.Object) (fieldValues, error) {
 		}
 		values[f.Name] = string(data)
 	}
+
 	for _, f := range resource.SecretFields(obj) {
 		values[f.Name] = *f.Value
 	}
 	return values, nil
 }
 
-// storedValues keeps the ciphertext of a secret that it cannot decrypt, which then equals no plaintext.
+// storedValues decodes a record and decrypts its secret fields. A value that cannot be decrypted keeps its ciphertext,
+// and so equals no plaintext.
 func storedValues(rec state.Record, sealer Sealer) (fieldValues, error) {
 	if rec.Data == nil {
 		return nil, nil
@@ -66,6 +72,7 @@ func storedValues(rec state.Record, sealer Sealer) (fieldValues, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, f := range resource.SecretFields(obj) {
 		if sealer == nil || *f.Value == "" {
 			continue
@@ -77,7 +84,7 @@ func storedValues(rec state.Record, sealer Sealer) (fieldValues, error) {
 	return valuesOf(obj)
 }
 
-// restoresOldValue reports whether a field gets a value that a manual change has replaced.
+// restoresOldValue reports whether the deployment gives a field a value that a manual change has replaced.
 func (v driftVersions) restoresOldValue(field string) bool {
 	return slices.ContainsFunc(v.earlier, func(old fieldValues) bool { return old[field] == v.next[field] })
 }
@@ -91,7 +98,7 @@ func (v driftVersions) hasNewCredential(kind *resource.Kind) bool {
 	})
 }
 
-// undoneFields returns the fields in which the deployment does not keep the manual changes.
+// undoneFields returns the fields in which the deployment undoes manual changes.
 func (v driftVersions) undoneFields(kind *resource.Kind) (fields []string) {
 	if len(v.earlier) == 0 {
 		return nil
@@ -104,6 +111,7 @@ func (v driftVersions) undoneFields(kind *resource.Kind) (fields []string) {
 		if v.next[f.Name] == v.current[f.Name] || (rotates && changesWithRotation) {
 			continue
 		}
+
 		// New code may lack a fix that was made by hand, and a new role may lift a restriction.
 		mayReplace := !kind.Credential && (f.Type != "bytes" || v.restored)
 		if v.restoresOldValue(f.Name) || !keepsEdit(deployed[f.Name], v.current[f.Name], v.next[f.Name], mayReplace) {
@@ -132,6 +140,8 @@ func keepsEdit(before, after, next string, mayReplace bool) bool {
 			return false
 		}
 	}
+
+	// Whatever the edit has removed must not come back.
 	for l, n := range beforeLeaves.counts {
 		if n > afterLeaves.counts[l] && nextLeaves.counts[l] > afterLeaves.counts[l] {
 			return false
@@ -143,9 +153,10 @@ func keepsEdit(before, after, next string, mayReplace bool) bool {
 // leaf is a scalar in a JSON value or, without a value, the name of a member. Its path omits the positions in lists.
 type leaf struct{ path, value string }
 
+// leaves counts the leaves of a JSON value.
 type leaves struct {
 	counts  map[leaf]int
-	scalars map[string]int // by path
+	scalars map[string]int // the number of scalars at each path
 }
 
 func leavesOf(value string) leaves {
@@ -160,6 +171,7 @@ func leavesOf(value string) leaves {
 			all.scalars[path]++
 			return
 		}
+
 		value.ForEach(func(name, item gjson.Result) bool {
 			if value.IsObject() {
 				all.counts[leaf{path: path + name.Raw}]++
@@ -168,6 +180,7 @@ func leavesOf(value string) leaves {
 			return true
 		})
 	}
+
 	walk("", gjson.Parse(value))
 	return all
 }

@@ -105,40 +105,50 @@ const joinGracePeriod = time.Hour
 // one of them fails that condition, and plans again with a new loader.
 type loader struct {
 	*attempt
-	files          Files
-	listed         map[resource.Key]bool
-	projects       map[string]*projectStatus // by declared project, or under "" for files without one
-	mode           LoadMode
+	files    Files
+	listed   map[resource.Key]bool
+	projects map[string]*projectStatus // by declared project, or under "" for files without one
+	mode     LoadMode
+
 	editionsToKeep int // how many editions each listing keeps
-	maxSerials     int // the size of after beyond which serials of removed resources are dropped
-	// oldSerials and after have the serials that the node loaded last time and this time, by listing name.
+	maxSerials     int // once newSerials has this size, serials of removed resources are dropped
+
+	// The serials that the node loaded last time and this time, by listing name.
 	oldSerials, newSerials map[string]uint64
-	items                  []item
-	records                []state.Op
-	// warnings about deleted credentials that are applied again, and about withheld resources
+	items                  []item     // one for each listed resource
+	records                []state.Op // the operations that update the listings and the node's record
+
+	// applyWarnings are about deleted credentials that are applied again, and about withheld resources.
 	applyWarnings lint.Findings
+
 	// withheldRemovals are the unlisted members whose deletion is part of a canary that was not promoted.
 	withheldRemovals map[resource.Key]bool
+
 	displaced        map[resource.Key]bool // see [loader.displacedByEdits]
 	removals         []Change
-	due              required.Namespaces // the requirements that this load has to meet
+	due              required.Namespaces // the namespaces to which this load must give the safe defaults
 	unlistedWarnings lint.Findings       // warnings about resources that are no longer listed
 }
 
 // item is the decision about one resource.
 type item struct {
 	Listed
-	*projectStatus        // of its project
-	digest         string // see [digests]; empty until it is known
-	secretDigest   string
-	owner          string // the project of the stored resource
-	version        uint64 // of the stored resource, or 0 if there is none
-	same           bool   // whether the stored resource equals the listed one
-	suspended      bool   // whether the stored resource is a suspended consumer
-	apply          bool
-	withheld       bool // see [loader.markWithheld]
+	*projectStatus
+
+	// The results of [digests]. They are empty until they are known.
+	digest       string
+	secretDigest string
+
+	owner     string // the project of the stored resource
+	version   uint64 // of the stored resource, or 0 if there is none
+	same      bool   // whether the stored resource equals the listed one
+	suspended bool   // whether the stored resource is a suspended consumer
+
+	apply    bool // whether the listed resource is to be stored
+	withheld bool // see [loader.markWithheld]
 }
 
+// nodeRecordKey returns the key of the record with the serials that a node has loaded.
 func nodeRecordKey(node string) resource.Key {
 	return resource.Key{Kind: state.Listed, Namespace: nodesNamespace, Name: node}
 }
@@ -150,9 +160,11 @@ func (l *loader) plan(ctx context.Context, node string) error {
 	if err != nil {
 		return err
 	}
+
 	l.newSerials = make(map[string]uint64, len(listed))
 	l.editionsToKeep = min(maxEditions, totalEditions/min(max(len(listed), len(l.oldSerials), 1), state.MaxOps))
 	l.maxSerials = max(len(listed), state.MaxOps) + state.MaxOps
+
 	if err := l.readItems(); err != nil {
 		return err
 	}
@@ -164,6 +176,7 @@ func (l *loader) plan(ctx context.Context, node string) error {
 			return err
 		}
 	}
+
 	for i := range l.items {
 		it := &l.items[i]
 		key := it.Object.Key()
@@ -173,6 +186,7 @@ func (l *loader) plan(ctx context.Context, node string) error {
 			}
 			continue
 		}
+
 		err := l.updateListing(listingKey(key), func(list *listing, name string) (err error) {
 			deleted := it.version == 0 && list.latest().Digest != ""
 			it.apply, err = l.decide(ctx, *it, list, name)
@@ -191,6 +205,7 @@ func (l *loader) plan(ctx context.Context, node string) error {
 			return err
 		}
 	}
+
 	if err := l.planRequirements(ctx); err != nil {
 		return err
 	}
@@ -203,31 +218,35 @@ func (l *loader) plan(ctx context.Context, node string) error {
 	if err := l.releaseUnlisted(); err != nil {
 		return err
 	}
+
 	if err := l.writeRecord(nodeRecordKey(node), nodeRecord, l.newSerials); err != nil {
 		return err
 	}
 	return l.deleteFormerNodeRecords(node)
 }
 
-// readItems compares the listed resources with the stored ones.
+// readItems sets l.items, by comparing the listed resources with the stored ones.
 func (l *loader) readItems() error {
 	l.projects = map[string]*projectStatus{"": {}}
 	for _, project := range l.files.Projects {
 		l.projects[project] = new(projectStatus)
 	}
+
 	l.listed = make(map[resource.Key]bool, len(l.files.Listed))
 	for _, listed := range l.files.Listed {
-		if err := listed.Object.Validate(); err != nil { // for the canonical form
+		if err := listed.Object.Validate(); err != nil { // also normalizes the object
 			return fmt.Errorf("%s: %w", listed.Object.Key(), resource.ValidationError(err))
 		}
 		l.listed[listed.Object.Key()] = true
 	}
+
 	moduleHashes := l.writer.Modules.hash(l.files.Listed)
 	for _, listed := range l.files.Listed {
 		rec, _, err := l.db.Get(listed.Object.Key())
 		if err != nil {
 			return err
 		}
+
 		it := item{
 			Listed:    listed,
 			version:   rec.Version,
@@ -253,18 +272,20 @@ func (l *loader) readItems() error {
 	return nil
 }
 
-// updateListing lets edit change a listing, and adds the operation that stores it.
+// updateListing lets edit change the listing at key, drops its oldest editions, and adds the operation that stores it.
 func (l *loader) updateListing(key resource.Key, edit func(list *listing, name string) error) error {
 	var list listing
 	rec, err := readJSON(l.db, key, &list)
 	if err != nil {
 		return err
 	}
+
 	last := list.latest()
 	keep := l.editionsToKeep
 	if parseListingName(key.Name).Kind == projectKind {
 		keep = maxEditions
 	}
+
 	if err := edit(&list, key.Name); err != nil {
 		return err
 	}
@@ -274,7 +295,7 @@ func (l *loader) updateListing(key resource.Key, edit func(list *listing, name s
 	return l.writeRecord(key, rec, list)
 }
 
-// writeRecord adds the operation that replaces a record, unless it has the value already.
+// writeRecord adds the operation that replaces the record old with value, unless nothing would change.
 func (l *loader) writeRecord(key resource.Key, old state.Record, value any) error {
 	data, err := json.Marshal(value)
 	if err == nil && !bytes.Equal(data, old.Data) {
@@ -284,7 +305,7 @@ func (l *loader) writeRecord(key resource.Key, old state.Record, value any) erro
 }
 
 // decide reports whether to apply a resource, by the four cases described at [loader]. It updates the listing, and sets
-// the node's serial in l.after.
+// the node's serial in l.newSerials.
 func (l *loader) decide(ctx context.Context, it item, list *listing, name string) (apply bool, err error) {
 	key := listingKey(parseListingName(name))
 	public := it.digest
@@ -294,12 +315,15 @@ func (l *loader) decide(ctx context.Context, it item, list *listing, name string
 			return false, err
 		}
 	}
+
 	oldSerial := l.oldSerials[name]
 	i, readable := l.findEdition(key, list, public, secret)
 	rollbackBelow := oldSerial // going back to an edition with a lower serial is a rollback
 	if it.age == editedFiles {
 		rollbackBelow = list.latest().Serial // this node may have missed versions of the project
 	}
+
+	// The whole project lags behind another node's files.
 	if it.age == outdatedFiles {
 		l.newSerials[name] = oldSerial
 		if i >= 0 {
@@ -307,14 +331,18 @@ func (l *loader) decide(ctx context.Context, it item, list *listing, name string
 		}
 		return false, nil
 	}
+
+	// An edit or a rollback.
 	if i < 0 || (l.mode != RecordOnly && list.Editions[i].Serial < rollbackBelow) {
 		if !readable {
 			i = -1 // it may be another node's edition, so it stays
 		}
+
 		e := edition{Digest: public}
 		if e.Secrets, err = l.sealDigest(ctx, key, secret); err != nil {
 			return false, err
 		}
+
 		if l.mode == RecordOnly && !it.same && len(list.Editions) > 0 { // another node's edition is in use
 			list.Editions = slices.Insert(list.Editions, 0, e)
 			l.newSerials[name] = oldSerial
@@ -325,6 +353,8 @@ func (l *loader) decide(ctx context.Context, it item, list *listing, name string
 		l.newSerials[name] = list.push(e, i)
 		return true, nil
 	}
+
+	// The edition is the latest, or the node lags.
 	e := &list.Editions[i]
 	l.newSerials[name] = oldSerial
 	switch {
@@ -337,8 +367,10 @@ func (l *loader) decide(ctx context.Context, it item, list *listing, name string
 			return l.mode == Reloaded && restorable, nil
 		}
 		it.lags = true
+
 	case e.Serial == oldSerial:
-		// This fails while the keys of a restored backup are missing. The reload that adds them tries again.
+		// The digest was encrypted with a key that is gone, so encrypt it again. This fails while the keys of a
+		// restored backup are missing. The reload that adds them tries again.
 		if sealed, err := l.sealDigest(ctx, key, secret); err == nil {
 			e.Secrets = sealed
 		}
@@ -346,9 +378,9 @@ func (l *loader) decide(ctx context.Context, it item, list *listing, name string
 	return false, nil
 }
 
-// findEdition returns the index of an edition, or -1. A restore can replace the key that [edition.Secrets] was
-// encrypted with. If no edition is known to match, one that may match is returned as not readable: the one that the
-// node loaded last, or else the latest.
+// findEdition returns the index of the edition with the given digests, or -1. A restore can replace the key that
+// [edition.Secrets] was encrypted with. If no edition is known to match, one that may match is returned as not
+// readable: the one that the node loaded last, or else the latest.
 func (l *loader) findEdition(key resource.Key, list *listing, public, secret string) (index int, readable bool) {
 	index = -1
 	for i, e := range slices.Backward(list.Editions) {
@@ -358,6 +390,7 @@ func (l *loader) findEdition(key resource.Key, list *listing, public, secret str
 		if secret == "" {
 			return i, true
 		}
+
 		if l.writer.Sealer == nil {
 			break
 		}
@@ -371,9 +404,10 @@ func (l *loader) findEdition(key resource.Key, list *listing, public, secret str
 	return index, false
 }
 
-// secretsField is what [edition.Secrets] is bound to, besides the key of its listing.
+// secretsField is the field name to which the ciphertext in [edition.Secrets] is bound, besides the key of its listing.
 const secretsField = "secrets"
 
+// sealDigest encrypts the digest of a resource's secret fields for [edition.Secrets].
 func (l *loader) sealDigest(ctx context.Context, key resource.Key, secret string) (string, error) {
 	if secret == "" {
 		return "", nil
@@ -390,12 +424,13 @@ func (l *loader) recordRemoval(list *listing, name string, serial uint64) {
 	} else if removalIndex >= 0 {
 		serial = max(serial, list.Editions[removalIndex].Serial)
 	}
+
 	if len(l.newSerials) < l.maxSerials {
 		l.newSerials[name] = serial
 	}
 }
 
-// deleteFormerNodeRecords deletes the records of former members.
+// deleteFormerNodeRecords deletes the records of nodes that are no longer members of the cluster.
 func (l *loader) deleteFormerNodeRecords(self string) error {
 	return l.db.View(func(r *state.Reader) error {
 		for rec, err := range r.List(state.Listed, nodesNamespace) {
@@ -424,6 +459,8 @@ func (l *loader) changesToApply() (changes []Change, skipped []Listed, err error
 			missing[key] = it
 		}
 	}
+
+	// applied grows during the loop, so that references are followed transitively.
 	for i := 0; i < len(applied); i++ {
 		for _, ref := range applied[i].Object.References() {
 			if it := missing[ref.Target]; it != nil && !it.apply {
@@ -432,12 +469,14 @@ func (l *loader) changesToApply() (changes []Change, skipped []Listed, err error
 			}
 		}
 	}
+
 	for _, it := range l.items {
 		mayAdopt := it.age != outdatedFiles && !it.withheld && l.mayAdoptFrom(it.owner)
 		adopts := mayAdopt && it.version != 0 && it.owner != it.project()
 		if !it.same && !it.apply && !it.withheld {
 			skipped = append(skipped, it.Listed)
 		}
+
 		needsWrite := !it.same || it.Recheck || it.owner != it.project()
 		switch {
 		case it.apply && needsWrite:

@@ -19,6 +19,7 @@ func withoutMisplacedDefaults(db *state.DB, node string, files Files) (Files, li
 	if misplaced, err := wasSetUpWithoutDefaults(db, node); err != nil || !misplaced {
 		return files, nil, err
 	}
+
 	skipped := lint.FileEditSkipped.New(
 		"skipping the package's defaults, because this gateway was set up without them: delete %s",
 		files.Listed[i].File,
@@ -30,6 +31,8 @@ func withoutMisplacedDefaults(db *state.DB, node string, files Files) (Files, li
 	return files, lint.Findings{skipped}, nil
 }
 
+// wasSetUpWithoutDefaults reports whether the default namespace is already in use, and the package's project had no
+// part in setting it up.
 func wasSetUpWithoutDefaults(db *state.DB, node string) (without bool, err error) {
 	var serials map[string]uint64
 	if _, err := readJSON(db, nodeRecordKey(node), &serials); err != nil {
