@@ -23,8 +23,7 @@ type pool struct {
 	cachedDirectory atomic.Pointer[directory] // nil until a script needs it
 }
 
-// currentPool returns the pool of the service. Before its first addresses are known, it waits for them, up to
-// totalTimeout.
+// currentPool returns the pool of the service. It waits for the first addresses, for at most totalTimeout.
 func (s *Service) currentPool(ctx context.Context) *pool {
 	p := s.pool.Load()
 	if len(p.targets) == 0 && s.Resource.TotalTimeout > 0 {
