@@ -112,21 +112,21 @@ func (c *Client) apply(ctx context.Context, endpoint string, ops []Operation, qu
 		JSON:   map[string]any{"operations": ops},
 	})
 	if err == nil && len(effects.Each) != len(ops) {
-		err = unexpected(response)
+		err = unexpectedResponse(response)
 	}
 	return effects, err
 }
 
 // fetchEffects sends a call that applies or plans changes, and decodes its results.
 func (c *Client) fetchEffects(ctx context.Context, call Call) (*Effects, *Answer, error) {
-	body, response, err := c.envelope(ctx, call)
+	body, response, err := c.fetchEnvelope(ctx, call)
 	if err != nil {
 		return nil, nil, err
 	}
 
 	var data adminapi.Applied
 	if json.Unmarshal(body.Data, &data) != nil {
-		return nil, nil, unexpected(response)
+		return nil, nil, unexpectedResponse(response)
 	}
 	return &Effects{
 		Index: data.Index, Each: data.Results, JSON: body.Data, Warnings: body.Warnings, ReadOnly: data.ReadOnly,

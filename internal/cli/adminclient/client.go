@@ -20,11 +20,11 @@ import (
 
 // The bounds of a call.
 const (
-	maxResponse    = 256 << 20 // a listing of modules is large
-	maxRedirects   = 10
-	dialTimeout    = 10 * time.Second
-	headerTimeout  = 2 * time.Minute
-	idleConnection = 30 * time.Second
+	maxResponse   = 256 << 20 // a listing of modules is large
+	maxRedirects  = 10
+	dialTimeout   = 10 * time.Second
+	headerTimeout = 2 * time.Minute
+	idleTimeout   = 30 * time.Second
 )
 
 // Options say where the server is and how to talk to it.
@@ -96,7 +96,7 @@ func New(options Options) (*Client, error) {
 		ForceAttemptHTTP2:     true,
 		TLSHandshakeTimeout:   dialTimeout,
 		ResponseHeaderTimeout: headerTimeout,
-		IdleConnTimeout:       idleConnection,
+		IdleConnTimeout:       idleTimeout,
 	}
 	if addr.socket != "" {
 		transport.Proxy = nil
@@ -181,20 +181,20 @@ func (c *Client) Do(ctx context.Context, call Call) (*Answer, error) {
 	}
 	trusted := target
 	for range maxRedirects {
-		answer, next, err := c.once(ctx, call, target, sameOrigin(trusted, target))
+		response, next, err := c.doOnce(ctx, call, target, sameOrigin(trusted, target))
 		if err != nil || next == nil {
-			return answer, err
+			return response, err
 		}
 		target = next
 	}
 	return nil, fmt.Errorf("stopped after %d redirects", maxRedirects)
 }
 
-// once sends a request to one address. next is where the server redirects to.
-func (c *Client) once(
-	ctx context.Context, call Call, target *url.URL, credentials bool,
-) (answer *Answer, next *url.URL, err error) {
-	req, err := c.request(ctx, call, target, bytes.NewReader(call.Body), credentials)
+// doOnce sends a request to one address. next is where the server redirects to.
+func (c *Client) doOnce(
+	ctx context.Context, call Call, target *url.URL, withCredentials bool,
+) (response *Answer, next *url.URL, err error) {
+	req, err := c.newRequest(ctx, call, target, bytes.NewReader(call.Body), withCredentials)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -207,7 +207,7 @@ func (c *Client) once(
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode >= 300 && resp.StatusCode < 400 && resp.StatusCode != http.StatusNotModified {
-		next, err = c.redirect(call.Method, target, resp)
+		next, err = c.redirectTarget(call.Method, target, resp)
 		return nil, next, err
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse+1))
@@ -240,23 +240,23 @@ func (c *Client) send(client *http.Client, req *http.Request) (*http.Response, e
 
 // responseError returns an error if the response has an error status, or is not from the admin API.
 func (c *Client) responseError(resp *http.Response, body []byte, target *url.URL) error {
-	foreign := resp.Header.Get(indexHeader) == "" && !c.options.Original
+	notDGate := resp.Header.Get(indexHeader) == "" && !c.options.Original
 	switch {
 	case resp.StatusCode >= 400:
-		refused := errorFrom(resp.StatusCode, resp.Header.Get("Content-Type"), body)
-		if foreign {
-			refused.foreign(target)
+		apiErr := parseError(resp.StatusCode, resp.Header.Get("Content-Type"), body)
+		if notDGate {
+			apiErr.markNotDGate(target)
 		}
-		return refused
-	case foreign:
-		return errors.New(notOurs(target))
+		return apiErr
+	case notDGate:
+		return errors.New(notDGateMessage(target))
 	}
 	return nil
 }
 
-// request makes a request, with what every request has.
-func (c *Client) request(
-	ctx context.Context, call Call, target *url.URL, body io.Reader, credentials bool,
+// newRequest makes a request, with what every request has.
+func (c *Client) newRequest(
+	ctx context.Context, call Call, target *url.URL, body io.Reader, withCredentials bool,
 ) (*http.Request, error) {
 	req, err := http.NewRequestWithContext(ctx, call.Method, target.String(), body)
 	if err != nil {
@@ -276,7 +276,7 @@ func (c *Client) request(
 	if c.options.Source != "" {
 		req.Header.Set("X-DGate-Source", c.options.Source)
 	}
-	if credentials {
+	if withCredentials {
 		c.authorize(req)
 	}
 	return req, nil
@@ -291,8 +291,8 @@ func (c *Client) authorize(req *http.Request) {
 	}
 }
 
-// redirect returns the target of a redirect response, or an error if the client must not follow it.
-func (c *Client) redirect(method string, from *url.URL, resp *http.Response) (*url.URL, error) {
+// redirectTarget returns the target of a redirect response, or an error if the client must not follow it.
+func (c *Client) redirectTarget(method string, from *url.URL, resp *http.Response) (*url.URL, error) {
 	if !c.options.Follow {
 		return nil, ErrRedirect
 	}

@@ -232,7 +232,7 @@ func TestErrors(t *testing.T) {
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			if got := errorFrom(tt.status, tt.contentType, []byte(tt.body)).Error(); got != tt.want {
+			if got := parseError(tt.status, tt.contentType, []byte(tt.body)).Error(); got != tt.want {
 				t.Errorf("%q, want %q", got, tt.want)
 			}
 		})

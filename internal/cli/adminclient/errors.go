@@ -47,18 +47,18 @@ func (e *Error) Error() string {
 // ErrorCode implements the interface that [resource.CodeOf] looks for.
 func (e *Error) ErrorCode() resource.Code { return e.Code }
 
-// foreign notes that it was not DGate that refused. A proxy before it that asks for credentials or
+// markNotDGate notes that it was not DGate that refused. A proxy before it that asks for credentials or
 // finds nobody behind it is at the right address all the same; what has no such page or method is not.
-func (e *Error) foreign(target *url.URL) {
+func (e *Error) markNotDGate(target *url.URL) {
 	e.Code = ""
 	e.Fields = nil
 	if e.Status == http.StatusNotFound || e.Status == http.StatusMethodNotAllowed {
-		e.hint = notOurs(target)
+		e.hint = notDGateMessage(target)
 	}
 }
 
-// notOurs says that what answers at an address is not DGate. A query may have a secret.
-func notOurs(target *url.URL) string {
+// notDGateMessage says that what answers at an address is not DGate. A query may have a secret.
+func notDGateMessage(target *url.URL) string {
 	shown := *target
 	shown.RawQuery = ""
 	return fmt.Sprintf("unexpected response from %s; is --admin right?", text.Printable(shown.Redacted()))
@@ -67,15 +67,15 @@ func notOurs(target *url.URL) string {
 // maxPlainError is how much is shown of an error that is not JSON.
 const maxPlainError = 200
 
-// errorFrom makes an error of an answer with a status that says so.
-func errorFrom(status int, contentType string, body []byte) *Error {
-	var answer struct {
+// parseError makes an error of an answer with a status that says so.
+func parseError(status int, contentType string, body []byte) *Error {
+	var decoded struct {
 		Error  string                 `json:"error"`
 		Errors []string               `json:"errors"`
 		Code   resource.Code          `json:"code"`
 		Fields []*resource.FieldError `json:"fields"`
 	}
-	if json.Unmarshal(body, &answer) != nil {
+	if json.Unmarshal(body, &decoded) != nil {
 		e := &Error{Status: status}
 		line, _, _ := strings.Cut(strings.TrimSpace(string(body)), "\n")
 		if strings.HasPrefix(contentType, "text/plain") && len(line) <= maxPlainError && utf8.ValidString(line) {
@@ -86,6 +86,6 @@ func errorFrom(status int, contentType string, body []byte) *Error {
 		}
 		return e
 	}
-	answer.Error = cmp.Or(answer.Error, strings.Join(answer.Errors, "; "))
-	return &Error{Status: status, Code: answer.Code, Message: text.Printable(answer.Error), Fields: answer.Fields}
+	decoded.Error = cmp.Or(decoded.Error, strings.Join(decoded.Errors, "; "))
+	return &Error{Status: status, Code: decoded.Code, Message: text.Printable(decoded.Error), Fields: decoded.Fields}
 }

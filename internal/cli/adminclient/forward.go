@@ -11,9 +11,9 @@ import (
 // Forward returns a handler that proxies requests under /dgate to the server. It adds the client's credentials unless a
 // request has its own. It removes the headers by which the server detects cross-site requests, so the caller must
 // itself ensure that requests come from its own page.
-func (c *Client) Forward(errors *log.Logger) http.Handler {
+func (c *Client) Forward(errorLog *log.Logger) http.Handler {
 	return &httputil.ReverseProxy{
-		Transport: c.http.Transport, FlushInterval: -1, ErrorLog: errors,
+		Transport: c.http.Transport, FlushInterval: -1, ErrorLog: errorLog,
 		Rewrite: func(r *httputil.ProxyRequest) {
 			path := c.address.base.EscapedPath() + strings.TrimPrefix(r.In.URL.EscapedPath(), defaultPath)
 			r.Out.URL = &url.URL{Scheme: c.address.base.Scheme, Host: c.address.base.Host, RawQuery: r.In.URL.RawQuery}

@@ -58,7 +58,7 @@ func (c *Client) PutUntil(
 	if expiresAt != "" {
 		call.Query = url.Values{"expiresAt": {expiresAt}}
 	}
-	body, _, err := c.envelope(ctx, call)
+	body, _, err := c.fetchEnvelope(ctx, call)
 	if err != nil {
 		return nil, err
 	}
@@ -85,10 +85,10 @@ func (c *Client) ResetUsage(ctx context.Context, consumer resource.Key) (json.Ra
 
 // List reads the resources of a kind. within has the values of its key fields but the last: the
 // namespace, which is the default one if empty, and all of them if "*".
-func (c *Client) List(ctx context.Context, kind *resource.Kind, within ...string) (json.RawMessage, error) {
+func (c *Client) List(ctx context.Context, kind *resource.Kind, scope ...string) (json.RawMessage, error) {
 	fields := kind.KeyFields()
 	query := url.Values{}
-	for i, value := range within[:min(len(within), len(fields)-1)] {
+	for i, value := range scope[:min(len(scope), len(fields)-1)] {
 		query.Set(fields[i], value)
 	}
 	return c.Data(ctx, Get(query, "api", "v1", kind.Name))
@@ -133,13 +133,13 @@ func (c *Client) Delete(ctx context.Context, key resource.Key, cond Condition) e
 
 // Data sends a call, reports its warnings, and returns the data of the response.
 func (c *Client) Data(ctx context.Context, call Call) (json.RawMessage, error) {
-	body, answer, err := c.envelope(ctx, call)
+	body, response, err := c.fetchEnvelope(ctx, call)
 	if err != nil {
 		return nil, err
 	}
 	c.warn(body.Warnings)
 	if body.Data == nil {
-		return answer.Body, nil // what has no envelope
+		return response.Body, nil // what has no envelope
 	}
 	return body.Data, nil
 }
@@ -151,16 +151,16 @@ type envelope struct {
 	Messages []string        `json:"warnings"` // all that a server before 0.5.0 sends
 }
 
-// envelope sends a call and decodes the response.
-func (c *Client) envelope(ctx context.Context, call Call) (body envelope, answer *Answer, err error) {
-	if answer, err = c.Do(ctx, call); err != nil {
+// fetchEnvelope sends a call and decodes the response.
+func (c *Client) fetchEnvelope(ctx context.Context, call Call) (body envelope, response *Answer, err error) {
+	if response, err = c.Do(ctx, call); err != nil {
 		return body, nil, err
 	}
-	if json.Unmarshal(answer.Body, &body) != nil {
-		return body, nil, unexpected(answer)
+	if json.Unmarshal(response.Body, &body) != nil {
+		return body, nil, unexpectedResponse(response)
 	}
 	body.Warnings = printableFindings(body.Warnings, body.Messages)
-	return body, answer, nil
+	return body, response, nil
 }
 
 func itemPath(key resource.Key) ([]string, error) {
@@ -178,8 +178,8 @@ func itemPath(key resource.Key) ([]string, error) {
 	return path, nil
 }
 
-// unexpected is the error of an answer that cannot be read.
-func unexpected(answer *Answer) error {
-	kind, _, _ := strings.Cut(answer.Header.Get("Content-Type"), ";")
-	return fmt.Errorf("unexpected response (%d, %s); is --admin right?", answer.Status, text.Printable(kind))
+// unexpectedResponse is the error of an answer that cannot be read.
+func unexpectedResponse(response *Answer) error {
+	mediaType, _, _ := strings.Cut(response.Header.Get("Content-Type"), ";")
+	return fmt.Errorf("unexpected response (%d, %s); is --admin right?", response.Status, text.Printable(mediaType))
 }

@@ -26,20 +26,20 @@ func (c *Client) Download(ctx context.Context, call Call, w io.Writer) (http.Hea
 // Reveal has something sent that shows all secrets, with the method that it is for: POST, or GET for
 // servers that know no other.
 func Reveal[T any](send func(method string) (T, error)) (T, error) {
-	answer, err := send(http.MethodPost)
-	if refused, ok := errors.AsType[*Error](err); ok && refused.Status == http.StatusMethodNotAllowed {
+	result, err := send(http.MethodPost)
+	if apiErr, ok := errors.AsType[*Error](err); ok && apiErr.Status == http.StatusMethodNotAllowed {
 		return send(http.MethodGet)
 	}
-	return answer, err
+	return result, err
 }
 
 // Upload sends a body, however long it is, and reads the answer. It follows no redirects. If body
 // fails, the server sees that its end is missing.
 func (c *Client) Upload(ctx context.Context, call Call, body io.Reader) (*Answer, error) {
-	failing := &noting{Reader: body}
-	resp, err := c.stream(ctx, call, failing)
-	if failing.err != nil {
-		return nil, failing.err // which says more than that the request broke off
+	source := &errorRecorder{Reader: body}
+	resp, err := c.stream(ctx, call, source)
+	if source.err != nil {
+		return nil, source.err // which says more than that the request broke off
 	}
 	if err != nil {
 		return nil, err
@@ -52,18 +52,18 @@ func (c *Client) Upload(ctx context.Context, call Call, body io.Reader) (*Answer
 	return &Answer{Status: resp.StatusCode, Header: resp.Header, Body: data}, nil
 }
 
-// noting remembers why a body could not be read.
-type noting struct {
+// errorRecorder remembers why a body could not be read.
+type errorRecorder struct {
 	io.Reader
 	err error
 }
 
-func (n *noting) Read(p []byte) (int, error) {
-	read, err := n.Reader.Read(p)
+func (r *errorRecorder) Read(p []byte) (int, error) {
+	size, err := r.Reader.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) {
-		n.err = err
+		r.err = err
 	}
-	return read, err
+	return size, err
 }
 
 // stream sends a request. The caller closes the body of the answer, which is a success.
@@ -72,33 +72,33 @@ func (c *Client) stream(ctx context.Context, call Call, body io.Reader) (*http.R
 	if err != nil {
 		return nil, fmt.Errorf("admin address: %w", err)
 	}
-	req, err := c.request(ctx, call, target, body, true)
+	req, err := c.newRequest(ctx, call, target, body, true)
 	if err != nil {
 		return nil, err
 	}
 	if body != http.NoBody {
 		req.Header.Set("Content-Type", "application/octet-stream")
 	}
-	patient := *c.http
+	client := *c.http
 	if transport, ok := c.http.Transport.(*http.Transport); ok {
 		transport = transport.Clone()
 		transport.ResponseHeaderTimeout = 0 // what follows a large body takes its time
 		defer transport.CloseIdleConnections()
-		patient.Transport = transport
+		client.Transport = transport
 	}
-	resp, err := c.send(&patient, req)
+	resp, err := c.send(&client, req)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.refusal(resp, target); err != nil {
+	if err := c.streamError(resp, target); err != nil {
 		resp.Body.Close()
 		return nil, err
 	}
 	return resp, nil
 }
 
-// refusal is the error that an answer is, nil for a success of DGate.
-func (c *Client) refusal(resp *http.Response, target *url.URL) error {
+// streamError is the error that an answer is, nil for a success of DGate.
+func (c *Client) streamError(resp *http.Response, target *url.URL) error {
 	switch {
 	case resp.StatusCode >= 300 && resp.StatusCode < 400:
 		return ErrRedirect

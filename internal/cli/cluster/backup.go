@@ -24,8 +24,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
-// standard is the name that stands for the standard input or output.
-const standard = "-"
+// stdio is the name that stands for the standard input or output.
+const stdio = "-"
 
 func (s *commands) backupCommand() *cobra.Command {
 	var file string
@@ -55,13 +55,13 @@ never sees the matching identity.`,
 			}
 			defer client.Close()
 			write := func(w io.Writer) error { return s.backup(cmd, client, to, w) }
-			if file == "" || file == standard {
+			if file == "" || file == stdio {
 				if session.IsTerminal(s.Stdout) {
 					return errors.New("a backup is binary: write it to a file with -o <file>")
 				}
 				return write(s.Stdout)
 			}
-			return writeWhole(file, force, write)
+			return writeAtomically(file, force, write)
 		},
 	}
 	// This hides the flag of the same name that all commands have: there are no formats here.
@@ -81,30 +81,30 @@ func fileCompletion(*cobra.Command, []string, string) ([]cobra.Completion, cobra
 
 // backup asks for a backup and writes it, encrypted if there is anybody to encrypt it for.
 func (s *commands) backup(cmd *cobra.Command, client *adminclient.Client, to []age.Recipient, w io.Writer) error {
-	counting := s.progress("backup")
-	defer counting.Clear()
-	into := io.WriteCloser(nopCloser{w})
+	meter := s.progress("backup")
+	defer meter.Clear()
+	out := io.WriteCloser(nopCloser{w})
 	if len(to) > 0 {
 		encrypted, err := age.Encrypt(w, to...)
 		if err != nil {
 			return fmt.Errorf("encrypt: %w", err)
 		}
-		into = encrypted
+		out = encrypted
 	}
 	header, err := adminclient.Reveal(func(method string) (http.Header, error) {
 		return client.Download(
 			cmd.Context(),
 			adminclient.Call{Method: method, Path: []string{"cluster", "backup"}},
-			io.MultiWriter(into, counting),
+			io.MultiWriter(out, meter),
 		)
 	})
 	if err == nil {
-		err = into.Close()
+		err = out.Close()
 	}
 	if err != nil {
 		return err
 	}
-	counting.end(", as of index " + display.Line(header.Get("X-DGate-Index")))
+	meter.end(", as of index " + display.Line(header.Get("X-DGate-Index")))
 	return nil
 }
 
@@ -117,28 +117,28 @@ func parseRecipients(texts []string) ([]age.Recipient, error) {
 	var all []age.Recipient
 	for _, text := range texts {
 		source := text
-		where := "--age"
+		label := "--age"
 		if !strings.HasPrefix(text, "age1") {
-			data, err := readKeys(text)
+			data, err := readKeyFile(text)
 			if err != nil {
 				return nil, fmt.Errorf(
 					"--age %s is neither a recipient (age1…) nor a recipients file: %w", display.Line(text), err,
 				)
 			}
 			source = string(data)
-			where = "--age " + display.Line(text)
+			label = "--age " + display.Line(text)
 		}
 		found, err := age.ParseRecipients(strings.NewReader(source))
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", where, err)
+			return nil, fmt.Errorf("%s: %w", label, err)
 		}
 		all = append(all, found...)
 	}
 	return all, nil
 }
 
-// readKeys reads a file of age, which > has saved as UTF-16 in Windows PowerShell.
-func readKeys(name string) ([]byte, error) {
+// readKeyFile reads a file of age, which > has saved as UTF-16 in Windows PowerShell.
+func readKeyFile(name string) ([]byte, error) {
 	data, err := os.ReadFile(filepath.Clean(name))
 	if err != nil {
 		return nil, err
@@ -146,8 +146,8 @@ func readKeys(name string) ([]byte, error) {
 	return text.Decode(data)
 }
 
-// writeWhole writes a file atomically.
-func writeWhole(name string, force bool, write func(io.Writer) error) error {
+// writeAtomically writes a file atomically.
+func writeAtomically(name string, force bool, write func(io.Writer) error) error {
 	if _, err := os.Lstat(name); err == nil && !force {
 		return fmt.Errorf("%s exists; use --force to overwrite it", name)
 	}
@@ -207,7 +207,7 @@ func (s *commands) confirmRestore(cmd *cobra.Command, name, identity string) err
 	if rejected, ok := errors.AsType[*adminclient.Error](err); ok && rejected.Status == http.StatusNotFound {
 		err = errors.New("the server is too old to list the keys and tokens that a restore revives")
 	}
-	if err != nil || name == standard || !session.IsTerminal(s.Stdin) {
+	if err != nil || name == stdio || !session.IsTerminal(s.Stdin) {
 		return errors.Join(err, unconfirmed)
 	}
 	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() { // a pipe cannot be read again
@@ -221,18 +221,18 @@ func (s *commands) confirmRestore(cmd *cobra.Command, name, identity string) err
 func (s *commands) restore(cmd *cobra.Command, name, identity string, preview bool) error {
 	call := adminclient.Call{Method: http.MethodPost, Path: []string{"cluster", "restore"}}
 	title := "restore"
-	keep, _ := cmd.Flags().GetBool("keep-instances")
+	keepInstances, _ := cmd.Flags().GetBool("keep-instances")
 	if preview {
 		call.Path = append(call.Path, "preview")
 		title = "restore preview"
-		if keep {
+		if keepInstances {
 			call.Query = url.Values{"keepInstances": {"true"}}
 		}
-	} else if keep {
+	} else if keepInstances {
 		call.Path = append(call.Path, "keep-instances")
 	}
 	from := s.Stdin
-	if name != standard {
+	if name != stdio {
 		f, err := os.Open(filepath.Clean(name))
 		if err != nil {
 			return err
@@ -240,7 +240,7 @@ func (s *commands) restore(cmd *cobra.Command, name, identity string, preview bo
 		defer f.Close() //nolint:errcheck // it was only read
 		from = f
 	}
-	plain, err := decrypted(from, identity)
+	plain, err := decryptIfNeeded(from, identity)
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
@@ -249,21 +249,21 @@ func (s *commands) restore(cmd *cobra.Command, name, identity string, preview bo
 		return err
 	}
 	defer client.Close()
-	counting := s.progress(title)
-	defer counting.Clear()
-	answer, err := client.Upload(cmd.Context(), call, io.TeeReader(plain, counting))
-	if rejected, ok := errors.AsType[*adminclient.Error](err); ok && keep && rejected.Status == http.StatusNotFound {
+	meter := s.progress(title)
+	defer meter.Clear()
+	response, err := client.Upload(cmd.Context(), call, io.TeeReader(plain, meter))
+	if rejected, ok := errors.AsType[*adminclient.Error](err); ok && keepInstances && rejected.Status == http.StatusNotFound {
 		return errors.New("the server is too old for --keep-instances; omit it, and update the lists afterwards")
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	if preview {
-		counting.end("")
+		meter.end("")
 	} else {
-		counting.end(", at index " + display.Line(answer.Header.Get("X-DGate-Index")))
+		meter.end(", at index " + display.Line(response.Header.Get("X-DGate-Index")))
 	}
-	for _, f := range answer.Findings() {
+	for _, f := range response.Findings() {
 		f.Message = display.Line(f.Message)
 		s.Warn(f)
 	}
@@ -275,8 +275,8 @@ const (
 	ageArmorHeader = armor.Header
 )
 
-// decrypted reads what from has, decrypted if it is encrypted.
-func decrypted(from io.Reader, identity string) (io.Reader, error) {
+// decryptIfNeeded reads what from has, decrypted if it is encrypted.
+func decryptIfNeeded(from io.Reader, identity string) (io.Reader, error) {
 	buffered := bufio.NewReaderSize(from, 1<<16)
 	start, err := buffered.Peek(len(ageArmorHeader))
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -292,7 +292,7 @@ func decrypted(from io.Reader, identity string) (io.Reader, error) {
 	case identity == "":
 		return nil, errors.New("it is encrypted with age: specify the identity file with --identity")
 	}
-	keys, err := readKeys(identity)
+	keys, err := readKeyFile(identity)
 	if err != nil {
 		return nil, err
 	}

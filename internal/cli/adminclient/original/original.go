@@ -52,27 +52,27 @@ func (s Server) Read(ctx context.Context, namespace string) (*Found, error) {
 		return nil, fmt.Errorf("namespaces: %w", err)
 	}
 	r := &reader{server: s, found: new(Found)}
-	there := false
+	matched := false
 	for _, raw := range namespaces {
-		obj := r.take(resource.MustKind("namespace"), raw, "")
+		obj := r.decode(resource.MustKind("namespace"), raw, "")
 		if obj == nil || (namespace != "" && obj.Key().Name != namespace) {
 			continue
 		}
-		there = true
+		matched = true
 		r.found.Objects = append(r.found.Objects, obj)
-		if err := r.namespace(ctx, obj.Key().Name); err != nil {
+		if err := r.readNamespace(ctx, obj.Key().Name); err != nil {
 			return nil, err
 		}
 	}
-	if namespace != "" && !there {
+	if namespace != "" && !matched {
 		return nil, fmt.Errorf("the server has no namespace %s", namespace)
 	}
-	slices.SortStableFunc(r.found.Objects, func(a, b resource.Object) int { return rank(a) - rank(b) })
+	slices.SortStableFunc(r.found.Objects, func(a, b resource.Object) int { return dependencyRank(a) - dependencyRank(b) })
 	return r.found, nil
 }
 
-// rank is the place of an object in dependency order.
-func rank(obj resource.Object) int {
+// dependencyRank is the place of an object in dependency order.
+func dependencyRank(obj resource.Object) int {
 	return slices.Index(resource.All, resource.MustKind(obj.Key().Kind))
 }
 
@@ -81,21 +81,21 @@ type reader struct {
 	found  *Found
 }
 
-func (r *reader) unread(key resource.Key, format string, args ...any) {
+func (r *reader) addUnread(key resource.Key, format string, args ...any) {
 	r.found.Unread = append(r.found.Unread, Unread{key, fmt.Sprintf(format, args...)})
 }
 
-func (r *reader) namespace(ctx context.Context, namespace string) error {
+func (r *reader) readNamespace(ctx context.Context, namespace string) error {
 	for _, kind := range resource.All {
 		if kind.Scope != resource.InNamespace {
 			continue
 		}
 		list, err := r.server.list(ctx, kind, url.Values{"namespace": {namespace}})
-		if err := r.refused(resource.Key{Kind: "namespace", Name: namespace}, kind.Plural, err); err != nil {
+		if err := r.recordRefusal(resource.Key{Kind: "namespace", Name: namespace}, kind.Plural, err); err != nil {
 			return err
 		}
 		for _, raw := range list {
-			obj := r.take(kind, raw, namespace)
+			obj := r.decode(kind, raw, namespace)
 			if obj == nil {
 				continue
 			}
@@ -109,7 +109,7 @@ func (r *reader) namespace(ctx context.Context, namespace string) error {
 			if kind.Name != "collection" {
 				continue
 			}
-			if err := r.documents(ctx, obj.Key()); err != nil {
+			if err := r.readDocuments(ctx, obj.Key()); err != nil {
 				return err
 			}
 		}
@@ -117,13 +117,13 @@ func (r *reader) namespace(ctx context.Context, namespace string) error {
 	return nil
 }
 
-// take decodes a resource as the server lists it. It is nil if that is not possible.
-func (r *reader) take(kind *resource.Kind, raw json.RawMessage, namespace string) resource.Object {
+// decode decodes a resource as the server lists it. It is nil if that is not possible.
+func (r *reader) decode(kind *resource.Kind, raw json.RawMessage, namespace string) resource.Object {
 	obj, err := resource.Decode(kind, raw, resource.Lenient)
 	if err != nil {
 		var name struct{ Name, ID string }
 		_ = json.Unmarshal(raw, &name) // what has none is said without it
-		r.unread(resource.Key{Kind: kind.Name, Namespace: namespace, Name: name.Name + name.ID}, "%v", err)
+		r.addUnread(resource.Key{Kind: kind.Name, Namespace: namespace, Name: name.Name + name.ID}, "%v", err)
 		return nil
 	}
 	if key := obj.Key(); kind.Scope != resource.Global {
@@ -143,18 +143,18 @@ func (r *reader) repair(ctx context.Context, obj resource.Object) (keep bool, er
 		// The entry was the first in the alphabet, whatever the order they were given in.
 		slices.Sort(o.Modules)
 	case *resource.Secret:
-		r.unread(o.Key(), "the server does not show its value; set it by hand")
+		r.addUnread(o.Key(), "the server does not show its value; set it by hand")
 		return false, nil
 	case *resource.Collection:
 		o.Type = cmp.Or(o.Type, resource.TypeDocument) // lists give it as empty
 	case *resource.Domain:
-		err = r.priority(ctx, o)
+		err = r.readPriority(ctx, o)
 	}
 	return true, err
 }
 
-// priority reads the priority of a domain, which lists give as 0.
-func (r *reader) priority(ctx context.Context, d *resource.Domain) error {
+// readPriority reads the priority of a domain, which lists give as 0.
+func (r *reader) readPriority(ctx context.Context, d *resource.Domain) error {
 	var body struct {
 		Data struct{ Priority *int }
 	}
@@ -163,17 +163,17 @@ func (r *reader) priority(ctx context.Context, d *resource.Domain) error {
 		return err
 	}
 	if err != nil || body.Data.Priority == nil {
-		r.unread(d.Key(), "the server does not show its priority; assuming 0")
+		r.addUnread(d.Key(), "the server does not show its priority; assuming 0")
 		return nil
 	}
 	d.Priority = *body.Data.Priority
 	return nil
 }
 
-// refused notes what the server does not show. Other errors are those of the whole.
-func (r *reader) refused(key resource.Key, what string, err error) error {
+// recordRefusal notes what the server does not show. Other errors are those of the whole.
+func (r *reader) recordRefusal(key resource.Key, what string, err error) error {
 	if e, ok := errors.AsType[*adminclient.Error](err); ok {
-		r.unread(key, "its %s cannot be read: %v", what, e)
+		r.addUnread(key, "its %s cannot be read: %v", what, e)
 		return nil
 	}
 	return err
@@ -187,13 +187,13 @@ func (s Server) list(ctx context.Context, kind *resource.Kind, query url.Values)
 
 // get reads the answer to a request below /api/v1.
 func (s Server) get(ctx context.Context, path []string, query url.Values, into any) error {
-	answer, err := s.Client.Do(ctx, adminclient.Call{
+	response, err := s.Client.Do(ctx, adminclient.Call{
 		Method: http.MethodGet, Path: append([]string{"api", "v1"}, path...), Query: query, Header: s.Header,
 	})
 	if err != nil {
 		return err
 	}
-	if err := json.Unmarshal(answer.Body, into); err != nil {
+	if err := json.Unmarshal(response.Body, into); err != nil {
 		return fmt.Errorf("the server that responded for %s is not an original DGate: %w", path[0], err)
 	}
 	return nil
@@ -202,32 +202,32 @@ func (s Server) get(ctx context.Context, path []string, query url.Values, into a
 // pageSize is how many documents are asked for at once.
 const pageSize = 500
 
-func (r *reader) documents(ctx context.Context, collection resource.Key) error {
+func (r *reader) readDocuments(ctx context.Context, collection resource.Key) error {
 	kind := resource.MustKind("document")
-	list, err := r.server.documents(ctx, collection, swapped)
+	list, err := r.server.listDocuments(ctx, collection, swappedPaging)
 	if err == nil && len(list) == 0 {
-		list, err = r.server.documents(ctx, collection, straight)
+		list, err = r.server.listDocuments(ctx, collection, normalPaging)
 	}
 	for _, raw := range list {
-		if obj := r.take(kind, raw, collection.Namespace); obj != nil {
+		if obj := r.decode(kind, raw, collection.Namespace); obj != nil {
 			r.found.Objects = append(r.found.Objects, obj)
 		}
 	}
-	return r.refused(collection, "documents", err)
+	return r.recordRefusal(collection, "documents", err)
 }
 
 // paging says how to ask for pageSize documents behind others.
-type paging func(behind int) (limit, offset int)
+type paging func(skip int) (limit, offset int)
 
-// swapped is for the releases: they take limit and offset for each other, and answer one less.
-func swapped(behind int) (limit, offset int) { return behind, pageSize + 1 }
+// swappedPaging is for the releases: they take limit and offset for each other, and answer one less.
+func swappedPaging(skip int) (limit, offset int) { return skip, pageSize + 1 }
 
-// straight is for servers on which that has been put right.
-func straight(behind int) (limit, offset int) { return pageSize, behind }
+// normalPaging is for servers on which that has been put right.
+func normalPaging(skip int) (limit, offset int) { return pageSize, skip }
 
-func (s Server) documents(ctx context.Context, collection resource.Key, ask paging) (all []json.RawMessage, err error) {
+func (s Server) listDocuments(ctx context.Context, collection resource.Key, page paging) (all []json.RawMessage, err error) {
 	for {
-		limit, offset := ask(len(all))
+		limit, offset := page(len(all))
 		var body struct{ Documents []json.RawMessage }
 		err := s.get(ctx, []string{"document"}, url.Values{
 			"namespace": {collection.Namespace}, "collection": {collection.Name},

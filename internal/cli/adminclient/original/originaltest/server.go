@@ -111,11 +111,11 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /api/v1/namespace", func(w http.ResponseWriter, _ *http.Request) {
-		list(w, http.StatusOK, s.Namespaces)
+		writeList(w, http.StatusOK, s.Namespaces)
 	})
-	mux.HandleFunc("GET /api/v1/document", s.documents)
-	mux.HandleFunc("GET /api/v1/domain/{name}", s.domain)
-	mux.HandleFunc("GET /api/v1/{kind}", s.list)
+	mux.HandleFunc("GET /api/v1/document", s.serveDocuments)
+	mux.HandleFunc("GET /api/v1/domain/{name}", s.serveDomain)
+	mux.HandleFunc("GET /api/v1/{kind}", s.serveList)
 	mux.ServeHTTP(w, r)
 }
 
@@ -123,16 +123,16 @@ func (s *Server) namespace(r *http.Request) string {
 	return cmp.Or(r.URL.Query().Get("namespace"), "default")
 }
 
-// known tells whether there is a namespace.
-func (s *Server) known(name string) bool {
+// hasNamespace tells whether there is a namespace.
+func (s *Server) hasNamespace(name string) bool {
 	return slices.ContainsFunc(s.Namespaces, func(n Resource) bool { return n["name"] == name })
 }
 
-func (s *Server) list(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveList(w http.ResponseWriter, r *http.Request) {
 	kind := r.PathValue("kind")
 	namespace := s.namespace(r)
-	if !s.known(namespace) && kind != "collection" {
-		fail(w, http.StatusBadRequest, "namespace not found: "+namespace)
+	if !s.hasNamespace(namespace) && kind != "collection" {
+		writeError(w, http.StatusBadRequest, "namespace not found: "+namespace)
 		return
 	}
 	var all []Resource
@@ -153,15 +153,15 @@ func (s *Server) list(w http.ResponseWriter, r *http.Request) {
 	if kind == "route" || kind == "module" {
 		status = http.StatusCreated
 	}
-	list(w, status, all)
+	writeList(w, status, all)
 }
 
-// domain shows what that server has in memory.
-func (s *Server) domain(w http.ResponseWriter, r *http.Request) {
+// serveDomain shows what that server has in memory.
+func (s *Server) serveDomain(w http.ResponseWriter, r *http.Request) {
 	namespace := s.namespace(r)
 	for _, d := range s.Resources[namespace]["domain"] {
 		if d["name"] == r.PathValue("name") {
-			write(w, http.StatusOK, Resource{"status_code": 200, "data": Resource{
+			writeJSON(w, http.StatusOK, Resource{"status_code": 200, "data": Resource{
 				"name": d["name"], "namespace": Resource{"name": namespace, "tags": nil}, "pattern": d["patterns"],
 				"priority": d["priority"],
 				"cert":     d["cert"], "key": d["key"], "created_at": "0001-01-01T00:00:00Z",
@@ -170,10 +170,10 @@ func (s *Server) domain(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	fail(w, http.StatusNotFound, "domain not found")
+	writeError(w, http.StatusNotFound, "domain not found")
 }
 
-func (s *Server) documents(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveDocuments(w http.ResponseWriter, r *http.Request) {
 	namespace := s.namespace(r)
 	collection := r.URL.Query().Get("collection")
 	i := slices.IndexFunc(s.Resources[namespace]["collection"], func(c Resource) bool {
@@ -181,22 +181,22 @@ func (s *Server) documents(w http.ResponseWriter, r *http.Request) {
 	})
 	switch {
 	case i < 0:
-		fail(w, http.StatusNotFound, "collection not found")
+		writeError(w, http.StatusNotFound, "collection not found")
 		return
 	case s.Resources[namespace]["collection"][i]["visibility"] == "private":
-		fail(w, http.StatusForbidden, "collection is private")
+		writeError(w, http.StatusForbidden, "collection is private")
 		return
 	}
-	limit := number(r, "limit", 100)
-	offset := number(r, "offset", 0)
-	behind, most := limit, offset-1 // they are passed on the wrong way round, and counted wrongly
+	limit := queryInt(r, "limit", 100)
+	offset := queryInt(r, "offset", 0)
+	skip, maxCount := limit, offset-1 // they are passed on the wrong way round, and counted wrongly
 	if s.Fixed {
-		behind = offset
-		most = limit
+		skip = offset
+		maxCount = limit
 	}
 	var all []Resource
-	for _, d := range s.Documents[namespace][collection][min(behind, len(s.Documents[namespace][collection])):] {
-		if len(all) >= most {
+	for _, d := range s.Documents[namespace][collection][min(skip, len(s.Documents[namespace][collection])):] {
+		if len(all) >= maxCount {
 			break
 		}
 		all = append(all, Resource{
@@ -204,7 +204,7 @@ func (s *Server) documents(w http.ResponseWriter, r *http.Request) {
 			"namespace": namespace, "collection": collection, "data": d["data"],
 		})
 	}
-	write(w, http.StatusOK, Resource{
+	writeJSON(w, http.StatusOK, Resource{
 		"collection": collection,
 		"count":      len(all),
 		"documents":  all,
@@ -214,25 +214,25 @@ func (s *Server) documents(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-func number(r *http.Request, name string, absent int) int {
+func queryInt(r *http.Request, name string, fallback int) int {
 	if n, err := strconv.Atoi(r.URL.Query().Get(name)); err == nil {
 		return n
 	}
-	return absent
+	return fallback
 }
 
-func list(w http.ResponseWriter, status int, all []Resource) {
+func writeList(w http.ResponseWriter, status int, all []Resource) {
 	if all == nil {
 		all = []Resource{}
 	}
-	write(w, status, Resource{"count": len(all), "data": all, "status_code": status})
+	writeJSON(w, status, Resource{"count": len(all), "data": all, "status_code": status})
 }
 
-func fail(w http.ResponseWriter, status int, text string) {
-	write(w, status, Resource{"error": text, "status": status})
+func writeError(w http.ResponseWriter, status int, text string) {
+	writeJSON(w, status, Resource{"error": text, "status": status})
 }
 
-func write(w http.ResponseWriter, status int, body Resource) {
+func writeJSON(w http.ResponseWriter, status int, body Resource) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	data, err := json.Marshal(body)
