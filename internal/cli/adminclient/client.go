@@ -296,13 +296,14 @@ func (c *Client) redirectTarget(method string, from *url.URL, resp *http.Respons
 	if !c.options.Follow {
 		return nil, ErrRedirect
 	}
+
 	to, err := from.Parse(resp.Header.Get("Location"))
 	isHTTP := err == nil && (to.Scheme == "http" || to.Scheme == "https")
+	keepsMethod := resp.StatusCode == http.StatusTemporaryRedirect || resp.StatusCode == http.StatusPermanentRedirect
 	switch {
 	case !isHTTP || resp.Header.Get("Location") == "":
 		return nil, &Error{Status: resp.StatusCode, Message: "it redirects to an address that cannot be followed"}
-	case method != http.MethodGet && resp.StatusCode != http.StatusTemporaryRedirect &&
-		resp.StatusCode != http.StatusPermanentRedirect:
+	case method != http.MethodGet && !keepsMethod:
 		// These would turn a write into a read, and look like success.
 		return nil, &Error{Status: resp.StatusCode, Message: "a " + method + " is only redirected by 307 and 308"}
 	case c.address.socket != "" && !sameOrigin(from, to):

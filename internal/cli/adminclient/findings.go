@@ -88,7 +88,8 @@ func printableFindings(found lint.Findings, messages []string) lint.Findings {
 		found = lint.FromMessages("", messages)
 	}
 	for i, f := range found {
-		found[i].Rule, found[i].Message = lint.Rule(text.Printable(string(f.Rule))), text.Printable(f.Message)
+		found[i].Rule = lint.Rule(text.Printable(string(f.Rule)))
+		found[i].Message = text.Printable(f.Message)
 	}
 	return found
 }

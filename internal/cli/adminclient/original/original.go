@@ -82,7 +82,7 @@ type reader struct {
 }
 
 func (r *reader) addUnread(key resource.Key, format string, args ...any) {
-	r.found.Unread = append(r.found.Unread, Unread{key, fmt.Sprintf(format, args...)})
+	r.found.Unread = append(r.found.Unread, Unread{Key: key, Why: fmt.Sprintf(format, args...)})
 }
 
 func (r *reader) readNamespace(ctx context.Context, namespace string) error {

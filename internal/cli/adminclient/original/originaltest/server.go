@@ -189,7 +189,7 @@ func (s *Server) serveDocuments(w http.ResponseWriter, r *http.Request) {
 	}
 	limit := queryInt(r, "limit", 100)
 	offset := queryInt(r, "offset", 0)
-	skip, maxCount := limit, offset-1 // they are passed on the wrong way round, and counted wrongly
+	skip, maxCount := limit, offset-1 // the original swaps the two, and is off by one
 	if s.Fixed {
 		skip = offset
 		maxCount = limit
