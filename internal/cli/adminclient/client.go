@@ -18,7 +18,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// The bounds of a call.
+// The limits and timeouts of a call.
 const (
 	maxResponse   = 256 << 20 // a listing of modules is large
 	maxRedirects  = 10
@@ -31,23 +31,25 @@ const (
 type Options struct {
 	// Address is a URL or unix//path; see [DefaultAddress]. Without a path it gets /dgate.
 	Address string
-	// Original is for an original DGate: its API is not below /dgate, and it does not show what it is.
+	// Original is true for the original DGate, whose API is not below /dgate, and whose responses do not identify it.
 	Original bool
-	// User and Password are sent with basic authentication, unless User is empty. They win over
-	// those in the address.
+
+	// User and Password are sent with basic authentication, unless User is empty. They override those in the address.
 	User, Password string
 	// Token is sent as a bearer token, unless it is empty. It wins over User.
 	Token string
-	// Follow follows redirects, with the credentials only as long as they lead to the same host.
+	// Follow enables redirects. Credentials are sent only to the origin of Address.
 	Follow bool
+
 	// Version is part of the User-Agent.
 	Version string
-	// Source is by what means changes are made, for their history: [FromCommand], [FromFile], or "" for others.
+	// Source tells the history how changes were made: [FromCommand], [FromFile], or "" for anything else.
 	Source string
 	// ShowValues asks for [resource.Details] in plans and in the history.
 	ShowValues bool
 	// Unattended asks for the plans, rehearsals and canaries of the command deploy.
 	Unattended bool
+
 	// Trace, if set, is called with every exchange, redirects included.
 	Trace func(Exchange)
 	// Findings says which warnings make the server reject a change.
@@ -56,13 +58,13 @@ type Options struct {
 	Warn func(...lint.Finding)
 }
 
-// Means by which changes are made.
+// Values of [Options.Source].
 const (
 	FromCommand = "command"
 	FromFile    = "file"
 )
 
-// Exchange is one request and its answer.
+// Exchange describes one request and its response, for tracing.
 type Exchange struct {
 	Proto, Method, URL, Status string
 	Took                       time.Duration
@@ -85,10 +87,12 @@ func New(options Options) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if options.User == "" && addr.user != nil {
 		options.User = addr.user.Username()
 		options.Password, _ = addr.user.Password()
 	}
+
 	dialer := &net.Dialer{Timeout: dialTimeout}
 	transport := &http.Transport{
 		Proxy:                 http.ProxyFromEnvironment,
@@ -104,40 +108,41 @@ func New(options Options) (*Client, error) {
 			return dialer.DialContext(ctx, "unix", addr.socket)
 		}
 	}
+
 	return &Client{options: options, address: addr, http: &http.Client{
 		Transport:     transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}, nil
 }
 
-// Untraced is the same client for requests that nobody asked for, and that are not shown.
+// Untraced returns a copy of the client that does not trace, for auxiliary requests that the user did not ask for.
 func (c *Client) Untraced() *Client {
 	untraced := *c
 	untraced.options.Trace = nil
 	return &untraced
 }
 
-// Via is the same client for changes that are made by other means.
+// Via returns a copy of the client with another [Options.Source].
 func (c *Client) Via(source string) *Client {
 	other := *c
 	other.options.Source = source
 	return &other
 }
 
-// Close lets go of idle connections.
+// Close closes idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // Call is one request of the admin API.
 type Call struct {
 	Method string
-	// Path are the segments after /dgate, not escaped.
+	// Path has the unescaped segments after /dgate.
 	Path  []string
 	Query url.Values
 	// Body is JSON, or nil.
 	Body []byte
 	// JSON, if it is not nil, is encoded and sent instead of Body.
 	JSON any
-	// Header has preconditions and the like.
+	// Header has additional headers, such as preconditions.
 	Header http.Header
 }
 
@@ -158,11 +163,11 @@ type Answer struct {
 	Body   []byte
 }
 
-// indexHeader is in every answer of DGate, whatever its status.
+// indexHeader is in every response of DGate, whatever its status, and so identifies it.
 const indexHeader = "X-DGate-Index"
 
-// Do sends a request and reads the answer. A status of 400 and up is an [*Error]. What something
-// else than DGate answers is no success, whatever its status.
+// Do sends a request and reads the response. A status of 400 and up is an [*Error]. A response that is not from DGate
+// is an error whatever its status.
 func (c *Client) Do(ctx context.Context, call Call) (*Answer, error) {
 	var err error
 	if call.JSON != nil {
@@ -175,10 +180,12 @@ func (c *Client) Do(ctx context.Context, call Call) (*Answer, error) {
 			return nil, err
 		}
 	}
+
 	target, err := url.Parse(c.address.url(call.Path, call.Query))
 	if err != nil {
 		return nil, fmt.Errorf("admin address: %w", err)
 	}
+
 	trusted := target
 	for range maxRedirects {
 		response, next, err := c.doOnce(ctx, call, target, sameOrigin(trusted, target))
@@ -190,7 +197,7 @@ func (c *Client) Do(ctx context.Context, call Call) (*Answer, error) {
 	return nil, fmt.Errorf("stopped after %d redirects", maxRedirects)
 }
 
-// doOnce sends a request to one address. next is where the server redirects to.
+// doOnce sends a request to target without following a redirect. For a redirect, it returns only the next URL.
 func (c *Client) doOnce(
 	ctx context.Context, call Call, target *url.URL, withCredentials bool,
 ) (response *Answer, next *url.URL, err error) {
@@ -201,15 +208,18 @@ func (c *Client) doOnce(
 	if call.Body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
+
 	resp, err := c.send(c.http, req)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer resp.Body.Close()
+
 	if resp.StatusCode >= 300 && resp.StatusCode < 400 && resp.StatusCode != http.StatusNotModified {
 		next, err = c.redirectTarget(call.Method, target, resp)
 		return nil, next, err
 	}
+
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse+1))
 	switch {
 	case err != nil:
@@ -220,6 +230,7 @@ func (c *Client) doOnce(
 	if err := c.responseError(resp, body, target); err != nil {
 		return nil, nil, err
 	}
+
 	return &Answer{Status: resp.StatusCode, Header: resp.Header, Body: body}, nil, nil
 }
 
@@ -254,7 +265,7 @@ func (c *Client) responseError(resp *http.Response, body []byte, target *url.URL
 	return nil
 }
 
-// newRequest makes a request, with what every request has.
+// newRequest builds a request with the headers that the options call for.
 func (c *Client) newRequest(
 	ctx context.Context, call Call, target *url.URL, body io.Reader, withCredentials bool,
 ) (*http.Request, error) {
@@ -262,6 +273,7 @@ func (c *Client) newRequest(
 	if err != nil {
 		return nil, err
 	}
+
 	maps.Copy(req.Header, call.Header)
 	req.Header.Set("User-Agent", fmt.Sprintf(
 		"DGate CLI %s;os=%s;arch=%s", c.options.Version, runtime.GOOS, runtime.GOARCH,
@@ -276,6 +288,7 @@ func (c *Client) newRequest(
 	if c.options.Source != "" {
 		req.Header.Set("X-DGate-Source", c.options.Source)
 	}
+
 	if withCredentials {
 		c.authorize(req)
 	}
@@ -304,7 +317,7 @@ func (c *Client) redirectTarget(method string, from *url.URL, resp *http.Respons
 	case !isHTTP || resp.Header.Get("Location") == "":
 		return nil, &Error{Status: resp.StatusCode, Message: "it redirects to an address that cannot be followed"}
 	case method != http.MethodGet && !keepsMethod:
-		// These would turn a write into a read, and look like success.
+		// Other redirects would turn a write into a read, which looks like success.
 		return nil, &Error{Status: resp.StatusCode, Message: "a " + method + " is only redirected by 307 and 308"}
 	case c.address.socket != "" && !sameOrigin(from, to):
 		return nil, &Error{
@@ -315,10 +328,10 @@ func (c *Client) redirectTarget(method string, from *url.URL, resp *http.Respons
 	return to, nil
 }
 
-// sameOrigin tells whether credentials for a may be shown to b.
+// sameOrigin reports whether two URLs have the same scheme and host, so that they may share credentials.
 func sameOrigin(a, b *url.URL) bool { return a.Scheme == b.Scheme && a.Host == b.Host }
 
-// withHint says what to do where the text of the transport does not.
+// withHint adds advice to an error if the connection could not be opened.
 func (c *Client) withHint(err error) error {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" && !c.options.Original {
 		return fmt.Errorf("%w (is Caddy running? Set its admin address with --admin or DGATE_ADMIN_API)", err)

@@ -1,6 +1,6 @@
-// Package adminclient speaks the admin API of DGate.
+// Package adminclient is a client for the admin API of DGate.
 //
-// A [Client] holds an address and credentials and no other state: it can be used from several
-// goroutines, and nothing of one call leaks into the next. It reads and writes JSON as it is and
-// does not validate resources; the server does, and answers every mistake at once.
+// A [Client] holds an address and credentials and no other state, so several goroutines can use it, and calls do not
+// affect each other. It passes JSON through unchanged and does not validate resources. The server does that, and
+// reports all problems at once.
 package adminclient

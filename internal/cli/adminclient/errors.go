@@ -14,25 +14,24 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// ErrRedirect is what a call ends with when the server names another address and the client
-// was not told to follow.
+// ErrRedirect is the error of a call that the server redirects if the client does not follow redirects.
 var ErrRedirect = errors.New("redirect from server; retry with the --follow flag")
 
-// Error is a refusal by the server.
+// Error is an error response of the server.
 type Error struct {
 	// Status is the HTTP status.
 	Status int
-	// Code is the server's classification, empty if something else than DGate answered.
+	// Code is the server's classification. It is empty if the response is not from DGate.
 	Code resource.Code
 	// Message is the server's text, which may be empty.
 	Message string
-	// Fields are the mistakes that a validation found.
+	// Fields are the validation errors.
 	Fields []*resource.FieldError
 
-	hint string // what to do about it, empty if the server knows best
+	hint string // advice that the client adds, if any
 }
 
-// Error has the wording of the original client.
+// Error implements error, with the wording of the original CLI.
 func (e *Error) Error() string {
 	text := fmt.Sprintf("%d error from server", e.Status)
 	if e.Message != "" {
@@ -47,8 +46,8 @@ func (e *Error) Error() string {
 // ErrorCode implements the interface that [resource.CodeOf] looks for.
 func (e *Error) ErrorCode() resource.Code { return e.Code }
 
-// markNotDGate notes that it was not DGate that refused. A proxy before it that asks for credentials or
-// finds nobody behind it is at the right address all the same; what has no such page or method is not.
+// markNotDGate records that the error did not come from DGate. Only 404 and 405 suggest a wrong address: other statuses
+// may come from a proxy in front of DGate that wants credentials or cannot reach it.
 func (e *Error) markNotDGate(target *url.URL) {
 	e.Code = ""
 	e.Fields = nil
@@ -57,17 +56,18 @@ func (e *Error) markNotDGate(target *url.URL) {
 	}
 }
 
-// notDGateMessage says that what answers at an address is not DGate. A query may have a secret.
+// notDGateMessage returns the message that the server at target is not DGate. It omits the query, which may have a
+// secret.
 func notDGateMessage(target *url.URL) string {
 	shown := *target
 	shown.RawQuery = ""
 	return fmt.Sprintf("unexpected response from %s; is --admin right?", text.Printable(shown.Redacted()))
 }
 
-// maxPlainError is how much is shown of an error that is not JSON.
+// maxPlainError is the longest first line of a plain-text error that is shown.
 const maxPlainError = 200
 
-// parseError makes an error of an answer with a status that says so.
+// parseError converts a response with an error status to an [Error]. The body may be JSON or plain text.
 func parseError(status int, contentType string, body []byte) *Error {
 	var decoded struct {
 		Error  string                 `json:"error"`
@@ -75,6 +75,7 @@ func parseError(status int, contentType string, body []byte) *Error {
 		Code   resource.Code          `json:"code"`
 		Fields []*resource.FieldError `json:"fields"`
 	}
+
 	if json.Unmarshal(body, &decoded) != nil {
 		e := &Error{Status: status}
 		line, _, _ := strings.Cut(strings.TrimSpace(string(body)), "\n")
@@ -86,6 +87,7 @@ func parseError(status int, contentType string, body []byte) *Error {
 		}
 		return e
 	}
+
 	decoded.Error = cmp.Or(decoded.Error, strings.Join(decoded.Errors, "; "))
 	return &Error{Status: status, Code: decoded.Code, Message: text.Printable(decoded.Error), Fields: decoded.Fields}
 }

@@ -39,8 +39,9 @@ func (c *Client) CheckUnattended(ctx context.Context) error {
 func (c *Client) strictQuery(ctx context.Context, query url.Values) (url.Values, error) {
 	options := c.options.Findings
 	if options.Strictness == lint.Lenient {
-		return query, nil // the command leaves out the ignored warnings itself
+		return query, nil // the command filters out ignored warnings itself
 	}
+
 	strict := url.Values{"strict": {"true"}}
 	response, err := c.Untraced().Do(ctx, Call{Method: http.MethodGet, Path: []string{"access"}, Query: strict})
 	switch {
@@ -51,6 +52,7 @@ func (c *Client) strictQuery(ctx context.Context, query url.Values) (url.Values,
 	case query.Has("dryRun"):
 		return query, nil
 	}
+
 	// A server before 0.5.0 has no rules: true covers all of its warnings, and it may reject the parameter ignore.
 	if slices.Contains(response.Header.Values("X-DGate-Strict"), "all") {
 		strict["ignore"] = options.Ignore
@@ -58,6 +60,7 @@ func (c *Client) strictQuery(ctx context.Context, query url.Values) (url.Values,
 			strict.Set("strict", "all")
 		}
 	}
+
 	maps.Copy(strict, query)
 	return strict, nil
 }
@@ -65,7 +68,7 @@ func (c *Client) strictQuery(ctx context.Context, query url.Values) (url.Values,
 // Findings returns the warnings in the body of a response.
 func (a *Answer) Findings() lint.Findings {
 	var body envelope
-	_ = json.Unmarshal(a.Body, &body) // another body has none
+	_ = json.Unmarshal(a.Body, &body) // a body of another form has no warnings
 	return printableFindings(body.Warnings, body.Messages)
 }
 

@@ -17,16 +17,19 @@ func (c *Client) Forward(errorLog *log.Logger) http.Handler {
 		Rewrite: func(r *httputil.ProxyRequest) {
 			path := c.address.base.EscapedPath() + strings.TrimPrefix(r.In.URL.EscapedPath(), defaultPath)
 			r.Out.URL = &url.URL{Scheme: c.address.base.Scheme, Host: c.address.base.Host, RawQuery: r.In.URL.RawQuery}
+
 			if plain, err := url.PathUnescape(path); err == nil {
 				r.Out.URL.Path = plain
 				r.Out.URL.RawPath = path
 			}
 			r.Out.Host = r.Out.URL.Host
+
 			for name := range r.Out.Header {
 				if name == "Origin" || name == "Referer" || name == "Cookie" || strings.HasPrefix(name, "Sec-") {
 					r.Out.Header.Del(name)
 				}
 			}
+
 			if r.Out.Header.Get("Authorization") == "" {
 				c.authorize(r.Out)
 			}

@@ -14,7 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// Condition is what must hold for a write to be done. The zero value is nothing.
+// Condition is the precondition of a write. The zero value is unconditional.
 type Condition struct {
 	// Absent writes only if the resource does not exist yet.
 	Absent bool
@@ -33,20 +33,20 @@ func (c Condition) header() http.Header {
 	return h
 }
 
-// Written is the answer to a PUT.
+// Written is the result of a PUT.
 type Written struct {
 	// Object is the resource as it is stored now.
 	Object json.RawMessage
-	// Warnings are things to look at, although the resource was accepted.
+	// Warnings are about a resource that was accepted, but is probably not as intended.
 	Warnings lint.Findings
 }
 
-// Put stores a resource; object is its JSON, and that of a document its data.
+// Put stores a resource. object is its JSON, or for a document only its data.
 func (c *Client) Put(ctx context.Context, key resource.Key, object []byte, cond Condition) (*Written, error) {
 	return c.PutUntil(ctx, key, "", object, cond)
 }
 
-// PutUntil is [Client.Put] for a document that expires, unless the time is "".
+// PutUntil is [Client.Put] with an expiry time for a document. "" means that it does not expire.
 func (c *Client) PutUntil(
 	ctx context.Context, key resource.Key, expiresAt string, data []byte, cond Condition,
 ) (*Written, error) {
@@ -54,10 +54,12 @@ func (c *Client) PutUntil(
 	if err != nil {
 		return nil, err
 	}
+
 	call := Call{Method: http.MethodPut, Path: path, Body: data, Header: cond.header()}
 	if expiresAt != "" {
 		call.Query = url.Values{"expiresAt": {expiresAt}}
 	}
+
 	body, _, err := c.fetchEnvelope(ctx, call)
 	if err != nil {
 		return nil, err
@@ -83,8 +85,8 @@ func (c *Client) ResetUsage(ctx context.Context, consumer resource.Key) (json.Ra
 	return c.Data(ctx, Call{Method: http.MethodDelete, Path: append(path, "usage")})
 }
 
-// List reads the resources of a kind. within has the values of its key fields but the last: the
-// namespace, which is the default one if empty, and all of them if "*".
+// List reads the resources of a kind. scope has the values of its key fields except the last. The namespace "" means
+// the default one, and "*" means all.
 func (c *Client) List(ctx context.Context, kind *resource.Kind, scope ...string) (json.RawMessage, error) {
 	fields := kind.KeyFields()
 	query := url.Values{}
@@ -94,8 +96,8 @@ func (c *Client) List(ctx context.Context, kind *resource.Kind, scope ...string)
 	return c.Data(ctx, Get(query, "api", "v1", kind.Name))
 }
 
-// Documents reads documents of a collection, up to limit of them after an id. If that is "", and from a server
-// that does not know it, they are those behind the first offset ones.
+// Documents reads up to limit documents of a collection that follow the ID after. If after is "", or the server does
+// not support it, the first offset documents are skipped instead.
 func (c *Client) Documents(
 	ctx context.Context, namespace, collection string, limit, offset int, after string,
 ) (json.RawMessage, error) {
@@ -137,9 +139,10 @@ func (c *Client) Data(ctx context.Context, call Call) (json.RawMessage, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c.warn(body.Warnings)
 	if body.Data == nil {
-		return response.Body, nil // what has no envelope
+		return response.Body, nil // the response has no envelope
 	}
 	return body.Data, nil
 }
@@ -163,11 +166,13 @@ func (c *Client) fetchEnvelope(ctx context.Context, call Call) (body envelope, r
 	return body, response, nil
 }
 
+// itemPath returns the path segments of a resource in the admin API.
 func itemPath(key resource.Key) ([]string, error) {
 	kind, ok := resource.ByName(key.Kind)
 	if !ok {
 		return nil, fmt.Errorf("unknown kind %q", key.Kind)
 	}
+
 	path := []string{"api", "v1", kind.Name}
 	for i, value := range kind.KeyValues(key) {
 		if value == "" {
@@ -178,7 +183,7 @@ func itemPath(key resource.Key) ([]string, error) {
 	return path, nil
 }
 
-// unexpectedResponse is the error of an answer that cannot be read.
+// unexpectedResponse returns the error for a response that cannot be decoded.
 func unexpectedResponse(response *Answer) error {
 	mediaType, _, _ := strings.Cut(response.Header.Get("Content-Type"), ";")
 	return fmt.Errorf("unexpected response (%d, %s); is --admin right?", response.Status, text.Printable(mediaType))

@@ -9,8 +9,8 @@ import (
 	"net/url"
 )
 
-// Download writes the body of an answer to w, however long it is, and tells its header. It follows
-// no redirects. After an error, what was written is not all.
+// Download copies a response body of any length to w, and returns the response's header. It follows no redirects. After
+// an error, the output is incomplete.
 func (c *Client) Download(ctx context.Context, call Call, w io.Writer) (http.Header, error) {
 	resp, err := c.stream(ctx, call, http.NoBody)
 	if err != nil {
@@ -23,8 +23,8 @@ func (c *Client) Download(ctx context.Context, call Call, w io.Writer) (http.Hea
 	return resp.Header, nil
 }
 
-// Reveal has something sent that shows all secrets, with the method that it is for: POST, or GET for
-// servers that know no other.
+// Reveal calls send for an endpoint that returns secrets. It tries POST, and then GET if the server does not allow
+// POST.
 func Reveal[T any](send func(method string) (T, error)) (T, error) {
 	result, err := send(http.MethodPost)
 	if apiErr, ok := errors.AsType[*Error](err); ok && apiErr.Status == http.StatusMethodNotAllowed {
@@ -33,17 +33,18 @@ func Reveal[T any](send func(method string) (T, error)) (T, error) {
 	return result, err
 }
 
-// Upload sends a body, however long it is, and reads the answer. It follows no redirects. If body
-// fails, the server sees that its end is missing.
+// Upload sends a body of any length, and reads the response. It follows no redirects. If reading body fails, the server
+// sees a truncated request.
 func (c *Client) Upload(ctx context.Context, call Call, body io.Reader) (*Answer, error) {
 	source := &errorRecorder{Reader: body}
 	resp, err := c.stream(ctx, call, source)
 	if source.err != nil {
-		return nil, source.err // which says more than that the request broke off
+		return nil, source.err // more useful than the resulting transport error
 	}
 	if err != nil {
 		return nil, err
 	}
+
 	defer resp.Body.Close()
 	data, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse))
 	if err != nil {
@@ -52,7 +53,7 @@ func (c *Client) Upload(ctx context.Context, call Call, body io.Reader) (*Answer
 	return &Answer{Status: resp.StatusCode, Header: resp.Header, Body: data}, nil
 }
 
-// errorRecorder remembers why a body could not be read.
+// errorRecorder is a reader that remembers why reading failed.
 type errorRecorder struct {
 	io.Reader
 	err error
@@ -66,12 +67,13 @@ func (r *errorRecorder) Read(p []byte) (int, error) {
 	return size, err
 }
 
-// stream sends a request. The caller closes the body of the answer, which is a success.
+// stream sends a request with a streamed body, and returns only a successful response. The caller closes its body.
 func (c *Client) stream(ctx context.Context, call Call, body io.Reader) (*http.Response, error) {
 	target, err := url.Parse(c.address.url(call.Path, call.Query))
 	if err != nil {
 		return nil, fmt.Errorf("admin address: %w", err)
 	}
+
 	req, err := c.newRequest(ctx, call, target, body, true)
 	if err != nil {
 		return nil, err
@@ -79,13 +81,15 @@ func (c *Client) stream(ctx context.Context, call Call, body io.Reader) (*http.R
 	if body != http.NoBody {
 		req.Header.Set("Content-Type", "application/octet-stream")
 	}
+
 	client := *c.http
 	if transport, ok := c.http.Transport.(*http.Transport); ok {
 		transport = transport.Clone()
-		transport.ResponseHeaderTimeout = 0 // what follows a large body takes its time
+		transport.ResponseHeaderTimeout = 0 // the response to a large upload may take long
 		defer transport.CloseIdleConnections()
 		client.Transport = transport
 	}
+
 	resp, err := c.send(&client, req)
 	if err != nil {
 		return nil, err
@@ -97,7 +101,8 @@ func (c *Client) stream(ctx context.Context, call Call, body io.Reader) (*http.R
 	return resp, nil
 }
 
-// streamError is the error that an answer is, nil for a success of DGate.
+// streamError returns the error that a streamed response stands for, or nil if it is a success from DGate. It reads the
+// body only for an error status.
 func (c *Client) streamError(resp *http.Response, target *url.URL) error {
 	switch {
 	case resp.StatusCode >= 300 && resp.StatusCode < 400:

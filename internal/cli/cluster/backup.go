@@ -24,7 +24,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
-// stdio is the name that stands for the standard input or output.
+// stdio is the file name that stands for standard input or output.
 const stdio = "-"
 
 func (s *commands) backupCommand() *cobra.Command {
@@ -49,11 +49,13 @@ never sees the matching identity.`,
 			if err != nil {
 				return err
 			}
+
 			client, err := s.Client(cmd.Flags().Changed)
 			if err != nil {
 				return err
 			}
 			defer client.Close()
+
 			write := func(w io.Writer) error { return s.backup(cmd, client, to, w) }
 			if file == "" || file == stdio {
 				if session.IsTerminal(s.Stdout) {
@@ -64,7 +66,8 @@ never sees the matching identity.`,
 			return writeAtomically(file, force, write)
 		},
 	}
-	// This hides the flag of the same name that all commands have: there are no formats here.
+
+	// This hides the global flag --output, because a backup has no output formats.
 	cmd.Flags().StringVarP(&file, "output", "o", "", "output `file`; standard output if omitted or -")
 	cmd.Flags().StringArrayVar(
 		&recipients, "age", nil, "encrypt to this age `recipient` or recipients file; may be repeated",
@@ -79,10 +82,11 @@ func fileCompletion(*cobra.Command, []string, string) ([]cobra.Completion, cobra
 	return nil, cobra.ShellCompDirectiveDefault
 }
 
-// backup asks for a backup and writes it, encrypted if there is anybody to encrypt it for.
+// backup downloads a backup to w. It encrypts it if there are recipients.
 func (s *commands) backup(cmd *cobra.Command, client *adminclient.Client, to []age.Recipient, w io.Writer) error {
 	meter := s.progress("backup")
 	defer meter.Clear()
+
 	out := io.WriteCloser(nopCloser{w})
 	if len(to) > 0 {
 		encrypted, err := age.Encrypt(w, to...)
@@ -91,6 +95,7 @@ func (s *commands) backup(cmd *cobra.Command, client *adminclient.Client, to []a
 		}
 		out = encrypted
 	}
+
 	header, err := adminclient.Reveal(func(method string) (http.Header, error) {
 		return client.Download(
 			cmd.Context(),
@@ -104,6 +109,7 @@ func (s *commands) backup(cmd *cobra.Command, client *adminclient.Client, to []a
 	if err != nil {
 		return err
 	}
+
 	meter.end(", as of index " + display.Line(header.Get("X-DGate-Index")))
 	return nil
 }
@@ -112,7 +118,7 @@ type nopCloser struct{ io.Writer }
 
 func (nopCloser) Close() error { return nil }
 
-// parseRecipients reads recipients of age, or files with some.
+// parseRecipients parses the values of --age, each of which is a recipient or the name of a recipients file.
 func parseRecipients(texts []string) ([]age.Recipient, error) {
 	var all []age.Recipient
 	for _, text := range texts {
@@ -128,6 +134,7 @@ func parseRecipients(texts []string) ([]age.Recipient, error) {
 			source = string(data)
 			label = "--age " + display.Line(text)
 		}
+
 		found, err := age.ParseRecipients(strings.NewReader(source))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", label, err)
@@ -137,7 +144,7 @@ func parseRecipients(texts []string) ([]age.Recipient, error) {
 	return all, nil
 }
 
-// readKeyFile reads a file of age, which > has saved as UTF-16 in Windows PowerShell.
+// readKeyFile reads an age key file. It may be UTF-16, which is what > writes in Windows PowerShell.
 func readKeyFile(name string) ([]byte, error) {
 	data, err := os.ReadFile(filepath.Clean(name))
 	if err != nil {
@@ -146,11 +153,13 @@ func readKeyFile(name string) ([]byte, error) {
 	return text.Decode(data)
 }
 
-// writeAtomically writes a file atomically.
+// writeAtomically creates a file with the output of write, or leaves none. Only with force does it replace an existing
+// one.
 func writeAtomically(name string, force bool, write func(io.Writer) error) error {
 	if _, err := os.Lstat(name); err == nil && !force {
 		return fmt.Errorf("%s exists; use --force to overwrite it", name)
 	}
+
 	temp := filepath.Join(filepath.Dir(name), "."+filepath.Base(name)+"."+rand.Text()[:10])
 	return atomicfile.Stream(name, atomicfile.Options{Temp: temp, NoReplace: !force}, func(f *os.File) error {
 		buffered := bufio.NewWriterSize(f, 1<<20)
@@ -184,6 +193,7 @@ cluster secret in secret_previous.`,
 			if err := s.CheckOutput(nil); err != nil {
 				return err
 			}
+
 			if !yes {
 				if err := s.confirmRestore(cmd, args[0], identity); err != nil {
 					return err
@@ -192,6 +202,7 @@ cluster secret in secret_previous.`,
 			return s.restore(cmd, args[0], identity, false)
 		},
 	}
+
 	cmd.Flags().StringVar(&identity, "identity", "", "age identity `file` to decrypt the backup with")
 	cmd.Flags().Bool("keep-instances", false, "keep the lists of instances that have addresses now")
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that all stored data is replaced")
@@ -203,16 +214,20 @@ cluster secret in secret_previous.`,
 func (s *commands) confirmRestore(cmd *cobra.Command, name, identity string) error {
 	const effect = "restore replaces every resource, document and secret on all nodes"
 	unconfirmed := errors.New(effect + "; back up the current data, then confirm with --yes")
+
 	err := s.restore(cmd, name, identity, true)
 	if rejected, ok := errors.AsType[*adminclient.Error](err); ok && rejected.Status == http.StatusNotFound {
 		err = errors.New("the server is too old to list the keys and tokens that a restore revives")
 	}
+
+	// Standard input cannot deliver the backup a second time, and only a terminal can confirm.
 	if err != nil || name == stdio || !session.IsTerminal(s.Stdin) {
 		return errors.Join(err, unconfirmed)
 	}
 	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() { // a pipe cannot be read again
 		return unconfirmed
 	}
+
 	fmt.Fprintln(s.Stderr, effect)
 	return s.Confirm(false)
 }
@@ -231,6 +246,7 @@ func (s *commands) restore(cmd *cobra.Command, name, identity string, preview bo
 	} else if keepInstances {
 		call.Path = append(call.Path, "keep-instances")
 	}
+
 	from := s.Stdin
 	if name != stdio {
 		f, err := os.Open(filepath.Clean(name))
@@ -244,11 +260,13 @@ func (s *commands) restore(cmd *cobra.Command, name, identity string, preview bo
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
+
 	client, err := s.Client(cmd.Flags().Changed)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
+
 	meter := s.progress(title)
 	defer meter.Clear()
 	response, err := client.Upload(cmd.Context(), call, io.TeeReader(plain, meter))
@@ -258,6 +276,7 @@ func (s *commands) restore(cmd *cobra.Command, name, identity string, preview bo
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
+
 	if preview {
 		meter.end("")
 	} else {
@@ -270,18 +289,21 @@ func (s *commands) restore(cmd *cobra.Command, name, identity string, preview bo
 	return nil
 }
 
+// These begin a file that age has encrypted, in its binary and its text form.
 const (
 	ageHeader      = "age-encryption.org/"
 	ageArmorHeader = armor.Header
 )
 
-// decryptIfNeeded reads what from has, decrypted if it is encrypted.
+// decryptIfNeeded returns a reader of the plain backup. identity names an age identity file, and must be given exactly
+// if the backup is encrypted.
 func decryptIfNeeded(from io.Reader, identity string) (io.Reader, error) {
 	buffered := bufio.NewReaderSize(from, 1<<16)
 	start, err := buffered.Peek(len(ageArmorHeader))
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
+
 	armored := bytes.HasPrefix(start, []byte(ageArmorHeader))
 	encrypted := armored || bytes.HasPrefix(start, []byte(ageHeader))
 	switch {
@@ -292,6 +314,7 @@ func decryptIfNeeded(from io.Reader, identity string) (io.Reader, error) {
 	case identity == "":
 		return nil, errors.New("it is encrypted with age: specify the identity file with --identity")
 	}
+
 	keys, err := readKeyFile(identity)
 	if err != nil {
 		return nil, err
@@ -300,6 +323,7 @@ func decryptIfNeeded(from io.Reader, identity string) (io.Reader, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--identity %s: %w", identity, err)
 	}
+
 	source := io.Reader(buffered)
 	if armored {
 		source = armor.NewReader(buffered)

@@ -1,8 +1,8 @@
 // Package original reads the resources of a running original DGate (Go, v0.11) over its admin API.
 //
-// It asks for what that server has, namespace by namespace, works around the mistakes of its
-// answers, and says what it does not give away. It changes nothing there, and judges nothing: what
-// this DGate does not accept is found out when the resources are stored.
+// It lists the server's resources namespace by namespace, works around the bugs in its responses, and reports what the
+// server does not reveal. It changes nothing there, and validates nothing: resources that this DGate does not accept
+// fail when they are stored.
 package original
 
 import (
@@ -28,7 +28,7 @@ type Server struct {
 	Header http.Header
 }
 
-// Found is what a server has.
+// Found is the result of reading a server.
 type Found struct {
 	// Objects are its resources, in dependency order. They are not validated.
 	Objects []resource.Object
@@ -38,19 +38,20 @@ type Found struct {
 
 // Unread is something that could not be read.
 type Unread struct {
-	// Key is what it belongs to.
+	// Key is the resource that is affected.
 	Key resource.Key
-	// Why says what it is, and why or what to do.
+	// Why explains what is missing, and why or what to do.
 	Why string
 }
 
-// Read reads all resources of a namespace, or of all namespaces for "". What the server refuses to
-// show is part of what was found; the error is about a server that cannot be read at all.
+// Read reads all resources of a namespace, or of all namespaces for "". What the server refuses to show is listed in
+// [Found.Unread]. An error means that the server cannot be read at all.
 func (s Server) Read(ctx context.Context, namespace string) (*Found, error) {
 	namespaces, err := s.list(ctx, resource.MustKind("namespace"), nil)
 	if err != nil {
 		return nil, fmt.Errorf("namespaces: %w", err)
 	}
+
 	r := &reader{server: s, found: new(Found)}
 	matched := false
 	for _, raw := range namespaces {
@@ -58,6 +59,7 @@ func (s Server) Read(ctx context.Context, namespace string) (*Found, error) {
 		if obj == nil || (namespace != "" && obj.Key().Name != namespace) {
 			continue
 		}
+
 		matched = true
 		r.found.Objects = append(r.found.Objects, obj)
 		if err := r.readNamespace(ctx, obj.Key().Name); err != nil {
@@ -67,15 +69,17 @@ func (s Server) Read(ctx context.Context, namespace string) (*Found, error) {
 	if namespace != "" && !matched {
 		return nil, fmt.Errorf("the server has no namespace %s", namespace)
 	}
+
 	slices.SortStableFunc(r.found.Objects, func(a, b resource.Object) int { return dependencyRank(a) - dependencyRank(b) })
 	return r.found, nil
 }
 
-// dependencyRank is the place of an object in dependency order.
+// dependencyRank returns the position of an object's kind in dependency order.
 func dependencyRank(obj resource.Object) int {
 	return slices.Index(resource.All, resource.MustKind(obj.Key().Kind))
 }
 
+// reader collects the result of [Server.Read].
 type reader struct {
 	server Server
 	found  *Found
@@ -85,15 +89,18 @@ func (r *reader) addUnread(key resource.Key, format string, args ...any) {
 	r.found.Unread = append(r.found.Unread, Unread{Key: key, Why: fmt.Sprintf(format, args...)})
 }
 
+// readNamespace reads the resources in a namespace, and the documents of its collections.
 func (r *reader) readNamespace(ctx context.Context, namespace string) error {
 	for _, kind := range resource.All {
 		if kind.Scope != resource.InNamespace {
 			continue
 		}
+
 		list, err := r.server.list(ctx, kind, url.Values{"namespace": {namespace}})
 		if err := r.recordRefusal(resource.Key{Kind: "namespace", Name: namespace}, kind.Plural, err); err != nil {
 			return err
 		}
+
 		for _, raw := range list {
 			obj := r.decode(kind, raw, namespace)
 			if obj == nil {
@@ -106,6 +113,7 @@ func (r *reader) readNamespace(ctx context.Context, namespace string) error {
 			if keep {
 				r.found.Objects = append(r.found.Objects, obj)
 			}
+
 			if kind.Name != "collection" {
 				continue
 			}
@@ -117,15 +125,16 @@ func (r *reader) readNamespace(ctx context.Context, namespace string) error {
 	return nil
 }
 
-// decode decodes a resource as the server lists it. It is nil if that is not possible.
+// decode decodes a resource of a listing. If that fails, it records the resource as unread and returns nil.
 func (r *reader) decode(kind *resource.Kind, raw json.RawMessage, namespace string) resource.Object {
 	obj, err := resource.Decode(kind, raw, resource.Lenient)
 	if err != nil {
 		var name struct{ Name, ID string }
-		_ = json.Unmarshal(raw, &name) // what has none is said without it
+		_ = json.Unmarshal(raw, &name) // the name is optional in the report
 		r.addUnread(resource.Key{Kind: kind.Name, Namespace: namespace, Name: name.Name + name.ID}, "%v", err)
 		return nil
 	}
+
 	if key := obj.Key(); kind.Scope != resource.Global {
 		key.Namespace = namespace
 		obj.SetKey(key)
@@ -133,27 +142,27 @@ func (r *reader) decode(kind *resource.Kind, raw json.RawMessage, namespace stri
 	return obj
 }
 
-// repair puts right what the server does not tell in a list. keep is false for what is of no use.
+// repair corrects the fields that the server lists wrongly. keep is false for a resource that cannot be used.
 func (r *reader) repair(ctx context.Context, obj resource.Object) (keep bool, err error) {
 	switch o := obj.(type) {
 	case *resource.Route:
 		if o.PreserveHost == resource.Off { // the server lists false for a route that has made no choice
 			o.PreserveHost = resource.Unset
 		}
-		// The entry was the first in the alphabet, whatever the order they were given in.
+		// The original ran the alphabetically first module as the entry, whatever the order of the list.
 		slices.Sort(o.Modules)
 	case *resource.Secret:
 		r.addUnread(o.Key(), "the server does not show its value; set it by hand")
 		return false, nil
 	case *resource.Collection:
-		o.Type = cmp.Or(o.Type, resource.TypeDocument) // lists give it as empty
+		o.Type = cmp.Or(o.Type, resource.TypeDocument) // listings always have an empty type
 	case *resource.Domain:
 		err = r.readPriority(ctx, o)
 	}
 	return true, err
 }
 
-// readPriority reads the priority of a domain, which lists give as 0.
+// readPriority fetches the priority of a domain, because listings always have 0.
 func (r *reader) readPriority(ctx context.Context, d *resource.Domain) error {
 	var body struct {
 		Data struct{ Priority *int }
@@ -162,15 +171,18 @@ func (r *reader) readPriority(ctx context.Context, d *resource.Domain) error {
 	if _, refused := errors.AsType[*adminclient.Error](err); err != nil && !refused {
 		return err
 	}
+
 	if err != nil || body.Data.Priority == nil {
 		r.addUnread(d.Key(), "the server does not show its priority; assuming 0")
 		return nil
 	}
+
 	d.Priority = *body.Data.Priority
 	return nil
 }
 
-// recordRefusal notes what the server does not show. Other errors are those of the whole.
+// recordRefusal records an error response as unread, and returns nil for it. It returns any other error, which ends the
+// read. what names the things that were requested.
 func (r *reader) recordRefusal(key resource.Key, what string, err error) error {
 	if e, ok := errors.AsType[*adminclient.Error](err); ok {
 		r.addUnread(key, "its %s cannot be read: %v", what, e)
@@ -185,7 +197,7 @@ func (s Server) list(ctx context.Context, kind *resource.Kind, query url.Values)
 	return body.Data, err
 }
 
-// get reads the answer to a request below /api/v1.
+// get decodes the response to a GET request for a path below /api/v1.
 func (s Server) get(ctx context.Context, path []string, query url.Values, into any) error {
 	response, err := s.Client.Do(ctx, adminclient.Call{
 		Method: http.MethodGet, Path: append([]string{"api", "v1"}, path...), Query: query, Header: s.Header,
@@ -202,12 +214,14 @@ func (s Server) get(ctx context.Context, path []string, query url.Values, into a
 // pageSize is how many documents are asked for at once.
 const pageSize = 500
 
+// readDocuments reads the documents of a collection. If swapped paging finds none, it tries normal paging.
 func (r *reader) readDocuments(ctx context.Context, collection resource.Key) error {
 	kind := resource.MustKind("document")
 	list, err := r.server.listDocuments(ctx, collection, swappedPaging)
 	if err == nil && len(list) == 0 {
 		list, err = r.server.listDocuments(ctx, collection, normalPaging)
 	}
+
 	for _, raw := range list {
 		if obj := r.decode(kind, raw, collection.Namespace); obj != nil {
 			r.found.Objects = append(r.found.Objects, obj)
@@ -216,15 +230,17 @@ func (r *reader) readDocuments(ctx context.Context, collection resource.Key) err
 	return r.recordRefusal(collection, "documents", err)
 }
 
-// paging says how to ask for pageSize documents behind others.
+// paging returns the query parameters that request pageSize documents after the first skip.
 type paging func(skip int) (limit, offset int)
 
-// swappedPaging is for the releases: they take limit and offset for each other, and answer one less.
+// swappedPaging is for the released servers, which confuse limit and offset, and return one document less than
+// requested.
 func swappedPaging(skip int) (limit, offset int) { return skip, pageSize + 1 }
 
-// normalPaging is for servers on which that has been put right.
+// normalPaging is for servers in which that bug is fixed.
 func normalPaging(skip int) (limit, offset int) { return pageSize, skip }
 
+// listDocuments fetches all pages of a collection. On an error, it also returns the documents that it has read.
 func (s Server) listDocuments(ctx context.Context, collection resource.Key, page paging) (all []json.RawMessage, err error) {
 	for {
 		limit, offset := page(len(all))

@@ -1,5 +1,5 @@
-// Package originaltest has a stand-in for a running original DGate (Go, v0.11.1), as far as GET
-// requests show one: with its envelopes and statuses, and with its mistakes.
+// Package originaltest has a fake of a running original DGate (Go, v0.11.1). It serves only GET requests, with the
+// original's envelopes, statuses and bugs.
 package originaltest
 
 import (
@@ -14,16 +14,16 @@ import (
 	"testing"
 )
 
-// Server is a stand-in. Its fields may be set before it is asked.
+// Server is the fake server. Its fields may be set before the first request.
 type Server struct {
-	// Namespaces, and by their names what is in them. A resource has the fields that were sent to
-	// the server; kinds have their singular names, and documents are by collection.
+	// Resources are keyed by namespace and singular kind, and Documents by namespace and collection. A resource has the
+	// fields with which it was created.
 	Namespaces []Resource
 	Resources  map[string]map[string][]Resource
 	Documents  map[string]map[string][]Resource
-	// Authorized, if set, tells whether a request may be answered.
+	// Authorized, if set, reports whether a request is allowed.
 	Authorized func(*http.Request) bool
-	// Fixed tells that limit and offset are what they are called.
+	// Fixed turns off the bug that swaps limit and offset.
 	Fixed bool
 
 	url string
@@ -32,7 +32,7 @@ type Server struct {
 // Resource is a JSON object.
 type Resource = map[string]any
 
-// Start starts a server with something of every kind, in two namespaces.
+// Start starts a server that has resources of every kind, in two namespaces.
 func Start(tb testing.TB) *Server {
 	tb.Helper()
 	s := &Server{
@@ -81,11 +81,13 @@ func Start(tb testing.TB) *Server {
 		},
 		Documents: map[string]map[string][]Resource{"shop": {"carts": nil, "hidden": {{"id": "x", "data": 1}}}},
 	}
+
 	for i := range 1203 {
 		s.Documents["shop"]["carts"] = append(s.Documents["shop"]["carts"], Resource{
 			"id": fmt.Sprintf("c%04d", i), "data": Resource{"items": i},
 		})
 	}
+
 	srv := httptest.NewServer(s)
 	tb.Cleanup(srv.Close)
 	s.url = srv.URL
@@ -109,6 +111,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "Unauthorized", http.StatusUnauthorized)
 		return
 	}
+
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /api/v1/namespace", func(w http.ResponseWriter, _ *http.Request) {
 		writeList(w, http.StatusOK, s.Namespaces)
@@ -123,11 +126,12 @@ func (s *Server) namespace(r *http.Request) string {
 	return cmp.Or(r.URL.Query().Get("namespace"), "default")
 }
 
-// hasNamespace tells whether there is a namespace.
+// hasNamespace reports whether a namespace exists.
 func (s *Server) hasNamespace(name string) bool {
 	return slices.ContainsFunc(s.Namespaces, func(n Resource) bool { return n["name"] == name })
 }
 
+// serveList lists the resources of a kind, with the wrong fields and statuses of the original.
 func (s *Server) serveList(w http.ResponseWriter, r *http.Request) {
 	kind := r.PathValue("kind")
 	namespace := s.namespace(r)
@@ -135,6 +139,7 @@ func (s *Server) serveList(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusBadRequest, "namespace not found: "+namespace)
 		return
 	}
+
 	var all []Resource
 	for _, res := range s.Resources[namespace][kind] {
 		shown := Resource{"namespace": namespace}
@@ -149,6 +154,7 @@ func (s *Server) serveList(w http.ResponseWriter, r *http.Request) {
 		}
 		all = append(all, shown)
 	}
+
 	status := http.StatusOK
 	if kind == "route" || kind == "module" {
 		status = http.StatusCreated
@@ -156,7 +162,7 @@ func (s *Server) serveList(w http.ResponseWriter, r *http.Request) {
 	writeList(w, status, all)
 }
 
-// serveDomain shows what that server has in memory.
+// serveDomain responds with a domain in the original's internal form, which has the true priority.
 func (s *Server) serveDomain(w http.ResponseWriter, r *http.Request) {
 	namespace := s.namespace(r)
 	for _, d := range s.Resources[namespace]["domain"] {
@@ -187,6 +193,7 @@ func (s *Server) serveDocuments(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusForbidden, "collection is private")
 		return
 	}
+
 	limit := queryInt(r, "limit", 100)
 	offset := queryInt(r, "offset", 0)
 	skip, maxCount := limit, offset-1 // the original swaps the two, and is off by one
@@ -194,6 +201,7 @@ func (s *Server) serveDocuments(w http.ResponseWriter, r *http.Request) {
 		skip = offset
 		maxCount = limit
 	}
+
 	var all []Resource
 	for _, d := range s.Documents[namespace][collection][min(skip, len(s.Documents[namespace][collection])):] {
 		if len(all) >= maxCount {
@@ -204,6 +212,7 @@ func (s *Server) serveDocuments(w http.ResponseWriter, r *http.Request) {
 			"namespace": namespace, "collection": collection, "data": d["data"],
 		})
 	}
+
 	writeJSON(w, http.StatusOK, Resource{
 		"collection": collection,
 		"count":      len(all),
@@ -237,7 +246,7 @@ func writeJSON(w http.ResponseWriter, status int, body Resource) {
 	w.WriteHeader(status)
 	data, err := json.Marshal(body)
 	if err != nil {
-		panic(err) // a mistake of the test that filled the server
+		panic(err) // a bug in the test that filled the server
 	}
 	_, _ = w.Write(data)
 }
