@@ -30,7 +30,9 @@ func pass(to io.Writer, from io.Reader) error {
 			_, err = to.Write(r.buf[:r.n])
 		}
 		tunnelBuffers.Put(r.buf)
-		if err = errors.Join(r.err, err); err != nil || r.n == 0 {
+
+		err = errors.Join(r.err, err)
+		if err != nil || r.n == 0 { // a read of 0 bytes is EOF
 			return err
 		}
 	}
@@ -55,7 +57,9 @@ func (r *rawReader) read(fd uintptr) bool {
 			tunnelBuffers.Put(r.buf)
 			return false
 		}
-		r.n, r.err = max(r.n, 0), os.NewSyscallError("read", r.err)
+
+		r.n = max(r.n, 0)
+		r.err = os.NewSyscallError("read", r.err)
 		return true
 	}
 }

@@ -112,7 +112,8 @@ func (ps *Pools) bind(options *Options) {
 	}
 	oldHealth := ps.health
 	oldLookups := ps.lookups
-	ps.health, ps.lookups = make(map[trackerKey]*tracker, len(oldHealth)), map[lookupKey]*lookup{}
+	ps.health = make(map[trackerKey]*tracker, len(oldHealth))
+	ps.lookups = map[lookupKey]*lookup{}
 	for _, s := range ps.services {
 		ps.bindService(s, oldHealth, oldLookups, options)
 	}
@@ -137,7 +138,8 @@ func (ps *Pools) bindService(
 			if ps.lookups[key] == nil {
 				ps.lookups[key] = ps.startLookup(key)
 			}
-			lookups, results = append(lookups, ps.lookups[key]), append(results, ps.lookups[key].result.Load())
+			lookups = append(lookups, ps.lookups[key])
+			results = append(results, ps.lookups[key].result.Load())
 		}
 	}
 	sameEndpoints := func(a, b *lookupResult) bool { return slices.Equal(a.endpoints, b.endpoints) }
@@ -151,7 +153,13 @@ func (ps *Pools) bindService(
 		awaitsCheck := p.bound && instances != nil && s.settings.HealthChecks.Active != nil
 		p = s.newPool(lookups, results, instances)
 		for _, t := range p.targets {
-			key := trackerKey{s.Resource.Namespace, s.Resource.Name, s.canary, t.label(), t.Dial}
+			key := trackerKey{
+				namespace: s.Resource.Namespace,
+				service:   s.Resource.Name,
+				canary:    s.canary,
+				url:       t.label(),
+				address:   t.Dial,
+			}
 			t.health = cmp.Or(ps.health[key], oldHealth[key])
 			if t.health == nil {
 				t.health = &tracker{key: key, logger: ps.log, report: ps.reportHealth}
@@ -192,7 +200,7 @@ func (ps *Pools) bindChecks(s *Service, p *pool, t *Target) {
 			tr.checker = &checker{activeCheck: active, pools: ps, tracker: tr}
 			ps.pendingCheckers = append(ps.pendingCheckers, tr.checker)
 		}
-		tr.checker.upstream.Store(&checkedUpstream{t, p.proxied})
+		tr.checker.upstream.Store(&checkedUpstream{target: t, service: p.proxied})
 	}
 }
 

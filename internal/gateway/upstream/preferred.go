@@ -23,7 +23,9 @@ func (p *pool) directory() *directory {
 	byPriority := func(a, b *Target) int { return a.priority - b.priority }
 	for _, t := range slices.SortedStableFunc(slices.Values(p.targets), byPriority) {
 		if address := t.address(); d.byAddress[address] == nil {
-			d.addresses, d.targets, d.byAddress[address] = append(d.addresses, address), append(d.targets, t), t
+			d.addresses = append(d.addresses, address)
+			d.targets = append(d.targets, t)
+			d.byAddress[address] = t
 		}
 	}
 	for _, t := range d.targets {

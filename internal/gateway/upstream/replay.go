@@ -22,7 +22,10 @@ import (
 func (s *Service) ForReplay() *Service {
 	clone := *s
 	clone.live = s
-	clone.turn, clone.Stats, clone.replayed, clone.pool = new(atomic.Uint32), new(Stats), true, new(atomic.Pointer[pool])
+	clone.turn = new(atomic.Uint32)
+	clone.Stats = new(Stats)
+	clone.replayed = true
+	clone.pool = new(atomic.Pointer[pool])
 	configured := &pool{proxied: s.proxied}
 	for _, t := range s.targets {
 		target := *t
@@ -99,8 +102,15 @@ func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
 	remaining.Tags = nil
 	remaining.Use = nil
 	remaining.PreserveHost = resource.Unset
-	remaining.HideDGateHeaders, remaining.DisableQueryParams, remaining.LiteralPaths = false, false, false        // likewise
-	remaining.URLs, remaining.HTTP2Only, remaining.TLSSkipVerify, remaining.ConnectTimeout = nil, false, false, 0 // the targets have them
+	remaining.HideDGateHeaders = false
+	remaining.DisableQueryParams = false
+	remaining.LiteralPaths = false
+
+	// The compiled targets, which are added below, contain these.
+	remaining.URLs = nil
+	remaining.HTTP2Only = false
+	remaining.TLSSkipVerify = false
+	remaining.ConnectTimeout = 0
 	if x.targets[0].Transport.Scripted {
 		remaining.Credential = nil
 		remaining.ClientCertificate = ""

@@ -90,10 +90,12 @@ func (b *responseBody) watch(res *http.Response) {
 	b.progress = bodyProgress{status: res.StatusCode, hasLength: res.ContentLength >= 0, complete: res.Body == http.NoBody}
 	b.remaining = res.ContentLength
 	if res.ProtoMajor == 2 && res.StatusCode == http.StatusOK && isGRPC(res.Header) {
-		b.res, b.progress.grpc = res, grpcFailure(res.Header)
+		b.res = res
+		b.progress.grpc = grpcFailure(res.Header)
 	}
 	if !b.progress.complete {
-		b.ReadCloser, res.Body = res.Body, b
+		b.ReadCloser = res.Body
+		res.Body = b
 	}
 }
 
@@ -167,14 +169,22 @@ type grpcCode struct {
 //nolint:gochecknoglobals // a table
 var grpcCodes = [...]grpcCode{
 	//nolint:misspell // as gRPC spells it
-	1: {"CANCELLED", 499, true}, 2: {"UNKNOWN", 500, false}, 3: {"INVALID_ARGUMENT", 400, false},
-	4: {"DEADLINE_EXCEEDED", 504, true},
-	5: {"NOT_FOUND", 404, false}, 6: {"ALREADY_EXISTS", 409, false}, 7: {"PERMISSION_DENIED", 403, false},
-	8: {"RESOURCE_EXHAUSTED", 429, false},
-	9: {"FAILED_PRECONDITION", 400, false}, 10: {"ABORTED", 409, false}, 11: {"OUT_OF_RANGE", 400, false},
-	12: {"UNIMPLEMENTED", 501, true},
-	13: {"INTERNAL", 500, false}, 14: {"UNAVAILABLE", 503, false}, 15: {"DATA_LOSS", 500, false},
-	16: {"UNAUTHENTICATED", 401, false},
+	1:  {name: "CANCELLED", status: 499, clientCanCause: true},
+	2:  {name: "UNKNOWN", status: 500},
+	3:  {name: "INVALID_ARGUMENT", status: 400},
+	4:  {name: "DEADLINE_EXCEEDED", status: 504, clientCanCause: true},
+	5:  {name: "NOT_FOUND", status: 404},
+	6:  {name: "ALREADY_EXISTS", status: 409},
+	7:  {name: "PERMISSION_DENIED", status: 403},
+	8:  {name: "RESOURCE_EXHAUSTED", status: 429},
+	9:  {name: "FAILED_PRECONDITION", status: 400},
+	10: {name: "ABORTED", status: 409},
+	11: {name: "OUT_OF_RANGE", status: 400},
+	12: {name: "UNIMPLEMENTED", status: 501, clientCanCause: true},
+	13: {name: "INTERNAL", status: 500},
+	14: {name: "UNAVAILABLE", status: 503},
+	15: {name: "DATA_LOSS", status: 500},
+	16: {name: "UNAUTHENTICATED", status: 401},
 }
 
 // grpcFailure returns the status in a header or trailer, or nil if there is none or it is OK.
