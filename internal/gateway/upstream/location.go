@@ -24,16 +24,17 @@ func (r *Request) forwardedPrefix() string {
 	return "/" + prefix
 }
 
-// rewriteLocation rewrites the Location of a response for forwardPrefix. Without that option, it reports one that the
-// client probably cannot follow.
+// rewriteLocation rewrites the Location header of a response for forwardPrefix. Without that option, it logs a location
+// that the client probably cannot follow.
 func (x *Exchange) rewriteLocation(h http.Header) {
 	values := h["Location"]
 	if len(values) != 1 || x.ClientHost == "" {
 		return
 	}
+
 	to, err := url.Parse(values[0])
 	switch {
-	case err != nil || (to.Scheme != "" && to.Host == ""):
+	case err != nil || (to.Scheme != "" && to.Host == ""): // malformed, or opaque like mailto:
 	case !x.ForwardPrefix:
 		x.warnOfPrivateRedirect(to)
 	case x.makePublic(to):
@@ -46,6 +47,7 @@ func (x *Exchange) rewriteLocation(h http.Header) {
 func (x *Exchange) makePublic(to *url.URL) bool {
 	base := strings.TrimSuffix(x.target.path, "/")
 	prefix := x.forwardedPrefix()
+
 	switch {
 	case to.Host == "" && !strings.HasPrefix(to.Path, "/"):
 		// A relative path is right as it is, except that the client would resolve it against /app instead of /app/.
@@ -56,7 +58,7 @@ func (x *Exchange) makePublic(to *url.URL) bool {
 		root := new(url.URL)
 		urlpath.Set(root, cmp.Or(x.target.path, "/"))
 		*to = *root.ResolveReference(to)
-	case to.Host == "":
+	case to.Host == "": // an absolute path
 	case hasHost(to, x.ClientHost):
 		if x.leadsElsewhere(to, base) {
 			return false
@@ -69,6 +71,8 @@ func (x *Exchange) makePublic(to *url.URL) bool {
 	default:
 		return false
 	}
+
+	// The service's base path is replaced with the prefix that the route has stripped.
 	path := cmp.Or(to.EscapedPath(), "/")
 	inBase := isBelow(path, base)
 	switch {
@@ -77,8 +81,9 @@ func (x *Exchange) makePublic(to *url.URL) bool {
 		path = cmp.Or(prefix+path[len(base):], "/")
 	default: // the route does not lead there, but another may
 	}
+
 	if to.Host == "" && strings.HasPrefix(path, "//") {
-		path = "/." + path // or it would name a host
+		path = "/." + path // a path that begins with two slashes would name a host
 	}
 	urlpath.Set(to, path)
 	return true
@@ -120,6 +125,7 @@ func (x *Exchange) namesUpstream(to *url.URL) bool {
 	if x.Preferred != nil { // an upstream may redirect to one that the script has left out
 		targets = x.pool.targets
 	}
+
 	return slices.ContainsFunc(targets, func(t *Target) bool {
 		// Some servers, such as nginx, combine the name in the Host header with their own port.
 		ownPort := strings.EqualFold(to.Hostname(), client.Hostname()) && strings.HasSuffix(t.Dial, ":"+to.Port())
@@ -127,7 +133,7 @@ func (x *Exchange) namesUpstream(to *url.URL) bool {
 	})
 }
 
-// hasHost compares the host and port of a URL with others. Either may omit the default port.
+// hasHost reports whether a URL has the given host and port. Either side may omit the default port.
 func hasHost(u *url.URL, host string) bool {
 	port := ":80"
 	if u.Scheme == "https" {
@@ -145,6 +151,7 @@ func (x *Exchange) warnOfPrivateRedirect(to *url.URL) {
 	if hostIsConfigured || !pointsAtUpstream || !isPrivate(x.Conn) {
 		return
 	}
+
 	if _, reported := x.Service.logged.LoadOrStore(x.Route[0], true); !reported {
 		x.pools.log().Warn(
 			"the upstream redirects clients to its private address; set preserveHost: true on the service or the route",

@@ -22,6 +22,7 @@ func passAny(to io.Writer, from io.Reader) error {
 		} else {
 			more, err = passOnce(to, from, small)
 		}
+
 		if errors.Is(err, io.EOF) {
 			return nil
 		}

@@ -16,16 +16,19 @@ func pass(to io.Writer, from io.Reader) error {
 	if !ok {
 		return passAny(to, from)
 	}
+
 	raw, err := conn.SyscallConn()
 	if err != nil {
 		return err
 	}
+
 	var r rawReader
-	read := r.read
+	read := r.read // bound once, outside the loop
 	for {
 		if err := raw.Read(read); err != nil {
 			return err
 		}
+
 		if r.n > 0 {
 			_, err = to.Write(r.buf[:r.n])
 		}
@@ -38,14 +41,15 @@ func pass(to io.Writer, from io.Reader) error {
 	}
 }
 
-// rawReader is the result of a non-blocking read.
+// rawReader makes non-blocking reads from a file descriptor, and holds the result of the last.
 type rawReader struct {
 	buf *[32 << 10]byte
 	n   int
 	err error
 }
 
-// read is for [syscall.RawConn], which calls it again when there is something to read.
+// read is the callback for [syscall.RawConn.Read]. If there is no data yet, it gives the buffer back and returns false,
+// and is called again when there is. After it returns true, the caller must put r.buf back.
 func (r *rawReader) read(fd uintptr) bool {
 	r.buf = tunnelBuffers.Get().(*[32 << 10]byte)
 	for {

@@ -11,14 +11,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// pool is the upstreams of a service at one time. It never changes: discovery replaces it.
+// pool holds the upstreams of a service at one time. It never changes: discovery replaces it.
 type pool struct {
 	targets   []*Target
 	proxied   *Proxied        // nil: the service needs no proxy of its own, or discovery has found nothing
-	lookups   []*lookup       // of discovery
-	results   []*lookupResult // of lookups, that targets were made from
-	instances []string        // of its list, likewise
-	bound     bool            // targets have their health
+	lookups   []*lookup       // the DNS lookups of discovery
+	results   []*lookupResult // the results of lookups that targets were made from
+	instances []string        // the addresses from the instance list that targets were made from
+	bound     bool            // the targets have their health trackers
 
 	cachedDirectory atomic.Pointer[directory] // nil until a script needs it
 }
@@ -31,6 +31,7 @@ func (s *Service) currentPool(ctx context.Context) *pool {
 		ctx, cancel = context.WithTimeout(ctx, time.Duration(s.Resource.TotalTimeout))
 		defer cancel()
 	}
+
 	for _, l := range p.lookups {
 		if len(p.targets) > 0 {
 			break
@@ -62,15 +63,17 @@ func (s *Service) lookupKey(t *Target, options *Options) (lookupKey, bool) {
 	if s.Resource.Discovery == "" || !t.Transport.Named || !options.Discover {
 		return lookupKey{}, false
 	}
+
 	key := lookupKey{srv: s.Resource.Discovery == resource.DiscoverySRV, servers: strings.Join(options.Resolvers, ",")}
-	key.host, key.port, _ = net.SplitHostPort(t.Dial) // it was joined from them
+	key.host, key.port, _ = net.SplitHostPort(t.Dial) // Dial was built by net.JoinHostPort
 	if len(s.resolvers) > 0 {
 		key.servers = strings.Join(s.resolvers, ",")
 	}
 	return key, true
 }
 
-// newPool expands the configured targets. With discovery, there is a result for each one that has a name.
+// newPool expands the configured targets into a pool. With discovery, results has one entry for each configured target
+// that has a host name, in the same order.
 func (s *Service) newPool(lookups []*lookup, results []*lookupResult, instances []string) *pool {
 	p := &pool{lookups: lookups, results: results, instances: instances, bound: true}
 	for _, configured := range s.targets {
@@ -88,9 +91,11 @@ func (s *Service) newPool(lookups []*lookup, results []*lookupResult, instances 
 		}
 		results = results[1:]
 	}
+
 	for i, t := range p.targets {
 		t.Index = i
 	}
+
 	// The proxy outlasts the last instance, whose streams may still be draining.
 	if s.proxied != nil && (len(p.targets) > 0 || s.Resource.Instances != "") {
 		p.proxied = &Proxied{Key: s.proxied.Key, Service: s.Resource, Targets: p.targets, Canary: s.canary != ""}
@@ -105,7 +110,8 @@ func (t *Target) atEndpoint(e endpoint, srv bool) *Target {
 	target.Dial = e.address.String()
 	target.priority = e.priority
 	target.Transport.Named = false
-	name, _, _ := net.SplitHostPort(t.Dial) // it was joined from them
+
+	name, _, _ := net.SplitHostPort(t.Dial) // Dial was built by net.JoinHostPort
 	if srv {
 		for strings.HasPrefix(name, "_") && strings.Contains(name, ".") {
 			_, name, _ = strings.Cut(name, ".")

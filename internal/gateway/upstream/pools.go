@@ -17,7 +17,7 @@ type Options struct {
 	Proxies   Proxies     // nil: services with a `proxy` object are served like the others
 	Scripted  Forwarder   // for the requests of scripts, mirrors and health checks
 	Discover  bool        // enables the fields `discovery` and `instances` of services
-	Resolvers []string    // its DNS servers, as IP addresses with optional ports; empty for the system's
+	Resolvers []string    // DNS servers for discovery, as IP addresses with optional ports; empty for the system's
 	Tags      []string    // the value of X-DGate-Tags, or nil
 	MaxBody   int64       // the largest request body that is buffered for retryOn
 	Logger    *zap.Logger // required
@@ -51,7 +51,7 @@ type Pools struct {
 	health          map[trackerKey]*tracker
 	retired         []*tracker // of removed upstreams, which may still have requests
 	lookups         map[lookupKey]*lookup
-	pendingCheckers []*checker // those that wait for their proxies
+	pendingCheckers []*checker // new checkers, which start once their proxies exist
 	closed          bool
 
 	instances InstanceLists
@@ -62,6 +62,7 @@ type Pools struct {
 func (ps *Pools) Configure(options Options) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
+
 	ps.bind(&options)
 	options.keepProxies(ps.services)
 	ps.options.Store(&options)
@@ -72,9 +73,11 @@ func (ps *Pools) Configure(options Options) {
 func (ps *Pools) Swap(services []*Service, publish func()) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
+
 	options := ps.options.Load()
 	oldServices := ps.services
 	ps.services = services
+
 	ps.bind(options)
 	options.keepProxies(slices.Concat(oldServices, services))
 	publish()
@@ -96,6 +99,7 @@ func (o *Options) keepProxies(services []*Service) {
 	if o.Proxies == nil {
 		return
 	}
+
 	var all []*Proxied
 	for _, s := range services {
 		if p := s.pool.Load().proxied; p != nil {
@@ -110,6 +114,7 @@ func (ps *Pools) bind(options *Options) {
 	if ps.closed {
 		return
 	}
+
 	oldHealth := ps.health
 	oldLookups := ps.lookups
 	ps.health = make(map[trackerKey]*tracker, len(oldHealth))
@@ -117,6 +122,7 @@ func (ps *Pools) bind(options *Options) {
 	for _, s := range ps.services {
 		ps.bindService(s, oldHealth, oldLookups, options)
 	}
+
 	for key, l := range oldLookups {
 		if ps.lookups[key] == nil {
 			l.stop()
@@ -125,7 +131,8 @@ func (ps *Pools) bind(options *Options) {
 	ps.retire(oldHealth)
 }
 
-// bindService replaces the pool of a service, unless it is up to date.
+// bindService replaces the pool of a service, unless it is up to date. It enters the service's trackers and lookups in
+// ps.health and ps.lookups, and reuses those in oldHealth and oldLookups. The caller holds mu.
 func (ps *Pools) bindService(
 	s *Service, oldHealth map[trackerKey]*tracker, oldLookups map[lookupKey]*lookup, options *Options,
 ) {
@@ -142,6 +149,7 @@ func (ps *Pools) bindService(
 			results = append(results, ps.lookups[key].result.Load())
 		}
 	}
+
 	sameEndpoints := func(a, b *lookupResult) bool { return slices.Equal(a.endpoints, b.endpoints) }
 	instances := ps.instancesOf(s, options)
 	sameLookups := slices.Equal(lookups, p.lookups) && slices.EqualFunc(results, p.results, sameEndpoints)
@@ -149,9 +157,12 @@ func (ps *Pools) bindService(
 		if !p.bound && s.auth != nil {
 			s.auth.pools = ps
 		}
-		// Only an address that joins a list in use waits for its first check. At a start, none is known to be better.
+
+		// Only an address that joins a list in use waits for its first check. At startup, no address is known to be
+		// better than another.
 		awaitsCheck := p.bound && instances != nil && s.settings.HealthChecks.Active != nil
 		p = s.newPool(lookups, results, instances)
+
 		for _, t := range p.targets {
 			key := trackerKey{
 				namespace: s.Resource.Namespace,
@@ -168,7 +179,9 @@ func (ps *Pools) bindService(
 					t.health.state.Store(uint32(unready))
 				}
 			}
+
 			ps.health[key] = t.health
+			// A canary's target also refers to the tracker of the same upstream outside the canary.
 			if s.canary != "" {
 				key.canary = ""
 				t.baseline = cmp.Or(ps.health[key], oldHealth[key])
@@ -176,6 +189,7 @@ func (ps *Pools) bindService(
 		}
 		s.pool.Store(p)
 	}
+
 	for _, t := range p.targets {
 		ps.health[t.health.key] = t.health
 		ps.bindChecks(s, p, t)
@@ -190,11 +204,13 @@ func (ps *Pools) bindChecks(s *Service, p *pool, t *Target) {
 	if s.proxied != nil {
 		version = s.proxied.Key
 	}
+
 	if tr.version != version {
 		tr.stopChecks()
 		tr.forgetChecks()
 		tr.version = version
 	}
+
 	if active := s.settings.HealthChecks.Active; active != nil {
 		if tr.checker == nil {
 			tr.checker = &checker{activeCheck: active, pools: ps, tracker: tr}
@@ -228,6 +244,7 @@ func (tr *tracker) stopChecks() {
 func (ps *Pools) Close() {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
+
 	for _, l := range ps.lookups {
 		l.stop()
 	}

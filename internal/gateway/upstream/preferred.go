@@ -14,11 +14,12 @@ type directory struct {
 	byAddress map[string]*Target // also by [Target.normalized]
 }
 
-// directory returns that of the pool, and builds it on first use.
+// directory returns the directory of the pool, and builds it on first use.
 func (p *pool) directory() *directory {
 	if d := p.cachedDirectory.Load(); d != nil {
 		return d
 	}
+
 	d := &directory{byAddress: make(map[string]*Target, len(p.targets))}
 	byPriority := func(a, b *Target) int { return a.priority - b.priority }
 	for _, t := range slices.SortedStableFunc(slices.Values(p.targets), byPriority) {
@@ -28,11 +29,14 @@ func (p *pool) directory() *directory {
 			d.byAddress[address] = t
 		}
 	}
+
+	// Normalized spellings come second, so that they never replace an exact address.
 	for _, t := range d.targets {
 		if key := t.normalized(); d.byAddress[key] == nil {
 			d.byAddress[key] = t
 		}
 	}
+
 	p.cachedDirectory.CompareAndSwap(nil, d)
 	return p.cachedDirectory.Load()
 }
@@ -47,7 +51,8 @@ func (t *Target) address() string {
 	return u.String()
 }
 
-// normalized is equal for spellings of an address, such as with and without a default port or a final slash.
+// normalized returns the target's URL in a form that is equal for all its spellings, such as with and without a default
+// port or a final slash.
 func (t *Target) normalized() string {
 	u := url.URL{Scheme: t.Scheme, Host: strings.ToLower(t.Dial), Path: strings.TrimSuffix(t.path, "/")}
 	u.RawQuery = t.query
@@ -70,7 +75,8 @@ func (s *Service) findTarget(d *directory, address string) *Target {
 	if t := d.byAddress[address]; t != nil {
 		return t
 	}
-	if !strings.Contains(address, "://") { // as for a single URL
+
+	if !strings.Contains(address, "://") { // as when a script returns a single URL
 		address = "http://" + address
 	}
 	if u, err := url.Parse(address); err == nil {
@@ -86,10 +92,12 @@ func (s *Service) preferred(p *pool, addresses []string) []*Target {
 	if s.live != nil {
 		return s.live.preferredInReplay(addresses)
 	}
+
 	d := p.directory()
 	if slices.Equal(addresses, d.addresses) {
 		return d.targets
 	}
+
 	capacity := min(len(addresses), len(d.targets))
 	targets := make([]*Target, 0, capacity)
 	seen := make(map[*Target]bool, capacity)
@@ -102,8 +110,8 @@ func (s *Service) preferred(p *pool, addresses []string) []*Target {
 	return targets
 }
 
-// preferredInReplay returns copies without health and credentials. A replayed hook sees the real addresses, so that a
-// rehearsal shows which requests a new balancer moves.
+// preferredInReplay is like preferred, but returns copies of the targets without health and credentials. A replayed
+// hook sees the real addresses, so that a rehearsal shows which requests a new balancer moves.
 func (s *Service) preferredInReplay(addresses []string) (targets []*Target) {
 	for _, t := range s.preferred(s.pool.Load(), addresses) {
 		clone := *t

@@ -39,8 +39,9 @@ func newProxied(s *Service) (*Proxied, error) {
 	if s.Resource.Proxy == nil {
 		return nil, nil
 	}
-	// An edit that the proxy does not notice keeps it, and the results of its health checks. With stream_close_delay,
-	// every edit is to end the streams.
+
+	// The key leaves out the fields that the proxy does not use, so that editing them keeps the proxy and the results
+	// of its health checks. With stream_close_delay, every edit must end the streams, so those fields count too.
 	keyed := *s.Resource
 	keyed.Project = ""
 	if !bytes.Contains(keyed.Proxy, []byte(`"stream_close_delay"`)) {
@@ -56,6 +57,7 @@ func newProxied(s *Service) (*Proxied, error) {
 		keyed.RequestTimeout = 0
 		keyed.TotalTimeout = 0
 	}
+
 	data, err := resource.Encode(&keyed)
 	if err != nil {
 		return nil, fmt.Errorf("service %s: %w", s.Resource.Name, err)
@@ -89,11 +91,11 @@ func (s *Service) needsMoreThanAddress(t *Target) error {
 	return fmt.Errorf("service %s/%s needs %s", s.Resource.Namespace, s.Resource.Name, need)
 }
 
-// Proxied is the service of the request if it has a proxy of its own, or nil.
+// Proxied returns the service of the request if it has a proxy of its own, or nil.
 func (x *Exchange) Proxied() *Proxied { return x.pool.proxied }
 
-// Dials returns the host:port of each upstream, backups last. If the service needs more than its addresses, beyond says
-// what.
+// Dials returns the host:port of each upstream, backups last. If the service needs more than its addresses, such as
+// TLS, the error says what.
 func (s *Service) Dials(ctx context.Context) (dials []string, unsupported error) {
 	seen := map[string]bool{}
 	byPriority := func(a, b *Target) int { return a.priority - b.priority }

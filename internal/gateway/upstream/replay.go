@@ -37,6 +37,7 @@ func (s *Service) ForReplay() *Service {
 			return cmp.Compare(a.destination(), b.destination())
 		})
 	}
+
 	clone.pool.Store(configured)
 	return &clone
 }
@@ -53,11 +54,12 @@ func (x *Exchange) Replay(
 		x.conclude(verdict{outcome: tail.Upstream, fault: &Fault{URL: x.target.label(), Err: err}})
 		return nil, err
 	}
+
 	x.conclude(x.judgeStatus(res.StatusCode))
 	return res, x.runResponseHooks(res)
 }
 
-// Upstreams are the addresses that the exchange can choose from.
+// Upstreams returns the addresses that the exchange can choose from, sorted.
 func (x *Exchange) Upstreams() []string {
 	all := map[string]bool{}
 	for _, t := range x.targets {
@@ -66,7 +68,8 @@ func (x *Exchange) Upstreams() []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// destination describes all of a target but its connections, its state, and the spelling of its URL.
+// destination returns a text by which targets can be compared. It leaves out their connection settings, their state,
+// and the spelling of their URL.
 func (t *Target) destination() string {
 	clone := *t
 	clone.Transport = TransportKey{}
@@ -86,17 +89,18 @@ func (x *Exchange) HeaderTimeout() time.Duration {
 	if headerTimeout := x.Service.settings.Transport.ResponseHeaderTimeout; headerTimeout != nil {
 		attempt = time.Duration(*headerTimeout)
 	}
-	return min(cmp.Or(attempt, total), cmp.Or(total, attempt))
+	return min(cmp.Or(attempt, total), cmp.Or(total, attempt)) // the shorter of the two, where 0 means no limit
 }
 
-// Settings returns by name what a replayed request does not show: the compiled targets, and the other fields of the
-// service. sending decides how requests are sent, and delivery how responses reach the client. A new field is included
-// by default.
+// Settings returns, by name, the settings that a replayed request does not show: the compiled targets, and the other
+// fields of the service. Those in sending decide how requests are sent, and those in delivery how responses reach the
+// client. A new field is included by default.
 func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
 	s := x.Service
 	remaining := *s.Resource
 	remaining.Project = ""
-	// the replay shows their effects
+
+	// The replay shows the effects of these fields.
 	remaining.Name = ""
 	remaining.Namespace = ""
 	remaining.Tags = nil
@@ -115,6 +119,8 @@ func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
 		remaining.Credential = nil
 		remaining.ClientCertificate = ""
 	}
+
+	// The fields of the service go to sending, and those of its proxy object go to delivery at first.
 	data, err := resource.Encode(&remaining)
 	sending = map[string]string{"service": string(data)}
 	delivery = map[string]string{}
@@ -122,6 +128,8 @@ func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
 		err, splitFields(sending, "service", sending), splitFields(sending, "service proxy", delivery),
 		splitFields(delivery, "service proxy headers", delivery),
 	)
+
+	// These nested settings stay in delivery, because they can fail requests to a working upstream.
 	nested := maps.Clone(delivery)
 	for _, name := range [...]string{"transport", "health_checks", "load_balancing"} {
 		err = cmp.Or(err, splitFields(nested, "service proxy "+name, nested))
@@ -132,11 +140,14 @@ func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
 		"transport max_response_header_size",
 		"health_checks active",
 	} {
-		delivery["service proxy "+name] = nested["service proxy "+name] // they can fail requests to a working upstream
+		delivery["service proxy "+name] = nested["service proxy "+name]
 	}
+
 	if policy := nested["service proxy load_balancing selection_policy"]; strings.Contains(policy, `"cookie"`) {
 		delivery["the cookie for sticky sessions"] = policy
 	}
+
+	// The parts of the proxy object that affect the request move to sending.
 	for _, name := range [...]string{
 		"load_balancing", "health_checks", "transport", "headers request", "stream_close_delay",
 	} {
@@ -146,6 +157,7 @@ func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
 			delete(delivery, name)
 		}
 	}
+
 	for _, t := range x.targets {
 		if len(x.targets) > 1 { // the request shows only the first
 			sending["service urls"] += t.destination()
@@ -156,6 +168,7 @@ func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
 			}
 		}
 	}
+
 	sendsCredentials := !x.targets[0].Transport.Scripted && s.auth != nil
 	if sendsCredentials && s.auth.overlay != nil &&
 		slices.ContainsFunc(CredentialKeys(s.Resource), s.auth.overlay.Changes) {

@@ -21,6 +21,7 @@ func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost
 	out := req.WithContext(ctx)
 	out.URL = x.url(t, req.URL)
 	x.sentURL = out.URL
+
 	switch {
 	case keepHost:
 	case x.Host != "":
@@ -28,6 +29,7 @@ func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost
 	case !x.preservesHost():
 		out.Host = t.Host
 	}
+
 	header := out.Header
 	if x.ForwardPrefix {
 		delete(header, "X-Forwarded-Prefix")
@@ -35,7 +37,8 @@ func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost
 			header["X-Forwarded-Prefix"] = []string{prefix}
 		}
 	}
-	routingValues := [...][]string{x.Route, x.Service.name, x.Service.namespace, x.pools.options.Load().Tags}
+
+	routingValues := [...][]string{x.Route, x.Service.name, x.Service.namespace, x.pools.options.Load().Tags} // in the order of routingHeaders
 	for i, name := range routingHeaders {
 		if routingValues[i] == nil || svc.HideDGateHeaders {
 			delete(header, name)
@@ -43,26 +46,31 @@ func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost
 			header[name] = routingValues[i]
 		}
 	}
+
+	// The client's value for the credential header is dropped. Credentials.sign adds the real one later.
 	if auth := x.Service.auth; auth != nil && auth.credential.Secret != "" && !t.Transport.Scripted {
 		delete(header, auth.credential.HeaderName())
 	}
 	if x.Traced && header["Traceparent"] != nil { // Caddy has asked for it to be passed on
 		propagation.TraceContext{}.Inject(ctx, propagation.HeaderCarrier(header))
 	}
+
 	upgrade := header["Upgrade"]
 	offersH2C := len(upgrade) == 1 && upgrade[0] == "h2c"
 	if offersH2C && (t.Transport.TLS || t.Transport.HTTP2) { // the connection may use HTTP/2, which rejects the offer
 		delete(header, "Upgrade")
 		delete(header, "Connection")
 	}
+
 	if x.Readable {
 		httpmsg.AcceptReadable(header)
 	}
 	return out
 }
 
-// preservesHost reports whether the selected target gets the client's Host header. The nearest setting wins. That of a
-// namespace leaves out upstreams with TLS, as Caddy does, because they usually serve only their own name.
+// preservesHost reports whether the selected target gets the client's Host header. The route's setting wins over the
+// service's, and that over the namespace's. A namespace's setting leaves out upstreams with TLS, as Caddy does, because
+// they usually serve only their own name.
 func (x *Exchange) preservesHost() bool {
 	if nearest := cmp.Or(x.RouteHost, x.Service.Resource.PreserveHost); nearest != resource.Unset {
 		return nearest == resource.On
@@ -88,6 +96,7 @@ func (r *Request) url(t *Target, in *url.URL) *url.URL {
 		out.ForceQuery = false
 	}
 	out.RawQuery = joinQuery(t.query, out.RawQuery)
+
 	base := t.path
 	path := r.Path
 	if r.OwnPath {
@@ -98,6 +107,7 @@ func (r *Request) url(t *Target, in *url.URL) *url.URL {
 	} else if r.Slash {
 		base = strings.TrimSuffix(base, "/") + "/"
 	}
+
 	urlpath.Set(out, joinPath(base, path))
 	return out
 }

@@ -11,10 +11,11 @@ import (
 	"time"
 )
 
-// deliver prepares the response of the current attempt for the client. Unless the attempt has its verdict already, it
-// gets that when the exchange ends.
+// deliver prepares the response of the current attempt for the client. Unless the status already decides the attempt's
+// result, that is recorded when the exchange ends.
 func (x *Exchange) deliver(res *http.Response) error {
 	x.timeouts.upload.unlimit()
+
 	if x.awaitsResult {
 		result := x.judgeStatus(res.StatusCode)
 		if x.tracker != nil && result.evidence == healthy {
@@ -27,6 +28,7 @@ func (x *Exchange) deliver(res *http.Response) error {
 		}
 		x.endProbe(false)
 	}
+
 	if res.StatusCode != http.StatusSwitchingProtocols {
 		x.response.watch(res)
 	}
@@ -38,10 +40,13 @@ func (x *Exchange) runResponseHooks(res *http.Response) error {
 	if x.Attempts.OnResult != nil {
 		x.Attempts.OnResult(res, nil)
 	}
+
 	x.rewriteLocation(res.Header)
 	if x.tunnel != nil {
 		x.tunnel.intercept(res)
 	}
+
+	// Headers that hooks have already set on the client's response win over those of the upstream.
 	for _, name := range x.Replaced {
 		switch values := x.Header[name]; {
 		case len(values) == 0, name == "Set-Cookie":
@@ -54,6 +59,7 @@ func (x *Exchange) runResponseHooks(res *http.Response) error {
 			delete(res.Header, name)
 		}
 	}
+
 	if x.Hooks == nil {
 		return nil
 	}
@@ -72,20 +78,21 @@ type responseBody struct {
 	mu        sync.Mutex
 	progress  bodyProgress
 	closed    bool
-	remaining int64     // bytes, or negative if the length is unknown
-	idleSince time.Time // since the last read, or zero
+	remaining int64     // in bytes, or negative if the length is unknown
+	idleSince time.Time // when the last read returned, or zero
 }
 
 // bodyProgress is how far a response body has got.
 type bodyProgress struct {
-	status       int       // 0 if there is no response
-	hasLength    bool      // it has a length
+	status       int // 0 if there is no response
+	hasLength    bool
 	complete     bool      // it was read to its end
-	readerPaused bool      // its reader has paused for long
+	readerPaused bool      // its reader has paused for at least longWait
 	err          error     // why it broke off, or nil
 	grpc         *grpcCode // nil unless it is a gRPC call that has failed
 }
 
+// watch makes b the body of res, unless res has none.
 func (b *responseBody) watch(res *http.Response) {
 	b.progress = bodyProgress{status: res.StatusCode, hasLength: res.ContentLength >= 0, complete: res.Body == http.NoBody}
 	b.remaining = res.ContentLength
@@ -104,16 +111,19 @@ func (b *responseBody) Read(p []byte) (int, error) {
 	b.mu.Lock()
 	b.progress.readerPaused = b.progress.readerPaused || (!b.idleSince.IsZero() && time.Since(b.idleSince) >= longWait)
 	b.mu.Unlock()
+
 	n, err := b.ReadCloser.Read(p)
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.remaining > 0 {
 		b.remaining -= int64(n)
 	}
-	// the client has left before HTTP/2 ended the stream
+	// All bytes have arrived, and the client has only left before HTTP/2 ended the stream.
 	if b.remaining == 0 && b.res == nil && errors.Is(err, context.Canceled) {
 		err = io.EOF
 	}
+
 	switch {
 	case err == nil:
 		b.idleSince = time.Now()
@@ -163,7 +173,7 @@ func isGRPC(h http.Header) bool {
 type grpcCode struct {
 	name           string
 	status         int  // its equivalent in HTTP, as google.rpc.Code has it
-	clientCanCause bool // any client can cause it, by its deadline or by calling an unknown method
+	clientCanCause bool // by its deadline, or by calling an unknown method
 }
 
 //nolint:gochecknoglobals // a table
@@ -196,5 +206,5 @@ func grpcFailure(h http.Header) *grpcCode {
 	if n, err := strconv.Atoi(value); err == nil && n > 0 && n < len(grpcCodes) {
 		return &grpcCodes[n]
 	}
-	return &grpcCodes[2]
+	return &grpcCodes[2] // UNKNOWN
 }
