@@ -22,55 +22,56 @@ func isServerError(status int) bool {
 	return false
 }
 
-// staleIfError reports whether the stale entry may replace a response with this status.
-func (q *fetch) staleIfError(status int, now time.Time) bool {
-	return q.old != nil && isServerError(status) && !q.guarded() && q.old.usable(now, q.old.ifError)
+// mayServeStale reports whether the stale entry may replace a response with this status.
+func (f *fetch) mayServeStale(status int, now time.Time) bool {
+	return f.staleEntry != nil && isServerError(status) && !f.isClientSpecific() && f.staleEntry.usableWithin(now, f.staleEntry.staleIfError)
 }
 
-// guarded reports whether the response depends on a decision that was made behind the cache, and that a hit would skip:
-// a guard or a hook has looked at the client, a canary has taken the request, or a step has identified its user.
-func (q *fetch) guarded() bool {
-	passedGuard := q.state.Personal() != q.personal
-	enteredCanary := q.state.InCanary && q.key.canary == ""
-	return passedGuard || enteredCanary || request.IdentityOf(q.r).Subject != q.subject
+// isClientSpecific reports whether the response depends on a decision that was made behind the cache, and that a hit
+// would skip: a guard or a hook has looked at the client, a canary has taken the request, or a step has identified its
+// user.
+func (f *fetch) isClientSpecific() bool {
+	passedGuard := f.state.Personal() != f.personalBefore
+	enteredCanary := f.state.InCanary && f.key.canary == ""
+	return passedGuard || enteredCanary || request.IdentityOf(f.r).Subject != f.subject
 }
 
 // newEntry returns an entry for the response, or nil if it cannot be stored. It checks what has happened to this
 // request, and leaves the rules of HTTP to [Cache.newEntry].
-func (q *fetch) newEntry(now time.Time) *entry {
-	hadBody := q.content != nil && q.content.found.Load()
-	if q.r.Method != http.MethodGet || q.guarded() || hadBody {
+func (f *fetch) newEntry(now time.Time) *entry {
+	hadBody := f.requestBody != nil && f.requestBody.hasContent.Load()
+	if f.r.Method != http.MethodGet || f.isClientSpecific() || hadBody {
 		return nil
 	}
-	if q.status >= 400 && (q.sent["Range"] != nil || conditional(q.sent)) { // the error may be about these headers
+	if f.status >= 400 && (f.requestHeader["Range"] != nil || isConditional(f.requestHeader)) { // the error may be about these headers
 		return nil
 	}
-	if length, err := strconv.ParseInt(q.header.Get("Content-Length"), 10, 64); err == nil &&
-		length > int64(q.cache.MaxBody) {
+	if length, err := strconv.ParseInt(f.header.Get("Content-Length"), 10, 64); err == nil &&
+		length > int64(f.cache.MaxBody) {
 		return nil
 	}
-	e := q.cache.newEntry(q.sent, q.status, q.header.edits(), q.asked, now)
-	if e == nil || q.variesUnseen(e) {
+	e := f.cache.newEntry(f.requestHeader, f.status, f.header.edits(), f.requestTime, now)
+	if e == nil || f.variesByLaterHeader(e) {
 		return nil
 	}
-	if !q.mayStore(e) {
-		q.state.SetField(logField, cacheBypass)
+	if !f.mayStore(e) {
+		f.state.SetField(logField, cacheBypass)
 		return nil
 	}
-	e.fetchTime = now.Sub(q.asked)
-	if q.key.route == "" {
-		e.outdated = q.state.Outdated
+	e.fetchTime = now.Sub(f.requestTime)
+	if f.key.route == "" {
+		e.outdated = f.state.Outdated
 	}
 	return e
 }
 
 // mayStore reports whether a response is public or its key names its user. RFC 9111 would also share one with
 // must-revalidate, which applications send on personal pages.
-func (q *fetch) mayStore(e *entry) bool {
-	if q.key.user.common {
+func (f *fetch) mayStore(e *entry) bool {
+	if f.key.user.common {
 		return e.suitsAllUsers()
 	}
-	return e.public || !q.key.user.shared
+	return e.public || !f.key.user.shared
 }
 
 // suitsAllUsers reports whether a response is public, and varies at most by content negotiation and CORS. Any other
@@ -83,47 +84,47 @@ func (e *entry) suitsAllUsers() bool {
 	})
 }
 
-// variesUnseen reports whether Vary names a request header that a later step has set. If a step sets X-Country and the
-// upstream varies by it, a lookup cannot choose the variant, because it runs before that step. Accept-Encoding is
-// exempt, because steps derive it only from the client's value.
-func (q *fetch) variesUnseen(e *entry) bool {
+// variesByLaterHeader reports whether Vary names a request header that a later step has set. If a step sets X-Country
+// and the upstream varies by it, a lookup cannot choose the variant, because it runs before that step. Accept-Encoding
+// is exempt, because steps derive it only from the client's value.
+func (f *fetch) variesByLaterHeader(e *entry) bool {
 	return slices.ContainsFunc(e.vary, func(name string) bool {
-		return name != acceptEncoding && q.r.Header[name] != nil && !slices.Equal(q.r.Header[name], q.sent[name])
+		return name != acceptEncoding && f.r.Header[name] != nil && !slices.Equal(f.r.Header[name], f.requestHeader[name])
 	})
 }
 
 // supersede removes the entries that a new response with this status shows to be outdated, so that they are no longer
 // served stale. A 404 or 410 in place of a success removes the URL for all routes and users. A 5xx, or a status such as
 // 429, says nothing about the resource and removes nothing.
-func (q *fetch) supersede(status int) {
+func (f *fetch) supersede(status int) {
 	switch {
-	case q.old == nil || status >= 500 || forOneRequest(status):
-	case (status == http.StatusNotFound || status == http.StatusGone) && q.old.status < 400:
-		q.cache.store.remove(q.key.target)
-	case q.r.Method == http.MethodHead && status == q.old.status && !q.validating: // the body may be the same
-	case q.entry == nil: // otherwise the stale entry serves until the new one is complete
-		q.discardOld()
+	case f.staleEntry == nil || status >= 500 || forOneRequest(status):
+	case (status == http.StatusNotFound || status == http.StatusGone) && f.staleEntry.status < 400:
+		f.cache.store.remove(f.key.target)
+	case f.r.Method == http.MethodHead && status == f.staleEntry.status && !f.validating: // the body may be the same
+	case f.entry == nil: // otherwise the stale entry serves until the new one is complete
+		f.discardStale()
 	}
 }
 
-// discardOld removes the stale entry, and older ones that would take its place.
-func (q *fetch) discardOld() {
-	q.cache.store.discard(q.key, func(e *entry) bool {
-		return e == q.old || (!e.generated.After(q.old.generated) && e.fits(q.sent, q.header.earlier))
+// discardStale removes the stale entry, and older ones that would take its place.
+func (f *fetch) discardStale() {
+	f.cache.store.discard(f.key, func(e *entry) bool {
+		return e == f.staleEntry || (!e.generated.After(f.staleEntry.generated) && e.matches(f.requestHeader, f.header.earlier))
 	})
 }
 
-// probe notes whether a request body has content, on which the response may depend.
-type probe struct {
+// bodyProbe notes whether a request body has content, on which the response may depend.
+type bodyProbe struct {
 	io.ReadCloser
-	found atomic.Bool
+	hasContent atomic.Bool
 }
 
 // Read implements [io.Reader].
-func (p *probe) Read(data []byte) (int, error) {
+func (p *bodyProbe) Read(data []byte) (int, error) {
 	n, err := p.ReadCloser.Read(data)
 	if n > 0 {
-		p.found.Store(true)
+		p.hasContent.Store(true)
 	}
 	return n, err
 }

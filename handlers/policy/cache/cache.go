@@ -145,10 +145,10 @@ func (*Cache) CaddyModule() caddy.ModuleInfo {
 
 // UnmarshalJSON implements [json.Unmarshaler]. It rejects unknown fields.
 func (c *Cache) UnmarshalJSON(data []byte) error {
-	var given struct {
+	var present struct {
 		SharePublic json.RawMessage `json:"share_public"`
 	}
-	if json.Unmarshal(data, &given) == nil && given.SharePublic != nil { // an older node rejects it even if it is false
+	if json.Unmarshal(data, &present) == nil && present.SharePublic != nil { // an older node rejects it even if it is false
 		c.level = state.LevelDeclared
 	}
 	type fields Cache

@@ -363,7 +363,7 @@ func TestCacheRules(t *testing.T) {
 				time.Sleep(tt.after)
 				second := ct.request("GET /a?b", tt.then)
 				got := map[bool]string{true: hit, false: miss}[ct.asked.Load() == 1]
-				if conditional(ct.got.Load().Header) {
+				if isConditional(ct.got.Load().Header) {
 					got = validated
 				}
 				if got != tt.want {

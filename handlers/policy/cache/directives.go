@@ -14,19 +14,19 @@ type cacheControl map[string]string
 
 // parseCacheControl reads all lines of the header.
 func parseCacheControl(lines []string) cacheControl {
-	d := cacheControl{}
+	cc := cacheControl{}
 	for _, line := range lines {
 		for line != "" {
 			var part string
 			part, line = cutUnquoted(line)
 			name, value, _ := strings.Cut(part, "=")
 			name = strings.ToLower(strings.TrimSpace(name))
-			if _, again := d[name]; !again && name != "" {
-				d[name] = strings.Trim(strings.TrimSpace(value), `"`)
+			if _, seen := cc[name]; !seen && name != "" {
+				cc[name] = strings.Trim(strings.TrimSpace(value), `"`)
 			}
 		}
 	}
-	return d
+	return cc
 }
 
 // cutUnquoted cuts a string at the first comma that is not in quotes.
@@ -45,28 +45,28 @@ func cutUnquoted(text string) (before, after string) {
 	return text, ""
 }
 
-func (d cacheControl) has(names ...string) bool {
-	return slices.ContainsFunc(names, func(name string) bool { _, ok := d[name]; return ok })
+func (cc cacheControl) has(names ...string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { _, ok := cc[name]; return ok })
 }
 
-// span returns a directive in seconds, and whether it is present. An invalid value is 0.
-func (d cacheControl) span(name string) (span time.Duration, there bool) {
-	text, there := d[name]
-	span, _ = seconds(text)
+// duration returns a directive in seconds, and whether it is present. An invalid value is 0.
+func (cc cacheControl) duration(name string) (span time.Duration, there bool) {
+	text, there := cc[name]
+	span, _ = parseSeconds(text)
 	return span, there
 }
 
-// maxSpan caps delta-seconds, as RFC 9111 recommends.
-const maxSpan = 1 << 31 * time.Second
+// maxDeltaSeconds caps delta-seconds, as RFC 9111 recommends.
+const maxDeltaSeconds = 1 << 31 * time.Second
 
-// seconds reads an integer of seconds, such as the one of the header Age.
-func seconds(text string) (span time.Duration, ok bool) {
+// parseSeconds reads an integer of seconds, such as the one of the header Age.
+func parseSeconds(text string) (span time.Duration, ok bool) {
 	if text == "" || strings.Trim(text, "0123456789") != "" {
 		return 0, false
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil || n > int64(maxSpan/time.Second) { // it has too many digits
-		return maxSpan, true
+	if err != nil || n > int64(maxDeltaSeconds/time.Second) { // it has too many digits
+		return maxDeltaSeconds, true
 	}
 	return time.Duration(n) * time.Second, true
 }
@@ -81,7 +81,7 @@ func parseTargeted(lines []string) cacheControl {
 	if err != nil || len(dictionary.Names()) == 0 {
 		return nil
 	}
-	d := cacheControl{}
+	cc := cacheControl{}
 	for _, name := range dictionary.Names() {
 		member, _ := dictionary.Get(name)
 		item, _ := member.(httpsfv.Item)
@@ -91,12 +91,12 @@ func parseTargeted(lines []string) cacheControl {
 			if !isInteger || n < 0 {
 				return nil
 			}
-			d[name] = strconv.FormatInt(n, 10)
+			cc[name] = strconv.FormatInt(n, 10)
 		default:
 			if set, isBoolean := item.Value.(bool); set || !isBoolean {
-				d[name] = ""
+				cc[name] = ""
 			}
 		}
 	}
-	return d
+	return cc
 }

@@ -14,50 +14,50 @@ import (
 // entry is a stored response. It is immutable.
 type entry struct {
 	status int
-	edits
-	body   []byte
-	vary   []string // the request headers that select this response, from Vary
-	varied []string // their values in the request that fetched it
+	headerEdits
+	body       []byte
+	vary       []string // the request headers that select this response, from Vary
+	varyValues []string // their values in the request that fetched it
 
-	generated       time.Time     // when the upstream made it
-	fetchTime       time.Duration // how long its header took to arrive
-	fresh           time.Duration // the age at which it becomes stale
-	whileRevalidate time.Duration // how long it may be served stale during a background refresh
-	ifError         time.Duration // how long it may be served stale if the upstream fails
-	explicit        bool          // whether fresh comes from the upstream, and not from the option ttl
-	authorized      bool          // whether it is also for requests with Authorization
-	public          bool          // whether it may be shared between authenticated users
+	generated            time.Time     // when the upstream made it
+	fetchTime            time.Duration // how long its header took to arrive
+	lifetime             time.Duration // the age at which it becomes stale
+	staleWhileRevalidate time.Duration // how long it may be served stale during a background refresh
+	staleIfError         time.Duration // how long it may be served stale if the upstream fails
+	explicitLifetime     bool          // whether fresh comes from the upstream, and not from the option ttl
+	allowsAuthorization  bool          // whether it is also for requests with Authorization
+	public               bool          // whether it may be shared between authenticated users
 
 	// outdated is set when the routes of a gateway behind the cache change. It is nil if there is none.
 	outdated *atomic.Bool
 }
 
-func (e *entry) isFresh(now time.Time) bool { return now.Sub(e.generated) < e.fresh }
+func (e *entry) isFresh(now time.Time) bool { return now.Sub(e.generated) < e.lifetime }
 
-// usable reports whether the entry has been stale for less than after.
-func (e *entry) usable(now time.Time, after time.Duration) bool {
-	return after > 0 && now.Sub(e.generated) < e.fresh+after
+// usableWithin reports whether the entry has been stale for less than after.
+func (e *entry) usableWithin(now time.Time, window time.Duration) bool {
+	return window > 0 && now.Sub(e.generated) < e.lifetime+window
 }
 
-// fits reports whether the entry may serve a request with the headers h. earlier has the response headers that steps
+// matches reports whether the entry may serve a request with the headers h. earlier has the response headers that steps
 // before the cache have already set for that request.
-func (e *entry) fits(h, earlier http.Header) bool {
-	barredByLogin := !e.authorized && len(h["Authorization"]) > 0
-	barredByCookie := !e.explicit && len(h["Cookie"]) > 0
+func (e *entry) matches(h, earlier http.Header) bool {
+	barredByLogin := !e.allowsAuthorization && len(h["Authorization"]) > 0
+	barredByCookie := !e.explicitLifetime && len(h["Cookie"]) > 0
 	routesChanged := e.outdated != nil && e.outdated.Load()
 	if barredByLogin || barredByCookie || routesChanged {
 		return false
 	}
 	for i, name := range e.vary {
-		if normal(h[name]) != e.varied[i] {
+		if normalizeValues(h[name]) != e.varyValues[i] {
 			return false
 		}
 	}
-	return e.follows(earlier)
+	return e.appliesAfter(earlier)
 }
 
-// tagged reports whether the upstream has given it one of some tags.
-func (e *entry) tagged(tags []string) bool {
+// hasAnyTag reports whether the upstream has given it one of some tags.
+func (e *entry) hasAnyTag(tags []string) bool {
 	return slices.ContainsFunc(tagsOf(e.header), func(tag string) bool { return slices.Contains(tags, tag) })
 }
 
@@ -71,7 +71,7 @@ func tagsOf(h http.Header) []string {
 
 // sameVariant reports whether two entries are for the same requests.
 func (e *entry) sameVariant(other *entry) bool {
-	return slices.Equal(e.vary, other.vary) && slices.Equal(e.varied, other.varied) &&
+	return slices.Equal(e.vary, other.vary) && slices.Equal(e.varyValues, other.varyValues) &&
 		slices.EqualFunc(e.earlier, other.earlier, earlierField.equal)
 }
 
@@ -82,20 +82,20 @@ func (e *entry) weight() int {
 	for name, values := range e.header {
 		weight += len(name) + len(strings.Join(values, "")) + overhead
 	}
-	for _, value := range e.varied {
+	for _, value := range e.varyValues {
 		weight += len(value) + overhead
 	}
 	return weight
 }
 
 // serve writes the entry, with how as its Cache-Status.
-func (e *entry) serve(w http.ResponseWriter, r *http.Request, now time.Time, how string) error {
+func (e *entry) serve(w http.ResponseWriter, r *http.Request, now time.Time, cacheStatus string) error {
 	header := w.Header()
 	computed := e.applyTo(header, 3)
-	computed[0], computed[1] = strconv.FormatInt(int64(max(0, now.Sub(e.generated))/time.Second), 10), how
+	computed[0], computed[1] = strconv.FormatInt(int64(max(0, now.Sub(e.generated))/time.Second), 10), cacheStatus
 	header["Age"] = computed[0:1:1]
 	appendValues(header, "Cache-Status", computed[1:2:2])
-	if e.status == http.StatusOK && (r.Header["Range"] != nil || conditional(r.Header)) {
+	if e.status == http.StatusOK && (r.Header["Range"] != nil || isConditional(r.Header)) {
 		if header["Content-Type"] == nil {
 			header["Content-Type"] = nil // or it would be guessed
 		}
@@ -118,16 +118,16 @@ func (e *entry) serve(w http.ResponseWriter, r *http.Request, now time.Time, how
 // validators are the request headers that ask whether the client's copy is current.
 var validators = [...]string{"If-None-Match", "If-Modified-Since"}
 
-func conditional(h http.Header) bool { return h[validators[0]] != nil || h[validators[1]] != nil }
+func isConditional(h http.Header) bool { return h[validators[0]] != nil || h[validators[1]] != nil }
 
 // hasValidator reports whether the upstream can confirm the entry with a 304 response.
 func (e *entry) hasValidator() bool {
 	return e.header["Etag"] != nil || e.header["Last-Modified"] != nil
 }
 
-// satisfies reports whether the entry can serve a request's Range header: none, or one range that begins in the body.
-// The upstream has its own way to respond to any other.
-func (e *entry) satisfies(ranges []string) bool {
+// satisfiesRange reports whether the entry can serve a request's Range header: none, or one range that begins in the
+// body. The upstream has its own way to respond to any other.
+func (e *entry) satisfiesRange(ranges []string) bool {
 	if ranges == nil || e.status != http.StatusOK {
 		return true
 	}

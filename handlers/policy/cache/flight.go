@@ -10,7 +10,7 @@ import (
 // flightKey identifies requests that are expected to get the same response.
 type flightKey struct {
 	cacheKey
-	varied string
+	varyValues string
 }
 
 // flight is a request to the upstream that others may wait for.
@@ -29,7 +29,7 @@ type flight struct {
 func (s *cacheStore) join(k cacheKey, v *variants, h http.Header) (f *flight, leads bool) {
 	key := flightKey{cacheKey: k}
 	if v != nil && len(v.entries) > 0 {
-		key.varied = strings.Join(valuesOf(h, v.entries[0].vary), "\n")
+		key.varyValues = strings.Join(valuesOf(h, v.entries[0].vary), "\n")
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -7,30 +7,30 @@ import (
 	"strings"
 )
 
-// draft is the response header that the steps after the cache write to. As without a cache, it starts with the
+// draftHeader is the response header that the steps after the cache write to. As without a cache, it starts with the
 // headers of earlier steps.
-type draft struct {
+type draftHeader struct {
 	http.Header
 	earlier http.Header
-	lent    http.Header // the initial slices of Header
+	initial http.Header // the initial slices of Header
 }
 
 // spareValues is how many values a header of a draft can gain without moving to another array.
 const spareValues = 8
 
-func newDraft(earlier http.Header) draft {
-	lent := make(http.Header, len(earlier))
+func newDraft(earlier http.Header) draftHeader {
+	initial := make(http.Header, len(earlier))
 	for name, values := range earlier {
-		lent[name] = append(make([]string, 0, len(values)+spareValues), values...)
+		initial[name] = append(make([]string, 0, len(values)+spareValues), values...)
 	}
-	return draft{Header: maps.Clone(lent), earlier: maps.Clone(earlier), lent: lent}
+	return draftHeader{Header: maps.Clone(initial), earlier: maps.Clone(earlier), initial: initial}
 }
 
 // edits returns what the later steps and the upstream have done to the draft.
-func (d draft) edits() edits {
-	e := edits{header: maps.Clone(d.Header)}
+func (d draftHeader) edits() headerEdits {
+	e := headerEdits{header: maps.Clone(d.Header)}
 	for _, name := range slices.Sorted(maps.Keys(d.earlier)) {
-		field := earlierField{name: name, removed: !d.kept(name)}
+		field := earlierField{name: name, removed: !d.keepsEarlierValues(name)}
 		switch added := d.Header[name]; {
 		case field.removed && len(added) > 0:
 			field.replaced = slices.Clone(d.earlier[name])
@@ -45,8 +45,8 @@ func (d draft) edits() edits {
 	return e
 }
 
-// kept reports whether a header still begins with the values of earlier steps.
-func (d draft) kept(name string) bool {
+// keepsEarlierValues reports whether a header still begins with the values of earlier steps.
+func (d draftHeader) keepsEarlierValues(name string) bool {
 	before := d.earlier[name]
 	after, present := d.Header[name]
 	if !present || len(after) < len(before) || !slices.Equal(after[:len(before)], before) {
@@ -55,13 +55,13 @@ func (d draft) kept(name string) bool {
 	switch name {
 	case "Cache-Control", "Cdn-Cache-Control", "Expires", "Vary", "Content-Type":
 		// These restrict storing, so they count even if a later step has set the value that they already had.
-		return len(before) == 0 || &after[0] == &d.lent[name][0]
+		return len(before) == 0 || &after[0] == &d.initial[name][0]
 	}
 	return true
 }
 
 // trailers returns the trailers that were not announced, or nil.
-func (d draft) trailers() (found http.Header) {
+func (d draftHeader) trailers() (found http.Header) {
 	for name, values := range d.Header {
 		if strings.HasPrefix(name, http.TrailerPrefix) {
 			if found == nil {
@@ -73,12 +73,12 @@ func (d draft) trailers() (found http.Header) {
 	return found
 }
 
-// edits are the changes that the steps after the cache made to a response header. The values of earlier steps, such as
-// a session cookie, belong to one request and are never replayed.
-type edits struct {
-	earlier []earlierField // sorted by name
-	header  http.Header    // the added values
-	values  int            // their number
+// headerEdits are the changes that the steps after the cache made to a response header. The values of earlier steps,
+// such as a session cookie, belong to one request and are never replayed.
+type headerEdits struct {
+	earlier    []earlierField // sorted by name
+	header     http.Header    // the added values
+	valueCount int            // their number
 }
 
 // earlierField is a header that an earlier step had set.
@@ -92,19 +92,19 @@ func (f earlierField) equal(other earlierField) bool {
 	return f.name == other.name && slices.Equal(f.replaced, other.replaced)
 }
 
-// with returns the edits with other added values.
-func (e edits) with(header http.Header) edits {
+// withHeader returns the edits with other added values.
+func (e headerEdits) withHeader(header http.Header) headerEdits {
 	e.header = header
-	e.values = 0
+	e.valueCount = 0
 	for _, values := range header {
-		e.values += len(values)
+		e.valueCount += len(values)
 	}
 	return e
 }
 
-// follows reports whether the edits are known for a response with these earlier headers. For any other header, it is
-// unknown whether later steps would keep it.
-func (e *edits) follows(earlier http.Header) bool {
+// appliesAfter reports whether the edits are known for a response with these earlier headers. For any other header, it
+// is unknown whether later steps would keep it.
+func (e *headerEdits) appliesAfter(earlier http.Header) bool {
 	if len(earlier) != len(e.earlier) {
 		return false
 	}
@@ -117,14 +117,14 @@ func (e *edits) follows(earlier http.Header) bool {
 }
 
 // applyTo repeats the edits on the headers of earlier steps. It returns spare strings from the same allocation.
-func (e *edits) applyTo(header http.Header, spare int) []string {
+func (e *headerEdits) applyTo(header http.Header, spare int) []string {
 	for _, f := range e.earlier {
 		if f.removed {
 			delete(header, f.name)
 		}
 	}
 	merge := len(header) > 0
-	all := make([]string, spare, spare+e.values) // a copy, because handlers may change what they are given
+	all := make([]string, spare, spare+e.valueCount) // a copy, because handlers may change what they are given
 	for name, values := range e.header {
 		from := len(all)
 		all = append(all, values...)

@@ -16,38 +16,38 @@ func newURLIndex[T comparable]() *urlIndex[T] {
 	return &urlIndex[T]{values: map[target]map[T]struct{}{}}
 }
 
-func (x *urlIndex[T]) add(s slot, value T) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (ix *urlIndex[T]) add(s slot, value T) {
+	ix.mu.Lock()
+	defer ix.mu.Unlock()
 	for _, t := range s.targets() {
-		if x.values[t] == nil {
-			x.values[t] = map[T]struct{}{}
+		if ix.values[t] == nil {
+			ix.values[t] = map[T]struct{}{}
 		}
-		x.values[t][value] = struct{}{}
+		ix.values[t][value] = struct{}{}
 	}
 }
 
-func (x *urlIndex[T]) remove(s slot, value T) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (ix *urlIndex[T]) remove(s slot, value T) {
+	ix.mu.Lock()
+	defer ix.mu.Unlock()
 	for _, t := range s.targets() {
-		delete(x.values[t], value)
-		if len(x.values[t]) == 0 {
-			delete(x.values, t)
+		delete(ix.values[t], value)
+		if len(ix.values[t]) == 0 {
+			delete(ix.values, t)
 		}
 	}
 }
 
-func (x *urlIndex[T]) find(t target) []T {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return slices.Collect(maps.Keys(x.values[t]))
+func (ix *urlIndex[T]) find(t target) []T {
+	ix.mu.Lock()
+	defer ix.mu.Unlock()
+	return slices.Collect(maps.Keys(ix.values[t]))
 }
 
-func (x *urlIndex[T]) all() (found []T) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	for _, values := range x.values {
+func (ix *urlIndex[T]) all() (found []T) {
+	ix.mu.Lock()
+	defer ix.mu.Unlock()
+	for _, values := range ix.values {
 		found = slices.AppendSeq(found, maps.Keys(values))
 	}
 	return found

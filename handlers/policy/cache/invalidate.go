@@ -41,11 +41,11 @@ func (s *storeSet) all() []*cacheStore {
 
 // serveUnsafe forwards a request that may change resources, such as POST.
 func (c *Cache) serveUnsafe(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, k cacheKey) error {
-	v := &invalidator{stores: c.stores, slot: k.slot}
-	v.ResponseWriter, v.Hook = w, v
-	err := next.ServeHTTP(v, r)
+	inv := &invalidator{stores: c.stores, slot: k.slot}
+	inv.ResponseWriter, inv.Hook = w, inv
+	err := next.ServeHTTP(inv, r)
 	if err == nil {
-		v.BeforeHeader(http.StatusOK)
+		inv.BeforeHeader(http.StatusOK)
 	}
 	return err
 }
@@ -60,24 +60,24 @@ type invalidator struct {
 }
 
 // BeforeHeader invalidates if the first final status is no error.
-func (v *invalidator) BeforeHeader(status int) {
-	if v.responded || status < 200 {
+func (inv *invalidator) BeforeHeader(status int) {
+	if inv.responded || status < 200 {
 		return
 	}
-	v.responded = true
+	inv.responded = true
 	if status >= 400 {
 		return
 	}
-	targets := []target{v.slot.target, v.slot.clientTarget(v.slot.query), v.slot.clientTarget(anyQuery)}
+	targets := []target{inv.slot.target, inv.slot.clientTarget(inv.slot.query), inv.slot.clientTarget(anyQuery)}
 	for _, name := range [...]string{"Location", "Content-Location"} {
-		if t, ok := v.slot.resolve(v.Header().Get(name)); ok {
+		if t, ok := inv.slot.resolve(inv.Header().Get(name)); ok {
 			rewritten := t
 			rewritten.query = anyQuery
 			targets = append(targets, t, rewritten)
 		}
 	}
 	targets = slices.Compact(targets)
-	for _, store := range v.stores.all() {
+	for _, store := range inv.stores.all() {
 		for _, t := range targets {
 			store.invalidate(t)
 		}

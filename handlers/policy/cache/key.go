@@ -24,12 +24,12 @@ type slot struct {
 	canary      string // the candidate that served the request, or ""
 	user        user
 	edits       uint64 // see [request.Chain]
-	choice      choice
+	choice      upstreamChoice
 	share       int // the index in the route's split
 }
 
-// choice is where earlier hooks have sent a request, if not where its route says.
-type choice struct {
+// upstreamChoice is where earlier hooks have sent a request, if not where its route says.
+type upstreamChoice struct {
 	service, url string
 	preferred    uint64 // a hash of the list of addresses, or 0 without one
 	ownHost      bool   // the upstream gets routedHost
@@ -76,9 +76,9 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 		target:     target{namespace: state.Namespace, scheme: "http", host: host, path: path, query: r.URL.RawQuery},
 		clientPath: path, routedHost: host, route: state.Route, step: state.Step, user: userOf(r, state),
 	}}
-	if sent, ok := r.Context().Value(caddyhttp.OriginalRequestCtxKey).(http.Request); ok &&
-		(sent.URL.Path != r.URL.Path || sent.URL.RawPath != r.URL.RawPath) {
-		k.clientPath = sent.URL.EscapedPath()
+	if original, ok := r.Context().Value(caddyhttp.OriginalRequestCtxKey).(http.Request); ok &&
+		(original.URL.Path != r.URL.Path || original.URL.RawPath != r.URL.RawPath) {
+		k.clientPath = original.URL.EscapedPath()
 	}
 	if state.Chain != nil {
 		k.edits = state.Chain.Edits
@@ -87,7 +87,7 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 		}
 	}
 	decided := state.Script.Decisions()
-	k.choice = (choice{service: decided.Service, ownHost: decided.OwnHost})
+	k.choice = (upstreamChoice{service: decided.Service, ownHost: decided.OwnHost})
 	if decided.URL != nil {
 		k.choice.url = decided.URL.String()
 	}

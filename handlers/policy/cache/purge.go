@@ -31,7 +31,7 @@ func (p *purge) matches(k slot, e *entry) bool {
 	case k.namespace != p.Namespace:
 		return false
 	case len(p.Tags) > 0:
-		return e.tagged(p.Tags)
+		return e.hasAnyTag(p.Tags)
 	}
 	return k.host == p.Host && (matchPath(p.Path, k.path) || matchPath(cmp.Or(p.ClientPath, p.Path), k.clientPath))
 }
@@ -45,7 +45,7 @@ func matchPath(pattern, path string) bool {
 const broadcastTimeout = 5 * time.Second
 
 // servePurge removes responses here, and has the other nodes do so.
-func (c *Cache) servePurge(w http.ResponseWriter, r *http.Request, asked cacheKey) error {
+func (c *Cache) servePurge(w http.ResponseWriter, r *http.Request, key cacheKey) error {
 	addr, err := request.VerifiedAddr(r)
 	if err != nil {
 		return err
@@ -53,19 +53,19 @@ func (c *Cache) servePurge(w http.ResponseWriter, r *http.Request, asked cacheKe
 	if !slices.ContainsFunc(c.purgers, func(p netip.Prefix) bool { return p.Contains(addr) }) {
 		return caddyhttp.Error(http.StatusForbidden, fmt.Errorf("%s may not purge the cache", addr))
 	}
-	p := &purge{Cache: c.id, Namespace: asked.namespace, Tags: tagsOf(r.Header)}
+	p := &purge{Cache: c.id, Namespace: key.namespace, Tags: tagsOf(r.Header)}
 	if len(p.Tags) == 0 {
-		p.Host = asked.host
-		p.Path = asked.path
-		p.ClientPath = asked.clientPath
+		p.Host = key.host
+		p.Path = key.path
+		p.ClientPath = key.clientPath
 	}
 	stores := []*cacheStore{c.store}
 	if request.StateOf(r).Canary != nil { // its route may have a cache with other options
 		p.Cache, stores = "", c.stores.all()
 	}
-	n := 0
+	purged := 0
 	for _, store := range stores {
-		n += store.purge(p.matches)
+		purged += store.purge(p.matches)
 	}
 	if c.env.Broadcast != nil {
 		data, err := json.Marshal(p)
@@ -81,7 +81,7 @@ func (c *Cache) servePurge(w http.ResponseWriter, r *http.Request, asked cacheKe
 		}
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_, err = fmt.Fprintf(w, "{\"purged\":%d}\n", n) //nolint:gosec // it is JSON with a number
+	_, err = fmt.Fprintf(w, "{\"purged\":%d}\n", purged) //nolint:gosec // it is JSON with a number
 	return err
 }
 

@@ -7,54 +7,54 @@ import (
 
 // relay writes a buffered body at the client's pace, so that a slow client does not delay waiting requests.
 type relay struct {
-	to   http.ResponseWriter
-	sent chan struct{} // closed when the client has all, or has left
+	client http.ResponseWriter
+	done   chan struct{} // closed when the client has all, or has left
 
-	mu      sync.Mutex
-	more    sync.Cond
-	data    []byte // only the goroutine of the request changes it
-	flushed bool
-	ended   bool
+	mu          sync.Mutex
+	changed     sync.Cond
+	data        []byte // only the goroutine of the request changes it
+	flushWanted bool
+	ended       bool
 }
 
-func newRelay(to http.ResponseWriter) *relay {
-	b := &relay{to: to, sent: make(chan struct{})}
-	b.more.L = &b.mu
-	go b.send()
-	return b
+func newRelay(client http.ResponseWriter) *relay {
+	r := &relay{client: client, done: make(chan struct{})}
+	r.changed.L = &r.mu
+	go r.send()
+	return r
 }
 
-// change runs fn under the lock and wakes the sender.
-func (b *relay) change(fn func()) {
-	b.mu.Lock()
+// update runs fn under the lock and wakes the sender.
+func (r *relay) update(fn func()) {
+	r.mu.Lock()
 	fn()
-	b.mu.Unlock()
-	b.more.Signal()
+	r.mu.Unlock()
+	r.changed.Signal()
 }
 
-func (b *relay) write(p []byte) { b.change(func() { b.data = append(b.data, p...) }) }
-func (b *relay) flush()         { b.change(func() { b.flushed = true }) }
-func (b *relay) end()           { b.change(func() { b.ended = true }) }
+func (r *relay) write(p []byte) { r.update(func() { r.data = append(r.data, p...) }) }
+func (r *relay) flush()         { r.update(func() { r.flushWanted = true }) }
+func (r *relay) end()           { r.update(func() { r.ended = true }) }
 
-func (b *relay) send() {
-	defer close(b.sent)
-	for n := 0; ; {
-		b.mu.Lock()
-		for len(b.data) == n && !b.flushed && !b.ended {
-			b.more.Wait()
+func (r *relay) send() {
+	defer close(r.done)
+	for written := 0; ; {
+		r.mu.Lock()
+		for len(r.data) == written && !r.flushWanted && !r.ended {
+			r.changed.Wait()
 		}
-		part := b.data[n:]
-		flush := b.flushed
-		last := b.ended
-		b.flushed = false
-		b.mu.Unlock()
+		part := r.data[written:]
+		flush := r.flushWanted
+		last := r.ended
+		r.flushWanted = false
+		r.mu.Unlock()
 		if len(part) > 0 {
-			if _, err := b.to.Write(part); err != nil {
+			if _, err := r.client.Write(part); err != nil {
 				return
 			}
-			n += len(part)
+			written += len(part)
 		}
-		if (flush && http.NewResponseController(b.to).Flush() != nil) || last {
+		if (flush && http.NewResponseController(r.client).Flush() != nil) || last {
 			return
 		}
 	}

@@ -13,7 +13,7 @@ import (
 // lifetime returns the freshness lifetime of a response, and whether it is explicit.
 func lifetime(d cacheControl, expires []string, made time.Time) (span time.Duration, explicit bool) {
 	for _, name := range [...]string{"s-maxage", "max-age"} {
-		if span, there := d.span(name); there {
+		if span, there := d.duration(name); there {
 			return span, true
 		}
 	}
@@ -40,7 +40,7 @@ func dateOf(text string) time.Time {
 // ageOf returns the corrected initial age of a response (RFC 9111, section 4.2.3).
 func ageOf(h http.Header, made, asked, now time.Time) time.Duration {
 	first, _, _ := strings.Cut(h.Get("Age"), ",")
-	age, _ := seconds(strings.TrimSpace(first))
+	age, _ := parseSeconds(strings.TrimSpace(first))
 	return max(now.Sub(made), age+now.Sub(asked), 0)
 }
 
@@ -72,7 +72,7 @@ func forOneRequest(status int) bool {
 }
 
 // newEntry returns an entry without a body, or nil if the response cannot be stored. sent has the request headers.
-func (c *Cache) newEntry(sent http.Header, status int, response edits, asked, now time.Time) *entry {
+func (c *Cache) newEntry(sent http.Header, status int, response headerEdits, asked, now time.Time) *entry {
 	h := response.header
 	general := parseCacheControl(h["Cache-Control"])
 	expires := h["Expires"]
@@ -99,13 +99,13 @@ func (c *Cache) newEntry(sent http.Header, status int, response edits, asked, no
 		names = append(names, acceptEncoding) // many upstreams do not say that they have compressed it for this client
 	}
 	e := &entry{
-		status:     status,
-		vary:       names,
-		varied:     valuesOf(sent, names),
-		authorized: d.has("public", "must-revalidate", "s-maxage"),
+		status:              status,
+		vary:                names,
+		varyValues:          valuesOf(sent, names),
+		allowsAuthorization: d.has("public", "must-revalidate", "s-maxage"),
 	}
 	e.public = d.has("public", "s-maxage")
-	if len(sent["Authorization"]) > 0 && !e.authorized {
+	if len(sent["Authorization"]) > 0 && !e.allowsAuthorization {
 		return nil
 	}
 	made := dateOf(h.Get("Date"))
@@ -113,29 +113,29 @@ func (c *Cache) newEntry(sent http.Header, status int, response edits, asked, no
 		made = now
 	}
 	e.generated = now.Add(-ageOf(h, made, asked, now))
-	e.fresh, e.explicit = lifetime(d, expires, made)
+	e.lifetime, e.explicitLifetime = lifetime(d, expires, made)
 	if d.has("no-cache") {
-		e.fresh = 0
-		e.explicit = true
+		e.lifetime = 0
+		e.explicitLifetime = true
 	}
-	if !e.explicit {
+	if !e.explicitLifetime {
 		ttlApplies := c.TTL != 0 && hasTTL(status) && len(sent["Cookie"]) == 0
 		if !ttlApplies || general.has("no-store", "no-cache", "private") {
 			return nil
 		}
 		e.generated = now
-		e.fresh = time.Duration(c.TTL)
+		e.lifetime = time.Duration(c.TTL)
 	}
 	if !d.has("no-cache", "must-revalidate", "proxy-revalidate") {
-		if e.fresh > 0 && !d.has("s-maxage") {
-			e.whileRevalidate = time.Duration(c.Stale)
-			e.ifError = time.Duration(c.Stale)
+		if e.lifetime > 0 && !d.has("s-maxage") {
+			e.staleWhileRevalidate = time.Duration(c.Stale)
+			e.staleIfError = time.Duration(c.Stale)
 		}
-		if span, there := d.span("stale-while-revalidate"); there {
-			e.whileRevalidate = span
+		if span, there := d.duration("stale-while-revalidate"); there {
+			e.staleWhileRevalidate = span
 		}
-		if span, there := d.span("stale-if-error"); there {
-			e.ifError = span
+		if span, there := d.duration("stale-if-error"); there {
+			e.staleIfError = span
 		}
 	}
 	h = request.EndToEnd(h)
@@ -143,8 +143,8 @@ func (c *Cache) newEntry(sent http.Header, status int, response edits, asked, no
 	if h["Date"] == nil {
 		h.Set("Date", now.UTC().Format(http.TimeFormat))
 	}
-	e.edits = response.with(h)
-	servesStale := e.whileRevalidate != 0 || e.ifError != 0
+	e.headerEdits = response.withHeader(h)
+	servesStale := e.staleWhileRevalidate != 0 || e.staleIfError != 0
 	if !e.isFresh(now) && !e.hasValidator() && !servesStale {
 		return nil // it would never be used
 	}
@@ -177,8 +177,8 @@ func (c *Cache) renewed(e *entry, sent, h http.Header, asked, now time.Time) (re
 			header[name] = values
 		}
 	}
-	response = &entry{status: e.status, edits: e.with(request.EndToEnd(header)), body: e.body, generated: now}
-	stored = c.newEntry(sent, e.status, e.with(header), asked, now)
+	response = &entry{status: e.status, headerEdits: e.withHeader(request.EndToEnd(header)), body: e.body, generated: now}
+	stored = c.newEntry(sent, e.status, e.withHeader(header), asked, now)
 	if stored != nil {
 		stored.body, stored.outdated, response.generated = e.body, e.outdated, stored.generated
 	}
@@ -202,13 +202,13 @@ func listed(lines []string) (names []string) {
 func valuesOf(h http.Header, names []string) []string {
 	values := make([]string, len(names))
 	for i, name := range names {
-		values[i] = normal(h[name])
+		values[i] = normalizeValues(h[name])
 	}
 	return values
 }
 
-// normal joins header lines, without whitespace around commas.
-func normal(lines []string) string {
+// normalizeValues joins header lines, without whitespace around commas.
+func normalizeValues(lines []string) string {
 	if len(lines) == 1 && !strings.ContainsAny(lines[0], " \t") {
 		return lines[0]
 	}

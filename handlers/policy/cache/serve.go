@@ -15,13 +15,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 )
 
-// within is the context key of a request that a cache has forwarded, and that must not wait for itself there. The zero
-// value marks a background revalidation, which skips all later caches because their copies may be just as stale.
-type within struct{ *Cache }
+// insideFetchKey is the context key of a request that a cache has forwarded, and that must not wait for itself there.
+// The zero value marks a background revalidation, which skips all later caches because their copies may be just as
+// stale.
+type insideFetchKey struct{ *Cache }
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (c *Cache) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	if r.Context().Value(within{c}) != nil || r.Context().Value(within{}) != nil {
+	if r.Context().Value(insideFetchKey{c}) != nil || r.Context().Value(insideFetchKey{}) != nil {
 		return next.ServeHTTP(w, r)
 	}
 	t := request.StateOf(r)
@@ -70,23 +71,23 @@ func (c *Cache) serveSafe(
 	}
 	known := c.store.find(k)
 	old := known.find(r.Header, earlier)
-	if old != nil && !old.satisfies(r.Header["Range"]) {
+	if old != nil && !old.satisfiesRange(r.Header["Range"]) {
 		return next.ServeHTTP(w, r)
 	}
 	if old != nil && old.isFresh(now) {
 		t.SetTimeSaved(old.fetchTime)
 		return serveEntry(t, old, w, r, now, cacheHit)
 	}
-	if old != nil && old.usable(now, old.whileRevalidate) {
+	if old != nil && old.usableWithin(now, old.staleWhileRevalidate) {
 		c.revalidate(r, earlier, next, k, old)
 		t.SetTimeSaved(old.fetchTime)
 		return serveEntry(t, old, w, r, now, cacheStale)
 	}
-	q := fetch{cache: c, key: k, old: old, state: t, why: "stale", subject: request.IdentityOf(r).Subject}
+	q := fetch{cache: c, key: k, staleEntry: old, state: t, fwdReason: "stale", subject: request.IdentityOf(r).Subject}
 	if old == nil {
-		q.why = "uri-miss"
+		q.fwdReason = "uri-miss"
 		if known != nil && len(known.entries) > 0 {
-			q.why = "vary-miss"
+			q.fwdReason = "vary-miss"
 		}
 	}
 	if uncollapsible(r, old) || (known != nil && now.Before(known.passUntil)) {
@@ -110,7 +111,7 @@ func (c *Cache) serveSafe(
 		if f.entry == nil {
 			break
 		}
-		if f.entry.fits(r.Header, earlier) {
+		if f.entry.matches(r.Header, earlier) {
 			return serveEntry(t, f.entry, w, r, clock.Now(), f.result)
 		}
 		known = c.store.find(k)
@@ -124,7 +125,7 @@ func uncollapsible(r *http.Request, old *entry) bool {
 		return true
 	}
 	// Unless the cache replaces the client's validators with its own, the response may be a 304 for this client alone.
-	return conditional(r.Header) && (old == nil || !old.hasValidator())
+	return isConditional(r.Header) && (old == nil || !old.hasValidator())
 }
 
 // Results, for logs and metrics.
@@ -142,7 +143,7 @@ func serveEntry(
 	t *request.State, e *entry, w http.ResponseWriter, r *http.Request, now time.Time, result string,
 ) error {
 	t.SetField(logField, result)
-	left := (e.fresh - now.Sub(e.generated)) / time.Second
+	left := (e.lifetime - now.Sub(e.generated)) / time.Second
 	return e.serve(w, r, now, "dgate; hit; ttl="+strconv.FormatInt(int64(left), 10))
 }
 
@@ -156,19 +157,19 @@ func (c *Cache) revalidate(r *http.Request, earlier http.Header, next caddyhttp.
 	maps.Copy(w.Header(), earlier.Clone())
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), revalidateTimeout)
 	client := r
-	r = request.Detach(context.WithValue(ctx, within{}, true), r, w)
+	r = request.Detach(context.WithValue(ctx, insideFetchKey{}, true), r, w)
 	for _, name := range [...]string{"Range", "If-Range", validators[0], validators[1]} {
 		delete(r.Header, name)
 	}
 	r.Method, r.Body, r.ContentLength = http.MethodGet, http.NoBody, 0
 	q := fetch{
-		cache:   c,
-		key:     k,
-		old:     old,
-		flight:  f,
-		state:   request.StateOf(r),
-		why:     "stale",
-		subject: request.IdentityOf(client).Subject,
+		cache:      c,
+		key:        k,
+		staleEntry: old,
+		flight:     f,
+		state:      request.StateOf(r),
+		fwdReason:  "stale",
+		subject:    request.IdentityOf(client).Subject,
 	}
 	subject := request.SubjectOf(client.Context(), "cache revalidation", request.StateOf(client).Route)
 	go func() {

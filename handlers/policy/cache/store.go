@@ -22,7 +22,7 @@ type variants struct {
 func (v *variants) find(h, earlier http.Header) *entry {
 	if v != nil {
 		for _, e := range v.entries {
-			if e.fits(h, earlier) {
+			if e.matches(h, earlier) {
 				return e
 			}
 		}
