@@ -162,7 +162,8 @@ func (c *Cache) AdjustTraits(t *policy.Traits) { t.Level = max(t.Level, c.level)
 func (c *Cache) Provision(ctx caddy.Context) (err error) {
 	c.env.LogWarnings(ctx, c)
 	c.env = cmp.Or(c.env, policy.SiteEnv())
-	c.logger, c.events = ctx.Logger(), request.NewReporter(ctx, c.env.Site, c.env.Values)
+	c.logger = ctx.Logger()
+	c.events = request.NewReporter(ctx, c.env.Site, c.env.Values)
 	if c.env.Site {
 		c.place = c.findPlace(ctx)
 	}
@@ -222,7 +223,9 @@ func (c *Cache) Bypassed() policy.Handler {
 //	}
 func (c *Cache) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return options.Block(d, map[string]func() error{
-		"ttl": options.Duration(d, &c.TTL), "stale": options.Duration(d, &c.Stale), "size": options.Size(d, &c.Size),
+		"ttl":          options.Duration(d, &c.TTL),
+		"stale":        options.Duration(d, &c.Stale),
+		"size":         options.Size(d, &c.Size),
 		"max_body":     options.Size(d, &c.MaxBody),
 		"purge":        options.Strings(d, &c.Purge),
 		"share_public": options.Flag(&c.SharePublic),

@@ -46,14 +46,17 @@ func cutUnquoted(text string) (before, after string) {
 }
 
 func (cc cacheControl) has(names ...string) bool {
-	return slices.ContainsFunc(names, func(name string) bool { _, ok := cc[name]; return ok })
+	return slices.ContainsFunc(names, func(name string) bool {
+		_, ok := cc[name]
+		return ok
+	})
 }
 
-// duration returns a directive in seconds, and whether it is present. An invalid value is 0.
-func (cc cacheControl) duration(name string) (span time.Duration, there bool) {
-	text, there := cc[name]
-	span, _ = parseSeconds(text)
-	return span, there
+// duration returns the value of a directive that counts seconds, and whether it is present. An invalid value is 0.
+func (cc cacheControl) duration(name string) (value time.Duration, present bool) {
+	text, present := cc[name]
+	value, _ = parseSeconds(text)
+	return value, present
 }
 
 // maxDeltaSeconds caps delta-seconds, as RFC 9111 recommends.

@@ -92,7 +92,8 @@ func (e *entry) weight() int {
 func (e *entry) serve(w http.ResponseWriter, r *http.Request, now time.Time, cacheStatus string) error {
 	header := w.Header()
 	computed := e.applyTo(header, 3)
-	computed[0], computed[1] = strconv.FormatInt(int64(max(0, now.Sub(e.generated))/time.Second), 10), cacheStatus
+	computed[0] = strconv.FormatInt(int64(max(0, now.Sub(e.generated))/time.Second), 10)
+	computed[1] = cacheStatus
 	header["Age"] = computed[0:1:1]
 	appendValues(header, "Cache-Status", computed[1:2:2])
 	if e.status == http.StatusOK && (r.Header["Range"] != nil || isConditional(r.Header)) {

@@ -19,14 +19,15 @@ import (
 
 // fetch is a request that the cache forwards. Its response streams to the client, and is stored if allowed.
 type fetch struct {
-	caddyhttp.ResponseWriterWrapper // of the client
-	cache                           *Cache
-	key                             cacheKey
-	subject                         string  // of the user, before the request was passed on
-	staleEntry                      *entry  // the stale entry that this request refreshes, or nil
-	flight                          *flight // who waits for the response; nil if nobody can
-	state                           *request.State
-	fwdReason                       string // the fwd parameter of Cache-Status, such as "uri-miss"
+	caddyhttp.ResponseWriterWrapper // wraps the client's writer
+
+	cache      *Cache
+	key        cacheKey
+	subject    string  // of the user, before the request was passed on
+	staleEntry *entry  // the stale entry that this request refreshes, or nil
+	flight     *flight // who waits for the response; nil if nobody can
+	state      *request.State
+	fwdReason  string // the fwd parameter of Cache-Status, such as "uri-miss"
 
 	r              *http.Request // of the client
 	requestHeader  http.Header   // the headers of r, before later steps edit them
@@ -57,7 +58,10 @@ const (
 
 // run forwards the request and responds to the client.
 func (f *fetch) run(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	f.ResponseWriter, f.r, f.requestHeader, f.header = w, r, r.Header.Clone(), newDraft(w.Header())
+	f.ResponseWriter = w
+	f.r = r
+	f.requestHeader = r.Header.Clone()
+	f.header = newDraft(w.Header())
 	f.state.SetField(logField, cacheMiss)
 	f.personalBefore = f.state.Personal()
 	f.requestTime = clock.Now()
@@ -71,7 +75,9 @@ func (f *fetch) run(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	if f.validating {
 		f.addValidators(r.Header)
 	}
-	ctx, cancel := context.WithCancel(context.WithValue(context.WithoutCancel(r.Context()), insideFetchKey{f.cache}, true))
+	// The forwarded request may outlive the client, so only onClientGone decides whether to cancel it.
+	detached := context.WithValue(context.WithoutCancel(r.Context()), insideFetchKey{f.cache}, true)
+	ctx, cancel := context.WithCancel(detached)
 	f.cancel = cancel
 	defer cancel()
 	defer context.AfterFunc(r.Context(), f.onClientGone)()

@@ -42,7 +42,8 @@ func (s *storeSet) all() []*cacheStore {
 // serveUnsafe forwards a request that may change resources, such as POST.
 func (c *Cache) serveUnsafe(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, k cacheKey) error {
 	inv := &invalidator{stores: c.stores, slot: k.slot}
-	inv.ResponseWriter, inv.Hook = w, inv
+	inv.ResponseWriter = w
+	inv.Hook = inv
 	err := next.ServeHTTP(inv, r)
 	if err == nil {
 		inv.BeforeHeader(http.StatusOK)

@@ -87,7 +87,7 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 		}
 	}
 	decided := state.Script.Decisions()
-	k.choice = (upstreamChoice{service: decided.Service, ownHost: decided.OwnHost})
+	k.choice = upstreamChoice{service: decided.Service, ownHost: decided.OwnHost}
 	if decided.URL != nil {
 		k.choice.url = decided.URL.String()
 	}
@@ -140,6 +140,7 @@ func (s slot) targets() []target {
 	return []target{s.target, s.clientTarget(anyQuery)}
 }
 
+// clientTarget returns the URL before any rewrite, with the given query.
 func (s slot) clientTarget(query string) target {
-	return target{s.namespace, s.scheme, s.host, s.clientPath, query}
+	return target{namespace: s.namespace, scheme: s.scheme, host: s.host, path: s.clientPath, query: query}
 }

@@ -61,7 +61,8 @@ func (c *Cache) servePurge(w http.ResponseWriter, r *http.Request, key cacheKey)
 	}
 	stores := []*cacheStore{c.store}
 	if request.StateOf(r).Canary != nil { // its route may have a cache with other options
-		p.Cache, stores = "", c.stores.all()
+		p.Cache = ""
+		stores = c.stores.all()
 	}
 	purged := 0
 	for _, store := range stores {
