@@ -21,7 +21,7 @@ const recheckInterval = 2 * time.Second
 // required plan or tag. Most requests end before the first check, and their watch is reused.
 type keyWatch struct {
 	timer  *time.Timer
-	fired  atomic.Bool
+	fired  atomic.Bool // whether the timer has run; such a watch is not reused
 	ctx    context.Context
 	cancel context.CancelFunc
 	writer *watchedWriter
@@ -37,16 +37,20 @@ func (k *KeyAuth) serveWatched(
 	watch.namespace = k.namespace(r)
 	watch.key = key
 	watch.consumer = consumer
+
 	watch.ctx, watch.cancel = context.WithCancel(r.Context())
 	watch.writer = &watchedWriter{ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w}, policy: k}
 	watch.timer.Reset(recheckInterval)
+
 	defer func() {
 		watch.cancel()
+		// The watch can be reused only if the timer's function has never started.
 		if watch.timer.Stop() && !watch.fired.Load() {
 			*watch = keyWatch{timer: watch.timer}
 			k.watches.Put(watch)
 		}
 	}()
+
 	err := next.ServeHTTP(watch.writer, r.WithContext(watch.ctx))
 	if revoked := watch.writer.revoked.Load(); revoked != nil {
 		request.StateOf(r).Reason = (*revoked).Error()
@@ -73,6 +77,7 @@ func (w *watchedWriter) WriteHeader(status int) {
 	w.ResponseWriter.WriteHeader(status)
 }
 
+// newWatch returns a *keyWatch for the pool. Its timer does not fire until serveWatched resets it.
 func (k *KeyAuth) newWatch() any {
 	watch := new(keyWatch)
 	watch.timer = time.AfterFunc(math.MaxInt64, func() {
@@ -81,6 +86,7 @@ func (k *KeyAuth) newWatch() any {
 		if err == nil && consumer.Name != watch.consumer {
 			err = resource.Errorf(resource.Unauthorized, "the key now belongs to another consumer")
 		}
+
 		switch {
 		case watch.ctx.Err() != nil: // the request has ended
 		case err != nil:

@@ -22,7 +22,7 @@ func isServerError(status int) bool {
 	return false
 }
 
-// mayServeStale reports whether the stale entry may replace a response with this status.
+// mayServeStale reports whether the stale entry may replace a response with this status (stale-if-error).
 func (f *fetch) mayServeStale(status int, now time.Time) bool {
 	return f.staleEntry != nil && isServerError(status) && !f.isClientSpecific() && f.staleEntry.usableWithin(now, f.staleEntry.staleIfError)
 }
@@ -43,13 +43,16 @@ func (f *fetch) newEntry(now time.Time) *entry {
 	if f.r.Method != http.MethodGet || f.isClientSpecific() || hadBody {
 		return nil
 	}
-	if f.status >= 400 && (f.requestHeader["Range"] != nil || isConditional(f.requestHeader)) { // the error may be about these headers
+
+	// The error may be about the range or the condition, and so not apply to other requests.
+	if f.status >= 400 && (f.requestHeader["Range"] != nil || isConditional(f.requestHeader)) {
 		return nil
 	}
 	if length, err := strconv.ParseInt(f.header.Get("Content-Length"), 10, 64); err == nil &&
 		length > int64(f.cache.MaxBody) {
 		return nil
 	}
+
 	e := f.cache.newEntry(f.requestHeader, f.status, f.header.edits(), f.requestTime, now)
 	if e == nil || f.variesByLaterHeader(e) {
 		return nil
@@ -58,6 +61,7 @@ func (f *fetch) newEntry(now time.Time) *entry {
 		f.state.SetField(logField, cacheBypass)
 		return nil
 	}
+
 	e.fetchTime = now.Sub(f.requestTime)
 	if f.key.route == "" {
 		e.outdated = f.state.Outdated
@@ -114,7 +118,7 @@ func (f *fetch) discardStale() {
 	})
 }
 
-// bodyProbe notes whether a request body has content, on which the response may depend.
+// bodyProbe records whether a request body has content, on which the response may depend.
 type bodyProbe struct {
 	io.ReadCloser
 	hasContent atomic.Bool

@@ -96,13 +96,13 @@ type Cache struct {
 	SharePublic bool `json:"share_public,omitempty"`
 
 	env      *policy.Env
-	level    int    // the feature level that the options need
-	id       string // equal on all nodes
-	purgers  []netip.Prefix
+	level    int            // the feature level that the options need
+	id       string         // a hash of the options, equal on all nodes
+	purgers  []netip.Prefix // the parsed option purge
 	store    *cacheStore
-	stores   *storeSet // of all caches
-	bypassed bool
-	place    func() *site.Place // nil for a step
+	stores   *storeSet          // the stores of all caches
+	bypassed bool               // see Bypassed
+	place    func() *site.Place // where the handler is in its site; nil for a step
 	logger   *zap.Logger
 	events   *request.Reporter
 }
@@ -112,10 +112,13 @@ const (
 	logField            = "cache"
 	defaultCacheSize    = 64 << 20
 	defaultCacheMaxBody = 4 << 20
+
 	// revalidateTimeout bounds a background revalidation.
 	revalidateTimeout = time.Minute
+
 	// methodPurge removes responses.
 	methodPurge = "PURGE"
+
 	// statusClientLeft is logged for clients that disconnect before the response.
 	statusClientLeft = 499
 )
@@ -151,7 +154,8 @@ func (c *Cache) UnmarshalJSON(data []byte) error {
 	if json.Unmarshal(data, &present) == nil && present.SharePublic != nil { // an older node rejects it even if it is false
 		c.level = state.LevelDeclared
 	}
-	type fields Cache
+
+	type fields Cache // drops the methods, which avoids recursion
 	return resource.StrictJSON(data, (*fields)(c))
 }
 
@@ -167,11 +171,13 @@ func (c *Cache) Provision(ctx caddy.Context) (err error) {
 	if c.env.Site {
 		c.place = c.findPlace(ctx)
 	}
+
 	encoded, err := json.Marshal(c)
 	if err != nil {
 		return err
 	}
 	c.id = fmt.Sprintf("%x", sha256.Sum256(encoded))
+
 	for _, option := range [...]struct {
 		name     string
 		negative bool
@@ -180,14 +186,17 @@ func (c *Cache) Provision(ctx caddy.Context) (err error) {
 			return fmt.Errorf("%s must not be negative", option.name)
 		}
 	}
+
 	c.Size = cmp.Or(c.Size, defaultCacheSize)
 	if c.MaxBody > c.Size {
 		return errors.New("max_body must not be more than size")
 	}
 	c.MaxBody = cmp.Or(c.MaxBody, min(defaultCacheMaxBody, c.Size/4))
+
 	if c.purgers, err = options.Prefixes(c.Purge); err != nil {
 		return fmt.Errorf("purge: %w", err)
 	}
+
 	if c.store, err = newCacheStore(int64(c.Size)); err != nil {
 		return err
 	}

@@ -9,7 +9,8 @@ import (
 	"github.com/dunglas/httpsfv"
 )
 
-// cacheControl has the directives of the header of that name. They are in lower case; the first of several counts.
+// cacheControl maps the directives of a Cache-Control header, in lower case, to their values. If a directive is
+// repeated, the first counts.
 type cacheControl map[string]string
 
 // parseCacheControl reads all lines of the header.
@@ -45,6 +46,7 @@ func cutUnquoted(text string) (before, after string) {
 	return text, ""
 }
 
+// has reports whether any of the directives is present.
 func (cc cacheControl) has(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool {
 		_, ok := cc[name]
@@ -62,7 +64,7 @@ func (cc cacheControl) duration(name string) (value time.Duration, present bool)
 // maxDeltaSeconds caps delta-seconds, as RFC 9111 recommends.
 const maxDeltaSeconds = 1 << 31 * time.Second
 
-// parseSeconds reads an integer of seconds, such as the one of the header Age.
+// parseSeconds parses delta-seconds, such as the value of the header Age.
 func parseSeconds(text string) (span time.Duration, ok bool) {
 	if text == "" || strings.Trim(text, "0123456789") != "" {
 		return 0, false
@@ -84,6 +86,7 @@ func parseTargeted(lines []string) cacheControl {
 	if err != nil || len(dictionary.Names()) == 0 {
 		return nil
 	}
+
 	cc := cacheControl{}
 	for _, name := range dictionary.Names() {
 		member, _ := dictionary.Get(name)
@@ -96,6 +99,7 @@ func parseTargeted(lines []string) cacheControl {
 			}
 			cc[name] = strconv.FormatInt(n, 10)
 		default:
+			// A directive counts unless it is the boolean false.
 			if set, isBoolean := item.Value.(bool); set || !isBoolean {
 				cc[name] = ""
 			}

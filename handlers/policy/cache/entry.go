@@ -19,13 +19,13 @@ type entry struct {
 	vary       []string // the request headers that select this response, from Vary
 	varyValues []string // their values in the request that fetched it
 
-	generated            time.Time     // when the upstream made it
+	generated            time.Time     // when the upstream generated the response
 	fetchTime            time.Duration // how long its header took to arrive
 	lifetime             time.Duration // the age at which it becomes stale
 	staleWhileRevalidate time.Duration // how long it may be served stale during a background refresh
 	staleIfError         time.Duration // how long it may be served stale if the upstream fails
-	explicitLifetime     bool          // whether fresh comes from the upstream, and not from the option ttl
-	allowsAuthorization  bool          // whether it is also for requests with Authorization
+	explicitLifetime     bool          // whether lifetime comes from the upstream, and not from the option ttl
+	allowsAuthorization  bool          // whether it may also serve requests with Authorization
 	public               bool          // whether it may be shared between authenticated users
 
 	// outdated is set when the routes of a gateway behind the cache change. It is nil if there is none.
@@ -34,7 +34,8 @@ type entry struct {
 
 func (e *entry) isFresh(now time.Time) bool { return now.Sub(e.generated) < e.lifetime }
 
-// usableWithin reports whether the entry has been stale for less than after.
+// usableWithin reports whether the entry is fresh, or has been stale for less than window. It is always false if window
+// is zero.
 func (e *entry) usableWithin(now time.Time, window time.Duration) bool {
 	return window > 0 && now.Sub(e.generated) < e.lifetime+window
 }
@@ -48,6 +49,7 @@ func (e *entry) matches(h, earlier http.Header) bool {
 	if barredByLogin || barredByCookie || routesChanged {
 		return false
 	}
+
 	for i, name := range e.vary {
 		if normalizeValues(h[name]) != e.varyValues[i] {
 			return false
@@ -56,12 +58,12 @@ func (e *entry) matches(h, earlier http.Header) bool {
 	return e.appliesAfter(earlier)
 }
 
-// hasAnyTag reports whether the upstream has given it one of some tags.
+// hasAnyTag reports whether the upstream has given the entry one of the tags.
 func (e *entry) hasAnyTag(tags []string) bool {
 	return slices.ContainsFunc(tagsOf(e.header), func(tag string) bool { return slices.Contains(tags, tag) })
 }
 
-// tagsOf are the tags that a request or a response names.
+// tagsOf returns the tags in the Cache-Tag and Surrogate-Key headers of a request or response.
 func tagsOf(h http.Header) []string {
 	return slices.Concat(
 		strings.FieldsFunc(strings.Join(h["Cache-Tag"], ","), func(c rune) bool { return c == ',' || c == ' ' }),
@@ -88,22 +90,25 @@ func (e *entry) weight() int {
 	return weight
 }
 
-// serve writes the entry, with how as its Cache-Status.
+// serve responds to r with the entry, and adds cacheStatus to the header Cache-Status.
 func (e *entry) serve(w http.ResponseWriter, r *http.Request, now time.Time, cacheStatus string) error {
 	header := w.Header()
+	// The values of Age, Cache-Status and Content-Length share one allocation with those of the stored headers.
 	computed := e.applyTo(header, 3)
 	computed[0] = strconv.FormatInt(int64(max(0, now.Sub(e.generated))/time.Second), 10)
 	computed[1] = cacheStatus
 	header["Age"] = computed[0:1:1]
 	appendValues(header, "Cache-Status", computed[1:2:2])
+
 	if e.status == http.StatusOK && (r.Header["Range"] != nil || isConditional(r.Header)) {
 		if header["Content-Type"] == nil {
-			header["Content-Type"] = nil // or it would be guessed
+			header["Content-Type"] = nil // a nil value keeps ServeContent from guessing the type
 		}
 		modified, _ := http.ParseTime(e.header.Get("Last-Modified"))
 		http.ServeContent(w, r, "", modified, bytes.NewReader(e.body))
 		return nil
 	}
+
 	if e.status != http.StatusNoContent {
 		computed[2] = strconv.Itoa(len(e.body))
 		header["Content-Length"] = computed[2:3:3]
@@ -127,15 +132,17 @@ func (e *entry) hasValidator() bool {
 }
 
 // satisfiesRange reports whether the entry can serve a request's Range header: none, or one range that begins in the
-// body. The upstream has its own way to respond to any other.
+// body. Any other is left to the upstream, which has its own way to respond.
 func (e *entry) satisfiesRange(ranges []string) bool {
 	if ranges == nil || e.status != http.StatusOK {
 		return true
 	}
+
 	spec, inBytes := strings.CutPrefix(ranges[0], "bytes=")
 	from, to, isRange := strings.Cut(spec, "-")
 	first, firstErr := strconv.ParseUint(cmp.Or(from, "0"), 10, 63)
 	last, lastErr := strconv.ParseUint(cmp.Or(to, from), 10, 63)
+
 	oneByteRange := inBytes && isRange && len(ranges) == 1
 	wellFormed := firstErr == nil && lastErr == nil && first <= last
 	emptySuffix := from == "" && last == 0 // bytes=-0

@@ -23,25 +23,25 @@ type fetch struct {
 
 	cache      *Cache
 	key        cacheKey
-	subject    string  // of the user, before the request was passed on
+	subject    string  // the user's subject before the request was forwarded
 	staleEntry *entry  // the stale entry that this request refreshes, or nil
-	flight     *flight // who waits for the response; nil if nobody can
+	flight     *flight // the requests that wait for the response; nil if none can
 	state      *request.State
 	fwdReason  string // the fwd parameter of Cache-Status, such as "uri-miss"
 
-	r              *http.Request // of the client
-	requestHeader  http.Header   // the headers of r, before later steps edit them
-	requestTime    time.Time
-	invalidated    *atomic.Bool       // whether the URL was invalidated since
+	r              *http.Request      // the client's request
+	requestHeader  http.Header        // the headers of r, before later steps edit them
+	requestTime    time.Time          // when the request was forwarded
+	invalidated    *atomic.Bool       // whether the URL has been invalidated since then
 	personalBefore uint32             // state.Personal() before the request was forwarded
 	cancel         context.CancelFunc // cancels the forwarded request
 	outlivesClient atomic.Bool        // the response is being stored, so it continues if the client leaves
 
-	validating  bool       // whether the request has the validators of old
+	validating  bool       // whether the request was given the validators of the stale entry
 	requestBody *bodyProbe // the request body, if its length is unknown
 
-	header      draftHeader // of the response, until it is decided what becomes of it
-	status      int         // 0 until then
+	header      draftHeader // the response header, held back until its disposition is decided
+	status      int         // 0 until the disposition is decided
 	disposition disposition
 	entry       *entry // the entry being built, while the disposition is storing
 	body        *relay // collects its body and sends it to the client
@@ -65,36 +65,45 @@ func (f *fetch) run(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	f.state.SetField(logField, cacheMiss)
 	f.personalBefore = f.state.Personal()
 	f.requestTime = clock.Now()
+
+	// Register the fetch, so that an invalidation in the meantime keeps its response from being stored.
 	f.invalidated = new(atomic.Bool)
 	if f.flight != nil {
 		f.invalidated = &f.flight.invalidated
 	}
 	f.cache.store.pending.add(f.key.slot, f.invalidated)
 	defer f.cache.store.pending.remove(f.key.slot, f.invalidated)
+
 	f.validating = f.staleEntry != nil && f.staleEntry.hasValidator()
 	if f.validating {
 		f.addValidators(r.Header)
 	}
+
 	// The forwarded request may outlive the client, so only onClientGone decides whether to cancel it.
 	detached := context.WithValue(context.WithoutCancel(r.Context()), insideFetchKey{f.cache}, true)
 	ctx, cancel := context.WithCancel(detached)
 	f.cancel = cancel
 	defer cancel()
 	defer context.AfterFunc(r.Context(), f.onClientGone)()
+
 	defer func() {
-		f.flight.release() // unless it has completed
+		f.flight.release() // has no effect if the flight has completed
 		if f.body != nil {
 			f.body.end()
 			<-f.body.done
 			maps.Copy(w.Header(), f.header.trailers())
 		}
 	}()
+
 	out := r.WithContext(ctx)
 	if r.ContentLength < 0 && r.Body != nil {
 		f.requestBody = &bodyProbe{ReadCloser: r.Body}
 		out.Body = f.requestBody
 	}
+
 	err := next.ServeHTTP(f, out)
+
+	// Undo the validators, and what later steps have done to the request header.
 	clear(r.Header)
 	maps.Copy(r.Header, f.requestHeader)
 	return f.finish(err)
@@ -138,12 +147,14 @@ func (f *fetch) WriteHeader(status int) {
 		f.writeInterim(status)
 		return
 	}
+
 	f.status = status
 	now := clock.Now()
 	if (f.validating && status == http.StatusNotModified) || f.mayServeStale(status, now) {
 		f.disposition = useStored
 		return
 	}
+
 	cacheStatus := "dgate; fwd=" + f.fwdReason
 	f.entry = f.newEntry(now)
 	f.supersede(status)
@@ -152,24 +163,28 @@ func (f *fetch) WriteHeader(status int) {
 		f.outlivesClient.Store(true)
 		cacheStatus += "; stored"
 	}
-	if f.entry == nil || !f.entry.isFresh(now) { // the others need not wait for the body
+
+	// Without a fresh entry to share, the waiting requests need not wait for the body.
+	if f.entry == nil || !f.entry.isFresh(now) {
 		if f.flight != nil && f.entry == nil && status < 500 {
 			f.cache.store.markUncacheable(f.key, now)
 		}
 		f.flight.release()
 	}
+
 	f.copyHeaderToClient()
 	header := f.ResponseWriter.Header()
 	header["Cache-Status"] = append(header["Cache-Status"], cacheStatus)
 	f.ResponseWriter.WriteHeader(status)
+
 	if f.disposition == storing {
 		f.body = newRelay(f.ResponseWriter)
 	} else if f.r.Context().Err() != nil {
-		f.cancel() // it went on for others only
+		f.cancel() // the request was kept running only for the waiting requests
 	}
 }
 
-// writeInterim forwards an interim (1xx) response.
+// writeInterim forwards an interim (1xx) response, and then restores the client's response header.
 func (f *fetch) writeInterim(status int) {
 	header := f.ResponseWriter.Header()
 	before := maps.Clone(header)
@@ -179,13 +194,14 @@ func (f *fetch) writeInterim(status int) {
 	maps.Copy(header, before)
 }
 
-// copyHeaderToClient gives the headers to the client.
+// copyHeaderToClient replaces the client's response header with a copy of the draft.
 func (f *fetch) copyHeaderToClient() {
 	header := f.ResponseWriter.Header()
 	clear(header)
 	maps.Copy(header, f.header.Clone())
 }
 
+// ensureHeader writes the status 200 if no final status has been written.
 func (f *fetch) ensureHeader() {
 	if f.status == 0 {
 		f.WriteHeader(http.StatusOK)
@@ -198,6 +214,7 @@ func (f *fetch) Write(p []byte) (int, error) {
 	if f.disposition == storing && policy.Size(len(f.body.data)+len(p)) > f.cache.MaxBody {
 		f.stopStoring()
 	}
+
 	switch f.disposition {
 	case storing:
 		f.body.write(p)
@@ -214,6 +231,7 @@ func (f *fetch) stopStoring() {
 	f.supersede(f.status)
 	f.flight.release()
 	f.outlivesClient.Store(false)
+
 	f.body.end()
 	<-f.body.done
 	f.body = nil
@@ -229,7 +247,7 @@ func (f *fetch) ReadFrom(r io.Reader) (int64, error) {
 	if f.disposition == passThrough {
 		return f.ResponseWriterWrapper.ReadFrom(r)
 	}
-	return io.Copy(struct{ io.Writer }{f}, r)
+	return io.Copy(struct{ io.Writer }{f}, r) // hides ReadFrom, which io.Copy would call again
 }
 
 // FlushError is what [http.ResponseController] calls.
@@ -244,11 +262,11 @@ func (f *fetch) FlushError() error {
 	return nil
 }
 
-// finish ends the response. err is that of the handlers that follow.
+// finish stores the response or serves the stored one, after the later handlers have returned err.
 func (f *fetch) finish(err error) error {
 	now := clock.Now()
 	switch {
-	case f.status == 0:
+	case f.status == 0: // the handlers have written nothing
 		if err != nil && f.mayServeStale(request.StatusOf(err), now) {
 			return f.serveStale(now, request.StatusOf(err))
 		}
@@ -256,9 +274,11 @@ func (f *fetch) finish(err error) error {
 			f.supersede(request.StatusOf(err))
 		}
 		f.copyHeaderToClient()
-	case f.disposition == useStored && f.status != http.StatusNotModified:
+
+	case f.disposition == useStored && f.status != http.StatusNotModified: // the upstream has failed
 		return f.serveStale(now, f.status)
-	case f.disposition == useStored:
+
+	case f.disposition == useStored: // the upstream has confirmed the stale entry
 		response, e := f.cache.renewed(f.staleEntry, f.requestHeader, f.header.edits().header, f.requestTime, now)
 		if e == nil {
 			f.discardStale()
@@ -268,6 +288,7 @@ func (f *fetch) finish(err error) error {
 		}
 		f.flight.release() // the others need not wait for this client
 		return response.serve(f.ResponseWriter, f.r, now, "dgate; fwd=stale; fwd-status=304")
+
 	case f.disposition == storing && err == nil && f.header.trailers() == nil:
 		if length := f.header.Get("Content-Length"); length == "" || length == strconv.Itoa(len(f.body.data)) {
 			f.entry.body = bytes.Clone(f.body.data) // without the spare capacity of the buffer
@@ -286,6 +307,7 @@ func (f *fetch) complete(e *entry, now time.Time) {
 			f.discardStale() // it is under the user's own key, where put does not replace it
 		}
 	}
+
 	f.cache.store.put(k, e, f.staleEntry, f.invalidated, now)
 	if e.isFresh(now) {
 		f.flight.complete(e, cacheHit)

@@ -10,27 +10,31 @@ import (
 // flightKey identifies requests that are expected to get the same response.
 type flightKey struct {
 	cacheKey
-	varyValues string
+	varyValues string // the request's values of the headers that Vary names
 }
 
 // flight is a request to the upstream that others may wait for.
 type flight struct {
-	store       *cacheStore
-	key         flightKey
-	waiting     atomic.Int32
-	invalidated atomic.Bool // a request that follows an invalidation must not wait for one that precedes it
-	once        sync.Once
-	done        chan struct{}
-	entry       *entry // what they can use, when it has completed; nil if they have to ask themselves
-	result      string // cacheHit or cacheStale
+	store   *cacheStore
+	key     flightKey
+	waiting atomic.Int32 // the number of requests that have joined
+
+	// invalidated closes the flight to new requests, which must not get a response from before the invalidation.
+	invalidated atomic.Bool
+
+	once   sync.Once
+	done   chan struct{}
+	entry  *entry // the result for the waiting requests; nil if each must be forwarded
+	result string // cacheHit or cacheStale
 }
 
-// join returns the flight to wait for, or starts one that the caller leads. v may be nil.
+// join returns the flight to wait for, or starts one that the caller leads. v has the stored variants, and may be nil.
 func (s *cacheStore) join(k cacheKey, v *variants, h http.Header) (f *flight, leads bool) {
 	key := flightKey{cacheKey: k}
 	if v != nil && len(v.entries) > 0 {
 		key.varyValues = strings.Join(valuesOf(h, v.entries[0].vary), "\n")
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f = s.flights[key]
@@ -38,6 +42,7 @@ func (s *cacheStore) join(k cacheKey, v *variants, h http.Header) (f *flight, le
 		f.waiting.Add(1)
 		return f, false
 	}
+
 	f = &flight{store: s, key: key, done: make(chan struct{})}
 	s.flights[key] = f
 	return f, true

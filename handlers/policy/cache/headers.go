@@ -11,11 +11,11 @@ import (
 // headers of earlier steps.
 type draftHeader struct {
 	http.Header
-	earlier http.Header
-	initial http.Header // the initial slices of Header
+	earlier http.Header // the headers that earlier steps have set
+	initial http.Header // the slices with which Header began, to detect replacements
 }
 
-// spareValues is how many values a header of a draft can gain without moving to another array.
+// spareValues is how many values a draft's header field can gain without moving to another array.
 const spareValues = 8
 
 func newDraft(earlier http.Header) draftHeader {
@@ -52,9 +52,11 @@ func (d draftHeader) keepsEarlierValues(name string) bool {
 	if !present || len(after) < len(before) || !slices.Equal(after[:len(before)], before) {
 		return false
 	}
+
 	switch name {
 	case "Cache-Control", "Cdn-Cache-Control", "Expires", "Vary", "Content-Type":
-		// These restrict storing, so they count even if a later step has set the value that they already had.
+		// These restrict storing, so they count as replaced even if a later step has set the value that they already
+		// had. Only the identity of the array shows that.
 		return len(before) == 0 || &after[0] == &d.initial[name][0]
 	}
 	return true
@@ -78,7 +80,7 @@ func (d draftHeader) trailers() (found http.Header) {
 type headerEdits struct {
 	earlier    []earlierField // sorted by name
 	header     http.Header    // the added values
-	valueCount int            // their number
+	valueCount int            // the number of values in header
 }
 
 // earlierField is a header that an earlier step had set.
@@ -92,7 +94,7 @@ func (f earlierField) equal(other earlierField) bool {
 	return f.name == other.name && slices.Equal(f.replaced, other.replaced)
 }
 
-// withHeader returns the edits with other added values.
+// withHeader returns a copy of e whose added values are those of header.
 func (e headerEdits) withHeader(header http.Header) headerEdits {
 	e.header = header
 	e.valueCount = 0
@@ -102,8 +104,8 @@ func (e headerEdits) withHeader(header http.Header) headerEdits {
 	return e
 }
 
-// appliesAfter reports whether the edits are known for a response with these earlier headers. For any other header, it
-// is unknown whether later steps would keep it.
+// appliesAfter reports whether the edits are valid for a response to which earlier steps have given these headers. They
+// must be the ones that the edits were recorded with: for any other, it is unknown whether later steps would keep it.
 func (e *headerEdits) appliesAfter(earlier http.Header) bool {
 	if len(earlier) != len(e.earlier) {
 		return false
@@ -116,13 +118,15 @@ func (e *headerEdits) appliesAfter(earlier http.Header) bool {
 	return true
 }
 
-// applyTo repeats the edits on the headers of earlier steps. It returns spare strings from the same allocation.
+// applyTo repeats the edits on the headers of earlier steps. It returns a slice of spare empty strings, which shares
+// the allocation of the header values.
 func (e *headerEdits) applyTo(header http.Header, spare int) []string {
 	for _, f := range e.earlier {
 		if f.removed {
 			delete(header, f.name)
 		}
 	}
+
 	merge := len(header) > 0
 	all := make([]string, spare, spare+e.valueCount) // a copy, because handlers may change what they are given
 	for name, values := range e.header {

@@ -60,7 +60,7 @@ type invalidator struct {
 	responded bool
 }
 
-// BeforeHeader invalidates if the first final status is no error.
+// BeforeHeader invalidates the request's URL, Location and Content-Location if the first final status is not an error.
 func (inv *invalidator) BeforeHeader(status int) {
 	if inv.responded || status < 200 {
 		return
@@ -69,6 +69,7 @@ func (inv *invalidator) BeforeHeader(status int) {
 	if status >= 400 {
 		return
 	}
+
 	targets := []target{inv.slot.target, inv.slot.clientTarget(inv.slot.query), inv.slot.clientTarget(anyQuery)}
 	for _, name := range [...]string{"Location", "Content-Location"} {
 		if t, ok := inv.slot.resolve(inv.Header().Get(name)); ok {
@@ -78,6 +79,7 @@ func (inv *invalidator) BeforeHeader(status int) {
 		}
 	}
 	targets = slices.Compact(targets)
+
 	for _, store := range inv.stores.all() {
 		for _, t := range targets {
 			store.invalidate(t)
@@ -91,6 +93,7 @@ func (s slot) resolve(reference string) (t target, ok bool) {
 	if reference == "" {
 		return t, false
 	}
+
 	base, err := url.Parse(s.scheme + "://" + s.host + s.clientPath)
 	if err != nil {
 		return t, false
@@ -100,6 +103,7 @@ func (s slot) resolve(reference string) (t target, ok bool) {
 	if err != nil || authority(u) != authority(base) {
 		return t, false
 	}
+
 	t = s.target
 	t.path = u.EscapedPath()
 	t.query = u.RawQuery

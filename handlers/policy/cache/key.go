@@ -38,8 +38,8 @@ type upstreamChoice struct {
 // user is who a request is authenticated as. The zero value is anonymous.
 type user struct {
 	id          identity.Key // also set by Caddy's own authentication
-	identity    uint64
-	certificate uint64 // the site may pass it to the upstream in any way
+	identity    uint64       // see [request.State.IdentityHash]
+	certificate uint64       // a hash of the client certificate, which the site may pass to the upstream in any way
 	// shared is true if the other fields may be equal for different users. Such a slot has only public responses, so
 	// its requests do not get the pages of anonymous clients either.
 	shared bool
@@ -69,6 +69,7 @@ func hashList(list []string) uint64 {
 	return sum | 1
 }
 
+// keyOf returns the cache key of a request.
 func keyOf(r *http.Request, state *request.State) cacheKey {
 	host := strings.ToLower(r.Host)
 	path := r.URL.EscapedPath()
@@ -76,16 +77,19 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 		target:     target{namespace: state.Namespace, scheme: "http", host: host, path: path, query: r.URL.RawQuery},
 		clientPath: path, routedHost: host, route: state.Route, step: state.Step, user: userOf(r, state),
 	}}
+
 	if original, ok := r.Context().Value(caddyhttp.OriginalRequestCtxKey).(http.Request); ok &&
 		(original.URL.Path != r.URL.Path || original.URL.RawPath != r.URL.RawPath) {
 		k.clientPath = original.URL.EscapedPath()
 	}
+
 	if state.Chain != nil {
 		k.edits = state.Chain.Edits
 		if route := state.Chain.Match.Route; route != nil && route.Share != nil {
 			k.share = route.Share.Index
 		}
 	}
+
 	decided := state.Script.Decisions()
 	k.choice = upstreamChoice{service: decided.Service, ownHost: decided.OwnHost}
 	if decided.URL != nil {
@@ -94,9 +98,11 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 	if decided.Preferred != nil {
 		k.choice.preferred = hashList(decided.Preferred)
 	}
+
 	if state.InCanary {
 		k.canary = *state.Canary
 	}
+
 	if r.TLS != nil {
 		k.scheme = "https"
 	}
@@ -107,13 +113,14 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 	return k
 }
 
+// userOf returns the user that earlier steps have identified for a request.
 func userOf(r *http.Request, state *request.State) user {
 	u := user{
 		id: request.IdentityOf(r).Key(), identity: state.IdentityHash(), certificate: request.CertificateHash(r),
 		shared: state.Script.Examined,
 	}
 	if r.Header["Authorization"] != nil && u != (user{}) {
-		u.shared = true // even a verified token may be that of a backend, which asks for many customers
+		u.shared = true // even a verified token may be that of a backend that acts for many customers
 	}
 	return u
 }

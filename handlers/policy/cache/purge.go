@@ -18,14 +18,15 @@ import (
 
 // purge says which responses a cache is to remove. It travels to other nodes as JSON.
 type purge struct {
-	Cache      string   `json:"cache"` // its id, "" for all
+	Cache      string   `json:"cache"` // the id of the cache, or "" for all
 	Namespace  string   `json:"namespace"`
 	Host       string   `json:"host,omitempty"`
 	Path       string   `json:"path,omitempty"`       // after any rewrite; can end in *
-	ClientPath string   `json:"clientPath,omitempty"` // before it; older nodes neither send nor read this
+	ClientPath string   `json:"clientPath,omitempty"` // before any rewrite; older nodes neither send nor read this
 	Tags       []string `json:"tags,omitempty"`       // in place of host and path
 }
 
+// matches reports whether the purge removes the entry e in slot k.
 func (p *purge) matches(k slot, e *entry) bool {
 	switch {
 	case k.namespace != p.Namespace:
@@ -53,12 +54,14 @@ func (c *Cache) servePurge(w http.ResponseWriter, r *http.Request, key cacheKey)
 	if !slices.ContainsFunc(c.purgers, func(p netip.Prefix) bool { return p.Contains(addr) }) {
 		return caddyhttp.Error(http.StatusForbidden, fmt.Errorf("%s may not purge the cache", addr))
 	}
+
 	p := &purge{Cache: c.id, Namespace: key.namespace, Tags: tagsOf(r.Header)}
 	if len(p.Tags) == 0 {
 		p.Host = key.host
 		p.Path = key.path
 		p.ClientPath = key.clientPath
 	}
+
 	stores := []*cacheStore{c.store}
 	if request.StateOf(r).Canary != nil { // its route may have a cache with other options
 		p.Cache = ""
@@ -68,6 +71,7 @@ func (c *Cache) servePurge(w http.ResponseWriter, r *http.Request, key cacheKey)
 	for _, store := range stores {
 		purged += store.purge(p.matches)
 	}
+
 	if c.env.Broadcast != nil {
 		data, err := json.Marshal(p)
 		if err != nil {
@@ -81,6 +85,7 @@ func (c *Cache) servePurge(w http.ResponseWriter, r *http.Request, key cacheKey)
 			)
 		}
 	}
+
 	w.Header().Set("Content-Type", "application/json")
 	_, err = fmt.Fprintf(w, "{\"purged\":%d}\n", purged) //nolint:gosec // it is JSON with a number
 	return err

@@ -8,7 +8,7 @@ import (
 // relay writes a buffered body at the client's pace, so that a slow client does not delay waiting requests.
 type relay struct {
 	client http.ResponseWriter
-	done   chan struct{} // closed when the client has all, or has left
+	done   chan struct{} // closed when the client has the whole body, or has left
 
 	mu          sync.Mutex
 	changed     sync.Cond
@@ -36,6 +36,7 @@ func (r *relay) write(p []byte) { r.update(func() { r.data = append(r.data, p...
 func (r *relay) flush()         { r.update(func() { r.flushWanted = true }) }
 func (r *relay) end()           { r.update(func() { r.ended = true }) }
 
+// send writes the data to the client as it arrives, until the body has ended or a write fails.
 func (r *relay) send() {
 	defer close(r.done)
 	for written := 0; ; {
@@ -48,6 +49,7 @@ func (r *relay) send() {
 		last := r.ended
 		r.flushWanted = false
 		r.mu.Unlock()
+
 		if len(part) > 0 {
 			if _, err := r.client.Write(part); err != nil {
 				return
