@@ -35,7 +35,7 @@ func (a *autopilot) lead(ctx context.Context) {
 	a.contacts.forgetFollowers()
 	defer a.contacts.forgetFollowers()
 
-	ticker := time.NewTicker(a.timing.lead)
+	ticker := time.NewTicker(a.timing.reconcile)
 	defer ticker.Stop()
 
 	var lastDeadCheck time.Time
@@ -43,7 +43,7 @@ func (a *autopilot) lead(ctx context.Context) {
 		if err := a.reconcile(ctx); err != nil && ctx.Err() == nil {
 			a.log().Warn("autopilot failed to reconcile cluster members", zap.Error(err))
 		}
-		if time.Since(lastDeadCheck) >= a.timing.autopilot {
+		if time.Since(lastDeadCheck) >= a.timing.deadCheck {
 			lastDeadCheck = time.Now()
 			if err := a.removeDead(ctx); err != nil && ctx.Err() == nil {
 				a.log().Warn("failed to remove a dead server", zap.Error(err))
@@ -85,7 +85,7 @@ func (a *autopilot) reconcile(ctx context.Context) error {
 	// remaining steps.
 	stopReason, upsertErr := a.upsertMember(ctx, a.nodeInfo())
 	if stopReason != "" {
-		a.supersede(stopReason)
+		a.giveUpServerID(stopReason)
 		return nil
 	}
 
@@ -130,7 +130,7 @@ func (a *autopilot) collectCandidates(ctx context.Context, servers []raft.Server
 	for _, server := range servers {
 		c := a.contacts.of(string(server.ID))
 		promotable := hasVacancy && server.Suffrage != raft.Voter && records[string(server.ID)].Role != Edge
-		outOfTouch := c.follows.IsZero() || time.Since(c.called) > 2*a.timing.pulse
+		outOfTouch := c.followingSince.IsZero() || time.Since(c.pulseAt) > 2*a.timing.pulse
 		if server.ID == a.id() || promotable || outOfTouch {
 			toQuery = append(toQuery, server)
 		}
@@ -138,13 +138,13 @@ func (a *autopilot) collectCandidates(ctx context.Context, servers []raft.Server
 
 	// Read this leader's indexes before querying the servers. Otherwise, entries appended during the queries would make
 	// the servers appear to lag.
-	last := a.raftNow().LastIndex()
+	last := a.currentRaft().LastIndex()
 	applied := a.db.Applied()
 
 	infos, errs := a.askMembers(ctx, toQuery)
 	queryErrs := map[string]error{}
 	for i, server := range toQuery {
-		a.contacts.answer(string(server.ID), infos[i], errs[i])
+		a.contacts.recordQuery(string(server.ID), infos[i], errs[i])
 		queryErrs[string(server.ID)] = errs[i]
 		a.notifyStray(ctx, infos[i])
 	}
@@ -156,24 +156,24 @@ func (a *autopilot) collectCandidates(ctx context.Context, servers []raft.Server
 		id := string(server.ID)
 		known := a.contacts.of(id)
 
-		edge := known.said.Edge // a server that is joining has no record yet
+		edge := known.report.Edge // a server that is joining has no record yet
 		if record, ok := records[id]; ok {
 			edge = record.Role == Edge
 		}
 
 		c := candidate{
-			id: id, voter: server.Suffrage == raft.Voter, edge: edge, level: known.said.Level,
+			id: id, voter: server.Suffrage == raft.Voter, edge: edge, level: known.report.Level,
 			reachProblem: reachNotChecked, downtime: known.downtime(),
-			storageProblem: known.said.Storage, unreachable: apart(queryErrs[id], known.calledFrom(), a.whereIs(server)),
-			reachesLeader: now.Sub(known.called) < pulseValidity,
+			storageProblem: known.report.Storage, unreachable: apart(queryErrs[id], known.calledFrom(), a.addressOf(server)),
+			reachesLeader: now.Sub(known.pulseAt) < pulseValidity,
 		}
-		if !known.follows.IsZero() {
-			c.contact = max(now.Sub(known.follows), 1) // never 0, which means "not following"
+		if !known.followingSince.IsZero() {
+			c.contact = max(now.Sub(known.followingSince), 1) // never 0, which means "not following"
 		}
 		// Compute the lag only for servers that were queried just now. An older report would overstate it.
 		if _, fresh := queryErrs[id]; fresh {
-			c.lag = last - min(last, known.said.Last)
-			c.applyLag = applied - min(applied, known.said.Applied)
+			c.lag = last - min(last, known.report.Last)
+			c.applyLag = applied - min(applied, known.report.Applied)
 		}
 
 		candidates[i] = c
@@ -294,7 +294,7 @@ type reachRequest struct {
 
 // serveReach checks, on behalf of the leader, that this node can reach a server.
 func (ms *membership) serveReach(ctx context.Context, _ peer.Identity, in reachRequest) (any, error) {
-	info, err := ms.ask(ctx, in.Address)
+	info, err := ms.queryServer(ctx, in.Address)
 	switch {
 	case err != nil:
 		return nil, resource.Errorf(resource.Conflict, "%v", err)
@@ -310,7 +310,7 @@ func (a *autopilot) reachFrom(ctx context.Context, from raft.Server, in reachReq
 		_, err := a.serveReach(ctx, peer.Identity{}, in)
 		return err
 	}
-	return a.call(ctx, a.whereIs(from), "reach", in, nil)
+	return a.call(ctx, a.addressOf(from), "reach", in, nil)
 }
 
 // checkReachable asks every voter to connect to the given server at its configured address. It returns a description of
@@ -321,13 +321,13 @@ func (a *autopilot) checkReachable(ctx context.Context, servers []raft.Server, i
 		return reachNotChecked
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, 3*a.timing.ask)
+	ctx, cancel := context.WithTimeout(ctx, 3*a.timing.query)
 	defer cancel()
 
 	problems := make([]string, len(candidates))
 	var wg sync.WaitGroup
 	for i, c := range candidates {
-		if !c.voter || !a.contacts.of(c.id).silent.IsZero() {
+		if !c.voter || !a.contacts.of(c.id).silentSince.IsZero() {
 			continue
 		}
 

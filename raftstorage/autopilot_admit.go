@@ -17,9 +17,9 @@ import (
 func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, in nodeInfo) (any, error) {
 	cluster := a.db.ClusterID()
 	switch {
-	// During Node.Recover, boundTo returns the new cluster ID while a.db still has the old one. Reject joins until the
-	// new ID is committed.
-	case !a.leads() || cluster != a.boundTo():
+	// During Node.Recover, boundClusterID returns the new cluster ID while a.db still has the old one. Reject joins
+	// until the new ID is committed.
+	case !a.leads() || cluster != a.boundClusterID():
 		return nil, notLeader()
 	case from.ServerID != in.ID:
 		return nil, resource.Errorf(
@@ -46,7 +46,7 @@ func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, in nodeIn
 	if err != nil {
 		return nil, err
 	}
-	if why := a.runsTwice(ctx, in, records[in.ID]); why != "" {
+	if why := a.checkDuplicate(ctx, in, records[in.ID]); why != "" {
 		return nil, resource.Errorf(resource.Conflict, "%s", why)
 	}
 
@@ -87,7 +87,7 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 	}
 
 	for _, other := range servers {
-		if a.whereIs(other) != joiner.Address && string(other.Address) != joiner.Address {
+		if a.addressOf(other) != joiner.Address && string(other.Address) != joiner.Address {
 			continue
 		}
 		if other.ID == a.id() {
@@ -97,7 +97,7 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 			)
 		}
 
-		switch responder, err := a.ask(ctx, joiner.Address); {
+		switch responder, err := a.queryServer(ctx, joiner.Address); {
 		case err != nil:
 			return resource.Errorf(
 				resource.Conflict,
@@ -111,8 +111,8 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 				resource.Conflict, "server %s advertises the address %s, where server %s responds: set advertise",
 				joiner.ID, joiner.Address, responder.ID,
 			)
-		case a.whereIs(other) != joiner.Address: // other has moved, but raft still lists its old address
-			if err := a.moveServer(string(other.ID), a.whereIs(other)); err != nil {
+		case a.addressOf(other) != joiner.Address: // other has moved, but raft still lists its old address
+			if err := a.moveServer(string(other.ID), a.addressOf(other)); err != nil {
 				return err
 			}
 			continue

@@ -24,7 +24,7 @@ func (a *autopilot) removeDead(ctx context.Context) error {
 		c := a.contacts.of(id)
 		// An ephemeral edge counts as gone only if its status reports have stopped too. One that is still running would
 		// assume that an operator had removed it, and would not rejoin.
-		vanished := records[id].Ephemeral && min(c.downtime(), time.Since(c.called)) > a.timing.vanished
+		vanished := records[id].Ephemeral && min(c.downtime(), time.Since(c.pulseAt)) > a.timing.deadEphemeral
 		if server.Suffrage != raft.Voter && (vanished || c.downtime() > a.timing.dead) {
 			a.log().Warn("removing a dead server from the cluster", zap.String("server", id))
 			return a.removeServer(ctx, id)

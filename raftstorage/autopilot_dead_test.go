@@ -8,7 +8,7 @@ import (
 func TestEphemeralEdgeIsRemovedAndRejoins(t *testing.T) {
 	t.Parallel()
 	soon := func(i int, cfg *Config) {
-		cfg.timing.members.autopilot, cfg.timing.members.vanished = 50*time.Millisecond, time.Second
+		cfg.timing.members.deadCheck, cfg.timing.members.deadEphemeral = 50*time.Millisecond, time.Second
 		cfg.Cluster.Edge, cfg.Cluster.LeaveOnExit = i > 0, i == 2
 	}
 
@@ -40,7 +40,7 @@ func TestEphemeralEdgeStaysOutIfRemovedByOperator(t *testing.T) {
 	id, ms := c.nodes[1].Status().ID, mustStore(t, c.nodes[1]).membership
 	must(t, c.nodes[0].Remove(t.Context(), id, false))
 	c.eventually("learn of the removal", ms.isRemoved)
-	ms.pulse(t.Context())
+	ms.sendPulses(t.Context())
 	if role := c.role(0, id); role != "" {
 		t.Errorf("it is back as %q", role)
 	}
@@ -50,8 +50,8 @@ func TestFormerMembersAreNotPassedOn(t *testing.T) {
 	t.Parallel()
 	c := alone(t)
 	known := mustStore(t, c.nodes[0]).membership.contacts
-	known.located("former", c.address(0), time.Now().Add(-time.Hour))
-	known.located("recent", c.address(0), time.Now())
+	known.recordAddress("former", c.address(0), time.Now().Add(-time.Hour))
+	known.recordAddress("recent", c.address(0), time.Now())
 	c.grow(2, 2)
 	c.awaitConfirmed(1)
 	heard := mustStore(t, c.nodes[1]).membership.contacts

@@ -23,7 +23,7 @@ func (a *autopilot) upsertMember(ctx context.Context, info nodeInfo) (stopReason
 	}
 
 	if record, known := records[info.ID]; known && record.Nonce == info.Nonce {
-		a.contacts.pulse(info)
+		a.contacts.recordPulse(info)
 		server, _ := findServer(a.servers(), info.ID)
 		if sameRecord(record, recordOf(info, record)) && string(server.Address) == info.Address {
 			return "", nil // nothing to update, so do not wait for a.changeMu
@@ -56,7 +56,7 @@ func (a *autopilot) upsertMember(ctx context.Context, info nodeInfo) (stopReason
 		), nil
 	}
 
-	a.contacts.pulse(info)
+	a.contacts.recordPulse(info)
 	next := recordOf(info, record)
 	moveErr := a.moveServer(info.ID, info.Address) // the record is saved below even if the move fails
 	if known && sameRecord(record, next) {
@@ -90,7 +90,7 @@ func recordOf(info nodeInfo, previous memberRecord) memberRecord {
 
 	if previous.Nonce != info.Nonce && previous.Nonce != "" {
 		next.Before = append(slices.Clone(previous.Before), previous.Nonce)
-		next.Before = next.Before[max(0, len(next.Before)-noncesKept):]
+		next.Before = next.Before[max(0, len(next.Before)-maxNonces):]
 	}
 	return next
 }
@@ -136,7 +136,7 @@ func (a *autopilot) moveServer(id, address string) error {
 	}
 
 	other := servers[i]
-	otherAddress := a.whereIs(other)
+	otherAddress := a.addressOf(other)
 	if other.ID == a.id() {
 		otherAddress = a.advertised()
 	}

@@ -44,10 +44,10 @@ func (a *autopilot) serveRemove(ctx context.Context, _ peer.Identity, in removal
 	}
 	a.log().Info("a server was removed from the cluster", zap.String("server", string(server.ID)))
 
-	notifyCtx, cancel := context.WithTimeout(ctx, a.timing.ask)
+	notifyCtx, cancel := context.WithTimeout(ctx, a.timing.query)
 	defer cancel()
 	// This call is best effort: the server also learns of its removal when it next reports to the leader.
-	_ = a.call(notifyCtx, a.whereIs(server), "removed", nil, nil)
+	_ = a.call(notifyCtx, a.addressOf(server), "removed", nil, nil)
 	wake(a.wake) // a non-voter may now be promoted
 	return struct{}{}, nil
 }

@@ -93,7 +93,7 @@ func TestDeadVoterStaysUntilReplaced(t *testing.T) {
 	t.Parallel()
 	soon := func(_ int, cfg *Config) {
 		m := &cfg.timing.members
-		m.autopilot, m.replace, m.dead = 50*time.Millisecond, 300*time.Millisecond, time.Second
+		m.deadCheck, m.replace, m.dead = 50*time.Millisecond, 300*time.Millisecond, time.Second
 	}
 
 	c := newCluster(t, 1, joining, soon)

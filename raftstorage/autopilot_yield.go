@@ -31,7 +31,7 @@ func (c connectivity) exceeds(other connectivity) bool {
 // connected. The new leader must be strictly better connected, so a follower that cannot call any server never causes a
 // transfer.
 func (a *autopilot) yieldIfUnreachable(ctx context.Context) {
-	for sleep(ctx, a.timing.lead) {
+	for sleep(ctx, a.timing.reconcile) {
 		servers := a.servers()
 		if !slices.ContainsFunc(servers, a.followsWithoutPulse) {
 			continue
@@ -44,7 +44,7 @@ func (a *autopilot) yieldIfUnreachable(ctx context.Context) {
 
 		a.log().Warn(
 			"other nodes cannot connect to this leader; transferring leadership. Check its cluster port and advertise address",
-			a.named(best.ID, a.whereIs(best))...,
+			a.serverFields(best.ID, a.addressOf(best))...,
 		)
 		if err := a.transferLeadership(ctx, string(best.ID)); err != nil {
 			a.log().Warn("failed to transfer leadership; retrying", zap.Error(err))
@@ -56,8 +56,8 @@ func (a *autopilot) yieldIfUnreachable(ctx context.Context) {
 // (pulses) have stopped arriving. That suggests that the server cannot connect to this leader.
 func (a *autopilot) followsWithoutPulse(server raft.Server) bool {
 	c := a.contacts.of(string(server.ID))
-	return server.ID != a.id() && !c.follows.IsZero() &&
-		min(time.Since(c.follows), time.Since(c.called)) > missedPulses*a.timing.pulse
+	return server.ID != a.id() && !c.followingSince.IsZero() &&
+		min(time.Since(c.followingSince), time.Since(c.pulseAt)) > missedPulses*a.timing.pulse
 }
 
 // bestConnected returns the voter with the most working two-way connections. Only voters that are connected to a quorum
@@ -81,7 +81,7 @@ func (a *autopilot) bestConnected(ctx context.Context, servers []raft.Server) ra
 	for _, voter := range voters {
 		c := count(voter.ID)
 		if c.voters >= quorum(len(voters)) && c.exceeds(count(best.ID)) &&
-			a.contacts.of(string(voter.ID)).said.Storage == "" {
+			a.contacts.of(string(voter.ID)).report.Storage == "" {
 			best = voter
 		}
 	}
@@ -93,7 +93,7 @@ type link struct{ from, to raft.ServerID }
 
 // probeLinks tests both directions between each voter and every other member, and reports which links work.
 func (a *autopilot) probeLinks(ctx context.Context, servers []raft.Server) map[link]bool {
-	ctx, cancel := context.WithTimeout(ctx, 2*a.timing.ask)
+	ctx, cancel := context.WithTimeout(ctx, 2*a.timing.query)
 	defer cancel()
 
 	reaches := map[link]bool{}
@@ -106,7 +106,7 @@ func (a *autopilot) probeLinks(ctx context.Context, servers []raft.Server) map[l
 				continue
 			}
 			wg.Go(func() {
-				err := a.reachFrom(ctx, from, reachRequest{string(to.ID), a.whereIs(to)})
+				err := a.reachFrom(ctx, from, reachRequest{string(to.ID), a.addressOf(to)})
 				mu.Lock()
 				defer mu.Unlock()
 				reaches[link{from.ID, to.ID}] = err == nil

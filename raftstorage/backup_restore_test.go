@@ -26,7 +26,7 @@ func TestEdgesFollowRestore(t *testing.T) {
 	c.repaired(1, id)
 	write(t, c.nodes[1], service("after", "http://a"))
 
-	c.nodes[2].store.membership.tell(t.Context(), []string{c.address(0)})
+	c.nodes[2].store.membership.sendPulseTo(t.Context(), []string{c.address(0)})
 	if st := c.nodes[2].Status(); st.Diverged != "" || st.ClusterID != old {
 		t.Errorf("a drill has attracted an edge: %+v", st)
 	}

@@ -98,7 +98,7 @@ func (rn *raftNode) mayLead(address raft.ServerAddress, term uint64) error {
 		return fmt.Errorf("this node has diverged: %s", why)
 	}
 
-	member, err := rn.s.membership.ask(rn.ctx, string(address))
+	member, err := rn.s.membership.queryServer(rn.ctx, string(address))
 	if err != nil {
 		return err
 	}

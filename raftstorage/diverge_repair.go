@@ -62,11 +62,11 @@ func (s *store) startRepair(why string, from nodeInfo) {
 	}
 
 	ctx := s.raftNode.Load().ctx
-	s.later(func() {
+	s.runInBackground(func() {
 		defer s.repairs.running.Store(false)
 		if err := s.rejoin(ctx, from); err != nil {
 			s.log().Error("failed to rejoin the cluster", zap.Error(err))
-			sleep(ctx, s.cfg.timing.members.joinMost) // the state can be large, so do not fetch it with every pulse
+			sleep(ctx, s.cfg.timing.members.maxJoinBackoff) // the state can be large, so do not fetch it with every pulse
 		}
 	})
 }
@@ -102,7 +102,7 @@ func (s *store) rejoin(ctx context.Context, from nodeInfo) error {
 		return fmt.Errorf("fetch the leader's state: %w", err)
 	}
 
-	peers := s.membership.places([]string{from.LeaderAddress})
+	peers := s.membership.memberAddresses([]string{from.LeaderAddress})
 	return s.restart(func() error {
 		s.abandon(s.place, place{}) // the port's certificate names the old server
 		s.place = place{}
@@ -118,7 +118,7 @@ func (s *store) rejoin(ctx context.Context, from nodeInfo) error {
 func (s *store) abandonRepair(err error) error {
 	why := fmt.Sprintf("%s; the repair failed: %v", s.divergence(), err)
 	s.repairs.needed.Store(&why)
-	s.membership.supersede(why)
+	s.membership.giveUpServerID(why)
 	return err
 }
 
@@ -209,9 +209,9 @@ func (d *data) replaceFiles(header state.SnapshotHeader) (dir string, err error)
 func (ms *membership) rejoinThrough(peers []string) {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
-	ms.extra = peers
+	ms.joinAddresses = peers
 	ms.removed = false
-	ms.told = ""
+	ms.reportedProblem = ""
 }
 
 // serveSnapshot streams the leader's state, including all committed entries.

@@ -57,7 +57,7 @@ func (s *store) trackCommitIndex(ctx context.Context) {
 			err := s.callLeader(callCtx, "barrier", nil, &answer)
 			cancel()
 			if err != nil {
-				s.leading.waitForChange(ctx, l, s.cfg.timing.members.joinFirst)
+				s.leading.waitForChange(ctx, l, s.cfg.timing.members.minJoinBackoff)
 				continue
 			}
 			s.leading.noteCommitted(changed, answer.Index)

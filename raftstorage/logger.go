@@ -18,19 +18,19 @@ import (
 type logger struct {
 	hclog.Logger // a null logger, which handles levels below WARN and unused methods
 
-	to    func() *zap.Logger
-	name  string
-	args  []any
-	quiet *silence
+	target  func() *zap.Logger
+	name    string
+	args    []any
+	limiter *logLimiter
 }
 
-func newLogger(to func() *zap.Logger) hclog.Logger {
-	return &logger{Logger: hclog.NewNullLogger(), to: to, name: "raft", quiet: &silence{}}
+func newLogger(target func() *zap.Logger) hclog.Logger {
+	return &logger{Logger: hclog.NewNullLogger(), target: target, name: "raft", limiter: &logLimiter{}}
 }
 
-// routine lists raft warnings and errors that accompany every start, election and node outage. logLeaderChanges and
-// logReachability log what operators need to know about those events.
-var routine = []string{
+// routineMessages lists raft warnings and errors that accompany every start, election and node outage. logLeaderChanges
+// and logReachability log what operators need to know about those events.
+var routineMessages = []string{
 	"no known peers, aborting election",
 	"not part of stable configuration, aborting election", // an edge or spare has lost its leader
 	"heartbeat timeout reached, not part of a stable configuration or a non-voter, not triggering a leader election",
@@ -65,28 +65,28 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 	if level < hclog.Warn {
 		return
 	}
-	at := zapcore.WarnLevel
+	zapLevel := zapcore.WarnLevel
 	switch {
 	// A missing log entry is routine too: it was compacted, and raft sends a snapshot instead.
-	case slices.Contains(routine, msg), msg == "failed to get log" && errors.Is(errorIn(args), raft.ErrLogNotFound):
-		at = zapcore.DebugLevel
+	case slices.Contains(routineMessages, msg), msg == "failed to get log" && errors.Is(errorIn(args), raft.ErrLogNotFound):
+		zapLevel = zapcore.DebugLevel
 	case level >= hclog.Error:
-		at = zapcore.ErrorLevel
+		zapLevel = zapcore.ErrorLevel
 	}
-	entry := l.to().Check(at, msg)
+	entry := l.target().Check(zapLevel, msg)
 	if entry == nil {
 		return
 	}
 	args = append(slices.Clip(l.args), args...)
-	repeated, ok := l.quiet.pass(msg + about(args))
+	repeated, ok := l.limiter.allow(msg + serverIn(args))
 	if !ok {
 		return
 	}
 	if repeated > 0 {
 		args = append(args, "left_out", repeated)
 	}
-	entry.LoggerName += suffix(entry.LoggerName, l.name)
-	entry.Write(fields(args)...)
+	entry.LoggerName += nameSuffix(entry.LoggerName, l.name)
+	entry.Write(zapFields(args)...)
 }
 
 // errorIn returns the first error among a log message's arguments, or nil.
@@ -99,8 +99,8 @@ func errorIn(args []any) error {
 	return nil
 }
 
-// about returns the server that a log message concerns, or "". Raft passes the server as the first key-value pair.
-func about(args []any) string {
+// serverIn returns the server that a log message concerns, or "". Raft passes the server as the first key-value pair.
+func serverIn(args []any) string {
 	if len(args) < 2 {
 		return ""
 	}
@@ -111,15 +111,15 @@ func about(args []any) string {
 	return ""
 }
 
-func suffix(name, add string) string {
+func nameSuffix(name, add string) string {
 	if name == "" {
 		return add
 	}
 	return "." + add
 }
 
-// fields turns hclog's alternating names and values into fields.
-func fields(args []any) []zap.Field {
+// zapFields turns hclog's alternating names and values into fields.
+func zapFields(args []any) []zap.Field {
 	var all []zap.Field
 	for i := 0; i+1 < len(args); i += 2 {
 		name := fmt.Sprint(args[i])
@@ -142,42 +142,42 @@ func (l *logger) Error(msg string, args ...any) { l.Log(hclog.Error, msg, args..
 
 // With implements hclog.Logger.
 func (l *logger) With(args ...any) hclog.Logger {
-	return &logger{l.Logger, l.to, l.name, append(slices.Clip(l.args), args...), l.quiet}
+	return &logger{l.Logger, l.target, l.name, append(slices.Clip(l.args), args...), l.limiter}
 }
 
 // Named implements hclog.Logger.
 func (l *logger) Named(name string) hclog.Logger {
-	return &logger{l.Logger, l.to, l.name + "." + name, l.args, l.quiet}
+	return &logger{l.Logger, l.target, l.name + "." + name, l.args, l.limiter}
 }
 
-// silence rate-limits log messages. Raft reports each unreachable server several times a second.
-type silence struct {
-	mu    sync.Mutex
-	since map[string]time.Time
-	count map[string]int // repetitions suppressed since each message was last logged
+// logLimiter rate-limits log messages. Raft reports each unreachable server several times a second.
+type logLimiter struct {
+	mu         sync.Mutex
+	lastLogged map[string]time.Time
+	suppressed map[string]int // repetitions suppressed since each message was last logged
 }
 
 const (
-	// silent is the minimum interval between repetitions of a log message.
-	silent = 10 * time.Second
-	// silences bounds the number of distinct messages tracked.
-	silences = 256
+	// minRepeatInterval is the minimum interval between repetitions of a log message.
+	minRepeatInterval = 10 * time.Second
+	// maxTrackedMessages bounds the number of distinct messages tracked.
+	maxTrackedMessages = 256
 )
 
-// pass reports whether to log a message now, and how often it was suppressed since it was last logged.
-func (s *silence) pass(message string) (repeated int, ok bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+// allow reports whether to log a message now, and how often it was suppressed since it was last logged.
+func (l *logLimiter) allow(message string) (repeated int, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	now := time.Now()
-	if last, known := s.since[message]; known && now.Sub(last) < silent {
-		s.count[message]++
+	if last, known := l.lastLogged[message]; known && now.Sub(last) < minRepeatInterval {
+		l.suppressed[message]++
 		return 0, false
 	}
-	if s.since == nil || len(s.since) >= silences {
-		s.since = map[string]time.Time{}
-		s.count = map[string]int{}
+	if l.lastLogged == nil || len(l.lastLogged) >= maxTrackedMessages {
+		l.lastLogged = map[string]time.Time{}
+		l.suppressed = map[string]int{}
 	}
-	repeated = s.count[message]
-	s.since[message], s.count[message] = now, 0
+	repeated = l.suppressed[message]
+	l.lastLogged[message], l.suppressed[message] = now, 0
 	return repeated, true
 }

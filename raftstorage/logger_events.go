@@ -11,28 +11,28 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/event"
 )
 
-// This file logs cluster events for operators. Raft's own messages about them are debug output; see [routine].
+// This file logs cluster events for operators. Raft's own messages about them are debug output; see [routineMessages].
 
 // logLeaderChanges logs leader changes, and warns when there has been no leader for so long that writes are rejected.
 func (rn *raftNode) logLeaderChanges(ctx context.Context) {
 	var last leader
-	told := false // whether the "no leader" warning has been logged for this outage
+	warned := false // whether the "no leader" warning has been logged for this outage
 	for {
-		now, changed := rn.s.leading.get()
-		var late <-chan time.Time
+		current, changed := rn.s.leading.get()
+		var noLeaderTimeout <-chan time.Time
 		switch {
-		case !now.known() && !told:
-			late = time.After(rn.s.cfg.timing.leaderWait)
-		case now.known() && (told || now.id != last.id):
-			rn.tellLeader(now)
-			last = now
-			told = false
+		case !current.known() && !warned:
+			noLeaderTimeout = time.After(rn.s.cfg.timing.leaderWait)
+		case current.known() && (warned || current.id != last.id):
+			rn.logLeader(current)
+			last = current
+			warned = false
 		}
 		select {
 		case <-changed:
-		case <-late:
-			told = len(rn.servers()) > 0 && !rn.s.membership.isRemoved()
-			if told {
+		case <-noLeaderTimeout:
+			warned = len(rn.servers()) > 0 && !rn.s.membership.isRemoved()
+			if warned {
 				rn.s.log().Warn(
 					"the cluster has no leader and rejects writes; see dgate-cli status", event.StateOf("cluster"),
 				)
@@ -43,33 +43,33 @@ func (rn *raftNode) logLeaderChanges(ctx context.Context) {
 	}
 }
 
-func (rn *raftNode) tellLeader(now leader) {
+func (rn *raftNode) logLeader(current leader) {
 	log := rn.s.log().With(event.StateOf("cluster"))
-	if now.self {
-		log.Info("this node is the cluster leader", zap.Uint64("term", now.term))
+	if current.self {
+		log.Info("this node is the cluster leader", zap.Uint64("term", current.term))
 		return
 	}
-	log.Info("another node is the cluster leader", rn.s.membership.named(now.id, now.address)...)
+	log.Info("another node is the cluster leader", rn.s.membership.serverFields(current.id, current.address)...)
 }
 
 // logReachability logs members that have become unreachable or reachable again. errs holds the query errors by ID.
 func (a *autopilot) logReachability(servers []raft.Server, errs map[string]error) {
 	for _, server := range servers {
-		var silent, back bool
+		var wentDown, cameBack bool
 		a.contacts.edit(string(server.ID), func(c *contact) {
-			silent = !c.missed && !c.silent.IsZero() && time.Since(c.silent) >= a.timing.silent
-			back = c.missed && c.silent.IsZero()
-			c.missed = (c.missed || silent) && !back
+			wentDown = !c.loggedUnreachable && !c.silentSince.IsZero() && time.Since(c.silentSince) >= a.timing.logUnreachable
+			cameBack = c.loggedUnreachable && c.silentSince.IsZero()
+			c.loggedUnreachable = (c.loggedUnreachable || wentDown) && !cameBack
 		})
-		if !silent && !back { // the common case; avoids reading names from the store
+		if !wentDown && !cameBack { // the common case; avoids reading names from the store
 			continue
 		}
-		fields := a.named(server.ID, a.whereIs(server))
+		fields := a.serverFields(server.ID, a.addressOf(server))
 		// The task also ends when the member is removed, or when this node stops leading.
 		fields = append(fields, event.StateWhile(event.Subject{Task: "member", Name: fields[0].String}, func() bool {
-			return a.contacts.of(string(server.ID)).missed
+			return a.contacts.of(string(server.ID)).loggedUnreachable
 		}))
-		if silent {
+		if wentDown {
 			a.log().Warn(
 				"a node is unreachable: start it, or if it is lost, remove it with dgate-cli cluster remove",
 				append(fields, zap.Error(errs[string(server.ID)]))...,
@@ -80,8 +80,8 @@ func (a *autopilot) logReachability(servers []raft.Server, errs map[string]error
 	}
 }
 
-// named returns the log fields that identify a server.
-func (ms *membership) named(id raft.ServerID, address string) []zap.Field {
+// serverFields returns the log fields that identify a server.
+func (ms *membership) serverFields(id raft.ServerID, address string) []zap.Field {
 	records, _, _ := ms.records() // on error, fall back to the ID
 	return []zap.Field{
 		zap.String("node", cmp.Or(records[string(id)].Name, string(id))),

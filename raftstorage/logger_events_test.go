@@ -18,7 +18,7 @@ func TestNews(t *testing.T) {
 	core, log := observer.New(zapcore.InfoLevel)
 	cfg := Config{Dir: t.TempDir(), timing: brisk(), manual: true, Cluster: &Cluster{Listen: "127.0.0.1:0"}}
 	cfg.Logger = func() *zap.Logger { return zap.New(core) }
-	cfg.timing.leaderWait, cfg.timing.members.silent = time.Millisecond, 0
+	cfg.timing.leaderWait, cfg.timing.members.logUnreachable = time.Millisecond, 0
 	s := mustStore(t, start(t, cfg))
 
 	says := func(level zapcore.Level, msg string, fields ...zap.Field) {
@@ -46,7 +46,7 @@ func TestNews(t *testing.T) {
 
 	a, servers := s.membership.autopilot, []raft.Server{{ID: "vm-2", Address: "web2:7373"}}
 	refused := errors.New("connection refused")
-	a.contacts.answer("vm-2", nodeInfo{}, refused)
+	a.contacts.recordQuery("vm-2", nodeInfo{}, refused)
 	for range 2 {
 		a.logReachability(servers, map[string]error{"vm-2": refused})
 	}
@@ -57,7 +57,7 @@ func TestNews(t *testing.T) {
 		append(other, zap.Error(refused))...,
 	)
 
-	a.contacts.answer("vm-2", nodeInfo{ID: "vm-2"}, nil)
+	a.contacts.recordQuery("vm-2", nodeInfo{ID: "vm-2"}, nil)
 	for range 2 {
 		a.logReachability(servers, nil)
 	}

@@ -22,33 +22,34 @@ import (
 
 // memberTiming holds the membership durations that tests shorten.
 type memberTiming struct {
-	ask       time.Duration // timeout of one query to another server
-	joinFirst time.Duration // initial join backoff; doubles
-	joinMost  time.Duration // maximum join backoff
-	pulse     time.Duration // interval between a member's status reports
-	lead      time.Duration // interval between the leader's reconciliation passes
-	steady    time.Duration // uninterrupted contact required before a server is promoted
-	silent    time.Duration // delay before an unresponsive server is logged
-	change    time.Duration // timeout of a raft configuration change
-	autopilot time.Duration // interval between checks for dead servers
-	// alone is how long after startup [Node.Rejoined] waits for any peer to respond before it assumes that all are
+	query          time.Duration // timeout of one query to another server
+	minJoinBackoff time.Duration // initial join backoff; doubles
+	maxJoinBackoff time.Duration // maximum join backoff
+	pulse          time.Duration // interval between a member's status reports
+	reconcile      time.Duration // interval between the leader's reconciliation passes
+	steady         time.Duration // uninterrupted contact required before a server is promoted
+	logUnreachable time.Duration // delay before an unresponsive server is logged
+	change         time.Duration // timeout of a raft configuration change
+	deadCheck      time.Duration // interval between checks for dead servers
+	// peerWait is how long after startup [Node.Rejoined] waits for any peer to respond before it assumes that all are
 	// down. The peers' DNS names may not resolve at first.
-	alone time.Duration
+	peerWait time.Duration
 	// replace is how long a voter may be unresponsive before a spare takes over its vote. It is longer than a restart,
 	// so that a rolling upgrade changes no roles.
 	replace time.Duration
 	dead    time.Duration // delay before an unresponsive non-voter is removed
-	// vanished replaces dead for an ephemeral edge. Until it is removed, reports wait for it and count as incomplete.
-	vanished time.Duration
+	// deadEphemeral replaces dead for an ephemeral edge. Until it is removed, reports wait for it and count as
+	// incomplete.
+	deadEphemeral time.Duration
 }
 
 func defaultMemberTiming() memberTiming {
 	return memberTiming{
-		ask: 2 * time.Second, joinFirst: time.Second, joinMost: 15 * time.Second,
-		pulse: 2 * time.Second, lead: 2 * time.Second, steady: steadyContact, silent: 5 * time.Second,
-		alone:  15 * time.Second,
-		change: 5 * time.Second, autopilot: 10 * time.Second, replace: 30 * time.Second, dead: 72 * time.Hour,
-		vanished: 5 * time.Minute,
+		query: 2 * time.Second, minJoinBackoff: time.Second, maxJoinBackoff: 15 * time.Second,
+		pulse: 2 * time.Second, reconcile: 2 * time.Second, steady: steadyContact, logUnreachable: 5 * time.Second,
+		peerWait: 15 * time.Second,
+		change:   5 * time.Second, deadCheck: 10 * time.Second, replace: 30 * time.Second, dead: 72 * time.Hour,
+		deadEphemeral: 5 * time.Minute,
 	}
 }
 
@@ -68,7 +69,7 @@ type host interface {
 	call(ctx context.Context, address, method string, in, out any) error
 	callLeader(ctx context.Context, method string, in, out any) error
 
-	later(job func())                   // runs job in its own goroutine, so that it can restart raft
+	runInBackground(job func())         // runs job in its own goroutine, so that it can restart raft
 	restart(between func() error) error // stops raft, calls the function, and starts raft again
 	bootstrapAs(servers []raft.Server) error
 	dropCluster(joining string) error
@@ -83,31 +84,31 @@ type host interface {
 // as the store.
 type membership struct {
 	host
-	db        *state.DB
-	leading   *leadership
-	addresses *wire.Addresses // the addresses that the raft transport dials
-	pledge    *form.Pledge
-	former    *form.Bootstrapper
-	contacts  *contacts
-	autopilot *autopilot
-	nonce     string // identifies this process
-	level     int    // the highest supported feature level
-	started   time.Time
-	timing    memberTiming
-	finder    resolver
+	db           *state.DB
+	leading      *leadership
+	addresses    *wire.Addresses // the addresses that the raft transport dials
+	pledge       *form.Pledge
+	bootstrapper *form.Bootstrapper
+	contacts     *contacts
+	autopilot    *autopilot
+	nonce        string // identifies this process
+	level        int    // the highest supported feature level
+	started      time.Time
+	timing       memberTiming
+	resolver     resolver
 
-	copyCheck    sync.Once              // see ownsID
-	forming      atomic.Bool            // a bootstrap is in progress
-	joining      atomic.Pointer[string] // why this node has not been admitted yet; "" once it has
-	joinNow      chan struct{}          // wakes maintainMembership, to join or report status now
-	mu           sync.Mutex
-	extra        []string // addresses to join through, from Node.Join or a repair
-	target       string   // the cluster that this node asked to join; not persisted
-	removed      bool
-	confirmed    bool   // a leader has confirmed membership since this process started
-	replaced     string // why this process must stop using its server ID, or ""
-	reportedOnce bool   // a peer has sent echo.ReplacedBy once; a second such response sets replaced
-	told         string // why the leader cannot reach or does not promote this server, or ""
+	copyCheck       sync.Once              // see ownsID
+	forming         atomic.Bool            // a bootstrap is in progress
+	joining         atomic.Pointer[string] // why this node has not been admitted yet; "" once it has
+	joinNow         chan struct{}          // wakes maintainMembership, to join or report status now
+	mu              sync.Mutex
+	joinAddresses   []string // addresses to join through, from Node.Join or a repair
+	joinTarget      string   // the cluster that this node asked to join; not persisted
+	removed         bool
+	confirmed       bool   // a leader has confirmed membership since this process started
+	replacedReason  string // why this process must stop using its server ID, or ""
+	sawReplacedBy   bool   // a peer has sent echo.ReplacedBy once; a second such response sets replaced
+	reportedProblem string // why the leader cannot reach or does not promote this server, or ""
 
 	// decidedAt is when a leader last said whether this server is a member.
 	decidedAt time.Time
@@ -120,13 +121,13 @@ func (s *store) newMembership() *membership {
 	ms := &membership{
 		host: s, db: s.db, leading: &s.leading, addresses: &s.addresses, pledge: s.pledge,
 		nonce: randomHex(8), level: cmp.Or(s.cfg.level, state.FeatureLevel), timing: s.cfg.timing.members,
-		finder:   net.DefaultResolver,
+		resolver: net.DefaultResolver,
 		started:  time.Now(),
 		joinNow:  make(chan struct{}, 1),
 		contacts: &contacts{self: s.id, addresses: &s.addresses, byID: map[string]*contact{}},
 	}
 	ms.autopilot = &autopilot{membership: ms, wake: make(chan struct{}, 1)}
-	ms.former = form.New(formHost{ms}, ms.pledge)
+	ms.bootstrapper = form.New(formHost{ms}, ms.pledge)
 	return ms
 }
 
@@ -154,38 +155,38 @@ func allowsOtherClusters(name string) bool {
 	return slices.Contains([]string{"hello", methodPulse, "join", methodStray, "snapshot"}, name)
 }
 
-// raftNow returns the current raft instance, which may be stopped, or nil before the first start.
-func (ms *membership) raftNow() *raft.Raft {
-	if m := ms.running(); m != nil {
-		return m.raft
+// currentRaft returns the current raft instance, which may be stopped, or nil before the first start.
+func (ms *membership) currentRaft() *raft.Raft {
+	if rn := ms.running(); rn != nil {
+		return rn.raft
 	}
 	return nil
 }
 
 // servers returns the servers in this node's raft configuration. The list is empty until the node is in a cluster.
 func (ms *membership) servers() []raft.Server {
-	if m := ms.running(); m != nil && m.raft != nil {
-		return m.servers()
+	if rn := ms.running(); rn != nil && rn.raft != nil {
+		return rn.servers()
 	}
 	return nil
 }
 
 // advertised returns the address at which peers reach this server, or "" if it has no cluster port.
 func (ms *membership) advertised() string {
-	if m := ms.running(); m != nil && m.networked {
-		return string(m.address)
+	if rn := ms.running(); rn != nil && rn.networked {
+		return string(rn.address)
 	}
 	return ""
 }
 
 // leads reports whether this server is the leader and has applied all entries of earlier terms.
 func (ms *membership) leads() bool {
-	m := ms.running()
-	if m == nil || m.raft == nil {
+	rn := ms.running()
+	if rn == nil || rn.raft == nil {
 		return false
 	}
 	l, _ := ms.leading.get()
-	return l.self && m.settled.Load() == l.term
+	return l.self && rn.settled.Load() == l.term
 }
 
 func wake(c chan struct{}) {
@@ -211,8 +212,8 @@ type memberRecord struct {
 	Ephemeral bool `json:"ephemeral,omitempty"`
 }
 
-// noncesKept limits how many process IDs (nonces) are kept per member, in memberRecord.Before and in [confirmed].
-const noncesKept = 32
+// maxNonces limits how many process IDs (nonces) are kept per member, in memberRecord.Before and in [confirmed].
+const maxNonces = 32
 
 func memberKey(id string) resource.Key { return resource.Key{Kind: state.Member, Name: id} }
 
@@ -225,11 +226,11 @@ func (ms *membership) records() (map[string]memberRecord, map[string]uint64, err
 			if err != nil {
 				return err
 			}
-			var m memberRecord
-			if err := json.Unmarshal(rec.Data, &m); err != nil {
+			var member memberRecord
+			if err := json.Unmarshal(rec.Data, &member); err != nil {
 				return fmt.Errorf("member %s: %w", rec.Key.Name, err)
 			}
-			found[rec.Key.Name], versions[rec.Key.Name] = m, rec.Version
+			found[rec.Key.Name], versions[rec.Key.Name] = member, rec.Version
 		}
 		return nil
 	})
@@ -244,7 +245,7 @@ func findServer(servers []raft.Server, id string) (raft.Server, bool) {
 	return servers[i], true
 }
 
-// whereIs returns the address that a server last reported, or else its address in the configuration.
-func (ms *membership) whereIs(server raft.Server) string {
+// addressOf returns the address that a server last reported, or else its address in the configuration.
+func (ms *membership) addressOf(server raft.Server) string {
 	return string(ms.addresses.Of(server.ID, server.Address))
 }

@@ -12,36 +12,36 @@ import (
 // contact is what this node last learned about one server. It is used to promote, remove and dial the server, and to
 // report its status.
 type contact struct {
-	said    nodeInfo  // the server's last status report, periodic or requested
-	address string    // last known address
-	at      time.Time // when address was observed
-	called  time.Time // when the server's last pulse (periodic status report) arrived
-	from    string    // source host of the server's requests
-	applied confirmed
-	clock   clockReading
-	jobTime clockReading // reported while the server led
-	level   int          // feature level that the server reported when last queried
+	report     nodeInfo  // the server's last status report, periodic or requested
+	address    string    // last known address
+	addressAt  time.Time // when address was observed
+	pulseAt    time.Time // when the server's last pulse (periodic status report) arrived
+	sourceHost string    // source host of the server's requests
+	applied    confirmed
+	clock      clockReading
+	jobTime    clockReading // reported while the server led
+	level      int          // feature level that the server reported when last queried
 
-	follows time.Time // start of uninterrupted contact with this leader, or zero
-	silent  time.Time // when the server stopped responding to this leader, or zero
-	missed  bool      // the server has been logged as unreachable
-	problem string    // why this leader does not promote the server or cannot reach it
+	followingSince    time.Time // start of uninterrupted contact with this leader, or zero
+	silentSince       time.Time // when the server stopped responding to this leader, or zero
+	loggedUnreachable bool      // the server has been logged as unreachable
+	problem           string    // why this leader does not promote the server or cannot reach it
 
-	echoed     time.Time // when the server last responded to this node's pulse
-	failure    string    // why this node's recent pulses to the server failed, or ""
-	failedTerm uint64    // raft term in which pulses to the server failed, or 0 if it was not the leader
+	respondedAt  time.Time // when the server last responded to this node's pulse
+	pulseFailure string    // why this node's recent pulses to the server failed, or ""
+	failedTerm   uint64    // raft term in which pulses to the server failed, or 0 if it was not the leader
 
-	refusal string // why the server and this node reject each other's credentials
-	cluster string // the server's cluster ID, if it differs from ours
+	authFailure  string // why the server and this node reject each other's credentials
+	otherCluster string // the server's cluster ID, if it differs from ours
 }
 
 // downtime returns how long the server has not responded to this leader, or 0 if it responds. It restarts whenever the
 // leader changes.
 func (c contact) downtime() time.Duration {
-	if c.silent.IsZero() {
+	if c.silentSince.IsZero() {
 		return 0
 	}
-	return max(time.Since(c.silent), 1)
+	return max(time.Since(c.silentSince), 1)
 }
 
 // contacts tracks every server that this node has heard of, including itself.
@@ -57,106 +57,106 @@ type contacts struct {
 const recentContact = 1500 * time.Millisecond
 
 // edit calls change on the contact of server id while holding t.mu. It creates the contact if needed.
-func (t *contacts) edit(id string, change func(*contact)) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	c := t.byID[id]
+func (cs *contacts) edit(id string, change func(*contact)) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	c := cs.byID[id]
 	if c == nil {
 		c = &contact{}
-		t.byID[id] = c
+		cs.byID[id] = c
 	}
 	change(c)
 }
 
 // of returns a copy of a server's contact.
-func (t *contacts) of(id string) contact {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if c := t.byID[id]; c != nil {
+func (cs *contacts) of(id string) contact {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	if c := cs.byID[id]; c != nil {
 		return *c
 	}
 	return contact{}
 }
 
-// said records the status g that a server has reported about itself, and whether that server follows this node.
-func (t *contacts) said(g nodeInfo) {
-	self := string(t.self())
-	t.edit(g.ID, func(c *contact) {
-		c.said, c.applied = g, c.applied.with(g.Nonce, g.Applied)
-		followsUs := g.Leader == self && g.Contact >= 0 && g.Contact < recentContact.Milliseconds()
-		if g.ID != self && !followsUs {
-			c.follows = time.Time{}
+// recordReport records the status g that a server has reported about itself, and whether that server follows this node.
+func (cs *contacts) recordReport(info nodeInfo) {
+	self := string(cs.self())
+	cs.edit(info.ID, func(c *contact) {
+		c.report, c.applied = info, c.applied.with(info.Nonce, info.Applied)
+		followsUs := info.Leader == self && info.Contact >= 0 && info.Contact < recentContact.Milliseconds()
+		if info.ID != self && !followsUs {
+			c.followingSince = time.Time{}
 			return
 		}
-		c.silent = time.Time{}
-		if c.follows.IsZero() {
-			c.follows = time.Now()
+		c.silentSince = time.Time{}
+		if c.followingSince.IsZero() {
+			c.followingSince = time.Now()
 		}
 	})
 }
 
-// located records the address that server id had at the given time, and makes raft dial that address. It does nothing
-// if a more recent address is known.
-func (t *contacts) located(id, address string, at time.Time) {
-	if id == string(t.self()) || address == "" {
+// recordAddress records the address that server id had at the given time, and makes raft dial that address. It does
+// nothing if a more recent address is known.
+func (cs *contacts) recordAddress(id, address string, at time.Time) {
+	if id == string(cs.self()) || address == "" {
 		return
 	}
-	t.edit(id, func(c *contact) {
-		if at.After(c.at) {
-			c.address, c.at = address, at
-			t.addresses.Set(raft.ServerID(id), raft.ServerAddress(address))
+	cs.edit(id, func(c *contact) {
+		if at.After(c.addressAt) {
+			c.address, c.addressAt = address, at
+			cs.addresses.Set(raft.ServerID(id), raft.ServerAddress(address))
 		}
 	})
 }
 
-// pulse records a periodic status report, which proves that its sender can reach this server.
-func (t *contacts) pulse(g nodeInfo) {
+// recordPulse records a periodic status report, which proves that its sender can reach this server.
+func (cs *contacts) recordPulse(info nodeInfo) {
 	now := time.Now()
-	t.said(g)
-	t.located(g.ID, g.Address, now)
-	t.edit(g.ID, func(c *contact) { c.called, c.clock = now, readClock(g) })
+	cs.recordReport(info)
+	cs.recordAddress(info.ID, info.Address, now)
+	cs.edit(info.ID, func(c *contact) { c.pulseAt, c.clock = now, readClock(info) })
 }
 
-// answer records the result of this leader's query to a server.
-func (t *contacts) answer(id string, g nodeInfo, err error) {
-	if err == nil && g.Replaced == "" {
-		t.said(g)
-		t.edit(id, func(c *contact) { c.silent = time.Time{} })
+// recordQuery records the result of this leader's query to a server.
+func (cs *contacts) recordQuery(id string, info nodeInfo, err error) {
+	if err == nil && info.Replaced == "" {
+		cs.recordReport(info)
+		cs.edit(id, func(c *contact) { c.silentSince = time.Time{} })
 		return
 	}
-	t.edit(id, func(c *contact) {
-		c.follows = time.Time{}
-		if c.silent.IsZero() {
-			c.silent = time.Now()
+	cs.edit(id, func(c *contact) {
+		c.followingSince = time.Time{}
+		if c.silentSince.IsZero() {
+			c.silentSince = time.Now()
 		}
 	})
 }
 
 // forgetFollowers clears the fields that are valid only while this server leads.
-func (t *contacts) forgetFollowers() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, c := range t.byID {
-		c.follows = time.Time{}
-		c.silent = time.Time{}
-		c.missed = false
+func (cs *contacts) forgetFollowers() {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	for _, c := range cs.byID {
+		c.followingSince = time.Time{}
+		c.silentSince = time.Time{}
+		c.loggedUnreachable = false
 		c.problem = ""
 	}
 }
 
-func (t *contacts) forget(id string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	delete(t.byID, id)
-	t.addresses.Forget(raft.ServerID(id))
+func (cs *contacts) forget(id string) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	delete(cs.byID, id)
+	cs.addresses.Forget(raft.ServerID(id))
 }
 
 // problems returns the non-empty [contact.problem] values, by server ID.
-func (t *contacts) problems() map[string]string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (cs *contacts) problems() map[string]string {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
 	found := map[string]string{}
-	for id, c := range t.byID {
+	for id, c := range cs.byID {
 		if c.problem != "" {
 			found[id] = c.problem
 		}
@@ -173,15 +173,15 @@ type whereabouts struct {
 	Applied uint64 `json:"applied,omitempty"`
 }
 
-// whereabouts returns the last known addresses of the other servers.
-func (t *contacts) whereabouts() map[string]whereabouts {
-	self := string(t.self())
-	t.mu.Lock()
-	defer t.mu.Unlock()
+// knownAddresses returns the last known addresses of the other servers.
+func (cs *contacts) knownAddresses() map[string]whereabouts {
+	self := string(cs.self())
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
 	all := map[string]whereabouts{}
-	for id, c := range t.byID {
-		if id != self && !c.at.IsZero() {
-			all[id] = whereabouts{c.address, time.Since(c.at).Milliseconds(), c.said.Nonce, c.said.Applied}
+	for id, c := range cs.byID {
+		if id != self && !c.addressAt.IsZero() {
+			all[id] = whereabouts{c.address, time.Since(c.addressAt).Milliseconds(), c.report.Nonce, c.report.Applied}
 		}
 	}
 	return all

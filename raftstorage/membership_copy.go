@@ -8,20 +8,20 @@ import (
 // A running server keeps its ID. A second process, which was started from a copy of its data directory, is refused
 // until it is restarted. If it kept asking, it would take the original's place during the original's next restart.
 
-// runsTwice says why the process g must not use the server ID that record belongs to, or returns "".
-func (ms *membership) runsTwice(ctx context.Context, g nodeInfo, record memberRecord) string {
-	if record.Nonce == g.Nonce {
+// checkDuplicate says why the process g must not use the server ID that record belongs to, or returns "".
+func (ms *membership) checkDuplicate(ctx context.Context, info nodeInfo, record memberRecord) string {
+	if record.Nonce == info.Nonce {
 		return ""
 	}
-	ctx, cancel := context.WithTimeout(ctx, ms.timing.ask/2) // g is waiting for a response
+	ctx, cancel := context.WithTimeout(ctx, ms.timing.query/2) // g is waiting for a response
 	defer cancel()
-	other, err := ms.ask(ctx, record.Address)
-	if err != nil || other.ID != g.ID || other.Nonce == g.Nonce {
+	other, err := ms.queryServer(ctx, record.Address)
+	if err != nil || other.ID != info.ID || other.Nonce == info.Nonce {
 		return ""
 	}
 	return fmt.Sprintf(
 		"server %s is running at %s, and this data directory is a copy of its own: "+
-			"delete the copy, or stop that process and restart this one", g.ID, record.Address,
+			"delete the copy, or stop that process and restart this one", info.ID, record.Address,
 	)
 }
 
@@ -34,8 +34,8 @@ func (ms *membership) ownsID(ctx context.Context) bool {
 		}
 		me := ms.nodeInfo()
 		records, _, _ := ms.records() // on error, the leader still checks
-		if why := ms.runsTwice(ctx, me, records[me.ID]); why != "" {
-			ms.supersede(why)
+		if why := ms.checkDuplicate(ctx, me, records[me.ID]); why != "" {
+			ms.giveUpServerID(why)
 		}
 	})
 	return !ms.isReplaced()

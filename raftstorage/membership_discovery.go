@@ -38,7 +38,7 @@ func parseJoin(entry string) (joinEntry, error) {
 		scheme = ""
 		rest = entry
 	}
-	wrong := func(problem string) (joinEntry, error) {
+	invalid := func(problem string) (joinEntry, error) {
 		return joinEntry{}, fmt.Errorf(
 			"join %s %s: expected host:port, dns://name:port or srv://_dgate._tcp.name", entry, problem,
 		)
@@ -47,15 +47,15 @@ func parseJoin(entry string) (joinEntry, error) {
 	case "", "dns":
 	case "srv":
 		if !strings.HasPrefix(rest, "_") || strings.Contains(rest, ":") || strings.Count(rest, ".") < 2 {
-			return wrong("does not name a service, such as srv://_dgate._tcp.example.com")
+			return invalid("does not name a service, such as srv://_dgate._tcp.example.com")
 		}
 		return joinEntry{scheme: scheme, host: rest}, nil
 	default:
-		return wrong("has an unknown scheme")
+		return invalid("has an unknown scheme")
 	}
 	host, port, err := splitAddress(rest)
 	if err != nil {
-		return wrong("is not an address (" + err.Error() + ")")
+		return invalid("is not an address (" + err.Error() + ")")
 	}
 	return joinEntry{scheme: scheme, host: host, port: port}, nil
 }

@@ -9,32 +9,32 @@ import (
 // handleOtherCluster is called when server g, from the join list, turns out to be in another cluster. If this server
 // has no peers and no user data, it discards its own cluster and joins g's. If g has no peers or user data either, only
 // the server with the higher cluster ID does so.
-func (ms *membership) handleOtherCluster(g nodeInfo) {
+func (ms *membership) handleOtherCluster(other nodeInfo) {
 	c := ms.clusterConfig()
 	servers := ms.servers()
 	seeksPeers := c != nil && len(c.Join) > 0 && len(servers) == 1
-	bothHaveClusters := g.Member && g.Cluster != "" && ms.db.ClusterID() != ""
+	bothHaveClusters := other.Member && other.Cluster != "" && ms.db.ClusterID() != ""
 	if !seeksPeers || !bothHaveClusters {
 		return
 	}
-	eitherCouldYield := g.Untouched && ms.untouched() && g.Servers == 1
-	if eitherCouldYield && ms.db.ClusterID() < g.Cluster {
+	eitherCouldYield := other.Untouched && ms.isUntouched() && other.Servers == 1
+	if eitherCouldYield && ms.db.ClusterID() < other.Cluster {
 		return // the other server will join our cluster
 	}
-	if err := ms.mayDrop(g); err != nil {
-		ms.cannotJoin(err)
+	if err := ms.checkDroppable(other); err != nil {
+		ms.reportJoinError(err)
 		return
 	}
-	ms.later(func() {
-		if err := ms.dropOwn(g); err != nil {
+	ms.runInBackground(func() {
+		if err := ms.dropOwnCluster(other); err != nil {
 			ms.log().Error("failed to discard this server's own cluster to join another one", zap.Error(err))
 		}
 	})
 }
 
-// cannotJoin records why this server cannot join the cluster in its join list. The reason appears in the member list
-// and is logged once. The server keeps running its own cluster.
-func (ms *membership) cannotJoin(err error) {
+// reportJoinError records why this server cannot join the cluster in its join list. The reason appears in the member
+// list and is logged once. The server keeps running its own cluster.
+func (ms *membership) reportJoinError(err error) {
 	var before string
 	ms.contacts.edit(string(ms.id()), func(c *contact) { before, c.problem = c.problem, err.Error() })
 	if before != err.Error() {
@@ -42,9 +42,9 @@ func (ms *membership) cannotJoin(err error) {
 	}
 }
 
-// mayDrop checks whether this server may discard its own cluster to join that of server g. It returns an error if its
-// own cluster has other members or user data.
-func (ms *membership) mayDrop(g nodeInfo) error {
+// checkDroppable checks whether this server may discard its own cluster to join that of server g. It returns an error
+// if its own cluster has other members or user data.
+func (ms *membership) checkDroppable(other nodeInfo) error {
 	own := ms.db.ClusterID()
 	switch {
 	case len(ms.servers()) > 1:
@@ -52,39 +52,39 @@ func (ms *membership) mayDrop(g nodeInfo) error {
 			resource.Conflict,
 			"this node is a member of cluster %s and cannot join cluster %s of server %s: let it leave first, and delete its data directory",
 			own,
-			g.Cluster,
-			g.ID,
+			other.Cluster,
+			other.ID,
 		)
-	case !ms.untouched():
+	case !ms.isUntouched():
 		return resource.Errorf(
 			resource.Conflict, "this node has data of its own (cluster %s) and cannot join cluster %s of server %s. "+
 				"If you have recovered this node, keep its data, and empty the data directory of that server. Otherwise, to migrate its resources, "+
 				"run dgate-cli export --documents --secrets=false > dgate.yaml here, stop the node, delete its data directory, "+
 				"start it again, run dgate-cli apply -f dgate.yaml, and enter its secrets again",
-			own, g.Cluster, g.ID,
+			own, other.Cluster, other.ID,
 		)
 	}
 	return nil
 }
 
-// dropOwn discards this server's unused one-node cluster so that it can join g's. If it is interrupted, the next start
-// resumes it; see [data.resumeDrop].
-func (ms *membership) dropOwn(g nodeInfo) error {
+// dropOwnCluster discards this server's unused one-node cluster so that it can join g's. If it is interrupted, the next
+// start resumes it; see [data.resumeDrop].
+func (ms *membership) dropOwnCluster(other nodeInfo) error {
 	if len(ms.servers()) == 0 {
 		return nil // already dropped
 	}
-	if err := ms.mayDrop(g); err != nil {
+	if err := ms.checkDroppable(other); err != nil {
 		return err
 	}
 	ms.log().Info(
 		"this server has no data; joining another cluster",
 		zap.String("before", ms.db.ClusterID()),
-		zap.String("cluster", g.Cluster),
+		zap.String("cluster", other.Cluster),
 	)
 	return ms.restart(func() error {
-		if err := ms.mayDrop(g); err != nil { // a write may have arrived before raft stopped
+		if err := ms.checkDroppable(other); err != nil { // a write may have arrived before raft stopped
 			return err
 		}
-		return ms.dropCluster(g.Cluster)
+		return ms.dropCluster(other.Cluster)
 	})
 }

@@ -31,7 +31,7 @@ func (h formHost) Cluster() (id string, member bool) {
 
 // Call implements [form.Host].
 func (h formHost) Call(ctx context.Context, address, method string, in, out any) error {
-	ctx, cancel := context.WithTimeout(ctx, h.ms.timing.ask)
+	ctx, cancel := context.WithTimeout(ctx, h.ms.timing.query)
 	defer cancel()
 	return h.ms.call(ctx, address, method, in, out)
 }
@@ -41,19 +41,19 @@ func (h formHost) Call(ctx context.Context, address, method string, in, out any)
 func (h formHost) Begin(p form.Proposal) error {
 	ms := h.ms
 	var servers []raft.Server
-	for _, one := range p.Servers {
+	for _, server := range p.Servers {
 		servers = append(servers, raft.Server{
-			Suffrage: raft.Voter, ID: raft.ServerID(one.ID), Address: raft.ServerAddress(one.Address),
+			Suffrage: raft.Voter, ID: raft.ServerID(server.ID), Address: raft.ServerAddress(server.Address),
 		})
-		if one.ID != string(ms.id()) {
-			ms.contacts.located(one.ID, one.Address, time.Now())
+		if server.ID != string(ms.id()) {
+			ms.contacts.recordAddress(server.ID, server.Address, time.Now())
 		}
 	}
 	if !ms.forming.CompareAndSwap(false, true) {
 		return nil
 	}
 	ms.log().Info("bootstrapping a new cluster", zap.String("cluster", p.Cluster), zap.Int("servers", len(servers)))
-	ms.later(func() {
+	ms.runInBackground(func() {
 		defer ms.forming.Store(false)
 		// Pledge.Begin fails if p was withdrawn before this goroutine could stop raft.
 		err := ms.restart(func() error {
@@ -69,6 +69,6 @@ func (h formHost) Begin(p form.Proposal) error {
 // serveForming returns the handler for a bootstrap RPC.
 func (ms *membership) serveForming(name string) method {
 	return withJSON(func(_ context.Context, from peer.Identity, p form.Proposal) (any, error) {
-		return ms.former.Answer(name, from.ServerID, p)
+		return ms.bootstrapper.Answer(name, from.ServerID, p)
 	})
 }

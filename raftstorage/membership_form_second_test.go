@@ -52,7 +52,7 @@ func TestNoSecondClusterBesideOne(t *testing.T) {
 	for range 12 { // of their rounds
 		for i, n := range c.nodes[3:] {
 			wake(n.store.membership.joinNow)
-			if got := n.store.membership.boundTo(); got != "" && got != id {
+			if got := n.store.membership.boundClusterID(); got != "" && got != id {
 				t.Fatalf("node %d is bound to cluster %s beside %s", i+3, got, id)
 			}
 		}
@@ -106,7 +106,7 @@ func TestProposalGivenUpIsNotBegun(t *testing.T) {
 	}
 
 	giveUp := func(p form.Proposal) error {
-		_, err := s.membership.former.Answer("release", p.Proposer, p)
+		_, err := s.membership.bootstrapper.Answer("release", p.Proposer, p)
 		return err
 	}
 	p := propose(form.Proposal{Cluster: "first", Number: 1})

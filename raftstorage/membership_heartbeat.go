@@ -48,39 +48,39 @@ type echo struct {
 	dialed string // the address that the pulse was sent to
 }
 
-// pulse sends this server's status to the leader. If there is no leader, or this server is the only member, the status
-// goes to all known addresses, including those learned from the responses.
-func (ms *membership) pulse(ctx context.Context) {
+// sendPulses sends this server's status to the leader. If there is no leader, or this server is the only member, the
+// status goes to all known addresses, including those learned from the responses.
+func (ms *membership) sendPulses(ctx context.Context) {
 	l, _ := ms.leading.get()
 	switch {
 	case l.self && len(ms.servers()) > 1:
 		return // the leader receives pulses and sends none
 	case l.known() && !l.self:
-		ms.tell(ctx, []string{string(ms.addresses.Of(l.id, raft.ServerAddress(l.address)))})
+		ms.sendPulseTo(ctx, []string{string(ms.addresses.Of(l.id, raft.ServerAddress(l.address)))})
 		return
 	}
-	told := []string{"", ms.advertised(), string(localAddress)}
+	skip := []string{"", ms.advertised(), string(localAddress)}
 	var listed []string
 	if c := ms.clusterConfig(); c != nil {
-		listed, _ = resolveJoin(ctx, ms.finder, c.Join) // partial results are enough
+		listed, _ = resolveJoin(ctx, ms.resolver, c.Join) // partial results are enough
 	}
 	for range 3 {
-		addresses := slices.DeleteFunc(ms.places(listed), func(a string) bool { return slices.Contains(told, a) })
+		addresses := slices.DeleteFunc(ms.memberAddresses(listed), func(a string) bool { return slices.Contains(skip, a) })
 		if len(addresses) == 0 {
 			return
 		}
-		told = append(told, addresses...)
-		ms.tell(ctx, addresses)
+		skip = append(skip, addresses...)
+		ms.sendPulseTo(ctx, addresses)
 	}
 }
 
-// places returns every address at which a member may be, without duplicates. It combines listed (the resolved join
-// list) with the addresses from status reports, the raft configuration and the member records.
-func (ms *membership) places(listed []string) []string {
+// memberAddresses returns every address at which a member may be, without duplicates. It combines listed (the resolved
+// join list) with the addresses from status reports, the raft configuration and the member records.
+func (ms *membership) memberAddresses(listed []string) []string {
 	addresses := slices.Clone(listed)
 	for _, server := range ms.servers() {
 		if server.ID != ms.id() {
-			addresses = append(addresses, ms.whereIs(server), string(server.Address))
+			addresses = append(addresses, ms.addressOf(server), string(server.Address))
 		}
 	}
 	records, _, _ := ms.records() // on error there are just fewer addresses
@@ -93,100 +93,101 @@ func (ms *membership) places(listed []string) []string {
 	return slices.Compact(addresses)
 }
 
-// tell sends this server's status to the addresses concurrently, and processes the responses.
-func (ms *membership) tell(ctx context.Context, addresses []string) {
+// sendPulseTo sends this server's status to the addresses concurrently, and processes the responses.
+func (ms *membership) sendPulseTo(ctx context.Context, addresses []string) {
 	me := ms.nodeInfo()
 	var term uint64
 	if me.Leader != "" {
-		term = ms.raftNow().CurrentTerm()
+		term = ms.currentRaft().CurrentTerm()
 	}
-	answers := make(chan echo, len(addresses))
+	responses := make(chan echo, len(addresses))
 	for _, address := range addresses {
 		go func() {
-			ctx, cancel := context.WithTimeout(ctx, ms.timing.ask)
+			ctx, cancel := context.WithTimeout(ctx, ms.timing.query)
 			defer cancel()
-			var a echo
-			err := ms.call(ctx, address, methodPulse, me, &a)
+			var res echo
+			err := ms.call(ctx, address, methodPulse, me, &res)
 			if err != nil {
-				a = echo{}
+				res = echo{}
 			}
 			ms.notePulse(address, term, err)
-			a.dialed = address
-			answers <- a
+			res.dialed = address
+			responses <- res
 		}()
 	}
 	for range addresses {
-		ms.heard(ctx, <-answers)
+		ms.handlePulseResponse(ctx, <-responses)
 	}
 }
 
-// heard processes a peer's response to this server's status report. It records the addresses that the peer knows, and
-// reacts if this server was removed, has lost its ID to another process, or has diverged from the leader's state.
-func (ms *membership) heard(ctx context.Context, a echo) {
-	if a.ID == "" {
+// handlePulseResponse processes a peer's response to this server's status report. It records the addresses that the
+// peer knows, and reacts if this server was removed, has lost its ID to another process, or has diverged from the
+// leader's state.
+func (ms *membership) handlePulseResponse(ctx context.Context, res echo) {
+	if res.ID == "" {
 		return
 	}
-	ms.noteCluster(a.nodeInfo)
-	if a.Cluster != ms.db.ClusterID() {
-		ms.notifyStray(ctx, a.nodeInfo)
-		ms.handleOtherCluster(a.nodeInfo)
-		if a.Recovered || (a.Restored && ms.joinsThrough(ctx, a.dialed)) {
-			ms.followRecovery(ctx, a.nodeInfo)
+	ms.noteCluster(res.nodeInfo)
+	if res.Cluster != ms.db.ClusterID() {
+		ms.notifyStray(ctx, res.nodeInfo)
+		ms.handleOtherCluster(res.nodeInfo)
+		if res.Recovered || (res.Restored && ms.joinsThrough(ctx, res.dialed)) {
+			ms.followRecovery(ctx, res.nodeInfo)
 		}
 		return
 	}
-	ms.noteReportedProblem(a.nodeInfo)
-	ms.leading.noteApplied(a.nodeInfo)
+	ms.noteReportedProblem(res.nodeInfo)
+	ms.leading.noteApplied(res.nodeInfo)
 	now := time.Now()
-	for id, w := range a.Known {
-		ms.contacts.located(id, w.Address, now.Add(-time.Duration(w.Age)*time.Millisecond))
+	for id, known := range res.Known {
+		ms.contacts.recordAddress(id, known.Address, now.Add(-time.Duration(known.Age)*time.Millisecond))
 		// Remember each server's applied index. If this node becomes leader, it needs the index to detect a server that
 		// restarts on a stale data directory; see [confirmed].
-		ms.contacts.edit(id, func(c *contact) { c.applied = c.applied.with(w.Nonce, w.Applied) })
+		ms.contacts.edit(id, func(c *contact) { c.applied = c.applied.with(known.Nonce, known.Applied) })
 	}
-	if !a.JobTime.IsZero() {
-		ms.contacts.edit(a.ID, func(c *contact) { c.jobTime = clockReading{a.JobTime, now} })
+	if !res.JobTime.IsZero() {
+		ms.contacts.edit(res.ID, func(c *contact) { c.jobTime = clockReading{res.JobTime, now} })
 	}
-	ms.contacts.said(a.nodeInfo)
-	ms.contacts.located(a.ID, a.Address, now)
+	ms.contacts.recordReport(res.nodeInfo)
+	ms.contacts.recordAddress(res.ID, res.Address, now)
 	switch {
-	case !a.Decided:
+	case !res.Decided:
 		return
-	case a.Diverged != "" && ms.db.Halted() == nil:
-		ms.startRepair(a.Diverged, a.nodeInfo)
+	case res.Diverged != "" && ms.db.Halted() == nil:
+		ms.startRepair(res.Diverged, res.nodeInfo)
 		return
-	case a.ReplacedBy == "" && ms.divergence() != "": // an earlier attempt may have removed this server already
-		ms.startRepair(ms.divergence(), a.nodeInfo)
+	case res.ReplacedBy == "" && ms.divergence() != "": // an earlier attempt may have removed this server already
+		ms.startRepair(ms.divergence(), res.nodeInfo)
 		return
 	}
 	c := ms.clusterConfig()
 	ms.mu.Lock()
 	// An edge that was cut off may have been taken for dead, and then rejoins as after a restart. Round selects the
 	// wall clock, which also counts the time that a machine was suspended.
-	if c != nil && c.Edge && !ms.removed && now.Round(0).Sub(ms.decidedAt) > ms.timing.vanished/2 {
+	if c != nil && c.Edge && !ms.removed && now.Round(0).Sub(ms.decidedAt) > ms.timing.deadEphemeral/2 {
 		ms.confirmed = false
 	}
 	ms.decidedAt = now
 	wasRemoved := ms.removed
 	wasMember := ms.confirmed
-	ms.removed = a.Gone
-	ms.confirmed = ms.confirmed || !a.Gone
-	first := a.ReplacedBy != "" && !ms.reportedOnce
-	ms.reportedOnce = a.ReplacedBy != ""
+	ms.removed = res.Gone
+	ms.confirmed = ms.confirmed || !res.Gone
+	firstReplacedBy := res.ReplacedBy != "" && !ms.sawReplacedBy
+	ms.sawReplacedBy = res.ReplacedBy != ""
 	ms.mu.Unlock()
 	switch {
-	case a.Gone && !wasMember && c != nil && c.LeaveOnExit:
-		ms.rejoinAfterLeave(a.nodeInfo)
-	case a.Gone && !wasRemoved:
+	case res.Gone && !wasMember && c != nil && c.LeaveOnExit:
+		ms.rejoinAfterLeave(res.nodeInfo)
+	case res.Gone && !wasRemoved:
 		ms.log().Warn(
-			"this server was removed from its cluster; serving its last known state", zap.String("cluster", a.Cluster),
+			"this server was removed from its cluster; serving its last known state", zap.String("cluster", res.Cluster),
 		)
-	case first:
+	case firstReplacedBy:
 		// This is the first response to say that this process must give up its server ID. Ask again before stopping
 		// raft, because a leader that runs DGate 0.1.0 sometimes sets ReplacedBy wrongly.
 		wake(ms.joinNow)
-	case a.ReplacedBy != "":
-		ms.supersede(a.ReplacedBy)
+	case res.ReplacedBy != "":
+		ms.giveUpServerID(res.ReplacedBy)
 	}
 }
 
@@ -201,89 +202,89 @@ func (ms *membership) rejoinAfterLeave(leader nodeInfo) {
 	wake(ms.joinNow)
 }
 
-// supersede permanently stops raft and closes the cluster port, because another process has this server ID, or
+// giveUpServerID permanently stops raft and closes the cluster port, because another process has this server ID, or
 // because a repair has failed for good.
-func (ms *membership) supersede(why string) {
+func (ms *membership) giveUpServerID(why string) {
 	ms.mu.Lock()
-	first := ms.replaced == ""
-	ms.replaced = why
+	first := ms.replacedReason == ""
+	ms.replacedReason = why
 	ms.mu.Unlock()
 	if first {
 		ms.log().Error(
 			"this node is no longer a member and is read-only; serving its last known state", zap.String("reason", why),
 		)
-		ms.later(ms.retire)
+		ms.runInBackground(ms.retire)
 	}
 }
 
 // servePulse handles another server's periodic status report. The leader also updates the sender's member record if its
 // details have changed.
 func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *http.Request) (any, error) {
-	var g nodeInfo
-	if err := decode(r, &g); err != nil {
+	var caller nodeInfo
+	if err := decode(r, &caller); err != nil {
 		return nil, err
 	}
-	if from.ServerID != g.ID {
-		return nil, resource.Errorf(resource.Unauthorized, "server %s claims to be server %s", from.ServerID, g.ID)
+	if from.ServerID != caller.ID {
+		return nil, resource.Errorf(resource.Unauthorized, "server %s claims to be server %s", from.ServerID, caller.ID)
 	}
-	answer := echo{nodeInfo: ms.nodeInfo()}
-	if theirs := r.Header.Get(headerCluster); theirs == "" || theirs != ms.db.ClusterID() {
-		_, answer.Recovered, _ = ms.db.Get(recoveredKey(theirs)) // on error, the next pulse tries again
+	res := echo{nodeInfo: ms.nodeInfo()}
+	if callerCluster := r.Header.Get(headerCluster); callerCluster == "" || callerCluster != ms.db.ClusterID() {
+		_, res.Recovered, _ = ms.db.Get(recoveredKey(callerCluster)) // on error, the next pulse tries again
 		last, found, _ := ms.db.LastRestore()
-		answer.Restored = found && last.ClusterID == theirs
+		res.Restored = found && last.ClusterID == callerCluster
 		// The sender detects the mismatch from the cluster ID in the response.
-		return answer, nil
+		return res, nil
 	}
-	answer.Known = ms.contacts.whereabouts()
+	res.Known = ms.contacts.knownAddresses()
 	// Otherwise, each leader would pass on to the next all the servers that an autoscaler has ever started.
 	servers := ms.servers()
-	maps.DeleteFunc(answer.Known, func(id string, w whereabouts) bool {
+	maps.DeleteFunc(res.Known, func(id string, w whereabouts) bool {
 		_, member := findServer(servers, id)
-		return !member && w.Age > ms.timing.vanished.Milliseconds()
+		return !member && w.Age > ms.timing.deadEphemeral.Milliseconds()
 	})
 	records, _, err := ms.records()
 	if err != nil {
 		return nil, err
 	}
-	if slices.Contains(records[g.ID].Before, g.Nonce) {
-		answer.Decided, answer.ReplacedBy = true, copiedDirMessage(g.ID)
-		return answer, nil
+	if slices.Contains(records[caller.ID].Before, caller.Nonce) {
+		res.Decided, res.ReplacedBy = true, copiedDirMessage(caller.ID)
+		return res, nil
 	}
 	if !ms.leads() {
-		if !ms.ignoresReport(records[g.ID], g) {
-			ms.contacts.pulse(g)
+		if !ms.ignoresReport(records[caller.ID], caller) {
+			ms.contacts.recordPulse(caller)
 		}
-		return answer, nil
+		return res, nil
 	}
-	answer.JobTime = ms.jobTime()
-	if _, member := findServer(ms.servers(), g.ID); !member {
-		answer.Decided = true
-		answer.Gone = true
-		return answer, nil
+	res.JobTime = ms.jobTime()
+	if _, member := findServer(ms.servers(), caller.ID); !member {
+		res.Decided = true
+		res.Gone = true
+		return res, nil
 	}
 	// This comes before the checks that order a repair, because the repair of a copy would remove the original.
-	if why := ms.runsTwice(ctx, g, records[g.ID]); why != "" {
-		answer.Decided = true
-		answer.ReplacedBy = why
-		return answer, nil
+	if why := ms.checkDuplicate(ctx, caller, records[caller.ID]); why != "" {
+		res.Decided = true
+		res.ReplacedBy = why
+		return res, nil
 	}
-	if why := ms.running().confirmConflict(ctx, g); why != "" {
-		answer.Decided = true
-		answer.Diverged = why
-		return answer, nil
+	if why := ms.running().confirmConflict(ctx, caller); why != "" {
+		res.Decided = true
+		res.Diverged = why
+		return res, nil
 	}
-	replaced, err := ms.autopilot.upsertMember(ctx, g)
+	stopReason, err := ms.autopilot.upsertMember(ctx, caller)
 	if err != nil {
-		ms.log().Warn("failed to record a member", zap.String("member", g.ID), zap.Error(err))
-		return answer, nil
+		ms.log().Warn("failed to record a member", zap.String("member", caller.ID), zap.Error(err))
+		return res, nil
 	}
-	answer.Decided = true
-	answer.ReplacedBy = replaced
+	res.Decided = true
+	res.ReplacedBy = stopReason
 	switch {
-	case replaced == "":
-		answer.Compared, answer.Diverged = compareStates(ms.db, g.Applied, g.Hash)
-	case replaced != copiedDirMessage(g.ID):
-		answer.Diverged = "its data directory is older than what this server has acknowledged"
+	case stopReason == "":
+		res.Compared, res.Diverged = compareStates(ms.db, caller.Applied, caller.Hash)
+	case stopReason != copiedDirMessage(caller.ID):
+		res.Diverged = "its data directory is older than what this server has acknowledged"
 	}
-	return answer, nil
+	return res, nil
 }

@@ -54,12 +54,12 @@ type nodeInfo struct {
 }
 
 // storesEntries reports whether the server can append to its log, and so count toward a quorum.
-func (g nodeInfo) storesEntries() bool { return g.Replaced == "" && g.Storage == "" }
+func (info nodeInfo) storesEntries() bool { return info.Replaced == "" && info.Storage == "" }
 
 // hasLiveLeader reports whether the server leads, or has heard from its leader within the last second. A follower keeps
 // naming a stopped leader for longer than that.
-func (g nodeInfo) hasLiveLeader() bool {
-	return g.Leader != "" && g.Contact >= 0 && g.Contact < time.Second.Milliseconds()
+func (info nodeInfo) hasLiveLeader() bool {
+	return info.Leader != "" && info.Contact >= 0 && info.Contact < time.Second.Milliseconds()
 }
 
 // serveHello returns this server's identity and status.
@@ -69,95 +69,95 @@ func (ms *membership) serveHello(_ context.Context, _ peer.Identity, _ *http.Req
 
 func (ms *membership) nodeInfo() nodeInfo {
 	c := ms.clusterConfig()
-	g := nodeInfo{
-		ID: string(ms.id()), Address: ms.advertised(), Cluster: ms.boundTo(), Level: ms.level, Nonce: ms.nonce,
-		Contact: -1, Untouched: ms.untouched(), Clock: ms.now(), Exiting: ms.exiting(),
+	info := nodeInfo{
+		ID: string(ms.id()), Address: ms.advertised(), Cluster: ms.boundClusterID(), Level: ms.level, Nonce: ms.nonce,
+		Contact: -1, Untouched: ms.isUntouched(), Clock: ms.now(), Exiting: ms.exiting(),
 	}
-	g.Applied, g.Hash = ms.db.AppliedHash()
+	info.Applied, info.Hash = ms.db.AppliedHash()
 	if c != nil {
-		g.Name = c.NodeName
-		g.Expect = c.Expect
-		g.Edge = c.Edge
-		g.Version = c.Version
-		g.Ephemeral = c.Edge && c.LeaveOnExit
+		info.Name = c.NodeName
+		info.Expect = c.Expect
+		info.Edge = c.Edge
+		info.Version = c.Version
+		info.Ephemeral = c.Edge && c.LeaveOnExit
 	}
 	if err := ms.storageFailure(); err != nil {
-		g.Storage = err.Error()
+		info.Storage = err.Error()
 	}
 	if err := ms.db.Halted(); err != nil {
-		g.Storage = err.Error()
+		info.Storage = err.Error()
 	}
 	servers := ms.servers()
-	g.Member = len(servers) > 0
-	g.Servers = len(servers)
-	if m := ms.running(); m != nil && m.raft != nil {
-		r := m.raft
-		address, leader := m.following()
-		g.Last = r.LastIndex()
-		g.Leader = string(leader)
-		g.LeaderAddress = string(address)
-		g.AppliedEntry, g.LastEntry = m.appliedEntry(), m.entryAt(g.Last)
-		g.TermStarts = m.logView().termStarts(g.AppliedEntry)
-		if server, ok := findServer(servers, g.Leader); ok {
-			g.LeaderAddress = ms.whereIs(server)
+	info.Member = len(servers) > 0
+	info.Servers = len(servers)
+	if rn := ms.running(); rn != nil && rn.raft != nil {
+		r := rn.raft
+		address, leader := rn.following()
+		info.Last = r.LastIndex()
+		info.Leader = string(leader)
+		info.LeaderAddress = string(address)
+		info.AppliedEntry, info.LastEntry = rn.appliedEntry(), rn.entryAt(info.Last)
+		info.TermStarts = rn.logView().termStarts(info.AppliedEntry)
+		if server, ok := findServer(servers, info.Leader); ok {
+			info.LeaderAddress = ms.addressOf(server)
 		}
 		if leader == ms.id() {
-			g.LeaderAddress = g.Address
-			g.Contact = 0
+			info.LeaderAddress = info.Address
+			info.Contact = 0
 		} else if at := r.LastContact(); !at.IsZero() {
-			g.Contact = time.Since(at).Milliseconds()
+			info.Contact = time.Since(at).Milliseconds()
 		}
 	}
-	if g.Leader == g.ID {
-		g.Problems = ms.contacts.problems()
+	if info.Leader == info.ID {
+		info.Problems = ms.contacts.problems()
 	}
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
-	g.Replaced = ms.replaced
-	g.Removed = ms.removed
-	return g
+	info.Replaced = ms.replacedReason
+	info.Removed = ms.removed
+	return info
 }
 
-// ask fetches the nodeInfo of the server at address.
-func (ms *membership) ask(ctx context.Context, address string) (nodeInfo, error) {
-	ctx, cancel := context.WithTimeout(ctx, ms.timing.ask)
+// queryServer fetches the nodeInfo of the server at address.
+func (ms *membership) queryServer(ctx context.Context, address string) (nodeInfo, error) {
+	ctx, cancel := context.WithTimeout(ctx, ms.timing.query)
 	defer cancel()
-	var g nodeInfo
+	var info nodeInfo
 	if address == "" || address == string(localAddress) {
-		return g, fmt.Errorf("its address is not known")
+		return info, fmt.Errorf("its address is not known")
 	}
-	err := ms.call(ctx, address, "hello", nil, &g)
+	err := ms.call(ctx, address, "hello", nil, &info)
 	if err == nil {
-		ms.noteReportedProblem(g)
-		ms.contacts.edit(g.ID, func(c *contact) { c.level, c.clock = g.Level, readClock(g) })
+		ms.noteReportedProblem(info)
+		ms.contacts.edit(info.ID, func(c *contact) { c.level, c.clock = info.Level, readClock(info) })
 	}
-	return g, err
+	return info, err
 }
 
-// askAll calls ask for all addresses concurrently.
-func (ms *membership) askAll(ctx context.Context, addresses []string) ([]nodeInfo, []error) {
+// queryAll calls ask for all addresses concurrently.
+func (ms *membership) queryAll(ctx context.Context, addresses []string) ([]nodeInfo, []error) {
 	infos := make([]nodeInfo, len(addresses))
 	errs := make([]error, len(addresses))
 	var wg sync.WaitGroup
 	for i, address := range addresses {
-		wg.Go(func() { infos[i], errs[i] = ms.ask(ctx, address) })
+		wg.Go(func() { infos[i], errs[i] = ms.queryServer(ctx, address) })
 	}
 	wg.Wait()
 	return infos, errs
 }
 
-// boundTo is the id of the cluster that this server is in, or has promised to be in; "" if none.
-func (ms *membership) boundTo() string {
+// boundClusterID is the id of the cluster that this server is in, or has promised to be in; "" if none.
+func (ms *membership) boundClusterID() string {
 	if id := ms.pledge.Bound(ms.db.ClusterID()); id != "" {
 		return id
 	}
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
-	return ms.target
+	return ms.joinTarget
 }
 
-// untouched reports whether the store has no other members and no user data, so that it can be discarded safely.
-func (ms *membership) untouched() bool {
+// isUntouched reports whether the store has no other members and no user data, so that it can be discarded safely.
+func (ms *membership) isUntouched() bool {
 	servers := ms.servers()
 	if len(servers) > 1 || (len(servers) == 1 && servers[0].ID != ms.id()) {
 		return false
@@ -173,9 +173,9 @@ func (ms *membership) untouched() bool {
 	return err == nil && clean
 }
 
-// preinstalled reports whether a resource is the namespace default as a new store has it, or with only the safe
+// isPreinstalled reports whether a resource is the namespace default as a new store has it, or with only the safe
 // defaults. A Linux package starts a node with those before its user can tell it which cluster to join.
-func preinstalled(rec state.Record) bool {
+func isPreinstalled(rec state.Record) bool {
 	if rec.Key != (resource.Key{Kind: "namespace", Name: resource.DefaultNamespace}) {
 		return false
 	}

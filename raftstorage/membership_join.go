@@ -23,14 +23,14 @@ import (
 func (ms *membership) maintainMembership(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	pause := ms.timing.joinFirst
+	pause := ms.timing.minJoinBackoff
 	for {
 		_, changed := ms.leading.get()
 		select {
 		case <-ctx.Done():
 			return
 		case <-ms.joinNow:
-			pause = ms.timing.joinFirst
+			pause = ms.timing.minJoinBackoff
 		case <-changed: // report to a new leader at once, so that it knows that this server can reach it
 		case <-timer.C:
 		}
@@ -46,11 +46,11 @@ func (ms *membership) maintainMembership(ctx context.Context) {
 			why := ms.seek(ctx)
 			ms.joining.Store(&why)
 			next = pause + rand.N(pause/2+1) //nolint:gosec // jitter
-			pause = min(2*pause, ms.timing.joinMost)
+			pause = min(2*pause, ms.timing.maxJoinBackoff)
 		default:
 			ms.arrived()
-			ms.pulse(ctx)
-			pause = ms.timing.joinFirst
+			ms.sendPulses(ctx)
+			pause = ms.timing.minJoinBackoff
 			next = ms.timing.pulse
 			next += rand.N(next/10 + 1) //nolint:gosec // jitter
 		}
@@ -61,7 +61,7 @@ func (ms *membership) maintainMembership(ctx context.Context) {
 func (ms *membership) isReplaced() bool {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
-	return ms.replaced != ""
+	return ms.replacedReason != ""
 }
 
 // arrived is called once this server is in its cluster. It clears ms.joining and the stored promise to join that
@@ -83,11 +83,11 @@ func (ms *membership) seek(ctx context.Context) string {
 		return "its configuration has no cluster block"
 	}
 	ms.mu.Lock()
-	entries := append(slices.Clone(ms.extra), c.Join...)
+	entries := append(slices.Clone(ms.joinAddresses), c.Join...)
 	ms.mu.Unlock()
-	addresses, err := resolveJoin(ctx, ms.finder, entries)
+	addresses, err := resolveJoin(ctx, ms.resolver, entries)
 	own := ms.advertised()
-	infos, errs := ms.askAll(ctx, addresses)
+	infos, errs := ms.queryAll(ctx, addresses)
 	var problems []string
 	if err != nil {
 		problems = append(problems, strings.Split(err.Error(), "\n")...)
@@ -123,7 +123,7 @@ func (ms *membership) seek(ctx context.Context) string {
 		}
 	}
 	if c.Expect > 0 && !c.Edge && ctx.Err() == nil {
-		why, err := ms.former.Round(ctx, form.Sight{
+		why, err := ms.bootstrapper.Round(ctx, form.Sight{
 			Waiting: waiting, Exists: exists, Listed: ms.countListed(c, addresses, infos, errs),
 		})
 		if err != nil {
@@ -209,7 +209,7 @@ func (ms *membership) requestJoin(ctx context.Context, g nodeInfo) error {
 		}
 	}
 	ms.mu.Lock()
-	ms.target = g.Cluster
+	ms.joinTarget = g.Cluster
 	ms.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, 2*ms.timing.change)
 	defer cancel()
@@ -218,7 +218,7 @@ func (ms *membership) requestJoin(ctx context.Context, g nodeInfo) error {
 	err := ms.call(ctx, g.LeaderAddress, "join", in, nil)
 	if err != nil && (hadNoEffect(err) || isRefusal(err)) {
 		ms.mu.Lock()
-		ms.target = ""
+		ms.joinTarget = ""
 		ms.mu.Unlock()
 		if err := ms.pledge.Refused(g.Cluster); err != nil {
 			return err

@@ -11,8 +11,8 @@ import (
 
 // joinAt implements [Node.Join].
 func (ms *membership) joinAt(ctx context.Context, entries []string) error {
-	addresses, resolved := resolveJoin(ctx, ms.finder, entries)
-	infos, errs := ms.askAll(ctx, addresses)
+	addresses, resolved := resolveJoin(ctx, ms.resolver, entries)
+	infos, errs := ms.queryAll(ctx, addresses)
 	problems := []error{resolved}
 	own := ms.db.ClusterID()
 	for i, g := range infos {
@@ -29,7 +29,7 @@ func (ms *membership) joinAt(ctx context.Context, entries []string) error {
 		case g.Cluster == own && !ms.isRemoved():
 			return resource.Errorf(resource.Conflict, "this node is in cluster %s already", own)
 		case g.Cluster != own && own != "":
-			if err := ms.dropOwn(g); err != nil {
+			if err := ms.dropOwnCluster(g); err != nil {
 				return err
 			}
 		}
@@ -40,7 +40,7 @@ func (ms *membership) joinAt(ctx context.Context, entries []string) error {
 		return ms.waitMember(ctx)
 	}
 	ms.mu.Lock()
-	ms.extra = entries
+	ms.joinAddresses = entries
 	ms.mu.Unlock()
 	wake(ms.joinNow)
 	return &resource.Error{

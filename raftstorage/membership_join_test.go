@@ -153,9 +153,9 @@ func TestDropThatFails(t *testing.T) {
 	obstacle := filepath.Join(dir, state.FileName+".new", "x") // where a state is built
 	must(t, os.MkdirAll(obstacle, 0o700))
 
-	g, err := b.nodes[0].store.membership.ask(t.Context(), a.address(0))
+	g, err := b.nodes[0].store.membership.queryServer(t.Context(), a.address(0))
 	must(t, err)
-	if err := n.store.membership.dropOwn(g); err == nil {
+	if err := n.store.membership.dropOwnCluster(g); err == nil {
 		t.Fatal("it did not fail")
 	}
 	if v := n.store.pledge.Promises(); v.Dropping || v.Joining != "" {
@@ -179,12 +179,12 @@ func TestDropComesTooLate(t *testing.T) {
 	b := &cluster{t: t, secret: a.secret, cuts: &cuts{}}
 	b.add(joining)
 	n := b.nodes[0]
-	g, err := n.store.membership.ask(t.Context(), a.address(0))
+	g, err := n.store.membership.queryServer(t.Context(), a.address(0))
 	must(t, err)
 	n.store.configuring.Lock() // a reload is under way
 
 	dropped := make(chan error, 1)
-	go func() { dropped <- n.store.membership.dropOwn(g) }()
+	go func() { dropped <- n.store.membership.dropOwnCluster(g) }()
 	write(t, n, service("mine", "http://a"))
 	if v := n.store.pledge.Promises(); v.Dropping {
 		t.Error("it has promised to forget what it can be asked to change")

@@ -33,12 +33,12 @@ func (ms *membership) askMembers(ctx context.Context, servers []raft.Server) ([]
 			continue
 		}
 		wg.Go(func() {
-			infos[i], errs[i] = ms.ask(ctx, ms.whereIs(server))
+			infos[i], errs[i] = ms.queryServer(ctx, ms.addressOf(server))
 			if errs[i] != nil {
 				return
 			}
 			if g := infos[i]; g.ID != string(server.ID) {
-				errs[i] = fmt.Errorf("server %s responds at %s", g.ID, ms.whereIs(server))
+				errs[i] = fmt.Errorf("server %s responds at %s", g.ID, ms.addressOf(server))
 			} else {
 				errs[i] = ms.checkCluster(g)
 			}

@@ -43,7 +43,7 @@ func (ms *membership) noteCluster(g nodeInfo) {
 	if err != nil {
 		now = g.Cluster
 	}
-	ms.contacts.edit(g.ID, func(c *contact) { before, c.cluster = c.cluster, now })
+	ms.contacts.edit(g.ID, func(c *contact) { before, c.otherCluster = c.otherCluster, now })
 	if _, member := findServer(ms.servers(), g.ID); member && err != nil && before != now {
 		ms.log().Warn("a member of this cluster is in another one", zap.String("address", g.Address), zap.Error(err))
 	}
@@ -56,7 +56,7 @@ func (ms *membership) joinsThrough(ctx context.Context, address string) bool {
 	if c == nil {
 		return false
 	}
-	listed, _ := resolveJoin(ctx, ms.finder, c.Join) // partial results are enough
+	listed, _ := resolveJoin(ctx, ms.resolver, c.Join) // partial results are enough
 	return slices.Contains(listed, address)
 }
 
@@ -90,8 +90,8 @@ func (ms *membership) recovered() string {
 	}
 	var found []string
 	for _, server := range ms.servers() {
-		if c := ms.contacts.of(string(server.ID)); c.cluster != "" && server.ID != ms.id() {
-			found = append(found, (&otherClusterError{string(server.ID), c.cluster, ms.db.ClusterID()}).Error())
+		if c := ms.contacts.of(string(server.ID)); c.otherCluster != "" && server.ID != ms.id() {
+			found = append(found, (&otherClusterError{string(server.ID), c.otherCluster, ms.db.ClusterID()}).Error())
 		}
 	}
 	slices.Sort(found)

@@ -57,8 +57,8 @@ func (ms *membership) outside() error {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
 	switch {
-	case ms.replaced != "":
-		return resource.Errorf(resource.NoLeader, "this node is read-only: %s", ms.replaced)
+	case ms.replacedReason != "":
+		return resource.Errorf(resource.NoLeader, "this node is read-only: %s", ms.replacedReason)
 	case ms.removed:
 		return resource.Errorf(resource.NoLeader, "this node is read-only: it was removed from its cluster")
 	}

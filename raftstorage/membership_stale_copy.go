@@ -20,7 +20,7 @@ func (c confirmed) with(nonce string, applied uint64) confirmed {
 		c = confirmed{}
 	}
 	c[nonce] = applied
-	if len(c) > noncesKept {
+	if len(c) > maxNonces {
 		lowest := nonce
 		for other, index := range c {
 			if index < c[lowest] {

@@ -29,10 +29,10 @@ func (ms *membership) notifyStray(ctx context.Context, g nodeInfo) {
 	_, known := findServer(servers, g.ID)
 	_, votes := findServer(votersOf(servers), string(ms.id()))
 	if known || !votes ||
-		!slices.ContainsFunc(servers, func(s raft.Server) bool { return ms.whereIs(s) == g.Address }) {
+		!slices.ContainsFunc(servers, func(s raft.Server) bool { return ms.addressOf(s) == g.Address }) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, ms.timing.ask)
+	ctx, cancel := context.WithTimeout(ctx, ms.timing.query)
 	defer cancel()
 	_ = ms.call(ctx, g.Address, methodStray, ms.nodeInfo(), nil) // earlier releases lack the method
 }

@@ -12,8 +12,8 @@ import (
 // hasty are the spans of membership in tests.
 func hasty() memberTiming {
 	t := defaultMemberTiming()
-	t.joinFirst, t.joinMost = 20*time.Millisecond, 200*time.Millisecond
-	t.pulse, t.lead, t.steady = 100*time.Millisecond, 50*time.Millisecond, 100*time.Millisecond
+	t.minJoinBackoff, t.maxJoinBackoff = 20*time.Millisecond, 200*time.Millisecond
+	t.pulse, t.reconcile, t.steady = 100*time.Millisecond, 50*time.Millisecond, 100*time.Millisecond
 	return t
 }
 

@@ -41,7 +41,7 @@ func (ms *membership) recordSource(run method) method {
 	return func(ctx context.Context, from peer.Identity, r *http.Request) (any, error) {
 		_, member := findServer(ms.servers(), from.ServerID)
 		if host, _, err := net.SplitHostPort(r.RemoteAddr); err == nil && member {
-			ms.contacts.edit(from.ServerID, func(c *contact) { c.from = host })
+			ms.contacts.edit(from.ServerID, func(c *contact) { c.sourceHost = host })
 		}
 		return run(ctx, from, r)
 	}
@@ -51,14 +51,14 @@ func (ms *membership) recordSource(run method) method {
 // to the leader, and otherwise 0.
 func (ms *membership) notePulse(address string, term uint64, err error) {
 	for _, server := range ms.servers() {
-		if ms.whereIs(server) == address {
+		if ms.addressOf(server) == address {
 			ms.contacts.edit(string(server.ID), func(c *contact) {
-				c.refusal = peer.Refusal(err)
+				c.authFailure = peer.Refusal(err)
 				if err == nil {
-					c.echoed = time.Now()
-					c.failure = ""
-				} else if time.Since(c.echoed) > missedPulses*ms.timing.pulse {
-					c.failure = fmt.Sprintf("at %s (%v)", address, withoutAddress(err))
+					c.respondedAt = time.Now()
+					c.pulseFailure = ""
+				} else if time.Since(c.respondedAt) > missedPulses*ms.timing.pulse {
+					c.pulseFailure = fmt.Sprintf("at %s (%v)", address, withoutAddress(err))
 					c.failedTerm = term
 				}
 			})
@@ -68,9 +68,9 @@ func (ms *membership) notePulse(address string, term uint64, err error) {
 
 // leaderUnreachable explains why this node cannot call the leader whose heartbeats it receives, or returns "".
 func (ms *membership) leaderUnreachable(leader raft.ServerID) string {
-	if c := ms.contacts.of(string(leader)); c.failure != "" && c.failedTerm == ms.raftNow().CurrentTerm() &&
+	if c := ms.contacts.of(string(leader)); c.pulseFailure != "" && c.failedTerm == ms.currentRaft().CurrentTerm() &&
 		leader != ms.id() {
-		return "this node cannot connect to the leader " + c.failure +
+		return "this node cannot connect to the leader " + c.pulseFailure +
 			", so its writes fail: check the firewall and the leader's advertise address"
 	}
 	return ""
@@ -84,7 +84,7 @@ func (ms *membership) noteReportedProblem(g nodeInfo) {
 	}
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
-	ms.told = g.Problems[string(ms.id())]
+	ms.reportedProblem = g.Problems[string(ms.id())]
 }
 
 // disconnectedReason explains why this node has no leader although peers are running, or returns "".
@@ -94,15 +94,15 @@ func (ms *membership) disconnectedReason() string {
 	}
 	var found []string
 	for _, server := range ms.servers() {
-		if c := ms.contacts.of(string(server.ID)); c.refusal != "" && server.ID != ms.id() {
-			found = append(found, fmt.Sprintf("server %s at %s: %s", server.ID, ms.whereIs(server), c.refusal))
+		if c := ms.contacts.of(string(server.ID)); c.authFailure != "" && server.ID != ms.id() {
+			found = append(found, fmt.Sprintf("server %s at %s: %s", server.ID, ms.addressOf(server), c.authFailure))
 		}
 	}
 	slices.Sort(found)
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
-	if len(found) == 0 && strings.HasPrefix(ms.told, callsFrom) {
-		return "the leader reports for this node: " + ms.told
+	if len(found) == 0 && strings.HasPrefix(ms.reportedProblem, callsFrom) {
+		return "the leader reports for this node: " + ms.reportedProblem
 	}
 	return strings.Join(found, "; ")
 }
@@ -137,10 +137,10 @@ func (ms *membership) waiting() string {
 	why := ms.isolationReason()
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
-	if why == "" || ms.told == "" {
+	if why == "" || ms.reportedProblem == "" {
 		return why
 	}
-	return why + "; the leader says: " + ms.told
+	return why + "; the leader says: " + ms.reportedProblem
 }
 
 // ignoresReport reports whether this follower should ignore the status report g, because the sending process (g.Nonce)
@@ -154,8 +154,8 @@ func (ms *membership) ignoresReport(record memberRecord, g nodeInfo) bool {
 // calledFrom returns the source host of a server that still calls this leader but has stopped responding to it.
 // Otherwise it returns "".
 func (c contact) calledFrom() string {
-	if !c.silent.IsZero() && c.called.After(c.silent) {
-		return c.from
+	if !c.silentSince.IsZero() && c.pulseAt.After(c.silentSince) {
+		return c.sourceHost
 	}
 	return ""
 }

@@ -24,7 +24,7 @@ func (n *Node) CaughtUp(ctx context.Context) (index uint64, err error) {
 		return 0, err
 	}
 	if !s.partial.Load() {
-		if c := s.cluster.Load(); c != nil && len(c.Join) > 0 && s.membership.untouched() {
+		if c := s.cluster.Load(); c != nil && len(c.Join) > 0 && s.membership.isUntouched() {
 			// The node ran standalone before, and will discard its empty store when it reaches the cluster.
 			return 0, errNotJoined
 		}
@@ -68,14 +68,14 @@ func (s *store) completeLater() {
 		return
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	s.later(func() {
+	s.runInBackground(func() {
 		defer cancel()
 		select {
 		case <-s.stop:
 		case <-ctx.Done():
 		}
 	})
-	s.later(func() {
+	s.runInBackground(func() {
 		defer cancel()
 		for s.waitForCluster(ctx, s.cfg.timing.catchUp) != nil {
 			if !sleep(ctx, s.cfg.timing.retry) {

@@ -283,7 +283,7 @@ func (s *store) revive(err error) {
 	if !s.reviving.CompareAndSwap(false, true) {
 		return
 	}
-	s.later(func() {
+	s.runInBackground(func() {
 		defer s.reviving.Store(false)
 		for pause := s.cfg.timing.retry; ; pause = min(2*pause, maxRevivePause) {
 			select {

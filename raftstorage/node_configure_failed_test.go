@@ -18,10 +18,10 @@ func TestFailedConfigureKeepsSecret(t *testing.T) {
 	}
 
 	fresh := c.add() // with new connections
-	if _, err := n.store.membership.ask(t.Context(), c.address(fresh)); err != nil {
+	if _, err := n.store.membership.queryServer(t.Context(), c.address(fresh)); err != nil {
 		t.Errorf("it calls with another secret: %v", err)
 	}
-	if _, err := c.nodes[fresh].store.membership.ask(t.Context(), c.address(1)); err != nil {
+	if _, err := c.nodes[fresh].store.membership.queryServer(t.Context(), c.address(1)); err != nil {
 		t.Errorf("it is called with another secret: %v", err)
 	}
 

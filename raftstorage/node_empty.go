@@ -33,7 +33,7 @@ func (n *Node) Untouched(before time.Time) bool {
 func hasResources(r *state.Reader) bool {
 	for _, kind := range resource.All {
 		for rec, err := range r.List(kind.Name, "") {
-			if err != nil || !preinstalled(rec) {
+			if err != nil || !isPreinstalled(rec) {
 				return true
 			}
 		}

@@ -51,7 +51,7 @@ func (n *Node) Members(ctx context.Context) ([]Member, error) {
 			members[i].Problem = "it follows the leader " + infos[i].Leader +
 				", which this node cannot reach: fix the network, and do not recover"
 		}
-		members[i].Address = s.membership.whereIs(server)
+		members[i].Address = s.membership.addressOf(server)
 		if server.ID == s.id() {
 			members[i].Address = s.membership.advertised()
 		}

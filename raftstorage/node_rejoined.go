@@ -51,7 +51,7 @@ func (ms *membership) awaitsPromotion(ctx context.Context) error {
 	// The leader's report decides whether there are enough voters, not the local Cluster.Expect. During a scale-up, the
 	// local value can exceed the leader's, so relying on it would mean waiting for a promotion that never comes.
 	ms.mu.Lock()
-	spare := ms.told == spareProblem(len(voters))
+	spare := ms.reportedProblem == spareProblem(len(voters))
 	ms.mu.Unlock()
 	if !spare {
 		return errors.New("this node has not been promoted to voter yet")
@@ -80,11 +80,11 @@ func (ms *membership) awaitsPromotion(ctx context.Context) error {
 // checkLeaderless is called when this node has no leader or cannot write. It queries the peers, and returns an error if
 // they may have a working cluster without this node.
 func (ms *membership) checkLeaderless(ctx context.Context, join []string) error {
-	resolving, cancel := context.WithTimeout(ctx, ms.timing.ask/2)
+	resolving, cancel := context.WithTimeout(ctx, ms.timing.query/2)
 	defer cancel()
-	listed, _ := resolveJoin(resolving, ms.finder, join) // partial results are enough
-	addresses := slices.DeleteFunc(ms.places(listed), func(a string) bool { return a == ms.advertised() })
-	infos, errs := ms.askAll(ctx, addresses)
+	listed, _ := resolveJoin(resolving, ms.resolver, join) // partial results are enough
+	addresses := slices.DeleteFunc(ms.memberAddresses(listed), func(a string) bool { return a == ms.advertised() })
+	infos, errs := ms.queryAll(ctx, addresses)
 	var responded bool
 	var rejected error
 	for i, g := range infos {
@@ -101,7 +101,7 @@ func (ms *membership) checkLeaderless(ctx context.Context, join []string) error 
 	switch {
 	case responded:
 		return nil
-	case rejected == nil && time.Since(ms.started) < ms.timing.alone:
+	case rejected == nil && time.Since(ms.started) < ms.timing.peerWait:
 		return errors.New("no other node has responded yet")
 	}
 	return rejected

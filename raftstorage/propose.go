@@ -320,7 +320,7 @@ func (s *store) firstCommand(ctx context.Context) error {
 		ops = append(ops, level)
 	}
 	if _, err := s.propose(ctx, state.Command{
-		ClusterID: cmp.Or(s.membership.boundTo(), form.NewID()), Ops: ops,
+		ClusterID: cmp.Or(s.membership.boundClusterID(), form.NewID()), Ops: ops,
 	}); err != nil {
 		return fmt.Errorf("first command: %w", err)
 	}

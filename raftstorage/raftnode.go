@@ -58,7 +58,7 @@ func (s *store) startMember(c *Cluster, p place) (_ *raftNode, err error) {
 	if err == nil {
 		s.checkRecovering(conf.Servers)
 	}
-	if err == nil && len(conf.Servers) == 0 && c.bootstrapsAlone() && s.membership.boundTo() == "" {
+	if err == nil && len(conf.Servers) == 0 && c.bootstrapsAlone() && s.membership.boundClusterID() == "" {
 		conf, err = s.bootstrap(cmp.Or(p.address, string(localAddress)))
 	}
 	if err != nil {
@@ -85,7 +85,7 @@ func (s *store) startMember(c *Cluster, p place) (_ *raftNode, err error) {
 	} else {
 		m.transport = wire.New(wire.Options{
 			Port: p.port.Raft(), Advertise: m.address, Addresses: &s.addresses, Self: s.id,
-			Cluster: s.membership.boundTo, Foreign: s.refused, MayLead: m.mayLead,
+			Cluster: s.membership.boundClusterID, Foreign: s.refused, MayLead: m.mayLead,
 			Starting: m.retrying.Start, Stalled: m.retrying.Stalled, Link: s.cfg.link, Done: m.ctx.Done(),
 			Logger: newLogger(s.cfg.Logger),
 		})

@@ -21,9 +21,9 @@ func (rn *raftNode) forgetDeparted(ctx context.Context) {
 			return found
 		}
 		rn.transport.(*wire.Transport).Retain(member)
-		for id, w := range ms.contacts.whereabouts() {
+		for id, w := range ms.contacts.knownAddresses() {
 			// A server that was seen recently may be in a configuration that this node has yet to receive.
-			if !member(id) && w.Age > ms.timing.vanished.Milliseconds() {
+			if !member(id) && w.Age > ms.timing.deadEphemeral.Milliseconds() {
 				ms.contacts.forget(id)
 			}
 		}

@@ -120,7 +120,7 @@ func (rn *raftNode) successor(ctx context.Context) (next raft.Server, found bool
 			continue
 		}
 		wg.Go(func() {
-			g, err := ms.ask(ctx, ms.whereIs(voter))
+			g, err := ms.queryServer(ctx, ms.addressOf(voter))
 			followsUs := err == nil && g.ID == string(voter.ID) && g.Leader == string(rn.s.id())
 			canLead := followsUs && g.storesEntries() && !g.Edge
 			if canLead && g.Last >= committed {

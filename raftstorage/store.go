@@ -34,7 +34,7 @@ type store struct {
 	leading   leadership
 	addresses wire.Addresses
 	repairs   repairs
-	strangers silence // rate-limits logs about servers of other clusters
+	strangers logLimiter // rate-limits logs about servers of other clusters
 	stopOnce  sync.Once
 	wg        sync.WaitGroup // goroutines that exit when the stop channel is closed
 	locks     *lock.Manager  // this node's locks; on the leader, also session expiry

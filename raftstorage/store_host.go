@@ -13,9 +13,9 @@ func (s *store) clusterConfig() *Cluster { return s.cluster.Load() }
 // exiting reports whether the process has begun to shut down.
 func (s *store) exiting() bool { return s.cfg.Exiting != nil && s.cfg.Exiting() }
 
-// later runs job in a goroutine that [store.close] waits for. Use it for jobs that restart raft. They cannot run in a
-// raftNode's goroutines, because a restart waits for those to exit.
-func (s *store) later(job func()) { s.wg.Go(job) }
+// runInBackground runs job in a goroutine that [store.close] waits for. Use it for jobs that restart raft. They cannot
+// run in a raftNode's goroutines, because a restart waits for those to exit.
+func (s *store) runInBackground(job func()) { s.wg.Go(job) }
 
 // retire permanently stops raft and closes the cluster port. The node keeps serving its last state.
 func (s *store) retire() {
@@ -78,7 +78,7 @@ func (s *store) yieldLocks(ctx context.Context) { s.locks.Yield(ctx) }
 
 // refused logs that a raft connection from another cluster was rejected. The message is rate-limited.
 func (s *store) refused(err error) {
-	if _, ok := s.strangers.pass(""); !ok {
+	if _, ok := s.strangers.allow(""); !ok {
 		return
 	}
 	s.log().Warn(
