@@ -142,12 +142,14 @@ func (l *logger) Error(msg string, args ...any) { l.Log(hclog.Error, msg, args..
 
 // With implements hclog.Logger.
 func (l *logger) With(args ...any) hclog.Logger {
-	return &logger{l.Logger, l.target, l.name, append(slices.Clip(l.args), args...), l.limiter}
+	return &logger{
+		Logger: l.Logger, target: l.target, name: l.name, args: append(slices.Clip(l.args), args...), limiter: l.limiter,
+	}
 }
 
 // Named implements hclog.Logger.
 func (l *logger) Named(name string) hclog.Logger {
-	return &logger{l.Logger, l.target, l.name + "." + name, l.args, l.limiter}
+	return &logger{Logger: l.Logger, target: l.target, name: l.name + "." + name, args: l.args, limiter: l.limiter}
 }
 
 // logLimiter rate-limits log messages. Raft reports each unreachable server several times a second.
@@ -178,6 +180,7 @@ func (l *logLimiter) allow(message string) (repeated int, ok bool) {
 		l.suppressed = map[string]int{}
 	}
 	repeated = l.suppressed[message]
-	l.lastLogged[message], l.suppressed[message] = now, 0
+	l.lastLogged[message] = now
+	l.suppressed[message] = 0
 	return repeated, true
 }

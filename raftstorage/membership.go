@@ -45,11 +45,19 @@ type memberTiming struct {
 
 func defaultMemberTiming() memberTiming {
 	return memberTiming{
-		query: 2 * time.Second, minJoinBackoff: time.Second, maxJoinBackoff: 15 * time.Second,
-		pulse: 2 * time.Second, reconcile: 2 * time.Second, steady: steadyContact, logUnreachable: 5 * time.Second,
-		peerWait: 15 * time.Second,
-		change:   5 * time.Second, deadCheck: 10 * time.Second, replace: 30 * time.Second, dead: 72 * time.Hour,
-		deadEphemeral: 5 * time.Minute,
+		query:          2 * time.Second,
+		minJoinBackoff: time.Second,
+		maxJoinBackoff: 15 * time.Second,
+		pulse:          2 * time.Second,
+		reconcile:      2 * time.Second,
+		steady:         steadyContact,
+		logUnreachable: 5 * time.Second,
+		change:         5 * time.Second,
+		deadCheck:      10 * time.Second,
+		peerWait:       15 * time.Second,
+		replace:        30 * time.Second,
+		dead:           72 * time.Hour,
+		deadEphemeral:  5 * time.Minute,
 	}
 }
 
@@ -230,7 +238,8 @@ func (ms *membership) records() (map[string]memberRecord, map[string]uint64, err
 			if err := json.Unmarshal(rec.Data, &member); err != nil {
 				return fmt.Errorf("member %s: %w", rec.Key.Name, err)
 			}
-			found[rec.Key.Name], versions[rec.Key.Name] = member, rec.Version
+			found[rec.Key.Name] = member
+			versions[rec.Key.Name] = rec.Version
 		}
 		return nil
 	})

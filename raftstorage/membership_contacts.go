@@ -82,7 +82,8 @@ func (cs *contacts) of(id string) contact {
 func (cs *contacts) recordReport(info nodeInfo) {
 	self := string(cs.self())
 	cs.edit(info.ID, func(c *contact) {
-		c.report, c.applied = info, c.applied.with(info.Nonce, info.Applied)
+		c.report = info
+		c.applied = c.applied.with(info.Nonce, info.Applied)
 		followsUs := info.Leader == self && info.Contact >= 0 && info.Contact < recentContact.Milliseconds()
 		if info.ID != self && !followsUs {
 			c.followingSince = time.Time{}
@@ -103,7 +104,8 @@ func (cs *contacts) recordAddress(id, address string, at time.Time) {
 	}
 	cs.edit(id, func(c *contact) {
 		if at.After(c.addressAt) {
-			c.address, c.addressAt = address, at
+			c.address = address
+			c.addressAt = at
 			cs.addresses.Set(raft.ServerID(id), raft.ServerAddress(address))
 		}
 	})
@@ -114,7 +116,10 @@ func (cs *contacts) recordPulse(info nodeInfo) {
 	now := time.Now()
 	cs.recordReport(info)
 	cs.recordAddress(info.ID, info.Address, now)
-	cs.edit(info.ID, func(c *contact) { c.pulseAt, c.clock = now, readClock(info) })
+	cs.edit(info.ID, func(c *contact) {
+		c.pulseAt = now
+		c.clock = readClock(info)
+	})
 }
 
 // recordQuery records the result of this leader's query to a server.
@@ -181,7 +186,12 @@ func (cs *contacts) knownAddresses() map[string]whereabouts {
 	all := map[string]whereabouts{}
 	for id, c := range cs.byID {
 		if id != self && !c.addressAt.IsZero() {
-			all[id] = whereabouts{c.address, time.Since(c.addressAt).Milliseconds(), c.report.Nonce, c.report.Applied}
+			all[id] = whereabouts{
+				Address: c.address,
+				Age:     time.Since(c.addressAt).Milliseconds(),
+				Nonce:   c.report.Nonce,
+				Applied: c.report.Applied,
+			}
 		}
 	}
 	return all

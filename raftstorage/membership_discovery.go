@@ -86,17 +86,19 @@ func resolveJoin(ctx context.Context, r resolver, entries []string) (addresses [
 	var problems []error
 	for _, text := range entries {
 		entry, err := parseJoin(text)
-		if err == nil {
-			var found []string
-			if found, err = entry.resolve(ctx, r); err == nil && len(found) == 0 {
-				err = errors.New("it resolves to no address")
-			}
-			addresses = append(addresses, found...)
-			if err != nil {
-				err = fmt.Errorf("join %s: %w", text, err)
-			}
+		if err != nil {
+			problems = append(problems, err)
+			continue
 		}
-		problems = append(problems, err)
+
+		found, err := entry.resolve(ctx, r)
+		if err == nil && len(found) == 0 {
+			err = errors.New("it resolves to no address")
+		}
+		addresses = append(addresses, found...)
+		if err != nil {
+			problems = append(problems, fmt.Errorf("join %s: %w", text, err))
+		}
 	}
 	var unique []string
 	for _, a := range addresses {

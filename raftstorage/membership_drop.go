@@ -36,7 +36,10 @@ func (ms *membership) handleOtherCluster(other nodeInfo) {
 // list and is logged once. The server keeps running its own cluster.
 func (ms *membership) reportJoinError(err error) {
 	var before string
-	ms.contacts.edit(string(ms.id()), func(c *contact) { before, c.problem = c.problem, err.Error() })
+	ms.contacts.edit(string(ms.id()), func(c *contact) {
+		before = c.problem
+		c.problem = err.Error()
+	})
 	if before != err.Error() {
 		ms.log().Error("this node cannot join the cluster in its join list", zap.Error(err))
 	}

@@ -247,7 +247,8 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 		return nil, err
 	}
 	if slices.Contains(records[caller.ID].Before, caller.Nonce) {
-		res.Decided, res.ReplacedBy = true, copiedDirMessage(caller.ID)
+		res.Decided = true
+		res.ReplacedBy = copiedDirMessage(caller.ID)
 		return res, nil
 	}
 	if !ms.leads() {

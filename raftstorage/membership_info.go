@@ -96,7 +96,8 @@ func (ms *membership) nodeInfo() nodeInfo {
 		info.Last = r.LastIndex()
 		info.Leader = string(leader)
 		info.LeaderAddress = string(address)
-		info.AppliedEntry, info.LastEntry = rn.appliedEntry(), rn.entryAt(info.Last)
+		info.AppliedEntry = rn.appliedEntry()
+		info.LastEntry = rn.entryAt(info.Last)
 		info.TermStarts = rn.logView().termStarts(info.AppliedEntry)
 		if server, ok := findServer(servers, info.Leader); ok {
 			info.LeaderAddress = ms.addressOf(server)
@@ -129,7 +130,10 @@ func (ms *membership) queryServer(ctx context.Context, address string) (nodeInfo
 	err := ms.call(ctx, address, "hello", nil, &info)
 	if err == nil {
 		ms.noteReportedProblem(info)
-		ms.contacts.edit(info.ID, func(c *contact) { c.level, c.clock = info.Level, readClock(info) })
+		ms.contacts.edit(info.ID, func(c *contact) {
+			c.level = info.Level
+			c.clock = readClock(info)
+		})
 	}
 	return info, err
 }
