@@ -76,6 +76,7 @@ func (s *store) startLocking() {
 	if s.cfg.locks != nil {
 		timing = s.cfg.locks
 	}
+
 	s.locks = lock.New(storeLocks{s}, func() string { return string(s.id()) }, *timing, closedError())
 	s.locks.Reclaim()
 	s.wg.Go(func() { s.locks.Watch(s.stop) })
@@ -90,6 +91,7 @@ func (g storeLocks) Change(ctx context.Context, ops ...state.Op) (state.Outcome,
 	return g.s.propose(ctx, state.Command{Ops: ops})
 }
 
+// Current waits until this node has applied everything that is committed.
 func (g storeLocks) Current(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, g.s.cfg.timing.propose, errors.New("timed out"))
 	defer cancel()

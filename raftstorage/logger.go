@@ -65,6 +65,7 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 	if level < hclog.Warn {
 		return
 	}
+
 	zapLevel := zapcore.WarnLevel
 	switch {
 	// A missing log entry is routine too: it was compacted, and raft sends a snapshot instead.
@@ -77,6 +78,7 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 	if entry == nil {
 		return
 	}
+
 	args = append(slices.Clip(l.args), args...)
 	repeated, ok := l.limiter.allow(msg + serverIn(args))
 	if !ok {
@@ -85,6 +87,7 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 	if repeated > 0 {
 		args = append(args, "left_out", repeated)
 	}
+
 	entry.LoggerName += nameSuffix(entry.LoggerName, l.name)
 	entry.Write(zapFields(args)...)
 }
@@ -111,6 +114,7 @@ func serverIn(args []any) string {
 	return ""
 }
 
+// nameSuffix returns what to append to a logger's name to add the component add.
 func nameSuffix(name, add string) string {
 	if name == "" {
 		return add
@@ -170,15 +174,18 @@ const (
 func (l *logLimiter) allow(message string) (repeated int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	now := time.Now()
 	if last, known := l.lastLogged[message]; known && now.Sub(last) < minRepeatInterval {
 		l.suppressed[message]++
 		return 0, false
 	}
+
 	if l.lastLogged == nil || len(l.lastLogged) >= maxTrackedMessages {
 		l.lastLogged = map[string]time.Time{}
 		l.suppressed = map[string]int{}
 	}
+
 	repeated = l.suppressed[message]
 	l.lastLogged[message] = now
 	l.suppressed[message] = 0

@@ -28,9 +28,11 @@ func (rn *raftNode) logLeaderChanges(ctx context.Context) {
 			last = current
 			warned = false
 		}
+
 		select {
 		case <-changed:
 		case <-noLeaderTimeout:
+			// A node that has not joined yet, or was removed, is not expected to have a leader.
 			warned = len(rn.servers()) > 0 && !rn.s.membership.isRemoved()
 			if warned {
 				rn.s.log().Warn(
@@ -64,11 +66,13 @@ func (a *autopilot) logReachability(servers []raft.Server, errs map[string]error
 		if !wentDown && !cameBack { // the common case; avoids reading names from the store
 			continue
 		}
+
 		fields := a.serverFields(server.ID, a.addressOf(server))
-		// The task also ends when the member is removed, or when this node stops leading.
+		// The logged event's state also ends when the member is removed, or when this node stops leading.
 		fields = append(fields, event.StateWhile(event.Subject{Task: "member", Name: fields[0].String}, func() bool {
 			return a.contacts.of(string(server.ID)).loggedUnreachable
 		}))
+
 		if wentDown {
 			a.log().Warn(
 				"a node is unreachable: start it, or if it is lost, remove it with dgate-cli cluster remove",

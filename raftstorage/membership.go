@@ -31,6 +31,7 @@ type memberTiming struct {
 	logUnreachable time.Duration // delay before an unresponsive server is logged
 	change         time.Duration // timeout of a raft configuration change
 	deadCheck      time.Duration // interval between checks for dead servers
+
 	// peerWait is how long after startup [Node.Rejoined] waits for any peer to respond before it assumes that all are
 	// down. The peers' DNS names may not resolve at first.
 	peerWait time.Duration
@@ -38,8 +39,8 @@ type memberTiming struct {
 	// so that a rolling upgrade changes no roles.
 	replace time.Duration
 	dead    time.Duration // delay before an unresponsive non-voter is removed
-	// deadEphemeral replaces dead for an ephemeral edge. Until it is removed, reports wait for it and count as
-	// incomplete.
+	// deadEphemeral replaces dead for an ephemeral edge. Until that edge is removed, cluster-wide reports wait for it
+	// and count as incomplete.
 	deadEphemeral time.Duration
 }
 
@@ -83,7 +84,7 @@ type host interface {
 	dropCluster(joining string) error
 	finishRecovery(context.Context) error
 	divergence() string                    // why the state must be replaced, or ""
-	startRepair(why string, from nodeInfo) // replaces the state with that of the leader that from names
+	startRepair(why string, from nodeInfo) // replaces the state with that of from's leader
 	checkNoLeader(context.Context, []raft.Server) error
 	retire() // stops raft permanently; the last state is still served
 }
@@ -105,17 +106,18 @@ type membership struct {
 	timing       memberTiming
 	resolver     resolver
 
-	copyCheck       sync.Once              // see ownsID
-	forming         atomic.Bool            // a bootstrap is in progress
-	joining         atomic.Pointer[string] // why this node has not been admitted yet; "" once it has
-	joinNow         chan struct{}          // wakes maintainMembership, to join or report status now
+	copyCheck sync.Once              // see ownsID
+	forming   atomic.Bool            // a bootstrap is in progress
+	joining   atomic.Pointer[string] // why this node has not been admitted yet; "" once it has
+	joinNow   chan struct{}          // wakes maintainMembership, to join or report status now
+
 	mu              sync.Mutex
 	joinAddresses   []string // addresses to join through, from Node.Join or a repair
 	joinTarget      string   // the cluster that this node asked to join; not persisted
 	removed         bool
 	confirmed       bool   // a leader has confirmed membership since this process started
 	replacedReason  string // why this process must stop using its server ID, or ""
-	sawReplacedBy   bool   // a peer has sent echo.ReplacedBy once; a second such response sets replaced
+	sawReplacedBy   bool   // a peer has sent echo.ReplacedBy; a second one sets replacedReason
 	reportedProblem string // why the leader cannot reach or does not promote this server, or ""
 
 	// decidedAt is when a leader last said whether this server is a member.
@@ -134,6 +136,7 @@ func (s *store) newMembership() *membership {
 		joinNow:  make(chan struct{}, 1),
 		contacts: &contacts{self: s.id, addresses: &s.addresses, byID: map[string]*contact{}},
 	}
+
 	ms.autopilot = &autopilot{membership: ms, wake: make(chan struct{}, 1)}
 	ms.bootstrapper = form.New(formHost{ms}, ms.pledge)
 	return ms
@@ -197,6 +200,7 @@ func (ms *membership) leads() bool {
 	return l.self && rn.settled.Load() == l.term
 }
 
+// wake signals c without blocking.
 func wake(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -216,7 +220,7 @@ type memberRecord struct {
 	// earlier process that is still running reveals that the data directory was copied.
 	Nonce  string   `json:"nonce"`
 	Before []string `json:"before,omitempty"`
-	// Ephemeral is that of [nodeInfo].
+	// Ephemeral is a copy of [nodeInfo.Ephemeral].
 	Ephemeral bool `json:"ephemeral,omitempty"`
 }
 
@@ -234,6 +238,7 @@ func (ms *membership) records() (map[string]memberRecord, map[string]uint64, err
 			if err != nil {
 				return err
 			}
+
 			var member memberRecord
 			if err := json.Unmarshal(rec.Data, &member); err != nil {
 				return fmt.Errorf("member %s: %w", rec.Key.Name, err)

@@ -41,7 +41,7 @@ func (c contact) downtime() time.Duration {
 	if c.silentSince.IsZero() {
 		return 0
 	}
-	return max(time.Since(c.silentSince), 1)
+	return max(time.Since(c.silentSince), 1) // never 0, which means "responding"
 }
 
 // contacts tracks every server that this node has heard of, including itself.
@@ -56,10 +56,11 @@ type contacts struct {
 // recentContact is the longest that a healthy follower goes without hearing from its leader.
 const recentContact = 1500 * time.Millisecond
 
-// edit calls change on the contact of server id while holding t.mu. It creates the contact if needed.
+// edit calls change on the contact of server id while holding cs.mu. It creates the contact if needed.
 func (cs *contacts) edit(id string, change func(*contact)) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
+
 	c := cs.byID[id]
 	if c == nil {
 		c = &contact{}
@@ -78,17 +79,19 @@ func (cs *contacts) of(id string) contact {
 	return contact{}
 }
 
-// recordReport records the status g that a server has reported about itself, and whether that server follows this node.
+// recordReport records the status that a server has reported about itself, and whether that server follows this node.
 func (cs *contacts) recordReport(info nodeInfo) {
 	self := string(cs.self())
 	cs.edit(info.ID, func(c *contact) {
 		c.report = info
 		c.applied = c.applied.with(info.Nonce, info.Applied)
+
 		followsUs := info.Leader == self && info.Contact >= 0 && info.Contact < recentContact.Milliseconds()
 		if info.ID != self && !followsUs {
 			c.followingSince = time.Time{}
 			return
 		}
+
 		c.silentSince = time.Time{}
 		if c.followingSince.IsZero() {
 			c.followingSince = time.Now()
@@ -129,6 +132,7 @@ func (cs *contacts) recordQuery(id string, info nodeInfo, err error) {
 		cs.edit(id, func(c *contact) { c.silentSince = time.Time{} })
 		return
 	}
+
 	cs.edit(id, func(c *contact) {
 		c.followingSince = time.Time{}
 		if c.silentSince.IsZero() {

@@ -8,30 +8,35 @@ import (
 // A running server keeps its ID. A second process, which was started from a copy of its data directory, is refused
 // until it is restarted. If it kept asking, it would take the original's place during the original's next restart.
 
-// checkDuplicate says why the process g must not use the server ID that record belongs to, or returns "".
+// checkDuplicate says why the process that reported info must not use its server ID, or returns "". It looks for
+// another process with that ID at the address in the server's member record.
 func (ms *membership) checkDuplicate(ctx context.Context, info nodeInfo, record memberRecord) string {
 	if record.Nonce == info.Nonce {
 		return ""
 	}
-	ctx, cancel := context.WithTimeout(ctx, ms.timing.query/2) // g is waiting for a response
+
+	ctx, cancel := context.WithTimeout(ctx, ms.timing.query/2) // the process is waiting for a response
 	defer cancel()
 	other, err := ms.queryServer(ctx, record.Address)
 	if err != nil || other.ID != info.ID || other.Nonce == info.Nonce {
 		return ""
 	}
+
 	return fmt.Sprintf(
 		"server %s is running at %s, and this data directory is a copy of its own: "+
 			"delete the copy, or stop that process and restart this one", info.ID, record.Address,
 	)
 }
 
-// ownsID reports whether this process may act as its server. The first call looks for the original at the address in
-// this node's own data. The leader's check is not enough, because copies of a quorum can elect a leader of their own.
+// ownsID reports whether this process may use its server ID. In case the data directory is a copy, the first call looks
+// for the original process at the address in this node's own member record. The leader's check is not enough, because
+// copies of a quorum can elect a leader of their own.
 func (ms *membership) ownsID(ctx context.Context) bool {
 	ms.copyCheck.Do(func() {
 		if len(ms.servers()) < 2 {
 			return // a copy of a sole member has no peers to disturb
 		}
+
 		me := ms.nodeInfo()
 		records, _, _ := ms.records() // on error, the leader still checks
 		if why := ms.checkDuplicate(ctx, me, records[me.ID]); why != "" {

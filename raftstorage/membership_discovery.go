@@ -38,11 +38,13 @@ func parseJoin(entry string) (joinEntry, error) {
 		scheme = ""
 		rest = entry
 	}
+
 	invalid := func(problem string) (joinEntry, error) {
 		return joinEntry{}, fmt.Errorf(
 			"join %s %s: expected host:port, dns://name:port or srv://_dgate._tcp.name", entry, problem,
 		)
 	}
+
 	switch scheme {
 	case "", "dns":
 	case "srv":
@@ -53,6 +55,7 @@ func parseJoin(entry string) (joinEntry, error) {
 	default:
 		return invalid("has an unknown scheme")
 	}
+
 	host, port, err := splitAddress(rest)
 	if err != nil {
 		return invalid("is not an address (" + err.Error() + ")")
@@ -68,6 +71,7 @@ func splitAddress(address string) (host, port string, err error) {
 		port = DefaultPort
 		err = nil
 	}
+
 	if err != nil {
 		return "", "", err
 	}
@@ -100,6 +104,7 @@ func resolveJoin(ctx context.Context, r resolver, entries []string) (addresses [
 			problems = append(problems, fmt.Errorf("join %s: %w", text, err))
 		}
 	}
+
 	var unique []string
 	for _, a := range addresses {
 		if !slices.Contains(unique, a) {

@@ -6,9 +6,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// handleOtherCluster is called when server g, from the join list, turns out to be in another cluster. If this server
-// has no peers and no user data, it discards its own cluster and joins g's. If g has no peers or user data either, only
-// the server with the higher cluster ID does so.
+// handleOtherCluster is called when a server from the join list turns out to be in another cluster. If this server has
+// no peers and no user data, it discards its own cluster and joins the other. If the other server has no peers or user
+// data either, only the one with the higher cluster ID does so.
 func (ms *membership) handleOtherCluster(other nodeInfo) {
 	c := ms.clusterConfig()
 	servers := ms.servers()
@@ -17,14 +17,17 @@ func (ms *membership) handleOtherCluster(other nodeInfo) {
 	if !seeksPeers || !bothHaveClusters {
 		return
 	}
+
 	eitherCouldYield := other.Untouched && ms.isUntouched() && other.Servers == 1
 	if eitherCouldYield && ms.db.ClusterID() < other.Cluster {
 		return // the other server will join our cluster
 	}
+
 	if err := ms.checkDroppable(other); err != nil {
 		ms.reportJoinError(err)
 		return
 	}
+
 	ms.runInBackground(func() {
 		if err := ms.dropOwnCluster(other); err != nil {
 			ms.log().Error("failed to discard this server's own cluster to join another one", zap.Error(err))
@@ -45,8 +48,8 @@ func (ms *membership) reportJoinError(err error) {
 	}
 }
 
-// checkDroppable checks whether this server may discard its own cluster to join that of server g. It returns an error
-// if its own cluster has other members or user data.
+// checkDroppable returns an error if this server may not discard its own cluster to join that of the other server,
+// because its own has other members or user data.
 func (ms *membership) checkDroppable(other nodeInfo) error {
 	own := ms.db.ClusterID()
 	switch {
@@ -70,8 +73,8 @@ func (ms *membership) checkDroppable(other nodeInfo) error {
 	return nil
 }
 
-// dropOwnCluster discards this server's unused one-node cluster so that it can join g's. If it is interrupted, the next
-// start resumes it; see [data.resumeDrop].
+// dropOwnCluster discards this server's unused one-node cluster so that it can join the other server's. If it is
+// interrupted, the next start resumes it; see [data.resumeDrop].
 func (ms *membership) dropOwnCluster(other nodeInfo) error {
 	if len(ms.servers()) == 0 {
 		return nil // already dropped
@@ -79,11 +82,13 @@ func (ms *membership) dropOwnCluster(other nodeInfo) error {
 	if err := ms.checkDroppable(other); err != nil {
 		return err
 	}
+
 	ms.log().Info(
 		"this server has no data; joining another cluster",
 		zap.String("before", ms.db.ClusterID()),
 		zap.String("cluster", other.Cluster),
 	)
+
 	return ms.restart(func() error {
 		if err := ms.checkDroppable(other); err != nil { // a write may have arrived before raft stopped
 			return err

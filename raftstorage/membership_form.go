@@ -49,9 +49,11 @@ func (h formHost) Begin(p form.Proposal) error {
 			ms.contacts.recordAddress(server.ID, server.Address, time.Now())
 		}
 	}
+
 	if !ms.forming.CompareAndSwap(false, true) {
 		return nil
 	}
+
 	ms.log().Info("bootstrapping a new cluster", zap.String("cluster", p.Cluster), zap.Int("servers", len(servers)))
 	ms.runInBackground(func() {
 		defer ms.forming.Store(false)

@@ -59,11 +59,14 @@ func (ms *membership) sendPulses(ctx context.Context) {
 		ms.sendPulseTo(ctx, []string{string(ms.addresses.Of(l.id, raft.ServerAddress(l.address)))})
 		return
 	}
+
 	skip := []string{"", ms.advertised(), string(localAddress)}
 	var listed []string
 	if c := ms.clusterConfig(); c != nil {
 		listed, _ = resolveJoin(ctx, ms.resolver, c.Join) // partial results are enough
 	}
+
+	// Each round's responses may reveal more addresses.
 	for range 3 {
 		addresses := slices.DeleteFunc(ms.memberAddresses(listed), func(a string) bool { return slices.Contains(skip, a) })
 		if len(addresses) == 0 {
@@ -83,12 +86,14 @@ func (ms *membership) memberAddresses(listed []string) []string {
 			addresses = append(addresses, ms.addressOf(server), string(server.Address))
 		}
 	}
+
 	records, _, _ := ms.records() // on error there are just fewer addresses
 	for id, r := range records {
 		if id != string(ms.id()) {
 			addresses = append(addresses, r.Address)
 		}
 	}
+
 	slices.Sort(addresses)
 	return slices.Compact(addresses)
 }
@@ -96,10 +101,12 @@ func (ms *membership) memberAddresses(listed []string) []string {
 // sendPulseTo sends this server's status to the addresses concurrently, and processes the responses.
 func (ms *membership) sendPulseTo(ctx context.Context, addresses []string) {
 	me := ms.nodeInfo()
+	// The term stays 0 unless the pulse goes to a leader; see [contact.failedTerm].
 	var term uint64
 	if me.Leader != "" {
 		term = ms.currentRaft().CurrentTerm()
 	}
+
 	responses := make(chan echo, len(addresses))
 	for _, address := range addresses {
 		go func() {
@@ -115,6 +122,7 @@ func (ms *membership) sendPulseTo(ctx context.Context, addresses []string) {
 			responses <- res
 		}()
 	}
+
 	for range addresses {
 		ms.handlePulseResponse(ctx, <-responses)
 	}
@@ -127,6 +135,7 @@ func (ms *membership) handlePulseResponse(ctx context.Context, res echo) {
 	if res.ID == "" {
 		return
 	}
+
 	ms.noteCluster(res.nodeInfo)
 	if res.Cluster != ms.db.ClusterID() {
 		ms.notifyStray(ctx, res.nodeInfo)
@@ -136,8 +145,11 @@ func (ms *membership) handlePulseResponse(ctx context.Context, res echo) {
 		}
 		return
 	}
+
 	ms.noteReportedProblem(res.nodeInfo)
 	ms.leading.noteApplied(res.nodeInfo)
+
+	// Record what the peer knows about itself and the other servers.
 	now := time.Now()
 	for id, known := range res.Known {
 		ms.contacts.recordAddress(id, known.Address, now.Add(-time.Duration(known.Age)*time.Millisecond))
@@ -145,11 +157,14 @@ func (ms *membership) handlePulseResponse(ctx context.Context, res echo) {
 		// restarts on a stale data directory; see [confirmed].
 		ms.contacts.edit(id, func(c *contact) { c.applied = c.applied.with(known.Nonce, known.Applied) })
 	}
+
 	if !res.JobTime.IsZero() {
 		ms.contacts.edit(res.ID, func(c *contact) { c.jobTime = clockReading{res.JobTime, now} })
 	}
 	ms.contacts.recordReport(res.nodeInfo)
 	ms.contacts.recordAddress(res.ID, res.Address, now)
+
+	// The rest applies only if the peer could decide on this server's membership. A repair takes precedence.
 	switch {
 	case !res.Decided:
 		return
@@ -160,13 +175,15 @@ func (ms *membership) handlePulseResponse(ctx context.Context, res echo) {
 		ms.startRepair(ms.divergence(), res.nodeInfo)
 		return
 	}
+
 	c := ms.clusterConfig()
 	ms.mu.Lock()
-	// An edge that was cut off may have been taken for dead, and then rejoins as after a restart. Round selects the
+	// An edge that was cut off may have been removed as dead, and then rejoins as after a restart. Round(0) selects the
 	// wall clock, which also counts the time that a machine was suspended.
 	if c != nil && c.Edge && !ms.removed && now.Round(0).Sub(ms.decidedAt) > ms.timing.deadEphemeral/2 {
 		ms.confirmed = false
 	}
+
 	ms.decidedAt = now
 	wasRemoved := ms.removed
 	wasMember := ms.confirmed
@@ -175,6 +192,7 @@ func (ms *membership) handlePulseResponse(ctx context.Context, res echo) {
 	firstReplacedBy := res.ReplacedBy != "" && !ms.sawReplacedBy
 	ms.sawReplacedBy = res.ReplacedBy != ""
 	ms.mu.Unlock()
+
 	switch {
 	case res.Gone && !wasMember && c != nil && c.LeaveOnExit:
 		ms.rejoinAfterLeave(res.nodeInfo)
@@ -191,7 +209,7 @@ func (ms *membership) handlePulseResponse(ctx context.Context, res echo) {
 	}
 }
 
-// rejoinAfterLeave rejoins the cluster that this server left at its last shutdown, or that took it for dead.
+// rejoinAfterLeave rejoins the cluster that this server left at its last shutdown, or that removed it as dead.
 func (ms *membership) rejoinAfterLeave(leader nodeInfo) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*ms.timing.change)
 	defer cancel()
@@ -209,6 +227,7 @@ func (ms *membership) giveUpServerID(why string) {
 	first := ms.replacedReason == ""
 	ms.replacedReason = why
 	ms.mu.Unlock()
+
 	if first {
 		ms.log().Error(
 			"this node is no longer a member and is read-only; serving its last known state", zap.String("reason", why),
@@ -227,6 +246,7 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 	if from.ServerID != caller.ID {
 		return nil, resource.Errorf(resource.Unauthorized, "server %s claims to be server %s", from.ServerID, caller.ID)
 	}
+
 	res := echo{nodeInfo: ms.nodeInfo()}
 	if callerCluster := r.Header.Get(headerCluster); callerCluster == "" || callerCluster != ms.db.ClusterID() {
 		_, res.Recovered, _ = ms.db.Get(recoveredKey(callerCluster)) // on error, the next pulse tries again
@@ -235,50 +255,62 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 		// The sender detects the mismatch from the cluster ID in the response.
 		return res, nil
 	}
+
 	res.Known = ms.contacts.knownAddresses()
-	// Otherwise, each leader would pass on to the next all the servers that an autoscaler has ever started.
+	// Leave out former members that have long been silent. Otherwise, each leader would pass on to the next all the
+	// servers that an autoscaler has ever started.
 	servers := ms.servers()
 	maps.DeleteFunc(res.Known, func(id string, w whereabouts) bool {
 		_, member := findServer(servers, id)
 		return !member && w.Age > ms.timing.deadEphemeral.Milliseconds()
 	})
+
 	records, _, err := ms.records()
 	if err != nil {
 		return nil, err
 	}
+
+	// An earlier process of this server is still running, so its data directory was copied.
 	if slices.Contains(records[caller.ID].Before, caller.Nonce) {
 		res.Decided = true
 		res.ReplacedBy = copiedDirMessage(caller.ID)
 		return res, nil
 	}
+
+	// Only the leader can decide anything else.
 	if !ms.leads() {
 		if !ms.ignoresReport(records[caller.ID], caller) {
 			ms.contacts.recordPulse(caller)
 		}
 		return res, nil
 	}
+
 	res.JobTime = ms.jobTime()
 	if _, member := findServer(ms.servers(), caller.ID); !member {
 		res.Decided = true
 		res.Gone = true
 		return res, nil
 	}
+
 	// This comes before the checks that order a repair, because the repair of a copy would remove the original.
 	if why := ms.checkDuplicate(ctx, caller, records[caller.ID]); why != "" {
 		res.Decided = true
 		res.ReplacedBy = why
 		return res, nil
 	}
+
 	if why := ms.running().confirmConflict(ctx, caller); why != "" {
 		res.Decided = true
 		res.Diverged = why
 		return res, nil
 	}
+
 	stopReason, err := ms.autopilot.upsertMember(ctx, caller)
 	if err != nil {
 		ms.log().Warn("failed to record a member", zap.String("member", caller.ID), zap.Error(err))
 		return res, nil
 	}
+
 	res.Decided = true
 	res.ReplacedBy = stopReason
 	switch {

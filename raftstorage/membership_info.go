@@ -67,6 +67,7 @@ func (ms *membership) serveHello(_ context.Context, _ peer.Identity, _ *http.Req
 	return ms.nodeInfo(), nil
 }
 
+// nodeInfo returns this server's current status report.
 func (ms *membership) nodeInfo() nodeInfo {
 	c := ms.clusterConfig()
 	info := nodeInfo{
@@ -81,15 +82,18 @@ func (ms *membership) nodeInfo() nodeInfo {
 		info.Version = c.Version
 		info.Ephemeral = c.Edge && c.LeaveOnExit
 	}
+
 	if err := ms.storageFailure(); err != nil {
 		info.Storage = err.Error()
 	}
 	if err := ms.db.Halted(); err != nil {
 		info.Storage = err.Error()
 	}
+
 	servers := ms.servers()
 	info.Member = len(servers) > 0
 	info.Servers = len(servers)
+
 	if rn := ms.running(); rn != nil && rn.raft != nil {
 		r := rn.raft
 		address, leader := rn.following()
@@ -99,6 +103,7 @@ func (ms *membership) nodeInfo() nodeInfo {
 		info.AppliedEntry = rn.appliedEntry()
 		info.LastEntry = rn.entryAt(info.Last)
 		info.TermStarts = rn.logView().termStarts(info.AppliedEntry)
+
 		if server, ok := findServer(servers, info.Leader); ok {
 			info.LeaderAddress = ms.addressOf(server)
 		}
@@ -109,9 +114,11 @@ func (ms *membership) nodeInfo() nodeInfo {
 			info.Contact = time.Since(at).Milliseconds()
 		}
 	}
+
 	if info.Leader == info.ID {
 		info.Problems = ms.contacts.problems()
 	}
+
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
 	info.Replaced = ms.replacedReason
@@ -123,10 +130,12 @@ func (ms *membership) nodeInfo() nodeInfo {
 func (ms *membership) queryServer(ctx context.Context, address string) (nodeInfo, error) {
 	ctx, cancel := context.WithTimeout(ctx, ms.timing.query)
 	defer cancel()
+
 	var info nodeInfo
 	if address == "" || address == string(localAddress) {
 		return info, fmt.Errorf("its address is not known")
 	}
+
 	err := ms.call(ctx, address, "hello", nil, &info)
 	if err == nil {
 		ms.noteReportedProblem(info)
@@ -138,7 +147,7 @@ func (ms *membership) queryServer(ctx context.Context, address string) (nodeInfo
 	return info, err
 }
 
-// queryAll calls ask for all addresses concurrently.
+// queryAll calls queryServer for all addresses concurrently.
 func (ms *membership) queryAll(ctx context.Context, addresses []string) ([]nodeInfo, []error) {
 	infos := make([]nodeInfo, len(addresses))
 	errs := make([]error, len(addresses))
@@ -150,7 +159,7 @@ func (ms *membership) queryAll(ctx context.Context, addresses []string) ([]nodeI
 	return infos, errs
 }
 
-// boundClusterID is the id of the cluster that this server is in, or has promised to be in; "" if none.
+// boundClusterID returns the ID of the cluster that this server is in or has promised to join, or "".
 func (ms *membership) boundClusterID() string {
 	if id := ms.pledge.Bound(ms.db.ClusterID()); id != "" {
 		return id
@@ -166,6 +175,7 @@ func (ms *membership) isUntouched() bool {
 	if len(servers) > 1 || (len(servers) == 1 && servers[0].ID != ms.id()) {
 		return false
 	}
+
 	clean := true
 	err := ms.db.View(func(r *state.Reader) error {
 		clean = !hasResources(r)
@@ -177,8 +187,8 @@ func (ms *membership) isUntouched() bool {
 	return err == nil && clean
 }
 
-// isPreinstalled reports whether a resource is the namespace default as a new store has it, or with only the safe
-// defaults. A Linux package starts a node with those before its user can tell it which cluster to join.
+// isPreinstalled reports whether rec is the default namespace, either unchanged or with only the safe defaults added. A
+// Linux package starts a node with those before its user can tell it which cluster to join.
 func isPreinstalled(rec state.Record) bool {
 	if rec.Key != (resource.Key{Kind: "namespace", Name: resource.DefaultNamespace}) {
 		return false
