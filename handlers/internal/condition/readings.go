@@ -25,38 +25,38 @@ type Reading struct {
 }
 
 // MatchAs evaluates the condition for a reading of r. The request is not changed.
-func (c *Condition) MatchAs(r *http.Request, as Reading) (bool, error) {
+func (c *Condition) MatchAs(r *http.Request, reading Reading) (bool, error) {
 	actual := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
 	overlay := caddy.NewEmptyReplacer() // also takes the captures of regular expressions
 	changed := r.WithContext(context.WithValue(r.Context(), caddy.ReplacerCtxKey, overlay))
-	changed.URL, changed.Method = as.URL, cmp.Or(as.Method, r.Method)
+	changed.URL, changed.Method = reading.URL, cmp.Or(reading.Method, r.Method)
 	var picks map[field]int
-	if as.Nth > 0 {
-		picks = c.reads.combination(r, as.Nth)
-		changed.URL, changed.Header = c.reads.selectValues(as.URL, r.Header, picks, as.Nth)
+	if reading.Nth > 0 {
+		picks = c.reads.combination(r, reading.Nth)
+		changed.URL, changed.Header = c.reads.selectValues(reading.URL, r.Header, picks, reading.Nth)
 	}
 	if len(c.reads.Placeholders) > 0 {
-		other := actual
-		original := ""
+		forReading := actual
+		originalPath := ""
 		if changed.URL != r.URL {
-			other = caddy.NewEmptyReplacer()
+			forReading = caddy.NewEmptyReplacer()
 			caddyhttp.PrepareRequest(
-				&http.Request{URL: changed.URL, Host: r.Host, Header: changed.Header}, other, nil, nil,
+				&http.Request{URL: changed.URL, Host: r.Host, Header: changed.Header}, forReading, nil, nil,
 			)
-			original, _ = actual.GetString("http.request.orig_uri.path")
+			originalPath, _ = actual.GetString("http.request.orig_uri.path")
 		}
 		overlay.Map(func(key string) (any, bool) {
 			if name, ok := policyinfo.ParamName(key); ok {
-				return request.ParamValue(as.Param(name)), true
+				return request.ParamValue(reading.Param(name)), true
 			}
 			if name, ok := strings.CutPrefix(key, policyinfo.CookiePrefix); ok &&
 				picks[field{policyinfo.CookiePrefix, name}] > 0 {
 				return cookieReadings(r, name)[picks[field{policyinfo.CookiePrefix, name}]-1], true
 			}
 			readsURL := strings.HasPrefix(key, uriKey) ||
-				(strings.HasPrefix(key, "http.request.orig_uri") && original == r.URL.Path) // the path was not rewritten
+				(strings.HasPrefix(key, "http.request.orig_uri") && originalPath == r.URL.Path) // the path was not rewritten
 			if readsURL || strings.HasPrefix(key, policyinfo.HeaderPrefix) {
-				return other.Get(key)
+				return forReading.Get(key)
 			}
 			return actual.Get(key)
 		})

@@ -29,8 +29,8 @@ func (f *fields) readsEncodedURI() bool {
 // field is a query parameter, header or cookie, by the parts of its placeholder, or the whole URI.
 type field struct{ prefix, name string }
 
-// count reports the number of readings of each field.
-func (f *fields) count(r *http.Request, report func(field, int)) {
+// countReadings reports the number of readings of each field.
+func (f *fields) countReadings(r *http.Request, report func(field, int)) {
 	for _, name := range f.QueryParams {
 		count, respelled := countParam(r.URL.RawQuery, name)
 		if respelled {
@@ -54,7 +54,7 @@ func (f *fields) count(r *http.Request, report func(field, int)) {
 // only one. An upstream may take the last value of one field and the first of another.
 func (c *Condition) Repeats(r *http.Request) int {
 	ways := 1
-	c.reads.count(r, func(_ field, count int) { ways = min(ways*count, router.MaxRepeats+1) })
+	c.reads.countReadings(r, func(_ field, count int) { ways = min(ways*count, router.MaxRepeats+1) })
 	if c.reads.ComputedNames { // no field has more values than there are
 		ways = max(ways, strings.Count(r.URL.RawQuery, "&")+1)
 		for _, values := range r.Header {
@@ -71,9 +71,9 @@ func (c *Condition) Repeats(r *http.Request) int {
 func (f *fields) combination(r *http.Request, nth int) map[field]int {
 	picks := map[field]int{}
 	rest := nth - 1
-	f.count(r, func(of field, count int) { picks[of], rest = rest%count+1, rest/count })
+	f.countReadings(r, func(of field, count int) { picks[of], rest = rest%count+1, rest/count })
 	if rest > 0 {
-		f.count(r, func(of field, count int) { picks[of] = count })
+		f.countReadings(r, func(of field, count int) { picks[of] = count })
 	}
 	return picks
 }
@@ -100,12 +100,12 @@ func cookieReadings(r *http.Request, name string) (values []string) {
 			}
 		}
 	}
-	strict := ""
+	goValue := ""
 	if cookie, err := r.Cookie(name); err == nil {
-		strict = cookie.Value
+		goValue = cookie.Value
 	}
-	if !slices.Contains(values, strict) {
-		values = slices.Insert(values, 0, strict)
+	if !slices.Contains(values, goValue) {
+		values = slices.Insert(values, 0, goValue)
 	}
 	return values
 }
@@ -126,12 +126,12 @@ func countParam(query, name string) (count int, respelled bool) {
 // selectParam returns a query in which a parameter has only its nth value, or its last, under exactly that name. If the
 // name is respelled, it has no value beyond the last.
 func selectParam(query, name string, nth int) string {
-	var kept []string
+	var pairs []string
 	selected := ""
 	count, respelled := countParam(query, name)
 	for pair := range strings.SplitSeq(query, "&") {
 		if !strings.EqualFold(queryName(pair), name) {
-			kept = append(kept, pair)
+			pairs = append(pairs, pair)
 		}
 		if _, value, _ := strings.Cut(pair, "="); nth > 0 && setsParam(pair, name) {
 			selected = url.QueryEscape(name) + "=" + value
@@ -139,9 +139,9 @@ func selectParam(query, name string, nth int) string {
 		}
 	}
 	if count > 0 && (nth == 0 || !respelled) {
-		kept = append(kept, selected)
+		pairs = append(pairs, selected)
 	}
-	return strings.Join(kept, "&")
+	return strings.Join(pairs, "&")
 }
 
 // setsParam reports whether an upstream may take a pair for a value of a parameter. nginx and ASP.NET ignore the case
@@ -180,8 +180,8 @@ func (f *fields) selectValues(u *url.URL, h http.Header, picks map[field]int, nt
 		selected.RawPath, selected.RawQuery = decodeUnreserved(selected.RawPath), decodeUnreserved(selected.RawQuery)
 	}
 	for name, values := range h {
-		if last := min(cmp.Or(picks[field{policyinfo.HeaderPrefix, name}], nth), len(values)); last > 0 {
-			header[name] = values[last-1 : last]
+		if position := min(cmp.Or(picks[field{policyinfo.HeaderPrefix, name}], nth), len(values)); position > 0 {
+			header[name] = values[position-1 : position]
 		}
 	}
 	if cookies := h["Cookie"]; cookies != nil { // Caddy compares their names without regard to case
@@ -196,19 +196,19 @@ func (f *fields) selectValues(u *url.URL, h http.Header, picks map[field]int, nt
 }
 
 func selectPairs(list, separator string, nameOf func(pair string) string, nth int) string {
-	var kept []string
+	var pairs []string
 	seen := map[string]struct{ index, count int }{}
 	for pair := range strings.SplitSeq(list, separator) {
 		name := nameOf(pair)
-		at, ok := seen[name]
+		slot, ok := seen[name]
 		if !ok {
-			at.index, kept = len(kept), append(kept, "")
+			slot.index, pairs = len(pairs), append(pairs, "")
 		}
-		at.count++
-		if at.count <= nth {
-			kept[at.index] = pair
+		slot.count++
+		if slot.count <= nth {
+			pairs[slot.index] = pair
 		}
-		seen[name] = at
+		seen[name] = slot
 	}
-	return strings.Join(kept, separator)
+	return strings.Join(pairs, separator)
 }

@@ -28,14 +28,14 @@ type portFilter interface {
 	Minds(port uint16, scripted bool) bool
 }
 
-// offline is a [Guard] that can replace the network with one in memory.
-type offline interface {
+// offlineGuard is a [Guard] that can replace the network with one in memory.
+type offlineGuard interface {
 	Network() fetch.Network
 }
 
 // Protect makes a transport check every connection with the guard before it sends a request.
 func Protect(t *http.Transport, guard Guard, scripted bool) {
-	if o, ok := guard.(offline); ok && o.Network() != nil {
+	if o, ok := guard.(offlineGuard); ok && o.Network() != nil {
 		fetch.Connect(t, o.Network())
 		return
 	}
@@ -74,13 +74,13 @@ type proxyFunc = func(*http.Request) (*url.URL, error)
 // guardProxy uses a forward proxy, such as HTTP_PROXY, only if the guard does not need the target's IP address. Other
 // requests are dialled directly.
 func guardProxy(proxy proxyFunc, guard Guard, scripted bool) proxyFunc {
-	filter, ok := guard.(portFilter)
+	filter, hasFilter := guard.(portFilter)
 	return func(r *http.Request) (*url.URL, error) {
 		proxyURL, err := proxy(r)
 		if proxyURL == nil || err != nil {
 			return nil, err
 		}
-		if needsAddress := !ok || filter.Minds(portOf(r.URL), scripted); needsAddress {
+		if needsAddress := !hasFilter || filter.Minds(portOf(r.URL), scripted); needsAddress {
 			return nil, err
 		}
 		if r.URL.Scheme == "http" && (proxyURL.Scheme == "http" || proxyURL.Scheme == "https") {
@@ -107,6 +107,6 @@ func portOf(u *url.URL) uint16 {
 
 // Offline reports whether the guard belongs to an in-memory gateway.
 func Offline(guard Guard) bool {
-	o, ok := guard.(offline)
+	o, ok := guard.(offlineGuard)
 	return ok && o.Network() != nil
 }

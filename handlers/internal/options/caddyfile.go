@@ -18,7 +18,7 @@ import (
 
 // Block reads a directive whose block has one option a line. read has a function for each, which finds
 // d at the name. Those in several can be there more than once.
-func Block(d *caddyfile.Dispenser, read map[string]func() error, several ...string) error {
+func Block(d *caddyfile.Dispenser, readers map[string]func() error, repeatable ...string) error {
 	d.Next()
 	directive := d.Val()
 	if d.NextArg() {
@@ -26,19 +26,19 @@ func Block(d *caddyfile.Dispenser, read map[string]func() error, several ...stri
 	}
 	var once Once
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
-		if !slices.Contains(several, d.Val()) {
+		if !slices.Contains(repeatable, d.Val()) {
 			if err := once.Check(d); err != nil {
 				return err
 			}
 		}
-		option := read[d.Val()]
-		if option == nil {
+		read := readers[d.Val()]
+		if read == nil {
 			return d.Errf(
 				"unrecognized %s option %q; there are %s", directive, d.Val(),
-				strings.Join(slices.Sorted(maps.Keys(read)), ", "),
+				strings.Join(slices.Sorted(maps.Keys(readers)), ", "),
 			)
 		}
-		if err := option(); err != nil {
+		if err := read(); err != nil {
 			return err
 		}
 		if d.NextArg() {

@@ -28,9 +28,9 @@ type Notes struct {
 // Errors name the option, below field.
 func Decode(field string, data json.RawMessage, handler any) (Notes, error) {
 	d := decoder{root: field}
-	converted, err := d.object(field, data, reflect.TypeOf(handler).Elem())
+	converted, err := d.decodeObject(field, data, reflect.TypeOf(handler).Elem())
 	if err == nil {
-		err = strict(field, converted, handler)
+		err = decodeStrict(field, converted, handler)
 	}
 	if invalid, ok := errors.AsType[*resource.FieldError](err); ok && VariableHint(string(data)) != "" {
 		invalid.Problem += " (" + VariableHint(string(data)) + ")"
@@ -68,7 +68,7 @@ func checkRequired(field string, data json.RawMessage, handler any) error {
 func SiteWarnings(handler any) lint.Findings {
 	d := decoder{site: true}
 	if data, err := json.Marshal(handler); err == nil {
-		_, _ = d.object("", data, reflect.TypeOf(handler).Elem()) // Provision reports invalid options
+		_, _ = d.decodeObject("", data, reflect.TypeOf(handler).Elem()) // Provision reports invalid options
 	}
 	return d.Warnings
 }
@@ -84,22 +84,22 @@ func (d *decoder) warn(rule lint.Rule, field, format string, args ...any) {
 	d.Warnings.Add(rule, option, "reads %s as %s", option, fmt.Sprintf(format, args...))
 }
 
-// value returns data in a form that encoding/json decodes into t.
-func (d *decoder) value(field string, data json.RawMessage, t reflect.Type) (json.RawMessage, error) {
+// decodeValue returns data in a form that encoding/json decodes into t.
+func (d *decoder) decodeValue(field string, data json.RawMessage, t reflect.Type) (json.RawMessage, error) {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	custom := reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) && t.String() != stringListType
+	decodesItself := reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) && t.String() != stringListType
 	takesObject := t.Kind() == reflect.Struct || t.Kind() == reflect.Map
 	switch {
-	case !custom && data[0] == '{' && takesObject:
-		return d.object(field, data, t)
-	case !custom && data[0] == '[' && t.Kind() == reflect.Slice:
-		return d.array(field, data, t.Elem())
+	case !decodesItself && data[0] == '{' && takesObject:
+		return d.decodeObject(field, data, t)
+	case !decodesItself && data[0] == '[' && t.Kind() == reflect.Slice:
+		return d.decodeArray(field, data, t.Elem())
 	}
-	err := strict(field, data, reflect.New(t).Interface())
+	err := decodeStrict(field, data, reflect.New(t).Interface())
 	if err == nil {
-		d.lint(field, data, t)
+		d.warnIfSuspicious(field, data, t)
 		return data, nil
 	}
 	if t == durationType {
@@ -110,19 +110,19 @@ func (d *decoder) value(field string, data json.RawMessage, t reflect.Type) (jso
 		d.Converted = true
 		return json.Marshal(span.String())
 	}
-	if converted := convert(data, t); json.Unmarshal(converted, reflect.New(t).Interface()) == nil {
+	if converted := convertScalar(data, t); json.Unmarshal(converted, reflect.New(t).Interface()) == nil {
 		d.Converted = true
 		return converted, nil
 	}
 	return nil, err
 }
 
-func (d *decoder) object(field string, data json.RawMessage, t reflect.Type) (_ json.RawMessage, err error) {
+func (d *decoder) decodeObject(field string, data json.RawMessage, t reflect.Type) (_ json.RawMessage, err error) {
 	var members map[string]json.RawMessage
 	_ = json.Unmarshal(data, &members) // a handler may decode itself from a string
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		if member := memberType(t, name); member != nil {
-			if members[name], err = d.value(field+"."+name, members[name], member); err != nil {
+			if members[name], err = d.decodeValue(field+"."+name, members[name], member); err != nil {
 				return nil, err
 			}
 		}
@@ -133,13 +133,13 @@ func (d *decoder) object(field string, data json.RawMessage, t reflect.Type) (_ 
 	return json.Marshal(members)
 }
 
-func (d *decoder) array(field string, data json.RawMessage, t reflect.Type) (_ json.RawMessage, err error) {
+func (d *decoder) decodeArray(field string, data json.RawMessage, t reflect.Type) (_ json.RawMessage, err error) {
 	var items []json.RawMessage
 	if err := json.Unmarshal(data, &items); err != nil {
 		return nil, err
 	}
 	for i := range items {
-		if items[i], err = d.value(fmt.Sprintf("%s[%d]", field, i), items[i], t); err != nil {
+		if items[i], err = d.decodeValue(fmt.Sprintf("%s[%d]", field, i), items[i], t); err != nil {
 			return nil, err
 		}
 	}
@@ -160,8 +160,8 @@ func memberType(t reflect.Type, name string) reflect.Type {
 	return nil
 }
 
-// strict decodes JSON without conversions, and rewords the errors of encoding/json.
-func strict(field string, data json.RawMessage, to any) error {
+// decodeStrict decodes JSON without conversions, and rewords the errors of encoding/json.
+func decodeStrict(field string, data json.RawMessage, to any) error {
 	err := resource.StrictJSON(data, to)
 	if err == nil {
 		return nil
@@ -175,12 +175,12 @@ func strict(field string, data json.RawMessage, to any) error {
 		name = strings.Trim(name, `"`)
 		return resource.Invalid(field+"."+name, "", "is an unknown option%s", resource.Hint(name, "there are", known))
 	}
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		if t := reflect.TypeOf(to).Elem(); t.String() == sizeType {
-			wrong.Type = t
+			typeErr.Type = t
 		}
 		return resource.Invalid(
-			strings.TrimSuffix(field+"."+wrong.Field, "."), "", "must be %s, not %s", expected(wrong.Type), wrong.Value,
+			strings.TrimSuffix(field+"."+typeErr.Field, "."), "", "must be %s, not %s", describeType(typeErr.Type), typeErr.Value,
 		)
 	}
 	return resource.Invalid(field, "", "is invalid: %s", err)
@@ -201,8 +201,8 @@ func checkUnits(field string, handler any) error {
 	return nil
 }
 
-// expected describes the JSON values of a type.
-func expected(t reflect.Type) string {
+// describeType describes the JSON values of a type.
+func describeType(t reflect.Type) string {
 	switch name, kind := typeName(t), t.Kind(); {
 	case name == "size":
 		return "a size such as 64MiB"

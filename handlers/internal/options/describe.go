@@ -8,13 +8,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// fields caches [reflect.VisibleFields] by type.
-var fields sync.Map //nolint:gochecknoglobals // types do not change
+// fieldsByType caches [reflect.VisibleFields] by type.
+var fieldsByType sync.Map //nolint:gochecknoglobals // types do not change
 
 func fieldsOf(t reflect.Type) []reflect.StructField {
-	all, ok := fields.Load(t)
+	all, ok := fieldsByType.Load(t)
 	if !ok {
-		all, _ = fields.LoadOrStore(t, reflect.VisibleFields(t))
+		all, _ = fieldsByType.LoadOrStore(t, reflect.VisibleFields(t))
 	}
 	return all.([]reflect.StructField)
 }

@@ -20,8 +20,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// placeholders also works on JSON, where the brace of an object is followed by a quote.
-var placeholders = regexp.MustCompile(`\{[^{}"]+\}`)
+// placeholderPattern also works on JSON, where the brace of an object is followed by a quote.
+var placeholderPattern = regexp.MustCompile(`\{[^{}"]+\}`)
 
 var shorthands = sync.OnceValue(httpcaddyfile.NewShorthandReplacer)
 
@@ -34,7 +34,7 @@ func ExpandShorthands(text string) string {
 
 // CheckPlaceholders rejects placeholders that read anything but the request and the time.
 func CheckPlaceholders(text string) error {
-	for _, name := range placeholders.FindAllString(text, -1) {
+	for _, name := range placeholderPattern.FindAllString(text, -1) {
 		if !strings.HasPrefix(name, "{http.") && !strings.HasPrefix(name, "{time.") {
 			return fmt.Errorf("the placeholder %s cannot be used here; only request placeholders are allowed", name)
 		}
@@ -74,11 +74,11 @@ func UnsetPlaceholders(reads policyinfo.Reads) (unset []string) {
 	return unset
 }
 
-var variable = regexp.MustCompile(`\{"?env\.(\w+)(?:":null)?\}|\{\$(\w+)\}|\$\{([A-Z][A-Z\d_]+)\}`)
+var envVarPattern = regexp.MustCompile(`\{"?env\.(\w+)(?:":null)?\}|\{\$(\w+)\}|\$\{([A-Z][A-Z\d_]+)\}`)
 
 // VariableHint explains the first environment variable left in the options of a resource, or returns "".
 func VariableHint(text string) string {
-	found := variable.FindStringSubmatch(text)
+	found := envVarPattern.FindStringSubmatch(text)
 	if found == nil {
 		return ""
 	}

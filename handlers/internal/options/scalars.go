@@ -42,25 +42,25 @@ var (
 		"off":   "false",
 		"0":     "false",
 	}
-	number = regexp.MustCompile(`^-?\d+(\.\d+)?$`)
+	numberPattern = regexp.MustCompile(`^-?\d+(\.\d+)?$`)
 )
 
-// convert rewrites a scalar as the JSON type of t, or returns nothing.
-func convert(data json.RawMessage, t reflect.Type) json.RawMessage {
+// convertScalar rewrites a scalar as the JSON type of t, or returns nothing.
+func convertScalar(data json.RawMessage, t reflect.Type) json.RawMessage {
 	switch text := strings.TrimSpace(scalarText(data)); {
 	case data[0] == '{', data[0] == '[':
 	case t.Kind() == reflect.String, t.String() == stringListType:
 		return []byte(`"` + string(data) + `"`)
 	case t.Kind() == reflect.Bool:
 		return []byte(booleans[strings.ToLower(text)])
-	case number.MatchString(text) && t.String() != sizeType:
+	case numberPattern.MatchString(text) && t.String() != sizeType:
 		return []byte(strings.TrimSuffix(text, ".0")) // but not 1.000, which may mean a thousand
 	}
 	return nil
 }
 
-// lint warns about a value that decodes, but probably not as intended.
-func (d *decoder) lint(field string, data json.RawMessage, t reflect.Type) {
+// warnIfSuspicious warns about a value that decodes, but probably not as intended.
+func (d *decoder) warnIfSuspicious(field string, data json.RawMessage, t reflect.Type) {
 	text := scalarText(data)
 	n, _ := strconv.ParseInt(text, 10, 64)
 	switch duration := time.Duration(n); {

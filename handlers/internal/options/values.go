@@ -11,8 +11,8 @@ import (
 )
 
 // ParseSize parses a size such as 256MiB. A number without a unit is bytes, and is rejected below least.
-func ParseSize(text string, least uint64) (uint64, error) {
-	if n, err := strconv.ParseUint(text, 10, 64); err == nil && n > 0 && n < least {
+func ParseSize(text string, minWithoutUnit uint64) (uint64, error) {
+	if n, err := strconv.ParseUint(text, 10, 64); err == nil && n > 0 && n < minWithoutUnit {
 		return 0, fmt.Errorf("needs a unit: %d is %[1]d bytes; write %[1]dMiB, or %[1]dB if that is meant", n)
 	}
 	n, err := humanize.ParseBytes(text)
@@ -26,15 +26,15 @@ func ParseSize(text string, least uint64) (uint64, error) {
 func Prefixes(list []string) (all []netip.Prefix, err error) {
 	for _, text := range list {
 		prefix, err := netip.ParsePrefix(text)
-		if addr, alone := netip.ParseAddr(text); alone == nil && addr.Zone() == "" {
+		if addr, addrErr := netip.ParseAddr(text); addrErr == nil && addr.Zone() == "" {
 			addr = addr.Unmap()
 			prefix, err = addr.Prefix(addr.BitLen())
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%q must be an address such as 192.0.2.7 or a range such as 10.0.0.0/8", text)
 		}
-		if mapped := prefix.Bits() - 96; mapped >= 0 && prefix.Addr().Is4In6() {
-			prefix = netip.PrefixFrom(prefix.Addr().Unmap(), mapped)
+		if ipv4Bits := prefix.Bits() - 96; ipv4Bits >= 0 && prefix.Addr().Is4In6() {
+			prefix = netip.PrefixFrom(prefix.Addr().Unmap(), ipv4Bits)
 		}
 		all = append(all, prefix.Masked())
 	}

@@ -14,7 +14,7 @@ import (
 
 // call is one request on the fast path or in a reverse proxy.
 type call struct {
-	x            *upstream.Exchange
+	exchange     *upstream.Exchange
 	w            http.ResponseWriter
 	out          http.Request // with the header for the upstream, before the changes of a `proxy` object
 	via          upstream.Via
@@ -29,7 +29,7 @@ type call struct {
 func newCall(t *transports, w http.ResponseWriter, r *http.Request) *call {
 	x := upstream.ExchangeFrom(r.Context())
 	c := &call{
-		x: x, w: w, out: *r, via: upstream.Via{Transport: t}, placeholders: proxyPlaceholders{x: x, began: time.Now()},
+		exchange: x, w: w, out: *r, via: upstream.Via{Transport: t}, placeholders: proxyPlaceholders{x: x, began: time.Now()},
 	}
 	if repl, ok := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
 		repl.DeleteByPrefix(proxyPrefix) // left by an earlier reverse proxy
@@ -41,10 +41,10 @@ func newCall(t *transports, w http.ResponseWriter, r *http.Request) *call {
 // Pick implements [upstream.Picker].
 func (c *call) Pick(eligible []*upstream.Target) *upstream.Target {
 	c.dropCookie()
-	before := len(c.w.Header()["Set-Cookie"])
+	cookiesBefore := len(c.w.Header()["Set-Cookie"])
 	t := c.selector.pick(eligible, &c.out, c.w)
-	if cookies := c.w.Header()["Set-Cookie"]; len(cookies) > before {
-		c.cookie = cookies[before]
+	if cookies := c.w.Header()["Set-Cookie"]; len(cookies) > cookiesBefore {
+		c.cookie = cookies[cookiesBefore]
 	}
 	return t
 }
@@ -69,30 +69,30 @@ func (c *call) roundTrip(r *http.Request) (*http.Response, error) {
 	if !c.out.ProtoAtLeast(1, 1) { // the client would take a 1xx response for the final one
 		c.via.Interim = nil
 	}
-	res, err := c.x.RoundTrip(r, &c.via)
+	res, err := c.exchange.RoundTrip(r, &c.via)
 	c.ref.markResponded()
-	upstreamFailed := err != nil && c.x.Attempts.Outcome == tail.Upstream
-	upstreamDeclined := err == nil && slices.Contains(c.x.Service.Resource.RetryOn, res.StatusCode)
+	upstreamFailed := err != nil && c.exchange.Attempts.Outcome == tail.Upstream
+	upstreamDeclined := err == nil && slices.Contains(c.exchange.Service.Resource.RetryOn, res.StatusCode)
 	if upstreamFailed || upstreamDeclined {
 		c.dropCookie()
 	}
 	if p := &c.placeholders; err == nil {
 		p.status, p.reason, p.header, p.latency = res.StatusCode, res.Status, res.Header, time.Since(
-			c.x.Progress().Began,
+			c.exchange.Progress().Began,
 		)
 		if h := c.w.Header(); res.Header["Content-Type"] == nil && res.Header["X-Content-Type-Options"] != nil &&
 			h["Content-Type"] == nil {
 			h["Content-Type"] = nil // net/http would guess a type despite nosniff
 		}
-		if c.buffer > 0 && !openEnded(res) {
+		if c.buffer > 0 && !isOpenEnded(res) {
 			upstream.Prefetch(res, c.buffer)
 		}
 	}
 	return res, err
 }
 
-// openEnded reports whether a response is a tunnel or a stream, whose messages must not wait for a buffer to fill.
-func openEnded(res *http.Response) bool {
+// isOpenEnded reports whether a response is a tunnel or a stream, whose messages must not wait for a buffer to fill.
+func isOpenEnded(res *http.Response) bool {
 	return res.StatusCode == http.StatusSwitchingProtocols || request.IsStream(res.Header) ||
 		upstream.IsRPCStream(res.Header)
 }

@@ -80,18 +80,18 @@ func (t *transports) Send(r *http.Request, key upstream.TransportKey, a *http1.A
 // get returns the pool for key, and creates it on first use.
 func (t *transports) get(key upstream.TransportKey) (*connPool, error) {
 	t.mu.RLock()
-	rt := t.byKey[key]
+	pool := t.byKey[key]
 	t.mu.RUnlock()
-	if rt != nil {
-		return rt, nil
+	if pool != nil {
+		return pool, nil
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if rt := t.byKey[key]; rt != nil {
-		return rt, nil
+	if pool := t.byKey[key]; pool != nil {
+		return pool, nil
 	}
 	ctx, cancel := caddy.NewContext(t.ctx)
-	rt, err := newConnPool(ctx, t.base, key, t.guard)
+	pool, err := newConnPool(ctx, t.base, key, t.guard)
 	if err != nil {
 		cancel()
 		return nil, err
@@ -100,14 +100,14 @@ func (t *transports) get(key upstream.TransportKey) (*connPool, error) {
 	if key.GRPC {
 		pings.SendPingTimeout = pingGRPCAfter
 	}
-	t.byKey[key], rt.fallback.Transport.HTTP2 = rt, pings
+	t.byKey[key], pool.fallback.Transport.HTTP2 = pool, pings
 	// Without renewal, the pool of a certificate that has been replaced would stay for ever. A pool with a limit on its
 	// connections is never renewed, because the old and the new one together could exceed the limit.
 	goesStale := key.Named || key.GRPC || key.Certificate != nil
-	if goesStale && rt.fallback.MaxConnsPerHost == 0 {
-		time.AfterFunc(t.dnsRefresh, func() { t.renew(key, rt, cancel) })
+	if goesStale && pool.fallback.MaxConnsPerHost == 0 {
+		time.AfterFunc(t.dnsRefresh, func() { t.renew(key, pool, cancel) })
 	}
-	return rt, nil
+	return pool, nil
 }
 
 // renew makes later requests use a new pool. The old connections close when their requests end.
@@ -126,8 +126,8 @@ func (t *transports) renew(key upstream.TransportKey, old *connPool, cancel cont
 func (t *transports) close() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, rt := range t.byKey {
-		rt.close()
+	for _, pool := range t.byKey {
+		pool.close()
 	}
 }
 

@@ -59,9 +59,9 @@ func (f *fastPath) supports(r *http.Request) bool {
 }
 
 // fastPathSupports reports whether the fast path implements every option of a `proxy` object.
-func fastPathSupports(proxy json.RawMessage) bool {
+func fastPathSupports(proxyJSON json.RawMessage) bool {
 	var options map[string]json.RawMessage
-	if json.Unmarshal(proxy, &options) != nil {
+	if json.Unmarshal(proxyJSON, &options) != nil {
 		return false
 	}
 	for name := range options {
@@ -97,7 +97,7 @@ func (f *fastPath) forward(c *call) error {
 	if res.StatusCode == http.StatusSwitchingProtocols { // the client requested no upgrade
 		return res.Body.Close()
 	}
-	attempt := c.x.Progress()
+	attempt := c.exchange.Progress()
 	if err := WriteResponse(c.w, res); err != nil {
 		f.logger.Warn(
 			"aborting with incomplete response", zap.String("upstream", attempt.Address),
@@ -125,22 +125,22 @@ type interimResponses struct {
 	done bool
 }
 
-func (e *interimResponses) end() {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.done = true
+func (ir *interimResponses) end() {
+	ir.mu.Lock()
+	defer ir.mu.Unlock()
+	ir.done = true
 }
 
-func (e *interimResponses) forward(status int, header textproto.MIMEHeader) error {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.done {
+func (ir *interimResponses) forward(status int, header textproto.MIMEHeader) error {
+	ir.mu.Lock()
+	defer ir.mu.Unlock()
+	if ir.done {
 		return nil
 	}
-	h := e.w.Header()
+	h := ir.w.Header()
 	saved := h.Clone()
 	copyEndToEnd(h, http.Header(header))
-	e.w.WriteHeader(status)
+	ir.w.WriteHeader(status)
 	clear(h)
 	maps.Copy(h, saved)
 	return nil

@@ -86,7 +86,7 @@ func isHopByHop(name string) bool {
 
 // copyEndToEnd adds the end-to-end headers of a response to another header.
 func copyEndToEnd(to, from http.Header) {
-	all := make([]string, 0, len(from)) // a copy, so that later edits do not change the placeholders
+	copied := make([]string, 0, len(from)) // a copy, so that later edits do not change the placeholders
 	var skip []string
 	for name := range request.ConnectionFields(from) {
 		if !strings.EqualFold(name, "Keep-Alive") { // the common case, which isHopByHop covers
@@ -97,12 +97,12 @@ func copyEndToEnd(to, from http.Header) {
 		if isHopByHop(name) || slices.Contains(skip, name) {
 			continue
 		}
-		first := len(all)
-		all = append(all, values...)
+		first := len(copied)
+		copied = append(copied, values...)
 		if existing := to[name]; existing != nil {
 			to[name] = append(existing, values...)
 		} else if len(values) > 0 {
-			to[name] = all[first:len(all):len(all)]
+			to[name] = copied[first:len(copied):len(copied)]
 		}
 	}
 }

@@ -26,7 +26,7 @@ func WriteResponse(w http.ResponseWriter, res *http.Response) error {
 		}
 		h.Add("Trailer", strings.Join(names, ", "))
 	}
-	if _, typed := h["Content-Type"]; !typed && isStreamed(res) {
+	if _, hasType := h["Content-Type"]; !hasType && isStreamed(res) {
 		h["Content-Type"] = nil // prevents sniffing if the body arrives before the header is flushed
 		w.WriteHeader(res.StatusCode)
 		delete(h, "Content-Type") // logs show what was sent
@@ -60,20 +60,20 @@ var copyBuffers = sync.Pool{New: func() any { return new([32 << 10]byte) }}
 
 // copyBody copies a response body, and flushes every write of a streamed one.
 func copyBody(w http.ResponseWriter, res *http.Response) error {
-	var to io.Writer = w
+	var dst io.Writer = w
 	if isStreamed(res) {
 		f := &flushWriter{w: w}
 		// Send the header even if the body is slow to start.
 		timer := time.AfterFunc(0, f.flushHeader)
 		defer func() { timer.Stop(); f.end() }()
-		to = f
+		dst = f
 	}
 	buf := copyBuffers.Get().(*[32 << 10]byte)
 	defer copyBuffers.Put(buf)
 	for {
 		n, err := res.Body.Read(buf[:])
 		if n > 0 {
-			if _, err := to.Write(buf[:n]); err != nil {
+			if _, err := dst.Write(buf[:n]); err != nil {
 				return fmt.Errorf("writing: %w", err)
 			}
 		}

@@ -58,7 +58,7 @@ func (viaExchange) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	res, err := c.roundTrip(r.WithContext(c.out.Context())) // Caddy's transport would dial the address in ctx
 	if info, ok := reverseproxy.GetDialInfo(ctx); ok {
-		info.Upstream.Dial = c.x.Progress().Address // for Caddy's log
+		info.Upstream.Dial = c.exchange.Progress().Address // for Caddy's log
 	}
 	if err != nil {
 		return nil, hiddenError{err}

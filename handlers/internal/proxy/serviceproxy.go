@@ -121,7 +121,7 @@ func (s *serviceProxy) serve(f *fastPath, w http.ResponseWriter, r *http.Request
 	c := newCall(s.transports, w, r)
 	c.ref, c.selector, c.via.Picker, c.via.OwnHost = s.acquire(), s.selector.Load(), c, s.ownHost
 	defer c.ref.release()
-	if service := c.x.Proxied(); c.selector.service != service { // discovery changes the targets
+	if service := c.exchange.Proxied(); c.selector.service != service { // discovery changes the targets
 		c.selector = newSelector(c.selector.policy, service, c.selector.counter)
 		s.selector.Store(c.selector)
 	}
