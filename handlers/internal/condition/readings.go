@@ -29,7 +29,8 @@ func (c *Condition) MatchAs(r *http.Request, reading Reading) (bool, error) {
 	actual := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
 	overlay := caddy.NewEmptyReplacer() // also takes the captures of regular expressions
 	changed := r.WithContext(context.WithValue(r.Context(), caddy.ReplacerCtxKey, overlay))
-	changed.URL, changed.Method = reading.URL, cmp.Or(reading.Method, r.Method)
+	changed.URL = reading.URL
+	changed.Method = cmp.Or(reading.Method, r.Method)
 	var picks map[field]int
 	if reading.Nth > 0 {
 		picks = c.reads.combination(r, reading.Nth)
@@ -49,9 +50,10 @@ func (c *Condition) MatchAs(r *http.Request, reading Reading) (bool, error) {
 			if name, ok := policyinfo.ParamName(key); ok {
 				return request.ParamValue(reading.Param(name)), true
 			}
-			if name, ok := strings.CutPrefix(key, policyinfo.CookiePrefix); ok &&
-				picks[field{policyinfo.CookiePrefix, name}] > 0 {
-				return cookieReadings(r, name)[picks[field{policyinfo.CookiePrefix, name}]-1], true
+			if name, ok := strings.CutPrefix(key, policyinfo.CookiePrefix); ok {
+				if pick := picks[field{policyinfo.CookiePrefix, name}]; pick > 0 {
+					return cookieReadings(r, name)[pick-1], true
+				}
 			}
 			readsURL := strings.HasPrefix(key, uriKey) ||
 				(strings.HasPrefix(key, "http.request.orig_uri") && originalPath == r.URL.Path) // the path was not rewritten
@@ -85,9 +87,8 @@ func (c *Condition) MatchAny(r *http.Request, u *url.URL, param func(name string
 	}
 	for _, method := range slices.Compact(methods) {
 		for nth := range repeats + 1 {
-			if holds, err := c.MatchAs(r, Reading{
-				Method: method, URL: u, Nth: nth, Param: param,
-			}); holds || err != nil {
+			reading := Reading{Method: method, URL: u, Nth: nth, Param: param}
+			if holds, err := c.MatchAs(r, reading); holds || err != nil {
 				return true
 			}
 		}
@@ -106,9 +107,8 @@ func (c *Condition) MatchEveryValue(r *http.Request, param func(name string) str
 		method = http.MethodGet
 	}
 	for nth := 1; nth <= repeats; nth++ {
-		if holds, err := c.MatchAs(r, Reading{
-			Method: method, URL: r.URL, Nth: nth, Param: param,
-		}); !holds || err != nil {
+		reading := Reading{Method: method, URL: r.URL, Nth: nth, Param: param}
+		if holds, err := c.MatchAs(r, reading); !holds || err != nil {
 			return false
 		}
 	}

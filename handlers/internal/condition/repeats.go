@@ -70,8 +70,13 @@ func (c *Condition) Repeats(r *http.Request) int {
 // combination returns the value of each field, from 1, in the nth combination. Beyond the last, it returns the last.
 func (f *fields) combination(r *http.Request, nth int) map[field]int {
 	picks := map[field]int{}
+
+	// nth-1 is a mixed-radix number with one digit for each field.
 	rest := nth - 1
-	f.countReadings(r, func(of field, count int) { picks[of], rest = rest%count+1, rest/count })
+	f.countReadings(r, func(of field, count int) {
+		picks[of] = rest%count + 1
+		rest /= count
+	})
 	if rest > 0 {
 		f.countReadings(r, func(of field, count int) { picks[of] = count })
 	}
@@ -116,7 +121,7 @@ func countParam(query, name string) (count int, respelled bool) {
 	for pair := range strings.SplitSeq(query, "&") {
 		if setsParam(pair, name) {
 			written, _, _ := strings.Cut(pair, "=")
-			count = count + 1
+			count++
 			respelled = respelled || (written != name && written != url.QueryEscape(name))
 		}
 	}
@@ -177,7 +182,8 @@ func (f *fields) selectValues(u *url.URL, h http.Header, picks map[field]int, nt
 		selected.RawQuery = selectParam(selected.RawQuery, name, picks[field{policyinfo.QueryPrefix, name}])
 	}
 	if picks[field{prefix: uriKey}] > 1 {
-		selected.RawPath, selected.RawQuery = decodeUnreserved(selected.RawPath), decodeUnreserved(selected.RawQuery)
+		selected.RawPath = decodeUnreserved(selected.RawPath)
+		selected.RawQuery = decodeUnreserved(selected.RawQuery)
 	}
 	for name, values := range h {
 		if position := min(cmp.Or(picks[field{policyinfo.HeaderPrefix, name}], nth), len(values)); position > 0 {
@@ -185,12 +191,8 @@ func (f *fields) selectValues(u *url.URL, h http.Header, picks map[field]int, nt
 		}
 	}
 	if cookies := h["Cookie"]; cookies != nil { // Caddy compares their names without regard to case
-		header["Cookie"] = []string{
-			selectPairs(
-				strings.Join(cookies, "; "), ";", func(pair string) string { return strings.ToLower(cookieName(pair)) },
-				nth,
-			),
-		}
+		lowerName := func(pair string) string { return strings.ToLower(cookieName(pair)) }
+		header["Cookie"] = []string{selectPairs(strings.Join(cookies, "; "), ";", lowerName, nth)}
 	}
 	return &selected, header
 }
@@ -202,7 +204,8 @@ func selectPairs(list, separator string, nameOf func(pair string) string, nth in
 		name := nameOf(pair)
 		slot, ok := seen[name]
 		if !ok {
-			slot.index, pairs = len(pairs), append(pairs, "")
+			slot.index = len(pairs)
+			pairs = append(pairs, "")
 		}
 		slot.count++
 		if slot.count <= nth {

@@ -43,9 +43,8 @@ func Decode(field string, data json.RawMessage, handler any) (Notes, error) {
 
 // checkRequired rejects options that have the tag required and are absent, null or the empty string.
 func checkRequired(field string, data json.RawMessage, handler any) error {
-	if !slices.ContainsFunc(fieldsOf(reflect.TypeOf(handler).Elem()), func(f reflect.StructField) bool {
-		return f.Tag.Get("required") != ""
-	}) {
+	isRequired := func(f reflect.StructField) bool { return f.Tag.Get("required") != "" }
+	if !slices.ContainsFunc(fieldsOf(reflect.TypeOf(handler).Elem()), isRequired) {
 		return nil
 	}
 	for _, option := range Describe(handler) {
@@ -152,8 +151,8 @@ func memberType(t reflect.Type, name string) reflect.Type {
 		return t.Elem()
 	}
 	for _, f := range fieldsOf(t) {
-		if tag, flags, _ := strings.Cut(f.Tag.Get("json"), ","); tag != "" && strings.EqualFold(tag, name) &&
-			!strings.Contains(flags, "string") {
+		tag, flags, _ := strings.Cut(f.Tag.Get("json"), ",")
+		if tag != "" && strings.EqualFold(tag, name) && !strings.Contains(flags, "string") {
 			return f.Type
 		}
 	}

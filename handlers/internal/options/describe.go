@@ -23,9 +23,13 @@ func fieldsOf(t reflect.Type) []reflect.StructField {
 func Describe(handler any) []policyinfo.Option {
 	all := []policyinfo.Option{}
 	for _, f := range fieldsOf(reflect.TypeOf(handler).Elem()) {
-		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" && name != "-" && f.Tag.Get("use") != "-" {
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		if name != "" && name != "-" && f.Tag.Get("use") != "-" {
 			all = append(all, policyinfo.Option{
-				Name: name, Type: typeName(f.Type), Help: f.Tag.Get("help"), Default: f.Tag.Get("default"),
+				Name:     name,
+				Type:     typeName(f.Type),
+				Help:     f.Tag.Get("help"),
+				Default:  f.Tag.Get("default"),
 				Required: f.Tag.Get("required") == "true",
 			})
 		}

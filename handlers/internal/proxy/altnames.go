@@ -22,7 +22,8 @@ func requireAltName(config *tls.Config, names []string) {
 
 // verifyAltName verifies a server's chain, which is never empty. Without roots, it uses those of the system.
 func verifyAltName(chain []*x509.Certificate, roots *x509.CertPool, names []string) error {
-	leaf, options := chain[0], x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
+	leaf := chain[0]
+	options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
 	for _, cert := range chain[1:] {
 		options.Intermediates.AddCert(cert)
 	}

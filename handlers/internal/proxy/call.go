@@ -29,7 +29,11 @@ type call struct {
 func newCall(t *transports, w http.ResponseWriter, r *http.Request) *call {
 	x := upstream.ExchangeFrom(r.Context())
 	c := &call{
-		exchange: x, w: w, out: *r, via: upstream.Via{Transport: t}, placeholders: proxyPlaceholders{x: x, began: time.Now()},
+		exchange:     x,
+		w:            w,
+		out:          *r,
+		via:          upstream.Via{Transport: t},
+		placeholders: proxyPlaceholders{x: x, began: time.Now()},
 	}
 	if repl, ok := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
 		repl.DeleteByPrefix(proxyPrefix) // left by an earlier reverse proxy
@@ -76,19 +80,24 @@ func (c *call) roundTrip(r *http.Request) (*http.Response, error) {
 	if upstreamFailed || upstreamDeclined {
 		c.dropCookie()
 	}
-	if p := &c.placeholders; err == nil {
-		p.status, p.reason, p.header, p.latency = res.StatusCode, res.Status, res.Header, time.Since(
-			c.exchange.Progress().Began,
-		)
-		if h := c.w.Header(); res.Header["Content-Type"] == nil && res.Header["X-Content-Type-Options"] != nil &&
-			h["Content-Type"] == nil {
-			h["Content-Type"] = nil // net/http would guess a type despite nosniff
-		}
-		if c.buffer > 0 && !isOpenEnded(res) {
-			upstream.Prefetch(res, c.buffer)
-		}
+	if err != nil {
+		return res, err
 	}
-	return res, err
+
+	p := &c.placeholders
+	p.status = res.StatusCode
+	p.reason = res.Status
+	p.header = res.Header
+	p.latency = time.Since(c.exchange.Progress().Began)
+
+	h := c.w.Header()
+	if res.Header["Content-Type"] == nil && res.Header["X-Content-Type-Options"] != nil && h["Content-Type"] == nil {
+		h["Content-Type"] = nil // net/http would guess a type despite nosniff
+	}
+	if c.buffer > 0 && !isOpenEnded(res) {
+		upstream.Prefetch(res, c.buffer)
+	}
+	return res, nil
 }
 
 // isOpenEnded reports whether a response is a tunnel or a stream, whose messages must not wait for a buffer to fill.

@@ -100,7 +100,8 @@ func (t *transports) get(key upstream.TransportKey) (*connPool, error) {
 	if key.GRPC {
 		pings.SendPingTimeout = pingGRPCAfter
 	}
-	t.byKey[key], pool.fallback.Transport.HTTP2 = pool, pings
+	t.byKey[key] = pool
+	pool.fallback.Transport.HTTP2 = pings
 	// Without renewal, the pool of a certificate that has been replaced would stay for ever. A pool with a limit on its
 	// connections is never renewed, because the old and the new one together could exceed the limit.
 	goesStale := key.Named || key.GRPC || key.Certificate != nil

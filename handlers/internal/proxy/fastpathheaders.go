@@ -59,7 +59,9 @@ func setForwarded(h http.Header, r *http.Request) {
 			}
 		}
 	}
-	h["X-Forwarded-For"], h["X-Forwarded-Proto"], h["X-Forwarded-Host"] = values[0:1:1], values[1:2:2], values[2:3:3]
+	h["X-Forwarded-For"] = values[0:1:1]
+	h["X-Forwarded-Proto"] = values[1:2:2]
+	h["X-Forwarded-Host"] = values[2:3:3]
 	if r.RemoteAddr == localAddr && values[0] == "" {
 		delete(h, "X-Forwarded-For")
 	}

@@ -65,7 +65,10 @@ func copyBody(w http.ResponseWriter, res *http.Response) error {
 		f := &flushWriter{w: w}
 		// Send the header even if the body is slow to start.
 		timer := time.AfterFunc(0, f.flushHeader)
-		defer func() { timer.Stop(); f.end() }()
+		defer func() {
+			timer.Stop()
+			f.end()
+		}()
 		dst = f
 	}
 	buf := copyBuffers.Get().(*[32 << 10]byte)
