@@ -20,7 +20,7 @@ import (
 type Reading struct {
 	Method string                   // replaces the request's, unless it is ""
 	URL    *url.URL                 // may be the request's
-	Nth    int                      // selects a combination of repeated values, from 1; 0 keeps all
+	Nth    int                      // selects a combination of repeated values, counting from 1; 0 keeps all values
 	Param  func(name string) string // returns the parameters of the route for URL
 }
 
@@ -31,11 +31,14 @@ func (c *Condition) MatchAs(r *http.Request, reading Reading) (bool, error) {
 	changed := r.WithContext(context.WithValue(r.Context(), caddy.ReplacerCtxKey, overlay))
 	changed.URL = reading.URL
 	changed.Method = cmp.Or(reading.Method, r.Method)
+
 	var picks map[field]int
 	if reading.Nth > 0 {
 		picks = c.reads.combination(r, reading.Nth)
 		changed.URL, changed.Header = c.reads.selectValues(reading.URL, r.Header, picks, reading.Nth)
 	}
+
+	// Placeholders for the URL and the headers must describe the reading. The others keep their actual values.
 	if len(c.reads.Placeholders) > 0 {
 		forReading := actual
 		originalPath := ""
@@ -46,6 +49,7 @@ func (c *Condition) MatchAs(r *http.Request, reading Reading) (bool, error) {
 			)
 			originalPath, _ = actual.GetString("http.request.orig_uri.path")
 		}
+
 		overlay.Map(func(key string) (any, bool) {
 			if name, ok := policyinfo.ParamName(key); ok {
 				return request.ParamValue(reading.Param(name)), true
@@ -55,8 +59,10 @@ func (c *Condition) MatchAs(r *http.Request, reading Reading) (bool, error) {
 					return cookieReadings(r, name)[pick-1], true
 				}
 			}
+
+			// The original URI is affected too, unless the path has been rewritten.
 			readsURL := strings.HasPrefix(key, uriKey) ||
-				(strings.HasPrefix(key, "http.request.orig_uri") && originalPath == r.URL.Path) // the path was not rewritten
+				(strings.HasPrefix(key, "http.request.orig_uri") && originalPath == r.URL.Path)
 			if readsURL || strings.HasPrefix(key, policyinfo.HeaderPrefix) {
 				return forReading.Get(key)
 			}
@@ -66,7 +72,8 @@ func (c *Condition) MatchAs(r *http.Request, reading Reading) (bool, error) {
 	return c.Match(changed)
 }
 
-// Varies reports whether the condition can see another method than that of r, or other values of a repeated field.
+// Varies reports whether an upstream may see another method than that of r, or another value of a repeated field, in
+// a way that the condition could notice.
 func (c *Condition) Varies(r *http.Request) bool {
 	methodVaries := c.reads.Does(policyinfo.Method) &&
 		(r.Method == http.MethodHead || r.Method != strings.ToUpper(r.Method))
@@ -81,10 +88,12 @@ func (c *Condition) MatchAny(r *http.Request, u *url.URL, param func(name string
 	if methods[1] != http.MethodHead {
 		methods = methods[:2]
 	}
+
 	repeats := c.Repeats(r)
 	if repeats > router.MaxRepeats {
 		return true
 	}
+
 	for _, method := range slices.Compact(methods) {
 		for nth := range repeats + 1 {
 			reading := Reading{Method: method, URL: u, Nth: nth, Param: param}
@@ -103,9 +112,11 @@ func (c *Condition) MatchEveryValue(r *http.Request, param func(name string) str
 	if repeats > router.MaxRepeats {
 		return false
 	}
+
 	if method == http.MethodHead {
 		method = http.MethodGet
 	}
+
 	for nth := 1; nth <= repeats; nth++ {
 		reading := Reading{Method: method, URL: r.URL, Nth: nth, Param: param}
 		if holds, err := c.MatchAs(r, reading); !holds || err != nil {

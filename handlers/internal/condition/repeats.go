@@ -13,37 +13,40 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// uriKey is the placeholder for the whole URI, and begins those for its parts.
+// uriKey is the placeholder for the whole URI, and the prefix of the placeholders for its parts.
 const uriKey = "http.request.uri"
 
 // fields finds the ways in which upstreams may understand the parts of a request that a condition reads.
 type fields struct{ policyinfo.Reads }
 
-// readsEncodedURI reports whether the condition reads the URI or the query with their percent-encoding, and is not
-// about that encoding.
+// readsEncodedURI reports whether the condition reads the URI or the query in percent-encoded form, without itself
+// looking for percent-encoding.
 func (f *fields) readsEncodedURI() bool {
 	return !f.MentionsEscapes &&
 		(slices.Contains(f.Placeholders, uriKey) || slices.Contains(f.Placeholders, uriKey+".query"))
 }
 
-// field is a query parameter, header or cookie, by the parts of its placeholder, or the whole URI.
+// field identifies a query parameter, header or cookie by the prefix and the name of its placeholder. With the prefix
+// uriKey, it is the whole URI.
 type field struct{ prefix, name string }
 
-// countReadings reports the number of readings of each field.
+// countReadings calls report with the number of readings of each field that the condition reads.
 func (f *fields) countReadings(r *http.Request, report func(field, int)) {
 	for _, name := range f.QueryParams {
 		count, respelled := countParam(r.URL.RawQuery, name)
 		if respelled {
-			count++ // for the reading without it
+			count++ // an upstream may also not see the parameter at all
 		}
 		report(field{policyinfo.QueryPrefix, name}, max(count, 1))
 	}
+
 	for _, name := range f.Headers {
 		report(field{policyinfo.HeaderPrefix, name}, max(len(r.Header[name]), 1))
 	}
 	for _, name := range f.Cookies {
 		report(field{policyinfo.CookiePrefix, name}, len(cookieReadings(r, name)))
 	}
+
 	if f.readsEncodedURI() &&
 		(needlessEscape.MatchString(r.URL.RawPath) || needlessEscape.MatchString(r.URL.RawQuery)) {
 		report(field{prefix: uriKey}, 2) // as sent, and decoded
@@ -55,19 +58,22 @@ func (f *fields) countReadings(r *http.Request, report func(field, int)) {
 func (c *Condition) Repeats(r *http.Request) int {
 	ways := 1
 	c.reads.countReadings(r, func(_ field, count int) { ways = min(ways*count, router.MaxRepeats+1) })
-	if c.reads.ComputedNames { // no field has more values than there are
+	// The fields are unknown, so use an upper bound for the number of values that any field can have.
+	if c.reads.ComputedNames {
 		ways = max(ways, strings.Count(r.URL.RawQuery, "&")+1)
 		for _, values := range r.Header {
 			ways = max(ways, len(values))
 		}
 	}
+
 	if ways < 2 {
 		return 0
 	}
 	return ways
 }
 
-// combination returns the value of each field, from 1, in the nth combination. Beyond the last, it returns the last.
+// combination returns which value of each field, counting from 1, the nth combination uses. If nth is beyond the last
+// combination, it returns the last.
 func (f *fields) combination(r *http.Request, nth int) map[field]int {
 	picks := map[field]int{}
 
@@ -105,6 +111,7 @@ func cookieReadings(r *http.Request, name string) (values []string) {
 			}
 		}
 	}
+
 	goValue := ""
 	if cookie, err := r.Cookie(name); err == nil {
 		goValue = cookie.Value
@@ -128,12 +135,13 @@ func countParam(query, name string) (count int, respelled bool) {
 	return count, respelled
 }
 
-// selectParam returns a query in which a parameter has only its nth value, or its last, under exactly that name. If the
-// name is respelled, it has no value beyond the last.
+// selectParam returns a query in which a parameter has only its nth value, under exactly that name. If nth is beyond
+// the last value, it has the last, or none if the name is respelled.
 func selectParam(query, name string, nth int) string {
 	var pairs []string
 	selected := ""
 	count, respelled := countParam(query, name)
+
 	for pair := range strings.SplitSeq(query, "&") {
 		if !strings.EqualFold(queryName(pair), name) {
 			pairs = append(pairs, pair)
@@ -143,6 +151,7 @@ func selectParam(query, name string, nth int) string {
 			nth--
 		}
 	}
+
 	if count > 0 && (nth == 0 || !respelled) {
 		pairs = append(pairs, selected)
 	}
@@ -171,10 +180,12 @@ func cookieName(pair string) string {
 	return strings.TrimSpace(name)
 }
 
-// selectValues returns copies in which each field has one value: that in picks, or else its nth or last.
+// selectValues returns copies of a URL and a header in which each field has one value: the one that picks selects, or
+// else its nth, or its last if it has fewer.
 func (f *fields) selectValues(u *url.URL, h http.Header, picks map[field]int, nth int) (*url.URL, http.Header) {
 	selected := *u
 	header := make(http.Header, len(h))
+
 	if f.ComputedNames {
 		selected.RawQuery = selectPairs(u.RawQuery, "&", queryName, nth)
 	}
@@ -185,6 +196,7 @@ func (f *fields) selectValues(u *url.URL, h http.Header, picks map[field]int, nt
 		selected.RawPath = decodeUnreserved(selected.RawPath)
 		selected.RawQuery = decodeUnreserved(selected.RawQuery)
 	}
+
 	for name, values := range h {
 		if position := min(cmp.Or(picks[field{policyinfo.HeaderPrefix, name}], nth), len(values)); position > 0 {
 			header[name] = values[position-1 : position]
@@ -197,6 +209,7 @@ func (f *fields) selectValues(u *url.URL, h http.Header, picks map[field]int, nt
 	return &selected, header
 }
 
+// selectPairs keeps one pair for each name in a list: the nth, or the last if there are fewer.
 func selectPairs(list, separator string, nameOf func(pair string) string, nth int) string {
 	var pairs []string
 	seen := map[string]struct{ index, count int }{}
@@ -207,6 +220,7 @@ func selectPairs(list, separator string, nameOf func(pair string) string, nth in
 			slot.index = len(pairs)
 			pairs = append(pairs, "")
 		}
+
 		slot.count++
 		if slot.count <= nth {
 			pairs[slot.index] = pair

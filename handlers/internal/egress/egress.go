@@ -33,12 +33,14 @@ type offlineGuard interface {
 	Network() fetch.Network
 }
 
-// Protect makes a transport check every connection with the guard before it sends a request.
+// Protect makes a transport check every connection with the guard before it sends a request. scripted says whether a
+// script has chosen the upstream.
 func Protect(t *http.Transport, guard Guard, scripted bool) {
 	if o, ok := guard.(offlineGuard); ok && o.Network() != nil {
 		fetch.Connect(t, o.Network())
 		return
 	}
+
 	t.DialContext = guardDial(t.DialContext, guard, scripted)
 	if t.DialTLSContext != nil {
 		t.DialTLSContext = guardDial(t.DialTLSContext, guard, scripted)
@@ -54,11 +56,13 @@ func guardDial(dial dialFunc, guard Guard, scripted bool) dialFunc {
 	if scripted {
 		check = guard.Allowed
 	}
+
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}
+
 		if remote, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
 			if err := check(remote.AddrPort()); err != nil {
 				conn.Close() //nolint:errcheck // nothing was sent
@@ -80,9 +84,11 @@ func guardProxy(proxy proxyFunc, guard Guard, scripted bool) proxyFunc {
 		if proxyURL == nil || err != nil {
 			return nil, err
 		}
+
 		if needsAddress := !hasFilter || filter.Minds(portOf(r.URL), scripted); needsAddress {
 			return nil, err
 		}
+
 		if r.URL.Scheme == "http" && (proxyURL.Scheme == "http" || proxyURL.Scheme == "https") {
 			// net/http would build the request target from the Host header, which may be the client's.
 			target := *r.URL

@@ -27,6 +27,7 @@ func UseSocket(t *http.Transport, guard Guard, path string) {
 		if Offline(guard) {
 			return dial(ctx, "unix", path)
 		}
+
 		sockets, ok := guard.(socketGuard)
 		if !ok {
 			return nil, reverseproxy.NewDialError(errors.New("this proxy allows no Unix sockets"))
@@ -34,6 +35,7 @@ func UseSocket(t *http.Transport, guard Guard, path string) {
 		if err := sockets.AllowedSocket(path); err != nil {
 			return nil, reverseproxy.NewDialError(err)
 		}
+
 		conn, err := dial(ctx, "unix", path)
 		if err != nil {
 			return nil, err

@@ -16,14 +16,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// Block reads a directive whose block has one option a line. read has a function for each, which finds
-// d at the name. Those in several can be there more than once.
+// Block reads a directive whose block has one option on each line. readers has a function for each option, which is
+// called with d at the option's name. Only the options in repeatable may appear more than once.
 func Block(d *caddyfile.Dispenser, readers map[string]func() error, repeatable ...string) error {
 	d.Next()
 	directive := d.Val()
 	if d.NextArg() {
 		return d.Errf("%s takes a matcher and a block, not %q", directive, d.Val())
 	}
+
 	var once Once
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
 		if !slices.Contains(repeatable, d.Val()) {
@@ -31,6 +32,7 @@ func Block(d *caddyfile.Dispenser, readers map[string]func() error, repeatable .
 				return err
 			}
 		}
+
 		read := readers[d.Val()]
 		if read == nil {
 			return d.Errf(
@@ -38,6 +40,7 @@ func Block(d *caddyfile.Dispenser, readers map[string]func() error, repeatable .
 				strings.Join(slices.Sorted(maps.Keys(readers)), ", "),
 			)
 		}
+
 		if err := read(); err != nil {
 			return err
 		}
@@ -82,6 +85,7 @@ func Int(d *caddyfile.Dispenser, to *int) func() error {
 		if !d.AllArgs(&text) {
 			return d.ArgErr()
 		}
+
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 1 {
 			return d.Errf("%s must be a positive integer, not %q", name, text)
@@ -99,6 +103,7 @@ func Duration(d *caddyfile.Dispenser, to *caddy.Duration) func() error {
 		if len(args) == 0 {
 			return d.ArgErr()
 		}
+
 		span, err := duration.Parse(strings.Join(args, " "))
 		if err != nil {
 			return d.Errf("%s %v", name, err)
@@ -115,6 +120,7 @@ func Pair(d *caddyfile.Dispenser, to *map[string]string) func() error {
 		if !d.AllArgs(&name, &value) {
 			return d.ArgErr()
 		}
+
 		if *to == nil {
 			*to = map[string]string{}
 		}
@@ -133,6 +139,7 @@ func JSON(d *caddyfile.Dispenser, to *json.RawMessage) func() error {
 		if !d.AllArgs(&text) {
 			return d.ArgErr()
 		}
+
 		if !json.Valid([]byte(text)) {
 			return d.Errf("%q is not JSON; write it between backquotes", text)
 		}
@@ -148,10 +155,12 @@ func Size[T ~int64](d *caddyfile.Dispenser, to *T) func() error {
 		if !d.AllArgs(&text) {
 			return d.ArgErr()
 		}
+
 		bytes, err := ParseSize(text, 1)
 		if err != nil {
 			return d.WrapErr(err)
 		}
+
 		if warning := sizeWarning(text); warning != "" {
 			warnAt(d, lint.OptionUnit, text+" is read as "+warning)
 		}

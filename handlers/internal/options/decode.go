@@ -32,6 +32,7 @@ func Decode(field string, data json.RawMessage, handler any) (Notes, error) {
 	if err == nil {
 		err = decodeStrict(field, converted, handler)
 	}
+
 	if invalid, ok := errors.AsType[*resource.FieldError](err); ok && VariableHint(string(data)) != "" {
 		invalid.Problem += " (" + VariableHint(string(data)) + ")"
 	}
@@ -47,10 +48,13 @@ func checkRequired(field string, data json.RawMessage, handler any) error {
 	if !slices.ContainsFunc(fieldsOf(reflect.TypeOf(handler).Elem()), isRequired) {
 		return nil
 	}
+
 	for _, option := range Describe(handler) {
 		if !option.Required {
 			continue
 		}
+
+		// encoding/json ignores the case of names, so any spelling with a value counts.
 		var members map[string]any
 		_ = json.Unmarshal(data, &members) // null has no members
 		maps.DeleteFunc(members, func(name string, value any) bool {
@@ -72,10 +76,11 @@ func SiteWarnings(handler any) lint.Findings {
 	return d.Warnings
 }
 
+// decoder walks JSON options alongside their Go type. It converts scalars where necessary, and collects [Notes].
 type decoder struct {
 	Notes
-	root string
-	site bool
+	root string // the field that contains the options
+	site bool   // the options are those of a site's handler, not of a step
 }
 
 func (d *decoder) warn(rule lint.Rule, field, format string, args ...any) {
@@ -83,11 +88,12 @@ func (d *decoder) warn(rule lint.Rule, field, format string, args ...any) {
 	d.Warnings.Add(rule, option, "reads %s as %s", option, fmt.Sprintf(format, args...))
 }
 
-// decodeValue returns data in a form that encoding/json decodes into t.
+// decodeValue returns data in a form that encoding/json can decode into t.
 func (d *decoder) decodeValue(field string, data json.RawMessage, t reflect.Type) (json.RawMessage, error) {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
+
 	decodesItself := reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) && t.String() != stringListType
 	takesObject := t.Kind() == reflect.Struct || t.Kind() == reflect.Map
 	switch {
@@ -96,11 +102,14 @@ func (d *decoder) decodeValue(field string, data json.RawMessage, t reflect.Type
 	case !decodesItself && data[0] == '[' && t.Kind() == reflect.Slice:
 		return d.decodeArray(field, data, t.Elem())
 	}
+
 	err := decodeStrict(field, data, reflect.New(t).Interface())
 	if err == nil {
 		d.warnIfSuspicious(field, data, t)
 		return data, nil
 	}
+
+	// The value does not decode as it is, so try to convert it.
 	if t == durationType {
 		span, err := duration.Parse(scalarText(data))
 		if err != nil {
@@ -109,6 +118,7 @@ func (d *decoder) decodeValue(field string, data json.RawMessage, t reflect.Type
 		d.Converted = true
 		return json.Marshal(span.String())
 	}
+
 	if converted := convertScalar(data, t); json.Unmarshal(converted, reflect.New(t).Interface()) == nil {
 		d.Converted = true
 		return converted, nil
@@ -116,6 +126,7 @@ func (d *decoder) decodeValue(field string, data json.RawMessage, t reflect.Type
 	return nil, err
 }
 
+// decodeObject is decodeValue for the members of an object.
 func (d *decoder) decodeObject(field string, data json.RawMessage, t reflect.Type) (_ json.RawMessage, err error) {
 	var members map[string]json.RawMessage
 	_ = json.Unmarshal(data, &members) // a handler may decode itself from a string
@@ -126,17 +137,20 @@ func (d *decoder) decodeObject(field string, data json.RawMessage, t reflect.Typ
 			}
 		}
 	}
+
 	if !d.Converted {
 		return data, nil
 	}
 	return json.Marshal(members)
 }
 
+// decodeArray is decodeValue for the items of an array, whose type is t.
 func (d *decoder) decodeArray(field string, data json.RawMessage, t reflect.Type) (_ json.RawMessage, err error) {
 	var items []json.RawMessage
 	if err := json.Unmarshal(data, &items); err != nil {
 		return nil, err
 	}
+
 	for i := range items {
 		if items[i], err = d.decodeValue(fmt.Sprintf("%s[%d]", field, i), items[i], t); err != nil {
 			return nil, err
@@ -165,6 +179,7 @@ func decodeStrict(field string, data json.RawMessage, to any) error {
 	if err == nil {
 		return nil
 	}
+
 	if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok &&
 		reflect.TypeOf(to).Elem().Kind() == reflect.Struct {
 		var known []string
@@ -174,6 +189,7 @@ func decodeStrict(field string, data json.RawMessage, to any) error {
 		name = strings.Trim(name, `"`)
 		return resource.Invalid(field+"."+name, "", "is an unknown option%s", resource.Hint(name, "there are", known))
 	}
+
 	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		if t := reflect.TypeOf(to).Elem(); t.String() == sizeType {
 			typeErr.Type = t
@@ -200,7 +216,7 @@ func checkUnits(field string, handler any) error {
 	return nil
 }
 
-// describeType describes the JSON values of a type.
+// describeType describes the JSON values that a type accepts, for an error message.
 func describeType(t reflect.Type) string {
 	switch name, kind := typeName(t), t.Kind(); {
 	case name == "size":

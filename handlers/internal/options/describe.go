@@ -49,6 +49,7 @@ func typeName(t reflect.Type) string {
 	case "[]string":
 		return "list of string"
 	}
+
 	switch kind := t.Kind(); {
 	case kind == reflect.String, kind == reflect.Bool:
 		return kind.String()

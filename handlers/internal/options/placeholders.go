@@ -20,7 +20,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// placeholderPattern also works on JSON, where the brace of an object is followed by a quote.
+// placeholderPattern matches a placeholder. It also works on JSON, where the brace of an object is followed by a quote.
 var placeholderPattern = regexp.MustCompile(`\{[^{}"]+\}`)
 
 var shorthands = sync.OnceValue(httpcaddyfile.NewShorthandReplacer)
@@ -55,6 +55,8 @@ func UnsetPlaceholders(reads policyinfo.Reads) (unset []string) {
 		if isParam || conditionalPlaceholders.MatchString(name) || strings.HasPrefix(name, "time.") {
 			continue
 		}
+
+		// Ask Caddy whether it knows the placeholder for a sample request.
 		repl := caddy.NewEmptyReplacer()
 		sample := &http.Request{
 			Method:     http.MethodGet,
@@ -74,6 +76,7 @@ func UnsetPlaceholders(reads policyinfo.Reads) (unset []string) {
 	return unset
 }
 
+// envVarPattern matches {env.NAME}, also after YAML has parsed it as an object, as well as {$NAME} and ${NAME}.
 var envVarPattern = regexp.MustCompile(`\{"?env\.(\w+)(?:":null)?\}|\{\$(\w+)\}|\$\{([A-Z][A-Z\d_]+)\}`)
 
 // VariableHint explains the first environment variable left in the options of a resource, or returns "".

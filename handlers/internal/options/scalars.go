@@ -45,10 +45,10 @@ var (
 	numberPattern = regexp.MustCompile(`^-?\d+(\.\d+)?$`)
 )
 
-// convertScalar rewrites a scalar as the JSON type of t, or returns nothing.
+// convertScalar rewrites a scalar as the JSON type of t. The result is empty if that is not possible.
 func convertScalar(data json.RawMessage, t reflect.Type) json.RawMessage {
 	switch text := strings.TrimSpace(scalarText(data)); {
-	case data[0] == '{', data[0] == '[':
+	case data[0] == '{', data[0] == '[': // not a scalar
 	case t.Kind() == reflect.String, t.String() == stringListType:
 		return []byte(`"` + string(data) + `"`)
 	case t.Kind() == reflect.Bool:
@@ -81,7 +81,9 @@ func (d *decoder) warnIfSuspicious(field string, data json.RawMessage, t reflect
 }
 
 var (
-	thousands   = regexp.MustCompile(`^[1-9]\d{0,2}(,\d{3})+([^\d,]|$)`)
+	// thousands matches a number whose commas are all thousands separators.
+	thousands = regexp.MustCompile(`^[1-9]\d{0,2}(,\d{3})+([^\d,]|$)`)
+	// partialByte matches a number of bytes with a decimal fraction.
 	partialByte = regexp.MustCompile(`(?i)^\d*\.\d+\s*b?$`)
 )
 

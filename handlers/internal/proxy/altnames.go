@@ -30,10 +30,12 @@ func verifyAltName(chain []*x509.Certificate, roots *x509.CertPool, names []stri
 	if _, err := leaf.Verify(options); err != nil {
 		return err
 	}
+
 	var uris []string
 	for _, u := range leaf.URIs {
 		uris = append(uris, u.String())
 	}
+
 	for _, name := range names {
 		isURI := strings.Contains(name, ":")
 		if (isURI && slices.Contains(uris, name)) || (!isURI && leaf.VerifyHostname(name) == nil) {

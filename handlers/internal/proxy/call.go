@@ -20,7 +20,7 @@ type call struct {
 	via          upstream.Via
 	selector     *selector // nil for round robin
 	cookie       string    // the Set-Cookie value that selector has added, or ""
-	buffer       int64     // response_buffers
+	buffer       int64     // the option response_buffers
 	ref          ref       // on the service's proxy, if it has one
 	placeholders proxyPlaceholders
 }
@@ -35,6 +35,7 @@ func newCall(t *transports, w http.ResponseWriter, r *http.Request) *call {
 		via:          upstream.Via{Transport: t},
 		placeholders: proxyPlaceholders{x: x, began: time.Now()},
 	}
+
 	if repl, ok := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
 		repl.DeleteByPrefix(proxyPrefix) // left by an earlier reverse proxy
 	}
@@ -53,11 +54,13 @@ func (c *call) Pick(eligible []*upstream.Target) *upstream.Target {
 	return t
 }
 
-// dropCookie keeps a sticky session from moving to an upstream that has not served the request either.
+// dropCookie removes the cookie that the selector has added, so that a sticky session does not move to an upstream that
+// has failed to serve the request.
 func (c *call) dropCookie() {
 	if c.cookie == "" {
 		return
 	}
+
 	h := c.w.Header()
 	h["Set-Cookie"] = slices.DeleteFunc(slices.Clone(h["Set-Cookie"]), func(v string) bool {
 		return v == c.cookie
@@ -68,18 +71,21 @@ func (c *call) dropCookie() {
 	c.cookie = ""
 }
 
-// roundTrip runs the exchange.
+// roundTrip sends the request, with retries, and records the response for the placeholders.
 func (c *call) roundTrip(r *http.Request) (*http.Response, error) {
 	if !c.out.ProtoAtLeast(1, 1) { // the client would take a 1xx response for the final one
 		c.via.Interim = nil
 	}
+
 	res, err := c.exchange.RoundTrip(r, &c.via)
 	c.ref.markResponded()
+
 	upstreamFailed := err != nil && c.exchange.Attempts.Outcome == tail.Upstream
 	upstreamDeclined := err == nil && slices.Contains(c.exchange.Service.Resource.RetryOn, res.StatusCode)
 	if upstreamFailed || upstreamDeclined {
 		c.dropCookie()
 	}
+
 	if err != nil {
 		return res, err
 	}

@@ -30,8 +30,9 @@ const (
 	connectTimeout = 3 * time.Second
 	// pingAfter is how long an HTTP/2 connection may be silent before it is pinged, and how long the reply may take.
 	pingAfter = 15 * time.Second
-	// pingGRPCAfter replaces it for gRPC calls. By default, their servers close a connection, with all its streams,
-	// that is pinged more often than every five minutes. Such connections take new calls only for dnsRefresh instead.
+	// pingGRPCAfter replaces pingAfter for gRPC calls. By default, a gRPC server closes a connection, with all its
+	// streams, that is pinged more often than every five minutes. To compensate, such connections take new calls only
+	// for the time of dnsRefresh.
 	pingGRPCAfter = 6 * time.Minute
 )
 
@@ -85,23 +86,27 @@ func (t *transports) get(key upstream.TransportKey) (*connPool, error) {
 	if pool != nil {
 		return pool, nil
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if pool := t.byKey[key]; pool != nil {
 		return pool, nil
 	}
+
 	ctx, cancel := caddy.NewContext(t.ctx)
 	pool, err := newConnPool(ctx, t.base, key, t.guard)
 	if err != nil {
 		cancel()
 		return nil, err
 	}
+
 	pings := &http.HTTP2Config{SendPingTimeout: t.pingAfter, PingTimeout: t.pingAfter}
 	if key.GRPC {
 		pings.SendPingTimeout = pingGRPCAfter
 	}
 	t.byKey[key] = pool
 	pool.fallback.Transport.HTTP2 = pings
+
 	// Without renewal, the pool of a certificate that has been replaced would stay for ever. A pool with a limit on its
 	// connections is never renewed, because the old and the new one together could exceed the limit.
 	goesStale := key.Named || key.GRPC || key.Certificate != nil
@@ -116,6 +121,7 @@ func (t *transports) renew(key upstream.TransportKey, old *connPool, cancel cont
 	t.mu.Lock()
 	delete(t.byKey, key)
 	t.mu.Unlock()
+
 	// Wait for requests that already hold the old pool: one that starts after close makes net/http keep idle
 	// connections again.
 	time.AfterFunc(time.Second, func() {
@@ -148,11 +154,13 @@ func newConnPool(
 			return nil, fmt.Errorf("transport: %w", err)
 		}
 	}
+
 	if !key.TLS {
 		rt.TLS = nil
 	} else if rt.TLS != nil && rt.TLS.HandshakeTimeout == 0 {
 		rt.TLS.HandshakeTimeout = rt.DialTimeout
 	}
+
 	if key.OwnScheme {
 		rt.Versions = nil
 	}
@@ -164,18 +172,22 @@ func newConnPool(
 	if key.Upgrade && allowsHTTP1 {
 		rt.Versions = []string{"1.1"}
 	}
+
 	if err := rt.Provision(ctx); err != nil {
 		return nil, fmt.Errorf("transport: %w", err)
 	}
+
 	egress.Protect(rt.Transport, guard, key.Scripted)
 	if key.Socket != "" {
 		egress.UseSocket(rt.Transport, guard, key.Socket)
 	}
+
 	customizesTLS := key.TLS && (http2 || key.Certificate != nil || key.AltNames != "")
 	if customizesTLS && rt.Transport.TLSClientConfig == nil {
 		rt.Transport.TLSClientConfig = new(tls.Config)
 	}
-	if key.Certificate != nil { // also if the upstream names other authorities: its error is then more useful
+	// The certificate is sent even if the upstream asks for other authorities, because its error is then more useful.
+	if key.Certificate != nil {
 		rt.Transport.TLSClientConfig.GetClientCertificate = func(
 			*tls.CertificateRequestInfo,
 		) (*tls.Certificate, error) {

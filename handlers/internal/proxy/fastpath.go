@@ -40,11 +40,13 @@ func (f *fastPath) supports(r *http.Request) bool {
 	if f == nil || r.ProtoMajor > 2 || r.Method == http.MethodConnect {
 		return false
 	}
+
 	needsChunks := r.ContentLength < 0 || len(r.Trailer) > 0
 	earlyData := r.TLS != nil && !r.TLS.HandshakeComplete
 	if needsChunks || earlyData {
 		return false
 	}
+
 	for _, name := range [...]string{"Upgrade", "Expect", "Incremental"} {
 		if _, ok := r.Header[name]; ok {
 			return false
@@ -64,11 +66,11 @@ func fastPathSupports(proxyJSON json.RawMessage) bool {
 	if json.Unmarshal(proxyJSON, &options) != nil {
 		return false
 	}
+
 	for name := range options {
 		switch name {
 		case "load_balancing", "health_checks", "transport":
-		// only for upgrades, which use the reverse proxy
-		case "stream_timeout", "stream_buffer_size", "stream_close_delay":
+		case "stream_timeout", "stream_buffer_size", "stream_close_delay": // only for upgrades, which use the reverse proxy
 		default:
 			return false
 		}
@@ -79,6 +81,7 @@ func fastPathSupports(proxyJSON json.RawMessage) bool {
 // forward proxies the request of a call, and copies the response to the client.
 func (f *fastPath) forward(c *call) error {
 	defer c.end()
+
 	r := &c.out
 	if r.ContentLength == 0 {
 		r.Body = nil
@@ -87,6 +90,7 @@ func (f *fastPath) forward(c *call) error {
 	}
 	r.Header = UpstreamHeader(r)
 	r.Close = false
+
 	interim := &interimResponses{w: c.w}
 	c.via.Interim = interim.forward
 	res, err := c.roundTrip(r)
@@ -94,9 +98,11 @@ func (f *fastPath) forward(c *call) error {
 	if err != nil {
 		return err
 	}
+
 	if res.StatusCode == http.StatusSwitchingProtocols { // the client requested no upgrade
 		return res.Body.Close()
 	}
+
 	attempt := c.exchange.Progress()
 	if err := WriteResponse(c.w, res); err != nil {
 		f.logger.Warn(
@@ -137,6 +143,8 @@ func (ir *interimResponses) forward(status int, header textproto.MIMEHeader) err
 	if ir.done {
 		return nil
 	}
+
+	// The headers of a 1xx response must not remain for the final response.
 	h := ir.w.Header()
 	saved := h.Clone()
 	copyEndToEnd(h, http.Header(header))

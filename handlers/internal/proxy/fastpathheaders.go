@@ -27,12 +27,14 @@ func UpstreamHeader(r *http.Request) http.Header {
 	for name := range request.ConnectionFields(r.Header) {
 		h.Del(name)
 	}
+
 	if httpguts.HeaderValuesContainsToken(r.Header["Te"], "trailers") {
 		h["Te"] = []string{"trailers"}
 	}
 	if _, ok := h["User-Agent"]; !ok {
 		h["User-Agent"] = []string{""} // net/http would send its own
 	}
+
 	setForwarded(h, r)
 	h["Via"] = append(h["Via"], via(r.ProtoMajor, r.ProtoMinor))
 	return h
@@ -41,11 +43,14 @@ func UpstreamHeader(r *http.Request) http.Header {
 // setForwarded sets the X-Forwarded-* headers. It keeps the values from a trusted proxy.
 func setForwarded(h http.Header, r *http.Request) {
 	client, _, _ := net.SplitHostPort(r.RemoteAddr)
-	client, _, _ = strings.Cut(client, "%")
+	client, _, _ = strings.Cut(client, "%") // drops an IPv6 zone
+
+	// The values of X-Forwarded-For, -Proto and -Host share one allocation.
 	values := []string{client, "http", r.Host}
 	if r.TLS != nil {
 		values[1] = "https"
 	}
+
 	if trusted, _ := caddyhttp.GetVar(r.Context(), caddyhttp.TrustedProxyVarKey).(bool); trusted {
 		if prior := strings.Join(h["X-Forwarded-For"], ", "); prior != "" {
 			values[0] = prior
@@ -53,12 +58,14 @@ func setForwarded(h http.Header, r *http.Request) {
 				values[0] += ", " + client
 			}
 		}
+		// The indexes are those in values. The empty name at index 0 finds no header.
 		for i, name := range [...]string{1: "X-Forwarded-Proto", 2: "X-Forwarded-Host"} {
 			if prior := h[name]; len(prior) > 0 && prior[len(prior)-1] != "" {
 				values[i] = prior[len(prior)-1]
 			}
 		}
 	}
+
 	h["X-Forwarded-For"] = values[0:1:1]
 	h["X-Forwarded-Proto"] = values[1:2:2]
 	h["X-Forwarded-Host"] = values[2:3:3]
@@ -88,17 +95,21 @@ func isHopByHop(name string) bool {
 
 // copyEndToEnd adds the end-to-end headers of a response to another header.
 func copyEndToEnd(to, from http.Header) {
-	copied := make([]string, 0, len(from)) // a copy, so that later edits do not change the placeholders
+	// The values are copied into one slice, so that later edits do not change the placeholders.
+	copied := make([]string, 0, len(from))
+
 	var skip []string
 	for name := range request.ConnectionFields(from) {
 		if !strings.EqualFold(name, "Keep-Alive") { // the common case, which isHopByHop covers
 			skip = append(skip, http.CanonicalHeaderKey(name))
 		}
 	}
+
 	for name, values := range from {
 		if isHopByHop(name) || slices.Contains(skip, name) {
 			continue
 		}
+
 		first := len(copied)
 		copied = append(copied, values...)
 		if existing := to[name]; existing != nil {

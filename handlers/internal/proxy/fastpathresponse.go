@@ -18,6 +18,7 @@ func WriteResponse(w http.ResponseWriter, res *http.Response) error {
 	delete(h, "Server") // only the upstream's Server header is sent
 	h["Via"] = append(h["Via"], via(res.ProtoMajor, res.ProtoMinor))
 	copyEndToEnd(h, res.Header)
+
 	announced := len(res.Trailer)
 	if announced > 0 {
 		names := make([]string, 0, announced)
@@ -26,6 +27,7 @@ func WriteResponse(w http.ResponseWriter, res *http.Response) error {
 		}
 		h.Add("Trailer", strings.Join(names, ", "))
 	}
+
 	if _, hasType := h["Content-Type"]; !hasType && isStreamed(res) {
 		h["Content-Type"] = nil // prevents sniffing if the body arrives before the header is flushed
 		w.WriteHeader(res.StatusCode)
@@ -33,16 +35,20 @@ func WriteResponse(w http.ResponseWriter, res *http.Response) error {
 	} else {
 		w.WriteHeader(res.StatusCode)
 	}
+
 	err := copyBody(w, res)
 	res.Body.Close() //nolint:errcheck // it was read
 	if err != nil {
 		return err
 	}
+
 	if len(res.Trailer) == 0 {
 		return nil
 	}
 	//nolint:errcheck // without it, net/http could send a length instead of trailers
 	http.NewResponseController(w).Flush()
+
+	// Trailers that were not announced need a prefix.
 	prefix := ""
 	if len(res.Trailer) != announced {
 		prefix = http.TrailerPrefix
@@ -71,8 +77,10 @@ func copyBody(w http.ResponseWriter, res *http.Response) error {
 		}()
 		dst = f
 	}
+
 	buf := copyBuffers.Get().(*[32 << 10]byte)
 	defer copyBuffers.Put(buf)
+
 	for {
 		n, err := res.Body.Read(buf[:])
 		if n > 0 {
