@@ -85,7 +85,7 @@ func (r *rights) coversNamespace(namespace string) bool {
 }
 
 func forbidden(format string, args ...any) error {
-	return refuse(http.StatusForbidden, resource.Unauthorized, format, args...)
+	return errorWithStatus(http.StatusForbidden, resource.Unauthorized, format, args...)
 }
 
 // require returns an error unless the rights include perm. [resource.RoleKeys] includes only permPublic.

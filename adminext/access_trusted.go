@@ -15,14 +15,14 @@ func (c *call) requireTrusted(action string) error {
 	switch {
 	case c.rights.token == nil && !mayHaveSecrets(c.r):
 		c.audit("refusing " + action + ": the request is neither authenticated nor from this machine")
-		return refuse(
+		return errorWithStatus(
 			http.StatusForbidden, resource.Unauthorized,
 			"%s requires a local request to Caddy's admin endpoint (by localhost or an IP address) or an "+
 				"authenticated one: dgate_admin { token … }, basic_auth or client certificates", action,
 		)
 	case c.r.Method != http.MethodPost && isRemote(c.r):
 		c.audit("refusing " + action + ": the request is not a POST")
-		return refuse(
+		return errorWithStatus(
 			http.StatusForbidden, resource.Unauthorized,
 			"%s exposes all secrets: send POST instead of %s, as the current dgate-cli does", action, c.r.Method,
 		)

@@ -58,7 +58,7 @@ func (a *Admin) Routes() []caddy.AdminRoute {
 }
 
 // ErrNoStore is returned for requests while no dgate app is configured.
-var ErrNoStore = refuse(http.StatusServiceUnavailable, resource.Internal,
+var ErrNoStore = errorWithStatus(http.StatusServiceUnavailable, resource.Internal,
 	"no dgate app is configured; put these lines at the top of the Caddyfile and reload: {\n\tdgate\n}")
 
 // appLookup returns a function that finds the dgate app of the running config. Call the function for each request. It
@@ -70,7 +70,7 @@ func appLookup(provisioned caddy.Context) func() (App, error) {
 		case active.Context != nil:
 			return appOf(active)
 		case !caddy.Exiting(): // the admin endpoint starts before the first config does
-			return nil, refuse(
+			return nil, errorWithStatus(
 				http.StatusServiceUnavailable,
 				resource.NoLeader,
 				"Caddy is still starting (joining a cluster takes a few seconds); try again",
@@ -78,7 +78,7 @@ func appLookup(provisioned caddy.Context) func() (App, error) {
 		case provisioned.Err() == nil: // during shutdown_delay and grace_period, Caddy has no active config
 			return appOf(provisioned)
 		}
-		return nil, refuse(http.StatusServiceUnavailable, resource.NoLeader, "Caddy is shutting down")
+		return nil, errorWithStatus(http.StatusServiceUnavailable, resource.NoLeader, "Caddy is shutting down")
 	}
 }
 

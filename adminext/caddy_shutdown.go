@@ -27,7 +27,7 @@ func (h *Handler) serveUntil(closing context.Context, viaSite bool, w http.Respo
 	grace := exitGrace
 	shouldInterrupt := caddy.Exiting
 	segments, _ := splitPath(r.URL)
-	isTail := has(segments, "tail")
+	isTail := pathEquals(segments, "tail")
 	if isTail && viaSite {
 		grace = 0
 		shouldInterrupt = func() bool { return true }

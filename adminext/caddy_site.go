@@ -122,7 +122,7 @@ func warnIfOpen(ctx caddy.Context, server *caddyhttp.Server) {
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	if !strings.HasPrefix(r.URL.EscapedPath(), "/"+prefix+"/") {
+	if !strings.HasPrefix(r.URL.EscapedPath(), "/"+pathPrefix+"/") {
 		return next.ServeHTTP(w, r)
 	}
 	creds, err := s.admit(r)
@@ -160,7 +160,7 @@ func (s *Site) admit(r *http.Request) (siteCredentials, error) {
 	anonymous := token == "" && authenticatedUser(r) == "" && !hasClientCertificate(r)
 	switch {
 	case s.unauthenticated && anonymous && fromBrowser(r) && !isRebindingSafe(r.Host):
-		return siteCredentials{}, refuse(
+		return siteCredentials{}, errorWithStatus(
 			http.StatusForbidden,
 			resource.Unauthorized,
 			"browsers may only use localhost or an IP address here: dgate_admin has no token",

@@ -60,7 +60,7 @@ func (c *call) applyOrPlan(
 
 	results, err := c.app.Writer().Apply(c.r.Context(), changes...)
 	c.index = max(c.index, results.Index)
-	c.warn(results.Warnings)
+	c.logWarnings(results.Warnings)
 	return applyBodyOf(changes, results), results.Warnings, err
 }
 

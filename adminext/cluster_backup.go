@@ -127,7 +127,7 @@ func (c *call) restore(keepInstances bool) (*reply, error) {
 		c.written = c.db.EntryOf(last.Version)
 	}
 
-	c.warn(warnings)
+	c.logWarnings(warnings)
 	return c.operationReply(nil, warnings...)
 }
 

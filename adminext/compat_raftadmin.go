@@ -283,7 +283,7 @@ func raftReady(c *call, _ raftRequest) (*reply, error) {
 
 // isMemberPath reports whether a path is cluster/members/<id>.
 func isMemberPath(segments []string) bool {
-	return len(segments) == 3 && has(segments[:2], "cluster", "members")
+	return len(segments) == 3 && pathEquals(segments[:2], "cluster", "members")
 }
 
 func isRaftAdminPath(segments []string) bool { return len(segments) == 2 && segments[0] == "raftadmin" }

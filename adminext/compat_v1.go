@@ -46,7 +46,7 @@ func (c *call) listNamespace() (string, error) {
 	if given == allNamespaces || defaultsToAll {
 		return "", nil
 	}
-	return c.namespace(given)
+	return c.namespaceOrDefault(given)
 }
 
 // listReply responds with all resources of c.kind in a namespace, or in all namespaces if that is "".
@@ -56,7 +56,7 @@ func (c *call) listReply(status int, namespace string, warnings lint.Findings) (
 		return nil, err
 	}
 
-	findings, messages := c.shown(warnings)
+	findings, messages := c.reportedFindings(warnings)
 	return jsonReply(status, listBody[json.RawMessage]{len(data), data, findings, status, messages}), nil
 }
 
@@ -85,7 +85,7 @@ func (c *call) applyDefaultNamespace(obj resource.Object) error {
 	}
 
 	key := obj.Key()
-	namespace, err := c.namespace(key.Namespace)
+	namespace, err := c.namespaceOrDefault(key.Namespace)
 	key.Namespace = namespace
 	obj.SetKey(key)
 	return err
@@ -138,7 +138,7 @@ func (c *call) keyV1() (resource.Key, error) {
 		return key, nil
 	}
 	var err error
-	key.Namespace, err = c.namespace(key.Namespace)
+	key.Namespace, err = c.namespaceOrDefault(key.Namespace)
 	return key, err
 }
 

@@ -19,7 +19,7 @@ func serveRoot(c *call) (*reply, error) {
 
 	if !strings.HasSuffix(c.r.URL.Path, "/") { // redirect to /dgate/, so that the page's relative asset URLs resolve
 		rep := emptyReply(http.StatusPermanentRedirect)
-		rep.header.Set("Location", prefix+"/")
+		rep.header.Set("Location", pathPrefix+"/")
 		return rep, nil
 	}
 	return &reply{sent: true}, console.Serve(c.w, c.r, console.Page)
@@ -36,5 +36,5 @@ func consoleFile(name string) methods {
 // authentication, because it contains no stored data and prompts for a token itself.
 func isConsolePageRequest(r *http.Request) bool {
 	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
-	return isRead && r.URL.EscapedPath() == "/"+prefix+"/" && console.Wanted(r)
+	return isRead && r.URL.EscapedPath() == "/"+pathPrefix+"/" && console.Wanted(r)
 }

@@ -115,7 +115,7 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 	}()
 
 	if err := h.crossOrigin.Check(c.r); err != nil {
-		return nil, refuse(http.StatusForbidden, resource.Unauthorized, "cross-origin writes are not allowed")
+		return nil, errorWithStatus(http.StatusForbidden, resource.Unauthorized, "cross-origin writes are not allowed")
 	}
 
 	// A request with an unverified bearer token learns of a routing error only after the token has been checked.
@@ -149,7 +149,7 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 		c.w.Header().Set("X-DGate-Unattended", "true") // so that clients can detect an older server
 	}
 
-	if err := c.readStrict(); err != nil {
+	if err := c.readLintOptions(); err != nil {
 		return nil, err
 	}
 	if e.secretAction != "" {
@@ -305,18 +305,18 @@ func (c *call) route() (endpoint, error) {
 // parameters, methodsOf stores them in c.kind and c.key.
 func (c *call) methodsOf(segments []string) (methods, error) {
 	for _, p := range nodePaths {
-		if has(segments, p.path...) {
+		if pathEquals(segments, p.path...) {
 			return p.methods, nil
 		}
 	}
 
 	switch {
-	case has(segments, "schema", "resources"):
+	case pathEquals(segments, "schema", "resources"):
 		return methods{http.MethodGet: {run: resourceSchema, storeless: true, need: permRead}}, nil
-	case has(segments, "schema", "openapi"):
+	case pathEquals(segments, "schema", "openapi"):
 		// Listing this path in nodePaths would cause an initialization cycle.
 		return methods{http.MethodGet: {run: openAPI, storeless: true, need: permRead}}, nil
-	case len(segments) >= 3 && has(segments[:3], "api", "v1", "instances"):
+	case len(segments) >= 3 && pathEquals(segments[:3], "api", "v1", "instances"):
 		c.key = segments[3:]
 		return instanceMethods(c.key)
 	case isMemberPath(segments):
@@ -330,7 +330,7 @@ func (c *call) methodsOf(segments []string) (methods, error) {
 		return raftAdminMethods(segments[1]), nil
 	}
 
-	if len(segments) < 3 || !has(segments[:2], "api", "v1") {
+	if len(segments) < 3 || !pathEquals(segments[:2], "api", "v1") {
 		return nil, pageNotFound()
 	}
 	kind, ok := resource.ByName(segments[2])
@@ -353,11 +353,11 @@ func (c *call) methodsOfKind(kind *resource.Kind) (methods, error) {
 	// Segments after the key fields name a subresource, such as the health of a service.
 	subresource := c.key[min(len(c.key), len(kind.KeyFields())):]
 	switch {
-	case kind.Name == "service" && has(subresource, healthSegment):
+	case kind.Name == "service" && pathEquals(subresource, healthSegment):
 		return serviceHealth, nil
-	case kind.Name == "domain" && has(subresource, "status"):
+	case kind.Name == "domain" && pathEquals(subresource, "status"):
 		return domainStatus, nil
-	case kind.Name == "consumer" && has(subresource, usageSegment):
+	case kind.Name == "consumer" && pathEquals(subresource, usageSegment):
 		return consumerUsage, nil
 	}
 
@@ -377,7 +377,7 @@ func (c *call) methodsOfKind(kind *resource.Kind) (methods, error) {
 		return v1ItemMethods(kind), nil
 	case 2:
 		if inCollection {
-			return documents, nil
+			return documentListing, nil
 		}
 	}
 	return nil, pageNotFound()

@@ -47,7 +47,7 @@ func readUpTo(limit int64, hint string, w http.ResponseWriter, r *http.Request) 
 	case errors.As(err, &overLimit):
 		return nil, tooLarge
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return nil, refuse(http.StatusRequestTimeout, resource.BadRequest, "timed out reading the body")
+		return nil, errorWithStatus(http.StatusRequestTimeout, resource.BadRequest, "timed out reading the body")
 	case err != nil:
 		return nil, &resource.Error{Code: resource.BadRequest, Message: "the body is incomplete", Err: err}
 	}

@@ -68,7 +68,7 @@ func endpoints() map[string]endpoint {
 			continue // the path does not exist for this kind
 		}
 		for method, e := range found {
-			all[method+" /"+strings.Join(append([]string{prefix}, path...), "/")] = e
+			all[method+" /"+strings.Join(append([]string{pathPrefix}, path...), "/")] = e
 		}
 	}
 	return all

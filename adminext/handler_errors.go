@@ -8,8 +8,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// statuses maps error codes to HTTP statuses. Conflict and InUse are 400, as in the original DGate.
-var statuses = map[resource.Code]int{
+// statusByCode maps error codes to HTTP statuses. Conflict and InUse are 400, as in the original DGate.
+var statusByCode = map[resource.Code]int{
 	resource.BadRequest:         http.StatusBadRequest,
 	resource.ValidationFailed:   http.StatusBadRequest,
 	resource.NotFound:           http.StatusNotFound,
@@ -39,8 +39,8 @@ type statusError struct {
 func (e *statusError) Error() string { return e.err.Error() }
 func (e *statusError) Unwrap() error { return e.err }
 
-// refuse returns an error with an explicit HTTP status.
-func refuse(status int, code resource.Code, format string, args ...any) error {
+// errorWithStatus returns an error with an explicit HTTP status.
+func errorWithStatus(status int, code resource.Code, format string, args ...any) error {
 	return &statusError{status, resource.Errorf(code, format, args...)}
 }
 
@@ -60,7 +60,7 @@ func errorReply(err error) (rep *reply, internal bool) {
 		)
 	}
 	code := resource.CodeOf(err)
-	body := errorBody{Error: err.Error(), Status: statuses[code], Code: code, Fields: resource.FieldErrors(err)}
+	body := errorBody{Error: err.Error(), Status: statusByCode[code], Code: code, Fields: resource.FieldErrors(err)}
 	if body.Status == 0 {
 		body.Status = http.StatusInternalServerError
 		body.Code = resource.Internal

@@ -38,5 +38,5 @@ func (c *call) readsData(e endpoint) bool {
 		dryRun, _ := c.boolParam("dryRun") // ignore an invalid value here; the endpoint's handler reports it
 		return c.readOnly(e) || dryRun
 	}
-	return has(segments, "cluster", "backup")
+	return pathEquals(segments, "cluster", "backup")
 }

@@ -13,29 +13,29 @@ import (
 // etag is the entity tag of a version.
 func etag(version uint64) string { return `"` + strconv.FormatUint(version, 10) + `"` }
 
-// tags are the values of If-Match or If-None-Match.
-type tags struct {
-	given, any bool
+// etagList are the values of If-Match or If-None-Match.
+type etagList struct {
+	present, wildcard bool
 	// versions holds the tags that parse as resource versions.
 	versions []uint64
 	// strong is false if one of the tags is weak.
 	strong bool
 }
 
-// has reports whether a resource version matches one of the tags. Version 0 stands for a missing resource and never
+// matches reports whether a resource version matches one of the tags. Version 0 stands for a missing resource and never
 // matches, not even "*".
-func (t tags) has(version uint64) bool {
-	return version != 0 && (t.any || slices.Contains(t.versions, version))
+func (t etagList) matches(version uint64) bool {
+	return version != 0 && (t.wildcard || slices.Contains(t.versions, version))
 }
 
-func parseTags(h http.Header, name string) (tags, error) {
+func parseETagList(h http.Header, name string) (etagList, error) {
 	text := strings.TrimSpace(strings.Join(h.Values(name), ","))
-	t := tags{given: len(h.Values(name)) > 0, strong: true}
+	t := etagList{present: len(h.Values(name)) > 0, strong: true}
 	if text == "*" {
-		t.any = true
+		t.wildcard = true
 		return t, nil
 	}
-	for t.given {
+	for t.present {
 		text = strings.TrimLeft(text, " \t,")
 		if text == "" {
 			break
@@ -46,7 +46,7 @@ func parseTags(h http.Header, name string) (tags, error) {
 		}
 		tag, rest, ok := cutQuoted(text)
 		if !ok {
-			return tags{}, resource.Errorf(
+			return etagList{}, resource.Errorf(
 				resource.BadRequest, `%s must be * or a list of quoted ETags such as "12"`, name,
 			)
 		}
@@ -68,70 +68,70 @@ func cutQuoted(text string) (tag, rest string, ok bool) {
 	return tag, rest, ok && (rest == "" || rest[0] == ',')
 }
 
-// codings are the suffixes that servers and proxies append to an ETag when they compress.
-var codings = []string{"-gzip", "-zstd", "-br"}
+// compressionSuffixes are the suffixes that servers and proxies append to an ETag when they compress.
+var compressionSuffixes = []string{"-gzip", "-zstd", "-br"}
 
 // versionOf parses an unquoted entity tag as a resource version, ignoring any compression suffix.
 func versionOf(tag string) (uint64, bool) {
-	for _, c := range codings {
-		tag = strings.TrimSuffix(tag, c)
+	for _, suffix := range compressionSuffixes {
+		tag = strings.TrimSuffix(tag, suffix)
 	}
 	version, err := strconv.ParseUint(tag, 10, 64)
 	return version, err == nil && version != 0 && etag(version) == `"`+tag+`"`
 }
 
 // preconditions are a request's If-Match and If-None-Match headers.
-type preconditions struct{ match, noneMatch tags }
+type preconditions struct{ match, noneMatch etagList }
 
 func parsePreconditions(h http.Header) (preconditions, error) {
-	match, err := parseTags(h, "If-Match")
+	match, err := parseETagList(h, "If-Match")
 	if err != nil {
 		return preconditions{}, err
 	}
-	noneMatch, err := parseTags(h, "If-None-Match")
+	noneMatch, err := parseETagList(h, "If-None-Match")
 	switch {
 	case err != nil:
 		return preconditions{}, err
-	case match.given && noneMatch.given:
+	case match.present && noneMatch.present:
 		return preconditions{}, resource.Errorf(
 			resource.BadRequest, "If-Match and If-None-Match cannot be used together",
 		)
-	case match.given && !match.strong:
+	case match.present && !match.strong:
 		// A weak tag does not guarantee identical bytes, so it cannot guard a write.
 		return preconditions{}, resource.Errorf(resource.PreconditionFailed, `If-Match needs strong ETags, without W/`)
 	}
 	return preconditions{match, noneMatch}, nil
 }
 
-// read evaluates the preconditions of a GET against the resource's version. If unchanged is true, the caller must
+// checkRead evaluates the preconditions of a GET against the resource's version. If unchanged is true, the caller must
 // respond with 304.
-func (p preconditions) read(version uint64) (unchanged bool, err error) {
-	if p.match.given && !p.match.has(version) {
+func (p preconditions) checkRead(version uint64) (unchanged bool, err error) {
+	if p.match.present && !p.match.matches(version) {
 		return false, resource.Errorf(resource.PreconditionFailed, "the resource is not at that version")
 	}
-	return p.noneMatch.given && p.noneMatch.has(version), nil
+	return p.noneMatch.present && p.noneMatch.matches(version), nil
 }
 
-// write converts the preconditions of a write request to a [state.Condition], which the store checks when it applies
-// the change. Some preconditions, such as a list of ETags, have no equivalent Condition. They are checked here against
-// the current version, and the returned Condition requires that version.
-func (p preconditions) write(current func() (uint64, error)) (state.Condition, error) {
+// writeCondition converts the preconditions of a write request to a [state.Condition], which the store checks when it
+// applies the change. Some preconditions, such as a list of ETags, have no equivalent Condition. They are checked here
+// against the current version, and the returned Condition requires that version.
+func (p preconditions) writeCondition(current func() (uint64, error)) (state.Condition, error) {
 	failed := resource.Errorf(resource.PreconditionFailed, "the resource is not at a version that the request allows")
 	switch {
-	case p.match.given && p.match.any:
+	case p.match.present && p.match.wildcard:
 		return state.Condition{Mode: state.Present}, nil
-	case p.match.given && len(p.match.versions) == 1:
+	case p.match.present && len(p.match.versions) == 1:
 		return state.Condition{Mode: state.AtVersion, Version: p.match.versions[0]}, nil
-	case p.noneMatch.given && p.noneMatch.any:
+	case p.noneMatch.present && p.noneMatch.wildcard:
 		return state.Condition{Mode: state.Absent}, nil
-	case !p.match.given && !p.noneMatch.given:
+	case !p.match.present && !p.noneMatch.present:
 		return state.Condition{}, nil
 	}
 	version, err := current()
 	switch {
 	case err != nil:
 		return state.Condition{}, err
-	case p.match.given && !p.match.has(version), p.noneMatch.given && p.noneMatch.has(version):
+	case p.match.present && !p.match.matches(version), p.noneMatch.present && p.noneMatch.matches(version):
 		return state.Condition{}, failed
 	}
 	return state.IfVersion(version), nil

@@ -11,9 +11,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// readStrict parses the query parameters strict and ignore, which say what to do about warnings. In strict mode, the
-// X-DGate-Strict response headers list the modes that this server has, so that clients can detect an older one.
-func (c *call) readStrict() error {
+// readLintOptions parses the query parameters strict and ignore, which say what to do about warnings. In strict mode,
+// the X-DGate-Strict response headers list the modes that this server has, so that clients can detect an older one.
+func (c *call) readLintOptions() error {
 	query := c.r.URL.Query()
 	strictness, err := lint.ParseStrictness(query.Get("strict"))
 	if err != nil {
@@ -33,30 +33,30 @@ func (c *call) readStrict() error {
 	return nil
 }
 
-// shown returns the findings that the request does not ignore, and the messages for the field warnings.
+// reportedFindings returns the findings that the request does not ignore, and the messages for the field warnings.
 //
 // Before 0.5.0, dgate-cli --strict fails on each of those messages. So for dgate-cli, they leave out the rules that are
 // newer than 0.4.0. Later versions of it read the findings instead.
-func (c *call) shown(all lint.Findings) (found lint.Findings, messages []string) {
-	found = c.lintOptions.Shown(all)
+func (c *call) reportedFindings(all lint.Findings) (findings lint.Findings, messages []string) {
+	findings = c.lintOptions.Shown(all)
 	isCLI := strings.HasPrefix(c.r.UserAgent(), "DGate CLI ")
-	for _, f := range found {
+	for _, f := range findings {
 		newForFiles := f.Rule == lint.RevivedCredential && c.origin().Deploys()
 		if isNew := f.Rule.IsNew() || newForFiles; !isCLI || !isNew {
 			messages = append(messages, f.Message)
 		}
 	}
-	return found, messages
+	return findings, messages
 }
 
 // warnedReply is like [dataReply], with warnings.
 func (c *call) warnedReply(status int, data any, warnings lint.Findings) *reply {
-	found, messages := c.shown(warnings)
-	return jsonReply(status, objectBody{data, found, status, messages})
+	findings, messages := c.reportedFindings(warnings)
+	return jsonReply(status, objectBody{data, findings, status, messages})
 }
 
-// warn logs the warnings of a response, because an automated client may ignore them.
-func (c *call) warn(warnings lint.Findings) {
+// logWarnings logs the warnings of a response, because an automated client may ignore them.
+func (c *call) logWarnings(warnings lint.Findings) {
 	for _, f := range c.lintOptions.Shown(warnings) {
 		c.log.Warn(
 			"change accepted with a warning", zap.String("warning", f.Message), zap.String("rule", string(f.Rule)),
@@ -66,17 +66,17 @@ func (c *call) warn(warnings lint.Findings) {
 
 // warnInHeader logs warnings and sends them as headers, for responses without a body.
 func (c *call) warnInHeader(warnings lint.Findings) {
-	c.warn(warnings)
+	c.logWarnings(warnings)
 	c.addWarningHeaders(warnings)
 }
 
 // addWarningHeaders sends each message as X-DGate-Warning, and each finding as JSON in X-DGate-Finding.
 func (c *call) addWarningHeaders(warnings lint.Findings) {
-	found, messages := c.shown(warnings)
+	findings, messages := c.reportedFindings(warnings)
 	for _, message := range messages {
 		c.w.Header().Add("X-DGate-Warning", message)
 	}
-	for _, f := range found {
+	for _, f := range findings {
 		data, _ := json.Marshal(f) // it has only strings
 		c.w.Header().Add("X-DGate-Finding", string(data))
 	}

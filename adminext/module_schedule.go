@@ -25,18 +25,18 @@ type Schedule struct {
 	Failed bool `json:"failed,omitempty"`
 }
 
-func schedules(c *call) (*reply, error) {
+func listSchedules(c *call) (*reply, error) {
 	list, err := c.app.Schedules()
 	if err != nil {
 		return nil, err
 	}
-	seen := []Schedule{}
+	visible := []Schedule{}
 	for _, s := range list {
 		if c.rights.coversNamespace(s.Namespace) {
-			seen = append(seen, s)
+			visible = append(visible, s)
 		}
 	}
-	return dataReply(http.StatusOK, seen), nil
+	return dataReply(http.StatusOK, visible), nil
 }
 
 type runRequest struct {
@@ -45,19 +45,19 @@ type runRequest struct {
 }
 
 func runScheduled(c *call) (*reply, error) {
-	asked := runRequest{Namespace: c.app.DefaultNamespace()}
-	if err := c.readRequest(&asked); err != nil {
+	request := runRequest{Namespace: c.app.DefaultNamespace()}
+	if err := c.readRequest(&request); err != nil {
 		return nil, err
 	}
-	if asked.Module == "" {
+	if request.Module == "" {
 		return nil, resource.Errorf(resource.BadRequest, "module must name the module to run")
 	}
-	if err := c.rights.checkNamespace(asked.Namespace); err != nil {
+	if err := c.rights.checkNamespace(request.Namespace); err != nil {
 		return nil, err
 	}
 	c.audit("running a scheduled module")
 	ctx := state.WithOrigin(c.r.Context(), state.Origin{}) // the module's writes are not attributed to the caller
-	err := c.app.RunScheduled(ctx, resource.Key{Kind: "module", Namespace: asked.Namespace, Name: asked.Module})
+	err := c.app.RunScheduled(ctx, resource.Key{Kind: "module", Namespace: request.Namespace, Name: request.Module})
 	if err != nil && resource.CodeOf(err) == resource.Internal { // a script error, which the client may see
 		return nil, &statusError{http.StatusInternalServerError, err}
 	}

@@ -74,19 +74,19 @@ func testModule(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	var asked moduleTestRequest
-	if err := json.Unmarshal(data, &asked); err != nil || asked.Module == nil {
+	var request moduleTestRequest
+	if err := json.Unmarshal(data, &request); err != nil || request.Module == nil {
 		return nil, &resource.Error{
 			Code:    resource.BadRequest,
 			Message: `the body must have a module and a request, as in {"module":{"name":"hello","payload":"…"},"request":{"method":"GET","url":"/hello"}}`,
 			Err:     err,
 		}
 	}
-	warnings, err := c.checkUnknown(data, asked)
+	warnings, err := c.checkUnknown(data, request)
 	if err != nil {
 		return nil, err
 	}
-	object, err := resource.Decode(kind, asked.Module, resource.Strict)
+	object, err := resource.Decode(kind, request.Module, resource.Strict)
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +99,7 @@ func testModule(c *call) (*reply, error) {
 		return nil, err
 	}
 	ctx := state.WithOrigin(c.r.Context(), state.Origin{}) // the module's writes are not attributed to the caller
-	answer, err := c.app.TestModule(ctx, ModuleTest{module, asked.Request, asked.Upstream, asked.SkipGuards})
+	answer, err := c.app.TestModule(ctx, ModuleTest{module, request.Request, request.Upstream, request.SkipGuards})
 	if err != nil {
 		return nil, err
 	}

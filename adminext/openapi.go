@@ -99,7 +99,7 @@ func openAPI(c *call) (*reply, error) {
 		d.addKind(operations, kind)
 	}
 	for name, e := range endpoints() {
-		method, path, _ := strings.Cut(name, " /"+prefix)
+		method, path, _ := strings.Cut(name, " /"+pathPrefix)
 		// The endpoints function labels the first path parameter {namespace}. In /api/v1/<kind>/{namespace}, however,
 		// the only parameter is really the last field of the key, such as the name (see keyV1), so rename it.
 		if list, ok := strings.CutSuffix(path, "/{namespace}"); ok {
@@ -108,9 +108,9 @@ func openAPI(c *call) (*reply, error) {
 		}
 		op, ok := operations[method+" "+cmp.Or(path, "/")]
 		if !ok {
-			return nil, refuse(http.StatusInternalServerError, resource.Internal, "%s has no OpenAPI operation", name)
+			return nil, errorWithStatus(http.StatusInternalServerError, resource.Internal, "%s has no OpenAPI operation", name)
 		}
-		full := "/" + prefix + path
+		full := "/" + pathPrefix + path
 		if paths[full] == nil {
 			paths[full] = object{}
 		}
@@ -164,17 +164,17 @@ func (op operation) describe(method, path string, e endpoint) object {
 			"schema":      object{"type": parameters[name].typ},
 		})
 	}
-	all := object{"default": object{"$ref": "#/components/responses/Error"}}
+	byStatus := object{"default": object{"$ref": "#/components/responses/Error"}}
 	for status, content := range op.responses {
 		response := object{"description": http.StatusText(status), "headers": headers}
-		all[strconv.Itoa(status)] = response
+		byStatus[strconv.Itoa(status)] = response
 		if content != nil {
 			response["content"] = content
 		}
 	}
 	tag, _, _ := strings.Cut(cmp.Or(strings.TrimPrefix(path, "/api/v1"), "/console")[1:], "/")
 	result := object{
-		"operationId": op.id, "summary": op.summary, "tags": []string{tag}, "parameters": params, "responses": all,
+		"operationId": op.id, "summary": op.summary, "tags": []string{tag}, "parameters": params, "responses": byStatus,
 	}
 	if op.request != nil {
 		result["requestBody"] = op.request

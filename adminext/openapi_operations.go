@@ -39,7 +39,7 @@ func (d describer) ok(data any) responses { return responses{200: d.envelope(d.O
 
 // batch returns the JSON Schema of a request body that lists several changes, as for POST /dgate/api/v1/apply.
 func (d describer) batch() object {
-	var each []object
+	var variants []object
 	for _, kind := range resource.All {
 		members := object{
 			"kind":      object{"const": kind.Name},
@@ -52,9 +52,9 @@ func (d describer) batch() object {
 		if kind.Scope == resource.InCollection {
 			members["increment"] = d.Output(resource.Increment{})
 		}
-		each = append(each, schemas.Object(members, "kind"))
+		variants = append(variants, schemas.Object(members, "kind"))
 	}
-	return schemas.Object(object{"operations": schemas.Array(object{"oneOf": each})}, "operations")
+	return schemas.Object(object{"operations": schemas.Array(object{"oneOf": variants})}, "operations")
 }
 
 // nodeOperations describes the endpoints that are not specific to a resource kind. The map is keyed by method and path.
@@ -318,24 +318,24 @@ func (d describer) nodeOperations() map[string]operation {
 	}
 	for name := range raftAdmin {
 		results := responses{200: anyObject, 202: anyObject, 503: anyObject}
-		all["GET /raftadmin/"+name] = operation{"getRaft" + name, name + original, "", nil, results}
+		all["GET /raftadmin/"+name] = operation{"getRaft" + name, name + legacySuffix, "", nil, results}
 		all["POST /raftadmin/"+name] = operation{
-			"postRaft" + name, name + original, "", d.request(raftRequest{}), results,
+			"postRaft" + name, name + legacySuffix, "", d.request(raftRequest{}), results,
 		}
 	}
 	return all
 }
 
-const original = ", as in the original DGate"
+const legacySuffix = ", as in the original DGate"
 
 // addKind adds the OpenAPI operations for a resource kind to all, keyed by method and path.
 func (d describer) addKind(all map[string]operation, kind *resource.Kind) {
-	const read, write = " If-Match If-None-Match", " If-Match If-None-Match strict ignore"
+	const readParams, writeParams = " If-Match If-None-Match", " If-Match If-None-Match strict ignore"
 	fields := kind.KeyFields()
-	base, name, a := "/api/v1/"+kind.Name, schemas.Name(kind.Name), " a "+kind.Name
-	full := base + "/{" + strings.Join(fields, "}/{") + "}"
-	short := base + "/{" + fields[len(fields)-1] + "}"
-	scope := strings.Join(fields[:len(fields)-1], " ")
+	base, name, aKind := "/api/v1/"+kind.Name, schemas.Name(kind.Name), " a "+kind.Name
+	fullPath := base + "/{" + strings.Join(fields, "}/{") + "}"
+	shortPath := base + "/{" + fields[len(fields)-1] + "}"
+	scopeParams := strings.Join(fields[:len(fields)-1], " ")
 	body := requiredBody(d.Resource(kind))
 	one := d.envelope(d.Stored(kind))
 	list := d.list(d.Stored(kind))
@@ -346,25 +346,25 @@ func (d describer) addKind(all map[string]operation, kind *resource.Kind) {
 		"description":          "The resource's " + strings.Join(fields, ", ") + ".",
 	})
 
-	filters := scope
+	filters := scopeParams
 	if kind.Name == "key" {
 		filters += " consumer"
 	}
 	all["GET "+base] = operation{
 		"list" + schemas.Name(kind.Plural), "List " + kind.Plural, filters, nil, responses{200: list},
 	}
-	all["PUT "+base] = operation{"put" + name + "ByBody", "Store" + a + original, write, body, responses{201: list}}
+	all["PUT "+base] = operation{"put" + name + "ByBody", "Store" + aKind + legacySuffix, writeParams, body, responses{201: list}}
 	all["DELETE "+base] = operation{
-		"delete" + name + "ByBody", "Delete" + a + original, write, object{"required": true, "content": key}, deleted,
+		"delete" + name + "ByBody", "Delete" + aKind + legacySuffix, writeParams, object{"required": true, "content": key}, deleted,
 	}
-	all["GET "+short] = operation{
-		"get" + name + "ByQuery", "Get" + a + original, scope + read, nil, responses{200: one, 304: nil},
+	all["GET "+shortPath] = operation{
+		"get" + name + "ByQuery", "Get" + aKind + legacySuffix, scopeParams + readParams, nil, responses{200: one, 304: nil},
 	}
-	all["DELETE "+short] = operation{"delete" + name + "ByQuery", "Delete" + a + original, scope + write, nil, deleted}
+	all["DELETE "+shortPath] = operation{"delete" + name + "ByQuery", "Delete" + aKind + legacySuffix, scopeParams + writeParams, nil, deleted}
 	// For a global kind, the full and short paths are the same, so these entries replace the two above.
-	all["GET "+full] = operation{"get" + name, "Get" + a, read, nil, responses{200: one, 304: nil}}
-	all["PUT "+full] = operation{"put" + name, "Create or replace" + a, write, body, responses{200: one, 201: one}}
-	all["DELETE "+full] = operation{"delete" + name, "Delete" + a, write, nil, responses{204: nil}}
+	all["GET "+fullPath] = operation{"get" + name, "Get" + aKind, readParams, nil, responses{200: one, 304: nil}}
+	all["PUT "+fullPath] = operation{"put" + name, "Create or replace" + aKind, writeParams, body, responses{200: one, 201: one}}
+	all["DELETE "+fullPath] = operation{"delete" + name, "Delete" + aKind, writeParams, nil, responses{204: nil}}
 	if kind.Scope != resource.InCollection {
 		return
 	}
@@ -376,23 +376,23 @@ func (d describer) addKind(all map[string]operation, kind *resource.Kind) {
 	}
 	all["GET "+base] = operation{
 		"listDocumentsByQuery",
-		"List public documents" + original,
-		scope + " limit offset after",
+		"List public documents" + legacySuffix,
+		scopeParams + " limit offset after",
 		nil,
 		responses{200: page},
 	}
-	all["PUT "+base] = operation{"putDocumentByBody", "Store" + a + original, write, body, responses{201: one}}
+	all["PUT "+base] = operation{"putDocumentByBody", "Store" + aKind + legacySuffix, writeParams, body, responses{201: one}}
 	all["DELETE "+base] = operation{
 		"deleteDocuments",
 		"Delete the document in the body, or else all of the collection",
-		scope + write,
+		scopeParams + writeParams,
 		object{"content": key},
 		deleted,
 	}
-	all["PUT "+short] = operation{
-		"putDocumentByQuery", "Store" + a + original, scope + " expiresAt" + write, data, responses{201: one},
+	all["PUT "+shortPath] = operation{
+		"putDocumentByQuery", "Store" + aKind + legacySuffix, scopeParams + " expiresAt" + writeParams, data, responses{201: one},
 	}
-	all["PUT "+full] = operation{
-		"putDocument", "Create or replace" + a, "expiresAt" + write, data, responses{200: one, 201: one},
+	all["PUT "+fullPath] = operation{
+		"putDocument", "Create or replace" + aKind, "expiresAt" + writeParams, data, responses{200: one, 201: one},
 	}
 }

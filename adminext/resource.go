@@ -13,9 +13,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// namespace returns its argument, or the default namespace if the argument is empty. It fails if a default is needed
-// and there is none.
-func (c *call) namespace(given string) (string, error) {
+// namespaceOrDefault returns its argument, or the default namespace if the argument is empty. It fails if a default is
+// needed and there is none.
+func (c *call) namespaceOrDefault(given string) (string, error) {
 	given = cmp.Or(given, c.app.DefaultNamespace())
 	if given == "" {
 		return "", resource.ValidationError(resource.Invalid("namespace", "", "is required"))
@@ -32,7 +32,7 @@ func (c *call) get(key resource.Key) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	unchanged, err := pre.read(record.Version)
+	unchanged, err := pre.checkRead(record.Version)
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +79,7 @@ func (c *call) list(namespace string) ([]json.RawMessage, error) {
 	data := []json.RawMessage{} // an empty list is [], not null
 	err := c.db.View(func(r *state.Reader) error {
 		c.index = r.Index()
-		if err := checkNamespace(r, namespace); err != nil {
+		if err := checkNamespaceExists(r, namespace); err != nil {
 			return err
 		}
 		for record, err := range r.List(c.kind.Name, namespace) {
@@ -92,25 +92,25 @@ func (c *call) list(namespace string) ([]json.RawMessage, error) {
 			if filtered && gjson.GetBytes(record.Data, "consumer").Str != consumers[0] {
 				continue
 			}
-			one, err := c.marshalListed(record)
+			encoded, err := c.marshalListed(record)
 			if err != nil {
 				return err
 			}
-			data = append(data, one)
+			data = append(data, encoded)
 		}
 		return nil
 	})
 	return data, err
 }
 
-// checkNamespace fails if a namespace is given and does not exist.
-func checkNamespace(r *state.Reader, name string) error {
+// checkNamespaceExists fails if a namespace is given and does not exist.
+func checkNamespaceExists(r *state.Reader, name string) error {
 	if name == "" {
 		return nil
 	}
 	_, found, err := r.Get(resource.Key{Kind: "namespace", Name: name})
 	if err == nil && !found {
-		err = refuse(http.StatusBadRequest, resource.NotFound, "namespace not found: %s", name)
+		err = errorWithStatus(http.StatusBadRequest, resource.NotFound, "namespace not found: %s", name)
 	}
 	return err
 }
@@ -132,7 +132,7 @@ func (c *call) put(obj resource.Object) (change.Result, error) {
 	}
 	result, err := c.app.Writer().Put(c.r.Context(), obj, cond)
 	c.written = result.Index
-	c.warn(result.Warnings)
+	c.logWarnings(result.Warnings)
 	return result, err
 }
 
@@ -154,7 +154,7 @@ func (c *call) condition(key resource.Key) (state.Condition, error) {
 	if err != nil {
 		return state.Condition{}, err
 	}
-	return pre.write(func() (uint64, error) {
+	return pre.writeCondition(func() (uint64, error) {
 		record, err := c.read(key)
 		if err != nil && resource.CodeOf(err) != resource.NotFound {
 			return 0, err

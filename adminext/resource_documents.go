@@ -26,9 +26,9 @@ var v1Document = methods{
 	http.MethodDelete: {run: deleteDocumentV1, need: permWrite},
 }
 
-// documents holds the endpoint that lists a collection at /document/<namespace>/<collection>. Unlike the v1 listing, it
-// also serves private collections.
-var documents = methods{
+// documentListing holds the endpoint that lists a collection at /document/<namespace>/<collection>. Unlike the v1
+// listing, it also serves private collections.
+var documentListing = methods{
 	http.MethodGet: {run: listDocuments, need: permRead},
 }
 
@@ -46,27 +46,27 @@ type documentsBody struct {
 }
 
 func listDocumentsV1(c *call) (*reply, error) {
-	key, err := c.queried("")
+	key, err := c.documentKeyFromQuery("")
 	if err != nil {
 		return nil, err
 	}
-	if err := c.readable(key); err != nil {
+	if err := c.requirePublicCollection(key); err != nil {
 		return nil, err
 	}
 	p, err := c.page(key)
 	if err != nil {
 		return nil, err
 	}
-	in := c.kind.KeyValues(key)
+	keyValues := c.kind.KeyValues(key)
 	return jsonReply(http.StatusOK, documentsBody{
-		Namespace: in[0], Collection: in[1], Limit: p.limit, Offset: p.offset,
+		Namespace: keyValues[0], Collection: keyValues[1], Limit: p.limit, Offset: p.offset,
 		Count: len(p.data), Data: p.data, Documents: p.data, Status: http.StatusOK,
 	}), nil
 }
 
 func listDocuments(c *call) (*reply, error) {
 	key := c.kind.KeyOf(c.key[0], c.key[1], "")
-	if _, err := c.collection(key); err != nil {
+	if _, err := c.collectionOf(key); err != nil {
 		return nil, err
 	}
 	p, err := c.page(key)
@@ -77,11 +77,11 @@ func listDocuments(c *call) (*reply, error) {
 }
 
 func getDocumentV1(c *call) (*reply, error) {
-	key, err := c.queried(c.key[0])
+	key, err := c.documentKeyFromQuery(c.key[0])
 	if err != nil {
 		return nil, err
 	}
-	if err := c.readable(key); err != nil {
+	if err := c.requirePublicCollection(key); err != nil {
 		return nil, err
 	}
 	return c.get(key)
@@ -92,12 +92,12 @@ func putDocumentV1(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.storeV1(obj, warnings)
+	return c.storeDocumentV1(obj, warnings)
 }
 
 // putDataV1 stores the request body as the data of the document whose ID is in the URL path.
 func putDataV1(c *call) (*reply, error) {
-	key, err := c.queried(c.key[0])
+	key, err := c.documentKeyFromQuery(c.key[0])
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +105,7 @@ func putDataV1(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.storeV1(obj, nil)
+	return c.storeDocumentV1(obj, nil)
 }
 
 // decodeData reads the body as a document's data, and its expiry from the query.
@@ -125,8 +125,8 @@ func (c *call) decodeData(key resource.Key) (resource.Object, error) {
 	return doc, nil
 }
 
-func (c *call) storeV1(obj resource.Object, warnings lint.Findings) (*reply, error) {
-	if _, err := c.collection(obj.Key()); err != nil {
+func (c *call) storeDocumentV1(obj resource.Object, warnings lint.Findings) (*reply, error) {
+	if _, err := c.collectionOf(obj.Key()); err != nil {
 		return nil, err
 	}
 	result, err := c.put(obj)
@@ -137,11 +137,11 @@ func (c *call) storeV1(obj resource.Object, warnings lint.Findings) (*reply, err
 }
 
 func deleteDocumentV1(c *call) (*reply, error) {
-	key, err := c.queried(c.key[0])
+	key, err := c.documentKeyFromQuery(c.key[0])
 	if err != nil {
 		return nil, err
 	}
-	return c.discardV1(key)
+	return c.removeDocumentV1(key)
 }
 
 // deleteDocumentsV1 deletes the document named in the body. If the body is empty, it deletes all documents of the
@@ -156,13 +156,13 @@ func deleteDocumentsV1(c *call) (*reply, error) {
 		if err != nil {
 			return nil, err
 		}
-		return c.discardV1(obj.Key())
+		return c.removeDocumentV1(obj.Key())
 	}
-	key, err := c.queried("")
+	key, err := c.documentKeyFromQuery("")
 	if err != nil {
 		return nil, err
 	}
-	if _, err := c.collection(key); err != nil {
+	if _, err := c.collectionOf(key); err != nil {
 		return nil, err
 	}
 	if err := c.removeAll(key); err != nil {
@@ -171,11 +171,11 @@ func deleteDocumentsV1(c *call) (*reply, error) {
 	return emptyReply(quirkOf(c.kind.Name).deletedStatus), nil
 }
 
-func (c *call) discardV1(key resource.Key) (*reply, error) {
+func (c *call) removeDocumentV1(key resource.Key) (*reply, error) {
 	if err := c.kind.CheckKey(key); err != nil {
 		return nil, err
 	}
-	if _, err := c.collection(key); err != nil {
+	if _, err := c.collectionOf(key); err != nil {
 		return nil, err
 	}
 	if err := c.remove(key); err != nil {
@@ -184,20 +184,21 @@ func (c *call) discardV1(key resource.Key) (*reply, error) {
 	return emptyReply(quirkOf(c.kind.Name).deletedStatus), nil
 }
 
-// queried returns the key of the document with the given ID, using the "namespace" and "collection" query parameters.
-func (c *call) queried(id string) (resource.Key, error) {
+// documentKeyFromQuery returns the key of the document with the given ID, using the "namespace" and "collection" query
+// parameters.
+func (c *call) documentKeyFromQuery(id string) (resource.Key, error) {
 	query := c.r.URL.Query()
-	namespace, err := c.namespace(query.Get("namespace"))
+	namespace, err := c.namespaceOrDefault(query.Get("namespace"))
 	return c.kind.KeyOf(namespace, query.Get("collection"), id), err
 }
 
-// collection returns the collection that a document key belongs to, or an error if the collection does not exist.
-func (c *call) collection(of resource.Key) (*resource.Collection, error) {
-	in := c.kind.KeyValues(of)
-	if in[1] == "" {
+// collectionOf returns the collection that a document key belongs to, or an error if the collection does not exist.
+func (c *call) collectionOf(key resource.Key) (*resource.Collection, error) {
+	keyValues := c.kind.KeyValues(key)
+	if keyValues[1] == "" {
 		return nil, resource.ValidationError(resource.Invalid("collection", "", "is required"))
 	}
-	record, err := c.read(resource.MustKind("collection").KeyOf(in[0], in[1]))
+	record, err := c.read(resource.MustKind("collection").KeyOf(keyValues[0], keyValues[1]))
 	if err != nil {
 		return nil, err
 	}
@@ -206,31 +207,31 @@ func (c *call) collection(of resource.Key) (*resource.Collection, error) {
 	return collection, err
 }
 
-// readable returns an error if the collection that key belongs to is missing or private. As in the original DGate, the
-// v1 endpoints do not serve documents from private collections.
-func (c *call) readable(key resource.Key) error {
-	collection, err := c.collection(key)
+// requirePublicCollection returns an error if the collection that key belongs to is missing or private. As in the
+// original DGate, the v1 endpoints do not serve documents from private collections.
+func (c *call) requirePublicCollection(key resource.Key) error {
+	collection, err := c.collectionOf(key)
 	if err == nil && collection.Visibility == resource.Private {
-		err = refuse(http.StatusForbidden, resource.Unauthorized, "collection is private")
+		err = errorWithStatus(http.StatusForbidden, resource.Unauthorized, "collection is private")
 	}
 	return err
 }
 
-// removal is the number of documents deleted per transaction.
-const removal = 1000
+// deleteBatchSize is the number of documents deleted per transaction.
+const deleteBatchSize = 1000
 
 // removeAll deletes all documents of a collection, in batches.
-func (c *call) removeAll(of resource.Key) error {
+func (c *call) removeAll(key resource.Key) error {
 	pre, err := parsePreconditions(c.r.Header)
 	switch {
 	case err != nil:
 		return err
-	case pre.match.given, pre.noneMatch.given:
+	case pre.match.present, pre.noneMatch.present:
 		return resource.Errorf(resource.BadRequest, "If-Match and If-None-Match apply only to a single document")
 	}
 	for {
 		var changes []change.Change
-		err := c.eachDocument(of, page{limit: removal}, func(record state.Record) error {
+		err := c.eachDocument(key, page{limit: deleteBatchSize}, func(record state.Record) error {
 			changes = append(changes, change.Change{Key: record.Key})
 			return nil
 		})

@@ -26,7 +26,7 @@ func (c *call) putDecoded(obj resource.Object, body []byte) (change.Result, erro
 	}
 	result, err := c.put(obj)
 	if err == nil {
-		c.warn(found)
+		c.logWarnings(found)
 		result.Warnings = append(result.Warnings, found...)
 	}
 	return result, err

@@ -63,7 +63,7 @@ func statistics(run statsQuery, params ...string) methods {
 func (c *call) stats() (*traffic.Reporter, error) {
 	app, ok := c.app.(StatsReporter)
 	if !ok {
-		return nil, refuse(http.StatusNotImplemented, resource.BadRequest, "this server keeps no statistics")
+		return nil, errorWithStatus(http.StatusNotImplemented, resource.BadRequest, "this server keeps no statistics")
 	}
 	return app.Stats(), nil
 }

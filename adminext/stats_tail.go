@@ -101,7 +101,7 @@ func (c *call) earlierFailures(filter tail.Filter, since string) (func(unreached
 // checkFilter rejects an unknown namespace or route, which would never match an event.
 func (c *call) checkFilter(f tail.Filter) error {
 	return c.db.View(func(r *state.Reader) error {
-		if err := checkNamespace(r, f.Namespace); err != nil || f.Route == "" {
+		if err := checkNamespaceExists(r, f.Namespace); err != nil || f.Route == "" {
 			return err
 		}
 		for route, err := range r.List("route", f.Namespace) {
@@ -109,6 +109,6 @@ func (c *call) checkFilter(f tail.Filter) error {
 				return err
 			}
 		}
-		return refuse(http.StatusBadRequest, resource.NotFound, "route not found: %s", f.Route)
+		return errorWithStatus(http.StatusBadRequest, resource.NotFound, "route not found: %s", f.Route)
 	})
 }

@@ -54,7 +54,7 @@ func usageReport(c *call) (*reply, error) {
 	if err := checkUsageParams(query); err != nil {
 		return nil, err
 	}
-	namespace, err := c.namespace(query.Get("namespace"))
+	namespace, err := c.namespaceOrDefault(query.Get("namespace"))
 	if err != nil {
 		return nil, err
 	}
@@ -75,11 +75,11 @@ func usageReport(c *call) (*reply, error) {
 	}
 	app, ok := c.app.(usageReporter)
 	if !ok {
-		return nil, refuse(http.StatusNotImplemented, resource.BadRequest, "this server keeps no usage")
+		return nil, errorWithStatus(http.StatusNotImplemented, resource.BadRequest, "this server keeps no usage")
 	}
 	report := app.GatherUsageIn(c.r.Context(), namespace, span)
 	if report.Rest == nil { // totals outlive their namespace
-		if err := c.db.View(func(r *state.Reader) error { return checkNamespace(r, namespace) }); err != nil {
+		if err := c.db.View(func(r *state.Reader) error { return checkNamespaceExists(r, namespace) }); err != nil {
 			return nil, err
 		}
 	}

@@ -42,7 +42,7 @@ var nodePaths = []struct {
 	{[]string{"api", "v1", "import"}, methods{http.MethodPost: {run: importFile, need: permWrite, dryRun: permWrite}}},
 	{[]string{"api", "v1", "policy"}, methods{http.MethodGet: {run: policies, storeless: true, need: permRead}}},
 	{[]string{"api", "v1", "module-test"}, methods{http.MethodPost: {run: testModule, need: permWrite}}},
-	{[]string{"api", "v1", "schedule"}, methods{http.MethodGet: {run: schedules, need: permRead}}},
+	{[]string{"api", "v1", "schedule"}, methods{http.MethodGet: {run: listSchedules, need: permRead}}},
 	{[]string{"api", "v1", "schedule", "run"}, methods{http.MethodPost: {run: runScheduled, need: permWrite}}},
 	{
 		[]string{"candidate"},
