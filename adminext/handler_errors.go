@@ -65,14 +65,13 @@ func errorReply(err error) (rep *reply, internal bool) {
 		body.Status = http.StatusInternalServerError
 		body.Code = resource.Internal
 	}
-	if own, ok := errors.AsType[*statusError](err); ok {
-		body.Status = own.status
-	} else {
-		internal = body.Code == resource.Internal
-		if internal {
-			body.Error = "internal error; see the server log"
-			body.Fields = nil
-		}
+
+	if explicit, ok := errors.AsType[*statusError](err); ok {
+		body.Status = explicit.status
+	} else if body.Code == resource.Internal {
+		internal = true
+		body.Error = "internal error; see the server log"
+		body.Fields = nil
 	}
 	rep = jsonReply(body.Status, body)
 	rep.body = append(rep.body, '\n') // the original DGate ended errors with a newline

@@ -15,7 +15,10 @@ func etag(version uint64) string { return `"` + strconv.FormatUint(version, 10) 
 
 // etagList are the values of If-Match or If-None-Match.
 type etagList struct {
-	present, wildcard bool
+	// present is true if the request has the header.
+	present bool
+	// wildcard is true if the header's value is "*".
+	wildcard bool
 	// versions holds the tags that parse as resource versions.
 	versions []uint64
 	// strong is false if one of the tags is weak.
@@ -77,7 +80,8 @@ func versionOf(tag string) (uint64, bool) {
 		tag = strings.TrimSuffix(tag, suffix)
 	}
 	version, err := strconv.ParseUint(tag, 10, 64)
-	return version, err == nil && version != 0 && etag(version) == `"`+tag+`"`
+	isCanonical := etag(version) == `"`+tag+`"` // not so with leading zeros
+	return version, err == nil && version != 0 && isCanonical
 }
 
 // preconditions are a request's If-Match and If-None-Match headers.

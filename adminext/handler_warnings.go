@@ -42,7 +42,8 @@ func (c *call) reportedFindings(all lint.Findings) (findings lint.Findings, mess
 	isCLI := strings.HasPrefix(c.r.UserAgent(), "DGate CLI ")
 	for _, f := range findings {
 		newForFiles := f.Rule == lint.RevivedCredential && c.origin().Deploys()
-		if isNew := f.Rule.IsNew() || newForFiles; !isCLI || !isNew {
+		isNew := f.Rule.IsNew() || newForFiles
+		if !isCLI || !isNew {
 			messages = append(messages, f.Message)
 		}
 	}
@@ -52,7 +53,7 @@ func (c *call) reportedFindings(all lint.Findings) (findings lint.Findings, mess
 // warnedReply is like [dataReply], with warnings.
 func (c *call) warnedReply(status int, data any, warnings lint.Findings) *reply {
 	findings, messages := c.reportedFindings(warnings)
-	return jsonReply(status, objectBody{data, findings, status, messages})
+	return jsonReply(status, objectBody{Data: data, Findings: findings, Status: status, Warnings: messages})
 }
 
 // logWarnings logs the warnings of a response, because an automated client may ignore them.

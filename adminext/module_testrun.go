@@ -99,7 +99,12 @@ func testModule(c *call) (*reply, error) {
 		return nil, err
 	}
 	ctx := state.WithOrigin(c.r.Context(), state.Origin{}) // the module's writes are not attributed to the caller
-	answer, err := c.app.TestModule(ctx, ModuleTest{module, request.Request, request.Upstream, request.SkipGuards})
+	answer, err := c.app.TestModule(ctx, ModuleTest{
+		Module:     module,
+		Request:    request.Request,
+		Upstream:   request.Upstream,
+		SkipGuards: request.SkipGuards,
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -330,9 +330,12 @@ const legacySuffix = ", as in the original DGate"
 
 // addKind adds the OpenAPI operations for a resource kind to all, keyed by method and path.
 func (d describer) addKind(all map[string]operation, kind *resource.Kind) {
-	const readParams, writeParams = " If-Match If-None-Match", " If-Match If-None-Match strict ignore"
+	const readParams = " If-Match If-None-Match"
+	const writeParams = " If-Match If-None-Match strict ignore"
 	fields := kind.KeyFields()
-	base, name, aKind := "/api/v1/"+kind.Name, schemas.Name(kind.Name), " a "+kind.Name
+	name := schemas.Name(kind.Name)
+	aKind := " a " + kind.Name
+	base := "/api/v1/" + kind.Name
 	fullPath := base + "/{" + strings.Join(fields, "}/{") + "}"
 	shortPath := base + "/{" + fields[len(fields)-1] + "}"
 	scopeParams := strings.Join(fields[:len(fields)-1], " ")
@@ -353,17 +356,32 @@ func (d describer) addKind(all map[string]operation, kind *resource.Kind) {
 	all["GET "+base] = operation{
 		"list" + schemas.Name(kind.Plural), "List " + kind.Plural, filters, nil, responses{200: list},
 	}
-	all["PUT "+base] = operation{"put" + name + "ByBody", "Store" + aKind + legacySuffix, writeParams, body, responses{201: list}}
+	all["PUT "+base] = operation{
+		"put" + name + "ByBody", "Store" + aKind + legacySuffix, writeParams, body, responses{201: list},
+	}
 	all["DELETE "+base] = operation{
-		"delete" + name + "ByBody", "Delete" + aKind + legacySuffix, writeParams, object{"required": true, "content": key}, deleted,
+		"delete" + name + "ByBody",
+		"Delete" + aKind + legacySuffix,
+		writeParams,
+		object{"required": true, "content": key},
+		deleted,
 	}
 	all["GET "+shortPath] = operation{
-		"get" + name + "ByQuery", "Get" + aKind + legacySuffix, scopeParams + readParams, nil, responses{200: one, 304: nil},
+		"get" + name + "ByQuery",
+		"Get" + aKind + legacySuffix,
+		scopeParams + readParams,
+		nil,
+		responses{200: one, 304: nil},
 	}
-	all["DELETE "+shortPath] = operation{"delete" + name + "ByQuery", "Delete" + aKind + legacySuffix, scopeParams + writeParams, nil, deleted}
+	all["DELETE "+shortPath] = operation{
+		"delete" + name + "ByQuery", "Delete" + aKind + legacySuffix, scopeParams + writeParams, nil, deleted,
+	}
+
 	// For a global kind, the full and short paths are the same, so these entries replace the two above.
 	all["GET "+fullPath] = operation{"get" + name, "Get" + aKind, readParams, nil, responses{200: one, 304: nil}}
-	all["PUT "+fullPath] = operation{"put" + name, "Create or replace" + aKind, writeParams, body, responses{200: one, 201: one}}
+	all["PUT "+fullPath] = operation{
+		"put" + name, "Create or replace" + aKind, writeParams, body, responses{200: one, 201: one},
+	}
 	all["DELETE "+fullPath] = operation{"delete" + name, "Delete" + aKind, writeParams, nil, responses{204: nil}}
 	if kind.Scope != resource.InCollection {
 		return
@@ -381,7 +399,9 @@ func (d describer) addKind(all map[string]operation, kind *resource.Kind) {
 		nil,
 		responses{200: page},
 	}
-	all["PUT "+base] = operation{"putDocumentByBody", "Store" + aKind + legacySuffix, writeParams, body, responses{201: one}}
+	all["PUT "+base] = operation{
+		"putDocumentByBody", "Store" + aKind + legacySuffix, writeParams, body, responses{201: one},
+	}
 	all["DELETE "+base] = operation{
 		"deleteDocuments",
 		"Delete the document in the body, or else all of the collection",
@@ -390,7 +410,11 @@ func (d describer) addKind(all map[string]operation, kind *resource.Kind) {
 		deleted,
 	}
 	all["PUT "+shortPath] = operation{
-		"putDocumentByQuery", "Store" + aKind + legacySuffix, scopeParams + " expiresAt" + writeParams, data, responses{201: one},
+		"putDocumentByQuery",
+		"Store" + aKind + legacySuffix,
+		scopeParams + " expiresAt" + writeParams,
+		data,
+		responses{201: one},
 	}
 	all["PUT "+fullPath] = operation{
 		"putDocument", "Create or replace" + aKind, "expiresAt" + writeParams, data, responses{200: one, 201: one},
