@@ -59,6 +59,7 @@ func errorReply(err error) (rep *reply, internal bool) {
 			resource.OutcomeUnknown, "the node is shutting down; ask another node whether a change has been applied",
 		)
 	}
+
 	code := resource.CodeOf(err)
 	body := errorBody{Error: err.Error(), Status: statusByCode[code], Code: code, Fields: resource.FieldErrors(err)}
 	if body.Status == 0 {
@@ -73,6 +74,7 @@ func errorReply(err error) (rep *reply, internal bool) {
 		body.Error = "internal error; see the server log"
 		body.Fields = nil
 	}
+
 	rep = jsonReply(body.Status, body)
 	rep.body = append(rep.body, '\n') // the original DGate ended errors with a newline
 	if code == resource.NoLeader || code == resource.Overloaded {

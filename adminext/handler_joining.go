@@ -20,6 +20,7 @@ func (c *call) requireData(e endpoint) error {
 	if !ok || !c.readsData(e) {
 		return nil
 	}
+
 	if err := app.AwaitResources(c.r.Context()); err != nil {
 		return resource.Errorf(resource.Overloaded, "%v; use another node, or see dgate-cli cluster status", err)
 	}
@@ -33,6 +34,7 @@ func (c *call) readsData(e endpoint) bool {
 	if len(segments) == 0 {
 		return false
 	}
+
 	switch segments[0] {
 	case "api", "history", "candidate", "candidates":
 		dryRun, _ := c.boolParam("dryRun") // ignore an invalid value here; the endpoint's handler reports it

@@ -17,10 +17,12 @@ func splitPath(u *url.URL) (segments []string, ok bool) {
 	if len(raw) < 2 || raw[0] != "" || raw[1] != pathPrefix {
 		return nil, false
 	}
+
 	raw = raw[2:]
 	if len(raw) == 0 || (len(raw) == 1 && raw[0] == "") {
 		return nil, true // /dgate or /dgate/
 	}
+
 	for _, escaped := range raw {
 		segment, err := url.PathUnescape(escaped)
 		if err != nil || segment == "" {

@@ -13,7 +13,7 @@ import (
 // etag is the entity tag of a version.
 func etag(version uint64) string { return `"` + strconv.FormatUint(version, 10) + `"` }
 
-// etagList are the values of If-Match or If-None-Match.
+// etagList is the parsed value of If-Match or If-None-Match.
 type etagList struct {
 	// present is true if the request has the header.
 	present bool
@@ -31,6 +31,7 @@ func (t etagList) matches(version uint64) bool {
 	return version != 0 && (t.wildcard || slices.Contains(t.versions, version))
 }
 
+// parseETagList parses the header with the given name. It skips well-formed tags that are not resource versions.
 func parseETagList(h http.Header, name string) (etagList, error) {
 	text := strings.TrimSpace(strings.Join(h.Values(name), ","))
 	t := etagList{present: len(h.Values(name)) > 0, strong: true}
@@ -38,11 +39,13 @@ func parseETagList(h http.Header, name string) (etagList, error) {
 		t.wildcard = true
 		return t, nil
 	}
+
 	for t.present {
 		text = strings.TrimLeft(text, " \t,")
 		if text == "" {
 			break
 		}
+
 		if rest, weak := strings.CutPrefix(text, "W/"); weak {
 			text = rest
 			t.strong = false
@@ -53,6 +56,7 @@ func parseETagList(h http.Header, name string) (etagList, error) {
 				resource.BadRequest, `%s must be * or a list of quoted ETags such as "12"`, name,
 			)
 		}
+
 		text = rest
 		if version, ok := versionOf(tag); ok {
 			t.versions = append(t.versions, version)
@@ -61,6 +65,7 @@ func parseETagList(h http.Header, name string) (etagList, error) {
 	return t, nil
 }
 
+// cutQuoted splits a quoted entity tag from the start of a list. ok is false unless a comma or the end follows it.
 func cutQuoted(text string) (tag, rest string, ok bool) {
 	text, ok = strings.CutPrefix(text, `"`)
 	if !ok {
@@ -92,6 +97,7 @@ func parsePreconditions(h http.Header) (preconditions, error) {
 	if err != nil {
 		return preconditions{}, err
 	}
+
 	noneMatch, err := parseETagList(h, "If-None-Match")
 	switch {
 	case err != nil:
@@ -131,6 +137,7 @@ func (p preconditions) writeCondition(current func() (uint64, error)) (state.Con
 	case !p.match.present && !p.noneMatch.present:
 		return state.Condition{}, nil
 	}
+
 	version, err := current()
 	switch {
 	case err != nil:

@@ -26,6 +26,7 @@ func jsonReply(status int, body any) *reply {
 	if err != nil {
 		panic(err) // only a bug in this package can cause this; dispatch recovers and responds with 500
 	}
+
 	rep := emptyReply(status)
 	rep.body = data
 	rep.header.Set("Content-Type", "application/json")
@@ -80,6 +81,7 @@ func (rep *reply) write(w http.ResponseWriter, index uint64) {
 	if rep.sent {
 		return
 	}
+
 	header := w.Header()
 	maps.Copy(header, rep.header)
 	header.Set("X-Content-Type-Options", "nosniff")
@@ -87,6 +89,7 @@ func (rep *reply) write(w http.ResponseWriter, index uint64) {
 	if rep.status != http.StatusNoContent && rep.status != http.StatusNotModified {
 		header.Set("Content-Length", strconv.Itoa(len(rep.body)))
 	}
+
 	w.WriteHeader(rep.status)
 	//nolint:gosec // not HTML; an error means the client is gone; net/http drops the body of HEAD
 	_, _ = w.Write(rep.body)

@@ -24,8 +24,10 @@ func (c *call) readLintOptions() error {
 			return resource.Errorf(resource.BadRequest, "ignore: %v", err)
 		}
 	}
+
 	c.lintOptions = lint.Options{Strictness: strictness, Ignore: query["ignore"]}
 	c.r = c.r.WithContext(change.Strict(c.r.Context(), c.lintOptions))
+
 	if c.lintOptions.Strictness != lint.Lenient {
 		c.w.Header().Set("X-DGate-Strict", "true")
 		c.w.Header().Add("X-DGate-Strict", "all")
@@ -35,8 +37,8 @@ func (c *call) readLintOptions() error {
 
 // reportedFindings returns the findings that the request does not ignore, and the messages for the field warnings.
 //
-// Before 0.5.0, dgate-cli --strict fails on each of those messages. So for dgate-cli, they leave out the rules that are
-// newer than 0.4.0. Later versions of it read the findings instead.
+// Before 0.5.0, dgate-cli --strict fails on each of those messages. So for dgate-cli, the messages leave out the rules
+// that are newer than 0.4.0. Later versions of dgate-cli read the findings instead.
 func (c *call) reportedFindings(all lint.Findings) (findings lint.Findings, messages []string) {
 	findings = c.lintOptions.Shown(all)
 	isCLI := strings.HasPrefix(c.r.UserAgent(), "DGate CLI ")
@@ -78,7 +80,7 @@ func (c *call) addWarningHeaders(warnings lint.Findings) {
 		c.w.Header().Add("X-DGate-Warning", message)
 	}
 	for _, f := range findings {
-		data, _ := json.Marshal(f) // it has only strings
+		data, _ := json.Marshal(f) // cannot fail, because a finding has only strings
 		c.w.Header().Add("X-DGate-Finding", string(data))
 	}
 }

@@ -30,6 +30,7 @@ func listSchedules(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	visible := []Schedule{}
 	for _, s := range list {
 		if c.rights.coversNamespace(s.Namespace) {
@@ -55,6 +56,7 @@ func runScheduled(c *call) (*reply, error) {
 	if err := c.rights.checkNamespace(request.Namespace); err != nil {
 		return nil, err
 	}
+
 	c.audit("running a scheduled module")
 	ctx := state.WithOrigin(c.r.Context(), state.Origin{}) // the module's writes are not attributed to the caller
 	err := c.app.RunScheduled(ctx, resource.Key{Kind: "module", Namespace: request.Namespace, Name: request.Module})

@@ -74,6 +74,7 @@ func testModule(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var request moduleTestRequest
 	if err := json.Unmarshal(data, &request); err != nil || request.Module == nil {
 		return nil, &resource.Error{
@@ -86,6 +87,7 @@ func testModule(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	object, err := resource.Decode(kind, request.Module, resource.Strict)
 	if err != nil {
 		return nil, err
@@ -98,6 +100,7 @@ func testModule(c *call) (*reply, error) {
 	if err := c.rights.checkNamespace(module.Namespace); err != nil {
 		return nil, err
 	}
+
 	ctx := state.WithOrigin(c.r.Context(), state.Origin{}) // the module's writes are not attributed to the caller
 	answer, err := c.app.TestModule(ctx, ModuleTest{
 		Module:     module,

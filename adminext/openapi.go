@@ -93,11 +93,13 @@ func openAPI(c *call) (*reply, error) {
 	if err := d.DefineSteps(); err != nil {
 		return nil, err
 	}
+
 	operations := d.nodeOperations()
 	paths := map[string]object{}
 	for _, kind := range resource.All {
 		d.addKind(operations, kind)
 	}
+
 	for name, e := range endpoints() {
 		method, path, _ := strings.Cut(name, " /"+pathPrefix)
 		// The endpoints function labels the first path parameter {namespace}. In /api/v1/<kind>/{namespace}, however,
@@ -106,6 +108,7 @@ func openAPI(c *call) (*reply, error) {
 			fields := resource.MustKind(strings.TrimPrefix(list, "/api/v1/")).KeyFields()
 			path = list + "/{" + fields[len(fields)-1] + "}"
 		}
+
 		op, ok := operations[method+" "+cmp.Or(path, "/")]
 		if !ok {
 			return nil, errorWithStatus(http.StatusInternalServerError, resource.Internal, "%s has no OpenAPI operation", name)
@@ -116,6 +119,7 @@ func openAPI(c *call) (*reply, error) {
 		}
 		paths[full][strings.ToLower(method)] = op.describe(method, path, e)
 	}
+
 	return jsonReply(http.StatusOK, object{
 		"openapi": "3.1.0",
 		"info":    object{"title": "DGate admin API", "version": c.app.Version()},
@@ -147,12 +151,14 @@ func (op operation) describe(method, path string, e endpoint) object {
 			})
 		}
 	}
+
 	if method == http.MethodGet && !e.storeless {
 		op.parameters += " consistency index"
 	}
 	headers := object{"X-DGate-Index": object{"$ref": "#/components/headers/Index"}}
 	for name := range strings.FieldsSeq(op.parameters) {
 		in := "query"
+		// A capitalized name is a header. The only ones are the preconditions, whose endpoints respond with an ETag.
 		if name[0] <= 'Z' {
 			in = "header"
 			headers["ETag"] = object{"schema": object{"type": "string"}}
@@ -164,6 +170,7 @@ func (op operation) describe(method, path string, e endpoint) object {
 			"schema":      object{"type": parameters[name].typ},
 		})
 	}
+
 	byStatus := object{"default": object{"$ref": "#/components/responses/Error"}}
 	for status, content := range op.responses {
 		response := object{"description": http.StatusText(status), "headers": headers}
@@ -172,6 +179,8 @@ func (op operation) describe(method, path string, e endpoint) object {
 			response["content"] = content
 		}
 	}
+
+	// Operations are grouped by the first segment of their path after /api/v1. The root path belongs to the console.
 	tag, _, _ := strings.Cut(cmp.Or(strings.TrimPrefix(path, "/api/v1"), "/console")[1:], "/")
 	result := object{
 		"operationId": op.id, "summary": op.summary, "tags": []string{tag}, "parameters": params, "responses": byStatus,
@@ -179,6 +188,7 @@ func (op operation) describe(method, path string, e endpoint) object {
 	if op.request != nil {
 		result["requestBody"] = op.request
 	}
+
 	switch need := requirements[e.need]; {
 	case need.Role == "":
 		result["security"] = []object{}

@@ -22,14 +22,17 @@ func inJSON(schema object) object { return object{"application/json": object{"sc
 
 func requiredBody(schema object) object { return object{"required": true, "content": inJSON(schema)} }
 
+// request returns the Request Body Object for the type of v. The body is optional unless it has required fields.
 func (d describer) request(v any, required ...string) object {
 	return object{"required": required != nil, "content": inJSON(d.Input(v, nil, required...))}
 }
 
+// envelope returns the content of a response whose [objectBody] holds a value with the schema data.
 func (d describer) envelope(data object) object {
 	return inJSON(d.Struct(objectBody{}, object{"data": data}))
 }
 
+// list returns the content of a response whose [listBody] holds values with the schema item.
 func (d describer) list(item object) object {
 	return inJSON(d.Struct(listBody[any]{}, object{"data": schemas.Array(item)}))
 }
@@ -62,6 +65,7 @@ func (d describer) nodeOperations() map[string]operation {
 	const canary = "canary canaryBy step minRequests maxErrors max4xx maxLatency conclusive expect await rules " +
 		"strict ignore"
 	const period = "namespace since until "
+
 	batch := requiredBody(d.Define("Batch", d.batch))
 	applied := d.ok(adminapi.Applied{})
 	status := d.ok(Status{})
@@ -76,6 +80,8 @@ func (d describer) nodeOperations() map[string]operation {
 	billing := d.ok([]ratelimit.PeriodUsage{})
 	billing[200]["text/csv"] = object{}
 	test := d.Input(moduleTestRequest{}, object{"module": d.Resource(resource.MustKind("module"))}, "module", "request")
+
+	// Each entry lists the fields of [operation] in order: ID, summary, parameters, request body and responses.
 	all := map[string]operation{
 		"GET /": {
 			"getBanner",
@@ -316,6 +322,7 @@ func (d describer) nodeOperations() map[string]operation {
 			"previewRestore", "Get the warnings of a restore", "keepInstances", backup, d.ok(struct{}{}),
 		},
 	}
+
 	for name := range raftAdmin {
 		results := responses{200: anyObject, 202: anyObject, 503: anyObject}
 		all["GET /raftadmin/"+name] = operation{"getRaft" + name, name + legacySuffix, "", nil, results}
@@ -326,19 +333,22 @@ func (d describer) nodeOperations() map[string]operation {
 	return all
 }
 
+// legacySuffix ends the summaries of the endpoints that exist for compatibility.
 const legacySuffix = ", as in the original DGate"
 
 // addKind adds the OpenAPI operations for a resource kind to all, keyed by method and path.
 func (d describer) addKind(all map[string]operation, kind *resource.Kind) {
 	const readParams = " If-Match If-None-Match"
 	const writeParams = " If-Match If-None-Match strict ignore"
+
 	fields := kind.KeyFields()
 	name := schemas.Name(kind.Name)
 	aKind := " a " + kind.Name
 	base := "/api/v1/" + kind.Name
 	fullPath := base + "/{" + strings.Join(fields, "}/{") + "}"
-	shortPath := base + "/{" + fields[len(fields)-1] + "}"
+	shortPath := base + "/{" + fields[len(fields)-1] + "}" // the other key fields are query parameters
 	scopeParams := strings.Join(fields[:len(fields)-1], " ")
+
 	body := requiredBody(d.Resource(kind))
 	one := d.envelope(d.Stored(kind))
 	list := d.list(d.Stored(kind))
@@ -353,6 +363,7 @@ func (d describer) addKind(all map[string]operation, kind *resource.Kind) {
 	if kind.Name == "key" {
 		filters += " consumer"
 	}
+
 	all["GET "+base] = operation{
 		"list" + schemas.Name(kind.Plural), "List " + kind.Plural, filters, nil, responses{200: list},
 	}
@@ -383,9 +394,12 @@ func (d describer) addKind(all map[string]operation, kind *resource.Kind) {
 		"put" + name, "Create or replace" + aKind, writeParams, body, responses{200: one, 201: one},
 	}
 	all["DELETE "+fullPath] = operation{"delete" + name, "Delete" + aKind, writeParams, nil, responses{204: nil}}
+
 	if kind.Scope != resource.InCollection {
 		return
 	}
+
+	// Documents have more endpoints, and some of the entries above differ for them.
 	data := requiredBody(object{"description": "The document's data."})
 	items := schemas.Array(d.Stored(kind))
 	page := inJSON(d.Struct(documentsBody{}, object{"data": items, "documents": items}))

@@ -23,11 +23,13 @@ func (c *call) namespaceOrDefault(given string) (string, error) {
 	return given, nil
 }
 
+// get responds with one resource and its ETag, or with 304 if the client already has that version.
 func (c *call) get(key resource.Key) (*reply, error) {
 	pre, err := parsePreconditions(c.r.Header)
 	if err != nil {
 		return nil, err
 	}
+
 	record, err := c.read(key)
 	if err != nil {
 		return nil, err
@@ -36,6 +38,7 @@ func (c *call) get(key resource.Key) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	rep := emptyReply(http.StatusNotModified)
 	if !unchanged {
 		if rep, err = okReply(c.marshalOne(record)); err != nil {
@@ -46,14 +49,17 @@ func (c *call) get(key resource.Key) (*reply, error) {
 	return rep, nil
 }
 
+// read returns the stored record of a resource. It fails if the resource is missing, or the caller may not read it.
 func (c *call) read(key resource.Key) (record state.Record, err error) {
 	if err := c.rights.checkRead(key); err != nil {
 		return record, err
 	}
+
 	kind := resource.MustKind(key.Kind)
 	if kind.CheckKey(key) != nil {
 		return record, notFound(kind) // an invalid key needs no lookup
 	}
+
 	err = c.db.View(func(r *state.Reader) error {
 		c.index = r.Index()
 		var found bool
@@ -73,15 +79,19 @@ func (c *call) list(namespace string) ([]json.RawMessage, error) {
 			return nil, err
 		}
 	}
-	// An empty name matches no key, so that a client with an unset variable does not show those of all consumers.
+
+	// An empty consumer parameter matches no API key, so that a client with an unset variable does not show the keys
+	// of all consumers.
 	consumers, filtered := c.r.URL.Query()["consumer"]
 	filtered = filtered && c.kind.Name == "key"
+
 	data := []json.RawMessage{} // an empty list is [], not null
 	err := c.db.View(func(r *state.Reader) error {
 		c.index = r.Index()
 		if err := checkNamespaceExists(r, namespace); err != nil {
 			return err
 		}
+
 		for record, err := range r.List(c.kind.Name, namespace) {
 			if err != nil {
 				return err
@@ -92,6 +102,7 @@ func (c *call) list(namespace string) ([]json.RawMessage, error) {
 			if filtered && gjson.GetBytes(record.Data, "consumer").Str != consumers[0] {
 				continue
 			}
+
 			encoded, err := c.marshalListed(record)
 			if err != nil {
 				return err
@@ -130,6 +141,7 @@ func (c *call) put(obj resource.Object) (change.Result, error) {
 	if err != nil {
 		return change.Result{}, err
 	}
+
 	result, err := c.app.Writer().Put(c.r.Context(), obj, cond)
 	c.written = result.Index
 	c.logWarnings(result.Warnings)
@@ -142,6 +154,7 @@ func (c *call) remove(key resource.Key) error {
 	if err != nil {
 		return err
 	}
+
 	result, err := c.app.Writer().Delete(c.r.Context(), key, cond)
 	c.index = max(c.index, result.Index)
 	c.warnInHeader(result.Warnings)

@@ -53,11 +53,13 @@ func listDocumentsV1(c *call) (*reply, error) {
 	if err := c.requirePublicCollection(key); err != nil {
 		return nil, err
 	}
+
 	p, err := c.page(key)
 	if err != nil {
 		return nil, err
 	}
-	keyValues := c.kind.KeyValues(key)
+
+	keyValues := c.kind.KeyValues(key) // namespace, collection and ID
 	return jsonReply(http.StatusOK, documentsBody{
 		Namespace: keyValues[0], Collection: keyValues[1], Limit: p.limit, Offset: p.offset,
 		Count: len(p.data), Data: p.data, Documents: p.data, Status: http.StatusOK,
@@ -69,6 +71,7 @@ func listDocuments(c *call) (*reply, error) {
 	if _, err := c.collectionOf(key); err != nil {
 		return nil, err
 	}
+
 	p, err := c.page(key)
 	if err != nil {
 		return nil, err
@@ -118,6 +121,7 @@ func (c *call) decodeData(key resource.Key) (resource.Object, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	doc.ExpiresAt, err = resource.ParseTime(c.r.URL.Query().Get("expiresAt"))
 	if err != nil {
 		return nil, resource.ValidationError(resource.Invalid("expiresAt", "", "%s", err))
@@ -129,6 +133,7 @@ func (c *call) storeDocumentV1(obj resource.Object, warnings lint.Findings) (*re
 	if _, err := c.collectionOf(obj.Key()); err != nil {
 		return nil, err
 	}
+
 	result, err := c.put(obj)
 	if err != nil {
 		return nil, err
@@ -158,6 +163,7 @@ func deleteDocumentsV1(c *call) (*reply, error) {
 		}
 		return c.removeDocumentV1(obj.Key())
 	}
+
 	key, err := c.documentKeyFromQuery("")
 	if err != nil {
 		return nil, err
@@ -194,10 +200,11 @@ func (c *call) documentKeyFromQuery(id string) (resource.Key, error) {
 
 // collectionOf returns the collection that a document key belongs to, or an error if the collection does not exist.
 func (c *call) collectionOf(key resource.Key) (*resource.Collection, error) {
-	keyValues := c.kind.KeyValues(key)
+	keyValues := c.kind.KeyValues(key) // namespace, collection and ID
 	if keyValues[1] == "" {
 		return nil, resource.ValidationError(resource.Invalid("collection", "", "is required"))
 	}
+
 	record, err := c.read(resource.MustKind("collection").KeyOf(keyValues[0], keyValues[1]))
 	if err != nil {
 		return nil, err
@@ -229,6 +236,7 @@ func (c *call) removeAll(key resource.Key) error {
 	case pre.match.present, pre.noneMatch.present:
 		return resource.Errorf(resource.BadRequest, "If-Match and If-None-Match apply only to a single document")
 	}
+
 	for {
 		var changes []change.Change
 		err := c.eachDocument(key, page{limit: deleteBatchSize}, func(record state.Record) error {
@@ -238,6 +246,7 @@ func (c *call) removeAll(key resource.Key) error {
 		if err != nil || len(changes) == 0 {
 			return err
 		}
+
 		result, err := c.app.Writer().Apply(c.r.Context(), changes...)
 		c.written = max(c.written, result.Index)
 		c.warnInHeader(result.Warnings)
