@@ -119,7 +119,7 @@ func explode(t *testing.T, code string) string {
 		verdict += "ok: " + inspect.Truncate(res.value, 100)
 	}
 
-	res.vm.forget()
+	res.vm.releaseMemory()
 	debug.FreeOSMemory()
 	return strings.ReplaceAll(verdict, "\n", " ")
 }

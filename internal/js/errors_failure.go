@@ -118,7 +118,7 @@ func (vm *VM) interruptError(kind Kind, stack []goja.StackFrame) *Error {
 		e.Message = fmt.Sprintf(
 			"stopped under memory pressure: the heap grew by %d MiB, at least %d MiB of it while this script ran",
 			(growth.peak-growth.base)>>20,
-			growth.own>>20,
+			growth.charged>>20,
 		)
 		if vm.callCtx != nil && contextKind(vm.callCtx) == Busy {
 			e.Message = context.Cause(vm.callCtx).Error()

@@ -25,8 +25,8 @@ func (h *jsonHost) Grant(size int) bool {
 		return false
 	}
 
-	if h.resetAt != h.slot.number {
-		h.resetAt = h.slot.number
+	if h.resetAt != h.slot.stretchNumber {
+		h.resetAt = h.slot.stretchNumber
 		h.granted = 0
 	}
 
@@ -36,10 +36,10 @@ func (h *jsonHost) Grant(size int) bool {
 
 // SetExempt starts or ends a period that does not count against the CPU limit, and returns the previous setting.
 func (h *jsonHost) SetExempt(exempt bool) (was bool) {
-	was = h.slot.working
+	was = h.slot.exempt
 	if was != exempt && h.slot.entered() {
 		h.slot.leave()
-		h.slot.working = exempt
+		h.slot.exempt = exempt
 		h.slot.resume()
 	}
 	return was

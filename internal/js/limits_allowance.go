@@ -46,7 +46,7 @@ func (s *slot) heapLimit() uint64 {
 	}
 
 	perByte := uint64(heapPerByte)
-	if s.watchdog.objects.Load() < s.watchdog.spare {
+	if s.watchdog.objects.Load() < s.watchdog.spareHeap {
 		perByte = spareHeapPerByte
 	}
 

@@ -53,9 +53,9 @@ func (h *heapReader) baseline() uint64 {
 // collector forces a garbage collection after a script is interrupted. Otherwise the script's garbage would raise the
 // heap baseline, which would let the next runaway script allocate even more.
 type collector struct {
-	mu   sync.Mutex // held while collecting
-	heap heapReader
-	left uint64 // live bytes after the last collection that collect forced
+	mu       sync.Mutex // held while collecting
+	heap     heapReader
+	lastLive uint64 // live bytes after the last collection that collect forced
 }
 
 // collect runs a garbage collection if the heap is larger than 2*c.left + slack bytes, and reports whether it did. Only
@@ -65,11 +65,11 @@ func (c *collector) collect(slack uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.heap.read()
-	if c.heap.objects <= 2*c.left+slack {
+	if c.heap.objects <= 2*c.lastLive+slack {
 		return false // another caller may have collected while this one waited for mu
 	}
 	runtime.GC()
 	c.heap.read()
-	c.left = c.heap.live
+	c.lastLive = c.heap.live
 	return true
 }

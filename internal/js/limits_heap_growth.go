@@ -4,11 +4,11 @@ package js
 // the estimate comes from timing: when the heap reaches a new peak, the increase is divided among the goroutines that
 // were running. Growth while a call waits is not charged to it.
 type growth struct {
-	base    uint64 // heap size from which growth counts
-	peak    uint64 // largest heap size that has been accounted for; at least base
-	own     uint64 // the part of peak - base that is charged to the call
-	largest uint64 // the largest single increase charged to the call
-	read    uint64 // bytes of bodies that have been charged
+	base      uint64 // heap size from which growth counts
+	peak      uint64 // largest heap size that has been accounted for; at least base
+	charged   uint64 // the part of peak - base that is charged to the call
+	largest   uint64 // the largest single increase charged to the call
+	bodyBytes uint64 // bytes of bodies that have been charged
 }
 
 func newGrowth(base uint64) growth { return growth{base: base, peak: base} }
@@ -22,20 +22,20 @@ func (g *growth) observe(heap heapSize, running int) {
 	if heap.objects > g.peak {
 		if running > 0 {
 			step := (heap.objects - g.peak) / uint64(running)
-			g.own = g.own + step
+			g.charged = g.charged + step
 			g.largest = max(g.largest, step)
 		}
 		g.peak = heap.objects
 	}
-	g.own = min(g.own, g.peak-g.base)
-	g.largest = min(g.largest, g.own)
+	g.charged = min(g.charged, g.peak-g.base)
+	g.largest = min(g.largest, g.charged)
 }
 
-// forgive resets the heap growth charged to the call, so that only growth after the given reading counts against its
-// limit. The total growth (g.peak - g.base), from which [growth.verdict] detects memory pressure, is kept.
-func (g *growth) forgive(heap heapSize) {
+// resetCharge resets the heap growth charged to the call, so that only growth after the given reading counts against
+// its limit. The total growth (g.peak - g.base), from which [growth.verdict] detects memory pressure, is kept.
+func (g *growth) resetCharge(heap heapSize) {
 	g.observe(heap, 0)
-	g.own = 0
+	g.charged = 0
 	g.largest = 0
 }
 
@@ -43,23 +43,23 @@ func (g *growth) forgive(heap heapSize) {
 // this growth, because bodies are read while the call waits. The charge is capped at the actual growth of the heap, so
 // a call that discards its bodies is not penalized.
 func (g *growth) chargeBodies(total uint64) {
-	g.own = min(g.own+total-g.read, g.peak-g.base)
-	g.read = total
+	g.charged = min(g.charged+total-g.bodyBytes, g.peak-g.base)
+	g.bodyBytes = total
 }
 
-// verdict returns Heap if the call has exceeded limit, Busy if it must stop because of memory pressure, and 0 if it may
-// continue.
+// checkLimit returns Heap if the call has exceeded limit, Busy if it must stop because of memory pressure, and 0 if it
+// may continue.
 //
 // When n scripts run at once, a runaway script is charged only 1/n of its allocations. To compensate, the threshold for
 // stopping a call falls as the whole heap grows. A call stopped by the lower threshold may be within its own limit, so
 // the result is Busy rather than Heap.
-func (g *growth) verdict(limit uint64) Kind {
+func (g *growth) checkLimit(limit uint64) Kind {
 	switch {
-	case g.own-g.largest <= limit/8: // ignore the largest increase, which another goroutine may have caused
+	case g.charged-g.largest <= limit/8: // ignore the largest increase, which another goroutine may have caused
 		return 0
-	case g.own > limit:
+	case g.charged > limit:
 		return Heap
-	case float64(g.own)*float64(g.peak-g.base) > 4*float64(limit)*float64(limit):
+	case float64(g.charged)*float64(g.peak-g.base) > 4*float64(limit)*float64(limit):
 		return Busy
 	}
 	return 0

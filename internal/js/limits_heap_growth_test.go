@@ -32,7 +32,7 @@ func (c *crowded) tick(grow uint64, wanted int) {
 	c.heap += grow
 	now := c.dog.last
 	now.wall, now.cpu, now.runnable, now.processors = now.wall+tick, now.cpu+tick, wanted, 2
-	c.dog.look(now, heapSize{objects: c.heap, baseline: c.heap})
+	c.dog.inspectScripts(now, heapSize{objects: c.heap, baseline: c.heap})
 }
 
 // A call is stopped for the growth that it may have caused, and for no other.
@@ -115,7 +115,7 @@ func TestKeptBodiesAreCharged(t *testing.T) {
 			g.chargeBodies((i + 1) * 9 * mib)
 			g.observe(heapSize{objects: heap, baseline: heap}, 0)
 		}
-		if got := g.verdict(DefaultHeap); got != want {
+		if got := g.checkLimit(DefaultHeap); got != want {
 			t.Errorf("keeping %d bytes of each body: stopped as %v, want %v", kept, got, want)
 		}
 	}

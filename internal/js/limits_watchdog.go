@@ -20,10 +20,10 @@ const (
 // Entering and leaving a script costs two atomic writes and two reads, and does not read the clock. Instead, each tick
 // charges an estimate of CPU time to the scripts that are running; see [watchdog.share].
 type watchdog struct {
-	spare   uint64       // heap size below which calls with large bodies get a higher heap limit
-	ticks   atomic.Int64 // counts the ticks
-	running atomic.Bool  // whether the watchdog is ticking
-	inRound atomic.Bool  // whether a call of watchdog.queue is in progress
+	spareHeap uint64       // heap size below which calls with large bodies get a higher heap limit
+	ticks     atomic.Int64 // counts the ticks
+	running   atomic.Bool  // whether the watchdog is ticking
+	inRound   atomic.Bool  // whether a call of watchdog.queue is in progress
 
 	// These heap readings from the last tick are used by scripts that start or resume before the next tick.
 	objects, baseline atomic.Uint64
@@ -38,7 +38,7 @@ type watchdog struct {
 	heap      heapReader
 }
 
-func newWatchdog() *watchdog { return &watchdog{spare: spareHeap()} }
+func newWatchdog() *watchdog { return &watchdog{spareHeap: spareHeap()} }
 
 func (w *watchdog) add(s *slot) {
 	s.watchdog = w
@@ -85,7 +85,7 @@ func (w *watchdog) start() {
 func (w *watchdog) tick() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.look(w.readClocks(), w.readHeap()) {
+	if w.inspectScripts(w.readClocks(), w.readHeap()) {
 		w.idle = 0
 		if !w.inRound.Swap(true) {
 			go w.timeSchedulerRound()
@@ -99,8 +99,8 @@ func (w *watchdog) tick() {
 	w.timer.Reset(tick)
 }
 
-// reread takes a new reading of the heap, for scripts that start before the next tick.
-func (w *watchdog) reread() {
+// refreshHeap takes a new reading of the heap, for scripts that start before the next tick.
+func (w *watchdog) refreshHeap() {
 	w.mu.Lock()
 	w.readHeap()
 	w.mu.Unlock()
@@ -115,16 +115,16 @@ func (w *watchdog) readHeap() heapSize {
 	return size
 }
 
-// look charges each running script for the time since the last tick, and checks its limits. It reports whether any
-// script was running. w.mu must be held.
-func (w *watchdog) look(now clocks, heap heapSize) bool {
+// inspectScripts charges each running script for the time since the last tick, and checks its limits. It reports
+// whether any script was running. w.mu must be held.
+func (w *watchdog) inspectScripts(now clocks, heap heapSize) bool {
 	running := 0
 	for _, s := range w.slots {
 		if s.entered() {
 			running++
 		}
 	}
-	share := w.estimateScriptCPU(now, running)
+	cpuUsed := w.estimateScriptCPU(now, running)
 	w.ticks.Add(1)
 	w.parallel.Store(int64(min(running, now.processors)))
 	// suspects is the number of goroutines among which the heap growth is divided. It is the larger of two counts: the
@@ -133,7 +133,7 @@ func (w *watchdog) look(now clocks, heap heapSize) bool {
 	suspects := max(running, now.runnable-now.processors+1)
 	for _, s := range w.slots {
 		if stretch := s.stretch.Load(); stretch > 0 {
-			s.inspect(stretch, share, heap, suspects)
+			s.inspect(stretch, cpuUsed, heap, suspects)
 		}
 	}
 	return running > 0

@@ -19,21 +19,21 @@ import (
 // If [slot.leave] finds a negative value, it waits on mu for the inspection to end. The VM's goroutine then owns the
 // fields again, and a late interrupt cannot affect the next call.
 type slot struct {
-	stretch  atomic.Int64
-	watchdog *watchdog
-	fire     func(Kind) // interrupts the VM
+	stretch     atomic.Int64
+	watchdog    *watchdog
+	interruptVM func(Kind) // interrupts the VM
 
-	mu    sync.Mutex // held while stretch is negative
-	fired Kind       // reason for the interrupt, or 0
+	mu            sync.Mutex // held while stretch is negative
+	interruptKind Kind       // reason for the interrupt, or 0
 
 	// The VM's goroutine sets these fields only while no script is running.
-	number  int64           // sequence number of the latest stretch
-	ctx     context.Context // context of the call; may be nil
-	cpu     time.Duration   // CPU limit of one stretch
-	timeout time.Duration   // limit of the call, in wall time
-	heap    uint64          // limit on heap growth, in bytes
-	working bool            // whether Go work that is exempt from the CPU limit is running
-	seen    callTiming
+	stretchNumber int64           // sequence number of the latest stretch
+	ctx           context.Context // context of the call; may be nil
+	cpu           time.Duration   // CPU limit of one stretch
+	timeout       time.Duration   // limit of the call, in wall time
+	heap          uint64          // limit on heap growth, in bytes
+	exempt        bool            // whether Go work that is exempt from the CPU limit is running
+	timing        callTiming
 
 	buffered atomic.Int64 // bytes of bodies that the call has read; see limits_allowance.go
 	chunks   atomic.Int64 // number of stream chunks processed in this stretch
@@ -46,15 +46,15 @@ type slot struct {
 // callTiming holds the times that the watchdog has recorded for a call. It is zero until one of the watchdog's periodic
 // checks (ticks) finds the script running.
 type callTiming struct {
-	at    time.Duration // time of the first tick that saw the call, or 0 if none has
-	last  int64         // slot.number at the last tick that saw the call
-	spent time.Duration // CPU time charged since slot.number took that value
+	firstSeen time.Duration // time of the first tick that saw the call, or 0 if none has
+	stretch   int64         // slot.number at the last tick that saw the call
+	spent     time.Duration // CPU time charged since slot.number took that value
 }
 
 // begin resets the slot for a new call.
 func (s *slot) begin(ctx context.Context) {
 	s.watchdog.wake()
-	s.ctx, s.seen, s.growth = ctx, callTiming{}, newGrowth(s.watchdog.baseline.Load())
+	s.ctx, s.timing, s.growth = ctx, callTiming{}, newGrowth(s.watchdog.baseline.Load())
 	s.buffered.Store(0)
 	s.fields.Store(0)
 	s.streamed = 0
@@ -62,10 +62,10 @@ func (s *slot) begin(ctx context.Context) {
 
 // enter marks the start of a stretch, a period in which the script runs without waiting. Most stretches end before the
 // watchdog's next tick, which would miss their allocations. So if the heap has grown past the call's baseline, enter
-// reads the heap size, and [slot.measure] reads it again at the end of the stretch to charge the difference.
+// reads the heap size, and [slot.checkHeap] reads it again at the end of the stretch to charge the difference.
 func (s *slot) enter() {
-	s.number++
-	if s.chunks.Load() != 0 && s.fired == 0 { // after an interrupt, VM.interrupted needs s.chunks to report the limit
+	s.stretchNumber++
+	if s.chunks.Load() != 0 && s.interruptKind == 0 { // after an interrupt, VM.interrupted needs s.chunks to report the limit
 		s.chunks.Store(0)
 	}
 	s.watchdog.wake()
@@ -76,18 +76,18 @@ func (s *slot) enter() {
 	s.resume()
 }
 
-// measure interrupts the script if it has used too much memory. It is called after [slot.leave], when the script is
+// checkHeap interrupts the script if it has used too much memory. It is called after [slot.leave], when the script is
 // about to wait.
-func (s *slot) measure() (fired Kind) {
+func (s *slot) checkHeap() (fired Kind) {
 	if !s.measured {
 		return 0
 	}
 	s.growth.observe(readHeapSize(), max(int(s.watchdog.parallel.Load()), 1))
-	s.fired = s.growth.verdict(s.heapLimit())
-	if s.fired != 0 {
-		s.fire(s.fired)
+	s.interruptKind = s.growth.checkLimit(s.heapLimit())
+	if s.interruptKind != 0 {
+		s.interruptVM(s.interruptKind)
 	}
-	return s.fired
+	return s.interruptKind
 }
 
 // restart resets the CPU time charged to the running script, as if the script had waited.
@@ -98,7 +98,7 @@ func (s *slot) restart() {
 
 // resume marks the script as running again, without resetting its CPU time.
 func (s *slot) resume() {
-	s.stretch.Store(s.number)
+	s.stretch.Store(s.stretchNumber)
 	s.watchdog.wake()
 }
 
@@ -107,11 +107,11 @@ func (s *slot) leave() (fired Kind) {
 	if s.stretch.Swap(0) >= 0 {
 		// s.fired can be read without s.mu. The watchdog writes it only in slot.inspect, while s.stretch is negative,
 		// and the old value was not negative.
-		return s.fired
+		return s.interruptKind
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.fired
+	return s.interruptKind
 }
 
 // entered reports whether a script is running.
@@ -123,8 +123,8 @@ func (s *slot) used() (spent time.Duration) {
 		return 0
 	}
 	s.leave()
-	if s.seen.last == s.number {
-		spent = s.seen.spent
+	if s.timing.stretch == s.stretchNumber {
+		spent = s.timing.spent
 	}
 	s.resume()
 	return spent
@@ -134,22 +134,22 @@ func (s *slot) used() (spent time.Duration) {
 func (s *slot) interrupt(kind Kind) bool {
 	fired := s.leave()
 	if fired == 0 {
-		s.fired = kind
-		s.fire(kind)
+		s.interruptKind = kind
+		s.interruptVM(kind)
 	}
 	s.resume()
 	return fired == 0
 }
 
-// work calls fn without charging CPU time. All other limits still apply.
-func (s *slot) work(fn func()) {
-	mark := func(working bool) {
+// runExempt calls fn without charging CPU time. All other limits still apply.
+func (s *slot) runExempt(fn func()) {
+	setExempt := func(working bool) {
 		s.leave()
-		s.working = working
+		s.exempt = working
 		s.resume()
 	}
-	mark(true)
-	defer mark(false)
+	setExempt(true)
+	defer setExempt(false)
 	fn()
 }
 
@@ -157,47 +157,47 @@ func (s *slot) work(fn func()) {
 // that the watchdog read from s.stretch; it changes whenever the script waits. share is the script's estimated CPU time
 // since the previous tick, and is charged only if stretch was the same at that tick. The heap's growth since then is
 // divided by suspects, the number of goroutines that may have caused it.
-func (s *slot) inspect(stretch int64, share time.Duration, heap heapSize, suspects int) {
+func (s *slot) inspect(stretch int64, cpuUsed time.Duration, heap heapSize, suspects int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.stretch.CompareAndSwap(stretch, -stretch) {
 		return // the script has finished or waited since the watchdog read s.stretch
 	}
-	seen := &s.seen
-	if seen.at == 0 {
-		seen.at = s.watchdog.last.wall
+	timing := &s.timing
+	if timing.firstSeen == 0 {
+		timing.firstSeen = s.watchdog.last.wall
 	}
-	if seen.last != stretch && !s.measured {
+	if timing.stretch != stretch && !s.measured {
 		suspects = 0 // do not charge the script: the heap may have grown before it started or resumed
 	}
-	if s.fired == 0 { // after an interrupt, the VM reads s.growth for the error message
+	if s.interruptKind == 0 { // after an interrupt, the VM reads s.growth for the error message
 		s.growth.observe(heap, suspects)
 	}
 	switch {
-	case seen.last != stretch:
-		seen.last = stretch
-		seen.spent = 0
-	case !s.working:
-		seen.spent += share
+	case timing.stretch != stretch:
+		timing.stretch = stretch
+		timing.spent = 0
+	case !s.exempt:
+		timing.spent += cpuUsed
 	}
-	if s.fired == 0 {
-		if kind := s.verdict(); kind != 0 {
-			s.fired = kind
-			s.fire(kind)
+	if s.interruptKind == 0 {
+		if kind := s.checkLimits(); kind != 0 {
+			s.interruptKind = kind
+			s.interruptVM(kind)
 		}
 	}
 	s.stretch.CompareAndSwap(-stretch, stretch) // fails if s.leave has reset the field and is waiting for s.mu
 }
 
-// verdict returns the limit that the script has exceeded, or 0.
-func (s *slot) verdict() Kind {
+// checkLimits returns the limit that the script has exceeded, or 0.
+func (s *slot) checkLimits() Kind {
 	switch {
-	case s.seen.spent > s.cpuLimit():
+	case s.timing.spent > s.cpuLimit():
 		return CPU
-	case s.watchdog.last.wall-s.seen.at > s.timeout:
+	case s.watchdog.last.wall-s.timing.firstSeen > s.timeout:
 		return Timeout
 	case s.ctx != nil && s.ctx.Err() != nil:
 		return contextKind(s.ctx)
 	}
-	return s.growth.verdict(s.heapLimit())
+	return s.growth.checkLimit(s.heapLimit())
 }

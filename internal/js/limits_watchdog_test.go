@@ -26,7 +26,7 @@ type watched struct {
 
 func newWatched(cpu time.Duration) *watched {
 	w := &watched{slot: slot{watchdog: newWatchdog(), cpu: cpu, timeout: time.Hour, heap: 1 << 40}}
-	w.fire = func(k Kind) { w.kind = k }
+	w.interruptVM = func(k Kind) { w.kind = k }
 	w.watchdog.running.Store(true)
 	w.watchdog.slots = []*slot{&w.slot}
 	return w
@@ -38,7 +38,7 @@ func (w *watched) tick(m moment) {
 	now.cpu += m.cpu
 	now.runnable, now.processors = m.wanted, 2
 	now.roundDone = !m.waiting
-	w.watchdog.look(now, w.size)
+	w.watchdog.inspectScripts(now, w.size)
 }
 
 // A script is charged for what it can have computed itself, and for no time of others.
@@ -65,7 +65,7 @@ func TestOnlyOwnComputingIsCharged(t *testing.T) {
 			for range 100 {
 				w.tick(tt.moment)
 			}
-			if got := w.seen.spent; got < tt.min || got > tt.max {
+			if got := w.timing.spent; got < tt.min || got > tt.max {
 				t.Errorf("charged %v, want %v to %v", got, tt.min, tt.max)
 			}
 		})
@@ -90,7 +90,7 @@ func TestStretches(t *testing.T) {
 		"none":           func(*watched) {},
 		"a short break":  func(w *watched) { w.leave(); w.resume() },
 		"waits":          func(w *watched) { w.leave(); w.enter() },
-		"work in Go":     func(w *watched) { w.work(func() { w.tick(alone) }) },
+		"work in Go":     func(w *watched) { w.runExempt(func() { w.tick(alone) }) },
 		"only Go's work": nil,
 	}
 
@@ -102,7 +102,7 @@ func TestStretches(t *testing.T) {
 			w.enter()
 			for range 2 * limit / tick {
 				if pause[name] == nil {
-					w.work(func() { w.tick(alone) })
+					w.runExempt(func() { w.tick(alone) })
 					continue
 				}
 				pause[name](w)

@@ -37,11 +37,11 @@ type Pool struct {
 	warned      sync.Map // the warnings that have been logged
 
 	mu       sync.Mutex
-	idle     []*VM             // VMs that are not borrowed, least recently used first
-	count    int               // number of VMs, both idle and borrowed
-	creating int               // VMs whose top level is running
-	waiting  queue             // callers that wait for a returned VM or for their turn to create one
-	shares   map[string]*share // borrowed VMs, counted by route
+	idle     []*VM                  // VMs that are not borrowed, least recently used first
+	count    int                    // number of VMs, both idle and borrowed
+	creating int                    // VMs whose top level is running
+	waiting  waitQueue              // callers that wait for a returned VM or for their turn to create one
+	shares   map[string]*routeShare // borrowed VMs, counted by route
 	trimmer  *time.Timer
 	listed   bool // whether the pool is in Engine.pools
 	closed   bool
@@ -50,9 +50,9 @@ type Pool struct {
 // NewPool returns a pool of VMs that run p under lim. Console output goes to log, or is discarded if log is nil.
 func (e *Engine) NewPool(p *Program, lim Limits, log *zap.Logger) *Pool {
 	lim = lim.withDefaults()
-	for cap := int64(lim.VMs) * 4; ; {
+	for limit := int64(lim.VMs) * 4; ; {
 		old := e.vmMax.Load()
-		if cap <= old || e.vmMax.CompareAndSwap(old, cap) {
+		if limit <= old || e.vmMax.CompareAndSwap(old, limit) {
 			break
 		}
 	}
@@ -72,14 +72,14 @@ func (p *Pool) Get(ctx context.Context) (*VM, error) { return p.GetFor(ctx, "") 
 // The error is an *Error. Its kind is Busy if a wait timed out.
 func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
 	p.mu.Lock()
-	s := p.shareOf(route)
-	if len(s.waiting) > 0 || !p.lend(s) {
-		if _, err := p.await(ctx, &s.waiting, poolWait); err != nil {
+	share := p.shareOf(route)
+	if len(share.waiting) > 0 || !p.lend(share) {
+		if _, err := p.await(ctx, &share.waiting, poolWait); err != nil {
 			if err.Kind == Busy {
-				err.Message = fmt.Sprintf("all %d VMs of the route were busy for %s (limit vms)", s.lent, poolWait)
+				err.Message = fmt.Sprintf("all %d VMs of the route were busy for %s (limit vms)", share.lent, poolWait)
 			}
 			p.mu.Unlock()
-			return nil, p.failed(err)
+			return nil, p.reportFailure(err)
 		}
 	}
 	var vm *VM
@@ -93,17 +93,17 @@ func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
 	default:
 		var err *Error
 		if vm, err = p.await(ctx, &p.waiting, maxQueueWait); err != nil {
-			p.takeBack(s)
+			p.takeBack(share)
 			p.mu.Unlock()
-			return nil, p.failed(err)
+			return nil, p.reportFailure(err)
 		}
 	}
 	p.mu.Unlock()
 	if vm == nil {
-		return p.create(ctx, s)
+		return p.create(ctx, share)
 	}
-	vm.share = s
-	if !upToDate(ctx, vm) || !catchUp(ctx, vm) {
+	vm.share = share
+	if !checkReuseConditions(ctx, vm) || !runOverdueTimers(ctx, vm) {
 		p.Put(vm)
 		return p.GetFor(ctx, route)
 	}
@@ -113,12 +113,12 @@ func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
 // ReuseWhile makes the pool discard vm, instead of lending it again, once holds returns false. Use it for a value that
 // module variables may keep, but that must not be used after it has changed. holds gets the borrower's context.
 func ReuseWhile(vm *VM, holds func(context.Context) bool) {
-	vm.conditions = append(vm.conditions, holds)
+	vm.reuseConditions = append(vm.reuseConditions, holds)
 }
 
-// upToDate reports whether the conditions of [ReuseWhile] hold, and otherwise marks vm to be discarded.
-func upToDate(ctx context.Context, vm *VM) bool {
-	for _, holds := range vm.conditions {
+// checkReuseConditions reports whether the conditions of [ReuseWhile] hold, and otherwise marks vm to be discarded.
+func checkReuseConditions(ctx context.Context, vm *VM) bool {
+	for _, holds := range vm.reuseConditions {
 		if !holds(ctx) {
 			vm.retired = true
 			return false
@@ -129,7 +129,7 @@ func upToDate(ctx context.Context, vm *VM) bool {
 
 // create creates a VM, and then lets the next waiting caller create one. The caller must already be counted in
 // p.creating.
-func (p *Pool) create(ctx context.Context, s *share) (*VM, error) {
+func (p *Pool) create(ctx context.Context, s *routeShare) (*VM, error) {
 	p.engine.reserve(p)
 	vm, err := p.engine.newVM(ctx, p.prog, p.limits, p.log)
 	p.mu.Lock()
@@ -143,17 +143,17 @@ func (p *Pool) create(ctx context.Context, s *share) (*VM, error) {
 		return nil, err
 	}
 	p.count++
-	vm.share, vm.lost, vm.warned = s, p.Lost, &p.warned
+	vm.share, vm.onLost, vm.warned = s, p.Lost, &p.warned
 	return vm, nil
 }
 
-// queue holds waiting callers, oldest first.
-type queue []chan *VM
+// waitQueue holds waiting callers, oldest first.
+type waitQueue []chan *VM
 
 // grant sends vm to the caller that has waited longest, and reports whether any caller was waiting. In Pool.waiting, a
 // nil vm tells the caller to create its own VM. In share.waiting, vm is always nil and means that the route may now
 // borrow another VM.
-func (q *queue) grant(vm *VM) bool {
+func (q *waitQueue) grant(vm *VM) bool {
 	if len(*q) == 0 {
 		return false
 	}
@@ -164,7 +164,7 @@ func (q *queue) grant(vm *VM) bool {
 
 // await waits in q for at most limit, and returns the value passed to grant. The caller must hold p.mu, which await
 // releases while it waits.
-func (p *Pool) await(ctx context.Context, q *queue, limit time.Duration) (*VM, *Error) {
+func (p *Pool) await(ctx context.Context, q *waitQueue, limit time.Duration) (*VM, *Error) {
 	granted := make(chan *VM, 1)
 	*q = append(*q, granted)
 	p.mu.Unlock()
@@ -189,8 +189,8 @@ func (p *Pool) await(ctx context.Context, q *queue, limit time.Duration) (*VM, *
 	return nil, err
 }
 
-// failed adds the module name to an error of Get, and reports the failure to Options.Failed.
-func (p *Pool) failed(e *Error) error {
+// reportFailure adds the module name to an error of Get, and reports the failure to Options.Failed.
+func (p *Pool) reportFailure(e *Error) error {
 	e.Module = p.prog.entry
 	p.engine.countFailure("", e.Kind)
 	return e
@@ -209,14 +209,14 @@ func (p *Pool) Put(vm *VM) {
 		vm.warning = ""
 	}
 	s := vm.share
-	worn := !vm.reusable() || vm.uses >= poolUses
-	if worn {
+	mustDiscard := !vm.reusable() || vm.uses >= poolUses
+	if mustDiscard {
 		p.engine.discard(vm)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
-	case worn:
+	case mustDiscard:
 		p.count--
 		p.engine.vms.Add(-1)
 	case p.waiting.grant(vm):
@@ -237,17 +237,17 @@ func (p *Pool) Put(vm *VM) {
 // garbage collection. A script that allocates in a loop can leave garbage of several times the size of the live heap.
 func (e *Engine) discard(vm *VM) {
 	e.watchdog.remove(&vm.slot)
-	if vm.slot.fired != 0 || vm.runaways > 0 {
-		vm.forget()
+	if vm.slot.interruptKind != 0 || vm.runaways > 0 {
+		vm.releaseMemory()
 		if e.garbage.collect(vm.limits.Heap / 4) {
-			e.watchdog.reread()
+			e.watchdog.refreshHeap()
 		}
 	}
 }
 
-// forget clears a discarded VM's references to the script's memory. That memory can then be garbage collected even if
-// the VM itself is still referenced.
-func (vm *VM) forget() {
+// releaseMemory clears a discarded VM's references to the script's memory. That memory can then be garbage collected
+// even if the VM itself is still referenced.
+func (vm *VM) releaseMemory() {
 	vm.scriptMemory, vm.loop.timers = scriptMemory{}, timers{}
 }
 
@@ -255,13 +255,13 @@ func (vm *VM) forget() {
 func (p *Pool) trim() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	old := time.Now().Add(-poolIdle)
+	cutoff := time.Now().Add(-poolIdle)
 	n := 0
-	for n < len(p.idle) && !p.idle[n].idleSince.After(old) {
+	for n < len(p.idle) && !p.idle[n].idleSince.After(cutoff) {
 		n++
 	}
 	p.drop(n)
-	maps.DeleteFunc(p.shares, func(_ string, s *share) bool { return s.lent == 0 })
+	maps.DeleteFunc(p.shares, func(_ string, s *routeShare) bool { return s.lent == 0 })
 	if len(p.idle) == 0 {
 		p.trimmer = nil
 		return
@@ -290,7 +290,7 @@ func (p *Pool) Close() {
 		p.trimmer.Stop()
 		p.trimmer = nil
 	}
-	p.engine.forget(p)
+	p.engine.removePool(p)
 }
 
 // Stats returns how many VMs the pool has, and how many of them are idle.

@@ -2,21 +2,21 @@ package js
 
 import "slices"
 
-// share counts the VMs that one route has borrowed from a pool. Routes with the same modules use the same pool.
+// routeShare counts the VMs that one route has borrowed from a pool. Routes with the same modules use the same pool.
 // Counting per route prevents a route with a hanging upstream from taking all the VMs.
-type share struct {
+type routeShare struct {
 	lent    int
-	waiting queue
+	waiting waitQueue
 }
 
 // shareOf returns the share of a route. p.mu must be held.
-func (p *Pool) shareOf(route string) *share {
+func (p *Pool) shareOf(route string) *routeShare {
 	s := p.shares[route]
 	if s == nil {
 		if p.shares == nil {
-			p.shares = map[string]*share{}
+			p.shares = map[string]*routeShare{}
 		}
-		s = new(share)
+		s = new(routeShare)
 		p.shares[route] = s
 	}
 	return s
@@ -25,9 +25,9 @@ func (p *Pool) shareOf(route string) *share {
 // lend reserves a VM for a route, and reports whether the limits allowed it. A route always gets its first VM. After
 // that, its VM count must be below both Limits.VMs and the engine's remaining capacity. The second condition keeps some
 // VMs available even when several routes are overloaded. p.mu must be held.
-func (p *Pool) lend(s *share) bool {
-	left := p.engine.vmMax.Load() - p.engine.lentVMs.Load()
-	if s.lent > 0 && (s.lent >= p.limits.VMs || int64(s.lent) >= left) {
+func (p *Pool) lend(s *routeShare) bool {
+	remaining := p.engine.vmMax.Load() - p.engine.lentVMs.Load()
+	if s.lent > 0 && (s.lent >= p.limits.VMs || int64(s.lent) >= remaining) {
 		return false
 	}
 	s.lent++
@@ -37,7 +37,7 @@ func (p *Pool) lend(s *share) bool {
 
 // takeBack undoes one call of lend for the route s, and wakes as many of its waiting callers as the limits now allow.
 // p.mu must be held.
-func (p *Pool) takeBack(s *share) {
+func (p *Pool) takeBack(s *routeShare) {
 	s.lent--
 	p.engine.lentVMs.Add(-1)
 	for len(s.waiting) > 0 && p.lend(s) {
@@ -61,18 +61,18 @@ func (e *Engine) reserve(p *Pool) {
 	e.poolsMu.Unlock()
 	p.mu.Unlock()
 	for _, other := range pools {
-		over := e.vms.Load() - e.vmMax.Load()
-		if over <= 0 {
+		excess := e.vms.Load() - e.vmMax.Load()
+		if excess <= 0 {
 			return
 		}
 		other.mu.Lock()
-		other.drop(min(len(other.idle), int(over)))
+		other.drop(min(len(other.idle), int(excess)))
 		other.mu.Unlock()
 	}
 }
 
-// forget removes a closed pool from the engine's list.
-func (e *Engine) forget(p *Pool) {
+// removePool removes a closed pool from the engine's list.
+func (e *Engine) removePool(p *Pool) {
 	e.poolsMu.Lock()
 	defer e.poolsMu.Unlock()
 	if i := slices.Index(e.pools, p); i >= 0 {

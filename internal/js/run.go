@@ -20,7 +20,7 @@ type Run struct {
 	value   goja.Value
 	err     *Error
 
-	unfinished *error // see RequireFinished
+	unfinishedErr *error // see RequireFinished
 }
 
 // Start calls the hook at that index in Options.Hooks and runs the script until the hook settles or has to wait.
@@ -31,7 +31,7 @@ type Run struct {
 func (vm *VM) Start(ctx context.Context, hook int, scope any, args ...goja.Value) *Run {
 	r := vm.begin(ctx, vm.engine.hooks[hook].name, scope)
 	if vm.hooks[hook] == nil {
-		return r.fail(vm.missing(hook))
+		return r.fail(vm.missingHookError(hook))
 	}
 	var argv []goja.Value
 	if len(args) <= len(vm.args) { // copying to vm.args keeps args from escaping to the heap
@@ -48,13 +48,13 @@ func (vm *VM) StartWith(ctx context.Context, hook int, scope any, args func() []
 	r := vm.begin(ctx, vm.engine.hooks[hook].name, scope)
 	fn := vm.hooks[hook]
 	if fn == nil {
-		return r.fail(vm.missing(hook))
+		return r.fail(vm.missingHookError(hook))
 	}
 	return r.start(func(this goja.Value, _ ...goja.Value) (goja.Value, error) { return fn(this, args()...) }, nil)
 }
 
-// missing returns the error for a hook that the program does not define.
-func (vm *VM) missing(hook int) *Error {
+// missingHookError returns the error for a hook that the program does not define.
+func (vm *VM) missingHookError(hook int) *Error {
 	return &Error{Kind: NotFunction, Message: vm.engine.hooks[hook].name + " is not exported"}
 }
 
@@ -82,15 +82,15 @@ func (r *Run) start(fn goja.Callable, args []goja.Value) *Run {
 		return r.fail(vm.contextError(vm.ctx))
 	}
 	vm.slot.enter()
-	r.first(fn, args)
+	r.callHook(fn, args)
 	r.leave()
 	return r
 }
 
-// first calls fn, and then runs any event loop callbacks that are ready. The caller must have called slot.enter, so
+// callHook calls fn, and then runs any event loop callbacks that are ready. The caller must have called slot.enter, so
 // that the watchdog enforces the limits.
-func (r *Run) first(fn goja.Callable, args []goja.Value) {
-	defer r.catch()
+func (r *Run) callHook(fn goja.Callable, args []goja.Value) {
+	defer r.recoverPanic()
 	if r.vm.unset != nil {
 		r.vm.warnUnset()
 	}
@@ -99,20 +99,20 @@ func (r *Run) first(fn goja.Callable, args []goja.Value) {
 	case err != nil:
 		r.fail(r.vm.convertError(err, Throw))
 	case !r.done: // r.done is set if a native function has already failed the run
-		r.returned(v)
-		r.turn()
+		r.recordResult(v)
+		r.runLoop()
 	}
 }
 
-// again continues the event loop after a wait. The caller must have called slot.enter or slot.resume, so that the
-// watchdog enforces the limits.
-func (r *Run) again() {
-	defer r.catch()
-	r.turn()
+// continueLoop continues the event loop after a wait. The caller must have called slot.enter or slot.resume, so that
+// the watchdog enforces the limits.
+func (r *Run) continueLoop() {
+	defer r.recoverPanic()
+	r.runLoop()
 }
 
-// catch is deferred around all code that may run JavaScript. It recovers a panic and fails the run with it.
-func (r *Run) catch() {
+// recoverPanic is deferred around all code that may run JavaScript. It recovers a panic and fails the run with it.
+func (r *Run) recoverPanic() {
 	if x := recover(); x != nil {
 		r.fail(r.vm.convertPanic(x))
 	}
@@ -134,7 +134,7 @@ func (r *Run) leave() {
 	vm := r.vm
 	fired := vm.slot.leave()
 	if fired == 0 && !r.done { // a finished call needs no heap check: its memory is about to be freed
-		fired = vm.slot.measure()
+		fired = vm.slot.checkHeap()
 	}
 	if fired != 0 && !vm.dead {
 		r.fail(vm.interruptError(fired, nil))
@@ -142,8 +142,8 @@ func (r *Run) leave() {
 	vm.releasePermit()
 }
 
-// returned records the hook's return value.
-func (r *Run) returned(v goja.Value) {
+// recordResult records the hook's return value.
+func (r *Run) recordResult(v goja.Value) {
 	if obj, ok := v.(*goja.Object); ok {
 		r.promise = jsval.PromiseOf(obj)
 		if r.promise != nil {
@@ -154,8 +154,8 @@ func (r *Run) returned(v goja.Value) {
 	r.done = true
 }
 
-// settle finishes the run if its promise has settled.
-func (r *Run) settle() {
+// finishIfSettled finishes the run if its promise has settled.
+func (r *Run) finishIfSettled() {
 	switch p := r.promise; p.State() {
 	case goja.PromiseStateFulfilled:
 		r.value = p.Result()
@@ -171,11 +171,11 @@ func (r *Run) settle() {
 	}
 }
 
-// turn runs the event loop until r is done or has to wait. The caller must have called slot.enter or slot.resume.
-func (r *Run) turn() {
+// runLoop runs the event loop until r is done or has to wait. The caller must have called slot.enter or slot.resume.
+func (r *Run) runLoop() {
 	vm := r.vm
 	for !r.done {
-		r.settle()
+		r.finishIfSettled()
 		if r.done {
 			return
 		}
@@ -184,10 +184,10 @@ func (r *Run) turn() {
 			vm.slot.restart()
 		}
 		if vm.loop.next(vm) {
-			r.survive()
+			r.recoverFromOldTimer()
 			continue
 		}
-		if !vm.loop.outstanding() && !r.done {
+		if !vm.loop.hasOutstandingWork() && !r.done {
 			vm.retired = true
 			r.fail(&Error{Kind: NeverSettles, Message: "waits for a promise that can never settle"})
 		}
@@ -213,7 +213,7 @@ func (r *Run) Resume() bool {
 			vm.slot.resume()
 		}
 		r.waited = false
-		r.again()
+		r.continueLoop()
 		r.leave()
 	}
 	return r.done
@@ -223,10 +223,10 @@ func (r *Run) Resume() bool {
 func (r *Run) Wait() (goja.Value, error) { return r.WaitEach(nil) }
 
 // WaitEach is like Wait, but calls the given function each time it is about to block. The function may be nil.
-func (r *Run) WaitEach(before func()) (goja.Value, error) {
+func (r *Run) WaitEach(beforeBlocking func()) (goja.Value, error) {
 	for !r.Resume() {
-		if before != nil {
-			before()
+		if beforeBlocking != nil {
+			beforeBlocking()
 		}
 		r.vm.loop.wait(r.vm.callCtx)
 		r.waited = true
@@ -245,13 +245,13 @@ func (r *Run) End() {
 	if !vm.active {
 		return
 	}
-	if r.unfinished != nil && r.err == nil && vm.loop.busy() {
-		*r.unfinished = r.fail(&Error{Kind: Unfinished, Message: failUnfinished}).err
+	if r.unfinishedErr != nil && r.err == nil && vm.loop.busy() {
+		*r.unfinishedErr = r.fail(&Error{Kind: Unfinished, Message: failUnfinished}).err
 	}
 	if r.err != nil && !r.err.usedStub {
 		vm.engine.countFailure(r.hook, r.err.Kind)
 	}
-	r.handOver()
+	r.handleLeftovers()
 	vm.active = false
 	vm.scope = nil
 	vm.token = nil
@@ -271,7 +271,7 @@ func (r *Run) End() {
 	vm.bodies = nil
 	vm.streaming = false
 	vm.loop.reset()
-	if c := vm.context; c != nil {
+	if c := vm.asyncContext; c != nil {
 		*c = asyncContext{enqueue: c.enqueue}
 	}
 	clear(vm.args[:])

@@ -10,12 +10,12 @@ import (
 	"go.uber.org/zap"
 )
 
-var errTimers = errors.New("too many timers")
+var errTooManyTimers = errors.New("too many timers")
 
 // maxAsync limits the number of pending asynchronous operations per call, because each operation uses a goroutine.
 const maxAsync = 1000
 
-var errAsync = &RangeError{fmt.Sprintf("more than %d concurrent operations: await some of them first", maxAsync)}
+var errTooManyAsync = &RangeError{fmt.Sprintf("more than %d concurrent operations: await some of them first", maxAsync)}
 
 // Async runs work on a new goroutine with the call's context and returns a promise. If work succeeds, its result is
 // passed to convert on the event loop, and the converted value fulfills the promise. If work returns an error or
@@ -36,7 +36,7 @@ func Cancelable[T any](
 ) (_ goja.Value, canceled func(reason goja.Value)) {
 	p, resolve, reject := vm.NewPromise()
 	if vm.loop.pending >= maxAsync {
-		reject(vm.Error(errAsync))
+		reject(vm.Error(errTooManyAsync))
 		return p, func(goja.Value) {}
 	}
 	caller := vm.captureCaller()
@@ -44,7 +44,7 @@ func Cancelable[T any](
 	ctx := vm.Context()
 	log := vm.log
 	go func() {
-		v, err := recovered(ctx, log, work)
+		v, err := runRecovering(ctx, log, work)
 		settle(func() {
 			if err != nil {
 				obj := vm.Error(err)
@@ -73,8 +73,9 @@ func Cancelable[T any](
 	}
 }
 
-// recovered calls work and converts a panic to an error. It logs the stack, because the script gets only the message.
-func recovered[T any](ctx context.Context, log *zap.Logger, work func(context.Context) (T, error)) (v T, err error) {
+// runRecovering calls work and converts a panic to an error. It logs the stack, because the script gets only the
+// message.
+func runRecovering[T any](ctx context.Context, log *zap.Logger, work func(context.Context) (T, error)) (v T, err error) {
 	defer func() {
 		if x := recover(); x != nil {
 			log.Error("an asynchronous operation panicked", zap.Any("panic", x), zap.Stack("stack"))
@@ -89,10 +90,10 @@ func recovered[T any](ctx context.Context, log *zap.Logger, work func(context.Co
 // callback, the running call fails instead.
 func (vm *VM) NewPromise() (promise goja.Value, resolve, reject func(goja.Value)) {
 	p, res, rej := vm.rt.NewPromise()
-	return vm.rt.ToValue(p), vm.settler(res), vm.settler(rej)
+	return vm.rt.ToValue(p), vm.wrapSettle(res), vm.wrapSettle(rej)
 }
 
-func (vm *VM) settler(settle func(any) error) func(goja.Value) {
+func (vm *VM) wrapSettle(settle func(any) error) func(goja.Value) {
 	return func(v goja.Value) {
 		if v == nil {
 			v = goja.Undefined()
@@ -111,12 +112,12 @@ func (vm *VM) Blocking(fn func()) {
 		return
 	}
 	if vm.slot.leave() == 0 {
-		vm.slot.measure()
+		vm.slot.checkHeap()
 	}
 	vm.releasePermit()
-	before := vm.slot.watchdog.ticks.Load()
+	ticksBefore := vm.slot.watchdog.ticks.Load()
 	defer func() {
-		if vm.slot.watchdog.ticks.Load()-before > 1 {
+		if vm.slot.watchdog.ticks.Load()-ticksBefore > 1 {
 			vm.slot.enter() // fn blocked for more than one watchdog tick, so reset the script's CPU time
 		} else {
 			vm.slot.resume()
@@ -134,11 +135,11 @@ const minWork = 32 << 10
 // apply. Unlike with Blocking, fn may use the VM and may throw. Use Async for work that takes more than a few
 // microseconds per KiB.
 func (vm *VM) Work(size int, fn func()) {
-	if size < minWork || vm.slot.working || !vm.slot.entered() {
+	if size < minWork || vm.slot.exempt || !vm.slot.entered() {
 		fn()
 		return
 	}
-	vm.slot.work(fn)
+	vm.slot.runExempt(fn)
 }
 
 // protect calls fn and converts an exception or panic to an error.
@@ -165,29 +166,29 @@ func (vm *VM) protect(fn func()) (err error) {
 // fail, the call's error wraps err.
 func (vm *VM) Error(err error) *goja.Object {
 	var (
-		te    *TypeError
-		se    *SyntaxError
-		re    *RangeError
-		ex    *goja.Exception
-		named interface{ Name() string }
-		own   interface{ Object(*VM) *goja.Object }
-		obj   *goja.Object
+		typeErr   *TypeError
+		syntaxErr *SyntaxError
+		rangeErr  *RangeError
+		exception *goja.Exception
+		named     interface{ Name() string }
+		custom    interface{ Object(*VM) *goja.Object }
+		obj       *goja.Object
 	)
 	switch {
-	case errors.As(err, &ex):
-		if thrown, ok := ex.Value().(*goja.Object); ok {
+	case errors.As(err, &exception):
+		if thrown, ok := exception.Value().(*goja.Object); ok {
 			return thrown
 		}
-		obj = vm.newError("Error", ex.Value().String())
-	case errors.As(err, &own):
-		obj = own.Object(vm)
+		obj = vm.newError("Error", exception.Value().String())
+	case errors.As(err, &custom):
+		obj = custom.Object(vm)
 		vm.rememberCause(obj, err)
 		return obj
-	case errors.As(err, &te):
+	case errors.As(err, &typeErr):
 		obj = vm.newError("TypeError", err.Error())
-	case errors.As(err, &se):
+	case errors.As(err, &syntaxErr):
 		obj = vm.newError("SyntaxError", err.Error())
-	case errors.As(err, &re):
+	case errors.As(err, &rangeErr):
 		obj = vm.newError("RangeError", err.Error())
 	default:
 		obj = vm.newError("Error", err.Error())

@@ -60,22 +60,22 @@ func (c *asyncContext) mark(v goja.Value) {
 // AsyncContext returns the value set by [VM.SetAsyncContext], or nil. In a timer or promise callback, this is initially
 // the value that was current when the callback was registered.
 func (vm *VM) AsyncContext() goja.Value {
-	if vm.context == nil {
+	if vm.asyncContext == nil {
 		return nil
 	}
-	return vm.context.current
+	return vm.asyncContext.current
 }
 
 // SetAsyncContext sets the value that [VM.AsyncContext] returns; v must be an object or nil. Promise reactions and
 // timers that the script registers from now on inherit v. Other calls never see it.
 func (vm *VM) SetAsyncContext(v goja.Value) {
-	if vm.context == nil {
+	if vm.asyncContext == nil {
 		if v == nil {
 			return
 		}
-		vm.context = newAsyncContext(vm)
+		vm.asyncContext = newAsyncContext(vm)
 	}
-	vm.context.enter(v)
+	vm.asyncContext.enter(v)
 }
 
 // asyncTracker records which call registered each promise reaction. A reaction can run during a later call if the
@@ -96,7 +96,7 @@ type callToken struct {
 func (t *asyncTracker) Grab() any {
 	t.reactions++
 	var value goja.Value
-	if c := t.context; c != nil {
+	if c := t.asyncContext; c != nil {
 		if c.marking {
 			return &callToken{t.call, c.queued, true}
 		}
@@ -104,7 +104,7 @@ func (t *asyncTracker) Grab() any {
 	}
 	// A timer of an earlier call is registering this reaction. Return a token that matches no call, so that the
 	// reaction does not run as part of the current call.
-	if t.foreign && t.loop.timers.resumed {
+	if t.inEarlierCall && t.loop.timers.resumed {
 		return &callToken{}
 	}
 	if t.token == nil || t.token.call != t.call || t.token.context != value {
@@ -116,27 +116,27 @@ func (t *asyncTracker) Grab() any {
 // Resumed is called before a reaction runs. It sets t.foreign if an earlier call registered the reaction. Otherwise it
 // restores the async context value that the token recorded.
 func (t *asyncTracker) Resumed(token any) {
-	from, ok := token.(*callToken)
-	t.foreign = ok && from.call != t.call
-	if ok && !t.foreign {
+	origin, ok := token.(*callToken)
+	t.inEarlierCall = ok && origin.call != t.call
+	if ok && !t.inEarlierCall {
 		t.reactions--
 	}
-	switch c := t.context; {
+	switch c := t.asyncContext; {
 	case c == nil:
-	case !ok || t.foreign:
+	case !ok || t.inEarlierCall:
 		c.enter(nil)
-	case from.marker:
-		c.ambient = from.context
+	case origin.marker:
+		c.ambient = origin.context
 		c.mark(nil)
 	default:
-		c.enter(from.context)
+		c.enter(origin.context)
 	}
 }
 
 // Exited is called after a reaction has run.
 func (t *asyncTracker) Exited() {
-	t.foreign = false
-	if c := t.context; c != nil {
+	t.inEarlierCall = false
+	if c := t.asyncContext; c != nil {
 		c.current = c.ambient
 	}
 }

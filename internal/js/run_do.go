@@ -12,14 +12,14 @@ func (r *Run) Do(fn func() error) error {
 	}
 	vm.slot.enter()
 	var err error
-	if x := vm.protect(func() { err = fn() }); x != nil {
-		e := vm.convertError(x, Throw)
+	if caught := vm.protect(func() { err = fn() }); caught != nil {
+		e := vm.convertError(caught, Throw)
 		r.fail(e)
 		err = e
 	}
-	failed := r.err
+	errBefore := r.err
 	r.leave() // may detect that fn exceeded a limit
-	if r.err != failed {
+	if r.err != errBefore {
 		err = r.err
 	}
 	return err

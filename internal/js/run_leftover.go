@@ -37,7 +37,7 @@ const failUnfinished = "a fetch, write or other operation was canceled because t
 
 // RequireFinished makes the call fail, instead of only causing a warning, if [Run.End] has to cancel an operation. End
 // then stores the error in failed.
-func (r *Run) RequireFinished(failed *error) { r.unfinished = failed }
+func (r *Run) RequireFinished(failed *error) { r.unfinishedErr = failed }
 
 // SharedScope is an optional interface for the scope argument of [VM.Start]. If the scope implements it, pending timers
 // are kept for later calls on the VM. Otherwise they are canceled when the call ends.
@@ -102,12 +102,12 @@ func (vm *VM) bufferUnread() {
 	vm.unread = nil
 }
 
-// survive clears the run's error if a timer of an earlier call, or a promise callback that the timer started, has
-// exceeded the CPU, stack or heap limit. The current call can continue, because goja has unwound only the timer's code.
-// The VM is discarded after the call, because that code may have left module variables inconsistent.
-func (r *Run) survive() {
+// recoverFromOldTimer clears the run's error if a timer of an earlier call, or a promise callback that the timer
+// started, has exceeded the CPU, stack or heap limit. The current call can continue, because goja has unwound only the
+// timer's code. The VM is discarded after the call, because that code may have left module variables inconsistent.
+func (r *Run) recoverFromOldTimer() {
 	vm, timers := r.vm, &r.vm.loop.timers
-	earlierTimerFailed := vm.foreign && timers.resumed && r.err != nil
+	earlierTimerFailed := vm.inEarlierCall && timers.resumed && r.err != nil
 	if !earlierTimerFailed || vm.runaways == maxRunaways {
 		return
 	}
@@ -116,13 +116,13 @@ func (r *Run) survive() {
 	}
 	vm.log.Error("a timer that outlived its hook was stopped", zap.Error(r.err))
 	vm.slot.leave()
-	vm.slot.growth.forgive(readHeapSize())
+	vm.slot.growth.resetCharge(readHeapSize())
 	vm.rt.ClearInterrupt()
 	vm.halt.Store(false)
-	vm.slot.fired = 0
+	vm.slot.interruptKind = 0
 	vm.exceededMatchLimit = ""
 	vm.dead = false
-	vm.foreign = false
+	vm.inEarlierCall = false
 	vm.retired = true
 	vm.warning = warnTimerIO
 	r.err = nil
@@ -136,14 +136,14 @@ func (r *Run) survive() {
 
 // reportLost calls [Pool.Lost], unless the call has failed, which its caller reports.
 func (vm *VM) reportLost(cause *Error) {
-	if vm.lost != nil && vm.run.err == nil {
-		vm.lost(cause)
+	if vm.onLost != nil && vm.run.err == nil {
+		vm.onLost(cause)
 	}
 }
 
-// handOver handles the unfinished work of a call that is ending: it keeps timers for later calls, or marks the VM to be
-// discarded.
-func (r *Run) handOver() {
+// handleLeftovers handles the unfinished work of a call that is ending: it keeps timers for later calls, or marks the
+// VM to be discarded.
+func (r *Run) handleLeftovers() {
 	vm := r.vm
 	l := &vm.loop
 	timers := &vm.loop.timers
@@ -173,42 +173,42 @@ func (r *Run) handOver() {
 	if _, keep := vm.scope.(SharedScope); !keep || vm.retired {
 		return
 	}
-	var read int64
+	var bodyBytes int64
 	if vm.bodies != nil {
-		read = vm.bodies.size.Load()
+		bodyBytes = vm.bodies.size.Load()
 	}
 	for _, e := range slices.Backward(timers.list) {
 		if !e.local {
 			e.context = nil
 			e.foreign = true
-			e.holds = e.holds + read
-			read = 0
+			e.heldBytes = e.heldBytes + bodyBytes
+			bodyBytes = 0
 			timers.kept.insert(e)
 			vm.warning = warnTimer
 		}
 	}
-	if timers.kept.excessive(vm.limits.Body) {
+	if timers.kept.exceedsLimits(vm.limits.Body) {
 		vm.retired = true
 		vm.warning = warnTimers
 	}
 }
 
-// excessive reports whether q has too many timers to keep for later calls, or whether their callbacks may keep more
+// exceedsLimits reports whether q has too many timers to keep for later calls, or whether their callbacks may keep more
 // than maxHeld bytes of bodies in memory.
-func (q timerQueue) excessive(maxHeld int64) bool {
+func (q timerQueue) exceedsLimits(maxHeld int64) bool {
 	intervals := 0
 	for i := range q {
-		maxHeld -= q[i].holds
-		if q[i].every > 0 {
+		maxHeld -= q[i].heldBytes
+		if q[i].interval > 0 {
 			intervals++
 		}
 	}
 	return len(q) > maxKeptTimers || intervals > maxKeptIntervals || maxHeld < 0
 }
 
-// catchUp runs the overdue timers of an idle VM, and reports whether the VM is still usable. The timers run in a
-// separate call, so that a failing timer does not fail a request.
-func catchUp(ctx context.Context, vm *VM) bool {
+// runOverdueTimers runs the overdue timers of an idle VM, and reports whether the VM is still usable. The timers run in
+// a separate call, so that a failing timer does not fail a request.
+func runOverdueTimers(ctx context.Context, vm *VM) bool {
 	timers := &vm.loop.timers
 	if !timers.kept.due() {
 		return true

@@ -150,8 +150,8 @@ func (l *loop) ready() bool {
 	return len(l.queue) > 0
 }
 
-// outstanding reports whether any operation or timer is still pending.
-func (l *loop) outstanding() bool { return l.pending > 0 || len(*l.nextTimers()) > 0 }
+// hasOutstandingWork reports whether any operation or timer is still pending.
+func (l *loop) hasOutstandingWork() bool { return l.pending > 0 || len(*l.nextTimers()) > 0 }
 
 // wait blocks until an asynchronous operation finishes, the next timer is due, or ctx is done.
 func (l *loop) wait(ctx context.Context) {
@@ -227,7 +227,7 @@ func (r *Run) Await(v goja.Value) (goja.Value, error) {
 	r.err = nil
 	r.done = false
 	vm.slot.enter()
-	r.again()
+	r.continueLoop()
 	r.leave()
 	return r.Wait()
 }

@@ -12,16 +12,16 @@ import (
 
 // timer is one setTimeout, setInterval or setImmediate.
 type timer struct {
-	id    int64
-	due   time.Time
-	every time.Duration // repeat interval, or 0 for a timer that fires once
-	fn    goja.Callable
-	args  []goja.Value
+	id       int64
+	due      time.Time
+	interval time.Duration // repeat interval, or 0 for a timer that fires once
+	fn       goja.Callable
+	args     []goja.Value
 
-	context goja.Value // see [VM.AsyncContext]
-	local   bool       // whether the timer is canceled when its call ends
-	foreign bool       // whether the timer belongs to an earlier call
-	holds   int64      // size of the bodies read by the call that set the timer; fn may keep them in memory
+	context   goja.Value // see [VM.AsyncContext]
+	local     bool       // whether the timer is canceled when its call ends
+	foreign   bool       // whether the timer belongs to an earlier call
+	heldBytes int64      // size of the bodies read by the call that set the timer; fn may keep them in memory
 }
 
 // timerQueue is ordered by due time, and then by ID. Scripts have few timers, so a sorted slice is enough.
@@ -45,10 +45,10 @@ func (t *timers) add(vm *VM, e timer) int64 {
 		return 0
 	}
 	if len(t.list) >= maxTimers {
-		vm.Throw(errTimers)
+		vm.Throw(errTooManyTimers)
 	}
 	t.last++
-	e.id, e.context, e.foreign = t.last, vm.AsyncContext(), vm.foreign && t.resumed
+	e.id, e.context, e.foreign = t.last, vm.AsyncContext(), vm.inEarlierCall && t.resumed
 	t.list.insert(e)
 	return e.id
 }
@@ -75,13 +75,13 @@ func (q timerQueue) due() bool { return len(q) > 0 && !q[0].due.After(time.Now()
 func (t *timers) fire(vm *VM, q *timerQueue) {
 	e := (*q)[0]
 	*q = slices.Delete(*q, 0, 1)
-	if e.every > 0 {
+	if e.interval > 0 {
 		again := e
-		again.due = time.Now().Add(e.every)
+		again.due = time.Now().Add(e.interval)
 		q.insert(again)
 	}
 	vm.SetAsyncContext(e.context)
-	vm.foreign, t.resumed = e.foreign, t.resumed || e.foreign
+	vm.inEarlierCall, t.resumed = e.foreign, t.resumed || e.foreign
 	_, err := vm.invoke(e.fn, e.args)
 	if err != nil {
 		vm.uncaught(err, "uncaught exception in a timer")
@@ -97,7 +97,7 @@ func (t *timers) fire(vm *VM, q *timerQueue) {
 		t.clear(e.id)
 		return
 	}
-	vm.foreign = false
+	vm.inEarlierCall = false
 }
 
 // arm returns a channel that receives at the given time.
@@ -161,7 +161,7 @@ func newTimer(name string, delay, repeat bool) func(*VM) goja.Value {
 				e.due = e.due.Add(d)
 				skip = 2
 				if repeat {
-					e.every = max(d, time.Millisecond)
+					e.interval = max(d, time.Millisecond)
 				}
 			}
 			if len(call.Arguments) > skip {

@@ -57,7 +57,7 @@ import (
 // A kept timer that is due runs when the VM is next borrowed, or while a later call waits with no operation pending. In
 // the first case, GetFor runs it in a call of its own. If the timer then exceeds a limit, starts an operation or needs
 // a request, GetFor discards the VM and gets another, so the borrower sees no error. GetFor does the same if a
-// condition of [ReuseWhile] no longer holds. For the second case, see [Run.survive].
+// condition of [ReuseWhile] no longer holds. For the second case, see [Run.recoverFromOldTimer].
 //
 // # Example
 //
@@ -76,7 +76,7 @@ type VM struct {
 	prog   *Program
 	limits Limits
 	log    *zap.Logger
-	lost   func(*Error) // see [Pool.Lost]
+	onLost func(*Error) // see [Pool.Lost]
 	warned *sync.Map    // Pool.warned; nil outside a pool
 
 	slot   slot
@@ -84,12 +84,12 @@ type VM struct {
 	run    Run
 	member uint32 // bit i is set if hook i was found under a name from Options.Members
 
-	ctx     context.Context // the context passed to Start
-	scope   any
-	call    uint64 // sequence number of the latest call
-	active  bool   // a call has begun and not ended
-	foreign bool   // whether a timer or promise callback of an earlier call is running
-	token   *callToken
+	ctx           context.Context // the context passed to Start
+	scope         any
+	call          uint64 // sequence number of the latest call
+	active        bool   // a call has begun and not ended
+	inEarlierCall bool   // whether a timer or promise callback of an earlier call is running
+	token         *callToken
 
 	reactions int      // promise reactions of this call that have not run
 	leftovers int      // calls that ended with pending timers or promise callbacks
@@ -102,7 +102,7 @@ type VM struct {
 	streaming   bool        // whether the script has sent part of a response since its CPU limit restarted
 	bodies      *Bodies     // nil until the call buffers a body that may be large
 	permitTimer *time.Timer // expires the call's permit to process a large body (see admit); nil without one
-	share       *share      // VM count of the route that has borrowed this VM
+	share       *routeShare // VM count of the route that has borrowed this VM
 
 	nativeDepth        int  // nesting depth of the built-ins that limitDepth wraps
 	typedArraysCapped  bool // capTypedArrays has run
@@ -116,8 +116,8 @@ type VM struct {
 	retired            bool              // a call left work unfinished, so the pool must discard the VM
 	warning            string            // a warning about unfinished work, which the pool logs
 
-	conditions []func(context.Context) bool // see ReuseWhile
-	unset      []unsetVariable              // nil once warnUnset has run
+	reuseConditions []func(context.Context) bool // see ReuseWhile
+	unset           []unsetVariable              // nil once warnUnset has run
 }
 
 // scriptMemory groups the VM fields that refer to the goja runtime. These fields keep all of the script's memory alive.
@@ -134,7 +134,7 @@ type scriptMemory struct {
 	json         *jsjson.Codec     // nil until JSON is parsed or written
 	causes       []cause           // Go errors that this call has converted to JavaScript errors
 	rejected     []*goja.Promise   // promises of this call that were rejected without a handler
-	context      *asyncContext     // nil until SetAsyncContext sets a value
+	asyncContext *asyncContext     // nil until SetAsyncContext sets a value
 	recorder     *unsetRecorder    // nil unless the top level is running and has used process
 	args         [4]goja.Value
 }
@@ -190,7 +190,7 @@ func (vm *VM) warnAt(frames []goja.StackFrame, message string) {
 // Scope returns the scope passed to Start. It returns nil while the top level runs and after the call has ended.
 // For a timer or a continuation of an earlier call, it returns nil or the result of [SharedScope.Shared].
 func (vm *VM) Scope() any {
-	if !vm.foreign {
+	if !vm.inEarlierCall {
 		return vm.scope
 	}
 	if scope, ok := vm.scope.(SharedScope); ok {
@@ -203,7 +203,7 @@ func (vm *VM) Scope() any {
 // while a callback from an earlier call runs. A host object can store the number to detect use after its call has
 // ended.
 func (vm *VM) Call() uint64 {
-	if !vm.active || vm.foreign {
+	if !vm.active || vm.inEarlierCall {
 		return 0
 	}
 	return vm.call
@@ -243,7 +243,7 @@ func (vm *VM) Progress(yielded bool) {
 		return
 	}
 	vm.slot.leave()
-	vm.slot.seen.at = 0
+	vm.slot.timing.firstSeen = 0
 	vm.streaming = !yielded
 	if yielded {
 		vm.slot.enter()

@@ -22,7 +22,7 @@ func (e *Engine) newVM(ctx context.Context, p *Program, lim Limits, log *zap.Log
 	vm := &VM{scriptMemory: scriptMemory{rt: goja.New()}, engine: e, prog: p, limits: lim, log: log}
 	vm.slot.timeout = lim.Timeout
 	vm.slot.heap = lim.Heap
-	vm.slot.fire = func(k Kind) { vm.halt.Store(true); vm.rt.Interrupt(k) }
+	vm.slot.interruptVM = func(k Kind) { vm.halt.Store(true); vm.rt.Interrupt(k) }
 	e.watchdog.add(&vm.slot)
 	vm.slot.cpu = max(lim.CPU, loadCPU)
 	if err := vm.load(ctx); err != nil {
@@ -64,7 +64,7 @@ func (vm *VM) load(ctx context.Context) error {
 		}
 	}
 	if r.err == nil {
-		vm.abandoned = vm.loop.outstanding()
+		vm.abandoned = vm.loop.hasOutstandingWork()
 		if vm.abandoned {
 			vm.log.Warn(abandoned, zap.String("module", vm.prog.entry))
 		}
