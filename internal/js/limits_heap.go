@@ -28,7 +28,7 @@ func readHeapSize() heapSize {
 }
 
 // size returns the last reading.
-func (h *heapReader) size() heapSize { return heapSize{h.objects, h.baseline()} }
+func (h *heapReader) size() heapSize { return heapSize{objects: h.objects, baseline: h.baseline()} }
 
 func (h *heapReader) read() {
 	if h.samples[0].Name == "" {

@@ -22,7 +22,7 @@ func (g *growth) observe(heap heapSize, running int) {
 	if heap.objects > g.peak {
 		if running > 0 {
 			step := (heap.objects - g.peak) / uint64(running)
-			g.charged = g.charged + step
+			g.charged += step
 			g.largest = max(g.largest, step)
 		}
 		g.peak = heap.objects

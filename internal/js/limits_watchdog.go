@@ -72,7 +72,8 @@ func (w *watchdog) start() {
 	if w.running.Load() {
 		return
 	}
-	w.idle, w.last = 0, w.readClocks()
+	w.idle = 0
+	w.last = w.readClocks()
 	w.readHeap()
 	w.running.Store(true) // set last: once wake sees true, its callers use w.objects and w.baseline
 	if w.timer == nil {

@@ -54,7 +54,9 @@ type callTiming struct {
 // begin resets the slot for a new call.
 func (s *slot) begin(ctx context.Context) {
 	s.watchdog.wake()
-	s.ctx, s.timing, s.growth = ctx, callTiming{}, newGrowth(s.watchdog.baseline.Load())
+	s.ctx = ctx
+	s.timing = callTiming{}
+	s.growth = newGrowth(s.watchdog.baseline.Load())
 	s.buffered.Store(0)
 	s.fields.Store(0)
 	s.streamed = 0
@@ -65,7 +67,8 @@ func (s *slot) begin(ctx context.Context) {
 // reads the heap size, and [slot.checkHeap] reads it again at the end of the stretch to charge the difference.
 func (s *slot) enter() {
 	s.stretchNumber++
-	if s.chunks.Load() != 0 && s.interruptKind == 0 { // after an interrupt, VM.interrupted needs s.chunks to report the limit
+	// After an interrupt, VM.interruptError needs s.chunks to report the limit.
+	if s.chunks.Load() != 0 && s.interruptKind == 0 {
 		s.chunks.Store(0)
 	}
 	s.watchdog.wake()

@@ -143,7 +143,9 @@ func (p *Pool) create(ctx context.Context, s *routeShare) (*VM, error) {
 		return nil, err
 	}
 	p.count++
-	vm.share, vm.onLost, vm.warned = s, p.Lost, &p.warned
+	vm.share = s
+	vm.onLost = p.Lost
+	vm.warned = &p.warned
 	return vm, nil
 }
 
@@ -248,7 +250,8 @@ func (e *Engine) discard(vm *VM) {
 // releaseMemory clears a discarded VM's references to the script's memory. That memory can then be garbage collected
 // even if the VM itself is still referenced.
 func (vm *VM) releaseMemory() {
-	vm.scriptMemory, vm.loop.timers = scriptMemory{}, timers{}
+	vm.scriptMemory = scriptMemory{}
+	vm.loop.timers = timers{}
 }
 
 // trim discards the VMs that have been idle for poolIdle.

@@ -122,7 +122,8 @@ func (r *Run) recoverPanic() {
 func (vm *VM) invoke(fn goja.Callable, args []goja.Value) (v goja.Value, err error) {
 	defer func() {
 		if x := recover(); x != nil {
-			v, err = nil, panicError(x)
+			v = nil
+			err = panicError(x)
 		}
 	}()
 	return fn(goja.Undefined(), args...)
@@ -203,19 +204,27 @@ func (r *Run) Resume() bool {
 	if r.done {
 		return true
 	}
-	if vm := r.vm; vm.Context().Err() != nil {
+
+	vm := r.vm
+	if vm.Context().Err() != nil {
 		r.fail(vm.contextError(vm.callCtx))
-	} else if vm.loop.ready() {
-		vm.slot.ctx = vm.callCtx
-		if r.waited {
-			vm.slot.enter()
-		} else {
-			vm.slot.resume()
-		}
-		r.waited = false
-		r.continueLoop()
-		r.leave()
+		return r.done
 	}
+	if !vm.loop.ready() {
+		return r.done
+	}
+
+	// Only a real wait resets the script's CPU time.
+	vm.slot.ctx = vm.callCtx
+	if r.waited {
+		vm.slot.enter()
+	} else {
+		vm.slot.resume()
+	}
+	r.waited = false
+
+	r.continueLoop()
+	r.leave()
 	return r.done
 }
 
@@ -267,7 +276,11 @@ func (r *Run) End() {
 	if vm.bodies != nil {
 		vm.bodies.release()
 	}
-	vm.callCtx, vm.cancel, vm.deadline, vm.ctx, vm.slot.ctx = nil, nil, nil, nil, nil
+	vm.callCtx = nil
+	vm.cancel = nil
+	vm.deadline = nil
+	vm.ctx = nil
+	vm.slot.ctx = nil
 	vm.bodies = nil
 	vm.streaming = false
 	vm.loop.reset()

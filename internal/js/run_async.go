@@ -79,7 +79,7 @@ func runRecovering[T any](ctx context.Context, log *zap.Logger, work func(contex
 	defer func() {
 		if x := recover(); x != nil {
 			log.Error("an asynchronous operation panicked", zap.Any("panic", x), zap.Stack("stack"))
-			err = &goPanicError{x, debug.Stack()}
+			err = &goPanicError{value: x, stack: debug.Stack()}
 		}
 	}()
 	return work(ctx)

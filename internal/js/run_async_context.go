@@ -98,7 +98,7 @@ func (t *asyncTracker) Grab() any {
 	var value goja.Value
 	if c := t.asyncContext; c != nil {
 		if c.marking {
-			return &callToken{t.call, c.queued, true}
+			return &callToken{call: t.call, context: c.queued, marker: true}
 		}
 		value = c.current
 	}

@@ -88,7 +88,8 @@ func TrackUnread(vm *VM, b Unread) {
 // bufferUnread buffers the bodies that are still open at the end of a call, so that later calls can read them. If that
 // fails, it marks the VM to be discarded.
 func (vm *VM) bufferUnread() {
-	room, deadline := min(maxUnread, vm.limits.Body), time.Now().Add(unreadWait)
+	room := min(maxUnread, vm.limits.Body)
+	deadline := time.Now().Add(unreadWait)
 	for _, b := range vm.unread {
 		if !vm.retired && b.Open() {
 			n, err := b.Buffer(room, deadline)
@@ -106,7 +107,8 @@ func (vm *VM) bufferUnread() {
 // started, has exceeded the CPU, stack or heap limit. The current call can continue, because goja has unwound only the
 // timer's code. The VM is discarded after the call, because that code may have left module variables inconsistent.
 func (r *Run) recoverFromOldTimer() {
-	vm, timers := r.vm, &r.vm.loop.timers
+	vm := r.vm
+	timers := &vm.loop.timers
 	earlierTimerFailed := vm.inEarlierCall && timers.resumed && r.err != nil
 	if !earlierTimerFailed || vm.runaways == maxRunaways {
 		return
@@ -181,7 +183,7 @@ func (r *Run) handleLeftovers() {
 		if !e.local {
 			e.context = nil
 			e.foreign = true
-			e.heldBytes = e.heldBytes + bodyBytes
+			e.heldBytes += bodyBytes
 			bodyBytes = 0
 			timers.kept.insert(e)
 			vm.warning = warnTimer
