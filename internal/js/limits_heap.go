@@ -36,6 +36,7 @@ func (h *heapReader) read() {
 		h.samples[1].Name = "/gc/heap/goal:bytes"
 		h.samples[2].Name = "/gc/heap/live:bytes"
 	}
+
 	metrics.Read(h.samples[:])
 	h.objects = h.samples[0].Value.Uint64()
 	h.goal = h.samples[1].Value.Uint64()
@@ -58,16 +59,18 @@ type collector struct {
 	lastLive uint64 // live bytes after the last collection that collect forced
 }
 
-// collect runs a garbage collection if the heap is larger than 2*c.left + slack bytes, and reports whether it did. Only
-// the caller blocks. This slows down a client that repeatedly triggers runaway scripts, and does not delay other
+// collect runs a garbage collection if the heap is larger than 2*c.lastLive + slack bytes, and reports whether it did.
+// Only the caller blocks. This slows down a client that repeatedly triggers runaway scripts, and does not delay other
 // clients.
 func (c *collector) collect(slack uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.heap.read()
 	if c.heap.objects <= 2*c.lastLive+slack {
 		return false // another caller may have collected while this one waited for mu
 	}
+
 	runtime.GC()
 	c.heap.read()
 	c.lastLive = c.heap.live

@@ -19,6 +19,7 @@ func (g *growth) observe(heap heapSize, running int) {
 	// A lower baseline means that memory was freed, so measure further growth from there.
 	g.base = min(g.base, heap.baseline)
 	g.peak = min(g.peak, heap.baseline)
+
 	if heap.objects > g.peak {
 		if running > 0 {
 			step := (heap.objects - g.peak) / uint64(running)
@@ -27,12 +28,13 @@ func (g *growth) observe(heap heapSize, running int) {
 		}
 		g.peak = heap.objects
 	}
+
 	g.charged = min(g.charged, g.peak-g.base)
 	g.largest = min(g.largest, g.charged)
 }
 
 // resetCharge resets the heap growth charged to the call, so that only growth after the given reading counts against
-// its limit. The total growth (g.peak - g.base), from which [growth.verdict] detects memory pressure, is kept.
+// its limit. The total growth (g.peak - g.base), from which [growth.checkLimit] detects memory pressure, is kept.
 func (g *growth) resetCharge(heap heapSize) {
 	g.observe(heap, 0)
 	g.charged = 0

@@ -18,12 +18,12 @@ const (
 // afterwards; see [linger]. It has no goroutine between ticks.
 //
 // Entering and leaving a script costs two atomic writes and two reads, and does not read the clock. Instead, each tick
-// charges an estimate of CPU time to the scripts that are running; see [watchdog.share].
+// charges an estimate of CPU time to the scripts that are running; see [watchdog.estimateScriptCPU].
 type watchdog struct {
 	spareHeap uint64       // heap size below which calls with large bodies get a higher heap limit
 	ticks     atomic.Int64 // counts the ticks
 	running   atomic.Bool  // whether the watchdog is ticking
-	inRound   atomic.Bool  // whether a call of watchdog.queue is in progress
+	inRound   atomic.Bool  // whether a call of timeSchedulerRound is in progress
 
 	// These heap readings from the last tick are used by scripts that start or resume before the next tick.
 	objects, baseline atomic.Uint64
@@ -34,7 +34,7 @@ type watchdog struct {
 	timer     *time.Timer
 	idle      time.Duration // time since a script was last seen
 	last      clocks        // clock readings at the last tick
-	sliceLeft time.Duration // part of the Go scheduler's time slice not yet charged to scripts; see watchdog.share
+	sliceLeft time.Duration // part of the Go scheduler's time slice that is not yet charged to scripts
 	heap      heapReader
 }
 
@@ -69,13 +69,16 @@ func (w *watchdog) wake() {
 func (w *watchdog) start() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	if w.running.Load() {
 		return
 	}
+
 	w.idle = 0
 	w.last = w.readClocks()
 	w.readHeap()
 	w.running.Store(true) // set last: once wake sees true, its callers use w.objects and w.baseline
+
 	if w.timer == nil {
 		w.timer = time.AfterFunc(tick, w.tick)
 	} else {
@@ -83,9 +86,11 @@ func (w *watchdog) start() {
 	}
 }
 
+// tick inspects the running scripts, and schedules the next tick unless the watchdog has been idle for long enough.
 func (w *watchdog) tick() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	if w.inspectScripts(w.readClocks(), w.readHeap()) {
 		w.idle = 0
 		if !w.inRound.Swap(true) {
@@ -97,6 +102,7 @@ func (w *watchdog) tick() {
 			return
 		}
 	}
+
 	w.timer.Reset(tick)
 }
 
@@ -125,9 +131,11 @@ func (w *watchdog) inspectScripts(now clocks, heap heapSize) bool {
 			running++
 		}
 	}
+
 	cpuUsed := w.estimateScriptCPU(now, running)
 	w.ticks.Add(1)
 	w.parallel.Store(int64(min(running, now.processors)))
+
 	// suspects is the number of goroutines among which the heap growth is divided. It is the larger of two counts: the
 	// running scripts, or one script plus the goroutines waiting for a processor, which may have allocated since the
 	// last tick. Other running goroutines are not counted, because they may belong to the garbage collector.

@@ -47,8 +47,8 @@ type slot struct {
 // checks (ticks) finds the script running.
 type callTiming struct {
 	firstSeen time.Duration // time of the first tick that saw the call, or 0 if none has
-	stretch   int64         // slot.number at the last tick that saw the call
-	spent     time.Duration // CPU time charged since slot.number took that value
+	stretch   int64         // slot.stretchNumber at the last tick that saw the call
+	spent     time.Duration // CPU time charged during that stretch
 }
 
 // begin resets the slot for a new call.
@@ -71,6 +71,7 @@ func (s *slot) enter() {
 	if s.chunks.Load() != 0 && s.interruptKind == 0 {
 		s.chunks.Store(0)
 	}
+
 	s.watchdog.wake()
 	s.measured = s.watchdog.objects.Load() > s.growth.base
 	if s.measured {
@@ -85,6 +86,7 @@ func (s *slot) checkHeap() (fired Kind) {
 	if !s.measured {
 		return 0
 	}
+
 	s.growth.observe(readHeapSize(), max(int(s.watchdog.parallel.Load()), 1))
 	s.interruptKind = s.growth.checkLimit(s.heapLimit())
 	if s.interruptKind != 0 {
@@ -108,10 +110,11 @@ func (s *slot) resume() {
 // leave marks the script as not running. It returns the reason that the script was interrupted, or 0.
 func (s *slot) leave() (fired Kind) {
 	if s.stretch.Swap(0) >= 0 {
-		// s.fired can be read without s.mu. The watchdog writes it only in slot.inspect, while s.stretch is negative,
-		// and the old value was not negative.
+		// s.interruptKind can be read without s.mu. The watchdog writes it only in slot.inspect, while s.stretch is
+		// negative, and the old value was not negative.
 		return s.interruptKind
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.interruptKind
@@ -125,6 +128,7 @@ func (s *slot) used() (spent time.Duration) {
 	if !s.entered() {
 		return 0
 	}
+
 	s.leave()
 	if s.timing.stretch == s.stretchNumber {
 		spent = s.timing.spent
@@ -157,25 +161,28 @@ func (s *slot) runExempt(fn func()) {
 }
 
 // inspect is called on each watchdog tick, and interrupts the script if it has exceeded a limit. stretch is the value
-// that the watchdog read from s.stretch; it changes whenever the script waits. share is the script's estimated CPU time
-// since the previous tick, and is charged only if stretch was the same at that tick. The heap's growth since then is
-// divided by suspects, the number of goroutines that may have caused it.
+// that the watchdog read from s.stretch; it changes whenever the script waits. cpuUsed is the script's estimated CPU
+// time since the previous tick, and is charged only if stretch was the same at that tick. The heap's growth since then
+// is divided by suspects, the number of goroutines that may have caused it.
 func (s *slot) inspect(stretch int64, cpuUsed time.Duration, heap heapSize, suspects int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.stretch.CompareAndSwap(stretch, -stretch) {
 		return // the script has finished or waited since the watchdog read s.stretch
 	}
+
 	timing := &s.timing
 	if timing.firstSeen == 0 {
 		timing.firstSeen = s.watchdog.last.wall
 	}
+
 	if timing.stretch != stretch && !s.measured {
 		suspects = 0 // do not charge the script: the heap may have grown before it started or resumed
 	}
 	if s.interruptKind == 0 { // after an interrupt, the VM reads s.growth for the error message
 		s.growth.observe(heap, suspects)
 	}
+
 	switch {
 	case timing.stretch != stretch:
 		timing.stretch = stretch
@@ -183,12 +190,14 @@ func (s *slot) inspect(stretch int64, cpuUsed time.Duration, heap heapSize, susp
 	case !s.exempt:
 		timing.spent += cpuUsed
 	}
+
 	if s.interruptKind == 0 {
 		if kind := s.checkLimits(); kind != 0 {
 			s.interruptKind = kind
 			s.interruptVM(kind)
 		}
 	}
+
 	s.stretch.CompareAndSwap(-stretch, stretch) // fails if s.leave has reset the field and is waiting for s.mu
 }
 

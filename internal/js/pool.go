@@ -50,12 +50,15 @@ type Pool struct {
 // NewPool returns a pool of VMs that run p under lim. Console output goes to log, or is discarded if log is nil.
 func (e *Engine) NewPool(p *Program, lim Limits, log *zap.Logger) *Pool {
 	lim = lim.withDefaults()
+
+	// Raise the engine's limit to four times that of the pool, unless it is already as high.
 	for limit := int64(lim.VMs) * 4; ; {
 		old := e.vmMax.Load()
 		if limit <= old || e.vmMax.CompareAndSwap(old, limit) {
 			break
 		}
 	}
+
 	return &Pool{engine: e, prog: p, limits: lim, log: log, maxCreating: max(1, runtime.GOMAXPROCS(0)/2)}
 }
 
@@ -72,6 +75,7 @@ func (p *Pool) Get(ctx context.Context) (*VM, error) { return p.GetFor(ctx, "") 
 // The error is an *Error. Its kind is Busy if a wait timed out.
 func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
 	p.mu.Lock()
+	// First wait until the route may borrow another VM.
 	share := p.shareOf(route)
 	if len(share.waiting) > 0 || !p.lend(share) {
 		if _, err := p.await(ctx, &share.waiting, poolWait); err != nil {
@@ -82,6 +86,8 @@ func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
 			return nil, p.reportFailure(err)
 		}
 	}
+
+	// Then find a VM. If vm stays nil, it is this caller's turn to create one.
 	var vm *VM
 	switch n := len(p.idle); {
 	case n > 0:
@@ -99,9 +105,11 @@ func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
 		}
 	}
 	p.mu.Unlock()
+
 	if vm == nil {
 		return p.create(ctx, share)
 	}
+
 	vm.share = share
 	if !checkReuseConditions(ctx, vm) || !runOverdueTimers(ctx, vm) {
 		p.Put(vm)
@@ -132,16 +140,19 @@ func checkReuseConditions(ctx context.Context, vm *VM) bool {
 func (p *Pool) create(ctx context.Context, s *routeShare) (*VM, error) {
 	p.engine.reserve(p)
 	vm, err := p.engine.newVM(ctx, p.prog, p.limits, p.log)
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.waiting.grant(nil) {
 		p.creating--
 	}
+
 	if err != nil {
 		p.engine.vms.Add(-1)
 		p.takeBack(s)
 		return nil, err
 	}
+
 	p.count++
 	vm.share = s
 	vm.onLost = p.Lost
@@ -170,6 +181,7 @@ func (p *Pool) await(ctx context.Context, q *waitQueue, limit time.Duration) (*V
 	granted := make(chan *VM, 1)
 	*q = append(*q, granted)
 	p.mu.Unlock()
+
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
 	var err *Error
@@ -182,6 +194,7 @@ func (p *Pool) await(ctx context.Context, q *waitQueue, limit time.Duration) (*V
 	case <-timer.C:
 		err = &Error{Kind: Busy, Message: fmt.Sprintf("no VM could be started within %s", limit)}
 	}
+
 	p.mu.Lock()
 	i := slices.Index(*q, granted)
 	if i < 0 { // grant removed this caller from the queue just as the wait ended
@@ -204,24 +217,27 @@ func (p *Pool) Put(vm *VM) {
 	if vm.active {
 		vm.run.End()
 	}
+
 	if vm.warning != "" {
 		if _, logged := p.warned.LoadOrStore(vm.warning, true); !logged {
 			vm.log.Warn(vm.warning)
 		}
 		vm.warning = ""
 	}
+
 	s := vm.share
 	mustDiscard := !vm.reusable() || vm.uses >= poolUses
 	if mustDiscard {
 		p.engine.discard(vm)
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
 	case mustDiscard:
 		p.count--
 		p.engine.vms.Add(-1)
-	case p.waiting.grant(vm):
+	case p.waiting.grant(vm): // a waiting caller has taken the VM
 	case p.closed:
 		p.idle = append(p.idle, vm)
 		p.drop(1)
@@ -258,12 +274,14 @@ func (vm *VM) releaseMemory() {
 func (p *Pool) trim() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	cutoff := time.Now().Add(-poolIdle)
 	n := 0
 	for n < len(p.idle) && !p.idle[n].idleSince.After(cutoff) {
 		n++
 	}
 	p.drop(n)
+
 	maps.DeleteFunc(p.shares, func(_ string, s *routeShare) bool { return s.lent == 0 })
 	if len(p.idle) == 0 {
 		p.trimmer = nil

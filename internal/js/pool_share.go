@@ -30,6 +30,7 @@ func (p *Pool) lend(s *routeShare) bool {
 	if s.lent > 0 && (s.lent >= p.limits.VMs || int64(s.lent) >= remaining) {
 		return false
 	}
+
 	s.lent++
 	p.engine.lentVMs.Add(1)
 	return true
@@ -60,6 +61,7 @@ func (e *Engine) reserve(p *Pool) {
 	}
 	e.poolsMu.Unlock()
 	p.mu.Unlock()
+
 	for _, other := range pools {
 		excess := e.vms.Load() - e.vmMax.Load()
 		if excess <= 0 {
@@ -88,6 +90,7 @@ func (e *Engine) Idle() (idle int) {
 	e.poolsMu.Lock()
 	pools := slices.Clone(e.pools)
 	e.poolsMu.Unlock()
+
 	for _, p := range pools { // poolsMu is released first, because the lock order is Pool.mu, then poolsMu
 		_, n := p.Stats()
 		idle += n

@@ -33,6 +33,7 @@ func (vm *VM) Start(ctx context.Context, hook int, scope any, args ...goja.Value
 	if vm.hooks[hook] == nil {
 		return r.fail(vm.missingHookError(hook))
 	}
+
 	var argv []goja.Value
 	if len(args) <= len(vm.args) { // copying to vm.args keeps args from escaping to the heap
 		argv = vm.args[:copy(vm.args[:], args)]
@@ -63,6 +64,7 @@ func (vm *VM) begin(ctx context.Context, hook string, scope any) *Run {
 	if vm.active {
 		panic("js: Start before the End of the previous call")
 	}
+
 	vm.ctx = ctx
 	vm.scope = scope
 	vm.active = true
@@ -81,6 +83,7 @@ func (r *Run) start(fn goja.Callable, args []goja.Value) *Run {
 	if vm.ctx.Err() != nil {
 		return r.fail(vm.contextError(vm.ctx))
 	}
+
 	vm.slot.enter()
 	r.callHook(fn, args)
 	r.leave()
@@ -94,6 +97,7 @@ func (r *Run) callHook(fn goja.Callable, args []goja.Value) {
 	if r.vm.unset != nil {
 		r.vm.warnUnset()
 	}
+
 	v, err := fn(goja.Undefined(), args...)
 	switch {
 	case err != nil:
@@ -137,6 +141,7 @@ func (r *Run) leave() {
 	if fired == 0 && !r.done { // a finished call needs no heap check: its memory is about to be freed
 		fired = vm.slot.checkHeap()
 	}
+
 	if fired != 0 && !vm.dead {
 		r.fail(vm.interruptError(fired, nil))
 	}
@@ -151,6 +156,7 @@ func (r *Run) recordResult(v goja.Value) {
 			return
 		}
 	}
+
 	r.value = v
 	r.done = true
 }
@@ -180,6 +186,7 @@ func (r *Run) runLoop() {
 		if r.done {
 			return
 		}
+
 		if vm.streaming {
 			vm.streaming = false
 			vm.slot.restart()
@@ -188,6 +195,7 @@ func (r *Run) runLoop() {
 			r.recoverFromOldTimer()
 			continue
 		}
+
 		if !vm.loop.hasOutstandingWork() && !r.done {
 			vm.retired = true
 			r.fail(&Error{Kind: NeverSettles, Message: "waits for a promise that can never settle"})
@@ -240,6 +248,7 @@ func (r *Run) WaitEach(beforeBlocking func()) (goja.Value, error) {
 		r.vm.loop.wait(r.vm.callCtx)
 		r.waited = true
 	}
+
 	if r.err != nil {
 		return nil, r.err
 	}
@@ -254,21 +263,25 @@ func (r *Run) End() {
 	if !vm.active {
 		return
 	}
+
 	if r.unfinishedErr != nil && r.err == nil && vm.loop.busy() {
 		*r.unfinishedErr = r.fail(&Error{Kind: Unfinished, Message: failUnfinished}).err
 	}
 	if r.err != nil && !r.err.usedStub {
 		vm.engine.countFailure(r.hook, r.err.Kind)
 	}
+
 	r.handleLeftovers()
 	vm.active = false
 	vm.scope = nil
 	vm.token = nil
+
 	for _, e := range r.Unhandled() {
 		vm.reportLost(e)
 		vm.log.Error("unhandled promise rejection",
 			zap.String("hook", r.hook), zap.String("error", e.Message), zap.String("stack", e.Stack))
 	}
+
 	if vm.cancel != nil {
 		vm.deadline.Stop()
 		vm.cancel(nil)
@@ -276,6 +289,7 @@ func (r *Run) End() {
 	if vm.bodies != nil {
 		vm.bodies.release()
 	}
+
 	vm.callCtx = nil
 	vm.cancel = nil
 	vm.deadline = nil
@@ -287,6 +301,7 @@ func (r *Run) End() {
 	if c := vm.asyncContext; c != nil {
 		*c = asyncContext{enqueue: c.enqueue}
 	}
+
 	clear(vm.args[:])
 	if vm.heldWeakRefs != nil {
 		vm.releaseWeakRefs()
@@ -295,6 +310,7 @@ func (r *Run) End() {
 		clear(vm.causes)
 		vm.causes = vm.causes[:0]
 	}
+
 	r.value = nil
 	r.promise = nil
 	r.done = true

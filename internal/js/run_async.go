@@ -39,10 +39,12 @@ func Cancelable[T any](
 		reject(vm.Error(errTooManyAsync))
 		return p, func(goja.Value) {}
 	}
+
 	caller := vm.captureCaller()
 	settle, waive := vm.waivable()
 	ctx := vm.Context()
 	log := vm.log
+
 	go func() {
 		v, err := runRecovering(ctx, log, work)
 		settle(func() {
@@ -52,6 +54,7 @@ func Cancelable[T any](
 				reject(obj)
 				return
 			}
+
 			var out goja.Value
 			if ex := vm.rt.Try(func() { out = convert(vm, v) }); ex != nil {
 				if obj, ok := ex.Value().(*goja.Object); ok {
@@ -66,6 +69,7 @@ func Cancelable[T any](
 			resolve(out)
 		})
 	}()
+
 	return p, func(reason goja.Value) {
 		if waive() && reason != nil {
 			reject(reason)
@@ -93,6 +97,7 @@ func (vm *VM) NewPromise() (promise goja.Value, resolve, reject func(goja.Value)
 	return vm.rt.ToValue(p), vm.wrapSettle(res), vm.wrapSettle(rej)
 }
 
+// wrapSettle adapts a resolve or reject function of goja, so that its error fails the running call.
 func (vm *VM) wrapSettle(settle func(any) error) func(goja.Value) {
 	return func(v goja.Value) {
 		if v == nil {
@@ -111,10 +116,12 @@ func (vm *VM) Blocking(fn func()) {
 		fn()
 		return
 	}
+
 	if vm.slot.leave() == 0 {
 		vm.slot.checkHeap()
 	}
 	vm.releasePermit()
+
 	ticksBefore := vm.slot.watchdog.ticks.Load()
 	defer func() {
 		if vm.slot.watchdog.ticks.Load()-ticksBefore > 1 {
@@ -174,6 +181,7 @@ func (vm *VM) Error(err error) *goja.Object {
 		custom    interface{ Object(*VM) *goja.Object }
 		obj       *goja.Object
 	)
+
 	switch {
 	case errors.As(err, &exception):
 		if thrown, ok := exception.Value().(*goja.Object); ok {
@@ -193,6 +201,7 @@ func (vm *VM) Error(err error) *goja.Object {
 	default:
 		obj = vm.newError("Error", err.Error())
 	}
+
 	if errors.As(err, &named) {
 		_ = obj.DefineDataProperty("name", vm.rt.ToValue(named.Name()), goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 	}
@@ -212,8 +221,7 @@ func (vm *VM) newError(class, message string) *goja.Object {
 	return obj
 }
 
-// Throw throws err into the script; see Error for what the script sees. It
-// does not return.
+// Throw throws err into the script; see [VM.Error] for what the script sees. It does not return.
 func (vm *VM) Throw(err error) { panic(vm.Error(err)) }
 
 // Must throws err unless it is nil.

@@ -24,17 +24,20 @@ func newAsyncContext(vm *VM) *asyncContext {
 	settled, resolve, _ := vm.NewPromise()
 	resolve(goja.Undefined())
 	promise := settled.ToObject(vm.rt)
+
 	// Promise.prototype.then looks up the promise's constructor. Set it to undefined, so that the lookup cannot run
 	// user code.
 	vm.Must(promise.DefineDataProperty(
 		"constructor", goja.Undefined(), goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE,
 	))
+
 	// Call the Go function directly. A goja.Callable would drain the job queue when it returns, which must not happen
 	// between two jobs.
 	then, ok := promise.Get("then").Export().(func(goja.FunctionCall) goja.Value)
 	if !ok {
 		vm.ThrowType("Promise.prototype.then is not a function")
 	}
+
 	noop := vm.rt.ToValue(func(goja.FunctionCall) goja.Value { return goja.Undefined() })
 	call := goja.FunctionCall{This: promise, Arguments: []goja.Value{noop}}
 	return &asyncContext{enqueue: func() { then(call) }}
@@ -102,25 +105,28 @@ func (t *asyncTracker) Grab() any {
 		}
 		value = c.current
 	}
+
 	// A timer of an earlier call is registering this reaction. Return a token that matches no call, so that the
 	// reaction does not run as part of the current call.
 	if t.inEarlierCall && t.loop.timers.resumed {
 		return &callToken{}
 	}
+
 	if t.token == nil || t.token.call != t.call || t.token.context != value {
 		t.token = &callToken{call: t.call, context: value}
 	}
 	return t.token
 }
 
-// Resumed is called before a reaction runs. It sets t.foreign if an earlier call registered the reaction. Otherwise it
-// restores the async context value that the token recorded.
+// Resumed is called before a reaction runs. It sets t.inEarlierCall if an earlier call registered the reaction.
+// Otherwise it restores the async context value that the token recorded.
 func (t *asyncTracker) Resumed(token any) {
 	origin, ok := token.(*callToken)
 	t.inEarlierCall = ok && origin.call != t.call
 	if ok && !t.inEarlierCall {
 		t.reactions--
 	}
+
 	switch c := t.asyncContext; {
 	case c == nil:
 	case !ok || t.inEarlierCall:

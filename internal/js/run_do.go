@@ -10,6 +10,7 @@ func (r *Run) Do(fn func() error) error {
 	if vm.dead {
 		return errors.New("js: the VM has been interrupted and cannot run any more")
 	}
+
 	vm.slot.enter()
 	var err error
 	if caught := vm.protect(func() { err = fn() }); caught != nil {
@@ -17,6 +18,7 @@ func (r *Run) Do(fn func() error) error {
 		r.fail(e)
 		err = e
 	}
+
 	errBefore := r.err
 	r.leave() // may detect that fn exceeded a limit
 	if r.err != errBefore {

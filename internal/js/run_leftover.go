@@ -16,7 +16,8 @@ const (
 	maxKeptTimers    = 1000
 	maxKeptIntervals = 16
 	// maxRunaways is how often one call may recover from a timer that an earlier call left behind and that exceeds the
-	// CPU, stack or heap limit; see Run.survive. After that, the remaining timers of earlier calls are dropped.
+	// CPU, stack or heap limit; see Run.recoverFromOldTimer. After that, the remaining timers of earlier calls are
+	// dropped.
 	maxRunaways = 3
 	// maxUnread and unreadWait bound the bytes and the time that an ending call spends on buffering unread bodies.
 	maxUnread  = 1 << 20
@@ -116,19 +117,23 @@ func (r *Run) recoverFromOldTimer() {
 	if !slices.Contains([]Kind{CPU, Stack, Heap, Busy}, r.err.Kind) || vm.Context().Err() != nil {
 		return
 	}
+
 	vm.log.Error("a timer that outlived its hook was stopped", zap.Error(r.err))
 	vm.slot.leave()
 	vm.slot.growth.resetCharge(readHeapSize())
 	vm.rt.ClearInterrupt()
 	vm.halt.Store(false)
+
 	vm.slot.interruptKind = 0
 	vm.exceededMatchLimit = ""
 	vm.dead = false
 	vm.inEarlierCall = false
+
 	vm.retired = true
 	vm.warning = warnTimerIO
 	r.err = nil
 	r.done = false
+
 	vm.runaways++
 	if vm.runaways == maxRunaways {
 		timers.kept = nil
@@ -162,6 +167,7 @@ func (r *Run) handleLeftovers() {
 			vm.reportLost(nil)
 		}
 	}
+
 	if vm.unread != nil {
 		vm.bufferUnread()
 	}
@@ -169,12 +175,16 @@ func (r *Run) handleLeftovers() {
 		vm.reactions = 0
 		vm.leftovers++
 	}
+
 	if len(timers.list) == 0 {
 		return
 	}
 	if _, keep := vm.scope.(SharedScope); !keep || vm.retired {
 		return
 	}
+
+	// The callbacks may keep the call's bodies in memory. Those bytes are counted once, for the first timer that is
+	// kept.
 	var bodyBytes int64
 	if vm.bodies != nil {
 		bodyBytes = vm.bodies.size.Load()
@@ -189,6 +199,7 @@ func (r *Run) handleLeftovers() {
 			vm.warning = warnTimer
 		}
 	}
+
 	if timers.kept.exceedsLimits(vm.limits.Body) {
 		vm.retired = true
 		vm.warning = warnTimers
@@ -215,6 +226,7 @@ func runOverdueTimers(ctx context.Context, vm *VM) bool {
 	if !timers.kept.due() {
 		return true
 	}
+
 	r := vm.begin(context.WithoutCancel(ctx), "", betweenCalls{vm})
 	r.start(func(goja.Value, ...goja.Value) (goja.Value, error) {
 		for now := time.Now(); len(timers.kept) > 0 && !timers.kept[0].due.After(now) && vm.reusable(); {
@@ -222,6 +234,7 @@ func runOverdueTimers(ctx context.Context, vm *VM) bool {
 		}
 		return goja.Undefined(), nil
 	}, nil)
+
 	failed := !vm.reusable() || vm.loop.busy()
 	r.End()
 	if failed {
