@@ -84,7 +84,7 @@ func fileCompletion(*cobra.Command, []string, string) ([]cobra.Completion, cobra
 
 // backup downloads a backup to w. It encrypts it if there are recipients.
 func (s *commands) backup(cmd *cobra.Command, client *adminclient.Client, to []age.Recipient, w io.Writer) error {
-	meter := s.progress("backup")
+	meter := s.newByteCounter("backup")
 	defer meter.Clear()
 
 	out := io.WriteCloser(nopCloser{w})
@@ -110,7 +110,7 @@ func (s *commands) backup(cmd *cobra.Command, client *adminclient.Client, to []a
 		return err
 	}
 
-	meter.end(", as of index " + display.Line(header.Get("X-DGate-Index")))
+	meter.finish(", as of index " + display.Line(header.Get("X-DGate-Index")))
 	return nil
 }
 
@@ -267,7 +267,7 @@ func (s *commands) restore(cmd *cobra.Command, name, identity string, preview bo
 	}
 	defer client.Close()
 
-	meter := s.progress(title)
+	meter := s.newByteCounter(title)
 	defer meter.Clear()
 	response, err := client.Upload(cmd.Context(), call, io.TeeReader(plain, meter))
 	if rejected, ok := errors.AsType[*adminclient.Error](err); ok && keepInstances && rejected.Status == http.StatusNotFound {
@@ -278,9 +278,9 @@ func (s *commands) restore(cmd *cobra.Command, name, identity string, preview bo
 	}
 
 	if preview {
-		meter.end("")
+		meter.finish("")
 	} else {
-		meter.end(", at index " + display.Line(response.Header.Get("X-DGate-Index")))
+		meter.finish(", at index " + display.Line(response.Header.Get("X-DGate-Index")))
 	}
 	for _, f := range response.Findings() {
 		f.Message = display.Line(f.Message)

@@ -163,7 +163,7 @@ func (s *commands) transferCommand() *cobra.Command {
 
 func (s *commands) recoverCommand() *cobra.Command {
 	var yes bool
-	var last uint64
+	var lastIndex uint64
 	cmd := &cobra.Command{
 		Use: "recover --yes", Short: "Recover from permanent quorum loss as a single-node cluster",
 		Long: `Turn the node at --admin into a new single-node cluster after quorum is
@@ -184,16 +184,16 @@ must list this node, or they can start an empty cluster of their own.`,
 					"recover makes this node a new single-node cluster and permanently excludes the other members; make sure that they cannot start, as a majority of them would form a second cluster; confirm with --yes",
 				)
 			}
-			return s.clusterCall(cmd, "recover", map[string]any{"yes": true, "lastIndex": last})
+			return s.clusterCall(cmd, "recover", map[string]any{"yes": true, "lastIndex": lastIndex})
 		},
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that the other voters are permanently lost")
-	cmd.Flags().Uint64Var(&last, "last-index", 0, "highest `index` seen on any node; fail if this node is behind it")
+	cmd.Flags().Uint64Var(&lastIndex, "last-index", 0, "highest `index` seen on any node; fail if this node is behind it")
 	return cmd
 }
 
 func (s *commands) tokenCommand() *cobra.Command {
-	var fresh bool
+	var generate bool
 	cmd := &cobra.Command{
 		Use: "token", Short: "Print the join token, or generate a cluster secret",
 		Long: `Print the join token for the token option of another node's cluster block. It
@@ -204,7 +204,7 @@ Only local or authenticated requests may read it.
 		Example: "  " + s.Name + " cluster token --new\n  " + s.Name + " cluster token",
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if fresh {
+			if generate {
 				_, err := fmt.Fprintln(s.Stdout, newSecret())
 				return err
 			}
@@ -220,18 +220,18 @@ Only local or authenticated requests may read it.
 				if cmd.Flags().Changed("output") {
 					return s.Print(nil, data)
 				}
-				var answer struct {
+				var body struct {
 					Token string `json:"token"`
 				}
-				if err := json.Unmarshal(data, &answer); err != nil {
+				if err := json.Unmarshal(data, &body); err != nil {
 					return err
 				}
-				_, err = fmt.Fprintln(s.Stdout, display.Line(answer.Token))
+				_, err = fmt.Fprintln(s.Stdout, display.Line(body.Token))
 				return err
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&fresh, "new", false, "generate a secret without contacting a server")
+	cmd.Flags().BoolVar(&generate, "new", false, "generate a secret without contacting a server")
 	return cmd
 }
 

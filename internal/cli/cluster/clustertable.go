@@ -101,11 +101,11 @@ func (s *commands) printStatus(data json.RawMessage) error {
 	if err != nil {
 		return fmt.Errorf("print response: %w", err)
 	}
-	own := slices.DeleteFunc(members, func(m display.Member) bool {
+	nodeFields := slices.DeleteFunc(members, func(m display.Member) bool {
 		// next includes the faults
 		return slices.Contains([]string{"members", "candidates", "events", "failing", "next", "selfCheck"}, m.Name)
 	})
-	if err := s.Print(nil, display.ObjectOf(own)); err != nil {
+	if err := s.Print(nil, display.ObjectOf(nodeFields)); err != nil {
 		return err
 	}
 	fmt.Fprintln(s.Stdout)

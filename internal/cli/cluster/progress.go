@@ -8,29 +8,29 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 )
 
-// counter counts the bytes of a backup or a restore.
-type counter struct {
+// byteCounter counts the bytes of a backup or a restore.
+type byteCounter struct {
 	*session.StatusLine
-	what   string
+	label  string
 	stderr io.Writer
 	total  int64
 }
 
-// progress returns a counter that shows the bytes so far on a terminal, and the total anywhere.
-func (s *commands) progress(what string) *counter {
-	c := &counter{StatusLine: s.StatusLine(), what: what, stderr: s.Stderr}
-	c.Set("%s", what)
+// newByteCounter returns a counter that shows the bytes so far on a terminal, and the total anywhere.
+func (s *commands) newByteCounter(label string) *byteCounter {
+	c := &byteCounter{StatusLine: s.StatusLine(), label: label, stderr: s.Stderr}
+	c.Set("%s", label)
 	return c
 }
 
 // Write implements [io.Writer].
-func (c *counter) Write(p []byte) (int, error) {
+func (c *byteCounter) Write(p []byte) (int, error) {
 	c.total += int64(len(p))
-	c.Set("%s: %s", c.what, display.Size(c.total))
+	c.Set("%s: %s", c.label, display.Size(c.total))
 	return len(p), nil
 }
 
-func (c *counter) end(text string) {
+func (c *byteCounter) finish(suffix string) {
 	c.Clear()
-	fmt.Fprintf(c.stderr, "%s: %s%s\n", c.what, display.Size(c.total), text)
+	fmt.Fprintf(c.stderr, "%s: %s%s\n", c.label, display.Size(c.total), suffix)
 }

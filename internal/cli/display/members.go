@@ -61,13 +61,13 @@ func objectsOf(data json.RawMessage) (objects []json.RawMessage, ok bool) {
 
 // writeMembers has a line for each member of an object, in its order and with its whole value. The
 // members of a member have their path as a name, and each object of a list has a line.
-func writeMembers(w *tabwriter.Writer, path string, data json.RawMessage) error {
+func writeMembers(w *tabwriter.Writer, prefix string, data json.RawMessage) error {
 	members, err := MembersOf(data)
 	if err != nil {
 		return err
 	}
 	for _, m := range members {
-		name := path + m.Name
+		name := prefix + m.Name
 		if IsObject(m.Value) {
 			if err := writeMembers(w, name+".", m.Value); err != nil {
 				return err

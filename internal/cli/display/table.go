@@ -63,11 +63,11 @@ func writeResources(w *tabwriter.Writer, kind *resource.Kind, rows []map[string]
 		if (f.Quiet && f.Type != "json") || slices.Contains(keys, f.Name) {
 			continue
 		}
-		if slices.ContainsFunc(rows, func(row map[string]json.RawMessage) bool { return says(f, row[f.Name]) }) {
+		if slices.ContainsFunc(rows, func(row map[string]json.RawMessage) bool { return deservesColumn(f, row[f.Name]) }) {
 			columns = append(columns, f)
 		}
 	}
-	if f, _ := kind.FieldByName("value"); IsBearer(kind) && len(rows) == 1 && says(f, rows[0][f.Name]) {
+	if f, _ := kind.FieldByName("value"); IsBearer(kind) && len(rows) == 1 && deservesColumn(f, rows[0][f.Name]) {
 		columns = append(columns, f) // a key that was just generated
 	}
 	for i, f := range columns {
@@ -94,8 +94,8 @@ func Tab(i int) string {
 	return "\t"
 }
 
-// says tells whether a value is worth a column: it is set, and not what everybody expects.
-func says(f *resource.Field, value json.RawMessage) bool {
+// deservesColumn tells whether a value is worth a column: it is set, and not what everybody expects.
+func deservesColumn(f *resource.Field, value json.RawMessage) bool {
 	zero := string(value) == "false" || string(value) == "0"
 	return Cell(f, value) != "" && (!zero || f.Default != "")
 }
@@ -141,9 +141,9 @@ func TrimLines(text string) []byte {
 
 // IsBearer reports whether a kind is a credential of which only a hash is stored: a key or a token.
 func IsBearer(k *resource.Kind) bool {
-	_, hash := k.FieldByName("hash")
-	_, value := k.FieldByName("value")
-	return hash && value
+	_, hasHash := k.FieldByName("hash")
+	_, hasValue := k.FieldByName("value")
+	return hasHash && hasValue
 }
 
 // Tabbed aligns columns.

@@ -17,8 +17,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// export is what the command export is to write.
-type export struct {
+// exporter is what the command export is to write.
+type exporter struct {
 	namespace          string // or everywhere
 	dir, project       string
 	documents, secrets bool
@@ -26,7 +26,7 @@ type export struct {
 }
 
 func (s *commands) exportCommand() *cobra.Command {
-	var e export
+	var e exporter
 	cmd := &cobra.Command{
 		Use: "export", Short: "Export resources as resource files", GroupID: session.GroupFiles,
 		Long: `Export resources as a resource file, to standard output or, with --dir, to
@@ -84,7 +84,7 @@ const exportAttempts = 3
 
 var errInconsistent = errors.New("resources are changing during the export; try again")
 
-func (e *export) run(ctx context.Context, s *commands, client *adminclient.Client, asJSON bool) error {
+func (e *exporter) run(ctx context.Context, s *commands, client *adminclient.Client, asJSON bool) error {
 	status := s.StatusLine()
 	w := manifest.Writer{JSON: asJSON, Dir: e.dir, Project: e.project}
 	if e.portable {
@@ -109,22 +109,22 @@ func (e *export) run(ctx context.Context, s *commands, client *adminclient.Clien
 
 // read calls write with each resource. The kinds are listed one after the other, so a resource
 // can refer to one that was created after its kind was listed: that is [errInconsistent].
-func (e *export) read(ctx context.Context, client *adminclient.Client, write func(resource.Object) error) error {
+func (e *exporter) read(ctx context.Context, client *adminclient.Client, write func(resource.Object) error) error {
 	var collections []resource.Key
-	written, awaited := map[resource.Key]bool{}, map[resource.Key]resource.Key{} // awaited: by target, who refers to it
+	seen, forwardRefs := map[resource.Key]bool{}, map[resource.Key]resource.Key{} // awaited: by target, who refers to it
 	for _, kind := range resource.All {
-		take := func(data json.RawMessage) error {
+		visit := func(data json.RawMessage) error {
 			obj, err := decodeValid(kind, data)
 			if err != nil {
 				return err
 			}
 			for _, ref := range obj.References() {
-				if !written[ref.Target] {
-					awaited[ref.Target] = obj.Key() // the steps of a namespace or service may name a later resource
+				if !seen[ref.Target] {
+					forwardRefs[ref.Target] = obj.Key() // the steps of a namespace or service may name a later resource
 				}
 			}
 			if kind.Stage != resource.StageLast { // nothing refers to those
-				written[obj.Key()] = true
+				seen[obj.Key()] = true
 			}
 			if kind.Name == "collection" {
 				collections = append(collections, obj.Key())
@@ -140,7 +140,7 @@ func (e *export) read(ctx context.Context, client *adminclient.Client, write fun
 		case kind.Scope == resource.InCollection && !e.documents:
 		case kind.Scope == resource.InCollection:
 			for _, c := range collections {
-				if err = plan.EachDocument(ctx, client, c.Namespace, c.Name, take); err != nil {
+				if err = plan.EachDocument(ctx, client, c.Namespace, c.Name, visit); err != nil {
 					break
 				}
 			}
@@ -148,24 +148,24 @@ func (e *export) read(ctx context.Context, client *adminclient.Client, write fun
 			if e.namespace != session.AllNamespaces {
 				continue
 			}
-			err = plan.EachOf(ctx, client, kind, "", take)
+			err = plan.EachOf(ctx, client, kind, "", visit)
 			if code := resource.CodeOf(err); code == resource.Unauthorized || code == resource.NotFound {
 				err = nil
 			}
 		case kind.Scope == resource.Global && e.namespace != session.AllNamespaces:
 			var data json.RawMessage
 			if data, err = client.Get(ctx, kind.KeyOf(e.namespace)); err == nil {
-				err = take(data)
+				err = visit(data)
 			}
 		default:
-			err = plan.EachOf(ctx, client, kind, e.namespace, take)
+			err = plan.EachOf(ctx, client, kind, e.namespace, visit)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	for target, from := range awaited {
-		if !written[target] {
+	for target, from := range forwardRefs {
+		if !seen[target] {
 			return fmt.Errorf("%s refers to %s, which is newer: %w", from, target, errInconsistent)
 		}
 	}

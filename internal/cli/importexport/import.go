@@ -70,7 +70,7 @@ type importer struct {
 	security, preflight bool // of an OpenAPI document
 	issuer, audience    string
 
-	left []original.Unread // what is not imported
+	skipped []original.Unread // what is not imported
 }
 
 func (s *commands) importCommand() *cobra.Command {
@@ -88,32 +88,32 @@ func (s *commands) importCommand() *cobra.Command {
 	}
 	s.StrictFlag(cmd)
 	s.ShowValuesFlag(cmd)
-	set := cmd.Flags()
-	set.StringVar(
+	flags := cmd.Flags()
+	flags.StringVar(
 		&im.from, "from", "", "admin `address` of the original: a URL, which may have credentials and a query",
 	)
-	set.StringVar(&im.auth, "from-auth", "", "`user:password` for --from; prompts if the password is omitted")
-	set.StringArrayVar(
+	flags.StringVar(&im.auth, "from-auth", "", "`user:password` for --from; prompts if the password is omitted")
+	flags.StringArrayVar(
 		&im.headers, "from-header", nil, "`header` to send to --from, such as 'X-DGate-Key: key'; may be repeated",
 	)
-	set.StringVar(&im.dir, "dir", "", "write resource files to this `directory`, and store nothing")
-	set.StringVar(&im.service, "service", "", "`name` of the service for the routes of an OpenAPI document")
-	set.BoolVar(
+	flags.StringVar(&im.dir, "dir", "", "write resource files to this `directory`, and store nothing")
+	flags.StringVar(&im.service, "service", "", "`name` of the service for the routes of an OpenAPI document")
+	flags.BoolVar(
 		&im.security, "security", false, "turn the security schemes of an OpenAPI document into authentication steps",
 	)
-	set.StringVar(&im.issuer, "issuer", "", "`URL` of the issuer of bearer tokens, for --security")
-	set.StringVar(&im.audience, "audience", "", "`audience` that bearer tokens must have, for --security")
-	set.BoolVar(
+	flags.StringVar(&im.issuer, "issuer", "", "`URL` of the issuer of bearer tokens, for --security")
+	flags.StringVar(&im.audience, "audience", "", "`audience` that bearer tokens must have, for --security")
+	flags.BoolVar(
 		&im.preflight, "preflight", false,
 		"add routes that pass CORS preflight requests to the API of an OpenAPI document",
 	)
-	set.BoolVar(
+	flags.BoolVar(
 		&im.prune, "prune", false, "delete the resources that were removed from the files since the last import",
 	)
-	set.StringVar(&im.project, "project", "", "`name` of the project whose members the import replaces")
-	set.BoolVar(&im.adopt, "adopt", false, "take over resources that belong to another project")
-	set.BoolVarP(&im.yes, "yes", "y", false, "do not ask for confirmation")
-	set.BoolVar(&im.dryRun, "dry-run", false, "show the plan without storing anything")
+	flags.StringVar(&im.project, "project", "", "`name` of the project whose members the import replaces")
+	flags.BoolVar(&im.adopt, "adopt", false, "take over resources that belong to another project")
+	flags.BoolVarP(&im.yes, "yes", "y", false, "do not ask for confirmation")
+	flags.BoolVar(&im.dryRun, "dry-run", false, "show the plan without storing anything")
 	return cmd
 }
 
@@ -136,18 +136,18 @@ func (im *importer) run(cmd *cobra.Command, args []string) error {
 		return errors.New("input error: --prune needs a file, and cannot be combined with --dir")
 	case len(args) > 0:
 		im.source = args[0]
-		return im.files(cmd, args)
+		return im.importFiles(cmd, args)
 	case im.from == "":
 		return errors.New("input error: no server to import from; specify it with --from <url>")
 	}
 	if err := im.session.CheckOutput(nil); err != nil {
 		return err
 	}
-	found, err := im.read(cmd.Context())
+	found, err := im.readOriginal(cmd.Context())
 	if err != nil {
 		return fmt.Errorf("read the original: %w", err)
 	}
-	im.left = found.Unread
+	im.skipped = found.Unread
 	for _, obj := range found.Objects {
 		if ns, ok := obj.(*resource.Namespace); ok {
 			ns.StrictPaths = ns.Name != resource.DefaultNamespace
@@ -158,20 +158,20 @@ func (im *importer) run(cmd *cobra.Command, args []string) error {
 	}
 	switch {
 	case im.dir != "":
-		err = im.write(found.Objects)
+		err = im.writeOriginal(found.Objects)
 	case im.project != "":
 		err = im.store(cmd, im.withoutInvalid(found.Objects))
 	default:
 		err = im.store(cmd, found.Objects)
 	}
 	if err == nil {
-		err = im.report()
+		err = im.reportSkipped()
 	}
 	return err
 }
 
-// read reads the original.
-func (im *importer) read(ctx context.Context) (*original.Found, error) {
+// readOriginal reads the original.
+func (im *importer) readOriginal(ctx context.Context) (*original.Found, error) {
 	header := http.Header{}
 	for _, text := range im.headers {
 		name, value, ok := strings.Cut(text, ":")
@@ -198,36 +198,36 @@ func (im *importer) read(ctx context.Context) (*original.Found, error) {
 	return original.Server{Client: client, Header: header}.Read(ctx, im.session.Flags.Namespace)
 }
 
-// write writes resource files. Private keys are not among what is written, nor is what has names
+// writeOriginal writes resource files. Private keys are not among what is written, nor is what has names
 // that cannot be here, or in the name of a file.
-func (im *importer) write(objs []resource.Object) error {
-	var named []resource.Object
+func (im *importer) writeOriginal(objs []resource.Object) error {
+	var writable []resource.Object
 	for _, obj := range objs {
 		key := obj.Key()
 		if err := resource.MustKind(key.Kind).CheckKey(key); err != nil {
-			im.leave(key, err.Error())
+			im.skip(key, err.Error())
 			continue
 		}
-		named = append(named, obj)
+		writable = append(writable, obj)
 		for _, f := range resource.SecretFields(obj) {
 			if *f.Value != "" {
-				im.leave(key, f.Name+" is not written to files; put it there by hand")
+				im.skip(key, f.Name+" is not written to files; put it there by hand")
 			}
 		}
 	}
 	if err := im.checkStrict(); err != nil {
 		return err
 	}
-	return im.session.writeDir(im.dir, im.projectID, named)
+	return im.session.writeDir(im.dir, im.projectID, writable)
 }
 
-// report lists what was left out. Documents of one collection, for one reason, share a line.
-func (im *importer) report() error {
-	if len(im.left) == 0 {
+// reportSkipped lists what was left out. Documents of one collection, for one reason, share a line.
+func (im *importer) reportSkipped() error {
+	if len(im.skipped) == 0 {
 		return nil
 	}
 	fmt.Fprintln(im.session.Stderr, "not imported:")
-	eachGroup(im.left, inGeneral, func(u original.Unread, more string) {
+	eachGroup(im.skipped, skipGroup, func(u original.Unread, more string) {
 		fmt.Fprintf(im.session.Stderr, "  %s\n", display.Line(u.Key.String()+": "+u.Why+more))
 	})
 	return session.Exit(exitIncomplete, "")
@@ -250,8 +250,8 @@ func eachGroup[T any, K comparable](items []T, group func(T) K, show func(first 
 	}
 }
 
-// inGeneral is equal for documents of a collection that are left out for the same reason.
-func inGeneral(u original.Unread) original.Unread {
+// skipGroup is equal for documents of a collection that are left out for the same reason.
+func skipGroup(u original.Unread) original.Unread {
 	if kind := resource.MustKind(u.Key.Kind); kind.Scope == resource.InCollection {
 		u.Key.Name = resource.InThatCollection(kind.KeyValues(u.Key)[1])
 	}
@@ -260,7 +260,7 @@ func inGeneral(u original.Unread) original.Unread {
 
 // checkStrict fails if --strict is set and there are warnings or skipped resources.
 func (im *importer) checkStrict() error {
-	if im.session.Flags.Findings.Strictness != lint.Lenient && im.report() != nil {
+	if im.session.Flags.Findings.Strictness != lint.Lenient && im.reportSkipped() != nil {
 		return errors.New("--strict: the import would be incomplete; nothing was stored")
 	}
 	return im.session.CheckStrict()

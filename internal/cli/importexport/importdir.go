@@ -32,8 +32,8 @@ var (
 	checksumLine    = regexp.MustCompile(`# checksum (\w+) (\S+)`)
 )
 
-// generated is the directory of --dir.
-type generated struct {
+// generatedDir is the directory of --dir.
+type generatedDir struct {
 	command  []string          // the arguments that a later import must repeat
 	previous map[string][]byte // the files of the last import, by name
 }
@@ -44,8 +44,8 @@ func checksum(content []byte) string {
 }
 
 // readGenerated reads what the last import has written. It fails if an import of source must not replace that.
-func (im *importer) readGenerated(source string) (*generated, error) {
-	g := &generated{command: im.recordedArguments(source), previous: map[string][]byte{}}
+func (im *importer) readGenerated(source string) (*generatedDir, error) {
+	g := &generatedDir{command: im.recordedArguments(source), previous: map[string][]byte{}}
 	target := filepath.Join(im.dir, kong.ResourceFile)
 	if _, err := os.Stat(target); errors.Is(err, fs.ErrNotExist) {
 		return g, nil
@@ -103,7 +103,7 @@ func (im *importer) recordedArguments(source string) []string {
 }
 
 // writeGenerated writes files with count resources. The last of them is the resource file.
-func (im *importer) writeGenerated(g *generated, files []kong.File, count int) error {
+func (im *importer) writeGenerated(g *generatedDir, files []kong.File, count int) error {
 	if err := im.checkStrict(); err != nil {
 		return err
 	}
@@ -134,7 +134,7 @@ func (im *importer) writeGenerated(g *generated, files []kong.File, count int) e
 }
 
 // replace writes files, and removes those that only the last import had.
-func (g *generated) replace(dir string, files []kong.File) error {
+func (g *generatedDir) replace(dir string, files []kong.File) error {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return err
 	}

@@ -34,8 +34,8 @@ $NAME, ${NAME} and decK's ${{ env "DECK_NAME" }} are read from the environment.
 Whatever is not converted is listed with its line. If it may be a guard, its routes
 respond 501 until you replace their first step.`
 
-// files imports a Kong configuration or an OpenAPI document.
-func (im *importer) files(cmd *cobra.Command, args []string) error {
+// importFiles imports a Kong configuration or an OpenAPI document.
+func (im *importer) importFiles(cmd *cobra.Command, args []string) error {
 	names, err := filesIn(args)
 	if err != nil {
 		return err
@@ -210,7 +210,7 @@ func (im *importer) storeKong(
 	if target.namespace.Errors == "" {
 		im.suggestNamespace(options.Namespace)
 	}
-	if err := im.report(); err != nil || !change.Closes || result.Incomplete() > 0 {
+	if err := im.reportSkipped(); err != nil || !change.Closes || result.Incomplete() > 0 {
 		return result, err
 	}
 	return result, session.Exit(exitIncomplete, "")

@@ -106,7 +106,7 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 	if !again {
 		im.suggestPreflight()
 	}
-	return im.report()
+	return im.reportSkipped()
 }
 
 // denyByDefault prepares the routes for that setting, if the namespace has it. services are those to be stored.

@@ -82,7 +82,7 @@ func (im *importer) withoutInvalid(objs []resource.Object) []resource.Object {
 	return slices.DeleteFunc(objs, func(obj resource.Object) bool {
 		err := obj.Validate()
 		if err != nil {
-			im.leave(obj.Key(), err.Error())
+			im.skip(obj.Key(), err.Error())
 		}
 		return err != nil
 	})

@@ -113,7 +113,7 @@ func (im *importer) housed(objs []resource.Object, accepted *plan.Plan) []housed
 		namespace := there[resource.Key{Kind: "namespace", Name: d.Namespace}]
 		collection := there[resource.Key{Kind: "collection", Namespace: d.Namespace, Name: d.Collection}]
 		if namespace == nil || collection == nil {
-			im.leave(d.Key(), "its collection was skipped")
+			im.skip(d.Key(), "its collection was skipped")
 			continue
 		}
 		all = append(all, housed{d, []resource.Object{namespace, collection}})
@@ -172,7 +172,7 @@ func (im *importer) accepted(
 		var kept []adminclient.Operation
 		for i, op := range p.Ops {
 			if why := reasons[i]; why != nil {
-				im.leave(op.Put.Key(), strings.Join(why, "; "))
+				im.skip(op.Put.Key(), strings.Join(why, "; "))
 			} else {
 				kept = append(kept, op)
 			}
@@ -195,9 +195,9 @@ func operations(objs []resource.Object, deleted []resource.Key) (ops []adminclie
 	return ops
 }
 
-// leave notes what is not imported.
-func (im *importer) leave(key resource.Key, why string) {
-	im.left = append(im.left, original.Unread{Key: key, Why: why})
+// skip notes what is not imported.
+func (im *importer) skip(key resource.Key, why string) {
+	im.skipped = append(im.skipped, original.Unread{Key: key, Why: why})
 }
 
 // refusals says which operations a server has refused, and why.
