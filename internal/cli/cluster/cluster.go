@@ -79,13 +79,13 @@ func (s *commands) readyCommand() *cobra.Command {
 				}
 				if err == nil {
 					_, err = client.Do(cmd.Context(), adminclient.Get(nil, "readyz", "startup"))
-					if rejected, ok := errors.AsType[*adminclient.Error](err); ok &&
-						rejected.Status < http.StatusInternalServerError {
+					rejected, ok := errors.AsType[*adminclient.Error](err)
+					if ok && rejected.Status < http.StatusInternalServerError {
 						return nil // earlier releases lack this probe
 					}
 				}
-				if rejected, ok := errors.AsType[*adminclient.Error](err); ok &&
-					rejected.Status == http.StatusServiceUnavailable {
+				rejected, ok := errors.AsType[*adminclient.Error](err)
+				if ok && rejected.Status == http.StatusServiceUnavailable {
 					return fmt.Errorf("the node is not ready; see cluster status: %w", err)
 				}
 				return err
@@ -241,7 +241,8 @@ func newSecret() string {
 		var key [32]byte
 		_, _ = rand.Read(key[:]) // it never fails
 		text := base64.StdEncoding.EncodeToString(key[:])
-		if strings.ContainsAny(text, "0123456789") && strings.ToUpper(text) != text && strings.ToLower(text) != text {
+		hasBothCases := strings.ToUpper(text) != text && strings.ToLower(text) != text
+		if strings.ContainsAny(text, "0123456789") && hasBothCases {
 			return text
 		}
 	}

@@ -41,9 +41,7 @@ func writeClusterMembers(out io.Writer, members []adminapi.Member) error {
 				display.Line(m.Name),
 				display.Line(m.ID),
 				display.Line(m.Address),
-				display.Line(
-					m.Role,
-				),
+				display.Line(m.Role),
 				memberState(m),
 				applied,
 				lag,

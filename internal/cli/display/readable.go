@@ -19,7 +19,8 @@ func Readable(kind *resource.Kind, data json.RawMessage) (json.RawMessage, error
 		return nil, err
 	}
 	for _, row := range rows {
-		if route := (resource.Route{Split: row["split"]}); kind.Name == "route" && route.Split != nil {
+		route := resource.Route{Split: row["split"]}
+		if kind.Name == "route" && route.Split != nil {
 			var shares []string
 			for _, share := range route.Shares() {
 				shares = append(shares, fmt.Sprintf("%s %.4g%%", share.Service, share.Percent))

@@ -88,7 +88,9 @@ func (e *exporter) run(ctx context.Context, s *commands, client *adminclient.Cli
 	status := s.StatusLine()
 	w := manifest.Writer{JSON: asJSON, Dir: e.dir, Project: e.project}
 	if e.portable {
-		w.Portable, w.Namespace, w.Project = true, e.namespace, e.project[strings.Index(e.project, "/")+1:]
+		w.Portable = true
+		w.Namespace = e.namespace
+		w.Project = e.project[strings.Index(e.project, "/")+1:] // without its namespace
 	}
 	for attempt := 1; ; attempt++ {
 		out := newOutputFile(w)
@@ -111,7 +113,8 @@ func (e *exporter) run(ctx context.Context, s *commands, client *adminclient.Cli
 // can refer to one that was created after its kind was listed: that is [errInconsistent].
 func (e *exporter) read(ctx context.Context, client *adminclient.Client, write func(resource.Object) error) error {
 	var collections []resource.Key
-	seen, forwardRefs := map[resource.Key]bool{}, map[resource.Key]resource.Key{} // awaited: by target, who refers to it
+	seen := map[resource.Key]bool{}
+	forwardRefs := map[resource.Key]resource.Key{} // for a target that was not seen yet, a resource that refers to it
 	for _, kind := range resource.All {
 		visit := func(data json.RawMessage) error {
 			obj, err := decodeValid(kind, data)

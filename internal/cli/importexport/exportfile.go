@@ -40,7 +40,7 @@ func newOutputFile(w manifest.Writer) *outputFile {
 	}
 	if w.Dir != "" {
 		w.File = func(name string, code []byte) error {
-			o.modules = append(o.modules, moduleFile{name, code})
+			o.modules = append(o.modules, moduleFile{name: name, code: code})
 			return nil
 		}
 	}

@@ -75,7 +75,8 @@ func (im *importer) readGenerated(source string) (*generatedDir, error) {
 			content, err = im.session.ReadFile(file, manifest.MaxFile)
 			if errors.Is(err, fs.ErrNotExist) {
 				continue
-			} else if err != nil {
+			}
+			if err != nil {
 				return nil, err
 			}
 		}
@@ -107,7 +108,9 @@ func (im *importer) writeGenerated(g *generatedDir, files []kong.File, count int
 	if err := im.checkStrict(); err != nil {
 		return err
 	}
-	s, target := im.session, filepath.Join(im.dir, kong.ResourceFile)
+
+	s := im.session
+	target := filepath.Join(im.dir, kong.ResourceFile)
 	if im.dryRun {
 		fmt.Fprintf(s.Stderr, "would write %d resources to %s\n", count, target)
 		return nil
