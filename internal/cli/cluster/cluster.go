@@ -18,7 +18,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 )
 
-// clusterCommand is about the nodes and who is one.
+// clusterCommand returns the commands that show and change the members of a cluster.
 func (s *commands) clusterCommand() *cobra.Command {
 	cluster := &cobra.Command{
 		Use:     "cluster",
@@ -28,6 +28,7 @@ func (s *commands) clusterCommand() *cobra.Command {
 		Example: "  " + s.Name + " cluster status -o table",
 		Long:    "Show and manage cluster members. These commands work on any node.",
 	}
+
 	cluster.AddCommand(
 		s.statusCommand(),
 		s.readyCommand(),
@@ -77,6 +78,7 @@ func (s *commands) readyCommand() *cobra.Command {
 						"the node is not ready; see cluster status: %s", display.Line(cmp.Or(body.Error, body.Status)),
 					)
 				}
+
 				if err == nil {
 					_, err = client.Do(cmd.Context(), adminclient.Get(nil, "readyz", "startup"))
 					rejected, ok := errors.AsType[*adminclient.Error](err)
@@ -84,6 +86,7 @@ func (s *commands) readyCommand() *cobra.Command {
 						return nil // earlier releases lack this probe
 					}
 				}
+
 				rejected, ok := errors.AsType[*adminclient.Error](err)
 				if ok && rejected.Status == http.StatusServiceUnavailable {
 					return fmt.Errorf("the node is not ready; see cluster status: %w", err)
@@ -208,6 +211,7 @@ Only local or authenticated requests may read it.
 				_, err := fmt.Fprintln(s.Stdout, newSecret())
 				return err
 			}
+
 			return s.Connected(cmd, func(client *adminclient.Client) error {
 				data, err := adminclient.Reveal(func(method string) (json.RawMessage, error) {
 					return client.Data(cmd.Context(), adminclient.Call{
@@ -217,9 +221,11 @@ Only local or authenticated requests may read it.
 				if err != nil {
 					return err
 				}
+
 				if cmd.Flags().Changed("output") {
 					return s.Print(nil, data)
 				}
+
 				var body struct {
 					Token string `json:"token"`
 				}
@@ -235,7 +241,7 @@ Only local or authenticated requests may read it.
 	return cmd
 }
 
-// newSecret is 32 random bytes as base64, with letters and digits, as those who read it expect.
+// newSecret returns 32 random bytes as base64. It tries until the text has a digit and both cases of letters.
 func newSecret() string {
 	for {
 		var key [32]byte
@@ -255,16 +261,19 @@ func (s *commands) completeMembers(
 	if len(args) > 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
+
 	client, err := s.Client(cmd.Flags().Changed)
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	defer client.Close()
+
 	var members []adminapi.Member
 	data, err := client.Data(cmd.Context(), adminclient.Get(nil, "cluster", "members"))
 	if err != nil || json.Unmarshal(data, &members) != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
+
 	var ids []cobra.Completion
 	for _, m := range members {
 		ids = append(ids, cobra.CompletionWithDesc(display.Line(m.ID), display.Line(m.Name+" "+m.Address)))

@@ -14,11 +14,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 )
 
-// printMembers prints a list of nodes, as a table with what people look for.
+// printMembers prints a list of nodes. As a table, it has only the most useful columns.
 func (s *commands) printMembers(data json.RawMessage) error {
 	if s.Flags.Output != session.FormatTable {
 		return s.Print(nil, data)
 	}
+
 	var members []adminapi.Member
 	if err := json.Unmarshal(data, &members); err != nil {
 		return fmt.Errorf("print response: %w", err)
@@ -30,11 +31,12 @@ func writeClusterMembers(out io.Writer, members []adminapi.Member) error {
 	table := display.Tabbed(func(w *tabwriter.Writer) {
 		fmt.Fprintln(w, "NAME\tID\tADDRESS\tROLE\tSTATE\tAPPLIED\tLAG\tVERSION\tPROBLEM")
 		for _, m := range members {
-			applied, lag := "", "" // of one that did not answer nothing is known
+			applied, lag := "", "" // unknown for a node that did not respond
 			if m.Reachable {
 				applied = strconv.FormatUint(m.Applied, 10)
 				lag = strconv.FormatUint(m.Lag, 10)
 			}
+
 			fmt.Fprintf(
 				w,
 				"%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n",
@@ -69,6 +71,7 @@ func memberState(m adminapi.Member) string {
 	return strings.Join(words, " ")
 }
 
+// memberProblem returns a node's own report of a problem, or else a storage fault or its shutdown.
 func memberProblem(m adminapi.Member) string {
 	if m.Problem == "" && m.Storage != "" && m.Storage != "ok" {
 		return m.Storage
@@ -79,12 +82,13 @@ func memberProblem(m adminapi.Member) string {
 	return m.Problem
 }
 
-// printStatus prints the status of a node: as a table, its own state, the members, and then what to
-// do next.
+// printStatus prints the status of a node. As a table, it has the node's own state, the members, and then what to do
+// next.
 func (s *commands) printStatus(data json.RawMessage) error {
 	if s.Flags.Output != session.FormatTable {
 		return s.Print(nil, data)
 	}
+
 	var status struct {
 		Members    []adminapi.Member `json:"members"`
 		Candidates []string          `json:"candidates"`
@@ -92,6 +96,7 @@ func (s *commands) printStatus(data json.RawMessage) error {
 		Failing    []string          `json:"failing"`
 		Next       []string          `json:"next"`
 	}
+
 	members, err := display.MembersOf(data)
 	if err == nil {
 		err = json.Unmarshal(data, &status)
@@ -99,17 +104,20 @@ func (s *commands) printStatus(data json.RawMessage) error {
 	if err != nil {
 		return fmt.Errorf("print response: %w", err)
 	}
+
 	nodeFields := slices.DeleteFunc(members, func(m display.Member) bool {
-		// next includes the faults
+		// These are printed below, except selfCheck, whose faults are part of next.
 		return slices.Contains([]string{"members", "candidates", "events", "failing", "next", "selfCheck"}, m.Name)
 	})
 	if err := s.Print(nil, display.ObjectOf(nodeFields)); err != nil {
 		return err
 	}
+
 	fmt.Fprintln(s.Stdout)
 	if err := writeClusterMembers(s.Stdout, status.Members); err != nil {
 		return err
 	}
+
 	s.PrintList("Candidates", status.Candidates)
 	s.PrintList("Last events", status.Events)
 	s.PrintList("Failing", status.Failing)

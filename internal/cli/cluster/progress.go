@@ -8,7 +8,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 )
 
-// byteCounter counts the bytes of a backup or a restore.
+// byteCounter counts the bytes of a backup or a restore, and shows them on the status line.
 type byteCounter struct {
 	*session.StatusLine
 	label  string
@@ -16,7 +16,7 @@ type byteCounter struct {
 	total  int64
 }
 
-// newByteCounter returns a counter that shows the bytes so far on a terminal, and the total anywhere.
+// newByteCounter returns a counter that shows the bytes so far on a terminal, and the total on any output.
 func (s *commands) newByteCounter(label string) *byteCounter {
 	c := &byteCounter{StatusLine: s.StatusLine(), label: label, stderr: s.Stderr}
 	c.Set("%s", label)
@@ -30,6 +30,7 @@ func (c *byteCounter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// finish replaces the status line with the total, followed by suffix.
 func (c *byteCounter) finish(suffix string) {
 	c.Clear()
 	fmt.Fprintf(c.stderr, "%s: %s%s\n", c.label, display.Size(c.total), suffix)

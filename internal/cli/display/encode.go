@@ -8,7 +8,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// SourceField is the field of a kind that is a file, nil if there is none or more than one.
+// SourceField returns the field of a kind that holds source code, or nil if there is none or more than one.
 func SourceField(kind *resource.Kind) *resource.Field {
 	var found *resource.Field
 	for i := range kind.Fields {
@@ -23,12 +23,13 @@ func SourceField(kind *resource.Kind) *resource.Field {
 	return found
 }
 
-// Source is the decoded content of the field that is a file.
+// Source returns the decoded source code of a resource. Its kind must have a [SourceField].
 func Source(kind *resource.Kind, data json.RawMessage) ([]byte, error) {
 	var members map[string]json.RawMessage
 	if err := json.Unmarshal(data, &members); err != nil {
 		return nil, err
 	}
+
 	var source []byte
 	if value, ok := members[SourceField(kind).Name]; ok {
 		if err := json.Unmarshal(value, &source); err != nil {

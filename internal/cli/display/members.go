@@ -24,6 +24,7 @@ func MembersOf(data json.RawMessage) ([]Member, error) {
 	if start, err := dec.Token(); err != nil || start != json.Delim('{') {
 		return nil, errors.Join(errors.New("not a JSON object"), err)
 	}
+
 	var members []Member
 	for dec.More() {
 		name, err := dec.Token()
@@ -51,7 +52,7 @@ func ObjectOf(members []Member) json.RawMessage {
 // IsObject reports whether valid JSON is an object.
 func IsObject(data json.RawMessage) bool { return bytes.HasPrefix(bytes.TrimSpace(data), []byte("{")) }
 
-// objectsOf reads a list of objects; ok is false if it is something else.
+// objectsOf splits a JSON list of objects. ok is false for an empty list, and for any other value.
 func objectsOf(data json.RawMessage) (objects []json.RawMessage, ok bool) {
 	if json.Unmarshal(data, &objects) != nil || len(objects) == 0 {
 		return nil, false
@@ -59,13 +60,14 @@ func objectsOf(data json.RawMessage) (objects []json.RawMessage, ok bool) {
 	return objects, !slices.ContainsFunc(objects, func(o json.RawMessage) bool { return !IsObject(o) })
 }
 
-// writeMembers has a line for each member of an object, in its order and with its whole value. The
-// members of a member have their path as a name, and each object of a list has a line.
+// writeMembers writes a line for each member of an object, in order and with its whole value. Nested members are named
+// by their dotted path, which begins with prefix. In a list of objects, each object gets a line.
 func writeMembers(w *tabwriter.Writer, prefix string, data json.RawMessage) error {
 	members, err := MembersOf(data)
 	if err != nil {
 		return err
 	}
+
 	for _, m := range members {
 		name := prefix + m.Name
 		if IsObject(m.Value) {
@@ -74,6 +76,7 @@ func writeMembers(w *tabwriter.Writer, prefix string, data json.RawMessage) erro
 			}
 			continue
 		}
+
 		objects, ok := objectsOf(m.Value)
 		if !ok {
 			fmt.Fprintf(w, "%s\t%s\n", name, Cell(nil, m.Value))
@@ -90,12 +93,13 @@ func writeMembers(w *tabwriter.Writer, prefix string, data json.RawMessage) erro
 	return nil
 }
 
-// pairsOf is an object on one line, in the spelling of arguments.
+// pairsOf formats an object as key=value pairs on one line, leaving out empty values.
 func pairsOf(object json.RawMessage) (string, error) {
 	members, err := MembersOf(object)
 	if err != nil {
 		return "", err
 	}
+
 	var pairs []string
 	for _, m := range members {
 		if text := Cell(nil, m.Value); text != "" {
@@ -105,12 +109,13 @@ func pairsOf(object json.RawMessage) (string, error) {
 	return strings.Join(pairs, " "), nil
 }
 
-// writeObjects has a line for each object of a list, and a column for each member that any has.
+// writeObjects writes a line for each object of a list, with a column for each member that any of them has.
 func writeObjects(w *tabwriter.Writer, data json.RawMessage) error {
 	var objects []json.RawMessage
 	if err := json.Unmarshal(data, &objects); err != nil {
 		return err
 	}
+
 	var columns []string
 	rows := make([]map[string]string, len(objects))
 	for i, object := range objects {
@@ -126,6 +131,7 @@ func writeObjects(w *tabwriter.Writer, data json.RawMessage) error {
 			rows[i][m.Name] = Cell(nil, m.Value)
 		}
 	}
+
 	fmt.Fprintln(w, strings.ToUpper(strings.Join(columns, "\t")))
 	for _, row := range rows {
 		for i, name := range columns {

@@ -18,6 +18,7 @@ func Readable(kind *resource.Kind, data json.RawMessage) (json.RawMessage, error
 	if err != nil {
 		return nil, err
 	}
+
 	for _, row := range rows {
 		route := resource.Route{Split: row["split"]}
 		if kind.Name == "route" && route.Split != nil {
@@ -28,6 +29,7 @@ func Readable(kind *resource.Kind, data json.RawMessage) (json.RawMessage, error
 			row["service"] = Quote(strings.Join(shares, ", "))
 			delete(row, "split")
 		}
+
 		var steps []json.RawMessage
 		if json.Unmarshal(row["use"], &steps) == nil {
 			if row["use"], err = json.Marshal(stepNames(steps)); err != nil {
@@ -48,6 +50,7 @@ func WithUnits(kind *resource.Kind, data json.RawMessage) json.RawMessage {
 		data, _ = resource.PlainJSON(list) // the items are valid JSON
 		return data
 	}
+
 	members, err := MembersOf(data)
 	if err != nil {
 		return data
@@ -75,7 +78,7 @@ func Duration(d time.Duration) string {
 	return text
 }
 
-// stepNames returns the policies of steps.
+// stepNames returns the names of the policies in steps, which are the members other than those that qualify a step.
 func stepNames(steps []json.RawMessage) (names []string) {
 	for _, step := range steps {
 		members, _ := MembersOf(step) // the server sends objects
@@ -96,7 +99,7 @@ func Size(n int64) string {
 	return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20))
 }
 
-// LastUse formats the last use of a key. The missing nodes may have seen one.
+// LastUse formats the last use of a key. missing are the nodes that did not respond, and may have seen a use.
 func LastUse(key traffic.KeyUse, missing []string) string {
 	if len(missing) > 0 {
 		return cmp.Or(LocalTime(key.LastUsed), "unknown")
@@ -104,7 +107,7 @@ func LastUse(key traffic.KeyUse, missing []string) string {
 	return cmp.Or(LocalTime(key.LastUsed), "no use recorded")
 }
 
-// FirstFew joins some names and counts the rest.
+// FirstFew joins the first five names, and says how many more there are.
 func FirstFew(names []string) string {
 	const shown = 5
 	if len(names) <= shown {

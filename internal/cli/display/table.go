@@ -16,13 +16,14 @@ import (
 // maxCell is the width of the widest cell, in characters.
 const maxCell = 60
 
-// Table writes one line per resource. What is no resource has a line per object of a list, or per
-// member of an object.
+// Table formats data with one line per resource. If kind is nil, data is other JSON, and gets a line per object of a
+// list, or per member of an object.
 func Table(kind *resource.Kind, data json.RawMessage) ([]byte, error) {
 	rows, err := Rows(data)
 	if err != nil {
 		return nil, err
 	}
+
 	table := Tabbed(func(w *tabwriter.Writer) {
 		switch {
 		case kind != nil:
@@ -49,7 +50,7 @@ func Rows(data json.RawMessage) ([]map[string]json.RawMessage, error) {
 	return []map[string]json.RawMessage{row}, nil
 }
 
-// writeResources has a column for each key field, and for each other field that says something.
+// writeResources writes a table with a column for each key field, and for each other field that some row has set.
 func writeResources(w *tabwriter.Writer, kind *resource.Kind, rows []map[string]json.RawMessage) {
 	keys := kind.KeyFields()
 	columns := make([]*resource.Field, 0, len(kind.Fields))
@@ -58,6 +59,7 @@ func writeResources(w *tabwriter.Writer, kind *resource.Kind, rows []map[string]
 			columns = append(columns, f)
 		}
 	}
+
 	for i := range kind.Fields {
 		f := &kind.Fields[i]
 		if (f.Quiet && f.Type != "json") || slices.Contains(keys, f.Name) {
@@ -67,13 +69,16 @@ func writeResources(w *tabwriter.Writer, kind *resource.Kind, rows []map[string]
 			columns = append(columns, f)
 		}
 	}
+
 	if f, _ := kind.FieldByName("value"); IsBearer(kind) && len(rows) == 1 && deservesColumn(f, rows[0][f.Name]) {
 		columns = append(columns, f) // a key that was just generated
 	}
+
 	for i, f := range columns {
 		fmt.Fprint(w, Tab(i), strings.ToUpper(f.Name))
 	}
 	fmt.Fprintln(w)
+
 	for _, row := range rows {
 		for i, f := range columns {
 			text := Cell(f, row[f.Name])
@@ -94,13 +99,14 @@ func Tab(i int) string {
 	return "\t"
 }
 
-// deservesColumn tells whether a value is worth a column: it is set, and not what everybody expects.
+// deservesColumn reports whether a value is worth a column. It must be set, and false or 0 counts only if the field has
+// a default.
 func deservesColumn(f *resource.Field, value json.RawMessage) bool {
 	zero := string(value) == "false" || string(value) == "0"
 	return Cell(f, value) != "" && (!zero || f.Default != "")
 }
 
-// Cell is a value on one line; what is not set is empty.
+// Cell formats a JSON value on one line. An unset value is empty. f may be nil.
 func Cell(f *resource.Field, value json.RawMessage) string {
 	var text string
 	var list []string
@@ -108,7 +114,7 @@ func Cell(f *resource.Field, value json.RawMessage) string {
 	switch {
 	case len(value) == 0, string(value) == "null":
 		return ""
-	case json.Unmarshal(value, &text) == nil:
+	case json.Unmarshal(value, &text) == nil: // a string needs no formatting
 	case json.Unmarshal(value, &list) == nil:
 		text = strings.Join(list, ",")
 	case f != nil && f.Type == "duration" && json.Unmarshal(value, &number) == nil:
@@ -122,7 +128,7 @@ func Cell(f *resource.Field, value json.RawMessage) string {
 // Line makes a string safe to print on one line or in a table cell.
 func Line(s string) string { return text.PrintableLine(s) }
 
-// Shorten keeps a cell from being wider than [maxCell].
+// Shorten cuts text to at most [maxCell] characters, and marks the cut with an ellipsis.
 func Shorten(text string) string {
 	if utf8.RuneCountInString(text) > maxCell {
 		text = string([]rune(text)[:maxCell-1]) + "…"
@@ -146,11 +152,11 @@ func IsBearer(k *resource.Kind) bool {
 	return hasHash && hasValue
 }
 
-// Tabbed aligns columns.
+// Tabbed returns the output of write with its tab-separated columns aligned.
 func Tabbed(write func(*tabwriter.Writer)) string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	write(w)
-	_ = w.Flush() // a strings.Builder takes everything
+	_ = w.Flush() // writing to a strings.Builder cannot fail
 	return b.String()
 }

@@ -17,9 +17,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// exporter is what the command export is to write.
+// exporter holds the options of the export command.
 type exporter struct {
-	namespace          string // or everywhere
+	namespace          string // may be session.AllNamespaces
 	dir, project       string
 	documents, secrets bool
 	portable           bool
@@ -52,11 +52,13 @@ The output is collected in a temporary file, so a failed export writes nothing.`
 					return errors.New("output of export must be one of json, yaml")
 				}
 			}
+
 			client, err := s.Client(cmd.Flags().Changed)
 			if err != nil {
 				return err
 			}
 			defer client.Close()
+
 			e.namespace = cmp.Or(s.Flags.Namespace, session.AllNamespaces)
 			if e.portable && e.namespace == session.AllNamespaces {
 				return errors.New("--portable exports one namespace: select it with -n")
@@ -68,9 +70,11 @@ The output is collected in a temporary file, so a failed export writes nothing.`
 					return err
 				}
 			}
+
 			return e.run(cmd.Context(), s, client, asJSON)
 		},
 	}
+
 	cmd.Flags().StringVar(&e.dir, "dir", "", "output `directory`; created if needed")
 	cmd.Flags().StringVar(&e.project, "project", "", "declare the project with this `name`, and omit other projects")
 	cmd.Flags().BoolVar(&e.portable, "portable", false, "name no namespace, so that the files can be applied to any")
@@ -84,6 +88,7 @@ const exportAttempts = 3
 
 var errInconsistent = errors.New("resources are changing during the export; try again")
 
+// run exports the resources. It starts over if they changed in a way that makes the result inconsistent.
 func (e *exporter) run(ctx context.Context, s *commands, client *adminclient.Client, asJSON bool) error {
 	status := s.StatusLine()
 	w := manifest.Writer{JSON: asJSON, Dir: e.dir, Project: e.project}
@@ -92,6 +97,7 @@ func (e *exporter) run(ctx context.Context, s *commands, client *adminclient.Cli
 		w.Namespace = e.namespace
 		w.Project = e.project[strings.Index(e.project, "/")+1:] // without its namespace
 	}
+
 	for attempt := 1; ; attempt++ {
 		out := newOutputFile(w)
 		err := e.read(ctx, client, func(obj resource.Object) error {
@@ -99,6 +105,7 @@ func (e *exporter) run(ctx context.Context, s *commands, client *adminclient.Cli
 			return out.add(obj)
 		})
 		status.Clear()
+
 		if err == nil {
 			err = out.commit(s)
 		}
@@ -121,33 +128,36 @@ func (e *exporter) read(ctx context.Context, client *adminclient.Client, write f
 			if err != nil {
 				return err
 			}
+
 			for _, ref := range obj.References() {
 				if !seen[ref.Target] {
 					forwardRefs[ref.Target] = obj.Key() // the steps of a namespace or service may name a later resource
 				}
 			}
-			if kind.Stage != resource.StageLast { // nothing refers to those
+			if kind.Stage != resource.StageLast { // nothing refers to resources of the last stage
 				seen[obj.Key()] = true
 			}
 			if kind.Name == "collection" {
 				collections = append(collections, obj.Key())
 			}
+
 			if owner := plan.ProjectOf(data); e.project != "" && owner != "" && owner != e.project {
 				return nil
 			}
 			return write(obj)
 		}
+
 		var err error
 		switch {
-		case kind.Name == "secret" && !e.secrets:
-		case kind.Scope == resource.InCollection && !e.documents:
+		case kind.Name == "secret" && !e.secrets: // left out
+		case kind.Scope == resource.InCollection && !e.documents: // left out
 		case kind.Scope == resource.InCollection:
 			for _, c := range collections {
 				if err = plan.EachDocument(ctx, client, c.Namespace, c.Name, visit); err != nil {
 					break
 				}
 			}
-		case kind.Name == "token": // they are for all namespaces, and for those who may change them
+		case kind.Name == "token": // tokens belong to no namespace, and not every caller may list them
 			if e.namespace != session.AllNamespaces {
 				continue
 			}
@@ -167,6 +177,7 @@ func (e *exporter) read(ctx context.Context, client *adminclient.Client, write f
 			return err
 		}
 	}
+
 	for target, from := range forwardRefs {
 		if !seen[target] {
 			return fmt.Errorf("%s refers to %s, which is newer: %w", from, target, errInconsistent)

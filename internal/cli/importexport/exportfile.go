@@ -18,8 +18,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// outputFile is a resource file for standard output or a directory. Nothing reaches either before commit, because
-// truncated YAML is still valid, and apply --prune would delete what it lacks.
+// outputFile is a resource file for standard output or a directory. Nothing is written to either before commit, because
+// truncated YAML is still valid, and apply --prune would delete the resources that it lacks.
 type outputFile struct {
 	dir, name string // dir is "" for standard output
 	encoder   *manifest.Encoder
@@ -28,6 +28,7 @@ type outputFile struct {
 	count     int
 }
 
+// moduleFile is the source code of a module, which gets a file of its own in a directory.
 type moduleFile struct {
 	name string
 	code []byte
@@ -48,14 +49,14 @@ func newOutputFile(w manifest.Writer) *outputFile {
 	return o
 }
 
-// add takes resources in the order of their kinds.
+// add appends a resource. Resources must be added in dependency order.
 func (o *outputFile) add(obj resource.Object) error {
 	o.count++
 	return o.encoder.Encode(obj)
 }
 
-// commit writes the output. In a directory, the file that lists the others comes last, so that it is never there
-// without them.
+// commit writes the output. In a directory, the resource file is written last, so that the module files that it refers
+// to already exist.
 func (o *outputFile) commit(s *commands) error {
 	if err := o.encoder.Close(); err != nil {
 		return err
@@ -64,17 +65,20 @@ func (o *outputFile) commit(s *commands) error {
 	if err != nil {
 		return err
 	}
+
 	if o.body.size > manifest.MaxExport {
 		s.Warn(lint.ExportTooLarge.New(
 			"apply reads at most %s from one file; export one namespace at a time, with -n",
 			display.Size(manifest.MaxExport),
 		))
 	}
+
 	content := io.MultiReader(strings.NewReader(o.encoder.Header()), body)
 	if o.dir == "" {
 		_, err := io.Copy(s.Stdout, content)
 		return err
 	}
+
 	if err := os.MkdirAll(o.dir, 0o750); err != nil {
 		return err
 	}
@@ -83,6 +87,7 @@ func (o *outputFile) commit(s *commands) error {
 		return err
 	}
 	defer root.Close() //nolint:errcheck // it is a directory
+
 	for _, m := range o.modules {
 		if err := replaceFile(root, m.name, bytes.NewReader(m.code)); err != nil {
 			return err
@@ -120,15 +125,18 @@ func replaceFile(root *os.Root, name string, content io.Reader) error {
 	if err := root.MkdirAll(path.Dir(name), 0o750); err != nil {
 		return err
 	}
+
 	mode := os.FileMode(0o640)
 	if old, err := root.Stat(name); err == nil {
 		mode = old.Mode().Perm()
 	}
+
 	temporary := path.Join(path.Dir(name), ".export-"+rand.Text()) // apply ignores hidden files
 	f, err := root.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if err != nil {
 		return err
 	}
+
 	_, err = io.Copy(f, content)
 	if err = cmp.Or(err, f.Close()); err == nil {
 		err = root.Rename(temporary, name)
@@ -142,7 +150,7 @@ func replaceFile(root *os.Root, name string, content io.Reader) error {
 // spoolMemory is how much a spool keeps in memory, in bytes. Small exports need no writable directory.
 const spoolMemory = 4 << 20
 
-// spool is a buffer that continues in a temporary file.
+// spool is a buffer whose head is in memory. The rest, beyond spoolMemory bytes, goes to a temporary file.
 type spool struct {
 	head bytes.Buffer
 	file *os.File
@@ -156,6 +164,7 @@ func (s *spool) Write(p []byte) (n int, err error) {
 	if s.size <= spoolMemory {
 		return s.head.Write(p)
 	}
+
 	if s.file == nil {
 		if s.file, err = os.CreateTemp("", "dgate-export-"); err != nil {
 			return 0, fmt.Errorf("a large export needs a temporary file; set TMPDIR to a writable directory: %w", err)

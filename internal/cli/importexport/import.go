@@ -49,7 +49,7 @@ Importing the same file again replaces them, unless you have edited them.
 Exits with 0 if everything was imported, 2 if something was skipped, and 1 if
 nothing could be read or stored.`
 
-// importer is one import.
+// importer holds the flags and the state of one import command.
 type importer struct {
 	session *commands
 	from    string
@@ -67,10 +67,10 @@ type importer struct {
 	source    string // the first argument
 	positions map[resource.Object]kong.Position
 
-	security, preflight bool // of an OpenAPI document
+	security, preflight bool // for an OpenAPI document
 	issuer, audience    string
 
-	skipped []original.Unread // what is not imported
+	skipped []original.Unread // what is not imported, with the reasons
 }
 
 func (s *commands) importCommand() *cobra.Command {
@@ -86,6 +86,7 @@ func (s *commands) importCommand() *cobra.Command {
 		Args: cobra.ArbitraryArgs,
 		RunE: im.run,
 	}
+
 	s.StrictFlag(cmd)
 	s.ShowValuesFlag(cmd)
 	flags := cmd.Flags()
@@ -117,6 +118,7 @@ func (s *commands) importCommand() *cobra.Command {
 	return cmd
 }
 
+// run checks the flags, and imports the files in args or the original DGate at --from.
 func (im *importer) run(cmd *cobra.Command, args []string) error {
 	if im.from != "" && im.session.Flags.Namespace == session.AllNamespaces {
 		im.session.Flags.Namespace = ""
@@ -127,6 +129,7 @@ func (im *importer) run(cmd *cobra.Command, args []string) error {
 			return fmt.Errorf("input error: %w", err)
 		}
 	}
+
 	switch {
 	case im.adopt && (im.project == "" || im.dir != ""):
 		return errors.New("input error: --adopt needs --project, and cannot be combined with --dir")
@@ -140,6 +143,7 @@ func (im *importer) run(cmd *cobra.Command, args []string) error {
 	case im.from == "":
 		return errors.New("input error: no server to import from; specify it with --from <url>")
 	}
+
 	if err := im.session.CheckOutput(nil); err != nil {
 		return err
 	}
@@ -148,14 +152,17 @@ func (im *importer) run(cmd *cobra.Command, args []string) error {
 		return fmt.Errorf("read the original: %w", err)
 	}
 	im.skipped = found.Unread
+
+	// New namespaces get strict paths and JSON errors. The default namespace always exists already.
 	for _, obj := range found.Objects {
 		if ns, ok := obj.(*resource.Namespace); ok {
 			ns.StrictPaths = ns.Name != resource.DefaultNamespace
-			if ns.StrictPaths { // that one exists from the start
+			if ns.StrictPaths {
 				ns.Errors = resource.ErrorsJSON
 			}
 		}
 	}
+
 	switch {
 	case im.dir != "":
 		err = im.writeOriginal(found.Objects)
@@ -170,7 +177,7 @@ func (im *importer) run(cmd *cobra.Command, args []string) error {
 	return err
 }
 
-// readOriginal reads the original.
+// readOriginal reads the resources of the original DGate at --from.
 func (im *importer) readOriginal(ctx context.Context) (*original.Found, error) {
 	header := http.Header{}
 	for _, text := range im.headers {
@@ -180,6 +187,7 @@ func (im *importer) readOriginal(ctx context.Context) (*original.Found, error) {
 		}
 		header.Add(name, strings.TrimSpace(value))
 	}
+
 	options := adminclient.Options{
 		Address: im.from, Original: true, Follow: im.session.Flags.Follow, Version: im.session.Version.Version,
 		Trace: im.session.Trace(),
@@ -190,6 +198,7 @@ func (im *importer) readOriginal(ctx context.Context) (*original.Found, error) {
 			return nil, err
 		}
 	}
+
 	client, err := adminclient.New(options)
 	if err != nil {
 		return nil, err
@@ -198,8 +207,8 @@ func (im *importer) readOriginal(ctx context.Context) (*original.Found, error) {
 	return original.Server{Client: client, Header: header}.Read(ctx, im.session.Flags.Namespace)
 }
 
-// writeOriginal writes resource files. Private keys are not among what is written, nor is what has names
-// that cannot be here, or in the name of a file.
+// writeOriginal writes the resources of an original DGate to --dir. It skips secret fields, such as private keys, and
+// resources whose names are not valid here, which could also not be part of a file name.
 func (im *importer) writeOriginal(objs []resource.Object) error {
 	var writable []resource.Object
 	for _, obj := range objs {
@@ -208,6 +217,7 @@ func (im *importer) writeOriginal(objs []resource.Object) error {
 			im.skip(key, err.Error())
 			continue
 		}
+
 		writable = append(writable, obj)
 		for _, f := range resource.SecretFields(obj) {
 			if *f.Value != "" {
@@ -215,13 +225,15 @@ func (im *importer) writeOriginal(objs []resource.Object) error {
 			}
 		}
 	}
+
 	if err := im.checkStrict(); err != nil {
 		return err
 	}
 	return im.session.writeDir(im.dir, im.projectID, writable)
 }
 
-// reportSkipped lists what was left out. Documents of one collection, for one reason, share a line.
+// reportSkipped lists what was left out, and if there is anything, returns an error with [exitIncomplete]. Documents of
+// one collection that were skipped for the same reason share a line.
 func (im *importer) reportSkipped() error {
 	if len(im.skipped) == 0 {
 		return nil
@@ -239,6 +251,7 @@ func eachGroup[T any, K comparable](items []T, group func(T) K, show func(first 
 	for _, item := range items {
 		count[group(item)]++
 	}
+
 	for _, item := range items {
 		switch n := count[group(item)]; {
 		case n == 1:
@@ -250,7 +263,7 @@ func eachGroup[T any, K comparable](items []T, group func(T) K, show func(first 
 	}
 }
 
-// skipGroup is equal for documents of a collection that are left out for the same reason.
+// skipGroup returns a key that is equal for the documents of a collection that are skipped for the same reason.
 func skipGroup(u original.Unread) original.Unread {
 	if kind := resource.MustKind(u.Key.Kind); kind.Scope == resource.InCollection {
 		u.Key.Name = resource.InThatCollection(kind.KeyValues(u.Key)[1])

@@ -32,7 +32,7 @@ var (
 	checksumLine    = regexp.MustCompile(`# checksum (\w+) (\S+)`)
 )
 
-// generatedDir is the directory of --dir.
+// generatedDir describes the directory that import --dir writes.
 type generatedDir struct {
 	command  []string          // the arguments that a later import must repeat
 	previous map[string][]byte // the files of the last import, by name
@@ -50,10 +50,12 @@ func (im *importer) readGenerated(source string) (*generatedDir, error) {
 	if _, err := os.Stat(target); errors.Is(err, fs.ErrNotExist) {
 		return g, nil
 	}
+
 	text, err := im.session.ReadFile(target, manifest.MaxExport)
 	if err != nil {
 		return nil, err
 	}
+
 	refuse := func(file, reason string) error {
 		return fmt.Errorf("%s already exists, and %s; delete it, or choose another directory", file, reason)
 	}
@@ -61,15 +63,18 @@ func (im *importer) readGenerated(source string) (*generatedDir, error) {
 	if header == nil {
 		return nil, refuse(target, "is not marked as generated")
 	}
+
 	for argument := range strings.FieldsSeq(string(header[1])) {
 		if !slices.Contains(g.command, argument) {
 			return nil, refuse(target, "was generated with "+display.Line(argument)+", which this command lacks")
 		}
 	}
+
 	for _, line := range checksumLine.FindAllStringSubmatch(string(header[0]), -1) {
 		sum := line[1]
 		name := line[2]
 		file := filepath.Join(im.dir, name)
+		// The checksum of the resource file itself covers only what follows the header.
 		content := text[len(header[0]):]
 		if name != kong.ResourceFile {
 			content, err = im.session.ReadFile(file, manifest.MaxFile)
@@ -80,6 +85,7 @@ func (im *importer) readGenerated(source string) (*generatedDir, error) {
 				return nil, err
 			}
 		}
+
 		if checksum(content) != sum {
 			return nil, refuse(file, "was edited")
 		}
@@ -103,7 +109,8 @@ func (im *importer) recordedArguments(source string) []string {
 	return arguments
 }
 
-// writeGenerated writes files with count resources. The last of them is the resource file.
+// writeGenerated writes the files, which hold count resources, to --dir. The last file must be the resource file, which
+// gets the header.
 func (im *importer) writeGenerated(g *generatedDir, files []kong.File, count int) error {
 	if err := im.checkStrict(); err != nil {
 		return err
@@ -115,17 +122,20 @@ func (im *importer) writeGenerated(g *generatedDir, files []kong.File, count int
 		fmt.Fprintf(s.Stderr, "would write %d resources to %s\n", count, target)
 		return nil
 	}
+
 	header := fmt.Appendf(nil, commandComment, strings.Join(g.command, " "))
 	for _, f := range files {
 		if path.Dir(f.Name) != "secrets" {
 			header = fmt.Appendf(header, checksumComment, checksum(f.Content), f.Name)
 		}
 	}
+
 	last := &files[len(files)-1]
 	last.Content = append(header, last.Content...)
 	if err := g.replace(im.dir, files); err != nil {
 		return err
 	}
+
 	fmt.Fprintf(s.Stderr, "wrote %d resources to %s\n", count, target)
 	if name := s.Flags.Namespace; name != "" && name != resource.DefaultNamespace {
 		fmt.Fprintf(
@@ -146,6 +156,7 @@ func (g *generatedDir) replace(dir string, files []kong.File) error {
 		return err
 	}
 	defer root.Close() //nolint:errcheck // it is a directory
+
 	for _, f := range files {
 		if err := root.MkdirAll(path.Dir(f.Name), 0o750); err != nil {
 			return err
@@ -160,6 +171,7 @@ func (g *generatedDir) replace(dir string, files []kong.File) error {
 		}
 		delete(g.previous, f.Name)
 	}
+
 	for name := range g.previous {
 		if err := root.Remove(name); err != nil {
 			return err
