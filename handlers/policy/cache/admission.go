@@ -102,7 +102,7 @@ func (f *fetch) variesByLaterHeader(e *entry) bool {
 // 429, says nothing about the resource and removes nothing.
 func (f *fetch) supersede(status int) {
 	switch {
-	case f.staleEntry == nil || status >= 500 || forOneRequest(status):
+	case f.staleEntry == nil || status >= 500 || isRequestSpecificStatus(status):
 	case (status == http.StatusNotFound || status == http.StatusGone) && f.staleEntry.status < 400:
 		f.cache.store.remove(f.key.target)
 	case f.r.Method == http.MethodHead && status == f.staleEntry.status && !f.validating: // the body may be the same

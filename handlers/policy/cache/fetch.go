@@ -279,7 +279,7 @@ func (f *fetch) finish(err error) error {
 		return f.serveStale(now, f.status)
 
 	case f.disposition == useStored: // the upstream has confirmed the stale entry
-		response, e := f.cache.renewed(f.staleEntry, f.requestHeader, f.header.edits().header, f.requestTime, now)
+		response, e := f.cache.freshen(f.staleEntry, f.requestHeader, f.header.edits().header, f.requestTime, now)
 		if e == nil {
 			f.discardStale()
 		} else if !f.isClientSpecific() && f.mayStore(e) {

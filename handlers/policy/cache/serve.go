@@ -25,18 +25,18 @@ func (c *Cache) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp
 	if r.Context().Value(insideFetchKey{c}) != nil || r.Context().Value(insideFetchKey{}) != nil {
 		return next.ServeHTTP(w, r)
 	}
-	t := request.StateOf(r)
-	if t.Field(logField) == "" { // a request counts once, however many caches it passes
-		defer func() { t.Stats.Count(requestsCounter, t.Field(logField)) }()
+	state := request.StateOf(r)
+	if state.Field(logField) == "" { // a request counts once, however many caches it passes
+		defer func() { state.Stats.Count(requestsCounter, state.Field(logField)) }()
 	}
-	t.SetField(logField, cacheBypass)
+	state.SetField(logField, cacheBypass)
 	if c.place != nil && c.place().Examined(r) {
-		t.Script.Examined = true
+		state.Script.Examined = true
 	}
-	k := keyOf(r, t)
+	k := keyOf(r, state)
 	switch r.Method {
 	case http.MethodGet, http.MethodHead:
-		if c.bypassed || forUpstream(r) || c.skipsRule(r) {
+		if c.bypassed || needsUpstream(r) || c.skipsRule(r) {
 			return next.ServeHTTP(w, r)
 		}
 	case http.MethodOptions, http.MethodTrace, http.MethodConnect:
@@ -49,12 +49,12 @@ func (c *Cache) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp
 	default:
 		return c.serveUnsafe(w, r, next, k)
 	}
-	return c.serveSafe(w, r, next, t, k)
+	return c.serveSafe(w, r, next, state, k)
 }
 
-// forUpstream reports whether a GET or HEAD request has something that only the upstream can evaluate: an upgrade, a
+// needsUpstream reports whether a GET or HEAD request has something that only the upstream can evaluate: an upgrade, a
 // precondition for the origin server (RFC 9111, section 4.3.2) or a body. In HTTP/3, every length can be unknown.
-func forUpstream(r *http.Request) bool {
+func needsUpstream(r *http.Request) bool {
 	hasPrecondition := r.Header["If-Match"] != nil || r.Header["If-Unmodified-Since"] != nil
 	hasBody := r.ContentLength > 0 || (r.ContentLength < 0 && r.ProtoMajor < 3)
 	return r.Header["Upgrade"] != nil || hasPrecondition || hasBody
@@ -62,70 +62,70 @@ func forUpstream(r *http.Request) bool {
 
 // serveSafe responds to a GET or HEAD request.
 func (c *Cache) serveSafe(
-	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, t *request.State, k cacheKey,
+	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, state *request.State, k cacheKey,
 ) error {
 	now := clock.Now()
 	earlier := w.Header()
 	if common, ok := c.commonKey(k); ok && c.store.find(common).find(r.Header, earlier) != nil {
 		k = common
 	}
-	known := c.store.find(k)
-	old := known.find(r.Header, earlier)
-	if old != nil && !old.satisfiesRange(r.Header["Range"]) {
+	stored := c.store.find(k)
+	cached := stored.find(r.Header, earlier)
+	if cached != nil && !cached.satisfiesRange(r.Header["Range"]) {
 		return next.ServeHTTP(w, r)
 	}
-	if old != nil && old.isFresh(now) {
-		t.SetTimeSaved(old.fetchTime)
-		return serveEntry(t, old, w, r, now, cacheHit)
+	if cached != nil && cached.isFresh(now) {
+		state.SetTimeSaved(cached.fetchTime)
+		return serveEntry(state, cached, w, r, now, cacheHit)
 	}
-	if old != nil && old.usableWithin(now, old.staleWhileRevalidate) {
-		c.revalidate(r, earlier, next, k, old)
-		t.SetTimeSaved(old.fetchTime)
-		return serveEntry(t, old, w, r, now, cacheStale)
+	if cached != nil && cached.usableWithin(now, cached.staleWhileRevalidate) {
+		c.revalidate(r, earlier, next, k, cached)
+		state.SetTimeSaved(cached.fetchTime)
+		return serveEntry(state, cached, w, r, now, cacheStale)
 	}
-	q := fetch{cache: c, key: k, staleEntry: old, state: t, fwdReason: "stale", subject: request.IdentityOf(r).Subject}
-	if old == nil {
-		q.fwdReason = "uri-miss"
-		if known != nil && len(known.entries) > 0 {
-			q.fwdReason = "vary-miss"
+	miss := fetch{cache: c, key: k, staleEntry: cached, state: state, fwdReason: "stale", subject: request.IdentityOf(r).Subject}
+	if cached == nil {
+		miss.fwdReason = "uri-miss"
+		if stored != nil && len(stored.entries) > 0 {
+			miss.fwdReason = "vary-miss"
 		}
 	}
-	if uncollapsible(r, old) || (known != nil && now.Before(known.passUntil)) {
-		return q.run(w, r, next)
+	if isUncollapsible(r, cached) || (stored != nil && now.Before(stored.passUntil)) {
+		return miss.run(w, r, next)
 	}
 	for range 2 { // the first response says by which headers requests differ
-		f, leads := c.store.join(k, known, r.Header)
+		fl, leads := c.store.join(k, stored, r.Header)
 		if leads {
 			if e := c.store.find(k).find(r.Header, earlier); e != nil && e.isFresh(now) { // it has just come
-				f.complete(e, cacheHit)
-				return serveEntry(t, e, w, r, now, cacheHit)
+				fl.complete(e, cacheHit)
+				return serveEntry(state, e, w, r, now, cacheHit)
 			}
-			q.flight = f
-			return q.run(w, r, next)
+			miss.flight = fl
+			return miss.run(w, r, next)
 		}
 		select {
-		case <-f.done:
+		case <-fl.done:
 		case <-r.Context().Done():
 			return caddyhttp.Error(statusClientLeft, context.Cause(r.Context()))
 		}
-		if f.entry == nil {
+		if fl.entry == nil {
 			break
 		}
-		if f.entry.matches(r.Header, earlier) {
-			return serveEntry(t, f.entry, w, r, clock.Now(), f.result)
+		if fl.entry.matches(r.Header, earlier) {
+			return serveEntry(state, fl.entry, w, r, clock.Now(), fl.result)
 		}
-		known = c.store.find(k)
+		stored = c.store.find(k)
 	}
-	return q.run(w, r, next)
+	return miss.run(w, r, next)
 }
 
-// uncollapsible reports whether the response to a request is unlikely to serve other clients.
-func uncollapsible(r *http.Request, old *entry) bool {
+// isUncollapsible reports whether the response to a request is unlikely to serve other clients.
+func isUncollapsible(r *http.Request, staleEntry *entry) bool {
 	if r.Method != http.MethodGet || r.Header["Authorization"] != nil || r.Header["Range"] != nil {
 		return true
 	}
 	// Unless the cache replaces the client's validators with its own, the response may be a 304 for this client alone.
-	return isConditional(r.Header) && (old == nil || !old.hasValidator())
+	return isConditional(r.Header) && (staleEntry == nil || !staleEntry.hasValidator())
 }
 
 // Results, for logs and metrics.
@@ -140,38 +140,38 @@ const (
 
 // serveEntry responds from the cache, and notes that.
 func serveEntry(
-	t *request.State, e *entry, w http.ResponseWriter, r *http.Request, now time.Time, result string,
+	state *request.State, e *entry, w http.ResponseWriter, r *http.Request, now time.Time, result string,
 ) error {
-	t.SetField(logField, result)
-	left := (e.lifetime - now.Sub(e.generated)) / time.Second
-	return e.serve(w, r, now, "dgate; hit; ttl="+strconv.FormatInt(int64(left), 10))
+	state.SetField(logField, result)
+	ttl := (e.lifetime - now.Sub(e.generated)) / time.Second
+	return e.serve(w, r, now, "dgate; hit; ttl="+strconv.FormatInt(int64(ttl), 10))
 }
 
 // revalidate refreshes a stale entry in the background.
-func (c *Cache) revalidate(r *http.Request, earlier http.Header, next caddyhttp.Handler, k cacheKey, old *entry) {
-	f, leads := c.store.join(k, c.store.find(k), r.Header)
+func (c *Cache) revalidate(r *http.Request, earlier http.Header, next caddyhttp.Handler, k cacheKey, staleEntry *entry) {
+	fl, leads := c.store.join(k, c.store.find(k), r.Header)
 	if !leads {
 		return
 	}
 	w := request.Discard()
 	maps.Copy(w.Header(), earlier.Clone())
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), revalidateTimeout)
-	client := r
+	clientReq := r
 	r = request.Detach(context.WithValue(ctx, insideFetchKey{}, true), r, w)
 	for _, name := range [...]string{"Range", "If-Range", validators[0], validators[1]} {
 		delete(r.Header, name)
 	}
 	r.Method, r.Body, r.ContentLength = http.MethodGet, http.NoBody, 0
-	q := fetch{
+	refresh := fetch{
 		cache:      c,
 		key:        k,
-		staleEntry: old,
-		flight:     f,
+		staleEntry: staleEntry,
+		flight:     fl,
 		state:      request.StateOf(r),
 		fwdReason:  "stale",
-		subject:    request.IdentityOf(client).Subject,
+		subject:    request.IdentityOf(clientReq).Subject,
 	}
-	subject := request.SubjectOf(client.Context(), "cache revalidation", request.StateOf(client).Route)
+	subject := request.SubjectOf(clientReq.Context(), "cache revalidation", request.StateOf(clientReq).Route)
 	go func() {
 		defer cancel()
 		defer func() {
@@ -181,9 +181,9 @@ func (c *Cache) revalidate(r *http.Request, earlier http.Header, next caddyhttp.
 			}
 		}()
 		// Clients get an error only when the entry is too old. Until then, the event is the only sign of it.
-		_ = q.run(w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
+		_ = refresh.run(w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 			err := next.ServeHTTP(w, r)
-			c.events.Attempted(ctx, subject, revalidationProblem(q.status, err))
+			c.events.Attempted(ctx, subject, revalidationProblem(refresh.status, err))
 			return err
 		}))
 	}()

@@ -39,7 +39,7 @@ const (
 	passDuration = 2 * time.Minute
 )
 
-func weigh(k slot, v *variants) uint32 {
+func slotWeight(k slot, v *variants) uint32 {
 	weight := entryWeight*(1+len(k.targets())) + len(k.host) + len(k.path) + len(k.clientPath) + len(k.query)
 	for _, e := range v.entries {
 		weight += e.weight()
@@ -68,7 +68,7 @@ func newCacheStore(size int64) (s *cacheStore, err error) {
 		size:    int(min(size, math.MaxInt32)),
 	}
 	s.urls, err = otter.New(&otter.Options[slot, *variants]{
-		MaximumWeight: uint64(size), Weigher: weigh, //nolint:gosec // it is positive
+		MaximumWeight: uint64(size), Weigher: slotWeight, //nolint:gosec // it is positive
 		OnAtomicDeletion: func(e otter.DeletionEvent[slot, *variants]) {
 			if e.Cause != otter.CauseReplacement {
 				index.remove(e.Key, e.Key)

@@ -47,11 +47,11 @@ type CORS struct {
 	// How long a browser may cache a preflight response. Default: the browser's, usually 5 s.
 	MaxAge caddy.Duration `json:"max_age,omitempty"`
 
-	env      *policy.Env
-	events   *request.Reporter
-	any      bool
-	exact    []string
-	wildcard [][2]string // what is before and after the star
+	env             *policy.Env
+	events          *request.Reporter
+	anyOrigin       bool
+	exactOrigins    []string
+	wildcardOrigins [][2]string // what is before and after the star
 }
 
 // Spec describes the policy cors.
@@ -84,17 +84,17 @@ func (c *CORS) Provision(ctx caddy.Context) error {
 		return errors.New("origins are required, such as https://example.com")
 	}
 	for _, origin := range c.Origins {
-		if err := c.allow(strings.ToLower(origin)); err != nil {
+		if err := c.addOrigin(strings.ToLower(origin)); err != nil {
 			return err
 		}
 	}
-	if c.any && c.Credentials {
+	if c.anyOrigin && c.Credentials {
 		return errors.New("credentials cannot be allowed to all origins: list them")
 	}
 	if c.MaxAge < 0 {
 		return errors.New("max_age must not be negative")
 	}
-	c.Methods = names(c.Methods)
+	c.Methods = splitAtCommas(c.Methods)
 	for _, method := range c.Methods {
 		// Browsers compare methods exactly, and do not uppercase all of them: a page may really send "patch".
 		if upper := strings.ToUpper(method); upper != method {
@@ -107,15 +107,15 @@ func (c *CORS) Provision(ctx caddy.Context) error {
 	return nil
 }
 
-func (c *CORS) allow(origin string) error {
+func (c *CORS) addOrigin(origin string) error {
 	if origin == "*" {
-		c.any = true
+		c.anyOrigin = true
 		return nil
 	}
-	example := strings.Replace(origin, "://*.", "://star.", 1)
-	u, err := url.Parse(example)
+	parsable := strings.Replace(origin, "://*.", "://star.", 1)
+	u, err := url.Parse(parsable)
 	absolute := err == nil && u.Scheme != "" && u.Host != ""
-	if !absolute || u.Scheme+"://"+u.Host != example {
+	if !absolute || u.Scheme+"://"+u.Host != parsable {
 		return fmt.Errorf(
 			"origins: %q must be a scheme and a host, as in https://example.com, https://*.example.com or http://localhost:3000",
 			origin,
@@ -125,17 +125,17 @@ func (c *CORS) allow(origin string) error {
 		return err
 	}
 	if before, after, ok := strings.Cut(origin, "*"); ok {
-		c.wildcard = append(c.wildcard, [2]string{before, after})
+		c.wildcardOrigins = append(c.wildcardOrigins, [2]string{before, after})
 	} else {
-		c.exact = append(c.exact, origin)
+		c.exactOrigins = append(c.exactOrigins, origin)
 	}
 	return nil
 }
 
-// originNames turns Unicode into what browsers send of it. They allow hyphens anywhere, as in qa--site.example.
+// hostProfile turns Unicode into what browsers send of it. They allow hyphens anywhere, as in qa--site.example.
 //
 //nolint:gochecknoglobals // it never changes
-var originNames = idna.New(idna.MapForLookup(), idna.StrictDomainName(false), idna.CheckHyphens(false))
+var hostProfile = idna.New(idna.MapForLookup(), idna.StrictDomainName(false), idna.CheckHyphens(false))
 
 // serializeOrigin writes an origin as browsers do: in punycode, and without the port that its scheme has anyway.
 func serializeOrigin(origin string) (string, error) {
@@ -150,7 +150,7 @@ func serializeOrigin(origin string) (string, error) {
 	if strings.HasPrefix(name, "[") { // an IPv6 address
 		return scheme + "://" + host, nil
 	}
-	name, err := originNames.ToASCII(name)
+	name, err := hostProfile.ToASCII(name)
 	if err != nil {
 		return "", fmt.Errorf("origins: %q has an invalid host name: %w", origin, err)
 	}
@@ -160,7 +160,7 @@ func serializeOrigin(origin string) (string, error) {
 // allows reports whether pages of an origin may use the site.
 func (c *CORS) allows(origin string) bool {
 	origin = strings.ToLower(origin)
-	return c.any || slices.Contains(c.exact, origin) || slices.ContainsFunc(c.wildcard, func(w [2]string) bool {
+	return c.anyOrigin || slices.Contains(c.exactOrigins, origin) || slices.ContainsFunc(c.wildcardOrigins, func(w [2]string) bool {
 		return len(origin) > len(w[0])+len(w[1]) && strings.HasPrefix(origin, w[0]) && strings.HasSuffix(origin, w[1])
 	})
 }
@@ -168,29 +168,29 @@ func (c *CORS) allows(origin string) bool {
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (c *CORS) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	origin := r.Header.Get("Origin")
-	if crossOrigin(r, origin) && !c.allows(origin) { // only the browser fails such a request
+	if isCrossOrigin(r, origin) && !c.allows(origin) { // only the browser fails such a request
 		subject := request.SubjectOf(r.Context(), "CORS", request.StateOf(r).Route)
 		c.events.Warn(r.Context(), subject, "an origin is not allowed", origin)
 	}
 	if r.Method == http.MethodOptions && origin != "" && r.Header.Get("Access-Control-Request-Method") != "" {
-		c.preflight(w.Header(), r.Header, origin)
+		c.setPreflightHeaders(w.Header(), r.Header, origin)
 		w.WriteHeader(http.StatusNoContent)
 		return nil
 	}
-	a := &responseWriter{cors: c, origin: origin}
-	a.ResponseWriter, a.Hook = w, a
-	a.BeforeHeader(0) // for errors, which Caddy writes
-	return next.ServeHTTP(a, r)
+	cw := &responseWriter{cors: c, origin: origin}
+	cw.ResponseWriter, cw.Hook = w, cw
+	cw.BeforeHeader(0) // for errors, which Caddy writes
+	return next.ServeHTTP(cw, r)
 }
 
-// crossOrigin reports whether a request comes from a page of another host. Browsers also send Origin with a POST to
+// isCrossOrigin reports whether a request comes from a page of another host. Browsers also send Origin with a POST to
 // the page's own.
-func crossOrigin(r *http.Request, origin string) bool {
+func isCrossOrigin(r *http.Request, origin string) bool {
 	_, host, _ := strings.Cut(origin, "://")
 	return origin != "" && !strings.EqualFold(host, r.Host) && r.Header.Get("Sec-Fetch-Site") != "same-origin"
 }
 
-func (c *CORS) preflight(response, asked http.Header, origin string) {
+func (c *CORS) setPreflightHeaders(response, requestHeader http.Header, origin string) {
 	response["Vary"] = append(response["Vary"], "Origin, Access-Control-Request-Method, Access-Control-Request-Headers")
 	if !c.allows(origin) {
 		return
@@ -199,10 +199,10 @@ func (c *CORS) preflight(response, asked http.Header, origin string) {
 	methods := strings.Join(c.Methods, ", ")
 	headers := strings.Join(c.Headers, ", ")
 	if slices.Contains(c.Methods, "*") { // which browsers take for a name if there are credentials
-		methods = asked.Get("Access-Control-Request-Method")
+		methods = requestHeader.Get("Access-Control-Request-Method")
 	}
 	if headers == "" || slices.Contains(c.Headers, "*") { // which does not stand for Authorization
-		headers = strings.Join(asked["Access-Control-Request-Headers"], ", ")
+		headers = strings.Join(requestHeader["Access-Control-Request-Headers"], ", ")
 	}
 	response.Set("Access-Control-Allow-Methods", methods)
 	if headers != "" {
@@ -215,7 +215,7 @@ func (c *CORS) preflight(response, asked http.Header, origin string) {
 
 // setOrigin names the origin that may read a response.
 func (c *CORS) setOrigin(response http.Header, origin string) {
-	if c.any {
+	if c.anyOrigin {
 		origin = "*"
 	}
 	response.Set("Access-Control-Allow-Origin", origin)
@@ -232,22 +232,22 @@ type responseWriter struct {
 }
 
 // BeforeHeader replaces the upstream's CORS headers.
-func (a *responseWriter) BeforeHeader(int) {
-	header := a.Header()
+func (w *responseWriter) BeforeHeader(int) {
+	header := w.Header()
 	for name := range header {
 		if strings.HasPrefix(name, "Access-Control-") {
 			delete(header, name)
 		}
 	}
-	if !a.cors.any && !slices.Contains(header["Vary"], "Origin") {
+	if !w.cors.anyOrigin && !slices.Contains(header["Vary"], "Origin") {
 		header["Vary"] = append(header["Vary"], "Origin")
 	}
-	if !a.cors.allows(a.origin) { // * is sent even without Origin, because caches reuse the response
+	if !w.cors.allows(w.origin) { // * is sent even without Origin, because caches reuse the response
 		return
 	}
-	a.cors.setOrigin(header, a.origin)
-	if len(a.cors.ExposeHeaders) > 0 {
-		header.Set("Access-Control-Expose-Headers", strings.Join(a.cors.ExposeHeaders, ", "))
+	w.cors.setOrigin(header, w.origin)
+	if len(w.cors.ExposeHeaders) > 0 {
+		header.Set("Access-Control-Expose-Headers", strings.Join(w.cors.ExposeHeaders, ", "))
 	}
 }
 
@@ -284,8 +284,8 @@ func (c *CORS) Findings(policy.LintContext) lint.Findings {
 	}.Findings()
 }
 
-// names splits entries at commas, as browsers do.
-func names(list []string) (all []string) {
+// splitAtCommas splits entries at commas, as browsers do.
+func splitAtCommas(list []string) (all []string) {
 	for name := range strings.FieldsFuncSeq(strings.Join(list, ","), func(c rune) bool { return c == ',' }) {
 		all = append(all, strings.TrimSpace(name))
 	}

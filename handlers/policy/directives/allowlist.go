@@ -31,9 +31,9 @@ var rewriters = []string{"method", "request_body", "request_header", "rewrite", 
 var containers = []string{"handle", "handle_path", "handle_response", "route"}
 
 // Check rejects names that no directive has.
-func (d Allowlist) Check() error {
+func (a Allowlist) Check() error {
 	var errs []error
-	for _, name := range d {
+	for _, name := range a {
 		if name != "*" && !isDirective(name) {
 			errs = append(errs, fmt.Errorf("directives: %q is an unknown directive", name))
 		}
@@ -50,16 +50,16 @@ func isDirective(name string) bool {
 	return err == nil || !strings.Contains(err.Error(), "unrecognized directive")
 }
 
-// allow rejects a directive that is not allowed.
-func (d Allowlist) allow(name string) error {
-	all := slices.Contains(d, "*")
+// checkDirective rejects a directive that is not allowed.
+func (a Allowlist) checkDirective(name string) error {
+	allowsAll := slices.Contains(a, "*")
 	isMatcher := strings.HasPrefix(name, "@")
 	switch {
 	case name == "import":
 		return errors.New("import cannot be used here")
-	case slices.Contains(defaultAllowed, name) || slices.Contains(d, name):
+	case slices.Contains(defaultAllowed, name) || slices.Contains(a, name):
 		return nil
-	case all && (isMatcher || isDirective(name)):
+	case allowsAll && (isMatcher || isDirective(name)):
 		return nil
 	case isMatcher:
 		return errors.New("named matchers cannot be used here; the field when of the step can")
@@ -67,12 +67,12 @@ func (d Allowlist) allow(name string) error {
 		return fmt.Errorf("%s can be used only if the server's global option dgate has: directives %[1]s", name)
 	}
 
-	known := slices.DeleteFunc(slices.Concat(defaultAllowed, d), func(name string) bool { return name == "*" })
+	known := slices.DeleteFunc(slices.Concat(defaultAllowed, a), func(name string) bool { return name == "*" })
 	return fmt.Errorf("%s is an unknown directive%s", name, resource.Hint(name, "there are", known))
 }
 
-// check inspects text before the adapter does, which reads variables and files. It returns the directives used.
-func (d Allowlist) check(text string) (used []string, _ error) {
+// checkText inspects text before the adapter does, which reads variables and files. It returns the directives used.
+func (a Allowlist) checkText(text string) (used []string, _ error) {
 	if strings.Contains(text, "{$") {
 		return nil, errors.New("environment variables cannot be used here")
 	}
@@ -84,11 +84,11 @@ func (d Allowlist) check(text string) (used []string, _ error) {
 		return nil, err
 	}
 	blocks := []bool{true} // whether the lines of each open block are directives
-	var begin string       // the first word of the line
+	var firstWord string   // the first word of the line
 	for i, token := range tokens {
-		first := i == 0 || tokens[i-1].Line+tokens[i-1].NumLineBreaks() < token.Line
-		if first {
-			begin = token.Text
+		startsLine := i == 0 || tokens[i-1].Line+tokens[i-1].NumLineBreaks() < token.Line
+		if startsLine {
+			firstWord = token.Text
 		}
 		switch {
 		case token.Text == "}" && !token.Quoted():
@@ -96,13 +96,13 @@ func (d Allowlist) check(text string) (used []string, _ error) {
 			if len(blocks) == 0 {
 				return nil, atLine(text, token.Line, errors.New("unexpected }"))
 			}
-		case token.Text == "{" && !token.Quoted() && !first:
-			blocks = append(blocks, slices.Contains(containers, begin))
-		case first && (blocks[len(blocks)-1] || begin == "import"):
-			if err := d.allow(begin); err != nil {
+		case token.Text == "{" && !token.Quoted() && !startsLine:
+			blocks = append(blocks, slices.Contains(containers, firstWord))
+		case startsLine && (blocks[len(blocks)-1] || firstWord == "import"):
+			if err := a.checkDirective(firstWord); err != nil {
 				return nil, atLine(text, token.Line, err)
 			}
-			used = append(used, begin)
+			used = append(used, firstWord)
 		}
 	}
 	if len(blocks) > 1 {

@@ -54,70 +54,70 @@ func Spec() policy.Spec {
 }
 
 // UnmarshalJSON implements [json.Unmarshaler].
-func (l *Handler) UnmarshalJSON(data []byte) error { return json.Unmarshal(data, &l.text) }
+func (h *Handler) UnmarshalJSON(data []byte) error { return json.Unmarshal(data, &h.text) }
 
 // Provision implements [caddy.Provisioner].
-func (l *Handler) Provision(ctx caddy.Context) error {
-	used, err := l.allowed.check(l.text)
+func (h *Handler) Provision(ctx caddy.Context) error {
+	used, err := h.allowed.checkText(h.text)
 	if err != nil {
 		return err
 	}
-	config, err := adapt(l.text)
+	config, err := adapt(h.text)
 	if err != nil {
 		return err
 	}
 
 	// Even provisioning may reach the network, as the health checks of reverse_proxy do.
-	isEnabled := func(name string) bool { return !slices.Contains(defaultAllowed, name) }
-	if i := slices.IndexFunc(used, isEnabled); i >= 0 && l.isolated {
-		l.refusal = caddyhttp.Error(http.StatusNotImplemented, fmt.Errorf(
+	isNonDefault := func(name string) bool { return !slices.Contains(defaultAllowed, name) }
+	if i := slices.IndexFunc(used, isNonDefault); i >= 0 && h.isolated {
+		h.refusal = caddyhttp.Error(http.StatusNotImplemented, fmt.Errorf(
 			"%s does not run in tests, which reach no network or files: test this route on a server", used[i],
 		))
 		return nil
 	}
 
-	config, l.groups = renameGroups(config)
-	if err := json.Unmarshal(config, &l.handler); err != nil {
+	config, h.groups = renameGroups(config)
+	if err := json.Unmarshal(config, &h.handler); err != nil {
 		return err
 	}
 	ctx.Context = context.WithoutCancel(ctx.Context) // requests may outlive their configuration
 	ctx, cancel := caddy.NewContext(ctx)
-	if err := caddycompat.ProvisionAny(ctx, l.handler); err != nil {
+	if err := caddycompat.ProvisionAny(ctx, h.handler); err != nil {
 		cancel()
 		return err
 	}
-	l.cancel, l.readsUser = cancel, user.MatchString(l.text)
-	redact.Handler(l.handler)
+	h.cancel, h.readsUser = cancel, userPlaceholder.MatchString(h.text)
+	redact.Handler(h.handler)
 	return nil
 }
 
 // Cleanup implements [caddy.CleanerUpper].
-func (l *Handler) Cleanup() error {
-	if l.cancel != nil {
-		l.cancel()
+func (h *Handler) Cleanup() error {
+	if h.cancel != nil {
+		h.cancel()
 	}
 	return nil
 }
 
 // AdjustTraits implements [policy.TraitsAdjuster].
-func (l *Handler) AdjustTraits(t *policy.Traits) {
-	t.IdentityHeaders = identityHeaders(l.text)
-	if resource.PathParams(l.text) != nil {
+func (h *Handler) AdjustTraits(t *policy.Traits) {
+	t.IdentityHeaders = identityHeaders(h.text)
+	if resource.PathParams(h.text) != nil {
 		t.Level = max(t.Level, state.LevelRoutes)
 	}
-	if resource.RepeatCount.MatchString(l.text) {
+	if resource.RepeatCount.MatchString(h.text) {
 		t.Level = max(t.Level, state.LevelRepeatCounts)
 	}
-	used, _ := Allowlist{"*"}.check(l.text) // Provision reports the error
+	used, _ := Allowlist{"*"}.checkText(h.text) // Provision reports the error
 	t.RewritesPath = slices.ContainsFunc(used, func(name string) bool {
 		return name == "rewrite" || name == "uri" || name == "handle_path"
 	})
-	if _, err := Allowlist(nil).check(l.text); err != nil {
+	if _, err := Allowlist(nil).checkText(h.text); err != nil {
 		return // a directive that the server has allowed can do anything
 	}
 	t.Rehearsal = policy.Run
 	t.KeepsRequest = !slices.ContainsFunc(used, func(name string) bool { return slices.Contains(rewriters, name) })
-	t.CacheSafe = !slices.Contains(used, "basic_auth") && !variesByRequest(l.text)
+	t.CacheSafe = !slices.Contains(used, "basic_auth") && !variesByRequest(h.text)
 	t.Rejects = slices.Contains(used, "request_body")
 	if !slices.ContainsFunc(used, func(name string) bool { return slices.Contains(responders, name) }) {
 		t.Guard = policy.NoGuard
@@ -125,18 +125,18 @@ func (l *Handler) AdjustTraits(t *policy.Traits) {
 }
 
 // MayServe reports whether the directives can respond with content, which later guards would not protect.
-func (l *Handler) MayServe() bool {
-	used, err := Allowlist(nil).check(l.text)
+func (h *Handler) MayServe() bool {
+	used, err := Allowlist(nil).checkText(h.text)
 	return err != nil || slices.Contains(used, "respond")
 }
 
 // Serves reports whether one of the directives is meant to send a successful response.
-func (l *Handler) Serves() bool {
-	tokens, _ := caddyfile.Tokenize([]byte(l.text), "use") // Provision reports the error
+func (h *Handler) Serves() bool {
+	tokens, _ := caddyfile.Tokenize([]byte(h.text), "use") // Provision reports the error
 	for d := caddyfile.NewDispenser(tokens); d.Next(); {
 		name := d.Val()
 		args := d.RemainingArgs()
-		if name == "file_server" || (name == "respond" && !slices.ContainsFunc(args, unsuccessful.MatchString)) {
+		if name == "file_server" || (name == "respond" && !slices.ContainsFunc(args, non2xxPattern.MatchString)) {
 			return true
 		}
 	}
@@ -147,10 +147,10 @@ func (l *Handler) Serves() bool {
 // in a request, and every step and the site would have a group0.
 func renameGroups(config []byte) (renamed []byte, names []string) {
 	prefix := rand.Text()
-	for _, found := range groups.FindAllSubmatch(config, -1) {
+	for _, found := range groupNamePattern.FindAllSubmatch(config, -1) {
 		names = append(names, prefix+string(found[2]))
 	}
-	return groups.ReplaceAll(config, []byte("${1}"+prefix+"${2}${3}")), slices.Compact(names)
+	return groupNamePattern.ReplaceAll(config, []byte("${1}"+prefix+"${2}${3}")), slices.Compact(names)
 }
 
 // adapt converts directives to the JSON of a subroute.
@@ -160,10 +160,10 @@ func adapt(text string) ([]byte, error) {
 	)
 	if err != nil {
 		line := 0
-		if place := places.FindString(err.Error()); place != "" {
+		if place := errorLocationPattern.FindString(err.Error()); place != "" {
 			line, _ = strconv.Atoi(strings.TrimPrefix(place, "Caddyfile:"))
 		}
-		problem := around.ReplaceAllString(err.Error(), "")
+		problem := errorContextPattern.ReplaceAllString(err.Error(), "")
 		if found := redirWithoutTarget.FindStringSubmatch(text); found != nil &&
 			strings.Contains(err.Error(), "'redir'") {
 			problem += fmt.Sprintf("; %s is read as a matcher: write redir * %[1]s", found[1])
@@ -208,24 +208,24 @@ func adapt(text string) ([]byte, error) {
 // withoutRepeatCounts removes counts such as {2} from the regular expressions in adapted JSON. Anywhere else, Caddy
 // takes them for placeholders.
 func withoutRepeatCounts(config string) string {
-	return expressions.ReplaceAllStringFunc(config, func(member string) string {
+	return regexpMemberPattern.ReplaceAllStringFunc(config, func(member string) string {
 		return resource.RepeatCount.ReplaceAllString(member, "")
 	})
 }
 
 var (
-	// expressions matches the JSON members in which Caddy's handlers and matchers have regular expressions.
-	expressions = regexp.MustCompile(`"(find|search_regexp|input_regexp|pattern|expression|expr)":"(\\.|[^"\\])*"`)
-	// groups matches the name that the adapter gives to mutually exclusive routes, such as rewrites.
-	groups = regexp.MustCompile(`(\{"group":")(group\d+)(","handle":\[)`)
-	// unsuccessful matches a status other than 2xx.
-	unsuccessful = regexp.MustCompile(`^[13-5]\d\d$`)
-	// places matches locations in the adapter's errors: the innermost block comes first.
-	places = regexp.MustCompile(`Caddyfile:\d+`)
+	// regexpMemberPattern matches the JSON members in which Caddy's handlers and matchers have regular expressions.
+	regexpMemberPattern = regexp.MustCompile(`"(find|search_regexp|input_regexp|pattern|expression|expr)":"(\\.|[^"\\])*"`)
+	// groupNamePattern matches the name that the adapter gives to mutually exclusive routes, such as rewrites.
+	groupNamePattern = regexp.MustCompile(`(\{"group":")(group\d+)(","handle":\[)`)
+	// non2xxPattern matches a status other than 2xx.
+	non2xxPattern = regexp.MustCompile(`^[13-5]\d\d$`)
+	// errorLocationPattern matches locations in the adapter's errors: the innermost block comes first.
+	errorLocationPattern = regexp.MustCompile(`Caddyfile:\d+`)
 	// redirWithoutTarget matches a redir whose only argument Caddy takes for a matcher.
 	redirWithoutTarget = regexp.MustCompile(`(?m)^\s*redir\s+(/\S*)[ \t]*$`)
-	// around matches the context that the adapter adds to an error.
-	around = regexp.MustCompile(`,? at Caddyfile:\d+|Caddyfile:\d+: |parsing caddyfile tokens for '\w+': `)
+	// errorContextPattern matches the context that the adapter adds to an error.
+	errorContextPattern = regexp.MustCompile(`,? at Caddyfile:\d+|Caddyfile:\d+: |parsing caddyfile tokens for '\w+': `)
 )
 
 // atLine adds a line to an error, if the text has several.
@@ -237,20 +237,20 @@ func atLine(text string, line int, err error) error {
 }
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
-func (l *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	if l.refusal != nil {
-		return l.refusal
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	if h.refusal != nil {
+		return h.refusal
 	}
 
-	request.ResetRouteGroups(r, l.groups) // equal steps share a handler, which may have run for this request before
+	request.ResetRouteGroups(r, h.groups) // equal steps share a handler, which may have run for this request before
 	// Caddy keeps an unknown placeholder as text, which an upstream would take for a user's name
-	if l.readsUser {
+	if h.readsUser {
 		r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Map(func(key string) (any, bool) {
 			return "", strings.HasPrefix(key, "http.auth.user.")
 		})
 	}
 	body := r.Body
-	return l.handler.ServeHTTP(w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
+	return h.handler.ServeHTTP(w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 		request.RestoreEscapes(r)
 		if httpmsg.Connects(r) {
 			r.Body = body // a limit for bodies is none for what is said on a WebSocket
@@ -260,9 +260,9 @@ func (l *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 }
 
 // Lint implements [policy.Linter].
-func (l *Handler) Lint(where policy.LintContext) []string { return l.Findings(where).Messages() }
+func (h *Handler) Lint(where policy.LintContext) []string { return h.Findings(where).Messages() }
 
 // Findings returns the warnings of Lint with their rules.
-func (l *Handler) Findings(where policy.LintContext) lint.Findings {
-	return lint.Directives(l.text, options.UnsetPlaceholders(policyinfo.ReadsOf(l.text)), where.Routed != nil)
+func (h *Handler) Findings(where policy.LintContext) lint.Findings {
+	return lint.Directives(h.text, options.UnsetPlaceholders(policyinfo.ReadsOf(h.text)), where.Routed != nil)
 }

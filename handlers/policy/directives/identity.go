@@ -36,8 +36,8 @@ func identityHeaders(text string) (names []string) {
 
 // RemovedHeaders returns the request headers that the directives remove from every request: with request_header,
 // outside any block and without a matcher.
-func (l *Handler) RemovedHeaders() (names []string) {
-	tokens, _ := caddyfile.Tokenize([]byte(l.text), "use") // Provision reports the error
+func (h *Handler) RemovedHeaders() (names []string) {
+	tokens, _ := caddyfile.Tokenize([]byte(h.text), "use") // Provision reports the error
 	for d := caddyfile.NewDispenser(tokens); d.Next(); {
 		if line := d.NextSegment(); len(line) == 2 && line.Directive() == "request_header" {
 			if name, removes := strings.CutPrefix(line[1].Text, "-"); removes {
@@ -50,8 +50,8 @@ func (l *Handler) RemovedHeaders() (names []string) {
 
 // SetHeaders returns the canonical names of the request headers that the directives replace in every request: with
 // request_header, outside any block and without a matcher.
-func (l *Handler) SetHeaders() []string {
-	tokens, _ := caddyfile.Tokenize([]byte(l.text), "use") // Provision reports the error
+func (h *Handler) SetHeaders() []string {
+	tokens, _ := caddyfile.Tokenize([]byte(h.text), "use") // Provision reports the error
 
 	var names []string
 	for d := caddyfile.NewDispenser(tokens); d.Next(); {

@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// user matches the placeholders of the authenticated user, for whom a cache keeps separate responses.
-var user = regexp.MustCompile(`\{http\.auth\.user\.[^{}]*\}`)
+// userPlaceholder matches the placeholders of the authenticated user, for whom a cache keeps separate responses.
+var userPlaceholder = regexp.MustCompile(`\{http\.auth\.user\.[^{}]*\}`)
 
 // variesByRequest reports whether the directives can give different responses to requests for the same URL, as
 // `header X-Client {client_ip}` does. So can a request header: Vary does not help, because the cache sees the header
@@ -31,7 +31,7 @@ func variesByRequest(text string) bool {
 		for _, word := range line {
 			word = options.ExpandShorthands(word)
 			if setsHeader {
-				word = user.ReplaceAllString(word, "")
+				word = userPlaceholder.ReplaceAllString(word, "")
 			}
 			if request.VariesByRequest(word, policyinfo.URL|policyinfo.Captures) {
 				return true
