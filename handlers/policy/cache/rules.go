@@ -171,16 +171,21 @@ func (c *Cache) freshen(e *entry, requestHeader, notModified http.Header, reques
 	delete(header, "Date")
 	for name, values := range notModified {
 		switch name {
-		// these describe the stored body
 		case "Content-Encoding", "Content-Type", "Content-Range", "Content-Length", "Vary":
+			// These describe the stored body, so they keep their values.
 		default:
 			header[name] = values
 		}
 	}
-	response = &entry{status: e.status, headerEdits: e.withHeader(request.EndToEnd(header)), body: e.body, generated: now}
+
+	response = &entry{
+		status: e.status, headerEdits: e.withHeader(request.EndToEnd(header)), body: e.body, generated: now,
+	}
 	stored = c.newEntry(requestHeader, e.status, e.withHeader(header), requestTime, now)
 	if stored != nil {
-		stored.body, stored.outdated, response.generated = e.body, e.outdated, stored.generated
+		stored.body = e.body
+		stored.outdated = e.outdated
+		response.generated = stored.generated
 	}
 	return response, stored
 }

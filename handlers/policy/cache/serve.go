@@ -83,7 +83,10 @@ func (c *Cache) serveSafe(
 		state.SetTimeSaved(cached.fetchTime)
 		return serveEntry(state, cached, w, r, now, cacheStale)
 	}
-	miss := fetch{cache: c, key: k, staleEntry: cached, state: state, fwdReason: "stale", subject: request.IdentityOf(r).Subject}
+
+	miss := fetch{
+		cache: c, key: k, staleEntry: cached, state: state, fwdReason: "stale", subject: request.IdentityOf(r).Subject,
+	}
 	if cached == nil {
 		miss.fwdReason = "uri-miss"
 		if stored != nil && len(stored.entries) > 0 {
@@ -161,7 +164,9 @@ func (c *Cache) revalidate(r *http.Request, earlier http.Header, next caddyhttp.
 	for _, name := range [...]string{"Range", "If-Range", validators[0], validators[1]} {
 		delete(r.Header, name)
 	}
-	r.Method, r.Body, r.ContentLength = http.MethodGet, http.NoBody, 0
+	r.Method = http.MethodGet
+	r.Body = http.NoBody
+	r.ContentLength = 0
 	refresh := fetch{
 		cache:      c,
 		key:        k,

@@ -160,9 +160,12 @@ func serializeOrigin(origin string) (string, error) {
 // allows reports whether pages of an origin may use the site.
 func (c *CORS) allows(origin string) bool {
 	origin = strings.ToLower(origin)
-	return c.anyOrigin || slices.Contains(c.exactOrigins, origin) || slices.ContainsFunc(c.wildcardOrigins, func(w [2]string) bool {
-		return len(origin) > len(w[0])+len(w[1]) && strings.HasPrefix(origin, w[0]) && strings.HasSuffix(origin, w[1])
-	})
+	return c.anyOrigin || slices.Contains(c.exactOrigins, origin) ||
+		slices.ContainsFunc(c.wildcardOrigins, func(parts [2]string) bool {
+			prefix, suffix := parts[0], parts[1]
+			return len(origin) > len(prefix)+len(suffix) &&
+				strings.HasPrefix(origin, prefix) && strings.HasSuffix(origin, suffix)
+		})
 }
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
@@ -178,8 +181,9 @@ func (c *CORS) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 		return nil
 	}
 	cw := &responseWriter{cors: c, origin: origin}
-	cw.ResponseWriter, cw.Hook = w, cw
-	cw.BeforeHeader(0) // for errors, which Caddy writes
+	cw.ResponseWriter = w
+	cw.Hook = cw
+	cw.BeforeHeader(0) // error responses are written by Caddy, and do not pass cw
 	return next.ServeHTTP(cw, r)
 }
 
@@ -263,10 +267,12 @@ func (w *responseWriter) BeforeHeader(int) {
 //	}
 func (c *CORS) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return options.Block(d, map[string]func() error{
-		"origins": options.Strings(d, &c.Origins), "methods": options.Strings(d, &c.Methods),
+		"origins":        options.Strings(d, &c.Origins),
+		"methods":        options.Strings(d, &c.Methods),
 		"headers":        options.Strings(d, &c.Headers),
-		"expose_headers": options.Strings(d, &c.ExposeHeaders), "credentials": options.Flag(&c.Credentials),
-		"max_age": options.Duration(d, &c.MaxAge),
+		"expose_headers": options.Strings(d, &c.ExposeHeaders),
+		"credentials":    options.Flag(&c.Credentials),
+		"max_age":        options.Duration(d, &c.MaxAge),
 	})
 }
 

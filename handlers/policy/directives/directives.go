@@ -86,7 +86,9 @@ func (h *Handler) Provision(ctx caddy.Context) error {
 		cancel()
 		return err
 	}
-	h.cancel, h.readsUser = cancel, userPlaceholder.MatchString(h.text)
+
+	h.cancel = cancel
+	h.readsUser = userPlaceholder.MatchString(h.text)
 	redact.Handler(h.handler)
 	return nil
 }
