@@ -10,13 +10,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 )
 
-// freshnessLifetime returns the freshness lifetime of a response, and whether it is explicit.
+// freshnessLifetime returns the freshness lifetime of a response (RFC 9111, section 4.2.1), and whether it is explicit.
+// A response with several Expires headers has already expired.
 func freshnessLifetime(cc cacheControl, expires []string, date time.Time) (span time.Duration, explicit bool) {
 	for _, name := range [...]string{"s-maxage", "max-age"} {
 		if span, ok := cc.duration(name); ok {
 			return span, true
 		}
 	}
+
 	switch len(expires) {
 	case 0:
 		return 0, false
@@ -44,7 +46,7 @@ func initialAge(h http.Header, date, requestTime, now time.Time) time.Duration {
 	return max(now.Sub(date), age+now.Sub(requestTime), 0)
 }
 
-// ttlAppliesTo reports whether the option ttl is for responses with a status.
+// ttlAppliesTo reports whether the option ttl applies to responses with a status.
 func ttlAppliesTo(status int) bool {
 	switch status {
 	case http.StatusOK, http.StatusNonAuthoritativeInfo, http.StatusNoContent, http.StatusMultipleChoices,
@@ -71,9 +73,11 @@ func isRequestSpecificStatus(status int) bool {
 	return false
 }
 
-// newEntry returns an entry without a body, or nil if the response cannot be stored. sent has the request headers.
+// newEntry returns an entry without a body, or nil if the rules of HTTP do not allow storing the response.
 func (c *Cache) newEntry(requestHeader http.Header, status int, response headerEdits, requestTime, now time.Time) *entry {
 	h := response.header
+
+	// CDN-Cache-Control takes the place of Cache-Control and Expires.
 	general := parseCacheControl(h["Cache-Control"])
 	expires := h["Expires"]
 	cc := general
@@ -84,6 +88,7 @@ func (c *Cache) newEntry(requestHeader http.Header, status int, response headerE
 	if cc.has("must-understand") && http.StatusText(status) != "" {
 		delete(cc, "no-store") // it is for caches that do not know the status
 	}
+
 	aboutResource := status >= 200 && !isRequestSpecificStatus(status) && status != http.StatusUnauthorized
 	if !aboutResource || cc.has("no-store", "private") || len(h["Set-Cookie"]) > 0 {
 		return nil
@@ -91,13 +96,15 @@ func (c *Cache) newEntry(requestHeader http.Header, status int, response headerE
 	if len(h["Trailer"]) > 0 || request.IsStream(h) { // an entry can replay neither
 		return nil
 	}
+
 	vary := parseHeaderNames(h["Vary"])
 	if slices.Contains(vary, "*") {
 		return nil
 	}
 	if len(h["Content-Encoding"]) > 0 && !slices.Contains(vary, acceptEncoding) {
-		vary = append(vary, acceptEncoding) // many upstreams do not say that they have compressed it for this client
+		vary = append(vary, acceptEncoding) // many upstreams compress without saying so in Vary
 	}
+
 	e := &entry{
 		status:              status,
 		vary:                vary,
@@ -108,6 +115,7 @@ func (c *Cache) newEntry(requestHeader http.Header, status int, response headerE
 	if len(requestHeader["Authorization"]) > 0 && !e.allowsAuthorization {
 		return nil
 	}
+
 	date := parseHTTPDate(h.Get("Date"))
 	if date.IsZero() {
 		date = now
@@ -118,6 +126,8 @@ func (c *Cache) newEntry(requestHeader http.Header, status int, response headerE
 		e.lifetime = 0
 		e.explicitLifetime = true
 	}
+
+	// Without an explicit lifetime, only the option ttl can provide one.
 	if !e.explicitLifetime {
 		ttlApplies := c.TTL != 0 && ttlAppliesTo(status) && len(requestHeader["Cookie"]) == 0
 		if !ttlApplies || general.has("no-store", "no-cache", "private") {
@@ -126,6 +136,8 @@ func (c *Cache) newEntry(requestHeader http.Header, status int, response headerE
 		e.generated = now
 		e.lifetime = time.Duration(c.TTL)
 	}
+
+	// The option stale is the default for how long the entry may be served stale. Directives override it.
 	if !cc.has("no-cache", "must-revalidate", "proxy-revalidate") {
 		if e.lifetime > 0 && !cc.has("s-maxage") {
 			e.staleWhileRevalidate = time.Duration(c.Stale)
@@ -138,12 +150,14 @@ func (c *Cache) newEntry(requestHeader http.Header, status int, response headerE
 			e.staleIfError = window
 		}
 	}
+
 	h = request.EndToEnd(h)
 	maps.DeleteFunc(h, func(name string, _ []string) bool { return isRequestSpecificHeader(name) })
 	if h["Date"] == nil {
 		h.Set("Date", now.UTC().Format(http.TimeFormat))
 	}
 	e.headerEdits = response.withHeader(h)
+
 	servesStale := e.staleWhileRevalidate != 0 || e.staleIfError != 0
 	if !e.isFresh(now) && !e.hasValidator() && !servesStale {
 		return nil // it would never be used
@@ -164,8 +178,8 @@ func isRequestSpecificHeader(name string) bool {
 	return strings.HasPrefix(name, "Ratelimit") || strings.HasPrefix(name, "Rate-Limit")
 }
 
-// freshen updates an entry with the headers of a 304 response. It returns the response for the client that asked, and
-// the entry for others, or nil if the headers forbid storing it.
+// freshen updates an entry with the headers of a 304 response. It returns the response for the client that sent the
+// request, and the entry to store for others, which is nil if the headers forbid storing it.
 func (c *Cache) freshen(e *entry, requestHeader, notModified http.Header, requestTime, now time.Time) (response, stored *entry) {
 	header := maps.Clone(e.header)
 	delete(header, "Date")
@@ -217,6 +231,7 @@ func normalizeValues(lines []string) string {
 	if len(lines) == 1 && !strings.ContainsAny(lines[0], " \t") {
 		return lines[0]
 	}
+
 	var parts []string
 	for _, line := range lines {
 		for part := range strings.SplitSeq(line, ",") {

@@ -15,9 +15,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 )
 
-// insideFetchKey is the context key of a request that a cache has forwarded, and that must not wait for itself there.
-// The zero value marks a background revalidation, which skips all later caches because their copies may be just as
-// stale.
+// insideFetchKey is the context key that marks a request which a cache has forwarded, so that the request does not wait
+// for itself if it reaches that cache again. The zero value marks a background revalidation, which skips all later
+// caches because their copies may be just as stale.
 type insideFetchKey struct{ *Cache }
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
@@ -25,14 +25,17 @@ func (c *Cache) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp
 	if r.Context().Value(insideFetchKey{c}) != nil || r.Context().Value(insideFetchKey{}) != nil {
 		return next.ServeHTTP(w, r)
 	}
+
 	state := request.StateOf(r)
 	if state.Field(logField) == "" { // a request counts once, however many caches it passes
 		defer func() { state.Stats.Count(requestsCounter, state.Field(logField)) }()
 	}
 	state.SetField(logField, cacheBypass)
+
 	if c.place != nil && c.place().Examined(r) {
 		state.Script.Examined = true
 	}
+
 	k := keyOf(r, state)
 	switch r.Method {
 	case http.MethodGet, http.MethodHead:
@@ -60,17 +63,19 @@ func needsUpstream(r *http.Request) bool {
 	return r.Header["Upgrade"] != nil || hasPrecondition || hasBody
 }
 
-// serveSafe responds to a GET or HEAD request.
+// serveSafe responds to a GET or HEAD request: from the cache, with the response of a concurrent request, or by
+// forwarding it.
 func (c *Cache) serveSafe(
 	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, state *request.State, k cacheKey,
 ) error {
 	now := clock.Now()
-	earlier := w.Header()
+	earlier := w.Header() // the response headers that earlier steps have set
 	if common, ok := c.commonKey(k); ok && c.store.find(common).find(r.Header, earlier) != nil {
 		k = common
 	}
 	stored := c.store.find(k)
 	cached := stored.find(r.Header, earlier)
+
 	if cached != nil && !cached.satisfiesRange(r.Header["Range"]) {
 		return next.ServeHTTP(w, r)
 	}
@@ -93,24 +98,31 @@ func (c *Cache) serveSafe(
 			miss.fwdReason = "vary-miss"
 		}
 	}
+
 	if isUncollapsible(r, cached) || (stored != nil && now.Before(stored.passUntil)) {
 		return miss.run(w, r, next)
 	}
-	for range 2 { // the first response says by which headers requests differ
+
+	// Wait for a concurrent request if there is one. A second round is needed if its response is for another variant,
+	// because only that response shows by which headers the requests differ.
+	for range 2 {
 		fl, leads := c.store.join(k, stored, r.Header)
 		if leads {
-			if e := c.store.find(k).find(r.Header, earlier); e != nil && e.isFresh(now) { // it has just come
+			// Another flight may have stored the entry since the lookup above.
+			if e := c.store.find(k).find(r.Header, earlier); e != nil && e.isFresh(now) {
 				fl.complete(e, cacheHit)
 				return serveEntry(state, e, w, r, now, cacheHit)
 			}
 			miss.flight = fl
 			return miss.run(w, r, next)
 		}
+
 		select {
 		case <-fl.done:
 		case <-r.Context().Done():
 			return caddyhttp.Error(statusClientLeft, context.Cause(r.Context()))
 		}
+
 		if fl.entry == nil {
 			break
 		}
@@ -141,7 +153,7 @@ const (
 	cacheBypass = "bypass"
 )
 
-// serveEntry responds from the cache, and notes that.
+// serveEntry responds from the cache, and records the result for logs and metrics.
 func serveEntry(
 	state *request.State, e *entry, w http.ResponseWriter, r *http.Request, now time.Time, result string,
 ) error {
@@ -150,12 +162,14 @@ func serveEntry(
 	return e.serve(w, r, now, "dgate; hit; ttl="+strconv.FormatInt(int64(ttl), 10))
 }
 
-// revalidate refreshes a stale entry in the background.
+// revalidate refreshes a stale entry in the background, unless another request is already fetching it.
 func (c *Cache) revalidate(r *http.Request, earlier http.Header, next caddyhttp.Handler, k cacheKey, staleEntry *entry) {
 	fl, leads := c.store.join(k, c.store.find(k), r.Header)
 	if !leads {
 		return
 	}
+
+	// Make an unconditional GET for the whole body that is independent of the client.
 	w := request.Discard()
 	maps.Copy(w.Header(), earlier.Clone())
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), revalidateTimeout)
@@ -167,6 +181,7 @@ func (c *Cache) revalidate(r *http.Request, earlier http.Header, next caddyhttp.
 	r.Method = http.MethodGet
 	r.Body = http.NoBody
 	r.ContentLength = 0
+
 	refresh := fetch{
 		cache:      c,
 		key:        k,
@@ -177,6 +192,7 @@ func (c *Cache) revalidate(r *http.Request, earlier http.Header, next caddyhttp.
 		subject:    request.IdentityOf(clientReq).Subject,
 	}
 	subject := request.SubjectOf(clientReq.Context(), "cache revalidation", request.StateOf(clientReq).Route)
+
 	go func() {
 		defer cancel()
 		defer func() {
@@ -185,7 +201,8 @@ func (c *Cache) revalidate(r *http.Request, earlier http.Header, next caddyhttp.
 				c.logger.Error("background revalidation panicked", zap.Any("panic", problem), zap.Stack("stack"))
 			}
 		}()
-		// Clients get an error only when the entry is too old. Until then, the event is the only sign of it.
+
+		// Clients get an error only once the entry is too old. Until then, this event is the only sign of a failure.
 		_ = refresh.run(w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 			err := next.ServeHTTP(w, r)
 			c.events.Attempted(ctx, subject, revalidationProblem(refresh.status, err))

@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// findPlace is [site.Of] for the directive dgate_cache. It also tells the user if the site's rules turn the cache off.
+// findPlace is [site.Of] for the directive dgate_cache. It also logs a warning if the site's rules turn the cache off.
 func (c *Cache) findPlace(ctx caddy.Context) func() *site.Place {
 	find := site.Of(ctx, c)
 	return sync.OnceValue(func() *site.Place {

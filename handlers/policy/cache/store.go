@@ -13,12 +13,13 @@ import (
 
 // variants are the responses for one URL, the newest first. They never change.
 type variants struct {
-	revision  uint64 // of the route
+	revision  uint64 // the revision of the route
 	entries   []*entry
 	passUntil time.Time // until then, no request waits for the response of another
 }
 
-// find is the newest response for a request with such headers, or nil. v can be nil.
+// find returns the newest response that matches the request header h and the response headers of earlier steps, or nil.
+// v may be nil.
 func (v *variants) find(h, earlier http.Header) *entry {
 	if v != nil {
 		for _, e := range v.entries {
@@ -33,12 +34,15 @@ func (v *variants) find(h, earlier http.Header) *entry {
 const (
 	// maxVariants bounds the responses for one URL.
 	maxVariants = 64
+
 	// entryWeight is about what an entry needs beside its body and headers, in bytes.
 	entryWeight = 512
+
 	// passDuration is how long requests for an uncacheable URL are not collapsed.
 	passDuration = 2 * time.Minute
 )
 
+// slotWeight estimates the memory of a slot and its variants, in bytes.
 func slotWeight(k slot, v *variants) uint32 {
 	weight := entryWeight*(1+len(k.targets())) + len(k.host) + len(k.path) + len(k.clientPath) + len(k.query)
 	for _, e := range v.entries {
@@ -50,8 +54,9 @@ func slotWeight(k slot, v *variants) uint32 {
 // cacheStore has the responses, and the requests that others wait for.
 type cacheStore struct {
 	urls  *otter.Cache[slot, *variants]
-	index *urlIndex[slot]
-	size  int
+	index *urlIndex[slot] // finds the slots of a URL
+	size  int             // the memory limit, in bytes
+
 	// pending has a flag for each forwarded request, which an invalidation of its URL sets.
 	pending *urlIndex[*atomic.Bool]
 
@@ -78,7 +83,7 @@ func newCacheStore(size int64) (s *cacheStore, err error) {
 	return s, err
 }
 
-// find gives what is known of a URL, or nil.
+// find returns the variants for a key, or nil if there are none for its revision.
 func (s *cacheStore) find(k cacheKey) *variants {
 	if v, ok := s.urls.GetIfPresent(k.slot); ok && v.revision == k.revision {
 		return v
@@ -90,7 +95,8 @@ func (s *cacheStore) find(k cacheKey) *variants {
 // sent.
 func (s *cacheStore) put(k cacheKey, e, outdated *entry, invalidated *atomic.Bool, now time.Time) {
 	s.urls.Compute(k.slot, func(v *variants, _ bool) (*variants, otter.ComputeOp) {
-		// before the check, so that a concurrent remove either finds the slot or fails the check
+		// Index the slot before checking the flag, so that a concurrent invalidation either finds the slot or has set
+		// the flag.
 		s.index.add(k.slot, k.slot)
 		if invalidated.Load() {
 			if v == nil {
@@ -98,12 +104,16 @@ func (s *cacheStore) put(k cacheKey, e, outdated *entry, invalidated *atomic.Boo
 			}
 			return nil, otter.CancelOp
 		}
+
 		next := &variants{revision: k.revision, entries: []*entry{e}}
-		if !e.isFresh(now) { // the upstream wants to be asked each time
+		if !e.isFresh(now) { // the upstream wants every request revalidated
 			next.passUntil = now.Add(passDuration)
 		}
+
 		if v != nil && v.revision == k.revision {
-			room := s.size/2 - e.weight() // variants are evicted together, so the oldest make room
+			// The variants of a slot are evicted together, so the oldest are dropped here to stay within half of the
+			// store.
+			room := s.size/2 - e.weight()
 			for _, old := range v.entries {
 				if old == outdated || old.sameVariant(e) {
 					continue
@@ -119,7 +129,7 @@ func (s *cacheStore) put(k cacheKey, e, outdated *entry, invalidated *atomic.Boo
 	})
 }
 
-// markUncacheable stops collapsing requests for a key.
+// markUncacheable stops collapsing requests for a key, for passDuration.
 func (s *cacheStore) markUncacheable(k cacheKey, now time.Time) {
 	s.urls.Compute(k.slot, func(v *variants, _ bool) (*variants, otter.ComputeOp) {
 		s.index.add(k.slot, k.slot)
@@ -131,7 +141,7 @@ func (s *cacheStore) markUncacheable(k cacheKey, now time.Time) {
 	})
 }
 
-// discard removes some variants of a key.
+// discard removes the variants of a key for which outdated returns true.
 func (s *cacheStore) discard(k cacheKey, outdated func(*entry) bool) {
 	s.urls.ComputeIfPresent(k.slot, func(v *variants) (*variants, otter.ComputeOp) {
 		next := *v

@@ -51,7 +51,7 @@ type CORS struct {
 	events          *request.Reporter
 	anyOrigin       bool
 	exactOrigins    []string
-	wildcardOrigins [][2]string // what is before and after the star
+	wildcardOrigins [][2]string // the text before and after the star
 }
 
 // Spec describes the policy cors.
@@ -80,6 +80,7 @@ func (c *CORS) Provision(ctx caddy.Context) error {
 	c.env.LogWarnings(ctx, c)
 	env := cmp.Or(c.env, policy.SiteEnv())
 	c.events = request.NewReporter(ctx, env.Site, env.Values)
+
 	if len(c.Origins) == 0 {
 		return errors.New("origins are required, such as https://example.com")
 	}
@@ -94,6 +95,7 @@ func (c *CORS) Provision(ctx caddy.Context) error {
 	if c.MaxAge < 0 {
 		return errors.New("max_age must not be negative")
 	}
+
 	c.Methods = splitAtCommas(c.Methods)
 	for _, method := range c.Methods {
 		// Browsers compare methods exactly, and do not uppercase all of them: a page may really send "patch".
@@ -107,11 +109,14 @@ func (c *CORS) Provision(ctx caddy.Context) error {
 	return nil
 }
 
+// addOrigin validates an entry of the option origins, and adds it to the allowed origins.
 func (c *CORS) addOrigin(origin string) error {
 	if origin == "*" {
 		c.anyOrigin = true
 		return nil
 	}
+
+	// Validate a wildcard as if it were a label of the host name.
 	parsable := strings.Replace(origin, "://*.", "://star.", 1)
 	u, err := url.Parse(parsable)
 	absolute := err == nil && u.Scheme != "" && u.Host != ""
@@ -121,6 +126,7 @@ func (c *CORS) addOrigin(origin string) error {
 			origin,
 		)
 	}
+
 	if origin, err = serializeOrigin(origin); err != nil {
 		return err
 	}
@@ -132,7 +138,8 @@ func (c *CORS) addOrigin(origin string) error {
 	return nil
 }
 
-// hostProfile turns Unicode into what browsers send of it. They allow hyphens anywhere, as in qa--site.example.
+// hostProfile converts a Unicode host name to the form that browsers send. They allow hyphens anywhere, as in
+// qa--site.example.
 //
 //nolint:gochecknoglobals // it never changes
 var hostProfile = idna.New(idna.MapForLookup(), idna.StrictDomainName(false), idna.CheckHyphens(false))
@@ -141,6 +148,7 @@ var hostProfile = idna.New(idna.MapForLookup(), idna.StrictDomainName(false), id
 func serializeOrigin(origin string) (string, error) {
 	scheme, host, _ := strings.Cut(origin, "://")
 	host = strings.TrimSuffix(host, map[string]string{"https": ":443", "http": ":80"}[scheme])
+
 	name := host
 	port := ""
 	if i := strings.LastIndexByte(host, ':'); i >= 0 && !strings.HasSuffix(host, "]") {
@@ -150,6 +158,7 @@ func serializeOrigin(origin string) (string, error) {
 	if strings.HasPrefix(name, "[") { // an IPv6 address
 		return scheme + "://" + host, nil
 	}
+
 	name, err := hostProfile.ToASCII(name)
 	if err != nil {
 		return "", fmt.Errorf("origins: %q has an invalid host name: %w", origin, err)
@@ -171,15 +180,18 @@ func (c *CORS) allows(origin string) bool {
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (c *CORS) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	origin := r.Header.Get("Origin")
-	if isCrossOrigin(r, origin) && !c.allows(origin) { // only the browser fails such a request
+	// Only the browser fails a request from another origin, so the event is the operator's only sign of it.
+	if isCrossOrigin(r, origin) && !c.allows(origin) {
 		subject := request.SubjectOf(r.Context(), "CORS", request.StateOf(r).Route)
 		c.events.Warn(r.Context(), subject, "an origin is not allowed", origin)
 	}
+
 	if r.Method == http.MethodOptions && origin != "" && r.Header.Get("Access-Control-Request-Method") != "" {
 		c.setPreflightHeaders(w.Header(), r.Header, origin)
 		w.WriteHeader(http.StatusNoContent)
 		return nil
 	}
+
 	cw := &responseWriter{cors: c, origin: origin}
 	cw.ResponseWriter = w
 	cw.Hook = cw
@@ -194,20 +206,24 @@ func isCrossOrigin(r *http.Request, origin string) bool {
 	return origin != "" && !strings.EqualFold(host, r.Host) && r.Header.Get("Sec-Fetch-Site") != "same-origin"
 }
 
+// setPreflightHeaders sets the headers of the response to a preflight request. An origin that is not allowed gets only
+// Vary.
 func (c *CORS) setPreflightHeaders(response, requestHeader http.Header, origin string) {
 	response["Vary"] = append(response["Vary"], "Origin, Access-Control-Request-Method, Access-Control-Request-Headers")
 	if !c.allows(origin) {
 		return
 	}
+
 	c.setOrigin(response, origin)
 	methods := strings.Join(c.Methods, ", ")
 	headers := strings.Join(c.Headers, ", ")
-	if slices.Contains(c.Methods, "*") { // which browsers take for a name if there are credentials
+	if slices.Contains(c.Methods, "*") { // with credentials, browsers take * for a method's name
 		methods = requestHeader.Get("Access-Control-Request-Method")
 	}
-	if headers == "" || slices.Contains(c.Headers, "*") { // which does not stand for Authorization
+	if headers == "" || slices.Contains(c.Headers, "*") { // browsers do not let * stand for Authorization
 		headers = strings.Join(requestHeader["Access-Control-Request-Headers"], ", ")
 	}
+
 	response.Set("Access-Control-Allow-Methods", methods)
 	if headers != "" {
 		response.Set("Access-Control-Allow-Headers", headers)
@@ -232,7 +248,7 @@ func (c *CORS) setOrigin(response http.Header, origin string) {
 type responseWriter struct {
 	httpwriter.Interceptor
 	cors   *CORS
-	origin string // of the page; empty if there is none
+	origin string // the request's Origin header, or ""
 }
 
 // BeforeHeader replaces the upstream's CORS headers.
@@ -243,9 +259,11 @@ func (w *responseWriter) BeforeHeader(int) {
 			delete(header, name)
 		}
 	}
+
 	if !w.cors.anyOrigin && !slices.Contains(header["Vary"], "Origin") {
 		header["Vary"] = append(header["Vary"], "Origin")
 	}
+
 	if !w.cors.allows(w.origin) { // * is sent even without Origin, because caches reuse the response
 		return
 	}

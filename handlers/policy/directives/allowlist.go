@@ -14,7 +14,7 @@ import (
 // Allowlist names the directives that resources may use in addition to the default ones; "*" allows all.
 type Allowlist []string
 
-// defaultAllowed are directives that read nothing but the request and lead to no other place.
+// defaultAllowed are the directives that read nothing but the request, and do not send it anywhere.
 var defaultAllowed = []string{
 	"basic_auth", "encode", "error", "header", "log_append", "log_skip", "method", "redir", "request_body",
 	"request_header",
@@ -27,7 +27,7 @@ var responders = []string{"basic_auth", "error", "redir", "respond"}
 // rewriters are the default directives that change what later steps see of a request.
 var rewriters = []string{"method", "request_body", "request_header", "rewrite", "uri"}
 
-// containers begin a block whose lines are directives.
+// containers are the directives that begin a block whose lines are directives.
 var containers = []string{"handle", "handle_path", "handle_response", "route"}
 
 // Check rejects names that no directive has.
@@ -41,7 +41,7 @@ func (a Allowlist) Check() error {
 	return errors.Join(errs...)
 }
 
-// isDirective asks Caddy, which has no list.
+// isDirective reports whether Caddy knows a directive. Caddy offers no list of them, so it tries to adapt the name.
 func isDirective(name string) bool {
 	if strings.ContainsAny(name, " \t\r\n{}\"`@#\\") || name == "" {
 		return false
@@ -50,7 +50,7 @@ func isDirective(name string) bool {
 	return err == nil || !strings.Contains(err.Error(), "unrecognized directive")
 }
 
-// checkDirective rejects a directive that is not allowed.
+// checkDirective returns an error if a directive is unknown or not allowed.
 func (a Allowlist) checkDirective(name string) error {
 	allowsAll := slices.Contains(a, "*")
 	isMatcher := strings.HasPrefix(name, "@")
@@ -71,7 +71,8 @@ func (a Allowlist) checkDirective(name string) error {
 	return fmt.Errorf("%s is an unknown directive%s", name, resource.Hint(name, "there are", known))
 }
 
-// checkText inspects text before the adapter does, which reads variables and files. It returns the directives used.
+// checkText checks that text has only allowed directives, and returns their names. It must run before the Caddyfile
+// adapter, which reads environment variables and files.
 func (a Allowlist) checkText(text string) (used []string, _ error) {
 	if strings.Contains(text, "{$") {
 		return nil, errors.New("environment variables cannot be used here")
@@ -79,10 +80,12 @@ func (a Allowlist) checkText(text string) (used []string, _ error) {
 	if strings.TrimSpace(text) == "" {
 		return nil, errors.New("there are no directives")
 	}
+
 	tokens, err := caddyfile.Tokenize([]byte(text), "use")
 	if err != nil {
 		return nil, err
 	}
+
 	blocks := []bool{true} // whether the lines of each open block are directives
 	var firstWord string   // the first word of the line
 	for i, token := range tokens {
@@ -90,6 +93,7 @@ func (a Allowlist) checkText(text string) (used []string, _ error) {
 		if startsLine {
 			firstWord = token.Text
 		}
+
 		switch {
 		case token.Text == "}" && !token.Quoted():
 			blocks = blocks[:len(blocks)-1]
@@ -105,6 +109,7 @@ func (a Allowlist) checkText(text string) (used []string, _ error) {
 			used = append(used, firstWord)
 		}
 	}
+
 	if len(blocks) > 1 {
 		return nil, errors.New("unclosed {")
 	}

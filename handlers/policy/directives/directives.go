@@ -36,10 +36,10 @@ type Handler struct {
 	text    string
 	allowed Allowlist
 	handler *caddyhttp.Subroute
-	groups  []string
+	groups  []string // the names of the directives' route groups
 	cancel  context.CancelFunc
 
-	readsUser bool
+	readsUser bool // whether the text has a placeholder of the authenticated user
 
 	isolated bool  // see [policy.Env.Isolated]
 	refusal  error // set instead of handler if the directives must not run
@@ -80,6 +80,7 @@ func (h *Handler) Provision(ctx caddy.Context) error {
 	if err := json.Unmarshal(config, &h.handler); err != nil {
 		return err
 	}
+
 	ctx.Context = context.WithoutCancel(ctx.Context) // requests may outlive their configuration
 	ctx, cancel := caddy.NewContext(ctx)
 	if err := caddycompat.ProvisionAny(ctx, h.handler); err != nil {
@@ -110,6 +111,7 @@ func (h *Handler) AdjustTraits(t *policy.Traits) {
 	if resource.RepeatCount.MatchString(h.text) {
 		t.Level = max(t.Level, state.LevelRepeatCounts)
 	}
+
 	used, _ := Allowlist{"*"}.checkText(h.text) // Provision reports the error
 	t.RewritesPath = slices.ContainsFunc(used, func(name string) bool {
 		return name == "rewrite" || name == "uri" || name == "handle_path"
@@ -117,6 +119,7 @@ func (h *Handler) AdjustTraits(t *policy.Traits) {
 	if _, err := Allowlist(nil).checkText(h.text); err != nil {
 		return // a directive that the server has allowed can do anything
 	}
+
 	t.Rehearsal = policy.Run
 	t.KeepsRequest = !slices.ContainsFunc(used, func(name string) bool { return slices.Contains(rewriters, name) })
 	t.CacheSafe = !slices.Contains(used, "basic_auth") && !variesByRequest(h.text)
@@ -170,8 +173,9 @@ func adapt(text string) ([]byte, error) {
 			strings.Contains(err.Error(), "'redir'") {
 			problem += fmt.Sprintf("; %s is read as a matcher: write redir * %[1]s", found[1])
 		}
-		return nil, atLine(text, line-2, errors.New(problem))
+		return nil, atLine(text, line-2, errors.New(problem)) // the wrapper adds two lines before the text
 	}
+
 	for _, warning := range warnings {
 		if warning.Directive != "" {
 			return nil, errors.New(warning.Message)
@@ -180,6 +184,7 @@ func adapt(text string) ([]byte, error) {
 	if err := options.CheckPlaceholders(withoutRepeatCounts(string(config))); err != nil {
 		return nil, err
 	}
+
 	var adapted struct {
 		Apps map[string]struct {
 			Servers map[string]struct {
@@ -192,6 +197,7 @@ func adapt(text string) ([]byte, error) {
 	if err := json.Unmarshal(config, &adapted); err != nil {
 		return nil, err
 	}
+
 	for name := range adapted.Apps {
 		if name != "http" {
 			return nil, fmt.Errorf(
@@ -199,6 +205,7 @@ func adapt(text string) ([]byte, error) {
 			)
 		}
 	}
+
 	for _, server := range adapted.Apps["http"].Servers {
 		if len(server.Routes) == 1 && len(server.Routes[0].Handle) == 1 {
 			return server.Routes[0].Handle[0], nil
@@ -218,19 +225,24 @@ func withoutRepeatCounts(config string) string {
 var (
 	// regexpMemberPattern matches the JSON members in which Caddy's handlers and matchers have regular expressions.
 	regexpMemberPattern = regexp.MustCompile(`"(find|search_regexp|input_regexp|pattern|expression|expr)":"(\\.|[^"\\])*"`)
+
 	// groupNamePattern matches the name that the adapter gives to mutually exclusive routes, such as rewrites.
 	groupNamePattern = regexp.MustCompile(`(\{"group":")(group\d+)(","handle":\[)`)
+
 	// non2xxPattern matches a status other than 2xx.
 	non2xxPattern = regexp.MustCompile(`^[13-5]\d\d$`)
+
 	// errorLocationPattern matches locations in the adapter's errors: the innermost block comes first.
 	errorLocationPattern = regexp.MustCompile(`Caddyfile:\d+`)
+
 	// redirWithoutTarget matches a redir whose only argument Caddy takes for a matcher.
 	redirWithoutTarget = regexp.MustCompile(`(?m)^\s*redir\s+(/\S*)[ \t]*$`)
+
 	// errorContextPattern matches the context that the adapter adds to an error.
 	errorContextPattern = regexp.MustCompile(`,? at Caddyfile:\d+|Caddyfile:\d+: |parsing caddyfile tokens for '\w+': `)
 )
 
-// atLine adds a line to an error, if the text has several.
+// atLine adds a line number to an error, if the text has several lines.
 func atLine(text string, line int, err error) error {
 	if line < 1 || !strings.Contains(strings.TrimSpace(text), "\n") {
 		return err
@@ -245,17 +257,19 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 	}
 
 	request.ResetRouteGroups(r, h.groups) // equal steps share a handler, which may have run for this request before
-	// Caddy keeps an unknown placeholder as text, which an upstream would take for a user's name
+
+	// Caddy keeps an unknown placeholder as text, which an upstream would take for a user's name, so make those empty.
 	if h.readsUser {
 		r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Map(func(key string) (any, bool) {
 			return "", strings.HasPrefix(key, "http.auth.user.")
 		})
 	}
+
 	body := r.Body
 	return h.handler.ServeHTTP(w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 		request.RestoreEscapes(r)
 		if httpmsg.Connects(r) {
-			r.Body = body // a limit for bodies is none for what is said on a WebSocket
+			r.Body = body // a limit on request bodies must not apply to a WebSocket's messages
 		}
 		return next.ServeHTTP(w, r)
 	}))

@@ -13,9 +13,10 @@ import (
 // userPlaceholder matches the placeholders of the authenticated user, for whom a cache keeps separate responses.
 var userPlaceholder = regexp.MustCompile(`\{http\.auth\.user\.[^{}]*\}`)
 
-// variesByRequest reports whether the directives can give different responses to requests for the same URL, as
-// `header X-Client {client_ip}` does. So can a request header: Vary does not help, because the cache sees the header
-// before it is set. The groups of regular expressions do not count, because only the chain knows their source.
+// variesByRequest reports whether the directives can give different responses to requests for the same URL, as `header
+// X-Client {client_ip}` does. Setting a request header that way also counts: Vary does not help, because the cache sees
+// the header before it is set. The groups of regular expressions do not count, because only the chain knows their
+// source.
 func variesByRequest(text string) bool {
 	tokens, _ := caddyfile.Tokenize([]byte(text), "use") // Provision reports the error
 	for d := caddyfile.NewDispenser(tokens); d.Next(); {
@@ -23,11 +24,13 @@ func variesByRequest(text string) bool {
 		for d.NextArg() {
 			line = append(line, d.Val())
 		}
+
 		setsHeader := line[0] == "request_header"
 		onlyInformsUpstream := setsHeader && len(line) == 3 && request.IsInformative(line[1])
 		if line[0] == "log_append" || onlyInformsUpstream {
 			continue
 		}
+
 		for _, word := range line {
 			word = options.ExpandShorthands(word)
 			if setsHeader {
