@@ -195,13 +195,13 @@ func (c *checker) record(ctx context.Context, result string, passed, connected b
 
 	// An upstream is unready if its very first check fails, and stays so until a check passes.
 	if passed || tr.lastCheck == "" {
-		tr.set(unready, !passed)
+		tr.setCondition(unready, !passed)
 	}
 	tr.lastCheck = result
 
 	// The check has reached an upstream that is skipped as unreachable, so the skip shrinks to its shortest length.
 	if connected && tr.condition()&skipped != 0 && tr.unreachable {
-		tr.until = tr.since.Add(firstSkip)
+		tr.until = tr.skipChangedAt.Add(firstSkip)
 	}
 
 	// The state changes after enough results in a row that contradict it.
@@ -220,7 +220,7 @@ func (c *checker) record(ctx context.Context, result string, passed, connected b
 	}
 
 	c.contraryResults = 0
-	tr.set(down, !passed)
+	tr.setCondition(down, !passed)
 	return true
 }
 

@@ -168,7 +168,7 @@ func TestClientsAreIndependent(t *testing.T) {
 			switch kind := rapid.IntRange(0, 9).Draw(rt, "kind"); {
 			case kind < 4:
 				e.client, e.times = &others[rapid.IntRange(0, len(others)-1).Draw(rt, "behaviour")], rapid.SampledFrom(
-					[]int{0, maxFails},
+					[]int{0, maxFailureStreak},
 				).Draw(rt, "times")
 
 			case kind < 7:

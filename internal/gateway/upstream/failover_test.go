@@ -122,7 +122,7 @@ func (f *fleet) violation(s step, status int, from string, attempts []visit, too
 
 // A failing upstream is probed at growing intervals, also across edits, and the others share its requests evenly.
 func TestFailingUpstreamIsSkipped(t *testing.T) {
-	for mode, atFirst := range map[string]int{refuses: 1, busy: maxFails, hangsUp: maxFails} {
+	for mode, atFirst := range map[string]int{refuses: 1, busy: maxFailureStreak, hangsUp: maxFailureStreak} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFleet(resource.Service{Retries: 3, RetryOn: []int{503}}, responds, mode, responds)
 			began, served := time.Now(), map[string]int{}
@@ -236,7 +236,7 @@ func TestTimeoutsOfUploads(t *testing.T) {
 
 func TestLabelOfScriptedTarget(t *testing.T) {
 	s := &Service{Resource: new(resource.Service)}
-	targets, err := s.scripted(
+	targets, err := s.scriptedTargets(
 		&url.URL{Scheme: "https", User: url.User("s3cret"), Host: "a.test", Path: "/s3cret", RawQuery: "s3cret"},
 		new(pool),
 	)

@@ -45,7 +45,7 @@ type TargetHealth struct {
 // Health reports the state of the service's upstreams on this node. It leaves Secrets and Draining empty.
 func (s *Service) Health() Health {
 	p := s.pool.Load()
-	h := Health{Checks: s.settings.checks(), Upstreams: healthOf(p.targets)}
+	h := Health{Checks: s.settings.checkKinds(), Upstreams: healthOf(p.targets)}
 	if err := s.lookupError(p); err != nil {
 		h.Discovery = err.Error()
 	}
@@ -69,5 +69,5 @@ func healthOf(targets []*Target) (all []TargetHealth) {
 // Watched reports whether anything is known about the upstreams: they have been used, or are checked or discovered.
 func (s *Service) Watched() bool {
 	dynamic := s.Resource.Discovery != "" || s.Resource.Instances != ""
-	return s.Stats.used.Load() || s.settings.checks() != nil || dynamic
+	return s.Stats.used.Load() || s.settings.checkKinds() != nil || dynamic
 }

@@ -203,7 +203,7 @@ func TestBrokenUpstreamIsNoticed(t *testing.T) {
 	for _, tt := range []struct {
 		mode, path string
 		failures   int
-	}{{stale, "/", maxFails + 1}, {responds, hurried, maxFails}} {
+	}{{stale, "/", maxFailureStreak + 1}, {responds, hurried, maxFailureStreak}} {
 		synctest.Test(t, func(t *testing.T) {
 			f, n := newFleet(resource.Service{}, tt.mode), 0
 			for ; n < 10 && f.health(0).Healthy; n++ {

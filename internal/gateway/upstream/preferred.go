@@ -80,7 +80,7 @@ func (s *Service) findTarget(d *directory, address string) *Target {
 		address = "http://" + address
 	}
 	if u, err := url.Parse(address); err == nil {
-		if t, err := s.target(u); err == nil {
+		if t, err := s.newTarget(u); err == nil {
 			return d.byAddress[t.normalized()]
 		}
 	}

@@ -51,7 +51,7 @@ func (x *Exchange) Replay(
 	res, err := respond(x.buildRequest(req.Context(), req, false))
 	if err != nil {
 		err = x.withAddress(err)
-		x.conclude(verdict{outcome: tail.Upstream, fault: &Fault{URL: x.target.label(), Err: err}})
+		x.conclude(attemptResult{outcome: tail.Upstream, fault: &Fault{URL: x.target.label(), Err: err}})
 		return nil, err
 	}
 

@@ -14,12 +14,12 @@ import (
 // deliver prepares the response of the current attempt for the client. Unless the status already decides the attempt's
 // result, that is recorded when the exchange ends.
 func (x *Exchange) deliver(res *http.Response) error {
-	x.timeouts.upload.unlimit()
+	x.timeouts.upload.removeStallLimit()
 
 	if x.awaitsResult {
 		result := x.judgeStatus(res.StatusCode)
 		if x.tracker != nil && result.evidence == healthy {
-			x.tracker.responded(x.began)
+			x.tracker.recordResponseHeader(x.began)
 		}
 		if result.evidence != healthy || result.listed || res.StatusCode == http.StatusSwitchingProtocols {
 			x.record(result)

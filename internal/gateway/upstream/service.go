@@ -148,7 +148,7 @@ func Compile(res *resource.Service, prev *Service) (*Service, error) {
 		if socket != "" {
 			u = &url.URL{Scheme: "http", Host: "localhost"}
 		}
-		t, err := s.target(u)
+		t, err := s.newTarget(u)
 		if err != nil {
 			return nil, fmt.Errorf("service %s: urls[%d]: %w", res.Name, i, err)
 		}
@@ -177,8 +177,8 @@ func Unnamed(namespace string) *Service {
 	return s
 }
 
-// target turns a URL into a Target with the settings of s.
-func (s *Service) target(u *url.URL) (*Target, error) {
+// newTarget turns a URL into a Target with the settings of s.
+func (s *Service) newTarget(u *url.URL) (*Target, error) {
 	t := &Target{
 		Host: u.Host, path: u.EscapedPath(), query: u.RawQuery,
 		Transport: TransportKey{HTTP2: s.Resource.HTTP2Only, ConnectTimeout: time.Duration(s.Resource.ConnectTimeout)},
@@ -215,15 +215,15 @@ func (s *Service) target(u *url.URL) (*Target, error) {
 	}
 	t.Dial = net.JoinHostPort(host, port)
 	t.origin = t.Dial
-	_, noIP := netip.ParseAddr(host)
-	t.Transport.Named = noIP != nil
+	_, parseErr := netip.ParseAddr(host)
+	t.Transport.Named = parseErr != nil
 	return t, nil
 }
 
-// scripted returns the targets for a URL that a script has chosen. Those of the service's own host and port keep their
-// health, their credentials and their discovered addresses. So does one of those addresses, or an instance.
-func (s *Service) scripted(u *url.URL, p *pool) (targets []*Target, _ error) {
-	chosen, err := s.target(u)
+// scriptedTargets returns the targets for a URL that a script has chosen. Those of the service's own host and port keep
+// their health, their credentials and their discovered addresses. So does one of those addresses, or an instance.
+func (s *Service) scriptedTargets(u *url.URL, p *pool) (targets []*Target, _ error) {
+	chosen, err := s.newTarget(u)
 	if err != nil {
 		return nil, err
 	}
@@ -232,15 +232,15 @@ func (s *Service) scripted(u *url.URL, p *pool) (targets []*Target, _ error) {
 		matches := t.origin == chosen.Dial || t.Dial == chosen.Dial
 		if matches && t.Scheme == chosen.Scheme && !seen[t.Dial] {
 			seen[t.Dial] = true
-			own := *t
-			own.path = chosen.path
-			own.query = chosen.query
-			own.Transport.HTTP2 = chosen.Transport.HTTP2
+			clone := *t
+			clone.path = chosen.path
+			clone.query = chosen.query
+			clone.Transport.HTTP2 = chosen.Transport.HTTP2
 			if t.Dial == chosen.Dial { // the URL names the host, also for TLS
-				own.Host = chosen.Host
-				own.Transport.ServerName = ""
+				clone.Host = chosen.Host
+				clone.Transport.ServerName = ""
 			}
-			targets = append(targets, &own)
+			targets = append(targets, &clone)
 		}
 	}
 	if targets == nil {
@@ -278,11 +278,11 @@ func (s *Service) SharesAddress(other *Service) bool {
 	if s.Resource.Instances != "" || other.Resource.Instances != "" {
 		return true
 	}
-	own := make(map[string]bool, len(s.targets))
+	dials := make(map[string]bool, len(s.targets))
 	for _, t := range s.targets {
-		own[t.Dial] = true
+		dials[t.Dial] = true
 	}
-	return slices.ContainsFunc(other.targets, func(t *Target) bool { return own[t.Dial] })
+	return slices.ContainsFunc(other.targets, func(t *Target) bool { return dials[t.Dial] })
 }
 
 // Keys returns the service and the secrets of its credentials.

@@ -15,8 +15,8 @@ const (
 	// firstSkip is how long a failing upstream is skipped. Each failed probe doubles that, up to maxSkip.
 	firstSkip = time.Second
 	maxSkip   = 30 * time.Second
-	// maxFails is how many requests in a row may fail on a working connection before the upstream is skipped.
-	maxFails = 3
+	// maxFailureStreak is how many requests in a row may fail on a working connection before the upstream is skipped.
+	maxFailureStreak = 3
 )
 
 // condition is a set of reasons to avoid an upstream. [tracker] explains what sets and clears each.
@@ -30,8 +30,8 @@ const (
 	down                          // it fails its active checks
 	unready                       // it has passed no active check, and has failed one or is new in its list
 
-	out       = ejected | down // it gets no requests
-	condemned = out | demoted  // it fails its health checks
+	outOfService = ejected | down         // it gets no requests
+	failsChecks  = outOfService | demoted // it fails its health checks
 )
 
 // trackerKey identifies an upstream across changes of its service.
@@ -51,11 +51,11 @@ type trackerKey struct {
 //
 // # Skipping
 //
-// This needs no configuration. Exchanges drive it with the evidence of each [verdict]. An upstream becomes skipped
-// after one unreachable attempt, or after three failures (troubled or suspect) without a healthy attempt between them.
-// After 1s, one client request at a time may try it again; that attempt is called the probe. Each failed probe doubles
-// the wait, up to 30s. The header of a healthy response ends the skipping, if its attempt began at least 1s after the
-// skipping did. Only the end of that response resets the streak and the wait.
+// This needs no configuration. Exchanges drive it with the evidence of each [attemptResult]. An upstream becomes
+// skipped after one unreachable attempt, or after three failures (troubled or suspect) without a healthy attempt
+// between them. After 1s, one client request at a time may try it again; that attempt is called the probe. Each failed
+// probe doubles the wait, up to 30s. The header of a healthy response ends the skipping, if its attempt began at least
+// 1s after the skipping did. Only the end of that response resets the streak and the wait.
 //
 // # Passive checks
 //
@@ -98,34 +98,34 @@ type tracker struct {
 	logger func() *zap.Logger
 	report func(*tracker) // is called when the upstream becomes unhealthy or recovers
 
-	state    atomic.Uint32 // a condition; it changes under mu
-	inFlight atomic.Int64
-	served   atomic.Uint64 // complete responses
-	failures atomic.Uint64 // in total
-	recent   atomic.Int64  // the length of counted
-	canary   atomic.Pointer[tracker]
-	meter    traffic.Meter
+	state          atomic.Uint32 // a condition; it changes under mu
+	inFlight       atomic.Int64
+	served         atomic.Uint64 // complete responses
+	failures       atomic.Uint64 // in total
+	recentFailures atomic.Int64  // the length of counted
+	canary         atomic.Pointer[tracker]
+	meter          traffic.Meter
 
 	checker *checker // nil without active checks; Pools.mu guards it
 	version [32]byte // of the settings that the checks have run with; Pools.mu guards it
 
-	mu          sync.Mutex
-	streak      int           // failures since the last success
-	reason      string        // of the last of them
-	unreachable bool          // whether the last failure was a failure to connect
-	since       time.Time     // when skipping last began or ended; attempts that began earlier do not affect it
-	interval    time.Duration // between probes; 0 after a success
-	until       time.Time     // when a probe is due
-	probing     bool
-	lostAt      time.Time // when a reused connection was first lost with served at its value of lostAfter
-	lostAfter   uint64    // if served has grown beyond this, lostAt is outdated
+	mu            sync.Mutex
+	streak        int           // failures since the last success
+	reason        string        // of the last of them
+	unreachable   bool          // whether the last failure was a failure to connect
+	skipChangedAt time.Time     // when skipping last began or ended; attempts that began earlier do not affect it
+	probeInterval time.Duration // between probes; 0 after a success
+	until         time.Time     // when a probe is due
+	probing       bool
+	lostAt        time.Time // when a reused connection was first lost with served at its value of servedAtLoss
+	servedAtLoss  uint64    // if served has grown beyond this, lostAt is outdated
 
-	counted   []countedFailure // within fail_duration, oldest first
-	certain   int              // how many of counted are certain
-	maxFails  int
-	expiry    *time.Timer // of counted[0]
-	lastCheck string      // the result of the last active check, or ""
-	outSince  time.Time
+	counted          []countedFailure // within fail_duration, oldest first
+	certain          int              // how many of counted are certain
+	maxFails         int
+	expiry           *time.Timer // of counted[0]
+	lastCheck        string      // the result of the last active check, or ""
+	failsChecksSince time.Time
 }
 
 // countedFailure is a failure that passive checks remember.
@@ -136,32 +136,32 @@ type countedFailure struct {
 
 // backOff doubles the time until the next probe. The caller holds mu.
 func (tr *tracker) backOff(now time.Time) {
-	tr.interval = min(max(2*tr.interval, firstSkip), maxSkip)
-	tr.until = now.Add(tr.interval)
+	tr.probeInterval = min(max(2*tr.probeInterval, firstSkip), maxSkip)
+	tr.until = now.Add(tr.probeInterval)
 }
 
 func (tr *tracker) condition() condition { return condition(tr.state.Load()) }
 
-// set adds or removes a condition, and logs a change in the result of the health checks. The caller holds mu.
-func (tr *tracker) set(c condition, on bool) {
+// setCondition adds or removes a condition, and logs a change in the result of the health checks. The caller holds mu.
+func (tr *tracker) setCondition(c condition, on bool) {
 	before := tr.condition()
 	after := before &^ c
 	if on {
 		after |= c
 	}
 	tr.state.Store(uint32(after))
-	if (before^after)&(skipped|condemned) != 0 {
+	if (before^after)&(skipped|failsChecks) != 0 {
 		tr.report(tr)
 	}
 	switch {
-	case before&condemned == 0 && after&condemned != 0:
-		tr.outSince = time.Now()
+	case before&failsChecks == 0 && after&failsChecks != 0:
+		tr.failsChecksSince = time.Now()
 		tr.log().Warn(
 			"upstream fails its health checks",
 			zap.String("last_active_check", tr.lastCheck),
 			zap.Int("recent_failures", len(tr.counted)),
 		)
-	case before&condemned != 0 && after&condemned == 0:
+	case before&failsChecks != 0 && after&failsChecks == 0:
 		tr.log().Info("upstream passes its health checks again")
 	}
 }
@@ -169,21 +169,21 @@ func (tr *tracker) set(c condition, on bool) {
 // forCanary returns the tracker for the requests of a canary that shares the service with the baseline.
 func (tr *tracker) forCanary(id string) *tracker {
 	for {
-		before := tr.canary.Load()
-		if before != nil && before.key.canary == id {
-			return before
+		existing := tr.canary.Load()
+		if existing != nil && existing.key.canary == id {
+			return existing
 		}
-		own := &tracker{key: tr.key, logger: tr.logger, report: tr.report}
-		own.key.canary = id
-		if tr.canary.CompareAndSwap(before, own) {
-			return own
+		created := &tracker{key: tr.key, logger: tr.logger, report: tr.report}
+		created.key.canary = id
+		if tr.canary.CompareAndSwap(existing, created) {
+			return created
 		}
 	}
 }
 
-// probe reports whether a probe of a skipped upstream is due. With claim, the caller's next attempt becomes that probe,
-// and the caller must call endProbe.
-func (tr *tracker) probe(now time.Time, claim bool) bool {
+// checkProbeDue reports whether a probe of a skipped upstream is due. With claim, the caller's next attempt becomes
+// that probe, and the caller must call endProbe.
+func (tr *tracker) checkProbeDue(now time.Time, claim bool) bool {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	if tr.probing || now.Before(tr.until) {
@@ -203,37 +203,37 @@ func (tr *tracker) endProbe(failed bool) {
 	}
 }
 
-// lostAgain records the loss of a reused connection. It reports whether one was lost before this attempt began, with no
-// complete response since. That is no longer a race with the upstream's idle timeout.
-func (tr *tracker) lostAgain(began time.Time) bool {
+// recordLostConn records the loss of a reused connection. It reports whether one was lost before this attempt began,
+// with no complete response since. That is no longer a race with the upstream's idle timeout.
+func (tr *tracker) recordLostConn(began time.Time) bool {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
-	if served := tr.served.Load(); tr.lostAt.IsZero() || served != tr.lostAfter {
+	if served := tr.served.Load(); tr.lostAt.IsZero() || served != tr.servedAtLoss {
 		tr.lostAt = time.Now()
-		tr.lostAfter = served
+		tr.servedAtLoss = served
 		return false
 	}
 	return began.After(tr.lostAt)
 }
 
-// responded records an acceptable response header. That ends the skipping, because the body may be an endless stream.
-// The streak ends only with a complete response.
-func (tr *tracker) responded(began time.Time) {
+// recordResponseHeader records an acceptable response header. That ends the skipping, because the body may be an
+// endless stream. The streak ends only with a complete response.
+func (tr *tracker) recordResponseHeader(began time.Time) {
 	if tr.condition()&skipped == 0 {
 		return
 	}
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	// Skipping lasts at least firstSkip, which also limits how often a flapping upstream is logged.
-	if tr.condition()&skipped != 0 && began.Sub(tr.since) >= firstSkip {
-		tr.log().Info("upstream is healthy again", zap.Duration("after", time.Since(tr.since)))
-		tr.since = began
-		tr.set(skipped, false)
+	if tr.condition()&skipped != 0 && began.Sub(tr.skipChangedAt) >= firstSkip {
+		tr.log().Info("upstream is healthy again", zap.Duration("after", time.Since(tr.skipChangedAt)))
+		tr.skipChangedAt = began
+		tr.setCondition(skipped, false)
 	}
 }
 
-// succeeded records a complete response.
-func (tr *tracker) succeeded() {
+// recordSuccess records a complete response.
+func (tr *tracker) recordSuccess() {
 	tr.served.Add(1)
 	if tr.condition()&(failing|skipped) != failing {
 		return
@@ -242,31 +242,31 @@ func (tr *tracker) succeeded() {
 	defer tr.mu.Unlock()
 	if tr.condition()&skipped == 0 {
 		tr.streak = 0
-		tr.interval = 0
-		tr.set(failing, false)
+		tr.probeInterval = 0
+		tr.setCondition(failing, false)
 	}
 }
 
-// failed records a failure that counts toward skipping the upstream.
-func (tr *tracker) failed(began time.Time, cause error, unreachable bool) {
+// recordFailure records a failure that counts toward skipping the upstream.
+func (tr *tracker) recordFailure(began time.Time, cause error, unreachable bool) {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
-	if began.Before(tr.since) {
+	if began.Before(tr.skipChangedAt) {
 		return
 	}
 	tr.streak, tr.reason, tr.unreachable = tr.streak+1, cause.Error(), unreachable
-	tr.set(failing, true)
-	if tr.condition()&skipped == 0 && (unreachable || tr.streak >= maxFails) {
-		tr.since = time.Now()
-		tr.backOff(tr.since)
-		tr.set(skipped, true)
+	tr.setCondition(failing, true)
+	if tr.condition()&skipped == 0 && (unreachable || tr.streak >= maxFailureStreak) {
+		tr.skipChangedAt = time.Now()
+		tr.backOff(tr.skipChangedAt)
+		tr.setCondition(skipped, true)
 		tr.log().Warn("upstream is unhealthy", zap.Error(cause))
 	}
 }
 
-// count adds a failure to the passive checks.
-func (tr *tracker) count(checks *passiveCheck, certain bool) {
-	if !checks.counts() {
+// addPassiveFailure adds a failure to the passive checks.
+func (tr *tracker) addPassiveFailure(checks *passiveCheck, certain bool) {
+	if !checks.countsFailures() {
 		return
 	}
 	tr.mu.Lock()
@@ -275,15 +275,15 @@ func (tr *tracker) count(checks *passiveCheck, certain bool) {
 	if certain {
 		tr.certain++
 	}
-	tr.remember(append(tr.counted, countedFailure{time.Now().Add(time.Duration(checks.FailDuration)), certain}))
+	tr.setCounted(append(tr.counted, countedFailure{time.Now().Add(time.Duration(checks.FailDuration)), certain}))
 }
 
-// remember replaces the failures of the passive checks. The caller holds mu.
-func (tr *tracker) remember(counted []countedFailure) {
+// setCounted replaces the failures of the passive checks. The caller holds mu.
+func (tr *tracker) setCounted(counted []countedFailure) {
 	tr.counted = counted
-	tr.recent.Store(int64(len(counted)))
-	tr.set(demoted, len(counted) > 0 && len(counted) >= tr.maxFails)
-	tr.set(ejected, tr.certain > 0 && tr.certain >= tr.maxFails)
+	tr.recentFailures.Store(int64(len(counted)))
+	tr.setCondition(demoted, len(counted) > 0 && len(counted) >= tr.maxFails)
+	tr.setCondition(ejected, tr.certain > 0 && tr.certain >= tr.maxFails)
 	if tr.expiry != nil {
 		tr.expiry.Stop()
 	}
@@ -302,7 +302,7 @@ func (tr *tracker) expire() {
 		}
 		left = left[1:]
 	}
-	tr.remember(left)
+	tr.setCounted(left)
 }
 
 // forgetChecks drops the results of active and passive checks.
@@ -311,8 +311,8 @@ func (tr *tracker) forgetChecks() {
 	defer tr.mu.Unlock()
 	tr.lastCheck = ""
 	tr.certain = 0
-	tr.remember(nil)
-	tr.set(down|unready, false)
+	tr.setCounted(nil)
+	tr.setCondition(down|unready, false)
 }
 
 func (tr *tracker) log() *zap.Logger {
@@ -341,8 +341,8 @@ func (tr *tracker) describe(to *TargetHealth) {
 	c := tr.condition()
 	to.Fails = max(tr.streak, len(tr.counted))
 	to.Counted = len(tr.counted)
-	to.Ejected = c&condemned != 0
-	if c&(skipped|condemned) != 0 {
+	to.Ejected = c&failsChecks != 0
+	if c&(skipped|failsChecks) != 0 {
 		to.Healthy = false
 		to.Error, to.Since = tr.problem()
 	}
@@ -352,8 +352,8 @@ func (tr *tracker) describe(to *TargetHealth) {
 func (tr *tracker) problem() (text string, since time.Time) {
 	switch c := tr.condition(); {
 	case c&skipped != 0:
-		return tr.reason, tr.since
-	case c&condemned == 0:
+		return tr.reason, tr.skipChangedAt
+	case c&failsChecks == 0:
 		return "", since
 	}
 	text = "fails its health checks"
@@ -363,5 +363,5 @@ func (tr *tracker) problem() (text string, since time.Time) {
 	if len(tr.counted) > 0 {
 		text += "; recent passive failures: " + strconv.Itoa(len(tr.counted))
 	}
-	return text, tr.outSince
+	return text, tr.failsChecksSince
 }

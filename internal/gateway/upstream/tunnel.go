@@ -34,19 +34,19 @@ func (x *Exchange) mayUpgrade(r *http.Request) bool {
 	return r.ProtoMajor == 1 && r.Header["Upgrade"] != nil && x.Proxied() == nil
 }
 
-// tunnels is the [Forwarder] of an exchange that may upgrade.
-type tunnels struct {
+// tunnelForwarder is the [Forwarder] of an exchange that may upgrade.
+type tunnelForwarder struct {
 	Forwarder
 	x *Exchange
 }
 
 // Forward implements [Forwarder]. It returns when the tunnel has ended, if there is one.
-func (f tunnels) Forward(w http.ResponseWriter, r *http.Request) error {
+func (f tunnelForwarder) Forward(w http.ResponseWriter, r *http.Request) error {
 	t := &tunnel{ResponseWriter: w, x: f.x, websocket: strings.EqualFold(r.Header.Get("Upgrade"), "websocket")}
 	f.x.tunnel = t
 	err := onOwnStack(func() error { return f.Forwarder.Forward(t, r) })
 	if t.begun.Load() {
-		t.carry(r.Context())
+		t.relay(r.Context())
 	}
 	return err
 }
@@ -89,8 +89,8 @@ func (t *tunnel) intercept(res *http.Response) {
 	}
 }
 
-// carry copies in both directions, until both have ended or one has failed.
-func (t *tunnel) carry(ctx context.Context) {
+// relay copies in both directions, until both have ended or one has failed.
+func (t *tunnel) relay(ctx context.Context) {
 	defer t.close()
 	defer t.x.pools.tunnels.add(t)()
 	defer context.AfterFunc(ctx, t.close)()
@@ -98,14 +98,14 @@ func (t *tunnel) carry(ctx context.Context) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		t.ended(t.upstream, pass(t.upstream, t.client))
+		t.endDirection(t.upstream, pass(t.upstream, t.client))
 	}()
-	t.ended(t.client, t.listen())
+	t.endDirection(t.client, t.copyToClient())
 	<-done
 }
 
-// listen copies from the upstream to the client.
-func (t *tunnel) listen() error {
+// copyToClient copies from the upstream to the client.
+func (t *tunnel) copyToClient() error {
 	conn, ok := t.x.Conn.(*net.TCPConn)
 	if !ok {
 		return passAny(t.client, t.upstream)
@@ -123,9 +123,9 @@ func (t *tunnel) listen() error {
 	return pass(t.client, conn)
 }
 
-// ended half-closes one side after the other has finished sending. After an error, or without CloseWrite, it closes
-// both.
-func (t *tunnel) ended(side any, err error) {
+// endDirection half-closes one side after the other has finished sending. After an error, or without CloseWrite, it
+// closes both.
+func (t *tunnel) endDirection(side any, err error) {
 	if half, ok := side.(interface{ CloseWrite() error }); ok && err == nil {
 		err = half.CloseWrite()
 	} else {
@@ -166,12 +166,12 @@ func (t *tunnel) begin() error {
 }
 
 // Close implements [net.Conn].
-func (c *clientEnd) Close() error { return c.t.unlessBegun(c.Conn) }
+func (c *clientEnd) Close() error { return c.t.closeUnlessBegun(c.Conn) }
 
 // Close implements [io.Closer].
-func (u *upstreamEnd) Close() error { return u.t.unlessBegun(u.ReadWriteCloser) }
+func (u *upstreamEnd) Close() error { return u.t.closeUnlessBegun(u.ReadWriteCloser) }
 
-func (t *tunnel) unlessBegun(c io.Closer) error {
+func (t *tunnel) closeUnlessBegun(c io.Closer) error {
 	if t.begun.Load() {
 		return nil
 	}

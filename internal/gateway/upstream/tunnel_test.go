@@ -70,7 +70,7 @@ func TestTunnelsHaveNoBuffers(t *testing.T) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		(&tunnel{client: front, upstream: back, buffers: buffers, x: &Exchange{pools: new(Pools)}}).carry(t.Context())
+		(&tunnel{client: front, upstream: back, buffers: buffers, x: &Exchange{pools: new(Pools)}}).relay(t.Context())
 	}()
 
 	go client.Write([]byte("hi")) //nolint:errcheck // the other end says what came

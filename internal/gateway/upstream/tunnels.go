@@ -38,25 +38,26 @@ func (ps *Pools) CloseTunnels() {
 	o.mu.Lock()
 	all := slices.Collect(maps.Keys(o.all))
 	o.mu.Unlock()
-	late := time.Now().Add(closeTimeout)
+	deadline := time.Now().Add(closeTimeout)
 	for _, t := range all {
 		if t.websocket {
-			t.goAway(late)
+			t.sendCloseFrames(deadline)
 		}
 		t.close()
 	}
 }
 
-// goAway sends close frames with the status 1001. The one to the upstream is masked, like all frames of a client.
-func (t *tunnel) goAway(late time.Time) {
-	const closes, masked, high, low = 0x88, 0x80, 1001 >> 8, 1001 & 0xff
+// sendCloseFrames sends close frames with the status 1001. The one to the upstream is masked, like all frames of a
+// client.
+func (t *tunnel) sendCloseFrames(deadline time.Time) {
+	const finClose, masked, statusHigh, statusLow = 0x88, 0x80, 1001 >> 8, 1001 & 0xff
 	mask := make([]byte, 4)
 	_, _ = rand.Read(mask)
-	say := func(to io.Writer, frame ...byte) { _, _ = to.Write(frame) } // whether it arrives does not matter
-	_ = t.client.SetWriteDeadline(late)
-	say(t.client, closes, 2, high, low)
+	write := func(to io.Writer, frame ...byte) { _, _ = to.Write(frame) } // whether it arrives does not matter
+	_ = t.client.SetWriteDeadline(deadline)
+	write(t.client, finClose, 2, statusHigh, statusLow)
 	if t.x.Conn != nil {
-		_ = t.x.Conn.SetWriteDeadline(late)
+		_ = t.x.Conn.SetWriteDeadline(deadline)
 	}
-	say(t.upstream, closes, masked|2, mask[0], mask[1], mask[2], mask[3], high^mask[0], low^mask[1])
+	write(t.upstream, finClose, masked|2, mask[0], mask[1], mask[2], mask[3], statusHigh^mask[0], statusLow^mask[1])
 }

@@ -20,16 +20,16 @@ import (
 // [requestBody] describes the whole way of a body.
 type upload struct {
 	io.ReadCloser
-	w    http.ResponseWriter
-	left int64 // bytes, or negative if the length is unknown
+	w         http.ResponseWriter
+	remaining int64 // bytes, or negative if the length is unknown
 
-	mu      sync.Mutex
-	limit   time.Duration // for one read; 0 if there is none, or no longer
-	timer   *time.Timer
-	reading bool
-	paused  bool      // a read has taken long
-	active  time.Time // when a read last began or ended
-	err     error     // io.EOF, or a *StatusError
+	mu         sync.Mutex
+	limit      time.Duration // for one read; 0 if there is none, or no longer
+	timer      *time.Timer
+	reading    bool
+	paused     bool      // a read has taken long
+	lastActive time.Time // when a read last began or ended
+	err        error     // io.EOF, or a *StatusError
 
 	returned chan struct{} // is closed when the pending read returns; nil unless someone waits for that
 }
@@ -43,9 +43,9 @@ func (u *upload) Read(p []byte) (int, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	now := time.Now()
-	u.reading, u.paused, u.active = false, u.paused || now.Sub(u.active) >= longWait, now
-	if u.left > 0 {
-		u.left -= int64(n)
+	u.reading, u.paused, u.lastActive = false, u.paused || now.Sub(u.lastActive) >= longWait, now
+	if u.remaining > 0 {
+		u.remaining -= int64(n)
 	}
 	if u.timer != nil {
 		u.timer.Stop()
@@ -66,7 +66,7 @@ func (u *upload) beginRead() error {
 	if u.err != nil {
 		return u.err
 	}
-	u.reading, u.active = true, time.Now()
+	u.reading, u.lastActive = true, time.Now()
 	if u.limit > 0 {
 		if u.timer == nil {
 			u.timer = time.AfterFunc(u.limit, u.cutIfStalled)
@@ -99,7 +99,7 @@ func (u *upload) cutIfStalled() {
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	stalled := u.reading && u.limit != 0 && time.Since(u.active) >= u.limit
+	stalled := u.reading && u.limit != 0 && time.Since(u.lastActive) >= u.limit
 	if !stalled || u.err != nil {
 		return
 	}
@@ -115,11 +115,11 @@ func (u *upload) cutIfStalled() {
 func (u *upload) stallsAt() time.Time {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.active.Add(u.limit)
+	return u.lastActive.Add(u.limit)
 }
 
-// unlimit lets the upload pause for as long as it likes, as that of a two-way stream may.
-func (u *upload) unlimit() {
+// removeStallLimit lets the upload pause for as long as it likes, as that of a two-way stream may.
+func (u *upload) removeStallLimit() {
 	if u == nil {
 		return
 	}
@@ -131,39 +131,39 @@ func (u *upload) unlimit() {
 	}
 }
 
-// progress is the state of an upload.
-type progress struct {
-	active     time.Time
+// uploadProgress is the state of an upload.
+type uploadProgress struct {
+	lastActive time.Time
 	unfinished bool
 	slow       bool  // it is unfinished, and the client has paused
 	waiting    bool  // for the client
 	err        error // a *StatusError, or nil
 }
 
-func (u *upload) progress() progress {
+func (u *upload) progress() uploadProgress {
 	if u == nil {
-		return progress{}
+		return uploadProgress{}
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.err == io.EOF { //nolint:errorlint // it is stored unwrapped
-		return progress{active: u.active}
+		return uploadProgress{lastActive: u.lastActive}
 	}
-	paused := u.paused || (u.reading && time.Since(u.active) >= longWait)
-	return progress{
-		active: u.active, unfinished: u.left != 0, slow: u.left != 0 && paused, waiting: u.reading, err: u.err,
+	paused := u.paused || (u.reading && time.Since(u.lastActive) >= longWait)
+	return uploadProgress{
+		lastActive: u.lastActive, unfinished: u.remaining != 0, slow: u.remaining != 0 && paused, waiting: u.reading, err: u.err,
 	}
 }
 
-// result is progress for a verdict. Over HTTP/1.1, a read that fails cancels the request just before it returns, and
-// only its error tells the server's timeout from a client that has left.
-func (u *upload) result(ctx context.Context) progress {
+// settledProgress is progress for a verdict. Over HTTP/1.1, a read that fails cancels the request just before it
+// returns, and only its error tells the server's timeout from a client that has left.
+func (u *upload) settledProgress(ctx context.Context) uploadProgress {
 	if u == nil || u.w == nil || ctx.Err() == nil {
 		return u.progress()
 	}
 	returned := make(chan struct{})
 	u.mu.Lock()
-	if u.reading && u.err == nil && time.Since(u.active) >= longWait {
+	if u.reading && u.err == nil && time.Since(u.lastActive) >= longWait {
 		u.returned = returned
 	} else {
 		close(returned)
@@ -191,10 +191,10 @@ func (x *Exchange) reportBodyTimeout() {
 	}
 }
 
-// after returns when the upload was last active, or t if that is later.
-func (p progress) after(t time.Time) time.Time {
-	if p.active.After(t) {
-		return p.active
+// lastActiveOr returns when the upload was last active, or t if that is later.
+func (p uploadProgress) lastActiveOr(t time.Time) time.Time {
+	if p.lastActive.After(t) {
+		return p.lastActive
 	}
 	return t
 }
@@ -203,8 +203,8 @@ func (p progress) after(t time.Time) time.Time {
 // transport's response_header_timeout if that is set, and at most totalTimeout.
 func (s *Service) StallLimit() time.Duration {
 	limit := s.Resource.RequestTimeout
-	if own := s.settings.Transport.ResponseHeaderTimeout; own != nil {
-		limit = *own
+	if headerTimeout := s.settings.Transport.ResponseHeaderTimeout; headerTimeout != nil {
+		limit = *headerTimeout
 	}
 	total := s.Resource.TotalTimeout
 	return time.Duration(min(cmp.Or(limit, total), cmp.Or(total, limit)))

@@ -67,9 +67,9 @@ const (
 	unreachable                  // there was no connection, which no request can cause
 )
 
-// verdict is the result of an attempt. It answers two separate questions: outcome says to whom statistics attribute the
-// result, and evidence says what the upstream's [tracker] should learn. A plain 500 is the upstream's error, yet it
-// shows that the upstream is alive. The usual cases are:
+// attemptResult is the result of an attempt. It answers two separate questions: outcome says to whom statistics
+// attribute the result, and evidence says what the upstream's [tracker] should learn. A plain 500 is the upstream's
+// error, yet it shows that the upstream is alive. The usual cases are:
 //
 //	What happened                                    outcome   evidence
 //	a status below 400                               Success   healthy
@@ -88,7 +88,7 @@ const (
 //
 // The exchange records one verdict for each attempt, as soon as it is final: when the attempt fails (judgeFailure),
 // when the response header settles the matter (judgeStatus), or else when the response has ended (judgeBody).
-type verdict struct {
+type attemptResult struct {
 	outcome  tail.Outcome
 	status   int  // for statistics
 	replaces bool // status differs from the one that the client gets
@@ -98,12 +98,12 @@ type verdict struct {
 }
 
 // judgeFailure returns the verdict on an attempt without a response, and the error of its request.
-func (x *Exchange) judgeFailure(ctx context.Context, err error) (verdict, error) {
-	upload := x.timeouts.upload.result(ctx)
+func (x *Exchange) judgeFailure(ctx context.Context, err error) (attemptResult, error) {
+	upload := x.timeouts.upload.settledProgress(ctx)
 	if v, ok := judgeUpload(ctx, upload); ok {
 		return v, upload.err
 	}
-	v := verdict{outcome: tail.Upstream, status: http.StatusBadGateway}
+	v := attemptResult{outcome: tail.Upstream, status: http.StatusBadGateway}
 	timedOut := isTimeout(err)
 	// With max_conns_per_host, the time may have run out while the attempt waited behind other requests.
 	queued := timedOut && x.Service.settings.Transport.MaxConnsPerHost > 0 && !failedIn(err, "dial")
@@ -115,7 +115,7 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (verdict, error)
 			"the client left after %s without a response: %w", x.waited.Round(time.Millisecond), err,
 		))
 	case x.Stage == http1.Rejected && !timedOut:
-		return verdict{outcome: tail.Gateway, status: http.StatusBadGateway}, x.withAddress(err)
+		return attemptResult{outcome: tail.Gateway, status: http.StatusBadGateway}, x.withAddress(err)
 	case x.Refused:
 		v.evidence = troubled
 	case x.Stage == http1.Connecting && queued:
@@ -123,9 +123,9 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (verdict, error)
 		v.evidence = unreachable
 	case timedOut && upload.unfinished && failedIn(err, "read"): // read_timeout also runs during an upload
 	case x.Stage == http1.Connecting, timedOut:
-		v.evidence = x.suspicion(!x.passiveCheck().tooSlow(x.waited)) // unhealthy_latency applies even if others were served
+		v.evidence = x.suspicion(!x.passiveCheck().isTooSlow(x.waited)) // unhealthy_latency applies even if others were served
 	case upload.slow: // upstreams close connections to slow clients
-	case closedAsIdle && x.tracker != nil && !x.tracker.lostAgain(x.began):
+	case closedAsIdle && x.tracker != nil && !x.tracker.recordLostConn(x.began):
 	case upload.unfinished: // an upstream may also reject an upload by closing
 		v.evidence = troubled
 	default:
@@ -147,23 +147,23 @@ func failedIn(err error, operation string) bool {
 }
 
 // judgeUpload returns the verdict on an attempt whose request body has failed, if it has.
-func judgeUpload(ctx context.Context, upload progress) (verdict, bool) {
+func judgeUpload(ctx context.Context, upload uploadProgress) (attemptResult, bool) {
 	failure, ok := errors.AsType[*httpmsg.StatusError](upload.err)
 	switch {
 	case !ok:
-		return verdict{}, false
+		return attemptResult{}, false
 	case errors.Is(failure, httpmsg.ErrStalled):
-		return verdict{outcome: tail.Client, status: http.StatusRequestTimeout, replaces: true}, true
+		return attemptResult{outcome: tail.Client, status: http.StatusRequestTimeout, replaces: true}, true
 	case ctx.Err() != nil:
-		return verdict{outcome: tail.Client, status: httpmsg.StatusClientClosed, replaces: true}, true
+		return attemptResult{outcome: tail.Client, status: httpmsg.StatusClientClosed, replaces: true}, true
 	}
-	return verdict{outcome: tail.Client, status: failure.Status, replaces: true}, true
+	return attemptResult{outcome: tail.Client, status: failure.Status, replaces: true}, true
 }
 
 // judgeDeparture returns the verdict on an attempt whose client has left before the response. If the upstream has
 // kept the client waiting, the fault names it. Its health suffers only if it has not even accepted the connection.
-func (x *Exchange) judgeDeparture(upload progress) verdict {
-	v := verdict{outcome: tail.Client, status: httpmsg.StatusClientClosed}
+func (x *Exchange) judgeDeparture(upload uploadProgress) attemptResult {
+	v := attemptResult{outcome: tail.Client, status: httpmsg.StatusClientClosed}
 	if x.waited < longWait || upload.waiting {
 		return v
 	}
@@ -190,8 +190,8 @@ func (x *Exchange) suspicion(long bool) evidence {
 }
 
 // judgeStatus returns the verdict on an attempt by the status of its response.
-func (x *Exchange) judgeStatus(status int) verdict {
-	v := verdict{outcome: tail.Success, status: status, evidence: healthy}
+func (x *Exchange) judgeStatus(status int) attemptResult {
+	v := attemptResult{outcome: tail.Success, status: status, evidence: healthy}
 	if status >= http.StatusBadRequest {
 		v.outcome = tail.Client
 	}
@@ -207,18 +207,18 @@ func (x *Exchange) judgeStatus(status int) verdict {
 	if v.outcome == tail.Upstream || v.evidence != healthy {
 		v.fault = &Fault{URL: x.target.label(), Status: status}
 	}
-	if checks := x.passiveCheck(); checks.counts() {
+	if checks := x.passiveCheck(); checks.countsFailures() {
 		upload := x.timeouts.upload.progress()
 		clientAtFault := upload.err != nil || upload.waiting
-		v.listed = !clientAtFault && (checks.listsStatus(status) || checks.tooSlow(x.waited))
+		v.listed = !clientAtFault && (checks.listsStatus(status) || checks.isTooSlow(x.waited))
 	}
 	return v
 }
 
 // judgeBody returns the verdict on an attempt whose response header was acceptable, when its request has ended.
-func (x *Exchange) judgeBody(ctx context.Context, end bodyProgress) verdict {
+func (x *Exchange) judgeBody(ctx context.Context, end bodyProgress) attemptResult {
 	v := x.judgeStatus(end.status)
-	upload := x.timeouts.upload.result(ctx)
+	upload := x.timeouts.upload.settledProgress(ctx)
 	switch {
 	case end.grpc != nil:
 		v = x.judgeGRPC(end.grpc)
@@ -230,7 +230,7 @@ func (x *Exchange) judgeBody(ctx context.Context, end bodyProgress) verdict {
 		v.status = httpmsg.StatusClientClosed
 		v.replaces = true
 	case ctx.Err() == nil && end.err != nil:
-		v = verdict{outcome: tail.Upstream, status: http.StatusBadGateway, replaces: true}
+		v = attemptResult{outcome: tail.Upstream, status: http.StatusBadGateway, replaces: true}
 		v.fault = &Fault{
 			URL: x.target.label(),
 			Err: x.withAddress(fmt.Errorf("the response with status %d broke off: %w", end.status, end.err)),
@@ -243,8 +243,8 @@ func (x *Exchange) judgeBody(ctx context.Context, end bodyProgress) verdict {
 }
 
 // judgeGRPC returns the verdict on a gRPC call that has failed.
-func (x *Exchange) judgeGRPC(code *grpcCode) verdict {
-	v := verdict{outcome: tail.Client, status: code.status, replaces: true, evidence: healthy}
+func (x *Exchange) judgeGRPC(code *grpcCode) attemptResult {
+	v := attemptResult{outcome: tail.Client, status: code.status, replaces: true, evidence: healthy}
 	if code.status >= http.StatusInternalServerError {
 		v.outcome, v.fault = tail.Upstream, &Fault{URL: x.target.label(), Err: errors.New("gRPC status " + code.name)}
 	}
@@ -253,7 +253,7 @@ func (x *Exchange) judgeGRPC(code *grpcCode) verdict {
 }
 
 // record applies the verdict on the current attempt.
-func (x *Exchange) record(v verdict) {
+func (x *Exchange) record(v attemptResult) {
 	x.awaitsResult = false
 	svc := x.Service.Resource
 	key := traffic.Key{Kind: traffic.Service, Namespace: svc.Namespace, Name: svc.Name}
@@ -274,7 +274,7 @@ func (x *Exchange) record(v verdict) {
 }
 
 // conclude makes a verdict the outcome of the request, unless another follows.
-func (x *Exchange) conclude(v verdict) {
+func (x *Exchange) conclude(v attemptResult) {
 	x.Attempts.Outcome = v.outcome
 	x.Attempts.Status = 0
 	if v.replaces {
@@ -287,7 +287,7 @@ func (x *Exchange) conclude(v verdict) {
 
 // failedToServe reports whether an attempt got no usable response: none, a broken one, or one with a status of retryOn.
 // That adds to the upstream's total of failures even if the evidence is inconclusive.
-func (x *Exchange) failedToServe(v verdict) bool {
+func (x *Exchange) failedToServe(v attemptResult) bool {
 	if v.fault == nil {
 		return false
 	}
@@ -297,7 +297,7 @@ func (x *Exchange) failedToServe(v verdict) bool {
 
 // recordHealth applies a verdict to the upstream. However often a request is retried, it counts at most once against
 // the health of each upstream.
-func (x *Exchange) recordHealth(v verdict) {
+func (x *Exchange) recordHealth(v attemptResult) {
 	h := x.tracker
 	failed := v.evidence >= troubled
 	if failed || x.failedToServe(v) {
@@ -305,7 +305,7 @@ func (x *Exchange) recordHealth(v verdict) {
 	}
 	x.endProbe(failed || v.listed)
 	if v.evidence == healthy {
-		h.succeeded()
+		h.recordSuccess()
 	}
 	if (!failed && !v.listed) || slices.Contains(x.blamed, h) {
 		return
@@ -316,13 +316,13 @@ func (x *Exchange) recordHealth(v verdict) {
 		if cause == nil {
 			cause = fmt.Errorf("%s responded with %d", x.target.Dial, v.fault.Status)
 		}
-		h.failed(x.began, cause, v.evidence == unreachable)
+		h.recordFailure(x.began, cause, v.evidence == unreachable)
 	}
 	switch {
 	case v.evidence == unreachable:
-		h.count(x.passiveCheck(), true)
+		h.addPassiveFailure(x.passiveCheck(), true)
 	case v.listed: // the request may be the cause if it was only slow, or has already failed elsewhere
-		h.count(x.passiveCheck(), len(x.blamed) == 1 && x.passiveCheck().listsStatus(v.status))
+		h.addPassiveFailure(x.passiveCheck(), len(x.blamed) == 1 && x.passiveCheck().listsStatus(v.status))
 	case v.evidence == suspect:
 		x.suspects = append(x.suspects, h)
 	}
@@ -333,7 +333,7 @@ func (x *Exchange) recordHealth(v verdict) {
 func (x *Exchange) countSuspects(responded bool) {
 	if responded || len(x.suspects) == 1 {
 		for _, h := range x.suspects {
-			h.count(x.passiveCheck(), false)
+			h.addPassiveFailure(x.passiveCheck(), false)
 		}
 	}
 	x.suspects = nil

@@ -33,7 +33,7 @@ func (t *timeouts) deadline() (time.Time, bool) {
 	if t.total == 0 {
 		return time.Time{}, false
 	}
-	return t.upload.progress().after(t.since).Add(t.total), true
+	return t.upload.progress().lastActiveOr(t.since).Add(t.total), true
 }
 
 // overdue reports whether totalTimeout has passed.
@@ -44,7 +44,7 @@ func (t *timeouts) overdue() bool {
 
 // due returns when an attempt times out, and with which error. One of the limits must be set.
 func (t *timeouts) due(began time.Time) (time.Time, error) {
-	own := t.upload.progress().after(began).Add(t.attempt)
+	own := t.upload.progress().lastActiveOr(began).Add(t.attempt)
 	if deadline, ok := t.deadline(); ok && (t.attempt == 0 || !own.Before(deadline)) {
 		return deadline, errTotalTimeout
 	}
