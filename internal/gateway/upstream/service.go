@@ -119,15 +119,13 @@ type Service struct {
 // Compile prepares a service. It keeps the counters of prev, its previous version, which may be nil.
 func Compile(res *resource.Service, prev *Service) (*Service, error) {
 	s := &Service{
-		Resource:  res,
-		turn:      new(atomic.Uint32),
-		pool:      new(atomic.Pointer[pool]),
-		Stats:     new(Stats),
-		namespace: []string{res.Namespace},
-		name:      []string{res.Name},
-		auth: newServiceAuth(
-			res,
-		),
+		Resource:        res,
+		turn:            new(atomic.Uint32),
+		pool:            new(atomic.Pointer[pool]),
+		Stats:           new(Stats),
+		namespace:       []string{res.Namespace},
+		name:            []string{res.Name},
+		auth:            newServiceAuth(res),
 		settings:        parseSettings(res.Proxy),
 		IdentityHeaders: resource.IdentityHeadersOf(res),
 		logged:          new(sync.Map),

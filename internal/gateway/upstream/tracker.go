@@ -254,7 +254,9 @@ func (tr *tracker) recordFailure(began time.Time, cause error, unreachable bool)
 	if began.Before(tr.skipChangedAt) {
 		return
 	}
-	tr.streak, tr.reason, tr.unreachable = tr.streak+1, cause.Error(), unreachable
+	tr.streak++
+	tr.reason = cause.Error()
+	tr.unreachable = unreachable
 	tr.setCondition(failing, true)
 	if tr.condition()&skipped == 0 && (unreachable || tr.streak >= maxFailureStreak) {
 		tr.skipChangedAt = time.Now()
@@ -275,7 +277,8 @@ func (tr *tracker) addPassiveFailure(checks *passiveCheck, certain bool) {
 	if certain {
 		tr.certain++
 	}
-	tr.setCounted(append(tr.counted, countedFailure{time.Now().Add(time.Duration(checks.FailDuration)), certain}))
+	failure := countedFailure{expires: time.Now().Add(time.Duration(checks.FailDuration)), certain: certain}
+	tr.setCounted(append(tr.counted, failure))
 }
 
 // setCounted replaces the failures of the passive checks. The caller holds mu.
@@ -335,7 +338,9 @@ func (tr *tracker) requests() int {
 
 // describe fills in the state of the upstream.
 func (tr *tracker) describe(to *TargetHealth) {
-	to.Label, to.Requests, to.Failures = tr.key.url, tr.requests(), tr.failures.Load()
+	to.Label = tr.key.url
+	to.Requests = tr.requests()
+	to.Failures = tr.failures.Load()
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	c := tr.condition()

@@ -94,7 +94,10 @@ func (t *tunnel) relay(ctx context.Context) {
 	defer t.close()
 	defer t.x.pools.tunnels.add(t)()
 	defer context.AfterFunc(ctx, t.close)()
-	*t.buffers.Reader, *t.buffers.Writer = bufio.Reader{}, bufio.Writer{} // net/http keeps them until the tunnel ends
+
+	// The buffers are emptied to free their memory, because net/http keeps them until the tunnel ends.
+	*t.buffers.Reader = bufio.Reader{}
+	*t.buffers.Writer = bufio.Writer{}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

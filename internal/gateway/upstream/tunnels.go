@@ -50,7 +50,13 @@ func (ps *Pools) CloseTunnels() {
 // sendCloseFrames sends close frames with the status 1001. The one to the upstream is masked, like all frames of a
 // client.
 func (t *tunnel) sendCloseFrames(deadline time.Time) {
-	const finClose, masked, statusHigh, statusLow = 0x88, 0x80, 1001 >> 8, 1001 & 0xff
+	// A frame consists of FIN and the opcode, the mask bit and the payload length, the mask if any, and the payload.
+	const (
+		finClose   = 0x88
+		masked     = 0x80
+		statusHigh = 1001 >> 8
+		statusLow  = 1001 & 0xff
+	)
 	mask := make([]byte, 4)
 	_, _ = rand.Read(mask)
 	write := func(to io.Writer, frame ...byte) { _, _ = to.Write(frame) } // whether it arrives does not matter

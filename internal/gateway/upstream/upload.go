@@ -43,7 +43,9 @@ func (u *upload) Read(p []byte) (int, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	now := time.Now()
-	u.reading, u.paused, u.lastActive = false, u.paused || now.Sub(u.lastActive) >= longWait, now
+	u.reading = false
+	u.paused = u.paused || now.Sub(u.lastActive) >= longWait
+	u.lastActive = now
 	if u.remaining > 0 {
 		u.remaining -= int64(n)
 	}
@@ -66,7 +68,8 @@ func (u *upload) beginRead() error {
 	if u.err != nil {
 		return u.err
 	}
-	u.reading, u.lastActive = true, time.Now()
+	u.reading = true
+	u.lastActive = time.Now()
 	if u.limit > 0 {
 		if u.timer == nil {
 			u.timer = time.AfterFunc(u.limit, u.cutIfStalled)
@@ -151,7 +154,11 @@ func (u *upload) progress() uploadProgress {
 	}
 	paused := u.paused || (u.reading && time.Since(u.lastActive) >= longWait)
 	return uploadProgress{
-		lastActive: u.lastActive, unfinished: u.remaining != 0, slow: u.remaining != 0 && paused, waiting: u.reading, err: u.err,
+		lastActive: u.lastActive,
+		unfinished: u.remaining != 0,
+		slow:       u.remaining != 0 && paused,
+		waiting:    u.reading,
+		err:        u.err,
 	}
 }
 
