@@ -29,22 +29,23 @@ type Target struct {
 	Host string
 	// Transport selects its connections.
 	Transport TransportKey
-	// Index is its place among the current upstreams of its service.
+	// Index is the target's position among the current upstreams of its service.
 	Index int
 
-	url         string // as the service has it
+	url         string // as written in the service
 	origin      string // host:port of that URL
-	path, query string // escaped; appended to, and merged with, the request's
-	priority    int
-	health      *tracker     // nil: it is not tracked
-	baseline    *tracker     // of the same upstream, if the service is that of a canary; may be nil
-	auth        *serviceAuth // nil: it gets no credentials
+	path, query string // escaped; the request's path is appended, and its query is merged
+	priority    int    // the SRV priority, where 0 is best
+
+	health   *tracker     // nil: it is not tracked
+	baseline *tracker     // for a canary's service, the same upstream outside the canary; may be nil
+	auth     *serviceAuth // nil: it gets no credentials
 }
 
-// HasPath reports whether the target's URL has a path, which then precedes that of each request.
+// HasPath reports whether the target's URL has a path, which then precedes the path of each request.
 func (t *Target) HasPath() bool { return strings.Trim(t.path, "/") != "" }
 
-// label is the URL without its query, or the origin of one that a script has chosen.
+// label returns the target's URL without its query. For a URL that a script has chosen, it returns the origin.
 func (t *Target) label() string {
 	if t.url == "" {
 		return t.Scheme + "://" + t.Dial
@@ -71,9 +72,9 @@ type TransportKey struct {
 	HTTP2 bool
 	// ConnectTimeout bounds dialling; 0 means the proxy's default.
 	ConnectTimeout time.Duration
-	// Named targets are dialled by a name, which may stand for another address tomorrow.
+	// Named is set if the target is dialled by a host name, whose addresses may change.
 	Named bool
-	// Scripted targets were chosen by a script and not by the service: they are under the rules of fetch.
+	// Scripted is set if a script has chosen a target outside the service. The restrictions of fetch apply to it.
 	Scripted bool
 	// GRPC is set for gRPC calls, whose servers close connections that are pinged often.
 	GRPC bool
@@ -93,24 +94,27 @@ type TransportKey struct {
 	Certificate *tls.Certificate
 }
 
-// Service is a service as routes use it.
+// Service is a compiled service, ready for routes to use.
 type Service struct {
-	Resource  *resource.Service
-	targets   []*Target      // one for each URL
-	proxied   *Proxied       // with those; nil: it needs no proxy of its own
-	turn      *atomic.Uint32 // whose turn it is; kept when the service is compiled again
-	pool      *atomic.Pointer[pool]
-	auth      *serviceAuth
-	resolvers []string // of its `proxy` object
-	settings  settings // likewise
-	canary    string   // the ID of the candidate that it belongs to, or ""
-	replayed  bool     // it belongs to a rehearsal, which has one recorded response
-	live      *Service // of which it is a copy for a rehearsal, or nil
-	Stats     *Stats
+	Resource *resource.Service
+	targets  []*Target      // one for each URL
+	proxied  *Proxied       // with those targets; nil if the service needs no proxy of its own
+	turn     *atomic.Uint32 // the counter for round robin; kept when the service is compiled again
+	pool     *atomic.Pointer[pool]
+	auth     *serviceAuth
+
+	resolvers []string // the DNS servers of its `proxy` object
+	settings  settings // from its `proxy` object
+
+	canary   string   // the ID of the candidate that it belongs to, or ""
+	replayed bool     // it belongs to a rehearsal, which has one recorded response
+	live     *Service // the original, if this is a copy for a rehearsal; otherwise nil
+
+	Stats *Stats
 
 	logged *sync.Map // the warnings that are logged once: errors, and routes that redirect to a private address
 
-	// IdentityHeaders has the field of the resource by canonical names, or is nil.
+	// IdentityHeaders is the resource's field of that name, keyed by canonical header names. It may be nil.
 	IdentityHeaders map[string]resource.IdentityHeader
 
 	namespace, name []string // the values of X-DGate-Namespace and X-DGate-Service
@@ -137,30 +141,35 @@ func Compile(res *resource.Service, prev *Service) (*Service, error) {
 		s.turn = prev.turn
 		s.Stats = prev.Stats
 	}
+
 	for i, raw := range res.URLs {
 		u, err := url.Parse(raw)
 		if err != nil {
 			return nil, fmt.Errorf("service %s: urls[%d]: %w", res.Name, i, err)
 		}
+
 		socket := resource.SocketOf(raw)
 		if socket != "" {
 			u = &url.URL{Scheme: "http", Host: "localhost"}
 		}
+
 		t, err := s.newTarget(u)
 		if err != nil {
 			return nil, fmt.Errorf("service %s: urls[%d]: %w", res.Name, i, err)
 		}
-		if socket != "" { // it has no origin, so no URL of a script leads to it
+		if socket != "" { // a socket has no origin, so no URL of a script leads to it
 			t.Dial = "unix/" + socket
 			t.origin = ""
 			t.Transport.Socket = socket
 			t.Transport.Named = false
 		}
+
 		t.Index = i
 		t.url = raw
 		t.auth = s.auth
 		s.targets = append(s.targets, t)
 	}
+
 	var err error
 	s.proxied, err = newProxied(s)
 	s.pool.Store(&pool{targets: s.targets, proxied: s.proxied})
@@ -183,10 +192,11 @@ func (s *Service) newTarget(u *url.URL) (*Target, error) {
 	}
 	if t.path != "" {
 		t.path = urlpath.Clean("/" + strings.TrimLeft(t.path, "/"))
-		for strings.Contains(t.path, "//") { // it is written by hand
+		for strings.Contains(t.path, "//") { // a URL that is written by hand may have doubled slashes
 			t.path = strings.ReplaceAll(t.path, "//", "/")
 		}
 	}
+
 	port := "80"
 	switch strings.ToLower(u.Scheme) {
 	case "http", "ws":
@@ -200,10 +210,12 @@ func (s *Service) newTarget(u *url.URL) (*Target, error) {
 	default:
 		return nil, fmt.Errorf("scheme %q is not http, https, h2c, ws or wss", u.Scheme)
 	}
+
 	t.Scheme = "http"
 	if t.Transport.TLS {
 		t.Scheme = "https"
 	}
+
 	host := u.Hostname()
 	if host == "" || strings.ContainsAny(u.Host, "{}/ ") {
 		return nil, fmt.Errorf("invalid host %q", u.Host)
@@ -211,6 +223,7 @@ func (s *Service) newTarget(u *url.URL) (*Target, error) {
 	if p := u.Port(); p != "" {
 		port = p
 	}
+
 	t.Dial = net.JoinHostPort(host, port)
 	t.origin = t.Dial
 	_, parseErr := netip.ParseAddr(host)
@@ -218,13 +231,15 @@ func (s *Service) newTarget(u *url.URL) (*Target, error) {
 	return t, nil
 }
 
-// scriptedTargets returns the targets for a URL that a script has chosen. Those of the service's own host and port keep
-// their health, their credentials and their discovered addresses. So does one of those addresses, or an instance.
+// scriptedTargets returns the targets for a URL that a script has chosen. If the URL has the host and port of one of
+// the service's URLs, discovered addresses or instances, the results are copies of the matching targets, which keep
+// their health and credentials. Any other URL gets a single target without those.
 func (s *Service) scriptedTargets(u *url.URL, p *pool) (targets []*Target, _ error) {
 	chosen, err := s.newTarget(u)
 	if err != nil {
 		return nil, err
 	}
+
 	seen := map[string]bool{}
 	for _, t := range p.targets {
 		matches := t.origin == chosen.Dial || t.Dial == chosen.Dial
@@ -241,6 +256,7 @@ func (s *Service) scriptedTargets(u *url.URL, p *pool) (targets []*Target, _ err
 			targets = append(targets, &clone)
 		}
 	}
+
 	if targets == nil {
 		chosen.Transport.Scripted = true
 		targets = []*Target{chosen}
@@ -248,7 +264,7 @@ func (s *Service) scriptedTargets(u *url.URL, p *pool) (targets []*Target, _ err
 	return targets, nil
 }
 
-// nextTurn counts a request for round robin.
+// nextTurn advances the counter for round robin, and returns its previous value, which is never negative.
 func (s *Service) nextTurn(p *pool) int {
 	if len(p.targets) < 2 {
 		return 0
@@ -276,6 +292,7 @@ func (s *Service) SharesAddress(other *Service) bool {
 	if s.Resource.Instances != "" || other.Resource.Instances != "" {
 		return true
 	}
+
 	dials := make(map[string]bool, len(s.targets))
 	for _, t := range s.targets {
 		dials[t.Dial] = true
@@ -283,15 +300,17 @@ func (s *Service) SharesAddress(other *Service) bool {
 	return slices.ContainsFunc(other.targets, func(t *Target) bool { return dials[t.Dial] })
 }
 
-// Keys returns the service and the secrets of its credentials.
+// Keys returns the resource keys of the service and of the secrets of its credentials.
 func (s *Service) Keys() []resource.Key {
 	return append(CredentialKeys(s.Resource), s.Resource.Key())
 }
 
+// CredentialKeys returns the resource keys of the secrets for a service's credential and client certificate.
 func CredentialKeys(s *resource.Service) (keys []resource.Key) {
 	if s.Credential == nil && s.ClientCertificate == "" {
 		return nil
 	}
+
 	for _, name := range [...]string{resource.CredentialOf(s).Secret, s.ClientCertificate} {
 		if name != "" {
 			keys = append(keys, resource.Key{Kind: "secret", Namespace: s.Namespace, Name: name})

@@ -15,6 +15,7 @@ const (
 	// firstSkip is how long a failing upstream is skipped. Each failed probe doubles that, up to maxSkip.
 	firstSkip = time.Second
 	maxSkip   = 30 * time.Second
+
 	// maxFailureStreak is how many requests in a row may fail on a working connection before the upstream is skipped.
 	maxFailureStreak = 3
 )
@@ -31,7 +32,7 @@ const (
 	unready                       // it has passed no active check, and has failed one or is new in its list
 
 	outOfService = ejected | down         // it gets no requests
-	failsChecks  = outOfService | demoted // it fails its health checks
+	failsChecks  = outOfService | demoted // it fails its active or passive checks
 )
 
 // trackerKey identifies an upstream across changes of its service.
@@ -59,7 +60,7 @@ type trackerKey struct {
 //
 // # Passive checks
 //
-// With fail_duration, exchanges also have failures remembered for that long: verdicts that are unreachable, suspect or
+// With fail_duration, exchanges also have failures remembered for that long: results that are unreachable, suspect or
 // listed. While there are max_fails of them (1 by default), the upstream is demoted. While max_fails of them are
 // certain, it is ejected. A failure is certain if there was no connection, or if its status is in unhealthy_status and
 // the request had not yet failed at another upstream. Successes erase nothing: a timer lets the failures expire.
@@ -109,21 +110,25 @@ type tracker struct {
 	checker *checker // nil without active checks; Pools.mu guards it
 	version [32]byte // of the settings that the checks have run with; Pools.mu guards it
 
-	mu            sync.Mutex
-	streak        int           // failures since the last success
-	reason        string        // of the last of them
-	unreachable   bool          // whether the last failure was a failure to connect
-	skipChangedAt time.Time     // when skipping last began or ended; attempts that began earlier do not affect it
+	mu          sync.Mutex
+	streak      int    // failures since the last success
+	reason      string // the error of the last failure
+	unreachable bool   // whether the last failure was a failure to connect
+
+	skipChangedAt time.Time     // when skipping last began or ended; earlier attempts do not affect it
 	probeInterval time.Duration // between probes; 0 after a success
 	until         time.Time     // when a probe is due
 	probing       bool
-	lostAt        time.Time // when a reused connection was first lost with served at its value of servedAtLoss
-	servedAtLoss  uint64    // if served has grown beyond this, lostAt is outdated
+
+	// A reused connection was first lost at lostAt, when served had the value servedAtLoss. Once served has grown,
+	// lostAt is outdated.
+	lostAt       time.Time
+	servedAtLoss uint64
 
 	counted          []countedFailure // within fail_duration, oldest first
 	certain          int              // how many of counted are certain
 	maxFails         int
-	expiry           *time.Timer // of counted[0]
+	expiry           *time.Timer // fires when counted[0] expires
 	lastCheck        string      // the result of the last active check, or ""
 	failsChecksSince time.Time
 }
@@ -150,9 +155,11 @@ func (tr *tracker) setCondition(c condition, on bool) {
 		after |= c
 	}
 	tr.state.Store(uint32(after))
+
 	if (before^after)&(skipped|failsChecks) != 0 {
 		tr.report(tr)
 	}
+
 	switch {
 	case before&failsChecks == 0 && after&failsChecks != 0:
 		tr.failsChecksSince = time.Now()
@@ -173,6 +180,7 @@ func (tr *tracker) forCanary(id string) *tracker {
 		if existing != nil && existing.key.canary == id {
 			return existing
 		}
+
 		created := &tracker{key: tr.key, logger: tr.logger, report: tr.report}
 		created.key.canary = id
 		if tr.canary.CompareAndSwap(existing, created) {
@@ -181,8 +189,8 @@ func (tr *tracker) forCanary(id string) *tracker {
 	}
 }
 
-// checkProbeDue reports whether a probe of a skipped upstream is due. With claim, the caller's next attempt becomes
-// that probe, and the caller must call endProbe.
+// checkProbeDue reports whether a probe of a skipped upstream is due. If so, and claim is true, the caller's next
+// attempt becomes that probe, and the caller must call endProbe.
 func (tr *tracker) checkProbeDue(now time.Time, claim bool) bool {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
@@ -203,8 +211,9 @@ func (tr *tracker) endProbe(failed bool) {
 	}
 }
 
-// recordLostConn records the loss of a reused connection. It reports whether one was lost before this attempt began,
-// with no complete response since. That is no longer a race with the upstream's idle timeout.
+// recordLostConn records the loss of a reused connection. It reports whether another was lost before this attempt
+// began, with no complete response since. Such a repeated loss is no longer just a race with the upstream's idle
+// timeout.
 func (tr *tracker) recordLostConn(began time.Time) bool {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
@@ -216,12 +225,13 @@ func (tr *tracker) recordLostConn(began time.Time) bool {
 	return began.After(tr.lostAt)
 }
 
-// recordResponseHeader records an acceptable response header. That ends the skipping, because the body may be an
-// endless stream. The streak ends only with a complete response.
+// recordResponseHeader records an acceptable response header. That already ends the skipping, because the body may be
+// an endless stream. The streak of failures ends only with a complete response.
 func (tr *tracker) recordResponseHeader(began time.Time) {
 	if tr.condition()&skipped == 0 {
 		return
 	}
+
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	// Skipping lasts at least firstSkip, which also limits how often a flapping upstream is logged.
@@ -232,12 +242,13 @@ func (tr *tracker) recordResponseHeader(began time.Time) {
 	}
 }
 
-// recordSuccess records a complete response.
+// recordSuccess records a complete response, which ends the streak of failures unless the upstream is skipped.
 func (tr *tracker) recordSuccess() {
 	tr.served.Add(1)
 	if tr.condition()&(failing|skipped) != failing {
 		return
 	}
+
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	if tr.condition()&skipped == 0 {
@@ -254,6 +265,7 @@ func (tr *tracker) recordFailure(began time.Time, cause error, unreachable bool)
 	if began.Before(tr.skipChangedAt) {
 		return
 	}
+
 	tr.streak++
 	tr.reason = cause.Error()
 	tr.unreachable = unreachable
@@ -271,6 +283,7 @@ func (tr *tracker) addPassiveFailure(checks *passiveCheck, certain bool) {
 	if !checks.countsFailures() {
 		return
 	}
+
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	tr.maxFails = max(checks.MaxFails, 1)
@@ -281,12 +294,14 @@ func (tr *tracker) addPassiveFailure(checks *passiveCheck, certain bool) {
 	tr.setCounted(append(tr.counted, failure))
 }
 
-// setCounted replaces the failures of the passive checks. The caller holds mu.
+// setCounted replaces the failures of the passive checks, updates the conditions that follow from them, and sets the
+// timer for the oldest. The caller holds mu.
 func (tr *tracker) setCounted(counted []countedFailure) {
 	tr.counted = counted
 	tr.recentFailures.Store(int64(len(counted)))
 	tr.setCondition(demoted, len(counted) > 0 && len(counted) >= tr.maxFails)
 	tr.setCondition(ejected, tr.certain > 0 && tr.certain >= tr.maxFails)
+
 	if tr.expiry != nil {
 		tr.expiry.Stop()
 	}
@@ -295,9 +310,11 @@ func (tr *tracker) setCounted(counted []countedFailure) {
 	}
 }
 
+// expire forgets the failures that are older than fail_duration.
 func (tr *tracker) expire() {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
+
 	left := tr.counted
 	for now := time.Now(); len(left) > 0 && !now.Before(left[0].expires); {
 		if left[0].certain {
@@ -327,7 +344,7 @@ func (tr *tracker) log() *zap.Logger {
 	return log
 }
 
-// requests counts those in flight, including a canary's.
+// requests returns the number of requests in flight, including those of a canary.
 func (tr *tracker) requests() int {
 	n := tr.inFlight.Load()
 	if canary := tr.canary.Load(); canary != nil {
@@ -341,6 +358,7 @@ func (tr *tracker) describe(to *TargetHealth) {
 	to.Label = tr.key.url
 	to.Requests = tr.requests()
 	to.Failures = tr.failures.Load()
+
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	c := tr.condition()
@@ -361,6 +379,7 @@ func (tr *tracker) problem() (text string, since time.Time) {
 	case c&failsChecks == 0:
 		return "", since
 	}
+
 	text = "fails its health checks"
 	if tr.lastCheck != "" {
 		text += "; last active check: " + tr.lastCheck

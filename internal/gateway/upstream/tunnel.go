@@ -22,7 +22,7 @@ type tunnel struct {
 	client    net.Conn
 	buffers   *bufio.ReadWriter // of client, for the handshake
 	upstream  io.ReadWriteCloser
-	begun     atomic.Bool
+	begun     atomic.Bool // the handshake is over, and the tunnel owns both connections
 	websocket bool
 }
 
@@ -45,13 +45,15 @@ func (f tunnelForwarder) Forward(w http.ResponseWriter, r *http.Request) error {
 	t := &tunnel{ResponseWriter: w, x: f.x, websocket: strings.EqualFold(r.Header.Get("Upgrade"), "websocket")}
 	f.x.tunnel = t
 	err := onOwnStack(func() error { return f.Forwarder.Forward(t, r) })
+
 	if t.begun.Load() {
 		t.relay(r.Context())
 	}
 	return err
 }
 
-// onOwnStack runs f on a stack of its own, so that this one does not grow with it.
+// onOwnStack runs f on another goroutine and waits for it, so that the caller's stack does not grow with it. A panic of
+// f is passed on.
 func onOwnStack(f func() error) (err error) {
 	var panicked any
 	done := make(chan struct{})
@@ -60,6 +62,7 @@ func onOwnStack(f func() error) (err error) {
 		defer func() { panicked = recover() }()
 		err = f()
 	}()
+
 	<-done
 	if panicked != nil {
 		panic(panicked)
@@ -81,7 +84,8 @@ func (t *tunnel) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return &clientEnd{conn, t}, buffered, nil
 }
 
-// intercept has a forwarder see the tunnel in place of the connection to the upstream.
+// intercept keeps the connection to the upstream from a 101 response, and gives the forwarder an upstreamEnd in its
+// place.
 func (t *tunnel) intercept(res *http.Response) {
 	if body, ok := res.Body.(io.ReadWriteCloser); ok && res.StatusCode == http.StatusSwitchingProtocols {
 		t.upstream = body
@@ -98,6 +102,7 @@ func (t *tunnel) relay(ctx context.Context) {
 	// The buffers are emptied to free their memory, because net/http keeps them until the tunnel ends.
 	*t.buffers.Reader = bufio.Reader{}
 	*t.buffers.Writer = bufio.Writer{}
+
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -113,21 +118,24 @@ func (t *tunnel) copyToClient() error {
 	if !ok {
 		return passAny(t.client, t.upstream)
 	}
-	// First drain the bytes that the transport has buffered with the response headers.
+
+	// First drain the bytes that the transport has buffered with the response headers. A deadline in the past stops the
+	// copy as soon as it reaches the connection itself.
 	if err := conn.SetReadDeadline(time.Unix(1, 0)); err != nil {
 		return err
 	}
 	if err := passAny(t.client, t.upstream); !errors.Is(err, os.ErrDeadlineExceeded) {
 		return err
 	}
+
 	if err := conn.SetReadDeadline(time.Time{}); err != nil {
 		return err
 	}
 	return pass(t.client, conn)
 }
 
-// endDirection half-closes one side after the other has finished sending. After an error, or without CloseWrite, it
-// closes both.
+// endDirection half-closes one side after the other has finished sending. After an error, or if the side has no
+// CloseWrite, it closes both.
 func (t *tunnel) endDirection(side any, err error) {
 	if half, ok := side.(interface{ CloseWrite() error }); ok && err == nil {
 		err = half.CloseWrite()
@@ -144,8 +152,8 @@ func (t *tunnel) close() {
 	t.upstream.Close() //nolint:errcheck // as above
 }
 
-// clientEnd and upstreamEnd stand in for the connections. When the forwarder starts to copy, it gets errTunnel, and can
-// no longer close them.
+// clientEnd and upstreamEnd wrap the connections for the forwarder. When it starts to copy between them, it gets
+// errTunnel, and can no longer close them.
 type (
 	clientEnd struct {
 		net.Conn
@@ -163,6 +171,7 @@ func (c *clientEnd) WriteTo(io.Writer) (int64, error) { return 0, c.t.begin() }
 // ReadFrom implements [io.ReaderFrom].
 func (c *clientEnd) ReadFrom(io.Reader) (int64, error) { return 0, c.t.begin() }
 
+// begin takes the connections over from the forwarder, and returns the error that makes it stop copying.
 func (t *tunnel) begin() error {
 	t.begun.Store(true)
 	return errTunnel

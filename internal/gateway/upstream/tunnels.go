@@ -38,6 +38,7 @@ func (ps *Pools) CloseTunnels() {
 	o.mu.Lock()
 	all := slices.Collect(maps.Keys(o.all))
 	o.mu.Unlock()
+
 	deadline := time.Now().Add(closeTimeout)
 	for _, t := range all {
 		if t.websocket {
@@ -47,8 +48,8 @@ func (ps *Pools) CloseTunnels() {
 	}
 }
 
-// sendCloseFrames sends close frames with the status 1001. The one to the upstream is masked, like all frames of a
-// client.
+// sendCloseFrames sends WebSocket close frames with the status 1001 (going away). The one to the upstream is masked,
+// like all frames of a client.
 func (t *tunnel) sendCloseFrames(deadline time.Time) {
 	// A frame consists of FIN and the opcode, the mask bit and the payload length, the mask if any, and the payload.
 	const (
@@ -60,8 +61,10 @@ func (t *tunnel) sendCloseFrames(deadline time.Time) {
 	mask := make([]byte, 4)
 	_, _ = rand.Read(mask)
 	write := func(to io.Writer, frame ...byte) { _, _ = to.Write(frame) } // whether it arrives does not matter
+
 	_ = t.client.SetWriteDeadline(deadline)
 	write(t.client, finClose, 2, statusHigh, statusLow)
+
 	if t.x.Conn != nil {
 		_ = t.x.Conn.SetWriteDeadline(deadline)
 	}

@@ -21,13 +21,13 @@ import (
 type upload struct {
 	io.ReadCloser
 	w         http.ResponseWriter
-	remaining int64 // bytes, or negative if the length is unknown
+	remaining int64 // in bytes, or negative if the length is unknown
 
 	mu         sync.Mutex
 	limit      time.Duration // for one read; 0 if there is none, or no longer
 	timer      *time.Timer
 	reading    bool
-	paused     bool      // a read has taken long
+	paused     bool      // a read has taken at least longWait
 	lastActive time.Time // when a read last began or ended
 	err        error     // io.EOF, or a *StatusError
 
@@ -40,6 +40,7 @@ func (u *upload) Read(p []byte) (int, error) {
 		return 0, err
 	}
 	n, err := u.ReadCloser.Read(p)
+
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	now := time.Now()
@@ -49,6 +50,7 @@ func (u *upload) Read(p []byte) (int, error) {
 	if u.remaining > 0 {
 		u.remaining -= int64(n)
 	}
+
 	if u.timer != nil {
 		u.timer.Stop()
 	}
@@ -62,12 +64,14 @@ func (u *upload) Read(p []byte) (int, error) {
 	return n, u.err
 }
 
+// beginRead marks a read as pending and starts the stall timer. It returns the error of an upload that has ended.
 func (u *upload) beginRead() error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.err != nil {
 		return u.err
 	}
+
 	u.reading = true
 	u.lastActive = time.Now()
 	if u.limit > 0 {
@@ -88,6 +92,7 @@ func uploadError(err error) error {
 	if timeout := httpmsg.BodyTimeout(err); timeout != nil {
 		return timeout
 	}
+
 	status := http.StatusBadRequest
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		status = http.StatusRequestEntityTooLarge
@@ -106,9 +111,11 @@ func (u *upload) cutIfStalled() {
 	if !stalled || u.err != nil {
 		return
 	}
+
 	u.err = &httpmsg.StatusError{
 		Status: http.StatusGatewayTimeout, Err: fmt.Errorf("%w for %s", httpmsg.ErrStalled, u.limit),
 	}
+	// A deadline in the past ends the pending read.
 	if u.w == nil || http.NewResponseController(u.w).SetReadDeadline(time.Unix(1, 0)) != nil {
 		go u.Close() //nolint:errcheck // without a deadline to set, closing a script's body ends the read
 	}
@@ -121,7 +128,7 @@ func (u *upload) stallsAt() time.Time {
 	return u.lastActive.Add(u.limit)
 }
 
-// removeStallLimit lets the upload pause for as long as it likes, as that of a two-way stream may.
+// removeStallLimit lets the upload pause for any time, as a two-way stream may.
 func (u *upload) removeStallLimit() {
 	if u == nil {
 		return
@@ -139,7 +146,7 @@ type uploadProgress struct {
 	lastActive time.Time
 	unfinished bool
 	slow       bool  // it is unfinished, and the client has paused
-	waiting    bool  // for the client
+	waiting    bool  // a read is waiting for the client
 	err        error // a *StatusError, or nil
 }
 
@@ -152,6 +159,7 @@ func (u *upload) progress() uploadProgress {
 	if u.err == io.EOF { //nolint:errorlint // it is stored unwrapped
 		return uploadProgress{lastActive: u.lastActive}
 	}
+
 	paused := u.paused || (u.reading && time.Since(u.lastActive) >= longWait)
 	return uploadProgress{
 		lastActive: u.lastActive,
@@ -162,12 +170,14 @@ func (u *upload) progress() uploadProgress {
 	}
 }
 
-// settledProgress is progress for a verdict. Over HTTP/1.1, a read that fails cancels the request just before it
-// returns, and only its error tells the server's timeout from a client that has left.
+// settledProgress is like progress, but if the request is canceled, it waits briefly for a long pending read to return.
+// Over HTTP/1.1, a read that fails cancels the request just before it returns, and only its error distinguishes the
+// server's timeout from a client that has left.
 func (u *upload) settledProgress(ctx context.Context) uploadProgress {
 	if u == nil || u.w == nil || ctx.Err() == nil {
 		return u.progress()
 	}
+
 	returned := make(chan struct{})
 	u.mu.Lock()
 	if u.reading && u.err == nil && time.Since(u.lastActive) >= longWait {
@@ -176,6 +186,7 @@ func (u *upload) settledProgress(ctx context.Context) uploadProgress {
 		close(returned)
 	}
 	u.mu.Unlock()
+
 	select {
 	case <-returned:
 	case <-time.After(longWait):
@@ -189,6 +200,7 @@ func (x *Exchange) reportBodyTimeout() {
 	if !errors.Is(x.timeouts.upload.progress().err, httpmsg.ErrBodyTimeout) {
 		return
 	}
+
 	x.Attempts.BodyTimeout = true
 	if _, reported := x.Service.logged.LoadOrStore(httpmsg.ErrBodyTimeout, true); !reported {
 		svc := x.Service.Resource
@@ -214,5 +226,5 @@ func (s *Service) StallLimit() time.Duration {
 		limit = *headerTimeout
 	}
 	total := s.Resource.TotalTimeout
-	return time.Duration(min(cmp.Or(limit, total), cmp.Or(total, limit)))
+	return time.Duration(min(cmp.Or(limit, total), cmp.Or(total, limit))) // the shorter one, where 0 means no limit
 }
