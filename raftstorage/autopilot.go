@@ -141,7 +141,7 @@ func (a *autopilot) collectCandidates(ctx context.Context, servers []raft.Server
 	last := a.currentRaft().LastIndex()
 	applied := a.db.Applied()
 
-	infos, errs := a.askMembers(ctx, toQuery)
+	infos, errs := a.queryMembers(ctx, toQuery)
 	queryErrs := map[string]error{}
 	for i, server := range toQuery {
 		a.contacts.recordQuery(string(server.ID), infos[i], errs[i])
@@ -164,7 +164,7 @@ func (a *autopilot) collectCandidates(ctx context.Context, servers []raft.Server
 		c := candidate{
 			id: id, voter: server.Suffrage == raft.Voter, edge: edge, level: known.report.Level,
 			reachProblem: reachNotChecked, downtime: known.downtime(),
-			storageProblem: known.report.Storage, unreachable: apart(queryErrs[id], known.calledFrom(), a.addressOf(server)),
+			storageProblem: known.report.Storage, unreachable: unreachableReason(queryErrs[id], known.calledFrom(), a.addressOf(server)),
 			reachesLeader: now.Sub(known.pulseAt) < pulseValidity,
 		}
 		if !known.followingSince.IsZero() {
@@ -215,7 +215,7 @@ func (a *autopilot) adjustVoters(ctx context.Context, candidates []candidate) er
 	if edge != "" {
 		problems[edge] = errVoteNeeded.Error()
 	}
-	maps.Copy(problems, apartFrom(candidates, a.id()))
+	maps.Copy(problems, unreachableReasons(candidates, a.id()))
 
 	for _, server := range servers {
 		a.contacts.edit(string(server.ID), func(c *contact) { c.problem = problems[string(server.ID)] })

@@ -45,7 +45,7 @@ func (a *autopilot) upsertMember(ctx context.Context, info nodeInfo) (stopReason
 
 	// Reject a process that another has superseded, and a new process whose log lacks entries that were applied.
 	record, known := records[info.ID]
-	confirmedIndex := a.contacts.of(info.ID).applied.before(info.Nonce)
+	confirmedIndex := a.contacts.of(info.ID).applied.maxOfOthers(info.Nonce)
 	switch {
 	case slices.Contains(record.Before, info.Nonce):
 		return copiedDirMessage(info.ID), nil

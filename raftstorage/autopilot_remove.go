@@ -70,7 +70,7 @@ func (a *autopilot) checkRemovable(ctx context.Context, servers []raft.Server, s
 	}
 
 	healthy := 0
-	infos, errs := a.askMembers(ctx, voters)
+	infos, errs := a.queryMembers(ctx, voters)
 	var faulty []string
 	for i, voter := range voters {
 		switch {

@@ -28,8 +28,8 @@ type data struct {
 	pledge   *form.Pledge
 	upkeep   upkeep
 
-	partial   atomic.Bool   // the state is new or was lost, and has yet to catch up with the cluster
-	completed atomic.Uint64 // the index at which this process caught up, or 0
+	partial       atomic.Bool   // the state is new or was lost, and has yet to catch up with the cluster
+	caughtUpIndex atomic.Uint64 // the index at which this process caught up, or 0
 
 	rebuildReason  string                 // why the state was rebuilt, or ""
 	behindAtStart  bool                   // at startup, the log had entries that db had not applied

@@ -161,7 +161,7 @@ func (s *store) resetAsNewServer(header state.SnapshotHeader, r io.Reader) error
 
 	s.upkeep.snapshotIndex.Store(0)
 	s.upkeep.taken.Store(0)
-	s.completed.Store(0)
+	s.caughtUpIndex.Store(0)
 	if err := s.db.Restore(r); err != nil {
 		return err
 	}

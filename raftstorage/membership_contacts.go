@@ -17,7 +17,7 @@ type contact struct {
 	addressAt  time.Time // when address was observed
 	pulseAt    time.Time // when the server's last pulse (periodic status report) arrived
 	sourceHost string    // source host of the server's requests
-	applied    confirmed
+	applied    appliedByProcess
 	clock      clockReading
 	jobTime    clockReading // reported while the server led
 	level      int          // feature level that the server reported when last queried

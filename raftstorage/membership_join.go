@@ -23,14 +23,14 @@ import (
 func (ms *membership) maintainMembership(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	pause := ms.timing.minJoinBackoff
+	backoff := ms.timing.minJoinBackoff
 	for {
 		_, changed := ms.leading.get()
 		select {
 		case <-ctx.Done():
 			return
 		case <-ms.joinNow:
-			pause = ms.timing.minJoinBackoff
+			backoff = ms.timing.minJoinBackoff
 		case <-changed: // report to a new leader at once, so that it knows that this server can reach it
 		case <-timer.C:
 		}
@@ -43,14 +43,14 @@ func (ms *membership) maintainMembership(ctx context.Context) {
 			// The leader is about to send the raft configuration and the cluster ID.
 			next = 10 * time.Millisecond
 		case len(ms.servers()) == 0:
-			why := ms.seek(ctx)
+			why := ms.tryJoinOrBootstrap(ctx)
 			ms.joining.Store(&why)
-			next = pause + rand.N(pause/2+1) //nolint:gosec // jitter
-			pause = min(2*pause, ms.timing.maxJoinBackoff)
+			next = backoff + rand.N(backoff/2+1) //nolint:gosec // jitter
+			backoff = min(2*backoff, ms.timing.maxJoinBackoff)
 		default:
-			ms.arrived()
+			ms.markJoined()
 			ms.sendPulses(ctx)
-			pause = ms.timing.minJoinBackoff
+			backoff = ms.timing.minJoinBackoff
 			next = ms.timing.pulse
 			next += rand.N(next/10 + 1) //nolint:gosec // jitter
 		}
@@ -64,9 +64,9 @@ func (ms *membership) isReplaced() bool {
 	return ms.replacedReason != ""
 }
 
-// arrived is called once this server is in its cluster. It clears ms.joining and the stored promise to join that
+// markJoined is called once this server is in its cluster. It clears ms.joining and the stored promise to join that
 // cluster, which is no longer needed.
-func (ms *membership) arrived() {
+func (ms *membership) markJoined() {
 	ms.joining.Store(new(string))
 	if ms.db.ClusterID() == "" || ms.pledge.Promises().Recovering != "" {
 		return
@@ -76,8 +76,9 @@ func (ms *membership) arrived() {
 	}
 }
 
-// seek makes one attempt to join or bootstrap a cluster. It returns why this node is not a member yet, or "".
-func (ms *membership) seek(ctx context.Context) string {
+// tryJoinOrBootstrap makes one attempt to join or bootstrap a cluster. It returns why this node is not a member yet, or
+// "".
+func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
 	c := ms.clusterConfig()
 	if c == nil {
 		return "its configuration has no cluster block"
@@ -86,37 +87,37 @@ func (ms *membership) seek(ctx context.Context) string {
 	entries := append(slices.Clone(ms.joinAddresses), c.Join...)
 	ms.mu.Unlock()
 	addresses, err := resolveJoin(ctx, ms.resolver, entries)
-	own := ms.advertised()
+	ownAddress := ms.advertised()
 	infos, errs := ms.queryAll(ctx, addresses)
 	var problems []string
 	if err != nil {
 		problems = append(problems, strings.Split(err.Error(), "\n")...)
 	}
 	var waiting []form.Server
-	exists := ms.db.ClusterID() // an existing cluster, which rules out bootstrapping another
-	for i, g := range infos {
-		if errs[i] == nil && g.Member && g.ID != string(ms.id()) {
-			exists = cmp.Or(exists, g.Cluster, g.ID)
+	existingCluster := ms.db.ClusterID() // an existing cluster, which rules out bootstrapping another
+	for i, info := range infos {
+		if errs[i] == nil && info.Member && info.ID != string(ms.id()) {
+			existingCluster = cmp.Or(existingCluster, info.Cluster, info.ID)
 		}
 		switch {
 		case errs[i] != nil:
 			problems = append(problems, fmt.Sprintf("%s: %v", addresses[i], withoutAddress(errs[i])))
-		case g.ID == string(ms.id()):
-		case addresses[i] == own:
+		case info.ID == string(ms.id()):
+		case addresses[i] == ownAddress:
 			problems = append(problems, fmt.Sprintf(
-				"%s: this node advertises that address, but server %s responds there: set advertise", own, g.ID,
+				"%s: this node advertises that address, but server %s responds there: set advertise", ownAddress, info.ID,
 			))
-		case g.Member && g.Cluster != "":
-			if err := ms.requestJoin(ctx, g); err == nil {
-				ms.log().Info("joining a cluster", zap.String("cluster", g.Cluster), zap.String("leader", g.Leader))
+		case info.Member && info.Cluster != "":
+			if err := ms.requestJoin(ctx, info); err == nil {
+				ms.log().Info("joining a cluster", zap.String("cluster", info.Cluster), zap.String("leader", info.Leader))
 				return "it was admitted and is waiting for initial data"
 			} else {
 				problems = append(problems, fmt.Sprintf("%s: %v", addresses[i], err))
 			}
-		case g.Member:
+		case info.Member:
 			problems = append(problems, fmt.Sprintf("%s: its cluster is still bootstrapping", addresses[i]))
 		default:
-			waiting = append(waiting, form.Server{ID: g.ID, Address: g.Address})
+			waiting = append(waiting, form.Server{ID: info.ID, Address: info.Address})
 			if c.Expect == 0 {
 				problems = append(problems, fmt.Sprintf("%s: it has no cluster either", addresses[i]))
 			}
@@ -124,7 +125,7 @@ func (ms *membership) seek(ctx context.Context) string {
 	}
 	if c.Expect > 0 && !c.Edge && ctx.Err() == nil {
 		why, err := ms.bootstrapper.Round(ctx, form.Sight{
-			Waiting: waiting, Exists: exists, Listed: ms.countListed(c, addresses, infos, errs),
+			Waiting: waiting, Exists: existingCluster, Listed: ms.countListed(c, addresses, infos, errs),
 		})
 		if err != nil {
 			why = err.Error()
@@ -132,7 +133,7 @@ func (ms *membership) seek(ctx context.Context) string {
 		switch {
 		case why != "":
 			problems = append([]string{why}, problems...)
-		case exists == "":
+		case existingCluster == "":
 			return ""
 		}
 	} else if len(waiting) > 0 && len(waiting) == len(infos) {
@@ -142,7 +143,7 @@ func (ms *membership) seek(ctx context.Context) string {
 		)
 	}
 	if len(problems) == 0 {
-		return "the join list contains only this server, whose address is " + own
+		return "the join list contains only this server, whose address is " + ownAddress
 	}
 	return strings.Join(problems, "; ")
 }
@@ -171,56 +172,56 @@ func (ms *membership) countListed(c *Cluster, addresses []string, infos []nodeIn
 
 // withoutAddress strips the peer's address from err, for messages that already name it.
 func withoutAddress(err error) error {
-	if gone, ok := errors.AsType[*peer.Error](err); ok {
-		return gone.Err
+	if peerErr, ok := errors.AsType[*peer.Error](err); ok {
+		return peerErr.Err
 	}
 	return err
 }
 
 // requestJoin sends a join request to the leader of g's cluster. Calling the leader directly proves that this server
 // can reach it.
-func (ms *membership) requestJoin(ctx context.Context, g nodeInfo) error {
+func (ms *membership) requestJoin(ctx context.Context, member nodeInfo) error {
 	c := ms.clusterConfig()
-	if g.LeaderAddress == "" {
+	if member.LeaderAddress == "" {
 		return errors.New("its cluster has no leader at the moment")
 	}
-	if g.Servers == 0 || c == nil {
+	if member.Servers == 0 || c == nil {
 		return errors.New("it is not in a cluster")
 	}
-	if err := ms.checkCluster(g); err != nil {
+	if err := ms.checkCluster(member); err != nil {
 		return err
 	}
-	v := ms.pledge.Promises()
-	choseAnother := v.Cluster() != "" && v.Cluster() != g.Cluster
-	choiceBinds := v.Promised != nil || c.Expect > 0
+	promises := ms.pledge.Promises()
+	choseAnother := promises.Cluster() != "" && promises.Cluster() != member.Cluster
+	choiceBinds := promises.Promised != nil || c.Expect > 0
 	if choseAnother && choiceBinds {
-		return fmt.Errorf("it is in cluster %s, and this server has committed to cluster %s", g.Cluster, v.Cluster())
+		return fmt.Errorf("it is in cluster %s, and this server has committed to cluster %s", member.Cluster, promises.Cluster())
 	}
-	if c.Expect == 0 && v.Joining != "" && v.Joining != g.Cluster {
-		if err := ms.pledge.Refused(v.Joining); err != nil { // the join list now points to another cluster
+	if c.Expect == 0 && promises.Joining != "" && promises.Joining != member.Cluster {
+		if err := ms.pledge.Refused(promises.Joining); err != nil { // the join list now points to another cluster
 			return err
 		}
 	}
 	if c.Expect > 0 {
 		// Persist the intent to join before sending the request, so that this server cannot help bootstrap another
 		// cluster, even after a restart.
-		if err := ms.pledge.Join(g.Cluster); err != nil {
+		if err := ms.pledge.Join(member.Cluster); err != nil {
 			return err
 		}
 	}
 	ms.mu.Lock()
-	ms.joinTarget = g.Cluster
+	ms.joinTarget = member.Cluster
 	ms.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, 2*ms.timing.change)
 	defer cancel()
-	in := ms.nodeInfo()
-	in.Cluster = g.Cluster
-	err := ms.call(ctx, g.LeaderAddress, "join", in, nil)
+	request := ms.nodeInfo()
+	request.Cluster = member.Cluster
+	err := ms.call(ctx, member.LeaderAddress, "join", request, nil)
 	if err != nil && (hadNoEffect(err) || isRefusal(err)) {
 		ms.mu.Lock()
 		ms.joinTarget = ""
 		ms.mu.Unlock()
-		if err := ms.pledge.Refused(g.Cluster); err != nil {
+		if err := ms.pledge.Refused(member.Cluster); err != nil {
 			return err
 		}
 	}

@@ -11,33 +11,33 @@ import (
 
 // joinAt implements [Node.Join].
 func (ms *membership) joinAt(ctx context.Context, entries []string) error {
-	addresses, resolved := resolveJoin(ctx, ms.resolver, entries)
+	addresses, resolveErr := resolveJoin(ctx, ms.resolver, entries)
 	infos, errs := ms.queryAll(ctx, addresses)
-	problems := []error{resolved}
-	own := ms.db.ClusterID()
-	for i, g := range infos {
+	problems := []error{resolveErr}
+	ownCluster := ms.db.ClusterID()
+	for i, info := range infos {
 		switch {
 		case errs[i] != nil:
 			problems = append(problems, fmt.Errorf("%s: %w", addresses[i], errs[i]))
 			continue
-		case g.ID == string(ms.id()):
+		case info.ID == string(ms.id()):
 			problems = append(problems, fmt.Errorf("%s: that is this node", addresses[i]))
 			continue
-		case g.Cluster == "" || !g.Member:
+		case info.Cluster == "" || !info.Member:
 			problems = append(problems, fmt.Errorf("%s: it has no cluster either", addresses[i]))
 			continue
-		case g.Cluster == own && !ms.isRemoved():
-			return resource.Errorf(resource.Conflict, "this node is in cluster %s already", own)
-		case g.Cluster != own && own != "":
-			if err := ms.dropOwnCluster(g); err != nil {
+		case info.Cluster == ownCluster && !ms.isRemoved():
+			return resource.Errorf(resource.Conflict, "this node is in cluster %s already", ownCluster)
+		case info.Cluster != ownCluster && ownCluster != "":
+			if err := ms.dropOwnCluster(info); err != nil {
 				return err
 			}
 		}
-		if err := ms.requestJoin(ctx, g); err != nil {
+		if err := ms.requestJoin(ctx, info); err != nil {
 			problems = append(problems, fmt.Errorf("%s: %w", addresses[i], err))
 			continue
 		}
-		return ms.waitMember(ctx)
+		return ms.waitUntilMember(ctx)
 	}
 	ms.mu.Lock()
 	ms.joinAddresses = entries
@@ -48,15 +48,15 @@ func (ms *membership) joinAt(ctx context.Context, entries []string) error {
 	}
 }
 
-// waitMember waits until the leader has made this server part of its cluster.
-func (ms *membership) waitMember(ctx context.Context) error {
+// waitUntilMember waits until the leader has made this server part of its cluster.
+func (ms *membership) waitUntilMember(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(
 		ctx, 10*time.Second, errors.New("the cluster admitted this node, but has not sent any data yet"),
 	)
 	defer cancel()
 	err := until(ctx, func() bool {
-		_, in := findServer(ms.servers(), string(ms.id()))
-		return in && ms.db.ClusterID() != ""
+		_, isMember := findServer(ms.servers(), string(ms.id()))
+		return isMember && ms.db.ClusterID() != ""
 	})
 	if err != nil {
 		return &resource.Error{Code: resource.NoLeader, Message: err.Error(), Err: err}

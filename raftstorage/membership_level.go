@@ -82,11 +82,12 @@ func (ms *membership) upgradeHint(level int) string {
 	return strings.Join(steps, "; ")
 }
 
-// askLevel queries the servers of a new cluster, and returns the highest feature level that they all support. For a
-// server that does not respond, it uses the level from an earlier response. If there is none, askLevel returns 0.
-func (ms *membership) askLevel(ctx context.Context) int {
+// queryCommonLevel queries the servers of a new cluster, and returns the highest feature level that they all support.
+// For a server that does not respond, it uses the level from an earlier response. If there is none, queryCommonLevel
+// returns 0.
+func (ms *membership) queryCommonLevel(ctx context.Context) int {
 	servers := ms.servers()
-	infos, errs := ms.askMembers(ctx, servers)
+	infos, errs := ms.queryMembers(ctx, servers)
 	common := ms.level
 	for i, server := range servers {
 		level := infos[i].Level

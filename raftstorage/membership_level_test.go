@@ -37,7 +37,7 @@ func TestLevelRisesWithTheLastMember(t *testing.T) {
 	// The last one is upgraded.
 	stop(t, c.nodes[0])
 	c.eventually("remember what it understands", func() bool {
-		return s.membership.askLevel(t.Context()) == state.FeatureLevel
+		return s.membership.queryCommonLevel(t.Context()) == state.FeatureLevel
 	})
 
 	c.cfgs[0].level = next

@@ -22,8 +22,8 @@ func roleIn(server raft.Server, record memberRecord) MemberRole {
 	return NonVoter
 }
 
-// askMembers queries servers concurrently. This server's own entry is filled in locally.
-func (ms *membership) askMembers(ctx context.Context, servers []raft.Server) ([]nodeInfo, []error) {
+// queryMembers queries servers concurrently. This server's own entry is filled in locally.
+func (ms *membership) queryMembers(ctx context.Context, servers []raft.Server) ([]nodeInfo, []error) {
 	infos := make([]nodeInfo, len(servers))
 	errs := make([]error, len(servers))
 	var wg sync.WaitGroup
@@ -37,10 +37,10 @@ func (ms *membership) askMembers(ctx context.Context, servers []raft.Server) ([]
 			if errs[i] != nil {
 				return
 			}
-			if g := infos[i]; g.ID != string(server.ID) {
-				errs[i] = fmt.Errorf("server %s responds at %s", g.ID, ms.addressOf(server))
+			if info := infos[i]; info.ID != string(server.ID) {
+				errs[i] = fmt.Errorf("server %s responds at %s", info.ID, ms.addressOf(server))
 			} else {
-				errs[i] = ms.checkCluster(g)
+				errs[i] = ms.checkCluster(info)
 			}
 		})
 	}
@@ -48,21 +48,21 @@ func (ms *membership) askMembers(ctx context.Context, servers []raft.Server) ([]
 	return infos, errs
 }
 
-// describe builds the Member for server. g and err are the result of querying that server. leader is the leader's
+// describeMember builds the Member for server. g and err are the result of querying that server. leader is the leader's
 // status report, or the zero value if no leader responded.
-func describe(server raft.Server, record memberRecord, g nodeInfo, err error, leader nodeInfo) Member {
+func describeMember(server raft.Server, record memberRecord, info nodeInfo, err error, leader nodeInfo) Member {
 	m := Member{
 		ID: string(server.ID), Name: record.Name, Version: record.Version, Level: record.Level,
 		Leader: string(server.ID) == leader.ID, Role: roleIn(server, record),
 		Problem: leader.Problems[string(server.ID)],
 	}
-	if parted, ok := errors.AsType[*otherClusterError](err); ok {
-		m.Cluster, m.Problem = parted.theirs, parted.Error()
+	if clusterErr, ok := errors.AsType[*otherClusterError](err); ok {
+		m.Cluster, m.Problem = clusterErr.theirs, clusterErr.Error()
 		return m
 	}
 	if err != nil {
-		m.Apart = apart(err, "", "")
-		if m.Apart == "" && strings.HasPrefix(m.Problem, callsFrom) {
+		m.Apart = unreachableReason(err, "", "")
+		if m.Apart == "" && strings.HasPrefix(m.Problem, callsFromPrefix) {
 			m.Apart = m.Problem
 		}
 		m.Problem = m.Apart
@@ -71,21 +71,21 @@ func describe(server raft.Server, record memberRecord, g nodeInfo, err error, le
 		}
 		return m
 	}
-	m.Reachable, m.Applied, m.Hash, m.Storage = true, g.Applied, g.Hash, cmp.Or(g.Storage, "ok")
-	m.Name = g.Name
-	m.Version = g.Version
-	m.Level = g.Level
-	m.Exiting = g.Exiting
-	m.Lag = leader.Applied - min(leader.Applied, g.Applied)
-	if g.Contact > 0 {
-		m.LastContact = time.Duration(g.Contact) * time.Millisecond
+	m.Reachable, m.Applied, m.Hash, m.Storage = true, info.Applied, info.Hash, cmp.Or(info.Storage, "ok")
+	m.Name = info.Name
+	m.Version = info.Version
+	m.Level = info.Level
+	m.Exiting = info.Exiting
+	m.Lag = leader.Applied - min(leader.Applied, info.Applied)
+	if info.Contact > 0 {
+		m.LastContact = time.Duration(info.Contact) * time.Millisecond
 	}
 	switch {
-	case g.Replaced != "":
-		m.Problem = g.Replaced
-	case g.Removed:
+	case info.Replaced != "":
+		m.Problem = info.Replaced
+	case info.Removed:
 		m.Problem = "it was removed from the cluster"
-	case leader.ID != "" && g.Leader != leader.ID:
+	case leader.ID != "" && info.Leader != leader.ID:
 		m.Problem = "it does not follow the leader"
 	}
 	return m

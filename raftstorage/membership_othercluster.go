@@ -26,26 +26,26 @@ func (e *otherClusterError) Error() string {
 }
 
 // checkCluster returns an error if g is in another cluster.
-func (ms *membership) checkCluster(g nodeInfo) error {
+func (ms *membership) checkCluster(info nodeInfo) error {
 	ours := ms.db.ClusterID()
-	if g.Cluster == "" || ours == "" || g.Cluster == ours {
+	if info.Cluster == "" || ours == "" || info.Cluster == ours {
 		return nil
 	}
-	return &otherClusterError{g.ID, g.Cluster, ours}
+	return &otherClusterError{info.ID, info.Cluster, ours}
 }
 
 // noteCluster records which cluster the server g is in. It logs once if a member of our cluster has moved to another
 // cluster.
-func (ms *membership) noteCluster(g nodeInfo) {
-	err := ms.checkCluster(g)
-	before := ""
-	now := ""
+func (ms *membership) noteCluster(info nodeInfo) {
+	err := ms.checkCluster(info)
+	previous := ""
+	otherCluster := ""
 	if err != nil {
-		now = g.Cluster
+		otherCluster = info.Cluster
 	}
-	ms.contacts.edit(g.ID, func(c *contact) { before, c.otherCluster = c.otherCluster, now })
-	if _, member := findServer(ms.servers(), g.ID); member && err != nil && before != now {
-		ms.log().Warn("a member of this cluster is in another one", zap.String("address", g.Address), zap.Error(err))
+	ms.contacts.edit(info.ID, func(c *contact) { previous, c.otherCluster = c.otherCluster, otherCluster })
+	if _, member := findServer(ms.servers(), info.ID); member && err != nil && previous != otherCluster {
+		ms.log().Warn("a member of this cluster is in another one", zap.String("address", info.Address), zap.Error(err))
 	}
 }
 
@@ -62,29 +62,29 @@ func (ms *membership) joinsThrough(ctx context.Context, address string) bool {
 
 // followRecovery moves an edge to the cluster of g, which was recovered or restored from its own, unless its own can
 // still have a leader. Other servers wait for an operator, who may want to recover from their logs instead.
-func (ms *membership) followRecovery(ctx context.Context, g nodeInfo) {
+func (ms *membership) followRecovery(ctx context.Context, info nodeInfo) {
 	c := ms.clusterConfig()
 	servers := ms.servers()
 	self, member := findServer(servers, string(ms.id()))
 	edge := c != nil && c.Edge && self.Suffrage != raft.Voter
 	removed := !member || ms.isRemoved()
-	if !edge || removed || g.LeaderAddress == "" {
+	if !edge || removed || info.LeaderAddress == "" {
 		return
 	}
 	if ms.checkNoLeader(ctx, servers) == nil {
-		ms.startRepair("its cluster was recovered as cluster "+g.Cluster, g)
+		ms.startRepair("its cluster was recovered as cluster "+info.Cluster, info)
 	}
 }
 
 // noLeaderReason explains why this node has no leader, if the cause needs an operator's action. Otherwise it returns
 // "".
 func (ms *membership) noLeaderReason() string {
-	return cmp.Or(ms.isolationReason(), ms.recovered(), ms.disconnectedReason())
+	return cmp.Or(ms.isolationReason(), ms.recoveredReason(), ms.disconnectedReason())
 }
 
-// recovered describes the members that have moved to a new cluster through [Node.Recover]. It returns "" while this
-// node knows a leader, because this cluster then still has a quorum without them.
-func (ms *membership) recovered() string {
+// recoveredReason describes the members that have moved to a new cluster through [Node.Recover]. It returns "" while
+// this node knows a leader, because this cluster then still has a quorum without them.
+func (ms *membership) recoveredReason() string {
 	if l, _ := ms.leading.get(); l.known() {
 		return ""
 	}

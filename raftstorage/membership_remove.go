@@ -22,7 +22,7 @@ type removal struct {
 
 func (ms *membership) remove(ctx context.Context, id string, force bool) error {
 	if len(ms.servers()) == 0 {
-		return noCluster()
+		return standaloneError()
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, 2*ms.timing.change, errors.New("timed out"))
 	defer cancel()
@@ -51,9 +51,9 @@ func (ms *membership) serveRemoved(context.Context, peer.Identity, *http.Request
 	return struct{}{}, nil
 }
 
-// outside returns an error if this server is read-only because it was removed from its cluster, or because another
-// process has taken over its server ID.
-func (ms *membership) outside() error {
+// checkStillMember returns an error if this server is read-only because it was removed from its cluster, or because
+// another process has taken over its server ID.
+func (ms *membership) checkStillMember() error {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
 	switch {
@@ -66,8 +66,8 @@ func (ms *membership) outside() error {
 }
 
 // findMember finds a server by its id, or by its name.
-func (ms *membership) findMember(servers []raft.Server, text string) (raft.Server, error) {
-	if server, ok := findServer(servers, text); ok {
+func (ms *membership) findMember(servers []raft.Server, idOrName string) (raft.Server, error) {
+	if server, ok := findServer(servers, idOrName); ok {
 		return server, nil
 	}
 	records, _, err := ms.records()
@@ -78,7 +78,7 @@ func (ms *membership) findMember(servers []raft.Server, text string) (raft.Serve
 	var ids []string
 	for _, server := range servers {
 		ids = append(ids, string(server.ID))
-		if records[string(server.ID)].Name == text {
+		if records[string(server.ID)].Name == idOrName {
 			found = append(found, server)
 		}
 	}
@@ -87,11 +87,11 @@ func (ms *membership) findMember(servers []raft.Server, text string) (raft.Serve
 		return found[0], nil
 	case 0:
 		return raft.Server{}, resource.Errorf(
-			resource.NotFound, "the cluster has no member %s; it has %s", text, strings.Join(ids, ", "),
+			resource.NotFound, "the cluster has no member %s; it has %s", idOrName, strings.Join(ids, ", "),
 		)
 	}
 	return raft.Server{}, resource.Errorf(
-		resource.Conflict, "several members are named %s: specify one by its id", text,
+		resource.Conflict, "several members are named %s: specify one by its id", idOrName,
 	)
 }
 
@@ -112,7 +112,7 @@ func (ms *membership) leave(ctx context.Context) error {
 	self, member := findServer(servers, string(ms.id()))
 	switch {
 	case len(servers) <= 1 && (ms.clusterConfig() == nil || !member):
-		return noCluster()
+		return standaloneError()
 	case self.Suffrage == raft.Voter && len(votersOf(servers)) == 1:
 		return resource.Errorf(resource.Conflict, "this node is the only voter: add another before it leaves")
 	}
@@ -136,7 +136,7 @@ func (ms *membership) leaveOnExit() {
 	if c == nil || !c.LeaveOnExit || len(ms.servers()) < 2 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), transferTime)
+	ctx, cancel := context.WithTimeout(context.Background(), transferTimeout)
 	defer cancel()
 	if err := ms.leave(ctx); err != nil {
 		ms.log().Warn("this node could not leave its cluster", zap.Error(err))

@@ -21,20 +21,20 @@ const strayValidity = 15 * time.Second
 
 // notifyStray notifies g if it is an unknown server that runs its own cluster at the address of a member. Only voters
 // do so: if they are all lost, a new cluster is intended.
-func (ms *membership) notifyStray(ctx context.Context, g nodeInfo) {
-	if g.Servers != 1 || ms.checkCluster(g) == nil || ms.isRemoved() {
+func (ms *membership) notifyStray(ctx context.Context, info nodeInfo) {
+	if info.Servers != 1 || ms.checkCluster(info) == nil || ms.isRemoved() {
 		return
 	}
 	servers := ms.servers()
-	_, known := findServer(servers, g.ID)
+	_, known := findServer(servers, info.ID)
 	_, votes := findServer(votersOf(servers), string(ms.id()))
 	if known || !votes ||
-		!slices.ContainsFunc(servers, func(s raft.Server) bool { return ms.addressOf(s) == g.Address }) {
+		!slices.ContainsFunc(servers, func(s raft.Server) bool { return ms.addressOf(s) == info.Address }) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, ms.timing.query)
 	defer cancel()
-	_ = ms.call(ctx, g.Address, methodStray, ms.nodeInfo(), nil) // earlier releases lack the method
+	_ = ms.call(ctx, info.Address, methodStray, ms.nodeInfo(), nil) // earlier releases lack the method
 }
 
 func (ms *membership) serveStray(_ context.Context, _ peer.Identity, in nodeInfo) (any, error) {

@@ -17,13 +17,13 @@ import (
 // A member that is running but unreachable must not be mistaken for lost. Removing it, or recovering the cluster
 // without it, would be destructive where a configuration fix is enough.
 
-// callsFrom is the prefix of the message for a member that can dial out but cannot be dialed.
-const callsFrom = "it calls from "
+// callsFromPrefix is the prefix of the message for a member that can dial out but cannot be dialed.
+const callsFromPrefix = "it calls from "
 
-// apart explains why a running server is unreachable, given the error from querying it. It returns "" if there is no
-// sign that the server is running. sourceHost is the host from which the unresponsive server still calls this node, or
-// "" if it does not.
-func apart(err error, sourceHost, address string) string {
+// unreachableReason explains why a running server is unreachable, given the error from querying it. It returns "" if
+// there is no sign that the server is running. sourceHost is the host from which the unresponsive server still calls
+// this node, or "" if it does not.
+func unreachableReason(err error, sourceHost, address string) string {
 	if why := peer.Refusal(err); why != "" {
 		return why
 	}
@@ -31,7 +31,7 @@ func apart(err error, sourceHost, address string) string {
 		return ""
 	}
 	return fmt.Sprintf(
-		callsFrom+"%s, but cannot be reached at %s (%v): open the port there, or set advertise", sourceHost, address,
+		callsFromPrefix+"%s, but cannot be reached at %s (%v): open the port there, or set advertise", sourceHost, address,
 		withoutAddress(err),
 	)
 }
@@ -78,13 +78,13 @@ func (ms *membership) leaderUnreachable(leader raft.ServerID) string {
 
 // noteReportedProblem saves in ms.told why the leader cannot reach or does not promote this server. It does nothing
 // unless g is the leader's status report.
-func (ms *membership) noteReportedProblem(g nodeInfo) {
-	if g.ID != g.Leader {
+func (ms *membership) noteReportedProblem(info nodeInfo) {
+	if info.ID != info.Leader {
 		return
 	}
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
-	ms.reportedProblem = g.Problems[string(ms.id())]
+	ms.reportedProblem = info.Problems[string(ms.id())]
 }
 
 // disconnectedReason explains why this node has no leader although peers are running, or returns "".
@@ -101,7 +101,7 @@ func (ms *membership) disconnectedReason() string {
 	slices.Sort(found)
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
-	if len(found) == 0 && strings.HasPrefix(ms.reportedProblem, callsFrom) {
+	if len(found) == 0 && strings.HasPrefix(ms.reportedProblem, callsFromPrefix) {
 		return "the leader reports for this node: " + ms.reportedProblem
 	}
 	return strings.Join(found, "; ")
@@ -114,8 +114,8 @@ func (ms *membership) isolationReason() string {
 	}
 	servers := ms.servers()
 	c := ms.clusterConfig()
-	if still := ms.stoppedReason(); still != "" {
-		return still
+	if reason := ms.stoppedReason(); reason != "" {
+		return reason
 	}
 	switch why := ms.joining.Load(); {
 	case len(servers) == 0 && why != nil && *why != "":
@@ -131,9 +131,9 @@ func (ms *membership) isolationReason() string {
 	return ms.strayReason()
 }
 
-// waiting explains why this node takes no part in a cluster, including any problem that the leader reports for it. It
-// returns "" for a working member.
-func (ms *membership) waiting() string {
+// waitingReason explains why this node takes no part in a cluster, including any problem that the leader reports for
+// it. It returns "" for a working member.
+func (ms *membership) waitingReason() string {
 	why := ms.isolationReason()
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
@@ -146,9 +146,9 @@ func (ms *membership) waiting() string {
 // ignoresReport reports whether this follower should ignore the status report g, because the sending process (g.Nonce)
 // is not the one in the member's record. Only the leader decides whether a new process may take over a member's ID.
 // While there is no leader, no report is ignored.
-func (ms *membership) ignoresReport(record memberRecord, g nodeInfo) bool {
+func (ms *membership) ignoresReport(record memberRecord, info nodeInfo) bool {
 	l, _ := ms.leading.get()
-	return l.known() && record.Nonce != "" && record.Nonce != g.Nonce
+	return l.known() && record.Nonce != "" && record.Nonce != info.Nonce
 }
 
 // calledFrom returns the source host of a server that still calls this leader but has stopped responding to it.
@@ -160,9 +160,9 @@ func (c contact) calledFrom() string {
 	return ""
 }
 
-// apartFrom returns, by server ID, the reason why each running but unreachable server cannot be reached. It covers both
-// voters and non-voters, but omits self.
-func apartFrom(servers []candidate, self raft.ServerID) map[string]string {
+// unreachableReasons returns, by server ID, the reason why each running but unreachable server cannot be reached. It
+// covers both voters and non-voters, but omits self.
+func unreachableReasons(servers []candidate, self raft.ServerID) map[string]string {
 	found := map[string]string{}
 	for _, c := range servers {
 		if c.unreachable != "" && c.id != string(self) {

@@ -22,19 +22,19 @@ var (
 type Node struct {
 	cfg Config
 
-	configuring sync.Mutex // held by Configure
+	configureMu sync.Mutex // held by Configure
 
-	mu      sync.Mutex // guards the fields below; held only briefly
-	cluster *Cluster   // the configuration that the next Open uses
-	attempt *attempt   // an Open that is under way
-	store   *store     // set while open
+	mu      sync.Mutex   // guards the fields below; held only briefly
+	cluster *Cluster     // the configuration that the next Open uses
+	attempt *openAttempt // an Open that is under way
+	store   *store       // set while open
 	closed  chan struct{}
 	closing bool
 	err     error // the result of Close
 }
 
-// attempt is one try to open the store; several callers can wait for it.
-type attempt struct {
+// openAttempt is one try to open the store; several callers can wait for it.
+type openAttempt struct {
 	done chan struct{}
 	err  error
 }
@@ -68,7 +68,7 @@ func (n *Node) Open(ctx context.Context) error {
 	}
 	a := n.attempt
 	if a == nil {
-		a = &attempt{done: make(chan struct{})}
+		a = &openAttempt{done: make(chan struct{})}
 		n.attempt = a
 		go n.open(a)
 	}
@@ -85,7 +85,7 @@ func (n *Node) Open(ctx context.Context) error {
 }
 
 // open makes one attempt to open the store and reports the result in a. It runs in its own goroutine.
-func (n *Node) open(a *attempt) {
+func (n *Node) open(a *openAttempt) {
 	ctx, cancel := context.WithTimeoutCause(
 		context.Background(), n.cfg.timing.open, errors.New("no leader was elected in time"),
 	)
@@ -170,7 +170,7 @@ func (n *Node) Close(ctx context.Context) error {
 }
 
 // close waits for any Open in progress and then closes the store. It runs once, in its own goroutine.
-func (n *Node) close(opening *attempt) {
+func (n *Node) close(opening *openAttempt) {
 	defer close(n.closed)
 	if opening != nil {
 		<-opening.done

@@ -28,7 +28,7 @@ func (n *Node) CaughtUp(ctx context.Context) (index uint64, err error) {
 			// The node ran standalone before, and will discard its empty store when it reaches the cluster.
 			return 0, errNotJoined
 		}
-		return s.completed.Load(), nil
+		return s.caughtUpIndex.Load(), nil
 	}
 	if leader, _ := s.leading.get(); !leader.known() {
 		if s.db.ClusterID() != "" || s.rebuildReason != "" {
@@ -39,12 +39,12 @@ func (n *Node) CaughtUp(ctx context.Context) (index uint64, err error) {
 	if until(ctx, func() bool { return !s.partial.Load() }) != nil {
 		return 0, errors.New("this node is still catching up with its cluster")
 	}
-	return s.completed.Load(), nil
+	return s.caughtUpIndex.Load(), nil
 }
 
-// findPartial sets s.partial if the state must catch up with the cluster before it is served. It runs before raft
+// detectPartial sets s.partial if the state must catch up with the cluster before it is served. It runs before raft
 // starts.
-func (s *store) findPartial(c *Cluster) error {
+func (s *store) detectPartial(c *Cluster) error {
 	if s.db.ClusterID() == "" && !c.bootstrapsAlone() {
 		return s.markPartial()
 	}
@@ -62,8 +62,9 @@ func (d *data) markPartial() error {
 	return nil
 }
 
-// completeLater waits in the background for the state to catch up, and then removes the marker that markPartial wrote.
-func (s *store) completeLater() {
+// catchUpInBackground waits in the background for the state to catch up, and then removes the marker that markPartial
+// wrote.
+func (s *store) catchUpInBackground() {
 	if !s.partial.Load() {
 		return
 	}
@@ -85,9 +86,9 @@ func (s *store) completeLater() {
 	})
 }
 
-// complete records that the state has caught up with the cluster. It removes the marker files, so that after a restart
-// the node can serve requests without a leader.
-func (d *data) complete() {
+// markCaughtUp records that the state has caught up with the cluster. It removes the marker files, so that after a
+// restart the node can serve requests without a leader.
+func (d *data) markCaughtUp() {
 	if !d.partial.Load() {
 		return
 	}
@@ -101,6 +102,6 @@ func (d *data) complete() {
 			zap.Error(err),
 		)
 	}
-	d.completed.Store(d.db.Applied())
+	d.caughtUpIndex.Store(d.db.Applied())
 	d.partial.Store(false)
 }

@@ -110,12 +110,12 @@ const (
 	maxRetryPause = 250 * time.Millisecond
 )
 
-// catchUpMember is how long Open waits for the log to be applied in a multi-node cluster, where there may be no leader
-// to confirm the commit index.
-const catchUpMember = 2 * time.Second
+// memberCatchUpTimeout is how long Open waits for the log to be applied in a multi-node cluster, where there may be no
+// leader to confirm the commit index.
+const memberCatchUpTimeout = 2 * time.Second
 
-// transferTime bounds one leadership transfer.
-const transferTime = 3 * time.Second
+// transferTimeout bounds one leadership transfer.
+const transferTimeout = 3 * time.Second
 
 // Limits on proposals in flight, which can arrive faster than raft accepts them.
 const (

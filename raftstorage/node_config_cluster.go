@@ -55,8 +55,8 @@ const (
 	defaultLoopback    = "127.0.0.1:" + defaultPort
 )
 
-// private reports whether no credentials are configured, so that no peer can authenticate.
-func (c *Cluster) private() bool { return c.Secret == nil && c.Files == nil }
+// lacksCredentials reports whether no credentials are configured, so that no peer can authenticate.
+func (c *Cluster) lacksCredentials() bool { return c.Secret == nil && c.Files == nil }
 
 // withDefaults returns a copy with all defaults applied, except for Advertise.
 func (c *Cluster) withDefaults() *Cluster {
@@ -68,7 +68,7 @@ func (c *Cluster) withDefaults() *Cluster {
 	if d.NodeName == "" {
 		d.NodeName, _ = os.Hostname() // on error the name stays empty
 	}
-	if d.Listen == "" && d.private() {
+	if d.Listen == "" && d.lacksCredentials() {
 		d.Listen = defaultLoopback
 	} else if d.Listen == "" {
 		d.Listen = defaultListen
@@ -86,7 +86,7 @@ func (c *Cluster) check() error {
 		return fmt.Errorf("cluster: listen %q must be host:port, or :port for all addresses: %w", c.Listen, err)
 	}
 	switch {
-	case c.private() && !isLoopback(host):
+	case c.lacksCredentials() && !isLoopback(host):
 		return fmt.Errorf(
 			"cluster: listen %s can be reached from outside, but peers cannot be authenticated: set secret (or tls), or listen on 127.0.0.1",
 			c.Listen,
@@ -104,7 +104,7 @@ func (c *Cluster) check() error {
 		return errors.New(
 			"cluster: role edge and expect are mutually exclusive: an edge node cannot bootstrap a cluster",
 		)
-	case c.private() && (len(c.Join) > 0 || c.Expect > 1):
+	case c.lacksCredentials() && (len(c.Join) > 0 || c.Expect > 1):
 		return errors.New("cluster: join and expect need secret (or tls) to authenticate this node to its peers")
 	case strings.TrimSpace(c.Name) == "" || strings.ContainsAny(c.Name, ":/ \t\n"):
 		return fmt.Errorf("cluster: name %q must not be empty or contain colons, slashes or spaces", c.Name)
@@ -171,7 +171,7 @@ type Member struct {
 	Problem string
 }
 
-// noCluster returns the error for a cluster operation on a standalone node.
-func noCluster() error {
+// standaloneError returns the error for a cluster operation on a standalone node.
+func standaloneError() error {
 	return resource.Errorf(resource.Conflict, "this node is standalone: its configuration has no cluster block")
 }

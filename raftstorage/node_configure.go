@@ -20,8 +20,8 @@ func (n *Node) Configure(c *Cluster) error {
 	if err := c.Check(); err != nil {
 		return err
 	}
-	n.configuring.Lock()
-	defer n.configuring.Unlock()
+	n.configureMu.Lock()
+	defer n.configureMu.Unlock()
 	n.mu.Lock()
 	if n.closing {
 		n.mu.Unlock()
@@ -219,7 +219,7 @@ func (s *store) start(c *Cluster, p place) (err error) {
 	s.cluster.Store(c)
 	s.place = p
 	s.standstill.Store(nil)
-	s.completeLater()
+	s.catchUpInBackground()
 	s.log().Info("the cluster is configured", zap.String("address", string(m.address)))
 	return nil
 }

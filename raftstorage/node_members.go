@@ -31,7 +31,7 @@ func (n *Node) Members(ctx context.Context) ([]Member, error) {
 	}
 	asking, cancel := context.WithTimeout(ctx, memberWait)
 	defer cancel()
-	infos, errs := s.membership.askMembers(asking, servers)
+	infos, errs := s.membership.queryMembers(asking, servers)
 	var leader nodeInfo
 	for i, g := range infos {
 		if errs[i] == nil && g.ID != "" && g.ID == g.Leader {
@@ -40,7 +40,7 @@ func (n *Node) Members(ctx context.Context) ([]Member, error) {
 	}
 	members := make([]Member, len(servers))
 	for i, server := range servers {
-		members[i] = describe(server, records[string(server.ID)], infos[i], errs[i], leader)
+		members[i] = describeMember(server, records[string(server.ID)], infos[i], errs[i], leader)
 		members[i].Self = server.ID == s.id()
 		if skew := s.describeSkew(server.ID); skew != "" && errs[i] == nil {
 			members[i].Problem = strings.TrimSuffix(skew+"; "+members[i].Problem, "; ")
@@ -118,9 +118,9 @@ func (n *Node) Join(ctx context.Context, addresses []string) error {
 	}
 	c := s.clusterConfig()
 	if c == nil {
-		return noCluster()
+		return standaloneError()
 	}
-	if c.private() {
+	if c.lacksCredentials() {
 		return resource.Errorf(
 			resource.Conflict, "this node has no secret to authenticate with: set secret (or tls) in its cluster block",
 		)

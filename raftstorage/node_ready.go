@@ -62,7 +62,7 @@ func (s *store) notAdmitted(err error) string {
 	if failed := s.storageFailure(); failed != nil {
 		return failed.Error()
 	}
-	return cmp.Or(s.membership.waiting(), err.Error())
+	return cmp.Or(s.membership.waitingReason(), err.Error())
 }
 
 // waitForCluster waits until the cluster ID is set and this node has applied all committed entries.
@@ -75,16 +75,16 @@ func (s *store) waitForCluster(ctx context.Context, atMost time.Duration) error 
 	if err := s.settled(ctx); err != nil {
 		return err
 	}
-	s.complete()
+	s.markCaughtUp()
 	return nil
 }
 
 // caughtUp waits until this node has applied all committed entries. In a multi-node cluster that requires a leader,
-// which may not exist, so the wait is limited to catchUpMember.
+// which may not exist, so the wait is limited to memberCatchUpTimeout.
 func (s *store) caughtUp(ctx context.Context) error {
 	atMost := s.cfg.timing.catchUp
 	if len(s.raftNode.Load().servers()) > 1 {
-		atMost = min(atMost, catchUpMember)
+		atMost = min(atMost, memberCatchUpTimeout)
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, atMost, errors.New("timed out"))
 	defer cancel()

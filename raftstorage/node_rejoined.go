@@ -59,7 +59,7 @@ func (ms *membership) awaitsPromotion(ctx context.Context) error {
 	// The leader takes several seconds to notice that a voter has stopped. That is long enough for a rollout to stop a
 	// second one, so ask the voters directly. A voter that is finishing its last requests still responds, but will soon
 	// be down too.
-	infos, errs := ms.askMembers(ctx, voters)
+	infos, errs := ms.queryMembers(ctx, voters)
 	for i, err := range errs {
 		if err != nil {
 			return fmt.Errorf(

@@ -92,8 +92,8 @@ func (n *Node) Status() Status {
 		Hash:          hash,
 		SnapshotIndex: s.upkeep.snapshotIndex.Load(),
 		Rebuilt:       s.rebuildReason,
-		Joining:       s.membership.waiting(),
-		Elsewhere:     cmp.Or(s.membership.recovered(), s.membership.strayReason()),
+		Joining:       s.membership.waitingReason(),
+		Elsewhere:     cmp.Or(s.membership.recoveredReason(), s.membership.strayReason()),
 		Apart:         s.membership.disconnectedReason(),
 	}
 	if s.cluster.Load() != nil {

@@ -101,7 +101,7 @@ func (s *store) writable() error {
 	if err := s.db.Halted(); err != nil {
 		return &resource.Error{Code: resource.NoLeader, Message: "this node is read-only: " + err.Error(), Err: err}
 	}
-	return cmp.Or(s.membership.outside(), s.storageFailure())
+	return cmp.Or(s.membership.checkStillMember(), s.storageFailure())
 }
 
 // submit retries until the command is applied or time runs out. Retrying after an unknown outcome is safe, because a
@@ -312,7 +312,7 @@ func (s *store) firstCommand(ctx context.Context) error {
 		return err
 	}
 	ops := []state.Op{op}
-	if common := s.membership.askLevel(ctx); common > 0 {
+	if common := s.membership.queryCommonLevel(ctx); common > 0 {
 		level, err := putLevel(common)
 		if err != nil {
 			return err

@@ -105,7 +105,7 @@ func (rn *raftNode) transferToAny(ctx context.Context) raft.Future {
 	return rn.raft.LeadershipTransfer()
 }
 
-// successorWait bounds the search for a successor, and leaves most of transferTime for the transfer.
+// successorWait bounds the search for a successor, and leaves most of transferTimeout for the transfer.
 const successorWait = 500 * time.Millisecond
 
 // successor returns the first other voter to report that it has all committed entries and can lead.

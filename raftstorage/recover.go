@@ -80,7 +80,7 @@ func (s *store) recover(ctx context.Context, seen uint64) error {
 // checkNoLeader returns an error if any member has a leader, or if a quorum of voters is running and can elect one.
 func (s *store) checkNoLeader(ctx context.Context, servers []raft.Server) error {
 	voters := votersOf(servers)
-	infos, errs := s.membership.askMembers(ctx, servers)
+	infos, errs := s.membership.queryMembers(ctx, servers)
 	alive := 0
 	rejecting := 0
 	mismatch := ""

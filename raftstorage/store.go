@@ -61,7 +61,7 @@ func openStore(ctx context.Context, cfg Config, c *Cluster) (_ *store, err error
 	if err != nil {
 		return nil, err
 	}
-	if err := s.findPartial(c); err != nil {
+	if err := s.detectPartial(c); err != nil {
 		return nil, err
 	}
 	s.resumeRepair()
@@ -73,7 +73,7 @@ func openStore(ctx context.Context, cfg Config, c *Cluster) (_ *store, err error
 	}
 	s.startLocking()
 	s.rpc.serving.Store(true)
-	s.completeLater()
+	s.catchUpInBackground()
 	return s, s.ready(ctx)
 }
 
@@ -86,7 +86,7 @@ func (s *store) clusterName() string {
 }
 
 func (s *store) stepDown(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, transferTime, errors.New("timed out"))
+	ctx, cancel := context.WithTimeoutCause(ctx, transferTimeout, errors.New("timed out"))
 	defer cancel()
 	if m := s.raftNode.Load(); m != nil {
 		if err := m.stepDown(ctx); err != nil {

@@ -24,7 +24,7 @@ func (s *store) retire() {
 	}
 	defer s.configuring.Unlock()
 	if m := s.raftNode.Load(); m != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), transferTime)
+		ctx, cancel := context.WithTimeout(context.Background(), transferTimeout)
 		_ = m.stepDown(ctx) // on failure, the other members elect a leader
 		cancel()
 		if err := m.end(); err != nil {
