@@ -108,12 +108,12 @@ func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
 				"%s: this node advertises that address, but server %s responds there: set advertise", ownAddress, info.ID,
 			))
 		case info.Member && info.Cluster != "":
-			if err := ms.requestJoin(ctx, info); err == nil {
+			err := ms.requestJoin(ctx, info)
+			if err == nil {
 				ms.log().Info("joining a cluster", zap.String("cluster", info.Cluster), zap.String("leader", info.Leader))
 				return "it was admitted and is waiting for initial data"
-			} else {
-				problems = append(problems, fmt.Sprintf("%s: %v", addresses[i], err))
 			}
+			problems = append(problems, fmt.Sprintf("%s: %v", addresses[i], err))
 		case info.Member:
 			problems = append(problems, fmt.Sprintf("%s: its cluster is still bootstrapping", addresses[i]))
 		default:

@@ -57,7 +57,8 @@ func describeMember(server raft.Server, record memberRecord, info nodeInfo, err 
 		Problem: leader.Problems[string(server.ID)],
 	}
 	if clusterErr, ok := errors.AsType[*otherClusterError](err); ok {
-		m.Cluster, m.Problem = clusterErr.theirs, clusterErr.Error()
+		m.Cluster = clusterErr.theirs
+		m.Problem = clusterErr.Error()
 		return m
 	}
 	if err != nil {
@@ -71,7 +72,10 @@ func describeMember(server raft.Server, record memberRecord, info nodeInfo, err 
 		}
 		return m
 	}
-	m.Reachable, m.Applied, m.Hash, m.Storage = true, info.Applied, info.Hash, cmp.Or(info.Storage, "ok")
+	m.Reachable = true
+	m.Applied = info.Applied
+	m.Hash = info.Hash
+	m.Storage = cmp.Or(info.Storage, "ok")
 	m.Name = info.Name
 	m.Version = info.Version
 	m.Level = info.Level

@@ -31,7 +31,7 @@ func (ms *membership) checkCluster(info nodeInfo) error {
 	if info.Cluster == "" || ours == "" || info.Cluster == ours {
 		return nil
 	}
-	return &otherClusterError{info.ID, info.Cluster, ours}
+	return &otherClusterError{server: info.ID, theirs: info.Cluster, ours: ours}
 }
 
 // noteCluster records which cluster the server g is in. It logs once if a member of our cluster has moved to another
@@ -43,7 +43,10 @@ func (ms *membership) noteCluster(info nodeInfo) {
 	if err != nil {
 		otherCluster = info.Cluster
 	}
-	ms.contacts.edit(info.ID, func(c *contact) { previous, c.otherCluster = c.otherCluster, otherCluster })
+	ms.contacts.edit(info.ID, func(c *contact) {
+		previous = c.otherCluster
+		c.otherCluster = otherCluster
+	})
 	if _, member := findServer(ms.servers(), info.ID); member && err != nil && previous != otherCluster {
 		ms.log().Warn("a member of this cluster is in another one", zap.String("address", info.Address), zap.Error(err))
 	}
@@ -91,7 +94,8 @@ func (ms *membership) recoveredReason() string {
 	var found []string
 	for _, server := range ms.servers() {
 		if c := ms.contacts.of(string(server.ID)); c.otherCluster != "" && server.ID != ms.id() {
-			found = append(found, (&otherClusterError{string(server.ID), c.otherCluster, ms.db.ClusterID()}).Error())
+			err := &otherClusterError{server: string(server.ID), theirs: c.otherCluster, ours: ms.db.ClusterID()}
+			found = append(found, err.Error())
 		}
 	}
 	slices.Sort(found)

@@ -118,7 +118,8 @@ func (ms *membership) leave(ctx context.Context) error {
 	}
 	ms.yieldLocks(ctx)
 	ms.mu.Lock()
-	ms.confirmed, ms.decidedAt = true, time.Now() // otherwise, with LeaveOnExit, membership.heard would rejoin
+	ms.confirmed = true // otherwise, with LeaveOnExit, handlePulseResponse would rejoin
+	ms.decidedAt = time.Now()
 	ms.mu.Unlock()
 	if err := ms.remove(ctx, string(ms.id()), false); err != nil && resource.CodeOf(err) != resource.NotFound {
 		return err

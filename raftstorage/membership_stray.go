@@ -28,8 +28,10 @@ func (ms *membership) notifyStray(ctx context.Context, info nodeInfo) {
 	servers := ms.servers()
 	_, known := findServer(servers, info.ID)
 	_, votes := findServer(votersOf(servers), string(ms.id()))
-	if known || !votes ||
-		!slices.ContainsFunc(servers, func(s raft.Server) bool { return ms.addressOf(s) == info.Address }) {
+	if known || !votes {
+		return
+	}
+	if !slices.ContainsFunc(servers, func(s raft.Server) bool { return ms.addressOf(s) == info.Address }) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, ms.timing.query)
@@ -40,7 +42,8 @@ func (ms *membership) notifyStray(ctx context.Context, info nodeInfo) {
 func (ms *membership) serveStray(_ context.Context, _ peer.Identity, in nodeInfo) (any, error) {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
-	ms.strayFrom, ms.strayAt = in.Address, time.Now()
+	ms.strayFrom = in.Address
+	ms.strayAt = time.Now()
 	return struct{}{}, nil
 }
 

@@ -68,8 +68,8 @@ func (ms *membership) notePulse(address string, term uint64, err error) {
 
 // leaderUnreachable explains why this node cannot call the leader whose heartbeats it receives, or returns "".
 func (ms *membership) leaderUnreachable(leader raft.ServerID) string {
-	if c := ms.contacts.of(string(leader)); c.pulseFailure != "" && c.failedTerm == ms.currentRaft().CurrentTerm() &&
-		leader != ms.id() {
+	c := ms.contacts.of(string(leader))
+	if c.pulseFailure != "" && c.failedTerm == ms.currentRaft().CurrentTerm() && leader != ms.id() {
 		return "this node cannot connect to the leader " + c.pulseFailure +
 			", so its writes fail: check the firewall and the leader's advertise address"
 	}

@@ -87,11 +87,19 @@ type timing struct {
 
 func defaultTiming() *timing {
 	return &timing{
-		members: defaultMemberTiming(),
-		open:    10 * time.Minute, catchUp: 20 * time.Second, leaderWait: 5 * time.Second, propose: 10 * time.Second,
-		drain: 2 * time.Second, shutdown: 10 * time.Second, snapshotGap: 30 * time.Second,
-		retry: 50 * time.Millisecond, election: time.Second, joined: 5 * time.Second, visible: 2 * time.Second,
-		stall: 5 * time.Second,
+		open:        10 * time.Minute,
+		catchUp:     20 * time.Second,
+		leaderWait:  5 * time.Second,
+		propose:     10 * time.Second,
+		drain:       2 * time.Second,
+		shutdown:    10 * time.Second,
+		snapshotGap: 30 * time.Second,
+		retry:       50 * time.Millisecond,
+		election:    time.Second,
+		joined:      5 * time.Second,
+		visible:     2 * time.Second,
+		stall:       5 * time.Second,
+		members:     defaultMemberTiming(),
 	}
 }
 
