@@ -23,6 +23,7 @@ import (
 func (ms *membership) maintainMembership(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+
 	backoff := ms.timing.minJoinBackoff
 	for {
 		_, changed := ms.leading.get()
@@ -34,6 +35,7 @@ func (ms *membership) maintainMembership(ctx context.Context) {
 		case <-changed: // report to a new leader at once, so that it knows that this server can reach it
 		case <-timer.C:
 		}
+
 		var next time.Duration
 		leader, _ := ms.leading.get()
 		switch {
@@ -71,6 +73,7 @@ func (ms *membership) markJoined() {
 	if ms.db.ClusterID() == "" || ms.pledge.Promises().Recovering != "" {
 		return
 	}
+
 	if err := ms.pledge.Kept(); err != nil {
 		ms.log().Warn("failed to delete this server's bootstrap pledge", zap.Error(err))
 	}
@@ -83,16 +86,20 @@ func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
 	if c == nil {
 		return "its configuration has no cluster block"
 	}
+
 	ms.mu.Lock()
 	entries := append(slices.Clone(ms.joinAddresses), c.Join...)
 	ms.mu.Unlock()
 	addresses, err := resolveJoin(ctx, ms.resolver, entries)
 	ownAddress := ms.advertised()
 	infos, errs := ms.queryAll(ctx, addresses)
+
 	var problems []string
 	if err != nil {
 		problems = append(problems, strings.Split(err.Error(), "\n")...)
 	}
+
+	// Ask to join the first cluster that is found. Servers without a cluster are candidates for a bootstrap.
 	var waiting []form.Server
 	existingCluster := ms.db.ClusterID() // an existing cluster, which rules out bootstrapping another
 	for i, info := range infos {
@@ -123,6 +130,8 @@ func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
 			}
 		}
 	}
+
+	// No cluster has admitted this server. With expect, it may bootstrap one together with the waiting servers.
 	if c.Expect > 0 && !c.Edge && ctx.Err() == nil {
 		why, err := ms.bootstrapper.Round(ctx, form.Sight{
 			Waiting: waiting, Exists: existingCluster, Listed: ms.countListed(c, addresses, infos, errs),
@@ -142,6 +151,7 @@ func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
 			"start one of the nodes without join, or set expect to the number of nodes that bootstrap the cluster",
 		)
 	}
+
 	if len(problems) == 0 {
 		return "the join list contains only this server, whose address is " + ownAddress
 	}
@@ -157,6 +167,7 @@ func (ms *membership) countListed(c *Cluster, addresses []string, infos []nodeIn
 			literal[net.JoinHostPort(entry.host, entry.port)] = true
 		}
 	}
+
 	servers := map[string]bool{string(ms.id()): true}
 	for i, address := range addresses {
 		switch {
@@ -178,8 +189,8 @@ func withoutAddress(err error) error {
 	return err
 }
 
-// requestJoin sends a join request to the leader of g's cluster. Calling the leader directly proves that this server
-// can reach it.
+// requestJoin sends a join request to the leader of member's cluster. Calling the leader directly proves that this
+// server can reach it.
 func (ms *membership) requestJoin(ctx context.Context, member nodeInfo) error {
 	c := ms.clusterConfig()
 	if member.LeaderAddress == "" {
@@ -191,12 +202,14 @@ func (ms *membership) requestJoin(ctx context.Context, member nodeInfo) error {
 	if err := ms.checkCluster(member); err != nil {
 		return err
 	}
+
 	promises := ms.pledge.Promises()
 	choseAnother := promises.Cluster() != "" && promises.Cluster() != member.Cluster
 	choiceBinds := promises.Promised != nil || c.Expect > 0
 	if choseAnother && choiceBinds {
 		return fmt.Errorf("it is in cluster %s, and this server has committed to cluster %s", member.Cluster, promises.Cluster())
 	}
+
 	if c.Expect == 0 && promises.Joining != "" && promises.Joining != member.Cluster {
 		if err := ms.pledge.Refused(promises.Joining); err != nil { // the join list now points to another cluster
 			return err
@@ -209,14 +222,18 @@ func (ms *membership) requestJoin(ctx context.Context, member nodeInfo) error {
 			return err
 		}
 	}
+
 	ms.mu.Lock()
 	ms.joinTarget = member.Cluster
 	ms.mu.Unlock()
+
 	ctx, cancel := context.WithTimeout(ctx, 2*ms.timing.change)
 	defer cancel()
 	request := ms.nodeInfo()
 	request.Cluster = member.Cluster
+
 	err := ms.call(ctx, member.LeaderAddress, "join", request, nil)
+	// If the request has certainly failed, this server is free to join another cluster.
 	if err != nil && (hadNoEffect(err) || isRefusal(err)) {
 		ms.mu.Lock()
 		ms.joinTarget = ""

@@ -13,6 +13,7 @@ import (
 func (ms *membership) joinAt(ctx context.Context, entries []string) error {
 	addresses, resolveErr := resolveJoin(ctx, ms.resolver, entries)
 	infos, errs := ms.queryAll(ctx, addresses)
+
 	problems := []error{resolveErr}
 	ownCluster := ms.db.ClusterID()
 	for i, info := range infos {
@@ -33,12 +34,15 @@ func (ms *membership) joinAt(ctx context.Context, entries []string) error {
 				return err
 			}
 		}
+
 		if err := ms.requestJoin(ctx, info); err != nil {
 			problems = append(problems, fmt.Errorf("%s: %w", addresses[i], err))
 			continue
 		}
 		return ms.waitUntilMember(ctx)
 	}
+
+	// No server has admitted this node. Keep trying in the background.
 	ms.mu.Lock()
 	ms.joinAddresses = entries
 	ms.mu.Unlock()
@@ -54,6 +58,7 @@ func (ms *membership) waitUntilMember(ctx context.Context) error {
 		ctx, 10*time.Second, errors.New("the cluster admitted this node, but has not sent any data yet"),
 	)
 	defer cancel()
+
 	err := until(ctx, func() bool {
 		_, isMember := findServer(ms.servers(), string(ms.id()))
 		return isMember && ms.db.ClusterID() != ""
@@ -61,6 +66,7 @@ func (ms *membership) waitUntilMember(ctx context.Context) error {
 	if err != nil {
 		return &resource.Error{Code: resource.NoLeader, Message: err.Error(), Err: err}
 	}
+
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
 	ms.removed = false

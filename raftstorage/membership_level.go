@@ -18,6 +18,7 @@ import (
 
 func levelKey() resource.Key { return resource.Key{Kind: state.Setting, Name: "level"} }
 
+// putLevel returns the operation that stores the cluster's feature level.
 func putLevel(level int) (state.Op, error) {
 	data, err := json.Marshal(level)
 	return state.Op{Key: levelKey(), Data: data}, err
@@ -29,6 +30,7 @@ func (ms *membership) usedLevel() int {
 	return level
 }
 
+// readLevel reads the cluster's feature level from the state. It is 1 if none is stored.
 func (ms *membership) readLevel() (int, error) {
 	level := 1
 	err := ms.db.View(func(r *state.Reader) error {
@@ -45,10 +47,12 @@ func (ms *membership) requireLevel(level int) error {
 	if level <= 1 {
 		return nil // every member supports level 1
 	}
+
 	used, err := ms.readLevel()
 	if err != nil {
 		return closedError()
 	}
+
 	if level > used {
 		return resource.Errorf(
 			resource.Conflict,
@@ -76,6 +80,7 @@ func (ms *membership) upgradeHint(level int) string {
 			))
 		}
 	}
+
 	if steps == nil {
 		return "try again"
 	}
@@ -83,11 +88,11 @@ func (ms *membership) upgradeHint(level int) string {
 }
 
 // queryCommonLevel queries the servers of a new cluster, and returns the highest feature level that they all support.
-// For a server that does not respond, it uses the level from an earlier response. If there is none, queryCommonLevel
-// returns 0.
+// For a server that does not respond, it uses the level from an earlier response. If there is none, it returns 0.
 func (ms *membership) queryCommonLevel(ctx context.Context) int {
 	servers := ms.servers()
 	infos, errs := ms.queryMembers(ctx, servers)
+
 	common := ms.level
 	for i, server := range servers {
 		level := infos[i].Level
@@ -106,6 +111,7 @@ func (ms *membership) awaitLevel(ctx context.Context, level int) error {
 	if err == nil || !ms.levelMayRise(level) {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, ms.timing.change)
 	defer cancel()
 	_ = until(ctx, func() bool { // on timeout, err has the reason

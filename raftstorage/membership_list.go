@@ -48,19 +48,21 @@ func (ms *membership) queryMembers(ctx context.Context, servers []raft.Server) (
 	return infos, errs
 }
 
-// describeMember builds the Member for server. g and err are the result of querying that server. leader is the leader's
-// status report, or the zero value if no leader responded.
+// describeMember builds the Member for server. info and err are the result of querying that server. leader is the
+// leader's status report, or the zero value if no leader responded.
 func describeMember(server raft.Server, record memberRecord, info nodeInfo, err error, leader nodeInfo) Member {
 	m := Member{
 		ID: string(server.ID), Name: record.Name, Version: record.Version, Level: record.Level,
 		Leader: string(server.ID) == leader.ID, Role: roleIn(server, record),
 		Problem: leader.Problems[string(server.ID)],
 	}
+
 	if clusterErr, ok := errors.AsType[*otherClusterError](err); ok {
 		m.Cluster = clusterErr.theirs
 		m.Problem = clusterErr.Error()
 		return m
 	}
+
 	if err != nil {
 		m.Apart = unreachableReason(err, "", "")
 		if m.Apart == "" && strings.HasPrefix(m.Problem, callsFromPrefix) {
@@ -72,6 +74,7 @@ func describeMember(server raft.Server, record memberRecord, info nodeInfo, err 
 		}
 		return m
 	}
+
 	m.Reachable = true
 	m.Applied = info.Applied
 	m.Hash = info.Hash
@@ -84,6 +87,7 @@ func describeMember(server raft.Server, record memberRecord, info nodeInfo, err 
 	if info.Contact > 0 {
 		m.LastContact = time.Duration(info.Contact) * time.Millisecond
 	}
+
 	switch {
 	case info.Replaced != "":
 		m.Problem = info.Replaced

@@ -25,7 +25,7 @@ func (e *otherClusterError) Error() string {
 	)
 }
 
-// checkCluster returns an error if g is in another cluster.
+// checkCluster returns an error if the server that reported info is in another cluster.
 func (ms *membership) checkCluster(info nodeInfo) error {
 	ours := ms.db.ClusterID()
 	if info.Cluster == "" || ours == "" || info.Cluster == ours {
@@ -34,8 +34,8 @@ func (ms *membership) checkCluster(info nodeInfo) error {
 	return &otherClusterError{server: info.ID, theirs: info.Cluster, ours: ours}
 }
 
-// noteCluster records which cluster the server g is in. It logs once if a member of our cluster has moved to another
-// cluster.
+// noteCluster records which cluster the server that reported info is in. It logs once if a member of our cluster has
+// moved to another cluster.
 func (ms *membership) noteCluster(info nodeInfo) {
 	err := ms.checkCluster(info)
 	previous := ""
@@ -43,6 +43,7 @@ func (ms *membership) noteCluster(info nodeInfo) {
 	if err != nil {
 		otherCluster = info.Cluster
 	}
+
 	ms.contacts.edit(info.ID, func(c *contact) {
 		previous = c.otherCluster
 		c.otherCluster = otherCluster
@@ -52,8 +53,8 @@ func (ms *membership) noteCluster(info nodeInfo) {
 	}
 }
 
-// joinsThrough reports whether address is in the join list. Only then is a cluster that has restored a backup meant to
-// replace this node's cluster: it could also be a drill.
+// joinsThrough reports whether address is in the join list. A cluster that has restored this cluster's backup is
+// treated as its replacement only then, because the restore could also be a drill.
 func (ms *membership) joinsThrough(ctx context.Context, address string) bool {
 	c := ms.clusterConfig()
 	if c == nil {
@@ -63,7 +64,7 @@ func (ms *membership) joinsThrough(ctx context.Context, address string) bool {
 	return slices.Contains(listed, address)
 }
 
-// followRecovery moves an edge to the cluster of g, which was recovered or restored from its own, unless its own can
+// followRecovery moves an edge to the cluster in info, which was recovered or restored from its own, unless its own can
 // still have a leader. Other servers wait for an operator, who may want to recover from their logs instead.
 func (ms *membership) followRecovery(ctx context.Context, info nodeInfo) {
 	c := ms.clusterConfig()
@@ -74,6 +75,7 @@ func (ms *membership) followRecovery(ctx context.Context, info nodeInfo) {
 	if !edge || removed || info.LeaderAddress == "" {
 		return
 	}
+
 	if ms.checkNoLeader(ctx, servers) == nil {
 		ms.startRepair("its cluster was recovered as cluster "+info.Cluster, info)
 	}
@@ -91,6 +93,7 @@ func (ms *membership) recoveredReason() string {
 	if l, _ := ms.leading.get(); l.known() {
 		return ""
 	}
+
 	var found []string
 	for _, server := range ms.servers() {
 		if c := ms.contacts.of(string(server.ID)); c.otherCluster != "" && server.ID != ms.id() {
@@ -98,6 +101,7 @@ func (ms *membership) recoveredReason() string {
 			found = append(found, err.Error())
 		}
 	}
+
 	slices.Sort(found)
 	return strings.Join(found, "; ")
 }

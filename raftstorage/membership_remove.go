@@ -20,12 +20,15 @@ type removal struct {
 	Force bool   `json:"force,omitempty"`
 }
 
+// remove asks the leader to remove the member with the given ID or name. force skips the leader's quorum check.
 func (ms *membership) remove(ctx context.Context, id string, force bool) error {
 	if len(ms.servers()) == 0 {
 		return standaloneError()
 	}
+
 	ctx, cancel := context.WithTimeoutCause(ctx, 2*ms.timing.change, errors.New("timed out"))
 	defer cancel()
+
 	// On the leader, the call ignores ctx while raft waits to commit the change, which full disks can delay
 	// indefinitely.
 	done := make(chan error, 1)
@@ -37,6 +40,7 @@ func (ms *membership) remove(ctx context.Context, id string, force bool) error {
 		}
 	case <-ctx.Done():
 	}
+
 	return resource.Errorf(
 		resource.OutcomeUnknown,
 		"the removal of server %s was not confirmed in time, but may still happen: see cluster status",
@@ -70,10 +74,12 @@ func (ms *membership) findMember(servers []raft.Server, idOrName string) (raft.S
 	if server, ok := findServer(servers, idOrName); ok {
 		return server, nil
 	}
+
 	records, _, err := ms.records()
 	if err != nil {
 		return raft.Server{}, err
 	}
+
 	var found []raft.Server
 	var ids []string
 	for _, server := range servers {
@@ -82,6 +88,7 @@ func (ms *membership) findMember(servers []raft.Server, idOrName string) (raft.S
 			found = append(found, server)
 		}
 	}
+
 	switch len(found) {
 	case 1:
 		return found[0], nil
@@ -104,6 +111,7 @@ func votersOf(servers []raft.Server) (voters []raft.Server) {
 	return voters
 }
 
+// leave removes this server from its cluster. The node then serves its last known state.
 func (ms *membership) leave(ctx context.Context) error {
 	if ms.isRemoved() {
 		return nil
@@ -116,6 +124,7 @@ func (ms *membership) leave(ctx context.Context) error {
 	case self.Suffrage == raft.Voter && len(votersOf(servers)) == 1:
 		return resource.Errorf(resource.Conflict, "this node is the only voter: add another before it leaves")
 	}
+
 	ms.yieldLocks(ctx)
 	ms.mu.Lock()
 	ms.confirmed = true // otherwise, with LeaveOnExit, handlePulseResponse would rejoin
@@ -124,6 +133,7 @@ func (ms *membership) leave(ctx context.Context) error {
 	if err := ms.remove(ctx, string(ms.id()), false); err != nil && resource.CodeOf(err) != resource.NotFound {
 		return err
 	}
+
 	ms.mu.Lock()
 	ms.removed = true
 	ms.mu.Unlock()
@@ -137,6 +147,7 @@ func (ms *membership) leaveOnExit() {
 	if c == nil || !c.LeaveOnExit || len(ms.servers()) < 2 {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), transferTimeout)
 	defer cancel()
 	if err := ms.leave(ctx); err != nil {

@@ -9,17 +9,19 @@ import (
 // log ends before an index that an earlier process had applied.
 type appliedByProcess map[string]uint64
 
-// with returns c updated with the applied index of the process identified by nonce. It does not modify c. Nodes that
-// run DGate 0.1.0 send no nonce, so their reports are ignored.
+// with returns a copy of a, updated with the applied index of the process identified by nonce, or a itself if nothing
+// changes. Nodes that run DGate 0.1.0 send no nonce, so their reports are ignored.
 func (a appliedByProcess) with(nonce string, applied uint64) appliedByProcess {
 	if nonce == "" || applied <= a[nonce] {
 		return a
 	}
-	a = maps.Clone(a)
-	if a == nil { // readers share the old map
+
+	a = maps.Clone(a) // readers share the old map
+	if a == nil {
 		a = appliedByProcess{}
 	}
 	a[nonce] = applied
+
 	if len(a) > maxNonces {
 		lowest := nonce
 		for other, index := range a {

@@ -19,12 +19,13 @@ const methodStray = "stray"
 // strayValidity is how long a notice lasts. Peers repeat it every few seconds until they remove the lost member.
 const strayValidity = 15 * time.Second
 
-// notifyStray notifies g if it is an unknown server that runs its own cluster at the address of a member. Only voters
-// do so: if they are all lost, a new cluster is intended.
+// notifyStray notifies the server that reported info, if it is an unknown server that runs its own cluster at the
+// address of a member. Only voters do so: if they are all lost, a new cluster is intended.
 func (ms *membership) notifyStray(ctx context.Context, info nodeInfo) {
 	if info.Servers != 1 || ms.checkCluster(info) == nil || ms.isRemoved() {
 		return
 	}
+
 	servers := ms.servers()
 	_, known := findServer(servers, info.ID)
 	_, votes := findServer(votersOf(servers), string(ms.id()))
@@ -34,11 +35,13 @@ func (ms *membership) notifyStray(ctx context.Context, info nodeInfo) {
 	if !slices.ContainsFunc(servers, func(s raft.Server) bool { return ms.addressOf(s) == info.Address }) {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, ms.timing.query)
 	defer cancel()
 	_ = ms.call(ctx, info.Address, methodStray, ms.nodeInfo(), nil) // earlier releases lack the method
 }
 
+// serveStray records a former peer's notice that this node is a stray.
 func (ms *membership) serveStray(_ context.Context, _ peer.Identity, in nodeInfo) (any, error) {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
@@ -53,6 +56,7 @@ func (ms *membership) strayReason() string {
 	from := ms.strayFrom
 	at := ms.strayAt
 	ms.mu.Unlock()
+
 	if time.Since(at) > strayValidity || len(ms.servers()) != 1 {
 		return ""
 	}

@@ -36,7 +36,7 @@ func unreachableReason(err error, sourceHost, address string) string {
 	)
 }
 
-// recordSource wraps the RPC handler run, so that a calling member's IP address is saved in contact.from.
+// recordSource wraps the RPC handler run, so that a calling member's IP address is saved in contact.sourceHost.
 func (ms *membership) recordSource(run method) method {
 	return func(ctx context.Context, from peer.Identity, r *http.Request) (any, error) {
 		_, member := findServer(ms.servers(), from.ServerID)
@@ -76,8 +76,8 @@ func (ms *membership) leaderUnreachable(leader raft.ServerID) string {
 	return ""
 }
 
-// noteReportedProblem saves in ms.told why the leader cannot reach or does not promote this server. It does nothing
-// unless g is the leader's status report.
+// noteReportedProblem saves why the leader cannot reach or does not promote this server. It does nothing unless info is
+// the leader's status report.
 func (ms *membership) noteReportedProblem(info nodeInfo) {
 	if info.ID != info.Leader {
 		return
@@ -92,6 +92,7 @@ func (ms *membership) disconnectedReason() string {
 	if l, _ := ms.leading.get(); l.known() {
 		return ""
 	}
+
 	var found []string
 	for _, server := range ms.servers() {
 		if c := ms.contacts.of(string(server.ID)); c.authFailure != "" && server.ID != ms.id() {
@@ -99,6 +100,7 @@ func (ms *membership) disconnectedReason() string {
 		}
 	}
 	slices.Sort(found)
+
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
 	if len(found) == 0 && strings.HasPrefix(ms.reportedProblem, callsFromPrefix) {
@@ -112,11 +114,13 @@ func (ms *membership) isolationReason() string {
 	if ms.running() == nil {
 		return ""
 	}
+
 	servers := ms.servers()
 	c := ms.clusterConfig()
 	if reason := ms.stoppedReason(); reason != "" {
 		return reason
 	}
+
 	switch why := ms.joining.Load(); {
 	case len(servers) == 0 && why != nil && *why != "":
 		return "this node is not part of a cluster yet: " + *why
@@ -143,7 +147,7 @@ func (ms *membership) waitingReason() string {
 	return why + "; the leader says: " + ms.reportedProblem
 }
 
-// ignoresReport reports whether this follower should ignore the status report g, because the sending process (g.Nonce)
+// ignoresReport reports whether this follower should ignore a status report, because the sending process (info.Nonce)
 // is not the one in the member's record. Only the leader decides whether a new process may take over a member's ID.
 // While there is no leader, no report is ignored.
 func (ms *membership) ignoresReport(record memberRecord, info nodeInfo) bool {

@@ -57,6 +57,7 @@ func (n *Node) Open(ctx context.Context) error {
 	if err := n.cfg.check(); err != nil {
 		return err
 	}
+
 	n.mu.Lock()
 	switch {
 	case n.closing:
@@ -66,6 +67,7 @@ func (n *Node) Open(ctx context.Context) error {
 		n.mu.Unlock()
 		return nil
 	}
+
 	a := n.attempt
 	if a == nil {
 		a = &openAttempt{done: make(chan struct{})}
@@ -90,10 +92,12 @@ func (n *Node) open(a *openAttempt) {
 		context.Background(), n.cfg.timing.open, errors.New("no leader was elected in time"),
 	)
 	defer cancel()
+
 	n.mu.Lock()
 	cluster := n.cluster
 	n.mu.Unlock()
 	s, err := openStore(ctx, n.cfg, cluster)
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if err != nil {
@@ -161,6 +165,7 @@ func (n *Node) Close(ctx context.Context) error {
 		go n.close(n.attempt)
 	}
 	n.mu.Unlock()
+
 	select {
 	case <-n.closed:
 		return n.err
@@ -175,12 +180,14 @@ func (n *Node) close(opening *openAttempt) {
 	if opening != nil {
 		<-opening.done
 	}
+
 	n.mu.Lock()
 	s := n.store
 	n.mu.Unlock()
 	if s == nil {
 		return
 	}
+
 	if err := s.close(); err != nil {
 		n.err = fmt.Errorf("close store: %w", err)
 	}

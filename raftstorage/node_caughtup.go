@@ -23,6 +23,7 @@ func (n *Node) CaughtUp(ctx context.Context) (index uint64, err error) {
 	if err != nil {
 		return 0, err
 	}
+
 	if !s.partial.Load() {
 		if c := s.cluster.Load(); c != nil && len(c.Join) > 0 && s.membership.isUntouched() {
 			// The node ran standalone before, and will discard its empty store when it reaches the cluster.
@@ -30,6 +31,7 @@ func (n *Node) CaughtUp(ctx context.Context) (index uint64, err error) {
 		}
 		return s.caughtUpIndex.Load(), nil
 	}
+
 	if leader, _ := s.leading.get(); !leader.known() {
 		if s.db.ClusterID() != "" || s.rebuildReason != "" {
 			return 0, errors.New("this node's data is incomplete, and there is no leader to catch up with")
@@ -68,6 +70,8 @@ func (s *store) catchUpInBackground() {
 	if !s.partial.Load() {
 		return
 	}
+
+	// The first goroutine cancels ctx when the store stops, and the second one waits for the cluster.
 	ctx, cancel := context.WithCancel(context.Background())
 	s.runInBackground(func() {
 		defer cancel()
@@ -76,6 +80,7 @@ func (s *store) catchUpInBackground() {
 		case <-ctx.Done():
 		}
 	})
+
 	s.runInBackground(func() {
 		defer cancel()
 		for s.waitForCluster(ctx, s.cfg.timing.catchUp) != nil {
@@ -92,6 +97,7 @@ func (d *data) markCaughtUp() {
 	if !d.partial.Load() {
 		return
 	}
+
 	err := errors.Join(atomicfile.Remove(d.cfg.path(partialFile)), atomicfile.Remove(d.cfg.path(rebuildingFile)))
 	if err == nil {
 		err = atomicfile.SyncDir(d.cfg.Dir)
@@ -102,6 +108,7 @@ func (d *data) markCaughtUp() {
 			zap.Error(err),
 		)
 	}
+
 	d.caughtUpIndex.Store(d.db.Applied())
 	d.partial.Store(false)
 }

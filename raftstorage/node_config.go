@@ -161,6 +161,7 @@ func (c Config) withDefaults() Config {
 	if c.Applied == nil {
 		c.Applied = func(time.Duration) {}
 	}
+
 	c.SnapshotEntries = cmp.Or(c.SnapshotEntries, 8192)
 	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, 64<<20)
 	c.compactSize = cmp.Or(c.compactSize, disk.CompactSize)
@@ -192,6 +193,7 @@ func (c *Cluster) Check() error {
 	if c == nil {
 		return nil
 	}
+
 	d := c.withDefaults()
 	if err := peer.CheckName(d.Name); err != nil {
 		return fmt.Errorf("cluster: name: %w", err)
@@ -199,6 +201,7 @@ func (c *Cluster) Check() error {
 	if err := d.check(); err != nil {
 		return err
 	}
+
 	for _, entry := range d.Join {
 		if err := CheckJoin(entry); err != nil {
 			return fmt.Errorf("cluster: %w", err)
@@ -212,6 +215,7 @@ func (c *Cluster) checkAdvertise() error {
 	if c.Advertise == "" {
 		return nil
 	}
+
 	host, _, err := splitAddress(c.Advertise)
 	if net.ParseIP(c.Advertise) != nil { // an IPv6 address needs brackets only before a port
 		host = c.Advertise
@@ -224,6 +228,7 @@ func (c *Cluster) checkAdvertise() error {
 			err,
 		)
 	}
+
 	listen, _, err := net.SplitHostPort(c.Listen)
 	ip := net.ParseIP(host)
 	switch {

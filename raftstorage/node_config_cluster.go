@@ -63,6 +63,7 @@ func (c *Cluster) withDefaults() *Cluster {
 	if c == nil {
 		return nil
 	}
+
 	d := *c
 	d.Name = cmp.Or(d.Name, DefaultClusterName)
 	if d.NodeName == "" {
@@ -85,6 +86,7 @@ func (c *Cluster) check() error {
 	if err != nil {
 		return fmt.Errorf("cluster: listen %q must be host:port, or :port for all addresses: %w", c.Listen, err)
 	}
+
 	switch {
 	case c.lacksCredentials() && !isLoopback(host):
 		return fmt.Errorf(
