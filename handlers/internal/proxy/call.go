@@ -33,7 +33,7 @@ func newCall(t *transports, w http.ResponseWriter, r *http.Request) *call {
 		w:            w,
 		out:          *r,
 		via:          upstream.Via{Transport: t},
-		placeholders: proxyPlaceholders{x: x, began: time.Now()},
+		placeholders: proxyPlaceholders{exchange: x, began: time.Now()},
 	}
 
 	if repl, ok := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {

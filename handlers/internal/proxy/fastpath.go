@@ -113,7 +113,7 @@ func (f *fastPath) forward(c *call) error {
 		http.NewResponseController(c.w).Flush() //nolint:errcheck // the response is aborted anyway
 		panic(http.ErrAbortHandler)
 	}
-	c.placeholders.copied = time.Since(attempt.Began)
+	c.placeholders.untilCopied = time.Since(attempt.Began)
 	return nil
 }
 

@@ -26,12 +26,12 @@ var allProxies = openProxies{all: map[*reverseproxy.Handler]*openProxy{}}
 
 // serve tracks h while it serves a request.
 func (o *openProxies) serve(h *reverseproxy.Handler, w http.ResponseWriter, r *http.Request) error {
-	o.count(h, 1)
-	defer o.count(h, -1)
+	o.addRequests(h, 1)
+	defer o.addRequests(h, -1)
 	return h.ServeHTTP(w, r, nil)
 }
 
-func (o *openProxies) count(h *reverseproxy.Handler, n int) {
+func (o *openProxies) addRequests(h *reverseproxy.Handler, n int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	p := o.all[h]

@@ -13,14 +13,14 @@ import (
 
 // proxyPlaceholders computes {http.reverse_proxy.*} on demand.
 type proxyPlaceholders struct {
-	x       *upstream.Exchange
-	status  int
-	reason  string
-	header  http.Header
-	began   time.Time
-	latency time.Duration // until the response header arrived
-	copied  time.Duration // until the response body was copied
-	took    time.Duration // including all attempts
+	exchange    *upstream.Exchange
+	status      int
+	reason      string
+	header      http.Header
+	began       time.Time
+	latency     time.Duration // until the response header arrived
+	untilCopied time.Duration // until the response body was copied
+	took        time.Duration // including all attempts
 }
 
 const proxyPrefix = "http.reverse_proxy."
@@ -32,7 +32,7 @@ func (p *proxyPlaceholders) Placeholder(key string) (any, bool) {
 		return nil, false
 	}
 	if name, ok := strings.CutPrefix(key, "upstream."); ok {
-		return p.upstream(name)
+		return p.upstreamPlaceholder(name)
 	}
 	if name, ok := strings.CutPrefix(key, "header."); ok {
 		values, ok := p.header[name]
@@ -44,7 +44,7 @@ func (p *proxyPlaceholders) Placeholder(key string) (any, bool) {
 	case "status_text":
 		return p.reason, p.status != 0
 	case "retries":
-		return p.x.Progress().Retries, p.took != 0
+		return p.exchange.Progress().Retries, p.took != 0
 	case "duration":
 		return p.took, p.took != 0
 	case "duration_ms":
@@ -53,8 +53,8 @@ func (p *proxyPlaceholders) Placeholder(key string) (any, bool) {
 	return nil, false
 }
 
-func (p *proxyPlaceholders) upstream(key string) (any, bool) {
-	attempt := p.x.Progress()
+func (p *proxyPlaceholders) upstreamPlaceholder(key string) (any, bool) {
+	attempt := p.exchange.Progress()
 	address, err := caddy.ParseNetworkAddress(attempt.Address)
 	if err != nil || attempt.Address == "" { // no upstream was available
 		return nil, false
@@ -80,9 +80,9 @@ func (p *proxyPlaceholders) upstream(key string) (any, bool) {
 	case "latency_ms":
 		return p.latency.Seconds() * 1e3, p.status != 0
 	case "duration":
-		return p.copied, p.copied != 0
+		return p.untilCopied, p.untilCopied != 0
 	case "duration_ms":
-		return p.copied.Seconds() * 1e3, p.copied != 0
+		return p.untilCopied.Seconds() * 1e3, p.untilCopied != 0
 	}
 	return nil, false
 }

@@ -39,7 +39,7 @@ type Proxy struct {
 
 	mu       sync.Mutex
 	services map[[sha256.Size]byte]*serviceProxy // for services with a `proxy` object
-	kept     []*upstream.Proxied
+	current  []*upstream.Proxied
 	closed   bool
 }
 
@@ -51,17 +51,17 @@ func New(ctx caddy.Context, guard egress.Guard) (*Proxy, error) {
 		// two for each WebSocket, even if the gateway takes it over and needs none
 		handler: &reverseproxy.Handler{StreamBufferSize: 8 << 10},
 	}
-	var changed, err error
-	p.counter, changed = caddycompat.FindRequestCounter(reflect.TypeFor[reverseproxy.Host]())
-	if changed != nil {
+	var counterErr, err error
+	p.counter, counterErr = caddycompat.FindRequestCounter(reflect.TypeFor[reverseproxy.Host]())
+	if counterErr != nil {
 		ctx.Logger().Warn(
-			"this version of Caddy has changed: least_conn and random_choose select at random", zap.Error(changed),
+			"this version of Caddy has changed: least_conn and random_choose select at random", zap.Error(counterErr),
 		)
 	}
 	if egress.Offline(guard) {
 		defer caddycompat.SaveHealth()()
 	} else {
-		err = ctx.GetMetricsRegistry().Register(caddycompat.HealthCollector(p.passing))
+		err = ctx.GetMetricsRegistry().Register(caddycompat.HealthCollector(p.healthByAddress))
 	}
 	useExchange(p.handler)
 	if err = errors.Join(err, caddycompat.Provision(ctx, p.handler)); err != nil {
@@ -74,10 +74,10 @@ func New(ctx caddy.Context, guard egress.Guard) (*Proxy, error) {
 
 // Forward implements [upstream.Forwarder].
 func (p *Proxy) Forward(w http.ResponseWriter, r *http.Request) error {
-	x := upstream.ExchangeFrom(r.Context())
-	defer request.LiftBodyIdle(r, x.Service.StallLimit() > 0)()
-	if service := x.Proxied(); service != nil {
-		return p.with(service, func(s *serviceProxy) error { return s.serve(p.fastPath, w, r) })
+	exchange := upstream.ExchangeFrom(r.Context())
+	defer request.LiftBodyIdle(r, exchange.Service.StallLimit() > 0)()
+	if service := exchange.Proxied(); service != nil {
+		return p.withServiceProxy(service, func(s *serviceProxy) error { return s.serve(p.fastPath, w, r) })
 	}
 	c := newCall(p.transports, w, r)
 	if p.fastPath.accepts(r) {
@@ -86,8 +86,8 @@ func (p *Proxy) Forward(w http.ResponseWriter, r *http.Request) error {
 	return c.serveWith(p.handler, r)
 }
 
-// with calls f with the proxy of a service.
-func (p *Proxy) with(service *upstream.Proxied, f func(*serviceProxy) error) (err error) {
+// withServiceProxy calls f with the proxy of a service.
+func (p *Proxy) withServiceProxy(service *upstream.Proxied, f func(*serviceProxy) error) (err error) {
 	p.mu.Lock()
 	s := p.services[service.Key]
 	p.mu.Unlock()
@@ -125,10 +125,10 @@ func (p *Proxy) Keep(services []*upstream.Proxied) {
 
 // keep creates the missing proxies and retires the unused ones. The caller holds mu.
 func (p *Proxy) keep(services []*upstream.Proxied) {
-	p.kept = services
-	keep := make(map[[sha256.Size]byte]bool, len(services))
+	p.current = services
+	inUse := make(map[[sha256.Size]byte]bool, len(services))
 	for _, service := range services {
-		keep[service.Key] = true
+		inUse[service.Key] = true
 		if p.services[service.Key] != nil {
 			continue
 		}
@@ -142,7 +142,7 @@ func (p *Proxy) keep(services []*upstream.Proxied) {
 		p.services[service.Key] = s
 	}
 	for key, s := range p.services {
-		if !keep[key] {
+		if !inUse[key] {
 			delete(p.services, key)
 			s.retire()
 		}
@@ -183,10 +183,11 @@ func (*Proxy) Health(service *upstream.Proxied) (upstream.Health, error) {
 	return service.Health(), nil
 }
 
-// passing reports for each address of the services with a `proxy` object whether it passes the health checks of all.
-func (p *Proxy) passing() map[string]bool {
+// healthByAddress reports for each address of the services with a `proxy` object whether it passes the health checks of
+// all.
+func (p *Proxy) healthByAddress() map[string]bool {
 	p.mu.Lock()
-	services := p.kept
+	services := p.current
 	p.mu.Unlock()
 	all := map[string]bool{}
 	for _, service := range services {

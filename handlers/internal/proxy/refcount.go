@@ -40,7 +40,7 @@ func (r *ref) markResponded() {
 		defer r.count.mu.Unlock()
 		r.responded = true
 		r.count.waiting--
-		r.count.settle()
+		r.count.finishIfUnused()
 	}
 }
 
@@ -50,7 +50,7 @@ func (r *ref) release() {
 	r.count.mu.Lock()
 	defer r.count.mu.Unlock()
 	r.count.open--
-	r.count.settle()
+	r.count.finishIfUnused()
 }
 
 // retire marks the proxy as no longer configured.
@@ -58,11 +58,11 @@ func (c *refCount) retire() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.retired = true
-	c.settle()
+	c.finishIfUnused()
 }
 
-// settle calls stop and close when they are due. The caller holds mu.
-func (c *refCount) settle() {
+// finishIfUnused calls stop and close when they are due. The caller holds mu.
+func (c *refCount) finishIfUnused() {
 	if !c.retired || c.waiting > 0 {
 		return
 	}

@@ -23,9 +23,9 @@ func (p *Proxy) Scripted() upstream.Forwarder { return scripted{p} }
 // localAddr is the remote address of a request from this process. As for a Unix socket, X-Forwarded-For omits it.
 const localAddr = "@"
 
-// prepare gives r the context that Caddy's proxy and transport expect. A mirrored request keeps its client. w is
-// nil on the fast path.
-func prepare(w http.ResponseWriter, r *http.Request) *http.Request {
+// prepareScripted gives r the context that Caddy's proxy and transport expect. A mirrored request keeps its client. w
+// is nil on the fast path.
+func prepareScripted(w http.ResponseWriter, r *http.Request) *http.Request {
 	r.RemoteAddr, r.Host = cmp.Or(r.RemoteAddr, localAddr), cmp.Or(r.Host, r.URL.Host)
 	if r.ProtoMajor == 0 { // as after a redirect
 		r.Proto = "HTTP/1.1"
@@ -51,7 +51,7 @@ func prepare(w http.ResponseWriter, r *http.Request) *http.Request {
 
 // Forward implements [upstream.Forwarder].
 func (s scripted) Forward(w http.ResponseWriter, r *http.Request) error {
-	return s.Proxy.Forward(w, prepare(w, r))
+	return s.Proxy.Forward(w, prepareScripted(w, r))
 }
 
 // CanSend implements [upstream.Sender].
@@ -63,7 +63,7 @@ func (s scripted) CanSend(r *http.Request) bool {
 
 // Send implements [upstream.Sender] with the fast path.
 func (s scripted) Send(r *http.Request, done func()) (*http.Response, error) {
-	r = prepare(nil, r)
+	r = prepareScripted(nil, r)
 	r.Header = UpstreamHeader(r)
 	r.Body = nil
 	res, err := upstream.ExchangeFrom(r.Context()).RoundTrip(r, &upstream.Via{Transport: s.transports})
@@ -87,11 +87,11 @@ func (s scripted) Probe(
 	service *upstream.Proxied, key upstream.TransportKey, r *http.Request,
 ) (res *http.Response, err error) {
 	r = r.WithContext(context.WithValue(r.Context(), caddy.ReplacerCtxKey, caddy.NewEmptyReplacer()))
-	err = s.with(service, func(own *serviceProxy) error {
-		pool, err := own.transports.get(key)
+	err = s.withServiceProxy(service, func(proxy *serviceProxy) error {
+		pool, err := proxy.transports.get(key)
 		key.Check = err == nil && (r.Close || pool.fallback.MaxConnsPerHost > 0)
 		if key.Check {
-			pool, err = own.transports.get(key)
+			pool, err = proxy.transports.get(key)
 		}
 		if err == nil {
 			res, err = pool.RoundTrip(r) //nolint:bodyclose // the caller does

@@ -11,8 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
-// policy is a selection policy of Caddy, with the options of the last in its chain of fallbacks.
-type policy struct {
+// selectionPolicy is a selection policy of Caddy, with the options of the last in its chain of fallbacks.
+type selectionPolicy struct {
 	reverseproxy.Selector
 	last   policyOptions
 	cookie string // the name that nameCookie has chosen, or ""
@@ -26,21 +26,21 @@ type policyOptions struct {
 
 // selector runs a selection policy of Caddy on the targets of a service.
 type selector struct {
-	policy  policy
-	service *upstream.Proxied
-	pool    reverseproxy.UpstreamPool   // in the order of the targets; no reverse proxy knows them
-	counter *caddycompat.RequestCounter // nil if Caddy has changed
-	full    *reverseproxy.Upstream      // no policy selects it; nil without counter
+	policy      selectionPolicy
+	service     *upstream.Proxied
+	pool        reverseproxy.UpstreamPool   // in the order of the targets; no reverse proxy knows them
+	counter     *caddycompat.RequestCounter // nil if Caddy has changed
+	unavailable *reverseproxy.Upstream      // no policy selects it; nil without counter
 }
 
-func newSelector(policy policy, service *upstream.Proxied, counter *caddycompat.RequestCounter) *selector {
+func newSelector(policy selectionPolicy, service *upstream.Proxied, counter *caddycompat.RequestCounter) *selector {
 	s := &selector{policy: policy, service: service, counter: counter}
 	for _, t := range service.Targets {
 		s.pool = append(s.pool, &reverseproxy.Upstream{Dial: t.Dial, Host: new(reverseproxy.Host)})
 	}
 	if counter != nil {
-		s.full = &reverseproxy.Upstream{Host: new(reverseproxy.Host), MaxRequests: 1}
-		counter.Set(s.full.Host, 1)
+		s.unavailable = &reverseproxy.Upstream{Host: new(reverseproxy.Host), MaxRequests: 1}
+		counter.Set(s.unavailable.Host, 1)
 	}
 	return s
 }
@@ -48,7 +48,7 @@ func newSelector(policy policy, service *upstream.Proxied, counter *caddycompat.
 // substitute returns the upstream for the places of ineligible targets. With weights, that is an eligible one, drawn by
 // weight, which keeps the proportions even if there is no counter to mark a place as full.
 func (s *selector) substitute(eligible []*upstream.Target) *reverseproxy.Upstream {
-	chosen := s.full
+	chosen := s.unavailable
 	weights := s.policy.last.Weights
 	total := 0
 	for _, t := range eligible {
@@ -89,7 +89,7 @@ func (s *selector) pick(eligible []*upstream.Target, r *http.Request, w http.Res
 	// round robin gives up if concurrent requests take all eligible turns
 	if chosen == nil && s.policy.last.Weights == nil {
 		chosen = s.policy.Select(
-			slices.DeleteFunc(slices.Clone(pool), func(up *reverseproxy.Upstream) bool { return up == s.full }), r, w,
+			slices.DeleteFunc(slices.Clone(pool), func(up *reverseproxy.Upstream) bool { return up == s.unavailable }), r, w,
 		)
 	}
 	for _, t := range eligible {

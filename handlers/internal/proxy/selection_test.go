@@ -22,7 +22,7 @@ func TestConcurrentRoundRobin(t *testing.T) {
 	for i := range 32 {
 		service.Targets = append(service.Targets, &upstream.Target{Index: i})
 	}
-	s := newSelector(policy{Selector: new(reverseproxy.RoundRobinSelection)}, service, counter)
+	s := newSelector(selectionPolicy{Selector: new(reverseproxy.RoundRobinSelection)}, service, counter)
 	var clients sync.WaitGroup
 
 	for range 4 {

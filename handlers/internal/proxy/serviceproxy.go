@@ -72,9 +72,9 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 }
 
 // loadPolicy returns the selection policy of lb, which may be nil.
-func loadPolicy(ctx caddy.Context, lb *reverseproxy.LoadBalancing, service *resource.Service) (policy, error) {
+func loadPolicy(ctx caddy.Context, lb *reverseproxy.LoadBalancing, service *resource.Service) (selectionPolicy, error) {
 	if lb == nil || lb.SelectionPolicyRaw == nil {
-		return policy{Selector: new(reverseproxy.RoundRobinSelection)}, nil
+		return selectionPolicy{Selector: new(reverseproxy.RoundRobinSelection)}, nil
 	}
 	var last policyOptions
 	_ = json.Unmarshal(lb.SelectionPolicyRaw, &last) // loading reports errors
@@ -83,13 +83,13 @@ func loadPolicy(ctx caddy.Context, lb *reverseproxy.LoadBalancing, service *reso
 	}
 	named, cookie, err := nameCookie(lb.SelectionPolicyRaw, service)
 	if err != nil {
-		return policy{}, fmt.Errorf("reading load balancing selection policy: %w", err)
+		return selectionPolicy{}, fmt.Errorf("reading load balancing selection policy: %w", err)
 	}
 	loaded, err := loadSelector(ctx, named)
 	if err != nil {
-		return policy{}, fmt.Errorf("loading load balancing selection policy: %w", err)
+		return selectionPolicy{}, fmt.Errorf("loading load balancing selection policy: %w", err)
 	}
-	return policy{loaded, last, cookie}, nil
+	return selectionPolicy{loaded, last, cookie}, nil
 }
 
 // setsHeader reports whether ops add, set or replace the named header.
@@ -97,19 +97,19 @@ func setsHeader(ops *headers.HeaderOps, name string) bool {
 	if ops == nil {
 		return false
 	}
-	is := func(pattern string) bool {
+	matches := func(pattern string) bool {
 		ok, err := path.Match(strings.ToLower(pattern), strings.ToLower(name))
 		return ok && err == nil
 	}
 	for _, m := range []http.Header{ops.Add, ops.Set} {
 		for field := range m {
-			if is(field) {
+			if matches(field) {
 				return true
 			}
 		}
 	}
 	for field := range ops.Replace {
-		if field != "*" && is(field) {
+		if field != "*" && matches(field) {
 			return true
 		}
 	}

@@ -51,12 +51,12 @@ type cookieSelector struct{ cookie, fallback reverseproxy.Selector }
 func loadCookieSelector(
 	ctx caddy.Context, cookie *reverseproxy.CookieHashSelection, fallback json.RawMessage,
 ) (reverseproxy.Selector, error) {
-	own, err := loadSelector(ctx, fallback)
+	fallbackSelector, err := loadSelector(ctx, fallback)
 	if err != nil {
 		return nil, err
 	}
 	cookie.FallbackRaw = json.RawMessage(`{"policy":"first"}`)
-	return cookieSelector{cookie, own}, cookie.Provision(ctx)
+	return cookieSelector{cookie, fallbackSelector}, cookie.Provision(ctx)
 }
 
 // Select implements [reverseproxy.Selector]. Caddy's policy reveals a new session by setting a cookie.

@@ -50,15 +50,17 @@ func Server(ctx caddy.Context) error {
 		return nil // a server outside the app has no logs
 	}
 	app := found.(*caddyhttp.App)
-	err = wrapField(app, "logger", core{}) // servers that are provisioned later derive their loggers from it
+	err = wrapField(app, "logger", redactingCore{}) // servers that are provisioned later derive their loggers from it
 	for _, server := range app.Servers {
-		err = cmp.Or(err, wrapField(server, "errorLogger", core{}), wrapField(server, "accessLogger", core{}))
+		err = cmp.Or(err, wrapField(server, "errorLogger", redactingCore{}), wrapField(server, "accessLogger", redactingCore{}))
 	}
 	return err
 }
 
 // Proxy redacts the log of a provisioned reverse proxy.
-func Proxy(h *reverseproxy.Handler) error { return wrapField(h, "logger", core{afterHooks: true}) }
+func Proxy(h *reverseproxy.Handler) error {
+	return wrapField(h, "logger", redactingCore{afterHooks: true})
+}
 
 // Handler redacts the logs of a provisioned handler, and of those in its subroutes. Caddy's handlers that log requests,
 // such as rewrite and reverse_proxy, keep their logger in a field of the same name.
@@ -70,12 +72,12 @@ func Handler(h caddyhttp.MiddlewareHandler) {
 			}
 		}
 	} else if t := reflect.TypeOf(h); t.Kind() == reflect.Pointer && t.Elem().Kind() == reflect.Struct {
-		_ = wrapField(h, "logger", core{afterHooks: true}) // most handlers have none
+		_ = wrapField(h, "logger", redactingCore{afterHooks: true}) // most handlers have none
 	}
 }
 
 // wrapField replaces a logger in an unexported field, for which Caddy has no hook. wrapper has the settings.
-func wrapField(owner any, name string, wrapper core) error {
+func wrapField(owner any, name string, wrapper redactingCore) error {
 	field := reflect.ValueOf(owner).Elem().FieldByName(name)
 	if !field.IsValid() || field.Type() != reflect.TypeFor[*zap.Logger]() {
 		return fmt.Errorf(
@@ -85,7 +87,7 @@ func wrapField(owner any, name string, wrapper core) error {
 		)
 	}
 	if logger := (**zap.Logger)(unsafe.Pointer(field.UnsafeAddr())); *logger != nil {
-		if _, wrapped := (*logger).Core().(core); !wrapped {
+		if _, wrapped := (*logger).Core().(redactingCore); !wrapped {
 			*logger = (*logger).WithOptions(zap.WrapCore(func(c zapcore.Core) zapcore.Core {
 				wrapper.Core = c
 				return wrapper
@@ -95,8 +97,9 @@ func wrapField(owner any, name string, wrapper core) error {
 	return nil
 }
 
-// core redacts the requests and headers that a logger gets. Caddy adds requests lazily, so only logged ones pay for it.
-type core struct {
+// redactingCore redacts the requests and headers that a logger gets. Caddy adds requests lazily, so only logged ones
+// pay for it.
+type redactingCore struct {
 	zapcore.Core
 
 	// afterHooks is true for a handler, which logs a request with the changes of modules. The server logs the client's.
@@ -106,7 +109,7 @@ type core struct {
 }
 
 // With implements [zapcore.Core].
-func (c core) With(fields []zapcore.Field) zapcore.Core {
+func (c redactingCore) With(fields []zapcore.Field) zapcore.Core {
 	for _, f := range fields {
 		if logged, ok := f.Interface.(caddyhttp.LoggableHTTPRequest); ok && isScripted(logged.Request) {
 			c.call = logged.Request
@@ -117,21 +120,21 @@ func (c core) With(fields []zapcore.Field) zapcore.Core {
 }
 
 // Check implements [zapcore.Core]. The wrapped core still selects the logs that get the entry.
-func (c core) Check(e zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.CheckedEntry {
+func (c redactingCore) Check(e zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.CheckedEntry {
 	if selected := c.Core.Check(e, nil); selected != nil {
-		return checked.AddCore(e, pending{c, selected})
+		return checked.AddCore(e, pendingEntry{c, selected})
 	}
 	return checked
 }
 
-// pending is an entry that waits for its fields.
-type pending struct {
-	core
+// pendingEntry is an entry that waits for its fields.
+type pendingEntry struct {
+	redactingCore
 	selected *zapcore.CheckedEntry
 }
 
 // Write implements [zapcore.Core].
-func (p pending) Write(e zapcore.Entry, fields []zapcore.Field) error {
+func (p pendingEntry) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	if e.Level == zap.WarnLevel && p.call != nil && wasCanceled(p.call, fields) {
 		return nil
 	}
@@ -141,7 +144,7 @@ func (p pending) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	return nil
 }
 
-func (c core) cleanFields(fields []zapcore.Field) []zapcore.Field {
+func (c redactingCore) cleanFields(fields []zapcore.Field) []zapcore.Field {
 	fields = slices.Clone(fields)
 	for i, f := range fields {
 		switch logged := f.Interface.(type) {
@@ -153,7 +156,7 @@ func (c core) cleanFields(fields []zapcore.Field) []zapcore.Field {
 			if c.afterHooks {
 				logged = withoutModuleHeaders(logged)
 			}
-			fields[i].Interface = clean(logged)
+			fields[i].Interface = cleanRequest(logged)
 		case caddyhttp.LoggableHTTPHeader: // of a response: a redirect repeats the query
 			if header := cleanHeader(logged.Header); header != nil && !logged.ShouldLogCredentials {
 				fields[i].Interface = caddyhttp.LoggableHTTPHeader{Header: header}
@@ -169,11 +172,11 @@ func Request(r *http.Request) zap.Field {
 	logged := caddyhttp.LoggableHTTPRequest{
 		Request: r, ShouldLogCredentials: server != nil && server.Logs != nil && server.Logs.ShouldLogCredentials,
 	}
-	return zap.Object("request", clean(withoutModuleHeaders(logged)))
+	return zap.Object("request", cleanRequest(withoutModuleHeaders(logged)))
 }
 
-// clean returns a request without credentials, unless the server has log_credentials. It copies only to redact.
-func clean(logged caddyhttp.LoggableHTTPRequest) caddyhttp.LoggableHTTPRequest {
+// cleanRequest returns a request without credentials, unless the server has log_credentials. It copies only to redact.
+func cleanRequest(logged caddyhttp.LoggableHTTPRequest) caddyhttp.LoggableHTTPRequest {
 	if logged.ShouldLogCredentials {
 		return logged
 	}
