@@ -46,9 +46,12 @@ type Proxy struct {
 // New returns a proxy whose background work ends with ctx.
 func New(ctx caddy.Context, guard egress.Guard) (*Proxy, error) {
 	p := &Proxy{
-		ctx: ctx, services: map[[sha256.Size]byte]*serviceProxy{}, transports: newTransports(ctx, guard),
-		fastPath: newFastPath(ctx.Logger()),
-		// two for each WebSocket, even if the gateway takes it over and needs none
+		ctx:        ctx,
+		services:   map[[sha256.Size]byte]*serviceProxy{},
+		transports: newTransports(ctx, guard),
+		fastPath:   newFastPath(ctx.Logger()),
+		// The buffers are small, because Caddy allocates two for each WebSocket, even if the gateway takes it over and
+		// needs none.
 		handler: &reverseproxy.Handler{StreamBufferSize: 8 << 10},
 	}
 	var counterErr, err error
@@ -192,9 +195,11 @@ func (p *Proxy) healthByAddress() map[string]bool {
 	all := map[string]bool{}
 	for _, service := range services {
 		for _, up := range service.Health().Upstreams {
-			if others, seen := all[up.Address]; !service.Canary {
-				all[up.Address] = !up.Ejected && (others || !seen)
+			if service.Canary {
+				continue
 			}
+			healthySoFar, seen := all[up.Address]
+			all[up.Address] = !up.Ejected && (healthySoFar || !seen)
 		}
 	}
 	return all

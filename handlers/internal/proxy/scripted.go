@@ -26,7 +26,8 @@ const localAddr = "@"
 // prepareScripted gives r the context that Caddy's proxy and transport expect. A mirrored request keeps its client. w
 // is nil on the fast path.
 func prepareScripted(w http.ResponseWriter, r *http.Request) *http.Request {
-	r.RemoteAddr, r.Host = cmp.Or(r.RemoteAddr, localAddr), cmp.Or(r.Host, r.URL.Host)
+	r.RemoteAddr = cmp.Or(r.RemoteAddr, localAddr)
+	r.Host = cmp.Or(r.Host, r.URL.Host)
 	if r.ProtoMajor == 0 { // as after a redirect
 		r.Proto = "HTTP/1.1"
 		r.ProtoMajor = 1
@@ -76,9 +77,8 @@ func (s scripted) Send(r *http.Request, done func()) (*http.Response, error) {
 	header := make(http.Header, len(res.Header)+1)
 	header["Via"] = []string{via(res.ProtoMajor, res.ProtoMinor)}
 	copyEndToEnd(header, res.Header)
-	res.Header, res.Body = header, &countedBody{
-		ReadCloser: res.Body, done: done, stop: context.AfterFunc(r.Context(), done),
-	}
+	res.Header = header
+	res.Body = &countedBody{ReadCloser: res.Body, done: done, stop: context.AfterFunc(r.Context(), done)}
 	return res, nil
 }
 

@@ -88,9 +88,10 @@ func (s *selector) pick(eligible []*upstream.Target, r *http.Request, w http.Res
 	chosen := s.policy.Select(pool, r, w)
 	// round robin gives up if concurrent requests take all eligible turns
 	if chosen == nil && s.policy.last.Weights == nil {
-		chosen = s.policy.Select(
-			slices.DeleteFunc(slices.Clone(pool), func(up *reverseproxy.Upstream) bool { return up == s.unavailable }), r, w,
-		)
+		available := slices.DeleteFunc(slices.Clone(pool), func(up *reverseproxy.Upstream) bool {
+			return up == s.unavailable
+		})
+		chosen = s.policy.Select(available, r, w)
 	}
 	for _, t := range eligible {
 		if s.pool[t.Index] == chosen {

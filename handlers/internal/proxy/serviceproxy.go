@@ -41,9 +41,10 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 	ctx.Context = context.WithoutCancel(ctx.Context)
 	ctx, cancel := caddy.NewContext(ctx)
 	s := &serviceProxy{
-		handler: h, transports: newTransports(ctx, p.transports.guard),
-		ownHost: h.Headers != nil && setsHeader(h.Headers.Request, "Host"),
-		fast:    fastPathSupports(service.Service.Proxy),
+		handler:    h,
+		transports: newTransports(ctx, p.transports.guard),
+		ownHost:    h.Headers != nil && setsHeader(h.Headers.Request, "Host"),
+		fast:       fastPathSupports(service.Service.Proxy),
 	}
 	s.transports.base = h.TransportRaw
 	policy, err := loadPolicy(ctx, h.LoadBalancing, service.Service)
@@ -66,7 +67,10 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 	s.refCount = refCount{
 		stop:       cancel,
 		closeEarly: h.StreamCloseDelay > 0,
-		close:      func() { allProxies.cleanup(s.streams); s.transports.close() },
+		close: func() {
+			allProxies.cleanup(s.streams)
+			s.transports.close()
+		},
 	}
 	return s, nil
 }
@@ -89,7 +93,7 @@ func loadPolicy(ctx caddy.Context, lb *reverseproxy.LoadBalancing, service *reso
 	if err != nil {
 		return selectionPolicy{}, fmt.Errorf("loading load balancing selection policy: %w", err)
 	}
-	return selectionPolicy{loaded, last, cookie}, nil
+	return selectionPolicy{Selector: loaded, last: last, cookie: cookie}, nil
 }
 
 // setsHeader reports whether ops add, set or replace the named header.
@@ -119,7 +123,10 @@ func setsHeader(ops *headers.HeaderOps, name string) bool {
 // serve proxies a request, on the fast path f if possible. An error means that nothing was written to w.
 func (s *serviceProxy) serve(f *fastPath, w http.ResponseWriter, r *http.Request) error {
 	c := newCall(s.transports, w, r)
-	c.ref, c.selector, c.via.Picker, c.via.OwnHost = s.acquire(), s.selector.Load(), c, s.ownHost
+	c.ref = s.acquire()
+	c.selector = s.selector.Load()
+	c.via.Picker = c
+	c.via.OwnHost = s.ownHost
 	defer c.ref.release()
 	if service := c.exchange.Proxied(); c.selector.service != service { // discovery changes the targets
 		c.selector = newSelector(c.selector.policy, service, c.selector.counter)

@@ -86,13 +86,15 @@ func wrapField(owner any, name string, wrapper redactingCore) error {
 			name,
 		)
 	}
-	if logger := (**zap.Logger)(unsafe.Pointer(field.UnsafeAddr())); *logger != nil {
-		if _, wrapped := (*logger).Core().(redactingCore); !wrapped {
-			*logger = (*logger).WithOptions(zap.WrapCore(func(c zapcore.Core) zapcore.Core {
-				wrapper.Core = c
-				return wrapper
-			}))
-		}
+	logger := (**zap.Logger)(unsafe.Pointer(field.UnsafeAddr()))
+	if *logger == nil {
+		return nil
+	}
+	if _, wrapped := (*logger).Core().(redactingCore); !wrapped {
+		*logger = (*logger).WithOptions(zap.WrapCore(func(c zapcore.Core) zapcore.Core {
+			wrapper.Core = c
+			return wrapper
+		}))
 	}
 	return nil
 }
@@ -139,7 +141,8 @@ func (p pendingEntry) Write(e zapcore.Entry, fields []zapcore.Field) error {
 		return nil
 	}
 
-	p.selected.Entry, p.selected.ErrorOutput = e, os.Stderr
+	p.selected.Entry = e
+	p.selected.ErrorOutput = os.Stderr
 	p.selected.Write(p.cleanFields(fields)...)
 	return nil
 }
