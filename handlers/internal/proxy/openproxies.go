@@ -18,7 +18,7 @@ type openProxies struct {
 
 type openProxy struct {
 	requests int
-	closing  sync.Mutex // held while it closes its connections, which can block
+	closing  sync.Mutex // held while the proxy closes its connections, which can block
 }
 
 //nolint:gochecknoglobals // a configuration ends before its WebSockets
@@ -31,14 +31,17 @@ func (o *openProxies) serve(h *reverseproxy.Handler, w http.ResponseWriter, r *h
 	return h.ServeHTTP(w, r, nil)
 }
 
+// addRequests changes the number of requests of h by n. A proxy is tracked only while it has requests.
 func (o *openProxies) addRequests(h *reverseproxy.Handler, n int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	p := o.all[h]
 	if p == nil {
 		p = new(openProxy)
 		o.all[h] = p
 	}
+
 	p.requests += n
 	if p.requests == 0 {
 		delete(o.all, h)
@@ -50,6 +53,7 @@ func (o *openProxies) cleanup(h *reverseproxy.Handler) {
 	o.mu.Lock()
 	p := o.all[h]
 	o.mu.Unlock()
+
 	if p != nil {
 		if !p.closing.TryLock() { // shutdown is closing it, and may be blocked by a peer that does not read
 			return
@@ -67,6 +71,7 @@ func (o *openProxies) shutdown() {
 	o.mu.Lock()
 	all := maps.Clone(o.all)
 	o.mu.Unlock()
+
 	var wg sync.WaitGroup
 	for h, p := range all {
 		wg.Go(func() {
@@ -76,6 +81,7 @@ func (o *openProxies) shutdown() {
 			_ = h.Cleanup()
 		})
 	}
+
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

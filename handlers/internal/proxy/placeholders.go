@@ -31,6 +31,7 @@ func (p *proxyPlaceholders) Placeholder(key string) (any, bool) {
 	if !ok {
 		return nil, false
 	}
+
 	if name, ok := strings.CutPrefix(key, "upstream."); ok {
 		return p.upstreamPlaceholder(name)
 	}
@@ -38,6 +39,7 @@ func (p *proxyPlaceholders) Placeholder(key string) (any, bool) {
 		values, ok := p.header[name]
 		return strings.Join(values, ","), ok
 	}
+
 	switch key {
 	case "status_code":
 		return p.status, p.status != 0
@@ -53,12 +55,14 @@ func (p *proxyPlaceholders) Placeholder(key string) (any, bool) {
 	return nil, false
 }
 
+// upstreamPlaceholder returns the value of {http.reverse_proxy.upstream.<key>}.
 func (p *proxyPlaceholders) upstreamPlaceholder(key string) (any, bool) {
 	attempt := p.exchange.Progress()
 	address, err := caddy.ParseNetworkAddress(attempt.Address)
 	if err != nil || attempt.Address == "" { // no upstream was available
 		return nil, false
 	}
+
 	port := strconv.Itoa(int(address.StartPort))
 	switch key {
 	case "address":

@@ -35,11 +35,11 @@ type Proxy struct {
 	fastPath   *fastPath // nil if it is disabled
 	transports *transports
 	events     *caddyevents.App
-	counter    *caddycompat.RequestCounter // nil if Caddy has changed
+	counter    *caddycompat.RequestCounter // nil if this version of Caddy has no such counter
 
 	mu       sync.Mutex
 	services map[[sha256.Size]byte]*serviceProxy // for services with a `proxy` object
-	current  []*upstream.Proxied
+	current  []*upstream.Proxied                 // the services of the last call of Keep
 	closed   bool
 }
 
@@ -54,6 +54,7 @@ func New(ctx caddy.Context, guard egress.Guard) (*Proxy, error) {
 		// needs none.
 		handler: &reverseproxy.Handler{StreamBufferSize: 8 << 10},
 	}
+
 	var counterErr, err error
 	p.counter, counterErr = caddycompat.FindRequestCounter(reflect.TypeFor[reverseproxy.Host]())
 	if counterErr != nil {
@@ -61,15 +62,18 @@ func New(ctx caddy.Context, guard egress.Guard) (*Proxy, error) {
 			"this version of Caddy has changed: least_conn and random_choose select at random", zap.Error(counterErr),
 		)
 	}
+
 	if egress.Offline(guard) {
 		defer caddycompat.SaveHealth()()
 	} else {
 		err = ctx.GetMetricsRegistry().Register(caddycompat.HealthCollector(p.healthByAddress))
 	}
+
 	useExchange(p.handler)
 	if err = errors.Join(err, caddycompat.Provision(ctx, p.handler)); err != nil {
 		return nil, fmt.Errorf("reverse proxy: %w", err)
 	}
+
 	events, err := ctx.App("events") // the reverse proxy has loaded it
 	p.events, _ = events.(*caddyevents.App)
 	return p, err
@@ -79,9 +83,11 @@ func New(ctx caddy.Context, guard egress.Guard) (*Proxy, error) {
 func (p *Proxy) Forward(w http.ResponseWriter, r *http.Request) error {
 	exchange := upstream.ExchangeFrom(r.Context())
 	defer request.LiftBodyIdle(r, exchange.Service.StallLimit() > 0)()
+
 	if service := exchange.Proxied(); service != nil {
 		return p.withServiceProxy(service, func(s *serviceProxy) error { return s.serve(p.fastPath, w, r) })
 	}
+
 	c := newCall(p.transports, w, r)
 	if p.fastPath.accepts(r) {
 		return p.fastPath.forward(c)
@@ -89,11 +95,12 @@ func (p *Proxy) Forward(w http.ResponseWriter, r *http.Request) error {
 	return c.serveWith(p.handler, r)
 }
 
-// withServiceProxy calls f with the proxy of a service.
+// withServiceProxy calls f with the proxy of a service, which it creates for this one call if necessary.
 func (p *Proxy) withServiceProxy(service *upstream.Proxied, f func(*serviceProxy) error) (err error) {
 	p.mu.Lock()
 	s := p.services[service.Key]
 	p.mu.Unlock()
+
 	if s == nil { // the table that has the service has been replaced
 		if s, err = p.newServiceProxy(service); err != nil {
 			return fmt.Errorf("%s: %w", service.Service.Key(), err)
@@ -108,6 +115,7 @@ func (p *Proxy) withServiceProxy(service *upstream.Proxied, f func(*serviceProxy
 func (p *Proxy) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	p.closed = true
 	if caddy.Exiting() {
 		allProxies.shutdown()
@@ -135,6 +143,7 @@ func (p *Proxy) keep(services []*upstream.Proxied) {
 		if p.services[service.Key] != nil {
 			continue
 		}
+
 		s, err := p.newServiceProxy(service)
 		if err != nil { // it was validated before it was stored, but perhaps by another version of Caddy
 			p.ctx.Logger().Error(
@@ -144,6 +153,7 @@ func (p *Proxy) keep(services []*upstream.Proxied) {
 		}
 		p.services[service.Key] = s
 	}
+
 	for key, s := range p.services {
 		if !inUse[key] {
 			delete(p.services, key)
@@ -161,6 +171,7 @@ func (p *Proxy) Try(service *upstream.Proxied) error {
 		if err := json.Unmarshal(service.Service.Proxy, &base); err != nil {
 			return resource.Invalid("proxy", "", "is invalid: %s", err)
 		}
+
 		ctx, cancel := caddy.NewContext(p.ctx)
 		_, err := newConnPool(ctx, base.Transport, target.Transport, p.transports.guard)
 		cancel()
@@ -168,11 +179,13 @@ func (p *Proxy) Try(service *upstream.Proxied) error {
 			return resource.Invalid("proxy.transport", "", "is invalid: %s", err)
 		}
 	}
+
 	s, err := p.newServiceProxy(&upstream.Proxied{Service: service.Service})
 	if err != nil {
 		return resource.Invalid("proxy", "", "is invalid: %s", err)
 	}
 	defer s.retire()
+
 	if ops := s.handler.Headers; ops != nil {
 		if err := ops.Validate(); err != nil { // the reverse proxy does not validate them
 			return resource.Invalid("proxy.headers", "", "is invalid: %s", err)
@@ -186,12 +199,13 @@ func (*Proxy) Health(service *upstream.Proxied) (upstream.Health, error) {
 	return service.Health(), nil
 }
 
-// healthByAddress reports for each address of the services with a `proxy` object whether it passes the health checks of
-// all.
+// healthByAddress reports for each address of the services with a `proxy` object whether it passes the health checks
+// of all services that use it. Canaries are left out.
 func (p *Proxy) healthByAddress() map[string]bool {
 	p.mu.Lock()
 	services := p.current
 	p.mu.Unlock()
+
 	all := map[string]bool{}
 	for _, service := range services {
 		for _, up := range service.Health().Upstreams {

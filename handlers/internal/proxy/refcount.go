@@ -61,7 +61,7 @@ func (c *refCount) retire() {
 	c.finishIfUnused()
 }
 
-// finishIfUnused calls stop and close when they are due. The caller holds mu.
+// finishIfUnused calls stop and close of a retired proxy when they are due. The caller holds mu.
 func (c *refCount) finishIfUnused() {
 	if !c.retired || c.waiting > 0 {
 		return

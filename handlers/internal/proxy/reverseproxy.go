@@ -12,8 +12,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
-// viaExchange is the selection policy and the transport of a Caddy reverse proxy. That prepares a request and copies
-// its response, but sees one round trip to one placeholder upstream, behind which the exchange makes its attempts.
+// viaExchange is the selection policy and the transport of a Caddy reverse proxy. The reverse proxy still prepares the
+// request and copies the response, but sees only one round trip to a dummy upstream. Behind that round trip, the
+// [upstream.Exchange] makes the real attempts.
 type viaExchange struct{}
 
 type callKey struct{}
@@ -30,7 +31,7 @@ func useExchange(h *reverseproxy.Handler) {
 func (c *call) serveWith(h *reverseproxy.Handler, r *http.Request) error {
 	ctx := r.Context()
 	defer func() {
-		// Caddy's values count all attempts as one
+		// Caddy's values for these placeholders count all attempts as one.
 		if repl, ok := ctx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
 			repl.Delete(proxyPrefix + "retries")
 			repl.DeleteByPrefix(proxyPrefix + "upstream.latency")
@@ -50,24 +51,27 @@ func (viaExchange) Select(_ reverseproxy.UpstreamPool, r *http.Request, _ http.R
 func (viaExchange) RoundTrip(r *http.Request) (*http.Response, error) {
 	ctx := r.Context()
 	c := ctx.Value(callKey{}).(*call)
+
 	if trace := httptrace.ContextClientTrace(ctx); trace != nil {
 		c.via.Interim = trace.Got1xxResponse
 	}
 	if repl, ok := ctx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
-		repl.DeleteByPrefix(proxyPrefix + "upstream.") // those of the placeholder
+		repl.DeleteByPrefix(proxyPrefix + "upstream.") // they describe the dummy upstream
 	}
+
 	res, err := c.roundTrip(r.WithContext(c.out.Context())) // Caddy's transport would dial the address in ctx
 	if info, ok := reverseproxy.GetDialInfo(ctx); ok {
 		info.Upstream.Dial = c.exchange.Progress().Address // for Caddy's log
 	}
+
 	if err != nil {
 		return nil, hiddenError{err}
 	}
 	return res, nil
 }
 
-// hiddenError keeps Caddy from examining the cause of a failure: it would respond by itself to a client that has left.
-// The exchange returns the cause.
+// hiddenError keeps Caddy from examining the cause of a failure, because Caddy would respond by itself if the client
+// has left. The exchange returns the cause.
 type hiddenError struct{ error }
 
 var (

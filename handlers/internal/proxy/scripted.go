@@ -33,11 +33,13 @@ func prepareScripted(w http.ResponseWriter, r *http.Request) *http.Request {
 		r.ProtoMajor = 1
 		r.ProtoMinor = 1
 	}
+
 	if w == nil && r.RemoteAddr == localAddr { // there is no client to look up, and nothing reads placeholders
 		ctx := context.WithValue(r.Context(), caddy.ReplacerCtxKey, caddy.NewEmptyReplacer())
 		vars := map[string]any{caddyhttp.TrustedProxyVarKey: true}
 		return r.WithContext(context.WithValue(ctx, caddyhttp.VarsCtxKey, vars))
 	}
+
 	server, _ := r.Context().Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
 	if server == nil { // a scheduled job has none, but Caddy's proxy reads its log settings
 		server = new(caddyhttp.Server)
@@ -67,6 +69,7 @@ func (s scripted) Send(r *http.Request, done func()) (*http.Response, error) {
 	r = prepareScripted(nil, r)
 	r.Header = UpstreamHeader(r)
 	r.Body = nil
+
 	res, err := upstream.ExchangeFrom(r.Context()).RoundTrip(r, &upstream.Via{Transport: s.transports})
 	if err != nil {
 		return nil, err
@@ -74,6 +77,7 @@ func (s scripted) Send(r *http.Request, done func()) (*http.Response, error) {
 	if res.StatusCode == http.StatusSwitchingProtocols {
 		return nil, errors.Join(errors.New("the upstream switched protocols without being asked"), res.Body.Close())
 	}
+
 	header := make(http.Header, len(res.Header)+1)
 	header["Via"] = []string{via(res.ProtoMajor, res.ProtoMinor)}
 	copyEndToEnd(header, res.Header)
@@ -89,10 +93,13 @@ func (s scripted) Probe(
 	r = r.WithContext(context.WithValue(r.Context(), caddy.ReplacerCtxKey, caddy.NewEmptyReplacer()))
 	err = s.withServiceProxy(service, func(proxy *serviceProxy) error {
 		pool, err := proxy.transports.get(key)
+
+		// A check gets a pool of its own if it closes its connection, or if the service's pool has a connection limit.
 		key.Check = err == nil && (r.Close || pool.fallback.MaxConnsPerHost > 0)
 		if key.Check {
 			pool, err = proxy.transports.get(key)
 		}
+
 		if err == nil {
 			res, err = pool.RoundTrip(r) //nolint:bodyclose // the caller does
 		}
@@ -110,7 +117,8 @@ func (s scripted) Changed(address string, healthy bool) {
 	s.events.Emit(s.ctx, name, map[string]any{"host": address})
 }
 
-// countedBody is the body of a request that counts as in flight until the body is closed or its context ends.
+// countedBody is the response body of a request that counts as in flight until the body is closed or the request's
+// context ends.
 type countedBody struct {
 	io.ReadCloser
 	done func()

@@ -11,7 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
-// selectionPolicy is a selection policy of Caddy, with the options of the last in its chain of fallbacks.
+// selectionPolicy is a selection policy of Caddy, with the options of the last policy in its chain of fallbacks.
 type selectionPolicy struct {
 	reverseproxy.Selector
 	last   policyOptions
@@ -28,9 +28,9 @@ type policyOptions struct {
 type selector struct {
 	policy      selectionPolicy
 	service     *upstream.Proxied
-	pool        reverseproxy.UpstreamPool   // in the order of the targets; no reverse proxy knows them
-	counter     *caddycompat.RequestCounter // nil if Caddy has changed
-	unavailable *reverseproxy.Upstream      // no policy selects it; nil without counter
+	pool        reverseproxy.UpstreamPool   // in the order of the targets; not shared with a reverse proxy
+	counter     *caddycompat.RequestCounter // nil if this version of Caddy has no such counter
+	unavailable *reverseproxy.Upstream      // looks full, so no policy selects it; nil without counter
 }
 
 func newSelector(policy selectionPolicy, service *upstream.Proxied, counter *caddycompat.RequestCounter) *selector {
@@ -45,8 +45,8 @@ func newSelector(policy selectionPolicy, service *upstream.Proxied, counter *cad
 	return s
 }
 
-// substitute returns the upstream for the places of ineligible targets. With weights, that is an eligible one, drawn by
-// weight, which keeps the proportions even if there is no counter to mark a place as full.
+// substitute returns the upstream that fills the positions of ineligible targets in the pool. With weights, it is an
+// eligible upstream, drawn by weight, which keeps the proportions even if there is no counter to mark one as full.
 func (s *selector) substitute(eligible []*upstream.Target) *reverseproxy.Upstream {
 	chosen := s.unavailable
 	weights := s.policy.last.Weights
@@ -67,32 +67,38 @@ func (s *selector) pick(eligible []*upstream.Target, r *http.Request, w http.Res
 	if s.policy.cookie != "" {
 		r = adoptSharedCookie(r, s.policy.cookie)
 	}
+
 	pool := s.pool
-	if len(eligible) < len(pool) { // the others keep their places, which weights refer to
+	// The eligible targets keep their positions, because weights refer to positions.
+	if len(eligible) < len(pool) {
 		pool = slices.Repeat(reverseproxy.UpstreamPool{s.substitute(eligible)}, len(pool))
 		for _, t := range eligible {
 			pool[t.Index] = s.pool[t.Index]
 		}
 		pool = slices.DeleteFunc(pool, func(up *reverseproxy.Upstream) bool { return up == nil })
 	}
+
 	if s.policy.last.Policy == "random_choose" { // among idle upstreams, it selects by position
 		pool = slices.Clone(pool)
 		//nolint:gosec // it only spreads load
 		rand.Shuffle(len(pool), func(i, j int) { pool[i], pool[j] = pool[j], pool[i] })
 	}
+
 	if s.counter != nil {
 		for _, t := range eligible {
 			s.counter.Set(s.pool[t.Index].Host, t.Requests())
 		}
 	}
+
 	chosen := s.policy.Select(pool, r, w)
-	// round robin gives up if concurrent requests take all eligible turns
+	// Round robin gives up if concurrent requests take all turns of the eligible upstreams.
 	if chosen == nil && s.policy.last.Weights == nil {
 		available := slices.DeleteFunc(slices.Clone(pool), func(up *reverseproxy.Upstream) bool {
 			return up == s.unavailable
 		})
 		chosen = s.policy.Select(available, r, w)
 	}
+
 	for _, t := range eligible {
 		if s.pool[t.Index] == chosen {
 			return t

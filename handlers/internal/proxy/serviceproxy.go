@@ -37,9 +37,11 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 	if err := json.Unmarshal(service.Service.Proxy, h); err != nil {
 		return nil, err
 	}
+
 	ctx := p.ctx
 	ctx.Context = context.WithoutCancel(ctx.Context)
 	ctx, cancel := caddy.NewContext(ctx)
+
 	s := &serviceProxy{
 		handler:    h,
 		transports: newTransports(ctx, p.transports.guard),
@@ -47,6 +49,7 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 		fast:       fastPathSupports(service.Service.Proxy),
 	}
 	s.transports.base = h.TransportRaw
+
 	policy, err := loadPolicy(ctx, h.LoadBalancing, service.Service)
 	useExchange(h)
 	if err == nil {
@@ -56,6 +59,7 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 		cancel()
 		return nil, err
 	}
+
 	s.selector.Store(newSelector(policy, service, p.counter))
 	s.buffer = h.ResponseBuffers
 	h.ResponseBuffers = 0
@@ -64,6 +68,7 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 		s.streams = new(*h) // it shares the list of open connections
 		s.streams.RequestBuffers = 0
 	}
+
 	s.refCount = refCount{
 		stop:       cancel,
 		closeEarly: h.StreamCloseDelay > 0,
@@ -80,11 +85,13 @@ func loadPolicy(ctx caddy.Context, lb *reverseproxy.LoadBalancing, service *reso
 	if lb == nil || lb.SelectionPolicyRaw == nil {
 		return selectionPolicy{Selector: new(reverseproxy.RoundRobinSelection)}, nil
 	}
+
 	var last policyOptions
 	_ = json.Unmarshal(lb.SelectionPolicyRaw, &last) // loading reports errors
 	for last.Fallback != nil {
 		last = *last.Fallback
 	}
+
 	named, cookie, err := nameCookie(lb.SelectionPolicyRaw, service)
 	if err != nil {
 		return selectionPolicy{}, fmt.Errorf("reading load balancing selection policy: %w", err)
@@ -105,6 +112,7 @@ func setsHeader(ops *headers.HeaderOps, name string) bool {
 		ok, err := path.Match(strings.ToLower(pattern), strings.ToLower(name))
 		return ok && err == nil
 	}
+
 	for _, m := range []http.Header{ops.Add, ops.Set} {
 		for field := range m {
 			if matches(field) {
@@ -128,14 +136,17 @@ func (s *serviceProxy) serve(f *fastPath, w http.ResponseWriter, r *http.Request
 	c.via.Picker = c
 	c.via.OwnHost = s.ownHost
 	defer c.ref.release()
+
 	if service := c.exchange.Proxied(); c.selector.service != service { // discovery changes the targets
 		c.selector = newSelector(c.selector.policy, service, c.selector.counter)
 		s.selector.Store(c.selector)
 	}
+
 	opensTunnel := r.Method == http.MethodConnect || (r.ContentLength == 0 && r.Header["Upgrade"] != nil)
 	if opensTunnel || (r.ContentLength < 0 && upstream.IsRPCStream(r.Header)) {
 		return c.serveWith(s.streams, r)
 	}
+
 	c.buffer = s.buffer
 	if s.fast && f.accepts(r) {
 		return f.forward(c)

@@ -29,12 +29,14 @@ func (s keyedSelector) Select(
 	return s.keyed.Select(pool, r, w)
 }
 
-// loadSelector loads a selection policy of Caddy, so that its fallback can set a cookie, and weights are interleaved.
+// loadSelector loads a selection policy of Caddy. It adapts the policy so that a fallback can set a cookie, and so that
+// weighted turns are interleaved.
 func loadSelector(ctx caddy.Context, raw json.RawMessage) (reverseproxy.Selector, error) {
 	module, err := ctx.LoadModule(&reverseproxy.LoadBalancing{SelectionPolicyRaw: raw}, "SelectionPolicyRaw")
 	if err != nil {
 		return nil, err
 	}
+
 	s := keyedSelector{keyed: module.(reverseproxy.Selector)}
 	fallback := gjson.GetBytes(raw, "fallback")
 	switch p := module.(type) {
@@ -54,6 +56,7 @@ func loadSelector(ctx caddy.Context, raw json.RawMessage) (reverseproxy.Selector
 			return r.Header.Get(p.Field)
 		}
 	}
+
 	if s.key == nil || !fallback.IsObject() {
 		return s.keyed, nil
 	}
@@ -61,25 +64,27 @@ func loadSelector(ctx caddy.Context, raw json.RawMessage) (reverseproxy.Selector
 	return s, err
 }
 
-// nameCookie gives each cookie policy without a name, also among the fallbacks, one that is unique to the service. It
-// returns that name, or "" if no policy needs it.
+// nameCookie gives each cookie policy without a name, also among the fallbacks, a name that is unique to the service.
+// It returns the changed JSON and that name, or "" if no policy needs it.
 func nameCookie(raw json.RawMessage, service *resource.Service) (_ json.RawMessage, name string, err error) {
 	var first map[string]any
 	if err := json.Unmarshal(raw, &first); err != nil {
 		return nil, "", err
 	}
+
 	for p := first; p != nil; p, _ = p["fallback"].(map[string]any) {
 		if p["policy"] == "cookie" && p["name"] == nil {
 			name = service.StickyCookie()
 			p["name"] = name
 		}
 	}
+
 	raw, err = json.Marshal(first)
 	return raw, name, err
 }
 
-// adoptSharedCookie keeps a session that an earlier release has begun. If r has only the shared cookie, it returns a
-// copy that also has the value under the given name.
+// adoptSharedCookie continues a session that began with an earlier release, in which all services shared one cookie.
+// If r has only that cookie, it returns a copy of r that also has the value under the given name.
 func adoptSharedCookie(r *http.Request, name string) *http.Request {
 	if _, err := r.Cookie(name); err == nil {
 		return r
@@ -88,6 +93,7 @@ func adoptSharedCookie(r *http.Request, name string) *http.Request {
 	if err != nil {
 		return r
 	}
+
 	r = r.Clone(r.Context())
 	r.Header.Add("Cookie", name+"="+shared.Value)
 	return r

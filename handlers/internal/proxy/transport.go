@@ -39,6 +39,7 @@ func (t *Transport) Provision(ctx caddy.Context) error {
 		t.KeepAlive = new(reverseproxy.KeepAlive)
 	}
 	t.KeepAlive.MaxIdleConnsPerHost = cmp.Or(t.KeepAlive.MaxIdleConnsPerHost, maxIdleConns)
+
 	if err := t.HTTPTransport.Provision(ctx); err != nil {
 		return fmt.Errorf("transport dgate: %w", err)
 	}

@@ -11,7 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
-// interleaved replaces Caddy's weighted_round_robin, which gives an upstream all its turns in a row.
+// interleaved is a smooth weighted round robin. It replaces Caddy's weighted_round_robin, which gives an upstream all
+// its turns in a row.
 type interleaved struct {
 	weights []int
 
@@ -25,6 +26,7 @@ func (s *interleaved) Select(
 ) *reverseproxy.Upstream {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	best := -1
 	total := 0
 	for i, weight := range s.weights[:min(len(s.weights), len(pool))] {
@@ -37,6 +39,7 @@ func (s *interleaved) Select(
 			best = i
 		}
 	}
+
 	if best < 0 {
 		return nil
 	}
@@ -47,7 +50,7 @@ func (s *interleaved) Select(
 // cookieSelector is the policy cookie with a fallback that Caddy cannot load, such as [interleaved].
 type cookieSelector struct{ cookie, fallback reverseproxy.Selector }
 
-// loadCookieSelector replaces the fallback of a policy.
+// loadCookieSelector returns a cookie policy whose fallback is loaded by [loadSelector], instead of by Caddy.
 func loadCookieSelector(
 	ctx caddy.Context, cookie *reverseproxy.CookieHashSelection, fallback json.RawMessage,
 ) (reverseproxy.Selector, error) {
@@ -55,11 +58,13 @@ func loadCookieSelector(
 	if err != nil {
 		return nil, err
 	}
+
 	cookie.FallbackRaw = json.RawMessage(`{"policy":"first"}`)
 	return cookieSelector{cookie, fallbackSelector}, cookie.Provision(ctx)
 }
 
-// Select implements [reverseproxy.Selector]. Caddy's policy reveals a new session by setting a cookie.
+// Select implements [reverseproxy.Selector]. It first runs Caddy's policy with a dummy writer: if that sets a cookie,
+// the session is new. The fallback then chooses the upstream, and Caddy's policy sets the cookie for it.
 func (s cookieSelector) Select(
 	pool reverseproxy.UpstreamPool, r *http.Request, w http.ResponseWriter,
 ) *reverseproxy.Upstream {
@@ -67,6 +72,7 @@ func (s cookieSelector) Select(
 	if up := s.cookie.Select(pool, r, trial); len(trial) == 0 {
 		return up
 	}
+
 	up := s.fallback.Select(pool, r, w)
 	if up == nil {
 		return nil

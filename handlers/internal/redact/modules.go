@@ -58,8 +58,8 @@ func withoutModuleHeaders(logged caddyhttp.LoggableHTTPRequest) caddyhttp.Loggab
 	return logged
 }
 
-// wasCanceled reports whether the error among the fields of a log entry means only that a script wants no more of the
-// response to its call. Caddy's proxy takes that for a client that has left, and warns.
+// wasCanceled reports whether the error among the fields of a log entry means only that a script has stopped reading
+// the response to its call. Caddy's proxy mistakes that for a client that has left, and logs a warning.
 func wasCanceled(call *http.Request, fields []zapcore.Field) bool {
 	return slices.ContainsFunc(fields, func(f zapcore.Field) bool {
 		err, isError := f.Interface.(error)

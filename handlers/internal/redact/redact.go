@@ -45,10 +45,12 @@ func Server(ctx caddy.Context) error {
 	if ctx.Value(caddyhttp.ServerCtxKey) == nil {
 		return nil
 	}
+
 	found, err := ctx.AppIfConfigured("http")
 	if err != nil {
 		return nil // a server outside the app has no logs
 	}
+
 	app := found.(*caddyhttp.App)
 	err = wrapField(app, "logger", redactingCore{}) // servers that are provisioned later derive their loggers from it
 	for _, server := range app.Servers {
@@ -76,7 +78,8 @@ func Handler(h caddyhttp.MiddlewareHandler) {
 	}
 }
 
-// wrapField replaces a logger in an unexported field, for which Caddy has no hook. wrapper has the settings.
+// wrapField wraps the logger in the unexported field name of owner, for which Caddy has no hook. wrapper supplies the
+// settings. A logger that is wrapped already stays as it is.
 func wrapField(owner any, name string, wrapper redactingCore) error {
 	field := reflect.ValueOf(owner).Elem().FieldByName(name)
 	if !field.IsValid() || field.Type() != reflect.TypeFor[*zap.Logger]() {
@@ -86,6 +89,7 @@ func wrapField(owner any, name string, wrapper redactingCore) error {
 			name,
 		)
 	}
+
 	logger := (**zap.Logger)(unsafe.Pointer(field.UnsafeAddr()))
 	if *logger == nil {
 		return nil
@@ -129,7 +133,7 @@ func (c redactingCore) Check(e zapcore.Entry, checked *zapcore.CheckedEntry) *za
 	return checked
 }
 
-// pendingEntry is an entry that waits for its fields.
+// pendingEntry is an entry that the wrapped core has accepted, and whose fields are still to be redacted.
 type pendingEntry struct {
 	redactingCore
 	selected *zapcore.CheckedEntry
@@ -178,11 +182,13 @@ func Request(r *http.Request) zap.Field {
 	return zap.Object("request", cleanRequest(withoutModuleHeaders(logged)))
 }
 
-// cleanRequest returns a request without credentials, unless the server has log_credentials. It copies only to redact.
+// cleanRequest returns a request without credentials, unless the server has log_credentials. It copies the request only
+// if there is something to redact.
 func cleanRequest(logged caddyhttp.LoggableHTTPRequest) caddyhttp.LoggableHTTPRequest {
 	if logged.ShouldLogCredentials {
 		return logged
 	}
+
 	r := logged.Request
 	if uri, header := cleanURI(r.RequestURI), cleanHeader(r.Header); uri != r.RequestURI || header != nil {
 		logged.Request = r.WithContext(r.Context())
@@ -215,11 +221,13 @@ func cleanHeader(h http.Header) (cleaned http.Header) {
 	return cleaned
 }
 
+// cleanURI redacts the values of the query parameters that carry credentials.
 func cleanURI(uri string) string {
 	path, query, ok := strings.Cut(uri, "?")
 	if !ok {
 		return uri
 	}
+
 	parts := strings.Split(query, "&")
 	for i, part := range parts {
 		escaped, _, _ := strings.Cut(part, "=")
