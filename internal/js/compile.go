@@ -93,8 +93,8 @@ func (e *Engine) CheckWithSecrets(
 	}
 
 	vm, err := e.runTrial(ctx, p, lim, src)
-	if vm != nil && vm.abandoned {
-		warnings.Add(lint.TopLevelWork, "", abandoned)
+	if vm != nil && vm.abandonedWork {
+		warnings.Add(lint.TopLevelWork, "", warnAbandonedWork)
 	}
 	if err == nil && p.SelfContained {
 		e.programs.put(contentHash([]Source{src}, uint64(lim.CPU)), p)
@@ -174,7 +174,7 @@ func (e *Engine) runTrial(ctx context.Context, p *Program, lim Limits, entry Sou
 	e.watchdog.remove(&vm.slot)
 	p.firstRun = false
 	p.data = vm.data
-	p.memberMask = vm.member
+	p.memberMask = vm.memberMask
 	for i, fn := range vm.hooks {
 		if fn != nil {
 			p.hookMask |= 1 << i

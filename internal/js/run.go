@@ -191,7 +191,7 @@ func (r *Run) runLoop() {
 			vm.streaming = false
 			vm.slot.restart()
 		}
-		if vm.loop.next(vm) {
+		if vm.loop.runNext(vm) {
 			r.recoverFromOldTimer()
 			continue
 		}

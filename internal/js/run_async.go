@@ -41,7 +41,7 @@ func Cancelable[T any](
 	}
 
 	caller := vm.captureCaller()
-	settle, waive := vm.waivable()
+	settle, waive := vm.pendingWaivable()
 	ctx := vm.Context()
 	log := vm.log
 

@@ -108,7 +108,7 @@ func (t *asyncTracker) Grab() any {
 
 	// A timer of an earlier call is registering this reaction. Return a token that matches no call, so that the
 	// reaction does not run as part of the current call.
-	if t.inEarlierCall && t.loop.timers.resumed {
+	if t.inEarlierCall && t.loop.timers.keptHasRun {
 		return &callToken{}
 	}
 

@@ -110,7 +110,7 @@ func (vm *VM) bufferUnread() {
 func (r *Run) recoverFromOldTimer() {
 	vm := r.vm
 	timers := &vm.loop.timers
-	earlierTimerFailed := vm.inEarlierCall && timers.resumed && r.err != nil
+	earlierTimerFailed := vm.inEarlierCall && timers.keptHasRun && r.err != nil
 	if !earlierTimerFailed || vm.runaways == maxRunaways {
 		return
 	}
@@ -192,7 +192,7 @@ func (r *Run) handleLeftovers() {
 	for _, e := range slices.Backward(timers.list) {
 		if !e.local {
 			e.context = nil
-			e.foreign = true
+			e.fromEarlierCall = true
 			e.heldBytes += bodyBytes
 			bodyBytes = 0
 			timers.kept.insert(e)
@@ -223,7 +223,7 @@ func (q timerQueue) exceedsLimits(maxHeld int64) bool {
 // a separate call, so that a failing timer does not fail a request.
 func runOverdueTimers(ctx context.Context, vm *VM) bool {
 	timers := &vm.loop.timers
-	if !timers.kept.due() {
+	if !timers.kept.hasDue() {
 		return true
 	}
 

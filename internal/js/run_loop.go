@@ -20,12 +20,12 @@ type loop struct {
 	wake  chan struct{} // capacity 1; signals a non-empty queue; created on first use
 
 	// The remaining fields are used only by the VM's goroutine.
-	batch    []completion // completions taken from queue
-	head     int          // index in batch of the next completion to run
-	pending  int          // operations registered with VM.Pending whose completion has not run
-	waived   int          // pending operations that may outlive the call without preventing reuse of the VM
-	reserved bool         // whether VM.Pending was used during this call
-	timers   timers
+	batch       []completion // completions taken from queue
+	head        int          // index in batch of the next completion to run
+	pending     int          // operations registered with VM.Pending whose completion has not run
+	waived      int          // pending operations that may outlive the call without preventing reuse of the VM
+	usedPending bool         // whether VM.Pending was used during this call
+	timers      timers
 }
 
 type completion func()
@@ -42,16 +42,16 @@ func (vm *VM) Pending() (settle func(fn func())) {
 		l.wake = make(chan struct{}, 1)
 	}
 	l.pending++
-	l.reserved = true
+	l.usedPending = true
 	epoch := l.epoch // only changes on this goroutine
 	return func(fn func()) {
 		l.mu.Lock()
-		current := epoch == l.epoch
-		if current {
+		sameCall := epoch == l.epoch
+		if sameCall {
 			l.queue = append(l.queue, fn)
 		}
 		l.mu.Unlock()
-		if current {
+		if sameCall {
 			select {
 			case l.wake <- struct{}{}:
 			default:
@@ -63,15 +63,15 @@ func (vm *VM) Pending() (settle func(fn func())) {
 // Subscribe is like [VM.Pending], but for an event that may never occur. The VM can be reused even if the call ends
 // before the event.
 func Subscribe(vm *VM) (settle func(fn func())) {
-	settle, waive := vm.waivable()
+	settle, waive := vm.pendingWaivable()
 	waive()
 	return settle
 }
 
-// waivable is like [VM.Pending], but also returns a waive function. After waive is called, the pool may reuse the VM
-// even if the call ends before the operation does. waive returns false if the operation has already completed or been
-// waived, or if the call has ended.
-func (vm *VM) waivable() (settle func(fn func()), waive func() bool) {
+// pendingWaivable is like [VM.Pending], but also returns a waive function. After waive is called, the pool may reuse
+// the VM even if the call ends before the operation does. waive returns false if the operation has already completed or
+// been waived, or if the call has ended.
+func (vm *VM) pendingWaivable() (settle func(fn func()), waive func() bool) {
 	l, pending, epoch, needed := &vm.loop, vm.Pending(), vm.loop.epoch, true
 	settle = func(fn func()) {
 		pending(func() {
@@ -109,8 +109,8 @@ func (l *loop) nextTimers() *timerQueue {
 	return &t.list
 }
 
-// next runs one completion or timer that is ready, and reports whether there was one.
-func (l *loop) next(vm *VM) bool {
+// runNext runs one completion or timer that is ready, and reports whether there was one.
+func (l *loop) runNext(vm *VM) bool {
 	if l.head == len(l.batch) && l.pending > 0 {
 		l.mu.Lock()
 		l.batch, l.queue = l.queue, l.batch[:0]
@@ -122,11 +122,11 @@ func (l *loop) next(vm *VM) bool {
 		l.batch[l.head] = nil
 		l.head++
 		l.pending--
-		vm.complete(fn)
+		vm.runCompletion(fn)
 		return true
 	}
 	q := l.nextTimers()
-	if !q.due() {
+	if !q.hasDue() {
 		return false
 	}
 	if q == &l.timers.kept { // do not charge the CPU time of an earlier call's timer to this call
@@ -139,7 +139,7 @@ func (l *loop) next(vm *VM) bool {
 
 // ready reports whether a completion or timer is ready to run.
 func (l *loop) ready() bool {
-	if l.head < len(l.batch) || l.nextTimers().due() {
+	if l.head < len(l.batch) || l.nextTimers().hasDue() {
 		return true
 	}
 	if l.pending == 0 {
@@ -169,7 +169,7 @@ func (l *loop) wait(ctx context.Context) {
 // reset drops the timers and completions of a call at its end.
 func (l *loop) reset() {
 	l.timers.reset()
-	if !l.reserved {
+	if !l.usedPending {
 		return // the call started no asynchronous operation, so there is nothing to drop
 	}
 	l.mu.Lock()
@@ -186,14 +186,14 @@ func (l *loop) reset() {
 	l.head = 0
 	l.pending = 0
 	l.waived = 0
-	l.reserved = false
+	l.usedPending = false
 }
 
 // WaitUntil is like [Run.Wait], but can stop early. It calls the given function each time it is about to block, and
 // stops if the function returns true. It reports whether the run has settled.
-func (r *Run) WaitUntil(enough func() bool) bool {
+func (r *Run) WaitUntil(shouldStop func() bool) bool {
 	for !r.Resume() {
-		if enough() {
+		if shouldStop() {
 			return false
 		}
 		r.vm.loop.wait(r.vm.callCtx)

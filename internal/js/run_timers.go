@@ -18,10 +18,10 @@ type timer struct {
 	fn       goja.Callable
 	args     []goja.Value
 
-	context   goja.Value // see [VM.AsyncContext]
-	local     bool       // whether the timer is canceled when its call ends
-	foreign   bool       // whether the timer belongs to an earlier call
-	heldBytes int64      // size of the bodies read by the call that set the timer; fn may keep them in memory
+	context         goja.Value // see [VM.AsyncContext]
+	local           bool       // whether the timer is canceled when its call ends
+	fromEarlierCall bool       // whether the timer belongs to an earlier call
+	heldBytes       int64      // size of the bodies read by the call that set the timer; fn may keep them in memory
 }
 
 // timerQueue is ordered by due time, and then by ID. Scripts have few timers, so a sorted slice is enough.
@@ -29,28 +29,28 @@ type timerQueue []timer
 
 // timers holds the pending timers of a VM.
 type timers struct {
-	list    timerQueue // set during the running call
-	kept    timerQueue // left by earlier calls
-	resumed bool       // whether a timer of an earlier call has run during this call
-	last    int64
-	clock   *time.Timer // shared by all timers; created on first use
+	list       timerQueue // set during the running call
+	kept       timerQueue // left by earlier calls
+	keptHasRun bool       // whether a timer of an earlier call has run during this call
+	lastID     int64
+	clock      *time.Timer // shared by all timers; created on first use
 }
 
 // maxTimers is how many timers a call may have at a time.
 const maxTimers = 10000
 
 // add sets a timer for the running script, and returns its ID.
-func (t *timers) add(vm *VM, e timer) int64 {
+func (t *timers) add(vm *VM, entry timer) int64 {
 	if !vm.active {
 		return 0
 	}
 	if len(t.list) >= maxTimers {
 		vm.Throw(errTooManyTimers)
 	}
-	t.last++
-	e.id, e.context, e.foreign = t.last, vm.AsyncContext(), vm.inEarlierCall && t.resumed
-	t.list.insert(e)
-	return e.id
+	t.lastID++
+	entry.id, entry.context, entry.fromEarlierCall = t.lastID, vm.AsyncContext(), vm.inEarlierCall && t.keptHasRun
+	t.list.insert(entry)
+	return entry.id
 }
 
 func (q *timerQueue) insert(e timer) {
@@ -69,23 +69,23 @@ func (t *timers) clear(id int64) {
 	}
 }
 
-func (q timerQueue) due() bool { return len(q) > 0 && !q[0].due.After(time.Now()) }
+func (q timerQueue) hasDue() bool { return len(q) > 0 && !q[0].due.After(time.Now()) }
 
 // fire runs the first timer of q.
 func (t *timers) fire(vm *VM, q *timerQueue) {
-	e := (*q)[0]
+	entry := (*q)[0]
 	*q = slices.Delete(*q, 0, 1)
-	if e.interval > 0 {
-		again := e
-		again.due = time.Now().Add(e.interval)
-		q.insert(again)
+	if entry.interval > 0 {
+		next := entry
+		next.due = time.Now().Add(entry.interval)
+		q.insert(next)
 	}
-	vm.SetAsyncContext(e.context)
-	vm.inEarlierCall, t.resumed = e.foreign, t.resumed || e.foreign
-	_, err := vm.invoke(e.fn, e.args)
+	vm.SetAsyncContext(entry.context)
+	vm.inEarlierCall, t.keptHasRun = entry.fromEarlierCall, t.keptHasRun || entry.fromEarlierCall
+	_, err := vm.invoke(entry.fn, entry.args)
 	if err != nil {
-		vm.uncaught(err, "uncaught exception in a timer")
-		if e.foreign {
+		vm.handleUncaught(err, "uncaught exception in a timer")
+		if entry.fromEarlierCall {
 			vm.retired = true
 			vm.warning = warnTimerIO
 		}
@@ -94,7 +94,7 @@ func (t *timers) fire(vm *VM, q *timerQueue) {
 	// cancel the timer to keep it from repeating. Leave vm.foreign set: it tells Run.survive whether the timer belongs
 	// to an earlier call.
 	if vm.dead {
-		t.clear(e.id)
+		t.clear(entry.id)
 		return
 	}
 	vm.inEarlierCall = false
@@ -112,7 +112,7 @@ func (t *timers) arm(due time.Time) <-chan time.Time {
 }
 
 func (t *timers) reset() {
-	t.resumed = false
+	t.keptHasRun = false
 	if len(t.list) > 0 {
 		clear(t.list)
 		t.list = t.list[:0]
@@ -122,9 +122,9 @@ func (t *timers) reset() {
 	}
 }
 
-// uncaught handles an error from a callback that the script does not await. An exception is only reported. An
+// handleUncaught handles an error from a callback that the script does not await. An exception is only reported. An
 // interrupt, a stack overflow or a Go panic fails the running call.
-func (vm *VM) uncaught(err error, msg string) {
+func (vm *VM) handleUncaught(err error, msg string) {
 	e := vm.convertError(err, Throw)
 	if vm.dead {
 		vm.run.fail(e)
@@ -134,7 +134,7 @@ func (vm *VM) uncaught(err error, msg string) {
 	vm.log.Error(msg, zap.String("hook", vm.run.hook), zap.String("error", e.Message), zap.String("stack", e.Stack))
 }
 
-func (vm *VM) complete(fn func()) {
+func (vm *VM) runCompletion(fn func()) {
 	if !vm.admitBodies() {
 		vm.run.fail(vm.contextError(vm.callCtx))
 		return
@@ -147,27 +147,27 @@ func (vm *VM) complete(fn func()) {
 
 // newTimer returns a function that creates setTimeout, setInterval or setImmediate. If delay is true, the JavaScript
 // function takes a delay in milliseconds as its second argument.
-func newTimer(name string, delay, repeat bool) func(*VM) goja.Value {
+func newTimer(name string, hasDelay, repeat bool) func(*VM) goja.Value {
 	return func(vm *VM) goja.Value {
 		return vm.Func(name, 1, func(call goja.FunctionCall) goja.Value {
 			fn, ok := goja.AssertFunction(call.Argument(0))
 			if !ok {
 				vm.ThrowType("%s: the callback must be a function", name)
 			}
-			e := timer{fn: fn, due: time.Now()}
-			skip := 1
-			if delay {
+			entry := timer{fn: fn, due: time.Now()}
+			firstArg := 1
+			if hasDelay {
 				d := milliseconds(call.Argument(1))
-				e.due = e.due.Add(d)
-				skip = 2
+				entry.due = entry.due.Add(d)
+				firstArg = 2
 				if repeat {
-					e.interval = max(d, time.Millisecond)
+					entry.interval = max(d, time.Millisecond)
 				}
 			}
-			if len(call.Arguments) > skip {
-				e.args = slices.Clone(call.Arguments[skip:])
+			if len(call.Arguments) > firstArg {
+				entry.args = slices.Clone(call.Arguments[firstArg:])
 			}
-			return vm.rt.ToValue(vm.loop.timers.add(vm, e))
+			return vm.rt.ToValue(vm.loop.timers.add(vm, entry))
 		})
 	}
 }

@@ -26,11 +26,11 @@ func (vm *VM) Bytes(v goja.Value) ([]byte, bool) {
 	if obj.ClassName() == "String" {
 		return []byte(obj.String()), true
 	}
-	view, ok := obj.Get("buffer").(*goja.Object)
-	if !ok || !isBuffer(view) {
+	buffer, ok := obj.Get("buffer").(*goja.Object)
+	if !ok || !isBuffer(buffer) {
 		return nil, false
 	}
-	data, ok := bufferBytes(view)
+	data, ok := bufferBytes(buffer)
 	if !ok {
 		return nil, false
 	}

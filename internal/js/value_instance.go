@@ -14,11 +14,11 @@ import (
 // Scripts therefore get a proxy with an instance as its target. The proxy reads from the Go data, and stores added
 // properties in a separate, ordinary object.
 type instance struct {
-	data  goja.DynamicObject
-	vm    *VM
-	proxy *goja.Object
-	own   *goja.Object    // holds properties added by scripts; created on demand, inherits from the proxy target
-	names map[string]bool // string keys of the added properties, which shadow the Go data
+	data       goja.DynamicObject
+	vm         *VM
+	proxy      *goja.Object
+	added      *goja.Object    // holds properties added by scripts; created on demand, inherits from the proxy target
+	addedNames map[string]bool // string keys of the added properties, which shadow the Go data
 }
 
 // instanceTraps is the [VM.Value] key of the proxy traps that all instances on a VM share.
@@ -46,8 +46,8 @@ func InstanceData(obj *goja.Object) goja.DynamicObject {
 
 func instanceOf(target *goja.Object) *instance { return target.Export().(*instance) }
 
-// reflect calls the named function of JavaScript's Reflect object.
-func (vm *VM) reflect(name string, args ...goja.Value) goja.Value {
+// callReflect calls the named function of JavaScript's Reflect object.
+func (vm *VM) callReflect(name string, args ...goja.Value) goja.Value {
 	return jsval.Native(vm.builtin("Reflect").Get(name))(goja.FunctionCall{Arguments: args})
 }
 
@@ -59,18 +59,18 @@ func (vm *VM) Freeze(v goja.Value) goja.Value {
 func newInstanceTraps(vm *VM) any {
 	// first returns the object at which a property lookup begins: the one that holds the properties added by scripts,
 	// which inherits from target, or target itself if none were added.
-	first := func(target *goja.Object) *goja.Object {
-		if own := instanceOf(target).own; own != nil {
+	lookupStart := func(target *goja.Object) *goja.Object {
+		if own := instanceOf(target).added; own != nil {
 			return own
 		}
 		return target
 	}
 	return &goja.ProxyTrapConfig{
 		Set: func(target *goja.Object, key string, v, receiver goja.Value) bool {
-			if i := instanceOf(target); receiver == i.proxy && !i.names[key] && i.data.Has(key) {
+			if i := instanceOf(target); receiver == i.proxy && !i.addedNames[key] && i.data.Has(key) {
 				return i.data.Set(key, v)
 			}
-			return vm.reflect("set", first(target), vm.rt.ToValue(key), v, receiver).ToBoolean()
+			return vm.callReflect("set", lookupStart(target), vm.rt.ToValue(key), v, receiver).ToBoolean()
 		},
 		DefineProperty: func(target *goja.Object, key string, d goja.PropertyDescriptor) bool {
 			return instanceOf(target).defineString(target, key, d)
@@ -79,19 +79,19 @@ func newInstanceTraps(vm *VM) any {
 			return instanceOf(target).define(target, key, d)
 		},
 		GetSym: func(target *goja.Object, key *goja.Symbol, receiver goja.Value) goja.Value {
-			return vm.reflect("get", first(target), key, receiver)
+			return vm.callReflect("get", lookupStart(target), key, receiver)
 		},
 		SetSym: func(target *goja.Object, key *goja.Symbol, v, receiver goja.Value) bool {
-			return vm.reflect("set", first(target), key, v, receiver).ToBoolean()
+			return vm.callReflect("set", lookupStart(target), key, v, receiver).ToBoolean()
 		},
 		HasSym: func(target *goja.Object, key *goja.Symbol) bool {
-			return vm.reflect("has", first(target), key).ToBoolean()
+			return vm.callReflect("has", lookupStart(target), key).ToBoolean()
 		},
 		DeletePropertySym: func(target *goja.Object, key *goja.Symbol) bool {
-			return first(target).DeleteSymbol(key) == nil
+			return lookupStart(target).DeleteSymbol(key) == nil
 		},
 		GetOwnPropertyDescriptorSym: func(target *goja.Object, key *goja.Symbol) goja.PropertyDescriptor {
-			d, ok := vm.reflect("getOwnPropertyDescriptor", first(target), key).(*goja.Object)
+			d, ok := vm.callReflect("getOwnPropertyDescriptor", lookupStart(target), key).(*goja.Object)
 			if !ok {
 				return goja.PropertyDescriptor{}
 			}
@@ -114,43 +114,43 @@ func flagOf(v goja.Value) goja.Flag {
 // defineString defines a property with a string key. It also handles assignments to new properties.
 func (i *instance) defineString(target *goja.Object, key string, d goja.PropertyDescriptor) bool {
 	assigned := d.Writable.Bool() && d.Enumerable.Bool() && d.Configurable.Bool() && d.Value != nil
-	assignsNewProperty := assigned && !i.names[key] && !i.data.Has(key)
+	assignsNewProperty := assigned && !i.addedNames[key] && !i.data.Has(key)
 	if assignsNewProperty && i.data.Set(key, d.Value) {
 		return true
 	}
 	if !i.define(target, i.vm.rt.ToValue(key), d) {
 		return false
 	}
-	i.names[key] = true
+	i.addedNames[key] = true
 	return true
 }
 
 func (i *instance) define(target *goja.Object, key goja.Value, d goja.PropertyDescriptor) bool {
 	rt := i.vm.rt
-	if i.own == nil {
-		i.own = rt.CreateObject(target)
-		i.names = map[string]bool{}
+	if i.added == nil {
+		i.added = rt.CreateObject(target)
+		i.addedNames = map[string]bool{}
 	}
-	fields := rt.CreateObject(nil)
+	descriptor := rt.CreateObject(nil)
 	for name, v := range map[string]goja.Value{"value": d.Value, "get": d.Getter, "set": d.Setter} {
 		if v != nil {
-			i.vm.Must(fields.Set(name, v))
+			i.vm.Must(descriptor.Set(name, v))
 		}
 	}
 	for name, flag := range map[string]goja.Flag{
 		"writable": d.Writable, "enumerable": d.Enumerable, "configurable": d.Configurable,
 	} {
 		if flag != goja.FLAG_NOT_SET {
-			i.vm.Must(fields.Set(name, flag.Bool()))
+			i.vm.Must(descriptor.Set(name, flag.Bool()))
 		}
 	}
-	return i.vm.reflect("defineProperty", i.own, key, fields).ToBoolean()
+	return i.vm.callReflect("defineProperty", i.added, key, descriptor).ToBoolean()
 }
 
 // Get implements goja.DynamicObject.
 func (i *instance) Get(key string) goja.Value {
-	if i.names[key] {
-		return i.vm.reflect("get", i.own, i.vm.rt.ToValue(key), i.proxy)
+	if i.addedNames[key] {
+		return i.vm.callReflect("get", i.added, i.vm.rt.ToValue(key), i.proxy)
 	}
 	return i.data.Get(key)
 }
@@ -159,26 +159,26 @@ func (i *instance) Get(key string) goja.Value {
 func (i *instance) Set(string, goja.Value) bool { return false }
 
 // Has implements goja.DynamicObject.
-func (i *instance) Has(key string) bool { return i.names[key] || i.data.Has(key) }
+func (i *instance) Has(key string) bool { return i.addedNames[key] || i.data.Has(key) }
 
 // Delete implements goja.DynamicObject.
 func (i *instance) Delete(key string) bool {
-	if !i.names[key] {
+	if !i.addedNames[key] {
 		return i.data.Delete(key)
 	}
-	if i.own.Delete(key) != nil {
+	if i.added.Delete(key) != nil {
 		return false
 	}
-	delete(i.names, key)
+	delete(i.addedNames, key)
 	return true
 }
 
 // Keys implements goja.DynamicObject.
 func (i *instance) Keys() []string {
 	keys := i.data.Keys()
-	if len(i.names) == 0 {
+	if len(i.addedNames) == 0 {
 		return keys
 	}
-	added := slices.DeleteFunc(i.own.Keys(), i.data.Has)
+	added := slices.DeleteFunc(i.added.Keys(), i.data.Has)
 	return slices.Concat(keys, added)
 }

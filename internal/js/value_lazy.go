@@ -10,7 +10,7 @@ import (
 type lazyObject struct {
 	vm      *VM
 	exports []Export
-	made    map[string]goja.Value
+	values  map[string]goja.Value
 }
 
 // Lazy returns an object with a property for each export, created on first use.
@@ -19,7 +19,7 @@ func (vm *VM) Lazy(exports []Export) *goja.Object {
 }
 
 func (o *lazyObject) Get(key string) goja.Value {
-	if v, ok := o.made[key]; ok {
+	if v, ok := o.values[key]; ok {
 		return v
 	}
 	for i := range o.exports {
@@ -33,15 +33,15 @@ func (o *lazyObject) Get(key string) goja.Value {
 }
 
 func (o *lazyObject) Set(key string, v goja.Value) bool {
-	if o.made == nil {
-		o.made = map[string]goja.Value{}
+	if o.values == nil {
+		o.values = map[string]goja.Value{}
 	}
-	o.made[key] = v
+	o.values[key] = v
 	return true
 }
 
 func (o *lazyObject) Has(key string) bool {
-	if v, ok := o.made[key]; ok {
+	if v, ok := o.values[key]; ok {
 		return v != nil
 	}
 	return o.declares(key)
@@ -61,7 +61,7 @@ func (o *lazyObject) Keys() []string {
 			keys = append(keys, o.exports[i].Name)
 		}
 	}
-	for key, v := range o.made {
+	for key, v := range o.values {
 		if v != nil && !o.declares(key) {
 			keys = append(keys, key)
 		}

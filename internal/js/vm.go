@@ -79,10 +79,10 @@ type VM struct {
 	onLost func(*Error) // see [Pool.Lost]
 	warned *sync.Map    // Pool.warned; nil outside a pool
 
-	slot   slot
-	loop   loop
-	run    Run
-	member uint32 // bit i is set if hook i was found under a name from Options.Members
+	slot       slot
+	loop       loop
+	run        Run
+	memberMask uint32 // bit i is set if hook i was found under a name from Options.Members
 
 	ctx           context.Context // the context passed to Start
 	scope         any
@@ -111,7 +111,7 @@ type VM struct {
 	exceededMatchLimit string            // describes the regular expression limit that caused the interrupt, or ""
 	halt               atomic.Bool       // whether the script was interrupted; read by checkpoint
 	data               map[string][]byte // set by a program's first run; see Program.Data
-	abandoned          bool              // the module's top-level code ended with timers or operations pending
+	abandonedWork      bool              // the module's top-level code ended with timers or operations pending
 	dead               bool              // interrupted, overflowed or panicked: must not run again
 	retired            bool              // a call left work unfinished, so the pool must discard the VM
 	warning            string            // a warning about unfinished work, which the pool logs
@@ -122,21 +122,21 @@ type VM struct {
 
 // scriptMemory groups the VM fields that refer to the goja runtime. These fields keep all of the script's memory alive.
 type scriptMemory struct {
-	rt           *goja.Runtime
-	hooks        []goja.Callable // indexed like Options.Hooks; nil for hooks that the module lacks
-	values       map[any]any
-	original     *goja.Object      // goja's own global object
-	regex        *goja.Object      // the RegExp constructor; nil until regular expressions are used
-	translation  *translationState // nil until a regular expression is translated
-	lazyBuiltins []*lazyBuiltins   // one per object with limited built-ins
-	heldWeakRefs []*weakRef        // WeakRefs whose targets must stay alive until the call ends
-	joining      []*goja.Object    // arrays that are being joined
-	json         *jsjson.Codec     // nil until JSON is parsed or written
-	causes       []cause           // Go errors that this call has converted to JavaScript errors
-	rejected     []*goja.Promise   // promises of this call that were rejected without a handler
-	asyncContext *asyncContext     // nil until SetAsyncContext sets a value
-	recorder     *unsetRecorder    // nil unless the top level is running and has used process
-	args         [4]goja.Value
+	rt              *goja.Runtime
+	hooks           []goja.Callable // indexed like Options.Hooks; nil for hooks that the module lacks
+	values          map[any]any
+	originalGlobals *goja.Object      // goja's own global object
+	regex           *goja.Object      // the RegExp constructor; nil until regular expressions are used
+	translation     *translationState // nil until a regular expression is translated
+	lazyBuiltins    []*lazyBuiltins   // one per object with limited built-ins
+	heldWeakRefs    []*weakRef        // WeakRefs whose targets must stay alive until the call ends
+	joining         []*goja.Object    // arrays that are being joined
+	json            *jsjson.Codec     // nil until JSON is parsed or written
+	causes          []cause           // Go errors that this call has converted to JavaScript errors
+	rejected        []*goja.Promise   // promises of this call that were rejected without a handler
+	asyncContext    *asyncContext     // nil until SetAsyncContext sets a value
+	recorder        *unsetRecorder    // nil unless the top level is running and has used process
+	args            [4]goja.Value
 }
 
 // Runtime returns the goja runtime. While a script is running, its RunString and RunScript panic as eval does, because
@@ -152,7 +152,7 @@ func (vm *VM) Limits() Limits { return vm.limits }
 
 // Member reports whether the given hook is a method of the default export that is listed in Options.Members. Such a
 // method may have a different signature than the regular hook.
-func (vm *VM) Member(hook int) bool { return vm.member&(1<<hook) != 0 }
+func (vm *VM) Member(hook int) bool { return vm.memberMask&(1<<hook) != 0 }
 
 // Logger returns the logger that receives this VM's console output.
 func (vm *VM) Logger() *zap.Logger { return vm.log }
@@ -182,9 +182,9 @@ func Warning(vm *VM, message string) (warn func()) {
 }
 
 func (vm *VM) warnAt(frames []goja.StackFrame, message string) {
-	at := &Error{Message: message}
-	vm.locate(at, frames)
-	vm.log.Warn(at.Error())
+	located := &Error{Message: message}
+	vm.locate(located, frames)
+	vm.log.Warn(located.Error())
 }
 
 // Scope returns the scope passed to Start. It returns nil while the top level runs and after the call has ended.
@@ -213,7 +213,7 @@ func (vm *VM) Call() uint64 {
 // context is done. Outside a call, it returns a canceled context.
 func (vm *VM) Context() context.Context {
 	if !vm.active {
-		return ended
+		return canceledContext
 	}
 	if vm.callCtx == nil {
 		ctx, cancel := context.WithCancelCause(vm.ctx)
@@ -252,8 +252,8 @@ func (vm *VM) Progress(yielded bool) {
 	}
 }
 
-// ended is a canceled context.
-var ended = func() context.Context {
+// canceledContext is a canceled context.
+var canceledContext = func() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	return ctx
@@ -261,11 +261,11 @@ var ended = func() context.Context {
 
 // Value returns the value stored under key on this VM, creating it on first use. Host packages store prototypes, method
 // objects and interned keys here. As with context.WithValue, keys should have a private type.
-func (vm *VM) Value(key any, make func(*VM) any) any {
+func (vm *VM) Value(key any, create func(*VM) any) any {
 	if v, ok := vm.values[key]; ok {
 		return v
 	}
-	v := make(vm)
+	v := create(vm)
 	if vm.values == nil {
 		vm.values = map[any]any{}
 	}

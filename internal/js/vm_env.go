@@ -34,9 +34,9 @@ func (u unsetVariable) asSecret() *Error {
 // unsetRecorder is the prototype of process.env while the top level runs, so it sees the lookups that find no variable.
 // It has no properties.
 type unsetRecorder struct {
-	vm  *VM
-	env *goja.Object
-	own *goja.Object // the recorder as an object
+	vm   *VM
+	env  *goja.Object
+	self *goja.Object // the recorder as an object
 }
 
 // loading reports whether the top level is running, which is a VM's first call.
@@ -45,15 +45,15 @@ func (vm *VM) loading() bool { return vm.call == 1 && vm.active }
 // recordUnset records the names that are not found in env, until the top level ends.
 func (vm *VM) recordUnset(env *goja.Object) {
 	r := &unsetRecorder{vm: vm, env: env}
-	r.own = vm.rt.NewDynamicObject(r)
+	r.self = vm.rt.NewDynamicObject(r)
 	vm.recorder = r
-	_ = env.SetPrototype(r.own) // cannot fail on a new object
+	_ = env.SetPrototype(r.self) // cannot fail on a new object
 }
 
 // stopRecording makes process.env a plain object again, and keeps the result of a program's first run.
 func (vm *VM) stopRecording() {
-	if r := vm.recorder; r != nil && r.env.Prototype() == r.own {
-		_ = r.env.SetPrototype(r.own.Prototype()) // if the script has frozen it, the recorder stays and does nothing
+	if r := vm.recorder; r != nil && r.env.Prototype() == r.self {
+		_ = r.env.SetPrototype(r.self.Prototype()) // if the script has frozen it, the recorder stays and does nothing
 	}
 	vm.recorder = nil
 	if vm.prog.firstRun {
@@ -77,8 +77,8 @@ func (r *unsetRecorder) Set(string, goja.Value) bool { return false }
 func (r *unsetRecorder) Delete(string) bool          { return true }
 func (r *unsetRecorder) Keys() []string              { return nil }
 
-// secretName is the key of a warning of warnUnset in Pool.warned.
-type secretName string
+// secretWarningKey is the key of a warning of warnUnset in Pool.warned.
+type secretWarningKey string
 
 // warnUnset logs the secrets among the names that the top level has not found, once per pool. It runs in the first call
 // after the top level, which has a scope to look them up in.
@@ -89,8 +89,8 @@ func (vm *VM) warnUnset() {
 		return
 	}
 	for _, u := range unset {
-		if _, logged := vm.warned.Load(secretName(u.name)); !logged && vm.engine.hasSecret(vm, u.name) {
-			vm.warned.Store(secretName(u.name), true)
+		if _, logged := vm.warned.Load(secretWarningKey(u.name)); !logged && vm.engine.hasSecret(vm, u.name) {
+			vm.warned.Store(secretWarningKey(u.name), true)
 			vm.log.Warn(u.asSecret().Error(), zap.String("rule", string(lint.TopLevelSecret)))
 		}
 	}

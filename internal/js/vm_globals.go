@@ -54,18 +54,18 @@ func init() {
 	}
 }
 
-// globalNames creates globals on demand, so that unused globals cost nothing. It is the prototype of the global object
+// lazyGlobals creates globals on demand, so that unused globals cost nothing. It is the prototype of the global object
 // that scripts see. On the first access to a name, it creates the value or takes it from goja's original global object.
 // It then stores the value on the script's global object, where later lookups find it. Scripts cannot reach goja's
 // original global object.
-type globalNames struct {
+type lazyGlobals struct {
 	vm       *VM
 	original *goja.Object
-	made     []string // globals created so far; they are not created again if the script deletes them
+	created  []string // globals created so far; they are not created again if the script deletes them
 }
 
-func (g *globalNames) Get(key string) goja.Value {
-	if slices.Contains(g.made, key) {
+func (g *lazyGlobals) Get(key string) goja.Value {
+	if slices.Contains(g.created, key) {
 		return nil
 	}
 	var v goja.Value
@@ -77,18 +77,18 @@ func (g *globalNames) Get(key string) goja.Value {
 	if v == nil {
 		return nil
 	}
-	g.made = append(g.made, key)
+	g.created = append(g.created, key)
 	_ = g.vm.rt.GlobalObject().DefineDataProperty(key, v, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 	return v
 }
 
 // Set is called when a script assigns to a global that has not been created yet.
-func (g *globalNames) Set(key string, v goja.Value) bool {
+func (g *lazyGlobals) Set(key string, v goja.Value) bool {
 	return g.vm.rt.GlobalObject().DefineDataProperty(key, v, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_TRUE) == nil
 }
 
-func (g *globalNames) Has(key string) bool {
-	return g.vm.isGlobal(key) && !slices.Contains(g.made, key)
+func (g *lazyGlobals) Has(key string) bool {
+	return g.vm.isGlobal(key) && !slices.Contains(g.created, key)
 }
 
 // isGlobal reports whether name is a built-in global. It does not query goja's global object, which would instantiate
@@ -100,24 +100,24 @@ func (vm *VM) isGlobal(name string) bool {
 // originalNames returns the names of goja's built-in globals.
 var originalNames = sync.OnceValue(func() []string { return goja.New().GlobalObject().GetOwnPropertyNames() })
 
-func (g *globalNames) Delete(string) bool { return true }
-func (g *globalNames) Keys() []string     { return nil }
+func (g *lazyGlobals) Delete(string) bool { return true }
+func (g *lazyGlobals) Keys() []string     { return nil }
 
 func (vm *VM) installGlobals() error {
 	original := vm.rt.GlobalObject()
-	vm.original = original
-	names := vm.rt.NewDynamicObject(&globalNames{vm: vm, original: original})
-	g := vm.rt.CreateObject(names)
+	vm.originalGlobals = original
+	names := vm.rt.NewDynamicObject(&lazyGlobals{vm: vm, original: original})
+	global := vm.rt.CreateObject(names)
 	for _, name := range [...]string{"undefined", "NaN", "Infinity"} {
-		_ = g.DefineDataProperty(name, original.Get(name), goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE)
+		_ = global.DefineDataProperty(name, original.Get(name), goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE)
 	}
-	vm.rt.SetGlobalObject(g)
+	vm.rt.SetGlobalObject(global)
 	return vm.installBuiltinLimits()
 }
 
 // builtin returns one of goja's original globals, even if the script has replaced it.
 func (vm *VM) builtin(name string) *goja.Object {
-	obj, _ := vm.original.Get(name).(*goja.Object)
+	obj, _ := vm.originalGlobals.Get(name).(*goja.Object)
 	return obj
 }
 

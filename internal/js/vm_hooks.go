@@ -10,18 +10,18 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// extract returns the module's hook functions. It looks for each hook first among the exports, then among the
+// extractHooks returns the module's hook functions. It looks for each hook first among the exports, then among the
 // unexported declarations, and finally under the method name in Options.Members. A null value counts as missing. Any
 // other value that is not a function is an error.
 //
 // A method of the default export is bound to that export. For other hooks, "this" is undefined.
-func (b *bundleArg) extract() ([]goja.Callable, *Error) {
+func (b *bundleArg) extractHooks() ([]goja.Callable, *Error) {
 	vm := b.vm
 	hooks := make([]goja.Callable, len(vm.engine.hooks))
 	var failed *Error
 	ex := vm.rt.Try(func() {
 		for i, h := range vm.engine.hooks {
-			hooks[i], failed = b.hook(i, h)
+			hooks[i], failed = b.findHook(i, h)
 			if failed != nil {
 				return
 			}
@@ -33,15 +33,15 @@ func (b *bundleArg) extract() ([]goja.Callable, *Error) {
 	return hooks, failed
 }
 
-func (b *bundleArg) hook(i int, h hookName) (goja.Callable, *Error) {
+func (b *bundleArg) findHook(i int, h hookName) (goja.Callable, *Error) {
 	if h.explicit {
 		fn, _ := goja.AssertFunction(presentProperty(objectAt(b.obj, "exported"), h.name))
 		return fn, nil
 	}
 	for _, name := range append([]string{h.name}, h.aliases...) {
-		v, this := b.find(name)
+		v, this := b.findExport(name)
 		if v == nil {
-			v = b.unexported(name)
+			v = b.findUnexported(name)
 		}
 		if v == nil {
 			continue
@@ -49,7 +49,7 @@ func (b *bundleArg) hook(i int, h hookName) (goja.Callable, *Error) {
 		// If the default export also has a method for this hook, such as fetch, warn that the method is ignored. Skip
 		// the warning if the module used a placeholder for an unresolved import (see Engine.Check), because a
 		// placeholder appears to have every method.
-		if b.member(h) != nil && !b.touched() {
+		if b.member(h) != nil && !b.usedStub() {
 			b.warn(
 				"", "%s is the hook, so the gateway does not call %s of the default export; rename %[1]s if it should",
 				name, h.member,
@@ -62,7 +62,7 @@ func (b *bundleArg) hook(i int, h hookName) (goja.Callable, *Error) {
 		return fn, err
 	}
 	if v := b.member(h); v != nil {
-		b.vm.member |= 1 << i
+		b.vm.memberMask |= 1 << i
 		return b.callable(h.member, v, b.defaultExport())
 	}
 	return nil, nil
@@ -81,9 +81,9 @@ func (b *bundleArg) callable(name string, v goja.Value, this *goja.Object) (goja
 	return fn, nil
 }
 
-// find returns the exported value with the given name, or nil. The value may be a named export, a member of the default
-// export, or a default-exported function of that name. For a member, the second result is the default export.
-func (b *bundleArg) find(name string) (v goja.Value, this *goja.Object) {
+// findExport returns the exported value with the given name, or nil. The value may be a named export, a member of the
+// default export, or a default-exported function of that name. For a member, the second result is the default export.
+func (b *bundleArg) findExport(name string) (v goja.Value, this *goja.Object) {
 	if v := presentProperty(objectAt(b.obj, "exported"), name); v != nil && !b.vm.prog.Unexported[name].Bundled {
 		return v, nil
 	}
@@ -127,37 +127,37 @@ func (b *bundleArg) isHelper(name string) bool {
 	return helper
 }
 
-// unexported returns the unexported variable that serves as the named hook, or nil if there is none.
-func (b *bundleArg) unexported(name string) goja.Value {
-	u := b.vm.prog.Unexported[name]
+// findUnexported returns the unexported variable that serves as the named hook, or nil if there is none.
+func (b *bundleArg) findUnexported(name string) goja.Value {
+	decl := b.vm.prog.Unexported[name]
 	from := "declared"
-	if u.Bundled {
+	if decl.Bundled {
 		from = "exported"
 	}
 	v := presentProperty(objectAt(b.obj, from), name)
 	if v == nil {
 		return nil
 	}
-	_, function := goja.AssertFunction(v)
-	switch exports := b.exportsHook(); {
-	case u.Foreign:
-		if function && !u.Used {
+	_, isFunc := goja.AssertFunction(v)
+	switch exportsHook := b.exportsHook(); {
+	case decl.Foreign:
+		if isFunc && !decl.Used {
 			b.warn(
 				"", "%s is not a hook, because another file declares it; to run it, export it from this module", name,
 			)
 		}
 		return nil
-	case exports && (u.Used || !function):
-		if function && u.Position != "" {
+	case exportsHook && (decl.Used || !isFunc):
+		if isFunc && decl.Position != "" {
 			b.warn(
-				u.Position,
+				decl.Position,
 				"%s is not a hook, because it is not exported and other code uses it; export or rename it",
 				name,
 			)
 		}
 		return nil
-	case exports || (function && b.vm.prog.ESModule):
-		b.warn(u.Position, "%s runs as a hook although it is not exported; export or rename it", name)
+	case exportsHook || (isFunc && b.vm.prog.ESModule):
+		b.warn(decl.Position, "%s runs as a hook although it is not exported; export or rename it", name)
 	}
 	return v
 }
@@ -165,7 +165,7 @@ func (b *bundleArg) unexported(name string) goja.Value {
 // exportsHook reports whether the module exports any hook. If it does not, its top-level functions are its hooks.
 func (b *bundleArg) exportsHook() bool {
 	return b.isWorker() || slices.ContainsFunc(b.vm.engine.compilerOptions.Hooks, func(name string) bool {
-		v, _ := b.find(name)
+		v, _ := b.findExport(name)
 		_, ok := goja.AssertFunction(v)
 		return ok
 	})

@@ -33,8 +33,8 @@ func (e *Engine) newVM(ctx context.Context, p *Program, lim Limits, log *zap.Log
 	return vm, nil
 }
 
-// abandoned is the warning for a module that starts asynchronous work, such as setInterval, outside its hooks.
-const abandoned = "top-level code sets a timer or starts asynchronous work, which is canceled once the module has loaded; move it into a hook"
+// warnAbandonedWork is the warning for a module that starts asynchronous work, such as setInterval, outside its hooks.
+const warnAbandonedWork = "top-level code sets a timer or starts asynchronous work, which is canceled once the module has loaded; move it into a hook"
 
 // load prepares the runtime and runs the program.
 func (vm *VM) load(ctx context.Context) error {
@@ -50,7 +50,7 @@ func (vm *VM) load(ctx context.Context) error {
 		})
 	}
 	if r.err == nil {
-		vm.hooks, r.err = b.extract()
+		vm.hooks, r.err = b.extractHooks()
 		if r.err != nil {
 			r.fail(r.err)
 		}
@@ -59,18 +59,18 @@ func (vm *VM) load(ctx context.Context) error {
 		vm.data = map[string][]byte{}
 		for _, name := range vm.engine.data {
 			if r.err == nil {
-				vm.data[name] = b.data(r, name)
+				vm.data[name] = b.serializeData(r, name)
 			}
 		}
 	}
 	if r.err == nil {
-		vm.abandoned = vm.loop.hasOutstandingWork()
-		if vm.abandoned {
-			vm.log.Warn(abandoned, zap.String("module", vm.prog.entry))
+		vm.abandonedWork = vm.loop.hasOutstandingWork()
+		if vm.abandonedWork {
+			vm.log.Warn(warnAbandonedWork, zap.String("module", vm.prog.entry))
 		}
 		return nil
 	}
-	r.err.usedStub = b.touched()
+	r.err.usedStub = b.usedStub()
 	return r.err
 }
 
@@ -78,7 +78,7 @@ func (vm *VM) load(ctx context.Context) error {
 func (vm *VM) prepare() error {
 	rt := vm.rt
 	rt.SetMaxCallStackSize(vm.limits.Stack)
-	vm.setSources()
+	vm.setTimeAndRandSources()
 	rt.SetParserOptions(vm.refuseParsing())
 	rt.SetPromiseRejectionTracker(vm.trackRejection)
 	rt.SetAsyncContextTracker((*asyncTracker)(vm))
@@ -149,9 +149,9 @@ func (b *bundleArg) run() (goja.Value, error) {
 	return bundle(goja.Undefined(), b.obj)
 }
 
-// touched reports whether the script used one of the placeholders that [Engine.Check] substitutes for imports of other
+// usedStub reports whether the script used one of the placeholders that [Engine.Check] substitutes for imports of other
 // modules.
-func (b *bundleArg) touched() bool {
+func (b *bundleArg) usedStub() bool {
 	if b.obj == nil {
 		return false
 	}
@@ -159,11 +159,11 @@ func (b *bundleArg) touched() bool {
 	return v != nil && v.ToBoolean()
 }
 
-// data serializes an export that [Program.Data] returns. This may run the script's toJSON methods, which can cause r
-// to fail.
-func (b *bundleArg) data(r *Run, name string) (data []byte) {
+// serializeData serializes an export that [Program.Data] returns. This may run the script's toJSON methods, which can
+// cause r to fail.
+func (b *bundleArg) serializeData(r *Run, name string) (data []byte) {
 	_ = r.Do(func() error {
-		v, _ := b.find(name)
+		v, _ := b.findExport(name)
 		if v == nil {
 			return nil
 		}

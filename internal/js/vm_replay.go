@@ -42,8 +42,8 @@ func (vm *VM) Random(purpose string) io.Reader {
 	return rand.Reader
 }
 
-// setSources sets the clock for Date and, in an engine for rehearsals, the source for Math.random.
-func (vm *VM) setSources() {
+// setTimeAndRandSources sets the clock for Date and, in an engine for rehearsals, the source for Math.random.
+func (vm *VM) setTimeAndRandSources() {
 	if !vm.engine.replays {
 		vm.rt.SetTimeSource(clock.Now)
 		return
