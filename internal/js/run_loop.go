@@ -72,7 +72,10 @@ func Subscribe(vm *VM) (settle func(fn func())) {
 // the VM even if the call ends before the operation does. waive returns false if the operation has already completed or
 // been waived, or if the call has ended.
 func (vm *VM) pendingWaivable() (settle func(fn func()), waive func() bool) {
-	l, pending, epoch, needed := &vm.loop, vm.Pending(), vm.loop.epoch, true
+	l := &vm.loop
+	pending := vm.Pending()
+	epoch := l.epoch
+	needed := true // until the operation has completed or been waived
 	settle = func(fn func()) {
 		pending(func() {
 			if !needed {

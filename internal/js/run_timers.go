@@ -48,7 +48,9 @@ func (t *timers) add(vm *VM, entry timer) int64 {
 		vm.Throw(errTooManyTimers)
 	}
 	t.lastID++
-	entry.id, entry.context, entry.fromEarlierCall = t.lastID, vm.AsyncContext(), vm.inEarlierCall && t.keptHasRun
+	entry.id = t.lastID
+	entry.context = vm.AsyncContext()
+	entry.fromEarlierCall = vm.inEarlierCall && t.keptHasRun
 	t.list.insert(entry)
 	return entry.id
 }
@@ -81,7 +83,8 @@ func (t *timers) fire(vm *VM, q *timerQueue) {
 		q.insert(next)
 	}
 	vm.SetAsyncContext(entry.context)
-	vm.inEarlierCall, t.keptHasRun = entry.fromEarlierCall, t.keptHasRun || entry.fromEarlierCall
+	vm.inEarlierCall = entry.fromEarlierCall
+	t.keptHasRun = t.keptHasRun || entry.fromEarlierCall
 	_, err := vm.invoke(entry.fn, entry.args)
 	if err != nil {
 		vm.handleUncaught(err, "uncaught exception in a timer")

@@ -104,17 +104,22 @@ type VM struct {
 	permitTimer *time.Timer // expires the call's permit to process a large body (see admit); nil without one
 	share       *routeShare // VM count of the route that has borrowed this VM
 
-	nativeDepth        int  // nesting depth of the built-ins that limitDepth wraps
-	typedArraysCapped  bool // capTypedArrays has run
-	uses               int
-	idleSince          time.Time
-	exceededMatchLimit string            // describes the regular expression limit that caused the interrupt, or ""
-	halt               atomic.Bool       // whether the script was interrupted; read by checkpoint
-	data               map[string][]byte // set by a program's first run; see Program.Data
-	abandonedWork      bool              // the module's top-level code ended with timers or operations pending
-	dead               bool              // interrupted, overflowed or panicked: must not run again
-	retired            bool              // a call left work unfinished, so the pool must discard the VM
-	warning            string            // a warning about unfinished work, which the pool logs
+	// These belong to the limits on built-ins.
+	nativeDepth        int         // nesting depth of the built-ins that limitDepth wraps
+	typedArraysCapped  bool        // capTypedArrays has run
+	exceededMatchLimit string      // describes the regular expression limit that caused the interrupt, or ""
+	halt               atomic.Bool // whether the script was interrupted; read by checkpoint
+
+	// These are results of the top-level code.
+	data          map[string][]byte // set by a program's first run; see Program.Data
+	abandonedWork bool              // the top-level code ended with timers or operations pending
+
+	// The pool decides by these whether to keep the VM.
+	uses      int // number of calls that have ended
+	idleSince time.Time
+	dead      bool   // interrupted, overflowed or panicked: must not run again
+	retired   bool   // a call left work unfinished, so the pool must discard the VM
+	warning   string // a warning about unfinished work, which the pool logs
 
 	reuseConditions []func(context.Context) bool // see ReuseWhile
 	unset           []unsetVariable              // nil once warnUnset has run

@@ -22,7 +22,10 @@ func (e *Engine) newVM(ctx context.Context, p *Program, lim Limits, log *zap.Log
 	vm := &VM{scriptMemory: scriptMemory{rt: goja.New()}, engine: e, prog: p, limits: lim, log: log}
 	vm.slot.timeout = lim.Timeout
 	vm.slot.heap = lim.Heap
-	vm.slot.interruptVM = func(k Kind) { vm.halt.Store(true); vm.rt.Interrupt(k) }
+	vm.slot.interruptVM = func(k Kind) {
+		vm.halt.Store(true)
+		vm.rt.Interrupt(k)
+	}
 	e.watchdog.add(&vm.slot)
 	vm.slot.cpu = max(lim.CPU, loadCPU)
 	if err := vm.load(ctx); err != nil {
