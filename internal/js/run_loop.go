@@ -28,6 +28,7 @@ type loop struct {
 	timers      timers
 }
 
+// completion is the callback of finished Go work. It runs on the event loop.
 type completion func()
 
 // Pending registers an asynchronous operation that the running call may wait for. When the operation finishes, call
@@ -37,13 +38,16 @@ func (vm *VM) Pending() (settle func(fn func())) {
 	if !vm.active {
 		panic("js: Pending outside of a call")
 	}
+
 	l := &vm.loop
 	if l.wake == nil {
 		l.wake = make(chan struct{}, 1)
 	}
+
 	l.pending++
 	l.usedPending = true
 	epoch := l.epoch // only changes on this goroutine
+
 	return func(fn func()) {
 		l.mu.Lock()
 		sameCall := epoch == l.epoch
@@ -51,6 +55,7 @@ func (vm *VM) Pending() (settle func(fn func())) {
 			l.queue = append(l.queue, fn)
 		}
 		l.mu.Unlock()
+
 		if sameCall {
 			select {
 			case l.wake <- struct{}{}:
@@ -85,6 +90,7 @@ func (vm *VM) pendingWaivable() (settle func(fn func()), waive func() bool) {
 			fn()
 		})
 	}
+
 	return settle, func() bool {
 		if !needed || epoch != l.epoch {
 			return false
@@ -120,6 +126,7 @@ func (l *loop) runNext(vm *VM) bool {
 		l.mu.Unlock()
 		l.head = 0
 	}
+
 	if l.head < len(l.batch) {
 		fn := l.batch[l.head]
 		l.batch[l.head] = nil
@@ -128,6 +135,7 @@ func (l *loop) runNext(vm *VM) bool {
 		vm.runCompletion(fn)
 		return true
 	}
+
 	q := l.nextTimers()
 	if !q.hasDue() {
 		return false
@@ -148,6 +156,7 @@ func (l *loop) ready() bool {
 	if l.pending == 0 {
 		return false
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.queue) > 0
@@ -162,6 +171,7 @@ func (l *loop) wait(ctx context.Context) {
 	if q := *l.nextTimers(); len(q) > 0 {
 		due = l.timers.arm(q[0].due)
 	}
+
 	select {
 	case <-l.wake:
 	case <-due:
@@ -175,15 +185,18 @@ func (l *loop) reset() {
 	if !l.usedPending {
 		return // the call started no asynchronous operation, so there is nothing to drop
 	}
+
 	l.mu.Lock()
 	l.epoch++
 	clear(l.queue)
 	l.queue = l.queue[:0]
 	l.mu.Unlock()
+
 	select {
 	case <-l.wake:
 	default:
 	}
+
 	clear(l.batch)
 	l.batch = l.batch[:0]
 	l.head = 0
@@ -217,18 +230,22 @@ func (r *Run) Await(v goja.Value) (goja.Value, error) {
 	if p == nil {
 		return v, nil
 	}
+
 	vm := r.vm
 	if vm.dead {
 		return nil, errors.New("js: the VM has been interrupted and cannot run any more")
 	}
+
 	// End normally reports r.err to Options.Failed. Report it here, because it is about to be cleared.
 	if r.err != nil && !r.err.usedStub {
 		vm.engine.countFailure(r.hook, r.err.Kind)
 	}
+
 	r.promise = p
 	r.value = nil
 	r.err = nil
 	r.done = false
+
 	vm.slot.enter()
 	r.continueLoop()
 	r.leave()

@@ -47,6 +47,7 @@ func (t *timers) add(vm *VM, entry timer) int64 {
 	if len(t.list) >= maxTimers {
 		vm.Throw(errTooManyTimers)
 	}
+
 	t.lastID++
 	entry.id = t.lastID
 	entry.context = vm.AsyncContext()
@@ -77,11 +78,13 @@ func (q timerQueue) hasDue() bool { return len(q) > 0 && !q[0].due.After(time.No
 func (t *timers) fire(vm *VM, q *timerQueue) {
 	entry := (*q)[0]
 	*q = slices.Delete(*q, 0, 1)
+
 	if entry.interval > 0 {
 		next := entry
 		next.due = time.Now().Add(entry.interval)
 		q.insert(next)
 	}
+
 	vm.SetAsyncContext(entry.context)
 	vm.inEarlierCall = entry.fromEarlierCall
 	t.keptHasRun = t.keptHasRun || entry.fromEarlierCall
@@ -93,9 +96,10 @@ func (t *timers) fire(vm *VM, q *timerQueue) {
 			vm.warning = warnTimerIO
 		}
 	}
-	// The callback was interrupted, overflowed the stack or panicked. Run.survive may still let the call continue, so
-	// cancel the timer to keep it from repeating. Leave vm.foreign set: it tells Run.survive whether the timer belongs
-	// to an earlier call.
+
+	// The callback was interrupted, overflowed the stack or panicked. Run.recoverFromOldTimer may still let the call
+	// continue, so cancel the timer to keep it from repeating. Leave vm.inEarlierCall set, because that method needs to
+	// know whether the timer belongs to an earlier call.
 	if vm.dead {
 		t.clear(entry.id)
 		return
@@ -114,6 +118,7 @@ func (t *timers) arm(due time.Time) <-chan time.Time {
 	return t.clock.C
 }
 
+// reset drops the timers of a call that has ended. Those in t.kept remain.
 func (t *timers) reset() {
 	t.keptHasRun = false
 	if len(t.list) > 0 {
@@ -137,6 +142,7 @@ func (vm *VM) handleUncaught(err error, msg string) {
 	vm.log.Error(msg, zap.String("hook", vm.run.hook), zap.String("error", e.Message), zap.String("stack", e.Stack))
 }
 
+// runCompletion runs the callback of finished Go work. An exception in it fails the running call.
 func (vm *VM) runCompletion(fn func()) {
 	if !vm.admitBodies() {
 		vm.run.fail(vm.contextError(vm.callCtx))
@@ -148,7 +154,7 @@ func (vm *VM) runCompletion(fn func()) {
 	}
 }
 
-// newTimer returns a function that creates setTimeout, setInterval or setImmediate. If delay is true, the JavaScript
+// newTimer returns a function that creates setTimeout, setInterval or setImmediate. If hasDelay is true, the JavaScript
 // function takes a delay in milliseconds as its second argument.
 func newTimer(name string, hasDelay, repeat bool) func(*VM) goja.Value {
 	return func(vm *VM) goja.Value {
@@ -157,8 +163,9 @@ func newTimer(name string, hasDelay, repeat bool) func(*VM) goja.Value {
 			if !ok {
 				vm.ThrowType("%s: the callback must be a function", name)
 			}
+
 			entry := timer{fn: fn, due: time.Now()}
-			firstArg := 1
+			firstArg := 1 // the index of the first argument for the callback
 			if hasDelay {
 				d := milliseconds(call.Argument(1))
 				entry.due = entry.due.Add(d)
@@ -167,6 +174,7 @@ func newTimer(name string, hasDelay, repeat bool) func(*VM) goja.Value {
 					entry.interval = max(d, time.Millisecond)
 				}
 			}
+
 			if len(call.Arguments) > firstArg {
 				entry.args = slices.Clone(call.Arguments[firstArg:])
 			}

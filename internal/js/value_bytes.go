@@ -16,6 +16,7 @@ func (vm *VM) Bytes(v goja.Value) ([]byte, bool) {
 	if s, ok := v.(goja.String); ok {
 		return utf8Bytes(s), true
 	}
+
 	obj, ok := v.(*goja.Object)
 	if !ok {
 		return nil, false
@@ -26,6 +27,8 @@ func (vm *VM) Bytes(v goja.Value) ([]byte, bool) {
 	if obj.ClassName() == "String" {
 		return []byte(obj.String()), true
 	}
+
+	// A typed array or a DataView is a part of its buffer.
 	buffer, ok := obj.Get("buffer").(*goja.Object)
 	if !ok || !isBuffer(buffer) {
 		return nil, false
@@ -34,6 +37,7 @@ func (vm *VM) Bytes(v goja.Value) ([]byte, bool) {
 	if !ok {
 		return nil, false
 	}
+
 	offset := jsval.Integer(obj.Get("byteOffset"))
 	length := jsval.Integer(obj.Get("byteLength"))
 	if offset < 0 || length < 0 || offset > int64(len(data)) || length > int64(len(data))-offset {
@@ -51,6 +55,7 @@ func utf8Bytes(s goja.String) []byte {
 	if !isUTF16(s) {
 		return []byte(s.String())
 	}
+
 	n := s.Length()
 	data := make([]byte, 0, n+n/8)
 	for i := 0; i < n; i++ {

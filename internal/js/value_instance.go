@@ -30,6 +30,7 @@ func (vm *VM) NewInstance(data goja.DynamicObject, proto *goja.Object) *goja.Obj
 	i := &instance{data: data, vm: vm}
 	target := vm.rt.NewDynamicObject(i)
 	vm.Must(target.SetPrototype(proto))
+
 	traps := vm.Value(instanceTraps{}, newInstanceTraps).(*goja.ProxyTrapConfig)
 	i.proxy = vm.rt.ToValue(vm.rt.NewProxy(target, traps)).(*goja.Object)
 	return i.proxy
@@ -56,15 +57,17 @@ func (vm *VM) Freeze(v goja.Value) goja.Value {
 	return jsval.Native(vm.builtin("Object").Get("freeze"))(goja.FunctionCall{Arguments: []goja.Value{v}})
 }
 
+// newInstanceTraps creates the *goja.ProxyTrapConfig that all instances on a VM share.
 func newInstanceTraps(vm *VM) any {
-	// first returns the object at which a property lookup begins: the one that holds the properties added by scripts,
-	// which inherits from target, or target itself if none were added.
+	// lookupStart returns the object at which a property lookup begins: the one that holds the properties added by
+	// scripts, which inherits from target, or target itself if none were added.
 	lookupStart := func(target *goja.Object) *goja.Object {
 		if own := instanceOf(target).added; own != nil {
 			return own
 		}
 		return target
 	}
+
 	return &goja.ProxyTrapConfig{
 		Set: func(target *goja.Object, key string, v, receiver goja.Value) bool {
 			if i := instanceOf(target); receiver == i.proxy && !i.addedNames[key] && i.data.Has(key) {
@@ -118,6 +121,7 @@ func (i *instance) defineString(target *goja.Object, key string, d goja.Property
 	if assignsNewProperty && i.data.Set(key, d.Value) {
 		return true
 	}
+
 	if !i.define(target, i.vm.rt.ToValue(key), d) {
 		return false
 	}
@@ -125,12 +129,14 @@ func (i *instance) defineString(target *goja.Object, key string, d goja.Property
 	return true
 }
 
+// define stores a property in i.added, and reports whether that succeeded.
 func (i *instance) define(target *goja.Object, key goja.Value, d goja.PropertyDescriptor) bool {
 	rt := i.vm.rt
 	if i.added == nil {
 		i.added = rt.CreateObject(target)
 		i.addedNames = map[string]bool{}
 	}
+
 	descriptor := rt.CreateObject(nil)
 	for name, v := range map[string]goja.Value{"value": d.Value, "get": d.Getter, "set": d.Setter} {
 		if v != nil {
@@ -144,6 +150,7 @@ func (i *instance) define(target *goja.Object, key goja.Value, d goja.PropertyDe
 			i.vm.Must(descriptor.Set(name, flag.Bool()))
 		}
 	}
+
 	return i.vm.callReflect("defineProperty", i.added, key, descriptor).ToBoolean()
 }
 

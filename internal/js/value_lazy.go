@@ -10,7 +10,7 @@ import (
 type lazyObject struct {
 	vm      *VM
 	exports []Export
-	values  map[string]goja.Value
+	values  map[string]goja.Value // created or assigned so far; nil marks a deleted property
 }
 
 // Lazy returns an object with a property for each export, created on first use.
@@ -84,12 +84,14 @@ func (vm *VM) hostExport(call goja.FunctionCall) goja.Value {
 	if m == nil {
 		vm.ThrowType("module %q not found", name)
 	}
+
 	cache := vm.Value(hostModules{}, func(*VM) any { return map[string]*goja.Object{} }).(map[string]*goja.Object)
 	obj := cache[name]
 	if obj == nil {
 		obj = vm.Lazy(m.Exports)
 		cache[name] = obj
 	}
+
 	if len(call.Arguments) < 2 {
 		return obj
 	}

@@ -93,15 +93,15 @@ type VM struct {
 
 	reactions int      // promise reactions of this call that have not run
 	leftovers int      // calls that ended with pending timers or promise callbacks
-	runaways  int      // timers of earlier calls that exceeded a limit; see Run.survive
+	runaways  int      // timers of earlier calls that exceeded a limit; see Run.recoverFromOldTimer
 	unread    []Unread // bodies to buffer when the call ends; see TrackUnread
 
 	callCtx     context.Context // ctx with Limits.Timeout applied; nil until VM.Context creates it
 	cancel      context.CancelCauseFunc
-	deadline    *time.Timer // cancels vm.own when the call times out
+	deadline    *time.Timer // cancels callCtx when the call times out
 	streaming   bool        // whether the script has sent part of a response since its CPU limit restarted
 	bodies      *Bodies     // nil until the call buffers a body that may be large
-	permitTimer *time.Timer // expires the call's permit to process a large body (see admit); nil without one
+	permitTimer *time.Timer // expires the permit to process a large body (see admitBodies); may be nil
 	share       *routeShare // VM count of the route that has borrowed this VM
 
 	// These belong to the limits on built-ins.
@@ -247,6 +247,7 @@ func (vm *VM) Progress(yielded bool) {
 	if !vm.slot.entered() {
 		return
 	}
+
 	vm.slot.leave()
 	vm.slot.timing.firstSeen = 0
 	vm.streaming = !yielded
@@ -270,6 +271,7 @@ func (vm *VM) Value(key any, create func(*VM) any) any {
 	if v, ok := vm.values[key]; ok {
 		return v
 	}
+
 	v := create(vm)
 	if vm.values == nil {
 		vm.values = map[any]any{}

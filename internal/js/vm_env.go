@@ -61,6 +61,7 @@ func (vm *VM) stopRecording() {
 	}
 }
 
+// Get records that name was not found in process.env, and returns nil.
 func (r *unsetRecorder) Get(name string) goja.Value {
 	vm := r.vm
 	known := func(u unsetVariable) bool { return u.name == name }

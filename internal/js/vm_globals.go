@@ -43,6 +43,7 @@ func init() {
 		{"clearInterval", newClearTimer("clearInterval")},
 		{"clearImmediate", newClearTimer("clearImmediate")},
 	}
+
 	for _, name := range [...]string{"encodeURI", "encodeURIComponent", "escape"} {
 		builtinGlobals = append(builtinGlobals, Export{name, newEncode(name)})
 	}
@@ -68,6 +69,7 @@ func (g *lazyGlobals) Get(key string) goja.Value {
 	if slices.Contains(g.created, key) {
 		return nil
 	}
+
 	var v goja.Value
 	if x := g.vm.engine.globals[key]; x != nil {
 		v = x.New(g.vm)
@@ -77,6 +79,7 @@ func (g *lazyGlobals) Get(key string) goja.Value {
 	if v == nil {
 		return nil
 	}
+
 	g.created = append(g.created, key)
 	_ = g.vm.rt.GlobalObject().DefineDataProperty(key, v, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 	return v
@@ -103,6 +106,7 @@ var originalNames = sync.OnceValue(func() []string { return goja.New().GlobalObj
 func (g *lazyGlobals) Delete(string) bool { return true }
 func (g *lazyGlobals) Keys() []string     { return nil }
 
+// installGlobals replaces goja's global object with one that creates globals on demand, and limits the built-ins.
 func (vm *VM) installGlobals() error {
 	original := vm.rt.GlobalObject()
 	vm.originalGlobals = original
@@ -157,6 +161,7 @@ func newDataView(vm *VM) goja.Value {
 func newProcess(vm *VM) goja.Value {
 	p := vm.rt.NewObject()
 	env := vm.rt.NewObject()
+
 	if vm.engine.env != nil {
 		for name, value := range vm.engine.env(vm.ctx) {
 			_ = env.Set(name, value)
@@ -165,6 +170,7 @@ func newProcess(vm *VM) goja.Value {
 	if vm.loading() {
 		vm.recordUnset(env)
 	}
+
 	_ = p.Set("env", env)
 	if name, err := os.Hostname(); err == nil {
 		_ = p.Set("host", name)
@@ -178,6 +184,7 @@ func newQueueMicrotask(vm *VM) goja.Value {
 		if !ok {
 			vm.ThrowType("queueMicrotask: the callback must be a function")
 		}
+
 		p, resolve, _ := vm.NewPromise()
 		then, _ := goja.AssertFunction(p.(*goja.Object).Get("then"))
 		jsval.Must(then(p, vm.rt.ToValue(func(goja.FunctionCall) goja.Value {

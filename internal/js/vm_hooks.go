@@ -33,11 +33,13 @@ func (b *bundleArg) extractHooks() ([]goja.Callable, *Error) {
 	return hooks, failed
 }
 
+// findHook returns the function for the hook h at index i of Options.Hooks, or nil if the module does not define it.
 func (b *bundleArg) findHook(i int, h hookName) (goja.Callable, *Error) {
 	if h.explicit {
 		fn, _ := goja.AssertFunction(presentProperty(objectAt(b.obj, "exported"), h.name))
 		return fn, nil
 	}
+
 	for _, name := range append([]string{h.name}, h.aliases...) {
 		v, this := b.findExport(name)
 		if v == nil {
@@ -46,6 +48,7 @@ func (b *bundleArg) findHook(i int, h hookName) (goja.Callable, *Error) {
 		if v == nil {
 			continue
 		}
+
 		// If the default export also has a method for this hook, such as fetch, warn that the method is ignored. Skip
 		// the warning if the module used a placeholder for an unresolved import (see Engine.Check), because a
 		// placeholder appears to have every method.
@@ -55,12 +58,14 @@ func (b *bundleArg) findHook(i int, h hookName) (goja.Callable, *Error) {
 				name, h.member,
 			)
 		}
+
 		fn, err := b.callable(name, v, this)
 		if err != nil && h.lenient {
 			return nil, nil
 		}
 		return fn, err
 	}
+
 	if v := b.member(h); v != nil {
 		b.vm.memberMask |= 1 << i
 		return b.callable(h.member, v, b.defaultExport())
@@ -108,6 +113,7 @@ func (b *bundleArg) isHelper(name string) bool {
 		helper = helper && !(h.name == name && h.lenient)
 	}
 	helper = helper && b.isWorker()
+
 	// InLiteral means that a separate object literal also defines a method of this name. That literal might be the
 	// default export, and its method the real hook. So treat the member as a helper only if the default export is a
 	// class instance, which cannot be that literal.
@@ -115,6 +121,7 @@ func (b *bundleArg) isHelper(name string) bool {
 		proto := b.defaultExport().Prototype()
 		helper = proto != nil && proto.Prototype() != nil
 	}
+
 	// Warn that the gateway will not call the method, because its author may rely on it for access control. Do not warn
 	// about an errorHandler from a third-party package, for which found.Position is empty.
 	if helper && (found.Position != "" || name != "errorHandler") {
@@ -138,6 +145,7 @@ func (b *bundleArg) findUnexported(name string) goja.Value {
 	if v == nil {
 		return nil
 	}
+
 	_, isFunc := goja.AssertFunction(v)
 	switch exportsHook := b.exportsHook(); {
 	case decl.Foreign:
@@ -171,6 +179,8 @@ func (b *bundleArg) exportsHook() bool {
 	})
 }
 
+// isWorker reports whether the default export has a method that Options.Members lists, as a Cloudflare Worker has
+// fetch.
 func (b *bundleArg) isWorker() bool {
 	return slices.ContainsFunc(b.vm.engine.hooks, func(h hookName) bool { return b.member(h) != nil })
 }
@@ -199,6 +209,7 @@ func (b *bundleArg) defaultExport() *goja.Object {
 	return objectAt(objectAt(b.obj, "exported"), "default")
 }
 
+// objectAt returns the named property of obj if it is an object, and otherwise nil. obj may be nil.
 func objectAt(obj *goja.Object, name string) *goja.Object {
 	found, _ := presentProperty(obj, name).(*goja.Object)
 	return found

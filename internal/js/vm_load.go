@@ -19,6 +19,7 @@ func (e *Engine) newVM(ctx context.Context, p *Program, lim Limits, log *zap.Log
 	if log == nil {
 		log = zap.NewNop()
 	}
+
 	vm := &VM{scriptMemory: scriptMemory{rt: goja.New()}, engine: e, prog: p, limits: lim, log: log}
 	vm.slot.timeout = lim.Timeout
 	vm.slot.heap = lim.Heap
@@ -27,6 +28,7 @@ func (e *Engine) newVM(ctx context.Context, p *Program, lim Limits, log *zap.Log
 		vm.rt.Interrupt(k)
 	}
 	e.watchdog.add(&vm.slot)
+
 	vm.slot.cpu = max(lim.CPU, loadCPU)
 	if err := vm.load(ctx); err != nil {
 		e.discard(vm)
@@ -44,6 +46,7 @@ func (vm *VM) load(ctx context.Context) error {
 	r := vm.begin(ctx, "", nil)
 	defer r.End()
 	defer vm.stopRecording()
+
 	b := &bundleArg{vm: vm}
 	r.start(func(goja.Value, ...goja.Value) (goja.Value, error) { return b.run() }, nil)
 	if !r.done || (r.err != nil && r.err.Kind == NeverSettles) {
@@ -52,12 +55,14 @@ func (vm *VM) load(ctx context.Context) error {
 			Message: "top-level await cannot wait for a timer or for I/O such as fetch; move it into a hook",
 		})
 	}
+
 	if r.err == nil {
 		vm.hooks, r.err = b.extractHooks()
 		if r.err != nil {
 			r.fail(r.err)
 		}
 	}
+
 	if r.err == nil && vm.prog.firstRun {
 		vm.data = map[string][]byte{}
 		for _, name := range vm.engine.data {
@@ -66,6 +71,7 @@ func (vm *VM) load(ctx context.Context) error {
 			}
 		}
 	}
+
 	if r.err == nil {
 		vm.abandonedWork = vm.loop.hasOutstandingWork()
 		if vm.abandonedWork {
@@ -116,6 +122,7 @@ func (b *bundleArg) run() (goja.Value, error) {
 	if err := vm.prepare(); err != nil {
 		return nil, err
 	}
+
 	v, err := vm.rt.RunProgram(vm.prog.Code)
 	if err != nil {
 		return nil, err
@@ -124,6 +131,8 @@ func (b *bundleArg) run() (goja.Value, error) {
 	if !ok {
 		return nil, fmt.Errorf("js: the bundle is not a function")
 	}
+
+	// The bundle gets only the helpers that its code uses.
 	b.obj = vm.rt.NewObject()
 	if vm.prog.UsesHost {
 		if err := b.obj.Set("host", vm.hostExport); err != nil {
@@ -145,6 +154,7 @@ func (b *bundleArg) run() (goja.Value, error) {
 			return nil, err
 		}
 	}
+
 	if vm.prog.UsesConcat {
 		template := vm.Func("template literal", 0, vm.joinTemplate)
 		return bundle(goja.Undefined(), b.obj, vm.rt.ToValue(vm.checkConcatenation), template)

@@ -52,6 +52,7 @@ func (vm *VM) setTimeAndRandSources() {
 	vm.rt.SetRandSource(func() float64 {
 		var b [8]byte
 		_, _ = vm.Random("Math.random").Read(b[:]) // it never fails
+		// Use 53 random bits, the precision of a float64, for a number in [0, 1).
 		return float64(binary.LittleEndian.Uint64(b[:])>>11) / (1 << 53)
 	})
 }
