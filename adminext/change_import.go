@@ -171,7 +171,7 @@ func (c *call) readUpload() (file upload, warnings lint.Findings, err error) {
 		return file, nil, err
 	}
 
-	warnings, err = c.checkUnknown(data, file)
+	warnings, err = c.checkUnknownFields(data, file)
 	return file, warnings, err
 }
 

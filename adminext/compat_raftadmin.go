@@ -89,7 +89,7 @@ func runRaftAdmin(c *call) (*reply, error) {
 					"prev_index is ignored: the command runs even if the membership has changed",
 				))
 			}
-			if err := c.reportUnknown(ignored); err != nil {
+			if err := c.reportUnknownFields(ignored); err != nil {
 				return nil, err
 			}
 		}
@@ -251,7 +251,7 @@ func raftStats(c *call, _ raftRequest) (*reply, error) {
 		"commit_index":   strconv.FormatUint(status.Applied, 10),
 		"last_log_index": strconv.FormatUint(status.Index, 10),
 		"num_peers":      strconv.Itoa(max(0, len(status.Members)-1)),
-		"state":          title(status.Role),
+		"state":          capitalizeRole(status.Role),
 		"term":           strconv.FormatUint(status.Term, 10),
 	}
 	return jsonReply(http.StatusOK, struct {
@@ -278,7 +278,7 @@ func raftReady(c *call, _ raftRequest) (*reply, error) {
 		ProxyReady bool   `json:"proxy_ready"`
 		State      string `json:"state"`
 		Status     string `json:"status"`
-	}{status.Leader, status.LeaderAddress, code == http.StatusOK, title(status.Role), ready}), nil
+	}{status.Leader, status.LeaderAddress, code == http.StatusOK, capitalizeRole(status.Role), ready}), nil
 }
 
 // isMemberPath reports whether a path is cluster/members/<id>.

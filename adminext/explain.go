@@ -27,7 +27,7 @@ func explainRequest(c *call) (*reply, error) {
 			Err:     err,
 		}
 	}
-	warnings, err := c.checkUnknown(data, request)
+	warnings, err := c.checkUnknownFields(data, request)
 	if err != nil {
 		return nil, err
 	}

@@ -354,11 +354,11 @@ func (c *call) methodsOfKind(kind *resource.Kind) (methods, error) {
 	subresource := c.key[min(len(c.key), len(kind.KeyFields())):]
 	switch {
 	case kind.Name == "service" && pathEquals(subresource, healthSegment):
-		return serviceHealth, nil
+		return serviceHealthMethods, nil
 	case kind.Name == "domain" && pathEquals(subresource, "status"):
-		return domainStatus, nil
+		return domainStatusMethods, nil
 	case kind.Name == "consumer" && pathEquals(subresource, usageSegment):
-		return consumerUsage, nil
+		return consumerUsageMethods, nil
 	}
 
 	inCollection := kind.Scope == resource.InCollection
@@ -369,7 +369,7 @@ func (c *call) methodsOfKind(kind *resource.Kind) (methods, error) {
 		}
 		return v1Collection, nil
 	case len(kind.KeyFields()):
-		return item, nil
+		return itemMethods, nil
 	case 1:
 		if inCollection {
 			return v1Document, nil

@@ -83,7 +83,7 @@ func testModule(c *call) (*reply, error) {
 			Err:     err,
 		}
 	}
-	warnings, err := c.checkUnknown(data, request)
+	warnings, err := c.checkUnknownFields(data, request)
 	if err != nil {
 		return nil, err
 	}

@@ -54,7 +54,7 @@ func listDocumentsV1(c *call) (*reply, error) {
 		return nil, err
 	}
 
-	p, err := c.page(key)
+	p, err := c.readPage(key)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +72,7 @@ func listDocuments(c *call) (*reply, error) {
 		return nil, err
 	}
 
-	p, err := c.page(key)
+	p, err := c.readPage(key)
 	if err != nil {
 		return nil, err
 	}

@@ -11,9 +11,9 @@ import (
 // Limits on one page of a document listing. A document can be 1 MiB, so the page's size in bytes is limited as well as
 // the number of documents.
 const (
-	defaultLimit = 100
-	maxLimit     = 1000
-	maxPageSize  = 64 << 20
+	defaultPageLimit = 100
+	maxPageLimit     = 1000
+	maxPageBytes     = 64 << 20
 )
 
 // page holds the pagination parameters of a document listing, and the documents that they select.
@@ -23,62 +23,62 @@ type page struct {
 	data          []json.RawMessage
 }
 
-// page reads the documents selected by the query parameters limit, offset and after.
-func (c *call) page(of resource.Key) (p page, err error) {
-	if p.limit, err = c.number("limit", defaultLimit); err != nil {
+// readPage reads the documents selected by the query parameters limit, offset and after.
+func (c *call) readPage(collectionKey resource.Key) (p page, err error) {
+	if p.limit, err = c.intParam("limit", defaultPageLimit); err != nil {
 		return p, err
 	}
-	if p.offset, err = c.number("offset", 0); err != nil {
+	if p.offset, err = c.intParam("offset", 0); err != nil {
 		return p, err
 	}
-	if p.limit > maxLimit {
-		return p, resource.Errorf(resource.BadRequest, "limit must not be more than %d", maxLimit)
+	if p.limit > maxPageLimit {
+		return p, resource.Errorf(resource.BadRequest, "limit must not be more than %d", maxPageLimit)
 	}
 	p.after = c.r.URL.Query().Get("after")
 	p.data = []json.RawMessage{}
 	size := 0
-	err = c.eachDocument(of, p, func(record state.Record) error {
-		one, err := c.marshalListed(record)
+	err = c.eachDocument(collectionKey, p, func(record state.Record) error {
+		encoded, err := c.marshalListed(record)
 		if err != nil {
 			return err
 		}
-		size += len(one)
-		if size > maxPageSize {
+		size += len(encoded)
+		if size > maxPageBytes {
 			return resource.Errorf(
-				resource.TooLarge, "these documents exceed %d MiB; use a smaller limit", maxPageSize>>20,
+				resource.TooLarge, "these documents exceed %d MiB; use a smaller limit", maxPageBytes>>20,
 			)
 		}
-		p.data = append(p.data, one)
+		p.data = append(p.data, encoded)
 		return nil
 	})
 	return p, err
 }
 
 // eachDocument calls the given function for each document in page p of a collection.
-func (c *call) eachDocument(of resource.Key, p page, take func(state.Record) error) error {
-	if err := c.rights.checkRead(of); err != nil {
+func (c *call) eachDocument(key resource.Key, p page, visit func(state.Record) error) error {
+	if err := c.rights.checkRead(key); err != nil {
 		return err
 	}
-	prefix := resource.InThatCollection(c.kind.KeyValues(of)[1])
-	limit := p.limit
+	prefix := resource.InThatCollection(c.kind.KeyValues(key)[1])
+	remaining := p.limit
 	return c.db.View(func(r *state.Reader) error {
 		c.index = r.Index()
-		if limit == 0 {
+		if remaining == 0 {
 			return nil
 		}
-		documents := r.Page(c.r.Context(), c.kind.Name, of.Namespace, prefix, p.offset)
+		documents := r.Page(c.r.Context(), c.kind.Name, key.Namespace, prefix, p.offset)
 		if p.after != "" {
-			documents = r.After(c.r.Context(), c.kind.Name, of.Namespace, prefix, prefix+p.after)
+			documents = r.After(c.r.Context(), c.kind.Name, key.Namespace, prefix, prefix+p.after)
 		}
 		for record, err := range documents {
 			if err != nil {
 				return err
 			}
-			if err := take(record); err != nil {
+			if err := visit(record); err != nil {
 				return err
 			}
-			limit--
-			if limit == 0 {
+			remaining--
+			if remaining == 0 {
 				break
 			}
 		}
@@ -86,11 +86,11 @@ func (c *call) eachDocument(of resource.Key, p page, take func(state.Record) err
 	})
 }
 
-// number parses a non-negative integer query parameter.
-func (c *call) number(name string, absent int) (int, error) {
+// intParam parses a non-negative integer query parameter.
+func (c *call) intParam(name string, defaultValue int) (int, error) {
 	text := c.r.URL.Query().Get(name)
 	if text == "" {
-		return absent, nil
+		return defaultValue, nil
 	}
 	n, err := strconv.Atoi(text)
 	switch {

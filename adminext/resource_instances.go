@@ -59,7 +59,7 @@ func listInstances(c *call) (*reply, error) {
 	} else if err := c.rights.checkNamespace(namespace); err != nil {
 		return nil, err
 	}
-	all := []adminapi.InstanceList{}
+	lists := []adminapi.InstanceList{}
 	err := c.db.View(func(r *state.Reader) error {
 		for rec, readErr := range r.List(state.Instances, namespace) {
 			addresses, err := rec.Addresses()
@@ -67,12 +67,12 @@ func listInstances(c *call) (*reply, error) {
 				return err
 			}
 			if key := rec.Key; c.rights.coversNamespace(key.Namespace) {
-				all = append(all, adminapi.InstanceList{Namespace: key.Namespace, Name: key.Name, Addresses: addresses})
+				lists = append(lists, adminapi.InstanceList{Namespace: key.Namespace, Name: key.Name, Addresses: addresses})
 			}
 		}
 		return nil
 	})
-	return okReply(all, err)
+	return okReply(lists, err)
 }
 
 func getInstances(c *call) (*reply, error) {

@@ -7,8 +7,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// item holds the endpoints that address one resource by its path.
-var item = methods{
+// itemMethods holds the endpoints that address one resource by its path.
+var itemMethods = methods{
 	http.MethodGet:    {run: getItem, need: permRead},
 	http.MethodPut:    {run: putItem, need: permWrite},
 	http.MethodDelete: {run: deleteItem, need: permWrite},
@@ -61,12 +61,12 @@ func (c *call) decodeItem() (obj resource.Object, body []byte, err error) {
 	if obj, err = resource.Decode(c.kind, body, resource.Strict); err != nil {
 		return nil, nil, err
 	}
-	return obj, body, c.adopt(obj)
+	return obj, body, c.setKeyFromPath(obj)
 }
 
-// adopt sets the key of obj from the request's path. It returns an error if a key field in the body contradicts the
-// path.
-func (c *call) adopt(obj resource.Object) error {
+// setKeyFromPath sets the key of obj from the request's path. It returns an error if a key field in the body
+// contradicts the path.
+func (c *call) setKeyFromPath(obj resource.Object) error {
 	var errs []error
 	for i, value := range c.kind.KeyValues(obj.Key()) {
 		if value != "" && value != c.key[i] {

@@ -11,23 +11,23 @@ import (
 // putDecoded is put for a resource that was decoded from body. It warns if the body lifts a consumer's suspension by
 // omission, which the resource no longer shows.
 func (c *call) putDecoded(obj resource.Object, body []byte) (change.Result, error) {
-	var found lint.Findings
+	var warnings lint.Findings
 	key := obj.Key()
 	onlyCreates := c.r.Header.Get("If-None-Match") == "*"
 	if key.Kind == "consumer" && !onlyCreates && !gjson.GetBytes(body, "suspended").IsBool() {
 		stored, _ := c.read(key) // it is new, or put fails too
 		if gjson.GetBytes(stored.Data, "suspended").Bool() {
-			found = append(found, lint.RevivedCredential.At(key, "suspended",
+			warnings = append(warnings, lint.RevivedCredential.At(key, "suspended",
 				"%s: replacing it lifts its suspension; set suspended to true or false", key))
 		}
 	}
-	if err := change.CheckStrict(c.r.Context(), found); err != nil {
+	if err := change.CheckStrict(c.r.Context(), warnings); err != nil {
 		return change.Result{}, err
 	}
 	result, err := c.put(obj)
 	if err == nil {
-		c.logWarnings(found)
-		result.Warnings = append(result.Warnings, found...)
+		c.logWarnings(warnings)
+		result.Warnings = append(result.Warnings, warnings...)
 	}
 	return result, err
 }

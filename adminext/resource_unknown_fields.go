@@ -29,19 +29,19 @@ func (c *call) decodeLenient(body []byte) (resource.Object, lint.Findings, error
 		return nil, nil, err
 	}
 	warnings := lint.UnknownFields(c.kind, body)
-	incomplete := c.applyDefaultNamespace(obj)
+	namespaceErr := c.applyDefaultNamespace(obj)
 	for i := range warnings {
 		warnings[i].Resource = lint.Resource(obj.Key())
 	}
-	if err := c.reportUnknown(warnings); err != nil {
+	if err := c.reportUnknownFields(warnings); err != nil {
 		return nil, nil, err
 	}
-	return obj, warnings, incomplete
+	return obj, warnings, namespaceErr
 }
 
-// reportUnknown logs warnings about unknown fields and puts them into the response header, because some
+// reportUnknownFields logs warnings about unknown fields and puts them into the response header, because some
 // responses have no body. In strict mode they are an error.
-func (c *call) reportUnknown(warnings lint.Findings) error {
+func (c *call) reportUnknownFields(warnings lint.Findings) error {
 	if err := change.CheckStrict(c.r.Context(), warnings); err != nil {
 		return err
 	}
@@ -55,11 +55,11 @@ func (c *call) reportUnknown(warnings lint.Findings) error {
 	return nil
 }
 
-// checkUnknown warns about the JSON fields in data that the given struct does not have. In strict mode, they are an
-// error.
-func (c *call) checkUnknown(data []byte, filled any) (lint.Findings, error) {
-	warnings := unknownFields(data, reflect.TypeOf(filled))
-	return warnings, c.reportUnknown(warnings)
+// checkUnknownFields warns about the JSON fields in data that the given struct does not have. In strict mode, they are
+// an error.
+func (c *call) checkUnknownFields(data []byte, decoded any) (lint.Findings, error) {
+	warnings := unknownFields(data, reflect.TypeOf(decoded))
+	return warnings, c.reportUnknownFields(warnings)
 }
 
 // unknownFields returns a warning for each field that json.Unmarshal ignores when it fills a struct of type t.

@@ -30,9 +30,9 @@ const (
 
 type statsQuery func(context.Context, *traffic.Reporter, traffic.Query) (any, error)
 
-// statistics returns the endpoint for a statistics query. It accepts the query parameters in params, plus namespace,
+// statsEndpoint returns the endpoint for a statistics query. It accepts the query parameters in params, plus namespace,
 // consistency and index.
-func statistics(run statsQuery, params ...string) methods {
+func statsEndpoint(run statsQuery, params ...string) methods {
 	params = append(params, "namespace", "consistency", "index")
 	return methods{http.MethodGet: {need: permRead, run: func(c *call) (*reply, error) {
 		values := c.r.URL.Query()
@@ -48,11 +48,11 @@ func statistics(run statsQuery, params ...string) methods {
 		if err != nil {
 			return nil, err
 		}
-		if q.Namespaces, err = c.visible(values.Get("namespace")); err != nil {
+		if q.Namespaces, err = c.visibleNamespaces(values.Get("namespace")); err != nil {
 			return nil, err
 		}
 		q.NodeEvents = c.rights.coversAllNamespaces()
-		reporter, err := c.stats()
+		reporter, err := c.statsReporter()
 		if err != nil {
 			return nil, err
 		}
@@ -60,7 +60,7 @@ func statistics(run statsQuery, params ...string) methods {
 	}}}
 }
 
-func (c *call) stats() (*traffic.Reporter, error) {
+func (c *call) statsReporter() (*traffic.Reporter, error) {
 	app, ok := c.app.(StatsReporter)
 	if !ok {
 		return nil, errorWithStatus(http.StatusNotImplemented, resource.BadRequest, "this server keeps no statistics")
@@ -68,9 +68,9 @@ func (c *call) stats() (*traffic.Reporter, error) {
 	return app.Stats(), nil
 }
 
-// visible resolves the "namespace" query parameter to the namespaces that the caller may see. A nil result means all
-// namespaces.
-func (c *call) visible(namespace string) ([]string, error) {
+// visibleNamespaces resolves the "namespace" query parameter to the namespaces that the caller may see. A nil result
+// means all namespaces.
+func (c *call) visibleNamespaces(namespace string) ([]string, error) {
 	switch {
 	case namespace != "" && namespace != allNamespaces:
 		return []string{namespace}, c.rights.checkNamespace(namespace)
@@ -147,8 +147,8 @@ func parseMoment(name, text string, now time.Time) (time.Time, error) {
 	return t, nil
 }
 
-// retained clamps the time range of a query to the retention period.
-func retained(q traffic.Query) traffic.Query {
+// clampToRetention clamps the time range of a query to the retention period.
+func clampToRetention(q traffic.Query) traffic.Query {
 	now := time.Now()
 	clamp := func(t time.Time) time.Time { return now.Add(-min(max(now.Sub(t), 0), traffic.Retention)) }
 	q.From, q.To = clamp(q.From), clamp(cmp.Or(q.To, now))
@@ -159,17 +159,17 @@ func statsSeries(ctx context.Context, r *traffic.Reporter, q traffic.Query) (any
 	if q.Route != "" && q.Service != "" {
 		return nil, badParam("give either route or service, not both")
 	}
-	return r.Series(ctx, retained(q)), nil
+	return r.Series(ctx, clampToRetention(q)), nil
 }
 
 func statsRoutes(ctx context.Context, r *traffic.Reporter, q traffic.Query) (any, error) {
 	q.Kind, q.Limit = traffic.Route, cmp.Or(q.Limit, defaultRows)
-	return r.Ranking(ctx, retained(q)), nil
+	return r.Ranking(ctx, clampToRetention(q)), nil
 }
 
 func statsServices(ctx context.Context, r *traffic.Reporter, q traffic.Query) (any, error) {
 	q.Kind, q.Limit = traffic.Service, cmp.Or(q.Limit, defaultRows)
-	return r.Ranking(ctx, retained(q)), nil
+	return r.Ranking(ctx, clampToRetention(q)), nil
 }
 
 func statsInstances(ctx context.Context, r *traffic.Reporter, q traffic.Query) (any, error) {
@@ -178,7 +178,7 @@ func statsInstances(ctx context.Context, r *traffic.Reporter, q traffic.Query) (
 }
 
 func statsConsumers(ctx context.Context, r *traffic.Reporter, q traffic.Query) (any, error) {
-	return r.Consumers(ctx, retained(q)), nil
+	return r.Consumers(ctx, clampToRetention(q)), nil
 }
 
 func statsKeys(ctx context.Context, r *traffic.Reporter, q traffic.Query) (any, error) {

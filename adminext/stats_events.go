@@ -10,12 +10,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 )
 
-// The status lists at most statusFailing tasks, and the last statusEvents events. It waits statusTimeout for other
-// nodes, because it is needed most when some of them hang.
+// The status lists at most maxStatusFailing tasks, and the last maxStatusEvents events. It waits statusTimeout for
+// other nodes, because it is needed most when some of them hang.
 const (
-	statusFailing = 20
-	statusEvents  = 5
-	statusTimeout = time.Second
+	maxStatusFailing = 20
+	maxStatusEvents  = 5
+	statusTimeout    = time.Second
 )
 
 func statsEvents(ctx context.Context, r *traffic.Reporter, q traffic.Query) (any, error) {
@@ -36,9 +36,9 @@ func (c *call) eventSummaries() (failing, recent []string) {
 	}
 	ctx, cancel := context.WithTimeout(c.r.Context(), statusTimeout)
 	defer cancel()
-	found := app.Stats().Events(ctx, traffic.Query{NodeEvents: true, Limit: statusEvents})
-	failing = eventLines(found.Failing[:min(len(found.Failing), statusFailing)])
-	if more := len(found.Failing) - statusFailing; more > 0 {
+	found := app.Stats().Events(ctx, traffic.Query{NodeEvents: true, Limit: maxStatusEvents})
+	failing = eventLines(found.Failing[:min(len(found.Failing), maxStatusFailing)])
+	if more := len(found.Failing) - maxStatusFailing; more > 0 {
 		failing = append(failing, fmt.Sprintf("%d more: see dgate-cli stats events", more))
 	}
 	return failing, eventLines(found.Events)

@@ -9,8 +9,8 @@ import (
 	"github.com/prometheus/common/expfmt"
 )
 
-// metrics serves DGate's metrics, without Caddy's, in the Prometheus text format.
-func metrics(c *call) (*reply, error) {
+// serveMetrics serves DGate's metrics, without Caddy's, in the Prometheus text format.
+func serveMetrics(c *call) (*reply, error) {
 	families, err := c.app.Metrics().Gather()
 	if err != nil {
 		return nil, err
@@ -19,7 +19,7 @@ func metrics(c *call) (*reply, error) {
 	format := expfmt.NewFormat(expfmt.TypeTextPlain)
 	enc := expfmt.NewEncoder(&buf, format)
 	for _, family := range families {
-		family.Metric = c.seenMetrics(family.Metric)
+		family.Metric = c.visibleMetrics(family.Metric)
 		if len(family.Metric) == 0 {
 			continue
 		}
@@ -33,8 +33,8 @@ func metrics(c *call) (*reply, error) {
 	return rep, nil
 }
 
-// seenMetrics filters metrics to the namespaces that the caller may see.
-func (c *call) seenMetrics(all []*dto.Metric) []*dto.Metric {
+// visibleMetrics filters metrics to the namespaces that the caller may see.
+func (c *call) visibleMetrics(all []*dto.Metric) []*dto.Metric {
 	if c.rights.coversAllNamespaces() {
 		return all
 	}

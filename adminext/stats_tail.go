@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// watch streams events from all nodes, one JSON line per batch, until the client disconnects.
-func watch(c *call) (*reply, error) {
+// streamTail streams events from all nodes, one JSON line per batch, until the client disconnects.
+func streamTail(c *call) (*reply, error) {
 	query := c.r.URL.Query()
 	filter := tail.Filter{Namespace: query.Get("namespace"), Route: query.Get("route")}
 	if text := query.Get("errors"); text != "" {
@@ -73,12 +73,12 @@ func (c *call) earlierFailures(filter tail.Filter, since string) (func(unreached
 	if since == "" {
 		return nil, nil
 	}
-	reporter, err := c.stats()
+	reporter, err := c.statsReporter()
 	if err != nil {
 		return nil, err
 	}
 	q := traffic.Query{Route: filter.Route, Limit: math.MaxInt32}
-	if q.Namespaces, err = c.visible(filter.Namespace); err != nil {
+	if q.Namespaces, err = c.visibleNamespaces(filter.Namespace); err != nil {
 		return nil, err
 	}
 	if q.From, err = parseMoment("since", since, time.Now()); err != nil {

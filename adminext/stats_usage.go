@@ -28,13 +28,13 @@ type modelRow struct {
 // usageSegment is the last path segment of a consumer's usage endpoint.
 const usageSegment = "usage"
 
-// consumerUsage are the endpoints of a consumer's quotas.
-var consumerUsage = methods{
-	http.MethodGet:    {run: usage, need: permRead, admitsKeysRole: true},
-	http.MethodDelete: {run: usage, need: permWrite},
+// consumerUsageMethods are the endpoints of a consumer's quotas.
+var consumerUsageMethods = methods{
+	http.MethodGet:    {run: serveConsumerUsage, need: permRead, admitsKeysRole: true},
+	http.MethodDelete: {run: serveConsumerUsage, need: permWrite},
 }
 
-func usage(c *call) (*reply, error) {
+func serveConsumerUsage(c *call) (*reply, error) {
 	key := c.kind.KeyOf(c.key[:len(c.key)-1]...)
 	record, err := c.read(key)
 	if err != nil {

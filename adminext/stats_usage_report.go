@@ -138,10 +138,10 @@ func splitByPlan(write func(*ratelimit.PeriodUsage)) func(*ratelimit.PeriodUsage
 // consumersAfter returns the next page of consumers after name, with only their names, plans and timestamps.
 // Reading in pages keeps a slow client from holding a transaction open.
 func (c *call) consumersAfter(namespace, name string) (page []resource.Consumer, err error) {
-	const size = 1000
+	const pageSize = 1000
 	err = c.db.View(func(r *state.Reader) error {
 		for record, err := range r.After(c.r.Context(), "consumer", namespace, "", name) {
-			if err != nil || len(page) == size {
+			if err != nil || len(page) == pageSize {
 				return err
 			}
 			var stored struct{ Plan string }

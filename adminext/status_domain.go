@@ -68,7 +68,7 @@ type NameStatus struct {
 	Lock string `json:"lock,omitempty"`
 }
 
-var domainStatus = methods{http.MethodGet: {run: getDomainStatus, need: permReadAll}}
+var domainStatusMethods = methods{http.MethodGet: {run: getDomainStatus, need: permReadAll}}
 
 func getDomainStatus(c *call) (*reply, error) {
 	key := c.kind.KeyOf(c.key[:len(c.key)-1]...)

@@ -40,7 +40,7 @@ var nodePaths = []struct {
 	{[]string{"api", "v1", "usage"}, methods{http.MethodGet: {run: usageReport, need: permRead, admitsKeysRole: true}}},
 	{[]string{"api", "v1", "explain"}, methods{http.MethodPost: {run: explainRequest, need: permRead}}},
 	{[]string{"api", "v1", "import"}, methods{http.MethodPost: {run: importFile, need: permWrite, dryRun: permWrite}}},
-	{[]string{"api", "v1", "policy"}, methods{http.MethodGet: {run: policies, storeless: true, need: permRead}}},
+	{[]string{"api", "v1", "policy"}, methods{http.MethodGet: {run: listPolicies, storeless: true, need: permRead}}},
 	{[]string{"api", "v1", "module-test"}, methods{http.MethodPost: {run: testModule, need: permWrite}}},
 	{[]string{"api", "v1", "schedule"}, methods{http.MethodGet: {run: listSchedules, need: permRead}}},
 	{[]string{"api", "v1", "schedule", "run"}, methods{http.MethodPost: {run: runScheduled, need: permWrite}}},
@@ -58,24 +58,24 @@ var nodePaths = []struct {
 	{[]string{"candidate", "promote"}, methods{http.MethodPost: {run: promoteCandidate, need: permWrite}}},
 	{[]string{"history"}, methods{http.MethodGet: {run: listHistory, need: permRead}}},
 	{[]string{"history", "rollback"}, methods{http.MethodPost: {run: rollback, need: permWrite, dryRun: permWrite}}},
-	{[]string{"tail"}, methods{http.MethodGet: {run: watch, need: permRead}}},
-	{[]string{"stats"}, statistics(statsSeries, "since", "until", "route", "service", "step")},
-	{[]string{"stats", "routes"}, statistics(statsRoutes, "since", "until", "sort", "limit")},
-	{[]string{"stats", "services"}, statistics(statsServices, "since", "until", "sort", "limit")},
-	{[]string{"stats", "instances"}, statistics(statsInstances, "since", "until", "service", "sort", "limit")},
-	{[]string{"stats", "consumers"}, statistics(statsConsumers, "since", "until", "route", "service")},
-	{[]string{"stats", "keys"}, statistics(statsKeys, "consumer", "key").forKeys()},
+	{[]string{"tail"}, methods{http.MethodGet: {run: streamTail, need: permRead}}},
+	{[]string{"stats"}, statsEndpoint(statsSeries, "since", "until", "route", "service", "step")},
+	{[]string{"stats", "routes"}, statsEndpoint(statsRoutes, "since", "until", "sort", "limit")},
+	{[]string{"stats", "services"}, statsEndpoint(statsServices, "since", "until", "sort", "limit")},
+	{[]string{"stats", "instances"}, statsEndpoint(statsInstances, "since", "until", "service", "sort", "limit")},
+	{[]string{"stats", "consumers"}, statsEndpoint(statsConsumers, "since", "until", "route", "service")},
+	{[]string{"stats", "keys"}, statsEndpoint(statsKeys, "consumer", "key").forKeys()},
 	{
 		[]string{"stats", "failures"},
-		statistics(statsFailures, "since", "until", "route", "service", "status", "consumer", "limit"),
+		statsEndpoint(statsFailures, "since", "until", "route", "service", "status", "consumer", "limit"),
 	},
-	{[]string{"stats", "events"}, statistics(statsEvents, "since", "until", "limit")},
-	{[]string{"stats", "runs"}, statistics(statsRuns, "module", "limit")},
-	{[]string{"stats", "upstreams"}, statistics(statsUpstreams)},
-	{[]string{"stats", "certificates"}, statistics(statsCertificates)},
-	{[]string{"stats", "quotas"}, statistics(statsQuotas, "limit")},
-	{[]string{"metrics"}, methods{http.MethodGet: {run: metrics, storeless: true, need: permRead}}},
-	{[]string{"changelog"}, methods{http.MethodGet: {run: changelog, need: permReadAll}}},
+	{[]string{"stats", "events"}, statsEndpoint(statsEvents, "since", "until", "limit")},
+	{[]string{"stats", "runs"}, statsEndpoint(statsRuns, "module", "limit")},
+	{[]string{"stats", "upstreams"}, statsEndpoint(statsUpstreams)},
+	{[]string{"stats", "certificates"}, statsEndpoint(statsCertificates)},
+	{[]string{"stats", "quotas"}, statsEndpoint(statsQuotas, "limit")},
+	{[]string{"metrics"}, methods{http.MethodGet: {run: serveMetrics, storeless: true, need: permRead}}},
+	{[]string{"changelog"}, methods{http.MethodGet: {run: showChangelog, need: permReadAll}}},
 	{[]string{"cluster", "status"}, methods{http.MethodGet: {run: clusterStatus, need: permReadAll}}},
 	{[]string{"cluster", "members"}, methods{http.MethodGet: {run: clusterMembers, need: permReadAll}}},
 	{[]string{"cluster", "snapshot"}, methods{http.MethodPost: {run: clusterSnapshot, need: permAdmin}}},
@@ -100,8 +100,8 @@ var nodePaths = []struct {
 	},
 }
 
-// edge is the role of a node that never votes.
-const edge = "edge"
+// roleEdge is the role of a node that never votes.
+const roleEdge = "edge"
 
 // banner identifies the API and the node's role.
 func banner(c *call) (*reply, error) {
@@ -110,11 +110,11 @@ func banner(c *call) (*reply, error) {
 		return nil, err
 	}
 	rep := textReply(http.StatusOK, "DGate Admin API")
-	rep.header.Set("X-DGate-WatchOnly", strconv.FormatBool(status.Role == edge))
+	rep.header.Set("X-DGate-WatchOnly", strconv.FormatBool(status.Role == roleEdge))
 	index, hash := c.db.AppliedHash()
 	c.index = index
 	rep.header.Set("X-DGate-ChangeHash", decimalHash(hash))
-	rep.header.Set("X-DGate-Raft-State", title(status.Role))
+	rep.header.Set("X-DGate-Raft-State", capitalizeRole(status.Role))
 	return rep, nil
 }
 
@@ -124,8 +124,8 @@ func decimalHash(hash string) string {
 	return strconv.FormatUint(n, 10)
 }
 
-// title capitalizes a role as the raft library does: "Leader".
-func title(role string) string {
+// capitalizeRole capitalizes a role as the raft library does: "Leader".
+func capitalizeRole(role string) string {
 	if role == "" {
 		return ""
 	}
@@ -163,9 +163,9 @@ func readyz(c *call) (*reply, error) {
 	defer cancel()
 	// Call Ready before Status, because Ready may wait for modules to compile and Status reports the result.
 	err := c.app.Ready(ctx)
-	status, failed := c.app.Status(c.r.Context())
-	if failed != nil {
-		return c.notReady(failed), nil
+	status, statusErr := c.app.Status(c.r.Context())
+	if statusErr != nil {
+		return c.notReady(statusErr), nil
 	}
 	if err == nil && status.Leader == "" {
 		err = resource.Errorf(resource.NoLeader, "")
@@ -182,7 +182,7 @@ func readyz(c *call) (*reply, error) {
 			Version: c.app.Version(),
 		})
 	}
-	rep.header.Set("X-Raft-State", title(status.Role))
+	rep.header.Set("X-Raft-State", capitalizeRole(status.Role))
 	rep.header.Set("X-Raft-Leader", status.leaderAddress())
 	return rep, nil
 }
@@ -193,20 +193,20 @@ type StorageError string
 
 func (e StorageError) Error() string { return string(e) }
 
-// noLeader is the status of a node that knows no leader, as worded by the original DGate.
-const noLeader = "no leader"
+// statusNoLeader is the status of a node that knows no leader, as worded by the original DGate.
+const statusNoLeader = "no leader"
 
 // notReady returns a 503 response with the original DGate's status text. The response includes the reason, unless err
 // is an internal error.
 func (c *call) notReady(err error) *reply {
 	body := health{Status: statusNotReady}
-	failed, storage := errors.AsType[StorageError](err)
+	storageErr, isStorageErr := errors.AsType[StorageError](err)
 	switch code := resource.CodeOf(err); {
-	case storage:
-		body.Status, body.Error = "storage failed", failed.Error()
+	case isStorageErr:
+		body.Status, body.Error = "storage failed", storageErr.Error()
 	case code == resource.NoLeader:
-		body.Status = noLeader
-		if text := err.Error(); text != noLeader {
+		body.Status = statusNoLeader
+		if text := err.Error(); text != statusNoLeader {
 			body.Error = text
 		}
 	case code == resource.Internal: // log at debug level, because frequent probes would flood the log
@@ -228,9 +228,9 @@ type changelogBody struct {
 	Latest string `json:"latest"`
 }
 
-// changelog responds with the count and hash of all changes so far. Unlike most responses, the body is not wrapped in a
-// "data" field.
-func changelog(c *call) (*reply, error) {
+// showChangelog responds with the count and hash of all changes so far. Unlike most responses, the body is not wrapped
+// in a "data" field.
+func showChangelog(c *call) (*reply, error) {
 	log := c.db.Changelog()
 	c.index = log.Index
 	return jsonReply(http.StatusOK, changelogBody{log.Count, log.Hash, log.Latest}), nil
@@ -252,8 +252,8 @@ func auditRoutes(c *call) (*reply, error) {
 	return dataReply(http.StatusOK, report), nil
 }
 
-// policies lists the policies available on this node, with their options.
-func policies(*call) (*reply, error) {
+// listPolicies lists the policies available on this node, with their options.
+func listPolicies(*call) (*reply, error) {
 	all, err := policyinfo.List()
 	if err != nil {
 		return nil, err

@@ -53,12 +53,12 @@ type UpstreamHealth struct {
 	Fails int `json:"fails"`
 }
 
-var serviceHealth = methods{http.MethodGet: {run: getHealth, need: permRead}}
+var serviceHealthMethods = methods{http.MethodGet: {run: getServiceHealth, need: permRead}}
 
 // healthSegment is the last path segment of a service's health endpoint.
 const healthSegment = "health"
 
-func getHealth(c *call) (*reply, error) {
+func getServiceHealth(c *call) (*reply, error) {
 	key := c.kind.KeyOf(c.key[:len(c.key)-1]...)
 	if _, err := c.read(key); err != nil {
 		return nil, err
