@@ -87,9 +87,10 @@ func badParam(format string, args ...any) error {
 }
 
 func parseStatsQuery(values url.Values, now time.Time) (q traffic.Query, err error) {
-	q.Route, q.Service, q.Consumer, q.APIKey = values.Get("route"), values.Get("service"), values.Get(
-		"consumer",
-	), values.Get("key")
+	q.Route = values.Get("route")
+	q.Service = values.Get("service")
+	q.Consumer = values.Get("consumer")
+	q.APIKey = values.Get("key")
 	q.Module = values.Get("module")
 	if q.From, err = parseMoment("since", cmp.Or(values.Get("since"), "1h"), now); err != nil {
 		return q, err
@@ -151,7 +152,8 @@ func parseMoment(name, text string, now time.Time) (time.Time, error) {
 func clampToRetention(q traffic.Query) traffic.Query {
 	now := time.Now()
 	clamp := func(t time.Time) time.Time { return now.Add(-min(max(now.Sub(t), 0), traffic.Retention)) }
-	q.From, q.To = clamp(q.From), clamp(cmp.Or(q.To, now))
+	q.From = clamp(q.From)
+	q.To = clamp(cmp.Or(q.To, now))
 	return q
 }
 
@@ -163,12 +165,14 @@ func statsSeries(ctx context.Context, r *traffic.Reporter, q traffic.Query) (any
 }
 
 func statsRoutes(ctx context.Context, r *traffic.Reporter, q traffic.Query) (any, error) {
-	q.Kind, q.Limit = traffic.Route, cmp.Or(q.Limit, defaultRows)
+	q.Kind = traffic.Route
+	q.Limit = cmp.Or(q.Limit, defaultRows)
 	return r.Ranking(ctx, clampToRetention(q)), nil
 }
 
 func statsServices(ctx context.Context, r *traffic.Reporter, q traffic.Query) (any, error) {
-	q.Kind, q.Limit = traffic.Service, cmp.Or(q.Limit, defaultRows)
+	q.Kind = traffic.Service
+	q.Limit = cmp.Or(q.Limit, defaultRows)
 	return r.Ranking(ctx, clampToRetention(q)), nil
 }
 

@@ -17,25 +17,8 @@ import (
 // streamTail streams events from all nodes, one JSON line per batch, until the client disconnects.
 func streamTail(c *call) (*reply, error) {
 	query := c.r.URL.Query()
-	filter := tail.Filter{Namespace: query.Get("namespace"), Route: query.Get("route")}
-	if text := query.Get("errors"); text != "" {
-		var err error
-		if filter.Errors, err = strconv.ParseBool(text); err != nil {
-			return nil, resource.Errorf(resource.BadRequest, "errors must be true or false")
-		}
-	}
-	if filter.Namespace == allNamespaces {
-		filter.Namespace = ""
-	}
-	switch {
-	case filter.Namespace != "":
-		if err := c.rights.checkNamespace(filter.Namespace); err != nil {
-			return nil, err
-		}
-	case !c.rights.coversAllNamespaces():
-		filter.Namespaces = c.rights.Namespaces
-	}
-	if err := c.checkFilter(filter); err != nil {
+	filter, err := c.parseTailFilter()
+	if err != nil {
 		return nil, err
 	}
 	earlier, err := c.earlierFailures(filter, query.Get("since"))
@@ -51,20 +34,48 @@ func streamTail(c *call) (*reply, error) {
 	header.Set("Cache-Control", "no-store")
 	header.Set("X-Content-Type-Options", "nosniff")
 	header.Set("X-DGate-Index", strconv.FormatUint(c.responseIndex(), 10))
-	flush, lines := http.NewResponseController(c.w).Flush, json.NewEncoder(c.w)
+
+	controller := http.NewResponseController(c.w)
+	encoder := json.NewEncoder(c.w)
 	// Ignore the error: the stream ends only when the request is canceled or the client's token becomes invalid, and in
 	// both cases there is nothing more to send.
 	_ = c.app.Tail().WatchAfter(c.r.Context(), filter, earlier, func(b tail.Batch) error {
 		if err := c.recheckToken(); err != nil {
 			return err
 		}
+
 		nameNodes(b.Events)
-		if err := lines.Encode(b); err != nil {
+		if err := encoder.Encode(b); err != nil {
 			return err
 		}
-		return flush()
+		return controller.Flush()
 	})
 	return &reply{sent: true}, nil
+}
+
+// parseTailFilter returns the filter that the query describes, limited to the namespaces that the caller may see.
+func (c *call) parseTailFilter() (tail.Filter, error) {
+	query := c.r.URL.Query()
+	filter := tail.Filter{Namespace: query.Get("namespace"), Route: query.Get("route")}
+	if text := query.Get("errors"); text != "" {
+		var err error
+		if filter.Errors, err = strconv.ParseBool(text); err != nil {
+			return tail.Filter{}, resource.Errorf(resource.BadRequest, "errors must be true or false")
+		}
+	}
+
+	if filter.Namespace == allNamespaces {
+		filter.Namespace = ""
+	}
+	switch {
+	case filter.Namespace != "":
+		if err := c.rights.checkNamespace(filter.Namespace); err != nil {
+			return tail.Filter{}, err
+		}
+	case !c.rights.coversAllNamespaces():
+		filter.Namespaces = c.rights.Namespaces
+	}
+	return filter, c.checkFilter(filter)
 }
 
 // earlierFailures returns a function that builds the first batch of a tail: the failed requests since the given time.

@@ -60,7 +60,7 @@ func serveConsumerUsage(c *call) (*reply, error) {
 		rows = append(rows, quota)
 	}
 	for _, u := range c.app.TokenUsage(consumer, reset) {
-		rows = append(rows, modelRow{u, "month", "tokens", u.Input + u.Output})
+		rows = append(rows, modelRow{ModelUsage: u, Window: "month", Count: "tokens", Used: u.Input + u.Output})
 	}
 	return dataReply(http.StatusOK, rows), nil
 }

@@ -84,14 +84,23 @@ func usageReport(c *call) (*reply, error) {
 		}
 	}
 
-	encoder := usageJSON
-	media := "application/json"
+	c.writeUsageReport(namespace, report, page)
+	return &reply{sent: true}, nil
+}
+
+// writeUsageReport streams a report in the format that the query selects. page is the first page of the consumers to
+// list. If the report cannot be completed, it aborts the connection.
+func (c *call) writeUsageReport(namespace string, report adminapi.UsageReport, page []resource.Consumer) {
+	query := c.r.URL.Query()
+	newEncoder := usageJSON
+	mediaType := "application/json"
 	if query.Get("format") == "csv" {
-		encoder = usageCSV
-		media = "text/csv; charset=utf-8"
+		newEncoder = usageCSV
+		mediaType = "text/csv; charset=utf-8"
 	}
+
 	header := c.w.Header()
-	header.Set("Content-Type", media)
+	header.Set("Content-Type", mediaType)
 	header.Set("Cache-Control", "no-store")
 	header.Set("X-Content-Type-Options", "nosniff")
 	header.Set("X-DGate-Index", strconv.FormatUint(c.responseIndex(), 10))
@@ -101,22 +110,27 @@ func usageReport(c *call) (*reply, error) {
 	for _, gap := range report.Gaps {
 		header.Add(adminapi.IncompleteHeader, gap)
 	}
+
 	out := bufio.NewWriterSize(c.w, 64<<10) // writes need no error checks: Flush returns the first error
-	write, end := encoder(out)
+	write, end := newEncoder(out)
 	if query.Has("by") {
 		write = splitByPlan(write)
 	}
+
 	for len(page) > 0 {
 		for i := range page {
 			for _, row := range report.Of(&page[i]) {
 				write(&row)
 			}
 		}
-		if page, err = c.consumersAfter(namespace, page[len(page)-1].Name); err != nil || out.Flush() != nil ||
-			c.r.Context().Err() != nil {
+
+		var err error
+		page, err = c.consumersAfter(namespace, page[len(page)-1].Name)
+		if err != nil || out.Flush() != nil || c.r.Context().Err() != nil {
 			panic(http.ErrAbortHandler) // a partial report must not look complete
 		}
 	}
+
 	if report.Rest != nil {
 		for row := range report.Rest {
 			write(&row)
@@ -124,7 +138,6 @@ func usageReport(c *call) (*reply, error) {
 	}
 	end()
 	_ = out.Flush() // an error means that the client has disconnected
-	return &reply{sent: true}, nil
 }
 
 func splitByPlan(write func(*ratelimit.PeriodUsage)) func(*ratelimit.PeriodUsage) {
@@ -149,7 +162,8 @@ func (c *call) consumersAfter(namespace, name string) (page []resource.Consumer,
 				return err
 			}
 			consumer := resource.Consumer{Name: record.Key.Name, Plan: stored.Plan}
-			consumer.CreatedAt, consumer.UpdatedAt = record.CreatedAt, record.UpdatedAt
+			consumer.CreatedAt = record.CreatedAt
+			consumer.UpdatedAt = record.UpdatedAt
 			page = append(page, consumer)
 		}
 		return nil
@@ -161,19 +175,24 @@ func (c *call) consumersAfter(namespace, name string) (page []resource.Consumer,
 // when it flushes w.
 func usageJSON(w io.Writer) (write func(*ratelimit.PeriodUsage), end func()) {
 	fmt.Fprint(w, `{"data":[`)
-	rows := json.NewEncoder(w)
+	encoder := json.NewEncoder(w)
+	encoder.SetEscapeHTML(false)
+
 	separator := ""
-	rows.SetEscapeHTML(false)
-	return func(row *ratelimit.PeriodUsage) {
+	write = func(row *ratelimit.PeriodUsage) {
 		fmt.Fprint(w, separator)
-		_, separator = rows.Encode(row), ","
-	}, func() { fmt.Fprint(w, `],"status_code":200}`) }
+		_ = encoder.Encode(row)
+		separator = ","
+	}
+	end = func() { fmt.Fprint(w, `],"status_code":200}`) }
+	return write, end
 }
 
 func usageCSV(w io.Writer) (write func(*ratelimit.PeriodUsage), end func()) {
 	rows := csv.NewWriter(w)
 	_ = rows.Write(adminapi.UsageColumns)
-	return func(row *ratelimit.PeriodUsage) {
+
+	write = func(row *ratelimit.PeriodUsage) {
 		cells := adminapi.UsageCells(row)
 		for i, text := range cells {
 			// Prevent spreadsheet formula injection, since clients choose model names.
@@ -182,5 +201,6 @@ func usageCSV(w io.Writer) (write func(*ratelimit.PeriodUsage), end func()) {
 			}
 		}
 		_ = rows.Write(cells)
-	}, rows.Flush
+	}
+	return write, rows.Flush
 }

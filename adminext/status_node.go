@@ -203,7 +203,8 @@ func (c *call) notReady(err error) *reply {
 	storageErr, isStorageErr := errors.AsType[StorageError](err)
 	switch code := resource.CodeOf(err); {
 	case isStorageErr:
-		body.Status, body.Error = "storage failed", storageErr.Error()
+		body.Status = "storage failed"
+		body.Error = storageErr.Error()
 	case code == resource.NoLeader:
 		body.Status = statusNoLeader
 		if text := err.Error(); text != statusNoLeader {
@@ -233,7 +234,7 @@ type changelogBody struct {
 func showChangelog(c *call) (*reply, error) {
 	log := c.db.Changelog()
 	c.index = log.Index
-	return jsonReply(http.StatusOK, changelogBody{log.Count, log.Hash, log.Latest}), nil
+	return jsonReply(http.StatusOK, changelogBody{Count: log.Count, Hash: log.Hash, Latest: log.Latest}), nil
 }
 
 // auditRoutes lists routes with their guards, in one namespace or in all that the caller may read.
