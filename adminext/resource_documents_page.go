@@ -34,6 +34,7 @@ func (c *call) readPage(collectionKey resource.Key) (p page, err error) {
 	if p.limit > maxPageLimit {
 		return p, resource.Errorf(resource.BadRequest, "limit must not be more than %d", maxPageLimit)
 	}
+
 	p.after = c.r.URL.Query().Get("after")
 	p.data = []json.RawMessage{}
 	size := 0
@@ -42,6 +43,7 @@ func (c *call) readPage(collectionKey resource.Key) (p page, err error) {
 		if err != nil {
 			return err
 		}
+
 		size += len(encoded)
 		if size > maxPageBytes {
 			return resource.Errorf(
@@ -59,6 +61,7 @@ func (c *call) eachDocument(key resource.Key, p page, visit func(state.Record) e
 	if err := c.rights.checkRead(key); err != nil {
 		return err
 	}
+
 	prefix := resource.InThatCollection(c.kind.KeyValues(key)[1])
 	remaining := p.limit
 	return c.db.View(func(r *state.Reader) error {
@@ -66,10 +69,12 @@ func (c *call) eachDocument(key resource.Key, p page, visit func(state.Record) e
 		if remaining == 0 {
 			return nil
 		}
+
 		documents := r.Page(c.r.Context(), c.kind.Name, key.Namespace, prefix, p.offset)
 		if p.after != "" {
 			documents = r.After(c.r.Context(), c.kind.Name, key.Namespace, prefix, prefix+p.after)
 		}
+
 		for record, err := range documents {
 			if err != nil {
 				return err
@@ -92,6 +97,7 @@ func (c *call) intParam(name string, defaultValue int) (int, error) {
 	if text == "" {
 		return defaultValue, nil
 	}
+
 	n, err := strconv.Atoi(text)
 	switch {
 	case err != nil:

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// maxInstancesBody has room for the longest list, also with host names.
+	// maxInstancesBody has room for the longest allowed list, even if it consists of host names.
 	maxInstancesBody = 4 << 20
 	// instancesTimeout bounds an update, which may have to wait for many others.
 	instancesTimeout = 20 * time.Second
@@ -59,6 +59,7 @@ func listInstances(c *call) (*reply, error) {
 	} else if err := c.rights.checkNamespace(namespace); err != nil {
 		return nil, err
 	}
+
 	lists := []adminapi.InstanceList{}
 	err := c.db.View(func(r *state.Reader) error {
 		for rec, readErr := range r.List(state.Instances, namespace) {
@@ -80,6 +81,7 @@ func getInstances(c *call) (*reply, error) {
 	if err := cmp.Or(c.rights.checkRead(key), resource.CheckInstanceList(key)); err != nil {
 		return nil, err
 	}
+
 	rec, _, err := c.db.Get(key)
 	if err != nil {
 		return nil, err
@@ -118,6 +120,7 @@ func (c *call) readInstances(body any) error {
 	if c.r.Header["If-Match"] != nil || c.r.Header["If-None-Match"] != nil {
 		return resource.Errorf(resource.BadRequest, "lists of instances have no ETag; use POST to change part of one")
 	}
+
 	data, err := readUpTo(maxInstancesBody, "", c.w, c.r)
 	if err != nil || len(data) == 0 {
 		return err
@@ -131,12 +134,15 @@ func (c *call) readInstances(body any) error {
 func (c *call) updateInstances(u change.InstanceUpdate) (*reply, error) {
 	ctx, cancel := context.WithTimeout(c.r.Context(), instancesTimeout)
 	defer cancel()
+
 	result, err := c.app.Writer().UpdateInstances(ctx, u)
 	if err != nil {
 		return nil, err
 	}
+
 	c.written = result.Index
-	if result.Added+result.Removed > 0 { // the history does not tell who has done it
+	// The history does not record who changes a list of instances, so the log does.
+	if result.Added+result.Removed > 0 {
 		c.audit("updated "+u.Key.String(), zap.Int("added", result.Added), zap.Int("removed", result.Removed))
 	}
 	return okReply(adminapi.InstanceCounts{Added: result.Added, Removed: result.Removed, Total: result.Total}, nil)

@@ -25,10 +25,12 @@ func putItem(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	status := http.StatusOK
 	if result.Created {
 		status = http.StatusCreated
 	}
+
 	rep, err := c.objectReply(status, result.Object, result.Warnings)
 	if err != nil {
 		return nil, err
@@ -55,6 +57,7 @@ func (c *call) decodeItem() (obj resource.Object, body []byte, err error) {
 		obj, err = c.decodeData(c.kind.KeyOf(c.key...))
 		return obj, nil, err
 	}
+
 	if body, err = readBody(c.w, c.r, c.kind); err != nil {
 		return nil, nil, err
 	}
@@ -73,6 +76,7 @@ func (c *call) setKeyFromPath(obj resource.Object) error {
 			errs = append(errs, resource.Invalid(c.kind.KeyFields()[i], value, "does not match the path"))
 		}
 	}
+
 	obj.SetKey(c.kind.KeyOf(c.key...))
 	return resource.ValidationError(errors.Join(errs...))
 }

@@ -8,14 +8,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// putDecoded is put for a resource that was decoded from body. It warns if the body lifts a consumer's suspension by
-// omission, which the resource no longer shows.
+// putDecoded is like [call.put] for a resource that was decoded from body. It warns if the body lifts a consumer's
+// suspension by omitting the field. The decoded resource cannot tell that from suspended: false.
 func (c *call) putDecoded(obj resource.Object, body []byte) (change.Result, error) {
 	var warnings lint.Findings
 	key := obj.Key()
 	onlyCreates := c.r.Header.Get("If-None-Match") == "*"
 	if key.Kind == "consumer" && !onlyCreates && !gjson.GetBytes(body, "suspended").IsBool() {
-		stored, _ := c.read(key) // it is new, or put fails too
+		stored, _ := c.read(key) // an error means that the consumer is new, or makes put fail too
 		if gjson.GetBytes(stored.Data, "suspended").Bool() {
 			warnings = append(warnings, lint.RevivedCredential.At(key, "suspended",
 				"%s: replacing it lifts its suspension; set suspended to true or false", key))
@@ -24,6 +24,7 @@ func (c *call) putDecoded(obj resource.Object, body []byte) (change.Result, erro
 	if err := change.CheckStrict(c.r.Context(), warnings); err != nil {
 		return change.Result{}, err
 	}
+
 	result, err := c.put(obj)
 	if err == nil {
 		c.logWarnings(warnings)

@@ -22,12 +22,13 @@ func (c *call) readLenient() (resource.Object, lint.Findings, error) {
 	return c.decodeLenient(body)
 }
 
-// decodeLenient is readLenient for a body that has been read. It also fills in the default namespace.
+// decodeLenient is like [call.readLenient] for a body that has been read. It also fills in the default namespace.
 func (c *call) decodeLenient(body []byte) (resource.Object, lint.Findings, error) {
 	obj, err := resource.Decode(c.kind, body, resource.Lenient)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	warnings := lint.UnknownFields(c.kind, body)
 	namespaceErr := c.applyDefaultNamespace(obj)
 	for i := range warnings {
@@ -45,6 +46,7 @@ func (c *call) reportUnknownFields(warnings lint.Findings) error {
 	if err := change.CheckStrict(c.r.Context(), warnings); err != nil {
 		return err
 	}
+
 	for _, f := range c.lintOptions.Shown(warnings) {
 		c.log.Warn(
 			"admin request has an unknown field", zap.String("path", c.r.URL.Path), zap.String("warning", f.Message),
@@ -55,8 +57,8 @@ func (c *call) reportUnknownFields(warnings lint.Findings) error {
 	return nil
 }
 
-// checkUnknownFields warns about the JSON fields in data that the given struct does not have. In strict mode, they are
-// an error.
+// checkUnknownFields warns about the JSON fields in data that the struct decoded does not have. In strict mode, they
+// are an error.
 func (c *call) checkUnknownFields(data []byte, decoded any) (lint.Findings, error) {
 	warnings := unknownFields(data, reflect.TypeOf(decoded))
 	return warnings, c.reportUnknownFields(warnings)
@@ -66,6 +68,7 @@ func (c *call) checkUnknownFields(data []byte, decoded any) (lint.Findings, erro
 func unknownFields(data []byte, t reflect.Type) (warnings lint.Findings) {
 	var members map[string]json.RawMessage
 	_ = json.Unmarshal(data, &members) // the caller has already decoded data successfully
+
 	var names []string
 	for _, f := range reflect.VisibleFields(t) {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")

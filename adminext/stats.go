@@ -28,6 +28,7 @@ const (
 	defaultFailures = 100
 )
 
+// statsQuery runs one kind of statistics query, and returns the data of the response.
 type statsQuery func(context.Context, *traffic.Reporter, traffic.Query) (any, error)
 
 // statsEndpoint returns the endpoint for a statistics query. It accepts the query parameters in params, plus namespace,
@@ -44,6 +45,7 @@ func statsEndpoint(run statsQuery, params ...string) methods {
 				return nil, badParam("%s must be given only once", name)
 			}
 		}
+
 		q, err := parseStatsQuery(values, time.Now())
 		if err != nil {
 			return nil, err
@@ -52,6 +54,7 @@ func statsEndpoint(run statsQuery, params ...string) methods {
 			return nil, err
 		}
 		q.NodeEvents = c.rights.coversAllNamespaces()
+
 		reporter, err := c.statsReporter()
 		if err != nil {
 			return nil, err
@@ -76,7 +79,7 @@ func (c *call) visibleNamespaces(namespace string) ([]string, error) {
 		return []string{namespace}, c.rights.checkNamespace(namespace)
 	case c.rights.coversAllNamespaces():
 		return nil, nil
-	case len(c.rights.Namespaces) == 0:
+	case len(c.rights.Namespaces) == 0: // an empty list must not be mistaken for all namespaces
 		return nil, c.rights.checkNamespace(allNamespaces)
 	}
 	return c.rights.Namespaces, nil
@@ -86,12 +89,14 @@ func badParam(format string, args ...any) error {
 	return resource.Errorf(resource.BadRequest, format, args...)
 }
 
+// parseStatsQuery parses the parameters of all statistics endpoints, except for namespace.
 func parseStatsQuery(values url.Values, now time.Time) (q traffic.Query, err error) {
 	q.Route = values.Get("route")
 	q.Service = values.Get("service")
 	q.Consumer = values.Get("consumer")
 	q.APIKey = values.Get("key")
 	q.Module = values.Get("module")
+
 	if q.From, err = parseMoment("since", cmp.Or(values.Get("since"), "1h"), now); err != nil {
 		return q, err
 	}
@@ -103,6 +108,7 @@ func parseStatsQuery(values url.Values, now time.Time) (q traffic.Query, err err
 			return q, badParam("since must be before until; its default is 1h")
 		}
 	}
+
 	if text := values.Get("step"); text != "" {
 		if q.Step, err = duration.Parse(text); err != nil || q.Step <= 0 || q.Step > traffic.MaxStep {
 			return q, badParam("step must be a duration of up to 12h, such as 5m")
@@ -113,6 +119,7 @@ func parseStatsQuery(values url.Values, now time.Time) (q traffic.Query, err err
 			return q, badParam("limit must be a number from 1 to %d", traffic.MaxRows)
 		}
 	}
+
 	if text := values.Get("status"); text != "" {
 		low := text
 		high := text
@@ -126,6 +133,7 @@ func parseStatsQuery(values url.Values, now time.Time) (q traffic.Query, err err
 			return q, badParam("status must be a status such as 429, or a class such as 5xx")
 		}
 	}
+
 	order := values.Get("sort")
 	q.ByRequests = order == "requests"
 	if !q.ByRequests && order != "" && order != "failures" {
@@ -139,6 +147,7 @@ func parseMoment(name, text string, now time.Time) (time.Time, error) {
 	if ago, err := duration.Parse(text); err == nil && ago >= 0 {
 		return now.Add(-ago), nil
 	}
+
 	t, err := time.Parse(time.RFC3339, text)
 	if err != nil || t.IsZero() {
 		return t, badParam(

@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 )
 
-// The status lists at most maxStatusFailing tasks, and the last maxStatusEvents events. It waits statusTimeout for
-// other nodes, because it is needed most when some of them hang.
+// The status lists at most maxStatusFailing failing tasks, and the last maxStatusEvents events. It waits only
+// statusTimeout for other nodes, because the status is needed most when some of them hang.
 const (
 	maxStatusFailing = 20
 	maxStatusEvents  = 5
@@ -34,9 +34,11 @@ func (c *call) eventSummaries() (failing, recent []string) {
 	if !ok {
 		return nil, nil
 	}
+
 	ctx, cancel := context.WithTimeout(c.r.Context(), statusTimeout)
 	defer cancel()
 	found := app.Stats().Events(ctx, traffic.Query{NodeEvents: true, Limit: maxStatusEvents})
+
 	failing = eventLines(found.Failing[:min(len(found.Failing), maxStatusFailing)])
 	if more := len(found.Failing) - maxStatusFailing; more > 0 {
 		failing = append(failing, fmt.Sprintf("%d more: see dgate-cli stats events", more))

@@ -15,6 +15,7 @@ func serveMetrics(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var buf bytes.Buffer
 	format := expfmt.NewFormat(expfmt.TypeTextPlain)
 	enc := expfmt.NewEncoder(&buf, format)
@@ -27,6 +28,7 @@ func serveMetrics(c *call) (*reply, error) {
 			return nil, err
 		}
 	}
+
 	rep := emptyReply(http.StatusOK)
 	rep.body = buf.Bytes()
 	rep.header.Set("Content-Type", string(format))

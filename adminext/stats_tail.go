@@ -25,10 +25,12 @@ func streamTail(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	nameNodes := func([]tail.Event) {}
 	if app, ok := c.app.(StatsReporter); ok {
 		nameNodes = app.Stats().NodeNamer()
 	}
+
 	header := c.w.Header()
 	header.Set("Content-Type", "application/x-ndjson")
 	header.Set("Cache-Control", "no-store")
@@ -88,6 +90,7 @@ func (c *call) earlierFailures(filter tail.Filter, since string) (func(unreached
 	if err != nil {
 		return nil, err
 	}
+
 	q := traffic.Query{Route: filter.Route, Limit: math.MaxInt32}
 	if q.Namespaces, err = c.visibleNamespaces(filter.Namespace); err != nil {
 		return nil, err
@@ -98,6 +101,7 @@ func (c *call) earlierFailures(filter tail.Filter, since string) (func(unreached
 	if filter.Errors {
 		q.MinStatus = http.StatusInternalServerError
 	}
+
 	return func(unreached []string) tail.Batch {
 		found := reporter.Failures(c.r.Context(), q)
 		slices.Reverse(found.Events)
@@ -115,6 +119,7 @@ func (c *call) checkFilter(f tail.Filter) error {
 		if err := checkNamespaceExists(r, f.Namespace); err != nil || f.Route == "" {
 			return err
 		}
+
 		for route, err := range r.List("route", f.Namespace) {
 			if err != nil || (route.Key.Name == f.Route && c.rights.coversNamespace(route.Key.Namespace)) {
 				return err

@@ -28,23 +28,26 @@ type modelRow struct {
 // usageSegment is the last path segment of a consumer's usage endpoint.
 const usageSegment = "usage"
 
-// consumerUsageMethods are the endpoints of a consumer's quotas.
+// consumerUsageMethods holds the endpoints of a consumer's quotas.
 var consumerUsageMethods = methods{
 	http.MethodGet:    {run: serveConsumerUsage, need: permRead, admitsKeysRole: true},
 	http.MethodDelete: {run: serveConsumerUsage, need: permWrite},
 }
 
+// serveConsumerUsage lists a consumer's quotas and LLM tokens. A DELETE first resets their counters.
 func serveConsumerUsage(c *call) (*reply, error) {
 	key := c.kind.KeyOf(c.key[:len(c.key)-1]...)
 	record, err := c.read(key)
 	if err != nil {
 		return nil, err
 	}
+
 	consumer := new(resource.Consumer)
 	if err := json.Unmarshal(record.Data, consumer); err != nil {
 		return nil, err
 	}
 	consumer.SetKey(key)
+
 	reset := c.r.Method == http.MethodDelete
 	quotas, err := c.app.Usage(consumer, reset)
 	if err != nil {
@@ -55,6 +58,7 @@ func serveConsumerUsage(c *call) (*reply, error) {
 			"reset the usage of a consumer", zap.String("namespace", key.Namespace), zap.String("consumer", key.Name),
 		)
 	}
+
 	rows := make([]any, 0, len(quotas))
 	for _, quota := range quotas {
 		rows = append(rows, quota)

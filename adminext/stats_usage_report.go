@@ -54,6 +54,7 @@ func usageReport(c *call) (*reply, error) {
 	if err := checkUsageParams(query); err != nil {
 		return nil, err
 	}
+
 	namespace, err := c.namespaceOrDefault(query.Get("namespace"))
 	if err != nil {
 		return nil, err
@@ -61,24 +62,30 @@ func usageReport(c *call) (*reply, error) {
 	if err := c.rights.checkNamespace(namespace); err != nil {
 		return nil, err
 	}
+
 	var span ratelimit.Span
 	if query.Has("period") {
 		if span, err = ratelimit.ParseSpan(query.Get("period"), clock.Now()); err != nil {
 			return nil, badParam("%v", err)
 		}
 	}
+
+	// The report of a given month does not follow the stored consumers, because deleting one would then reorder a
+	// closed month.
 	var page []resource.Consumer
-	if span.Month.IsZero() { // otherwise, deleting a consumer would reorder a closed month
+	if span.Month.IsZero() {
 		if page, err = c.consumersAfter(namespace, ""); err != nil {
 			return nil, err
 		}
 	}
+
 	app, ok := c.app.(usageReporter)
 	if !ok {
 		return nil, errorWithStatus(http.StatusNotImplemented, resource.BadRequest, "this server keeps no usage")
 	}
 	report := app.GatherUsageIn(c.r.Context(), namespace, span)
-	if report.Rest == nil { // totals outlive their namespace
+	// Stored totals outlive their namespace, so the namespace must exist only if the report has none.
+	if report.Rest == nil {
 		if err := c.db.View(func(r *state.Reader) error { return checkNamespaceExists(r, namespace) }); err != nil {
 			return nil, err
 		}
@@ -140,6 +147,7 @@ func (c *call) writeUsageReport(namespace string, report adminapi.UsageReport, p
 	_ = out.Flush() // an error means that the client has disconnected
 }
 
+// splitByPlan wraps write, so that it writes one row for each plan in a consumer's usage.
 func splitByPlan(write func(*ratelimit.PeriodUsage)) func(*ratelimit.PeriodUsage) {
 	return func(whole *ratelimit.PeriodUsage) {
 		for _, row := range whole.ByPlan() {
@@ -157,6 +165,7 @@ func (c *call) consumersAfter(namespace, name string) (page []resource.Consumer,
 			if err != nil || len(page) == pageSize {
 				return err
 			}
+
 			var stored struct{ Plan string }
 			if err := json.Unmarshal(record.Data, &stored); err != nil {
 				return err
@@ -188,6 +197,7 @@ func usageJSON(w io.Writer) (write func(*ratelimit.PeriodUsage), end func()) {
 	return write, end
 }
 
+// usageCSV writes a header line, and returns the functions that write a row and finish the output.
 func usageCSV(w io.Writer) (write func(*ratelimit.PeriodUsage), end func()) {
 	rows := csv.NewWriter(w)
 	_ = rows.Write(adminapi.UsageColumns)

@@ -109,6 +109,7 @@ func banner(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	rep := textReply(http.StatusOK, "DGate Admin API")
 	rep.header.Set("X-DGate-WatchOnly", strconv.FormatBool(status.Role == roleEdge))
 	index, hash := c.db.AppliedHash()
@@ -159,8 +160,10 @@ func readyz(c *call) (*reply, error) {
 	if err := c.openStore(); err != nil {
 		return c.notReady(err), nil
 	}
+
 	ctx, cancel := context.WithTimeout(c.r.Context(), readyWait)
 	defer cancel()
+
 	// Call Ready before Status, because Ready may wait for modules to compile and Status reports the result.
 	err := c.app.Ready(ctx)
 	status, statusErr := c.app.Status(c.r.Context())
@@ -170,6 +173,7 @@ func readyz(c *call) (*reply, error) {
 	if err == nil && status.Leader == "" {
 		err = resource.Errorf(resource.NoLeader, "")
 	}
+
 	rep := jsonReply(http.StatusOK, health{Status: "ok", Version: c.app.Version()})
 	if err != nil {
 		rep = c.notReady(err)
@@ -182,6 +186,7 @@ func readyz(c *call) (*reply, error) {
 			Version: c.app.Version(),
 		})
 	}
+
 	rep.header.Set("X-Raft-State", capitalizeRole(status.Role))
 	rep.header.Set("X-Raft-Leader", status.leaderAddress())
 	return rep, nil
@@ -215,6 +220,7 @@ func (c *call) notReady(err error) *reply {
 	default:
 		body.Error = err.Error()
 	}
+
 	rep := jsonReply(http.StatusServiceUnavailable, body)
 	rep.header.Set("Retry-After", retryAfter)
 	return rep
@@ -243,6 +249,7 @@ func auditRoutes(c *call) (*reply, error) {
 	if name == "" || name == allNamespaces {
 		return dataReply(http.StatusOK, c.app.Audit(c.rights.coversNamespace)), nil
 	}
+
 	if err := c.rights.checkNamespace(name); err != nil {
 		return nil, err
 	}

@@ -63,6 +63,7 @@ func getServiceHealth(c *call) (*reply, error) {
 	if _, err := c.read(key); err != nil {
 		return nil, err
 	}
+
 	if cluster, ok := c.app.(ClusterHealthReporter); ok {
 		return okReply(cluster.ClusterHealth(c.r.Context(), key.Namespace, key.Name))
 	}
