@@ -48,7 +48,7 @@ func (w *Writer) TryAgain(ctx context.Context, c, stored *candidate.Record) (Res
 		ctx = state.AsDeployment(ctx)
 	}
 
-	results, err := w.Try(asStrictAs(ctx, stored), c, changes...)
+	results, err := w.Try(withCandidateStrictness(ctx, stored), c, changes...)
 	if resource.CodeOf(err) == resource.PreconditionFailed {
 		err = outdatedCandidateError(err)
 	}

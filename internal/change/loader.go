@@ -76,7 +76,7 @@ const joinGracePeriod = time.Hour
 // # Projects and deletion
 //
 // Without a project, a resource that is removed from the files stays in the store, with a warning. It is deleted only
-// if it conflicts with an applied resource, as a renamed route does; see [loader.noteLeftover].
+// if it conflicts with an applied resource, as a renamed route does; see [loader.handleLeftover].
 //
 // Files that declare a project also delete the members of the project that they do not list. But a resource that the
 // files lack may have been removed from them, or added in a later version. So the project as a whole has a listing too,
@@ -126,7 +126,7 @@ type loader struct {
 
 	displaced        map[resource.Key]bool // see [loader.displacedByEdits]
 	removals         []Change
-	due              required.Namespaces // the namespaces to which this load must give the safe defaults
+	requirements     required.Namespaces // the namespaces to which this load must give the safe defaults
 	unlistedWarnings lint.Findings       // warnings about resources that are no longer listed
 }
 
@@ -215,7 +215,7 @@ func (l *loader) plan(ctx context.Context, node string) error {
 	if err := l.prune(); err != nil {
 		return err
 	}
-	if err := l.releaseUnlisted(); err != nil {
+	if err := l.recordUnlisted(); err != nil {
 		return err
 	}
 
@@ -240,7 +240,7 @@ func (l *loader) readItems() error {
 		l.listed[listed.Object.Key()] = true
 	}
 
-	moduleHashes := l.writer.Modules.hash(l.files.Listed)
+	moduleHashes := l.writer.Modules.hashModules(l.files.Listed)
 	for _, listed := range l.files.Listed {
 		rec, _, err := l.db.Get(listed.Object.Key())
 		if err != nil {
@@ -412,7 +412,7 @@ func (l *loader) sealDigest(ctx context.Context, key resource.Key, secret string
 	if secret == "" {
 		return "", nil
 	}
-	return l.writer.newSealer(ctx)(key, secretsField, "", secret)
+	return l.writer.sealerFor(ctx)(key, secretsField, "", secret)
 }
 
 // recordRemoval records that the node's files no longer list a resource. If their edition, which has the given serial,

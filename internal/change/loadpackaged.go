@@ -39,7 +39,7 @@ func wasSetUpWithoutDefaults(db *state.DB, node string) (without bool, err error
 		return false, err
 	}
 	loaded := func(project string) bool {
-		_, ok := serials[projectListing(project).Name]
+		_, ok := serials[projectListingKey(project).Name]
 		return ok
 	}
 	err = db.View(func(r *state.Reader) error {

@@ -35,55 +35,55 @@ type projectStatus struct {
 
 // statusOf returns the standing that decides about an unlisted resource with this owner. One that is in no declared
 // project may have been in any of the files, so it has to wait for all of them.
-func (l *loader) statusOf(owner string) (all projectStatus) {
+func (l *loader) statusOf(owner string) (combined projectStatus) {
 	if slices.Contains(l.files.Projects, owner) {
 		return *l.projects[owner]
 	}
 	for _, s := range l.projects {
-		all = projectStatus{max(all.age, s.age), all.lags || s.lags, all.withholds || s.withholds}
+		combined = projectStatus{max(combined.age, s.age), combined.lags || s.lags, combined.withholds || s.withholds}
 	}
-	return all
+	return combined
 }
 
 // projectKind is the kind in the listing name of a whole project.
 const projectKind = "project"
 
-func projectListing(project string) resource.Key {
+func projectListingKey(project string) resource.Key {
 	return listingKey(resource.Key{Kind: projectKind, Name: project})
 }
 
 // planProject sets the age of a project, and records its edition as a whole.
 func (l *loader) planProject(ctx context.Context, project string) error {
-	var publics, secrets []string
+	var publicDigests, secretDigests []string
 	for _, it := range l.items {
 		if it.project() != project {
 			continue
 		}
-		publics = append(publics, it.Object.Key().Kind+it.digest)
+		publicDigests = append(publicDigests, it.Object.Key().Kind+it.digest)
 		if it.secretDigest != "" {
-			secrets = append(secrets, it.digest+it.secretDigest)
+			secretDigests = append(secretDigests, it.digest+it.secretDigest)
 		}
 	}
-	whole := item{digest: digestOfAll(publics), projectStatus: l.projects[project]}
-	if secrets != nil {
-		whole.secretDigest = digestOfAll(secrets)
+	whole := item{digest: digestOfAll(publicDigests), projectStatus: l.projects[project]}
+	if secretDigests != nil {
+		whole.secretDigest = digestOfAll(secretDigests)
 	}
-	key := projectListing(project)
+	key := projectListingKey(project)
 	return l.updateListing(key, func(list *listing, name string) error {
-		verdict := editedFiles
+		filesAge := editedFiles
 		if i, _ := l.findEdition(key, list, whole.digest, whole.secretDigest); i >= 0 && list.Editions[i].Serial >= l.oldSerials[name] {
-			verdict = outdatedFiles
+			filesAge = outdatedFiles
 			if i == len(list.Editions)-1 {
-				verdict = latestFiles
+				filesAge = latestFiles
 			}
 		}
-		if partial := l.files.Incomplete || whole.withholds; partial && verdict != outdatedFiles {
+		if partial := l.files.Incomplete || whole.withholds; partial && filesAge != outdatedFiles {
 			l.newSerials[name] = l.oldSerials[name]
 			return nil
 		}
 		_, err := l.decide(ctx, whole, list, name)
 		if l.mode != RecordOnly {
-			whole.age = verdict
+			whole.age = filesAge
 		}
 		return err
 	})
@@ -98,11 +98,11 @@ func digestOfAll(digests []string) string {
 // mayAdoptFrom reports whether the files may take over a resource: it has no project, or one that they declare, or
 // declared when this node loaded them last. Outdated files do not show whether their project has given it up.
 func (l *loader) mayAdoptFrom(owner string) bool {
-	_, ours := l.oldSerials[projectListing(owner).Name]
+	_, isOwnProject := l.oldSerials[projectListingKey(owner).Name]
 	if slices.Contains(l.files.Projects, owner) {
-		ours = l.projects[owner].age != outdatedFiles
+		isOwnProject = l.projects[owner].age != outdatedFiles
 	}
-	return owner == "" || (ours && !l.files.Incomplete)
+	return owner == "" || (isOwnProject && !l.files.Incomplete)
 }
 
 // adoptionChange returns the change that moves a stored resource into a project, and leaves it as it is.
@@ -126,23 +126,23 @@ func (l *loader) prune() error {
 	if len(projects) == 0 || l.mode == RecordOnly {
 		return nil
 	}
-	var failed error
-	removals, kept, err := Prune(l.db, projects, l.listed, func(key resource.Key) bool {
+	var spareErr error
+	removals, keptWarnings, err := Prune(l.db, projects, l.listed, func(key resource.Key) bool {
 		if l.files.Required.Has(key) {
 			return true
 		}
 		reason, err := l.reasonToSpare(key)
 		if err != nil {
-			failed = err
+			spareErr = err
 		} else if reason != "" {
 			l.unlistedWarnings = append(l.unlistedWarnings, lint.StillInEffect.At(key, "", "%s is not listed, but stays: %s", key, reason))
 		}
 		return reason != ""
 	})
-	if failed != nil {
-		return failed
+	if spareErr != nil {
+		return spareErr
 	}
-	l.removals, l.unlistedWarnings = removals, append(l.unlistedWarnings, kept...)
+	l.removals, l.unlistedWarnings = removals, append(l.unlistedWarnings, keptWarnings...)
 	return err
 }
 
@@ -178,13 +178,13 @@ func (l *loader) reasonToSpare(key resource.Key) (string, error) {
 // isKeyOrToken reports whether deleting a resource can only take access away.
 func isKeyOrToken(key resource.Key) bool { return key.Kind == "key" || key.Kind == "token" }
 
-// noteLeftover handles a leftover: a stored resource outside the project that this node's files used to list, and that
-// no file defines any more. Normally it stays, with a warning.
+// handleLeftover handles a leftover: a stored resource outside the project that this node's files used to list, and
+// that no file defines any more. Normally it stays, with a warning.
 //
 // It is deleted if it conflicts with a resource that is being applied. For example, after a route is renamed in the
 // file, the old route has the same paths as the new one. But a leftover that a command has taken over is not deleted.
 // That is the case if its removal was recorded by an earlier load, and its content matches none of its editions.
-func (l *loader) noteLeftover(key resource.Key, list *listing, justRemoved bool) error {
+func (l *loader) handleLeftover(key resource.Key, list *listing, justRemoved bool) error {
 	obj, rec, err := state.Load[resource.Object](l.db, key)
 	if obj == nil || err != nil {
 		return err
@@ -210,17 +210,17 @@ func (l *loader) noteLeftover(key resource.Key, list *listing, justRemoved bool)
 	return err
 }
 
-// releaseUnlisted updates the listings of the resources that are pruned, or that this node no longer lists.
-func (l *loader) releaseUnlisted() error {
+// recordUnlisted updates the listings of the resources that are pruned, or that this node no longer lists.
+func (l *loader) recordUnlisted() error {
 	pruned := map[string]bool{}
-	inProject := len(l.files.Projects) > 0
+	usesProjects := len(l.files.Projects) > 0
 	var names []string
 	for _, c := range l.removals {
 		name := listingKey(c.Target()).Name
 		pruned[name], names = true, append(names, name)
 	}
 	for name := range l.oldSerials {
-		inProject = inProject || parseListingName(name).Kind == projectKind
+		usesProjects = usesProjects || parseListingName(name).Kind == projectKind
 		if _, listed := l.newSerials[name]; !listed && !pruned[name] {
 			names = append(names, name)
 		}
@@ -235,7 +235,7 @@ func (l *loader) releaseUnlisted() error {
 		// If this load cannot decide about deletions, a later one does, and needs to know what this node used to list.
 		project := l.statusOf(owner)
 		partial := l.files.Incomplete || project.withholds
-		postponed := project.age == outdatedFiles || (inProject && partial)
+		postponed := project.age == outdatedFiles || (usesProjects && partial)
 		if postponed && !pruned[name] {
 			l.newSerials[name] = l.oldSerials[name]
 			continue
@@ -253,7 +253,7 @@ func (l *loader) releaseUnlisted() error {
 			if list.latest().Digest != "" {
 				return nil // another node lists it
 			}
-			return l.noteLeftover(key, list, justRemoved)
+			return l.handleLeftover(key, list, justRemoved)
 		}); err != nil {
 			return err
 		}
@@ -263,7 +263,7 @@ func (l *loader) releaseUnlisted() error {
 
 // displacedByEdits returns the stored resources that conflict with those that this load applies.
 func (l *loader) displacedByEdits() (map[resource.Key]bool, error) {
-	all := map[resource.Key]bool{}
+	displaced := map[resource.Key]bool{}
 	for _, it := range l.items {
 		if !it.apply || it.same {
 			continue
@@ -273,8 +273,8 @@ func (l *loader) displacedByEdits() (map[resource.Key]bool, error) {
 			return nil, err
 		}
 		for _, key := range keys {
-			all[key] = true
+			displaced[key] = true
 		}
 	}
-	return all, nil
+	return displaced, nil
 }

@@ -23,31 +23,31 @@ type hashedModule struct {
 	hash   uint64 // of the encoding, to compare it with the stored one
 }
 
-// hash returns the hashes of the listed modules, which have been validated, and forgets all others.
-func (c *ModuleCache) hash(listed []Listed) map[resource.Key]hashedModule {
+// hashModules returns the hashes of the listed modules, which have been validated, and forgets all others.
+func (c *ModuleCache) hashModules(listed []Listed) map[resource.Key]hashedModule {
 	if c == nil {
 		return nil
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	modules := map[resource.Key]hashedModule{}
-	for _, one := range listed {
-		m, ok := one.Object.(*resource.Module)
+	for _, entry := range listed {
+		m, ok := entry.Object.(*resource.Module)
 		if !ok {
 			continue
 		}
-		h := c.modules[m.Key()]
-		if !reflect.DeepEqual(&h.module, m) {
+		hashed := c.modules[m.Key()]
+		if !reflect.DeepEqual(&hashed.module, m) {
 			data, _ := resource.Encode(m) // a module's field types always marshal
-			h.digest, h.seed = digest(data), maphash.MakeSeed()
+			hashed.digest, hashed.seed = digest(data), maphash.MakeSeed()
 			if m.Project != "" {
-				h.digest, _, _ = digests(m)
+				hashed.digest, _, _ = digests(m)
 			}
-			h.hash = maphash.Bytes(h.seed, data)
+			hashed.hash = maphash.Bytes(hashed.seed, data)
 		}
-		h.module = *m
-		h.module.Tags = slices.Clone(m.Tags) // Validate edits them in place
-		modules[m.Key()] = h
+		hashed.module = *m
+		hashed.module.Tags = slices.Clone(m.Tags) // Validate edits them in place
+		modules[m.Key()] = hashed
 	}
 	c.modules = modules
 	return modules

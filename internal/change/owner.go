@@ -18,19 +18,19 @@ func (a *attempt) assignOwners(ctx context.Context) error {
 		if c.Object == nil || c.Adopt {
 			continue
 		}
-		asked := c.Object.Metadata().Project
-		if asked == "" && fromModule && c.Target().Kind == "document" {
+		requested := c.Object.Metadata().Project
+		if requested == "" && fromModule && c.Target().Kind == "document" {
 			continue // what a module writes belongs to no project, so no project deletes it
 		}
 		owner, err := ownerOf(a.db, c.Target())
 		if err != nil {
 			return err
 		}
-		if owner == "" || owner == asked {
+		if owner == "" || owner == requested {
 			continue
 		}
 		a.changes[i].Object = resource.InProject(c.Object, owner)
-		if asked == "" && !fromFile {
+		if requested == "" && !fromFile {
 			continue
 		}
 		_, same, err := a.compareWithStored(c.Object)

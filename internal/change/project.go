@@ -27,7 +27,7 @@ func Prune(
 	if spare != nil {
 		members = slices.DeleteFunc(members, func(c Change) bool { return spare(c.Key) })
 	}
-	p := pruning{
+	p := pruner{
 		db: db, listed: listed, unlisted: map[resource.Key]resource.Object{}, users: map[resource.Key]resource.Key{},
 	}
 	for _, c := range members {
@@ -38,7 +38,7 @@ func Prune(
 	}
 	for _, c := range members {
 		if user, needed := p.users[c.Key]; needed {
-			kept = append(kept, stillNeeded(c.Key, user))
+			kept = append(kept, stillNeededWarning(c.Key, user))
 			continue
 		}
 		if c.Key == defaultNamespace { // it returns to what an empty store has
@@ -50,7 +50,7 @@ func Prune(
 	return changes, kept, nil
 }
 
-func stillNeeded(member, user resource.Key) lint.Finding {
+func stillNeededWarning(member, user resource.Key) lint.Finding {
 	if member.Kind == "consumer" && user.Kind == "key" {
 		return lint.StillNeeded.At(
 			member,
@@ -82,27 +82,27 @@ func EachMember(db *state.DB, visit func(project string, rec state.Record)) erro
 	})
 }
 
-// pruning finds the unlisted members that have to stay. A listed resource keeps only its namespace: if it refers to
+// pruner finds the unlisted members that have to stay. A listed resource keeps only its namespace: if it refers to
 // any other of them, the files have an error, as they would in an empty store.
-type pruning struct {
+type pruner struct {
 	db       *state.DB
 	listed   map[resource.Key]bool
-	unlisted map[resource.Key]resource.Object // the values are nil, which [storedUsers] takes for deletions
+	unlisted map[resource.Key]resource.Object // the values are nil, which [storedSecretUsers] takes for deletions
 	users    map[resource.Key]resource.Key    // for each member that stays, one resource that needs it
 }
 
-func (p *pruning) findUsers(members []Change) error {
+func (p *pruner) findUsers(members []Change) error {
 	var staying []resource.Key // resources whose needs have to stay too
 	for key := range p.listed {
 		if namespace := (resource.Key{Kind: "namespace", Name: key.Namespace}); namespace != defaultNamespace {
 			staying = p.keep(staying, namespace, resource.Key{Kind: "a listed", Name: "resource"})
 		}
 	}
-	ofSecrets, err := storedUsers(p.db, p.unlisted)
+	secretUsers, err := storedSecretUsers(p.db, p.unlisted)
 	if err != nil {
 		return err
 	}
-	for _, user := range ofSecrets {
+	for _, user := range secretUsers {
 		if !p.listed[user.Key()] {
 			staying = append(staying, user.Key())
 		}
@@ -134,7 +134,7 @@ func (p *pruning) findUsers(members []Change) error {
 }
 
 // keep records that user needs key, and appends key to staying if it would have been deleted otherwise.
-func (p *pruning) keep(staying []resource.Key, key, user resource.Key) []resource.Key {
+func (p *pruner) keep(staying []resource.Key, key, user resource.Key) []resource.Key {
 	_, unlisted := p.unlisted[key]
 	if _, kept := p.users[key]; kept || !unlisted || !dependsOn(user, key) {
 		return staying
@@ -150,7 +150,7 @@ func dependsOn(user, target resource.Key) bool {
 }
 
 // outsideUser returns a resource that refers to key, and that the files neither list nor delete.
-func (p *pruning) outsideUser(r *state.Reader, key resource.Key) (_ resource.Key, found bool, _ error) {
+func (p *pruner) outsideUser(r *state.Reader, key resource.Key) (_ resource.Key, found bool, _ error) {
 	for user, err := range r.Referrers(key) {
 		if err != nil {
 			return user, false, err

@@ -13,25 +13,25 @@ import (
 // WithRequired returns the changes of some files, preceded by those of the namespaces that the files require.
 func WithRequired(
 	db *state.DB, namespaces required.Namespaces, changes []Change,
-) (all []Change, found lint.Findings, _ error) {
-	for _, n := range namespaces {
-		if slices.ContainsFunc(changes, func(c Change) bool { return c.Target() == n.Key() }) {
+) (all []Change, warnings lint.Findings, _ error) {
+	for _, namespace := range namespaces {
+		if slices.ContainsFunc(changes, func(c Change) bool { return c.Target() == namespace.Key() }) {
 			continue
 		}
-		stored, rec, err := state.Load[*resource.Namespace](db, n.Key())
+		stored, rec, err := state.Load[*resource.Namespace](db, namespace.Key())
 		if err != nil {
 			return nil, nil, err
 		}
-		next, err := n.Meet(stored, func() (map[string]string, error) { return routeOwners(db, n.Name, changes) })
+		next, err := namespace.Meet(stored, func() (map[string]string, error) { return routeOwners(db, namespace.Name, changes) })
 		if err != nil {
 			return nil, nil, err
 		}
 		if next != nil {
 			all = append(all, Change{Object: next, If: state.IfVersion(rec.Version), Adopt: true})
 		}
-		found = append(found, n.Warnings(stored)...)
+		warnings = append(warnings, namespace.Warnings(stored)...)
 	}
-	return append(all, changes...), found, nil
+	return append(all, changes...), warnings, nil
 }
 
 // routeOwners implements [required.Owners].
@@ -72,9 +72,9 @@ func (l *loader) planRequirements(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		needsIt := func(it item) bool { return it.apply && it.Object.Key().Namespace == n.Name }
-		if due || (stored == nil && slices.ContainsFunc(l.items, needsIt)) {
-			l.due = append(l.due, n)
+		isAppliedInNamespace := func(it item) bool { return it.apply && it.Object.Key().Namespace == n.Name }
+		if due || (stored == nil && slices.ContainsFunc(l.items, isAppliedInNamespace)) {
+			l.requirements = append(l.requirements, n)
 		} else if stored != nil {
 			l.warnIfUnmet(n, stored)
 		}
@@ -101,10 +101,10 @@ func (l *loader) decideRequirement(ctx context.Context, n required.Namespace) (d
 }
 
 func (l *loader) warnIfUnmet(n required.Namespace, stored *resource.Namespace) {
-	if _, lacked := required.Complete(*stored); len(lacked) > 0 {
+	if _, missing := required.Complete(*stored); len(missing) > 0 {
 		l.unlistedWarnings = append(l.unlistedWarnings, lint.FileEditSkipped.At(
 			n.Key(), "", "%s lacks {%s}, which the edition at %s needs; to set that, run dgate-cli apply on the files",
-			n.Key(), joinFirstNames(lacked), n.Place,
+			n.Key(), joinFirstNames(missing), n.Place,
 		))
 	}
 }

@@ -11,16 +11,16 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// checkUnused refuses to remove a secret that a policy or a service needs. That is no reference: a secret may come
-// later than what names it.
-func checkUnused(db *state.DB, secret resource.Key) error {
+// checkSecretUnused refuses to remove a secret that a policy or a service needs. That is no reference: a secret may
+// come later than what names it.
+func checkSecretUnused(db *state.DB, secret resource.Key) error {
 	if secret.Kind != "secret" {
 		return nil
 	}
 	if obj, _, err := state.Load[*resource.Secret](db, secret); err != nil || obj == nil {
 		return err
 	}
-	users, err := storedUsers(db, map[resource.Key]resource.Object{secret: nil})
+	users, err := storedSecretUsers(db, map[resource.Key]resource.Object{secret: nil})
 	if err != nil {
 		return err
 	}
@@ -35,14 +35,14 @@ func checkUnused(db *state.DB, secret resource.Key) error {
 		)
 	}
 	user := users[0].Key()
-	what := "a policy"
+	neededBy := "a policy"
 	for _, use := range resource.SecretUses(users[0]) {
 		if use.Secret == secret && use.Problem != nil {
-			what = use.Field
+			neededBy = use.Field
 		}
 	}
 	return resource.Errorf(
-		resource.InUse, "cannot delete secret: %s: %s of %s %s needs it", secret.Name, what, user.Kind, user.Name,
+		resource.InUse, "cannot delete secret: %s: %s of %s %s needs it", secret.Name, neededBy, user.Kind, user.Name,
 	)
 }
 
@@ -67,17 +67,17 @@ func (a *attempt) secretWarnings() (warnings lint.Findings, err error) {
 			users = append(users, user)
 		}
 	}
-	others, err := storedUsers(a.db, after)
+	others, err := storedSecretUsers(a.db, after)
 	if err != nil {
 		return nil, err
 	}
 	for _, user := range append(users, others...) {
 		for _, use := range resource.SecretUses(user) {
-			found, err := a.secretProblems(use, after)
+			findings, err := a.secretProblems(use, after)
 			if err != nil {
 				return nil, err
 			}
-			warnings = append(warnings, found.Under(use.Field, use.Field+": ").Of(user.Key())...)
+			warnings = append(warnings, findings.Under(use.Field, use.Field+": ").Of(user.Key())...)
 		}
 	}
 	return warnings, nil
@@ -86,49 +86,49 @@ func (a *attempt) secretWarnings() (warnings lint.Findings, err error) {
 // secretProblems says why a policy or a service cannot work with its secret, if that is known here.
 func (a *attempt) secretProblems(
 	use resource.SecretUse, after map[resource.Key]resource.Object,
-) (found lint.Findings, _ error) {
+) (findings lint.Findings, _ error) {
 	name := use.Secret.Name
-	value, there, err := a.secretAfter(use.Secret, after)
+	value, exists, err := a.secretAfter(use.Secret, after)
 	switch {
 	case err != nil:
 		return nil, err
-	case !there:
-		found.Add(lint.MissingSecret, "", "secret %s does not exist; requests get 503 until it is created", name)
+	case !exists:
+		findings.Add(lint.MissingSecret, "", "secret %s does not exist; requests get 503 until it is created", name)
 	case value == "":
 	case use.Problem != nil:
 		if problem := use.Problem(value); problem != "" {
-			found.Add(lint.UnusableSecret, "", "the secret %s %s", name, problem)
+			findings.Add(lint.UnusableSecret, "", "the secret %s %s", name, problem)
 		}
 	case a.writer.Needs != nil:
 		if needs := a.writer.Needs(use.Step, value); needs != "" {
-			found.Add(
+			findings.Add(
 				lint.UnusableSecret, "", "the secret %s must have %s; requests get 503 until it does", name, needs,
 			)
 		}
 	}
-	return found, nil
+	return findings, nil
 }
 
 // secretAfter is the value of a secret after the changes, or "" if that cannot be read here.
 func (a *attempt) secretAfter(
 	key resource.Key, after map[resource.Key]resource.Object,
-) (value string, there bool, err error) {
-	obj, changes := after[key]
-	if changes && obj == nil {
+) (value string, exists bool, err error) {
+	obj, isChanged := after[key]
+	if isChanged && obj == nil {
 		return "", false, nil
 	}
-	if changes && obj.(*resource.Secret).Data != resource.Redacted {
+	if isChanged && obj.(*resource.Secret).Data != resource.Redacted {
 		return obj.(*resource.Secret).Data, true, nil
 	}
-	left, _, err := storedSecret(a.db, fieldRef{key, "data"})
-	if left.text != "" && a.writer.Sealer != nil {
-		value, _ = a.writer.Sealer.Open(key, "data", left.text) // the log has the error, and the secret may be right
+	stored, _, err := storedSecret(a.db, fieldRef{key, "data"})
+	if stored.ciphertext != "" && a.writer.Sealer != nil {
+		value, _ = a.writer.Sealer.Open(key, "data", stored.ciphertext) // the log has the error, and the secret may be right
 	}
-	return value, changes || left.object != nil, err
+	return value, isChanged || stored.object != nil, err
 }
 
-// storedUsers are the resources that do not change, but a secret that their policies need.
-func storedUsers(db *state.DB, after map[resource.Key]resource.Object) (users []resource.PolicyHolder, err error) {
+// storedSecretUsers are the resources that do not change, but a secret that their policies need.
+func storedSecretUsers(db *state.DB, after map[resource.Key]resource.Object) (users []resource.PolicyHolder, err error) {
 	secrets := map[string]map[string]bool{} // names by namespace
 	for key := range after {
 		if key.Kind != "secret" {
@@ -144,11 +144,11 @@ func storedUsers(db *state.DB, after map[resource.Key]resource.Object) (users []
 	}
 	err = db.View(func(r *state.Reader) error {
 		for _, namespace := range slices.Sorted(maps.Keys(secrets)) {
-			for rec, err := range policiesOf(r, namespace, secrets[namespace]) {
+			for rec, err := range possibleSecretUsers(r, namespace, secrets[namespace]) {
 				if err != nil {
 					return err
 				}
-				if _, changes := after[rec.Key]; changes {
+				if _, isChanged := after[rec.Key]; isChanged {
 					continue
 				}
 				obj, err := rec.Object()
@@ -167,23 +167,23 @@ func storedUsers(db *state.DB, after map[resource.Key]resource.Object) (users []
 	return users, err
 }
 
-// policiesOf are the resources that may need one of some secrets of a namespace.
-func policiesOf(r *state.Reader, namespace string, secrets map[string]bool) iter.Seq2[state.Record, error] {
+// possibleSecretUsers are the resources that may need one of some secrets of a namespace.
+func possibleSecretUsers(r *state.Reader, namespace string, secrets map[string]bool) iter.Seq2[state.Record, error] {
 	return func(yield func(state.Record, error) bool) {
-		rec, there, err := r.Get(resource.Key{Kind: "namespace", Name: namespace})
-		if (there || err != nil) && !yield(rec, err) {
+		rec, found, err := r.Get(resource.Key{Kind: "namespace", Name: namespace})
+		if (found || err != nil) && !yield(rec, err) {
 			return
 		}
-		inRoute := mayName(secrets)
-		inService := func(stored []byte) bool {
-			return inRoute(stored) || bytes.Contains(stored, []byte(`"credential":`)) ||
+		routeFilter := secretNameFilter(secrets)
+		serviceFilter := func(stored []byte) bool {
+			return routeFilter(stored) || bytes.Contains(stored, []byte(`"credential":`)) ||
 				bytes.Contains(stored, []byte(`"clientCertificate":`))
 		}
 		for _, kind := range [...]struct {
-			name string
-			may  func([]byte) bool
-		}{{"service", inService}, {"route", inRoute}} {
-			for rec, err := range r.Filter(kind.name, namespace, kind.may) {
+			name   string
+			filter func([]byte) bool
+		}{{"service", serviceFilter}, {"route", routeFilter}} {
+			for rec, err := range r.Filter(kind.name, namespace, kind.filter) {
 				if !yield(rec, err) {
 					return
 				}
@@ -192,12 +192,13 @@ func policiesOf(r *state.Reader, namespace string, secrets map[string]bool) iter
 	}
 }
 
-// mayName tells whether policies can have the name of one of some secrets, in a resource as it is stored. There can be
-// 100,000 of them, so it does not decode them, and looks for texts that begin with a rare character, which is quicker.
-func mayName(secrets map[string]bool) func(stored []byte) bool {
-	begin, escape := []byte(`use":[`), []byte(`\u`) // which can be any letter
-	named := func(use []byte) bool {
-		for text := range bytes.SplitSeq(use, []byte{'"'}) {
+// secretNameFilter tells whether policies can have the name of one of some secrets, in a resource as it is stored.
+// There can be 100,000 of them, so it does not decode them, and looks for texts that begin with a rare character, which
+// is quicker.
+func secretNameFilter(secrets map[string]bool) func(stored []byte) bool {
+	stepsStart, escape := []byte(`use":[`), []byte(`\u`) // which can be any letter
+	namesSecret := func(steps []byte) bool {
+		for text := range bytes.SplitSeq(steps, []byte{'"'}) {
 			if secrets[string(text)] {
 				return true
 			}
@@ -206,10 +207,10 @@ func mayName(secrets map[string]bool) func(stored []byte) bool {
 	}
 	if len(secrets) == 1 {
 		name := []byte(`:"` + slices.Collect(maps.Keys(secrets))[0] + `"`)
-		named = func(use []byte) bool { return bytes.Contains(use, name) }
+		namesSecret = func(use []byte) bool { return bytes.Contains(use, name) }
 	}
 	return func(stored []byte) bool {
-		_, use, _ := bytes.Cut(stored, begin)
-		return bytes.Contains(use, escape) || named(use)
+		_, steps, _ := bytes.Cut(stored, stepsStart)
+		return bytes.Contains(steps, escape) || namesSecret(steps)
 	}
 }

@@ -48,9 +48,9 @@ func recordStrict(ctx context.Context, c *candidate.Record) {
 	}
 }
 
-// asStrictAs returns a context that is at least as strict as the one that a candidate was started in, and that also
-// accepts what that one did.
-func asStrictAs(ctx context.Context, c *candidate.Record) context.Context {
+// withCandidateStrictness returns a context that is at least as strict as the one that a candidate was started in, and
+// that also accepts what that one did.
+func withCandidateStrictness(ctx context.Context, c *candidate.Record) context.Context {
 	options := strictOptions(ctx)
 	if c.StrictAll {
 		options.Strictness = lint.StrictAll

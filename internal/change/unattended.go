@@ -21,8 +21,8 @@ func IsUnattended(ctx context.Context) bool { return ctx.Value(unattendedKey{}) 
 
 // MarkOld sets [lint.Finding.Old] in the findings of a plan. It has plan check the stored versions of the same
 // resources. That changes nothing, so it yields the findings about the live configuration, and none about a change.
-func MarkOld(db *state.DB, changes []Change, found lint.Findings, plan func([]Change) (Plan, error)) error {
-	if len(found) == 0 {
+func MarkOld(db *state.DB, changes []Change, findings lint.Findings, plan func([]Change) (Plan, error)) error {
+	if len(findings) == 0 {
 		return nil
 	}
 	var stored []Change
@@ -43,21 +43,21 @@ func MarkOld(db *state.DB, changes []Change, found lint.Findings, plan func([]Ch
 	for _, f := range live.Warnings {
 		counts[withoutPositions(f)]++
 	}
-	for i, f := range found {
+	for i, f := range findings {
 		// A check that has given up twice says nothing about what the change adds.
 		f = withoutPositions(f)
 		if counts[f] > 0 && f.Rule != lint.ExposureUnchecked {
 			counts[f]--
-			found[i].Old = true
+			findings[i].Old = true
 		}
 	}
 	return nil
 }
 
-var position = regexp.MustCompile(`\[\d+\]|:\d+:\d+`)
+var positionPattern = regexp.MustCompile(`\[\d+\]|:\d+:\d+`)
 
 // withoutPositions makes a finding independent of the list items and the lines of code that precede its cause.
 func withoutPositions(f lint.Finding) lint.Finding {
-	f.Field, f.Message = position.ReplaceAllString(f.Field, ""), position.ReplaceAllString(f.Message, "")
+	f.Field, f.Message = positionPattern.ReplaceAllString(f.Field, ""), positionPattern.ReplaceAllString(f.Message, "")
 	return f
 }
