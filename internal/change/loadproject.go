@@ -40,7 +40,9 @@ func (l *loader) statusOf(owner string) (combined projectStatus) {
 		return *l.projects[owner]
 	}
 	for _, s := range l.projects {
-		combined = projectStatus{max(combined.age, s.age), combined.lags || s.lags, combined.withholds || s.withholds}
+		combined.age = max(combined.age, s.age)
+		combined.lags = combined.lags || s.lags
+		combined.withholds = combined.withholds || s.withholds
 	}
 	return combined
 }
@@ -71,13 +73,17 @@ func (l *loader) planProject(ctx context.Context, project string) error {
 	key := projectListingKey(project)
 	return l.updateListing(key, func(list *listing, name string) error {
 		filesAge := editedFiles
-		if i, _ := l.findEdition(key, list, whole.digest, whole.secretDigest); i >= 0 && list.Editions[i].Serial >= l.oldSerials[name] {
+		i, _ := l.findEdition(key, list, whole.digest, whole.secretDigest)
+		if i >= 0 && list.Editions[i].Serial >= l.oldSerials[name] {
 			filesAge = outdatedFiles
 			if i == len(list.Editions)-1 {
 				filesAge = latestFiles
 			}
 		}
-		if partial := l.files.Incomplete || whole.withholds; partial && filesAge != outdatedFiles {
+
+		// Files that cannot be applied as a whole are not recorded as an edition.
+		partial := l.files.Incomplete || whole.withholds
+		if partial && filesAge != outdatedFiles {
 			l.newSerials[name] = l.oldSerials[name]
 			return nil
 		}
@@ -135,14 +141,17 @@ func (l *loader) prune() error {
 		if err != nil {
 			spareErr = err
 		} else if reason != "" {
-			l.unlistedWarnings = append(l.unlistedWarnings, lint.StillInEffect.At(key, "", "%s is not listed, but stays: %s", key, reason))
+			warning := lint.StillInEffect.At(key, "", "%s is not listed, but stays: %s", key, reason)
+			l.unlistedWarnings = append(l.unlistedWarnings, warning)
 		}
 		return reason != ""
 	})
 	if spareErr != nil {
 		return spareErr
 	}
-	l.removals, l.unlistedWarnings = removals, append(l.unlistedWarnings, keptWarnings...)
+
+	l.removals = removals
+	l.unlistedWarnings = append(l.unlistedWarnings, keptWarnings...)
 	return err
 }
 
@@ -217,7 +226,8 @@ func (l *loader) recordUnlisted() error {
 	var names []string
 	for _, c := range l.removals {
 		name := listingKey(c.Target()).Name
-		pruned[name], names = true, append(names, name)
+		pruned[name] = true
+		names = append(names, name)
 	}
 	for name := range l.oldSerials {
 		usesProjects = usesProjects || parseListingName(name).Kind == projectKind

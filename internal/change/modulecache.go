@@ -39,7 +39,8 @@ func (c *ModuleCache) hashModules(listed []Listed) map[resource.Key]hashedModule
 		hashed := c.modules[m.Key()]
 		if !reflect.DeepEqual(&hashed.module, m) {
 			data, _ := resource.Encode(m) // a module's field types always marshal
-			hashed.digest, hashed.seed = digest(data), maphash.MakeSeed()
+			hashed.digest = digest(data)
+			hashed.seed = maphash.MakeSeed()
 			if m.Project != "" {
 				hashed.digest, _, _ = digests(m)
 			}

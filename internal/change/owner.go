@@ -38,7 +38,8 @@ func (a *attempt) assignOwners(ctx context.Context) error {
 			return err
 		}
 		// A preview cannot compare secrets, and assumes that they are equal.
-		if unchanged := same || len(c.sealed) > 0; !unchanged || !isShareable(c.Object) {
+		unchanged := same || len(c.sealed) > 0
+		if !unchanged || !isShareable(c.Object) {
 			return resource.Errorf(
 				resource.Conflict,
 				"%s belongs to the project %s; apply it with that project's files, or take it over with apply --adopt",

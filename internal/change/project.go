@@ -27,8 +27,12 @@ func Prune(
 	if spare != nil {
 		members = slices.DeleteFunc(members, func(c Change) bool { return spare(c.Key) })
 	}
+
 	p := pruner{
-		db: db, listed: listed, unlisted: map[resource.Key]resource.Object{}, users: map[resource.Key]resource.Key{},
+		db:       db,
+		listed:   listed,
+		unlisted: map[resource.Key]resource.Object{},
+		users:    map[resource.Key]resource.Key{},
 	}
 	for _, c := range members {
 		p.unlisted[c.Key] = nil
@@ -136,7 +140,8 @@ func (p *pruner) findUsers(members []Change) error {
 // keep records that user needs key, and appends key to staying if it would have been deleted otherwise.
 func (p *pruner) keep(staying []resource.Key, key, user resource.Key) []resource.Key {
 	_, unlisted := p.unlisted[key]
-	if _, kept := p.users[key]; kept || !unlisted || !dependsOn(user, key) {
+	_, alreadyKept := p.users[key]
+	if alreadyKept || !unlisted || !dependsOn(user, key) {
 		return staying
 	}
 	p.users[key] = user

@@ -22,7 +22,8 @@ func WithRequired(
 		if err != nil {
 			return nil, nil, err
 		}
-		next, err := namespace.Meet(stored, func() (map[string]string, error) { return routeOwners(db, namespace.Name, changes) })
+		owners := func() (map[string]string, error) { return routeOwners(db, namespace.Name, changes) }
+		next, err := namespace.Meet(stored, owners)
 		if err != nil {
 			return nil, nil, err
 		}

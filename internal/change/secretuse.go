@@ -156,8 +156,11 @@ func storedSecretUsers(db *state.DB, after map[resource.Key]resource.Object) (us
 					return err
 				}
 				user, ok := obj.(resource.PolicyHolder)
-				needs := func(use resource.SecretUse) bool { _, changes := after[use.Secret]; return changes }
-				if ok && slices.ContainsFunc(resource.SecretUses(user), needs) {
+				usesChangedSecret := func(use resource.SecretUse) bool {
+					_, isChanged := after[use.Secret]
+					return isChanged
+				}
+				if ok && slices.ContainsFunc(resource.SecretUses(user), usesChangedSecret) {
 					users = append(users, user)
 				}
 			}
@@ -196,7 +199,8 @@ func possibleSecretUsers(r *state.Reader, namespace string, secrets map[string]b
 // There can be 100,000 of them, so it does not decode them, and looks for texts that begin with a rare character, which
 // is quicker.
 func secretNameFilter(secrets map[string]bool) func(stored []byte) bool {
-	stepsStart, escape := []byte(`use":[`), []byte(`\u`) // which can be any letter
+	stepsStart := []byte(`use":[`)
+	escape := []byte(`\u`) // an escape can hide any letter of a name
 	namesSecret := func(steps []byte) bool {
 		for text := range bytes.SplitSeq(steps, []byte{'"'}) {
 			if secrets[string(text)] {

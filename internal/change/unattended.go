@@ -58,6 +58,7 @@ var positionPattern = regexp.MustCompile(`\[\d+\]|:\d+:\d+`)
 
 // withoutPositions makes a finding independent of the list items and the lines of code that precede its cause.
 func withoutPositions(f lint.Finding) lint.Finding {
-	f.Field, f.Message = positionPattern.ReplaceAllString(f.Field, ""), positionPattern.ReplaceAllString(f.Message, "")
+	f.Field = positionPattern.ReplaceAllString(f.Field, "")
+	f.Message = positionPattern.ReplaceAllString(f.Message, "")
 	return f
 }
