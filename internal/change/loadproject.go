@@ -16,13 +16,13 @@ type age int
 
 const (
 	// Files have no age if they lack a project, are incomplete, or have the changes of a canary. Each resource is then
-	// judged alone.
+	// decided on its own.
 	_ age = iota
 	// editedFiles are new to the cluster, or a rollback.
 	editedFiles
 	// latestFiles are the last ones that any node has applied.
 	latestFiles
-	// outdatedFiles change nothing.
+	// outdatedFiles are older than the latest ones. Loading them changes nothing.
 	outdatedFiles
 )
 
@@ -33,12 +33,14 @@ type projectStatus struct {
 	withholds bool // whether one of the resources is withheld
 }
 
-// statusOf returns the standing that decides about an unlisted resource with this owner. One that is in no declared
-// project may have been in any of the files, so it has to wait for all of them.
+// statusOf returns the status that decides what happens to an unlisted resource of the project owner. A resource that
+// is in no declared project may have been in any of the files, so it gets the most cautious combination of all
+// statuses.
 func (l *loader) statusOf(owner string) (combined projectStatus) {
 	if slices.Contains(l.files.Projects, owner) {
 		return *l.projects[owner]
 	}
+
 	for _, s := range l.projects {
 		combined.age = max(combined.age, s.age)
 		combined.lags = combined.lags || s.lags
@@ -66,10 +68,13 @@ func (l *loader) planProject(ctx context.Context, project string) error {
 			secretDigests = append(secretDigests, it.digest+it.secretDigest)
 		}
 	}
+
+	// The project as a whole is treated like one resource.
 	whole := item{digest: digestOfAll(publicDigests), projectStatus: l.projects[project]}
 	if secretDigests != nil {
 		whole.secretDigest = digestOfAll(secretDigests)
 	}
+
 	key := projectListingKey(project)
 	return l.updateListing(key, func(list *listing, name string) error {
 		filesAge := editedFiles
@@ -87,6 +92,7 @@ func (l *loader) planProject(ctx context.Context, project string) error {
 			l.newSerials[name] = l.oldSerials[name]
 			return nil
 		}
+
 		_, err := l.decide(ctx, whole, list, name)
 		if l.mode != RecordOnly {
 			whole.age = filesAge
@@ -95,14 +101,15 @@ func (l *loader) planProject(ctx context.Context, project string) error {
 	})
 }
 
-// digestOfAll does not depend on the order, so moving a resource to another file is no edit.
+// digestOfAll combines digests into one. It sorts them first, so that moving a resource to another file is no edit.
 func digestOfAll(digests []string) string {
 	slices.Sort(digests)
 	return digest([]byte(strings.Join(digests, " ")))
 }
 
-// mayAdoptFrom reports whether the files may take over a resource: it has no project, or one that they declare, or
-// declared when this node loaded them last. Outdated files do not show whether their project has given it up.
+// mayAdoptFrom reports whether the files may take over a resource of the project owner. They may if it has no project,
+// or one that they declare, or that they declared when this node loaded them last. Outdated or incomplete files do not
+// show whether that project has given the resource up.
 func (l *loader) mayAdoptFrom(owner string) bool {
 	_, isOwnProject := l.oldSerials[projectListingKey(owner).Name]
 	if slices.Contains(l.files.Projects, owner) {
@@ -111,7 +118,7 @@ func (l *loader) mayAdoptFrom(owner string) bool {
 	return owner == "" || (isOwnProject && !l.files.Incomplete)
 }
 
-// adoptionChange returns the change that moves a stored resource into a project, and leaves it as it is.
+// adoptionChange returns the change that moves a stored resource into a project, without changing its content.
 func (l *loader) adoptionChange(key resource.Key, project string) (Change, error) {
 	obj, rec, err := state.Load[resource.Object](l.db, key)
 	if err != nil {
@@ -120,11 +127,12 @@ func (l *loader) adoptionChange(key resource.Key, project string) (Change, error
 	if obj == nil {
 		return Change{}, resource.Errorf(resource.PreconditionFailed, "%s was deleted meanwhile", key)
 	}
+
 	obj = resource.InProject(withSecretsKept(obj), project)
 	return Change{Object: obj, If: state.IfVersion(rec.Version), Adopt: true}, nil
 }
 
-// prune decides which members of the projects to delete.
+// prune sets l.removals to the unlisted members of the projects that this load deletes.
 func (l *loader) prune() error {
 	projects := slices.DeleteFunc(slices.Clone(l.files.Projects), func(project string) bool {
 		return l.projects[project].age == outdatedFiles
@@ -132,11 +140,13 @@ func (l *loader) prune() error {
 	if len(projects) == 0 || l.mode == RecordOnly {
 		return nil
 	}
+
 	var spareErr error
 	removals, keptWarnings, err := Prune(l.db, projects, l.listed, func(key resource.Key) bool {
 		if l.files.Required.Has(key) {
 			return true
 		}
+
 		reason, err := l.reasonToSpare(key)
 		if err != nil {
 			spareErr = err
@@ -155,7 +165,7 @@ func (l *loader) prune() error {
 	return err
 }
 
-// reasonToSpare says why this load must not delete an unlisted member, or returns "".
+// reasonToSpare returns the reason that this load must not delete an unlisted member, or "" if it may.
 func (l *loader) reasonToSpare(key resource.Key) (string, error) {
 	var list listing
 	if _, err := readJSON(l.db, listingKey(key), &list); err != nil {
@@ -165,10 +175,12 @@ func (l *loader) reasonToSpare(key resource.Key) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	project := l.statusOf(owner)
 	last := list.latest()
-	removedHere := last.Digest != "" && last.Serial == l.oldSerials[listingKey(key).Name]
-	broughtBack := last.Digest == "" && last.Serial != 0
+	removedHere := last.Digest != "" && last.Serial == l.oldSerials[listingKey(key).Name] // this node's files had the latest edition
+	broughtBack := last.Digest == "" && last.Serial != 0                                  // a command has recreated it after its removal
+
 	switch {
 	// A member that conflicts with a listed resource cannot be in a missing file: it was renamed.
 	case l.files.Incomplete && !l.displaced[key]:
@@ -184,7 +196,7 @@ func (l *loader) reasonToSpare(key resource.Key) (string, error) {
 	return "a restart undoes no command; caddy reload --force deletes it", nil
 }
 
-// isKeyOrToken reports whether deleting a resource can only take access away.
+// isKeyOrToken reports whether a resource is an API key or an admin token. Deleting one can only take access away.
 func isKeyOrToken(key resource.Key) bool { return key.Kind == "key" || key.Kind == "token" }
 
 // handleLeftover handles a leftover: a stored resource outside the project that this node's files used to list, and
@@ -198,10 +210,12 @@ func (l *loader) handleLeftover(key resource.Key, list *listing, justRemoved boo
 	if obj == nil || err != nil {
 		return err
 	}
+
 	owner := obj.Metadata().Project
 	if slices.Contains(l.files.Projects, owner) || !l.mayAdoptFrom(owner) || l.files.Required.Has(key) {
 		return nil
 	}
+
 	public, _, err := digests(obj)
 	asListed := slices.ContainsFunc(list.Editions, func(e edition) bool { return e.Digest == public })
 	message := fmt.Sprintf("%s is no longer in %s", key, list.File)
@@ -211,7 +225,7 @@ func (l *loader) handleLeftover(key resource.Key, list *listing, justRemoved boo
 		l.unlistedWarnings = append(l.unlistedWarnings, lint.ReplacedLeftover.At(
 			key, "", "%s, and is deleted because it conflicts with a listed %s", message, key.Kind,
 		))
-	case asListed || key != defaultNamespace: // that one can only be edited, not deleted
+	case asListed || key != defaultNamespace: // the default namespace can only be edited, not deleted
 		l.unlistedWarnings = append(l.unlistedWarnings, lint.StillInEffect.At(
 			key, "", "%s, but is still in effect; delete it with dgate-cli %s delete", message, key.Kind,
 		))
@@ -222,7 +236,7 @@ func (l *loader) handleLeftover(key resource.Key, list *listing, justRemoved boo
 // recordUnlisted updates the listings of the resources that are pruned, or that this node no longer lists.
 func (l *loader) recordUnlisted() error {
 	pruned := map[string]bool{}
-	usesProjects := len(l.files.Projects) > 0
+	usesProjects := len(l.files.Projects) > 0 // now, or in the node's last load
 	var names []string
 	for _, c := range l.removals {
 		name := listingKey(c.Target()).Name
@@ -236,12 +250,14 @@ func (l *loader) recordUnlisted() error {
 		}
 	}
 	slices.Sort(names)
+
 	for _, name := range names {
 		key := parseListingName(name)
 		owner, err := ownerOf(l.db, key)
 		if err != nil {
 			return err
 		}
+
 		// If this load cannot decide about deletions, a later one does, and needs to know what this node used to list.
 		project := l.statusOf(owner)
 		partial := l.files.Incomplete || project.withholds
@@ -250,6 +266,7 @@ func (l *loader) recordUnlisted() error {
 			l.newSerials[name] = l.oldSerials[name]
 			continue
 		}
+
 		if key.Kind == projectKind {
 			continue
 		}
@@ -258,6 +275,7 @@ func (l *loader) recordUnlisted() error {
 				l.recordRemoval(list, name, list.latest().Serial)
 				return nil
 			}
+
 			justRemoved := list.latest().Digest != ""
 			l.recordRemoval(list, name, l.oldSerials[name])
 			if list.latest().Digest != "" {

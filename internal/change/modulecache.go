@@ -9,8 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// ModuleCache has the hashes of the modules of the last [Writer.Load], so that a reload does not encode unchanged code.
-// The zero value is empty. It is safe for concurrent use.
+// ModuleCache holds the hashes of the modules of the last [Writer.Load], so that a reload does not encode unchanged
+// code. The zero value is an empty cache. It is safe for concurrent use.
 type ModuleCache struct {
 	mu      sync.Mutex
 	modules map[resource.Key]hashedModule
@@ -28,28 +28,34 @@ func (c *ModuleCache) hashModules(listed []Listed) map[resource.Key]hashedModule
 	if c == nil {
 		return nil
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	modules := map[resource.Key]hashedModule{}
 	for _, entry := range listed {
 		m, ok := entry.Object.(*resource.Module)
 		if !ok {
 			continue
 		}
+
 		hashed := c.modules[m.Key()]
 		if !reflect.DeepEqual(&hashed.module, m) {
 			data, _ := resource.Encode(m) // a module's field types always marshal
 			hashed.digest = digest(data)
 			hashed.seed = maphash.MakeSeed()
+			// The digest of an edition leaves out the project.
 			if m.Project != "" {
 				hashed.digest, _, _ = digests(m)
 			}
 			hashed.hash = maphash.Bytes(hashed.seed, data)
 		}
+
 		hashed.module = *m
 		hashed.module.Tags = slices.Clone(m.Tags) // Validate edits them in place
 		modules[m.Key()] = hashed
 	}
+
 	c.modules = modules
 	return modules
 }

@@ -8,20 +8,23 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// assignOwners sets the project that each resource will be stored with. A command changes the member of a project
-// and leaves it a member. Files may change only the members of their own project, and adopt resources that have none.
+// assignOwners sets the project that each resource will be stored with. A manual change to a member of a project leaves
+// it a member. Files may change only the members of their own project, and adopt resources that have none.
 func (a *attempt) assignOwners(ctx context.Context) error {
 	fromFile := state.OriginOf(ctx).Source == "file"
 	fromModule := !fromFile && ctx.Value(authorizerKey{}) == nil
-	a.changes = slices.Clone(a.changes) // another attempt starts from what the caller asked for
+	a.changes = slices.Clone(a.changes) // a retry must start from the caller's changes
+
 	for i, c := range a.changes {
 		if c.Object == nil || c.Adopt {
 			continue
 		}
+
 		requested := c.Object.Metadata().Project
 		if requested == "" && fromModule && c.Target().Kind == "document" {
 			continue // what a module writes belongs to no project, so no project deletes it
 		}
+
 		owner, err := ownerOf(a.db, c.Target())
 		if err != nil {
 			return err
@@ -29,10 +32,13 @@ func (a *attempt) assignOwners(ctx context.Context) error {
 		if owner == "" || owner == requested {
 			continue
 		}
+
+		// The resource stays in its project. Only a manual change that names no project may also modify it.
 		a.changes[i].Object = resource.InProject(c.Object, owner)
 		if requested == "" && !fromFile {
 			continue
 		}
+
 		_, same, err := a.compareWithStored(c.Object)
 		if err != nil {
 			return err
@@ -50,8 +56,8 @@ func (a *attempt) assignOwners(ctx context.Context) error {
 	return nil
 }
 
-// isShareable reports whether files may list an unchanged resource that another project owns. An export does, and
-// several projects may share a namespace.
+// isShareable reports whether files may list obj, without changing it, although another project owns it. An export
+// lists resources without their project, and several projects may share a namespace.
 func isShareable(obj resource.Object) bool {
 	return obj.Metadata().Project == "" || obj.Key().Kind == "namespace"
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// Prune returns the changes that remove the members of projects which their files do not list. Together with the
+// Prune returns the changes that remove those members of projects which their files do not list. Together with the
 // listed resources, they make the store match the files. A member stays if spare, which may be nil, reports true for
-// it. It also stays if something that the files do not control depends on it, and a finding then says so.
+// it. It also stays if a resource that the files do not control depends on it, and then kept has a warning about it.
 func Prune(
 	db *state.DB, projects []string, listed map[resource.Key]bool, spare func(resource.Key) bool,
 ) (changes []Change, kept lint.Findings, err error) {
@@ -40,12 +40,13 @@ func Prune(
 	if err := p.findUsers(members); err != nil {
 		return nil, nil, err
 	}
+
 	for _, c := range members {
 		if user, needed := p.users[c.Key]; needed {
 			kept = append(kept, stillNeededWarning(c.Key, user))
 			continue
 		}
-		if c.Key == defaultNamespace { // it returns to what an empty store has
+		if c.Key == defaultNamespace { // it is reset to its initial settings instead
 			c.Object = resource.InitialNamespace()
 			c.Adopt = true
 		}
@@ -86,22 +87,27 @@ func EachMember(db *state.DB, visit func(project string, rec state.Record)) erro
 	})
 }
 
-// pruner finds the unlisted members that have to stay. A listed resource keeps only its namespace: if it refers to
-// any other of them, the files have an error, as they would in an empty store.
+// pruner finds the unlisted members that have to stay, because another resource needs them. A listed resource keeps
+// only its namespace. If it refers to any other unlisted member, the files have an error, as they would in an empty
+// store.
 type pruner struct {
 	db       *state.DB
 	listed   map[resource.Key]bool
-	unlisted map[resource.Key]resource.Object // the values are nil, which [storedSecretUsers] takes for deletions
+	unlisted map[resource.Key]resource.Object // nil values, which [storedSecretUsers] takes for deletions
 	users    map[resource.Key]resource.Key    // for each member that stays, one resource that needs it
 }
 
+// findUsers fills p.users with the members that have to stay.
 func (p *pruner) findUsers(members []Change) error {
-	var staying []resource.Key // resources whose needs have to stay too
+	var staying []resource.Key // resources whose dependencies have to stay too
 	for key := range p.listed {
 		if namespace := (resource.Key{Kind: "namespace", Name: key.Namespace}); namespace != defaultNamespace {
+			// This key exists only to be printed in the warning.
 			staying = p.keep(staying, namespace, resource.Key{Kind: "a listed", Name: "resource"})
 		}
 	}
+
+	// Using a secret is not a reference, so those users have to be found separately.
 	secretUsers, err := storedSecretUsers(p.db, p.unlisted)
 	if err != nil {
 		return err
@@ -111,6 +117,7 @@ func (p *pruner) findUsers(members []Change) error {
 			staying = append(staying, user.Key())
 		}
 	}
+
 	return p.db.View(func(r *state.Reader) error {
 		for _, c := range members {
 			user, found, err := p.outsideUser(r, c.Key)
@@ -121,6 +128,8 @@ func (p *pruner) findUsers(members []Change) error {
 				staying = p.keep(staying, c.Key, user)
 			}
 		}
+
+		// staying grows during the loop, so that dependencies are followed transitively.
 		for i := 0; i < len(staying); i++ {
 			obj, _, err := state.Load[resource.Object](r, staying[i])
 			if err != nil {
@@ -144,12 +153,13 @@ func (p *pruner) keep(staying []resource.Key, key, user resource.Key) []resource
 	if alreadyKept || !unlisted || !dependsOn(user, key) {
 		return staying
 	}
+
 	p.users[key] = user
 	return append(staying, key)
 }
 
-// dependsOn reports whether a reference keeps its target. The namespace default is reset instead of deleted, which
-// matters only to routes: they would lose its guards.
+// dependsOn reports whether a reference from user prevents the removal of target. The namespace default is reset
+// instead of deleted, which matters only to routes, because they would lose its guards.
 func dependsOn(user, target resource.Key) bool {
 	return target != defaultNamespace || user.Kind == "route"
 }

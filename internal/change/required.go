@@ -10,7 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// WithRequired returns the changes of some files, preceded by those of the namespaces that the files require.
+// WithRequired prepends to the changes of some files those that give the required namespaces their safe defaults. It
+// skips a namespace that the changes already cover.
 func WithRequired(
 	db *state.DB, namespaces required.Namespaces, changes []Change,
 ) (all []Change, warnings lint.Findings, _ error) {
@@ -18,6 +19,7 @@ func WithRequired(
 		if slices.ContainsFunc(changes, func(c Change) bool { return c.Target() == namespace.Key() }) {
 			continue
 		}
+
 		stored, rec, err := state.Load[*resource.Namespace](db, namespace.Key())
 		if err != nil {
 			return nil, nil, err
@@ -27,6 +29,7 @@ func WithRequired(
 		if err != nil {
 			return nil, nil, err
 		}
+
 		if next != nil {
 			all = append(all, Change{Object: next, If: state.IfVersion(rec.Version), Adopt: true})
 		}
@@ -35,7 +38,8 @@ func WithRequired(
 	return append(all, changes...), warnings, nil
 }
 
-// routeOwners implements [required.Owners].
+// routeOwners implements [required.Owners]. It returns the project of each route in a namespace, except for the routes
+// that changes delete.
 func routeOwners(db *state.DB, namespace string, changes []Change) (map[string]string, error) {
 	owners := map[string]string{}
 	err := db.View(func(r *state.Reader) error {
@@ -47,6 +51,7 @@ func routeOwners(db *state.DB, namespace string, changes []Change) (map[string]s
 		}
 		return nil
 	})
+
 	for _, c := range changes {
 		if c.Object == nil && c.Key.Kind == "route" && c.Key.Namespace == namespace {
 			delete(owners, c.Key.Name)
@@ -55,16 +60,17 @@ func routeOwners(db *state.DB, namespace string, changes []Change) (map[string]s
 	return owners, err
 }
 
-// requirementKind is the kind in the listing name of a required namespace. The listing tells a new requirement from
-// one that a command has overridden since, which a restart must not undo.
+// requirementKind is the kind in the listing name of a required namespace. The listing distinguishes a new requirement
+// from one that a command has overridden since, which a restart must not undo.
 const requirementKind = "requirement"
 
-// planRequirements sets l.due, by the rules for a listed resource.
+// planRequirements sets l.requirements, by the same rules as for a listed resource.
 func (l *loader) planRequirements(ctx context.Context) error {
 	for _, n := range l.files.Required {
-		if l.listed[n.Key()] { // by another project
+		if l.listed[n.Key()] { // another project lists the namespace itself
 			continue
 		}
+
 		due, err := l.decideRequirement(ctx, n)
 		if err != nil {
 			return err
@@ -73,6 +79,7 @@ func (l *loader) planRequirements(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		isAppliedInNamespace := func(it item) bool { return it.apply && it.Object.Key().Namespace == n.Name }
 		if due || (stored == nil && slices.ContainsFunc(l.items, isAppliedInNamespace)) {
 			l.requirements = append(l.requirements, n)
@@ -83,8 +90,12 @@ func (l *loader) planRequirements(ctx context.Context) error {
 	return nil
 }
 
+// decideRequirement reports whether this load has to give a required namespace its safe defaults, and updates the
+// listing of the requirement.
 func (l *loader) decideRequirement(ctx context.Context, n required.Namespace) (due bool, err error) {
 	key := listingKey(resource.Key{Kind: requirementKind, Name: n.Name})
+
+	// Find a project that requires it, and whose files are neither outdated nor withheld.
 	current := slices.IndexFunc(n.Projects, func(project string) bool {
 		s := l.statusOf(project)
 		return s.age != outdatedFiles && !s.withholds
@@ -93,6 +104,7 @@ func (l *loader) decideRequirement(ctx context.Context, n required.Namespace) (d
 		l.newSerials[key.Name] = l.oldSerials[key.Name]
 		return false, nil
 	}
+
 	it := item{digest: requirementKind, projectStatus: &projectStatus{age: l.statusOf(n.Projects[current]).age}}
 	err = l.updateListing(key, func(list *listing, name string) (err error) {
 		due, err = l.decide(ctx, it, list, name)
@@ -101,6 +113,7 @@ func (l *loader) decideRequirement(ctx context.Context, n required.Namespace) (d
 	return due || (l.mode == Reloaded && !it.lags), err
 }
 
+// warnIfUnmet warns if a stored namespace lacks some of the safe defaults.
 func (l *loader) warnIfUnmet(n required.Namespace, stored *resource.Namespace) {
 	if _, missing := required.Complete(*stored); len(missing) > 0 {
 		l.unlistedWarnings = append(l.unlistedWarnings, lint.FileEditSkipped.At(

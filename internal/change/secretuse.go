@@ -11,8 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// checkSecretUnused refuses to remove a secret that a policy or a service needs. That is no reference: a secret may
-// come later than what names it.
+// checkSecretUnused returns an error if a policy or a service needs the secret that is about to be deleted. The state
+// does not check this: using a secret is not a reference, because the secret may be created after its users.
 func checkSecretUnused(db *state.DB, secret resource.Key) error {
 	if secret.Kind != "secret" {
 		return nil
@@ -20,6 +20,7 @@ func checkSecretUnused(db *state.DB, secret resource.Key) error {
 	if obj, _, err := state.Load[*resource.Secret](db, secret); err != nil || obj == nil {
 		return err
 	}
+
 	users, err := storedSecretUsers(db, map[resource.Key]resource.Object{secret: nil})
 	if err != nil {
 		return err
@@ -34,6 +35,7 @@ func checkSecretUnused(db *state.DB, secret resource.Key) error {
 			user.Key().Kind, user.Key().Name,
 		)
 	}
+
 	user := users[0].Key()
 	neededBy := "a policy"
 	for _, use := range resource.SecretUses(users[0]) {
@@ -41,6 +43,7 @@ func checkSecretUnused(db *state.DB, secret resource.Key) error {
 			neededBy = use.Field
 		}
 	}
+
 	return resource.Errorf(
 		resource.InUse, "cannot delete secret: %s: %s of %s %s needs it", secret.Name, neededBy, user.Kind, user.Name,
 	)
@@ -55,8 +58,8 @@ func (a *attempt) createsSecret(c Change) bool {
 	return stored == nil && err == nil
 }
 
-// secretWarnings tells which policies have no secret after the changes, or one that they cannot work with. It is no
-// mistake: the right secret can come later, as when files have all but the secrets.
+// secretWarnings warns about policies whose secret is missing or unusable after the changes. That is not an error,
+// because the right secret can be created later, as when files have everything but the secrets.
 func (a *attempt) secretWarnings() (warnings lint.Findings, err error) {
 	after := make(map[resource.Key]resource.Object, len(a.changes))
 	var users []resource.PolicyHolder
@@ -67,10 +70,12 @@ func (a *attempt) secretWarnings() (warnings lint.Findings, err error) {
 			users = append(users, user)
 		}
 	}
+
 	others, err := storedSecretUsers(a.db, after)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, user := range append(users, others...) {
 		for _, use := range resource.SecretUses(user) {
 			findings, err := a.secretProblems(use, after)
@@ -83,7 +88,8 @@ func (a *attempt) secretWarnings() (warnings lint.Findings, err error) {
 	return warnings, nil
 }
 
-// secretProblems says why a policy or a service cannot work with its secret, if that is known here.
+// secretProblems returns a warning if a policy or a service cannot work with its secret. after has the changed
+// resources.
 func (a *attempt) secretProblems(
 	use resource.SecretUse, after map[resource.Key]resource.Object,
 ) (findings lint.Findings, _ error) {
@@ -95,6 +101,7 @@ func (a *attempt) secretProblems(
 	case !exists:
 		findings.Add(lint.MissingSecret, "", "secret %s does not exist; requests get 503 until it is created", name)
 	case value == "":
+		// The value cannot be read here, so it cannot be checked.
 	case use.Problem != nil:
 		if problem := use.Problem(value); problem != "" {
 			findings.Add(lint.UnusableSecret, "", "the secret %s %s", name, problem)
@@ -109,7 +116,7 @@ func (a *attempt) secretProblems(
 	return findings, nil
 }
 
-// secretAfter is the value of a secret after the changes, or "" if that cannot be read here.
+// secretAfter returns the value that a secret has after the changes, or "" if that cannot be read here.
 func (a *attempt) secretAfter(
 	key resource.Key, after map[resource.Key]resource.Object,
 ) (value string, exists bool, err error) {
@@ -120,14 +127,16 @@ func (a *attempt) secretAfter(
 	if isChanged && obj.(*resource.Secret).Data != resource.Redacted {
 		return obj.(*resource.Secret).Data, true, nil
 	}
+
 	stored, _, err := storedSecret(a.db, fieldRef{key, "data"})
 	if stored.ciphertext != "" && a.writer.Sealer != nil {
-		value, _ = a.writer.Sealer.Open(key, "data", stored.ciphertext) // the log has the error, and the secret may be right
+		// An error is already in the log, and does not mean that the secret is wrong.
+		value, _ = a.writer.Sealer.Open(key, "data", stored.ciphertext)
 	}
 	return value, isChanged || stored.object != nil, err
 }
 
-// storedSecretUsers are the resources that do not change, but a secret that their policies need.
+// storedSecretUsers returns the stored resources that need a secret in after, but are not in after themselves.
 func storedSecretUsers(db *state.DB, after map[resource.Key]resource.Object) (users []resource.PolicyHolder, err error) {
 	secrets := map[string]map[string]bool{} // names by namespace
 	for key := range after {
@@ -142,6 +151,7 @@ func storedSecretUsers(db *state.DB, after map[resource.Key]resource.Object) (us
 	if len(secrets) == 0 {
 		return nil, nil
 	}
+
 	err = db.View(func(r *state.Reader) error {
 		for _, namespace := range slices.Sorted(maps.Keys(secrets)) {
 			for rec, err := range possibleSecretUsers(r, namespace, secrets[namespace]) {
@@ -151,10 +161,12 @@ func storedSecretUsers(db *state.DB, after map[resource.Key]resource.Object) (us
 				if _, isChanged := after[rec.Key]; isChanged {
 					continue
 				}
+
 				obj, err := rec.Object()
 				if err != nil {
 					return err
 				}
+
 				user, ok := obj.(resource.PolicyHolder)
 				usesChangedSecret := func(use resource.SecretUse) bool {
 					_, isChanged := after[use.Secret]
@@ -170,18 +182,21 @@ func storedSecretUsers(db *state.DB, after map[resource.Key]resource.Object) (us
 	return users, err
 }
 
-// possibleSecretUsers are the resources that may need one of some secrets of a namespace.
+// possibleSecretUsers yields the records in a namespace that may need one of the named secrets: the namespace itself,
+// and the services and routes that pass a quick textual filter.
 func possibleSecretUsers(r *state.Reader, namespace string, secrets map[string]bool) iter.Seq2[state.Record, error] {
 	return func(yield func(state.Record, error) bool) {
 		rec, found, err := r.Get(resource.Key{Kind: "namespace", Name: namespace})
 		if (found || err != nil) && !yield(rec, err) {
 			return
 		}
+
 		routeFilter := secretNameFilter(secrets)
 		serviceFilter := func(stored []byte) bool {
 			return routeFilter(stored) || bytes.Contains(stored, []byte(`"credential":`)) ||
 				bytes.Contains(stored, []byte(`"clientCertificate":`))
 		}
+
 		for _, kind := range [...]struct {
 			name   string
 			filter func([]byte) bool
@@ -195,9 +210,9 @@ func possibleSecretUsers(r *state.Reader, namespace string, secrets map[string]b
 	}
 }
 
-// secretNameFilter tells whether policies can have the name of one of some secrets, in a resource as it is stored.
-// There can be 100,000 of them, so it does not decode them, and looks for texts that begin with a rare character, which
-// is quicker.
+// secretNameFilter returns a function that reports whether the steps in a resource's stored JSON may name one of the
+// secrets. There can be 100,000 resources, so it does not decode them. It searches for strings that begin with a rare
+// character, which is faster.
 func secretNameFilter(secrets map[string]bool) func(stored []byte) bool {
 	stepsStart := []byte(`use":[`)
 	escape := []byte(`\u`) // an escape can hide any letter of a name
@@ -213,6 +228,7 @@ func secretNameFilter(secrets map[string]bool) func(stored []byte) bool {
 		name := []byte(`:"` + slices.Collect(maps.Keys(secrets))[0] + `"`)
 		namesSecret = func(use []byte) bool { return bytes.Contains(use, name) }
 	}
+
 	return func(stored []byte) bool {
 		_, steps, _ := bytes.Cut(stored, stepsStart)
 		return bytes.Contains(steps, escape) || namesSecret(steps)

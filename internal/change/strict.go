@@ -12,8 +12,8 @@ import (
 
 type strictKey struct{}
 
-// Strict returns a context in which a change is rejected, before anything is stored, if the options fail one of its
-// warnings.
+// Strict returns a context in which a change is rejected, before anything is stored, if it has a warning that the
+// options treat as an error.
 func Strict(ctx context.Context, options lint.Options) context.Context {
 	return context.WithValue(ctx, strictKey{}, options)
 }
@@ -32,12 +32,13 @@ func CheckStrict(ctx context.Context, warnings lint.Findings) error {
 	if failing == nil {
 		return nil
 	}
+
 	return resource.Errorf(
 		resource.ValidationFailed, "strict mode rejects a change with warnings: %s", strings.Join(failing, "; "),
 	)
 }
 
-// recordStrict stores the options of a strict context in a candidate, for its later steps.
+// recordStrict stores the strictness options of ctx in a candidate, so that its later stages use them too.
 func recordStrict(ctx context.Context, c *candidate.Record) {
 	options := strictOptions(ctx)
 	c.Strict = options.Strictness != lint.Lenient
@@ -48,8 +49,8 @@ func recordStrict(ctx context.Context, c *candidate.Record) {
 	}
 }
 
-// withCandidateStrictness returns a context that is at least as strict as the one that a candidate was started in, and
-// that also accepts what that one did.
+// withCandidateStrictness returns a context that is at least as strict as the one that the candidate c was started in,
+// and that also ignores the warnings which that one ignored.
 func withCandidateStrictness(ctx context.Context, c *candidate.Record) context.Context {
 	options := strictOptions(ctx)
 	if c.StrictAll {

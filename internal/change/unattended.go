@@ -19,12 +19,14 @@ func Unattended(ctx context.Context) context.Context {
 // IsUnattended reports whether a context is [Unattended].
 func IsUnattended(ctx context.Context) bool { return ctx.Value(unattendedKey{}) != nil }
 
-// MarkOld sets [lint.Finding.Old] in the findings of a plan. It has plan check the stored versions of the same
-// resources. That changes nothing, so it yields the findings about the live configuration, and none about a change.
+// MarkOld sets [lint.Finding.Old] in those findings of a plan that the live configuration has too. To find them, it
+// calls plan with the stored versions of the changed resources. Such a plan changes nothing, so all of its warnings are
+// old ones.
 func MarkOld(db *state.DB, changes []Change, findings lint.Findings, plan func([]Change) (Plan, error)) error {
 	if len(findings) == 0 {
 		return nil
 	}
+
 	var stored []Change
 	for _, c := range changes {
 		obj, _, err := state.Load[resource.Object](db, c.Target())
@@ -38,13 +40,16 @@ func MarkOld(db *state.DB, changes []Change, findings lint.Findings, plan func([
 	if stored == nil {
 		return nil
 	}
-	live, _ := plan(stored) // the changes may repair what is no longer valid, and the warnings come all the same
+
+	// The stored resources may no longer be valid, but a plan has warnings even if it fails.
+	live, _ := plan(stored)
 	counts := map[lint.Finding]int{}
 	for _, f := range live.Warnings {
 		counts[withoutPositions(f)]++
 	}
+
 	for i, f := range findings {
-		// A check that has given up twice says nothing about what the change adds.
+		// If the exposure check has given up both times, the change may still have added a problem.
 		f = withoutPositions(f)
 		if counts[f] > 0 && f.Rule != lint.ExposureUnchecked {
 			counts[f]--
@@ -54,6 +59,7 @@ func MarkOld(db *state.DB, changes []Change, findings lint.Findings, plan func([
 	return nil
 }
 
+// positionPattern matches a list index such as [3], or a line and column such as :12:5.
 var positionPattern = regexp.MustCompile(`\[\d+\]|:\d+:\d+`)
 
 // withoutPositions makes a finding independent of the list items and the lines of code that precede its cause.
