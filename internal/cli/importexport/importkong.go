@@ -36,7 +36,7 @@ respond 501 until you replace their first step.`
 
 // importFiles imports a Kong configuration or an OpenAPI document.
 func (im *importer) importFiles(cmd *cobra.Command, args []string) error {
-	names, err := filesIn(args)
+	names, err := expandDirectories(args)
 	if err != nil {
 		return err
 	}
@@ -54,18 +54,18 @@ func (im *importer) importFiles(cmd *cobra.Command, args []string) error {
 	}
 	switch {
 	case slices.ContainsFunc(files, func(f kong.File) bool { return kong.Detect(f.Content) }):
-		return im.kong(cmd, args[0], files)
+		return im.importKong(cmd, args[0], files)
 	case len(files) > 1:
 		return errors.New(
 			"input error: none of the files has Kong's _format_version; import OpenAPI documents one at a time",
 		)
 	}
 	im.session.ReadAhead = map[string][]byte{names[0]: files[0].Content}
-	return im.openAPI(cmd, names[0])
+	return im.importOpenAPI(cmd, names[0])
 }
 
-// filesIn replaces each directory by the YAML and JSON files below it, as decK does.
-func filesIn(args []string) (names []string, _ error) {
+// expandDirectories replaces each directory by the YAML and JSON files below it, as decK does.
+func expandDirectories(args []string) (names []string, _ error) {
 	for _, arg := range args {
 		if info, err := os.Stat(arg); arg == "-" || err != nil || !info.IsDir() {
 			names = append(names, arg)
@@ -87,7 +87,7 @@ func filesIn(args []string) (names []string, _ error) {
 	return names, nil
 }
 
-func (im *importer) kong(cmd *cobra.Command, source string, files []kong.File) error {
+func (im *importer) importKong(cmd *cobra.Command, source string, files []kong.File) error {
 	s := im.session
 	switch {
 	case s.Flags.Namespace == session.AllNamespaces:
@@ -129,7 +129,7 @@ func (im *importer) convertKong(files []kong.File, options kong.Options) (*kong.
 		}
 		return nil, errors.New(strings.Join(lines, "\n"))
 	}
-	const shown = 10
+	const maxShown = 10
 	lines := map[string][]string{}
 	group := func(f *kong.Finding) string { return f.File + ": " + f.String() }
 	for _, f := range result.Findings {
@@ -138,9 +138,9 @@ func (im *importer) convertKong(files []kong.File, options kong.Options) (*kong.
 	eachGroup(result.Findings, group, func(f *kong.Finding, _ string) {
 		warning := f.Warning()
 		if others := lines[group(f)][1:]; len(others) > 0 {
-			warning.Message += " (also at " + strings.Join(others[:min(len(others), shown)], ", ")
-			if len(others) > shown {
-				warning.Message += fmt.Sprintf(" and %d more", len(others)-shown)
+			warning.Message += " (also at " + strings.Join(others[:min(len(others), maxShown)], ", ")
+			if len(others) > maxShown {
+				warning.Message += fmt.Sprintf(" and %d more", len(others)-maxShown)
 			}
 			warning.Message += ")"
 		}
@@ -218,14 +218,14 @@ func (im *importer) storeKong(
 
 // checkUnsetKeys keeps a forgotten variable from revoking a key: its consumer must not end up with fewer valid keys.
 func (t *importTarget) checkUnsetKeys(result *kong.Result) error {
-	count := map[string]int{}
+	keyBalance := map[string]int{}
 	for _, k := range reimport.All[*resource.APIKey](result.Objects) {
-		count[k.Consumer]++
+		keyBalance[k.Consumer]++
 	}
 	for _, k := range reimport.All[*resource.APIKey](t.stored) {
 		if name := result.UnsetKeys[k.Consumer]; name != "" && t.Owns(k.Key()) && !k.ExpiresAt.Passed(time.Now()) {
-			count[k.Consumer]--
-			if count[k.Consumer] < 0 {
+			keyBalance[k.Consumer]--
+			if keyBalance[k.Consumer] < 0 {
 				return fmt.Errorf(
 					"consumer %s would lose a key, and the environment variable %s is not set; export it, or remove it from the file",
 					k.Consumer,
@@ -249,8 +249,8 @@ func checkKong(
 	if err == nil {
 		return nil
 	}
-	reasons := refusals(err)
-	if len(reasons) == 0 || divided(trial) { // the server numbers the operations of one part
+	reasons := rejectionReasons(err)
+	if len(reasons) == 0 || isDivided(trial) { // the server numbers the operations of one part
 		return fmt.Errorf("%w; nothing was stored", err)
 	}
 	var errs []error

@@ -19,16 +19,16 @@ type projectNames struct {
 
 // assign renames the imported services and routes whose names something else has.
 func (n projectNames) assign(services []*resource.Service, routes []*resource.Route) {
-	byRequests := map[string]*resource.Route{}
+	storedByClaim := map[string]*resource.Route{}
 	taken := map[resource.Key]bool{}
-	requests := func(r *resource.Route) string { return r.Claims()[0].Token }
+	claimOf := func(r *resource.Route) string { return r.Claims()[0].Token }
 	for _, stored := range reimport.All[*resource.Route](n.target.stored) {
-		byRequests[requests(stored)] = stored
+		storedByClaim[claimOf(stored)] = stored
 	}
-	previous := map[string]string{} // the stored service that has the requests of each imported one
+	previousService := map[string]string{} // the stored service that has the requests of each imported one
 	for _, route := range routes {
-		if old := byRequests[requests(route)]; old != nil {
-			previous[route.Service] = old.Service
+		if old := storedByClaim[claimOf(route)]; old != nil {
+			previousService[route.Service] = old.Service
 		}
 		taken[route.Key()] = true
 	}
@@ -40,40 +40,40 @@ func (n projectNames) assign(services []*resource.Service, routes []*resource.Ro
 		name, stored := service.Name, n.target.Stored(service.Key())
 		// Users create a service under the API's title for the import to take.
 		unowned := stored != nil && stored.Metadata().Project == "" && !n.target.Foreign(service.Key())
-		service.Name = n.choose(service.Key(), previous[name], unowned || n.adopt, taken)
+		service.Name = n.choose(service.Key(), previousService[name], unowned || n.adopt, taken)
 		renamed[name] = service.Name
 	}
 	for _, route := range routes {
 		if name, ok := renamed[route.Service]; ok {
 			route.Service = name
 		}
-		earlier := ""
-		same := false
-		if old := byRequests[requests(route)]; old != nil {
-			earlier = old.Name
+		previousName := ""
+		isSame := false
+		if old := storedByClaim[claimOf(route)]; old != nil {
+			previousName = old.Name
 		}
 		if stored, ok := n.target.Stored(route.Key()).(*resource.Route); ok {
-			same = slices.Equal(stored.Paths, route.Paths) || (n.adopt && stored.Service == route.Service)
+			isSame = slices.Equal(stored.Paths, route.Paths) || (n.adopt && stored.Service == route.Service)
 		}
-		route.Name = n.choose(route.Key(), earlier, same, taken)
+		route.Name = n.choose(route.Key(), previousName, isSame, taken)
 	}
 }
 
 // choose returns the name for an imported resource. earlier names the stored one that serves its requests, if any.
 // same says that the stored one with its key is a version of it, whoever owns that.
-func (n projectNames) choose(key resource.Key, earlier string, same bool, taken map[resource.Key]bool) string {
+func (n projectNames) choose(key resource.Key, previousName string, isSame bool, taken map[resource.Key]bool) string {
 	prefixed := key
-	kept := key
-	prefixed.Name, kept.Name = path.Base(n.project)+"-"+key.Name, earlier
+	previous := key
+	prefixed.Name, previous.Name = path.Base(n.project)+"-"+key.Name, previousName
 	prefixed.Name = prefixed.Name[:min(len(prefixed.Name), resource.MaxNameLength)]
-	hasFormerPrefix := n.adopt && strings.HasSuffix(earlier, "-"+key.Name) // the project is being renamed
+	hasFormerPrefix := n.adopt && strings.HasSuffix(previousName, "-"+key.Name) // the project is being renamed
 	switch free := n.target.Stored(key) == nil || n.owns(key); {
 	case !n.owns(key) && n.owns(prefixed) && !taken[prefixed]: // even if the other API has gone
 		key = prefixed
-	case free || earlier == key.Name:
-	case (n.owns(kept) || hasFormerPrefix) && !taken[kept]:
-		key = kept
-	case !same && !taken[prefixed]:
+	case free || previousName == key.Name:
+	case (n.owns(previous) || hasFormerPrefix) && !taken[previous]:
+		key = previous
+	case !isSame && !taken[prefixed]:
 		key = prefixed
 	}
 	taken[key] = true

@@ -23,8 +23,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// openAPI imports a document.
-func (im *importer) openAPI(cmd *cobra.Command, file string) error {
+// importOpenAPI imports a document.
+func (im *importer) importOpenAPI(cmd *cobra.Command, file string) error {
 	s := im.session
 	if s.Flags.Namespace == session.AllNamespaces {
 		return session.ErrAllNamespaces
@@ -62,14 +62,14 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 	if err != nil {
 		return err
 	}
-	if err := target.identify(reimport.OpenAPI, file, withRoutes(found.Services(), found)); err != nil {
+	if err := target.identify(reimport.OpenAPI, file, servicesAndRoutes(found.Services(), found)); err != nil {
 		return err
 	}
 	if im.project != "" {
 		return im.storeOpenAPIProject(cmd, target, found)
 	}
 	routes := reimport.All[*resource.Route](target.stored)
-	follows := func(key resource.Key) bool {
+	followsDescription := func(key resource.Key) bool {
 		if !im.prune || !target.Owns(key) {
 			return false
 		}
@@ -77,7 +77,7 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 		return !isService || !found.Edited(service)
 	}
 	found.SkipForeign(routes, target.Foreign)
-	again := found.Merge(routes, follows)
+	isReimport := found.Merge(routes, followsDescription)
 	if !target.namespace.DenyByDefault { // which closes such routes
 		if err := found.CheckSecurity(routes, target.Owns); err != nil {
 			return err
@@ -86,7 +86,7 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 	for _, key := range found.Kept {
 		target.Disown(key)
 	}
-	services, err := im.mergeServices(target, found, again)
+	services, err := im.mergeServices(target, found, isReimport)
 	if err != nil {
 		return err
 	}
@@ -94,8 +94,8 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 		found.AddPreflights(routes)
 	}
 	target.denyByDefault(found, services)
-	im.warn(file, found.Warnings)
-	change, err := im.reconcile(cmd.Context(), target, withRoutes(services, found))
+	im.printWarnings(file, found.Warnings)
+	change, err := im.reconcile(cmd.Context(), target, servicesAndRoutes(services, found))
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 		return err
 	}
 	found.Incomplete = found.Incomplete || change.Closes
-	if !again {
+	if !isReimport {
 		im.suggestPreflight()
 	}
 	return im.reportSkipped()
@@ -136,31 +136,31 @@ func (im *importer) suggestPreflight() {
 
 // mergeServices returns the services to store. One that the import has not made stays as it is.
 func (im *importer) mergeServices(
-	target *importTarget, found *openapi.Found, again bool,
+	target *importTarget, found *openapi.Found, isReimport bool,
 ) (services []*resource.Service, _ error) {
 	// A new server or title must not lead around the steps that the user has put on the API's service.
-	guarded := slices.DeleteFunc(reimport.All[*resource.Service](target.stored), func(s *resource.Service) bool {
+	withSteps := slices.DeleteFunc(reimport.All[*resource.Service](target.stored), func(s *resource.Service) bool {
 		return len(s.Steps()) == 0 || (s.Name != found.Service.Name && !target.Owns(s.Key()))
 	})
 	for _, service := range found.Services() {
 		old, exists := target.Stored(service.Key()).(*resource.Service)
-		if !exists && len(guarded) > 0 {
-			service.Use = guarded[0].Use
+		if !exists && len(withSteps) > 0 {
+			service.Use = withSteps[0].Use
 			found.Warnings = append(found.Warnings, openapi.Warning{
 				Rule: lint.ImportChangesAccess, Resource: service.Key(), Place: "servers",
 				Problem: fmt.Sprintf(
-					"needs the new service %s, which gets the steps of %s", service.Name, guarded[0].Name),
+					"needs the new service %s, which gets the steps of %s", service.Name, withSteps[0].Name),
 			})
 		}
 		switch {
 		case !exists && service.URLs == nil:
-			return nil, im.missingService(service)
+			return nil, im.missingServiceError(service)
 		case !exists || target.Owns(service.Key()):
 			old = found.MergeService(old, service, im.prune)
 			services = append(services, old)
 		}
 		// Generators give many APIs the same title. After a first import, other URLs are the user's edit.
-		if !again && service.URLs != nil && !slices.Contains(old.URLs, service.URLs[0]) {
+		if !isReimport && service.URLs != nil && !slices.Contains(old.URLs, service.URLs[0]) {
 			found.Warnings = append(found.Warnings, openapi.Warning{
 				Rule: lint.OpenAPIServer, Resource: service.Key(), Place: "info.title",
 				Problem: fmt.Sprintf(
@@ -181,9 +181,9 @@ func (im *importer) readDescription(file string) (json.RawMessage, error) {
 		return nil, err
 	}
 	data, err := manifest.JSON(text)
-	if wrong, ok := errors.AsType[*manifest.Error](err); ok {
-		wrong.File = file
-		return nil, wrong
+	if manifestErr, ok := errors.AsType[*manifest.Error](err); ok {
+		manifestErr.File = file
+		return nil, manifestErr
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
@@ -194,8 +194,8 @@ func (im *importer) readDescription(file string) (json.RawMessage, error) {
 // maxReferenced bounds the files that a description refers to, in bytes of their JSON.
 const maxReferenced = 4 * manifest.MaxFile
 
-// referenced returns a function that reads the files that a description in dir refers to.
-func (im *importer) referenced(dir string) func(string) (json.RawMessage, error) {
+// referenceLoader returns a function that reads the files that a description in dir refers to.
+func (im *importer) referenceLoader(dir string) func(string) (json.RawMessage, error) {
 	size := 0
 	return func(name string) (json.RawMessage, error) {
 		file := dir + string(filepath.Separator) + filepath.FromSlash(name) // never "-", which is standard input
@@ -220,20 +220,20 @@ func (im *importer) readOpenAPI(file string) (*openapi.Found, error) {
 	}
 	found, err := openapi.Read(data, openapi.Options{
 		Namespace: cmp.Or(im.session.Flags.Namespace, resource.DefaultNamespace),
-		Name:      filepath.Base(file), Load: im.referenced(filepath.Dir(file)),
+		Name:      filepath.Base(file), Load: im.referenceLoader(filepath.Dir(file)),
 		Service: im.service, Security: im.security, Issuer: im.issuer, Audience: im.audience,
 	})
 	if err != nil {
-		mistakes := strings.Split(err.Error(), "\n")
-		for i, text := range mistakes {
-			mistakes[i] = display.Line(file + ": " + text)
+		lines := strings.Split(err.Error(), "\n")
+		for i, text := range lines {
+			lines[i] = display.Line(file + ": " + text)
 		}
-		return nil, errors.New(strings.Join(mistakes, "\n"))
+		return nil, errors.New(strings.Join(lines, "\n"))
 	}
 	return found, nil
 }
 
-func (im *importer) missingService(service *resource.Service) error {
+func (im *importer) missingServiceError(service *resource.Service) error {
 	if im.service != "" {
 		return fmt.Errorf("service %s not found; create it first", im.service)
 	}
@@ -243,7 +243,7 @@ func (im *importer) missingService(service *resource.Service) error {
 	)
 }
 
-func withRoutes(services []*resource.Service, found *openapi.Found) (objs []resource.Object) {
+func servicesAndRoutes(services []*resource.Service, found *openapi.Found) (objs []resource.Object) {
 	for _, service := range services {
 		objs = append(objs, service)
 	}
@@ -279,18 +279,18 @@ func (im *importer) writeOpenAPI(file string, found *openapi.Found) error {
 		found.AddPreflights(nil)
 	}
 	found.DenyByDefault(nil)
-	im.warn(file, found.Warnings)
+	im.printWarnings(file, found.Warnings)
 	im.suggestPreflight()
 	var text bytes.Buffer
-	objs := withRoutes(services, found)
+	objs := servicesAndRoutes(services, found)
 	if err := im.fileWriter(false).Write(&text, objs); err != nil {
 		return err
 	}
 	return im.writeGenerated(dir, []kong.File{{Name: kong.ResourceFile, Content: text.Bytes()}}, len(objs))
 }
 
-// warn lists what is not done. A problem at several places has one line, unless --verbose is set.
-func (im *importer) warn(file string, warnings []openapi.Warning) {
+// printWarnings lists what is not done. A problem at several places has one line, unless --verbose is set.
+func (im *importer) printWarnings(file string, warnings []openapi.Warning) {
 	group := func(w openapi.Warning) openapi.Warning {
 		if !im.session.Flags.Verbose && !strings.Contains(w.Place, "x-kong-") {
 			w.Place = ""
@@ -303,8 +303,8 @@ func (im *importer) warn(file string, warnings []openapi.Warning) {
 		return im.session.Flags.Findings.Accepts(w.Finding(""))
 	})
 	eachGroup(warnings, group, func(w openapi.Warning, more string) {
-		found := w.Finding(file + ": ")
-		found.Message = display.Line(found.Message + more)
-		im.session.Warn(found)
+		finding := w.Finding(file + ": ")
+		finding.Message = display.Line(finding.Message + more)
+		im.session.Warn(finding)
 	})
 }

@@ -60,21 +60,21 @@ func (im *importer) storeOpenAPIProject(cmd *cobra.Command, target *importTarget
 	if len(found.Routes) == 0 && !im.prune {
 		return fmt.Errorf("%s has no operations; to delete the routes of the project, add --prune", im.source)
 	}
-	own := func(key resource.Key) bool {
+	isOwned := func(key resource.Key) bool {
 		return target.Owns(key) || target.Stored(key).Metadata().Project == im.projectID
 	}
 	routes := reimport.All[*resource.Route](target.stored)
 	projectNames{target, im.projectID, im.adopt}.assign(services, found.Routes)
 	found.Merge(nil, nil) // records the authentication, for CheckSecurity in the next import
-	if err := found.CheckSecurity(routes, own); err != nil {
+	if err := found.CheckSecurity(routes, isOwned); err != nil {
 		return err
 	}
 	if im.preflight {
 		found.AddPreflights(nil)
 	}
 	target.denyByDefault(found, services)
-	im.warn(im.source, found.Warnings)
-	return im.storeProject(cmd, target, withRoutes(services, found))
+	im.printWarnings(im.source, found.Warnings)
+	return im.storeProject(cmd, target, servicesAndRoutes(services, found))
 }
 
 // withoutInvalid leaves out the resources of an original DGate that no server would store.

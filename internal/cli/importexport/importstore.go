@@ -36,7 +36,7 @@ func (im *importer) store(cmd *cobra.Command, objs []resource.Object, deleted ..
 		client = client.Via(adminclient.FromFile)
 		first, err = im.planProject(cmd.Context(), client, resources)
 	} else {
-		first, err = im.accepted(cmd.Context(), client, resources, deleted...)
+		first, err = im.planAccepted(cmd.Context(), client, resources, deleted...)
 	}
 	if err != nil {
 		return err
@@ -45,14 +45,14 @@ func (im *importer) store(cmd *cobra.Command, objs []resource.Object, deleted ..
 		return plan.ErrReadOnly
 	}
 	plans := []*plan.Plan{first}
-	for _, part := range parts(im.housed(objs, first)) {
-		p, err := im.accepted(cmd.Context(), client, part)
+	for _, part := range splitDocuments(im.documentsWithParents(objs, first)) {
+		p, err := im.planAccepted(cmd.Context(), client, part)
 		if err != nil {
 			return err
 		}
 		plans = append(plans, p)
 	}
-	if err := cmp.Or(im.show(cmd, plans), im.checkStrict()); err != nil || im.dryRun ||
+	if err := cmp.Or(im.showPlans(cmd, plans), im.checkStrict()); err != nil || im.dryRun ||
 		!slices.ContainsFunc(plans, (*plan.Plan).Differs) {
 		return err
 	}
@@ -71,12 +71,12 @@ func (im *importer) store(cmd *cobra.Command, objs []resource.Object, deleted ..
 			continue
 		}
 		status.Set("applying batch %d of %d", i+1, len(plans))
-		done, err := client.Apply(cmd.Context(), p.Ops) // without versions: the first part has changed the collections
+		effects, err := client.Apply(cmd.Context(), p.Ops) // without versions: the first part has changed the collections
 		status.Clear()
 		if err != nil {
 			return fmt.Errorf("batch %d of %d, after %d were stored: %w", i+1, len(plans), i, p.Refused(err))
 		}
-		im.session.Warn(done.Warnings...)
+		im.session.Warn(effects.Warnings...)
 	}
 	_, err = fmt.Fprintln(im.session.Notes(cmd), "imported")
 	return err
@@ -84,57 +84,57 @@ func (im *importer) store(cmd *cobra.Command, objs []resource.Object, deleted ..
 
 // The bounds of a part with documents: well below those of a command.
 const (
-	partCount = 2000
-	partSize  = 8 << 20
+	maxPartCount = 2000
+	maxPartSize  = 8 << 20
 )
 
 func isDocument(obj resource.Object) bool { return obj.Key().Kind == "document" }
 
-// housed is a document with the namespace and the collection that it is in.
-type housed struct {
+// documentWithParents is a document with the namespace and the collection that it is in.
+type documentWithParents struct {
 	*resource.Document
-	in []resource.Object
+	parents []resource.Object
 }
 
-// housed gives the documents whose collections are accepted.
-func (im *importer) housed(objs []resource.Object, accepted *plan.Plan) []housed {
-	there := map[resource.Key]resource.Object{}
+// documentsWithParents gives the documents whose collections are accepted.
+func (im *importer) documentsWithParents(objs []resource.Object, accepted *plan.Plan) []documentWithParents {
+	planned := map[resource.Key]resource.Object{}
 	for _, op := range accepted.Ops {
 		if op.Put != nil {
-			there[op.Put.Key()] = op.Put
+			planned[op.Put.Key()] = op.Put
 		}
 	}
-	var all []housed
+	var documents []documentWithParents
 	for _, obj := range objs {
 		d, ok := obj.(*resource.Document)
 		if !ok {
 			continue
 		}
-		namespace := there[resource.Key{Kind: "namespace", Name: d.Namespace}]
-		collection := there[resource.Key{Kind: "collection", Namespace: d.Namespace, Name: d.Collection}]
+		namespace := planned[resource.Key{Kind: "namespace", Name: d.Namespace}]
+		collection := planned[resource.Key{Kind: "collection", Namespace: d.Namespace, Name: d.Collection}]
 		if namespace == nil || collection == nil {
 			im.skip(d.Key(), "its collection was skipped")
 			continue
 		}
-		all = append(all, housed{d, []resource.Object{namespace, collection}})
+		documents = append(documents, documentWithParents{d, []resource.Object{namespace, collection}})
 	}
-	return all
+	return documents
 }
 
-// parts splits documents into what is stored at once. What they are in is in each part, so that it
+// splitDocuments splits documents into what is stored at once. What they are in is in each part, so that it
 // can be planned before anything is stored.
-func parts(documents []housed) (all [][]resource.Object) {
+func splitDocuments(documents []documentWithParents) (parts [][]resource.Object) {
 	var part []resource.Object
 	size := 0
 	added := map[resource.Object]bool{}
 	for _, d := range documents {
-		if len(part) >= partCount || (size+len(d.Data) > partSize && size > 0) {
-			all = append(all, part)
+		if len(part) >= maxPartCount || (size+len(d.Data) > maxPartSize && size > 0) {
+			parts = append(parts, part)
 			part = nil
 			size = 0
 			clear(added)
 		}
-		for _, obj := range d.in {
+		for _, obj := range d.parents {
 			if !added[obj] {
 				part = append(part, obj)
 				added[obj] = true
@@ -144,13 +144,13 @@ func parts(documents []housed) (all [][]resource.Object) {
 		size = size + len(d.Data)
 	}
 	if len(part) > 0 {
-		all = append(all, part)
+		parts = append(parts, part)
 	}
-	return all
+	return parts
 }
 
-// accepted plans a part, without what the server refuses. What refers to that is refused in turn.
-func (im *importer) accepted(
+// planAccepted plans a part, without what the server refuses. What refers to that is refused in turn.
+func (im *importer) planAccepted(
 	ctx context.Context, client *adminclient.Client, objs []resource.Object, deleted ...resource.Key,
 ) (*plan.Plan, error) {
 	p := &plan.Plan{Ops: operations(objs, deleted), Effects: &adminclient.Effects{JSON: []byte(`{"results":[]}`)}}
@@ -158,29 +158,29 @@ func (im *importer) accepted(
 		p.Ops[i].Adopt = im.adopt
 	}
 	for len(p.Ops) > 0 {
-		asked := &plan.Plan{Ops: p.Ops}
-		err := asked.Ask(ctx, client)
+		trial := &plan.Plan{Ops: p.Ops}
+		err := trial.Ask(ctx, client)
 		if err == nil {
-			im.session.Warn(asked.Effects.Warnings...)
-			return asked, nil
+			im.session.Warn(trial.Effects.Warnings...)
+			return trial, nil
 		}
-		reasons := refusals(err)
+		reasons := rejectionReasons(err)
 		// The server numbers the operations of one part. A deleted route may be the one that a skipped route replaces.
-		if len(reasons) == 0 || divided(asked) || deleted != nil {
+		if len(reasons) == 0 || isDivided(trial) || deleted != nil {
 			return nil, err
 		}
-		var kept []adminclient.Operation
+		var remaining []adminclient.Operation
 		for i, op := range p.Ops {
 			if why := reasons[i]; why != nil {
 				im.skip(op.Put.Key(), strings.Join(why, "; "))
 			} else {
-				kept = append(kept, op)
+				remaining = append(remaining, op)
 			}
 		}
-		if len(kept) == len(p.Ops) {
+		if len(remaining) == len(p.Ops) {
 			return nil, err
 		}
-		p.Ops = kept
+		p.Ops = remaining
 	}
 	return p, nil
 }
@@ -200,14 +200,14 @@ func (im *importer) skip(key resource.Key, why string) {
 	im.skipped = append(im.skipped, original.Unread{Key: key, Why: why})
 }
 
-// refusals says which operations a server has refused, and why.
-func refusals(err error) map[int][]string {
-	refused, ok := errors.AsType[*adminclient.Error](err)
+// rejectionReasons says which operations a server has refused, and why.
+func rejectionReasons(err error) map[int][]string {
+	apiErr, ok := errors.AsType[*adminclient.Error](err)
 	if !ok {
 		return nil
 	}
 	reasons := map[int][]string{}
-	for _, f := range refused.Fields {
+	for _, f := range apiErr.Fields {
 		rest, ok := strings.CutPrefix(f.Field, "operations[")
 		number, field, _ := strings.Cut(rest, "]")
 		i, err := strconv.Atoi(number)
@@ -220,8 +220,8 @@ func refusals(err error) map[int][]string {
 	return reasons
 }
 
-// show prints the plan of the first part, and how many documents the others have.
-func (im *importer) show(cmd *cobra.Command, plans []*plan.Plan) error {
+// showPlans prints the plan of the first part, and how many documents the others have.
+func (im *importer) showPlans(cmd *cobra.Command, plans []*plan.Plan) error {
 	if err := plan.Show(im.session.Session, cmd, plans[0]); err != nil {
 		return err
 	}
@@ -270,6 +270,6 @@ func keepNamespaceSettings(ctx context.Context, client *adminclient.Client, objs
 	return nil
 }
 
-// divided reports whether the server got only some of the operations at a time, so that its errors number them
+// isDivided reports whether the server got only some of the operations at a time, so that its errors number them
 // differently.
-func divided(p *plan.Plan) bool { return len(p.Parts) != 1 || len(p.Parts[0]) != len(p.Ops) }
+func isDivided(p *plan.Plan) bool { return len(p.Parts) != 1 || len(p.Parts[0]) != len(p.Ops) }

@@ -27,7 +27,7 @@ func formerProject(e adminapi.Effect) (project string) {
 func (p *Plan) takeoverWarnings(ctx context.Context, client *adminclient.Client) (found lint.Findings, _ error) {
 	listed, _ := listedIn(p.Files)
 	former := map[string]bool{}
-	ofPaths := func(d resource.Difference) bool { return strings.HasPrefix(d.Field, "paths") }
+	changesPaths := func(d resource.Difference) bool { return strings.HasPrefix(d.Field, "paths") }
 	for _, e := range p.Effects.Each {
 		key, _ := e.Target()
 		project := formerProject(e)
@@ -35,7 +35,7 @@ func (p *Plan) takeoverWarnings(ctx context.Context, client *adminclient.Client)
 			continue
 		}
 		former[project] = true
-		if slices.ContainsFunc(e.Fields, ofPaths) {
+		if slices.ContainsFunc(e.Fields, changesPaths) {
 			found = append(found, lint.AdoptionMovesRoute.At(
 				key, "paths", "%s is taken from project %s, and gets other paths; if it is another route, rename yours",
 				key, project,
@@ -43,19 +43,19 @@ func (p *Plan) takeoverWarnings(ctx context.Context, client *adminclient.Client)
 		}
 	}
 	for _, project := range slices.Sorted(maps.Keys(former)) {
-		rest, err := client.Unlisted(ctx, project, maps.Keys(listed))
+		unlisted, err := client.Unlisted(ctx, project, maps.Keys(listed))
 		if err != nil {
 			return nil, err
 		}
-		var left []resource.Key
-		for _, e := range rest.Each {
+		var remaining []resource.Key
+		for _, e := range unlisted.Each {
 			key, _ := e.Target()
-			left = append(left, key)
+			remaining = append(remaining, key)
 		}
-		for _, kept := range rest.Warnings { // about the members that pruning would not delete
-			left = append(left, resource.Key(kept.Resource))
+		for _, warning := range unlisted.Warnings { // about the members that pruning would not delete
+			remaining = append(remaining, resource.Key(warning.Resource))
 		}
-		for _, key := range left {
+		for _, key := range remaining {
 			if key.Kind != "" {
 				found = append(found, lint.LeftInProject.At(
 					key, "", "%s is not listed, and stays in project %s; if you are renaming that, list or delete it",

@@ -32,23 +32,23 @@ type Input struct {
 }
 
 // Register adds the flags of apply and diff. -f is --follow elsewhere; here it is the file.
-func (f *Input) Register(s *session.Session, cmd *cobra.Command) {
-	f.RegisterSources(s, cmd)
-	cmd.Flags().BoolVar(&f.Prune, "prune", false, "delete resources that the files do not list")
+func (in *Input) Register(s *session.Session, cmd *cobra.Command) {
+	in.RegisterSources(s, cmd)
+	cmd.Flags().BoolVar(&in.Prune, "prune", false, "delete resources that the files do not list")
 	s.StrictFlag(cmd)
 }
 
 // RegisterSources adds the flags that deploy shares with apply and diff.
-func (f *Input) RegisterSources(s *session.Session, cmd *cobra.Command) {
+func (in *Input) RegisterSources(s *session.Session, cmd *cobra.Command) {
 	cmd.Flags().StringArrayVarP(
-		&f.names, "file", "f", nil, "resource `file`, directory, pattern such as '*.yaml', or -; may be repeated",
+		&in.names, "file", "f", nil, "resource `file`, directory, pattern such as '*.yaml', or -; may be repeated",
 	)
 	cmd.Flags().StringSliceVar(
-		&f.env, "env", nil,
+		&in.env, "env", nil,
 		"environment `variable` that {env.…} may expand in any value, such as urls; may be repeated",
 	)
-	cmd.Flags().StringSliceVar(&f.envfiles, "envfile", nil, envfile.Usage)
-	cmd.Flags().BoolVar(&f.Adopt, "adopt", false, "take over listed resources that belong to another project")
+	cmd.Flags().StringSliceVar(&in.envfiles, "envfile", nil, envfile.Usage)
+	cmd.Flags().BoolVar(&in.Adopt, "adopt", false, "take over listed resources that belong to another project")
 	s.ShowValuesFlag(cmd)
 	cmd.Flags().BoolVar(
 		&s.Flags.ShowVariables, "show-variables", false,
@@ -58,10 +58,10 @@ func (f *Input) RegisterSources(s *session.Session, cmd *cobra.Command) {
 }
 
 // WithPlan reads files, has the server make a plan, and calls use with it.
-func (f *Input) WithPlan(
+func (in *Input) WithPlan(
 	s *session.Session, cmd *cobra.Command, args []string, use func(*adminclient.Client, *Plan) error,
 ) error {
-	names := append(f.names, args...)
+	names := append(in.names, args...)
 	switch {
 	case len(names) == 0:
 		return errors.New("input error: no files; specify them with -f <file>")
@@ -71,7 +71,7 @@ func (f *Input) WithPlan(
 	if err := s.CheckOutput(nil); err != nil {
 		return err
 	}
-	if err := s.LoadEnv(cmd, f.envfiles); err != nil {
+	if err := s.LoadEnv(cmd, in.envfiles); err != nil {
 		return err
 	}
 	status := s.StatusLine()
@@ -80,7 +80,7 @@ func (f *Input) WithPlan(
 	}
 	getenv := func(name string) (string, bool) { value := s.Getenv(name); return value, value != "" }
 	reader := manifest.Reader{
-		Env: getenv, Listed: f.env, Namespace: s.Flags.Namespace, Stdin: s.Stdin, MaxSize: manifest.MaxExport,
+		Env: getenv, Listed: in.env, Namespace: s.Flags.Namespace, Stdin: s.Stdin, MaxSize: manifest.MaxExport,
 	}
 	files, err := reader.Read(names)
 	if err != nil && !slices.Contains(names, manifest.Stdin) {
@@ -90,7 +90,7 @@ func (f *Input) WithPlan(
 	s.Warn(manifest.Unread(names)...)
 	if err != nil {
 		// Local secrets must not reach a server by accident, so .env is only suggested.
-		if _, missing := os.Stat(".env"); missing == nil && len(f.envfiles) == 0 &&
+		if _, missing := os.Stat(".env"); missing == nil && len(in.envfiles) == 0 &&
 			strings.Contains(err.Error(), "the environment variable") {
 			return fmt.Errorf("%w\nto use the values in .env, add --envfile .env", err)
 		}
@@ -102,8 +102,8 @@ func (f *Input) WithPlan(
 	for _, name := range files.Passed {
 		fmt.Fprintf(s.Stderr, "skipped: %s lists no resources\n", name)
 	}
-	if f.Check != nil {
-		if err := f.Check(files); err != nil {
+	if in.Check != nil {
+		if err := in.Check(files); err != nil {
 			return err
 		}
 	}
@@ -117,25 +117,25 @@ func (f *Input) WithPlan(
 	if err := client.CheckUnattended(cmd.Context()); err != nil {
 		return err
 	}
-	if f.BeforePlan != nil {
-		if err := f.BeforePlan(cmd.Context(), client, files.Project); err != nil {
+	if in.BeforePlan != nil {
+		if err := in.BeforePlan(cmd.Context(), client, files.Project); err != nil {
 			return err
 		}
 	}
-	p, err := f.Plan(cmd.Context(), s, client, files)
+	p, err := in.Plan(cmd.Context(), s, client, files)
 	if err != nil {
 		return err
 	}
-	left, err := p.leftByAdoption(cmd.Context(), client)
+	warnings, err := p.leftByAdoption(cmd.Context(), client)
 	if err != nil {
 		return err
 	}
-	s.Warn(left...)
+	s.Warn(warnings...)
 	return use(client, p)
 }
 
 // Plan has the server plan the changes that make it match the files, and prints the warnings.
-func (f *Input) Plan(
+func (in *Input) Plan(
 	ctx context.Context, s *session.Session, client *adminclient.Client, files manifest.Files,
 ) (*Plan, error) {
 	if err := checkGuards(ctx, s, client, files); err != nil {
@@ -146,7 +146,7 @@ func (f *Input) Plan(
 	if err != nil {
 		return nil, err
 	}
-	removals, err := removals(ctx, s, client, files, requirements, f.Prune)
+	removals, err := removals(ctx, s, client, files, requirements, in.Prune)
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +154,7 @@ func (f *Input) Plan(
 		return nil, err
 	}
 	for _, r := range files.Resources {
-		p.Ops = append(p.Ops, adminclient.Operation{Put: r.Object, Adopt: f.Adopt})
+		p.Ops = append(p.Ops, adminclient.Operation{Put: r.Object, Adopt: in.Adopt})
 	}
 	p.Ops = append(p.Ops, removals...)
 	p.Effects = &adminclient.Effects{JSON: []byte(`{"results":[]}`)}
@@ -169,7 +169,7 @@ func (f *Input) Plan(
 	}
 	s.WarnAt(files.Warnings, locate)
 	s.WarnAt(p.Effects.Warnings, locate)
-	if f.Adopt {
+	if in.Adopt {
 		found, err := p.takeoverWarnings(ctx, client)
 		if err != nil {
 			return nil, err

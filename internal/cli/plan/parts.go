@@ -88,22 +88,22 @@ func (p *Plan) Ask(ctx context.Context, client *adminclient.Client) error {
 }
 
 // record keeps the server's answer about the operations with the given indexes.
-func (p *Plan) record(indexes []int, answer *adminclient.Effects) {
+func (p *Plan) record(indexes []int, effects *adminclient.Effects) {
 	for i, n := range indexes {
-		p.Effects.Each[n] = answer.Each[i]
+		p.Effects.Each[n] = effects.Each[i]
 	}
-	p.Effects.Index = cmp.Or(p.Effects.Index, answer.Index)
-	p.Effects.ReadOnly = answer.ReadOnly
-	p.Effects.Warnings = append(p.Effects.Warnings, answer.Warnings...)
+	p.Effects.Index = cmp.Or(p.Effects.Index, effects.Index)
+	p.Effects.ReadOnly = effects.ReadOnly
+	p.Effects.Warnings = append(p.Effects.Warnings, effects.Warnings...)
 }
 
 func (p *Plan) planBatch(ctx context.Context, client *adminclient.Client, indexes []int) error {
 	if len(indexes) == 0 {
 		return nil
 	}
-	answer, err := client.Plan(ctx, divide.Pick(p.Ops, indexes))
+	effects, err := client.Plan(ctx, divide.Pick(p.Ops, indexes))
 	if err == nil {
-		p.record(indexes, answer)
+		p.record(indexes, effects)
 	}
 	return err
 }
@@ -112,11 +112,11 @@ func (p *Plan) planBatch(ctx context.Context, client *adminclient.Client, indexe
 func (p *Plan) compare(ctx context.Context, client *adminclient.Client, batches []divide.Batch) ([]int, error) {
 	for i, batch := range batches {
 		p.status.Set("comparing batch %d of %d", i+1, len(batches))
-		answer, err := client.Compare(ctx, divide.Pick(p.Ops, batch.Ops))
+		effects, err := client.Compare(ctx, divide.Pick(p.Ops, batch.Ops))
 		if err != nil {
 			return nil, err
 		}
-		p.record(batch.Ops, answer)
+		p.record(batch.Ops, effects)
 	}
 	var changed []int
 	for n, effect := range p.Effects.Each {
@@ -147,11 +147,11 @@ func (p *Plan) warningsOfOmitted(
 		return nil, err
 	}
 	for _, batch := range batches {
-		answer, err := client.Plan(ctx, divide.Pick(p.Ops, slices.Concat(changed, batch.Ops)))
+		effects, err := client.Plan(ctx, divide.Pick(p.Ops, slices.Concat(changed, batch.Ops)))
 		if err != nil {
 			return nil, err
 		}
-		warnings = append(warnings, answer.Warnings...)
+		warnings = append(warnings, effects.Warnings...)
 	}
 	return warnings, nil
 }
@@ -181,12 +181,12 @@ func (p *Plan) checkVersions(ctx context.Context, client *adminclient.Client, in
 		return err
 	}
 	for _, batch := range batches {
-		now, err := client.Compare(ctx, divide.Pick(p.Ops, batch.Ops))
+		current, err := client.Compare(ctx, divide.Pick(p.Ops, batch.Ops))
 		if err != nil {
 			return err
 		}
 		for i, n := range batch.Ops {
-			if e := now.Each[i]; e.Version != p.Effects.Each[n].Version {
+			if e := current.Each[i]; e.Version != p.Effects.Each[n].Version {
 				return p.Refused(resource.Errorf(
 					resource.PreconditionFailed, "%s has version %d", NameOf(e.Kind, e.Key), e.Version,
 				))
@@ -207,7 +207,7 @@ func (p *Plan) Apply(
 	ops := p.Guarded()
 	for i, part := range p.Parts {
 		p.status.Set("applying batch %d of %d", i+1, len(p.Parts))
-		done, err := client.Apply(ctx, divide.Pick(ops, part))
+		effects, err := client.Apply(ctx, divide.Pick(ops, part))
 		p.status.Clear()
 		if err != nil && i > 0 {
 			return indexes, fmt.Errorf(
@@ -218,9 +218,9 @@ func (p *Plan) Apply(
 		if err != nil {
 			return nil, p.Refused(err)
 		}
-		warn(done.Warnings...)
-		if Differs(done) {
-			indexes = append(indexes, done.Index)
+		warn(effects.Warnings...)
+		if Differs(effects) {
+			indexes = append(indexes, effects.Index)
 		}
 	}
 	return indexes, nil
@@ -230,7 +230,7 @@ func (p *Plan) Apply(
 // path in combination: one deletes a guarded route, and another adds a wider one.
 func (p *Plan) warningsAcrossParts(ctx context.Context, client *adminclient.Client) (lint.Findings, error) {
 	var routing []int
-	parts := map[int]bool{}
+	routedParts := map[int]bool{}
 	additive := true // a new route opens the same requests whichever other routes are added
 	for i, part := range p.Parts {
 		for _, n := range part {
@@ -244,12 +244,12 @@ func (p *Plan) warningsAcrossParts(ctx context.Context, client *adminclient.Clie
 				routing = append(routing, n)
 			}
 			if kind.Routed {
-				parts[i] = true
+				routedParts[i] = true
 				additive = additive && effect.Action == adminapi.Created && kind.Name != "domain"
 			}
 		}
 	}
-	if len(parts) < 2 || additive {
+	if len(routedParts) < 2 || additive {
 		return nil, nil
 	}
 	batches, err := p.split(p.limits, routing, false)
