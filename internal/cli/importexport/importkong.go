@@ -47,7 +47,8 @@ func (im *importer) importFiles(cmd *cobra.Command, args []string) error {
 		if err != nil {
 			return err
 		}
-		files[i], size = (kong.File{Name: name, Content: text}), size+len(text)
+		files[i] = kong.File{Name: name, Content: text}
+		size += len(text)
 		if size > maxReferenced {
 			return fmt.Errorf("the files exceed %d bytes", maxReferenced)
 		}
@@ -283,7 +284,9 @@ func (im *importer) writeKong(source string, files []kong.File, options kong.Opt
 		return nil, err
 	}
 	options.AddPasswordHashes(dir.previous[kong.ResourceFile])
-	options.DenyByDefault, options.PreserveHost = true, true // the files may be applied to any namespace
+	// The files may be applied to any namespace, so they must suit one that has these settings.
+	options.DenyByDefault = true
+	options.PreserveHost = true
 	result, err := im.convertKong(files, options)
 	if err != nil {
 		return nil, err

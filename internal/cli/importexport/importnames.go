@@ -37,7 +37,8 @@ func (n projectNames) assign(services []*resource.Service, routes []*resource.Ro
 		taken[service.Key()] = true
 	}
 	for _, service := range services {
-		name, stored := service.Name, n.target.Stored(service.Key())
+		name := service.Name
+		stored := n.target.Stored(service.Key())
 		// Users create a service under the API's title for the import to take.
 		unowned := stored != nil && stored.Metadata().Project == "" && !n.target.Foreign(service.Key())
 		service.Name = n.choose(service.Key(), previousService[name], unowned || n.adopt, taken)
@@ -63,11 +64,14 @@ func (n projectNames) assign(services []*resource.Service, routes []*resource.Ro
 // same says that the stored one with its key is a version of it, whoever owns that.
 func (n projectNames) choose(key resource.Key, previousName string, isSame bool, taken map[resource.Key]bool) string {
 	prefixed := key
-	previous := key
-	prefixed.Name, previous.Name = path.Base(n.project)+"-"+key.Name, previousName
+	prefixed.Name = path.Base(n.project) + "-" + key.Name
 	prefixed.Name = prefixed.Name[:min(len(prefixed.Name), resource.MaxNameLength)]
+	previous := key
+	previous.Name = previousName
+
 	hasFormerPrefix := n.adopt && strings.HasSuffix(previousName, "-"+key.Name) // the project is being renamed
-	switch free := n.target.Stored(key) == nil || n.owns(key); {
+	free := n.target.Stored(key) == nil || n.owns(key)
+	switch {
 	case !n.owns(key) && n.owns(prefixed) && !taken[prefixed]: // even if the other API has gone
 		key = prefixed
 	case free || previousName == key.Name:

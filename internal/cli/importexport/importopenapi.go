@@ -115,9 +115,8 @@ func (t *importTarget) denyByDefault(found *openapi.Found, services []*resource.
 		return
 	}
 	found.DenyByDefault(func(name string) bool {
-		service, _ := t.Stored(resource.Key{
-			Kind: "service", Namespace: t.namespace.Name, Name: name,
-		}).(resource.PolicyHolder)
+		key := resource.Key{Kind: "service", Namespace: t.namespace.Name, Name: name}
+		service, _ := t.Stored(key).(resource.PolicyHolder)
 		if i := slices.IndexFunc(services, func(s *resource.Service) bool { return s.Name == name }); i >= 0 {
 			service = services[i]
 		}

@@ -64,7 +64,8 @@ func (im *importer) storeOpenAPIProject(cmd *cobra.Command, target *importTarget
 		return target.Owns(key) || target.Stored(key).Metadata().Project == im.projectID
 	}
 	routes := reimport.All[*resource.Route](target.stored)
-	projectNames{target, im.projectID, im.adopt}.assign(services, found.Routes)
+	names := projectNames{target: target, project: im.projectID, adopt: im.adopt}
+	names.assign(services, found.Routes)
 	found.Merge(nil, nil) // records the authentication, for CheckSecurity in the next import
 	if err := found.CheckSecurity(routes, isOwned); err != nil {
 		return err

@@ -52,8 +52,9 @@ func (im *importer) store(cmd *cobra.Command, objs []resource.Object, deleted ..
 		}
 		plans = append(plans, p)
 	}
-	if err := cmp.Or(im.showPlans(cmd, plans), im.checkStrict()); err != nil || im.dryRun ||
-		!slices.ContainsFunc(plans, (*plan.Plan).Differs) {
+
+	err = cmp.Or(im.showPlans(cmd, plans), im.checkStrict())
+	if err != nil || im.dryRun || !slices.ContainsFunc(plans, (*plan.Plan).Differs) {
 		return err
 	}
 	if err := im.session.Confirm(im.yes); err != nil {
@@ -116,7 +117,7 @@ func (im *importer) documentsWithParents(objs []resource.Object, accepted *plan.
 			im.skip(d.Key(), "its collection was skipped")
 			continue
 		}
-		documents = append(documents, documentWithParents{d, []resource.Object{namespace, collection}})
+		documents = append(documents, documentWithParents{Document: d, parents: []resource.Object{namespace, collection}})
 	}
 	return documents
 }
@@ -141,7 +142,7 @@ func splitDocuments(documents []documentWithParents) (parts [][]resource.Object)
 			}
 		}
 		part = append(part, d.Document)
-		size = size + len(d.Data)
+		size += len(d.Data)
 	}
 	if len(part) > 0 {
 		parts = append(parts, part)

@@ -78,7 +78,10 @@ func (in *Input) WithPlan(
 	if !slices.Contains(names, manifest.Stdin) { // which could be the terminal
 		status.Set("reading files")
 	}
-	getenv := func(name string) (string, bool) { value := s.Getenv(name); return value, value != "" }
+	getenv := func(name string) (string, bool) {
+		value := s.Getenv(name)
+		return value, value != ""
+	}
 	reader := manifest.Reader{
 		Env: getenv, Listed: in.env, Namespace: s.Flags.Namespace, Stdin: s.Stdin, MaxSize: manifest.MaxExport,
 	}
@@ -90,8 +93,9 @@ func (in *Input) WithPlan(
 	s.Warn(manifest.Unread(names)...)
 	if err != nil {
 		// Local secrets must not reach a server by accident, so .env is only suggested.
-		if _, missing := os.Stat(".env"); missing == nil && len(in.envfiles) == 0 &&
-			strings.Contains(err.Error(), "the environment variable") {
+		_, statErr := os.Stat(".env")
+		hasUnusedEnvFile := statErr == nil && len(in.envfiles) == 0
+		if hasUnusedEnvFile && strings.Contains(err.Error(), "the environment variable") {
 			return fmt.Errorf("%w\nto use the values in .env, add --envfile .env", err)
 		}
 		return err

@@ -137,9 +137,13 @@ func (p *Plan) warningsOfOmitted(
 	if len(p.omitted) == 0 {
 		return nil, nil
 	}
-	if halves, err := p.split(p.limits.Half(), changed, false); err != nil {
+
+	// Half of a transaction is for the change, and half for a batch of unchanged resources.
+	halves, err := p.split(p.limits.Half(), changed, false)
+	if err != nil {
 		return nil, err
-	} else if len(halves) > 1 {
+	}
+	if len(halves) > 1 {
 		changed = nil
 	}
 	batches, err := p.split(p.limits.Half(), p.omitted, false)
