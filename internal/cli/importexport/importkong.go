@@ -40,6 +40,7 @@ func (im *importer) importFiles(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	files := make([]kong.File, len(names))
 	size := 0
 	for i, name := range names {
@@ -53,6 +54,7 @@ func (im *importer) importFiles(cmd *cobra.Command, args []string) error {
 			return fmt.Errorf("the files exceed %d bytes", maxReferenced)
 		}
 	}
+
 	switch {
 	case slices.ContainsFunc(files, func(f kong.File) bool { return kong.Detect(f.Content) }):
 		return im.importKong(cmd, args[0], files)
@@ -61,19 +63,22 @@ func (im *importer) importFiles(cmd *cobra.Command, args []string) error {
 			"input error: none of the files has Kong's _format_version; import OpenAPI documents one at a time",
 		)
 	}
+
+	// The file has been read already, and standard input could not be read again.
 	im.session.ReadAhead = map[string][]byte{names[0]: files[0].Content}
 	return im.importOpenAPI(cmd, names[0])
 }
 
-// expandDirectories replaces each directory by the YAML and JSON files below it, as decK does.
+// expandDirectories replaces each directory in args by the YAML and JSON files below it, as decK does.
 func expandDirectories(args []string) (names []string, _ error) {
 	for _, arg := range args {
 		if info, err := os.Stat(arg); arg == "-" || err != nil || !info.IsDir() {
 			names = append(names, arg)
 			continue
 		}
+
 		before := len(names)
-		// arg may be a link
+		// The trailing separator makes WalkDir follow arg if it is a symbolic link.
 		err := filepath.WalkDir(arg+string(filepath.Separator), func(name string, entry fs.DirEntry, err error) error {
 			if err == nil && !entry.IsDir() &&
 				slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(name))) {
@@ -88,6 +93,8 @@ func expandDirectories(args []string) (names []string, _ error) {
 	return names, nil
 }
 
+// importKong converts the files of a Kong configuration, and stores the result or writes it to --dir. source is the
+// command's first argument.
 func (im *importer) importKong(cmd *cobra.Command, source string, files []kong.File) error {
 	s := im.session
 	switch {
@@ -101,11 +108,13 @@ func (im *importer) importKong(cmd *cobra.Command, source string, files []kong.F
 	if err := s.CheckOutput(nil); err != nil {
 		return err
 	}
+
 	options := kong.Options{Namespace: cmp.Or(s.Flags.Namespace, resource.DefaultNamespace), Getenv: s.Getenv}
 	options.Project = im.project != ""
 	if err := newNamespace(options.Namespace).Validate(); err != nil {
 		return fmt.Errorf("namespace: %w", err)
 	}
+
 	var result *kong.Result
 	var err error
 	if im.dir != "" {
@@ -113,6 +122,7 @@ func (im *importer) importKong(cmd *cobra.Command, source string, files []kong.F
 	} else {
 		result, err = im.storeKong(cmd, source, files, options)
 	}
+
 	if err != nil || result.Incomplete() == 0 {
 		return err
 	}
@@ -120,7 +130,7 @@ func (im *importer) importKong(cmd *cobra.Command, source string, files []kong.F
 	return session.Exit(exitIncomplete, "")
 }
 
-// convertKong converts a file and prints its findings. Those that differ only in their line share a warning.
+// convertKong converts the files and prints the findings. Those that differ only in their line share a warning.
 func (im *importer) convertKong(files []kong.File, options kong.Options) (*kong.Result, error) {
 	result, err := kong.Convert(files, options)
 	if err != nil {
@@ -130,12 +140,14 @@ func (im *importer) convertKong(files []kong.File, options kong.Options) (*kong.
 		}
 		return nil, errors.New(strings.Join(lines, "\n"))
 	}
+
 	const maxShown = 10
 	lines := map[string][]string{}
 	group := func(f *kong.Finding) string { return f.File + ": " + f.String() }
 	for _, f := range result.Findings {
 		lines[group(f)] = append(lines[group(f)], fmt.Sprint(f.Line))
 	}
+
 	eachGroup(result.Findings, group, func(f *kong.Finding, _ string) {
 		warning := f.Warning()
 		if others := lines[group(f)][1:]; len(others) > 0 {
@@ -160,10 +172,12 @@ func (im *importer) storeKong(
 		return nil, err
 	}
 	defer client.Close()
+
 	target, err := readTarget(cmd.Context(), client, options.Namespace, reimport.Kinds...)
 	if err != nil {
 		return nil, err
 	}
+
 	options.DenyByDefault = target.namespace.DenyByDefault
 	options.PreserveHost = target.namespace.PreserveHost == resource.On
 	for _, holder := range reimport.All[resource.PolicyHolder](target.stored) {
@@ -171,6 +185,7 @@ func (im *importer) storeKong(
 			options.AddPasswordHashes(step.Options)
 		}
 	}
+
 	result, err := im.convertKong(files, options)
 	if err != nil {
 		return nil, err
@@ -178,6 +193,7 @@ func (im *importer) storeKong(
 	if len(result.Objects) == 0 && !im.prune {
 		return nil, fmt.Errorf("%s has no services, routes or consumers", source)
 	}
+
 	for _, obj := range target.stored {
 		if err := result.CheckWorkspace(obj); err != nil {
 			return nil, fmt.Errorf("%s: %w", source, err)
@@ -186,6 +202,7 @@ func (im *importer) storeKong(
 	if err := target.identify(reimport.Kong, source, result.Objects); err != nil {
 		return nil, err
 	}
+
 	if im.project != "" {
 		return result, im.storeKongProject(cmd, target, result)
 	}
@@ -194,6 +211,7 @@ func (im *importer) storeKong(
 			im.session.Stderr, "note: to keep teams apart as select_tags does, import with --project %s\n", result.Team,
 		)
 	}
+
 	if err := target.checkUnsetKeys(result); err != nil {
 		return nil, err
 	}
@@ -202,12 +220,14 @@ func (im *importer) storeKong(
 	if err != nil {
 		return nil, err
 	}
+
 	if err := checkKong(cmd.Context(), client, operations(change.Put, change.Delete), result); err != nil {
 		return nil, err
 	}
 	if err := im.store(cmd, change.Put, change.Delete...); err != nil {
 		return nil, err
 	}
+
 	if target.namespace.Errors == "" {
 		im.suggestNamespace(options.Namespace)
 	}
@@ -217,12 +237,14 @@ func (im *importer) storeKong(
 	return result, session.Exit(exitIncomplete, "")
 }
 
-// checkUnsetKeys keeps a forgotten variable from revoking a key: its consumer must not end up with fewer valid keys.
+// checkUnsetKeys prevents a forgotten environment variable from revoking a key. It fails if a consumer whose key comes
+// from an unset variable would end up with fewer valid keys.
 func (t *importTarget) checkUnsetKeys(result *kong.Result) error {
-	keyBalance := map[string]int{}
+	keyBalance := map[string]int{} // by consumer: imported keys minus stored ones
 	for _, k := range reimport.All[*resource.APIKey](result.Objects) {
 		keyBalance[k.Consumer]++
 	}
+
 	for _, k := range reimport.All[*resource.APIKey](t.stored) {
 		if name := result.UnsetKeys[k.Consumer]; name != "" && t.Owns(k.Key()) && !k.ExpiresAt.Passed(time.Now()) {
 			keyBalance[k.Consumer]--
@@ -238,22 +260,25 @@ func (t *importTarget) checkUnsetKeys(result *kong.Result) error {
 	return nil
 }
 
-// checkKong returns the server's objections, with their lines.
+// checkKong has the server plan the operations, and returns its objections with their lines in the Kong files.
 func checkKong(
 	ctx context.Context, client *adminclient.Client, ops []adminclient.Operation, result *kong.Result,
 ) error {
 	if ops == nil {
 		return nil
 	}
+
 	trial := &plan.Plan{Ops: ops}
 	err := trial.Ask(ctx, client)
 	if err == nil {
 		return nil
 	}
+
 	reasons := rejectionReasons(err)
 	if len(reasons) == 0 || isDivided(trial) { // the server numbers the operations of one part
 		return fmt.Errorf("%w; nothing was stored", err)
 	}
+
 	var errs []error
 	for _, i := range slices.Sorted(maps.Keys(reasons)) {
 		op := ops[min(i, len(ops)-1)]
@@ -261,6 +286,7 @@ func checkKong(
 		if op.Put != nil {
 			key = op.Put.Key()
 		}
+
 		err := errors.New(display.Line(key.String() + ": " + strings.Join(reasons[i], "; ")))
 		if at, ok := result.Positions[op.Put]; ok {
 			err = &manifest.Error{File: at.File, Line: at.Line, Err: err}
@@ -270,6 +296,7 @@ func checkKong(
 	return errors.Join(append(errs, errors.New("nothing was stored"))...)
 }
 
+// suggestNamespace tells the user how to make a namespace respond with JSON errors, as Kong does.
 func (im *importer) suggestNamespace(name string) {
 	fmt.Fprintf(
 		im.session.Stderr, "note: for JSON error responses like Kong's, run: %s namespace set %s errors=json\n",
@@ -283,6 +310,7 @@ func (im *importer) writeKong(source string, files []kong.File, options kong.Opt
 	if err != nil {
 		return nil, err
 	}
+
 	options.AddPasswordHashes(dir.previous[kong.ResourceFile])
 	// The files may be applied to any namespace, so they must suit one that has these settings.
 	options.DenyByDefault = true
@@ -294,6 +322,7 @@ func (im *importer) writeKong(source string, files []kong.File, options kong.Opt
 	if len(result.Objects) == 0 && im.project != "" { // applying the result would delete all members
 		return nil, fmt.Errorf("%s has no services, routes or consumers", source)
 	}
+
 	written, err := result.Files(im.fileWriter(result.Workspace == options.Namespace))
 	if err != nil {
 		return nil, err
@@ -301,6 +330,7 @@ func (im *importer) writeKong(source string, files []kong.File, options kong.Opt
 	if err := im.writeGenerated(dir, written, len(result.Objects)); err != nil {
 		return nil, err
 	}
+
 	if options.Namespace == resource.DefaultNamespace && !im.dryRun {
 		im.suggestNamespace(options.Namespace)
 	}

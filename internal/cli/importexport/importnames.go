@@ -17,21 +17,24 @@ type projectNames struct {
 	adopt   bool
 }
 
-// assign renames the imported services and routes whose names something else has.
+// assign renames the imported services and routes whose names are used by something else.
 func (n projectNames) assign(services []*resource.Service, routes []*resource.Route) {
+	// A route's claim identifies the requests that it matches, whatever its name.
 	storedByClaim := map[string]*resource.Route{}
 	taken := map[resource.Key]bool{}
 	claimOf := func(r *resource.Route) string { return r.Claims()[0].Token }
 	for _, stored := range reimport.All[*resource.Route](n.target.stored) {
 		storedByClaim[claimOf(stored)] = stored
 	}
-	previousService := map[string]string{} // the stored service that has the requests of each imported one
+
+	previousService := map[string]string{} // by imported service, the stored one that now serves its requests
 	for _, route := range routes {
 		if old := storedByClaim[claimOf(route)]; old != nil {
 			previousService[route.Service] = old.Service
 		}
 		taken[route.Key()] = true
 	}
+
 	renamed := map[string]string{}
 	for _, service := range services {
 		taken[service.Key()] = true
@@ -39,15 +42,17 @@ func (n projectNames) assign(services []*resource.Service, routes []*resource.Ro
 	for _, service := range services {
 		name := service.Name
 		stored := n.target.Stored(service.Key())
-		// Users create a service under the API's title for the import to take.
+		// Users create a service named after the API's title so that the import takes it over.
 		unowned := stored != nil && stored.Metadata().Project == "" && !n.target.Foreign(service.Key())
 		service.Name = n.choose(service.Key(), previousService[name], unowned || n.adopt, taken)
 		renamed[name] = service.Name
 	}
+
 	for _, route := range routes {
 		if name, ok := renamed[route.Service]; ok {
 			route.Service = name
 		}
+
 		previousName := ""
 		isSame := false
 		if old := storedByClaim[claimOf(route)]; old != nil {
@@ -60,8 +65,9 @@ func (n projectNames) assign(services []*resource.Service, routes []*resource.Ro
 	}
 }
 
-// choose returns the name for an imported resource. earlier names the stored one that serves its requests, if any.
-// same says that the stored one with its key is a version of it, whoever owns that.
+// choose returns the name for an imported resource, and marks it as taken. previousName names the stored resource that
+// now serves its requests, if any. isSame is true if the stored resource with its key is a version of it, whoever owns
+// that.
 func (n projectNames) choose(key resource.Key, previousName string, isSame bool, taken map[resource.Key]bool) string {
 	prefixed := key
 	prefixed.Name = path.Base(n.project) + "-" + key.Name
@@ -72,19 +78,21 @@ func (n projectNames) choose(key resource.Key, previousName string, isSame bool,
 	hasFormerPrefix := n.adopt && strings.HasSuffix(previousName, "-"+key.Name) // the project is being renamed
 	free := n.target.Stored(key) == nil || n.owns(key)
 	switch {
-	case !n.owns(key) && n.owns(prefixed) && !taken[prefixed]: // even if the other API has gone
+	case !n.owns(key) && n.owns(prefixed) && !taken[prefixed]: // keep the prefix even if the clash is gone
 		key = prefixed
-	case free || previousName == key.Name:
+	case free || previousName == key.Name: // keep the plain name
 	case (n.owns(previous) || hasFormerPrefix) && !taken[previous]:
 		key = previous
 	case !isSame && !taken[prefixed]:
 		key = prefixed
 	}
+
 	taken[key] = true
 	return key.Name
 }
 
-// owns reports whether a stored resource is a member, or is from an import of this API without a project.
+// owns reports whether a stored resource is a member of the project, or comes from an import of this API without a
+// project.
 func (n projectNames) owns(key resource.Key) bool {
 	stored := n.target.Stored(key)
 	return stored != nil && (stored.Metadata().Project == n.project || n.target.Owns(key))

@@ -23,7 +23,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// importOpenAPI imports a document.
+// importOpenAPI converts an OpenAPI document, and stores the result or writes it to --dir.
 func (im *importer) importOpenAPI(cmd *cobra.Command, file string) error {
 	s := im.session
 	if s.Flags.Namespace == session.AllNamespaces {
@@ -35,15 +35,18 @@ func (im *importer) importOpenAPI(cmd *cobra.Command, file string) error {
 	if !im.security && im.issuer+im.audience != "" {
 		return errors.New("input error: --issuer and --audience need --security")
 	}
+
 	found, err := im.readOpenAPI(file)
 	if err != nil {
 		return err
 	}
+
 	if im.dir != "" {
 		err = im.writeOpenAPI(file, found)
 	} else {
 		err = im.storeOpenAPI(cmd, file, found)
 	}
+
 	if err == nil && found.Incomplete {
 		return session.Exit(exitIncomplete, "")
 	}
@@ -58,6 +61,7 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 		return err
 	}
 	defer client.Close()
+
 	target, err := readTarget(cmd.Context(), client, found.Service.Namespace, "route", "service")
 	if err != nil {
 		return err
@@ -65,9 +69,11 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 	if err := target.identify(reimport.OpenAPI, file, servicesAndRoutes(found.Services(), found)); err != nil {
 		return err
 	}
+
 	if im.project != "" {
 		return im.storeOpenAPIProject(cmd, target, found)
 	}
+
 	routes := reimport.All[*resource.Route](target.stored)
 	followsDescription := func(key resource.Key) bool {
 		if !im.prune || !target.Owns(key) {
@@ -78,7 +84,8 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 	}
 	found.SkipForeign(routes, target.Foreign)
 	isReimport := found.Merge(routes, followsDescription)
-	if !target.namespace.DenyByDefault { // which closes such routes
+
+	if !target.namespace.DenyByDefault { // denyByDefault would close such routes anyway
 		if err := found.CheckSecurity(routes, target.Owns); err != nil {
 			return err
 		}
@@ -86,15 +93,18 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 	for _, key := range found.Kept {
 		target.Disown(key)
 	}
+
 	services, err := im.mergeServices(target, found, isReimport)
 	if err != nil {
 		return err
 	}
+
 	if im.preflight {
 		found.AddPreflights(routes)
 	}
 	target.denyByDefault(found, services)
 	im.printWarnings(file, found.Warnings)
+
 	change, err := im.reconcile(cmd.Context(), target, servicesAndRoutes(services, found))
 	if err != nil {
 		return err
@@ -103,13 +113,15 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 		return err
 	}
 	found.Incomplete = found.Incomplete || change.Closes
+
 	if !isReimport {
 		im.suggestPreflight()
 	}
 	return im.reportSkipped()
 }
 
-// denyByDefault prepares the routes for that setting, if the namespace has it. services are those to be stored.
+// denyByDefault prepares the routes for the namespace's denyByDefault setting, if it is on. services are those to be
+// stored, and take precedence over the stored ones.
 func (t *importTarget) denyByDefault(found *openapi.Found, services []*resource.Service) {
 	if !t.namespace.DenyByDefault {
 		return
@@ -133,14 +145,15 @@ func (im *importer) suggestPreflight() {
 	}
 }
 
-// mergeServices returns the services to store. One that the import has not made stays as it is.
+// mergeServices returns the services to store. A stored service that no import of this API has created stays as it is.
 func (im *importer) mergeServices(
 	target *importTarget, found *openapi.Found, isReimport bool,
 ) (services []*resource.Service, _ error) {
-	// A new server or title must not lead around the steps that the user has put on the API's service.
+	// A new server or title must not let requests bypass the steps that the user has put on the API's service.
 	withSteps := slices.DeleteFunc(reimport.All[*resource.Service](target.stored), func(s *resource.Service) bool {
 		return len(s.Steps()) == 0 || (s.Name != found.Service.Name && !target.Owns(s.Key()))
 	})
+
 	for _, service := range found.Services() {
 		old, exists := target.Stored(service.Key()).(*resource.Service)
 		if !exists && len(withSteps) > 0 {
@@ -151,6 +164,7 @@ func (im *importer) mergeServices(
 					"needs the new service %s, which gets the steps of %s", service.Name, withSteps[0].Name),
 			})
 		}
+
 		switch {
 		case !exists && service.URLs == nil:
 			return nil, im.missingServiceError(service)
@@ -158,6 +172,7 @@ func (im *importer) mergeServices(
 			old = found.MergeService(old, service, im.prune)
 			services = append(services, old)
 		}
+
 		// Generators give many APIs the same title. After a first import, other URLs are the user's edit.
 		if !isReimport && service.URLs != nil && !slices.Contains(old.URLs, service.URLs[0]) {
 			found.Warnings = append(found.Warnings, openapi.Warning{
@@ -179,6 +194,7 @@ func (im *importer) readDescription(file string) (json.RawMessage, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	data, err := manifest.JSON(text)
 	if manifestErr, ok := errors.AsType[*manifest.Error](err); ok {
 		manifestErr.File = file
@@ -196,6 +212,7 @@ const maxReferenced = 4 * manifest.MaxFile
 // referenceLoader returns a function that reads the files that a description in dir refers to.
 func (im *importer) referenceLoader(dir string) func(string) (json.RawMessage, error) {
 	size := 0
+
 	return func(name string) (json.RawMessage, error) {
 		file := dir + string(filepath.Separator) + filepath.FromSlash(name) // never "-", which is standard input
 		switch info, err := os.Stat(file); {
@@ -206,22 +223,26 @@ func (im *importer) referenceLoader(dir string) func(string) (json.RawMessage, e
 		case size > maxReferenced:
 			return nil, fmt.Errorf("the referenced files exceed %d bytes", maxReferenced)
 		}
+
 		data, err := im.readDescription(file)
 		size += len(data)
 		return data, err
 	}
 }
 
+// readOpenAPI converts the description in a file. Each line of an error begins with the file's name.
 func (im *importer) readOpenAPI(file string) (*openapi.Found, error) {
 	data, err := im.readDescription(file)
 	if err != nil {
 		return nil, err
 	}
+
 	found, err := openapi.Read(data, openapi.Options{
 		Namespace: cmp.Or(im.session.Flags.Namespace, resource.DefaultNamespace),
 		Name:      filepath.Base(file), Load: im.referenceLoader(filepath.Dir(file)),
 		Service: im.service, Security: im.security, Issuer: im.issuer, Audience: im.audience,
 	})
+
 	if err != nil {
 		lines := strings.Split(err.Error(), "\n")
 		for i, text := range lines {
@@ -274,12 +295,14 @@ func (im *importer) writeOpenAPI(file string, found *openapi.Found) error {
 	if err != nil {
 		return err
 	}
+
 	if im.preflight {
 		found.AddPreflights(nil)
 	}
 	found.DenyByDefault(nil)
 	im.printWarnings(file, found.Warnings)
 	im.suggestPreflight()
+
 	var text bytes.Buffer
 	objs := servicesAndRoutes(services, found)
 	if err := im.fileWriter(false).Write(&text, objs); err != nil {
@@ -288,7 +311,8 @@ func (im *importer) writeOpenAPI(file string, found *openapi.Found) error {
 	return im.writeGenerated(dir, []kong.File{{Name: kong.ResourceFile, Content: text.Bytes()}}, len(objs))
 }
 
-// printWarnings lists what is not done. A problem at several places has one line, unless --verbose is set.
+// printWarnings prints the warnings of a conversion. A problem at several places gets one line, unless --verbose is set
+// or it is in an x-kong extension.
 func (im *importer) printWarnings(file string, warnings []openapi.Warning) {
 	group := func(w openapi.Warning) openapi.Warning {
 		if !im.session.Flags.Verbose && !strings.Contains(w.Place, "x-kong-") {
@@ -297,10 +321,12 @@ func (im *importer) printWarnings(file string, warnings []openapi.Warning) {
 		}
 		return w
 	}
+
 	// Accepting the first warning of a group must not hide the others.
 	warnings = slices.DeleteFunc(slices.Clone(warnings), func(w openapi.Warning) bool {
 		return im.session.Flags.Findings.Accepts(w.Finding(""))
 	})
+
 	eachGroup(warnings, group, func(w openapi.Warning, more string) {
 		finding := w.Finding(file + ": ")
 		finding.Message = display.Line(finding.Message + more)

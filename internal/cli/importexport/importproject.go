@@ -28,12 +28,14 @@ func (im *importer) planProject(
 		if at, ok := im.positions[obj]; ok {
 			place = fmt.Sprintf("%s:%d", at.File, at.Line)
 		}
-		// A file does not describe the namespace that is created for it, so that is no member.
+
+		// An imported file does not describe the namespace that is created for it, so that does not join the project.
 		if im.from != "" || obj.Key().Kind != "namespace" {
 			obj = resource.InProject(obj, im.projectID)
 		}
 		files.Resources = append(files.Resources, manifest.Resource{Object: obj, Place: place})
 	}
+
 	return (&plan.Input{Prune: true, Adopt: im.adopt}).Plan(ctx, im.session.Session, client, files)
 }
 
@@ -60,6 +62,7 @@ func (im *importer) storeOpenAPIProject(cmd *cobra.Command, target *importTarget
 	if len(found.Routes) == 0 && !im.prune {
 		return fmt.Errorf("%s has no operations; to delete the routes of the project, add --prune", im.source)
 	}
+
 	isOwned := func(key resource.Key) bool {
 		return target.Owns(key) || target.Stored(key).Metadata().Project == im.projectID
 	}
@@ -70,6 +73,7 @@ func (im *importer) storeOpenAPIProject(cmd *cobra.Command, target *importTarget
 	if err := found.CheckSecurity(routes, isOwned); err != nil {
 		return err
 	}
+
 	if im.preflight {
 		found.AddPreflights(nil)
 	}
@@ -89,8 +93,8 @@ func (im *importer) withoutInvalid(objs []resource.Object) []resource.Object {
 	})
 }
 
-// fileWriter returns the writer for --dir. A project leaves its namespace to apply -n, unless it is bound to one, as a
-// workspace of Kong is. Other files name theirs, because they are applied without -n too.
+// fileWriter returns the writer for --dir. The files of a project leave their namespace to apply -n, unless they are
+// bound to one, as a Kong workspace is. Other files name their namespace, because they may be applied without -n.
 func (im *importer) fileWriter(bound bool) manifest.Writer {
 	if im.project == "" || bound {
 		return manifest.Writer{Project: im.projectID, Namespace: resource.DefaultNamespace}

@@ -19,7 +19,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// store puts what was read into the server, in parts.
+// store plans the changes, shows them, and applies them once they are confirmed. The first plan has all resources
+// except documents, which follow in batches.
 func (im *importer) store(cmd *cobra.Command, objs []resource.Object, deleted ...resource.Key) error {
 	client, err := im.session.Client(cmd.Flags().Changed)
 	if err != nil {
@@ -29,7 +30,9 @@ func (im *importer) store(cmd *cobra.Command, objs []resource.Object, deleted ..
 	if err := keepNamespaceSettings(cmd.Context(), client, objs); err != nil {
 		return err
 	}
-	// Documents join no project, which would delete them once their collection cannot be read.
+
+	// Documents do not join the project, because a later import would delete them if it could not read their
+	// collection.
 	resources := slices.DeleteFunc(slices.Clone(objs), isDocument)
 	var first *plan.Plan
 	if im.project != "" {
@@ -44,6 +47,7 @@ func (im *importer) store(cmd *cobra.Command, objs []resource.Object, deleted ..
 	if first.Effects.ReadOnly && !im.dryRun {
 		return plan.ErrReadOnly
 	}
+
 	plans := []*plan.Plan{first}
 	for _, part := range splitDocuments(im.documentsWithParents(objs, first)) {
 		p, err := im.planAccepted(cmd.Context(), client, part)
@@ -60,6 +64,7 @@ func (im *importer) store(cmd *cobra.Command, objs []resource.Object, deleted ..
 	if err := im.session.Confirm(im.yes); err != nil {
 		return err
 	}
+
 	status := im.session.StatusLine()
 	for i, p := range plans {
 		if !p.Differs() {
@@ -71,19 +76,22 @@ func (im *importer) store(cmd *cobra.Command, objs []resource.Object, deleted ..
 			}
 			continue
 		}
+
 		status.Set("applying batch %d of %d", i+1, len(plans))
-		effects, err := client.Apply(cmd.Context(), p.Ops) // without versions: the first part has changed the collections
+		// The versions of the plan are not required, because the first part has changed the collections.
+		effects, err := client.Apply(cmd.Context(), p.Ops)
 		status.Clear()
 		if err != nil {
 			return fmt.Errorf("batch %d of %d, after %d were stored: %w", i+1, len(plans), i, p.Refused(err))
 		}
 		im.session.Warn(effects.Warnings...)
 	}
+
 	_, err = fmt.Fprintln(im.session.Notes(cmd), "imported")
 	return err
 }
 
-// The bounds of a part with documents: well below those of a command.
+// These limit one batch of documents, well below what a transaction may hold.
 const (
 	maxPartCount = 2000
 	maxPartSize  = 8 << 20
@@ -97,7 +105,8 @@ type documentWithParents struct {
 	parents []resource.Object
 }
 
-// documentsWithParents gives the documents whose collections are accepted.
+// documentsWithParents returns the documents in objs whose namespaces and collections are in the accepted plan. It
+// skips the others.
 func (im *importer) documentsWithParents(objs []resource.Object, accepted *plan.Plan) []documentWithParents {
 	planned := map[resource.Key]resource.Object{}
 	for _, op := range accepted.Ops {
@@ -105,12 +114,14 @@ func (im *importer) documentsWithParents(objs []resource.Object, accepted *plan.
 			planned[op.Put.Key()] = op.Put
 		}
 	}
+
 	var documents []documentWithParents
 	for _, obj := range objs {
 		d, ok := obj.(*resource.Document)
 		if !ok {
 			continue
 		}
+
 		namespace := planned[resource.Key{Kind: "namespace", Name: d.Namespace}]
 		collection := planned[resource.Key{Kind: "collection", Namespace: d.Namespace, Name: d.Collection}]
 		if namespace == nil || collection == nil {
@@ -122,8 +133,8 @@ func (im *importer) documentsWithParents(objs []resource.Object, accepted *plan.
 	return documents
 }
 
-// splitDocuments splits documents into what is stored at once. What they are in is in each part, so that it
-// can be planned before anything is stored.
+// splitDocuments divides documents into batches. Each batch includes their namespaces and collections, so that it can
+// be planned before anything is stored.
 func splitDocuments(documents []documentWithParents) (parts [][]resource.Object) {
 	var part []resource.Object
 	size := 0
@@ -135,22 +146,26 @@ func splitDocuments(documents []documentWithParents) (parts [][]resource.Object)
 			size = 0
 			clear(added)
 		}
+
 		for _, obj := range d.parents {
 			if !added[obj] {
 				part = append(part, obj)
 				added[obj] = true
 			}
 		}
+
 		part = append(part, d.Document)
 		size += len(d.Data)
 	}
+
 	if len(part) > 0 {
 		parts = append(parts, part)
 	}
 	return parts
 }
 
-// planAccepted plans a part, without what the server refuses. What refers to that is refused in turn.
+// planAccepted returns a plan of the resources that the server accepts. It skips those that the server rejects and
+// plans again, which in turn rejects the resources that refer to them.
 func (im *importer) planAccepted(
 	ctx context.Context, client *adminclient.Client, objs []resource.Object, deleted ...resource.Key,
 ) (*plan.Plan, error) {
@@ -158,6 +173,7 @@ func (im *importer) planAccepted(
 	for i := range p.Ops { // the collections of documents are planned before they are adopted
 		p.Ops[i].Adopt = im.adopt
 	}
+
 	for len(p.Ops) > 0 {
 		trial := &plan.Plan{Ops: p.Ops}
 		err := trial.Ask(ctx, client)
@@ -165,11 +181,14 @@ func (im *importer) planAccepted(
 			im.session.Warn(trial.Effects.Warnings...)
 			return trial, nil
 		}
+
 		reasons := rejectionReasons(err)
-		// The server numbers the operations of one part. A deleted route may be the one that a skipped route replaces.
+		// Nothing can be skipped in a divided plan, because the server numbers the operations of each part anew. Nor
+		// with deletions: a deleted route may be the one that a skipped route replaces.
 		if len(reasons) == 0 || isDivided(trial) || deleted != nil {
 			return nil, err
 		}
+
 		var remaining []adminclient.Operation
 		for i, op := range p.Ops {
 			if why := reasons[i]; why != nil {
@@ -196,36 +215,41 @@ func operations(objs []resource.Object, deleted []resource.Key) (ops []adminclie
 	return ops
 }
 
-// skip notes what is not imported.
+// skip records that a resource is not imported, and why.
 func (im *importer) skip(key resource.Key, why string) {
 	im.skipped = append(im.skipped, original.Unread{Key: key, Why: why})
 }
 
-// rejectionReasons says which operations a server has refused, and why.
+// rejectionReasons returns why the server has rejected operations, by their indexes. It returns nil unless all field
+// errors in err are about operations.
 func rejectionReasons(err error) map[int][]string {
 	apiErr, ok := errors.AsType[*adminclient.Error](err)
 	if !ok {
 		return nil
 	}
+
 	reasons := map[int][]string{}
 	for _, f := range apiErr.Fields {
+		// A field looks like operations[3].put.paths.
 		rest, ok := strings.CutPrefix(f.Field, "operations[")
 		number, field, _ := strings.Cut(rest, "]")
 		i, err := strconv.Atoi(number)
 		if !ok || err != nil || i < 0 {
-			return nil // it is about something else
+			return nil
 		}
+
 		field = strings.TrimPrefix(strings.TrimPrefix(field, ".put"), ".")
 		reasons[i] = append(reasons[i], strings.TrimPrefix(field+": "+f.Problem, ": "))
 	}
 	return reasons
 }
 
-// showPlans prints the plan of the first part, and how many documents the others have.
+// showPlans prints the first plan, and only counts the documents of the others.
 func (im *importer) showPlans(cmd *cobra.Command, plans []*plan.Plan) error {
 	if err := plan.Show(im.session.Session, cmd, plans[0]); err != nil {
 		return err
 	}
+
 	count := map[string]int{}
 	for _, p := range plans[1:] {
 		for i, op := range p.Ops {
@@ -234,6 +258,7 @@ func (im *importer) showPlans(cmd *cobra.Command, plans []*plan.Plan) error {
 			}
 		}
 	}
+
 	if len(plans) == 1 {
 		return nil
 	}
@@ -247,13 +272,14 @@ func (im *importer) showPlans(cmd *cobra.Command, plans []*plan.Plan) error {
 	return err
 }
 
-// keepNamespaceSettings keeps the settings of [resource.SafeNamespace] as the existing namespaces have them.
+// keepNamespaceSettings copies the settings of [resource.SafeNamespace] from the stored namespaces to those in objs.
 func keepNamespaceSettings(ctx context.Context, client *adminclient.Client, objs []resource.Object) error {
 	for _, obj := range objs {
 		ns, ok := obj.(*resource.Namespace)
 		if !ok || ns.Validate() != nil { // the plan reports an invalid one
 			continue
 		}
+
 		data, err := client.Get(ctx, ns.Key())
 		if resource.CodeOf(err) == resource.NotFound {
 			continue
@@ -262,6 +288,7 @@ func keepNamespaceSettings(ctx context.Context, client *adminclient.Client, objs
 		if err := cmp.Or(err, json.Unmarshal(data, &existing)); err != nil {
 			return fmt.Errorf("read %s: %w", ns.Key(), err)
 		}
+
 		ns.DenyByDefault = existing.DenyByDefault
 		ns.StrictPaths = existing.StrictPaths
 		ns.Errors = existing.Errors

@@ -39,11 +39,13 @@ func readTarget(ctx context.Context, client *adminclient.Client, name string, ki
 	if resource.CodeOf(err) == resource.NotFound {
 		return t, nil
 	}
+
 	t.namespace = new(resource.Namespace)
 	t.exists = true
 	if err := cmp.Or(err, json.Unmarshal(data, t.namespace)); err != nil {
 		return nil, err
 	}
+
 	for _, kind := range kinds {
 		err := plan.EachOf(ctx, client, resource.MustKind(kind), name, func(data json.RawMessage) error {
 			obj, err := decodeValid(resource.MustKind(kind), data)
@@ -60,12 +62,15 @@ func readTarget(ctx context.Context, client *adminclient.Client, name string, ki
 	return t, nil
 }
 
-// identify finds the resources of earlier imports. The source of an import is its first argument.
+// identify works out which stored resources come from earlier imports of the same source. file is the command's first
+// argument.
 func (t *importTarget) identify(format, file string, imported []resource.Object) error {
 	path, err := filepath.Abs(file)
 	if err != nil {
 		return err
 	}
+
+	// A pipe, such as /dev/fd/63, has no stable name.
 	if file == "-" || path == "/dev/stdin" || filepath.Base(filepath.Dir(path)) == "fd" {
 		path = "stdin"
 	}
@@ -80,6 +85,7 @@ func (t *importTarget) changedSecrets(ctx context.Context, imported []resource.O
 	for _, secret := range reimport.All[*resource.Secret](imported) {
 		if old, ok := t.Stored(secret.Key()).(*resource.Secret); ok {
 			probe := *secret
+			// With the stored tags, only the value can differ.
 			probe.Tags = old.Tags
 			p.Ops = append(p.Ops, adminclient.Operation{Put: &probe})
 		}
@@ -87,6 +93,7 @@ func (t *importTarget) changedSecrets(ctx context.Context, imported []resource.O
 	if p.Ops == nil {
 		return changed, nil
 	}
+
 	if err := p.Ask(ctx, t.client); err != nil {
 		return nil, err
 	}
@@ -96,7 +103,8 @@ func (t *importTarget) changedSecrets(ctx context.Context, imported []resource.O
 	return changed, nil
 }
 
-// reconcile lists the leftovers, and returns the whole change.
+// reconcile compares the imported resources with those of earlier imports. It warns about leftovers, and returns
+// everything to store and to delete.
 func (im *importer) reconcile(
 	ctx context.Context, t *importTarget, imported []resource.Object,
 ) (*reimport.Plan, error) {
@@ -104,15 +112,18 @@ func (im *importer) reconcile(
 	if err != nil {
 		return nil, err
 	}
+
 	p, err := t.Plan(imported, reimport.Options{
 		Namespace: t.namespace, Prune: im.prune, ChangedSecrets: changed, Usernames: t.usernames,
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	if !t.exists {
 		p.Put = slices.Insert(p.Put, 0, resource.Object(t.namespace))
 	}
+
 	im.session.Warn(p.Warnings...)
 	if p.Doubtful != nil {
 		im.session.Warn(lint.ImportUnknownOrigin.New(

@@ -23,7 +23,7 @@ func formerProject(e adminapi.Effect) (project string) {
 	return project
 }
 
-// takeoverWarnings says what --adopt does to the projects that lose members.
+// takeoverWarnings returns warnings about what --adopt does to the projects that lose members.
 func (p *Plan) takeoverWarnings(ctx context.Context, client *adminclient.Client) (found lint.Findings, _ error) {
 	listed, _ := listedIn(p.Files)
 	former := map[string]bool{}
@@ -34,6 +34,7 @@ func (p *Plan) takeoverWarnings(ctx context.Context, client *adminclient.Client)
 		if project == "" || !listed[key] {
 			continue
 		}
+
 		former[project] = true
 		if slices.ContainsFunc(e.Fields, changesPaths) {
 			found = append(found, lint.AdoptionMovesRoute.At(
@@ -42,19 +43,22 @@ func (p *Plan) takeoverWarnings(ctx context.Context, client *adminclient.Client)
 			))
 		}
 	}
+
 	for _, project := range slices.Sorted(maps.Keys(former)) {
 		unlisted, err := client.Unlisted(ctx, project, maps.Keys(listed))
 		if err != nil {
 			return nil, err
 		}
+
 		var remaining []resource.Key
 		for _, e := range unlisted.Each {
 			key, _ := e.Target()
 			remaining = append(remaining, key)
 		}
-		for _, warning := range unlisted.Warnings { // about the members that pruning would not delete
+		for _, warning := range unlisted.Warnings { // these name members that pruning would not delete
 			remaining = append(remaining, resource.Key(warning.Resource))
 		}
+
 		for _, key := range remaining {
 			if key.Kind != "" {
 				found = append(found, lint.LeftInProject.At(

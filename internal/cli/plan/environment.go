@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// checkGuards compares the guards that the files show with those of the stored namespace of -n.
+// checkGuards checks the guards in the files against the stored namespace that -n selects.
 func checkGuards(ctx context.Context, s *session.Session, client *adminclient.Client, files manifest.Files) error {
 	return files.CheckGuards(func() (*resource.Namespace, error) {
 		namespace := &resource.Namespace{Name: s.Flags.Namespace}
@@ -28,13 +28,15 @@ func checkGuards(ctx context.Context, s *session.Session, client *adminclient.Cl
 	})
 }
 
-// ProjectElsewhere reports files whose project names another namespace than the selected one, as an export does.
+// ProjectElsewhere warns if the project of the files names another namespace than the selected one, as exported files
+// do.
 func ProjectElsewhere(files manifest.Files, selected string) lint.Findings {
 	namespace, name, qualified := strings.Cut(files.Project, "/")
 	if !qualified {
 		namespace = resource.DefaultNamespace
 		name = files.Project
 	}
+
 	if name == "" || selected == "" || selected == namespace {
 		return nil
 	}
@@ -50,6 +52,7 @@ func CheckConfined(files manifest.Files, selected string) error {
 	if selected == "" {
 		return nil
 	}
+
 	for _, r := range files.Resources {
 		key := r.Key()
 		field := "namespace"
@@ -58,6 +61,7 @@ func CheckConfined(files manifest.Files, selected string) error {
 			field = "name"
 			namespace = key.Name
 		}
+
 		if namespace != "" && namespace != selected {
 			return fmt.Errorf(
 				`%s: %s is outside of -n %s: remove "%s: %s", or omit -n if the project spans several namespaces`,

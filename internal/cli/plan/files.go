@@ -74,8 +74,9 @@ func (in *Input) WithPlan(
 	if err := s.LoadEnv(cmd, in.envfiles); err != nil {
 		return err
 	}
+
 	status := s.StatusLine()
-	if !slices.Contains(names, manifest.Stdin) { // which could be the terminal
+	if !slices.Contains(names, manifest.Stdin) { // standard input could be the terminal
 		status.Set("reading files")
 	}
 	getenv := func(name string) (string, bool) {
@@ -85,6 +86,7 @@ func (in *Input) WithPlan(
 	reader := manifest.Reader{
 		Env: getenv, Listed: in.env, Namespace: s.Flags.Namespace, Stdin: s.Stdin, MaxSize: manifest.MaxExport,
 	}
+
 	files, err := reader.Read(names)
 	if err != nil && !slices.Contains(names, manifest.Stdin) {
 		files, err = readForReview(s, cmd, reader, names, err)
@@ -100,18 +102,21 @@ func (in *Input) WithPlan(
 		}
 		return err
 	}
-	if len(files.Unmatched) > 0 { // which --prune would take for a list of nothing
+
+	if len(files.Unmatched) > 0 { // --prune would take this for files that list nothing
 		return fmt.Errorf("no file matches %s", strings.Join(files.Unmatched, ", "))
 	}
 	for _, name := range files.Passed {
 		fmt.Fprintf(s.Stderr, "skipped: %s lists no resources\n", name)
 	}
+
 	if in.Check != nil {
 		if err := in.Check(files); err != nil {
 			return err
 		}
 	}
 	s.Warn(ProjectElsewhere(files, s.Flags.Namespace)...)
+
 	client, err := s.Client(cmd.Flags().Changed)
 	if err != nil {
 		return err
@@ -126,10 +131,12 @@ func (in *Input) WithPlan(
 			return err
 		}
 	}
+
 	p, err := in.Plan(cmd.Context(), s, client, files)
 	if err != nil {
 		return err
 	}
+
 	warnings, err := p.leftByAdoption(cmd.Context(), client)
 	if err != nil {
 		return err
@@ -145,6 +152,7 @@ func (in *Input) Plan(
 	if err := checkGuards(ctx, s, client, files); err != nil {
 		return nil, err
 	}
+
 	p := &Plan{Files: files, status: s.StatusLine(), limits: s.Limits}
 	requirements, err := readRequirements(ctx, client, files)
 	if err != nil {
@@ -157,22 +165,26 @@ func (in *Input) Plan(
 	if p.Ops, err = meet(ctx, s, client, requirements, removals); err != nil {
 		return nil, err
 	}
+
 	for _, r := range files.Resources {
 		p.Ops = append(p.Ops, adminclient.Operation{Put: r.Object, Adopt: in.Adopt})
 	}
 	p.Ops = append(p.Ops, removals...)
 	p.Effects = &adminclient.Effects{JSON: []byte(`{"results":[]}`)}
+
 	if len(p.Ops) > 0 {
 		if err := p.Ask(ctx, client); err != nil {
 			return nil, files.Resources.Locate(err)
 		}
 	}
+
 	locate := files.Resources.Places().Located
 	for _, r := range files.Resources { // the server gets only the hashes of keys and tokens
 		s.WarnAt(lint.Guessable(r.Object), locate)
 	}
 	s.WarnAt(files.Warnings, locate)
 	s.WarnAt(p.Effects.Warnings, locate)
+
 	if in.Adopt {
 		found, err := p.takeoverWarnings(ctx, client)
 		if err != nil {

@@ -14,7 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// split divides the operations with the given indexes. The batches have indexes of p.ops too.
+// split divides the operations at the given indexes of p.Ops into batches, which also hold indexes of p.Ops. If
+// deleteFirst is true, deletions other than those of documents come first.
 func (p *Plan) split(limits divide.Limits, indexes []int, deleteFirst bool) ([]divide.Batch, error) {
 	ops := make([]divide.Op, len(indexes))
 	for i, n := range indexes {
@@ -30,6 +31,7 @@ func (p *Plan) split(limits divide.Limits, indexes []int, deleteFirst bool) ([]d
 			ops[i].Displaces = append(ops[i].Displaces, key)
 		}
 	}
+
 	batches, err := limits.Split(ops)
 	for i, batch := range batches {
 		batches[i] = divide.Batch{Ops: divide.Pick(indexes, batch.Ops), DryRun: divide.Pick(indexes, batch.DryRun)}
@@ -42,11 +44,13 @@ func (p *Plan) split(limits divide.Limits, indexes []int, deleteFirst bool) ([]d
 func (p *Plan) Ask(ctx context.Context, client *adminclient.Client) error {
 	p.status.Set("planning")
 	defer p.status.Clear()
+
 	p.Effects = &adminclient.Effects{Each: make([]adminapi.Effect, len(p.Ops))}
 	all := make([]int, len(p.Ops))
 	for i := range all {
 		all[i] = i
 	}
+
 	batches, err := p.split(p.limits, all, false)
 	if err != nil {
 		return err
@@ -56,8 +60,10 @@ func (p *Plan) Ask(ctx context.Context, client *adminclient.Client) error {
 		p.Effects, err = client.Plan(ctx, p.Ops)
 		return err
 	}
+
 	changed, err := p.compare(ctx, client, batches)
 	if adminclient.Unsupported(err) {
+		// The server cannot say which operations change nothing, so all are sent.
 		batches, err = p.split(p.limits, all, true)
 	} else if err == nil {
 		batches, err = p.split(p.limits, changed, false)
@@ -65,6 +71,7 @@ func (p *Plan) Ask(ctx context.Context, client *adminclient.Client) error {
 	if err != nil {
 		return err
 	}
+
 	for i, batch := range batches {
 		p.status.Set("planning batch %d of %d", i+1, len(batches))
 		p.Parts = append(p.Parts, batch.Ops)
@@ -72,6 +79,7 @@ func (p *Plan) Ask(ctx context.Context, client *adminclient.Client) error {
 			return err
 		}
 	}
+
 	across, err := p.warningsAcrossParts(ctx, client)
 	if err != nil {
 		return err
@@ -80,6 +88,7 @@ func (p *Plan) Ask(ctx context.Context, client *adminclient.Client) error {
 	if err != nil {
 		return err
 	}
+
 	p.Effects.Warnings = slices.Concat(p.Effects.Warnings, across, others).Unique()
 	p.Effects.JSON, err = json.Marshal(
 		adminapi.Applied{Index: p.Effects.Index, Results: p.Effects.Each, ReadOnly: p.Effects.ReadOnly},
@@ -87,7 +96,7 @@ func (p *Plan) Ask(ctx context.Context, client *adminclient.Client) error {
 	return err
 }
 
-// record keeps the server's answer about the operations with the given indexes.
+// record stores the effects that the server has returned for the operations with the given indexes.
 func (p *Plan) record(indexes []int, effects *adminclient.Effects) {
 	for i, n := range indexes {
 		p.Effects.Each[n] = effects.Each[i]
@@ -118,6 +127,7 @@ func (p *Plan) compare(ctx context.Context, client *adminclient.Client, batches 
 		}
 		p.record(batch.Ops, effects)
 	}
+
 	var changed []int
 	for n, effect := range p.Effects.Each {
 		if effect.Action == adminapi.Unchanged {
@@ -146,6 +156,7 @@ func (p *Plan) warningsOfOmitted(
 	if len(halves) > 1 {
 		changed = nil
 	}
+
 	batches, err := p.split(p.limits.Half(), p.omitted, false)
 	if err != nil {
 		return nil, err
@@ -175,11 +186,12 @@ func (p *Plan) IsOutdated(ctx context.Context, client *adminclient.Client) bool 
 	return resource.CodeOf(p.checkVersions(ctx, client, all)) == resource.PreconditionFailed
 }
 
-// checkVersions fails if the resource of one of some operations has another version than in the plan.
+// checkVersions fails if the resource of one of the given operations now has another version than in the plan.
 func (p *Plan) checkVersions(ctx context.Context, client *adminclient.Client, indexes []int) error {
 	if len(indexes) == 0 {
 		return nil
 	}
+
 	batches, err := p.split(p.limits, indexes, false)
 	if err != nil {
 		return err
@@ -200,14 +212,15 @@ func (p *Plan) checkVersions(ctx context.Context, client *adminclient.Client, in
 	return nil
 }
 
-// Apply makes the changes of the plan: all or none, or all or none of each part. It returns the indexes of the
-// transactions, also after an error.
+// Apply makes the changes of the plan, with one atomic transaction for each part. It returns the indexes of the
+// transactions, even after an error.
 func (p *Plan) Apply(
 	ctx context.Context, client *adminclient.Client, warn func(...lint.Finding),
 ) (indexes []uint64, err error) {
 	if err := p.CheckOmitted(ctx, client); err != nil {
 		return nil, err
 	}
+
 	ops := p.Guarded()
 	for i, part := range p.Parts {
 		p.status.Set("applying batch %d of %d", i+1, len(p.Parts))
@@ -222,6 +235,7 @@ func (p *Plan) Apply(
 		if err != nil {
 			return nil, p.Refused(err)
 		}
+
 		warn(effects.Warnings...)
 		if Differs(effects) {
 			indexes = append(indexes, effects.Index)
@@ -244,6 +258,7 @@ func (p *Plan) warningsAcrossParts(ctx context.Context, client *adminclient.Clie
 			if !ok || effect.Action == adminapi.Unchanged || p.Ops[n].Delete.Kind == "namespace" {
 				continue
 			}
+
 			if kind.Routed || kind.Name == "secret" { // policies need their secrets
 				routing = append(routing, n)
 			}
@@ -256,6 +271,7 @@ func (p *Plan) warningsAcrossParts(ctx context.Context, client *adminclient.Clie
 	if len(routedParts) < 2 || additive {
 		return nil, nil
 	}
+
 	batches, err := p.split(p.limits, routing, false)
 	if err != nil {
 		return nil, err
@@ -267,6 +283,7 @@ func (p *Plan) warningsAcrossParts(ctx context.Context, client *adminclient.Clie
 			),
 		}, nil
 	}
+
 	together, err := client.Plan(ctx, divide.Pick(p.Ops, routing))
 	if err != nil {
 		return nil, err
