@@ -45,7 +45,7 @@ func toBytes(vm *js.VM, call goja.FunctionCall) goja.Value {
 // join concatenates a JavaScript list of byte arrays into a new Uint8Array. It throws if the total size exceeds the
 // VM's heap limit.
 func join(vm *js.VM, call goja.FunctionCall) goja.Value {
-	var all [][]byte
+	var parts [][]byte
 	size := 0
 	vm.Runtime().ForOf(call.Argument(0), func(item goja.Value) bool {
 		data := dataArg(vm, item)
@@ -53,11 +53,11 @@ func join(vm *js.VM, call goja.FunctionCall) goja.Value {
 		if limit := vm.Limits().Heap; uint64(size) > limit {
 			vm.Throw(errors.New("the parts of a Blob are larger than the memory that a script may use"))
 		}
-		all = append(all, data)
+		parts = append(parts, data)
 		return true
 	})
 	var joined []byte
-	vm.Work(size, func() { joined = bytes.Join(all, nil) })
+	vm.Work(size, func() { joined = bytes.Join(parts, nil) })
 	return native.Uint8Array(vm, joined)
 }
 
@@ -68,22 +68,22 @@ func dataArg(vm *js.VM, v goja.Value) []byte {
 
 // Body returns the content and the default Content-Type of a Blob or FormData that is used as a body. ok is false if v
 // is neither.
-func Body(vm *js.VM, v goja.Value) (data []byte, kind string, ok bool) {
+func Body(vm *js.VM, v goja.Value) (data []byte, contentType string, ok bool) {
 	switch {
 	case script.Is(vm, "isBlob", v):
 		obj, _ := v.(*goja.Object)
 		return bytes.Clone(dataArg(vm, script.Call(vm, "data", v))), obj.Get("type").String(), true
 	case script.Is(vm, "isForm", v):
-		data, kind = encode(vm, v)
-		return data, kind, true
+		data, contentType = encodeMultipart(vm, v)
+		return data, contentType, true
 	}
 	return nil, "", false
 }
 
 // New returns a Blob with the content data and the media type kind. The Blob takes ownership of data.
-func New(vm *js.VM, data []byte, kind string) goja.Value {
+func New(vm *js.VM, data []byte, mediaType string) goja.Value {
 	options := vm.Runtime().NewObject()
-	native.Set(vm, options, "type", vm.Runtime().ToValue(kind))
+	native.Set(vm, options, "type", vm.Runtime().ToValue(mediaType))
 	return native.Rethrow(vm.Runtime().New(
 		script.Object(vm).Get("Blob"), vm.Runtime().NewArray(native.Uint8Array(vm, data)), options,
 	))

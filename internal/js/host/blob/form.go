@@ -23,8 +23,8 @@ var escape = strings.NewReplacer("\r\n", "%0D%0A", "\r", "%0D", "\n", "%0A", `"`
 // unescape reverses escape.
 var unescape = strings.NewReplacer("%0D", "\r", "%0A", "\n", "%22", `"`)
 
-// encode serializes a FormData as multipart/form-data. kind is the Content-Type, including the boundary.
-func encode(vm *js.VM, form goja.Value) (data []byte, kind string) {
+// encodeMultipart serializes a FormData as multipart/form-data. kind is the Content-Type, including the boundary.
+func encodeMultipart(vm *js.VM, form goja.Value) (data []byte, contentType string) {
 	var buf bytes.Buffer
 	w := multipart.NewWriter(&buf)
 	vm.Runtime().ForOf(script.Call(vm, "parts", form), func(item goja.Value) bool {
@@ -52,28 +52,28 @@ func encode(vm *js.VM, form goja.Value) (data []byte, kind string) {
 var bareBoundary = regexp.MustCompile(`(?i)(;\s*boundary=)([^";\s]+)`)
 
 // Form parses a body into a FormData. kind is the body's Content-Type.
-func Form(vm *js.VM, data []byte, kind string) goja.Value {
+func Form(vm *js.VM, data []byte, contentType string) goja.Value {
 	form := native.Rethrow(vm.Runtime().New(script.Object(vm).Get("FormData")))
 	add := native.Callback(vm, "append", form.Get("append"))
-	text := vm.Runtime().ToValue
-	media, params, err := mime.ParseMediaType(bareBoundary.ReplaceAllString(kind, `$1"$2"`))
+	toValue := vm.Runtime().ToValue
+	media, params, err := mime.ParseMediaType(bareBoundary.ReplaceAllString(contentType, `$1"$2"`))
 	switch {
 	case media == "application/x-www-form-urlencoded":
 		for pair := range strings.SplitSeq(string(data), "&") {
 			if name, value, _ := strings.Cut(pair, "="); pair != "" {
-				native.Invoke(add, form, text(native.FormDecode(name)), text(native.FormDecode(value)))
+				native.Invoke(add, form, toValue(native.FormDecode(name)), toValue(native.FormDecode(value)))
 			}
 		}
 		return form
 	case err != nil || media != "multipart/form-data" || params["boundary"] == "":
 		vm.ThrowType(
 			"formData: the body must be multipart/form-data or application/x-www-form-urlencoded, but its Content-Type is %q",
-			kind,
+			contentType,
 		)
 	}
-	r := multipart.NewReader(bytes.NewReader(data), params["boundary"])
+	reader := multipart.NewReader(bytes.NewReader(data), params["boundary"])
 	for {
-		part, err := r.NextRawPart()
+		part, err := reader.NextRawPart()
 		if errors.Is(err, io.EOF) { // also the error for some incomplete bodies
 			if !bytes.Contains(data, []byte("--"+params["boundary"]+"--")) {
 				vm.ThrowType("formData: the body is incomplete, or does not use the boundary in its Content-Type")
@@ -92,13 +92,13 @@ func Form(vm *js.VM, data []byte, kind string) goja.Value {
 		if !ok {
 			vm.ThrowType("formData: a part of the body has no name")
 		}
-		value := text(native.UTF8(content))
+		value := toValue(native.UTF8(content))
 		if file, ok := disposition["filename"]; ok {
 			value = script.Call(
-				vm, "file", native.Uint8Array(vm, content), text(unescape.Replace(file)),
-				text(part.Header.Get("Content-Type")),
+				vm, "file", native.Uint8Array(vm, content), toValue(unescape.Replace(file)),
+				toValue(part.Header.Get("Content-Type")),
 			)
 		}
-		native.Invoke(add, form, text(unescape.Replace(name)), value)
+		native.Invoke(add, form, toValue(unescape.Replace(name)), value)
 	}
 }

@@ -18,7 +18,7 @@ func Global() js.Global {
 }
 
 // Module returns the module "buffer". others lists additional exports, such as atob.
-func Module(others ...js.Export) js.Module {
+func Module(extra ...js.Export) js.Module {
 	constants := func(vm *js.VM) goja.Value {
 		obj := vm.Runtime().NewObject()
 		native.Define(vm, obj, "MAX_LENGTH", maxLength(vm))
@@ -30,7 +30,7 @@ func Module(others ...js.Export) js.Module {
 		{Name: "constants", New: constants},
 		{Name: "kMaxLength", New: maxLength},
 		{Name: "SlowBuffer", New: Global().New}, // old npm packages check that this export exists
-	}, others...)}
+	}, extra...)}
 }
 
 func maxLength(vm *js.VM) goja.Value { return vm.Runtime().ToValue(vm.Limits().Heap) }
@@ -44,9 +44,9 @@ const (
 
 // class is the Buffer class of one VM.
 type class struct {
-	vm    *js.VM
-	ctor  *goja.Object
-	bytes goja.Constructor // the Uint8Array constructor
+	vm         *js.VM
+	ctor       *goja.Object
+	uint8Array goja.Constructor // the Uint8Array constructor
 }
 
 type classKey struct{}
@@ -59,7 +59,7 @@ func newClass(vm *js.VM) *class {
 	rt := vm.Runtime()
 	c := &class{vm: vm}
 	parent := rt.Get("Uint8Array").(*goja.Object)
-	c.bytes, _ = goja.AssertConstructor(parent)
+	c.uint8Array, _ = goja.AssertConstructor(parent)
 	c.ctor = rt.ToValue(c.construct).(*goja.Object)
 	statics := native.Methods(vm, c, statics)
 	shared := native.Methods(vm, c, methods)
@@ -86,24 +86,24 @@ func (c *class) construct(call goja.ConstructorCall) *goja.Object {
 	if target == nil {
 		target = c.ctor
 	}
-	return native.Rethrow(c.bytes(target, call.Arguments...))
+	return native.Rethrow(c.uint8Array(target, call.Arguments...))
 }
 
-// object returns a Buffer backed by b. The script takes ownership of b.
-func (c *class) object(b []byte) goja.Value { return c.view(c.vm.ArrayBuffer(b)) }
+// newBuffer returns a Buffer backed by b. The script takes ownership of b.
+func (c *class) newBuffer(b []byte) goja.Value { return c.newView(c.vm.ArrayBuffer(b)) }
 
-// view returns a Buffer over an existing ArrayBuffer. args holds the ArrayBuffer, and optionally an offset and a
+// newView returns a Buffer over an existing ArrayBuffer. args holds the ArrayBuffer, and optionally an offset and a
 // length.
-func (c *class) view(args ...goja.Value) goja.Value {
-	return native.Rethrow(c.bytes(c.ctor, args...))
+func (c *class) newView(args ...goja.Value) goja.Value {
+	return native.Rethrow(c.uint8Array(c.ctor, args...))
 }
 
-// this returns the bytes of a method's receiver.
-func (c *class) this(call goja.FunctionCall) []byte { return c.data("this method", call.This) }
+// thisBytes returns the bytes of a method's receiver.
+func (c *class) thisBytes(call goja.FunctionCall) []byte { return c.bytesOf("this method", call.This) }
 
-// data returns the bytes of v, which must be a Buffer or another binary type, such as a typed array. It throws for
+// bytesOf returns the bytes of v, which must be a Buffer or another binary type, such as a typed array. It throws for
 // other values, including strings.
-func (c *class) data(what string, v goja.Value) []byte {
+func (c *class) bytesOf(what string, v goja.Value) []byte {
 	if obj, ok := v.(*goja.Object); ok {
 		if b, ok := c.vm.Bytes(obj); ok && obj.ClassName() != "String" {
 			return b
@@ -113,30 +113,30 @@ func (c *class) data(what string, v goja.Value) []byte {
 	return nil
 }
 
-// size validates and returns an allocation size in bytes.
-func (c *class) size(what string, v goja.Value) int {
+// sizeArg validates and returns an allocation size in bytes.
+func (c *class) sizeArg(what string, v goja.Value) int {
 	n := v.ToFloat()
 	if !goja.IsNumber(v) {
 		c.vm.ThrowType("%s: expected a size in bytes, got %s", what, native.TypeName(v))
 	}
-	c.room(what, n)
+	c.checkSize(what, n)
 	return int(n)
 }
 
-// room throws a RangeError unless n, a size in bytes, is between 0 and the VM's heap limit.
-func (c *class) room(what string, n float64) {
+// checkSize throws a RangeError unless n, a size in bytes, is between 0 and the VM's heap limit.
+func (c *class) checkSize(what string, n float64) {
 	if limit := c.vm.Limits().Heap; !(n >= 0 && n <= float64(limit)) {
-		c.outOfRange("%s: the size %v is out of range, expected 0 to %d", what, n, limit)
+		c.throwRange("%s: the size %v is out of range, expected 0 to %d", what, n, limit)
 	}
 }
 
-func (c *class) outOfRange(format string, args ...any) {
+func (c *class) throwRange(format string, args ...any) {
 	c.vm.Throw(&js.RangeError{Message: fmt.Sprintf(format, args...)})
 }
 
-// between converts v, an optional index argument, to an integer clamped to [0, limit], as Node.js does. It returns
+// clampIndex converts v, an optional index argument, to an integer clamped to [0, limit], as Node.js does. It returns
 // fallback if v is missing.
-func between(v goja.Value, fallback, limit int) int {
+func clampIndex(v goja.Value, fallback, limit int) int {
 	if native.Missing(v) {
 		return fallback
 	}

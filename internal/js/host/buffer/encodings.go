@@ -15,28 +15,28 @@ import (
 
 // encoding is a Buffer string encoding.
 type encoding struct {
-	names  []string
-	decode func(goja.String) []byte        // string to bytes; stops at or skips invalid input
-	encode func(*js.VM, []byte) goja.Value // bytes to string
-	width  float64                         // maximum UTF-16 code units that encode produces per byte
-	// char is the size of a character in bytes, or 0 if it varies. class.write uses it to avoid writing only part of a
-	// character.
-	char int
+	names        []string
+	toBytes      func(goja.String) []byte        // string to bytes; stops at or skips invalid input
+	toString     func(*js.VM, []byte) goja.Value // bytes to string
+	unitsPerByte float64                         // maximum UTF-16 code units that encode produces per byte
+	// charSize is the size of a character in bytes, or 0 if it varies. class.write uses it to avoid writing only part
+	// of a character.
+	charSize int
 }
 
 // encodings lists the supported encodings. The first, UTF-8, is the default.
 var encodings = []encoding{
-	{[]string{"utf8", "utf-8"}, func(s goja.String) []byte { return []byte(s.String()) }, inGo(native.UTF8), 1, 0},
-	{[]string{"hex"}, fromHex, inGo(hex.EncodeToString), 2, 1},
-	{[]string{"base64"}, fromBase64, inGo(base64.StdEncoding.EncodeToString), 1.4, 1},
-	{[]string{"base64url"}, fromBase64, inGo(base64.RawURLEncoding.EncodeToString), 1.4, 1},
-	{[]string{"latin1", "binary"}, lowBytes, units(0xff), 1, 1},
-	{[]string{"ascii"}, lowBytes, units(0x7f), 1, 1},
+	{[]string{"utf8", "utf-8"}, func(s goja.String) []byte { return []byte(s.String()) }, asJSString(native.UTF8), 1, 0},
+	{[]string{"hex"}, fromHex, asJSString(hex.EncodeToString), 2, 1},
+	{[]string{"base64"}, fromBase64, asJSString(base64.StdEncoding.EncodeToString), 1.4, 1},
+	{[]string{"base64url"}, fromBase64, asJSString(base64.RawURLEncoding.EncodeToString), 1.4, 1},
+	{[]string{"latin1", "binary"}, lowBytes, maskedUnits(0xff), 1, 1},
+	{[]string{"ascii"}, lowBytes, maskedUnits(0x7f), 1, 1},
 	{[]string{"utf16le", "utf-16le", "ucs2", "ucs-2"}, toUTF16, fromUTF16, 0.5, 2},
 }
 
-// find returns the named encoding, or nil.
-func find(name goja.Value) *encoding {
+// findEncoding returns the named encoding, or nil.
+func findEncoding(name goja.Value) *encoding {
 	lower := strings.ToLower(name.String())
 	for i := range encodings {
 		if slices.Contains(encodings[i].names, lower) {
@@ -51,7 +51,7 @@ func (c *class) encodingOf(v goja.Value) *encoding {
 	if native.Missing(v) {
 		return &encodings[0]
 	}
-	e := find(v)
+	e := findEncoding(v)
 	if e == nil {
 		c.vm.ThrowType("Unknown encoding: %s, expected utf8, hex, base64, base64url, latin1, ascii or utf16le", v)
 	}
@@ -68,11 +68,11 @@ func (c *class) encode(v, name goja.Value) []byte {
 	if goja.IsNumber(name) || !native.Truthy(name) {
 		name = goja.Undefined()
 	}
-	return c.encodingOf(name).decode(s)
+	return c.encodingOf(name).toBytes(s)
 }
 
-// inGo wraps fn, which returns a Go string, so that it returns a JavaScript string.
-func inGo(fn func([]byte) string) func(*js.VM, []byte) goja.Value {
+// asJSString wraps fn, which returns a Go string, so that it returns a JavaScript string.
+func asJSString(fn func([]byte) string) func(*js.VM, []byte) goja.Value {
 	return func(vm *js.VM, b []byte) goja.Value { return vm.Runtime().ToValue(fn(b)) }
 }
 
@@ -84,8 +84,8 @@ func lowBytes(s goja.String) []byte {
 	return b
 }
 
-// units returns an encoder that converts each byte b to the UTF-16 code unit b&mask.
-func units(mask byte) func(*js.VM, []byte) goja.Value {
+// maskedUnits returns an encoder that converts each byte b to the UTF-16 code unit b&mask.
+func maskedUnits(mask byte) func(*js.VM, []byte) goja.Value {
 	return func(_ *js.VM, b []byte) goja.Value {
 		units := make([]uint16, len(b))
 		for i, x := range b {

@@ -22,40 +22,40 @@ var methods = func() map[string]native.Method[*class] {
 		"copy":           {Arity: 4, Call: (*class).copy},
 		"fill":           {Arity: 4, Call: (*class).fill},
 		"slice":          {Arity: 2, Call: (*class).slice},
-		"indexOf":        {Arity: 3, Call: index(false)},
-		"lastIndexOf":    {Arity: 3, Call: index(true)},
+		"indexOf":        {Arity: 3, Call: indexMethod(false)},
+		"lastIndexOf":    {Arity: 3, Call: indexMethod(true)},
 		"includes": {Arity: 3, Call: func(c *class, call goja.FunctionCall) goja.Value {
-			return c.vm.Runtime().ToValue(index(false)(c, call).ToInteger() >= 0)
+			return c.vm.Runtime().ToValue(indexMethod(false)(c, call).ToInteger() >= 0)
 		}},
-		"swap16": {Call: swap(2)},
-		"swap32": {Call: swap(4)},
-		"swap64": {Call: swap(8)},
+		"swap16": {Call: swapMethod(2)},
+		"swap32": {Call: swapMethod(4)},
+		"swap64": {Call: swapMethod(8)},
 	}
 	maps.Copy(all, numberMethods())
 	return all
 }()
 
-// part returns b[start:end], where start and end are optional JavaScript arguments.
-func part(b []byte, start, end goja.Value) []byte {
-	to := between(end, len(b), len(b))
-	return b[min(between(start, 0, len(b)), to):to]
+// subrange returns b[start:end], where start and end are optional JavaScript arguments.
+func subrange(b []byte, start, end goja.Value) []byte {
+	to := clampIndex(end, len(b), len(b))
+	return b[min(clampIndex(start, 0, len(b)), to):to]
 }
 
 // toString implements toString(encoding, start, end).
 func (c *class) toString(call goja.FunctionCall) goja.Value {
 	e := c.encodingOf(call.Argument(0))
-	b := part(c.this(call), call.Argument(1), call.Argument(2))
-	if float64(len(b))*e.width > maxText {
-		c.outOfRange("toString: the string would be longer than %d", maxText)
+	b := subrange(c.thisBytes(call), call.Argument(1), call.Argument(2))
+	if float64(len(b))*e.unitsPerByte > maxText {
+		c.throwRange("toString: the string would be longer than %d", maxText)
 	}
-	return e.encode(c.vm, b)
+	return e.toString(c.vm, b)
 }
 
-// toJSON returns {type: "Buffer", data: [numbers]}.
+// toJSON returns {type: "Buffer", data: [numberFormats]}.
 func (c *class) toJSON(call goja.FunctionCall) goja.Value {
-	b := c.this(call)
+	b := c.thisBytes(call)
 	if len(b) > maxItems {
-		c.outOfRange("toJSON: more than %d elements", maxItems)
+		c.throwRange("toJSON: more than %d elements", maxItems)
 	}
 	items := make([]any, len(b))
 	for i, x := range b {
@@ -68,40 +68,40 @@ func (c *class) toJSON(call goja.FunctionCall) goja.Value {
 }
 
 func (c *class) equals(call goja.FunctionCall) goja.Value {
-	return c.vm.Runtime().ToValue(bytes.Equal(c.this(call), c.data("equals", call.Argument(0))))
+	return c.vm.Runtime().ToValue(bytes.Equal(c.thisBytes(call), c.bytesOf("equals", call.Argument(0))))
 }
 
 // compare implements compare(target, targetStart, targetEnd, sourceStart, sourceEnd).
 func (c *class) compare(call goja.FunctionCall) goja.Value {
-	target := part(c.data("compare", call.Argument(0)), call.Argument(1), call.Argument(2))
-	return c.vm.Runtime().ToValue(bytes.Compare(part(c.this(call), call.Argument(3), call.Argument(4)), target))
+	target := subrange(c.bytesOf("compare", call.Argument(0)), call.Argument(1), call.Argument(2))
+	return c.vm.Runtime().ToValue(bytes.Compare(subrange(c.thisBytes(call), call.Argument(3), call.Argument(4)), target))
 }
 
 // write implements write(string, offset, length, encoding); only the string is required. It writes whole characters and
 // returns the number of bytes written.
 func (c *class) write(call goja.FunctionCall) goja.Value {
-	b := c.this(call)
+	b := c.thisBytes(call)
 	args := slices.Clone(call.Arguments)
 	if len(args) == 0 || !goja.IsString(args[0]) {
 		c.vm.ThrowType("write: expected a string, got %s", native.TypeName(call.Argument(0)))
 	}
-	name := goja.Undefined()
+	encodingName := goja.Undefined()
 	if last := len(args) - 1; last > 0 && goja.IsString(args[last]) {
-		name = args[last]
+		encodingName = args[last]
 		args = args[:last]
 	}
 	args = append(args, goja.Undefined(), goja.Undefined())
 	if offset := args[1]; !native.Missing(offset) && !(offset.ToFloat() >= 0 && offset.ToFloat() <= float64(len(b))) {
-		c.outOfRange("write: the offset %v is out of range, expected 0 to %d", offset, len(b))
+		c.throwRange("write: the offset %v is out of range, expected 0 to %d", offset, len(b))
 	}
-	b = b[between(args[1], 0, len(b)):]
-	b = b[:between(args[2], len(b), len(b))]
-	e := c.encodingOf(name)
-	data := e.decode(args[0].(goja.String))
+	b = b[clampIndex(args[1], 0, len(b)):]
+	b = b[:clampIndex(args[2], len(b), len(b))]
+	e := c.encodingOf(encodingName)
+	data := e.toBytes(args[0].(goja.String))
 	if len(data) > len(b) {
 		data = data[:len(b)]
-		if e.char > 0 {
-			data = data[:len(data)/e.char*e.char]
+		if e.charSize > 0 {
+			data = data[:len(data)/e.charSize*e.charSize]
 		} else {
 			data = data[:len(strings.ToValidUTF8(string(data), ""))] // drop the last character if it was cut in half
 		}
@@ -111,31 +111,31 @@ func (c *class) write(call goja.FunctionCall) goja.Value {
 
 // copy implements copy(target, targetStart, sourceStart, sourceEnd).
 func (c *class) copy(call goja.FunctionCall) goja.Value {
-	source := c.this(call)
-	target := c.data("copy", call.Argument(0))
-	at := between(call.Argument(1), 0, len(target))
-	return c.vm.Runtime().ToValue(copy(target[at:], part(source, call.Argument(2), call.Argument(3))))
+	source := c.thisBytes(call)
+	target := c.bytesOf("copy", call.Argument(0))
+	at := clampIndex(call.Argument(1), 0, len(target))
+	return c.vm.Runtime().ToValue(copy(target[at:], subrange(source, call.Argument(2), call.Argument(3))))
 }
 
 // fill implements fill(value, start, end, encoding); start and end are optional.
 func (c *class) fill(call goja.FunctionCall) goja.Value {
-	b := c.this(call)
+	b := c.thisBytes(call)
 	start := call.Argument(1)
 	end := call.Argument(2)
-	name := call.Argument(3)
+	encodingName := call.Argument(3)
 	switch {
 	case goja.IsString(start):
-		start, end, name = goja.Undefined(), goja.Undefined(), start
+		start, end, encodingName = goja.Undefined(), goja.Undefined(), start
 	case goja.IsString(end):
-		end, name = goja.Undefined(), end
+		end, encodingName = goja.Undefined(), end
 	}
-	c.fillWith(part(b, start, end), call.Argument(0), name)
+	c.fillWith(subrange(b, start, end), call.Argument(0), encodingName)
 	return call.This
 }
 
 // fillWith fills b with a repeated string, buffer or number.
-func (c *class) fillWith(b []byte, v, name goja.Value) {
-	pattern := c.pattern(v, name)
+func (c *class) fillWith(b []byte, v, encodingName goja.Value) {
+	pattern := c.pattern(v, encodingName)
 	if len(pattern) == 0 {
 		clear(b)
 		return
@@ -146,12 +146,12 @@ func (c *class) fillWith(b []byte, v, name goja.Value) {
 }
 
 // pattern converts v, the value argument of fill or indexOf, to bytes. If v is a string, name selects its encoding.
-func (c *class) pattern(v, name goja.Value) []byte {
-	switch _, object := v.(*goja.Object); {
+func (c *class) pattern(v, encodingName goja.Value) []byte {
+	switch _, isObject := v.(*goja.Object); {
 	case goja.IsString(v):
-		return c.encode(v, name)
-	case object:
-		return c.data("value", v)
+		return c.encode(v, encodingName)
+	case isObject:
+		return c.bytesOf("value", v)
 	}
 	return []byte{byte(v.ToInteger())}
 }
@@ -159,21 +159,21 @@ func (c *class) pattern(v, name goja.Value) []byte {
 // slice implements Buffer.prototype.slice. As in Node.js, the result shares memory with the receiver, whereas
 // Uint8Array.prototype.slice copies.
 func (c *class) slice(call goja.FunctionCall) goja.Value {
-	c.this(call)
+	c.thisBytes(call)
 	this := call.This.(*goja.Object)
 	return native.Invoke(native.Callback(c.vm, "subarray", this.Get("subarray")), this, call.Arguments...)
 }
 
-// index returns the implementation of indexOf(value, from, encoding), or of lastIndexOf if last is true.
-func index(last bool) func(*class, goja.FunctionCall) goja.Value {
+// indexMethod returns the implementation of indexOf(value, from, encoding), or of lastIndexOf if last is true.
+func indexMethod(last bool) func(*class, goja.FunctionCall) goja.Value {
 	return func(c *class, call goja.FunctionCall) goja.Value {
-		b := c.this(call)
+		b := c.thisBytes(call)
 		from := call.Argument(1)
-		name := call.Argument(2)
+		encodingName := call.Argument(2)
 		if goja.IsString(from) {
-			from, name = goja.Undefined(), from
+			from, encodingName = goja.Undefined(), from
 		}
-		want := c.pattern(call.Argument(0), name)
+		want := c.pattern(call.Argument(0), encodingName)
 		at := 0
 		if last {
 			at = len(b)
@@ -198,12 +198,12 @@ func index(last bool) func(*class, goja.FunctionCall) goja.Value {
 	}
 }
 
-// swap returns a method that reverses each group of n bytes.
-func swap(n int) func(*class, goja.FunctionCall) goja.Value {
+// swapMethod returns a method that reverses each group of n bytes.
+func swapMethod(n int) func(*class, goja.FunctionCall) goja.Value {
 	return func(c *class, call goja.FunctionCall) goja.Value {
-		b := c.this(call)
+		b := c.thisBytes(call)
 		if len(b)%n != 0 {
-			c.outOfRange("swap%d: the size %d is not a multiple of %d bits", 8*n, len(b), 8*n)
+			c.throwRange("swap%d: the size %d is not a multiple of %d bits", 8*n, len(b), 8*n)
 		}
 		for group := range slices.Chunk(b, n) {
 			slices.Reverse(group)

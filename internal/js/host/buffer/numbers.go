@@ -11,8 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// number describes a binary number format.
-type number struct {
+// numberFormat describes a binary number format.
+type numberFormat struct {
 	name string
 	size int // in bytes; 0 if the script passes the size, as in readIntBE(offset, size)
 	// read converts the raw bits of a number that is size bytes wide to its value. write does the reverse.
@@ -22,7 +22,7 @@ type number struct {
 	bounds func(size int) (least, greatest float64)
 }
 
-var numbers = []number{
+var numberFormats = []numberFormat{
 	{"UInt8", 1, readUnsigned, writeUnsigned, unsignedBounds},
 	{"UInt16", 2, readUnsigned, writeUnsigned, unsignedBounds},
 	{"UInt32", 4, readUnsigned, writeUnsigned, unsignedBounds},
@@ -59,52 +59,52 @@ func readDouble(bits uint64, _ int) any { return math.Float64frombits(bits) }
 // Node.js, "UInt" in a method name may also be spelled "Uint".
 func numberMethods() map[string]native.Method[*class] {
 	all := map[string]native.Method[*class]{}
-	for i := range numbers {
-		n := &numbers[i]
-		for _, end := range []string{"LE", "BE"} {
-			name := n.name + end
-			if n.size == 1 {
-				name = n.name
+	for i := range numberFormats {
+		format := &numberFormats[i]
+		for _, endianness := range []string{"LE", "BE"} {
+			name := format.name + endianness
+			if format.size == 1 {
+				name = format.name
 			}
 			for _, name := range []string{name, strings.Replace(name, "UInt", "Uint", 1)} {
-				all["read"+name] = native.Method[*class]{Arity: 1, Call: reader("read"+name, n, end == "BE")}
-				all["write"+name] = native.Method[*class]{Arity: 2, Call: writer("write"+name, n, end == "BE")}
+				all["read"+name] = native.Method[*class]{Arity: 1, Call: readMethod("read"+name, format, endianness == "BE")}
+				all["write"+name] = native.Method[*class]{Arity: 2, Call: writeMethod("write"+name, format, endianness == "BE")}
 			}
 		}
 	}
 	return all
 }
 
-func reader(name string, n *number, big bool) func(*class, goja.FunctionCall) goja.Value {
+func readMethod(name string, format *numberFormat, bigEndian bool) func(*class, goja.FunctionCall) goja.Value {
 	return func(c *class, call goja.FunctionCall) goja.Value {
-		b, _ := c.place(name, c.this(call), n.size, call.Argument(0), call.Argument(1))
+		b, _ := c.numberBytes(name, c.thisBytes(call), format.size, call.Argument(0), call.Argument(1))
 		var full [8]byte
 		copy(full[:], b)
-		if big {
+		if bigEndian {
 			slices.Reverse(full[:len(b)])
 		}
-		return c.vm.Runtime().ToValue(n.read(binary.LittleEndian.Uint64(full[:]), len(b)))
+		return c.vm.Runtime().ToValue(format.read(binary.LittleEndian.Uint64(full[:]), len(b)))
 	}
 }
 
-func writer(name string, n *number, big bool) func(*class, goja.FunctionCall) goja.Value {
+func writeMethod(name string, format *numberFormat, bigEndian bool) func(*class, goja.FunctionCall) goja.Value {
 	return func(c *class, call goja.FunctionCall) goja.Value {
-		b, end := c.place(name, c.this(call), n.size, call.Argument(1), call.Argument(2))
+		b, end := c.numberBytes(name, c.thisBytes(call), format.size, call.Argument(1), call.Argument(2))
 		f := call.Argument(0).ToFloat()
-		if n.bounds != nil {
+		if format.bounds != nil {
 			f = math.Trunc(f)
 			if f != f {
 				f = 0
 			}
-			if low, high := n.bounds(len(b)); f < low || f > high {
-				c.outOfRange(
+			if low, high := format.bounds(len(b)); f < low || f > high {
+				c.throwRange(
 					"%s: the value %v is out of range, expected %.0f to %.0f", name, call.Argument(0), low, high,
 				)
 			}
 		}
 		var full [8]byte
-		binary.LittleEndian.PutUint64(full[:], n.write(f))
-		if big {
+		binary.LittleEndian.PutUint64(full[:], format.write(f))
+		if bigEndian {
 			slices.Reverse(full[:len(b)])
 		}
 		copy(b, full[:])
@@ -112,13 +112,14 @@ func writer(name string, n *number, big bool) func(*class, goja.FunctionCall) go
 	}
 }
 
-// place returns the part of b that holds the number at offset, and the offset of the next byte. The number is size
-// bytes wide; if size is 0, the script's length argument gives the width. place throws if the number does not fit in b.
-func (c *class) place(name string, b []byte, size int, offset, length goja.Value) ([]byte, int) {
+// numberBytes returns the part of b that holds the number at offset, and the offset of the next byte. The number is
+// size bytes wide; if size is 0, the script's length argument gives the width. place throws if the number does not fit
+// in b.
+func (c *class) numberBytes(name string, b []byte, size int, offset, length goja.Value) ([]byte, int) {
 	if size == 0 {
 		n := length.ToFloat()
 		if n != math.Trunc(n) || n < 1 || n > 6 {
-			c.outOfRange("%s: the size %v is out of range, expected 1 to 6 bytes", name, length)
+			c.throwRange("%s: the size %v is out of range, expected 1 to 6 bytes", name, length)
 		}
 		size = int(n)
 	}
@@ -127,7 +128,7 @@ func (c *class) place(name string, b []byte, size int, offset, length goja.Value
 		at = offset.ToFloat()
 	}
 	if at != math.Trunc(at) || at < 0 || at+float64(size) > float64(len(b)) {
-		c.outOfRange("%s: the offset %v is out of range, expected an integer from 0 to %d", name, at, len(b)-size)
+		c.throwRange("%s: the offset %v is out of range, expected an integer from 0 to %d", name, at, len(b)-size)
 	}
 	return b[int(at) : int(at)+size], int(at) + size
 }

@@ -18,15 +18,15 @@ var statics = map[string]native.Method[*class]{
 	"concat":      {Arity: 2, Call: (*class).concat},
 	"byteLength":  {Arity: 2, Call: (*class).byteLength},
 	"compare": {Arity: 2, Call: func(c *class, call goja.FunctionCall) goja.Value {
-		a := c.data("Buffer.compare", call.Argument(0))
-		b := c.data("Buffer.compare", call.Argument(1))
+		a := c.bytesOf("Buffer.compare", call.Argument(0))
+		b := c.bytesOf("Buffer.compare", call.Argument(1))
 		return c.vm.Runtime().ToValue(bytes.Compare(a, b))
 	}},
 	"isBuffer": {Arity: 1, Call: func(c *class, call goja.FunctionCall) goja.Value {
 		return c.vm.Runtime().ToValue(c.vm.Runtime().InstanceOf(call.Argument(0), c.ctor))
 	}},
 	"isEncoding": {Arity: 1, Call: func(c *class, call goja.FunctionCall) goja.Value {
-		return c.vm.Runtime().ToValue(goja.IsString(call.Argument(0)) && find(call.Argument(0)) != nil)
+		return c.vm.Runtime().ToValue(goja.IsString(call.Argument(0)) && findEncoding(call.Argument(0)) != nil)
 	}},
 }
 
@@ -35,26 +35,26 @@ var statics = map[string]native.Method[*class]{
 // method.
 func (c *class) from(call goja.FunctionCall) goja.Value {
 	v := call.Argument(0)
-	made := c.fromPlain(call)
-	if obj, ok := v.(*goja.Object); ok && made == nil {
-		if value, ok := goja.AssertFunction(obj.Get("valueOf")); ok {
-			call.Arguments = append([]goja.Value{native.Invoke(value, obj)}, call.Arguments[1:]...)
-			made = c.fromPlain(call) // not c.from, which could call valueOf without end
+	buffer := c.fromPlain(call)
+	if obj, ok := v.(*goja.Object); ok && buffer == nil {
+		if valueOf, ok := goja.AssertFunction(obj.Get("valueOf")); ok {
+			call.Arguments = append([]goja.Value{native.Invoke(valueOf, obj)}, call.Arguments[1:]...)
+			buffer = c.fromPlain(call) // not c.from, which could call valueOf without end
 		}
 	}
-	if made == nil {
+	if buffer == nil {
 		c.vm.ThrowType(
 			"Buffer.from: expected a string, a Buffer, an ArrayBuffer or an array, got %s", native.TypeName(v),
 		)
 	}
-	return made
+	return buffer
 }
 
 // fromPlain is like [class.from], but does not call valueOf. It returns nil for an unsupported value.
 func (c *class) fromPlain(call goja.FunctionCall) goja.Value {
 	v := call.Argument(0)
 	if goja.IsString(v) {
-		return c.object(c.encode(v, call.Argument(1)))
+		return c.newBuffer(c.encode(v, call.Argument(1)))
 	}
 	obj, ok := v.(*goja.Object)
 	if !ok {
@@ -62,25 +62,25 @@ func (c *class) fromPlain(call goja.FunctionCall) goja.Value {
 	}
 	switch obj.ExportType() {
 	case reflect.TypeFor[goja.ArrayBuffer]():
-		return c.view(call.Arguments...)
+		return c.newView(call.Arguments...)
 	case reflect.TypeFor[[]byte]():
-		return c.object(bytes.Clone(c.data("Buffer.from", obj)))
+		return c.newBuffer(bytes.Clone(c.bytesOf("Buffer.from", obj)))
 	}
 	if length := obj.Get("length"); goja.IsNumber(length) && obj.ClassName() != "String" {
-		return c.object(c.list(obj, length))
+		return c.newBuffer(c.bytesFromList(obj, length))
 	}
 	if list, ok := obj.Get("data").(*goja.Object); ok && jsjson.ClassName(list) == "Array" &&
 		native.Text(obj.Get("type")) == "Buffer" {
-		return c.object(c.list(list, list.Get("length")))
+		return c.newBuffer(c.bytesFromList(list, list.Get("length")))
 	}
 	return nil
 }
 
-// list converts the array-like object obj to bytes, keeping the low 8 bits of each element.
-func (c *class) list(obj *goja.Object, length goja.Value) []byte {
+// bytesFromList converts the array-like object obj to bytes, keeping the low 8 bits of each element.
+func (c *class) bytesFromList(obj *goja.Object, length goja.Value) []byte {
 	n := length.ToInteger()
 	if n > maxItems {
-		c.outOfRange("Buffer.from: more than %d elements", maxItems)
+		c.throwRange("Buffer.from: more than %d elements", maxItems)
 	}
 	b := make([]byte, max(0, n))
 	for i := range b {
@@ -95,11 +95,11 @@ func (c *class) list(obj *goja.Object, length goja.Value) []byte {
 // the memory.
 func alloc(name string) func(*class, goja.FunctionCall) goja.Value {
 	return func(c *class, call goja.FunctionCall) goja.Value {
-		b := make([]byte, c.size(name, call.Argument(0)))
+		b := make([]byte, c.sizeArg(name, call.Argument(0)))
 		if v := call.Argument(1); !native.Missing(v) {
 			c.fillWith(b, v, call.Argument(2))
 		}
-		return c.object(b)
+		return c.newBuffer(b)
 	}
 }
 
@@ -112,21 +112,21 @@ func (c *class) concat(call goja.FunctionCall) goja.Value {
 		c.vm.ThrowType("Buffer.concat: expected an array of Buffers, got %s", native.TypeName(call.Argument(0)))
 	}
 	c.vm.Runtime().ForOf(list, func(item goja.Value) bool {
-		part := c.data("Buffer.concat", item)
+		part := c.bytesOf("Buffer.concat", item)
 		parts = append(parts, part)
 		total += len(part)
-		c.room("Buffer.concat", float64(total))
+		c.checkSize("Buffer.concat", float64(total))
 		return true
 	})
 	if v := call.Argument(1); !native.Missing(v) {
-		total = c.size("Buffer.concat", v)
+		total = c.sizeArg("Buffer.concat", v)
 	}
 	b := make([]byte, total)
 	at := 0
 	for _, part := range parts {
 		at += copy(b[at:], part)
 	}
-	return c.object(b)
+	return c.newBuffer(b)
 }
 
 // byteLength implements Buffer.byteLength(string, encoding), which also accepts a buffer.
@@ -135,5 +135,5 @@ func (c *class) byteLength(call goja.FunctionCall) goja.Value {
 	if goja.IsString(v) {
 		return c.vm.Runtime().ToValue(len(c.encode(v, call.Argument(1))))
 	}
-	return c.vm.Runtime().ToValue(len(c.data("Buffer.byteLength", v)))
+	return c.vm.Runtime().ToValue(len(c.bytesOf("Buffer.byteLength", v)))
 }

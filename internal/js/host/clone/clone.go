@@ -23,10 +23,10 @@ func Global() js.Global {
 var source string
 
 var script = native.NewScript("structuredClone", source, func(vm *js.VM) []goja.Value {
-	fn := func(name string, fn func(*js.VM, goja.Value) goja.Value) goja.Value {
+	export := func(name string, fn func(*js.VM, goja.Value) goja.Value) goja.Value {
 		return vm.Func(name, 1, func(call goja.FunctionCall) goja.Value { return fn(vm, call.Argument(0)) })
 	}
-	return []goja.Value{fn("classify", classify), fn("share", share), fn("detach", detach), fn("refuse", refuse)}
+	return []goja.Value{export("classify", classify), export("share", share), export("detach", detach), export("refuse", throwDataCloneError)}
 })
 
 // classify is like kindOf, but throws a DataCloneError if v cannot be cloned.
@@ -90,7 +90,7 @@ func kindOf(v goja.Value) string {
 func share(vm *js.VM, v goja.Value) goja.Value {
 	b, ok := vm.Bytes(v)
 	if !ok {
-		refuse(vm, vm.Runtime().ToValue("an ArrayBuffer is detached"))
+		throwDataCloneError(vm, vm.Runtime().ToValue("an ArrayBuffer is detached"))
 	}
 	return vm.ArrayBuffer(b)
 }
@@ -102,7 +102,7 @@ func detach(_ *js.VM, v goja.Value) goja.Value {
 	return goja.Undefined()
 }
 
-func refuse(vm *js.VM, why goja.Value) goja.Value {
+func throwDataCloneError(vm *js.VM, why goja.Value) goja.Value {
 	domexception.Throw(vm, "DataCloneError", "structuredClone: %s", why)
 	return nil
 }

@@ -35,8 +35,8 @@ func Module() js.Module {
 	for _, a := range algorithms {
 		exports = append(exports, native.Function(a.export, 2, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 			h := a.new()
-			write(vm, h, input(vm, a.export, call.Argument(0)))
-			return digest(vm, h.Sum(nil), call.Argument(1))
+			write(vm, h, bytesArg(vm, a.export, call.Argument(0)))
+			return encodeDigest(vm, h.Sum(nil), call.Argument(1))
 		}))
 	}
 	return js.Module{Name: "dgate/crypto", Exports: exports}
@@ -49,15 +49,15 @@ func createHash(vm *js.VM, call goja.FunctionCall) goja.Value {
 
 func createHmac(vm *js.VM, call goja.FunctionCall) goja.Value {
 	a := algorithmArg(vm, "createHmac", call.Argument(0))
-	return newHasher(vm, hmac.New(a.new, input(vm, "createHmac", call.Argument(1))))
+	return newHasher(vm, hmac.New(a.new, bytesArg(vm, "createHmac", call.Argument(1))))
 }
 
 // hmacOf implements hmac(algorithm, key, data, encoding).
 func hmacOf(vm *js.VM, call goja.FunctionCall) goja.Value {
 	a := algorithmArg(vm, "hmac", call.Argument(0))
-	h := hmac.New(a.new, input(vm, "hmac", call.Argument(1)))
-	write(vm, h, input(vm, "hmac", call.Argument(2)))
-	return digest(vm, h.Sum(nil), call.Argument(3))
+	h := hmac.New(a.new, bytesArg(vm, "hmac", call.Argument(1)))
+	write(vm, h, bytesArg(vm, "hmac", call.Argument(2)))
+	return encodeDigest(vm, h.Sum(nil), call.Argument(3))
 }
 
 func getHashes(vm *js.VM, _ goja.FunctionCall) goja.Value {
@@ -107,19 +107,19 @@ func randomUUID(vm *js.VM, _ goja.FunctionCall) goja.Value {
 }
 
 func hexEncode(vm *js.VM, call goja.FunctionCall) goja.Value {
-	return vm.Runtime().ToValue(hex.EncodeToString(input(vm, "hexEncode", call.Argument(0))))
+	return vm.Runtime().ToValue(hex.EncodeToString(bytesArg(vm, "hexEncode", call.Argument(0))))
 }
 
 // timingSafeEqual reports whether two strings or buffers are equal. Its running time depends only on their lengths,
 // which therefore should not be secret.
 func timingSafeEqual(vm *js.VM, call goja.FunctionCall) goja.Value {
-	a := input(vm, "timingSafeEqual", call.Argument(0))
-	b := input(vm, "timingSafeEqual", call.Argument(1))
+	a := bytesArg(vm, "timingSafeEqual", call.Argument(0))
+	b := bytesArg(vm, "timingSafeEqual", call.Argument(1))
 	return vm.Runtime().ToValue(hmac.Equal(a, b))
 }
 
-// input returns the bytes of a string (as UTF-8) or buffer argument.
-func input(vm *js.VM, what string, v goja.Value) []byte {
+// bytesArg returns the bytes of a string (as UTF-8) or buffer argument.
+func bytesArg(vm *js.VM, what string, v goja.Value) []byte {
 	data, ok := vm.Bytes(v)
 	if !ok {
 		vm.ThrowType(

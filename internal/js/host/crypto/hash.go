@@ -52,8 +52,9 @@ func algorithmArg(vm *js.VM, what string, v goja.Value) algorithm {
 // write hashes data. The time for large inputs is not charged to the CPU limit.
 func write(vm *js.VM, h hash.Hash, data []byte) { vm.Work(len(data), func() { h.Write(data) }) }
 
-// digest returns sum as a string in the requested encoding, or as an ArrayBuffer if the encoding is missing or unknown.
-func digest(vm *js.VM, sum []byte, encoding goja.Value) goja.Value {
+// encodeDigest returns sum as a string in the requested encoding, or as an ArrayBuffer if the encoding is missing or
+// unknown.
+func encodeDigest(vm *js.VM, sum []byte, encoding goja.Value) goja.Value {
 	if goja.IsUndefined(encoding) || goja.IsNull(encoding) {
 		return vm.ArrayBuffer(sum)
 	}
@@ -86,11 +87,11 @@ func methodsOf(vm *js.VM) *methods {
 	return vm.Value(methodsKey{}, func(vm *js.VM) any {
 		m := &methods{}
 		m.update = vm.Func("update", 1, func(call goja.FunctionCall) goja.Value {
-			write(vm, hasherOf(vm, call.This).h, input(vm, "update", call.Argument(0)))
+			write(vm, hasherOf(vm, call.This).h, bytesArg(vm, "update", call.Argument(0)))
 			return call.This
 		})
 		m.digest = vm.Func("digest", 1, func(call goja.FunctionCall) goja.Value {
-			return digest(vm, hasherOf(vm, call.This).h.Sum(nil), call.Argument(0))
+			return encodeDigest(vm, hasherOf(vm, call.This).h.Sum(nil), call.Argument(0))
 		})
 		return m
 	}).(*methods)

@@ -21,8 +21,8 @@ const (
 // verifyPassword implements verifyPassword(password, hash), for the hashes that htpasswd writes by default and with -B.
 func verifyPassword(vm *js.VM, call goja.FunctionCall) goja.Value {
 	// The script could change its buffer while the comparison runs.
-	password := bytes.Clone(input(vm, "verifyPassword", call.Argument(0)))
-	hash := string(input(vm, "verifyPassword", call.Argument(1)))
+	password := bytes.Clone(bytesArg(vm, "verifyPassword", call.Argument(0)))
+	hash := string(bytesArg(vm, "verifyPassword", call.Argument(1)))
 
 	var compare func() error
 	switch cost, err := bcrypt.Cost([]byte(hash)); {
