@@ -26,13 +26,36 @@ type encoding struct {
 
 // encodings lists the supported encodings. The first, UTF-8, is the default.
 var encodings = []encoding{
-	{[]string{"utf8", "utf-8"}, func(s goja.String) []byte { return []byte(s.String()) }, asJSString(native.UTF8), 1, 0},
-	{[]string{"hex"}, fromHex, asJSString(hex.EncodeToString), 2, 1},
-	{[]string{"base64"}, fromBase64, asJSString(base64.StdEncoding.EncodeToString), 1.4, 1},
-	{[]string{"base64url"}, fromBase64, asJSString(base64.RawURLEncoding.EncodeToString), 1.4, 1},
-	{[]string{"latin1", "binary"}, lowBytes, maskedUnits(0xff), 1, 1},
-	{[]string{"ascii"}, lowBytes, maskedUnits(0x7f), 1, 1},
-	{[]string{"utf16le", "utf-16le", "ucs2", "ucs-2"}, toUTF16, fromUTF16, 0.5, 2},
+	{
+		names:        []string{"utf8", "utf-8"},
+		toBytes:      func(s goja.String) []byte { return []byte(s.String()) },
+		toString:     asJSString(native.UTF8),
+		unitsPerByte: 1,
+	},
+	{names: []string{"hex"}, toBytes: fromHex, toString: asJSString(hex.EncodeToString), unitsPerByte: 2, charSize: 1},
+	{
+		names:        []string{"base64"},
+		toBytes:      fromBase64,
+		toString:     asJSString(base64.StdEncoding.EncodeToString),
+		unitsPerByte: 1.4,
+		charSize:     1,
+	},
+	{
+		names:        []string{"base64url"},
+		toBytes:      fromBase64,
+		toString:     asJSString(base64.RawURLEncoding.EncodeToString),
+		unitsPerByte: 1.4,
+		charSize:     1,
+	},
+	{names: []string{"latin1", "binary"}, toBytes: lowBytes, toString: maskedUnits(0xff), unitsPerByte: 1, charSize: 1},
+	{names: []string{"ascii"}, toBytes: lowBytes, toString: maskedUnits(0x7f), unitsPerByte: 1, charSize: 1},
+	{
+		names:        []string{"utf16le", "utf-16le", "ucs2", "ucs-2"},
+		toBytes:      toUTF16,
+		toString:     fromUTF16,
+		unitsPerByte: 0.5,
+		charSize:     2,
+	},
 }
 
 // findEncoding returns the named encoding, or nil.

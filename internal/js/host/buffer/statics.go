@@ -69,8 +69,10 @@ func (c *class) fromPlain(call goja.FunctionCall) goja.Value {
 	if length := obj.Get("length"); goja.IsNumber(length) && obj.ClassName() != "String" {
 		return c.newBuffer(c.bytesFromList(obj, length))
 	}
-	if list, ok := obj.Get("data").(*goja.Object); ok && jsjson.ClassName(list) == "Array" &&
-		native.Text(obj.Get("type")) == "Buffer" {
+
+	// This is the form that toJSON returns.
+	list, ok := obj.Get("data").(*goja.Object)
+	if ok && jsjson.ClassName(list) == "Array" && native.Text(obj.Get("type")) == "Buffer" {
 		return c.newBuffer(c.bytesFromList(list, list.Get("length")))
 	}
 	return nil
