@@ -56,6 +56,7 @@ func join(vm *js.VM, call goja.FunctionCall) goja.Value {
 		parts = append(parts, data)
 		return true
 	})
+
 	var joined []byte
 	vm.Work(size, func() { joined = bytes.Join(parts, nil) })
 	return native.Uint8Array(vm, joined)
@@ -80,7 +81,7 @@ func Body(vm *js.VM, v goja.Value) (data []byte, contentType string, ok bool) {
 	return nil, "", false
 }
 
-// New returns a Blob with the content data and the media type kind. The Blob takes ownership of data.
+// New returns a Blob with the given content and media type. The Blob takes ownership of data.
 func New(vm *js.VM, data []byte, mediaType string) goja.Value {
 	options := vm.Runtime().NewObject()
 	native.Set(vm, options, "type", vm.Runtime().ToValue(mediaType))

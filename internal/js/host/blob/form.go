@@ -23,12 +23,14 @@ var escape = strings.NewReplacer("\r\n", "%0D%0A", "\r", "%0D", "\n", "%0A", `"`
 // unescape reverses escape.
 var unescape = strings.NewReplacer("%0D", "\r", "%0A", "\n", "%22", `"`)
 
-// encodeMultipart serializes a FormData as multipart/form-data. kind is the Content-Type, including the boundary.
+// encodeMultipart serializes a FormData as multipart/form-data. contentType includes the boundary.
 func encodeMultipart(vm *js.VM, form goja.Value) (data []byte, contentType string) {
 	var buf bytes.Buffer
 	w := multipart.NewWriter(&buf)
 	vm.Runtime().ForOf(script.Call(vm, "parts", form), func(item goja.Value) bool {
+		// An entry is the array [name, bytes, file name, media type]. Only files have the last two.
 		entry, _ := item.(*goja.Object)
+
 		header := textproto.MIMEHeader{}
 		disposition := fmt.Sprintf(`form-data; name="%s"`, escape.Replace(entry.Get("0").String()))
 		if name := entry.Get("2"); !native.Missing(name) {
@@ -36,6 +38,7 @@ func encodeMultipart(vm *js.VM, form goja.Value) (data []byte, contentType strin
 			header.Set("Content-Type", entry.Get("3").String())
 		}
 		header.Set("Content-Disposition", disposition)
+
 		part, err := w.CreatePart(header)
 		vm.Must(err)
 		value := dataArg(vm, entry.Get("1"))
@@ -43,6 +46,7 @@ func encodeMultipart(vm *js.VM, form goja.Value) (data []byte, contentType strin
 		vm.Must(err)
 		return true
 	})
+
 	vm.Must(w.Close())
 	return buf.Bytes(), w.FormDataContentType()
 }
@@ -51,11 +55,12 @@ func encodeMultipart(vm *js.VM, form goja.Value) (data []byte, contentType strin
 // mime.
 var bareBoundary = regexp.MustCompile(`(?i)(;\s*boundary=)([^";\s]+)`)
 
-// Form parses a body into a FormData. kind is the body's Content-Type.
+// Form parses a body into a FormData, according to its Content-Type.
 func Form(vm *js.VM, data []byte, contentType string) goja.Value {
 	form := native.Rethrow(vm.Runtime().New(script.Object(vm).Get("FormData")))
 	add := native.Callback(vm, "append", form.Get("append"))
 	toValue := vm.Runtime().ToValue
+
 	media, params, err := mime.ParseMediaType(bareBoundary.ReplaceAllString(contentType, `$1"$2"`))
 	switch {
 	case media == "application/x-www-form-urlencoded":
@@ -71,6 +76,7 @@ func Form(vm *js.VM, data []byte, contentType string) goja.Value {
 			contentType,
 		)
 	}
+
 	reader := multipart.NewReader(bytes.NewReader(data), params["boundary"])
 	for {
 		part, err := reader.NextRawPart()
@@ -80,6 +86,7 @@ func Form(vm *js.VM, data []byte, contentType string) goja.Value {
 			}
 			return form
 		}
+
 		var content []byte
 		if err == nil {
 			content, err = io.ReadAll(part)
@@ -87,11 +94,13 @@ func Form(vm *js.VM, data []byte, contentType string) goja.Value {
 		if err != nil {
 			vm.ThrowType("formData: %v", err)
 		}
+
 		_, disposition, _ := mime.ParseMediaType(part.Header.Get("Content-Disposition"))
 		name, ok := disposition["name"]
 		if !ok {
 			vm.ThrowType("formData: a part of the body has no name")
 		}
+
 		value := toValue(native.UTF8(content))
 		if file, ok := disposition["filename"]; ok {
 			value = script.Call(

@@ -17,7 +17,7 @@ func Global() js.Global {
 	return js.Global{Name: "Buffer", New: func(vm *js.VM) goja.Value { return classOf(vm).ctor }}
 }
 
-// Module returns the module "buffer". others lists additional exports, such as atob.
+// Module returns the module "buffer". extra lists additional exports, such as atob.
 func Module(extra ...js.Export) js.Module {
 	constants := func(vm *js.VM) goja.Value {
 		obj := vm.Runtime().NewObject()
@@ -55,22 +55,28 @@ func classOf(vm *js.VM) *class {
 	return vm.Value(classKey{}, func(vm *js.VM) any { return newClass(vm) }).(*class)
 }
 
+// newClass creates the Buffer constructor and its prototype. Each inherits from an object that creates its methods on
+// first use, and that in turn from Uint8Array or its prototype.
 func newClass(vm *js.VM) *class {
 	rt := vm.Runtime()
 	c := &class{vm: vm}
 	parent := rt.Get("Uint8Array").(*goja.Object)
 	c.uint8Array, _ = goja.AssertConstructor(parent)
 	c.ctor = rt.ToValue(c.construct).(*goja.Object)
+
 	statics := native.Methods(vm, c, statics)
 	shared := native.Methods(vm, c, methods)
 	proto := rt.CreateObject(shared)
+
 	native.Define(vm, proto, "constructor", c.ctor)
 	native.Define(vm, c.ctor, "name", rt.ToValue("Buffer"))
 	c.vm.Must(c.ctor.DefineDataProperty("prototype", proto, goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE))
+
 	// Packages such as cbor-x call this function with "new".
 	native.Define(vm, c.ctor, "allocUnsafeSlow", rt.ToValue(func(call goja.ConstructorCall) *goja.Object {
 		return alloc("Buffer.allocUnsafeSlow")(c, goja.FunctionCall{Arguments: call.Arguments}).ToObject(rt)
 	}))
+
 	c.vm.Must(shared.SetPrototype(parent.Get("prototype").(*goja.Object)))
 	c.vm.Must(statics.SetPrototype(parent))
 	c.vm.Must(c.ctor.SetPrototype(statics))
@@ -82,6 +88,7 @@ func (c *class) construct(call goja.ConstructorCall) *goja.Object {
 	if goja.IsString(call.Argument(0)) {
 		call.Arguments = []goja.Value{c.vm.ArrayBuffer(c.encode(call.Argument(0), call.Argument(1)))}
 	}
+
 	target := call.NewTarget
 	if target == nil {
 		target = c.ctor

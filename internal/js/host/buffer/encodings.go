@@ -18,7 +18,7 @@ type encoding struct {
 	names        []string
 	toBytes      func(goja.String) []byte        // string to bytes; stops at or skips invalid input
 	toString     func(*js.VM, []byte) goja.Value // bytes to string
-	unitsPerByte float64                         // maximum UTF-16 code units that encode produces per byte
+	unitsPerByte float64                         // maximum UTF-16 code units that toString produces per byte
 	// charSize is the size of a character in bytes, or 0 if it varies. class.write uses it to avoid writing only part
 	// of a character.
 	charSize int
@@ -88,6 +88,7 @@ func (c *class) encode(v, name goja.Value) []byte {
 	if !ok {
 		c.vm.ThrowType("Buffer: expected a string, got %s", native.TypeName(v))
 	}
+
 	if goja.IsNumber(name) || !native.Truthy(name) {
 		name = goja.Undefined()
 	}
@@ -99,6 +100,7 @@ func asJSString(fn func([]byte) string) func(*js.VM, []byte) goja.Value {
 	return func(vm *js.VM, b []byte) goja.Value { return vm.Runtime().ToValue(fn(b)) }
 }
 
+// lowBytes returns the low byte of each UTF-16 code unit of s.
 func lowBytes(s goja.String) []byte {
 	b := make([]byte, s.Length())
 	for i := range b {
@@ -148,6 +150,7 @@ func fromBase64(s goja.String) []byte {
 	if i := strings.IndexByte(digits, '='); i >= 0 {
 		digits = digits[:i]
 	}
+
 	digits = strings.Map(func(r rune) rune {
 		switch {
 		case r == '-':
@@ -159,6 +162,7 @@ func fromBase64(s goja.String) []byte {
 		}
 		return -1
 	}, digits)
+
 	if len(digits)%4 == 1 { // a single trailing digit has only six bits, too few for a byte
 		digits = digits[:len(digits)-1]
 	}

@@ -57,10 +57,12 @@ func (c *class) toJSON(call goja.FunctionCall) goja.Value {
 	if len(b) > maxItems {
 		c.throwRange("toJSON: more than %d elements", maxItems)
 	}
+
 	items := make([]any, len(b))
 	for i, x := range b {
 		items[i] = int64(x)
 	}
+
 	obj := c.vm.Runtime().NewObject()
 	c.vm.Must(obj.Set("type", "Buffer"))
 	c.vm.Must(obj.Set("data", c.vm.Runtime().NewArray(items...)))
@@ -85,17 +87,21 @@ func (c *class) write(call goja.FunctionCall) goja.Value {
 	if len(args) == 0 || !goja.IsString(args[0]) {
 		c.vm.ThrowType("write: expected a string, got %s", native.TypeName(call.Argument(0)))
 	}
+
+	// The encoding is the last argument, even if offset or length is omitted.
 	encodingName := goja.Undefined()
 	if last := len(args) - 1; last > 0 && goja.IsString(args[last]) {
 		encodingName = args[last]
 		args = args[:last]
 	}
-	args = append(args, goja.Undefined(), goja.Undefined())
+	args = append(args, goja.Undefined(), goja.Undefined()) // so that offset and length can be indexed
+
 	if offset := args[1]; !native.Missing(offset) && !(offset.ToFloat() >= 0 && offset.ToFloat() <= float64(len(b))) {
 		c.throwRange("write: the offset %v is out of range, expected 0 to %d", offset, len(b))
 	}
 	b = b[clampIndex(args[1], 0, len(b)):]
 	b = b[:clampIndex(args[2], len(b), len(b))]
+
 	e := c.encodingOf(encodingName)
 	data := e.toBytes(args[0].(goja.String))
 	if len(data) > len(b) {
@@ -123,12 +129,15 @@ func (c *class) fill(call goja.FunctionCall) goja.Value {
 	start := call.Argument(1)
 	end := call.Argument(2)
 	encodingName := call.Argument(3)
+
+	// The encoding may take the place of start or end.
 	switch {
 	case goja.IsString(start):
 		start, end, encodingName = goja.Undefined(), goja.Undefined(), start
 	case goja.IsString(end):
 		end, encodingName = goja.Undefined(), end
 	}
+
 	c.fillWith(subrange(b, start, end), call.Argument(0), encodingName)
 	return call.This
 }
@@ -140,12 +149,13 @@ func (c *class) fillWith(b []byte, v, encodingName goja.Value) {
 		clear(b)
 		return
 	}
+	// Each round doubles the filled part.
 	for n := copy(b, pattern); n > 0 && n < len(b); n *= 2 {
 		copy(b[n:], b[:n])
 	}
 }
 
-// pattern converts v, the value argument of fill or indexOf, to bytes. If v is a string, name selects its encoding.
+// pattern converts v, the value argument of fill or indexOf, to bytes. encodingName applies if v is a string.
 func (c *class) pattern(v, encodingName goja.Value) []byte {
 	switch _, isObject := v.(*goja.Object); {
 	case goja.IsString(v):
@@ -159,7 +169,7 @@ func (c *class) pattern(v, encodingName goja.Value) []byte {
 // slice implements Buffer.prototype.slice. As in Node.js, the result shares memory with the receiver, whereas
 // Uint8Array.prototype.slice copies.
 func (c *class) slice(call goja.FunctionCall) goja.Value {
-	c.thisBytes(call)
+	c.thisBytes(call) // throws unless the receiver is binary data
 	this := call.This.(*goja.Object)
 	return native.Invoke(native.Callback(c.vm, "subarray", this.Get("subarray")), this, call.Arguments...)
 }
@@ -173,12 +183,14 @@ func indexMethod(last bool) func(*class, goja.FunctionCall) goja.Value {
 		if goja.IsString(from) {
 			from, encodingName = goja.Undefined(), from
 		}
+
 		want := c.pattern(call.Argument(0), encodingName)
 		at := 0
 		if last {
 			at = len(b)
 		}
-		if f := from.ToFloat(); !native.Missing(from) && f == f {
+
+		if f := from.ToFloat(); !native.Missing(from) && f == f { // f == f excludes NaN
 			if f < 0 {
 				f += float64(len(b))
 			}
@@ -187,6 +199,7 @@ func indexMethod(last bool) func(*class, goja.FunctionCall) goja.Value {
 			}
 			at = int(max(0, min(f, float64(len(b)))))
 		}
+
 		if last {
 			return c.vm.Runtime().ToValue(bytes.LastIndex(b[:min(at+len(want), len(b))], want))
 		}

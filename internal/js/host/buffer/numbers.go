@@ -41,6 +41,7 @@ func writeUnsigned(f float64) uint64 { return uint64(f) }
 
 func unsignedBounds(size int) (least, greatest float64) { return 0, math.Ldexp(1, 8*size) - 1 }
 
+// readSigned extends the sign of a number that is size bytes wide.
 func readSigned(bits uint64, size int) any { return int64(bits<<(64-8*size)) >> (64 - 8*size) }
 
 func writeSigned(f float64) uint64 { return uint64(int64(f)) }
@@ -75,6 +76,7 @@ func numberMethods() map[string]native.Method[*class] {
 	return all
 }
 
+// readMethod returns the implementation of a method such as readInt16BE(offset).
 func readMethod(name string, format *numberFormat, bigEndian bool) func(*class, goja.FunctionCall) goja.Value {
 	return func(c *class, call goja.FunctionCall) goja.Value {
 		b, _ := c.numberBytes(name, c.thisBytes(call), format.size, call.Argument(0), call.Argument(1))
@@ -87,13 +89,16 @@ func readMethod(name string, format *numberFormat, bigEndian bool) func(*class, 
 	}
 }
 
+// writeMethod returns the implementation of a method such as writeInt16BE(value, offset), which returns the offset of
+// the next byte.
 func writeMethod(name string, format *numberFormat, bigEndian bool) func(*class, goja.FunctionCall) goja.Value {
 	return func(c *class, call goja.FunctionCall) goja.Value {
 		b, end := c.numberBytes(name, c.thisBytes(call), format.size, call.Argument(1), call.Argument(2))
 		f := call.Argument(0).ToFloat()
+
 		if format.bounds != nil {
 			f = math.Trunc(f)
-			if f != f {
+			if f != f { // NaN
 				f = 0
 			}
 			if low, high := format.bounds(len(b)); f < low || f > high {
@@ -102,6 +107,7 @@ func writeMethod(name string, format *numberFormat, bigEndian bool) func(*class,
 				)
 			}
 		}
+
 		var full [8]byte
 		binary.LittleEndian.PutUint64(full[:], format.write(f))
 		if bigEndian {
@@ -113,8 +119,8 @@ func writeMethod(name string, format *numberFormat, bigEndian bool) func(*class,
 }
 
 // numberBytes returns the part of b that holds the number at offset, and the offset of the next byte. The number is
-// size bytes wide; if size is 0, the script's length argument gives the width. place throws if the number does not fit
-// in b.
+// size bytes wide; if size is 0, the script's length argument gives the width. It throws if the number does not fit in
+// b.
 func (c *class) numberBytes(name string, b []byte, size int, offset, length goja.Value) ([]byte, int) {
 	if size == 0 {
 		n := length.ToFloat()
@@ -123,6 +129,7 @@ func (c *class) numberBytes(name string, b []byte, size int, offset, length goja
 		}
 		size = int(n)
 	}
+
 	at := 0.0
 	if !native.Missing(offset) {
 		at = offset.ToFloat()

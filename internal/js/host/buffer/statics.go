@@ -42,6 +42,7 @@ func (c *class) from(call goja.FunctionCall) goja.Value {
 			buffer = c.fromPlain(call) // not c.from, which could call valueOf without end
 		}
 	}
+
 	if buffer == nil {
 		c.vm.ThrowType(
 			"Buffer.from: expected a string, a Buffer, an ArrayBuffer or an array, got %s", native.TypeName(v),
@@ -56,16 +57,19 @@ func (c *class) fromPlain(call goja.FunctionCall) goja.Value {
 	if goja.IsString(v) {
 		return c.newBuffer(c.encode(v, call.Argument(1)))
 	}
+
 	obj, ok := v.(*goja.Object)
 	if !ok {
 		return nil
 	}
+
 	switch obj.ExportType() {
 	case reflect.TypeFor[goja.ArrayBuffer]():
 		return c.newView(call.Arguments...)
 	case reflect.TypeFor[[]byte]():
 		return c.newBuffer(bytes.Clone(c.bytesOf("Buffer.from", obj)))
 	}
+
 	if length := obj.Get("length"); goja.IsNumber(length) && obj.ClassName() != "String" {
 		return c.newBuffer(c.bytesFromList(obj, length))
 	}
@@ -84,6 +88,7 @@ func (c *class) bytesFromList(obj *goja.Object, length goja.Value) []byte {
 	if n > maxItems {
 		c.throwRange("Buffer.from: more than %d elements", maxItems)
 	}
+
 	b := make([]byte, max(0, n))
 	for i := range b {
 		if item := obj.Get(strconv.Itoa(i)); item != nil {
@@ -113,6 +118,7 @@ func (c *class) concat(call goja.FunctionCall) goja.Value {
 	if !ok {
 		c.vm.ThrowType("Buffer.concat: expected an array of Buffers, got %s", native.TypeName(call.Argument(0)))
 	}
+
 	c.vm.Runtime().ForOf(list, func(item goja.Value) bool {
 		part := c.bytesOf("Buffer.concat", item)
 		parts = append(parts, part)
@@ -120,9 +126,11 @@ func (c *class) concat(call goja.FunctionCall) goja.Value {
 		c.checkSize("Buffer.concat", float64(total))
 		return true
 	})
+
 	if v := call.Argument(1); !native.Missing(v) {
 		total = c.sizeArg("Buffer.concat", v)
 	}
+
 	b := make([]byte, total)
 	at := 0
 	for _, part := range parts {

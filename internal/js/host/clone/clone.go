@@ -50,6 +50,8 @@ func kindOf(v goja.Value) string {
 	if jsjson.IsLazy(obj) {
 		return jsjson.ClassName(obj)
 	}
+
+	// goja reports the class "Object" for many built-in types, so the Go type that it would export tells them apart.
 	class := obj.ClassName()
 	tag := native.Text(obj.GetSymbol(goja.SymToStringTag))
 	switch t := obj.ExportType(); t {
@@ -78,6 +80,7 @@ func kindOf(v goja.Value) string {
 			return tag // typed arrays
 		}
 	}
+
 	switch class {
 	case "Array", "Date", "RegExp", "Error", "Boolean", "Number", "String":
 		return class

@@ -32,6 +32,7 @@ func Module() js.Module {
 		native.Function("timingSafeEqual", 2, timingSafeEqual),
 		native.Function("verifyPassword", 2, verifyPassword),
 	}
+
 	for _, a := range algorithms {
 		exports = append(exports, native.Function(a.export, 2, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 			h := a.new()
@@ -73,6 +74,7 @@ func randomBytes(vm *js.VM, call goja.FunctionCall) goja.Value {
 	if n != float64(int(n)) || n < 1 || n > maxRandom {
 		vm.ThrowType("randomBytes: invalid size %s, expected an integer from 1 to %d", call.Argument(0), maxRandom)
 	}
+
 	b := make([]byte, int(n))
 	_, _ = vm.Random("bytes").Read(b) // the random source never fails
 	return vm.ArrayBuffer(b)
@@ -86,6 +88,7 @@ func randomInt(vm *js.VM, call goja.FunctionCall) goja.Value {
 		low = high
 		high = call.Argument(1).ToFloat()
 	}
+
 	const safe = 1 << 53
 	integers := low == float64(int64(low)) && high == float64(int64(high))
 	if !integers || low < -safe || high > safe {
@@ -96,6 +99,7 @@ func randomInt(vm *js.VM, call goja.FunctionCall) goja.Value {
 			"randomInt: the range from %d to %d is empty: max must be greater than min", int64(low), int64(high),
 		)
 	}
+
 	n, err := rand.Int(vm.Random("integers"), big.NewInt(int64(high)-int64(low)))
 	vm.Must(err)
 	return vm.Runtime().ToValue(int64(low) + n.Int64())

@@ -45,6 +45,7 @@ func algorithmArg(vm *js.VM, what string, v goja.Value) algorithm {
 		}
 		known = append(known, a.name)
 	}
+
 	vm.ThrowType("%s: unknown algorithm %q, expected one of %s", what, v.String(), strings.Join(known, ", "))
 	return algorithm{}
 }
@@ -58,6 +59,7 @@ func encodeDigest(vm *js.VM, sum []byte, encoding goja.Value) goja.Value {
 	if goja.IsUndefined(encoding) || goja.IsNull(encoding) {
 		return vm.ArrayBuffer(sum)
 	}
+
 	rt := vm.Runtime()
 	switch strings.ToLower(encoding.String()) {
 	case "hex":
@@ -71,6 +73,7 @@ func encodeDigest(vm *js.VM, sum []byte, encoding goja.Value) goja.Value {
 	case "base64rawurl", "b64rawurl":
 		return rt.ToValue(base64.RawURLEncoding.EncodeToString(sum))
 	}
+
 	js.WarnOnce(
 		vm,
 		"unknown digest encoding, so the result is an ArrayBuffer: use hex, base64, base64raw, base64url or base64rawurl, or omit the encoding",
