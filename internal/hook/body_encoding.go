@@ -17,11 +17,11 @@ var ErrCoding = fetch.ErrCoding
 // decode decompresses raw according to the Content-Encoding values in encodings. It returns errLimit if removing any
 // one of the codings yields more than limit bytes.
 func decode(raw []byte, encodings []string, limit int64, bodies *js.Bodies) ([]byte, error) {
-	list, err := fetch.Codings(encodings)
+	codings, err := fetch.Codings(encodings)
 	if err != nil || len(raw) == 0 {
 		return raw, err
 	}
-	for _, name := range list {
+	for _, name := range codings {
 		if raw, err = readAll(bodies.Reader(fetch.Decode(bytes.NewReader(raw), name)), -1, limit); err != nil {
 			return nil, err
 		}
@@ -35,7 +35,7 @@ func (f *frame) decode(raw []byte, encodings []string, limit int64) ([]byte, err
 	if len(encodings) == 0 {
 		return raw, nil
 	}
-	return f.decoding(func(bodies *js.Bodies) ([]byte, error) { return decode(raw, encodings, limit, bodies) })
+	return f.runDecoder(func(bodies *js.Bodies) ([]byte, error) { return decode(raw, encodings, limit, bodies) })
 }
 
 // decodeResponse is decode for an upstream's body. It also knows Brotli, so that the Accept-Encoding of browsers can be
@@ -44,13 +44,13 @@ func (f *frame) decodeResponse(raw []byte, encodings []string, limit int64) ([]b
 	if len(raw) == 0 || len(encodings) != 1 || !strings.EqualFold(encodings[0], "br") {
 		return f.decode(raw, encodings, limit)
 	}
-	return f.decoding(func(bodies *js.Bodies) ([]byte, error) {
+	return f.runDecoder(func(bodies *js.Bodies) ([]byte, error) {
 		return readAll(bodies.Reader(brotli.NewReader(bytes.NewReader(raw))), -1, limit)
 	})
 }
 
-// decoding runs a decoder while the script waits.
-func (f *frame) decoding(run func(*js.Bodies) ([]byte, error)) (data []byte, err error) {
+// runDecoder runs a decoder while the script waits.
+func (f *frame) runDecoder(run func(*js.Bodies) ([]byte, error)) (data []byte, err error) {
 	bodies := f.vm.Bodies()
 	f.vm.Blocking(func() {
 		data, err = run(bodies)

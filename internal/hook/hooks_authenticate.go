@@ -26,26 +26,26 @@ var ErrNoCredentials = errors.New("authenticate returned nothing")
 
 // Authenticate runs the authenticate hook.
 func (s *Scope) Authenticate(vm *js.VM) (Verdict, error) {
-	verdict := Verdict{Rejection: ErrNoCredentials}
+	result := Verdict{Rejection: ErrNoCredentials}
 	err := s.call(vm, Authenticate, func(f *frame, v goja.Value) (err error) {
 		if err := f.respond(v); err != nil || s.wrote || s.status != 0 {
 			return err
 		}
-		verdict, err = verdictOf(vm, v)
-		s.info.Guard = verdict.Claims != nil // see acceptsEarly
+		result, err = authResultOf(vm, v)
+		s.info.Guard = result.Claims != nil // see acceptsEarly
 		return err
 	})
-	if err != nil || s.settle(0) {
+	if err != nil || s.sendPendingStatus(0) {
 		return Verdict{Responded: s.wrote}, err
 	}
-	return verdict, nil
+	return result, nil
 }
 
-// decides reports whether the return value of the running hook can decide if the request continues.
-func (f *frame) decides() bool { return f.hook == RequestModifier || f.hook == Authenticate }
+// decidesAdmission reports whether the return value of the running hook can decide if the request continues.
+func (f *frame) decidesAdmission() bool { return f.hook == RequestModifier || f.hook == Authenticate }
 
-// verdictOf reads a return value that is not a Response. Rejections do not quote it, because it may be a credential.
-func verdictOf(vm *js.VM, v goja.Value) (Verdict, error) {
+// authResultOf reads a return value that is not a Response. Rejections do not quote it, because it may be a credential.
+func authResultOf(vm *js.VM, v goja.Value) (Verdict, error) {
 	if goja.IsNull(v) {
 		return Verdict{Rejection: ErrNoCredentials}, nil
 	}

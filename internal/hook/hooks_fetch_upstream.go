@@ -35,7 +35,7 @@ func (s *Scope) FetchUpstream(vm *js.VM) (target Target, _ error) {
 			return nil
 		}
 		if list, ok := v.(*goja.Object); ok && jsjson.ClassName(list) == "Array" {
-			target.Preferred, err = f.preferred(list)
+			target.Preferred, err = f.preferredAddresses(list)
 		} else {
 			target.Service = fetch.ServiceName(v)
 			if target.Service == "" {
@@ -44,7 +44,7 @@ func (s *Scope) FetchUpstream(vm *js.VM) (target Target, _ error) {
 		}
 		return err
 	})
-	if err != nil || s.settle(0) {
+	if err != nil || s.sendPendingStatus(0) {
 		return Target{}, err
 	}
 	return target, nil

@@ -31,7 +31,7 @@ func sameList(a, b []string) bool { return len(a) == len(b) && (len(a) == 0 || &
 // serviceTargets implements ctx.service().targets(). It returns the same array until the addresses change, which also
 // tells a script how long it can keep what it has computed from them.
 func serviceTargets(c *vmCache, _ goja.FunctionCall) goja.Value {
-	info := &c.current().s.info
+	info := &c.current().scope.info
 	service := info.service()
 	if service == nil || info.Services == nil {
 		return c.rt.NewArray()
@@ -46,9 +46,9 @@ func serviceTargets(c *vmCache, _ goja.FunctionCall) goja.Value {
 	return lists[service.Name].array
 }
 
-// preferred converts an array that fetchUpstream has returned. The result is not nil.
-func (f *frame) preferred(list *goja.Object) ([]string, error) {
-	service := f.s.info.service()
+// preferredAddresses converts an array that fetchUpstream has returned. The result is not nil.
+func (f *frame) preferredAddresses(list *goja.Object) ([]string, error) {
+	service := f.scope.info.service()
 	if service == nil {
 		return nil, errors.New("fetchUpstream returned a list, but the route has no service: add one with these urls")
 	}

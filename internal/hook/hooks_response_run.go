@@ -22,10 +22,10 @@ type ResponseRun struct {
 
 // StartResponseModifier runs the responseModifier hook until it settles or has to wait, for example for the body or a
 // fetch. The caller must call Finish or Abandon on the result. rp is nil if the request asks for a whole response.
-func (s *Scope) StartResponseModifier(vm *js.VM, resp *http.Response, types BodyTypes, rp *Repeater) *ResponseRun {
+func (s *Scope) StartResponseModifier(vm *js.VM, resp *http.Response, types BodyTypes, repeater *Repeater) *ResponseRun {
 	f := s.bind(vm)
 	up := newUpstream(resp, s.info.MaxBody, types)
-	up.part = newPartial(f, up, rp)
+	up.part = newPartial(f, up, repeater)
 	f.up = up
 	f.hook = ResponseModifier
 	f.upstreamObj = nil
@@ -91,7 +91,7 @@ func (r *ResponseRun) deliver(body []byte, err error) {
 func (r *ResponseRun) Abandon() {
 	r.up.part.end()
 	_ = r.f.end(r.run, nil)
-	r.f.late.answered()
+	r.f.background.hookEnded()
 	r.f.up = nil
 	r.f.dropBags()
 }
@@ -101,10 +101,10 @@ func (r *ResponseRun) Abandon() {
 func (r *ResponseRun) Finish() error {
 	f := r.f
 	v, err := r.run.Wait()
-	if _, object := v.(*goja.Object); err == nil && object {
+	if _, isObject := v.(*goja.Object); err == nil && isObject {
 		err = r.up.replaceWith(f, r.run, v)
 	}
-	if err == nil && !f.s.wrote {
+	if err == nil && !f.scope.wrote {
 		err = f.refusal.allow(r.up.resp.StatusCode)
 	}
 	if err == nil {
@@ -113,12 +113,12 @@ func (r *ResponseRun) Finish() error {
 	if err == nil && f.bagged() {
 		err = r.run.Do(func() error { f.closeBags(); return nil })
 	}
-	if err == nil && r.up.part != nil && !f.s.wrote {
+	if err == nil && r.up.part != nil && !f.scope.wrote {
 		err = r.run.Do(func() error { f.vm.Must(r.up.part.settle()); return nil })
 	}
 	r.up.part.end()
 	err = f.end(r.run, err)
-	f.late.answered()
+	f.background.hookEnded()
 	f.up = nil
 	if r.WantsBody() {
 		r.Refuse(errors.New("it was sent to the client when the hook ended: await it in the hook"))

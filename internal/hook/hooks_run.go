@@ -13,11 +13,11 @@ import (
 )
 
 // RequestModifier runs the requestModifier hook. If the hook has responded, the upstream must not be called.
-func (s *Scope) RequestModifier(vm *js.VM) (answered bool, err error) {
+func (s *Scope) RequestModifier(vm *js.VM) (responded bool, err error) {
 	if err := s.call(vm, RequestModifier, (*frame).respond); err != nil {
 		return s.wrote, err
 	}
-	return s.settle(0), nil
+	return s.sendPendingStatus(0), nil
 }
 
 // RequestHandler runs the requestHandler hook. If the hook writes nothing, the response has the status that it set,
@@ -30,23 +30,23 @@ func (s *Scope) RequestHandler(vm *js.VM) error {
 	if err := handle(vm); err != nil {
 		return err
 	}
-	s.settle(http.StatusNoContent)
+	s.sendPendingStatus(http.StatusNoContent)
 	return nil
 }
 
 // ErrorHandler runs the errorHandler hook for the error that ended the request. If a script on vm threw the error, the
 // hook gets the thrown value. Otherwise it gets an equivalent Error.
-func (s *Scope) ErrorHandler(vm *js.VM, cause error) (answered bool, err error) {
+func (s *Scope) ErrorHandler(vm *js.VM, cause error) (responded bool, err error) {
 	f := s.bind(vm)
 	if err := s.run(f, ErrorHandler, (*frame).respond, f.context(), f.causeValue(cause)); err != nil {
 		return s.wrote, err
 	}
-	return s.settle(0), nil
+	return s.sendPendingStatus(0), nil
 }
 
-// settle sends an empty response if the script has not responded. It uses the status that the script set, or else the
-// fallback status. If both are 0, it sends nothing. It reports whether the request now has a response.
-func (s *Scope) settle(fallback int) (answered bool) {
+// sendPendingStatus sends an empty response if the script has not responded. It uses the status that the script set, or
+// else the fallback status. If both are 0, it sends nothing. It reports whether the request now has a response.
+func (s *Scope) sendPendingStatus(fallback int) (responded bool) {
 	switch {
 	case s.wrote:
 	case s.status != 0:
@@ -58,44 +58,44 @@ func (s *Scope) settle(fallback int) (answered bool) {
 }
 
 // call runs a hook whose only argument is ctx.
-func (s *Scope) call(vm *js.VM, hook int, result func(*frame, goja.Value) error) error {
+func (s *Scope) call(vm *js.VM, hook int, onResult func(*frame, goja.Value) error) error {
 	f := s.bind(vm)
-	return s.run(f, hook, result, f.context())
+	return s.run(f, hook, onResult, f.context())
 }
 
 // run runs a hook to completion and passes its return value to the result callback. The callback is skipped if the
 // hook returned a primitive or ctx.response(), except for fetchUpstream and for a primitive from a hook that decides.
-func (s *Scope) run(f *frame, hook int, result func(*frame, goja.Value) error, args ...goja.Value) error {
+func (s *Scope) run(f *frame, hook int, onResult func(*frame, goja.Value) error, args ...goja.Value) error {
 	f.hook = hook
 	s.unsent = false
 	ctx := f.enter(s.info.Late)
-	err := f.finish(f.vm.Start(ctx, hook, f, args...), result)
-	f.late.answered()
+	err := f.finish(f.vm.Start(ctx, hook, f, args...), onResult)
+	f.background.hookEnded()
 	return err
 }
 
 // finish waits for the running hook r, passes its return value to result as described for [Scope.run], sends any body
 // that the script streams, and ends the hook. result may be nil.
-func (f *frame) finish(r *js.Run, result func(*frame, goja.Value) error) error {
-	var before func()
+func (f *frame) finish(r *js.Run, onResult func(*frame, goja.Value) error) error {
+	var beforeWait func()
 	if !r.Done() {
-		before = f.flush
+		beforeWait = f.flush
 	}
-	v, err := r.WaitEach(before)
+	v, err := r.WaitEach(beforeWait)
 	if err == nil {
 		obj, _ := v.(*goja.Object)
 		returnedPrimitive := obj == nil && v != nil && !goja.IsUndefined(v)
-		verdict := returnedPrimitive && f.decides()
+		isDecision := returnedPrimitive && f.decidesAdmission()
 		mayBeResponse := obj != nil && obj != f.responseObj
 		mustReturnValue := f.hook == FetchUpstream || f.vm.Member(f.hook)
-		if !mayBeResponse && !verdict && !mustReturnValue {
-			result = nil
+		if !mayBeResponse && !isDecision && !mustReturnValue {
+			onResult = nil
 		}
-		if result != nil || f.bagged() {
+		if onResult != nil || f.bagged() {
 			err = r.Do(func() error {
 				f.closeBags()
-				if result != nil {
-					f.vm.Must(result(f, v)) // throw, so that the error names the hook and module
+				if onResult != nil {
+					f.vm.Must(onResult(f, v)) // throw, so that the error names the hook and module
 				}
 				return nil
 			})
@@ -119,20 +119,20 @@ func (f *frame) finish(r *js.Run, result func(*frame, goja.Value) error) error {
 
 // acceptsEarly reports whether a guard is about to accept a request without awaiting work that may be its check.
 func (f *frame) acceptsEarly() bool {
-	if !f.s.info.Guard || !f.decides() {
+	if !f.scope.info.Guard || !f.decidesAdmission() {
 		return false
 	}
-	rejected := f.s.wrote || f.s.status != 0
-	usedWaitUntil := f.late != nil && len(f.late.promises) > 0
+	rejected := f.scope.wrote || f.scope.status != 0
+	usedWaitUntil := f.background != nil && len(f.background.promises) > 0
 	return !rejected && !usedWaitUntil && js.Unawaited(f.vm)
 }
 
 // flush sends the hook's buffered output to the client. It is called only when the hook is about to wait: flushing
 // after every write would keep net/http from setting Content-Length on responses that are written all at once.
 func (f *frame) flush() {
-	if f.s.unsent {
-		f.s.unsent = false
-		_ = http.NewResponseController(f.s.w).Flush() // flushing may be unsupported
+	if f.scope.unsent {
+		f.scope.unsent = false
+		_ = http.NewResponseController(f.scope.w).Flush() // flushing may be unsupported
 	}
 }
 
@@ -140,22 +140,22 @@ func (f *frame) flush() {
 // ends r, unless the hook has left ctx.waitUntil work for [Scope.Linger].
 func (f *frame) end(r *js.Run, err error) error {
 	f.refusal.end(f.vm)
-	if q := f.s.query; q != nil && q.dirty {
-		f.s.r.URL.RawQuery = q.raw()
+	if q := f.scope.query; q != nil && q.dirty {
+		f.scope.r.URL.RawQuery = q.raw()
 		q.dirty = false
 	}
 	if err != nil {
-		f.s.breakOff(err)
+		f.scope.breakOff(err)
 	}
-	if failed, ok := errors.AsType[*js.Error](err); ok {
-		f.s.failed = failed
-		f.s.failedOn = f.vm
+	if scriptErr, ok := errors.AsType[*js.Error](err); ok {
+		f.scope.failed = scriptErr
+		f.scope.failedOn = f.vm
 		f.dropBags()
-		if !f.s.wrote {
-			f.s.status = 0 // discard the failed hook's status
+		if !f.scope.wrote {
+			f.scope.status = 0 // discard the failed hook's status
 		}
 	}
-	if f.late.leave(r, err) {
+	if f.background.continueInBackground(r, err) {
 		return err
 	}
 	r.End()
@@ -166,25 +166,25 @@ func (f *frame) end(r *js.Run, err error) error {
 // causeValue converts cause to the JavaScript value that errorHandler gets as its second argument. If cause is a Go
 // error with an HTTPStatus method, the value has a status property with the status that the client would receive.
 func (f *frame) causeValue(cause error) goja.Value {
-	var script *js.Error
-	if !errors.As(cause, &script) {
+	var scriptErr *js.Error
+	if !errors.As(cause, &scriptErr) {
 		obj := f.vm.Error(errors.New(causeText(cause)))
-		if s, ok := errors.AsType[interface {
+		if statusErr, ok := errors.AsType[interface {
 			error
 			HTTPStatus() int
 		}](cause); ok {
-			_ = obj.Set("status", s.HTTPStatus()) // cannot fail on a built-in Error
+			_ = obj.Set("status", statusErr.HTTPStatus()) // cannot fail on a built-in Error
 		}
 		return obj
 	}
 	// a thrown value is valid only on its own VM
-	if script.Value != nil && script == f.s.failed && f.vm == f.s.failedOn {
-		return script.Value
+	if scriptErr.Value != nil && scriptErr == f.scope.failed && f.vm == f.scope.failedOn {
+		return scriptErr.Value
 	}
-	name, message, named := strings.Cut(script.Message, ": ")
+	name, message, named := strings.Cut(scriptErr.Message, ": ")
 	if !named || !strings.HasSuffix(name, "Error") || strings.ContainsAny(name, " \t") {
 		name = "Error"
-		message = script.Message
+		message = scriptErr.Message
 	}
 	obj := f.vm.Error(errors.New(message))
 	if name != "Error" {

@@ -30,17 +30,17 @@ func RunScheduled(
 	f := s.bind(vm)
 	f.hook = Scheduled
 	run := vm.StartWith(f.enter(true), Scheduled, f, func() []goja.Value {
-		event := f.c.rt.NewObject()
+		event := f.cache.rt.NewObject()
 		_ = event.Set("cron", schedule) // cannot fail on a new plain object
 		_ = event.Set("scheduledTime", due.UnixMilli())
-		return []goja.Value{event, f.c.environment(), f.context()}
+		return []goja.Value{event, f.cache.environment(), f.context()}
 	})
 	var unfinished error
 	if string(vm.Program().Data(strictSchedule)) == "true" {
 		run.RequireFinished(&unfinished)
 	}
 	err = f.finish(run, nil)
-	f.late.answered()
+	f.background.hookEnded()
 	if background := s.Linger(); background != nil {
 		return func() error {
 			err := background() // which sets unfinished

@@ -19,34 +19,34 @@ func (s *Scope) worker(vm *js.VM) error {
 	f.hook = RequestHandler
 	s.unsent = false
 	run := vm.StartWith(f.enter(true), RequestHandler, f, func() []goja.Value {
-		return []goja.Value{f.webRequest(), f.c.environment(), f.context()}
+		return []goja.Value{f.webRequest(), f.cache.environment(), f.context()}
 	})
 	err := f.finish(run, (*frame).workerAnswer)
-	f.late.answered()
+	f.background.hookEnded()
 	return err
 }
 
 // webRequest builds the Request object for a Workers-style fetch method, including any changes by earlier hooks.
 func (f *frame) webRequest() *goja.Object {
-	r := f.s.r
+	r := f.scope.r
 	f.revealHost()
 	init := fetch.RequestInit{
 		Method: httpmsg.Method(r), URL: absoluteURL(r), Header: r.Header, Host: r.Host, Size: r.ContentLength,
-		Origin: f.origin, Trace: f.hostTrace(), Client: f.s.info.RemoteAddr, Leaves: f.late.onDisconnect,
+		Origin: f.origin, Trace: f.hostTrace(), Client: f.scope.info.RemoteAddr, Leaves: f.background.onDisconnect,
 	}
 	if httpmsg.Connects(r) {
 		init.Header = handshakeHeader(r.Header)
 	} else if r.Body != nil && r.Body != http.NoBody {
-		f.s.upload = newUpload(r)
-		f.s.upload.arrived.Store(r.ContentLength == 0) // over HTTP/2, even an empty body is not http.NoBody
-		body := io.Reader(f.s.upload)
+		f.scope.upload = newUpload(r)
+		f.scope.upload.arrived.Store(r.ContentLength == 0) // over HTTP/2, even an empty body is not http.NoBody
+		body := io.Reader(f.scope.upload)
 		if list, err := fetch.Codings(r.Header["Content-Encoding"]); err == nil && len(list) > 0 {
 			body = fetch.Decode(body, list...)
 			init.Size, init.Header = -1, r.Header.Clone()
 			dropEncoded(init.Header)
 			delete(init.Header, "Content-Length")
 		}
-		init.Body, init.TooLarge = clientBody{body}, tooLarge("request", f.s.info.MaxBody)
+		init.Body, init.TooLarge = clientBody{body}, tooLarge("request", f.scope.info.MaxBody)
 	}
 	return fetch.NewRequest(f.vm, init)
 }
@@ -54,14 +54,14 @@ func (f *frame) webRequest() *goja.Object {
 // workerAnswer handles v, the return value of a Workers-style fetch handler. It must be a Response, but may be missing
 // if the script has already responded through ctx.
 func (f *frame) workerAnswer(v goja.Value) error {
-	if native.Missing(v) && (f.s.wrote || f.s.status != 0) {
+	if native.Missing(v) && (f.scope.wrote || f.scope.status != 0) {
 		return nil
 	}
-	answered := f.s.wrote
+	answered := f.scope.wrote
 	if err := f.respond(v); err != nil {
 		return err
 	}
-	if f.s.wrote == answered && f.pumped == nil {
+	if f.scope.wrote == answered && f.pumped == nil {
 		return &js.TypeError{Message: "fetch returned " + native.TypeName(v) + ", expected a Response"}
 	}
 	return nil

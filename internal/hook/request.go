@@ -30,7 +30,7 @@ func (f *frame) request() *goja.Object {
 // IsRequest tells fetch whether v is ctx.request() or ctx.request.
 func (f *frame) IsRequest(v goja.Value) bool {
 	obj, ok := v.(*goja.Object)
-	return ok && (obj == f.requestObj || obj == f.c.callableRequest)
+	return ok && (obj == f.requestObj || obj == f.cache.callableRequest)
 }
 
 // IsRequest reports whether v is the request of the running hook.
@@ -40,45 +40,45 @@ func (s shared) IsRequest(v goja.Value) bool { return s.f.IsRequest(v) }
 func (v *requestView) Get(key string) goja.Value {
 	f := (*frame)(v)
 	f.Check()
-	r := f.s.r
-	if overridable(key) && f.s.info.State.kept != nil && f.requestBag.own(f, &f.s.bags().request, key) {
-		f.readsClient()
-		return f.requestBag.get(f, &f.s.bags().request, key)
+	r := f.scope.r
+	if overridable(key) && f.scope.info.State.kept != nil && f.requestBag.own(f, &f.scope.bags().request, key) {
+		f.markClientRead()
+		return f.requestBag.get(f, &f.scope.bags().request, key)
 	}
 	switch key {
 	case "url":
 		return f.url()
 	case "method":
-		return f.c.str(httpmsg.Method(r))
+		return f.cache.str(httpmsg.Method(r))
 	case "path":
-		return f.c.str(r.URL.Path)
+		return f.cache.str(r.URL.Path)
 	case "query":
 		return f.query()
 	case "host":
-		return f.c.str(v.Host())
+		return f.cache.str(v.Host())
 	}
-	f.readsClient()
+	f.markClientRead()
 	switch key {
 	case "headers":
 		f.requestHeaders.Watcher = v
 		f.requestHeaders.Incoming = true
 		return f.requestHeaders.Open(f.vm, f, r.Header)
 	case "remoteAddress":
-		return f.c.str(f.s.info.RemoteAddr)
+		return f.cache.str(f.scope.info.RemoteAddr)
 	case "proto":
-		return f.c.str(r.Proto)
+		return f.cache.str(r.Proto)
 	case "contentLength":
-		return f.c.rt.ToValue(r.ContentLength)
+		return f.cache.rt.ToValue(r.ContentLength)
 	case "tls":
 		return f.tls()
 	case "body": // the whole body as a string, for compatibility with the Rust version of DGate
-		data := f.s.body.read(f)
-		return f.c.rt.ToValue(string(data))
+		data := f.scope.body.read(f)
+		return f.cache.rt.ToValue(string(data))
 	}
-	if fn := f.c.request.Get(f.vm, f.c, key); fn != nil {
+	if fn := f.cache.request.Get(f.vm, f.cache, key); fn != nil {
 		return fn
 	}
-	return f.requestBag.get(f, &f.s.bags().request, key)
+	return f.requestBag.get(f, &f.scope.bags().request, key)
 }
 
 // Set implements goja.DynamicObject. Setting "method", "path", "host", "query" or "body" changes the request. Unknown
@@ -86,7 +86,7 @@ func (v *requestView) Get(key string) goja.Value {
 func (v *requestView) Set(key string, val goja.Value) bool {
 	f := (*frame)(v)
 	f.Check()
-	s := f.s
+	s := f.scope
 	switch key {
 	case "method":
 		if method := f.methodArg(val); method != httpmsg.Method(s.r) {
@@ -106,7 +106,7 @@ func (v *requestView) Set(key string, val goja.Value) bool {
 		if key == "url" {
 			js.WarnOnce(f.vm, "setting request.url does not change the request: set request.path, query or host")
 		}
-		if f.c.request.Has(key) && !overridable(key) {
+		if f.cache.request.Has(key) && !overridable(key) {
 			f.vm.ThrowType("request.%s is read-only", key)
 		}
 		return f.requestBag.set(f, &s.bags().request, key, val)
@@ -137,7 +137,7 @@ func (f *frame) methodArg(v goja.Value) string {
 // setPath handles an assignment to request.path. It expects path in decoded form, which is also how scripts read it.
 // Unchanged parts of the path keep the client's original percent-encoding.
 func (f *frame) setPath(path string) {
-	u := f.s.r.URL
+	u := f.scope.r.URL
 	// added reports whether the new path introduces any of the given characters. Characters that the old path already
 	// contains do not count, because the client may have sent them escaped.
 	added := func(characters string) bool {
@@ -164,7 +164,7 @@ func (f *frame) setPath(path string) {
 		}
 		urlpath.Set(u, escaped)
 	}
-	f.s.pathSet = true
+	f.scope.pathSet = true
 }
 
 var percentEscape = regexp.MustCompile(`%[0-9A-F]{2}`)
@@ -181,14 +181,14 @@ func (v *requestView) Has(key string) bool {
 	if key == "url" || slices.Contains(requestKeys, key) {
 		return true
 	}
-	return key == "body" || key == "tls" || f.c.request.Has(key) || f.requestBag.own(f, &f.s.bags().request, key)
+	return key == "body" || key == "tls" || f.cache.request.Has(key) || f.requestBag.own(f, &f.scope.bags().request, key)
 }
 
 // Delete implements goja.DynamicObject.
 func (v *requestView) Delete(key string) bool {
 	f := (*frame)(v)
 	f.Check()
-	return f.requestBag.delete(f, &f.s.bags().request, key)
+	return f.requestBag.delete(f, &f.scope.bags().request, key)
 }
 
 // Keys implements goja.DynamicObject.
@@ -233,28 +233,28 @@ func (c *vmCache) requestFields(functions *goja.Object) goja.Proxy {
 var requestMethods = fetchMethods(map[string]method{
 	"readBody": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.current()
-		return f.buffer(f.s.body.read(f))
+		return f.buffer(f.scope.body.read(f))
 	}},
 	"readJson": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.current()
-		v, err := c.parseJSON(f.s.body.read(f))
+		v, err := c.parseJSON(f.scope.body.read(f))
 		c.vm.Must(err)
 		return v
 	}},
 	"writeBody": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.current()
-		f.s.body.write(f, call.Argument(0))
+		f.scope.body.write(f, call.Argument(0))
 		return goja.Undefined()
 	}},
 	"writeJson": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.current()
 		data := f.json("writeJson", call.Argument(0))
-		f.s.body.replace(f.s.r, data)
-		f.s.r.Header["Content-Type"] = []string{"application/json"}
+		f.scope.body.replace(f.scope.r, data)
+		f.scope.r.Header["Content-Type"] = []string{"application/json"}
 		return goja.Undefined()
 	}},
 }, func(f *frame, convert func([]byte) (goja.Value, error)) goja.Value {
-	v, err := convert(f.s.body.read(f))
+	v, err := convert(f.scope.body.read(f))
 	f.vm.Must(err)
 	return v
 }, (*vmCache).parseJSON)

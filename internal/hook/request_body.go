@@ -88,9 +88,9 @@ func (b *requestBody) read(f *frame) []byte {
 // load sets b.data to the request body, or b.err on failure. If an upstream or the Request object of a Workers-style
 // handler has already read from the body, load uses the copy in f.s.upload, and fails if that copy is incomplete.
 func (b *requestBody) load(f *frame) {
-	r := f.s.r
-	u := f.s.upload
-	limit := f.s.info.MaxBody
+	r := f.scope.r
+	u := f.scope.upload
+	limit := f.scope.info.MaxBody
 	if u == nil || (f.hook != RequestHandler && !u.touched.Load() && u.work == nil) {
 		b.receive(f)
 		return
@@ -115,12 +115,12 @@ func (b *requestBody) load(f *frame) {
 
 // receive reads the body from the client.
 func (b *requestBody) receive(f *frame) {
-	r := f.s.r
+	r := f.scope.r
 	if r.Body == nil || r.Body == http.NoBody || httpmsg.Connects(r) {
 		b.loaded = true
 		return
 	}
-	limit := f.s.info.MaxBody
+	limit := f.scope.info.MaxBody
 	if limit > 0 && r.ContentLength > limit {
 		b.err = tooLarge("request", limit)
 		return
@@ -183,7 +183,7 @@ func (b *requestBody) decode(f *frame, h http.Header, limit int64) {
 
 // write replaces the body with a value from a script.
 func (b *requestBody) write(f *frame, v goja.Value) {
-	b.replace(f.s.r, f.bytes("writeBody", v))
+	b.replace(f.scope.r, f.bytes("writeBody", v))
 }
 
 // replace makes data the body of r.

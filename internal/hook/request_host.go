@@ -11,7 +11,7 @@ var _ headers.HostOwner = (*requestView)(nil)
 // Host returns request.host for a script to read.
 func (v *requestView) Host() string {
 	(*frame)(v).revealHost()
-	return v.s.r.Host
+	return v.scope.r.Host
 }
 
 // SetHost sets request.host, and throws if the value is invalid.
@@ -19,17 +19,17 @@ func (v *requestView) SetHost(host string) {
 	if u, err := url.Parse("http://" + host); err != nil || host == "" || u.Host != host {
 		v.vm.ThrowType("request.host: %q is not a host or host:port", host)
 	}
-	v.s.r.Host = host
-	v.s.hostSet, v.s.bags().hostSet = true, true
+	v.scope.r.Host = host
+	v.scope.hostSet, v.scope.bags().hostSet = true, true
 }
 
 // NoteHostListed implements [headers.HostOwner].
-func (v *requestView) NoteHostListed() { v.s.listedHost.Store(new(v.s.r.Host)) }
+func (v *requestView) NoteHostListed() { v.scope.listedHost.Store(new(v.scope.r.Host)) }
 
 // ListedHost returns the Host that the module has got along with all other headers, or "". fetch does not send it,
 // because a copy of the client's headers is meant for another host.
 func (f *frame) ListedHost() string {
-	if host := f.s.listedHost.Load(); host != nil {
+	if host := f.scope.listedHost.Load(); host != nil {
 		return *host
 	}
 	return ""

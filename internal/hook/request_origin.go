@@ -17,7 +17,7 @@ func (s *Scope) SetOrigin(service http.RoundTripper) { s.service = service }
 // revealHost is called when a script may get the client's Host, which fetch must distrust from then on. A host that a
 // script has set is not the client's.
 func (f *frame) revealHost() {
-	s := f.s
+	s := f.scope
 	s.info.State.hostRead = true
 	if f.origin == nil && (!s.info.State.hostSet() || s.service != nil) {
 		f.origin = &fetch.Origin{URL: absoluteURL(s.r), Route: s.info.Route, Service: s.service, Loops: f.loops}
@@ -26,7 +26,7 @@ func (f *frame) revealHost() {
 
 // hostTrace returns the trace for a URL with the request's current host, or nil if a script has set that host.
 func (f *frame) hostTrace() *weburl.Trace {
-	if f.s.info.State.hostSet() {
+	if f.scope.info.State.hostSet() {
 		return nil
 	}
 	return f.origin.Trace()
@@ -38,11 +38,11 @@ func (f *frame) URLTrace() *weburl.Trace { return f.origin.Trace() }
 // url returns request.url, with the changes that scripts have made so far.
 func (f *frame) url() goja.Value {
 	f.revealHost()
-	u := absoluteURL(f.s.r)
-	if q := f.s.query; q != nil && q.dirty {
+	u := absoluteURL(f.scope.r)
+	if q := f.scope.query; q != nil && q.dirty {
 		u.RawQuery = q.raw()
 	}
-	return f.c.str(f.hostTrace().Add(u.String()))
+	return f.cache.str(f.hostTrace().Add(u.String()))
 }
 
 func absoluteURL(r *http.Request) *url.URL {
@@ -63,8 +63,8 @@ func (s shared) Origin() *fetch.Origin { return s.f.origin }
 
 // passThroughOnException implements the method of ctx.
 func passThroughOnException(c *vmCache, _ goja.FunctionCall) goja.Value {
-	if f := c.running(); f != nil && f.hook == RequestHandler && !f.late.begun() {
-		f.s.passThrough = true
+	if f := c.running(); f != nil && f.hook == RequestHandler && !f.background.hasBegun() {
+		f.scope.passThrough = true
 	}
 	return goja.Undefined()
 }

@@ -10,8 +10,8 @@ import (
 // X-Forwarded-* headers. Most requests need no call.
 func (f *frame) Peer() *fetch.Peer {
 	if f.peer == nil {
-		route := f.s.info.Route
-		f.peer = fetch.NewPeer(f.s.r, route != nil && route.ForwardPrefix)
+		route := f.scope.info.Route
+		f.peer = fetch.NewPeer(f.scope.r, route != nil && route.ForwardPrefix)
 	}
 	return f.peer
 }
@@ -44,8 +44,8 @@ func forwardedSetOf(header string) forwardedSet {
 // NoteForwarded records that the script has read one of the request's X-Forwarded-* headers.
 func (f *frame) NoteForwarded(header string) {
 	f.forwardedRead |= forwardedSetOf(header)
-	if !f.late.begun() { // it may pass the value to a later hook
-		f.s.info.State.forwardedRead |= f.forwardedRead
+	if !f.background.hasBegun() { // it may pass the value to a later hook
+		f.scope.info.State.forwardedRead |= f.forwardedRead
 	}
 }
 

@@ -32,7 +32,7 @@ func (s *Scope) setQuery(list []pair) { *s.pairs() = pairs{list: list, dirty: tr
 // query returns the JavaScript object for request.query, creating it on first use.
 func (f *frame) query() *goja.Object {
 	if f.queryObj == nil {
-		f.queryObj = f.queryOver(f.s.pairs())
+		f.queryObj = f.queryOver(f.scope.pairs())
 	}
 	return f.queryObj
 }
@@ -40,7 +40,7 @@ func (f *frame) query() *goja.Object {
 // queryOver returns a JavaScript query object that reads and modifies p.
 func (f *frame) queryOver(p *pairs) *goja.Object {
 	obj := f.object(&queryView{f, p})
-	f.vm.Must(obj.SetPrototype(f.c.queryPrototype()))
+	f.vm.Must(obj.SetPrototype(f.cache.queryPrototype()))
 	return obj
 }
 
@@ -53,7 +53,7 @@ func (f *frame) queryFrom(v goja.Value) []pair {
 		}
 		return parsePairs(queryText(v.String()))
 	}
-	if q, ok := f.c.viewOf(obj); ok {
+	if q, ok := f.cache.viewOf(obj); ok {
 		return append([]pair(nil), q.pairs.list...)
 	}
 	if jsjson.ClassName(obj) != "Object" {
@@ -66,7 +66,7 @@ func (f *frame) queryFrom(v goja.Value) []pair {
 	}
 	var list []pair
 	native.Entries(f.vm, obj, func(name, v goja.Value) {
-		for _, value := range f.c.texts(v) {
+		for _, value := range f.cache.texts(v) {
 			list = append(list, pair{name: name.String(), value: value})
 		}
 	})
@@ -94,7 +94,7 @@ func (c *vmCache) texts(v goja.Value) []string {
 // the query parameter named key.
 func (v *queryView) Get(key string) goja.Value {
 	v.f.Check()
-	if fn := v.f.c.query.Get(v.f.vm, v.f.c, key); fn != nil {
+	if fn := v.f.cache.query.Get(v.f.vm, v.f.cache, key); fn != nil {
 		return fn
 	}
 	if native.IsObjectMember(key) {
@@ -104,23 +104,23 @@ func (v *queryView) Get(key string) goja.Value {
 	if !ok {
 		return nil
 	}
-	return v.f.c.str(value)
+	return v.f.cache.str(value)
 }
 
 // Set implements goja.DynamicObject: it sets a parameter.
 func (v *queryView) Set(key string, val goja.Value) bool {
 	v.f.Check()
-	if v.f.c.query.Has(key) || native.IsObjectMember(key) {
+	if v.f.cache.query.Has(key) || native.IsObjectMember(key) {
 		v.f.vm.ThrowType("query.%s is a method; use query.set(%q, value)", key, key)
 	}
-	v.pairs.set(key, v.f.c.texts(val)...)
+	v.pairs.set(key, v.f.cache.texts(val)...)
 	return true
 }
 
 // Has implements goja.DynamicObject.
 func (v *queryView) Has(key string) bool {
 	v.f.Check()
-	if v.f.c.query.Has(key) {
+	if v.f.cache.query.Has(key) {
 		return true
 	}
 	_, ok := v.pairs.get(key)

@@ -18,8 +18,8 @@ type Resend struct {
 // that adds the route's host and prefix. As on the route, stripPath and rewrite apply unless a step has changed the
 // path.
 func (f *frame) AsRouted(path string, to http.RoundTripper) (string, http.RoundTripper) {
-	info := &f.s.info
-	resend := Resend{Host: f.s.r.Host, OwnHost: info.State.hostSet()}
+	info := &f.scope.info
+	resend := Resend{Host: f.scope.r.Host, OwnHost: info.State.hostSet()}
 	if path == info.Path {
 		path = info.ServicePath
 		resend.Stripped = info.Stripped

@@ -66,10 +66,10 @@ var _ headers.SetWatcher = (*requestView)(nil)
 
 // state returns the State of the request, or nil in background work, which must not access it.
 func (v *requestView) state() *State {
-	if v.late.begun() {
+	if v.background.hasBegun() {
 		return nil
 	}
-	return v.s.info.State
+	return v.scope.info.State
 }
 
 // AfterGet implements [headers.SetWatcher].

@@ -33,7 +33,7 @@ type clientView struct {
 
 // tls returns the value of request.tls, which is undefined without TLS.
 func (f *frame) tls() goja.Value {
-	state := f.s.r.TLS
+	state := f.scope.r.TLS
 	if state == nil {
 		return goja.Undefined()
 	}

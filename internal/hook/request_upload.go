@@ -164,7 +164,7 @@ func (u *upload) end() {
 // request without reading the body, the body is buffered only if it is known to be small and the client is not waiting
 // for 100 Continue.
 func (f *frame) keepUpload(failed bool) {
-	s, u := f.s, f.s.upload
+	s, u := f.scope, f.scope.upload
 	if f.hook != RequestHandler || !u.pending() {
 		return
 	}

@@ -37,18 +37,18 @@ func (v *responseView) Get(key string) goja.Value {
 		if f.responseHeaders == nil {
 			f.responseHeaders = new(headers.View)
 		}
-		return f.responseHeaders.Open(f.vm, f, f.s.w.Header())
+		return f.responseHeaders.Open(f.vm, f, f.scope.w.Header())
 	case "headersSent":
-		return f.c.rt.ToValue(f.s.wrote)
+		return f.cache.rt.ToValue(f.scope.wrote)
 	case "locals":
-		return f.locals.open(f, &f.s.bags().locals)
+		return f.locals.open(f, &f.scope.bags().locals)
 	case "statusCode":
-		return f.c.rt.ToValue(cmp.Or(f.s.status, f.defaultStatus()))
+		return f.cache.rt.ToValue(cmp.Or(f.scope.status, f.defaultStatus()))
 	}
-	if fn := f.c.response.Get(f.vm, f.c, key); fn != nil {
+	if fn := f.cache.response.Get(f.vm, f.cache, key); fn != nil {
 		return fn
 	}
-	return f.responseBag.get(f, &f.s.bags().response, key)
+	return f.responseBag.get(f, &f.scope.bags().response, key)
 }
 
 // NoteAdded is called when a script has used add or append on any of the frame's headers.
@@ -56,10 +56,10 @@ func (f *frame) NoteAdded(to *headers.View, name, value string) {
 	if to != f.responseHeaders {
 		return
 	}
-	if f.s.added == nil {
-		f.s.added = http.Header{}
+	if f.scope.added == nil {
+		f.scope.added = http.Header{}
 	}
-	f.s.added.Add(name, value)
+	f.scope.added.Add(name, value)
 }
 
 // Added returns the values that scripts have given to a response header with add or append.
@@ -81,10 +81,10 @@ func (v *responseView) Set(key string, val goja.Value) bool {
 		f.locals.obj = obj
 		return true
 	}
-	if key == "headers" || key == "headersSent" || f.c.response.Has(key) {
+	if key == "headers" || key == "headersSent" || f.cache.response.Has(key) {
 		f.vm.ThrowType("response.%s is read-only", key)
 	}
-	return f.responseBag.set(f, &f.s.bags().response, key, val)
+	return f.responseBag.set(f, &f.scope.bags().response, key, val)
 }
 
 var responseKeys = []string{"headers", "headersSent", "locals", "statusCode"}
@@ -93,15 +93,15 @@ var responseKeys = []string{"headers", "headersSent", "locals", "statusCode"}
 func (v *responseView) Has(key string) bool {
 	f := (*frame)(v)
 	f.Check()
-	return slices.Contains(responseKeys, key) || f.c.response.Has(key) ||
-		f.responseBag.own(f, &f.s.bags().response, key)
+	return slices.Contains(responseKeys, key) || f.cache.response.Has(key) ||
+		f.responseBag.own(f, &f.scope.bags().response, key)
 }
 
 // Delete implements goja.DynamicObject.
 func (v *responseView) Delete(key string) bool {
 	f := (*frame)(v)
 	f.Check()
-	return f.responseBag.delete(f, &f.s.bags().response, key)
+	return f.responseBag.delete(f, &f.scope.bags().response, key)
 }
 
 // Keys implements goja.DynamicObject.
@@ -122,15 +122,15 @@ func (f *frame) statusArg(what string, v goja.Value) int {
 // setStatus chooses the status; after the header has been sent it has no effect.
 func (f *frame) setStatus(what string, v goja.Value) {
 	status := f.statusArg(what, v)
-	if !f.s.wrote {
+	if !f.scope.wrote {
 		f.vm.Must(f.refusal.allow(status))
-		f.s.status = status
+		f.scope.status = status
 	}
 }
 
 // write sends data to the client, after the header if that has not been sent.
 func (f *frame) write(data []byte) {
-	s := f.s
+	s := f.scope
 	s.writeHeader(f.defaultStatus())
 	s.unsent = true
 	s.open = true
@@ -150,7 +150,7 @@ func (f *frame) write(data []byte) {
 
 // redirectTo sends a redirect, as http.Redirect does. Relative targets are resolved against the path of the request.
 func (f *frame) redirectTo(target string, status int) {
-	s := f.s
+	s := f.scope
 	if s.wrote {
 		f.vm.ThrowType("response.redirect: the response has been sent")
 	}
@@ -213,29 +213,29 @@ var responseMethods = map[string]method{
 	},
 	"end": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		response := sendBody(c, "response.end", call)
-		c.current().s.open = false
+		c.current().scope.open = false
 		return response
 	}},
 	"json": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.current()
 		data := f.json("response.json", call.Argument(0)) // throws before anything is written
-		alone := !f.s.wrote
+		alone := !f.scope.wrote
 		if alone {
-			f.s.w.Header()["Content-Type"] = []string{"application/json"}
+			f.scope.w.Header()["Content-Type"] = []string{"application/json"}
 		}
 		f.write(data)
-		f.s.open = !alone
+		f.scope.open = !alone
 		return f.response()
 	}},
 	"location": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.current()
-		f.s.w.Header()["Location"] = []string{headers.Location(headers.Value(c.vm, call.Argument(0)))}
+		f.scope.w.Header()["Location"] = []string{headers.Location(headers.Value(c.vm, call.Argument(0)))}
 		return f.response()
 	}},
 	"redirect": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.current()
 		status := http.StatusTemporaryRedirect
-		if s := f.s.status; s >= 300 && s <= 399 {
+		if s := f.scope.status; s >= 300 && s <= 399 {
 			status = s
 		}
 		target := redirectArgs(f, "redirect", call, &status)

@@ -29,7 +29,7 @@ func setCookie(c *vmCache, call goja.FunctionCall) goja.Value {
 	}
 	// insert value ourselves: http.Cookie would drop characters from it
 	head, attributes, _ := strings.Cut(cookie.String(), "=")
-	h := f.s.w.Header()
+	h := f.scope.w.Header()
 	h["Set-Cookie"] = append(h["Set-Cookie"], head+"="+value+attributes)
 	return f.response()
 }
@@ -167,7 +167,7 @@ func (f *frame) cookieTime(v goja.Value) time.Time {
 func getCookie(c *vmCache, call goja.FunctionCall) goja.Value {
 	f := c.current()
 	name := call.Argument(0).String()
-	for _, cookie := range cookiesOf(f.s.r.Header) {
+	for _, cookie := range cookiesOf(f.scope.r.Header) {
 		if cookie.Name == name {
 			return c.cookie(cookie)
 		}
@@ -177,7 +177,7 @@ func getCookie(c *vmCache, call goja.FunctionCall) goja.Value {
 
 // getCookies implements response.getCookies(), which returns all request cookies.
 func getCookies(c *vmCache, _ goja.FunctionCall) goja.Value {
-	return c.cookies(cookiesOf(c.current().s.r.Header))
+	return c.cookies(cookiesOf(c.current().scope.r.Header))
 }
 
 func (c *vmCache) cookies(list []*http.Cookie) goja.Value {

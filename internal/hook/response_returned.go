@@ -23,7 +23,7 @@ var errUpgrade = errors.New(
 // until the first chunk, so that the client still gets an error response if the script fails earlier. Any other
 // Response is saved in s.rest for SendRest to send.
 func (f *frame) respond(v goja.Value) error {
-	s := f.s
+	s := f.scope
 	a, err := fetch.AnswerOf(s.r.Context(), v)
 	if a == nil && err == nil {
 		return f.checkUnused(v)
@@ -98,27 +98,27 @@ func (s *Scope) beginStream(a *fetch.Answer) {
 // it may have meant to reject the request. Other hooks get a warning, once per VM.
 func (f *frame) checkUnused(v goja.Value) error {
 	obj, _ := v.(*goja.Object)
-	responded := f.s.wrote || f.s.status != 0
+	responded := f.scope.wrote || f.scope.status != 0
 	returnedWriter := obj != nil && obj == f.responseObj // as in "return ctx.response()"
 	switch {
 	case responded || returnedWriter || goja.IsUndefined(v):
-	case f.hook == RequestModifier && f.s.info.Guard:
+	case f.hook == RequestModifier && f.scope.info.Guard:
 		return errors.New(
 			"a guard must return a Response to reject the request, or nothing to accept it; got " + native.TypeName(v),
 		)
-	case f.c.unused || goja.IsNull(v):
+	case f.cache.unused || goja.IsNull(v):
 	case f.hook == RequestHandler:
-		f.c.unused = true
+		f.cache.unused = true
 		f.vm.Logger().Warn(
 			"requestHandler returned a value that is not a Response, and nothing was sent: return Response.json(…), or call ctx.response().json(…)",
 		)
 	case f.hook == RequestModifier && fetch.IsRequest(v):
-		f.c.unused = true
+		f.cache.unused = true
 		f.vm.Logger().Warn(
 			"requestModifier returned a Request, which has no effect: set path, query, host or headers of ctx.request()",
 		)
 	case f.hook == RequestModifier && f.looksLikeRejection(v):
-		f.c.unused = true
+		f.cache.unused = true
 		f.vm.Logger().Warn(
 			"requestModifier returned a value that is not a Response, so the request continues: to reject it, return new Response(null, { status: 403 })",
 		)
@@ -134,13 +134,13 @@ func (f *frame) pump(r *js.Run) error {
 	f.pumped = nil
 	switch {
 	case err == nil:
-		f.s.beginStream(a) // in case the body was empty
-	case !f.s.wrote:
+		f.scope.beginStream(a) // in case the body was empty
+	case !f.scope.wrote:
 		return err
 	default:
-		f.s.broken = err
-		if l := f.late; l != nil && len(l.promises) == 0 {
-			l.end() // cancel the hook's context, so that the stream's timers stop producing data
+		f.scope.broken = err
+		if l := f.background; l != nil && len(l.promises) == 0 {
+			l.cancelContext() // cancel the hook's context, so that the stream's timers stop producing data
 		}
 	}
 	return nil
@@ -148,15 +148,15 @@ func (f *frame) pump(r *js.Run) error {
 
 // piece writes and flushes one chunk of a script-generated body.
 func (f *frame) piece(a *fetch.Answer, data []byte) error {
-	if !f.s.wrote && f.late != nil && f.late.cancel != nil {
+	if !f.scope.wrote && f.background != nil && f.background.cancel != nil {
 		settle := js.Subscribe(f.vm)
-		f.late.onDisconnect(func() { settle(func() { a.Cancel(f.vm) }) })
+		f.background.onDisconnect(func() { settle(func() { a.Cancel(f.vm) }) })
 	}
-	f.s.beginStream(a)
+	f.scope.beginStream(a)
 	var err error
 	f.vm.Blocking(func() {
-		if _, err = f.s.w.Write(data); err == nil {
-			_ = http.NewResponseController(f.s.w).Flush() // flushing may be unsupported
+		if _, err = f.scope.w.Write(data); err == nil {
+			_ = http.NewResponseController(f.scope.w).Flush() // flushing may be unsupported
 		}
 	})
 	if err == nil && len(data) > 0 {
@@ -189,7 +189,7 @@ func (up *upstream) replaceWith(f *frame, run *js.Run, v goja.Value) error {
 	var sent goja.Value
 	err := run.Do(func() error {
 		var err error
-		a, err = fetch.AnswerOf(f.s.r.Context(), v, up.encoding...)
+		a, err = fetch.AnswerOf(f.scope.r.Context(), v, up.encoding...)
 		f.vm.Must(err)
 		if a != nil && a.Socket != nil {
 			f.vm.Throw(errUpgrade)
@@ -243,7 +243,7 @@ func setLength(h http.Header, length int64) {
 // looksLikeRejection reports whether a hook probably returned v to reject the request: v is false, an Error, or an
 // object such as { status: 403 }.
 func (f *frame) looksLikeRejection(v goja.Value) bool {
-	if v.SameAs(f.c.rt.ToValue(false)) {
+	if v.SameAs(f.cache.rt.ToValue(false)) {
 		return true
 	}
 	obj, _ := v.(*goja.Object)

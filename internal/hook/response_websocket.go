@@ -14,10 +14,10 @@ import (
 // MayUpgrade reports whether the running hook is requestHandler and the request is a WebSocket handshake. Only then may
 // the script forward the handshake with fetch().
 func (f *frame) MayUpgrade() bool {
-	if f.hook != RequestHandler || f.late.begun() {
+	if f.hook != RequestHandler || f.background.hasBegun() {
 		return false
 	}
-	r := f.s.r
+	r := f.scope.r
 	return httpmsg.Connects(r) || (r.ProtoMajor == 1 && strings.EqualFold(r.Header.Get("Upgrade"), "websocket"))
 }
 

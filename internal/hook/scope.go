@@ -42,9 +42,9 @@ type Scope struct {
 	failed   *js.Error
 	failedOn *js.VM
 
-	frame *frame
-	first frame
-	late  *late // the last hook's background work, or nil
+	frame      *frame
+	first      frame
+	background *backgroundWork // the last hook's background work, or nil
 }
 
 // NewScope returns the Scope for a request. Responses are written to w, and scripts modify r in place.

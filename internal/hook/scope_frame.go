@@ -16,17 +16,17 @@ import (
 // used once it is no longer the VM's scope. A frame is never reused on another VM, because views on the first VM may
 // still point to it.
 type frame struct {
-	s  *Scope
-	vm *js.VM
-	c  *vmCache
+	scope *Scope
+	vm    *js.VM
+	cache *vmCache
 
-	hook    int
-	loops   []string
-	origin  *fetch.Origin // see revealHost
-	peer    *fetch.Peer   // see Peer
-	late    *late         // the hook's background work, or nil
-	pumped  *pumped       // the response that the script is still streaming, or nil
-	refusal *refusal      // nil unless the request has been refused
+	hook       int
+	loops      []string
+	origin     *fetch.Origin   // see revealHost
+	peer       *fetch.Peer     // see Peer
+	background *backgroundWork // the hook's background work, or nil
+	pumped     *pumped         // the response that the script is still streaming, or nil
+	refusal    *refusal        // nil unless the request has been refused
 	// up is the upstream response while responseModifier runs, and nil otherwise.
 	up *upstream
 
@@ -50,8 +50,8 @@ func (s *Scope) bind(vm *js.VM) *frame {
 	if f.vm != nil {
 		f = new(frame)
 	}
-	f.s, f.vm, f.c = s, vm, cacheOf(vm)
-	f.c.frames++
+	f.scope, f.vm, f.cache = s, vm, cacheOf(vm)
+	f.cache.frames++
 	s.frame = f
 	return f
 }
@@ -59,7 +59,7 @@ func (s *Scope) bind(vm *js.VM) *frame {
 // Namespace returns the namespace of the running script. Host modules that keep data per namespace call it on the
 // result of vm.Scope.
 func (f *frame) Namespace() string {
-	if ns := f.s.info.Namespace; ns != nil {
+	if ns := f.scope.info.Namespace; ns != nil {
 		return ns.Name
 	}
 	return ""
@@ -82,7 +82,7 @@ func (f *frame) Shared() any { return shared{f} }
 func (s shared) Namespace() string { return s.f.Namespace() }
 
 // Table returns [State.Table], for dgate/storage.
-func (f *frame) Table() uint64 { return f.s.info.State.Table }
+func (f *frame) Table() uint64 { return f.scope.info.State.Table }
 
 // Table returns that of the running hook's request.
 func (s shared) Table() uint64 { return s.f.Table() }
@@ -92,17 +92,17 @@ func (s shared) Loops() []string { return s.f.loops }
 
 // Check implements headers.Guard. It throws unless f is its VM's current frame and the request is still available.
 func (f *frame) Check() {
-	if !f.running() || f.late.begun() {
+	if !f.isRunning() || f.background.hasBegun() {
 		f.vm.ThrowType("request is finished")
 	}
 }
 
-// running reports whether f is its VM's current frame.
-func (f *frame) running() bool { return f.c.running() == f }
+// isRunning reports whether f is its VM's current frame.
+func (f *frame) isRunning() bool { return f.cache.running() == f }
 
 // object wraps a Go implementation of goja.DynamicObject in a JavaScript object on f's VM.
 func (f *frame) object(view goja.DynamicObject) *goja.Object {
-	return f.c.rt.NewDynamicObject(view)
+	return f.cache.rt.NewDynamicObject(view)
 }
 
 // bag holds the custom properties that scripts set on ctx, request, response or response.locals. Between hooks the
@@ -121,7 +121,7 @@ func (b *bag) open(f *frame, kept *[]byte) *goja.Object {
 		}
 	}
 	if b.obj == nil {
-		b.obj = f.c.rt.NewObject()
+		b.obj = f.cache.rt.NewObject()
 	}
 	return b.obj
 }
@@ -187,10 +187,10 @@ func (f *frame) closeBags() {
 	if !f.bagged() {
 		return
 	}
-	f.locals.close(f, &f.s.bags().locals)
-	f.ctxBag.close(f, &f.s.bags().ctx)
-	f.requestBag.close(f, &f.s.bags().request)
-	f.responseBag.close(f, &f.s.bags().response)
+	f.locals.close(f, &f.scope.bags().locals)
+	f.ctxBag.close(f, &f.scope.bags().ctx)
+	f.requestBag.close(f, &f.scope.bags().request)
+	f.responseBag.close(f, &f.scope.bags().response)
 }
 
 // dropBags discards a failed hook's unsaved changes to the custom properties of ctx, request, response and locals.

@@ -8,7 +8,7 @@ const maxLookups = 32
 // NoteLookup records that the request has looked up an id in dgate/storage.
 func (f *frame) NoteLookup(id string) {
 	if !f.MayHaveLookedUp(id) {
-		kept := f.s.bags()
+		kept := f.scope.bags()
 		kept.lookups = append(kept.lookups, id)
 	}
 }
@@ -16,17 +16,17 @@ func (f *frame) NoteLookup(id string) {
 // MayHaveLookedUp is false if no hook of the request has looked up the id. Background work cannot tell, because it
 // must not access the request.
 func (f *frame) MayHaveLookedUp(id string) bool {
-	if f.late.begun() {
+	if f.background.hasBegun() {
 		return true
 	}
-	ids := f.s.bags().lookups
+	ids := f.scope.bags().lookups
 	return len(ids) == maxLookups || slices.Contains(ids, id)
 }
 
 // NoteCanaryValue keeps the response out of caches, because the hook has read a value that only the clients of a canary
 // may get. On a route that the canary does not affect, both groups use the same cache entries.
 func (f *frame) NoteCanaryValue() {
-	if !f.late.begun() && f.s.info.Record != nil {
-		f.s.info.Record.MarkPersonal()
+	if !f.background.hasBegun() && f.scope.info.Record != nil {
+		f.scope.info.Record.MarkPersonal()
 	}
 }

@@ -40,7 +40,7 @@ type State struct {
 	writtenHeaders *nameList // see WroteHeader
 
 	id     string // the request ID; generated on first use unless set by SetID
-	values map[string]kept
+	values map[string]storedValue
 	kept   *bags
 }
 

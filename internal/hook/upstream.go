@@ -40,7 +40,7 @@ func (v *upstreamView) Get(key string) goja.Value {
 	f.Check()
 	up := f.answer()
 	resp := up.resp
-	c := f.c
+	c := f.cache
 	switch key {
 	case "headers":
 		if f.upstreamHeaders == nil {
@@ -109,7 +109,7 @@ var upstreamKeys = []string{
 func (v *upstreamView) Has(key string) bool {
 	f := (*frame)(v)
 	f.Check()
-	return slices.Contains(upstreamKeys, key) || key == "body" || key == "ok" || f.c.upstream.Has(key)
+	return slices.Contains(upstreamKeys, key) || key == "body" || key == "ok" || f.cache.upstream.Has(key)
 }
 
 // Delete implements goja.DynamicObject: there is nothing to delete.

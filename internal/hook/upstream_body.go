@@ -122,7 +122,7 @@ func (up *upstream) beforeRead(f *frame) {
 		up.part.describe()
 	}
 	if !up.types.allows(up.contentType) {
-		err := f.c.rt.NewTypeError(
+		err := f.cache.rt.NewTypeError(
 			"cannot read a body of type %q: add the type to the module's export bodies, or check Content-Type first",
 			mediaType(up.contentType),
 		)

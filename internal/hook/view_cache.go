@@ -65,7 +65,7 @@ func (c *vmCache) running() *frame {
 	case *frame:
 		return scope
 	case shared:
-		if scope.f.c == c && c.frames == 1 {
+		if scope.f.cache == c && c.frames == 1 {
 			return scope.f
 		}
 	}
@@ -75,7 +75,7 @@ func (c *vmCache) running() *frame {
 // current returns the frame of the running hook, and throws if there is none.
 func (c *vmCache) current() *frame {
 	f := c.running()
-	if f == nil || f.c != c || f.late.begun() {
+	if f == nil || f.cache != c || f.background.hasBegun() {
 		c.vm.ThrowType("request is finished")
 	}
 	return f

@@ -41,11 +41,11 @@ func (r *record) Get(key string) goja.Value {
 		if key == "targets" && r.find("urls") == nil { // only a service has them
 			return nil
 		}
-		return r.f.c.record.Get(r.f.vm, r.f.c, key)
+		return r.f.cache.record.Get(r.f.vm, r.f.cache, key)
 	}
 	switch v := found.value.(type) {
 	case string:
-		return r.f.c.str(v)
+		return r.f.cache.str(v)
 	case []string:
 		return native.Strings(r.f.vm, v)
 	case []int:
@@ -53,11 +53,11 @@ func (r *record) Get(key string) goja.Value {
 		for i, n := range v {
 			items[i] = n
 		}
-		return r.f.c.rt.NewArray(items...)
+		return r.f.cache.rt.NewArray(items...)
 	case nil:
 		return goja.Null()
 	default:
-		return r.f.c.rt.ToValue(v) // an int64 or a bool
+		return r.f.cache.rt.ToValue(v) // an int64 or a bool
 	}
 }
 

@@ -51,11 +51,11 @@ func (x *Exchange) Replay(
 	res, err := respond(x.buildRequest(req.Context(), req, false))
 	if err != nil {
 		err = x.withAddress(err)
-		x.conclude(attemptResult{outcome: tail.Upstream, fault: &Fault{URL: x.target.label(), Err: err}})
+		x.setOutcome(attemptResult{outcome: tail.Upstream, fault: &Fault{URL: x.target.label(), Err: err}})
 		return nil, err
 	}
 
-	x.conclude(x.judgeStatus(res.StatusCode))
+	x.setOutcome(x.judgeStatus(res.StatusCode))
 	return res, x.runResponseHooks(res)
 }
 

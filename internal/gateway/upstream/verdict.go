@@ -89,21 +89,21 @@ const (
 // The exchange records one verdict for each attempt, as soon as it is final: when the attempt fails (judgeFailure),
 // when the response header settles the matter (judgeStatus), or else when the response has ended (judgeBody).
 type attemptResult struct {
-	outcome  tail.Outcome
-	status   int  // for statistics
-	replaces bool // status differs from the one that the client gets
-	evidence evidence
-	listed   bool   // unhealthy_status or unhealthy_latency applies
-	fault    *Fault // nil unless the upstream has failed
+	outcome         tail.Outcome
+	status          int  // for statistics
+	overridesStatus bool // status differs from the one that the client gets
+	evidence        evidence
+	listed          bool   // unhealthy_status or unhealthy_latency applies
+	fault           *Fault // nil unless the upstream has failed
 }
 
 // judgeFailure returns the verdict on an attempt without a response, and the error of its request.
 func (x *Exchange) judgeFailure(ctx context.Context, err error) (attemptResult, error) {
 	upload := x.timeouts.upload.settledProgress(ctx)
-	if v, ok := judgeUpload(ctx, upload); ok {
-		return v, upload.err
+	if result, ok := judgeUpload(ctx, upload); ok {
+		return result, upload.err
 	}
-	v := attemptResult{outcome: tail.Upstream, status: http.StatusBadGateway}
+	result := attemptResult{outcome: tail.Upstream, status: http.StatusBadGateway}
 	timedOut := isTimeout(err)
 	// With max_conns_per_host, the time may have run out while the attempt waited behind other requests.
 	queued := timedOut && x.Service.settings.Transport.MaxConnsPerHost > 0 && !failedIn(err, "dial")
@@ -117,27 +117,27 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (attemptResult, 
 	case x.Stage == http1.Rejected && !timedOut:
 		return attemptResult{outcome: tail.Gateway, status: http.StatusBadGateway}, x.withAddress(err)
 	case x.Refused:
-		v.evidence = troubled
+		result.evidence = troubled
 	case x.Stage == http1.Connecting && queued:
 	case x.Stage == http1.Connecting && !errors.Is(err, errTotalTimeout):
-		v.evidence = unreachable
+		result.evidence = unreachable
 	case timedOut && upload.unfinished && failedIn(err, "read"): // read_timeout also runs during an upload
 	case x.Stage == http1.Connecting, timedOut:
-		v.evidence = x.suspicion(!x.passiveCheck().isTooSlow(x.waited)) // unhealthy_latency applies even if others were served
+		result.evidence = x.suspicion(!x.passiveCheck().isTooSlow(x.waited)) // unhealthy_latency applies even if others were served
 	case upload.slow: // upstreams close connections to slow clients
 	case closedAsIdle && x.tracker != nil && !x.tracker.recordLostConn(x.began):
 	case upload.unfinished: // an upstream may also reject an upload by closing
-		v.evidence = troubled
+		result.evidence = troubled
 	default:
-		v.evidence = x.suspicion(x.waited >= longWait)
+		result.evidence = x.suspicion(x.waited >= longWait)
 	}
-	v.fault = &Fault{URL: x.target.label(), Err: x.withAddress(err), Overdue: timedOut && x.Stage == http1.Sent}
-	return v, v.fault.Err
+	result.fault = &Fault{URL: x.target.label(), Err: x.withAddress(err), Overdue: timedOut && x.Stage == http1.Sent}
+	return result, result.fault.Err
 }
 
 func isTimeout(err error) bool {
-	failure, ok := errors.AsType[net.Error](err)
-	return ok && failure.Timeout()
+	netErr, ok := errors.AsType[net.Error](err)
+	return ok && netErr.Timeout()
 }
 
 // failedIn reports whether err is that of a network operation.
@@ -148,42 +148,42 @@ func failedIn(err error, operation string) bool {
 
 // judgeUpload returns the verdict on an attempt whose request body has failed, if it has.
 func judgeUpload(ctx context.Context, upload uploadProgress) (attemptResult, bool) {
-	failure, ok := errors.AsType[*httpmsg.StatusError](upload.err)
+	statusErr, ok := errors.AsType[*httpmsg.StatusError](upload.err)
 	switch {
 	case !ok:
 		return attemptResult{}, false
-	case errors.Is(failure, httpmsg.ErrStalled):
-		return attemptResult{outcome: tail.Client, status: http.StatusRequestTimeout, replaces: true}, true
+	case errors.Is(statusErr, httpmsg.ErrStalled):
+		return attemptResult{outcome: tail.Client, status: http.StatusRequestTimeout, overridesStatus: true}, true
 	case ctx.Err() != nil:
-		return attemptResult{outcome: tail.Client, status: httpmsg.StatusClientClosed, replaces: true}, true
+		return attemptResult{outcome: tail.Client, status: httpmsg.StatusClientClosed, overridesStatus: true}, true
 	}
-	return attemptResult{outcome: tail.Client, status: failure.Status, replaces: true}, true
+	return attemptResult{outcome: tail.Client, status: statusErr.Status, overridesStatus: true}, true
 }
 
 // judgeDeparture returns the verdict on an attempt whose client has left before the response. If the upstream has
 // kept the client waiting, the fault names it. Its health suffers only if it has not even accepted the connection.
 func (x *Exchange) judgeDeparture(upload uploadProgress) attemptResult {
-	v := attemptResult{outcome: tail.Client, status: httpmsg.StatusClientClosed}
+	result := attemptResult{outcome: tail.Client, status: httpmsg.StatusClientClosed}
 	if x.waited < longWait || upload.waiting {
-		return v
+		return result
 	}
-	v.outcome = tail.Upstream
-	v.fault = &Fault{
+	result.outcome = tail.Upstream
+	result.fault = &Fault{
 		URL: x.target.label(),
 		Err: x.withAddress(fmt.Errorf(
 			"no response within the %s that the client waited", x.waited.Round(time.Millisecond),
 		)),
 	}
 	if x.Stage == http1.Connecting && x.waited >= firstSkip && x.Service.settings.Transport.MaxConnsPerHost == 0 {
-		v.evidence = x.suspicion(true) // clients may give up before connectTimeout
+		result.evidence = x.suspicion(true) // clients may give up before connectTimeout
 	}
-	return v
+	return result
 }
 
 // suspicion is the evidence of a failure on a working connection. If the upstream has served other requests during a
 // long attempt, the failure belongs to this request.
-func (x *Exchange) suspicion(long bool) evidence {
-	if long && x.tracker != nil && x.tracker.served.Load() != x.served {
+func (x *Exchange) suspicion(tookLong bool) evidence {
+	if tookLong && x.tracker != nil && x.tracker.served.Load() != x.served {
 		return inconclusive
 	}
 	return suspect
@@ -191,69 +191,69 @@ func (x *Exchange) suspicion(long bool) evidence {
 
 // judgeStatus returns the verdict on an attempt by the status of its response.
 func (x *Exchange) judgeStatus(status int) attemptResult {
-	v := attemptResult{outcome: tail.Success, status: status, evidence: healthy}
+	result := attemptResult{outcome: tail.Success, status: status, evidence: healthy}
 	if status >= http.StatusBadRequest {
-		v.outcome = tail.Client
+		result.outcome = tail.Client
 	}
 	if status >= http.StatusInternalServerError {
-		v.outcome = tail.Upstream
+		result.outcome = tail.Upstream
 	}
 	if x.retriesOn(status) {
-		v.evidence = inconclusive
-		if v.outcome == tail.Upstream { // a 429 may concern one client
-			v.evidence = troubled
+		result.evidence = inconclusive
+		if result.outcome == tail.Upstream { // a 429 may concern one client
+			result.evidence = troubled
 		}
 	}
-	if v.outcome == tail.Upstream || v.evidence != healthy {
-		v.fault = &Fault{URL: x.target.label(), Status: status}
+	if result.outcome == tail.Upstream || result.evidence != healthy {
+		result.fault = &Fault{URL: x.target.label(), Status: status}
 	}
 	if checks := x.passiveCheck(); checks.countsFailures() {
 		upload := x.timeouts.upload.progress()
 		clientAtFault := upload.err != nil || upload.waiting
-		v.listed = !clientAtFault && (checks.listsStatus(status) || checks.isTooSlow(x.waited))
+		result.listed = !clientAtFault && (checks.listsStatus(status) || checks.isTooSlow(x.waited))
 	}
-	return v
+	return result
 }
 
 // judgeBody returns the verdict on an attempt whose response header was acceptable, when its request has ended.
-func (x *Exchange) judgeBody(ctx context.Context, end bodyProgress) attemptResult {
-	v := x.judgeStatus(end.status)
+func (x *Exchange) judgeBody(ctx context.Context, body bodyProgress) attemptResult {
+	result := x.judgeStatus(body.status)
 	upload := x.timeouts.upload.settledProgress(ctx)
 	switch {
-	case end.grpc != nil:
-		v = x.judgeGRPC(end.grpc)
-	case end.complete:
+	case body.grpc != nil:
+		result = x.judgeGRPC(body.grpc)
+	case body.complete:
 	case upload.err != nil:
-		v, _ = judgeUpload(ctx, upload)
-	case ctx.Err() != nil && end.hasLength && v.outcome == tail.Success: // leaving is the normal end of a stream
-		v.outcome = tail.Client
-		v.status = httpmsg.StatusClientClosed
-		v.replaces = true
-	case ctx.Err() == nil && end.err != nil:
-		v = attemptResult{outcome: tail.Upstream, status: http.StatusBadGateway, replaces: true}
-		v.fault = &Fault{
+		result, _ = judgeUpload(ctx, upload)
+	case ctx.Err() != nil && body.hasLength && result.outcome == tail.Success: // leaving is the normal end of a stream
+		result.outcome = tail.Client
+		result.status = httpmsg.StatusClientClosed
+		result.overridesStatus = true
+	case ctx.Err() == nil && body.err != nil:
+		result = attemptResult{outcome: tail.Upstream, status: http.StatusBadGateway, overridesStatus: true}
+		result.fault = &Fault{
 			URL: x.target.label(),
-			Err: x.withAddress(fmt.Errorf("the response with status %d broke off: %w", end.status, end.err)),
+			Err: x.withAddress(fmt.Errorf("the response with status %d broke off: %w", body.status, body.err)),
 		}
-		if !end.readerPaused && !upload.slow { // upstreams close connections to slow clients
-			v.evidence = x.suspicion(time.Since(x.began) >= longWait)
+		if !body.readerPaused && !upload.slow { // upstreams close connections to slow clients
+			result.evidence = x.suspicion(time.Since(x.began) >= longWait)
 		}
 	}
-	return v
+	return result
 }
 
 // judgeGRPC returns the verdict on a gRPC call that has failed.
 func (x *Exchange) judgeGRPC(code *grpcCode) attemptResult {
-	v := attemptResult{outcome: tail.Client, status: code.status, replaces: true, evidence: healthy}
+	result := attemptResult{outcome: tail.Client, status: code.status, overridesStatus: true, evidence: healthy}
 	if code.status >= http.StatusInternalServerError {
-		v.outcome, v.fault = tail.Upstream, &Fault{URL: x.target.label(), Err: errors.New("gRPC status " + code.name)}
+		result.outcome, result.fault = tail.Upstream, &Fault{URL: x.target.label(), Err: errors.New("gRPC status " + code.name)}
 	}
-	v.listed = !code.clientCanCause && x.passiveCheck().listsStatus(code.status)
-	return v
+	result.listed = !code.clientCanCause && x.passiveCheck().listsStatus(code.status)
+	return result
 }
 
 // record applies the verdict on the current attempt.
-func (x *Exchange) record(v attemptResult) {
+func (x *Exchange) record(result attemptResult) {
 	x.awaitsResult = false
 	svc := x.Service.Resource
 	key := traffic.Key{Kind: traffic.Service, Namespace: svc.Namespace, Name: svc.Name}
@@ -261,70 +261,70 @@ func (x *Exchange) record(v attemptResult) {
 	if x.tracker != nil {
 		key.Address, meter = x.tracker.key.address, &x.tracker.meter
 	}
-	x.pools.Traffic.Count(key, meter, v.status, x.took)
-	x.conclude(v)
-	if v.evidence == unreachable {
+	x.pools.Traffic.Count(key, meter, result.status, x.took)
+	x.setOutcome(result)
+	if result.evidence == unreachable {
 		for _, l := range x.pool.lookups {
 			l.refreshSoon()
 		}
 	}
 	if x.tracker != nil {
-		x.recordHealth(v)
+		x.recordHealth(result)
 	}
 }
 
-// conclude makes a verdict the outcome of the request, unless another follows.
-func (x *Exchange) conclude(v attemptResult) {
-	x.Attempts.Outcome = v.outcome
+// setOutcome makes a verdict the outcome of the request, unless another follows.
+func (x *Exchange) setOutcome(result attemptResult) {
+	x.Attempts.Outcome = result.outcome
 	x.Attempts.Status = 0
-	if v.replaces {
-		x.Attempts.Status = uint16(v.status) //nolint:gosec // a status has three digits
+	if result.overridesStatus {
+		x.Attempts.Status = uint16(result.status) //nolint:gosec // a status has three digits
 	}
-	if v.fault != nil {
-		x.Attempts.Fault = v.fault
+	if result.fault != nil {
+		x.Attempts.Fault = result.fault
 	}
 }
 
 // failedToServe reports whether an attempt got no usable response: none, a broken one, or one with a status of retryOn.
 // That adds to the upstream's total of failures even if the evidence is inconclusive.
-func (x *Exchange) failedToServe(v attemptResult) bool {
-	if v.fault == nil {
+func (x *Exchange) failedToServe(result attemptResult) bool {
+	if result.fault == nil {
 		return false
 	}
-	broken := v.status == http.StatusBadGateway && v.fault.Err != nil
-	return x.retriesOn(v.fault.Status) || broken
+	broken := result.status == http.StatusBadGateway && result.fault.Err != nil
+	return x.retriesOn(result.fault.Status) || broken
 }
 
 // recordHealth applies a verdict to the upstream. However often a request is retried, it counts at most once against
 // the health of each upstream.
-func (x *Exchange) recordHealth(v attemptResult) {
-	h := x.tracker
-	failed := v.evidence >= troubled
-	if failed || x.failedToServe(v) {
-		h.failures.Add(1)
+func (x *Exchange) recordHealth(result attemptResult) {
+	tr := x.tracker
+	failed := result.evidence >= troubled
+	if failed || x.failedToServe(result) {
+		tr.failures.Add(1)
 	}
-	x.endProbe(failed || v.listed)
-	if v.evidence == healthy {
-		h.recordSuccess()
+	x.endProbe(failed || result.listed)
+	if result.evidence == healthy {
+		tr.recordSuccess()
 	}
-	if (!failed && !v.listed) || slices.Contains(x.blamed, h) {
+	if (!failed && !result.listed) || slices.Contains(x.blamed, tr) {
 		return
 	}
-	x.blamed = append(x.blamed, h)
+	x.blamed = append(x.blamed, tr)
 	if failed {
-		cause := v.fault.Err
+		cause := result.fault.Err
 		if cause == nil {
-			cause = fmt.Errorf("%s responded with %d", x.target.Dial, v.fault.Status)
+			cause = fmt.Errorf("%s responded with %d", x.target.Dial, result.fault.Status)
 		}
-		h.recordFailure(x.began, cause, v.evidence == unreachable)
+		tr.recordFailure(x.began, cause, result.evidence == unreachable)
 	}
 	switch {
-	case v.evidence == unreachable:
-		h.addPassiveFailure(x.passiveCheck(), true)
-	case v.listed: // the request may be the cause if it was only slow, or has already failed elsewhere
-		h.addPassiveFailure(x.passiveCheck(), len(x.blamed) == 1 && x.passiveCheck().listsStatus(v.status))
-	case v.evidence == suspect:
-		x.suspects = append(x.suspects, h)
+	case result.evidence == unreachable:
+		tr.addPassiveFailure(x.passiveCheck(), true)
+	case result.listed: // the request may be the cause if it was only slow, or has already failed elsewhere
+		tr.addPassiveFailure(x.passiveCheck(), len(x.blamed) == 1 && x.passiveCheck().listsStatus(result.status))
+	case result.evidence == suspect:
+		x.suspects = append(x.suspects, tr)
 	}
 }
 
@@ -332,8 +332,8 @@ func (x *Exchange) recordHealth(v attemptResult) {
 // and none has responded, the request is the likely cause, and passive checks count none of them.
 func (x *Exchange) countSuspects(responded bool) {
 	if responded || len(x.suspects) == 1 {
-		for _, h := range x.suspects {
-			h.addPassiveFailure(x.passiveCheck(), false)
+		for _, tr := range x.suspects {
+			tr.addPassiveFailure(x.passiveCheck(), false)
 		}
 	}
 	x.suspects = nil

@@ -42,13 +42,13 @@ func (t *timeouts) overdue() bool {
 	return ok && !time.Now().Before(deadline)
 }
 
-// due returns when an attempt times out, and with which error. One of the limits must be set.
-func (t *timeouts) due(began time.Time) (time.Time, error) {
-	own := t.upload.progress().lastActiveOr(began).Add(t.attempt)
-	if deadline, ok := t.deadline(); ok && (t.attempt == 0 || !own.Before(deadline)) {
+// attemptDeadline returns when an attempt times out, and with which error. One of the limits must be set.
+func (t *timeouts) attemptDeadline(began time.Time) (time.Time, error) {
+	requestDeadline := t.upload.progress().lastActiveOr(began).Add(t.attempt)
+	if deadline, ok := t.deadline(); ok && (t.attempt == 0 || !requestDeadline.Before(deadline)) {
 		return deadline, errTotalTimeout
 	}
-	return own, errTimeout
+	return requestDeadline, errTimeout
 }
 
 // watchdog cancels an attempt that has timed out.
@@ -73,7 +73,7 @@ func (t *timeouts) watch(ctx context.Context, began time.Time) (context.Context,
 	}
 	w := &watchdog{timeouts: t, began: began}
 	ctx, w.cancel = context.WithCancelCause(ctx)
-	due, _ := t.due(began)
+	due, _ := t.attemptDeadline(began)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.timer = time.AfterFunc(due.Sub(began), w.check)
@@ -86,7 +86,7 @@ func (w *watchdog) check() {
 	if w.stopped {
 		return
 	}
-	due, err := w.timeouts.due(w.began)
+	due, err := w.timeouts.attemptDeadline(w.began)
 	if upload := w.timeouts.upload; upload.progress().waiting {
 		due = upload.stallsAt()
 	}
