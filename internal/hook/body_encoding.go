@@ -22,7 +22,8 @@ func decode(raw []byte, encodings []string, limit int64, bodies *js.Bodies) ([]b
 		return raw, err
 	}
 	for _, name := range codings {
-		if raw, err = readAll(bodies.Reader(fetch.Decode(bytes.NewReader(raw), name)), -1, limit); err != nil {
+		raw, err = readAll(bodies.Reader(fetch.Decode(bytes.NewReader(raw), name)), -1, limit)
+		if err != nil {
 			return nil, err
 		}
 		raw = slices.Clip(raw)

@@ -32,7 +32,10 @@ type backgroundWork struct {
 // outlive the request.
 func (f *frame) enter(detachable bool) context.Context {
 	requestCtx := f.scope.r.Context()
-	f.background, f.claimsObj, f.consumerObj, f.loops = nil, nil, nil, f.scope.r.Header["Cdn-Loop"]
+	f.background = nil
+	f.claimsObj = nil
+	f.consumerObj = nil
+	f.loops = f.scope.r.Header["Cdn-Loop"]
 	f.forwardedRead = f.scope.info.State.forwardedRead
 	if f.scope.info.State.hostRead { // an earlier hook may have passed it on
 		f.revealHost()

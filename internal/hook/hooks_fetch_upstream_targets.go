@@ -41,7 +41,8 @@ func serviceTargets(c *vmCache, _ goja.FunctionCall) goja.Value {
 	ctx := c.vm.Context()
 	c.vm.Blocking(func() { addresses = info.Services.Targets(ctx, service.Name) })
 	if known, ok := lists[service.Name]; !ok || !sameList(known.addresses, addresses) {
-		lists[service.Name] = targetList{addresses, c.vm.Freeze(native.Strings(c.vm, addresses))}
+		array := c.vm.Freeze(native.Strings(c.vm, addresses))
+		lists[service.Name] = targetList{addresses: addresses, array: array}
 	}
 	return lists[service.Name].array
 }

@@ -106,11 +106,9 @@ func (f *frame) finish(r *js.Run, onResult func(*frame, goja.Value) error) error
 	}
 	if err == nil && f.acceptsEarly() {
 		err = r.Do(func() error {
-			f.vm.Must(
-				errors.New(
-					"a guard ended with a pending operation or an unhandled rejection: await it, or pass it to ctx.waitUntil",
-				),
-			)
+			f.vm.Must(errors.New(
+				"a guard ended with a pending operation or an unhandled rejection: await it, or pass it to ctx.waitUntil",
+			))
 			return nil
 		})
 	}

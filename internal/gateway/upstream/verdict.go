@@ -123,7 +123,8 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (attemptResult, 
 		result.evidence = unreachable
 	case timedOut && upload.unfinished && failedIn(err, "read"): // read_timeout also runs during an upload
 	case x.Stage == http1.Connecting, timedOut:
-		result.evidence = x.suspicion(!x.passiveCheck().isTooSlow(x.waited)) // unhealthy_latency applies even if others were served
+		// unhealthy_latency applies even if other requests were served meanwhile.
+		result.evidence = x.suspicion(!x.passiveCheck().isTooSlow(x.waited))
 	case upload.slow: // upstreams close connections to slow clients
 	case closedAsIdle && x.tracker != nil && !x.tracker.recordLostConn(x.began):
 	case upload.unfinished: // an upstream may also reject an upload by closing
@@ -246,7 +247,8 @@ func (x *Exchange) judgeBody(ctx context.Context, body bodyProgress) attemptResu
 func (x *Exchange) judgeGRPC(code *grpcCode) attemptResult {
 	result := attemptResult{outcome: tail.Client, status: code.status, overridesStatus: true, evidence: healthy}
 	if code.status >= http.StatusInternalServerError {
-		result.outcome, result.fault = tail.Upstream, &Fault{URL: x.target.label(), Err: errors.New("gRPC status " + code.name)}
+		result.outcome = tail.Upstream
+		result.fault = &Fault{URL: x.target.label(), Err: errors.New("gRPC status " + code.name)}
 	}
 	result.listed = !code.clientCanCause && x.passiveCheck().listsStatus(code.status)
 	return result
@@ -259,7 +261,8 @@ func (x *Exchange) record(result attemptResult) {
 	key := traffic.Key{Kind: traffic.Service, Namespace: svc.Namespace, Name: svc.Name}
 	meter := &x.Service.Stats.meter
 	if x.tracker != nil {
-		key.Address, meter = x.tracker.key.address, &x.tracker.meter
+		key.Address = x.tracker.key.address
+		meter = &x.tracker.meter
 	}
 	x.pools.Traffic.Count(key, meter, result.status, x.took)
 	x.setOutcome(result)
@@ -322,7 +325,8 @@ func (x *Exchange) recordHealth(result attemptResult) {
 	case result.evidence == unreachable:
 		tr.addPassiveFailure(x.passiveCheck(), true)
 	case result.listed: // the request may be the cause if it was only slow, or has already failed elsewhere
-		tr.addPassiveFailure(x.passiveCheck(), len(x.blamed) == 1 && x.passiveCheck().listsStatus(result.status))
+		certain := len(x.blamed) == 1 && x.passiveCheck().listsStatus(result.status)
+		tr.addPassiveFailure(x.passiveCheck(), certain)
 	case result.evidence == suspect:
 		x.suspects = append(x.suspects, tr)
 	}

@@ -69,7 +69,8 @@ func (t *timeouts) watch(ctx context.Context, began time.Time) (context.Context,
 		return ctx, nil
 	}
 	if deadline, ok := t.deadline(); ok { // an upload does not give back the time of earlier attempts
-		t.since, t.total = began, max(deadline.Sub(began), 1)
+		t.since = began
+		t.total = max(deadline.Sub(began), 1) // 0 would mean no limit
 	}
 	w := &watchdog{timeouts: t, began: began}
 	ctx, w.cancel = context.WithCancelCause(ctx)
