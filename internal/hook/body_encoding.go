@@ -21,6 +21,7 @@ func decode(raw []byte, encodings []string, limit int64, bodies *js.Bodies) ([]b
 	if err != nil || len(raw) == 0 {
 		return raw, err
 	}
+
 	for _, name := range codings {
 		raw, err = readAll(bodies.Reader(fetch.Decode(bytes.NewReader(raw), name)), -1, limit)
 		if err != nil {

@@ -19,12 +19,15 @@ func (v *ctxView) Get(key string) goja.Value {
 	if key != "waitUntil" || !f.isRunning() { // background work may still use ctx.waitUntil, but no other property
 		f.Check()
 	}
+
+	// The listed properties reveal nothing about the client by themselves.
 	switch key {
 	case "request", "params", "options", "upstream", "query", "service", "route", "namespace", "pathParam",
 		"pathParams", "queryParam", "set", "waitUntil":
 	default:
 		f.markClientRead()
 	}
+
 	switch key {
 	case "request":
 		return f.cache.requestFunction()
@@ -43,6 +46,7 @@ func (v *ctxView) Get(key string) goja.Value {
 		}
 		return f.options()
 	}
+
 	if fn := f.cache.ctx.Get(f.vm, f.cache, key); fn != nil {
 		return fn
 	}
@@ -142,6 +146,7 @@ func (v *ctxView) Delete(key string) bool {
 // Keys implements goja.DynamicObject. It determines the output of JSON.stringify(ctx).
 func (v *ctxView) Keys() []string { return []string{"id"} }
 
+// context returns the ctx object, and creates it on first use.
 func (f *frame) context() *goja.Object {
 	if f.ctxObj == nil {
 		f.ctxObj = f.object((*ctxView)(f))
@@ -174,6 +179,7 @@ func recordOf[T any](f *frame, res *T, fields func(*T) []field) goja.Value {
 	return f.object(&record{f: f, fields: fields(res)})
 }
 
+// ctxMethods are the methods of the ctx object.
 var ctxMethods = map[string]method{
 	"get": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		v, ok := c.current().scope.info.State.values[call.Argument(0).String()]

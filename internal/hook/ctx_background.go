@@ -20,7 +20,8 @@ type backgroundWork struct {
 
 	// The next three fields matter only if frame.enter gave the hook a context that can outlive the request. Calling
 	// cancel cancels that context. By default, a context.AfterFunc calls cancel when the request is canceled. To
-	// prevent that, either set released or call attached, which is the AfterFunc's stop function.
+	// prevent that, either set survivesDisconnect or call stopCancelOnDisconnect, which is the AfterFunc's stop
+	// function.
 	cancel                 context.CancelCauseFunc
 	stopCancelOnDisconnect func() bool
 	survivesDisconnect     atomic.Bool
@@ -37,12 +38,14 @@ func (f *frame) enter(detachable bool) context.Context {
 	f.consumerObj = nil
 	f.loops = f.scope.r.Header["Cdn-Loop"]
 	f.forwardedRead = f.scope.info.State.forwardedRead
-	if f.scope.info.State.hostRead { // an earlier hook may have passed it on
+	if f.scope.info.State.hostRead { // an earlier hook may have passed the host on
 		f.revealHost()
 	}
+
 	if !detachable {
 		return requestCtx
 	}
+
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(requestCtx))
 	bg := &backgroundWork{f: f, cancel: cancel}
 	bg.stopCancelOnDisconnect = context.AfterFunc(requestCtx, func() {
@@ -60,6 +63,7 @@ func waitUntil(c *vmCache, call goja.FunctionCall) goja.Value {
 	if f == nil {
 		c.vm.ThrowType("request is finished")
 	}
+
 	if f.background == nil {
 		f.background = &backgroundWork{f: f}
 	}
@@ -85,6 +89,7 @@ func (bg *backgroundWork) hookEnded() {
 	if bg == nil {
 		return
 	}
+
 	if bg.stopCancelOnDisconnect != nil {
 		bg.stopCancelOnDisconnect()
 	}
@@ -92,6 +97,7 @@ func (bg *backgroundWork) hookEnded() {
 		stop()
 	}
 	bg.stopWatches = nil
+
 	if bg.run == nil {
 		bg.cancelContext()
 		bg.f.background = nil
@@ -105,12 +111,13 @@ func (bg *backgroundWork) cancelContext() {
 }
 
 // continueInBackground is called when a hook has returned or failed with err. If the hook passed promises to
-// ctx.waitUntil and has not exceeded a limit, leave saves r for [Scope.Linger] and returns true. The caller must then
-// not end r.
+// ctx.waitUntil and has not exceeded a limit, it saves r for [Scope.Linger] and returns true. The caller must then not
+// end r.
 func (bg *backgroundWork) continueInBackground(r *js.Run, err error) bool {
 	if bg == nil || len(bg.promises) == 0 {
 		return false
 	}
+
 	switch js.KindOf(err) {
 	case 0, js.Throw, js.Reject:
 		bg.f.Peer()
@@ -119,6 +126,7 @@ func (bg *backgroundWork) continueInBackground(r *js.Run, err error) bool {
 		bg.f.keepUpload(err != nil)
 		return true
 	}
+
 	bg.f.vm.Logger().Warn("ctx.waitUntil tasks were canceled because the hook exceeded a limit")
 	return false
 }
@@ -138,6 +146,7 @@ func (s *Scope) Linger() (finish func() error) {
 	if bg == nil {
 		return nil
 	}
+
 	s.background = nil
 	s.frame = nil
 	return bg.finish
@@ -147,6 +156,7 @@ func (s *Scope) Linger() (finish func() error) {
 // the hook's timeout expires. It returns the failures, joined.
 func (bg *backgroundWork) finish() error {
 	defer bg.cancelContext()
+
 	var failures []error
 	ctx := bg.f.vm.Context()
 	awaited := 0
@@ -158,6 +168,7 @@ func (bg *backgroundWork) finish() error {
 	if awaited < len(bg.promises) && failures == nil {
 		failures = append(failures, fmt.Errorf("ctx.waitUntil: %w", context.Cause(ctx)))
 	}
+
 	bg.run.End()
 	headers.Forget(bg.f.vm)
 	return errors.Join(failures...)

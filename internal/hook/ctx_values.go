@@ -38,6 +38,7 @@ func (c *vmCache) toStoredValue(key string, v goja.Value) storedValue {
 	if goja.IsNull(v) {
 		return storedValue{v: goja.Null()}
 	}
+
 	obj, isObject := v.(*goja.Object)
 	if c.vm.HasDigits(v) {
 		return c.toStoredJSON(v)
@@ -53,12 +54,14 @@ func (c *vmCache) toStoredValue(key string, v goja.Value) storedValue {
 		// ASCII, so sharing one between VMs would be a data race.
 		return storedValue{v: v.Export()}
 	}
+
 	if data, ok := c.vm.Bytes(v); ok {
 		if obj.ExportType() == reflect.TypeFor[goja.ArrayBuffer]() {
 			return storedValue{kind: storedBuffer, data: slices.Clone(data)}
 		}
 		return storedValue{kind: storedView, data: slices.Clone(data), v: viewClass(obj)}
 	}
+
 	switch class := native.TypeName(v); class {
 	case "Date":
 		if t, ok := obj.Export().(time.Time); ok {
@@ -99,11 +102,11 @@ func (c *vmCache) toStoredJSON(v goja.Value) storedValue {
 	return storedValue{kind: storedJSON, data: data}
 }
 
-// toJS recreates the kept value on c's VM.
+// toJS recreates the stored value on c's VM.
 func (sv storedValue) toJS(c *vmCache) goja.Value {
 	switch sv.kind {
 	case storedJSON:
-		// charge the memory budget, since the value may be a body that an earlier hook read
+		// The memory budget is charged, since the value may be a body that an earlier hook read.
 		js.CountBody(c.vm, len(sv.data))
 		return native.ParseJSON(c.vm, sv.data)
 	case storedBuffer:
@@ -113,6 +116,7 @@ func (sv storedValue) toJS(c *vmCache) goja.Value {
 	case storedDate:
 		return native.Construct(c.vm, "Date", c.rt.ToValue(sv.v.(time.Time).UnixMilli()))
 	}
+
 	if v, ok := sv.v.(goja.Value); ok {
 		return v // undefined and null, the same on every VM
 	}

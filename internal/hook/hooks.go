@@ -84,6 +84,7 @@ func WithHooks(o js.Options) js.Options {
 	o.Aliases = map[string]string{}
 	o.Members = map[string]string{}
 	o.Data = []string{strictSchedule}
+
 	for _, h := range Hooks {
 		o.Hooks = append(o.Hooks, h.Name)
 		if h.Explicit {

@@ -35,6 +35,7 @@ func (s *Scope) Authenticate(vm *js.VM) (Verdict, error) {
 		s.info.Guard = result.Claims != nil // see acceptsEarly
 		return err
 	})
+
 	if err != nil || s.sendPendingStatus(0) {
 		return Verdict{Responded: s.wrote}, err
 	}
@@ -44,7 +45,8 @@ func (s *Scope) Authenticate(vm *js.VM) (Verdict, error) {
 // decidesAdmission reports whether the return value of the running hook can decide if the request continues.
 func (f *frame) decidesAdmission() bool { return f.hook == RequestModifier || f.hook == Authenticate }
 
-// authResultOf reads a return value that is not a Response. Rejections do not quote it, because it may be a credential.
+// authResultOf interprets a return value of authenticate that is not a Response. Rejections do not quote the value,
+// because it may be a credential.
 func authResultOf(vm *js.VM, v goja.Value) (Verdict, error) {
 	if goja.IsNull(v) {
 		return Verdict{Rejection: ErrNoCredentials}, nil
@@ -55,15 +57,18 @@ func authResultOf(vm *js.VM, v goja.Value) (Verdict, error) {
 	if obj, ok := v.(*goja.Object); !ok || obj.ClassName() != "Object" {
 		return Verdict{Rejection: fmt.Errorf("authenticate returned %s, not a user", native.TypeName(v))}, nil
 	}
+
 	data, err := vm.Stringify(v)
 	if err != nil {
 		return Verdict{}, err
 	}
+
 	var claims map[string]any
 	dec := json.NewDecoder(bytes.NewReader(data))
 	dec.UseNumber()
 	_ = dec.Decode(&claims) // if toJSON has not returned an object, there is no sub
 	jwt.NormalizeNumbers(claims)
+
 	if number, ok := claims["sub"].(json.Number); ok {
 		claims["sub"] = string(number)
 	}

@@ -25,7 +25,8 @@ type Target struct {
 // Chosen reports whether a field is set.
 func (t Target) Chosen() bool { return t.Service != "" || t.URL != nil || t.Preferred != nil }
 
-// FetchUpstream runs the fetchUpstream hook. It chooses nothing if it returns nothing, or responds to the request.
+// FetchUpstream runs the fetchUpstream hook. The target is empty if the hook returns nothing, or responds to the
+// request.
 func (s *Scope) FetchUpstream(vm *js.VM) (target Target, _ error) {
 	err := s.call(vm, FetchUpstream, func(f *frame, v goja.Value) (err error) {
 		if err := f.respond(v); err != nil {
@@ -34,6 +35,7 @@ func (s *Scope) FetchUpstream(vm *js.VM) (target Target, _ error) {
 		if responded := s.wrote || s.status != 0 || f.pumped != nil; responded || native.Missing(v) {
 			return nil
 		}
+
 		if list, ok := v.(*goja.Object); ok && jsjson.ClassName(list) == "Array" {
 			target.Preferred, err = f.preferredAddresses(list)
 		} else {
@@ -44,6 +46,7 @@ func (s *Scope) FetchUpstream(vm *js.VM) (target Target, _ error) {
 		}
 		return err
 	})
+
 	if err != nil || s.sendPendingStatus(0) {
 		return Target{}, err
 	}
@@ -69,6 +72,7 @@ func targetURL(v goja.Value) (*url.URL, error) {
 			"fetchUpstream returned " + native.TypeName(v) + ", expected a URL, service(name) or nothing",
 		)
 	}
+
 	raw = strings.TrimSpace(raw)
 	if raw == "" {
 		return nil, errors.New("fetchUpstream returned no URL")
@@ -76,10 +80,12 @@ func targetURL(v goja.Value) (*url.URL, error) {
 	if !strings.Contains(raw, "://") {
 		raw = "http://" + raw
 	}
+
 	u, err := url.Parse(raw)
 	if err != nil {
 		return nil, err
 	}
+
 	switch u.Scheme {
 	case "http", "https", "h2c", "ws", "wss":
 	default:

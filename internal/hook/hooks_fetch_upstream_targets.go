@@ -20,7 +20,7 @@ type targetList struct {
 
 type targetListsKey struct{}
 
-// targetLists returns the latest lists that a VM has asked for, by the name of their service.
+// targetLists returns the latest list that a VM has asked for from each service, by the service's name.
 func targetLists(vm *js.VM) map[string]targetList {
 	return vm.Value(targetListsKey{}, func(*js.VM) any { return map[string]targetList{} }).(map[string]targetList)
 }
@@ -36,10 +36,12 @@ func serviceTargets(c *vmCache, _ goja.FunctionCall) goja.Value {
 	if service == nil || info.Services == nil {
 		return c.rt.NewArray()
 	}
+
 	lists := targetLists(c.vm)
 	var addresses []string
 	ctx := c.vm.Context()
 	c.vm.Blocking(func() { addresses = info.Services.Targets(ctx, service.Name) })
+
 	if known, ok := lists[service.Name]; !ok || !sameList(known.addresses, addresses) {
 		array := c.vm.Freeze(native.Strings(c.vm, addresses))
 		lists[service.Name] = targetList{addresses: addresses, array: array}
@@ -53,9 +55,12 @@ func (f *frame) preferredAddresses(list *goja.Object) ([]string, error) {
 	if service == nil {
 		return nil, errors.New("fetchUpstream returned a list, but the route has no service: add one with these urls")
 	}
+
+	// The frozen array from targets() needs no conversion.
 	if known := targetLists(f.vm)[service.Name]; known.array == list && known.addresses != nil {
 		return known.addresses, nil
 	}
+
 	addresses := []string{}
 	for i := range int(list.Get("length").ToInteger()) {
 		item := list.Get(strconv.Itoa(i))
@@ -78,6 +83,7 @@ func (s *Scope) CheckPreferred(addresses []string) error {
 	if s.info.Services == nil || sameList(addresses, s.info.Services.Targets(s.r.Context(), service)) {
 		return nil
 	}
+
 	for i, address := range addresses {
 		if !s.info.Services.HasTarget(service, address) {
 			return fmt.Errorf(

@@ -21,15 +21,18 @@ type ResponseRun struct {
 }
 
 // StartResponseModifier runs the responseModifier hook until it settles or has to wait, for example for the body or a
-// fetch. The caller must call Finish or Abandon on the result. rp is nil if the request asks for a whole response.
+// fetch. The caller must call Finish or Abandon on the result. repeater is nil if the request asks for a whole
+// response.
 func (s *Scope) StartResponseModifier(vm *js.VM, resp *http.Response, types BodyTypes, repeater *Repeater) *ResponseRun {
 	f := s.bind(vm)
 	up := newUpstream(resp, s.info.MaxBody, types)
 	up.part = newPartial(f, up, repeater)
+
 	f.up = up
 	f.hook = ResponseModifier
 	f.upstreamObj = nil
 	f.upstreamHeaders = nil
+
 	ctx := f.enter(s.info.Late)
 	return &ResponseRun{f: f, up: up, run: vm.Start(ctx, ResponseModifier, f, f.context(), f.upstream())}
 }
@@ -69,17 +72,21 @@ func (r *ResponseRun) Refuse(why error) {
 	r.deliver(nil, why)
 }
 
+// deliver completes the loading of the body with its bytes or an error, and wakes the hook if it waits for that. It
+// does nothing if the body has another source, or is already loaded.
 func (r *ResponseRun) deliver(body []byte, err error) {
 	up := r.up
 	if up.src != nil || up.loaded() {
 		return
 	}
+
 	if up.load == nil {
 		up.load = &load{done: make(chan struct{})}
 	}
 	up.load.raw = body
 	up.load.err = err
 	close(up.load.done)
+
 	if up.deliver != nil {
 		settle := up.deliver
 		up.deliver = nil
@@ -104,18 +111,21 @@ func (r *ResponseRun) Finish() error {
 	if _, isObject := v.(*goja.Object); err == nil && isObject {
 		err = r.up.replaceWith(f, r.run, v)
 	}
+
 	if err == nil && !f.scope.wrote {
 		err = f.refusal.allow(r.up.resp.StatusCode)
 	}
 	if err == nil {
 		r.up.checkHabits(f, v)
 	}
+
 	if err == nil && f.bagged() {
 		err = r.run.Do(func() error { f.closeBags(); return nil })
 	}
 	if err == nil && r.up.part != nil && !f.scope.wrote {
 		err = r.run.Do(func() error { f.vm.Must(r.up.part.settle()); return nil })
 	}
+
 	r.up.part.end()
 	err = f.end(r.run, err)
 	f.background.hookEnded()
@@ -123,6 +133,7 @@ func (r *ResponseRun) Finish() error {
 	if r.WantsBody() {
 		r.Refuse(errors.New("it was sent to the client when the hook ended: await it in the hook"))
 	}
+
 	if err == nil {
 		r.up.finish()
 		up := r.up

@@ -63,8 +63,8 @@ func (s *Scope) call(vm *js.VM, hook int, onResult func(*frame, goja.Value) erro
 	return s.run(f, hook, onResult, f.context())
 }
 
-// run runs a hook to completion and passes its return value to the result callback. The callback is skipped if the
-// hook returned a primitive or ctx.response(), except for fetchUpstream and for a primitive from a hook that decides.
+// run runs a hook to completion and passes its return value to onResult. That is skipped if the hook returned a
+// primitive or ctx.response(), except for fetchUpstream and for a primitive from requestModifier or authenticate.
 func (s *Scope) run(f *frame, hook int, onResult func(*frame, goja.Value) error, args ...goja.Value) error {
 	f.hook = hook
 	s.unsent = false
@@ -74,13 +74,14 @@ func (s *Scope) run(f *frame, hook int, onResult func(*frame, goja.Value) error,
 	return err
 }
 
-// finish waits for the running hook r, passes its return value to result as described for [Scope.run], sends any body
-// that the script streams, and ends the hook. result may be nil.
+// finish waits for the running hook r, passes its return value to onResult as described for [Scope.run], sends any body
+// that the script streams, and ends the hook. onResult may be nil.
 func (f *frame) finish(r *js.Run, onResult func(*frame, goja.Value) error) error {
 	var beforeWait func()
 	if !r.Done() {
 		beforeWait = f.flush
 	}
+
 	v, err := r.WaitEach(beforeWait)
 	if err == nil {
 		obj, _ := v.(*goja.Object)
@@ -91,6 +92,7 @@ func (f *frame) finish(r *js.Run, onResult func(*frame, goja.Value) error) error
 		if !mayBeResponse && !isDecision && !mustReturnValue {
 			onResult = nil
 		}
+
 		if onResult != nil || f.bagged() {
 			err = r.Do(func() error {
 				f.closeBags()
@@ -101,9 +103,11 @@ func (f *frame) finish(r *js.Run, onResult func(*frame, goja.Value) error) error
 			})
 		}
 	}
+
 	if err == nil && f.pumped != nil {
 		err = f.pump(r)
 	}
+
 	if err == nil && f.acceptsEarly() {
 		err = r.Do(func() error {
 			f.vm.Must(errors.New(
@@ -142,6 +146,7 @@ func (f *frame) end(r *js.Run, err error) error {
 		f.scope.r.URL.RawQuery = q.raw()
 		q.dirty = false
 	}
+
 	if err != nil {
 		f.scope.breakOff(err)
 	}
@@ -153,6 +158,7 @@ func (f *frame) end(r *js.Run, err error) error {
 			f.scope.status = 0 // discard the failed hook's status
 		}
 	}
+
 	if f.background.continueInBackground(r, err) {
 		return err
 	}
@@ -175,15 +181,19 @@ func (f *frame) causeValue(cause error) goja.Value {
 		}
 		return obj
 	}
-	// a thrown value is valid only on its own VM
+
+	// A thrown value is valid only on its own VM.
 	if scriptErr.Value != nil && scriptErr == f.scope.failed && f.vm == f.scope.failedOn {
 		return scriptErr.Value
 	}
+
+	// Otherwise, an Error is rebuilt from a message such as "TypeError: …".
 	name, message, named := strings.Cut(scriptErr.Message, ": ")
 	if !named || !strings.HasSuffix(name, "Error") || strings.ContainsAny(name, " \t") {
 		name = "Error"
 		message = scriptErr.Message
 	}
+
 	obj := f.vm.Error(errors.New(message))
 	if name != "Error" {
 		_ = obj.Set("name", name) // cannot fail on a built-in Error

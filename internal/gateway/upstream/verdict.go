@@ -15,7 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// longWait separates a wait that an upstream or a client has noticed from the ordinary time of a request.
+// longWait is the threshold above which a wait is no longer the ordinary time of a request, and an upstream or a client
+// may have noticed it.
 const longWait = 500 * time.Millisecond
 
 // Attempts records the attempts of one request, which can go to several services.
@@ -26,9 +27,9 @@ type Attempts struct {
 	OnResult func(*http.Response, error)
 	target   *Target // of the last attempt, or nil
 
-	// Outcome is that of the last exchange, or 0 if there was none.
+	// Outcome is the outcome of the last exchange, or 0 if there was none.
 	Outcome tail.Outcome
-	// Status replaces the status that the client has got in statistics, unless it is 0.
+	// Status, unless it is 0, is counted in statistics instead of the status that the client has got.
 	Status uint16
 	// Consumed reports that an exchange has read from the request body.
 	Consumed bool
@@ -37,9 +38,9 @@ type Attempts struct {
 	resent      uint8 // attempts after an upstream may have seen the request
 }
 
-// Fault is an attempt that got no response, a broken one, a 5xx or one with a status of retryOn.
+// Fault describes an attempt that got no response, a broken one, a 5xx or one with a status of retryOn.
 type Fault struct {
-	// URL is that of the upstream, without its query. It is empty if the service had no upstream to try.
+	// URL is the upstream's URL, without its query. It is empty if the service had no upstream to try.
 	URL string
 	// Err says what happened. It is nil if the upstream has responded with Status.
 	Err    error
@@ -86,8 +87,8 @@ const (
 // requests meanwhile: one slow endpoint does not make it unhealthy. Whatever the evidence, a response is listed if
 // unhealthy_status or unhealthy_latency applies to it, and then counts for passive checks.
 //
-// The exchange records one verdict for each attempt, as soon as it is final: when the attempt fails (judgeFailure),
-// when the response header settles the matter (judgeStatus), or else when the response has ended (judgeBody).
+// The exchange records one result for each attempt, as soon as it is final: when the attempt fails (judgeFailure), when
+// the response header settles the matter (judgeStatus), or else when the response has ended (judgeBody).
 type attemptResult struct {
 	outcome         tail.Outcome
 	status          int  // for statistics
@@ -97,17 +98,20 @@ type attemptResult struct {
 	fault           *Fault // nil unless the upstream has failed
 }
 
-// judgeFailure returns the verdict on an attempt without a response, and the error of its request.
+// judgeFailure returns the result of an attempt that got no response, and the error for its request.
 func (x *Exchange) judgeFailure(ctx context.Context, err error) (attemptResult, error) {
 	upload := x.timeouts.upload.settledProgress(ctx)
 	if result, ok := judgeUpload(ctx, upload); ok {
 		return result, upload.err
 	}
+
 	result := attemptResult{outcome: tail.Upstream, status: http.StatusBadGateway}
 	timedOut := isTimeout(err)
+
 	// With max_conns_per_host, the time may have run out while the attempt waited behind other requests.
 	queued := timedOut && x.Service.settings.Transport.MaxConnsPerHost > 0 && !failedIn(err, "dial")
 	closedAsIdle := x.Stale && x.waited < longWait
+
 	// An empty case leaves the evidence inconclusive.
 	switch {
 	case ctx.Err() != nil:
@@ -132,6 +136,7 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (attemptResult, 
 	default:
 		result.evidence = x.suspicion(x.waited >= longWait)
 	}
+
 	result.fault = &Fault{URL: x.target.label(), Err: x.withAddress(err), Overdue: timedOut && x.Stage == http1.Sent}
 	return result, result.fault.Err
 }
@@ -141,13 +146,13 @@ func isTimeout(err error) bool {
 	return ok && netErr.Timeout()
 }
 
-// failedIn reports whether err is that of a network operation.
+// failedIn reports whether err comes from the given network operation, such as "dial".
 func failedIn(err error, operation string) bool {
 	op, ok := errors.AsType[*net.OpError](err)
 	return ok && op.Op == operation
 }
 
-// judgeUpload returns the verdict on an attempt whose request body has failed, if it has.
+// judgeUpload returns the result of an attempt whose request body has failed, or false if it has not failed.
 func judgeUpload(ctx context.Context, upload uploadProgress) (attemptResult, bool) {
 	statusErr, ok := errors.AsType[*httpmsg.StatusError](upload.err)
 	switch {
@@ -161,13 +166,14 @@ func judgeUpload(ctx context.Context, upload uploadProgress) (attemptResult, boo
 	return attemptResult{outcome: tail.Client, status: statusErr.Status, overridesStatus: true}, true
 }
 
-// judgeDeparture returns the verdict on an attempt whose client has left before the response. If the upstream has
-// kept the client waiting, the fault names it. Its health suffers only if it has not even accepted the connection.
+// judgeDeparture returns the result of an attempt whose client has left before the response. If the upstream has kept
+// the client waiting, the fault names it. Its health suffers only if it has not even accepted the connection.
 func (x *Exchange) judgeDeparture(upload uploadProgress) attemptResult {
 	result := attemptResult{outcome: tail.Client, status: httpmsg.StatusClientClosed}
 	if x.waited < longWait || upload.waiting {
 		return result
 	}
+
 	result.outcome = tail.Upstream
 	result.fault = &Fault{
 		URL: x.target.label(),
@@ -175,14 +181,15 @@ func (x *Exchange) judgeDeparture(upload uploadProgress) attemptResult {
 			"no response within the %s that the client waited", x.waited.Round(time.Millisecond),
 		)),
 	}
+
 	if x.Stage == http1.Connecting && x.waited >= firstSkip && x.Service.settings.Transport.MaxConnsPerHost == 0 {
 		result.evidence = x.suspicion(true) // clients may give up before connectTimeout
 	}
 	return result
 }
 
-// suspicion is the evidence of a failure on a working connection. If the upstream has served other requests during a
-// long attempt, the failure belongs to this request.
+// suspicion returns the evidence of a failure on a working connection. If the upstream has served other requests during
+// a long attempt, the failure is attributed to this request.
 func (x *Exchange) suspicion(tookLong bool) evidence {
 	if tookLong && x.tracker != nil && x.tracker.served.Load() != x.served {
 		return inconclusive
@@ -190,7 +197,7 @@ func (x *Exchange) suspicion(tookLong bool) evidence {
 	return suspect
 }
 
-// judgeStatus returns the verdict on an attempt by the status of its response.
+// judgeStatus returns the result of an attempt, judging only by the status of its response and the wait for it.
 func (x *Exchange) judgeStatus(status int) attemptResult {
 	result := attemptResult{outcome: tail.Success, status: status, evidence: healthy}
 	if status >= http.StatusBadRequest {
@@ -199,15 +206,18 @@ func (x *Exchange) judgeStatus(status int) attemptResult {
 	if status >= http.StatusInternalServerError {
 		result.outcome = tail.Upstream
 	}
+
 	if x.retriesOn(status) {
 		result.evidence = inconclusive
 		if result.outcome == tail.Upstream { // a 429 may concern one client
 			result.evidence = troubled
 		}
 	}
+
 	if result.outcome == tail.Upstream || result.evidence != healthy {
 		result.fault = &Fault{URL: x.target.label(), Status: status}
 	}
+
 	if checks := x.passiveCheck(); checks.countsFailures() {
 		upload := x.timeouts.upload.progress()
 		clientAtFault := upload.err != nil || upload.waiting
@@ -216,7 +226,7 @@ func (x *Exchange) judgeStatus(status int) attemptResult {
 	return result
 }
 
-// judgeBody returns the verdict on an attempt whose response header was acceptable, when its request has ended.
+// judgeBody returns the result of an attempt whose response header was acceptable, once its request has ended.
 func (x *Exchange) judgeBody(ctx context.Context, body bodyProgress) attemptResult {
 	result := x.judgeStatus(body.status)
 	upload := x.timeouts.upload.settledProgress(ctx)
@@ -243,7 +253,7 @@ func (x *Exchange) judgeBody(ctx context.Context, body bodyProgress) attemptResu
 	return result
 }
 
-// judgeGRPC returns the verdict on a gRPC call that has failed.
+// judgeGRPC returns the result of a gRPC call that has failed.
 func (x *Exchange) judgeGRPC(code *grpcCode) attemptResult {
 	result := attemptResult{outcome: tail.Client, status: code.status, overridesStatus: true, evidence: healthy}
 	if code.status >= http.StatusInternalServerError {
@@ -254,9 +264,10 @@ func (x *Exchange) judgeGRPC(code *grpcCode) attemptResult {
 	return result
 }
 
-// record applies the verdict on the current attempt.
+// record applies the result of the current attempt to the statistics, the request's outcome and the upstream's health.
 func (x *Exchange) record(result attemptResult) {
 	x.awaitsResult = false
+
 	svc := x.Service.Resource
 	key := traffic.Key{Kind: traffic.Service, Namespace: svc.Namespace, Name: svc.Name}
 	meter := &x.Service.Stats.meter
@@ -265,6 +276,7 @@ func (x *Exchange) record(result attemptResult) {
 		meter = &x.tracker.meter
 	}
 	x.pools.Traffic.Count(key, meter, result.status, x.took)
+
 	x.setOutcome(result)
 	if result.evidence == unreachable {
 		for _, l := range x.pool.lookups {
@@ -276,7 +288,7 @@ func (x *Exchange) record(result attemptResult) {
 	}
 }
 
-// setOutcome makes a verdict the outcome of the request, unless another follows.
+// setOutcome makes a result the outcome of the request, until another replaces it.
 func (x *Exchange) setOutcome(result attemptResult) {
 	x.Attempts.Outcome = result.outcome
 	x.Attempts.Status = 0
@@ -298,22 +310,25 @@ func (x *Exchange) failedToServe(result attemptResult) bool {
 	return x.retriesOn(result.fault.Status) || broken
 }
 
-// recordHealth applies a verdict to the upstream. However often a request is retried, it counts at most once against
-// the health of each upstream.
+// recordHealth applies a result to the upstream's tracker. However often a request is retried, it counts at most once
+// against the health of each upstream.
 func (x *Exchange) recordHealth(result attemptResult) {
 	tr := x.tracker
 	failed := result.evidence >= troubled
 	if failed || x.failedToServe(result) {
 		tr.failures.Add(1)
 	}
+
 	x.endProbe(failed || result.listed)
 	if result.evidence == healthy {
 		tr.recordSuccess()
 	}
+
 	if (!failed && !result.listed) || slices.Contains(x.blamed, tr) {
 		return
 	}
 	x.blamed = append(x.blamed, tr)
+
 	if failed {
 		cause := result.fault.Err
 		if cause == nil {
@@ -321,6 +336,8 @@ func (x *Exchange) recordHealth(result attemptResult) {
 		}
 		tr.recordFailure(x.began, cause, result.evidence == unreachable)
 	}
+
+	// Passive checks remember the failure. Suspect ones wait for countSuspects, when all attempts are over.
 	switch {
 	case result.evidence == unreachable:
 		tr.addPassiveFailure(x.passiveCheck(), true)

@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// Why an attempt was ended.
+// These errors say which timeout has ended an attempt.
 var (
 	errTimeout      error = timeoutError("requestTimeout")
 	errTotalTimeout error = timeoutError("totalTimeout")
 )
 
-// timeoutError is the name of the field whose time has passed.
+// timeoutError is the name of the service's field whose timeout has passed.
 type timeoutError string
 
 func (e timeoutError) Error() string { return "no response headers within " + string(e) }
@@ -68,10 +68,12 @@ func (t *timeouts) watch(ctx context.Context, began time.Time) (context.Context,
 	if t.attempt == 0 && t.total == 0 {
 		return ctx, nil
 	}
+
 	if deadline, ok := t.deadline(); ok { // an upload does not give back the time of earlier attempts
 		t.since = began
 		t.total = max(deadline.Sub(began), 1) // 0 would mean no limit
 	}
+
 	w := &watchdog{timeouts: t, began: began}
 	ctx, w.cancel = context.WithCancelCause(ctx)
 	due, _ := t.attemptDeadline(began)
@@ -81,12 +83,14 @@ func (t *timeouts) watch(ctx context.Context, began time.Time) (context.Context,
 	return ctx, w
 }
 
+// check runs when the timer fires. It cancels the attempt, unless the upload has moved the deadline in the meantime.
 func (w *watchdog) check() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.stopped {
 		return
 	}
+
 	due, err := w.timeouts.attemptDeadline(w.began)
 	if upload := w.timeouts.upload; upload.progress().waiting {
 		due = upload.stallsAt()
@@ -95,6 +99,7 @@ func (w *watchdog) check() {
 		w.timer.Reset(left)
 		return
 	}
+
 	w.err = err
 	w.timeouts.upload.cutIfStalled()
 	w.cancel(err)
@@ -105,6 +110,7 @@ func (w *watchdog) stop() error {
 	if w == nil {
 		return nil
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.stopped = true
