@@ -15,9 +15,9 @@ import (
 type operation string
 
 const (
-	remove operation = "remove"
-	set    operation = "set"
-	add    operation = "add"
+	opRemove operation = "remove"
+	opSet    operation = "set"
+	opAdd    operation = "add"
 )
 
 type edit struct {
@@ -31,35 +31,35 @@ type edits []edit
 
 // newEdits checks the options for one side, which is "request" or "response".
 func newEdits(side string, removed []string, replaced, added map[string]string) (edits, error) {
-	var all edits
+	var list edits
 	for _, name := range removed {
-		all = append(all, edit{operation: remove, name: name})
+		list = append(list, edit{operation: opRemove, name: name})
 	}
 	for _, name := range slices.Sorted(maps.Keys(replaced)) {
-		all = append(all, edit{operation: set, name: name, value: replaced[name]})
+		list = append(list, edit{operation: opSet, name: name, value: replaced[name]})
 	}
 	for _, name := range slices.Sorted(maps.Keys(added)) {
-		all = append(all, edit{operation: add, name: name, value: added[name]})
+		list = append(list, edit{operation: opAdd, name: name, value: added[name]})
 	}
 	isSet := map[string]bool{}
-	for i := range all {
-		e := &all[i]
+	for i := range list {
+		e := &list[i]
 		e.name = http.CanonicalHeaderKey(e.name)
 		e.suppress = side == "response" && (e.name == "Content-Type" || e.name == "Date")
 		option := side + "_" + string(e.operation)
 		if problem := e.problem(side); problem != "" {
 			return nil, policy.OptionError(option, "cannot have the header %q: %s", e.name, problem)
 		}
-		if e.operation == set && isSet[e.name] {
+		if e.operation == opSet && isSet[e.name] {
 			return nil, policy.OptionError(option, "has %s twice; put the second value in %s_add", e.name, side)
 		}
-		isSet[e.name] = e.operation == set
+		isSet[e.name] = e.operation == opSet
 	}
-	return all, nil
+	return list, nil
 }
 
-// framing lists the headers that belong to a connection, or delimit a message.
-var framing = []string{"Connection", "Content-Length", "Keep-Alive", "Te", "Trailer", "Transfer-Encoding", "Upgrade"}
+// framingHeaders lists the headers that belong to a connection, or delimit a message.
+var framingHeaders = []string{"Connection", "Content-Length", "Keep-Alive", "Te", "Trailer", "Transfer-Encoding", "Upgrade"}
 
 // setByProxy lists the request headers whose edits the proxy would overwrite.
 var setByProxy = []string{"Host", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto"}
@@ -71,7 +71,7 @@ func (e *edit) problem(side string) string {
 		return "write a name such as X-Env, without spaces, colons or wildcards"
 	case !httpguts.ValidHeaderFieldValue(e.value):
 		return "remove line breaks and other control characters from its value"
-	case slices.Contains(framing, e.name):
+	case slices.Contains(framingHeaders, e.name):
 		return "the server manages it for each connection"
 	case side == "request" && slices.Contains(setByProxy, e.name):
 		return "the proxy sets it after all steps; use the service's proxy.headers.request"
@@ -81,12 +81,12 @@ func (e *edit) problem(side string) string {
 	return ""
 }
 
-func (all edits) apply(h http.Header) {
-	for _, e := range all {
+func (list edits) apply(h http.Header) {
+	for _, e := range list {
 		switch {
-		case e.operation == set:
+		case e.operation == opSet:
 			h[e.name] = []string{e.value}
-		case e.operation == add:
+		case e.operation == opAdd:
 			h[e.name] = append(slices.Clip(h[e.name]), e.value) // a cache may share the slice with other responses
 		case e.suppress:
 			h[e.name] = nil

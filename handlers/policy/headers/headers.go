@@ -49,37 +49,37 @@ func Spec() policy.Spec {
 }
 
 // Provision implements [caddy.Provisioner].
-func (p *Headers) Provision(caddy.Context) (err error) {
-	if p.request, err = newEdits("request", p.RequestRemove, p.RequestSet, p.RequestAdd); err != nil {
+func (h *Headers) Provision(caddy.Context) (err error) {
+	if h.request, err = newEdits("request", h.RequestRemove, h.RequestSet, h.RequestAdd); err != nil {
 		return err
 	}
-	if p.response, err = newEdits("response", p.ResponseRemove, p.ResponseSet, p.ResponseAdd); err != nil {
+	if h.response, err = newEdits("response", h.ResponseRemove, h.ResponseSet, h.ResponseAdd); err != nil {
 		return err
 	}
-	if len(p.request)+len(p.response) == 0 {
+	if len(h.request)+len(h.response) == 0 {
 		return errors.New("at least one header is required, as in request_set: { X-Env: staging }")
 	}
 	return nil
 }
 
 // AdjustTraits implements [policy.TraitsAdjuster].
-func (p *Headers) AdjustTraits(t *policy.Traits) {
-	t.KeepsRequest = len(p.RequestSet)+len(p.RequestAdd)+len(p.RequestRemove) == 0
+func (h *Headers) AdjustTraits(t *policy.Traits) {
+	t.KeepsRequest = len(h.RequestSet)+len(h.RequestAdd)+len(h.RequestRemove) == 0
 }
 
 // HasLiteralOptions tells the gateway that braces in the options are not placeholders.
 func (*Headers) HasLiteralOptions() {}
 
 // RemovedHeaders returns the request headers whose values a client cannot get past the step.
-func (p *Headers) RemovedHeaders() []string {
-	return append(slices.Sorted(maps.Keys(p.RequestSet)), p.RequestRemove...)
+func (h *Headers) RemovedHeaders() []string {
+	return append(slices.Sorted(maps.Keys(h.RequestSet)), h.RequestRemove...)
 }
 
 // SetHeaders returns the canonical names of the request headers that the step replaces.
-func (p *Headers) SetHeaders() []string {
+func (h *Headers) SetHeaders() []string {
 	var names []string
-	for _, e := range p.request {
-		if e.operation == set {
+	for _, e := range h.request {
+		if e.operation == opSet {
 			names = append(names, e.name)
 		}
 	}
@@ -87,12 +87,12 @@ func (p *Headers) SetHeaders() []string {
 }
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
-func (p *Headers) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	p.request.apply(r.Header)
-	if len(p.response) == 0 {
+func (h *Headers) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	h.request.apply(r.Header)
+	if len(h.response) == 0 {
 		return next.ServeHTTP(w, r)
 	}
-	out := &responseWriter{pending: p.response}
+	out := &responseWriter{pending: h.response}
 	out.ResponseWriter, out.Hook = w, out
 	err := next.ServeHTTP(out, r)
 	out.pending.apply(w.Header()) // an error is written after the chain has returned

@@ -78,8 +78,8 @@ func (p *IP) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Ha
 	if err != nil {
 		return err
 	}
-	has := func(prefix netip.Prefix) bool { return prefix.Contains(addr) }
-	if slices.ContainsFunc(p.deny, has) || (len(p.allow) > 0 && !slices.ContainsFunc(p.allow, has)) {
+	containsClient := func(prefix netip.Prefix) bool { return prefix.Contains(addr) }
+	if slices.ContainsFunc(p.deny, containsClient) || (len(p.allow) > 0 && !slices.ContainsFunc(p.allow, containsClient)) {
 		return caddyhttp.Error(http.StatusForbidden, fmt.Errorf("client IP %s is not allowed", addr))
 	}
 	return next.ServeHTTP(w, r)

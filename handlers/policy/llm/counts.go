@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/llmapi"
 )
 
-// tally is a number of tokens. input includes cached and cacheWrite, which includes hourWrite.
-type tally struct{ input, cached, cacheWrite, hourWrite, output int }
+// tokenCounts is a number of tokens. input includes cached and cacheWrite, which includes hourWrite.
+type tokenCounts struct{ input, cached, cacheWrite, hourWrite, output int }
 
 // usage is what one model has used.
 type usage struct {
@@ -22,12 +22,12 @@ type usage struct {
 // iteration is work that Anthropic reports beside the message, such as compaction or an advisor.
 type iteration struct {
 	model string
-	tally
+	tokenCounts
 }
 
 // counts is what a response says about its tokens.
 type counts struct {
-	tally
+	tokenCounts
 	model      string // that the response names, or ""
 	iterations []iteration
 	stored     stored
@@ -35,26 +35,26 @@ type counts struct {
 	// Only the cost depends on the fields after hasPrices, so they are read only if it is set.
 	hasPrices     bool
 	tier          tier
-	images        tally // the tokens that the response reports for the tool image_generation
-	startedImages int   // how many pictures a stream has announced
+	images        tokenCounts // the tokens that the response reports for the tool image_generation
+	startedImages int         // how many pictures a stream has announced
 
-	final    bool // whether the tally covers all text so far
-	noInput  bool // whether the response says that there was none
-	failed   bool // whether the response has reported an error before any text
-	ending   bool // whether all text seems to have been sent, so that usage is next
-	binary   bool // whether the body is audio or an image
-	streamed int  // bytes of text in events
-	estimate int  // of the output tokens
+	isFinal        bool // whether the tally covers all text so far
+	noInput        bool // whether the response says that there was none
+	failed         bool // whether the response has reported an error before any text
+	ending         bool // whether all text seems to have been sent, so that usage is next
+	binary         bool // whether the body is audio or an image
+	streamedBytes  int  // bytes of text in events
+	outputEstimate int  // of the output tokens
 }
 
 // read takes in a response or an event.
 func (c *counts) read(doc gjson.Result) {
-	if err := first(doc, "error", "response.error"); err.IsObject() || err.Str != "" || doc.Get("type").Str == "error" {
-		c.failed = c.streamed == 0
+	if err := firstOf(doc, "error", "response.error"); err.IsObject() || err.Str != "" || doc.Get("type").Str == "error" {
+		c.failed = c.streamedBytes == 0
 	}
 	c.stored.read(doc)
 	if c.model == "" {
-		if name := first(doc, "model", "response.model", "message.model").Str; validModel(name) {
+		if name := firstOf(doc, "model", "response.model", "message.model").Str; validModel(name) {
 			c.model = strings.Clone(name)
 		}
 	}
@@ -63,7 +63,7 @@ func (c *counts) read(doc gjson.Result) {
 		c.readImageTool(doc)
 	}
 	for _, api := range readers {
-		if first(doc, api.marks...).Type != gjson.Null {
+		if firstOf(doc, api.marks...).Type != gjson.Null {
 			api.read(c, doc)
 			return
 		}
@@ -73,12 +73,12 @@ func (c *counts) read(doc gjson.Result) {
 // addOutput adds the output of an event to the estimate.
 func (c *counts) addOutput(size int) {
 	if size > 0 {
-		c.streamed += max(size, bytesPerToken) // at least one token
-		c.estimate = tokens(messageMarkup + c.streamed)
+		c.streamedBytes += max(size, bytesPerToken) // at least one token
+		c.outputEstimate = estimateTokens(messageMarkup + c.streamedBytes)
 	}
 }
 
-func bounded(n float64) int {
+func clampCount(n float64) int {
 	if n > 0 { // and not NaN
 		return int(min(n, policy.MaxUsage))
 	}
@@ -88,31 +88,31 @@ func bounded(n float64) int {
 // usage returns the reported counts, completed by estimates. The first has no model; any others are of the models that
 // the request's tools name. It is empty for an error without counts.
 func (c *counts) usage(call *call) []usage {
-	if c.failed && c.tally == (tally{}) {
+	if c.failed && c.tokenCounts == (tokenCounts{}) {
 		return nil
 	}
-	u := policy.Usage{Input: c.input, Cached: c.cached, CacheWrite: c.cacheWrite, Output: c.output, Estimated: !c.final}
+	u := policy.Usage{Input: c.input, Cached: c.cached, CacheWrite: c.cacheWrite, Output: c.output, Estimated: !c.isFinal}
 	inputUnreported := c.input == 0 && c.iterations == nil
-	inputExpected := !c.final || (c.output > 0 && !c.noInput)
+	inputExpected := !c.isFinal || (c.output > 0 && !c.noInput)
 	if inputUnreported && inputExpected {
 		u.Input = call.estimate
 		u.Estimated = true
 	}
-	if !c.final && call.kind != llmapi.Embeds && !c.binary {
-		u.Output = max(u.Output, c.estimate)
+	if !c.isFinal && call.kind != llmapi.Embeds && !c.binary {
+		u.Output = max(u.Output, c.outputEstimate)
 	}
 	all := []usage{{u, c.hourWrite}}
-	for _, step := range c.iterations {
-		to := &all[0]
-		if slices.Contains(call.toolModels, step.model) {
-			all = append(all, usage{Usage: policy.Usage{Model: step.model}})
-			to = &all[len(all)-1]
+	for _, iter := range c.iterations {
+		total := &all[0]
+		if slices.Contains(call.toolModels, iter.model) {
+			all = append(all, usage{Usage: policy.Usage{Model: iter.model}})
+			total = &all[len(all)-1]
 		}
-		to.Input = to.Input + step.input
-		to.Cached = to.Cached + step.cached
-		to.Output = to.Output + step.output
-		to.CacheWrite += step.cacheWrite
-		to.hourWrite += step.hourWrite
+		total.Input = total.Input + iter.input
+		total.Cached = total.Cached + iter.cached
+		total.Output = total.Output + iter.output
+		total.CacheWrite += iter.cacheWrite
+		total.hourWrite += iter.hourWrite
 	}
 	return all
 }

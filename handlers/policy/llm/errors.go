@@ -7,9 +7,9 @@ import (
 	"strconv"
 )
 
-// longestRetry is the longest Retry-After, in seconds, that the providers' SDKs should wait for. They would wait for
+// maxRetryAfter is the longest Retry-After, in seconds, that the providers' SDKs should wait for. They would wait for
 // any.
-const longestRetry = 60
+const maxRetryAfter = 60
 
 // errorKind is what the providers call an error.
 type errorKind struct{ anthropicType, openAIType, openAICode string }
@@ -32,7 +32,7 @@ func (*LLM) WriteError(w http.ResponseWriter, r *http.Request, status int, messa
 		kind = errorKind{"api_error", "server_error", ""}
 	}
 	kind = cmp.Or(errorKinds[status], kind)
-	if wait, _ := strconv.Atoi(w.Header().Get("Retry-After")); wait > longestRetry {
+	if wait, _ := strconv.Atoi(w.Header().Get("Retry-After")); wait > maxRetryAfter {
 		w.Header().Set("X-Should-Retry", "false")
 		if status == http.StatusTooManyRequests {
 			kind.openAIType = "insufficient_quota"

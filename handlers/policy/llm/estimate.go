@@ -20,32 +20,32 @@ const (
 	messageMarkup, callMarkup = 4 * bytesPerToken, 16 * bytesPerToken
 )
 
-// tokens estimates the tokens of some bytes of text.
-func tokens(size int) int { return (size + bytesPerToken - 1) / bytesPerToken }
+// estimateTokens estimates the tokens of some bytes of text.
+func estimateTokens(size int) int { return (size + bytesPerToken - 1) / bytesPerToken }
 
 type estimator struct {
-	size, run int
-	last      uint32 // four bytes
+	size, base64Run int
+	lastFour        uint32 // four bytes
 }
 
 // add takes in a part, and returns the estimate so far.
 func (e *estimator) add(p []byte) int {
 	for _, c := range p {
 		// An escaped letter counts about as in UTF-8. Base64 has only escapes such as \u002B.
-		e.last = e.last<<8 | uint32(c)
-		if e.last>>16 == '\\'<<8|'u' && uint16(e.last) != '0'<<8|'0' {
-			e.run = 0
+		e.lastFour = e.lastFour<<8 | uint32(c)
+		if e.lastFour>>16 == '\\'<<8|'u' && uint16(e.lastFour) != '0'<<8|'0' {
+			e.base64Run = 0
 			e.size = e.size - 3
 		}
-		e.run++
+		e.base64Run++
 		if c <= '*' || c == ',' || c == '.' || c >= '{' { // not base64
-			e.run = 0
+			e.base64Run = 0
 		}
-		if e.run <= maxEncoded {
+		if e.base64Run <= maxEncoded {
 			e.size++
 		}
 	}
-	return tokens(e.size)
+	return estimateTokens(e.size)
 }
 
 // estimateInput estimates the tokens of a request body. Its options would outweigh a short prompt.
@@ -59,15 +59,15 @@ func estimateInput(body []byte, root gjson.Result) int {
 		}
 		return true
 	})
-	return max(tokens(e.size), 1)
+	return max(estimateTokens(e.size), 1)
 }
 
 // eventSize returns the size of the output in a server-sent event.
 func eventSize(event []byte) int {
-	delta := valueOf(event, `delta"`)
+	delta := afterMemberName(event, `delta"`)
 	switch {
 	case delta == nil: // Completions
-		return outputSize(valueOf(event, `choices"`))
+		return outputSize(afterMemberName(event, `choices"`))
 	case len(delta) > 100 && delta[0] == '"' && bytes.Contains(event, []byte(`audio.delta"`)): // Responses
 		return len(delta) / mediaRatio
 	}
@@ -83,7 +83,7 @@ func blockSize(event gjson.Result) int {
 		}
 		return len(event.Get("content_block.data").Raw) / encryptedRatio
 	case "response.output_item.done": // Responses
-		if first(event, "item.name", "item.arguments", "item.action", "item.queries").Exists() {
+		if firstOf(event, "item.name", "item.arguments", "item.action", "item.queries").Exists() {
 			return callMarkup
 		}
 		if !event.Get("item.summary.0").Exists() { // which has been counted in its place
@@ -97,7 +97,7 @@ func blockSize(event gjson.Result) int {
 // than parsing.
 func outputSize(p []byte) (size int) {
 	var name []byte // of the current member
-	skipped := 0    // the depth of a member that has no output, or 0
+	skipDepth := 0  // the depth of a member that has no output, or 0
 	for depth, i := 0, 0; i < len(p); i++ {
 		switch p[i] {
 		case '{', '[':
@@ -112,18 +112,18 @@ func outputSize(p []byte) (size int) {
 				}
 			}
 			switch {
-			case i >= len(p), skipped > 0 && depth > skipped:
+			case i >= len(p), skipDepth > 0 && depth > skipDepth:
 			case !bytes.HasPrefix(skipSpace(p[i+1:]), []byte(":")):
 				size += stringSize(name, p[start:i])
 			default:
 				name = p[start:i]
-				skipped = 0
+				skipDepth = 0
 				switch string(name) {
 				case "annotations", "executed_tools": // search results
-					skipped = depth
+					skipDepth = depth
 				case "reasoning_details":
 					if size > 0 { // a copy of reasoning
-						skipped = depth
+						skipDepth = depth
 					}
 				}
 			}

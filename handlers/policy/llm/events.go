@@ -10,16 +10,16 @@ import (
 const (
 	// maxEvent is the size of the largest event that is parsed. The last one of the Responses API repeats the output.
 	maxEvent = 16 << 20
-	// keptBuffer is the capacity of the largest buffer that a stream keeps between events.
-	keptBuffer = 16 << 10
+	// maxRetainedBuffer is the capacity of the largest buffer that a stream keeps between events.
+	maxRetainedBuffer = 16 << 10
 )
 
 // eventReader reads the token counts of a stream.
 type eventReader struct {
-	counts  *counts
-	client  io.Writer // nil, or the writer of all events but the usage chunk
-	lines   bool      // whether each line is an event, as with Ollama; otherwise they are server-sent events
-	partial []byte    // an incomplete event
+	counts          *counts
+	client          io.Writer // nil, or the writer of all events but the usage chunk
+	isLineDelimited bool      // whether each line is an event, as with Ollama; otherwise they are server-sent events
+	partial         []byte    // an incomplete event
 }
 
 // Write implements [io.Writer].
@@ -38,7 +38,7 @@ func (e *eventReader) Write(p []byte) (_ int, err error) {
 			break
 		}
 		scanned += i + 1
-		if !e.lines && !endsEvent(data[start:scanned-1]) {
+		if !e.isLineDelimited && !endsEvent(data[start:scanned-1]) {
 			continue
 		}
 		if e.read(data[start:scanned]) {
@@ -53,7 +53,7 @@ func (e *eventReader) Write(p []byte) (_ int, err error) {
 	err = e.send(data[sent:start], err)
 	switch {
 	case start == 0 && len(e.partial) > 0: // it has only grown
-	case cap(e.partial) > keptBuffer:
+	case cap(e.partial) > maxRetainedBuffer:
 		e.partial = bytes.Clone(data[start:])
 	default:
 		e.partial = append(e.partial[:0], data[start:]...)
@@ -93,23 +93,23 @@ func (e *eventReader) read(event []byte) (onlyUsage bool) {
 	}
 	c := e.counts
 	sizeOf := eventSize
-	if e.lines {
+	if e.isLineDelimited {
 		sizeOf = outputSize
 	}
 	size := sizeOf(event)
 	if size > 0 {
 		c.addOutput(size)
-		c.final = false
+		c.isFinal = false
 		c.failed = false
 	}
-	outputStopped := size == 0 && c.estimate > 0
-	c.ending = !c.final && (outputStopped || bytes.HasPrefix(valueOf(event, `finish_reason"`), []byte(`"`)))
+	outputStopped := size == 0 && c.outputEstimate > 0
+	c.ending = !c.isFinal && (outputStopped || bytes.HasPrefix(afterMemberName(event, `finish_reason"`), []byte(`"`)))
 	// Nearly all events have only output, and need not be parsed.
 	if size > 0 && !e.mayHaveCounts(event) {
 		return false
 	}
 	data := event
-	if !e.lines {
+	if !e.isLineDelimited {
 		data = nil
 		for line := range bytes.Lines(event) {
 			if value, ok := bytes.CutPrefix(line, []byte("data:")); ok {
@@ -123,7 +123,7 @@ func (e *eventReader) read(event []byte) (onlyUsage bool) {
 	root := gjson.ParseBytes(data)
 	c.addOutput(blockSize(root))
 	c.read(root)
-	c.ending = c.ending && !c.final
+	c.ending = c.ending && !c.isFinal
 	choices := root.Get("choices")
 	return root.Get("usage").IsObject() && choices.Exists() && len(choices.Array()) == 0 &&
 		root.Get("error").Type == gjson.Null
@@ -131,21 +131,22 @@ func (e *eventReader) read(event []byte) (onlyUsage bool) {
 
 // mayHaveCounts reports whether an event mentions a field in which providers report tokens.
 func (e *eventReader) mayHaveCounts(event []byte) bool {
-	return has(event, `usage"`) || (e.lines && (has(event, `eval_count"`) || has(event, `meta"`)))
+	return hasMember(event, `usage"`) || (e.isLineDelimited && (hasMember(event, `eval_count"`) || hasMember(event, `meta"`)))
 }
 
-// has reports whether an event has a member whose name ends with suffix, and which is not null.
-func has(event []byte, suffix string) bool {
+// hasMember reports whether an event has a member whose name ends with suffix, and which is not null.
+func hasMember(event []byte, suffix string) bool {
 	for {
-		event = valueOf(event, suffix)
+		event = afterMemberName(event, suffix)
 		if !bytes.HasPrefix(event, []byte("null")) {
 			return event != nil
 		}
 	}
 }
 
-// valueOf returns what follows the first member name that ends with suffix, or nil. It is much faster than parsing.
-func valueOf(event []byte, suffix string) []byte {
+// afterMemberName returns what follows the first member name that ends with suffix, or nil. It is much faster than
+// parsing.
+func afterMemberName(event []byte, suffix string) []byte {
 	for {
 		i := bytes.Index(event, []byte(suffix))
 		if i < 0 {

@@ -35,12 +35,12 @@ type exchange struct {
 	client   *meter
 	provider upstream
 
-	entry      Entry  // of the last attempt
-	model      string // that this attempt has sent
-	imageModel string // that it has named for the tool image_generation, or ""
-	sent       bool   // whether that attempt has reached the proxy
-	final      bool   // whether only skipped entries are left, so that any response is better than moving on
-	release    func() // ends its reservation; may be nil
+	entry           Entry  // of the last attempt
+	model           string // that this attempt has sent
+	imageModel      string // that it has named for the tool image_generation, or ""
+	reachedProxy    bool   // whether that attempt has reached the proxy
+	isLastAvailable bool   // whether only skipped entries are left, so that any response is better than moving on
+	release         func() // ends its reservation; may be nil
 }
 
 // serve tries the entries of a call, skipped ones last, and charges it.
@@ -51,7 +51,7 @@ func (l *LLM) serve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 		x.service = extra.RouteService.Name
 	}
 	c.hasPrices = len(l.pricedEntries) > 0
-	entries, err := l.entries(c, x.service)
+	eligibleEntries, err := l.entries(c, x.service)
 	if err != nil {
 		return err
 	}
@@ -63,22 +63,22 @@ func (l *LLM) serve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	defer x.report(r) // also if the response breaks off
 	extra.BeforeProxy = x.reserve
 	extra.Priced = x.priced
-	tracked := len(entries) > 1 && rehearsal.Of(ctx) == nil
-	budgets := len(extra.Budgets)
+	tracked := len(eligibleEntries) > 1 && rehearsal.Of(ctx) == nil
+	budgetCount := len(extra.Budgets)
 	for {
-		i := max(0, slices.IndexFunc(entries, func(e Entry) bool {
-			return !tracked || l.health.admits(x.target(r, e), c)
+		i := max(0, slices.IndexFunc(eligibleEntries, func(e Entry) bool {
+			return !tracked || l.health.claim(x.target(r, e), c)
 		}))
 		extra.FailedOver = extra.FailedOver || i > 0
-		x.final = tracked &&
-			!slices.ContainsFunc(entries[i+1:], func(e Entry) bool { return l.health.available(x.target(r, e)) })
-		if failed, err := x.try(r.Clone(ctx), next, entries[i], len(entries) == 1, tracked); !failed {
+		x.isLastAvailable = tracked &&
+			!slices.ContainsFunc(eligibleEntries[i+1:], func(e Entry) bool { return l.health.isAvailable(x.target(r, e)) })
+		if failed, err := x.try(r.Clone(ctx), next, eligibleEntries[i], len(eligibleEntries) == 1, tracked); !failed {
 			return err
 		}
 		policy.Count(r, failovers, x.model)
 		x.unreserve()
-		entries = slices.Delete(entries, i, i+1)
-		extra.Budgets = extra.Budgets[:budgets]
+		eligibleEntries = slices.Delete(eligibleEntries, i, i+1)
+		extra.Budgets = extra.Budgets[:budgetCount]
 	}
 }
 
@@ -94,7 +94,7 @@ func (x *exchange) try(
 	if tracked {
 		t, earlier, began := x.target(out, entry), x.state.Fault, time.Now()
 		attempt.Observe = func(res *http.Response) {
-			x.health.responded(t)
+			x.health.recordResponse(t)
 			if res.StatusCode < http.StatusBadRequest {
 				x.reportEntry(out.Context(), t, nil)
 			}
@@ -103,13 +103,13 @@ func (x *exchange) try(
 		defer func() {
 			fault, waiting := x.state.Fault, x.provider.meter == nil && out.Context().Err() == nil
 			newFailure := fault != earlier && fault != nil && fault.Err != nil
-			x.health.record(t, x.call, began, waiting && newFailure)
+			x.health.recordAttempt(t, x.call, began, waiting && newFailure)
 			if failed {
 				x.reportEntry(out.Context(), t, failoverCause(fault, earlier))
 			}
 		}()
 	}
-	x.entry, x.model, x.sent, x.state.Extra().Service = entry, entry.Model, false, entry.Service
+	x.entry, x.model, x.reachedProxy, x.state.Extra().Service = entry, entry.Model, false, entry.Service
 	// a service's budget before llm has left this open
 	if x.release, err = x.state.Reserve(out.Context(), 0, 0); err != nil {
 		return false, err
@@ -153,7 +153,7 @@ func failoverCause(fault, earlier *services.Fault) error {
 func (x *exchange) chargeTimeout(r *http.Request, earlier *services.Fault) {
 	fault := x.state.Fault
 	if timedOut := fault != earlier && fault != nil && fault.Overdue; timedOut && x.call.kind != llmapi.Counts {
-		x.sent = false // so that it is not charged again if the client has left too
+		x.reachedProxy = false // so that it is not charged again if the client has left too
 		input := policy.Usage{Model: cmp.Or(x.model, defaultModel), Input: x.call.estimate, Estimated: true}
 		x.charge(r, usage{Usage: input}, x.priceOf(x.model).tierFactor(x.call.tier, tier{}))
 	}
@@ -170,9 +170,9 @@ func (x *exchange) reserve(w http.ResponseWriter, r *http.Request, next caddyhtt
 	}
 	x.unreserve()
 	tokens := x.call.reservation
-	most := usage{Usage: policy.Usage{Input: min(x.call.estimate, tokens), Output: tokens - x.call.estimate}}
+	worstCase := usage{Usage: policy.Usage{Input: min(x.call.estimate, tokens), Output: tokens - x.call.estimate}}
 	price := x.priceOf(x.model)
-	cost := price.cost(most) * price.tierFactor(x.call.tier, tier{})
+	cost := price.cost(worstCase) * price.tierFactor(x.call.tier, tier{})
 	if x.release, err = x.state.Reserve(r.Context(), tokens, cost); err != nil {
 		return err
 	}
@@ -188,12 +188,12 @@ func (x *exchange) unreserve() {
 
 // observe notes the model of a request that is about to be proxied, which a step or hook may have changed.
 func (x *exchange) observe(_ gateway.Copier, r *http.Request) (done func()) {
-	if x.final {
+	if x.isLastAvailable {
 		x.state.Extra().RetryOn = nil
 	}
 
 	body := replacedBody(r)
-	x.sent = true
+	x.reachedProxy = true
 	x.model = x.modelIn(body)
 	if x.call.hasPrices && body != nil {
 		x.imageModel = imageToolModel(body)
@@ -208,7 +208,7 @@ func replacedBody(r *http.Request) []byte {
 	}
 
 	body, err := r.GetBody()
-	if _, own := body.(*bodyReader); err != nil || own {
+	if _, unchanged := body.(*bodyReader); err != nil || unchanged {
 		return nil
 	}
 	data, _ := io.ReadAll(body) // it is in memory
@@ -243,25 +243,25 @@ func (x *exchange) report(r *http.Request) {
 	}
 
 	// The tier is that of the request's own model. Tools run other models, at their ordinary prices.
-	own := all[0]
+	primary := all[0]
 	tools := all[1:]
-	own.Model = cmp.Or(x.model, counts.model, defaultModel)
-	x.charge(r, own, x.priceOf(own.Model).tierFactor(x.call.tier, counts.tier))
+	primary.Model = cmp.Or(x.model, counts.model, defaultModel)
+	x.charge(r, primary, x.priceOf(primary.Model).tierFactor(x.call.tier, counts.tier))
 	for _, u := range tools {
 		x.charge(r, u, 1)
 	}
-	if images := counts.imageTokens(); images != (tally{}) {
+	if images := counts.imageTokens(); images != (tokenCounts{}) {
 		x.state.ChargeCost(r.Context(), x.imageCost(images))
 	}
 
-	x.state.Extra().Usage.Model = own.Model // and not that of an earlier attempt
+	x.state.Extra().Usage.Model = primary.Model // and not that of an earlier attempt
 }
 
 // abandoned reports whether the client has left without a response after its request was sent to a provider, which may
 // charge for it all the same.
 func (x *exchange) abandoned(r *http.Request) bool {
 	leftEarly := !x.client.responded() && r.Context().Err() != nil
-	return leftEarly && x.sent && policy.Proxied(r)
+	return leftEarly && x.reachedProxy && policy.Proxied(r)
 }
 
 // charge adds the tokens of one model to the budgets of the current attempt, the totals, the access log and the

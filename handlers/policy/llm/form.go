@@ -41,7 +41,7 @@ func readForm(body []byte, boundary string, kind llmapi.Kind) (*call, error) {
 			size += len(value)
 		}
 	}
-	c.estimate = max(tokens(size), 1)
+	c.estimate = max(estimateTokens(size), 1)
 	c.reservation = c.mostTokens(0, 0)
 	c.original.Store(&body)
 	return c, nil

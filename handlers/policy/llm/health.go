@@ -34,37 +34,37 @@ type failures struct {
 	probe    *call // the request that is trying the skipped entry, or nil
 }
 
-func (f *failures) due() bool { return f.probe == nil && !time.Now().Before(f.until) }
+func (f *failures) isDue() bool { return f.probe == nil && !time.Now().Before(f.until) }
 
-// available reports whether admits would now be true.
-func (h *health) available(t target) bool {
+// isAvailable reports whether admits would now be true.
+func (h *health) isAvailable(t target) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	f := h.entries[t]
-	return f.due()
+	return f.isDue()
 }
 
-// admits reports whether a call may try an entry before the others. If so, the caller must call record.
-func (h *health) admits(t target, c *call) bool {
+// claim reports whether a call may try an entry before the others. If so, the caller must call record.
+func (h *health) claim(t target, c *call) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	f := h.entries[t]
-	if f.interval > 0 && f.due() {
+	if f.interval > 0 && f.isDue() {
 		f.probe = c
 		h.entries[t] = f
 	}
 	return f.interval == 0 || f.probe == c
 }
 
-// responded ends the skipping of an entry.
-func (h *health) responded(t target) {
+// recordResponse ends the skipping of an entry.
+func (h *health) recordResponse(t target) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.entries[t] = failures{since: time.Now()}
 }
 
-// record ends an attempt. If the entry has responded to others since it began, a failure belongs to the request.
-func (h *health) record(t target, c *call, began time.Time, failed bool) {
+// recordAttempt ends an attempt. If the entry has responded to others since it began, a failure belongs to the request.
+func (h *health) recordAttempt(t target, c *call, began time.Time, failed bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	f := h.entries[t]

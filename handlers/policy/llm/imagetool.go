@@ -42,7 +42,7 @@ func imageToolModel(body []byte) string {
 
 // readImageTool takes the tool's tokens from a response or an event.
 func (c *counts) readImageTool(doc gjson.Result) {
-	u := first(doc, "tool_usage.image_gen", "response.tool_usage.image_gen")
+	u := firstOf(doc, "tool_usage.image_gen", "response.tool_usage.image_gen")
 	c.images.input = max(c.images.input, highest(u, "input_tokens"))
 	c.images.output = max(c.images.output, highest(u, "output_tokens"), highest(u, "total_tokens")-c.images.input)
 
@@ -53,26 +53,26 @@ func (c *counts) readImageTool(doc gjson.Result) {
 
 // imageTokens returns the tool's tokens. A stream reports them only in its last event, so they are estimated if the
 // client has left before that, perhaps with the picture.
-func (c *counts) imageTokens() tally {
-	if c.final || c.images != (tally{}) {
+func (c *counts) imageTokens() tokenCounts {
+	if c.isFinal || c.images != (tokenCounts{}) {
 		return c.images
 	}
-	return tally{output: c.startedImages * tokensPerImage}
+	return tokenCounts{output: c.startedImages * tokensPerImage}
 }
 
 // imageCost returns the cost of the tool's tokens in millionths. If its model is unknown, that is the highest cost
 // among the models of the service.
-func (x *exchange) imageCost(images tally) float64 {
+func (x *exchange) imageCost(images tokenCounts) float64 {
 	u := usage{Usage: policy.Usage{Input: images.input, Output: images.output}}
 	if p := x.priceOf(x.imageModel); p != nil {
 		return p.cost(u)
 	}
 
-	dearest := 0.0
+	highestCost := 0.0
 	for _, e := range x.pricedEntries {
 		if x.usesServiceOf(e) {
-			dearest = max(dearest, e.price.cost(u))
+			highestCost = max(highestCost, e.price.cost(u))
 		}
 	}
-	return dearest
+	return highestCost
 }

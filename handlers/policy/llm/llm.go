@@ -36,10 +36,10 @@ type LLM struct {
 	// those of other clients. Default: clients can read, continue and delete only their own responses.
 	AllowStored *bool `json:"allow_stored,omitempty"`
 
-	env    *policy.Env
-	events *request.Reporter // nil without Models
-	health health
-	names  string // of Models, for an error message
+	env        *policy.Env
+	events     *request.Reporter // nil without Models
+	health     health
+	modelNames string // of Models, for an error message
 
 	pricedEntries []Entry // of Models, in the order of their names
 }

@@ -22,10 +22,10 @@ type meter struct {
 	counts  counts
 	proxied func() bool // reports whether another meter has read the provider's response; may be nil
 
-	status  int
-	size    int            // of the body
-	reader  io.WriteCloser // of the body; nil unless the status is 2xx
-	filters bool           // whether reader writes to the client, instead of getting a copy
+	status      int
+	size        int            // of the body
+	reader      io.WriteCloser // of the body; nil unless the status is 2xx
+	filtersBody bool           // whether reader writes to the client, instead of getting a copy
 }
 
 func newMeter(w http.ResponseWriter, c *call, proxied func() bool) *meter {
@@ -41,13 +41,13 @@ func (m *meter) BeforeHeader(status int) {
 		m.call.body.Store(nil)
 		m.status = status
 		if status < http.StatusMultipleChoices && (m.proxied == nil || !m.proxied()) {
-			m.begin(m.Header())
+			m.chooseReader(m.Header())
 		}
 	}
 }
 
-// begin chooses the reader of the body.
-func (m *meter) begin(h http.Header) {
+// chooseReader chooses the reader of the body.
+func (m *meter) chooseReader(h http.Header) {
 	encoding := strings.ToLower(h.Get("Content-Encoding"))
 	gzipped := encoding == "gzip" || encoding == "x-gzip"
 	media, _, _ := strings.Cut(strings.ToLower(h.Get("Content-Type")), ";")
@@ -58,7 +58,7 @@ func (m *meter) begin(h http.Header) {
 	case readable && media == "text/event-stream":
 		m.reader = events
 	case readable && (media == "application/x-ndjson" || media == "application/stream+json"):
-		m.reader = &eventReader{counts: &m.counts, lines: true}
+		m.reader = &eventReader{counts: &m.counts, isLineDelimited: true}
 	default:
 		m.counts.ending = !m.call.stream
 		m.counts.binary = m.call.kind == llmapi.Renders || strings.HasPrefix(media, "audio/") ||
@@ -68,8 +68,8 @@ func (m *meter) begin(h http.Header) {
 	if readable && m.call.stream && media != "text/event-stream" {
 		m.reader = &sniffer{events: events, other: m.reader}
 	}
-	m.filters = readable && m.call.stream && m.call.hideUsage
-	if m.filters {
+	m.filtersBody = readable && m.call.stream && m.call.hideUsage
+	if m.filtersBody {
 		h.Del("Content-Length")
 		h.Del("Content-Encoding")
 		events.client = m.ResponseWriter
@@ -84,7 +84,7 @@ type meteredBody meter
 
 // Write implements [io.Writer].
 func (m *meteredBody) Write(p []byte) (int, error) {
-	if err := (*meter)(m).count(p); m.filters { // otherwise, a body that cannot be read is estimated
+	if err := (*meter)(m).count(p); m.filtersBody { // otherwise, a body that cannot be read is estimated
 		return len(p), err
 	}
 	return m.ResponseWriter.Write(p)
@@ -108,13 +108,13 @@ func (m *meter) end() {
 	}
 	_ = m.reader.Close() // the client has left
 	if z, ok := m.reader.(*inflater); ok && errors.Is(z.err, gzip.ErrHeader) {
-		m.counts.estimate = max(m.counts.estimate, tokens(m.size))
+		m.counts.outputEstimate = max(m.counts.outputEstimate, estimateTokens(m.size))
 	}
 }
 
 // inflater decompresses gzip. The decompressor reads its input, so it runs as a coroutine that each Write resumes.
 type inflater struct {
-	to     io.WriteCloser
+	dst    io.WriteCloser
 	input  []byte
 	wait   func(struct{}) bool
 	resume func() (struct{}, bool)
@@ -122,14 +122,14 @@ type inflater struct {
 	err    error
 }
 
-func newInflater(to io.WriteCloser) *inflater {
-	z := &inflater{to: to}
+func newInflater(dst io.WriteCloser) *inflater {
+	z := &inflater{dst: dst}
 	z.resume, z.stop = iter.Pull(func(wait func(struct{}) bool) {
 		z.wait = wait
 		var plain io.Reader
 		plain, z.err = gzip.NewReader(z)
 		if z.err == nil {
-			_, z.err = io.CopyBuffer(to, plain, make([]byte, 4<<10)) //nolint:gosec // the readers keep a bounded part
+			_, z.err = io.CopyBuffer(dst, plain, make([]byte, 4<<10)) //nolint:gosec // the readers keep a bounded part
 		}
 	})
 	return z
@@ -157,5 +157,5 @@ func (z *inflater) Write(p []byte) (int, error) {
 // Close implements [io.Closer].
 func (z *inflater) Close() error {
 	z.stop()
-	return z.to.Close()
+	return z.dst.Close()
 }

@@ -352,7 +352,7 @@ func TestLargeResponses(t *testing.T) {
 	for range maxEvent/len(filler) + 1 {
 		_, _ = events.Write(filler)
 	}
-	if cap(events.partial) > keptBuffer || client.Len() != maxEvent+len(filler) {
+	if cap(events.partial) > maxRetainedBuffer || client.Len() != maxEvent+len(filler) {
 		t.Errorf("the reader of events keeps %d bytes, and has sent %d", cap(events.partial), client.Len())
 	}
 }

@@ -34,20 +34,20 @@ var clientData = []string{
 
 // findModels appends the mentions in a value, in their order: the strings of all members that are called model or
 // models, or end so. names says whether the value belongs to such a member. It reports whether the search is complete.
-func (c *call) findModels(value gjson.Result, names bool, depth int) (complete bool) {
-	if names && value.Type == gjson.String {
+func (c *call) findModels(value gjson.Result, isModelMember bool, depth int) (complete bool) {
+	if isModelMember && value.Type == gjson.String {
 		c.mentions = append(c.mentions, mention{strings.Clone(value.Str), value.Index, value.Index + len(value.Raw)})
 	}
 	complete = depth <= maxDepth && len(c.mentions) <= maxMentions
 	if !complete || value.Type != gjson.JSON {
 		return complete
 	}
-	function := depth > 0 && isFunction(value)
+	inFunction := depth > 0 && isFunction(value)
 	value.ForEach(func(key, member gjson.Result) bool {
 		switch name := strings.ToLower(strings.ToUpper(key.Str)); {
 		case value.IsArray():
-			complete = c.findModels(member, names, depth+1)
-		case slices.Contains(clientData, name), function && name == "parameters":
+			complete = c.findModels(member, isModelMember, depth+1)
+		case slices.Contains(clientData, name), inFunction && name == "parameters":
 		case name == "messages", name == "input": // an item can add tools
 			member.ForEach(func(_, item gjson.Result) bool {
 				item.ForEach(func(key, tools gjson.Result) bool {
@@ -105,12 +105,12 @@ func (l *LLM) entries(c *call, routeService string) (all []Entry, _ error) {
 }
 
 // resolve returns what the service of an entry calls a model, or "" if it does not serve it.
-func (l *LLM) resolve(name string, at Entry, routeService string) string {
+func (l *LLM) resolve(name string, selected Entry, routeService string) string {
 	if l.Models == nil {
 		return name
 	}
 	for _, entry := range l.Models[name] {
-		if cmp.Or(entry.Service, routeService) == cmp.Or(at.Service, routeService) {
+		if cmp.Or(entry.Service, routeService) == cmp.Or(selected.Service, routeService) {
 			return entry.Model
 		}
 	}
@@ -118,7 +118,7 @@ func (l *LLM) resolve(name string, at Entry, routeService string) string {
 }
 
 func (l *LLM) unknownModel(name string) error {
-	return policy.Reject(http.StatusNotFound, "The model %.200q is not available. Use one of: %s.", name, l.names)
+	return policy.Reject(http.StatusNotFound, "The model %.200q is not available. Use one of: %s.", name, l.modelNames)
 }
 
 // serveModels responds with the list of Models, or with the one that the path names.
@@ -131,7 +131,7 @@ func (l *LLM) serveModels(w http.ResponseWriter, r *http.Request) error {
 		return object{"id": name, "object": "model", "created": 0, "owned_by": "system"}
 	}
 	var body object
-	if _, name, one := strings.Cut(r.URL.Path, "/models/"); !one || endpoint(r) == "models" {
+	if _, name, namesModel := strings.Cut(r.URL.Path, "/models/"); !namesModel || endpoint(r) == "models" {
 		var data []object
 		for _, name := range slices.Sorted(maps.Keys(l.Models)) {
 			data = append(data, describe(name))

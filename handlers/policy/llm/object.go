@@ -18,13 +18,13 @@ type objectReader struct {
 	depth             int
 	inString, escaped bool
 	member            []byte // the start of the current member of the outer object
-	kept              []byte // the earlier reportMembers, each followed by a comma
+	collected         []byte // the earlier reportMembers, each followed by a comma
 	ended             bool
 }
 
 // Write implements [io.Writer].
 func (o *objectReader) Write(p []byte) (int, error) {
-	o.counts.estimate = o.estimator.add(p)
+	o.counts.outputEstimate = o.estimator.add(p)
 	start := 0
 	for i := 0; i < len(p) && !o.ended; i++ {
 		switch c := p[i]; {
@@ -51,7 +51,7 @@ func (o *objectReader) Write(p []byte) (int, error) {
 			o.endMember(p[start:i])
 			start = i + 1
 		case c == ',' && o.depth == 2: // each item of output is read separately, because an image can precede it
-			o.keep(p[start:i])
+			o.appendToMember(p[start:i])
 			start = i
 			if bytes.HasPrefix(o.member, []byte(`"output"`)) {
 				o.endMember(nil)
@@ -60,41 +60,41 @@ func (o *objectReader) Write(p []byte) (int, error) {
 			}
 		}
 	}
-	o.keep(p[start:])
+	o.appendToMember(p[start:])
 	return len(p), nil
 }
 
 // maxName is more than the size of any of reportMembers.
 const maxName = 24
 
-func (o *objectReader) wanted() bool {
+func (o *objectReader) isReportMember() bool {
 	return slices.ContainsFunc(reportMembers, func(name string) bool { return bytes.HasPrefix(o.member, []byte(name)) })
 }
 
-// keep appends to the current member, as long as that can be wanted.
-func (o *objectReader) keep(p []byte) {
+// appendToMember appends to the current member, as long as that can be wanted.
+func (o *objectReader) appendToMember(p []byte) {
 	if len(o.member) == 0 {
 		p = skipSpace(p)
 	}
 	n := min(len(p), max(maxName-len(o.member), 0))
 	o.member = append(o.member, p[:n]...)
-	if o.wanted() {
+	if o.isReportMember() {
 		o.member = append(o.member, p[n:min(len(p), n+maxMember-len(o.member))]...)
 	}
 }
 
 func (o *objectReader) endMember(p []byte) {
-	o.keep(p)
+	o.appendToMember(p)
 	if bytes.HasPrefix(o.member, []byte(`"output"`)) { // it may be truncated, and would displace usage
 		o.counts.stored.readItems(gjson.Get("{"+string(o.member), "output"))
-	} else if o.wanted() && len(o.kept) < maxMember {
-		o.kept = append(append(o.kept, o.member...), ',')
+	} else if o.isReportMember() && len(o.collected) < maxMember {
+		o.collected = append(append(o.collected, o.member...), ',')
 	}
 	o.member = o.member[:0]
 }
 
 // Close implements [io.Closer].
 func (o *objectReader) Close() error {
-	o.counts.read(gjson.Parse("{" + strings.TrimSuffix(string(o.kept), ",") + "}"))
+	o.counts.read(gjson.Parse("{" + strings.TrimSuffix(string(o.collected), ",") + "}"))
 	return nil
 }

@@ -100,7 +100,7 @@ func (l *LLM) Provision(ctx caddy.Context) error {
 	if l.Models != nil {
 		l.events = request.NewReporter(ctx, l.env.Site, l.env.Values)
 	}
-	l.names = strings.Join(names, ", ")
+	l.modelNames = strings.Join(names, ", ")
 	l.health.entries = map[target]failures{}
 	return nil
 }

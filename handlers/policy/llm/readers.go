@@ -34,8 +34,8 @@ var reportMembers = []string{
 	`"service_tier"`, `"tool_usage"`,
 }
 
-// first returns the first of some members that is not null.
-func first(object gjson.Result, paths ...string) (value gjson.Result) {
+// firstOf returns the first of some members that is not null.
+func firstOf(object gjson.Result, paths ...string) (value gjson.Result) {
 	for _, path := range paths {
 		value = object.Get(path)
 		if value.Type != gjson.Null {
@@ -48,14 +48,14 @@ func first(object gjson.Result, paths ...string) (value gjson.Result) {
 // highest returns the highest count among some members, or 0.
 func highest(object gjson.Result, paths ...string) (n int) {
 	for _, path := range paths {
-		n = max(n, bounded(object.Get(path).Num))
+		n = max(n, clampCount(object.Get(path).Num))
 	}
 	return n
 }
 
 // readChat reads OpenAI's Chat Completions, Completions and embeddings, and the servers that imitate them.
 func readChat(c *counts, doc gjson.Result) {
-	u := first(doc, "usage", "x_groq.usage")
+	u := firstOf(doc, "usage", "x_groq.usage")
 	input := highest(u, "prompt_tokens")
 	output := highest(u, "completion_tokens")
 	total := highest(u, "total_tokens")
@@ -67,7 +67,7 @@ func readChat(c *counts, doc gjson.Result) {
 		c.input = max(total-output, 0)
 		c.noInput = total == output
 	}
-	c.output, c.final = max(c.output, output, total-c.input), true // xAI and Gemini count reasoning only in the total
+	c.output, c.isFinal = max(c.output, output, total-c.input), true // xAI and Gemini count reasoning only in the total
 	c.cached = max(c.cached, highest(u, "prompt_tokens_details.cached_tokens",
 		// Mistral, DeepSeek, Moonshot, proxies of Anthropic
 		"num_cached_tokens", "prompt_cache_hit_tokens", "cached_tokens", "cache_read_input_tokens"))
@@ -78,21 +78,21 @@ func readChat(c *counts, doc gjson.Result) {
 
 // readResponses reads OpenAI's Responses and images.
 func readResponses(c *counts, doc gjson.Result) {
-	u := first(doc, "response.usage", "usage")
+	u := firstOf(doc, "response.usage", "usage")
 	status := doc.Get("response.status").Str
 	c.input, c.cached = highest(u, "input_tokens"), highest(u, "input_tokens_details.cached_tokens")
 	c.cacheWrite = highest(u, "input_tokens_details.cache_write_tokens")
 	c.output = max(highest(u, "output_tokens"), highest(u, "total_tokens")-c.input)
-	c.final = u.Get("input_tokens").Type == gjson.Number && status != "in_progress" && status != "queued"
+	c.isFinal = u.Get("input_tokens").Type == gjson.Number && status != "in_progress" && status != "queued"
 }
 
 // readMessages reads Anthropic's Messages. The counts of message_delta replace those of message_start, and can be
 // lower.
 func readMessages(c *counts, doc gjson.Result) {
-	u := first(doc, "message.usage", "usage")
+	u := firstOf(doc, "message.usage", "usage")
 	if t := messageTokens(u); t.input > 0 {
 		// unchanged
-		if first(u, "cache_read_input_tokens", "cache_creation_input_tokens", "iterations").Type == gjson.Null {
+		if firstOf(u, "cache_read_input_tokens", "cache_creation_input_tokens", "iterations").Type == gjson.Null {
 			t.input = t.input + c.cached + c.cacheWrite
 			t.cached = c.cached
 		} else {
@@ -103,7 +103,7 @@ func readMessages(c *counts, doc gjson.Result) {
 		c.cached = t.cached
 	}
 	c.output = max(highest(u, "output_tokens"), highest(u, "total_tokens")-c.input)
-	c.final = !doc.Get("message.usage").Exists() || doc.Get("message.stop_reason").Type == gjson.String
+	c.isFinal = !doc.Get("message.usage").Exists() || doc.Get("message.stop_reason").Type == gjson.String
 	if iterations := u.Get("iterations"); iterations.IsArray() {
 		c.iterations = nil
 		for _, step := range iterations.Array() {
@@ -116,48 +116,48 @@ func readMessages(c *counts, doc gjson.Result) {
 }
 
 // messageTokens converts Anthropic's counts, whose input_tokens exclude the cache.
-func messageTokens(u gjson.Result) tally {
+func messageTokens(u gjson.Result) tokenCounts {
 	cached := highest(u, "cache_read_input_tokens")
 	written := highest(u, "cache_creation_input_tokens")
 	hour := highest(u, "cache_creation.ephemeral_1h_input_tokens")
-	return tally{highest(u, "input_tokens") + cached + written, cached, written, hour, highest(u, "output_tokens")}
+	return tokenCounts{highest(u, "input_tokens") + cached + written, cached, written, hour, highest(u, "output_tokens")}
 }
 
 // readCohere reads Cohere's chat and embed. Only the former has tokens, of which the cached ones are a part.
 func readCohere(c *counts, doc gjson.Result) {
-	u := first(doc, "usage", "delta.usage", "meta", "response.meta")
+	u := firstOf(doc, "usage", "delta.usage", "meta", "response.meta")
 	units := u.Get("tokens")
 	images := 0
 	if units.Type == gjson.Null {
 		units = u.Get("billed_units")
 		images = highest(u, "billed_units.image_tokens")
 	}
-	c.tally = tally{
+	c.tokenCounts = tokenCounts{
 		highest(units, "input_tokens") + images, highest(u, "cached_tokens"), 0, 0, highest(units, "output_tokens"),
 	}
-	c.final = c.input > 0
+	c.isFinal = c.input > 0
 }
 
 // readGemini reads Gemini's Interactions and generateContent. Thoughts are output, and the results of tools are input.
 func readGemini(c *counts, doc gjson.Result) {
-	u := first(doc, "usage", "interaction.usage", "usageMetadata")
+	u := firstOf(doc, "usage", "interaction.usage", "usageMetadata")
 	c.output = highest(u, "total_output_tokens", "candidatesTokenCount") +
 		highest(u, "total_thought_tokens", "thoughtsTokenCount")
 	c.input = max(
 		highest(u, "total_input_tokens", "promptTokenCount"), highest(u, "total_tokens", "totalTokenCount")-c.output,
 	)
 	c.cached = highest(u, "total_cached_tokens", "cachedContentTokenCount")
-	c.final = c.input > 0
+	c.isFinal = c.input > 0
 }
 
 // readOllama reads Ollama's own chat, generate and embed.
 func readOllama(c *counts, doc gjson.Result) {
-	c.input, c.output, c.final = highest(doc, "prompt_eval_count"), highest(doc, "eval_count"), true
+	c.input, c.output, c.isFinal = highest(doc, "prompt_eval_count"), highest(doc, "eval_count"), true
 }
 
 // readTotal reads embeddings and rerankings that have only a total, such as Voyage's.
 func readTotal(c *counts, doc gjson.Result) {
 	total := doc.Get("usage.total_tokens")
-	c.input = bounded(total.Num)
-	c.final = total.Type == gjson.Number
+	c.input = clampCount(total.Num)
+	c.isFinal = total.Type == gjson.Number
 }

@@ -173,7 +173,7 @@ func (c *call) mostTokens(choices, output float64) int {
 	case llmapi.Embeds:
 		return c.estimate
 	}
-	return c.estimate + min(max(bounded(choices), 1), maxChoices)*min(cmp.Or(bounded(output), defaultOutput), maxOutput)
+	return c.estimate + min(max(clampCount(choices), 1), maxChoices)*min(cmp.Or(clampCount(output), defaultOutput), maxOutput)
 }
 
 func readBody(r *http.Request, limit int64) ([]byte, error) {

@@ -20,7 +20,7 @@ func (s *sniffer) Write(p []byte) (int, error) {
 		s.decided, s.isEvents = true, strings.ContainsRune(":deir", rune(start[0]))
 		// The preamble is passed on and not counted, whether or not it came in an earlier write.
 		if s.isEvents {
-			s.events.counts.estimate = 0
+			s.events.counts.outputEstimate = 0
 			err := s.events.send(p[:len(p)-len(start)], nil)
 			_, rest := s.events.Write(start)
 			return len(p), cmp.Or(err, rest)

@@ -31,7 +31,7 @@ type stored struct {
 
 // read takes in a response or an event.
 func (s *stored) read(doc gjson.Result) {
-	if inner := first(doc, "response", "interaction", "message", "delta"); inner.IsObject() {
+	if inner := firstOf(doc, "response", "interaction", "message", "delta"); inner.IsObject() {
 		doc = inner
 	}
 	if kind := doc.Get("object").Str; kind == "response" || kind == "response.compaction" || kind == "interaction" {
@@ -39,7 +39,7 @@ func (s *stored) read(doc gjson.Result) {
 		s.stateless = doc.Get("store").Type == gjson.False
 	}
 	s.ids = appendID(s.ids, doc.Get("container.id").Str)
-	s.readItems(first(doc, "item", "output"))
+	s.readItems(firstOf(doc, "item", "output"))
 }
 
 // readItems takes in an output item, or a list of them.
@@ -48,7 +48,7 @@ func (s *stored) readItems(items gjson.Result) {
 		if id := item.Get("id").Str; len(id) >= minItemID {
 			s.items = appendID(s.items, id)
 		}
-		s.ids = appendID(s.ids, first(item, "container_id", "environment.container_id").Str)
+		s.ids = appendID(s.ids, firstOf(item, "container_id", "environment.container_id").Str)
 	}
 }
 

@@ -60,8 +60,8 @@ func requestedTier(body []byte) (tier, error) {
 
 // read takes the tier from a response or an event, if that names one.
 func (t *tier) read(doc gjson.Result) {
-	service := first(doc, "service_tier", "response.service_tier", "usage.service_tier", "message.usage.service_tier")
-	speed := first(doc, "usage.speed", "message.usage.speed")
+	service := firstOf(doc, "service_tier", "response.service_tier", "usage.service_tier", "message.usage.service_tier")
+	speed := firstOf(doc, "usage.speed", "message.usage.speed")
 
 	// The first events of the Responses API repeat the request's auto, before the provider has chosen.
 	if service.Str != "auto" {

@@ -55,7 +55,7 @@ func (u *upstream) observe(res *http.Response) {
 	if u.meter.reader == nil {
 		return
 	}
-	if u.meter.filters {
+	if u.meter.filtersBody {
 		res.ContentLength = -1
 	}
 	u.lingers.Store(u.meter.counts.ending)
@@ -69,7 +69,7 @@ func (u *upstream) Read(p []byte) (int, error) {
 	defer u.mu.Unlock()
 	for u.output.Len() == 0 && u.err == nil && len(p) > 0 {
 		n := u.receive(p)
-		if !u.meter.filters {
+		if !u.meter.filtersBody {
 			return n, u.err
 		}
 	}
@@ -82,7 +82,7 @@ func (u *upstream) Read(p []byte) (int, error) {
 // receive reads a part of the body into p, and counts it.
 func (u *upstream) receive(p []byte) (n int) {
 	n, u.err = u.body.Read(p)
-	if err := u.meter.count(p[:n]); err != nil && u.meter.filters {
+	if err := u.meter.count(p[:n]); err != nil && u.meter.filtersBody {
 		u.err = err
 	}
 	if u.err != nil {
