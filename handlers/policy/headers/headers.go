@@ -93,7 +93,8 @@ func (h *Headers) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 		return next.ServeHTTP(w, r)
 	}
 	out := &responseWriter{pending: h.response}
-	out.ResponseWriter, out.Hook = w, out
+	out.ResponseWriter = w
+	out.Hook = out
 	err := next.ServeHTTP(out, r)
 	out.pending.apply(w.Header()) // an error is written after the chain has returned
 	return err

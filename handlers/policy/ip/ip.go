@@ -79,7 +79,9 @@ func (p *IP) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Ha
 		return err
 	}
 	containsClient := func(prefix netip.Prefix) bool { return prefix.Contains(addr) }
-	if slices.ContainsFunc(p.deny, containsClient) || (len(p.allow) > 0 && !slices.ContainsFunc(p.allow, containsClient)) {
+	denied := slices.ContainsFunc(p.deny, containsClient)
+	allowed := len(p.allow) == 0 || slices.ContainsFunc(p.allow, containsClient)
+	if denied || !allowed {
 		return caddyhttp.Error(http.StatusForbidden, fmt.Errorf("client IP %s is not allowed", addr))
 	}
 	return next.ServeHTTP(w, r)

@@ -49,7 +49,8 @@ type counts struct {
 
 // read takes in a response or an event.
 func (c *counts) read(doc gjson.Result) {
-	if err := firstOf(doc, "error", "response.error"); err.IsObject() || err.Str != "" || doc.Get("type").Str == "error" {
+	problem := firstOf(doc, "error", "response.error")
+	if problem.IsObject() || problem.Str != "" || doc.Get("type").Str == "error" {
 		c.failed = c.streamedBytes == 0
 	}
 	c.stored.read(doc)
@@ -91,7 +92,9 @@ func (c *counts) usage(call *call) []usage {
 	if c.failed && c.tokenCounts == (tokenCounts{}) {
 		return nil
 	}
-	u := policy.Usage{Input: c.input, Cached: c.cached, CacheWrite: c.cacheWrite, Output: c.output, Estimated: !c.isFinal}
+	u := policy.Usage{
+		Input: c.input, Cached: c.cached, CacheWrite: c.cacheWrite, Output: c.output, Estimated: !c.isFinal,
+	}
 	inputUnreported := c.input == 0 && c.iterations == nil
 	inputExpected := !c.isFinal || (c.output > 0 && !c.noInput)
 	if inputUnreported && inputExpected {
@@ -101,16 +104,16 @@ func (c *counts) usage(call *call) []usage {
 	if !c.isFinal && call.kind != llmapi.Embeds && !c.binary {
 		u.Output = max(u.Output, c.outputEstimate)
 	}
-	all := []usage{{u, c.hourWrite}}
+	all := []usage{{Usage: u, hourWrite: c.hourWrite}}
 	for _, iter := range c.iterations {
 		total := &all[0]
 		if slices.Contains(call.toolModels, iter.model) {
 			all = append(all, usage{Usage: policy.Usage{Model: iter.model}})
 			total = &all[len(all)-1]
 		}
-		total.Input = total.Input + iter.input
-		total.Cached = total.Cached + iter.cached
-		total.Output = total.Output + iter.output
+		total.Input += iter.input
+		total.Cached += iter.cached
+		total.Output += iter.output
 		total.CacheWrite += iter.cacheWrite
 		total.hourWrite += iter.hourWrite
 	}

@@ -27,9 +27,9 @@ var errorKinds = map[int]errorKind{
 
 // WriteError implements [policy.ErrorWriter].
 func (*LLM) WriteError(w http.ResponseWriter, r *http.Request, status int, message string) {
-	kind := errorKind{invalidRequest, invalidRequest, ""}
+	kind := errorKind{anthropicType: invalidRequest, openAIType: invalidRequest}
 	if status >= http.StatusInternalServerError {
-		kind = errorKind{"api_error", "server_error", ""}
+		kind = errorKind{anthropicType: "api_error", openAIType: "server_error"}
 	}
 	kind = cmp.Or(errorKinds[status], kind)
 	if wait, _ := strconv.Atoi(w.Header().Get("Retry-After")); wait > maxRetryAfter {

@@ -24,18 +24,21 @@ const (
 func estimateTokens(size int) int { return (size + bytesPerToken - 1) / bytesPerToken }
 
 type estimator struct {
-	size, base64Run int
-	lastFour        uint32 // four bytes
+	size      int    // the bytes that count as text
+	base64Run int    // the length of the current run of characters that may be base64
+	lastFour  uint32 // the last four bytes, the newest in the lowest bits
 }
 
 // add takes in a part, and returns the estimate so far.
 func (e *estimator) add(p []byte) int {
 	for _, c := range p {
-		// An escaped letter counts about as in UTF-8. Base64 has only escapes such as \u002B.
+		// The six bytes of an escaped letter count as three, about as in UTF-8. Escapes that begin with \u00 do not,
+		// because base64 may have them, as in \u002B.
 		e.lastFour = e.lastFour<<8 | uint32(c)
-		if e.lastFour>>16 == '\\'<<8|'u' && uint16(e.lastFour) != '0'<<8|'0' {
+		afterUnicodeEscape := e.lastFour>>16 == '\\'<<8|'u'
+		if afterUnicodeEscape && uint16(e.lastFour) != '0'<<8|'0' {
 			e.base64Run = 0
-			e.size = e.size - 3
+			e.size -= 3
 		}
 		e.base64Run++
 		if c <= '*' || c == ',' || c == '.' || c >= '{' { // not base64
@@ -156,14 +159,14 @@ func textSize(p []byte) (size int) {
 	for i := 0; i < len(p); i++ {
 		switch c := p[i]; {
 		case c == '\\' && bytes.HasPrefix(p[i:], []byte(`\u0`)): // as in UTF-8
-			size = size + 2
-			i = i + 5
+			size += 2
+			i += 5
 		case c == '\\' && bytes.HasPrefix(p[i:], []byte(`\u`)):
-			size = size + 3
-			i = i + 5
+			size += 3
+			i += 5
 		case c == '\\':
-			size = size + 2
-			i = i + 1
+			size += 2
+			i++
 		case '!' <= c && c <= '@': // digits and punctuation make short tokens
 			size += 3
 		default:

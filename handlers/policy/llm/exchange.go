@@ -83,7 +83,12 @@ func (l *LLM) serve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 }
 
 func (x *exchange) target(r *http.Request, e Entry) target {
-	return target{x.state.Namespace, cmp.Or(e.Service, x.service), e.Model, overlay.ViewOf(r.Context()).Applies()}
+	return target{
+		namespace: x.state.Namespace,
+		service:   cmp.Or(e.Service, x.service),
+		model:     e.Model,
+		canary:    overlay.ViewOf(r.Context()).Applies(),
+	}
 }
 
 // try sends a copy of the request to an entry. If the entry is tracked, it records its health.
@@ -92,7 +97,9 @@ func (x *exchange) try(
 ) (failed bool, err error) {
 	attempt := policy.Attempt{Service: entry.Service, Last: last, Observe: x.provider.observe}
 	if tracked {
-		t, earlier, began := x.target(out, entry), x.state.Fault, time.Now()
+		t := x.target(out, entry)
+		earlier := x.state.Fault
+		began := time.Now()
 		attempt.Observe = func(res *http.Response) {
 			x.health.recordResponse(t)
 			if res.StatusCode < http.StatusBadRequest {
@@ -101,7 +108,8 @@ func (x *exchange) try(
 			x.provider.observe(res)
 		}
 		defer func() {
-			fault, waiting := x.state.Fault, x.provider.meter == nil && out.Context().Err() == nil
+			fault := x.state.Fault
+			waiting := x.provider.meter == nil && out.Context().Err() == nil
 			newFailure := fault != earlier && fault != nil && fault.Err != nil
 			x.health.recordAttempt(t, x.call, began, waiting && newFailure)
 			if failed {
@@ -109,8 +117,13 @@ func (x *exchange) try(
 			}
 		}()
 	}
-	x.entry, x.model, x.reachedProxy, x.state.Extra().Service = entry, entry.Model, false, entry.Service
-	// a service's budget before llm has left this open
+
+	x.entry = entry
+	x.model = entry.Model
+	x.reachedProxy = false
+	x.state.Extra().Service = entry.Service
+
+	// A service's budget that comes before llm in the chain can be checked only now that the service is known.
 	if x.release, err = x.state.Reserve(out.Context(), 0, 0); err != nil {
 		return false, err
 	}
@@ -120,7 +133,8 @@ func (x *exchange) try(
 		}
 		return x.resolve(name, entry, x.service)
 	})
-	if body, err = x.call.setStreamOptions(body, *cmp.Or(entry.StreamOptions, x.StreamOptions, new(true))); err != nil {
+	streamOptions := *cmp.Or(entry.StreamOptions, x.StreamOptions, new(true))
+	if body, err = x.call.setStreamOptions(body, streamOptions); err != nil {
 		return false, err
 	}
 	x.imageModel = ""
@@ -152,7 +166,8 @@ func failoverCause(fault, earlier *services.Fault) error {
 // probably processed it. earlier is the last fault before the attempt.
 func (x *exchange) chargeTimeout(r *http.Request, earlier *services.Fault) {
 	fault := x.state.Fault
-	if timedOut := fault != earlier && fault != nil && fault.Overdue; timedOut && x.call.kind != llmapi.Counts {
+	timedOut := fault != earlier && fault != nil && fault.Overdue
+	if timedOut && x.call.kind != llmapi.Counts {
 		x.reachedProxy = false // so that it is not charged again if the client has left too
 		input := policy.Usage{Model: cmp.Or(x.model, defaultModel), Input: x.call.estimate, Estimated: true}
 		x.charge(r, usage{Usage: input}, x.priceOf(x.model).tierFactor(x.call.tier, tier{}))

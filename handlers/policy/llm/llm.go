@@ -82,8 +82,8 @@ func Spec() policy.Spec {
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	if (r.Header["Upgrade"] != nil && !strings.EqualFold(r.Header.Get("Upgrade"), "h2c")) ||
-		r.Method == http.MethodConnect {
+	isUpgrade := r.Header["Upgrade"] != nil && !strings.EqualFold(r.Header.Get("Upgrade"), "h2c")
+	if isUpgrade || r.Method == http.MethodConnect {
 		return invalid("This gateway cannot count the tokens of a WebSocket. Use HTTP requests.")
 	}
 	kind := kindOf(r)

@@ -30,7 +30,9 @@ type meter struct {
 
 func newMeter(w http.ResponseWriter, c *call, proxied func() bool) *meter {
 	m := &meter{call: c, proxied: proxied, counts: counts{hasPrices: c.hasPrices}}
-	m.ResponseWriter, m.Hook, m.Body = w, m, (*meteredBody)(m)
+	m.ResponseWriter = w
+	m.Hook = m
+	m.Body = (*meteredBody)(m)
 	return m
 }
 

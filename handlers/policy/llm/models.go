@@ -36,7 +36,9 @@ var clientData = []string{
 // models, or end so. names says whether the value belongs to such a member. It reports whether the search is complete.
 func (c *call) findModels(value gjson.Result, isModelMember bool, depth int) (complete bool) {
 	if isModelMember && value.Type == gjson.String {
-		c.mentions = append(c.mentions, mention{strings.Clone(value.Str), value.Index, value.Index + len(value.Raw)})
+		c.mentions = append(c.mentions, mention{
+			name: strings.Clone(value.Str), start: value.Index, end: value.Index + len(value.Raw),
+		})
 	}
 	complete = depth <= maxDepth && len(c.mentions) <= maxMentions
 	if !complete || value.Type != gjson.JSON {
