@@ -11,7 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 )
 
-// operation is the second half of an option's name.
+// operation is what an edit does. It is also the second half of an option's name, as in request_set.
 type operation string
 
 const (
@@ -20,16 +20,17 @@ const (
 	opAdd    operation = "add"
 )
 
+// edit is one change to a header.
 type edit struct {
 	operation   operation
 	name, value string // the name is in canonical form
-	suppress    bool   // the server would supply a value of its own for a header that is absent
+	suppress    bool   // remove by setting nil, because the server supplies its own value for an absent header
 }
 
 // edits are the changes to one message, in order.
 type edits []edit
 
-// newEdits checks the options for one side, which is "request" or "response".
+// newEdits validates the options for one side, which is "request" or "response", and returns their edits.
 func newEdits(side string, removed []string, replaced, added map[string]string) (edits, error) {
 	var list edits
 	for _, name := range removed {
@@ -41,11 +42,13 @@ func newEdits(side string, removed []string, replaced, added map[string]string) 
 	for _, name := range slices.Sorted(maps.Keys(added)) {
 		list = append(list, edit{operation: opAdd, name: name, value: added[name]})
 	}
+
 	isSet := map[string]bool{}
 	for i := range list {
 		e := &list[i]
 		e.name = http.CanonicalHeaderKey(e.name)
 		e.suppress = side == "response" && (e.name == "Content-Type" || e.name == "Date")
+
 		option := side + "_" + string(e.operation)
 		if problem := e.problem(side); problem != "" {
 			return nil, policy.OptionError(option, "cannot have the header %q: %s", e.name, problem)

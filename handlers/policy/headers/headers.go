@@ -92,18 +92,19 @@ func (h *Headers) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 	if len(h.response) == 0 {
 		return next.ServeHTTP(w, r)
 	}
+
 	out := &responseWriter{pending: h.response}
 	out.ResponseWriter = w
 	out.Hook = out
 	err := next.ServeHTTP(out, r)
-	out.pending.apply(w.Header()) // an error is written after the chain has returned
+	out.pending.apply(w.Header()) // for an error response, which is written after the chain has returned
 	return err
 }
 
 // responseWriter edits the final header of a response.
 type responseWriter struct {
 	httpwriter.Interceptor
-	pending edits
+	pending edits // nil once they have been applied
 }
 
 // BeforeHeader applies the edits once.

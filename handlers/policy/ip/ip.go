@@ -57,6 +57,7 @@ func (p *IP) Provision(ctx caddy.Context) error {
 	if len(p.Allow)+len(p.Deny) == 0 {
 		return errors.New("allow or deny is required")
 	}
+
 	var errs [2]error
 	p.allow, errs[0] = options.Prefixes(p.Allow)
 	p.deny, errs[1] = options.Prefixes(p.Deny)
@@ -78,6 +79,7 @@ func (p *IP) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Ha
 	if err != nil {
 		return err
 	}
+
 	containsClient := func(prefix netip.Prefix) bool { return prefix.Contains(addr) }
 	denied := slices.ContainsFunc(p.deny, containsClient)
 	allowed := len(p.allow) == 0 || slices.ContainsFunc(p.allow, containsClient)

@@ -10,7 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/llmapi"
 )
 
-// tokenCounts is a number of tokens. input includes cached and cacheWrite, which includes hourWrite.
+// tokenCounts has numbers of tokens by kind. input includes cached and cacheWrite, and cacheWrite includes hourWrite.
 type tokenCounts struct{ input, cached, cacheWrite, hourWrite, output int }
 
 // usage is what one model has used.
@@ -28,7 +28,7 @@ type iteration struct {
 // counts is what a response says about its tokens.
 type counts struct {
 	tokenCounts
-	model      string // that the response names, or ""
+	model      string // the model that the response names, or ""
 	iterations []iteration
 	stored     stored
 
@@ -38,21 +38,22 @@ type counts struct {
 	images        tokenCounts // the tokens that the response reports for the tool image_generation
 	startedImages int         // how many pictures a stream has announced
 
-	isFinal        bool // whether the tally covers all text so far
-	noInput        bool // whether the response says that there was none
+	isFinal        bool // whether the token counts cover all text so far
+	noInput        bool // whether the response says that there was no input
 	failed         bool // whether the response has reported an error before any text
 	ending         bool // whether all text seems to have been sent, so that usage is next
 	binary         bool // whether the body is audio or an image
 	streamedBytes  int  // bytes of text in events
-	outputEstimate int  // of the output tokens
+	outputEstimate int  // estimated number of output tokens
 }
 
-// read takes in a response or an event.
+// read updates the counts from a response body or from one event of a stream.
 func (c *counts) read(doc gjson.Result) {
 	problem := firstOf(doc, "error", "response.error")
 	if problem.IsObject() || problem.Str != "" || doc.Get("type").Str == "error" {
 		c.failed = c.streamedBytes == 0
 	}
+
 	c.stored.read(doc)
 	if c.model == "" {
 		if name := firstOf(doc, "model", "response.model", "message.model").Str; validModel(name) {
@@ -63,6 +64,8 @@ func (c *counts) read(doc gjson.Result) {
 		c.tier.read(doc)
 		c.readImageTool(doc)
 	}
+
+	// Use the reader of the first API that the document looks like.
 	for _, api := range readers {
 		if firstOf(doc, api.marks...).Type != gjson.Null {
 			api.read(c, doc)
@@ -79,6 +82,7 @@ func (c *counts) addOutput(size int) {
 	}
 }
 
+// clampCount converts a reported number to a count between 0 and policy.MaxUsage.
 func clampCount(n float64) int {
 	if n > 0 { // and not NaN
 		return int(min(n, policy.MaxUsage))
@@ -86,12 +90,14 @@ func clampCount(n float64) int {
 	return 0
 }
 
-// usage returns the reported counts, completed by estimates. The first has no model; any others are of the models that
-// the request's tools name. It is empty for an error without counts.
+// usage returns the reported counts, completed by estimates. The first element is for the request's own model, and has
+// no model name. Any others are for the models that the request's tools name. The result is empty for an error response
+// without counts.
 func (c *counts) usage(call *call) []usage {
 	if c.failed && c.tokenCounts == (tokenCounts{}) {
 		return nil
 	}
+
 	u := policy.Usage{
 		Input: c.input, Cached: c.cached, CacheWrite: c.cacheWrite, Output: c.output, Estimated: !c.isFinal,
 	}
@@ -104,6 +110,7 @@ func (c *counts) usage(call *call) []usage {
 	if !c.isFinal && call.kind != llmapi.Embeds && !c.binary {
 		u.Output = max(u.Output, c.outputEstimate)
 	}
+
 	all := []usage{{Usage: u, hourWrite: c.hourWrite}}
 	for _, iter := range c.iterations {
 		total := &all[0]

@@ -7,11 +7,11 @@ import (
 	"strconv"
 )
 
-// maxRetryAfter is the longest Retry-After, in seconds, that the providers' SDKs should wait for. They would wait for
-// any.
+// maxRetryAfter is the longest Retry-After, in seconds, that the providers' SDKs should wait for. Unless they are told
+// not to retry, they wait for any time.
 const maxRetryAfter = 60
 
-// errorKind is what the providers call an error.
+// errorKind has the names that the providers give to an error.
 type errorKind struct{ anthropicType, openAIType, openAICode string }
 
 const invalidRequest = "invalid_request_error"
@@ -32,6 +32,7 @@ func (*LLM) WriteError(w http.ResponseWriter, r *http.Request, status int, messa
 		kind = errorKind{anthropicType: "api_error", openAIType: "server_error"}
 	}
 	kind = cmp.Or(errorKinds[status], kind)
+
 	if wait, _ := strconv.Atoi(w.Header().Get("Retry-After")); wait > maxRetryAfter {
 		w.Header().Set("X-Should-Retry", "false")
 		if status == http.StatusTooManyRequests {
@@ -39,6 +40,7 @@ func (*LLM) WriteError(w http.ResponseWriter, r *http.Request, status int, messa
 			kind.openAICode = "insufficient_quota"
 		}
 	}
+
 	var body map[string]any
 	if isAnthropic(r) {
 		body = map[string]any{"type": "error", "error": map[string]any{"type": kind.anthropicType, "message": message}}
@@ -49,7 +51,8 @@ func (*LLM) WriteError(w http.ResponseWriter, r *http.Request, status int, messa
 		}
 		body = map[string]any{"error": detail}
 	}
+
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(body) //nolint:errchkjson // the client has left
+	_ = json.NewEncoder(w).Encode(body) //nolint:errchkjson  // fails only if the client has left
 }

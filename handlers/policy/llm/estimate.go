@@ -9,13 +9,17 @@ import (
 const (
 	// bytesPerToken is the average for English text.
 	bytesPerToken = 4
+
 	// maxEncoded is the most bytes of a run of base64 that count as text. Such runs are images or files, which take far
 	// fewer tokens than their size suggests.
 	maxEncoded = 8 << 10
+
 	// mediaRatio is how many bytes of base64 in a stream count as one of text. A second of audio is then 20 tokens.
 	mediaRatio = 800
+
 	// encryptedRatio is the same for encrypted reasoning and compaction, after an envelope of about envelopeSize bytes.
 	encryptedRatio, envelopeSize = 3, 800
+
 	// Providers charge for the markup around a message and around a tool call, which they do not send.
 	messageMarkup, callMarkup = 4 * bytesPerToken, 16 * bytesPerToken
 )
@@ -23,13 +27,14 @@ const (
 // estimateTokens estimates the tokens of some bytes of text.
 func estimateTokens(size int) int { return (size + bytesPerToken - 1) / bytesPerToken }
 
+// estimator estimates the tokens of JSON that arrives in parts.
 type estimator struct {
 	size      int    // the bytes that count as text
 	base64Run int    // the length of the current run of characters that may be base64
 	lastFour  uint32 // the last four bytes, the newest in the lowest bits
 }
 
-// add takes in a part, and returns the estimate so far.
+// add counts the next part, and returns the estimated tokens of all parts so far.
 func (e *estimator) add(p []byte) int {
 	for _, c := range p {
 		// The six bytes of an escaped letter count as three, about as in UTF-8. Escapes that begin with \u00 do not,
@@ -40,6 +45,7 @@ func (e *estimator) add(p []byte) int {
 			e.base64Run = 0
 			e.size -= 3
 		}
+
 		e.base64Run++
 		if c <= '*' || c == ',' || c == '.' || c >= '{' { // not base64
 			e.base64Run = 0
@@ -51,7 +57,7 @@ func (e *estimator) add(p []byte) int {
 	return estimateTokens(e.size)
 }
 
-// estimateInput estimates the tokens of a request body. Its options would outweigh a short prompt.
+// estimateInput estimates the tokens of a request body. It leaves out the options, which would outweigh a short prompt.
 func estimateInput(body []byte, root gjson.Result) int {
 	var e estimator
 	root.ForEach(func(key, value gjson.Result) bool {
@@ -89,7 +95,7 @@ func blockSize(event gjson.Result) int {
 		if firstOf(event, "item.name", "item.arguments", "item.action", "item.queries").Exists() {
 			return callMarkup
 		}
-		if !event.Get("item.summary.0").Exists() { // which has been counted in its place
+		if !event.Get("item.summary.0").Exists() { // a summary has already been counted in place of the reasoning
 			return max(len(event.Get("item.encrypted_content").Raw)-envelopeSize, 0) / encryptedRatio
 		}
 	}
@@ -99,8 +105,8 @@ func blockSize(event gjson.Result) int {
 // outputSize returns the size of what the model has generated in the JSON value at the start of p. It is much faster
 // than parsing.
 func outputSize(p []byte) (size int) {
-	var name []byte // of the current member
-	skipDepth := 0  // the depth of a member that has no output, or 0
+	var name []byte // the name of the current member
+	skipDepth := 0  // the depth of a member that is being skipped because it has no output, or 0
 	for depth, i := 0, 0; i < len(p); i++ {
 		switch p[i] {
 		case '{', '[':
@@ -108,12 +114,14 @@ func outputSize(p []byte) (size int) {
 		case '}', ']':
 			depth--
 		case '"':
+			// Find the end of the string. It is a member's name if a colon follows, and otherwise a value.
 			start := i + 1
 			for i++; i < len(p) && p[i] != '"'; i++ {
 				if p[i] == '\\' {
 					i++
 				}
 			}
+
 			switch {
 			case i >= len(p), skipDepth > 0 && depth > skipDepth:
 			case !bytes.HasPrefix(skipSpace(p[i+1:]), []byte(":")):
@@ -131,6 +139,7 @@ func outputSize(p []byte) (size int) {
 				}
 			}
 		}
+
 		if depth <= 0 {
 			break
 		}
@@ -138,7 +147,7 @@ func outputSize(p []byte) (size int) {
 	return size
 }
 
-// stringSize returns what the string value of a member counts as.
+// stringSize returns how many bytes of text the string value of a member counts as. Unknown members count as base64.
 func stringSize(name, value []byte) int {
 	switch string(name) {
 	case "name":

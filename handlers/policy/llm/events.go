@@ -10,6 +10,7 @@ import (
 const (
 	// maxEvent is the size of the largest event that is parsed. The last one of the Responses API repeats the output.
 	maxEvent = 16 << 20
+
 	// maxRetainedBuffer is the capacity of the largest buffer that a stream keeps between events.
 	maxRetainedBuffer = 16 << 10
 )
@@ -17,7 +18,7 @@ const (
 // eventReader reads the token counts of a stream.
 type eventReader struct {
 	counts          *counts
-	client          io.Writer // nil, or the writer of all events but the usage chunk
+	client          io.Writer // if not nil, gets all events except the chunk that has only usage
 	isLineDelimited bool      // whether each line is an event, as with Ollama; otherwise they are server-sent events
 	partial         []byte    // an incomplete event
 }
@@ -30,8 +31,9 @@ func (e *eventReader) Write(p []byte) (_ int, err error) {
 		e.partial = append(e.partial, p...)
 		data = e.partial
 	}
-	start := 0
-	sent := 0
+
+	start := 0 // where the current event begins in data
+	sent := 0  // how much of data has been sent to the client or dropped
 	for {
 		i := bytes.IndexByte(data[scanned:], '\n')
 		if i < 0 {
@@ -41,18 +43,23 @@ func (e *eventReader) Write(p []byte) (_ int, err error) {
 		if !e.isLineDelimited && !endsEvent(data[start:scanned-1]) {
 			continue
 		}
+
 		if e.read(data[start:scanned]) {
 			err = e.send(data[sent:start], err)
 			sent = scanned
 		}
 		start = scanned
 	}
+
+	// An event that is too large is passed on without being parsed.
 	if len(data)-start > maxEvent {
 		start = len(data)
 	}
 	err = e.send(data[sent:start], err)
+
+	// Keep the incomplete event for the next call.
 	switch {
-	case start == 0 && len(e.partial) > 0: // it has only grown
+	case start == 0 && len(e.partial) > 0: // partial already has all of it
 	case cap(e.partial) > maxRetainedBuffer:
 		e.partial = bytes.Clone(data[start:])
 	default:
@@ -69,7 +76,7 @@ func (e *eventReader) Close() error {
 	return e.send(e.partial, nil)
 }
 
-// send writes to the client, unless an earlier write has failed.
+// send writes p to the client, unless err says that an earlier write has failed. It returns the first error.
 func (e *eventReader) send(p []byte, err error) error {
 	if e.client != nil && len(p) > 0 && err == nil {
 		_, err = e.client.Write(p)
@@ -91,6 +98,7 @@ func (e *eventReader) read(event []byte) (onlyUsage bool) {
 	if len(event) == 0 {
 		return false
 	}
+
 	c := e.counts
 	sizeOf := eventSize
 	if e.isLineDelimited {
@@ -102,12 +110,15 @@ func (e *eventReader) read(event []byte) (onlyUsage bool) {
 		c.isFinal = false
 		c.failed = false
 	}
+
 	outputStopped := size == 0 && c.outputEstimate > 0
 	c.ending = !c.isFinal && (outputStopped || bytes.HasPrefix(afterMemberName(event, `finish_reason"`), []byte(`"`)))
+
 	// Nearly all events have only output, and need not be parsed.
 	if size > 0 && !e.mayHaveCounts(event) {
 		return false
 	}
+
 	data := event
 	if !e.isLineDelimited {
 		data = nil
@@ -120,10 +131,12 @@ func (e *eventReader) read(event []byte) (onlyUsage bool) {
 	if data == nil && event[0] == '{' { // an error in place of the stream
 		data = event
 	}
+
 	root := gjson.ParseBytes(data)
 	c.addOutput(blockSize(root))
 	c.read(root)
 	c.ending = c.ending && !c.isFinal
+
 	choices := root.Get("choices")
 	return root.Get("usage").IsObject() && choices.Exists() && len(choices.Array()) == 0 &&
 		root.Get("error").Type == gjson.Null

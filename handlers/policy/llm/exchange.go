@@ -31,50 +31,59 @@ type exchange struct {
 	*LLM
 	call     *call
 	state    *request.State
-	service  string // of the route
+	service  string // the route's service
 	client   *meter
 	provider upstream
 
-	entry           Entry  // of the last attempt
-	model           string // that this attempt has sent
-	imageModel      string // that it has named for the tool image_generation, or ""
-	reachedProxy    bool   // whether that attempt has reached the proxy
-	isLastAvailable bool   // whether only skipped entries are left, so that any response is better than moving on
+	entry           Entry  // the entry of the last attempt
+	model           string // the model that the attempt has sent
+	imageModel      string // the model that it has named for the tool image_generation, or ""
+	reachedProxy    bool   // whether the attempt has reached the proxy
+	isLastAvailable bool   // whether only skipped entries are left, so that any response beats moving on
 	release         func() // ends its reservation; may be nil
 }
 
-// serve tries the entries of a call, skipped ones last, and charges it.
+// serve tries the entries of a call until one does not fail, and charges for the call. Entries that are being skipped
+// for their health come last.
 func (l *LLM) serve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, c *call) error {
 	x := &exchange{LLM: l, call: c, state: request.StateOf(r), provider: upstream{call: c}}
 	extra := x.state.Extra()
 	if extra.RouteService != nil {
 		x.service = extra.RouteService.Name
 	}
+
 	c.hasPrices = len(l.pricedEntries) > 0
 	eligibleEntries, err := l.entries(c, x.service)
 	if err != nil {
 		return err
 	}
+
 	x.client = newMeter(w, c, func() bool { return x.provider.meter != nil })
 	ctx, stop := x.provider.detach(gateway.Observe(r, x.observe).Context())
 	defer stop()
 	defer x.unreserve()
 	defer l.env.Limiter.ExpectBill(r)()
 	defer x.report(r) // also if the response breaks off
+
 	extra.BeforeProxy = x.reserve
 	extra.Priced = x.priced
+
+	// Health matters only if there is a choice, and a rehearsal must not affect it.
 	tracked := len(eligibleEntries) > 1 && rehearsal.Of(ctx) == nil
 	budgetCount := len(extra.Budgets)
 	for {
+		// Take the first entry that is not being skipped, or the first one if all are.
 		i := max(0, slices.IndexFunc(eligibleEntries, func(e Entry) bool {
 			return !tracked || l.health.claim(x.target(r, e), c)
 		}))
 		extra.FailedOver = extra.FailedOver || i > 0
 		x.isLastAvailable = tracked &&
 			!slices.ContainsFunc(eligibleEntries[i+1:], func(e Entry) bool { return l.health.isAvailable(x.target(r, e)) })
+
 		if failed, err := x.try(r.Clone(ctx), next, eligibleEntries[i], len(eligibleEntries) == 1, tracked); !failed {
 			return err
 		}
+
 		policy.Count(r, failovers, x.model)
 		x.unreserve()
 		eligibleEntries = slices.Delete(eligibleEntries, i, i+1)
@@ -82,6 +91,7 @@ func (l *LLM) serve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	}
 }
 
+// target returns the key under which the health of an entry is tracked.
 func (x *exchange) target(r *http.Request, e Entry) target {
 	return target{
 		namespace: x.state.Namespace,
@@ -91,7 +101,8 @@ func (x *exchange) target(r *http.Request, e Entry) target {
 	}
 }
 
-// try sends a copy of the request to an entry. If the entry is tracked, it records its health.
+// try sends out, a copy of the request, to an entry. failed is true if the next entry should be tried, and last says
+// that there is none. If tracked is true, it records the entry's health.
 func (x *exchange) try(
 	out *http.Request, next caddyhttp.Handler, entry Entry, last, tracked bool,
 ) (failed bool, err error) {
@@ -127,6 +138,7 @@ func (x *exchange) try(
 	if x.release, err = x.state.Reserve(out.Context(), 0, 0); err != nil {
 		return false, err
 	}
+
 	body := x.call.rename(func(name string) string {
 		if name == x.call.model {
 			return entry.Model
@@ -137,10 +149,12 @@ func (x *exchange) try(
 	if body, err = x.call.setStreamOptions(body, streamOptions); err != nil {
 		return false, err
 	}
+
 	x.imageModel = ""
 	if x.call.hasPrices && len(x.call.mentions) > 1 { // the first is the request's own model
 		x.imageModel = imageToolModel(body)
 	}
+
 	x.call.prepare(out, body)
 	defer x.chargeTimeout(out, x.state.Fault)
 	return policy.TryService(x.client, out, next, attempt)
@@ -174,7 +188,8 @@ func (x *exchange) chargeTimeout(r *http.Request, earlier *services.Fault) {
 	}
 }
 
-// reserve runs after the last step, when the user and all budgets are known.
+// reserve holds the most that the call may use against its budgets, and checks its references to stored objects. It
+// runs after the last step, when the user and all budgets are known.
 func (x *exchange) reserve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (err error) {
 	if body := x.call.original.Load(); body != nil && !x.allowsStored() {
 		if err := cmp.Or(
@@ -183,6 +198,7 @@ func (x *exchange) reserve(w http.ResponseWriter, r *http.Request, next caddyhtt
 			return err
 		}
 	}
+
 	x.unreserve()
 	tokens := x.call.reservation
 	worstCase := usage{Usage: policy.Usage{Input: min(x.call.estimate, tokens), Output: tokens - x.call.estimate}}
@@ -191,9 +207,11 @@ func (x *exchange) reserve(w http.ResponseWriter, r *http.Request, next caddyhtt
 	if x.release, err = x.state.Reserve(r.Context(), tokens, cost); err != nil {
 		return err
 	}
+
 	return next.ServeHTTP(w, r)
 }
 
+// unreserve ends the reservation of the current attempt, if there is one.
 func (x *exchange) unreserve() {
 	if x.release != nil {
 		x.release()
@@ -201,7 +219,7 @@ func (x *exchange) unreserve() {
 	}
 }
 
-// observe notes the model of a request that is about to be proxied, which a step or hook may have changed.
+// observe records the model of a request that is about to be proxied, which a step or hook may have changed.
 func (x *exchange) observe(_ gateway.Copier, r *http.Request) (done func()) {
 	if x.isLastAvailable {
 		x.state.Extra().RetryOn = nil
@@ -245,14 +263,19 @@ func (x *exchange) report(r *http.Request) {
 	if user := x.ownerOf(r).name; provider != nil && user != "" && rehearsal.Of(r.Context()) == nil {
 		x.env.Limiter.AddOwner(x.state.Namespace, user, provider.counts.stored.all())
 	}
+
 	counts := &cmp.Or(provider, x.client).counts
 	all := counts.usage(x.call)
+	// The cases that return are not charged.
 	switch {
 	case all == nil, provider != nil && provider.reader == nil, all[0].Estimated && x.call.kind == llmapi.Counts:
 		return
+
 	case provider != nil, !all[0].Estimated: // a module that responds is charged only what it reports
+
 	case !x.abandoned(r):
 		return
+
 	case x.Models == nil: // the client has left before any provider has confirmed the name
 		x.model = policy.OtherLabel
 	}

@@ -13,6 +13,7 @@ func readForm(body []byte, boundary string, kind llmapi.Kind) (*call, error) {
 	c := &call{kind: kind, form: true}
 	parts := multipart.NewReader(bytes.NewReader(body), boundary)
 	size := 0
+
 	for {
 		var value []byte
 		part, err := parts.NextRawPart()
@@ -25,6 +26,7 @@ func readForm(body []byte, boundary string, kind llmapi.Kind) (*call, error) {
 		if err != nil {
 			return nil, invalid("The request body is not valid multipart/form-data.")
 		}
+
 		switch name := part.FormName(); {
 		case name == "model" && c.model != "":
 			return nil, invalid("The request body has model twice.")
@@ -41,6 +43,7 @@ func readForm(body []byte, boundary string, kind llmapi.Kind) (*call, error) {
 			size += len(value)
 		}
 	}
+
 	c.estimate = max(estimateTokens(size), 1)
 	c.reservation = c.mostTokens(0, 0)
 	c.original.Store(&body)

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// The same values as for the URLs of a service.
+// An entry is skipped after maxFails failures, for a time that doubles from firstSkip up to maxSkip. The values are the
+// same as for the URLs of a service.
 const (
 	maxFails  = 3
 	firstSkip = time.Second
@@ -18,25 +19,25 @@ type target struct {
 	canary                    bool
 }
 
-// health tracks the entries that give no response. The health of their services does not tell: one model can hang while
-// others at the same URL respond.
+// health tracks the entries that give no response. The health of their services is not enough, because one model can
+// hang while others at the same URL respond.
 type health struct {
 	mu      sync.Mutex
 	entries map[target]failures
 }
 
-// failures are those of an entry since its last response.
+// failures describes the failures of an entry since its last response.
 type failures struct {
-	since    time.Time
+	since    time.Time // the time of the last response
 	count    int
 	interval time.Duration // between probes; 0 until the entry is skipped
-	until    time.Time
-	probe    *call // the request that is trying the skipped entry, or nil
+	until    time.Time     // when the next probe is due
+	probe    *call         // the request that is trying the skipped entry, or nil
 }
 
 func (f *failures) isDue() bool { return f.probe == nil && !time.Now().Before(f.until) }
 
-// isAvailable reports whether admits would now be true.
+// isAvailable reports whether claim would now return true.
 func (h *health) isAvailable(t target) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -44,10 +45,12 @@ func (h *health) isAvailable(t target) bool {
 	return f.isDue()
 }
 
-// claim reports whether a call may try an entry before the others. If so, the caller must call record.
+// claim reports whether a call may try an entry before the others. If the entry is being skipped and a probe is due,
+// the call becomes that probe. After true, the caller must call recordAttempt.
 func (h *health) claim(t target, c *call) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	f := h.entries[t]
 	if f.interval > 0 && f.isDue() {
 		f.probe = c
@@ -56,17 +59,19 @@ func (h *health) claim(t target, c *call) bool {
 	return f.interval == 0 || f.probe == c
 }
 
-// recordResponse ends the skipping of an entry.
+// recordResponse records that an entry has responded, so that it is no longer skipped.
 func (h *health) recordResponse(t target) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.entries[t] = failures{since: time.Now()}
 }
 
-// recordAttempt ends an attempt. If the entry has responded to others since it began, a failure belongs to the request.
+// recordAttempt records the end of an attempt. A failure does not count against the entry if it has responded to other
+// requests since the attempt began.
 func (h *health) recordAttempt(t target, c *call, began time.Time, failed bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	f := h.entries[t]
 	if failed && !began.Before(f.since) {
 		f.count++

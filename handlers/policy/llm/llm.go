@@ -39,9 +39,9 @@ type LLM struct {
 	env        *policy.Env
 	events     *request.Reporter // nil without Models
 	health     health
-	modelNames string // of Models, for an error message
+	modelNames string // the names of Models, for an error message
 
-	pricedEntries []Entry // of Models, in the order of their names
+	pricedEntries []Entry // the entries of Models that have a price, in the order of their names
 }
 
 const defaultMaxBody = 32 << 20
@@ -86,6 +86,7 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 	if isUpgrade || r.Method == http.MethodConnect {
 		return invalid("This gateway cannot count the tokens of a WebSocket. Use HTTP requests.")
 	}
+
 	kind := kindOf(r)
 	extra := request.StateOf(r).Extra()
 	ids, err := l.storedIDs(r, kind)
@@ -96,6 +97,7 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 	if err != nil {
 		return err
 	}
+
 	defer func() { extra.BeforeProxy, extra.Priced = nil, nil }()
 	r = gateway.Prepare(r, func(out *http.Request) { extra.WithholdCredentials(out, policy.User(out)) })
 	if c != nil && ids != nil { // only serveRead checks their owner
@@ -104,6 +106,7 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 	if c != nil {
 		return l.serve(w, r, next, c)
 	}
+
 	extra.BeforeProxy = func(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 		return l.serveRead(w, r, next, ids)
 	}
@@ -137,6 +140,7 @@ func kindOf(r *http.Request) llmapi.Kind {
 	return kind
 }
 
+// upstreamPaths returns the paths at which the route's service would get a request.
 func upstreamPaths(r *http.Request) (paths []string) {
 	chain := request.StateOf(r).Chain
 	if chain == nil || chain.Match.Route == nil || chain.Match.Route.Service == nil {

@@ -23,8 +23,8 @@ type meter struct {
 	proxied func() bool // reports whether another meter has read the provider's response; may be nil
 
 	status      int
-	size        int            // of the body
-	reader      io.WriteCloser // of the body; nil unless the status is 2xx
+	size        int            // the bytes of the body so far
+	reader      io.WriteCloser // reads the counts from the body; nil unless the status is 2xx
 	filtersBody bool           // whether reader writes to the client, instead of getting a copy
 }
 
@@ -48,13 +48,14 @@ func (m *meter) BeforeHeader(status int) {
 	}
 }
 
-// chooseReader chooses the reader of the body.
+// chooseReader sets m.reader for a response with the header h. If the reader filters the body, it also adjusts h.
 func (m *meter) chooseReader(h http.Header) {
 	encoding := strings.ToLower(h.Get("Content-Encoding"))
 	gzipped := encoding == "gzip" || encoding == "x-gzip"
 	media, _, _ := strings.Cut(strings.ToLower(h.Get("Content-Type")), ";")
 	media = strings.TrimSpace(media)
 	readable := gzipped || encoding == "" || encoding == "identity"
+
 	events := &eventReader{counts: &m.counts}
 	switch {
 	case readable && media == "text/event-stream":
@@ -65,17 +66,20 @@ func (m *meter) chooseReader(h http.Header) {
 		m.counts.ending = !m.call.stream
 		m.counts.binary = m.call.kind == llmapi.Renders || strings.HasPrefix(media, "audio/") ||
 			strings.HasPrefix(media, "image/")
-		m.reader = &objectReader{counts: &m.counts} // which estimates what it cannot parse
+		m.reader = &objectReader{counts: &m.counts} // it estimates what it cannot parse
 	}
+
 	if readable && m.call.stream && media != "text/event-stream" {
 		m.reader = &sniffer{events: events, other: m.reader}
 	}
+
 	m.filtersBody = readable && m.call.stream && m.call.hideUsage
 	if m.filtersBody {
 		h.Del("Content-Length")
 		h.Del("Content-Encoding")
 		events.client = m.ResponseWriter
 	}
+
 	if gzipped {
 		m.reader = newInflater(m.reader)
 	}
@@ -103,22 +107,24 @@ func (m *meter) count(p []byte) (err error) {
 
 func (m *meter) responded() bool { return m.status != 0 && m.status != statusClientClosed }
 
-// end reads the rest of the body.
+// end makes the reader process what is left of the body. If the body claims to be gzip but is not, its size gives the
+// estimate.
 func (m *meter) end() {
 	if m.reader == nil {
 		return
 	}
-	_ = m.reader.Close() // the client has left
+	_ = m.reader.Close() // fails only if the client has left
 	if z, ok := m.reader.(*inflater); ok && errors.Is(z.err, gzip.ErrHeader) {
 		m.counts.outputEstimate = max(m.counts.outputEstimate, estimateTokens(m.size))
 	}
 }
 
-// inflater decompresses gzip. The decompressor reads its input, so it runs as a coroutine that each Write resumes.
+// inflater is a writer that decompresses gzip. The decompressor pulls its input from a reader, so it runs as a
+// coroutine that each Write resumes.
 type inflater struct {
 	dst    io.WriteCloser
 	input  []byte
-	wait   func(struct{}) bool
+	wait   func(struct{}) bool // suspends the coroutine until the next Write; false after Close
 	resume func() (struct{}, bool)
 	stop   func()
 	err    error

@@ -32,18 +32,21 @@ var clientData = []string{
 	"$defs",
 }
 
-// findModels appends the mentions in a value, in their order: the strings of all members that are called model or
-// models, or end so. names says whether the value belongs to such a member. It reports whether the search is complete.
+// findModels appends the mentions in a value to c.mentions, in their order. They are the strings of all members whose
+// names end in model or models. isModelMember says whether the value belongs to such a member. It reports whether the
+// search was complete, and did not stop at one of its bounds.
 func (c *call) findModels(value gjson.Result, isModelMember bool, depth int) (complete bool) {
 	if isModelMember && value.Type == gjson.String {
 		c.mentions = append(c.mentions, mention{
 			name: strings.Clone(value.Str), start: value.Index, end: value.Index + len(value.Raw),
 		})
 	}
+
 	complete = depth <= maxDepth && len(c.mentions) <= maxMentions
 	if !complete || value.Type != gjson.JSON {
 		return complete
 	}
+
 	inFunction := depth > 0 && isFunction(value)
 	value.ForEach(func(key, member gjson.Result) bool {
 		switch name := strings.ToLower(strings.ToUpper(key.Str)); {
@@ -72,12 +75,13 @@ func isFunction(value gjson.Result) bool {
 	return err == nil && kind[0].Str == "function"
 }
 
-// entries returns the entries that can serve a call: those of its model whose service has
-// all models that the call mentions, and whose price allows its tier.
+// eligibleEntries returns the entries that can serve a call: those of its model whose service has all models that the
+// call mentions, and whose price allows its tier.
 func (l *LLM) entries(c *call, routeService string) (all []Entry, _ error) {
 	if l.Models == nil {
 		return []Entry{{Model: c.model}}, nil
 	}
+
 	switch {
 	case c.form:
 		return nil, invalid("This gateway cannot restrict the model of an upload. It needs an llm step without models.")
@@ -86,11 +90,13 @@ func (l *LLM) entries(c *call, routeService string) (all []Entry, _ error) {
 	case c.choosesModel != "":
 		return nil, invalid("This gateway selects the model by the member model only. Remove %s.", c.choosesModel)
 	}
+
 	for _, m := range c.mentions {
 		if l.Models[m.name] == nil {
 			return nil, l.unknownModel(m.name)
 		}
 	}
+
 	for _, entry := range l.Models[c.model] {
 		if !slices.ContainsFunc(c.mentions, func(m mention) bool {
 			return l.resolve(m.name, entry, routeService) == ""
@@ -103,10 +109,11 @@ func (l *LLM) entries(c *call, routeService string) (all []Entry, _ error) {
 			"The models of this request belong to different providers. Use models of the same provider as %q.", c.model,
 		)
 	}
+
 	return l.withTier(c, all)
 }
 
-// resolve returns what the service of an entry calls a model, or "" if it does not serve it.
+// resolve returns the name under which the service of the selected entry has a model, or "" if it does not serve it.
 func (l *LLM) resolve(name string, selected Entry, routeService string) string {
 	if l.Models == nil {
 		return name
@@ -132,6 +139,7 @@ func (l *LLM) serveModels(w http.ResponseWriter, r *http.Request) error {
 		}
 		return object{"id": name, "object": "model", "created": 0, "owned_by": "system"}
 	}
+
 	var body object
 	if _, name, namesModel := strings.Cut(r.URL.Path, "/models/"); !namesModel || endpoint(r) == "models" {
 		var data []object
@@ -151,6 +159,7 @@ func (l *LLM) serveModels(w http.ResponseWriter, r *http.Request) error {
 			return l.unknownModel(name)
 		}
 	}
+
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	return json.NewEncoder(w).Encode(body)

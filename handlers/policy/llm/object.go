@@ -13,13 +13,15 @@ const maxMember = 64 << 10
 
 // objectReader reads the reportMembers of a JSON object in constant memory. Embeddings can have hundreds of megabytes.
 type objectReader struct {
-	counts            *counts
-	estimator         estimator
+	counts    *counts
+	estimator estimator
+
 	depth             int
 	inString, escaped bool
-	member            []byte // the start of the current member of the outer object
-	collected         []byte // the earlier reportMembers, each followed by a comma
-	ended             bool
+
+	member    []byte // the start of the current member of the outer object
+	collected []byte // the earlier reportMembers, each followed by a comma
+	ended     bool
 }
 
 // Write implements [io.Writer].
@@ -60,22 +62,26 @@ func (o *objectReader) Write(p []byte) (int, error) {
 			}
 		}
 	}
+
 	o.appendToMember(p[start:])
 	return len(p), nil
 }
 
-// maxName is more than the size of any of reportMembers.
+// maxName is more than the size of any name in reportMembers.
 const maxName = 24
 
+// isReportMember reports whether the current member is one of reportMembers.
 func (o *objectReader) isReportMember() bool {
 	return slices.ContainsFunc(reportMembers, func(name string) bool { return bytes.HasPrefix(o.member, []byte(name)) })
 }
 
-// appendToMember appends to the current member, as long as that can be wanted.
+// appendToMember appends p to the current member. Of a member that is not in reportMembers, only maxName bytes are
+// kept.
 func (o *objectReader) appendToMember(p []byte) {
 	if len(o.member) == 0 {
 		p = skipSpace(p)
 	}
+
 	n := min(len(p), max(maxName-len(o.member), 0))
 	o.member = append(o.member, p[:n]...)
 	if o.isReportMember() {
@@ -83,9 +89,10 @@ func (o *objectReader) appendToMember(p []byte) {
 	}
 }
 
+// endMember completes the current member with p, and collects it if it is one of reportMembers.
 func (o *objectReader) endMember(p []byte) {
 	o.appendToMember(p)
-	if bytes.HasPrefix(o.member, []byte(`"output"`)) { // it may be truncated, and would displace usage
+	if bytes.HasPrefix(o.member, []byte(`"output"`)) { // not collected: it may be truncated, and would displace usage
 		o.counts.stored.readItems(gjson.Get("{"+string(o.member), "output"))
 	} else if o.isReportMember() && len(o.collected) < maxMember {
 		o.collected = append(append(o.collected, o.member...), ',')
