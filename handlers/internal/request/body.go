@@ -10,7 +10,7 @@ import (
 // BodyRecorder keeps a copy of what is read from a body, up to a limit.
 type BodyRecorder struct {
 	io.ReadCloser
-	max int64
+	limit int64
 
 	mu       sync.Mutex // the transport may still read the body after the response has arrived
 	data     []byte
@@ -20,7 +20,7 @@ type BodyRecorder struct {
 
 // RecordBody replaces *body with a recorder, unless there is no body.
 func RecordBody(body *io.ReadCloser, limit int64) *BodyRecorder {
-	b := &BodyRecorder{ReadCloser: *body, max: limit, complete: *body == nil || *body == http.NoBody}
+	b := &BodyRecorder{ReadCloser: *body, limit: limit, complete: *body == nil || *body == http.NoBody}
 	if !b.complete {
 		*body = b
 	}
@@ -32,7 +32,7 @@ func (b *BodyRecorder) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.tooLarge = b.tooLarge || int64(len(b.data)+n) > b.max
+	b.tooLarge = b.tooLarge || int64(len(b.data)+n) > b.limit
 	if b.tooLarge {
 		b.data = nil
 	} else {

@@ -66,8 +66,8 @@ func (s *State) LimitBodyIdle(r *http.Request) {
 // the pauses itself. If it does not, an ordinary upload keeps Caddy's default, which is then its only limit.
 func LiftBodyIdle(r *http.Request, bounded bool) (restore func()) {
 	if reader := idleReader(r); reader != nil {
-		needless := bounded || mayStream(r)
-		if idle := StateOf(r).idle; idle == idleOff || (idle == idleUnset && needless) {
+		limitIsNeedless := bounded || mayStream(r)
+		if idle := StateOf(r).idle; idle == idleOff || (idle == idleUnset && limitIsNeedless) {
 			return reader.Override(endlessIdle, 0)
 		}
 	}
@@ -86,8 +86,8 @@ func (s *State) KeepBodyIdleOff(r *http.Request) (restore func()) {
 // mayStream reports whether the body may be one direction of a two-way stream.
 func mayStream(r *http.Request) bool { return r.ProtoMajor > 1 && r.ContentLength < 0 }
 
-// linger limits how long net/http waits for an unused body, which it discards before it sends the response.
-func (u *Upload) linger() {
+// limitLinger limits how long net/http waits for an unused body, which it discards before it sends the response.
+func (u *Upload) limitLinger() {
 	reader := idleReader(u.request)
 	if reader == nil {
 		return

@@ -87,8 +87,8 @@ func (s *State) ChargeCost(ctx context.Context, cost float64) {
 func (s *State) Charge(ctx context.Context, count string, amount float64) {
 	budgets := s.Budgets()
 	for i, b := range budgets {
-		charged := slices.ContainsFunc(budgets[:i], func(other Budget) bool { return other.Claim.Key == b.Claim.Key })
-		if charged || b.Count != count {
+		alreadyCharged := slices.ContainsFunc(budgets[:i], func(other Budget) bool { return other.Claim.Key == b.Claim.Key })
+		if alreadyCharged || b.Count != count {
 			continue
 		}
 		var total ratelimit.Amounts

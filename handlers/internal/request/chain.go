@@ -21,7 +21,7 @@ type Chain struct {
 }
 
 // NoteEdit adds a step to Edits.
-func (c *Chain) NoteEdit(index int) { c.Edits = combine(c.Edits, uint64(index)) }
+func (c *Chain) NoteEdit(index int) { c.Edits = combineHashes(c.Edits, uint64(index)) }
 
 // FormatsErrors reports whether a policy writes the error responses of a request, so that others should not. c may be
 // nil.

@@ -16,32 +16,32 @@ import (
 type Credentials struct{ Headers, Params []string }
 
 var (
-	// credentialEndings are those of headers and query parameters such as X-Goog-Api-Key, Cf-Access-Jwt-Assertion and
-	// access_token. otherEndings are the exceptions.
-	credentialEndings = []string{
+	// credentialSuffixes are those of headers and query parameters such as X-Goog-Api-Key, Cf-Access-Jwt-Assertion and
+	// access_token. harmlessSuffixes are the exceptions.
+	credentialSuffixes = []string{
 		"authorization", "auth", "key", "token", "jwt", "assertion", "oidc-data", "secret", "password",
 	}
-	otherEndings = []string{"idempotency-key", "cache-key", "pagetoken", "page_token"}
+	harmlessSuffixes = []string{"idempotency-key", "cache-key", "pagetoken", "page_token"}
 
-	// accountEndings are those of the headers that select one of the accounts to which a key has access.
-	accountEndings = []string{
+	// accountSuffixes are those of the headers that select one of the accounts to which a key has access.
+	accountSuffixes = []string{
 		"openai-organization", "openai-project", "anthropic-workspace-id", "anthropic-user-profile-id",
 	}
 )
 
-// namesCredential reports whether a name is one of known, or ends like that of a credential or an account.
-func namesCredential(name string, known []string) bool {
+// isCredentialName reports whether a name is one of known, or ends like that of a credential or an account.
+func isCredentialName(name string, known []string) bool {
 	isKnown := slices.ContainsFunc(known, func(other string) bool { return strings.EqualFold(name, other) })
-	if isKnown || hasEnding(name, accountEndings) {
+	if isKnown || hasAnySuffix(name, accountSuffixes) {
 		return true
 	}
-	return hasEnding(name, credentialEndings) && !hasEnding(name, otherEndings)
+	return hasAnySuffix(name, credentialSuffixes) && !hasAnySuffix(name, harmlessSuffixes)
 }
 
-// hasEnding reports whether a name has one of some lower-case endings, in any case.
-func hasEnding(name string, endings []string) bool {
+// hasAnySuffix reports whether a name has one of some lower-case endings, in any case.
+func hasAnySuffix(name string, suffixes []string) bool {
 	name = strings.ToLower(name)
-	return slices.ContainsFunc(endings, func(ending string) bool { return strings.HasSuffix(name, ending) })
+	return slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
 }
 
 // WithholdCredentials removes the client's credentials from a request that is about to be proxied, and leaves what
@@ -51,22 +51,22 @@ func hasEnding(name string, endings []string) bool {
 func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 	// The detached request of a cache has no target, and a route whose script chooses a URL may have no service.
 	service := cmp.Or(StateOf(r).Extra().target, e.RouteService, new(resource.Service))
-	shared := service.Credential != nil || (e.RouteService != nil && e.RouteService.Credential != nil)
-	logins := e.logins(StateOf(r), user)
-	withheld := func(name, value string, known []string) bool {
-		return (shared && namesCredential(name, known)) ||
-			slices.ContainsFunc(logins, func(login string) bool { return strings.Contains(value, login) })
+	serviceHasCredential := service.Credential != nil || (e.RouteService != nil && e.RouteService.Credential != nil)
+	gatewayCredentials := e.gatewayCredentials(StateOf(r), user)
+	mustWithhold := func(name, value string, known []string) bool {
+		return (serviceHasCredential && isCredentialName(name, known)) ||
+			slices.ContainsFunc(gatewayCredentials, func(login string) bool { return strings.Contains(value, login) })
 	}
 	r.Header = r.Header.Clone()
 	e.withholdCookies(r.Header, service)
 	for name, sent := range e.Sent {
 		value := r.Header.Get(name)
-		if !slices.Contains(sent, value) || !withheld(name, value, e.Credentials.Headers) {
+		if !slices.Contains(sent, value) || !mustWithhold(name, value, e.Credentials.Headers) {
 			continue
 		}
 
 		// A step may have chosen the same account as the client.
-		chosenByStep := hasEnding(name, accountEndings) && StateOf(r).Script.HasSetHeader(name, value)
+		chosenByStep := hasAnySuffix(name, accountSuffixes) && StateOf(r).Script.HasSetHeader(name, value)
 		if !chosenByStep {
 			r.Header.Del(name)
 		}
@@ -78,22 +78,22 @@ func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 			name, value, _ := strings.Cut(pair, "=")
 			name, _ = url.QueryUnescape(name)
 			value, _ = url.QueryUnescape(value)
-			return withheld(name, value, e.Credentials.Params) && (sent.Get(name) == value || len(sent[name]) > 1)
+			return mustWithhold(name, value, e.Credentials.Params) && (sent.Get(name) == value || len(sent[name]) > 1)
 		}), "&")
 	}
 }
 
-// logins returns the key, and the JWT or password, that the client has sent for the gateway.
-func (e *Extra) logins(s *State, user string) (all []string) {
+// gatewayCredentials returns the key, and the JWT or password, that the client has sent for the gateway.
+func (e *Extra) gatewayCredentials(s *State, user string) (all []string) {
 	if removed := s.Removed(); removed != nil {
 		all = append(all, removed.Value)
 	}
 	_, token, _ := strings.Cut(e.Sent.Get("Authorization"), " ")
 	token = strings.TrimSpace(token)
-	name, _, _ := (&http.Request{Header: e.Sent}).BasicAuth()
-	jwt := strings.HasPrefix(token, "e") && strings.Count(token, ".") >= 2 // base64 of a JSON object
-	byPassword := user != "" && name == user
-	byToken := jwt && (user != "" || s.verified != 0)
+	basicUser, _, _ := (&http.Request{Header: e.Sent}).BasicAuth()
+	looksLikeJWT := strings.HasPrefix(token, "e") && strings.Count(token, ".") >= 2 // base64 of a JSON object
+	byPassword := user != "" && basicUser == user
+	byToken := looksLikeJWT && (user != "" || s.verifiedHash != 0)
 	if byPassword || byToken {
 		all = append(all, token)
 	}
@@ -120,10 +120,10 @@ func (e *Extra) withholdCookies(h http.Header, service *resource.Service) {
 		name, _, _ := strings.Cut(pair, "=")
 		withheld[pair] = !slices.Contains(sticky, name)
 	}
-	kept := slices.DeleteFunc(pairs(h), func(pair string) bool { return withheld[strings.TrimSpace(pair)] })
+	remaining := slices.DeleteFunc(pairs(h), func(pair string) bool { return withheld[strings.TrimSpace(pair)] })
 	h.Del("Cookie")
-	if len(kept) > 0 {
-		h.Set("Cookie", strings.TrimSpace(strings.Join(kept, ";")))
+	if len(remaining) > 0 {
+		h.Set("Cookie", strings.TrimSpace(strings.Join(remaining, ";")))
 	}
 }
 

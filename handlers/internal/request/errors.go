@@ -24,30 +24,30 @@ func Debugging(log *zap.Logger) bool { return log.Core().Enabled(zap.DebugLevel)
 // HandlerError converts a gateway error to a Caddy error. The response has an empty body unless the site has
 // handle_errors routes.
 func HandlerError(w http.ResponseWriter, err error, debug bool) error {
-	se, ok := errors.AsType[*httpmsg.StatusError](err)
+	statusErr, ok := errors.AsType[*httpmsg.StatusError](err)
 	if !ok {
 		return err
 	}
 	SetErrorHeaders(w.Header(), err, debug)
-	return caddyhttp.Error(se.Status, se.Err)
+	return caddyhttp.Error(statusErr.Status, statusErr.Err)
 }
 
 // SetErrorHeaders sets the response headers that belong to a gateway error.
 func SetErrorHeaders(h http.Header, err error, debug bool) {
-	se, ok := errors.AsType[*httpmsg.StatusError](err)
+	statusErr, ok := errors.AsType[*httpmsg.StatusError](err)
 	if !ok {
 		return
 	}
-	if len(se.Allow) > 0 {
-		h.Set("Allow", strings.Join(se.Allow, ", ")) // some clients read one line only
+	if len(statusErr.Allow) > 0 {
+		h.Set("Allow", strings.Join(statusErr.Allow, ", ")) // some clients read one line only
 	}
-	if se.RetryAfter > 0 {
-		h.Set("Retry-After", strconv.Itoa(int(math.Ceil(se.RetryAfter.Seconds()))))
+	if statusErr.RetryAfter > 0 {
+		h.Set("Retry-After", strconv.Itoa(int(math.Ceil(statusErr.RetryAfter.Seconds()))))
 	}
-	if debug && se.Status >= http.StatusInternalServerError {
-		cause := se.Err
-		if failed, ok := errors.AsType[*js.Error](err); ok {
-			cause = failed
+	if debug && statusErr.Status >= http.StatusInternalServerError {
+		cause := statusErr.Err
+		if scriptErr, ok := errors.AsType[*js.Error](err); ok {
+			cause = scriptErr
 		}
 		h.Set(debugHeader, strings.Join(strings.Fields(cause.Error()), " "))
 	}
@@ -57,11 +57,11 @@ func SetErrorHeaders(h http.Header, err error, debug bool) {
 func LogError(log *zap.Logger, r *http.Request, state *State, err error) {
 	status := StatusOf(err)
 	level := zap.DebugLevel
-	se, ok := errors.AsType[*httpmsg.StatusError](err)
+	statusErr, ok := errors.AsType[*httpmsg.StatusError](err)
 	if ok {
-		err = se.Err
+		err = statusErr.Err
 	}
-	if status >= http.StatusInternalServerError && (!ok || !se.Logged) {
+	if status >= http.StatusInternalServerError && (!ok || !statusErr.Logged) {
 		level = zap.ErrorLevel
 	}
 	if entry := log.Check(level, "a request failed"); entry != nil {
@@ -77,8 +77,8 @@ func LogOfflineError(log *zap.Logger, err error) {
 		return // the module's logger has it
 	}
 	status := StatusOf(err)
-	if se, ok := errors.AsType[*httpmsg.StatusError](err); ok {
-		err = se.Err
+	if statusErr, ok := errors.AsType[*httpmsg.StatusError](err); ok {
+		err = statusErr.Err
 	}
 	reason := Reason(err)
 	if detailed, ok := errors.AsType[interface {
@@ -97,15 +97,15 @@ func hasErrorRoutes(r *http.Request) bool {
 
 // LogHandledError logs a 5xx error on a server with handle_errors routes, where Caddy logs it only at level DEBUG.
 func LogHandledError(log *zap.Logger, r *http.Request, state *State, err error) {
-	se, ok := errors.AsType[*httpmsg.StatusError](err)
-	if !ok || se.Logged || se.Status < http.StatusInternalServerError {
+	statusErr, ok := errors.AsType[*httpmsg.StatusError](err)
+	if !ok || statusErr.Logged || statusErr.Status < http.StatusInternalServerError {
 		return
 	}
 	if !hasErrorRoutes(r) {
 		return
 	}
 	log.Error(
-		"a request failed", zap.Int("status", se.Status), zap.Error(se.Err), zap.Object("dgate", state),
+		"a request failed", zap.Int("status", statusErr.Status), zap.Error(statusErr.Err), zap.Object("dgate", state),
 		redact.Request(r),
 	)
 }
@@ -119,8 +119,8 @@ func WithStatus(err error) error {
 		return err
 	}
 	status := http.StatusInternalServerError
-	if he, ok := errors.AsType[caddyhttp.HandlerError](err); ok && he.StatusCode != 0 {
-		status = he.StatusCode
+	if handlerErr, ok := errors.AsType[caddyhttp.HandlerError](err); ok && handlerErr.StatusCode != 0 {
+		status = handlerErr.StatusCode
 	}
 	return &httpmsg.StatusError{Status: status, Err: nextError{err}}
 }
@@ -130,14 +130,14 @@ type nextError struct{ error }
 
 // Error omits the ID and trace that Caddy adds for its log.
 func (e nextError) Error() string {
-	he, ok := errors.AsType[caddyhttp.HandlerError](e.error)
+	handlerErr, ok := errors.AsType[caddyhttp.HandlerError](e.error)
 	switch {
 	case !ok:
 		return e.error.Error()
-	case he.Err == nil:
-		return http.StatusText(he.StatusCode)
+	case handlerErr.Err == nil:
+		return http.StatusText(handlerErr.StatusCode)
 	}
-	return he.Err.Error()
+	return handlerErr.Err.Error()
 }
 
 // Unwrap returns the original error.
@@ -145,11 +145,11 @@ func (e nextError) Unwrap() error { return e.error }
 
 // StatusOf returns the status that a client gets for an error.
 func StatusOf(err error) int {
-	if he, ok := errors.AsType[caddyhttp.HandlerError](err); ok && he.StatusCode != 0 {
-		return he.StatusCode
+	if handlerErr, ok := errors.AsType[caddyhttp.HandlerError](err); ok && handlerErr.StatusCode != 0 {
+		return handlerErr.StatusCode
 	}
-	if se, ok := errors.AsType[*httpmsg.StatusError](err); ok {
-		return se.Status
+	if statusErr, ok := errors.AsType[*httpmsg.StatusError](err); ok {
+		return statusErr.Status
 	}
 	return http.StatusInternalServerError
 }
@@ -159,8 +159,8 @@ func Reason(err error) string { return nextError{err}.Error() }
 
 // NoteRejection makes the cause of the gateway's own 400 or 403 the reason in the access log. err may be nil.
 func (s *State) NoteRejection(err error) {
-	se, ok := errors.AsType[*httpmsg.StatusError](err)
-	if ok && s.Reason == "" && (se.Status == http.StatusBadRequest || se.Status == http.StatusForbidden) {
+	statusErr, ok := errors.AsType[*httpmsg.StatusError](err)
+	if ok && s.Reason == "" && (statusErr.Status == http.StatusBadRequest || statusErr.Status == http.StatusForbidden) {
 		s.Reason = Reason(err)
 	}
 }

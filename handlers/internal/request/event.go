@@ -29,7 +29,7 @@ func (s *State) Describe(e *tail.Event, r *http.Request, err error) (query strin
 		query = original.URL.RawQuery
 	}
 	e.Route, e.Module, e.Service, e.Upstream = s.Route, s.Module, s.CalledService(), s.Upstream()
-	e.Steps, e.Policy, e.Reason, e.Client = s.Script.Steps(), s.Policy, s.reason(err), ClientIP(r)
+	e.Steps, e.Policy, e.Reason, e.Client = s.Script.Steps(), s.Policy, s.failureReason(err), ClientIP(r)
 	e.Usage, e.Outcome = s.PeekExtra().usage(), s.Result.String()
 	if s.Fault != nil {
 		e.FailedUpstream = s.Fault.URL
@@ -46,8 +46,8 @@ func (s *State) Describe(e *tail.Event, r *http.Request, err error) (query strin
 	return query
 }
 
-// reason says why a request has failed, or why an upstream has.
-func (s *State) reason(err error) string {
+// failureReason says why a request has failed, or why an upstream has.
+func (s *State) failureReason(err error) string {
 	switch {
 	case s.Reason != "":
 		return s.Reason
@@ -65,8 +65,8 @@ func (s *State) reason(err error) string {
 
 // StoredReason returns the reason of an event without credentials, query values or parts of bodies.
 func (s *State) StoredReason(reason string, err error, m *gateway.Match, query string, header http.Header) string {
-	if failed, ok := errors.AsType[*js.Error](cmp.Or(err, s.Script.Failure)); ok {
-		return m.ScriptReason(failed)
+	if scriptErr, ok := errors.AsType[*js.Error](cmp.Or(err, s.Script.Failure)); ok {
+		return m.ScriptReason(scriptErr)
 	}
 	return traffic.Redact(reason, query, header)
 }

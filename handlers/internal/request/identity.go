@@ -23,7 +23,7 @@ func SetIdentity(r *http.Request, verifier any, who identity.Identity) {
 		setUserPlaceholders(repl, who)
 	}
 	s := StateOf(r)
-	s.verified = combine(s.IdentityHash(), maphash.Comparable(identitySeed, verifier)) | 1
+	s.verifiedHash = combineHashes(s.IdentityHash(), maphash.Comparable(identitySeed, verifier)) | 1
 	if who.Claims == nil {
 		who.Claims = s.Script.Identity.Claims
 	}
@@ -70,40 +70,40 @@ func (s *State) AddIdentity(header http.Header, names []string) {
 		}
 	}
 	if sum != 0 {
-		s.verified = combine(s.verified, sum) | 1
+		s.verifiedHash = combineHashes(s.verifiedHash, sum) | 1
 	}
 }
 
 // IdentityHash returns a keyed hash of all verified claims and consumers and of the handlers that verified them, or 0
 // for an anonymous request. Names alone do not identify a user: they are optional, and unique only for one issuer.
 func (s *State) IdentityHash() uint64 {
-	if s.verified == 0 {
+	if s.verifiedHash == 0 {
 		return 0
 	}
 	sum := hashClaim(map[string]any(s.Script.Identity.Claims))
 	if c := s.Script.Identity.Consumer; c != nil {
-		sum = combine(sum, maphash.Bytes(identitySeed, c.JSON))
-		sum = combine(sum, maphash.String(identitySeed, c.Key))
+		sum = combineHashes(sum, maphash.Bytes(identitySeed, c.JSON))
+		sum = combineHashes(sum, maphash.String(identitySeed, c.Key))
 	}
-	return combine(s.verified, sum)
+	return combineHashes(s.verifiedHash, sum)
 }
 
-func combine(a, b uint64) uint64 { return maphash.Comparable(identitySeed, [2]uint64{a, b}) }
+func combineHashes(a, b uint64) uint64 { return maphash.Comparable(identitySeed, [2]uint64{a, b}) }
 
 func hashClaim(claim any) (sum uint64) {
 	switch v := claim.(type) {
 	case map[string]any:
 		for name, member := range v { // a sum does not depend on the order
-			sum += combine(maphash.String(identitySeed, name), hashClaim(member))
+			sum += combineHashes(maphash.String(identitySeed, name), hashClaim(member))
 		}
-		return combine('{', sum)
+		return combineHashes('{', sum)
 	case []any:
 		for _, item := range v {
-			sum = combine(sum, hashClaim(item))
+			sum = combineHashes(sum, hashClaim(item))
 		}
-		return combine('[', sum)
+		return combineHashes('[', sum)
 	case json.Number:
-		return combine('0', maphash.String(identitySeed, string(v)))
+		return combineHashes('0', maphash.String(identitySeed, string(v)))
 	}
 	return maphash.Comparable(identitySeed, claim)
 }

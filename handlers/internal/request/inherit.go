@@ -35,18 +35,18 @@ func Repeatable(r *http.Request, next caddyhttp.Handler) caddyhttp.Handler {
 
 // inherit gives a newly prepared request what earlier handlers have recorded about the client's.
 func inherit(r, client *http.Request) {
-	from := client.Context()
+	clientCtx := client.Context()
 	ctx := r.Context()
-	if sent, ok := from.Value(caddyhttp.OriginalRequestCtxKey).(http.Request); ok {
+	if sent, ok := clientCtx.Value(caddyhttp.OriginalRequestCtxKey).(http.Request); ok {
 		// in place: the replacer has the pointer
 		*r = *r.WithContext(context.WithValue(ctx, caddyhttp.OriginalRequestCtxKey, sent))
 	}
 	if groups, ok := ctx.Value(routeGroupsKey).(map[string]struct{}); ok {
-		matched, _ := from.Value(routeGroupsKey).(map[string]struct{})
+		matched, _ := clientCtx.Value(routeGroupsKey).(map[string]struct{})
 		maps.Copy(groups, matched)
 	}
-	if source, ok := from.Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
-		ctx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Map(inheritedPlaceholders(source, from.Done()))
+	if source, ok := clientCtx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
+		ctx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Map(inheritedPlaceholders(source, clientCtx.Done()))
 	}
 	state := StateOf(r)
 	*state = *StateOf(client)

@@ -11,19 +11,19 @@ import (
 
 // Origin returns the scheme and host that the client requested, honoring trusted proxies.
 func Origin(r *http.Request) *url.URL {
-	o := url.URL{Scheme: "http", Host: r.Host}
+	origin := url.URL{Scheme: "http", Host: r.Host}
 	if r.TLS != nil {
-		o.Scheme = "https"
+		origin.Scheme = "https"
 	}
 	if trusted, _ := caddyhttp.GetVar(r.Context(), caddyhttp.TrustedProxyVarKey).(bool); trusted {
 		if scheme := strings.ToLower(firstForwarded(r, "X-Forwarded-Proto")); scheme == "http" || scheme == "https" {
-			o.Scheme = scheme
+			origin.Scheme = scheme
 		}
 		if host := firstForwarded(r, "X-Forwarded-Host"); host != "" && httpguts.ValidHostHeader(host) {
-			o.Host = host
+			origin.Host = host
 		}
 	}
-	return &o
+	return &origin
 }
 
 // firstForwarded returns the value that the outermost proxy set. Later proxies append theirs.

@@ -35,14 +35,14 @@ func NormalizeHost(r *http.Request) {
 		return
 	}
 	// An earlier handler may have copied the request, in which case the replacer still reads the original.
-	own := caddy.NewEmptyReplacer()
-	caddyhttp.PrepareRequest(&http.Request{URL: r.URL, Host: host}, own, nil, nil)
+	fresh := caddy.NewEmptyReplacer()
+	caddyhttp.PrepareRequest(&http.Request{URL: r.URL, Host: host}, fresh, nil, nil)
 	keys := []string{"http.request.host", "http.request.hostport"}
 	for i := range strings.Count(host, ".") + 2 {
 		keys = append(keys, "http.request.host.labels."+strconv.Itoa(i))
 	}
 	for _, key := range keys {
-		value, _ := own.Get(key)
+		value, _ := fresh.Get(key)
 		repl.Set(key, value)
 	}
 }
@@ -93,15 +93,15 @@ func DropConnectionFields(h http.Header) {
 	if !dropped {
 		return
 	}
-	var rest []string
+	var options []string
 	for name := range ConnectionFields(h) {
 		if isConnectionOption(name) {
-			rest = append(rest, name)
+			options = append(options, name)
 		}
 	}
 	delete(h, "Connection")
-	if len(rest) > 0 {
-		h.Set("Connection", strings.Join(rest, ", "))
+	if len(options) > 0 {
+		h.Set("Connection", strings.Join(options, ", "))
 	}
 }
 

@@ -12,25 +12,25 @@ import (
 // Conclude decides the outcome of a request that has ended with err, which may be nil, and stores it in the state. It
 // returns the status that the request counts as. scripted reports whether its route runs modules.
 func (s *State) Conclude(w *Writer, err error, scripted bool) (status int) {
-	s.Result, status = s.conclude(w, err, scripted)
+	s.Result, status = s.decideOutcome(w, err, scripted)
 	if s.BodyTimeout || errors.Is(err, httpmsg.ErrBodyTimeout) {
 		s.Reason = httpmsg.ErrBodyTimeout.Error()
 	}
 	return status
 }
 
-func (s *State) conclude(w *Writer, err error, scripted bool) (tail.Outcome, int) {
+func (s *State) decideOutcome(w *Writer, err error, scripted bool) (tail.Outcome, int) {
 	status := w.FinalStatus(err)
-	proxied := int(s.Attempts.Status)
+	proxyStatus := int(s.Attempts.Status)
 	upload, _ := w.ResponseWriter.(*Upload)
-	aborted, left := !w.Complete && err == nil, w.Request.Context().Err() != nil
-	blamedOnLeaving := left && proxied == httpmsg.StatusClientClosed && s.Outcome == tail.Client
+	aborted, clientLeft := !w.Complete && err == nil, w.Request.Context().Err() != nil
+	blamedOnLeaving := clientLeft && proxyStatus == httpmsg.StatusClientClosed && s.Outcome == tail.Client
 	if delivered := w.Complete && err == nil; blamedOnLeaving && delivered {
-		proxied = 0 // the client has left with a complete response
+		proxyStatus = 0 // the client has left with a complete response
 	}
 	switch {
-	case proxied != 0 && (s.Outcome == tail.Upstream || s.Script.Failure == nil):
-		return s.Outcome, proxied
+	case proxyStatus != 0 && (s.Outcome == tail.Upstream || s.Script.Failure == nil):
+		return s.Outcome, proxyStatus
 	case errors.Is(s.Script.Failure, httpmsg.ErrStalled),
 		js.KindOf(s.Script.Failure) == js.Timeout && upload.unfinished():
 		return tail.Client, http.StatusRequestTimeout
@@ -41,7 +41,7 @@ func (s *State) conclude(w *Writer, err error, scripted bool) (tail.Outcome, int
 	case s.Outcome == tail.Upstream || s.Outcome == tail.Gateway: // also if a hook or a cache has made up for it
 		return s.Outcome, status
 	case aborted && status < http.StatusBadRequest:
-		return s.concludeAborted(w, left, scripted)
+		return s.concludeAborted(w, clientLeft, scripted)
 	case status < http.StatusBadRequest:
 		return tail.Success, status
 	case status == httpmsg.StatusClientClosed:
@@ -63,13 +63,13 @@ func causedByScript(err error) bool {
 }
 
 // concludeAborted decides on a response that has broken off after its header, not by the fault of an upstream.
-func (s *State) concludeAborted(w *Writer, left, scripted bool) (tail.Outcome, int) {
+func (s *State) concludeAborted(w *Writer, clientLeft, scripted bool) (tail.Outcome, int) {
 	switch {
-	case left && w.Header().Get("Content-Length") == "": // leaving is the normal end of a stream
+	case clientLeft && w.Header().Get("Content-Length") == "": // leaving is the normal end of a stream
 		return tail.Success, w.Status
-	case !left && s.Policy != "":
+	case !clientLeft && s.Policy != "":
 		return tail.Policy, http.StatusBadGateway
-	case !left && scripted:
+	case !clientLeft && scripted:
 		return tail.Script, http.StatusInternalServerError
 	}
 	return tail.Client, httpmsg.StatusClientClosed

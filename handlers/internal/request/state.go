@@ -42,8 +42,8 @@ type State struct {
 	Revision uint64       // of the route; see [gateway.Match.Revision]
 	Outdated *atomic.Bool // of the routing table; nil before a gateway has seen the request
 
-	verified uint64 // a hash of the handler that authenticated the request last and of the identity before that, or 0
-	fields   *fields
+	verifiedHash uint64 // a hash of the handler that authenticated the request last and of the identity before that, or 0
+	fields       *fields
 }
 
 // RemovedCredential is the value of a credential, and the places where a step looked for it.

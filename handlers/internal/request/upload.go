@@ -160,7 +160,7 @@ func (u *Upload) settle(sending, streaming bool) {
 		case b.touched.Load(), u.request.Header["Expect"] != nil:
 		case u.status >= http.StatusBadRequest && !u.scripted: // a rejection needs no body
 			b.ended.Store(true)
-			u.linger()
+			u.limitLinger()
 			keep = true
 		case b.left < 0 || b.left > maxDrained:
 		case !sending:
@@ -226,7 +226,7 @@ func (u *Upload) End() {
 		// Caddy's wrapper hides from net/http that the client awaits 100 Continue, so each would wait for the other.
 		if u.request.Header["Expect"] == nil {
 			if !u.settled {
-				u.linger()
+				u.limitLinger()
 			}
 			return
 		}
