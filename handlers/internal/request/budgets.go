@@ -96,7 +96,8 @@ func (s *State) Charge(ctx context.Context, count string, amount float64) {
 		// In a currency with a small unit, a response can cost more than one claim holds.
 		for rest := min(amount, ratelimit.MaxBudget); rest > 0; rest -= ratelimit.MaxLimit {
 			whole := min(math.Ceil(rest), ratelimit.MaxLimit)
-			b.Claim.Cost, b.Claim.Excess = int(whole), uint32(math.Round(max(whole-rest, 0)*ratelimit.Million))
+			b.Claim.Cost = int(whole)
+			b.Claim.Excess = uint32(math.Round(max(whole-rest, 0) * ratelimit.Million)) // what was rounded up
 			total.Used += rehearsal.Decide(ctx, b.Limiter, &b.Claim).Receipt.Cost()
 		}
 		if b.Entry != nil {

@@ -39,8 +39,10 @@ func ParamValue(value string) any {
 
 // Enter records that a policy of a chain is running.
 func (s *State) Enter(chain *Chain, index int) {
-	s.Chain, s.Index = chain, uint16(index) //nolint:gosec // a chain has at most three lists of resource.MaxSteps
-	s.Policy, s.Step = chain.Source.Steps[index].Policy, chain.Source.IDs[index]
+	s.Chain = chain
+	s.Index = uint16(index) //nolint:gosec // a chain has at most three lists of resource.MaxSteps
+	s.Policy = chain.Source.Steps[index].Policy
+	s.Step = chain.Source.IDs[index]
 }
 
 // Counted is a list of the rate limit counters that have counted a request.

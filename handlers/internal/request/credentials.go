@@ -74,12 +74,13 @@ func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 	if e.SentQuery != "" {
 		sent, _ := url.ParseQuery(e.SentQuery) // a malformed pair has no usable key
 		r.URL = new(*r.URL)
-		r.URL.RawQuery = strings.Join(slices.DeleteFunc(strings.Split(r.URL.RawQuery, "&"), func(pair string) bool {
+		pairs := slices.DeleteFunc(strings.Split(r.URL.RawQuery, "&"), func(pair string) bool {
 			name, value, _ := strings.Cut(pair, "=")
 			name, _ = url.QueryUnescape(name)
 			value, _ = url.QueryUnescape(value)
 			return mustWithhold(name, value, e.Credentials.Params) && (sent.Get(name) == value || len(sent[name]) > 1)
-		}), "&")
+		})
+		r.URL.RawQuery = strings.Join(pairs, "&")
 	}
 }
 

@@ -28,9 +28,16 @@ func (s *State) Describe(e *tail.Event, r *http.Request, err error) (query strin
 		e.Path = original.URL.Path
 		query = original.URL.RawQuery
 	}
-	e.Route, e.Module, e.Service, e.Upstream = s.Route, s.Module, s.CalledService(), s.Upstream()
-	e.Steps, e.Policy, e.Reason, e.Client = s.Script.Steps(), s.Policy, s.failureReason(err), ClientIP(r)
-	e.Usage, e.Outcome = s.PeekExtra().usage(), s.Result.String()
+	e.Route = s.Route
+	e.Module = s.Module
+	e.Service = s.CalledService()
+	e.Upstream = s.Upstream()
+	e.Steps = s.Script.Steps()
+	e.Policy = s.Policy
+	e.Reason = s.failureReason(err)
+	e.Client = ClientIP(r)
+	e.Usage = s.PeekExtra().usage()
+	e.Outcome = s.Result.String()
 	if s.Fault != nil {
 		e.FailedUpstream = s.Fault.URL
 	}

@@ -50,7 +50,8 @@ func inherit(r, client *http.Request) {
 	}
 	state := StateOf(r)
 	*state = *StateOf(client)
-	state.Script, state.fields = state.Script.Clone(), state.fields.clone()
+	state.Script = state.Script.Clone()
+	state.fields = state.fields.clone()
 	state.OnResult = nil
 	state.Proxy = nil
 	state.Outcome = 0

@@ -12,7 +12,9 @@ type Login struct {
 }
 
 // LoginOf returns the current Login of a request.
-func LoginOf(r *http.Request) Login { return Login{StateOf(r).verifiedHash, IdentityOf(r).Subject} }
+func LoginOf(r *http.Request) Login {
+	return Login{verified: StateOf(r).verifiedHash, subject: IdentityOf(r).Subject}
+}
 
 // CertificateHash returns a keyed hash of the client's certificate, or 0 if it has none.
 func CertificateHash(r *http.Request) uint64 {

@@ -23,7 +23,8 @@ func (s *State) decideOutcome(w *Writer, err error, scripted bool) (tail.Outcome
 	status := w.FinalStatus(err)
 	proxyStatus := int(s.Attempts.Status)
 	upload, _ := w.ResponseWriter.(*Upload)
-	aborted, clientLeft := !w.Complete && err == nil, w.Request.Context().Err() != nil
+	aborted := !w.Complete && err == nil
+	clientLeft := w.Request.Context().Err() != nil
 	blamedOnLeaving := clientLeft && proxyStatus == httpmsg.StatusClientClosed && s.Outcome == tail.Client
 	if delivered := w.Complete && err == nil; blamedOnLeaving && delivered {
 		proxyStatus = 0 // the client has left with a complete response
