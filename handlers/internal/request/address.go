@@ -18,7 +18,8 @@ func VerifiedAddr(r *http.Request) (netip.Addr, error) {
 			http.StatusTooEarly, errors.New("the client IP cannot be verified before the TLS handshake is complete"),
 		)
 	}
-	client, _, _ := strings.Cut(ClientIP(r), "%")
+
+	client, _, _ := strings.Cut(ClientIP(r), "%") // drops an IPv6 zone
 	addr, err := netip.ParseAddr(client)
 	if err != nil {
 		return addr, caddyhttp.Error(http.StatusForbidden, fmt.Errorf("unknown client IP: %q", client))

@@ -30,6 +30,7 @@ func RecordBody(body *io.ReadCloser, limit int64) *BodyRecorder {
 // Read implements [io.Reader].
 func (b *BodyRecorder) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.tooLarge = b.tooLarge || int64(len(b.data)+n) > b.limit

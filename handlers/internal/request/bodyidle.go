@@ -25,8 +25,8 @@ type idleSetting uint8
 
 const (
 	idleFixed idleSetting = iota // the user has chosen a duration, or there is no body
-	idleUnset
-	idleOff
+	idleUnset                    // Caddy's default applies
+	idleOff                      // the user has turned the limit off
 )
 
 // PrepareBodyIdle makes the read_body_idle of a handler's server adjustable, without changing its effect on other
@@ -49,8 +49,8 @@ func idleReader(r *http.Request) (reader *caddyhttp.IdleTimeoutReader) {
 	return reader
 }
 
-// LimitBodyIdle makes sure that the pauses of the body have a limit. That outlasts the handler, because net/http reads
-// the rest of the body afterwards.
+// LimitBodyIdle makes sure that pauses in the request body have a time limit. The limit outlasts the handler, because
+// net/http reads the rest of the body afterwards.
 func (s *State) LimitBodyIdle(r *http.Request) {
 	switch reader := idleReader(r); {
 	case reader == nil:
@@ -62,8 +62,8 @@ func (s *State) LimitBodyIdle(r *http.Request) {
 	}
 }
 
-// LiftBodyIdle lets a body that is being proxied pause until restore is called. bounded reports that the service limits
-// the pauses itself. If it does not, an ordinary upload keeps Caddy's default, which is then its only limit.
+// LiftBodyIdle lets a body that is being proxied pause without limit, until restore is called. bounded says whether the
+// service limits the pauses itself. If it does not, an ordinary upload keeps Caddy's default as its only limit.
 func LiftBodyIdle(r *http.Request, bounded bool) (restore func()) {
 	if reader := idleReader(r); reader != nil {
 		limitIsNeedless := bounded || mayStream(r)
@@ -92,8 +92,11 @@ func (u *Upload) limitLinger() {
 	if reader == nil {
 		return
 	}
-	// A long response is sent while handlers still run, when Caddy has set no deadline. A read replaces this one.
+
+	// A long response is sent while handlers still run, and Caddy has set no deadline at that time. The next read
+	// replaces this deadline.
 	_ = reader.Ctrl.SetReadDeadline(time.Now().Add(lingerTime))
+
 	mayBeRead := u.status == 0 && hasErrorRoutes(u.request)
 	if !mayBeRead && StateOf(u.request).idle != idleFixed {
 		reader.Override(lingerTime, 0)

@@ -22,7 +22,8 @@ type Budget struct {
 	Entry *ratelimit.Entry
 	// Service is the service that lists the limit, or "".
 	Service string
-	// Reject sets the headers of a rejection and returns its error. The decision passes if the budget is only reserved.
+	// Reject sets the headers of a rejection and returns its error. If the budget is not spent, but only reserved by
+	// other requests, the decision that it gets has Pass set.
 	Reject func(ratelimit.Decision) error
 }
 
@@ -31,21 +32,23 @@ func (s *State) ServedBy(service string) bool {
 	return service == "" || service == cmp.Or(s.Extra().Service, s.Chain.Match.Route.Resource.Service)
 }
 
-// Budgets returns those that apply to the current attempt. Several may have the same counter.
+// Budgets returns the budgets that apply to the current attempt. Several may have the same counter.
 func (s *State) Budgets() []Budget {
 	return slices.DeleteFunc(slices.Clone(s.Extra().Budgets), func(b Budget) bool { return !s.ServedBy(b.Service) })
 }
 
-// reservationWait is how long a request waits for others to settle. They mostly use far less than they have reserved.
+// reservationWait is how long a request waits for other requests to release their reservations. Those mostly use far
+// less than they have reserved.
 const reservationWait = 10 * time.Second
 
-// Reserve sets tokens, or their cost in millionths, aside in the budgets of the current attempt, until the caller calls
-// release.
+// Reserve sets aside tokens, or their cost in millionths, in the budgets of the current attempt, until the caller calls
+// release. If other requests have reserved what is left, it waits for up to reservationWait.
 func (s *State) Reserve(ctx context.Context, tokens int, cost float64) (release func(), _ error) {
 	budgets := s.Budgets()
 	if len(budgets) == 0 || rehearsal.Of(ctx) != nil {
 		return func() {}, nil
 	}
+
 	claims := make([]ratelimit.Claim, len(budgets))
 	for i, b := range budgets {
 		claims[i] = b.Claim
@@ -54,6 +57,7 @@ func (s *State) Reserve(ctx context.Context, tokens int, cost float64) (release 
 			claims[i].Cost = int(min(math.Ceil(cost), ratelimit.MaxBudget))
 		}
 	}
+
 	for deadline := time.Now().Add(reservationWait); ; {
 		release, refusal := budgets[0].Limiter.Reserve(claims)
 		if refusal == nil {
@@ -62,6 +66,7 @@ func (s *State) Reserve(ctx context.Context, tokens int, cost float64) (release 
 		if !refusal.Pass || !time.Now().Before(deadline) {
 			return nil, budgets[refusal.Claim].Reject(refusal.Decision)
 		}
+
 		select {
 		case <-refusal.Released:
 		case <-time.After(time.Until(deadline)):
@@ -91,6 +96,7 @@ func (s *State) Charge(ctx context.Context, count string, amount float64) {
 		if alreadyCharged || b.Count != count {
 			continue
 		}
+
 		var total ratelimit.Amounts
 		b.Claim.Mode = ratelimit.Charge
 		// In a currency with a small unit, a response can cost more than one claim holds.

@@ -14,7 +14,7 @@ type Chain struct {
 	Source *gateway.Chain
 	Match  gateway.Match
 	Params *router.ParamReader
-	// Errors may be nil.
+	// Errors reports whether a step of the chain writes the error responses. It may be nil.
 	Errors interface{ Formatted(*http.Request) bool }
 	// Edits is a hash of the conditional steps that have edited the request before a cache, which is part of its key.
 	Edits uint64
@@ -45,7 +45,7 @@ func (s *State) Enter(chain *Chain, index int) {
 	s.Step = chain.Source.IDs[index]
 }
 
-// Counted is a list of the rate limit counters that have counted a request.
+// Counted is a linked list of the rate limit counters that have counted a request.
 type Counted struct {
 	Key     ratelimit.Key
 	Earlier *Counted
@@ -61,8 +61,8 @@ func (c *Counted) Has(key ratelimit.Key) bool {
 	return false
 }
 
-// Throttled reports whether a rate limit has rejected the request, or a policy or module has responded with 429. w and
-// err are those of the handler that has returned.
+// Throttled reports whether a rate limit has rejected the request, or a policy or module has responded with 429. w is
+// the writer that the next handler was given, and err is what it returned.
 func (s *State) Throttled(w http.ResponseWriter, err error) bool {
 	switch {
 	case s.Upstream() != "":
@@ -75,15 +75,15 @@ func (s *State) Throttled(w http.ResponseWriter, err error) bool {
 	return sentStatus(w) == http.StatusTooManyRequests
 }
 
-// FailedByGateway reports whether the request has got 502, 503 or 504 from the gateway, and not from its upstream. w
-// and err are those of the handler that has returned.
+// FailedByGateway reports whether the request has got 502, 503 or 504 from the gateway, and not from its upstream. For
+// w and err, see [State.Throttled].
 func (s *State) FailedByGateway(w http.ResponseWriter, err error) bool {
 	var status int
 	switch {
 	case err != nil:
 		status = StatusOf(err)
 	case s.Fault != nil && s.Fault.Err != nil && s.Outcome != tail.Success:
-		status = sentStatus(w) // the upstream has not responded, and an errorHandler has
+		status = sentStatus(w) // an errorHandler has responded instead of the upstream
 	}
 	return status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout
 }

@@ -16,14 +16,14 @@ import (
 type Credentials struct{ Headers, Params []string }
 
 var (
-	// credentialSuffixes are those of headers and query parameters such as X-Goog-Api-Key, Cf-Access-Jwt-Assertion and
-	// access_token. harmlessSuffixes are the exceptions.
+	// credentialSuffixes end the names of headers and query parameters such as X-Goog-Api-Key, Cf-Access-Jwt-Assertion
+	// and access_token. harmlessSuffixes are the exceptions.
 	credentialSuffixes = []string{
 		"authorization", "auth", "key", "token", "jwt", "assertion", "oidc-data", "secret", "password",
 	}
 	harmlessSuffixes = []string{"idempotency-key", "cache-key", "pagetoken", "page_token"}
 
-	// accountSuffixes are those of the headers that select one of the accounts to which a key has access.
+	// accountSuffixes end the names of the headers that select one of the accounts to which a key has access.
 	accountSuffixes = []string{
 		"openai-organization", "openai-project", "anthropic-workspace-id", "anthropic-user-profile-id",
 	}
@@ -38,16 +38,17 @@ func isCredentialName(name string, known []string) bool {
 	return hasAnySuffix(name, credentialSuffixes) && !hasAnySuffix(name, harmlessSuffixes)
 }
 
-// hasAnySuffix reports whether a name has one of some lower-case endings, in any case.
+// hasAnySuffix reports whether a name ends with one of the lower-case suffixes, ignoring case.
 func hasAnySuffix(name string, suffixes []string) bool {
 	name = strings.ToLower(name)
 	return slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
 }
 
 // WithholdCredentials removes the client's credentials from a request that is about to be proxied, and leaves what
-// steps and hooks have set. If neither its service nor the route's has a credential, clients bring their own keys for
-// the provider, so only the credential for the gateway is removed. user is the ID of the authenticated user, or "". It
-// replaces the header and the URL of r.
+// steps and hooks have set. If neither the chosen service nor the route's has a credential, clients bring their own
+// keys for the provider, so only the credential for the gateway is removed.
+//
+// user is the ID of the authenticated user, or "". The header and the URL of r are replaced with copies.
 func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 	// The detached request of a cache has no target, and a route whose script chooses a URL may have no service.
 	service := cmp.Or(StateOf(r).Extra().target, e.RouteService, new(resource.Service))
@@ -57,6 +58,7 @@ func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 		return (serviceHasCredential && isCredentialName(name, known)) ||
 			slices.ContainsFunc(gatewayCredentials, func(login string) bool { return strings.Contains(value, login) })
 	}
+
 	r.Header = r.Header.Clone()
 	e.withholdCookies(r.Header, service)
 	for name, sent := range e.Sent {
@@ -71,6 +73,7 @@ func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 			r.Header.Del(name)
 		}
 	}
+
 	if e.SentQuery != "" {
 		sent, _ := url.ParseQuery(e.SentQuery) // a malformed pair has no usable key
 		r.URL = new(*r.URL)
@@ -89,6 +92,7 @@ func (e *Extra) gatewayCredentials(s *State, user string) (all []string) {
 	if removed := s.Removed(); removed != nil {
 		all = append(all, removed.Value)
 	}
+
 	_, token, _ := strings.Cut(e.Sent.Get("Authorization"), " ")
 	token = strings.TrimSpace(token)
 	basicUser, _, _ := (&http.Request{Header: e.Sent}).BasicAuth()
@@ -106,7 +110,10 @@ func (e *Extra) withholdCookies(h http.Header, service *resource.Service) {
 	if e.Sent["Cookie"] == nil {
 		return
 	}
+
 	pairs := func(h http.Header) []string { return strings.Split(strings.Join(h["Cookie"], ";"), ";") }
+
+	// Find the names of the sticky cookie, if the selection policy or one of its fallbacks uses one.
 	selection := gjson.GetBytes(service.Proxy, "load_balancing.selection_policy")
 	for selection.Exists() && selection.Get("policy").Str != "cookie" {
 		selection = selection.Get("fallback")
@@ -115,12 +122,14 @@ func (e *Extra) withholdCookies(h http.Header, service *resource.Service) {
 	if name := selection.Get("name").Str; selection.Exists() {
 		sticky = []string{cmp.Or(name, service.StickyCookie()), cmp.Or(name, resource.SharedCookie)}
 	}
+
 	withheld := map[string]bool{"": true}
 	for _, pair := range pairs(e.Sent) {
 		pair = strings.TrimSpace(pair)
 		name, _, _ := strings.Cut(pair, "=")
 		withheld[pair] = !slices.Contains(sticky, name)
 	}
+
 	remaining := slices.DeleteFunc(pairs(h), func(pair string) bool { return withheld[strings.TrimSpace(pair)] })
 	h.Del("Cookie")
 	if len(remaining) > 0 {

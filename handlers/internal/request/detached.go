@@ -11,7 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
-// Prepare gives a request that no client sent its own placeholders and state, and a copy of vars.
+// Prepare sets up a request that no client has sent: it gets its own placeholders and state, and a copy of vars.
 func Prepare(r *http.Request, w http.ResponseWriter, server *caddyhttp.Server, vars map[string]any) *http.Request {
 	return PrepareWith(caddy.NewReplacer(), r, w, server, vars)
 }

@@ -38,12 +38,14 @@ func SetErrorHeaders(h http.Header, err error, debug bool) {
 	if !ok {
 		return
 	}
+
 	if len(statusErr.Allow) > 0 {
 		h.Set("Allow", strings.Join(statusErr.Allow, ", ")) // some clients read one line only
 	}
 	if statusErr.RetryAfter > 0 {
 		h.Set("Retry-After", strconv.Itoa(int(math.Ceil(statusErr.RetryAfter.Seconds()))))
 	}
+
 	if debug && statusErr.Status >= http.StatusInternalServerError {
 		cause := statusErr.Err
 		if scriptErr, ok := errors.AsType[*js.Error](err); ok {
@@ -64,6 +66,7 @@ func LogError(log *zap.Logger, r *http.Request, state *State, err error) {
 	if status >= http.StatusInternalServerError && (!ok || !statusErr.Logged) {
 		level = zap.ErrorLevel
 	}
+
 	if entry := log.Check(level, "a request failed"); entry != nil {
 		entry.Write(
 			zap.Int("status", status), zap.String("error", Reason(err)), zap.Object("dgate", state), redact.Request(r),
@@ -74,12 +77,14 @@ func LogError(log *zap.Logger, r *http.Request, state *State, err error) {
 // LogOfflineError logs the cause of an error response for the author of a module test, who may know more than a client.
 func LogOfflineError(log *zap.Logger, err error) {
 	if js.KindOf(err) != 0 {
-		return // the module's logger has it
+		return // the module's logger has logged it
 	}
+
 	status := StatusOf(err)
 	if statusErr, ok := errors.AsType[*httpmsg.StatusError](err); ok {
 		err = statusErr.Err
 	}
+
 	reason := Reason(err)
 	if detailed, ok := errors.AsType[interface {
 		error
@@ -104,6 +109,7 @@ func LogHandledError(log *zap.Logger, r *http.Request, state *State, err error) 
 	if !hasErrorRoutes(r) {
 		return
 	}
+
 	log.Error(
 		"a request failed", zap.Int("status", statusErr.Status), zap.Error(statusErr.Err), zap.Object("dgate", state),
 		redact.Request(r),
@@ -118,6 +124,7 @@ func WithStatus(err error) error {
 	if _, ok := errors.AsType[*httpmsg.StatusError](err); ok {
 		return err
 	}
+
 	status := http.StatusInternalServerError
 	if handlerErr, ok := errors.AsType[caddyhttp.HandlerError](err); ok && handlerErr.StatusCode != 0 {
 		status = handlerErr.StatusCode
@@ -125,7 +132,7 @@ func WithStatus(err error) error {
 	return &httpmsg.StatusError{Status: status, Err: nextError{err}}
 }
 
-// nextError presents the error of another handler to scripts. Caddy unwraps the original.
+// nextError wraps the error of a following handler, to give scripts a plain message. Caddy unwraps the original.
 type nextError struct{ error }
 
 // Error omits the ID and trace that Caddy adds for its log.

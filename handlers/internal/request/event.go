@@ -28,6 +28,7 @@ func (s *State) Describe(e *tail.Event, r *http.Request, err error) (query strin
 		e.Path = original.URL.Path
 		query = original.URL.RawQuery
 	}
+
 	e.Route = s.Route
 	e.Module = s.Module
 	e.Service = s.CalledService()
@@ -38,12 +39,14 @@ func (s *State) Describe(e *tail.Event, r *http.Request, err error) (query strin
 	e.Client = ClientIP(r)
 	e.Usage = s.PeekExtra().usage()
 	e.Outcome = s.Result.String()
+
 	if s.Fault != nil {
 		e.FailedUpstream = s.Fault.URL
 	}
 	if s.InCanary {
 		e.Canary = *s.Canary
 	}
+
 	if who := s.Script.Identity; who.Consumer != nil {
 		e.Consumer = who.Consumer.Name
 	} else {
@@ -53,7 +56,7 @@ func (s *State) Describe(e *tail.Event, r *http.Request, err error) (query strin
 	return query
 }
 
-// failureReason says why a request has failed, or why an upstream has.
+// failureReason returns why the request or one of its upstreams has failed, or "".
 func (s *State) failureReason(err error) string {
 	switch {
 	case s.Reason != "":

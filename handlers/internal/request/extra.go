@@ -28,8 +28,9 @@ type Extra struct {
 
 	// BeforeProxy runs between the last step and the route's last module. It may be nil.
 	BeforeProxy func(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error
-	// These are set if a step reports usage.
-	Sent         http.Header // before the first step
+
+	// The following fields are set if a step reports usage.
+	Sent         http.Header // the client's header, before the first step
 	SentQuery    string
 	Credentials  Credentials
 	RouteService *resource.Service // may be nil
@@ -38,7 +39,7 @@ type Extra struct {
 	Service    string
 	RetryOn    []int
 	FailedOver bool
-	target     *resource.Service
+	target     *resource.Service // the service that gets the request
 
 	// WriteError writes the error responses of the policy ErrorPolicy. It may be nil.
 	WriteError  func(w http.ResponseWriter, r *http.Request, status int, message string)
@@ -71,6 +72,7 @@ func (s *State) Detour(ctx context.Context, m gateway.Match) (_ gateway.Match, e
 	if service != "" {
 		m, err = m.Via(ctx, service)
 	}
+
 	if extra != nil {
 		extra.RetryOn = m.RetryOn()
 		if m.Route.Service != nil {
@@ -94,6 +96,7 @@ func (e *Extra) logUsage(enc zapcore.ObjectEncoder) {
 	if u == nil {
 		return
 	}
+
 	enc.AddString("model", u.Model)
 	enc.AddInt("input_tokens", u.Input)
 	enc.AddInt("cached_tokens", u.Cached)

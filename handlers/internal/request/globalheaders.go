@@ -49,6 +49,7 @@ func CheckGlobalHeader(name string, values ...string) error {
 	case len(values) == 0:
 		return fmt.Errorf("global_headers: %q must have a value", name)
 	}
+
 	for _, value := range values {
 		if !httpguts.ValidHeaderFieldValue(value) {
 			return fmt.Errorf(
@@ -64,6 +65,7 @@ func parseGlobalHeader(name string, values []string) (globalHeader, error) {
 	if err := CheckGlobalHeader(name, values...); err != nil {
 		return h, err
 	}
+
 	repl := caddy.NewReplacer()
 	for _, value := range values {
 		value, err := repl.ReplaceOrErr(value, true, false)
@@ -87,6 +89,7 @@ func (g GlobalHeaders) add(header http.Header, r *http.Request) {
 			header[h.name] = slices.Clone(h.values) // other handlers may append
 			continue
 		}
+
 		if h.varies {
 			StateOf(r).MarkPersonal() // a cache in front of the gateway must not replay it
 		}

@@ -22,8 +22,11 @@ func SetIdentity(r *http.Request, verifier any, who identity.Identity) {
 	if repl, ok := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
 		setUserPlaceholders(repl, who)
 	}
+
 	s := StateOf(r)
+	// The lowest bit is set because 0 means anonymous.
 	s.verifiedHash = combineHashes(s.IdentityHash(), maphash.Comparable(identitySeed, verifier)) | 1
+
 	if who.Claims == nil {
 		who.Claims = s.Script.Identity.Claims
 	}
@@ -41,6 +44,7 @@ func setUserPlaceholders(repl *caddy.Replacer, who identity.Identity) {
 			repl.Delete(policyinfo.UserPrefix + claim)
 		}
 	}
+
 	repl.Set(userID, who.Subject)
 	if c := who.Consumer; c != nil {
 		repl.Set(policyinfo.UserPrefix+"plan", c.Plan)
@@ -69,6 +73,7 @@ func (s *State) AddIdentity(header http.Header, names []string) {
 			}
 		}
 	}
+
 	if sum != 0 {
 		s.verifiedHash = combineHashes(s.verifiedHash, sum) | 1
 	}
@@ -90,6 +95,8 @@ func (s *State) IdentityHash() uint64 {
 
 func combineHashes(a, b uint64) uint64 { return maphash.Comparable(identitySeed, [2]uint64{a, b}) }
 
+// hashClaim hashes a decoded JSON value. Objects, lists and numbers are tagged, so that different types hash
+// differently.
 func hashClaim(claim any) (sum uint64) {
 	switch v := claim.(type) {
 	case map[string]any:

@@ -21,8 +21,8 @@ func ResetRouteGroups(r *http.Request, names []string) {
 	}
 }
 
-// Repeatable returns a handler that can be given r several times. Caddy would skip the handle blocks and rewrites that
-// have matched before.
+// Repeatable returns a handler that can serve r several times. Otherwise, Caddy would skip the handle blocks and
+// rewrites that have matched in an earlier call.
 func Repeatable(r *http.Request, next caddyhttp.Handler) caddyhttp.Handler {
 	matched, _ := r.Context().Value(routeGroupsKey).(map[string]struct{})
 	before := maps.Clone(matched)
@@ -33,14 +33,15 @@ func Repeatable(r *http.Request, next caddyhttp.Handler) caddyhttp.Handler {
 	})
 }
 
-// inherit gives a newly prepared request what earlier handlers have recorded about the client's.
+// inherit copies to r, a newly prepared request, what earlier handlers have recorded about the client's request.
 func inherit(r, client *http.Request) {
 	clientCtx := client.Context()
 	ctx := r.Context()
 	if sent, ok := clientCtx.Value(caddyhttp.OriginalRequestCtxKey).(http.Request); ok {
-		// in place: the replacer has the pointer
+		// The request is changed in place, because the replacer has a pointer to it.
 		*r = *r.WithContext(context.WithValue(ctx, caddyhttp.OriginalRequestCtxKey, sent))
 	}
+
 	if groups, ok := ctx.Value(routeGroupsKey).(map[string]struct{}); ok {
 		matched, _ := clientCtx.Value(routeGroupsKey).(map[string]struct{})
 		maps.Copy(groups, matched)
@@ -48,6 +49,7 @@ func inherit(r, client *http.Request) {
 	if source, ok := clientCtx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
 		ctx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Map(inheritedPlaceholders(source, clientCtx.Done()))
 	}
+
 	state := StateOf(r)
 	*state = *StateOf(client)
 	state.Script = state.Script.Clone()
@@ -58,8 +60,9 @@ func inherit(r, client *http.Request) {
 	state.Attempts.Status = 0
 }
 
-// inheritedPlaceholders looks up the placeholders that handlers have defined, which a replacer cannot list. Some, such
-// as those of Caddy's map, are computed from the client's request, so they wait until that has ended.
+// inheritedPlaceholders returns a function that looks up in source the placeholders that handlers have defined. They
+// cannot be copied, because a replacer cannot list them. Some, such as those of Caddy's map, are computed from the
+// client's request, so the lookup waits until that request has ended.
 func inheritedPlaceholders(source *caddy.Replacer, ended <-chan struct{}) caddy.ReplacerFunc {
 	return func(key string) (any, bool) {
 		switch {

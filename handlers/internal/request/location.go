@@ -15,6 +15,7 @@ func Origin(r *http.Request) *url.URL {
 	if r.TLS != nil {
 		origin.Scheme = "https"
 	}
+
 	if trusted, _ := caddyhttp.GetVar(r.Context(), caddyhttp.TrustedProxyVarKey).(bool); trusted {
 		if scheme := strings.ToLower(firstForwarded(r, "X-Forwarded-Proto")); scheme == "http" || scheme == "https" {
 			origin.Scheme = scheme

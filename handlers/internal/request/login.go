@@ -5,7 +5,7 @@ import (
 	"net/http"
 )
 
-// Login is a value that changes whenever a handler names the user of a request.
+// Login is a value that changes whenever a handler identifies the user of a request.
 type Login struct {
 	verified uint64
 	subject  string // Caddy's own authentication changes only this

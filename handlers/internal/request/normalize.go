@@ -30,10 +30,12 @@ func NormalizeHost(r *http.Request) {
 		return
 	}
 	r.Host = host
+
 	repl, ok := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
 	if !ok {
 		return
 	}
+
 	// An earlier handler may have copied the request, in which case the replacer still reads the original.
 	fresh := caddy.NewEmptyReplacer()
 	caddyhttp.PrepareRequest(&http.Request{URL: r.URL, Host: host}, fresh, nil, nil)
@@ -41,6 +43,7 @@ func NormalizeHost(r *http.Request) {
 	for i := range strings.Count(host, ".") + 2 {
 		keys = append(keys, "http.request.host.labels."+strconv.Itoa(i))
 	}
+
 	for _, key := range keys {
 		value, _ := fresh.Get(key)
 		repl.Set(key, value)
@@ -58,6 +61,7 @@ func setUpgrade(r *http.Request) {
 	}
 }
 
+// offersHTTP matches an Upgrade header that offers another version of HTTP, or TLS.
 var offersHTTP = regexp.MustCompile(`(?i)(^|[,\s])(h2c?|http|tls)\b`)
 
 // RestoreEscapes restores the client's percent-encoding in a path that Caddy's rewrite directive has decoded, or that
@@ -69,6 +73,7 @@ func RestoreEscapes(r *http.Request) {
 		}
 		return
 	}
+
 	original, ok := r.Context().Value(caddyhttp.OriginalRequestCtxKey).(http.Request)
 	if ok && original.URL.RawPath != "" {
 		sent := *original.URL
@@ -83,6 +88,7 @@ func DropConnectionFields(h http.Header) {
 	if len(h["Connection"]) == 0 {
 		return
 	}
+
 	dropped := false
 	for name := range ConnectionFields(h) {
 		if !isConnectionOption(name) {
@@ -93,12 +99,14 @@ func DropConnectionFields(h http.Header) {
 	if !dropped {
 		return
 	}
+
 	var options []string
 	for name := range ConnectionFields(h) {
 		if isConnectionOption(name) {
 			options = append(options, name)
 		}
 	}
+
 	delete(h, "Connection")
 	if len(options) > 0 {
 		h.Set("Connection", strings.Join(options, ", "))

@@ -19,16 +19,20 @@ func (s *State) Conclude(w *Writer, err error, scripted bool) (status int) {
 	return status
 }
 
+// decideOutcome returns who is responsible for how a request has ended, and the status that it counts as. The first
+// case that applies decides.
 func (s *State) decideOutcome(w *Writer, err error, scripted bool) (tail.Outcome, int) {
 	status := w.FinalStatus(err)
 	proxyStatus := int(s.Attempts.Status)
 	upload, _ := w.ResponseWriter.(*Upload)
 	aborted := !w.Complete && err == nil
 	clientLeft := w.Request.Context().Err() != nil
+
 	blamedOnLeaving := clientLeft && proxyStatus == httpmsg.StatusClientClosed && s.Outcome == tail.Client
 	if delivered := w.Complete && err == nil; blamedOnLeaving && delivered {
 		proxyStatus = 0 // the client has left with a complete response
 	}
+
 	switch {
 	case proxyStatus != 0 && (s.Outcome == tail.Upstream || s.Script.Failure == nil):
 		return s.Outcome, proxyStatus
@@ -63,7 +67,8 @@ func causedByScript(err error) bool {
 	return kind != 0 && kind != js.Busy
 }
 
-// concludeAborted decides on a response that has broken off after its header, not by the fault of an upstream.
+// concludeAborted decides the outcome of a response that has broken off after its header, where no upstream is at
+// fault.
 func (s *State) concludeAborted(w *Writer, clientLeft, scripted bool) (tail.Outcome, int) {
 	switch {
 	case clientLeft && w.Header().Get("Content-Length") == "": // leaving is the normal end of a stream

@@ -7,8 +7,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
-// PassIdentity returns r with its current identity for the identity headers of services. That is a copy, because
-// mirrors and the background work of scripts read it on other goroutines.
+// PassIdentity returns r with its current identity attached, for the identity headers of services. The identity is
+// copied, because mirrors and the background work of scripts read it on other goroutines.
 func PassIdentity(m *gateway.Match, r *http.Request) *http.Request {
 	if !m.PassesIdentity() {
 		return r

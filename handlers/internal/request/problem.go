@@ -23,8 +23,8 @@ const (
 	grpcUnauthenticated   = 16
 )
 
-// problems has all that a client learns about an error. The reason is for the log, because it can name hosts and
-// secrets.
+// problems has, for each status, everything that a client learns about an error. The actual reason goes only to the
+// log, because it can name hosts and secrets.
 var problems = map[int]struct {
 	message string
 	grpc    int
@@ -77,6 +77,7 @@ func WriteProblem(w http.ResponseWriter, r *http.Request, status int) {
 	h := w.Header()
 	problem := problems[status]
 	message := prepareProblem(h, status)
+
 	if protocol := grpcProtocol(r); protocol != "" {
 		h.Set("Content-Type", protocol)
 		h.Set("Grpc-Status", strconv.Itoa(cmp.Or(problem.grpc, grpcUnknown)))
@@ -84,14 +85,16 @@ func WriteProblem(w http.ResponseWriter, r *http.Request, status int) {
 		w.WriteHeader(http.StatusOK)
 		return
 	}
+
 	body, _ := json.Marshal(struct { // these types cannot fail
 		Status  int    `json:"status"`
 		Title   string `json:"title"`
 		Message string `json:"message"`
 	}{status, cmp.Or(http.StatusText(status), "Error"), message})
+
 	h.Set("Content-Type", "application/problem+json")
 	w.WriteHeader(status)
-	_, _ = w.Write(append(body, '\n')) // the client has left
+	_, _ = w.Write(append(body, '\n')) // it fails only if the client has left
 }
 
 // grpcProtocol returns the media type of a gRPC or gRPC-Web request, without the format of its messages, or "".
@@ -100,6 +103,7 @@ func grpcProtocol(r *http.Request) string {
 	if end := strings.IndexAny(media, "+; "); end >= 0 {
 		media = media[:end]
 	}
+
 	media = strings.ToLower(media)
 	switch media {
 	case "application/grpc", "application/grpc-web", "application/grpc-web-text":
