@@ -95,7 +95,7 @@ func (rn *raftNode) readIndex(ctx context.Context) (uint64, error) {
 		return 0, context.Cause(ctx)
 	}
 
-	if rn.raft.CurrentTerm() != term || rn.settled.Load() != term {
+	if rn.raft.CurrentTerm() != term || rn.settledTerm.Load() != term {
 		return 0, raft.ErrNotLeader
 	}
 

@@ -97,7 +97,7 @@ func TestSentThrice(t *testing.T) {
 
 	for i := range 30 {
 		op := service(numbered("s", i), "http://a")
-		cmd := state.Command{ID: s.counter.next(s.session), Time: time.Now(), Proposer: "test", Ops: []state.Op{op}}
+		cmd := state.Command{ID: s.inFlight.nextID(s.session), Time: time.Now(), Proposer: "test", Ops: []state.Op{op}}
 		data, err := cmd.Encode()
 		if err != nil {
 			t.Fatal(err)

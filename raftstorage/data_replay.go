@@ -149,7 +149,7 @@ func (d *data) applyLog(last uint64, batchSize int) error {
 
 		// Checking the last outcome is enough: a failure of this node, such as a disk error, also fails all later
 		// entries of the batch.
-		if err := d.db.Apply(batch)[len(batch)-1].Err; isLocal(err) {
+		if err := d.db.Apply(batch)[len(batch)-1].Err; isLocalFailure(err) {
 			return err
 		}
 		batch = nil

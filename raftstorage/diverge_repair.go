@@ -104,8 +104,8 @@ func (s *store) rejoin(ctx context.Context, from nodeInfo) error {
 
 	peers := s.membership.memberAddresses([]string{from.LeaderAddress})
 	return s.restart(func() error {
-		s.abandon(s.place, place{}) // the port's certificate names the old server
-		s.place = place{}
+		s.closeOldEndpoint(s.endpoint, endpoint{}) // the port's certificate names the old server
+		s.endpoint = endpoint{}
 		if err := s.resetAsNewServer(header, f); err != nil {
 			return s.abandonRepair(err)
 		}

@@ -299,7 +299,7 @@ func TestRestartDuringRepair(t *testing.T) {
 	c.grow(2, 1, fixedPort(t), func(_ int, cfg *Config) { cfg.Cluster.Edge = true })
 	c.same()
 	s, id := c.nodes[1].store, c.nodes[1].ID()
-	s.configuring.Lock() // holds the repair back before it replaces the files
+	s.configureMu.Lock() // holds the repair back before it replaces the files
 	s.startRepair("a test says so", c.nodes[0].store.membership.nodeInfo())
 	c.eventually("fetch the state", func() bool {
 		found, _ := filepath.Glob(c.cfgs[1].path("resync-*"))
@@ -308,7 +308,7 @@ func TestRestartDuringRepair(t *testing.T) {
 
 	interrupted := c.diskSnapshot(1)
 	c.isolate(1, true)
-	s.configuring.Unlock()
+	s.configureMu.Unlock()
 	stop(t, c.nodes[1])
 	c.cfgs[1].Dir = interrupted
 	c.open(1)

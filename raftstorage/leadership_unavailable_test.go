@@ -35,8 +35,8 @@ func TestAskingALeaderEnds(t *testing.T) {
 	c.eventually("fail a transfer", func() bool {
 		l := c.leads()
 		m := c.nodes[l].store.raftNode.Load()
-		m.settled.Store(0) // as while it applies the entries of earlier terms
-		defer m.settled.Store(m.raft.CurrentTerm())
+		m.settledTerm.Store(0) // as while it applies the entries of earlier terms
+		defer m.settledTerm.Store(m.raft.CurrentTerm())
 		return failsSoon(t, "transfer", func(ctx context.Context) error { return c.nodes[l].Transfer(ctx, "") })
 	})
 

@@ -197,7 +197,7 @@ func (ms *membership) leads() bool {
 		return false
 	}
 	l, _ := ms.leading.get()
-	return l.self && rn.settled.Load() == l.term
+	return l.self && rn.settledTerm.Load() == l.term
 }
 
 // wake signals c without blocking.

@@ -110,10 +110,10 @@ func TestProposalGivenUpIsNotBegun(t *testing.T) {
 		return err
 	}
 	p := propose(form.Proposal{Cluster: "first", Number: 1})
-	s.configuring.Lock() // a reload is under way
+	s.configureMu.Lock() // a reload is under way
 	must(t, host.Begin(p))
 	must(t, giveUp(p))
-	s.configuring.Unlock()
+	s.configureMu.Unlock()
 	c.eventually("give up", func() bool { return !s.membership.forming.Load() })
 	if got := s.membership.servers(); len(got) > 0 {
 		t.Errorf("cluster %s was given up and is begun: %v", p.Cluster, got)

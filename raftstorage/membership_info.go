@@ -96,7 +96,7 @@ func (ms *membership) nodeInfo() nodeInfo {
 
 	if rn := ms.running(); rn != nil && rn.raft != nil {
 		r := rn.raft
-		address, leader := rn.following()
+		address, leader := rn.knownLeader()
 		info.Last = r.LastIndex()
 		info.Leader = string(leader)
 		info.LeaderAddress = string(address)

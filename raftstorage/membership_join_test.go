@@ -181,7 +181,7 @@ func TestDropComesTooLate(t *testing.T) {
 	n := b.nodes[0]
 	g, err := n.store.membership.queryServer(t.Context(), a.address(0))
 	must(t, err)
-	n.store.configuring.Lock() // a reload is under way
+	n.store.configureMu.Lock() // a reload is under way
 
 	dropped := make(chan error, 1)
 	go func() { dropped <- n.store.membership.dropOwnCluster(g) }()
@@ -190,7 +190,7 @@ func TestDropComesTooLate(t *testing.T) {
 		t.Error("it has promised to forget what it can be asked to change")
 	}
 
-	n.store.configuring.Unlock()
+	n.store.configureMu.Unlock()
 	if err := <-dropped; resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("got %v", err)
 	}

@@ -107,7 +107,7 @@ func TestLevelBehindTheMembers(t *testing.T) {
 
 	write(t, c.nodes[0], old)
 	cmd := state.Command{
-		ID: s.counter.next(s.session), Time: time.Now(), Proposer: "test", Ops: []state.Op{consumer(t, "ada")},
+		ID: s.inFlight.nextID(s.session), Time: time.Now(), Proposer: "test", Ops: []state.Op{consumer(t, "ada")},
 	}
 	data, err := cmd.Encode()
 	if err != nil {

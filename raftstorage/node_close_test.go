@@ -39,7 +39,7 @@ func TestCloseWithoutLeader(t *testing.T) {
 			given <- err
 		}()
 
-		counter := &n.store.counter
+		counter := &n.store.inFlight
 		c.eventually("wait for a leader", func() bool {
 			counter.mu.Lock()
 			defer counter.mu.Unlock()

@@ -27,7 +27,7 @@ func (n *Node) Configure(c *Cluster) error {
 		n.mu.Unlock()
 		return closedError()
 	}
-	before := n.cluster
+	previous := n.cluster
 	opening := n.attempt
 	s := n.store
 	n.cluster = c
@@ -43,57 +43,57 @@ func (n *Node) Configure(c *Cluster) error {
 	}
 	if err := s.configure(c); err != nil {
 		n.mu.Lock()
-		n.cluster = before
+		n.cluster = previous
 		n.mu.Unlock()
 		return err
 	}
 	return nil
 }
 
-// place is this node's cluster port, credentials and advertised address. It is zero on a standalone node.
-type place struct {
+// endpoint is this node's cluster port, credentials and advertised address. It is zero on a standalone node.
+type endpoint struct {
 	port    *peer.Port
 	cred    *peer.Credentials
 	address string
 }
 
-// samePlace reports whether a and b have the same addresses and cluster name, so that switching between them does not
-// require restarting raft.
-func samePlace(a, b *Cluster) bool {
+// sameEndpoint reports whether a and b have the same addresses and cluster name, so that switching between them does
+// not require restarting raft.
+func sameEndpoint(a, b *Cluster) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
 	return a.Listen == b.Listen && a.Advertise == b.Advertise && a.Name == b.Name
 }
 
-// open opens the cluster port for c. old is the previous configuration, and was holds the port and credentials that
-// were opened for it. If the listen address and cluster name are unchanged, open reuses them.
-func (s *store) open(c *Cluster, old *Cluster, was place) (p place, err error) {
+// openEndpoint opens the cluster port for c. old is the previous configuration, and was holds the port and credentials
+// that were opened for it. If the listen address and cluster name are unchanged, open reuses them.
+func (s *store) openEndpoint(c *Cluster, old *Cluster, oldEndpoint endpoint) (ep endpoint, err error) {
 	if c == nil {
-		return place{}, nil
+		return endpoint{}, nil
 	}
 	unchanged := old != nil && old.Listen == c.Listen && old.Name == c.Name
-	if unchanged && was.port != nil {
-		p = was
-		err = trust(p.cred, c)
+	if unchanged && oldEndpoint.port != nil {
+		ep = oldEndpoint
+		err = trust(ep.cred, c)
 	} else {
-		p.port, p.cred, err = s.listen(c)
+		ep.port, ep.cred, err = s.listen(c)
 	}
 	if err != nil {
-		return place{}, err
+		return endpoint{}, err
 	}
-	if p.address, err = advertise(c, p.port.Addr()); err != nil {
-		return place{}, errors.Join(err, p.leave(was))
+	if ep.address, err = advertise(c, ep.port.Addr()); err != nil {
+		return endpoint{}, errors.Join(err, ep.closeUnlessReused(oldEndpoint))
 	}
-	return p, nil
+	return ep, nil
 }
 
-// leave closes p's port, unless the next configuration reuses it.
-func (p place) leave(next place) error {
-	if p.port == nil || p.port == next.port {
+// closeUnlessReused closes p's port, unless the next configuration reuses it.
+func (ep endpoint) closeUnlessReused(next endpoint) error {
+	if ep.port == nil || ep.port == next.port {
 		return nil
 	}
-	return p.port.Close()
+	return ep.port.Close()
 }
 
 // configure applies c. On an error the previous configuration stays in effect.
@@ -101,11 +101,11 @@ func (s *store) configure(c *Cluster) error {
 	if !s.lockConfiguring() {
 		return closedError()
 	}
-	defer s.configuring.Unlock()
+	defer s.configureMu.Unlock()
 	old := s.cluster.Load()
-	err := s.change(c)
-	if err != nil && old != nil && s.place.cred != nil {
-		err = errors.Join(err, trust(s.place.cred, old)) // roll back the secrets too
+	err := s.switchConfig(c)
+	if err != nil && old != nil && s.endpoint.cred != nil {
+		err = errors.Join(err, trust(s.endpoint.cred, old)) // roll back the secrets too
 	}
 	if err != nil {
 		s.revive(err)
@@ -113,87 +113,87 @@ func (s *store) configure(c *Cluster) error {
 	return err
 }
 
-// change switches to the cluster configuration c, and restarts raft if an address or the cluster name has changed. On
-// failure, it tries to resume with the previous configuration. The caller holds s.configuring.
-func (s *store) change(c *Cluster) error {
+// switchConfig switches to the cluster configuration c, and restarts raft if an address or the cluster name has
+// changed. On failure, it tries to resume with the previous configuration. The caller holds s.configuring.
+func (s *store) switchConfig(c *Cluster) error {
 	if s.membership.isReplaced() {
 		s.cluster.Store(c) // this process has lost its server ID, so raft must stay stopped
 		return nil
 	}
 	old := s.cluster.Load()
-	was := s.place
-	if samePlace(old, c) && s.runs() {
+	oldEndpoint := s.endpoint
+	if sameEndpoint(old, c) && s.runs() {
 		if c != nil {
-			if err := trust(was.cred, c); err != nil {
+			if err := trust(oldEndpoint.cred, c); err != nil {
 				return err
 			}
 		}
 		s.cluster.Store(c)
 		return nil
 	}
-	next, err := s.open(c, old, was)
-	gone := false
-	if err != nil && was.port != nil && c != nil && portOf(was.port.Addr().String()) == portOf(c.Listen) {
+	next, err := s.openEndpoint(c, old, oldEndpoint)
+	oldPortClosed := false
+	if err != nil && oldEndpoint.port != nil && c != nil && portOf(oldEndpoint.port.Addr().String()) == portOf(c.Listen) {
 		// Our old listener still holds the port number, so close it and try again.
-		if err := s.stopMember(); err != nil {
+		if err := s.stopRaft(); err != nil {
 			return err
 		}
-		gone = true
-		err = was.port.Close()
+		oldPortClosed = true
+		err = oldEndpoint.port.Close()
 		if err == nil {
-			next, err = s.open(c, nil, place{})
+			next, err = s.openEndpoint(c, nil, endpoint{})
 		}
 	}
-	if err == nil && !gone {
-		if err = s.stopMember(); err != nil {
-			return errors.Join(err, next.leave(was))
+	if err == nil && !oldPortClosed {
+		if err = s.stopRaft(); err != nil {
+			return errors.Join(err, next.closeUnlessReused(oldEndpoint))
 		}
 	}
 	if err == nil {
-		if err = s.start(c, next); err == nil {
-			if !gone {
-				s.abandon(was, next)
+		if err = s.startRaft(c, next); err == nil {
+			if !oldPortClosed {
+				s.closeOldEndpoint(oldEndpoint, next)
 			}
 			return nil
 		}
-		err = errors.Join(err, next.leave(was))
+		err = errors.Join(err, next.closeUnlessReused(oldEndpoint))
 	}
-	if gone {
-		reopened, failed := s.open(old, nil, place{})
-		if failed != nil {
-			s.place = place{}
-			return errors.Join(err, fmt.Errorf("and reopening the previous port failed: %w", failed))
+	if oldPortClosed {
+		reopened, reopenErr := s.openEndpoint(old, nil, endpoint{})
+		if reopenErr != nil {
+			s.endpoint = endpoint{}
+			return errors.Join(err, fmt.Errorf("and reopening the previous port failed: %w", reopenErr))
 		}
-		was = reopened
+		oldEndpoint = reopened
 	} else if s.runs() {
 		return err // nothing was stopped
 	}
-	return errors.Join(err, s.start(old, was))
+	return errors.Join(err, s.startRaft(old, oldEndpoint))
 }
 
-// abandon closes was.port unless next reuses it. An error is only logged.
-func (s *store) abandon(was, next place) {
-	if err := was.leave(next); err != nil {
+// closeOldEndpoint closes was.port unless next reuses it. An error is only logged.
+func (s *store) closeOldEndpoint(old, next endpoint) {
+	if err := old.closeUnlessReused(next); err != nil {
 		s.log().Warn("failed to close the previous cluster port", zap.Error(err))
 	}
 }
 
-// stopMember transfers leadership and stops raft.
-func (s *store) stopMember() error {
-	m := s.raftNode.Load()
-	if m == nil {
+// stopRaft transfers leadership and stops raft.
+func (s *store) stopRaft() error {
+	rn := s.raftNode.Load()
+	if rn == nil {
 		return nil
 	}
 	if err := s.stepDown(context.Background()); err != nil {
 		s.log().Warn("leadership transfer failed; the other nodes must elect a leader", zap.Error(err))
 	}
-	return m.end()
+	return rn.end()
 }
 
-// start starts raft with the configuration c on p's port. If this node was interrupted while discarding its previous
-// cluster ([data.dropCluster]), start finishes that first. It also restores the newest snapshot if the state is older,
-// and opens the cluster port if p has none.
-func (s *store) start(c *Cluster, p place) (err error) {
+// startRaft starts raft with the configuration c on p's port. If this node was interrupted while discarding its
+// previous cluster ([data.dropCluster]), start finishes that first. It also restores the newest snapshot if the state
+// is older, and opens the cluster port if p has none.
+func (s *store) startRaft(c *Cluster, ep endpoint) (err error) {
 	if s.pledge.Promises().Dropping {
 		err := s.clearState()
 		if err == nil {
@@ -206,36 +206,36 @@ func (s *store) start(c *Cluster, p place) (err error) {
 	if err := s.restoreNewestSnapshot(); err != nil {
 		return err
 	}
-	given := p
-	if p.port == nil {
-		if p, err = s.open(c, nil, place{}); err != nil {
+	given := ep
+	if ep.port == nil {
+		if ep, err = s.openEndpoint(c, nil, endpoint{}); err != nil {
 			return err
 		}
 	}
-	m, err := s.startMember(c, p)
+	rn, err := s.startRaftNode(c, ep)
 	if err != nil {
-		return errors.Join(err, p.leave(given))
+		return errors.Join(err, ep.closeUnlessReused(given))
 	}
 	s.cluster.Store(c)
-	s.place = p
-	s.standstill.Store(nil)
+	s.endpoint = ep
+	s.stopReason.Store(nil)
 	s.catchUpInBackground()
-	s.log().Info("the cluster is configured", zap.String("address", string(m.address)))
+	s.log().Info("the cluster is configured", zap.String("address", string(rn.address)))
 	return nil
 }
 
 // startNetwork opens the cluster port, unless c is nil, and starts raft. It runs once, when the store is opened.
 func (s *store) startNetwork(c *Cluster) error {
-	s.configuring.Lock()
-	defer s.configuring.Unlock()
-	p, err := s.open(c, nil, place{})
+	s.configureMu.Lock()
+	defer s.configureMu.Unlock()
+	ep, err := s.openEndpoint(c, nil, endpoint{})
 	if err != nil {
 		return err
 	}
-	if _, err := s.startMember(c, p); err != nil {
-		return errors.Join(err, p.leave(place{}))
+	if _, err := s.startRaftNode(c, ep); err != nil {
+		return errors.Join(err, ep.closeUnlessReused(endpoint{}))
 	}
-	s.place = p
+	s.endpoint = ep
 	return nil
 }
 
@@ -245,8 +245,8 @@ func (s *store) restart(whileStopped func() error) error {
 	if !s.lockConfiguring() {
 		return closedError()
 	}
-	defer s.configuring.Unlock()
-	if err := s.stopMember(); err != nil {
+	defer s.configureMu.Unlock()
+	if err := s.stopRaft(); err != nil {
 		s.revive(err)
 		return err
 	}
@@ -254,23 +254,23 @@ func (s *store) restart(whileStopped func() error) error {
 	if s.membership.isReplaced() {
 		return err // raft must stay stopped
 	}
-	if failed := s.start(s.cluster.Load(), s.place); failed != nil {
-		err = errors.Join(err, failed)
-		s.revive(failed)
+	if startErr := s.startRaft(s.cluster.Load(), s.endpoint); startErr != nil {
+		err = errors.Join(err, startErr)
+		s.revive(startErr)
 	}
 	return err
 }
 
 // runs reports whether raft has been started and not stopped.
 func (s *store) runs() bool {
-	m := s.raftNode.Load()
-	return m != nil && m.ctx.Err() == nil
+	rn := s.raftNode.Load()
+	return rn != nil && rn.ctx.Err() == nil
 }
 
-// broken records why raft failed to restart.
-func (s *store) broken(err error) {
+// recordRestartFailure records why raft failed to restart.
+func (s *store) recordRestartFailure(err error) {
 	why := "raft failed to restart and keeps retrying: " + err.Error()
-	s.standstill.Store(&why)
+	s.stopReason.Store(&why)
 }
 
 // revive restarts raft in the background if it is stopped, and retries until that succeeds. err is the failure that
@@ -279,7 +279,7 @@ func (s *store) revive(err error) {
 	if s.runs() || s.membership.isReplaced() {
 		return
 	}
-	s.broken(err)
+	s.recordRestartFailure(err)
 	if !s.reviving.CompareAndSwap(false, true) {
 		return
 	}
@@ -303,18 +303,18 @@ func (s *store) reviveOnce() bool {
 	if !s.lockConfiguring() {
 		return true
 	}
-	defer s.configuring.Unlock()
-	m := s.raftNode.Load()
-	if s.runs() || m == nil || s.membership.isReplaced() {
+	defer s.configureMu.Unlock()
+	rn := s.raftNode.Load()
+	if s.runs() || rn == nil || s.membership.isReplaced() {
 		return true
 	}
 	select {
-	case <-m.ended:
+	case <-rn.ended:
 	default:
 		return false // the previous raft instance is still shutting down and using the log
 	}
-	if err := s.start(s.cluster.Load(), s.place); err != nil {
-		s.broken(err)
+	if err := s.startRaft(s.cluster.Load(), s.endpoint); err != nil {
+		s.recordRestartFailure(err)
 		s.log().Error("failed to restart raft; retrying", zap.Error(err))
 		return false
 	}

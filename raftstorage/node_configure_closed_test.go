@@ -58,9 +58,9 @@ func TestRaftIsRevived(t *testing.T) {
 		t.Errorf("status says %q", why)
 	}
 
-	n.store.configuring.Lock()
+	n.store.configureMu.Lock()
 	n.store.snaps = sound
-	n.store.configuring.Unlock()
+	n.store.configureMu.Unlock()
 	write(t, n, service("a", "http://a"))
 	if why := n.Status().Joining; why != "" {
 		t.Errorf("status says %q", why)

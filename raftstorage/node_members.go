@@ -29,13 +29,13 @@ func (n *Node) Members(ctx context.Context) ([]Member, error) {
 	if len(servers) == 0 {
 		return []Member{}, nil
 	}
-	asking, cancel := context.WithTimeout(ctx, memberWait)
+	queryCtx, cancel := context.WithTimeout(ctx, memberWait)
 	defer cancel()
-	infos, errs := s.membership.queryMembers(asking, servers)
+	infos, errs := s.membership.queryMembers(queryCtx, servers)
 	var leader nodeInfo
-	for i, g := range infos {
-		if errs[i] == nil && g.ID != "" && g.ID == g.Leader {
-			leader = g
+	for i, info := range infos {
+		if errs[i] == nil && info.ID != "" && info.ID == info.Leader {
+			leader = info
 		}
 	}
 	members := make([]Member, len(servers))

@@ -10,13 +10,13 @@ import (
 	"go.uber.org/zap"
 )
 
-// ready waits until the store is usable. A new store waits until it has a cluster ID. An existing store that has
-// applied its whole log is readable at once, even without a leader. One with unapplied entries gets a short time to
+// waitUntilUsable waits until the store is usable. A new store waits until it has a cluster ID. An existing store that
+// has applied its whole log is readable at once, even without a leader. One with unapplied entries gets a short time to
 // catch up, and is then served as is.
 //
 // A storage failure ends the wait. An existing store then keeps retrying in the background, but a new store has nothing
 // to serve and fails to open.
-func (s *store) ready(ctx context.Context) error {
+func (s *store) waitUntilUsable(ctx context.Context) error {
 	if s.rebuildReason != "" {
 		s.log().Warn("rebuilding the state from snapshot and log", zap.String("reason", s.rebuildReason))
 	}
@@ -28,8 +28,8 @@ func (s *store) ready(ctx context.Context) error {
 	switch {
 	case s.db.ClusterID() == "" && s.cluster.Load().bootstrapsAlone() && !needsPeers:
 		if err := s.waitForCluster(ctx, s.cfg.timing.catchUp); err != nil {
-			if failed := s.storageFailure(); failed != nil {
-				return failed
+			if storageErr := s.storageFailure(); storageErr != nil {
+				return storageErr
 			}
 			return err
 		}
@@ -42,11 +42,11 @@ func (s *store) ready(ctx context.Context) error {
 			s.log().Warn("this node has joined the cluster and is still catching up", zap.Error(err))
 		default:
 			s.log().Warn(
-				"this node serves nothing before a cluster admits it", zap.String("reason", s.notAdmitted(err)),
+				"this node serves nothing before a cluster admits it", zap.String("reason", s.notAdmittedReason(err)),
 			)
 		}
 	case s.behindAtStart:
-		if err := s.caughtUp(ctx); err != nil {
+		if err := s.catchUpAtStart(ctx); err != nil {
 			s.log().Error(
 				"the latest changes have not arrived yet; serving the previous state",
 				zap.Uint64("index", s.db.Applied()),
@@ -57,51 +57,51 @@ func (s *store) ready(ctx context.Context) error {
 	return s.checkClusterID()
 }
 
-// notAdmitted explains why this node has not joined a cluster yet.
-func (s *store) notAdmitted(err error) string {
-	if failed := s.storageFailure(); failed != nil {
-		return failed.Error()
+// notAdmittedReason explains why this node has not joined a cluster yet.
+func (s *store) notAdmittedReason(err error) string {
+	if storageErr := s.storageFailure(); storageErr != nil {
+		return storageErr.Error()
 	}
 	return cmp.Or(s.membership.waitingReason(), err.Error())
 }
 
 // waitForCluster waits until the cluster ID is set and this node has applied all committed entries.
-func (s *store) waitForCluster(ctx context.Context, atMost time.Duration) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, atMost, errors.New("timed out"))
+func (s *store) waitForCluster(ctx context.Context, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, errors.New("timed out"))
 	defer cancel()
 	if err := s.db.Until(ctx, func() bool { return s.db.ClusterID() != "" }); err != nil {
 		return fmt.Errorf("wait for a cluster: %w", err)
 	}
-	if err := s.settled(ctx); err != nil {
+	if err := s.waitForCommitted(ctx); err != nil {
 		return err
 	}
 	s.markCaughtUp()
 	return nil
 }
 
-// caughtUp waits until this node has applied all committed entries. In a multi-node cluster that requires a leader,
-// which may not exist, so the wait is limited to memberCatchUpTimeout.
-func (s *store) caughtUp(ctx context.Context) error {
-	atMost := s.cfg.timing.catchUp
+// catchUpAtStart waits until this node has applied all committed entries. In a multi-node cluster that requires a
+// leader, which may not exist, so the wait is limited to memberCatchUpTimeout.
+func (s *store) catchUpAtStart(ctx context.Context) error {
+	timeout := s.cfg.timing.catchUp
 	if len(s.raftNode.Load().servers()) > 1 {
-		atMost = min(atMost, memberCatchUpTimeout)
+		timeout = min(timeout, memberCatchUpTimeout)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, atMost, errors.New("timed out"))
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, errors.New("timed out"))
 	defer cancel()
-	if err := s.settled(ctx); err != nil {
+	if err := s.waitForCommitted(ctx); err != nil {
 		return fmt.Errorf("apply the log: %w", err)
 	}
 	return nil
 }
 
-// settled waits until this node has applied every entry that was committed before the store was opened.
-func (s *store) settled(ctx context.Context) error {
-	m := s.raftNode.Load()
-	if m.networked {
+// waitForCommitted waits until this node has applied every entry that was committed before the store was opened.
+func (s *store) waitForCommitted(ctx context.Context) error {
+	rn := s.raftNode.Load()
+	if rn.networked {
 		return s.catchUp(ctx)
 	}
 	select {
-	case <-m.ready:
+	case <-rn.ready:
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("wait for a leader: %w", context.Cause(ctx))

@@ -21,7 +21,7 @@ func (n *Node) Rejoined(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ms, c, readOnly := s.membership, s.clusterConfig(), s.writable()
+	ms, c, readOnly := s.membership, s.clusterConfig(), s.checkWritable()
 	switch l, _ := s.leading.get(); {
 	case s.isSoleVoter(raft.Configuration{Servers: ms.servers()}):
 		return nil
@@ -39,11 +39,11 @@ func (n *Node) Rejoined(ctx context.Context) error {
 	if c.Edge {
 		return nil
 	}
-	return ms.awaitsPromotion(ctx)
+	return ms.checkPromoted(ctx)
 }
 
-// awaitsPromotion returns an error if this server is a non-voter that the cluster may need as a voter.
-func (ms *membership) awaitsPromotion(ctx context.Context) error {
+// checkPromoted returns an error if this server is a non-voter that the cluster may need as a voter.
+func (ms *membership) checkPromoted(ctx context.Context) error {
 	voters := votersOf(ms.servers())
 	if _, votes := findServer(voters, string(ms.id())); votes {
 		return nil
@@ -80,19 +80,19 @@ func (ms *membership) awaitsPromotion(ctx context.Context) error {
 // checkLeaderless is called when this node has no leader or cannot write. It queries the peers, and returns an error if
 // they may have a working cluster without this node.
 func (ms *membership) checkLeaderless(ctx context.Context, join []string) error {
-	resolving, cancel := context.WithTimeout(ctx, ms.timing.query/2)
+	resolveCtx, cancel := context.WithTimeout(ctx, ms.timing.query/2)
 	defer cancel()
-	listed, _ := resolveJoin(resolving, ms.resolver, join) // partial results are enough
+	listed, _ := resolveJoin(resolveCtx, ms.resolver, join) // partial results are enough
 	addresses := slices.DeleteFunc(ms.memberAddresses(listed), func(a string) bool { return a == ms.advertised() })
 	infos, errs := ms.queryAll(ctx, addresses)
 	var responded bool
 	var rejected error
-	for i, g := range infos {
+	for i, info := range infos {
 		switch why := peer.Refusal(errs[i]); {
 		case why != "":
 			rejected = fmt.Errorf("%s: %s", addresses[i], why)
-		case errs[i] != nil || g.ID == string(ms.id()):
-		case g.Leader != "" && g.Storage == "":
+		case errs[i] != nil || info.ID == string(ms.id()):
+		case info.Leader != "" && info.Storage == "":
 			return fmt.Errorf("%s has a leader, which this node does not follow yet", addresses[i])
 		default:
 			responded = true

@@ -75,19 +75,19 @@ func (n *Node) Status() Status {
 	if err != nil {
 		return Status{}
 	}
-	m := s.raftNode.Load()
-	if m == nil {
+	rn := s.raftNode.Load()
+	if rn == nil {
 		return Status{}
 	}
-	at, leader := m.following()
+	leaderAddress, leader := rn.knownLeader()
 	applied, hash := s.db.AppliedHash() // read before LastIndex, so that Applied exceeds it only after a repair
 	st := Status{
 		ID:            string(s.id()),
 		ClusterID:     s.db.ClusterID(),
-		Role:          roleOf(m.raft.State()),
+		Role:          roleOf(rn.raft.State()),
 		Leader:        string(leader),
-		Term:          m.raft.CurrentTerm(),
-		LastIndex:     m.raft.LastIndex(),
+		Term:          rn.raft.CurrentTerm(),
+		LastIndex:     rn.raft.LastIndex(),
 		Applied:       applied,
 		Hash:          hash,
 		SnapshotIndex: s.upkeep.snapshotIndex.Load(),
@@ -97,9 +97,9 @@ func (n *Node) Status() Status {
 		Apart:         s.membership.disconnectedReason(),
 	}
 	if s.cluster.Load() != nil {
-		st.LeaderAddress, st.LeaderUnreachable = string(at), s.membership.leaderUnreachable(leader)
+		st.LeaderAddress, st.LeaderUnreachable = string(leaderAddress), s.membership.leaderUnreachable(leader)
 	}
-	m.inCluster(&st)
+	rn.fillMembership(&st)
 	if taken := s.upkeep.taken.Load(); taken > 0 {
 		st.SnapshotTime = time.Unix(0, taken)
 	}
@@ -112,25 +112,25 @@ func (n *Node) Status() Status {
 	return st
 }
 
-// inCluster fills in the membership fields of st.
-func (rn *raftNode) inCluster(st *Status) {
+// fillMembership fills in the membership fields of st.
+func (rn *raftNode) fillMembership(st *Status) {
 	voters := 0
-	self := false
-	votes := false
+	isMember := false
+	isVoter := false
 	servers := rn.servers()
 	for _, server := range servers {
 		if server.Suffrage == raft.Voter {
 			voters++
-			votes = votes || server.ID == rn.s.id()
+			isVoter = isVoter || server.ID == rn.s.id()
 		}
-		self = self || server.ID == rn.s.id()
+		isMember = isMember || server.ID == rn.s.id()
 	}
 	st.Members = len(servers)
 	st.FaultTolerance = max(voters-1, 0) / 2
 	st.Superseded, st.Diverged = rn.s.membership.isReplaced(), rn.s.divergence()
 	// A repair removes this server, and then replays raft configurations from before it rejoined.
 	if repairing := st.Diverged != "" || st.LastIndex <= rn.s.repairs.index.Load(); !repairing {
-		st.Removed = len(servers) > 0 && (!self || rn.s.membership.isRemoved())
+		st.Removed = len(servers) > 0 && (!isMember || rn.s.membership.isRemoved())
 	}
 	if done := rn.s.repairs.done.Load(); done != nil {
 		st.Rebuilt = *done
@@ -138,7 +138,7 @@ func (rn *raftNode) inCluster(st *Status) {
 	if c := rn.s.cluster.Load(); c != nil {
 		st.Name = c.NodeName
 		st.Address = string(rn.address)
-		st.Edge = c.Edge && !votes
+		st.Edge = c.Edge && !isVoter
 		st.WithoutJoin = len(servers) > 1 && c.bootstrapsAlone()
 	}
 }

@@ -87,7 +87,7 @@ func TestLargeProposals(t *testing.T) {
 }
 
 func TestOverload(t *testing.T) {
-	var c counter
+	var c inFlightCommands
 	for range maxInFlight {
 		if err := c.admit(1); err != nil {
 			t.Fatal(err)

@@ -44,7 +44,7 @@ func (n *Node) Propose(ctx context.Context, ops ...state.Op) (state.Outcome, err
 
 // propose sets a command's ID, time and proposer, submits it, and waits for the outcome.
 func (s *store) propose(ctx context.Context, cmd state.Command) (state.Outcome, error) {
-	if err := s.writable(); err != nil {
+	if err := s.checkWritable(); err != nil {
 		return state.Outcome{}, err
 	}
 	if cmd.ClusterID == "" {
@@ -58,7 +58,7 @@ func (s *store) propose(ctx context.Context, cmd state.Command) (state.Outcome, 
 	if err := s.membership.awaitLevel(ctx, cmd.Level()); err != nil {
 		return state.Outcome{}, err
 	}
-	cmd.ID = s.counter.next(s.session)
+	cmd.ID = s.inFlight.nextID(s.session)
 	cmd.Time = s.now().UTC()
 	cmd.Proposer = string(s.id())
 	cmd.Since = s.db.Applied()
@@ -66,10 +66,10 @@ func (s *store) propose(ctx context.Context, cmd state.Command) (state.Outcome, 
 	if err != nil {
 		return state.Outcome{}, err
 	}
-	if err := s.counter.admit(len(data)); err != nil {
+	if err := s.inFlight.admit(len(data)); err != nil {
 		return state.Outcome{}, err
 	}
-	defer s.counter.done(len(data))
+	defer s.inFlight.done(len(data))
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.propose, errors.New("timed out"))
 	defer cancel()
 	outcome, err := s.submit(ctx, &cmd, data)
@@ -79,15 +79,15 @@ func (s *store) propose(ctx context.Context, cmd state.Command) (state.Outcome, 
 	return outcome, err
 }
 
-// waitForClusterID waits until this node has applied [store.firstCommand], which sets the cluster ID. Other writes must
-// wait for that command, because it also creates the default namespace.
+// waitForClusterID waits until this node has applied [store.proposeFirstCommand], which sets the cluster ID. Other
+// writes must wait for that command, because it also creates the default namespace.
 func (s *store) waitForClusterID(ctx context.Context) error {
 	if s.db.ClusterID() != "" {
 		return nil
 	}
-	waiting, cancel := s.withLeaderTimeout(ctx)
+	waitCtx, cancel := s.withLeaderTimeout(ctx)
 	defer cancel()
-	if err := until(waiting, func() bool { return s.db.ClusterID() != "" || s.stopped() }); err != nil {
+	if err := until(waitCtx, func() bool { return s.db.ClusterID() != "" || s.stopped() }); err != nil {
 		return s.rpc.noLeader(err)
 	}
 	if s.stopped() {
@@ -96,8 +96,8 @@ func (s *store) waitForClusterID(ctx context.Context) error {
 	return nil
 }
 
-// writable returns an error if this node cannot accept writes.
-func (s *store) writable() error {
+// checkWritable returns an error if this node cannot accept writes.
+func (s *store) checkWritable() error {
 	if err := s.db.Halted(); err != nil {
 		return &resource.Error{Code: resource.NoLeader, Message: "this node is read-only: " + err.Error(), Err: err}
 	}
@@ -107,11 +107,11 @@ func (s *store) writable() error {
 // submit retries until the command is applied or time runs out. Retrying after an unknown outcome is safe, because a
 // command ID is applied at most once.
 func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (state.Outcome, error) {
-	var uncertain error // set when an attempt may have been applied
+	var maybeApplied error // set when an attempt may have been applied
 	giveUp := func(err error) (state.Outcome, error) {
 		switch {
-		case uncertain != nil:
-			return state.Outcome{}, unknownOutcome(uncertain)
+		case maybeApplied != nil:
+			return state.Outcome{}, unknownOutcome(maybeApplied)
 		case s.stopped():
 			return state.Outcome{}, closedError()
 		case ctx.Err() != nil:
@@ -123,20 +123,20 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 		}
 		return state.Outcome{}, s.rpc.noLeader(err)
 	}
-	waiting, cancel := s.withLeaderTimeout(ctx)
+	waitCtx, cancel := s.withLeaderTimeout(ctx)
 	defer func() { cancel() }()
 	for pause := retryPause; ; pause = min(2*pause, maxRetryPause) {
-		l, err := s.leading.wait(waiting)
+		l, err := s.leading.wait(waitCtx)
 		if err != nil {
 			return giveUp(err)
 		}
-		outcome, err := s.tryWith(ctx, l, cmd, data)
+		outcome, err := s.proposeOnce(ctx, l, cmd, data)
 		switch {
 		case err == nil && errors.Is(outcome.Err, state.ErrChunksMissing):
 			// A large command is split across log entries, which the state machine buffers. It evicted this command's
 			// entries to make room for other large commands, so send the command again.
 			err = outcome.Err
-		case err == nil && uncertain == nil && errors.Is(outcome.Err, state.ErrForgotten):
+		case err == nil && maybeApplied == nil && errors.Is(outcome.Err, state.ErrForgotten):
 			// The command was rejected as too old to deduplicate, because this node is far behind. All earlier attempts
 			// are known to have failed, so nothing was changed.
 			return state.Outcome{}, &resource.Error{
@@ -144,19 +144,19 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 				Message: "this node is too far behind to change anything; try again",
 				Err:     outcome.Err,
 			}
-		case err == nil && isLocal(outcome.Err):
+		case err == nil && isLocalFailure(outcome.Err):
 			return state.Outcome{}, unknownOutcome(outcome.Err)
 		case err == nil:
 			return outcome, nil
-		case resource.CodeOf(err) == resource.Overloaded && uncertain == nil,
+		case resource.CodeOf(err) == resource.Overloaded && maybeApplied == nil,
 			resource.CodeOf(err) == resource.IndexTimeout:
 			return outcome, err
 		case ctx.Err() != nil:
-			uncertain = cmp.Or(s.storageFailure(), context.Cause(ctx))
+			maybeApplied = cmp.Or(s.storageFailure(), context.Cause(ctx))
 		case !neverApplied(err):
-			uncertain = err
+			maybeApplied = err
 			cancel()                                   // after an unknown outcome, restart the wait for a leader
-			waiting, cancel = s.withLeaderTimeout(ctx) //nolint:fatcontext // derived from ctx, not nested
+			waitCtx, cancel = s.withLeaderTimeout(ctx) //nolint:fatcontext // derived from ctx, not nested
 		}
 		if ctx.Err() != nil || s.stopped() {
 			return giveUp(err)
@@ -164,7 +164,7 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 		// Pause with ctx rather than with the waiting context. After an unknown outcome, retries can continue past that
 		// context's deadline, and an expired context would skip the pause.
 		s.leading.waitForChange(ctx, l, pause)
-		if uncertain == nil && waiting.Err() != nil {
+		if maybeApplied == nil && waitCtx.Err() != nil {
 			return giveUp(err)
 		}
 	}
@@ -175,9 +175,9 @@ func (s *store) withLeaderTimeout(ctx context.Context) (context.Context, context
 	return context.WithTimeoutCause(ctx, s.cfg.timing.leaderWait, errors.New("none was elected in time"))
 }
 
-// tryWith proposes a command once, locally or through the leader. After an error, the command may still have been
+// proposeOnce proposes a command once, locally or through the leader. After an error, the command may still have been
 // applied unless [neverApplied] reports true.
-func (s *store) tryWith(ctx context.Context, l leader, cmd *state.Command, data []byte) (state.Outcome, error) {
+func (s *store) proposeOnce(ctx context.Context, l leader, cmd *state.Command, data []byte) (state.Outcome, error) {
 	if l.self {
 		data, err := s.limitTime(*cmd, data)
 		if err != nil {
@@ -185,28 +185,28 @@ func (s *store) tryWith(ctx context.Context, l leader, cmd *state.Command, data 
 		}
 		return s.raftNode.Load().try(ctx, state.Split(data))
 	}
-	leaderCtx, end := s.leading.whileLeading(ctx, l)
-	defer end()
+	leaderCtx, cancel := s.leading.whileLeading(ctx, l)
+	defer cancel()
 	if leaderCtx.Err() != nil && ctx.Err() == nil {
 		return state.Outcome{}, raft.ErrNotLeader
 	}
-	var answer agreed
-	err := s.rpc.call(leaderCtx, s.rpc.at(l), "propose", data, &answer)
-	switch refused := new(resource.Error); {
+	var res agreed
+	err := s.rpc.call(leaderCtx, s.rpc.at(l), "propose", data, &res)
+	switch leaderErr := new(resource.Error); {
 	case err == nil:
 	case errors.Is(err, state.ErrForgotten):
 		return state.Outcome{Err: err}, nil
-	case !errors.As(err, &refused), refused.Code == resource.NoLeader, refused.Code == resource.Overloaded,
-		refused.Code == resource.OutcomeUnknown, refused.Code == resource.Internal:
+	case !errors.As(err, &leaderErr), leaderErr.Code == resource.NoLeader, leaderErr.Code == resource.Overloaded,
+		leaderErr.Code == resource.OutcomeUnknown, leaderErr.Code == resource.Internal:
 		return state.Outcome{}, err
 	default: // the command itself was rejected
 		return state.Outcome{Err: err}, nil
 	}
-	return s.outcome(ctx, cmd.After(answer.Counted), answer.Index)
+	return s.awaitOutcome(ctx, cmd.After(res.Counted), res.Index)
 }
 
-// outcome waits until the command at index is applied here and returns its result.
-func (s *store) outcome(ctx context.Context, cmd *state.Command, index uint64) (state.Outcome, error) {
+// awaitOutcome waits until the command at index is applied here and returns its result.
+func (s *store) awaitOutcome(ctx context.Context, cmd *state.Command, index uint64) (state.Outcome, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.visible, errors.New("timed out"))
 	defer cancel()
 	if err := s.db.Wait(ctx, index); err != nil {
@@ -244,11 +244,11 @@ func (s *store) servePropose(ctx context.Context, from peer.Identity, r *http.Re
 			Err:     err,
 		}
 	}
-	m := s.raftNode.Load()
-	if m == nil || m.raft.State() != raft.Leader {
+	rn := s.raftNode.Load()
+	if rn == nil || rn.raft.State() != raft.Leader {
 		return nil, notLeader()
 	}
-	if err := s.writable(); err != nil {
+	if err := s.checkWritable(); err != nil {
 		return nil, err
 	}
 	// Wait for the cluster to reach the feature level that cmd needs, instead of rejecting cmd at once. The sender may
@@ -259,24 +259,24 @@ func (s *store) servePropose(ctx context.Context, from peer.Identity, r *http.Re
 	if data, err = s.limitTime(*cmd, data); err != nil {
 		return nil, err
 	}
-	if err := s.counter.admit(len(data)); err != nil {
+	if err := s.inFlight.admit(len(data)); err != nil {
 		return nil, err
 	}
-	defer s.counter.done(len(data))
+	defer s.inFlight.done(len(data))
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.propose, errors.New("timed out"))
 	defer cancel()
-	outcome, err := m.try(ctx, state.Split(data))
+	outcome, err := rn.try(ctx, state.Split(data))
 	switch {
 	case neverApplied(err):
 		return nil, notLeader()
 	case err != nil:
 		return nil, unknownOutcome(err)
-	case isLocal(outcome.Err):
+	case isLocalFailure(outcome.Err):
 		return nil, unknownOutcome(outcome.Err)
 	case outcome.Err != nil:
 		return nil, outcome.Err
 	}
-	m.nudges.add(raft.ServerID(from.ServerID), outcome.Index)
+	rn.commitNotices.add(raft.ServerID(from.ServerID), outcome.Index)
 	return agreed{outcome.Index, cmd.Counted(outcome)}, nil
 }
 
@@ -287,8 +287,8 @@ func neverApplied(err error) bool {
 		resource.CodeOf(err) == resource.NoLeader
 }
 
-// isLocal reports whether err is a failure of this node rather than the command's deterministic result.
-func isLocal(err error) bool {
+// isLocalFailure reports whether err is a failure of this node rather than the command's deterministic result.
+func isLocalFailure(err error) bool {
 	var halted *state.HaltError
 	var storage *state.StorageError
 	return errors.As(err, &halted) || errors.As(err, &storage) || errors.Is(err, state.ErrClosed)
@@ -302,9 +302,9 @@ func unknownOutcome(err error) error {
 	}
 }
 
-// firstCommand proposes the first command of a new cluster, which sets the cluster ID and the initial feature level,
-// and creates the default namespace.
-func (s *store) firstCommand(ctx context.Context) error {
+// proposeFirstCommand proposes the first command of a new cluster, which sets the cluster ID and the initial feature
+// level, and creates the default namespace.
+func (s *store) proposeFirstCommand(ctx context.Context) error {
 	op, err := state.Put(
 		&resource.Namespace{Name: resource.DefaultNamespace, Tags: []string{"default"}}, state.Condition{},
 	)

@@ -19,7 +19,7 @@ const maxSkew = 5 * time.Second
 // clockReading is the time that another server has reported, and when the report arrived.
 type clockReading struct{ reported, arrived time.Time }
 
-func readClock(g nodeInfo) clockReading { return clockReading{g.Clock, time.Now()} }
+func readClock(info nodeInfo) clockReading { return clockReading{info.Clock, time.Now()} }
 
 // now reads this node's clock.
 func (d *data) now() time.Time { return time.Now().Add(d.cfg.skew).Round(0) }
@@ -89,8 +89,8 @@ func (ms *membership) jobTime() time.Time {
 	return own
 }
 
-// notAhead returns t, or the cluster's time if t is too far ahead of that.
-func (s *store) notAhead(t time.Time) time.Time {
+// capToClusterTime returns t, or the cluster's time if t is too far ahead of that.
+func (s *store) capToClusterTime(t time.Time) time.Time {
 	if now := s.clusterTime(); t.Sub(now) > maxSkew {
 		return now.UTC()
 	}
@@ -100,7 +100,7 @@ func (s *store) notAhead(t time.Time) time.Time {
 // limitTime returns data, which encodes cmd. If the command's time is too far ahead, it encodes it anew with the
 // cluster's time.
 func (s *store) limitTime(cmd state.Command, data []byte) ([]byte, error) {
-	limited := s.notAhead(cmd.Time)
+	limited := s.capToClusterTime(cmd.Time)
 	if limited.Equal(cmd.Time) {
 		return data, nil
 	}

@@ -8,27 +8,27 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// counter generates command IDs and limits the number and size of commands in flight.
-type counter struct {
-	mu      sync.Mutex
-	last    uint64
-	count   int
-	bytes   int
-	drained chan struct{} // closed when draining and nothing is in flight
+// inFlightCommands generates command IDs and limits the number and size of commands in flight.
+type inFlightCommands struct {
+	mu           sync.Mutex
+	lastSequence uint64
+	count        int
+	bytes        int
+	drained      chan struct{} // closed when draining and nothing is in flight
 }
 
-// next returns a new command ID, which consists of session followed by a sequence number.
-func (c *counter) next(session [8]byte) (id [16]byte) {
+// nextID returns a new command ID, which consists of session followed by a sequence number.
+func (c *inFlightCommands) nextID(session [8]byte) (id [16]byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.last++
+	c.lastSequence++
 	copy(id[:], session[:])
-	binary.BigEndian.PutUint64(id[8:], c.last)
+	binary.BigEndian.PutUint64(id[8:], c.lastSequence)
 	return id
 }
 
 // admit counts a command of size bytes as in flight, or rejects it if a limit is reached.
-func (c *counter) admit(size int) error {
+func (c *inFlightCommands) admit(size int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
@@ -42,7 +42,7 @@ func (c *counter) admit(size int) error {
 	return nil
 }
 
-func (c *counter) done(size int) {
+func (c *inFlightCommands) done(size int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.count--
@@ -53,7 +53,7 @@ func (c *counter) done(size int) {
 }
 
 // drain rejects new commands and waits for those in flight.
-func (c *counter) drain(atMost time.Duration) {
+func (c *inFlightCommands) drain(timeout time.Duration) {
 	c.mu.Lock()
 	c.drained = make(chan struct{})
 	if c.count == 0 {
@@ -63,6 +63,6 @@ func (c *counter) drain(atMost time.Duration) {
 	c.mu.Unlock()
 	select {
 	case <-drained:
-	case <-time.After(atMost):
+	case <-time.After(timeout):
 	}
 }

@@ -19,24 +19,24 @@ import (
 // raftNode is the part of an open store that can be restarted without closing any file: raft, its transport and their
 // goroutines.
 type raftNode struct {
-	s         *store
-	raft      *raft.Raft
-	files     *disk.Log // nil if Config.Memory is set
-	retrying  *disk.RetryingStore
-	logs      *disk.LogCache
-	nudges    nudges
-	transport raft.Transport
-	address   raft.ServerAddress // where others reach this node, or [localAddress]
-	port      *peer.Port         // nil if standalone
-	networked bool               // the node has a cluster port
+	s             *store
+	raft          *raft.Raft
+	files         *disk.Log // nil if Config.Memory is set
+	retrying      *disk.RetryingStore
+	logs          *disk.LogCache
+	commitNotices commitNotices
+	transport     raft.Transport
+	address       raft.ServerAddress // where others reach this node, or [localAddress]
+	port          *peer.Port         // nil if standalone
+	networked     bool               // the node has a cluster port
 
-	ending  atomic.Bool
-	handing sync.RWMutex    // read-locked during calls of unlessStopping, which finish waits for
-	ctx     context.Context // canceled when the raftNode is stopped
-	cancel  context.CancelFunc
-	wg      sync.WaitGroup
-	ended   chan struct{} // closed when raft and all goroutines have exited
-	endOnce sync.Once
+	ending   atomic.Bool
+	submitMu sync.RWMutex    // read-locked during calls of unlessStopping, which finish waits for
+	ctx      context.Context // canceled when the raftNode is stopped
+	cancel   context.CancelFunc
+	wg       sync.WaitGroup
+	ended    chan struct{} // closed when raft and all goroutines have exited
+	endOnce  sync.Once
 
 	stopped  chan struct{} // closed when raft has exited
 	stopOnce sync.Once
@@ -44,91 +44,91 @@ type raftNode struct {
 	ready     chan struct{} // closed once this node, as leader, has first applied its whole log
 	readyOnce sync.Once
 	// this node has been leader, so it no longer needs the short startup timeouts
-	led          atomic.Bool
-	settled      atomic.Uint64             // the last term in which this node, as leader, applied all earlier entries
+	hasLed       atomic.Bool
+	settledTerm  atomic.Uint64             // the last term in which this node, as leader, applied all earlier entries
 	transferring atomic.Bool               // a leadership transfer is in progress
 	stuckSince   atomic.Pointer[time.Time] // when raft began to reject proposals because of a transfer, or nil
 	restarting   atomic.Bool               // a restart for a stuck transfer has begun
 }
 
-// startMember starts raft and its background loops on p's port. If c is nil, the node is standalone and uses an
+// startRaftNode starts raft and its background loops on p's port. If c is nil, the node is standalone and uses an
 // in-memory transport.
-func (s *store) startMember(c *Cluster, p place) (_ *raftNode, err error) {
+func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) {
 	conf, err := s.configuration()
 	if err == nil {
 		s.checkRecovering(conf.Servers)
 	}
 	if err == nil && len(conf.Servers) == 0 && c.bootstrapsAlone() && s.membership.boundClusterID() == "" {
-		conf, err = s.bootstrap(cmp.Or(p.address, string(localAddress)))
+		conf, err = s.bootstrap(cmp.Or(ep.address, string(localAddress)))
 	}
 	if err != nil {
 		return nil, err
 	}
-	m := &raftNode{
+	rn := &raftNode{
 		s:         s,
 		files:     s.files,
-		address:   raft.ServerAddress(p.address),
-		port:      p.port,
+		address:   raft.ServerAddress(ep.address),
+		port:      ep.port,
 		networked: c != nil,
 		ready:     make(chan struct{}),
 		ended:     make(chan struct{}),
 	}
-	m.stopped = make(chan struct{})
-	m.ctx, m.cancel = context.WithCancel(context.Background())
-	m.retrying = s.newRetryingStore(m.ctx.Done())
-	m.logs = disk.NewLogCache(m.retrying)
-	m.nudges.wake = make(chan struct{}, 1)
+	rn.stopped = make(chan struct{})
+	rn.ctx, rn.cancel = context.WithCancel(context.Background())
+	rn.retrying = s.newRetryingStore(rn.ctx.Done())
+	rn.logs = disk.NewLogCache(rn.retrying)
+	rn.commitNotices.wake = make(chan struct{}, 1)
 	if c == nil {
-		m.address = localAddress
+		rn.address = localAddress
 		_, inmem := raft.NewInmemTransport(localAddress)
-		m.transport = &loopback{inmem, m.retrying.Start}
+		rn.transport = &loopback{inmem, rn.retrying.Start}
 	} else {
-		m.transport = wire.New(wire.Options{
-			Port: p.port.Raft(), Advertise: m.address, Addresses: &s.addresses, Self: s.id,
-			Cluster: s.membership.boundClusterID, Foreign: s.refused, MayLead: m.mayLead,
-			Starting: m.retrying.Start, Stalled: m.retrying.Stalled, Link: s.cfg.link, Done: m.ctx.Done(),
+		rn.transport = wire.New(wire.Options{
+			Port: ep.port.Raft(), Advertise: rn.address, Addresses: &s.addresses, Self: s.id,
+			Cluster: s.membership.boundClusterID, Foreign: s.refused, MayLead: rn.mayLead,
+			Starting: rn.retrying.Start, Stalled: rn.retrying.Stalled, Link: s.cfg.link, Done: rn.ctx.Done(),
 			Logger: newLogger(s.cfg.Logger),
 		})
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, m.end())
+			err = errors.Join(err, rn.end())
 		}
 	}()
 	notify := make(chan bool, 16)
-	seen := make(chan raft.Observation, 16)
-	settings := m.settings(c, conf)
+	observations := make(chan raft.Observation, 16)
+	settings := rn.raftConfig(c, conf)
 	settings.NotifyCh = notify
-	r, err := newRaft(settings, &fsm{m}, m.logs, m.retrying, s.snaps, m.transport)
+	r, err := newRaft(settings, &fsm{rn}, rn.logs, rn.retrying, s.snaps, rn.transport)
 	if err != nil {
 		return nil, fmt.Errorf("start raft: %w", err)
 	}
-	m.raft = r
-	if err := m.checkServers(); err != nil {
+	rn.raft = r
+	if err := rn.checkServers(); err != nil {
 		return nil, err
 	}
-	r.RegisterObserver(raft.NewObserver(seen, false, func(o *raft.Observation) bool {
+	r.RegisterObserver(raft.NewObserver(observations, false, func(o *raft.Observation) bool {
 		_, leader := o.Data.(raft.LeaderObservation)
 		_, state := o.Data.(raft.RaftState)
 		return leader || state
 	}))
-	s.raftNode.Store(m)
-	m.wg.Go(func() { m.followLeadership(notify, seen) })
-	m.loop(m.maintain)
-	if m.networked {
-		m.loop(m.logLeaderChanges)
-		m.loop(m.nudge)
-		m.loop(m.forgetDeparted)
+	s.raftNode.Store(rn)
+	rn.wg.Go(func() { rn.followLeadership(notify, observations) })
+	rn.startLoop(rn.maintain)
+	if rn.networked {
+		rn.startLoop(rn.logLeaderChanges)
+		rn.startLoop(rn.sendCommitNotices)
+		rn.startLoop(rn.forgetDeparted)
 	}
-	if m.networked && !s.cfg.manual {
-		m.loop(s.membership.maintainMembership)
-		m.loop(s.trackCommitIndex)
+	if rn.networked && !s.cfg.manual {
+		rn.startLoop(s.membership.maintainMembership)
+		rn.startLoop(s.trackCommitIndex)
 	}
-	return m, nil
+	return rn, nil
 }
 
-// duties returns the leader's background loops. Their context is done when leadership is lost.
-func (rn *raftNode) duties() []func(ctx context.Context) {
+// leaderTasks returns the leader's background loops. Their context is done when leadership is lost.
+func (rn *raftNode) leaderTasks() []func(ctx context.Context) {
 	if rn.networked {
 		return []func(context.Context){
 			rn.s.membership.autopilot.lead, rn.s.membership.autopilot.yieldIfUnreachable, rn.s.restorer.runPartCleanup, rn.s.expire,
@@ -137,12 +137,12 @@ func (rn *raftNode) duties() []func(ctx context.Context) {
 	return []func(context.Context){rn.s.membership.autopilot.leadStandalone, rn.s.restorer.runPartCleanup, rn.s.expire}
 }
 
-// loop runs f until m is stopped; f must return when its context is done.
-func (rn *raftNode) loop(f func(ctx context.Context)) { rn.wg.Go(func() { f(rn.ctx) }) }
+// startLoop runs f until m is stopped; f must return when its context is done.
+func (rn *raftNode) startLoop(f func(ctx context.Context)) { rn.wg.Go(func() { f(rn.ctx) }) }
 
-// settings returns raft's options. A sole voter needs no other votes, so it starts with half the usual election
+// raftConfig returns raft's options. A sole voter needs no other votes, so it starts with half the usual election
 // timeout, or with soloTimeout if it is standalone.
-func (rn *raftNode) settings(c *Cluster, servers raft.Configuration) *raft.Config {
+func (rn *raftNode) raftConfig(c *Cluster, servers raft.Configuration) *raft.Config {
 	conf := raft.DefaultConfig()
 	conf.LocalID = rn.s.id()
 	usual := rn.s.cfg.timing.election
@@ -187,10 +187,10 @@ func newRaft(
 	return raft.NewRaft(conf, f, logs, stable, snaps, trans)
 }
 
-// following returns the known leader's address and ID, or empty values while this node is a candidate. Raft's own value
-// can be stale for a candidate. If a heartbeat arrives during a leadership transfer to this server, raft reports the
-// previous leader until the election ends.
-func (rn *raftNode) following() (raft.ServerAddress, raft.ServerID) {
+// knownLeader returns the known leader's address and ID, or empty values while this node is a candidate. Raft's own
+// value can be stale for a candidate. If a heartbeat arrives during a leadership transfer to this server, raft reports
+// the previous leader until the election ends.
+func (rn *raftNode) knownLeader() (raft.ServerAddress, raft.ServerID) {
 	if rn.raft.State() == raft.Candidate {
 		return "", ""
 	}
@@ -222,34 +222,34 @@ func (rn *raftNode) checkServers() error {
 
 // followLeadership publishes leader changes and runs the leader tasks while this node leads. It must keep draining
 // notify, because raft blocks when the channel is full.
-func (rn *raftNode) followLeadership(notify <-chan bool, seen <-chan raft.Observation) {
-	var ruling sync.WaitGroup
-	resign := context.CancelFunc(func() {})
+func (rn *raftNode) followLeadership(notify <-chan bool, observations <-chan raft.Observation) {
+	var tasks sync.WaitGroup
+	stopTasks := context.CancelFunc(func() {})
 	defer func() {
-		resign()
-		ruling.Wait()
+		stopTasks()
+		tasks.Wait()
 		rn.s.leading.set(leader{})
 	}()
-	before := leader{}
+	previous := leader{}
 	for {
-		now := rn.leader()
-		if now != before {
-			resign()
-			rn.s.leading.set(now)
-			if now.self {
-				rn.led.Store(true)
+		current := rn.leader()
+		if current != previous {
+			stopTasks()
+			rn.s.leading.set(current)
+			if current.self {
+				rn.hasLed.Store(true)
 				wake(rn.s.upkeep.wake)
 				var ctx context.Context
-				ctx, resign = context.WithCancel(rn.ctx)
-				ruling.Go(func() { rn.runLeader(ctx) })
+				ctx, stopTasks = context.WithCancel(rn.ctx)
+				tasks.Go(func() { rn.runLeader(ctx) })
 			}
-			before = now
+			previous = current
 		}
 		select {
 		case <-notify:
-		case <-seen:
+		case <-observations:
 		case <-rn.ctx.Done():
-			resign()
+			stopTasks()
 			return
 		}
 	}
@@ -260,7 +260,7 @@ func (rn *raftNode) leader() leader {
 	if rn.raft.State() == raft.Leader {
 		return leader{self: true, id: rn.s.id(), term: rn.raft.CurrentTerm()}
 	}
-	address, id := rn.following()
+	address, id := rn.knownLeader()
 	if id == "" || id == rn.s.id() {
 		return leader{}
 	}
@@ -268,8 +268,8 @@ func (rn *raftNode) leader() leader {
 }
 
 // sleep waits for span. It returns false if ctx is done first.
-func sleep(ctx context.Context, span time.Duration) bool {
-	timer := time.NewTimer(span)
+func sleep(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-timer.C:

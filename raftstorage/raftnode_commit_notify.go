@@ -16,57 +16,58 @@ import (
 // A nudge is safe in any order with raft's own messages. The entry is committed, the follower checks that it has the
 // entry, and the follower's log is not changed.
 
-// nudges holds the commit notifications that have yet to be sent to followers.
-type nudges struct {
+// commitNotices holds the commit notifications that have yet to be sent to followers.
+type commitNotices struct {
 	mu      sync.Mutex
-	waiting map[raft.ServerID]uint64 // commit index to send
+	pending map[raft.ServerID]uint64 // commit index to send
 	wake    chan struct{}
 }
 
 // add queues a nudge that tells a server that index is committed.
-func (n *nudges) add(id raft.ServerID, index uint64) {
+func (n *commitNotices) add(id raft.ServerID, index uint64) {
 	n.mu.Lock()
-	if n.waiting == nil {
-		n.waiting = map[raft.ServerID]uint64{}
+	if n.pending == nil {
+		n.pending = map[raft.ServerID]uint64{}
 	}
-	n.waiting[id] = max(n.waiting[id], index)
+	n.pending[id] = max(n.pending[id], index)
 	n.mu.Unlock()
 	wake(n.wake)
 }
 
 // take removes and returns the pending commit indexes, by server. It skips the servers in busy, to which a notification
 // is still being sent.
-func (n *nudges) take(busy map[raft.ServerID]bool) map[raft.ServerID]uint64 {
+func (n *commitNotices) take(busy map[raft.ServerID]bool) map[raft.ServerID]uint64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	taken := map[raft.ServerID]uint64{}
-	for id, index := range n.waiting {
+	for id, index := range n.pending {
 		if !busy[id] {
 			taken[id] = index
-			delete(n.waiting, id)
+			delete(n.pending, id)
 		}
 	}
 	return taken
 }
 
-// nudge sends the commit notifications queued in m.nudges until ctx is done. At most one is in flight per follower.
-func (rn *raftNode) nudge(ctx context.Context) {
+// sendCommitNotices sends the commit notifications queued in m.nudges until ctx is done. At most one is in flight per
+// follower.
+func (rn *raftNode) sendCommitNotices(ctx context.Context) {
 	var sending sync.WaitGroup
 	defer sending.Wait()
 	busy := map[raft.ServerID]bool{}
 	sent := make(chan raft.ServerID)
 	for {
 		select {
-		case <-rn.nudges.wake:
+		case <-rn.commitNotices.wake:
 		case id := <-sent:
 			delete(busy, id)
 		case <-ctx.Done():
 			return
 		}
-		for id, index := range rn.nudges.take(busy) {
+		for id, index := range rn.commitNotices.take(busy) {
 			busy[id] = true
 			sending.Go(func() {
-				rn.sendNudge(id, index)
+				rn.sendCommitNotice(id, index)
 				select {
 				case sent <- id:
 				case <-ctx.Done():
@@ -76,9 +77,9 @@ func (rn *raftNode) nudge(ctx context.Context) {
 	}
 }
 
-// sendNudge tells a server that index is committed, if this node leads. Errors are ignored, because raft sends the
-// commit index itself shortly after.
-func (rn *raftNode) sendNudge(id raft.ServerID, index uint64) {
+// sendCommitNotice tells a server that index is committed, if this node leads. Errors are ignored, because raft sends
+// the commit index itself shortly after.
+func (rn *raftNode) sendCommitNotice(id raft.ServerID, index uint64) {
 	t, ok := rn.transport.(*wire.Transport)
 	server, found := findServer(rn.servers(), string(id))
 	var entry raft.Log

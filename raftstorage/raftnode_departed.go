@@ -7,23 +7,23 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/wire"
 )
 
-// forgetEvery is how often a node looks for servers that have left.
-const forgetEvery = 2 * time.Second
+// forgetInterval is how often a node looks for servers that have left.
+const forgetInterval = 2 * time.Second
 
 // forgetDeparted drops the connections and addresses of former members until ctx is done. It runs on every node,
 // because followers learn addresses from the leader, and a former leader still has its connections.
 func (rn *raftNode) forgetDeparted(ctx context.Context) {
 	ms := rn.s.membership
-	for sleep(ctx, forgetEvery) {
+	for sleep(ctx, forgetInterval) {
 		servers := rn.servers()
-		member := func(id string) bool {
+		isMember := func(id string) bool {
 			_, found := findServer(servers, id)
 			return found
 		}
-		rn.transport.(*wire.Transport).Retain(member)
+		rn.transport.(*wire.Transport).Retain(isMember)
 		for id, w := range ms.contacts.knownAddresses() {
 			// A server that was seen recently may be in a configuration that this node has yet to receive.
-			if !member(id) && w.Age > ms.timing.deadEphemeral.Milliseconds() {
+			if !isMember(id) && w.Age > ms.timing.deadEphemeral.Milliseconds() {
 				ms.contacts.forget(id)
 			}
 		}

@@ -17,12 +17,12 @@ func (rn *raftNode) finish() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), finishTime)
 	defer cancel()
-	for !rn.handing.TryLock() { // succeeds once every call of unlessStopping has returned
+	for !rn.submitMu.TryLock() { // succeeds once every call of unlessStopping has returned
 		if rn.retrying.Failed() != nil || !sleep(ctx, retryPause) {
 			return
 		}
 	}
-	rn.handing.Unlock()
+	rn.submitMu.Unlock()
 	if rn.retrying.Failed() != nil {
 		return
 	}

@@ -33,7 +33,7 @@ func (rn *raftNode) runLeader(ctx context.Context) {
 		return
 	}
 	var all sync.WaitGroup
-	for _, duty := range rn.duties() {
+	for _, duty := range rn.leaderTasks() {
 		all.Go(func() { duty(ctx) })
 	}
 	all.Wait()
@@ -42,7 +42,7 @@ func (rn *raftNode) runLeader(ctx context.Context) {
 // settle waits until all entries of earlier terms are applied here.
 func (rn *raftNode) settle(ctx context.Context) error {
 	term := rn.raft.CurrentTerm()
-	if rn.settled.Load() == term {
+	if rn.settledTerm.Load() == term {
 		return nil
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, rn.s.cfg.timing.propose, errors.New("timed out"))
@@ -51,18 +51,18 @@ func (rn *raftNode) settle(ctx context.Context) error {
 		return fmt.Errorf("apply the log: %w", err)
 	}
 	if rn.raft.CurrentTerm() == term {
-		rn.settled.Store(term)
+		rn.settledTerm.Store(term)
 		rn.readyOnce.Do(func() { close(rn.ready) })
 	}
 	return nil
 }
 
-// nameCluster assigns the cluster an ID if it has none yet; see [store.firstCommand].
+// nameCluster assigns the cluster an ID if it has none yet; see [store.proposeFirstCommand].
 func (rn *raftNode) nameCluster(ctx context.Context) error {
 	if rn.s.db.ClusterID() != "" {
 		return nil
 	}
-	return rn.s.firstCommand(ctx)
+	return rn.s.proposeFirstCommand(ctx)
 }
 
 // correctAddress writes this leader's advertised address to the raft configuration if it differs. For example, a
@@ -138,8 +138,8 @@ func (rn *raftNode) successor(ctx context.Context) (next raft.Server, found bool
 // unlessStopping runs f, which submits work to raft. During shutdown it skips f and returns false, because raft never
 // resolves futures that are still queued when it stops.
 func (rn *raftNode) unlessStopping(f func()) bool {
-	rn.handing.RLock()
-	defer rn.handing.RUnlock()
+	rn.submitMu.RLock()
+	defer rn.submitMu.RUnlock()
 	if rn.ending.Load() {
 		return false
 	}

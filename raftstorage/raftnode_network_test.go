@@ -209,7 +209,7 @@ func TestDiverged(t *testing.T) {
 	// Another entry at the same index as the next one of the log.
 	s := c.nodes[f].store
 	op := service("wrong", "http://a")
-	cmd := state.Command{ID: s.counter.next(s.session), Time: time.Now(), Ops: []state.Op{op}}
+	cmd := state.Command{ID: s.inFlight.nextID(s.session), Time: time.Now(), Ops: []state.Op{op}}
 	data, err := cmd.Encode()
 	must(t, err)
 	if o := s.db.Apply([]state.Entry{
@@ -264,8 +264,8 @@ func TestNudge(t *testing.T) {
 		for j, n := range c.nodes {
 			m := c.nodes[l].store.raftNode.Load()
 			for _, index := range []uint64{0, 1, o.Index - 1, o.Index, o.Index + 1, o.Index + 100} {
-				m.sendNudge(n.store.id(), index)
-				c.nodes[(l+1)%3].store.raftNode.Load().sendNudge(n.store.id(), index)
+				m.sendCommitNotice(n.store.id(), index)
+				c.nodes[(l+1)%3].store.raftNode.Load().sendCommitNotice(n.store.id(), index)
 			}
 			if j != l {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -58,7 +58,7 @@ func (s *store) recover(ctx context.Context, seen uint64) error {
 	id := form.NewID()
 	s.log().Warn("this node becomes the only voter of a new cluster; its entire log is treated as committed",
 		zap.String("before", s.db.ClusterID()), zap.String("now", id), zap.Uint64("index", r.LastIndex()))
-	if err := s.restart(func() error { return s.appendRecovery(id, s.place.address) }); err != nil {
+	if err := s.restart(func() error { return s.appendRecovery(id, s.endpoint.address) }); err != nil {
 		return fmt.Errorf("recover: %w", err)
 	}
 	s.repairs.needed.Store(nil) // this node's state is the cluster's now

@@ -24,13 +24,13 @@ type store struct {
 	restorer   *restorer
 
 	cluster     atomic.Pointer[Cluster] // current configuration; nil if standalone
-	configuring sync.Mutex              // held while cluster, place or raftNode is replaced
-	place       place
-	standstill  atomic.Pointer[string] // why raft does not run, see revive
+	configureMu sync.Mutex              // held while cluster, place or raftNode is replaced
+	endpoint    endpoint
+	stopReason  atomic.Pointer[string] // why raft does not run, see revive
 	reviving    atomic.Bool
 
-	session   [8]byte // random first half of every command ID
-	counter   counter // generates the second half of command IDs and limits commands in flight
+	session   [8]byte          // random first half of every command ID
+	inFlight  inFlightCommands // generates the second half of command IDs and limits commands in flight
 	leading   leadership
 	addresses wire.Addresses
 	repairs   repairs
@@ -74,7 +74,7 @@ func openStore(ctx context.Context, cfg Config, c *Cluster) (_ *store, err error
 	s.startLocking()
 	s.rpc.serving.Store(true)
 	s.catchUpInBackground()
-	return s, s.ready(ctx)
+	return s, s.waitUntilUsable(ctx)
 }
 
 // clusterName returns the cluster name that the credentials are derived with.
@@ -115,12 +115,12 @@ func (s *store) close() error {
 	if err := s.stepDown(context.Background()); err != nil {
 		s.log().Warn("leadership transfer failed; the other nodes must elect a leader", zap.Error(err))
 	}
-	s.counter.drain(drain)
+	s.inFlight.drain(drain)
 	var errs []error
 	stopped := true
 	s.stopOnce.Do(func() { close(s.stop) })
 	s.leading.end()
-	s.configuring.Lock() // never unlocked, so that raft cannot be restarted
+	s.configureMu.Lock() // never unlocked, so that raft cannot be restarted
 	if m := s.raftNode.Load(); m != nil {
 		if err := m.end(); err != nil {
 			errs = append(errs, err)
@@ -128,7 +128,7 @@ func (s *store) close() error {
 		}
 	}
 	s.wg.Wait()
-	errs = append(errs, s.place.leave(place{}))
+	errs = append(errs, s.endpoint.closeUnlessReused(endpoint{}))
 	if s.db != nil {
 		errs = append(errs, s.db.Close())
 	}

@@ -24,7 +24,7 @@ func (s *store) expire(ctx context.Context) {
 
 func (s *store) removeExpired(ctx context.Context) error {
 	for {
-		found, err := s.db.Expired(s.notAhead(s.now()))
+		found, err := s.db.Expired(s.capToClusterTime(s.now()))
 		if !found || err != nil {
 			return err
 		}

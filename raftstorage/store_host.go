@@ -22,7 +22,7 @@ func (s *store) retire() {
 	if !s.lockConfiguring() {
 		return
 	}
-	defer s.configuring.Unlock()
+	defer s.configureMu.Unlock()
 	if m := s.raftNode.Load(); m != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), transferTimeout)
 		_ = m.stepDown(ctx) // on failure, the other members elect a leader
@@ -31,16 +31,16 @@ func (s *store) retire() {
 			s.log().Error("failed to stop raft: " + err.Error())
 		}
 	}
-	if err := s.place.leave(place{}); err != nil {
+	if err := s.endpoint.closeUnlessReused(endpoint{}); err != nil {
 		s.log().Warn("the port cannot be closed: " + err.Error())
 	}
-	s.place = place{}
+	s.endpoint = endpoint{}
 }
 
 // lockConfiguring acquires s.configuring, or returns false if the store is closed. It polls because close never
 // releases that mutex.
 func (s *store) lockConfiguring() bool {
-	for !s.configuring.TryLock() {
+	for !s.configureMu.TryLock() {
 		select {
 		case <-s.stop:
 			return false
@@ -48,7 +48,7 @@ func (s *store) lockConfiguring() bool {
 		}
 	}
 	if s.stopped() {
-		s.configuring.Unlock()
+		s.configureMu.Unlock()
 		return false
 	}
 	return true
@@ -67,7 +67,7 @@ func (s *store) running() *raftNode { return s.raftNode.Load() }
 
 // stoppedReason says why raft does not run, or "".
 func (s *store) stoppedReason() string {
-	if why := s.standstill.Load(); why != nil {
+	if why := s.stopReason.Load(); why != nil {
 		return *why
 	}
 	return ""

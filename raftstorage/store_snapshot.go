@@ -96,7 +96,7 @@ func (rn *raftNode) maintain(ctx context.Context) {
 func (rn *raftNode) tune() {
 	conf := rn.raft.ReloadableConfig()
 	conf.TrailingLogs = rn.s.upkeep.trailing()
-	if rn.led.Load() {
+	if rn.hasLed.Load() {
 		conf.HeartbeatTimeout = rn.s.cfg.timing.election
 		conf.ElectionTimeout = rn.s.cfg.timing.election
 	}
