@@ -21,7 +21,9 @@ func (n *Node) Rejoined(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ms, c, readOnly := s.membership, s.clusterConfig(), s.checkWritable()
+	ms := s.membership
+	c := s.clusterConfig()
+	readOnly := s.checkWritable()
 	switch l, _ := s.leading.get(); {
 	case s.isSoleVoter(raft.Configuration{Servers: ms.servers()}):
 		return nil

@@ -97,7 +97,8 @@ func (n *Node) Status() Status {
 		Apart:         s.membership.disconnectedReason(),
 	}
 	if s.cluster.Load() != nil {
-		st.LeaderAddress, st.LeaderUnreachable = string(leaderAddress), s.membership.leaderUnreachable(leader)
+		st.LeaderAddress = string(leaderAddress)
+		st.LeaderUnreachable = s.membership.leaderUnreachable(leader)
 	}
 	rn.fillMembership(&st)
 	if taken := s.upkeep.taken.Load(); taken > 0 {
@@ -127,7 +128,8 @@ func (rn *raftNode) fillMembership(st *Status) {
 	}
 	st.Members = len(servers)
 	st.FaultTolerance = max(voters-1, 0) / 2
-	st.Superseded, st.Diverged = rn.s.membership.isReplaced(), rn.s.divergence()
+	st.Superseded = rn.s.membership.isReplaced()
+	st.Diverged = rn.s.divergence()
 	// A repair removes this server, and then replays raft configurations from before it rejoined.
 	if repairing := st.Diverged != "" || st.LastIndex <= rn.s.repairs.index.Load(); !repairing {
 		st.Removed = len(servers) > 0 && (!isMember || rn.s.membership.isRemoved())

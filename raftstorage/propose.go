@@ -277,7 +277,7 @@ func (s *store) servePropose(ctx context.Context, from peer.Identity, r *http.Re
 		return nil, outcome.Err
 	}
 	rn.commitNotices.add(raft.ServerID(from.ServerID), outcome.Index)
-	return agreed{outcome.Index, cmd.Counted(outcome)}, nil
+	return agreed{Index: outcome.Index, Counted: cmd.Counted(outcome)}, nil
 }
 
 // neverApplied reports whether err guarantees that the command is not in the log.

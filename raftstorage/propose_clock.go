@@ -19,7 +19,9 @@ const maxSkew = 5 * time.Second
 // clockReading is the time that another server has reported, and when the report arrived.
 type clockReading struct{ reported, arrived time.Time }
 
-func readClock(info nodeInfo) clockReading { return clockReading{info.Clock, time.Now()} }
+func readClock(info nodeInfo) clockReading {
+	return clockReading{reported: info.Clock, arrived: time.Now()}
+}
 
 // now reads this node's clock.
 func (d *data) now() time.Time { return time.Now().Add(d.cfg.skew).Round(0) }

@@ -131,7 +131,10 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 func (rn *raftNode) leaderTasks() []func(ctx context.Context) {
 	if rn.networked {
 		return []func(context.Context){
-			rn.s.membership.autopilot.lead, rn.s.membership.autopilot.yieldIfUnreachable, rn.s.restorer.runPartCleanup, rn.s.expire,
+			rn.s.membership.autopilot.lead,
+			rn.s.membership.autopilot.yieldIfUnreachable,
+			rn.s.restorer.runPartCleanup,
+			rn.s.expire,
 		}
 	}
 	return []func(context.Context){rn.s.membership.autopilot.leadStandalone, rn.s.restorer.runPartCleanup, rn.s.expire}
