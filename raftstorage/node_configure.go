@@ -20,8 +20,10 @@ func (n *Node) Configure(c *Cluster) error {
 	if err := c.Check(); err != nil {
 		return err
 	}
+
 	n.configureMu.Lock()
 	defer n.configureMu.Unlock()
+
 	n.mu.Lock()
 	if n.closing {
 		n.mu.Unlock()
@@ -32,6 +34,8 @@ func (n *Node) Configure(c *Cluster) error {
 	s := n.store
 	n.cluster = c
 	n.mu.Unlock()
+
+	// An Open that is under way may still use the previous configuration, so wait for it and then apply c.
 	if opening != nil {
 		<-opening.done
 		n.mu.Lock()
@@ -41,6 +45,7 @@ func (n *Node) Configure(c *Cluster) error {
 	if s == nil {
 		return nil
 	}
+
 	if err := s.configure(c); err != nil {
 		n.mu.Lock()
 		n.cluster = previous
@@ -66,12 +71,13 @@ func sameEndpoint(a, b *Cluster) bool {
 	return a.Listen == b.Listen && a.Advertise == b.Advertise && a.Name == b.Name
 }
 
-// openEndpoint opens the cluster port for c. old is the previous configuration, and was holds the port and credentials
-// that were opened for it. If the listen address and cluster name are unchanged, open reuses them.
+// openEndpoint opens the cluster port for c. old is the previous configuration, and oldEndpoint holds the port and
+// credentials that were opened for it. They are reused if the listen address and cluster name are unchanged.
 func (s *store) openEndpoint(c *Cluster, old *Cluster, oldEndpoint endpoint) (ep endpoint, err error) {
 	if c == nil {
 		return endpoint{}, nil
 	}
+
 	unchanged := old != nil && old.Listen == c.Listen && old.Name == c.Name
 	if unchanged && oldEndpoint.port != nil {
 		ep = oldEndpoint
@@ -82,13 +88,14 @@ func (s *store) openEndpoint(c *Cluster, old *Cluster, oldEndpoint endpoint) (ep
 	if err != nil {
 		return endpoint{}, err
 	}
+
 	if ep.address, err = advertise(c, ep.port.Addr()); err != nil {
 		return endpoint{}, errors.Join(err, ep.closeUnlessReused(oldEndpoint))
 	}
 	return ep, nil
 }
 
-// closeUnlessReused closes p's port, unless the next configuration reuses it.
+// closeUnlessReused closes the endpoint's port, unless next has the same one.
 func (ep endpoint) closeUnlessReused(next endpoint) error {
 	if ep.port == nil || ep.port == next.port {
 		return nil
@@ -102,6 +109,7 @@ func (s *store) configure(c *Cluster) error {
 		return closedError()
 	}
 	defer s.configureMu.Unlock()
+
 	old := s.cluster.Load()
 	err := s.switchConfig(c)
 	if err != nil && old != nil && s.endpoint.cred != nil {
@@ -114,12 +122,13 @@ func (s *store) configure(c *Cluster) error {
 }
 
 // switchConfig switches to the cluster configuration c, and restarts raft if an address or the cluster name has
-// changed. On failure, it tries to resume with the previous configuration. The caller holds s.configuring.
+// changed. On failure, it tries to resume with the previous configuration. The caller holds s.configureMu.
 func (s *store) switchConfig(c *Cluster) error {
 	if s.membership.isReplaced() {
 		s.cluster.Store(c) // this process has lost its server ID, so raft must stay stopped
 		return nil
 	}
+
 	old := s.cluster.Load()
 	oldEndpoint := s.endpoint
 	if sameEndpoint(old, c) && s.runs() {
@@ -131,6 +140,8 @@ func (s *store) switchConfig(c *Cluster) error {
 		s.cluster.Store(c)
 		return nil
 	}
+
+	// Open the new port while raft still runs, so that a failure interrupts nothing.
 	next, err := s.openEndpoint(c, old, oldEndpoint)
 	oldPortClosed := false
 	if err != nil && oldEndpoint.port != nil && c != nil && portOf(oldEndpoint.port.Addr().String()) == portOf(c.Listen) {
@@ -144,11 +155,14 @@ func (s *store) switchConfig(c *Cluster) error {
 			next, err = s.openEndpoint(c, nil, endpoint{})
 		}
 	}
+
+	// Move raft to the new port.
 	if err == nil && !oldPortClosed {
 		if err = s.stopRaft(); err != nil {
 			return errors.Join(err, next.closeUnlessReused(oldEndpoint))
 		}
 	}
+
 	if err == nil {
 		if err = s.startRaft(c, next); err == nil {
 			if !oldPortClosed {
@@ -158,6 +172,8 @@ func (s *store) switchConfig(c *Cluster) error {
 		}
 		err = errors.Join(err, next.closeUnlessReused(oldEndpoint))
 	}
+
+	// The switch has failed, so go back to the previous configuration.
 	if oldPortClosed {
 		reopened, reopenErr := s.openEndpoint(old, nil, endpoint{})
 		if reopenErr != nil {
@@ -171,7 +187,7 @@ func (s *store) switchConfig(c *Cluster) error {
 	return errors.Join(err, s.startRaft(old, oldEndpoint))
 }
 
-// closeOldEndpoint closes was.port unless next reuses it. An error is only logged.
+// closeOldEndpoint closes old.port unless next reuses it. An error is only logged.
 func (s *store) closeOldEndpoint(old, next endpoint) {
 	if err := old.closeUnlessReused(next); err != nil {
 		s.log().Warn("failed to close the previous cluster port", zap.Error(err))
@@ -184,15 +200,16 @@ func (s *store) stopRaft() error {
 	if rn == nil {
 		return nil
 	}
+
 	if err := s.stepDown(context.Background()); err != nil {
 		s.log().Warn("leadership transfer failed; the other nodes must elect a leader", zap.Error(err))
 	}
 	return rn.end()
 }
 
-// startRaft starts raft with the configuration c on p's port. If this node was interrupted while discarding its
-// previous cluster ([data.dropCluster]), start finishes that first. It also restores the newest snapshot if the state
-// is older, and opens the cluster port if p has none.
+// startRaft starts raft with the configuration c on ep's port. If this node was interrupted while discarding its
+// previous cluster ([data.dropCluster]), it finishes that first. It also restores the newest snapshot if the state is
+// older, and opens the cluster port if ep has none.
 func (s *store) startRaft(c *Cluster, ep endpoint) (err error) {
 	if s.pledge.Promises().Dropping {
 		err := s.clearState()
@@ -203,19 +220,23 @@ func (s *store) startRaft(c *Cluster, ep endpoint) (err error) {
 			return err
 		}
 	}
+
 	if err := s.restoreNewestSnapshot(); err != nil {
 		return err
 	}
+
 	given := ep
 	if ep.port == nil {
 		if ep, err = s.openEndpoint(c, nil, endpoint{}); err != nil {
 			return err
 		}
 	}
+
 	rn, err := s.startRaftNode(c, ep)
 	if err != nil {
 		return errors.Join(err, ep.closeUnlessReused(given))
 	}
+
 	s.cluster.Store(c)
 	s.endpoint = ep
 	s.stopReason.Store(nil)
@@ -228,10 +249,12 @@ func (s *store) startRaft(c *Cluster, ep endpoint) (err error) {
 func (s *store) startNetwork(c *Cluster) error {
 	s.configureMu.Lock()
 	defer s.configureMu.Unlock()
+
 	ep, err := s.openEndpoint(c, nil, endpoint{})
 	if err != nil {
 		return err
 	}
+
 	if _, err := s.startRaftNode(c, ep); err != nil {
 		return errors.Join(err, ep.closeUnlessReused(endpoint{}))
 	}
@@ -246,14 +269,17 @@ func (s *store) restart(whileStopped func() error) error {
 		return closedError()
 	}
 	defer s.configureMu.Unlock()
+
 	if err := s.stopRaft(); err != nil {
 		s.revive(err)
 		return err
 	}
+
 	err := whileStopped()
 	if s.membership.isReplaced() {
 		return err // raft must stay stopped
 	}
+
 	if startErr := s.startRaft(s.cluster.Load(), s.endpoint); startErr != nil {
 		err = errors.Join(err, startErr)
 		s.revive(startErr)
@@ -279,10 +305,12 @@ func (s *store) revive(err error) {
 	if s.runs() || s.membership.isReplaced() {
 		return
 	}
+
 	s.recordRestartFailure(err)
 	if !s.reviving.CompareAndSwap(false, true) {
 		return
 	}
+
 	s.runInBackground(func() {
 		defer s.reviving.Store(false)
 		for pause := s.cfg.timing.retry; ; pause = min(2*pause, maxRevivePause) {
@@ -304,15 +332,18 @@ func (s *store) reviveOnce() bool {
 		return true
 	}
 	defer s.configureMu.Unlock()
+
 	rn := s.raftNode.Load()
 	if s.runs() || rn == nil || s.membership.isReplaced() {
 		return true
 	}
+
 	select {
 	case <-rn.ended:
 	default:
 		return false // the previous raft instance is still shutting down and using the log
 	}
+
 	if err := s.startRaft(s.cluster.Load(), s.endpoint); err != nil {
 		s.recordRestartFailure(err)
 		s.log().Error("failed to restart raft; retrying", zap.Error(err))

@@ -7,12 +7,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// Untouched reports whether the store has no resources of a user, and no certificate data from before the given time.
+// Untouched reports whether the store has no user resources, and no certificate data from before the given time.
 func (n *Node) Untouched(before time.Time) bool {
 	s, err := n.current()
 	if err != nil {
 		return false
 	}
+
 	var clean bool
 	err = s.db.View(func(r *state.Reader) error {
 		if hasResources(r) {

@@ -18,6 +18,7 @@ import (
 func serverID(cfg Config, fresh bool) (string, error) {
 	path := cfg.path(serverIDFile)
 	data, err := os.ReadFile(path)
+
 	if err == nil {
 		if id := strings.TrimSpace(string(data)); id != "" {
 			return id, nil
@@ -27,11 +28,13 @@ func serverID(cfg Config, fresh bool) (string, error) {
 	if !errors.Is(err, os.ErrNotExist) {
 		return "", fmt.Errorf("data directory: %w", err)
 	}
+
 	if !fresh {
 		return "", disk.Damaged(fmt.Errorf(
 			"%s is missing, but there is a log: restore the data directory from a backup", path,
 		))
 	}
+
 	id := newServerID()
 	if err := atomicfile.Write(path, []byte(id+"\n"), true); err != nil {
 		return "", fmt.Errorf("data directory: %w", err)
@@ -45,6 +48,7 @@ func newServerID() string {
 	if err != nil {
 		host = "node"
 	}
+
 	slug := strings.Trim(strings.Map(func(r rune) rune {
 		if (r >= 'a' && r <= 'z') || (r >= '0' && r <= '9') {
 			return r
@@ -54,6 +58,7 @@ func newServerID() string {
 	return cmp.Or(slug[:min(len(slug), 32)], "node") + "-" + randomHex(4)
 }
 
+// randomHex returns n random bytes as 2n hex digits.
 func randomHex(n int) string {
 	b := make([]byte, n)
 	rand.Read(b) //nolint:errcheck // never fails, by contract

@@ -21,6 +21,7 @@ func (n *Node) Members(ctx context.Context) ([]Member, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	records, _, err := s.membership.records()
 	if err != nil {
 		return nil, err
@@ -29,33 +30,40 @@ func (n *Node) Members(ctx context.Context) ([]Member, error) {
 	if len(servers) == 0 {
 		return []Member{}, nil
 	}
+
 	queryCtx, cancel := context.WithTimeout(ctx, memberWait)
 	defer cancel()
 	infos, errs := s.membership.queryMembers(queryCtx, servers)
+
 	var leader nodeInfo
 	for i, info := range infos {
 		if errs[i] == nil && info.ID != "" && info.ID == info.Leader {
 			leader = info
 		}
 	}
+
 	members := make([]Member, len(servers))
 	for i, server := range servers {
 		members[i] = describeMember(server, records[string(server.ID)], infos[i], errs[i], leader)
 		members[i].Self = server.ID == s.id()
+
 		if skew := s.describeSkew(server.ID); skew != "" && errs[i] == nil {
 			members[i].Problem = strings.TrimSuffix(skew+"; "+members[i].Problem, "; ")
 		}
+
 		l, _ := s.leading.get()
 		seesNoLeader := !l.known() && leader.ID == ""
 		if seesNoLeader && errs[i] == nil && infos[i].hasLiveLeader() {
 			members[i].Problem = "it follows the leader " + infos[i].Leader +
 				", which this node cannot reach: fix the network, and do not recover"
 		}
+
 		members[i].Address = s.membership.addressOf(server)
 		if server.ID == s.id() {
 			members[i].Address = s.membership.advertised()
 		}
 	}
+
 	slices.SortFunc(members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
 	return members, nil
 }
@@ -67,6 +75,7 @@ func (n *Node) Roles() map[MemberRole]int {
 	if err != nil {
 		return count
 	}
+
 	records, _, _ := s.membership.records() // on error, edges count as non-voters
 	for _, server := range s.membership.servers() {
 		count[roleIn(server, records[string(server.ID)])]++
@@ -100,6 +109,7 @@ func (n *Node) Transfer(ctx context.Context, to string) error {
 	if err != nil {
 		return err
 	}
+
 	if len(votersOf(s.membership.servers())) <= 1 {
 		return resource.Errorf(resource.Conflict, "there is no other voter to become leader")
 	}
@@ -116,6 +126,7 @@ func (n *Node) Join(ctx context.Context, addresses []string) error {
 	if err != nil {
 		return err
 	}
+
 	c := s.clusterConfig()
 	if c == nil {
 		return standaloneError()
@@ -125,6 +136,7 @@ func (n *Node) Join(ctx context.Context, addresses []string) error {
 			resource.Conflict, "this node has no secret to authenticate with: set secret (or tls) in its cluster block",
 		)
 	}
+
 	for _, a := range addresses {
 		if err := CheckJoin(a); err != nil {
 			return &resource.Error{Code: resource.BadRequest, Message: err.Error(), Err: err}

@@ -20,8 +20,10 @@ func (s *store) waitUntilUsable(ctx context.Context) error {
 	if s.rebuildReason != "" {
 		s.log().Warn("rebuilding the state from snapshot and log", zap.String("reason", s.rebuildReason))
 	}
+
 	ctx, cancel := s.retryingStore().WhileWorking(ctx)
 	defer cancel()
+
 	// A member that has lost its state must catch up from its peers. This includes the node that bootstrapped the
 	// cluster, even though it has no join list.
 	needsPeers := s.partial.Load() && len(s.membership.servers()) > 1
@@ -54,6 +56,7 @@ func (s *store) waitUntilUsable(ctx context.Context) error {
 			)
 		}
 	}
+
 	return s.checkClusterID()
 }
 
@@ -69,9 +72,11 @@ func (s *store) notAdmittedReason(err error) string {
 func (s *store) waitForCluster(ctx context.Context, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, errors.New("timed out"))
 	defer cancel()
+
 	if err := s.db.Until(ctx, func() bool { return s.db.ClusterID() != "" }); err != nil {
 		return fmt.Errorf("wait for a cluster: %w", err)
 	}
+
 	if err := s.waitForCommitted(ctx); err != nil {
 		return err
 	}
@@ -86,6 +91,7 @@ func (s *store) catchUpAtStart(ctx context.Context) error {
 	if len(s.raftNode.Load().servers()) > 1 {
 		timeout = min(timeout, memberCatchUpTimeout)
 	}
+
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, errors.New("timed out"))
 	defer cancel()
 	if err := s.waitForCommitted(ctx); err != nil {
@@ -100,6 +106,7 @@ func (s *store) waitForCommitted(ctx context.Context) error {
 	if rn.networked {
 		return s.catchUp(ctx)
 	}
+
 	select {
 	case <-rn.ready:
 		return nil

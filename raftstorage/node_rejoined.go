@@ -35,6 +35,7 @@ func (n *Node) Rejoined(ctx context.Context) error {
 		}
 		return nil
 	}
+
 	if err := s.catchUp(ctx); err != nil {
 		return fmt.Errorf("this node has not caught up with the leader: %w", err)
 	}
@@ -50,6 +51,7 @@ func (ms *membership) checkPromoted(ctx context.Context) error {
 	if _, votes := findServer(voters, string(ms.id())); votes {
 		return nil
 	}
+
 	// The leader's report decides whether there are enough voters, not the local Cluster.Expect. During a scale-up, the
 	// local value can exceed the leader's, so relying on it would mean waiting for a promotion that never comes.
 	ms.mu.Lock()
@@ -58,6 +60,7 @@ func (ms *membership) checkPromoted(ctx context.Context) error {
 	if !spare {
 		return errors.New("this node has not been promoted to voter yet")
 	}
+
 	// The leader takes several seconds to notice that a voter has stopped. That is long enough for a rollout to stop a
 	// second one, so ask the voters directly. A voter that is finishing its last requests still responds, but will soon
 	// be down too.
@@ -76,6 +79,7 @@ func (ms *membership) checkPromoted(ctx context.Context) error {
 			)
 		}
 	}
+
 	return nil
 }
 
@@ -87,6 +91,7 @@ func (ms *membership) checkLeaderless(ctx context.Context, join []string) error 
 	listed, _ := resolveJoin(resolveCtx, ms.resolver, join) // partial results are enough
 	addresses := slices.DeleteFunc(ms.memberAddresses(listed), func(a string) bool { return a == ms.advertised() })
 	infos, errs := ms.queryAll(ctx, addresses)
+
 	var responded bool
 	var rejected error
 	for i, info := range infos {
@@ -100,6 +105,7 @@ func (ms *membership) checkLeaderless(ctx context.Context, join []string) error 
 			responded = true
 		}
 	}
+
 	switch {
 	case responded:
 		return nil

@@ -79,6 +79,7 @@ func (n *Node) Status() Status {
 	if rn == nil {
 		return Status{}
 	}
+
 	leaderAddress, leader := rn.knownLeader()
 	applied, hash := s.db.AppliedHash() // read before LastIndex, so that Applied exceeds it only after a repair
 	st := Status{
@@ -96,11 +97,13 @@ func (n *Node) Status() Status {
 		Elsewhere:     cmp.Or(s.membership.recoveredReason(), s.membership.strayReason()),
 		Apart:         s.membership.disconnectedReason(),
 	}
+
 	if s.cluster.Load() != nil {
 		st.LeaderAddress = string(leaderAddress)
 		st.LeaderUnreachable = s.membership.leaderUnreachable(leader)
 	}
 	rn.fillMembership(&st)
+
 	if taken := s.upkeep.taken.Load(); taken > 0 {
 		st.SnapshotTime = time.Unix(0, taken)
 	}
@@ -126,14 +129,17 @@ func (rn *raftNode) fillMembership(st *Status) {
 		}
 		isMember = isMember || server.ID == rn.s.id()
 	}
+
 	st.Members = len(servers)
 	st.FaultTolerance = max(voters-1, 0) / 2
 	st.Superseded = rn.s.membership.isReplaced()
 	st.Diverged = rn.s.divergence()
+
 	// A repair removes this server, and then replays raft configurations from before it rejoined.
 	if repairing := st.Diverged != "" || st.LastIndex <= rn.s.repairs.index.Load(); !repairing {
 		st.Removed = len(servers) > 0 && (!isMember || rn.s.membership.isRemoved())
 	}
+
 	if done := rn.s.repairs.done.Load(); done != nil {
 		st.Rebuilt = *done
 	}

@@ -34,6 +34,7 @@ func (n *Node) Propose(ctx context.Context, ops ...state.Op) (state.Outcome, err
 	if len(ops) == 0 {
 		return state.Outcome{}, resource.Errorf(resource.BadRequest, "there is nothing to change")
 	}
+
 	cmd := state.Command{Ops: ops}
 	if origin := state.OriginOf(ctx); origin.Keeps(ops) {
 		origin = origin.AtLevel(s.db.UsedLevel())
@@ -52,12 +53,14 @@ func (s *store) propose(ctx context.Context, cmd state.Command) (state.Outcome, 
 			return state.Outcome{}, err
 		}
 	}
+
 	if s.membership.usedLevel() < state.LevelTrials {
 		cmd.Origin = nil // members below this level cannot store the author of a change
 	}
 	if err := s.membership.awaitLevel(ctx, cmd.Level()); err != nil {
 		return state.Outcome{}, err
 	}
+
 	cmd.ID = s.inFlight.nextID(s.session)
 	cmd.Time = s.now().UTC()
 	cmd.Proposer = string(s.id())
@@ -66,10 +69,12 @@ func (s *store) propose(ctx context.Context, cmd state.Command) (state.Outcome, 
 	if err != nil {
 		return state.Outcome{}, err
 	}
+
 	if err := s.inFlight.admit(len(data)); err != nil {
 		return state.Outcome{}, err
 	}
 	defer s.inFlight.done(len(data))
+
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.propose, errors.New("timed out"))
 	defer cancel()
 	outcome, err := s.submit(ctx, &cmd, data)
@@ -79,12 +84,13 @@ func (s *store) propose(ctx context.Context, cmd state.Command) (state.Outcome, 
 	return outcome, err
 }
 
-// waitForClusterID waits until this node has applied [store.proposeFirstCommand], which sets the cluster ID. Other
-// writes must wait for that command, because it also creates the default namespace.
+// waitForClusterID waits until this node has applied the command of [store.proposeFirstCommand], which sets the cluster
+// ID. Other writes must wait for that command, because it also creates the default namespace.
 func (s *store) waitForClusterID(ctx context.Context) error {
 	if s.db.ClusterID() != "" {
 		return nil
 	}
+
 	waitCtx, cancel := s.withLeaderTimeout(ctx)
 	defer cancel()
 	if err := until(waitCtx, func() bool { return s.db.ClusterID() != "" || s.stopped() }); err != nil {
@@ -108,6 +114,7 @@ func (s *store) checkWritable() error {
 // command ID is applied at most once.
 func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (state.Outcome, error) {
 	var maybeApplied error // set when an attempt may have been applied
+
 	giveUp := func(err error) (state.Outcome, error) {
 		switch {
 		case maybeApplied != nil:
@@ -123,6 +130,7 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 		}
 		return state.Outcome{}, s.rpc.noLeader(err)
 	}
+
 	waitCtx, cancel := s.withLeaderTimeout(ctx)
 	defer func() { cancel() }()
 	for pause := retryPause; ; pause = min(2*pause, maxRetryPause) {
@@ -130,6 +138,7 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 		if err != nil {
 			return giveUp(err)
 		}
+
 		outcome, err := s.proposeOnce(ctx, l, cmd, data)
 		switch {
 		case err == nil && errors.Is(outcome.Err, state.ErrChunksMissing):
@@ -158,11 +167,13 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 			cancel()                                   // after an unknown outcome, restart the wait for a leader
 			waitCtx, cancel = s.withLeaderTimeout(ctx) //nolint:fatcontext // derived from ctx, not nested
 		}
+
 		if ctx.Err() != nil || s.stopped() {
 			return giveUp(err)
 		}
-		// Pause with ctx rather than with the waiting context. After an unknown outcome, retries can continue past that
-		// context's deadline, and an expired context would skip the pause.
+
+		// Pause with ctx rather than with waitCtx. After an unknown outcome, retries can continue past waitCtx's
+		// deadline, and an expired context would skip the pause.
 		s.leading.waitForChange(ctx, l, pause)
 		if maybeApplied == nil && waitCtx.Err() != nil {
 			return giveUp(err)
@@ -185,11 +196,14 @@ func (s *store) proposeOnce(ctx context.Context, l leader, cmd *state.Command, d
 		}
 		return s.raftNode.Load().try(ctx, state.Split(data))
 	}
+
+	// Forward the command, and stop waiting for the response if the leader changes.
 	leaderCtx, cancel := s.leading.whileLeading(ctx, l)
 	defer cancel()
 	if leaderCtx.Err() != nil && ctx.Err() == nil {
 		return state.Outcome{}, raft.ErrNotLeader
 	}
+
 	var res agreed
 	err := s.rpc.call(leaderCtx, s.rpc.at(l), "propose", data, &res)
 	switch leaderErr := new(resource.Error); {
@@ -202,6 +216,7 @@ func (s *store) proposeOnce(ctx context.Context, l leader, cmd *state.Command, d
 	default: // the command itself was rejected
 		return state.Outcome{Err: err}, nil
 	}
+
 	return s.awaitOutcome(ctx, cmd.After(res.Counted), res.Index)
 }
 
@@ -217,6 +232,7 @@ func (s *store) awaitOutcome(ctx context.Context, cmd *state.Command, index uint
 			),
 		}
 	}
+
 	outcome, known, err := s.db.Outcome(cmd)
 	if err == nil && !known {
 		err = errors.New("it was applied too long ago")
@@ -244,6 +260,7 @@ func (s *store) servePropose(ctx context.Context, from peer.Identity, r *http.Re
 			Err:     err,
 		}
 	}
+
 	rn := s.raftNode.Load()
 	if rn == nil || rn.raft.State() != raft.Leader {
 		return nil, notLeader()
@@ -251,6 +268,7 @@ func (s *store) servePropose(ctx context.Context, from peer.Identity, r *http.Re
 	if err := s.checkWritable(); err != nil {
 		return nil, err
 	}
+
 	// Wait for the cluster to reach the feature level that cmd needs, instead of rejecting cmd at once. The sender may
 	// already have applied the entry that raises the level, while this leader has not.
 	if err := s.membership.awaitLevel(ctx, cmd.Level()); err != nil {
@@ -259,10 +277,12 @@ func (s *store) servePropose(ctx context.Context, from peer.Identity, r *http.Re
 	if data, err = s.limitTime(*cmd, data); err != nil {
 		return nil, err
 	}
+
 	if err := s.inFlight.admit(len(data)); err != nil {
 		return nil, err
 	}
 	defer s.inFlight.done(len(data))
+
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.propose, errors.New("timed out"))
 	defer cancel()
 	outcome, err := rn.try(ctx, state.Split(data))
@@ -276,6 +296,7 @@ func (s *store) servePropose(ctx context.Context, from peer.Identity, r *http.Re
 	case outcome.Err != nil:
 		return nil, outcome.Err
 	}
+
 	rn.commitNotices.add(raft.ServerID(from.ServerID), outcome.Index)
 	return agreed{Index: outcome.Index, Counted: cmd.Counted(outcome)}, nil
 }
@@ -311,6 +332,7 @@ func (s *store) proposeFirstCommand(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	ops := []state.Op{op}
 	if common := s.membership.queryCommonLevel(ctx); common > 0 {
 		level, err := putLevel(common)
@@ -319,6 +341,7 @@ func (s *store) proposeFirstCommand(ctx context.Context) error {
 		}
 		ops = append(ops, level)
 	}
+
 	if _, err := s.propose(ctx, state.Command{
 		ClusterID: cmp.Or(s.membership.boundClusterID(), form.NewID()), Ops: ops,
 	}); err != nil {

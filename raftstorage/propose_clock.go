@@ -10,8 +10,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// A command deletes what has expired by the time that it carries. So that one wrong clock cannot delete data, not even
-// its own, the leader limits that time to the median of the members' clocks.
+// Applying a command deletes whatever has expired by the command's timestamp. So that one wrong clock cannot delete
+// data, the leader limits that timestamp to the median of the members' clocks. This applies to the leader's own clock
+// too.
 
 // maxSkew is how far a clock may be from the median. It allows for the time that a status report takes to arrive.
 const maxSkew = 5 * time.Second
@@ -40,8 +41,8 @@ func (ms *membership) clockOf(id raft.ServerID) (now time.Time, known bool) {
 	return ms.contacts.of(string(id)).clock.now()
 }
 
-// middleClocks returns the median of the members' clocks twice, or the two middle ones of an even number. Even a new
-// leader knows the clocks of a quorum, from [raftNode.mayLead].
+// middleClocks returns the two middle values of the members' clocks. With an odd number of clocks, both are the median.
+// Even a new leader knows the clocks of a quorum, from [raftNode.mayLead].
 func (ms *membership) middleClocks() (earlier, later time.Time) {
 	clocks := []time.Time{ms.now()}
 	for _, server := range ms.servers() {
@@ -49,6 +50,7 @@ func (ms *membership) middleClocks() (earlier, later time.Time) {
 			clocks = append(clocks, now)
 		}
 	}
+
 	slices.SortFunc(clocks, time.Time.Compare)
 	return clocks[(len(clocks)-1)/2], clocks[len(clocks)/2]
 }
@@ -61,7 +63,7 @@ func (s *store) clusterTime() time.Time {
 }
 
 // JobTime returns the time by which the cluster runs jobs: that of the leader's clock, unless most members disagree
-// with it. A node that has not heard it from its leader returns its own.
+// with it. A node whose leader has not reported that time yet returns its own.
 func (n *Node) JobTime() time.Time {
 	s, err := n.current()
 	if err != nil {
@@ -70,6 +72,7 @@ func (n *Node) JobTime() time.Time {
 	return s.membership.jobTime()
 }
 
+// jobTime implements [Node.JobTime].
 func (ms *membership) jobTime() time.Time {
 	leader, _ := ms.leading.get()
 	own := ms.now()
@@ -99,8 +102,8 @@ func (s *store) capToClusterTime(t time.Time) time.Time {
 	return t
 }
 
-// limitTime returns data, which encodes cmd. If the command's time is too far ahead, it encodes it anew with the
-// cluster's time.
+// limitTime returns data, the encoding of cmd. If the command's time is too far ahead, it instead returns a new
+// encoding with the cluster's time.
 func (s *store) limitTime(cmd state.Command, data []byte) ([]byte, error) {
 	limited := s.capToClusterTime(cmd.Time)
 	if limited.Equal(cmd.Time) {
@@ -117,6 +120,7 @@ func (s *store) describeSkew(id raft.ServerID) string {
 	if !known || skew.Abs() <= maxSkew {
 		return ""
 	}
+
 	direction := "ahead of"
 	if skew < 0 {
 		direction = "behind"

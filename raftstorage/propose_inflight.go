@@ -37,11 +37,13 @@ func (c *inFlightCommands) admit(size int) error {
 	case c.count >= maxInFlight, c.count > 0 && c.bytes+size > maxInFlightBytes:
 		return resource.Errorf(resource.Overloaded, "too many changes at once; try again")
 	}
+
 	c.count++
 	c.bytes += size
 	return nil
 }
 
+// done ends a command that admit has accepted.
 func (c *inFlightCommands) done(size int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -61,6 +63,7 @@ func (c *inFlightCommands) drain(timeout time.Duration) {
 	}
 	drained := c.drained
 	c.mu.Unlock()
+
 	select {
 	case <-drained:
 	case <-time.After(timeout):

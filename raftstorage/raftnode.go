@@ -43,7 +43,8 @@ type raftNode struct {
 
 	ready     chan struct{} // closed once this node, as leader, has first applied its whole log
 	readyOnce sync.Once
-	// this node has been leader, so it no longer needs the short startup timeouts
+
+	// hasLed is true once this node has been leader, so that it no longer needs the short startup timeouts.
 	hasLed       atomic.Bool
 	settledTerm  atomic.Uint64             // the last term in which this node, as leader, applied all earlier entries
 	transferring atomic.Bool               // a leadership transfer is in progress
@@ -51,7 +52,7 @@ type raftNode struct {
 	restarting   atomic.Bool               // a restart for a stuck transfer has begun
 }
 
-// startRaftNode starts raft and its background loops on p's port. If c is nil, the node is standalone and uses an
+// startRaftNode starts raft and its background loops on ep's port. If c is nil, the node is standalone and uses an
 // in-memory transport.
 func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) {
 	conf, err := s.configuration()
@@ -64,6 +65,7 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 	if err != nil {
 		return nil, err
 	}
+
 	rn := &raftNode{
 		s:         s,
 		files:     s.files,
@@ -78,6 +80,7 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 	rn.retrying = s.newRetryingStore(rn.ctx.Done())
 	rn.logs = disk.NewLogCache(rn.retrying)
 	rn.commitNotices.wake = make(chan struct{}, 1)
+
 	if c == nil {
 		rn.address = localAddress
 		_, inmem := raft.NewInmemTransport(localAddress)
@@ -90,11 +93,13 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 			Logger: newLogger(s.cfg.Logger),
 		})
 	}
+
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, rn.end())
 		}
 	}()
+
 	notify := make(chan bool, 16)
 	observations := make(chan raft.Observation, 16)
 	settings := rn.raftConfig(c, conf)
@@ -107,12 +112,14 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 	if err := rn.checkServers(); err != nil {
 		return nil, err
 	}
+
 	r.RegisterObserver(raft.NewObserver(observations, false, func(o *raft.Observation) bool {
 		_, leader := o.Data.(raft.LeaderObservation)
 		_, state := o.Data.(raft.RaftState)
 		return leader || state
 	}))
 	s.raftNode.Store(rn)
+
 	rn.wg.Go(func() { rn.followLeadership(notify, observations) })
 	rn.startLoop(rn.maintain)
 	if rn.networked {
@@ -124,6 +131,7 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 		rn.startLoop(s.membership.maintainMembership)
 		rn.startLoop(s.trackCommitIndex)
 	}
+
 	return rn, nil
 }
 
@@ -140,7 +148,7 @@ func (rn *raftNode) leaderTasks() []func(ctx context.Context) {
 	return []func(context.Context){rn.s.membership.autopilot.leadStandalone, rn.s.restorer.runPartCleanup, rn.s.expire}
 }
 
-// startLoop runs f until m is stopped; f must return when its context is done.
+// startLoop runs f in a goroutine until rn is stopped. f must return when its context is done.
 func (rn *raftNode) startLoop(f func(ctx context.Context)) { rn.wg.Go(func() { f(rn.ctx) }) }
 
 // raftConfig returns raft's options. A sole voter needs no other votes, so it starts with half the usual election
@@ -148,6 +156,7 @@ func (rn *raftNode) startLoop(f func(ctx context.Context)) { rn.wg.Go(func() { f
 func (rn *raftNode) raftConfig(c *Cluster, servers raft.Configuration) *raft.Config {
 	conf := raft.DefaultConfig()
 	conf.LocalID = rn.s.id()
+
 	usual := rn.s.cfg.timing.election
 	conf.HeartbeatTimeout = usual
 	conf.ElectionTimeout = usual
@@ -161,6 +170,7 @@ func (rn *raftNode) raftConfig(c *Cluster, servers raft.Configuration) *raft.Con
 			conf.LeaderLeaseTimeout = soloLease
 		}
 	}
+
 	conf.CommitTimeout = commitTimeout
 	conf.BatchApplyCh = true
 	conf.ShutdownOnRemove = false
@@ -233,6 +243,7 @@ func (rn *raftNode) followLeadership(notify <-chan bool, observations <-chan raf
 		tasks.Wait()
 		rn.s.leading.set(leader{})
 	}()
+
 	previous := leader{}
 	for {
 		current := rn.leader()
@@ -248,6 +259,7 @@ func (rn *raftNode) followLeadership(notify <-chan bool, observations <-chan raf
 			}
 			previous = current
 		}
+
 		select {
 		case <-notify:
 		case <-observations:

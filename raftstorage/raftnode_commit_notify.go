@@ -10,10 +10,10 @@ import (
 )
 
 // A follower that has forwarded a command must learn that the command is committed. In an idle cluster, raft's next
-// message would take 20 to 40 ms. So the leader immediately sends a nudge: an empty AppendEntries with the new commit
-// index, like those that raft sends when idle.
+// message would take 20 to 40 ms. So the leader immediately sends a commit notice: an empty AppendEntries with the new
+// commit index, like those that raft sends when idle.
 //
-// A nudge is safe in any order with raft's own messages. The entry is committed, the follower checks that it has the
+// A notice is safe in any order with raft's own messages. The entry is committed, the follower checks that it has the
 // entry, and the follower's log is not changed.
 
 // commitNotices holds the commit notifications that have yet to be sent to followers.
@@ -23,7 +23,7 @@ type commitNotices struct {
 	wake    chan struct{}
 }
 
-// add queues a nudge that tells a server that index is committed.
+// add queues a notice that tells a server that index is committed.
 func (n *commitNotices) add(id raft.ServerID, index uint64) {
 	n.mu.Lock()
 	if n.pending == nil {
@@ -49,11 +49,12 @@ func (n *commitNotices) take(busy map[raft.ServerID]bool) map[raft.ServerID]uint
 	return taken
 }
 
-// sendCommitNotices sends the commit notifications queued in m.nudges until ctx is done. At most one is in flight per
+// sendCommitNotices sends the notices queued in rn.commitNotices until ctx is done. At most one is in flight per
 // follower.
 func (rn *raftNode) sendCommitNotices(ctx context.Context) {
 	var sending sync.WaitGroup
 	defer sending.Wait()
+
 	busy := map[raft.ServerID]bool{}
 	sent := make(chan raft.ServerID)
 	for {
@@ -64,6 +65,7 @@ func (rn *raftNode) sendCommitNotices(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+
 		for id, index := range rn.commitNotices.take(busy) {
 			busy[id] = true
 			sending.Go(func() {
@@ -86,11 +88,13 @@ func (rn *raftNode) sendCommitNotice(id raft.ServerID, index uint64) {
 	if !ok || !found || id == rn.s.id() || rn.logs.GetLog(index, &entry) != nil {
 		return
 	}
+
 	// Terms only increase, so if the term is the same before and after the state check, this server led in that term.
 	term := rn.raft.CurrentTerm()
 	if rn.raft.State() != raft.Leader || rn.raft.CurrentTerm() != term {
 		return
 	}
+
 	self := rn.s.id()
 	request := &raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{

@@ -21,6 +21,7 @@ func (rn *raftNode) forgetDeparted(ctx context.Context) {
 			return found
 		}
 		rn.transport.(*wire.Transport).Retain(isMember)
+
 		for id, w := range ms.contacts.knownAddresses() {
 			// A server that was seen recently may be in a configuration that this node has yet to receive.
 			if !isMember(id) && w.Age > ms.timing.deadEphemeral.Milliseconds() {
