@@ -29,7 +29,7 @@ import (
 func (a *App) State(ctx context.Context) (*state.DB, error) {
 	switch {
 	case a.node.Open():
-	case !a.stores:
+	case !a.requiresStore:
 		return nil, adminext.ErrNoStore
 	default:
 		if err := a.node.Start(ctx); err != nil {
@@ -58,12 +58,12 @@ func (a *App) Barrier(ctx context.Context) error { return a.node.Store.Barrier(c
 // Status implements [adminext.App].
 func (a *App) Status(ctx context.Context) (adminext.Status, error) {
 	s := a.node.Store.Status()
-	index, problem := a.node.Gateway.Progress()
+	tableIndex, tableErr := a.node.Gateway.Progress()
 	status := adminext.Status{
 		ID: s.ID, Name: cmp.Or(s.Name, s.ID), ClusterID: s.ClusterID, Address: s.Address, Role: string(s.Role),
 		Leader: s.Leader, LeaderAddress: s.LeaderAddress,
 		Term: s.Term, Index: s.LastIndex, Applied: s.Applied, Hash: s.Hash, FaultTolerance: s.FaultTolerance,
-		Table: adminext.TableStatus{Index: index}, Storage: cmp.Or(s.StorageFailed, "ok"),
+		Table: adminext.TableStatus{Index: tableIndex}, Storage: cmp.Or(s.StorageFailed, "ok"),
 		Joining: s.Joining, Removed: s.Removed, Superseded: s.Superseded, Elsewhere: s.Elsewhere, Apart: s.Apart,
 		Diverged: s.Diverged, Halted: s.Halted,
 		Secrets: a.node.Keys.Locked(), Rebuilt: s.Rebuilt, Backup: a.backupStatus(),
@@ -72,8 +72,8 @@ func (a *App) Status(ctx context.Context) (adminext.Status, error) {
 	if s.Edge {
 		status.Role = string(raftstorage.Edge)
 	}
-	if problem != nil {
-		status.Table.Error = problem.Error()
+	if tableErr != nil {
+		status.Table.Error = tableErr.Error()
 	}
 	if problem := a.policies.Problem(); problem != nil {
 		status.Table.Policies = problem.Error()

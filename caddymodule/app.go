@@ -113,35 +113,35 @@ type App struct {
 	// Rate limits on certificate issuance for domains.
 	Certificates *certs.Certificates `json:"certificates,omitempty"`
 
-	ctx          caddy.Context
-	logger       *zap.Logger
-	stores       bool // whether Start opens the store
-	key          node.Key
-	acquired     bool // whether Cleanup must release the node
-	node         *node.Node
-	config       *node.Config // applied to the node by Start
-	proxy        *handlers.Proxy
-	policies     *handlers.Policies
-	headers      handlers.GlobalHeaders
-	tags         []string               // Tags with placeholders expanded
-	keks         []*keyring.KEK         // key-encryption keys, from EncryptionKey and the cluster secrets
-	cluster      *raftstorage.Cluster   // parsed from Cluster; nil for a standalone node
-	allowed      []resource.HostPattern // parsed from AllowedDomains
-	objects      manifest.Resources     // read from the resource files
-	files        change.Files           // their project; load adds the objects
-	projectFiles map[string][]string    // see [manifest.Files.Projects]
-	bundles      *npm.Cache             // caches the bundled code of the modules in objects
-	modules      *change.ModuleCache    // reused across reloads
-	recheck      bool                   // whether to validate objects again even if they are unchanged
+	ctx           caddy.Context
+	logger        *zap.Logger
+	requiresStore bool // whether Start opens the store
+	nodeKey       node.Key
+	acquired      bool // whether Cleanup must release the node
+	node          *node.Node
+	config        *node.Config // applied to the node by Start
+	proxy         *handlers.Proxy
+	policies      *handlers.Policies
+	headers       handlers.GlobalHeaders
+	tags          []string               // Tags with placeholders expanded
+	keks          []*keyring.KEK         // key-encryption keys, from EncryptionKey and the cluster secrets
+	cluster       *raftstorage.Cluster   // parsed from Cluster; nil for a standalone node
+	allowedHosts  []resource.HostPattern // parsed from AllowedDomains
+	objects       manifest.Resources     // read from the resource files
+	files         change.Files           // their project; load adds the objects
+	projectFiles  map[string][]string    // see [manifest.Files.Projects]
+	bundles       *npm.Cache             // caches the bundled code of the modules in objects
+	modules       *change.ModuleCache    // reused across reloads
+	recheck       bool                   // whether to validate objects again even if they are unchanged
 
-	background sync.WaitGroup
-	stop       context.CancelFunc // cancels the background work; nil if there is none
+	background     sync.WaitGroup
+	stopBackground context.CancelFunc // cancels the background work; nil if there is none
 }
 
 // The values of App.Storage.
 const (
-	persistent = "persistent"
-	memory     = "memory"
+	storagePersistent = "persistent"
+	storageMemory     = "memory"
 )
 
 // CaddyModule implements [caddy.Module].
@@ -154,7 +154,7 @@ func (*App) CaddyModule() caddy.ModuleInfo {
 // a.stores.
 func (a *App) UnmarshalJSON(data []byte) error {
 	type fields App // has no UnmarshalJSON, which avoids recursion
-	a.stores = true
+	a.requiresStore = true
 	return resource.StrictJSON(data, (*fields)(a))
 }
 
@@ -183,28 +183,28 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	if err = a.provisionCluster(); err != nil {
 		return err
 	}
-	if a.allowed, err = parseHosts(a.AllowedDomains, a.logger); err != nil {
+	if a.allowedHosts, err = parseHosts(a.AllowedDomains, a.logger); err != nil {
 		return err
 	}
 	key, err := a.storeKey()
 	if err != nil {
 		return err
 	}
-	if !a.stores {
+	if !a.requiresStore {
 		key = node.RunningKey(key)
 	}
 	a.modules = new(change.ModuleCache)
 	if running := runningApp(); running != nil {
 		a.modules = running.modules
 	}
-	a.bundles, a.recheck = a.bundleCache(), a.changesChecks()
+	a.bundles, a.recheck = a.bundleCache(), a.changesValidationOptions()
 	if err = a.provisionResources(); err != nil {
 		return err
 	}
 	if a.node, err = node.Acquire(key); err != nil {
 		return err
 	}
-	a.key = key
+	a.nodeKey = key
 	a.acquired = true
 	if a.config, err = a.node.NewConfigFor(ctx, a); err != nil {
 		return err
@@ -227,12 +227,12 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 // storeKey returns the location of the configured store.
 func (a *App) storeKey() (node.Key, error) {
 	switch a.Storage {
-	case "", persistent:
+	case "", storagePersistent:
 		return node.KeyOf(a.DataDir)
-	case memory:
+	case storageMemory:
 		return node.Key{Memory: true}, nil
 	}
-	return node.Key{}, fmt.Errorf("storage must be %s or %s, not %q", persistent, memory, a.Storage)
+	return node.Key{}, fmt.Errorf("storage must be %s or %s, not %q", storagePersistent, storageMemory, a.Storage)
 }
 
 // settings returns the node settings for this configuration.
@@ -241,15 +241,15 @@ func (a *App) settings() node.Settings {
 		Logger: a.logger, KEKs: a.keks, Certificates: a.Certificates, Cluster: a.cluster, Purge: a.policies.Purge,
 		Files: a.currentFiles,
 		Gateway: gateway.Options{
-			Limits: a.Limits.js(), Tags: a.tags, Env: a.Env, Logger: a.logger, Discover: true, Precompile: true,
+			Limits: a.Limits.engineLimits(), Tags: a.tags, Env: a.Env, Logger: a.logger, Discover: true, Precompile: true,
 			Resolvers: a.Resolvers, MaxLimits: a.Limits.maximum(),
 			AllowedSocket:  egressGuard{sockets: a.Sockets}.AllowedSocket,
-			AllowedDomains: a.allowed, NoDefault: a.DefaultNamespace() == "", Proxies: a.proxy,
+			AllowedDomains: a.allowedHosts, NoDefault: a.DefaultNamespace() == "", Proxies: a.proxy,
 			Scripted: a.proxy.Scripted(), Policies: a.policies,
 		},
 	}
 	if a.Limits != nil {
-		s.Fetch, _ = parsePolicy(a.Limits.Fetch) // Provision has validated the value
+		s.Fetch, _ = parseFetchPolicy(a.Limits.Fetch) // Provision has validated the value
 	}
 	return s
 }
@@ -257,10 +257,10 @@ func (a *App) settings() node.Settings {
 // RequireStore implements [handlers.App].
 func (a *App) RequireStore() error {
 	key, err := a.storeKey()
-	if err == nil && a.acquired && key != a.key {
-		err = node.CannotChange(a.key, key)
+	if err == nil && a.acquired && key != a.nodeKey {
+		err = node.CannotChange(a.nodeKey, key)
 	}
-	a.stores = true
+	a.requiresStore = true
 	return err
 }
 
@@ -274,8 +274,8 @@ func (a *App) Start() error {
 	if err := a.node.Configure(a.config); err != nil {
 		return err
 	}
-	open := a.node.Open()
-	if !a.stores && !open {
+	wasOpen := a.node.Open()
+	if !a.requiresStore && !wasOpen {
 		return nil
 	}
 	// Set no timeout here. The store has its own timeout, which is long enough to rebuild its state.
@@ -284,7 +284,7 @@ func (a *App) Start() error {
 	}
 	ctx, cancel := context.WithTimeout(a.ctx, node.StartTimeout)
 	defer cancel()
-	if open {
+	if wasOpen {
 		a.node.Unlock(ctx) // decrypt secrets with this configuration's keys
 	}
 	a.saveBundles()
@@ -296,8 +296,8 @@ func (a *App) Start() error {
 
 // Stop implements [caddy.App]. Requests may still be running, so nothing that they use is torn down here.
 func (a *App) Stop() error {
-	if a.stop != nil {
-		a.stop()
+	if a.stopBackground != nil {
+		a.stopBackground()
 	}
 	a.background.Wait()
 	return nil
@@ -319,7 +319,7 @@ func (a *App) Cleanup() error {
 	if a.config != nil {
 		a.node.Unconfigure(a.config)
 	}
-	return node.Release(a.key)
+	return node.Release(a.nodeKey)
 }
 
 // PrepareServer implements [handlers.App].
@@ -337,7 +337,7 @@ func (a *App) CertConfig() *certs.Config { return a.config.Certs }
 func (a *App) Certs() *certs.Keeper { return a.node.Certs }
 
 // StoreKey implements [storage.App].
-func (a *App) StoreKey() node.Key { return a.key }
+func (a *App) StoreKey() node.Key { return a.nodeKey }
 
 // Gateway implements [handlers.App].
 func (a *App) Gateway() *gateway.Gateway { return a.node.Gateway }
@@ -359,7 +359,7 @@ func (a *App) Site(
 	ctx context.Context, modules []*resource.Module, namespace string, limits *handlers.Limits,
 ) (*script.Site, error) {
 	return a.node.Gateway.Scripts.NewSite(node.WithEnv(ctx, a.Env), script.SiteOptions{
-		Modules: modules, Namespace: namespace, Limits: limits.Over(a.Limits.js()),
+		Modules: modules, Namespace: namespace, Limits: limits.Over(a.Limits.engineLimits()),
 	})
 }
 

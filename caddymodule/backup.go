@@ -61,7 +61,7 @@ func (a *App) backupOptions() (backup.Options, error) {
 	if options.Keep < 1 {
 		errs[2] = fmt.Errorf("backup: keep must be at least 1, not %d", options.Keep)
 	}
-	if a.Storage == memory {
+	if a.Storage == storageMemory {
 		errs[3] = errors.New("backup needs persistent storage: remove one of the options backup and storage")
 	}
 	return options, errors.Join(errs[:]...)

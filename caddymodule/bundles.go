@@ -37,9 +37,9 @@ func (a *App) saveBundles() {
 	}
 }
 
-// changesChecks reports whether this is a reload that changes limits, env, directives or sockets. These options affect
-// which resources are valid.
-func (a *App) changesChecks() bool {
+// changesValidationOptions reports whether this is a reload that changes limits, env, directives or sockets. These
+// options affect which resources are valid.
+func (a *App) changesValidationOptions() bool {
 	old := runningApp()
 	return old != nil &&
 		!reflect.DeepEqual(

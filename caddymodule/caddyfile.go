@@ -41,14 +41,14 @@ func parseApp(d *caddyfile.Dispenser, existing any) (any, error) {
 
 // replacedOptions returns the options that lose their value between two JSON encodings of the app.
 func replacedOptions(before, after []byte) []string {
-	var was, is map[string]json.RawMessage
-	if json.Unmarshal(before, &was) != nil || json.Unmarshal(after, &is) != nil {
+	var oldOptions, newOptions map[string]json.RawMessage
+	if json.Unmarshal(before, &oldOptions) != nil || json.Unmarshal(after, &newOptions) != nil {
 		return nil // there is no earlier block
 	}
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(was)), func(option string) bool {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(oldOptions)), func(option string) bool {
 		merged := slices.Contains(repeatableOptions, option) || option == "encryption_key" ||
 			option == "resources_digest"
-		return merged || slices.Equal(was[option], is[option])
+		return merged || slices.Equal(oldOptions[option], newOptions[option])
 	})
 }
 
@@ -121,28 +121,28 @@ func (a *App) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 			if !d.AllArgs(&a.Storage) {
 				return d.ArgErr()
 			}
-			if a.Storage != persistent && a.Storage != memory {
-				return d.Errf("storage must be %s or %s, not %q", persistent, memory, a.Storage)
+			if a.Storage != storagePersistent && a.Storage != storageMemory {
+				return d.Errf("storage must be %s or %s, not %q", storagePersistent, storageMemory, a.Storage)
 			}
 		case "default_namespace":
 			err = a.unmarshalDefaultNamespace(d)
 		case "allowed_domains":
 			// Provision validates the patterns after expanding placeholders.
-			err = words(d, &a.AllowedDomains, func([]string) error { return nil })
+			err = parseWordList(d, &a.AllowedDomains, func([]string) error { return nil })
 		case "resources":
-			err = list(d, func(file string) { a.Resources = append(a.Resources, handlers.Beside(d, file)) })
+			err = forEachListItem(d, func(file string) { a.Resources = append(a.Resources, handlers.Beside(d, file)) })
 		case "global_headers":
 			err = a.unmarshalGlobalHeaders(d)
 		case "tags":
-			err = words(d, &a.Tags, checkTags)
+			err = parseWordList(d, &a.Tags, checkTags)
 		case "env":
-			err = words(d, &a.Env, checkEnv)
+			err = parseWordList(d, &a.Env, checkEnv)
 		case "resolvers":
-			err = words(d, &a.Resolvers, checkResolvers)
+			err = parseWordList(d, &a.Resolvers, checkResolvers)
 		case "sockets":
-			err = words(d, &a.Sockets, checkSockets)
+			err = parseWordList(d, &a.Sockets, checkSockets)
 		case "directives":
-			err = words(d, &a.Directives, func(names []string) error { return handlers.Directives(names).Check() })
+			err = parseWordList(d, &a.Directives, func(names []string) error { return handlers.Directives(names).Check() })
 		case "encryption_key":
 			keys := d.RemainingArgs() // commas are not stripped here; see keyring.ParseKEK
 			if len(keys) == 0 {
@@ -173,11 +173,12 @@ func (a *App) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return nil
 }
 
-// list parses one or more arguments, which may be separated by commas, and calls the given function for each.
-func list(d *caddyfile.Dispenser, take func(string)) error {
+// forEachListItem parses one or more arguments, which may be separated by commas, and calls the given function for
+// each.
+func forEachListItem(d *caddyfile.Dispenser, visit func(string)) error {
 	args, err := handlers.List(d)
 	for _, arg := range args {
-		take(arg)
+		visit(arg)
 	}
 	return err
 }

@@ -58,14 +58,14 @@ func (l *Limits) check() error {
 	if l.MaxCPU < 0 || l.MaxTimeout < 0 {
 		err = errors.Join(err, errors.New("limits: max_cpu and max_timeout must not be negative"))
 	}
-	if _, policy := parsePolicy(l.Fetch); policy != nil {
-		err = errors.Join(err, fmt.Errorf("limits: fetch: %w", policy))
+	if _, fetchErr := parseFetchPolicy(l.Fetch); fetchErr != nil {
+		err = errors.Join(err, fmt.Errorf("limits: fetch: %w", fetchErr))
 	}
 	return err
 }
 
-// js converts the limits for the script engine.
-func (l *Limits) js() js.Limits {
+// engineLimits converts the limits for the script engine.
+func (l *Limits) engineLimits() js.Limits {
 	if l == nil {
 		return js.Limits{}
 	}
@@ -75,25 +75,25 @@ func (l *Limits) js() js.Limits {
 // unmarshalLimits parses the limits block.
 func unmarshalLimits(d *caddyfile.Dispenser) (*Limits, error) {
 	l := new(Limits)
-	var highest handlers.Limits
+	var maxLimits handlers.Limits
 	err := handlers.EachLimit(d, func(name, value string) (known bool, err error) {
 		switch name {
 		case "max_cpu", "max_timeout":
-			return highest.Set(strings.TrimPrefix(name, "max_"), value)
+			return maxLimits.Set(strings.TrimPrefix(name, "max_"), value)
 		case "fetch":
 			l.Fetch = value
-			_, err = parsePolicy(value)
+			_, err = parseFetchPolicy(value)
 			return true, err
 		}
 		return l.Set(name, value)
 	}, "cpu, timeout, heap, vms, body, fetch, max_cpu and max_timeout")
-	l.MaxCPU = highest.CPU
-	l.MaxTimeout = highest.Timeout
+	l.MaxCPU = maxLimits.CPU
+	l.MaxTimeout = maxLimits.Timeout
 	return l, err
 }
 
-// parsePolicy parses the fetch option of the limits block. An empty value allows any destination.
-func parsePolicy(name string) (fetch.Policy, error) {
+// parseFetchPolicy parses the fetch option of the limits block. An empty value allows any destination.
+func parseFetchPolicy(name string) (fetch.Policy, error) {
 	if name == "" {
 		return fetch.Any, nil
 	}

@@ -87,7 +87,7 @@ func (a *App) behind(ctx context.Context, wait time.Duration) error {
 // ReadyForTraffic implements [adminext.TrafficReporter]. A node is not ready if it no longer receives changes that
 // other nodes have, because it would keep accepting revoked credentials.
 func (a *App) ReadyForTraffic(ctx context.Context) error {
-	if !a.stores && !a.node.Open() {
+	if !a.requiresStore && !a.node.Open() {
 		return nil // the configuration has only scripts, which open the store on demand
 	}
 	if err := a.node.CheckServing(ctx); err != nil {
@@ -116,7 +116,7 @@ func (a *App) ReadyForTraffic(ctx context.Context) error {
 
 // Started is the startup probe. It returns nil if a rolling restart may continue with the next node.
 func (a *App) Started(ctx context.Context) error {
-	if !a.stores && !a.node.Open() {
+	if !a.requiresStore && !a.node.Open() {
 		return nil
 	}
 	if err := a.ReadyForTraffic(ctx); err != nil {

@@ -136,7 +136,7 @@ func (a *App) store(ctx context.Context) error {
 	}
 
 	background, stop := context.WithCancel(a.ctx)
-	a.stop = stop
+	a.stopBackground = stop
 	a.background.Go(func() {
 		if err != nil {
 			recorded, err = a.retry(background, mode)

@@ -109,7 +109,7 @@ func (a *App) try(ctx context.Context, changes []change.Change) (warnings lint.F
 
 // mayHaveStored reports whether the node has run before, or joins a cluster.
 func (a *App) mayHaveStored() bool {
-	return a.key.Used() || (a.cluster != nil && len(a.cluster.Join) > 0)
+	return a.nodeKey.Used() || (a.cluster != nil && len(a.cluster.Join) > 0)
 }
 
 // complete returns the changes from the resource files that can be validated without the node's store. For a new

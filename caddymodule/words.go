@@ -14,9 +14,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// words parses a Caddyfile option's values, separated by spaces or commas, validates them with check, and appends
-// them to *to. A regular expression between slashes is not split at commas.
-func words(d *caddyfile.Dispenser, to *[]string, check func([]string) error) error {
+// parseWordList parses a Caddyfile option's values, separated by spaces or commas, validates them with check, and
+// appends them to *to. A regular expression between slashes is not split at commas.
+func parseWordList(d *caddyfile.Dispenser, to *[]string, check func([]string) error) error {
 	args, err := handlers.List(d)
 	if err != nil {
 		return err

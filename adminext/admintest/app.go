@@ -56,7 +56,7 @@ type App struct {
 // New makes an app on a store without raft.
 func New(tb testing.TB) *App {
 	tb.Helper()
-	return on(changetest.New(tb))
+	return newWithStore(changetest.New(tb))
 }
 
 // NewNode returns an App backed by a Raft node with an in-memory log. The node is closed when the test ends.
@@ -71,10 +71,10 @@ func NewNode(tb testing.TB) *App {
 	if err := node.Open(tb.Context()); err != nil {
 		tb.Fatal(err)
 	}
-	return on(node)
+	return newWithStore(node)
 }
 
-func on(store change.Store) *App {
+func newWithStore(store change.Store) *App {
 	core, logs := observer.New(zap.DebugLevel)
 	kek := keyring.NewKEK()
 	return &App{

@@ -25,7 +25,7 @@ type Cluster struct {
 	BreakOff bool
 }
 
-func (c *Cluster) note(format string, args ...any) error {
+func (c *Cluster) record(format string, args ...any) error {
 	c.Calls = append(c.Calls, fmt.Sprintf(format, args...))
 	return c.Err
 }
@@ -35,26 +35,26 @@ func (c *Cluster) Members(context.Context) ([]adminext.Member, error) { return c
 
 // Join implements [adminext.Cluster].
 func (c *Cluster) Join(_ context.Context, addresses []string) error {
-	return c.note("join %v", addresses)
+	return c.record("join %v", addresses)
 }
 
 // Remove implements [adminext.Cluster].
 func (c *Cluster) Remove(_ context.Context, id string, force bool) error {
-	return c.note("remove %s force=%t", id, force)
+	return c.record("remove %s force=%t", id, force)
 }
 
 // Leave implements [adminext.Cluster].
-func (c *Cluster) Leave(context.Context) error { return c.note("leave") }
+func (c *Cluster) Leave(context.Context) error { return c.record("leave") }
 
 // Transfer implements [adminext.Cluster].
-func (c *Cluster) Transfer(_ context.Context, to string) error { return c.note("transfer to %q", to) }
+func (c *Cluster) Transfer(_ context.Context, to string) error { return c.record("transfer to %q", to) }
 
 // Recover implements [adminext.Cluster].
-func (c *Cluster) Recover(_ context.Context, last uint64) error { return c.note("recover %d", last) }
+func (c *Cluster) Recover(_ context.Context, last uint64) error { return c.record("recover %d", last) }
 
 // Backup implements [adminext.Cluster].
 func (c *Cluster) Backup(_ context.Context, w io.Writer) error {
-	if err := c.note("backup"); err != nil && !c.BreakOff {
+	if err := c.record("backup"); err != nil && !c.BreakOff {
 		return err
 	}
 	if _, err := io.WriteString(w, c.Data); err != nil {
@@ -70,10 +70,10 @@ func (c *Cluster) Restore(_ context.Context, r io.Reader) error {
 		return err
 	}
 	c.Data = string(data)
-	return c.note("restore")
+	return c.record("restore")
 }
 
 // Token implements [adminext.Cluster].
-func (c *Cluster) Token(context.Context) (string, error) { return c.TokenText, c.note("token") }
+func (c *Cluster) Token(context.Context) (string, error) { return c.TokenText, c.record("token") }
 
 var _ adminext.Cluster = (*Cluster)(nil)
