@@ -27,11 +27,10 @@ import (
 
 // State implements [adminext.App].
 func (a *App) State(ctx context.Context) (*state.DB, error) {
-	switch {
-	case a.node.Open():
-	case !a.requiresStore:
-		return nil, adminext.ErrNoStore
-	default:
+	if !a.node.Open() {
+		if !a.requiresStore {
+			return nil, adminext.ErrNoStore
+		}
 		if err := a.node.Start(ctx); err != nil {
 			return nil, err
 		}
@@ -60,14 +59,33 @@ func (a *App) Status(ctx context.Context) (adminext.Status, error) {
 	s := a.node.Store.Status()
 	tableIndex, tableErr := a.node.Gateway.Progress()
 	status := adminext.Status{
-		ID: s.ID, Name: cmp.Or(s.Name, s.ID), ClusterID: s.ClusterID, Address: s.Address, Role: string(s.Role),
-		Leader: s.Leader, LeaderAddress: s.LeaderAddress,
-		Term: s.Term, Index: s.LastIndex, Applied: s.Applied, Hash: s.Hash, FaultTolerance: s.FaultTolerance,
-		Table: adminext.TableStatus{Index: tableIndex}, Storage: cmp.Or(s.StorageFailed, "ok"),
-		Joining: s.Joining, Removed: s.Removed, Superseded: s.Superseded, Elsewhere: s.Elsewhere, Apart: s.Apart,
-		Diverged: s.Diverged, Halted: s.Halted,
-		Secrets: a.node.Keys.Locked(), Rebuilt: s.Rebuilt, Backup: a.backupStatus(),
-		Clustered: a.cluster != nil && (a.cluster.Secret != nil || a.cluster.Files != nil),
+		ID:        s.ID,
+		Name:      cmp.Or(s.Name, s.ID),
+		ClusterID: s.ClusterID,
+		Address:   s.Address,
+		Role:      string(s.Role),
+
+		Leader:         s.Leader,
+		LeaderAddress:  s.LeaderAddress,
+		Term:           s.Term,
+		Index:          s.LastIndex,
+		Applied:        s.Applied,
+		Hash:           s.Hash,
+		FaultTolerance: s.FaultTolerance,
+
+		Table:      adminext.TableStatus{Index: tableIndex},
+		Storage:    cmp.Or(s.StorageFailed, "ok"),
+		Joining:    s.Joining,
+		Removed:    s.Removed,
+		Superseded: s.Superseded,
+		Elsewhere:  s.Elsewhere,
+		Apart:      s.Apart,
+		Diverged:   s.Diverged,
+		Halted:     s.Halted,
+		Secrets:    a.node.Keys.Locked(),
+		Rebuilt:    s.Rebuilt,
+		Backup:     a.backupStatus(),
+		Clustered:  a.cluster != nil && (a.cluster.Secret != nil || a.cluster.Files != nil),
 	}
 	if s.Edge {
 		status.Role = string(raftstorage.Edge)

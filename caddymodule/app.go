@@ -161,7 +161,8 @@ func (a *App) UnmarshalJSON(data []byte) error {
 // Provision implements [caddy.Provisioner]. It does not open the store, because `caddy validate` also calls Provision,
 // possibly while a running server has the store open.
 func (a *App) Provision(ctx caddy.Context) (err error) {
-	a.ctx, a.logger = ctx, ctx.Logger()
+	a.ctx = ctx
+	a.logger = ctx.Logger()
 	if err := errors.Join(
 		private.Check(), a.Limits.check(), certs.Check(a.Certificates), checkEnv(a.Env), checkResolvers(a.Resolvers),
 		handlers.Directives(a.Directives).Check(), checkSockets(a.Sockets),
@@ -197,7 +198,8 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	if running := runningApp(); running != nil {
 		a.modules = running.modules
 	}
-	a.bundles, a.recheck = a.bundleCache(), a.changesValidationOptions()
+	a.bundles = a.bundleCache()
+	a.recheck = a.changesValidationOptions()
 	if err = a.provisionResources(); err != nil {
 		return err
 	}
@@ -210,7 +212,9 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 		return err
 	}
 	a.policies = handlers.NewPolicies(ctx, a.node.Fetch, a.node.Data, a.node.Data)
-	a.policies.Announce, a.policies.Directives, a.policies.Values = a.node.Purge, a.Directives, &a.node.PolicyValues
+	a.policies.Announce = a.node.Purge
+	a.policies.Directives = a.Directives
+	a.policies.Values = &a.node.PolicyValues
 	if a.proxy, err = handlers.NewProxy(ctx, egressGuard{a.node.Fetch, a.Sockets}); err != nil {
 		return err
 	}
@@ -238,14 +242,27 @@ func (a *App) storeKey() (node.Key, error) {
 // settings returns the node settings for this configuration.
 func (a *App) settings() node.Settings {
 	s := node.Settings{
-		Logger: a.logger, KEKs: a.keks, Certificates: a.Certificates, Cluster: a.cluster, Purge: a.policies.Purge,
-		Files: a.currentFiles,
+		Logger:       a.logger,
+		KEKs:         a.keks,
+		Certificates: a.Certificates,
+		Cluster:      a.cluster,
+		Purge:        a.policies.Purge,
+		Files:        a.currentFiles,
 		Gateway: gateway.Options{
-			Limits: a.Limits.engineLimits(), Tags: a.tags, Env: a.Env, Logger: a.logger, Discover: true, Precompile: true,
-			Resolvers: a.Resolvers, MaxLimits: a.Limits.maximum(),
+			Limits:         a.Limits.engineLimits(),
+			Tags:           a.tags,
+			Env:            a.Env,
+			Logger:         a.logger,
+			Discover:       true,
+			Precompile:     true,
+			Resolvers:      a.Resolvers,
+			MaxLimits:      a.Limits.maximum(),
 			AllowedSocket:  egressGuard{sockets: a.Sockets}.AllowedSocket,
-			AllowedDomains: a.allowedHosts, NoDefault: a.DefaultNamespace() == "", Proxies: a.proxy,
-			Scripted: a.proxy.Scripted(), Policies: a.policies,
+			AllowedDomains: a.allowedHosts,
+			NoDefault:      a.DefaultNamespace() == "",
+			Proxies:        a.proxy,
+			Scripted:       a.proxy.Scripted(),
+			Policies:       a.policies,
 		},
 	}
 	if a.Limits != nil {

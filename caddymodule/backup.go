@@ -46,25 +46,28 @@ func (a *App) backupOptions() (backup.Options, error) {
 	options := backup.Options{
 		Interval: cmp.Or(time.Duration(b.Interval), defaultBackupInterval), Keep: cmp.Or(b.Keep, defaultBackupKeep),
 	}
-	var errs [4]error
+
+	var dirErr error
 	if b.Dir == "" {
-		errs[0] = errors.New("backup: dir is required")
+		dirErr = errors.New("backup: dir is required")
 	} else {
-		errs[0] = checkBackupDir(caddy.NewReplacer().ReplaceKnown(b.Dir, ""))
-		if errs[0] == nil {
-			options.Dir, errs[0] = node.Directory("backup", b.Dir)
+		dirErr = checkBackupDir(caddy.NewReplacer().ReplaceKnown(b.Dir, ""))
+		if dirErr == nil {
+			options.Dir, dirErr = node.Directory("backup", b.Dir)
 		}
 	}
+
+	errs := []error{dirErr}
 	if options.Interval < time.Second {
-		errs[1] = fmt.Errorf("backup: interval must be at least 1s, not %v", options.Interval)
+		errs = append(errs, fmt.Errorf("backup: interval must be at least 1s, not %v", options.Interval))
 	}
 	if options.Keep < 1 {
-		errs[2] = fmt.Errorf("backup: keep must be at least 1, not %d", options.Keep)
+		errs = append(errs, fmt.Errorf("backup: keep must be at least 1, not %d", options.Keep))
 	}
 	if a.Storage == storageMemory {
-		errs[3] = errors.New("backup needs persistent storage: remove one of the options backup and storage")
+		errs = append(errs, errors.New("backup needs persistent storage: remove one of the options backup and storage"))
 	}
-	return options, errors.Join(errs[:]...)
+	return options, errors.Join(errs...)
 }
 
 // checkBackupDir rejects URLs and words such as "off". They are valid directory names, but almost certainly mistakes.

@@ -41,8 +41,10 @@ func (a *App) saveBundles() {
 // options affect which resources are valid.
 func (a *App) changesValidationOptions() bool {
 	old := runningApp()
-	return old != nil &&
-		!reflect.DeepEqual(
-			[]any{old.Limits, old.Env, old.Directives, old.Sockets}, []any{a.Limits, a.Env, a.Directives, a.Sockets},
-		)
+	if old == nil {
+		return false
+	}
+	return !reflect.DeepEqual(
+		[]any{old.Limits, old.Env, old.Directives, old.Sockets}, []any{a.Limits, a.Env, a.Directives, a.Sockets},
+	)
 }

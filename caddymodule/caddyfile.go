@@ -142,7 +142,9 @@ func (a *App) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		case "sockets":
 			err = parseWordList(d, &a.Sockets, checkSockets)
 		case "directives":
-			err = parseWordList(d, &a.Directives, func(names []string) error { return handlers.Directives(names).Check() })
+			err = parseWordList(d, &a.Directives, func(names []string) error {
+				return handlers.Directives(names).Check()
+			})
 		case "encryption_key":
 			keys := d.RemainingArgs() // commas are not stripped here; see keyring.ParseKEK
 			if len(keys) == 0 {

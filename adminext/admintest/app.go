@@ -82,8 +82,11 @@ func newWithStore(store change.Store) *App {
 			ID: "n1", Name: "test", Role: "voter", Leader: true, Self: true, Reachable: true, Version: "dev",
 			Storage: "ok",
 		}}},
-		Store: store, Namespace: resource.DefaultNamespace, Logs: logs, log: zap.New(core),
-		keys: keyring.New(store, keyring.Source{Keys: func() []*keyring.KEK { return []*keyring.KEK{kek} }}),
+		Store:     store,
+		Namespace: resource.DefaultNamespace,
+		Logs:      logs,
+		log:       zap.New(core),
+		keys:      keyring.New(store, keyring.Source{Keys: func() []*keyring.KEK { return []*keyring.KEK{kek} }}),
 	}
 }
 
