@@ -87,6 +87,7 @@ func (a *App) Status(ctx context.Context) (adminext.Status, error) {
 		Backup:     a.backupStatus(),
 		Clustered:  a.cluster != nil && (a.cluster.Secret != nil || a.cluster.Files != nil),
 	}
+
 	if s.Edge {
 		status.Role = string(raftstorage.Edge)
 	}
@@ -96,6 +97,7 @@ func (a *App) Status(ctx context.Context) (adminext.Status, error) {
 	if problem := a.policies.Problem(); problem != nil {
 		status.Table.Policies = problem.Error()
 	}
+
 	status.SelfCheck = append(adminapi.Faults{}, a.node.SelfCheck()...)
 	status.Services = a.node.Gateway.ServiceProblems(ctx)
 	return status, nil

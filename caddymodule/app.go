@@ -113,26 +113,30 @@ type App struct {
 	// Rate limits on certificate issuance for domains.
 	Certificates *certs.Certificates `json:"certificates,omitempty"`
 
-	ctx           caddy.Context
-	logger        *zap.Logger
+	ctx    caddy.Context
+	logger *zap.Logger
+
 	requiresStore bool // whether Start opens the store
 	nodeKey       node.Key
 	acquired      bool // whether Cleanup must release the node
 	node          *node.Node
 	config        *node.Config // applied to the node by Start
-	proxy         *handlers.Proxy
-	policies      *handlers.Policies
-	headers       handlers.GlobalHeaders
-	tags          []string               // Tags with placeholders expanded
-	keks          []*keyring.KEK         // key-encryption keys, from EncryptionKey and the cluster secrets
-	cluster       *raftstorage.Cluster   // parsed from Cluster; nil for a standalone node
-	allowedHosts  []resource.HostPattern // parsed from AllowedDomains
-	objects       manifest.Resources     // read from the resource files
-	files         change.Files           // their project; load adds the objects
-	projectFiles  map[string][]string    // see [manifest.Files.Projects]
-	bundles       *npm.Cache             // caches the bundled code of the modules in objects
-	modules       *change.ModuleCache    // reused across reloads
-	recheck       bool                   // whether to validate objects again even if they are unchanged
+
+	proxy    *handlers.Proxy
+	policies *handlers.Policies
+	headers  handlers.GlobalHeaders
+
+	tags         []string               // Tags with placeholders expanded
+	keks         []*keyring.KEK         // key-encryption keys, from EncryptionKey and the cluster secrets
+	cluster      *raftstorage.Cluster   // parsed from Cluster; nil for a standalone node
+	allowedHosts []resource.HostPattern // parsed from AllowedDomains
+
+	objects      manifest.Resources  // read from the resource files
+	files        change.Files        // the project of those files; load adds the objects
+	projectFiles map[string][]string // see [manifest.Files.Projects]
+	bundles      *npm.Cache          // caches the bundled code of the modules in objects
+	modules      *change.ModuleCache // reused across reloads
+	recheck      bool                // whether to validate objects again even if they are unchanged
 
 	background     sync.WaitGroup
 	stopBackground context.CancelFunc // cancels the background work; nil if there is none
@@ -151,7 +155,7 @@ func (*App) CaddyModule() caddy.ModuleInfo {
 
 // UnmarshalJSON implements [json.Unmarshaler]. Caddy calls it only if the app is configured explicitly, not if the app
 // is loaded just for a handler. An explicitly configured app opens its store at startup, so UnmarshalJSON sets
-// a.stores.
+// a.requiresStore.
 func (a *App) UnmarshalJSON(data []byte) error {
 	type fields App // has no UnmarshalJSON, which avoids recursion
 	a.requiresStore = true
@@ -169,6 +173,7 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	); err != nil {
 		return err
 	}
+
 	if a.tags, err = expand("tags", a.Tags); err != nil {
 		return err
 	}
@@ -178,6 +183,7 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	if a.headers, err = handlers.ParseGlobalHeaders(a.GlobalHeaders); err != nil {
 		return err
 	}
+
 	if a.keks, err = a.parseKEKs(a.EncryptionKey); err != nil {
 		return err
 	}
@@ -187,6 +193,7 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	if a.allowedHosts, err = parseHosts(a.AllowedDomains, a.logger); err != nil {
 		return err
 	}
+
 	key, err := a.storeKey()
 	if err != nil {
 		return err
@@ -194,6 +201,7 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	if !a.requiresStore {
 		key = node.RunningKey(key)
 	}
+
 	a.modules = new(change.ModuleCache)
 	if running := runningApp(); running != nil {
 		a.modules = running.modules
@@ -203,6 +211,7 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	if err = a.provisionResources(); err != nil {
 		return err
 	}
+
 	if a.node, err = node.Acquire(key); err != nil {
 		return err
 	}
@@ -211,6 +220,7 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	if a.config, err = a.node.NewConfigFor(ctx, a); err != nil {
 		return err
 	}
+
 	a.policies = handlers.NewPolicies(ctx, a.node.Fetch, a.node.Data, a.node.Data)
 	a.policies.Announce = a.node.Purge
 	a.policies.Directives = a.Directives
@@ -218,10 +228,12 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	if a.proxy, err = handlers.NewProxy(ctx, egressGuard{a.node.Fetch, a.Sockets}); err != nil {
 		return err
 	}
+
 	a.config.Settings = a.settings()
 	if a.config.Backup, err = a.backupOptions(); err != nil {
 		return err
 	}
+
 	if err = a.node.Prepare(a.config); err != nil || !node.IsValidating() {
 		return err
 	}
@@ -288,25 +300,31 @@ func (a *App) Start() error {
 	if _, err := adminguard.Addresses(a.ctx); err != nil {
 		return err
 	}
+
 	if err := a.node.Configure(a.config); err != nil {
 		return err
 	}
+
 	wasOpen := a.node.Open()
 	if !a.requiresStore && !wasOpen {
 		return nil
 	}
+
 	// Set no timeout here. The store has its own timeout, which is long enough to rebuild its state.
 	if err := a.node.Start(a.ctx); err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(a.ctx, node.StartTimeout)
 	defer cancel()
 	if wasOpen {
 		a.node.Unlock(ctx) // decrypt secrets with this configuration's keys
 	}
+
 	a.saveBundles()
 	a.warnOfUnusedKey()
 	a.endFirstLoadEarly()
+
 	// Set no overall timeout, because compiling modules can be slow. Each store operation has its own timeout.
 	return a.store(a.ctx)
 }
@@ -329,6 +347,7 @@ func (a *App) Cleanup() error {
 	if a.policies != nil {
 		a.policies.Close()
 	}
+
 	if !a.acquired {
 		return nil
 	}

@@ -38,11 +38,13 @@ const (
 	defaultBackupKeep     = 7
 )
 
+// backupOptions validates the backup option and fills in its defaults. The error lists all problems.
 func (a *App) backupOptions() (backup.Options, error) {
 	b := a.Backup
 	if b == nil {
 		return backup.Options{}, nil
 	}
+
 	options := backup.Options{
 		Interval: cmp.Or(time.Duration(b.Interval), defaultBackupInterval), Keep: cmp.Or(b.Keep, defaultBackupKeep),
 	}
@@ -72,12 +74,13 @@ func (a *App) backupOptions() (backup.Options, error) {
 
 // checkBackupDir rejects URLs and words such as "off". They are valid directory names, but almost certainly mistakes.
 func checkBackupDir(dir string) error {
-	// show only the scheme, because the URL may contain a password
+	// Show only the scheme, because the URL may contain a password.
 	if scheme, _, isURL := strings.Cut(dir, "://"); isURL {
 		return fmt.Errorf(
 			"backup takes a local directory, not a URL (%s://): mount the storage, or copy the files there", scheme,
 		)
 	}
+
 	if slices.Contains([]string{"off", "false", "no", "none", "on", "true", "yes"}, strings.ToLower(dir)) {
 		return fmt.Errorf(
 			"backup takes a directory, not %q: remove the option to disable backups, or write ./%s for a directory of that name",
@@ -88,6 +91,7 @@ func checkBackupDir(dir string) error {
 	return nil
 }
 
+// unmarshalBackup parses the directory and the block of the backup option.
 func unmarshalBackup(d *caddyfile.Dispenser) (*Backup, error) {
 	b := new(Backup)
 	if !d.AllArgs(&b.Dir) || b.Dir == "" {
@@ -97,6 +101,7 @@ func unmarshalBackup(d *caddyfile.Dispenser) (*Backup, error) {
 		return nil, d.WrapErr(err)
 	}
 	b.Dir = handlers.Beside(d, b.Dir)
+
 	var once handlers.Once
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
 		option := d.Val()
@@ -106,10 +111,12 @@ func unmarshalBackup(d *caddyfile.Dispenser) (*Backup, error) {
 		if err := once.Check(d); err != nil {
 			return nil, err
 		}
+
 		value, ok := duration.Join(d.RemainingArgs())
 		if !ok {
 			return nil, d.ArgErr()
 		}
+
 		if option == "keep" {
 			keep, err := strconv.Atoi(value)
 			b.Keep = keep
@@ -118,6 +125,7 @@ func unmarshalBackup(d *caddyfile.Dispenser) (*Backup, error) {
 			}
 			continue
 		}
+
 		interval, err := duration.Parse(value)
 		b.Interval = caddy.Duration(interval)
 		if err != nil || interval < time.Second {
@@ -133,6 +141,7 @@ func (a *App) backupStatus() *adminext.BackupStatus {
 	if s.Dir == "" {
 		return nil
 	}
+
 	status := &adminext.BackupStatus{Dir: s.Dir, File: s.Last.Path, Time: s.Last.Time}
 	if s.Problem != nil {
 		status.Error = s.Problem.Error()

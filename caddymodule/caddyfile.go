@@ -30,6 +30,7 @@ func parseApp(d *caddyfile.Dispenser, existing any) (any, error) {
 	if err := a.UnmarshalCaddyfile(d); err != nil {
 		return nil, err
 	}
+
 	a.ResourcesDigest = digestResources(a.Resources, a.bundleCache())
 	after := caddyconfig.JSON(a, nil)
 	if options := replacedOptions(before.Value, after); len(options) > 0 {
@@ -45,6 +46,7 @@ func replacedOptions(before, after []byte) []string {
 	if json.Unmarshal(before, &oldOptions) != nil || json.Unmarshal(after, &newOptions) != nil {
 		return nil // there is no earlier block
 	}
+
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(oldOptions)), func(option string) bool {
 		merged := slices.Contains(repeatableOptions, option) || option == "encryption_key" ||
 			option == "resources_digest"
@@ -102,6 +104,7 @@ func (a *App) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	if d.NextArg() {
 		return d.Errf("dgate takes a block, not %q", d.Val())
 	}
+
 	var once handlers.Once
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
 		var err error
@@ -111,6 +114,7 @@ func (a *App) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 				return err
 			}
 		}
+
 		switch option {
 		case "data_dir":
 			if !d.AllArgs(&a.DataDir) {
@@ -175,8 +179,7 @@ func (a *App) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return nil
 }
 
-// forEachListItem parses one or more arguments, which may be separated by commas, and calls the given function for
-// each.
+// forEachListItem parses one or more arguments, which may be separated by commas, and calls visit for each.
 func forEachListItem(d *caddyfile.Dispenser, visit func(string)) error {
 	args, err := handlers.List(d)
 	for _, arg := range args {

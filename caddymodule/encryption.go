@@ -24,12 +24,14 @@ func (a *App) parseKEKs(texts []string) ([]*keyring.KEK, error) {
 		if err != nil {
 			return nil, fmt.Errorf("encryption_key: %w", err)
 		}
+
 		if i == 0 && resource.Unexpanded(text) { // the other keys only decrypt
 			a.logger.Warn(
 				"encryption_key "+resource.UnexpandedProblem+"; to rotate it, list the new key before it",
 				ruleField(lint.GuessableCredential),
 			)
 		}
+
 		if keks[i], err = keyring.ParseKEK(text); err != nil {
 			return nil, fmt.Errorf("encryption_key %w", err)
 		}
@@ -37,8 +39,8 @@ func (a *App) parseKEKs(texts []string) ([]*keyring.KEK, error) {
 	return keks, nil
 }
 
-// warnOfUnusedKey warns a user who expects that the variable alone sets the key. Reading it by default would change the
-// key of existing data.
+// warnOfUnusedKey warns if DGATE_ENCRYPTION_KEY is set but no encryption_key is configured, since the user may expect
+// the variable alone to set the key. It is not read by default, because that would change the key of existing data.
 func (a *App) warnOfUnusedKey() {
 	const variable = "DGATE_ENCRYPTION_KEY"
 	if len(a.EncryptionKey) > 0 || os.Getenv(variable) == "" { //nolint:forbidigo // only whether it is set
@@ -58,12 +60,14 @@ func (a *App) provisionCluster() (err error) {
 	if a.cluster, err = cluster.Resolve(a.Cluster, a.Version()); err != nil || a.cluster == nil {
 		return err
 	}
+
 	if a.cluster.Files != nil && a.cluster.Secret == nil && len(a.keks) == 0 {
 		return errors.New(
 			"cluster: tls without a secret needs the option encryption_key, the same on all nodes: otherwise " +
 				"each node would generate its own key and could not decrypt the others' secrets",
 		)
 	}
+
 	if a.cluster.Secret != nil && text.Word(a.cluster.Secret.Text()) != a.cluster.Secret.Text() {
 		a.logger.Warn(
 			"the cluster secret includes surrounding quotes or a byte-order mark, so nodes whose secret lacks them cannot connect; docker run --env-file does not strip quotes",
@@ -75,6 +79,7 @@ func (a *App) provisionCluster() (err error) {
 			ruleField(lint.GuessableCredential),
 		)
 	}
+
 	keks, err := cluster.KEKs(a.cluster)
 	a.keks = append(a.keks, keks...)
 	return err

@@ -14,8 +14,8 @@ func (a *App) FirstLoadDone() <-chan struct{} {
 	return a.node.FirstLoad.Done()
 }
 
-// endFirstLoadEarly lets requests in if the node has routes already, or expects none from files. Storing the
-// files needs a leader, and the routes must be served without one.
+// endFirstLoadEarly stops holding back requests if the node already has routes, or expects none from files. Storing the
+// files needs a leader, and the existing routes must be served without one.
 func (a *App) endFirstLoadEarly() {
 	if len(a.objects) == 0 || a.hasRoutes() {
 		a.node.FirstLoad.End()
@@ -37,11 +37,12 @@ func (a *App) hasRoutes() bool {
 }
 
 // finishLoad is called when the resource files have been stored, skipped or rejected, and Caddy keeps running.
-// It lets requests in, and checks the sites against the new routes.
+// It stops holding back requests, and checks the sites against the new routes.
 func (a *App) finishLoad(ctx context.Context) {
 	// If another node has stored the same files, this one has written nothing, and so has not waited for its table.
 	if db := a.node.Store.DB(); db != nil {
-		// Not db.Applied: a command that changes no resource yields no table, so the wait would never end.
+		// Wait for the latest change and not for db.Applied. A command that changes no resource yields no table, so
+		// that wait would never end.
 		_ = a.node.Gateway.Live(ctx, db.Changelog().LatestIndex) // the gateway reports a table that does not compile
 	}
 	if ctx.Err() != nil {

@@ -21,6 +21,7 @@ func (a *App) Health(namespace, service string) (adminext.ServiceHealth, error) 
 	return serviceHealth(found), err
 }
 
+// serviceHealth converts a service's health to its form in the admin API.
 func serviceHealth(found upstream.Health) adminext.ServiceHealth {
 	health := adminext.ServiceHealth{
 		Checks: append([]string{}, found.Checks...), Upstreams: []adminext.UpstreamHealth{},
@@ -35,10 +36,12 @@ func serviceHealth(found upstream.Health) adminext.ServiceHealth {
 
 // ClusterHealth implements [adminext.ClusterHealthReporter].
 func (a *App) ClusterHealth(ctx context.Context, namespace, service string) (adminext.ServiceHealth, error) {
+	// The first result is this node's.
 	nodes := a.node.Health(ctx, namespace, service)
 	if nodes[0].Err != nil {
 		return adminext.ServiceHealth{}, nodes[0].Err
 	}
+
 	health := serviceHealth(nodes[0].Health)
 	health.Draining = map[string]int{}
 	slices.SortFunc(nodes, func(a, b node.ServiceHealth) int { return cmp.Compare(a.Node, b.Node) })
@@ -50,6 +53,7 @@ func (a *App) ClusterHealth(ctx context.Context, namespace, service string) (adm
 		for address, requests := range n.Health.Draining {
 			health.Draining[address] += requests
 		}
+
 		if n.Health.Discovery != "" {
 			health.Problems = append(health.Problems, adminext.HealthProblem{
 				Node: n.Node, Error: "discovery: " + n.Health.Discovery,

@@ -25,8 +25,10 @@ func parseHosts(texts []string, logger *zap.Logger) ([]resource.HostPattern, err
 		if err == nil && !strings.HasPrefix(expanded, "/") {
 			names = resource.SplitList(strings.Trim(expanded, ", ")) // a placeholder may expand to a list
 		}
+
 		for _, name := range names {
 			var pattern resource.HostPattern
+			// After the first error, the remaining names of this value are not parsed.
 			if err == nil {
 				pattern, err = resource.ParseHostPattern(name)
 			}
@@ -47,6 +49,7 @@ func (a *App) unmarshalDefaultNamespace(d *caddyfile.Dispenser) error {
 	if !d.AllArgs(&value) {
 		return d.ArgErr()
 	}
+
 	on := value == "on"
 	if !on && value != "off" {
 		return d.Errf("default_namespace must be on or off, not %q", value)

@@ -39,8 +39,8 @@ const (
 	defaultMaxTimeout = 15 * time.Minute
 )
 
-// maximum returns the highest limits that a module may set. A limit that the operator has written down binds every
-// module, unless the operator also allows more.
+// maximum returns the highest limits that a module may set. A cpu or timeout that the operator has configured is also
+// the maximum, unless the operator sets max_cpu or max_timeout.
 func (l *Limits) maximum() script.MaxLimits {
 	l = cmp.Or(l, new(Limits))
 	return script.MaxLimits{
@@ -54,6 +54,7 @@ func (l *Limits) check() error {
 	if l == nil {
 		return nil
 	}
+
 	err := l.Check()
 	if l.MaxCPU < 0 || l.MaxTimeout < 0 {
 		err = errors.Join(err, errors.New("limits: max_cpu and max_timeout must not be negative"))
@@ -87,6 +88,7 @@ func unmarshalLimits(d *caddyfile.Dispenser) (*Limits, error) {
 		}
 		return l.Set(name, value)
 	}, "cpu, timeout, heap, vms, body, fetch, max_cpu and max_timeout")
+
 	l.MaxCPU = maxLimits.CPU
 	l.MaxTimeout = maxLimits.Timeout
 	return l, err
@@ -108,6 +110,8 @@ var gcBallast = sync.OnceValue(func() []byte {
 	const size = 32 << 20
 	gogc := []metrics.Sample{{Name: "/gc/gogc:percent"}}
 	metrics.Read(gogc)
+
+	// The default of GOGC is 100. A negative argument makes SetMemoryLimit only return the current limit.
 	if gogc[0].Value.Uint64() != 100 || debug.SetMemoryLimit(-1) < 16*size {
 		return nil
 	}

@@ -53,7 +53,7 @@ type App struct {
 	keys *keyring.Keyring
 }
 
-// New makes an app on a store without raft.
+// New returns an App backed by a store without Raft.
 func New(tb testing.TB) *App {
 	tb.Helper()
 	return newWithStore(changetest.New(tb))
@@ -68,6 +68,7 @@ func NewNode(tb testing.TB) *App {
 			tb.Errorf("close the node: %v", err)
 		}
 	})
+
 	if err := node.Open(tb.Context()); err != nil {
 		tb.Fatal(err)
 	}
@@ -77,6 +78,7 @@ func NewNode(tb testing.TB) *App {
 func newWithStore(store change.Store) *App {
 	core, logs := observer.New(zap.DebugLevel)
 	kek := keyring.NewKEK()
+
 	return &App{
 		Others: &Cluster{List: []adminext.Member{{
 			ID: "n1", Name: "test", Role: "voter", Leader: true, Self: true, Reachable: true, Version: "dev",

@@ -25,6 +25,7 @@ type Cluster struct {
 	BreakOff bool
 }
 
+// record appends a call to c.Calls, and returns c.Err.
 func (c *Cluster) record(format string, args ...any) error {
 	c.Calls = append(c.Calls, fmt.Sprintf(format, args...))
 	return c.Err
@@ -57,6 +58,7 @@ func (c *Cluster) Backup(_ context.Context, w io.Writer) error {
 	if err := c.record("backup"); err != nil && !c.BreakOff {
 		return err
 	}
+
 	if _, err := io.WriteString(w, c.Data); err != nil {
 		return err
 	}
