@@ -137,7 +137,7 @@ func (in *Input) WithPlan(
 		return err
 	}
 
-	warnings, err := p.leftByAdoption(cmd.Context(), client)
+	warnings, err := p.adoptionWarnings(cmd.Context(), client)
 	if err != nil {
 		return err
 	}
@@ -158,11 +158,11 @@ func (in *Input) Plan(
 	if err != nil {
 		return nil, err
 	}
-	removals, err := removals(ctx, s, client, files, requirements, in.Prune)
+	removals, err := planRemovals(ctx, s, client, files, requirements, in.Prune)
 	if err != nil {
 		return nil, err
 	}
-	if p.Ops, err = meet(ctx, s, client, requirements, removals); err != nil {
+	if p.Ops, err = meetRequirements(ctx, s, client, requirements, removals); err != nil {
 		return nil, err
 	}
 

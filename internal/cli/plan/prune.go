@@ -16,8 +16,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// removals returns the operations that delete what the files no longer list, and warns about what stays.
-func removals(
+// planRemovals returns the operations that delete what the files no longer list, and warns about what stays.
+func planRemovals(
 	ctx context.Context,
 	s *session.Session,
 	client *adminclient.Client,
@@ -25,18 +25,18 @@ func removals(
 	requirements []requirement,
 	prune bool,
 ) ([]adminclient.Operation, error) {
-	listed, within := listedIn(files)
+	listed, inScope := listedIn(files)
 	for _, r := range requirements {
 		if r.stored != nil && r.RequiredBy(r.stored.Project) { // the project used to list it
 			listed[r.Key()] = true
 		}
 	}
 	selected := s.Flags.Namespace
-	if elsewhere := selected != "" && len(within) > 0 && within[selected] == nil; elsewhere && prune {
+	if elsewhere := selected != "" && len(inScope) > 0 && inScope[selected] == nil; elsewhere && prune {
 		return nil, fmt.Errorf(
 			"--prune -n %s: the files list nothing in %[1]s, only in %s, so nothing was changed; "+
 				"-n applies to resources without a namespace: remove theirs from the files, or omit -n",
-			selected, display.FirstFew(slices.Sorted(maps.Keys(within))),
+			selected, display.FirstFew(slices.Sorted(maps.Keys(inScope))),
 		)
 	}
 	if prune && files.Project != "" && files.Incomplete {
@@ -48,10 +48,10 @@ func removals(
 	var found lint.Findings
 	var err error
 	if files.Project != "" {
-		ops, found, err = unlistedMembers(ctx, client, files.Project, listed, within, prune)
+		ops, found, err = unlistedMembers(ctx, client, files.Project, listed, inScope, prune)
 	} else if prune {
-		within.add(selected, "")
-		ops, found, err = unlistedInScope(ctx, client, files.Kinds, listed, within)
+		inScope.add(selected, "")
+		ops, found, err = unlistedInScope(ctx, client, files.Kinds, listed, inScope)
 	}
 	status.Clear()
 	s.Warn(found...)
@@ -61,35 +61,35 @@ func removals(
 // listedIn returns the keys of the files' resources, and the namespaces and collections that they are in.
 func listedIn(files manifest.Files) (map[resource.Key]bool, scopes) {
 	listed := map[resource.Key]bool{}
-	within := scopes{}
+	inScope := scopes{}
 	for _, r := range files.Resources {
 		key := r.Key()
 		listed[key] = true
 		if key.Kind == "namespace" {
-			within.add(key.Name, "")
+			inScope.add(key.Name, "")
 		} else {
-			within.add(key.Namespace, key.Fields()["collection"])
+			inScope.add(key.Namespace, key.Fields()["collection"])
 		}
 	}
-	return listed, within
+	return listed, inScope
 }
 
-// leftByAdoption warns about what the files may have listed before they declared their project. For example, a key
+// adoptionWarnings warns about what the files may have listed before they declared their project. For example, a key
 // that is removed in the commit that adds the declaration never becomes a member, so --prune never deletes it.
-func (p *Plan) leftByAdoption(ctx context.Context, client *adminclient.Client) (found lint.Findings, _ error) {
+func (p *Plan) adoptionWarnings(ctx context.Context, client *adminclient.Client) (found lint.Findings, _ error) {
 	getsOwner := func(d resource.Difference) bool { return d.Field == "project" && string(d.Old) == `""` }
 	adopted := func(e adminapi.Effect) bool { return slices.ContainsFunc(e.Fields, getsOwner) }
 	if !slices.ContainsFunc(p.Effects.Each, adopted) {
 		return nil, nil
 	}
-	listed, within := listedIn(p.Files)
+	listed, inScope := listedIn(p.Files)
 	stored, err := client.Unlisted(ctx, "", maps.Keys(listed))
 	if err != nil {
 		return nil, err
 	}
 	for _, e := range stored.Each {
 		key, _ := e.Target()
-		if key.Kind == "token" || (within[key.Namespace] != nil && key.Kind != "document") {
+		if key.Kind == "token" || (inScope[key.Namespace] != nil && key.Kind != "document") {
 			found = append(found, lint.StillInEffect.At(
 				key, "", "%s came from a file, but is not listed, so the project neither adopts nor deletes it", key,
 			))
@@ -100,7 +100,7 @@ func (p *Plan) leftByAdoption(ctx context.Context, client *adminclient.Client) (
 
 // unlistedMembers has the server say what a project deletes.
 func unlistedMembers(
-	ctx context.Context, client *adminclient.Client, project string, listed map[resource.Key]bool, within scopes,
+	ctx context.Context, client *adminclient.Client, project string, listed map[resource.Key]bool, inScope scopes,
 	prune bool,
 ) (ops []adminclient.Operation, found lint.Findings, err error) {
 	members, err := client.Unlisted(ctx, project, maps.Keys(listed))
@@ -123,7 +123,7 @@ func unlistedMembers(
 			op = adminclient.Operation{Put: resource.InitialNamespace(), Adopt: true, Version: &e.Version}
 		}
 		ops = append(ops, op)
-		if key.Namespace != "" && within[key.Namespace] == nil {
+		if key.Namespace != "" && inScope[key.Namespace] == nil {
 			found = append(found, lint.NamespaceVacated.At(
 				resource.Key{Kind: "namespace", Name: key.Namespace}, "",
 				"the files list nothing in the namespace %s, so all that project %s has there is deleted",
@@ -136,9 +136,9 @@ func unlistedMembers(
 
 // unlistedInScope is --prune without a project. It deletes by kind and namespace, in reverse dependency order.
 func unlistedInScope(
-	ctx context.Context, client *adminclient.Client, kinds map[string]bool, listed map[resource.Key]bool, within scopes,
+	ctx context.Context, client *adminclient.Client, kinds map[string]bool, listed map[resource.Key]bool, inScope scopes,
 ) (ops []adminclient.Operation, found lint.Findings, err error) {
-	if len(within) == 0 {
+	if len(inScope) == 0 {
 		return nil, lint.Findings{lint.NothingPruned.New(
 			"--prune deletes nothing: the files list no namespaced resource; select a namespace with -n",
 		)}, nil
@@ -147,7 +147,7 @@ func unlistedInScope(
 		if !kinds[kind.Name] {
 			continue
 		}
-		keys, err := within.unowned(ctx, client, kind)
+		keys, err := inScope.listUnowned(ctx, client, kind)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -168,7 +168,7 @@ func unlistedInScope(
 		key, _ := e.Target()
 		fromFile[key] = true
 		// Files often leave documents out on purpose, as export does.
-		if within[key.Namespace] != nil && !kinds[key.Kind] && key.Kind != "document" {
+		if inScope[key.Namespace] != nil && !kinds[key.Kind] && key.Kind != "document" {
 			found = append(found, lint.StillInEffect.At(
 				key, "", "%s came from a file, and stays because these files have no list of its kind", key,
 			))

@@ -21,11 +21,11 @@ type requirement struct {
 }
 
 func readRequirements(ctx context.Context, client *adminclient.Client, files manifest.Files) ([]requirement, error) {
-	var all []requirement
+	var requirements []requirement
 	for _, n := range files.Resources.Required() {
 		data, err := client.Get(ctx, n.Key())
 		if err != nil && resource.CodeOf(err) == resource.NotFound {
-			all = append(all, requirement{n, nil})
+			requirements = append(requirements, requirement{n, nil})
 			continue
 		}
 		stored := new(resource.Namespace)
@@ -36,13 +36,13 @@ func readRequirements(ctx context.Context, client *adminclient.Client, files man
 			return nil, fmt.Errorf("read %s: %w", n.Key(), err)
 		}
 		stored.Project, stored.Version = ProjectOf(data), gjson.GetBytes(data, "version").Uint()
-		all = append(all, requirement{n, stored})
+		requirements = append(requirements, requirement{n, stored})
 	}
-	return all, nil
+	return requirements, nil
 }
 
-// meet returns the operations that give the required namespaces the safe defaults.
-func meet(
+// meetRequirements returns the operations that give the required namespaces the safe defaults.
+func meetRequirements(
 	ctx context.Context,
 	s *session.Session,
 	client *adminclient.Client,

@@ -25,10 +25,10 @@ func (sc scopes) add(namespace, collection string) {
 	}
 }
 
-// unowned lists the resources of a kind in these scopes that belong to no project. Global kinds have none.
-func (sc scopes) unowned(ctx context.Context, client *adminclient.Client, kind *resource.Kind) ([]resource.Key, error) {
+// listUnowned lists the resources of a kind in these scopes that belong to no project. Global kinds have none.
+func (sc scopes) listUnowned(ctx context.Context, client *adminclient.Client, kind *resource.Kind) ([]resource.Key, error) {
 	var keys []resource.Key
-	take := func(object json.RawMessage) error {
+	collect := func(object json.RawMessage) error {
 		if ProjectOf(object) != "" {
 			return nil
 		}
@@ -43,12 +43,12 @@ func (sc scopes) unowned(ctx context.Context, client *adminclient.Client, kind *
 			return nil, nil
 		case resource.InCollection:
 			for _, collection := range slices.Sorted(maps.Keys(sc[namespace])) {
-				if err = EachDocument(ctx, client, namespace, collection, take); err != nil {
+				if err = EachDocument(ctx, client, namespace, collection, collect); err != nil {
 					break
 				}
 			}
 		default:
-			err = EachOf(ctx, client, kind, namespace, take)
+			err = EachOf(ctx, client, kind, namespace, collect)
 		}
 		if err != nil && resource.CodeOf(err) != resource.NotFound {
 			return nil, err

@@ -35,9 +35,9 @@ func Print(s *session.Session, data json.RawMessage) error {
 	return s.PrintData(display.ObjectOf(append(members, display.Member{Name: "findings", Value: findings})))
 }
 
-// shown returns the effects and the JSON of the plan. Without showVariables, they lack the values of variables, which
-// the server cannot tell from other values.
-func (p *Plan) shown(showVariables bool) ([]adminapi.Effect, json.RawMessage, error) {
+// maskVariables returns the effects and the JSON of the plan. Without showVariables, they lack the values of variables,
+// which the server cannot tell from other values.
+func (p *Plan) maskVariables(showVariables bool) ([]adminapi.Effect, json.RawMessage, error) {
 	templates := map[resource.Key][]resource.Template{}
 	for _, r := range p.Files.Resources {
 		if r.Templates != nil {
@@ -67,7 +67,7 @@ func (p *Plan) shown(showVariables bool) ([]adminapi.Effect, json.RawMessage, er
 // Show prints a plan for people, or as -o asks for.
 func Show(s *session.Session, cmd *cobra.Command, p *Plan) error {
 	defer showUnchecked(s, cmd, p)
-	effects, data, err := p.shown(s.Flags.ShowVariables)
+	effects, data, err := p.maskVariables(s.Flags.ShowVariables)
 	if err != nil {
 		return err
 	}
@@ -133,7 +133,7 @@ func ShowChange(s *session.Session, action, kind string, key map[string]string, 
 	}
 	fmt.Fprintf(s.Stdout, "%s %s\n", sign, NameOf(kind, key))
 	for _, d := range fields {
-		text := describe(kind, d, s.Flags.ShowValues)
+		text := describeDifference(kind, d, s.Flags.ShowValues)
 		if s.Terminal {
 			text = strings.ReplaceAll(text, "0001-01-01T00:00:00Z", "(none)")
 			isDefaultNamespace := kind == "namespace" && key["name"] == resource.DefaultNamespace
@@ -153,10 +153,10 @@ func ShowChange(s *session.Session, action, kind string, key map[string]string, 
 }
 
 // NameOf names a resource that an answer has, which may be of a kind that only the server knows.
-func NameOf(name string, key map[string]string) string {
-	kind, ok := resource.ByName(name)
+func NameOf(kindName string, key map[string]string) string {
+	kind, ok := resource.ByName(kindName)
 	if !ok {
-		return display.Line(name + " " + key["namespace"] + "/" + key["name"])
+		return display.Line(kindName + " " + key["namespace"] + "/" + key["name"])
 	}
 	var values []string
 	for _, field := range kind.KeyFields() {
@@ -166,18 +166,18 @@ func NameOf(name string, key map[string]string) string {
 }
 
 // Unchanged formats the number of resources that a plan does not change.
-func Unchanged(s *session.Session, n int, as string) string {
+func Unchanged(s *session.Session, n int, source string) string {
 	switch {
 	case s.Terminal:
 		return fmt.Sprintf("%d unchanged", n)
 	case n == 1:
-		return "1 resource is as " + as
+		return "1 resource is as " + source
 	}
-	return fmt.Sprintf("%d resources are as %s", n, as)
+	return fmt.Sprintf("%d resources are as %s", n, source)
 }
 
-// describe is a difference on one line. Unless whole is set, it shortens long values.
-func describe(kindName string, d resource.Difference, whole bool) string {
+// describeDifference is a difference on one line. Unless whole is set, it shortens long values.
+func describeDifference(kindName string, d resource.Difference, showWhole bool) string {
 	name := display.Line(d.Field)
 	switch {
 	case d.Lines != "":
@@ -189,19 +189,19 @@ func describe(kindName string, d resource.Difference, whole bool) string {
 	if kind, ok := resource.ByName(kindName); ok {
 		field, _ = kind.FieldByName(d.Field)
 	}
-	value := func(data []byte) string {
+	format := func(data []byte) string {
 		text := cmp.Or(display.Cell(field, data), "(none)")
-		if whole {
+		if showWhole {
 			return text
 		}
 		return display.Shorten(text)
 	}
 	if len(d.Old) == 0 || len(d.New) == 0 { // of a resource that there was not before, or is not any more
-		return name + ": " + value(append(d.Old, d.New...))
+		return name + ": " + format(append(d.Old, d.New...))
 	}
-	before := value(d.Old)
-	after := value(d.New)
-	if before == after && whole { // the type changes, or what is masked
+	before := format(d.Old)
+	after := format(d.New)
+	if before == after && showWhole { // the type changes, or what is masked
 		before = display.Line(string(d.Old))
 		after = display.Line(string(d.New))
 	} else if before == after { // what changes is further back in a long value

@@ -37,51 +37,51 @@ func EachOf(
 	client *adminclient.Client,
 	kind *resource.Kind,
 	namespace string,
-	take func(json.RawMessage) error,
+	visit func(json.RawMessage) error,
 ) error {
 	data, err := client.List(ctx, kind, namespace)
 	if err != nil {
 		return err
 	}
-	_, err = each(data, take)
+	_, err = eachItem(data, visit)
 	return err
 }
 
-// documentsPage is how many documents are asked for at once: so many of the largest fit into an
+// documentPageSize is how many documents are asked for at once: so many of the largest fit into an
 // answer.
-const documentsPage = 50
+const documentPageSize = 50
 
 // EachDocument calls take with the documents of a collection. Others may write some meanwhile, so each page
 // begins after the last id, and not behind so many documents.
 func EachDocument(
-	ctx context.Context, client *adminclient.Client, namespace, collection string, take func(json.RawMessage) error,
+	ctx context.Context, client *adminclient.Client, namespace, collection string, visit func(json.RawMessage) error,
 ) error {
 	var last struct{ ID string }
-	for offset := 0; ; offset += documentsPage {
-		data, err := client.Documents(ctx, namespace, collection, documentsPage, offset, last.ID)
+	for offset := 0; ; offset += documentPageSize {
+		data, err := client.Documents(ctx, namespace, collection, documentPageSize, offset, last.ID)
 		if err != nil {
 			return err
 		}
-		n, err := each(data, func(document json.RawMessage) error {
+		n, err := eachItem(data, func(document json.RawMessage) error {
 			if err := json.Unmarshal(document, &last); err != nil {
 				return err
 			}
-			return take(document)
+			return visit(document)
 		})
-		if err != nil || n < documentsPage {
+		if err != nil || n < documentPageSize {
 			return err
 		}
 	}
 }
 
-// each calls take with the items of a list, and counts them.
-func each(data json.RawMessage, take func(json.RawMessage) error) (int, error) {
+// eachItem calls take with the items of a list, and counts them.
+func eachItem(data json.RawMessage, visit func(json.RawMessage) error) (int, error) {
 	var items []json.RawMessage
 	if err := json.Unmarshal(data, &items); err != nil {
 		return 0, err
 	}
 	for _, item := range items {
-		if err := take(item); err != nil {
+		if err := visit(item); err != nil {
 			return 0, err
 		}
 	}

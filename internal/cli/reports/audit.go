@@ -79,9 +79,9 @@ func (s *commands) printAudit(report audit.Report) error {
 }
 
 func hostList(hosts []string) string {
-	const shown = 3
-	if len(hosts) > shown {
-		return fmt.Sprintf("%s,+%d", strings.Join(hosts[:shown], ","), len(hosts)-shown)
+	const maxShown = 3
+	if len(hosts) > maxShown {
+		return fmt.Sprintf("%s,+%d", strings.Join(hosts[:maxShown], ","), len(hosts)-maxShown)
 	}
 	return strings.Join(hosts, ",")
 }
@@ -108,24 +108,24 @@ func guardList(e audit.Endpoint) string {
 
 // auditNotes returns at most one note of each kind for a route.
 func auditNotes(endpoints []audit.Endpoint) (notes []string) {
-	shared := map[string]bool{}
-	bypassed := map[string]bool{}
-	qualified := map[string]bool{}
+	notedSharing := map[string]bool{}
+	notedBypass := map[string]bool{}
+	notedCaveat := map[string]bool{}
 	for _, e := range endpoints {
 		route := e.Namespace + "/" + e.Route
-		if e.SharesServiceWith != "" && !shared[route] {
-			shared[route] = true
+		if e.SharesServiceWith != "" && !notedSharing[route] {
+			notedSharing[route] = true
 			notes = append(notes, fmt.Sprintf(
 				"route %s has no known guard, but leads to service %s like the guarded route %s", route,
 				cmp.Or(e.SharedService, e.Service), e.SharesServiceWith,
 			))
 		}
-		if e.Caveat != "" && !qualified[route] {
-			qualified[route] = true
+		if e.Caveat != "" && !notedCaveat[route] {
+			notedCaveat[route] = true
 			notes = append(notes, "route "+route+": "+e.Caveat)
 		}
-		if e.Bypass != nil && !bypassed[route] {
-			bypassed[route] = true
+		if e.Bypass != nil && !notedBypass[route] {
+			notedBypass[route] = true
 			notes = append(notes, fmt.Sprintf(
 				"%s goes to route %s, past the guards of route %s; set strictPaths on namespace %s", e.Bypass.Path,
 				e.Bypass.Route, e.Route, e.Namespace,

@@ -14,8 +14,8 @@ import (
 type commands struct{ *session.Session }
 
 // Commands returns the top-level commands of this package.
-func Commands(run *session.Session) []*cobra.Command {
-	s := &commands{Session: run}
+func Commands(sess *session.Session) []*cobra.Command {
+	s := &commands{Session: sess}
 	return []*cobra.Command{
 		s.explainCommand(),
 		s.auditCommand(),

@@ -18,7 +18,7 @@ import (
 // explainCommand asks the server where a request would go.
 func (s *commands) explainCommand() *cobra.Command {
 	var request explain.Request
-	explaining := &cobra.Command{
+	cmd := &cobra.Command{
 		Use:     "explain <method> <url>",
 		Short:   "Explain how a request would be routed",
 		GroupID: session.GroupNode,
@@ -37,7 +37,7 @@ original request, without changes made by earlier steps.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request.Method, request.URL, request.Namespace = args[0], args[1], s.Flags.Namespace
 			show := session.Decoded(func(a explain.Answer) error {
-				_, err := fmt.Fprint(s.Stdout, explained(a))
+				_, err := fmt.Fprint(s.Stdout, formatExplanation(a))
 				return err
 			})
 			if s.ForPrograms(cmd) {
@@ -46,62 +46,62 @@ original request, without changes made by earlier steps.`,
 			return s.Call(cmd, adminclient.Post(request, "api", "v1", "explain"), show)
 		},
 	}
-	explaining.Flags().StringArrayVarP(
+	cmd.Flags().StringArrayVarP(
 		&request.Headers, "header", "H", nil, "request `header`, such as 'Accept: text/html'; may be repeated",
 	)
-	explaining.Flags().StringVar(&request.Body, "body", "", "request `body`, for conditions that read it")
-	return explaining
+	cmd.Flags().StringVar(&request.Body, "body", "", "request `body`, for conditions that read it")
+	return cmd
 }
 
-// explained is an answer for people.
-func explained(a explain.Answer) string {
-	text := a.Method + " " + display.Line(a.URL) + "\n"
-	if a.Error != "" {
-		text += fmt.Sprintf("%d %s: %s\n", a.Status, http.StatusText(a.Status), display.Line(a.Error))
+// formatExplanation is an answer for people.
+func formatExplanation(answer explain.Answer) string {
+	text := answer.Method + " " + display.Line(answer.URL) + "\n"
+	if answer.Error != "" {
+		text += fmt.Sprintf("%d %s: %s\n", answer.Status, http.StatusText(answer.Status), display.Line(answer.Error))
 	}
 	text += "\n" + display.Tabbed(func(w *tabwriter.Writer) {
-		row := func(name, value, more string) {
+		row := func(name, value, detail string) {
 			if value != "" {
-				fmt.Fprintln(w, strings.TrimRight(name+"\t"+display.Line(value)+"\t"+display.Line(more), "\t"))
+				fmt.Fprintln(w, strings.TrimRight(name+"\t"+display.Line(value)+"\t"+display.Line(detail), "\t"))
 			}
 		}
-		if a.Domain != nil {
-			row("domain", a.Domain.Name, strings.Join(a.Domain.Patterns, ", "))
+		if answer.Domain != nil {
+			row("domain", answer.Domain.Name, strings.Join(answer.Domain.Patterns, ", "))
 		}
-		row("namespace", cmp.Or(a.Namespace, "none"), a.Because)
-		if a.Route != nil {
-			matched := strings.Join(a.Route.Methods, ",") + " " + a.Route.Host + a.Route.Path
-			if a.Route.When != "" {
-				matched += " when " + a.Route.When
+		row("namespace", cmp.Or(answer.Namespace, "none"), answer.Because)
+		if answer.Route != nil {
+			matched := strings.Join(answer.Route.Methods, ",") + " " + answer.Route.Host + answer.Route.Path
+			if answer.Route.When != "" {
+				matched += " when " + answer.Route.When
 			}
-			row("route", a.Route.Name, matched)
+			row("route", answer.Route.Name, matched)
 		}
-		for i, step := range a.Steps {
+		for i, step := range answer.Steps {
 			row(fmt.Sprintf("step %d", i+1), stepName(step), stepState(step))
 		}
-		row("module", a.Module, strings.Join(a.Hooks, ", "))
-		row("service", a.Service, "")
-		for _, url := range a.Upstreams {
+		row("module", answer.Module, strings.Join(answer.Hooks, ", "))
+		row("service", answer.Service, "")
+		for _, url := range answer.Upstreams {
 			row("upstream", url, "")
 		}
-		for _, share := range a.Split {
+		for _, share := range answer.Split {
 			row(fmt.Sprintf("share %.4g%%", share.Percent), cmp.Or(share.Service, "no service"), share.Error)
 			for i, step := range share.Steps {
-				row(fmt.Sprintf("  step %d", len(a.Steps)+i+1), stepName(step), stepState(step))
+				row(fmt.Sprintf("  step %d", len(answer.Steps)+i+1), stepName(step), stepState(step))
 			}
 			for _, url := range share.Upstreams {
 				row("  upstream", url, "")
 			}
 		}
-		for _, note := range a.Notes {
+		for _, note := range answer.Notes {
 			row("note", note, "")
 		}
 	})
-	if len(a.Others) == 0 {
+	if len(answer.Others) == 0 {
 		return text
 	}
 	return text + "\nnear matches:\n" + display.Tabbed(func(w *tabwriter.Writer) {
-		for _, o := range a.Others {
+		for _, o := range answer.Others {
 			fmt.Fprintf(w, "  %s %s\t%s\n", o.Kind, display.Line(o.Namespace+"/"+o.Name), display.Line(o.Why))
 		}
 	})

@@ -105,7 +105,7 @@ a service are its upstream attempts. -o json prints the response of the admin AP
 }
 
 // statsQuery returns the command for a path below /stats, or with an empty name for the time series.
-func (s *commands) statsQuery(name, short string, table func(json.RawMessage) error, params ...string) *cobra.Command {
+func (s *commands) statsQuery(name, short string, printTable func(json.RawMessage) error, params ...string) *cobra.Command {
 	path := strings.Fields("stats " + name)
 	cmd := &cobra.Command{
 		Use: name, Short: short, Example: "  " + s.Name + " " + strings.Join(path, " "),
@@ -123,7 +123,7 @@ func (s *commands) statsQuery(name, short string, table func(json.RawMessage) er
 			if name == "" && !query.Has("step") {
 				query.Set("step", screenStep(query, time.Now()).String())
 			}
-			return s.Call(cmd, adminclient.Get(query, path...), table)
+			return s.Call(cmd, adminclient.Get(query, path...), printTable)
 		},
 	}
 	for _, param := range params {
@@ -135,14 +135,14 @@ func (s *commands) statsQuery(name, short string, table func(json.RawMessage) er
 // screenStep returns the step with which the range of a query fits on a screen.
 func screenStep(query url.Values, now time.Time) time.Duration {
 	const rows = 24
-	ago := func(param string, otherwise time.Duration) time.Duration {
+	ago := func(param string, fallback time.Duration) time.Duration {
 		if d, err := duration.Parse(query.Get(param)); err == nil {
 			return min(d, traffic.Retention)
 		}
 		if t, err := time.Parse(time.RFC3339, query.Get(param)); err == nil {
 			return min(now.Sub(t), traffic.Retention)
 		}
-		return otherwise // the server reports an invalid value
+		return fallback // the server reports an invalid value
 	}
 	return min(max((ago("since", time.Hour)-ago("until", 0))/rows, time.Second), time.Hour)
 }

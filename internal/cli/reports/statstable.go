@@ -25,18 +25,18 @@ func summaryCells(c traffic.Summary) []any {
 		if d == 0 {
 			cells = append(cells, "-")
 		} else {
-			cells = append(cells, short(d))
+			cells = append(cells, shortDuration(d))
 		}
 	}
 	return cells
 }
 
 // printRows prints a table, or the text none if it has no rows. more is the number of rows that were left out.
-func (s *commands) printRows(header, none string, rows [][]any, more int, missing []string) error {
+func (s *commands) printRows(header, emptyText string, rows [][]any, more int, missing []string) error {
 	s.WarnMissing(missing)
 	table := display.Tabbed(func(w *tabwriter.Writer) {
 		if len(rows) == 0 {
-			header = none
+			header = emptyText
 		}
 		fmt.Fprintln(w, header)
 		for _, row := range rows {
@@ -77,28 +77,28 @@ func (s *commands) printRanking(kind string, ranking traffic.Ranking) error {
 func (s *commands) printFailures(failures traffic.Failures) error {
 	header := strings.Fields("TIME STATUS TOOK REQUEST NAMESPACE ROUTE CONSUMER CLIENT REASON")
 	// Scripts count columns, so a pipe gets the node only with -o table, and after the others.
-	named := s.Flags.Output == session.FormatTable && len(failures.Events) > 0 &&
+	withNode := s.Flags.Output == session.FormatTable && len(failures.Events) > 0 &&
 		failures.Events[0].NodeName != ""
-	at := 1
+	nodeColumn := 1
 	if !s.Terminal {
-		at = len(header)
+		nodeColumn = len(header)
 	}
-	if named {
-		header = slices.Insert(header, at, "NODE")
+	if withNode {
+		header = slices.Insert(header, nodeColumn, "NODE")
 	}
 	var rows [][]any
 	for _, e := range slices.Backward(failures.Events) {
-		why := strings.Trim(cmp.Or(e.Policy, e.FailedUpstream)+": "+e.Reason, ": ")
+		reason := strings.Trim(cmp.Or(e.Policy, e.FailedUpstream)+": "+e.Reason, ": ")
 		rejectedByUpstream := e.Upstream != "" && e.Status/100 == 4 && e.Status != 499 // 499: the client left
-		if why == "" && rejectedByUpstream {
-			why = "response from " + e.Upstream
+		if reason == "" && rejectedByUpstream {
+			reason = "response from " + e.Upstream
 		}
 		row := []any{
-			display.LocalTime(e.Time), e.Status, short(e.Took), display.Shorten(e.Method + " " + e.Host + e.Path),
-			e.Namespace, e.Route, cmp.Or(e.Consumer, e.User), e.Client, why,
+			display.LocalTime(e.Time), e.Status, shortDuration(e.Took), display.Shorten(e.Method + " " + e.Host + e.Path),
+			e.Namespace, e.Route, cmp.Or(e.Consumer, e.User), e.Client, reason,
 		}
-		if named {
-			row = slices.Insert(row, at, any(e.NodeName))
+		if withNode {
+			row = slices.Insert(row, nodeColumn, any(e.NodeName))
 		}
 		rows = append(rows, row)
 	}
@@ -182,7 +182,7 @@ func (s *commands) printRuns(list traffic.Runs) error {
 	var rows [][]any
 	for _, r := range list.Runs {
 		rows = append(rows, []any{
-			display.LocalTime(r.Time), r.Module, r.Namespace, r.Node, short(r.Took), cmp.Or(r.Error, "ok"),
+			display.LocalTime(r.Time), r.Module, r.Namespace, r.Node, shortDuration(r.Took), cmp.Or(r.Error, "ok"),
 		})
 	}
 	return s.printRows("TIME\tMODULE\tNAMESPACE\tNODE\tTOOK\tRESULT", "no runs", rows, list.More, list.Missing)

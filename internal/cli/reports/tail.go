@@ -38,18 +38,18 @@ and counted. With --since, the failed requests that the nodes have kept come fir
 					"route":     {filter.Route},
 					"namespace": {s.Flags.Namespace},
 				}
-				show := &tailLines{to: s.Stdout, json: s.ForPrograms(cmd)}
-				show.detailed = since != "" || s.Terminal
-				show.missing = s.WarnMissing
-				show.named = s.Terminal
-				show.awaitsEarlier = since != ""
-				if show.awaitsEarlier {
+				printer := &tailPrinter{out: s.Stdout, json: s.ForPrograms(cmd)}
+				printer.detailed = since != "" || s.Terminal
+				printer.warnMissing = s.WarnMissing
+				printer.useNodeNames = s.Terminal
+				printer.awaitsEarlier = since != ""
+				if printer.awaitsEarlier {
 					query.Set("since", since)
 				}
-				if !show.json {
-					show.hints = s.Stderr
+				if !printer.json {
+					printer.hints = s.Stderr
 				}
-				err := followTail(cmd.Context(), client, query, show)
+				err := followTail(cmd.Context(), client, query, printer)
 				if cmd.Context().Err() != nil {
 					return nil // that is how it ends
 				}
@@ -74,14 +74,14 @@ const (
 // followTail shows the stream of events, and opens a new one whenever a reload ends it. For a moment after a reload,
 // Caddy's old listener can still accept a connection and then close it, so a reconnection that gets no response is
 // repeated.
-func followTail(ctx context.Context, client *adminclient.Client, query url.Values, show *tailLines) error {
+func followTail(ctx context.Context, client *adminclient.Client, query url.Values, printer *tailPrinter) error {
 	for triesLeft := 0; ; {
-		show.reconnect = false
-		_, err := client.Download(ctx, adminclient.Get(query, "tail"), show)
+		printer.reconnect = false
+		_, err := client.Download(ctx, adminclient.Get(query, "tail"), printer)
 		query.Del("since") // those were shown
 		_, noResponse := errors.AsType[*url.Error](err)
 		switch {
-		case show.reconnect:
+		case printer.reconnect:
 			triesLeft = tailReconnects
 		case noResponse && triesLeft > 1:
 			triesLeft--
@@ -96,33 +96,33 @@ func followTail(ctx context.Context, client *adminclient.Client, query url.Value
 	}
 }
 
-// tailLines writes the batches that the server sends, a line for each event.
-type tailLines struct {
-	to    io.Writer
-	hints io.Writer // is told once that the server answers; may be nil
-	json  bool
-	rest  []byte // the beginning of a batch
+// tailPrinter writes the batches that the server sends, a line for each event.
+type tailPrinter struct {
+	out     io.Writer
+	hints   io.Writer // is told once that the server answers; may be nil
+	json    bool
+	partial []byte // the beginning of a batch
 
-	named         bool // lines have the name of a node instead of its ID
+	useNodeNames  bool // lines have the name of a node instead of its ID
 	detailed      bool // lines also name the client and the upstream that has failed
 	awaitsEarlier bool // the next batch must have the earlier failures
-	missing       func(nodes []string)
+	warnMissing   func(nodes []string)
 	reconnect     bool // the server ends the stream because of a reload
 }
 
 // Write implements [io.Writer].
-func (l *tailLines) Write(data []byte) (int, error) {
-	if l.hints != nil {
-		fmt.Fprintln(l.hints, "waiting for requests; press Ctrl+C to stop")
-		l.hints = nil
+func (p *tailPrinter) Write(data []byte) (int, error) {
+	if p.hints != nil {
+		fmt.Fprintln(p.hints, "waiting for requests; press Ctrl+C to stop")
+		p.hints = nil
 	}
-	l.rest = append(l.rest, data...)
+	p.partial = append(p.partial, data...)
 	for {
-		line, rest, whole := bytes.Cut(l.rest, []byte("\n"))
-		if !whole {
+		line, rest, complete := bytes.Cut(p.partial, []byte("\n"))
+		if !complete {
 			return len(data), nil
 		}
-		l.rest = rest
+		p.partial = rest
 		var batch struct {
 			tail.Batch
 			Reconnect bool `json:"reconnect"`
@@ -130,74 +130,74 @@ func (l *tailLines) Write(data []byte) (int, error) {
 		if err := json.Unmarshal(line, &batch); err != nil {
 			return 0, fmt.Errorf("read event stream: %w", err)
 		}
-		l.reconnect = batch.Reconnect
-		if err := l.show(batch.Batch); err != nil {
+		p.reconnect = batch.Reconnect
+		if err := p.printBatch(batch.Batch); err != nil {
 			return 0, err
 		}
 	}
 }
 
-func (l *tailLines) show(batch tail.Batch) error {
-	if l.awaitsEarlier && batch.Since.IsZero() {
+func (p *tailPrinter) printBatch(batch tail.Batch) error {
+	if p.awaitsEarlier && batch.Since.IsZero() {
 		return errors.New("this server does not support --since: upgrade it")
 	}
-	l.awaitsEarlier = false
-	l.missing(batch.Missing)
+	p.awaitsEarlier = false
+	p.warnMissing(batch.Missing)
 	var out bytes.Buffer
-	lines := json.NewEncoder(&out)
-	lines.SetEscapeHTML(false)
+	encoder := json.NewEncoder(&out)
+	encoder.SetEscapeHTML(false)
 	for _, e := range batch.Events {
-		if l.json {
-			if err := lines.Encode(e); err != nil {
+		if p.json {
+			if err := encoder.Encode(e); err != nil {
 				return err
 			}
 			continue
 		}
-		if l.named && e.NodeName != "" {
+		if p.useNodeNames && e.NodeName != "" {
 			e.Node = e.NodeName
 		}
-		fmt.Fprint(&out, eventLines(e))
-		if l.detailed {
+		fmt.Fprint(&out, printableEvent(e))
+		if p.detailed {
 			fmt.Fprint(&out, display.Line(eventDetails(e)))
 		}
 		fmt.Fprintln(&out)
 	}
 	switch {
-	case batch.Missed > 0 && l.json:
-		if err := lines.Encode(tail.Batch{Missed: batch.Missed}); err != nil {
+	case batch.Missed > 0 && p.json:
+		if err := encoder.Encode(tail.Batch{Missed: batch.Missed}); err != nil {
 			return err
 		}
 	case batch.Missed > 0:
 		fmt.Fprintf(&out, "… %d more\n", batch.Missed)
 	}
-	_, err := l.to.Write(out.Bytes())
+	_, err := p.out.Write(out.Bytes())
 	return err
 }
 
-// eventLines is an event for people. Only a message has more than one line: the others are indented.
-func eventLines(e tail.Event) string {
+// printableEvent is an event for people. Only a message has more than one line: the others are indented.
+func printableEvent(e tail.Event) string {
 	if e.Method != "" {
-		return display.Line(eventLine(e))
+		return display.Line(formatEvent(e))
 	}
 	e.Message = strings.ReplaceAll(strings.TrimRight(e.Message, "\r\n"), "\t", "    ")
-	lines := strings.Split(eventLine(e), "\n")
+	lines := strings.Split(formatEvent(e), "\n")
 	for i, line := range lines {
 		lines[i] = display.Line(strings.TrimSuffix(line, "\r"))
 	}
 	return strings.Join(lines, "\n  ")
 }
 
-func eventLine(e tail.Event) string {
+func formatEvent(e tail.Event) string {
 	parts := []string{e.Time.Local().Format("15:04:05.000"), e.Node}
 	if e.Method == "" {
 		return strings.Join(append(parts, e.Level, e.Module+":", e.Message), " ")
 	}
-	parts = append(parts, strconv.Itoa(e.Status), short(e.Took), e.Method, e.Host+e.Path)
+	parts = append(parts, strconv.Itoa(e.Status), shortDuration(e.Took), e.Method, e.Host+e.Path)
 	if e.Route != "" {
 		parts = append(parts, "→ "+e.Route)
 	}
 	for _, step := range e.Steps {
-		parts = append(parts, "· "+step.Name+" "+short(step.Took))
+		parts = append(parts, "· "+step.Name+" "+shortDuration(step.Took))
 	}
 	if u := e.Usage; u != nil {
 		parts = append(parts, fmt.Sprintf("· %s %d + %d tokens", u.Model, u.Input, u.Output))
@@ -227,8 +227,8 @@ func eventDetails(e tail.Event) (text string) {
 	return text
 }
 
-// short is a duration with three digits or so.
-func short(d time.Duration) string {
+// shortDuration is a duration with three digits or so.
+func shortDuration(d time.Duration) string {
 	unit := time.Nanosecond
 	for d >= 1000*unit {
 		unit *= 10

@@ -96,22 +96,22 @@ The output formats are table, json and csv.`,
 
 // eachRow decodes the elements of the list that begins an envelope, one at a time.
 func eachRow[T any](body io.Reader, use func(i int, row T) error) error {
-	in := json.NewDecoder(body)
+	decoder := json.NewDecoder(body)
 	for _, want := range []json.Token{json.Delim('{'), "data", json.Delim('[')} {
-		if got, err := in.Token(); got != want {
+		if got, err := decoder.Token(); got != want {
 			return cmp.Or(err, errors.New("the response is not a list"))
 		}
 	}
-	for i := 0; in.More(); i++ {
+	for i := 0; decoder.More(); i++ {
 		var row T
-		if err := in.Decode(&row); err != nil {
+		if err := decoder.Decode(&row); err != nil {
 			return err
 		}
 		if err := use(i, row); err != nil {
 			return err
 		}
 	}
-	_, err := in.Token() // fails if the list has no end
+	_, err := decoder.Token() // fails if the list has no end
 	return err
 }
 
