@@ -31,8 +31,10 @@ func planRemovals(
 			listed[r.Key()] = true
 		}
 	}
+
 	selected := s.Flags.Namespace
-	if elsewhere := selected != "" && len(inScope) > 0 && inScope[selected] == nil; elsewhere && prune {
+	listsOnlyElsewhere := selected != "" && len(inScope) > 0 && inScope[selected] == nil
+	if listsOnlyElsewhere && prune {
 		return nil, fmt.Errorf(
 			"--prune -n %s: the files list nothing in %[1]s, only in %s, so nothing was changed; "+
 				"-n applies to resources without a namespace: remove theirs from the files, or omit -n",
@@ -106,7 +108,8 @@ func unlistedMembers(
 	members, err := client.Unlisted(ctx, project, maps.Keys(listed))
 	if adminclient.Unsupported(err) {
 		return nil, nil, fmt.Errorf("the files declare a project, which needs a server of 0.5.0 or later: %w", err)
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, nil, err
 	}
 	for _, e := range members.Each {
@@ -160,7 +163,8 @@ func unlistedInScope(
 	stored, err := client.Unlisted(ctx, "", maps.Keys(listed))
 	if adminclient.Unsupported(err) || resource.CodeOf(err) == resource.TooLarge {
 		return ops, nil, nil // only the advice is missing
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, nil, err
 	}
 	fromFile := map[resource.Key]bool{}

@@ -25,7 +25,7 @@ func readRequirements(ctx context.Context, client *adminclient.Client, files man
 	for _, n := range files.Resources.Required() {
 		data, err := client.Get(ctx, n.Key())
 		if err != nil && resource.CodeOf(err) == resource.NotFound {
-			requirements = append(requirements, requirement{n, nil})
+			requirements = append(requirements, requirement{Namespace: n})
 			continue
 		}
 		stored := new(resource.Namespace)
@@ -35,8 +35,9 @@ func readRequirements(ctx context.Context, client *adminclient.Client, files man
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", n.Key(), err)
 		}
-		stored.Project, stored.Version = ProjectOf(data), gjson.GetBytes(data, "version").Uint()
-		requirements = append(requirements, requirement{n, stored})
+		stored.Project = ProjectOf(data)
+		stored.Version = gjson.GetBytes(data, "version").Uint()
+		requirements = append(requirements, requirement{Namespace: n, stored: stored})
 	}
 	return requirements, nil
 }

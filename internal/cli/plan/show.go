@@ -143,11 +143,8 @@ func ShowChange(s *session.Session, action, kind string, key map[string]string, 
 		}
 		fmt.Fprintf(s.Stdout, "    %s\n", text)
 		for line := range strings.Lines(d.Lines) {
-			fmt.Fprintf(
-				s.Stdout,
-				"        %s\n",
-				display.Line(strings.ReplaceAll(strings.TrimRight(line, "\r\n"), "\t", "    ")),
-			)
+			expanded := strings.ReplaceAll(strings.TrimRight(line, "\r\n"), "\t", "    ")
+			fmt.Fprintf(s.Stdout, "        %s\n", display.Line(expanded))
 		}
 	}
 }

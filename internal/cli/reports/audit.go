@@ -144,7 +144,8 @@ func denialNotes(report audit.Report) (notes []string) {
 		if e.Denial != nil && !seen[key] {
 			denied[e.Namespace] = append(denied[e.Namespace], e)
 		}
-		seen[key], seen[[2]string{e.Namespace}] = true, true
+		seen[key] = true
+		seen[[2]string{e.Namespace}] = true
 	}
 	for _, n := range report.Namespaces {
 		var routes []string

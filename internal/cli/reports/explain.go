@@ -29,13 +29,11 @@ No request is sent and no script runs. Conditions are evaluated against the
 original request, without changes made by earlier steps.`,
 		Example:           "  " + s.Name + " explain GET shop.example.com/cart/7 -H 'Accept: text/html'",
 		ValidArgsFunction: cobra.NoFileCompletions,
-		Args: session.ArgCount(
-			2,
-			2,
-			"explain takes a method and a URL, as in explain GET http://localhost/hello",
-		),
+		Args:              session.ArgCount(2, 2, "explain takes a method and a URL, as in explain GET http://localhost/hello"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			request.Method, request.URL, request.Namespace = args[0], args[1], s.Flags.Namespace
+			request.Method = args[0]
+			request.URL = args[1]
+			request.Namespace = s.Flags.Namespace
 			show := session.Decoded(func(a explain.Answer) error {
 				_, err := fmt.Fprint(s.Stdout, formatExplanation(a))
 				return err
@@ -123,11 +121,14 @@ func stepState(s explain.Step) string {
 	if len(s.Hooks) > 0 {
 		text += ", " + strings.Join(s.Hooks, ", ")
 	}
-	if s.When == "" && s.State == explain.Skipped {
-		return text + ", skipped: " + s.Why
-	} else if s.When == "" && s.State == explain.Depends {
-		return text + ", depends " + s.Why
-	} else if s.When == "" {
+
+	if s.When == "" {
+		switch s.State {
+		case explain.Skipped:
+			return text + ", skipped: " + s.Why
+		case explain.Depends:
+			return text + ", depends " + s.Why
+		}
 		return text
 	}
 	state := map[string]string{

@@ -33,14 +33,8 @@ var statsFlags = map[string]string{
 // statsCommand shows the statistics of all nodes.
 func (s *commands) statsCommand() *cobra.Command {
 	stats := s.statsQuery(
-		"",
-		"Show requests, errors and latency of the last 24 hours",
-		session.Decoded(s.printSeries),
-		"since",
-		"until",
-		"step",
-		"route",
-		"service",
+		"", "Show requests, errors and latency of the last 24 hours", session.Decoded(s.printSeries),
+		"since", "until", "step", "route", "service",
 	)
 	stats.Use = "stats"
 	stats.GroupID = session.GroupNode
@@ -73,32 +67,13 @@ a service are its upstream attempts. -o json prints the response of the admin AP
 			"consumer", "status", "limit",
 		),
 		s.statsQuery(
-			"events",
-			"List reloads, and background tasks that failed or recovered",
-			session.Decoded(s.printEvents),
-			"since",
-			"until",
-			"limit",
+			"events", "List reloads, and background tasks that failed or recovered", session.Decoded(s.printEvents),
+			"since", "until", "limit",
 		),
-		s.statsQuery(
-			"runs",
-			"List the last runs of scheduled modules",
-			session.Decoded(s.printRuns),
-			"module",
-			"limit",
-		),
-		s.statsQuery(
-			"upstreams",
-			"List the upstreams that are unhealthy on any node",
-			session.Decoded(s.printUpstreams),
-		),
+		s.statsQuery("runs", "List the last runs of scheduled modules", session.Decoded(s.printRuns), "module", "limit"),
+		s.statsQuery("upstreams", "List the upstreams that are unhealthy on any node", session.Decoded(s.printUpstreams)),
 		s.statsQuery("certificates", "List the certificates that expire soon", session.Decoded(s.printCertificates)),
-		s.statsQuery(
-			"quotas",
-			"List the consumers that have used 80% of a quota",
-			session.Decoded(s.printQuotas),
-			"limit",
-		),
+		s.statsQuery("quotas", "List the consumers that have used 80% of a quota", session.Decoded(s.printQuotas), "limit"),
 		session.HelpCommand(stats),
 	)
 	return stats
@@ -144,5 +119,7 @@ func screenStep(query url.Values, now time.Time) time.Duration {
 		}
 		return fallback // the server reports an invalid value
 	}
-	return min(max((ago("since", time.Hour)-ago("until", 0))/rows, time.Second), time.Hour)
+
+	span := ago("since", time.Hour) - ago("until", 0)
+	return min(max(span/rows, time.Second), time.Hour)
 }

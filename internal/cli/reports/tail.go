@@ -38,11 +38,15 @@ and counted. With --since, the failed requests that the nodes have kept come fir
 					"route":     {filter.Route},
 					"namespace": {s.Flags.Namespace},
 				}
-				printer := &tailPrinter{out: s.Stdout, json: s.ForPrograms(cmd)}
-				printer.detailed = since != "" || s.Terminal
-				printer.warnMissing = s.WarnMissing
-				printer.useNodeNames = s.Terminal
-				printer.awaitsEarlier = since != ""
+
+				printer := &tailPrinter{
+					out:           s.Stdout,
+					json:          s.ForPrograms(cmd),
+					useNodeNames:  s.Terminal,
+					detailed:      since != "" || s.Terminal,
+					awaitsEarlier: since != "",
+					warnMissing:   s.WarnMissing,
+				}
 				if printer.awaitsEarlier {
 					query.Set("since", since)
 				}

@@ -53,7 +53,8 @@ The output formats are table, json and csv.`,
 				}
 			case "csv":
 				query.Set("format", "csv")
-				s.Flags.Output, show = session.FormatJSON, nil // connected accepts only the common formats
+				s.Flags.Output = session.FormatJSON // Connected accepts only the common formats
+				show = nil                          // the server's CSV is copied unchanged
 			default:
 				return errors.New("output must be one of table, json, csv")
 			}
