@@ -26,7 +26,7 @@ type Plan struct {
 	status  *session.StatusLine
 }
 
-// Differs tells whether there is something to do.
+// Differs reports whether the plan changes anything.
 func (p *Plan) Differs() bool { return Differs(p.Effects) }
 
 // Differs reports whether any of the effects changes a resource.
@@ -34,8 +34,8 @@ func Differs(effects *adminclient.Effects) bool {
 	return slices.ContainsFunc(effects.Each, func(e adminapi.Effect) bool { return e.Action != adminapi.Unchanged })
 }
 
-// RecordCopies applies a plan without differences if its files have copied a manual change. The server then knows
-// that their next edit of it overwrites nothing.
+// RecordCopies applies a plan without differences if its files now contain a change that was first made by hand. The
+// server then knows that a later edit of the files overwrites no manual change.
 func (p *Plan) RecordCopies(ctx context.Context, client *adminclient.Client) (err error) {
 	if slices.ContainsFunc(p.Effects.Each, func(e adminapi.Effect) bool { return e.Copied }) {
 		_, err = p.Apply(ctx, client, func(...lint.Finding) {})
@@ -54,7 +54,8 @@ func (p *Plan) Guarded() []adminclient.Operation {
 	return ops
 }
 
-// Refused is the error of an apply whose plan was accepted.
+// Refused returns the error for a plan that the server had accepted, but failed to apply. It adds the places in the
+// files, and advice if the plan is outdated.
 func (p *Plan) Refused(err error) error {
 	located := p.Files.Resources.Locate(err)
 	if resource.CodeOf(err) == resource.PreconditionFailed {

@@ -44,6 +44,7 @@ func planRemovals(
 	if prune && files.Project != "" && files.Incomplete {
 		return nil, errors.New("--prune: one of the directories has no resource files, so nothing was changed")
 	}
+
 	status := s.StatusLine()
 	status.Set("listing stored resources")
 	var ops []adminclient.Operation
@@ -76,19 +77,22 @@ func listedIn(files manifest.Files) (map[resource.Key]bool, scopes) {
 	return listed, inScope
 }
 
-// adoptionWarnings warns about what the files may have listed before they declared their project. For example, a key
-// that is removed in the commit that adds the declaration never becomes a member, so --prune never deletes it.
+// adoptionWarnings warns about resources that the files may have listed before they declared their project. For
+// example, a key that is removed in the commit that adds the declaration never becomes a member, so --prune never
+// deletes it.
 func (p *Plan) adoptionWarnings(ctx context.Context, client *adminclient.Client) (found lint.Findings, _ error) {
 	getsOwner := func(d resource.Difference) bool { return d.Field == "project" && string(d.Old) == `""` }
 	adopted := func(e adminapi.Effect) bool { return slices.ContainsFunc(e.Fields, getsOwner) }
 	if !slices.ContainsFunc(p.Effects.Each, adopted) {
 		return nil, nil
 	}
+
 	listed, inScope := listedIn(p.Files)
 	stored, err := client.Unlisted(ctx, "", maps.Keys(listed))
 	if err != nil {
 		return nil, err
 	}
+
 	for _, e := range stored.Each {
 		key, _ := e.Target()
 		if key.Kind == "token" || (inScope[key.Namespace] != nil && key.Kind != "document") {
@@ -100,7 +104,8 @@ func (p *Plan) adoptionWarnings(ctx context.Context, client *adminclient.Client)
 	return found.Few(), nil
 }
 
-// unlistedMembers has the server say what a project deletes.
+// unlistedMembers asks the server which members of a project the files no longer list. With prune, it returns the
+// operations that remove them. Without, it only warns about them.
 func unlistedMembers(
 	ctx context.Context, client *adminclient.Client, project string, listed map[resource.Key]bool, inScope scopes,
 	prune bool,
@@ -112,6 +117,7 @@ func unlistedMembers(
 	if err != nil {
 		return nil, nil, err
 	}
+
 	for _, e := range members.Each {
 		key, known := e.Target()
 		if !known {
@@ -121,7 +127,9 @@ func unlistedMembers(
 			found = append(found, lint.StillInEffect.At(key, "", "%s is no longer listed; --prune deletes it", key))
 			continue
 		}
+
 		op := adminclient.Operation{Delete: key, Version: &e.Version}
+		// The default namespace cannot be deleted, so it is reset instead.
 		if e.Action == adminapi.Changed {
 			op = adminclient.Operation{Put: resource.InitialNamespace(), Adopt: true, Version: &e.Version}
 		}
@@ -146,6 +154,7 @@ func unlistedInScope(
 			"--prune deletes nothing: the files list no namespaced resource; select a namespace with -n",
 		)}, nil
 	}
+
 	for _, kind := range slices.Backward(resource.All) {
 		if !kinds[kind.Name] {
 			continue
@@ -160,6 +169,8 @@ func unlistedInScope(
 			}
 		}
 	}
+
+	// The rest only produces warnings, from what the history says about which resources came from files.
 	stored, err := client.Unlisted(ctx, "", maps.Keys(listed))
 	if adminclient.Unsupported(err) || resource.CodeOf(err) == resource.TooLarge {
 		return ops, nil, nil // only the advice is missing
@@ -167,6 +178,7 @@ func unlistedInScope(
 	if err != nil {
 		return nil, nil, err
 	}
+
 	fromFile := map[resource.Key]bool{}
 	for _, e := range stored.Each {
 		key, _ := e.Target()
@@ -182,6 +194,7 @@ func unlistedInScope(
 			))
 		}
 	}
+
 	for _, op := range ops {
 		if !fromFile[op.Delete] {
 			found = append(found, lint.PrunesUnfiled.At(

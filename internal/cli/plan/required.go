@@ -20,6 +20,7 @@ type requirement struct {
 	stored *resource.Namespace // nil if there is none
 }
 
+// readRequirements fetches the stored state of each namespace that the files require.
 func readRequirements(ctx context.Context, client *adminclient.Client, files manifest.Files) ([]requirement, error) {
 	var requirements []requirement
 	for _, n := range files.Resources.Required() {
@@ -28,6 +29,7 @@ func readRequirements(ctx context.Context, client *adminclient.Client, files man
 			requirements = append(requirements, requirement{Namespace: n})
 			continue
 		}
+
 		stored := new(resource.Namespace)
 		if err == nil {
 			err = json.Unmarshal(data, stored)
@@ -35,6 +37,7 @@ func readRequirements(ctx context.Context, client *adminclient.Client, files man
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", n.Key(), err)
 		}
+
 		stored.Project = ProjectOf(data)
 		stored.Version = gjson.GetBytes(data, "version").Uint()
 		requirements = append(requirements, requirement{Namespace: n, stored: stored})
@@ -57,6 +60,7 @@ func meetRequirements(
 		if err != nil {
 			return nil, err
 		}
+
 		if next != nil {
 			ops = append(ops, adminclient.Operation{Put: next, Adopt: true, Version: &next.Version})
 		}
@@ -65,7 +69,8 @@ func meetRequirements(
 	return ops, nil
 }
 
-// routeOwners implements [required.Owners].
+// routeOwners implements [required.Owners]: it returns the project of each route in a namespace, except for the routes
+// that are being removed.
 func routeOwners(
 	ctx context.Context, client *adminclient.Client, namespace string, removals []adminclient.Operation,
 ) (map[string]string, error) {
@@ -74,6 +79,7 @@ func routeOwners(
 		owners[gjson.GetBytes(route, "name").Str] = ProjectOf(route)
 		return nil
 	})
+
 	for _, op := range removals {
 		if op.Delete.Kind == "route" && op.Delete.Namespace == namespace {
 			delete(owners, op.Delete.Name)

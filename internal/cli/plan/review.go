@@ -14,8 +14,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// readForReview reads files again after the error cause, without their secret values. It returns cause unless those
-// were all that was missing, and the token is one that can neither compare nor apply them.
+// readForReview reads the files again, without their secret values, after a first read has failed with cause. It
+// returns cause unless only those values were missing and the token has the role read, which can neither compare nor
+// apply them.
 func readForReview(
 	s *session.Session, cmd *cobra.Command, reader manifest.Reader, names []string, cause error,
 ) (manifest.Files, error) {
@@ -25,6 +26,7 @@ func readForReview(
 	if err != nil {
 		return files, cause
 	}
+
 	var access struct{ Role string }
 	err = s.Call(cmd, adminclient.Get(nil, "access"), func(data json.RawMessage) error {
 		return json.Unmarshal(data, &access)
@@ -32,6 +34,7 @@ func readForReview(
 	if err != nil || access.Role != resource.RoleRead {
 		return files, cause
 	}
+
 	fmt.Fprintf(
 		s.Stderr,
 		"not compared, because they have no value here: %s\n",

@@ -10,7 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// scopes are namespaces, and collections in them.
+// scopes is a set of namespaces, each with a set of its collections.
 type scopes map[string]map[string]bool
 
 func (sc scopes) add(namespace, collection string) {
@@ -25,7 +25,8 @@ func (sc scopes) add(namespace, collection string) {
 	}
 }
 
-// listUnowned lists the resources of a kind in these scopes that belong to no project. Global kinds have none.
+// listUnowned lists the resources of a kind in these scopes that belong to no project. It returns none for a global
+// kind.
 func (sc scopes) listUnowned(ctx context.Context, client *adminclient.Client, kind *resource.Kind) ([]resource.Key, error) {
 	var keys []resource.Key
 	collect := func(object json.RawMessage) error {
@@ -36,6 +37,7 @@ func (sc scopes) listUnowned(ctx context.Context, client *adminclient.Client, ki
 		keys = append(keys, key)
 		return err
 	}
+
 	for _, namespace := range slices.Sorted(maps.Keys(sc)) {
 		var err error
 		switch kind.Scope {

@@ -16,7 +16,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Signs are how a plan shows what becomes of a resource. What does not change is only counted.
+// Signs has the prefix with which a plan shows each action. Unchanged resources have none, because they are only
+// counted.
 var Signs = map[string]string{adminapi.Created: "+", adminapi.Changed: "~", adminapi.Deleted: "-"}
 
 // Print prints the JSON of a plan in the output format, with the warnings so far as its findings.
@@ -35,8 +36,8 @@ func Print(s *session.Session, data json.RawMessage) error {
 	return s.PrintData(display.ObjectOf(append(members, display.Member{Name: "findings", Value: findings})))
 }
 
-// maskVariables returns the effects and the JSON of the plan. Without showVariables, they lack the values of variables,
-// which the server cannot tell from other values.
+// maskVariables returns the effects and the JSON of the plan. Unless showVariables is true, it hides the values that
+// came from variables, which the server cannot distinguish from other values.
 func (p *Plan) maskVariables(showVariables bool) ([]adminapi.Effect, json.RawMessage, error) {
 	templates := map[resource.Key][]resource.Template{}
 	for _, r := range p.Files.Resources {
@@ -55,6 +56,7 @@ func (p *Plan) maskVariables(showVariables bool) ([]adminapi.Effect, json.RawMes
 			effects[i].Fields = t.Mask(effects[i].Fields)
 		}
 	}
+
 	members, err := display.MembersOf(p.Effects.JSON)
 	for i, m := range members {
 		if m.Name == "results" {
@@ -74,15 +76,17 @@ func Show(s *session.Session, cmd *cobra.Command, p *Plan) error {
 	if s.ForPrograms(cmd) {
 		return Print(s, data)
 	}
+
 	count := map[string]int{}
 	for _, e := range effects {
 		count[e.Action]++
-		if e.Action == adminapi.Created { // they all have the project of the files
+		if e.Action == adminapi.Created { // every new resource gets the project of the files
 			isProject := func(d resource.Difference) bool { return d.Field == "project" }
 			e.Fields = slices.DeleteFunc(slices.Clone(e.Fields), isProject)
 		}
 		ShowChange(s, e.Action, e.Kind, e.Key, e.Fields)
 	}
+
 	if !p.Differs() {
 		_, err := fmt.Fprintf(s.Stdout, "nothing to change; %s\n", Unchanged(s, len(p.Ops), "listed"))
 		return err
@@ -109,6 +113,7 @@ func showUnchecked(s *session.Session, cmd *cobra.Command, p *Plan) {
 			uncompiled = append(uncompiled, NameOf(e.Kind, e.Key))
 		}
 	}
+
 	if len(uncompared) > 0 {
 		fmt.Fprintf(
 			s.Notes(cmd),
@@ -125,12 +130,13 @@ func showUnchecked(s *session.Session, cmd *cobra.Command, p *Plan) {
 	}
 }
 
-// ShowChange prints what becomes of a resource, and below it the fields that change.
+// ShowChange prints the action on a resource, and below it the fields that change.
 func ShowChange(s *session.Session, action, kind string, key map[string]string, fields []resource.Difference) {
 	sign, shown := Signs[action]
 	if !shown {
 		return
 	}
+
 	fmt.Fprintf(s.Stdout, "%s %s\n", sign, NameOf(kind, key))
 	for _, d := range fields {
 		text := describeDifference(kind, d, s.Flags.ShowValues)
@@ -142,6 +148,7 @@ func ShowChange(s *session.Session, action, kind string, key map[string]string, 
 			}
 		}
 		fmt.Fprintf(s.Stdout, "    %s\n", text)
+
 		for line := range strings.Lines(d.Lines) {
 			expanded := strings.ReplaceAll(strings.TrimRight(line, "\r\n"), "\t", "    ")
 			fmt.Fprintf(s.Stdout, "        %s\n", display.Line(expanded))
@@ -149,12 +156,13 @@ func ShowChange(s *session.Session, action, kind string, key map[string]string, 
 	}
 }
 
-// NameOf names a resource that an answer has, which may be of a kind that only the server knows.
+// NameOf formats the name of a resource in a response, whose kind may be one that only the server knows.
 func NameOf(kindName string, key map[string]string) string {
 	kind, ok := resource.ByName(kindName)
 	if !ok {
 		return display.Line(kindName + " " + key["namespace"] + "/" + key["name"])
 	}
+
 	var values []string
 	for _, field := range kind.KeyFields() {
 		values = append(values, key[field])
@@ -162,7 +170,7 @@ func NameOf(kindName string, key map[string]string) string {
 	return display.Line(kind.KeyOf(values...).String())
 }
 
-// Unchanged formats the number of resources that a plan does not change.
+// Unchanged formats the number of resources that a plan does not change. source completes "are as", such as "listed".
 func Unchanged(s *session.Session, n int, source string) string {
 	switch {
 	case s.Terminal:
@@ -173,15 +181,16 @@ func Unchanged(s *session.Session, n int, source string) string {
 	return fmt.Sprintf("%d resources are as %s", n, source)
 }
 
-// describeDifference is a difference on one line. Unless whole is set, it shortens long values.
+// describeDifference formats the change of a field on one line. Unless showWhole is set, it shortens long values.
 func describeDifference(kindName string, d resource.Difference, showWhole bool) string {
 	name := display.Line(d.Field)
 	switch {
-	case d.Lines != "":
+	case d.Lines != "": // the caller prints the lines
 		return name
 	case len(d.Old) == 0 && len(d.New) == 0: // it is large, or could be secret
 		return name + ": (not shown)"
 	}
+
 	var field *resource.Field
 	if kind, ok := resource.ByName(kindName); ok {
 		field, _ = kind.FieldByName(d.Field)
@@ -193,15 +202,17 @@ func describeDifference(kindName string, d resource.Difference, showWhole bool) 
 		}
 		return display.Shorten(text)
 	}
-	if len(d.Old) == 0 || len(d.New) == 0 { // of a resource that there was not before, or is not any more
+
+	if len(d.Old) == 0 || len(d.New) == 0 { // the resource is created or deleted, so there is only one value
 		return name + ": " + format(append(d.Old, d.New...))
 	}
+
 	before := format(d.Old)
 	after := format(d.New)
-	if before == after && showWhole { // the type changes, or what is masked
+	if before == after && showWhole { // only the type or a masked part differs
 		before = display.Line(string(d.Old))
 		after = display.Line(string(d.New))
-	} else if before == after { // what changes is further back in a long value
+	} else if before == after { // the difference is in the part that was cut off
 		return name
 	}
 	return name + ": " + before + " → " + after

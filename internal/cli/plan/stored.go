@@ -13,12 +13,13 @@ import (
 // ProjectOf returns the project of a resource in a response, or "".
 func ProjectOf(object json.RawMessage) string { return gjson.GetBytes(object, "project").Str }
 
-// KeyOf is the key of a resource in an answer.
+// KeyOf returns the key of a resource in a response.
 func KeyOf(kind *resource.Kind, object json.RawMessage) (resource.Key, error) {
 	var members map[string]json.RawMessage
 	if err := json.Unmarshal(object, &members); err != nil {
 		return resource.Key{}, err
 	}
+
 	var values []string
 	for _, name := range kind.KeyFields() {
 		var value string
@@ -27,11 +28,12 @@ func KeyOf(kind *resource.Kind, object json.RawMessage) (resource.Key, error) {
 		}
 		values = append(values, value)
 	}
+
 	key := kind.KeyOf(values...)
 	return key, kind.CheckKey(key)
 }
 
-// EachOf calls take with the resources of a kind in a namespace, or in all.
+// EachOf calls visit with each resource of a kind in a namespace, or in all namespaces for "*".
 func EachOf(
 	ctx context.Context,
 	client *adminclient.Client,
@@ -47,12 +49,11 @@ func EachOf(
 	return err
 }
 
-// documentPageSize is how many documents are asked for at once: so many of the largest fit into an
-// answer.
+// documentPageSize is how many documents are requested at once. That many of the largest size fit into a response.
 const documentPageSize = 50
 
-// EachDocument calls take with the documents of a collection. Others may write some meanwhile, so each page
-// begins after the last id, and not behind so many documents.
+// EachDocument calls visit with each document of a collection. Others may write documents meanwhile, so each page
+// begins after the last ID. The offset is for servers that do not support that.
 func EachDocument(
 	ctx context.Context, client *adminclient.Client, namespace, collection string, visit func(json.RawMessage) error,
 ) error {
@@ -62,6 +63,7 @@ func EachDocument(
 		if err != nil {
 			return err
 		}
+
 		n, err := eachItem(data, func(document json.RawMessage) error {
 			if err := json.Unmarshal(document, &last); err != nil {
 				return err
@@ -74,12 +76,13 @@ func EachDocument(
 	}
 }
 
-// eachItem calls take with the items of a list, and counts them.
+// eachItem calls visit with each item of a JSON list, and returns their number.
 func eachItem(data json.RawMessage, visit func(json.RawMessage) error) (int, error) {
 	var items []json.RawMessage
 	if err := json.Unmarshal(data, &items); err != nil {
 		return 0, err
 	}
+
 	for _, item := range items {
 		if err := visit(item); err != nil {
 			return 0, err

@@ -43,10 +43,11 @@ It covers all namespaces that you may read, or the one given with -n.`,
 }
 
 func (s *commands) printAudit(report audit.Report) error {
-	hosts := map[string]string{}
+	hosts := map[string]string{} // by namespace
 	for _, n := range report.Namespaces {
 		hosts[n.Name] = hostList(n.Hosts)
 	}
+
 	w := tabwriter.NewWriter(s.Stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "ACCESS\tHOSTS\tMETHODS\tPATH\tROUTE\tGUARDS")
 	for _, e := range report.Endpoints {
@@ -56,6 +57,7 @@ func (s *commands) printAudit(report audit.Report) error {
 		if e.Percent != nil {
 			e.Route += fmt.Sprintf(" (%.4g%% %s)", *e.Percent, cmp.Or(e.Service, "no service"))
 		}
+
 		cells := []string{
 			e.Access,
 			cmp.Or(hostList(e.Hosts), hosts[e.Namespace]),
@@ -69,6 +71,7 @@ func (s *commands) printAudit(report audit.Report) error {
 		}
 		fmt.Fprintln(w, strings.Join(cells, "\t"))
 	}
+
 	for _, note := range slices.Concat(report.Notes, auditNotes(report.Endpoints), denialNotes(report)) {
 		fmt.Fprintln(w, "note:", display.Line(note))
 	}
@@ -78,6 +81,7 @@ func (s *commands) printAudit(report audit.Report) error {
 	return w.Flush()
 }
 
+// hostList joins the first three hosts, and counts the rest.
 func hostList(hosts []string) string {
 	const maxShown = 3
 	if len(hosts) > maxShown {
@@ -86,6 +90,7 @@ func hostList(hosts []string) string {
 	return strings.Join(hosts, ",")
 }
 
+// guardList names the guards of an endpoint. A question mark follows a step that may or may not be a guard.
 func guardList(e audit.Endpoint) string {
 	var names []string
 	for i, g := range e.Guards {
@@ -100,6 +105,7 @@ func guardList(e audit.Endpoint) string {
 			names[i] += " when " + g.When
 		}
 	}
+
 	if e.Public {
 		names = append(names, "public: true")
 	}
@@ -135,10 +141,10 @@ func auditNotes(endpoints []audit.Endpoint) (notes []string) {
 	return notes
 }
 
-// denialNotes say for each namespace what denyByDefault rejects, or would reject.
+// denialNotes returns notes that say, for each namespace, what denyByDefault rejects or would reject.
 func denialNotes(report audit.Report) (notes []string) {
-	denied := map[string][]audit.Endpoint{}
-	seen := map[[2]string]bool{}
+	denied := map[string][]audit.Endpoint{} // by namespace, one endpoint for each route
+	seen := map[[2]string]bool{}            // by namespace and route; an empty route stands for the namespace
 	for _, e := range report.Endpoints {
 		key := [2]string{e.Namespace, e.Route}
 		if e.Denial != nil && !seen[key] {
@@ -147,6 +153,7 @@ func denialNotes(report audit.Report) (notes []string) {
 		seen[key] = true
 		seen[[2]string{e.Namespace}] = true
 	}
+
 	for _, n := range report.Namespaces {
 		var routes []string
 		for _, e := range denied[n.Name] {
@@ -155,6 +162,7 @@ func denialNotes(report audit.Report) (notes []string) {
 			}
 			routes = append(routes, e.Route)
 		}
+
 		switch {
 		case n.DenyByDefault:
 			notes = append(notes, "namespace "+n.Name+" has denyByDefault")

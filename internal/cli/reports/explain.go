@@ -15,7 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
 )
 
-// explainCommand asks the server where a request would go.
+// explainCommand returns the command that asks the server how it would route a request.
 func (s *commands) explainCommand() *cobra.Command {
 	var request explain.Request
 	cmd := &cobra.Command{
@@ -44,6 +44,7 @@ original request, without changes made by earlier steps.`,
 			return s.Call(cmd, adminclient.Post(request, "api", "v1", "explain"), show)
 		},
 	}
+
 	cmd.Flags().StringArrayVarP(
 		&request.Headers, "header", "H", nil, "request `header`, such as 'Accept: text/html'; may be repeated",
 	)
@@ -51,18 +52,20 @@ original request, without changes made by earlier steps.`,
 	return cmd
 }
 
-// formatExplanation is an answer for people.
+// formatExplanation formats the server's explanation for people.
 func formatExplanation(answer explain.Answer) string {
 	text := answer.Method + " " + display.Line(answer.URL) + "\n"
 	if answer.Error != "" {
 		text += fmt.Sprintf("%d %s: %s\n", answer.Status, http.StatusText(answer.Status), display.Line(answer.Error))
 	}
+
 	text += "\n" + display.Tabbed(func(w *tabwriter.Writer) {
 		row := func(name, value, detail string) {
 			if value != "" {
 				fmt.Fprintln(w, strings.TrimRight(name+"\t"+display.Line(value)+"\t"+display.Line(detail), "\t"))
 			}
 		}
+
 		if answer.Domain != nil {
 			row("domain", answer.Domain.Name, strings.Join(answer.Domain.Patterns, ", "))
 		}
@@ -74,6 +77,7 @@ func formatExplanation(answer explain.Answer) string {
 			}
 			row("route", answer.Route.Name, matched)
 		}
+
 		for i, step := range answer.Steps {
 			row(fmt.Sprintf("step %d", i+1), stepName(step), stepState(step))
 		}
@@ -82,6 +86,7 @@ func formatExplanation(answer explain.Answer) string {
 		for _, url := range answer.Upstreams {
 			row("upstream", url, "")
 		}
+
 		for _, share := range answer.Split {
 			row(fmt.Sprintf("share %.4g%%", share.Percent), cmp.Or(share.Service, "no service"), share.Error)
 			for i, step := range share.Steps {
@@ -91,10 +96,12 @@ func formatExplanation(answer explain.Answer) string {
 				row("  upstream", url, "")
 			}
 		}
+
 		for _, note := range answer.Notes {
 			row("note", note, "")
 		}
 	})
+
 	if len(answer.Others) == 0 {
 		return text
 	}
@@ -115,7 +122,7 @@ func stepName(s explain.Step) string {
 	return s.Policy + " with module " + s.Module
 }
 
-// stepState says whose a step is, and whether it runs.
+// stepState says which resource lists a step, and whether the step runs.
 func stepState(s explain.Step) string {
 	text := "of " + s.Of
 	if len(s.Hooks) > 0 {

@@ -30,7 +30,7 @@ var statsFlags = map[string]string{
 	"limit":    "maximum `number` of rows, up to 1000",
 }
 
-// statsCommand shows the statistics of all nodes.
+// statsCommand returns the commands that show the statistics of all nodes.
 func (s *commands) statsCommand() *cobra.Command {
 	stats := s.statsQuery(
 		"", "Show requests, errors and latency of the last 24 hours", session.Decoded(s.printSeries),
@@ -49,6 +49,7 @@ a service are its upstream attempts. -o json prints the response of the admin AP
 		}
 		return nil
 	}
+
 	ranking := func(kind string) func(json.RawMessage) error {
 		return session.Decoded(func(r traffic.Ranking) error { return s.printRanking(kind, r) })
 	}
@@ -79,7 +80,8 @@ a service are its upstream attempts. -o json prints the response of the admin AP
 	return stats
 }
 
-// statsQuery returns the command for a path below /stats, or with an empty name for the time series.
+// statsQuery returns the command for a path below /stats, or with an empty name for the time series. params are the
+// query parameters that it offers as flags.
 func (s *commands) statsQuery(name, short string, printTable func(json.RawMessage) error, params ...string) *cobra.Command {
 	path := strings.Fields("stats " + name)
 	cmd := &cobra.Command{
@@ -92,6 +94,7 @@ func (s *commands) statsQuery(name, short string, printTable func(json.RawMessag
 					query.Set(f.Name, f.Value.String())
 				}
 			})
+
 			if s.ForPrograms(cmd) {
 				return s.Call(cmd, adminclient.Get(query, path...), s.Last(s.PrintData))
 			}
@@ -101,6 +104,7 @@ func (s *commands) statsQuery(name, short string, printTable func(json.RawMessag
 			return s.Call(cmd, adminclient.Get(query, path...), printTable)
 		},
 	}
+
 	for _, param := range params {
 		cmd.Flags().String(param, "", statsFlags[param])
 	}

@@ -31,7 +31,8 @@ func summaryCells(c traffic.Summary) []any {
 	return cells
 }
 
-// printRows prints a table, or the text none if it has no rows. more is the number of rows that were left out.
+// printRows prints a table, or emptyText if it has no rows. more is the number of rows that were left out, and missing
+// names the nodes that did not respond.
 func (s *commands) printRows(header, emptyText string, rows [][]any, more int, missing []string) error {
 	s.WarnMissing(missing)
 	table := display.Tabbed(func(w *tabwriter.Writer) {
@@ -86,6 +87,7 @@ func (s *commands) printFailures(failures traffic.Failures) error {
 	if withNode {
 		header = slices.Insert(header, nodeColumn, "NODE")
 	}
+
 	var rows [][]any
 	for _, e := range slices.Backward(failures.Events) {
 		reason := strings.Trim(cmp.Or(e.Policy, e.FailedUpstream)+": "+e.Reason, ": ")
@@ -93,6 +95,7 @@ func (s *commands) printFailures(failures traffic.Failures) error {
 		if reason == "" && rejectedByUpstream {
 			reason = "response from " + e.Upstream
 		}
+
 		row := []any{
 			display.LocalTime(e.Time), e.Status, shortDuration(e.Took), display.Shorten(e.Method + " " + e.Host + e.Path),
 			e.Namespace, e.Route, cmp.Or(e.Consumer, e.User), e.Client, reason,
@@ -143,6 +146,7 @@ func (s *commands) printQuotas(list traffic.Quotas) error {
 			"not all consumers were checked: a namespace has too many combinations of consumers and limits",
 		))
 	}
+
 	var rows [][]any
 	for _, q := range list.Quotas {
 		rows = append(rows, []any{
@@ -170,6 +174,7 @@ func (s *commands) printEvents(list traffic.Events) error {
 	if err := s.printRows("TIME\tNODE\tNAMESPACE\tEVENT", "no events", rows, list.More, list.Missing); err != nil {
 		return err
 	}
+
 	var failing []string
 	for _, e := range list.Failing {
 		failing = append(failing, e.String())

@@ -20,7 +20,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 )
 
-// tailCommand shows live requests.
+// tailCommand returns the command that shows live requests.
 func (s *commands) tailCommand() *cobra.Command {
 	var filter tail.Filter
 	var since string
@@ -53,14 +53,16 @@ and counted. With --since, the failed requests that the nodes have kept come fir
 				if !printer.json {
 					printer.hints = s.Stderr
 				}
+
 				err := followTail(cmd.Context(), client, query, printer)
 				if cmd.Context().Err() != nil {
-					return nil // that is how it ends
+					return nil // Ctrl+C is the normal way to stop
 				}
 				return err
 			})
 		},
 	}
+
 	cmd.Flags().StringVar(&filter.Route, "route", "", "only requests of the route with this `name`")
 	cmd.Flags().BoolVar(&filter.Errors, "errors", false, "only 5xx responses and module errors")
 	cmd.Flags().StringVar(
@@ -82,7 +84,8 @@ func followTail(ctx context.Context, client *adminclient.Client, query url.Value
 	for triesLeft := 0; ; {
 		printer.reconnect = false
 		_, err := client.Download(ctx, adminclient.Get(query, "tail"), printer)
-		query.Del("since") // those were shown
+		query.Del("since") // a reconnection must not repeat the earlier failures
+
 		_, noResponse := errors.AsType[*url.Error](err)
 		switch {
 		case printer.reconnect:
@@ -100,12 +103,12 @@ func followTail(ctx context.Context, client *adminclient.Client, query url.Value
 	}
 }
 
-// tailPrinter writes the batches that the server sends, a line for each event.
+// tailPrinter parses the server's stream, which has a JSON batch on each line, and prints a line for each event.
 type tailPrinter struct {
 	out     io.Writer
-	hints   io.Writer // is told once that the server answers; may be nil
+	hints   io.Writer // gets a hint once the server responds; may be nil
 	json    bool
-	partial []byte // the beginning of a batch
+	partial []byte // the received part of an incomplete line
 
 	useNodeNames  bool // lines have the name of a node instead of its ID
 	detailed      bool // lines also name the client and the upstream that has failed
@@ -120,6 +123,7 @@ func (p *tailPrinter) Write(data []byte) (int, error) {
 		fmt.Fprintln(p.hints, "waiting for requests; press Ctrl+C to stop")
 		p.hints = nil
 	}
+
 	p.partial = append(p.partial, data...)
 	for {
 		line, rest, complete := bytes.Cut(p.partial, []byte("\n"))
@@ -127,6 +131,7 @@ func (p *tailPrinter) Write(data []byte) (int, error) {
 			return len(data), nil
 		}
 		p.partial = rest
+
 		var batch struct {
 			tail.Batch
 			Reconnect bool `json:"reconnect"`
@@ -147,6 +152,7 @@ func (p *tailPrinter) printBatch(batch tail.Batch) error {
 	}
 	p.awaitsEarlier = false
 	p.warnMissing(batch.Missing)
+
 	var out bytes.Buffer
 	encoder := json.NewEncoder(&out)
 	encoder.SetEscapeHTML(false)
@@ -157,6 +163,7 @@ func (p *tailPrinter) printBatch(batch tail.Batch) error {
 			}
 			continue
 		}
+
 		if p.useNodeNames && e.NodeName != "" {
 			e.Node = e.NodeName
 		}
@@ -166,6 +173,7 @@ func (p *tailPrinter) printBatch(batch tail.Batch) error {
 		}
 		fmt.Fprintln(&out)
 	}
+
 	switch {
 	case batch.Missed > 0 && p.json:
 		if err := encoder.Encode(tail.Batch{Missed: batch.Missed}); err != nil {
@@ -174,15 +182,18 @@ func (p *tailPrinter) printBatch(batch tail.Batch) error {
 	case batch.Missed > 0:
 		fmt.Fprintf(&out, "… %d more\n", batch.Missed)
 	}
+
 	_, err := p.out.Write(out.Bytes())
 	return err
 }
 
-// printableEvent is an event for people. Only a message has more than one line: the others are indented.
+// printableEvent formats an event for a terminal. Only a log message, which has no method, can span several lines, and
+// its later lines are indented.
 func printableEvent(e tail.Event) string {
 	if e.Method != "" {
 		return display.Line(formatEvent(e))
 	}
+
 	e.Message = strings.ReplaceAll(strings.TrimRight(e.Message, "\r\n"), "\t", "    ")
 	lines := strings.Split(formatEvent(e), "\n")
 	for i, line := range lines {
@@ -191,11 +202,13 @@ func printableEvent(e tail.Event) string {
 	return strings.Join(lines, "\n  ")
 }
 
+// formatEvent formats a request or a log message, without making it safe for a terminal.
 func formatEvent(e tail.Event) string {
 	parts := []string{e.Time.Local().Format("15:04:05.000"), e.Node}
 	if e.Method == "" {
 		return strings.Join(append(parts, e.Level, e.Module+":", e.Message), " ")
 	}
+
 	parts = append(parts, strconv.Itoa(e.Status), shortDuration(e.Took), e.Method, e.Host+e.Path)
 	if e.Route != "" {
 		parts = append(parts, "→ "+e.Route)
@@ -231,7 +244,7 @@ func eventDetails(e tail.Event) (text string) {
 	return text
 }
 
-// shortDuration is a duration with three digits or so.
+// shortDuration formats a duration with about three significant digits.
 func shortDuration(d time.Duration) string {
 	unit := time.Nanosecond
 	for d >= 1000*unit {

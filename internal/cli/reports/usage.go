@@ -44,6 +44,7 @@ The output formats are table, json and csv.`,
 			if byPlan {
 				query.Set("by", "plan")
 			}
+
 			switch s.Flags.Output {
 			case session.FormatJSON:
 			case session.FormatTable:
@@ -58,6 +59,7 @@ The output formats are table, json and csv.`,
 			default:
 				return errors.New("output must be one of table, json, csv")
 			}
+
 			err := s.Connected(cmd, func(client *adminclient.Client) error {
 				download := func(w io.Writer) error {
 					header, err := client.Download(cmd.Context(), adminclient.Get(query, "api", "v1", "usage"), w)
@@ -70,9 +72,11 @@ The output formats are table, json and csv.`,
 					incomplete = len(missing)+len(gaps) > 0
 					return err
 				}
+
 				if show == nil {
 					return download(s.Stdout)
 				}
+				// The report is formatted while it is being downloaded.
 				body, w := io.Pipe()
 				defer body.Close()
 				go func() { w.CloseWithError(download(w)) }()
@@ -83,19 +87,22 @@ The output formats are table, json and csv.`,
 				_, err := io.Copy(io.Discard, body) // wait for the end of download, which prints the warning
 				return cmp.Or(err, out.Flush())
 			})
+
 			if err == nil && strict && incomplete {
 				return errors.New("the report is incomplete: resolve the warnings above, or omit --strict to accept it")
 			}
 			return err
 		},
 	}
+
 	cmd.Flags().StringVar(&period, "period", "current", "the `period`: current, previous, or a month such as 2026-12")
 	cmd.Flags().BoolVar(&byPlan, "by-plan", false, "list a row for each plan under which a quota or model was used")
 	cmd.Flags().BoolVar(&strict, "strict", false, "fail if the report is incomplete or mixes two months")
 	return cmd
 }
 
-// eachRow decodes the elements of the list that begins an envelope, one at a time.
+// eachRow decodes the elements of the list in a response such as {"data":[…]}, one at a time. data must be the first
+// member.
 func eachRow[T any](body io.Reader, use func(i int, row T) error) error {
 	decoder := json.NewDecoder(body)
 	for _, want := range []json.Token{json.Delim('{'), "data", json.Delim('[')} {
@@ -103,6 +110,7 @@ func eachRow[T any](body io.Reader, use func(i int, row T) error) error {
 			return cmp.Or(err, errors.New("the response is not a list"))
 		}
 	}
+
 	for i := 0; decoder.More(); i++ {
 		var row T
 		if err := decoder.Decode(&row); err != nil {
@@ -130,7 +138,7 @@ func printUsageJSON(w io.Writer, body io.Reader) error {
 	return err
 }
 
-// printUsageTable aligns a thousand rows at a time.
+// printUsageTable prints a table, whose columns it aligns for a thousand rows at a time.
 func printUsageTable(w io.Writer, body io.Reader) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, strings.ToUpper(strings.Join(adminapi.UsageColumns, "\t")))
@@ -144,8 +152,8 @@ func printUsageTable(w io.Writer, body io.Reader) error {
 	return cmp.Or(err, table.Flush())
 }
 
-// printNarrowUsageTable leaves out the columns that are empty in all rows. Scripts rely on those, so it is only for a
-// terminal.
+// printNarrowUsageTable leaves out the columns that are empty in all rows. Scripts rely on all columns, so it is only
+// for a terminal.
 func printNarrowUsageTable(w io.Writer, body io.Reader) error {
 	var rows [][]string
 	err := eachRow(body, func(_ int, row ratelimit.PeriodUsage) error {
@@ -175,6 +183,7 @@ func printNarrowUsageTable(w io.Writer, body io.Reader) error {
 
 const emptyCell = "-"
 
+// tableCells returns the cells of a row. A time at midnight becomes a date.
 func tableCells(row *ratelimit.PeriodUsage) []string {
 	cells := adminapi.UsageCells(row)
 	for n, text := range cells {
