@@ -17,14 +17,14 @@ import (
 
 // Module returns the module "dgate". It re-exports the modules in others whose names start with "dgate/": for example,
 // "dgate/http" becomes the export http. more lists additional exports.
-func Module(others []js.Module, more ...js.Export) js.Module {
-	exports := append(slices.Clip(more),
+func Module(modules []js.Module, extra ...js.Export) js.Module {
+	exports := append(slices.Clip(extra),
 		native.Function("fail", 1, fail),
 		native.Function("sleep", 1, sleep),
 		native.Function("asyncSleep", 1, asyncSleep),
 		native.Function("retry", 2, retry),
 	)
-	for _, m := range others {
+	for _, m := range modules {
 		if name, ok := strings.CutPrefix(m.Name, "dgate/"); ok {
 			exports = append(exports, js.Export{
 				Name: name, New: func(vm *js.VM) goja.Value { return vm.Lazy(m.Exports) },

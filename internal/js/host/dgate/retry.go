@@ -16,11 +16,11 @@ const maxRetries = 10000
 // result. If no attempt succeeds, retry rethrows the last attempt's exception, or returns null if that attempt did not
 // throw. If fn returns a promise, retry also returns a promise.
 type retrier struct {
-	vm   *js.VM
-	n    int
-	next int // the number of the next attempt
-	fn   goja.Callable
-	last goja.Value // the last attempt's exception, or nil
+	vm            *js.VM
+	attempts      int
+	next          int // the number of the next attempt
+	fn            goja.Callable
+	lastException goja.Value // the last attempt's exception, or nil
 }
 
 func retry(vm *js.VM, call goja.FunctionCall) goja.Value {
@@ -28,13 +28,13 @@ func retry(vm *js.VM, call goja.FunctionCall) goja.Value {
 	if n != float64(int(n)) || n < 1 || n > maxRetries {
 		vm.ThrowType("retry: expected a number of attempts from 1 to %d, got %s", maxRetries, call.Argument(0))
 	}
-	r := &retrier{vm: vm, n: int(n), fn: native.Callback(vm, "retry", call.Argument(1))}
+	r := &retrier{vm: vm, attempts: int(n), fn: native.Callback(vm, "retry", call.Argument(1))}
 	v := r.run()
 	switch {
 	case v == nil:
-		panic(r.last)
+		panic(r.lastException)
 	case native.IsPromise(v):
-		return r.async(v)
+		return r.continueAsync(v)
 	}
 	return v
 }
@@ -42,13 +42,13 @@ func retry(vm *js.VM, call goja.FunctionCall) goja.Value {
 // run makes the remaining attempts and returns the first truthy result, which may be a promise. If no attempt succeeds,
 // run returns Go's nil if the last attempt threw, and JavaScript's null otherwise.
 func (r *retrier) run() goja.Value {
-	for r.next < r.n {
+	for r.next < r.attempts {
 		r.next++
 		if v := r.try(r.next - 1); native.Truthy(v) {
 			return v
 		}
 	}
-	if r.last != nil {
+	if r.lastException != nil {
 		return nil
 	}
 	return goja.Null()
@@ -58,7 +58,7 @@ func (r *retrier) run() goja.Value {
 // nil.
 func (r *retrier) try(i int) goja.Value {
 	v, err := r.fn(goja.Undefined(), r.vm.Runtime().ToValue(i))
-	r.last = nil
+	r.lastException = nil
 	if err == nil {
 		return v
 	}
@@ -66,36 +66,36 @@ func (r *retrier) try(i int) goja.Value {
 	if !errors.As(err, &thrown) {
 		panic(err) // the VM was interrupted, for example by a timeout, so the script must stop
 	}
-	r.last = thrown.Value()
+	r.lastException = thrown.Value()
 	return nil
 }
 
-// async continues the retries after an attempt has returned a promise, which is passed as first. It returns a promise
-// of the final result.
-func (r *retrier) async(first goja.Value) goja.Value {
+// continueAsync continues the retries after an attempt has returned a promise, which is passed as first. It returns a
+// promise of the final result.
+func (r *retrier) continueAsync(first goja.Value) goja.Value {
 	promise, resolve, reject := r.vm.NewPromise()
-	var fulfilled, rejected *goja.Object
+	var onFulfilled, onRejected *goja.Object
 	follow := func(v goja.Value) {
 		switch {
 		case v == nil:
-			reject(r.last)
+			reject(r.lastException)
 		case native.IsPromise(v):
-			native.Invoke(native.Callback(r.vm, "retry", v.(*goja.Object).Get("then")), v, fulfilled, rejected)
+			native.Invoke(native.Callback(r.vm, "retry", v.(*goja.Object).Get("then")), v, onFulfilled, onRejected)
 		default:
 			resolve(v)
 		}
 	}
-	fulfilled = r.vm.Func("", 1, func(call goja.FunctionCall) goja.Value {
+	onFulfilled = r.vm.Func("", 1, func(call goja.FunctionCall) goja.Value {
 		if v := call.Argument(0); v.ToBoolean() {
 			resolve(v)
 		} else {
-			r.last = nil
+			r.lastException = nil
 			follow(r.run())
 		}
 		return goja.Undefined()
 	})
-	rejected = r.vm.Func("", 1, func(call goja.FunctionCall) goja.Value {
-		r.last = call.Argument(0)
+	onRejected = r.vm.Func("", 1, func(call goja.FunctionCall) goja.Value {
+		r.lastException = call.Argument(0)
 		follow(r.run())
 		return goja.Undefined()
 	})

@@ -24,7 +24,7 @@ import (
 // bytes.
 type charset struct {
 	name   string
-	decode func(data []byte, end bool) (text string, rest []byte, ok bool)
+	decode func(data []byte, final bool) (text string, rest []byte, ok bool)
 	bom    bool // whether text may begin with a byte order mark
 }
 
@@ -57,8 +57,8 @@ func newCharset(label string) *charset {
 	return &charset{name, decodeMultiByte(enc.NewDecoder()), false}
 }
 
-func decodeUTF8(data []byte, end bool) (text string, rest []byte, ok bool) {
-	if !end {
+func decodeUTF8(data []byte, final bool) (text string, rest []byte, ok bool) {
+	if !final {
 		for n := 1; n <= min(utf8.UTFMax-1, len(data)); n++ {
 			if tail := data[len(data)-n:]; utf8.RuneStart(tail[0]) {
 				if !utf8.FullRune(tail) {
@@ -72,28 +72,28 @@ func decodeUTF8(data []byte, end bool) (text string, rest []byte, ok bool) {
 	return native.UTF8(data), rest, utf8.Valid(data)
 }
 
-func decodeUTF16(order binary.ByteOrder) func(data []byte, end bool) (text string, rest []byte, ok bool) {
-	return func(data []byte, end bool) (text string, rest []byte, ok bool) {
+func decodeUTF16(order binary.ByteOrder) func(data []byte, final bool) (text string, rest []byte, ok bool) {
+	return func(data []byte, final bool) (text string, rest []byte, ok bool) {
 		units := make([]uint16, len(data)/2)
 		for i := range units {
 			units[i] = order.Uint16(data[2*i:])
 		}
-		whole := 2 * len(units)
-		if n := len(units); !end && n > 0 && units[n-1]&0xfc00 == 0xd800 { // keep a high surrogate for the next chunk
+		consumed := 2 * len(units)
+		if n := len(units); !final && n > 0 && units[n-1]&0xfc00 == 0xd800 { // keep a high surrogate for the next chunk
 			units = units[:n-1]
-			whole = whole - 2
+			consumed = consumed - 2
 		}
 		runes := utf16.Decode(units)
 		ok = slices.Equal(utf16.Encode(runes), units)
-		rest = data[whole:]
-		if end && len(rest) > 0 {
+		rest = data[consumed:]
+		if final && len(rest) > 0 {
 			return string(runes) + "\ufffd", nil, false
 		}
 		return string(runes), rest, ok
 	}
 }
 
-func decodeSingleByte(table *charmap.Charmap) func(data []byte, end bool) (text string, rest []byte, ok bool) {
+func decodeSingleByte(table *charmap.Charmap) func(data []byte, final bool) (text string, rest []byte, ok bool) {
 	return func(data []byte, _ bool) (text string, rest []byte, ok bool) {
 		var b strings.Builder
 		ok = true
@@ -111,17 +111,17 @@ func decodeSingleByte(table *charmap.Charmap) func(data []byte, end bool) (text 
 
 // decodeMultiByte returns a charset.decode function that uses t. t is reset only after the final chunk, because
 // ISO-2022-JP carries state from one chunk to the next.
-func decodeMultiByte(t transform.Transformer) func(data []byte, end bool) (text string, rest []byte, ok bool) {
-	return func(data []byte, end bool) (text string, rest []byte, ok bool) {
+func decodeMultiByte(t transform.Transformer) func(data []byte, final bool) (text string, rest []byte, ok bool) {
+	return func(data []byte, final bool) (text string, rest []byte, ok bool) {
 		var b strings.Builder
 		var buf [4096]byte
 		for err := transform.ErrShortDst; errors.Is(err, transform.ErrShortDst); {
 			var written, read int
-			written, read, err = t.Transform(buf[:], data, end)
+			written, read, err = t.Transform(buf[:], data, final)
 			b.Write(buf[:written])
 			data = data[read:]
 		}
-		if end {
+		if final {
 			t.Reset()
 		}
 		return b.String(), data, !strings.ContainsRune(b.String(), utf8.RuneError)

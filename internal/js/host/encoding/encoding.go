@@ -44,7 +44,7 @@ type (
 
 // btoa encodes a binary string, with one byte per character, as base64.
 func btoa(vm *js.VM, call goja.FunctionCall) goja.Value {
-	text := argument(vm, "btoa", call).String()
+	text := requiredArg(vm, "btoa", call).String()
 	data := make([]byte, 0, len(text))
 	for _, r := range text {
 		if r > 0xff {
@@ -65,7 +65,7 @@ func atob(vm *js.VM, call goja.FunctionCall) goja.Value {
 			return -1
 		}
 		return r
-	}, argument(vm, "atob", call).String())
+	}, requiredArg(vm, "atob", call).String())
 	if len(text)%4 == 0 {
 		text = strings.TrimSuffix(strings.TrimSuffix(text, "="), "=")
 	}
@@ -80,7 +80,7 @@ func atob(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return vm.Runtime().ToValue(b.String())
 }
 
-func argument(vm *js.VM, what string, call goja.FunctionCall) goja.Value {
+func requiredArg(vm *js.VM, what string, call goja.FunctionCall) goja.Value {
 	if len(call.Arguments) == 0 {
 		vm.ThrowType("%s: expected a string", what)
 	}
@@ -106,11 +106,11 @@ func newTextEncoder(vm *js.VM) any {
 		if !ok {
 			vm.ThrowType("encodeInto: expected a Uint8Array, got %s", native.TypeName(call.Argument(1)))
 		}
-		into, ok := vm.Bytes(target)
+		dst, ok := vm.Bytes(target)
 		if !ok {
 			vm.ThrowType("encodeInto: expected a Uint8Array, got %s", native.TypeName(target))
 		}
-		read, written := encodeInto(into, call.Argument(0).String())
+		read, written := encodeInto(dst, call.Argument(0).String())
 		result := rt.NewObject()
 		native.Set(vm, result, "read", rt.ToValue(read))
 		native.Set(vm, result, "written", rt.ToValue(written))
@@ -121,12 +121,12 @@ func newTextEncoder(vm *js.VM) any {
 
 // encodeInto writes as many whole characters as fit. It returns the number of UTF-16 code units read and of bytes
 // written.
-func encodeInto(into []byte, text string) (read, written int) {
+func encodeInto(dst []byte, text string) (read, written int) {
 	for _, r := range text {
-		if written+utf8.RuneLen(r) > len(into) {
+		if written+utf8.RuneLen(r) > len(dst) {
 			break
 		}
-		written += utf8.EncodeRune(into[written:], r)
+		written += utf8.EncodeRune(dst[written:], r)
 		read++
 		if r > 0xffff {
 			read++

@@ -30,8 +30,8 @@ type Answer struct {
 	// close it.
 	Socket io.ReadWriteCloser
 
-	stream *goja.Object // the ReadableStream that Pump reads, or nil
-	copied bool         // Content-Encoding appears to be copied from the response that this Answer replaces
+	stream       *goja.Object // the ReadableStream that Pump reads, or nil
+	codingCopied bool         // Content-Encoding appears to be copied from the response that this Answer replaces
 }
 
 // ErrNetwork reports that a hook returned Response.error(), which cannot be sent.
@@ -52,7 +52,7 @@ func AnswerOf(ctx context.Context, v goja.Value, replaced ...string) (*Answer, e
 	if r.kind == "error" {
 		return nil, ErrNetwork
 	}
-	b, err := r.body.take(r.c.vm)
+	b, err := r.body.take(r.classes.vm)
 	if err != nil {
 		return nil, err
 	}
@@ -60,22 +60,22 @@ func AnswerOf(ctx context.Context, v goja.Value, replaced ...string) (*Answer, e
 	for _, name := range hopByHop {
 		delete(a.Header, name)
 	}
-	a.copied = len(replaced) > 0 && slices.Equal(replaced, a.Header["Content-Encoding"])
+	a.codingCopied = len(replaced) > 0 && slices.Equal(replaced, a.Header["Content-Encoding"])
 	switch {
 	case r.status == http.StatusSwitchingProtocols:
-		if a.Socket, ok = r.x.resp.Body.(io.ReadWriteCloser); !ok || r.x.ctx.Err() != nil {
+		if a.Socket, ok = r.exchange.resp.Body.(io.ReadWriteCloser); !ok || r.exchange.ctx.Err() != nil {
 			return nil, typeError("the response has the status 101, but no open WebSocket")
 		}
-		r.x.keep(ctx)
-		if r.x.timer != nil {
-			r.x.timer.Stop()
+		r.exchange.outliveCall(ctx)
+		if r.exchange.timer != nil {
+			r.exchange.timer.Stop()
 		}
 	// a 205 has no body, but net/http enforces that only for 204 and 304
-	case r.status == http.StatusResetContent && r.x == nil:
+	case r.status == http.StatusResetContent && r.exchange == nil:
 		delete(a.Header, "Content-Encoding")
 	case b != nil:
-		a.setContent(ctx, r.c.vm, b)
-	case a.copied:
+		a.setContent(ctx, r.classes.vm, b)
+	case a.codingCopied:
 		delete(a.Header, "Content-Encoding")
 	}
 	return a, nil
@@ -88,20 +88,20 @@ func AnswerOf(ctx context.Context, v goja.Value, replaced ...string) (*Answer, e
 //   - b is a reader that may need compression.
 //   - b comes from a fetch whose request body the script is still producing.
 func (a *Answer) setContent(ctx context.Context, vm *js.VM, b *body) {
-	coding := declaresCoding(a.Status, a.Header) && (b.src == nil || !b.src.coded)
-	if coding && a.copied && b.src != nil {
-		coding = false
+	needsCoding := declaresCoding(a.Status, a.Header) && (b.src == nil || !b.src.stillEncoded)
+	if needsCoding && a.codingCopied && b.src != nil {
+		needsCoding = false
 		delete(a.Header, "Content-Encoding")
 	}
-	fetched := b.src != nil && b.src.x != nil
+	fetched := b.src != nil && b.src.exchange != nil
 	a.Size = b.size()
 	switch {
-	case b.stream != nil, b.src != nil && coding, fetched && b.src.x.piping:
-		a.stream = b.open(vm)
+	case b.stream != nil, b.src != nil && needsCoding, fetched && b.src.exchange.piping:
+		a.stream = b.readableStream(vm)
 		return
 	case fetched:
-		b.src.x.keep(ctx)
-	case coding:
+		b.src.exchange.outliveCall(ctx)
+	case needsCoding:
 		e := encoder{vm: vm, answer: a, emit: func(data []byte) error { b.data = data; return nil }}
 		vm.Must(e.write(b.data, true))
 	}
@@ -118,7 +118,7 @@ func (a *Answer) Buffered() bool {
 // Response(request.body).
 func (a *Answer) Echoes() bool {
 	s, ok := a.Body.(*source)
-	return ok && s.x == nil
+	return ok && s.exchange == nil
 }
 
 // Scripted reports whether the script streams the content, so that the caller must use Pump.

@@ -34,8 +34,8 @@ func (b *body) used(vm *js.VM) bool {
 	return b != nil && (b.done || (b.stream != nil && stream.Disturbed(vm, b.stream)))
 }
 
-// usable returns an error if the body is used or locked.
-func (b *body) usable(vm *js.VM) error {
+// checkUsable returns an error if the body is used or locked.
+func (b *body) checkUsable(vm *js.VM) error {
 	switch {
 	case b.used(vm):
 		return errUsed
@@ -47,13 +47,13 @@ func (b *body) usable(vm *js.VM) error {
 
 // bodyOf converts v, a body that a script has supplied. kind is the Content-Type that the type of v implies, or "" if
 // it implies none.
-func (c *classes) bodyOf(what string, v goja.Value) (b *body, kind string) {
+func (c *classes) bodyOf(what string, v goja.Value) (b *body, contentType string) {
 	if native.Missing(v) {
 		return nil, ""
 	}
 	if stream.Is(c.vm, v) {
 		b := &body{stream: v.ToObject(c.vm.Runtime())}
-		c.vm.Must(b.usable(c.vm))
+		c.vm.Must(b.checkUsable(c.vm))
 		return b, ""
 	}
 	if native.TypeName(v) == "URLSearchParams" {
@@ -65,8 +65,8 @@ func (c *classes) bodyOf(what string, v goja.Value) (b *body, kind string) {
 		}
 		return &body{data: slices.Clone(data)}, ""
 	}
-	if data, kind, ok := blob.Body(c.vm, v); ok {
-		return &body{data: data}, kind
+	if data, contentType, ok := blob.Body(c.vm, v); ok {
+		return &body{data: data}, contentType
 	}
 	if _, ok := v.(*goja.Object); !ok {
 		return &body{data: []byte(v.String())}, "text/plain;charset=UTF-8"
@@ -79,39 +79,39 @@ func (c *classes) bodyOf(what string, v goja.Value) (b *body, kind string) {
 	return nil, ""
 }
 
-// open returns the body's ReadableStream, creating it on first use.
-func (b *body) open(vm *js.VM) *goja.Object {
+// readableStream returns the body's ReadableStream, creating it on first use.
+func (b *body) readableStream(vm *js.VM) *goja.Object {
 	switch {
 	case b.stream != nil:
 	case b.done:
-		b.stream = stream.New(vm, content{bytes.NewReader(nil), nil}, nil)
+		b.stream = stream.New(vm, memoryReader{bytes.NewReader(nil), nil}, nil)
 		stream.Take(vm, b.stream) // the body is already used, so its new stream must appear used too
 	case b.src != nil:
 		b.stream = stream.New(vm, b.src, b.src.fail)
 		stream.SetLength(vm, b.stream, b.src.size)
 	default:
-		b.stream = stream.New(vm, content{bytes.NewReader(b.data), b.data}, nil)
+		b.stream = stream.New(vm, memoryReader{bytes.NewReader(b.data), b.data}, nil)
 		stream.SetLength(vm, b.stream, int64(len(b.data)))
 	}
 	return b.stream
 }
 
-// content is a reader over an in-memory body. It keeps the byte slice so that [body.take] can recover the bytes of an
-// unread stream without copying them.
-type content struct {
+// memoryReader is a reader over an in-memory body. It keeps the byte slice so that [body.take] can recover the bytes of
+// an unread stream without copying them.
+type memoryReader struct {
 	*bytes.Reader
 	data []byte
 }
 
 // Close implements io.Closer.
-func (content) Close() error { return nil }
+func (memoryReader) Close() error { return nil }
 
 // take transfers the content to a new body, and marks b as used.
 func (b *body) take(vm *js.VM) (*body, error) {
 	if b == nil {
 		return nil, nil //nolint:nilnil // nil means no body
 	}
-	if err := b.usable(vm); err != nil {
+	if err := b.checkUsable(vm); err != nil {
 		return nil, err
 	}
 	b.done = true
@@ -120,7 +120,7 @@ func (b *body) take(vm *js.VM) (*body, error) {
 	}
 	r, _ := stream.Take(vm, b.stream)
 	switch r := r.(type) {
-	case content:
+	case memoryReader:
 		return &body{data: r.data, shared: b.shared}, nil
 	case *source:
 		return &body{src: r}, nil
@@ -136,16 +136,16 @@ func (b *body) clone(vm *js.VM) (*body, error) {
 	if b == nil {
 		return nil, nil //nolint:nilnil // nil means no body
 	}
-	if err := b.usable(vm); err != nil {
+	if err := b.checkUsable(vm); err != nil {
 		return nil, err
 	}
 	if b.src == nil && b.stream == nil {
 		b.shared = true
 		return &body{data: b.data, shared: true}, nil
 	}
-	one, two := stream.Tee(vm, b.open(vm))
-	b.stream = one
-	return &body{stream: two}, nil
+	kept, copied := stream.Tee(vm, b.readableStream(vm))
+	b.stream = kept
+	return &body{stream: copied}, nil
 }
 
 // size returns the length of the content, or -1 if unknown.
@@ -168,50 +168,50 @@ func (b *body) reader() io.ReadCloser {
 		b.src.sent = true
 		return b.src
 	}
-	return content{bytes.NewReader(b.data), b.data}
+	return memoryReader{bytes.NewReader(b.data), b.data}
 }
 
-// reads builds a JavaScript method such as arrayBuffer(). The method reads the whole body, passes the bytes to convert,
-// and returns a promise of the result.
-func reads(convert func(*js.VM, []byte) goja.Value) native.Method[*classes] {
-	return readsTyped(func(vm *js.VM, data []byte, _ string) goja.Value { return convert(vm, data) })
+// bodyMethod builds a JavaScript method such as arrayBuffer(). The method reads the whole body, passes the bytes to
+// convert, and returns a promise of the result.
+func bodyMethod(convert func(*js.VM, []byte) goja.Value) native.Method[*classes] {
+	return typedBodyMethod(func(vm *js.VM, data []byte, _ string) goja.Value { return convert(vm, data) })
 }
 
-// readsText is like [reads], but for text() and json(). Their promise is rejected if a fetched response has an
+// textMethod is like [bodyMethod], but for text() and json(). Their promise is rejected if a fetched response has an
 // unsupported Content-Encoding, because its bytes are still encoded.
-func readsText(convert func(*js.VM, []byte) goja.Value) native.Method[*classes] {
-	read := reads(convert).Call
+func textMethod(convert func(*js.VM, []byte) goja.Value) native.Method[*classes] {
+	read := bodyMethod(convert).Call
 	return native.Method[*classes]{Call: func(c *classes, call goja.FunctionCall) goja.Value {
-		if r, ok := native.Data[*Response](call.This); ok && r.x != nil && r.body != nil {
+		if r, ok := native.Data[*Response](call.This); ok && r.exchange != nil && r.body != nil {
 			if _, err := Codings(r.header["Content-Encoding"]); err != nil {
-				return rejected(c.vm, c.vm.Error(typeError("read the response's body: "+err.Error())))
+				return rejectedPromise(c.vm, c.vm.Error(typeError("read the response's body: "+err.Error())))
 			}
 		}
 		return read(c, call)
 	}}
 }
 
-// readsTyped is like reads, but also passes the Content-Type to convert.
-func readsTyped(convert func(vm *js.VM, data []byte, kind string) goja.Value) native.Method[*classes] {
+// typedBodyMethod is like reads, but also passes the Content-Type to convert.
+func typedBodyMethod(convert func(vm *js.VM, data []byte, contentType string) goja.Value) native.Method[*classes] {
 	return native.Method[*classes]{Call: func(c *classes, call goja.FunctionCall) goja.Value {
 		vm := c.vm
 		return native.Promise(vm, func() goja.Value {
 			m := c.messageOf(call.This)
 			b, err := m.body.take(vm)
 			vm.Must(err)
-			kind := m.header.Get("Content-Type")
-			return b.all(vm, func(vm *js.VM, data []byte) goja.Value { return convert(vm, data, kind) })
+			contentType := m.header.Get("Content-Type")
+			return b.readAll(vm, func(vm *js.VM, data []byte) goja.Value { return convert(vm, data, contentType) })
 		})
 	}}
 }
 
-// all reads the whole body, passes the bytes to convert, and returns a promise of the result. The caller must own b
+// readAll reads the whole body, passes the bytes to convert, and returns a promise of the result. The caller must own b
 // exclusively; see [body.take].
-func (b *body) all(vm *js.VM, convert func(*js.VM, []byte) goja.Value) goja.Value {
+func (b *body) readAll(vm *js.VM, convert func(*js.VM, []byte) goja.Value) goja.Value {
 	limit := vm.Limits().Body
 	switch {
 	case b == nil:
-		return settled(vm, nil, convert)
+		return convertNow(vm, nil, convert)
 	case b.stream != nil:
 		var data []byte
 		return stream.Each(vm, b.stream, func(chunk []byte) goja.Value {
@@ -227,33 +227,33 @@ func (b *body) all(vm *js.VM, convert func(*js.VM, []byte) goja.Value) goja.Valu
 	case b.src != nil:
 		return b.src.async(vm, limit, convert)
 	case b.shared:
-		return settled(vm, slices.Clone(b.data), convert)
+		return convertNow(vm, slices.Clone(b.data), convert)
 	}
-	return settled(vm, b.data, convert)
+	return convertNow(vm, b.data, convert)
 }
 
-func rejected(vm *js.VM, v goja.Value) goja.Value {
+func rejectedPromise(vm *js.VM, v goja.Value) goja.Value {
 	promise, _, reject := vm.NewPromise()
 	reject(v)
 	return promise
 }
 
-// settled calls convert immediately and returns its result or exception as a promise.
-func settled(vm *js.VM, data []byte, convert func(*js.VM, []byte) goja.Value) goja.Value {
+// convertNow calls convert immediately and returns its result or exception as a promise.
+func convertNow(vm *js.VM, data []byte, convert func(*js.VM, []byte) goja.Value) goja.Value {
 	return native.Promise(vm, func() goja.Value { return convert(vm, data) })
 }
 
 // methods holds the JavaScript methods that Request and Response have in common.
 var methods = map[string]native.Method[*classes]{
 	"clone":       {Call: clone},
-	"arrayBuffer": reads(func(vm *js.VM, data []byte) goja.Value { return vm.ArrayBuffer(data) }),
-	"bytes":       reads(native.Uint8Array),
-	"blob":        readsTyped(blob.New),
-	"formData":    readsTyped(blob.Form),
-	"text": readsText(func(vm *js.VM, data []byte) goja.Value {
+	"arrayBuffer": bodyMethod(func(vm *js.VM, data []byte) goja.Value { return vm.ArrayBuffer(data) }),
+	"bytes":       bodyMethod(native.Uint8Array),
+	"blob":        typedBodyMethod(blob.New),
+	"formData":    typedBodyMethod(blob.Form),
+	"text": textMethod(func(vm *js.VM, data []byte) goja.Value {
 		return vm.Runtime().ToValue(native.UTF8(bytes.TrimPrefix(data, []byte("\ufeff"))))
 	}),
-	"json": readsText(func(vm *js.VM, data []byte) goja.Value {
+	"json": textMethod(func(vm *js.VM, data []byte) goja.Value {
 		return native.ParseJSON(vm, bytes.TrimPrefix(data, []byte("\ufeff")))
 	}),
 }

@@ -22,10 +22,10 @@ func (r *Request) build(x *exchange, b *body, to *service) *http.Request {
 	target.RawFragment = ""
 	// The method and the URL are valid, so http.NewRequest would only parse the URL again.
 	req := &http.Request{
-		Method: r.method, URL: &target, Host: target.Host, Header: r.outgoing(),
+		Method: r.method, URL: &target, Host: target.Host, Header: r.outgoingHeader(),
 		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
 	}
-	if host := r.header.Get("Host"); host != "" && !r.c.isIncomingHost(host) {
+	if host := r.header.Get("Host"); host != "" && !r.classes.isIncomingHost(host) {
 		req.Host = host
 	}
 	switch {
@@ -33,7 +33,7 @@ func (r *Request) build(x *exchange, b *body, to *service) *http.Request {
 	case b.size() == 0:
 		req.Body = http.NoBody
 	case b.stream != nil:
-		req.Body, req.ContentLength = r.c.pipe(x, b), b.size()
+		req.Body, req.ContentLength = r.classes.pipe(x, b), b.size()
 	case b.src != nil:
 		req.Body, req.ContentLength = b.reader(), b.size()
 	default:
@@ -54,17 +54,17 @@ func (c *classes) pipe(x *exchange, b *body) io.ReadCloser {
 	r, w := io.Pipe()
 	context.AfterFunc(x.ctx, func() { _ = r.CloseWithError(context.Cause(x.ctx)) }) // unblocks reads by net/http
 	// whether net/http has stopped reading r
-	gone := false
+	readerGone := false
 	x.piping = true
 	sent := stream.Each(vm, b.stream, func(data []byte) goja.Value {
 		chunk := slices.Clone(data)
-		return js.Async(vm, func(context.Context) (failed, err error) {
-			_, failed = w.Write(chunk) // cannot block forever: r is closed when x.ctx is done
-			return failed, nil
-		}, func(vm *js.VM, failed error) goja.Value {
-			gone = failed != nil
-			if gone {
-				vm.Throw(failed)
+		return js.Async(vm, func(context.Context) (writeErr, err error) {
+			_, writeErr = w.Write(chunk) // cannot block forever: r is closed when x.ctx is done
+			return writeErr, nil
+		}, func(vm *js.VM, writeErr error) goja.Value {
+			readerGone = writeErr != nil
+			if readerGone {
+				vm.Throw(writeErr)
 			}
 			return goja.Undefined()
 		})
@@ -75,7 +75,7 @@ func (c *classes) pipe(x *exchange, b *body) io.ReadCloser {
 	})
 	native.Catch(vm, sent, func(reason goja.Value) {
 		x.piping = false
-		if !gone {
+		if !readerGone {
 			_ = w.CloseWithError(errAborted) // closing a pipe cannot fail
 			x.abort(reason)
 		}
@@ -83,13 +83,13 @@ func (c *classes) pipe(x *exchange, b *body) io.ReadCloser {
 	return r
 }
 
-// outgoing returns a copy of r's headers for sending, without the headers that net/http controls.
-func (r *Request) outgoing() http.Header {
+// outgoingHeader returns a copy of r's headers for sending, without the headers that net/http controls.
+func (r *Request) outgoingHeader() http.Header {
 	h := r.header.Clone()
 	for _, name := range hopByHop {
 		delete(h, name)
 	}
-	if r.upgrades() {
+	if r.isUpgrade() {
 		h["Connection"], h["Upgrade"] = []string{"Upgrade"}, []string{"websocket"}
 	}
 	delete(h, "Host")
@@ -103,9 +103,9 @@ func (r *Request) outgoing() http.Header {
 	return h
 }
 
-// upgrades reports whether r is a WebSocket handshake and the running hook may upgrade its client's connection.
-func (r *Request) upgrades() bool {
-	scope, ok := r.c.vm.Scope().(interface{ MayUpgrade() bool })
+// isUpgrade reports whether r is a WebSocket handshake and the running hook may upgrade its client's connection.
+func (r *Request) isUpgrade() bool {
+	scope, ok := r.classes.vm.Scope().(interface{ MayUpgrade() bool })
 	if !ok {
 		return false
 	}

@@ -13,8 +13,8 @@ import (
 // Globals returns the globals Request, Response and navigator. navigator.userAgent is the default User-Agent of fetch.
 func Globals() []js.Global {
 	return []js.Global{
-		{Name: "Request", New: func(vm *js.VM) goja.Value { return classesOf(vm).requests().Constructor }},
-		{Name: "Response", New: func(vm *js.VM) goja.Value { return classesOf(vm).responses().Constructor }},
+		{Name: "Request", New: func(vm *js.VM) goja.Value { return classesOf(vm).requestClass().Constructor }},
+		{Name: "Response", New: func(vm *js.VM) goja.Value { return classesOf(vm).responseClass().Constructor }},
 		{Name: "navigator", New: func(vm *js.VM) goja.Value {
 			navigator := vm.Runtime().NewObject()
 			_ = navigator.Set("userAgent", userAgent) // cannot fail on a new plain object
@@ -36,7 +36,7 @@ func classesOf(vm *js.VM) *classes {
 	return vm.Value(classesKey{}, func(vm *js.VM) any { return &classes{vm: vm} }).(*classes)
 }
 
-func (c *classes) requests() *native.Made {
+func (c *classes) requestClass() *native.Made {
 	if c.request == nil {
 		class := native.Class[*classes]{
 			Name: "Request", Arity: 1, Methods: methods, Properties: append([]string{"body", "signal"}, requestKeys...),
@@ -55,14 +55,14 @@ func (c *classes) requests() *native.Made {
 	return c.request
 }
 
-func (c *classes) responses() *native.Made {
+func (c *classes) responseClass() *native.Made {
 	if c.response == nil {
 		class := native.Class[*classes]{
 			Name: "Response", Methods: methods, Static: responseStatic,
 			Properties: append([]string{"body"}, responseKeys...),
 			New: func(c *classes, call goja.ConstructorCall) goja.DynamicObject {
 				r := c.readResponse("Response", call.Argument(1))
-				r.content("Response", call.Argument(0))
+				r.setContent("Response", call.Argument(0))
 				return r
 			},
 		}
@@ -73,33 +73,33 @@ func (c *classes) responses() *native.Made {
 
 // message is the state common to Request and Response.
 type message struct {
-	c      *classes
-	header http.Header
-	view   headers.View
-	body   *body // nil if there is none
+	classes *classes
+	header  http.Header
+	view    headers.View
+	body    *body // nil if there is none
 }
 
 // get returns a property common to Request and Response.
 func (m *message) get(key string) goja.Value {
 	switch key {
 	case "headers":
-		return m.view.Web(m.c.vm, m.header)
+		return m.view.Web(m.classes.vm, m.header)
 	case "body":
 		if m.body == nil {
 			return goja.Null()
 		}
-		return m.body.open(m.c.vm)
+		return m.body.readableStream(m.classes.vm)
 	case "bodyUsed":
-		return m.c.vm.Runtime().ToValue(m.body.used(m.c.vm))
+		return m.classes.vm.Runtime().ToValue(m.body.used(m.classes.vm))
 	}
 	return nil
 }
 
 // set handles an assignment to the property key of a Request or Response. If builtin is true, key is one of the class's
 // read-only properties, and set throws. Otherwise set stores nothing and returns false.
-func (m *message) set(kind string, builtin bool, key string) bool {
+func (m *message) set(className string, builtin bool, key string) bool {
 	if builtin {
-		m.c.vm.ThrowType("%s of a %s cannot be set", key, kind)
+		m.classes.vm.ThrowType("%s of a %s cannot be set", key, className)
 	}
 	return false
 }
@@ -123,7 +123,7 @@ func clone(c *classes, call goja.FunctionCall) goja.Value {
 	m := c.messageOf(call.This)
 	b, err := m.body.clone(c.vm)
 	c.vm.Must(err)
-	copied := message{c: c, header: m.header.Clone(), body: b}
+	copied := message{classes: c, header: m.header.Clone(), body: b}
 	copied.view.Incoming = m.view.Incoming
 	if r, ok := native.Data[*Request](call.This); ok {
 		other := *r

@@ -30,9 +30,10 @@ var codings = map[string]func(io.Reader) (io.Reader, error){
 	},
 }
 
-// foreign lists the IANA-registered content codings that this package cannot decode. [Codings] returns an error only
-// for these. Like browsers, Codings ignores unregistered names, such as utf-8, which some senders set by accident.
-var foreign = []string{"br", "compress", "x-compress", "dcb", "dcz", "exi", "pack200-gzip", "aes128gcm"}
+// unsupportedCodings lists the IANA-registered content codings that this package cannot decode. [Codings] returns an
+// error only for these. Like browsers, Codings ignores unregistered names, such as utf-8, which some senders set by
+// accident.
+var unsupportedCodings = []string{"br", "compress", "x-compress", "dcb", "dcz", "exi", "pack200-gzip", "aes128gcm"}
 
 // ErrCoding is wrapped by the error that [Codings] returns for an unsupported content coding.
 var ErrCoding = errors.New("expected gzip, deflate, zstd or identity")
@@ -53,7 +54,7 @@ func Codings(encodings []string) ([]string, error) {
 	for _, line := range encodings {
 		for name := range strings.SplitSeq(line, ",") {
 			name = strings.ToLower(strings.TrimSpace(name))
-			if slices.Contains(foreign, name) {
+			if slices.Contains(unsupportedCodings, name) {
 				return nil, fmt.Errorf("its content-encoding is %q, %w", name, ErrCoding)
 			}
 			if codings[name] != nil {
@@ -68,19 +69,19 @@ func Codings(encodings []string) ([]string, error) {
 // Decode returns a reader that decompresses r. list holds the content codings in the order returned by [Codings].
 func Decode(r io.Reader, list ...string) io.Reader {
 	for _, name := range list {
-		r = &decoding{from: r, coding: name}
+		r = &lazyDecoder{from: r, coding: name}
 	}
 	return r
 }
 
-type decoding struct {
+type lazyDecoder struct {
 	from, decoder io.Reader
 	coding        string
 }
 
 // Read implements io.Reader. It creates the decoder lazily, because a decoder starts reading as soon as it is
 // created.
-func (d *decoding) Read(p []byte) (int, error) {
+func (d *lazyDecoder) Read(p []byte) (int, error) {
 	if d.decoder == nil {
 		decoder, err := codings[d.coding](d.from)
 		if err != nil {
@@ -92,23 +93,23 @@ func (d *decoding) Read(p []byte) (int, error) {
 	return n, d.wrap(err)
 }
 
-func (d *decoding) wrap(err error) error {
+func (d *lazyDecoder) wrap(err error) error {
 	if err == nil || err == io.EOF { //nolint:errorlint // readers return io.EOF unwrapped
 		return err
 	}
 	return fmt.Errorf("decode %s: %w", d.coding, err)
 }
 
-// decoded returns the decompressed body of a fetched response. net/http decodes only gzip, and only if it requested
-// gzip itself, so the other cases are handled here. Partial content and bodies with an unsupported coding are left
-// encoded and keep their Content-Encoding header.
-func decoded(x *exchange) *source {
+// decodedSource returns the decompressed body of a fetched response. net/http decodes only gzip, and only if it
+// requested gzip itself, so the other cases are handled here. Partial content and bodies with an unsupported coding are
+// left encoded and keep their Content-Encoding header.
+func decodedSource(x *exchange) *source {
 	resp := x.resp
-	s := &source{r: resp.Body, size: resp.ContentLength, x: x}
+	s := &source{r: resp.Body, size: resp.ContentLength, exchange: x}
 	list, err := Codings(resp.Header["Content-Encoding"])
 	whole := resp.StatusCode != http.StatusPartialContent && resp.StatusCode != http.StatusNotModified &&
 		resp.Request.Method != http.MethodHead
-	s.coded = err != nil
+	s.stillEncoded = err != nil
 	if len(list) > 0 && whole {
 		s.r = Decode(s.r, list...)
 		s.size = -1

@@ -53,17 +53,17 @@ func Connect(t *http.Transport, n Network) {
 // Network returns the simulated network of a module test, or nil if c uses the real network.
 func (c *Client) Network() Network { return c.rules.Load().Network }
 
-// same reports whether opts equals r.Options.
-func (r *rules) same(opts Options) bool {
+// hasOptions reports whether opts equals r.Options.
+func (r *rules) hasOptions(opts Options) bool {
 	return r.Policy == opts.Policy && r.Network == opts.Network && slices.Equal(r.Forbidden, opts.Forbidden)
 }
 
-// current is a transport that looks up the Client's rules for each request and redirect, so that [Client.Configure]
-// takes effect immediately.
-type current struct{ c *Client }
+// currentTransport is a transport that looks up the Client's rules for each request and redirect, so that
+// [Client.Configure] takes effect immediately.
+type currentTransport struct{ c *Client }
 
 // RoundTrip implements [http.RoundTripper].
-func (t current) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t currentTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if t.c.Instead != nil {
 		return t.c.Instead.RoundTrip(r)
 	}
@@ -103,14 +103,14 @@ func refused(format string, args ...any) error {
 // Allowed returns an error if the current rules forbid scripts to connect to target.
 func (c *Client) Allowed(target netip.AddrPort) error {
 	r := c.rules.Load()
-	if err := r.forbidden(target); err != nil {
+	if err := r.checkForbidden(target); err != nil {
 		return err
 	}
 	switch r.Policy {
 	case Off:
 		return errOff
 	case Public:
-		if !public(target.Addr().Unmap().WithZone("")) {
+		if !isPublic(target.Addr().Unmap().WithZone("")) {
 			return refused("fetch: connections to %s are not allowed: only public addresses are", target)
 		}
 	}
@@ -119,7 +119,7 @@ func (c *Client) Allowed(target netip.AddrPort) error {
 
 // Forbidden returns an error if connecting to target would reach an address in Options.Forbidden. Unlike
 // [Client.Allowed], it ignores Options.Policy.
-func (c *Client) Forbidden(target netip.AddrPort) error { return c.rules.Load().forbidden(target) }
+func (c *Client) Forbidden(target netip.AddrPort) error { return c.rules.Load().checkForbidden(target) }
 
 // Minds reports whether the caller must check a target's IP address before connecting to it on port. That is the case
 // if a script chose the target (scripted is true) and the policy is not [Any], or if Options.Forbidden has an entry
@@ -130,10 +130,10 @@ func (c *Client) Minds(port uint16, scripted bool) bool {
 		slices.ContainsFunc(r.Options.Forbidden, func(f netip.AddrPort) bool { return f.Port() == port })
 }
 
-func (r *rules) forbidden(target netip.AddrPort) error {
+func (r *rules) checkForbidden(target netip.AddrPort) error {
 	ip := target.Addr().Unmap().WithZone("")
 	for _, f := range r.Options.Forbidden {
-		if f.Port() == target.Port() && covers(f.Addr().Unmap().WithZone(""), ip) {
+		if f.Port() == target.Port() && reachesListener(f.Addr().Unmap().WithZone(""), ip) {
 			return refused(
 				"fetch: connections to %s are not allowed: it is an administrative address of this server", target,
 			)
@@ -142,8 +142,8 @@ func (r *rules) forbidden(target netip.AddrPort) error {
 	return nil
 }
 
-// covers reports whether connecting to ip reaches a listener on addr.
-func covers(addr, ip netip.Addr) bool {
+// reachesListener reports whether connecting to ip reaches a listener on addr.
+func reachesListener(addr, ip netip.Addr) bool {
 	switch {
 	case !addr.IsValid():
 		return false
@@ -184,8 +184,8 @@ var reserved = func() []netip.Prefix {
 	return list
 }()
 
-// public reports whether ip is a public internet address.
-func public(ip netip.Addr) bool {
+// isPublic reports whether ip is a public internet address.
+func isPublic(ip netip.Addr) bool {
 	return ip.IsGlobalUnicast() && !ip.IsPrivate() &&
 		!slices.ContainsFunc(reserved, func(p netip.Prefix) bool { return p.Contains(ip) })
 }

@@ -41,7 +41,7 @@ func (e *encoder) write(p []byte, last bool) error {
 			e.head = p
 			return nil
 		}
-		e.decide(p)
+		e.chooseEncoding(p)
 	}
 	if e.zip != nil {
 		e.zipped.Reset()
@@ -61,14 +61,14 @@ func (e *encoder) write(p []byte, last bool) error {
 	return e.emit(p)
 }
 
-func (e *encoder) decide(head []byte) {
+func (e *encoder) chooseEncoding(head []byte) {
 	e.decided = true
 	a := e.answer
 	coding := strings.ToLower(strings.Join(a.Header["Content-Encoding"], ","))
 	isGzip := coding == "gzip" || coding == "x-gzip"
 	switch {
 	case isGzip && bytes.HasPrefix(head, []byte(gzipMagic)):
-	case a.copied, !isGzip && isText(head), coding == "zstd" && cannotBeZstd(head):
+	case a.codingCopied, !isGzip && isText(head), coding == "zstd" && cannotBeZstd(head):
 		delete(a.Header, "Content-Encoding")
 	case isGzip:
 		e.zip = gzip.NewWriter(&e.zipped)
@@ -85,8 +85,8 @@ func isText(head []byte) bool {
 		return false
 	}
 	for i, r := range string(head[:min(len(head), sample)]) {
-		cut := i > utf8.UTFMax && i > min(len(head), sample)-utf8.UTFMax
-		invalid := r == utf8.RuneError && !cut
+		mayBeTruncated := i > utf8.UTFMax && i > min(len(head), sample)-utf8.UTFMax
+		invalid := r == utf8.RuneError && !mayBeTruncated
 		control := r < ' ' && r != '\t' && r != '\n' && r != '\r'
 		if invalid || control {
 			return false

@@ -100,7 +100,7 @@ var errRedirect = errors.New("the response is a redirect, and redirect is \"erro
 func New(opts Options) *Client {
 	c := &Client{}
 	c.rules.Store(c.newRules(opts))
-	now := lenientLocation{current{c}}
+	now := lenientLocation{currentTransport{c}}
 	c.follow = http.Client{Transport: now, CheckRedirect: redirected}
 	c.manual = http.Client{
 		Transport: now, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -114,7 +114,7 @@ func New(opts Options) *Client {
 // Configure applies opts to all later requests and redirects. Responses in progress are not affected. The caller must
 // not modify opts afterwards.
 func (c *Client) Configure(opts Options) {
-	if c.rules.Load().same(opts) {
+	if c.rules.Load().hasOptions(opts) {
 		return
 	}
 	c.rules.Swap(c.newRules(opts)).transport.CloseIdleConnections()
@@ -122,7 +122,7 @@ func (c *Client) Configure(opts Options) {
 
 // Transport returns a transport for requests that Go code sends on behalf of scripts. It enforces the same rules as
 // fetch.
-func (c *Client) Transport() http.RoundTripper { return current{c} }
+func (c *Client) Transport() http.RoundTripper { return currentTransport{c} }
 
 // Close closes idle connections.
 func (c *Client) Close() { c.rules.Load().transport.CloseIdleConnections() }
@@ -160,18 +160,18 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 	var to *service
 	web := classesOf(vm)
 	if thrown := vm.Runtime().Try(func() { req, to = read() }); thrown != nil {
-		return rejected(vm, thrown.Value())
+		return rejectedPromise(vm, thrown.Value())
 	}
 	switch {
 	case vm.Scope() != nil:
 	case vm.Call() != 0:
 		vm.ThrowType("fetch is not available while a module is being loaded: call it in a hook")
 	default: // this callback belongs to a hook call that has already ended
-		return rejected(vm, vm.Error(typeError("request is finished")))
+		return rejectedPromise(vm, vm.Error(typeError("request is finished")))
 	}
 	if req.signal != nil {
 		if reason, aborted := abort.Aborted(req.signal); aborted {
-			return rejected(vm, reason)
+			return rejectedPromise(vm, reason)
 		}
 	}
 	content, err := req.body.take(vm)
@@ -184,7 +184,7 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 		err = errOff // fail early to avoid a DNS lookup
 	}
 	if err != nil {
-		return rejected(vm, vm.Error(err))
+		return rejectedPromise(vm, vm.Error(err))
 	}
 	x := newExchange(vm.Context(), req.timeout)
 	if req.signal != nil {
@@ -263,5 +263,5 @@ func (c *Client) Upgrade(r *http.Request, origin *Origin) (*http.Response, error
 		r = r.Clone(r.Context())
 		r.Header.Set("User-Agent", userAgent)
 	}
-	return current{c}.RoundTrip(out.attach(r))
+	return currentTransport{c}.RoundTrip(out.attach(r))
 }

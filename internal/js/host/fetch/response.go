@@ -21,7 +21,7 @@ type Response struct {
 	statusText string
 	kind       string    // "basic" from fetch, "error" from Response.error, else "default"
 	url        string    // the final URL of a fetched response; otherwise empty
-	x          *exchange // the fetch that produced this response, or nil
+	exchange   *exchange // the fetch that produced this response, or nil
 }
 
 var _ goja.DynamicObject = (*Response)(nil)
@@ -35,7 +35,7 @@ var (
 
 // Get implements goja.DynamicObject.
 func (r *Response) Get(key string) goja.Value {
-	rt := r.c.vm.Runtime()
+	rt := r.classes.vm.Runtime()
 	switch key {
 	case "status":
 		return rt.ToValue(r.status)
@@ -46,12 +46,12 @@ func (r *Response) Get(key string) goja.Value {
 	case "url":
 		return rt.ToValue(r.url)
 	case "redirected":
-		return rt.ToValue(r.x != nil && r.x.redirected)
+		return rt.ToValue(r.exchange != nil && r.exchange.redirected)
 	case "type":
 		return rt.ToValue(r.kind)
 	case "_debug_time":
-		if r.x != nil {
-			return rt.ToValue(r.x.took.Seconds())
+		if r.exchange != nil {
+			return rt.ToValue(r.exchange.took.Seconds())
 		}
 	}
 	return r.get(key)
@@ -59,7 +59,7 @@ func (r *Response) Get(key string) goja.Value {
 
 // Keys implements goja.DynamicObject.
 func (r *Response) Keys() []string {
-	if r.x != nil {
+	if r.exchange != nil {
 		return fetchedKeys
 	}
 	return responseKeys
@@ -78,19 +78,19 @@ func (r *Response) Delete(key string) bool { return !r.Has(key) }
 func (c *classes) newResponse(x *exchange) goja.Value {
 	resp := x.resp
 	r := &Response{
-		message: message{c: c, header: resp.Header},
-		status:  resp.StatusCode, statusText: reason(resp), kind: "basic", url: resp.Request.URL.String(), x: x,
+		message: message{classes: c, header: resp.Header},
+		status:  resp.StatusCode, statusText: reason(resp), kind: "basic", url: resp.Request.URL.String(), exchange: x,
 	}
 	switch {
 	// keep the connection open: the hook may return this Response to its client
 	case r.status == http.StatusSwitchingProtocols:
 	case resp.Body != http.NoBody && !slices.Contains(nullBodyStatuses, r.status): // a service wraps even an empty one
-		r.body = &body{src: decoded(x)}
+		r.body = &body{src: decodedSource(x)}
 		js.TrackUnread(c.vm, r.body.src)
 	default:
 		x.end()
 	}
-	return c.responses().Object(r)
+	return c.responseClass().Object(r)
 }
 
 // reason returns the reason phrase of the status line.
@@ -103,13 +103,13 @@ var responseStatic = map[string]native.Method[*classes]{
 	"json":     {Arity: 1, Call: responseJSON},
 	"redirect": {Arity: 1, Call: responseRedirect},
 	"error": {Call: func(c *classes, _ goja.FunctionCall) goja.Value {
-		return c.response.Object(&Response{message: message{c: c, header: make(http.Header)}, kind: "error"})
+		return c.response.Object(&Response{message: message{classes: c, header: make(http.Header)}, kind: "error"})
 	}},
 }
 
 // readResponse creates a response from the options of the Response constructor.
 func (c *classes) readResponse(what string, options goja.Value) *Response {
-	r := &Response{message: message{c: c, header: make(http.Header)}, status: http.StatusOK, kind: "default"}
+	r := &Response{message: message{classes: c, header: make(http.Header)}, status: http.StatusOK, kind: "default"}
 	if native.Missing(options) {
 		return r
 	}
@@ -121,7 +121,7 @@ func (c *classes) readResponse(what string, options goja.Value) *Response {
 		// Frameworks call new Response(body, response) to change the headers of a response. The copy must keep the
 		// upgraded connection, which from.x holds.
 		r.status = from.status
-		r.x = from.x
+		r.exchange = from.exchange
 	} else if v := obj.Get("status"); v != nil && !goja.IsUndefined(v) {
 		r.status = c.statusArg(what, v)
 	}
@@ -155,15 +155,15 @@ var nullBodyStatuses = []int{
 	http.StatusSwitchingProtocols, http.StatusNoContent, http.StatusResetContent, http.StatusNotModified,
 }
 
-// content sets r's body to v. It throws if v is not empty and r.status allows no body.
-func (r *Response) content(what string, v goja.Value) {
+// setContent sets r's body to v. It throws if v is not empty and r.status allows no body.
+func (r *Response) setContent(what string, v goja.Value) {
 	if native.Missing(v) {
 		return
 	}
 	r.setBody(what, v)
 	if slices.Contains(nullBodyStatuses, r.status) {
 		if r.body.size() != 0 {
-			r.c.vm.ThrowType("%s: a response with status %d cannot have a body", what, r.status)
+			r.classes.vm.ThrowType("%s: a response with status %d cannot have a body", what, r.status)
 		}
 		r.body = nil
 	}
@@ -195,7 +195,7 @@ var redirects = []float64{301, 302, 303, 307, 308}
 
 // responseRedirect implements Response.redirect(url, status). The URL may be relative.
 func responseRedirect(c *classes, call goja.FunctionCall) goja.Value {
-	r := &Response{message: message{c: c}, status: http.StatusFound, kind: "default"}
+	r := &Response{message: message{classes: c}, status: http.StatusFound, kind: "default"}
 	if v := call.Argument(1); !goja.IsUndefined(v) {
 		n := v.ToFloat()
 		if !slices.Contains(redirects, n) {

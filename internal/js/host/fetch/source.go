@@ -17,7 +17,7 @@ import (
 )
 
 // exchange is an outgoing request and its response. It is canceled when its timeout expires. It is also canceled when
-// the hook call ends, unless [exchange.keep] was called.
+// the hook call ends, unless [exchange.outliveCall] was called.
 type exchange struct {
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
@@ -47,9 +47,9 @@ func newExchange(call context.Context, timeout time.Duration) *exchange {
 	return x
 }
 
-// keep detaches the exchange from its hook call, so that it is canceled when ctx is done instead of when the call ends.
-// It has no effect if the call has already ended.
-func (x *exchange) keep(ctx context.Context) {
+// outliveCall detaches the exchange from its hook call, so that it is canceled when ctx is done instead of when the
+// call ends. It has no effect if the call has already ended.
+func (x *exchange) outliveCall(ctx context.Context) {
 	if x.release() {
 		x.release = context.AfterFunc(ctx, func() { x.cancel(context.Cause(ctx)) })
 	}
@@ -93,13 +93,13 @@ func (x *exchange) failed(err error) error {
 
 // source is a body that is backed by a Go reader. It belongs to a fetched response or to a hook's incoming request.
 type source struct {
-	r     io.Reader
-	size  int64     // -1 if unknown
-	x     *exchange // the fetch that produced this body, or nil
-	over  error     // returned if the body is too large to buffer; nil selects a generic error
-	coded bool      // r yields encoded bytes, because the Content-Encoding is unsupported
-	sent  bool      // the source is the body of an outgoing request or response, which another goroutine reads
-	err   error     // the error that ended reading
+	r            io.Reader
+	size         int64     // -1 if unknown
+	exchange     *exchange // the fetch that produced this body, or nil
+	over         error     // returned if the body is too large to buffer; nil selects a generic error
+	stillEncoded bool      // r yields encoded bytes, because the Content-Encoding is unsupported
+	sent         bool      // the source is the body of an outgoing request or response, which another goroutine reads
+	err          error     // the error that ended reading
 }
 
 // Read implements io.Reader.
@@ -109,30 +109,30 @@ func (s *source) Read(p []byte) (int, error) {
 	}
 	n, err := s.r.Read(p)
 	s.err = err
-	if err != nil && s.x != nil {
+	if err != nil && s.exchange != nil {
 		if !errors.Is(err, io.EOF) {
-			s.err = s.x.failed(err)
+			s.err = s.exchange.failed(err)
 		}
-		s.x.end()
+		s.exchange.end()
 	}
 	return n, s.err
 }
 
 // Close implements io.Closer. For a response body, it ends the exchange.
 func (s *source) Close() error {
-	if s.x != nil {
-		s.x.end()
+	if s.exchange != nil {
+		s.exchange.end()
 	}
 	return nil
 }
 
 // Open implements [js.Unread]. It reports whether the script can still read the body of a fetched response.
-func (s *source) Open() bool { return !s.sent && s.x.ctx.Err() == nil }
+func (s *source) Open() bool { return !s.sent && s.exchange.ctx.Err() == nil }
 
 // Buffer implements [js.Unread]. It reads the rest of a fetched response into memory, so that the script can read it
 // after the hook call has ended.
 func (s *source) Buffer(limit int64, deadline time.Time) (int64, error) {
-	defer time.AfterFunc(time.Until(deadline), func() { s.x.cancel(nil) }).Stop()
+	defer time.AfterFunc(time.Until(deadline), func() { s.exchange.cancel(nil) }).Stop()
 	data, err := s.all(limit, nil)
 	s.r = bytes.NewReader(data)
 	s.err = err
@@ -161,8 +161,8 @@ func (s *source) async(vm *js.VM, limit int64, convert func(*js.VM, []byte) goja
 	}
 	bodies := vm.BodiesFor(s.size)
 	body, ok := s.r.(interface{ Arrived() bool })
-	mayReadInline := ok && bodies == nil && s.x != nil // a large body may have to wait for memory
-	if mayReadInline && s.x.ctx.Err() == nil && body.Arrived() {
+	mayReadInline := ok && bodies == nil && s.exchange != nil // a large body may have to wait for memory
+	if mayReadInline && s.exchange.ctx.Err() == nil && body.Arrived() {
 		return native.Promise(vm, func() goja.Value { // the body has already arrived, so no goroutine is needed
 			data, err := s.all(limit, nil)
 			if err != nil {
@@ -188,7 +188,7 @@ func (s *source) async(vm *js.VM, limit int64, convert func(*js.VM, []byte) goja
 // fail throws the read error err. If the script aborted the fetch, fail throws the script's abort reason instead.
 func (s *source) fail(vm *js.VM, err error) {
 	if errors.Is(err, errAborted) {
-		panic(s.x.reason)
+		panic(s.exchange.reason)
 	}
 	// A canceled read means that the script cached this response during a hook call that has since ended. Retire the
 	// VM, so that later requests do not find the unreadable response too.
