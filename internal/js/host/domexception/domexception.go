@@ -30,7 +30,7 @@ type Error struct {
 
 // Errorf returns an Error with a formatted message and the given DOMException name, such as "OperationError".
 func Errorf(name, format string, args ...any) *Error {
-	return &Error{name, js.Errorf(format, args...)}
+	return &Error{name: name, cause: js.Errorf(format, args...)}
 }
 
 // Error returns the message.

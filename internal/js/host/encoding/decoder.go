@@ -43,18 +43,18 @@ func newCharset(label string) *charset {
 	case "replacement":
 		return nil
 	case "utf-8":
-		return &charset{name, decodeUTF8, true}
+		return &charset{name: name, decode: decodeUTF8, bom: true}
 	case "utf-16le":
-		return &charset{name, decodeUTF16(binary.LittleEndian), true}
+		return &charset{name: name, decode: decodeUTF16(binary.LittleEndian), bom: true}
 	case "utf-16be":
-		return &charset{name, decodeUTF16(binary.BigEndian), true}
+		return &charset{name: name, decode: decodeUTF16(binary.BigEndian), bom: true}
 	case "iso-8859-8-i":
 		enc = charmap.ISO8859_8
 	}
 	if table, ok := enc.(*charmap.Charmap); ok {
-		return &charset{name, decodeSingleByte(table), false}
+		return &charset{name: name, decode: decodeSingleByte(table)}
 	}
-	return &charset{name, decodeMultiByte(enc.NewDecoder()), false}
+	return &charset{name: name, decode: decodeMultiByte(enc.NewDecoder())}
 }
 
 func decodeUTF8(data []byte, final bool) (text string, rest []byte, ok bool) {
@@ -79,9 +79,10 @@ func decodeUTF16(order binary.ByteOrder) func(data []byte, final bool) (text str
 			units[i] = order.Uint16(data[2*i:])
 		}
 		consumed := 2 * len(units)
-		if n := len(units); !final && n > 0 && units[n-1]&0xfc00 == 0xd800 { // keep a high surrogate for the next chunk
+		// Keep a high surrogate for the next chunk.
+		if n := len(units); !final && n > 0 && units[n-1]&0xfc00 == 0xd800 {
 			units = units[:n-1]
-			consumed = consumed - 2
+			consumed -= 2
 		}
 		runes := utf16.Decode(units)
 		ok = slices.Equal(utf16.Encode(runes), units)
@@ -152,22 +153,20 @@ func newTextDecoder(vm *js.VM) any {
 		return native.Instance(vm, class, call, d, decoderProperties)
 	}).(*goja.Object)
 	native.Define(vm, class, "name", rt.ToValue("TextDecoder"))
-	native.Define(
-		vm, class.Get("prototype").(*goja.Object), "decode",
-		vm.Func("decode", 1, func(call goja.FunctionCall) goja.Value {
-			if d, ok := native.Data[*decoder](call.This); ok {
-				return d.decode(call)
-			}
-			vm.ThrowType("decode must be called on a TextDecoder")
-			return nil
-		}),
-	)
+	decode := func(call goja.FunctionCall) goja.Value {
+		if d, ok := native.Data[*decoder](call.This); ok {
+			return d.decode(call)
+		}
+		vm.ThrowType("decode must be called on a TextDecoder")
+		return nil
+	}
+	native.Define(vm, class.Get("prototype").(*goja.Object), "decode", vm.Func("decode", 1, decode))
 	return class
 }
 
 func charsetOf(vm *js.VM, v goja.Value) *charset {
 	if goja.IsUndefined(v) {
-		return &charset{"utf-8", decodeUTF8, true}
+		return &charset{name: "utf-8", decode: decodeUTF8, bom: true}
 	}
 	c := newCharset(v.String())
 	if c == nil {

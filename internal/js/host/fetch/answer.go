@@ -63,7 +63,8 @@ func AnswerOf(ctx context.Context, v goja.Value, replaced ...string) (*Answer, e
 	a.codingCopied = len(replaced) > 0 && slices.Equal(replaced, a.Header["Content-Encoding"])
 	switch {
 	case r.status == http.StatusSwitchingProtocols:
-		if a.Socket, ok = r.exchange.resp.Body.(io.ReadWriteCloser); !ok || r.exchange.ctx.Err() != nil {
+		a.Socket, ok = r.exchange.resp.Body.(io.ReadWriteCloser)
+		if !ok || r.exchange.ctx.Err() != nil {
 			return nil, typeError("the response has the status 101, but no open WebSocket")
 		}
 		r.exchange.outliveCall(ctx)
@@ -102,10 +103,15 @@ func (a *Answer) setContent(ctx context.Context, vm *js.VM, b *body) {
 	case fetched:
 		b.src.exchange.outliveCall(ctx)
 	case needsCoding:
-		e := encoder{vm: vm, answer: a, emit: func(data []byte) error { b.data = data; return nil }}
+		e := encoder{vm: vm, answer: a, emit: func(data []byte) error {
+			b.data = data
+			return nil
+		}}
 		vm.Must(e.write(b.data, true))
 	}
-	a.Body, a.Size = b.reader(), b.size()
+
+	a.Body = b.reader()
+	a.Size = b.size()
 }
 
 // Buffered reports whether all of the content is in memory.

@@ -33,12 +33,15 @@ func (r *Request) build(x *exchange, b *body, to *service) *http.Request {
 	case b.size() == 0:
 		req.Body = http.NoBody
 	case b.stream != nil:
-		req.Body, req.ContentLength = r.classes.pipe(x, b), b.size()
+		req.Body = r.classes.pipe(x, b)
+		req.ContentLength = b.size()
 	case b.src != nil:
-		req.Body, req.ContentLength = b.reader(), b.size()
+		req.Body = b.reader()
+		req.ContentLength = b.size()
 	default:
 		req.GetBody = func() (io.ReadCloser, error) { return b.reader(), nil } // lets a redirect resend the body
-		req.Body, req.ContentLength = b.reader(), b.size()
+		req.Body = b.reader()
+		req.ContentLength = b.size()
 	}
 	ctx := x.ctx
 	if to != nil {
@@ -90,7 +93,8 @@ func (r *Request) outgoingHeader() http.Header {
 		delete(h, name)
 	}
 	if r.isUpgrade() {
-		h["Connection"], h["Upgrade"] = []string{"Upgrade"}, []string{"websocket"}
+		h["Connection"] = []string{"Upgrade"}
+		h["Upgrade"] = []string{"websocket"}
 	}
 	delete(h, "Host")
 	delete(h, "Content-Length")

@@ -23,7 +23,7 @@ type rules struct {
 
 func (c *Client) newRules(opts Options) *rules {
 	dialer := c.dialer()
-	r := &rules{opts, &http.Transport{
+	r := &rules{Options: opts, transport: &http.Transport{
 		DialContext:            dialer.DialContext,
 		ForceAttemptHTTP2:      true,
 		MaxIdleConns:           256,
