@@ -15,8 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// Module returns the module "dgate". It re-exports the modules in others whose names start with "dgate/": for example,
-// "dgate/http" becomes the export http. more lists additional exports.
+// Module returns the module "dgate". It re-exports those of modules whose names start with "dgate/": for example,
+// "dgate/http" becomes the export http. extra lists additional exports.
 func Module(modules []js.Module, extra ...js.Export) js.Module {
 	exports := append(slices.Clip(extra),
 		native.Function("fail", 1, fail),
@@ -24,6 +24,7 @@ func Module(modules []js.Module, extra ...js.Export) js.Module {
 		native.Function("asyncSleep", 1, asyncSleep),
 		native.Function("retry", 2, retry),
 	)
+
 	for _, m := range modules {
 		if name, ok := strings.CutPrefix(m.Name, "dgate/"); ok {
 			exports = append(exports, js.Export{

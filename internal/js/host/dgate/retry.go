@@ -23,11 +23,13 @@ type retrier struct {
 	lastException goja.Value // the last attempt's exception, or nil
 }
 
+// retry implements retry(n, fn); see [retrier].
 func retry(vm *js.VM, call goja.FunctionCall) goja.Value {
 	n := call.Argument(0).ToFloat()
 	if n != float64(int(n)) || n < 1 || n > maxRetries {
 		vm.ThrowType("retry: expected a number of attempts from 1 to %d, got %s", maxRetries, call.Argument(0))
 	}
+
 	r := &retrier{vm: vm, attempts: int(n), fn: native.Callback(vm, "retry", call.Argument(1))}
 	v := r.run()
 	switch {
@@ -48,20 +50,22 @@ func (r *retrier) run() goja.Value {
 			return v
 		}
 	}
+
 	if r.lastException != nil {
 		return nil
 	}
 	return goja.Null()
 }
 
-// try makes attempt i and returns the result of r.fn. If r.fn throws, try saves the exception in r.last and returns
-// nil.
+// try makes attempt i and returns the result of r.fn. If r.fn throws, try saves the exception in r.lastException and
+// returns nil.
 func (r *retrier) try(i int) goja.Value {
 	v, err := r.fn(goja.Undefined(), r.vm.Runtime().ToValue(i))
 	r.lastException = nil
 	if err == nil {
 		return v
 	}
+
 	var thrown *goja.Exception
 	if !errors.As(err, &thrown) {
 		panic(err) // the VM was interrupted, for example by a timeout, so the script must stop
@@ -75,6 +79,8 @@ func (r *retrier) try(i int) goja.Value {
 func (r *retrier) continueAsync(first goja.Value) goja.Value {
 	promise, resolve, reject := r.vm.NewPromise()
 	var onFulfilled, onRejected *goja.Object
+
+	// follow acts on a result of r.run.
 	follow := func(v goja.Value) {
 		switch {
 		case v == nil:
@@ -85,6 +91,7 @@ func (r *retrier) continueAsync(first goja.Value) goja.Value {
 			resolve(v)
 		}
 	}
+
 	onFulfilled = r.vm.Func("", 1, func(call goja.FunctionCall) goja.Value {
 		if v := call.Argument(0); v.ToBoolean() {
 			resolve(v)
@@ -99,6 +106,7 @@ func (r *retrier) continueAsync(first goja.Value) goja.Value {
 		follow(r.run())
 		return goja.Undefined()
 	})
+
 	follow(first)
 	return promise
 }

@@ -21,8 +21,7 @@ var script = native.NewScript("DOMException", source, nil)
 
 func class(vm *js.VM) goja.Value { return script.Object(vm) }
 
-// Error is a Go error that scripts see as a DOMException. [js.VM.Throw] throws it
-// and [js.Async] rejects with it.
+// Error is a Go error that scripts see as a DOMException. [js.VM.Throw] throws it and [js.Async] rejects with it.
 type Error struct {
 	name  string
 	cause *js.FormattedError

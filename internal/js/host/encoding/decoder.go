@@ -34,10 +34,12 @@ func newCharset(label string) *charset {
 	if strings.ContainsFunc(label, func(r rune) bool { return r > unicode.MaxASCII || r == '\v' }) {
 		return nil // htmlindex would trim or case-fold these characters and accept an invalid label
 	}
+
 	enc, err := htmlindex.Get(label)
 	if err != nil {
 		return nil
 	}
+
 	name, _ := htmlindex.Name(enc) // cannot fail for an encoding returned by Get
 	switch name {
 	case "replacement":
@@ -51,6 +53,7 @@ func newCharset(label string) *charset {
 	case "iso-8859-8-i":
 		enc = charmap.ISO8859_8
 	}
+
 	if table, ok := enc.(*charmap.Charmap); ok {
 		return &charset{name: name, decode: decodeSingleByte(table)}
 	}
@@ -58,6 +61,7 @@ func newCharset(label string) *charset {
 }
 
 func decodeUTF8(data []byte, final bool) (text string, rest []byte, ok bool) {
+	// Hold back an incomplete character at the end of the chunk.
 	if !final {
 		for n := 1; n <= min(utf8.UTFMax-1, len(data)); n++ {
 			if tail := data[len(data)-n:]; utf8.RuneStart(tail[0]) {
@@ -78,14 +82,16 @@ func decodeUTF16(order binary.ByteOrder) func(data []byte, final bool) (text str
 		for i := range units {
 			units[i] = order.Uint16(data[2*i:])
 		}
+
 		consumed := 2 * len(units)
 		// Keep a high surrogate for the next chunk.
 		if n := len(units); !final && n > 0 && units[n-1]&0xfc00 == 0xd800 {
 			units = units[:n-1]
 			consumed -= 2
 		}
+
 		runes := utf16.Decode(units)
-		ok = slices.Equal(utf16.Encode(runes), units)
+		ok = slices.Equal(utf16.Encode(runes), units) // an unpaired surrogate does not survive the round trip
 		rest = data[consumed:]
 		if final && len(rest) > 0 {
 			return string(runes) + "\ufffd", nil, false
@@ -122,6 +128,7 @@ func decodeMultiByte(t transform.Transformer) func(data []byte, final bool) (tex
 			b.Write(buf[:written])
 			data = data[read:]
 		}
+
 		if final {
 			t.Reset()
 		}
@@ -141,6 +148,7 @@ type decoder struct {
 
 var _ goja.DynamicObject = (*decoder)(nil)
 
+// newTextDecoder creates the TextDecoder class.
 func newTextDecoder(vm *js.VM) any {
 	rt := vm.Runtime()
 	var class *goja.Object
@@ -152,6 +160,7 @@ func newTextDecoder(vm *js.VM) any {
 		}
 		return native.Instance(vm, class, call, d, decoderProperties)
 	}).(*goja.Object)
+
 	native.Define(vm, class, "name", rt.ToValue("TextDecoder"))
 	decode := func(call goja.FunctionCall) goja.Value {
 		if d, ok := native.Data[*decoder](call.This); ok {
@@ -164,10 +173,12 @@ func newTextDecoder(vm *js.VM) any {
 	return class
 }
 
+// charsetOf returns the charset that the label v names, or UTF-8 if v is undefined. It throws for an unsupported label.
 func charsetOf(vm *js.VM, v goja.Value) *charset {
 	if goja.IsUndefined(v) {
 		return &charset{name: "utf-8", decode: decodeUTF8, bom: true}
 	}
+
 	c := newCharset(v.String())
 	if c == nil {
 		vm.Throw(&js.RangeError{
@@ -189,10 +200,12 @@ func (d *decoder) decode(call goja.FunctionCall) goja.Value {
 			d.vm.ThrowType("decode: expected an ArrayBuffer or a typed array, got %s", native.TypeName(v))
 		}
 	}
+
 	stream := false
 	if options, ok := call.Argument(1).(*goja.Object); ok {
 		stream = native.Truthy(options.Get("stream"))
 	}
+
 	if len(d.rest) > 0 {
 		data = slices.Concat(d.rest, data)
 	}
@@ -202,11 +215,13 @@ func (d *decoder) decode(call goja.FunctionCall) goja.Value {
 		ok   bool
 	)
 	d.vm.Work(len(data), func() { text, rest, ok = d.charset.decode(data, !stream) })
+
 	if d.fatal && !ok {
 		d.rest = nil
 		d.started = false
 		d.vm.ThrowType("decode: the bytes are not valid %s", strings.ToUpper(d.charset.name))
 	}
+
 	if d.charset.bom && !d.started && !d.ignoreBOM {
 		text = strings.TrimPrefix(text, "\ufeff")
 	}

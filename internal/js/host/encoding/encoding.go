@@ -55,6 +55,7 @@ func btoa(vm *js.VM, call goja.FunctionCall) goja.Value {
 		}
 		data = append(data, byte(r))
 	}
+
 	return vm.Runtime().ToValue(base64.StdEncoding.EncodeToString(data))
 }
 
@@ -66,13 +67,16 @@ func atob(vm *js.VM, call goja.FunctionCall) goja.Value {
 		}
 		return r
 	}, requiredArg(vm, "atob", call).String())
+
 	if len(text)%4 == 0 {
 		text = strings.TrimSuffix(strings.TrimSuffix(text, "="), "=")
 	}
+
 	data, err := base64.RawStdEncoding.DecodeString(text)
 	if err != nil {
 		domexception.Throw(vm, "InvalidCharacterError", "atob: the string is not valid base64")
 	}
+
 	var b strings.Builder
 	for _, c := range data {
 		b.WriteRune(rune(c))
@@ -94,6 +98,7 @@ func newTextEncoder(vm *js.VM) any {
 	proto := class.Get("prototype").(*goja.Object)
 	native.Define(vm, class, "name", rt.ToValue("TextEncoder"))
 	native.Define(vm, proto, "encoding", rt.ToValue("utf-8"))
+
 	native.Define(vm, proto, "encode", vm.Func("encode", 0, func(call goja.FunctionCall) goja.Value {
 		text := ""
 		if v := call.Argument(0); !goja.IsUndefined(v) {
@@ -101,6 +106,7 @@ func newTextEncoder(vm *js.VM) any {
 		}
 		return native.Uint8Array(vm, []byte(text))
 	}))
+
 	native.Define(vm, proto, "encodeInto", vm.Func("encodeInto", 2, func(call goja.FunctionCall) goja.Value {
 		target, ok := call.Argument(1).(*goja.Object)
 		if !ok {
@@ -110,6 +116,7 @@ func newTextEncoder(vm *js.VM) any {
 		if !ok {
 			vm.ThrowType("encodeInto: expected a Uint8Array, got %s", native.TypeName(target))
 		}
+
 		read, written := encodeInto(dst, call.Argument(0).String())
 		result := rt.NewObject()
 		native.Set(vm, result, "read", rt.ToValue(read))
@@ -128,7 +135,7 @@ func encodeInto(dst []byte, text string) (read, written int) {
 		}
 		written += utf8.EncodeRune(dst[written:], r)
 		read++
-		if r > 0xffff {
+		if r > 0xffff { // a surrogate pair
 			read++
 		}
 	}

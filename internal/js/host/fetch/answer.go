@@ -52,15 +52,18 @@ func AnswerOf(ctx context.Context, v goja.Value, replaced ...string) (*Answer, e
 	if r.kind == "error" {
 		return nil, ErrNetwork
 	}
+
 	b, err := r.body.take(r.classes.vm)
 	if err != nil {
 		return nil, err
 	}
+
 	a := &Answer{Status: r.status, Header: r.header.Clone()}
 	for _, name := range hopByHop {
 		delete(a.Header, name)
 	}
 	a.codingCopied = len(replaced) > 0 && slices.Equal(replaced, a.Header["Content-Encoding"])
+
 	switch {
 	case r.status == http.StatusSwitchingProtocols:
 		a.Socket, ok = r.exchange.resp.Body.(io.ReadWriteCloser)
@@ -71,7 +74,7 @@ func AnswerOf(ctx context.Context, v goja.Value, replaced ...string) (*Answer, e
 		if r.exchange.timer != nil {
 			r.exchange.timer.Stop()
 		}
-	// a 205 has no body, but net/http enforces that only for 204 and 304
+		// A 205 has no body, but net/http enforces that only for 204 and 304.
 	case r.status == http.StatusResetContent && r.exchange == nil:
 		delete(a.Header, "Content-Encoding")
 	case b != nil:
@@ -94,6 +97,7 @@ func (a *Answer) setContent(ctx context.Context, vm *js.VM, b *body) {
 		needsCoding = false
 		delete(a.Header, "Content-Encoding")
 	}
+
 	fetched := b.src != nil && b.src.exchange != nil
 	a.Size = b.size()
 	switch {
@@ -151,9 +155,11 @@ func (a *Answer) Pump(vm *js.VM, write func([]byte) error) goja.Value {
 		}
 		return write(data)
 	}
+
 	if declaresCoding(a.Status, a.Header) {
 		send = (&encoder{vm: vm, answer: a, emit: write}).write
 	}
+
 	return stream.Each(vm, a.stream, func(data []byte) goja.Value {
 		vm.Must(send(data, false))
 		return goja.Undefined()

@@ -45,17 +45,19 @@ func (b *body) checkUsable(vm *js.VM) error {
 	return nil
 }
 
-// bodyOf converts v, a body that a script has supplied. kind is the Content-Type that the type of v implies, or "" if
-// it implies none.
+// bodyOf converts v, a body that a script has supplied. contentType is the Content-Type that the type of v implies, or
+// "" if it implies none.
 func (c *classes) bodyOf(what string, v goja.Value) (b *body, contentType string) {
 	if native.Missing(v) {
 		return nil, ""
 	}
+
 	if stream.Is(c.vm, v) {
 		b := &body{stream: v.ToObject(c.vm.Runtime())}
 		c.vm.Must(b.checkUsable(c.vm))
 		return b, ""
 	}
+
 	if native.TypeName(v) == "URLSearchParams" {
 		return &body{data: []byte(v.String())}, "application/x-www-form-urlencoded;charset=UTF-8"
 	}
@@ -68,6 +70,7 @@ func (c *classes) bodyOf(what string, v goja.Value) (b *body, contentType string
 	if data, contentType, ok := blob.Body(c.vm, v); ok {
 		return &body{data: data}, contentType
 	}
+
 	if _, ok := v.(*goja.Object); !ok {
 		return &body{data: []byte(v.String())}, "text/plain;charset=UTF-8"
 	}
@@ -114,10 +117,13 @@ func (b *body) take(vm *js.VM) (*body, error) {
 	if err := b.checkUsable(vm); err != nil {
 		return nil, err
 	}
+
 	b.done = true
 	if b.stream == nil {
 		return &body{data: b.data, shared: b.shared, src: b.src}, nil
 	}
+
+	// If the script has not read from a stream that wraps a Go reader, the new body can use that reader directly.
 	r, _ := stream.Take(vm, b.stream)
 	switch r := r.(type) {
 	case memoryReader:
@@ -139,6 +145,7 @@ func (b *body) clone(vm *js.VM) (*body, error) {
 	if err := b.checkUsable(vm); err != nil {
 		return nil, err
 	}
+
 	if b.src == nil && b.stream == nil {
 		b.shared = true
 		return &body{data: b.data, shared: true}, nil
@@ -191,7 +198,7 @@ func textMethod(convert func(*js.VM, []byte) goja.Value) native.Method[*classes]
 	}}
 }
 
-// typedBodyMethod is like reads, but also passes the Content-Type to convert.
+// typedBodyMethod is like [bodyMethod], but also passes the Content-Type to convert.
 func typedBodyMethod(convert func(vm *js.VM, data []byte, contentType string) goja.Value) native.Method[*classes] {
 	return native.Method[*classes]{Call: func(c *classes, call goja.FunctionCall) goja.Value {
 		vm := c.vm

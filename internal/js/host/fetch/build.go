@@ -25,9 +25,11 @@ func (r *Request) build(x *exchange, b *body, to *service) *http.Request {
 		Method: r.method, URL: &target, Host: target.Host, Header: r.outgoingHeader(),
 		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
 	}
+
 	if host := r.header.Get("Host"); host != "" && !r.classes.isIncomingHost(host) {
 		req.Host = host
 	}
+
 	switch {
 	case b == nil:
 	case b.size() == 0:
@@ -43,6 +45,7 @@ func (r *Request) build(x *exchange, b *body, to *service) *http.Request {
 		req.Body = b.reader()
 		req.ContentLength = b.size()
 	}
+
 	ctx := x.ctx
 	if to != nil {
 		ctx = context.WithValue(ctx, serviceKey{}, to)
@@ -56,7 +59,8 @@ func (c *classes) pipe(x *exchange, b *body) io.ReadCloser {
 	vm := c.vm
 	r, w := io.Pipe()
 	context.AfterFunc(x.ctx, func() { _ = r.CloseWithError(context.Cause(x.ctx)) }) // unblocks reads by net/http
-	// whether net/http has stopped reading r
+
+	// readerGone is set once net/http has stopped reading r.
 	readerGone := false
 	x.piping = true
 	sent := stream.Each(vm, b.stream, func(data []byte) goja.Value {
@@ -76,6 +80,7 @@ func (c *classes) pipe(x *exchange, b *body) io.ReadCloser {
 		_ = w.Close() // closing a pipe cannot fail
 		return goja.Undefined()
 	})
+
 	native.Catch(vm, sent, func(reason goja.Value) {
 		x.piping = false
 		if !readerGone {
@@ -92,10 +97,12 @@ func (r *Request) outgoingHeader() http.Header {
 	for _, name := range hopByHop {
 		delete(h, name)
 	}
+
 	if r.isUpgrade() {
 		h["Connection"] = []string{"Upgrade"}
 		h["Upgrade"] = []string{"websocket"}
 	}
+
 	delete(h, "Host")
 	delete(h, "Content-Length")
 	if h.Get("Accept-Encoding") != "identity" {

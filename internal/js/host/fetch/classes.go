@@ -123,8 +123,10 @@ func clone(c *classes, call goja.FunctionCall) goja.Value {
 	m := c.messageOf(call.This)
 	b, err := m.body.clone(c.vm)
 	c.vm.Must(err)
+
 	copied := message{classes: c, header: m.header.Clone(), body: b}
 	copied.view.Incoming = m.view.Incoming
+
 	if r, ok := native.Data[*Request](call.This); ok {
 		other := *r
 		other.message = copied

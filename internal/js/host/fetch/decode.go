@@ -42,6 +42,7 @@ var ErrCoding = errors.New("expected gzip, deflate, zstd or identity")
 // deflate data is accepted too.
 func inflate(r io.Reader) (io.Reader, error) {
 	b := bufio.NewReader(r)
+	// A zlib header names the compression method 8, and its two bytes form a multiple of 31 (RFC 1950).
 	if head, err := b.Peek(2); err == nil && (head[0]&0x0f != 8 || (int(head[0])<<8|int(head[1]))%31 != 0) {
 		return flate.NewReader(b), nil
 	}
@@ -62,6 +63,7 @@ func Codings(encodings []string) ([]string, error) {
 			}
 		}
 	}
+
 	slices.Reverse(list)
 	return list, nil
 }
@@ -74,6 +76,7 @@ func Decode(r io.Reader, list ...string) io.Reader {
 	return r
 }
 
+// lazyDecoder is a reader that undoes one content coding.
 type lazyDecoder struct {
 	from, decoder io.Reader
 	coding        string
@@ -106,10 +109,12 @@ func (d *lazyDecoder) wrap(err error) error {
 func decodedSource(x *exchange) *source {
 	resp := x.resp
 	s := &source{r: resp.Body, size: resp.ContentLength, exchange: x}
+
 	list, err := Codings(resp.Header["Content-Encoding"])
 	whole := resp.StatusCode != http.StatusPartialContent && resp.StatusCode != http.StatusNotModified &&
 		resp.Request.Method != http.MethodHead
 	s.stillEncoded = err != nil
+
 	if len(list) > 0 && whole {
 		s.r = Decode(s.r, list...)
 		s.size = -1

@@ -106,6 +106,7 @@ func (c *Client) Allowed(target netip.AddrPort) error {
 	if err := r.checkForbidden(target); err != nil {
 		return err
 	}
+
 	switch r.Policy {
 	case Off:
 		return errOff
@@ -130,6 +131,7 @@ func (c *Client) Minds(port uint16, scripted bool) bool {
 		slices.ContainsFunc(r.Options.Forbidden, func(f netip.AddrPort) bool { return f.Port() == port })
 }
 
+// checkForbidden implements [Client.Forbidden].
 func (r *rules) checkForbidden(target netip.AddrPort) error {
 	ip := target.Addr().Unmap().WithZone("")
 	for _, f := range r.Options.Forbidden {
@@ -158,6 +160,8 @@ func reachesListener(addr, ip netip.Addr) bool {
 	case ip.IsLoopback():
 		return true
 	}
+
+	// The listener is bound to all interfaces, so any address of this machine reaches it.
 	addrs, err := net.InterfaceAddrs()
 	if err != nil {
 		return true // the local addresses are unknown, so fail closed

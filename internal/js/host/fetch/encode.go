@@ -43,6 +43,7 @@ func (e *encoder) write(p []byte, last bool) error {
 		}
 		e.chooseEncoding(p)
 	}
+
 	if e.zip != nil {
 		e.zipped.Reset()
 		e.vm.Work(len(p), func() {
@@ -55,19 +56,23 @@ func (e *encoder) write(p []byte, last bool) error {
 		})
 		p = e.zipped.Bytes()
 	}
+
 	if len(p) == 0 {
 		return nil
 	}
 	return e.emit(p)
 }
 
+// chooseEncoding decides from head, the start of the body, whether to pass the body through, to drop its
+// Content-Encoding or to compress it.
 func (e *encoder) chooseEncoding(head []byte) {
 	e.decided = true
 	a := e.answer
 	coding := strings.ToLower(strings.Join(a.Header["Content-Encoding"], ","))
 	isGzip := coding == "gzip" || coding == "x-gzip"
+
 	switch {
-	case isGzip && bytes.HasPrefix(head, []byte(gzipMagic)):
+	case isGzip && bytes.HasPrefix(head, []byte(gzipMagic)): // the script has compressed the body
 	case a.codingCopied, !isGzip && isText(head), coding == "zstd" && cannotBeZstd(head):
 		delete(a.Header, "Content-Encoding")
 	case isGzip:
@@ -84,6 +89,7 @@ func isText(head []byte) bool {
 	if len(head) == 1 || string(head) == "x^" {
 		return false
 	}
+
 	for i, r := range string(head[:min(len(head), sample)]) {
 		mayBeTruncated := i > utf8.UTFMax && i > min(len(head), sample)-utf8.UTFMax
 		invalid := r == utf8.RuneError && !mayBeTruncated
