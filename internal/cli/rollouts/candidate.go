@@ -53,7 +53,7 @@ several, select one with -n; -n '*' selects the one that covers all namespaces.`
 		return s.Call(
 			cmd,
 			adminclient.Get(nil, "candidates"),
-			session.Decoded(func(all []*candidate.Report) error { return s.printCandidates(cmd, all) }),
+			session.Decoded(func(reports []*candidate.Report) error { return s.printCandidates(cmd, reports) }),
 		)
 	}
 	promote := s.RequestCommand(
@@ -65,8 +65,8 @@ several, select one with -n; -n '*' selects the one that covers all namespaces.`
 	)
 	s.StrictFlag(promote)
 	promote.RunE = func(cmd *cobra.Command, _ []string) error {
-		show := session.Decoded(func(made struct{ Index uint64 }) error {
-			_, err := fmt.Fprintf(s.Stdout, "done, at index %d\n", made.Index)
+		show := session.Decoded(func(result struct{ Index uint64 }) error {
+			_, err := fmt.Fprintf(s.Stdout, "done, at index %d\n", result.Index)
 			return err
 		})
 		if s.ForPrograms(cmd) {
@@ -103,17 +103,17 @@ func (s *commands) checkCanaries(
 	p *plan.Plan,
 	prune, fail bool,
 ) error {
-	all, _ := client.Candidates(ctx) // older servers lack the endpoint
+	reports, _ := client.Candidates(ctx) // older servers lack the endpoint
 	listed := map[string]bool{}
 	namespaces := map[string]bool{s.Flags.Namespace: true}
 	for _, e := range p.Effects.Each {
 		listed[plan.NameOf(e.Kind, e.Key)], namespaces[e.Key["namespace"]] = true, true
 	}
-	for _, r := range all {
+	for _, r := range reports {
 		i := slices.IndexFunc(r.Changes, func(c candidate.Change) bool {
-			in := c.Key["namespace"]
+			namespace := c.Key["namespace"]
 			prunesKind := prune && (p.Files.Kinds[c.Kind] || p.Files.Project != "")
-			createsInScope := c.Action == adminapi.Created && in != "" && namespaces[in]
+			createsInScope := c.Action == adminapi.Created && namespace != "" && namespaces[namespace]
 			return listed[plan.NameOf(c.Kind, c.Key)] || (prunesKind && createsInScope)
 		})
 		if i < 0 || r.Mode != candidate.Canary || r.State != candidate.Running {
@@ -152,16 +152,16 @@ func (s *commands) hideBodies(reports ...*candidate.Report) {
 	}
 }
 
-func (s *commands) printCandidates(cmd *cobra.Command, all []*candidate.Report) error {
-	s.hideBodies(all...)
+func (s *commands) printCandidates(cmd *cobra.Command, reports []*candidate.Report) error {
+	s.hideBodies(reports...)
 	if s.ForPrograms(cmd) {
-		return s.PrintValue(all)
+		return s.PrintValue(reports)
 	}
 	var text strings.Builder
-	for _, r := range all {
+	for _, r := range reports {
 		text.WriteString(display.Line(r.Summary()) + "\n")
 	}
-	if len(all) == 0 {
+	if len(reports) == 0 {
 		text.WriteString("no candidates\n")
 	}
 	_, err := fmt.Fprint(s.Stdout, text.String())
@@ -174,12 +174,12 @@ func (s *commands) printReport(cmd *cobra.Command, r *candidate.Report) error {
 	if s.ForPrograms(cmd) {
 		return s.PrintValue(r)
 	}
-	_, err := fmt.Fprint(s.Stdout, s.reported(r))
+	_, err := fmt.Fprint(s.Stdout, s.formatReport(r))
 	return err
 }
 
-// reported is a report for people.
-func (s *commands) reported(r *candidate.Report) string {
+// formatReport is a report for people.
+func (s *commands) formatReport(r *candidate.Report) string {
 	if r.State == candidate.Promoted {
 		return fmt.Sprintf("canary promoted, at index %d\n", r.Index)
 	}
@@ -191,9 +191,9 @@ func (s *commands) reported(r *candidate.Report) string {
 		text += ", by " + display.Line(r.Author)
 	}
 	if r.Mode == candidate.Canary {
-		return text + "\n" + s.canaryLines(r) + missing(r)
+		return text + "\n" + s.canaryLines(r) + missingNodesLine(r)
 	}
-	return text + "\n" + s.rehearsalLines(r) + missing(r) + verdictLine(r)
+	return text + "\n" + s.rehearsalLines(r) + missingNodesLine(r) + verdictLine(r)
 }
 
 func (s *commands) canaryLines(r *candidate.Report) string {
@@ -240,7 +240,7 @@ func latencyLine(r *candidate.Report) string {
 	if r.Latency.Live.P50 == 0 && r.Latency.Canary.P50 == 0 {
 		return ""
 	}
-	of := func(l candidate.Latency) string {
+	format := func(l candidate.Latency) string {
 		if l.P50 == 0 {
 			return "unknown"
 		}
@@ -250,7 +250,7 @@ func latencyLine(r *candidate.Report) string {
 	if r.MaxLatency > 0 {
 		label += " (allowed increase: " + display.Duration(r.MaxLatency) + ")"
 	}
-	return fmt.Sprintf("%s: %s with the changes; %s without\n", label, of(r.Latency.Canary), of(r.Latency.Live))
+	return fmt.Sprintf("%s: %s with the changes; %s without\n", label, format(r.Latency.Canary), format(r.Latency.Live))
 }
 
 // emptyStepLines warns of the steps, from the given share on, that have tested nothing.
@@ -282,8 +282,8 @@ func (s *commands) rejectedLine(n candidate.ByGroup, limit *float64) string {
 	return fmt.Sprintf("%s: %d with the changes, %d without\n", label, n.Canary, n.Live)
 }
 
-// shownUntested is how many untested resources a report names.
-const shownUntested = 50
+// maxUntestedShown is how many untested resources a report names.
+const maxUntestedShown = 50
 
 func (s *commands) rehearsalLines(r *candidate.Report) string {
 	var text strings.Builder
@@ -303,16 +303,16 @@ func (s *commands) rehearsalLines(r *candidate.Report) string {
 		)
 	}
 	text.WriteString(findingLines(r))
-	for _, why := range slices.Sorted(maps.Keys(r.Undecided)) {
-		fmt.Fprintf(&text, "%d more cannot be decided: %s\n", r.Undecided[why], display.Line(why))
+	for _, reason := range slices.Sorted(maps.Keys(r.Undecided)) {
+		fmt.Fprintf(&text, "%d more cannot be decided: %s\n", r.Undecided[reason], display.Line(reason))
 	}
 	if r.Skipped > 0 {
 		fmt.Fprintf(&text, "%d more were skipped because of load\n", r.Skipped)
 	}
-	for _, c := range r.Untested[:min(len(r.Untested), shownUntested)] {
+	for _, c := range r.Untested[:min(len(r.Untested), maxUntestedShown)] {
 		fmt.Fprintf(&text, "not exercised by any request: %s\n", plan.NameOf(c.Kind, c.Key))
 	}
-	if more := len(r.Untested) - shownUntested; more > 0 {
+	if more := len(r.Untested) - maxUntestedShown; more > 0 {
 		fmt.Fprintf(&text, "not exercised by any request: %d more, which -o json lists\n", more)
 	}
 	return text.String()
@@ -361,8 +361,8 @@ func verdictLine(r *candidate.Report) string {
 	return "verdict: " + display.Line(r.Verdict) + "\n"
 }
 
-// missing says which nodes are not in a report.
-func missing(r *candidate.Report) string {
+// missingNodesLine says which nodes are not in a report.
+func missingNodesLine(r *candidate.Report) string {
 	if len(r.Missing) == 0 {
 		return ""
 	}

@@ -29,7 +29,7 @@ type commands struct {
 }
 
 // Commands returns the top-level commands of this package.
-func Commands(run *session.Session) []*cobra.Command {
-	s := &commands{Session: run}
+func Commands(sess *session.Session) []*cobra.Command {
+	s := &commands{Session: sess}
 	return []*cobra.Command{s.applyCommand(), s.candidateCommand(), s.diffCommand(), s.deployCommand()}
 }

@@ -41,18 +41,18 @@ type deployment struct {
 
 	dryRun, now, stopIfQuiet             bool
 	rehearse, step, deadline, maxLatency time.Duration
-	by                                   string
+	canaryBy                             string
 	accepted                             []string
 
-	client  *adminclient.Client
-	plan    *plan.Plan
-	reasons []reason // to stop, including the accepted ones
+	client      *adminclient.Client
+	plan        *plan.Plan
+	stopReasons []stopReason // to stop, including the accepted ones
 	// rehearsal is the final report of the rehearsal, or nil.
 	rehearsal *candidate.Report
 	// overtaken is set if someone else has ended this deployment, or has begun another.
 	overtaken bool
-	// unsettled is set while the changes may be in effect, so that an error does not say what is live.
-	unsettled bool
+	// outcomeUnknown is set while the changes may be in effect, so that an error does not say what is live.
+	outcomeUnknown bool
 }
 
 func (s *commands) deployCommand() *cobra.Command {
@@ -100,7 +100,7 @@ func (s *commands) deployCommand() *cobra.Command {
 		"`duration` by which the canary's median and p95 latency may exceed the baseline",
 	)
 	flags.StringVar(
-		&d.by, "canary-by", candidate.ByRequest,
+		&d.canaryBy, "canary-by", candidate.ByRequest,
 		"`unit` of the canary's share: request, or address to keep each client on one version",
 	)
 	return d.cmd
@@ -115,12 +115,12 @@ func (d *deployment) checkFlags() error {
 		return errors.New("--deadline must be longer than the three steps together")
 	case d.maxLatency < time.Millisecond:
 		return errors.New("--max-latency must be at least 1ms")
-	case d.by != candidate.ByRequest && d.by != candidate.ByAddress:
-		return fmt.Errorf("--canary-by must be request or address, not %q", d.by)
+	case d.canaryBy != candidate.ByRequest && d.canaryBy != candidate.ByAddress:
+		return fmt.Errorf("--canary-by must be request or address, not %q", d.canaryBy)
 	}
 	d.accepted = strings.Fields(strings.Join(d.accepted, " "))
 	for _, value := range d.accepted {
-		if !acceptance.MatchString(value) {
+		if !acceptValuePattern.MatchString(value) {
 			return fmt.Errorf("--accept takes what deploy prints, such as untested:module/refund, not %q", value)
 		}
 	}
@@ -155,7 +155,7 @@ func (d *deployment) run(client *adminclient.Client, p *plan.Plan) error {
 	}
 	switch {
 	case d.dryRun:
-		d.say("The checks have passed; this was a dry run, so what is live has not changed.")
+		d.notef("The checks have passed; this was a dry run, so what is live has not changed.")
 		return nil
 	case p.Differs():
 		return d.commit("without a test on traffic")
@@ -163,22 +163,22 @@ func (d *deployment) run(client *adminclient.Client, p *plan.Plan) error {
 	if err := p.RecordCopies(d.cmd.Context(), d.client); err != nil {
 		return err
 	}
-	d.say("These files of project %s are live already.", p.Files.Project)
+	d.notef("These files of project %s are live already.", p.Files.Project)
 	return nil
 }
 
 // commit applies the plan at once. how completes the last sentence.
-func (d *deployment) commit(how string) error {
+func (d *deployment) commit(qualifier string) error {
 	indexes, err := d.plan.Apply(d.cmd.Context(), d.client, func(...lint.Finding) {}) // the plan has shown them
 	if err != nil {
-		d.unsettled = len(indexes) > 0 || !isRefusal(err)
+		d.outcomeUnknown = len(indexes) > 0 || !isRefusal(err)
 		return err
 	}
 	if err := plan.PrintApplied(d.Session, d.cmd, indexes); err != nil {
-		d.unsettled = true
+		d.outcomeUnknown = true
 		return err
 	}
-	d.sayLive(how)
+	d.noteLive(qualifier)
 	return nil
 }
 
@@ -190,12 +190,12 @@ func isRefusal(err error) bool {
 	}, resource.CodeOf(err))
 }
 
-func (d *deployment) say(format string, args ...any) {
+func (d *deployment) notef(format string, args ...any) {
 	fmt.Fprintln(d.Notes(d.cmd), display.Line(fmt.Sprintf(format, args...)))
 }
 
-func (d *deployment) sayLive(how string) {
-	d.say("These files of project %s are live, %s.", d.plan.Files.Project, how)
+func (d *deployment) noteLive(qualifier string) {
+	d.notef("These files of project %s are live, %s.", d.plan.Files.Project, qualifier)
 }
 
 // withOutcome ends an error with the sentence that says what is live.
@@ -208,7 +208,7 @@ func (d *deployment) withOutcome(err error) error {
 
 func (d *deployment) outcomeOfFailure() string {
 	switch {
-	case d.unsettled:
+	case d.outcomeUnknown:
 		return fmt.Sprintf("These files may or may not be live; %s history shows what happened.", d.Name)
 	case d.overtaken || d.isOutdated():
 		return fmt.Sprintf(

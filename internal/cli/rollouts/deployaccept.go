@@ -16,57 +16,57 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// reason is why a deployment stops, unless --accept has its value.
-type reason struct {
-	text  string
-	value string   // the one that is printed
-	also  []string // other values that accept it
+// stopReason is why a deployment stops, unless --accept has its value.
+type stopReason struct {
+	text         string
+	value        string   // the one that is printed
+	alternatives []string // other values that accept it
 
 	// precaution is set if it stops nothing now, but may at the next attempt, when other quiet routes get a request.
 	precaution bool
 }
 
-func (r reason) isAcceptedBy(value string) bool {
-	return r.value == value || slices.Contains(r.also, value)
+func (r stopReason) isAcceptedBy(value string) bool {
+	return r.value == value || slices.Contains(r.alternatives, value)
 }
 
-// acceptance matches such values. They need no quotes in a shell or in the trailer of a commit.
-var acceptance = regexp.MustCompile(`^[\w.-]+:[\w.~%+/:-]+$`)
+// acceptValuePattern matches such values. They need no quotes in a shell or in the trailer of a commit.
+var acceptValuePattern = regexp.MustCompile(`^[\w.-]+:[\w.~%+/:-]+$`)
 
-func (d *deployment) addReason(value, text string, also ...string) {
-	d.reasons = append(d.reasons, reason{text: text, value: value, also: also})
+func (d *deployment) addReason(value, text string, alternatives ...string) {
+	d.stopReasons = append(d.stopReasons, stopReason{text: text, value: value, alternatives: alternatives})
 }
 
 func (d *deployment) accepts(value string) bool { return slices.Contains(d.accepted, value) }
 
-func (d *deployment) isAccepted(r reason) bool {
+func (d *deployment) isAccepted(r stopReason) bool {
 	return slices.ContainsFunc(d.accepted, r.isAcceptedBy)
 }
 
-// unaccepted lists the reasons that stop the deployment, or returns "".
-func (d *deployment) unaccepted() string {
-	var open []reason
-	for _, r := range d.reasons {
+// describeUnaccepted lists the reasons that stop the deployment, or returns "".
+func (d *deployment) describeUnaccepted() string {
+	var pending []stopReason
+	for _, r := range d.stopReasons {
 		if !r.precaution && !d.isAccepted(r) {
-			open = append(open, r)
+			pending = append(pending, r)
 		}
 	}
-	if open == nil {
+	if pending == nil {
 		return ""
 	}
 
-	for _, r := range d.reasons {
+	for _, r := range d.stopReasons {
 		// The text about quiet routes also explains the values of other reasons.
-		repeats := r.text != quietText && slices.ContainsFunc(open, func(o reason) bool { return o.value == r.value })
+		repeats := r.text != quietText && slices.ContainsFunc(pending, func(o stopReason) bool { return o.value == r.value })
 		if r.precaution && !d.isAccepted(r) && !repeats {
-			open = append(open, r)
+			pending = append(pending, r)
 		}
 	}
-	return "stopped; fix each of these, or accept it if you intend it:" + listReasons(open)
+	return "stopped; fix each of these, or accept it if you intend it:" + listReasons(pending)
 }
 
 // listReasons returns a line for each text, and then a block with a line for each value.
-func listReasons(reasons []reason) string {
+func listReasons(reasons []stopReason) string {
 	var texts, values strings.Builder
 	listed := map[string]bool{}
 	for _, r := range reasons {
@@ -85,13 +85,13 @@ func listReasons(reasons []reason) string {
 // several environments, and their traffic differs.
 func (d *deployment) stopUnlessAccepted() error {
 	for _, value := range d.accepted {
-		if slices.ContainsFunc(d.reasons, func(r reason) bool { return r.isAcceptedBy(value) }) {
-			d.say("accepted: %s", value)
+		if slices.ContainsFunc(d.stopReasons, func(r stopReason) bool { return r.isAcceptedBy(value) }) {
+			d.notef("accepted: %s", value)
 		} else {
-			d.say("not needed so far: %s", value)
+			d.notef("not needed so far: %s", value)
 		}
 	}
-	if text := d.unaccepted(); text != "" {
+	if text := d.describeUnaccepted(); text != "" {
 		return session.Exit(exitStopped, text)
 	}
 	return nil
@@ -112,19 +112,19 @@ func (d *deployment) subject(key resource.Key) string {
 
 // expectations returns the error responses that the acceptances imply, which must not abort the canary. They come from
 // the values and not from the rehearsal, which may have seen no such request this time.
-func (d *deployment) expectations() (all []string) {
+func (d *deployment) expectations() (expected_ []string) {
 	for _, value := range d.accepted {
-		route, ok := strings.CutPrefix(value, "response:route/")
+		route, isResponse := strings.CutPrefix(value, "response:route/")
 		if !strings.Contains(route, "/") {
 			route = d.namespace() + "/" + route
 		}
 		route, _ = url.QueryUnescape("route/" + route)
-		expected, isStatus := candidate.ParseExpectation(route)
+		expectation, isStatus := candidate.ParseExpectation(route)
 
 		// The first rules do not judge redirects, and a server that has only those refuses to expect one.
-		isRedirect := strings.HasPrefix(expected.Status, "3")
-		if ok && isStatus && (!isRedirect || d.hasRules2()) {
-			all = append(all, route)
+		isRedirect := strings.HasPrefix(expectation.Status, "3")
+		if isResponse && isStatus && (!isRedirect || d.hasRules2()) {
+			expected_ = append(expected_, route)
 		}
 	}
 	for _, e := range d.plan.Effects.Each {
@@ -133,10 +133,10 @@ func (d *deployment) expectations() (all []string) {
 		switch {
 		case e.Action != adminapi.Deleted || !d.accepts("deleted:"+d.subject(key)):
 		case key.Kind == "route":
-			all = append(all, name+":"+candidate.AnyRejection)
+			expected_ = append(expected_, name+":"+candidate.AnyRejection)
 		case key.Kind == "key":
-			all = append(all, name+":401")
+			expected_ = append(expected_, name+":401")
 		}
 	}
-	return all
+	return expected_
 }

@@ -25,7 +25,7 @@ const (
 func (d *deployment) runCanary(ctx context.Context) error {
 	for _, c := range d.rehearsal.Changes {
 		if c.Kind == "collection" && c.Action == adminapi.Created {
-			d.say("%s takes no writes during the canary; deploy it first if modules write there", keyOfChange(c))
+			d.notef("%s takes no writes during the canary; deploy it first if modules write there", keyOfChange(c))
 		}
 	}
 
@@ -33,26 +33,26 @@ func (d *deployment) runCanary(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.say("running a canary in steps of %s", display.Duration(d.step))
-	d.say("%s are served by these changes", candidate.Portion(w.report.Share, d.by))
+	d.notef("running a canary in steps of %s", display.Duration(d.step))
+	d.notef("%s are served by these changes", candidate.Portion(w.report.Share, d.canaryBy))
 
-	waiting, giveUp := context.WithCancelCause(ctx)
+	waitCtx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	w.observe = d.watchTraffic(giveUp)
-	err = w.canary(waiting, d.deadline)
+	err = w.canary(waitCtx, d.deadline)
 
 	r := w.report
 	switch {
 	case r.State == candidate.Promoted && w.served == 0:
-		d.sayLive("after a rehearsal and a canary that has served no request")
+		d.noteLive("after a rehearsal and a canary that has served no request")
 		return nil
 	case r.State == candidate.Promoted:
-		d.sayLive("after a rehearsal and a canary")
+		d.noteLive("after a rehearsal and a canary")
 		return nil
 	}
 
-	d.unsettled = r.State == candidate.Running
-	if d.unsettled || ctx.Err() != nil {
+	d.outcomeUnknown = r.State == candidate.Running
+	if d.outcomeUnknown || ctx.Err() != nil {
 		return err
 	}
 
@@ -61,18 +61,18 @@ func (d *deployment) runCanary(ctx context.Context) error {
 
 	d.dropPrecautionsAfterBadCalls(r)
 	if r.Waiting != "" { // it was given up while it waited
-		d.reasons = append(d.reasons, d.lackOfRequests(r)...)
+		d.stopReasons = append(d.stopReasons, d.reasonsForWaiting(r)...)
 	}
 	d.checkStatuses(r)
-	return session.Exit(exitStopped, d.unaccepted())
+	return session.Exit(exitStopped, d.describeUnaccepted())
 }
 
 func (d *deployment) canaryQuery() url.Values {
 	query := url.Values{
-		"canary": {deployShares}, "canaryBy": {d.by}, "step": {d.step.String()}, "expect": d.expectations(),
+		"canary": {deployShares}, "canaryBy": {d.canaryBy}, "step": {d.step.String()}, "expect": d.expectations(),
 		"max4xx": {candidate.Percent(deployMax4xx)}, "maxLatency": {d.maxLatency.String()},
 	}
-	if len(d.needingEnoughRequests()) == 0 {
+	if len(d.changesNeedingRequests()) == 0 {
 		query.Set("minRequests", "0")
 	}
 	if !d.hasRules2() {
@@ -93,27 +93,27 @@ func (d *deployment) canaryQuery() url.Values {
 func (d *deployment) reachedAndUnaccepted() []int {
 	return slices.DeleteFunc(slices.Clone(d.rehearsal.Coverage.Reached), func(i int) bool {
 		c := d.rehearsal.Changes[i]
-		return d.isAccepted(d.untested(keyOfChange(c), c.Action))
+		return d.isAccepted(d.untestedReason(keyOfChange(c), c.Action))
 	})
 }
 
-// needingEnoughRequests returns the changes that together need [candidate.Enough] requests of the canary. It leaves out
-// a quiet one that would pass if the rehearsal had happened to miss it.
-func (d *deployment) needingEnoughRequests() (changes []candidate.Change) {
+// changesNeedingRequests returns the changes that together need [candidate.Enough] requests of the canary. It leaves
+// out a quiet one that would pass if the rehearsal had happened to miss it.
+func (d *deployment) changesNeedingRequests() (changes []candidate.Change) {
 	for _, i := range d.reachedAndUnaccepted() {
 		inUse := slices.Contains(d.rehearsal.Coverage.InUse, i)
-		if !d.isQuietChange(i) || (inUse && !d.onlyAdds(i)) {
+		if !d.isQuietChange(i) || (inUse && !d.changeOnlyAdds(i)) {
 			changes = append(changes, d.rehearsal.Changes[i])
 		}
 	}
 	return changes
 }
 
-// lackOfRequests returns a reason to stop for each change whose requests a canary is waiting for.
-func (d *deployment) lackOfRequests(r *candidate.Report) (reasons []reason) {
+// reasonsForWaiting returns a reason to stop for each change whose requests a canary is waiting for.
+func (d *deployment) reasonsForWaiting(r *candidate.Report) (reasons []stopReason) {
 	if r.Canary.Requests < candidate.Enough {
-		for _, c := range d.needingEnoughRequests() {
-			reasons = append(reasons, d.untested(keyOfChange(c), c.Action))
+		for _, c := range d.changesNeedingRequests() {
+			reasons = append(reasons, d.untestedReason(keyOfChange(c), c.Action))
 		}
 	}
 
@@ -122,7 +122,7 @@ func (d *deployment) lackOfRequests(r *candidate.Report) (reasons []reason) {
 			continue
 		}
 
-		untested := d.untested(keyOfChange(c), c.Action)
+		untested := d.untestedReason(keyOfChange(c), c.Action)
 		if r.Calls[c.Name()].Requests > 0 {
 			untested.text = keyOfChange(c).String() + " has had only errors or redirects with the change"
 		}
@@ -146,8 +146,8 @@ func (d *deployment) watchTraffic(giveUp context.CancelCauseFunc) func(*candidat
 			return
 		}
 		notice := errTooQuiet.Error() + "; still waiting, but you can cancel this job and accept them:"
-		for line := range strings.Lines(notice + listReasons(d.lackOfRequests(r))) {
-			d.say("%s", strings.TrimSuffix(line, "\n"))
+		for line := range strings.Lines(notice + listReasons(d.reasonsForWaiting(r))) {
+			d.notef("%s", strings.TrimSuffix(line, "\n"))
 		}
 	}
 }
@@ -162,11 +162,11 @@ func (d *deployment) isTooThin(r *candidate.Report, elapsed time.Duration) bool 
 	}
 
 	// further predicts the canary's requests until the deadline, from those that were seen in some time.
-	further := func(seen uint64, in time.Duration) float64 {
-		return float64(seen) * r.Share * float64(d.deadline-elapsed) / float64(in)
+	predict := func(seen uint64, period time.Duration) float64 {
+		return float64(seen) * r.Share * float64(d.deadline-elapsed) / float64(period)
 	}
 
-	total := float64(r.Canary.Requests) + further(r.Live.Requests+r.Canary.Requests, elapsed)
+	total := float64(r.Canary.Requests) + predict(r.Live.Requests+r.Canary.Requests, elapsed)
 	if total < float64(r.Schedule.MinRequests) {
 		return true
 	}
@@ -174,7 +174,7 @@ func (d *deployment) isTooThin(r *candidate.Report, elapsed time.Duration) bool 
 	const likely = 2 // with so many expected requests, there is a chance of 86% for at least one
 	for i, c := range d.rehearsal.Changes {
 		seen := d.rehearsal.Coverage.Requests[i] + r.Calls[c.Name()].Requests
-		if slices.Contains(r.Awaiting, c.Name()) && further(seen, d.rehearse+elapsed) < likely {
+		if slices.Contains(r.Awaiting, c.Name()) && predict(seen, d.rehearse+elapsed) < likely {
 			return true
 		}
 	}

@@ -11,27 +11,27 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// dropped returns the paths, methods and hosts that a change takes from a route's lists, and that no route takes over.
-// The requests for its other ones say nothing about these.
-func dropped(p *plan.Plan, key resource.Key) (items []string) {
-	var own *resource.Route
-	var heirs []*resource.Route
+// droppedMatches returns the paths, methods and hosts that a change takes from a route's lists, and that no route takes
+// over. The requests for its other ones say nothing about these.
+func droppedMatches(p *plan.Plan, key resource.Key) (items []string) {
+	var changed *resource.Route
+	var successors []*resource.Route
 	for i, op := range p.Ops {
 		// An unchanged catch-all route would get the requests too, but hardly on purpose.
 		route, ok := op.Put.(*resource.Route)
 		if !ok || route.Namespace != key.Namespace || p.Effects.Each[i].Action == adminapi.Unchanged {
 			continue
 		}
-		heirs = append(heirs, route)
+		successors = append(successors, route)
 		if route.Key() == key {
-			own = route
+			changed = route
 		}
 	}
-	if own == nil {
+	if changed == nil {
 		return nil
 	}
-	related := func(heir *resource.Route) bool {
-		return slices.ContainsFunc(own.Paths, func(path string) bool { return coversPath(heir, path) })
+	sharesPath := func(successor *resource.Route) bool {
+		return slices.ContainsFunc(changed.Paths, func(path string) bool { return coversPath(successor, path) })
 	}
 	for _, f := range effectOn(p, key).Fields {
 		var before []string
@@ -39,19 +39,19 @@ func dropped(p *plan.Plan, key resource.Key) (items []string) {
 			continue
 		}
 		for _, item := range before {
-			kept := func(heir *resource.Route) bool {
+			stillServes := func(successor *resource.Route) bool {
 				switch f.Field {
 				case "paths":
-					return coversPath(heir, item)
+					return coversPath(successor, item)
 				case "methods":
-					return related(heir) && coversMethod(heir, item)
+					return sharesPath(successor) && coversMethod(successor, item)
 				case "hosts":
-					return related(heir) && coversHost(heir, item)
+					return sharesPath(successor) && coversHost(successor, item)
 				}
 				return true
 			}
 			switch {
-			case slices.ContainsFunc(heirs, kept):
+			case slices.ContainsFunc(successors, stillServes):
 			case item == "*":
 				items = append(items, "all "+f.Field)
 			default:
@@ -67,17 +67,17 @@ func coversMethod(route *resource.Route, method string) bool {
 }
 
 func coversHost(route *resource.Route, host string) bool {
-	return len(route.Hosts) == 0 || slices.ContainsFunc(route.Hosts, func(own string) bool {
-		suffix, wildcard := strings.CutPrefix(own, "*")
-		return own == host || (wildcard && strings.HasSuffix(host, suffix))
+	return len(route.Hosts) == 0 || slices.ContainsFunc(route.Hosts, func(pattern string) bool {
+		suffix, wildcard := strings.CutPrefix(pattern, "*")
+		return pattern == host || (wildcard && strings.HasSuffix(host, suffix))
 	})
 }
 
 // coversPath reports whether one of a route's paths matches all that another pattern matches.
 func coversPath(route *resource.Route, path string) bool {
 	inner := overlap.Path(resource.ParsePattern(path))
-	return slices.ContainsFunc(route.Paths, func(own string) bool {
+	return slices.ContainsFunc(route.Paths, func(pattern string) bool {
 		budget := overlap.Budget(1 << 20)
-		return inner.Within(overlap.Path(resource.ParsePattern(own)), &budget)
+		return inner.Within(overlap.Path(resource.ParsePattern(pattern)), &budget)
 	})
 }

@@ -14,23 +14,23 @@ import (
 
 // checkFindings adds a reason to stop for each warning that the changes cause.
 func (d *deployment) checkFindings() {
-	old := 0
+	preexisting := 0
 	for _, f := range d.Warnings {
-		if d.isOld(f) {
-			old++
+		if d.isPreexisting(f) {
+			preexisting++
 		} else {
 			// 0.7.0 has printed the digest of the message with its hosts.
 			d.addReason(d.findingValue(f, d.withoutHosts(f.Message)), f.String(), d.findingValue(f, f.Message))
 		}
 	}
-	if old > 0 {
-		d.say("warnings that the live configuration has too, and that stop nothing: %d", old)
+	if preexisting > 0 {
+		d.notef("warnings that the live configuration has too, and that stop nothing: %d", preexisting)
 	}
 }
 
-// isOld reports whether a finding holds without the changes too. The server says that for its own findings. The others
-// need the files, or the value of a credential.
-func (d *deployment) isOld(f lint.Finding) bool {
+// isPreexisting reports whether a finding holds without the changes too. The server says that for its own findings. The
+// others need the files, or the value of a credential.
+func (d *deployment) isPreexisting(f lint.Finding) bool {
 	action := effectOn(d.plan, resource.Key(f.Resource)).Action
 	switch {
 	case f.Rule == lint.GuessableCredential:
@@ -61,8 +61,8 @@ func effectOn(p *plan.Plan, key resource.Key) adminapi.Effect {
 // findingValue returns the acceptance of a finding. It ends with a digest of the message, so that it does not cover
 // another finding of the same rule about the same resource. Like a subject, that omits the namespace of -n.
 func (d *deployment) findingValue(f lint.Finding, message string) string {
-	own := regexp.QuoteMeta(d.namespace())
-	detail := regexp.MustCompile(` `+own+`/|namespace `+own+`\b`).ReplaceAllString(message, " ")
+	namespace := regexp.QuoteMeta(d.namespace())
+	detail := regexp.MustCompile(` `+namespace+`/|namespace `+namespace+`\b`).ReplaceAllString(message, " ")
 	value := string(f.Rule)
 	if f.Resource.Kind != "" {
 		value += ":" + d.subject(resource.Key(f.Resource))

@@ -45,7 +45,7 @@ func (d *deployment) isQuietChange(position int) bool {
 // addPrecautions adds what could stop the next attempt. It is printed only if something else stops this one.
 func (d *deployment) addPrecautions() {
 	add := func(value, text string) {
-		d.reasons = append(d.reasons, reason{text: text, value: value, precaution: true})
+		d.stopReasons = append(d.stopReasons, stopReason{text: text, value: value, precaution: true})
 	}
 
 	coverage := d.rehearsal.Coverage
@@ -57,16 +57,16 @@ func (d *deployment) addPrecautions() {
 		key := keyOfChange(c)
 		text := key.String() + " has so few requests that the next attempt may not test it"
 		if slices.Contains(coverage.Shadowing, i) {
-			add(d.shadowing(key).value, text)
+			add(d.shadowingReason(key).value, text)
 		}
 
 		hasRequests := slices.Contains(coverage.InUse, i) || slices.Contains(coverage.Reached, i)
 		switch {
-		case !hasRequests, d.onlyAdds(i) && !d.needsUpstream(i):
+		case !hasRequests, d.changeOnlyAdds(i) && !d.needsUpstream(i):
 		case c.Kind == "route" && c.Action != adminapi.Deleted:
 			add(d.quietValue(key), quietText)
 		default:
-			add(d.untested(key, c.Action).value, text)
+			add(d.untestedReason(key, c.Action).value, text)
 		}
 	}
 
@@ -89,12 +89,12 @@ func (d *deployment) dropPrecautionsAfterBadCalls(canary *candidate.Report) {
 			continue
 		}
 
-		value := d.untested(keyOfChange(c), c.Action).value
-		d.reasons = slices.DeleteFunc(d.reasons, func(r reason) bool { return r.precaution && r.value == value })
+		value := d.untestedReason(keyOfChange(c), c.Action).value
+		d.stopReasons = slices.DeleteFunc(d.stopReasons, func(r stopReason) bool { return r.precaution && r.value == value })
 	}
 }
 
-// onlyAdds takes the position of a change in the rehearsal.
-func (d *deployment) onlyAdds(position int) bool {
+// changeOnlyAdds takes the position of a change in the rehearsal.
+func (d *deployment) changeOnlyAdds(position int) bool {
 	return onlyAdds(effectOn(d.plan, keyOfChange(d.rehearsal.Changes[position])))
 }

@@ -24,27 +24,27 @@ var judgedByCanary = []string{
 	"service proxy transport write_timeout", "service proxy transport max_response_header_size",
 }
 
-const headerEffect = "header-"
+const headerEffectPrefix = "header-"
 
 // effectsOf names what a difference changes for clients, such as 401, body or header-Location.
-func effectsOf(d candidate.Difference) (effects []string) {
+func effectsOf(diff candidate.Difference) (effects []string) {
 	switch {
-	case d.Status == http.StatusTooManyRequests && d.NewStatus < http.StatusBadRequest && d.Error == "":
+	case diff.Status == http.StatusTooManyRequests && diff.NewStatus < http.StatusBadRequest && diff.Error == "":
 		return nil // a limit was raised
-	case d.NewStatus != 0 && d.NewStatus != d.Status:
-		return []string{strconv.Itoa(d.NewStatus)}
-	case d.Error != "":
+	case diff.NewStatus != 0 && diff.NewStatus != diff.Status:
+		return []string{strconv.Itoa(diff.NewStatus)}
+	case diff.Error != "":
 		effects = []string{"error"}
-	case d.ClientParts == "": // an upstream responds instead of the gateway, or the reverse
+	case diff.ClientParts == "": // an upstream responds instead of the gateway, or the reverse
 		return []string{"source"}
 	}
-	for part := range strings.SplitSeq(d.ClientParts, ", ") {
+	for part := range strings.SplitSeq(diff.ClientParts, ", ") {
 		if part == "response header Content-Length" { // which is all that HEAD shows of a new body
 			part = "response body"
 		}
 		if part != "" && !slices.Contains(judgedByCanary, part) {
-			words := strings.NewReplacer(" ", "-", "/", "-").Replace(strings.TrimPrefix(part, "response "))
-			effects = append(effects, url.QueryEscape(words))
+			slug := strings.NewReplacer(" ", "-", "/", "-").Replace(strings.TrimPrefix(part, "response "))
+			effects = append(effects, url.QueryEscape(slug))
 		}
 	}
 	return effects
@@ -76,7 +76,7 @@ func (d *deployment) checkResponses(r *candidate.Report) {
 		for _, effect := range effectsOf(f.Difference) {
 			subject := route
 			// A header of the namespace shows on whichever routes have requests, so the next run could stop for others.
-			if route.Name == "" || (inherited && strings.HasPrefix(effect, headerEffect)) {
+			if route.Name == "" || (inherited && strings.HasPrefix(effect, headerEffectPrefix)) {
 				subject = namespace
 			}
 			d.addResponse(route, subject, effect, "responses change: "+f.Text)
@@ -119,42 +119,42 @@ func (d *deployment) checkCoverage(r *candidate.Report) {
 			inUse = inUse || reached
 			reached = !slices.ContainsFunc(r.Untested, func(u candidate.Change) bool { return keyOfChange(u) == key })
 		}
-		switch dropped := strings.Join(dropped(d.plan, key), ", "); {
+		switch dropped := strings.Join(droppedMatches(d.plan, key), ", "); {
 		case inUse && dropped != "":
 			d.addReason("untested:"+d.subject(key), key.String()+" is in use, and would no longer serve "+dropped)
 		case reached:
 		case slices.Contains(r.Coverage.Shadowing, i):
-			d.reasons = append(d.reasons, d.shadowing(key))
+			d.stopReasons = append(d.stopReasons, d.shadowingReason(key))
 		case inUse && !onlyAdds(effectOn(d.plan, key)):
 			d.addUntested(key, c.Action)
 		}
 	}
 }
 
-func (d *deployment) shadowing(key resource.Key) reason {
-	return reason{text: key.String() + " takes requests from a rarely used route", value: "untested:" + d.subject(key)}
+func (d *deployment) shadowingReason(key resource.Key) stopReason {
+	return stopReason{text: key.String() + " takes requests from a rarely used route", value: "untested:" + d.subject(key)}
 }
 
 func (d *deployment) addUntested(key resource.Key, action string) {
-	d.reasons = append(d.reasons, d.untested(key, action))
+	d.stopReasons = append(d.stopReasons, d.untestedReason(key, action))
 }
 
-// untested is the reason to stop for a change that has had too few requests.
-func (d *deployment) untested(key resource.Key, action string) reason {
+// untestedReason is the reason to stop for a change that has had too few requests.
+func (d *deployment) untestedReason(key resource.Key, action string) stopReason {
 	if action == adminapi.Deleted {
-		return reason{text: key.String() + " is in use, and would be deleted", value: "deleted:" + d.subject(key)}
+		return stopReason{text: key.String() + " is in use, and would be deleted", value: "deleted:" + d.subject(key)}
 	}
 
-	r := reason{
+	r := stopReason{
 		text:  key.String() + " is in use, but too few requests have tested the change",
 		value: "untested:" + d.subject(key),
 	}
 	switch {
 	case key.Kind != "route":
 	case d.hasRules2():
-		r.value, r.also = d.quietValue(key), []string{r.value}
+		r.value, r.alternatives = d.quietValue(key), []string{r.value}
 	default:
-		r.also = []string{d.quietValue(key)}
+		r.alternatives = []string{d.quietValue(key)}
 	}
 	return r
 }
@@ -174,14 +174,14 @@ func onlyAdds(e adminapi.Effect) bool {
 		case "cert", "key":
 			return e.Kind != "domain"
 		case "paths", "patterns", "methods", "hosts":
-			return !grows(f)
+			return !keepsAllItems(f)
 		}
 		return true
 	})
 }
 
-// grows reports whether a list keeps all its items. An empty list stands for everything, so it can only shrink.
-func grows(f resource.Difference) bool {
+// keepsAllItems reports whether a list keeps all its items. An empty list stands for everything, so it can only shrink.
+func keepsAllItems(f resource.Difference) bool {
 	var before, after []string
 	if json.Unmarshal(f.Old, &before) != nil || json.Unmarshal(f.New, &after) != nil {
 		return false

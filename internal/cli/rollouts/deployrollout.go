@@ -31,12 +31,12 @@ func (d *deployment) rollOut() error {
 		return err
 	}
 	if w.report.Rules < candidate.Rules2 {
-		d.say("a node has release 0.7.0, so its rules apply: new addresses and redirects may pass untested")
+		d.notef("a node has release 0.7.0, so its rules apply: new addresses and redirects may pass untested")
 	}
-	if d.unaccepted() != "" {
-		d.say("the new warnings will stop this deployment; the rehearsal may find more reasons")
+	if d.describeUnaccepted() != "" {
+		d.notef("the new warnings will stop this deployment; the rehearsal may find more reasons")
 	}
-	d.say("rehearsing for %s", display.Duration(d.rehearse))
+	d.notef("rehearsing for %s", display.Duration(d.rehearse))
 	if err := w.endOfRehearsal(ctx); err != nil {
 		d.overtaken = w.overtaken
 		return err
@@ -49,7 +49,7 @@ func (d *deployment) rollOut() error {
 
 	d.rehearsal = r
 	d.hideBodies(r)
-	fmt.Fprint(d.Notes(d.cmd), d.rehearsalLines(r), missing(r))
+	fmt.Fprint(d.Notes(d.cmd), d.rehearsalLines(r), missingNodesLine(r))
 	d.checkResponses(r)
 	d.checkCoverage(r)
 	d.addPrecautions()
@@ -87,7 +87,7 @@ func (d *deployment) start(ctx context.Context, own string, query url.Values) (*
 		}
 		if other != announced {
 			announced = other
-			d.say("waiting for %s", other)
+			d.notef("waiting for %s", other)
 		}
 		select {
 		case <-time.After(pause):
@@ -101,7 +101,7 @@ func (d *deployment) start(ctx context.Context, own string, query url.Values) (*
 func (d *deployment) try(query url.Values) (*waiter, error) {
 	report, err := try(d.cmd.Context(), d.plan, d.client, query)
 	if err != nil {
-		d.unsettled = query.Has("canary") && !isRefusal(err)
+		d.outcomeUnknown = query.Has("canary") && !isRefusal(err)
 		return nil, err
 	}
 	if !report.Unattended { // a load balancer has chosen an older node this time

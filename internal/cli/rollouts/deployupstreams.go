@@ -53,7 +53,7 @@ func (d *deployment) takesOverRoute(service resource.Key) bool {
 		leadsThere := slices.ContainsFunc(route.References(), func(ref resource.Reference) bool {
 			return ref.Target == service
 		})
-		if leadsThere && !d.isAccepted(d.untested(route.Key(), adminapi.Changed)) {
+		if leadsThere && !d.isAccepted(d.untestedReason(route.Key(), adminapi.Changed)) {
 			return true
 		}
 	}
