@@ -16,24 +16,24 @@ import (
 // maxWithheld is how many editions of a resource are remembered from canaries that were not promoted.
 const maxWithheld = 20
 
-func withheldKey(of resource.Key) resource.Key {
-	key := listingKey(of)
+func withheldKey(resourceKey resource.Key) resource.Key {
+	key := listingKey(resourceKey)
 	key.Namespace = withheldNamespace
 	return key
 }
 
-// withhold returns the operations that keep resource files from applying the changes of a canary. They are stored with
-// its start, so they hold while it runs and however it ends. Its promotion passes nil, which releases the changes.
-func (a *attempt) withhold(ctx context.Context, c *candidate.Record) ([]state.Op, error) {
+// withholdOps returns the operations that keep resource files from applying the changes of a canary. They are stored
+// with its start, so they hold while it runs and however it ends. Its promotion passes nil, which releases the changes.
+func (a *attempt) withholdOps(ctx context.Context, c *candidate.Record) ([]state.Op, error) {
 	if (c != nil && c.Mode != candidate.Canary) || a.db.UsedLevel() < state.LevelRollouts {
 		return nil, nil
 	}
 	l := &loader{attempt: a}
-	for i, one := range a.changes {
+	for i, change := range a.changes {
 		if a.ops[i].Only {
 			continue
 		}
-		if err := l.setWithheld(ctx, one, c); err != nil {
+		if err := l.setWithheld(ctx, change, c); err != nil {
 			return nil, err
 		}
 	}
@@ -42,8 +42,8 @@ func (a *attempt) withhold(ctx context.Context, c *candidate.Record) ([]state.Op
 
 // withholdStored adds the records for the stored canaries that a node below feature level 14 has started.
 func (a *attempt) withholdStored(ctx context.Context) error {
-	all, _ := StoredCandidates(a.db) // an unreadable one must not keep the node from starting
-	for _, c := range all {
+	candidates, _ := StoredCandidates(a.db) // an unreadable one must not keep the node from starting
+	for _, c := range candidates {
 		ops, err := Operations(c.Record)
 		if err != nil || c.Mode != candidate.Canary {
 			continue
@@ -64,8 +64,8 @@ func (a *attempt) withholdStored(ctx context.Context) error {
 			if changedSince { // perhaps by a command that applied this very change
 				continue
 			}
-			if one, err := a.writer.RestoreChange(state.Record{Key: op.Key, Data: op.Data}, op.If); err == nil {
-				if err := l.setWithheld(ctx, one, c.Record); err != nil {
+			if change, err := a.writer.RestoreChange(state.Record{Key: op.Key, Data: op.Data}, op.If); err == nil {
+				if err := l.setWithheld(ctx, change, c.Record); err != nil {
 					return err
 				}
 			}
@@ -80,18 +80,18 @@ func (a *attempt) withholdStored(ctx context.Context) error {
 }
 
 // setWithheld records that a change belongs to the canary c, or to none if that is nil.
-func (l *loader) setWithheld(ctx context.Context, one Change, c *candidate.Record) error {
+func (l *loader) setWithheld(ctx context.Context, change Change, c *candidate.Record) error {
 	var list listing
-	key := withheldKey(one.Target())
+	key := withheldKey(change.Target())
 	rec, err := readJSON(l.db, key, &list)
 	if err != nil {
 		return err
 	}
 	var public, secret string
-	if one.Object != nil {
-		public, secret, err = digests(one.Object)
+	if change.Object != nil {
+		public, secret, err = digests(change.Object)
 	} else {
-		public, err = l.removalDigest(one.Key)
+		public, err = l.removalDigest(change.Key)
 	}
 	if err != nil || public == "" {
 		return err
@@ -127,10 +127,10 @@ func (l *loader) removalDigest(key resource.Key) (string, error) {
 
 // markWithheldRemovals finds the members that the files would delete as a canary did, unless they have fixed the
 // rest of that canary.
-func (l *loader) markWithheldRemovals(lists map[resource.Key]*listing, fixed func(canary string) bool) error {
+func (l *loader) markWithheldRemovals(lists map[resource.Key]*listing, isFixed func(canary string) bool) error {
 	l.withheldRemovals = map[resource.Key]bool{}
-	for name, list := range lists {
-		key := parseListingName(name.Name)
+	for recordKey, list := range lists {
+		key := parseListingName(recordKey.Name)
 		if l.listed[key] {
 			continue
 		}
@@ -139,7 +139,7 @@ func (l *loader) markWithheldRemovals(lists map[resource.Key]*listing, fixed fun
 			return err
 		}
 		l.withheldRemovals[key] = slices.ContainsFunc(list.Editions, func(e edition) bool {
-			return e.Digest == removal && !fixed(e.Canary)
+			return e.Digest == removal && !isFixed(e.Canary)
 		})
 	}
 	return nil
@@ -147,14 +147,14 @@ func (l *loader) markWithheldRemovals(lists map[resource.Key]*listing, fixed fun
 
 // readWithheld returns the editions of all canaries that were not promoted.
 func readWithheld(db *state.DB) (map[resource.Key]*listing, error) {
-	all := map[resource.Key]*listing{}
-	return all, db.View(func(r *state.Reader) error {
+	lists := map[resource.Key]*listing{}
+	return lists, db.View(func(r *state.Reader) error {
 		for rec, err := range r.List(state.Listed, withheldNamespace) {
 			if err != nil {
 				return err
 			}
-			all[rec.Key] = new(listing)
-			if err := json.Unmarshal(rec.Data, all[rec.Key]); err != nil {
+			lists[rec.Key] = new(listing)
+			if err := json.Unmarshal(rec.Data, lists[rec.Key]); err != nil {
 				return fmt.Errorf("stored %s: %w", rec.Key, err)
 			}
 		}
@@ -174,7 +174,7 @@ func (l *loader) markWithheld(ctx context.Context) error {
 	if err != nil || len(lists) == 0 {
 		return err
 	}
-	kept, edited := map[string][]*item{}, map[string][]*item{} // by the ID of the canary
+	asInCanary, edited := map[string][]*item{}, map[string][]*item{} // by the ID of the canary
 	for i := range l.items {
 		it := &l.items[i]
 		key := withheldKey(it.Object.Key())
@@ -188,8 +188,8 @@ func (l *loader) markWithheld(ctx context.Context) error {
 		case found && it.same: // a command has applied it since
 			err = l.setWithheld(ctx, Change{Object: it.Object}, nil)
 		case found:
-			kept[list.Editions[at].Canary] = append(kept[list.Editions[at].Canary], it)
-		case !it.same && l.unlisted(it, public, secret):
+			asInCanary[list.Editions[at].Canary] = append(asInCanary[list.Editions[at].Canary], it)
+		case !it.same && l.isNewEdition(it, public, secret):
 			for _, e := range list.Editions {
 				edited[e.Canary] = append(edited[e.Canary], it)
 			}
@@ -198,25 +198,25 @@ func (l *loader) markWithheld(ctx context.Context) error {
 			return err
 		}
 	}
-	var all []*item
-	for _, id := range slices.Sorted(maps.Keys(kept)) {
-		all = append(append(all, kept[id]...), edited[id]...)
+	var withheld []*item
+	for _, id := range slices.Sorted(maps.Keys(asInCanary)) {
+		withheld = append(append(withheld, asInCanary[id]...), edited[id]...)
 	}
-	all = l.withReferrers(all)
-	if len(all) > 0 {
-		for _, it := range all {
+	withheld = l.withholdWithReferrers(withheld)
+	if len(withheld) > 0 {
+		for _, it := range withheld {
 			it.withholds = true
 		}
 		l.applyWarnings = append(l.applyWarnings, lint.FileEditSkipped.New(
 			"skipping %s: the change is that of a canary that is running or was aborted; "+
-				"undo it in the files, or apply them with dgate-cli apply -f %s", itemNames(all), all[0].File,
+				"undo it in the files, or apply them with dgate-cli apply -f %s", itemNames(withheld), withheld[0].File,
 		))
 	}
-	return l.markWithheldRemovals(lists, func(id string) bool { return kept[id] == nil && edited[id] != nil })
+	return l.markWithheldRemovals(lists, func(id string) bool { return asInCanary[id] == nil && edited[id] != nil })
 }
 
-// unlisted reports whether no file has had this edition before.
-func (l *loader) unlisted(it *item, public, secret string) bool {
+// isNewEdition reports whether no file has had this edition before.
+func (l *loader) isNewEdition(it *item, public, secret string) bool {
 	var list listing
 	key := listingKey(it.Object.Key())
 	_, err := readJSON(l.db, key, &list) // plan reads it again, and returns the error
@@ -224,8 +224,8 @@ func (l *loader) unlisted(it *item, public, secret string) bool {
 	return err == nil && i < 0
 }
 
-// withReferrers marks items as withheld, and those that cannot be stored without them. It returns each once.
-func (l *loader) withReferrers(queue []*item) (all []*item) {
+// withholdWithReferrers marks items as withheld, and those that cannot be stored without them. It returns each once.
+func (l *loader) withholdWithReferrers(queue []*item) (marked []*item) {
 	referrers := map[resource.Key][]*item{}
 	for i := range l.items {
 		if it := &l.items[i]; !it.same {
@@ -239,12 +239,12 @@ func (l *loader) withReferrers(queue []*item) (all []*item) {
 		if it.withheld {
 			continue
 		}
-		it.withheld, all = true, append(all, it)
+		it.withheld, marked = true, append(marked, it)
 		if it.version == 0 {
 			queue = append(queue, referrers[it.Object.Key()]...)
 		}
 	}
-	return all
+	return marked
 }
 
 func itemNames(items []*item) string {

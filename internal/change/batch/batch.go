@@ -76,25 +76,25 @@ func Decode(data []byte, namespace string) ([]change.Change, error) {
 	if len(body.Operations) == 0 {
 		return nil, resource.ValidationError(resource.Invalid("operations", "", "are required"))
 	}
-	var mistakes []error
+	var errs []error
 	var changes []change.Change
-	first := map[resource.Key]int{}
+	firstIndex := map[resource.Key]int{}
 	for i, raw := range body.Operations {
 		c, err := decodeOperation(raw, namespace)
 		if err == nil {
-			if j, again := first[c.Target()]; again {
+			if j, duplicate := firstIndex[c.Target()]; duplicate {
 				err = resource.Invalid("", "", "targets %s, as does operations[%d]", c.Target(), j)
 			} else {
-				first[c.Target()] = i
+				firstIndex[c.Target()] = i
 			}
 		}
 		if err != nil {
-			mistakes = append(mistakes, within(fmt.Sprintf("operations[%d]", i), err))
+			errs = append(errs, prefixFields(fmt.Sprintf("operations[%d]", i), err))
 			continue
 		}
 		changes = append(changes, c)
 	}
-	return changes, resource.ValidationError(errors.Join(mistakes...))
+	return changes, resource.ValidationError(errors.Join(errs...))
 }
 
 // decodeStrict reads JSON into a struct that has all the members which there may be.
@@ -105,15 +105,15 @@ func decodeStrict(data []byte, into any) error {
 	dec := json.NewDecoder(bytes.NewReader(data))
 	dec.DisallowUnknownFields()
 	err := dec.Decode(into)
-	var wrong *json.UnmarshalTypeError
-	var own *resource.Error
+	var typeErr *json.UnmarshalTypeError
+	var resourceErr *resource.Error
 	switch {
-	case errors.As(err, &own):
-		return own
-	case errors.As(err, &wrong) && wrong.Field == "":
+	case errors.As(err, &resourceErr):
+		return resourceErr
+	case errors.As(err, &typeErr) && typeErr.Field == "":
 		return resource.Errorf(resource.BadRequest, "error unmarshalling body: a JSON object is expected")
-	case errors.As(err, &wrong):
-		return resource.Invalid(wrong.Field, "", "must not be a %s", wrong.Value)
+	case errors.As(err, &typeErr):
+		return resource.Invalid(typeErr.Field, "", "must not be a %s", typeErr.Value)
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return resource.Errorf(resource.BadRequest, "error unmarshalling body: unexpected end of input")
 	case err != nil:
@@ -156,13 +156,13 @@ func decodeOperation(raw json.RawMessage, namespace string) (c change.Change, er
 	c.Adopt = op.Adopt
 	if op.Delete != nil {
 		c.Key, err = Key(kind, op.Delete, namespace)
-		return c, within("delete", err)
+		return c, prefixFields("delete", err)
 	}
 	if int64(len(op.Put)) > kind.MaxBody {
 		return c, resource.Invalid("put", "", "must not be larger than %d bytes", kind.MaxBody)
 	}
 	if c.Object, err = resource.Decode(kind, op.Put, resource.Strict); err != nil {
-		return c, within("put", err)
+		return c, prefixFields("put", err)
 	}
 	if key := c.Object.Key(); key.Namespace == "" && kind.Scope != resource.Global {
 		key.Namespace = namespace
@@ -195,8 +195,8 @@ func Key(kind *resource.Kind, fields map[string]string, namespace string) (resou
 	return key, kind.CheckKey(key)
 }
 
-// within puts a path in front of the fields in an error. What is about no field is about the path.
-func within(path string, err error) error {
+// prefixFields puts a path in front of the fields in an error. What is about no field is about the path.
+func prefixFields(path string, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -227,14 +227,14 @@ func Locate(err error, changes []change.Change) error {
 	if len(fields) == 0 {
 		return err
 	}
-	at := make(map[resource.Key]int, len(changes))
+	indexOf := make(map[resource.Key]int, len(changes))
 	for i, c := range changes {
-		at[c.Target()] = i
+		indexOf[c.Target()] = i
 	}
 	located := make([]*resource.FieldError, len(fields))
 	for i, f := range fields {
 		nested := *f
-		if op, ok := at[f.Of]; ok || len(changes) == 1 {
+		if op, ok := indexOf[f.Of]; ok || len(changes) == 1 {
 			nested.Field = fmt.Sprintf("operations[%d].put.%s", op, f.Field)
 		}
 		located[i] = &nested

@@ -13,7 +13,7 @@ import (
 // RandomProject returns one version of the project shop, in dependency order. Names, paths and hashes come from small
 // pools, so that two versions differ by renames, splits, moves and removals of every kind. The paths begin with /p.
 func RandomProject(rnd *rand.Rand) (objs []resource.Object) {
-	some := func() (names []string) {
+	randomNames := func() (names []string) {
 		for _, n := range rnd.Perm(3)[:rnd.IntN(3)] {
 			names = append(names, fmt.Sprint("n", n))
 		}
@@ -27,27 +27,27 @@ func RandomProject(rnd *rand.Rand) (objs []resource.Object) {
 		obj.SetKey(resource.MustKind(kind).Key(namespace, obj.Key().Name))
 		objs = append(objs, resource.InProject(obj, "shop"))
 	}
-	for i, name := range some() {
+	for i, name := range randomNames() {
 		add("token", "", `{"name":%q,"role":"read","hash":"%064d"}`, name, i+1)
 	}
-	for at, ns := range append(some(), resource.DefaultNamespace) {
+	for nsIndex, ns := range append(randomNames(), resource.DefaultNamespace) {
 		if ns != resource.DefaultNamespace || rnd.IntN(2) == 0 {
 			add("namespace", "", `{"name":%q,"strictPaths":%t}`, ns, rnd.IntN(2) == 0)
 		}
 		routes := rnd.Perm(3)
 		paths := rnd.Perm(4)
-		for i, name := range some() {
+		for i, name := range randomNames() {
 			add("service", ns, `{"name":%q,"urls":["http://127.0.0.1:%d"]}`, name, 1+rnd.IntN(2))
 			add("module", ns, `{"name":%q,"payload":"ZXhwb3J0IGZ1bmN0aW9uIHJlcXVlc3RNb2RpZmllcigpe30="}`, name)
 			add("route", ns, `{"name":"n%d","paths":["/p%d","/p%d"],"service":%q,"modules":[%[4]q]}`,
 				routes[i], paths[2*i], paths[2*i+1], name)
 		}
-		for i, name := range some() {
+		for i, name := range randomNames() {
 			add("consumer", ns, `{"name":%q}`, name)
 			add("key", ns, `{"name":"n%d","consumer":%q,"hash":"%064d"}`, routes[i], name, i+1)
-			add("domain", ns, `{"name":%q,"patterns":["h%d-%d.test"]}`, name, at, i)
+			add("domain", ns, `{"name":%q,"patterns":["h%d-%d.test"]}`, name, nsIndex, i)
 		}
-		for _, name := range some() {
+		for _, name := range randomNames() {
 			add("collection", ns, `{"name":%q}`, name)
 			add("document", ns, `{"id":"d%d","collection":%q,"data":%d}`, rnd.IntN(2), name, rnd.IntN(2))
 			add("secret", ns, `{"name":%q,"data":"the value"}`, name)

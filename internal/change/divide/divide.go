@@ -57,11 +57,11 @@ func Pick[T any](items []T, indexes []int) []T {
 	return picked
 }
 
-// used lists the kinds that other resources can use, each before those that it can use itself.
-var used = []string{"consumer", "collection", "service", "module", "secret", "namespace"}
+// referencedKinds lists the kinds that other resources can use, each before those that it can use itself.
+var referencedKinds = []string{"consumer", "collection", "service", "module", "secret", "namespace"}
 
-// turn orders the operations. Deletions come last, when nothing uses their resources any more.
-func (op Op) turn() int {
+// rank orders the operations. Deletions come last, when nothing uses their resources any more.
+func (op Op) rank() int {
 	const first, early, routing, bulk = 0, 1, 2, 3
 	documents := bulk + len(resource.All)
 	deletions := documents + 1
@@ -69,7 +69,7 @@ func (op Op) turn() int {
 		return first
 	}
 	if op.Put == nil {
-		return deletions + 1 + slices.Index(used, op.Delete.Kind)
+		return deletions + 1 + slices.Index(referencedKinds, op.Delete.Kind)
 	}
 	switch kind := resource.MustKind(op.Put.Key().Kind); kind.Stage {
 	case resource.StageFirst:
@@ -86,13 +86,13 @@ func (op Op) turn() int {
 // It returns at least one batch.
 func (l Limits) Split(ops []Op) ([]Batch, error) {
 	d := &divider{
-		limits: l.orDefaults(), ops: ops, sizes: make([]int, len(ops)), sent: make([]bool, len(ops)),
+		limits: l.orDefaults(), ops: ops, sizes: make([]int, len(ops)), assigned: make([]bool, len(ops)),
 		puts: make(map[resource.Key]int, len(ops)), deletions: map[resource.Key]int{},
 	}
 	order := make([]int, len(ops))
-	turns := make([]int, len(ops))
+	ranks := make([]int, len(ops))
 	for i, op := range ops {
-		order[i], turns[i] = i, op.turn()
+		order[i], ranks[i] = i, op.rank()
 		if op.Put == nil {
 			d.deletions[op.Delete] = i
 			continue
@@ -103,17 +103,17 @@ func (l Limits) Split(ops []Op) ([]Batch, error) {
 		}
 		d.sizes[i], d.puts[op.Put.Key()] = len(data)+len(op.Put.Metadata().Project), i
 	}
-	slices.SortStableFunc(order, func(a, b int) int { return turns[a] - turns[b] })
-	d.begin()
+	slices.SortStableFunc(order, func(a, b int) int { return ranks[a] - ranks[b] })
+	d.startBatch()
 	for _, i := range order {
-		if d.sent[i] {
+		if d.assigned[i] {
 			continue
 		}
-		together := d.inseparable(i)
-		if !ops[i].First && !d.fits(together) {
-			d.begin()
+		group := d.withInseparable(i)
+		if !ops[i].First && !d.fits(group) {
+			d.startBatch()
 		}
-		for _, n := range together {
+		for _, n := range group {
 			d.add(n)
 		}
 	}
@@ -124,7 +124,7 @@ func (l Limits) Split(ops []Op) ([]Batch, error) {
 }
 
 // Objects splits resources, which are in dependency order, within the limits of a server.
-func Objects(objs []resource.Object) (split [][]resource.Object, err error) {
+func Objects(objs []resource.Object) (groups [][]resource.Object, err error) {
 	if len(objs) == 0 {
 		return nil, nil
 	}
@@ -134,9 +134,9 @@ func Objects(objs []resource.Object) (split [][]resource.Object, err error) {
 	}
 	batches, err := Limits{}.Split(ops)
 	for _, batch := range batches {
-		split = append(split, Pick(objs, batch.Ops))
+		groups = append(groups, Pick(objs, batch.Ops))
 	}
-	return split, err
+	return groups, err
 }
 
 type divider struct {
@@ -144,30 +144,30 @@ type divider struct {
 	ops             []Op
 	sizes           []int
 	puts, deletions map[resource.Key]int // indexes of ops
-	sent            []bool               // whether an operation is in a batch yet
+	assigned        []bool               // whether an operation is in a batch yet
 	batches         []Batch
 	// current has the operations of the last batch and of its dry run, and size is their total.
 	current map[int]bool
 	size    int
 }
 
-func (d *divider) begin() {
+func (d *divider) startBatch() {
 	d.batches = append(d.batches, Batch{})
 	d.current = map[int]bool{}
 	d.size = 0
 }
 
-// inseparable returns an operation with those that must not come later: the changes of what it displaces, and what
+// withInseparable returns an operation with those that must not come later: the changes of what it displaces, and what
 // it refers to. For example, a service is listed before the modules in its steps.
-func (d *divider) inseparable(i int) []int {
-	together := []int{i}
+func (d *divider) withInseparable(i int) []int {
+	group := []int{i}
 	include := func(among map[resource.Key]int, key resource.Key) {
-		if n, ok := among[key]; ok && !d.sent[n] && !slices.Contains(together, n) {
-			together = append(together, n)
+		if n, ok := among[key]; ok && !d.assigned[n] && !slices.Contains(group, n) {
+			group = append(group, n)
 		}
 	}
-	for at := 0; at < len(together); at++ {
-		op := d.ops[together[at]]
+	for next := 0; next < len(group); next++ {
+		op := d.ops[group[next]]
 		for _, key := range op.Displaces {
 			include(d.deletions, key)
 			include(d.puts, key) // it may give up a path that moves here
@@ -179,14 +179,14 @@ func (d *divider) inseparable(i int) []int {
 			include(d.puts, ref.Target)
 		}
 	}
-	return together
+	return group
 }
 
 // fits reports whether the last batch has room for some operations, and its dry run for what they need.
-func (d *divider) fits(together []int) bool {
-	size, all := d.size, slices.Clone(together)
-	for _, i := range together {
-		all = append(all, d.needed(i)...)
+func (d *divider) fits(group []int) bool {
+	size, all := d.size, slices.Clone(group)
+	for _, i := range group {
+		all = append(all, d.missingDependencies(i)...)
 	}
 	for _, n := range all {
 		size += d.sizes[n]
@@ -196,30 +196,30 @@ func (d *divider) fits(together []int) bool {
 
 func (d *divider) add(i int) {
 	last := &d.batches[len(d.batches)-1]
-	for _, n := range append(d.needed(i), i) {
+	for _, n := range append(d.missingDependencies(i), i) {
 		d.current[n], d.size = true, d.size+d.sizes[n]
-		if op := d.ops[n]; op.First || !slices.Contains(used, op.Delete.Kind) {
+		if op := d.ops[n]; op.First || !slices.Contains(referencedKinds, op.Delete.Kind) {
 			last.DryRun = append(last.DryRun, n)
 		}
 	}
 	last.Ops = append(last.Ops, i)
-	d.sent[i] = true
+	d.assigned[i] = true
 }
 
-// needed returns the operations of earlier batches that one depends on, directly or not, and that the last dry run
-// lacks.
-func (d *divider) needed(i int) []int {
+// missingDependencies returns the operations of earlier batches that one depends on, directly or not, and that the last
+// dry run lacks.
+func (d *divider) missingDependencies(i int) []int {
 	all := []int{i}
 	include := func(among map[resource.Key]int, keys []resource.Key) {
 		for _, key := range keys {
 			n, ok := among[key]
-			if earlier := ok && d.sent[n] && !d.current[n]; earlier && !slices.Contains(all, n) {
+			if earlier := ok && d.assigned[n] && !d.current[n]; earlier && !slices.Contains(all, n) {
 				all = append(all, n)
 			}
 		}
 	}
-	for at := 0; at < len(all); at++ {
-		if op := d.ops[all[at]]; op.Put != nil {
+	for next := 0; next < len(all); next++ {
+		if op := d.ops[all[next]]; op.Put != nil {
 			include(d.puts, Needs(op.Put))
 			include(d.puts, op.Displaces)
 			include(d.deletions, op.Displaces)

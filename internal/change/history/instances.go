@@ -9,18 +9,18 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// rewoundInstances warns of the lists of instances that a restore changes. It consumes backup, which has their data.
-func rewoundInstances(db *state.DB, backup map[resource.Key][]byte, keep bool) (warnings lint.Findings, err error) {
+// instanceWarnings warns of the lists of instances that a restore changes. It consumes backup, which has their data.
+func instanceWarnings(db *state.DB, backup map[resource.Key][]byte, keep bool) (warnings lint.Findings, err error) {
 	var replaced, refilled []string
 	err = db.View(func(r *state.Reader) error {
-		for now, err := range r.List(state.Instances, "") {
+		for current, err := range r.List(state.Instances, "") {
 			if err != nil {
 				return err
 			}
-			if !keep && !bytes.Equal(now.Data, backup[now.Key]) {
-				replaced = append(replaced, now.Key.Namespace+"/"+now.Key.Name)
+			if !keep && !bytes.Equal(current.Data, backup[current.Key]) {
+				replaced = append(replaced, current.Key.Namespace+"/"+current.Key.Name)
 			}
-			delete(backup, now.Key)
+			delete(backup, current.Key)
 		}
 		return nil
 	})
@@ -30,13 +30,13 @@ func rewoundInstances(db *state.DB, backup map[resource.Key][]byte, keep bool) (
 	if replaced != nil {
 		warnings.Add(lint.RestoredInstances, "",
 			"without --keep-instances, the restore resets these lists of instances to their old addresses: %s",
-			abridge(replaced))
+			joinFirstNames(replaced))
 	}
 	slices.Sort(refilled)
 	if refilled != nil {
 		warnings.Add(lint.RestoredInstances, "",
 			"the restore fills these empty lists of instances with old addresses, which may have new owners: %s",
-			abridge(refilled))
+			joinFirstNames(refilled))
 	}
 	return warnings, err
 }

@@ -18,13 +18,13 @@ type Undo struct {
 	// Warnings tell what stays as it is.
 	Warnings lint.Findings
 
-	steps []step
+	steps []undoStep
 }
 
-// step brings back one resource.
-type step struct {
-	was  state.Record // without data if there was none
-	cond state.Condition
+// undoStep brings back one resource.
+type undoStep struct {
+	target state.Record // without data if there was none
+	cond   state.Condition
 }
 
 // Credentials says what a revert does with the secrets, keys and tokens that a transaction has changed or deleted.
@@ -45,54 +45,54 @@ func Revert(db *state.DB, index uint64, credentials Credentials) (*Undo, error) 
 	}
 	u := &Undo{Reverts: index}
 	return u, db.View(func(r *state.Reader) error {
-		t, err := r.Transaction(index)
+		tx, err := r.Transaction(index)
 		switch {
 		case err != nil:
 			return err
-		case t == nil:
+		case tx == nil:
 			return resource.Errorf(resource.NotFound, "the history has no transaction %d", index)
-		case len(t.Changes) == 0 && t.Canary.ID != "":
+		case len(tx.Changes) == 0 && tx.Canary.ID != "":
 			return resource.Errorf(
 				resource.Conflict, "transaction %d records that a canary was %s, and changed no resource", index,
-				t.Canary.Action,
+				tx.Canary.Action,
 			)
-		case len(t.Changes) == 0:
+		case len(tx.Changes) == 0:
 			return resource.Errorf(
 				resource.Conflict,
 				"transaction %d restored a backup and cannot be reverted: restore another backup instead",
 				index,
 			)
-		case t.Large:
+		case tx.Large:
 			return resource.Errorf(
 				resource.Conflict,
 				"transaction %d cannot be reverted: the previous values were too large to keep",
 				index,
 			)
 		}
-		j := &judge{r: r, undo: u, after: index, credentials: credentials}
-		for _, rev := range t.Changes {
-			if err := j.revert(rev); err != nil {
+		p := &planner{r: r, undo: u, afterIndex: index, credentials: credentials}
+		for _, rev := range tx.Changes {
+			if err := p.revert(rev); err != nil {
 				return err
 			}
 		}
-		if len(j.undecided) > 0 {
-			return errUndecided(index, j.undecided)
+		if len(p.undecided) > 0 {
+			return errUndecided(index, p.undecided)
 		}
-		if err := j.links(); err != nil {
+		if err := p.checkReferences(); err != nil {
 			return err
 		}
-		if len(u.steps) == 0 && len(j.problems) == 0 && len(u.Warnings) > 0 {
+		if len(u.steps) == 0 && len(p.problems) == 0 && len(u.Warnings) > 0 {
 			return resource.Errorf(
 				resource.Conflict, "nothing to revert: %s", strings.Join(u.Warnings.Messages(), "; "),
 			)
 		}
-		return j.err(fmt.Sprintf("transaction %d cannot be reverted", index))
+		return p.err(fmt.Sprintf("transaction %d cannot be reverted", index))
 	})
 }
 
 // errUndecided asks for a choice of [Credentials]. Its field lets the console offer one.
 func errUndecided(index uint64, credentials []string) error {
-	names := strings.Join(shortened(credentials), ", ")
+	names := strings.Join(shortenList(credentials), ", ")
 	err := resource.Errorf(
 		resource.Conflict,
 		"nothing was reverted, because transaction %d changed or deleted %s: use --credentials restore to bring back "+
@@ -102,8 +102,8 @@ func errUndecided(index uint64, credentials []string) error {
 	return err
 }
 
-// shortened replaces the end of a long list with a count.
-func shortened(list []string) []string {
+// shortenList replaces the end of a long list with a count.
+func shortenList(list []string) []string {
 	const shown = 10
 	if more := len(list) - shown; more > 0 {
 		return append(list[:shown:shown], fmt.Sprintf("and %d more", more))
@@ -113,135 +113,135 @@ func shortened(list []string) []string {
 
 // Changes are those that do it, in one transaction.
 func (u *Undo) Changes(w *change.Writer) ([]change.Change, error) {
-	var all []change.Change
-	for _, s := range u.steps {
-		c := change.Change{Key: s.was.Key, If: s.cond}
-		if s.was.Data != nil {
+	var changes []change.Change
+	for _, step := range u.steps {
+		c := change.Change{Key: step.target.Key, If: step.cond}
+		if step.target.Data != nil {
 			var err error
-			if c, err = w.RestoreChange(s.was, s.cond); err != nil {
+			if c, err = w.RestoreChange(step.target, step.cond); err != nil {
 				return nil, err
 			}
-			if u.Reverts == 0 && s.cond.Version != 0 { // a rollback leaves a resource in its present project
+			if u.Reverts == 0 && step.cond.Version != 0 { // a rollback leaves a resource in its present project
 				c.Object = resource.InProject(c.Object, "")
 				c.Adopt = false
 			}
 		}
-		all = append(all, c)
+		changes = append(changes, c)
 	}
-	return all, nil
+	return changes, nil
 }
 
-// judge looks for what is in the way.
-type judge struct {
-	r        *state.Reader
-	undo     *Undo
-	after    uint64 // transactions after this one are newer
-	newer    map[resource.Key]*state.Transaction
-	problems []string
+// planner looks for what is in the way.
+type planner struct {
+	r          *state.Reader
+	undo       *Undo
+	afterIndex uint64 // transactions after this one are newer
+	lastChange map[resource.Key]*state.Transaction
+	problems   []string
 
 	credentials Credentials
 	undecided   []string // the credentials that need that choice
 }
 
-func (j *judge) problem(format string, args ...any) {
-	j.problems = append(j.problems, fmt.Sprintf(format, args...))
+func (p *planner) addProblem(format string, args ...any) {
+	p.problems = append(p.problems, fmt.Sprintf(format, args...))
 }
 
 // err is one error of all problems.
-func (j *judge) err(what string) error {
-	if len(j.problems) == 0 {
+func (p *planner) err(summary string) error {
+	if len(p.problems) == 0 {
 		return nil
 	}
-	return resource.Errorf(resource.Conflict, "%s: %s", what, strings.Join(shortened(j.problems), "; "))
+	return resource.Errorf(resource.Conflict, "%s: %s", summary, strings.Join(shortenList(p.problems), "; "))
 }
 
 // revert adds the step that undoes one revision.
-func (j *judge) revert(rev state.Revision) error {
-	now, _, err := j.r.Get(rev.Key)
+func (p *planner) revert(rev state.Revision) error {
+	current, _, err := p.r.Get(rev.Key)
 	if err != nil {
 		return err
 	}
-	revives := credential(rev.Key) && rev.Before.Exists()
-	switch is := state.ContentOf(now.Data); {
-	case is == rev.Before:
+	revives := isCredential(rev.Key) && rev.Before.Exists()
+	switch content := state.ContentOf(current.Data); {
+	case content == rev.Before:
 		return nil // it is undone already
-	case revives && j.credentials == "":
-		j.undecided = append(j.undecided, rev.Key.String())
+	case revives && p.credentials == "":
+		p.undecided = append(p.undecided, rev.Key.String())
 		return nil
-	case revives && j.credentials == Keep:
-		state := "is left unchanged"
-		if now.Data == nil {
-			state = "stays deleted"
+	case revives && p.credentials == Keep:
+		outcome := "is left unchanged"
+		if current.Data == nil {
+			outcome = "stays deleted"
 		}
-		j.undo.Warnings = append(j.undo.Warnings, lint.CredentialNotReverted.At(
-			rev.Key, "", "%s %s, because credentials are kept", rev.Key, state,
+		p.undo.Warnings = append(p.undo.Warnings, lint.CredentialNotReverted.At(
+			rev.Key, "", "%s %s, because credentials are kept", rev.Key, outcome,
 		))
 		return nil
-	case is != rev.After:
-		j.problem(
+	case content != rev.After:
+		p.addProblem(
 			"%s has changed again, %s",
 			rev.Key,
-			j.blame(rev.Key, "revert that first, or roll back individual resources"),
+			p.describeLastChange(rev.Key, "revert that first, or roll back individual resources"),
 		)
 		return nil
 	}
-	return j.bring(rev.Key, rev.Before, now)
+	return p.addStep(rev.Key, rev.Before, current)
 }
 
-// bring adds the step that brings a resource back to a content; now is what there is.
-func (j *judge) bring(key resource.Key, content state.Content, now state.Record) error {
-	s := step{was: state.Record{Key: key}, cond: state.IfVersion(now.Version)}
+// addStep adds the step that brings a resource back to a content; now is what there is.
+func (p *planner) addStep(key resource.Key, content state.Content, current state.Record) error {
+	step := undoStep{target: state.Record{Key: key}, cond: state.IfVersion(current.Version)}
 	if content.Exists() {
-		was, found, err := j.r.Content(key, content)
+		earlier, found, err := p.r.Content(key, content)
 		if err != nil {
 			return err
 		}
 		if !found {
-			j.problem("the previous version of %s is no longer in the history", key)
+			p.addProblem("the previous version of %s is no longer in the history", key)
 			return nil
 		}
-		s.was = was
+		step.target = earlier
 	}
-	j.undo.steps = append(j.undo.steps, s)
+	p.undo.steps = append(p.undo.steps, step)
 	return nil
 }
 
-// links looks for resources that need what would go, and for what those need that would come back.
-func (j *judge) links() error {
-	after := map[resource.Key]bool{} // whether it is there
-	for _, s := range j.undo.steps {
-		after[s.was.Key] = s.was.Data != nil
+// checkReferences looks for resources that need what would go, and for what those need that would come back.
+func (p *planner) checkReferences() error {
+	existsAfter := map[resource.Key]bool{} // whether it is there
+	for _, step := range p.undo.steps {
+		existsAfter[step.target.Key] = step.target.Data != nil
 	}
-	for _, s := range j.undo.steps {
-		if s.was.Data == nil {
-			for user, err := range j.r.Referrers(s.was.Key) {
+	for _, step := range p.undo.steps {
+		if step.target.Data == nil {
+			for user, err := range p.r.Referrers(step.target.Key) {
 				if err != nil {
 					return err
 				}
-				if _, touched := after[user]; !touched {
-					j.problem(
-						"%s needs %s, %s", user, s.was.Key,
-						j.blame(user, "revert that first, or delete the dependent resource"),
+				if _, touched := existsAfter[user]; !touched {
+					p.addProblem(
+						"%s needs %s, %s", user, step.target.Key,
+						p.describeLastChange(user, "revert that first, or delete the dependent resource"),
 					)
 				}
 			}
 			continue
 		}
-		obj, err := s.was.Object()
+		obj, err := step.target.Object()
 		if err != nil {
 			return err
 		}
 		for _, ref := range obj.References() {
-			there, touched := after[ref.Target]
+			exists, touched := existsAfter[ref.Target]
 			if !touched {
-				if _, there, err = j.r.Get(ref.Target); err != nil {
+				if _, exists, err = p.r.Get(ref.Target); err != nil {
 					return err
 				}
 			}
-			if !there {
-				j.problem(
-					"%s needs %s, which was deleted, %s", s.was.Key, ref.Target,
-					j.blame(ref.Target, "revert that first, or create it"),
+			if !exists {
+				p.addProblem(
+					"%s needs %s, which was deleted, %s", step.target.Key, ref.Target,
+					p.describeLastChange(ref.Target, "revert that first, or create it"),
 				)
 			}
 		}
@@ -249,32 +249,32 @@ func (j *judge) links() error {
 	return nil
 }
 
-// blame says when a resource has changed last, and what to do about it.
-func (j *judge) blame(key resource.Key, hint string) string {
-	if j.newer == nil {
-		j.newer = map[resource.Key]*state.Transaction{}
-		for t, err := range j.r.History(0) {
-			if err != nil || t.Index <= j.after {
+// describeLastChange says when a resource has changed last, and what to do about it.
+func (p *planner) describeLastChange(key resource.Key, hint string) string {
+	if p.lastChange == nil {
+		p.lastChange = map[resource.Key]*state.Transaction{}
+		for tx, err := range p.r.History(0) {
+			if err != nil || tx.Index <= p.afterIndex {
 				break
 			}
-			for _, rev := range t.Changes {
-				j.newer[rev.Key] = cmp.Or(j.newer[rev.Key], t)
+			for _, rev := range tx.Changes {
+				p.lastChange[rev.Key] = cmp.Or(p.lastChange[rev.Key], tx)
 			}
 		}
 	}
-	t := j.newer[key]
-	if t == nil {
+	tx := p.lastChange[key]
+	if tx == nil {
 		return "which is not in the history"
 	}
 	by := ""
-	if t.Author != "" {
-		by = " by " + t.Author
+	if tx.Author != "" {
+		by = " by " + tx.Author
 	}
-	return fmt.Sprintf("in transaction %d%s: %s", t.Index, by, hint)
+	return fmt.Sprintf("in transaction %d%s: %s", tx.Index, by, hint)
 }
 
-// credential tells what somebody is let in with.
-func credential(key resource.Key) bool {
+// isCredential tells what somebody is let in with.
+func isCredential(key resource.Key) bool {
 	kind, ok := resource.ByName(key.Kind)
 	return ok && kind.Credential
 }

@@ -19,8 +19,8 @@ import (
 // maxNamed is how many resources one warning names.
 const maxNamed = 20
 
-// abridge joins the first names, and counts the others.
-func abridge(names []string) string {
+// joinFirstNames joins the first names, and counts the others.
+func joinFirstNames(names []string) string {
 	if more := len(names) - maxNamed; more > 0 {
 		names = append(names[:maxNamed], fmt.Sprintf("and %d more", more))
 	}
@@ -36,31 +36,31 @@ func Revived(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.
 		key    resource.Key
 		reason string
 	}
-	var found []revival
-	lists := map[resource.Key][]byte{}
+	var revivals []revival
+	instanceLists := map[resource.Key][]byte{}
 	consumers := map[resource.Key]bool{} // whether each is suspended in the backup
 	empty := true
-	billed := false
+	countsUsage := false
 	wanted := func(kind string) bool {
-		_, public := resource.ByName(kind)
-		empty = empty && (!public || kind == "namespace") // every cluster starts with a namespace
-		return credential(resource.Key{Kind: kind}) ||
+		_, isResource := resource.ByName(kind)
+		empty = empty && (!isResource || kind == "namespace") // every cluster starts with a namespace
+		return isCredential(resource.Key{Kind: kind}) ||
 			slices.Contains([]string{"namespace", "service", "route", "consumer", state.Instances}, kind)
 	}
-	header, err := state.ScanBackup(backup, wanted, func(was state.Record) error {
-		if was.Key.Kind == state.Instances {
-			lists[was.Key] = bytes.Clone(was.Data)
+	header, err := state.ScanBackup(backup, wanted, func(rec state.Record) error {
+		if rec.Key.Kind == state.Instances {
+			instanceLists[rec.Key] = bytes.Clone(rec.Data)
 		}
-		if was.Key.Kind == "consumer" {
-			consumers[was.Key] = gjson.GetBytes(was.Data, "suspended").Bool()
+		if rec.Key.Kind == "consumer" {
+			consumers[rec.Key] = gjson.GetBytes(rec.Data, "suspended").Bool()
 		}
-		if !credential(was.Key) {
-			billed = billed || slices.ContainsFunc(gjson.GetBytes(was.Data, "use").Array(), bills)
+		if !isCredential(rec.Key) {
+			countsUsage = countsUsage || slices.ContainsFunc(gjson.GetBytes(rec.Data, "use").Array(), addsUsage)
 			return nil
 		}
-		reason, err := revocation(db, was)
+		reason, err := revocationReason(db, rec)
 		if reason != "" {
-			found = append(found, revival{was.Key, reason})
+			revivals = append(revivals, revival{rec.Key, reason})
 		}
 		return err
 	})
@@ -74,12 +74,12 @@ func Revived(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.
 			"the backup has no resources other than namespaces, so the restore deletes all routes, services and other data",
 		)
 	}
-	if billed && !header.HasUsage {
+	if countsUsage && !header.HasUsage {
 		warnings.Add(lint.BackupWithoutUsage, "",
 			"the backup has no usage, so quotas and the usage report have only what these nodes have counted")
 	}
 	var unknown []string
-	for _, r := range found {
+	for _, r := range revivals {
 		switch {
 		case header.SealID == db.SealID(): // this cluster, or the one that it was restored or recovered from
 			warnings = append(warnings, lint.RevivedCredential.At(
@@ -94,7 +94,7 @@ func Revived(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.
 			lint.RevivedCredential,
 			"",
 			"the backup is of another cluster, so it is unknown which of its keys and tokens were revoked after it; the restore makes these valid: %s",
-			abridge(unknown),
+			joinFirstNames(unknown),
 		)
 	}
 
@@ -102,8 +102,8 @@ func Revived(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.
 	if err != nil {
 		return nil, err
 	}
-	rewound, err := rewoundInstances(db, lists, keepInstances)
-	return slices.Concat(warnings, lifted, rewound), err
+	instances, err := instanceWarnings(db, instanceLists, keepInstances)
+	return slices.Concat(warnings, lifted, instances), err
 }
 
 // liftedSuspensions names the consumers that are suspended now, but would not be after a restore. inBackup has the
@@ -115,13 +115,13 @@ func liftedSuspensions(db *state.DB, inBackup map[resource.Key]bool) (warnings l
 				return err
 			}
 
-			staysSuspended, stays := inBackup[rec.Key]
+			staysSuspended, existsInBackup := inBackup[rec.Key]
 			if staysSuspended || !gjson.GetBytes(rec.Data, "suspended").Bool() {
 				continue
 			}
 
 			format := "the restore lifts the suspension of %s"
-			if !stays {
+			if !existsInBackup {
 				format = "the restore deletes %s with its suspension, so it can sign up again"
 			}
 			warnings = append(warnings, lint.LiftedSuspension.At(rec.Key, "suspended", format, rec.Key))
@@ -131,8 +131,8 @@ func liftedSuspensions(db *state.DB, inBackup map[resource.Key]bool) (warnings l
 	return warnings, err
 }
 
-// bills reports whether a stored step can add to the usage report.
-func bills(step gjson.Result) bool {
+// addsUsage reports whether a stored step can add to the usage report.
+func addsUsage(step gjson.Result) bool {
 	return step.Get("llm").Exists() || ratelimit.IsPeriod(step.Get("rate-limit.window").Str)
 }
 
@@ -153,25 +153,25 @@ func grantOf(obj resource.Object) (grant, bool) {
 	return grant{}, false
 }
 
-// revocation says what has happened to a credential of a backup. It is empty if a restore allows nothing new.
-func revocation(db *state.DB, rec state.Record) (string, error) {
-	is, now, err := state.Load[resource.Object](db, rec.Key)
-	if err != nil || bytes.Equal(now.Data, rec.Data) {
+// revocationReason says what has happened to a credential of a backup. It is empty if a restore allows nothing new.
+func revocationReason(db *state.DB, rec state.Record) (string, error) {
+	storedObj, storedRec, err := state.Load[resource.Object](db, rec.Key)
+	if err != nil || bytes.Equal(storedRec.Data, rec.Data) {
 		return "", err
 	}
-	was, err := rec.Object()
+	backupObj, err := rec.Object()
 	if err != nil {
 		return "", err
 	}
-	old, grants := grantOf(was)
-	current, _ := grantOf(is)
+	old, isKeyOrToken := grantOf(backupObj)
+	current, _ := grantOf(storedObj)
 	switch {
 	case !old.expires.IsZero() && old.expires.Before(time.Now()):
 		return "", nil
-	case is == nil:
+	case storedObj == nil:
 		return "deleted", nil
 	case old.hash != current.hash,
-		!grants && *resource.SecretFields(was)[0].Value != *resource.SecretFields(is)[0].Value:
+		!isKeyOrToken && *resource.SecretFields(backupObj)[0].Value != *resource.SecretFields(storedObj)[0].Value:
 		return "replaced", nil
 	case !current.expires.IsZero() && (old.expires.IsZero() || current.expires.Before(old.expires)):
 		return "given an earlier expiry", nil

@@ -14,7 +14,7 @@ import (
 func Rollback(db *state.DB, key resource.Key, version uint64) (*Undo, error) {
 	u := &Undo{}
 	return u, db.View(func(r *state.Reader) error {
-		now, _, err := r.Get(key)
+		current, _, err := r.Get(key)
 		if err != nil {
 			return err
 		}
@@ -22,9 +22,9 @@ func Rollback(db *state.DB, key resource.Key, version uint64) (*Undo, error) {
 		if err != nil {
 			return err
 		}
-		is := state.ContentOf(now.Data)
-		i := slices.IndexFunc(versions, func(v known) bool {
-			differsFromCurrent := v.content.Exists() && v.content != is
+		currentContent := state.ContentOf(current.Data)
+		i := slices.IndexFunc(versions, func(v resourceVersion) bool {
+			differsFromCurrent := v.content.Exists() && v.content != currentContent
 			return v.version == version || (version == 0 && differsFromCurrent)
 		})
 		switch {
@@ -35,38 +35,38 @@ func Rollback(db *state.DB, key resource.Key, version uint64) (*Undo, error) {
 		case i < 0:
 			return resource.Errorf(
 				resource.NotFound, "the history does not have version %d of %s; it has %s", version, key,
-				listed(versions),
+				listVersions(versions),
 			)
 		case !versions[i].content.Exists():
 			return resource.Errorf(
 				resource.Conflict, "%s was deleted in transaction %d, so there is no such version; the history has %s",
-				key, version, listed(versions),
+				key, version, listVersions(versions),
 			)
 		}
-		j := &judge{r: r, undo: u}
-		if err := j.bring(key, versions[i].content, now); err != nil {
+		p := &planner{r: r, undo: u}
+		if err := p.addStep(key, versions[i].content, current); err != nil {
 			return err
 		}
-		if err := j.links(); err != nil {
+		if err := p.checkReferences(); err != nil {
 			return err
 		}
-		if key.Kind == "service" && now.Data != nil && len(u.steps) > 0 {
-			if err := j.checkSecret(u.steps[0].was, now, versions[:i]); err != nil {
+		if key.Kind == "service" && current.Data != nil && len(u.steps) > 0 {
+			if err := p.checkServiceSecret(u.steps[0].target, current, versions[:i]); err != nil {
 				return err
 			}
 		}
-		return j.err(fmt.Sprintf("%s cannot be rolled back", key))
+		return p.err(fmt.Sprintf("%s cannot be rolled back", key))
 	})
 }
 
-// checkSecret refuses to give a service its old URLs if its secret was set together with one of the undone versions,
-// as in a move to another vendor.
-func (j *judge) checkSecret(was, now state.Record, undone []known) error {
-	before, err := was.Object()
+// checkServiceSecret refuses to give a service its old URLs if its secret was set together with one of the undone
+// versions, as in a move to another vendor.
+func (p *planner) checkServiceSecret(target, current state.Record, undone []resourceVersion) error {
+	before, err := target.Object()
 	if err != nil {
 		return err
 	}
-	after, err := now.Object()
+	after, err := current.Object()
 	if err != nil {
 		return err
 	}
@@ -76,9 +76,9 @@ func (j *judge) checkSecret(was, now state.Record, undone []known) error {
 		return nil
 	}
 	key := resource.MustKind("secret").KeyOf(old.Namespace, name)
-	secret, found, err := j.r.Get(key)
-	if found && slices.ContainsFunc(undone, func(v known) bool { return v.version == secret.Version }) {
-		j.problem(
+	secret, found, err := p.r.Get(key)
+	if found && slices.ContainsFunc(undone, func(v resourceVersion) bool { return v.version == secret.Version }) {
+		p.addProblem(
 			"its old URLs would get the new value of %s: use revert %d --credentials restore, or keep",
 			key, secret.Version,
 		)
@@ -86,35 +86,35 @@ func (j *judge) checkSecret(was, now state.Record, undone []known) error {
 	return err
 }
 
-// known is a version of a resource.
-type known struct {
+// resourceVersion is a version of a resource.
+type resourceVersion struct {
 	version uint64
 	content state.Content
 }
 
 // versionsOf lists the versions of a resource that the history knows, the newest one first.
-func versionsOf(r *state.Reader, key resource.Key) (all []known, err error) {
-	for t, err := range r.History(0) {
+func versionsOf(r *state.Reader, key resource.Key) (versions []resourceVersion, err error) {
+	for tx, err := range r.History(0) {
 		if err != nil {
 			return nil, err
 		}
-		for _, rev := range t.Changes {
+		for _, rev := range tx.Changes {
 			if rev.Key != key {
 				continue
 			}
-			if len(all) == 0 || all[len(all)-1].version != t.Index {
-				all = append(all, known{t.Index, rev.After})
+			if len(versions) == 0 || versions[len(versions)-1].version != tx.Index {
+				versions = append(versions, resourceVersion{tx.Index, rev.After})
 			}
 			if rev.Before.Exists() {
-				all = append(all, known{rev.Version, rev.Before})
+				versions = append(versions, resourceVersion{rev.Version, rev.Before})
 			}
 		}
 	}
-	return all, nil
+	return versions, nil
 }
 
-// listed names the versions that one can go back to.
-func listed(versions []known) string {
+// listVersions names the versions that one can go back to.
+func listVersions(versions []resourceVersion) string {
 	const shown = 10
 	var names []string
 	for _, v := range versions {

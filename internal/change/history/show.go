@@ -12,7 +12,7 @@ import (
 // more.
 func Differences(
 	r *state.Reader, rev state.Revision, compare resource.Comparer,
-) (all []resource.Difference, known bool, err error) {
+) (diffs []resource.Difference, known bool, err error) {
 	before, ok, err := objectOf(r, rev.Key, rev.Before)
 	if !ok || err != nil {
 		return nil, false, err
@@ -21,18 +21,18 @@ func Differences(
 	if !ok || err != nil {
 		return nil, false, err
 	}
-	if all, err = compare(before, after); err != nil {
+	if diffs, err = compare(before, after); err != nil {
 		return nil, false, err
 	}
-	for i := range all {
+	for i := range diffs {
 		if !rev.Before.Exists() {
-			all[i].Old = nil
+			diffs[i].Old = nil
 		}
 		if !rev.After.Exists() {
-			all[i].New = nil
+			diffs[i].New = nil
 		}
 	}
-	return all, true, nil
+	return diffs, true, nil
 }
 
 // Project returns the project of a resource after a transaction, or before its deletion, if the history still knows.
