@@ -174,7 +174,10 @@ func (l *loader) markWithheld(ctx context.Context) error {
 	if err != nil || len(lists) == 0 {
 		return err
 	}
-	asInCanary, edited := map[string][]*item{}, map[string][]*item{} // by the ID of the canary
+
+	// Both maps are keyed by the ID of the canary.
+	asInCanary := map[string][]*item{} // items that have the canary's edition
+	edited := map[string][]*item{}     // items of the canary that have a new edition
 	for i := range l.items {
 		it := &l.items[i]
 		key := withheldKey(it.Object.Key())
@@ -200,7 +203,8 @@ func (l *loader) markWithheld(ctx context.Context) error {
 	}
 	var withheld []*item
 	for _, id := range slices.Sorted(maps.Keys(asInCanary)) {
-		withheld = append(append(withheld, asInCanary[id]...), edited[id]...)
+		withheld = append(withheld, asInCanary[id]...)
+		withheld = append(withheld, edited[id]...)
 	}
 	withheld = l.withholdWithReferrers(withheld)
 	if len(withheld) > 0 {
@@ -239,7 +243,9 @@ func (l *loader) withholdWithReferrers(queue []*item) (marked []*item) {
 		if it.withheld {
 			continue
 		}
-		it.withheld, marked = true, append(marked, it)
+
+		it.withheld = true
+		marked = append(marked, it)
 		if it.version == 0 {
 			queue = append(queue, referrers[it.Object.Key()]...)
 		}

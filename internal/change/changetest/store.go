@@ -46,7 +46,8 @@ func New(tb testing.TB) *Store {
 
 // Propose implements [change.Store].
 func (s *Store) Propose(ctx context.Context, ops ...state.Op) (state.Outcome, error) {
-	cmd, origin := state.Command{Ops: ops}, state.OriginOf(ctx)
+	cmd := state.Command{Ops: ops}
+	origin := state.OriginOf(ctx)
 	if origin.Keeps(ops) {
 		cmd.Origin = &origin
 	}

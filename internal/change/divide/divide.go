@@ -18,13 +18,13 @@ const (
 type Limits struct{ Operations, Bytes int }
 
 func (l Limits) orDefaults() Limits {
-	return Limits{cmp.Or(l.Operations, MaxOperations), cmp.Or(l.Bytes, maxBytes)}
+	return Limits{Operations: cmp.Or(l.Operations, MaxOperations), Bytes: cmp.Or(l.Bytes, maxBytes)}
 }
 
 // Half returns limits under which two batches together fit in l.
 func (l Limits) Half() Limits {
 	l = l.orDefaults()
-	return Limits{max(l.Operations/2, 1), l.Bytes / 2}
+	return Limits{Operations: max(l.Operations/2, 1), Bytes: l.Bytes / 2}
 }
 
 // Op stores or deletes a resource.
@@ -86,13 +86,18 @@ func (op Op) rank() int {
 // It returns at least one batch.
 func (l Limits) Split(ops []Op) ([]Batch, error) {
 	d := &divider{
-		limits: l.orDefaults(), ops: ops, sizes: make([]int, len(ops)), assigned: make([]bool, len(ops)),
-		puts: make(map[resource.Key]int, len(ops)), deletions: map[resource.Key]int{},
+		limits:    l.orDefaults(),
+		ops:       ops,
+		sizes:     make([]int, len(ops)),
+		assigned:  make([]bool, len(ops)),
+		puts:      make(map[resource.Key]int, len(ops)),
+		deletions: map[resource.Key]int{},
 	}
 	order := make([]int, len(ops))
 	ranks := make([]int, len(ops))
 	for i, op := range ops {
-		order[i], ranks[i] = i, op.rank()
+		order[i] = i
+		ranks[i] = op.rank()
 		if op.Put == nil {
 			d.deletions[op.Delete] = i
 			continue
@@ -101,7 +106,8 @@ func (l Limits) Split(ops []Op) ([]Batch, error) {
 		if err != nil {
 			return nil, err
 		}
-		d.sizes[i], d.puts[op.Put.Key()] = len(data)+len(op.Put.Metadata().Project), i
+		d.sizes[i] = len(data) + len(op.Put.Metadata().Project)
+		d.puts[op.Put.Key()] = i
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return ranks[a] - ranks[b] })
 	d.startBatch()
@@ -184,10 +190,12 @@ func (d *divider) withInseparable(i int) []int {
 
 // fits reports whether the last batch has room for some operations, and its dry run for what they need.
 func (d *divider) fits(group []int) bool {
-	size, all := d.size, slices.Clone(group)
+	all := slices.Clone(group)
 	for _, i := range group {
 		all = append(all, d.missingDependencies(i)...)
 	}
+
+	size := d.size
 	for _, n := range all {
 		size += d.sizes[n]
 	}
@@ -197,7 +205,8 @@ func (d *divider) fits(group []int) bool {
 func (d *divider) add(i int) {
 	last := &d.batches[len(d.batches)-1]
 	for _, n := range append(d.missingDependencies(i), i) {
-		d.current[n], d.size = true, d.size+d.sizes[n]
+		d.current[n] = true
+		d.size += d.sizes[n]
 		if op := d.ops[n]; op.First || !slices.Contains(referencedKinds, op.Delete.Kind) {
 			last.DryRun = append(last.DryRun, n)
 		}
@@ -213,7 +222,8 @@ func (d *divider) missingDependencies(i int) []int {
 	include := func(among map[resource.Key]int, keys []resource.Key) {
 		for _, key := range keys {
 			n, ok := among[key]
-			if earlier := ok && d.assigned[n] && !d.current[n]; earlier && !slices.Contains(all, n) {
+			inEarlierBatch := ok && d.assigned[n] && !d.current[n]
+			if inEarlierBatch && !slices.Contains(all, n) {
 				all = append(all, n)
 			}
 		}

@@ -60,7 +60,7 @@ func Revived(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.
 		}
 		reason, err := revocationReason(db, rec)
 		if reason != "" {
-			revivals = append(revivals, revival{rec.Key, reason})
+			revivals = append(revivals, revival{key: rec.Key, reason: reason})
 		}
 		return err
 	})
@@ -146,9 +146,10 @@ type grant struct {
 func grantOf(obj resource.Object) (grant, bool) {
 	switch o := obj.(type) {
 	case *resource.APIKey:
-		return grant{o.Hash, o.Consumer, o.ExpiresAt.Time}, true
+		return grant{hash: o.Hash, rights: o.Consumer, expires: o.ExpiresAt.Time}, true
 	case *resource.Token:
-		return grant{o.Hash, fmt.Sprint(o.Role, slices.Sorted(slices.Values(o.Namespaces))), o.ExpiresAt.Time}, true
+		rights := fmt.Sprint(o.Role, slices.Sorted(slices.Values(o.Namespaces)))
+		return grant{hash: o.Hash, rights: rights, expires: o.ExpiresAt.Time}, true
 	}
 	return grant{}, false
 }

@@ -103,10 +103,10 @@ func versionsOf(r *state.Reader, key resource.Key) (versions []resourceVersion, 
 				continue
 			}
 			if len(versions) == 0 || versions[len(versions)-1].version != tx.Index {
-				versions = append(versions, resourceVersion{tx.Index, rev.After})
+				versions = append(versions, resourceVersion{version: tx.Index, content: rev.After})
 			}
 			if rev.Before.Exists() {
-				versions = append(versions, resourceVersion{rev.Version, rev.Before})
+				versions = append(versions, resourceVersion{version: rev.Version, content: rev.Before})
 			}
 		}
 	}
