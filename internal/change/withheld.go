@@ -16,18 +16,21 @@ import (
 // maxWithheld is how many editions of a resource are remembered from canaries that were not promoted.
 const maxWithheld = 20
 
+// withheldKey returns the key of the listing with a resource's editions from canaries that were not promoted.
 func withheldKey(resourceKey resource.Key) resource.Key {
 	key := listingKey(resourceKey)
 	key.Namespace = withheldNamespace
 	return key
 }
 
-// withholdOps returns the operations that keep resource files from applying the changes of a canary. They are stored
-// with its start, so they hold while it runs and however it ends. Its promotion passes nil, which releases the changes.
+// withholdOps returns the operations that keep resource files from applying the changes of the canary c. They are
+// stored when the canary starts, so they hold while it runs and however it ends. A promotion passes nil for c, which
+// releases the changes.
 func (a *attempt) withholdOps(ctx context.Context, c *candidate.Record) ([]state.Op, error) {
 	if (c != nil && c.Mode != candidate.Canary) || a.db.UsedLevel() < state.LevelRollouts {
 		return nil, nil
 	}
+
 	l := &loader{attempt: a}
 	for i, change := range a.changes {
 		if a.ops[i].Only {
@@ -40,7 +43,7 @@ func (a *attempt) withholdOps(ctx context.Context, c *candidate.Record) ([]state
 	return l.records, nil
 }
 
-// withholdStored adds the records for the stored canaries that a node below feature level 14 has started.
+// withholdStored adds the missing records for stored canaries that a node below feature level 14 has started.
 func (a *attempt) withholdStored(ctx context.Context) error {
 	candidates, _ := StoredCandidates(a.db) // an unreadable one must not keep the node from starting
 	for _, c := range candidates {
@@ -48,10 +51,12 @@ func (a *attempt) withholdStored(ctx context.Context) error {
 		if err != nil || c.Mode != candidate.Canary {
 			continue
 		}
+
 		lists, err := readWithheld(a.db)
 		if err != nil {
 			return err
 		}
+
 		l := &loader{attempt: a}
 		for _, op := range ops {
 			list := lists[withheldKey(op.Key)]
@@ -60,16 +65,19 @@ func (a *attempt) withholdStored(ctx context.Context) error {
 			if recorded || op.Only || op.Delete {
 				continue
 			}
+
 			changedSince := a.db.Check([]state.Op{state.Require(op.Key, op.If)}) != nil
 			if changedSince { // perhaps by a command that applied this very change
 				continue
 			}
+
 			if change, err := a.writer.RestoreChange(state.Record{Key: op.Key, Data: op.Data}, op.If); err == nil {
 				if err := l.setWithheld(ctx, change, c.Record); err != nil {
 					return err
 				}
 			}
 		}
+
 		if len(l.records) > 0 {
 			if _, err := a.writer.applyWithRecords(ctx, nil, l.records); err != nil {
 				return err
@@ -79,7 +87,7 @@ func (a *attempt) withholdStored(ctx context.Context) error {
 	return nil
 }
 
-// setWithheld records that a change belongs to the canary c, or to none if that is nil.
+// setWithheld records that a change belongs to the canary c. If c is nil, it removes that record.
 func (l *loader) setWithheld(ctx context.Context, change Change, c *candidate.Record) error {
 	var list listing
 	key := withheldKey(change.Target())
@@ -87,6 +95,7 @@ func (l *loader) setWithheld(ctx context.Context, change Change, c *candidate.Re
 	if err != nil {
 		return err
 	}
+
 	var public, secret string
 	if change.Object != nil {
 		public, secret, err = digests(change.Object)
@@ -96,6 +105,7 @@ func (l *loader) setWithheld(ctx context.Context, change Change, c *candidate.Re
 	if err != nil || public == "" {
 		return err
 	}
+
 	if i, readable := l.findEdition(key, &list, public, secret); readable {
 		list.Editions = slices.Delete(list.Editions, i, i+1)
 	}
@@ -104,8 +114,10 @@ func (l *loader) setWithheld(ctx context.Context, change Change, c *candidate.Re
 		if e.Secrets, err = l.sealDigest(ctx, key, secret); err != nil {
 			return err
 		}
+		// Drop the oldest editions to make room.
 		list.Editions = append(list.Editions[max(len(list.Editions)+1-maxWithheld, 0):], e)
 	}
+
 	if len(list.Editions) > 0 {
 		return l.writeRecord(key, rec, list)
 	}
@@ -115,8 +127,8 @@ func (l *loader) setWithheld(ctx context.Context, change Change, c *candidate.Re
 	return nil
 }
 
-// removalDigest stands for the deletion of a resource as it is stored now. It is empty unless the resource has a
-// project, because files delete nothing else.
+// removalDigest returns the text that stands in [edition.Digest] for deleting the stored version of a resource. It is
+// empty unless the resource has a project, because files delete nothing else.
 func (l *loader) removalDigest(key resource.Key) (string, error) {
 	rec, _, err := l.db.Get(key)
 	if resource.ProjectOf(rec.Data) == "" {
@@ -125,8 +137,8 @@ func (l *loader) removalDigest(key resource.Key) (string, error) {
 	return fmt.Sprint("without version ", rec.Version), err
 }
 
-// markWithheldRemovals finds the members that the files would delete as a canary did, unless they have fixed the
-// rest of that canary.
+// markWithheldRemovals sets l.withheldRemovals to the members that the files would delete, as a canary that was not
+// promoted did. It ignores a canary for which isFixed reports that the files have corrected its other changes.
 func (l *loader) markWithheldRemovals(lists map[resource.Key]*listing, isFixed func(canary string) bool) error {
 	l.withheldRemovals = map[resource.Key]bool{}
 	for recordKey, list := range lists {
@@ -134,6 +146,7 @@ func (l *loader) markWithheldRemovals(lists map[resource.Key]*listing, isFixed f
 		if l.listed[key] {
 			continue
 		}
+
 		removal, err := l.removalDigest(key)
 		if err != nil {
 			return err
@@ -185,6 +198,7 @@ func (l *loader) markWithheld(ctx context.Context) error {
 		if list == nil {
 			continue
 		}
+
 		public := it.digest
 		secret := it.secretDigest
 		switch at, found := l.findEdition(key, list, public, secret); {
@@ -201,12 +215,14 @@ func (l *loader) markWithheld(ctx context.Context) error {
 			return err
 		}
 	}
+
 	var withheld []*item
 	for _, id := range slices.Sorted(maps.Keys(asInCanary)) {
 		withheld = append(withheld, asInCanary[id]...)
 		withheld = append(withheld, edited[id]...)
 	}
 	withheld = l.withholdWithReferrers(withheld)
+
 	if len(withheld) > 0 {
 		for _, it := range withheld {
 			it.withholds = true
@@ -216,10 +232,11 @@ func (l *loader) markWithheld(ctx context.Context) error {
 				"undo it in the files, or apply them with dgate-cli apply -f %s", itemNames(withheld), withheld[0].File,
 		))
 	}
+
 	return l.markWithheldRemovals(lists, func(id string) bool { return asInCanary[id] == nil && edited[id] != nil })
 }
 
-// isNewEdition reports whether no file has had this edition before.
+// isNewEdition reports whether no file has had the edition with these digests before.
 func (l *loader) isNewEdition(it *item, public, secret string) bool {
 	var list listing
 	key := listingKey(it.Object.Key())
@@ -228,7 +245,8 @@ func (l *loader) isNewEdition(it *item, public, secret string) bool {
 	return err == nil && i < 0
 }
 
-// withholdWithReferrers marks items as withheld, and those that cannot be stored without them. It returns each once.
+// withholdWithReferrers marks the items in queue as withheld, and also those that cannot be stored without them. It
+// returns each marked item once.
 func (l *loader) withholdWithReferrers(queue []*item) (marked []*item) {
 	referrers := map[resource.Key][]*item{}
 	for i := range l.items {
@@ -238,6 +256,7 @@ func (l *loader) withholdWithReferrers(queue []*item) (marked []*item) {
 			}
 		}
 	}
+
 	for i := 0; i < len(queue); i++ {
 		it := queue[i]
 		if it.withheld {
@@ -246,7 +265,7 @@ func (l *loader) withholdWithReferrers(queue []*item) (marked []*item) {
 
 		it.withheld = true
 		marked = append(marked, it)
-		if it.version == 0 {
+		if it.version == 0 { // it is not stored, so references to it would dangle
 			queue = append(queue, referrers[it.Object.Key()]...)
 		}
 	}

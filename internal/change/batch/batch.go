@@ -1,4 +1,4 @@
-// Package batch reads several changes from one body of JSON, and says in which of them mistakes are.
+// Package batch decodes several changes from one JSON body, and attributes errors to the operations that cause them.
 //
 //	{"operations": [
 //		{"kind": "service", "put": {"name": "users", "urls": ["http://a"]}, "ifVersion": 0},
@@ -6,7 +6,7 @@
 //		{"kind": "route", "delete": {"namespace": "default", "name": "old"}}
 //	]}
 //
-// It changes nothing, and does not look at what is stored: that is for package change.
+// It changes nothing, and does not read the store. Package change does that.
 package batch
 
 import (
@@ -25,10 +25,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// MaxBody bounds the body, in bytes. It has room for the largest command, which is what counts.
+// MaxBody is the size limit of the body, in bytes. It leaves room for the largest command, whose size is the real
+// limit.
 const MaxBody = state.MaxCommandSize + 8<<20
 
-// Hint completes the refusal of what is too large.
+// Hint ends the error message for a batch that is too large.
 const Hint = "; apply the resources in several batches"
 
 // operation is one element of the list operations in the body.
@@ -42,16 +43,17 @@ type operation struct {
 	Adopt     bool               `json:"adopt"`
 }
 
-// operationList are operations that have not been looked at.
+// operationList holds the operations of a body before they are decoded.
 type operationList []json.RawMessage
 
-// UnmarshalJSON implements [json.Unmarshaler]. It stops at the first operation that is too many: a
-// body has room for millions of empty ones.
+// UnmarshalJSON implements [json.Unmarshaler]. It stops as soon as there are too many operations, because a body has
+// room for millions of empty ones.
 func (l *operationList) UnmarshalJSON(data []byte) error {
-	list := gjson.ParseBytes(data) // valid, and faster to split than with another Decoder
+	list := gjson.ParseBytes(data) // data is valid JSON, and gjson splits it faster than a Decoder
 	if !list.IsArray() {
 		return resource.ValidationError(resource.Invalid("operations", "", "must be a list"))
 	}
+
 	*l = nil
 	for _, item := range list.ForEach {
 		if len(*l) == state.MaxOps {
@@ -64,8 +66,8 @@ func (l *operationList) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// Decode reads the body of an apply. Mistakes in all operations are reported at once. A
-// resource that names no namespace gets the given one.
+// Decode reads the body of an apply request. It reports the errors of all operations at once. A resource without a
+// namespace gets the given one.
 func Decode(data []byte, namespace string) ([]change.Change, error) {
 	var body struct {
 		Operations operationList `json:"operations"`
@@ -76,6 +78,7 @@ func Decode(data []byte, namespace string) ([]change.Change, error) {
 	if len(body.Operations) == 0 {
 		return nil, resource.ValidationError(resource.Invalid("operations", "", "are required"))
 	}
+
 	var errs []error
 	var changes []change.Change
 	firstIndex := map[resource.Key]int{}
@@ -97,14 +100,16 @@ func Decode(data []byte, namespace string) ([]change.Change, error) {
 	return changes, resource.ValidationError(errors.Join(errs...))
 }
 
-// decodeStrict reads JSON into a struct that has all the members which there may be.
+// decodeStrict decodes one JSON object into a struct, and rejects unknown members and trailing data.
 func decodeStrict(data []byte, into any) error {
 	if !utf8.Valid(data) {
 		return resource.Errorf(resource.BadRequest, "error unmarshalling body: it is not valid UTF-8")
 	}
+
 	dec := json.NewDecoder(bytes.NewReader(data))
 	dec.DisallowUnknownFields()
 	err := dec.Decode(into)
+
 	var typeErr *json.UnmarshalTypeError
 	var resourceErr *resource.Error
 	switch {
@@ -121,6 +126,7 @@ func decodeStrict(data []byte, into any) error {
 			resource.BadRequest, "error unmarshalling body: %s", strings.TrimPrefix(err.Error(), "json: "),
 		)
 	}
+
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
 		return resource.Errorf(
 			resource.BadRequest,
@@ -131,11 +137,13 @@ func decodeStrict(data []byte, into any) error {
 	return nil
 }
 
+// decodeOperation converts one element of the list operations into a change.
 func decodeOperation(raw json.RawMessage, namespace string) (c change.Change, err error) {
 	var op operation
 	if err := decodeStrict(raw, &op); err != nil {
 		return c, err
 	}
+
 	kind, ok := resource.ByName(op.Kind)
 	switch {
 	case !ok || kind.Name != op.Kind:
@@ -152,18 +160,21 @@ func decodeOperation(raw json.RawMessage, namespace string) (c change.Change, er
 	case op.IfVersion != nil:
 		c.If = state.IfVersion(*op.IfVersion)
 	}
+
 	c.Increment = op.Increment
 	c.Adopt = op.Adopt
 	if op.Delete != nil {
 		c.Key, err = Key(kind, op.Delete, namespace)
 		return c, prefixFields("delete", err)
 	}
+
 	if int64(len(op.Put)) > kind.MaxBody {
 		return c, resource.Invalid("put", "", "must not be larger than %d bytes", kind.MaxBody)
 	}
 	if c.Object, err = resource.Decode(kind, op.Put, resource.Strict); err != nil {
 		return c, prefixFields("put", err)
 	}
+
 	if key := c.Object.Key(); key.Namespace == "" && kind.Scope != resource.Global {
 		key.Namespace = namespace
 		c.Object.SetKey(key)
@@ -174,7 +185,7 @@ func decodeOperation(raw json.RawMessage, namespace string) (c change.Change, er
 	return c, err
 }
 
-// Key reads the fields that name a resource. One that names no namespace is of the given one.
+// Key builds the key of a resource from the fields that identify it. A missing namespace defaults to the given one.
 func Key(kind *resource.Kind, fields map[string]string, namespace string) (resource.Key, error) {
 	var values []string
 	known := 0
@@ -188,23 +199,28 @@ func Key(kind *resource.Kind, fields map[string]string, namespace string) (resou
 		}
 		values = append(values, value)
 	}
+
 	if known < len(fields) {
 		return resource.Key{}, resource.Invalid("", "", "must only have %s", strings.Join(kind.KeyFields(), ", "))
 	}
+
 	key := kind.KeyOf(values...)
 	return key, kind.CheckKey(key)
 }
 
-// prefixFields puts a path in front of the fields in an error. What is about no field is about the path.
+// prefixFields puts path in front of the field names in err. An error that names no field becomes one about path
+// itself.
 func prefixFields(path string, err error) error {
 	if err == nil {
 		return nil
 	}
+
 	fields := resource.FieldErrors(err)
 	if len(fields) == 0 {
 		text := strings.TrimPrefix(err.Error(), "error unmarshalling body: ")
 		return &resource.FieldError{Field: path, Problem: "cannot be read: " + text, Sentence: path + ": " + text}
 	}
+
 	errs := make([]error, len(fields))
 	for i, f := range fields {
 		nested := *f
@@ -220,17 +236,19 @@ func prefixFields(path string, err error) error {
 	return errors.Join(errs...)
 }
 
-// Locate says in which operation the mistakes are that were found when the changes were made. The
-// text of the error has the keys of the resources already.
+// Locate rewrites the field names in an error from applying changes, so that each starts with the index of its
+// operation. The message stays the same, because it already names the resources.
 func Locate(err error, changes []change.Change) error {
 	fields := resource.FieldErrors(err)
 	if len(fields) == 0 {
 		return err
 	}
+
 	indexOf := make(map[resource.Key]int, len(changes))
 	for i, c := range changes {
 		indexOf[c.Target()] = i
 	}
+
 	located := make([]*resource.FieldError, len(fields))
 	for i, f := range fields {
 		nested := *f

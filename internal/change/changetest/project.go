@@ -19,6 +19,7 @@ func RandomProject(rnd *rand.Rand) (objs []resource.Object) {
 		}
 		return names
 	}
+
 	add := func(kind, namespace, format string, args ...any) {
 		obj, err := resource.Decode(resource.MustKind(kind), fmt.Appendf(nil, format, args...), resource.Strict)
 		if err != nil {
@@ -27,6 +28,7 @@ func RandomProject(rnd *rand.Rand) (objs []resource.Object) {
 		obj.SetKey(resource.MustKind(kind).Key(namespace, obj.Key().Name))
 		objs = append(objs, resource.InProject(obj, "shop"))
 	}
+
 	for i, name := range randomNames() {
 		add("token", "", `{"name":%q,"role":"read","hash":"%064d"}`, name, i+1)
 	}
@@ -34,6 +36,7 @@ func RandomProject(rnd *rand.Rand) (objs []resource.Object) {
 		if ns != resource.DefaultNamespace || rnd.IntN(2) == 0 {
 			add("namespace", "", `{"name":%q,"strictPaths":%t}`, ns, rnd.IntN(2) == 0)
 		}
+
 		routes := rnd.Perm(3)
 		paths := rnd.Perm(4)
 		for i, name := range randomNames() {
@@ -42,17 +45,20 @@ func RandomProject(rnd *rand.Rand) (objs []resource.Object) {
 			add("route", ns, `{"name":"n%d","paths":["/p%d","/p%d"],"service":%q,"modules":[%[4]q]}`,
 				routes[i], paths[2*i], paths[2*i+1], name)
 		}
+
 		for i, name := range randomNames() {
 			add("consumer", ns, `{"name":%q}`, name)
 			add("key", ns, `{"name":"n%d","consumer":%q,"hash":"%064d"}`, routes[i], name, i+1)
 			add("domain", ns, `{"name":%q,"patterns":["h%d-%d.test"]}`, name, nsIndex, i)
 		}
+
 		for _, name := range randomNames() {
 			add("collection", ns, `{"name":%q}`, name)
 			add("document", ns, `{"id":"d%d","collection":%q,"data":%d}`, rnd.IntN(2), name, rnd.IntN(2))
 			add("secret", ns, `{"name":%q,"data":"the value"}`, name)
 		}
 	}
+
 	order := func(obj resource.Object) int { return slices.Index(resource.KindNames(), obj.Key().Kind) }
 	slices.SortStableFunc(objs, func(a, b resource.Object) int { return order(a) - order(b) })
 	return objs
@@ -71,7 +77,7 @@ func ProjectFile(tb testing.TB, objs []resource.Object) string {
 			file,
 			"---\n%s: [{\"literal\":true,%s]\n",
 			resource.MustKind(obj.Key().Kind).Plural,
-			data[1:],
+			data[1:], // the object's members, without the opening brace
 		)
 	}
 	return string(file)
@@ -118,6 +124,7 @@ func ContentsOf(tb testing.TB, objs []resource.Object) map[resource.Key]string {
 		if err := obj.Validate(); err != nil {
 			tb.Fatal(err)
 		}
+
 		data, err := resource.Encode(obj)
 		if err != nil {
 			tb.Fatal(err)

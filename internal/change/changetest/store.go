@@ -1,5 +1,5 @@
-// Package changetest has a store for tests of what writes resources. It applies changes to a real
-// state at once; it has no log, agrees with nobody, and keeps nothing after the test.
+// Package changetest provides a store for testing code that writes resources. The store applies changes to a real state
+// at once. It has no Raft log, and keeps nothing after the test.
 package changetest
 
 import (
@@ -23,7 +23,7 @@ type Store struct {
 	origin state.Origin
 }
 
-// New makes a store with the namespace default in it, closed at the end of the test.
+// New returns a store that contains the namespace default. It is closed at the end of the test.
 func New(tb testing.TB) *Store {
 	tb.Helper()
 	db, err := state.Open(tb.TempDir(), state.Options{})
@@ -31,6 +31,7 @@ func New(tb testing.TB) *Store {
 		tb.Fatal(err)
 	}
 	tb.Cleanup(func() { _ = db.Close() })
+
 	s := &Store{db: db}
 	op, err := state.Put(
 		&resource.Namespace{Name: resource.DefaultNamespace, Tags: []string{"default"}}, state.Condition{},
@@ -51,21 +52,23 @@ func (s *Store) Propose(ctx context.Context, ops ...state.Op) (state.Outcome, er
 	if origin.Keeps(ops) {
 		cmd.Origin = &origin
 	}
+
 	s.mu.Lock()
 	s.origin = origin
 	s.mu.Unlock()
+
 	outcome := s.Apply(cmd)
 	return outcome, nil
 }
 
-// Origin is that of the last change.
+// Origin returns the origin of the last proposed change.
 func (s *Store) Origin() state.Origin {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.origin
 }
 
-// Apply applies a command, which gets an id and a time.
+// Apply gives a command an ID and a time, and applies it.
 func (s *Store) Apply(cmd state.Command) (outcome state.Outcome) {
 	cmd.Time = time.Now()
 	_, _ = rand.Read(cmd.ID[:]) // it never fails
@@ -73,6 +76,7 @@ func (s *Store) Apply(cmd state.Command) (outcome state.Outcome) {
 	if err != nil {
 		return state.Outcome{Err: err}
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, part := range state.Split(data) {

@@ -8,7 +8,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// What a server takes in one transaction.
+// The limits of a server for one transaction.
 const (
 	MaxOperations = 10_000
 	maxBytes      = 23 << 20
@@ -39,12 +39,12 @@ type Op struct {
 	First bool
 }
 
-// Batch has indexes of operations.
+// Batch is one transaction. It refers to operations by their indexes in the argument of [Limits.Split].
 type Batch struct {
-	// Ops need only each other and those of earlier batches.
+	// Ops are the operations to apply. They depend only on each other and on those of earlier batches.
 	Ops []int
-	// DryRun validates the batch before any is applied. It adds what Ops need from earlier batches, and omits the
-	// deletion of resources that may be in use until those are applied.
+	// DryRun are the operations with which to validate the batch before any batch is applied. It adds what Ops need
+	// from earlier batches, and omits the deletion of resources that may be in use until those are applied.
 	DryRun []int
 }
 
@@ -60,17 +60,21 @@ func Pick[T any](items []T, indexes []int) []T {
 // referencedKinds lists the kinds that other resources can use, each before those that it can use itself.
 var referencedKinds = []string{"consumer", "collection", "service", "module", "secret", "namespace"}
 
-// rank orders the operations. Deletions come last, when nothing uses their resources any more.
+// rank returns the position of an operation in the order of applying, lowest first. Deletions come last, when nothing
+// uses their resources any more.
 func (op Op) rank() int {
 	const first, early, routing, bulk = 0, 1, 2, 3
 	documents := bulk + len(resource.All)
 	deletions := documents + 1
+
 	if op.First {
 		return first
 	}
 	if op.Put == nil {
+		// Kinds that nothing uses have the index -1, and so are deleted first.
 		return deletions + 1 + slices.Index(referencedKinds, op.Delete.Kind)
 	}
+
 	switch kind := resource.MustKind(op.Put.Key().Kind); kind.Stage {
 	case resource.StageFirst:
 		return early
@@ -102,6 +106,7 @@ func (l Limits) Split(ops []Op) ([]Batch, error) {
 			d.deletions[op.Delete] = i
 			continue
 		}
+
 		data, err := resource.EncodeRequest(op.Put)
 		if err != nil {
 			return nil, err
@@ -110,6 +115,7 @@ func (l Limits) Split(ops []Op) ([]Batch, error) {
 		d.puts[op.Put.Key()] = i
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return ranks[a] - ranks[b] })
+
 	d.startBatch()
 	for _, i := range order {
 		if d.assigned[i] {
@@ -123,6 +129,8 @@ func (l Limits) Split(ops []Op) ([]Batch, error) {
 			d.add(n)
 		}
 	}
+
+	// A single batch can be validated as it is.
 	if len(d.batches) == 1 {
 		d.batches[0].DryRun = slices.Sorted(slices.Values(order))
 	}
@@ -134,10 +142,12 @@ func Objects(objs []resource.Object) (groups [][]resource.Object, err error) {
 	if len(objs) == 0 {
 		return nil, nil
 	}
+
 	ops := make([]Op, len(objs))
 	for i, obj := range objs {
 		ops[i].Put = obj
 	}
+
 	batches, err := Limits{}.Split(ops)
 	for _, batch := range batches {
 		groups = append(groups, Pick(objs, batch.Ops))
@@ -145,14 +155,16 @@ func Objects(objs []resource.Object) (groups [][]resource.Object, err error) {
 	return groups, err
 }
 
+// divider holds the state of [Limits.Split].
 type divider struct {
 	limits          Limits
 	ops             []Op
-	sizes           []int
+	sizes           []int                // the encoded size of each operation
 	puts, deletions map[resource.Key]int // indexes of ops
-	assigned        []bool               // whether an operation is in a batch yet
-	batches         []Batch
-	// current has the operations of the last batch and of its dry run, and size is their total.
+
+	assigned []bool // whether an operation is in a batch yet
+	batches  []Batch
+	// current is the set of operations in the last batch and in its dry run, and size is their total in bytes.
 	current map[int]bool
 	size    int
 }
@@ -163,8 +175,8 @@ func (d *divider) startBatch() {
 	d.size = 0
 }
 
-// withInseparable returns an operation with those that must not come later: the changes of what it displaces, and what
-// it refers to. For example, a service is listed before the modules in its steps.
+// withInseparable returns operation i together with those that must not be in a later batch: the changes of what it
+// displaces, and of what it refers to. For example, a service is listed before the modules in its steps.
 func (d *divider) withInseparable(i int) []int {
 	group := []int{i}
 	include := func(among map[resource.Key]int, key resource.Key) {
@@ -172,6 +184,8 @@ func (d *divider) withInseparable(i int) []int {
 			group = append(group, n)
 		}
 	}
+
+	// group grows during the loop, so that dependencies are followed transitively.
 	for next := 0; next < len(group); next++ {
 		op := d.ops[group[next]]
 		for _, key := range op.Displaces {
@@ -188,7 +202,8 @@ func (d *divider) withInseparable(i int) []int {
 	return group
 }
 
-// fits reports whether the last batch has room for some operations, and its dry run for what they need.
+// fits reports whether the last batch has room for a group of operations, and its dry run for their dependencies.
+// Anything fits into an empty batch.
 func (d *divider) fits(group []int) bool {
 	all := slices.Clone(group)
 	for _, i := range group {
@@ -202,6 +217,7 @@ func (d *divider) fits(group []int) bool {
 	return len(d.current) == 0 || (len(d.current)+len(all) <= d.limits.Operations && size <= d.limits.Bytes)
 }
 
+// add puts operation i into the last batch, and into its dry run together with its dependencies.
 func (d *divider) add(i int) {
 	last := &d.batches[len(d.batches)-1]
 	for _, n := range append(d.missingDependencies(i), i) {
@@ -211,12 +227,13 @@ func (d *divider) add(i int) {
 			last.DryRun = append(last.DryRun, n)
 		}
 	}
+
 	last.Ops = append(last.Ops, i)
 	d.assigned[i] = true
 }
 
-// missingDependencies returns the operations of earlier batches that one depends on, directly or not, and that the last
-// dry run lacks.
+// missingDependencies returns the operations of earlier batches that operation i depends on, directly or not, and that
+// the last dry run lacks.
 func (d *divider) missingDependencies(i int) []int {
 	all := []int{i}
 	include := func(among map[resource.Key]int, keys []resource.Key) {
@@ -228,6 +245,7 @@ func (d *divider) missingDependencies(i int) []int {
 			}
 		}
 	}
+
 	for next := 0; next < len(all); next++ {
 		if op := d.ops[all[next]]; op.Put != nil {
 			include(d.puts, Needs(op.Put))
@@ -235,10 +253,10 @@ func (d *divider) missingDependencies(i int) []int {
 			include(d.deletions, op.Displaces)
 		}
 	}
-	return all[1:]
+	return all[1:] // without i itself
 }
 
-// Needs returns the resources that one refers to, and the secrets of its policies.
+// Needs returns the keys of the resources that obj refers to, and of the secrets that its policies use.
 func Needs(obj resource.Object) (keys []resource.Key) {
 	for _, ref := range obj.References() {
 		keys = append(keys, ref.Target)

@@ -1,5 +1,5 @@
 // Package history shows what people have changed, and works out how to undo it.
 //
-// What is in the history, and for how long, is for package state. This package changes nothing: it makes the
-// changes that undo others, and package change judges them like all others.
+// Package state decides what the history contains, and for how long. This package writes nothing. It only builds the
+// changes that undo others, and package change validates and commits them like any others.
 package history

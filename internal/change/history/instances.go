@@ -9,7 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// instanceWarnings warns of the lists of instances that a restore changes. It consumes backup, which has their data.
+// instanceWarnings warns about the lists of instances that a restore changes. backup has the data of the backup's
+// lists, and is modified. keep is [state.Command.KeepInstances].
 func instanceWarnings(db *state.DB, backup map[resource.Key][]byte, keep bool) (warnings lint.Findings, err error) {
 	var replaced, refilled []string
 	err = db.View(func(r *state.Reader) error {
@@ -24,9 +25,12 @@ func instanceWarnings(db *state.DB, backup map[resource.Key][]byte, keep bool) (
 		}
 		return nil
 	})
+
+	// The lists that are left in backup are not stored now.
 	for key := range backup {
 		refilled = append(refilled, key.Namespace+"/"+key.Name)
 	}
+
 	if replaced != nil {
 		warnings.Add(lint.RestoredInstances, "",
 			"without --keep-instances, the restore resets these lists of instances to their old addresses: %s",

@@ -11,19 +11,19 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// Undo is what brings resources back to what they were.
+// Undo is a plan to return resources to earlier versions.
 type Undo struct {
 	// Reverts is the transaction that it undoes, or 0.
 	Reverts uint64
-	// Warnings tell what stays as it is.
+	// Warnings name the resources that are not reverted.
 	Warnings lint.Findings
 
 	steps []undoStep
 }
 
-// undoStep brings back one resource.
+// undoStep returns one resource to an earlier version.
 type undoStep struct {
-	target state.Record // without data if there was none
+	target state.Record // the version to restore, without data if the resource did not exist
 	cond   state.Condition
 }
 
@@ -31,18 +31,19 @@ type undoStep struct {
 // Neither choice is a safe default: an old value may have leaked, and a new one may not be meant for the old upstream.
 type Credentials string
 
-// The choices. Without one, such a transaction is not reverted.
+// The values of [Credentials]. Without one, such a transaction is not reverted.
 const (
 	Restore Credentials = "restore"
 	Keep    Credentials = "keep"
 )
 
-// Revert undoes a whole transaction. It is refused if a resource has changed since, if something that came later
-// needs what would go, or if something is gone that is needed by what would come back.
+// Revert plans the undoing of a whole transaction. It fails if one of the resources has changed since, if a later
+// resource needs one that the revert would delete, or if a restored resource needs one that is gone.
 func Revert(db *state.DB, index uint64, credentials Credentials) (*Undo, error) {
 	if credentials != "" && credentials != Restore && credentials != Keep {
 		return nil, resource.Errorf(resource.BadRequest, "credentials must be restore or keep, not %q", credentials)
 	}
+
 	u := &Undo{Reverts: index}
 	return u, db.View(func(r *state.Reader) error {
 		tx, err := r.Transaction(index)
@@ -69,6 +70,7 @@ func Revert(db *state.DB, index uint64, credentials Credentials) (*Undo, error) 
 				index,
 			)
 		}
+
 		p := &planner{r: r, undo: u, afterIndex: index, credentials: credentials}
 		for _, rev := range tx.Changes {
 			if err := p.revert(rev); err != nil {
@@ -78,9 +80,11 @@ func Revert(db *state.DB, index uint64, credentials Credentials) (*Undo, error) 
 		if len(p.undecided) > 0 {
 			return errUndecided(index, p.undecided)
 		}
+
 		if err := p.checkReferences(); err != nil {
 			return err
 		}
+
 		if len(u.steps) == 0 && len(p.problems) == 0 && len(u.Warnings) > 0 {
 			return resource.Errorf(
 				resource.Conflict, "nothing to revert: %s", strings.Join(u.Warnings.Messages(), "; "),
@@ -90,7 +94,8 @@ func Revert(db *state.DB, index uint64, credentials Credentials) (*Undo, error) 
 	})
 }
 
-// errUndecided asks for a choice of [Credentials]. Its field lets the console offer one.
+// errUndecided returns the error that asks for a choice of [Credentials]. Its field error lets the console offer the
+// choice.
 func errUndecided(index uint64, credentials []string) error {
 	names := strings.Join(shortenList(credentials), ", ")
 	err := resource.Errorf(
@@ -111,7 +116,7 @@ func shortenList(list []string) []string {
 	return list
 }
 
-// Changes are those that do it, in one transaction.
+// Changes returns the changes that carry out the undo. They must be applied in one transaction.
 func (u *Undo) Changes(w *change.Writer) ([]change.Change, error) {
 	var changes []change.Change
 	for _, step := range u.steps {
@@ -131,23 +136,23 @@ func (u *Undo) Changes(w *change.Writer) ([]change.Change, error) {
 	return changes, nil
 }
 
-// planner looks for what is in the way.
+// planner builds the steps of an [Undo], and collects the problems that prevent it.
 type planner struct {
 	r          *state.Reader
 	undo       *Undo
-	afterIndex uint64 // transactions after this one are newer
-	lastChange map[resource.Key]*state.Transaction
+	afterIndex uint64                              // only transactions after this one count as later changes
+	lastChange map[resource.Key]*state.Transaction // a cache for [planner.describeLastChange]
 	problems   []string
 
 	credentials Credentials
-	undecided   []string // the credentials that need that choice
+	undecided   []string // the credentials for which a choice is missing
 }
 
 func (p *planner) addProblem(format string, args ...any) {
 	p.problems = append(p.problems, fmt.Sprintf(format, args...))
 }
 
-// err is one error of all problems.
+// err combines all problems into one error that starts with summary. It returns nil if there are none.
 func (p *planner) err(summary string) error {
 	if len(p.problems) == 0 {
 		return nil
@@ -161,6 +166,7 @@ func (p *planner) revert(rev state.Revision) error {
 	if err != nil {
 		return err
 	}
+
 	revives := isCredential(rev.Key) && rev.Before.Exists()
 	switch content := state.ContentOf(current.Data); {
 	case content == rev.Before:
@@ -188,7 +194,7 @@ func (p *planner) revert(rev state.Revision) error {
 	return p.addStep(rev.Key, rev.Before, current)
 }
 
-// addStep adds the step that brings a resource back to a content; now is what there is.
+// addStep adds the step that returns a resource to an earlier content. current is its stored record.
 func (p *planner) addStep(key resource.Key, content state.Content, current state.Record) error {
 	step := undoStep{target: state.Record{Key: key}, cond: state.IfVersion(current.Version)}
 	if content.Exists() {
@@ -206,12 +212,14 @@ func (p *planner) addStep(key resource.Key, content state.Content, current state
 	return nil
 }
 
-// checkReferences looks for resources that need what would go, and for what those need that would come back.
+// checkReferences adds a problem for each reference that the steps would leave dangling: one to a resource that they
+// delete, or one from a resource that they restore.
 func (p *planner) checkReferences() error {
-	existsAfter := map[resource.Key]bool{} // whether it is there
+	existsAfter := map[resource.Key]bool{} // for the resources that the steps touch
 	for _, step := range p.undo.steps {
 		existsAfter[step.target.Key] = step.target.Data != nil
 	}
+
 	for _, step := range p.undo.steps {
 		if step.target.Data == nil {
 			for user, err := range p.r.Referrers(step.target.Key) {
@@ -227,6 +235,7 @@ func (p *planner) checkReferences() error {
 			}
 			continue
 		}
+
 		obj, err := step.target.Object()
 		if err != nil {
 			return err
@@ -249,7 +258,7 @@ func (p *planner) checkReferences() error {
 	return nil
 }
 
-// describeLastChange says when a resource has changed last, and what to do about it.
+// describeLastChange returns the end of a message: the transaction that changed a resource last, followed by hint.
 func (p *planner) describeLastChange(key resource.Key, hint string) string {
 	if p.lastChange == nil {
 		p.lastChange = map[resource.Key]*state.Transaction{}
@@ -262,10 +271,12 @@ func (p *planner) describeLastChange(key resource.Key, hint string) string {
 			}
 		}
 	}
+
 	tx := p.lastChange[key]
 	if tx == nil {
 		return "which is not in the history"
 	}
+
 	by := ""
 	if tx.Author != "" {
 		by = " by " + tx.Author
@@ -273,7 +284,7 @@ func (p *planner) describeLastChange(key resource.Key, hint string) string {
 	return fmt.Sprintf("in transaction %d%s: %s", tx.Index, by, hint)
 }
 
-// isCredential tells what somebody is let in with.
+// isCredential reports whether a resource is a secret, an API key or a token.
 func isCredential(key resource.Key) bool {
 	kind, ok := resource.ByName(key.Kind)
 	return ok && kind.Credential

@@ -19,7 +19,7 @@ import (
 // maxNamed is how many resources one warning names.
 const maxNamed = 20
 
-// joinFirstNames joins the first names, and counts the others.
+// joinFirstNames joins up to maxNamed names, and says how many more there are. It may overwrite an element of names.
 func joinFirstNames(names []string) string {
 	if more := len(names) - maxNamed; more > 0 {
 		names = append(names[:maxNamed], fmt.Sprintf("and %d more", more))
@@ -40,13 +40,16 @@ func Revived(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.
 	instanceLists := map[resource.Key][]byte{}
 	consumers := map[resource.Key]bool{} // whether each is suspended in the backup
 	empty := true
-	countsUsage := false
+	countsUsage := false // whether a step in the backup can add to the usage report
+
+	// wanted selects the kinds to read. It is asked about every kind in the backup, and so also sets empty.
 	wanted := func(kind string) bool {
 		_, isResource := resource.ByName(kind)
 		empty = empty && (!isResource || kind == "namespace") // every cluster starts with a namespace
 		return isCredential(resource.Key{Kind: kind}) ||
 			slices.Contains([]string{"namespace", "service", "route", "consumer", state.Instances}, kind)
 	}
+
 	header, err := state.ScanBackup(backup, wanted, func(rec state.Record) error {
 		if rec.Key.Kind == state.Instances {
 			instanceLists[rec.Key] = bytes.Clone(rec.Data)
@@ -58,6 +61,7 @@ func Revived(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.
 			countsUsage = countsUsage || slices.ContainsFunc(gjson.GetBytes(rec.Data, "use").Array(), addsUsage)
 			return nil
 		}
+
 		reason, err := revocationReason(db, rec)
 		if reason != "" {
 			revivals = append(revivals, revival{key: rec.Key, reason: reason})
@@ -67,6 +71,7 @@ func Revived(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.
 	if err != nil {
 		return nil, &resource.Error{Code: resource.ValidationFailed, Message: err.Error(), Err: err}
 	}
+
 	if empty {
 		warnings.Add(
 			lint.EmptyBackup,
@@ -78,6 +83,7 @@ func Revived(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.
 		warnings.Add(lint.BackupWithoutUsage, "",
 			"the backup has no usage, so quotas and the usage report have only what these nodes have counted")
 	}
+
 	var unknown []string
 	for _, r := range revivals {
 		switch {
@@ -142,7 +148,7 @@ type grant struct {
 	expires      time.Time
 }
 
-// grantOf returns false for a secret.
+// grantOf returns the grant of a key or token. It returns false for other objects, such as a secret.
 func grantOf(obj resource.Object) (grant, bool) {
 	switch o := obj.(type) {
 	case *resource.APIKey:
@@ -154,7 +160,8 @@ func grantOf(obj resource.Object) (grant, bool) {
 	return grant{}, false
 }
 
-// revocationReason says what has happened to a credential of a backup. It is empty if a restore allows nothing new.
+// revocationReason describes how the credential rec of a backup has been revoked or restricted since. It returns "" if
+// restoring it would allow nothing new.
 func revocationReason(db *state.DB, rec state.Record) (string, error) {
 	storedObj, storedRec, err := state.Load[resource.Object](db, rec.Key)
 	if err != nil || bytes.Equal(storedRec.Data, rec.Data) {
@@ -164,6 +171,7 @@ func revocationReason(db *state.DB, rec state.Record) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	old, isKeyOrToken := grantOf(backupObj)
 	current, _ := grantOf(storedObj)
 	switch {

@@ -22,6 +22,7 @@ func Rollback(db *state.DB, key resource.Key, version uint64) (*Undo, error) {
 		if err != nil {
 			return err
 		}
+
 		currentContent := state.ContentOf(current.Data)
 		i := slices.IndexFunc(versions, func(v resourceVersion) bool {
 			differsFromCurrent := v.content.Exists() && v.content != currentContent
@@ -43,6 +44,7 @@ func Rollback(db *state.DB, key resource.Key, version uint64) (*Undo, error) {
 				key, version, listVersions(versions),
 			)
 		}
+
 		p := &planner{r: r, undo: u}
 		if err := p.addStep(key, versions[i].content, current); err != nil {
 			return err
@@ -50,6 +52,7 @@ func Rollback(db *state.DB, key resource.Key, version uint64) (*Undo, error) {
 		if err := p.checkReferences(); err != nil {
 			return err
 		}
+
 		if key.Kind == "service" && current.Data != nil && len(u.steps) > 0 {
 			if err := p.checkServiceSecret(u.steps[0].target, current, versions[:i]); err != nil {
 				return err
@@ -60,7 +63,7 @@ func Rollback(db *state.DB, key resource.Key, version uint64) (*Undo, error) {
 }
 
 // checkServiceSecret refuses to give a service its old URLs if its secret was set together with one of the undone
-// versions, as in a move to another vendor.
+// versions. After a move to another vendor, that would send the new credential to the old one.
 func (p *planner) checkServiceSecret(target, current state.Record, undone []resourceVersion) error {
 	before, err := target.Object()
 	if err != nil {
@@ -70,11 +73,13 @@ func (p *planner) checkServiceSecret(target, current state.Record, undone []reso
 	if err != nil {
 		return err
 	}
+
 	old := before.(*resource.Service)
 	name := resource.CredentialOf(old).Secret
 	if name == "" || slices.Equal(old.URLs, after.(*resource.Service).URLs) {
 		return nil
 	}
+
 	key := resource.MustKind("secret").KeyOf(old.Namespace, name)
 	secret, found, err := p.r.Get(key)
 	if found && slices.ContainsFunc(undone, func(v resourceVersion) bool { return v.version == secret.Version }) {
@@ -102,6 +107,8 @@ func versionsOf(r *state.Reader, key resource.Key) (versions []resourceVersion, 
 			if rev.Key != key {
 				continue
 			}
+
+			// This version has already been added if it was the previous one of a later change.
 			if len(versions) == 0 || versions[len(versions)-1].version != tx.Index {
 				versions = append(versions, resourceVersion{version: tx.Index, content: rev.After})
 			}
@@ -113,7 +120,7 @@ func versionsOf(r *state.Reader, key resource.Key) (versions []resourceVersion, 
 	return versions, nil
 }
 
-// listVersions names the versions that one can go back to.
+// listVersions lists the versions that can be restored, for an error message.
 func listVersions(versions []resourceVersion) string {
 	const shown = 10
 	var names []string
@@ -122,6 +129,7 @@ func listVersions(versions []resourceVersion) string {
 			names = append(names, fmt.Sprint(v.version))
 		}
 	}
+
 	if len(names) > shown {
 		names = append(names[:shown], "older ones")
 	}

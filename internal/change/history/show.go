@@ -7,9 +7,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// Differences are the fields that a transaction has given other values. Of a resource that it made or removed, they
-// are those with values that no other has by itself. It is nil, and known false, if the history does not have both any
-// more.
+// Differences returns the fields whose values a transaction has changed in one resource. For a created or deleted
+// resource, these are the fields that differ from an empty one. known is false if the history no longer has both
+// versions.
 func Differences(
 	r *state.Reader, rev state.Revision, compare resource.Comparer,
 ) (diffs []resource.Difference, known bool, err error) {
@@ -21,6 +21,7 @@ func Differences(
 	if !ok || err != nil {
 		return nil, false, err
 	}
+
 	if diffs, err = compare(before, after); err != nil {
 		return nil, false, err
 	}
@@ -41,13 +42,15 @@ func Project(r *state.Reader, rev state.Revision) (string, error) {
 	return resource.ProjectOf(rec.Data), err
 }
 
-// objectOf is what a resource was like; an empty one if there was none, and false if that is not known.
+// objectOf decodes a resource as it was with a given content. It returns an empty object if the resource did not exist,
+// and false if the history no longer has the content.
 func objectOf(r *state.Reader, key resource.Key, content state.Content) (resource.Object, bool, error) {
 	if !content.Exists() {
 		obj := resource.MustKind(key.Kind).New()
 		obj.SetKey(key)
 		return obj, true, nil
 	}
+
 	rec, known, err := r.Content(key, content)
 	if !known || err != nil {
 		return nil, false, err
