@@ -139,12 +139,12 @@ func (e *Extra) withholdCookies(h http.Header, service *resource.Service) {
 
 // SetRemoved records a credential that a step has taken out of the request, for later steps that look in the same
 // places.
-func (s *State) SetRemoved(c *RemovedCredential) { s.ensureFields().removed = c }
+func (s *State) SetRemoved(c *RemovedCredential) { s.ensureOptional().removed = c }
 
 // Removed returns the credential of [State.SetRemoved], or nil.
 func (s *State) Removed() *RemovedCredential {
-	if s.fields == nil {
+	if s.optional == nil {
 		return nil
 	}
-	return s.fields.removed
+	return s.optional.removed
 }

@@ -48,18 +48,18 @@ type Extra struct {
 
 // Extra returns the extra state, and creates it if necessary.
 func (s *State) Extra() *Extra {
-	if f := s.ensureFields(); f.extra == nil {
+	if f := s.ensureOptional(); f.extra == nil {
 		f.extra = new(Extra)
 	}
-	return s.fields.extra
+	return s.optional.extra
 }
 
 // PeekExtra returns the extra state, or nil.
 func (s *State) PeekExtra() *Extra {
-	if s.fields == nil {
+	if s.optional == nil {
 		return nil
 	}
-	return s.fields.extra
+	return s.optional.extra
 }
 
 // Detour returns the match to serve: m, or m with the service that a policy or else a hook has chosen.

@@ -53,7 +53,7 @@ func inherit(r, client *http.Request) {
 	state := StateOf(r)
 	*state = *StateOf(client)
 	state.Script = state.Script.Clone()
-	state.fields = state.fields.clone()
+	state.optional = state.optional.clone()
 	state.OnResult = nil
 	state.Proxy = nil
 	state.Outcome = 0

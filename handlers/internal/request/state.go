@@ -43,7 +43,7 @@ type State struct {
 	Outdated *atomic.Bool // of the routing table; nil before a gateway has seen the request
 
 	verifiedHash uint64 // a hash of the handler that authenticated the request last and of the identity before that, or 0
-	fields       *fields
+	optional     *optionalState
 }
 
 // RemovedCredential is the value of a credential, and the places where a step looked for it.
@@ -56,41 +56,41 @@ type Placeholders interface {
 
 type field struct{ name, value string }
 
-// fields is behind a pointer, which keeps State within an allocation of 384 bytes.
-type fields struct {
-	list  []field
-	short [2]field
-	extra *Extra // not cloned: it belongs to the client's request
+// optionalState is behind a pointer, which keeps State within an allocation of 384 bytes.
+type optionalState struct {
+	logFields    []field
+	inlineFields [2]field
+	extra        *Extra // not cloned: it belongs to the client's request
 
-	removed *RemovedCredential
-	saved   time.Duration
+	removed   *RemovedCredential
+	timeSaved time.Duration
 }
 
 // SetTimeSaved notes how long a cache once took to fetch the response that it now serves.
-func (s *State) SetTimeSaved(saved time.Duration) { s.ensureFields().saved = saved }
+func (s *State) SetTimeSaved(saved time.Duration) { s.ensureOptional().timeSaved = saved }
 
 // TimeSaved returns the value of [State.SetTimeSaved], or 0.
 func (s *State) TimeSaved() time.Duration {
-	if s.fields == nil {
+	if s.optional == nil {
 		return 0
 	}
-	return s.fields.saved
+	return s.optional.timeSaved
 }
 
-func (f *fields) clone() *fields {
+func (f *optionalState) clone() *optionalState {
 	if f == nil {
 		return nil
 	}
-	out := &fields{removed: f.removed}
-	out.list = append(out.short[:0], f.list...)
+	out := &optionalState{removed: f.removed}
+	out.logFields = append(out.inlineFields[:0], f.logFields...)
 	return out
 }
 
-func (f *fields) all() []field {
+func (f *optionalState) all() []field {
 	if f == nil {
 		return nil
 	}
-	return f.list
+	return f.logFields
 }
 
 // stateKey is the request variable that holds the state. Package redact reads it too, and cannot import this one.
@@ -131,23 +131,23 @@ func ClientIP(r *http.Request) string {
 	return ip
 }
 
-func (s *State) ensureFields() *fields {
-	if s.fields == nil {
-		s.fields = new(fields)
-		s.fields.list = s.fields.short[:0]
+func (s *State) ensureOptional() *optionalState {
+	if s.optional == nil {
+		s.optional = new(optionalState)
+		s.optional.logFields = s.optional.inlineFields[:0]
 	}
-	return s.fields
+	return s.optional
 }
 
 // SetField sets a field of the access log's dgate object, which is also the placeholder {http.dgate.<name>}.
 func (s *State) SetField(name, value string) {
-	for i, f := range s.ensureFields().list {
+	for i, f := range s.ensureOptional().logFields {
 		if f.name == name {
-			s.fields.list[i].value = value
+			s.optional.logFields[i].value = value
 			return
 		}
 	}
-	s.fields.list = append(s.fields.list, field{name, value})
+	s.optional.logFields = append(s.optional.logFields, field{name, value})
 }
 
 // Field returns the value of a field, or "".
@@ -169,7 +169,7 @@ func (s *State) allFields(yield func(field) bool) {
 		{"upstream", s.Upstream()},
 		{"policy", s.Policy},
 	}
-	for _, list := range [...][]field{standard, s.fields.all()} {
+	for _, list := range [...][]field{standard, s.optional.all()} {
 		for _, f := range list {
 			if f.value != "" && !yield(f) {
 				return

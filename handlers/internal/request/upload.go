@@ -18,8 +18,8 @@ import (
 const (
 	// maxDrained is how much of a body net/http discards in order to keep the connection.
 	maxDrained = 256 << 10
-	// heldBack is how much of a response net/http surely buffers before it sends the header.
-	heldBack = 1 << 10
+	// bufferedBeforeHeader is how much of a response net/http surely buffers before it sends the header.
+	bufferedBeforeHeader = 1 << 10
 	// drainTime is how long the end of a response waits for the rest of a short body.
 	drainTime = 2 * time.Second
 )
@@ -54,17 +54,17 @@ type Upload struct {
 
 // uploadBody is the body of the request.
 type uploadBody struct {
-	src     io.ReadCloser
-	whole   atomic.Bool // nothing is left on the connection
-	ended   atomic.Bool // net/http may discard the rest
-	exposed atomic.Bool // it may have done so unnoticed, if an outer handler has flushed the header
+	src            io.ReadCloser
+	fullyRead      atomic.Bool // nothing is left on the connection
+	closed         atomic.Bool // net/http may discard the rest
+	mayBeDiscarded atomic.Bool // it may have done so unnoticed, if an outer handler has flushed the header
 
-	touched atomic.Bool // a read has begun
+	readStarted atomic.Bool // a read has begun
 
-	mu   sync.Mutex // held during a read
-	from io.Reader
-	err  error // of the last read
-	left int64 // negative if the length is unknown
+	mu        sync.Mutex // held during a read
+	reader    io.Reader
+	err       error // of the last read
+	remaining int64 // negative if the length is unknown
 }
 
 // GuardUpload replaces the body of r, and returns the writer for its response. The caller must call End. It returns nil
@@ -79,8 +79,8 @@ func GuardUpload(w http.ResponseWriter, r *http.Request, scripted bool) *Upload 
 		ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w}, request: r, scripted: scripted,
 	}
 	u.body.src = r.Body
-	u.body.from = r.Body
-	u.body.left = r.ContentLength
+	u.body.reader = r.Body
+	u.body.remaining = r.ContentLength
 	r.Body = &u.body
 	return u
 }
@@ -89,27 +89,27 @@ func GuardUpload(w http.ResponseWriter, r *http.Request, scripted bool) *Upload 
 func (b *uploadBody) Read(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.touched.Store(true)
-	if b.ended.Load() && !b.whole.Load() {
+	b.readStarted.Store(true)
+	if b.closed.Load() && !b.fullyRead.Load() {
 		return 0, http.ErrBodyReadAfterClose
 	}
-	n, err := b.from.Read(p)
+	n, err := b.reader.Read(p)
 	b.err = err
-	if b.left > 0 {
-		b.left -= int64(n)
+	if b.remaining > 0 {
+		b.remaining -= int64(n)
 	}
 	if err == io.EOF { //nolint:errorlint // readers return it unwrapped
-		if b.left > 0 && b.exposed.Load() {
+		if b.remaining > 0 && b.mayBeDiscarded.Load() {
 			return n, io.ErrUnexpectedEOF
 		}
-		b.whole.Store(true)
+		b.fullyRead.Store(true)
 	}
 	return n, err
 }
 
 // Close implements [io.Closer]. It leaves the source to the server, which would wait for the rest of the body.
 func (b *uploadBody) Close() error {
-	b.ended.Store(true)
+	b.closed.Store(true)
 	return nil
 }
 
@@ -126,14 +126,14 @@ func (u *Upload) WriteHeader(status int) {
 func (u *Upload) Write(p []byte) (int, error) {
 	if !u.settled {
 		u.written += len(p)
-		u.settle(u.written > heldBack, u.unsized())
+		u.settle(u.written > bufferedBeforeHeader, u.lacksLength())
 	}
 	return u.ResponseWriter.Write(p)
 }
 
 // ReadFrom implements [io.ReaderFrom].
 func (u *Upload) ReadFrom(r io.Reader) (int64, error) {
-	u.settle(true, u.unsized())
+	u.settle(true, u.lacksLength())
 	return u.ResponseWriterWrapper.ReadFrom(r)
 }
 
@@ -143,45 +143,45 @@ func (u *Upload) FlushError() error {
 	return http.NewResponseController(u.ResponseWriter).Flush()
 }
 
-func (u *Upload) unsized() bool { return u.Header()["Content-Length"] == nil }
+func (u *Upload) lacksLength() bool { return u.Header()["Content-Length"] == nil }
 
 // settle protects the unread part of the body. sending reports that net/http is about to send the header, and so would
 // wait for a short body, too. streaming reports that the response may be one direction of a two-way stream.
 func (u *Upload) settle(sending, streaming bool) {
 	b := &u.body
-	u.settled = u.settled || b.whole.Load()
+	u.settled = u.settled || b.fullyRead.Load()
 	if u.settled {
 		return
 	}
-	keep := false
+	keepConn := false
 	if b.mu.TryLock() {
 		defer b.mu.Unlock()
 		switch {
-		case b.touched.Load(), u.request.Header["Expect"] != nil:
+		case b.readStarted.Load(), u.request.Header["Expect"] != nil:
 		case u.status >= http.StatusBadRequest && !u.scripted: // a rejection needs no body
-			b.ended.Store(true)
+			b.closed.Store(true)
 			u.limitLinger()
-			keep = true
-		case b.left < 0 || b.left > maxDrained:
+			keepConn = true
+		case b.remaining < 0 || b.remaining > maxDrained:
 		case !sending:
-			b.exposed.Store(true)
+			b.mayBeDiscarded.Store(true)
 			return
 		case streaming: // the client may wait for the response before it sends the rest
 			// A write of unknown length may also be the whole response, which should not cost the connection.
-			u.duplex = u.written > heldBack && http.NewResponseController(u.ResponseWriter).EnableFullDuplex() == nil
-			keep = u.duplex
+			u.duplex = u.written > bufferedBeforeHeader && http.NewResponseController(u.ResponseWriter).EnableFullDuplex() == nil
+			keepConn = u.duplex
 		default:
 			data, err := io.ReadAll(b.src)
-			b.from = io.MultiReader(bytes.NewReader(data), b.src)
-			keep = err == nil
-			if keep {
-				b.from = bytes.NewReader(data)
+			b.reader = io.MultiReader(bytes.NewReader(data), b.src)
+			keepConn = err == nil
+			if keepConn {
+				b.reader = bytes.NewReader(data)
 			}
-			b.whole.Store(keep)
+			b.fullyRead.Store(keepConn)
 		}
 	}
 	u.settled = true
-	if !keep {
+	if !keepConn {
 		u.closeConnection()
 	}
 }
@@ -191,11 +191,11 @@ func (u *Upload) settle(sending, streaming bool) {
 func (u *Upload) closeConnection() {
 	w := u.ResponseWriter
 	for {
-		outer, ok := w.(interface{ Unwrap() http.ResponseWriter })
+		wrapper, ok := w.(interface{ Unwrap() http.ResponseWriter })
 		if !ok {
 			break
 		}
-		w = outer.Unwrap()
+		w = wrapper.Unwrap()
 	}
 	_, _ = http.MaxBytesReader(w, io.NopCloser(strings.NewReader("x")), 0).Read(make([]byte, 1))
 	if u.written == 0 { // in case a writer cannot be unwrapped
@@ -206,8 +206,8 @@ func (u *Upload) closeConnection() {
 // End ends a pending read, and makes later ones fail. An untouched body is left to Caddy's error routes.
 func (u *Upload) End() {
 	b := &u.body
-	b.ended.Store(true)
-	if (b.whole.Load() && u.request.Context().Err() == nil) || u.status == http.StatusSwitchingProtocols {
+	b.closed.Store(true)
+	if (b.fullyRead.Load() && u.request.Context().Err() == nil) || u.status == http.StatusSwitchingProtocols {
 		return
 	}
 	switch {
@@ -217,7 +217,7 @@ func (u *Upload) End() {
 		}
 	case b.mu.TryLock():
 		defer b.mu.Unlock()
-		if b.touched.Load() {
+		if b.readStarted.Load() {
 			break
 		}
 		if u.request.Body == io.ReadCloser(b) {
@@ -274,7 +274,9 @@ func (u *Upload) Cause(err error) error {
 }
 
 // unfinished reports whether the body has been asked for, and has not all arrived. u may be nil.
-func (u *Upload) unfinished() bool { return u != nil && u.body.touched.Load() && !u.body.whole.Load() }
+func (u *Upload) unfinished() bool {
+	return u != nil && u.body.readStarted.Load() && !u.body.fullyRead.Load()
+}
 
 // ConsumedBody replaces a request body that has been read, so that Caddy's error routes do not take the rest for the
 // whole.

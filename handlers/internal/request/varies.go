@@ -8,21 +8,21 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// placeholder matches anything that Caddy may replace. That is more than a condition can contain.
-var placeholder = regexp.MustCompile(`\{[a-zA-Z][^{}\s"']*\}`)
+// placeholderPattern matches anything that Caddy may replace. That is more than a condition can contain.
+var placeholderPattern = regexp.MustCompile(`\{[a-zA-Z][^{}\s"']*\}`)
 
 // VariesByRequest reports whether text has a placeholder that is not known to read only the given parts of a request.
 // Shorthands must be expanded.
 func VariesByRequest(text string, fixed policyinfo.Parts) bool {
-	return slices.ContainsFunc(placeholder.FindAllString(text, -1), func(name string) bool {
+	return slices.ContainsFunc(placeholderPattern.FindAllString(text, -1), func(name string) bool {
 		return policyinfo.PartsOf(strings.Trim(name, "{}"))&^fixed != 0
 	})
 }
 
-var informative = regexp.MustCompile(
+var informativeHeader = regexp.MustCompile(
 	`^(?i)[+]?(x-real-ip|x-forwarded-for|forwarded|x-request-id|x-correlation-id|traceparent|tracestate):?$`,
 )
 
 // IsInformative reports whether a request header, named as in request_header, tells an upstream about a request without
 // selecting its response.
-func IsInformative(name string) bool { return informative.MatchString(name) }
+func IsInformative(name string) bool { return informativeHeader.MatchString(name) }

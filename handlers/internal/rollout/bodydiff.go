@@ -20,23 +20,23 @@ const (
 )
 
 // diffBodies shows where two bodies begin to differ, without the secrets. It returns nothing if they are not text.
-func diffBodies(live, next []byte, secrets *sync.Map) candidate.BodyDiff {
-	hide := hider(secrets)
-	before := hide.Replace(decompressed(live))
-	after := hide.Replace(decompressed(next))
-	same := 0
-	for same < min(len(before), len(after)) && before[same] == after[same] {
-		same++
+func diffBodies(live, cand []byte, secrets *sync.Map) candidate.BodyDiff {
+	redactor := newSecretRedactor(secrets)
+	before := redactor.Replace(decompressed(live))
+	after := redactor.Replace(decompressed(cand))
+	commonPrefix := 0
+	for commonPrefix < min(len(before), len(after)) && before[commonPrefix] == after[commonPrefix] {
+		commonPrefix++
 	}
-	diff := candidate.BodyDiff{Old: excerpt(before, same), New: excerpt(after, same)}
+	diff := candidate.BodyDiff{Old: excerpt(before, commonPrefix), New: excerpt(after, commonPrefix)}
 	if diff.Old == diff.New || !utf8.ValidString(diff.Old+diff.New) {
 		return candidate.BodyDiff{}
 	}
 	return diff
 }
 
-// hider replaces the keys of secrets, also where they are in a JSON string.
-func hider(secrets *sync.Map) *strings.Replacer {
+// newSecretRedactor replaces the keys of secrets, also where they are in a JSON string.
+func newSecretRedactor(secrets *sync.Map) *strings.Replacer {
 	var values, pairs []string
 	for secret := range secrets.Range {
 		if value := strings.TrimSpace(secret.(string)); value != "" {

@@ -10,15 +10,15 @@ import (
 // replayCold compares the versions as they behave once values in dgate/storage have expired, because a hit skips the
 // code that computes the value. The first pair of replays has an empty cache, and each further one keeps one more of
 // the hits: without an earlier value, such as a session, a request may never get to a later one.
-func (c *comparison) replayCold(hits []any) (all []verdict) {
-	sameCode := c.live.Err == nil && c.next.Err == nil && c.live.Match.SameCode(c.next.Match)
+func (c *comparison) replayCold(hits []any) (all []pairResult) {
+	sameCode := c.live.Err == nil && c.cand.Err == nil && c.live.Match.SameCode(c.cand.Match)
 	for i := range hits {
 		cold := *c
 		cold.expired = func(key any) bool { return !slices.Contains(hits[:i], key) }
 		v := cold.replayBoth()
 		v.Cold = true
 		if v.undecided != "" {
-			if sameCode && len(v.next.view.Used()) == 0 {
+			if sameCode && len(v.cand.view.Used()) == 0 {
 				continue // an unchanged computation, such as fetching a token, says nothing about the change
 			}
 			v.undecided += ", once dgate/storage has no value"
@@ -29,7 +29,7 @@ func (c *comparison) replayCold(hits []any) (all []verdict) {
 }
 
 // worse returns the verdict that matters more to the user, or the first of two equal ones.
-func worse(a, b verdict) verdict {
+func worse(a, b pairResult) pairResult {
 	if b.severity() > a.severity() {
 		a, b = b, a
 	}
@@ -39,7 +39,7 @@ func worse(a, b verdict) verdict {
 	return a
 }
 
-func (v verdict) severity() int {
+func (v pairResult) severity() int {
 	const same, undecided, upstream, response, failure = 0, 1, 2, 3, 4
 	switch {
 	case v.undecided != "":

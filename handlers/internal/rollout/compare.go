@@ -23,7 +23,7 @@ import (
 type comparison struct {
 	replayer
 	recording  *recording
-	live, next MatchResult
+	live, cand MatchResult
 	table      *gateway.Table // the live one
 	status     int            // the status that the client got
 	reaches    func() []int   // see [Request.reaches]
@@ -43,10 +43,10 @@ func newRehearsalState(live *chain.Set) *rehearsalState {
 	return &rehearsalState{policies: live.ForRehearsal(), limiter: ratelimit.New()}
 }
 
-// verdict is the result of one pair of replays.
-type verdict struct {
+// pairResult is the result of one pair of replays.
+type pairResult struct {
 	candidate.Difference
-	live, next *outcome
+	live, cand *outcome
 	undecided  string
 }
 
@@ -57,14 +57,14 @@ func (c *comparison) compare() {
 	if v.undecided != "" && !c.affected { // both versions did the same with the cached values
 		v.Difference, v.undecided = candidate.Difference{}, ""
 	}
-	exercised := c.exercised(v.live, v.next)
+	exercised := c.exercised(v.live, v.cand)
 	if v.undecided == "" {
-		for _, cold := range c.replayCold(v.next.hits) {
+		for _, cold := range c.replayCold(v.cand.hits) {
 			v = worse(v, cold)
 			if cold.undecided == "" {
-				exercised = append(exercised, c.exercised(cold.live, cold.next)...)
+				exercised = append(exercised, c.exercised(cold.live, cold.cand)...)
 			} else {
-				tally.Reached(c.exercised(cold.live, cold.next))
+				tally.Reached(c.exercised(cold.live, cold.cand))
 			}
 		}
 	}
@@ -78,12 +78,12 @@ func (c *comparison) compare() {
 		tally.Same()
 		return
 	}
-	example := c.recording.example(v.next.reason)
-	if v.next.hookErr != nil {
-		example.Detail = v.next.hookErr.Error()
+	example := c.recording.example(v.cand.reason)
+	if v.cand.hookErr != nil {
+		example.Detail = v.cand.hookErr.Error()
 	}
 	if strings.Contains(v.Parts, responseBody) {
-		example.Body = diffBodies(v.live.body, v.next.body, &c.state.secrets)
+		example.Body = diffBodies(v.live.body, v.cand.body, &c.state.secrets)
 	}
 	if !c.candidate.Record.Unattended {
 		v.ClientParts = ""
@@ -91,10 +91,10 @@ func (c *comparison) compare() {
 	tally.Differs(v.Difference, example)
 }
 
-func (c *comparison) replayBoth() (v verdict) {
+func (c *comparison) replayBoth() (v pairResult) {
 	v.live = c.replayLive()
-	v.next = c.replayNext(v.live)
-	v.Difference, v.undecided = c.judge(v.live, v.next)
+	v.cand = c.replayCandidate(v.live)
+	v.Difference, v.undecided = c.judge(v.live, v.cand)
 	return v
 }
 
@@ -105,46 +105,46 @@ func (c *comparison) newRun() *rehearsal.Run {
 }
 
 // judge returns the difference between two replays, or else why the request is undecided.
-func (c *comparison) judge(live, next *outcome) (d candidate.Difference, undecided string) {
-	respondsItself := next.undecided == "" && next.upstream == ""
-	if live.undecided != "" && respondsItself && next.status != c.status {
+func (c *comparison) judge(live, cand *outcome) (d candidate.Difference, undecided string) {
+	respondsItself := cand.undecided == "" && cand.upstream == ""
+	if live.undecided != "" && respondsItself && cand.status != c.status {
 		// the candidate rejects a request that was served
-		return difference(&outcome{Names: live.Names, status: c.status}, next, nil), ""
+		return describeDifference(&outcome{Names: live.Names, status: c.status}, cand, nil), ""
 	}
-	undecided = cmp.Or(next.undecided, live.undecided)
+	undecided = cmp.Or(cand.undecided, live.undecided)
 	if undecided != "" {
 		return d, undecided
 	}
-	d = difference(live, next, nil)
+	d = describeDifference(live, cand, nil)
 	if !differs(d) {
-		return d, c.whyUndecided(live, next)
+		return d, c.whyUndecided(live, cand)
 	}
-	toClient, toUpstream, stable := c.varying(live, next)
+	toClient, toUpstream, stable := c.varyingParts(live, cand)
 	if !stable {
 		return d, "identical requests get different responses"
 	}
 	varying := slices.Compact(slices.Sorted(slices.Values(slices.Concat(toClient, toUpstream))))
-	varies := "identical requests differ in " + strings.Join(varying, ", ")
-	d = difference(live, next, varying)
+	variesMessage := "identical requests differ in " + strings.Join(varying, ", ")
+	d = describeDifference(live, cand, varying)
 	switch {
 	case !differs(d):
-		return d, "route " + live.Route + ": " + varies
+		return d, "route " + live.Route + ": " + variesMessage
 	case d.Impact == candidate.ImpactResponse:
 	case len(toClient) > 0:
-		d.Unknown = varies
+		d.Unknown = variesMessage
 	default:
-		d.Unknown = c.whyUndecided(live, next)
+		d.Unknown = c.whyUndecided(live, cand)
 	}
 	return d, ""
 }
 
-// varying replays the request again, and returns the parts that differ without a change, as they do for a counter in a
-// module's variable. stable is false if even the status or the upstream does.
-func (c *comparison) varying(live, next *outcome) (toClient, toUpstream []string, stable bool) {
+// varyingParts replays the request again, and returns the parts that differ without a change, as they do for a counter
+// in a module's variable. stable is false if even the status or the upstream does.
+func (c *comparison) varyingParts(live, cand *outcome) (toClient, toUpstream []string, stable bool) {
 	var pairs [][2]*outcome
-	bothRouted := c.live.Err == nil && c.next.Err == nil
-	if bothRouted && c.live.Match.RunsScripts() && c.live.Match.SameCode(c.next.Match) {
-		pairs = append(pairs, [2]*outcome{next, c.replayNext(live)}) // the candidate's variables may vary too
+	bothRouted := c.live.Err == nil && c.cand.Err == nil
+	if bothRouted && c.live.Match.RunsScripts() && c.live.Match.SameCode(c.cand.Match) {
+		pairs = append(pairs, [2]*outcome{cand, c.replayCandidate(live)}) // the candidate's variables may vary too
 	}
 	for _, pair := range append(pairs, [2]*outcome{live, c.replayLive()}) {
 		a := pair[0]
@@ -158,25 +158,25 @@ func (c *comparison) varying(live, next *outcome) (toClient, toUpstream []string
 	return toClient, toUpstream, true
 }
 
-func (c *comparison) replayNext(live *outcome) *outcome {
-	return c.run(c.recording, c.next, c.newRun(), live)
+func (c *comparison) replayCandidate(live *outcome) *outcome {
+	return c.replay(c.recording, c.cand, c.newRun(), live)
 }
 
 // replayLive replays the request against the live table. If no upstream response was recorded, as after a cache hit,
 // it uses the status that the client got.
 func (c *comparison) replayLive() *outcome {
-	v := c.run(c.recording, c.live, c.newRun(), nil)
-	if v.stopped {
-		v.status = c.status
+	result := c.replay(c.recording, c.live, c.newRun(), nil)
+	if result.stopped {
+		result.status = c.status
 	}
-	return v
+	return result
 }
 
 // exercised returns the positions of the changes that the request has used, or no longer uses.
-func (c *comparison) exercised(live, next *outcome) []int {
-	view := cmp.Or(next.view, c.candidate.Overlay.View(overlay.Baseline))
+func (c *comparison) exercised(live, cand *outcome) []int {
+	view := cmp.Or(cand.view, c.candidate.Overlay.View(overlay.Baseline))
 	view.Use(c.candidate.Domains(c.table, c.live.Match, c.recording.request.Host)...)
-	view.Use(c.next.Match.Resources(next.ran, next.upstream != "")...)
+	view.Use(c.cand.Match.Resources(cand.ran, cand.upstream != "")...)
 	for _, key := range c.live.Match.Resources(live.ran, live.upstream != "") {
 		if key.Kind == "route" || c.candidate.Overlay.Deletes(key) {
 			view.Use(key)
@@ -185,38 +185,38 @@ func (c *comparison) exercised(live, next *outcome) []int {
 	return view.Used()
 }
 
-// difference describes how the candidate would handle a request differently, apart from the varying parts.
-func difference(live, next *outcome, varying []string) (d candidate.Difference) {
-	d = candidate.Difference{Namespace: cmp.Or(live.Namespace, next.Namespace), Route: live.Route, NewRoute: next.Route}
-	if !next.stopped {
+// describeDifference describes how the candidate would handle a request differently, apart from the varying parts.
+func describeDifference(live, cand *outcome, varying []string) (d candidate.Difference) {
+	d = candidate.Difference{Namespace: cmp.Or(live.Namespace, cand.Namespace), Route: live.Route, NewRoute: cand.Route}
+	if !cand.stopped {
 		d.Status = live.status
-		d.NewStatus = next.status
+		d.NewStatus = cand.status
 	}
-	if hookErr, ok := errors.AsType[*js.Error](next.hookErr); ok && live.hookErr == nil {
+	if hookErr, ok := errors.AsType[*js.Error](cand.hookErr); ok && live.hookErr == nil {
 		d.Error = cmp.Or(errorPosition(hookErr), "a module")
 	}
 	varies := func(name string) bool { return slices.Contains(varying, name) }
 	d.Impact = candidate.ImpactResponse
-	if next.upstream != "" && next.upstream != live.upstream {
+	if cand.upstream != "" && cand.upstream != live.upstream {
 		d.Upstream = live.upstream
-		d.NewUpstream = next.upstream
+		d.NewUpstream = cand.upstream
 	}
 	switch {
 	case d.Status != d.NewStatus:
-		d.Policy = next.policy
-	case next.upstream != "" && live.upstream == "":
+		d.Policy = cand.policy
+	case cand.upstream != "" && live.upstream == "":
 		d.Status = live.status
-	case next.upstream == "" && live.upstream != "":
+	case cand.upstream == "" && live.upstream != "":
 		d.Upstream = live.upstream
-		d.Policy = next.policy
+		d.Policy = cand.policy
 	default:
-		names := slices.DeleteFunc(clientParts(live, next), varies)
+		names := slices.DeleteFunc(clientParts(live, cand), varies)
 		d.ClientParts = strings.Join(names, ", ")
 		if len(names) == 0 && d.Error == "" {
 			d.Impact = candidate.ImpactUpstream
 		}
-		if next.upstream == live.upstream {
-			names = append(names, slices.DeleteFunc(upstreamParts(live, next), varies)...)
+		if cand.upstream == live.upstream {
+			names = append(names, slices.DeleteFunc(upstreamParts(live, cand), varies)...)
 		} else {
 			d.Status, d.NewStatus = 0, 0 // another upstream decides
 		}
@@ -227,31 +227,31 @@ func difference(live, next *outcome, varying []string) (d candidate.Difference) 
 
 // clientParts names the differences that clients or stored data show. Responses and writes count only if both replays
 // got equally far.
-func clientParts(live, next *outcome) (names []string) {
-	if live.stopped == next.stopped {
-		names = append(live.response.differing(next.response), live.effects.differing(next.effects)...)
+func clientParts(live, cand *outcome) (names []string) {
+	if live.stopped == cand.stopped {
+		names = append(live.response.differing(cand.response), live.effects.differing(cand.effects)...)
 	}
-	if next.buffered.Load() && !live.buffered.Load() {
+	if cand.buffered.Load() && !live.buffered.Load() {
 		names = append(names, "response buffering")
 	}
-	return append(names, live.delivery.differing(next.delivery)...)
+	return append(names, live.delivery.differing(cand.delivery)...)
 }
 
 // upstreamParts names the differences in the upstream request and in settings. It exempts only what the gateway itself
 // changes in a request when a route gets its first hook on responses; see [responseForm].
-func upstreamParts(live, next *outcome) (names []string) {
-	if live.head != nil && next.head != nil {
+func upstreamParts(live, cand *outcome) (names []string) {
+	if live.head != nil && cand.head != nil {
 		adapted := live.head.Clone(live.head.Context())
-		if next.needs.Readable && !live.needs.Readable {
+		if cand.needs.Readable && !live.needs.Readable {
 			httpmsg.AcceptReadable(adapted.Header)
 		}
-		sent := headParts(next.head)
+		sent := headParts(cand.head)
 		unexplained := headParts(adapted).differing(sent)
 		names = slices.DeleteFunc(headParts(live.head).differing(sent), func(name string) bool {
 			return !slices.Contains(unexplained, name)
 		})
 	}
-	return slices.Concat(names, live.sending.differing(next.sending), live.settings.differing(next.settings))
+	return slices.Concat(names, live.sending.differing(cand.sending), live.settings.differing(cand.settings))
 }
 
 func differs(d candidate.Difference) bool {

@@ -143,7 +143,7 @@ func (w *responseRecorder) parts() parts {
 // differing returns the sorted names of the parts that differ.
 func (p parts) differing(other parts) (names []string) {
 	for name, value := range p {
-		if theirs, ok := other[name]; !ok || theirs != value {
+		if otherValue, ok := other[name]; !ok || otherValue != value {
 			names = append(names, name)
 		}
 	}

@@ -20,7 +20,7 @@ type Queue struct {
 	states  map[string]*rehearsalState // by the ID of their candidate
 }
 
-func (q *Queue) full() bool {
+func (q *Queue) isFull() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.waiting) >= maxWaiting

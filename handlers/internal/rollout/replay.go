@@ -40,15 +40,15 @@ type outcome struct {
 	stepNeeds script.Needs  // of those in the chain
 	settings  parts         // of the policies that do not run in replays
 
-	stopped  bool        // the recording has no response for this upstream request
-	unfit    bool        // that is because it asks for another form of response
-	bodyless bool        // the response was passed on without its body, which was not recorded
-	buffered atomic.Bool // a stream had ended before the client got any of it
-	delivery parts       // the settings of the service that apply to responses
-	response parts       // so far, if the replay was stopped
-	body     []byte      // the beginning of its body
-	hits     []any       // see [rehearsal.Run.Hits]
-	effects  parts       // what modules have written
+	stopped   bool        // the recording has no response for this upstream request
+	wrongForm bool        // that is because it asks for another form of response
+	bodyless  bool        // the response was passed on without its body, which was not recorded
+	buffered  atomic.Bool // a stream had ended before the client got any of it
+	delivery  parts       // the settings of the service that apply to responses
+	response  parts       // so far, if the replay was stopped
+	body      []byte      // the beginning of its body
+	hits      []any       // see [rehearsal.Run.Hits]
+	effects   parts       // what modules have written
 
 	steps []tail.Step   // the hooks that have run
 	view  *overlay.View // nil for the live table
@@ -87,22 +87,22 @@ type replayer struct {
 	candidate *gateway.Candidate
 }
 
-// run serves a recorded request with a match of the live table if baseline is nil, and else of the candidate's. The
+// replay serves a recorded request with a match of the live table if baseline is nil, and else of the candidate's. The
 // candidate gets the recorded response even for another upstream request, which shows what the gateway itself changes.
-func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run, baseline *outcome) *outcome {
+func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.Run, baseline *outcome) *outcome {
 	result := new(outcome)
-	to := newResponseRecorder(http.Header{})
-	to.decodes = rp.candidate.Record.Rules >= candidate.Rules2
+	recorder := newResponseRecorder(http.Header{})
+	recorder.decodes = rp.candidate.Record.Rules >= candidate.Rules2
 
 	ctx, cancel := context.WithTimeout(context.Background(), maxReplay)
 	defer cancel()
 	if baseline != nil {
 		result.view = rp.candidate.Overlay.View(overlay.InReplay)
 	}
-	r := rec.replayRequest(result.view.With(ctx), run, to)
+	r := rec.replayRequest(result.view.With(ctx), run, recorder)
 	if matched.Err != nil {
-		err := rp.serveCORS(matched.Match, to, r, matched.Err)
-		result.status, result.response = to.Status, responseParts(to, matched.Match, err)
+		err := rp.serveCORS(matched.Match, recorder, r, matched.Err)
+		result.status, result.response = recorder.Status, responseParts(recorder, matched.Match, err)
 		if err != nil {
 			result.status, result.reason = request.StatusOf(err), request.Reason(err)
 		}
@@ -110,7 +110,7 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 	}
 	state := request.StateOf(r)
 	m := rp.rehearser.Match(rp.candidate, matched.Match)
-	upstream := &replayProxy{outcome: result, recording: rec, run: run, baseline: baseline, begun: &to.begun}
+	upstream := &replayProxy{outcome: result, recording: rec, run: run, baseline: baseline, begun: &recorder.begun}
 	upstream.upload, _ = r.Body.(*replayBody)
 	end := &chain.End{Chains: rp.state.policies, Gateway: rp.rehearser.Gateway(), Match: m, Forwarder: upstream}
 	serve := caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
@@ -127,7 +127,7 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 			run.Undecided(err.Error())
 		}
 	}
-	err := rp.serve(m, to, r, serve)
+	err := rp.serve(m, recorder, r, serve)
 	if ctx.Err() != nil {
 		run.Undecided("the response did not end within " + maxReplay.String())
 	}
@@ -139,21 +139,21 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 	}
 	result.effects, result.settings = rp.effects(ctx, run)
 	result.Names, result.steps, result.undecided = state.Names, state.Script.Steps(), run.Why()
-	result.hookErr, result.body, result.hits = state.Script.Failure, to.body, run.Hits()
+	result.hookErr, result.body, result.hits = state.Script.Failure, recorder.body, run.Hits()
 	if result.stopped {
 		return result
 	}
 	result.policy = state.Policy
 	result.reason = state.Reason
-	result.status = (&request.Writer{Status: to.Status, Complete: true}).FinalStatus(err)
+	result.status = (&request.Writer{Status: recorder.Status, Complete: true}).FinalStatus(err)
 	if err != nil && result.reason == "" {
 		result.reason = request.Reason(err)
 	}
-	errorUnwritten := err != nil && to.Status == 0
-	if errorUnwritten && r.Method != http.MethodOptions && !request.HasCORS(to.Header()) {
-		_ = rp.serveCORS(matched.Match, to, r, nil) // it only sets headers
+	errorUnwritten := err != nil && recorder.Status == 0
+	if errorUnwritten && r.Method != http.MethodOptions && !request.HasCORS(recorder.Header()) {
+		_ = rp.serveCORS(matched.Match, recorder, r, nil) // it only sets headers
 	}
-	result.response = responseParts(to, matched.Match, err)
+	result.response = responseParts(recorder, matched.Match, err)
 	if err != nil && extra != nil && extra.WriteError != nil {
 		result.response[errorFormat] = "that of " + extra.ErrorPolicy
 	}
@@ -174,9 +174,9 @@ func (rp *replayer) serveCORS(m gateway.Match, w http.ResponseWriter, r *http.Re
 const errorFormat = "the format of errors"
 
 // responseParts splits a response, or the one that an error becomes.
-func responseParts(to *responseRecorder, m gateway.Match, err error) parts {
-	request.SetErrorHeaders(to.Header(), err, false)
-	p := to.parts()
+func responseParts(recorder *responseRecorder, m gateway.Match, err error) parts {
+	request.SetErrorHeaders(recorder.Header(), err, false)
+	p := recorder.parts()
 	if err != nil {
 		_, asJSON := m.JSONErrors()
 		p[errorFormat] = strconv.FormatBool(asJSON)
@@ -201,8 +201,8 @@ func (rp *replayer) effects(ctx context.Context, run *rehearsal.Run) (writes, se
 // serve runs the chain and next, and converts the panic of an aborted response to an error.
 func (rp *replayer) serve(m gateway.Match, w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (err error) {
 	defer func() {
-		if x := recover(); x != nil {
-			err = fmt.Errorf("the response was aborted: %v", x)
+		if panicValue := recover(); panicValue != nil {
+			err = fmt.Errorf("the response was aborted: %v", panicValue)
 		}
 	}()
 	if !m.HasSteps() {

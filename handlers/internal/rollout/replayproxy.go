@@ -32,13 +32,13 @@ func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 		p.run.Undecided("a hook needs the whole response, but the client sent HEAD, a range or a condition")
 		return errStopped
 	}
-	x := upstream.ExchangeFrom(r.Context())
-	p.outcome.upstream = strings.Join(x.Upstreams(), ", ")
+	exchange := upstream.ExchangeFrom(r.Context())
+	p.outcome.upstream = strings.Join(exchange.Upstreams(), ", ")
 	attempt := r.WithContext(r.Context())
 	attempt.Header = proxy.UpstreamHeader(r)
 	//nolint:bodyclose // it is in memory
-	res, err := x.Replay(attempt, func(out *http.Request) (*http.Response, error) {
-		p.note(x, out)
+	res, err := exchange.Replay(attempt, func(out *http.Request) (*http.Response, error) {
+		p.recordRequest(exchange, out)
 		res, err := p.respond(out)
 		if res == nil && err == nil {
 			p.outcome.stopped, p.outcome.response = true, newResponseRecorder(w.Header()).parts()
@@ -55,11 +55,11 @@ func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 	return proxy.WriteResponse(w, res)
 }
 
-// note adds the upstream request to the outcome.
-func (p *replayProxy) note(x *upstream.Exchange, out *http.Request) {
+// recordRequest adds the upstream request to the outcome.
+func (p *replayProxy) recordRequest(exchange *upstream.Exchange, out *http.Request) {
 	o := p.outcome
 	var err error
-	if o.sending, o.delivery, err = x.Settings(); err != nil {
+	if o.sending, o.delivery, err = exchange.Settings(); err != nil {
 		p.run.Undecided("the settings of the service cannot be compared")
 	}
 	if client := p.recording.request; client.ContentLength < 0 && p.upload != nil && p.upload.read.Load() {
@@ -69,7 +69,7 @@ func (p *replayProxy) note(x *upstream.Exchange, out *http.Request) {
 		}
 		affected["request buffering"] = "on"
 	}
-	o.head, o.timeout = out.Clone(out.Context()), x.HeaderTimeout()
+	o.head, o.timeout = out.Clone(out.Context()), exchange.HeaderTimeout()
 	o.sending["request body"] = bodyDigest(out)
 	if o.sending["request body"] != "" {
 		delete(o.head.Header, "Content-Length") // it follows from the body
@@ -82,23 +82,23 @@ func (p *replayProxy) respond(out *http.Request) (*http.Response, error) {
 	if res == nil {
 		return nil, failure
 	}
-	waited, lasted := p.recording.timing()
+	headerTime, bodyTime := p.recording.timing()
 	if live, limit := p.baseline, p.outcome.timeout; live != nil {
 		if live.head == nil {
 			return nil, nil
 		}
-		p.outcome.unfit = !formOf(live.head).satisfies(res, formOf(out))
-		if p.outcome.unfit {
+		p.outcome.wrongForm = !formOf(live.head).satisfies(res, formOf(out))
+		if p.outcome.wrongForm {
 			return nil, nil
 		}
 		tightened := limit > 0 && (live.timeout == 0 || limit < live.timeout)
-		if tightened && waited > limit {
+		if tightened && headerTime > limit {
 			return nil, httpmsg.Errorf(
 				http.StatusGatewayTimeout, "the response took longer than the timeout of %s", limit,
 			)
 		}
 	}
-	trickled := res.ContentLength < 0 && lasted >= minStream
+	trickled := res.ContentLength < 0 && bodyTime >= minStream
 	if body, ok := res.Body.(*replayBody); ok && body.Len() > 0 && (isStream(res.Header) || trickled) {
 		body.atEnd = func() { p.outcome.buffered.CompareAndSwap(false, !p.begun.Load()) }
 	}

@@ -79,7 +79,7 @@ func Begin(
 	case cand.Record.Mode == candidate.Canary:
 	case r.Header["Upgrade"] != nil || r.Method == http.MethodConnect:
 		req.upgrade = true
-	case !env.Queue.full():
+	case !env.Queue.isFull():
 		req.recording = newRecording(r, state, cand.Applied())
 		ctx = req.recording.start.With(ctx)
 	}
@@ -295,7 +295,7 @@ func (req *Request) rehearse(status int, live *request.State) bool {
 	req.recording.start.Secrets = &state.secrets
 	c := &comparison{
 		replayer:  replayer{rehearser, state, req.candidate},
-		recording: req.recording, live: req.live, next: req.next, table: req.env.Table,
+		recording: req.recording, live: req.live, cand: req.next, table: req.env.Table,
 		status: status, affected: req.affected(), reaches: req.open.Reaches,
 	}
 	return req.env.Queue.add(func() {

@@ -20,13 +20,13 @@ func (c *comparison) whyUndecided(live, next *outcome) string {
 	cached := len(steps(c.live.Match, isCache)) > 0
 	rejectedAnyway := next.policy != "" && len(next.steps) == 0 // by a policy, so a new cache makes no difference
 	switch {
-	case next.unfit:
+	case next.wrongForm:
 		return "the upstream request asks for another encoding, range or condition than the live response has"
 	case live.stopped != next.stopped:
 		return "the upstream's response is not known"
 	case c.expired == nil && !c.reproduced(live.status, cached):
 		return "the replay did not reproduce the live status"
-	case !sameCaching(c.live.Match, c.next.Match) && (cached || !rejectedAnyway):
+	case !sameCaching(c.live.Match, c.cand.Match) && (cached || !rejectedAnyway):
 		return "the change alters the policy cache, which a rehearsal does not run"
 	case next.stopped && !c.sameResponsePath(next):
 		return "the live request did not reach the upstream, as after a cache hit, so changed response handling did not run"
@@ -54,12 +54,12 @@ func (c *comparison) sameResponsePath(next *outcome) bool {
 		spec, ok := policy.Lookup(s.Policy)
 		return !ok || spec.Traits.Phase == policy.PhaseAny || spec.Traits.Phase == policy.PhaseCORS
 	}
-	sameHandling := c.live.Match.SameCode(c.next.Match) &&
-		reflect.DeepEqual(steps(c.live.Match, editsResponses), steps(c.next.Match, editsResponses))
+	sameHandling := c.live.Match.SameCode(c.cand.Match) &&
+		reflect.DeepEqual(steps(c.live.Match, editsResponses), steps(c.cand.Match, editsResponses))
 	if !sameHandling {
 		return false
 	}
-	scriptInputsChange := c.next.Match.RunsScripts() &&
+	scriptInputsChange := c.cand.Match.RunsScripts() &&
 		c.candidate.Overlay.ChangesAny(next.Namespace, "secret", "collection", "document", "service")
 	return !scriptInputsChange
 }
@@ -71,7 +71,7 @@ func (c *comparison) sameBodySteps(live, next *outcome) bool {
 		return ok && (spec.Traits.Phase == policy.PhaseAny || spec.Traits.ReportsUsage)
 	}
 	bodyIsRead := live.stepNeeds.Body || next.stepNeeds.Body
-	sameEditors := reflect.DeepEqual(steps(c.live.Match, mayEdit), steps(c.next.Match, mayEdit))
+	sameEditors := reflect.DeepEqual(steps(c.live.Match, mayEdit), steps(c.cand.Match, mayEdit))
 	return sameEditors && (!bodyIsRead || c.sameResponsePath(next))
 }
 
