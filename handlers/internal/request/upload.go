@@ -116,7 +116,8 @@ func (b *uploadBody) Close() error {
 // WriteHeader implements [http.ResponseWriter].
 func (u *Upload) WriteHeader(status int) {
 	if u.status == 0 && httpwriter.Final(status) {
-		u.status, u.settled = status, status == http.StatusSwitchingProtocols
+		u.status = status
+		u.settled = status == http.StatusSwitchingProtocols
 		u.settle(false, false)
 	}
 	u.ResponseWriter.WriteHeader(status)

@@ -55,7 +55,8 @@ func (c *comparison) compare() {
 	v := c.replayBoth()
 	tally := c.candidate.Tally
 	if v.undecided != "" && !c.affected { // both versions did the same with the cached values
-		v.Difference, v.undecided = candidate.Difference{}, ""
+		v.Difference = candidate.Difference{}
+		v.undecided = ""
 	}
 	exercised := c.exercised(v.live, v.cand)
 	if v.undecided == "" {

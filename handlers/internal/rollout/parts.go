@@ -124,8 +124,8 @@ func (w *responseRecorder) parts() parts {
 		p["response header "+name] = strings.Join(values, "\n")
 	}
 	for name, values := range w.Header() {
-		if trailer, ok := strings.CutPrefix(name, http.TrailerPrefix); ok ||
-			httpguts.HeaderValuesContainsToken(w.Sent["Trailer"], name) {
+		trailer, hasPrefix := strings.CutPrefix(name, http.TrailerPrefix)
+		if hasPrefix || httpguts.HeaderValuesContainsToken(w.Sent["Trailer"], name) {
 			p["response trailer "+trailer] = strings.Join(values, "\n")
 		}
 	}

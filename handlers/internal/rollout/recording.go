@@ -68,13 +68,15 @@ func (rec *recording) recordResponse(res *http.Response, err error) {
 	rec.response = nil
 	rec.responseBody = nil
 	rec.err = err
-	rec.waited, rec.responded = time.Since(cmp.Or(rec.responded, rec.start.Time)), time.Now()
+	rec.waited = time.Since(cmp.Or(rec.responded, rec.start.Time))
+	rec.responded = time.Now()
 	if err != nil {
 		return
 	}
 	copied := *res
 	copied.Header = res.Header.Clone()
-	rec.response, rec.responseBody = &copied, request.RecordBody(&res.Body, maxRecordedBody)
+	rec.response = &copied
+	rec.responseBody = request.RecordBody(&res.Body, maxRecordedBody)
 }
 
 // replayRequest returns a copy of the recorded request.

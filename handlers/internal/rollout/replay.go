@@ -102,9 +102,11 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 	r := rec.replayRequest(result.view.With(ctx), run, recorder)
 	if matched.Err != nil {
 		err := rp.serveCORS(matched.Match, recorder, r, matched.Err)
-		result.status, result.response = recorder.Status, responseParts(recorder, matched.Match, err)
+		result.status = recorder.Status
+		result.response = responseParts(recorder, matched.Match, err)
 		if err != nil {
-			result.status, result.reason = request.StatusOf(err), request.Reason(err)
+			result.status = request.StatusOf(err)
+			result.reason = request.Reason(err)
 		}
 		return result
 	}
@@ -121,7 +123,9 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 		return end.ServeHTTP(w, r)
 	})
 	result.noteNeeds(ctx, m, state)
-	state.Names, state.Stats, state.Script.Watched = m.Names(), m.Stats(), true
+	state.Names = m.Names()
+	state.Stats = m.Stats()
+	state.Script.Watched = true
 	if steps := m.Chain(); steps != nil {
 		if err := rp.state.policies.Add(steps); err != nil {
 			run.Undecided(err.Error())
@@ -138,8 +142,12 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 		run.Undecided("the request failed over to another service or model")
 	}
 	result.effects, result.settings = rp.effects(ctx, run)
-	result.Names, result.steps, result.undecided = state.Names, state.Script.Steps(), run.Why()
-	result.hookErr, result.body, result.hits = state.Script.Failure, recorder.body, run.Hits()
+	result.Names = state.Names
+	result.steps = state.Script.Steps()
+	result.undecided = run.Why()
+	result.hookErr = state.Script.Failure
+	result.body = recorder.body
+	result.hits = run.Hits()
 	if result.stopped {
 		return result
 	}

@@ -41,7 +41,8 @@ func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 		p.recordRequest(exchange, out)
 		res, err := p.respond(out)
 		if res == nil && err == nil {
-			p.outcome.stopped, p.outcome.response = true, newResponseRecorder(w.Header()).parts()
+			p.outcome.stopped = true
+			p.outcome.response = newResponseRecorder(w.Header()).parts()
 			return nil, errStopped
 		}
 		return res, err
@@ -49,8 +50,10 @@ func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	// The body is still the recorded one only if no hook of the route has replaced it.
 	if body, raw := res.Body.(*replayBody); raw && !body.complete {
-		res.Body, p.outcome.bodyless = http.NoBody, true // no hook of the route has replaced it
+		res.Body = http.NoBody
+		p.outcome.bodyless = true
 	}
 	return proxy.WriteResponse(w, res)
 }
@@ -69,7 +72,8 @@ func (p *replayProxy) recordRequest(exchange *upstream.Exchange, out *http.Reque
 		}
 		affected["request buffering"] = "on"
 	}
-	o.head, o.timeout = out.Clone(out.Context()), exchange.HeaderTimeout()
+	o.head = out.Clone(out.Context())
+	o.timeout = exchange.HeaderTimeout()
 	o.sending["request body"] = bodyDigest(out)
 	if o.sending["request body"] != "" {
 		delete(o.head.Header, "Content-Length") // it follows from the body
