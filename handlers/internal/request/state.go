@@ -37,12 +37,14 @@ type State struct {
 	idle    idleSetting  // see LimitBodyIdle
 	Index   uint16       // of Step in the chain
 	Chain   *Chain       // the one that is running, or nil
-	Counted *Counted     // by the rate limits that the request has passed
+	Counted *Counted     // the rate limits that the request has passed
 
 	Revision uint64       // of the route; see [gateway.Match.Revision]
 	Outdated *atomic.Bool // of the routing table; nil before a gateway has seen the request
 
-	verifiedHash uint64 // a hash of the handler that authenticated the request last and of the identity before that, or 0
+	// verifiedHash covers the handler that authenticated the request last, and the identity before that. It is 0 if
+	// no handler has.
+	verifiedHash uint64
 	optional     *optionalState
 }
 
@@ -54,13 +56,15 @@ type Placeholders interface {
 	Placeholder(key string) (value any, ok bool)
 }
 
+// field is a member of the access log's dgate object.
 type field struct{ name, value string }
 
-// optionalState is behind a pointer, which keeps State within an allocation of 384 bytes.
+// optionalState is the part of [State] that not every request needs. It is behind a pointer, which keeps State within
+// an allocation of 384 bytes.
 type optionalState struct {
 	logFields    []field
-	inlineFields [2]field
-	extra        *Extra // not cloned: it belongs to the client's request
+	inlineFields [2]field // backs logFields while it is short
+	extra        *Extra   // not cloned: it belongs to the client's request
 
 	removed   *RemovedCredential
 	timeSaved time.Duration
@@ -101,21 +105,24 @@ var _ redact.State = (*State)(nil)
 // IsModuleHeader implements [redact.State].
 func (s *State) IsModuleHeader(name string) bool { return s.Script.WroteHeader(name) }
 
-// StateOf returns the state of a request. The first call registers it with Caddy; with the access log only if there
-// is one, because a log field is expensive.
+// StateOf returns the state of a request. The first call registers it with Caddy's variables and placeholders. It is
+// added to the access log only if the server has one, because a log field is expensive.
 func StateOf(r *http.Request) *State {
 	ctx := r.Context()
 	vars, _ := ctx.Value(caddyhttp.VarsCtxKey).(map[string]any)
 	if s, ok := vars[stateKey].(*State); ok {
 		return s
 	}
+
 	s := new(State)
 	if vars != nil {
 		vars[stateKey] = s
 	}
+
 	if repl, ok := ctx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
 		repl.Map(s.placeholder)
 	}
+
 	if server, _ := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server); server == nil || server.Logs == nil {
 		return s
 	}
@@ -160,6 +167,7 @@ func (s *State) Field(name string) string {
 	return ""
 }
 
+// allFields yields the standard fields and those of [State.SetField], if they are not empty.
 func (s *State) allFields(yield func(field) bool) {
 	standard := []field{
 		{"namespace", s.Namespace},
@@ -178,6 +186,7 @@ func (s *State) allFields(yield func(field) bool) {
 	}
 }
 
+// placeholder returns the value of a placeholder that is computed from the state.
 func (s *State) placeholder(key string) (any, bool) {
 	if name, ok := strings.CutPrefix(key, "http.dgate."); ok {
 		return s.Field(name), true

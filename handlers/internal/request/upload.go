@@ -18,7 +18,7 @@ import (
 const (
 	// maxDrained is how much of a body net/http discards in order to keep the connection.
 	maxDrained = 256 << 10
-	// bufferedBeforeHeader is how much of a response net/http surely buffers before it sends the header.
+	// bufferedBeforeHeader is how much of a response net/http is certain to buffer before it sends the header.
 	bufferedBeforeHeader = 1 << 10
 	// drainTime is how long the end of a response waits for the rest of a short body.
 	drainTime = 2 * time.Second
@@ -46,9 +46,9 @@ type Upload struct {
 	request  *http.Request
 	body     uploadBody
 	status   int
-	written  int
-	settled  bool
-	scripted bool
+	written  int  // bytes of the response, counted until settled
+	settled  bool // the unread body needs no further protection
+	scripted bool // a module may read the body after any status
 	duplex   bool // net/http leaves the unread body to End
 }
 
@@ -57,27 +57,29 @@ type uploadBody struct {
 	src            io.ReadCloser
 	fullyRead      atomic.Bool // nothing is left on the connection
 	closed         atomic.Bool // net/http may discard the rest
-	mayBeDiscarded atomic.Bool // it may have done so unnoticed, if an outer handler has flushed the header
+	mayBeDiscarded atomic.Bool // unnoticed, if an outer handler has flushed the header
 
-	readStarted atomic.Bool // a read has begun
+	readStarted atomic.Bool
 
 	mu        sync.Mutex // held during a read
-	reader    io.Reader
-	err       error // of the last read
-	remaining int64 // negative if the length is unknown
+	reader    io.Reader  // src, or what has been read from it in advance
+	err       error      // of the last read
+	remaining int64      // unread bytes; negative if the length is unknown
 }
 
 // GuardUpload replaces the body of r, and returns the writer for its response. The caller must call End. It returns nil
-// for a request that needs no guard. scripted reports that a module may read the body after any status.
+// for a request that needs no protection. scripted says whether a module may read the body after any status.
 func GuardUpload(w http.ResponseWriter, r *http.Request, scripted bool) *Upload {
 	bodyless := r.ContentLength == 0 || r.Body == nil || r.Body == http.NoBody
 	inMemory := r.GetBody != nil
 	if r.ProtoMajor != 1 || bodyless || inMemory {
 		return nil
 	}
+
 	u := &Upload{
 		ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w}, request: r, scripted: scripted,
 	}
+
 	u.body.src = r.Body
 	u.body.reader = r.Body
 	u.body.remaining = r.ContentLength
@@ -93,11 +95,13 @@ func (b *uploadBody) Read(p []byte) (int, error) {
 	if b.closed.Load() && !b.fullyRead.Load() {
 		return 0, http.ErrBodyReadAfterClose
 	}
+
 	n, err := b.reader.Read(p)
 	b.err = err
 	if b.remaining > 0 {
 		b.remaining -= int64(n)
 	}
+
 	if err == io.EOF { //nolint:errorlint // readers return it unwrapped
 		if b.remaining > 0 && b.mayBeDiscarded.Load() {
 			return n, io.ErrUnexpectedEOF
@@ -107,7 +111,8 @@ func (b *uploadBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Close implements [io.Closer]. It leaves the source to the server, which would wait for the rest of the body.
+// Close implements [io.Closer]. It leaves closing the source to the server, because that would wait for the rest of the
+// body.
 func (b *uploadBody) Close() error {
 	b.closed.Store(true)
 	return nil
@@ -146,16 +151,18 @@ func (u *Upload) FlushError() error {
 
 func (u *Upload) lacksLength() bool { return u.Header()["Content-Length"] == nil }
 
-// settle protects the unread part of the body. sending reports that net/http is about to send the header, and so would
-// wait for a short body, too. streaming reports that the response may be one direction of a two-way stream.
+// settle protects the unread part of the body, in one of the ways that [Upload] describes. sending says that net/http
+// is about to send the header, and so would wait for a short body too. streaming says that the response may be one
+// direction of a two-way stream.
 func (u *Upload) settle(sending, streaming bool) {
 	b := &u.body
 	u.settled = u.settled || b.fullyRead.Load()
 	if u.settled {
 		return
 	}
+
 	keepConn := false
-	if b.mu.TryLock() {
+	if b.mu.TryLock() { // it fails while a read is pending
 		defer b.mu.Unlock()
 		switch {
 		case b.readStarted.Load(), u.request.Header["Expect"] != nil:
@@ -163,15 +170,15 @@ func (u *Upload) settle(sending, streaming bool) {
 			b.closed.Store(true)
 			u.limitLinger()
 			keepConn = true
-		case b.remaining < 0 || b.remaining > maxDrained:
-		case !sending:
+		case b.remaining < 0 || b.remaining > maxDrained: // the body is not short
+		case !sending: // the decision can wait
 			b.mayBeDiscarded.Store(true)
 			return
 		case streaming: // the client may wait for the response before it sends the rest
 			// A write of unknown length may also be the whole response, which should not cost the connection.
 			u.duplex = u.written > bufferedBeforeHeader && http.NewResponseController(u.ResponseWriter).EnableFullDuplex() == nil
 			keepConn = u.duplex
-		default:
+		default: // read the short body into memory
 			data, err := io.ReadAll(b.src)
 			b.reader = io.MultiReader(bytes.NewReader(data), b.src)
 			keepConn = err == nil
@@ -181,14 +188,15 @@ func (u *Upload) settle(sending, streaming bool) {
 			b.fullyRead.Store(keepConn)
 		}
 	}
+
 	u.settled = true
 	if !keepConn {
 		u.closeConnection()
 	}
 }
 
-// closeConnection makes the server close the connection after the response. It does so as for a body that is too large,
-// because then it also waits a moment, in which a client that is still sending can read the response.
+// closeConnection makes the server close the connection after the response. It pretends that the body is too large,
+// because the server then also waits a moment, in which a client that is still sending can read the response.
 func (u *Upload) closeConnection() {
 	w := u.ResponseWriter
 	for {
@@ -198,19 +206,23 @@ func (u *Upload) closeConnection() {
 		}
 		w = wrapper.Unwrap()
 	}
+
+	// Exceeding the limit of a MaxBytesReader is what tells the server's own writer.
 	_, _ = http.MaxBytesReader(w, io.NopCloser(strings.NewReader("x")), 0).Read(make([]byte, 1))
 	if u.written == 0 { // in case a writer cannot be unwrapped
 		u.Header().Set("Connection", "close")
 	}
 }
 
-// End ends a pending read, and makes later ones fail. An untouched body is left to Caddy's error routes.
+// End interrupts a pending read, and makes later reads fail. A body that nobody has read is left to Caddy's error
+// routes.
 func (u *Upload) End() {
 	b := &u.body
 	b.closed.Store(true)
 	if (b.fullyRead.Load() && u.request.Context().Err() == nil) || u.status == http.StatusSwitchingProtocols {
 		return
 	}
+
 	switch {
 	case u.duplex: // the response has not announced a close
 		if u.drain() {
@@ -232,7 +244,8 @@ func (u *Upload) End() {
 			return
 		}
 	case u.interrupt():
-		b.mu.Lock() // the server would lift the deadline of a read that is still pending, and then wait for the client
+		// Wait for the read to fail. Otherwise the server would lift its deadline, and then wait for the client.
+		b.mu.Lock()
 		defer b.mu.Unlock()
 	}
 	u.closeConnection()
@@ -258,12 +271,14 @@ func (u *Upload) Cause(err error) error {
 	if !u.unfinished() || StatusOf(err) != httpmsg.StatusClientClosed {
 		return err
 	}
+
 	result := make(chan error, 1)
 	go func() {
 		u.body.mu.Lock()
 		defer u.body.mu.Unlock()
 		result <- u.body.err
 	}()
+
 	select {
 	case failure := <-result:
 		if timeout := httpmsg.BodyTimeout(failure); timeout != nil {
@@ -279,8 +294,8 @@ func (u *Upload) unfinished() bool {
 	return u != nil && u.body.readStarted.Load() && !u.body.fullyRead.Load()
 }
 
-// ConsumedBody replaces a request body that has been read, so that Caddy's error routes do not take the rest for the
-// whole.
+// ConsumedBody replaces a request body that has been read from, so that Caddy's error routes do not mistake the rest
+// for the whole body.
 type ConsumedBody struct{}
 
 // Read implements [io.Reader].

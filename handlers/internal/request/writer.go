@@ -20,7 +20,7 @@ type Writer struct {
 	edit func(http.Header) // see EditLast
 }
 
-// EditLast has edit change the final header after all steps and hooks, if w belongs to the dgate handler.
+// EditLast registers edit to change the final header after all steps and hooks, if w belongs to the dgate handler.
 func EditLast(w http.ResponseWriter, edit func(http.Header)) {
 	switch w := w.(type) {
 	case *Writer:
@@ -46,6 +46,7 @@ func (w *Writer) WriteHeader(status int) {
 		if status == http.StatusOK && w.Request != nil && mayStream(w.Request) {
 			LiftBodyIdle(w.Request, false) // a module or a Caddy handler may be proxying it
 		}
+
 		w.Headers.add(w.Header(), w.Request)
 		if w.edit != nil {
 			w.edit(w.Header())

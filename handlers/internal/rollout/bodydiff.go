@@ -24,10 +24,12 @@ func diffBodies(live, cand []byte, secrets *sync.Map) candidate.BodyDiff {
 	redactor := newSecretRedactor(secrets)
 	before := redactor.Replace(decompressed(live))
 	after := redactor.Replace(decompressed(cand))
+
 	commonPrefix := 0
 	for commonPrefix < min(len(before), len(after)) && before[commonPrefix] == after[commonPrefix] {
 		commonPrefix++
 	}
+
 	diff := candidate.BodyDiff{Old: excerpt(before, commonPrefix), New: excerpt(after, commonPrefix)}
 	if diff.Old == diff.New || !utf8.ValidString(diff.Old+diff.New) {
 		return candidate.BodyDiff{}
@@ -35,7 +37,8 @@ func diffBodies(live, cand []byte, secrets *sync.Map) candidate.BodyDiff {
 	return diff
 }
 
-// newSecretRedactor replaces the keys of secrets, also where they are in a JSON string.
+// newSecretRedactor returns a replacer that hides the secrets, which are the keys of the map, also where they are
+// escaped as in a JSON string.
 func newSecretRedactor(secrets *sync.Map) *strings.Replacer {
 	var values, pairs []string
 	for secret := range secrets.Range {
@@ -47,7 +50,8 @@ func newSecretRedactor(secrets *sync.Map) *strings.Replacer {
 			values = append(values, value, strings.TrimSuffix(quoted.String()[1:], "\"\n"))
 		}
 	}
-	slices.SortFunc(values, func(a, b string) int { return len(b) - len(a) }) // one may begin with another
+
+	slices.SortFunc(values, func(a, b string) int { return len(b) - len(a) }) // longest first, as one may begin with another
 	for _, value := range values {
 		pairs = append(pairs, value, "[secret]")
 	}
@@ -70,6 +74,7 @@ func excerpt(text string, at int) string {
 		}
 		return min(i, len(text))
 	}
+
 	from := boundary(max(0, at-excerptLead))
 	to := boundary(from + maxExcerpt)
 	part := text[from:to]

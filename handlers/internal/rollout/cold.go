@@ -8,8 +8,8 @@ import (
 )
 
 // replayCold compares the versions as they behave once values in dgate/storage have expired, because a hit skips the
-// code that computes the value. The first pair of replays has an empty cache, and each further one keeps one more of
-// the hits: without an earlier value, such as a session, a request may never get to a later one.
+// code that computes the value. The first pair of replays has an empty cache, and each further pair keeps one more of
+// the hits. That is needed because without an earlier value, such as a session, a request may never get to a later one.
 func (c *comparison) replayCold(hits []any) (all []pairResult) {
 	sameCode := c.live.Err == nil && c.cand.Err == nil && c.live.Match.SameCode(c.cand.Match)
 	for i := range hits {
@@ -17,6 +17,7 @@ func (c *comparison) replayCold(hits []any) (all []pairResult) {
 		cold.expired = func(key any) bool { return !slices.Contains(hits[:i], key) }
 		v := cold.replayBoth()
 		v.Cold = true
+
 		if v.undecided != "" {
 			if sameCode && len(v.cand.view.Used()) == 0 {
 				continue // an unchanged computation, such as fetching a token, says nothing about the change
@@ -28,7 +29,7 @@ func (c *comparison) replayCold(hits []any) (all []pairResult) {
 	return all
 }
 
-// worse returns the verdict that matters more to the user, or the first of two equal ones.
+// worse returns the result that matters more to the user, or a if they matter equally.
 func worse(a, b pairResult) pairResult {
 	if b.severity() > a.severity() {
 		a, b = b, a
@@ -39,6 +40,7 @@ func worse(a, b pairResult) pairResult {
 	return a
 }
 
+// severity ranks a result by how much it matters to the user.
 func (v pairResult) severity() int {
 	const same, undecided, upstream, response, failure = 0, 1, 2, 3, 4
 	switch {

@@ -19,7 +19,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// comparison replays a finished request against the live table and the candidate's.
+// comparison replays a finished request against the live table and the candidate's. Throughout this package, live and
+// cand name what belongs to each of the two.
 type comparison struct {
 	replayer
 	recording  *recording
@@ -47,7 +48,7 @@ func newRehearsalState(live *chain.Set) *rehearsalState {
 type pairResult struct {
 	candidate.Difference
 	live, cand *outcome
-	undecided  string
+	undecided  string // why the replays are inconclusive, or ""
 }
 
 // compare replays the request against both tables and adds the result to the tally.
@@ -58,6 +59,7 @@ func (c *comparison) compare() {
 		v.Difference = candidate.Difference{}
 		v.undecided = ""
 	}
+
 	exercised := c.exercised(v.live, v.cand)
 	if v.undecided == "" {
 		for _, cold := range c.replayCold(v.cand.hits) {
@@ -69,16 +71,19 @@ func (c *comparison) compare() {
 			}
 		}
 	}
+
 	if v.undecided != "" {
 		tally.Reached(append(exercised, c.reaches()...))
 		tally.Undecided(v.undecided)
 		return
 	}
+
 	tally.Exercised(exercised)
 	if !differs(v.Difference) {
 		tally.Same()
 		return
 	}
+
 	example := c.recording.example(v.cand.reason)
 	if v.cand.hookErr != nil {
 		example.Detail = v.cand.hookErr.Error()
@@ -109,21 +114,26 @@ func (c *comparison) newRun() *rehearsal.Run {
 func (c *comparison) judge(live, cand *outcome) (d candidate.Difference, undecided string) {
 	respondsItself := cand.undecided == "" && cand.upstream == ""
 	if live.undecided != "" && respondsItself && cand.status != c.status {
-		// the candidate rejects a request that was served
+		// The candidate rejects a request that was served.
 		return describeDifference(&outcome{Names: live.Names, status: c.status}, cand, nil), ""
 	}
+
 	undecided = cmp.Or(cand.undecided, live.undecided)
 	if undecided != "" {
 		return d, undecided
 	}
+
 	d = describeDifference(live, cand, nil)
 	if !differs(d) {
 		return d, c.whyUndecided(live, cand)
 	}
+
+	// Differences that also occur between identical requests are not caused by the candidate.
 	toClient, toUpstream, stable := c.varyingParts(live, cand)
 	if !stable {
 		return d, "identical requests get different responses"
 	}
+
 	varying := slices.Compact(slices.Sorted(slices.Values(slices.Concat(toClient, toUpstream))))
 	variesMessage := "identical requests differ in " + strings.Join(varying, ", ")
 	d = describeDifference(live, cand, varying)
@@ -139,14 +149,15 @@ func (c *comparison) judge(live, cand *outcome) (d candidate.Difference, undecid
 	return d, ""
 }
 
-// varyingParts replays the request again, and returns the parts that differ without a change, as they do for a counter
-// in a module's variable. stable is false if even the status or the upstream does.
+// varyingParts replays the request again, and returns the parts that differ even without a change, as they do for a
+// counter in a module's variable. stable is false if the status or the upstream differs too.
 func (c *comparison) varyingParts(live, cand *outcome) (toClient, toUpstream []string, stable bool) {
 	var pairs [][2]*outcome
 	bothRouted := c.live.Err == nil && c.cand.Err == nil
 	if bothRouted && c.live.Match.RunsScripts() && c.live.Match.SameCode(c.cand.Match) {
 		pairs = append(pairs, [2]*outcome{cand, c.replayCandidate(live)}) // the candidate's variables may vary too
 	}
+
 	for _, pair := range append(pairs, [2]*outcome{live, c.replayLive()}) {
 		a := pair[0]
 		b := pair[1]
@@ -193,15 +204,18 @@ func describeDifference(live, cand *outcome, varying []string) (d candidate.Diff
 		d.Status = live.status
 		d.NewStatus = cand.status
 	}
+
 	if hookErr, ok := errors.AsType[*js.Error](cand.hookErr); ok && live.hookErr == nil {
 		d.Error = cmp.Or(errorPosition(hookErr), "a module")
 	}
+
 	varies := func(name string) bool { return slices.Contains(varying, name) }
 	d.Impact = candidate.ImpactResponse
 	if cand.upstream != "" && cand.upstream != live.upstream {
 		d.Upstream = live.upstream
 		d.NewUpstream = cand.upstream
 	}
+
 	switch {
 	case d.Status != d.NewStatus:
 		d.Policy = cand.policy
@@ -219,15 +233,15 @@ func describeDifference(live, cand *outcome, varying []string) (d candidate.Diff
 		if cand.upstream == live.upstream {
 			names = append(names, slices.DeleteFunc(upstreamParts(live, cand), varies)...)
 		} else {
-			d.Status, d.NewStatus = 0, 0 // another upstream decides
+			d.Status, d.NewStatus = 0, 0 // the other upstream decides the status
 		}
 		d.Parts = strings.Join(names, ", ")
 	}
 	return d
 }
 
-// clientParts names the differences that clients or stored data show. Responses and writes count only if both replays
-// got equally far.
+// clientParts names the differences that are visible to clients or in stored data. Responses and writes count only if
+// both replays got equally far.
 func clientParts(live, cand *outcome) (names []string) {
 	if live.stopped == cand.stopped {
 		names = append(live.response.differing(cand.response), live.effects.differing(cand.effects)...)
@@ -246,6 +260,7 @@ func upstreamParts(live, cand *outcome) (names []string) {
 		if cand.needs.Readable && !live.needs.Readable {
 			httpmsg.AcceptReadable(adapted.Header)
 		}
+
 		sent := headParts(cand.head)
 		unexplained := headParts(adapted).differing(sent)
 		names = slices.DeleteFunc(headParts(live.head).differing(sent), func(name string) bool {

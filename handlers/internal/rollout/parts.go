@@ -43,6 +43,7 @@ func bodyDigest(r *http.Request) string {
 	if r.Body == nil || r.Body == http.NoBody || truncated {
 		return ""
 	}
+
 	digest := sha256.New()
 	if _, err := io.Copy(digest, r.Body); err != nil {
 		return ""
@@ -50,13 +51,14 @@ func bodyDigest(r *http.Request) string {
 	return string(digest.Sum(nil))
 }
 
-// effectParts has one part, in JSON, for each kind of effect.
+// effectParts returns one part, in JSON, for each kind of effect, separately for writes and for settings.
 func effectParts(effects []rehearsal.Effect) (writes, settings parts, _ error) {
 	slices.SortStableFunc(effects, func(a, b rehearsal.Effect) int { return cmp.Compare(a.Target, b.Target) })
 	byKind := map[string][]rehearsal.Effect{}
 	for _, e := range effects {
 		byKind[e.Kind] = append(byKind[e.Kind], e)
 	}
+
 	writes = parts{}
 	settings = parts{}
 	for kind, all := range byKind {
@@ -73,11 +75,12 @@ func effectParts(effects []rehearsal.Effect) (writes, settings parts, _ error) {
 	return writes, settings, nil
 }
 
+// responseRecorder receives the response of a replay.
 type responseRecorder struct {
 	httpwriter.Recorder
 	hash  hash.Hash   // of the body
-	body  []byte      // its beginning
-	begun atomic.Bool // set at its first byte
+	body  []byte      // the beginning of the body
+	begun atomic.Bool // set at the first byte of the body
 
 	decodes bool // whether the body counts without its content coding
 }
@@ -116,13 +119,14 @@ func (w *responseRecorder) bodyDigest() string {
 	return string(digest.Sum(nil))
 }
 
-// parts splits the response.
+// parts splits the response into its body, headers and trailers.
 func (w *responseRecorder) parts() parts {
 	w.Flush()
 	p := parts{responseBody: w.bodyDigest()}
 	for name, values := range w.Sent {
 		p["response header "+name] = strings.Join(values, "\n")
 	}
+
 	for name, values := range w.Header() {
 		trailer, hasPrefix := strings.CutPrefix(name, http.TrailerPrefix)
 		if hasPrefix || httpguts.HeaderValuesContainsToken(w.Sent["Trailer"], name) {
@@ -134,6 +138,7 @@ func (w *responseRecorder) parts() parts {
 			slices.Sorted(strings.SplitSeq(strings.Join(names, ", "), ", ")), ", ",
 		)
 	}
+
 	if w.Size > 0 {
 		delete(p, "response header Content-Length") // it follows from the body
 	}

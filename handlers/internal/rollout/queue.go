@@ -33,6 +33,7 @@ func (q *Queue) add(work func()) bool {
 	if len(q.waiting) >= maxWaiting {
 		return false
 	}
+
 	q.waiting = append(q.waiting, work)
 	if q.workers < max(1, runtime.GOMAXPROCS(0)/2) {
 		q.workers++
@@ -51,6 +52,7 @@ func (q *Queue) work() {
 			<-time.After(worked / 2)
 			began = time.Now()
 		}
+
 		q.mu.Lock()
 		if len(q.waiting) == 0 {
 			q.workers--
@@ -61,6 +63,7 @@ func (q *Queue) work() {
 		q.waiting[0] = nil
 		q.waiting = q.waiting[1:]
 		q.mu.Unlock()
+
 		next()
 	}
 }
@@ -72,6 +75,7 @@ func (q *Queue) stateOf(id string, live *chain.Set, rehearser *gateway.Rehearser
 	if q.states == nil {
 		q.states = map[string]*rehearsalState{}
 	}
+
 	if q.states[id] == nil {
 		state := newRehearsalState(live)
 		q.states[id] = state

@@ -40,7 +40,7 @@ type recording struct {
 	responseBody *request.BodyRecorder
 	err          error         // set if the round trip failed
 	responded    time.Time     // when the last attempt got its result
-	waited       time.Duration // for it
+	waited       time.Duration // how long the last attempt took
 }
 
 // newRecording starts recording. It must be called before any step changes the request.
@@ -49,11 +49,13 @@ func newRecording(r *http.Request, state *request.State, index uint64) *recordin
 	original.Header = r.Header.Clone()
 	original.URL = new(url.URL)
 	*original.URL = *r.URL
+
 	rec := &recording{
 		start:       &rehearsal.Start{Index: index, Time: time.Now(), Seed: rand.Text()},
 		request:     &original,
 		requestBody: request.RecordBody(&r.Body, maxRecordedBody),
 	}
+
 	if vars, ok := r.Context().Value(caddyhttp.VarsCtxKey).(map[string]any); ok {
 		rec.vars = maps.Clone(vars)
 	}
@@ -73,6 +75,7 @@ func (rec *recording) recordResponse(res *http.Response, err error) {
 	if err != nil {
 		return
 	}
+
 	copied := *res
 	copied.Header = res.Header.Clone()
 	rec.response = &copied
@@ -88,6 +91,7 @@ func (rec *recording) replayRequest(ctx context.Context, run *rehearsal.Run, w h
 	if r.Body != nil && r.Body != http.NoBody {
 		out.Body = &replayBody{Reader: bytes.NewReader(data), complete: complete, run: run}
 	}
+
 	server, _ := r.Context().Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
 	out = request.PrepareWith(replayReplacer(rec.start), out, w, server, rec.vars)
 	request.StateOf(out).Script.SetID(rec.start.Seed)
@@ -101,6 +105,7 @@ func (rec *recording) replayResponse(run *rehearsal.Run, req *http.Request) (*ht
 	if rec.response == nil {
 		return nil, rec.err
 	}
+
 	res := *rec.response
 	res.Header = res.Header.Clone()
 	res.Request = req

@@ -34,14 +34,14 @@ type outcome struct {
 
 	upstream  string        // the upstreams that could get the request, or ""
 	head      *http.Request // the upstream request without its body, or nil
-	sending   parts         // its body, and the settings with which it is sent
+	sending   parts         // that request's body, and the settings for sending it
 	timeout   time.Duration // for the response header, or 0
 	needs     script.Needs  // of all hooks
 	stepNeeds script.Needs  // of those in the chain
 	settings  parts         // of the policies that do not run in replays
 
 	stopped   bool        // the recording has no response for this upstream request
-	wrongForm bool        // that is because it asks for another form of response
+	wrongForm bool        // stopped, because it asks for another [responseForm]
 	bodyless  bool        // the response was passed on without its body, which was not recorded
 	buffered  atomic.Bool // a stream had ended before the client got any of it
 	delivery  parts       // the settings of the service that apply to responses
@@ -59,8 +59,8 @@ func (o *outcome) ran(module string) bool {
 	return slices.ContainsFunc(o.steps, func(s tail.Step) bool { return strings.HasPrefix(s.Name, module+" ") })
 }
 
-// noteNeeds adds the needs of the modules of a match, and of the chain that the request is in. That is another one if a
-// hook has chosen a service.
+// noteNeeds adds the needs of the modules that the request runs. They are those of m, unless a hook has moved the
+// request to the chain of another service.
 func (o *outcome) noteNeeds(ctx context.Context, m gateway.Match, state *request.State) {
 	if state.Chain != nil {
 		m = state.Chain.Match
@@ -87,8 +87,9 @@ type replayer struct {
 	candidate *gateway.Candidate
 }
 
-// replay serves a recorded request with a match of the live table if baseline is nil, and else of the candidate's. The
-// candidate gets the recorded response even for another upstream request, which shows what the gateway itself changes.
+// replay serves a recorded request. baseline is nil for a match of the live table. For a match of the candidate's
+// table, it is the outcome of the live replay. The candidate gets the recorded response even if its upstream request
+// differs, which shows what the gateway itself changes.
 func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.Run, baseline *outcome) *outcome {
 	result := new(outcome)
 	recorder := newResponseRecorder(http.Header{})
@@ -100,6 +101,7 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 		result.view = rp.candidate.Overlay.View(overlay.InReplay)
 	}
 	r := rec.replayRequest(result.view.With(ctx), run, recorder)
+
 	if matched.Err != nil {
 		err := rp.serveCORS(matched.Match, recorder, r, matched.Err)
 		result.status = recorder.Status
@@ -110,18 +112,20 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 		}
 		return result
 	}
+
 	state := request.StateOf(r)
 	m := rp.rehearser.Match(rp.candidate, matched.Match)
 	upstream := &replayProxy{outcome: result, recording: rec, run: run, baseline: baseline, begun: &recorder.begun}
 	upstream.upload, _ = r.Body.(*replayBody)
 	end := &chain.End{Chains: rp.state.policies, Gateway: rp.rehearser.Gateway(), Match: m, Forwarder: upstream}
 	serve := caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
-		if result.stopped { // a policy has taken that for a failure of the service
+		if result.stopped { // a policy mistook the stop for a failure, and is retrying
 			return errStopped
 		}
 		result.noteNeeds(ctx, m, request.StateOf(r))
 		return end.ServeHTTP(w, r)
 	})
+
 	result.noteNeeds(ctx, m, state)
 	state.Names = m.Names()
 	state.Stats = m.Stats()
@@ -131,16 +135,19 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 			run.Undecided(err.Error())
 		}
 	}
+
 	err := rp.serve(m, recorder, r, serve)
 	if ctx.Err() != nil {
 		run.Undecided("the response did not end within " + maxReplay.String())
 	}
+
 	extra := state.PeekExtra()
 	replayFailedOver := extra != nil && extra.FailedOver && !result.stopped
 	// A failover involves several responses, and the recording has only the last one.
 	if rec.failedOver || replayFailedOver {
 		run.Undecided("the request failed over to another service or model")
 	}
+
 	result.effects, result.settings = rp.effects(ctx, run)
 	result.Names = state.Names
 	result.steps = state.Script.Steps()
@@ -151,12 +158,14 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 	if result.stopped {
 		return result
 	}
+
 	result.policy = state.Policy
 	result.reason = state.Reason
 	result.status = (&request.Writer{Status: recorder.Status, Complete: true}).FinalStatus(err)
 	if err != nil && result.reason == "" {
 		result.reason = request.Reason(err)
 	}
+
 	errorUnwritten := err != nil && recorder.Status == 0
 	if errorUnwritten && r.Method != http.MethodOptions && !request.HasCORS(recorder.Header()) {
 		_ = rp.serveCORS(matched.Match, recorder, r, nil) // it only sets headers
@@ -199,6 +208,7 @@ func (rp *replayer) effects(ctx context.Context, run *rehearsal.Run) (writes, se
 	if !rp.rehearser.Settle(ctx) {
 		run.Undecided("a ctx.waitUntil task did not end within " + maxSettle.String())
 	}
+
 	writes, settings, err := effectParts(run.Effects())
 	if err != nil {
 		run.Undecided("the writes of a module cannot be compared")
@@ -213,6 +223,7 @@ func (rp *replayer) serve(m gateway.Match, w http.ResponseWriter, r *http.Reques
 			err = fmt.Errorf("the response was aborted: %v", panicValue)
 		}
 	}()
+
 	if !m.HasSteps() {
 		return next.ServeHTTP(w, r)
 	}

@@ -32,10 +32,12 @@ func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 		p.run.Undecided("a hook needs the whole response, but the client sent HEAD, a range or a condition")
 		return errStopped
 	}
+
 	exchange := upstream.ExchangeFrom(r.Context())
 	p.outcome.upstream = strings.Join(exchange.Upstreams(), ", ")
 	attempt := r.WithContext(r.Context())
 	attempt.Header = proxy.UpstreamHeader(r)
+
 	//nolint:bodyclose // it is in memory
 	res, err := exchange.Replay(attempt, func(out *http.Request) (*http.Response, error) {
 		p.recordRequest(exchange, out)
@@ -50,6 +52,7 @@ func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+
 	// The body is still the recorded one only if no hook of the route has replaced it.
 	if body, raw := res.Body.(*replayBody); raw && !body.complete {
 		res.Body = http.NoBody
@@ -65,6 +68,7 @@ func (p *replayProxy) recordRequest(exchange *upstream.Exchange, out *http.Reque
 	if o.sending, o.delivery, err = exchange.Settings(); err != nil {
 		p.run.Undecided("the settings of the service cannot be compared")
 	}
+
 	if client := p.recording.request; client.ContentLength < 0 && p.upload != nil && p.upload.read.Load() {
 		affected := o.sending
 		if isStream(client.Header) { // the client may wait for a response before it sends the rest
@@ -72,6 +76,7 @@ func (p *replayProxy) recordRequest(exchange *upstream.Exchange, out *http.Reque
 		}
 		affected["request buffering"] = "on"
 	}
+
 	o.head = out.Clone(out.Context())
 	o.timeout = exchange.HeaderTimeout()
 	o.sending["request body"] = bodyDigest(out)
@@ -86,6 +91,7 @@ func (p *replayProxy) respond(out *http.Request) (*http.Response, error) {
 	if res == nil {
 		return nil, failure
 	}
+
 	headerTime, bodyTime := p.recording.timing()
 	if live, limit := p.baseline, p.outcome.timeout; live != nil {
 		if live.head == nil {
@@ -95,6 +101,7 @@ func (p *replayProxy) respond(out *http.Request) (*http.Response, error) {
 		if p.outcome.wrongForm {
 			return nil, nil
 		}
+
 		tightened := limit > 0 && (live.timeout == 0 || limit < live.timeout)
 		if tightened && headerTime > limit {
 			return nil, httpmsg.Errorf(
@@ -102,6 +109,8 @@ func (p *replayProxy) respond(out *http.Request) (*http.Response, error) {
 			)
 		}
 	}
+
+	// A stream counts as buffered if it ends before the client has got any of it.
 	trickled := res.ContentLength < 0 && bodyTime >= minStream
 	if body, ok := res.Body.(*replayBody); ok && body.Len() > 0 && (isStream(res.Header) || trickled) {
 		body.atEnd = func() { p.outcome.buffered.CompareAndSwap(false, !p.begun.Load()) }

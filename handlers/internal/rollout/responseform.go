@@ -34,6 +34,7 @@ func (f responseForm) satisfies(res *http.Response, wanted responseForm) bool {
 			return false
 		}
 	}
+
 	coding := res.Header.Get("Content-Encoding")
 	decodable := coding == "" || f.encoding == wanted.encoding || strings.Contains(wanted.encoding, coding)
 	return f.head == wanted.head && decodable
