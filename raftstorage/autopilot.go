@@ -247,7 +247,7 @@ func (a *autopilot) adjustVoters(ctx context.Context, candidates []candidate) er
 		return nil // the server was changed or removed during the reachability check
 	}
 
-	if err := m.result(m.raft.AddVoter(server.ID, server.Address, 0, a.timing.change)); err != nil {
+	if err := m.await(m.raft.AddVoter(server.ID, server.Address, 0, a.timing.change)); err != nil {
 		return changeError("promote server "+next, err)
 	}
 
@@ -278,7 +278,7 @@ func (a *autopilot) demote(ctx context.Context, id string) error {
 	if m == nil {
 		return nil
 	}
-	if err := m.result(m.raft.DemoteVoter(raft.ServerID(id), 0, a.timing.change)); err != nil {
+	if err := m.await(m.raft.DemoteVoter(raft.ServerID(id), 0, a.timing.change)); err != nil {
 		return changeError("demote server "+id, err)
 	}
 

@@ -131,7 +131,7 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 	if m == nil {
 		return notLeader()
 	}
-	if err := m.result(m.raft.AddNonvoter(
+	if err := m.await(m.raft.AddNonvoter(
 		raft.ServerID(joiner.ID), raft.ServerAddress(joiner.Address), 0, a.timing.change,
 	)); err != nil {
 		return changeError("add server "+joiner.ID, err)
@@ -150,7 +150,7 @@ func (a *autopilot) removeServer(ctx context.Context, id string) error {
 	if m == nil {
 		return notLeader()
 	}
-	if err := m.result(m.raft.RemoveServer(raft.ServerID(id), 0, a.timing.change)); err != nil {
+	if err := m.await(m.raft.RemoveServer(raft.ServerID(id), 0, a.timing.change)); err != nil {
 		return changeError("remove server "+id, err)
 	}
 	return a.deleteRecord(ctx, id)

@@ -173,7 +173,7 @@ func (a *autopilot) writeAddress(server raft.Server, address string) error {
 	} else {
 		future = m.raft.AddNonvoter(server.ID, raft.ServerAddress(address), 0, a.timing.change)
 	}
-	if err := m.result(future); err != nil {
+	if err := m.await(future); err != nil {
 		return fmt.Errorf("new address of server %s: %w", server.ID, err)
 	}
 

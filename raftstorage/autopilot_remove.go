@@ -126,7 +126,7 @@ func (a *autopilot) transferLeadership(ctx context.Context, to string) error {
 	}
 
 	done := make(chan error, 1)
-	go func() { done <- m.result(future) }()
+	go func() { done <- m.await(future) }()
 	select {
 	case err := <-done:
 		if err != nil {

@@ -78,14 +78,14 @@ func (rn *raftNode) readIndex(ctx context.Context) (uint64, error) {
 	}
 
 	term := rn.raft.CurrentTerm()
-	if err := rn.settle(ctx); err != nil { // commits the entries of earlier terms
+	if err := rn.applyEarlierTerms(ctx); err != nil { // commits the entries of earlier terms
 		return 0, err
 	}
 
 	// The commit index is valid only if this node is still the leader after reading it.
 	committed := rn.raft.CommitIndex()
 	verified := make(chan error, 1)
-	go func() { verified <- rn.result(rn.raft.VerifyLeader()) }()
+	go func() { verified <- rn.await(rn.raft.VerifyLeader()) }()
 	select {
 	case err := <-verified:
 		if err != nil {
@@ -139,7 +139,7 @@ func (rn *raftNode) barrier(ctx context.Context) error {
 		return raft.ErrNotLeader
 	}
 
-	go func() { applied <- rn.result(future) }()
+	go func() { applied <- rn.await(future) }()
 	select {
 	case err := <-applied:
 		return err

@@ -110,7 +110,7 @@ func TestSentThrice(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
 				var last error
-				if err := until(ctx, func() bool { // on a busy machine another one may lead by now
+				if err := pollUntil(ctx, func() bool { // on a busy machine another one may lead by now
 					last = s.rpc.callLeader(ctx, "propose", data, &answer)
 					return last == nil
 				}); err != nil {

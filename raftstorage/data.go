@@ -16,17 +16,17 @@ import (
 // data is a node's persistent storage: the raft log, snapshots, the state machine, and the record of which cluster the
 // node has promised to join. It does no networking.
 type data struct {
-	cfg      Config
-	identity atomic.Pointer[raft.ServerID]
-	files    *disk.Log         // nil if Config.Memory is set
-	commit   *disk.CommitIndex // nil if Config.Memory is set
-	logs     raft.LogStore
-	stable   raft.StableStore
-	db       *state.DB
-	retrying *disk.RetryingStore // wraps logs and stable, for use while raft is stopped
-	snaps    *disk.Snapshots
-	pledge   *form.Pledge
-	upkeep   upkeep
+	cfg           Config
+	identity      atomic.Pointer[raft.ServerID]
+	files         *disk.Log         // nil if Config.Memory is set
+	commit        *disk.CommitIndex // nil if Config.Memory is set
+	logs          raft.LogStore
+	stable        raft.StableStore
+	db            *state.DB
+	retrying      *disk.RetryingStore // wraps logs and stable, for use while raft is stopped
+	snaps         *disk.Snapshots
+	pledge        *form.Pledge
+	snapshotStats snapshotStats
 
 	partial       atomic.Bool   // the state is new or was lost, and has yet to catch up with the cluster
 	caughtUpIndex atomic.Uint64 // the index at which this process caught up, or 0

@@ -74,8 +74,8 @@ func (d *data) closeFiles() (err error) {
 
 	err = errors.Join(err, d.commit.Close())
 	d.behindAtStart = false
-	d.upkeep.snapshotIndex.Store(0)
-	d.upkeep.taken.Store(0)
+	d.snapshotStats.snapshotIndex.Store(0)
+	d.snapshotStats.snapshotTime.Store(0)
 	return err
 }
 

@@ -98,8 +98,8 @@ func (d *data) finishDrop() error {
 		}
 	}
 
-	d.upkeep.snapshotIndex.Store(0)
-	d.upkeep.taken.Store(0)
+	d.snapshotStats.snapshotIndex.Store(0)
+	d.snapshotStats.snapshotTime.Store(0)
 	return d.pledge.Change(func(v *form.Promises) error { v.Dropping = false; return nil })
 }
 

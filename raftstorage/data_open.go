@@ -227,7 +227,7 @@ func (d *data) restoreNewestSnapshot() error {
 	for _, meta := range list {
 		err := d.restoreSnapshot(meta)
 		if err == nil {
-			d.upkeep.restored(meta)
+			d.snapshotStats.snapshotRestored(meta)
 			return nil
 		}
 		if state.NoSpace(err) {
@@ -288,7 +288,7 @@ func (d *data) checkConsistency() error {
 		return err
 	}
 
-	snapshot := d.upkeep.snapshotIndex.Load()
+	snapshot := d.snapshotStats.snapshotIndex.Load()
 	applied := d.db.Applied()
 	switch {
 	case last > 0 && first > snapshot+1:

@@ -267,10 +267,10 @@ func TestTrailing(t *testing.T) {
 		"large entries": {1000, 1000 * 256 << 10, minTrailing},
 		"between":       {1000, 1000 * 16 << 10, 4096},
 	} {
-		var u upkeep
+		var u snapshotStats
 		u.entries.Store(tt.entries)
 		u.bytes.Store(tt.bytes)
-		if got := u.trailing(); got != tt.want {
+		if got := u.trailingLogs(); got != tt.want {
 			t.Errorf("%s: %d, want %d", name, got, tt.want)
 		}
 	}

@@ -51,7 +51,7 @@ func (d *data) replay() error {
 	if err != nil {
 		return err
 	}
-	last = max(last, d.upkeep.snapshotIndex.Load())
+	last = max(last, d.snapshotStats.snapshotIndex.Load())
 
 	committed, err := d.lastAsSoleVoter(last)
 	if err != nil {
@@ -104,7 +104,7 @@ func (d *data) lastAsSoleVoter(last uint64) (index uint64, err error) {
 		return 0, fmt.Errorf("list snapshots: %w", err)
 	}
 
-	snapshot := d.upkeep.snapshotIndex.Load()
+	snapshot := d.snapshotStats.snapshotIndex.Load()
 	sole := len(snaps) > 0 && d.isSoleVoter(snaps[0].Configuration)
 	if sole {
 		index = snapshot
@@ -135,7 +135,7 @@ func (d *data) lastAsSoleVoter(last uint64) (index uint64, err error) {
 // applyLog applies the command and configuration entries up to the index last. Like raft, it skips other entry types.
 func (d *data) applyLog(last uint64, batchSize int) error {
 	var batch []state.Entry
-	for i := max(d.db.Applied(), d.upkeep.snapshotIndex.Load()) + 1; i <= last; i++ {
+	for i := max(d.db.Applied(), d.snapshotStats.snapshotIndex.Load()) + 1; i <= last; i++ {
 		var entry raft.Log
 		if err := d.retrying.GetLog(i, &entry); err != nil {
 			return fmt.Errorf("read log: %w", err)

@@ -159,8 +159,8 @@ func (s *store) resetAsNewServer(header state.SnapshotHeader, r io.Reader) error
 		summary += "; its files are in " + dir
 	}
 
-	s.upkeep.snapshotIndex.Store(0)
-	s.upkeep.taken.Store(0)
+	s.snapshotStats.snapshotIndex.Store(0)
+	s.snapshotStats.snapshotTime.Store(0)
 	s.caughtUpIndex.Store(0)
 	if err := s.db.Restore(r); err != nil {
 		return err

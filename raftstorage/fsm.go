@@ -107,7 +107,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	}
 
 	if err = errors.Join(err, r.Close()); err == nil {
-		f.node.s.upkeep.snapshotTaken(header.Index)
+		f.node.s.snapshotStats.snapshotTaken(header.Index)
 		f.node.s.syncClusterIDFile()
 
 		// The snapshot is already durable. The commit index is advanced only so that a later loss of the snapshot is
@@ -139,7 +139,7 @@ func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 		return errors.Join(fmt.Errorf("snapshot: %w", err), sink.Cancel())
 	}
 
-	s.node.s.upkeep.snapshotTaken(s.snap.Header().Index)
+	s.node.s.snapshotStats.snapshotTaken(s.snap.Header().Index)
 	return nil
 }
 

@@ -23,7 +23,7 @@ func (n *Node) Behind(ctx context.Context) error {
 	}
 
 	// The error of the last check is more informative than a timeout.
-	_ = until(ctx, func() bool {
+	_ = pollUntil(ctx, func() bool {
 		err = s.checkCaughtUp()
 		return err == nil
 	})

@@ -25,7 +25,7 @@ func TestNews(t *testing.T) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if err := until(ctx, func() bool {
+		if err := pollUntil(ctx, func() bool {
 			found := log.FilterLevelExact(level).FilterMessage(msg)
 			for _, f := range fields {
 				found = found.FilterField(f)

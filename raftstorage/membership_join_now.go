@@ -59,7 +59,7 @@ func (ms *membership) waitUntilMember(ctx context.Context) error {
 	)
 	defer cancel()
 
-	err := until(ctx, func() bool {
+	err := pollUntil(ctx, func() bool {
 		_, isMember := findServer(ms.servers(), string(ms.id()))
 		return isMember && ms.db.ClusterID() != ""
 	})

@@ -114,7 +114,7 @@ func (ms *membership) awaitLevel(ctx context.Context, level int) error {
 
 	ctx, cancel := context.WithTimeout(ctx, ms.timing.change)
 	defer cancel()
-	_ = until(ctx, func() bool { // on timeout, err has the reason
+	_ = pollUntil(ctx, func() bool { // on timeout, err has the reason
 		err = ms.requireLevel(level)
 		return err == nil || !ms.levelMayRise(level)
 	})

@@ -47,7 +47,7 @@ func (c *cluster) voters(want int) {
 
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	if until(ctx, ok) == nil {
+	if pollUntil(ctx, ok) == nil {
 		return
 	}
 

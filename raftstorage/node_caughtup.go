@@ -38,7 +38,7 @@ func (n *Node) CaughtUp(ctx context.Context) (index uint64, err error) {
 		}
 		return 0, errNotJoined
 	}
-	if until(ctx, func() bool { return !s.partial.Load() }) != nil {
+	if pollUntil(ctx, func() bool { return !s.partial.Load() }) != nil {
 		return 0, errors.New("this node is still catching up with its cluster")
 	}
 	return s.caughtUpIndex.Load(), nil

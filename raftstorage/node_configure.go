@@ -81,7 +81,7 @@ func (s *store) openEndpoint(c *Cluster, old *Cluster, oldEndpoint endpoint) (ep
 	unchanged := old != nil && old.Listen == c.Listen && old.Name == c.Name
 	if unchanged && oldEndpoint.port != nil {
 		ep = oldEndpoint
-		err = trust(ep.cred, c)
+		err = applyCredentials(ep.cred, c)
 	} else {
 		ep.port, ep.cred, err = s.listen(c)
 	}
@@ -89,7 +89,7 @@ func (s *store) openEndpoint(c *Cluster, old *Cluster, oldEndpoint endpoint) (ep
 		return endpoint{}, err
 	}
 
-	if ep.address, err = advertise(c, ep.port.Addr()); err != nil {
+	if ep.address, err = advertisedAddress(c, ep.port.Addr()); err != nil {
 		return endpoint{}, errors.Join(err, ep.closeUnlessReused(oldEndpoint))
 	}
 	return ep, nil
@@ -113,7 +113,7 @@ func (s *store) configure(c *Cluster) error {
 	old := s.cluster.Load()
 	err := s.switchConfig(c)
 	if err != nil && old != nil && s.endpoint.cred != nil {
-		err = errors.Join(err, trust(s.endpoint.cred, old)) // roll back the secrets too
+		err = errors.Join(err, applyCredentials(s.endpoint.cred, old)) // roll back the secrets too
 	}
 	if err != nil {
 		s.revive(err)
@@ -133,7 +133,7 @@ func (s *store) switchConfig(c *Cluster) error {
 	oldEndpoint := s.endpoint
 	if sameEndpoint(old, c) && s.runs() {
 		if c != nil {
-			if err := trust(oldEndpoint.cred, c); err != nil {
+			if err := applyCredentials(oldEndpoint.cred, c); err != nil {
 				return err
 			}
 		}
@@ -204,7 +204,7 @@ func (s *store) stopRaft() error {
 	if err := s.stepDown(context.Background()); err != nil {
 		s.log().Warn("leadership transfer failed; the other nodes must elect a leader", zap.Error(err))
 	}
-	return rn.end()
+	return rn.shutdown()
 }
 
 // startRaft starts raft with the configuration c on ep's port. If this node was interrupted while discarding its

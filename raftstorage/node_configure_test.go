@@ -53,7 +53,7 @@ func TestConfigure(t *testing.T) {
 			t.Fatal(err)
 		}
 		before := written.Load()
-		if err := until(t.Context(), func() bool { return written.Load() > before+20 || t.Failed() }); err != nil {
+		if err := pollUntil(t.Context(), func() bool { return written.Load() > before+20 || t.Failed() }); err != nil {
 			t.Fatal(err)
 		}
 
@@ -69,7 +69,7 @@ func TestConfigure(t *testing.T) {
 			t.Errorf("in a cluster: %+v", st)
 		}
 
-		err := until(t.Context(), func() bool {
+		err := pollUntil(t.Context(), func() bool {
 			servers := n.store.raftNode.Load().servers()
 			return len(servers) == 1 && string(servers[0].Address) == st.Address
 		})
@@ -254,10 +254,10 @@ func TestStuckTransfer(t *testing.T) {
 	cfg.timing.election = 10 * time.Millisecond
 	n := start(t, cfg)
 	m := n.store.raftNode.Load()
-	m.stuck(nil)
+	m.detectStuckTransfer(nil)
 
 	for n.store.raftNode.Load() == m {
-		m.stuck(raft.ErrLeadershipTransferInProgress)
+		m.detectStuckTransfer(raft.ErrLeadershipTransferInProgress)
 		if !sleep(t.Context(), time.Millisecond) {
 			t.Fatal("it was not restarted")
 		}

@@ -91,7 +91,7 @@ func (n *Node) Status() Status {
 		LastIndex:     rn.raft.LastIndex(),
 		Applied:       applied,
 		Hash:          hash,
-		SnapshotIndex: s.upkeep.snapshotIndex.Load(),
+		SnapshotIndex: s.snapshotStats.snapshotIndex.Load(),
 		Rebuilt:       s.rebuildReason,
 		Joining:       s.membership.waitingReason(),
 		Elsewhere:     cmp.Or(s.membership.recoveredReason(), s.membership.strayReason()),
@@ -104,7 +104,7 @@ func (n *Node) Status() Status {
 	}
 	rn.fillMembership(&st)
 
-	if taken := s.upkeep.taken.Load(); taken > 0 {
+	if taken := s.snapshotStats.snapshotTime.Load(); taken > 0 {
 		st.SnapshotTime = time.Unix(0, taken)
 	}
 	if err := s.storageFailure(); err != nil {

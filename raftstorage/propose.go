@@ -93,8 +93,8 @@ func (s *store) waitForClusterID(ctx context.Context) error {
 
 	waitCtx, cancel := s.withLeaderTimeout(ctx)
 	defer cancel()
-	if err := until(waitCtx, func() bool { return s.db.ClusterID() != "" || s.stopped() }); err != nil {
-		return s.rpc.noLeader(err)
+	if err := pollUntil(waitCtx, func() bool { return s.db.ClusterID() != "" || s.stopped() }); err != nil {
+		return s.rpc.noLeaderError(err)
 	}
 	if s.stopped() {
 		return closedError()
@@ -128,7 +128,7 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 				Err:     context.Cause(ctx),
 			}
 		}
-		return state.Outcome{}, s.rpc.noLeader(err)
+		return state.Outcome{}, s.rpc.noLeaderError(err)
 	}
 
 	waitCtx, cancel := s.withLeaderTimeout(ctx)
@@ -194,7 +194,7 @@ func (s *store) proposeOnce(ctx context.Context, l leader, cmd *state.Command, d
 		if err != nil {
 			return state.Outcome{Err: err}, nil
 		}
-		return s.raftNode.Load().try(ctx, state.Split(data))
+		return s.raftNode.Load().submit(ctx, state.Split(data))
 	}
 
 	// Forward the command, and stop waiting for the response if the leader changes.
@@ -205,7 +205,7 @@ func (s *store) proposeOnce(ctx context.Context, l leader, cmd *state.Command, d
 	}
 
 	var res agreed
-	err := s.rpc.call(leaderCtx, s.rpc.at(l), "propose", data, &res)
+	err := s.rpc.call(leaderCtx, s.rpc.leaderAddress(l), "propose", data, &res)
 	switch leaderErr := new(resource.Error); {
 	case err == nil:
 	case errors.Is(err, state.ErrForgotten):
@@ -285,7 +285,7 @@ func (s *store) servePropose(ctx context.Context, from peer.Identity, r *http.Re
 
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.propose, errors.New("timed out"))
 	defer cancel()
-	outcome, err := rn.try(ctx, state.Split(data))
+	outcome, err := rn.submit(ctx, state.Split(data))
 	switch {
 	case neverApplied(err):
 		return nil, notLeader()

@@ -88,7 +88,7 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 	} else {
 		rn.transport = wire.New(wire.Options{
 			Port: ep.port.Raft(), Advertise: rn.address, Addresses: &s.addresses, Self: s.id,
-			Cluster: s.membership.boundClusterID, Foreign: s.refused, MayLead: rn.mayLead,
+			Cluster: s.membership.boundClusterID, Foreign: s.logForeignPeer, MayLead: rn.mayLead,
 			Starting: rn.retrying.Start, Stalled: rn.retrying.Stalled, Link: s.cfg.link, Done: rn.ctx.Done(),
 			Logger: newLogger(s.cfg.Logger),
 		})
@@ -96,7 +96,7 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, rn.end())
+			err = errors.Join(err, rn.shutdown())
 		}
 	}()
 
@@ -142,10 +142,10 @@ func (rn *raftNode) leaderTasks() []func(ctx context.Context) {
 			rn.s.membership.autopilot.lead,
 			rn.s.membership.autopilot.yieldIfUnreachable,
 			rn.s.restorer.runPartCleanup,
-			rn.s.expire,
+			rn.s.runExpiry,
 		}
 	}
-	return []func(context.Context){rn.s.membership.autopilot.leadStandalone, rn.s.restorer.runPartCleanup, rn.s.expire}
+	return []func(context.Context){rn.s.membership.autopilot.leadStandalone, rn.s.restorer.runPartCleanup, rn.s.runExpiry}
 }
 
 // startLoop runs f in a goroutine until rn is stopped. f must return when its context is done.
@@ -252,7 +252,7 @@ func (rn *raftNode) followLeadership(notify <-chan bool, observations <-chan raf
 			rn.s.leading.set(current)
 			if current.self {
 				rn.hasLed.Store(true)
-				wake(rn.s.upkeep.wake)
+				wake(rn.s.snapshotStats.wake)
 				var ctx context.Context
 				ctx, stopTasks = context.WithCancel(rn.ctx)
 				tasks.Go(func() { rn.runLeader(ctx) })

@@ -9,13 +9,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// finish stops new proposals and barriers from reaching raft, and waits for the pending ones to complete. It gives up
-// if storage is failing, or after finishTime in case the disk hangs.
-func (rn *raftNode) finish() {
+// drainProposals stops new proposals and barriers from reaching raft, and waits for the pending ones to complete. It
+// gives up if storage is failing, or after drainTimeout in case the disk hangs.
+func (rn *raftNode) drainProposals() {
 	if rn.ending.Swap(true) {
 		return // finish has already run, and a stopped raft would never complete the barrier below
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), finishTime)
+	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
 	for !rn.submitMu.TryLock() { // succeeds once every call of unlessStopping has returned
 		if rn.retrying.Failed() != nil || !sleep(ctx, retryPause) {
@@ -26,14 +26,14 @@ func (rn *raftNode) finish() {
 	if rn.retrying.Failed() != nil {
 		return
 	}
-	answered := make(chan struct{})
+	barrierDone := make(chan struct{})
 	go func() {
-		defer close(answered)
-		_ = rn.result(rn.raft.Barrier(finishTime)) // the barrier completes only after all pending entries
+		defer close(barrierDone)
+		_ = rn.await(rn.raft.Barrier(drainTimeout)) // the barrier completes only after all pending entries
 	}()
 	for {
 		select {
-		case <-answered:
+		case <-barrierDone:
 			return
 		case <-ctx.Done():
 			return
@@ -45,23 +45,23 @@ func (rn *raftNode) finish() {
 	}
 }
 
-// finishTime is the timeout of raftNode.finish. Raft never completes proposals that are still queued when it stops.
-const finishTime = 5 * time.Second
+// drainTimeout is the timeout of raftNode.finish. Raft never completes proposals that are still queued when it stops.
+const drainTimeout = 5 * time.Second
 
-// result waits for a future, or until raft exits. Raft abandons the futures in its buffered channels when it stops, so
+// await waits for a future, or until raft exits. Raft abandons the futures in its buffered channels when it stops, so
 // their Error method alone would block forever. Their field ShutdownCh prevents that, but raft leaves it nil, and their
 // types are unexported.
-func (rn *raftNode) result(future raft.Future) error {
+func (rn *raftNode) await(future raft.Future) error {
 	if shutdown := reflect.Indirect(reflect.ValueOf(future)).FieldByName("ShutdownCh"); shutdown.CanSet() {
 		shutdown.Set(reflect.ValueOf(rn.stopped))
 	}
 	return future.Error()
 }
 
-// end stops raft and m's goroutines, waiting up to the shutdown timeout.
-func (rn *raftNode) end() error {
+// shutdown stops raft and m's goroutines, waiting up to the shutdown timeout.
+func (rn *raftNode) shutdown() error {
 	if rn.raft != nil {
-		rn.finish()
+		rn.drainProposals()
 	}
 	rn.cancel()
 	done := make(chan error, 1)

@@ -14,7 +14,7 @@ import (
 // runLeader runs when this node becomes leader. It applies the entries of earlier terms, assigns a cluster ID if there
 // is none, and then runs the leader's background loops until ctx is done.
 func (rn *raftNode) runLeader(ctx context.Context) {
-	for _, step := range []func(context.Context) error{rn.settle, rn.nameCluster} {
+	for _, step := range []func(context.Context) error{rn.applyEarlierTerms, rn.ensureClusterID} {
 		for pause := retryPause; ; pause = min(2*pause, maxRetryPause) {
 			err := step(ctx)
 			if err == nil {
@@ -32,15 +32,15 @@ func (rn *raftNode) runLeader(ctx context.Context) {
 	if rn.s.cfg.manual {
 		return
 	}
-	var all sync.WaitGroup
-	for _, duty := range rn.leaderTasks() {
-		all.Go(func() { duty(ctx) })
+	var wg sync.WaitGroup
+	for _, task := range rn.leaderTasks() {
+		wg.Go(func() { task(ctx) })
 	}
-	all.Wait()
+	wg.Wait()
 }
 
-// settle waits until all entries of earlier terms are applied here.
-func (rn *raftNode) settle(ctx context.Context) error {
+// applyEarlierTerms waits until all entries of earlier terms are applied here.
+func (rn *raftNode) applyEarlierTerms(ctx context.Context) error {
 	term := rn.raft.CurrentTerm()
 	if rn.settledTerm.Load() == term {
 		return nil
@@ -57,8 +57,8 @@ func (rn *raftNode) settle(ctx context.Context) error {
 	return nil
 }
 
-// nameCluster assigns the cluster an ID if it has none yet; see [store.proposeFirstCommand].
-func (rn *raftNode) nameCluster(ctx context.Context) error {
+// ensureClusterID assigns the cluster an ID if it has none yet; see [store.proposeFirstCommand].
+func (rn *raftNode) ensureClusterID(ctx context.Context) error {
 	if rn.s.db.ClusterID() != "" {
 		return nil
 	}
@@ -73,7 +73,7 @@ func (rn *raftNode) correctAddress(context.Context) error {
 	}
 	for _, server := range rn.servers() {
 		if server.ID == rn.s.id() && server.Suffrage == raft.Voter && server.Address != rn.address {
-			return rn.result(rn.raft.AddVoter(server.ID, rn.address, 0, rn.s.cfg.timing.propose))
+			return rn.await(rn.raft.AddVoter(server.ID, rn.address, 0, rn.s.cfg.timing.propose))
 		}
 	}
 	return nil
@@ -86,10 +86,10 @@ func (rn *raftNode) stepDown(ctx context.Context) error {
 	}
 	rn.transferring.Store(true)
 	defer rn.transferring.Store(false)
-	given := make(chan error, 1)
-	go func() { given <- rn.result(rn.transferToAny(ctx)) }() // bounded by the election timeout
+	done := make(chan error, 1)
+	go func() { done <- rn.await(rn.transferToAny(ctx)) }() // bounded by the election timeout
 	select {
-	case err := <-given:
+	case err := <-done:
 		return err
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -99,7 +99,7 @@ func (rn *raftNode) stepDown(ctx context.Context) error {
 // transferToAny starts a leadership transfer to a healthy voter. Raft's own choice is only the fallback: it compares
 // log positions, so in an idle cluster it may choose a voter that is down.
 func (rn *raftNode) transferToAny(ctx context.Context) raft.Future {
-	if next, found := rn.successor(ctx); found {
+	if next, found := rn.findSuccessor(ctx); found {
 		return rn.raft.LeadershipTransferToServer(next.ID, next.Address)
 	}
 	return rn.raft.LeadershipTransfer()
@@ -108,8 +108,8 @@ func (rn *raftNode) transferToAny(ctx context.Context) raft.Future {
 // successorWait bounds the search for a successor, and leaves most of transferTimeout for the transfer.
 const successorWait = 500 * time.Millisecond
 
-// successor returns the first other voter to report that it has all committed entries and can lead.
-func (rn *raftNode) successor(ctx context.Context) (next raft.Server, found bool) {
+// findSuccessor returns the first other voter to report that it has all committed entries and can lead.
+func (rn *raftNode) findSuccessor(ctx context.Context) (next raft.Server, found bool) {
 	ctx, cancel := context.WithTimeout(ctx, successorWait)
 	defer cancel()
 	ms, voters, committed := rn.s.membership, votersOf(rn.servers()), rn.raft.CommitIndex()
@@ -120,10 +120,10 @@ func (rn *raftNode) successor(ctx context.Context) (next raft.Server, found bool
 			continue
 		}
 		wg.Go(func() {
-			g, err := ms.queryServer(ctx, ms.addressOf(voter))
-			followsUs := err == nil && g.ID == string(voter.ID) && g.Leader == string(rn.s.id())
-			canLead := followsUs && g.storesEntries() && !g.Edge
-			if canLead && g.Last >= committed {
+			info, err := ms.queryServer(ctx, ms.addressOf(voter))
+			followsUs := err == nil && info.ID == string(voter.ID) && info.Leader == string(rn.s.id())
+			canLead := followsUs && info.storesEntries() && !info.Edge
+			if canLead && info.Last >= committed {
 				healthy <- voter
 				cancel()
 			}

@@ -11,9 +11,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// try submits one command to raft, without retrying, and waits for its outcome. entries holds the command's log entries
-// in order; a large command has several (see [state.Split]).
-func (rn *raftNode) try(ctx context.Context, entries [][]byte) (outcome state.Outcome, err error) {
+// submit submits one command to raft, without retrying, and waits for its outcome. entries holds the command's log
+// entries in order; a large command has several (see [state.Split]).
+func (rn *raftNode) submit(ctx context.Context, entries [][]byte) (outcome state.Outcome, err error) {
 	// Waiting for the outcome delays a shutdown too. Otherwise m.ctx could be canceled after raft has responded but
 	// before this goroutine has read the response, and a known outcome would be reported as unknown.
 	if !rn.unlessStopping(func() { outcome, err = rn.apply(ctx, entries) }) {
@@ -22,33 +22,33 @@ func (rn *raftNode) try(ctx context.Context, entries [][]byte) (outcome state.Ou
 	return outcome, err
 }
 
-// apply does the work of [raftNode.try].
+// apply does the work of [raftNode.submit].
 func (rn *raftNode) apply(ctx context.Context, entries [][]byte) (state.Outcome, error) {
-	type answer struct {
+	type result struct {
 		outcome state.Outcome
 		err     error
 	}
-	answered := make(chan answer, 1)
+	done := make(chan result, 1)
 	futures := make([]raft.ApplyFuture, len(entries))
 	deadline, _ := ctx.Deadline() // store.propose always sets a deadline
 	for i, e := range entries {
 		futures[i] = rn.raft.Apply(e, max(time.Until(deadline), time.Millisecond))
 	}
 	go func() {
-		var a answer
+		var res result
 		for _, f := range futures {
-			a.err = rn.result(f)
-			if a.err != nil {
+			res.err = rn.await(f)
+			if res.err != nil {
 				break
 			}
-			a.outcome, _ = f.Response().(state.Outcome)
+			res.outcome, _ = f.Response().(state.Outcome)
 		}
-		answered <- a
+		done <- res
 	}()
 	select {
-	case a := <-answered:
-		rn.stuck(a.err)
-		return a.outcome, a.err
+	case res := <-done:
+		rn.detectStuckTransfer(res.err)
+		return res.outcome, res.err
 	case <-rn.ctx.Done():
 		return state.Outcome{}, raft.ErrRaftShutdown
 	case <-ctx.Done():
@@ -56,9 +56,9 @@ func (rn *raftNode) apply(ctx context.Context, entries [][]byte) (state.Outcome,
 	}
 }
 
-// stuck is called with the result of each proposal. A leadership transfer can hang forever, so stuck restarts raft once
-// proposals have failed with ErrLeadershipTransferInProgress for three election timeouts.
-func (rn *raftNode) stuck(err error) {
+// detectStuckTransfer is called with the result of each proposal. A leadership transfer can hang forever, so stuck
+// restarts raft once proposals have failed with ErrLeadershipTransferInProgress for three election timeouts.
+func (rn *raftNode) detectStuckTransfer(err error) {
 	if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 		rn.stuckSince.Store(nil)
 		return

@@ -30,9 +30,9 @@ func (n *Node) Recover(ctx context.Context, lastIndexSeen uint64) error {
 	return s.recover(ctx, lastIndexSeen)
 }
 
-func (s *store) recover(ctx context.Context, seen uint64) error {
-	m := s.raftNode.Load()
-	r, l, servers := m.raft, m.leader(), m.servers()
+func (s *store) recover(ctx context.Context, lastIndexSeen uint64) error {
+	rn := s.raftNode.Load()
+	r, l, servers := rn.raft, rn.leader(), rn.servers()
 	self, member := findServer(servers, string(s.id()))
 	switch last := r.LastIndex(); {
 	case len(servers) == 0:
@@ -47,9 +47,9 @@ func (s *store) recover(ctx context.Context, seen uint64) error {
 		return resource.Errorf(
 			resource.Conflict, "the cluster has a leader, %s: remove the members that are lost instead", l.id,
 		)
-	case seen != 0 && seen != last:
+	case lastIndexSeen != 0 && lastIndexSeen != last:
 		return resource.Errorf(
-			resource.Conflict, "the log ends at %d now and not at %d: check the status again", last, seen,
+			resource.Conflict, "the log ends at %d now and not at %d: check the status again", last, lastIndexSeen,
 		)
 	}
 	if err := s.checkNoLeader(ctx, servers); err != nil {
@@ -67,7 +67,7 @@ func (s *store) recover(ctx context.Context, seen uint64) error {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.propose, errors.New("timed out"))
 	defer cancel()
-	if err := until(ctx, func() bool { return s.db.ClusterID() == id }); err != nil {
+	if err := pollUntil(ctx, func() bool { return s.db.ClusterID() == id }); err != nil {
 		return &resource.Error{
 			Code:    resource.NoLeader,
 			Message: "this node is the only voter now, but not yet the leader: " + err.Error(),
@@ -84,14 +84,14 @@ func (s *store) checkNoLeader(ctx context.Context, servers []raft.Server) error 
 	alive := 0
 	rejecting := 0
 	mismatch := ""
-	for i, g := range infos {
-		active := errs[i] == nil && g.Replaced == "" && !g.Removed
+	for i, info := range infos {
+		active := errs[i] == nil && info.Replaced == "" && !info.Removed
 		switch why := peer.Refusal(errs[i]); {
-		case active && g.hasLiveLeader():
+		case active && info.hasLiveLeader():
 			return resource.Errorf(
 				resource.Conflict,
-				"server %s follows the leader %s, so the cluster has quorum: fix this node's connection to it", g.ID,
-				g.Leader,
+				"server %s follows the leader %s, so the cluster has quorum: fix this node's connection to it", info.ID,
+				info.Leader,
 			)
 		case servers[i].Suffrage != raft.Voter:
 		case active:

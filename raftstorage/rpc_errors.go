@@ -32,8 +32,8 @@ type wireOp struct {
 	Error *wireError   `json:"error"`
 }
 
-// causes maps wire names to the sentinel errors that errors.Is can still match after an RPC.
-var causes = map[string]error{
+// wireCauses maps wire names to the sentinel errors that errors.Is can still match after an RPC.
+var wireCauses = map[string]error{
 	"not_leader": errNotLeader,
 	"outdated":   state.ErrOutdated,
 	"chunks":     state.ErrChunksMissing,
@@ -46,7 +46,7 @@ func toWire(err error) wireError {
 	for _, f := range resource.FieldErrors(err) {
 		w.Fields = append(w.Fields, wireFieldError{*f, f.Sentence, f.Of})
 	}
-	for name, cause := range causes {
+	for name, cause := range wireCauses {
 		if errors.Is(err, cause) {
 			w.Cause = name
 		}
@@ -66,7 +66,7 @@ func (w wireError) error() error {
 		field.Sentence, field.Of = f.Sentence, f.Of
 		e.Fields = append(e.Fields, &field)
 	}
-	e.Err = causes[w.Cause]
+	e.Err = wireCauses[w.Cause]
 	if w.Op != nil && w.Op.Error != nil {
 		e.Err = errors.Join(e.Err, &state.OpError{Op: w.Op.Op, Key: w.Op.Key, Err: w.Op.Error.error()})
 	}

@@ -11,7 +11,7 @@ import (
 
 func (s *store) listen(c *Cluster) (*peer.Port, *peer.Credentials, error) {
 	cred := peer.NewCredentials(c.Name, string(s.id()))
-	if err := trust(cred, c); err != nil {
+	if err := applyCredentials(cred, c); err != nil {
 		return nil, nil, err
 	}
 	port, err := peer.Listen(c.Listen, cred, peer.Options{Logger: s.cfg.Logger, Handler: s.rpc})
@@ -21,9 +21,9 @@ func (s *store) listen(c *Cluster) (*peer.Port, *peer.Credentials, error) {
 	return port, cred, nil
 }
 
-// trust updates cred from the configuration. Without a secret or files it uses a random secret, so no peer can
-// authenticate.
-func trust(cred *peer.Credentials, c *Cluster) error {
+// applyCredentials updates cred from the configuration. Without a secret or files it uses a random secret, so no peer
+// can authenticate.
+func applyCredentials(cred *peer.Credentials, c *Cluster) error {
 	var err error
 	switch {
 	case c.Files != nil:
@@ -39,8 +39,8 @@ func trust(cred *peer.Credentials, c *Cluster) error {
 	return nil
 }
 
-// advertise returns the address at which peers reach this node.
-func advertise(c *Cluster, listening net.Addr) (string, error) {
+// advertisedAddress returns the address at which peers reach this node.
+func advertisedAddress(c *Cluster, listening net.Addr) (string, error) {
 	host, port, err := net.SplitHostPort(listening.String())
 	if err != nil {
 		return "", fmt.Errorf("cluster: %w", err)

@@ -74,24 +74,24 @@ func (n *Node) callMember(ctx context.Context, id, method string, in, out any) e
 	return s.rpc.call(ctx, s.membership.addressOf(server), method, in, out)
 }
 
-// hear adapts a [Config.Told] handler to an RPC method.
-func hear(told func(from string, message []byte) error) method {
+// tellMethod adapts a [Config.Told] handler to an RPC method.
+func tellMethod(handler func(from string, message []byte) error) method {
 	return func(_ context.Context, from peer.Identity, r *http.Request) (any, error) {
 		message, err := io.ReadAll(http.MaxBytesReader(nil, r.Body, maxMessage))
 		if err != nil {
 			return nil, fmt.Errorf("read message from server %s: %w", from.ServerID, err)
 		}
-		return nil, told(from.ServerID, message)
+		return nil, handler(from.ServerID, message)
 	}
 }
 
-// respond adapts a [Config.Asked] handler to an RPC method.
-func respond(asked func(ctx context.Context, question []byte) (any, error)) method {
+// askMethod adapts a [Config.Asked] handler to an RPC method.
+func askMethod(handler func(ctx context.Context, question []byte) (any, error)) method {
 	return func(ctx context.Context, from peer.Identity, r *http.Request) (any, error) {
 		question, err := io.ReadAll(http.MaxBytesReader(nil, r.Body, maxMessage))
 		if err != nil {
 			return nil, fmt.Errorf("read question from server %s: %w", from.ServerID, err)
 		}
-		return asked(ctx, question)
+		return handler(ctx, question)
 	}
 }

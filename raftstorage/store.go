@@ -29,22 +29,22 @@ type store struct {
 	stopReason  atomic.Pointer[string] // why raft does not run, see revive
 	reviving    atomic.Bool
 
-	session   [8]byte          // random first half of every command ID
-	inFlight  inFlightCommands // generates the second half of command IDs and limits commands in flight
-	leading   leadership
-	addresses wire.Addresses
-	repairs   repairs
-	strangers logLimiter // rate-limits logs about servers of other clusters
-	stopOnce  sync.Once
-	wg        sync.WaitGroup // goroutines that exit when the stop channel is closed
-	locks     *lock.Manager  // this node's locks; on the leader, also session expiry
+	session           [8]byte          // random first half of every command ID
+	inFlight          inFlightCommands // generates the second half of command IDs and limits commands in flight
+	leading           leadership
+	addresses         wire.Addresses
+	repairs           repairs
+	foreignLogLimiter logLimiter // rate-limits logs about servers of other clusters
+	stopOnce          sync.Once
+	wg                sync.WaitGroup // goroutines that exit when the stop channel is closed
+	locks             *lock.Manager  // this node's locks; on the leader, also session expiry
 }
 
 // openStore opens or creates the node's files and starts raft. On an error, it closes whatever it has opened.
 func openStore(ctx context.Context, cfg Config, c *Cluster) (_ *store, err error) {
 	s := &store{data: data{cfg: cfg, stop: make(chan struct{})}}
 	s.cluster.Store(c)
-	s.upkeep.wake = make(chan struct{}, 1)
+	s.snapshotStats.wake = make(chan struct{}, 1)
 	if _, err := rand.Read(s.session[:]); err != nil {
 		return nil, err
 	}
@@ -88,8 +88,8 @@ func (s *store) clusterName() string {
 func (s *store) stepDown(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, transferTimeout, errors.New("timed out"))
 	defer cancel()
-	if m := s.raftNode.Load(); m != nil {
-		if err := m.stepDown(ctx); err != nil {
+	if rn := s.raftNode.Load(); rn != nil {
+		if err := rn.stepDown(ctx); err != nil {
 			return fmt.Errorf("transfer leadership: %w", err)
 		}
 	}
@@ -117,14 +117,14 @@ func (s *store) close() error {
 	}
 	s.inFlight.drain(drain)
 	var errs []error
-	stopped := true
+	raftStopped := true
 	s.stopOnce.Do(func() { close(s.stop) })
 	s.leading.end()
 	s.configureMu.Lock() // never unlocked, so that raft cannot be restarted
-	if m := s.raftNode.Load(); m != nil {
-		if err := m.end(); err != nil {
+	if rn := s.raftNode.Load(); rn != nil {
+		if err := rn.shutdown(); err != nil {
 			errs = append(errs, err)
-			stopped = false
+			raftStopped = false
 		}
 	}
 	s.wg.Wait()
@@ -132,7 +132,7 @@ func (s *store) close() error {
 	if s.db != nil {
 		errs = append(errs, s.db.Close())
 	}
-	if s.files != nil && stopped {
+	if s.files != nil && raftStopped {
 		errs = append(errs, s.commit.Close(), s.files.Close())
 	}
 	if s.cfg.Memory && s.db != nil {
@@ -150,7 +150,7 @@ func (s *store) stopped() bool {
 	}
 }
 
-func until(ctx context.Context, cond func() bool) error {
+func pollUntil(ctx context.Context, cond func() bool) error {
 	for !cond() {
 		if !sleep(ctx, 10*time.Millisecond) {
 			return context.Cause(ctx)

@@ -9,13 +9,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// expireEvery is how often the leader deletes expired resources. Only an idle cluster needs this sweep, because every
-// write also deletes some. Reads skip expired resources in any case.
-const expireEvery = 10 * time.Second
+// expiryInterval is how often the leader deletes expired resources. Only an idle cluster needs this sweep, because
+// every write also deletes some. Reads skip expired resources in any case.
+const expiryInterval = 10 * time.Second
 
-// expire removes expired resources while this node leads.
-func (s *store) expire(ctx context.Context) {
-	for sleep(ctx, expireEvery) {
+// runExpiry removes expired resources while this node leads.
+func (s *store) runExpiry(ctx context.Context) {
+	for sleep(ctx, expiryInterval) {
 		if err := s.removeExpired(ctx); err != nil && ctx.Err() == nil {
 			s.log().Warn("failed to remove expired resources; retrying later", zap.Error(err))
 		}

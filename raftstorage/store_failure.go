@@ -11,8 +11,8 @@ import (
 
 // storageFailure returns the current storage failure and its remedy as a no_leader error, or nil.
 func (s *store) storageFailure() error {
-	if m := s.raftNode.Load(); m != nil {
-		m.checkPlace()
+	if rn := s.raftNode.Load(); rn != nil {
+		rn.checkLogFile()
 	}
 	err := s.retryingStore().Failed()
 	if err == nil {
@@ -27,15 +27,15 @@ func (s *store) storageFailure() error {
 
 // retryingStore returns the RetryingStore of the current raftNode. Before raft first starts, it returns s.retrying.
 func (s *store) retryingStore() *disk.RetryingStore {
-	if m := s.raftNode.Load(); m != nil {
-		return m.retrying
+	if rn := s.raftNode.Load(); rn != nil {
+		return rn.retrying
 	}
 	return s.retrying
 }
 
-// checkPlace records a storage failure while raft.db is missing from its path or has been replaced. Writes cannot
+// checkLogFile records a storage failure while raft.db is missing from its path or has been replaced. Writes cannot
 // detect that: they still succeed on the open file, but the data is lost when the file is closed.
-func (rn *raftNode) checkPlace() {
+func (rn *raftNode) checkLogFile() {
 	if rn.files == nil || rn.ctx.Err() != nil { // a repair moves the file while raft is stopped
 		return
 	}
@@ -53,12 +53,12 @@ type goneError struct {
 }
 
 func (e *goneError) Error() string {
-	what := "another file is in its place"
+	detail := "another file is in its place"
 	if e.err != nil {
-		what = e.err.Error()
+		detail = e.err.Error()
 	}
 	return fmt.Sprintf("the data directory %s was removed or replaced while it is in use (%s): put it back, "+
-		"or save what is needed with a backup and restart", e.dir, what)
+		"or save what is needed with a backup and restart", e.dir, detail)
 }
 
 // Unwrap gives the cause.

@@ -23,11 +23,11 @@ func (s *store) retire() {
 		return
 	}
 	defer s.configureMu.Unlock()
-	if m := s.raftNode.Load(); m != nil {
+	if rn := s.raftNode.Load(); rn != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), transferTimeout)
-		_ = m.stepDown(ctx) // on failure, the other members elect a leader
+		_ = rn.stepDown(ctx) // on failure, the other members elect a leader
 		cancel()
-		if err := m.end(); err != nil {
+		if err := rn.shutdown(); err != nil {
 			s.log().Error("failed to stop raft: " + err.Error())
 		}
 	}
@@ -76,9 +76,9 @@ func (s *store) stoppedReason() string {
 // yieldLocks releases this node's locks before it leaves the cluster.
 func (s *store) yieldLocks(ctx context.Context) { s.locks.Yield(ctx) }
 
-// refused logs that a raft connection from another cluster was rejected. The message is rate-limited.
-func (s *store) refused(err error) {
-	if _, ok := s.strangers.allow(""); !ok {
+// logForeignPeer logs that a raft connection from another cluster was rejected. The message is rate-limited.
+func (s *store) logForeignPeer(err error) {
+	if _, ok := s.foreignLogLimiter.allow(""); !ok {
 		return
 	}
 	s.log().Warn(

@@ -13,12 +13,12 @@ import (
 	"go.uber.org/zap"
 )
 
-// upkeep tracks log growth in bytes to trigger snapshots. Raft counts only entries, and they can be large.
-type upkeep struct {
+// snapshotStats tracks log growth in bytes to trigger snapshots. Raft counts only entries, and they can be large.
+type snapshotStats struct {
 	entries       atomic.Int64 // entries appended since the node was opened
 	bytes         atomic.Int64
 	bytesSince    atomic.Int64 // bytes appended since the last snapshot
-	taken         atomic.Int64 // unix time of the last snapshot, nanoseconds
+	snapshotTime  atomic.Int64 // unix time of the last snapshot, nanoseconds
 	snapshotIndex atomic.Uint64
 	wake          chan struct{}
 }
@@ -28,35 +28,35 @@ const wakeEvery = 1024
 
 // logGrew is called by raft's main goroutine after each append. It must not block.
 func (d *data) logGrew(entries, bytes int) {
-	u := &d.upkeep
-	u.bytes.Add(int64(bytes))
-	since := u.bytesSince.Add(int64(bytes))
-	before := u.entries.Add(int64(entries)) - int64(entries)
+	stats := &d.snapshotStats
+	stats.bytes.Add(int64(bytes))
+	since := stats.bytesSince.Add(int64(bytes))
+	before := stats.entries.Add(int64(entries)) - int64(entries)
 	if since >= d.cfg.SnapshotBytes || before/wakeEvery != (before+int64(entries))/wakeEvery {
-		wake(u.wake)
+		wake(stats.wake)
 	}
 }
 
-// restored records the index and time of the snapshot found at startup. The time is parsed from the snapshot's ID,
-// because raft stores it nowhere else.
-func (u *upkeep) restored(meta *raft.SnapshotMeta) {
-	u.snapshotIndex.Store(meta.Index)
+// snapshotRestored records the index and time of the snapshot found at startup. The time is parsed from the snapshot's
+// ID, because raft stores it nowhere else.
+func (st *snapshotStats) snapshotRestored(meta *raft.SnapshotMeta) {
+	st.snapshotIndex.Store(meta.Index)
 	if ms, err := strconv.ParseInt(meta.ID[strings.LastIndexByte(meta.ID, '-')+1:], 10, 64); err == nil {
-		u.taken.Store(time.UnixMilli(ms).UnixNano())
+		st.snapshotTime.Store(time.UnixMilli(ms).UnixNano())
 	}
 }
 
 // snapshotTaken records the index and time of a new snapshot, and resets the count of log growth.
-func (u *upkeep) snapshotTaken(index uint64) {
-	u.bytesSince.Store(0)
-	u.taken.Store(time.Now().UnixNano())
-	u.snapshotIndex.Store(index)
+func (st *snapshotStats) snapshotTaken(index uint64) {
+	st.bytesSince.Store(0)
+	st.snapshotTime.Store(time.Now().UnixNano())
+	st.snapshotIndex.Store(index)
 }
 
-// trailing returns how many log entries to keep after a snapshot, so that they total about 64 MiB.
-func (u *upkeep) trailing() uint64 {
-	entries := u.entries.Load()
-	bytes := u.bytes.Load()
+// trailingLogs returns how many log entries to keep after a snapshot, so that they total about 64 MiB.
+func (st *snapshotStats) trailingLogs() uint64 {
+	entries := st.entries.Load()
+	bytes := st.bytes.Load()
 	if entries == 0 || bytes == 0 {
 		return maxTrailing
 	}
@@ -67,26 +67,26 @@ func (u *upkeep) trailing() uint64 {
 // to date with [raftNode.tune]. It runs until ctx is done.
 func (rn *raftNode) maintain(ctx context.Context) {
 	s := rn.s
-	var again <-chan time.Time
+	var retry <-chan time.Time
 	for {
 		select {
-		case <-s.upkeep.wake:
-		case <-again:
+		case <-s.snapshotStats.wake:
+		case <-retry:
 		case <-ctx.Done():
 			return
 		}
-		again = nil
+		retry = nil
 		rn.tune()
-		if s.upkeep.bytesSince.Load() < max(s.cfg.SnapshotBytes, s.db.Size()) {
+		if s.snapshotStats.bytesSince.Load() < max(s.cfg.SnapshotBytes, s.db.Size()) {
 			continue
 		}
-		if wait := time.Until(time.Unix(0, s.upkeep.taken.Load()).Add(s.cfg.timing.snapshotGap)); wait > 0 {
-			again = time.After(wait)
+		if wait := time.Until(time.Unix(0, s.snapshotStats.snapshotTime.Load()).Add(s.cfg.timing.snapshotGap)); wait > 0 {
+			retry = time.After(wait)
 			continue
 		}
 		if err := rn.snapshot(); err != nil && !errors.Is(err, raft.ErrRaftShutdown) {
 			s.log().Error("snapshot failed", zap.Error(err))
-			again = time.After(s.cfg.timing.snapshotGap)
+			retry = time.After(s.cfg.timing.snapshotGap)
 		}
 	}
 }
@@ -95,7 +95,7 @@ func (rn *raftNode) maintain(ctx context.Context) {
 // short startup heartbeat and election timeouts with the normal ones.
 func (rn *raftNode) tune() {
 	conf := rn.raft.ReloadableConfig()
-	conf.TrailingLogs = rn.s.upkeep.trailing()
+	conf.TrailingLogs = rn.s.snapshotStats.trailingLogs()
 	if rn.hasLed.Load() {
 		conf.HeartbeatTimeout = rn.s.cfg.timing.election
 		conf.ElectionTimeout = rn.s.cfg.timing.election
