@@ -112,7 +112,9 @@ const successorWait = 500 * time.Millisecond
 func (rn *raftNode) findSuccessor(ctx context.Context) (next raft.Server, found bool) {
 	ctx, cancel := context.WithTimeout(ctx, successorWait)
 	defer cancel()
-	ms, voters, committed := rn.s.membership, votersOf(rn.servers()), rn.raft.CommitIndex()
+	ms := rn.s.membership
+	voters := votersOf(rn.servers())
+	committed := rn.raft.CommitIndex()
 	healthy := make(chan raft.Server, len(voters))
 	var wg sync.WaitGroup
 	for _, voter := range voters {

@@ -32,7 +32,9 @@ func (n *Node) Recover(ctx context.Context, lastIndexSeen uint64) error {
 
 func (s *store) recover(ctx context.Context, lastIndexSeen uint64) error {
 	rn := s.raftNode.Load()
-	r, l, servers := rn.raft, rn.leader(), rn.servers()
+	r := rn.raft
+	l := rn.leader()
+	servers := rn.servers()
 	self, member := findServer(servers, string(s.id()))
 	switch last := r.LastIndex(); {
 	case len(servers) == 0:

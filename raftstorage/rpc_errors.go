@@ -44,7 +44,7 @@ var wireCauses = map[string]error{
 func toWire(err error) wireError {
 	w := wireError{Code: resource.CodeOf(err), Message: err.Error()}
 	for _, f := range resource.FieldErrors(err) {
-		w.Fields = append(w.Fields, wireFieldError{*f, f.Sentence, f.Of})
+		w.Fields = append(w.Fields, wireFieldError{FieldError: *f, Sentence: f.Sentence, Of: f.Of})
 	}
 	for name, cause := range wireCauses {
 		if errors.Is(err, cause) {
@@ -53,7 +53,7 @@ func toWire(err error) wireError {
 	}
 	if op := new(state.OpError); errors.As(err, &op) {
 		inner := toWire(op.Err)
-		w.Op = &wireOp{op.Op, op.Key, &inner}
+		w.Op = &wireOp{Op: op.Op, Key: op.Key, Error: &inner}
 	}
 	return w
 }
@@ -63,7 +63,8 @@ func (w wireError) error() error {
 	e := &resource.Error{Code: cmp.Or(w.Code, resource.Internal), Message: w.Message}
 	for _, f := range w.Fields {
 		field := f.FieldError
-		field.Sentence, field.Of = f.Sentence, f.Of
+		field.Sentence = f.Sentence
+		field.Of = f.Of
 		e.Fields = append(e.Fields, &field)
 	}
 	e.Err = wireCauses[w.Cause]

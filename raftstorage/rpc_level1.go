@@ -27,7 +27,7 @@ type verdict struct {
 // serveCompare compares the state of another member with that of this leader.
 func (s *store) serveCompare(_ context.Context, _ peer.Identity, theirs comparison) (any, error) {
 	compared, diverged := compareStates(s.db, theirs.Index, theirs.Hash)
-	return verdict{diverged, !compared}, nil
+	return verdict{Diverged: diverged, Unknown: !compared}, nil
 }
 
 // levelBeats is the first feature level at which a node renews its lock session by rewriting the session record. Level

@@ -67,7 +67,7 @@ func openStore(ctx context.Context, cfg Config, c *Cluster) (_ *store, err error
 	s.resumeRepair()
 	s.membership = s.newMembership()
 	s.rpc = s.newRPC()
-	s.restorer = &restorer{&s.data, s.propose}
+	s.restorer = &restorer{data: &s.data, propose: s.propose}
 	if err := s.startNetwork(c); err != nil {
 		return nil, err
 	}

@@ -41,7 +41,7 @@ func (rn *raftNode) checkLogFile() {
 	}
 	moved, err := rn.files.Moved()
 	if moved {
-		err = &goneError{rn.s.cfg.Dir, err}
+		err = &goneError{dir: rn.s.cfg.Dir, err: err}
 	}
 	rn.retrying.Note("look for "+disk.LogFile, err)
 }

@@ -31,8 +31,9 @@ func (d *data) logGrew(entries, bytes int) {
 	stats := &d.snapshotStats
 	stats.bytes.Add(int64(bytes))
 	since := stats.bytesSince.Add(int64(bytes))
-	before := stats.entries.Add(int64(entries)) - int64(entries)
-	if since >= d.cfg.SnapshotBytes || before/wakeEvery != (before+int64(entries))/wakeEvery {
+	after := stats.entries.Add(int64(entries))
+	before := after - int64(entries)
+	if since >= d.cfg.SnapshotBytes || before/wakeEvery != after/wakeEvery {
 		wake(stats.wake)
 	}
 }
@@ -41,7 +42,8 @@ func (d *data) logGrew(entries, bytes int) {
 // ID, because raft stores it nowhere else.
 func (st *snapshotStats) snapshotRestored(meta *raft.SnapshotMeta) {
 	st.snapshotIndex.Store(meta.Index)
-	if ms, err := strconv.ParseInt(meta.ID[strings.LastIndexByte(meta.ID, '-')+1:], 10, 64); err == nil {
+	suffix := meta.ID[strings.LastIndexByte(meta.ID, '-')+1:] // the ID is term-index-milliseconds
+	if ms, err := strconv.ParseInt(suffix, 10, 64); err == nil {
 		st.snapshotTime.Store(time.UnixMilli(ms).UnixNano())
 	}
 }
@@ -60,7 +62,8 @@ func (st *snapshotStats) trailingLogs() uint64 {
 	if entries == 0 || bytes == 0 {
 		return maxTrailing
 	}
-	return uint64(min(max(trailingBytes/max(bytes/entries, 1), minTrailing), maxTrailing))
+	averageSize := max(bytes/entries, 1)
+	return uint64(min(max(trailingBytes/averageSize, minTrailing), maxTrailing))
 }
 
 // maintain takes a snapshot whenever the log has grown enough (see Config.SnapshotBytes), and keeps raft's settings up
@@ -80,7 +83,8 @@ func (rn *raftNode) maintain(ctx context.Context) {
 		if s.snapshotStats.bytesSince.Load() < max(s.cfg.SnapshotBytes, s.db.Size()) {
 			continue
 		}
-		if wait := time.Until(time.Unix(0, s.snapshotStats.snapshotTime.Load()).Add(s.cfg.timing.snapshotGap)); wait > 0 {
+		lastSnapshot := time.Unix(0, s.snapshotStats.snapshotTime.Load())
+		if wait := time.Until(lastSnapshot.Add(s.cfg.timing.snapshotGap)); wait > 0 {
 			retry = time.After(wait)
 			continue
 		}
