@@ -13,8 +13,9 @@ import (
 // gives up if storage is failing, or after drainTimeout in case the disk hangs.
 func (rn *raftNode) drainProposals() {
 	if rn.ending.Swap(true) {
-		return // finish has already run, and a stopped raft would never complete the barrier below
+		return // this has already run, and a stopped raft would never complete the barrier below
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
 	for !rn.submitMu.TryLock() { // succeeds once every call of unlessStopping has returned
@@ -23,14 +24,17 @@ func (rn *raftNode) drainProposals() {
 		}
 	}
 	rn.submitMu.Unlock()
+
 	if rn.retrying.Failed() != nil {
 		return
 	}
+
 	barrierDone := make(chan struct{})
 	go func() {
 		defer close(barrierDone)
 		_ = rn.await(rn.raft.Barrier(drainTimeout)) // the barrier completes only after all pending entries
 	}()
+
 	for {
 		select {
 		case <-barrierDone:
@@ -45,12 +49,12 @@ func (rn *raftNode) drainProposals() {
 	}
 }
 
-// drainTimeout is the timeout of raftNode.finish. Raft never completes proposals that are still queued when it stops.
+// drainTimeout bounds raftNode.drainProposals. Raft never completes proposals that are still queued when it stops.
 const drainTimeout = 5 * time.Second
 
 // await waits for a future, or until raft exits. Raft abandons the futures in its buffered channels when it stops, so
-// their Error method alone would block forever. Their field ShutdownCh prevents that, but raft leaves it nil, and their
-// types are unexported.
+// their Error method alone would block forever. Their field ShutdownCh prevents that, but raft leaves it nil. It is set
+// by reflection, because the futures' types are unexported.
 func (rn *raftNode) await(future raft.Future) error {
 	if shutdown := reflect.Indirect(reflect.ValueOf(future)).FieldByName("ShutdownCh"); shutdown.CanSet() {
 		shutdown.Set(reflect.ValueOf(rn.stopped))
@@ -58,12 +62,13 @@ func (rn *raftNode) await(future raft.Future) error {
 	return future.Error()
 }
 
-// shutdown stops raft and m's goroutines, waiting up to the shutdown timeout.
+// shutdown stops raft and rn's goroutines, waiting up to the shutdown timeout.
 func (rn *raftNode) shutdown() error {
 	if rn.raft != nil {
 		rn.drainProposals()
 	}
 	rn.cancel()
+
 	done := make(chan error, 1)
 	go func() {
 		var err error
@@ -76,11 +81,13 @@ func (rn *raftNode) shutdown() error {
 		} else if t, ok := rn.transport.(raft.WithClose); ok {
 			err = t.Close()
 		}
+
 		rn.stopOnce.Do(func() { close(rn.stopped) })
 		rn.wg.Wait()
 		rn.endOnce.Do(func() { close(rn.ended) })
 		done <- err
 	}()
+
 	timer := time.NewTimer(rn.s.cfg.timing.shutdown)
 	defer timer.Stop()
 	select {

@@ -26,12 +26,14 @@ func (rn *raftNode) runLeader(ctx context.Context) {
 			rn.s.log().Warn("leader initialization failed; retrying", zap.Error(err))
 		}
 	}
+
 	if err := rn.correctAddress(ctx); err != nil { // autopilot retries this
 		rn.s.log().Warn("the address of this leader is not known to its cluster yet", zap.Error(err))
 	}
 	if rn.s.cfg.manual {
 		return
 	}
+
 	var wg sync.WaitGroup
 	for _, task := range rn.leaderTasks() {
 		wg.Go(func() { task(ctx) })
@@ -45,11 +47,13 @@ func (rn *raftNode) applyEarlierTerms(ctx context.Context) error {
 	if rn.settledTerm.Load() == term {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeoutCause(ctx, rn.s.cfg.timing.propose, errors.New("timed out"))
 	defer cancel()
 	if err := rn.barrier(ctx); err != nil {
 		return fmt.Errorf("apply the log: %w", err)
 	}
+
 	if rn.raft.CurrentTerm() == term {
 		rn.settledTerm.Store(term)
 		rn.readyOnce.Do(func() { close(rn.ready) })
@@ -84,8 +88,10 @@ func (rn *raftNode) stepDown(ctx context.Context) error {
 	if rn.raft.State() != raft.Leader || rn.s.isSoleVoter(raft.Configuration{Servers: rn.servers()}) {
 		return nil
 	}
+
 	rn.transferring.Store(true)
 	defer rn.transferring.Store(false)
+
 	done := make(chan error, 1)
 	go func() { done <- rn.await(rn.transferToAny(ctx)) }() // bounded by the election timeout
 	select {
@@ -112,9 +118,11 @@ const successorWait = 500 * time.Millisecond
 func (rn *raftNode) findSuccessor(ctx context.Context) (next raft.Server, found bool) {
 	ctx, cancel := context.WithTimeout(ctx, successorWait)
 	defer cancel()
+
 	ms := rn.s.membership
 	voters := votersOf(rn.servers())
 	committed := rn.raft.CommitIndex()
+
 	healthy := make(chan raft.Server, len(voters))
 	var wg sync.WaitGroup
 	for _, voter := range voters {
@@ -131,6 +139,7 @@ func (rn *raftNode) findSuccessor(ctx context.Context) (next raft.Server, found 
 			}
 		})
 	}
+
 	wg.Wait()
 	close(healthy)
 	next, found = <-healthy

@@ -14,7 +14,7 @@ import (
 // submit submits one command to raft, without retrying, and waits for its outcome. entries holds the command's log
 // entries in order; a large command has several (see [state.Split]).
 func (rn *raftNode) submit(ctx context.Context, entries [][]byte) (outcome state.Outcome, err error) {
-	// Waiting for the outcome delays a shutdown too. Otherwise m.ctx could be canceled after raft has responded but
+	// Waiting for the outcome delays a shutdown too. Otherwise rn.ctx could be canceled after raft has responded but
 	// before this goroutine has read the response, and a known outcome would be reported as unknown.
 	if !rn.unlessStopping(func() { outcome, err = rn.apply(ctx, entries) }) {
 		return state.Outcome{}, raft.ErrNotLeader
@@ -29,11 +29,14 @@ func (rn *raftNode) apply(ctx context.Context, entries [][]byte) (state.Outcome,
 		err     error
 	}
 	done := make(chan result, 1)
+
 	futures := make([]raft.ApplyFuture, len(entries))
 	deadline, _ := ctx.Deadline() // store.propose always sets a deadline
 	for i, e := range entries {
 		futures[i] = rn.raft.Apply(e, max(time.Until(deadline), time.Millisecond))
 	}
+
+	// The command's outcome is the response to its last entry.
 	go func() {
 		var res result
 		for _, f := range futures {
@@ -45,6 +48,7 @@ func (rn *raftNode) apply(ctx context.Context, entries [][]byte) (state.Outcome,
 		}
 		done <- res
 	}()
+
 	select {
 	case res := <-done:
 		rn.detectStuckTransfer(res.err)
@@ -56,13 +60,14 @@ func (rn *raftNode) apply(ctx context.Context, entries [][]byte) (state.Outcome,
 	}
 }
 
-// detectStuckTransfer is called with the result of each proposal. A leadership transfer can hang forever, so stuck
+// detectStuckTransfer is called with the result of each proposal. A leadership transfer can hang forever, so it
 // restarts raft once proposals have failed with ErrLeadershipTransferInProgress for three election timeouts.
 func (rn *raftNode) detectStuckTransfer(err error) {
 	if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 		rn.stuckSince.Store(nil)
 		return
 	}
+
 	now := time.Now()
 	since := rn.stuckSince.Load()
 	if since == nil {
@@ -72,9 +77,10 @@ func (rn *raftNode) detectStuckTransfer(err error) {
 	if now.Sub(*since) < 3*rn.s.cfg.timing.election {
 		return
 	}
+
 	if rn.restarting.CompareAndSwap(false, true) {
 		rn.s.log().Error("leadership transfer is stuck; restarting raft")
-		go rn.s.restartStuck() // not tracked in m.wg, because the restart waits for m.wg
+		go rn.s.restartStuck() // not tracked in rn.wg, because the restart waits for rn.wg
 	}
 }
 

@@ -30,6 +30,7 @@ func (n *Node) Recover(ctx context.Context, lastIndexSeen uint64) error {
 	return s.recover(ctx, lastIndexSeen)
 }
 
+// recover implements [Node.Recover].
 func (s *store) recover(ctx context.Context, lastIndexSeen uint64) error {
 	rn := s.raftNode.Load()
 	r := rn.raft
@@ -54,19 +55,24 @@ func (s *store) recover(ctx context.Context, lastIndexSeen uint64) error {
 			resource.Conflict, "the log ends at %d now and not at %d: check the status again", last, lastIndexSeen,
 		)
 	}
+
 	if err := s.checkNoLeader(ctx, servers); err != nil {
 		return err
 	}
+
 	id := form.NewID()
 	s.log().Warn("this node becomes the only voter of a new cluster; its entire log is treated as committed",
 		zap.String("before", s.db.ClusterID()), zap.String("now", id), zap.Uint64("index", r.LastIndex()))
 	if err := s.restart(func() error { return s.appendRecovery(id, s.endpoint.address) }); err != nil {
 		return fmt.Errorf("recover: %w", err)
 	}
-	s.repairs.needed.Store(nil) // this node's state is the cluster's now
+
+	s.repairs.needed.Store(nil) // this node's state is now the cluster's, so it needs no repair
 	if err := atomicfile.Remove(s.cfg.path(repairingFile)); err != nil {
 		return fmt.Errorf("recover: %w", err)
 	}
+
+	// Once this node leads, finishRecovery commits the new cluster ID.
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.propose, errors.New("timed out"))
 	defer cancel()
 	if err := pollUntil(ctx, func() bool { return s.db.ClusterID() == id }); err != nil {
@@ -83,6 +89,7 @@ func (s *store) recover(ctx context.Context, lastIndexSeen uint64) error {
 func (s *store) checkNoLeader(ctx context.Context, servers []raft.Server) error {
 	voters := votersOf(servers)
 	infos, errs := s.membership.queryMembers(ctx, servers)
+
 	alive := 0
 	rejecting := 0
 	mismatch := ""
@@ -103,6 +110,7 @@ func (s *store) checkNoLeader(ctx context.Context, servers []raft.Server) error 
 			mismatch = fmt.Sprintf("server %s: %s", servers[i].ID, why)
 		}
 	}
+
 	if len(voters) > 0 && alive >= quorum(len(voters)) {
 		return resource.Errorf(
 			resource.Conflict, "%d of %d voters are reachable: they have quorum and will elect a leader", alive,
@@ -131,6 +139,7 @@ func (s *store) finishRecovery(ctx context.Context) error {
 	if id == "" {
 		return nil
 	}
+
 	if s.db.ClusterID() != id {
 		ctx, cancel := context.WithTimeout(ctx, ms.timing.change)
 		defer cancel()
@@ -141,6 +150,7 @@ func (s *store) finishRecovery(ctx context.Context) error {
 			return fmt.Errorf("new id of the cluster: %w", err)
 		}
 	}
+
 	if err := s.writeClusterID(); err != nil { // once the recovery is finished, an outdated file would prevent a start
 		return err
 	}

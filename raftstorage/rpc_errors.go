@@ -41,16 +41,19 @@ var wireCauses = map[string]error{
 	"closed":     ErrClosed,
 }
 
+// toWire converts an error to the form in which it is sent to the caller of an RPC.
 func toWire(err error) wireError {
 	w := wireError{Code: resource.CodeOf(err), Message: err.Error()}
 	for _, f := range resource.FieldErrors(err) {
 		w.Fields = append(w.Fields, wireFieldError{FieldError: *f, Sentence: f.Sentence, Of: f.Of})
 	}
+
 	for name, cause := range wireCauses {
 		if errors.Is(err, cause) {
 			w.Cause = name
 		}
 	}
+
 	if op := new(state.OpError); errors.As(err, &op) {
 		inner := toWire(op.Err)
 		w.Op = &wireOp{Op: op.Op, Key: op.Key, Error: &inner}
@@ -67,6 +70,7 @@ func (w wireError) error() error {
 		field.Of = f.Of
 		e.Fields = append(e.Fields, &field)
 	}
+
 	e.Err = wireCauses[w.Cause]
 	if w.Op != nil && w.Op.Error != nil {
 		e.Err = errors.Join(e.Err, &state.OpError{Op: w.Op.Op, Key: w.Op.Key, Err: w.Op.Error.error()})

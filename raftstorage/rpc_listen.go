@@ -9,11 +9,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
+// listen opens the cluster port of c, and returns it with the credentials that it uses.
 func (s *store) listen(c *Cluster) (*peer.Port, *peer.Credentials, error) {
 	cred := peer.NewCredentials(c.Name, string(s.id()))
 	if err := applyCredentials(cred, c); err != nil {
 		return nil, nil, err
 	}
+
 	port, err := peer.Listen(c.Listen, cred, peer.Options{Logger: s.cfg.Logger, Handler: s.rpc})
 	if err != nil {
 		return nil, nil, fmt.Errorf("cluster: %w", err)
@@ -33,6 +35,7 @@ func applyCredentials(cred *peer.Credentials, c *Cluster) error {
 	default:
 		err = cred.UseSecrets(peer.NewSecret())
 	}
+
 	if err != nil {
 		return fmt.Errorf("cluster: %w", err)
 	}
@@ -45,6 +48,7 @@ func advertisedAddress(c *Cluster, listening net.Addr) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("cluster: %w", err)
 	}
+
 	given := c.Advertise != ""
 	if given {
 		host = strings.Trim(c.Advertise, "[]")
@@ -53,6 +57,7 @@ func advertisedAddress(c *Cluster, listening net.Addr) (string, error) {
 			port = p
 		}
 	}
+
 	configured, _, _ := net.SplitHostPort(c.Listen) // Cluster.check has validated the address
 	switch ip := net.ParseIP(host); {
 	case ip != nil && ip.IsUnspecified() && given:
@@ -77,6 +82,7 @@ func ownAddress() (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("cluster: addresses of this machine: %w", err)
 	}
+
 	var found string
 	for _, a := range all {
 		n, ok := a.(*net.IPNet)
@@ -88,6 +94,7 @@ func ownAddress() (string, error) {
 			found = n.IP.String()
 		}
 	}
+
 	if found == "" {
 		return "", errors.New("cluster: this machine has no address that others can reach: set advertise")
 	}

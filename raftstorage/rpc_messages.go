@@ -62,11 +62,13 @@ func (n *Node) NameOf(id string) string {
 	return cmp.Or(records[id].Name, id)
 }
 
+// callMember calls an RPC method on the member with the given server ID.
 func (n *Node) callMember(ctx context.Context, id, method string, in, out any) error {
 	s, err := n.current()
 	if err != nil {
 		return err
 	}
+
 	server, found := findServer(s.membership.servers(), id)
 	if !found {
 		return resource.Errorf(resource.NotFound, "no member %s", id)

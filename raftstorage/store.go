@@ -24,7 +24,7 @@ type store struct {
 	restorer   *restorer
 
 	cluster     atomic.Pointer[Cluster] // current configuration; nil if standalone
-	configureMu sync.Mutex              // held while cluster, place or raftNode is replaced
+	configureMu sync.Mutex              // held while cluster, endpoint or raftNode is replaced
 	endpoint    endpoint
 	stopReason  atomic.Pointer[string] // why raft does not run, see revive
 	reviving    atomic.Bool
@@ -48,11 +48,13 @@ func openStore(ctx context.Context, cfg Config, c *Cluster) (_ *store, err error
 	if _, err := rand.Read(s.session[:]); err != nil {
 		return nil, err
 	}
+
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.close())
 		}
 	}()
+
 	if cfg.Memory {
 		err = s.openMemory()
 	} else {
@@ -61,13 +63,16 @@ func openStore(ctx context.Context, cfg Config, c *Cluster) (_ *store, err error
 	if err != nil {
 		return nil, err
 	}
+
 	if err := s.detectPartial(c); err != nil {
 		return nil, err
 	}
 	s.resumeRepair()
+
 	s.membership = s.newMembership()
 	s.rpc = s.newRPC()
 	s.restorer = &restorer{data: &s.data, propose: s.propose}
+
 	if err := s.startNetwork(c); err != nil {
 		return nil, err
 	}
@@ -85,6 +90,7 @@ func (s *store) clusterName() string {
 	return DefaultClusterName
 }
 
+// stepDown transfers leadership if this node leads, and gives up after transferTimeout.
 func (s *store) stepDown(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, transferTimeout, errors.New("timed out"))
 	defer cancel()
@@ -111,11 +117,13 @@ func (s *store) close() error {
 		}
 		drain = 0
 	}
+
 	// Transfer leadership before draining, so that pending writes continue on the new leader.
 	if err := s.stepDown(context.Background()); err != nil {
 		s.log().Warn("leadership transfer failed; the other nodes must elect a leader", zap.Error(err))
 	}
 	s.inFlight.drain(drain)
+
 	var errs []error
 	raftStopped := true
 	s.stopOnce.Do(func() { close(s.stop) })
@@ -127,11 +135,13 @@ func (s *store) close() error {
 			raftStopped = false
 		}
 	}
+
 	s.wg.Wait()
 	errs = append(errs, s.endpoint.closeUnlessReused(endpoint{}))
 	if s.db != nil {
 		errs = append(errs, s.db.Close())
 	}
+	// The log stays open if raft has failed to stop, because raft may still use it.
 	if s.files != nil && raftStopped {
 		errs = append(errs, s.commit.Close(), s.files.Close())
 	}
@@ -150,6 +160,7 @@ func (s *store) stopped() bool {
 	}
 }
 
+// pollUntil waits until cond returns true. If ctx is done first, it returns the cause.
 func pollUntil(ctx context.Context, cond func() bool) error {
 	for !cond() {
 		if !sleep(ctx, 10*time.Millisecond) {

@@ -14,10 +14,12 @@ func (s *store) storageFailure() error {
 	if rn := s.raftNode.Load(); rn != nil {
 		rn.checkLogFile()
 	}
+
 	err := s.retryingStore().Failed()
 	if err == nil {
 		return nil
 	}
+
 	text := strings.ReplaceAll(err.Error(), "\n", "; ") // err may join several failures, one per line
 	if gone := new(goneError); !errors.As(err, &gone) {
 		text += "; free space on its disk or repair it, and this node recovers automatically"
@@ -39,6 +41,7 @@ func (rn *raftNode) checkLogFile() {
 	if rn.files == nil || rn.ctx.Err() != nil { // a repair moves the file while raft is stopped
 		return
 	}
+
 	moved, err := rn.files.Moved()
 	if moved {
 		err = &goneError{dir: rn.s.cfg.Dir, err: err}
@@ -61,5 +64,5 @@ func (e *goneError) Error() string {
 		"or save what is needed with a backup and restart", e.dir, detail)
 }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e *goneError) Unwrap() error { return e.err }

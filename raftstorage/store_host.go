@@ -23,6 +23,7 @@ func (s *store) retire() {
 		return
 	}
 	defer s.configureMu.Unlock()
+
 	if rn := s.raftNode.Load(); rn != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), transferTimeout)
 		_ = rn.stepDown(ctx) // on failure, the other members elect a leader
@@ -31,13 +32,14 @@ func (s *store) retire() {
 			s.log().Error("failed to stop raft: " + err.Error())
 		}
 	}
+
 	if err := s.endpoint.closeUnlessReused(endpoint{}); err != nil {
 		s.log().Warn("the port cannot be closed: " + err.Error())
 	}
 	s.endpoint = endpoint{}
 }
 
-// lockConfiguring acquires s.configuring, or returns false if the store is closed. It polls because close never
+// lockConfiguring acquires s.configureMu, or returns false if the store is closed. It polls because close never
 // releases that mutex.
 func (s *store) lockConfiguring() bool {
 	for !s.configureMu.TryLock() {
@@ -47,6 +49,7 @@ func (s *store) lockConfiguring() bool {
 		case <-time.After(retryPause):
 		}
 	}
+
 	if s.stopped() {
 		s.configureMu.Unlock()
 		return false

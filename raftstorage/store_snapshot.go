@@ -78,16 +78,19 @@ func (rn *raftNode) maintain(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+
 		retry = nil
 		rn.tune()
 		if s.snapshotStats.bytesSince.Load() < max(s.cfg.SnapshotBytes, s.db.Size()) {
 			continue
 		}
+
 		lastSnapshot := time.Unix(0, s.snapshotStats.snapshotTime.Load())
 		if wait := time.Until(lastSnapshot.Add(s.cfg.timing.snapshotGap)); wait > 0 {
 			retry = time.After(wait)
 			continue
 		}
+
 		if err := rn.snapshot(); err != nil && !errors.Is(err, raft.ErrRaftShutdown) {
 			s.log().Error("snapshot failed", zap.Error(err))
 			retry = time.After(s.cfg.timing.snapshotGap)
@@ -104,6 +107,7 @@ func (rn *raftNode) tune() {
 		conf.HeartbeatTimeout = rn.s.cfg.timing.election
 		conf.ElectionTimeout = rn.s.cfg.timing.election
 	}
+
 	if conf == rn.raft.ReloadableConfig() {
 		return
 	}
@@ -118,6 +122,7 @@ func (rn *raftNode) snapshot() error {
 	if err := rn.s.storageFailure(); err != nil {
 		return err
 	}
+
 	err := rn.raft.Snapshot().Error()
 	if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return fmt.Errorf("snapshot: %w", err)
