@@ -230,7 +230,7 @@ var ctxMethods = map[string]method{
 		Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value { return c.current().pathParams() },
 	},
 	"queryParam": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		v, ok := c.current().scope.pairs().get(call.Argument(0).String())
+		v, ok := c.current().scope.queryParams().get(call.Argument(0).String())
 		if !ok {
 			return goja.Null()
 		}

@@ -123,7 +123,7 @@ func (bg *backgroundWork) continueInBackground(r *js.Run, err error) bool {
 		bg.f.Peer()
 		bg.run = r
 		bg.f.scope.background = bg
-		bg.f.keepUpload(err != nil)
+		bg.f.bufferUpload(err != nil)
 		return true
 	}
 

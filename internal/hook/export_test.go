@@ -19,7 +19,7 @@ func Methods() map[string][]string {
 
 // SetQuery sets a parameter of a query, as query.set does.
 func SetQuery(raw, name, value string) string {
-	p := &pairs{list: parsePairs(raw)}
+	p := &queryParams{list: parseQuery(raw)}
 	p.set(name, value)
 	return p.raw()
 }

@@ -25,7 +25,7 @@ func (s *Scope) RequestModifier(vm *js.VM) (responded bool, err error) {
 func (s *Scope) RequestHandler(vm *js.VM) error {
 	handle := func(vm *js.VM) error { return s.call(vm, RequestHandler, (*frame).respond) }
 	if vm.Member(RequestHandler) {
-		handle = s.worker
+		handle = s.runWorker
 	}
 	if err := handle(vm); err != nil {
 		return err

@@ -41,9 +41,9 @@ func RunScheduled(
 	}
 	err = f.finish(run, nil)
 	f.background.hookEnded()
-	if background := s.Linger(); background != nil {
+	if finishBackground := s.Linger(); finishBackground != nil {
 		return func() error {
-			err := background() // which sets unfinished
+			err := finishBackground() // which sets unfinished
 			return errors.Join(err, unfinished)
 		}, err
 	}

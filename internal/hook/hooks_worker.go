@@ -13,15 +13,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// worker runs a Workers-style fetch(request, env, ctx) method of the default export, in place of requestHandler.
-func (s *Scope) worker(vm *js.VM) error {
+// runWorker runs a Workers-style fetch(request, env, ctx) method of the default export, in place of requestHandler.
+func (s *Scope) runWorker(vm *js.VM) error {
 	f := s.bind(vm)
 	f.hook = RequestHandler
 	s.unsent = false
 	run := vm.StartWith(f.enter(true), RequestHandler, f, func() []goja.Value {
 		return []goja.Value{f.webRequest(), f.cache.environment(), f.context()}
 	})
-	err := f.finish(run, (*frame).workerAnswer)
+	err := f.finish(run, (*frame).handleWorkerResult)
 	f.background.hookEnded()
 	return err
 }
@@ -40,8 +40,8 @@ func (f *frame) webRequest() *goja.Object {
 		f.scope.upload = newUpload(r)
 		f.scope.upload.arrived.Store(r.ContentLength == 0) // over HTTP/2, even an empty body is not http.NoBody
 		body := io.Reader(f.scope.upload)
-		if list, err := fetch.Codings(r.Header["Content-Encoding"]); err == nil && len(list) > 0 {
-			body = fetch.Decode(body, list...)
+		if codings, err := fetch.Codings(r.Header["Content-Encoding"]); err == nil && len(codings) > 0 {
+			body = fetch.Decode(body, codings...)
 			init.Size, init.Header = -1, r.Header.Clone()
 			dropEncoded(init.Header)
 			delete(init.Header, "Content-Length")
@@ -51,17 +51,17 @@ func (f *frame) webRequest() *goja.Object {
 	return fetch.NewRequest(f.vm, init)
 }
 
-// workerAnswer handles v, the return value of a Workers-style fetch handler. It must be a Response, but may be missing
-// if the script has already responded through ctx.
-func (f *frame) workerAnswer(v goja.Value) error {
+// handleWorkerResult handles v, the return value of a Workers-style fetch handler. It must be a Response, but may be
+// missing if the script has already responded through ctx.
+func (f *frame) handleWorkerResult(v goja.Value) error {
 	if native.Missing(v) && (f.scope.wrote || f.scope.status != 0) {
 		return nil
 	}
-	answered := f.scope.wrote
+	hadResponded := f.scope.wrote
 	if err := f.respond(v); err != nil {
 		return err
 	}
-	if f.scope.wrote == answered && f.pumped == nil {
+	if f.scope.wrote == hadResponded && f.pumped == nil {
 		return &js.TypeError{Message: "fetch returned " + native.TypeName(v) + ", expected a Response"}
 	}
 	return nil
@@ -96,7 +96,7 @@ type secretsKey struct{}
 // if an earlier hook on this VM did.
 func (c *vmCache) hasEnv() bool {
 	f, ok := c.vm.Scope().(*frame)
-	if s, earlier := c.vm.Scope().(shared); earlier {
+	if s, isShared := c.vm.Scope().(sharedScope); isShared {
 		f = s.f
 		ok = true
 	}

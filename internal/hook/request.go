@@ -34,14 +34,14 @@ func (f *frame) IsRequest(v goja.Value) bool {
 }
 
 // IsRequest reports whether v is the request of the running hook.
-func (s shared) IsRequest(v goja.Value) bool { return s.f.IsRequest(v) }
+func (s sharedScope) IsRequest(v goja.Value) bool { return s.f.IsRequest(v) }
 
 // Get implements goja.DynamicObject.
 func (v *requestView) Get(key string) goja.Value {
 	f := (*frame)(v)
 	f.Check()
 	r := f.scope.r
-	if overridable(key) && f.scope.info.State.kept != nil && f.requestBag.own(f, &f.scope.bags().request, key) {
+	if isOverridable(key) && f.scope.info.State.extras != nil && f.requestBag.own(f, &f.scope.bags().request, key) {
 		f.markClientRead()
 		return f.requestBag.get(f, &f.scope.bags().request, key)
 	}
@@ -97,7 +97,7 @@ func (v *requestView) Set(key string, val goja.Value) bool {
 	case "host":
 		v.SetHost(f.textArg("request.host", val))
 	case "query":
-		s.setQuery(f.queryFrom(val))
+		s.setQuery(f.parseQueryValue(val))
 	case "body":
 		s.body.write(f, val)
 	case "headers", "remoteAddress", "proto", "contentLength", "tls":
@@ -106,7 +106,7 @@ func (v *requestView) Set(key string, val goja.Value) bool {
 		if key == "url" {
 			js.WarnOnce(f.vm, "setting request.url does not change the request: set request.path, query or host")
 		}
-		if f.cache.request.Has(key) && !overridable(key) {
+		if f.cache.request.Has(key) && !isOverridable(key) {
 			f.vm.ThrowType("request.%s is read-only", key)
 		}
 		return f.requestBag.set(f, &s.bags().request, key, val)
@@ -140,7 +140,7 @@ func (f *frame) setPath(path string) {
 	u := f.scope.r.URL
 	// added reports whether the new path introduces any of the given characters. Characters that the old path already
 	// contains do not count, because the client may have sent them escaped.
-	added := func(characters string) bool {
+	introduces := func(characters string) bool {
 		return strings.ContainsFunc(path, func(r rune) bool {
 			return strings.ContainsRune(characters, r) && !strings.ContainsRune(u.Path, r)
 		})
@@ -148,9 +148,9 @@ func (f *frame) setPath(path string) {
 	switch {
 	case !strings.HasPrefix(path, "/"):
 		f.vm.ThrowType("request.path: %q does not start with /", path)
-	case added("?#"):
+	case introduces("?#"):
 		f.vm.ThrowType("request.path: %q holds a query or fragment; set request.query for the query", path)
-	case added(controls):
+	case introduces(controls):
 		f.vm.ThrowType("request.path: %q holds control characters", path)
 	}
 	if escape := percentEscape.FindString(path); escape != "" && !strings.Contains(u.Path, escape) {
@@ -212,8 +212,8 @@ func (c *vmCache) requestFunction() goja.Value {
 // requestFields returns a Proxy that forwards property accesses on ctx.request to the current request. The Proxy is
 // placed in the prototype chain of ctx.request. A goja.DynamicObject would not work there, because it does not
 // intercept assignments to objects that inherit from it.
-func (c *vmCache) requestFields(functions *goja.Object) goja.Proxy {
-	return c.rt.NewProxy(c.rt.CreateObject(functions), &goja.ProxyTrapConfig{
+func (c *vmCache) requestFields(functionProto *goja.Object) goja.Proxy {
+	return c.rt.NewProxy(c.rt.CreateObject(functionProto), &goja.ProxyTrapConfig{
 		Get: func(target *goja.Object, key string, _ goja.Value) goja.Value {
 			if v := target.Get(key); v != nil || key == "then" || key == "prototype" {
 				return v
@@ -248,7 +248,7 @@ var requestMethods = fetchMethods(map[string]method{
 	}},
 	"writeJson": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.current()
-		data := f.json("writeJson", call.Argument(0))
+		data := f.stringify("writeJson", call.Argument(0))
 		f.scope.body.replace(f.scope.r, data)
 		f.scope.r.Header["Content-Type"] = []string{"application/json"}
 		return goja.Undefined()

@@ -63,10 +63,10 @@ func (b clientBody) Read(p []byte) (int, error) {
 type requestBody struct {
 	data   []byte // the body without its content coding
 	loaded bool
-	// counted records which hook last had the body charged to its memory budget, so that no hook is charged twice. It
-	// is that hook's index in [Hooks] plus 1, or 0 for none.
-	counted int8
-	err     error // the error from the first read; later reads return it too
+	// chargedHook records which hook last had the body charged to its memory budget, so that no hook is charged twice.
+	// It is that hook's index in [Hooks] plus 1, or 0 for none.
+	chargedHook int8
+	err         error // the error from the first read; later reads return it too
 }
 
 // read returns the whole decoded body. The request's Body remains readable, with the same content.
@@ -74,11 +74,11 @@ func (b *requestBody) read(f *frame) []byte {
 	switch {
 	case !b.loaded && b.err == nil:
 		b.load(f)
-	case b.loaded && b.counted != int8(f.hook+1) && f.vm.BodiesFor(int64(len(b.data))) != nil:
+	case b.loaded && b.chargedHook != int8(f.hook+1) && f.vm.BodiesFor(int64(len(b.data))) != nil:
 		// Charge this hook for a body that an earlier hook loaded.
 		f.vm.Buffered(len(b.data))
 	}
-	b.counted = int8(f.hook + 1)
+	b.chargedHook = int8(f.hook + 1)
 	if b.err != nil {
 		f.vm.Throw(b.err)
 	}
@@ -91,7 +91,7 @@ func (b *requestBody) load(f *frame) {
 	r := f.scope.r
 	u := f.scope.upload
 	limit := f.scope.info.MaxBody
-	if u == nil || (f.hook != RequestHandler && !u.touched.Load() && u.work == nil) {
+	if u == nil || (f.hook != RequestHandler && !u.touched.Load() && u.workDone == nil) {
 		b.receive(f)
 		return
 	}
@@ -134,33 +134,33 @@ func (b *requestBody) receive(f *frame) {
 	src := r.Body
 	size := r.ContentLength
 	done := make(chan result, 1)
-	counted := f.vm.BodiesFor(size).Reader(clientBody{src})
+	chargedSrc := f.vm.BodiesFor(size).Reader(clientBody{src})
 	go func() {
-		data, err := readAll(counted, size, limit)
+		data, err := readAll(chargedSrc, size, limit)
 		done <- result{data, err}
 	}()
 	ctx := f.vm.Context()
 	f.vm.Blocking(func() {
 		select {
-		case got := <-done:
-			b.data = got.data
-			b.err = got.err
+		case res := <-done:
+			b.data = res.data
+			b.err = res.err
 		case <-ctx.Done():
 			b.err = fmt.Errorf("read the request's body: %w", context.Cause(ctx))
 			r.Body = failedBody{src, b.err} // fail later reads, because the goroutine above is still reading src
 		}
 	})
-	short := (b.err == nil && int64(len(b.data)) < size) || errors.Is(b.err, http.ErrBodyReadAfterClose)
-	if short && (f.hook == ResponseModifier || f.hook == ErrorHandler) {
+	truncated := (b.err == nil && int64(len(b.data)) < size) || errors.Is(b.err, http.ErrBodyReadAfterClose)
+	if truncated && (f.hook == ResponseModifier || f.hook == ErrorHandler) {
 		b.err = errBodySent
 	}
 	switch {
 	case b.err == nil:
-		r.Body = replay{bytes.NewReader(b.data), src} // forward the bytes as received, before they are decoded
+		r.Body = replayBody{bytes.NewReader(b.data), src} // forward the bytes as received, before they are decoded
 		b.decode(f, r.Header, limit)
 	case errors.Is(b.err, errLimit):
 		// Put back what was read, so that the request can still be proxied.
-		r.Body = replay{io.MultiReader(bytes.NewReader(b.data), src), src}
+		r.Body = replayBody{io.MultiReader(bytes.NewReader(b.data), src), src}
 		b.data, b.err = nil, tooLarge("request", limit)
 	case ctx.Err() == nil:
 		b.data = nil
@@ -183,7 +183,7 @@ func (b *requestBody) decode(f *frame, h http.Header, limit int64) {
 
 // write replaces the body with a value from a script.
 func (b *requestBody) write(f *frame, v goja.Value) {
-	b.replace(f.scope.r, f.bytes("writeBody", v))
+	b.replace(f.scope.r, f.bytesArg("writeBody", v))
 }
 
 // replace makes data the body of r.
@@ -194,7 +194,7 @@ func (b *requestBody) replace(r *http.Request, data []byte) {
 	b.err = nil
 	r.Body = io.NopCloser(bytes.NewReader(data))
 	if old != nil && old != http.NoBody {
-		r.Body = replay{bytes.NewReader(data), old}
+		r.Body = replayBody{bytes.NewReader(data), old}
 	}
 	r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(data)), nil }
 	r.ContentLength = int64(len(data))
@@ -208,8 +208,8 @@ func (b *requestBody) replace(r *http.Request, data []byte) {
 	}
 }
 
-// replay combines a reader with the closer of the original body.
-type replay struct {
+// replayBody combines a reader with the closer of the original body.
+type replayBody struct {
 	io.Reader
 	io.Closer
 }
@@ -248,20 +248,20 @@ func (f *frame) buffer(data []byte) goja.Value {
 	return f.vm.ArrayBuffer(slices.Clone(data))
 }
 
-// bytes copies the bytes of a string or buffer, and throws for any other value.
-func (f *frame) bytes(what string, v goja.Value) []byte {
+// bytesArg copies the bytes of a string or buffer, and throws for any other value.
+func (f *frame) bytesArg(methodName string, v goja.Value) []byte {
 	data, ok := f.vm.Bytes(v)
 	if !ok {
 		f.vm.ThrowType(
-			"%s: invalid type %s, expected a string, an ArrayBuffer or a typed array (%s for other values)", what,
-			native.TypeName(v), jsonFor(what),
+			"%s: invalid type %s, expected a string, an ArrayBuffer or a typed array (%s for other values)", methodName,
+			native.TypeName(v), jsonMethodFor(methodName),
 		)
 	}
 	return slices.Clone(data)
 }
 
-func jsonFor(what string) string {
-	if what == "writeBody" {
+func jsonMethodFor(methodName string) string {
+	if methodName == "writeBody" {
 		return "writeJson"
 	}
 	return "json"
@@ -272,10 +272,10 @@ func (c *vmCache) parseJSON(data []byte) (goja.Value, error) {
 	return c.vm.ParseBody(bytes.TrimPrefix(data, []byte("\ufeff")))
 }
 
-// json is like JSON.stringify, but returns null for values without a JSON form.
-func (f *frame) json(what string, v goja.Value) []byte {
+// stringify is like JSON.stringify, but returns null for values without a JSON form.
+func (f *frame) stringify(methodName string, v goja.Value) []byte {
 	if native.IsPromise(v) {
-		f.vm.ThrowType("%s: the value is a Promise: is an await missing?", what)
+		f.vm.ThrowType("%s: the value is a Promise: is an await missing?", methodName)
 	}
 	data, err := f.vm.WriteJSON(v)
 	f.vm.Must(err)

@@ -36,4 +36,4 @@ func (f *frame) ListedHost() string {
 }
 
 // ListedHost returns that of the running hook.
-func (s shared) ListedHost() string { return s.f.ListedHost() }
+func (s sharedScope) ListedHost() string { return s.f.ListedHost() }

@@ -59,7 +59,7 @@ func absoluteURL(r *http.Request) *url.URL {
 func (f *frame) Origin() *fetch.Origin { return f.origin }
 
 // Origin returns that of the running hook.
-func (s shared) Origin() *fetch.Origin { return s.f.origin }
+func (s sharedScope) Origin() *fetch.Origin { return s.f.origin }
 
 // passThroughOnException implements the method of ctx.
 func passThroughOnException(c *vmCache, _ goja.FunctionCall) goja.Value {

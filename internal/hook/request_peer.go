@@ -17,7 +17,7 @@ func (f *frame) Peer() *fetch.Peer {
 }
 
 // Peer returns that of the running hook.
-func (s shared) Peer() *fetch.Peer { return s.f.Peer() }
+func (s sharedScope) Peer() *fetch.Peer { return s.f.Peer() }
 
 // forwardedSet is a set of the X-Forwarded-* headers for which scripts have constants, such as "https", that the client
 // may happen to send too. X-Forwarded-For is not among them: an equal address is no coincidence.
@@ -50,7 +50,7 @@ func (f *frame) NoteForwarded(header string) {
 }
 
 // NoteForwarded records the read for the running hook.
-func (s shared) NoteForwarded(header string) { s.f.NoteForwarded(header) }
+func (s sharedScope) NoteForwarded(header string) { s.f.NoteForwarded(header) }
 
 // MayHaveCopied reports whether the script can know the client's value of an X-Forwarded-* header.
 func (f *frame) MayHaveCopied(header string) bool {
@@ -59,7 +59,7 @@ func (f *frame) MayHaveCopied(header string) bool {
 }
 
 // MayHaveCopied is true, because nothing says what the callback's own request has read.
-func (shared) MayHaveCopied(string) bool { return true }
+func (sharedScope) MayHaveCopied(string) bool { return true }
 
 // BeforeRead implements headers.Watcher.
 func (*requestView) BeforeRead() {}

@@ -13,71 +13,72 @@ import (
 
 // queryView backs request.query and ctx.query().
 type queryView struct {
-	f     *frame
-	pairs *pairs
+	f      *frame
+	params *queryParams
 }
 
 var _ goja.DynamicObject = (*queryView)(nil)
 
-// pairs returns the request's query parameters, parsing them on first use.
-func (s *Scope) pairs() *pairs {
+// queryParams returns the request's query parameters, parsing them on first use.
+func (s *Scope) queryParams() *queryParams {
 	if s.query == nil {
-		s.query = &pairs{list: parsePairs(s.r.URL.RawQuery)}
+		s.query = &queryParams{list: parseQuery(s.r.URL.RawQuery)}
 	}
 	return s.query
 }
 
-func (s *Scope) setQuery(list []pair) { *s.pairs() = pairs{list: list, dirty: true} }
+func (s *Scope) setQuery(list []queryParam) { *s.queryParams() = queryParams{list: list, dirty: true} }
 
 // query returns the JavaScript object for request.query, creating it on first use.
 func (f *frame) query() *goja.Object {
 	if f.queryObj == nil {
-		f.queryObj = f.queryOver(f.scope.pairs())
+		f.queryObj = f.newQueryObject(f.scope.queryParams())
 	}
 	return f.queryObj
 }
 
-// queryOver returns a JavaScript query object that reads and modifies p.
-func (f *frame) queryOver(p *pairs) *goja.Object {
+// newQueryObject returns a JavaScript query object that reads and modifies p.
+func (f *frame) newQueryObject(p *queryParams) *goja.Object {
 	obj := f.object(&queryView{f, p})
 	f.vm.Must(obj.SetPrototype(f.cache.queryPrototype()))
 	return obj
 }
 
-// queryFrom converts a value assigned to request.query: a string, another query, or an object of names and values.
-func (f *frame) queryFrom(v goja.Value) []pair {
+// parseQueryValue converts a value assigned to request.query: a string, another query, or an object of names and
+// values.
+func (f *frame) parseQueryValue(v goja.Value) []queryParam {
 	obj, ok := v.(*goja.Object)
 	if !ok {
 		if goja.IsNull(v) || goja.IsUndefined(v) {
 			return nil
 		}
-		return parsePairs(queryText(v.String()))
+		return parseQuery(escapeQuery(v.String()))
 	}
-	if q, ok := f.cache.viewOf(obj); ok {
-		return append([]pair(nil), q.pairs.list...)
+	if q, ok := f.cache.asQueryView(obj); ok {
+		return append([]queryParam(nil), q.params.list...)
 	}
 	if jsjson.ClassName(obj) != "Object" {
 		f.vm.ThrowType("request.query: expected a string or an object, got %s", native.TypeName(v))
 	}
 	if len(obj.Keys()) == 0 && obj.Get("toString") != nil {
 		if text := obj.String(); !strings.HasPrefix(text, "[object ") { // a URLSearchParams
-			return parsePairs(queryText(text))
+			return parseQuery(escapeQuery(text))
 		}
 	}
-	var list []pair
+	var list []queryParam
 	native.Entries(f.vm, obj, func(name, v goja.Value) {
-		for _, value := range f.cache.texts(v) {
-			list = append(list, pair{name: name.String(), value: value})
+		for _, value := range f.cache.toStrings(v) {
+			list = append(list, queryParam{name: name.String(), value: value})
 		}
 	})
 	return list
 }
 
-// queryText percent-encodes the characters that cannot appear literally in a query string, as browsers do.
-func queryText(s string) string { return text.PercentEncode(strings.TrimPrefix(s, "?"), `"#<>`) }
+// escapeQuery percent-encodes the characters that cannot appear literally in a query string, as browsers do.
+func escapeQuery(s string) string { return text.PercentEncode(strings.TrimPrefix(s, "?"), `"#<>`) }
 
-// texts converts an array to one string per item, and any other value to a single string.
-func (c *vmCache) texts(v goja.Value) []string {
+// toStrings converts an array to one string per item, and any other value to a single string.
+func (c *vmCache) toStrings(v goja.Value) []string {
 	obj, ok := v.(*goja.Object)
 	if !ok || jsjson.ClassName(obj) != "Array" {
 		return []string{native.Text(v)}
@@ -100,7 +101,7 @@ func (v *queryView) Get(key string) goja.Value {
 	if native.IsObjectMember(key) {
 		return nil // inherited from the prototype
 	}
-	value, ok := v.pairs.get(key)
+	value, ok := v.params.get(key)
 	if !ok {
 		return nil
 	}
@@ -113,7 +114,7 @@ func (v *queryView) Set(key string, val goja.Value) bool {
 	if v.f.cache.query.Has(key) || native.IsObjectMember(key) {
 		v.f.vm.ThrowType("query.%s is a method; use query.set(%q, value)", key, key)
 	}
-	v.pairs.set(key, v.f.cache.texts(val)...)
+	v.params.set(key, v.f.cache.toStrings(val)...)
 	return true
 }
 
@@ -123,24 +124,24 @@ func (v *queryView) Has(key string) bool {
 	if v.f.cache.query.Has(key) {
 		return true
 	}
-	_, ok := v.pairs.get(key)
+	_, ok := v.params.get(key)
 	return ok && !native.IsObjectMember(key)
 }
 
 // Delete implements goja.DynamicObject.
 func (v *queryView) Delete(key string) bool {
 	v.f.Check()
-	v.pairs.delete(key)
+	v.params.delete(key)
 	return true
 }
 
 // Keys implements goja.DynamicObject.
 func (v *queryView) Keys() []string {
 	v.f.Check()
-	return v.pairs.names()
+	return v.params.names()
 }
 
-func (c *vmCache) viewOf(v goja.Value) (*queryView, bool) {
+func (c *vmCache) asQueryView(v goja.Value) (*queryView, bool) {
 	obj, ok := v.(*goja.Object)
 	if !ok || obj.ExportType() != reflect.TypeFor[*queryView]() {
 		return nil, false
@@ -152,7 +153,7 @@ func (c *vmCache) viewOf(v goja.Value) (*queryView, bool) {
 // queryOf returns the queryView behind a method's JavaScript receiver. It throws if the receiver is not a query object
 // or its request has finished.
 func (c *vmCache) queryOf(this goja.Value) *queryView {
-	q, ok := c.viewOf(this)
+	q, ok := c.asQueryView(this)
 	if !ok {
 		c.vm.ThrowType("this method must be called on a query, as in query.get(name)")
 	}
@@ -162,7 +163,7 @@ func (c *vmCache) queryOf(this goja.Value) *queryView {
 
 var queryMethods = map[string]method{
 	"get": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		value, ok := c.queryOf(call.This).pairs.get(call.Argument(0).String())
+		value, ok := c.queryOf(call.This).params.get(call.Argument(0).String())
 		if !ok && c.vm.Program().StandardObjects() {
 			return goja.Null()
 		}
@@ -171,31 +172,31 @@ var queryMethods = map[string]method{
 	"getAll": {Arity: 1, Call: queryValues},
 	"values": {Arity: 1, Call: queryValues},
 	"set": {Arity: 2, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		c.queryOf(call.This).pairs.set(call.Argument(0).String(), native.Text(call.Argument(1)))
+		c.queryOf(call.This).params.set(call.Argument(0).String(), native.Text(call.Argument(1)))
 		return goja.Undefined()
 	}},
 	"add": {Arity: 2, Call: addQuery}, "append": {Arity: 2, Call: addQuery},
 	"del": {Arity: 1, Call: deleteQuery}, "delete": {Arity: 1, Call: deleteQuery},
 	"has": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		_, ok := c.queryOf(call.This).pairs.get(call.Argument(0).String())
+		_, ok := c.queryOf(call.This).params.get(call.Argument(0).String())
 		return c.rt.ToValue(ok)
 	}},
 	"encode": {Arity: 0, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		return c.str(c.queryOf(call.This).pairs.encode())
+		return c.str(c.queryOf(call.This).params.encode())
 	}},
 	"toString": {Arity: 0, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		return c.str(c.queryOf(call.This).pairs.raw())
+		return c.str(c.queryOf(call.This).params.raw())
 	}},
 	"keys": {Arity: 0, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		return native.Strings(c.vm, c.queryOf(call.This).pairs.names())
+		return native.Strings(c.vm, c.queryOf(call.This).params.names())
 	}},
 	"toJSON":  {Arity: 0, Call: queryJSON},
 	"entries": {Call: queryEntries},
 	"forEach": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		q := c.queryOf(call.This)
 		fn := native.Callback(c.vm, "query.forEach", call.Argument(0))
-		for _, p := range append([]pair(nil), q.pairs.list...) {
-			if !p.bad {
+		for _, p := range append([]queryParam(nil), q.params.list...) {
+			if !p.malformed {
 				native.Invoke(fn, call.Argument(1), c.str(p.value), c.str(p.name), call.This)
 			}
 		}
@@ -214,11 +215,11 @@ func (c *vmCache) queryPrototype() *goja.Object {
 func queryValues(c *vmCache, call goja.FunctionCall) goja.Value {
 	q := c.queryOf(call.This)
 	if len(call.Arguments) > 0 {
-		return native.Strings(c.vm, q.pairs.values(call.Argument(0).String()))
+		return native.Strings(c.vm, q.params.values(call.Argument(0).String()))
 	}
 	var list []string
-	for _, p := range q.pairs.list {
-		if !p.bad {
+	for _, p := range q.params.list {
+		if !p.malformed {
 			list = append(list, p.value)
 		}
 	}
@@ -226,12 +227,12 @@ func queryValues(c *vmCache, call goja.FunctionCall) goja.Value {
 }
 
 func addQuery(c *vmCache, call goja.FunctionCall) goja.Value {
-	c.queryOf(call.This).pairs.add(call.Argument(0).String(), native.Text(call.Argument(1)))
+	c.queryOf(call.This).params.add(call.Argument(0).String(), native.Text(call.Argument(1)))
 	return goja.Undefined()
 }
 
 func deleteQuery(c *vmCache, call goja.FunctionCall) goja.Value {
-	c.queryOf(call.This).pairs.delete(call.Argument(0).String())
+	c.queryOf(call.This).params.delete(call.Argument(0).String())
 	return goja.Undefined()
 }
 
@@ -239,7 +240,7 @@ func deleteQuery(c *vmCache, call goja.FunctionCall) goja.Value {
 // covers parameters that are named like a method, such as "get".
 func queryJSON(c *vmCache, call goja.FunctionCall) goja.Value {
 	obj := c.rt.NewObject()
-	p := c.queryOf(call.This).pairs
+	p := c.queryOf(call.This).params
 	for _, name := range p.names() {
 		value, _ := p.get(name)
 		// Avoid obj.Set, which would treat a parameter named __proto__ as the prototype. DefineDataProperty cannot fail
@@ -251,8 +252,8 @@ func queryJSON(c *vmCache, call goja.FunctionCall) goja.Value {
 
 func queryEntries(c *vmCache, call goja.FunctionCall) goja.Value {
 	var list []any
-	for _, p := range c.queryOf(call.This).pairs.list {
-		if !p.bad {
+	for _, p := range c.queryOf(call.This).params.list {
+		if !p.malformed {
 			list = append(list, c.rt.NewArray(p.name, p.value))
 		}
 	}

@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// pairs holds query parameters in order. A parameter that no script modifies is forwarded exactly as the client sent
-// it, even if it is malformed.
-type pairs struct {
-	list  []pair
+// queryParams holds query parameters in order. A parameter that no script modifies is forwarded exactly as the client
+// sent it, even if it is malformed.
+type queryParams struct {
+	list  []queryParam
 	dirty bool             // the list has changed since it was last written to the request
 	index map[string][]int // positions by name; built on demand
 }
@@ -18,18 +18,18 @@ type pairs struct {
 // reading or changing every parameter by name must not take quadratic time.
 const maxScanned = 32
 
-// pair is one query parameter. raw is its original "name=value" text, or empty if a script has set the parameter.
-type pair struct {
+// queryParam is one query parameter. raw is its original "name=value" text, or empty if a script has set the parameter.
+type queryParam struct {
 	name, value string
 	raw         string
-	// bad is true if the parameter is malformed. Scripts cannot see such a parameter. It is still forwarded, unless a
-	// script sets or deletes a parameter of the same name. A deleted parameter leaves a bad pair without raw text, so
-	// that the positions of the others stay valid.
-	bad bool
+	// malformed is true if the parameter is malformed. Scripts cannot see such a parameter. It is still forwarded,
+	// unless a script sets or deletes a parameter of the same name. A deleted parameter leaves a bad pair without raw
+	// text, so that the positions of the others stay valid.
+	malformed bool
 }
 
-func parsePairs(query string) []pair {
-	var list []pair
+func parseQuery(query string) []queryParam {
+	var list []queryParam
 	for part := range strings.SplitSeq(query, "&") {
 		if part == "" {
 			continue
@@ -38,18 +38,18 @@ func parsePairs(query string) []pair {
 		n, err1 := url.QueryUnescape(name)
 		v, err2 := url.QueryUnescape(value)
 		bad := err1 != nil || err2 != nil || strings.Contains(part, ";")
-		list = append(list, pair{name: n, value: v, raw: part, bad: bad})
+		list = append(list, queryParam{name: n, value: v, raw: part, malformed: bad})
 	}
 	return list
 }
 
-func (q pair) deleted() bool { return q.bad && q.raw == "" }
+func (q queryParam) isDeleted() bool { return q.malformed && q.raw == "" }
 
 // positions returns the positions of the parameters with the given name, including malformed ones.
-func (p *pairs) positions(name string) (at []int) {
+func (p *queryParams) positions(name string) (at []int) {
 	if len(p.list) <= maxScanned {
 		for i, q := range p.list {
-			if q.name == name && !q.deleted() {
+			if q.name == name && !q.isDeleted() {
 				at = append(at, i)
 			}
 		}
@@ -58,7 +58,7 @@ func (p *pairs) positions(name string) (at []int) {
 	if p.index == nil {
 		p.index = make(map[string][]int)
 		for i, q := range p.list {
-			if !q.deleted() {
+			if !q.isDeleted() {
 				p.index[q.name] = append(p.index[q.name], i)
 			}
 		}
@@ -67,29 +67,29 @@ func (p *pairs) positions(name string) (at []int) {
 }
 
 // first returns the position of the first well-formed parameter with the given name, or -1.
-func (p *pairs) first(name string) int {
+func (p *queryParams) first(name string) int {
 	if len(p.list) <= maxScanned {
-		return slices.IndexFunc(p.list, func(q pair) bool { return q.name == name && !q.bad })
+		return slices.IndexFunc(p.list, func(q queryParam) bool { return q.name == name && !q.malformed })
 	}
 	for _, i := range p.positions(name) {
-		if !p.list[i].bad {
+		if !p.list[i].malformed {
 			return i
 		}
 	}
 	return -1
 }
 
-func (p *pairs) get(name string) (string, bool) {
+func (p *queryParams) get(name string) (string, bool) {
 	if i := p.first(name); i >= 0 {
 		return p.list[i].value, true
 	}
 	return "", false
 }
 
-func (p *pairs) values(name string) []string {
+func (p *queryParams) values(name string) []string {
 	var values []string
 	for _, i := range p.positions(name) {
-		if !p.list[i].bad {
+		if !p.list[i].malformed {
 			values = append(values, p.list[i].value)
 		}
 	}
@@ -97,10 +97,10 @@ func (p *pairs) values(name string) []string {
 }
 
 // names returns the distinct names, in order.
-func (p *pairs) names() []string {
+func (p *queryParams) names() []string {
 	var names []string
 	for i := range p.list {
-		if !p.list[i].bad && p.first(p.list[i].name) == i {
+		if !p.list[i].malformed && p.first(p.list[i].name) == i {
 			names = append(names, p.list[i].name)
 		}
 	}
@@ -108,50 +108,50 @@ func (p *pairs) names() []string {
 }
 
 // set replaces the values of name, at the position of its first occurrence.
-func (p *pairs) set(name string, values ...string) {
-	at := p.positions(name)
+func (p *queryParams) set(name string, values ...string) {
+	positions := p.positions(name)
 	p.delete(name)
-	if len(at) == 0 || len(values) == 0 {
+	if len(positions) == 0 || len(values) == 0 {
 		for _, v := range values {
 			p.add(name, v)
 		}
 		return
 	}
-	added := make([]pair, len(values))
+	added := make([]queryParam, len(values))
 	for i, v := range values {
-		added[i] = pair{name: name, value: v}
+		added[i] = queryParam{name: name, value: v}
 	}
 	if len(added) > 1 {
-		p.list = slices.Replace(p.list, at[0], at[0]+1, added...)
+		p.list = slices.Replace(p.list, positions[0], positions[0]+1, added...)
 		p.index = nil
 	} else {
-		p.list[at[0]] = added[0]
+		p.list[positions[0]] = added[0]
 		if p.index != nil {
-			p.index[name] = at[:1]
+			p.index[name] = positions[:1]
 		}
 	}
 }
 
-func (p *pairs) add(name, value string) {
+func (p *queryParams) add(name, value string) {
 	if p.index != nil {
 		p.index[name] = append(p.index[name], len(p.list))
 	}
-	p.list = append(p.list, pair{name: name, value: value})
+	p.list = append(p.list, queryParam{name: name, value: value})
 	p.dirty = true
 }
 
-func (p *pairs) delete(name string) {
+func (p *queryParams) delete(name string) {
 	for _, i := range p.positions(name) {
-		p.list[i], p.dirty = pair{bad: true}, true
+		p.list[i], p.dirty = queryParam{malformed: true}, true
 	}
 	delete(p.index, name)
 }
 
 // raw returns the query string to send: in order, with untouched parameters unchanged.
-func (p *pairs) raw() string {
+func (p *queryParams) raw() string {
 	var b strings.Builder
 	for _, q := range p.list {
-		if q.deleted() {
+		if q.isDeleted() {
 			continue
 		}
 		if b.Len() > 0 {
@@ -170,10 +170,10 @@ func (p *pairs) raw() string {
 
 // encode returns the query string sorted by name, like url.Values.Encode. Existing scripts expect this order from
 // query.encode().
-func (p *pairs) encode() string {
+func (p *queryParams) encode() string {
 	values := make(url.Values, len(p.list))
 	for _, q := range p.list {
-		if !q.bad {
+		if !q.malformed {
 			values.Add(q.name, q.value)
 		}
 	}

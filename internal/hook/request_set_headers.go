@@ -41,7 +41,7 @@ type headerField struct{ name, value string }
 // TrackSetHeaders makes s remember the values that steps and hooks give to request headers from now on.
 func (s *State) TrackSetHeaders() { s.bags().tracksSetHeaders = true }
 
-func (s *State) tracksSetHeaders() bool { return s.kept != nil && s.kept.tracksSetHeaders }
+func (s *State) tracksSetHeaders() bool { return s.extras != nil && s.extras.tracksSetHeaders }
 
 // NoteSetHeader records that a step or a hook has replaced the values of a request header with its own. It does
 // nothing before [State.TrackSetHeaders].
@@ -52,14 +52,14 @@ func (s *State) NoteSetHeader(name string, values []string) {
 
 	for _, value := range values {
 		if !s.HasSetHeader(name, value) {
-			s.kept.setHeaders = append(s.kept.setHeaders, headerField{name, value})
+			s.extras.setHeaders = append(s.extras.setHeaders, headerField{name, value})
 		}
 	}
 }
 
 // HasSetHeader reports whether [State.NoteSetHeader] has recorded a value of a header.
 func (s *State) HasSetHeader(name, value string) bool {
-	return s.kept != nil && slices.Contains(s.kept.setHeaders, headerField{name, value})
+	return s.extras != nil && slices.Contains(s.extras.setHeaders, headerField{name, value})
 }
 
 var _ headers.SetWatcher = (*requestView)(nil)
@@ -75,14 +75,14 @@ func (v *requestView) state() *State {
 // AfterGet implements [headers.SetWatcher].
 func (v *requestView) AfterGet(name string) {
 	if s := v.state(); s != nil && s.tracksSetHeaders() {
-		s.kept.readHeaders = s.kept.readHeaders.with(name)
+		s.extras.readHeaders = s.extras.readHeaders.with(name)
 	}
 }
 
 // AfterSet implements [headers.SetWatcher]. A script that has read the header may only be writing the client's value
 // back, as in a loop over all headers.
 func (v *requestView) AfterSet(name string, values []string) {
-	if s := v.state(); s != nil && s.tracksSetHeaders() && !s.kept.readHeaders.has(name) {
+	if s := v.state(); s != nil && s.tracksSetHeaders() && !s.extras.readHeaders.has(name) {
 		s.NoteSetHeader(name, values)
 	}
 }

@@ -30,17 +30,17 @@ type upload struct {
 	io.ReadCloser
 	touched, arrived atomic.Bool
 
-	mu      sync.Mutex
-	changed sync.Cond
-	reading bool         // a read from the client is in progress
-	ahead   bytes.Buffer // bytes received from the client, but not yet returned by Read
-	err     error        // returned by Read once the buffer is drained
-	size    int64        // the Content-Length, or -1 if unknown
-	seen    []byte       // a copy of the received bytes; stops growing beyond smallUpload
+	mu        sync.Mutex
+	changed   sync.Cond
+	reading   bool         // a read from the client is in progress
+	readAhead bytes.Buffer // bytes received from the client, but not yet returned by Read
+	err       error        // returned by Read once the buffer is drained
+	size      int64        // the Content-Length, or -1 if unknown
+	recorded  []byte       // a copy of the received bytes; stops growing beyond smallUpload
 
 	// The following fields are set by [upload.keep]. The work channel is closed when the background work ends.
 	progress chan struct{} // signaled after each read from the client
-	work     <-chan struct{}
+	workDone <-chan struct{}
 }
 
 func newUpload(r *http.Request) *upload {
@@ -54,13 +54,13 @@ func (u *upload) Read(p []byte) (int, error) {
 	u.touched.Store(true)
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	for u.reading && u.ahead.Len() == 0 && u.err == nil {
+	for u.reading && u.readAhead.Len() == 0 && u.err == nil {
 		u.changed.Wait()
 	}
 	switch {
-	case u.ahead.Len() > 0:
+	case u.readAhead.Len() > 0:
 		u.changed.Broadcast()
-		return u.ahead.Read(p)
+		return u.readAhead.Read(p)
 	case u.err != nil:
 		return 0, u.err
 	}
@@ -80,8 +80,8 @@ func (u *upload) receive(p []byte) int {
 		return 0
 	}
 	u.err = err
-	if max(u.size, int64(len(u.seen))) <= smallUpload {
-		u.seen = append(u.seen, p[:min(n, smallUpload+1)]...)
+	if max(u.size, int64(len(u.recorded))) <= smallUpload {
+		u.recorded = append(u.recorded, p[:min(n, smallUpload+1)]...)
 	}
 	u.arrived.Store(err != nil)
 	select {
@@ -94,34 +94,35 @@ func (u *upload) receive(p []byte) int {
 // whole returns the bytes recorded so far. It also reports whether they are the complete body, which is never the case
 // for a body larger than smallUpload. The caller holds u.mu.
 func (u *upload) whole() ([]byte, bool) {
-	n := int64(len(u.seen))
+	n := int64(len(u.recorded))
 	reachedEnd := n == u.size || (u.size < 0 && errors.Is(u.err, io.EOF))
-	return u.seen, n <= smallUpload && reachedEnd
+	return u.recorded, n <= smallUpload && reachedEnd
 }
 
-// pending reports whether more of the body may still arrive. u may be nil.
-func (u *upload) pending() bool { return u != nil && !u.arrived.Load() }
+// isPending reports whether more of the body may still arrive. u may be nil.
+func (u *upload) isPending() bool { return u != nil && !u.arrived.Load() }
 
-// keep starts a goroutine that reads the rest of the request body into u.ahead, for use by ctx.waitUntil work. The
-// goroutine pauses while u.ahead holds more than limit bytes, and stops reading once the hook's context (call) is done.
-func (u *upload) keep(call context.Context, bodies *js.Bodies, limit int64) {
+// startBuffering starts a goroutine that reads the rest of the request body into u.ahead, for use by ctx.waitUntil
+// work. The goroutine pauses while u.ahead holds more than limit bytes, and stops reading once the hook's context
+// (call) is done.
+func (u *upload) startBuffering(hookCtx context.Context, bodies *js.Bodies, limit int64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.progress, u.work = make(chan struct{}, 1), call.Done()
+	u.progress, u.workDone = make(chan struct{}, 1), hookCtx.Done()
 	go func() {
 		buf := make([]byte, 16<<10)
-		counted := 0
+		charged := 0
 		u.mu.Lock()
 		defer u.mu.Unlock()
-		for u.err == nil && call.Err() == nil {
-			if u.reading || int64(u.ahead.Len()) > limit {
+		for u.err == nil && hookCtx.Err() == nil {
+			if u.reading || int64(u.readAhead.Len()) > limit {
 				u.changed.Wait()
 				continue
 			}
 			n := u.receive(buf)
-			u.ahead.Write(buf[:n])
-			if more := u.ahead.Len() - counted; more > 0 {
-				counted += more
+			u.readAhead.Write(buf[:n])
+			if more := u.readAhead.Len() - charged; more > 0 {
+				charged += more
 				u.mu.Unlock()
 				bodies.Add(more)
 				u.mu.Lock()
@@ -133,14 +134,14 @@ func (u *upload) keep(call context.Context, bodies *js.Bodies, limit int64) {
 // await waits until the whole body has been buffered or the background work has ended. If untilPause is true, it also
 // stops waiting when the client sends nothing for uploadPause, and then returns true. u may be nil.
 func (u *upload) await(untilPause bool) (paused bool) {
-	for u.pending() && u.work != nil {
+	for u.isPending() && u.workDone != nil {
 		var pause <-chan time.Time
 		if untilPause {
 			pause = time.After(uploadPause)
 		}
 		select {
 		case <-u.progress:
-		case <-u.work:
+		case <-u.workDone:
 			return false
 		case <-pause:
 			return true
@@ -160,16 +161,16 @@ func (u *upload) end() {
 	u.changed.Broadcast()
 }
 
-// keepUpload starts buffering the request body for the ctx.waitUntil work of a requestHandler. If the hook rejected the
-// request without reading the body, the body is buffered only if it is known to be small and the client is not waiting
-// for 100 Continue.
-func (f *frame) keepUpload(failed bool) {
+// bufferUpload starts buffering the request body for the ctx.waitUntil work of a requestHandler. If the hook rejected
+// the request without reading the body, the body is buffered only if it is known to be small and the client is not
+// waiting for 100 Continue.
+func (f *frame) bufferUpload(failed bool) {
 	s, u := f.scope, f.scope.upload
-	if f.hook != RequestHandler || !u.pending() {
+	if f.hook != RequestHandler || !u.isPending() {
 		return
 	}
 	small := s.r.ContentLength >= 0 && s.r.ContentLength <= smallUpload && s.r.Header["Expect"] == nil
 	if rejected := failed || s.status >= http.StatusBadRequest; !rejected || small || u.touched.Load() {
-		u.keep(f.vm.Context(), f.vm.Bodies(), f.vm.Limits().Body)
+		u.startBuffering(f.vm.Context(), f.vm.Bodies(), f.vm.Limits().Body)
 	}
 }

@@ -218,7 +218,7 @@ var responseMethods = map[string]method{
 	}},
 	"json": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.current()
-		data := f.json("response.json", call.Argument(0)) // throws before anything is written
+		data := f.stringify("response.json", call.Argument(0)) // throws before anything is written
 		alone := !f.scope.wrote
 		if alone {
 			f.scope.w.Header()["Content-Type"] = []string{"application/json"}

@@ -94,7 +94,7 @@ func (f *frame) Permit() func(context.Context) error {
 }
 
 // Permit returns that of the running hook.
-func (s shared) Permit() func(context.Context) error { return s.f.Permit() }
+func (s sharedScope) Permit() func(context.Context) error { return s.f.Permit() }
 
 // claim makes the calls that wait a part of the background work. r may be nil.
 func (r *refusal) claim() {

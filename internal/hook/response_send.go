@@ -35,7 +35,7 @@ func (s *Scope) SendRest() error {
 		err = s.send(a)
 	}
 	responded := err == nil && s.wrote
-	if responded && u.pending() && u.work != nil {
+	if responded && u.isPending() && u.workDone != nil {
 		_ = http.NewResponseController(s.w).Flush() // flushing may be unsupported
 		u.await(false)
 	}
@@ -49,7 +49,7 @@ func (s *Scope) send(a *fetch.Answer) error {
 		return nil
 	}
 	defer func() { _ = a.Body.Close() }() // Read reports the errors that matter
-	duplex := s.upload.pending() && !a.Buffered()
+	duplex := s.upload.isPending() && !a.Buffered()
 	if duplex && a.Echoes() {
 		// The response echoes the request body, so the client may need a 100 Continue, which must precede the response
 		// header. An empty read makes net/http send it. An error can be ignored, because the next read returns it
@@ -95,7 +95,7 @@ func (b *sizedBody) Write(p []byte) (int, error) {
 // writeEmpty sends a response without a body. If the request body is still arriving, it sets Content-Length: 0, so that
 // the client knows that the response is complete even though the handler keeps reading.
 func (s *Scope) writeEmpty(status int) {
-	if s.upload.pending() && s.r.Method != http.MethodHead {
+	if s.upload.isPending() && s.r.Method != http.MethodHead {
 		s.writeHead(status, 0)
 	} else {
 		s.writeHead(status, -1)

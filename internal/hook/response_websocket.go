@@ -69,5 +69,5 @@ func (s *Scope) upgrade() (from io.ReadCloser, to io.Writer, _ error) {
 		return nil, nil, err
 	}
 	_ = buffered.Flush() // a write error resurfaces when tunnel copies to conn
-	return replay{buffered.Reader, conn}, conn, nil
+	return replayBody{buffered.Reader, conn}, conn, nil
 }

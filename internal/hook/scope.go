@@ -27,7 +27,7 @@ type Scope struct {
 	upload *upload       // the request body if it is shared with a Worker or the next handler, or nil
 	broken error         // why a started response could not be completed, or nil
 	body   requestBody
-	query  *pairs
+	query  *queryParams
 	added  http.Header // see Added
 
 	wrote            bool // the response header has been written

@@ -32,10 +32,10 @@ type Decisions struct {
 
 // Decisions returns those of the request.
 func (s *State) Decisions() Decisions {
-	if s.kept == nil {
+	if s.extras == nil {
 		return Decisions{}
 	}
-	return s.kept.decisions
+	return s.extras.decisions
 }
 
 // Decide returns the decisions of the request for modification.
@@ -43,7 +43,7 @@ func (s *State) Decide() *Decisions { return &s.bags().decisions }
 
 // Restore undoes the decisions that were made since [State.Decisions] returned d.
 func (s *State) Restore(d Decisions) {
-	if s.kept != nil {
-		s.kept.decisions = d
+	if s.extras != nil {
+		s.extras.decisions = d
 	}
 }

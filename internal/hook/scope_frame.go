@@ -69,26 +69,26 @@ func (f *frame) Namespace() string {
 // not access the request.
 func (f *frame) Loops() []string { return f.loops }
 
-// shared is what vm.Scope returns when a pending callback from an earlier request runs in the middle of the current
-// request's hook, whose frame is f. The callback can access the current request only through objects that the hook
-// handed to it, for example via a job queue. It may still use fetch and the namespace's data, because the hook may be
-// awaiting its result.
-type shared struct{ f *frame }
+// sharedScope is what vm.Scope returns when a pending callback from an earlier request runs in the middle of the
+// current request's hook, whose frame is f. The callback can access the current request only through objects that the
+// hook handed to it, for example via a job queue. It may still use fetch and the namespace's data, because the hook may
+// be awaiting its result.
+type sharedScope struct{ f *frame }
 
 // Shared implements [js.SharedScope].
-func (f *frame) Shared() any { return shared{f} }
+func (f *frame) Shared() any { return sharedScope{f} }
 
 // Namespace returns the running hook's namespace. All requests on a VM have the same namespace.
-func (s shared) Namespace() string { return s.f.Namespace() }
+func (s sharedScope) Namespace() string { return s.f.Namespace() }
 
 // Table returns [State.Table], for dgate/storage.
 func (f *frame) Table() uint64 { return f.scope.info.State.Table }
 
 // Table returns that of the running hook's request.
-func (s shared) Table() uint64 { return s.f.Table() }
+func (s sharedScope) Table() uint64 { return s.f.Table() }
 
 // Loops returns the CDN-Loop header of the running hook's request.
-func (s shared) Loops() []string { return s.f.loops }
+func (s sharedScope) Loops() []string { return s.f.loops }
 
 // Check implements headers.Guard. It throws unless f is its VM's current frame and the request is still available.
 func (f *frame) Check() {

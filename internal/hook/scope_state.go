@@ -41,7 +41,7 @@ type State struct {
 
 	id     string // the request ID; generated on first use unless set by SetID
 	values map[string]storedValue
-	kept   *bags
+	extras *bags
 }
 
 // SetID sets the request ID that scripts see, in place of a random one.
@@ -92,21 +92,21 @@ func (s *State) SetVeto(check func(*http.Request) error) { s.bags().veto = check
 
 // Veto returns the error of the check that [State.SetVeto] has set, if any.
 func (s *State) Veto(r *http.Request) error {
-	if s.kept == nil || s.kept.veto == nil {
+	if s.extras == nil || s.extras.veto == nil {
 		return nil
 	}
-	return s.kept.veto(r)
+	return s.extras.veto(r)
 }
 
-func (s *State) hostSet() bool { return s.kept != nil && s.kept.hostSet }
+func (s *State) hostSet() bool { return s.extras != nil && s.extras.hostSet }
 
 // Background returns a function that waits for the ctx.waitUntil work of all hooks, or nil if there is none. The
 // function may be called after the request has ended.
 func (s *State) Background() (wait func() (failed bool)) {
-	if s.kept == nil {
+	if s.extras == nil {
 		return nil
 	}
-	return s.kept.background
+	return s.extras.background
 }
 
 // AddBackground adds the work of one hook to [State.Background].
@@ -117,21 +117,21 @@ func (s *State) AddBackground(wait func() (failed bool)) {
 
 // bags returns the storage for custom properties. It is allocated on first use, since few requests need it.
 func (s *State) bags() *bags {
-	if s.kept == nil {
-		s.kept = new(bags)
+	if s.extras == nil {
+		s.extras = new(bags)
 	}
-	return s.kept
+	return s.extras
 }
 
 // Clone returns a copy of s, for use by a duplicate of the request that is served concurrently with the original.
 func (s *State) Clone() State {
 	out := *s
 	out.values = maps.Clone(s.values)
-	if s.kept != nil {
-		kept := *s.kept
+	if s.extras != nil {
+		kept := *s.extras
 		kept.lookups = slices.Clone(kept.lookups)
 		kept.setHeaders = slices.Clone(kept.setHeaders)
-		out.kept = &kept
+		out.extras = &kept
 	}
 	return out
 }

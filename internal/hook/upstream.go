@@ -94,7 +94,7 @@ func (v *upstreamView) Set(key string, val goja.Value) bool {
 	case key == "status" && f.vm.Program().StandardObjects():
 		up.setStatus(f.statusArg("upstream.status", val))
 	case key == "body":
-		up.write(f.bytes("upstream.body", val))
+		up.write(f.bytesArg("upstream.body", val))
 	default:
 		f.vm.ThrowType("upstream.%s cannot be set; statusCode and body can, and headers.set(name, value)", key)
 	}
@@ -153,13 +153,13 @@ var upstreamMethods = fetchMethods(map[string]method{
 	}},
 	"writeBody": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.current()
-		f.answer().write(f.bytes("writeBody", call.Argument(0)))
+		f.answer().write(f.bytesArg("writeBody", call.Argument(0)))
 		return f.upstream()
 	}},
 	"writeJson": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.current()
 		up := f.answer()
-		up.write(f.json("writeJson", call.Argument(0)))
+		up.write(f.stringify("writeJson", call.Argument(0)))
 		up.resp.Header["Content-Type"] = []string{"application/json"}
 		return f.upstream()
 	}},
@@ -186,11 +186,11 @@ var upstreamMethods = fetchMethods(map[string]method{
 	}},
 	"query": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.current()
-		var p pairs
+		var p queryParams
 		if r := f.answer().resp.Request; r != nil {
-			p.list = parsePairs(r.URL.RawQuery)
+			p.list = parseQuery(r.URL.RawQuery)
 		}
-		return f.queryOver(&p)
+		return f.newQueryObject(&p)
 	}},
 	"cookie": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		return c.cookies(setCookiesOf(c.current().answer().resp.Header))

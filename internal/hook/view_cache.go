@@ -64,7 +64,7 @@ func (c *vmCache) running() *frame {
 	switch scope := c.vm.Scope().(type) {
 	case *frame:
 		return scope
-	case shared:
+	case sharedScope:
 		if scope.f.cache == c && c.frames == 1 {
 			return scope.f
 		}

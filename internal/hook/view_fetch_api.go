@@ -39,9 +39,9 @@ func fetchMethods(
 	return table
 }
 
-// overridable reports whether a member of the request gives way to a script's own property of that name. Modules may
+// isOverridable reports whether a member of the request gives way to a script's own property of that name. Modules may
 // have used these names before the request had them.
-func overridable(key string) bool {
+func isOverridable(key string) bool {
 	return key == "url" || key == "json" || key == "text" || key == "arrayBuffer"
 }
 
