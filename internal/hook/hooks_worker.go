@@ -31,8 +31,15 @@ func (f *frame) webRequest() *goja.Object {
 	r := f.scope.r
 	f.revealHost()
 	init := fetch.RequestInit{
-		Method: httpmsg.Method(r), URL: absoluteURL(r), Header: r.Header, Host: r.Host, Size: r.ContentLength,
-		Origin: f.origin, Trace: f.hostTrace(), Client: f.scope.info.RemoteAddr, Leaves: f.background.onDisconnect,
+		Method: httpmsg.Method(r),
+		URL:    absoluteURL(r),
+		Header: r.Header,
+		Host:   r.Host,
+		Size:   r.ContentLength,
+		Origin: f.origin,
+		Trace:  f.hostTrace(),
+		Client: f.scope.info.RemoteAddr,
+		Leaves: f.background.onDisconnect,
 	}
 	if httpmsg.Connects(r) {
 		init.Header = handshakeHeader(r.Header)
@@ -42,11 +49,13 @@ func (f *frame) webRequest() *goja.Object {
 		body := io.Reader(f.scope.upload)
 		if codings, err := fetch.Codings(r.Header["Content-Encoding"]); err == nil && len(codings) > 0 {
 			body = fetch.Decode(body, codings...)
-			init.Size, init.Header = -1, r.Header.Clone()
+			init.Size = -1
+			init.Header = r.Header.Clone()
 			dropEncoded(init.Header)
 			delete(init.Header, "Content-Length")
 		}
-		init.Body, init.TooLarge = clientBody{body}, tooLarge("request", f.scope.info.MaxBody)
+		init.Body = clientBody{body}
+		init.TooLarge = tooLarge("request", f.scope.info.MaxBody)
 	}
 	return fetch.NewRequest(f.vm, init)
 }

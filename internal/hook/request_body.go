@@ -161,7 +161,8 @@ func (b *requestBody) receive(f *frame) {
 	case errors.Is(b.err, errLimit):
 		// Put back what was read, so that the request can still be proxied.
 		r.Body = replayBody{io.MultiReader(bytes.NewReader(b.data), src), src}
-		b.data, b.err = nil, tooLarge("request", limit)
+		b.data = nil
+		b.err = tooLarge("request", limit)
 	case ctx.Err() == nil:
 		b.data = nil
 		r.Body = failedBody{src, b.err}

@@ -20,7 +20,9 @@ func (v *requestView) SetHost(host string) {
 		v.vm.ThrowType("request.host: %q is not a host or host:port", host)
 	}
 	v.scope.r.Host = host
-	v.scope.hostSet, v.scope.bags().hostSet = true, true
+
+	v.scope.hostSet = true
+	v.scope.bags().hostSet = true
 }
 
 // NoteHostListed implements [headers.HostOwner].

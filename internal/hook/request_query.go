@@ -175,8 +175,10 @@ var queryMethods = map[string]method{
 		c.queryOf(call.This).params.set(call.Argument(0).String(), native.Text(call.Argument(1)))
 		return goja.Undefined()
 	}},
-	"add": {Arity: 2, Call: addQuery}, "append": {Arity: 2, Call: addQuery},
-	"del": {Arity: 1, Call: deleteQuery}, "delete": {Arity: 1, Call: deleteQuery},
+	"add":    {Arity: 2, Call: addQuery},
+	"append": {Arity: 2, Call: addQuery},
+	"del":    {Arity: 1, Call: deleteQuery},
+	"delete": {Arity: 1, Call: deleteQuery},
 	"has": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		_, ok := c.queryOf(call.This).params.get(call.Argument(0).String())
 		return c.rt.ToValue(ok)

@@ -34,11 +34,11 @@ func parseQuery(query string) []queryParam {
 		if part == "" {
 			continue
 		}
-		name, value, _ := strings.Cut(part, "=")
-		n, err1 := url.QueryUnescape(name)
-		v, err2 := url.QueryUnescape(value)
-		bad := err1 != nil || err2 != nil || strings.Contains(part, ";")
-		list = append(list, queryParam{name: n, value: v, raw: part, malformed: bad})
+		rawName, rawValue, _ := strings.Cut(part, "=")
+		name, nameErr := url.QueryUnescape(rawName)
+		value, valueErr := url.QueryUnescape(rawValue)
+		malformed := nameErr != nil || valueErr != nil || strings.Contains(part, ";")
+		list = append(list, queryParam{name: name, value: value, raw: part, malformed: malformed})
 	}
 	return list
 }
@@ -142,7 +142,8 @@ func (p *queryParams) add(name, value string) {
 
 func (p *queryParams) delete(name string) {
 	for _, i := range p.positions(name) {
-		p.list[i], p.dirty = queryParam{malformed: true}, true
+		p.list[i] = queryParam{malformed: true}
+		p.dirty = true
 	}
 	delete(p.index, name)
 }

@@ -25,7 +25,8 @@ func (f *frame) AsRouted(path string, to http.RoundTripper) (string, http.RoundT
 		resend.Stripped = info.Stripped
 	}
 	if service := info.service(); service != nil {
-		resend.Service, resend.Preferred = service.Name, info.State.Decisions().Preferred
+		resend.Service = service.Name
+		resend.Preferred = info.State.Decisions().Preferred
 	}
 	if info.Services != nil {
 		to = info.Services.AsRoute(to, info.Route, resend)

@@ -48,7 +48,9 @@ func viewTLS(state *tls.ConnectionState) *tlsView {
 	v := &tlsView{
 		// Spell the version as Caddy's configuration and placeholders do: "tls1.3".
 		Version: strings.ToLower(strings.ReplaceAll(tls.VersionName(state.Version), " ", "")),
-		Cipher:  tls.CipherSuiteName(state.CipherSuite), SNI: state.ServerName, Proto: state.NegotiatedProtocol,
+		Cipher:  tls.CipherSuiteName(state.CipherSuite),
+		SNI:     state.ServerName,
+		Proto:   state.NegotiatedProtocol,
 	}
 	if len(state.VerifiedChains) > 0 && len(state.VerifiedChains[0]) > 0 {
 		v.Client = viewClient(state.VerifiedChains[0][0])
@@ -59,10 +61,15 @@ func viewTLS(state *tls.ConnectionState) *tlsView {
 func viewClient(cert *x509.Certificate) *clientView {
 	fingerprint := sha256.Sum256(cert.Raw)
 	v := &clientView{
-		Subject: cert.Subject.String(), Issuer: cert.Issuer.String(), SANs: []string{},
-		Fingerprint: hex.EncodeToString(fingerprint[:]), Serial: cert.SerialNumber.Text(16),
+		Subject:     cert.Subject.String(),
+		Issuer:      cert.Issuer.String(),
+		SANs:        []string{},
+		Fingerprint: hex.EncodeToString(fingerprint[:]),
+		Serial:      cert.SerialNumber.Text(16),
 	}
-	v.SANs = append(append(v.SANs, cert.DNSNames...), cert.EmailAddresses...)
+
+	v.SANs = append(v.SANs, cert.DNSNames...)
+	v.SANs = append(v.SANs, cert.EmailAddresses...)
 	for _, ip := range cert.IPAddresses {
 		v.SANs = append(v.SANs, ip.String())
 	}

@@ -28,7 +28,8 @@ var errUploadGone = errors.New("the response ended before the body had arrived")
 // handler returns and net/http closes the body.
 type upload struct {
 	io.ReadCloser
-	touched, arrived atomic.Bool
+	touched atomic.Bool // Read has been called
+	arrived atomic.Bool // nothing more will come from the client
 
 	mu        sync.Mutex
 	changed   sync.Cond
@@ -108,7 +109,8 @@ func (u *upload) isPending() bool { return u != nil && !u.arrived.Load() }
 func (u *upload) startBuffering(hookCtx context.Context, bodies *js.Bodies, limit int64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.progress, u.workDone = make(chan struct{}, 1), hookCtx.Done()
+	u.progress = make(chan struct{}, 1)
+	u.workDone = hookCtx.Done()
 	go func() {
 		buf := make([]byte, 16<<10)
 		charged := 0
@@ -165,12 +167,14 @@ func (u *upload) end() {
 // the request without reading the body, the body is buffered only if it is known to be small and the client is not
 // waiting for 100 Continue.
 func (f *frame) bufferUpload(failed bool) {
-	s, u := f.scope, f.scope.upload
+	s := f.scope
+	u := s.upload
 	if f.hook != RequestHandler || !u.isPending() {
 		return
 	}
 	small := s.r.ContentLength >= 0 && s.r.ContentLength <= smallUpload && s.r.Header["Expect"] == nil
-	if rejected := failed || s.status >= http.StatusBadRequest; !rejected || small || u.touched.Load() {
+	rejected := failed || s.status >= http.StatusBadRequest
+	if !rejected || small || u.touched.Load() {
 		u.startBuffering(f.vm.Context(), f.vm.Bodies(), f.vm.Limits().Body)
 	}
 }
