@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
-// strictSchedule is the export with which a job fails if some of its work is canceled when it ends. Other jobs get a
-// warning, because they may abandon work on purpose, as with Promise.race.
+// strictSchedule is the name of an export that makes a job fail if some of its work is canceled when it ends. Other
+// jobs get a warning, because they may abandon work on purpose, as with Promise.race.
 const strictSchedule = "strictSchedule"
 
 // RunScheduled runs the scheduled hook for the given due time. If the script used ctx.waitUntil, the caller must call
@@ -21,10 +21,12 @@ const strictSchedule = "strictSchedule"
 func RunScheduled(
 	ctx context.Context, vm *js.VM, info Info, schedule string, due time.Time,
 ) (finish func() error, err error) {
+	// A Scope needs a request, so the job gets a placeholder.
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://localhost/", http.NoBody)
 	if err != nil {
 		return nil, err
 	}
+
 	info.Late = true
 	s := NewScope(httpwriter.Discard{}, r, info)
 	f := s.bind(vm)
@@ -35,15 +37,17 @@ func RunScheduled(
 		_ = event.Set("scheduledTime", due.UnixMilli())
 		return []goja.Value{event, f.cache.environment(), f.context()}
 	})
+
 	var unfinished error
 	if string(vm.Program().Data(strictSchedule)) == "true" {
 		run.RequireFinished(&unfinished)
 	}
 	err = f.finish(run, nil)
 	f.background.hookEnded()
+
 	if finishBackground := s.Linger(); finishBackground != nil {
 		return func() error {
-			err := finishBackground() // which sets unfinished
+			err := finishBackground() // this call sets unfinished
 			return errors.Join(err, unfinished)
 		}, err
 	}

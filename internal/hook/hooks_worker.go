@@ -41,11 +41,13 @@ func (f *frame) webRequest() *goja.Object {
 		Client: f.scope.info.RemoteAddr,
 		Leaves: f.background.onDisconnect,
 	}
+
 	if httpmsg.Connects(r) {
 		init.Header = handshakeHeader(r.Header)
 	} else if r.Body != nil && r.Body != http.NoBody {
 		f.scope.upload = newUpload(r)
 		f.scope.upload.arrived.Store(r.ContentLength == 0) // over HTTP/2, even an empty body is not http.NoBody
+
 		body := io.Reader(f.scope.upload)
 		if codings, err := fetch.Codings(r.Header["Content-Encoding"]); err == nil && len(codings) > 0 {
 			body = fetch.Decode(body, codings...)
@@ -66,6 +68,7 @@ func (f *frame) handleWorkerResult(v goja.Value) error {
 	if native.Missing(v) && (f.scope.wrote || f.scope.status != 0) {
 		return nil
 	}
+
 	hadResponded := f.scope.wrote
 	if err := f.respond(v); err != nil {
 		return err
@@ -86,8 +89,9 @@ func (c *vmCache) environment() goja.Value {
 	if env == nil {
 		env = c.rt.NewObject()
 	}
+
 	secrets := c.vm.Value(secretsKey{}, func(vm *js.VM) any { return secret.Prototype(vm, c.hasEnv) }).(*goja.Object)
-	// the script has frozen process.env, so use a copy
+	// SetPrototype fails if the script has frozen process.env. A copy is used then.
 	if env.Prototype() != secrets && env.SetPrototype(secrets) != nil {
 		frozen := env
 		env = c.rt.CreateObject(secrets)
@@ -109,6 +113,7 @@ func (c *vmCache) hasEnv() bool {
 		f = s.f
 		ok = true
 	}
+
 	if !ok || f.Namespace() == "" {
 		return false
 	}

@@ -41,10 +41,13 @@ func (v *requestView) Get(key string) goja.Value {
 	f := (*frame)(v)
 	f.Check()
 	r := f.scope.r
+
+	// A script's own property takes precedence over some built-in ones.
 	if isOverridable(key) && f.scope.info.State.extras != nil && f.requestBag.own(f, &f.scope.bags().request, key) {
 		f.markClientRead()
 		return f.requestBag.get(f, &f.scope.bags().request, key)
 	}
+
 	switch key {
 	case "url":
 		return f.url()
@@ -57,6 +60,8 @@ func (v *requestView) Get(key string) goja.Value {
 	case "host":
 		return f.cache.str(v.Host())
 	}
+
+	// Everything but the method and the URL may be specific to the client.
 	f.markClientRead()
 	switch key {
 	case "headers":
@@ -75,6 +80,7 @@ func (v *requestView) Get(key string) goja.Value {
 		data := f.scope.body.read(f)
 		return f.cache.rt.ToValue(string(data))
 	}
+
 	if fn := f.cache.request.Get(f.vm, f.cache, key); fn != nil {
 		return fn
 	}
@@ -138,13 +144,14 @@ func (f *frame) methodArg(v goja.Value) string {
 // Unchanged parts of the path keep the client's original percent-encoding.
 func (f *frame) setPath(path string) {
 	u := f.scope.r.URL
-	// added reports whether the new path introduces any of the given characters. Characters that the old path already
+	// introduces reports whether the new path adds any of the given characters. Characters that the old path already
 	// contains do not count, because the client may have sent them escaped.
 	introduces := func(characters string) bool {
 		return strings.ContainsFunc(path, func(r rune) bool {
 			return strings.ContainsRune(characters, r) && !strings.ContainsRune(u.Path, r)
 		})
 	}
+
 	switch {
 	case !strings.HasPrefix(path, "/"):
 		f.vm.ThrowType("request.path: %q does not start with /", path)
@@ -153,10 +160,12 @@ func (f *frame) setPath(path string) {
 	case introduces(controls):
 		f.vm.ThrowType("request.path: %q holds control characters", path)
 	}
+
 	if escape := percentEscape.FindString(path); escape != "" && !strings.Contains(u.Path, escape) {
 		js.WarnOnce(f.vm, "request.path was set to a percent-encoded value, which is encoded again: "+
 			"assign the decoded path, without encodeURIComponent")
 	}
+
 	escaped := urlpath.Respell(u, path)
 	if escaped != u.EscapedPath() {
 		if urlpath.GoesUp(escaped) {
@@ -203,6 +212,7 @@ func (c *vmCache) requestFunction() goja.Value {
 	if c.callableRequest != nil {
 		return c.callableRequest
 	}
+
 	fn := c.vm.Func("request", 0, func(goja.FunctionCall) goja.Value { return c.current().request() })
 	c.vm.Must(fn.SetPrototype(c.rt.ToValue(c.requestFields(fn.Prototype())).(*goja.Object)))
 	c.callableRequest = fn
@@ -215,6 +225,7 @@ func (c *vmCache) requestFunction() goja.Value {
 func (c *vmCache) requestFields(functionProto *goja.Object) goja.Proxy {
 	return c.rt.NewProxy(c.rt.CreateObject(functionProto), &goja.ProxyTrapConfig{
 		Get: func(target *goja.Object, key string, _ goja.Value) goja.Value {
+			// "then" and "prototype" are not forwarded to the request.
 			if v := target.Get(key); v != nil || key == "then" || key == "prototype" {
 				return v
 			}

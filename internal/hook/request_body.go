@@ -79,6 +79,7 @@ func (b *requestBody) read(f *frame) []byte {
 		f.vm.Buffered(len(b.data))
 	}
 	b.chargedHook = int8(f.hook + 1)
+
 	if b.err != nil {
 		f.vm.Throw(b.err)
 	}
@@ -86,7 +87,7 @@ func (b *requestBody) read(f *frame) []byte {
 }
 
 // load sets b.data to the request body, or b.err on failure. If an upstream or the Request object of a Workers-style
-// handler has already read from the body, load uses the copy in f.s.upload, and fails if that copy is incomplete.
+// handler has already read from the body, load uses the copy in f.scope.upload, and fails if that copy is incomplete.
 func (b *requestBody) load(f *frame) {
 	r := f.scope.r
 	u := f.scope.upload
@@ -95,6 +96,7 @@ func (b *requestBody) load(f *frame) {
 		b.receive(f)
 		return
 	}
+
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	switch data, whole := u.whole(); {
@@ -120,11 +122,13 @@ func (b *requestBody) receive(f *frame) {
 		b.loaded = true
 		return
 	}
+
 	limit := f.scope.info.MaxBody
 	if limit > 0 && r.ContentLength > limit {
 		b.err = tooLarge("request", limit)
 		return
 	}
+
 	// Reading blocks on the client and cannot be canceled. Read in a goroutine, so that a hook that times out or is
 	// canceled does not have to wait for the client.
 	type result struct {
@@ -139,6 +143,7 @@ func (b *requestBody) receive(f *frame) {
 		data, err := readAll(chargedSrc, size, limit)
 		done <- result{data, err}
 	}()
+
 	ctx := f.vm.Context()
 	f.vm.Blocking(func() {
 		select {
@@ -150,10 +155,13 @@ func (b *requestBody) receive(f *frame) {
 			r.Body = failedBody{src, b.err} // fail later reads, because the goroutine above is still reading src
 		}
 	})
+
+	// In these hooks, a body that is cut short or closed has been consumed by the upstream.
 	truncated := (b.err == nil && int64(len(b.data)) < size) || errors.Is(b.err, http.ErrBodyReadAfterClose)
 	if truncated && (f.hook == ResponseModifier || f.hook == ErrorHandler) {
 		b.err = errBodySent
 	}
+
 	switch {
 	case b.err == nil:
 		r.Body = replayBody{bytes.NewReader(b.data), src} // forward the bytes as received, before they are decoded
@@ -193,11 +201,13 @@ func (b *requestBody) replace(r *http.Request, data []byte) {
 	b.data = data
 	b.loaded = true
 	b.err = nil
+
 	r.Body = io.NopCloser(bytes.NewReader(data))
 	if old != nil && old != http.NoBody {
 		r.Body = replayBody{bytes.NewReader(data), old}
 	}
 	r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(data)), nil }
+
 	r.ContentLength = int64(len(data))
 	r.TransferEncoding = nil
 	r.Trailer = nil
@@ -227,8 +237,8 @@ func (b failedBody) Read([]byte) (int, error) { return 0, b.err }
 // errLimit is returned by readAll when the limit is exceeded.
 var errLimit = errors.New("limit reached")
 
-// readAll reads r to the end. If r has more than limit bytes, it returns the bytes read so far and errLimit. A limit of
-// 0 means no limit.
+// readAll reads r to the end. size is the expected length, or -1. If r has more than limit bytes, it returns the bytes
+// read so far and errLimit. A limit of 0 means no limit.
 func readAll(r io.Reader, size, limit int64) ([]byte, error) {
 	if limit <= 0 {
 		return native.ReadAll(r, size)
@@ -240,6 +250,7 @@ func readAll(r io.Reader, size, limit int64) ([]byte, error) {
 	return data, err
 }
 
+// tooLarge returns the error for a body that exceeds limit. whose is "request", "response" or "upstream".
 func tooLarge(whose string, limit int64) error {
 	return fmt.Errorf("the %s's %w of %d bytes", whose, ErrBodyTooLarge, limit)
 }
@@ -261,6 +272,7 @@ func (f *frame) bytesArg(methodName string, v goja.Value) []byte {
 	return slices.Clone(data)
 }
 
+// jsonMethodFor returns the method that writes JSON in place of one that writes bytes, for error messages.
 func jsonMethodFor(methodName string) string {
 	if methodName == "writeBody" {
 		return "writeJson"

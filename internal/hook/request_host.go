@@ -28,7 +28,7 @@ func (v *requestView) SetHost(host string) {
 // NoteHostListed implements [headers.HostOwner].
 func (v *requestView) NoteHostListed() { v.scope.listedHost.Store(new(v.scope.r.Host)) }
 
-// ListedHost returns the Host that the module has got along with all other headers, or "". fetch does not send it,
+// ListedHost returns the Host value that the module has seen while listing all headers, or "". fetch does not send it,
 // because a copy of the client's headers is meant for another host.
 func (f *frame) ListedHost() string {
 	if host := f.scope.listedHost.Load(); host != nil {
@@ -37,5 +37,5 @@ func (f *frame) ListedHost() string {
 	return ""
 }
 
-// ListedHost returns that of the running hook.
+// ListedHost delegates to the frame of the running hook.
 func (s sharedScope) ListedHost() string { return s.f.ListedHost() }

@@ -14,7 +14,7 @@ import (
 // SetOrigin makes service the destination of a Worker's requests to its own host.
 func (s *Scope) SetOrigin(service http.RoundTripper) { s.service = service }
 
-// revealHost is called when a script may get the client's Host, which fetch must distrust from then on. A host that a
+// revealHost is called when a script may see the client's Host, which fetch must distrust from then on. A host that a
 // script has set is not the client's.
 func (f *frame) revealHost() {
 	s := f.scope
@@ -58,10 +58,10 @@ func absoluteURL(r *http.Request) *url.URL {
 // Origin tells fetch where requests to the client's Host go. It is nil unless a script has got that host.
 func (f *frame) Origin() *fetch.Origin { return f.origin }
 
-// Origin returns that of the running hook.
+// Origin delegates to the frame of the running hook.
 func (s sharedScope) Origin() *fetch.Origin { return s.f.origin }
 
-// passThroughOnException implements the method of ctx.
+// passThroughOnException implements ctx.passThroughOnException().
 func passThroughOnException(c *vmCache, _ goja.FunctionCall) goja.Value {
 	if f := c.running(); f != nil && f.hook == RequestHandler && !f.background.hasBegun() {
 		f.scope.passThrough = true
@@ -78,6 +78,7 @@ func (s *Scope) PassThrough(err error) bool {
 	if kind := js.KindOf(err); kind != js.Throw && kind != js.Reject {
 		return false
 	}
+
 	if s.upload != nil {
 		if s.upload.touched.Load() {
 			return false

@@ -16,11 +16,11 @@ func (f *frame) Peer() *fetch.Peer {
 	return f.peer
 }
 
-// Peer returns that of the running hook.
+// Peer delegates to the frame of the running hook.
 func (s sharedScope) Peer() *fetch.Peer { return s.f.Peer() }
 
-// forwardedSet is a set of the X-Forwarded-* headers for which scripts have constants, such as "https", that the client
-// may happen to send too. X-Forwarded-For is not among them: an equal address is no coincidence.
+// forwardedSet is a bit set of those X-Forwarded-* headers that scripts may set to a constant, such as "https", which
+// the client may happen to send too. X-Forwarded-For is not among them, because an equal address is no coincidence.
 type forwardedSet uint8
 
 const (
@@ -44,7 +44,7 @@ func forwardedSetOf(header string) forwardedSet {
 // NoteForwarded records that the script has read one of the request's X-Forwarded-* headers.
 func (f *frame) NoteForwarded(header string) {
 	f.forwardedRead |= forwardedSetOf(header)
-	if !f.background.hasBegun() { // it may pass the value to a later hook
+	if !f.background.hasBegun() { // the script may pass the value to a later hook
 		f.scope.info.State.forwardedRead |= f.forwardedRead
 	}
 }
@@ -58,7 +58,7 @@ func (f *frame) MayHaveCopied(header string) bool {
 	return set == 0 || f.forwardedRead&set != 0
 }
 
-// MayHaveCopied is true, because nothing says what the callback's own request has read.
+// MayHaveCopied always returns true, because it is unknown what the request that created the callback has read.
 func (sharedScope) MayHaveCopied(string) bool { return true }
 
 // BeforeRead implements headers.Watcher.
@@ -67,7 +67,7 @@ func (*requestView) BeforeRead() {}
 // BeforeWrite implements headers.Watcher.
 func (v *requestView) BeforeWrite(name string) {
 	if strings.HasPrefix(name, "X-Forwarded-") {
-		(*frame)(v).Peer()
+		(*frame)(v).Peer() // records the client's values before they change
 	}
 	if s := v.state(); s != nil {
 		s.writtenHeaders = s.writtenHeaders.with(name)

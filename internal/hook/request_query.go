@@ -54,9 +54,11 @@ func (f *frame) parseQueryValue(v goja.Value) []queryParam {
 		}
 		return parseQuery(escapeQuery(v.String()))
 	}
+
 	if q, ok := f.cache.asQueryView(obj); ok {
 		return append([]queryParam(nil), q.params.list...)
 	}
+
 	if jsjson.ClassName(obj) != "Object" {
 		f.vm.ThrowType("request.query: expected a string or an object, got %s", native.TypeName(v))
 	}
@@ -65,6 +67,7 @@ func (f *frame) parseQueryValue(v goja.Value) []queryParam {
 			return parseQuery(escapeQuery(text))
 		}
 	}
+
 	var list []queryParam
 	native.Entries(f.vm, obj, func(name, v goja.Value) {
 		for _, value := range f.cache.toStrings(v) {
@@ -83,6 +86,7 @@ func (c *vmCache) toStrings(v goja.Value) []string {
 	if !ok || jsjson.ClassName(obj) != "Array" {
 		return []string{native.Text(v)}
 	}
+
 	var list []string
 	c.rt.ForOf(obj, func(item goja.Value) bool {
 		list = append(list, native.Text(item))
@@ -101,6 +105,7 @@ func (v *queryView) Get(key string) goja.Value {
 	if native.IsObjectMember(key) {
 		return nil // inherited from the prototype
 	}
+
 	value, ok := v.params.get(key)
 	if !ok {
 		return nil
@@ -197,7 +202,7 @@ var queryMethods = map[string]method{
 	"forEach": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		q := c.queryOf(call.This)
 		fn := native.Callback(c.vm, "query.forEach", call.Argument(0))
-		for _, p := range append([]queryParam(nil), q.params.list...) {
+		for _, p := range append([]queryParam(nil), q.params.list...) { // a copy, because fn may change the query
 			if !p.malformed {
 				native.Invoke(fn, call.Argument(1), c.str(p.value), c.str(p.name), call.This)
 			}
@@ -214,11 +219,13 @@ func (c *vmCache) queryPrototype() *goja.Object {
 	return c.queryProto
 }
 
+// queryValues implements query.getAll and query.values. Without an argument, it returns the values of all parameters.
 func queryValues(c *vmCache, call goja.FunctionCall) goja.Value {
 	q := c.queryOf(call.This)
 	if len(call.Arguments) > 0 {
 		return native.Strings(c.vm, q.params.values(call.Argument(0).String()))
 	}
+
 	var list []string
 	for _, p := range q.params.list {
 		if !p.malformed {

@@ -22,9 +22,9 @@ const maxScanned = 32
 type queryParam struct {
 	name, value string
 	raw         string
-	// malformed is true if the parameter is malformed. Scripts cannot see such a parameter. It is still forwarded,
-	// unless a script sets or deletes a parameter of the same name. A deleted parameter leaves a bad pair without raw
-	// text, so that the positions of the others stay valid.
+	// malformed is true if the parameter cannot be parsed. Scripts cannot see such a parameter. It is still forwarded,
+	// unless a script sets or deletes a parameter of the same name. A deleted parameter leaves a malformed entry
+	// without raw text, so that the positions of the others stay valid.
 	malformed bool
 }
 
@@ -34,6 +34,7 @@ func parseQuery(query string) []queryParam {
 		if part == "" {
 			continue
 		}
+
 		rawName, rawValue, _ := strings.Cut(part, "=")
 		name, nameErr := url.QueryUnescape(rawName)
 		value, valueErr := url.QueryUnescape(rawValue)
@@ -55,6 +56,7 @@ func (p *queryParams) positions(name string) (at []int) {
 		}
 		return at
 	}
+
 	if p.index == nil {
 		p.index = make(map[string][]int)
 		for i, q := range p.list {
@@ -117,13 +119,15 @@ func (p *queryParams) set(name string, values ...string) {
 		}
 		return
 	}
+
 	added := make([]queryParam, len(values))
 	for i, v := range values {
 		added[i] = queryParam{name: name, value: v}
 	}
+
 	if len(added) > 1 {
 		p.list = slices.Replace(p.list, positions[0], positions[0]+1, added...)
-		p.index = nil
+		p.index = nil // the later positions have moved
 	} else {
 		p.list[positions[0]] = added[0]
 		if p.index != nil {
@@ -155,6 +159,7 @@ func (p *queryParams) raw() string {
 		if q.isDeleted() {
 			continue
 		}
+
 		if b.Len() > 0 {
 			b.WriteByte('&')
 		}

@@ -4,7 +4,7 @@ import "net/http"
 
 // Resend describes the request of a route that a hook sends with service(name).fetch(ctx.request()).
 type Resend struct {
-	// Host is that of the request. OwnHost is true if a hook has set it.
+	// Host is the request's host. OwnHost is true if a hook has set it.
 	Host    string
 	OwnHost bool
 	// Stripped is as in [Info], or "" if a step has changed the path.
@@ -14,9 +14,9 @@ type Resend struct {
 	Service   string
 }
 
-// AsRouted returns the path under which a service gets the request, whose own escaped path is given, and a transport
-// that adds the route's host and prefix. As on the route, stripPath and rewrite apply unless a step has changed the
-// path.
+// AsRouted takes the request's escaped path, and returns the path under which a service gets the request, and a
+// transport that adds the route's host and prefix. As on the route, stripPath and rewrite apply unless a step has
+// changed the path.
 func (f *frame) AsRouted(path string, to http.RoundTripper) (string, http.RoundTripper) {
 	info := &f.scope.info
 	resend := Resend{Host: f.scope.r.Host, OwnHost: info.State.hostSet()}
@@ -24,10 +24,12 @@ func (f *frame) AsRouted(path string, to http.RoundTripper) (string, http.RoundT
 		path = info.ServicePath
 		resend.Stripped = info.Stripped
 	}
+
 	if service := info.service(); service != nil {
 		resend.Service = service.Name
 		resend.Preferred = info.State.Decisions().Preferred
 	}
+
 	if info.Services != nil {
 		to = info.Services.AsRoute(to, info.Route, resend)
 	}

@@ -24,7 +24,7 @@ func (l *nameList) has(name string) bool {
 	return false
 }
 
-// with returns a list that has a name.
+// with returns a list that contains name and all names of l.
 func (l *nameList) with(name string) *nameList {
 	if l.has(name) {
 		return l

@@ -39,7 +39,7 @@ type upload struct {
 	size      int64        // the Content-Length, or -1 if unknown
 	recorded  []byte       // a copy of the received bytes; stops growing beyond smallUpload
 
-	// The following fields are set by [upload.keep]. The work channel is closed when the background work ends.
+	// The following fields are set by [upload.startBuffering]. workDone is closed when the background work ends.
 	progress chan struct{} // signaled after each read from the client
 	workDone <-chan struct{}
 }
@@ -58,6 +58,7 @@ func (u *upload) Read(p []byte) (int, error) {
 	for u.reading && u.readAhead.Len() == 0 && u.err == nil {
 		u.changed.Wait()
 	}
+
 	switch {
 	case u.readAhead.Len() > 0:
 		u.changed.Broadcast()
@@ -75,15 +76,18 @@ func (u *upload) receive(p []byte) int {
 	u.mu.Unlock()
 	n, err := u.ReadCloser.Read(p)
 	u.mu.Lock()
+
 	u.reading = false
 	u.changed.Broadcast()
 	if u.err != nil { // u.end was called during the read, so the server may have discarded bytes
 		return 0
 	}
+
 	u.err = err
 	if max(u.size, int64(len(u.recorded))) <= smallUpload {
 		u.recorded = append(u.recorded, p[:min(n, smallUpload+1)]...)
 	}
+
 	u.arrived.Store(err != nil)
 	select {
 	case u.progress <- struct{}{}:
@@ -103,17 +107,18 @@ func (u *upload) whole() ([]byte, bool) {
 // isPending reports whether more of the body may still arrive. u may be nil.
 func (u *upload) isPending() bool { return u != nil && !u.arrived.Load() }
 
-// startBuffering starts a goroutine that reads the rest of the request body into u.ahead, for use by ctx.waitUntil
-// work. The goroutine pauses while u.ahead holds more than limit bytes, and stops reading once the hook's context
-// (call) is done.
+// startBuffering starts a goroutine that reads the rest of the request body into u.readAhead, for use by ctx.waitUntil
+// work. The goroutine pauses while u.readAhead holds more than limit bytes, and stops reading once hookCtx is done.
 func (u *upload) startBuffering(hookCtx context.Context, bodies *js.Bodies, limit int64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.progress = make(chan struct{}, 1)
 	u.workDone = hookCtx.Done()
+
 	go func() {
 		buf := make([]byte, 16<<10)
-		charged := 0
+		charged := 0 // bytes that are charged to the memory budget
+
 		u.mu.Lock()
 		defer u.mu.Unlock()
 		for u.err == nil && hookCtx.Err() == nil {
@@ -121,6 +126,7 @@ func (u *upload) startBuffering(hookCtx context.Context, bodies *js.Bodies, limi
 				u.changed.Wait()
 				continue
 			}
+
 			n := u.receive(buf)
 			u.readAhead.Write(buf[:n])
 			if more := u.readAhead.Len() - charged; more > 0 {
@@ -172,6 +178,7 @@ func (f *frame) bufferUpload(failed bool) {
 	if f.hook != RequestHandler || !u.isPending() {
 		return
 	}
+
 	small := s.r.ContentLength >= 0 && s.r.ContentLength <= smallUpload && s.r.Header["Expect"] == nil
 	rejected := failed || s.status >= http.StatusBadRequest
 	if !rejected || small || u.touched.Load() {
