@@ -174,7 +174,7 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 		return err
 	}
 
-	if a.tags, err = expand("tags", a.Tags); err != nil {
+	if a.tags, err = expandPlaceholders("tags", a.Tags); err != nil {
 		return err
 	}
 	if err := checkTags(a.tags); err != nil {
@@ -326,7 +326,7 @@ func (a *App) Start() error {
 	a.endFirstLoadEarly()
 
 	// Set no overall timeout, because compiling modules can be slow. Each store operation has its own timeout.
-	return a.store(a.ctx)
+	return a.applyResourceFiles(a.ctx)
 }
 
 // Stop implements [caddy.App]. Requests may still be running, so nothing that they use is torn down here.

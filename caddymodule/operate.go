@@ -30,20 +30,20 @@ func (a *App) Operations() adminext.Cluster { return operations{a.node.Store, a}
 // Members implements [adminext.Cluster]. The list always includes this node.
 func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 	var checks map[string]node.PeerCheck
-	var asking sync.WaitGroup
-	asking.Go(func() { checks = o.app.node.PeerChecks(ctx) })
-	found, err := o.Node.Members(ctx)
-	asking.Wait()
+	var wg sync.WaitGroup
+	wg.Go(func() { checks = o.app.node.PeerChecks(ctx) })
+	raftMembers, err := o.Node.Members(ctx)
+	wg.Wait()
 	checks[o.ID()] = node.PeerCheck{Failed: o.app.node.SelfCheck().Checks(), WithoutJoin: o.Status().WithoutJoin}
 	// Without a leader, every member fails the leader check. The cluster status reports that once, so the check is
 	// omitted from each member's FailedChecks below.
-	leaderless := !slices.ContainsFunc(found, func(m raftstorage.Member) bool { return m.Leader })
+	leaderless := !slices.ContainsFunc(raftMembers, func(m raftstorage.Member) bool { return m.Leader })
 	if err != nil {
-		return []adminext.Member{o.self(err.Error())}, nil
+		return []adminext.Member{o.selfMember(err.Error())}, nil
 	}
-	self := o.self("it is not a member")
-	members := make([]adminext.Member, 0, len(found)+1)
-	for _, m := range found {
+	self := o.selfMember("it is not a member")
+	members := make([]adminext.Member, 0, len(raftMembers)+1)
+	for _, m := range raftMembers {
 		member := adminext.Member{
 			ID: m.ID, Name: m.Name, Address: m.Address, Role: string(m.Role), Leader: m.Leader, Self: m.Self,
 			Reachable: m.Reachable, Exiting: m.Exiting,
@@ -70,13 +70,13 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 	return members, nil
 }
 
-const noSecret = "this node has no cluster secret, so no node can join it; generate one with dgate-cli cluster token " +
+const noSecretMessage = "this node has no cluster secret, so no node can join it; generate one with dgate-cli cluster token " +
 	"--new, set it in Caddy's environment, add these lines at the top of the Caddyfile, and reload: " +
 	"{\n\tdgate {\n\t\tcluster {\n\t\t\tsecret {env.DGATE_CLUSTER_SECRET}\n\t\t}\n\t}\n}"
 
-// self builds this node's entry in the member list from its local status. problem becomes the entry's Problem field,
-// unless the node is standalone.
-func (o operations) self(problem string) adminext.Member {
+// selfMember builds this node's entry in the member list from its local status. problem becomes the entry's Problem
+// field, unless the node is standalone.
+func (o operations) selfMember(problem string) adminext.Member {
 	s := o.Status()
 	m := adminext.Member{
 		ID: s.ID, Name: cmp.Or(s.Name, s.ID), Address: s.Address, Role: string(raftstorage.Voter),
@@ -134,7 +134,7 @@ func (o operations) Token(ctx context.Context) (string, error) {
 				"node needs a certificate from the same CA in tls, the same encryption_key, and join",
 		)
 	case conf == nil || conf.Secret == nil:
-		return "", resource.Errorf(resource.Conflict, noSecret)
+		return "", resource.Errorf(resource.Conflict, noSecretMessage)
 	}
 	token := peer.Token{Cluster: cluster.Name(conf), Secret: conf.Secret.Text()}
 	members, err := o.Members(ctx)

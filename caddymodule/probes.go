@@ -54,31 +54,31 @@ func (a *App) Ready(ctx context.Context) error {
 		if err := a.node.CheckServing(ctx); err != nil {
 			return resource.Errorf(resource.Overloaded, "%v", err)
 		}
-		if err := a.behind(ctx, behindWait); err != nil {
+		if err := a.checkCaughtUp(ctx, catchUpWait); err != nil {
 			return resource.Errorf(resource.Overloaded, "%v", err)
 		}
 	}
 	if err := a.node.CheckCompiled(ctx); err != nil {
 		return resource.Errorf(resource.Overloaded, "%v", err)
 	}
-	switch c := a.node.Compare(); {
-	case c.Own:
-		return selfCheckError(c.Faults)
-	case status.Members == 1 && slices.Contains(c.Faults.Checks(), adminapi.CheckSecrets):
+	switch comparison := a.node.Compare(); {
+	case comparison.Own:
+		return selfCheckError(comparison.Faults)
+	case status.Members == 1 && slices.Contains(comparison.Faults.Checks(), adminapi.CheckSecrets):
 		// There is no peer to compare with, but this node once had the key, so the fault is its own.
 		return resource.Errorf(
 			resource.Overloaded, "%v: restore the file %s in data_dir, or the encryption_key or cluster secret "+
-				"that was used; see dgate-cli status", selfCheckError(c.Faults), keyring.FileName,
+				"that was used; see dgate-cli status", selfCheckError(comparison.Faults), keyring.FileName,
 		)
 	}
 	return nil
 }
 
-// behindWait is how long readyz waits for a node to catch up, so that a mere change of leader does not fail it.
-const behindWait = 400 * time.Millisecond
+// catchUpWait is how long readyz waits for a node to catch up, so that a mere change of leader does not fail it.
+const catchUpWait = 400 * time.Millisecond
 
-// behind returns an error if this node still lacks changes of its leader after wait.
-func (a *App) behind(ctx context.Context, wait time.Duration) error {
+// checkCaughtUp returns an error if this node still lacks changes of its leader after wait.
+func (a *App) checkCaughtUp(ctx context.Context, wait time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	return a.node.Store.Behind(ctx)
@@ -102,14 +102,14 @@ func (a *App) ReadyForTraffic(ctx context.Context) error {
 		return a.Ready(ctx)
 	}
 	stalled := s.Leader == "" || s.StorageFailed != "" || s.Halted != ""
-	if (stalled || a.behind(ctx, 0) != nil) && a.node.Outdated() {
+	if (stalled || a.checkCaughtUp(ctx, 0) != nil) && a.node.Outdated() {
 		return a.Ready(ctx)
 	}
 	if err := a.node.CheckCompiled(ctx); err != nil {
 		return err
 	}
-	if c := a.node.Compare(); c.Replaceable {
-		return selfCheckError(c.Faults)
+	if comparison := a.node.Compare(); comparison.Replaceable {
+		return selfCheckError(comparison.Faults)
 	}
 	return nil
 }

@@ -27,20 +27,20 @@ import (
 // readResources reads the resource files. A wildcard without matches is only a warning, since an empty directory may
 // be intended.
 func (a *App) readResources(bundles *npm.Cache) (manifest.Files, error) {
-	patterns, err := expand("resources", a.Resources)
+	patterns, err := expandPlaceholders("resources", a.Resources)
 	if err != nil {
 		return manifest.Files{}, err
 	}
-	unset := false
+	usesUnsetEnv := false
 	files, err := manifest.Reader{
 		MaxSize: manifest.MaxExport, Bundles: bundles, Listed: a.Env, SeveralProjects: true,
 		Env: func(name string) (string, bool) {
 			value, set := os.LookupEnv(name) //nolint:forbidigo // secrets may refer to environment variables
-			unset = unset || !set
+			usesUnsetEnv = usesUnsetEnv || !set
 			return value, set
 		},
 	}.Read(patterns)
-	if err != nil && unset {
+	if err != nil && usesUnsetEnv {
 		err = fmt.Errorf("%w\n(a reload does not update the environment variables of a running Caddy)", err)
 	}
 	if err != nil {
@@ -67,23 +67,23 @@ func (a *App) provisionResources() error {
 		Projects: slices.Sorted(maps.Keys(files.Projects)), Incomplete: files.Incomplete,
 		Required: files.Resources.Required(),
 	}
-	a.warn(files.Warnings)
+	a.logFileWarnings(files.Warnings)
 	return err
 }
 
 // digestResources returns a digest of the resource files that match patterns, for App.ResourcesDigest. It returns ""
 // if a pattern has a placeholder that this process cannot expand.
 func digestResources(patterns []string, bundles *npm.Cache) string {
-	patterns, err := expand("resources", patterns)
+	patterns, err := expandPlaceholders("resources", patterns)
 	if err != nil {
 		return ""
 	}
 	return manifest.Digest(patterns, bundles)
 }
 
-// expand replaces placeholders in the values of an option. The error names the option and the first
+// expandPlaceholders replaces placeholders in the values of an option. The error names the option and the first
 // placeholder that is unknown or expands to nothing.
-func expand(option string, values []string) ([]string, error) {
+func expandPlaceholders(option string, values []string) ([]string, error) {
 	repl := caddy.NewReplacer()
 	expanded := make([]string, len(values))
 	for i, value := range values {
@@ -98,17 +98,17 @@ func expand(option string, values []string) ([]string, error) {
 // filesTask is failing for as long as Caddy runs without the resources of its files.
 const filesTask = "resource files"
 
-// store applies the resources from the resource files to the store. If the store has no leader or no space, the node
-// serves the previously stored resources and retries in the background.
-func (a *App) store(ctx context.Context) error {
-	restore := a.lastRestore()
+// applyResourceFiles applies the resources from the resource files to the store. If the store has no leader or no
+// space, the node serves the previously stored resources and retries in the background.
+func (a *App) applyResourceFiles(ctx context.Context) error {
+	restoreID := a.lastRestore()
 	mode := change.Edited
 	if a.node.Running() {
 		mode = change.Reloaded
 	}
 	log := a.node.Events().Watch(a.logger).With(event.StateOf(filesTask))
 	recorded, err := a.load(ctx, mode)
-	if mode == change.Edited && a.onlyStoreConflicts(ctx, err) {
+	if mode == change.Edited && a.conflictsOnlyWithStore(ctx, err) {
 		// Caddy has to start, because only its admin API can remove what is in the way.
 		log.Error(
 			"resource files conflict with stored resources; serving the stored ones until you resolve that and run "+
@@ -139,11 +139,11 @@ func (a *App) store(ctx context.Context) error {
 	a.stopBackground = stop
 	a.background.Go(func() {
 		if err != nil {
-			recorded, err = a.retry(background, mode)
+			recorded, err = a.loadWithRetries(background, mode)
 			a.finishLoad(background)
 		}
 		if err == nil {
-			err = a.maintain(background, recorded, restore)
+			err = a.maintainLoadRecord(background, recorded, restoreID)
 		}
 		if err != nil && background.Err() == nil && !errors.Is(err, state.ErrClosed) {
 			log.Error("resource files were rejected", zap.Error(err))
@@ -152,21 +152,21 @@ func (a *App) store(ctx context.Context) error {
 	return nil
 }
 
-// onlyStoreConflicts reports whether err rejects files that are valid in themselves.
-func (a *App) onlyStoreConflicts(ctx context.Context, err error) bool {
+// conflictsOnlyWithStore reports whether err rejects files that are valid in themselves.
+func (a *App) conflictsOnlyWithStore(ctx context.Context, err error) bool {
 	conflicts := []resource.Code{resource.Conflict, resource.InUse, resource.ValidationFailed}
 	if !slices.Contains(conflicts, resource.CodeOf(err)) {
 		return false
 	}
-	_, err = a.try(ctx, changesTo(append(a.objects.Implied(), a.objects...)))
+	_, err = a.planOffline(ctx, changesTo(append(a.objects.Implied(), a.objects...)))
 	return err == nil
 }
 
 // retryPause is how long to wait before the resource files are tried again.
 const retryPause = 2 * time.Second
 
-// retry calls load until it succeeds, it fails with a permanent error, or ctx is done.
-func (a *App) retry(ctx context.Context, mode change.LoadMode) (recorded bool, err error) {
+// loadWithRetries calls load until it succeeds, it fails with a permanent error, or ctx is done.
+func (a *App) loadWithRetries(ctx context.Context, mode change.LoadMode) (recorded bool, err error) {
 	pause := time.NewTicker(retryPause)
 	defer pause.Stop()
 	for {
@@ -183,13 +183,13 @@ func (a *App) retry(ctx context.Context, mode change.LoadMode) (recorded bool, e
 	}
 }
 
-// maintain updates the load record, which tells the next start which versions of the resource files were already
-// applied. It runs until ctx ends, and never applies the files themselves.
+// maintainLoadRecord updates the load record, which tells the next start which versions of the resource files were
+// already applied. It runs until ctx ends, and never applies the files themselves.
 //
 // If recorded is false, a rolling upgrade has kept the record from being stored, and maintain writes it once the
 // upgrade completes. It also rewrites the record whenever a backup is restored, because that replaces the data keys
 // that encrypt it. restore is the ID of the last restore that the caller saw.
-func (a *App) maintain(ctx context.Context, recorded bool, restore string) error {
+func (a *App) maintainLoadRecord(ctx context.Context, recorded bool, restoreID string) error {
 	if len(a.objects) == 0 {
 		return nil
 	}
@@ -198,12 +198,12 @@ func (a *App) maintain(ctx context.Context, recorded bool, restore string) error
 	for {
 		var err error
 		upgraded := !recorded && db.UsedLevel() >= a.files.Level()
-		if last := a.lastRestore(); upgraded || (recorded && last != restore) {
-			restore = last
-			recorded, err = a.retry(ctx, change.RecordOnly)
+		if last := a.lastRestore(); upgraded || (recorded && last != restoreID) {
+			restoreID = last
+			recorded, err = a.loadWithRetries(ctx, change.RecordOnly)
 		}
 		if err == nil && upgraded && len(a.files.Projects) > 0 { // the projects can adopt their resources now
-			recorded, err = a.retry(ctx, change.Edited)
+			recorded, err = a.loadWithRetries(ctx, change.Edited)
 		}
 		if err == nil {
 			err = awaitSetting(ctx, changes)
@@ -237,7 +237,7 @@ func (a *App) lastRestore() string {
 }
 
 // load applies the resource files to the store, and logs any resources that were skipped. recorded reports whether
-// the store has a record of the applied versions; see [App.maintain].
+// the store has a record of the applied versions; see [App.maintainLoadRecord].
 func (a *App) load(ctx context.Context, mode change.LoadMode) (recorded bool, err error) {
 	files := a.files
 	files.Listed = listedOf(a.objects)
@@ -253,7 +253,7 @@ func (a *App) load(ctx context.Context, mode change.LoadMode) (recorded bool, er
 		a.logSkipped(loaded.Skipped)
 	}
 	if err != nil {
-		return false, a.refused(err)
+		return false, a.locateError(err)
 	}
 	applied := mode == change.Edited || mode == change.Reloaded
 	if applied && a.node.Events().Set(event.Subject{Task: filesTask}, nil, nil) {
@@ -266,7 +266,7 @@ func (a *App) load(ctx context.Context, mode change.LoadMode) (recorded bool, er
 	for _, r := range a.objects {
 		warnings = append(warnings, lint.Guessable(r.Object)...)
 	}
-	a.warn(warnings)
+	a.logFileWarnings(warnings)
 	return loaded.Recorded, nil
 }
 
@@ -294,27 +294,27 @@ func (a *App) logSkipped(skipped []change.Listed) {
 		byFile[l.File] = append(byFile[l.File], l.Object.Key().String())
 	}
 	for _, file := range slices.Sorted(maps.Keys(byFile)) {
-		force := "dgate-cli apply -f " + file
+		command := "dgate-cli apply -f " + file
 		if len(a.projectFiles) == 1 { // another file may declare it
-			force = "dgate-cli apply -f " + strings.Join(a.Resources, " -f ")
+			command = "dgate-cli apply -f " + strings.Join(a.Resources, " -f ")
 		} else if files := a.projectFiles[projectOf[file]]; files != nil { // apply takes one project
-			force = "dgate-cli apply -f " + strings.Join(files, " -f ")
+			command = "dgate-cli apply -f " + strings.Join(files, " -f ")
 		}
 		if len(a.Env) > 0 {
-			force += " --env " + strings.Join(a.Env, ",")
+			command += " --env " + strings.Join(a.Env, ",")
 		}
 		a.logger.Warn(
 			"skipping resources that were changed or deleted after this version of them was applied; to apply them, edit them in the file or run the command",
 			zap.String("file", file),
 			zap.Strings("resources", byFile[file]),
-			zap.String("command", force),
+			zap.String("command", command),
 			ruleField(lint.FileEditSkipped),
 		)
 	}
 }
 
-// warn logs warnings about the resource files, with their positions.
-func (a *App) warn(warnings lint.Findings) {
+// logFileWarnings logs warnings about the resource files, with their positions.
+func (a *App) logFileWarnings(warnings lint.Findings) {
 	places := a.objects.Places()
 	for _, warning := range warnings {
 		a.logger.Warn("resource file", zap.String("warning", places.Located(warning).Message), ruleField(warning.Rule))
@@ -333,8 +333,8 @@ func changesTo(resources manifest.Resources) []change.Change {
 	return changes
 }
 
-// refused annotates err with the file and line of each resource that it rejects.
-func (a *App) refused(err error) error {
+// locateError annotates err with the file and line of each resource that it rejects.
+func (a *App) locateError(err error) error {
 	return fmt.Errorf("resources: %w", a.objects.Locate(err))
 }
 

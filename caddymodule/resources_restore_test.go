@@ -39,7 +39,7 @@ func TestSecretEditAfterRestore(t *testing.T) {
 				{Object: &resource.Secret{Name: "s", Namespace: "default", Data: value}, Place: "f.yaml:1"},
 			},
 		}
-		if err := a.store(ctx); err != nil {
+		if err := a.applyResourceFiles(ctx); err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = a.Stop() })

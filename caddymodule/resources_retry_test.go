@@ -31,7 +31,7 @@ func TestResourcesWaitForTheStore(t *testing.T) {
 		ctx: caddy.Context{Context: t.Context()}, logger: zap.NewNop(), node: n,
 		objects: manifest.Resources{{Object: service, Place: "f.yaml:1"}},
 	}
-	if err := a.store(t.Context()); err != nil { // the store is not open
+	if err := a.applyResourceFiles(t.Context()); err != nil { // the store is not open
 		t.Fatalf("the start fails: %v", err)
 	}
 	if err := n.Start(t.Context()); err != nil {
@@ -62,7 +62,7 @@ func TestResourcesAreGivenUp(t *testing.T) {
 		ctx: caddy.Context{Context: t.Context()}, logger: zap.NewNop(), node: node.New(node.Key{Memory: true}),
 		objects: manifest.Resources{{Object: &resource.Namespace{Name: "n"}, Place: "f.yaml:1"}},
 	}
-	if err := a.store(t.Context()); err != nil {
+	if err := a.applyResourceFiles(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if err := a.Stop(); err != nil { // waits for the retries to end

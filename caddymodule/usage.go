@@ -12,8 +12,8 @@ import (
 // UsageReport returns a function that lists a consumer's quota usage in namespace, as far as this node knows it.
 // The usage is that of the current quota period, or of the preceding one if previous is true.
 func (a *App) UsageReport(namespace string, previous bool) func(*resource.Consumer) []ratelimit.PeriodUsage {
-	of, _ := limits.Report(a.node.Limiter, a.node.Gateway.Table(), namespace, previous)
-	return of
+	usageOf, _ := limits.Report(a.node.Limiter, a.node.Gateway.Table(), namespace, previous)
+	return usageOf
 }
 
 // GatherUsage asks all nodes for the usage of a namespace in the current or the previous period.

@@ -23,28 +23,28 @@ func (a *App) tryResources() error {
 		return nil
 	}
 	implied := a.objects.Implied()
-	changes := a.complete(slices.Concat(implied, a.objects))
-	warnings, err := a.try(a.ctx, changes)
+	changes := a.checkableChanges(slices.Concat(implied, a.objects))
+	warnings, err := a.planOffline(a.ctx, changes)
 	if err != nil && len(implied) > 0 && a.mayHaveStored() { // a stored namespace may have the guard that a route lacks
-		doubt := lint.FileNotChecked.New("valid only if the stored namespace has a guard: %v", a.objects.Locate(err))
+		caveat := lint.FileNotChecked.New("valid only if the stored namespace has a guard: %v", a.objects.Locate(err))
 		for _, namespace := range implied {
 			namespace.Object.(*resource.Namespace).DenyByDefault = false
 		}
-		if warnings, err = a.try(a.ctx, changes); err == nil {
-			warnings = append(warnings, doubt)
+		if warnings, err = a.planOffline(a.ctx, changes); err == nil {
+			warnings = append(warnings, caveat)
 		}
 	}
-	a.warn(warnings)
+	a.logFileWarnings(warnings)
 	if err != nil {
-		return a.refused(err)
+		return a.locateError(err)
 	}
 	return nil
 }
 
 // TryResources is like [App.CheckResources], with only the messages of the warnings.
 func (a *App) TryResources(ctx context.Context, resources manifest.Resources) (warnings []string, err error) {
-	found, err := a.CheckResources(ctx, resources)
-	return found.Messages(), err
+	findings, err := a.CheckResources(ctx, resources)
+	return findings.Messages(), err
 }
 
 // CheckResources applies resources to an empty store and returns the warnings and errors. Redacted secret values are
@@ -62,7 +62,7 @@ func (a *App) CheckResources(ctx context.Context, resources manifest.Resources) 
 	}
 	settings := a.settings()
 	settings.Gateway.AllowedSocket = nil // only the server that gets the resources knows its sockets
-	g, err := a.offline(ctx, settings)
+	gw, err := a.openOfflineGateway(ctx, settings)
 	if err != nil {
 		return nil, err
 	}
@@ -71,40 +71,40 @@ func (a *App) CheckResources(ctx context.Context, resources manifest.Resources) 
 		for n, obj := range batch {
 			changes[n] = change.Change{Object: obj, Kept: true}
 		}
-		var more lint.Findings
+		var batchWarnings lint.Findings
 		if i < len(batches)-1 { // store this batch, so that later batches are checked against it
 			var results change.Results
-			results, err = g.Writer().Apply(ctx, changes...)
-			more = results.Warnings
+			results, err = gw.Writer().Apply(ctx, changes...)
+			batchWarnings = results.Warnings
 		} else {
 			var plan change.Plan
-			plan, err = g.Writer().Plan(ctx, changes...)
-			more = plan.Warnings
+			plan, err = gw.Writer().Plan(ctx, changes...)
+			batchWarnings = plan.Warnings
 		}
-		warnings = append(warnings, more...)
+		warnings = append(warnings, batchWarnings...)
 		if err != nil {
 			break
 		}
 	}
-	return warnings, resources.Locate(errors.Join(err, g.Close()))
+	return warnings, resources.Locate(errors.Join(err, gw.Close()))
 }
 
-// offline opens an empty gateway in memory, with the directives of this configuration.
-func (a *App) offline(ctx context.Context, settings node.Settings) (*offline.Gateway, error) {
+// openOfflineGateway opens an empty gateway in memory, with the directives of this configuration.
+func (a *App) openOfflineGateway(ctx context.Context, settings node.Settings) (*offline.Gateway, error) {
 	return offline.New(offline.Within(ctx, a.ctx), offline.Options{
 		Settings: settings, Directives: a.Directives, Logger: a.logger,
 	})
 }
 
-// try validates changes against a temporary in-memory store. It does not open the node's own store, which a running
-// Caddy may be using.
-func (a *App) try(ctx context.Context, changes []change.Change) (warnings lint.Findings, err error) {
-	g, err := a.offline(ctx, a.settings())
+// planOffline validates changes against a temporary in-memory store. It does not open the node's own store, which a
+// running Caddy may be using.
+func (a *App) planOffline(ctx context.Context, changes []change.Change) (warnings lint.Findings, err error) {
+	gw, err := a.openOfflineGateway(ctx, a.settings())
 	if err != nil {
 		return nil, err
 	}
-	warnings, err = g.Writer().PlanBatches(ctx, changes)
-	return warnings, errors.Join(err, g.Close())
+	warnings, err = gw.Writer().PlanBatches(ctx, changes)
+	return warnings, errors.Join(err, gw.Close())
 }
 
 // mayHaveStored reports whether the node has run before, or joins a cluster.
@@ -112,10 +112,10 @@ func (a *App) mayHaveStored() bool {
 	return a.nodeKey.Used() || (a.cluster != nil && len(a.cluster.Join) > 0)
 }
 
-// complete returns the changes from the resource files that can be validated without the node's store. For a new
-// node that joins no cluster, that is all of them. Otherwise a resource may validly refer to one that is stored but
+// checkableChanges returns the changes from the resource files that can be validated without the node's store. For a
+// new node that joins no cluster, that is all of them. Otherwise a resource may validly refer to one that is stored but
 // not in the files, so resources with such references are skipped with a warning.
-func (a *App) complete(resources manifest.Resources) []change.Change {
+func (a *App) checkableChanges(resources manifest.Resources) []change.Change {
 	if !a.mayHaveStored() {
 		return changesTo(resources)
 	}
@@ -140,8 +140,8 @@ func (a *App) complete(resources manifest.Resources) []change.Change {
 		return false
 	}
 	checked := slices.Clone(resources)
-	for before := 0; before != len(checked); { // skipping a resource also skips those that refer to it
-		before = len(checked)
+	for previousLen := 0; previousLen != len(checked); { // skipping a resource also skips those that refer to it
+		previousLen = len(checked)
 		checked = slices.DeleteFunc(checked, skip)
 	}
 	changes := changesTo(checked)

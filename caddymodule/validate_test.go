@@ -66,7 +66,7 @@ func TestValidationSkipsDependents(t *testing.T) {
 			{Object: &resource.Consumer{Name: "c", Namespace: "default"}},
 		},
 	}
-	if got := a.complete(a.objects); len(got) != 1 || got[0].Object.Key().Name != "c" {
+	if got := a.checkableChanges(a.objects); len(got) != 1 || got[0].Object.Key().Name != "c" {
 		t.Errorf("checked %v, want only the consumer", got)
 	}
 }

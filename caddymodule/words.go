@@ -21,18 +21,18 @@ func parseWordList(d *caddyfile.Dispenser, to *[]string, check func([]string) er
 	if err != nil {
 		return err
 	}
-	var all []string
+	var values []string
 	for _, arg := range args {
 		if strings.HasPrefix(arg, "/") {
-			all = append(all, arg)
+			values = append(values, arg)
 		} else {
-			all = append(all, resource.SplitList(arg)...)
+			values = append(values, resource.SplitList(arg)...)
 		}
 	}
-	if err := check(all); err != nil {
+	if err := check(values); err != nil {
 		return d.WrapErr(err)
 	}
-	*to = append(*to, all...)
+	*to = append(*to, values...)
 	return nil
 }
 

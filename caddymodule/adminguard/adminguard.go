@@ -53,10 +53,10 @@ func Addresses(ctx caddy.Context) ([]netip.AddrPort, error) {
 	var all []netip.AddrPort
 	var err error
 	if !admin.Disabled {
-		all, err = listensAt(ctx, admin.Listen, caddy.DefaultAdminListen)
+		all, err = resolveListenAddress(ctx, admin.Listen, caddy.DefaultAdminListen)
 	}
 	if admin.Remote != nil {
-		addrs, remoteErr := listensAt(ctx, admin.Remote.Listen, caddy.DefaultRemoteAdminListen)
+		addrs, remoteErr := resolveListenAddress(ctx, admin.Remote.Listen, caddy.DefaultRemoteAdminListen)
 		all = append(all, addrs...)
 		err = errors.Join(err, remoteErr)
 	}
@@ -68,14 +68,14 @@ func Addresses(ctx caddy.Context) ([]netip.AddrPort, error) {
 	return all, nil
 }
 
-// listensAt resolves a Caddy listen address to IP addresses and ports. If listen is empty, the last argument is
-// resolved instead. The result is empty for a Unix socket.
-func listensAt(ctx context.Context, listen, otherwise string) ([]netip.AddrPort, error) {
+// resolveListenAddress resolves a Caddy listen address to IP addresses and ports. If listen is empty, the last argument
+// is resolved instead. The result is empty for a Unix socket.
+func resolveListenAddress(ctx context.Context, listen, defaultListen string) ([]netip.AddrPort, error) {
 	listen, err := caddy.NewReplacer().ReplaceOrErr(listen, true, true)
 	if err != nil {
 		return nil, err
 	}
-	addr, err := caddy.ParseNetworkAddress(cmp.Or(listen, otherwise))
+	addr, err := caddy.ParseNetworkAddress(cmp.Or(listen, defaultListen))
 	switch {
 	case err != nil:
 		return nil, err
@@ -84,7 +84,7 @@ func listensAt(ctx context.Context, listen, otherwise string) ([]netip.AddrPort,
 		adminSockets.Store(name, true)
 		return nil, nil
 	case addr.IsFdNetwork():
-		return inherited(ctx, addr)
+		return inheritedAddress(ctx, addr)
 	case !strings.HasPrefix(addr.Network, "tcp"):
 		return nil, fmt.Errorf("%s: unknown network %s", addr, addr.Network)
 	case addr.StartPort == 0:
@@ -93,8 +93,8 @@ func listensAt(ctx context.Context, listen, otherwise string) ([]netip.AddrPort,
 	return resolve(ctx, addr.Host, uint16(addr.StartPort)) //nolint:gosec // a port fits in 16 bits
 }
 
-// inherited returns the address of a socket that this process inherited as a file descriptor.
-func inherited(ctx context.Context, addr caddy.NetworkAddress) ([]netip.AddrPort, error) {
+// inheritedAddress returns the address of a socket that this process inherited as a file descriptor.
+func inheritedAddress(ctx context.Context, addr caddy.NetworkAddress) ([]netip.AddrPort, error) {
 	l, err := addr.Listen(ctx, 0, net.ListenConfig{}) // duplicates the descriptor, so the listener is safe to close
 	if err != nil {
 		return nil, err
@@ -104,8 +104,8 @@ func inherited(ctx context.Context, addr caddy.NetworkAddress) ([]netip.AddrPort
 		return nil, fmt.Errorf("%s is a %T", addr, l)
 	}
 	defer ln.Close() //nolint:errcheck // only its address is used
-	if at, ok := ln.Addr().(*net.TCPAddr); ok {
-		return []netip.AddrPort{at.AddrPort()}, nil
+	if tcpAddr, ok := ln.Addr().(*net.TCPAddr); ok {
+		return []netip.AddrPort{tcpAddr.AddrPort()}, nil
 	}
 	adminSockets.Store(ln.Addr().String(), true)
 	return nil, nil

@@ -50,7 +50,7 @@ func TestListensAt(t *testing.T) {
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			addrs, err := listensAt(t.Context(), tt.listen, "127.0.0.1:2019")
+			addrs, err := resolveListenAddress(t.Context(), tt.listen, "127.0.0.1:2019")
 			if (err == nil) != (tt.err == "") || (err != nil && !strings.Contains(err.Error(), tt.err)) {
 				t.Errorf("error %v, want %q", err, tt.err)
 			}

@@ -49,8 +49,8 @@ func appOf(ctx caddy.Context) (App, error) {
 // waitTimeout is how long a handshake waits for the store to open.
 const waitTimeout = 10 * time.Second
 
-// waitFor waits until the stored domains are loaded. name is used only in the error.
-func waitFor(ctx context.Context, app App, name string) error {
+// awaitDomains waits until the stored domains are loaded. name is used only in the error.
+func awaitDomains(ctx context.Context, app App, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	if err := app.Wait(ctx); err != nil {
@@ -86,24 +86,24 @@ type Store interface {
 // Keeper tracks and manages the certificates of domains on one node.
 type Keeper struct {
 	*domaintls.Directory
-	node     Node
-	limiter  *domaintls.Limiter
-	log      *domaintls.Log
-	warnings warnings
-	restores restores
-	waiting  sync.Map // maps the context of each waiting handshake to its server name; see cancelOnFailure
+	node              Node
+	limiter           *domaintls.Limiter
+	log               *domaintls.Log
+	limitWarnings     warningThrottle
+	restores          restores
+	waitingHandshakes sync.Map // maps the context of each waiting handshake to its server name; see cancelOnFailure
 
-	work     sync.WaitGroup
-	watching chan struct{} // wakes the watch goroutine when the configuration changes
-	fetching chan struct{} // wakes the prefetch goroutine when the configuration changes
-	moved    chan struct{} // wakes the watch goroutine when the domains change
+	workers        sync.WaitGroup
+	wakeWatch      chan struct{} // wakes the watch goroutine when the configuration changes
+	wakePrefetch   chan struct{} // wakes the prefetch goroutine when the configuration changes
+	domainsChanged chan struct{} // wakes the watch goroutine when the domains change
 }
 
 // New returns the keeper of a node. It does no background work until Start is called.
 func New(node Node) *Keeper {
 	return &Keeper{
 		Directory: domaintls.New(node.Keys), node: node, limiter: domaintls.NewLimiter(), log: domaintls.NewLog(),
-		watching: make(chan struct{}, 1), fetching: make(chan struct{}, 1), moved: make(chan struct{}, 1),
+		wakeWatch: make(chan struct{}, 1), wakePrefetch: make(chan struct{}, 1), domainsChanged: make(chan struct{}, 1),
 	}
 }
 
@@ -113,13 +113,13 @@ func (k *Keeper) Start(ctx context.Context) {
 	k.restores.mu.Lock()
 	k.restores.loaded = last.ID
 	k.restores.mu.Unlock()
-	k.work.Go(func() { k.followRestores(ctx) })
-	k.work.Go(func() { k.watch(ctx) })
-	k.work.Go(func() { k.prefetch(ctx) })
+	k.workers.Go(func() { k.followRestores(ctx) })
+	k.workers.Go(func() { k.watch(ctx) })
+	k.workers.Go(func() { k.prefetch(ctx) })
 }
 
 // Wait blocks until the goroutines launched by [Keeper.Start] have returned.
-func (k *Keeper) Wait() { k.work.Wait() }
+func (k *Keeper) Wait() { k.workers.Wait() }
 
 // Configure applies the issuance limits of a configuration.
 func (k *Keeper) Configure(c *Certificates) { k.limiter.Configure(c.limits()) }
@@ -128,8 +128,8 @@ func (k *Keeper) Configure(c *Certificates) { k.limiter.Configure(c.limits()) }
 func (k *Keeper) Wake() {
 	k.log.Reconsider()
 	k.takeOver()
-	wake(k.watching)
-	wake(k.fetching)
+	wake(k.wakeWatch)
+	wake(k.wakePrefetch)
 }
 
 // wake signals a channel of capacity 1 without blocking.
@@ -144,16 +144,16 @@ func wake(c chan struct{}) {
 func (k *Keeper) Update(domains iter.Seq[*resource.Domain]) {
 	k.Directory.Update(domains)
 	k.takeOver()
-	wake(k.moved)
+	wake(k.domainsChanged)
 }
 
 // Misdirected implements [gateway.Hosts].
 func (k *Keeper) Misdirected(host string) bool {
-	return k.Directory.Misdirected(host) && !k.node.Config().serves(host)
+	return k.Directory.Misdirected(host) && !k.node.Config().providesCertificate(host)
 }
 
-// warnings throttles log warnings about issuance limits.
-type warnings struct {
+// warningThrottle throttles log warnings about issuance limits.
+type warningThrottle struct {
 	mu   sync.Mutex
 	last map[domaintls.Refusal]time.Time
 }
@@ -161,9 +161,9 @@ type warnings struct {
 // warningPause is the minimum interval between warnings about one limit.
 const warningPause = time.Minute
 
-// first reports whether no warning about limit was logged within warningPause. If so, it records now as the time of the
+// allow reports whether no warning about limit was logged within warningPause. If so, it records now as the time of the
 // last warning.
-func (w *warnings) first(limit domaintls.Refusal, now time.Time) bool {
+func (w *warningThrottle) allow(limit domaintls.Refusal, now time.Time) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if last, ok := w.last[limit]; ok && now.Sub(last) < warningPause {
@@ -176,8 +176,8 @@ func (w *warnings) first(limit domaintls.Refusal, now time.Time) bool {
 	return true
 }
 
-// storedCertificate reports whether there is a certificate for a name in storage, from any issuer.
-func storedCertificate(ctx context.Context, storage certmagic.Storage, name string) bool {
+// hasStoredCertificate reports whether there is a certificate for a name in storage, from any issuer.
+func hasStoredCertificate(ctx context.Context, storage certmagic.Storage, name string) bool {
 	return storage != nil && slices.ContainsFunc(issuersIn(ctx, storage), func(issuer string) bool {
 		return storage.Exists(ctx, certmagic.StorageKeys.SiteCert(issuer, name))
 	})

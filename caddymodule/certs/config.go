@@ -15,14 +15,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/private"
 )
 
-// Config exposes the certificate settings of one Caddy configuration. The methods tls, serves, onDemand, policy and
+// Config exposes the certificate settings of one Caddy configuration. The methods tls, serves, isOnDemand, policy and
 // issuers accept a nil receiver, which means that no configuration has started.
 type Config struct {
 	ctx     caddy.Context
 	events  *caddyevents.App
 	keeper  *Keeper
 	servers []*caddyhttp.Server // already handled by PrepareServer
-	begun   atomic.Pointer[begun]
+	apps    atomic.Pointer[startedApps]
 
 	// See SeparatePorts. Only provisioning changes these.
 	byPort  []*caddyhttp.Server
@@ -32,15 +32,15 @@ type Config struct {
 // Begin must be called when the configuration starts. It caches the TLS and PKI apps, because looking them up through
 // c.ctx later would race with Caddy's writes to the configuration.
 func (c *Config) Begin() {
-	b := &begun{tls: c.tls()}
+	apps := &startedApps{tls: c.tls()}
 	if app, err := c.ctx.AppIfConfigured("pki"); err == nil {
-		b.pki = app.(*caddypki.PKI)
+		apps.pki = app.(*caddypki.PKI)
 	}
-	c.begun.Store(b)
+	c.apps.Store(apps)
 }
 
-// begun holds the apps that [Config.Begin] caches. Each is nil if it is not configured.
-type begun struct {
+// startedApps holds the apps that [Config.Begin] caches. Each is nil if it is not configured.
+type startedApps struct {
 	tls *caddytls.TLS
 	pki *caddypki.PKI
 }
@@ -50,8 +50,8 @@ func (c *Config) tls() *caddytls.TLS {
 	if c == nil {
 		return nil
 	}
-	if b := c.begun.Load(); b != nil {
-		return b.tls
+	if apps := c.apps.Load(); apps != nil {
+		return apps.tls
 	}
 	if app, err := c.ctx.AppIfConfigured("tls"); err == nil {
 		return app.(*caddytls.TLS)
@@ -59,9 +59,9 @@ func (c *Config) tls() *caddytls.TLS {
 	return nil
 }
 
-// serves reports whether Caddy's own configuration provides a certificate for name. Manually loaded and managed
-// certificates count, but on-demand certificates do not. DGate domains have no effect on such names.
-func (c *Config) serves(name string) bool {
+// providesCertificate reports whether Caddy's own configuration provides a certificate for name. Manually loaded and
+// managed certificates count, but on-demand certificates do not. DGate domains have no effect on such names.
+func (c *Config) providesCertificate(name string) bool {
 	app := c.tls()
 	if app == nil {
 		return false
@@ -71,11 +71,11 @@ func (c *Config) serves(name string) bool {
 			return true
 		}
 	}
-	return !c.onDemand(name) && app.HasCertificateForSubject(name)
+	return !c.isOnDemand(name) && app.HasCertificateForSubject(name)
 }
 
-// onDemand reports whether Caddy gets the certificate for name during a handshake.
-func (c *Config) onDemand(name string) bool {
+// isOnDemand reports whether Caddy gets the certificate for name during a handshake.
+func (c *Config) isOnDemand(name string) bool {
 	policy := c.policy(name)
 	return policy != nil && (policy.OnDemand || len(policy.Managers) > 0)
 }
@@ -96,7 +96,7 @@ func (c *Config) policy(name string) *caddytls.AutomationPolicy {
 	return nil
 }
 
-// issuers returns the issuers for name, joined by [keyOf], or "" if no automation policy covers it.
+// issuers returns the issuers for name, joined by [joinIssuerKeys], or "" if no automation policy covers it.
 func (c *Config) issuers(name string) string {
 	policy := c.policy(name)
 	switch {
@@ -109,11 +109,13 @@ func (c *Config) issuers(name string) string {
 	for i, issuer := range policy.Issuers {
 		keys[i] = issuer.IssuerKey()
 	}
-	return keyOf(keys)
+	return joinIssuerKeys(keys)
 }
 
-// keyOf joins issuer keys into one string that does not depend on their order.
-func keyOf(issuers []string) string { return strings.Join(slices.Sorted(slices.Values(issuers)), ",") }
+// joinIssuerKeys joins issuer keys into one string that does not depend on their order.
+func joinIssuerKeys(issuers []string) string {
+	return strings.Join(slices.Sorted(slices.Values(issuers)), ",")
+}
 
 //nolint:gochecknoglobals // it never changes
 var letsEncrypt = (&certmagic.ACMEIssuer{CA: certmagic.LetsEncryptProductionCA}).IssuerKey()

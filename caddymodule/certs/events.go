@@ -34,7 +34,7 @@ func (c *Config) Handle(ctx context.Context, event caddy.Event) error {
 			k.end(name)
 			return err
 		}
-		if err := k.obtaining(storage, name, renewal || !c.onDemand(name)); err != nil {
+		if err := k.obtaining(storage, name, renewal || !c.isOnDemand(name)); err != nil {
 			k.end(name)
 			return err
 		}
@@ -43,7 +43,7 @@ func (c *Config) Handle(ctx context.Context, event caddy.Event) error {
 	case "cert_failed":
 		err, _ := event.Data["error"].(error)
 		issuers, _ := event.Data["issuers"].([]string)
-		k.failed(storage, name, keyOf(issuers), err)
+		k.failed(storage, name, joinIssuerKeys(issuers), err)
 		k.end(name)
 	case "cached_managed_cert":
 		names, _ := event.Data["sans"].([]string)

@@ -41,9 +41,9 @@ func (k *Keeper) cancelOnFailure(ctx context.Context, storage certmagic.Storage,
 	if !ok {
 		return
 	}
-	k.waiting.Store(ctx, name)
+	k.waitingHandshakes.Store(ctx, name)
 	go func() {
-		defer k.waiting.Delete(ctx)
+		defer k.waitingHandshakes.Delete(ctx)
 		tick := time.NewTicker(leaderTimeout)
 		defer tick.Stop()
 		for lost := 0; lost < leaderLost; {
@@ -64,7 +64,7 @@ func (k *Keeper) cancelOnFailure(ctx context.Context, storage certmagic.Storage,
 
 // end cancels the handshakes that are waiting for the certificate for name.
 func (k *Keeper) end(name string) {
-	k.waiting.Range(func(ctx, waitsFor any) bool {
+	k.waitingHandshakes.Range(func(ctx, waitsFor any) bool {
 		if waitsFor == name {
 			ctx.(context.Context).Value(endKey{}).(context.CancelFunc)()
 		}

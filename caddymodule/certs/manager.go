@@ -69,7 +69,7 @@ func (m *Manager) GetCertificate(ctx context.Context, hello *tls.ClientHelloInfo
 		return nil, nil // [Config.certificateByPort] has chosen an automatic certificate
 	}
 	name := nameOf(hello)
-	if err := waitFor(ctx, m.app, name); err != nil {
+	if err := awaitDomains(ctx, m.app, name); err != nil {
 		return nil, err
 	}
 	cert := m.app.Certs().Certificate(name)

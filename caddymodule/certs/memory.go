@@ -32,7 +32,7 @@ func (k *Keeper) takeOver() {
 // instead. It does nothing and returns false if name has no custom certificate, if Caddy's own configuration provides a
 // certificate for name, or if the automation policy does not use [Manager].
 func (c *Config) takeOver(name string) bool {
-	if c.keeper.Certificate(name) == nil || c.serves(name) {
+	if c.keeper.Certificate(name) == nil || c.providesCertificate(name) {
 		return false
 	}
 	if len(c.byPort) > 0 && c.keeper.onlyByPort(name) {
@@ -50,7 +50,7 @@ func (c *Config) takeOver(name string) bool {
 // cached is called when Caddy has cached a managed certificate for name. If a custom certificate takes precedence, the
 // managed one is evicted. Otherwise, if it belongs to a domain, it is recorded in the keeper's log.
 func (c *Config) cached(name string) {
-	if !c.takeOver(name) && c.keeper.allows(name) && !c.serves(name) {
+	if !c.takeOver(name) && c.keeper.allows(name) && !c.providesCertificate(name) {
 		c.keeper.log.Served(name, obtained(name))
 	}
 }

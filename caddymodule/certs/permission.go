@@ -66,7 +66,7 @@ func (p *Permission) Provision(ctx caddy.Context) (err error) {
 
 // CertificateAllowed implements [caddytls.OnDemandPermission].
 func (p *Permission) CertificateAllowed(ctx context.Context, name string) error {
-	if err := waitFor(ctx, p.app, name); err != nil {
+	if err := awaitDomains(ctx, p.app, name); err != nil {
 		return err
 	}
 	k := p.app.Certs()
@@ -74,7 +74,7 @@ func (p *Permission) CertificateAllowed(ctx context.Context, name string) error 
 	if err == nil {
 		return nil
 	}
-	if limited, ok := errors.AsType[*domaintls.LimitError](err); ok && k.warnings.first(limited.Refusal, time.Now()) {
+	if limited, ok := errors.AsType[*domaintls.LimitError](err); ok && k.limitWarnings.allow(limited.Refusal, time.Now()) {
 		p.logger.Warn("certificate issuance limit reached",
 			zap.String("name", name), zap.String("namespace", limited.Namespace), zap.String("limit", limited.Limit),
 			zap.Int("allowed", limited.Bound), zap.Time("until", limited.Until),
@@ -107,7 +107,7 @@ func (k *Keeper) allow(ctx context.Context, storage certmagic.Storage, name stri
 	if err != nil {
 		return err
 	}
-	if !storedCertificate(ctx, storage, name) {
+	if !hasStoredCertificate(ctx, storage, name) {
 		if err := k.allowNew(ctx, storage, name, domain); err != nil {
 			return err
 		}

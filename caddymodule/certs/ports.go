@@ -76,14 +76,14 @@ func (c *Config) intercept(app App) {
 func (c *Config) certificateByPort(app App, hello *tls.ClientHelloInfo, next getCertificate) (*tls.Certificate, error) {
 	name := nameOf(hello)
 	port := acceptingPort(hello.Conn)
-	if err := waitFor(hello.Context(), app, name); err != nil {
+	if err := awaitDomains(hello.Context(), app, name); err != nil {
 		return nil, err
 	}
 	if cert, _ := c.keeper.CertificateOn(port, name); cert != nil {
 		return cert, nil
 	}
 	_, err := c.keeper.AllowOn(port, name)
-	if err == nil || c.serves(name) {
+	if err == nil || c.providesCertificate(name) {
 		marked := *hello
 		marked.Conn = portConn{hello.Conn, port}
 		return next(&marked)
@@ -109,7 +109,7 @@ func acceptingPort(conn net.Conn) int {
 // on some port, it does what CertMagic would do without that port's certificate.
 func (c *Config) certificateBesidePorts(hello *tls.ClientHelloInfo, next getCertificate) (*tls.Certificate, error) {
 	name := nameOf(hello)
-	if !c.keeper.onlyByPort(name) || !c.onDemand(name) || c.serves(name) {
+	if !c.keeper.onlyByPort(name) || !c.isOnDemand(name) || c.providesCertificate(name) {
 		return next(hello)
 	}
 	for _, manager := range c.policy(name).Managers {

@@ -33,7 +33,7 @@ func (k *Keeper) prefetch(ctx context.Context) {
 		select {
 		case <-timer.C:
 		case <-k.News():
-		case <-k.fetching:
+		case <-k.wakePrefetch:
 		case <-ctx.Done():
 			return
 		}
@@ -79,7 +79,7 @@ func (k *Keeper) due(
 			}
 			continue
 		}
-		if config.serves(name) || !config.onDemand(name) || storedCertificate(ctx, config.ctx.Storage(), name) {
+		if config.providesCertificate(name) || !config.isOnDemand(name) || hasStoredCertificate(ctx, config.ctx.Storage(), name) {
 			tries[name] = try{config: config, version: version}
 			continue
 		}
@@ -166,7 +166,7 @@ func (k *Keeper) obtainOne(ctx context.Context, config *Config, name string) boo
 	ctx, cancel := context.WithTimeout(ctx, prefetchTimeout)
 	defer cancel()
 	err := config.obtain(context.WithValue(ctx, endKey{}, cancel), name)
-	if err == nil || storedCertificate(context.WithoutCancel(ctx), config.ctx.Storage(), name) {
+	if err == nil || hasStoredCertificate(context.WithoutCancel(ctx), config.ctx.Storage(), name) {
 		k.node.Logger().Info("prefetched a certificate", zap.String("name", name))
 		return true
 	}

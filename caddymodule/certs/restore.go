@@ -87,7 +87,7 @@ func (c *Config) loadRestored(ctx context.Context) error {
 		c.evictForeign(ca)
 	}
 	for _, name := range private.Managing(c.tls()) {
-		if c.policy(name) == nil || c.onDemand(name) {
+		if c.policy(name) == nil || c.isOnDemand(name) {
 			continue
 		}
 		magic := private.Config(c.policy(name))
@@ -115,7 +115,7 @@ func (c *Config) beforeIssuing(ctx context.Context, name string) error {
 
 // authorities returns the CAs of a started configuration by ID.
 func (c *Config) authorities() map[string]*caddypki.CA {
-	if b := c.begun.Load(); b != nil && b.pki != nil {
+	if b := c.apps.Load(); b != nil && b.pki != nil {
 		return b.pki.CAs
 	}
 	return nil
@@ -149,7 +149,7 @@ func (c *Config) loadAuthority(ctx context.Context, ca *caddypki.CA) (err error)
 		"the restore has replaced a CA; if a trust pool or acme_server uses it, run caddy reload --force",
 		zap.String("ca", ca.ID),
 	)
-	return c.begun.Load().pki.Start()
+	return c.apps.Load().pki.Start()
 }
 
 // evictForeign evicts the cached certificates that were issued in the name of ca, but under another root.

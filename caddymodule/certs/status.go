@@ -134,9 +134,9 @@ func (c *Config) nameStatus(
 	switch {
 	case err != nil:
 		s.Reason = err.Error()
-	case c.serves(name):
+	case c.providesCertificate(name):
 		s.Reason = "Caddy's own configuration has a certificate for it"
-	case !c.onDemand(name):
+	case !c.isOnDemand(name):
 		s.Reason = "on-demand TLS is not enabled: a site for it needs tls { on_demand }"
 	case by != d.Key:
 		s.Reason = "domain " + by.Namespace + "/" + by.Name + " takes precedence for this name"

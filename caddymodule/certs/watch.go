@@ -41,8 +41,8 @@ func (k *Keeper) watch(ctx context.Context) {
 		tick.Reset(watchPause)
 		select {
 		case <-tick.C:
-		case <-k.watching:
-		case <-k.moved:
+		case <-k.wakeWatch:
+		case <-k.domainsChanged:
 			tick.Reset(recheckDelay)
 			select {
 			case <-tick.C:
