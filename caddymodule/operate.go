@@ -45,10 +45,23 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 	members := make([]adminext.Member, 0, len(raftMembers)+1)
 	for _, m := range raftMembers {
 		member := adminext.Member{
-			ID: m.ID, Name: m.Name, Address: m.Address, Role: string(m.Role), Leader: m.Leader, Self: m.Self,
-			Reachable: m.Reachable, Exiting: m.Exiting,
-			Version: m.Version, Applied: m.Applied, Lag: m.Lag, Hash: m.Hash, LastContact: m.LastContact,
-			Storage: m.Storage, Problem: m.Problem, Apart: m.Apart, ClusterID: m.Cluster,
+			ID:          m.ID,
+			Name:        m.Name,
+			Address:     m.Address,
+			Role:        string(m.Role),
+			Leader:      m.Leader,
+			Self:        m.Self,
+			Reachable:   m.Reachable,
+			Exiting:     m.Exiting,
+			Version:     m.Version,
+			Applied:     m.Applied,
+			Lag:         m.Lag,
+			Hash:        m.Hash,
+			LastContact: m.LastContact,
+			Storage:     m.Storage,
+			Problem:     m.Problem,
+			Apart:       m.Apart,
+			ClusterID:   m.Cluster,
 		}
 		member.FailedChecks = slices.DeleteFunc(checks[m.ID].Failed, func(check string) bool {
 			return leaderless && check == adminapi.CheckLeader
@@ -60,7 +73,8 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 			member.Problem = adminapi.WithoutJoin
 		}
 		if m.Self {
-			member.Name, member.Version = cmp.Or(m.Name, self.Name), cmp.Or(m.Version, self.Version)
+			member.Name = cmp.Or(m.Name, self.Name)
+			member.Version = cmp.Or(m.Version, self.Version)
 		}
 		members = append(members, member)
 	}
@@ -79,10 +93,18 @@ const noSecretMessage = "this node has no cluster secret, so no node can join it
 func (o operations) selfMember(problem string) adminext.Member {
 	s := o.Status()
 	m := adminext.Member{
-		ID: s.ID, Name: cmp.Or(s.Name, s.ID), Address: s.Address, Role: string(raftstorage.Voter),
-		Leader: s.Leader != "" && s.Leader == s.ID, Self: true, Reachable: true,
-		Version: o.app.Version(), Applied: s.Applied, Hash: s.Hash, Storage: cmp.Or(s.StorageFailed, "ok"),
-		Problem: problem,
+		ID:        s.ID,
+		Name:      cmp.Or(s.Name, s.ID),
+		Address:   s.Address,
+		Role:      string(raftstorage.Voter),
+		Leader:    s.Leader != "" && s.Leader == s.ID,
+		Self:      true,
+		Reachable: true,
+		Version:   o.app.Version(),
+		Applied:   s.Applied,
+		Hash:      s.Hash,
+		Storage:   cmp.Or(s.StorageFailed, "ok"),
+		Problem:   problem,
 	}
 	switch {
 	case s.Edge:

@@ -61,6 +61,7 @@ func (a *App) Ready(ctx context.Context) error {
 	if err := a.node.CheckCompiled(ctx); err != nil {
 		return resource.Errorf(resource.Overloaded, "%v", err)
 	}
+	// Compare this node's self-check with those of its peers.
 	switch comparison := a.node.Compare(); {
 	case comparison.Own:
 		return selfCheckError(comparison.Faults)

@@ -198,7 +198,8 @@ func (a *App) maintainLoadRecord(ctx context.Context, recorded bool, restoreID s
 	for {
 		var err error
 		upgraded := !recorded && db.UsedLevel() >= a.files.Level()
-		if last := a.lastRestore(); upgraded || (recorded && last != restoreID) {
+		last := a.lastRestore()
+		if upgraded || (recorded && last != restoreID) {
 			restoreID = last
 			recorded, err = a.loadWithRetries(ctx, change.RecordOnly)
 		}
@@ -217,10 +218,10 @@ func (a *App) maintainLoadRecord(ctx context.Context, recorded bool, restoreID s
 // awaitSetting returns when a cluster-wide setting, such as the feature level or the last restore, may have changed.
 func awaitSetting(ctx context.Context, sub *state.Subscription) error {
 	isSetting := func(key resource.Key) bool { return key.Kind == state.Setting }
+	changesSetting := func(c state.Change) bool { return slices.ContainsFunc(c.Keys, isSetting) }
 	for {
 		changes, missed, err := sub.Next(ctx)
-		if err != nil || missed ||
-			slices.ContainsFunc(changes, func(c state.Change) bool { return slices.ContainsFunc(c.Keys, isSetting) }) {
+		if err != nil || missed || slices.ContainsFunc(changes, changesSetting) {
 			return err
 		}
 	}
@@ -273,7 +274,8 @@ func (a *App) load(ctx context.Context, mode change.LoadMode) (recorded bool, er
 func listedOf(resources manifest.Resources) []change.Listed {
 	listed := make([]change.Listed, len(resources))
 	for i, res := range resources {
-		listed[i] = change.Listed{Object: res.Object, File: res.Place[:max(strings.LastIndexByte(res.Place, ':'), 0)]}
+		file := res.Place[:max(strings.LastIndexByte(res.Place, ':'), 0)] // Place is file:line
+		listed[i] = change.Listed{Object: res.Object, File: file}
 	}
 	return listed
 }

@@ -87,8 +87,9 @@ func (a *App) unmarshalGlobalHeaders(d *caddyfile.Dispenser) error {
 func checkResolvers(addresses []string) error {
 	var errs []error
 	for _, address := range addresses {
-		_, bare := netip.ParseAddr(address)
-		if _, withPort := netip.ParseAddrPort(address); bare != nil && withPort != nil {
+		_, addrErr := netip.ParseAddr(address)
+		_, addrPortErr := netip.ParseAddrPort(address)
+		if addrErr != nil && addrPortErr != nil {
 			errs = append(errs, fmt.Errorf(
 				"resolvers: %q must be an IP address with an optional port, such as 127.0.0.1:8600", address,
 			))

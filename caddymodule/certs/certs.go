@@ -102,8 +102,13 @@ type Keeper struct {
 // New returns the keeper of a node. It does no background work until Start is called.
 func New(node Node) *Keeper {
 	return &Keeper{
-		Directory: domaintls.New(node.Keys), node: node, limiter: domaintls.NewLimiter(), log: domaintls.NewLog(),
-		wakeWatch: make(chan struct{}, 1), wakePrefetch: make(chan struct{}, 1), domainsChanged: make(chan struct{}, 1),
+		Directory:      domaintls.New(node.Keys),
+		node:           node,
+		limiter:        domaintls.NewLimiter(),
+		log:            domaintls.NewLog(),
+		wakeWatch:      make(chan struct{}, 1),
+		wakePrefetch:   make(chan struct{}, 1),
+		domainsChanged: make(chan struct{}, 1),
 	}
 }
 

@@ -25,7 +25,8 @@ func (k *Keeper) Follow(ctx caddy.Context, events *caddyevents.App) (*Config, er
 
 // Handle implements [caddyevents.Handler]. An error aborts the attempt to obtain a certificate.
 func (c *Config) Handle(ctx context.Context, event caddy.Event) error {
-	k, storage := c.keeper, c.ctx.Storage()
+	k := c.keeper
+	storage := c.ctx.Storage()
 	name, _ := event.Data["identifier"].(string)
 	renewal, _ := event.Data["renewal"].(bool)
 	switch event.Name() {
