@@ -41,6 +41,7 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 	if err != nil {
 		return []adminext.Member{o.selfMember(err.Error())}, nil
 	}
+
 	self := o.selfMember("it is not a member")
 	members := make([]adminext.Member, 0, len(raftMembers)+1)
 	for _, m := range raftMembers {
@@ -63,6 +64,7 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 			Apart:       m.Apart,
 			ClusterID:   m.Cluster,
 		}
+
 		member.FailedChecks = slices.DeleteFunc(checks[m.ID].Failed, func(check string) bool {
 			return leaderless && check == adminapi.CheckLeader
 		})
@@ -72,12 +74,14 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 		if member.Problem == "" && m.Storage == "ok" && checks[m.ID].WithoutJoin {
 			member.Problem = adminapi.WithoutJoin
 		}
+
 		if m.Self {
 			member.Name = cmp.Or(m.Name, self.Name)
 			member.Version = cmp.Or(m.Version, self.Version)
 		}
 		members = append(members, member)
 	}
+
 	if !slices.ContainsFunc(members, func(m adminext.Member) bool { return m.Self }) {
 		members = append(members, self)
 	}
@@ -106,12 +110,14 @@ func (o operations) selfMember(problem string) adminext.Member {
 		Storage:   cmp.Or(s.StorageFailed, "ok"),
 		Problem:   problem,
 	}
+
 	switch {
 	case s.Edge:
 		m.Role = string(raftstorage.Edge)
 	case s.Members == 0 && o.app.cluster != nil, s.Removed:
 		m.Role = string(raftstorage.NonVoter)
 	}
+
 	if o.app.cluster == nil {
 		m.Problem = "" // standalone, as configured
 	}
@@ -130,6 +136,7 @@ func (o operations) Restore(ctx context.Context, r io.Reader) error {
 	if err := o.Node.Restore(ctx, r); err != nil {
 		return err
 	}
+
 	// Wait for the routing table to reflect the restore, and fail only if ctx ends first. Resources that do not compile
 	// are reported by the node status in the admin API's response.
 	if err := o.app.node.Gateway.Live(ctx, db.Changelog().LatestIndex); err != nil && ctx.Err() != nil {
@@ -158,11 +165,13 @@ func (o operations) Token(ctx context.Context) (string, error) {
 	case conf == nil || conf.Secret == nil:
 		return "", resource.Errorf(resource.Conflict, noSecretMessage)
 	}
+
 	token := peer.Token{Cluster: cluster.Name(conf), Secret: conf.Secret.Text()}
 	members, err := o.Members(ctx)
 	if err != nil {
 		return "", err
 	}
+
 	for _, m := range members { // this node first, since it is known to be up
 		if m.Self && m.Address != "" {
 			token.Addresses = append(token.Addresses, m.Address)
@@ -173,6 +182,7 @@ func (o operations) Token(ctx context.Context) (string, error) {
 			token.Addresses = append(token.Addresses, m.Address)
 		}
 	}
+
 	if len(token.Addresses) == 0 {
 		return "", resource.Errorf(resource.NoLeader, "this node has no address yet; try again")
 	}

@@ -50,6 +50,7 @@ func (a *App) Ready(ctx context.Context) error {
 	case status.LeaderUnreachable != "":
 		return resource.Errorf(resource.NoLeader, "%s", status.LeaderUnreachable)
 	}
+
 	if status.Members > 1 {
 		if err := a.node.CheckServing(ctx); err != nil {
 			return resource.Errorf(resource.Overloaded, "%v", err)
@@ -58,6 +59,7 @@ func (a *App) Ready(ctx context.Context) error {
 			return resource.Errorf(resource.Overloaded, "%v", err)
 		}
 	}
+
 	if err := a.node.CheckCompiled(ctx); err != nil {
 		return resource.Errorf(resource.Overloaded, "%v", err)
 	}
@@ -94,18 +96,21 @@ func (a *App) ReadyForTraffic(ctx context.Context) error {
 	if err := a.node.CheckServing(ctx); err != nil {
 		return err
 	}
+
 	// A node with a wrong cluster secret cannot compare its self-check, because its peers reject it.
 	s := a.node.Store.Status()
 	lockedOut := s.Apart != "" && a.node.Keys.Locked() != ""
 	leftBehind := s.Elsewhere != "" || s.Diverged != "" || lockedOut
 	excluded := s.Removed || s.Superseded
-	if excluded || (leftBehind && !s.Edge) { // all edges can be left behind at once
+	if excluded || (leftBehind && !s.Edge) { // edges are exempt, because all of them can be left behind at once
 		return a.Ready(ctx)
 	}
+
 	stalled := s.Leader == "" || s.StorageFailed != "" || s.Halted != ""
 	if (stalled || a.checkCaughtUp(ctx, 0) != nil) && a.node.Outdated() {
 		return a.Ready(ctx)
 	}
+
 	if err := a.node.CheckCompiled(ctx); err != nil {
 		return err
 	}
@@ -126,6 +131,7 @@ func (a *App) Started(ctx context.Context) error {
 	if err := a.node.Rejoined(); err != nil {
 		return err
 	}
+
 	// Fail if a peer has fewer self-check faults than this node (c.Own). A follower with faults also fails if no peer
 	// was available for comparison (c.Unknown): its leader is running and may be healthy, so the faults may be specific
 	// to this node.

@@ -31,6 +31,7 @@ func (a *App) readResources(bundles *npm.Cache) (manifest.Files, error) {
 	if err != nil {
 		return manifest.Files{}, err
 	}
+
 	usesUnsetEnv := false
 	files, err := manifest.Reader{
 		MaxSize: manifest.MaxExport, Bundles: bundles, Listed: a.Env, SeveralProjects: true,
@@ -46,6 +47,7 @@ func (a *App) readResources(bundles *npm.Cache) (manifest.Files, error) {
 	if err != nil {
 		return files, fmt.Errorf("resources: %w", err)
 	}
+
 	for _, pattern := range files.Unmatched {
 		a.logger.Warn("no resource file matches", zap.String("pattern", pattern), ruleField(lint.NoFileMatches))
 	}
@@ -63,6 +65,7 @@ func (a *App) provisionResources() error {
 	files, err := a.readResources(a.bundles)
 	a.objects = files.Resources
 	a.projectFiles = files.Projects
+
 	a.files = change.Files{
 		Projects: slices.Sorted(maps.Keys(files.Projects)), Incomplete: files.Incomplete,
 		Required: files.Resources.Required(),
@@ -95,7 +98,8 @@ func expandPlaceholders(option string, values []string) ([]string, error) {
 	return expanded, nil
 }
 
-// filesTask is failing for as long as Caddy runs without the resources of its files.
+// filesTask names the task in the node's events that fails for as long as Caddy runs without the resources of its
+// files.
 const filesTask = "resource files"
 
 // applyResourceFiles applies the resources from the resource files to the store. If the store has no leader or no
@@ -106,10 +110,12 @@ func (a *App) applyResourceFiles(ctx context.Context) error {
 	if a.node.Running() {
 		mode = change.Reloaded
 	}
+
 	log := a.node.Events().Watch(a.logger).With(event.StateOf(filesTask))
 	recorded, err := a.load(ctx, mode)
+
 	if mode == change.Edited && a.conflictsOnlyWithStore(ctx, err) {
-		// Caddy has to start, because only its admin API can remove what is in the way.
+		// Caddy has to start, because only its admin API can remove the conflicting resources.
 		log.Error(
 			"resource files conflict with stored resources; serving the stored ones until you resolve that and run "+
 				"caddy reload --force", zap.Error(err),
@@ -124,7 +130,7 @@ func (a *App) applyResourceFiles(ctx context.Context) error {
 	}
 
 	switch {
-	case resource.Passes(err):
+	case resource.Passes(err): // a temporary error, so the load is retried below
 		log.Error("resource files are not stored yet", zap.Error(err))
 	case err != nil:
 		return err
@@ -152,7 +158,7 @@ func (a *App) applyResourceFiles(ctx context.Context) error {
 	return nil
 }
 
-// conflictsOnlyWithStore reports whether err rejects files that are valid in themselves.
+// conflictsOnlyWithStore reports whether err rejects resource files that an empty store would accept.
 func (a *App) conflictsOnlyWithStore(ctx context.Context, err error) bool {
 	conflicts := []resource.Code{resource.Conflict, resource.InUse, resource.ValidationFailed}
 	if !slices.Contains(conflicts, resource.CodeOf(err)) {
@@ -173,7 +179,7 @@ func (a *App) loadWithRetries(ctx context.Context, mode change.LoadMode) (record
 		if recorded, err = a.load(ctx, mode); !resource.Passes(err) {
 			return recorded, err
 		}
-		a.endFirstLoadEarly() // a new node may have received its cluster's by now
+		a.endFirstLoadEarly() // a new node may have received its cluster's routes by now
 
 		select {
 		case <-pause.C:
@@ -184,15 +190,17 @@ func (a *App) loadWithRetries(ctx context.Context, mode change.LoadMode) (record
 }
 
 // maintainLoadRecord updates the load record, which tells the next start which versions of the resource files were
-// already applied. It runs until ctx ends, and never applies the files themselves.
+// already applied. It runs until ctx ends. It applies the files only after an upgrade, so that their projects adopt
+// their resources.
 //
-// If recorded is false, a rolling upgrade has kept the record from being stored, and maintain writes it once the
-// upgrade completes. It also rewrites the record whenever a backup is restored, because that replaces the data keys
-// that encrypt it. restore is the ID of the last restore that the caller saw.
+// If recorded is false, a rolling upgrade has kept the record from being stored, and it is written once the upgrade
+// completes. The record is also rewritten whenever a backup is restored, because that replaces the data keys that
+// encrypt it. restoreID is the ID of the last restore that the caller saw.
 func (a *App) maintainLoadRecord(ctx context.Context, recorded bool, restoreID string) error {
 	if len(a.objects) == 0 {
 		return nil
 	}
+
 	db := a.node.Store.DB()
 	changes := db.Subscribe(db.Applied())
 	for {
@@ -245,6 +253,7 @@ func (a *App) load(ctx context.Context, mode change.LoadMode) (recorded bool, er
 	for i := range files.Listed {
 		files.Listed[i].Recheck = a.recheck
 	}
+
 	writer := a.Writer()
 	writer.Modules = a.modules
 	loaded, err := writer.Load(
@@ -256,10 +265,12 @@ func (a *App) load(ctx context.Context, mode change.LoadMode) (recorded bool, er
 	if err != nil {
 		return false, a.locateError(err)
 	}
+
 	applied := mode == change.Edited || mode == change.Reloaded
 	if applied && a.node.Events().Set(event.Subject{Task: filesTask}, nil, nil) {
 		a.logger.Info("resource files are stored now")
 	}
+
 	// Load checks only what has changed, but a credential that could be guessed deserves a warning every time.
 	warnings := slices.DeleteFunc(loaded.Warnings, func(f lint.Finding) bool {
 		return f.Rule == lint.GuessableCredential
@@ -271,6 +282,7 @@ func (a *App) load(ctx context.Context, mode change.LoadMode) (recorded bool, er
 	return loaded.Recorded, nil
 }
 
+// listedOf pairs each resource with the name of its file.
 func listedOf(resources manifest.Resources) []change.Listed {
 	listed := make([]change.Listed, len(resources))
 	for i, res := range resources {
@@ -295,16 +307,18 @@ func (a *App) logSkipped(skipped []change.Listed) {
 		projectOf[l.File] = l.Object.Metadata().Project
 		byFile[l.File] = append(byFile[l.File], l.Object.Key().String())
 	}
+
 	for _, file := range slices.Sorted(maps.Keys(byFile)) {
 		command := "dgate-cli apply -f " + file
-		if len(a.projectFiles) == 1 { // another file may declare it
+		if len(a.projectFiles) == 1 { // another file may declare the project
 			command = "dgate-cli apply -f " + strings.Join(a.Resources, " -f ")
-		} else if files := a.projectFiles[projectOf[file]]; files != nil { // apply takes one project
+		} else if files := a.projectFiles[projectOf[file]]; files != nil { // apply takes one project at a time
 			command = "dgate-cli apply -f " + strings.Join(files, " -f ")
 		}
 		if len(a.Env) > 0 {
 			command += " --env " + strings.Join(a.Env, ",")
 		}
+
 		a.logger.Warn(
 			"skipping resources that were changed or deleted after this version of them was applied; to apply them, edit them in the file or run the command",
 			zap.String("file", file),

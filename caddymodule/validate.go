@@ -22,10 +22,12 @@ func (a *App) tryResources() error {
 	if len(a.objects) == 0 {
 		return nil
 	}
+
 	implied := a.objects.Implied()
 	changes := a.checkableChanges(slices.Concat(implied, a.objects))
 	warnings, err := a.planOffline(a.ctx, changes)
-	if err != nil && len(implied) > 0 && a.mayHaveStored() { // a stored namespace may have the guard that a route lacks
+	// A stored namespace may have the guard that a route lacks, so check again without deny-by-default.
+	if err != nil && len(implied) > 0 && a.mayHaveStored() {
 		caveat := lint.FileNotChecked.New("valid only if the stored namespace has a guard: %v", a.objects.Locate(err))
 		for _, namespace := range implied {
 			namespace.Object.(*resource.Namespace).DenyByDefault = false
@@ -34,6 +36,7 @@ func (a *App) tryResources() error {
 			warnings = append(warnings, caveat)
 		}
 	}
+
 	a.logFileWarnings(warnings)
 	if err != nil {
 		return a.locateError(err)
@@ -56,21 +59,25 @@ func (a *App) CheckResources(ctx context.Context, resources manifest.Resources) 
 	for i, res := range resources {
 		objs[i] = res.Object
 	}
+
 	batches, err := divide.Objects(objs)
 	if err != nil {
 		return nil, err
 	}
+
 	settings := a.settings()
 	settings.Gateway.AllowedSocket = nil // only the server that gets the resources knows its sockets
 	gw, err := a.openOfflineGateway(ctx, settings)
 	if err != nil {
 		return nil, err
 	}
+
 	for i, batch := range batches {
 		changes := make([]change.Change, len(batch))
 		for n, obj := range batch {
 			changes[n] = change.Change{Object: obj, Kept: true}
 		}
+
 		var batchWarnings lint.Findings
 		if i < len(batches)-1 { // store this batch, so that later batches are checked against it
 			var results change.Results
@@ -119,10 +126,12 @@ func (a *App) checkableChanges(resources manifest.Resources) []change.Change {
 	if !a.mayHaveStored() {
 		return changesTo(resources)
 	}
+
 	known := map[resource.Key]bool{{Kind: "namespace", Name: resource.DefaultNamespace}: true}
 	for _, res := range resources {
 		known[res.Key()] = true
 	}
+
 	skip := func(res manifest.Resource) bool {
 		for _, ref := range res.References() {
 			if !known[ref.Target] {
@@ -139,11 +148,14 @@ func (a *App) checkableChanges(resources manifest.Resources) []change.Change {
 		}
 		return false
 	}
+
 	checked := slices.Clone(resources)
-	for previousLen := 0; previousLen != len(checked); { // skipping a resource also skips those that refer to it
+	// Repeat until nothing more is skipped, because skipping a resource also skips those that refer to it.
+	for previousLen := 0; previousLen != len(checked); {
 		previousLen = len(checked)
 		checked = slices.DeleteFunc(checked, skip)
 	}
+
 	changes := changesTo(checked)
 	for i := range changes {
 		changes[i].Kept = true

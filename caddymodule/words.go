@@ -21,6 +21,7 @@ func parseWordList(d *caddyfile.Dispenser, to *[]string, check func([]string) er
 	if err != nil {
 		return err
 	}
+
 	var values []string
 	for _, arg := range args {
 		if strings.HasPrefix(arg, "/") {
@@ -29,6 +30,7 @@ func parseWordList(d *caddyfile.Dispenser, to *[]string, check func([]string) er
 			values = append(values, resource.SplitList(arg)...)
 		}
 	}
+
 	if err := check(values); err != nil {
 		return d.WrapErr(err)
 	}
@@ -69,6 +71,7 @@ func (a *App) unmarshalGlobalHeaders(d *caddyfile.Dispenser) error {
 	if a.GlobalHeaders == nil {
 		a.GlobalHeaders = http.Header{}
 	}
+
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
 		name := d.Val()
 		var value string

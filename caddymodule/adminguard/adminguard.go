@@ -49,6 +49,7 @@ func Addresses(ctx caddy.Context) ([]netip.AddrPort, error) {
 	if err := private.Check(); err != nil {
 		return nil, err
 	}
+
 	admin := private.AdminConfig(ctx)
 	var all []netip.AddrPort
 	var err error
@@ -60,6 +61,7 @@ func Addresses(ctx caddy.Context) ([]netip.AddrPort, error) {
 		all = append(all, addrs...)
 		err = errors.Join(err, remoteErr)
 	}
+
 	if err != nil {
 		return nil, fmt.Errorf(
 			"cannot determine Caddy's admin address, which scripts and services must not reach: %w", err,
@@ -68,13 +70,14 @@ func Addresses(ctx caddy.Context) ([]netip.AddrPort, error) {
 	return all, nil
 }
 
-// resolveListenAddress resolves a Caddy listen address to IP addresses and ports. If listen is empty, the last argument
-// is resolved instead. The result is empty for a Unix socket.
+// resolveListenAddress resolves a Caddy listen address to IP addresses and ports. If listen is empty, defaultListen is
+// resolved instead. The result is empty for a Unix socket, whose name is recorded in adminSockets.
 func resolveListenAddress(ctx context.Context, listen, defaultListen string) ([]netip.AddrPort, error) {
 	listen, err := caddy.NewReplacer().ReplaceOrErr(listen, true, true)
 	if err != nil {
 		return nil, err
 	}
+
 	addr, err := caddy.ParseNetworkAddress(cmp.Or(listen, defaultListen))
 	switch {
 	case err != nil:
@@ -99,11 +102,13 @@ func inheritedAddress(ctx context.Context, addr caddy.NetworkAddress) ([]netip.A
 	if err != nil {
 		return nil, err
 	}
+
 	ln, ok := l.(net.Listener)
 	if !ok {
 		return nil, fmt.Errorf("%s is a %T", addr, l)
 	}
 	defer ln.Close() //nolint:errcheck // only its address is used
+
 	if tcpAddr, ok := ln.Addr().(*net.TCPAddr); ok {
 		return []netip.AddrPort{tcpAddr.AddrPort()}, nil
 	}
@@ -118,6 +123,7 @@ func resolve(ctx context.Context, host string, port uint16) ([]netip.AddrPort, e
 	if err != nil {
 		return nil, err
 	}
+
 	list := make([]netip.AddrPort, len(ips))
 	for i, ip := range ips {
 		list[i] = netip.AddrPortFrom(ip, port)

@@ -14,7 +14,7 @@ var adminSockets sync.Map
 
 // CheckSocket returns an error if a name is that of an admin socket, or leads to the same file.
 func CheckSocket(name string) error {
-	file, _ := os.Stat(name) // a missing file is the same as no other
+	file, _ := os.Stat(name) // os.SameFile is false if either file is missing
 	for admin := range adminSockets.Range {
 		if other, _ := os.Stat(admin.(string)); admin == name || os.SameFile(file, other) {
 			return fmt.Errorf("%s is Caddy's admin socket, which no service may use", name)

@@ -91,7 +91,7 @@ type Keeper struct {
 	log               *domaintls.Log
 	limitWarnings     warningThrottle
 	restores          restores
-	waitingHandshakes sync.Map // maps the context of each waiting handshake to its server name; see cancelOnFailure
+	waitingHandshakes sync.Map // maps the context of each to its server name; see cancelOnFailure
 
 	workers        sync.WaitGroup
 	wakeWatch      chan struct{} // wakes the watch goroutine when the configuration changes
@@ -118,6 +118,7 @@ func (k *Keeper) Start(ctx context.Context) {
 	k.restores.mu.Lock()
 	k.restores.loaded = last.ID
 	k.restores.mu.Unlock()
+
 	k.workers.Go(func() { k.followRestores(ctx) })
 	k.workers.Go(func() { k.watch(ctx) })
 	k.workers.Go(func() { k.prefetch(ctx) })
@@ -171,9 +172,11 @@ const warningPause = time.Minute
 func (w *warningThrottle) allow(limit domaintls.Refusal, now time.Time) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	if last, ok := w.last[limit]; ok && now.Sub(last) < warningPause {
 		return false
 	}
+
 	if w.last == nil {
 		w.last = map[domaintls.Refusal]time.Time{}
 	}

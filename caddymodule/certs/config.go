@@ -15,8 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/private"
 )
 
-// Config exposes the certificate settings of one Caddy configuration. The methods tls, serves, isOnDemand, policy and
-// issuers accept a nil receiver, which means that no configuration has started.
+// Config exposes the certificate settings of one Caddy configuration. The methods tls, providesCertificate, isOnDemand,
+// policy and issuers accept a nil receiver, which means that no configuration has started.
 type Config struct {
 	ctx     caddy.Context
 	events  *caddyevents.App
@@ -66,6 +66,7 @@ func (c *Config) providesCertificate(name string) bool {
 	if app == nil {
 		return false
 	}
+
 	for _, cert := range caddytls.AllMatchingCertificates(name) {
 		if !private.IsManaged(cert) {
 			return true
@@ -86,6 +87,7 @@ func (c *Config) policy(name string) *caddytls.AutomationPolicy {
 	if app == nil || app.Automation == nil {
 		return nil
 	}
+
 	for _, policy := range app.Automation.Policies {
 		subjects := policy.Subjects()
 		if len(subjects) == 0 ||
@@ -105,6 +107,7 @@ func (c *Config) issuers(name string) string {
 	case len(policy.Issuers) == 0:
 		return letsEncrypt // Caddy's default issuer
 	}
+
 	keys := make([]string, len(policy.Issuers))
 	for i, issuer := range policy.Issuers {
 		keys[i] = issuer.IssuerKey()

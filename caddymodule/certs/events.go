@@ -29,6 +29,7 @@ func (c *Config) Handle(ctx context.Context, event caddy.Event) error {
 	storage := c.ctx.Storage()
 	name, _ := event.Data["identifier"].(string)
 	renewal, _ := event.Data["renewal"].(bool)
+
 	switch event.Name() {
 	case "cert_obtaining":
 		if err := c.beforeIssuing(ctx, name); err != nil {
@@ -64,6 +65,7 @@ func problemOf(err error) (text, kind string) {
 	if !ok {
 		return err.Error(), ""
 	}
+
 	text = problem.Detail
 	for _, sub := range problem.Subproblems {
 		text += fmt.Sprintf("; %s: %s", sub.Identifier.Value, sub.Detail)
