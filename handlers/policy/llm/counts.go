@@ -30,7 +30,7 @@ type counts struct {
 	tokenCounts
 	model      string // the model that the response names, or ""
 	iterations []iteration
-	stored     stored
+	stored     storedRefs
 
 	// Only the cost depends on the fields after hasPrices, so they are read only if it is set.
 	hasPrices     bool
@@ -67,7 +67,7 @@ func (c *counts) read(doc gjson.Result) {
 
 	// Use the reader of the first API that the document looks like.
 	for _, api := range readers {
-		if firstOf(doc, api.marks...).Type != gjson.Null {
+		if firstOf(doc, api.markers...).Type != gjson.Null {
 			api.read(c, doc)
 			return
 		}
@@ -104,7 +104,7 @@ func (c *counts) usage(call *call) []usage {
 	inputUnreported := c.input == 0 && c.iterations == nil
 	inputExpected := !c.isFinal || (c.output > 0 && !c.noInput)
 	if inputUnreported && inputExpected {
-		u.Input = call.estimate
+		u.Input = call.inputEstimate
 		u.Estimated = true
 	}
 	if !c.isFinal && call.kind != llmapi.Embeds && !c.binary {

@@ -33,7 +33,7 @@ type exchange struct {
 	state    *request.State
 	service  string // the route's service
 	client   *meter
-	provider upstream
+	provider providerResponse
 
 	entry           Entry  // the entry of the last attempt
 	model           string // the model that the attempt has sent
@@ -46,7 +46,7 @@ type exchange struct {
 // serve tries the entries of a call until one does not fail, and charges for the call. Entries that are being skipped
 // for their health come last.
 func (l *LLM) serve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, c *call) error {
-	x := &exchange{LLM: l, call: c, state: request.StateOf(r), provider: upstream{call: c}}
+	x := &exchange{LLM: l, call: c, state: request.StateOf(r), provider: providerResponse{call: c}}
 	extra := x.state.Extra()
 	if extra.RouteService != nil {
 		x.service = extra.RouteService.Name
@@ -66,7 +66,7 @@ func (l *LLM) serve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	defer x.report(r) // also if the response breaks off
 
 	extra.BeforeProxy = x.reserve
-	extra.Priced = x.priced
+	extra.Priced = x.checkPriced
 
 	// Health matters only if there is a choice, and a rehearsal must not affect it.
 	tracked := len(eligibleEntries) > 1 && rehearsal.Of(ctx) == nil
@@ -139,7 +139,7 @@ func (x *exchange) try(
 		return false, err
 	}
 
-	body := x.call.rename(func(name string) string {
+	body := x.call.renameModels(func(name string) string {
 		if name == x.call.model {
 			return entry.Model
 		}
@@ -155,7 +155,7 @@ func (x *exchange) try(
 		x.imageModel = imageToolModel(body)
 	}
 
-	x.call.prepare(out, body)
+	x.call.prepareRequest(out, body)
 	defer x.chargeTimeout(out, x.state.Fault)
 	return policy.TryService(x.client, out, next, attempt)
 }
@@ -183,7 +183,7 @@ func (x *exchange) chargeTimeout(r *http.Request, earlier *services.Fault) {
 	timedOut := fault != earlier && fault != nil && fault.Overdue
 	if timedOut && x.call.kind != llmapi.Counts {
 		x.reachedProxy = false // so that it is not charged again if the client has left too
-		input := policy.Usage{Model: cmp.Or(x.model, defaultModel), Input: x.call.estimate, Estimated: true}
+		input := policy.Usage{Model: cmp.Or(x.model, defaultModel), Input: x.call.inputEstimate, Estimated: true}
 		x.charge(r, usage{Usage: input}, x.priceOf(x.model).tierFactor(x.call.tier, tier{}))
 	}
 }
@@ -201,7 +201,7 @@ func (x *exchange) reserve(w http.ResponseWriter, r *http.Request, next caddyhtt
 
 	x.unreserve()
 	tokens := x.call.reservation
-	worstCase := usage{Usage: policy.Usage{Input: min(x.call.estimate, tokens), Output: tokens - x.call.estimate}}
+	worstCase := usage{Usage: policy.Usage{Input: min(x.call.inputEstimate, tokens), Output: tokens - x.call.inputEstimate}}
 	price := x.priceOf(x.model)
 	cost := price.cost(worstCase) * price.tierFactor(x.call.tier, tier{})
 	if x.release, err = x.state.Reserve(r.Context(), tokens, cost); err != nil {

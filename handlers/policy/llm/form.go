@@ -10,7 +10,7 @@ import (
 
 // readForm reads a call that uploads audio or images. Its body goes to the provider unchanged.
 func readForm(body []byte, boundary string, kind llmapi.Kind) (*call, error) {
-	c := &call{kind: kind, form: true}
+	c := &call{kind: kind, isForm: true}
 	parts := multipart.NewReader(bytes.NewReader(body), boundary)
 	size := 0
 
@@ -24,16 +24,16 @@ func readForm(body []byte, boundary string, kind llmapi.Kind) (*call, error) {
 			value, err = io.ReadAll(part)
 		}
 		if err != nil {
-			return nil, invalid("The request body is not valid multipart/form-data.")
+			return nil, badRequest("The request body is not valid multipart/form-data.")
 		}
 
 		switch name := part.FormName(); {
 		case name == "model" && c.model != "":
-			return nil, invalid("The request body has model twice.")
+			return nil, badRequest("The request body has model twice.")
 		case name == "model":
 			c.model = string(value)
 			if !validModel(c.model) {
-				return nil, invalid("model must be a string of %s.", modelSyntax)
+				return nil, badRequest("model must be a string of %s.", modelSyntax)
 			}
 		case name == "stream":
 			c.stream = bytes.EqualFold(value, []byte("true"))
@@ -44,8 +44,8 @@ func readForm(body []byte, boundary string, kind llmapi.Kind) (*call, error) {
 		}
 	}
 
-	c.estimate = max(estimateTokens(size), 1)
-	c.reservation = c.mostTokens(0, 0)
+	c.inputEstimate = max(estimateTokens(size), 1)
+	c.reservation = c.maxTokens(0, 0)
 	c.original.Store(&body)
 	return c, nil
 }

@@ -18,14 +18,14 @@ const tokensPerImage = 6000
 // imageToolModel returns the model that a request body names for the tool. It is "" if there is none, or if the
 // provider could read the body in another way.
 func imageToolModel(body []byte) string {
-	top, err := members(gjson.ParseBytes(body), "tools")
+	top, err := uniqueMembers(gjson.ParseBytes(body), "tools")
 	if err != nil {
 		return ""
 	}
 
 	var models []string
 	for _, tool := range top[0].Array() {
-		values, err := members(tool, "type", "model")
+		values, err := uniqueMembers(tool, "type", "model")
 		if err != nil {
 			return ""
 		}
@@ -43,8 +43,8 @@ func imageToolModel(body []byte) string {
 // readImageTool takes the tool's tokens from a response or an event.
 func (c *counts) readImageTool(doc gjson.Result) {
 	u := firstOf(doc, "tool_usage.image_gen", "response.tool_usage.image_gen")
-	c.images.input = max(c.images.input, highest(u, "input_tokens"))
-	c.images.output = max(c.images.output, highest(u, "output_tokens"), highest(u, "total_tokens")-c.images.input)
+	c.images.input = max(c.images.input, highestCount(u, "input_tokens"))
+	c.images.output = max(c.images.output, highestCount(u, "output_tokens"), highestCount(u, "total_tokens")-c.images.input)
 
 	if doc.Get("type").Str == "response.output_item.added" && doc.Get("item.type").Str == "image_generation_call" {
 		c.startedImages++

@@ -84,7 +84,7 @@ func Spec() policy.Spec {
 func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	isUpgrade := r.Header["Upgrade"] != nil && !strings.EqualFold(r.Header.Get("Upgrade"), "h2c")
 	if isUpgrade || r.Method == http.MethodConnect {
-		return invalid("This gateway cannot count the tokens of a WebSocket. Use HTTP requests.")
+		return badRequest("This gateway cannot count the tokens of a WebSocket. Use HTTP requests.")
 	}
 
 	kind := kindOf(r)
@@ -118,7 +118,7 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 func (l *LLM) serveRead(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, ids []string) error {
 	kind := kindOf(r)
 	rewritten, err := l.storedIDs(r, kind)
-	if err := cmp.Or(err, l.checkPath(r, kind), l.checkOwn(r, append(ids, rewritten...))); err != nil {
+	if err := cmp.Or(err, l.checkPath(r, kind), l.requireOwnership(r, append(ids, rewritten...))); err != nil {
 		return err
 	}
 	if kind == llmapi.Models && l.Models != nil {

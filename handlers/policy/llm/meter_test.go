@@ -29,7 +29,7 @@ type response struct {
 // pass sends the parts of a body through a meter, for a request whose input is estimated at 7 tokens.
 func (r response) pass(hideUsage bool, parts ...[]byte) (client *httptest.ResponseRecorder, _ policy.Usage) {
 	client = httptest.NewRecorder()
-	m := newMeter(client, &call{stream: hideUsage, hideUsage: hideUsage, estimate: 7}, nil)
+	m := newMeter(client, &call{stream: hideUsage, hideUsage: hideUsage, inputEstimate: 7}, nil)
 	m.Header().Set("Content-Type", r.media)
 	m.Header().Set("Content-Encoding", r.encoding)
 	m.WriteHeader(http.StatusOK)

@@ -71,7 +71,7 @@ func (c *call) findModels(value gjson.Result, isModelMember bool, depth int) (co
 
 // isFunction reports whether a value defines a function of the client, whose parameters are a schema.
 func isFunction(value gjson.Result) bool {
-	kind, err := members(value, "type")
+	kind, err := uniqueMembers(value, "type")
 	return err == nil && kind[0].Str == "function"
 }
 
@@ -83,12 +83,12 @@ func (l *LLM) entries(c *call, routeService string) (all []Entry, _ error) {
 	}
 
 	switch {
-	case c.form:
-		return nil, invalid("This gateway cannot restrict the model of an upload. It needs an llm step without models.")
+	case c.isForm:
+		return nil, badRequest("This gateway cannot restrict the model of an upload. It needs an llm step without models.")
 	case c.model == "":
 		return nil, modelRequired()
-	case c.choosesModel != "":
-		return nil, invalid("This gateway selects the model by the member model only. Remove %s.", c.choosesModel)
+	case c.modelSelector != "":
+		return nil, badRequest("This gateway selects the model by the member model only. Remove %s.", c.modelSelector)
 	}
 
 	for _, m := range c.mentions {
@@ -105,7 +105,7 @@ func (l *LLM) entries(c *call, routeService string) (all []Entry, _ error) {
 		}
 	}
 	if all == nil {
-		return nil, invalid(
+		return nil, badRequest(
 			"The models of this request belong to different providers. Use models of the same provider as %q.", c.model,
 		)
 	}

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	maxEntries  = 10
-	listedNames = 20
+	maxEntries     = 10
+	maxListedNames = 20
 )
 
 // Entry is a model of a service.
@@ -29,8 +29,8 @@ type Entry struct {
 	StreamOptions *bool           `json:"stream_options,omitempty"`
 	Price         json.RawMessage `json:"price,omitempty"`
 
-	price   *price // nil without Price
-	unknown string // the name of another member
+	price         *price // nil without Price
+	unknownMember string // the name of another member
 }
 
 // UnmarshalJSON implements [json.Unmarshaler]. It leaves unknown members to Provision, which knows their place.
@@ -40,7 +40,7 @@ func (e *Entry) UnmarshalJSON(data []byte) error {
 	err := cmp.Or(json.Unmarshal(data, &members), json.Unmarshal(data, (*fields)(e)))
 	for name := range members {
 		if !slices.Contains([]string{"service", "model", "price", "stream_options"}, name) {
-			e.unknown = max(e.unknown, name)
+			e.unknownMember = max(e.unknownMember, name)
 		}
 	}
 	return err
@@ -48,9 +48,9 @@ func (e *Entry) UnmarshalJSON(data []byte) error {
 
 // prepare validates the entry at field, which clients know by a name, and fills in its defaults.
 func (e *Entry) prepare(field, name string) (err error) {
-	if e.unknown != "" {
+	if e.unknownMember != "" {
 		return policy.OptionError(
-			field, "has the unknown member %.50q: an entry has service, model, price and stream_options", e.unknown,
+			field, "has the unknown member %.50q: an entry has service, model, price and stream_options", e.unknownMember,
 		)
 	}
 	e.Model = cmp.Or(e.Model, name)
@@ -94,8 +94,8 @@ func (l *LLM) Provision(ctx caddy.Context) error {
 			}
 		}
 	}
-	if len(names) > listedNames {
-		names = append(names[:listedNames], "…")
+	if len(names) > maxListedNames {
+		names = append(names[:maxListedNames], "…")
 	}
 	if l.Models != nil {
 		l.events = request.NewReporter(ctx, l.env.Site, l.env.Values)

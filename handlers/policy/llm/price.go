@@ -79,9 +79,9 @@ func parsePrice(field string, data json.RawMessage) (*price, error) {
 }
 
 // parseAmount reads a number from 0 to most. It may be in quotes, because a variable yields a string.
-func parseAmount(value json.RawMessage, most float64) (n float64, valid bool) {
+func parseAmount(value json.RawMessage, limit float64) (n float64, valid bool) {
 	n, err := strconv.ParseFloat(strings.Trim(string(value), `"`), 64)
-	return n, err == nil && n >= 0 && n <= most
+	return n, err == nil && n >= 0 && n <= limit
 }
 
 // cost returns the cost of some tokens in millionths. It is 0 for a nil price.
@@ -90,9 +90,9 @@ func (p *price) cost(u usage) float64 {
 		return 0
 	}
 
-	of := func(kind string, tokens int) float64 { return p.perMillion[kind] * float64(max(tokens, 0)) }
-	return of(inputPrice, u.Input-u.Cached-u.CacheWrite) + of(cachedPrice, u.Cached) + of(outputPrice, u.Output) +
-		of(cacheWritePrice, u.CacheWrite-u.hourWrite) + of(hourWritePrice, u.hourWrite)
+	costOf := func(kind string, tokens int) float64 { return p.perMillion[kind] * float64(max(tokens, 0)) }
+	return costOf(inputPrice, u.Input-u.Cached-u.CacheWrite) + costOf(cachedPrice, u.Cached) + costOf(outputPrice, u.Output) +
+		costOf(cacheWritePrice, u.CacheWrite-u.hourWrite) + costOf(hourWritePrice, u.hourWrite)
 }
 
 // priceOf returns the price of a model, or nil. model is the name that the provider of the current attempt has for it.
@@ -114,8 +114,8 @@ func (x *exchange) usesServiceOf(e Entry) bool {
 	return cmp.Or(e.Service, x.service) == cmp.Or(x.entry.Service, x.service)
 }
 
-// priced reports whether all models of an outgoing request have a price. If so, its model is the one to charge.
-func (x *exchange) priced(r *http.Request) bool {
+// checkPriced reports whether all models of an outgoing request have a price. If so, its model is the one to charge.
+func (x *exchange) checkPriced(r *http.Request) bool {
 	model := x.modelIn(replacedBody(r))
 	unpriced := func(name string) bool { return x.priceOf(name) == nil }
 	if r.GetBody == nil || unpriced(model) || slices.ContainsFunc(x.call.toolModels, unpriced) {

@@ -9,8 +9,8 @@ import (
 // readers has one reader for each API. The first of which a response or an event has a mark reads it. The request's
 // path does not decide, because rewrites and hooks can send a request to another API.
 var readers = []struct {
-	marks []string
-	read  func(*counts, gjson.Result)
+	markers []string
+	read    func(*counts, gjson.Result)
 }{
 	{[]string{"usage.prompt_tokens", "usage.completion_tokens", "x_groq.usage"}, readChat},
 	{[]string{"response.usage", "usage.input_tokens_details"}, readResponses},
@@ -45,8 +45,8 @@ func firstOf(object gjson.Result, paths ...string) (value gjson.Result) {
 	return value
 }
 
-// highest returns the highest count among some members, or 0.
-func highest(object gjson.Result, paths ...string) (n int) {
+// highestCount returns the highest count among some members, or 0.
+func highestCount(object gjson.Result, paths ...string) (n int) {
 	for _, path := range paths {
 		n = max(n, clampCount(object.Get(path).Num))
 	}
@@ -56,9 +56,9 @@ func highest(object gjson.Result, paths ...string) (n int) {
 // readChat reads OpenAI's Chat Completions, Completions and embeddings, and the servers that imitate them.
 func readChat(c *counts, doc gjson.Result) {
 	u := firstOf(doc, "usage", "x_groq.usage")
-	input := highest(u, "prompt_tokens")
-	output := highest(u, "completion_tokens")
-	total := highest(u, "total_tokens")
+	input := highestCount(u, "prompt_tokens")
+	output := highestCount(u, "completion_tokens")
+	total := highestCount(u, "total_tokens")
 	if input+output+total == 0 { // some servers send zeros until the end, and some never count
 		return
 	}
@@ -68,11 +68,11 @@ func readChat(c *counts, doc gjson.Result) {
 		c.noInput = total == output
 	}
 	c.output, c.isFinal = max(c.output, output, total-c.input), true // xAI and Gemini count reasoning only in the total
-	c.cached = max(c.cached, highest(u, "prompt_tokens_details.cached_tokens",
+	c.cached = max(c.cached, highestCount(u, "prompt_tokens_details.cached_tokens",
 		// Mistral, DeepSeek, Moonshot, proxies of Anthropic
 		"num_cached_tokens", "prompt_cache_hit_tokens", "cached_tokens", "cache_read_input_tokens"))
 	c.cacheWrite = max(
-		c.cacheWrite, highest(u, "prompt_tokens_details.cache_write_tokens", "cache_creation_input_tokens"),
+		c.cacheWrite, highestCount(u, "prompt_tokens_details.cache_write_tokens", "cache_creation_input_tokens"),
 	)
 }
 
@@ -80,9 +80,9 @@ func readChat(c *counts, doc gjson.Result) {
 func readResponses(c *counts, doc gjson.Result) {
 	u := firstOf(doc, "response.usage", "usage")
 	status := doc.Get("response.status").Str
-	c.input, c.cached = highest(u, "input_tokens"), highest(u, "input_tokens_details.cached_tokens")
-	c.cacheWrite = highest(u, "input_tokens_details.cache_write_tokens")
-	c.output = max(highest(u, "output_tokens"), highest(u, "total_tokens")-c.input)
+	c.input, c.cached = highestCount(u, "input_tokens"), highestCount(u, "input_tokens_details.cached_tokens")
+	c.cacheWrite = highestCount(u, "input_tokens_details.cache_write_tokens")
+	c.output = max(highestCount(u, "output_tokens"), highestCount(u, "total_tokens")-c.input)
 	c.isFinal = u.Get("input_tokens").Type == gjson.Number && status != "in_progress" && status != "queued"
 }
 
@@ -102,14 +102,14 @@ func readMessages(c *counts, doc gjson.Result) {
 		c.input = t.input
 		c.cached = t.cached
 	}
-	c.output = max(highest(u, "output_tokens"), highest(u, "total_tokens")-c.input)
+	c.output = max(highestCount(u, "output_tokens"), highestCount(u, "total_tokens")-c.input)
 	c.isFinal = !doc.Get("message.usage").Exists() || doc.Get("message.stop_reason").Type == gjson.String
 	if iterations := u.Get("iterations"); iterations.IsArray() {
 		c.iterations = nil
-		for _, step := range iterations.Array() {
+		for _, iter := range iterations.Array() {
 			// the outer counts have those
-			if kind := step.Get("type").Str; kind != "message" && kind != "fallback_message" {
-				c.iterations = append(c.iterations, iteration{step.Get("model").Str, messageTokens(step)})
+			if kind := iter.Get("type").Str; kind != "message" && kind != "fallback_message" {
+				c.iterations = append(c.iterations, iteration{iter.Get("model").Str, messageTokens(iter)})
 			}
 		}
 	}
@@ -117,10 +117,10 @@ func readMessages(c *counts, doc gjson.Result) {
 
 // messageTokens converts Anthropic's counts, whose input_tokens exclude the cache.
 func messageTokens(u gjson.Result) tokenCounts {
-	cached := highest(u, "cache_read_input_tokens")
-	written := highest(u, "cache_creation_input_tokens")
-	hour := highest(u, "cache_creation.ephemeral_1h_input_tokens")
-	return tokenCounts{highest(u, "input_tokens") + cached + written, cached, written, hour, highest(u, "output_tokens")}
+	cached := highestCount(u, "cache_read_input_tokens")
+	written := highestCount(u, "cache_creation_input_tokens")
+	hour := highestCount(u, "cache_creation.ephemeral_1h_input_tokens")
+	return tokenCounts{highestCount(u, "input_tokens") + cached + written, cached, written, hour, highestCount(u, "output_tokens")}
 }
 
 // readCohere reads Cohere's chat and embed. Only the former has tokens, of which the cached ones are a part.
@@ -130,10 +130,10 @@ func readCohere(c *counts, doc gjson.Result) {
 	images := 0
 	if units.Type == gjson.Null {
 		units = u.Get("billed_units")
-		images = highest(u, "billed_units.image_tokens")
+		images = highestCount(u, "billed_units.image_tokens")
 	}
 	c.tokenCounts = tokenCounts{
-		highest(units, "input_tokens") + images, highest(u, "cached_tokens"), 0, 0, highest(units, "output_tokens"),
+		highestCount(units, "input_tokens") + images, highestCount(u, "cached_tokens"), 0, 0, highestCount(units, "output_tokens"),
 	}
 	c.isFinal = c.input > 0
 }
@@ -141,18 +141,18 @@ func readCohere(c *counts, doc gjson.Result) {
 // readGemini reads Gemini's Interactions and generateContent. Thoughts are output, and the results of tools are input.
 func readGemini(c *counts, doc gjson.Result) {
 	u := firstOf(doc, "usage", "interaction.usage", "usageMetadata")
-	c.output = highest(u, "total_output_tokens", "candidatesTokenCount") +
-		highest(u, "total_thought_tokens", "thoughtsTokenCount")
+	c.output = highestCount(u, "total_output_tokens", "candidatesTokenCount") +
+		highestCount(u, "total_thought_tokens", "thoughtsTokenCount")
 	c.input = max(
-		highest(u, "total_input_tokens", "promptTokenCount"), highest(u, "total_tokens", "totalTokenCount")-c.output,
+		highestCount(u, "total_input_tokens", "promptTokenCount"), highestCount(u, "total_tokens", "totalTokenCount")-c.output,
 	)
-	c.cached = highest(u, "total_cached_tokens", "cachedContentTokenCount")
+	c.cached = highestCount(u, "total_cached_tokens", "cachedContentTokenCount")
 	c.isFinal = c.input > 0
 }
 
 // readOllama reads Ollama's own chat, generate and embed.
 func readOllama(c *counts, doc gjson.Result) {
-	c.input, c.output, c.isFinal = highest(doc, "prompt_eval_count"), highest(doc, "eval_count"), true
+	c.input, c.output, c.isFinal = highestCount(doc, "prompt_eval_count"), highestCount(doc, "eval_count"), true
 }
 
 // readTotal reads embeddings and rerankings that have only a total, such as Voyage's.

@@ -28,17 +28,17 @@ type call struct {
 	// does not keep its prompt.
 	original, body atomic.Pointer[[]byte]
 
-	kind         llmapi.Kind
-	form         bool      // whether the body is multipart/form-data instead of JSON
-	model        string    // "" if the provider chooses
-	mentions     []mention // in original
-	choosesModel string    // what else in the request may select a model, or ""
-	stream       bool
-	lacksUsage   bool // whether the stream has usage only if the gateway asks for it
-	estimate     int  // of the input tokens
-	reservation  int  // the tokens that it may use
-	hasPrices    bool // whether an entry of the step has a price
-	tier         tier // that the client asks for; read only if a price declares tiers
+	kind          llmapi.Kind
+	isForm        bool      // whether the body is multipart/form-data instead of JSON
+	model         string    // "" if the provider chooses
+	mentions      []mention // in original
+	modelSelector string    // what else in the request may select a model, or ""
+	stream        bool
+	lacksUsage    bool // whether the stream has usage only if the gateway asks for it
+	inputEstimate int  // of the input tokens
+	reservation   int  // the tokens that it may use
+	hasPrices     bool // whether an entry of the step has a price
+	tier          tier // that the client asks for; read only if a price declares tiers
 
 	// Of the current attempt.
 	hideUsage  bool     // whether the stream has a usage chunk that the client did not ask for
@@ -52,12 +52,12 @@ func validModel(name string) bool {
 		!strings.ContainsFunc(name, func(c rune) bool { return !unicode.IsPrint(c) || c == unicode.ReplacementChar })
 }
 
-func invalid(format string, args ...any) error {
+func badRequest(format string, args ...any) error {
 	return policy.Reject(http.StatusBadRequest, format, args...)
 }
 
 func modelRequired() error {
-	return invalid("model is required, and must be a string of %s.", modelSyntax)
+	return badRequest("model is required, and must be a string of %s.", modelSyntax)
 }
 
 // endpoint returns the last segment of the path, such as completions.
@@ -80,17 +80,17 @@ func isAnthropic(r *http.Request) bool {
 
 // hasStreamOptions reports whether a request is for an API with stream_options. Anthropic and Cohere reject that
 // member.
-func hasStreamOptions(r *http.Request, root gjson.Result, messages bool) bool {
-	sentTo := func(end string) bool {
+func hasStreamOptions(r *http.Request, root gjson.Result, hasMessages bool) bool {
+	pathEndsWith := func(end string) bool {
 		return slices.ContainsFunc(upstreamPaths(r), func(path string) bool { return strings.HasSuffix(path, end) })
 	}
 	switch {
 	case endpoint(r) == "completions":
 		return true
-	case messages:
-		return !isAnthropic(r) && !sentTo("/messages") && !sentTo("/v2/chat")
+	case hasMessages:
+		return !isAnthropic(r) && !pathEndsWith("/messages") && !pathEndsWith("/v2/chat")
 	}
-	return sentTo("/completions") && root.Get("prompt").Exists()
+	return pathEndsWith("/completions") && root.Get("prompt").Exists()
 }
 
 // readCall reads and validates a request. It returns nil for one that cannot use tokens.
@@ -100,7 +100,7 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 		return nil, err
 	}
 	if kind == llmapi.Models { // as a call, it would get the list of the provider
-		return nil, invalid("A request for the list of models must not have a body.")
+		return nil, badRequest("A request for the list of models must not have a body.")
 	}
 	if kind == llmapi.Renders || kind == llmapi.Transcribes {
 		if media, params, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); media == "multipart/form-data" {
@@ -109,9 +109,9 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	}
 	root := gjson.ParseBytes(body)
 	if !json.Valid(body) || !root.IsObject() { // unlike gjson, encoding/json bounds the depth
-		return nil, invalid("The request body must be a JSON object.")
+		return nil, badRequest("The request body must be a JSON object.")
 	}
-	top, err := members(root, "model", "stream", "stream_options", "background", "messages", "models", "fallbacks",
+	top, err := uniqueMembers(root, "model", "stream", "stream_options", "background", "messages", "models", "fallbacks",
 		"n", "max_tokens", "max_completion_tokens", "max_output_tokens")
 	if err != nil {
 		return nil, err
@@ -124,30 +124,30 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	omitted := model.Type == gjson.Null
 	switch {
 	case omitted && kind == llmapi.Other: // it may start work whose tokens no response reports, such as a batch
-		return nil, invalid("model is required, because this gateway does not know what this endpoint costs. " +
+		return nil, badRequest("model is required, because this gateway does not know what this endpoint costs. " +
 			"Endpoints without a model, such as batches, need a route without llm.")
 	case !omitted && !validModel(model.Str):
 		return nil, modelRequired()
 	case stream.Type != gjson.Null && !stream.IsBool():
-		return nil, invalid("stream must be true or false.")
+		return nil, badRequest("stream must be true or false.")
 	case background.Type != gjson.Null && background.Type != gjson.False:
-		return nil, invalid("This gateway cannot count the tokens of a background response. Remove background.")
+		return nil, badRequest("This gateway cannot count the tokens of a background response. Remove background.")
 	}
-	c := &call{kind: kind, model: strings.Clone(model.Str), stream: stream.Bool(), estimate: estimateInput(body, root)}
-	c.reservation = c.mostTokens(top[7].Float(), max(top[8].Float(), top[9].Float(), top[10].Float()))
+	c := &call{kind: kind, model: strings.Clone(model.Str), stream: stream.Bool(), inputEstimate: estimateInput(body, root)}
+	c.reservation = c.maxTokens(top[7].Float(), max(top[8].Float(), top[9].Float(), top[10].Float()))
 	switch {
 	case !c.findModels(root, false, 0):
-		c.choosesModel = fmt.Sprintf(
+		c.modelSelector = fmt.Sprintf(
 			"options that name more than %d models or are nested more than %d deep", maxMentions, maxDepth,
 		)
 	case top[5].Type != gjson.Null: // OpenRouter
-		c.choosesModel = "models"
+		c.modelSelector = "models"
 	case top[6].Type != gjson.Null: // Anthropic
-		c.choosesModel = "fallbacks"
+		c.modelSelector = "fallbacks"
 	case slices.Contains(llmapi.Segments(r.URL.Path), "deployments"): // Azure
-		c.choosesModel = "the deployment from the path, and use /openai/v1"
+		c.modelSelector = "the deployment from the path, and use /openai/v1"
 	case kind == llmapi.Other && slices.Contains(llmapi.Segments(r.URL.Path), "models"): // Gemini
-		c.choosesModel = "the model from the path"
+		c.modelSelector = "the model from the path"
 	}
 	if c.stream && hasStreamOptions(r, root, messages.Exists()) {
 		if c.lacksUsage, err = lacksUsage(options); err != nil {
@@ -165,15 +165,15 @@ const (
 	maxChoices    = 128
 )
 
-// mostTokens returns the reservation for a number of choices with a limit on the output of each. Both may be 0.
-func (c *call) mostTokens(choices, output float64) int {
+// maxTokens returns the reservation for a number of choices with a limit on the output of each. Both may be 0.
+func (c *call) maxTokens(choices, output float64) int {
 	switch c.kind {
 	case llmapi.Counts:
 		return 0
 	case llmapi.Embeds:
-		return c.estimate
+		return c.inputEstimate
 	}
-	return c.estimate + min(max(clampCount(choices), 1), maxChoices)*min(cmp.Or(clampCount(output), defaultOutput), maxOutput)
+	return c.inputEstimate + min(max(clampCount(choices), 1), maxChoices)*min(cmp.Or(clampCount(output), defaultOutput), maxOutput)
 }
 
 func readBody(r *http.Request, limit int64) ([]byte, error) {
@@ -198,7 +198,7 @@ func readBody(r *http.Request, limit int64) ([]byte, error) {
 	case r.ContentLength > limit || int64(len(body)) > limit:
 		return nil, tooLargeError(limit)
 	case err != nil:
-		return nil, invalid("The request body is incomplete.")
+		return nil, badRequest("The request body is incomplete.")
 	}
 	return body, nil
 }
@@ -207,17 +207,17 @@ func tooLargeError(limit int64) error {
 	return policy.Reject(http.StatusRequestEntityTooLarge, "The request body must not be larger than %d bytes.", limit)
 }
 
-// members returns the named members of an object. It rejects what the upstream could read differently: a repeated name,
-// and one in another letter case, which servers written in Go accept.
-func members(object gjson.Result, names ...string) (values []gjson.Result, err error) {
+// uniqueMembers returns the named members of an object. It rejects what the upstream could read differently: a repeated
+// name, and one in another letter case, which servers written in Go accept.
+func uniqueMembers(object gjson.Result, names ...string) (values []gjson.Result, err error) {
 	values = make([]gjson.Result, len(names))
 	object.ForEach(func(key, value gjson.Result) bool {
 		switch i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, key.Str) }); {
 		case i < 0:
 		case values[i].Exists():
-			err = invalid("The request body has %s twice.", names[i])
+			err = badRequest("The request body has %s twice.", names[i])
 		case key.Str != names[i]:
-			err = invalid("%s must be written in lower case.", names[i])
+			err = badRequest("%s must be written in lower case.", names[i])
 		default:
 			values[i] = value
 		}
@@ -229,9 +229,9 @@ func members(object gjson.Result, names ...string) (values []gjson.Result, err e
 // lacksUsage reports whether the stream_options of Chat Completions do not ask for a usage chunk.
 func lacksUsage(options gjson.Result) (bool, error) {
 	if options.Type != gjson.Null && !options.IsObject() {
-		return false, invalid("stream_options must be an object.")
+		return false, badRequest("stream_options must be an object.")
 	}
-	include, err := members(options, "include_usage")
+	include, err := uniqueMembers(options, "include_usage")
 	return include[0].Type != gjson.True, err
 }
 
@@ -241,22 +241,22 @@ func (c *call) setStreamOptions(body []byte, accepted bool) ([]byte, error) {
 	switch {
 	case c.hideUsage:
 		return sjson.SetBytes(body, "stream_options.include_usage", true)
-	case !accepted && !c.form:
+	case !accepted && !c.isForm:
 		return sjson.DeleteBytes(body, "stream_options")
 	}
 	return body, nil
 }
 
-// rename returns the client's body with the names that a provider has for its models.
-func (c *call) rename(resolve func(name string) string) (body []byte) {
+// renameModels returns the client's body with the names that a provider has for its models.
+func (c *call) renameModels(resolve func(name string) string) (body []byte) {
 	original := *c.original.Load()
-	done := 0
+	copied := 0
 	c.toolModels = nil
 	for _, m := range c.mentions {
 		name := resolve(m.name)
 		if name != m.name {
-			body = gjson.AppendJSONString(append(body, original[done:m.start]...), name)
-			done = m.end
+			body = gjson.AppendJSONString(append(body, original[copied:m.start]...), name)
+			copied = m.end
 		}
 		if m.name != c.model && validModel(name) {
 			c.toolModels = append(c.toolModels, name)
@@ -265,11 +265,11 @@ func (c *call) rename(resolve func(name string) string) (body []byte) {
 	if body == nil {
 		return original
 	}
-	return append(body, original[done:]...)
+	return append(body, original[copied:]...)
 }
 
-// prepare turns a copy of the client's request into that of an attempt.
-func (c *call) prepare(out *http.Request, body []byte) {
+// prepareRequest turns a copy of the client's request into that of an attempt.
+func (c *call) prepareRequest(out *http.Request, body []byte) {
 	c.body.Store(&body)
 	out.GetBody = func() (io.ReadCloser, error) {
 		if body := c.body.Load(); body != nil {

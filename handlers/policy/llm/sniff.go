@@ -22,8 +22,8 @@ func (s *sniffer) Write(p []byte) (int, error) {
 		if s.isEvents {
 			s.events.counts.outputEstimate = 0
 			err := s.events.send(p[:len(p)-len(start)], nil)
-			_, rest := s.events.Write(start)
-			return len(p), cmp.Or(err, rest)
+			_, writeErr := s.events.Write(start)
+			return len(p), cmp.Or(err, writeErr)
 		}
 	}
 	if s.isEvents {

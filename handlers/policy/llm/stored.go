@@ -22,15 +22,15 @@ const (
 	minItemID = 16
 )
 
-// stored has the IDs in a response with which a later request can load what the provider has stored.
-type stored struct {
+// storedRefs has the IDs in a response with which a later request can load what the provider has stored.
+type storedRefs struct {
 	ids       []string // of the response, its conversation and its containers
 	items     []string
 	stateless bool // whether the response says that its items are not stored, so that clients send them whole
 }
 
 // read takes in a response or an event.
-func (s *stored) read(doc gjson.Result) {
+func (s *storedRefs) read(doc gjson.Result) {
 	if inner := firstOf(doc, "response", "interaction", "message", "delta"); inner.IsObject() {
 		doc = inner
 	}
@@ -43,7 +43,7 @@ func (s *stored) read(doc gjson.Result) {
 }
 
 // readItems takes in an output item, or a list of them.
-func (s *stored) readItems(items gjson.Result) {
+func (s *storedRefs) readItems(items gjson.Result) {
 	for _, item := range items.Array() {
 		if id := item.Get("id").Str; len(id) >= minItemID {
 			s.items = appendID(s.items, id)
@@ -52,7 +52,7 @@ func (s *stored) readItems(items gjson.Result) {
 	}
 }
 
-func (s *stored) all() []string {
+func (s *storedRefs) all() []string {
 	if s.stateless {
 		return s.ids
 	}
@@ -71,14 +71,14 @@ func appendID(ids []string, id string) []string {
 type owner struct{ name, alias string }
 
 func (l *LLM) ownerOf(r *http.Request) owner {
-	who := request.IdentityOf(r)
+	id := request.IdentityOf(r)
 	switch {
-	case who.Subject == "":
+	case id.Subject == "":
 		return owner{}
 	case l.env.Limiter.UsesFormerNames():
-		return owner{who.FormerOwner(), who.Key().String()}
+		return owner{id.FormerOwner(), id.Key().String()}
 	}
-	return owner{who.Key().String(), who.FormerOwner()}
+	return owner{id.Key().String(), id.FormerOwner()}
 }
 
 func storedError() error {
@@ -87,8 +87,8 @@ func storedError() error {
 			"You can read and delete your own responses; other access needs its option allow_stored.")
 }
 
-// oneResponse matches the path of a stored response, with its prefix and its ID.
-var oneResponse = regexp.MustCompile(`^(.*)/(?:responses|interactions)/([^/]+)(?:/input_items)?$`)
+// storedResponsePath matches the path of a stored response, with its prefix and its ID.
+var storedResponsePath = regexp.MustCompile(`^(.*)/(?:responses|interactions)/([^/]+)(?:/input_items)?$`)
 
 // storedIDs returns the IDs of the responses that a request reads or deletes, which its user must own. It rejects all
 // other requests for stored data.
@@ -103,7 +103,7 @@ func (l *LLM) storedIDs(r *http.Request, kind llmapi.Kind) (ids []string, _ erro
 		if llmapi.KindOf(r.Method, path) != llmapi.Stored {
 			continue
 		}
-		match := oneResponse.FindStringSubmatch(path)
+		match := storedResponsePath.FindStringSubmatch(path)
 		if match == nil || llmapi.KindOf(r.Method, match[1]) == llmapi.Stored {
 			return nil, storedError()
 		}
@@ -112,9 +112,9 @@ func (l *LLM) storedIDs(r *http.Request, kind llmapi.Kind) (ids []string, _ erro
 	return ids, nil
 }
 
-// checkOwn rejects a request unless its user is the recorded owner of all IDs. It waits a moment for an unknown one,
-// because another node may have served that response just now.
-func (l *LLM) checkOwn(r *http.Request, ids []string) error {
+// requireOwnership rejects a request unless its user is the recorded owner of all IDs. It waits a moment for an unknown
+// one, because another node may have served that response just now.
+func (l *LLM) requireOwnership(r *http.Request, ids []string) error {
 	namespace, user, deadline := request.StateOf(r).Namespace, l.ownerOf(r), time.Now().Add(time.Second)
 	for _, id := range ids {
 		for !l.env.Limiter.Owns(namespace, id, user.name) && !l.env.Limiter.Owns(namespace, id, user.alias) {
@@ -131,8 +131,8 @@ func (l *LLM) checkOwn(r *http.Request, ids []string) error {
 	return nil
 }
 
-// checkOwner rejects the ID of another user's stored data. name says where the request has it.
-func (l *LLM) checkOwner(namespace, name, id string, user owner) error {
+// rejectForeignID rejects the ID of another user's stored data. name says where the request has it.
+func (l *LLM) rejectForeignID(namespace, name, id string, user owner) error {
 	if id == "" || !l.env.Limiter.OwnedByOther(namespace, id, user.name) ||
 		l.env.Limiter.Owns(namespace, id, user.alias) {
 		return nil
@@ -150,7 +150,7 @@ func (l *LLM) checkPath(r *http.Request, kind llmapi.Kind) error {
 	}
 	namespace, user := request.StateOf(r).Namespace, l.ownerOf(r)
 	for segment := range strings.SplitSeq(r.URL.Path, "/") {
-		if err := l.checkOwner(namespace, "The ID", segment, user); err != nil {
+		if err := l.rejectForeignID(namespace, "The ID", segment, user); err != nil {
 			return err
 		}
 	}
@@ -159,14 +159,14 @@ func (l *LLM) checkPath(r *http.Request, kind llmapi.Kind) error {
 
 // checkReferences rejects a request body, or a value in it, that has the ID of another user's stored data.
 func (x *exchange) checkReferences(value gjson.Result, user owner, depth int) (err error) {
-	const deepest = 3 // the container of a tool
+	const maxReferenceDepth = 3 // the container of a tool
 	value.ForEach(func(key, member gjson.Result) bool {
 		switch strings.ToLower(strings.ToUpper(key.Str)) {
 		case "previous_response_id", "previous_interaction_id", "conversation", "container", "container_id", "id":
-			err = x.checkOwner(x.state.Namespace, key.Str, member.Str, user)
+			err = x.rejectForeignID(x.state.Namespace, key.Str, member.Str, user)
 			fallthrough
 		case "input", "tools", "environment", "": // an element of an array has no name
-			if member.Type == gjson.JSON && depth < deepest {
+			if member.Type == gjson.JSON && depth < maxReferenceDepth {
 				err = x.checkReferences(member, user, depth+1)
 			}
 		}

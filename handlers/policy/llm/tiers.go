@@ -49,7 +49,7 @@ func parseTiers(field string, data json.RawMessage) (map[string]float64, error) 
 
 // requestedTier returns the tier that a request body asks for.
 func requestedTier(body []byte) (tier, error) {
-	values, err := members(gjson.ParseBytes(body), "service_tier", "speed")
+	values, err := uniqueMembers(gjson.ParseBytes(body), "service_tier", "speed")
 	if err != nil {
 		return tier{}, err
 	}
@@ -122,7 +122,7 @@ func (l *LLM) withTier(c *call, entries []Entry) ([]Entry, error) {
 	refused := entries[0].price.unlistedTier(c.tier)
 	entries = slices.DeleteFunc(entries, func(e Entry) bool { return e.price.unlistedTier(c.tier) != "" })
 	if len(entries) == 0 {
-		return nil, invalid(
+		return nil, badRequest(
 			"The tier %.50q is not available for the model %q. Remove service_tier or speed.", refused, c.model,
 		)
 	}

@@ -16,8 +16,8 @@ import (
 // at finish_reason has all the text, but the usage chunk is still to come.
 const lingerTime = 2 * time.Second
 
-// upstream reads the counts from the provider's response, before hooks can change or replace it.
-type upstream struct {
+// providerResponse reads the counts from the provider's response, before hooks can change or replace it.
+type providerResponse struct {
 	call    *call
 	cancel  context.CancelCauseFunc
 	lingers atomic.Bool // whether usage is expected soon
@@ -31,7 +31,7 @@ type upstream struct {
 
 // detach returns a context that ends with that of the client, but lingerTime later if usage is expected. The caller
 // must call release.
-func (u *upstream) detach(client context.Context) (ctx context.Context, release func()) {
+func (u *providerResponse) detach(client context.Context) (ctx context.Context, release func()) {
 	ctx, u.cancel = context.WithCancelCause(context.WithoutCancel(client))
 	stop := context.AfterFunc(client, func() {
 		if u.lingers.Load() {
@@ -49,7 +49,7 @@ func (u *upstream) detach(client context.Context) (ctx context.Context, release 
 }
 
 // observe replaces the body of a successful response.
-func (u *upstream) observe(res *http.Response) {
+func (u *providerResponse) observe(res *http.Response) {
 	u.meter = newMeter(&httpwriter.Recorder{Discard: httpwriter.Discard(res.Header), Body: &u.output}, u.call, nil)
 	u.meter.BeforeHeader(res.StatusCode)
 	if u.meter.reader == nil {
@@ -64,7 +64,7 @@ func (u *upstream) observe(res *http.Response) {
 }
 
 // Read implements [io.Reader].
-func (u *upstream) Read(p []byte) (int, error) {
+func (u *providerResponse) Read(p []byte) (int, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for u.output.Len() == 0 && u.err == nil && len(p) > 0 {
@@ -80,7 +80,7 @@ func (u *upstream) Read(p []byte) (int, error) {
 }
 
 // receive reads a part of the body into p, and counts it.
-func (u *upstream) receive(p []byte) (n int) {
+func (u *providerResponse) receive(p []byte) (n int) {
 	n, u.err = u.body.Read(p)
 	if err := u.meter.count(p[:n]); err != nil && u.meter.filtersBody {
 		u.err = err
@@ -93,7 +93,7 @@ func (u *upstream) receive(p []byte) (n int) {
 }
 
 // Close implements [io.Closer].
-func (u *upstream) Close() error {
+func (u *providerResponse) Close() error {
 	if u.lingers.Load() {
 		defer time.AfterFunc(lingerTime, func() { u.cancel(nil) }).Stop()
 		u.mu.Lock()
@@ -106,7 +106,7 @@ func (u *upstream) Close() error {
 }
 
 // end stops reading, and returns the meter of the response, or nil.
-func (u *upstream) end() *meter {
+func (u *providerResponse) end() *meter {
 	u.cancel(nil)
 	u.mu.Lock()
 	defer u.mu.Unlock()

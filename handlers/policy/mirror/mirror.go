@@ -68,15 +68,15 @@ const (
 	mirrorTimeout      = 30 * time.Second
 	mirrorGrace        = 5 * time.Second // for copies that are in flight when the process ends
 	defaultMirrorBody  = 1 << 20
-	defaultMirrorCount = 64
+	defaultConcurrency = 64
 )
 
 // Copies outlive the configuration that they are made by, but not the process.
 //
 //nolint:gochecknoglobals // it ends once
 var (
-	copies atomic.Int64             // those in flight
-	copied = make(chan struct{}, 1) // has a value when there were none left
+	copiesInFlight atomic.Int64             // those in flight
+	copiesDrained  = make(chan struct{}, 1) // has a value when there were none left
 )
 
 func init() {
@@ -93,11 +93,11 @@ func init() {
 
 // awaitCopies waits until no copies are in flight, or tells how many are when ctx is done.
 func awaitCopies(ctx context.Context) (left int64) {
-	for copies.Load() > 0 {
+	for copiesInFlight.Load() > 0 {
 		select {
-		case <-copied:
+		case <-copiesDrained:
 		case <-ctx.Done():
-			return copies.Load()
+			return copiesInFlight.Load()
 		}
 	}
 	return 0
@@ -148,7 +148,7 @@ func (m *Mirror) Provision(ctx caddy.Context) error {
 		return errors.New("concurrency must not be negative")
 	}
 	m.MaxBody = cmp.Or(m.MaxBody, defaultMirrorBody)
-	m.Concurrency = cmp.Or(m.Concurrency, defaultMirrorCount)
+	m.Concurrency = cmp.Or(m.Concurrency, defaultConcurrency)
 	m.transport = m.env.Transport()
 	m.timeout = mirrorTimeout
 	m.events = request.NewReporter(ctx, m.env.Site, m.env.Values)
@@ -186,13 +186,13 @@ func (m *Mirror) AdjustTraits(t *policy.Traits) {
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (m *Mirror) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	isCopy := r.Header[mirrorHeader] != nil
-	if isCopy || opensTunnel(r) || !m.drawn() {
+	if isCopy || opensTunnel(r) || !m.isSampled() {
 		return next.ServeHTTP(w, r)
 	}
 	if m.Service != "" {
 		return next.ServeHTTP(w, gateway.Observe(r, m.observe))
 	}
-	defer m.record(r, m.copyOf(r), m.transport)() // also if the response breaks off
+	defer m.recordBody(r, m.copyOf(r), m.transport)() // also if the response breaks off
 	return next.ServeHTTP(w, r)
 }
 
@@ -200,52 +200,52 @@ func opensTunnel(r *http.Request) bool {
 	return r.Header["Upgrade"] != nil || r.Method == http.MethodConnect
 }
 
-// drawn decides at random whether a request belongs to the share that is mirrored.
-func (m *Mirror) drawn() bool {
+// isSampled decides at random whether a request belongs to the share that is mirrored.
+func (m *Mirror) isSampled() bool {
 	return m.share >= 1 || rand.Float64() < m.share //nolint:gosec // nothing depends on who guesses it
 }
 
 // observe copies a request that is about to be proxied.
 func (m *Mirror) observe(copier gateway.Copier, r *http.Request) (done func()) {
-	to, err := copier(r.Context(), m.Service)
+	transport, err := copier(r.Context(), m.Service)
 	if err != nil {
 		m.logger.Debug("mirrored request failed", zap.Error(err))
 		m.events.Attempted(r.Context(), m.subject(r), err)
 		request.StateOf(r).Stats.Count(requestsCounter, "failed")
 		return func() {}
 	}
-	c := r.Clone(context.WithoutCancel(r.Context()))
-	c.GetBody = nil
-	c.TransferEncoding = nil
-	c.Trailer = nil
-	c.Header.Del("Expect")
-	c.Header.Set(mirrorHeader, "true")
-	return m.record(r, c, to)
+	mirrored := r.Clone(context.WithoutCancel(r.Context()))
+	mirrored.GetBody = nil
+	mirrored.TransferEncoding = nil
+	mirrored.Trailer = nil
+	mirrored.Header.Del("Expect")
+	mirrored.Header.Set(mirrorHeader, "true")
+	return m.recordBody(r, mirrored, transport)
 }
 
-// record records the body of r. The function that it returns sends the copy c with that body.
-func (m *Mirror) record(r, c *http.Request, to http.RoundTripper) (send func()) {
+// recordBody records the body of r. The function that it returns sends the copy c with that body.
+func (m *Mirror) recordBody(r, mirrored *http.Request, transport http.RoundTripper) (send func()) {
 	body := request.RecordBody(&r.Body, int64(m.MaxBody))
 	return func() {
-		t := request.StateOf(r)
+		reqState := request.StateOf(r)
 		data, whole := body.Bytes(r.ContentLength)
 		if !whole {
-			dropCopy(t)
+			dropCopy(reqState)
 			return
 		}
 		select {
 		case m.slots <- struct{}{}:
-			c.Body = io.NopCloser(bytes.NewReader(data))
-			c.ContentLength = int64(len(data))
+			mirrored.Body = io.NopCloser(bytes.NewReader(data))
+			mirrored.ContentLength = int64(len(data))
 			if len(data) == 0 {
-				c.Body = http.NoBody
+				mirrored.Body = http.NoBody
 			}
-			t.SetField("mirror", "copied")
-			copies.Add(1)
-			go m.send(c, to, t.Stats, m.subject(r))
+			reqState.SetField("mirror", "copied")
+			copiesInFlight.Add(1)
+			go m.send(mirrored, transport, reqState.Stats, m.subject(r))
 		default:
 			m.events.Warn(r.Context(), m.subject(r), "copies are dropped because concurrency is exhausted", "")
-			dropCopy(t)
+			dropCopy(reqState)
 		}
 	}
 }
@@ -256,47 +256,47 @@ func (m *Mirror) subject(r *http.Request) event.Subject {
 }
 
 // dropCopy notes that there is no copy of a request.
-func dropCopy(t *request.State) {
-	t.SetField("mirror", "dropped")
-	t.Stats.Count(requestsCounter, "dropped")
+func dropCopy(reqState *request.State) {
+	reqState.SetField("mirror", "dropped")
+	reqState.Stats.Count(requestsCounter, "dropped")
 }
 
 // copyOf is the request as it is now, for the other server.
 func (m *Mirror) copyOf(r *http.Request) *http.Request {
-	c := (&http.Request{
+	mirrored := (&http.Request{
 		Method: r.Method, URL: m.to.JoinPath("/"), Header: request.EndToEnd(r.Header),
 	}).WithContext(context.WithoutCancel(r.Context()))
 	path := strings.TrimSuffix(m.to.EscapedPath(), "/") + r.URL.EscapedPath()
-	c.URL.Path = path
-	c.URL.RawPath = ""
+	mirrored.URL.Path = path
+	mirrored.URL.RawPath = ""
 	if plain, err := url.PathUnescape(path); err == nil {
-		c.URL.Path = plain
-		c.URL.RawPath = path
+		mirrored.URL.Path = plain
+		mirrored.URL.RawPath = path
 	}
-	c.URL.RawQuery = r.URL.RawQuery
-	c.Header.Set(mirrorHeader, "true")
-	c.Header.Set("X-Forwarded-Host", r.Host)
-	if user := m.to.User; user != nil && c.Header["Authorization"] == nil {
+	mirrored.URL.RawQuery = r.URL.RawQuery
+	mirrored.Header.Set(mirrorHeader, "true")
+	mirrored.Header.Set("X-Forwarded-Host", r.Host)
+	if user := m.to.User; user != nil && mirrored.Header["Authorization"] == nil {
 		password, _ := user.Password()
-		c.SetBasicAuth(user.Username(), password)
+		mirrored.SetBasicAuth(user.Username(), password)
 	}
-	return c
+	return mirrored
 }
 
 // send sends a copy and ignores the response.
-func (m *Mirror) send(c *http.Request, to http.RoundTripper, stats *gateway.RouteStats, subject event.Subject) {
+func (m *Mirror) send(mirrored *http.Request, transport http.RoundTripper, stats *gateway.RouteStats, subject event.Subject) {
 	defer func() {
 		<-m.slots
-		if copies.Add(-1) == 0 {
+		if copiesInFlight.Add(-1) == 0 {
 			select {
-			case copied <- struct{}{}:
+			case copiesDrained <- struct{}{}:
 			default:
 			}
 		}
 	}()
-	ctx, cancel := context.WithTimeout(c.Context(), m.timeout)
+	ctx, cancel := context.WithTimeout(mirrored.Context(), m.timeout)
 	defer cancel()
-	res, err := to.RoundTrip(c.WithContext(ctx))
+	res, err := transport.RoundTrip(mirrored.WithContext(ctx))
 	if err != nil {
 		m.logger.Debug("mirrored request failed", zap.Error(err))
 		m.events.Attempted(ctx, subject, err)
