@@ -91,8 +91,11 @@ func (p *price) cost(u usage) float64 {
 	}
 
 	costOf := func(kind string, tokens int) float64 { return p.perMillion[kind] * float64(max(tokens, 0)) }
-	return costOf(inputPrice, u.Input-u.Cached-u.CacheWrite) + costOf(cachedPrice, u.Cached) + costOf(outputPrice, u.Output) +
-		costOf(cacheWritePrice, u.CacheWrite-u.hourWrite) + costOf(hourWritePrice, u.hourWrite)
+	return costOf(inputPrice, u.Input-u.Cached-u.CacheWrite) +
+		costOf(cachedPrice, u.Cached) +
+		costOf(outputPrice, u.Output) +
+		costOf(cacheWritePrice, u.CacheWrite-u.hourWrite) +
+		costOf(hourWritePrice, u.hourWrite)
 }
 
 // priceOf returns the price of a model, or nil. model is the name that the provider of the current attempt has for it.

@@ -67,7 +67,8 @@ func readChat(c *counts, doc gjson.Result) {
 		c.input = max(total-output, 0)
 		c.noInput = total == output
 	}
-	c.output, c.isFinal = max(c.output, output, total-c.input), true // xAI and Gemini count reasoning only in the total
+	c.output = max(c.output, output, total-c.input) // xAI and Gemini count reasoning only in the total
+	c.isFinal = true
 	c.cached = max(c.cached, highestCount(u, "prompt_tokens_details.cached_tokens",
 		// Mistral, DeepSeek, Moonshot, proxies of Anthropic
 		"num_cached_tokens", "prompt_cache_hit_tokens", "cached_tokens", "cache_read_input_tokens"))
@@ -80,7 +81,9 @@ func readChat(c *counts, doc gjson.Result) {
 func readResponses(c *counts, doc gjson.Result) {
 	u := firstOf(doc, "response.usage", "usage")
 	status := doc.Get("response.status").Str
-	c.input, c.cached = highestCount(u, "input_tokens"), highestCount(u, "input_tokens_details.cached_tokens")
+
+	c.input = highestCount(u, "input_tokens")
+	c.cached = highestCount(u, "input_tokens_details.cached_tokens")
 	c.cacheWrite = highestCount(u, "input_tokens_details.cache_write_tokens")
 	c.output = max(highestCount(u, "output_tokens"), highestCount(u, "total_tokens")-c.input)
 	c.isFinal = u.Get("input_tokens").Type == gjson.Number && status != "in_progress" && status != "queued"
@@ -91,13 +94,14 @@ func readResponses(c *counts, doc gjson.Result) {
 func readMessages(c *counts, doc gjson.Result) {
 	u := firstOf(doc, "message.usage", "usage")
 	if t := messageTokens(u); t.input > 0 {
-		// unchanged
 		if firstOf(u, "cache_read_input_tokens", "cache_creation_input_tokens", "iterations").Type == gjson.Null {
+			// The event has no cache counts, so the earlier ones still apply.
 			t.input = t.input + c.cached + c.cacheWrite
 			t.cached = c.cached
 		} else {
-			// message_delta may repeat the writes without their lifetimes
-			c.cacheWrite, c.hourWrite = t.cacheWrite, min(cmp.Or(t.hourWrite, c.hourWrite), t.cacheWrite)
+			// message_delta may repeat the cache writes without their lifetimes.
+			c.cacheWrite = t.cacheWrite
+			c.hourWrite = min(cmp.Or(t.hourWrite, c.hourWrite), t.cacheWrite)
 		}
 		c.input = t.input
 		c.cached = t.cached
@@ -107,9 +111,11 @@ func readMessages(c *counts, doc gjson.Result) {
 	if iterations := u.Get("iterations"); iterations.IsArray() {
 		c.iterations = nil
 		for _, iter := range iterations.Array() {
-			// the outer counts have those
+			// The outer counts already include the iterations that are messages.
 			if kind := iter.Get("type").Str; kind != "message" && kind != "fallback_message" {
-				c.iterations = append(c.iterations, iteration{iter.Get("model").Str, messageTokens(iter)})
+				c.iterations = append(c.iterations, iteration{
+					model: iter.Get("model").Str, tokenCounts: messageTokens(iter),
+				})
 			}
 		}
 	}
@@ -120,7 +126,13 @@ func messageTokens(u gjson.Result) tokenCounts {
 	cached := highestCount(u, "cache_read_input_tokens")
 	written := highestCount(u, "cache_creation_input_tokens")
 	hour := highestCount(u, "cache_creation.ephemeral_1h_input_tokens")
-	return tokenCounts{highestCount(u, "input_tokens") + cached + written, cached, written, hour, highestCount(u, "output_tokens")}
+	return tokenCounts{
+		input:      highestCount(u, "input_tokens") + cached + written,
+		cached:     cached,
+		cacheWrite: written,
+		hourWrite:  hour,
+		output:     highestCount(u, "output_tokens"),
+	}
 }
 
 // readCohere reads Cohere's chat and embed. Only the former has tokens, of which the cached ones are a part.
@@ -133,7 +145,9 @@ func readCohere(c *counts, doc gjson.Result) {
 		images = highestCount(u, "billed_units.image_tokens")
 	}
 	c.tokenCounts = tokenCounts{
-		highestCount(units, "input_tokens") + images, highestCount(u, "cached_tokens"), 0, 0, highestCount(units, "output_tokens"),
+		input:  highestCount(units, "input_tokens") + images,
+		cached: highestCount(u, "cached_tokens"),
+		output: highestCount(units, "output_tokens"),
 	}
 	c.isFinal = c.input > 0
 }
@@ -144,7 +158,8 @@ func readGemini(c *counts, doc gjson.Result) {
 	c.output = highestCount(u, "total_output_tokens", "candidatesTokenCount") +
 		highestCount(u, "total_thought_tokens", "thoughtsTokenCount")
 	c.input = max(
-		highestCount(u, "total_input_tokens", "promptTokenCount"), highestCount(u, "total_tokens", "totalTokenCount")-c.output,
+		highestCount(u, "total_input_tokens", "promptTokenCount"),
+		highestCount(u, "total_tokens", "totalTokenCount")-c.output,
 	)
 	c.cached = highestCount(u, "total_cached_tokens", "cachedContentTokenCount")
 	c.isFinal = c.input > 0
@@ -152,7 +167,9 @@ func readGemini(c *counts, doc gjson.Result) {
 
 // readOllama reads Ollama's own chat, generate and embed.
 func readOllama(c *counts, doc gjson.Result) {
-	c.input, c.output, c.isFinal = highestCount(doc, "prompt_eval_count"), highestCount(doc, "eval_count"), true
+	c.input = highestCount(doc, "prompt_eval_count")
+	c.output = highestCount(doc, "eval_count")
+	c.isFinal = true
 }
 
 // readTotal reads embeddings and rerankings that have only a total, such as Voyage's.

@@ -116,11 +116,16 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	model := top[0]
 	stream := top[1]
 	options := top[2]
 	background := top[3]
 	messages := top[4]
+	models := top[5]
+	fallbacks := top[6]
+	choices := top[7]
+	outputLimit := max(top[8].Float(), top[9].Float(), top[10].Float())
 	omitted := model.Type == gjson.Null
 	switch {
 	case omitted && kind == llmapi.Other: // it may start work whose tokens no response reports, such as a batch
@@ -133,16 +138,18 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	case background.Type != gjson.Null && background.Type != gjson.False:
 		return nil, badRequest("This gateway cannot count the tokens of a background response. Remove background.")
 	}
-	c := &call{kind: kind, model: strings.Clone(model.Str), stream: stream.Bool(), inputEstimate: estimateInput(body, root)}
-	c.reservation = c.maxTokens(top[7].Float(), max(top[8].Float(), top[9].Float(), top[10].Float()))
+	c := &call{
+		kind: kind, model: strings.Clone(model.Str), stream: stream.Bool(), inputEstimate: estimateInput(body, root),
+	}
+	c.reservation = c.maxTokens(choices.Float(), outputLimit)
 	switch {
 	case !c.findModels(root, false, 0):
 		c.modelSelector = fmt.Sprintf(
 			"options that name more than %d models or are nested more than %d deep", maxMentions, maxDepth,
 		)
-	case top[5].Type != gjson.Null: // OpenRouter
+	case models.Type != gjson.Null: // OpenRouter
 		c.modelSelector = "models"
-	case top[6].Type != gjson.Null: // Anthropic
+	case fallbacks.Type != gjson.Null: // Anthropic
 		c.modelSelector = "fallbacks"
 	case slices.Contains(llmapi.Segments(r.URL.Path), "deployments"): // Azure
 		c.modelSelector = "the deployment from the path, and use /openai/v1"
@@ -173,7 +180,10 @@ func (c *call) maxTokens(choices, output float64) int {
 	case llmapi.Embeds:
 		return c.inputEstimate
 	}
-	return c.inputEstimate + min(max(clampCount(choices), 1), maxChoices)*min(cmp.Or(clampCount(output), defaultOutput), maxOutput)
+
+	choiceCount := min(max(clampCount(choices), 1), maxChoices)
+	outputPerChoice := min(cmp.Or(clampCount(output), defaultOutput), maxOutput)
+	return c.inputEstimate + choiceCount*outputPerChoice
 }
 
 func readBody(r *http.Request, limit int64) ([]byte, error) {

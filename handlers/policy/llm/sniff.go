@@ -16,8 +16,9 @@ type sniffer struct {
 // Write implements [io.Writer].
 func (s *sniffer) Write(p []byte) (int, error) {
 	if start := skipPreamble(p); !s.decided && len(start) > 0 {
-		// a comment, data, event, id or retry
-		s.decided, s.isEvents = true, strings.ContainsRune(":deir", rune(start[0]))
+		// An event stream begins with a comment, or with the field data, event, id or retry.
+		s.decided = true
+		s.isEvents = strings.ContainsRune(":deir", rune(start[0]))
 		// The preamble is passed on and not counted, whether or not it came in an earlier write.
 		if s.isEvents {
 			s.events.counts.outputEstimate = 0

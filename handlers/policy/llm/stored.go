@@ -35,7 +35,8 @@ func (s *storedRefs) read(doc gjson.Result) {
 		doc = inner
 	}
 	if kind := doc.Get("object").Str; kind == "response" || kind == "response.compaction" || kind == "interaction" {
-		s.ids = appendID(appendID(s.ids, doc.Get("id").Str), doc.Get("conversation.id").Str)
+		s.ids = appendID(s.ids, doc.Get("id").Str)
+		s.ids = appendID(s.ids, doc.Get("conversation.id").Str)
 		s.stateless = doc.Get("store").Type == gjson.False
 	}
 	s.ids = appendID(s.ids, doc.Get("container.id").Str)
@@ -76,9 +77,9 @@ func (l *LLM) ownerOf(r *http.Request) owner {
 	case id.Subject == "":
 		return owner{}
 	case l.env.Limiter.UsesFormerNames():
-		return owner{id.FormerOwner(), id.Key().String()}
+		return owner{name: id.FormerOwner(), alias: id.Key().String()}
 	}
-	return owner{id.Key().String(), id.FormerOwner()}
+	return owner{name: id.Key().String(), alias: id.FormerOwner()}
 }
 
 func storedError() error {
@@ -115,7 +116,9 @@ func (l *LLM) storedIDs(r *http.Request, kind llmapi.Kind) (ids []string, _ erro
 // requireOwnership rejects a request unless its user is the recorded owner of all IDs. It waits a moment for an unknown
 // one, because another node may have served that response just now.
 func (l *LLM) requireOwnership(r *http.Request, ids []string) error {
-	namespace, user, deadline := request.StateOf(r).Namespace, l.ownerOf(r), time.Now().Add(time.Second)
+	namespace := request.StateOf(r).Namespace
+	user := l.ownerOf(r)
+	deadline := time.Now().Add(time.Second)
 	for _, id := range ids {
 		for !l.env.Limiter.Owns(namespace, id, user.name) && !l.env.Limiter.Owns(namespace, id, user.alias) {
 			if user.name == "" || time.Now().After(deadline) {
@@ -148,7 +151,8 @@ func (l *LLM) checkPath(r *http.Request, kind llmapi.Kind) error {
 	if kind != llmapi.Other || l.allowsStored() {
 		return nil
 	}
-	namespace, user := request.StateOf(r).Namespace, l.ownerOf(r)
+	namespace := request.StateOf(r).Namespace
+	user := l.ownerOf(r)
 	for segment := range strings.SplitSeq(r.URL.Path, "/") {
 		if err := l.rejectForeignID(namespace, "The ID", segment, user); err != nil {
 			return err

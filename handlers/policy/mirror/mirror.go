@@ -324,7 +324,9 @@ func (m *Mirror) send(mirrored *http.Request, transport http.RoundTripper, stats
 //	}
 func (m *Mirror) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return options.Block(d, map[string]func() error{
-		"to": options.String(d, &m.To), "share": options.String(d, &m.Share), "max_body": options.Size(d, &m.MaxBody),
+		"to":          options.String(d, &m.To),
+		"share":       options.String(d, &m.Share),
+		"max_body":    options.Size(d, &m.MaxBody),
 		"concurrency": options.Int(d, &m.Concurrency),
 	})
 }
