@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	maxEntries     = 10
-	maxListedNames = 20
+	maxEntries     = 10 // for each model name
+	maxListedNames = 20 // in the message about an unknown model
 )
 
 // Entry is a model of a service.
@@ -30,33 +30,37 @@ type Entry struct {
 	Price         json.RawMessage `json:"price,omitempty"`
 
 	price         *price // nil without Price
-	unknownMember string // the name of another member
+	unknownMember string // the name of a member that an entry does not have, or ""
 }
 
-// UnmarshalJSON implements [json.Unmarshaler]. It leaves unknown members to Provision, which knows their place.
+// UnmarshalJSON implements [json.Unmarshaler]. It leaves it to Provision to report unknown members, because only that
+// knows the entry's path.
 func (e *Entry) UnmarshalJSON(data []byte) error {
 	type fields Entry
 	var members map[string]json.RawMessage
 	err := cmp.Or(json.Unmarshal(data, &members), json.Unmarshal(data, (*fields)(e)))
 	for name := range members {
 		if !slices.Contains([]string{"service", "model", "price", "stream_options"}, name) {
-			e.unknownMember = max(e.unknownMember, name)
+			e.unknownMember = max(e.unknownMember, name) // max makes the choice independent of the map's order
 		}
 	}
 	return err
 }
 
-// prepare validates the entry at field, which clients know by a name, and fills in its defaults.
+// prepare validates an entry and fills in its defaults. field is its path in messages, and name is what clients call
+// its model.
 func (e *Entry) prepare(field, name string) (err error) {
 	if e.unknownMember != "" {
 		return policy.OptionError(
 			field, "has the unknown member %.50q: an entry has service, model, price and stream_options", e.unknownMember,
 		)
 	}
+
 	e.Model = cmp.Or(e.Model, name)
 	if !validModel(e.Model) {
 		return policy.OptionError(field+".model", "must be %s", modelSyntax)
 	}
+
 	if e.Price != nil {
 		e.price, err = parsePrice(field+".price", e.Price)
 	}
@@ -72,6 +76,7 @@ func (l *LLM) Provision(ctx caddy.Context) error {
 	if l.Models != nil && len(l.Models) == 0 {
 		return policy.OptionError("models", "must have a model: remove it to allow any")
 	}
+
 	names := slices.Sorted(maps.Keys(l.Models))
 	for _, name := range names {
 		entries := l.Models[name]
@@ -85,6 +90,7 @@ func (l *LLM) Provision(ctx caddy.Context) error {
 				maxEntries,
 			)
 		}
+
 		for i := range entries {
 			if err := entries[i].prepare(fmt.Sprintf("models.%s[%d]", name, i), name); err != nil {
 				return err
@@ -94,9 +100,11 @@ func (l *LLM) Provision(ctx caddy.Context) error {
 			}
 		}
 	}
+
 	if len(names) > maxListedNames {
 		names = append(names[:maxListedNames], "…")
 	}
+
 	if l.Models != nil {
 		l.events = request.NewReporter(ctx, l.env.Site, l.env.Values)
 	}

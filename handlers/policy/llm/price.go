@@ -78,7 +78,7 @@ func parsePrice(field string, data json.RawMessage) (*price, error) {
 	return p, nil
 }
 
-// parseAmount reads a number from 0 to most. It may be in quotes, because a variable yields a string.
+// parseAmount reads a number from 0 to limit. It may be in quotes, because a variable yields a string.
 func parseAmount(value json.RawMessage, limit float64) (n float64, valid bool) {
 	n, err := strconv.ParseFloat(strings.Trim(string(value), `"`), 64)
 	return n, err == nil && n >= 0 && n <= limit
@@ -117,7 +117,8 @@ func (x *exchange) usesServiceOf(e Entry) bool {
 	return cmp.Or(e.Service, x.service) == cmp.Or(x.entry.Service, x.service)
 }
 
-// checkPriced reports whether all models of an outgoing request have a price. If so, its model is the one to charge.
+// checkPriced reports whether all models of an outgoing request have a price. If so, it records the request's model as
+// the one to charge.
 func (x *exchange) checkPriced(r *http.Request) bool {
 	model := x.modelIn(replacedBody(r))
 	unpriced := func(name string) bool { return x.priceOf(name) == nil }

@@ -6,8 +6,8 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// readers has one reader for each API. The first of which a response or an event has a mark reads it. The request's
-// path does not decide, because rewrites and hooks can send a request to another API.
+// readers has one reader for each API. A response or an event goes to the first reader one of whose markers it has. The
+// request's path does not decide, because rewrites and hooks can send a request to another API.
 var readers = []struct {
 	markers []string
 	read    func(*counts, gjson.Result)
@@ -34,7 +34,7 @@ var reportMembers = []string{
 	`"service_tier"`, `"tool_usage"`,
 }
 
-// firstOf returns the first of some members that is not null.
+// firstOf returns the first value at one of the paths that is present and not null.
 func firstOf(object gjson.Result, paths ...string) (value gjson.Result) {
 	for _, path := range paths {
 		value = object.Get(path)
@@ -45,7 +45,7 @@ func firstOf(object gjson.Result, paths ...string) (value gjson.Result) {
 	return value
 }
 
-// highestCount returns the highest count among some members, or 0.
+// highestCount returns the highest count at any of the paths, or 0.
 func highestCount(object gjson.Result, paths ...string) (n int) {
 	for _, path := range paths {
 		n = max(n, clampCount(object.Get(path).Num))
@@ -62,6 +62,7 @@ func readChat(c *counts, doc gjson.Result) {
 	if input+output+total == 0 { // some servers send zeros until the end, and some never count
 		return
 	}
+
 	c.input = max(c.input, input)
 	if c.input == 0 {
 		c.input = max(total-output, 0)
@@ -69,6 +70,7 @@ func readChat(c *counts, doc gjson.Result) {
 	}
 	c.output = max(c.output, output, total-c.input) // xAI and Gemini count reasoning only in the total
 	c.isFinal = true
+
 	c.cached = max(c.cached, highestCount(u, "prompt_tokens_details.cached_tokens",
 		// Mistral, DeepSeek, Moonshot, proxies of Anthropic
 		"num_cached_tokens", "prompt_cache_hit_tokens", "cached_tokens", "cache_read_input_tokens"))
@@ -106,8 +108,10 @@ func readMessages(c *counts, doc gjson.Result) {
 		c.input = t.input
 		c.cached = t.cached
 	}
+
 	c.output = max(highestCount(u, "output_tokens"), highestCount(u, "total_tokens")-c.input)
 	c.isFinal = !doc.Get("message.usage").Exists() || doc.Get("message.stop_reason").Type == gjson.String
+
 	if iterations := u.Get("iterations"); iterations.IsArray() {
 		c.iterations = nil
 		for _, iter := range iterations.Array() {
@@ -135,7 +139,7 @@ func messageTokens(u gjson.Result) tokenCounts {
 	}
 }
 
-// readCohere reads Cohere's chat and embed. Only the former has tokens, of which the cached ones are a part.
+// readCohere reads Cohere's chat and embed. Only chat has the member tokens, which includes the cached ones.
 func readCohere(c *counts, doc gjson.Result) {
 	u := firstOf(doc, "usage", "delta.usage", "meta", "response.meta")
 	units := u.Get("tokens")
@@ -144,6 +148,7 @@ func readCohere(c *counts, doc gjson.Result) {
 		units = u.Get("billed_units")
 		images = highestCount(u, "billed_units.image_tokens")
 	}
+
 	c.tokenCounts = tokenCounts{
 		input:  highestCount(units, "input_tokens") + images,
 		cached: highestCount(u, "cached_tokens"),

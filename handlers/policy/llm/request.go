@@ -24,23 +24,24 @@ import (
 
 // call is a request to a model.
 type call struct {
-	// The bodies of the client and of the current attempt are nil once the response has begun, so that an open stream
-	// does not keep its prompt.
+	// original is the client's body, and body that of the current attempt. Both are nil once the response has begun, so
+	// that an open stream does not keep its prompt in memory.
 	original, body atomic.Pointer[[]byte]
 
 	kind          llmapi.Kind
 	isForm        bool      // whether the body is multipart/form-data instead of JSON
 	model         string    // "" if the provider chooses
-	mentions      []mention // in original
+	mentions      []mention // the model names in original
 	modelSelector string    // what else in the request may select a model, or ""
 	stream        bool
 	lacksUsage    bool // whether the stream has usage only if the gateway asks for it
-	inputEstimate int  // of the input tokens
-	reservation   int  // the tokens that it may use
-	hasPrices     bool // whether an entry of the step has a price
-	tier          tier // that the client asks for; read only if a price declares tiers
 
-	// Of the current attempt.
+	inputEstimate int  // estimated number of input tokens
+	reservation   int  // the most tokens that the call may use
+	hasPrices     bool // whether an entry of the step has a price
+	tier          tier // the one that the client asks for; read only if a price declares tiers
+
+	// These belong to the current attempt.
 	hideUsage  bool     // whether the stream has a usage chunk that the client did not ask for
 	toolModels []string // what the provider calls the other mentions
 }
@@ -84,6 +85,7 @@ func hasStreamOptions(r *http.Request, root gjson.Result, hasMessages bool) bool
 	pathEndsWith := func(end string) bool {
 		return slices.ContainsFunc(upstreamPaths(r), func(path string) bool { return strings.HasSuffix(path, end) })
 	}
+
 	switch {
 	case endpoint(r) == "completions":
 		return true
@@ -99,6 +101,7 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	if err != nil || (len(body) == 0 && r.Method != http.MethodPost) {
 		return nil, err
 	}
+
 	if kind == llmapi.Models { // as a call, it would get the list of the provider
 		return nil, badRequest("A request for the list of models must not have a body.")
 	}
@@ -107,10 +110,12 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 			return readForm(body, params["boundary"], kind)
 		}
 	}
+
 	root := gjson.ParseBytes(body)
 	if !json.Valid(body) || !root.IsObject() { // unlike gjson, encoding/json bounds the depth
 		return nil, badRequest("The request body must be a JSON object.")
 	}
+
 	top, err := uniqueMembers(root, "model", "stream", "stream_options", "background", "messages", "models", "fallbacks",
 		"n", "max_tokens", "max_completion_tokens", "max_output_tokens")
 	if err != nil {
@@ -138,10 +143,13 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	case background.Type != gjson.Null && background.Type != gjson.False:
 		return nil, badRequest("This gateway cannot count the tokens of a background response. Remove background.")
 	}
+
 	c := &call{
 		kind: kind, model: strings.Clone(model.Str), stream: stream.Bool(), inputEstimate: estimateInput(body, root),
 	}
 	c.reservation = c.maxTokens(choices.Float(), outputLimit)
+
+	// Note anything besides the member model that may select a model. A step with models rejects such a call.
 	switch {
 	case !c.findModels(root, false, 0):
 		c.modelSelector = fmt.Sprintf(
@@ -156,11 +164,13 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	case kind == llmapi.Other && slices.Contains(llmapi.Segments(r.URL.Path), "models"): // Gemini
 		c.modelSelector = "the model from the path"
 	}
+
 	if c.stream && hasStreamOptions(r, root, messages.Exists()) {
 		if c.lacksUsage, err = lacksUsage(options); err != nil {
 			return nil, err
 		}
 	}
+
 	c.original.Store(&body)
 	return c, nil
 }
@@ -172,7 +182,8 @@ const (
 	maxChoices    = 128
 )
 
-// maxTokens returns the reservation for a number of choices with a limit on the output of each. Both may be 0.
+// maxTokens returns how many tokens to reserve for a number of choices with a limit on the output of each. Either is 0
+// if the request does not give it.
 func (c *call) maxTokens(choices, output float64) int {
 	switch c.kind {
 	case llmapi.Counts:
@@ -186,6 +197,7 @@ func (c *call) maxTokens(choices, output float64) int {
 	return c.inputEstimate + choiceCount*outputPerChoice
 }
 
+// readBody reads a request body of at most limit bytes. Its errors are rejections for the client.
 func readBody(r *http.Request, limit int64) ([]byte, error) {
 	if r.Body == nil || r.Body == http.NoBody {
 		return nil, nil
@@ -193,17 +205,20 @@ func readBody(r *http.Request, limit int64) ([]byte, error) {
 	if encoding := r.Header.Get("Content-Encoding"); encoding != "" && !strings.EqualFold(encoding, "identity") {
 		return nil, policy.Reject(http.StatusUnsupportedMediaType, "The request body must not be compressed.")
 	}
+
 	var body []byte
 	var err error
 	if r.ContentLength <= limit {
 		body, err = io.ReadAll(io.LimitReader(r.Body, limit+1))
 	}
+
 	if timeout := httpmsg.BodyTimeout(err); timeout != nil {
 		return nil, timeout
 	}
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return nil, tooLargeError(tooLarge.Limit)
 	}
+
 	switch {
 	case r.ContentLength > limit || int64(len(body)) > limit:
 		return nil, tooLargeError(limit)
@@ -217,8 +232,8 @@ func tooLargeError(limit int64) error {
 	return policy.Reject(http.StatusRequestEntityTooLarge, "The request body must not be larger than %d bytes.", limit)
 }
 
-// uniqueMembers returns the named members of an object. It rejects what the upstream could read differently: a repeated
-// name, and one in another letter case, which servers written in Go accept.
+// uniqueMembers returns the named members of an object, in the order of names. It rejects what the upstream could read
+// differently: a repeated name, and one in another letter case, which servers written in Go accept.
 func uniqueMembers(object gjson.Result, names ...string) (values []gjson.Result, err error) {
 	values = make([]gjson.Result, len(names))
 	object.ForEach(func(key, value gjson.Result) bool {
@@ -257,11 +272,12 @@ func (c *call) setStreamOptions(body []byte, accepted bool) ([]byte, error) {
 	return body, nil
 }
 
-// renameModels returns the client's body with the names that a provider has for its models.
+// renameModels returns the client's body with the names that a provider has for its models. It also sets c.toolModels.
 func (c *call) renameModels(resolve func(name string) string) (body []byte) {
 	original := *c.original.Load()
-	copied := 0
+	copied := 0 // how much of original is in body
 	c.toolModels = nil
+
 	for _, m := range c.mentions {
 		name := resolve(m.name)
 		if name != m.name {
@@ -272,6 +288,7 @@ func (c *call) renameModels(resolve func(name string) string) (body []byte) {
 			c.toolModels = append(c.toolModels, name)
 		}
 	}
+
 	if body == nil {
 		return original
 	}
@@ -287,15 +304,19 @@ func (c *call) prepareRequest(out *http.Request, body []byte) {
 		}
 		return nil, errors.New("the response has begun")
 	}
+
 	out.Body = &bodyReader{body}
 	out.ContentLength = int64(len(body))
 	out.TransferEncoding = nil
 	out.Header.Set("Content-Length", strconv.Itoa(len(body)))
 	out.Header.Del("Expect")
 	out.Header.Del("Upgrade")
-	if policy.User(out) != "" && strings.Contains(out.Header.Get("Authorization"), " eyJ") { // a JWT for the gateway
+
+	// A token that begins with eyJ is a JWT. It was meant for the gateway, and not for the provider.
+	if policy.User(out) != "" && strings.Contains(out.Header.Get("Authorization"), " eyJ") {
 		out.Header.Del("Authorization")
 	}
+
 	if c.stream || !policy.AcceptsGzip(out) {
 		out.Header.Set("Accept-Encoding", "identity")
 	} else {

@@ -27,6 +27,7 @@ func (s *sniffer) Write(p []byte) (int, error) {
 			return len(p), cmp.Or(err, writeErr)
 		}
 	}
+
 	if s.isEvents {
 		return s.events.Write(p)
 	}

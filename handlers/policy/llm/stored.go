@@ -15,35 +15,38 @@ import (
 )
 
 const (
-	// maxIDs is the most items of one response whose owner is recorded, and the most other IDs.
+	// maxIDs is how many item IDs of one response get a recorded owner. It also limits its other IDs.
 	maxIDs = 1024
-	// minItemID is the length from which the ID of an item is taken to be unique. Some clients and servers number
-	// theirs.
+
+	// minItemID is the length from which the ID of an item is taken to be unique. Some clients and servers use short
+	// sequence numbers.
 	minItemID = 16
 )
 
 // storedRefs has the IDs in a response with which a later request can load what the provider has stored.
 type storedRefs struct {
-	ids       []string // of the response, its conversation and its containers
-	items     []string
-	stateless bool // whether the response says that its items are not stored, so that clients send them whole
+	ids       []string // IDs of the response, its conversation and its containers
+	items     []string // IDs of its output items
+	stateless bool     // whether the response says that its items are not stored, so that clients send them whole
 }
 
-// read takes in a response or an event.
+// read collects the IDs in a response or an event.
 func (s *storedRefs) read(doc gjson.Result) {
 	if inner := firstOf(doc, "response", "interaction", "message", "delta"); inner.IsObject() {
 		doc = inner
 	}
+
 	if kind := doc.Get("object").Str; kind == "response" || kind == "response.compaction" || kind == "interaction" {
 		s.ids = appendID(s.ids, doc.Get("id").Str)
 		s.ids = appendID(s.ids, doc.Get("conversation.id").Str)
 		s.stateless = doc.Get("store").Type == gjson.False
 	}
+
 	s.ids = appendID(s.ids, doc.Get("container.id").Str)
 	s.readItems(firstOf(doc, "item", "output"))
 }
 
-// readItems takes in an output item, or a list of them.
+// readItems collects the IDs in an output item, or in a list of them.
 func (s *storedRefs) readItems(items gjson.Result) {
 	for _, item := range items.Array() {
 		if id := item.Get("id").Str; len(id) >= minItemID {
@@ -53,6 +56,7 @@ func (s *storedRefs) readItems(items gjson.Result) {
 	}
 }
 
+// all returns the IDs whose owner must be recorded.
 func (s *storedRefs) all() []string {
 	if s.stateless {
 		return s.ids
@@ -67,8 +71,8 @@ func appendID(ids []string, id string) []string {
 	return append(ids, strings.Clone(id))
 }
 
-// owner has the name under which a user's IDs are recorded now, and the other one under which it may have some. Both
-// are "" for an anonymous client.
+// owner identifies the user of stored data. name is the name under which the user's IDs are recorded now, and alias is
+// the other form of it, under which there may be some too. Both are "" for an anonymous client.
 type owner struct{ name, alias string }
 
 func (l *LLM) ownerOf(r *http.Request) owner {
@@ -100,6 +104,7 @@ func (l *LLM) storedIDs(r *http.Request, kind llmapi.Kind) (ids []string, _ erro
 	if r.Method != http.MethodGet && r.Method != http.MethodDelete {
 		return nil, storedError()
 	}
+
 	for _, path := range append(upstreamPaths(r), r.URL.Path) {
 		if llmapi.KindOf(r.Method, path) != llmapi.Stored {
 			continue
@@ -134,7 +139,7 @@ func (l *LLM) requireOwnership(r *http.Request, ids []string) error {
 	return nil
 }
 
-// rejectForeignID rejects the ID of another user's stored data. name says where the request has it.
+// rejectForeignID returns an error if id is that of another user's stored data. name says where the request has it.
 func (l *LLM) rejectForeignID(namespace, name, id string, user owner) error {
 	if id == "" || !l.env.Limiter.OwnedByOther(namespace, id, user.name) ||
 		l.env.Limiter.Owns(namespace, id, user.alias) {
@@ -153,6 +158,7 @@ func (l *LLM) checkPath(r *http.Request, kind llmapi.Kind) error {
 	}
 	namespace := request.StateOf(r).Namespace
 	user := l.ownerOf(r)
+
 	for segment := range strings.SplitSeq(r.URL.Path, "/") {
 		if err := l.rejectForeignID(namespace, "The ID", segment, user); err != nil {
 			return err

@@ -101,13 +101,13 @@ func (p *price) factorOf(requested, served string) float64 {
 		return 1
 	}
 
-	// The response names no tier, or has another name for it. A provider may have ignored the request's, so a client
-	// gets no discount on its word alone.
+	// The response names no tier, or has another name for it. The provider may have ignored the requested tier, so the
+	// request alone earns no discount.
 	return max(p.tiers[requested], 1)
 }
 
 // withTier reads the tier of a call, and returns the entries that allow it. Once one entry of a name declares tiers, a
-// price without any allows only the default. Otherwise a client could get a dearer tier from a fallback.
+// price without any allows only the default. Otherwise a client could get a more expensive tier from a fallback.
 func (l *LLM) withTier(c *call, entries []Entry) ([]Entry, error) {
 	if !slices.ContainsFunc(entries, Entry.hasTiers) {
 		return entries, nil

@@ -26,7 +26,7 @@ type providerResponse struct {
 	body   io.ReadCloser
 	meter  *meter       // nil without a response
 	output bytes.Buffer // what the meter passes on
-	err    error        // the end of body
+	err    error        // the error that has ended body, such as io.EOF
 }
 
 // detach returns a context that ends with that of the client, but lingerTime later if usage is expected. The caller
@@ -48,13 +48,14 @@ func (u *providerResponse) detach(client context.Context) (ctx context.Context, 
 	}
 }
 
-// observe replaces the body of a successful response.
+// observe starts to meter a response of the provider. If it is successful, u takes the place of its body.
 func (u *providerResponse) observe(res *http.Response) {
 	u.meter = newMeter(&httpwriter.Recorder{Discard: httpwriter.Discard(res.Header), Body: &u.output}, u.call, nil)
 	u.meter.BeforeHeader(res.StatusCode)
 	if u.meter.reader == nil {
 		return
 	}
+
 	if u.meter.filtersBody {
 		res.ContentLength = -1
 	}
@@ -67,12 +68,14 @@ func (u *providerResponse) observe(res *http.Response) {
 func (u *providerResponse) Read(p []byte) (int, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+
 	for u.output.Len() == 0 && u.err == nil && len(p) > 0 {
 		n := u.receive(p)
 		if !u.meter.filtersBody {
 			return n, u.err
 		}
 	}
+
 	if u.output.Len() == 0 {
 		return 0, u.err
 	}
@@ -92,7 +95,7 @@ func (u *providerResponse) receive(p []byte) (n int) {
 	return n
 }
 
-// Close implements [io.Closer].
+// Close implements [io.Closer]. If usage is still expected, it first reads on for up to lingerTime.
 func (u *providerResponse) Close() error {
 	if u.lingers.Load() {
 		defer time.AfterFunc(lingerTime, func() { u.cancel(nil) }).Stop()
@@ -110,6 +113,7 @@ func (u *providerResponse) end() *meter {
 	u.cancel(nil)
 	u.mu.Lock()
 	defer u.mu.Unlock()
+
 	u.lingers.Store(false)
 	if u.meter != nil && u.err == nil {
 		u.err = http.ErrBodyReadAfterClose

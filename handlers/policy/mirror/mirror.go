@@ -57,7 +57,7 @@ type Mirror struct {
 	events    *request.Reporter
 	to        *url.URL
 	share     float64           // from 0 to 1
-	transport http.RoundTripper // for to
+	transport http.RoundTripper // used with the option to
 	timeout   time.Duration
 	slots     chan struct{} // has a value for each copy in flight
 }
@@ -71,12 +71,13 @@ const (
 	defaultConcurrency = 64
 )
 
-// Copies outlive the configuration that they are made by, but not the process.
+// Copies outlive the configuration that made them, so they are counted for the whole process, which waits for them at
+// exit.
 //
 //nolint:gochecknoglobals // it ends once
 var (
-	copiesInFlight atomic.Int64             // those in flight
-	copiesDrained  = make(chan struct{}, 1) // has a value when there were none left
+	copiesInFlight atomic.Int64
+	copiesDrained  = make(chan struct{}, 1) // receives a value when the count drops to zero
 )
 
 func init() {
@@ -91,7 +92,7 @@ func init() {
 	})
 }
 
-// awaitCopies waits until no copies are in flight, or tells how many are when ctx is done.
+// awaitCopies waits until no copies are in flight. If ctx ends first, it returns how many are left.
 func awaitCopies(ctx context.Context) (left int64) {
 	for copiesInFlight.Load() > 0 {
 		select {
@@ -131,6 +132,7 @@ func (m *Mirror) Provision(ctx caddy.Context) error {
 	if err := m.checkTarget(); err != nil {
 		return err
 	}
+
 	m.share = 1
 	if m.Share != "" {
 		number, percent := strings.CutSuffix(m.Share, "%")
@@ -141,12 +143,14 @@ func (m *Mirror) Provision(ctx caddy.Context) error {
 		}
 		m.share = share / 100
 	}
+
 	if m.MaxBody < 0 {
 		return errors.New("max_body must not be negative")
 	}
 	if m.Concurrency < 0 {
 		return errors.New("concurrency must not be negative")
 	}
+
 	m.MaxBody = cmp.Or(m.MaxBody, defaultMirrorBody)
 	m.Concurrency = cmp.Or(m.Concurrency, defaultConcurrency)
 	m.transport = m.env.Transport()
@@ -167,6 +171,7 @@ func (m *Mirror) checkTarget() (err error) {
 	case m.Service != "":
 		return nil
 	}
+
 	m.to, err = url.Parse(m.To)
 	isHTTP := err == nil && (m.to.Scheme == "http" || m.to.Scheme == "https")
 	absolute := isHTTP && m.to.Host != ""
@@ -189,9 +194,11 @@ func (m *Mirror) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 	if isCopy || opensTunnel(r) || !m.isSampled() {
 		return next.ServeHTTP(w, r)
 	}
+
 	if m.Service != "" {
 		return next.ServeHTTP(w, gateway.Observe(r, m.observe))
 	}
+	// Recording begins now, and the copy is sent when this function returns.
 	defer m.recordBody(r, m.copyOf(r), m.transport)() // also if the response breaks off
 	return next.ServeHTTP(w, r)
 }
@@ -214,6 +221,7 @@ func (m *Mirror) observe(copier gateway.Copier, r *http.Request) (done func()) {
 		request.StateOf(r).Stats.Count(requestsCounter, "failed")
 		return func() {}
 	}
+
 	mirrored := r.Clone(context.WithoutCancel(r.Context()))
 	mirrored.GetBody = nil
 	mirrored.TransferEncoding = nil
@@ -223,7 +231,8 @@ func (m *Mirror) observe(copier gateway.Copier, r *http.Request) (done func()) {
 	return m.recordBody(r, mirrored, transport)
 }
 
-// recordBody records the body of r. The function that it returns sends the copy c with that body.
+// recordBody starts to record the body of r. The function that it returns sends mirrored with that body, or drops it if
+// the body is incomplete or too many copies are in flight.
 func (m *Mirror) recordBody(r, mirrored *http.Request, transport http.RoundTripper) (send func()) {
 	body := request.RecordBody(&r.Body, int64(m.MaxBody))
 	return func() {
@@ -233,6 +242,7 @@ func (m *Mirror) recordBody(r, mirrored *http.Request, transport http.RoundTripp
 			dropCopy(reqState)
 			return
 		}
+
 		select {
 		case m.slots <- struct{}{}:
 			mirrored.Body = io.NopCloser(bytes.NewReader(data))
@@ -255,17 +265,18 @@ func (m *Mirror) subject(r *http.Request) event.Subject {
 	return request.SubjectOf(r.Context(), "mirror", cmp.Or(m.Service, m.To))
 }
 
-// dropCopy notes that there is no copy of a request.
+// dropCopy records for logs and metrics that a request was not mirrored.
 func dropCopy(reqState *request.State) {
 	reqState.SetField("mirror", "dropped")
 	reqState.Stats.Count(requestsCounter, "dropped")
 }
 
-// copyOf is the request as it is now, for the other server.
+// copyOf returns a copy of the request as it is now, without a body, and addressed to the URL of the option to.
 func (m *Mirror) copyOf(r *http.Request) *http.Request {
 	mirrored := (&http.Request{
 		Method: r.Method, URL: m.to.JoinPath("/"), Header: request.EndToEnd(r.Header),
 	}).WithContext(context.WithoutCancel(r.Context()))
+
 	path := strings.TrimSuffix(m.to.EscapedPath(), "/") + r.URL.EscapedPath()
 	mirrored.URL.Path = path
 	mirrored.URL.RawPath = ""
@@ -274,6 +285,7 @@ func (m *Mirror) copyOf(r *http.Request) *http.Request {
 		mirrored.URL.RawPath = path
 	}
 	mirrored.URL.RawQuery = r.URL.RawQuery
+
 	mirrored.Header.Set(mirrorHeader, "true")
 	mirrored.Header.Set("X-Forwarded-Host", r.Host)
 	if user := m.to.User; user != nil && mirrored.Header["Authorization"] == nil {
@@ -294,6 +306,7 @@ func (m *Mirror) send(mirrored *http.Request, transport http.RoundTripper, stats
 			}
 		}
 	}()
+
 	ctx, cancel := context.WithTimeout(mirrored.Context(), m.timeout)
 	defer cancel()
 	res, err := transport.RoundTrip(mirrored.WithContext(ctx))
@@ -303,10 +316,12 @@ func (m *Mirror) send(mirrored *http.Request, transport http.RoundTripper, stats
 		stats.Count(requestsCounter, "failed")
 		return
 	}
+
 	if res.StatusCode >= http.StatusInternalServerError {
 		err = fmt.Errorf("it responded with %d", res.StatusCode)
 	}
 	m.events.Attempted(ctx, subject, err)
+
 	if !request.IsStream(res.Header) {
 		_, _ = io.CopyN(io.Discard, res.Body, int64(m.MaxBody)) // so that the connection can be used again
 	}
