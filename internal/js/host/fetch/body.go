@@ -90,7 +90,7 @@ func (b *body) readableStream(vm *js.VM) *goja.Object {
 		b.stream = stream.New(vm, memoryReader{bytes.NewReader(nil), nil}, nil)
 		stream.Take(vm, b.stream) // the body is already used, so its new stream must appear used too
 	case b.src != nil:
-		b.stream = stream.New(vm, b.src, b.src.fail)
+		b.stream = stream.New(vm, b.src, b.src.throw)
 		stream.SetLength(vm, b.stream, b.src.size)
 	default:
 		b.stream = stream.New(vm, memoryReader{bytes.NewReader(b.data), b.data}, nil)
@@ -232,7 +232,7 @@ func (b *body) readAll(vm *js.VM, convert func(*js.VM, []byte) goja.Value) goja.
 			return goja.Undefined()
 		}, func() goja.Value { return convert(vm, data) })
 	case b.src != nil:
-		return b.src.async(vm, limit, convert)
+		return b.src.readAsync(vm, limit, convert)
 	case b.shared:
 		return convertNow(vm, slices.Clone(b.data), convert)
 	}

@@ -27,7 +27,7 @@ func Globals() []js.Global {
 type classes struct {
 	vm                *js.VM
 	request, response *native.Made
-	incoming          incoming
+	incoming          incomingHost
 }
 
 type classesKey struct{}

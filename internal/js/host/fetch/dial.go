@@ -67,8 +67,8 @@ func (t currentTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if t.c.Instead != nil {
 		return t.c.Instead.RoundTrip(r)
 	}
-	if s, ok := r.Context().Value(serviceKey{}).(*service); ok && s.has(r.URL) {
-		return s.to.RoundTrip(r)
+	if s, ok := r.Context().Value(serviceKey{}).(*service); ok && s.contains(r.URL) {
+		return s.transport.RoundTrip(r)
 	}
 	if out, ok := r.Context().Value(outgoingKey{}).(outgoing); ok {
 		return t.c.roundTripFrom(out, r)

@@ -100,13 +100,13 @@ var errRedirect = errors.New("the response is a redirect, and redirect is \"erro
 func New(opts Options) *Client {
 	c := &Client{}
 	c.rules.Store(c.newRules(opts))
-	now := lenientLocation{currentTransport{c}}
-	c.follow = http.Client{Transport: now, CheckRedirect: redirected}
+	transport := lenientLocation{currentTransport{c}}
+	c.follow = http.Client{Transport: transport, CheckRedirect: prepareRedirect}
 	c.manual = http.Client{
-		Transport: now, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	c.reject = http.Client{
-		Transport: now, CheckRedirect: func(*http.Request, []*http.Request) error { return errRedirect },
+		Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return errRedirect },
 	}
 	return c
 }
@@ -128,18 +128,18 @@ func (c *Client) Transport() http.RoundTripper { return currentTransport{c} }
 func (c *Client) Close() { c.rules.Load().transport.CloseIdleConnections() }
 
 // Global returns the global fetch.
-func (c *Client) Global() js.Global { return js.Global{Name: "fetch", New: c.function} }
+func (c *Client) Global() js.Global { return js.Global{Name: "fetch", New: c.fetchFunction} }
 
 // Module returns the module "dgate/http".
 func (c *Client) Module() js.Module {
-	return js.Module{Name: "dgate/http", Exports: []js.Export{{Name: "fetch", New: c.function}}}
+	return js.Module{Name: "dgate/http", Exports: []js.Export{{Name: "fetch", New: c.fetchFunction}}}
 }
 
 type functionKey struct{ c *Client }
 
-// function returns the VM's fetch function. It is cached, so that the global and the export of "dgate/http" are the
-// same object.
-func (c *Client) function(vm *js.VM) goja.Value {
+// fetchFunction returns the VM's fetch function. It is cached, so that the global and the export of "dgate/http" are
+// the same object.
+func (c *Client) fetchFunction(vm *js.VM) goja.Value {
 	return vm.Value(functionKey{c}, func(vm *js.VM) any {
 		return vm.Func("fetch", 2, func(call goja.FunctionCall) goja.Value { return c.fetch(vm, call) })
 	}).(*goja.Object)
@@ -158,7 +158,7 @@ func (c *Client) fetch(vm *js.VM, call goja.FunctionCall) goja.Value {
 func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 	var req *Request
 	var to *service
-	web := classesOf(vm)
+	vmClasses := classesOf(vm)
 	if thrown := vm.Runtime().Try(func() { req, to = read() }); thrown != nil {
 		return rejectedPromise(vm, thrown.Value())
 	}
@@ -190,11 +190,11 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 	if req.signal != nil {
 		abort.Listen(x.ctx, vm, req.signal, x.abort)
 	}
-	r := out.attach(req.build(x, content, to))
+	httpReq := out.attach(req.build(x, content, to))
 	client := c.clientFor(req.redirect)
 	permit := PermitOf(vm)
 	var response goja.Value
-	response, x.aborted = js.Cancelable(vm,
+	response, x.rejectFetch = js.Cancelable(vm,
 		func(context.Context) (*exchange, error) {
 			if permit != nil {
 				if err := permit(x.ctx); err != nil {
@@ -202,14 +202,14 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 					return x, err
 				}
 			}
-			return x, x.do(client, r)
+			return x, x.do(client, httpReq)
 		},
 		func(vm *js.VM, x *exchange) goja.Value {
 			if x.reason != nil {
 				x.end()
 				panic(x.reason)
 			}
-			return web.newResponse(x)
+			return vmClasses.newResponse(x)
 		})
 	return response
 }
@@ -227,10 +227,10 @@ func (c *Client) clientFor(redirect string) *http.Client {
 
 // do sends the request and waits for the response headers.
 func (x *exchange) do(client *http.Client, r *http.Request) error {
-	begin := time.Now()
+	start := time.Now()
 	resp, err := client.Do(r) //nolint:bodyclose // exchange.end closes the body
 	if err != nil {
-		err = x.failed(redactURL(r, err))
+		err = x.wrapError(redactURL(r, err))
 		x.end()
 		if errors.Is(err, errAborted) { // return no error, so that Client.send rejects with x.reason instead
 			return nil
@@ -241,7 +241,7 @@ func (x *exchange) do(client *http.Client, r *http.Request) error {
 		resp.Header["Location"] = sent
 		delete(resp.Header, sentLocation)
 	}
-	x.resp, x.took = resp, time.Since(begin)
+	x.resp, x.duration = resp, time.Since(start)
 	if resp.StatusCode == http.StatusSwitchingProtocols {
 		context.AfterFunc(x.ctx, func() { _ = resp.Body.Close() }) // net/http ignores the context after an upgrade
 	}

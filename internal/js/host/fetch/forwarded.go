@@ -42,8 +42,8 @@ func NewPeer(r *http.Request, ownPrefix bool) *Peer {
 	return p
 }
 
-// wrote reports whether h has the peer's value of a header. A copy may have joined several lines, or taken one.
-func (p *Peer) wrote(h http.Header, name string) bool {
+// hasSentValue reports whether h has the peer's value of a header. A copy may have joined several lines, or taken one.
+func (p *Peer) hasSentValue(h http.Header, name string) bool {
 	sent, value := p.sent[name], strings.Join(h[name], ", ")
 	return len(sent) > 0 && len(h[name]) > 0 && (value == strings.Join(sent, ", ") || slices.Contains(sent, value))
 }
@@ -77,14 +77,14 @@ func (c *Client) setForwarded(vm *js.VM, r *Request) {
 		}
 		return
 	}
-	p := scope.Peer()
-	trusted := p.sent != nil && c.TrustsProxy != nil && c.TrustsProxy(vm.Context(), p.remoteAddr)
-	address, _, _ := net.SplitHostPort(p.remoteAddr) // a Unix socket has none
+	peer := scope.Peer()
+	trusted := peer.sent != nil && c.TrustsProxy != nil && c.TrustsProxy(vm.Context(), peer.remoteAddr)
+	address, _, _ := net.SplitHostPort(peer.remoteAddr) // a Unix socket has none
 	address, _, _ = strings.Cut(address, "%")
-	for i, actual := range [len(names)]string{address, p.scheme, p.host, ""} {
+	for i, actual := range [len(names)]string{address, peer.scheme, peer.host, ""} {
 		name := names[i]
-		known := passedOn || scope.MayHaveCopied(name)
-		copied, claimed := known && p.wrote(h, name), strings.Join(h[name], ", ")
+		mayBeFromPeer := passedOn || scope.MayHaveCopied(name)
+		copied, claimed := mayBeFromPeer && peer.hasSentValue(h, name), strings.Join(h[name], ", ")
 		switch {
 		case !copied && (!passedOn || claimed != ""):
 		case trusted && claimed != "" && name == forwardedFor && actual != "":

@@ -9,13 +9,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// nameOfService is the hidden property in which the result of service(name) has that name.
-var nameOfService = goja.NewSymbol("service") //nolint:gochecknoglobals // symbols are compared by identity
+// serviceNameSymbol is the hidden property in which the result of service(name) has that name.
+var serviceNameSymbol = goja.NewSymbol("service") //nolint:gochecknoglobals // symbols are compared by identity
 
 // ServiceName returns the name if v is a result of service(name), or else "".
 func ServiceName(v goja.Value) string {
 	if obj, ok := v.(*goja.Object); ok {
-		if name := obj.GetSymbol(nameOfService); name != nil {
+		if name := obj.GetSymbol(serviceNameSymbol); name != nil {
 			return name.String()
 		}
 	}

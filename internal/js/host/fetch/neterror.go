@@ -40,19 +40,19 @@ func (e *networkError) Object(vm *js.VM) *goja.Object {
 // errorCode returns the name that Node.js has for a network failure, or "".
 func errorCode(err error) string {
 	var (
-		lookup    *net.DNSError
-		network   net.Error
-		authority x509.UnknownAuthorityError
-		name      x509.HostnameError
-		invalid   x509.CertificateInvalidError
+		dnsErr       *net.DNSError
+		netErr       net.Error
+		authorityErr x509.UnknownAuthorityError
+		hostnameErr  x509.HostnameError
+		invalidErr   x509.CertificateInvalidError
 	)
 	// Services are dialed by Caddy, whose DialError has no Unwrap method and keeps only the text of its cause.
-	says := func(text string) bool { return strings.HasSuffix(err.Error(), ": "+text) }
-	is := func(cause error) bool { return errors.Is(err, cause) || says(cause.Error()) }
+	endsWith := func(text string) bool { return strings.HasSuffix(err.Error(), ": "+text) }
+	is := func(cause error) bool { return errors.Is(err, cause) || endsWith(cause.Error()) }
 	switch {
-	case errors.As(err, &lookup) && lookup.IsNotFound, says("no such host"):
+	case errors.As(err, &dnsErr) && dnsErr.IsNotFound, endsWith("no such host"):
 		return "ENOTFOUND"
-	case lookup != nil:
+	case dnsErr != nil:
 		return "EAI_AGAIN"
 	case is(syscall.ECONNREFUSED):
 		return "ECONNREFUSED"
@@ -64,13 +64,13 @@ func errorCode(err error) string {
 		return "EHOSTUNREACH"
 	case is(syscall.ENETUNREACH):
 		return "ENETUNREACH"
-	case is(context.DeadlineExceeded), is(os.ErrDeadlineExceeded), errors.As(err, &network) && network.Timeout():
+	case is(context.DeadlineExceeded), is(os.ErrDeadlineExceeded), errors.As(err, &netErr) && netErr.Timeout():
 		return "ETIMEDOUT"
-	case errors.As(err, &authority):
+	case errors.As(err, &authorityErr):
 		return "UNABLE_TO_VERIFY_LEAF_SIGNATURE"
-	case errors.As(err, &name):
+	case errors.As(err, &hostnameErr):
 		return "ERR_TLS_CERT_ALTNAME_INVALID"
-	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
+	case errors.As(err, &invalidErr) && invalidErr.Reason == x509.Expired:
 		return "CERT_HAS_EXPIRED"
 	}
 	return ""

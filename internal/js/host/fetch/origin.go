@@ -70,7 +70,7 @@ func (o *Origin) outgoing(ctx context.Context, u *url.URL, from *Origin, trace *
 	case from != nil && from != o: // that of an earlier client, which must not be sent with this one's identity
 		return outgoing{Origin: from}
 	case o != nil && o.Service != nil:
-		out.toService = from == o || out.serves(ctx, u)
+		out.toService = from == o || out.isRouteAddress(ctx, u)
 	}
 	return out
 }
@@ -83,21 +83,21 @@ func (out outgoing) attach(r *http.Request) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), outgoingKey{}, out))
 }
 
-// serves reports whether u is an address of the route itself.
-func (out outgoing) serves(ctx context.Context, u *url.URL) bool {
-	_, listening := listener(ctx)
-	ownPort := standardPort(u) || port(u) == listening || (out.traced && sameOrigin(u, out.URL))
-	return ownPort && out.routeNames(hostname(u))
+// isRouteAddress reports whether u is an address of the route itself.
+func (out outgoing) isRouteAddress(ctx context.Context, u *url.URL) bool {
+	_, listenPort := listenerAddr(ctx)
+	ownPort := hasStandardPort(u) || port(u) == listenPort || (out.traced && sameOrigin(u, out.URL))
+	return ownPort && out.routeListsHost(hostname(u))
 }
 
-// routeNames reports whether the route lists a host. A wildcard does not count, because it leaves clients a choice.
-func (o *Origin) routeNames(host string) bool {
+// routeListsHost reports whether the route lists a host. A wildcard does not count, because it leaves clients a choice.
+func (o *Origin) routeListsHost(host string) bool {
 	exact := resource.HostPattern{Form: resource.HostExact, Text: host}
 	return o.Route != nil && slices.Contains(o.Route.HostPatterns(), exact)
 }
 
-// shares reports whether u has the host name that the client sent, and whether it also has its port.
-func (o *Origin) shares(u *url.URL) (name, both bool) {
+// matchesClientHost reports whether u has the host name that the client sent, and whether it also has its port.
+func (o *Origin) matchesClientHost(u *url.URL) (sameName, samePort bool) {
 	// The URL parser respells a host, for example 0x7f.1 as 127.0.0.1, and takes an empty one from the path.
 	parsed, err := parseURL(o.URL.Scheme + "://" + cmp.Or(o.URL.Host, o.URL.EscapedPath()))
 	if err != nil { // the port is out of range, but a script may cut it off
@@ -105,16 +105,16 @@ func (o *Origin) shares(u *url.URL) (name, both bool) {
 	}
 	for _, sent := range [...]*url.URL{o.URL, parsed} {
 		if sent != nil && hostname(sent) == hostname(u) {
-			name = true
-			both = both || port(sent) == port(u)
+			sameName = true
+			samePort = samePort || port(sent) == port(u)
 		}
 	}
-	return name, both
+	return sameName, samePort
 }
 
 // roundTripFrom sends a request of a script that knows the client's Host.
 func (c *Client) roundTripFrom(out outgoing, r *http.Request) (*http.Response, error) {
-	to, mayLoop, err := c.destination(out, r)
+	transport, mayLoop, err := c.destination(out, r)
 	if err == nil && mayLoop {
 		r = r.Clone(r.Context())
 		if !addHop(r.Header, out.Loops) {
@@ -127,7 +127,7 @@ func (c *Client) roundTripFrom(out outgoing, r *http.Request) (*http.Response, e
 		}
 		return nil, err
 	}
-	return to.RoundTrip(r)
+	return transport.RoundTrip(r)
 }
 
 const originAdvice = "to reach the route's service, a Worker needs origin: true on its step, " +
@@ -145,38 +145,38 @@ func (out outgoing) warnOfMissedOrigin(vm *js.VM, u *url.URL) {
 // destination selects the transport for r, and reports whether r may come back to the same route.
 func (c *Client) destination(out outgoing, r *http.Request) (_ http.RoundTripper, mayLoop bool, _ error) {
 	ctx, u, rules := r.Context(), r.URL, c.rules.Load()
-	if first := r.Response == nil; out.toService && (first || out.serves(ctx, u)) {
+	if first := r.Response == nil; out.toService && (first || out.isRouteAddress(ctx, u)) {
 		return out.Service, true, nil
 	}
-	clientsName, clientsPort := out.shares(u)
-	if !clientsName || rules.Network != nil { // a module test reaches only its fakes
+	hasClientName, hasClientPort := out.matchesClientHost(u)
+	if !hasClientName || rules.Network != nil { // a module test reaches only its fakes
 		return rules.transport, false, nil
 	}
 	host := hostname(u)
-	local, listening := listener(ctx)
-	declared := out.routeNames(host) || (c.Declared != nil && c.Declared(ctx, host))
-	ownPort := port(u) == listening || (declared && standardPort(u))
-	isLocal := host == local.String() || (host == "localhost" && local.IsLoopback())
+	localIP, listenPort := listenerAddr(ctx)
+	declared := out.routeListsHost(host) || (c.Declared != nil && c.Declared(ctx, host))
+	ownPort := port(u) == listenPort || (declared && hasStandardPort(u))
+	isLocal := host == localIP.String() || (host == "localhost" && localIP.IsLoopback())
 	switch {
 	case isLoopback(host) && c.OwnsPort != nil && c.OwnsPort(ctx, port(u)):
 		return rules.transport, true, nil // in a container, requests for localhost arrive at another address
-	case out.traced && clientsPort && local.IsValid() && !(ownPort && (declared || isLocal)):
-		return c.toListener(net.JoinHostPort(local.String(), listening)), true, nil
-	case clientsPort && !ownPort && standardPort(u):
-		return nil, false, chosenByClient(u)
-	case clientsPort && !ownPort:
+	case out.traced && hasClientPort && localIP.IsValid() && !(ownPort && (declared || isLocal)):
+		return c.listenerTransport(net.JoinHostPort(localIP.String(), listenPort)), true, nil
+	case hasClientPort && !ownPort && hasStandardPort(u):
+		return nil, false, clientChosenError(u)
+	case hasClientPort && !ownPort:
 		return nil, false, refused(
 			"%s is in the client's Host header, but the request arrived at another port: "+
 				"fetch new URL(path, request.url), use the port that Caddy listens on, or service(name).fetch", u.Host,
 		)
 	case declared || isLocal:
-		return rules.transport, ownPort || standardPort(u), nil
+		return rules.transport, ownPort || hasStandardPort(u), nil
 	}
-	return c.onlyTo(local, chosenByClient(u)), true, nil
+	return c.localOnlyTransport(localIP, clientChosenError(u)), true, nil
 }
 
-// chosenByClient returns the error for a destination that the client may have selected.
-func chosenByClient(u *url.URL) error {
+// clientChosenError returns the error for a destination that the client may have selected.
+func clientChosenError(u *url.URL) error {
 	return refused(
 		"%s is in the client's Host header, and is not known to be this gateway: "+
 			"fetch new URL(path, request.url), list its name in the hosts of the route, or use service(name).fetch",
@@ -184,9 +184,9 @@ func chosenByClient(u *url.URL) error {
 	)
 }
 
-// onlyTo returns a transport that fails with refusal unless the host resolves to local. It cannot use the shared
-// connections, which may have been opened to any address.
-func (c *Client) onlyTo(local netip.Addr, refusal error) http.RoundTripper {
+// localOnlyTransport returns a transport that fails with refusal unless the host resolves to local. It cannot use the
+// shared connections, which may have been opened to any address.
+func (c *Client) localOnlyTransport(local netip.Addr, refusal error) http.RoundTripper {
 	dialer := c.dialer()
 	dialer.Control = func(_, address string, _ syscall.RawConn) error {
 		target, err := netip.ParseAddrPort(address)
@@ -198,17 +198,17 @@ func (c *Client) onlyTo(local netip.Addr, refusal error) http.RoundTripper {
 	return &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeader}
 }
 
-// toListener returns a transport that connects to address, whatever a URL names. Like that of onlyTo, it shares no
-// connections.
-func (c *Client) toListener(address string) http.RoundTripper {
+// listenerTransport returns a transport that connects to address, whatever a URL names. Like that of
+// localOnlyTransport, it shares no connections.
+func (c *Client) listenerTransport(address string) http.RoundTripper {
 	dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return c.dialer().DialContext(ctx, network, address)
 	}
 	return &http.Transport{DialContext: dial, DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeader}
 }
 
-// listener returns the address at which the incoming request arrived, or zero values, as for a Unix socket.
-func listener(ctx context.Context) (ip netip.Addr, port string) {
+// listenerAddr returns the address at which the incoming request arrived, or zero values, as for a Unix socket.
+func listenerAddr(ctx context.Context) (ip netip.Addr, port string) {
 	if addr, ok := ctx.Value(http.LocalAddrContextKey).(net.Addr); ok {
 		var host string
 		host, port, _ = net.SplitHostPort(addr.String())
@@ -224,4 +224,4 @@ func isLoopback(host string) bool {
 	return host == "localhost" || ip.IsLoopback()
 }
 
-func standardPort(u *url.URL) bool { return port(u) == "80" || port(u) == "443" }
+func hasStandardPort(u *url.URL) bool { return port(u) == "80" || port(u) == "443" }

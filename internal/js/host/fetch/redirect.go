@@ -24,10 +24,10 @@ func (t lenientLocation) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// redirected prepares the next request of a redirect according to https://fetch.spec.whatwg.org/#http-redirect-fetch.
-// The default behavior of net/http differs from that standard: it changes the method in more cases, sends credentials
-// to other ports, and puts the whole URL in Referer.
-func redirected(req *http.Request, via []*http.Request) error {
+// prepareRedirect prepares the next request of a redirect according to
+// https://fetch.spec.whatwg.org/#http-redirect-fetch. The default behavior of net/http differs from that standard: it
+// changes the method in more cases, sends credentials to other ports, and puts the whole URL in Referer.
+func prepareRedirect(req *http.Request, via []*http.Request) error {
 	if len(via) > maxRedirects {
 		return js.Errorf("stopped after 20 redirects")
 	}
@@ -40,9 +40,9 @@ func redirected(req *http.Request, via []*http.Request) error {
 		}
 	}
 	status := req.Response.StatusCode
-	read := last.Method == "" || last.Method == http.MethodGet || last.Method == http.MethodHead
+	isRead := last.Method == "" || last.Method == http.MethodGet || last.Method == http.MethodHead
 	movedPost := last.Method == http.MethodPost && (status == http.StatusMovedPermanently || status == http.StatusFound)
-	becomesGet := movedPost || (status == http.StatusSeeOther && !read)
+	becomesGet := movedPost || (status == http.StatusSeeOther && !isRead)
 	if becomesGet {
 		req.Method = http.MethodGet
 		req.Body = nil

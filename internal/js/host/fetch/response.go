@@ -51,7 +51,7 @@ func (r *Response) Get(key string) goja.Value {
 		return rt.ToValue(r.kind)
 	case "_debug_time":
 		if r.exchange != nil {
-			return rt.ToValue(r.exchange.took.Seconds())
+			return rt.ToValue(r.exchange.duration.Seconds())
 		}
 	}
 	return r.get(key)
@@ -79,7 +79,7 @@ func (c *classes) newResponse(x *exchange) goja.Value {
 	resp := x.resp
 	r := &Response{
 		message: message{classes: c, header: resp.Header},
-		status:  resp.StatusCode, statusText: reason(resp), kind: "basic", url: resp.Request.URL.String(), exchange: x,
+		status:  resp.StatusCode, statusText: reasonPhrase(resp), kind: "basic", url: resp.Request.URL.String(), exchange: x,
 	}
 	switch {
 	// keep the connection open: the hook may return this Response to its client
@@ -93,8 +93,8 @@ func (c *classes) newResponse(x *exchange) goja.Value {
 	return c.responseClass().Object(r)
 }
 
-// reason returns the reason phrase of the status line.
-func reason(resp *http.Response) string {
+// reasonPhrase returns the reason phrase of the status line.
+func reasonPhrase(resp *http.Response) string {
 	_, text, _ := strings.Cut(resp.Status, " ")
 	return text
 }
@@ -136,17 +136,17 @@ func (c *classes) readResponse(what string, options goja.Value) *Response {
 
 // statusArg validates a response status.
 func (c *classes) statusArg(what string, v goja.Value) int {
-	if _, method := goja.AssertFunction(v); method { // as in new Response(body, upstream)
-		c.rangeError(what + ": status is a function: in responseModifier, pass { status: upstream.statusCode }")
+	if _, isFunc := goja.AssertFunction(v); isFunc { // as in new Response(body, upstream)
+		c.throwRange(what + ": status is a function: in responseModifier, pass { status: upstream.statusCode }")
 	}
 	n := v.ToFloat()
 	if n != float64(int(n)) || n < 200 || n > 599 {
-		c.rangeError(what + ": " + v.ToNumber().String() + " is not a status: expected an integer from 200 to 599")
+		c.throwRange(what + ": " + v.ToNumber().String() + " is not a status: expected an integer from 200 to 599")
 	}
 	return int(n)
 }
 
-func (c *classes) rangeError(text string) {
+func (c *classes) throwRange(text string) {
 	c.vm.Throw(&js.RangeError{Message: text})
 }
 
@@ -177,7 +177,7 @@ func responseJSON(c *classes, call goja.FunctionCall) goja.Value {
 		c.vm.ThrowType("Response.json: %s cannot be written as JSON", native.TypeName(call.Argument(0)))
 	}
 	r := c.readResponse("Response.json", call.Argument(1))
-	if _, typed := r.header["Content-Type"]; !typed {
+	if _, hasType := r.header["Content-Type"]; !hasType {
 		r.header["Content-Type"] = []string{"application/json"}
 	}
 	// the standard requires a TypeError, but that could break existing modules
@@ -191,15 +191,15 @@ func responseJSON(c *classes, call goja.FunctionCall) goja.Value {
 	return c.response.Object(r)
 }
 
-var redirects = []float64{301, 302, 303, 307, 308}
+var redirectStatuses = []float64{301, 302, 303, 307, 308}
 
 // responseRedirect implements Response.redirect(url, status). The URL may be relative.
 func responseRedirect(c *classes, call goja.FunctionCall) goja.Value {
 	r := &Response{message: message{classes: c}, status: http.StatusFound, kind: "default"}
 	if v := call.Argument(1); !goja.IsUndefined(v) {
 		n := v.ToFloat()
-		if !slices.Contains(redirects, n) {
-			c.rangeError(
+		if !slices.Contains(redirectStatuses, n) {
+			c.throwRange(
 				"Response.redirect: " + v.ToNumber().String() +
 					" is not a redirect status: expected 301, 302, 303, 307 or 308",
 			)

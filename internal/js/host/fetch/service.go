@@ -22,8 +22,8 @@ type Services func(ctx context.Context, namespace, name string) (base *url.URL, 
 
 // service is the destination of a request that a script sends with service(name).fetch.
 type service struct {
-	base *url.URL
-	to   http.RoundTripper
+	base      *url.URL
+	transport http.RoundTripper
 }
 
 type serviceKey struct{}
@@ -44,49 +44,49 @@ func (c *Client) Service() js.Export {
 		obj := vm.Runtime().NewObject()
 		// cannot fail on a new plain object
 		_ = obj.DefineDataPropertySymbol(
-			nameOfService, call.Argument(0), goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE,
+			serviceNameSymbol, call.Argument(0), goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE,
 		)
 		_ = obj.Set("fetch", vm.Func("fetch", 2, func(call goja.FunctionCall) goja.Value {
-			return c.send(vm, func() (*Request, *service) { return c.toService(vm, name, call) })
+			return c.send(vm, func() (*Request, *service) { return c.readServiceRequest(vm, name, call) })
 		}))
 		return obj
 	})
 }
 
-// toService parses the arguments of service(name).fetch, and throws if they are invalid.
-func (c *Client) toService(vm *js.VM, name string, call goja.FunctionCall) (*Request, *service) {
+// readServiceRequest parses the arguments of service(name).fetch, and throws if they are invalid.
+func (c *Client) readServiceRequest(vm *js.VM, name string, call goja.FunctionCall) (*Request, *service) {
 	what := "service(" + strconv.Quote(name) + ").fetch"
 	input := call.Argument(0)
 	namespace := native.Namespace(vm, what)
 	if c.Services == nil {
 		vm.ThrowType("%s: services are not available here", what)
 	}
-	base, to, err := c.Services(vm.Context(), namespace, name)
+	base, transport, err := c.Services(vm.Context(), namespace, name)
 	if err != nil {
 		vm.ThrowType("%s: %s", what, err)
 	}
-	web := classesOf(vm)
-	if _, whole := native.Data[*Request](input); !whole && !isIncoming(vm, input) {
+	vmClasses := classesOf(vm)
+	if _, isRequest := native.Data[*Request](input); !isRequest && !isIncoming(vm, input) {
 		if !goja.IsString(input) || !strings.HasPrefix(input.String(), "/") {
 			vm.ThrowType("%s: expected a path such as \"/orders/7\", or a Request", what)
 		}
 		input = vm.Runtime().ToValue(base.Scheme + "://" + base.Host + input.String())
 	}
-	req := web.readRequest(what, input, call.Argument(1))
-	at := *req.url
-	at.Scheme = base.Scheme
-	at.Host = base.Host
-	path := at.EscapedPath()
+	req := vmClasses.readRequest(what, input, call.Argument(1))
+	target := *req.url
+	target.Scheme = base.Scheme
+	target.Host = base.Host
+	path := target.EscapedPath()
 	if hook, ok := vm.Scope().(routedScope); ok && isIncoming(vm, input) {
-		path, to = hook.AsRouted(path, to)
+		path, transport = hook.AsRouted(path, transport)
 	}
-	urlpath.Set(&at, base.EscapedPath()+path)
-	req.url = &at
+	urlpath.Set(&target, base.EscapedPath()+path)
+	req.url = &target
 	req.origin = nil
 	req.trace = nil
 	c.setForwarded(vm, req)
 	req.countLoop(vm, what)
-	return req, &service{base, to}
+	return req, &service{base, transport}
 }
 
 // maxLoops is the maximum number of times that a chain of requests may pass through a gateway.
@@ -98,24 +98,24 @@ const loopHeader = "Cdn-Loop"
 // countLoop sets r's CDN-Loop header to the incoming request's value plus one hop. It throws if there are already
 // maxLoops hops. A loop can occur because a service may point back to the calling route.
 func (r *Request) countLoop(vm *js.VM, what string) {
-	var before []string
-	if of, ok := vm.Scope().(interface{ Loops() []string }); ok {
-		before = of.Loops()
+	var hops []string
+	if scope, ok := vm.Scope().(interface{ Loops() []string }); ok {
+		hops = scope.Loops()
 	}
-	if !addHop(r.header, before) {
+	if !addHop(r.header, hops) {
 		vm.ThrowType("%s: request loop detected after %d hops", what, maxLoops)
 	}
 }
 
 // addHop sets the CDN-Loop header to before plus one hop, and reports whether that is within maxLoops.
-func addHop(h http.Header, before []string) bool {
-	h[loopHeader] = append(slices.Clone(before), "dgate")
-	return strings.Count(strings.Join(before, ","), "dgate") < maxLoops
+func addHop(h http.Header, hops []string) bool {
+	h[loopHeader] = append(slices.Clone(hops), "dgate")
+	return strings.Count(strings.Join(hops, ","), "dgate") < maxLoops
 }
 
-// has reports whether u is at or below the service's base URL. A redirect can lead to a URL outside the service, which
-// must not be requested through the service's transport.
-func (s *service) has(u *url.URL) bool {
+// contains reports whether u is at or below the service's base URL. A redirect can lead to a URL outside the service,
+// which must not be requested through the service's transport.
+func (s *service) contains(u *url.URL) bool {
 	return sameOrigin(s.base, u) &&
 		(u.EscapedPath() == s.base.EscapedPath() || strings.HasPrefix(u.EscapedPath(), s.base.EscapedPath()+"/"))
 }
@@ -124,13 +124,13 @@ func (s *service) has(u *url.URL) bool {
 // the whole URL, which names the first upstream even if a different upstream failed. For other requests, it removes the
 // query, which often contains a secret.
 func redactURL(r *http.Request, err error) error {
-	at, ok := errors.AsType[*url.Error](err)
+	urlErr, ok := errors.AsType[*url.Error](err)
 	switch {
 	case !ok:
 		return err
 	case r.Context().Value(serviceKey{}) != nil:
-		return at.Err
+		return urlErr.Err
 	}
-	shown, _, _ := strings.Cut(at.URL, "?") // net/http has already redacted the password
-	return &url.Error{Op: at.Op, URL: shown, Err: at.Err}
+	shown, _, _ := strings.Cut(urlErr.URL, "?") // net/http has already redacted the password
+	return &url.Error{Op: urlErr.Op, URL: shown, Err: urlErr.Err}
 }

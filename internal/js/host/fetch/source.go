@@ -19,18 +19,18 @@ import (
 // exchange is an outgoing request and its response. It is canceled when its timeout expires. It is also canceled when
 // the hook call ends, unless [exchange.outliveCall] was called.
 type exchange struct {
-	ctx     context.Context
-	cancel  context.CancelCauseFunc
-	release func() bool // stops ctx from being canceled when the hook call ends
-	timer   *time.Timer // enforces the timeout; nil if there is no timeout
-	reason  goja.Value  // the script's abort reason, or nil
-	piping  bool        // the script is still producing the request body
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	detach func() bool // stops ctx from being canceled when the hook call ends
+	timer  *time.Timer // enforces the timeout; nil if there is no timeout
+	reason goja.Value  // the script's abort reason, or nil
+	piping bool        // the script is still producing the request body
 
-	aborted func(reason goja.Value) // rejects the promise returned by fetch; nil until that promise exists
+	rejectFetch func(reason goja.Value) // rejects the promise returned by fetch; nil until that promise exists
 
 	resp       *http.Response
 	redirected bool
-	took       time.Duration
+	duration   time.Duration
 }
 
 // newExchange returns an exchange that is canceled when call, the context of the hook call, is done. timeout limits the
@@ -38,7 +38,7 @@ type exchange struct {
 func newExchange(call context.Context, timeout time.Duration) *exchange {
 	x := new(exchange)
 	x.ctx, x.cancel = context.WithCancelCause(context.WithoutCancel(call))
-	x.release = context.AfterFunc(call, func() { x.cancel(context.Cause(call)) })
+	x.detach = context.AfterFunc(call, func() { x.cancel(context.Cause(call)) })
 	if timeout > 0 {
 		x.timer = time.AfterFunc(timeout, func() {
 			x.cancel(domexception.Errorf("TimeoutError", "fetch timed out after %s", timeout))
@@ -50,8 +50,8 @@ func newExchange(call context.Context, timeout time.Duration) *exchange {
 // outliveCall detaches the exchange from its hook call, so that it is canceled when ctx is done instead of when the
 // call ends. It has no effect if the call has already ended.
 func (x *exchange) outliveCall(ctx context.Context) {
-	if x.release() {
-		x.release = context.AfterFunc(ctx, func() { x.cancel(context.Cause(ctx)) })
+	if x.detach() {
+		x.detach = context.AfterFunc(ctx, func() { x.cancel(context.Cause(ctx)) })
 	}
 }
 
@@ -61,7 +61,7 @@ func (x *exchange) end() {
 	if x.timer != nil {
 		x.timer.Stop()
 	}
-	x.release()
+	x.detach()
 	x.cancel(nil)
 	if x.resp != nil {
 		_ = x.resp.Body.Close() // Read has reported any relevant error
@@ -76,15 +76,15 @@ func (x *exchange) abort(reason goja.Value) {
 	if x.reason == nil {
 		x.reason = reason
 		x.cancel(errAborted)
-		if x.aborted != nil {
-			x.aborted(reason)
+		if x.rejectFetch != nil {
+			x.rejectFetch(reason)
 		}
 	}
 }
 
-// failed returns the error to report for the I/O error err. That is the cause of the cancellation, such as a timeout,
-// if x was canceled, and otherwise err wrapped in a networkError.
-func (x *exchange) failed(err error) error {
+// wrapError returns the error to report for the I/O error err. That is the cause of the cancellation, such as a
+// timeout, if x was canceled, and otherwise err wrapped in a networkError.
+func (x *exchange) wrapError(err error) error {
 	if cause := context.Cause(x.ctx); cause != nil {
 		return cause
 	}
@@ -96,7 +96,7 @@ type source struct {
 	r            io.Reader
 	size         int64     // -1 if unknown
 	exchange     *exchange // the fetch that produced this body, or nil
-	over         error     // returned if the body is too large to buffer; nil selects a generic error
+	tooLargeErr  error     // returned if the body is too large to buffer; nil selects a generic error
 	stillEncoded bool      // r yields encoded bytes, because the Content-Encoding is unsupported
 	sent         bool      // the source is the body of an outgoing request or response, which another goroutine reads
 	err          error     // the error that ended reading
@@ -111,7 +111,7 @@ func (s *source) Read(p []byte) (int, error) {
 	s.err = err
 	if err != nil && s.exchange != nil {
 		if !errors.Is(err, io.EOF) {
-			s.err = s.exchange.failed(err)
+			s.err = s.exchange.wrapError(err)
 		}
 		s.exchange.end()
 	}
@@ -133,14 +133,14 @@ func (s *source) Open() bool { return !s.sent && s.exchange.ctx.Err() == nil }
 // after the hook call has ended.
 func (s *source) Buffer(limit int64, deadline time.Time) (int64, error) {
 	defer time.AfterFunc(time.Until(deadline), func() { s.exchange.cancel(nil) }).Stop()
-	data, err := s.all(limit, nil)
+	data, err := s.readAll(limit, nil)
 	s.r = bytes.NewReader(data)
 	s.err = err
 	return int64(len(data)), err
 }
 
-// all reads the source to its end and closes it. It fails if the body is larger than limit bytes.
-func (s *source) all(limit int64, bodies *js.Bodies) ([]byte, error) {
+// readAll reads the source to its end and closes it. It fails if the body is larger than limit bytes.
+func (s *source) readAll(limit int64, bodies *js.Bodies) ([]byte, error) {
 	defer s.Close()
 	if s.size > limit {
 		return nil, s.tooLarge(limit)
@@ -153,8 +153,8 @@ func (s *source) all(limit int64, bodies *js.Bodies) ([]byte, error) {
 	return data, err
 }
 
-// async reads the whole source without blocking the event loop, and returns a promise of the converted data.
-func (s *source) async(vm *js.VM, limit int64, convert func(*js.VM, []byte) goja.Value) goja.Value {
+// readAsync reads the whole source without blocking the event loop, and returns a promise of the converted data.
+func (s *source) readAsync(vm *js.VM, limit int64, convert func(*js.VM, []byte) goja.Value) goja.Value {
 	type result struct {
 		data []byte
 		err  error
@@ -164,29 +164,29 @@ func (s *source) async(vm *js.VM, limit int64, convert func(*js.VM, []byte) goja
 	mayReadInline := ok && bodies == nil && s.exchange != nil // a large body may have to wait for memory
 	if mayReadInline && s.exchange.ctx.Err() == nil && body.Arrived() {
 		return native.Promise(vm, func() goja.Value { // the body has already arrived, so no goroutine is needed
-			data, err := s.all(limit, nil)
+			data, err := s.readAll(limit, nil)
 			if err != nil {
-				s.fail(vm, err)
+				s.throw(vm, err)
 			}
 			return convert(vm, data)
 		})
 	}
 	return js.Async(vm, func(context.Context) (result, error) {
-		data, err := s.all(limit, bodies)
+		data, err := s.readAll(limit, bodies)
 		if errors.Is(err, errAborted) { // pass err as a result, so that s.fail can throw the script's abort reason
 			return result{err: err}, nil
 		}
 		return result{data: data}, err
 	}, func(vm *js.VM, r result) goja.Value {
 		if r.err != nil {
-			s.fail(vm, r.err)
+			s.throw(vm, r.err)
 		}
 		return convert(vm, r.data)
 	})
 }
 
-// fail throws the read error err. If the script aborted the fetch, fail throws the script's abort reason instead.
-func (s *source) fail(vm *js.VM, err error) {
+// throw throws the read error err. If the script aborted the fetch, fail throws the script's abort reason instead.
+func (s *source) throw(vm *js.VM, err error) {
 	if errors.Is(err, errAborted) {
 		panic(s.exchange.reason)
 	}
@@ -199,8 +199,8 @@ func (s *source) fail(vm *js.VM, err error) {
 }
 
 func (s *source) tooLarge(limit int64) error {
-	if s.over != nil {
-		return s.over
+	if s.tooLargeErr != nil {
+		return s.tooLargeErr
 	}
 	return tooLarge(limit)
 }
