@@ -84,7 +84,8 @@ func (c *Client) setForwarded(vm *js.VM, r *Request) {
 	for i, actual := range [len(names)]string{address, peer.scheme, peer.host, ""} {
 		name := names[i]
 		mayBeFromPeer := passedOn || scope.MayHaveCopied(name)
-		copied, claimed := mayBeFromPeer && peer.hasSentValue(h, name), strings.Join(h[name], ", ")
+		copied := mayBeFromPeer && peer.hasSentValue(h, name)
+		claimed := strings.Join(h[name], ", ")
 		switch {
 		case !copied && (!passedOn || claimed != ""):
 		case trusted && claimed != "" && name == forwardedFor && actual != "":

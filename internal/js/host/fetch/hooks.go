@@ -31,9 +31,10 @@ func IsRequest(v goja.Value) bool {
 // PermitOf is called when a script makes a call. It returns nil, unless the running hook is restricted. Then the call
 // must wait for the result, on any goroutine, and fail with its error.
 func PermitOf(vm *js.VM) func(context.Context) error {
-	if hook, ok := vm.Scope().(interface {
+	type restrictedScope interface {
 		Permit() func(context.Context) error
-	}); ok {
+	}
+	if hook, ok := vm.Scope().(restrictedScope); ok {
 		return hook.Permit()
 	}
 	return nil

@@ -67,7 +67,8 @@ func OriginOf(vm *js.VM) *Origin {
 func (o *Origin) outgoing(ctx context.Context, u *url.URL, from *Origin, trace *weburl.Trace) outgoing {
 	out := outgoing{Origin: o, traced: trace != nil && trace == o.Trace()}
 	switch {
-	case from != nil && from != o: // that of an earlier client, which must not be sent with this one's identity
+	case from != nil && from != o:
+		// The Request belongs to an earlier client, so it must not be sent with the current client's identity.
 		return outgoing{Origin: from}
 	case o != nil && o.Service != nil:
 		out.toService = from == o || out.isRouteAddress(ctx, u)
@@ -144,8 +145,12 @@ func (out outgoing) warnOfMissedOrigin(vm *js.VM, u *url.URL) {
 
 // destination selects the transport for r, and reports whether r may come back to the same route.
 func (c *Client) destination(out outgoing, r *http.Request) (_ http.RoundTripper, mayLoop bool, _ error) {
-	ctx, u, rules := r.Context(), r.URL, c.rules.Load()
-	if first := r.Response == nil; out.toService && (first || out.isRouteAddress(ctx, u)) {
+	ctx := r.Context()
+	u := r.URL
+	rules := c.rules.Load()
+
+	isFirst := r.Response == nil // not a redirect
+	if out.toService && (isFirst || out.isRouteAddress(ctx, u)) {
 		return out.Service, true, nil
 	}
 	hasClientName, hasClientPort := out.matchesClientHost(u)
@@ -161,6 +166,7 @@ func (c *Client) destination(out outgoing, r *http.Request) (_ http.RoundTripper
 	case isLoopback(host) && c.OwnsPort != nil && c.OwnsPort(ctx, port(u)):
 		return rules.transport, true, nil // in a container, requests for localhost arrive at another address
 	case out.traced && hasClientPort && localIP.IsValid() && !(ownPort && (declared || isLocal)):
+		// The URL was made from the request's own, so it means this gateway even if its host would not lead here.
 		return c.listenerTransport(net.JoinHostPort(localIP.String(), listenPort)), true, nil
 	case hasClientPort && !ownPort && hasStandardPort(u):
 		return nil, false, clientChosenError(u)

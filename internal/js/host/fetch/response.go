@@ -78,12 +78,16 @@ func (r *Response) Delete(key string) bool { return !r.Has(key) }
 func (c *classes) newResponse(x *exchange) goja.Value {
 	resp := x.resp
 	r := &Response{
-		message: message{classes: c, header: resp.Header},
-		status:  resp.StatusCode, statusText: reasonPhrase(resp), kind: "basic", url: resp.Request.URL.String(), exchange: x,
+		message:    message{classes: c, header: resp.Header},
+		status:     resp.StatusCode,
+		statusText: reasonPhrase(resp),
+		kind:       "basic",
+		url:        resp.Request.URL.String(),
+		exchange:   x,
 	}
 	switch {
-	// keep the connection open: the hook may return this Response to its client
 	case r.status == http.StatusSwitchingProtocols:
+		// Keep the connection open, because the hook may return this Response to its client.
 	case resp.Body != http.NoBody && !slices.Contains(nullBodyStatuses, r.status): // a service wraps even an empty one
 		r.body = &body{src: decodedSource(x)}
 		js.TrackUnread(c.vm, r.body.src)

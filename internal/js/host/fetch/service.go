@@ -86,7 +86,7 @@ func (c *Client) readServiceRequest(vm *js.VM, name string, call goja.FunctionCa
 	req.trace = nil
 	c.setForwarded(vm, req)
 	req.countLoop(vm, what)
-	return req, &service{base, transport}
+	return req, &service{base: base, transport: transport}
 }
 
 // maxLoops is the maximum number of times that a chain of requests may pass through a gateway.
