@@ -87,6 +87,7 @@ type Client struct {
 	// replayed request from sending anything. It must not change while scripts run.
 	Instead http.RoundTripper
 
+	// The three clients differ in how they treat a redirect, as the option redirect of fetch selects.
 	rules  atomic.Pointer[rules]
 	follow http.Client
 	manual http.Client
@@ -100,6 +101,7 @@ var errRedirect = errors.New("the response is a redirect, and redirect is \"erro
 func New(opts Options) *Client {
 	c := &Client{}
 	c.rules.Store(c.newRules(opts))
+
 	transport := lenientLocation{currentTransport{c}}
 	c.follow = http.Client{Transport: transport, CheckRedirect: prepareRedirect}
 	c.manual = http.Client{
@@ -162,18 +164,21 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 	if thrown := vm.Runtime().Try(func() { req, to = read() }); thrown != nil {
 		return rejectedPromise(vm, thrown.Value())
 	}
+
 	switch {
-	case vm.Scope() != nil:
+	case vm.Scope() != nil: // a hook is running
 	case vm.Call() != 0:
 		vm.ThrowType("fetch is not available while a module is being loaded: call it in a hook")
 	default: // this callback belongs to a hook call that has already ended
 		return rejectedPromise(vm, vm.Error(typeError("request is finished")))
 	}
+
 	if req.signal != nil {
 		if reason, aborted := abort.Aborted(req.signal); aborted {
 			return rejectedPromise(vm, reason)
 		}
 	}
+
 	content, err := req.body.take(vm)
 	out := OriginOf(vm).outgoing(vm.Context(), req.url, req.origin, req.trace)
 	toService := to != nil || out.toService
@@ -186,6 +191,7 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 	if err != nil {
 		return rejectedPromise(vm, vm.Error(err))
 	}
+
 	x := newExchange(vm.Context(), req.timeout)
 	if req.signal != nil {
 		abort.Listen(x.ctx, vm, req.signal, x.abort)
@@ -193,6 +199,7 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 	httpReq := out.attach(req.build(x, content, to))
 	client := c.clientFor(req.redirect)
 	permit := PermitOf(vm)
+
 	var response goja.Value
 	response, x.rejectFetch = js.Cancelable(vm,
 		func(context.Context) (*exchange, error) {
@@ -237,10 +244,12 @@ func (x *exchange) do(client *http.Client, r *http.Request) error {
 		}
 		return err
 	}
+
 	if sent, ok := resp.Header[sentLocation]; ok {
 		resp.Header["Location"] = sent
 		delete(resp.Header, sentLocation)
 	}
+
 	x.resp, x.duration = resp, time.Since(start)
 	if resp.StatusCode == http.StatusSwitchingProtocols {
 		context.AfterFunc(x.ctx, func() { _ = resp.Body.Close() }) // net/http ignores the context after an upgrade
@@ -259,6 +268,7 @@ func (c *Client) Upgrade(r *http.Request, origin *Origin) (*http.Response, error
 	if !out.toService && c.rules.Load().Policy == Off {
 		return nil, errOff // fail early to avoid a DNS lookup
 	}
+
 	if _, set := r.Header["User-Agent"]; !set {
 		r = r.Clone(r.Context())
 		r.Header.Set("User-Agent", userAgent)

@@ -18,8 +18,8 @@ const (
 	forwardedPrefix = "X-Forwarded-Prefix"
 )
 
-// Peer is the client or proxy that sent the incoming request, and what it claimed. It is a copy, because scripts change
-// the request, and background work outlives it.
+// Peer is the client or proxy that sent the incoming request, with the X-Forwarded-* headers that it sent. It is a
+// copy, because scripts change the request, and background work outlives it.
 type Peer struct {
 	remoteAddr, scheme, host string
 	sent                     http.Header // the X-Forwarded-* headers that a route would replace
@@ -31,6 +31,7 @@ func NewPeer(r *http.Request, ownPrefix bool) *Peer {
 	if r.TLS != nil {
 		p.scheme = "https"
 	}
+
 	for _, name := range [...]string{forwardedFor, forwardedProto, forwardedHost, forwardedPrefix} {
 		if values := r.Header[name]; len(values) > 0 && (name != forwardedPrefix || ownPrefix) {
 			if p.sent == nil {
@@ -42,7 +43,8 @@ func NewPeer(r *http.Request, ownPrefix bool) *Peer {
 	return p
 }
 
-// hasSentValue reports whether h has the peer's value of a header. A copy may have joined several lines, or taken one.
+// hasSentValue reports whether h has the value that the peer sent for a header. A script that copies the header may
+// have joined its lines, or taken only one of them.
 func (p *Peer) hasSentValue(h http.Header, name string) bool {
 	sent, value := p.sent[name], strings.Join(h[name], ", ")
 	return len(sent) > 0 && len(h[name]) > 0 && (value == strings.Join(sent, ", ") || slices.Contains(sent, value))
@@ -60,9 +62,10 @@ type peerScope interface {
 	MayHaveCopied(header string) bool
 }
 
-// setForwarded prepares the X-Forwarded-* headers of a request to a service, which trusts them. Values that come from
-// the peer become those of a route. So do missing ones, if the script passes on the incoming headers. Other values are
-// the script's own, including those that equal a header which no script has read.
+// setForwarded prepares the X-Forwarded-* headers of a request to a service, which trusts them. A value that was copied
+// from the peer is replaced by the one that a route would send. A missing value is added in the same way, if the script
+// passes on the incoming headers. Any other value is the script's own and stays, even if it happens to equal an
+// incoming header that no script has read.
 func (c *Client) setForwarded(vm *js.VM, r *Request) {
 	h := r.header
 	passedOn := r.view.Incoming
@@ -71,23 +74,26 @@ func (c *Client) setForwarded(vm *js.VM, r *Request) {
 	if !ok || (!passedOn && !slices.ContainsFunc(names[:], func(name string) bool { return h[name] != nil })) {
 		return
 	}
+
 	if passedOn && vm.Call() == 0 { // a callback of an earlier request may hold the headers of either peer
 		for _, name := range names {
 			delete(h, name)
 		}
 		return
 	}
+
 	peer := scope.Peer()
 	trusted := peer.sent != nil && c.TrustsProxy != nil && c.TrustsProxy(vm.Context(), peer.remoteAddr)
 	address, _, _ := net.SplitHostPort(peer.remoteAddr) // a Unix socket has none
-	address, _, _ = strings.Cut(address, "%")
+	address, _, _ = strings.Cut(address, "%")           // drop the IPv6 zone
+
 	for i, actual := range [len(names)]string{address, peer.scheme, peer.host, ""} {
 		name := names[i]
 		mayBeFromPeer := passedOn || scope.MayHaveCopied(name)
 		copied := mayBeFromPeer && peer.hasSentValue(h, name)
 		claimed := strings.Join(h[name], ", ")
 		switch {
-		case !copied && (!passedOn || claimed != ""):
+		case !copied && (!passedOn || claimed != ""): // the script's own choice stays
 		case trusted && claimed != "" && name == forwardedFor && actual != "":
 			h[name] = []string{claimed + ", " + actual}
 		case trusted && claimed != "" && name != forwardedPrefix: // it stays as the proxy sent it

@@ -9,7 +9,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// serviceNameSymbol is the hidden property in which the result of service(name) has that name.
+// serviceNameSymbol is the hidden property in which the object that service(name) returns stores that name.
 var serviceNameSymbol = goja.NewSymbol("service") //nolint:gochecknoglobals // symbols are compared by identity
 
 // ServiceName returns the name if v is a result of service(name), or else "".
@@ -28,8 +28,9 @@ func IsRequest(v goja.Value) bool {
 	return ok
 }
 
-// PermitOf is called when a script makes a call. It returns nil, unless the running hook is restricted. Then the call
-// must wait for the result, on any goroutine, and fail with its error.
+// PermitOf returns nil unless the running hook is restricted in its outgoing calls. Otherwise, before such a call
+// is made, the returned function must be called, on any goroutine. It may block, and if it returns an error, the call
+// must fail with that error.
 func PermitOf(vm *js.VM) func(context.Context) error {
 	type restrictedScope interface {
 		Permit() func(context.Context) error

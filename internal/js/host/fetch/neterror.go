@@ -30,6 +30,7 @@ func (e *networkError) Object(vm *js.VM) *goja.Object {
 		for errors.Unwrap(root) != nil {
 			root = errors.Unwrap(root)
 		}
+
 		cause := vm.Error(root)
 		_ = cause.Set("code", code) // neither can fail on a new object
 		_ = obj.DefineDataProperty("cause", cause, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
@@ -46,9 +47,11 @@ func errorCode(err error) string {
 		hostnameErr  x509.HostnameError
 		invalidErr   x509.CertificateInvalidError
 	)
+
 	// Services are dialed by Caddy, whose DialError has no Unwrap method and keeps only the text of its cause.
 	endsWith := func(text string) bool { return strings.HasSuffix(err.Error(), ": "+text) }
 	is := func(cause error) bool { return errors.Is(err, cause) || endsWith(cause.Error()) }
+
 	switch {
 	case errors.As(err, &dnsErr) && dnsErr.IsNotFound, endsWith("no such host"):
 		return "ENOTFOUND"

@@ -62,8 +62,8 @@ func OriginOf(vm *js.VM) *Origin {
 	return nil
 }
 
-// outgoing describes a request for u. from is the origin of the incoming Request that it is a copy of, or nil. trace
-// is that of u. It and o may be nil.
+// outgoing describes a request for u. If the request is a copy of an incoming Request, from is the origin of that
+// Request, and otherwise nil. trace is the trace that contains u. Both trace and o may be nil.
 func (o *Origin) outgoing(ctx context.Context, u *url.URL, from *Origin, trace *weburl.Trace) outgoing {
 	out := outgoing{Origin: o, traced: trace != nil && trace == o.Trace()}
 	switch {
@@ -97,13 +97,14 @@ func (o *Origin) routeListsHost(host string) bool {
 	return o.Route != nil && slices.Contains(o.Route.HostPatterns(), exact)
 }
 
-// matchesClientHost reports whether u has the host name that the client sent, and whether it also has its port.
+// matchesClientHost reports whether u has the host name that the client sent, and whether it also has that host's port.
 func (o *Origin) matchesClientHost(u *url.URL) (sameName, samePort bool) {
 	// The URL parser respells a host, for example 0x7f.1 as 127.0.0.1, and takes an empty one from the path.
 	parsed, err := parseURL(o.URL.Scheme + "://" + cmp.Or(o.URL.Host, o.URL.EscapedPath()))
 	if err != nil { // the port is out of range, but a script may cut it off
 		parsed, _ = parseURL("http://" + o.URL.Hostname())
 	}
+
 	for _, sent := range [...]*url.URL{o.URL, parsed} {
 		if sent != nil && hostname(sent) == hostname(u) {
 			sameName = true
@@ -122,6 +123,7 @@ func (c *Client) roundTripFrom(out outgoing, r *http.Request) (*http.Response, e
 			err = refused("request loop detected after %d hops: %s", maxLoops, originAdvice)
 		}
 	}
+
 	if err != nil {
 		if r.Body != nil {
 			_ = r.Body.Close() // as a round tripper must; the refusal is the error that matters
@@ -153,15 +155,19 @@ func (c *Client) destination(out outgoing, r *http.Request) (_ http.RoundTripper
 	if out.toService && (isFirst || out.isRouteAddress(ctx, u)) {
 		return out.Service, true, nil
 	}
+
 	hasClientName, hasClientPort := out.matchesClientHost(u)
 	if !hasClientName || rules.Network != nil { // a module test reaches only its fakes
 		return rules.transport, false, nil
 	}
+
+	// The URL names the host that the client has sent. The comment of Origin explains the rules.
 	host := hostname(u)
 	localIP, listenPort := listenerAddr(ctx)
 	declared := out.routeListsHost(host) || (c.Declared != nil && c.Declared(ctx, host))
 	ownPort := port(u) == listenPort || (declared && hasStandardPort(u))
 	isLocal := host == localIP.String() || (host == "localhost" && localIP.IsLoopback())
+
 	switch {
 	case isLoopback(host) && c.OwnsPort != nil && c.OwnsPort(ctx, port(u)):
 		return rules.transport, true, nil // in a container, requests for localhost arrive at another address

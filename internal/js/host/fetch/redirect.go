@@ -31,14 +31,17 @@ func prepareRedirect(req *http.Request, via []*http.Request) error {
 	if len(via) > maxRedirects {
 		return js.Errorf("stopped after 20 redirects")
 	}
+
 	req.URL.RawQuery = text.PercentEncode(req.URL.RawQuery, `"<>`) // net/http would send even spaces unescaped
 	last := via[len(via)-1]
 	req.Header = last.Header.Clone() //nolint:gosec // cross-origin credentials are removed below
+
 	if !sameOrigin(last.URL, req.URL) {
 		for _, name := range [...]string{"Authorization", "Proxy-Authorization", "Cookie"} {
 			delete(req.Header, name)
 		}
 	}
+
 	status := req.Response.StatusCode
 	isRead := last.Method == "" || last.Method == http.MethodGet || last.Method == http.MethodHead
 	movedPost := last.Method == http.MethodPost && (status == http.StatusMovedPermanently || status == http.StatusFound)
@@ -53,6 +56,7 @@ func prepareRedirect(req *http.Request, via []*http.Request) error {
 		}
 		return nil
 	}
+
 	req.Method = last.Method
 	if req.Body != nil || last.Body == nil || last.Body == http.NoBody {
 		return nil
@@ -60,6 +64,7 @@ func prepareRedirect(req *http.Request, via []*http.Request) error {
 	if last.GetBody == nil {
 		return js.Errorf("a redirect cannot be followed with a body that is a stream")
 	}
+
 	body, err := last.GetBody()
 	req.Body = body
 	req.GetBody = last.GetBody
@@ -71,6 +76,7 @@ func sameOrigin(a, b *url.URL) bool {
 	return a.Scheme == b.Scheme && strings.EqualFold(a.Hostname(), b.Hostname()) && port(a) == port(b)
 }
 
+// port returns the port of u, or the default port of its scheme.
 func port(u *url.URL) string {
 	switch {
 	case u.Port() != "":

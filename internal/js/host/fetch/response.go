@@ -85,6 +85,7 @@ func (c *classes) newResponse(x *exchange) goja.Value {
 		url:        resp.Request.URL.String(),
 		exchange:   x,
 	}
+
 	switch {
 	case r.status == http.StatusSwitchingProtocols:
 		// Keep the connection open, because the hook may return this Response to its client.
@@ -117,18 +118,21 @@ func (c *classes) readResponse(what string, options goja.Value) *Response {
 	if native.Missing(options) {
 		return r
 	}
+
 	obj, ok := options.(*goja.Object)
 	if !ok {
 		c.vm.ThrowType("%s: expected an options object, got %s", what, native.TypeName(options))
 	}
+
 	if from, ok := native.Data[*Response](obj); ok && from.status == http.StatusSwitchingProtocols {
 		// Frameworks call new Response(body, response) to change the headers of a response. The copy must keep the
-		// upgraded connection, which from.x holds.
+		// upgraded connection, which from.exchange holds.
 		r.status = from.status
 		r.exchange = from.exchange
 	} else if v := obj.Get("status"); v != nil && !goja.IsUndefined(v) {
 		r.status = c.statusArg(what, v)
 	}
+
 	if v := obj.Get("statusText"); v != nil && !goja.IsUndefined(v) {
 		r.statusText = headers.Line(v.String())
 	}
@@ -143,6 +147,7 @@ func (c *classes) statusArg(what string, v goja.Value) int {
 	if _, isFunc := goja.AssertFunction(v); isFunc { // as in new Response(body, upstream)
 		c.throwRange(what + ": status is a function: in responseModifier, pass { status: upstream.statusCode }")
 	}
+
 	n := v.ToFloat()
 	if n != float64(int(n)) || n < 200 || n > 599 {
 		c.throwRange(what + ": " + v.ToNumber().String() + " is not a status: expected an integer from 200 to 599")
@@ -180,17 +185,20 @@ func responseJSON(c *classes, call goja.FunctionCall) goja.Value {
 	if data == nil {
 		c.vm.ThrowType("Response.json: %s cannot be written as JSON", native.TypeName(call.Argument(0)))
 	}
+
 	r := c.readResponse("Response.json", call.Argument(1))
 	if _, hasType := r.header["Content-Type"]; !hasType {
 		r.header["Content-Type"] = []string{"application/json"}
 	}
-	// the standard requires a TypeError, but that could break existing modules
+
+	// The standard requires a TypeError here, but that could break existing modules.
 	if slices.Contains(nullBodyStatuses, r.status) {
 		js.WarnOnce(
 			c.vm,
 			"Response.json: this status allows no body, so the JSON is not sent: use new Response(null, { status })",
 		)
 	}
+
 	r.body = &body{data: data}
 	return c.response.Object(r)
 }
@@ -210,10 +218,12 @@ func responseRedirect(c *classes, call goja.FunctionCall) goja.Value {
 		}
 		r.status = int(n)
 	}
+
 	target := call.Argument(0)
 	if native.Missing(target) {
 		c.vm.ThrowType("Response.redirect: expected a URL, got %s", native.TypeName(target))
 	}
+
 	location := target.String()
 	if strings.ContainsFunc(location, func(c rune) bool { return c > unicode.MaxASCII }) {
 		if u, err := parseURL(location); err == nil { // parsing converts a non-ASCII host to Punycode

@@ -41,8 +41,9 @@ func (c *Client) Service() js.Export {
 			vm.ThrowType("service: expected the name of a service, a string, got %s", native.TypeName(call.Argument(0)))
 		}
 		name := call.Argument(0).String()
+
 		obj := vm.Runtime().NewObject()
-		// cannot fail on a new plain object
+		// These calls cannot fail on a new plain object.
 		_ = obj.DefineDataPropertySymbol(
 			serviceNameSymbol, call.Argument(0), goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE,
 		)
@@ -58,6 +59,7 @@ func (c *Client) readServiceRequest(vm *js.VM, name string, call goja.FunctionCa
 	what := "service(" + strconv.Quote(name) + ").fetch"
 	input := call.Argument(0)
 	namespace := native.Namespace(vm, what)
+
 	if c.Services == nil {
 		vm.ThrowType("%s: services are not available here", what)
 	}
@@ -65,6 +67,7 @@ func (c *Client) readServiceRequest(vm *js.VM, name string, call goja.FunctionCa
 	if err != nil {
 		vm.ThrowType("%s: %s", what, err)
 	}
+
 	vmClasses := classesOf(vm)
 	if _, isRequest := native.Data[*Request](input); !isRequest && !isIncoming(vm, input) {
 		if !goja.IsString(input) || !strings.HasPrefix(input.String(), "/") {
@@ -73,6 +76,7 @@ func (c *Client) readServiceRequest(vm *js.VM, name string, call goja.FunctionCa
 		input = vm.Runtime().ToValue(base.Scheme + "://" + base.Host + input.String())
 	}
 	req := vmClasses.readRequest(what, input, call.Argument(1))
+
 	target := *req.url
 	target.Scheme = base.Scheme
 	target.Host = base.Host
@@ -84,6 +88,7 @@ func (c *Client) readServiceRequest(vm *js.VM, name string, call goja.FunctionCa
 	req.url = &target
 	req.origin = nil
 	req.trace = nil
+
 	c.setForwarded(vm, req)
 	req.countLoop(vm, what)
 	return req, &service{base: base, transport: transport}
@@ -107,7 +112,7 @@ func (r *Request) countLoop(vm *js.VM, what string) {
 	}
 }
 
-// addHop sets the CDN-Loop header to before plus one hop, and reports whether that is within maxLoops.
+// addHop sets the CDN-Loop header to hops plus one hop, and reports whether that is within maxLoops.
 func addHop(h http.Header, hops []string) bool {
 	h[loopHeader] = append(slices.Clone(hops), "dgate")
 	return strings.Count(strings.Join(hops, ","), "dgate") < maxLoops

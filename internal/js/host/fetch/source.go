@@ -107,6 +107,7 @@ func (s *source) Read(p []byte) (int, error) {
 	if s.err != nil {
 		return 0, s.err // the underlying reader may be closed by now
 	}
+
 	n, err := s.r.Read(p)
 	s.err = err
 	if err != nil && s.exchange != nil {
@@ -145,7 +146,8 @@ func (s *source) readAll(limit int64, bodies *js.Bodies) ([]byte, error) {
 	if s.size > limit {
 		return nil, s.tooLarge(limit)
 	}
-	// max guards against overflow
+
+	// Read one byte too many, to detect a larger body. max prevents an overflow.
 	data, err := native.ReadAll(io.LimitReader(bodies.Reader(s), max(limit, limit+1)), s.size)
 	if err == nil && int64(len(data)) > limit {
 		err = s.tooLarge(limit)
@@ -159,6 +161,7 @@ func (s *source) readAsync(vm *js.VM, limit int64, convert func(*js.VM, []byte) 
 		data []byte
 		err  error
 	}
+
 	bodies := vm.BodiesFor(s.size)
 	body, ok := s.r.(interface{ Arrived() bool })
 	mayReadInline := ok && bodies == nil && s.exchange != nil // a large body may have to wait for memory
@@ -171,9 +174,10 @@ func (s *source) readAsync(vm *js.VM, limit int64, convert func(*js.VM, []byte) 
 			return convert(vm, data)
 		})
 	}
+
 	return js.Async(vm, func(context.Context) (result, error) {
 		data, err := s.readAll(limit, bodies)
-		if errors.Is(err, errAborted) { // pass err as a result, so that s.fail can throw the script's abort reason
+		if errors.Is(err, errAborted) { // pass err as a result, so that s.throw can throw the script's abort reason
 			return result{err: err}, nil
 		}
 		return result{data: data}, err
@@ -185,7 +189,7 @@ func (s *source) readAsync(vm *js.VM, limit int64, convert func(*js.VM, []byte) 
 	})
 }
 
-// throw throws the read error err. If the script aborted the fetch, fail throws the script's abort reason instead.
+// throw throws the read error err. If the script aborted the fetch, it throws the script's abort reason instead.
 func (s *source) throw(vm *js.VM, err error) {
 	if errors.Is(err, errAborted) {
 		panic(s.exchange.reason)
