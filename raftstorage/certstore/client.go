@@ -27,11 +27,11 @@ type Client struct {
 	http *http.Client
 
 	mu    sync.Mutex
-	locks map[string][]*borrowed
+	locks map[string][]*remoteLock
 }
 
-// borrowed is a lock that the serving process holds on behalf of this client.
-type borrowed struct {
+// remoteLock is a lock that the serving process holds on behalf of this client.
+type remoteLock struct {
 	id   uint64
 	body io.Closer // the lock is held until this response body is closed
 }
@@ -39,7 +39,7 @@ type borrowed struct {
 // Dial connects to the process that has opened the store in dir. The error wraps [ErrNobody] if there is no such
 // process.
 func Dial(ctx context.Context, dir string) (*Client, error) {
-	c := &Client{dir: dir, locks: map[string][]*borrowed{}}
+	c := &Client{dir: dir, locks: map[string][]*remoteLock{}}
 	c.http = &http.Client{Transport: &http.Transport{
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return dial(dir) },
 		// One connection per request: requests are rare, and the other process may have restarted.
@@ -47,7 +47,7 @@ func Dial(ctx context.Context, dir string) (*Client, error) {
 	}}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	if _, err := c.ask(ctx, "ping", question{}); err != nil {
+	if _, err := c.call(ctx, "ping", question{}); err != nil {
 		return nil, err
 	}
 	return c, nil
@@ -57,7 +57,7 @@ func Dial(ctx context.Context, dir string) (*Client, error) {
 func (c *Client) Alive(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	_, err := c.ask(ctx, "ping", question{})
+	_, err := c.call(ctx, "ping", question{})
 	return err == nil
 }
 
@@ -66,8 +66,8 @@ func (c *Client) String() string { return "dgate (of another process)" }
 
 // Load implements [certmagic.Storage].
 func (c *Client) Load(ctx context.Context, key string) ([]byte, error) {
-	a, err := c.ask(ctx, "load", question{Key: key})
-	return a.Value, err
+	res, err := c.call(ctx, "load", question{Key: key})
+	return res.Value, err
 }
 
 // Store implements [certmagic.Storage].
@@ -77,43 +77,43 @@ func (c *Client) Store(ctx context.Context, key string, value []byte) error {
 			resource.TooLarge, "store %s: %d bytes exceed the limit of %d", key, len(value), MaxValue,
 		)
 	}
-	_, err := c.ask(ctx, "store", question{Key: key, Value: value})
+	_, err := c.call(ctx, "store", question{Key: key, Value: value})
 	return err
 }
 
 // Delete implements [certmagic.Storage].
 func (c *Client) Delete(ctx context.Context, key string) error {
-	_, err := c.ask(ctx, "delete", question{Key: key})
+	_, err := c.call(ctx, "delete", question{Key: key})
 	return err
 }
 
 // Exists implements [certmagic.Storage].
 func (c *Client) Exists(ctx context.Context, key string) bool {
-	a, err := c.ask(ctx, "exists", question{Key: key})
-	return err == nil && a.OK
+	res, err := c.call(ctx, "exists", question{Key: key})
+	return err == nil && res.OK
 }
 
 // List implements [certmagic.Storage].
 func (c *Client) List(ctx context.Context, path string, recursive bool) ([]string, error) {
-	a, err := c.ask(ctx, "list", question{Key: path, Recursive: recursive})
-	return a.Keys, err
+	res, err := c.call(ctx, "list", question{Key: path, Recursive: recursive})
+	return res.Keys, err
 }
 
 // Stat implements [certmagic.Storage].
 func (c *Client) Stat(ctx context.Context, key string) (certmagic.KeyInfo, error) {
-	a, err := c.ask(ctx, "stat", question{Key: key})
-	return a.Info, err
+	res, err := c.call(ctx, "stat", question{Key: key})
+	return res.Info, err
 }
 
 // Lock implements [certmagic.Storage]. The lock is released when this process exits.
 func (c *Client) Lock(ctx context.Context, name string) error {
-	_, err := c.borrow(ctx, "lock", name)
+	_, err := c.acquireLock(ctx, "lock", name)
 	return err
 }
 
 // TryLock implements [certmagic.TryLocker].
 func (c *Client) TryLock(ctx context.Context, name string) (bool, error) {
-	return c.borrow(ctx, "trylock", name)
+	return c.acquireLock(ctx, "trylock", name)
 }
 
 // Unlock implements [certmagic.Storage].
@@ -132,31 +132,31 @@ func (c *Client) Unlock(ctx context.Context, name string) error {
 	c.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, unlockTimeout)
 	defer cancel()
-	_, err := c.ask(ctx, "unlock", question{Lock: lock.id})
-	if closed := lock.body.Close(); errors.Is(err, ErrNobody) {
+	_, err := c.call(ctx, "unlock", question{Lock: lock.id})
+	if closeErr := lock.body.Close(); errors.Is(err, ErrNobody) {
 		return nil // the process that held the lock for this client has exited
 	} else if err == nil {
-		err = closed
+		err = closeErr
 	}
 	return err
 }
 
 // RenewLockLease implements [certmagic.LockLeaseRenewer].
 func (c *Client) RenewLockLease(ctx context.Context, name string, lease time.Duration) error {
-	_, err := c.ask(ctx, "renew", question{Key: name, Lease: lease})
+	_, err := c.call(ctx, "renew", question{Key: name, Lease: lease})
 	return err
 }
 
-func (c *Client) borrow(ctx context.Context, how, name string) (bool, error) {
+func (c *Client) acquireLock(ctx context.Context, op, name string) (bool, error) {
 	// The request stays open while the lock is held, so its context must outlive ctx.
-	lasting, end := context.WithCancel(context.WithoutCancel(ctx))
-	stop := context.AfterFunc(ctx, end)
-	a, body, err := c.request(lasting, how, question{Key: name})
+	requestCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, cancel)
+	res, body, err := c.request(requestCtx, op, question{Key: name})
 	if !stop() && err == nil {
 		err = context.Cause(ctx)
 	}
-	if err != nil || !a.OK {
-		end()
+	if err != nil || !res.OK {
+		cancel()
 		if body != nil {
 			_ = body.Close() // nothing left to read
 		}
@@ -164,58 +164,58 @@ func (c *Client) borrow(ctx context.Context, how, name string) (bool, error) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.locks[name] = append(c.locks[name], &borrowed{a.Lock, closing{body, end}})
+	c.locks[name] = append(c.locks[name], &remoteLock{res.Lock, cancelOnClose{body, cancel}})
 	return true, nil
 }
 
-// closing cancels a request when its body is closed.
-type closing struct {
+// cancelOnClose cancels a request when its body is closed.
+type cancelOnClose struct {
 	io.Closer
-	end context.CancelFunc
+	cancel context.CancelFunc
 }
 
-func (c closing) Close() error {
-	defer c.end()
+func (c cancelOnClose) Close() error {
+	defer c.cancel()
 	return c.Closer.Close()
 }
 
-// ask sends a request and closes the response body.
-func (c *Client) ask(ctx context.Context, how string, q question) (answer, error) {
-	a, body, err := c.request(ctx, how, q)
+// call sends a request and closes the response body.
+func (c *Client) call(ctx context.Context, op string, req question) (answer, error) {
+	res, body, err := c.request(ctx, op, req)
 	if body != nil {
 		err = errors.Join(err, body.Close())
 	}
-	return a, err
+	return res, err
 }
 
 // request sends q to the process that has the store open. how names the operation, such as "load". The caller must
 // close body if it is not nil, even after an error.
-func (c *Client) request(ctx context.Context, how string, q question) (a answer, body io.Closer, err error) {
+func (c *Client) request(ctx context.Context, op string, q question) (res answer, body io.Closer, err error) {
 	data, err := json.Marshal(q)
 	if err != nil {
-		return a, nil, err
+		return res, nil, err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://dgate/"+how, bytes.NewReader(data))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://dgate/"+op, bytes.NewReader(data))
 	if err != nil {
-		return a, nil, err
+		return res, nil, err
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		if op := new(net.OpError); errors.As(err, &op) && op.Op == "dial" {
-			err = fmt.Errorf("%w: %w", ErrNobody, op.Err)
+		if opErr := new(net.OpError); errors.As(err, &opErr) && opErr.Op == "dial" {
+			err = fmt.Errorf("%w: %w", ErrNobody, opErr.Err)
 		}
-		return a, nil, fmt.Errorf("the process that has the store in %s open: %w", c.dir, err)
+		return res, nil, fmt.Errorf("the process that has the store in %s open: %w", c.dir, err)
 	}
-	if err := json.NewDecoder(resp.Body).Decode(&a); err != nil {
-		return a, resp.Body, fmt.Errorf("the process that has the store in %s open: %w", c.dir, err)
+	if err := json.NewDecoder(resp.Body).Decode(&res); err != nil {
+		return res, resp.Body, fmt.Errorf("the process that has the store in %s open: %w", c.dir, err)
 	}
 	switch {
-	case a.Missing:
-		return a, resp.Body, pathError(how, q.Key, fs.ErrNotExist)
-	case a.Error != "":
-		return a, resp.Body, &resource.Error{Code: a.Code, Message: a.Error}
+	case res.Missing:
+		return res, resp.Body, pathError(op, q.Key, fs.ErrNotExist)
+	case res.Error != "":
+		return res, resp.Body, &resource.Error{Code: res.Code, Message: res.Error}
 	}
-	return a, resp.Body, nil
+	return res, resp.Body, nil
 }
 
 var (

@@ -10,10 +10,10 @@ import (
 // freshness makes this node catch up with the leader (a barrier) before reads that must not be stale. Concurrent
 // callers share one barrier, so that unauthenticated ACME challenge requests cannot overload the leader.
 type freshness struct {
-	barrier func(ctx context.Context) error
-	written atomic.Int64 // time of the last local write, in nanoseconds since start
-	began   sync.Once
-	start   time.Time
+	barrier   func(ctx context.Context) error
+	lastWrite atomic.Int64 // time of the last local write, in nanoseconds since start
+	startOnce sync.Once
+	start     time.Time
 
 	mu      sync.Mutex
 	running *barrierCall // the barrier in progress; new callers cannot share it, as it may miss recent writes
@@ -27,52 +27,52 @@ type barrierCall struct {
 }
 
 func (f *freshness) now() int64 {
-	f.began.Do(func() { f.start = time.Now().Add(-time.Hour) })
+	f.startOnce.Do(func() { f.start = time.Now().Add(-time.Hour) })
 	return int64(time.Since(f.start))
 }
 
-// wrote records the time of a write by this node. Other nodes may be writing too, so for the duration [recent],
-// [freshness.check] catches up with the leader for any key, not only for ACME challenges.
-func (f *freshness) wrote() { f.written.Store(f.now()) }
+// recordWrite records the time of a write by this node. Other nodes may be writing too, so for the duration
+// [recentPeriod], [freshness.catchUp] catches up with the leader for any key, not only for ACME challenges.
+func (f *freshness) recordWrite() { f.lastWrite.Store(f.now()) }
 
-// check waits for a barrier if name is an ACME challenge or this node has written recently. It returns true if a
+// catchUp waits for a barrier if name is an ACME challenge or this node has written recently. It returns true if a
 // barrier succeeded, in which case a lookup that found nothing is worth repeating.
-func (f *freshness) check(ctx context.Context, name string) bool {
-	if !isChallenge(name) && f.now()-f.written.Load() > int64(recent) {
+func (f *freshness) catchUp(ctx context.Context, name string) bool {
+	if !isChallenge(name) && f.now()-f.lastWrite.Load() > int64(recentPeriod) {
 		return false
 	}
 	f.mu.Lock()
-	var mine *barrierCall
+	var call *barrierCall
 	switch {
 	case f.running == nil:
-		mine = &barrierCall{done: make(chan struct{})}
-		f.running = mine
-		go f.runBarriers(mine)
+		call = &barrierCall{done: make(chan struct{})}
+		f.running = call
+		go f.runBarriers(call)
 	case f.next == nil:
 		f.next = &barrierCall{done: make(chan struct{})}
-		mine = f.next
+		call = f.next
 	default:
-		mine = f.next
+		call = f.next
 	}
 	f.mu.Unlock()
 	select {
-	case <-mine.done:
-		return mine.err == nil
+	case <-call.done:
+		return call.err == nil
 	case <-ctx.Done():
 		return false
 	}
 }
 
 // runBarriers runs barrier a and then each queued one, until none is left.
-func (f *freshness) runBarriers(a *barrierCall) {
-	for a != nil {
+func (f *freshness) runBarriers(call *barrierCall) {
+	for call != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), checkTimeout)
-		a.err = f.barrier(ctx)
+		call.err = f.barrier(ctx)
 		cancel()
 		f.mu.Lock()
-		close(a.done)
-		a = f.next
-		f.running = a
+		close(call.done)
+		call = f.next
+		f.running = call
 		f.next = nil
 		f.mu.Unlock()
 	}

@@ -15,20 +15,20 @@ import (
 // LockPrefix is prepended to the names of certmagic's locks.
 const LockPrefix = "cert/"
 
-// held maps lock names to the locks that this node has acquired, because certmagic passes only the name to Unlock.
-type held struct {
-	mu      sync.Mutex
-	byName  map[string][]*raftstorage.Lock
-	stuckAt time.Time // when an unlock last failed
+// heldLocks maps lock names to the locks that this node has acquired, because certmagic passes only the name to Unlock.
+type heldLocks struct {
+	mu             sync.Mutex
+	byName         map[string][]*raftstorage.Lock
+	unlockFailedAt time.Time // when an unlock last failed
 }
 
 // Lock implements [certmagic.Storage]. It blocks until the lock is acquired or ctx is done. Without a leader it fails
 // after 5 s. Locks for issuing a certificate keep waiting instead, because certmagic would abandon the ACME order.
 // Other nodes can take the lock once this node has been out of contact with the leader for 20 s.
 func (s *Storage) Lock(ctx context.Context, name string) error {
-	var k *raftstorage.Lock
+	var lock *raftstorage.Lock
 	acquire := func() (err error) {
-		k, err = s.node.Lock(ctx, LockPrefix+name)
+		lock, err = s.node.Lock(ctx, LockPrefix+name)
 		return err
 	}
 	try := acquire
@@ -36,19 +36,19 @@ func (s *Storage) Lock(ctx context.Context, name string) error {
 		try = func() error { return retryTransient(ctx, acquire) }
 	}
 	if err := try(); err != nil {
-		return ended(ctx, err)
+		return withContextErr(ctx, err)
 	}
-	s.locks.add(name, k)
+	s.locks.add(name, lock)
 	return nil
 }
 
 // TryLock implements [certmagic.TryLocker].
 func (s *Storage) TryLock(ctx context.Context, name string) (bool, error) {
-	k, err := s.node.TryLock(ctx, LockPrefix+name)
-	if k == nil || err != nil {
-		return false, ended(ctx, err)
+	lock, err := s.node.TryLock(ctx, LockPrefix+name)
+	if lock == nil || err != nil {
+		return false, withContextErr(ctx, err)
 	}
-	s.locks.add(name, k)
+	s.locks.add(name, lock)
 	return true, nil
 }
 
@@ -56,26 +56,26 @@ func (s *Storage) TryLock(ctx context.Context, name string) (bool, error) {
 // which the release continues in the background. After a failure, the next calls use a much shorter timeout, because a
 // shutdown can release many locks.
 func (s *Storage) Unlock(ctx context.Context, name string) error {
-	k := s.locks.take(name)
-	if k == nil {
+	lock := s.locks.take(name)
+	if lock == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.locks.nextUnlockTimeout())
 	defer cancel()
-	err := k.Unlock(ctx)
+	err := lock.Unlock(ctx)
 	if err != nil {
 		s.locks.mu.Lock()
-		s.locks.stuckAt = time.Now()
+		s.locks.unlockFailedAt = time.Now()
 		s.locks.mu.Unlock()
 	}
 	return err
 }
 
 // nextUnlockTimeout returns unlockTimeout, or a much shorter timeout if an unlock has failed recently.
-func (h *held) nextUnlockTimeout() time.Duration {
+func (h *heldLocks) nextUnlockTimeout() time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if !h.stuckAt.IsZero() && time.Since(h.stuckAt) < recent {
+	if !h.unlockFailedAt.IsZero() && time.Since(h.unlockFailedAt) < recentPeriod {
 		return unlockTimeout / 50
 	}
 	return unlockTimeout
@@ -92,59 +92,59 @@ func (s *Storage) RenewLockLease(ctx context.Context, name string, _ time.Durati
 	case lost == nil:
 		return &resource.Error{Code: resource.Conflict, Message: fmt.Sprintf("the lock %s is not held", name)}
 	}
-	k, err := s.node.Lock(ctx, LockPrefix+name)
+	lock, err := s.node.Lock(ctx, LockPrefix+name)
 	if err != nil {
-		return ended(ctx, err)
+		return withContextErr(ctx, err)
 	}
-	s.locks.replace(name, lost, k)
+	s.locks.replace(name, lost, lock)
 	return nil
 }
 
 // state reports whether this node still holds the named lock. If the node held the lock but has lost it, state also
 // returns the lost lock.
-func (h *held) state(name string) (lost *raftstorage.Lock, live bool) {
+func (h *heldLocks) state(name string) (lost *raftstorage.Lock, live bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for _, k := range h.byName[name] {
-		if k.Context().Err() == nil {
+	for _, lock := range h.byName[name] {
+		if lock.Context().Err() == nil {
 			return nil, true
 		}
-		lost = k
+		lost = lock
 	}
 	return lost, false
 }
 
 // replace substitutes k for the lost lock, or appends k if the lost lock is not listed.
-func (h *held) replace(name string, lost, k *raftstorage.Lock) {
+func (h *heldLocks) replace(name string, lost, lock *raftstorage.Lock) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if i := slices.Index(h.byName[name], lost); i >= 0 {
-		h.byName[name][i] = k
+		h.byName[name][i] = lock
 		return
 	}
 	if h.byName == nil {
 		h.byName = map[string][]*raftstorage.Lock{}
 	}
-	h.byName[name] = append(h.byName[name], k)
+	h.byName[name] = append(h.byName[name], lock)
 }
 
-func (h *held) add(name string, k *raftstorage.Lock) { h.replace(name, nil, k) }
+func (h *heldLocks) add(name string, lock *raftstorage.Lock) { h.replace(name, nil, lock) }
 
 // take removes and returns the oldest lock with the given name. There can be several if one caller lost the lock and
 // another caller on this node has acquired it since. Each caller will unlock once.
-func (h *held) take(name string) *raftstorage.Lock {
+func (h *heldLocks) take(name string) *raftstorage.Lock {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	locks := h.byName[name]
 	if len(locks) == 0 {
 		return nil
 	}
-	k := locks[0]
+	lock := locks[0]
 	locks = slices.Delete(locks, 0, 1)
 	if len(locks) == 0 {
 		delete(h.byName, name)
 	} else {
 		h.byName[name] = locks
 	}
-	return k
+	return lock
 }

@@ -10,8 +10,8 @@ import (
 
 func fileKey(name string) resource.Key { return resource.Key{Kind: state.File, Name: name} }
 
-// clean normalizes a key: it has no empty elements and cannot escape the root.
-func clean(key string) (string, error) {
+// cleanKey normalizes a key: it has no empty elements and cannot escape the root.
+func cleanKey(key string) (string, error) {
 	name, err := cleanDir(key)
 	if err == nil && name == "" {
 		err = resource.Errorf(resource.BadRequest, "%q is not a valid storage key", key)
@@ -43,16 +43,16 @@ func parents(name string) (dirs []string) {
 	return dirs
 }
 
-// prefix returns the key prefix of everything below dir.
-func prefix(dir string) string {
+// dirPrefix returns the key prefix of everything below dir.
+func dirPrefix(dir string) string {
 	if dir == "" {
 		return ""
 	}
 	return dir + "/"
 }
 
-// compare orders keys like a directory walk: a directory's contents directly follow it.
-func compare(a, b string) int {
+// compareKeys orders keys like a directory walk: a directory's contents directly follow it.
+func compareKeys(a, b string) int {
 	return strings.Compare(strings.ReplaceAll(a, "/", "\x00"), strings.ReplaceAll(b, "/", "\x00"))
 }
 

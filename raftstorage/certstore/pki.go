@@ -16,13 +16,13 @@ import (
 // for `tls internal` if it is missing, without taking a lock. So the first node to find no CA takes a lock here. It
 // holds the lock until Caddy has stored the intermediate key, the last of the CA's four files.
 type authorities struct {
-	mu     sync.Mutex
-	making map[string]*raftstorage.Lock // locks of the CAs that this node is creating, by CA directory
+	mu       sync.Mutex
+	creating map[string]*raftstorage.Lock // locks of the CAs that this node is creating, by CA directory
 }
 
 const (
-	// makeTimeout is the longest that a node holds the lock for creating a CA.
-	makeTimeout = time.Minute
+	// createCATimeout is the longest that a node holds the lock for creating a CA.
+	createCATimeout = time.Minute
 	// leaderTimeout is how long a node that must create a CA waits for a leader.
 	leaderTimeout = time.Minute
 )
@@ -39,88 +39,89 @@ func isCACertificate(name string) bool {
 	return base == "root.crt" || base == "intermediate.crt"
 }
 
-// isKey reports whether name is a CA key. Caddy expects the key as soon as the certificate exists, but stores the key
+// isCAKey reports whether name is a CA key. Caddy expects the key as soon as the certificate exists, but stores the key
 // slightly after the certificate.
-func isKey(name string) bool {
+func isCAKey(name string) bool {
 	base := path.Base(name)
 	return base == "root.key" || base == "intermediate.key"
 }
 
-// begin is called when Load does not find name. If name is a CA certificate or key, begin acquires the CA's lock and
-// looks again; made is true if another node has created the file meanwhile. If name is a certificate and is still
-// missing, Caddy will now create the CA, so begin returns with the lock held. See [authorities.stored] for the release.
-func (s *Storage) begin(ctx context.Context, name string) (made bool, err error) {
+// lockMissingCA is called when Load does not find name. If name is a CA certificate or key, begin acquires the CA's
+// lock and looks again; made is true if another node has created the file meanwhile. If name is a certificate and is
+// still missing, Caddy will now create the CA, so begin returns with the lock held. See [authorities.releaseIfComplete]
+// for the release.
+func (s *Storage) lockMissingCA(ctx context.Context, name string) (created bool, err error) {
 	dir, ok := authorityOf(name)
-	partOfCA := ok && (isCACertificate(name) || isKey(name))
-	if !partOfCA || s.authorities.has(dir) {
+	partOfCA := ok && (isCACertificate(name) || isCAKey(name))
+	if !partOfCA || s.authorities.isCreating(dir) {
 		return false, nil
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, leaderTimeout, errors.New("timed out"))
 	defer cancel()
-	var k *raftstorage.Lock
+	var lock *raftstorage.Lock
 	err = retryTransient(ctx, func() (err error) { // the cluster may still be bootstrapping
-		k, err = s.node.Lock(ctx, LockPrefix+dir)
+		lock, err = s.node.Lock(ctx, LockPrefix+dir)
 		return err
 	})
 	if err != nil {
-		return false, ended(ctx, fmt.Errorf(
+		return false, withContextErr(ctx, fmt.Errorf(
 			"%s may have been created by another node, which is unreachable: %w", dir, err,
 		))
 	}
-	if _, found, err := s.get(name); found || err != nil || isKey(name) {
-		return found, errors.Join(err, k.Unlock(ctx))
+	if _, found, err := s.get(name); found || err != nil || isCAKey(name) {
+		return found, errors.Join(err, lock.Unlock(ctx))
 	}
-	s.authorities.hold(dir, k)
+	s.authorities.hold(dir, lock)
 	return false, nil
 }
 
-// has reports whether this node is creating the CA in dir.
-func (a *authorities) has(dir string) bool {
+// isCreating reports whether this node is creating the CA in dir.
+func (a *authorities) isCreating(dir string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	k := a.making[dir]
-	return k != nil && k.Context().Err() == nil
+	lock := a.creating[dir]
+	return lock != nil && lock.Context().Err() == nil
 }
 
-func (a *authorities) hold(dir string, k *raftstorage.Lock) {
+func (a *authorities) hold(dir string, lock *raftstorage.Lock) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.making == nil {
-		a.making = map[string]*raftstorage.Lock{}
+	if a.creating == nil {
+		a.creating = map[string]*raftstorage.Lock{}
 	}
-	a.making[dir] = k
-	timer := time.AfterFunc(makeTimeout, func() { a.release(dir, k) })
-	context.AfterFunc(k.Context(), func() {
+	a.creating[dir] = lock
+	timer := time.AfterFunc(createCATimeout, func() { a.release(dir, lock) })
+	context.AfterFunc(lock.Context(), func() {
 		timer.Stop()
-		a.drop(dir, k)
+		a.drop(dir, lock)
 	})
 }
 
-// stored releases a CA's lock if name is the intermediate key, the last CA file that Caddy writes.
-func (a *authorities) stored(name string) {
+// releaseIfComplete releases a CA's lock if name is the intermediate key, the last CA file that Caddy writes.
+func (a *authorities) releaseIfComplete(name string) {
 	dir, ok := authorityOf(name)
 	if !ok || path.Base(name) != "intermediate.key" {
 		return
 	}
 	a.mu.Lock()
-	k := a.making[dir]
+	lock := a.creating[dir]
 	a.mu.Unlock()
-	if k != nil {
-		a.release(dir, k)
+	if lock != nil {
+		a.release(dir, lock)
 	}
 }
 
-func (a *authorities) release(dir string, k *raftstorage.Lock) {
+func (a *authorities) release(dir string, lock *raftstorage.Lock) {
 	ctx, cancel := context.WithTimeout(context.Background(), unlockTimeout)
 	defer cancel()
-	_ = k.Unlock(ctx) // on failure it is retried in the background
-	a.drop(dir, k)
+	_ = lock.Unlock(ctx) // on failure it is retried in the background
+	a.drop(dir, lock)
 }
 
-func (a *authorities) drop(dir string, k *raftstorage.Lock) {
+func (a *authorities) drop(dir string, lock *raftstorage.Lock) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.making[dir] == k {
-		delete(a.making, dir)
+	if a.creating[dir] == lock {
+		delete(a.creating, dir)
 	}
 }

@@ -49,14 +49,14 @@ type Server struct {
 	server  *http.Server
 	served  chan struct{} // closed when Serve has returned
 
-	mu    sync.Mutex
-	last  uint64
-	locks map[uint64]*loan
+	mu         sync.Mutex
+	lastLockID uint64
+	locks      map[uint64]*clientLock
 }
 
-// loan is a lock held on behalf of another process.
-type loan struct {
-	back     chan struct{} // closed to request the release
+// clientLock is a lock held on behalf of another process.
+type clientLock struct {
+	release  chan struct{} // closed to request the release
 	released chan struct{} // closed after the release, once err is set
 	err      error
 	once     sync.Once
@@ -69,7 +69,7 @@ func Serve(dir string, storage *Storage) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{storage: storage, dir: dir, served: make(chan struct{}), locks: map[uint64]*loan{}}
+	s := &Server{storage: storage, dir: dir, served: make(chan struct{}), locks: map[uint64]*clientLock{}}
 	s.server = &http.Server{Handler: s, ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute}
 	go func() {
 		defer close(s.served)
@@ -82,11 +82,11 @@ func Serve(dir string, storage *Storage) (*Server, error) {
 func (s *Server) Close() error {
 	err := s.server.Close()
 	<-s.served
-	if removed := os.Remove(filepath.Join(s.dir, SocketName)); !errors.Is(removed, fs.ErrNotExist) {
-		err = errors.Join(err, removed)
+	if removeErr := os.Remove(filepath.Join(s.dir, SocketName)); !errors.Is(removeErr, fs.ErrNotExist) {
+		err = errors.Join(err, removeErr)
 	}
-	for _, l := range s.loans() {
-		l.once.Do(func() { close(l.back) })
+	for _, l := range s.clientLocks() {
+		l.once.Do(func() { close(l.release) })
 		<-l.released
 	}
 	return err
@@ -97,7 +97,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var q question
 	r.Body = http.MaxBytesReader(w, r.Body, 2*MaxValue)
 	if err := json.NewDecoder(r.Body).Decode(&q); err != nil {
-		reply(w, failed(&resource.Error{Code: resource.BadRequest, Message: "the request cannot be read", Err: err}))
+		reply(w, errorAnswer(&resource.Error{Code: resource.BadRequest, Message: "the request cannot be read", Err: err}))
 		return
 	}
 	switch r.URL.Path {
@@ -106,30 +106,30 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case "/trylock":
 		s.lock(w, r, q, false)
 	default:
-		reply(w, s.answer(r.Context(), r.URL.Path, q))
+		reply(w, s.handle(r.Context(), r.URL.Path, q))
 	}
 }
 
-func (s *Server) answer(ctx context.Context, path string, q question) (a answer) {
+func (s *Server) handle(ctx context.Context, path string, q question) (res answer) {
 	var err error
 	switch path {
 	case "/ping":
 	case "/load":
-		a.Value, err = s.storage.Read(ctx, q.Key)
+		res.Value, err = s.storage.Read(ctx, q.Key)
 	case "/store":
 		err = s.storage.Store(ctx, q.Key, q.Value)
 	case "/delete":
 		err = s.storage.Delete(ctx, q.Key)
 	case "/exists":
-		a.OK = s.storage.Exists(ctx, q.Key)
+		res.OK = s.storage.Exists(ctx, q.Key)
 	case "/list":
-		a.Keys, err = s.storage.List(ctx, q.Key, q.Recursive)
+		res.Keys, err = s.storage.List(ctx, q.Key, q.Recursive)
 	case "/stat":
-		a.Info, err = s.storage.Stat(ctx, q.Key)
+		res.Info, err = s.storage.Stat(ctx, q.Key)
 	case "/renew":
 		err = s.storage.RenewLockLease(ctx, q.Key, q.Lease)
 	case "/unlock":
-		err = s.giveBack(q.Lock)
+		err = s.unlock(q.Lock)
 	default:
 		err = resource.Errorf(
 			resource.BadRequest,
@@ -138,12 +138,12 @@ func (s *Server) answer(ctx context.Context, path string, q question) (a answer)
 		)
 	}
 	if err != nil {
-		return failed(err)
+		return errorAnswer(err)
 	}
-	return a
+	return res
 }
 
-func failed(err error) answer {
+func errorAnswer(err error) answer {
 	return answer{Missing: errors.Is(err, fs.ErrNotExist), Code: resource.CodeOf(err), Error: err.Error()}
 }
 
@@ -154,29 +154,29 @@ func reply(w http.ResponseWriter, a answer) {
 
 // lock acquires a lock and keeps the request open until the client unlocks or disconnects.
 func (s *Server) lock(w http.ResponseWriter, r *http.Request, q question, wait bool) {
-	take := s.storage.TryLock
+	acquire := s.storage.TryLock
 	if wait {
-		take = func(ctx context.Context, name string) (bool, error) { return true, s.storage.Lock(ctx, name) }
+		acquire = func(ctx context.Context, name string) (bool, error) { return true, s.storage.Lock(ctx, name) }
 	}
-	ok, err := take(r.Context(), q.Key)
+	ok, err := acquire(r.Context(), q.Key)
 	if err != nil || !ok {
 		a := answer{}
 		if err != nil {
-			a = failed(err)
+			a = errorAnswer(err)
 		}
 		reply(w, a)
 		return
 	}
-	l := &loan{back: make(chan struct{}), released: make(chan struct{})}
+	l := &clientLock{release: make(chan struct{}), released: make(chan struct{})}
 	s.mu.Lock()
-	s.last++
-	id := s.last
+	s.lastLockID++
+	id := s.lastLockID
 	s.locks[id] = l
 	s.mu.Unlock()
 	reply(w, answer{OK: true, Lock: id})
 	_ = http.NewResponseController(w).Flush() // if the client is gone, r.Context() ends the wait below
 	select {
-	case <-l.back:
+	case <-l.release:
 	case <-r.Context().Done():
 	}
 	l.err = s.storage.Unlock(context.WithoutCancel(r.Context()), q.Key)
@@ -186,19 +186,19 @@ func (s *Server) lock(w http.ResponseWriter, r *http.Request, q question, wait b
 	close(l.released)
 }
 
-func (s *Server) giveBack(id uint64) error {
+func (s *Server) unlock(id uint64) error {
 	s.mu.Lock()
 	l := s.locks[id]
 	s.mu.Unlock()
 	if l == nil {
 		return nil
 	}
-	l.once.Do(func() { close(l.back) })
+	l.once.Do(func() { close(l.release) })
 	<-l.released
 	return l.err
 }
 
-func (s *Server) loans() []*loan {
+func (s *Server) clientLocks() []*clientLock {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Collect(maps.Values(s.locks))

@@ -18,9 +18,9 @@ const SocketName = "dgate.sock"
 // maxSocketPath is the portable limit on the length of a socket path.
 const maxSocketPath = 100
 
-// atSocket calls fn with the path of the socket in dir. If the path is too long for a socket, fn gets a shorter alias
-// under /proc/self/fd.
-func atSocket(dir string, fn func(path string) error) error {
+// withSocketPath calls fn with the path of the socket in dir. If the path is too long for a socket, fn gets a shorter
+// alias under /proc/self/fd.
+func withSocketPath(dir string, fn func(path string) error) error {
 	path := filepath.Join(dir, SocketName)
 	if len(path) <= maxSocketPath {
 		return fn(path)
@@ -39,7 +39,7 @@ func atSocket(dir string, fn func(path string) error) error {
 // listen creates the socket in dir, replacing any existing socket file. No other process can be listening on that file,
 // because the caller has the store open exclusively.
 func listen(dir string) (l net.Listener, err error) {
-	err = atSocket(dir, func(path string) error {
+	err = withSocketPath(dir, func(path string) error {
 		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -59,7 +59,7 @@ func listen(dir string) (l net.Listener, err error) {
 }
 
 func dial(dir string) (c net.Conn, err error) {
-	err = atSocket(dir, func(path string) error {
+	err = withSocketPath(dir, func(path string) error {
 		c, err = net.Dial("unix", path) //nolint:noctx // does not block
 		return err
 	})

@@ -41,17 +41,17 @@ const (
 )
 
 const (
-	// recent is how long after a local write other nodes are assumed to be writing too. During that time, a lookup that
-	// finds nothing catches up with the leader and tries again.
-	recent = 5 * time.Second
+	// recentPeriod is how long after a local write other nodes are assumed to be writing too. During that time, a
+	// lookup that finds nothing catches up with the leader and tries again.
+	recentPeriod = 5 * time.Second
 	// checkTimeout limits catching up with the leader before a read. It also limits a [Client]'s ping.
 	checkTimeout = 2 * time.Second
 	// unlockTimeout bounds the wait for an unlock, which then continues in the background.
 	unlockTimeout = 2 * time.Second
 )
 
-// deleteAtOnce is how many values one command deletes.
-const deleteAtOnce = 5_000
+// deleteBatchSize is how many values one command deletes.
+const deleteBatchSize = 5_000
 
 // Storage is a [certmagic.Storage]. Use one per node, because Unlock finds only the locks that the same Storage
 // acquired. It is safe for concurrent use.
@@ -61,7 +61,7 @@ type Storage struct {
 
 	probes      probes
 	fresh       freshness
-	locks       held
+	locks       heldLocks
 	authorities authorities
 }
 
@@ -78,7 +78,7 @@ func (s *Storage) String() string { return "dgate" }
 // Store implements [certmagic.Storage]. It waits up to 5 s for a leader, or a minute when storing a certificate, and
 // then fails with the code no_leader. If encryption fails, Store returns the keyring's error.
 func (s *Storage) Store(ctx context.Context, key string, value []byte) error {
-	name, err := clean(key)
+	name, err := cleanKey(key)
 	if err != nil {
 		return err
 	}
@@ -92,13 +92,13 @@ func (s *Storage) Store(ctx context.Context, key string, value []byte) error {
 	case isProbe(name): // keep retrying, because certmagic abandons the order if its storage test fails
 		err = retryTransient(ctx, store)
 	case strings.HasPrefix(name, "certificates/"):
-		waiting, cancel := context.WithTimeout(ctx, storeTimeout)
+		retryCtx, cancel := context.WithTimeout(ctx, storeTimeout)
 		defer cancel()
-		err = retryTransient(waiting, store)
+		err = retryTransient(retryCtx, store)
 	default:
 		err = store()
 	}
-	return ended(ctx, err)
+	return withContextErr(ctx, err)
 }
 
 // store makes one attempt to write a value.
@@ -111,10 +111,10 @@ func (s *Storage) store(ctx context.Context, name string, value []byte) error {
 		s.probes.put(name, value)
 		return nil
 	}
-	if s.below(name) {
+	if s.hasChildren(name) {
 		return pathError("store", name, errIsDirectory)
 	}
-	s.fresh.wrote()
+	s.fresh.recordWrite()
 	ops := []state.Op{{Key: fileKey(name), Data: data}}
 	for _, parent := range parents(name) {
 		ops = append(ops, state.Require(fileKey(parent), state.Condition{Mode: state.Absent}))
@@ -124,7 +124,7 @@ func (s *Storage) store(ctx context.Context, name string, value []byte) error {
 	} else if err != nil {
 		return fmt.Errorf("store %s: %w", name, err)
 	}
-	s.authorities.stored(name)
+	s.authorities.releaseIfComplete(name)
 	return nil
 }
 
@@ -140,12 +140,12 @@ func (s *Storage) Load(ctx context.Context, key string) ([]byte, error) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return value, err
 	}
-	name, _ := clean(key) // Read has validated it
-	made, beginning := s.begin(ctx, name)
-	if beginning != nil {
-		return nil, beginning
+	name, _ := cleanKey(key) // Read has validated it
+	created, lockErr := s.lockMissingCA(ctx, name)
+	if lockErr != nil {
+		return nil, lockErr
 	}
-	if made {
+	if created {
 		return s.Read(ctx, name)
 	}
 	return nil, err
@@ -154,7 +154,7 @@ func (s *Storage) Load(ctx context.Context, key string) ([]byte, error) {
 // Read is like Load, but reports a missing CA file without taking the lock for creating that CA. It is for callers that
 // do not create missing values.
 func (s *Storage) Read(ctx context.Context, key string) ([]byte, error) {
-	name, err := clean(key)
+	name, err := cleanKey(key)
 	if err != nil {
 		return nil, err
 	}
@@ -167,11 +167,11 @@ func (s *Storage) Read(ctx context.Context, key string) ([]byte, error) {
 	challenge := isChallenge(name)
 	// For an ACME challenge, catch up with the leader before reading, because this node may hold an outdated token.
 	if challenge {
-		s.fresh.check(ctx, name)
+		s.fresh.catchUp(ctx, name)
 	}
 	rec, found, err := s.get(name)
 	mayBeBehind := err == nil && !found && !challenge
-	if mayBeBehind && s.fresh.check(ctx, name) {
+	if mayBeBehind && s.fresh.catchUp(ctx, name) {
 		rec, found, err = s.get(name)
 	}
 	if err != nil {
@@ -189,7 +189,7 @@ func (s *Storage) Read(ctx context.Context, key string) ([]byte, error) {
 
 // Delete implements [certmagic.Storage]. Deleting a directory deletes everything below it. The root cannot be deleted.
 func (s *Storage) Delete(ctx context.Context, key string) error {
-	name, err := clean(key)
+	name, err := cleanKey(key)
 	if err != nil {
 		return err
 	}
@@ -197,7 +197,7 @@ func (s *Storage) Delete(ctx context.Context, key string) error {
 		s.probes.delete(name)
 		return nil
 	}
-	s.fresh.check(ctx, name)
+	s.fresh.catchUp(ctx, name)
 	for {
 		ops, err := s.deletions(ctx, name)
 		if err != nil {
@@ -206,19 +206,20 @@ func (s *Storage) Delete(ctx context.Context, key string) error {
 		if len(ops) == 0 {
 			return nil
 		}
-		s.fresh.wrote()
+		s.fresh.recordWrite()
 		if _, err = s.node.Propose(ctx, ops...); resource.CodeOf(err) == resource.PreconditionFailed {
 			// Another caller deleted one of the values first. Catch up, so that the next batch leaves that value out.
 			err = s.node.Barrier(ctx)
 		}
 		if err != nil {
-			return ended(ctx, fmt.Errorf("delete %s: %w", name, err))
+			return withContextErr(ctx, fmt.Errorf("delete %s: %w", name, err))
 		}
 	}
 }
 
-// ended adds ctx.Err to err if ctx is done, because certmagic checks for ctx.Err and not for the context's cause.
-func ended(ctx context.Context, err error) error {
+// withContextErr adds ctx.Err to err if ctx is done, because certmagic checks for ctx.Err and not for the context's
+// cause.
+func withContextErr(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() == nil || errors.Is(err, ctx.Err()) {
 		return err
 	}
@@ -238,7 +239,7 @@ func (s *Storage) deletions(ctx context.Context, name string) (ops []state.Op, e
 				return err
 			}
 			ops = append(ops, state.Delete(rec.Key, present))
-			if len(ops) == deleteAtOnce {
+			if len(ops) == deleteBatchSize {
 				break
 			}
 		}
@@ -318,8 +319,9 @@ const (
 	// storeTimeout is how long Store keeps trying to save a certificate. If it gives up, the certificate must be
 	// ordered again.
 	storeTimeout = time.Minute
-	// pause is the delay between retryTransient's attempts. It can be short, as each attempt itself waits for a leader.
-	pause = 200 * time.Millisecond
+	// retryDelay is the delay between retryTransient's attempts. It can be short, as each attempt itself waits for a
+	// leader.
+	retryDelay = 200 * time.Millisecond
 )
 
 // retryTransient retries transient errors until ctx is done.
@@ -330,7 +332,7 @@ func retryTransient(ctx context.Context, try func() error) error {
 			return err
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(retryDelay):
 		case <-ctx.Done():
 			return err
 		}

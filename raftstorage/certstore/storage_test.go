@@ -206,7 +206,7 @@ func TestFreshness(t *testing.T) {
 func TestLargeDirectory(t *testing.T) {
 	t.Parallel()
 	s, n := open(t)
-	for i := 0; i < 2*deleteAtOnce+10; {
+	for i := 0; i < 2*deleteBatchSize+10; {
 		var ops []state.Op
 		for range 2_000 {
 			ops = append(ops, state.Op{Key: fileKey(fmt.Sprintf("ocsp/%06d", i)), Data: []byte("px")})
@@ -408,7 +408,7 @@ func TestAuthorityIsMadeOnce(t *testing.T) {
 		t.Errorf("the lock is left behind: %v", err)
 	}
 	if _, err := s.Read(t.Context(), "pki/authorities/other/root.crt"); !errors.Is(err, fs.ErrNotExist) ||
-		s.authorities.has("pki/authorities/other") {
+		s.authorities.isCreating("pki/authorities/other") {
 		t.Errorf("reading takes a lock: %v", err)
 	}
 }
@@ -446,7 +446,7 @@ func TestAuthorityIsWaitedFor(t *testing.T) {
 	}
 	found.Wait()
 	if _, err := other.Load(t.Context(), "pki/authorities/other/root.key"); !errors.Is(err, fs.ErrNotExist) ||
-		other.authorities.has("pki/authorities/other") {
+		other.authorities.isCreating("pki/authorities/other") {
 		t.Errorf("looking for a key without a certificate: %v", err)
 	}
 }

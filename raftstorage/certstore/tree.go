@@ -26,13 +26,13 @@ func (s *Storage) Exists(_ context.Context, key string) bool {
 	if _, found, err := s.get(name); found || err != nil {
 		return err == nil
 	}
-	return s.below(name)
+	return s.hasChildren(name)
 }
 
-// below reports whether any value is stored below name, which makes name a directory.
-func (s *Storage) below(name string) (found bool) {
+// hasChildren reports whether any value is stored below name, which makes name a directory.
+func (s *Storage) hasChildren(name string) (found bool) {
 	_ = s.view(func(r *state.Reader) error { // the next operation reports any error
-		for _, err := range r.Page(context.Background(), state.File, "", prefix(name), 0) {
+		for _, err := range r.Page(context.Background(), state.File, "", dirPrefix(name), 0) {
 			found = err == nil
 			break
 		}
@@ -56,7 +56,7 @@ func (s *Storage) List(ctx context.Context, path string, recursive bool) ([]stri
 				return err
 			}
 		}
-		keys, err = list(ctx, r, prefix(dir), recursive)
+		keys, err = list(ctx, r, dirPrefix(dir), recursive)
 		return err
 	})
 	switch {
@@ -85,7 +85,7 @@ func list(ctx context.Context, r *state.Reader, prefix string, recursive bool) (
 			}
 			add(key)
 		}
-		slices.SortFunc(keys, compare)
+		slices.SortFunc(keys, compareKeys)
 		return keys, nil
 	}
 	for rec, err := range r.Page(ctx, state.File, "", prefix, 0) {
@@ -101,7 +101,7 @@ func list(ctx context.Context, r *state.Reader, prefix string, recursive bool) (
 		}
 		add(rec.Key.Name)
 	}
-	slices.SortFunc(keys, compare)
+	slices.SortFunc(keys, compareKeys)
 	return keys, nil
 }
 
@@ -122,12 +122,12 @@ func (s *Storage) Stat(_ context.Context, key string) (certmagic.KeyInfo, error)
 	err = s.view(func(r *state.Reader) error {
 		if rec, ok, err := r.Get(fileKey(name)); name != "" && (ok || err != nil) {
 			found, info.IsTerminal, info.Modified = ok, true, rec.UpdatedAt
-			if value, undecodable := s.decode(rec); undecodable == nil {
+			if value, decodeErr := s.decode(rec); decodeErr == nil {
 				info.Size = int64(len(value))
 			}
 			return err
 		}
-		for rec, err := range r.Page(context.Background(), state.File, "", prefix(name), 0) {
+		for rec, err := range r.Page(context.Background(), state.File, "", dirPrefix(name), 0) {
 			if err != nil {
 				return err
 			}

@@ -9,12 +9,12 @@ import (
 
 // The first byte of a stored value gives its format.
 const (
-	plain  = 'p' // unencrypted
-	sealed = 's' // encrypted by the keyring and bound to its path
+	formatPlain  = 'p' // unencrypted
+	formatSealed = 's' // encrypted by the keyring and bound to its path
 )
 
-// field is the field argument of [Keys.Seal] and [Keys.Open] for all stored values.
-const field = "value"
+// sealField is the field argument of [Keys.Seal] and [Keys.Open] for all stored values.
+const sealField = "value"
 
 // errFormat reports a value that is corrupt or was written by a newer version.
 var errFormat = errors.New("the stored value is of an unknown format")
@@ -23,13 +23,13 @@ var errFormat = errors.New("the stored value is of an unknown format")
 // if the keyring does not work.
 func (s *Storage) encode(ctx context.Context, name string, value []byte) ([]byte, error) {
 	if isPublic(name) {
-		return append([]byte{plain}, value...), nil
+		return append([]byte{formatPlain}, value...), nil
 	}
-	text, err := s.keys.Seal(ctx, fileKey(name), field, string(value))
+	text, err := s.keys.Seal(ctx, fileKey(name), sealField, string(value))
 	if err != nil {
 		return nil, err
 	}
-	return append([]byte{sealed}, text...), nil
+	return append([]byte{formatSealed}, text...), nil
 }
 
 // decode undoes encode.
@@ -38,10 +38,10 @@ func (s *Storage) decode(rec state.Record) ([]byte, error) {
 		return nil, errFormat
 	}
 	switch rest := rec.Data[1:]; rec.Data[0] {
-	case plain:
+	case formatPlain:
 		return rest, nil
-	case sealed:
-		value, err := s.keys.Open(rec.Key, field, string(rest))
+	case formatSealed:
+		value, err := s.keys.Open(rec.Key, sealField, string(rest))
 		return []byte(value), err
 	}
 	return nil, errFormat

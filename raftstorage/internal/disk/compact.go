@@ -33,7 +33,7 @@ func compactLog(d Dir) (old *bolt.DB, err error) {
 		return nil, inUseError(d)
 	}
 	if err == nil {
-		if err = errors.Join(writeLock(d), copyLog(old, temp)); err == nil {
+		if err = errors.Join(writePIDFile(d), copyLog(old, temp)); err == nil {
 			err = os.Rename(temp, path)
 		}
 		if err != nil {

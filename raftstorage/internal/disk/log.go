@@ -44,9 +44,9 @@ type Log struct {
 }
 
 // Moved reports whether raft.db was removed or replaced, with the error from os.Stat if there is one.
-func (f *Log) Moved() (moved bool, err error) {
-	info, err := os.Stat(f.dir.path(LogFile))
-	return err != nil || !os.SameFile(info, f.info), err
+func (l *Log) Moved() (moved bool, err error) {
+	info, err := os.Stat(l.dir.path(LogFile))
+	return err != nil || !os.SameFile(info, l.info), err
 }
 
 // LogOptions returns the bbolt options for raft.db. They keep bbolt's free list in memory only. Deleting old entries
@@ -95,7 +95,7 @@ func OpenLog(d Dir) (*Log, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("data directory: %w", err), opened.Close())
 	}
-	if err := writeLock(d); err != nil {
+	if err := writePIDFile(d); err != nil {
 		return nil, errors.Join(err, opened.Close())
 	}
 	return &Log{opened, info, d}, nil
@@ -159,17 +159,17 @@ func (d Dir) DamagedLog(err error) error {
 }
 
 // Close closes the log and releases the directory.
-func (f *Log) Close() error {
-	var removed error
-	if err := os.Remove(f.dir.path(LockFile)); err != nil && !errors.Is(err, os.ErrNotExist) {
-		removed = err
+func (l *Log) Close() error {
+	var removeErr error
+	if err := os.Remove(l.dir.path(LockFile)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		removeErr = err
 	}
-	return errors.Join(removed, f.BoltStore.Close())
+	return errors.Join(removeErr, l.BoltStore.Close())
 }
 
-// writeLock writes the PID file, so that a process that finds the directory locked can name the holder in its error. A
-// full disk is not an error.
-func writeLock(d Dir) error {
+// writePIDFile writes the PID file, so that a process that finds the directory locked can name the holder in its error.
+// A full disk is not an error.
+func writePIDFile(d Dir) error {
 	text := fmt.Sprintf("%d %s\n", os.Getpid(), time.Now().UTC().Format(time.RFC3339))
 	err := atomicfile.Write(d.path(LockFile), []byte(text), false)
 	if state.NoSpace(err) {

@@ -9,7 +9,7 @@ import (
 // Limits of the log cache, which serves followers that are nearly up to date.
 const (
 	cachedEntries = 512
-	cachedSize    = 64 << 10 // maximum bytes per entry; larger entries are read from the file
+	maxCachedSize = 64 << 10 // maximum bytes per entry; larger entries are read from the file
 )
 
 // LogCache wraps a log store and caches its newest entries in memory.
@@ -49,10 +49,10 @@ func (c *LogCache) StoreLogs(entries []*raft.Log) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, e := range entries {
-		at := &c.ring[e.Index%cachedEntries]
-		*at = nil
-		if len(e.Data) <= cachedSize {
-			*at = e
+		slot := &c.ring[e.Index%cachedEntries]
+		*slot = nil
+		if len(e.Data) <= maxCachedSize {
+			*slot = e
 		}
 	}
 	return nil

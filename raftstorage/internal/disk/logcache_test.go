@@ -21,7 +21,7 @@ func TestLogCache(t *testing.T) {
 	for i := uint64(1); i <= 2*cachedEntries; i++ {
 		data := []byte("small")
 		if i%10 == 0 {
-			data = make([]byte, cachedSize+1)
+			data = make([]byte, maxCachedSize+1)
 		}
 		must(cache.StoreLog(&raft.Log{Index: i, Data: data}))
 	}
