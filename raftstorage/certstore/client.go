@@ -133,9 +133,11 @@ func (c *Client) Unlock(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, unlockTimeout)
 	defer cancel()
 	_, err := c.call(ctx, "unlock", question{Lock: lock.id})
-	if closeErr := lock.body.Close(); errors.Is(err, ErrNobody) {
+	closeErr := lock.body.Close()
+	if errors.Is(err, ErrNobody) {
 		return nil // the process that held the lock for this client has exited
-	} else if err == nil {
+	}
+	if err == nil {
 		err = closeErr
 	}
 	return err
@@ -164,7 +166,7 @@ func (c *Client) acquireLock(ctx context.Context, op, name string) (bool, error)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.locks[name] = append(c.locks[name], &remoteLock{res.Lock, cancelOnClose{body, cancel}})
+	c.locks[name] = append(c.locks[name], &remoteLock{id: res.Lock, body: cancelOnClose{body, cancel}})
 	return true, nil
 }
 

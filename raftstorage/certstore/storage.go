@@ -119,9 +119,11 @@ func (s *Storage) store(ctx context.Context, name string, value []byte) error {
 	for _, parent := range parents(name) {
 		ops = append(ops, state.Require(fileKey(parent), state.Condition{Mode: state.Absent}))
 	}
-	if _, err = s.node.Propose(ctx, ops...); resource.CodeOf(err) == resource.PreconditionFailed {
+	_, err = s.node.Propose(ctx, ops...)
+	if resource.CodeOf(err) == resource.PreconditionFailed {
 		return pathError("store", name, errNotDirectory)
-	} else if err != nil {
+	}
+	if err != nil {
 		return fmt.Errorf("store %s: %w", name, err)
 	}
 	s.authorities.releaseIfComplete(name)

@@ -121,7 +121,9 @@ func (s *Storage) Stat(_ context.Context, key string) (certmagic.KeyInfo, error)
 	found := name == ""
 	err = s.view(func(r *state.Reader) error {
 		if rec, ok, err := r.Get(fileKey(name)); name != "" && (ok || err != nil) {
-			found, info.IsTerminal, info.Modified = ok, true, rec.UpdatedAt
+			found = ok
+			info.IsTerminal = true
+			info.Modified = rec.UpdatedAt
 			if value, decodeErr := s.decode(rec); decodeErr == nil {
 				info.Size = int64(len(value))
 			}

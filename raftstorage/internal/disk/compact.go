@@ -24,7 +24,8 @@ func worthCompacting(r boltfile.Report, size int64) bool { return r.Size > size 
 // compactLog rewrites raft.db and returns the old database, still open. Its file lock keeps other processes out, so the
 // caller must close it only after opening the new file.
 func compactLog(d Dir) (old *bolt.DB, err error) {
-	path, temp := d.path(LogFile), d.path(LogFile)+".compact"
+	path := d.path(LogFile)
+	temp := path + ".compact"
 	err = Safely(func() (err error) {
 		old, err = bolt.Open(path, 0o600, LogOptions(false))
 		return err
@@ -32,15 +33,16 @@ func compactLog(d Dir) (old *bolt.DB, err error) {
 	if isTimeout(err) {
 		return nil, inUseError(d)
 	}
+	if err != nil {
+		return nil, fmt.Errorf("compact %s: %w", path, err)
+	}
+
+	err = errors.Join(writePIDFile(d), copyLog(old, temp))
 	if err == nil {
-		if err = errors.Join(writePIDFile(d), copyLog(old, temp)); err == nil {
-			err = os.Rename(temp, path)
-		}
-		if err != nil {
-			err = errors.Join(err, atomicfile.Remove(temp), old.Close())
-		}
+		err = os.Rename(temp, path)
 	}
 	if err != nil {
+		err = errors.Join(err, atomicfile.Remove(temp), old.Close())
 		return nil, fmt.Errorf("compact %s: %w", path, err)
 	}
 	d.Logger().Info("the raft log was compacted", zap.String("file", path))

@@ -98,7 +98,7 @@ func OpenLog(d Dir) (*Log, error) {
 	if err := writePIDFile(d); err != nil {
 		return nil, errors.Join(err, opened.Close())
 	}
-	return &Log{opened, info, d}, nil
+	return &Log{BoltStore: opened, info: info, dir: d}, nil
 }
 
 // openBolt opens raft.db. A new file that a full disk left incomplete is removed, because it would look damaged.
