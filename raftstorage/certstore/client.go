@@ -45,6 +45,7 @@ func Dial(ctx context.Context, dir string) (*Client, error) {
 		// One connection per request: requests are rare, and the other process may have restarted.
 		DisableKeepAlives: true,
 	}}
+
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	if _, err := c.call(ctx, "ping", question{}); err != nil {
@@ -130,6 +131,7 @@ func (c *Client) Unlock(ctx context.Context, name string) error {
 		delete(c.locks, name)
 	}
 	c.mu.Unlock()
+
 	ctx, cancel := context.WithTimeout(ctx, unlockTimeout)
 	defer cancel()
 	_, err := c.call(ctx, "unlock", question{Lock: lock.id})
@@ -149,6 +151,7 @@ func (c *Client) RenewLockLease(ctx context.Context, name string, lease time.Dur
 	return err
 }
 
+// acquireLock takes a lock in the serving process. op is "lock" or "trylock".
 func (c *Client) acquireLock(ctx context.Context, op, name string) (bool, error) {
 	// The request stays open while the lock is held, so its context must outlive ctx.
 	requestCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -157,6 +160,7 @@ func (c *Client) acquireLock(ctx context.Context, op, name string) (bool, error)
 	if !stop() && err == nil {
 		err = context.Cause(ctx)
 	}
+
 	if err != nil || !res.OK {
 		cancel()
 		if body != nil {
@@ -164,6 +168,7 @@ func (c *Client) acquireLock(ctx context.Context, op, name string) (bool, error)
 		}
 		return false, err
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.locks[name] = append(c.locks[name], &remoteLock{id: res.Lock, body: cancelOnClose{body, cancel}})
@@ -190,8 +195,8 @@ func (c *Client) call(ctx context.Context, op string, req question) (answer, err
 	return res, err
 }
 
-// request sends q to the process that has the store open. how names the operation, such as "load". The caller must
-// close body if it is not nil, even after an error.
+// request sends q to the process that has the store open. op names the operation, such as "load". The caller must close
+// body if it is not nil, even after an error.
 func (c *Client) request(ctx context.Context, op string, q question) (res answer, body io.Closer, err error) {
 	data, err := json.Marshal(q)
 	if err != nil {
@@ -201,6 +206,7 @@ func (c *Client) request(ctx context.Context, op string, q question) (res answer
 	if err != nil {
 		return res, nil, err
 	}
+
 	resp, err := c.http.Do(req)
 	if err != nil {
 		if opErr := new(net.OpError); errors.As(err, &opErr) && opErr.Op == "dial" {
@@ -208,6 +214,7 @@ func (c *Client) request(ctx context.Context, op string, q question) (res answer
 		}
 		return res, nil, fmt.Errorf("the process that has the store in %s open: %w", c.dir, err)
 	}
+
 	if err := json.NewDecoder(resp.Body).Decode(&res); err != nil {
 		return res, resp.Body, fmt.Errorf("the process that has the store in %s open: %w", c.dir, err)
 	}

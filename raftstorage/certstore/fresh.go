@@ -26,13 +26,14 @@ type barrierCall struct {
 	err  error
 }
 
+// now returns a monotonic time in nanoseconds. It starts at one hour, so that a lastWrite of 0 is not recent.
 func (f *freshness) now() int64 {
 	f.startOnce.Do(func() { f.start = time.Now().Add(-time.Hour) })
 	return int64(time.Since(f.start))
 }
 
-// recordWrite records the time of a write by this node. Other nodes may be writing too, so for the duration
-// [recentPeriod], [freshness.catchUp] catches up with the leader for any key, not only for ACME challenges.
+// recordWrite records the time of a write by this node. Other nodes may be writing too, so for [recentPeriod],
+// [freshness.catchUp] waits for the leader for any key, not only for ACME challenges.
 func (f *freshness) recordWrite() { f.lastWrite.Store(f.now()) }
 
 // catchUp waits for a barrier if name is an ACME challenge or this node has written recently. It returns true if a
@@ -41,6 +42,7 @@ func (f *freshness) catchUp(ctx context.Context, name string) bool {
 	if !isChallenge(name) && f.now()-f.lastWrite.Load() > int64(recentPeriod) {
 		return false
 	}
+
 	f.mu.Lock()
 	var call *barrierCall
 	switch {
@@ -55,6 +57,7 @@ func (f *freshness) catchUp(ctx context.Context, name string) bool {
 		call = f.next
 	}
 	f.mu.Unlock()
+
 	select {
 	case <-call.done:
 		return call.err == nil
@@ -63,12 +66,13 @@ func (f *freshness) catchUp(ctx context.Context, name string) bool {
 	}
 }
 
-// runBarriers runs barrier a and then each queued one, until none is left.
+// runBarriers runs the given barrier and then each queued one, until none is left.
 func (f *freshness) runBarriers(call *barrierCall) {
 	for call != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), checkTimeout)
 		call.err = f.barrier(ctx)
 		cancel()
+
 		f.mu.Lock()
 		close(call.done)
 		call = f.next

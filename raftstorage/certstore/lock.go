@@ -35,6 +35,7 @@ func (s *Storage) Lock(ctx context.Context, name string) error {
 	if strings.HasPrefix(name, "issue_cert_") {
 		try = func() error { return retryTransient(ctx, acquire) }
 	}
+
 	if err := try(); err != nil {
 		return withContextErr(ctx, err)
 	}
@@ -60,6 +61,7 @@ func (s *Storage) Unlock(ctx context.Context, name string) error {
 	if lock == nil {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, s.locks.nextUnlockTimeout())
 	defer cancel()
 	err := lock.Unlock(ctx)
@@ -92,6 +94,7 @@ func (s *Storage) RenewLockLease(ctx context.Context, name string, _ time.Durati
 	case lost == nil:
 		return &resource.Error{Code: resource.Conflict, Message: fmt.Sprintf("the lock %s is not held", name)}
 	}
+
 	lock, err := s.node.Lock(ctx, LockPrefix+name)
 	if err != nil {
 		return withContextErr(ctx, err)
@@ -114,7 +117,7 @@ func (h *heldLocks) state(name string) (lost *raftstorage.Lock, live bool) {
 	return lost, false
 }
 
-// replace substitutes k for the lost lock, or appends k if the lost lock is not listed.
+// replace substitutes lock for the lost one, or appends it if the lost one is not listed.
 func (h *heldLocks) replace(name string, lost, lock *raftstorage.Lock) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -122,6 +125,7 @@ func (h *heldLocks) replace(name string, lost, lock *raftstorage.Lock) {
 		h.byName[name][i] = lock
 		return
 	}
+
 	if h.byName == nil {
 		h.byName = map[string][]*raftstorage.Lock{}
 	}
@@ -139,6 +143,7 @@ func (h *heldLocks) take(name string) *raftstorage.Lock {
 	if len(locks) == 0 {
 		return nil
 	}
+
 	lock := locks[0]
 	locks = slices.Delete(locks, 0, 1)
 	if len(locks) == 0 {

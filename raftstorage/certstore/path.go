@@ -19,7 +19,7 @@ func cleanKey(key string) (string, error) {
 	return name, err
 }
 
-// cleanDir is like clean but allows the root, which is "".
+// cleanDir is like cleanKey but allows the root, which is "".
 func cleanDir(key string) (string, error) {
 	name := path.Clean("/" + key)[1:]
 	if len(name) > MaxKey {

@@ -46,16 +46,16 @@ func isCAKey(name string) bool {
 	return base == "root.key" || base == "intermediate.key"
 }
 
-// lockMissingCA is called when Load does not find name. If name is a CA certificate or key, begin acquires the CA's
-// lock and looks again; made is true if another node has created the file meanwhile. If name is a certificate and is
-// still missing, Caddy will now create the CA, so begin returns with the lock held. See [authorities.releaseIfComplete]
-// for the release.
+// lockMissingCA is called when Load does not find name. If name is a CA certificate or key, it acquires the CA's lock
+// and looks again; created is true if another node has created the file meanwhile. If name is a certificate and is
+// still missing, Caddy will now create the CA, so the lock stays held until [authorities.releaseIfComplete].
 func (s *Storage) lockMissingCA(ctx context.Context, name string) (created bool, err error) {
 	dir, ok := authorityOf(name)
 	partOfCA := ok && (isCACertificate(name) || isCAKey(name))
 	if !partOfCA || s.authorities.isCreating(dir) {
 		return false, nil
 	}
+
 	ctx, cancel := context.WithTimeoutCause(ctx, leaderTimeout, errors.New("timed out"))
 	defer cancel()
 	var lock *raftstorage.Lock
@@ -68,6 +68,7 @@ func (s *Storage) lockMissingCA(ctx context.Context, name string) (created bool,
 			"%s may have been created by another node, which is unreachable: %w", dir, err,
 		))
 	}
+
 	if _, found, err := s.get(name); found || err != nil || isCAKey(name) {
 		return found, errors.Join(err, lock.Unlock(ctx))
 	}
@@ -83,6 +84,7 @@ func (a *authorities) isCreating(dir string) bool {
 	return lock != nil && lock.Context().Err() == nil
 }
 
+// hold keeps the lock of the CA in dir until it is released or lost, or createCATimeout has passed.
 func (a *authorities) hold(dir string, lock *raftstorage.Lock) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -90,6 +92,7 @@ func (a *authorities) hold(dir string, lock *raftstorage.Lock) {
 		a.creating = map[string]*raftstorage.Lock{}
 	}
 	a.creating[dir] = lock
+
 	timer := time.AfterFunc(createCATimeout, func() { a.release(dir, lock) })
 	context.AfterFunc(lock.Context(), func() {
 		timer.Stop()
@@ -103,6 +106,7 @@ func (a *authorities) releaseIfComplete(name string) {
 	if !ok || path.Base(name) != "intermediate.key" {
 		return
 	}
+
 	a.mu.Lock()
 	lock := a.creating[dir]
 	a.mu.Unlock()
@@ -118,6 +122,7 @@ func (a *authorities) release(dir string, lock *raftstorage.Lock) {
 	a.drop(dir, lock)
 }
 
+// drop forgets the lock of the CA in dir, unless another lock has replaced it.
 func (a *authorities) drop(dir string, lock *raftstorage.Lock) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

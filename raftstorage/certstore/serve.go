@@ -69,6 +69,7 @@ func Serve(dir string, storage *Storage) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s := &Server{storage: storage, dir: dir, served: make(chan struct{}), locks: map[uint64]*clientLock{}}
 	s.server = &http.Server{Handler: s, ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute}
 	go func() {
@@ -82,9 +83,11 @@ func Serve(dir string, storage *Storage) (*Server, error) {
 func (s *Server) Close() error {
 	err := s.server.Close()
 	<-s.served
+
 	if removeErr := os.Remove(filepath.Join(s.dir, SocketName)); !errors.Is(removeErr, fs.ErrNotExist) {
 		err = errors.Join(err, removeErr)
 	}
+
 	for _, l := range s.clientLocks() {
 		l.once.Do(func() { close(l.release) })
 		<-l.released
@@ -100,6 +103,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		reply(w, errorAnswer(&resource.Error{Code: resource.BadRequest, Message: "the request cannot be read", Err: err}))
 		return
 	}
+
 	switch r.URL.Path {
 	case "/lock":
 		s.lock(w, r, q, true)
@@ -110,6 +114,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// handle performs the operation that path names. It serves everything except acquiring locks.
 func (s *Server) handle(ctx context.Context, path string, q question) (res answer) {
 	var err error
 	switch path {
@@ -137,6 +142,7 @@ func (s *Server) handle(ctx context.Context, path string, q question) (res answe
 			path,
 		)
 	}
+
 	if err != nil {
 		return errorAnswer(err)
 	}
@@ -158,6 +164,7 @@ func (s *Server) lock(w http.ResponseWriter, r *http.Request, q question, wait b
 	if wait {
 		acquire = func(ctx context.Context, name string) (bool, error) { return true, s.storage.Lock(ctx, name) }
 	}
+
 	ok, err := acquire(r.Context(), q.Key)
 	if err != nil || !ok {
 		a := answer{}
@@ -167,18 +174,21 @@ func (s *Server) lock(w http.ResponseWriter, r *http.Request, q question, wait b
 		reply(w, a)
 		return
 	}
+
 	l := &clientLock{release: make(chan struct{}), released: make(chan struct{})}
 	s.mu.Lock()
 	s.lastLockID++
 	id := s.lastLockID
 	s.locks[id] = l
 	s.mu.Unlock()
+
 	reply(w, answer{OK: true, Lock: id})
 	_ = http.NewResponseController(w).Flush() // if the client is gone, r.Context() ends the wait below
 	select {
 	case <-l.release:
 	case <-r.Context().Done():
 	}
+
 	l.err = s.storage.Unlock(context.WithoutCancel(r.Context()), q.Key)
 	s.mu.Lock()
 	delete(s.locks, id)
@@ -186,6 +196,7 @@ func (s *Server) lock(w http.ResponseWriter, r *http.Request, q question, wait b
 	close(l.released)
 }
 
+// unlock makes the request that holds a client's lock release it, and returns the result.
 func (s *Server) unlock(id uint64) error {
 	s.mu.Lock()
 	l := s.locks[id]

@@ -52,6 +52,7 @@ func listen(dir string) (l net.Listener, err error) {
 		}
 		return nil
 	})
+
 	if err != nil {
 		return nil, fmt.Errorf("socket for other processes: %w", err)
 	}

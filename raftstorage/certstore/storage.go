@@ -87,6 +87,7 @@ func (s *Storage) Store(ctx context.Context, key string, value []byte) error {
 			resource.TooLarge, "store %s: %d bytes exceed the limit of %d", name, len(value), MaxValue,
 		)
 	}
+
 	store := func() error { return s.store(ctx, name, value) }
 	switch {
 	case isProbe(name): // keep retrying, because certmagic abandons the order if its storage test fails
@@ -107,6 +108,7 @@ func (s *Storage) store(ctx context.Context, name string, value []byte) error {
 	if err != nil {
 		return fmt.Errorf("store %s: %w", name, err)
 	}
+
 	if isProbe(name) {
 		s.probes.put(name, value)
 		return nil
@@ -114,11 +116,14 @@ func (s *Storage) store(ctx context.Context, name string, value []byte) error {
 	if s.hasChildren(name) {
 		return pathError("store", name, errIsDirectory)
 	}
+
 	s.fresh.recordWrite()
+	// The write is conditional: no parent of name may be a value itself.
 	ops := []state.Op{{Key: fileKey(name), Data: data}}
 	for _, parent := range parents(name) {
 		ops = append(ops, state.Require(fileKey(parent), state.Condition{Mode: state.Absent}))
 	}
+
 	_, err = s.node.Propose(ctx, ops...)
 	if resource.CodeOf(err) == resource.PreconditionFailed {
 		return pathError("store", name, errNotDirectory)
@@ -126,6 +131,7 @@ func (s *Storage) store(ctx context.Context, name string, value []byte) error {
 	if err != nil {
 		return fmt.Errorf("store %s: %w", name, err)
 	}
+
 	s.authorities.releaseIfComplete(name)
 	return nil
 }
@@ -142,6 +148,7 @@ func (s *Storage) Load(ctx context.Context, key string) ([]byte, error) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return value, err
 	}
+
 	name, _ := cleanKey(key) // Read has validated it
 	created, lockErr := s.lockMissingCA(ctx, name)
 	if lockErr != nil {
@@ -160,17 +167,20 @@ func (s *Storage) Read(ctx context.Context, key string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if isProbe(name) {
 		if value, ok := s.probes.get(name); ok {
 			return value, nil
 		}
 		return nil, notExist("load", name)
 	}
+
 	challenge := isChallenge(name)
 	// For an ACME challenge, catch up with the leader before reading, because this node may hold an outdated token.
 	if challenge {
 		s.fresh.catchUp(ctx, name)
 	}
+
 	rec, found, err := s.get(name)
 	mayBeBehind := err == nil && !found && !challenge
 	if mayBeBehind && s.fresh.catchUp(ctx, name) {
@@ -182,6 +192,7 @@ func (s *Storage) Read(ctx context.Context, key string) ([]byte, error) {
 	if !found {
 		return nil, notExist("load", name)
 	}
+
 	value, err := s.decode(rec)
 	if err != nil {
 		return nil, fmt.Errorf("load %s: %w", name, err)
@@ -199,6 +210,7 @@ func (s *Storage) Delete(ctx context.Context, key string) error {
 		s.probes.delete(name)
 		return nil
 	}
+
 	s.fresh.catchUp(ctx, name)
 	for {
 		ops, err := s.deletions(ctx, name)
@@ -208,6 +220,7 @@ func (s *Storage) Delete(ctx context.Context, key string) error {
 		if len(ops) == 0 {
 			return nil
 		}
+
 		s.fresh.recordWrite()
 		if _, err = s.node.Propose(ctx, ops...); resource.CodeOf(err) == resource.PreconditionFailed {
 			// Another caller deleted one of the values first. Catch up, so that the next batch leaves that value out.
@@ -290,6 +303,7 @@ func (p *probes) put(name string, value []byte) {
 	if _, ok := p.values[name]; !ok {
 		p.order = append(p.order, name)
 	}
+
 	p.values[name] = append([]byte(nil), value...)
 	for len(p.order) > maxProbes {
 		delete(p.values, p.order[0])

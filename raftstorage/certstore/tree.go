@@ -20,6 +20,7 @@ func (s *Storage) Exists(_ context.Context, key string) bool {
 		_, ok := s.probes.get(name)
 		return ok
 	}
+
 	if name == "" {
 		return true
 	}
@@ -48,6 +49,7 @@ func (s *Storage) List(ctx context.Context, path string, recursive bool) ([]stri
 	if err != nil {
 		return nil, err
 	}
+
 	var keys []string
 	isFile := false
 	err = s.view(func(r *state.Reader) (err error) {
@@ -59,6 +61,7 @@ func (s *Storage) List(ctx context.Context, path string, recursive bool) ([]stri
 		keys, err = list(ctx, r, dirPrefix(dir), recursive)
 		return err
 	})
+
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("list %s: %w", dir, err)
@@ -78,6 +81,7 @@ func list(ctx context.Context, r *state.Reader, prefix string, recursive bool) (
 			keys = append(keys, key)
 		}
 	}
+
 	if !recursive { // TLS handshakes take this faster path
 		for key, err := range r.Level(ctx, state.File, "", prefix) {
 			if err != nil {
@@ -88,6 +92,7 @@ func list(ctx context.Context, r *state.Reader, prefix string, recursive bool) (
 		slices.SortFunc(keys, compareKeys)
 		return keys, nil
 	}
+
 	for rec, err := range r.Page(ctx, state.File, "", prefix, 0) {
 		if err == nil {
 			err = ctx.Err()
@@ -95,12 +100,14 @@ func list(ctx context.Context, r *state.Reader, prefix string, recursive bool) (
 		if err != nil {
 			return nil, err
 		}
+
 		rest := rec.Key.Name[len(prefix):]
 		for _, dir := range parents(rest) {
 			add(prefix + dir)
 		}
 		add(rec.Key.Name)
 	}
+
 	slices.SortFunc(keys, compareKeys)
 	return keys, nil
 }
@@ -118,6 +125,7 @@ func (s *Storage) Stat(_ context.Context, key string) (certmagic.KeyInfo, error)
 		info.Size = int64(len(value))
 		return info, nil
 	}
+
 	found := name == ""
 	err = s.view(func(r *state.Reader) error {
 		if rec, ok, err := r.Get(fileKey(name)); name != "" && (ok || err != nil) {
@@ -129,6 +137,7 @@ func (s *Storage) Stat(_ context.Context, key string) (certmagic.KeyInfo, error)
 			}
 			return err
 		}
+
 		for rec, err := range r.Page(context.Background(), state.File, "", dirPrefix(name), 0) {
 			if err != nil {
 				return err
@@ -140,6 +149,7 @@ func (s *Storage) Stat(_ context.Context, key string) (certmagic.KeyInfo, error)
 		}
 		return nil
 	})
+
 	if err != nil {
 		return info, fmt.Errorf("stat %s: %w", name, err)
 	}

@@ -25,6 +25,7 @@ func (s *Storage) encode(ctx context.Context, name string, value []byte) ([]byte
 	if isPublic(name) {
 		return append([]byte{formatPlain}, value...), nil
 	}
+
 	text, err := s.keys.Seal(ctx, fileKey(name), sealField, string(value))
 	if err != nil {
 		return nil, err

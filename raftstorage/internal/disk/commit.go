@@ -43,6 +43,7 @@ func ReadCommitIndex(d Dir) (*CommitIndex, error) {
 	if err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
 	}
+
 	data, err := io.ReadAll(io.LimitReader(f, commitSize+1))
 	if err == nil && len(data) == commitSize {
 		if index := binary.BigEndian.Uint64(data); bytes.Equal(data, encodeCommit(index)) {
@@ -53,6 +54,7 @@ func ReadCommitIndex(d Dir) (*CommitIndex, error) {
 	return c, f.Close()
 }
 
+// encodeCommit returns the contents of the commit index file: the index, followed by its CRC-32.
 func encodeCommit(index uint64) []byte {
 	data := binary.BigEndian.AppendUint64(make([]byte, 0, commitSize), index)
 	return binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(data))
@@ -73,11 +75,13 @@ func (c *CommitIndex) Advance(index uint64) error {
 	if c == nil {
 		return nil
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.valid && index <= c.index {
 		return nil
 	}
+
 	if err := c.write(encodeCommit(index)); err != nil {
 		return fmt.Errorf("record the commit index: %w", err)
 	}
@@ -86,10 +90,12 @@ func (c *CommitIndex) Advance(index uint64) error {
 	return nil
 }
 
+// write durably stores data. It overwrites a valid file in place, and otherwise replaces the file.
 func (c *CommitIndex) write(data []byte) (err error) {
 	if !c.valid {
 		return atomicfile.Write(c.path, data, true)
 	}
+
 	if c.file == nil {
 		if c.file, err = os.OpenFile(c.path, os.O_WRONLY|os.O_CREATE, 0o600); err != nil {
 			return err
@@ -110,6 +116,7 @@ func (c *CommitIndex) Reset() error {
 	if err := errors.Join(c.Close(), atomicfile.Remove(c.path), atomicfile.SyncDir(filepath.Dir(c.path))); err != nil {
 		return fmt.Errorf("data directory: %w", err)
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.index = 0

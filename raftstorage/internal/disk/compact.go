@@ -26,6 +26,7 @@ func worthCompacting(r boltfile.Report, size int64) bool { return r.Size > size 
 func compactLog(d Dir) (old *bolt.DB, err error) {
 	path := d.path(LogFile)
 	temp := path + ".compact"
+
 	err = Safely(func() (err error) {
 		old, err = bolt.Open(path, 0o600, LogOptions(false))
 		return err
@@ -33,6 +34,7 @@ func compactLog(d Dir) (old *bolt.DB, err error) {
 	if isTimeout(err) {
 		return nil, inUseError(d)
 	}
+
 	if err != nil {
 		return nil, fmt.Errorf("compact %s: %w", path, err)
 	}
@@ -45,6 +47,7 @@ func compactLog(d Dir) (old *bolt.DB, err error) {
 		err = errors.Join(err, atomicfile.Remove(temp), old.Close())
 		return nil, fmt.Errorf("compact %s: %w", path, err)
 	}
+
 	d.Logger().Info("the raft log was compacted", zap.String("file", path))
 	return old, nil
 }
@@ -54,12 +57,14 @@ func copyLog(from *bolt.DB, path string) error {
 	if err := atomicfile.Remove(path); err != nil {
 		return err
 	}
+
 	to, err := bolt.Open(path, 0o600, &bolt.Options{
 		NoFreelistSync: true, FreelistType: bolt.FreelistMapType, NoSync: true,
 	})
 	if err != nil {
 		return err
 	}
+
 	err = bolt.Compact(to, from, compactTx)
 	if err == nil {
 		err = to.Sync()

@@ -70,10 +70,12 @@ func OpenLog(d Dir) (*Log, error) {
 	if err := os.Chmod(d.Path, 0o700); err != nil && !errors.Is(err, os.ErrPermission) {
 		return nil, fmt.Errorf("data directory: %w", err)
 	}
+
 	report, err := checkLog(d)
 	if err != nil {
 		return nil, err
 	}
+
 	if worthCompacting(report, d.CompactSize) {
 		old, err := compactLog(d)
 		switch {
@@ -87,10 +89,12 @@ func OpenLog(d Dir) (*Log, error) {
 			defer old.Close()
 		}
 	}
+
 	opened, err := openBolt(d, report.Size == 0)
 	if err != nil {
 		return nil, err
 	}
+
 	info, err := os.Stat(d.path(LogFile))
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("data directory: %w", err), opened.Close())
@@ -98,6 +102,7 @@ func OpenLog(d Dir) (*Log, error) {
 	if err := writePIDFile(d); err != nil {
 		return nil, errors.Join(err, opened.Close())
 	}
+
 	return &Log{BoltStore: opened, info: info, dir: d}, nil
 }
 
@@ -133,6 +138,7 @@ func checkLog(d Dir) (report boltfile.Report, err error) {
 	if err != nil {
 		return report, fmt.Errorf("data directory: %w", err)
 	}
+
 	var shared *bolt.DB
 	err = Safely(func() (err error) {
 		shared, err = bolt.Open(path, 0o600, LogOptions(true))
@@ -144,6 +150,7 @@ func checkLog(d Dir) (report boltfile.Report, err error) {
 	if err != nil {
 		return report, d.DamagedLog(err)
 	}
+
 	if report, err = boltfile.Check(path); err != nil {
 		err = d.DamagedLog(err)
 	}
