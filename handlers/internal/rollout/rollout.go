@@ -34,7 +34,7 @@ type MatchResult struct {
 type Request struct {
 	candidate  *gateway.Candidate
 	env        Env
-	live, next MatchResult
+	live, cand MatchResult
 	// view records the changes that the request uses. It decides whether the request is affected, unless rerouted is
 	// set because the tables have different plans for it.
 	view      *overlay.View
@@ -47,46 +47,46 @@ type Request struct {
 // Begin matches a request in the candidate's table. It returns the match to serve, which is the candidate's for the
 // clients of a canary. The Request is nil if the candidate cannot affect r. r may get a new context.
 func Begin(
-	env Env, cand *gateway.Candidate, namespace string, r *http.Request, state *request.State, live MatchResult,
+	env Env, candidateTable *gateway.Candidate, namespace string, r *http.Request, state *request.State, live MatchResult,
 ) (MatchResult, *Request) {
-	var next MatchResult
-	next.Match, next.Err = env.Gateway.MatchCandidate(cand, namespace, r)
-	next.Match.Draw(r, &live.Match)
-	if cand.Record.Mode == candidate.Canary {
-		state.Canary = &cand.Record.ID
+	var cand MatchResult
+	cand.Match, cand.Err = env.Gateway.MatchCandidate(candidateTable, namespace, r)
+	cand.Match.Draw(r, &live.Match)
+	if candidateTable.Record.Mode == candidate.Canary {
+		state.Canary = &candidateTable.Record.ID
 	}
-	rerouted := !gateway.SameMatch(live.Match, live.Err, next.Match, next.Err)
-	if !rerouted && !cand.MayReach(live.Match) {
-		cand.Tally.Untouched()
-		revealStorage(cand.Record, r, live.Match)
+	rerouted := !gateway.SameMatch(live.Match, live.Err, cand.Match, cand.Err)
+	if !rerouted && !candidateTable.MayReach(live.Match) {
+		candidateTable.Tally.Untouched()
+		revealStorage(candidateTable.Record, r, live.Match)
 		return live, nil
 	}
-	req := &Request{candidate: cand, env: env, live: live, next: next, rerouted: rerouted}
+	req := &Request{candidate: candidateTable, env: env, live: live, cand: cand, rerouted: rerouted}
 	ctx := r.Context()
 	served := live
 	mode := overlay.Baseline
-	req.open.Route = countedRoute(next, live)
-	cand.Record.Assign(&req.open, request.ClientIP(r))
+	req.open.Route = countedRoute(cand, live)
+	candidateTable.Record.Assign(&req.open, request.ClientIP(r))
 	var caller storage.Caller
 	switch {
 	case req.open.InCanary:
 		state.InCanary = true
-		caller.Canary = cand.Record.ID
-		state.SetField("canary", cand.Record.ID)
-		ctx = cand.On(ctx)
-		served = next
+		caller.Canary = candidateTable.Record.ID
+		state.SetField("canary", candidateTable.Record.ID)
+		ctx = candidateTable.On(ctx)
+		served = cand
 		mode = overlay.InCanary
-	case cand.Record.Mode == candidate.Canary:
+	case candidateTable.Record.Mode == candidate.Canary:
 	case r.Header["Upgrade"] != nil || r.Method == http.MethodConnect:
 		req.upgrade = true
 	case !env.Queue.isFull():
-		req.recording = newRecording(r, state, cand.Applied())
+		req.recording = newRecording(r, state, candidateTable.Applied())
 		ctx = req.recording.start.With(ctx)
 	}
-	req.view = cand.Overlay.View(mode)
-	if cand.Record.Mode == candidate.Canary {
+	req.view = candidateTable.Overlay.View(mode)
+	if candidateTable.Record.Mode == candidate.Canary {
 		caller.Shares = req.view.SharesCache
-		caller.Changes = cand.Overlay.Changes
+		caller.Changes = candidateTable.Overlay.Changes
 		ctx = caller.With(ctx)
 	}
 	*r = *r.WithContext(req.view.With(ctx)) // in place: the replacer has the pointer
@@ -96,7 +96,7 @@ func Begin(
 	}
 	req.open.Affected = req.affected
 	req.open.Reaches = req.reaches
-	cand.Tally.Open(&req.open) // if the candidate has just ended, End does not count it
+	candidateTable.Tally.Open(&req.open) // if the candidate has just ended, End does not count it
 	return served, req
 }
 
@@ -140,19 +140,19 @@ func (req *Request) reaches() []int {
 	view := req.candidate.Overlay.View(overlay.Baseline)
 	mayRun := func(string) bool { return true }
 	view.Use(req.live.Match.Resources(mayRun, true)...)
-	view.Use(req.next.Match.Resources(mayRun, true)...)
+	view.Use(req.cand.Match.Resources(mayRun, true)...)
 	return append(view.Used(), req.view.Used()...)
 }
 
-// expected reports whether the canary is meant to give the request this error status or redirect.
-func (req *Request) expected(status int, state *request.State) bool {
+// isExpected reports whether the canary is meant to give the request this error status or redirect.
+func (req *Request) isExpected(status int, state *request.State) bool {
 	record := req.candidate.Record
 	isJudged := status >= http.StatusBadRequest || req.open.Redirected
 	if record.Expected == nil || !isJudged || status == httpmsg.StatusClientClosed {
 		return false
 	}
 	var resources []string
-	for _, m := range [...]gateway.Match{req.live.Match, req.next.Match} {
+	for _, m := range [...]gateway.Match{req.live.Match, req.cand.Match} {
 		if m.Route != nil {
 			resources = append(resources, "route/"+m.Names().Namespace+"/"+m.Names().Route)
 		}
@@ -161,7 +161,7 @@ func (req *Request) expected(status int, state *request.State) bool {
 		resources = append(resources, record.Changes[i].Name())
 	}
 	// Once a request is proxied, only a timeout or a hook replaces the status of the upstream.
-	hasHooks := req.next.Match.Route != nil && req.next.Match.RunsScripts()
+	hasHooks := req.cand.Match.Route != nil && req.cand.Match.RunsScripts()
 	relayed := state.CalledService() != "" && status != http.StatusGatewayTimeout && !hasHooks
 	return record.Expects(resources, status, relayed)
 }
@@ -188,23 +188,23 @@ func (req *Request) FallThrough(fallsThrough func(error) bool) {
 	tally := req.candidate.Tally
 	defer tally.End()
 	switch {
-	case fallsThrough(req.next.Err) && fallsThrough(req.live.Err):
+	case fallsThrough(req.cand.Err) && fallsThrough(req.live.Err):
 		tally.Untouched()
 	case req.candidate.Record.Mode == candidate.Canary:
 		tally.Touched()
 	case req.recording == nil:
 		tally.Touched()
 		tally.Skipped()
-	case req.next.Err != nil:
+	case req.cand.Err != nil:
 		tally.Touched()
 		tally.Differs(
-			candidate.Difference{Status: request.StatusOf(req.live.Err), NewStatus: request.StatusOf(req.next.Err)},
+			candidate.Difference{Status: request.StatusOf(req.live.Err), NewStatus: request.StatusOf(req.cand.Err)},
 			req.recording.example(""),
 		)
 	default:
-		names := req.next.Match.Names()
+		names := req.cand.Match.Names()
 		view := req.candidate.Overlay.View(overlay.Baseline)
-		view.Use(req.next.Match.Resources(func(string) bool { return false }, false)...)
+		view.Use(req.cand.Match.Resources(func(string) bool { return false }, false)...)
 		tally.Touched()
 		tally.Exercised(view.Used())
 		tally.Differs(
@@ -226,22 +226,22 @@ func (req *Request) End(sent, status int, state *request.State) {
 		req.open.CacheHit = cache == "hit" || cache == "stale"
 		req.open.Saved = state.TimeSaved()
 		req.open.Redirected = req.wasRedirected(status, state)
-		req.open.Expected = req.expected(status, state)
+		req.open.Expected = req.isExpected(status, state)
 
-		bad := failed(state.Result, status)
-		succeeded := !bad && status < http.StatusBadRequest && !req.open.Redirected
+		failed := isFailure(state.Result, status)
+		succeeded := !failed && status < http.StatusBadRequest && !req.open.Redirected
 		req.countCalls(state, succeeded || req.open.Expected)
-		if backgroundFailed := state.Script.Background(); backgroundFailed != nil && !bad {
+		if backgroundFailed := state.Script.Background(); backgroundFailed != nil && !failed {
 			go func() { req.countServed(status, backgroundFailed()) }() // the hook's timeout ends the wait
 		} else {
-			req.countServed(status, bad)
+			req.countServed(status, failed)
 		}
 		return
 	}
 
 	if req.candidate.Record.Rules >= candidate.Rules2 && req.affected() {
 		// The live route comes first, because findings have its name.
-		tally.Rehearsed(countedRoute(req.live, req.next), req.reaches())
+		tally.Rehearsed(countedRoute(req.live, req.cand), req.reaches())
 	}
 
 	switch {
@@ -249,7 +249,7 @@ func (req *Request) End(sent, status int, state *request.State) {
 		tally.Untouched()
 	case req.upgrade:
 		req.countUpgrade()
-	case req.rehearse(sent, state):
+	case req.queueReplay(sent, state):
 		return // the replay ends it
 	default:
 		tally.Reached(req.reaches())
@@ -271,15 +271,15 @@ func (req *Request) countServed(status int, failed bool) {
 	tally.Served(&req.open, status, failed)
 }
 
-// failed reports whether a request counts against its group in a canary. A client that gives up does, because a
+// isFailure reports whether a request counts against its group in a canary. A client that gives up does, because a
 // change may have made it wait.
-func failed(outcome tail.Outcome, status int) bool {
+func isFailure(outcome tail.Outcome, status int) bool {
 	return outcome == tail.Upstream || outcome == tail.Script || status >= http.StatusInternalServerError ||
 		status == httpmsg.StatusClientClosed
 }
 
-// rehearse queues the replay, and reports whether it has.
-func (req *Request) rehearse(status int, live *request.State) bool {
+// queueReplay queues the replay, and reports whether it has.
+func (req *Request) queueReplay(status int, live *request.State) bool {
 	tally := req.candidate.Tally
 	id := req.candidate.Record.ID
 	tally.Touched()
@@ -295,7 +295,7 @@ func (req *Request) rehearse(status int, live *request.State) bool {
 	req.recording.start.Secrets = &state.secrets
 	c := &comparison{
 		replayer:  replayer{rehearser, state, req.candidate},
-		recording: req.recording, live: req.live, cand: req.next, table: req.env.Table,
+		recording: req.recording, live: req.live, cand: req.cand, table: req.env.Table,
 		status: status, affected: req.affected(), reaches: req.open.Reaches,
 	}
 	return req.env.Queue.add(func() {

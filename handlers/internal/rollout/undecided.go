@@ -15,22 +15,22 @@ import (
 const cachePolicy = "cache"
 
 // whyUndecided says why two replays that agree do not show that the request would be handled as before, or returns "".
-func (c *comparison) whyUndecided(live, next *outcome) string {
+func (c *comparison) whyUndecided(live, cand *outcome) string {
 	isCache := func(s resource.Step) bool { return s.Policy == cachePolicy }
-	cached := len(steps(c.live.Match, isCache)) > 0
-	rejectedAnyway := next.policy != "" && len(next.steps) == 0 // by a policy, so a new cache makes no difference
+	cached := len(selectSteps(c.live.Match, isCache)) > 0
+	rejectedAnyway := cand.policy != "" && len(cand.steps) == 0 // by a policy, so a new cache makes no difference
 	switch {
-	case next.wrongForm:
+	case cand.wrongForm:
 		return "the upstream request asks for another encoding, range or condition than the live response has"
-	case live.stopped != next.stopped:
+	case live.stopped != cand.stopped:
 		return "the upstream's response is not known"
 	case c.expired == nil && !c.reproduced(live.status, cached):
 		return "the replay did not reproduce the live status"
 	case !sameCaching(c.live.Match, c.cand.Match) && (cached || !rejectedAnyway):
 		return "the change alters the policy cache, which a rehearsal does not run"
-	case next.stopped && !c.sameResponsePath(next):
+	case cand.stopped && !c.sameResponsePath(cand):
 		return "the live request did not reach the upstream, as after a cache hit, so changed response handling did not run"
-	case next.bodyless && !c.sameBodySteps(live, next):
+	case cand.bodyless && !c.sameBodySteps(live, cand):
 		return "a changed step may process a response body that was not read completely, or is larger than 256 KiB"
 	}
 	return ""
@@ -49,37 +49,37 @@ func (c *comparison) reproduced(status int, cached bool) bool {
 }
 
 // sameResponsePath reports whether the same response of the upstream would become the same response to the client.
-func (c *comparison) sameResponsePath(next *outcome) bool {
+func (c *comparison) sameResponsePath(cand *outcome) bool {
 	editsResponses := func(s resource.Step) bool {
 		spec, ok := policy.Lookup(s.Policy)
 		return !ok || spec.Traits.Phase == policy.PhaseAny || spec.Traits.Phase == policy.PhaseCORS
 	}
 	sameHandling := c.live.Match.SameCode(c.cand.Match) &&
-		reflect.DeepEqual(steps(c.live.Match, editsResponses), steps(c.cand.Match, editsResponses))
+		reflect.DeepEqual(selectSteps(c.live.Match, editsResponses), selectSteps(c.cand.Match, editsResponses))
 	if !sameHandling {
 		return false
 	}
 	scriptInputsChange := c.cand.Match.RunsScripts() &&
-		c.candidate.Overlay.ChangesAny(next.Namespace, "secret", "collection", "document", "service")
+		c.candidate.Overlay.ChangesAny(cand.Namespace, "secret", "collection", "document", "service")
 	return !scriptInputsChange
 }
 
 // sameBodySteps reports whether the steps of both chains would do the same to a response body.
-func (c *comparison) sameBodySteps(live, next *outcome) bool {
+func (c *comparison) sameBodySteps(live, cand *outcome) bool {
 	mayEdit := func(s resource.Step) bool {
 		spec, ok := policy.Lookup(s.Policy)
 		return ok && (spec.Traits.Phase == policy.PhaseAny || spec.Traits.ReportsUsage)
 	}
-	bodyIsRead := live.stepNeeds.Body || next.stepNeeds.Body
-	sameEditors := reflect.DeepEqual(steps(c.live.Match, mayEdit), steps(c.cand.Match, mayEdit))
-	return sameEditors && (!bodyIsRead || c.sameResponsePath(next))
+	bodyIsRead := live.stepNeeds.Body || cand.stepNeeds.Body
+	sameEditors := reflect.DeepEqual(selectSteps(c.live.Match, mayEdit), selectSteps(c.cand.Match, mayEdit))
+	return sameEditors && (!bodyIsRead || c.sameResponsePath(cand))
 }
 
 // sameCaching reports whether two routes have the same caches, with the same steps behind them. A step that moves from
 // one side of a cache to the other runs for other requests.
 func sameCaching(a, b gateway.Match) bool {
-	behind := func(m gateway.Match) (all []resource.Step) {
-		for _, s := range steps(m, func(resource.Step) bool { return true }) {
+	fromFirstCache := func(m gateway.Match) (all []resource.Step) {
+		for _, s := range selectSteps(m, func(resource.Step) bool { return true }) {
 			if s.Policy == cachePolicy {
 				all = append(all, s)
 			} else if len(all) > 0 {
@@ -88,11 +88,11 @@ func sameCaching(a, b gateway.Match) bool {
 		}
 		return all
 	}
-	return reflect.DeepEqual(behind(a), behind(b))
+	return reflect.DeepEqual(fromFirstCache(a), fromFirstCache(b))
 }
 
-// steps returns the selected steps of a match, or nil.
-func steps(m gateway.Match, selected func(resource.Step) bool) []resource.Step {
+// selectSteps returns the selected steps of a match, or nil.
+func selectSteps(m gateway.Match, selected func(resource.Step) bool) []resource.Step {
 	if m.Route == nil || m.Chain() == nil {
 		return nil
 	}

@@ -26,7 +26,7 @@ func (req *Request) countCalls(state *request.State, succeeded bool) {
 
 	// The request's own view has the services that hooks and steps have chosen, but not the route or its service.
 	ofRoute := req.candidate.Overlay.View(overlay.Baseline)
-	if m, called := req.next.Match, state.CalledService(); called != "" {
+	if m, called := req.cand.Match, state.CalledService(); called != "" {
 		noHookRan := func(string) bool { return false }
 		ofRoute.Use(m.Resources(noHookRan, called == m.Names().Service)...)
 	}

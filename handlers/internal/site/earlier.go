@@ -21,24 +21,24 @@ func (p *Place) Examined(r *http.Request) bool {
 	if p.personalizes || !p.forwardsAuth {
 		return p.personalizes
 	}
-	_, asked := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Get("http.reverse_proxy.status_code")
-	return asked
+	_, authServerAsked := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Get("http.reverse_proxy.status_code")
+	return authServerAsked
 }
 
 // noteEarlier records what routes do before the handler. forSome is true if only some clients reach them.
-func (p *Place) noteEarlier(t tree, routes caddyhttp.RouteList, forSome bool) {
+func (p *Place) noteEarlier(t tree, routes caddyhttp.RouteList, onlySomeClients bool) {
 	for _, route := range routes {
-		forSome := forSome || len(clientMatchers(route.MatcherSets)) > 0
+		onlySomeClients := onlySomeClients || len(clientMatchers(route.MatcherSets)) > 0
 		for _, handler := range route.Handlers {
 			if _, ok := handler.(*reverseproxy.Handler); ok {
 				p.forwardsAuth = true
 				continue
 			}
 			for _, value := range selectingValues(handler) {
-				p.personalizes = p.personalizes || forSome || describesClient(value)
+				p.personalizes = p.personalizes || onlySomeClients || describesClient(value)
 			}
 			inner, nested := t.enter(handler)
-			p.noteEarlier(inner, nested, forSome)
+			p.noteEarlier(inner, nested, onlySomeClients)
 		}
 	}
 }
@@ -74,23 +74,23 @@ func describesClient(value string) bool {
 	})
 }
 
-// blocks reports whether no request gets through the earlier routes of a position. The last of them leads to the
+// blocksAll reports whether no request gets through the earlier routes of a position. The last of them leads to the
 // position, so its matchers hold, and its last handler has the earlier routes of the next level.
-func (t tree) blocks(earlier caddyhttp.RouteList) bool {
+func (t tree) blocksAll(earlier caddyhttp.RouteList) bool {
 	if len(earlier) == 0 {
 		return false
 	}
 	last := len(earlier) - 1
-	own := earlier[last].Handlers
-	_, next := t.enter(own[len(own)-1])
-	return t.endAll(earlier[:last]) || t.blocks(next) || slices.ContainsFunc(own[:len(own)-1], t.ends)
+	ownHandlers := earlier[last].Handlers
+	_, nextLevel := t.enter(ownHandlers[len(ownHandlers)-1])
+	return t.routesAlwaysRespond(earlier[:last]) || t.blocksAll(nextLevel) || slices.ContainsFunc(ownHandlers[:len(ownHandlers)-1], t.alwaysResponds)
 }
 
-// endAll reports whether the routes respond to every request.
-func (t tree) endAll(routes caddyhttp.RouteList) bool {
+// routesAlwaysRespond reports whether the routes respond to every request.
+func (t tree) routesAlwaysRespond(routes caddyhttp.RouteList) bool {
 	passable := map[string]bool{} // the groups of handle blocks that a request can leave through an earlier block
 	for _, route := range routes {
-		if !slices.ContainsFunc(route.Handlers, t.ends) {
+		if !slices.ContainsFunc(route.Handlers, t.alwaysResponds) {
 			passable[route.Group] = route.Group != ""
 		} else if len(route.MatcherSets) == 0 && !passable[route.Group] {
 			return true
@@ -99,9 +99,9 @@ func (t tree) endAll(routes caddyhttp.RouteList) bool {
 	return false
 }
 
-func (t tree) ends(handler caddyhttp.MiddlewareHandler) bool {
+func (t tree) alwaysResponds(handler caddyhttp.MiddlewareHandler) bool {
 	if block, ok := handler.(*caddyhttp.Subroute); ok {
-		return t.endAll(block.Routes)
+		return t.routesAlwaysRespond(block.Routes)
 	}
-	return new(collector).handler(t, handler, nil)
+	return new(collector).collectHandler(t, handler, nil)
 }

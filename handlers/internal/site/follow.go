@@ -47,7 +47,7 @@ func (s *Site) Follow(sample Sample) []Stop {
 	w := walk{sample: sample, replacer: caddy.NewReplacer(), known: map[string]match{}}
 	w.request = caddyhttp.PrepareRequest(r, w.replacer, request.Discard(), new(caddyhttp.Server))
 
-	w.routes(s.tree, s.routes, nil, true)
+	w.followRoutes(s.tree, s.routes, nil, true)
 	return w.stops
 }
 
@@ -62,9 +62,9 @@ type walk struct {
 	gateways int              // how many dgate handlers [Sample.WithoutGateway] has left out
 }
 
-// routes adds the stops of routes that are within the blocks outer. reached says whether the request gets to them, and
-// the result whether it can get past them.
-func (w *walk) routes(t tree, routes caddyhttp.RouteList, outer []block, reached bool) (passes bool) {
+// followRoutes adds the stops of routes that are within the blocks outer. reached says whether the request gets to
+// them, and the result whether it can get past them.
+func (w *walk) followRoutes(t tree, routes caddyhttp.RouteList, outer []block, reached bool) (passes bool) {
 	takenGroups := map[string]bool{} // Caddy runs only one route of a group, such as one handle block
 	for i := range routes {
 		route := &routes[i]
@@ -75,7 +75,7 @@ func (w *walk) routes(t tree, routes caddyhttp.RouteList, outer []block, reached
 
 		enters := reached && !takenGroups[route.Group]
 		urlBefore, knownBefore, gatewaysBefore := *w.request.URL, maps.Clone(w.known), w.gateways
-		leaves := w.handlers(t, append(slices.Clip(outer), block{route, matched}), enters)
+		leaves := w.followHandlers(t, append(slices.Clip(outer), block{route, matched}), enters)
 
 		isOnlyForGateway := leaves && route.Group != "" && w.gateways > gatewaysBefore
 		certain := enters && matched == always && !isOnlyForGateway
@@ -101,11 +101,11 @@ func (w *walk) routes(t tree, routes caddyhttp.RouteList, outer []block, reached
 	return reached
 }
 
-// handlers is like routes, for the handlers of the last block.
-func (w *walk) handlers(t tree, blocks []block, reached bool) (passes bool) {
+// followHandlers is like routes, for the handlers of the last block.
+func (w *walk) followHandlers(t tree, blocks []block, reached bool) (passes bool) {
 	for _, handler := range blocks[len(blocks)-1].route.Handlers {
 		if inner, nested := t.enterBlock(handler); nested != nil {
-			reached = w.routes(inner, nested, blocks, reached)
+			reached = w.followRoutes(inner, nested, blocks, reached)
 			continue
 		}
 		if h, ok := handler.(*rewrite.Rewrite); ok {
@@ -129,7 +129,7 @@ func (w *walk) handlers(t tree, blocks []block, reached bool) (passes bool) {
 		if stop.Role == Gateway {
 			reached = reached && w.sample.FallsThrough(handler, stop.Path)
 		} else {
-			reached = reached && !t.ends(handler)
+			reached = reached && !t.alwaysResponds(handler)
 		}
 	}
 	return reached

@@ -19,7 +19,7 @@ func Intercepted(
 	ctx := context.WithValue(context.Background(), caddy.ReplacerCtxKey, caddy.NewReplacer())
 	r := &http.Request{Method: method, Host: host, URL: &url.URL{Path: path}}
 	p := probe{request: r.WithContext(ctx), selects: selects}
-	if found := p.find(tree{server: server}, server.Routes); p.answered {
+	if found := p.find(tree{server: server}, server.Routes); p.responded {
 		return found
 	}
 	return nil
@@ -27,16 +27,16 @@ func Intercepted(
 
 // probe follows a request through routes, and continues past the directive that responds to it.
 type probe struct {
-	request  *http.Request
-	selects  func(caddyhttp.MiddlewareHandler) bool
-	answered bool
+	request   *http.Request
+	selects   func(caddyhttp.MiddlewareHandler) bool
+	responded bool
 }
 
 func (p *probe) find(t tree, routes caddyhttp.RouteList) caddyhttp.MiddlewareHandler {
 	entered := map[string]bool{} // Caddy runs only one route of a group
 	for _, route := range routes {
 		matches := len(route.MatcherSets) == 0 || slices.ContainsFunc(route.MatcherSets, p.matches)
-		if !matches || (entered[route.Group] && !p.answered) {
+		if !matches || (entered[route.Group] && !p.responded) {
 			continue
 		}
 		entered[route.Group] = route.Group != ""
@@ -49,7 +49,7 @@ func (p *probe) find(t tree, routes caddyhttp.RouteList) caddyhttp.MiddlewareHan
 					return found
 				}
 			}
-			p.answered = p.answered || t.ends(handler)
+			p.responded = p.responded || t.alwaysResponds(handler)
 		}
 	}
 	return nil

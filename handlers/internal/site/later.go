@@ -37,13 +37,13 @@ func (rule Rule) Covers(r *http.Request) bool {
 
 // CoversBelow reports whether some path with a prefix may reach the rule.
 func (rule Rule) CoversBelow(prefix string) bool {
-	meets := func(pattern string) bool {
+	overlapsPrefix := func(pattern string) bool {
 		literal, _, wild := strings.Cut(pattern, "*")
 		return strings.HasPrefix(literal, prefix) || (wild && strings.HasPrefix(prefix, literal))
 	}
 	excludes := func(matcher any) bool {
 		paths, ok := matcher.(*caddyhttp.MatchPath)
-		return ok && !slices.ContainsFunc(*paths, meets)
+		return ok && !slices.ContainsFunc(*paths, overlapsPrefix)
 	}
 	admits := func(set caddyhttp.MatcherSet) bool { return !slices.ContainsFunc(set, excludes) }
 	return !slices.ContainsFunc(rule.scope, func(sets caddyhttp.MatcherSets) bool {
@@ -66,8 +66,8 @@ type collector struct {
 	rewritten bool // later matchers may see another URL, so they no longer narrow the scope
 }
 
-// routes reports whether no request gets past the routes.
-func (c *collector) routes(t tree, routes caddyhttp.RouteList, outer scope) (ends bool) {
+// collectRoutes reports whether no request gets past the routes.
+func (c *collector) collectRoutes(t tree, routes caddyhttp.RouteList, outer scope) (ends bool) {
 	for _, route := range routes {
 		within := outer
 		rewritten := c.rewritten
@@ -78,7 +78,7 @@ func (c *collector) routes(t tree, routes caddyhttp.RouteList, outer scope) (end
 			c.rules = append(c.rules, Rule{"the matcher " + name, reads, within})
 		}
 		responds := slices.ContainsFunc(route.Handlers, func(h caddyhttp.MiddlewareHandler) bool {
-			return c.handler(t, h, within)
+			return c.collectHandler(t, h, within)
 		})
 		if !responds && !route.Terminal {
 			continue
@@ -91,14 +91,14 @@ func (c *collector) routes(t tree, routes caddyhttp.RouteList, outer scope) (end
 	return false
 }
 
-// handler reports whether no request gets past the handler.
-func (c *collector) handler(t tree, handler caddyhttp.MiddlewareHandler, within scope) (ends bool) {
+// collectHandler reports whether no request gets past the handler.
+func (c *collector) collectHandler(t tree, handler caddyhttp.MiddlewareHandler, within scope) (ends bool) {
 	switch h := handler.(type) {
 	case *caddyhttp.StaticResponse:
 		return h.StatusCode != "103" // Early Hints
 	case *reverseproxy.Handler:
 		continues := slices.ContainsFunc(h.HandleResponse, func(response caddyhttp.ResponseHandler) bool {
-			return len(response.Routes) > 0 && !new(collector).routes(t, response.Routes, nil)
+			return len(response.Routes) > 0 && !new(collector).collectRoutes(t, response.Routes, nil)
 		})
 		if continues {
 			c.rules = append(c.rules, Rule{"forward_auth", policyinfo.User, within})
@@ -121,5 +121,5 @@ func (c *collector) handler(t tree, handler caddyhttp.MiddlewareHandler, within 
 		c.rewritten = true
 	}
 	inner, nested := t.enter(handler)
-	return c.routes(inner, nested, within)
+	return c.collectRoutes(inner, nested, within)
 }

@@ -48,7 +48,7 @@ func (w *walk) matchAny(sets caddyhttp.MatcherSets) match {
 
 func (w *walk) matchOne(matcher any) match {
 	if len(w.known) > 0 {
-		if result, ok := w.known[describe(matcher)]; ok {
+		if result, ok := w.known[matcherKey(matcher)]; ok {
 			return result
 		}
 	}
@@ -86,15 +86,15 @@ func (w *walk) accepts(matcher any) bool {
 func (w *walk) assumeRejected(sets caddyhttp.MatcherSets) {
 	for _, set := range sets {
 		// Of several open matchers, any may have been the one that failed.
-		if open := w.openMatchers(set); len(open) == 1 {
-			w.assume(open[0], never)
+		if undecided := w.undecidedMatchers(set); len(undecided) == 1 {
+			w.assume(undecided[0], never)
 		}
 	}
 }
 
 // assume notes the result of a matcher, and that of the matchers within a "not".
 func (w *walk) assume(matcher any, result match) {
-	w.known[describe(matcher)] = result
+	w.known[matcherKey(matcher)] = result
 
 	not, ok := matcher.(*caddyhttp.MatchNot)
 	switch {
@@ -102,29 +102,29 @@ func (w *walk) assume(matcher any, result match) {
 	case result == always:
 		w.assumeRejected(not.MatcherSets)
 	case len(not.MatcherSets) == 1:
-		for _, inner := range w.openMatchers(not.MatcherSets[0]) {
+		for _, inner := range w.undecidedMatchers(not.MatcherSets[0]) {
 			w.assume(inner, always)
 		}
 	}
 }
 
-// openMatchers returns the matchers on which the result of a set depends.
-func (w *walk) openMatchers(set caddyhttp.MatcherSet) []any {
-	var open []any
+// undecidedMatchers returns the matchers on which the result of a set depends.
+func (w *walk) undecidedMatchers(set caddyhttp.MatcherSet) []any {
+	var undecided []any
 	for _, matcher := range set {
 		switch w.matchOne(matcher) {
 		case never:
 			return nil
 		case maybe:
-			open = append(open, matcher)
+			undecided = append(undecided, matcher)
 		case always:
 		}
 	}
-	return open
+	return undecided
 }
 
-// describe returns the same text for matchers that are configured alike.
-func describe(matcher any) string {
+// matcherKey returns the same text for matchers that are configured alike.
+func matcherKey(matcher any) string {
 	not, ok := matcher.(*caddyhttp.MatchNot)
 	if !ok {
 		config, _ := json.Marshal(matcher) // it was made from JSON
@@ -136,7 +136,7 @@ func describe(matcher any) string {
 	for _, set := range not.MatcherSets {
 		var inner []string
 		for _, m := range set {
-			inner = append(inner, describe(m))
+			inner = append(inner, matcherKey(m))
 		}
 		slices.Sort(inner)
 		sets = append(sets, strings.Join(inner, " and "))

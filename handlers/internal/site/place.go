@@ -53,11 +53,11 @@ func Find(server *caddyhttp.Server, selects func(caddyhttp.MiddlewareHandler) bo
 		return nil
 	}
 	t := tree{server: server}
-	for _, at := range t.locate(server.Routes, selects) {
+	for _, pos := range t.locate(server.Routes, selects) {
 		var later collector
-		later.routes(t, at.later, nil)
-		place := Place{Hosts: at.hosts, Later: later.rules, Unreachable: t.blocks(at.earlier)}
-		place.noteEarlier(t, at.earlier, false)
+		later.collectRoutes(t, pos.later, nil)
+		place := Place{Hosts: pos.hosts, Later: later.rules, Unreachable: t.blocksAll(pos.earlier)}
+		place.noteEarlier(t, pos.earlier, false)
 		places = append(places, place)
 	}
 	return places
@@ -109,8 +109,8 @@ func (t tree) locate(routes caddyhttp.RouteList, selects func(caddyhttp.Middlewa
 			if selects(handler) {
 				found = []position{{}}
 			}
-			for _, at := range found {
-				all = append(all, at.within(routes, i, j))
+			for _, pos := range found {
+				all = append(all, pos.within(routes, i, j))
 			}
 		}
 	}

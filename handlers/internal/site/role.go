@@ -29,14 +29,14 @@ const caddyPackages = "github.com/caddyserver/caddy/v2/"
 func (t tree) roleOf(handler caddyhttp.MiddlewareHandler) Role {
 	switch h := handler.(type) {
 	case *reverseproxy.Handler:
-		if t.ends(h) {
+		if t.alwaysResponds(h) {
 			return Proxy
 		}
 		return Login
 	case *caddyhttp.StaticError:
 		return Response
 	case *caddyhttp.StaticResponse:
-		if h.Headers.Get("Location") != "" || !t.ends(h) { // redir, or Early Hints
+		if h.Headers.Get("Location") != "" || !t.alwaysResponds(h) { // redir, or Early Hints
 			return Other
 		}
 		return Response
