@@ -294,9 +294,14 @@ func (req *Request) queueReplay(status int, live *request.State) bool {
 	state := req.env.Queue.stateOf(id, req.env.Chains, rehearser)
 	req.recording.start.Secrets = &state.secrets
 	c := &comparison{
-		replayer:  replayer{rehearser, state, req.candidate},
-		recording: req.recording, live: req.live, cand: req.cand, table: req.env.Table,
-		status: status, affected: req.affected(), reaches: req.open.Reaches,
+		replayer:  replayer{rehearser: rehearser, state: state, candidate: req.candidate},
+		recording: req.recording,
+		live:      req.live,
+		cand:      req.cand,
+		table:     req.env.Table,
+		status:    status,
+		affected:  req.affected(),
+		reaches:   req.open.Reaches,
 	}
 	return req.env.Queue.add(func() {
 		defer tally.End()

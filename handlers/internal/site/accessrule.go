@@ -28,13 +28,13 @@ const (
 func AccessTo(stops []Stop) Access {
 	target := stops[len(stops)-1]
 	if checksAddress(clientParts(target.blocks)) {
-		return Access{AllowList, "a matcher on the client's address"}
+		return Access{Level: AllowList, Rule: "a matcher on the client's address"}
 	}
 
 	var strictest Access
 	for _, stop := range stops[:len(stops)-1] {
 		if level := stop.levelFor(target); level > strictest.Level {
-			strictest = Access{level, stop.Name()}
+			strictest = Access{Level: level, Rule: stop.Name()}
 		}
 	}
 	return strictest

@@ -83,7 +83,9 @@ func (t tree) blocksAll(earlier caddyhttp.RouteList) bool {
 	last := len(earlier) - 1
 	ownHandlers := earlier[last].Handlers
 	_, nextLevel := t.enter(ownHandlers[len(ownHandlers)-1])
-	return t.routesAlwaysRespond(earlier[:last]) || t.blocksAll(nextLevel) || slices.ContainsFunc(ownHandlers[:len(ownHandlers)-1], t.alwaysResponds)
+	return t.routesAlwaysRespond(earlier[:last]) ||
+		t.blocksAll(nextLevel) ||
+		slices.ContainsFunc(ownHandlers[:len(ownHandlers)-1], t.alwaysResponds)
 }
 
 // routesAlwaysRespond reports whether the routes respond to every request.

@@ -74,7 +74,9 @@ func (w *walk) followRoutes(t tree, routes caddyhttp.RouteList, outer []block, r
 		}
 
 		enters := reached && !takenGroups[route.Group]
-		urlBefore, knownBefore, gatewaysBefore := *w.request.URL, maps.Clone(w.known), w.gateways
+		urlBefore := *w.request.URL
+		knownBefore := maps.Clone(w.known)
+		gatewaysBefore := w.gateways
 		leaves := w.followHandlers(t, append(slices.Clip(outer), block{route, matched}), enters)
 
 		isOnlyForGateway := leaves && route.Group != "" && w.gateways > gatewaysBefore

@@ -75,7 +75,7 @@ func (c *collector) collectRoutes(t tree, routes caddyhttp.RouteList, outer scop
 			within = append(slices.Clip(outer), urlMatchers(route.MatcherSets))
 		}
 		for name, reads := range clientMatchers(route.MatcherSets) {
-			c.rules = append(c.rules, Rule{"the matcher " + name, reads, within})
+			c.rules = append(c.rules, Rule{Name: "the matcher " + name, Reads: reads, scope: within})
 		}
 		responds := slices.ContainsFunc(route.Handlers, func(h caddyhttp.MiddlewareHandler) bool {
 			return c.collectHandler(t, h, within)
@@ -101,13 +101,13 @@ func (c *collector) collectHandler(t tree, handler caddyhttp.MiddlewareHandler, 
 			return len(response.Routes) > 0 && !new(collector).collectRoutes(t, response.Routes, nil)
 		})
 		if continues {
-			c.rules = append(c.rules, Rule{"forward_auth", policyinfo.User, within})
+			c.rules = append(c.rules, Rule{Name: "forward_auth", Reads: policyinfo.User, scope: within})
 		}
 		return !continues
 	}
 	name := caddy.GetModuleName(handler)
 	if isLogin(name) {
-		c.rules = append(c.rules, Rule{name, policyinfo.User, within})
+		c.rules = append(c.rules, Rule{Name: name, Reads: policyinfo.User, scope: within})
 	}
 	switch name {
 	case "error", "copy_response", "metrics":
@@ -116,7 +116,7 @@ func (c *collector) collectHandler(t tree, handler caddyhttp.MiddlewareHandler, 
 		options, _ := json.Marshal(handler) // it came from JSON
 		return !gjson.GetBytes(options, "pass_thru").Bool()
 	case "dgate_ip":
-		c.rules = append(c.rules, Rule{name, policyinfo.Client, within})
+		c.rules = append(c.rules, Rule{Name: name, Reads: policyinfo.Client, scope: within})
 	case "rewrite", "dgate_js":
 		c.rewritten = true
 	}

@@ -39,7 +39,8 @@ func Of(ctx caddy.Context, handler caddyhttp.MiddlewareHandler) func() *Place {
 	return sync.OnceValue(func() *Place {
 		all := new(Place)
 		for _, place := range Find(server, func(h caddyhttp.MiddlewareHandler) bool { return h == handler }) {
-			all.Hosts, all.Later = append(all.Hosts, place.Hosts...), append(all.Later, place.Later...)
+			all.Hosts = append(all.Hosts, place.Hosts...)
+			all.Later = append(all.Later, place.Later...)
 			all.forwardsAuth = all.forwardsAuth || place.forwardsAuth
 			all.personalizes = all.personalizes || place.personalizes
 		}
@@ -76,7 +77,8 @@ func (t tree) enter(handler caddyhttp.MiddlewareHandler) (_ tree, routes caddyht
 		routes = h.Routes
 	case *caddyhttp.Invoke:
 		if route := t.server.NamedRoutes[h.Name]; route != nil && !slices.Contains(t.invoked, h.Name) {
-			t.invoked, routes = append(slices.Clip(t.invoked), h.Name), caddyhttp.RouteList{*route}
+			t.invoked = append(slices.Clip(t.invoked), h.Name)
+			routes = caddyhttp.RouteList{*route}
 		}
 	case *reverseproxy.Handler:
 		for _, response := range h.HandleResponse {
