@@ -34,14 +34,16 @@ type MatchResult struct {
 type Request struct {
 	candidate  *gateway.Candidate
 	env        Env
-	live, cand MatchResult
+	live, cand MatchResult // the matches in the live table and the candidate's
+
 	// view records the changes that the request uses. It decides whether the request is affected, unless rerouted is
 	// set because the tables have different plans for it.
-	view      *overlay.View
-	rerouted  bool
-	open      candidate.Open
-	upgrade   bool       // whether it cannot be replayed
-	recording *recording // nil outside a rehearsal, and if the queue was full
+	view     *overlay.View
+	rerouted bool
+
+	open      candidate.Open // the request's entry in the tally
+	upgrade   bool           // it is an upgrade or a CONNECT, which cannot be replayed
+	recording *recording     // nil outside a rehearsal, and if the queue was full
 }
 
 // Begin matches a request in the candidate's table. It returns the match to serve, which is the candidate's for the
@@ -55,18 +57,21 @@ func Begin(
 	if candidateTable.Record.Mode == candidate.Canary {
 		state.Canary = &candidateTable.Record.ID
 	}
+
 	rerouted := !gateway.SameMatch(live.Match, live.Err, cand.Match, cand.Err)
 	if !rerouted && !candidateTable.MayReach(live.Match) {
 		candidateTable.Tally.Untouched()
 		revealStorage(candidateTable.Record, r, live.Match)
 		return live, nil
 	}
+
 	req := &Request{candidate: candidateTable, env: env, live: live, cand: cand, rerouted: rerouted}
 	ctx := r.Context()
 	served := live
 	mode := overlay.Baseline
 	req.open.Route = countedRoute(cand, live)
 	candidateTable.Record.Assign(&req.open, request.ClientIP(r))
+
 	var caller storage.Caller
 	switch {
 	case req.open.InCanary:
@@ -76,24 +81,29 @@ func Begin(
 		ctx = candidateTable.On(ctx)
 		served = cand
 		mode = overlay.InCanary
-	case candidateTable.Record.Mode == candidate.Canary:
+	case candidateTable.Record.Mode == candidate.Canary: // the client is in the control group
 	case r.Header["Upgrade"] != nil || r.Method == http.MethodConnect:
 		req.upgrade = true
 	case !env.Queue.isFull():
 		req.recording = newRecording(r, state, candidateTable.Applied())
 		ctx = req.recording.start.With(ctx)
 	}
+
 	req.view = candidateTable.Overlay.View(mode)
 	if candidateTable.Record.Mode == candidate.Canary {
 		caller.Shares = req.view.SharesCache
 		caller.Changes = candidateTable.Overlay.Changes
 		ctx = caller.With(ctx)
 	}
-	*r = *r.WithContext(req.view.With(ctx)) // in place: the replacer has the pointer
-	if req.upgrade && rerouted {            // it may not end before the rehearsal does
+
+	*r = *r.WithContext(req.view.With(ctx)) // in place, as the replacer has a pointer to r
+
+	// An upgraded connection is counted now, because it may outlast the rehearsal.
+	if req.upgrade && rerouted {
 		req.countUpgrade()
 		return live, nil
 	}
+
 	req.open.Affected = req.affected
 	req.open.Reaches = req.reaches
 	candidateTable.Tally.Open(&req.open) // if the candidate has just ended, End does not count it
@@ -108,6 +118,7 @@ func revealStorage(record *candidate.Record, r *http.Request, m gateway.Match) {
 	if record.Mode != candidate.Canary || !mayRunModules {
 		return
 	}
+
 	var group candidate.Open
 	record.Assign(&group, request.ClientIP(r))
 	if group.InCanary {
@@ -115,8 +126,8 @@ func revealStorage(record *candidate.Record, r *http.Request, m gateway.Match) {
 	}
 }
 
-// countedRoute returns the route that a request counts for: that of the first match which has one. It does not depend
-// on the group, so that a new or renamed route is compared with what served the same requests before.
+// countedRoute returns the route that a request counts for: that of the first match which has one. It is the same for
+// both groups of a canary, so that a new or renamed route is compared with what served the same requests before.
 func countedRoute(first, second MatchResult) candidate.Route {
 	for _, m := range [...]gateway.Match{first.Match, second.Match} {
 		if m.Route != nil {
@@ -126,6 +137,7 @@ func countedRoute(first, second MatchResult) candidate.Route {
 	return candidate.Route{}
 }
 
+// affected reports whether the request counts for the candidate.
 func (req *Request) affected() bool { return req.usesChange() || req.view.RanReader() }
 
 // mayHideChange reports whether a rehearsed request got a cached value, whose computation may use a change.
@@ -135,7 +147,8 @@ func (req *Request) mayHideChange() bool {
 
 func (req *Request) usesChange() bool { return req.rerouted || len(req.view.Used()) > 0 }
 
-// reaches returns the positions of the changes that a request may use, for one that no replay follows to its end.
+// reaches returns the positions of the changes that a request may use. It is an upper bound, for a request that no
+// replay follows to its end.
 func (req *Request) reaches() []int {
 	view := req.candidate.Overlay.View(overlay.Baseline)
 	mayRun := func(string) bool { return true }
@@ -151,6 +164,7 @@ func (req *Request) isExpected(status int, state *request.State) bool {
 	if record.Expected == nil || !isJudged || status == httpmsg.StatusClientClosed {
 		return false
 	}
+
 	var resources []string
 	for _, m := range [...]gateway.Match{req.live.Match, req.cand.Match} {
 		if m.Route != nil {
@@ -160,6 +174,7 @@ func (req *Request) isExpected(status int, state *request.State) bool {
 	for _, i := range req.view.Used() {
 		resources = append(resources, record.Changes[i].Name())
 	}
+
 	// Once a request is proxied, only a timeout or a hook replaces the status of the upstream.
 	hasHooks := req.cand.Match.Route != nil && req.cand.Match.RunsScripts()
 	relayed := state.CalledService() != "" && status != http.StatusGatewayTimeout && !hasHooks
@@ -180,11 +195,13 @@ func (req *Request) countUpgrade() {
 	req.candidate.Tally.Undecided("it is a WebSocket, another upgrade or a CONNECT request")
 }
 
-// FallThrough ends a request that the next handler serves. fallsThrough reports whether that is done for a match error.
+// FallThrough ends a request that Caddy's next handler serves. fallsThrough reports whether a request with a given
+// match error goes to that handler.
 func (req *Request) FallThrough(fallsThrough func(error) bool) {
 	if req == nil || !req.candidate.Tally.Close(&req.open) {
 		return
 	}
+
 	tally := req.candidate.Tally
 	defer tally.End()
 	switch {
@@ -213,8 +230,8 @@ func (req *Request) FallThrough(fallsThrough func(error) bool) {
 	}
 }
 
-// End counts the outcome for a canary, or queues the replay for a rehearsal. The client has got the status sent, and
-// the request counts as status.
+// End counts the outcome for a canary, or queues the replay for a rehearsal. sent is the status that the client has
+// got, and status is the one that the request counts as.
 func (req *Request) End(sent, status int, state *request.State) {
 	tally := req.candidate.Tally
 	if !tally.Close(&req.open) {
@@ -262,23 +279,25 @@ func (req *Request) End(sent, status int, state *request.State) {
 func (req *Request) countServed(status int, failed bool) {
 	tally := req.candidate.Tally
 	defer tally.End()
+
 	if !req.affected() {
 		tally.Untouched()
 		return
 	}
+
 	tally.Touched()
 	req.open.Route.Indirect = !req.usesChange()
 	tally.Served(&req.open, status, failed)
 }
 
-// isFailure reports whether a request counts against its group in a canary. A client that gives up does, because a
-// change may have made it wait.
+// isFailure reports whether a request counts against its group in a canary. That includes a client that gives up,
+// because a change may have made it wait.
 func isFailure(outcome tail.Outcome, status int) bool {
 	return outcome == tail.Upstream || outcome == tail.Script || status >= http.StatusInternalServerError ||
 		status == httpmsg.StatusClientClosed
 }
 
-// queueReplay queues the replay, and reports whether it has.
+// queueReplay queues the replays of a finished request, and reports whether that was possible.
 func (req *Request) queueReplay(status int, live *request.State) bool {
 	tally := req.candidate.Tally
 	id := req.candidate.Record.ID
@@ -286,13 +305,16 @@ func (req *Request) queueReplay(status int, live *request.State) bool {
 	if req.recording == nil || req.env.Gateway.Table().Candidate(id) == nil {
 		return false
 	}
+
 	req.recording.ended = time.Now()
 	if extra := live.PeekExtra(); extra != nil {
 		req.recording.failedOver = extra.FailedOver
 	}
+
 	rehearser := req.env.Gateway.Rehearser(id)
 	state := req.env.Queue.stateOf(id, req.env.Chains, rehearser)
 	req.recording.start.Secrets = &state.secrets
+
 	c := &comparison{
 		replayer:  replayer{rehearser: rehearser, state: state, candidate: req.candidate},
 		recording: req.recording,

@@ -14,11 +14,13 @@ import (
 // cachePolicy does not run in replays, although it decides which requests reach modules and upstreams.
 const cachePolicy = "cache"
 
-// whyUndecided says why two replays that agree do not show that the request would be handled as before, or returns "".
+// whyUndecided returns a reason why two replays that agree do not prove that the request would be handled as before,
+// or "" if they do.
 func (c *comparison) whyUndecided(live, cand *outcome) string {
 	isCache := func(s resource.Step) bool { return s.Policy == cachePolicy }
 	cached := len(selectSteps(c.live.Match, isCache)) > 0
 	rejectedAnyway := cand.policy != "" && len(cand.steps) == 0 // by a policy, so a new cache makes no difference
+
 	switch {
 	case cand.wrongForm:
 		return "the upstream request asks for another encoding, range or condition than the live response has"
@@ -43,7 +45,7 @@ func (c *comparison) reproduced(status int, cached bool) bool {
 		return true
 	case http.StatusNotModified, http.StatusPartialContent, http.StatusPreconditionFailed,
 		http.StatusRequestedRangeNotSatisfiable:
-		return cached // it derives these from a complete response
+		return cached // a cache derives these from a complete response
 	}
 	return false
 }
@@ -54,11 +56,13 @@ func (c *comparison) sameResponsePath(cand *outcome) bool {
 		spec, ok := policy.Lookup(s.Policy)
 		return !ok || spec.Traits.Phase == policy.PhaseAny || spec.Traits.Phase == policy.PhaseCORS
 	}
+
 	sameHandling := c.live.Match.SameCode(c.cand.Match) &&
 		reflect.DeepEqual(selectSteps(c.live.Match, editsResponses), selectSteps(c.cand.Match, editsResponses))
 	if !sameHandling {
 		return false
 	}
+
 	scriptInputsChange := c.cand.Match.RunsScripts() &&
 		c.candidate.Overlay.ChangesAny(cand.Namespace, "secret", "collection", "document", "service")
 	return !scriptInputsChange
@@ -70,6 +74,7 @@ func (c *comparison) sameBodySteps(live, cand *outcome) bool {
 		spec, ok := policy.Lookup(s.Policy)
 		return ok && (spec.Traits.Phase == policy.PhaseAny || spec.Traits.ReportsUsage)
 	}
+
 	bodyIsRead := live.stepNeeds.Body || cand.stepNeeds.Body
 	sameEditors := reflect.DeepEqual(selectSteps(c.live.Match, mayEdit), selectSteps(c.cand.Match, mayEdit))
 	return sameEditors && (!bodyIsRead || c.sameResponsePath(cand))

@@ -55,7 +55,8 @@ func (s Stop) levelFor(target Stop) Level {
 		return AllowList
 
 	case Response:
-		// A response by header that is no refusal, as to a CORS preflight, keeps no client out.
+		// A response that depends on a header and does not reject the request, as to a CORS preflight, keeps no client
+		// out.
 		parts := clientParts(own)
 		keepsOut := checksAddress(parts) || (parts != 0 && s.rejects())
 		if !keepsOut {

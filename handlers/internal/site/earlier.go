@@ -25,7 +25,7 @@ func (p *Place) Examined(r *http.Request) bool {
 	return authServerAsked
 }
 
-// noteEarlier records what routes do before the handler. forSome is true if only some clients reach them.
+// noteEarlier records what the routes before the handler do. onlySomeClients is true if not all clients reach them.
 func (p *Place) noteEarlier(t tree, routes caddyhttp.RouteList, onlySomeClients bool) {
 	for _, route := range routes {
 		onlySomeClients := onlySomeClients || len(clientMatchers(route.MatcherSets)) > 0
@@ -34,6 +34,7 @@ func (p *Place) noteEarlier(t tree, routes caddyhttp.RouteList, onlySomeClients 
 				p.forwardsAuth = true
 				continue
 			}
+
 			for _, value := range selectingValues(handler) {
 				p.personalizes = p.personalizes || onlySomeClients || describesClient(value)
 			}
@@ -48,10 +49,12 @@ func selectingValues(handler caddyhttp.MiddlewareHandler) (all []string) {
 	if vars, ok := handler.(*caddyhttp.VarsMiddleware); ok && (*vars)["root"] != nil {
 		return []string{fmt.Sprint((*vars)["root"])}
 	}
+
 	h, ok := handler.(*headers.Handler)
 	if !ok || h.Request == nil {
 		return nil
 	}
+
 	for _, fields := range []http.Header{h.Request.Set, h.Request.Add} {
 		for name, values := range fields {
 			if !request.IsInformative(name) {
@@ -74,12 +77,13 @@ func describesClient(value string) bool {
 	})
 }
 
-// blocksAll reports whether no request gets through the earlier routes of a position. The last of them leads to the
-// position, so its matchers hold, and its last handler has the earlier routes of the next level.
+// blocksAll reports whether no request gets through the earlier routes of a [position]. The last of those routes leads
+// to the position, so its matchers hold, and its last handler contains the earlier routes of the next level.
 func (t tree) blocksAll(earlier caddyhttp.RouteList) bool {
 	if len(earlier) == 0 {
 		return false
 	}
+
 	last := len(earlier) - 1
 	ownHandlers := earlier[last].Handlers
 	_, nextLevel := t.enter(ownHandlers[len(ownHandlers)-1])
@@ -101,6 +105,7 @@ func (t tree) routesAlwaysRespond(routes caddyhttp.RouteList) bool {
 	return false
 }
 
+// alwaysResponds reports whether no request gets past a handler.
 func (t tree) alwaysResponds(handler caddyhttp.MiddlewareHandler) bool {
 	if block, ok := handler.(*caddyhttp.Subroute); ok {
 		return t.routesAlwaysRespond(block.Routes)

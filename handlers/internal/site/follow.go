@@ -58,12 +58,12 @@ type walk struct {
 	replacer *caddy.Replacer
 	stops    []Stop
 
-	known    map[string]match // the results of matchers that follow from the way so far; see [walk.assumeRejected]
+	known    map[string]match // results implied by the way so far; see [walk.assumeRejected]
 	gateways int              // how many dgate handlers [Sample.WithoutGateway] has left out
 }
 
-// followRoutes adds the stops of routes that are within the blocks outer. reached says whether the request gets to
-// them, and the result whether it can get past them.
+// followRoutes adds the stops of routes that lie within the blocks outer. reached says whether the request gets to the
+// routes, and the result says whether it can get past them.
 func (w *walk) followRoutes(t tree, routes caddyhttp.RouteList, outer []block, reached bool) (passes bool) {
 	takenGroups := map[string]bool{} // Caddy runs only one route of a group, such as one handle block
 	for i := range routes {
@@ -103,7 +103,7 @@ func (w *walk) followRoutes(t tree, routes caddyhttp.RouteList, outer []block, r
 	return reached
 }
 
-// followHandlers is like routes, for the handlers of the last block.
+// followHandlers is like followRoutes, for the handlers of the last block.
 func (w *walk) followHandlers(t tree, blocks []block, reached bool) (passes bool) {
 	for _, handler := range blocks[len(blocks)-1].route.Handlers {
 		if inner, nested := t.enterBlock(handler); nested != nil {

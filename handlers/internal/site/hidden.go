@@ -12,7 +12,7 @@ import (
 type Hidden struct {
 	Stop
 	Gateway caddyhttp.MiddlewareHandler
-	// Hosts are those for which that happens.
+	// Hosts are the hosts whose requests it misses.
 	Hosts []string
 	// InSameBlock is true if it stands beside the dgate handler, so that only their order is wrong.
 	InSameBlock bool
@@ -20,7 +20,8 @@ type Hidden struct {
 	samples int // how many of the samples that reach Gateway it certainly matches
 }
 
-// FindHidden returns what the site's dgate handlers hide. hasFallthrough reports that option of such a handler.
+// FindHidden returns the handlers that the site's dgate handlers hide. hasFallthrough reports whether a dgate handler
+// has the option fallthrough.
 func (s *Site) FindHidden(hasFallthrough func(caddyhttp.MiddlewareHandler) bool) []*Hidden {
 	search := hiddenSearch{
 		hasFallthrough: hasFallthrough,
@@ -46,7 +47,7 @@ type hiddenSearch struct {
 	arrivals   map[caddyhttp.MiddlewareHandler]int        // how many samples reach each dgate handler and each proxy
 }
 
-// add takes the stops of one sample.
+// add examines the stops of one sample, and records the handlers that a dgate handler hides.
 func (s *hiddenSearch) add(host string, stops []Stop) {
 	for i, stop := range stops {
 		if !stop.Reached || (stop.Role != Gateway && stop.Role != Proxy) {
@@ -101,6 +102,7 @@ func (s Stop) isCopyOfOneBefore(stops []Stop) bool {
 	})
 }
 
+// record notes that a dgate handler hides a later stop from a sample for host.
 func (s *hiddenSearch) record(host string, gateway, later Stop) {
 	handlers := [2]caddyhttp.MiddlewareHandler{gateway.Handler, later.Handler}
 	hidden := s.byHandlers[handlers]

@@ -29,9 +29,10 @@ func Intercepted(
 type probe struct {
 	request   *http.Request
 	selects   func(caddyhttp.MiddlewareHandler) bool
-	responded bool
+	responded bool // a directive that has been passed responds to the request
 }
 
+// find returns the first selected handler among routes whose matchers accept the request, or nil.
 func (p *probe) find(t tree, routes caddyhttp.RouteList) caddyhttp.MiddlewareHandler {
 	entered := map[string]bool{} // Caddy runs only one route of a group
 	for _, route := range routes {
@@ -39,6 +40,7 @@ func (p *probe) find(t tree, routes caddyhttp.RouteList) caddyhttp.MiddlewareHan
 		if !matches || (entered[route.Group] && !p.responded) {
 			continue
 		}
+
 		entered[route.Group] = route.Group != ""
 		for _, handler := range route.Handlers {
 			if p.selects(handler) {
@@ -55,6 +57,7 @@ func (p *probe) find(t tree, routes caddyhttp.RouteList) caddyhttp.MiddlewareHan
 	return nil
 }
 
+// matches evaluates a matcher set. A set that reads more than the method, host and path does not match.
 func (p *probe) matches(set caddyhttp.MatcherSet) bool {
 	for _, matcher := range set {
 		switch matcher.(type) {
@@ -63,6 +66,7 @@ func (p *probe) matches(set caddyhttp.MatcherSet) bool {
 			return false
 		}
 	}
+
 	matches, _ := set.MatchWithError(p.request) // these matchers do not fail
 	return matches
 }

@@ -18,7 +18,7 @@ import (
 type Rule struct {
 	// Name is for messages, such as "the matcher remote_ip".
 	Name string
-	// Reads is what it judges by.
+	// Reads is the parts of a request that the rule depends on.
 	Reads policyinfo.Parts
 
 	scope scope
@@ -46,6 +46,7 @@ func (rule Rule) CoversBelow(prefix string) bool {
 		return ok && !slices.ContainsFunc(*paths, overlapsPrefix)
 	}
 	admits := func(set caddyhttp.MatcherSet) bool { return !slices.ContainsFunc(set, excludes) }
+
 	return !slices.ContainsFunc(rule.scope, func(sets caddyhttp.MatcherSets) bool {
 		return !slices.ContainsFunc(sets, admits)
 	})
@@ -66,7 +67,7 @@ type collector struct {
 	rewritten bool // later matchers may see another URL, so they no longer narrow the scope
 }
 
-// collectRoutes reports whether no request gets past the routes.
+// collectRoutes adds the rules of routes, and reports whether no request gets past them.
 func (c *collector) collectRoutes(t tree, routes caddyhttp.RouteList, outer scope) (ends bool) {
 	for _, route := range routes {
 		within := outer
@@ -77,12 +78,14 @@ func (c *collector) collectRoutes(t tree, routes caddyhttp.RouteList, outer scop
 		for name, reads := range clientMatchers(route.MatcherSets) {
 			c.rules = append(c.rules, Rule{Name: "the matcher " + name, Reads: reads, scope: within})
 		}
+
 		responds := slices.ContainsFunc(route.Handlers, func(h caddyhttp.MiddlewareHandler) bool {
 			return c.collectHandler(t, h, within)
 		})
 		if !responds && !route.Terminal {
 			continue
 		}
+
 		if len(route.MatcherSets) == 0 && route.Group == "" {
 			return true
 		}
@@ -91,7 +94,7 @@ func (c *collector) collectRoutes(t tree, routes caddyhttp.RouteList, outer scop
 	return false
 }
 
-// collectHandler reports whether no request gets past the handler.
+// collectHandler adds the rules of a handler, and reports whether no request gets past it.
 func (c *collector) collectHandler(t tree, handler caddyhttp.MiddlewareHandler, within scope) (ends bool) {
 	switch h := handler.(type) {
 	case *caddyhttp.StaticResponse:
@@ -105,6 +108,7 @@ func (c *collector) collectHandler(t tree, handler caddyhttp.MiddlewareHandler, 
 		}
 		return !continues
 	}
+
 	name := caddy.GetModuleName(handler)
 	if isLogin(name) {
 		c.rules = append(c.rules, Rule{Name: name, Reads: policyinfo.User, scope: within})
@@ -120,6 +124,7 @@ func (c *collector) collectHandler(t tree, handler caddyhttp.MiddlewareHandler, 
 	case "rewrite", "dgate_js":
 		c.rewritten = true
 	}
+
 	inner, nested := t.enter(handler)
 	return c.collectRoutes(inner, nested, within)
 }

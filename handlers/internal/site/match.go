@@ -9,7 +9,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 )
 
-// match says whether matchers accept a sample. For matchers that read more than its host and path, that is open.
+// match says whether matchers accept a sample. It is maybe for matchers that read more than its host and path.
 type match int
 
 const (
@@ -85,7 +85,7 @@ func (w *walk) accepts(matcher any) bool {
 // from outside, so a later rule with the same matcher does not concern it.
 func (w *walk) assumeRejected(sets caddyhttp.MatcherSets) {
 	for _, set := range sets {
-		// Of several open matchers, any may have been the one that failed.
+		// If several matchers are undecided, any of them may be the one that failed.
 		if undecided := w.undecidedMatchers(set); len(undecided) == 1 {
 			w.assume(undecided[0], never)
 		}

@@ -26,6 +26,7 @@ func clientMatchers(sets caddyhttp.MatcherSets) map[string]policyinfo.Parts {
 	return found
 }
 
+// matcherReads returns the parts of a request that a matcher reads.
 func matcherReads(matcher any) (reads policyinfo.Parts) {
 	switch m := matcher.(type) {
 	case *caddyhttp.MatchExpression:
@@ -40,6 +41,7 @@ func matcherReads(matcher any) (reads policyinfo.Parts) {
 			return policyinfo.URL
 		}
 	}
+
 	switch caddy.GetModuleName(matcher) {
 	case "method", "host", "path", "path_regexp", "query", "url_pattern", "file":
 		return policyinfo.URL

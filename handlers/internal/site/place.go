@@ -36,6 +36,7 @@ func Of(ctx caddy.Context, handler caddyhttp.MiddlewareHandler) func() *Place {
 	if ctx.Context != nil { // a handler can be provisioned outside Caddy
 		server, _ = ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
 	}
+
 	return sync.OnceValue(func() *Place {
 		all := new(Place)
 		for _, place := range Find(server, func(h caddyhttp.MiddlewareHandler) bool { return h == handler }) {
@@ -53,6 +54,7 @@ func Find(server *caddyhttp.Server, selects func(caddyhttp.MiddlewareHandler) bo
 	if server == nil {
 		return nil
 	}
+
 	t := tree{server: server}
 	for _, pos := range t.locate(server.Routes, selects) {
 		var later collector
@@ -119,10 +121,12 @@ func (t tree) locate(routes caddyhttp.RouteList, selects func(caddyhttp.Middlewa
 	return all
 }
 
-// within extends a position in the j-th handler of the i-th route by the handlers and routes around that.
+// within takes a position inside the j-th handler of the i-th route, and extends it by the handlers and routes around
+// that handler.
 func (p position) within(routes caddyhttp.RouteList, i, j int) position {
 	own := routes[i]
 	outer := position{later: append(p.later, caddyhttp.Route{Handlers: own.Handlers[j+1:], Terminal: own.Terminal})}
+
 	for k, other := range routes {
 		switch {
 		case own.Group != "" && other.Group == own.Group: // only one of them runs, as with handle blocks
@@ -132,11 +136,13 @@ func (p position) within(routes caddyhttp.RouteList, i, j int) position {
 			outer.later = append(outer.later, other)
 		}
 	}
+
 	for _, matcher := range slices.Concat(own.MatcherSets...) {
 		if hosts, ok := matcher.(*caddyhttp.MatchHost); ok {
 			outer.hosts = *hosts
 		}
 	}
+
 	if _, proxied := own.Handlers[j].(*reverseproxy.Handler); proxied { // the position is in its handle_response
 		j++
 	}

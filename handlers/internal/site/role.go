@@ -26,6 +26,7 @@ const (
 
 const caddyPackages = "github.com/caddyserver/caddy/v2/"
 
+// roleOf classifies a handler. A reverse proxy that can pass a request on is forward_auth.
 func (t tree) roleOf(handler caddyhttp.MiddlewareHandler) Role {
 	switch h := handler.(type) {
 	case *reverseproxy.Handler:
@@ -64,7 +65,7 @@ func isLogin(name string) bool {
 	return false
 }
 
-// rejects reports whether a stop with the role [Response] refuses the request.
+// rejects reports whether a stop with the role [Response] rejects the request.
 func (s Stop) rejects() bool {
 	h, ok := s.Handler.(*caddyhttp.StaticResponse)
 	if !ok || h.Abort {

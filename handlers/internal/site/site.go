@@ -79,7 +79,7 @@ type patterns struct {
 	prefixes     []string
 }
 
-// addRoutes adds the patterns of routes that see a path without the given prefix.
+// addRoutes adds the patterns of routes. stripped is the prefix that has been removed from the path before them.
 func (p *patterns) addRoutes(t tree, routes caddyhttp.RouteList, stripped string) {
 	for _, route := range routes {
 		p.addMatchers(route.MatcherSets, stripped)
