@@ -38,7 +38,7 @@ func (v *ctxView) Get(key string) goja.Value {
 	case "consumer":
 		return f.consumer()
 	case "options", "claims": // a script's own property of the same name takes precedence
-		if f.ctxBag.own(f, &f.scope.bags().ctx, key) {
+		if f.ctxBag.has(f, &f.scope.ensureExtras().ctx, key) {
 			break
 		}
 		if key == "claims" {
@@ -50,7 +50,7 @@ func (v *ctxView) Get(key string) goja.Value {
 	if fn := f.cache.ctx.Get(f.vm, f.cache, key); fn != nil {
 		return fn
 	}
-	return f.ctxBag.get(f, &f.scope.bags().ctx, key)
+	return f.ctxBag.get(f, &f.scope.ensureExtras().ctx, key)
 }
 
 // markClientRead records that the running hook may have read client-specific data, meaning anything other than the
@@ -73,14 +73,14 @@ func (v *ctxView) Set(key string, val goja.Value) bool {
 	if isBuiltinProperty(key) || f.cache.ctx.Has(key) {
 		f.vm.ThrowType("ctx.%s is read-only", key)
 	}
-	return f.ctxBag.set(f, &f.scope.bags().ctx, key, val)
+	return f.ctxBag.set(f, &f.scope.ensureExtras().ctx, key, val)
 }
 
 // Has implements goja.DynamicObject.
 func (v *ctxView) Has(key string) bool {
 	f := (*frame)(v)
 	f.Check()
-	return isBuiltinProperty(key) || f.cache.ctx.Has(key) || f.ctxBag.own(f, &f.scope.bags().ctx, key)
+	return isBuiltinProperty(key) || f.cache.ctx.Has(key) || f.ctxBag.has(f, &f.scope.ensureExtras().ctx, key)
 }
 
 // isBuiltinProperty reports whether key is one of the built-in, read-only properties that are not in ctxMethods.
@@ -140,7 +140,7 @@ func (f *frame) consumer() goja.Value {
 func (v *ctxView) Delete(key string) bool {
 	f := (*frame)(v)
 	f.Check()
-	return f.ctxBag.delete(f, &f.scope.bags().ctx, key)
+	return f.ctxBag.delete(f, &f.scope.ensureExtras().ctx, key)
 }
 
 // Keys implements goja.DynamicObject. It determines the output of JSON.stringify(ctx).

@@ -32,7 +32,7 @@ func (s *Scope) FetchUpstream(vm *js.VM) (target Target, _ error) {
 		if err := f.respond(v); err != nil {
 			return err
 		}
-		if responded := s.wrote || s.status != 0 || f.pumped != nil; responded || native.Missing(v) {
+		if responded := s.wrote || s.status != 0 || f.streaming != nil; responded || native.Missing(v) {
 			return nil
 		}
 

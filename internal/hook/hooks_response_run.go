@@ -39,7 +39,7 @@ func (s *Scope) StartResponseModifier(vm *js.VM, resp *http.Response, types Body
 
 // Keep registers restore, which must add the response headers that did not come from the upstream. If the hook returns
 // a replacement Response, all headers are cleared, restore is called, and the Response's headers are then set on top.
-func (r *ResponseRun) Keep(restore func(http.Header)) { r.up.keep = restore }
+func (r *ResponseRun) Keep(restore func(http.Header)) { r.up.restoreHeader = restore }
 
 // Wait runs the hook until it either settles or needs the response body from Deliver.
 func (r *ResponseRun) Wait() { r.run.WaitUntil(r.WantsBody) }
@@ -119,7 +119,7 @@ func (r *ResponseRun) Finish() error {
 		r.up.checkHabits(f, v)
 	}
 
-	if err == nil && f.bagged() {
+	if err == nil && f.hasOpenBags() {
 		err = r.run.Do(func() error { f.closeBags(); return nil })
 	}
 	if err == nil && r.up.part != nil && !f.scope.wrote {

@@ -67,7 +67,7 @@ func (s *Scope) call(vm *js.VM, hook int, onResult func(*frame, goja.Value) erro
 // primitive or ctx.response(), except for fetchUpstream and for a primitive from requestModifier or authenticate.
 func (s *Scope) run(f *frame, hook int, onResult func(*frame, goja.Value) error, args ...goja.Value) error {
 	f.hook = hook
-	s.unsent = false
+	s.unflushed = false
 	ctx := f.enter(s.info.Late)
 	err := f.finish(f.vm.Start(ctx, hook, f, args...), onResult)
 	f.background.hookEnded()
@@ -93,7 +93,7 @@ func (f *frame) finish(r *js.Run, onResult func(*frame, goja.Value) error) error
 			onResult = nil
 		}
 
-		if onResult != nil || f.bagged() {
+		if onResult != nil || f.hasOpenBags() {
 			err = r.Do(func() error {
 				f.closeBags()
 				if onResult != nil {
@@ -104,8 +104,8 @@ func (f *frame) finish(r *js.Run, onResult func(*frame, goja.Value) error) error
 		}
 	}
 
-	if err == nil && f.pumped != nil {
-		err = f.pump(r)
+	if err == nil && f.streaming != nil {
+		err = f.awaitStream(r)
 	}
 
 	if err == nil && f.acceptsEarly() {
@@ -132,8 +132,8 @@ func (f *frame) acceptsEarly() bool {
 // flush sends the hook's buffered output to the client. It is called only when the hook is about to wait: flushing
 // after every write would keep net/http from setting Content-Length on responses that are written all at once.
 func (f *frame) flush() {
-	if f.scope.unsent {
-		f.scope.unsent = false
+	if f.scope.unflushed {
+		f.scope.unflushed = false
 		_ = http.NewResponseController(f.scope.w).Flush() // flushing may be unsupported
 	}
 }

@@ -17,7 +17,7 @@ import (
 func (s *Scope) runWorker(vm *js.VM) error {
 	f := s.bind(vm)
 	f.hook = RequestHandler
-	s.unsent = false
+	s.unflushed = false
 	run := vm.StartWith(f.enter(true), RequestHandler, f, func() []goja.Value {
 		return []goja.Value{f.webRequest(), f.cache.environment(), f.context()}
 	})
@@ -73,7 +73,7 @@ func (f *frame) handleWorkerResult(v goja.Value) error {
 	if err := f.respond(v); err != nil {
 		return err
 	}
-	if f.scope.wrote == hadResponded && f.pumped == nil {
+	if f.scope.wrote == hadResponded && f.streaming == nil {
 		return &js.TypeError{Message: "fetch returned " + native.TypeName(v) + ", expected a Response"}
 	}
 	return nil

@@ -43,9 +43,9 @@ func (v *requestView) Get(key string) goja.Value {
 	r := f.scope.r
 
 	// A script's own property takes precedence over some built-in ones.
-	if isOverridable(key) && f.scope.info.State.extras != nil && f.requestBag.own(f, &f.scope.bags().request, key) {
+	if isOverridable(key) && f.scope.info.State.extras != nil && f.requestBag.has(f, &f.scope.ensureExtras().request, key) {
 		f.markClientRead()
-		return f.requestBag.get(f, &f.scope.bags().request, key)
+		return f.requestBag.get(f, &f.scope.ensureExtras().request, key)
 	}
 
 	switch key {
@@ -84,7 +84,7 @@ func (v *requestView) Get(key string) goja.Value {
 	if fn := f.cache.request.Get(f.vm, f.cache, key); fn != nil {
 		return fn
 	}
-	return f.requestBag.get(f, &f.scope.bags().request, key)
+	return f.requestBag.get(f, &f.scope.ensureExtras().request, key)
 }
 
 // Set implements goja.DynamicObject. Setting "method", "path", "host", "query" or "body" changes the request. Unknown
@@ -115,7 +115,7 @@ func (v *requestView) Set(key string, val goja.Value) bool {
 		if f.cache.request.Has(key) && !isOverridable(key) {
 			f.vm.ThrowType("request.%s is read-only", key)
 		}
-		return f.requestBag.set(f, &s.bags().request, key, val)
+		return f.requestBag.set(f, &s.ensureExtras().request, key, val)
 	}
 	return true
 }
@@ -190,14 +190,14 @@ func (v *requestView) Has(key string) bool {
 	if key == "url" || slices.Contains(requestKeys, key) {
 		return true
 	}
-	return key == "body" || key == "tls" || f.cache.request.Has(key) || f.requestBag.own(f, &f.scope.bags().request, key)
+	return key == "body" || key == "tls" || f.cache.request.Has(key) || f.requestBag.has(f, &f.scope.ensureExtras().request, key)
 }
 
 // Delete implements goja.DynamicObject.
 func (v *requestView) Delete(key string) bool {
 	f := (*frame)(v)
 	f.Check()
-	return f.requestBag.delete(f, &f.scope.bags().request, key)
+	return f.requestBag.delete(f, &f.scope.ensureExtras().request, key)
 }
 
 // Keys implements goja.DynamicObject.

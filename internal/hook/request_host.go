@@ -22,7 +22,7 @@ func (v *requestView) SetHost(host string) {
 	v.scope.r.Host = host
 
 	v.scope.hostSet = true
-	v.scope.bags().hostSet = true
+	v.scope.ensureExtras().hostSet = true
 }
 
 // NoteHostListed implements [headers.HostOwner].

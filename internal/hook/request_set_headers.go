@@ -39,7 +39,7 @@ func (s *State) WroteHeader(name string) bool { return s.writtenHeaders.has(name
 type headerField struct{ name, value string }
 
 // TrackSetHeaders makes s remember the values that steps and hooks give to request headers from now on.
-func (s *State) TrackSetHeaders() { s.bags().tracksSetHeaders = true }
+func (s *State) TrackSetHeaders() { s.ensureExtras().tracksSetHeaders = true }
 
 func (s *State) tracksSetHeaders() bool { return s.extras != nil && s.extras.tracksSetHeaders }
 

@@ -41,14 +41,14 @@ func (v *responseView) Get(key string) goja.Value {
 	case "headersSent":
 		return f.cache.rt.ToValue(f.scope.wrote)
 	case "locals":
-		return f.locals.open(f, &f.scope.bags().locals)
+		return f.locals.open(f, &f.scope.ensureExtras().locals)
 	case "statusCode":
 		return f.cache.rt.ToValue(cmp.Or(f.scope.status, f.defaultStatus()))
 	}
 	if fn := f.cache.response.Get(f.vm, f.cache, key); fn != nil {
 		return fn
 	}
-	return f.responseBag.get(f, &f.scope.bags().response, key)
+	return f.responseBag.get(f, &f.scope.ensureExtras().response, key)
 }
 
 // NoteAdded is called when a script has used add or append on any of the frame's headers.
@@ -56,14 +56,14 @@ func (f *frame) NoteAdded(to *headers.View, name, value string) {
 	if to != f.responseHeaders {
 		return
 	}
-	if f.scope.added == nil {
-		f.scope.added = http.Header{}
+	if f.scope.addedHeaders == nil {
+		f.scope.addedHeaders = http.Header{}
 	}
-	f.scope.added.Add(name, value)
+	f.scope.addedHeaders.Add(name, value)
 }
 
 // Added returns the values that scripts have given to a response header with add or append.
-func (s *Scope) Added(name string) []string { return s.added[name] }
+func (s *Scope) Added(name string) []string { return s.addedHeaders[name] }
 
 // Set implements goja.DynamicObject. statusCode and locals are special; unknown properties are kept for later hooks.
 func (v *responseView) Set(key string, val goja.Value) bool {
@@ -84,7 +84,7 @@ func (v *responseView) Set(key string, val goja.Value) bool {
 	if key == "headers" || key == "headersSent" || f.cache.response.Has(key) {
 		f.vm.ThrowType("response.%s is read-only", key)
 	}
-	return f.responseBag.set(f, &f.scope.bags().response, key, val)
+	return f.responseBag.set(f, &f.scope.ensureExtras().response, key, val)
 }
 
 var responseKeys = []string{"headers", "headersSent", "locals", "statusCode"}
@@ -94,14 +94,14 @@ func (v *responseView) Has(key string) bool {
 	f := (*frame)(v)
 	f.Check()
 	return slices.Contains(responseKeys, key) || f.cache.response.Has(key) ||
-		f.responseBag.own(f, &f.scope.bags().response, key)
+		f.responseBag.has(f, &f.scope.ensureExtras().response, key)
 }
 
 // Delete implements goja.DynamicObject.
 func (v *responseView) Delete(key string) bool {
 	f := (*frame)(v)
 	f.Check()
-	return f.responseBag.delete(f, &f.scope.bags().response, key)
+	return f.responseBag.delete(f, &f.scope.ensureExtras().response, key)
 }
 
 // Keys implements goja.DynamicObject.
@@ -132,8 +132,8 @@ func (f *frame) setStatus(what string, v goja.Value) {
 func (f *frame) write(data []byte) {
 	s := f.scope
 	s.writeHeader(f.defaultStatus())
-	s.unsent = true
-	s.open = true
+	s.unflushed = true
+	s.responseOpen = true
 	if len(data) == 0 {
 		return
 	}
@@ -165,10 +165,10 @@ func (f *frame) redirectTo(target string, status int) {
 	}
 	s.status = status
 	s.writeHeader(status)
-	s.unsent = true
+	s.unflushed = true
 	if get && s.r.Method == http.MethodGet {
 		f.write([]byte("<a href=\"" + html.EscapeString(location) + "\">" + http.StatusText(status) + "</a>.\n\n"))
-		s.open = false
+		s.responseOpen = false
 	}
 }
 
@@ -185,20 +185,20 @@ func resolveTarget(from, target string) string {
 	if target == "" || target[0] == '?' || target[0] == '#' {
 		return from + target
 	}
-	rest := ""
+	queryAndFragment := ""
 	if i := strings.IndexAny(target, "?#"); i >= 0 {
-		target, rest = target[:i], target[i:]
+		target, queryAndFragment = target[:i], target[i:]
 	}
 	if target[0] != '/' {
 		dir, _ := path.Split(from)
 		target = dir + target
 	}
-	slash := strings.HasSuffix(target, "/")
+	hadTrailingSlash := strings.HasSuffix(target, "/")
 	target = path.Clean(target)
-	if slash && !strings.HasSuffix(target, "/") {
+	if hadTrailingSlash && !strings.HasSuffix(target, "/") {
 		target += "/"
 	}
-	return target + rest
+	return target + queryAndFragment
 }
 
 var responseMethods = map[string]method{
@@ -213,18 +213,18 @@ var responseMethods = map[string]method{
 	},
 	"end": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		response := sendBody(c, "response.end", call)
-		c.current().scope.open = false
+		c.current().scope.responseOpen = false
 		return response
 	}},
 	"json": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.current()
 		data := f.stringify("response.json", call.Argument(0)) // throws before anything is written
-		alone := !f.scope.wrote
-		if alone {
+		isWholeBody := !f.scope.wrote
+		if isWholeBody {
 			f.scope.w.Header()["Content-Type"] = []string{"application/json"}
 		}
 		f.write(data)
-		f.scope.open = !alone
+		f.scope.responseOpen = !isWholeBody
 		return f.response()
 	}},
 	"location": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
@@ -257,15 +257,15 @@ var responseMethods = map[string]method{
 // and status is not nil, the code is stored in *status.
 func redirectArgs(f *frame, what string, call goja.FunctionCall, status *int) string {
 	target := call.Argument(0)
-	chosen := call.Argument(1)
-	if goja.IsNumber(target) && goja.IsString(chosen) { // also accept redirect(status, url), as other frameworks do
-		target, chosen = chosen, target
+	statusArg := call.Argument(1)
+	if goja.IsNumber(target) && goja.IsString(statusArg) { // also accept redirect(status, url), as other frameworks do
+		target, statusArg = statusArg, target
 	}
 	if goja.IsUndefined(target) || goja.IsNull(target) {
 		f.vm.ThrowType("%s: expected a URL, got %s", what, native.TypeName(target))
 	}
-	if status != nil && !goja.IsUndefined(chosen) {
-		n := f.statusArg(what, chosen)
+	if status != nil && !goja.IsUndefined(statusArg) {
+		n := f.statusArg(what, statusArg)
 		if n < 300 || n > 399 {
 			f.vm.ThrowType("%s: %d is not a redirect: expected a status from 300 to 399", what, n)
 		}

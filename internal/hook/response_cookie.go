@@ -25,7 +25,7 @@ func setCookie(c *vmCache, call goja.FunctionCall) goja.Value {
 		if !ok {
 			f.vm.ThrowType("response.cookie: expected an options object, got %s", native.TypeName(v))
 		}
-		f.cookieOptions(cookie, options)
+		f.applyCookieOptions(cookie, options)
 	}
 	// insert value ourselves: http.Cookie would drop characters from it
 	head, attributes, _ := strings.Cut(cookie.String(), "=")
@@ -100,7 +100,7 @@ func cookieText(s string) string {
 	}, s)
 }
 
-func (f *frame) cookieOptions(cookie *http.Cookie, options *goja.Object) {
+func (f *frame) applyCookieOptions(cookie *http.Cookie, options *goja.Object) {
 	native.WarnUnknown(
 		f.vm, "response.cookie", options, "domain", "path", "maxAge", "expires", "secure", "httpOnly", "partitioned",
 		"sameSite",

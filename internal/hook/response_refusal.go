@@ -27,12 +27,12 @@ var errRefusedCall = fmt.Errorf("%w, so this hook can send nothing outside ctx.w
 
 // refusal restricts one hook. It is used on the goroutine of the hook's VM.
 type refusal struct {
-	status    int
-	overruled bool // the hook has tried to respond with a success
-	ended     bool // only its background work remains
+	status       int
+	triedSuccess bool // the hook has tried to respond with a success
+	ended        bool // only its background work remains
 
-	held    []context.CancelCauseFunc // these release or reject the calls that wait
-	claimed int                       // how many of them ctx.waitUntil has followed
+	heldCalls []context.CancelCauseFunc // these release or reject the calls that wait
+	claimed   int                       // how many of them ctx.waitUntil has followed
 }
 
 // Refuse restricts the next hook that runs on vm, because the request has been refused with a status.
@@ -47,7 +47,7 @@ func (r *refusal) allow(status int) error {
 	if r == nil || admission.MayReword(r.status, status) {
 		return nil
 	}
-	r.overruled = true
+	r.triedSuccess = true
 	return fmt.Errorf("%w with %d, so this hook cannot respond with %d", ErrRefused, r.status, status)
 }
 
@@ -66,13 +66,13 @@ func (f *frame) Permit() func(context.Context) error {
 		return nil
 	}
 	decided, decide := context.WithCancelCause(context.Background())
-	r.held = append(r.held, decide)
+	r.heldCalls = append(r.heldCalls, decide)
 	if r.ended {
 		r.claim()
 		r.end(f.vm)
 	} else {
 		// A call is made before its promise reaches ctx.waitUntil. That has happened by the time the script yields.
-		count := len(r.held)
+		count := len(r.heldCalls)
 		js.Subscribe(f.vm)(func() {
 			if count > r.claimed {
 				js.Retire(f.vm) // see refusal.end
@@ -99,7 +99,7 @@ func (s sharedScope) Permit() func(context.Context) error { return s.f.Permit() 
 // claim makes the calls that wait a part of the background work. r may be nil.
 func (r *refusal) claim() {
 	if r != nil {
-		r.claimed = len(r.held)
+		r.claimed = len(r.heldCalls)
 	}
 }
 
@@ -109,8 +109,8 @@ func (r *refusal) end(vm *js.VM) {
 	if r == nil {
 		return
 	}
-	for i, decide := range r.held {
-		if i < r.claimed && !r.overruled {
+	for i, decide := range r.heldCalls {
+		if i < r.claimed && !r.triedSuccess {
 			decide(nil)
 		} else {
 			js.Retire(vm)
@@ -118,6 +118,6 @@ func (r *refusal) end(vm *js.VM) {
 		}
 	}
 	r.ended = true
-	r.held = nil
+	r.heldCalls = nil
 	r.claimed = 0
 }

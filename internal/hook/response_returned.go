@@ -24,43 +24,43 @@ var errUpgrade = errors.New(
 // Response is saved in s.rest for SendRest to send.
 func (f *frame) respond(v goja.Value) error {
 	s := f.scope
-	a, err := fetch.AnswerOf(s.r.Context(), v)
-	if a == nil && err == nil {
+	answer, err := fetch.AnswerOf(s.r.Context(), v)
+	if answer == nil && err == nil {
 		return f.checkUnused(v)
 	}
 	if err != nil {
 		return err
 	}
-	if err = f.refusal.allow(a.Status); s.wrote {
+	if err = f.refusal.allow(answer.Status); s.wrote {
 		err = errors.New("the hook returned a response after it had sent one")
 	}
 	if err != nil {
-		if a.Body != nil {
-			_ = a.Body.Close() // the body is discarded
+		if answer.Body != nil {
+			_ = answer.Body.Close() // the body is discarded
 		}
 		return err
 	}
-	if a.Socket != nil && !f.MayUpgrade() {
+	if answer.Socket != nil && !f.MayUpgrade() {
 		return errUpgrade
 	}
-	s.status = a.Status
+	s.status = answer.Status
 	switch {
-	case !a.Scripted():
-		s.addHeader(a)
+	case !answer.Scripted():
+		s.addHeader(answer)
 		s.wrote = true
-		s.rest = a
-	case s.r.Method != http.MethodHead && bodyAllowed(a.Status):
-		f.pumped = &pumped{a, a.Pump(f.vm, func(data []byte) error { return f.piece(a, data) })}
+		s.pendingResponse = answer
+	case s.r.Method != http.MethodHead && bodyAllowed(answer.Status):
+		f.streaming = &streamedResponse{answer, answer.Pump(f.vm, func(data []byte) error { return f.writeChunk(answer, data) })}
 	default:
-		a.Cancel(f.vm)
-		s.addHeader(a)
-		s.writeHead(a.Status, -1)
+		answer.Cancel(f.vm)
+		s.addHeader(answer)
+		s.writeHeaderWithLength(answer.Status, -1)
 	}
 	return nil
 }
 
-// pumped is a response whose body the script is still generating.
-type pumped struct {
+// streamedResponse is a response whose body the script is still generating.
+type streamedResponse struct {
 	answer *fetch.Answer
 	sent   goja.Value // a promise that settles when the body has been sent
 }
@@ -68,15 +68,15 @@ type pumped struct {
 // addHeader copies the headers of the Response a to the client's response.
 func (s *Scope) addHeader(a *fetch.Answer) {
 	h := s.w.Header()
-	overlay(h, a.Header)
+	mergeHeader(h, a.Header)
 	if a.Header["X-Content-Type-Options"] != nil && h["Content-Type"] == nil {
 		h["Content-Type"] = nil // net/http would guess a type despite nosniff
 	}
 }
 
-// overlay copies the headers of a Response to h. They replace those of the same name, except that cookies accumulate.
-// A cookie that the Response has copied from h is not repeated.
-func overlay(h, response http.Header) {
+// mergeHeader copies the headers of a Response to h. They replace those of the same name, except that cookies
+// accumulate. A cookie that the Response has copied from h is not repeated.
+func mergeHeader(h, response http.Header) {
 	for name, values := range response {
 		if earlier := h[name]; name == "Set-Cookie" && earlier != nil {
 			copied := func(cookie string) bool { return slices.Contains(values, cookie) }
@@ -90,7 +90,7 @@ func overlay(h, response http.Header) {
 func (s *Scope) beginStream(a *fetch.Answer) {
 	if !s.wrote {
 		s.addHeader(a)
-		s.writeHead(s.status, a.Size)
+		s.writeHeaderWithLength(s.status, a.Size)
 	}
 }
 
@@ -106,19 +106,19 @@ func (f *frame) checkUnused(v goja.Value) error {
 		return errors.New(
 			"a guard must return a Response to reject the request, or nothing to accept it; got " + native.TypeName(v),
 		)
-	case f.cache.unused || goja.IsNull(v):
+	case f.cache.warnedUnusedResult || goja.IsNull(v):
 	case f.hook == RequestHandler:
-		f.cache.unused = true
+		f.cache.warnedUnusedResult = true
 		f.vm.Logger().Warn(
 			"requestHandler returned a value that is not a Response, and nothing was sent: return Response.json(…), or call ctx.response().json(…)",
 		)
 	case f.hook == RequestModifier && fetch.IsRequest(v):
-		f.cache.unused = true
+		f.cache.warnedUnusedResult = true
 		f.vm.Logger().Warn(
 			"requestModifier returned a Request, which has no effect: set path, query, host or headers of ctx.request()",
 		)
 	case f.hook == RequestModifier && f.looksLikeRejection(v):
-		f.cache.unused = true
+		f.cache.warnedUnusedResult = true
 		f.vm.Logger().Warn(
 			"requestModifier returned a value that is not a Response, so the request continues: to reject it, return new Response(null, { status: 403 })",
 		)
@@ -126,33 +126,33 @@ func (f *frame) checkUnused(v goja.Value) error {
 	return nil
 }
 
-// pump waits until a script-generated body has been sent. It returns an error only if nothing was sent yet; later
-// errors are reported by SendRest, since the hook itself has succeeded.
-func (f *frame) pump(r *js.Run) error {
-	_, err := r.Await(f.pumped.sent)
-	a := f.pumped.answer
-	f.pumped = nil
+// awaitStream waits until a script-generated body has been sent. It returns an error only if nothing was sent yet;
+// later errors are reported by SendRest, since the hook itself has succeeded.
+func (f *frame) awaitStream(r *js.Run) error {
+	_, err := r.Await(f.streaming.sent)
+	answer := f.streaming.answer
+	f.streaming = nil
 	switch {
 	case err == nil:
-		f.scope.beginStream(a) // in case the body was empty
+		f.scope.beginStream(answer) // in case the body was empty
 	case !f.scope.wrote:
 		return err
 	default:
-		f.scope.broken = err
-		if l := f.background; l != nil && len(l.promises) == 0 {
-			l.cancelContext() // cancel the hook's context, so that the stream's timers stop producing data
+		f.scope.truncatedBy = err
+		if bg := f.background; bg != nil && len(bg.promises) == 0 {
+			bg.cancelContext() // cancel the hook's context, so that the stream's timers stop producing data
 		}
 	}
 	return nil
 }
 
-// piece writes and flushes one chunk of a script-generated body.
-func (f *frame) piece(a *fetch.Answer, data []byte) error {
+// writeChunk writes and flushes one chunk of a script-generated body.
+func (f *frame) writeChunk(answer *fetch.Answer, data []byte) error {
 	if !f.scope.wrote && f.background != nil && f.background.cancel != nil {
 		settle := js.Subscribe(f.vm)
-		f.background.onDisconnect(func() { settle(func() { a.Cancel(f.vm) }) })
+		f.background.onDisconnect(func() { settle(func() { answer.Cancel(f.vm) }) })
 	}
-	f.scope.beginStream(a)
+	f.scope.beginStream(answer)
 	var err error
 	f.vm.Blocking(func() {
 		if _, err = f.scope.w.Write(data); err == nil {
@@ -184,28 +184,28 @@ func (f Flushing) Write(p []byte) (int, error) {
 // replaceWith replaces the upstream response with the Response that a responseModifier returned. A script-generated
 // body is buffered first, up to the body limit.
 func (up *upstream) replaceWith(f *frame, run *js.Run, v goja.Value) error {
-	var a *fetch.Answer
-	var made bytes.Buffer
+	var answer *fetch.Answer
+	var generated bytes.Buffer
 	var sent goja.Value
 	err := run.Do(func() error {
 		var err error
-		a, err = fetch.AnswerOf(f.scope.r.Context(), v, up.encoding...)
+		answer, err = fetch.AnswerOf(f.scope.r.Context(), v, up.encoding...)
 		f.vm.Must(err)
-		if a != nil && a.Socket != nil {
+		if answer != nil && answer.Socket != nil {
 			f.vm.Throw(errUpgrade)
 		}
-		if a != nil && a.Scripted() {
-			sent = a.Pump(f.vm, func(data []byte) error {
-				if up.limit > 0 && int64(made.Len()+len(data)) > up.limit {
+		if answer != nil && answer.Scripted() {
+			sent = answer.Pump(f.vm, func(data []byte) error {
+				if up.limit > 0 && int64(generated.Len()+len(data)) > up.limit {
 					return tooLarge("response", up.limit)
 				}
-				made.Write(data)
+				generated.Write(data)
 				return nil
 			})
 		}
 		return nil
 	})
-	if a == nil || err != nil {
+	if answer == nil || err != nil {
 		return err
 	}
 	if sent != nil {
@@ -215,18 +215,18 @@ func (up *upstream) replaceWith(f *frame, run *js.Run, v goja.Value) error {
 	}
 	h := up.resp.Header
 	clear(h)
-	if up.keep != nil {
-		up.keep(h)
+	if up.restoreHeader != nil {
+		up.restoreHeader(h)
 	}
-	overlay(h, a.Header)
-	up.setStatus(a.Status)
-	up.replace(made.Bytes())
-	if coding := a.Header["Content-Encoding"]; coding != nil { // restore the header, which replace has removed
+	mergeHeader(h, answer.Header)
+	up.setStatus(answer.Status)
+	up.replace(generated.Bytes())
+	if coding := answer.Header["Content-Encoding"]; coding != nil { // restore the header, which replace has removed
 		h["Content-Encoding"] = coding
 	}
-	up.stream = a.Body
-	if a.Body != nil {
-		up.resp.ContentLength = a.Size
+	up.stream = answer.Body
+	if answer.Body != nil {
+		up.resp.ContentLength = answer.Size
 	}
 	return nil
 }

@@ -13,10 +13,10 @@ import (
 // releasing the VM, because both reading the Response's body and writing to the client can block. It returns an error
 // if the response was truncated, whether here or earlier while the script was streaming it.
 func (s *Scope) SendRest() error {
-	a := s.rest
+	answer := s.pendingResponse
 	u := s.upload
-	err := s.broken
-	s.rest = nil
+	err := s.truncatedBy
+	s.pendingResponse = nil
 	if u != nil && s.r.Body == io.ReadCloser(u) { // remove the wrapper that PassBody installed
 		s.r.Body = u.ReadCloser
 		u = nil
@@ -24,15 +24,15 @@ func (s *Scope) SendRest() error {
 	if u != nil {
 		defer u.end()
 	}
-	if !s.wrote || (a != nil && a.Buffered()) {
+	if !s.wrote || (answer != nil && answer.Buffered()) {
 		u.await(true) // finish the upload first: many clients stop sending once they have the whole response
 	}
 	switch {
-	case a == nil:
-	case a.Socket != nil:
-		return s.tunnel(a.Socket)
+	case answer == nil:
+	case answer.Socket != nil:
+		return s.tunnel(answer.Socket)
 	default:
-		err = s.send(a)
+		err = s.send(answer)
 	}
 	responded := err == nil && s.wrote
 	if responded && u.isPending() && u.workDone != nil {
@@ -43,31 +43,31 @@ func (s *Scope) SendRest() error {
 }
 
 // send sends a Response without using the VM. Its body, if any, must not be one that the script generates.
-func (s *Scope) send(a *fetch.Answer) error {
-	if a.Body == nil {
-		s.writeEmpty(a.Status)
+func (s *Scope) send(answer *fetch.Answer) error {
+	if answer.Body == nil {
+		s.writeEmpty(answer.Status)
 		return nil
 	}
-	defer func() { _ = a.Body.Close() }() // Read reports the errors that matter
-	duplex := s.upload.isPending() && !a.Buffered()
-	if duplex && a.Echoes() {
+	defer func() { _ = answer.Body.Close() }() // Read reports the errors that matter
+	duplex := s.upload.isPending() && !answer.Buffered()
+	if duplex && answer.Echoes() {
 		// The response echoes the request body, so the client may need a 100 Continue, which must precede the response
 		// header. An empty read makes net/http send it. An error can be ignored, because the next read returns it
 		// again.
 		_, _ = s.upload.Read(nil)
 	}
-	s.writeHead(a.Status, a.Size)
-	var to io.Writer = &sizedBody{s.w, a.Size}
-	if a.Size < 0 || duplex {
+	s.writeHeaderWithLength(answer.Status, answer.Size)
+	var to io.Writer = &sizedBody{s.w, answer.Size}
+	if answer.Size < 0 || duplex {
 		to = Flushing{s.w}
 	}
 	buf := sendBuffers.Get().(*sendBuffer)
 	defer sendBuffers.Put(buf)
-	n, err := io.CopyBuffer(to, a.Body, buf[:])
+	n, err := io.CopyBuffer(to, answer.Body, buf[:])
 	switch {
 	case errors.Is(err, http.ErrBodyNotAllowed): // the status or method allows no body
 		return nil
-	case err == nil && n < a.Size && s.r.Method != http.MethodHead:
+	case err == nil && n < answer.Size && s.r.Method != http.MethodHead:
 		return io.ErrUnexpectedEOF
 	}
 	return err
@@ -96,8 +96,8 @@ func (b *sizedBody) Write(p []byte) (int, error) {
 // the client knows that the response is complete even though the handler keeps reading.
 func (s *Scope) writeEmpty(status int) {
 	if s.upload.isPending() && s.r.Method != http.MethodHead {
-		s.writeHead(status, 0)
+		s.writeHeaderWithLength(status, 0)
 	} else {
-		s.writeHead(status, -1)
+		s.writeHeaderWithLength(status, -1)
 	}
 }

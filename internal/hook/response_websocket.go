@@ -58,7 +58,7 @@ func (s *Scope) upgrade() (from io.ReadCloser, to io.Writer, _ error) {
 	control := http.NewResponseController(s.w)
 	if httpmsg.Connects(s.r) {
 		h.Del("Sec-WebSocket-Accept")
-		s.writeHead(http.StatusOK, -1)
+		s.writeHeaderWithLength(http.StatusOK, -1)
 		return s.r.Body, Flushing{s.w}, control.Flush()
 	}
 	h.Set("Connection", "Upgrade")

@@ -22,17 +22,17 @@ type Scope struct {
 
 	listedHost atomic.Pointer[string] // see frame.ListedHost; background work reads it too
 
-	status int           // the status that the script set, or 0
-	rest   *fetch.Answer // the Response that a hook returned and SendRest has yet to send, or nil
-	upload *upload       // the request body if it is shared with a Worker or the next handler, or nil
-	broken error         // why a started response could not be completed, or nil
-	body   requestBody
-	query  *queryParams
-	added  http.Header // see Added
+	status          int           // the status that the script set, or 0
+	pendingResponse *fetch.Answer // the Response that a hook returned and SendRest has yet to send, or nil
+	upload          *upload       // the request body if it is shared with a Worker or the next handler, or nil
+	truncatedBy     error         // why a started response could not be completed, or nil
+	body            requestBody
+	query           *queryParams
+	addedHeaders    http.Header // see Added
 
 	wrote            bool // the response header has been written
-	open             bool // a script has written to the response without ending it
-	unsent           bool // the running hook has written something that is not flushed
+	responseOpen     bool // a script has written to the response without ending it
+	unflushed        bool // the running hook has written something that is not flushed
 	pathSet, hostSet bool
 	passThrough      bool // the Worker has called ctx.passThroughOnException
 	readClient       bool // a hook may have read more than the method and URL
@@ -67,14 +67,14 @@ func (s *Scope) PathChanged() bool { return s.pathSet }
 func (s *Scope) HostChanged() bool { return s.hostSet }
 
 // Broken returns the error that kept a script from completing a response that it had started, or nil.
-func (s *Scope) Broken() error { return s.broken }
+func (s *Scope) Broken() error { return s.truncatedBy }
 
 // breakOff handles a hook's failure. If the script had started a response body without ending it, breakOff stores err
 // in s.broken to mark the response as truncated.
 func (s *Scope) breakOff(err error) {
-	unfinished := s.wrote && s.open
+	unfinished := s.wrote && s.responseOpen
 	if unfinished && s.r.Method != http.MethodHead && bodyAllowed(cmp.Or(s.status, http.StatusOK)) {
-		s.broken = err
+		s.truncatedBy = err
 	}
 }
 
@@ -92,11 +92,11 @@ func (s *Scope) writeHeader(fallback int) {
 	if s.wrote {
 		return
 	}
-	s.writeHead(cmp.Or(s.status, fallback), -1)
+	s.writeHeaderWithLength(cmp.Or(s.status, fallback), -1)
 }
 
-// writeHead sends the response header for a body of the given length, or -1 if unknown.
-func (s *Scope) writeHead(status int, length int64) {
+// writeHeaderWithLength sends the response header for a body of the given length, or -1 if unknown.
+func (s *Scope) writeHeaderWithLength(status int, length int64) {
 	s.wrote = true
 	header := s.w.Header()
 	for _, name := range Framing {

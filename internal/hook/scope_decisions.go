@@ -39,7 +39,7 @@ func (s *State) Decisions() Decisions {
 }
 
 // Decide returns the decisions of the request for modification.
-func (s *State) Decide() *Decisions { return &s.bags().decisions }
+func (s *State) Decide() *Decisions { return &s.ensureExtras().decisions }
 
 // Restore undoes the decisions that were made since [State.Decisions] returned d.
 func (s *State) Restore(d Decisions) {

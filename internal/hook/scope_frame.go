@@ -22,11 +22,11 @@ type frame struct {
 
 	hook       int
 	loops      []string
-	origin     *fetch.Origin   // see revealHost
-	peer       *fetch.Peer     // see Peer
-	background *backgroundWork // the hook's background work, or nil
-	pumped     *pumped         // the response that the script is still streaming, or nil
-	refusal    *refusal        // nil unless the request has been refused
+	origin     *fetch.Origin     // see revealHost
+	peer       *fetch.Peer       // see Peer
+	background *backgroundWork   // the hook's background work, or nil
+	streaming  *streamedResponse // the response that the script is still streaming, or nil
+	refusal    *refusal          // nil unless the request has been refused
 	// up is the upstream response while responseModifier runs, and nil otherwise.
 	up *upstream
 
@@ -111,12 +111,12 @@ func (f *frame) object(view goja.DynamicObject) *goja.Object {
 type bag struct{ obj *goja.Object }
 
 // open returns the bag's JavaScript object. On first use, it restores the properties that earlier hooks saved as JSON.
-func (b *bag) open(f *frame, kept *[]byte) *goja.Object {
+func (b *bag) open(f *frame, saved *[]byte) *goja.Object {
 	if b.obj != nil {
 		return b.obj
 	}
-	if *kept != nil {
-		if v, err := f.vm.ParseJSON(*kept); err == nil {
+	if *saved != nil {
+		if v, err := f.vm.ParseJSON(*saved); err == nil {
 			b.obj, _ = v.(*goja.Object)
 		}
 	}
@@ -127,41 +127,41 @@ func (b *bag) open(f *frame, kept *[]byte) *goja.Object {
 }
 
 // get returns a property of the bag, or nil.
-func (b *bag) get(f *frame, kept *[]byte, key string) goja.Value {
-	if b.obj == nil && *kept == nil {
+func (b *bag) get(f *frame, saved *[]byte, key string) goja.Value {
+	if b.obj == nil && *saved == nil {
 		return nil
 	}
-	return b.open(f, kept).Get(key)
+	return b.open(f, saved).Get(key)
 }
 
-// own reports whether a script has put key into the bag.
-func (b *bag) own(f *frame, kept *[]byte, key string) bool {
-	if b.obj == nil && *kept == nil {
+// has reports whether a script has put key into the bag.
+func (b *bag) has(f *frame, saved *[]byte, key string) bool {
+	if b.obj == nil && *saved == nil {
 		return false
 	}
-	return slices.Contains(b.open(f, kept).Keys(), key)
+	return slices.Contains(b.open(f, saved).Keys(), key)
 }
 
-func (b *bag) set(f *frame, kept *[]byte, key string, v goja.Value) bool {
-	return b.open(f, kept).Set(key, v) == nil
+func (b *bag) set(f *frame, saved *[]byte, key string, v goja.Value) bool {
+	return b.open(f, saved).Set(key, v) == nil
 }
 
-func (b *bag) delete(f *frame, kept *[]byte, key string) bool {
-	if b.obj == nil && *kept == nil {
+func (b *bag) delete(f *frame, saved *[]byte, key string) bool {
+	if b.obj == nil && *saved == nil {
 		return true
 	}
-	return b.open(f, kept).Delete(key) == nil
+	return b.open(f, saved).Delete(key) == nil
 }
 
 // close saves the bag's properties in *kept as JSON, which omits functions. If serialization fails, for example because
 // of a cycle, close drops all the properties and logs a warning.
-func (b *bag) close(f *frame, kept *[]byte) {
+func (b *bag) close(f *frame, saved *[]byte) {
 	if b.obj == nil {
 		return
 	}
 	obj := b.obj
 	b.obj = nil
-	*kept = nil
+	*saved = nil
 	if len(obj.Keys()) == 0 {
 		return
 	}
@@ -173,24 +173,24 @@ func (b *bag) close(f *frame, kept *[]byte) {
 		)
 		return
 	}
-	*kept = data
+	*saved = data
 }
 
-// bagged reports whether the running hook has accessed custom properties, which closeBags must then save.
-func (f *frame) bagged() bool {
+// hasOpenBags reports whether the running hook has accessed custom properties, which closeBags must then save.
+func (f *frame) hasOpenBags() bool {
 	return f.locals.obj != nil || f.ctxBag.obj != nil || f.requestBag.obj != nil || f.responseBag.obj != nil
 }
 
 // closeBags saves the custom properties of ctx, request, response and response.locals as JSON for later hooks. It may
 // run script code (toJSON, getters).
 func (f *frame) closeBags() {
-	if !f.bagged() {
+	if !f.hasOpenBags() {
 		return
 	}
-	f.locals.close(f, &f.scope.bags().locals)
-	f.ctxBag.close(f, &f.scope.bags().ctx)
-	f.requestBag.close(f, &f.scope.bags().request)
-	f.responseBag.close(f, &f.scope.bags().response)
+	f.locals.close(f, &f.scope.ensureExtras().locals)
+	f.ctxBag.close(f, &f.scope.ensureExtras().ctx)
+	f.requestBag.close(f, &f.scope.ensureExtras().request)
+	f.responseBag.close(f, &f.scope.ensureExtras().response)
 }
 
 // dropBags discards a failed hook's unsaved changes to the custom properties of ctx, request, response and locals.

@@ -8,8 +8,8 @@ const maxLookups = 32
 // NoteLookup records that the request has looked up an id in dgate/storage.
 func (f *frame) NoteLookup(id string) {
 	if !f.MayHaveLookedUp(id) {
-		kept := f.scope.bags()
-		kept.lookups = append(kept.lookups, id)
+		extras := f.scope.ensureExtras()
+		extras.lookups = append(extras.lookups, id)
 	}
 }
 
@@ -19,7 +19,7 @@ func (f *frame) MayHaveLookedUp(id string) bool {
 	if f.background.hasBegun() {
 		return true
 	}
-	ids := f.scope.bags().lookups
+	ids := f.scope.ensureExtras().lookups
 	return len(ids) == maxLookups || slices.Contains(ids, id)
 }
 

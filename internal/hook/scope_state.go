@@ -41,7 +41,7 @@ type State struct {
 
 	id     string // the request ID; generated on first use unless set by SetID
 	values map[string]storedValue
-	extras *bags
+	extras *stateExtras
 }
 
 // SetID sets the request ID that scripts see, in place of a random one.
@@ -71,9 +71,9 @@ func (s *State) Steps() []tail.Step {
 	return steps
 }
 
-// bags holds the custom properties that scripts have set on response.locals, ctx, request and response. They are stored
-// as JSON between hooks. The other fields are here too, to keep State small.
-type bags struct {
+// stateExtras holds the custom properties that scripts have set on response.locals, ctx, request and response. They are
+// stored as JSON between hooks. The other fields are here too, to keep State small.
+type stateExtras struct {
 	locals, ctx, request, response []byte
 
 	decisions  Decisions
@@ -88,7 +88,7 @@ type bags struct {
 }
 
 // SetVeto sets a check of the request that is about to be proxied, after all steps and hooks have changed it.
-func (s *State) SetVeto(check func(*http.Request) error) { s.bags().veto = check }
+func (s *State) SetVeto(check func(*http.Request) error) { s.ensureExtras().veto = check }
 
 // Veto returns the error of the check that [State.SetVeto] has set, if any.
 func (s *State) Veto(r *http.Request) error {
@@ -112,13 +112,13 @@ func (s *State) Background() (wait func() (failed bool)) {
 // AddBackground adds the work of one hook to [State.Background].
 func (s *State) AddBackground(wait func() (failed bool)) {
 	earlier := s.Background()
-	s.bags().background = func() bool { return wait() || (earlier != nil && earlier()) }
+	s.ensureExtras().background = func() bool { return wait() || (earlier != nil && earlier()) }
 }
 
-// bags returns the storage for custom properties. It is allocated on first use, since few requests need it.
-func (s *State) bags() *bags {
+// ensureExtras returns the storage for custom properties. It is allocated on first use, since few requests need it.
+func (s *State) ensureExtras() *stateExtras {
 	if s.extras == nil {
-		s.extras = new(bags)
+		s.extras = new(stateExtras)
 	}
 	return s.extras
 }
@@ -128,12 +128,12 @@ func (s *State) Clone() State {
 	out := *s
 	out.values = maps.Clone(s.values)
 	if s.extras != nil {
-		kept := *s.extras
-		kept.lookups = slices.Clone(kept.lookups)
-		kept.setHeaders = slices.Clone(kept.setHeaders)
-		out.extras = &kept
+		extras := *s.extras
+		extras.lookups = slices.Clone(extras.lookups)
+		extras.setHeaders = slices.Clone(extras.setHeaders)
+		out.extras = &extras
 	}
 	return out
 }
 
-func (s *Scope) bags() *bags { return s.info.State.bags() }
+func (s *Scope) ensureExtras() *stateExtras { return s.info.State.ensureExtras() }

@@ -19,11 +19,11 @@ type upstream struct {
 	// src is the original response body, or nil if the body will be passed to [ResponseRun.Deliver] instead.
 	src io.ReadCloser
 	// status and encoding hold the values from the upstream's original response.
-	status   int
-	encoding []string // Content-Encoding
-	facts    bodyHeaders
-	keep     func(http.Header) // see ResponseRun.Keep; may be nil
-	limit    int64
+	status        int
+	encoding      []string // Content-Encoding
+	facts         bodyHeaders
+	restoreHeader func(http.Header) // see ResponseRun.Keep; may be nil
+	limit         int64
 
 	types       BodyTypes
 	contentType string   // of the whole body, or "" if it is unknown

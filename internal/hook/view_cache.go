@@ -20,9 +20,9 @@ type vmCache struct {
 
 	ctx, request, response, upstream, query, record members
 
-	leftovers int  // the value of js.Leftovers when this cache was created
-	frames    int  // how many frames have used this cache
-	unused    bool // checkUnused has logged its warning
+	leftovers          int  // the value of js.Leftovers when this cache was created
+	frames             int  // how many frames have used this cache
+	warnedUnusedResult bool // checkUnused has logged its warning
 
 	empty           goja.Value
 	queryProto      *goja.Object // adds Symbol.iterator, which dynamic objects cannot have themselves
@@ -38,7 +38,7 @@ func cacheOf(vm *js.VM) *vmCache {
 	latest := vm.Value(vmCacheKey{}, func(vm *js.VM) any { return new(newVMCache(vm)) }).(**vmCache)
 	if old := *latest; old.leftovers != js.Leftovers(vm) {
 		*latest = newVMCache(vm)
-		(*latest).unused = old.unused
+		(*latest).warnedUnusedResult = old.warnedUnusedResult
 	}
 	return *latest
 }
