@@ -157,16 +157,18 @@ func (f *frame) redirectTo(target string, status int) {
 	h := s.w.Header()
 	location := headers.Location(resolveTarget(s.r.URL.EscapedPath(), target))
 	h["Location"] = []string{location}
-	get := s.r.Method == http.MethodGet || s.r.Method == http.MethodHead
-	if _, chosen := h["Content-Type"]; !chosen && get {
+
+	// Unless the script has set a Content-Type, a GET gets a short HTML body, and a HEAD gets its type.
+	_, hasContentType := h["Content-Type"]
+	isGetOrHead := s.r.Method == http.MethodGet || s.r.Method == http.MethodHead
+	if !hasContentType && isGetOrHead {
 		h["Content-Type"] = []string{"text/html; charset=utf-8"}
-	} else if chosen {
-		get = false
 	}
+
 	s.status = status
 	s.writeHeader(status)
 	s.unflushed = true
-	if get && s.r.Method == http.MethodGet {
+	if !hasContentType && s.r.Method == http.MethodGet {
 		f.write([]byte("<a href=\"" + html.EscapeString(location) + "\">" + http.StatusText(status) + "</a>.\n\n"))
 		s.responseOpen = false
 	}
@@ -280,7 +282,8 @@ func sendBody(c *vmCache, what string, call goja.FunctionCall) goja.Value {
 	var data []byte
 	if v := call.Argument(0); len(call.Arguments) > 0 && !goja.IsUndefined(v) {
 		var ok bool
-		if data, ok = f.vm.Bytes(v); !ok {
+		data, ok = f.vm.Bytes(v)
+		if !ok {
 			f.vm.ThrowType(
 				"%s: invalid type %s, expected a string, an ArrayBuffer or a typed array (response.json for other values)",
 				what,

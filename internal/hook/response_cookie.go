@@ -83,7 +83,8 @@ func setCookiesOf(h http.Header) []*http.Cookie {
 		cookie, err := http.ParseSetCookie("name=;" + attributes)
 		name = strings.TrimSpace(name)
 		if found && name != "" && err == nil {
-			cookie.Name, cookie.Value = name, unquote(strings.TrimSpace(value))
+			cookie.Name = name
+			cookie.Value = unquote(strings.TrimSpace(value))
 			list = append(list, cookie)
 		}
 	}

@@ -31,7 +31,8 @@ func (f *frame) respond(v goja.Value) error {
 	if err != nil {
 		return err
 	}
-	if err = f.refusal.allow(answer.Status); s.wrote {
+	err = f.refusal.allow(answer.Status)
+	if s.wrote {
 		err = errors.New("the hook returned a response after it had sent one")
 	}
 	if err != nil {
@@ -50,7 +51,8 @@ func (f *frame) respond(v goja.Value) error {
 		s.wrote = true
 		s.pendingResponse = answer
 	case s.r.Method != http.MethodHead && bodyAllowed(answer.Status):
-		f.streaming = &streamedResponse{answer, answer.Pump(f.vm, func(data []byte) error { return f.writeChunk(answer, data) })}
+		sent := answer.Pump(f.vm, func(data []byte) error { return f.writeChunk(answer, data) })
+		f.streaming = &streamedResponse{answer: answer, sent: sent}
 	default:
 		answer.Cancel(f.vm)
 		s.addHeader(answer)
@@ -155,7 +157,8 @@ func (f *frame) writeChunk(answer *fetch.Answer, data []byte) error {
 	f.scope.beginStream(answer)
 	var err error
 	f.vm.Blocking(func() {
-		if _, err = f.scope.w.Write(data); err == nil {
+		_, err = f.scope.w.Write(data)
+		if err == nil {
 			_ = http.NewResponseController(f.scope.w).Flush() // flushing may be unsupported
 		}
 	})

@@ -47,7 +47,8 @@ func (s *Scope) tunnel(upstream io.ReadWriteCloser) error {
 		_ = upstream.Close()
 	}()
 	_, _ = io.Copy(to, upstream)
-	_, _ = from.Close(), upstream.Close()
+	_ = from.Close()
+	_ = upstream.Close()
 	<-done
 	return nil
 }

@@ -50,7 +50,10 @@ func (s *Scope) bind(vm *js.VM) *frame {
 	if f.vm != nil {
 		f = new(frame)
 	}
-	f.scope, f.vm, f.cache = s, vm, cacheOf(vm)
+
+	f.scope = s
+	f.vm = vm
+	f.cache = cacheOf(vm)
 	f.cache.frames++
 	s.frame = f
 	return f

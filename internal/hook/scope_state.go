@@ -57,7 +57,8 @@ type stepList struct {
 // unless s.Watched is true.
 func (s *State) Step(began time.Time, kind, name string) {
 	if s != nil && s.Watched {
-		s.steps = &stepList{tail.Step{Name: kind + " " + name, Took: time.Since(began)}, s.steps}
+		step := tail.Step{Name: kind + " " + name, Took: time.Since(began)}
+		s.steps = &stepList{step: step, earlier: s.steps}
 	}
 }
 
