@@ -45,6 +45,7 @@ func (v *responseView) Get(key string) goja.Value {
 	case "statusCode":
 		return f.cache.rt.ToValue(cmp.Or(f.scope.status, f.defaultStatus()))
 	}
+
 	if fn := f.cache.response.Get(f.vm, f.cache, key); fn != nil {
 		return fn
 	}
@@ -81,6 +82,7 @@ func (v *responseView) Set(key string, val goja.Value) bool {
 		f.locals.obj = obj
 		return true
 	}
+
 	if key == "headers" || key == "headersSent" || f.cache.response.Has(key) {
 		f.vm.ThrowType("response.%s is read-only", key)
 	}
@@ -137,11 +139,13 @@ func (f *frame) write(data []byte) {
 	if len(data) == 0 {
 		return
 	}
+
 	var err error
 	f.vm.Blocking(func() { _, err = s.w.Write(data) })
 	if err == nil && s.r.Method != http.MethodHead {
 		f.vm.Progress(false)
 	}
+
 	// Ignore ErrBodyNotAllowed: if the status or method allows no body, data is discarded and the script continues.
 	if err != nil && !errors.Is(err, http.ErrBodyNotAllowed) {
 		f.vm.Throw(err)
@@ -154,6 +158,7 @@ func (f *frame) redirectTo(target string, status int) {
 	if s.wrote {
 		f.vm.ThrowType("response.redirect: the response has been sent")
 	}
+
 	h := s.w.Header()
 	location := headers.Location(resolveTarget(s.r.URL.EscapedPath(), target))
 	h["Location"] = []string{location}
@@ -180,13 +185,16 @@ func resolveTarget(from, target string) string {
 	if err != nil {
 		return target
 	}
+
 	if namesOrigin := u.Scheme != "" || u.Host != "" || strings.HasPrefix(target, "//"); namesOrigin {
 		return target
 	}
+
 	from = "/" + strings.TrimLeft(from, "/") // two slashes would name another host
 	if target == "" || target[0] == '?' || target[0] == '#' {
 		return from + target
 	}
+
 	queryAndFragment := ""
 	if i := strings.IndexAny(target, "?#"); i >= 0 {
 		target, queryAndFragment = target[:i], target[i:]
@@ -195,6 +203,7 @@ func resolveTarget(from, target string) string {
 		dir, _ := path.Split(from)
 		target = dir + target
 	}
+
 	hadTrailingSlash := strings.HasSuffix(target, "/")
 	target = path.Clean(target)
 	if hadTrailingSlash && !strings.HasSuffix(target, "/") {
@@ -263,6 +272,7 @@ func redirectArgs(f *frame, what string, call goja.FunctionCall, status *int) st
 	if goja.IsNumber(target) && goja.IsString(statusArg) { // also accept redirect(status, url), as other frameworks do
 		target, statusArg = statusArg, target
 	}
+
 	if goja.IsUndefined(target) || goja.IsNull(target) {
 		f.vm.ThrowType("%s: expected a URL, got %s", what, native.TypeName(target))
 	}
@@ -291,6 +301,7 @@ func sendBody(c *vmCache, what string, call goja.FunctionCall) goja.Value {
 			)
 		}
 	}
+
 	f.write(data)
 	return f.response()
 }

@@ -19,6 +19,7 @@ func setCookie(c *vmCache, call goja.FunctionCall) goja.Value {
 		f.vm.ThrowType("response.cookie: %q is not a valid cookie name", name)
 	}
 	value := f.cookieValue(native.Text(call.Argument(1)))
+
 	cookie := &http.Cookie{Name: name}
 	if v := call.Argument(2); !goja.IsUndefined(v) && !goja.IsNull(v) {
 		options, ok := v.(*goja.Object)
@@ -27,7 +28,8 @@ func setCookie(c *vmCache, call goja.FunctionCall) goja.Value {
 		}
 		f.applyCookieOptions(cookie, options)
 	}
-	// insert value ourselves: http.Cookie would drop characters from it
+
+	// The value is inserted by hand, because http.Cookie would drop characters from it.
 	head, attributes, _ := strings.Cut(cookie.String(), "=")
 	h := f.scope.w.Header()
 	h["Set-Cookie"] = append(h["Set-Cookie"], head+"="+value+attributes)
@@ -42,6 +44,7 @@ func (f *frame) cookieValue(s string) string {
 			"response.cookie: a value cannot hold %q: use encodeURIComponent, and decodeURIComponent for reading", s[i],
 		)
 	}
+
 	quotedByConvention := !strings.Contains(s, `"`) && strings.ContainsAny(s, " ,")
 	changedByParsing := strings.TrimSpace(s) != s || unquote(s) != s
 	if quotedByConvention || changedByParsing {
@@ -80,6 +83,7 @@ func setCookiesOf(h http.Header) []*http.Cookie {
 	for _, line := range h["Set-Cookie"] {
 		pair, attributes, _ := strings.Cut(line, ";")
 		name, value, found := strings.Cut(pair, "=")
+		// net/http parses only the attributes, with a placeholder for the name and value.
 		cookie, err := http.ParseSetCookie("name=;" + attributes)
 		name = strings.TrimSpace(name)
 		if found && name != "" && err == nil {
@@ -101,11 +105,13 @@ func cookieText(s string) string {
 	}, s)
 }
 
+// applyCookieOptions sets the attributes of cookie from the options argument of response.cookie.
 func (f *frame) applyCookieOptions(cookie *http.Cookie, options *goja.Object) {
 	native.WarnUnknown(
 		f.vm, "response.cookie", options, "domain", "path", "maxAge", "expires", "secure", "httpOnly", "partitioned",
 		"sameSite",
 	)
+
 	if v := options.Get("domain"); !native.Missing(v) {
 		cookie.Domain = cookieText(v.String())
 	}
@@ -114,7 +120,7 @@ func (f *frame) applyCookieOptions(cookie *http.Cookie, options *goja.Object) {
 	}
 	if v := options.Get("maxAge"); !native.Missing(v) {
 		n := v.ToNumber().ToFloat()
-		if n != n || n > 1<<31 || n < -(1<<31) {
+		if n != n || n > 1<<31 || n < -(1<<31) { // n != n is true for NaN
 			f.vm.ThrowType("response.cookie: maxAge is %s, expected seconds", v.String())
 		}
 		cookie.MaxAge = int(n)
@@ -125,6 +131,7 @@ func (f *frame) applyCookieOptions(cookie *http.Cookie, options *goja.Object) {
 	if v := options.Get("expires"); !native.Missing(v) {
 		cookie.Expires = f.cookieTime(v)
 	}
+
 	cookie.Secure = native.Truthy(options.Get("secure"))
 	cookie.HttpOnly = native.Truthy(options.Get("httpOnly"))
 	cookie.Partitioned = native.Truthy(options.Get("partitioned"))
@@ -150,9 +157,11 @@ func (f *frame) cookieTime(v goja.Value) time.Time {
 			return t
 		}
 	}
+
 	if goja.IsNumber(v) {
 		return time.UnixMilli(v.ToInteger())
 	}
+
 	if goja.IsString(v) {
 		for _, layout := range []string{time.RFC3339, http.TimeFormat, time.RFC1123Z} {
 			if t, err := time.Parse(layout, v.String()); err == nil {
@@ -160,6 +169,7 @@ func (f *frame) cookieTime(v goja.Value) time.Time {
 			}
 		}
 	}
+
 	f.vm.ThrowType("response.cookie: expires is %s, expected a Date", v.String())
 	return time.Time{}
 }

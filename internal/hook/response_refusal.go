@@ -31,8 +31,8 @@ type refusal struct {
 	triedSuccess bool // the hook has tried to respond with a success
 	ended        bool // only its background work remains
 
-	heldCalls []context.CancelCauseFunc // these release or reject the calls that wait
-	claimed   int                       // how many of them ctx.waitUntil has followed
+	heldCalls []context.CancelCauseFunc // each releases or rejects a call that is waiting
+	claimed   int                       // how many of heldCalls were made before the last ctx.waitUntil
 }
 
 // Refuse restricts the next hook that runs on vm, because the request has been refused with a status.
@@ -51,7 +51,7 @@ func (r *refusal) allow(status int) error {
 	return fmt.Errorf("%w with %d, so this hook cannot respond with %d", ErrRefused, r.status, status)
 }
 
-// defaultStatus is that of a response for which the script sets none.
+// defaultStatus returns the status of a response for which the script sets none.
 func (f *frame) defaultStatus() int {
 	if f.refusal != nil {
 		return f.refusal.status
@@ -59,19 +59,21 @@ func (f *frame) defaultStatus() int {
 	return http.StatusOK
 }
 
-// Permit implements the interface of [fetch.PermitOf].
+// Permit implements the interface of [fetch.PermitOf]. It returns nil unless the request has been refused. Otherwise
+// the result waits until an outgoing call is released, and returns an error if the call is rejected.
 func (f *frame) Permit() func(context.Context) error {
 	r := f.refusal
 	if r == nil {
 		return nil
 	}
+
 	decided, decide := context.WithCancelCause(context.Background())
 	r.heldCalls = append(r.heldCalls, decide)
 	if r.ended {
 		r.claim()
 		r.end(f.vm)
 	} else {
-		// A call is made before its promise reaches ctx.waitUntil. That has happened by the time the script yields.
+		// A call is made before its promise reaches ctx.waitUntil, so the check waits until the script yields.
 		count := len(r.heldCalls)
 		js.Subscribe(f.vm)(func() {
 			if count > r.claimed {
@@ -80,6 +82,7 @@ func (f *frame) Permit() func(context.Context) error {
 			}
 		})
 	}
+
 	return func(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
@@ -93,22 +96,23 @@ func (f *frame) Permit() func(context.Context) error {
 	}
 }
 
-// Permit returns that of the running hook.
+// Permit delegates to the frame of the running hook.
 func (s sharedScope) Permit() func(context.Context) error { return s.f.Permit() }
 
-// claim makes the calls that wait a part of the background work. r may be nil.
+// claim makes the calls that are waiting a part of the background work. r may be nil.
 func (r *refusal) claim() {
 	if r != nil {
 		r.claimed = len(r.heldCalls)
 	}
 }
 
-// end decides on the calls that wait, when the hook has ended. r may be nil. A VM in which a call is rejected is
-// discarded, because a module variable may keep the promise for requests that are admitted.
+// end releases or rejects the calls that are waiting, when the hook has ended. r may be nil. A VM in which a call is
+// rejected is discarded, because a module variable may keep the rejected promise for requests that are admitted.
 func (r *refusal) end(vm *js.VM) {
 	if r == nil {
 		return
 	}
+
 	for i, decide := range r.heldCalls {
 		if i < r.claimed && !r.triedSuccess {
 			decide(nil)
@@ -117,6 +121,7 @@ func (r *refusal) end(vm *js.VM) {
 			decide(errRefusedCall)
 		}
 	}
+
 	r.ended = true
 	r.heldCalls = nil
 	r.claimed = 0

@@ -21,7 +21,7 @@ var errUpgrade = errors.New(
 // respond handles v, the return value of a hook. If v is a Response, it becomes the response to the client. If the
 // script generates the body as a stream, the body is sent before the hook ends. The response header is then held back
 // until the first chunk, so that the client still gets an error response if the script fails earlier. Any other
-// Response is saved in s.rest for SendRest to send.
+// Response is saved in s.pendingResponse for SendRest to send.
 func (f *frame) respond(v goja.Value) error {
 	s := f.scope
 	answer, err := fetch.AnswerOf(s.r.Context(), v)
@@ -31,6 +31,7 @@ func (f *frame) respond(v goja.Value) error {
 	if err != nil {
 		return err
 	}
+
 	err = f.refusal.allow(answer.Status)
 	if s.wrote {
 		err = errors.New("the hook returned a response after it had sent one")
@@ -41,9 +42,11 @@ func (f *frame) respond(v goja.Value) error {
 		}
 		return err
 	}
+
 	if answer.Socket != nil && !f.MayUpgrade() {
 		return errUpgrade
 	}
+
 	s.status = answer.Status
 	switch {
 	case !answer.Scripted():
@@ -53,7 +56,7 @@ func (f *frame) respond(v goja.Value) error {
 	case s.r.Method != http.MethodHead && bodyAllowed(answer.Status):
 		sent := answer.Pump(f.vm, func(data []byte) error { return f.writeChunk(answer, data) })
 		f.streaming = &streamedResponse{answer: answer, sent: sent}
-	default:
+	default: // the response has no body
 		answer.Cancel(f.vm)
 		s.addHeader(answer)
 		s.writeHeaderWithLength(answer.Status, -1)
@@ -102,6 +105,7 @@ func (f *frame) checkUnused(v goja.Value) error {
 	obj, _ := v.(*goja.Object)
 	responded := f.scope.wrote || f.scope.status != 0
 	returnedWriter := obj != nil && obj == f.responseObj // as in "return ctx.response()"
+
 	switch {
 	case responded || returnedWriter || goja.IsUndefined(v):
 	case f.hook == RequestModifier && f.scope.info.Guard:
@@ -134,6 +138,7 @@ func (f *frame) awaitStream(r *js.Run) error {
 	_, err := r.Await(f.streaming.sent)
 	answer := f.streaming.answer
 	f.streaming = nil
+
 	switch {
 	case err == nil:
 		f.scope.beginStream(answer) // in case the body was empty
@@ -150,10 +155,12 @@ func (f *frame) awaitStream(r *js.Run) error {
 
 // writeChunk writes and flushes one chunk of a script-generated body.
 func (f *frame) writeChunk(answer *fetch.Answer, data []byte) error {
+	// From the first chunk on, a disconnect cancels the stream instead of the hook.
 	if !f.scope.wrote && f.background != nil && f.background.cancel != nil {
 		settle := js.Subscribe(f.vm)
 		f.background.onDisconnect(func() { settle(func() { answer.Cancel(f.vm) }) })
 	}
+
 	f.scope.beginStream(answer)
 	var err error
 	f.vm.Blocking(func() {
@@ -162,6 +169,7 @@ func (f *frame) writeChunk(answer *fetch.Answer, data []byte) error {
 			_ = http.NewResponseController(f.scope.w).Flush() // flushing may be unsupported
 		}
 	})
+
 	if err == nil && len(data) > 0 {
 		f.vm.Progress(true)
 	}
@@ -211,11 +219,13 @@ func (up *upstream) replaceWith(f *frame, run *js.Run, v goja.Value) error {
 	if answer == nil || err != nil {
 		return err
 	}
+
 	if sent != nil {
 		if _, err := run.Await(sent); err != nil {
 			return err
 		}
 	}
+
 	h := up.resp.Header
 	clear(h)
 	if up.restoreHeader != nil {
@@ -227,6 +237,7 @@ func (up *upstream) replaceWith(f *frame, run *js.Run, v goja.Value) error {
 	if coding := answer.Header["Content-Encoding"]; coding != nil { // restore the header, which replace has removed
 		h["Content-Encoding"] = coding
 	}
+
 	up.stream = answer.Body
 	if answer.Body != nil {
 		up.resp.ContentLength = answer.Size

@@ -17,6 +17,7 @@ func (s *Scope) SendRest() error {
 	u := s.upload
 	err := s.truncatedBy
 	s.pendingResponse = nil
+
 	if u != nil && s.r.Body == io.ReadCloser(u) { // remove the wrapper that PassBody installed
 		s.r.Body = u.ReadCloser
 		u = nil
@@ -24,9 +25,11 @@ func (s *Scope) SendRest() error {
 	if u != nil {
 		defer u.end()
 	}
+
 	if !s.wrote || (answer != nil && answer.Buffered()) {
 		u.await(true) // finish the upload first: many clients stop sending once they have the whole response
 	}
+
 	switch {
 	case answer == nil:
 	case answer.Socket != nil:
@@ -34,6 +37,7 @@ func (s *Scope) SendRest() error {
 	default:
 		err = s.send(answer)
 	}
+
 	responded := err == nil && s.wrote
 	if responded && u.isPending() && u.workDone != nil {
 		_ = http.NewResponseController(s.w).Flush() // flushing may be unsupported
@@ -49,6 +53,7 @@ func (s *Scope) send(answer *fetch.Answer) error {
 		return nil
 	}
 	defer func() { _ = answer.Body.Close() }() // Read reports the errors that matter
+
 	duplex := s.upload.isPending() && !answer.Buffered()
 	if duplex && answer.Echoes() {
 		// The response echoes the request body, so the client may need a 100 Continue, which must precede the response
@@ -56,11 +61,13 @@ func (s *Scope) send(answer *fetch.Answer) error {
 		// again.
 		_, _ = s.upload.Read(nil)
 	}
+
 	s.writeHeaderWithLength(answer.Status, answer.Size)
 	var to io.Writer = &sizedBody{s.w, answer.Size}
 	if answer.Size < 0 || duplex {
 		to = Flushing{s.w}
 	}
+
 	buf := sendBuffers.Get().(*sendBuffer)
 	defer sendBuffers.Put(buf)
 	n, err := io.CopyBuffer(to, answer.Body, buf[:])

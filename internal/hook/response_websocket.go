@@ -26,6 +26,7 @@ func (f *frame) MayUpgrade() bool {
 func handshakeHeader(h http.Header) http.Header {
 	key := make([]byte, 16)
 	_, _ = rand.Read(key) // it never fails
+
 	h = h.Clone()
 	delete(h, ":protocol")
 	h.Set("Upgrade", "websocket")
@@ -40,12 +41,14 @@ func (s *Scope) tunnel(upstream io.ReadWriteCloser) error {
 	if err != nil {
 		return fmt.Errorf("upgrade the connection: %w", err)
 	}
+
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		_, _ = io.Copy(upstream, from) // on error, both peers see the connection end without a close frame
 		_ = upstream.Close()
 	}()
+
 	_, _ = io.Copy(to, upstream)
 	_ = from.Close()
 	_ = upstream.Close()
@@ -57,14 +60,17 @@ func (s *Scope) tunnel(upstream io.ReadWriteCloser) error {
 func (s *Scope) upgrade() (from io.ReadCloser, to io.Writer, _ error) {
 	h := s.w.Header()
 	control := http.NewResponseController(s.w)
+
 	if httpmsg.Connects(s.r) {
 		h.Del("Sec-WebSocket-Accept")
 		s.writeHeaderWithLength(http.StatusOK, -1)
 		return s.r.Body, Flushing{s.w}, control.Flush()
 	}
+
 	h.Set("Connection", "Upgrade")
 	h.Set("Upgrade", "websocket")
 	s.w.WriteHeader(http.StatusSwitchingProtocols)
+
 	conn, buffered, err := control.Hijack()
 	if err != nil {
 		return nil, nil, err

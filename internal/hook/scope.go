@@ -42,8 +42,8 @@ type Scope struct {
 	failed   *js.Error
 	failedOn *js.VM
 
-	frame      *frame
-	first      frame
+	frame      *frame          // the current frame, or nil
+	first      frame           // the first frame, which saves an allocation
 	background *backgroundWork // the last hook's background work, or nil
 }
 
@@ -70,7 +70,7 @@ func (s *Scope) HostChanged() bool { return s.hostSet }
 func (s *Scope) Broken() error { return s.truncatedBy }
 
 // breakOff handles a hook's failure. If the script had started a response body without ending it, breakOff stores err
-// in s.broken to mark the response as truncated.
+// in s.truncatedBy to mark the response as truncated.
 func (s *Scope) breakOff(err error) {
 	unfinished := s.wrote && s.responseOpen
 	if unfinished && s.r.Method != http.MethodHead && bodyAllowed(cmp.Or(s.status, http.StatusOK)) {
@@ -99,6 +99,7 @@ func (s *Scope) writeHeader(fallback int) {
 func (s *Scope) writeHeaderWithLength(status int, length int64) {
 	s.wrote = true
 	header := s.w.Header()
+
 	for _, name := range Framing {
 		if name != "Content-Length" || s.r.Method != http.MethodHead {
 			delete(header, name)
@@ -107,6 +108,7 @@ func (s *Scope) writeHeaderWithLength(status int, length int64) {
 	if length >= 0 && bodyAllowed(status) {
 		setLength(header, length)
 	}
+
 	s.w.WriteHeader(status)
 }
 

@@ -2,10 +2,10 @@ package hook
 
 import "net/url"
 
-// Decisions are what the hooks that have run so far want of the proxy. They travel with the request, so that a module
-// has the same effect wherever it stands.
+// Decisions holds the instructions for the proxy from the hooks that have run so far. They travel with the request, so
+// that a module has the same effect wherever it stands among the steps.
 type Decisions struct {
-	// Service replaces that of the route, and URL the addresses of the service. fetchUpstream chooses them.
+	// Service replaces the route's service, and URL replaces the addresses of the service. fetchUpstream chooses them.
 	Service string
 	URL     *url.URL
 	// Preferred is as in [Target]. It is never modified.
@@ -22,15 +22,15 @@ type Decisions struct {
 	// Headers names the response headers that hooks have set, and that replace the upstream's. Copies of the request
 	// share the list, so it is never modified.
 	Headers []string
-	// OnReplace is told which values of such a header are kept and dropped. It may be nil, and may be called after the
-	// request has ended.
+	// OnReplace is called with the values of such a header that are kept and dropped. It may be nil, and may be called
+	// after the request has ended.
 	OnReplace func(name string, kept, dropped []string)
 
 	// PastLast is true if the route's last module has run, and has sent the request to the steps of another service.
 	PastLast bool
 }
 
-// Decisions returns those of the request.
+// Decisions returns a copy of the request's decisions.
 func (s *State) Decisions() Decisions {
 	if s.extras == nil {
 		return Decisions{}

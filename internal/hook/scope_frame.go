@@ -20,8 +20,8 @@ type frame struct {
 	vm    *js.VM
 	cache *vmCache
 
-	hook       int
-	loops      []string
+	hook       int               // the index in Hooks of the running or last hook
+	loops      []string          // see Loops
 	origin     *fetch.Origin     // see revealHost
 	peer       *fetch.Peer       // see Peer
 	background *backgroundWork   // the hook's background work, or nil
@@ -46,6 +46,7 @@ func (s *Scope) bind(vm *js.VM) *frame {
 	if s.frame != nil && s.frame.vm == vm {
 		return s.frame
 	}
+
 	f := &s.first
 	if f.vm != nil {
 		f = new(frame)
@@ -87,7 +88,7 @@ func (s sharedScope) Namespace() string { return s.f.Namespace() }
 // Table returns [State.Table], for dgate/storage.
 func (f *frame) Table() uint64 { return f.scope.info.State.Table }
 
-// Table returns that of the running hook's request.
+// Table delegates to the frame of the running hook.
 func (s sharedScope) Table() uint64 { return s.f.Table() }
 
 // Loops returns the CDN-Loop header of the running hook's request.
@@ -109,8 +110,8 @@ func (f *frame) object(view goja.DynamicObject) *goja.Object {
 }
 
 // bag holds the custom properties that scripts set on ctx, request, response or response.locals. Between hooks the
-// properties are stored as JSON, because the next hook may run on another VM. The methods' kept argument points to that
-// JSON.
+// properties are stored as JSON, because the next hook may run on another VM. The methods' saved argument points to
+// that JSON.
 type bag struct{ obj *goja.Object }
 
 // open returns the bag's JavaScript object. On first use, it restores the properties that earlier hooks saved as JSON.
@@ -118,6 +119,7 @@ func (b *bag) open(f *frame, saved *[]byte) *goja.Object {
 	if b.obj != nil {
 		return b.obj
 	}
+
 	if *saved != nil {
 		if v, err := f.vm.ParseJSON(*saved); err == nil {
 			b.obj, _ = v.(*goja.Object)
@@ -156,18 +158,20 @@ func (b *bag) delete(f *frame, saved *[]byte, key string) bool {
 	return b.open(f, saved).Delete(key) == nil
 }
 
-// close saves the bag's properties in *kept as JSON, which omits functions. If serialization fails, for example because
-// of a cycle, close drops all the properties and logs a warning.
+// close saves the bag's properties in *saved as JSON, which omits functions. If serialization fails, for example
+// because of a cycle, close drops all the properties and logs a warning.
 func (b *bag) close(f *frame, saved *[]byte) {
 	if b.obj == nil {
 		return
 	}
+
 	obj := b.obj
 	b.obj = nil
 	*saved = nil
 	if len(obj.Keys()) == 0 {
 		return
 	}
+
 	data, err := f.vm.WriteJSON(obj)
 	if err != nil {
 		f.vm.Logger().Warn(

@@ -32,7 +32,8 @@ type Info struct {
 	Guard bool
 	// ServesRefused is true for a step with servesRefused: true.
 	ServesRefused bool
-	// Record keeps the response out of earlier caches. It is nil for a step, before which no cache stores.
+	// Record can keep the response out of the caches that the request has passed. It is nil for a step, because no
+	// cache before a step stores its response.
 	Record interface{ MarkPersonal() }
 	// Service backs ctx.service(). It is nil for a route without a service.
 	Service *resource.Service
@@ -44,14 +45,14 @@ type Info struct {
 	Namespace *resource.Namespace
 }
 
-// Services are those of the route's namespace.
+// Services gives access to the services of the route's namespace.
 type Services interface {
 	// ServiceResource returns a service, or nil.
 	ServiceResource(name string) *resource.Service
 	// Targets returns the current addresses of a service. It returns the same slice until they change, and may wait for
 	// the first result of discovery.
 	Targets(ctx context.Context, service string) []string
-	// HasTarget reports whether an address is one of those, in any spelling.
+	// HasTarget reports whether an address, in any spelling, is one of a service's current addresses.
 	HasTarget(service, address string) bool
 	// AsRoute makes the transport of a service send requests with the host and prefix of a route.
 	AsRoute(to http.RoundTripper, route *resource.Route, r Resend) http.RoundTripper

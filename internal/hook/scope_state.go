@@ -30,8 +30,8 @@ type State struct {
 	// Admission decides whether the request may be served.
 	Admission admission.State
 
-	hostRead      bool         // by any script of the request
-	forwardedRead forwardedSet // likewise
+	hostRead      bool         // a script of the request may have read its host
+	forwardedRead forwardedSet // the X-Forwarded-* headers that its scripts have read
 
 	// Watched is true if a client of /dgate/tail is watching the request. Only then are steps recorded.
 	Watched bool
@@ -72,20 +72,20 @@ func (s *State) Steps() []tail.Step {
 	return steps
 }
 
-// stateExtras holds the custom properties that scripts have set on response.locals, ctx, request and response. They are
-// stored as JSON between hooks. The other fields are here too, to keep State small.
+// stateExtras holds the parts of a State that few requests need, to keep State small.
 type stateExtras struct {
+	// These hold the custom properties that scripts have set on response.locals, ctx, request and response, as JSON.
 	locals, ctx, request, response []byte
 
 	decisions  Decisions
-	veto       func(*http.Request) error
-	hostSet    bool // by any script of the request
-	background func() (failed bool)
-	lookups    []string // see frame.NoteLookup
+	veto       func(*http.Request) error // see State.SetVeto
+	hostSet    bool                      // a script of the request has set its host
+	background func() (failed bool)      // see State.Background
+	lookups    []string                  // see frame.NoteLookup
 
 	tracksSetHeaders bool
 	setHeaders       []headerField // see State.NoteSetHeader
-	readHeaders      *nameList     // by any script of the request
+	readHeaders      *nameList     // the headers that its scripts have read
 }
 
 // SetVeto sets a check of the request that is about to be proxied, after all steps and hooks have changed it.
@@ -116,7 +116,7 @@ func (s *State) AddBackground(wait func() (failed bool)) {
 	s.ensureExtras().background = func() bool { return wait() || (earlier != nil && earlier()) }
 }
 
-// ensureExtras returns the storage for custom properties. It is allocated on first use, since few requests need it.
+// ensureExtras returns s.extras, and allocates it on first use.
 func (s *State) ensureExtras() *stateExtras {
 	if s.extras == nil {
 		s.extras = new(stateExtras)
