@@ -32,7 +32,7 @@ of listed documents. Namespaces and tokens are then never deleted.`
 func (s *commands) applyCommand() *cobra.Command {
 	var in plan.Input
 	var yes, dryRun, replace bool
-	var trialFlags trial
+	var tr trial
 	cmd := &cobra.Command{
 		Use: "apply -f <file>…", Short: "Apply resource files to the server", GroupID: session.GroupFiles,
 		Long: `Apply resource files to the server.
@@ -63,14 +63,14 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 					return err
 				}
 				if !p.Differs() {
-					err := s.checkCanaries(cmd.Context(), client, p, in.Prune, trialFlags.wanted())
-					if err != nil || trialFlags.rehearse != 0 {
+					err := s.checkCanaries(cmd.Context(), client, p, in.Prune, tr.wanted())
+					if err != nil || tr.rehearse != 0 {
 						return err
 					}
 					return p.RecordCopies(cmd.Context(), client)
 				}
-				if trialFlags.wanted() {
-					return trialFlags.run(s, cmd, client, p)
+				if tr.wanted() {
+					return tr.run(s, cmd, client, p)
 				}
 				if err := s.Confirm(yes); err != nil {
 					return err
@@ -85,7 +85,7 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the plan without applying it")
 	cmd.Flags().BoolVar(&replace, "replace", false, "first abort a running rehearsal or canary of the same project")
 	cmd.MarkFlagsMutuallyExclusive("replace", "dry-run")
-	trialFlags.register(s, cmd)
+	tr.register(s, cmd)
 	return cmd
 }
 

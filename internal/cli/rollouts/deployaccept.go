@@ -112,7 +112,7 @@ func (d *deployment) subject(key resource.Key) string {
 
 // expectations returns the error responses that the acceptances imply, which must not abort the canary. They come from
 // the values and not from the rehearsal, which may have seen no such request this time.
-func (d *deployment) expectations() (expected_ []string) {
+func (d *deployment) expectations() (expected []string) {
 	for _, value := range d.accepted {
 		route, isResponse := strings.CutPrefix(value, "response:route/")
 		if !strings.Contains(route, "/") {
@@ -124,7 +124,7 @@ func (d *deployment) expectations() (expected_ []string) {
 		// The first rules do not judge redirects, and a server that has only those refuses to expect one.
 		isRedirect := strings.HasPrefix(expectation.Status, "3")
 		if isResponse && isStatus && (!isRedirect || d.hasRules2()) {
-			expected_ = append(expected_, route)
+			expected = append(expected, route)
 		}
 	}
 	for _, e := range d.plan.Effects.Each {
@@ -133,10 +133,10 @@ func (d *deployment) expectations() (expected_ []string) {
 		switch {
 		case e.Action != adminapi.Deleted || !d.accepts("deleted:"+d.subject(key)):
 		case key.Kind == "route":
-			expected_ = append(expected_, name+":"+candidate.AnyRejection)
+			expected = append(expected, name+":"+candidate.AnyRejection)
 		case key.Kind == "key":
-			expected_ = append(expected_, name+":401")
+			expected = append(expected, name+":401")
 		}
 	}
-	return expected_
+	return expected
 }

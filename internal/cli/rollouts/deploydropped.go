@@ -34,11 +34,11 @@ func droppedMatches(p *plan.Plan, key resource.Key) (items []string) {
 		return slices.ContainsFunc(changed.Paths, func(path string) bool { return coversPath(successor, path) })
 	}
 	for _, f := range effectOn(p, key).Fields {
-		var before []string
-		if json.Unmarshal(f.Old, &before) != nil {
+		var oldItems []string
+		if json.Unmarshal(f.Old, &oldItems) != nil {
 			continue
 		}
-		for _, item := range before {
+		for _, item := range oldItems {
 			stillServes := func(successor *resource.Route) bool {
 				switch f.Field {
 				case "paths":
