@@ -56,13 +56,7 @@ several, select one with -n; -n '*' selects the one that covers all namespaces.`
 			session.Decoded(func(reports []*candidate.Report) error { return s.printCandidates(cmd, reports) }),
 		)
 	}
-	promote := s.RequestCommand(
-		"promote",
-		"Apply the candidate to all clients",
-		http.MethodPost,
-		"candidate",
-		"promote",
-	)
+	promote := s.RequestCommand("promote", "Apply the candidate to all clients", http.MethodPost, "candidate", "promote")
 	s.StrictFlag(promote)
 	promote.RunE = func(cmd *cobra.Command, _ []string) error {
 		show := session.Decoded(func(result struct{ Index uint64 }) error {
@@ -107,7 +101,8 @@ func (s *commands) checkCanaries(
 	listed := map[string]bool{}
 	namespaces := map[string]bool{s.Flags.Namespace: true}
 	for _, e := range p.Effects.Each {
-		listed[plan.NameOf(e.Kind, e.Key)], namespaces[e.Key["namespace"]] = true, true
+		listed[plan.NameOf(e.Kind, e.Key)] = true
+		namespaces[e.Key["namespace"]] = true
 	}
 	for _, r := range reports {
 		i := slices.IndexFunc(r.Changes, func(c candidate.Change) bool {

@@ -76,7 +76,8 @@ func listReasons(reasons []stopReason) string {
 		if !listed[r.value] {
 			fmt.Fprintf(&values, "\n      --accept %s", r.value)
 		}
-		listed[r.text], listed[r.value] = true, true
+		listed[r.text] = true
+		listed[r.value] = true
 	}
 	return texts.String() + values.String()
 }

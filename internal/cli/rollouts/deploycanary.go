@@ -202,7 +202,8 @@ func (d *deployment) checkStatuses(r *candidate.Report) {
 
 	share := func(g candidate.Group) float64 { return float64(count(g)) / float64(max(g.Requests, 1)) }
 	for _, c := range r.Routes {
-		if key := routeKey(c.Namespace, c.Name); share(c.Canary) > share(c.Live)+deployMax4xx {
+		key := routeKey(c.Namespace, c.Name)
+		if share(c.Canary) > share(c.Live)+deployMax4xx {
 			d.addReason("response:"+d.subject(key)+":"+status, key.String()+effect)
 		}
 	}

@@ -119,7 +119,9 @@ func (d *deployment) checkCoverage(r *candidate.Report) {
 			inUse = inUse || reached
 			reached = !slices.ContainsFunc(r.Untested, func(u candidate.Change) bool { return keyOfChange(u) == key })
 		}
-		switch dropped := strings.Join(droppedMatches(d.plan, key), ", "); {
+
+		dropped := strings.Join(droppedMatches(d.plan, key), ", ")
+		switch {
 		case inUse && dropped != "":
 			d.addReason("untested:"+d.subject(key), key.String()+" is in use, and would no longer serve "+dropped)
 		case reached:
@@ -152,7 +154,8 @@ func (d *deployment) untestedReason(key resource.Key, action string) stopReason 
 	switch {
 	case key.Kind != "route":
 	case d.hasRules2():
-		r.value, r.alternatives = d.quietValue(key), []string{r.value}
+		r.alternatives = []string{r.value}
+		r.value = d.quietValue(key)
 	default:
 		r.alternatives = []string{d.quietValue(key)}
 	}
@@ -165,11 +168,12 @@ func onlyAdds(e adminapi.Effect) bool {
 	if e.Action != adminapi.Changed {
 		return e.Action == adminapi.Created
 	}
-	return len(e.Fields) > 0 && !slices.ContainsFunc(e.Fields, func(f resource.Difference) bool {
+
+	affectsRequests := func(f resource.Difference) bool {
 		switch f.Field {
 		case "project":
 			return false
-		case "tags": // those of a client can decide its access
+		case "tags": // a client's tags can decide its access
 			return e.Kind == "consumer" || e.Kind == "key"
 		case "cert", "key":
 			return e.Kind != "domain"
@@ -177,7 +181,8 @@ func onlyAdds(e adminapi.Effect) bool {
 			return !keepsAllItems(f)
 		}
 		return true
-	})
+	}
+	return len(e.Fields) > 0 && !slices.ContainsFunc(e.Fields, affectsRequests)
 }
 
 // keepsAllItems reports whether a list keeps all its items. An empty list stands for everything, so it can only shrink.
