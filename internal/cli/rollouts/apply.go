@@ -55,6 +55,7 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 			if replace {
 				in.BeforePlan = s.abortCandidatesOf
 			}
+
 			return in.WithPlan(s.Session, cmd, args, func(client *adminclient.Client, p *plan.Plan) error {
 				if p.Effects.ReadOnly && !dryRun {
 					return plan.ErrReadOnly
@@ -62,6 +63,7 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 				if err := cmp.Or(plan.Show(s.Session, cmd, p), s.CheckStrict()); err != nil || dryRun {
 					return err
 				}
+
 				if !p.Differs() {
 					err := s.checkCanaries(cmd.Context(), client, p, in.Prune, tr.wanted())
 					if err != nil || tr.rehearse != 0 {
@@ -69,9 +71,11 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 					}
 					return p.RecordCopies(cmd.Context(), client)
 				}
+
 				if tr.wanted() {
 					return tr.run(s, cmd, client, p)
 				}
+
 				if err := s.Confirm(yes); err != nil {
 					return err
 				}
@@ -80,6 +84,7 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 			})
 		},
 	}
+
 	in.Register(s.Session, cmd)
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the plan without applying it")
@@ -104,6 +109,7 @@ Exits with 0 if there are no differences, 2 if there are, and 1 on failure.` + f
 				if err := cmp.Or(plan.Show(s.Session, cmd, p), s.CheckStrict()); err != nil {
 					return err
 				}
+
 				if p.Differs() {
 					return session.Exit(exitDifferences, "")
 				}

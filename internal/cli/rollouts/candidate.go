@@ -24,7 +24,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// candidateCommand is about changes that are tried.
+// candidateCommand returns the commands that manage a running rehearsal or canary.
 func (s *commands) candidateCommand() *cobra.Command {
 	candidates := &cobra.Command{
 		Use: "candidate", Short: "Show, promote or abort a rehearsal or canary", GroupID: session.GroupFiles,
@@ -35,6 +35,7 @@ func (s *commands) candidateCommand() *cobra.Command {
 --canary tests on live traffic. Each namespace can have one. If there are
 several, select one with -n; -n '*' selects the one that covers all namespaces.`,
 	}
+
 	status := s.RequestCommand(
 		"status", "Show how the candidate affects requests on all nodes", http.MethodGet, "candidate",
 	)
@@ -47,6 +48,7 @@ several, select one with -n; -n '*' selects the one that covers all namespaces.`
 			session.Decoded(func(r candidate.Report) error { return s.printReport(cmd, &r) }),
 		)
 	}
+
 	list := s.RequestCommand("list", "List the candidates of all namespaces", http.MethodGet, "candidates")
 	list.Example = "  " + s.Name + " candidate list"
 	list.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -56,6 +58,7 @@ several, select one with -n; -n '*' selects the one that covers all namespaces.`
 			session.Decoded(func(reports []*candidate.Report) error { return s.printCandidates(cmd, reports) }),
 		)
 	}
+
 	promote := s.RequestCommand("promote", "Apply the candidate to all clients", http.MethodPost, "candidate", "promote")
 	s.StrictFlag(promote)
 	promote.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -68,6 +71,7 @@ several, select one with -n; -n '*' selects the one that covers all namespaces.`
 		}
 		return s.Call(cmd, s.candidateCall(http.MethodPost, "promote"), show)
 	}
+
 	abort := s.RequestCommand("abort", "Discard the candidate", http.MethodDelete, "candidate")
 	abort.Example = "  " + s.Name + " candidate abort"
 	abort.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -76,11 +80,12 @@ several, select one with -n; -n '*' selects the one that covers all namespaces.`
 			return err
 		})
 	}
+
 	candidates.AddCommand(status, list, promote, abort, session.HelpCommand(candidates))
 	return candidates
 }
 
-// candidateCall is a request about the candidate that -n selects.
+// candidateCall returns a request about the candidate that -n selects.
 func (s *commands) candidateCall(method string, path ...string) adminclient.Call {
 	call := adminclient.Call{Method: method, Path: append([]string{"candidate"}, path...)}
 	if s.Flags.Namespace != "" {
@@ -89,8 +94,8 @@ func (s *commands) candidateCall(method string, path ...string) adminclient.Call
 	return call
 }
 
-// checkCanaries warns if files that match the stored resources differ from a running canary, as they do after its
-// commit was reverted. With fail, that is an error.
+// checkCanaries is for files that match the stored resources. It warns if a running canary would still change one of
+// their resources, as happens after the canary's commit was reverted. If fail is true, that is an error.
 func (s *commands) checkCanaries(
 	ctx context.Context,
 	client *adminclient.Client,
@@ -104,6 +109,7 @@ func (s *commands) checkCanaries(
 		listed[plan.NameOf(e.Kind, e.Key)] = true
 		namespaces[e.Key["namespace"]] = true
 	}
+
 	for _, r := range reports {
 		i := slices.IndexFunc(r.Changes, func(c candidate.Change) bool {
 			namespace := c.Key["namespace"]
@@ -114,6 +120,7 @@ func (s *commands) checkCanaries(
 		if i < 0 || r.Mode != candidate.Canary || r.State != candidate.Running {
 			continue
 		}
+
 		text := fmt.Sprintf(
 			"a running canary still changes %s, and may be promoted; to stop it, run %s candidate abort",
 			plan.NameOf(r.Changes[i].Kind, r.Changes[i].Key), s.Name,
@@ -133,7 +140,8 @@ func (s *commands) showBodiesFlag(cmd *cobra.Command) {
 	)
 }
 
-// hideBodies keeps the data of clients out of CI logs, whose readers need no role on the gateway.
+// hideBodies removes the excerpts of response bodies, unless the output is a terminal or --show-bodies is set. That
+// keeps the data of clients out of CI logs, whose readers need no role on the gateway.
 func (s *commands) hideBodies(reports ...*candidate.Report) {
 	if s.Terminal || s.showBodies {
 		return
@@ -152,6 +160,7 @@ func (s *commands) printCandidates(cmd *cobra.Command, reports []*candidate.Repo
 	if s.ForPrograms(cmd) {
 		return s.PrintValue(reports)
 	}
+
 	var text strings.Builder
 	for _, r := range reports {
 		text.WriteString(display.Line(r.Summary()) + "\n")
@@ -163,7 +172,7 @@ func (s *commands) printCandidates(cmd *cobra.Command, reports []*candidate.Repo
 	return err
 }
 
-// printReport prints for people, or as -o asks for.
+// printReport prints a report as text, or in the format of -o.
 func (s *commands) printReport(cmd *cobra.Command, r *candidate.Report) error {
 	s.hideBodies(r)
 	if s.ForPrograms(cmd) {
@@ -173,11 +182,12 @@ func (s *commands) printReport(cmd *cobra.Command, r *candidate.Report) error {
 	return err
 }
 
-// formatReport is a report for people.
+// formatReport formats a report for people.
 func (s *commands) formatReport(r *candidate.Report) string {
 	if r.State == candidate.Promoted {
 		return fmt.Sprintf("canary promoted, at index %d\n", r.Index)
 	}
+
 	text := r.Mode + " " + r.State
 	if r.Reason != "" {
 		text += ": " + display.Line(r.Reason)
@@ -185,16 +195,19 @@ func (s *commands) formatReport(r *candidate.Report) string {
 	if r.Author != "" {
 		text += ", by " + display.Line(r.Author)
 	}
+
 	if r.Mode == candidate.Canary {
 		return text + "\n" + s.canaryLines(r) + missingNodesLine(r)
 	}
 	return text + "\n" + s.rehearsalLines(r) + missingNodesLine(r) + verdictLine(r)
 }
 
+// canaryLines formats the counts of a canary and, while it runs on a schedule, its next stage.
 func (s *commands) canaryLines(r *candidate.Report) string {
-	if r.Began.IsZero() && r.Share == 0 { // it is known only from the history
+	if r.Began.IsZero() && r.Share == 0 { // only the history knows this canary, and it has no counts
 		return ""
 	}
+
 	text := fmt.Sprintf(
 		s.Wording(
 			"%s; %[3]d of %[2]d requests are affected\n",
@@ -203,6 +216,7 @@ func (s *commands) canaryLines(r *candidate.Report) string {
 		candidate.Portion(r.Share, r.By), r.Requests, r.Touched,
 	) + groupLines(r)
 	text += s.rejectedLine(r.Rejected, r.Max4xx)
+
 	if r.Unanswered.Canary > 0 {
 		text += fmt.Sprintf(
 			"requests still waiting for a response: %d with the changes, %d without\n",
@@ -211,19 +225,23 @@ func (s *commands) canaryLines(r *candidate.Report) string {
 		)
 	}
 	text += latencyLine(r) + emptyStepLines(r, 0)
+
 	if r.Schedule == nil || r.State != candidate.Running {
 		return text
 	}
+
 	next := "promotion"
 	if share, more := r.Schedule.After(r.Share); more {
 		next = candidate.Percent(share)
 	}
+
 	if r.Waiting != "" {
 		return text + "next: " + next + "; " + display.Line(r.Waiting) + "\n"
 	}
 	return text + fmt.Sprintf("next: %s, in %s\n", next, max(0, time.Until(r.Schedule.Due)).Round(time.Second))
 }
 
+// groupLines formats the requests and failures of the traffic with and without the changes.
 func groupLines(r *candidate.Report) string {
 	return display.Tabbed(func(w *tabwriter.Writer) {
 		fmt.Fprintf(w, "  with the changes\t%d requests\t%d failed\n", r.Canary.Requests, r.Canary.Failures)
@@ -235,12 +253,14 @@ func latencyLine(r *candidate.Report) string {
 	if r.Latency.Live.P50 == 0 && r.Latency.Canary.P50 == 0 {
 		return ""
 	}
+
 	format := func(l candidate.Latency) string {
 		if l.P50 == 0 {
 			return "unknown"
 		}
 		return fmt.Sprintf("median %.1f ms, p95 %.1f ms", l.P50.Seconds()*1000, l.P95.Seconds()*1000)
 	}
+
 	label := "latency"
 	if r.MaxLatency > 0 {
 		label += " (allowed increase: " + display.Duration(r.MaxLatency) + ")"
@@ -248,12 +268,13 @@ func latencyLine(r *candidate.Report) string {
 	return fmt.Sprintf("%s: %s with the changes; %s without\n", label, format(r.Latency.Canary), format(r.Latency.Live))
 }
 
-// emptyStepLines warns of the steps, from the given share on, that have tested nothing.
+// emptyStepLines warns about the stages, from the given share on, that have served no request.
 func emptyStepLines(r *candidate.Report, from float64) string {
 	advice := "with few clients, use --canary-by request"
 	if r.By == candidate.ByRequest {
 		advice = "use a longer --step"
 	}
+
 	var text strings.Builder
 	for _, share := range r.EmptySteps {
 		if share >= from {
@@ -263,10 +284,12 @@ func emptyStepLines(r *candidate.Report, from float64) string {
 	return text.String()
 }
 
+// rejectedLine formats the numbers of 4xx responses. limit is their allowed increase, or nil if they are not judged.
 func (s *commands) rejectedLine(n candidate.ByGroup, limit *float64) string {
 	if n.Canary == 0 {
 		return ""
 	}
+
 	if limit != nil {
 		return fmt.Sprintf(
 			"4xx responses (allowed increase: %s): %d with the changes, %d without\n", candidate.Percent(*limit),
@@ -280,6 +303,7 @@ func (s *commands) rejectedLine(n candidate.ByGroup, limit *float64) string {
 // maxUntestedShown is how many untested resources a report names.
 const maxUntestedShown = 50
 
+// rehearsalLines formats what a rehearsal has found, and what it could not decide or test.
 func (s *commands) rehearsalLines(r *candidate.Report) string {
 	var text strings.Builder
 	switch {
@@ -297,6 +321,7 @@ func (s *commands) rehearsalLines(r *candidate.Report) string {
 			r.Changed,
 		)
 	}
+
 	text.WriteString(findingLines(r))
 	for _, reason := range slices.Sorted(maps.Keys(r.Undecided)) {
 		fmt.Fprintf(&text, "%d more cannot be decided: %s\n", r.Undecided[reason], display.Line(reason))
@@ -304,6 +329,7 @@ func (s *commands) rehearsalLines(r *candidate.Report) string {
 	if r.Skipped > 0 {
 		fmt.Fprintf(&text, "%d more were skipped because of load\n", r.Skipped)
 	}
+
 	for _, c := range r.Untested[:min(len(r.Untested), maxUntestedShown)] {
 		fmt.Fprintf(&text, "not exercised by any request: %s\n", plan.NameOf(c.Kind, c.Key))
 	}
@@ -324,11 +350,13 @@ func findingLines(r *candidate.Report) string {
 	if r.ChangedUpstream > 0 {
 		fmt.Fprintf(&upstream, "%d differ only in the upstream request or a setting\n", r.ChangedUpstream)
 	}
+
 	for _, f := range r.Findings {
 		text := &response
 		if f.Impact == candidate.ImpactUpstream {
 			text = &upstream
 		}
+
 		fmt.Fprintf(text, "%7d  %s\n", f.Count, display.Line(f.Text))
 		for _, e := range f.Examples {
 			fmt.Fprintf(text, "         %s\n", display.Line(strings.TrimSuffix(e.Method+" "+e.URL+": "+e.Detail, ": ")))
@@ -356,7 +384,7 @@ func verdictLine(r *candidate.Report) string {
 	return "verdict: " + display.Line(r.Verdict) + "\n"
 }
 
-// missingNodesLine says which nodes are not in a report.
+// missingNodesLine names the nodes whose results a report lacks.
 func missingNodesLine(r *candidate.Report) string {
 	if len(r.Missing) == 0 {
 		return ""

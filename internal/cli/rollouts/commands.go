@@ -15,9 +15,9 @@ import (
 
 // Exit codes.
 const (
-	exitDifferences  = 2 // diff or a rehearsal found some
-	exitAborted      = 2 // the canary that apply has waited for
-	exitStopped      = 2 // deploy has found a reason not to go on
+	exitDifferences  = 2 // diff or a rehearsal has found differences
+	exitAborted      = 2 // the canary that apply has waited for was aborted
+	exitStopped      = 2 // deploy has found a reason to stop
 	exitInconclusive = 4 // a rehearsal has found no differences, but there may be some
 )
 

@@ -46,12 +46,12 @@ type deployment struct {
 
 	client      *adminclient.Client
 	plan        *plan.Plan
-	stopReasons []stopReason // to stop, including the accepted ones
+	stopReasons []stopReason // including the accepted ones
 	// rehearsal is the final report of the rehearsal, or nil.
 	rehearsal *candidate.Report
 	// overtaken is set if someone else has ended this deployment, or has begun another.
 	overtaken bool
-	// outcomeUnknown is set while the changes may be in effect, so that an error does not say what is live.
+	// outcomeUnknown is set while the changes may be in effect, so that an error makes no claim about what is live.
 	outcomeUnknown bool
 }
 
@@ -61,6 +61,7 @@ func (s *commands) deployCommand() *cobra.Command {
 		maxLatency: 200 * time.Millisecond,
 	}
 	in := plan.Input{Prune: true, Check: d.checkFiles}
+
 	d.cmd = &cobra.Command{
 		Use:     "deploy -f <file>…",
 		Short:   "Check, test and apply a project",
@@ -77,8 +78,10 @@ func (s *commands) deployCommand() *cobra.Command {
 			return d.withOutcome(in.WithPlan(s.Session, cmd, args, d.run))
 		},
 	}
+
 	in.RegisterSources(s.Session, d.cmd)
 	s.showBodiesFlag(d.cmd)
+
 	flags := d.cmd.Flags()
 	flags.BoolVar(&d.dryRun, "dry-run", false, "only plan and check; a token with the read role suffices")
 	flags.BoolVar(&d.now, "now", false, "check and apply, without a rehearsal or canary")
@@ -118,6 +121,7 @@ func (d *deployment) checkFlags() error {
 	case d.canaryBy != candidate.ByRequest && d.canaryBy != candidate.ByAddress:
 		return fmt.Errorf("--canary-by must be request or address, not %q", d.canaryBy)
 	}
+
 	d.accepted = strings.Fields(strings.Join(d.accepted, " "))
 	for _, value := range d.accepted {
 		if !acceptValuePattern.MatchString(value) {
@@ -127,6 +131,7 @@ func (d *deployment) checkFlags() error {
 	return nil
 }
 
+// checkFiles requires files that declare a project, and that stay within the namespace of -n.
 func (d *deployment) checkFiles(files manifest.Files) error {
 	if files.Project == "" {
 		return errors.New(`deploy needs files that declare a project: add a line such as "project: shop"`)
@@ -137,6 +142,8 @@ func (d *deployment) checkFiles(files manifest.Files) error {
 	return plan.CheckConfined(files, d.Flags.Namespace)
 }
 
+// run shows and checks the plan. Then it rolls the changes out, applies them at once, or only reports, as the flags
+// ask.
 func (d *deployment) run(client *adminclient.Client, p *plan.Plan) error {
 	if p.Effects.ReadOnly && !d.dryRun {
 		return plan.ErrReadOnly
@@ -144,15 +151,18 @@ func (d *deployment) run(client *adminclient.Client, p *plan.Plan) error {
 	if err := plan.Show(d.Session, d.cmd, p); err != nil {
 		return err
 	}
+
 	d.client = client.Strict(onlyKnownFindings(p))
 	d.plan = p
 	d.checkFindings()
 	if !d.dryRun && !d.now && p.Differs() {
 		return d.rollOut()
 	}
+
 	if err := d.stopUnlessAccepted(); err != nil {
 		return err
 	}
+
 	switch {
 	case d.dryRun:
 		d.notef("The checks have passed; this was a dry run, so what is live has not changed.")
@@ -160,6 +170,7 @@ func (d *deployment) run(client *adminclient.Client, p *plan.Plan) error {
 	case p.Differs():
 		return d.commit("without a test on traffic")
 	}
+
 	if err := p.RecordCopies(d.cmd.Context(), d.client); err != nil {
 		return err
 	}
@@ -167,13 +178,14 @@ func (d *deployment) run(client *adminclient.Client, p *plan.Plan) error {
 	return nil
 }
 
-// commit applies the plan at once. how completes the last sentence.
+// commit applies the plan at once. qualifier ends the sentence that reports success.
 func (d *deployment) commit(qualifier string) error {
-	indexes, err := d.plan.Apply(d.cmd.Context(), d.client, func(...lint.Finding) {}) // the plan has shown them
+	indexes, err := d.plan.Apply(d.cmd.Context(), d.client, func(...lint.Finding) {}) // the plan has shown the warnings
 	if err != nil {
 		d.outcomeUnknown = len(indexes) > 0 || !isRefusal(err)
 		return err
 	}
+
 	if err := plan.PrintApplied(d.Session, d.cmd, indexes); err != nil {
 		d.outcomeUnknown = true
 		return err
@@ -190,6 +202,7 @@ func isRefusal(err error) bool {
 	}, resource.CodeOf(err))
 }
 
+// notef prints one line of progress for the user.
 func (d *deployment) notef(format string, args ...any) {
 	fmt.Fprintln(d.Notes(d.cmd), display.Line(fmt.Sprintf(format, args...)))
 }
@@ -198,7 +211,7 @@ func (d *deployment) noteLive(qualifier string) {
 	d.notef("These files of project %s are live, %s.", d.plan.Files.Project, qualifier)
 }
 
-// withOutcome ends an error with the sentence that says what is live.
+// withOutcome appends to an error the sentence that says what is live. It keeps the exit code.
 func (d *deployment) withOutcome(err error) error {
 	if err == nil {
 		return nil

@@ -19,10 +19,11 @@ import (
 // stopReason is why a deployment stops, unless --accept has its value.
 type stopReason struct {
 	text         string
-	value        string   // the one that is printed
+	value        string   // the value for --accept that is printed
 	alternatives []string // other values that accept it
 
-	// precaution is set if it stops nothing now, but may at the next attempt, when other quiet routes get a request.
+	// precaution is set if the reason stops nothing now, but may at the next attempt, when other quiet routes get a
+	// request.
 	precaution bool
 }
 
@@ -30,7 +31,7 @@ func (r stopReason) isAcceptedBy(value string) bool {
 	return r.value == value || slices.Contains(r.alternatives, value)
 }
 
-// acceptValuePattern matches such values. They need no quotes in a shell or in the trailer of a commit.
+// acceptValuePattern matches the values of --accept. They need no quotes in a shell or in the trailer of a commit.
 var acceptValuePattern = regexp.MustCompile(`^[\w.-]+:[\w.~%+/:-]+$`)
 
 func (d *deployment) addReason(value, text string, alternatives ...string) {
@@ -43,7 +44,8 @@ func (d *deployment) isAccepted(r stopReason) bool {
 	return slices.ContainsFunc(d.accepted, r.isAcceptedBy)
 }
 
-// describeUnaccepted lists the reasons that stop the deployment, or returns "".
+// describeUnaccepted lists the reasons that stop the deployment, followed by the precautions. It returns "" if nothing
+// stops it.
 func (d *deployment) describeUnaccepted() string {
 	var pending []stopReason
 	for _, r := range d.stopReasons {
@@ -82,8 +84,8 @@ func listReasons(reasons []stopReason) string {
 	return texts.String() + values.String()
 }
 
-// stopUnlessAccepted says what has become of each acceptance. An unused one is no error, because one commit goes to
-// several environments, and their traffic differs.
+// stopUnlessAccepted reports whether each value of --accept was needed, and returns an error if a reason to stop
+// remains. An unused value is not an error, because one commit goes to several environments, and their traffic differs.
 func (d *deployment) stopUnlessAccepted() error {
 	for _, value := range d.accepted {
 		if slices.ContainsFunc(d.stopReasons, func(r stopReason) bool { return r.isAcceptedBy(value) }) {
@@ -92,6 +94,7 @@ func (d *deployment) stopUnlessAccepted() error {
 			d.notef("not needed so far: %s", value)
 		}
 	}
+
 	if text := d.describeUnaccepted(); text != "" {
 		return session.Exit(exitStopped, text)
 	}
@@ -100,7 +103,8 @@ func (d *deployment) stopUnlessAccepted() error {
 
 func (d *deployment) namespace() string { return cmp.Or(d.Flags.Namespace, resource.DefaultNamespace) }
 
-// subject names a resource in an acceptance. It omits the namespace of -n, so that one value serves all environments.
+// subject returns the name of a resource in a value of --accept. It omits the namespace of -n, so that one value serves
+// all environments.
 func (d *deployment) subject(key resource.Key) string {
 	switch {
 	case key == resource.Key{Kind: "namespace", Name: d.namespace()}:
@@ -111,8 +115,8 @@ func (d *deployment) subject(key resource.Key) string {
 	return key.Kind + "/" + url.QueryEscape(key.Namespace) + "/" + url.QueryEscape(key.Name)
 }
 
-// expectations returns the error responses that the acceptances imply, which must not abort the canary. They come from
-// the values and not from the rehearsal, which may have seen no such request this time.
+// expectations returns the error responses that the values of --accept imply, which must not abort the canary. They
+// come from the values and not from the rehearsal, which may have seen no such request this time.
 func (d *deployment) expectations() (expected []string) {
 	for _, value := range d.accepted {
 		route, isResponse := strings.CutPrefix(value, "response:route/")
@@ -122,12 +126,14 @@ func (d *deployment) expectations() (expected []string) {
 		route, _ = url.QueryUnescape("route/" + route)
 		expectation, isStatus := candidate.ParseExpectation(route)
 
-		// The first rules do not judge redirects, and a server that has only those refuses to expect one.
+		// A server without candidate.Rules2 does not judge redirects, and refuses to expect one.
 		isRedirect := strings.HasPrefix(expectation.Status, "3")
 		if isResponse && isStatus && (!isRedirect || d.hasRules2()) {
 			expected = append(expected, route)
 		}
 	}
+
+	// An accepted deletion makes a route reject its requests, and a key get 401.
 	for _, e := range d.plan.Effects.Each {
 		key, _ := e.Target()
 		name := lint.Resource(key).String()

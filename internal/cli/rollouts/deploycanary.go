@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// deployShares end at 90%, so that a baseline remains to compare with.
+	// deployShares are the canary's stages, in percent. They end at 90, so that a baseline remains to compare with.
 	deployShares = "5,25,90"
 	// deployMax4xx is by how much the share of 4xx responses may rise, and also that of redirects.
 	deployMax4xx = 0.05
@@ -56,17 +56,19 @@ func (d *deployment) runCanary(ctx context.Context) error {
 		return err
 	}
 
-	// The server keeps a canary that it has aborted by itself. Only a request removes one, and leaves only its history.
+	// The server keeps the report of a canary that it has aborted by itself. A report without a start time comes from
+	// the history, so someone has removed the canary with a request.
 	d.overtaken = r.Began.IsZero() || r.State == candidate.Broken
 
 	d.dropPrecautionsAfterBadCalls(r)
-	if r.Waiting != "" { // it was given up while it waited
+	if r.Waiting != "" { // the canary was still waiting for requests when it ended
 		d.stopReasons = append(d.stopReasons, d.reasonsForWaiting(r)...)
 	}
 	d.checkStatuses(r)
 	return session.Exit(exitStopped, d.describeUnaccepted())
 }
 
+// canaryQuery returns the options with which the server starts the canary.
 func (d *deployment) canaryQuery() url.Values {
 	query := url.Values{
 		"canary": {deployShares}, "canaryBy": {d.canaryBy}, "step": {d.step.String()}, "expect": d.expectations(),
@@ -98,7 +100,7 @@ func (d *deployment) reachedAndUnaccepted() []int {
 }
 
 // changesNeedingRequests returns the changes that together need [candidate.Enough] requests of the canary. It leaves
-// out a quiet one that would pass if the rehearsal had happened to miss it.
+// out a quiet change that would pass if the rehearsal had happened to miss it.
 func (d *deployment) changesNeedingRequests() (changes []candidate.Change) {
 	for _, i := range d.reachedAndUnaccepted() {
 		inUse := slices.Contains(d.rehearsal.Coverage.InUse, i)
@@ -161,7 +163,7 @@ func (d *deployment) isTooThin(r *candidate.Report, elapsed time.Duration) bool 
 		return false
 	}
 
-	// further predicts the canary's requests until the deadline, from those that were seen in some time.
+	// predict estimates the canary's further requests until the deadline, from the number seen in a period.
 	predict := func(seen uint64, period time.Duration) float64 {
 		return float64(seen) * r.Share * float64(d.deadline-elapsed) / float64(period)
 	}

@@ -11,11 +11,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// droppedMatches returns the paths, methods and hosts that a change takes from a route's lists, and that no route takes
-// over. The requests for its other ones say nothing about these.
+// droppedMatches returns the paths, methods and hosts that a change removes from a route's lists, and that no route
+// takes over. Requests for the route's remaining ones do not test their removal.
 func droppedMatches(p *plan.Plan, key resource.Key) (items []string) {
 	var changed *resource.Route
-	var successors []*resource.Route
+	var successors []*resource.Route // the created and changed routes of the namespace
 	for i, op := range p.Ops {
 		// An unchanged catch-all route would get the requests too, but hardly on purpose.
 		route, ok := op.Put.(*resource.Route)
@@ -30,14 +30,17 @@ func droppedMatches(p *plan.Plan, key resource.Key) (items []string) {
 	if changed == nil {
 		return nil
 	}
+
 	sharesPath := func(successor *resource.Route) bool {
 		return slices.ContainsFunc(changed.Paths, func(path string) bool { return coversPath(successor, path) })
 	}
+
 	for _, f := range effectOn(p, key).Fields {
 		var oldItems []string
 		if json.Unmarshal(f.Old, &oldItems) != nil {
 			continue
 		}
+
 		for _, item := range oldItems {
 			stillServes := func(successor *resource.Route) bool {
 				switch f.Field {
@@ -48,10 +51,11 @@ func droppedMatches(p *plan.Plan, key resource.Key) (items []string) {
 				case "hosts":
 					return sharesPath(successor) && coversHost(successor, item)
 				}
-				return true
+				return true // other fields do not select requests
 			}
+
 			switch {
-			case slices.ContainsFunc(successors, stillServes):
+			case slices.ContainsFunc(successors, stillServes): // not dropped
 			case item == "*":
 				items = append(items, "all "+f.Field)
 			default:

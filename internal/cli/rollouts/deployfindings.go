@@ -19,17 +19,18 @@ func (d *deployment) checkFindings() {
 		if d.isPreexisting(f) {
 			preexisting++
 		} else {
-			// 0.7.0 has printed the digest of the message with its hosts.
+			// Version 0.7.0 printed the digest of the message with its hosts, so that is accepted too.
 			d.addReason(d.findingValue(f, d.withoutHosts(f.Message)), f.String(), d.findingValue(f, f.Message))
 		}
 	}
+
 	if preexisting > 0 {
 		d.notef("warnings that the live configuration has too, and that stop nothing: %d", preexisting)
 	}
 }
 
-// isPreexisting reports whether a finding holds without the changes too. The server says that for its own findings. The
-// others need the files, or the value of a credential.
+// isPreexisting reports whether a finding holds without the changes too. The server says so for its own findings. The
+// others, which need the files or the value of a credential, are judged here.
 func (d *deployment) isPreexisting(f lint.Finding) bool {
 	action := effectOn(d.plan, resource.Key(f.Resource)).Action
 	switch {
@@ -48,7 +49,7 @@ func (d *deployment) isPreexisting(f lint.Finding) bool {
 	return action == adminapi.Unchanged || !d.plan.Differs()
 }
 
-// effectOn returns the zero value for a resource that is not in the plan.
+// effectOn returns the effect of a plan on a resource, or the zero value if the resource is not in the plan.
 func effectOn(p *plan.Plan, key resource.Key) adminapi.Effect {
 	for i, op := range p.Ops {
 		if (op.Put == nil && op.Delete == key) || (op.Put != nil && op.Put.Key() == key) {
@@ -58,11 +59,13 @@ func effectOn(p *plan.Plan, key resource.Key) adminapi.Effect {
 	return adminapi.Effect{}
 }
 
-// findingValue returns the acceptance of a finding. It ends with a digest of the message, so that it does not cover
-// another finding of the same rule about the same resource. Like a subject, that omits the namespace of -n.
+// findingValue returns the value of --accept for a finding. It ends with a digest of the message, so that it does not
+// cover another finding of the same rule about the same resource. Like the subject, the digest omits the namespace of
+// -n.
 func (d *deployment) findingValue(f lint.Finding, message string) string {
 	namespace := regexp.QuoteMeta(d.namespace())
 	detail := regexp.MustCompile(` `+namespace+`/|namespace `+namespace+`\b`).ReplaceAllString(message, " ")
+
 	value := string(f.Rule)
 	if f.Resource.Kind != "" {
 		value += ":" + d.subject(resource.Key(f.Resource))
@@ -70,9 +73,9 @@ func (d *deployment) findingValue(f lint.Finding, message string) string {
 	return fmt.Sprintf("%s:%.3x", value, sha256.Sum256([]byte(detail)))
 }
 
-// onlyKnownFindings makes the server refuse a change that has gained a finding since its plan, as it can through
-// another project. The two rules about candidates appear in no plan, so they could not be accepted. An older
-// server does not know the parameter rules.
+// onlyKnownFindings returns options that make the server refuse a change that has gained a finding since its plan, as
+// it can through another project. Three rules are always ignored. The two about candidates appear in no plan, so they
+// could not be accepted, and an older server warns that it does not know the parameter "rules".
 func onlyKnownFindings(p *plan.Plan) lint.Options {
 	ignore := []string{string(lint.RehearsedOwnFiles), string(lint.CanaryNewCollection), string(lint.UnknownParameter)}
 	for _, f := range p.Effects.Warnings {

@@ -23,7 +23,8 @@ func (d *deployment) withoutHosts(message string) string {
 		return message
 	}
 
-	// The word before it tells a host from a resource of the same name. An example is "on a.test, b.test and 2 more".
+	// The preceding word distinguishes a host from a resource of the same name. An example is "on a.test, b.test and 2
+	// more".
 	host := `(?:` + strings.Join(quoted, "|") + `)`
 	list := regexp.MustCompile(`\b(on|hosts?|patterns?) ` + host + `(?:, ` + host + `)*(?: and \d+ more)?([ ,:;]|$)`)
 	return list.ReplaceAllString(message, "$1 <hosts>$2")

@@ -10,8 +10,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// It is chance whether a quiet route gets a request in a rehearsal. If it does, its response may differ, and if not,
-// it is untested. So that the next attempt passes either way, a stopped deployment prints values for both.
+// A quiet route has so few requests that it gets one in a rehearsal only by chance. If it does, its response may
+// differ, and if not, it is untested. So that the next attempt passes either way, a stopped deployment prints values
+// for both.
 
 // fewRequests is how many requests a rehearsal must have seen for the next one to see any, with a chance of over 99%.
 const fewRequests = 6
@@ -26,7 +27,8 @@ func (d *deployment) hasRules2() bool {
 
 func (d *deployment) quietValue(route resource.Key) string { return "quiet:" + d.subject(route) }
 
-// isFew reports whether so many requests in the rehearsal leave the next one, or the canary, to chance.
+// isFew reports whether this number of requests in the rehearsal is so low that chance decides the next rehearsal or
+// the canary.
 func (d *deployment) isFew(requests uint64) bool {
 	untilDeadline := float64(requests) * float64(d.deadline) / float64(d.rehearse)
 	return d.hasRules2() && (requests < fewRequests || untilDeadline < 2*candidate.Enough)
@@ -37,7 +39,7 @@ func (d *deployment) isQuietRoute(route resource.Key) bool {
 	return affected && d.isFew(requests)
 }
 
-// isQuietChange takes the position of a change in the rehearsal.
+// isQuietChange reports whether the change at a position of the rehearsal's report has had few requests.
 func (d *deployment) isQuietChange(position int) bool {
 	return d.isFew(d.rehearsal.Coverage.Requests[position])
 }
@@ -62,7 +64,7 @@ func (d *deployment) addPrecautions() {
 
 		hasRequests := slices.Contains(coverage.InUse, i) || slices.Contains(coverage.Reached, i)
 		switch {
-		case !hasRequests, d.changeOnlyAdds(i) && !d.needsUpstream(i):
+		case !hasRequests, d.changeOnlyAdds(i) && !d.needsUpstream(i): // nothing to test
 		case c.Kind == "route" && c.Action != adminapi.Deleted:
 			add(d.quietValue(key), quietText)
 		default:
@@ -94,7 +96,7 @@ func (d *deployment) dropPrecautionsAfterBadCalls(canary *candidate.Report) {
 	}
 }
 
-// changeOnlyAdds takes the position of a change in the rehearsal.
+// changeOnlyAdds is [onlyAdds] for the change at a position of the rehearsal's report.
 func (d *deployment) changeOnlyAdds(position int) bool {
 	return onlyAdds(effectOn(d.plan, keyOfChange(d.rehearsal.Changes[position])))
 }

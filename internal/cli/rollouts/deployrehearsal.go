@@ -38,6 +38,7 @@ func effectsOf(diff candidate.Difference) (effects []string) {
 	case diff.ClientParts == "": // an upstream responds instead of the gateway, or the reverse
 		return []string{"source"}
 	}
+
 	for part := range strings.SplitSeq(diff.ClientParts, ", ") {
 		if part == "response header Content-Length" { // which is all that HEAD shows of a new body
 			part = "response body"
@@ -56,11 +57,12 @@ func routeKey(namespace, name string) resource.Key {
 
 // checkResponses adds a reason to stop for each effect on each route.
 func (d *deployment) checkResponses(r *candidate.Report) {
-	unlisted := r.Changed - r.ChangedUpstream
+	unlisted := r.Changed - r.ChangedUpstream // changed responses that no finding covers
 	for _, f := range r.Findings {
 		if f.Impact == candidate.ImpactResponse {
 			unlisted -= f.Count
 		}
+
 		route := routeKey(f.Namespace, cmp.Or(f.Route, f.NewRoute))
 		action := effectOn(d.plan, route).Action
 		renamed := effectOn(d.plan, routeKey(f.Namespace, f.NewRoute)).Action == adminapi.Created
@@ -68,20 +70,24 @@ func (d *deployment) checkResponses(r *candidate.Report) {
 			d.addUntested(route, action)
 			continue
 		}
+
 		if f.Impact != candidate.ImpactResponse {
 			continue
 		}
+
 		namespace := resource.Key{Kind: "namespace", Name: cmp.Or(f.Namespace, d.namespace())}
 		inherited := action != adminapi.Changed && effectOn(d.plan, namespace).Action == adminapi.Changed
 		for _, effect := range effectsOf(f.Difference) {
 			subject := route
-			// A header of the namespace shows on whichever routes have requests, so the next run could stop for others.
+			// A header that the namespace adds appears on whichever routes have requests. Blaming the route would let
+			// the next run stop for other routes.
 			if route.Name == "" || (inherited && strings.HasPrefix(effect, headerEffectPrefix)) {
 				subject = namespace
 			}
 			d.addResponse(route, subject, effect, "responses change: "+f.Text)
 		}
 	}
+
 	if unlisted > 0 {
 		d.addReason("response:unlisted", fmt.Sprintf("%d responses change in more ways than a report lists", unlisted))
 	}
@@ -91,6 +97,7 @@ func (d *deployment) checkResponses(r *candidate.Report) {
 func (d *deployment) addResponse(route, subject resource.Key, effect, text string) {
 	exact := "response:" + d.subject(subject) + ":" + effect
 
+	// A value for a quiet route accepts new headers and bodies, but no new status or error.
 	_, err := strconv.Atoi(effect)
 	isStatusOrError := err == nil || effect == "error"
 	switch {
@@ -124,7 +131,7 @@ func (d *deployment) checkCoverage(r *candidate.Report) {
 		switch {
 		case inUse && dropped != "":
 			d.addReason("untested:"+d.subject(key), key.String()+" is in use, and would no longer serve "+dropped)
-		case reached:
+		case reached: // tested
 		case slices.Contains(r.Coverage.Shadowing, i):
 			d.stopReasons = append(d.stopReasons, d.shadowingReason(key))
 		case inUse && !onlyAdds(effectOn(d.plan, key)):
@@ -133,6 +140,8 @@ func (d *deployment) checkCoverage(r *candidate.Report) {
 	}
 }
 
+// shadowingReason is the reason to stop for a change that takes over the requests of a route with too little traffic to
+// test that.
 func (d *deployment) shadowingReason(key resource.Key) stopReason {
 	return stopReason{text: key.String() + " takes requests from a rarely used route", value: "untested:" + d.subject(key)}
 }
@@ -185,18 +194,20 @@ func onlyAdds(e adminapi.Effect) bool {
 	return len(e.Fields) > 0 && !slices.ContainsFunc(e.Fields, affectsRequests)
 }
 
-// keepsAllItems reports whether a list keeps all its items. An empty list stands for everything, so it can only shrink.
+// keepsAllItems reports whether a changed list still has all its old items. An empty list stands for everything, so any
+// change narrows it.
 func keepsAllItems(f resource.Difference) bool {
 	var before, after []string
 	if json.Unmarshal(f.Old, &before) != nil || json.Unmarshal(f.New, &after) != nil {
 		return false
 	}
+
 	return len(before) > 0 &&
 		!slices.ContainsFunc(before, func(item string) bool { return !slices.Contains(after, item) })
 }
 
 // affectsNothing reports whether a complete rehearsal has shown that a canary would have no requests to judge.
-// r.Touched cannot tell, because it includes the requests that were replayed only as a precaution.
+// r.Touched does not show that, because it includes the requests that were replayed only as a precaution.
 func affectsNothing(r *candidate.Report) bool {
 	complete := len(r.Missing) == 0 && !r.Restarted && r.Skipped == 0 && len(r.Undecided) == 0
 	unused := len(r.Coverage.Reached) == 0 && len(r.Coverage.InUse) == 0 && !r.Coverage.Diverts
