@@ -90,7 +90,7 @@ type Keeper struct {
 	limiter           *domaintls.Limiter
 	log               *domaintls.Log
 	limitWarnings     warningThrottle
-	restores          restores
+	restores          restoreState
 	waitingHandshakes sync.Map // maps the context of each to its server name; see cancelOnFailure
 
 	workers        sync.WaitGroup
@@ -116,7 +116,7 @@ func New(node Node) *Keeper {
 func (k *Keeper) Start(ctx context.Context) {
 	last, _, _ := k.node.Store.DB().LastRestore() // followRestores reports errors
 	k.restores.mu.Lock()
-	k.restores.loaded = last.ID
+	k.restores.loadedID = last.ID
 	k.restores.mu.Unlock()
 
 	k.workers.Go(func() { k.followRestores(ctx) })
@@ -133,7 +133,7 @@ func (k *Keeper) Configure(c *Certificates) { k.limiter.Configure(c.limits()) }
 // Wake rechecks all certificates after the active configuration has changed.
 func (k *Keeper) Wake() {
 	k.log.Reconsider()
-	k.takeOver()
+	k.evictSuperseded()
 	wake(k.wakeWatch)
 	wake(k.wakePrefetch)
 }
@@ -149,7 +149,7 @@ func wake(c chan struct{}) {
 // Update implements [gateway.Hosts].
 func (k *Keeper) Update(domains iter.Seq[*resource.Domain]) {
 	k.Directory.Update(domains)
-	k.takeOver()
+	k.evictSuperseded()
 	wake(k.domainsChanged)
 }
 

@@ -33,24 +33,24 @@ func (c *Config) Handle(ctx context.Context, event caddy.Event) error {
 	switch event.Name() {
 	case "cert_obtaining":
 		if err := c.beforeIssuing(ctx, name); err != nil {
-			k.end(name)
+			k.cancelHandshakes(name)
 			return err
 		}
-		if err := k.obtaining(storage, name, renewal || !c.isOnDemand(name)); err != nil {
-			k.end(name)
+		if err := k.onObtaining(storage, name, renewal || !c.isOnDemand(name)); err != nil {
+			k.cancelHandshakes(name)
 			return err
 		}
 	case "cert_obtained":
-		k.obtained(storage, name)
+		k.onObtained(storage, name)
 	case "cert_failed":
 		err, _ := event.Data["error"].(error)
 		issuers, _ := event.Data["issuers"].([]string)
-		k.failed(storage, name, joinIssuerKeys(issuers), err)
-		k.end(name)
+		k.onFailed(storage, name, joinIssuerKeys(issuers), err)
+		k.cancelHandshakes(name)
 	case "cached_managed_cert":
 		names, _ := event.Data["sans"].([]string)
 		for _, name := range names {
-			c.cached(name)
+			c.onCached(name)
 		}
 	}
 	return nil

@@ -35,11 +35,11 @@ type failure struct {
 	Version  uint64    `json:"version"` // see domaintls.Failure.Version
 }
 
-// failures is the storage prefix of failure records.
-const failures = "dgate_failures"
+// failuresPrefix is the storage prefix of failure records.
+const failuresPrefix = "dgate_failures"
 
 func failureKey(name string) string {
-	return failures + "/" + certmagic.StorageKeys.Safe(name) + ".json"
+	return failuresPrefix + "/" + certmagic.StorageKeys.Safe(name) + ".json"
 }
 
 func storeFailure(ctx context.Context, storage certmagic.Storage, name string, r domaintls.Record) error {
@@ -50,8 +50,8 @@ func storeFailure(ctx context.Context, storage certmagic.Storage, name string, r
 	return storage.Store(ctx, failureKey(name), data)
 }
 
-// learn reads the failure records that apply to name from storage, and adds them to k.log.
-func (k *Keeper) learn(ctx context.Context, storage certmagic.Storage, name string) {
+// loadFailures reads the failure records that apply to name from storage, and adds them to k.log.
+func (k *Keeper) loadFailures(ctx context.Context, storage certmagic.Storage, name string) {
 	if storage == nil {
 		return
 	}
@@ -78,13 +78,13 @@ func loadFailure(ctx context.Context, storage certmagic.Storage, key string) (r 
 	}, true
 }
 
-// forget deletes old records of failed issuance from k.log and from storage; see [domaintls.Record.Ended].
-func (k *Keeper) forget(ctx context.Context, storage certmagic.Storage, now time.Time) {
+// pruneFailures deletes old records of failed issuance from k.log and from storage; see [domaintls.Record.Ended].
+func (k *Keeper) pruneFailures(ctx context.Context, storage certmagic.Storage, now time.Time) {
 	k.log.Forget(now)
 	if storage == nil {
 		return
 	}
-	keys, err := storage.List(ctx, failures, false)
+	keys, err := storage.List(ctx, failuresPrefix, false)
 	if err != nil {
 		return // no failures are stored, or storage is unavailable
 	}
@@ -95,10 +95,10 @@ func (k *Keeper) forget(ctx context.Context, storage certmagic.Storage, now time
 	}
 }
 
-// obtained records that a certificate was issued for name.
-func (k *Keeper) obtained(storage certmagic.Storage, name string) {
+// onObtained records that a certificate was issued for name.
+func (k *Keeper) onObtained(storage certmagic.Storage, name string) {
 	record, _ := k.log.Get(name)
-	k.report(name, nil)
+	k.reportResult(name, nil)
 	k.log.Obtained(name)
 	if record.Type == "" || storage == nil {
 		return
@@ -108,11 +108,11 @@ func (k *Keeper) obtained(storage certmagic.Storage, name string) {
 	_ = storage.Delete(ctx, failureKey(name)) // a leftover record is harmless once there is a certificate
 }
 
-// report records the result of an issuance, which Caddy logs, in the namespace of the name's domain. A failure also
-// ends when no domain has the name any more, or when this node sees a certificate that another has obtained.
-func (k *Keeper) report(name string, err error) {
-	domain, refused := k.Allow(name)
-	if refused != nil {
+// reportResult records the result of an issuance, which Caddy logs, in the namespace of the name's domain. A failure
+// also ends when no domain has the name any more, or when this node sees a certificate that another has obtained.
+func (k *Keeper) reportResult(name string, err error) {
+	domain, denied := k.Allow(name)
+	if denied != nil {
 		return
 	}
 	before, _ := k.log.Get(name)
@@ -123,26 +123,26 @@ func (k *Keeper) report(name string, err error) {
 	})
 }
 
-// storePause is the retry delay when issuance fails because the store has no leader or no disk space. The hostname
+// storeRetryDelay is the retry delay when issuance fails because the store has no leader or no disk space. The hostname
 // and the CA are not at fault in that case, so the usual, longer backoff does not apply.
-const storePause = 10 * time.Second
+const storeRetryDelay = 10 * time.Second
 
-// failed records that the given issuers failed to issue or renew the certificate for name.
-func (k *Keeper) failed(storage certmagic.Storage, name, issuers string, err error) {
-	domain, refused := k.Allow(name)
-	if refused != nil {
+// onFailed records that the given issuers failed to issue or renew the certificate for name.
+func (k *Keeper) onFailed(storage certmagic.Storage, name, issuers string, err error) {
+	domain, denied := k.Allow(name)
+	if denied != nil {
 		return
 	}
 	problem, _ := problemOf(err)
-	defer k.report(name, errors.New(problem)) // last, when k.log has the old certificate
+	defer k.reportResult(name, errors.New(problem)) // last, when k.log has the old certificate
 	k.limiter.Failed(name)
 	ctx, cancel := context.WithTimeout(context.Background(), failureTimeout)
 	defer cancel()
-	k.settle(ctx, storage, name) // record the old certificate now, so that it is not mistaken for a new one later
+	k.refreshFromStorage(ctx, storage, name) // record the old certificate now, so that it is not mistaken for a new one later
 	now := time.Now()
-	version := k.version(domain)
+	version := k.domainVersion(domain)
 	if resource.Passes(err) {
-		k.log.Refused(name, now, err.Error(), now.Add(storePause), version)
+		k.log.Refused(name, now, err.Error(), now.Add(storeRetryDelay), version)
 		return
 	}
 	failure := domaintls.Failure{Issuers: issuers, Version: version}
@@ -170,9 +170,9 @@ func (k *Keeper) failed(storage certmagic.Storage, name, issuers string, err err
 	}
 }
 
-// settle loads the certificate for name from storage and records it in k.log. If it is newer than the certificate
-// that k.log had, another node has completed the issuance, and any failure recorded for name is cleared.
-func (k *Keeper) settle(ctx context.Context, storage certmagic.Storage, name string) {
+// refreshFromStorage loads the certificate for name from storage and records it in k.log. If it is newer than the
+// certificate that k.log had, another node has completed the issuance, and any failure recorded for name is cleared.
+func (k *Keeper) refreshFromStorage(ctx context.Context, storage certmagic.Storage, name string) {
 	if storage == nil {
 		return
 	}
@@ -180,10 +180,10 @@ func (k *Keeper) settle(ctx context.Context, storage certmagic.Storage, name str
 	k.log.Served(name, leaf)
 }
 
-// obtaining records the start of issuance for name. CertMagic holds the issuance lock during the call. Another node's
+// onObtaining records the start of issuance for name. CertMagic holds the issuance lock during the call. Another node's
 // attempt may have failed while this node waited for that lock, so obtaining checks the backoff again and returns an
 // error to abort issuance. Renewals skip this check.
-func (k *Keeper) obtaining(storage certmagic.Storage, name string, renewal bool) error {
+func (k *Keeper) onObtaining(storage certmagic.Storage, name string, renewal bool) error {
 	domain, err := k.Allow(name)
 	if err != nil {
 		return nil
@@ -191,9 +191,9 @@ func (k *Keeper) obtaining(storage certmagic.Storage, name string, renewal bool)
 	if !renewal {
 		ctx, cancel := context.WithTimeout(context.Background(), failureTimeout)
 		defer cancel()
-		k.learn(ctx, storage, name)
-		if record, waits := k.waits(name, domain, time.Now()); waits {
-			return fmt.Errorf("%w: %w", caddy.ErrEventAborted, &waitError{record})
+		k.loadFailures(ctx, storage, name)
+		if record, inBackoff := k.backoffOf(name, domain, time.Now()); inBackoff {
+			return fmt.Errorf("%w: %w", caddy.ErrEventAborted, &backoffError{record})
 		}
 	}
 	k.log.Obtaining(name, time.Now())

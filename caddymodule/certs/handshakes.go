@@ -11,8 +11,8 @@ import (
 	"github.com/caddyserver/certmagic"
 )
 
-// endKey is the connection context key for the function that cancels the handshake.
-type endKey struct{}
+// cancelHandshakeKey is the connection context key for the function that cancels the handshake.
+type cancelHandshakeKey struct{}
 
 // PrepareServer lets [Keeper.cancelOnFailure] cancel TLS handshakes on an HTTP server. ctx is the provisioning context
 // of one of the server's handlers. The server must not have started yet.
@@ -24,20 +24,20 @@ func (c *Config) PrepareServer(ctx caddy.Context) {
 	c.servers = append(c.servers, server)
 	exposeRetryAfter(c.tls()) // the TLS app is provisioned before the handlers
 	server.RegisterConnContext(func(ctx context.Context, _ net.Conn) context.Context {
-		ctx, end := context.WithCancel(ctx)
-		return context.WithValue(ctx, endKey{}, end)
+		ctx, cancel := context.WithCancel(ctx)
+		return context.WithValue(ctx, cancelHandshakeKey{}, cancel)
 	})
 }
 
-// leaderLost is how many consecutive polls must find no Raft leader before cancelOnFailure cancels a handshake that
-// is waiting for its certificate. The polls are leaderTimeout apart.
-const leaderLost = 3
+// maxLeaderlessPolls is how many consecutive polls must find no Raft leader before cancelOnFailure cancels a handshake
+// that is waiting for its certificate. The polls are leaderTimeout apart.
+const maxLeaderlessPolls = 3
 
 // cancelOnFailure arranges for the handshake with context ctx to be canceled if issuance for name fails, or if storage
 // needs a Raft leader and the cluster stays without one. Otherwise the client would wait for minutes while Caddy
 // retries.
 func (k *Keeper) cancelOnFailure(ctx context.Context, storage certmagic.Storage, name string) {
-	end, ok := ctx.Value(endKey{}).(context.CancelFunc)
+	cancel, ok := ctx.Value(cancelHandshakeKey{}).(context.CancelFunc)
 	if !ok {
 		return
 	}
@@ -46,27 +46,27 @@ func (k *Keeper) cancelOnFailure(ctx context.Context, storage certmagic.Storage,
 		defer k.waitingHandshakes.Delete(ctx)
 		tick := time.NewTicker(leaderTimeout)
 		defer tick.Stop()
-		for lost := 0; lost < leaderLost; {
+		for leaderlessPolls := 0; leaderlessPolls < maxLeaderlessPolls; {
 			select {
 			case <-ctx.Done(): // the handshake has ended
 				return
 			case <-tick.C:
-				lost++
+				leaderlessPolls++
 				if k.hasLeader(storage) {
-					lost = 0
+					leaderlessPolls = 0
 				}
 			}
 		}
 		k.log.Refused(name, time.Now(), errNoLeader.Error(), time.Now(), 0)
-		end()
+		cancel()
 	}()
 }
 
-// end cancels the handshakes that are waiting for the certificate for name.
-func (k *Keeper) end(name string) {
+// cancelHandshakes cancels the handshakes that are waiting for the certificate for name.
+func (k *Keeper) cancelHandshakes(name string) {
 	k.waitingHandshakes.Range(func(ctx, waitsFor any) bool {
 		if waitsFor == name {
-			ctx.(context.Context).Value(endKey{}).(context.CancelFunc)()
+			ctx.(context.Context).Value(cancelHandshakeKey{}).(context.CancelFunc)()
 		}
 		return true
 	})

@@ -68,7 +68,7 @@ func (m *Manager) GetCertificate(ctx context.Context, hello *tls.ClientHelloInfo
 	if portOf(hello) != 0 {
 		return nil, nil // [Config.certificateByPort] has chosen an automatic certificate
 	}
-	name := nameOf(hello)
+	name := handshakeName(hello)
 	if err := awaitDomains(ctx, m.app, name); err != nil {
 		return nil, err
 	}
@@ -81,8 +81,8 @@ func (m *Manager) GetCertificate(ctx context.Context, hello *tls.ClientHelloInfo
 	return cert, nil
 }
 
-// nameOf returns the client's SNI or, without one, the local IP address of the connection.
-func nameOf(hello *tls.ClientHelloInfo) string {
+// handshakeName returns the client's SNI or, without one, the local IP address of the connection.
+func handshakeName(hello *tls.ClientHelloInfo) string {
 	if hello.ServerName != "" || hello.Conn == nil {
 		return strings.ToLower(hello.ServerName)
 	}

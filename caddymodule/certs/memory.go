@@ -15,23 +15,23 @@ import (
 // reached through unexported fields, because no public API can evict or override an entry: event handlers can only
 // abort a handshake, certificate selection is not a module, and loaded certificates cannot be unloaded.
 
-// takeOver evicts the managed certificates of names that now have a custom certificate.
-func (k *Keeper) takeOver() {
+// evictSuperseded evicts the managed certificates of names that now have a custom certificate.
+func (k *Keeper) evictSuperseded() {
 	c := k.node.Config()
 	if c == nil {
 		return
 	}
 	for name, record := range k.log.All() {
 		if record.Leaf != nil {
-			c.takeOver(name)
+			c.evictIfSuperseded(name)
 		}
 	}
 }
 
-// takeOver evicts the managed certificate for name from Caddy's cache, so that a domain's custom certificate is served
-// instead. It does nothing and returns false if name has no custom certificate, if Caddy's own configuration provides a
-// certificate for name, or if the automation policy does not use [Manager].
-func (c *Config) takeOver(name string) bool {
+// evictIfSuperseded evicts the managed certificate for name from Caddy's cache, so that a domain's custom certificate
+// is served instead. It does nothing and returns false if name has no custom certificate, if Caddy's own configuration
+// provides a certificate for name, or if the automation policy does not use [Manager].
+func (c *Config) evictIfSuperseded(name string) bool {
 	if c.keeper.Certificate(name) == nil || c.providesCertificate(name) {
 		return false
 	}
@@ -47,16 +47,16 @@ func (c *Config) takeOver(name string) bool {
 	return true
 }
 
-// cached is called when Caddy has cached a managed certificate for name. If a custom certificate takes precedence, the
-// managed one is evicted. Otherwise, if it belongs to a domain, it is recorded in the keeper's log.
-func (c *Config) cached(name string) {
-	if !c.takeOver(name) && c.keeper.allows(name) && !c.providesCertificate(name) {
-		c.keeper.log.Served(name, obtained(name))
+// onCached is called when Caddy has cached a managed certificate for name. If a custom certificate takes precedence,
+// the managed one is evicted. Otherwise, if it belongs to a domain, it is recorded in the keeper's log.
+func (c *Config) onCached(name string) {
+	if !c.evictIfSuperseded(name) && c.keeper.allows(name) && !c.providesCertificate(name) {
+		c.keeper.log.Served(name, cachedManagedCertificate(name))
 	}
 }
 
-// obtained returns the managed certificate for name in Caddy's cache, or nil.
-func obtained(name string) *x509.Certificate {
+// cachedManagedCertificate returns the managed certificate for name in Caddy's cache, or nil.
+func cachedManagedCertificate(name string) *x509.Certificate {
 	for _, cert := range caddytls.AllMatchingCertificates(name) {
 		if private.IsManaged(cert) {
 			return cert.Leaf

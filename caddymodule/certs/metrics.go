@@ -9,7 +9,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-func describe(name, help string, labels ...string) *prometheus.Desc {
+func newMetricDesc(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc("dgate_domain_"+name, help, labels, nil)
 }
 
@@ -17,23 +17,23 @@ func describe(name, help string, labels ...string) *prometheus.Desc {
 //
 //nolint:gochecknoglobals // they never change
 var (
-	countDesc = describe(
+	countDesc = newMetricDesc(
 		"certificates",
 		"Number of domain certificates on this node: uploaded ones, and issued ones served since startup.", "namespace",
 		"domain", "source",
 	)
-	endDesc = describe(
+	expiryDesc = newMetricDesc(
 		"certificate_expiry_timestamp_seconds", "Earliest expiry time of the domain certificates.", "namespace",
 		"domain", "source",
 	)
-	failingDesc = describe(
+	failingDesc = newMetricDesc(
 		"certificate_failing", "Number of domain names whose last certificate issuance failed on this node.",
 		"namespace", "domain",
 	)
-	inHourDesc = describe(
+	lastHourDesc = newMetricDesc(
 		"certificates_new", "New certificates counted against the issuance limits in the last hour.", "namespace",
 	)
-	refusedDesc = describe(
+	refusedDesc = newMetricDesc(
 		"certificates_refused_total", "Certificate requests rejected by an issuance limit, by limit option.",
 		"namespace", "limit",
 	)
@@ -41,21 +41,21 @@ var (
 
 // Describe implements [prometheus.Collector].
 func (*Keeper) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{countDesc, endDesc, failingDesc, inHourDesc, refusedDesc} {
+	for _, d := range []*prometheus.Desc{countDesc, expiryDesc, failingDesc, lastHourDesc, refusedDesc} {
 		out <- d
 	}
 }
 
-// held is the number of a domain's certificates and their earliest expiry time.
-type held struct {
-	count int
-	end   time.Time
+// certSummary is the number of a domain's certificates and their earliest expiry time.
+type certSummary struct {
+	count  int
+	expiry time.Time
 }
 
-func (h *held) add(end time.Time) {
-	h.count++
-	if h.count == 1 || end.Before(h.end) {
-		h.end = end
+func (s *certSummary) add(expiry time.Time) {
+	s.count++
+	if s.count == 1 || expiry.Before(s.expiry) {
+		s.expiry = expiry
 	}
 }
 
@@ -64,8 +64,8 @@ func (k *Keeper) Collect(out chan<- prometheus.Metric) {
 	gauge := func(desc *prometheus.Desc, value float64, labels ...string) {
 		out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...)
 	}
-	k.settleAll()
-	issued := map[resource.Key]*held{}
+	k.refreshAll()
+	issued := map[resource.Key]*certSummary{}
 	failing := map[resource.Key]int{}
 	for name, record := range k.log.All() {
 		domain, err := k.Allow(name)
@@ -74,7 +74,7 @@ func (k *Keeper) Collect(out chan<- prometheus.Metric) {
 		}
 		if record.Leaf != nil {
 			if issued[domain] == nil {
-				issued[domain] = new(held)
+				issued[domain] = new(certSummary)
 			}
 			issued[domain].add(record.Leaf.NotAfter)
 		}
@@ -82,50 +82,50 @@ func (k *Keeper) Collect(out chan<- prometheus.Metric) {
 			failing[domain]++
 		}
 	}
-	show := func(key resource.Key, source string, h held) {
-		gauge(countDesc, float64(h.count), key.Namespace, key.Name, source)
-		gauge(endDesc, float64(h.end.Unix()), key.Namespace, key.Name, source)
+	emitSummary := func(key resource.Key, source string, summary certSummary) {
+		gauge(countDesc, float64(summary.count), key.Namespace, key.Name, source)
+		gauge(expiryDesc, float64(summary.expiry.Unix()), key.Namespace, key.Name, source)
 	}
 	for d := range k.Domains() {
 		if d.Own != nil && d.Err == nil {
-			show(d.Key, "own", held{1, d.Own.NotAfter})
+			emitSummary(d.Key, "own", certSummary{1, d.Own.NotAfter})
 		}
 	}
-	for key, h := range issued {
-		show(key, "issued", *h)
+	for key, summary := range issued {
+		emitSummary(key, "issued", *summary)
 	}
 	for key, n := range failing {
 		gauge(failingDesc, float64(n), key.Namespace, key.Name)
 	}
 	inHour, refused := k.limiter.Counts(time.Now())
 	for namespace, n := range inHour {
-		gauge(inHourDesc, float64(n), namespace)
+		gauge(lastHourDesc, float64(n), namespace)
 	}
 	for r, n := range refused {
 		out <- prometheus.MustNewConstMetric(refusedDesc, prometheus.CounterValue, float64(n), r.Namespace, r.Limit)
 	}
 }
 
-// settleAll updates k.log with certificates that have been renewed. It also clears the issuance failures of names
+// refreshAll updates k.log with certificates that have been renewed. It also clears the issuance failures of names
 // for which another node has since stored a certificate.
-func (k *Keeper) settleAll() {
+func (k *Keeper) refreshAll() {
 	config := k.node.Config()
 	if config.tls() == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), settleTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), refreshTimeout)
 	defer cancel()
 	for name, record := range k.log.All() {
 		if record.Leaf != nil { // the certificate may have been renewed
-			k.log.Served(name, obtained(name))
+			k.log.Served(name, cachedManagedCertificate(name))
 		}
 		if !record.Failed.IsZero() && ctx.Err() == nil {
-			k.settle(ctx, config.ctx.Storage(), name)
+			k.refreshFromStorage(ctx, config.ctx.Storage(), name)
 		}
 	}
 }
 
-// settleTimeout bounds how long metrics wait for the storage.
-const settleTimeout = time.Second
+// refreshTimeout bounds how long metrics wait for the storage.
+const refreshTimeout = time.Second
 
 var _ prometheus.Collector = (*Keeper)(nil)

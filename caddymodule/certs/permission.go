@@ -45,13 +45,13 @@ func (*Permission) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 
 // noOptions parses the Caddyfile tokens of a module that takes no arguments or block. The second parameter is the
 // error message for a block.
-func noOptions(d *caddyfile.Dispenser, otherwise string) error {
+func noOptions(d *caddyfile.Dispenser, blockError string) error {
 	for d.Next() {
 		if d.NextArg() {
 			return d.ArgErr()
 		}
 		if d.NextBlock(d.Nesting()) {
-			return d.Err(otherwise)
+			return d.Err(blockError)
 		}
 	}
 	return nil
@@ -70,7 +70,7 @@ func (p *Permission) CertificateAllowed(ctx context.Context, name string) error 
 		return err
 	}
 	k := p.app.Certs()
-	err := k.allow(ctx, p.storage, name)
+	err := k.checkAllowed(ctx, p.storage, name)
 	if err == nil {
 		return nil
 	}
@@ -86,17 +86,17 @@ func (p *Permission) CertificateAllowed(ctx context.Context, name string) error 
 	return fmt.Errorf("%s: %w: %w", name, caddytls.ErrPermissionDenied, err)
 }
 
-// waitError reports that issuance has failed and is in backoff.
-type waitError struct{ domaintls.Record }
+// backoffError reports that issuance has failed and is in backoff.
+type backoffError struct{ domaintls.Record }
 
 // Error implements [error].
-func (e *waitError) Error() string {
+func (e *backoffError) Error() string {
 	return fmt.Sprintf("no retry before %s: %s", e.Next.UTC().Format(time.RFC3339), e.Problem)
 }
 
-// allow returns nil if a certificate for name may be obtained or loaded from storage. A certificate that is not in
-// storage counts as a new order, and is subject to backoff after a failure.
-func (k *Keeper) allow(ctx context.Context, storage certmagic.Storage, name string) error {
+// checkAllowed returns nil if a certificate for name may be obtained or loaded from storage. A certificate that is not
+// in storage counts as a new order, and is subject to backoff after a failure.
+func (k *Keeper) checkAllowed(ctx context.Context, storage certmagic.Storage, name string) error {
 	// Prefetching and renewals in the background have no handshake.
 	if hello, ok := ctx.Value(certmagic.ClientHelloInfoCtxKey).(*tls.ClientHelloInfo); ok {
 		if _, err := k.AllowOn(portOf(hello), name); err != nil {
@@ -108,7 +108,7 @@ func (k *Keeper) allow(ctx context.Context, storage certmagic.Storage, name stri
 		return err
 	}
 	if !hasStoredCertificate(ctx, storage, name) {
-		if err := k.allowNew(ctx, storage, name, domain); err != nil {
+		if err := k.checkNewOrder(ctx, storage, name, domain); err != nil {
 			return err
 		}
 		k.cancelOnFailure(ctx, storage, name)
@@ -119,20 +119,20 @@ func (k *Keeper) allow(ctx context.Context, storage certmagic.Storage, name stri
 	return nil
 }
 
-func (k *Keeper) allowNew(ctx context.Context, storage certmagic.Storage, name string, domain resource.Key) error {
+func (k *Keeper) checkNewOrder(ctx context.Context, storage certmagic.Storage, name string, domain resource.Key) error {
 	now := time.Now()
-	if record, waits := k.waits(name, domain, now); waits {
-		return &waitError{record}
+	if record, inBackoff := k.backoffOf(name, domain, now); inBackoff {
+		return &backoffError{record}
 	}
-	k.learn(ctx, storage, name)
-	if record, waits := k.waits(name, domain, now); waits {
-		return &waitError{record}
+	k.loadFailures(ctx, storage, name)
+	if record, inBackoff := k.backoffOf(name, domain, now); inBackoff {
+		return &backoffError{record}
 	}
 	// Clients can make up any number of names under a wildcard, so rejections are recorded only for exact names.
 	exact := k.Exact(name)
 	if !k.awaitLeader(ctx, storage) {
 		if exact {
-			k.log.Refused(name, now, errNoLeader.Error(), now, k.version(domain))
+			k.log.Refused(name, now, errNoLeader.Error(), now, k.domainVersion(domain))
 		}
 		return errNoLeader
 	}
@@ -140,17 +140,17 @@ func (k *Keeper) allowNew(ctx context.Context, storage certmagic.Storage, name s
 		domaintls.Order{Name: name, Namespace: domain.Namespace, Issuers: k.node.Config().issuers(name)}, now,
 	)
 	if limited, ok := errors.AsType[*domaintls.LimitError](err); ok && exact {
-		k.log.Refused(name, now, err.Error(), limited.Until, k.version(domain))
+		k.log.Refused(name, now, err.Error(), limited.Until, k.domainVersion(domain))
 	}
 	return err
 }
 
-// waits reports whether issuance for name is in backoff, and returns the record of the failure.
-func (k *Keeper) waits(name string, domain resource.Key, now time.Time) (domaintls.Record, bool) {
-	return k.log.Waits(name, now, k.version(domain), k.node.Config().issuers(name))
+// backoffOf reports whether issuance for name is in backoff, and returns the record of the failure.
+func (k *Keeper) backoffOf(name string, domain resource.Key, now time.Time) (domaintls.Record, bool) {
+	return k.log.Waits(name, now, k.domainVersion(domain), k.node.Config().issuers(name))
 }
 
-func (k *Keeper) version(domain resource.Key) uint64 {
+func (k *Keeper) domainVersion(domain resource.Key) uint64 {
 	d, _ := k.Domain(domain)
 	return d.Version
 }

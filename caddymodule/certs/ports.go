@@ -28,11 +28,11 @@ type configuredApp interface {
 // SeparatePorts limits the handshakes of a server to the domains of their port. ctx is the provisioning context of one
 // of its handlers.
 func (c *Config) SeparatePorts(ctx caddy.Context) {
-	own, ok := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
-	if !ok || len(own.TLSConnPolicies) == 0 {
+	handlerServer, ok := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
+	if !ok || len(handlerServer.TLSConnPolicies) == 0 {
 		return
 	}
-	c.byPort = append(c.byPort, own)
+	c.byPort = append(c.byPort, handlerServer)
 	if c.pending != nil {
 		return
 	}
@@ -74,7 +74,7 @@ func (c *Config) intercept(app App) {
 
 // certificateByPort returns the certificate for a handshake on a server with by_port.
 func (c *Config) certificateByPort(app App, hello *tls.ClientHelloInfo, next getCertificate) (*tls.Certificate, error) {
-	name := nameOf(hello)
+	name := handshakeName(hello)
 	port := acceptingPort(hello.Conn)
 	if err := awaitDomains(hello.Context(), app, name); err != nil {
 		return nil, err
@@ -108,7 +108,7 @@ func acceptingPort(conn net.Conn) int {
 // certificateBesidePorts returns the certificate for a handshake on any other server. For a name that is automatic only
 // on some port, it does what CertMagic would do without that port's certificate.
 func (c *Config) certificateBesidePorts(hello *tls.ClientHelloInfo, next getCertificate) (*tls.Certificate, error) {
-	name := nameOf(hello)
+	name := handshakeName(hello)
 	if !c.keeper.onlyByPort(name) || !c.isOnDemand(name) || c.providesCertificate(name) {
 		return next(hello)
 	}

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// prefetchers is how many certificates are obtained in advance at the same time.
-	prefetchers = 4
+	// prefetchConcurrency is how many certificates are obtained in advance at the same time.
+	prefetchConcurrency = 4
 	// prefetchTimeout limits one attempt to obtain a certificate in advance.
 	prefetchTimeout = 2 * time.Minute
 	// prefetchPause is the delay before trying again when another node is prefetching.
@@ -26,7 +26,7 @@ const (
 // prefetch obtains certificates for domains with prefetch enabled, until ctx ends. Only one node prefetches at a time;
 // the other nodes load the certificates from storage.
 func (k *Keeper) prefetch(ctx context.Context) {
-	tries := map[string]try{}
+	attempts := map[string]prefetchAttempt{}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -41,60 +41,60 @@ func (k *Keeper) prefetch(ctx context.Context) {
 		if config.tls() == nil {
 			continue // wait for the next configuration
 		}
-		due, next := k.due(ctx, config, tries, time.Now())
+		due, next := k.dueNames(ctx, config, attempts, time.Now())
 		if len(due) > 0 {
-			next = k.obtainAll(ctx, config, due, tries)
+			next = k.obtainAll(ctx, config, due, attempts)
 		}
 		timer.Reset(next)
 	}
 }
 
-// try records the last prefetch attempt for a name. The name is skipped until its retry is due, or until the
-// configuration or the domain changes.
-type try struct {
+// prefetchAttempt records the last prefetch attempt for a name. The name is skipped until its retry is due, or until
+// the configuration or the domain changes.
+type prefetchAttempt struct {
 	config  *Config
 	version uint64    // the domain's version at the time of the attempt
-	until   time.Time // when to retry; zero if no retry is needed
+	retryAt time.Time // when to retry; zero if no retry is needed
 }
 
-// due returns the names to prefetch now, and the time until the next one is due.
-func (k *Keeper) due(
-	ctx context.Context, config *Config, tries map[string]try, now time.Time,
+// dueNames returns the names to prefetch now, and the time until the next one is due.
+func (k *Keeper) dueNames(
+	ctx context.Context, config *Config, attempts map[string]prefetchAttempt, now time.Time,
 ) (due []string, next time.Duration) {
 	next = time.Hour
-	names := k.prefetched()
-	maps.DeleteFunc(tries, func(name string, _ try) bool { return !names[name] })
+	names := k.prefetchNames()
+	maps.DeleteFunc(attempts, func(name string, _ prefetchAttempt) bool { return !names[name] })
 	for name := range names {
 		domain, err := k.Allow(name)
 		if err != nil {
 			continue
 		}
-		version := k.version(domain)
-		before, tried := tries[name]
-		unchanged := tried && before.config == config && before.version == version
-		retryDue := !before.until.IsZero() && !now.Before(before.until)
+		version := k.domainVersion(domain)
+		last, tried := attempts[name]
+		unchanged := tried && last.config == config && last.version == version
+		retryDue := !last.retryAt.IsZero() && !now.Before(last.retryAt)
 		if unchanged && !retryDue {
-			if !before.until.IsZero() {
-				next = min(next, before.until.Sub(now))
+			if !last.retryAt.IsZero() {
+				next = min(next, last.retryAt.Sub(now))
 			}
 			continue
 		}
 		if config.providesCertificate(name) || !config.isOnDemand(name) || hasStoredCertificate(ctx, config.ctx.Storage(), name) {
-			tries[name] = try{config: config, version: version}
+			attempts[name] = prefetchAttempt{config: config, version: version}
 			continue
 		}
-		if record, waits := k.waits(name, domain, now); waits {
+		if record, inBackoff := k.backoffOf(name, domain, now); inBackoff {
 			next = min(next, record.Next.Sub(now))
 			continue
 		}
-		tries[name] = try{config: config, version: version, until: now.Add(prefetchPause)}
+		attempts[name] = prefetchAttempt{config: config, version: version, retryAt: now.Add(prefetchPause)}
 		due = append(due, name)
 	}
 	return due, next
 }
 
-// prefetched returns the names to prefetch certificates for.
-func (k *Keeper) prefetched() map[string]bool {
+// prefetchNames returns the names to prefetch certificates for.
+func (k *Keeper) prefetchNames() map[string]bool {
 	names := map[string]bool{}
 	for d := range k.Domains() {
 		if !d.Prefetch {
@@ -112,13 +112,13 @@ func (k *Keeper) prefetched() map[string]bool {
 // obtainAll obtains certificates for the names in due, unless another node holds prefetchLock, and records each
 // success in tries. It returns how long the caller should wait before it looks for due names again.
 func (k *Keeper) obtainAll(
-	ctx context.Context, config *Config, due []string, tries map[string]try,
+	ctx context.Context, config *Config, due []string, attempts map[string]prefetchAttempt,
 ) (next time.Duration) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	asking, asked := context.WithTimeout(ctx, waitTimeout)
-	defer asked()
-	lock, err := k.node.Store.TryLock(asking, prefetchLock)
+	lockCtx, cancelLock := context.WithTimeout(ctx, waitTimeout)
+	defer cancelLock()
+	lock, err := k.node.Store.TryLock(lockCtx, prefetchLock)
 	if lock == nil {
 		if err != nil {
 			k.node.Logger().Warn("certificate prefetch postponed", zap.Error(err))
@@ -127,8 +127,8 @@ func (k *Keeper) obtainAll(
 	}
 	defer context.AfterFunc(lock.Context(), cancel)()
 	defer k.unlock(ctx, lock)
-	slots := make(chan struct{}, prefetchers)
-	served := make([]bool, len(due))
+	slots := make(chan struct{}, prefetchConcurrency)
+	succeeded := make([]bool, len(due))
 	var wg sync.WaitGroup
 	for i, name := range due {
 		select {
@@ -140,13 +140,13 @@ func (k *Keeper) obtainAll(
 		}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			served[i] = k.obtainOne(ctx, config, name)
+			succeeded[i] = k.obtainOne(ctx, config, name)
 		})
 	}
 	wg.Wait()
 	for i, name := range due {
-		if served[i] {
-			tries[name] = try{config: config, version: tries[name].version}
+		if succeeded[i] {
+			attempts[name] = prefetchAttempt{config: config, version: attempts[name].version}
 		}
 	}
 	return 0
@@ -165,14 +165,14 @@ func (k *Keeper) unlock(ctx context.Context, lock interface{ Unlock(context.Cont
 func (k *Keeper) obtainOne(ctx context.Context, config *Config, name string) bool {
 	ctx, cancel := context.WithTimeout(ctx, prefetchTimeout)
 	defer cancel()
-	err := config.obtain(context.WithValue(ctx, endKey{}, cancel), name)
+	err := config.obtain(context.WithValue(ctx, cancelHandshakeKey{}, cancel), name)
 	if err == nil || hasStoredCertificate(context.WithoutCancel(ctx), config.ctx.Storage(), name) {
 		k.node.Logger().Info("prefetched a certificate", zap.String("name", name))
 		return true
 	}
 	record, ok := k.log.Get(name)
 	if !ok || !time.Now().Before(record.Next) { // the event handler has not recorded this failure
-		k.failed(config.ctx.Storage(), name, "", err)
+		k.onFailed(config.ctx.Storage(), name, "", err)
 		record, _ = k.log.Get(name)
 	}
 	k.node.Logger().Warn(

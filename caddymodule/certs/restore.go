@@ -26,10 +26,10 @@ import (
 // authorityLock is held by the node that is loading restored CAs.
 const authorityLock = "dgate/restored-ca"
 
-// restores remembers the ID of the last restore that has reached Caddy's memory.
-type restores struct {
-	mu     sync.Mutex
-	loaded string
+// restoreState remembers the ID of the last restore that has reached Caddy's memory.
+type restoreState struct {
+	mu       sync.Mutex
+	loadedID string
 }
 
 // followRestores calls loadRestored whenever the state is replaced, until ctx is done.
@@ -37,7 +37,7 @@ func (k *Keeper) followRestores(ctx context.Context) {
 	db := k.node.Store.DB()
 	changes := db.Subscribe(db.Applied())
 	for {
-		k.insistOnRestored(ctx)
+		k.loadRestoredWithRetries(ctx)
 		for replaced := false; !replaced; {
 			var err error
 			if _, replaced, err = changes.Next(ctx); err != nil {
@@ -47,8 +47,9 @@ func (k *Keeper) followRestores(ctx context.Context) {
 	}
 }
 
-// insistOnRestored retries loadRestored, which may have to wait for a configuration, a leader or an encryption key.
-func (k *Keeper) insistOnRestored(ctx context.Context) {
+// loadRestoredWithRetries retries loadRestored, which may have to wait for a configuration, a leader or an encryption
+// key.
+func (k *Keeper) loadRestoredWithRetries(ctx context.Context) {
 	for logged := false; ; {
 		if c := k.node.Config(); c != nil {
 			err := c.loadRestored(ctx)
@@ -77,28 +78,28 @@ func (c *Config) loadRestored(ctx context.Context) error {
 	k.restores.mu.Lock()
 	defer k.restores.mu.Unlock()
 	last, _, err := k.node.Store.DB().LastRestore()
-	if err != nil || last.ID == k.restores.loaded {
+	if err != nil || last.ID == k.restores.loadedID {
 		return err
 	}
 	for _, ca := range c.authorities() {
 		if err := c.loadAuthority(ctx, ca); err != nil {
 			return fmt.Errorf("load the restored CA %s: %w", ca.ID, err)
 		}
-		c.evictForeign(ca)
+		c.evictFromOtherRoots(ca)
 	}
 	for _, name := range private.Managing(c.tls()) {
 		if c.policy(name) == nil || c.isOnDemand(name) {
 			continue
 		}
 		magic := private.Config(c.policy(name))
-		if obtained(name) != nil {
+		if cachedManagedCertificate(name) != nil {
 			// This certificate stays in service. If the backup has none, CertMagic would have nothing to renew.
 			go magic.ObtainCertAsync(c.ctx, name) //nolint:errcheck // it logs its failures, and retries
 		} else if err := magic.ManageAsync(c.ctx, []string{name}); err != nil {
 			return fmt.Errorf("load the restored certificate of %s: %w", name, err)
 		}
 	}
-	k.restores.loaded = last.ID
+	k.restores.loadedID = last.ID
 	return nil
 }
 
@@ -115,8 +116,8 @@ func (c *Config) beforeIssuing(ctx context.Context, name string) error {
 
 // authorities returns the CAs of a started configuration by ID.
 func (c *Config) authorities() map[string]*caddypki.CA {
-	if b := c.apps.Load(); b != nil && b.pki != nil {
-		return b.pki.CAs
+	if apps := c.apps.Load(); apps != nil && apps.pki != nil {
+		return apps.pki.CAs
 	}
 	return nil
 }
@@ -152,8 +153,8 @@ func (c *Config) loadAuthority(ctx context.Context, ca *caddypki.CA) (err error)
 	return c.apps.Load().pki.Start()
 }
 
-// evictForeign evicts the cached certificates that were issued in the name of ca, but under another root.
-func (c *Config) evictForeign(ca *caddypki.CA) {
+// evictFromOtherRoots evicts the cached certificates that were issued in the name of ca, but under another root.
+func (c *Config) evictFromOtherRoots(ca *caddypki.CA) {
 	automation := c.tls().Automation
 	if automation == nil || len(automation.Policies) == 0 {
 		return

@@ -30,31 +30,31 @@ func exposeRetryAfter(app *caddytls.TLS) {
 			if client == nil {
 				continue
 			}
-			if _, done := client.Transport.(retryAfter); !done {
-				client.Transport = retryAfter{client.Transport}
+			if _, wrapped := client.Transport.(retryAfterTransport); !wrapped {
+				client.Transport = retryAfterTransport{client.Transport}
 			}
 		}
 	}
 }
 
-// retryAfter copies the Retry-After header into the detail of an ACME problem.
-type retryAfter struct{ http.RoundTripper }
+// retryAfterTransport copies the Retry-After header into the detail of an ACME problem.
+type retryAfterTransport struct{ http.RoundTripper }
 
-// maxProblem is how many bytes of a problem document are read.
-const maxProblem = 64 << 10
+// maxProblemBytes is how many bytes of a problem document are read.
+const maxProblemBytes = 64 << 10
 
 // RoundTrip implements [http.RoundTripper].
-func (t retryAfter) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t retryAfterTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := t.RoundTripper.RoundTrip(r)
 	if err != nil || resp.StatusCode < 400 {
 		return resp, err
 	}
-	at := readRetryAfter(resp.Header.Get("Retry-After"), time.Now())
-	if at.IsZero() {
+	retryAt := readRetryAfter(resp.Header.Get("Retry-After"), time.Now())
+	if retryAt.IsZero() {
 		return resp, nil
 	}
 	rest := resp.Body
-	data, err := io.ReadAll(io.LimitReader(rest, maxProblem))
+	data, err := io.ReadAll(io.LimitReader(rest, maxProblemBytes))
 	if err != nil {
 		rest.Close() //nolint:errcheck // it has failed already
 		return nil, err
@@ -62,7 +62,7 @@ func (t retryAfter) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp.Body = struct {
 		io.Reader
 		io.Closer
-	}{io.MultiReader(bytes.NewReader(withTime(data, at)), rest), rest}
+	}{io.MultiReader(bytes.NewReader(withRetryTime(data, retryAt)), rest), rest}
 	resp.ContentLength = -1
 	return resp, nil
 }
@@ -79,9 +79,9 @@ func readRetryAfter(text string, now time.Time) time.Time {
 	return at
 }
 
-// withTime appends the retry time at to the detail field of the ACME problem in data. It returns data unchanged if the
-// detail already states a retry time, or if data is not a JSON object.
-func withTime(data []byte, at time.Time) []byte {
+// withRetryTime appends the retry time at to the detail field of the ACME problem in data. It returns data unchanged if
+// the detail already states a retry time, or if data is not a JSON object.
+func withRetryTime(data []byte, retryAt time.Time) []byte {
 	var problem map[string]any
 	if json.Unmarshal(data, &problem) != nil || problem == nil {
 		return data
@@ -90,7 +90,7 @@ func withTime(data []byte, at time.Time) []byte {
 	if !domaintls.RetryAfter(detail).IsZero() {
 		return data
 	}
-	problem["detail"] = detail + " (retry after " + at.UTC().Format(time.DateTime) + " UTC)"
+	problem["detail"] = detail + " (retry after " + retryAt.UTC().Format(time.DateTime) + " UTC)"
 	changed, err := json.Marshal(problem)
 	if err != nil {
 		return data

@@ -68,7 +68,7 @@ func TestRetryAfter(t *testing.T) {
 
 func TestRetryAfterKeepsOtherBodies(t *testing.T) {
 	for _, body := range []string{"null", "[]", "busy", ""} {
-		if got := withTime([]byte(body), time.Now()); string(got) != body {
+		if got := withRetryTime([]byte(body), time.Now()); string(got) != body {
 			t.Errorf("got %q, want %q", got, body)
 		}
 	}
@@ -92,7 +92,7 @@ func (b *brokenProblem) Close() error {
 
 func TestRetryAfterClosesBrokenBody(t *testing.T) {
 	body := new(brokenProblem)
-	resp, err := retryAfter{body}.RoundTrip(nil) //nolint:bodyclose // there must be none
+	resp, err := retryAfterTransport{body}.RoundTrip(nil) //nolint:bodyclose // there must be none
 	if resp != nil || err == nil || !body.closed {
 		t.Errorf("got %v, %v; closed: %t", resp, err, body.closed)
 	}

@@ -34,29 +34,29 @@ func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainS
 		return adminext.DomainStatus{}, resource.Errorf(resource.NotFound, "domain not found: %s", key.Name)
 	}
 	status := adminext.DomainStatus{TLS: d.TLS, Names: []adminext.NameStatus{}, Warnings: []string{}}
-	var found lint.Findings
+	var findings lint.Findings
 	if d.Own != nil {
 		status.Certificate = describeCertificate(d.Own)
-		found = lint.Certificate(d.Own, now).Under("", "the certificate ")
+		findings = lint.Certificate(d.Own, now).Under("", "the certificate ")
 	}
 	if d.Err != nil {
-		found.Add(lint.NoCertificate, "cert", "the certificate is not served: %v", d.Err)
+		findings.Add(lint.NoCertificate, "cert", "the certificate is not served: %v", d.Err)
 	}
 	for name, namespace := range k.ElsewhereOn(d.Port, key, d.Exact) {
 		if d.HasOwn {
-			found.Add(
+			findings.Add(
 				lint.HostInOtherNamespace, "patterns",
 				"the certificate is not served for %s: requests for it are routed in the namespace %s", name, namespace,
 			)
 		} else {
-			found.Add(
+			findings.Add(
 				lint.HostInOtherNamespace, "patterns", "requests for %s are routed in the namespace %s", name,
 				namespace,
 			)
 		}
 	}
-	slices.SortFunc(found, func(a, b lint.Finding) int { return cmp.Compare(a.Message, b.Message) })
-	for _, f := range found {
+	slices.SortFunc(findings, func(a, b lint.Finding) int { return cmp.Compare(a.Message, b.Message) })
+	for _, f := range findings {
 		f.Resource = lint.Resource(key)
 		status.Findings, status.Warnings = append(status.Findings, f), append(status.Warnings, f.Message)
 	}
@@ -92,7 +92,7 @@ func (c *Config) namesOf(
 	exact := slices.Clone(d.Exact)
 	var others []string
 	consider := func(name string) {
-		if by, err := c.keeper.AllowOn(d.Port, name); err == nil && by == d.Key && !slices.Contains(exact, name) {
+		if owner, err := c.keeper.AllowOn(d.Port, name); err == nil && owner == d.Key && !slices.Contains(exact, name) {
 			others = append(others, name)
 		}
 	}
@@ -119,27 +119,27 @@ func (c *Config) nameStatus(
 ) adminext.NameStatus {
 	k := c.keeper
 	s := adminext.NameStatus{Name: name, Source: "none"}
-	show := func(leaf *x509.Certificate) {
+	setCertificate := func(leaf *x509.Certificate) {
 		before := leaf.NotBefore.UTC()
 		after := leaf.NotAfter.UTC()
 		s.Issuer, s.Serial, s.NotBefore, s.NotAfter = leaf.Issuer.String(), leaf.SerialNumber.Text(16), &before, &after
 	}
-	if own, of := k.CertificateOn(d.Port, name); own != nil {
+	if own, ownDomain := k.CertificateOn(d.Port, name); own != nil {
 		s.Source = "own"
-		s.Domain = of.Namespace + "/" + of.Name
-		show(own.Leaf)
+		s.Domain = ownDomain.Namespace + "/" + ownDomain.Name
+		setCertificate(own.Leaf)
 		return s
 	}
-	by, err := k.AllowOn(d.Port, name)
+	owner, denied := k.AllowOn(d.Port, name)
 	switch {
-	case err != nil:
-		s.Reason = err.Error()
+	case denied != nil:
+		s.Reason = denied.Error()
 	case c.providesCertificate(name):
 		s.Reason = "Caddy's own configuration has a certificate for it"
 	case !c.isOnDemand(name):
 		s.Reason = "on-demand TLS is not enabled: a site for it needs tls { on_demand }"
-	case by != d.Key:
-		s.Reason = "domain " + by.Namespace + "/" + by.Name + " takes precedence for this name"
+	case owner != d.Key:
+		s.Reason = "domain " + owner.Namespace + "/" + owner.Name + " takes precedence for this name"
 	}
 	leaf, issuer := loadCertificate(ctx, storage, issuers, name)
 	if leaf != nil {
@@ -148,32 +148,32 @@ func (c *Config) nameStatus(
 	record, _ := k.log.Get(name)
 	if leaf != nil && !record.Failed.IsZero() {
 		k.log.Served(name, leaf) // maybe another node has succeeded
-	} else if leaf == nil && err == nil {
-		k.learn(ctx, storage, name)
+	} else if leaf == nil && denied == nil {
+		k.loadFailures(ctx, storage, name)
 	}
 	record, _ = k.log.Get(name)
 	if leaf == nil {
 		leaf = record.Leaf // the issuer may use its own storage
 	}
-	if leaf == nil && err == nil {
+	if leaf == nil && denied == nil {
 		// the backoff may be for a wider scope than this name
-		if refused, waits := k.waits(name, by, time.Now()); waits {
-			record = refused
+		if backoff, inBackoff := k.backoffOf(name, owner, time.Now()); inBackoff {
+			record = backoff
 		}
 	}
-	if leaf != nil && err == nil {
+	if leaf != nil && denied == nil {
 		s.Source = "issued"
-		show(leaf)
+		setCertificate(leaf)
 	}
 	s.Error = record.Problem
 	s.ErrorType = record.Type
-	s.ErrorTime, s.Obtaining, s.NextTry = moment(record.Failed), moment(record.Obtaining), moment(record.Next)
-	s.Lock = c.holder("issue_cert_" + name)
+	s.ErrorTime, s.Obtaining, s.NextTry = optionalTime(record.Failed), optionalTime(record.Obtaining), optionalTime(record.Next)
+	s.Lock = c.lockHolder("issue_cert_" + name)
 	return s
 }
 
-// moment returns t in UTC, or nil if t is zero.
-func moment(t time.Time) *time.Time {
+// optionalTime returns t in UTC, or nil if t is zero.
+func optionalTime(t time.Time) *time.Time {
 	if t.IsZero() {
 		return nil
 	}
@@ -185,8 +185,8 @@ func moment(t time.Time) *time.Time {
 func loadCertificate(
 	ctx context.Context, storage certmagic.Storage, issuers []string, name string,
 ) (leaf *x509.Certificate, issuer string) {
-	for _, by := range issuers {
-		data, err := storage.Load(ctx, certmagic.StorageKeys.SiteCert(by, name))
+	for _, candidate := range issuers {
+		data, err := storage.Load(ctx, certmagic.StorageKeys.SiteCert(candidate, name))
 		if err != nil {
 			continue
 		}
@@ -197,14 +197,14 @@ func loadCertificate(
 		if cert, err := x509.ParseCertificate(block.Bytes); err == nil &&
 			(leaf == nil || cert.NotAfter.After(leaf.NotAfter)) {
 			leaf = cert
-			issuer = by
+			issuer = candidate
 		}
 	}
 	return leaf, issuer
 }
 
-// holder returns the ID of the node that holds a certificate storage lock, or "".
-func (c *Config) holder(lock string) string {
+// lockHolder returns the ID of the node that holds a certificate storage lock, or "".
+func (c *Config) lockHolder(lock string) string {
 	db := c.keeper.node.Store.DB()
 	if db == nil {
 		return ""
@@ -242,9 +242,9 @@ func (k *Keeper) Expiring(selected func(namespace string) bool) iter.Seq[traffic
 				return
 			}
 		}
-		k.settleAll()
+		k.refreshAll()
 		for name, record := range k.log.All() {
-			if record.Leaf == nil || !overdue(record.Leaf, now) {
+			if record.Leaf == nil || !isRenewalOverdue(record.Leaf, now) {
 				continue
 			}
 			if domain, err := k.Allow(name); err == nil && !report(domain, "issued", record.Leaf) {
@@ -254,8 +254,8 @@ func (k *Keeper) Expiring(selected func(namespace string) bool) iter.Seq[traffic
 	}
 }
 
-// overdue reports whether a certificate is more than halfway through its renewal window. The window is the last third
-// of the certificate's lifetime.
-func overdue(cert *x509.Certificate, now time.Time) bool {
+// isRenewalOverdue reports whether a certificate is more than halfway through its renewal window. The window is the
+// last third of the certificate's lifetime.
+func isRenewalOverdue(cert *x509.Certificate, now time.Time) bool {
 	return cert.NotAfter.Sub(now) < cert.NotAfter.Sub(cert.NotBefore)/6
 }

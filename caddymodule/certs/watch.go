@@ -35,7 +35,7 @@ func (k *Keeper) watch(ctx context.Context) {
 			k.warn(ctx, config, now, warned)
 			if now.Sub(swept) >= watchPause {
 				swept = now
-				k.forget(ctx, config.ctx.Storage(), now)
+				k.pruneFailures(ctx, config.ctx.Storage(), now)
 			}
 		}
 		tick.Reset(watchPause)
