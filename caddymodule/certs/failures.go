@@ -43,7 +43,15 @@ func failureKey(name string) string {
 }
 
 func storeFailure(ctx context.Context, storage certmagic.Storage, name string, r domaintls.Record) error {
-	data, err := json.Marshal(failure{r.Failed, r.Next, r.Failures, r.Problem, r.Type, r.Issuers, r.Version})
+	data, err := json.Marshal(failure{
+		Failed:   r.Failed,
+		Next:     r.Next,
+		Failures: r.Failures,
+		Problem:  r.Problem,
+		Type:     r.Type,
+		Issuers:  r.Issuers,
+		Version:  r.Version,
+	})
 	if err != nil || storage == nil {
 		return err
 	}
@@ -115,12 +123,14 @@ func (k *Keeper) reportResult(name string, err error) {
 	if denied != nil {
 		return
 	}
+
 	before, _ := k.log.Get(name)
-	k.node.Events.Set(event.Subject{Namespace: domain.Namespace, Task: "certificate", Name: name}, err, func() bool {
-		_, refused := k.Allow(name)
-		now, _ := k.log.Get(name)
-		return refused == nil && now.Leaf.Equal(before.Leaf)
-	})
+	stillFailing := func() bool {
+		_, denied := k.Allow(name)
+		current, _ := k.log.Get(name)
+		return denied == nil && current.Leaf.Equal(before.Leaf)
+	}
+	k.node.Events.Set(event.Subject{Namespace: domain.Namespace, Task: "certificate", Name: name}, err, stillFailing)
 }
 
 // storeRetryDelay is the retry delay when issuance fails because the store has no leader or no disk space. The hostname

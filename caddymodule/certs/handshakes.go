@@ -66,7 +66,8 @@ func (k *Keeper) cancelOnFailure(ctx context.Context, storage certmagic.Storage,
 func (k *Keeper) cancelHandshakes(name string) {
 	k.waitingHandshakes.Range(func(ctx, waitsFor any) bool {
 		if waitsFor == name {
-			ctx.(context.Context).Value(cancelHandshakeKey{}).(context.CancelFunc)()
+			cancel := ctx.(context.Context).Value(cancelHandshakeKey{}).(context.CancelFunc)
+			cancel()
 		}
 		return true
 	})

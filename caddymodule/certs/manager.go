@@ -109,7 +109,8 @@ func (*anyHandshake) Provision(ctx caddy.Context) error {
 	app, err := ctx.AppIfConfigured("dgate")
 	if errors.Is(err, caddy.ErrNotConfigured) {
 		return nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return fmt.Errorf("dgate app: %w", err)
 	}
 	if app, ok := app.(configuredApp); ok {

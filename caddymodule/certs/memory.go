@@ -38,9 +38,13 @@ func (c *Config) evictIfSuperseded(name string) bool {
 	if len(c.byPort) > 0 && c.keeper.onlyByPort(name) {
 		return false // a port needs it, and [Config.certificateBesidePorts] hides it from the others
 	}
+
+	isOurs := func(m certmagic.Manager) bool {
+		_, ok := m.(*Manager)
+		return ok
+	}
 	policy := c.policy(name)
-	if policy == nil ||
-		!slices.ContainsFunc(policy.Managers, func(m certmagic.Manager) bool { _, ours := m.(*Manager); return ours }) {
+	if policy == nil || !slices.ContainsFunc(policy.Managers, isOurs) {
 		return false
 	}
 	private.Cache(private.Config(policy)).RemoveManaged([]certmagic.SubjectIssuer{{Subject: name}})

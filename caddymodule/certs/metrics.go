@@ -88,7 +88,7 @@ func (k *Keeper) Collect(out chan<- prometheus.Metric) {
 	}
 	for d := range k.Domains() {
 		if d.Own != nil && d.Err == nil {
-			emitSummary(d.Key, "own", certSummary{1, d.Own.NotAfter})
+			emitSummary(d.Key, "own", certSummary{count: 1, expiry: d.Own.NotAfter})
 		}
 	}
 	for key, summary := range issued {

@@ -59,7 +59,8 @@ func noOptions(d *caddyfile.Dispenser, blockError string) error {
 
 // Provision implements [caddy.Provisioner].
 func (p *Permission) Provision(ctx caddy.Context) (err error) {
-	p.logger, p.storage = ctx.Logger(), ctx.Storage()
+	p.logger = ctx.Logger()
+	p.storage = ctx.Storage()
 	p.app, err = appOf(ctx)
 	return err
 }
@@ -74,7 +75,9 @@ func (p *Permission) CertificateAllowed(ctx context.Context, name string) error 
 	if err == nil {
 		return nil
 	}
-	if limited, ok := errors.AsType[*domaintls.LimitError](err); ok && k.limitWarnings.allow(limited.Refusal, time.Now()) {
+
+	limited, isLimited := errors.AsType[*domaintls.LimitError](err)
+	if isLimited && k.limitWarnings.allow(limited.Refusal, time.Now()) {
 		p.logger.Warn("certificate issuance limit reached",
 			zap.String("name", name), zap.String("namespace", limited.Namespace), zap.String("limit", limited.Limit),
 			zap.Int("allowed", limited.Bound), zap.Time("until", limited.Until),

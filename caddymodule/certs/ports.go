@@ -59,7 +59,9 @@ func (c *Config) intercept(app App) {
 			continue
 		}
 		delete(c.pending, policy)
-		next, byPort := policy.TLSConfig.GetCertificate, slices.Contains(c.byPort, server)
+
+		next := policy.TLSConfig.GetCertificate
+		byPort := slices.Contains(c.byPort, server)
 		policy.TLSConfig.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 			switch {
 			case hello.ServerName != "" && slices.Equal(hello.SupportedProtos, []string{"acme-tls/1"}):
@@ -85,7 +87,7 @@ func (c *Config) certificateByPort(app App, hello *tls.ClientHelloInfo, next get
 	_, err := c.keeper.AllowOn(port, name)
 	if err == nil || c.providesCertificate(name) {
 		marked := *hello
-		marked.Conn = portConn{hello.Conn, port}
+		marked.Conn = portConn{Conn: hello.Conn, port: port}
 		return next(&marked)
 	}
 	if cert := c.keeper.Default(port, name); cert != nil {

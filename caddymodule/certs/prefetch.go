@@ -79,7 +79,11 @@ func (k *Keeper) dueNames(
 			}
 			continue
 		}
-		if config.providesCertificate(name) || !config.isOnDemand(name) || hasStoredCertificate(ctx, config.ctx.Storage(), name) {
+
+		needsNoPrefetch := config.providesCertificate(name) ||
+			!config.isOnDemand(name) ||
+			hasStoredCertificate(ctx, config.ctx.Storage(), name)
+		if needsNoPrefetch {
 			attempts[name] = prefetchAttempt{config: config, version: version}
 			continue
 		}
@@ -125,7 +129,8 @@ func (k *Keeper) obtainAll(
 		}
 		return prefetchPause
 	}
-	defer context.AfterFunc(lock.Context(), cancel)()
+	stopWatchingLock := context.AfterFunc(lock.Context(), cancel) // stop working if the lock is lost
+	defer stopWatchingLock()
 	defer k.unlock(ctx, lock)
 	slots := make(chan struct{}, prefetchConcurrency)
 	succeeded := make([]bool, len(due))

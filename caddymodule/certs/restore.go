@@ -50,7 +50,8 @@ func (k *Keeper) followRestores(ctx context.Context) {
 // loadRestoredWithRetries retries loadRestored, which may have to wait for a configuration, a leader or an encryption
 // key.
 func (k *Keeper) loadRestoredWithRetries(ctx context.Context) {
-	for logged := false; ; {
+	logged := false
+	for {
 		if c := k.node.Config(); c != nil {
 			err := c.loadRestored(ctx)
 			if err == nil || ctx.Err() != nil {

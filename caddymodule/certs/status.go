@@ -28,7 +28,8 @@ const maxStatusNames = 1000
 
 // Status returns the certificate status of a domain.
 func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainStatus, error) {
-	k, now := c.keeper, time.Now()
+	k := c.keeper
+	now := time.Now()
 	d, ok := k.Domain(key)
 	if !ok {
 		return adminext.DomainStatus{}, resource.Errorf(resource.NotFound, "domain not found: %s", key.Name)
@@ -58,7 +59,8 @@ func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainS
 	slices.SortFunc(findings, func(a, b lint.Finding) int { return cmp.Compare(a.Message, b.Message) })
 	for _, f := range findings {
 		f.Resource = lint.Resource(key)
-		status.Findings, status.Warnings = append(status.Findings, f), append(status.Warnings, f.Message)
+		status.Findings = append(status.Findings, f)
+		status.Warnings = append(status.Warnings, f.Message)
 	}
 	storage := c.ctx.Storage()
 	issuers := issuersIn(ctx, storage)
@@ -120,9 +122,12 @@ func (c *Config) nameStatus(
 	k := c.keeper
 	s := adminext.NameStatus{Name: name, Source: "none"}
 	setCertificate := func(leaf *x509.Certificate) {
-		before := leaf.NotBefore.UTC()
-		after := leaf.NotAfter.UTC()
-		s.Issuer, s.Serial, s.NotBefore, s.NotAfter = leaf.Issuer.String(), leaf.SerialNumber.Text(16), &before, &after
+		notBefore := leaf.NotBefore.UTC()
+		notAfter := leaf.NotAfter.UTC()
+		s.Issuer = leaf.Issuer.String()
+		s.Serial = leaf.SerialNumber.Text(16)
+		s.NotBefore = &notBefore
+		s.NotAfter = &notAfter
 	}
 	if own, ownDomain := k.CertificateOn(d.Port, name); own != nil {
 		s.Source = "own"
@@ -167,7 +172,9 @@ func (c *Config) nameStatus(
 	}
 	s.Error = record.Problem
 	s.ErrorType = record.Type
-	s.ErrorTime, s.Obtaining, s.NextTry = optionalTime(record.Failed), optionalTime(record.Obtaining), optionalTime(record.Next)
+	s.ErrorTime = optionalTime(record.Failed)
+	s.Obtaining = optionalTime(record.Obtaining)
+	s.NextTry = optionalTime(record.Next)
 	s.Lock = c.lockHolder("issue_cert_" + name)
 	return s
 }
@@ -194,8 +201,9 @@ func loadCertificate(
 		if block == nil {
 			continue
 		}
-		if cert, err := x509.ParseCertificate(block.Bytes); err == nil &&
-			(leaf == nil || cert.NotAfter.After(leaf.NotAfter)) {
+
+		cert, err := x509.ParseCertificate(block.Bytes)
+		if err == nil && (leaf == nil || cert.NotAfter.After(leaf.NotAfter)) {
 			leaf = cert
 			issuer = candidate
 		}
