@@ -76,6 +76,7 @@ func loadFailure(ctx context.Context, storage certmagic.Storage, key string) (r 
 	if err != nil {
 		return r, false
 	}
+
 	var f failure
 	if err := json.Unmarshal(data, &f); err != nil || time.Until(f.Failed) > time.Hour {
 		return r, false // corrupt, or dated in the future
@@ -92,6 +93,7 @@ func (k *Keeper) pruneFailures(ctx context.Context, storage certmagic.Storage, n
 	if storage == nil {
 		return
 	}
+
 	keys, err := storage.List(ctx, failuresPrefix, false)
 	if err != nil {
 		return // no failures are stored, or storage is unavailable
@@ -111,13 +113,15 @@ func (k *Keeper) onObtained(storage certmagic.Storage, name string) {
 	if record.Type == "" || storage == nil {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), failureTimeout)
 	defer cancel()
 	_ = storage.Delete(ctx, failureKey(name)) // a leftover record is harmless once there is a certificate
 }
 
-// reportResult records the result of an issuance, which Caddy logs, in the namespace of the name's domain. A failure
-// also ends when no domain has the name any more, or when this node sees a certificate that another has obtained.
+// reportResult records the result of an issuance as an event in the namespace of the name's domain. Caddy itself logs
+// the result. A failure also ends when no domain has the name any more, or when this node sees a certificate that
+// another node has obtained.
 func (k *Keeper) reportResult(name string, err error) {
 	domain, denied := k.Allow(name)
 	if denied != nil {
@@ -143,18 +147,23 @@ func (k *Keeper) onFailed(storage certmagic.Storage, name, issuers string, err e
 	if denied != nil {
 		return
 	}
+
 	problem, _ := problemOf(err)
-	defer k.reportResult(name, errors.New(problem)) // last, when k.log has the old certificate
+	defer k.reportResult(name, errors.New(problem)) // deferred, so that k.log has the old certificate by then
 	k.limiter.Failed(name)
+
 	ctx, cancel := context.WithTimeout(context.Background(), failureTimeout)
 	defer cancel()
-	k.refreshFromStorage(ctx, storage, name) // record the old certificate now, so that it is not mistaken for a new one later
+	// Record the old certificate now, so that it is not mistaken for a new one later.
+	k.refreshFromStorage(ctx, storage, name)
+
 	now := time.Now()
 	version := k.domainVersion(domain)
 	if resource.Passes(err) {
 		k.log.Refused(name, now, err.Error(), now.Add(storeRetryDelay), version)
 		return
 	}
+
 	failure := domaintls.Failure{Issuers: issuers, Version: version}
 	failure.Problem, failure.Type = problemOf(err)
 	scope := domaintls.ScopeOf(name, failure.Type, failure.Problem)
@@ -164,10 +173,12 @@ func (k *Keeper) onFailed(storage certmagic.Storage, name, issuers string, err e
 		failure.Version = k.node.Store.Status().Applied
 		k.log.GivenUp(name)
 	}
+
 	record := k.log.Failed(scope, now, failure)
 	if scope != name && k.Exact(name) {
 		k.log.Learn(name, record)
 	}
+
 	// Share the failure with other nodes only if it is an ACME problem and the name has no certificate yet.
 	if failure.Type != "" && record.Leaf == nil {
 		if err := storeFailure(ctx, storage, scope, record); err != nil {
@@ -186,18 +197,20 @@ func (k *Keeper) refreshFromStorage(ctx context.Context, storage certmagic.Stora
 	if storage == nil {
 		return
 	}
+
 	leaf, _ := loadCertificate(ctx, storage, issuersIn(ctx, storage), name)
 	k.log.Served(name, leaf)
 }
 
 // onObtaining records the start of issuance for name. CertMagic holds the issuance lock during the call. Another node's
-// attempt may have failed while this node waited for that lock, so obtaining checks the backoff again and returns an
-// error to abort issuance. Renewals skip this check.
+// attempt may have failed while this node waited for that lock, so it checks the backoff again and returns an error to
+// abort issuance. Renewals skip this check.
 func (k *Keeper) onObtaining(storage certmagic.Storage, name string, renewal bool) error {
 	domain, err := k.Allow(name)
 	if err != nil {
-		return nil
+		return nil // no domain has the name, so it is Caddy's own
 	}
+
 	if !renewal {
 		ctx, cancel := context.WithTimeout(context.Background(), failureTimeout)
 		defer cancel()
@@ -206,6 +219,7 @@ func (k *Keeper) onObtaining(storage certmagic.Storage, name string, renewal boo
 			return fmt.Errorf("%w: %w", caddy.ErrEventAborted, &backoffError{record})
 		}
 	}
+
 	k.log.Obtaining(name, time.Now())
 	return nil
 }
@@ -223,10 +237,12 @@ func (k *Keeper) awaitLeader(ctx context.Context, storage certmagic.Storage) boo
 	if k.hasLeader(storage) {
 		return true
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
 	tick := time.NewTicker(leaderTimeout / 20)
 	defer tick.Stop()
+
 	for {
 		select {
 		case <-tick.C:

@@ -21,6 +21,7 @@ func (c *Config) PrepareServer(ctx caddy.Context) {
 	if !ok || len(server.TLSConnPolicies) == 0 || slices.Contains(c.servers, server) {
 		return
 	}
+
 	c.servers = append(c.servers, server)
 	exposeRetryAfter(c.tls()) // the TLS app is provisioned before the handlers
 	server.RegisterConnContext(func(ctx context.Context, _ net.Conn) context.Context {
@@ -41,6 +42,7 @@ func (k *Keeper) cancelOnFailure(ctx context.Context, storage certmagic.Storage,
 	if !ok {
 		return
 	}
+
 	k.waitingHandshakes.Store(ctx, name)
 	go func() {
 		defer k.waitingHandshakes.Delete(ctx)
@@ -57,6 +59,7 @@ func (k *Keeper) cancelOnFailure(ctx context.Context, storage certmagic.Storage,
 				}
 			}
 		}
+
 		k.log.Refused(name, time.Now(), errNoLeader.Error(), time.Now(), 0)
 		cancel()
 	}()

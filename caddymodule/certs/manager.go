@@ -58,6 +58,7 @@ func (m *Manager) Provision(ctx caddy.Context) error {
 	if !private.HasPermission(app.(*caddytls.TLS)) {
 		return errNoPermission
 	}
+
 	m.ownPermission = private.PermissionIs[*Permission](app.(*caddytls.TLS))
 	m.app, err = appOf(ctx)
 	return err
@@ -72,6 +73,7 @@ func (m *Manager) GetCertificate(ctx context.Context, hello *tls.ClientHelloInfo
 	if err := awaitDomains(ctx, m.app, name); err != nil {
 		return nil, err
 	}
+
 	cert := m.app.Certs().Certificate(name)
 	if cert != nil {
 		m.app.Certs().Granted(name)
@@ -86,6 +88,7 @@ func handshakeName(hello *tls.ClientHelloInfo) string {
 	if hello.ServerName != "" || hello.Conn == nil {
 		return strings.ToLower(hello.ServerName)
 	}
+
 	addr := hello.Conn.LocalAddr().String()
 	if host, _, err := net.SplitHostPort(addr); err == nil {
 		addr = host
@@ -101,7 +104,8 @@ var (
 
 func init() { caddy.RegisterModule(new(anyHandshake)) }
 
-// anyHandshake matches every handshake. [Config.SeparatePorts] and configurations for earlier versions use it.
+// anyHandshake matches every handshake. [Config.SeparatePorts] uses its provisioning as a hook, and configurations for
+// earlier versions refer to it.
 type anyHandshake struct{}
 
 // Provision implements [caddy.Provisioner].
@@ -113,6 +117,7 @@ func (*anyHandshake) Provision(ctx caddy.Context) error {
 	if err != nil {
 		return fmt.Errorf("dgate app: %w", err)
 	}
+
 	if app, ok := app.(configuredApp); ok {
 		app.CertConfig().intercept(app)
 	}

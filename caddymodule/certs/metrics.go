@@ -64,6 +64,7 @@ func (k *Keeper) Collect(out chan<- prometheus.Metric) {
 	gauge := func(desc *prometheus.Desc, value float64, labels ...string) {
 		out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...)
 	}
+
 	k.refreshAll()
 	issued := map[resource.Key]*certSummary{}
 	failing := map[resource.Key]int{}
@@ -82,6 +83,7 @@ func (k *Keeper) Collect(out chan<- prometheus.Metric) {
 			failing[domain]++
 		}
 	}
+
 	emitSummary := func(key resource.Key, source string, summary certSummary) {
 		gauge(countDesc, float64(summary.count), key.Namespace, key.Name, source)
 		gauge(expiryDesc, float64(summary.expiry.Unix()), key.Namespace, key.Name, source)
@@ -97,6 +99,7 @@ func (k *Keeper) Collect(out chan<- prometheus.Metric) {
 	for key, n := range failing {
 		gauge(failingDesc, float64(n), key.Namespace, key.Name)
 	}
+
 	inHour, refused := k.limiter.Counts(time.Now())
 	for namespace, n := range inHour {
 		gauge(lastHourDesc, float64(n), namespace)
@@ -113,6 +116,7 @@ func (k *Keeper) refreshAll() {
 	if config.tls() == nil {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), refreshTimeout)
 	defer cancel()
 	for name, record := range k.log.All() {

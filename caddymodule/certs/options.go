@@ -42,6 +42,7 @@ func Check(c *Certificates) error {
 	if c == nil {
 		return nil
 	}
+
 	var errs []error
 	options := c.options()
 	for _, name := range slices.Sorted(maps.Keys(options)) {
@@ -70,6 +71,7 @@ func (c *Certificates) limits() domaintls.Limits {
 	if c == nil {
 		return limits
 	}
+
 	if c.PerHour != nil {
 		limits.PerHour = *c.PerHour
 	}
@@ -88,17 +90,20 @@ func Unmarshal(d *caddyfile.Dispenser) (*Certificates, error) {
 	if d.NextArg() {
 		return nil, d.ArgErr()
 	}
+
 	c := new(Certificates)
 	var once handlers.Once
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
 		if err := once.Check(d); err != nil {
 			return nil, err
 		}
+
 		option := d.Val()
 		var text string
 		if !d.AllArgs(&text) {
 			return nil, d.ArgErr()
 		}
+
 		count, err := strconv.Atoi(text)
 		if text == "off" {
 			count = 0
@@ -107,6 +112,7 @@ func Unmarshal(d *caddyfile.Dispenser) (*Certificates, error) {
 		if err != nil || count < 0 {
 			return nil, d.Errf("certificates: %s must be a number of certificates, or off, not %q", option, text)
 		}
+
 		field := c.options()[option]
 		if field == nil {
 			return nil, d.Errf(

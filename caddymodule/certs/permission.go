@@ -43,8 +43,8 @@ func (*Permission) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return noOptions(d, "permission dgate takes no options; set limits with the certificates option of the dgate block")
 }
 
-// noOptions parses the Caddyfile tokens of a module that takes no arguments or block. The second parameter is the
-// error message for a block.
+// noOptions parses the Caddyfile tokens of a module that takes no arguments or block. blockError is the error message
+// for a block.
 func noOptions(d *caddyfile.Dispenser, blockError string) error {
 	for d.Next() {
 		if d.NextArg() {
@@ -70,6 +70,7 @@ func (p *Permission) CertificateAllowed(ctx context.Context, name string) error 
 	if err := awaitDomains(ctx, p.app, name); err != nil {
 		return err
 	}
+
 	k := p.app.Certs()
 	err := k.checkAllowed(ctx, p.storage, name)
 	if err == nil {
@@ -106,24 +107,30 @@ func (k *Keeper) checkAllowed(ctx context.Context, storage certmagic.Storage, na
 			return err
 		}
 	}
+
 	domain, err := k.Allow(name)
 	if err != nil {
 		return err
 	}
+
 	if !hasStoredCertificate(ctx, storage, name) {
 		if err := k.checkNewOrder(ctx, storage, name, domain); err != nil {
 			return err
 		}
 		k.cancelOnFailure(ctx, storage, name)
 	}
+
 	if !k.onlyByPort(name) {
 		k.Granted(name)
 	}
 	return nil
 }
 
+// checkNewOrder returns nil if a new certificate may be ordered for name now, and then counts the order against the
+// issuance limits.
 func (k *Keeper) checkNewOrder(ctx context.Context, storage certmagic.Storage, name string, domain resource.Key) error {
 	now := time.Now()
+	// Check the backoff that this node knows of, and then again with the failures that other nodes have stored.
 	if record, inBackoff := k.backoffOf(name, domain, now); inBackoff {
 		return &backoffError{record}
 	}
@@ -131,6 +138,7 @@ func (k *Keeper) checkNewOrder(ctx context.Context, storage certmagic.Storage, n
 	if record, inBackoff := k.backoffOf(name, domain, now); inBackoff {
 		return &backoffError{record}
 	}
+
 	// Clients can make up any number of names under a wildcard, so rejections are recorded only for exact names.
 	exact := k.Exact(name)
 	if !k.awaitLeader(ctx, storage) {
@@ -139,6 +147,7 @@ func (k *Keeper) checkNewOrder(ctx context.Context, storage certmagic.Storage, n
 		}
 		return errNoLeader
 	}
+
 	err := k.limiter.Take(
 		domaintls.Order{Name: name, Namespace: domain.Namespace, Issuers: k.node.Config().issuers(name)}, now,
 	)

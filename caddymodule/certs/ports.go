@@ -15,7 +15,8 @@ import (
 )
 
 // [Manager] cannot keep ports apart: CertMagic looks in its cache first, and gives concurrent handshakes for one name
-// the result of the first. So this file decides before CertMagic does, in configurations that use by_port.
+// the result of the first. So in configurations that use by_port, this file selects a certificate before CertMagic
+// does.
 
 type getCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 
@@ -32,10 +33,12 @@ func (c *Config) SeparatePorts(ctx caddy.Context) {
 	if !ok || len(handlerServer.TLSConnPolicies) == 0 {
 		return
 	}
+
 	c.byPort = append(c.byPort, handlerServer)
 	if c.pending != nil {
-		return
+		return // an earlier call has set up all servers
 	}
+
 	c.pending = map[*caddytls.ConnectionPolicy]*caddyhttp.Server{}
 	httpApp, _ := ctx.App("http") // it is provisioning the handler, so it is loaded
 	for _, server := range httpApp.(*caddyhttp.App).Servers {
@@ -81,15 +84,18 @@ func (c *Config) certificateByPort(app App, hello *tls.ClientHelloInfo, next get
 	if err := awaitDomains(hello.Context(), app, name); err != nil {
 		return nil, err
 	}
+
 	if cert, _ := c.keeper.CertificateOn(port, name); cert != nil {
 		return cert, nil
 	}
+
 	_, err := c.keeper.AllowOn(port, name)
 	if err == nil || c.providesCertificate(name) {
 		marked := *hello
 		marked.Conn = portConn{Conn: hello.Conn, port: port}
 		return next(&marked)
 	}
+
 	if cert := c.keeper.Default(port, name); cert != nil {
 		return cert, nil
 	}
@@ -114,11 +120,13 @@ func (c *Config) certificateBesidePorts(hello *tls.ClientHelloInfo, next getCert
 	if !c.keeper.onlyByPort(name) || !c.isOnDemand(name) || c.providesCertificate(name) {
 		return next(hello)
 	}
+
 	for _, manager := range c.policy(name).Managers {
 		if cert, err := manager.GetCertificate(hello.Context(), hello); cert != nil || err != nil {
 			return cert, err
 		}
 	}
+
 	if private.HasPermission(c.tls()) && private.PermissionIs[*Permission](c.tls()) {
 		return nil, fmt.Errorf("no certificate for %s: only a domain with ports allows one", name)
 	}

@@ -29,6 +29,7 @@ func (k *Keeper) prefetch(ctx context.Context) {
 	attempts := map[string]prefetchAttempt{}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+
 	for {
 		select {
 		case <-timer.C:
@@ -37,10 +38,12 @@ func (k *Keeper) prefetch(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+
 		config := k.node.Config()
 		if config.tls() == nil {
 			continue // wait for the next configuration
 		}
+
 		due, next := k.dueNames(ctx, config, attempts, time.Now())
 		if len(due) > 0 {
 			next = k.obtainAll(ctx, config, due, attempts)
@@ -64,11 +67,13 @@ func (k *Keeper) dueNames(
 	next = time.Hour
 	names := k.prefetchNames()
 	maps.DeleteFunc(attempts, func(name string, _ prefetchAttempt) bool { return !names[name] })
+
 	for name := range names {
 		domain, err := k.Allow(name)
 		if err != nil {
 			continue
 		}
+
 		version := k.domainVersion(domain)
 		last, tried := attempts[name]
 		unchanged := tried && last.config == config && last.version == version
@@ -87,10 +92,12 @@ func (k *Keeper) dueNames(
 			attempts[name] = prefetchAttempt{config: config, version: version}
 			continue
 		}
+
 		if record, inBackoff := k.backoffOf(name, domain, now); inBackoff {
 			next = min(next, record.Next.Sub(now))
 			continue
 		}
+
 		attempts[name] = prefetchAttempt{config: config, version: version, retryAt: now.Add(prefetchPause)}
 		due = append(due, name)
 	}
@@ -114,12 +121,13 @@ func (k *Keeper) prefetchNames() map[string]bool {
 }
 
 // obtainAll obtains certificates for the names in due, unless another node holds prefetchLock, and records each
-// success in tries. It returns how long the caller should wait before it looks for due names again.
+// success in attempts. It returns how long the caller should wait before it looks for due names again.
 func (k *Keeper) obtainAll(
 	ctx context.Context, config *Config, due []string, attempts map[string]prefetchAttempt,
 ) (next time.Duration) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	lockCtx, cancelLock := context.WithTimeout(ctx, waitTimeout)
 	defer cancelLock()
 	lock, err := k.node.Store.TryLock(lockCtx, prefetchLock)
@@ -129,9 +137,11 @@ func (k *Keeper) obtainAll(
 		}
 		return prefetchPause
 	}
+
 	stopWatchingLock := context.AfterFunc(lock.Context(), cancel) // stop working if the lock is lost
 	defer stopWatchingLock()
 	defer k.unlock(ctx, lock)
+
 	slots := make(chan struct{}, prefetchConcurrency)
 	succeeded := make([]bool, len(due))
 	var wg sync.WaitGroup
@@ -149,6 +159,7 @@ func (k *Keeper) obtainAll(
 		})
 	}
 	wg.Wait()
+
 	for i, name := range due {
 		if succeeded[i] {
 			attempts[name] = prefetchAttempt{config: config, version: attempts[name].version}
@@ -175,6 +186,7 @@ func (k *Keeper) obtainOne(ctx context.Context, config *Config, name string) boo
 		k.node.Logger().Info("prefetched a certificate", zap.String("name", name))
 		return true
 	}
+
 	record, ok := k.log.Get(name)
 	if !ok || !time.Now().Before(record.Next) { // the event handler has not recorded this failure
 		k.onFailed(config.ctx.Storage(), name, "", err)

@@ -38,6 +38,8 @@ func (k *Keeper) followRestores(ctx context.Context) {
 	changes := db.Subscribe(db.Applied())
 	for {
 		k.loadRestoredWithRetries(ctx)
+
+		// Wait until the state has been replaced.
 		for replaced := false; !replaced; {
 			var err error
 			if _, replaced, err = changes.Next(ctx); err != nil {
@@ -47,8 +49,8 @@ func (k *Keeper) followRestores(ctx context.Context) {
 	}
 }
 
-// loadRestoredWithRetries retries loadRestored, which may have to wait for a configuration, a leader or an encryption
-// key.
+// loadRestoredWithRetries calls loadRestored until it succeeds or ctx is done. It may have to wait for a configuration,
+// a leader or an encryption key.
 func (k *Keeper) loadRestoredWithRetries(ctx context.Context) {
 	logged := false
 	for {
@@ -62,6 +64,7 @@ func (k *Keeper) loadRestoredWithRetries(ctx context.Context) {
 				k.node.Logger().Error("failed to load the certificates of the backup; retrying", zap.Error(err))
 			}
 		}
+
 		select {
 		case <-time.After(recheckDelay):
 		case <-ctx.Done():
@@ -76,18 +79,21 @@ func (c *Config) loadRestored(ctx context.Context) error {
 	if c.tls() == nil || c.ctx.Storage() != k.node.Storage {
 		return nil
 	}
+
 	k.restores.mu.Lock()
 	defer k.restores.mu.Unlock()
 	last, _, err := k.node.Store.DB().LastRestore()
 	if err != nil || last.ID == k.restores.loadedID {
 		return err
 	}
+
 	for _, ca := range c.authorities() {
 		if err := c.loadAuthority(ctx, ca); err != nil {
 			return fmt.Errorf("load the restored CA %s: %w", ca.ID, err)
 		}
 		c.evictFromOtherRoots(ca)
 	}
+
 	for _, name := range private.Managing(c.tls()) {
 		if c.policy(name) == nil || c.isOnDemand(name) {
 			continue
@@ -100,6 +106,7 @@ func (c *Config) loadRestored(ctx context.Context) error {
 			return fmt.Errorf("load the restored certificate of %s: %w", name, err)
 		}
 	}
+
 	k.restores.loadedID = last.ID
 	return nil
 }
@@ -132,11 +139,13 @@ func (c *Config) loadAuthority(ctx context.Context, ca *caddypki.CA) (err error)
 	if ca.Root != nil || (root != nil && slices.Equal(root.Bytes, ca.RootCertificate().Raw)) {
 		return nil
 	}
+
 	if root != nil {
 		if _, err := ca.RootKey(); err != nil { // while the encryption key is missing, retries must not write locks
 			return err
 		}
 	}
+
 	// Start renews an intermediate that has expired since the backup. Only one node must do so, and the others load it.
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
@@ -144,6 +153,7 @@ func (c *Config) loadAuthority(ctx context.Context, ca *caddypki.CA) (err error)
 		return err
 	}
 	defer func() { err = errors.Join(err, storage.Unlock(context.WithoutCancel(ctx), authorityLock)) }()
+
 	if err := ca.Provision(c.ctx, ca.ID, caddy.Log().Named("pki")); err != nil {
 		return err
 	}
@@ -160,6 +170,7 @@ func (c *Config) evictFromOtherRoots(ca *caddypki.CA) {
 	if automation == nil || len(automation.Policies) == 0 {
 		return
 	}
+
 	cache := private.Cache(private.Config(automation.Policies[0]))
 	for _, cert := range private.Cached(cache) {
 		chain := cert.Certificate.Certificate
@@ -167,6 +178,7 @@ func (c *Config) evictFromOtherRoots(ca *caddypki.CA) {
 		if err == nil && top.CheckSignatureFrom(ca.RootCertificate()) == nil {
 			continue
 		}
+
 		for _, name := range cert.Names {
 			if c.policy(name) != nil { // otherwise loadRestored could not replace it
 				cache.RemoveManaged([]certmagic.SubjectIssuer{{Subject: name, IssuerKey: ca.ID}})

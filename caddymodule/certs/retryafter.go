@@ -26,6 +26,7 @@ func exposeRetryAfter(app *caddytls.TLS) {
 			if !ok {
 				continue
 			}
+
 			client := private.Client(acme.GetACMEIssuer())
 			if client == nil {
 				continue
@@ -49,16 +50,19 @@ func (t retryAfterTransport) RoundTrip(r *http.Request) (*http.Response, error) 
 	if err != nil || resp.StatusCode < 400 {
 		return resp, err
 	}
+
 	retryAt := readRetryAfter(resp.Header.Get("Retry-After"), time.Now())
 	if retryAt.IsZero() {
 		return resp, nil
 	}
+
 	rest := resp.Body
 	data, err := io.ReadAll(io.LimitReader(rest, maxProblemBytes))
 	if err != nil {
 		rest.Close() //nolint:errcheck // it has failed already
 		return nil, err
 	}
+
 	resp.Body = struct {
 		io.Reader
 		io.Closer
@@ -79,17 +83,19 @@ func readRetryAfter(text string, now time.Time) time.Time {
 	return at
 }
 
-// withRetryTime appends the retry time at to the detail field of the ACME problem in data. It returns data unchanged if
-// the detail already states a retry time, or if data is not a JSON object.
+// withRetryTime appends retryAt to the detail field of the ACME problem in data. It returns data unchanged if the
+// detail already states a retry time, or if data is not a JSON object.
 func withRetryTime(data []byte, retryAt time.Time) []byte {
 	var problem map[string]any
 	if json.Unmarshal(data, &problem) != nil || problem == nil {
 		return data
 	}
+
 	detail, _ := problem["detail"].(string)
 	if !domaintls.RetryAfter(detail).IsZero() {
 		return data
 	}
+
 	problem["detail"] = detail + " (retry after " + retryAt.UTC().Format(time.DateTime) + " UTC)"
 	changed, err := json.Marshal(problem)
 	if err != nil {

@@ -34,6 +34,7 @@ func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainS
 	if !ok {
 		return adminext.DomainStatus{}, resource.Errorf(resource.NotFound, "domain not found: %s", key.Name)
 	}
+
 	status := adminext.DomainStatus{TLS: d.TLS, Names: []adminext.NameStatus{}, Warnings: []string{}}
 	var findings lint.Findings
 	if d.Own != nil {
@@ -43,6 +44,7 @@ func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainS
 	if d.Err != nil {
 		findings.Add(lint.NoCertificate, "cert", "the certificate is not served: %v", d.Err)
 	}
+
 	for name, namespace := range k.ElsewhereOn(d.Port, key, d.Exact) {
 		if d.HasOwn {
 			findings.Add(
@@ -56,12 +58,14 @@ func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainS
 			)
 		}
 	}
+
 	slices.SortFunc(findings, func(a, b lint.Finding) int { return cmp.Compare(a.Message, b.Message) })
 	for _, f := range findings {
 		f.Resource = lint.Resource(key)
 		status.Findings = append(status.Findings, f)
 		status.Warnings = append(status.Warnings, f.Message)
 	}
+
 	storage := c.ctx.Storage()
 	issuers := issuersIn(ctx, storage)
 	names := c.namesOf(ctx, d, storage, issuers)
@@ -98,6 +102,7 @@ func (c *Config) namesOf(
 			others = append(others, name)
 		}
 	}
+
 	if d.TLS == resource.TLSEach {
 		for name := range c.keeper.log.All() {
 			consider(name)
@@ -112,10 +117,12 @@ func (c *Config) namesOf(
 			}
 		}
 	}
+
 	slices.Sort(others)
 	return append(exact, slices.Compact(others)...)
 }
 
+// nameStatus describes which certificate a name of domain d is served with, or why it has none.
 func (c *Config) nameStatus(
 	ctx context.Context, name string, d domaintls.Domain, storage certmagic.Storage, issuers []string,
 ) adminext.NameStatus {
@@ -129,12 +136,14 @@ func (c *Config) nameStatus(
 		s.NotBefore = &notBefore
 		s.NotAfter = &notAfter
 	}
+
 	if own, ownDomain := k.CertificateOn(d.Port, name); own != nil {
 		s.Source = "own"
 		s.Domain = ownDomain.Namespace + "/" + ownDomain.Name
 		setCertificate(own.Leaf)
 		return s
 	}
+
 	owner, denied := k.AllowOn(d.Port, name)
 	switch {
 	case denied != nil:
@@ -146,30 +155,36 @@ func (c *Config) nameStatus(
 	case owner != d.Key:
 		s.Reason = "domain " + owner.Namespace + "/" + owner.Name + " takes precedence for this name"
 	}
+
 	leaf, issuer := loadCertificate(ctx, storage, issuers, name)
 	if leaf != nil {
 		s.Storage = path.Dir(certmagic.StorageKeys.SiteCert(issuer, name))
 	}
+
+	// Bring this node's record up to date with what other nodes have stored.
 	record, _ := k.log.Get(name)
 	if leaf != nil && !record.Failed.IsZero() {
 		k.log.Served(name, leaf) // maybe another node has succeeded
 	} else if leaf == nil && denied == nil {
 		k.loadFailures(ctx, storage, name)
 	}
+
 	record, _ = k.log.Get(name)
 	if leaf == nil {
 		leaf = record.Leaf // the issuer may use its own storage
 	}
 	if leaf == nil && denied == nil {
-		// the backoff may be for a wider scope than this name
+		// The backoff may be for a wider scope than this name.
 		if backoff, inBackoff := k.backoffOf(name, owner, time.Now()); inBackoff {
 			record = backoff
 		}
 	}
+
 	if leaf != nil && denied == nil {
 		s.Source = "issued"
 		setCertificate(leaf)
 	}
+
 	s.Error = record.Problem
 	s.ErrorType = record.Type
 	s.ErrorTime = optionalTime(record.Failed)
@@ -217,6 +232,7 @@ func (c *Config) lockHolder(lock string) string {
 	if db == nil {
 		return ""
 	}
+
 	var held struct {
 		Session string `json:"session"`
 	}
@@ -224,6 +240,7 @@ func (c *Config) lockHolder(lock string) string {
 	if err != nil || !ok || json.Unmarshal(rec.Data, &held) != nil {
 		return ""
 	}
+
 	if dash := strings.LastIndexByte(held.Session, '-'); dash > 0 {
 		return held.Session[:dash] // the suffix distinguishes restarts of the node
 	}
@@ -245,11 +262,13 @@ func (k *Keeper) Expiring(selected func(namespace string) bool) iter.Seq[traffic
 				Source: source, NotAfter: cert.NotAfter.UTC(),
 			})
 		}
+
 		for d := range k.Domains() {
 			if d.Own != nil && resource.EndsSoon(d.Own, now) && !report(d.Key, "own", d.Own) {
 				return
 			}
 		}
+
 		k.refreshAll()
 		for name, record := range k.log.All() {
 			if record.Leaf == nil || !isRenewalOverdue(record.Leaf, now) {
