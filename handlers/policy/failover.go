@@ -29,15 +29,15 @@ type Attempt struct {
 func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, a Attempt) (failed bool, err error) {
 	state := request.StateOf(r)
 	extra := state.Extra()
-	outer := state.OnResult
-	held := &heldResponse{request: r, earlier: state.Fault}
+	outerOnResult := state.OnResult
+	held := &heldResponse{request: r, earlierFault: state.Fault}
 	held.ResponseWriter, held.Hook = w, held
 	extra.Service = a.Service
 	extra.RetryOn = nil
-	defer func() { state.OnResult = outer }()
+	defer func() { state.OnResult = outerOnResult }()
 	state.OnResult = func(res *http.Response, err error) {
-		if outer != nil {
-			outer(res, err)
+		if outerOnResult != nil {
+			outerOnResult(res, err)
 		}
 		switch {
 		case err != nil:
@@ -57,7 +57,7 @@ func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, 
 	if a.Last {
 		return false, next.ServeHTTP(w, r)
 	}
-	header := w.Header().Clone()
+	headerBefore := w.Header().Clone()
 	if err = next.ServeHTTP(held, r); err != nil {
 		held.BeforeHeader(request.StatusOf(err))
 	}
@@ -66,22 +66,22 @@ func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, 
 	}
 	extra.FailedOver = true
 	clear(w.Header())
-	maps.Copy(w.Header(), header)
+	maps.Copy(w.Header(), headerBefore)
 	return true, nil
 }
 
 // heldResponse discards a response if the request is to be tried elsewhere.
 type heldResponse struct {
 	httpwriter.Interceptor
-	request *http.Request
-	earlier *upstream.Fault // that of another service
-	decided bool
+	request      *http.Request
+	earlierFault *upstream.Fault // that of another service
+	decided      bool
 }
 
 // BeforeHeader discards an error response that follows from a failure of the service, also if a hook has written it.
 func (h *heldResponse) BeforeHeader(status int) {
 	if !h.decided && status >= http.StatusOK {
-		failed := request.StateOf(h.request).Fault != h.earlier
+		failed := request.StateOf(h.request).Fault != h.earlierFault
 		h.decided, h.Drop = true, failed && status >= http.StatusBadRequest && h.request.Context().Err() == nil
 	}
 }

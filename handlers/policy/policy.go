@@ -101,8 +101,8 @@ type Receiver interface {
 }
 
 var (
-	registry = map[string]Spec{}
-	names    = map[reflect.Type]string{} // of the policies, by their handlers
+	registry           = map[string]Spec{}
+	namesByHandlerType = map[reflect.Type]string{} // of the policies, by their handlers
 )
 
 var (
@@ -113,10 +113,10 @@ var (
 // Register adds a policy. Call it from an init function. It panics if the spec is invalid or its name is taken.
 func Register(spec Spec) {
 	other, taken := registry[spec.Name]
-	if taken && spec.yields() {
+	if taken && spec.yieldsToPlugin() {
 		return
 	}
-	if (taken && !other.yields()) || slices.Contains([]string{"when", "module", "options"}, spec.Name) {
+	if (taken && !other.yieldsToPlugin()) || slices.Contains([]string{"when", "module", "options"}, spec.Name) {
 		panic(fmt.Sprintf("policy name %q is taken", spec.Name))
 	}
 	if !validName.MatchString(spec.Name) || spec.New == nil {
@@ -136,19 +136,19 @@ func Register(spec Spec) {
 			))
 		}
 	}
-	registry[spec.Name], names[reflect.TypeOf(sample)] = spec, spec.Name
+	registry[spec.Name], namesByHandlerType[reflect.TypeOf(sample)] = spec, spec.Name
 	info := policyinfo.Policy{
 		Name: spec.Name, Help: spec.Help, Example: spec.Example, Options: options.Describe(sample),
 	}
 	_, decodesItself := sample.(json.Unmarshaler)
 	info.TakesString = decodesItself && len(info.Options) == 0
-	var known memoize.Table[policyinfo.Traits]
+	var traitsByOptions memoize.Table[policyinfo.Traits]
 	policyinfo.Register(policyinfo.Entry{
 		Policy:   info,
 		Counters: spec.Counters,
-		Replaces: slices.Contains(laterNames, spec.Name) && !spec.yields(),
+		Replaces: slices.Contains(lateBuiltinNames, spec.Name) && !spec.yieldsToPlugin(),
 		Traits: func(data json.RawMessage) policyinfo.Traits {
-			class := known.Get(data, func() policyinfo.Traits {
+			class := traitsByOptions.Get(data, func() policyinfo.Traits {
 				handler, traits, _ := spec.Decode(new(Env), data) // invalid options have the zero traits
 				class := traits.classify(handler)
 				if _, literal := handler.(interface{ HasLiteralOptions() }); !literal {
@@ -162,11 +162,14 @@ func Register(spec Spec) {
 	})
 }
 
-// laterNames are those of the built-in policies that were added after plugins could take a name.
-var laterNames = []string{policyinfo.Authenticate, "concurrency", "headers", "redirect"}
+// lateBuiltinNames are those of the built-in policies that were added after plugins could take a name.
+var lateBuiltinNames = []string{policyinfo.Authenticate, "concurrency", "headers", "redirect"}
 
-// yields reports whether s is a built-in policy that leaves its name to a plugin, whichever is registered first.
-func (s Spec) yields() bool { return slices.Contains(laterNames, s.Name) && s.Traits.Level > 0 }
+// yieldsToPlugin reports whether s is a built-in policy that leaves its name to a plugin, whichever is registered
+// first.
+func (s Spec) yieldsToPlugin() bool {
+	return slices.Contains(lateBuiltinNames, s.Name) && s.Traits.Level > 0
+}
 
 // Lookup returns a registered policy.
 func Lookup(name string) (Spec, bool) {

@@ -23,14 +23,14 @@ func (e *Env) LogWarnings(ctx caddy.Context, handler Handler) {
 
 // Findings returns the warnings of a handler with their rules. Those of a plugin have the rule plugin-NAME, where NAME
 // is that of its policy. It is for the gateway; a plugin implements [Linter].
-func Findings(handler Handler, where LintContext) lint.Findings {
+func Findings(handler Handler, lintCtx LintContext) lint.Findings {
 	switch h := handler.(type) {
 	case interface {
 		Findings(LintContext) lint.Findings
 	}: // a built-in policy
-		return h.Findings(where)
+		return h.Findings(lintCtx)
 	case Linter:
-		return lint.FromMessages(lint.PluginRule(names[reflect.TypeOf(handler)]), h.Lint(where))
+		return lint.FromMessages(lint.PluginRule(namesByHandlerType[reflect.TypeOf(handler)]), h.Lint(lintCtx))
 	}
 	return nil
 }

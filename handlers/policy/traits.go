@@ -44,15 +44,15 @@ type requestWrapper interface{ WrapsRequest() }
 // classify derives what the gateway needs to know about a step.
 func (t Traits) classify(handler Handler) policyinfo.Traits {
 	_, caches := handler.(Cacher)
-	limit, counts := handler.(interface{ SharesCounters() bool })
-	judges := t.Phase >= PhaseAccess && t.Phase <= PhaseLimit && !t.NeedsUsage // by the client alone
+	limiter, isLimiter := handler.(interface{ SharesCounters() bool })
+	checksClientOnly := t.Phase >= PhaseAccess && t.Phase <= PhaseLimit && !t.NeedsUsage // by the client alone
 	_, wraps := handler.(requestWrapper)
 	var removed []string
 	if remover, ok := handler.(interface{ RemovedHeaders() []string }); ok {
 		removed = remover.RemovedHeaders()
 	}
-	server, declares := handler.(interface{ MayServe() bool })
-	responder, responds := handler.(interface{ Serves() bool })
+	server, declaresMayServe := handler.(interface{ MayServe() bool })
+	responder, declaresServes := handler.(interface{ Serves() bool })
 	return policyinfo.Traits{
 		Guard: t.Guard, Access: t.Access, KeepsRequest: t.KeepsRequest, IdentityHeaders: t.IdentityHeaders,
 		Level: t.Level, RemovedHeaders: removed,
@@ -61,10 +61,10 @@ func (t Traits) classify(handler Handler) policyinfo.Traits {
 		Admits:       t.Guard == KnownGuard,
 		Identifies:   t.Phase == PhaseAuthentication,
 		NeverRejects: t.Guard == NoGuard && !t.Rejects && (t.Phase < PhaseAccess || t.Phase > PhaseValidation),
-		NeverServes:  declares && !server.MayServe(),
-		Serves:       responds && responder.Serves(),
-		Portable:     t.Guard != UnknownGuard && t.KeepsRequest && judges && !wraps,
-		OwnCounters:  counts && !limit.SharesCounters(),
+		NeverServes:  declaresMayServe && !server.MayServe(),
+		Serves:       declaresServes && responder.Serves(),
+		Portable:     t.Guard != UnknownGuard && t.KeepsRequest && checksClientOnly && !wraps,
+		OwnCounters:  isLimiter && !limiter.SharesCounters(),
 		Delivers:     caches || (t.Phase == PhaseDelivery && t.Guard == NoGuard),
 		Opaque:       t.Guard == UnknownGuard && t.Rehearsal != Run,
 	}

@@ -16,13 +16,13 @@ type StringList []string
 var listSeparator = regexp.MustCompile(`,\s+`)
 
 // UnmarshalJSON implements [json.Unmarshaler].
-func (t *StringList) UnmarshalJSON(data []byte) error {
+func (l *StringList) UnmarshalJSON(data []byte) error {
 	var one string
 	if json.Unmarshal(data, &one) == nil {
-		*t = listSeparator.Split(one, -1)
+		*l = listSeparator.Split(one, -1)
 		return nil
 	}
-	return json.Unmarshal(data, (*[]string)(t))
+	return json.Unmarshal(data, (*[]string)(l))
 }
 
 // Size is an option with a number of bytes. In JSON it is a number, or a string such as 64MiB.

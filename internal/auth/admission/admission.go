@@ -60,7 +60,7 @@ const (
 
 // State is the progress of one request. The zero value is a request that no guard has accepted.
 type State struct {
-	at         Kind // of the step that the request has entered and not yet passed
+	current    Kind // of the step that the request has entered and not yet passed
 	accepted   bool // by a guard of the current route
 	guardAhead bool // a guard follows the current step, or denyByDefault has yet to see one
 	withheld   bool // strictGuards allows no successful response yet
@@ -72,7 +72,7 @@ func (s *State) BeginRoute() { s.accepted = false }
 // BeginStep reports that the request has reached a step, and returns what to do if the step's condition holds.
 func (s *State) BeginStep(route Route, step Step) Verdict {
 	denied := s.Denied(route)
-	s.at = step.Kind
+	s.current = step.Kind
 	s.guardAhead = step.GuardAhead || denied
 	s.withheld = route.StrictGuards && (step.GuardPending || denied)
 	switch {
@@ -91,24 +91,24 @@ func (s *State) Accept() { s.accepted = true }
 
 // GuardsUnknown reports that the guards ahead have yet to be determined: the chain is being loaded, a hook has chosen
 // another service, or a condition has failed. Every failure until the next step is a refusal.
-func (s *State) GuardsUnknown() { s.at = Guard }
+func (s *State) GuardsUnknown() { s.current = Guard }
 
 // EndSteps reports that no step remains in the chain. The chain of a service that a hook has chosen may still follow.
 func (s *State) EndSteps(route Route) { s.withheld = route.StrictGuards && s.Denied(route) }
 
 // LeaveChain reports that no other chain follows. What remains are checks that policies have put off, such as budgets.
-func (s *State) LeaveChain() { s.at, s.guardAhead = Policy, false }
+func (s *State) LeaveChain() { s.current, s.guardAhead = Policy, false }
 
 // BeginHooks reports that a module begins to examine the request. guard is true if the module is declared as one.
 func (s *State) BeginHooks(guard bool) {
-	s.at = Undeclared
+	s.current = Undeclared
 	if guard {
-		s.at = Guard
+		s.current = Guard
 	}
 }
 
 // EndChecks reports that a module's hooks, or all steps, have let the request continue.
-func (s *State) EndChecks() { s.at = Responder }
+func (s *State) EndChecks() { s.current = Responder }
 
 // BeginHandler reports that a requestHandler responds, so that no request reaches the guards after it.
 func (s *State) BeginHandler() { s.guardAhead = false }
@@ -119,7 +119,7 @@ func (s *State) Denied(route Route) bool { return route.NeedsGuard && !s.accepte
 // MaySend reports whether strictGuards lets a response pass the gate of a step. Once an exempt step has responded, the
 // gates of earlier steps are open too.
 func (s *State) MaySend(step Step, status int) bool {
-	if !succeeds(status) {
+	if !isSuccess(status) {
 		return true
 	}
 	if step.Exempt {
@@ -132,9 +132,9 @@ func (s *State) MaySend(step Step, status int) bool {
 // response. A refusal remains one for the hooks of earlier modules, however a hook rewords it.
 func (s *State) Refused(status int, isError bool) bool {
 	errorRefuses := s.guardAhead || Undeclared.refuses(status)
-	refused := s.at.refuses(status) || (isError && errorRefuses)
+	refused := s.current.refuses(status) || (isError && errorRefuses)
 	if refused {
-		s.at = Guard
+		s.current = Guard
 	}
 	return refused
 }
@@ -143,7 +143,7 @@ func (s *State) Refused(status int, isError bool) bool {
 // or be a redirect. A fallback may serve outdated content with 503, so 5xx can only replace 5xx.
 func MayReword(refusal, status int) bool {
 	const notModified = 304
-	if succeeds(status) || status == notModified {
+	if isSuccess(status) || status == notModified {
 		return false
 	}
 	return status < 500 || refusal >= 500
@@ -167,11 +167,11 @@ func (k Kind) refuses(status int) bool {
 	case Policy:
 		return status >= 400 && status < 500
 	case Guard:
-		return !succeeds(status)
+		return !isSuccess(status)
 	default:
 		return false
 	}
 }
 
-// succeeds reports whether a final status serves the request. That includes 101, which opens a tunnel.
-func succeeds(status int) bool { return status < 300 }
+// isSuccess reports whether a final status serves the request. That includes 101, which opens a tunnel.
+func isSuccess(status int) bool { return status < 300 }

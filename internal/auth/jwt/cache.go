@@ -33,7 +33,7 @@ type Cache struct{ store *tokenStore }
 func NewCache() *Cache { return &Cache{sharedStore()} }
 
 // get returns a cached token if the issuer still has its signing key, else nil.
-func (c *Cache) get(ctx context.Context, keys Keys, text string) *signed {
+func (c *Cache) get(ctx context.Context, keys Keys, text string) *verifiedToken {
 	if c == nil || len(text) > maxCachedToken {
 		return nil
 	}
@@ -42,14 +42,14 @@ func (c *Cache) get(ctx context.Context, keys Keys, text string) *signed {
 	if token == nil {
 		return nil
 	}
-	if found, err := keys.find(ctx, token.id, token.algorithm, token.signedBy); err != nil || found == nil {
+	if found, err := keys.find(ctx, token.keyID, token.algorithm, token.signedBy); err != nil || found == nil {
 		c.store.remove(key)
 		return nil
 	}
 	return token
 }
 
-func (c *Cache) add(text string, token *signed) {
+func (c *Cache) add(text string, token *verifiedToken) {
 	if c != nil && len(text) <= maxCachedToken {
 		c.store.add(cacheKey{c, sha256.Sum256([]byte(text))}, token)
 	}
@@ -61,7 +61,7 @@ type cacheKey struct {
 }
 
 type cacheEntry struct {
-	token *signed
+	token *verifiedToken
 	size  int
 }
 
@@ -79,7 +79,7 @@ func newTokenStore(limit int) *tokenStore {
 	return s
 }
 
-func (s *tokenStore) get(key cacheKey) *signed {
+func (s *tokenStore) get(key cacheKey) *verifiedToken {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e, _ := s.tokens.Get(key)
@@ -94,13 +94,13 @@ func (s *tokenStore) remove(key cacheKey) {
 
 // add stores a token that has an expiry. It also evicts up to two expired tokens, so that memory follows the number of
 // tokens in use and does not creep up to the limit.
-func (s *tokenStore) add(key cacheKey, token *signed) {
+func (s *tokenStore) add(key cacheKey, token *verifiedToken) {
 	size := token.size()
 	now := clock.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for range 2 {
-		if _, oldest, ok := s.tokens.GetOldest(); ok && oldest.token.std.Expiry.Time().Before(now) {
+		if _, oldest, ok := s.tokens.GetOldest(); ok && oldest.token.registered.Expiry.Time().Before(now) {
 			s.tokens.RemoveOldest()
 		}
 	}
@@ -113,9 +113,9 @@ func (s *tokenStore) add(key cacheKey, token *signed) {
 
 // size estimates the memory of a cached token, rounding up. The length of its text is no measure: decoded JSON can be
 // fifty times as large.
-func (s *signed) size() int {
+func (t *verifiedToken) size() int {
 	const entry = 512 // signed, its dates, and the list element and map slot of the store
-	return entry + sizeOf(s.id) + 32*len(s.std.Audience) + sizeOf(s.all)
+	return entry + sizeOf(t.keyID) + 32*len(t.registered.Audience) + sizeOf(t.claims)
 }
 
 // sizeOf estimates the memory of a decoded JSON value.
@@ -142,20 +142,20 @@ func sizeOf(value any) (size int) {
 	return size
 }
 
-// signed is a token with a verified signature.
-type signed struct {
-	id, algorithm string // from the header
-	key           any    // that verified the signature
-	std           jwt.Claims
-	all           map[string]any
+// verifiedToken is a token with a verified signature.
+type verifiedToken struct {
+	keyID, algorithm string // from the header
+	key              any    // that verified the signature
+	registered       jwt.Claims
+	claims           map[string]any
 }
 
 // signedBy reports whether key verified the signature.
-func (s *signed) signedBy(key any) bool {
+func (t *verifiedToken) signedBy(key any) bool {
 	if public, ok := key.(interface{ Equal(crypto.PublicKey) bool }); ok {
-		return public.Equal(s.key)
+		return public.Equal(t.key)
 	}
 	secret, ok := key.([]byte)
-	old, same := s.key.([]byte)
+	old, same := t.key.([]byte)
 	return ok && same && bytes.Equal(secret, old)
 }

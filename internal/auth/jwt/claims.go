@@ -31,13 +31,13 @@ func NormalizeNumbers(value any) any {
 		return NormalizeNumbers(json.Number(v))
 	case json.Number:
 		f, _ := v.Float64() // infinite if out of range
-		size := math.Abs(f)
-		integer := !strings.ContainsAny(string(v), ".eE")
+		magnitude := math.Abs(f)
+		writtenAsInteger := !strings.ContainsAny(string(v), ".eE")
 		switch {
-		case integer && size > maxSafeInteger:
+		case writtenAsInteger && magnitude > maxSafeInteger:
 			return string(v)
-		case integer, size >= 1e21, size > 0 && size < 1e-6: // a large exponent is not written out
-		case size <= maxSafeInteger:
+		case writtenAsInteger, magnitude >= 1e21, magnitude > 0 && magnitude < 1e-6: // a large exponent is not written out
+		case magnitude <= maxSafeInteger:
 			return json.Number(strconv.FormatFloat(f, 'f', -1, 64))
 		default:
 			if exact, ok := new(big.Rat).SetString(string(v)); ok && exact.IsInt() {
@@ -61,17 +61,17 @@ func decodeClaims(payload []byte) (claims map[string]any, _ error) {
 
 // registeredClaims checks the types of the claims of RFC 7519, 4.1, and returns the audience and the times. Many
 // issuers send sub and jti as numbers; they are changed to strings.
-func registeredClaims(claims map[string]any) (std jwt.Claims, _ error) {
+func registeredClaims(claims map[string]any) (registered jwt.Claims, _ error) {
 	for _, name := range [...]string{"iss", "sub", "jti"} {
 		switch v := NormalizeNumbers(claims[name]).(type) {
 		case nil, string:
 		case json.Number:
 			claims[name] = string(v)
 		default:
-			return std, invalid("the claim %s must be a string", name)
+			return registered, invalid("the claim %s must be a string", name)
 		}
 	}
-	dates := [...]**jwt.NumericDate{&std.Expiry, &std.NotBefore, &std.IssuedAt}
+	dates := [...]**jwt.NumericDate{&registered.Expiry, &registered.NotBefore, &registered.IssuedAt}
 	for i, name := range [...]string{"exp", "nbf", "iat"} {
 		if claims[name] == nil {
 			continue
@@ -79,7 +79,7 @@ func registeredClaims(claims map[string]any) (std jwt.Claims, _ error) {
 		number, _ := claims[name].(josejson.Number)
 		date := new(jwt.NumericDate)
 		if date.UnmarshalJSON([]byte(number)) != nil {
-			return std, invalid("the claim %s must be a number of seconds", name)
+			return registered, invalid("the claim %s must be a number of seconds", name)
 		}
 		*dates[i] = date
 	}
@@ -90,9 +90,9 @@ func registeredClaims(claims map[string]any) (std jwt.Claims, _ error) {
 	for _, each := range audiences {
 		audience, ok := each.(string)
 		if !ok {
-			return std, invalid("the claim aud must be a string or a list of strings")
+			return registered, invalid("the claim aud must be a string or a list of strings")
 		}
-		std.Audience = append(std.Audience, audience)
+		registered.Audience = append(registered.Audience, audience)
 	}
-	return std, nil
+	return registered, nil
 }

@@ -33,13 +33,13 @@ func CheckTenants(issuer string, tenants []string) error {
 // TenantIssuer returns the issuer that a multi-tenant endpoint, such as https://login.microsoftonline.com/common/v2.0,
 // uses for one tenant. Other issuers are returned unchanged.
 func TenantIssuer(issuer, tenant string) string {
-	const segment = 3 // the first of the path
+	const tenantSegment = 3 // the first of the path
 	parts := strings.Split(issuer, "/")
-	if len(parts) <= segment ||
-		!slices.Contains([]string{"common", "organizations", TenantPlaceholder}, parts[segment]) {
+	if len(parts) <= tenantSegment ||
+		!slices.Contains([]string{"common", "organizations", TenantPlaceholder}, parts[tenantSegment]) {
 		return issuer
 	}
-	parts[segment] = tenant
+	parts[tenantSegment] = tenant
 	return strings.Join(parts, "/")
 }
 

@@ -147,8 +147,8 @@ func (k *Remote) known(id, algorithm string, fits func(key any) bool) (found any
 }
 
 // signsForTenant reports whether the signing key of a token is valid for the token's tenant.
-func (k *Remote) signsForTenant(token *signed) bool {
-	tenant, _ := token.all["tid"].(string)
+func (k *Remote) signsForTenant(token *verifiedToken) bool {
+	tenant, _ := token.claims["tid"].(string)
 	k.mu.Lock()
 	keys := k.keys
 	k.mu.Unlock()

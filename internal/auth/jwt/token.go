@@ -71,10 +71,10 @@ func (r *Rules) Verify(ctx context.Context, text string) (map[string]any, error)
 	if !cached {
 		r.Cache.add(text, token)
 	}
-	return token.all, nil
+	return token.claims, nil
 }
 
-func (r *Rules) verifySignature(ctx context.Context, text string) (*signed, error) {
+func (r *Rules) verifySignature(ctx context.Context, text string) (*verifiedToken, error) {
 	algorithms := r.Algorithms
 	if algorithms == nil {
 		algorithms = r.Keys.Algorithms()
@@ -86,15 +86,15 @@ func (r *Rules) verifySignature(ctx context.Context, text string) (*signed, erro
 	if err != nil {
 		return nil, invalid("it is not a token signed with %s", Names(algorithms))
 	}
-	s := &signed{id: token.Signatures[0].Header.KeyID, algorithm: token.Signatures[0].Header.Algorithm}
-	if s.all, err = decodeClaims(token.UnsafePayloadWithoutVerification()); err != nil {
+	s := &verifiedToken{keyID: token.Signatures[0].Header.KeyID, algorithm: token.Signatures[0].Header.Algorithm}
+	if s.claims, err = decodeClaims(token.UnsafePayloadWithoutVerification()); err != nil {
 		return nil, err
 	}
 	// A token of another issuer must neither trigger nor wait for a key fetch.
-	if err := CheckIssuer(s.all, r.Issuer, r.Tenants); err != nil {
+	if err := CheckIssuer(s.claims, r.Issuer, r.Tenants); err != nil {
 		return nil, err
 	}
-	s.key, err = r.Keys.find(ctx, s.id, s.algorithm, func(key any) bool {
+	s.key, err = r.Keys.find(ctx, s.keyID, s.algorithm, func(key any) bool {
 		_, err := token.Verify(key)
 		return err == nil
 	})
@@ -104,22 +104,22 @@ func (r *Rules) verifySignature(ctx context.Context, text string) (*signed, erro
 	if s.key == nil {
 		return nil, ErrSignature
 	}
-	if s.std, err = registeredClaims(s.all); err != nil {
+	if s.registered, err = registeredClaims(s.claims); err != nil {
 		return nil, err
 	}
-	NormalizeNumbers(s.all)
+	NormalizeNumbers(s.claims)
 	return s, nil
 }
 
 // validate checks the claims of a token whose signature is verified.
-func (r *Rules) validate(token *signed) error {
-	if err := CheckIssuer(token.all, r.Issuer, r.Tenants); err != nil {
+func (r *Rules) validate(token *verifiedToken) error {
+	if err := CheckIssuer(token.claims, r.Issuer, r.Tenants); err != nil {
 		return err
 	}
 	if remote, ok := r.Keys.(*Remote); ok && len(r.Tenants) > 0 && !remote.signsForTenant(token) {
 		return invalid("the signing key belongs to another tenant")
 	}
-	claims := &token.std
+	claims := &token.registered
 	if claims.Expiry == nil {
 		return invalid("the token has no expiry")
 	}
