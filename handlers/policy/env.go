@@ -91,9 +91,8 @@ func (e *Env) Allow(r *http.Request, key string, limit int, window time.Duration
 	}
 	window = min(max(window, ratelimit.MinWindow), ratelimit.MaxWindow)
 	rule := ratelimit.NewRule(min(limit, ratelimit.MaxLimit), 0, window)
-	return rehearsal.Take(
-		r.Context(), e.Limiter, ratelimit.NewKey(request.StateOf(r).Step, window.String(), key), rule,
-	).Pass
+	counter := ratelimit.NewKey(request.StateOf(r).Step, window.String(), key)
+	return rehearsal.Take(r.Context(), e.Limiter, counter, rule).Pass
 }
 
 // Shared returns the value for a key, creating it if necessary. It outlives changes of options and reloads, and

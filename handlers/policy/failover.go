@@ -31,7 +31,8 @@ func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, 
 	extra := state.Extra()
 	outerOnResult := state.OnResult
 	held := &heldResponse{request: r, earlierFault: state.Fault}
-	held.ResponseWriter, held.Hook = w, held
+	held.ResponseWriter = w
+	held.Hook = held
 	extra.Service = a.Service
 	extra.RetryOn = nil
 	defer func() { state.OnResult = outerOnResult }()
@@ -82,7 +83,8 @@ type heldResponse struct {
 func (h *heldResponse) BeforeHeader(status int) {
 	if !h.decided && status >= http.StatusOK {
 		failed := request.StateOf(h.request).Fault != h.earlierFault
-		h.decided, h.Drop = true, failed && status >= http.StatusBadRequest && h.request.Context().Err() == nil
+		h.decided = true
+		h.Drop = failed && status >= http.StatusBadRequest && h.request.Context().Err() == nil
 	}
 }
 

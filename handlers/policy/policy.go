@@ -136,7 +136,8 @@ func Register(spec Spec) {
 			))
 		}
 	}
-	registry[spec.Name], namesByHandlerType[reflect.TypeOf(sample)] = spec, spec.Name
+	registry[spec.Name] = spec
+	namesByHandlerType[reflect.TypeOf(sample)] = spec.Name
 	info := policyinfo.Policy{
 		Name: spec.Name, Help: spec.Help, Example: spec.Example, Options: options.Describe(sample),
 	}

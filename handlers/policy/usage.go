@@ -38,10 +38,10 @@ func (e *Env) ReportUsage(r *http.Request, u Usage) {
 		extra.Usage = &tail.Usage{Model: u.Model}
 	}
 	sum := extra.Usage
-	sum.Input = sum.Input + u.Input
-	sum.Cached = sum.Cached + u.Cached
-	sum.Output = sum.Output + u.Output
-	sum.CacheWrite = sum.CacheWrite + u.CacheWrite
+	sum.Input += u.Input
+	sum.Cached += u.Cached
+	sum.Output += u.Output
+	sum.CacheWrite += u.CacheWrite
 	sum.Estimated = sum.Estimated || u.Estimated
 	state.Charge(ctx, ratelimit.Tokens, float64(u.Input+u.Output))
 	if rehearsal.Of(ctx) == nil && u.Input+u.Output > 0 {

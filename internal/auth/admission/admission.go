@@ -97,7 +97,10 @@ func (s *State) GuardsUnknown() { s.current = Guard }
 func (s *State) EndSteps(route Route) { s.withheld = route.StrictGuards && s.Denied(route) }
 
 // LeaveChain reports that no other chain follows. What remains are checks that policies have put off, such as budgets.
-func (s *State) LeaveChain() { s.current, s.guardAhead = Policy, false }
+func (s *State) LeaveChain() {
+	s.current = Policy
+	s.guardAhead = false
+}
 
 // BeginHooks reports that a module begins to examine the request. guard is true if the module is declared as one.
 func (s *State) BeginHooks(guard bool) {

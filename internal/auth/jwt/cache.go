@@ -106,7 +106,8 @@ func (s *tokenStore) add(key cacheKey, token *verifiedToken) {
 	}
 	s.tokens.Remove(key) // concurrent requests may verify the same token
 	s.tokens.Add(key, cacheEntry{token, size})
-	for s.size += size; s.size > s.limit; {
+	s.size += size
+	for s.size > s.limit {
 		s.tokens.RemoveOldest()
 	}
 }
@@ -155,7 +156,7 @@ func (t *verifiedToken) signedBy(key any) bool {
 	if public, ok := key.(interface{ Equal(crypto.PublicKey) bool }); ok {
 		return public.Equal(t.key)
 	}
-	secret, ok := key.([]byte)
-	old, same := t.key.([]byte)
-	return ok && same && bytes.Equal(secret, old)
+	secret, isSecret := key.([]byte)
+	usedSecret, usedIsSecret := t.key.([]byte)
+	return isSecret && usedIsSecret && bytes.Equal(secret, usedSecret)
 }

@@ -53,7 +53,8 @@ func IsGoogle(issuer string) bool {
 func CheckIssuer(claims map[string]any, issuer string, tenants []string) error {
 	got, _ := claims["iss"].(string)
 	tenant, _ := claims["tid"].(string)
-	if len(tenants) == 0 && (issuer == "" || got == issuer || (IsGoogle(issuer) && IsGoogle(got))) {
+	sameIssuer := got == issuer || (IsGoogle(issuer) && IsGoogle(got))
+	if len(tenants) == 0 && (issuer == "" || sameIssuer) {
 		return nil
 	}
 	if got != TenantIssuer(issuer, tenant) {
