@@ -66,6 +66,7 @@ func (e *Env) Secret(r *http.Request, name string) (string, error) {
 	if e.Secrets == nil {
 		return "", errors.New("secrets are available only to the policies of resources")
 	}
+
 	namespace := request.StateOf(r).Namespace
 	value, ok, err := e.Secrets.Secret(r.Context(), namespace, name)
 	if err == nil && !ok {
@@ -89,6 +90,7 @@ func (e *Env) Allow(r *http.Request, key string, limit int, window time.Duration
 	if limit < 1 {
 		return false
 	}
+
 	window = min(max(window, ratelimit.MinWindow), ratelimit.MaxWindow)
 	rule := ratelimit.NewRule(min(limit, ratelimit.MaxLimit), 0, window)
 	counter := ratelimit.NewKey(request.StateOf(r).Step, window.String(), key)

@@ -35,6 +35,8 @@ func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, 
 	held.Hook = held
 	extra.Service = a.Service
 	extra.RetryOn = nil
+
+	// Decide as soon as the upstream responds, before any hook sees the response.
 	defer func() { state.OnResult = outerOnResult }()
 	state.OnResult = func(res *http.Response, err error) {
 		if outerOnResult != nil {
@@ -55,9 +57,11 @@ func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, 
 			}
 		}
 	}
+
 	if a.Last {
 		return false, next.ServeHTTP(w, r)
 	}
+
 	headerBefore := w.Header().Clone()
 	if err = next.ServeHTTP(held, r); err != nil {
 		held.BeforeHeader(request.StatusOf(err))
@@ -65,6 +69,8 @@ func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, 
 	if !held.Drop {
 		return false, err
 	}
+
+	// Undo the headers that the failed attempt has set.
 	extra.FailedOver = true
 	clear(w.Header())
 	maps.Copy(w.Header(), headerBefore)
@@ -75,8 +81,8 @@ func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, 
 type heldResponse struct {
 	httpwriter.Interceptor
 	request      *http.Request
-	earlierFault *upstream.Fault // that of another service
-	decided      bool
+	earlierFault *upstream.Fault // from an attempt at another service
+	decided      bool            // it is settled whether the response is discarded
 }
 
 // BeforeHeader discards an error response that follows from a failure of the service, also if a hook has written it.

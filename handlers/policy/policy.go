@@ -102,7 +102,7 @@ type Receiver interface {
 
 var (
 	registry           = map[string]Spec{}
-	namesByHandlerType = map[reflect.Type]string{} // of the policies, by their handlers
+	namesByHandlerType = map[reflect.Type]string{}
 )
 
 var (
@@ -119,6 +119,7 @@ func Register(spec Spec) {
 	if (taken && !other.yieldsToPlugin()) || slices.Contains([]string{"when", "module", "options"}, spec.Name) {
 		panic(fmt.Sprintf("policy name %q is taken", spec.Name))
 	}
+
 	if !validName.MatchString(spec.Name) || spec.New == nil {
 		panic(fmt.Sprintf("policy %q needs New, and a name of lowercase letters, digits and hyphens", spec.Name))
 	}
@@ -126,6 +127,7 @@ func Register(spec Spec) {
 	if t := reflect.TypeOf(sample); t == nil || t.Kind() != reflect.Pointer || t.Elem().Kind() != reflect.Struct {
 		panic(fmt.Sprintf("policy %q: New must return a pointer to a struct, not %T", spec.Name, sample))
 	}
+
 	for _, c := range spec.Counters {
 		reserved := c.Label == "namespace" || c.Label == "route"
 		if !validMetric.MatchString(c.Name) || !validMetric.MatchString(c.Label) || reserved {
@@ -136,6 +138,7 @@ func Register(spec Spec) {
 			))
 		}
 	}
+
 	registry[spec.Name] = spec
 	namesByHandlerType[reflect.TypeOf(sample)] = spec.Name
 	info := policyinfo.Policy{
@@ -143,6 +146,7 @@ func Register(spec Spec) {
 	}
 	_, decodesItself := sample.(json.Unmarshaler)
 	info.TakesString = decodesItself && len(info.Options) == 0
+
 	var traitsByOptions memoize.Table[policyinfo.Traits]
 	policyinfo.Register(policyinfo.Entry{
 		Policy:   info,
@@ -163,11 +167,11 @@ func Register(spec Spec) {
 	})
 }
 
-// lateBuiltinNames are those of the built-in policies that were added after plugins could take a name.
+// lateBuiltinNames are the names of the built-in policies that were added after plugins could already register them.
 var lateBuiltinNames = []string{policyinfo.Authenticate, "concurrency", "headers", "redirect"}
 
-// yieldsToPlugin reports whether s is a built-in policy that leaves its name to a plugin, whichever is registered
-// first.
+// yieldsToPlugin reports whether s is a built-in policy that leaves its name to a plugin, in whichever order the two
+// are registered. Only built-in policies have a level.
 func (s Spec) yieldsToPlugin() bool {
 	return slices.Contains(lateBuiltinNames, s.Name) && s.Traits.Level > 0
 }
@@ -188,6 +192,7 @@ func (s Spec) Decode(env *Env, data json.RawMessage) (Handler, Traits, error) {
 	if err != nil {
 		return nil, Traits{}, err
 	}
+
 	if adjuster, ok := handler.(TraitsAdjuster); ok {
 		adjuster.AdjustTraits(&s.Traits)
 	}

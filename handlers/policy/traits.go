@@ -45,14 +45,17 @@ type requestWrapper interface{ WrapsRequest() }
 func (t Traits) classify(handler Handler) policyinfo.Traits {
 	_, caches := handler.(Cacher)
 	limiter, isLimiter := handler.(interface{ SharesCounters() bool })
-	checksClientOnly := t.Phase >= PhaseAccess && t.Phase <= PhaseLimit && !t.NeedsUsage // by the client alone
+	checksClientOnly := t.Phase >= PhaseAccess && t.Phase <= PhaseLimit && !t.NeedsUsage
 	_, wraps := handler.(requestWrapper)
+
 	var removed []string
 	if remover, ok := handler.(interface{ RemovedHeaders() []string }); ok {
 		removed = remover.RemovedHeaders()
 	}
+
 	server, declaresMayServe := handler.(interface{ MayServe() bool })
 	responder, declaresServes := handler.(interface{ Serves() bool })
+
 	return policyinfo.Traits{
 		Guard:           t.Guard,
 		Access:          t.Access,

@@ -31,18 +31,21 @@ func (e *Env) ReportUsage(r *http.Request, u Usage) {
 	for _, n := range []*int{&u.Input, &u.Cached, &u.CacheWrite, &u.Output} {
 		*n = min(max(*n, 0), MaxUsage)
 	}
+
 	ctx := r.Context()
 	state := request.StateOf(r)
 	extra := state.Extra()
 	if extra.Usage == nil {
 		extra.Usage = &tail.Usage{Model: u.Model}
 	}
+
 	sum := extra.Usage
 	sum.Input += u.Input
 	sum.Cached += u.Cached
 	sum.Output += u.Output
 	sum.CacheWrite += u.CacheWrite
 	sum.Estimated = sum.Estimated || u.Estimated
+
 	state.Charge(ctx, ratelimit.Tokens, float64(u.Input+u.Output))
 	if rehearsal.Of(ctx) == nil && u.Input+u.Output > 0 {
 		e.billModel(r, u)
@@ -60,6 +63,7 @@ func (e *Env) billModel(r *http.Request, u Usage) {
 	if account == (ratelimit.Account{}) {
 		return
 	}
+
 	amounts := ratelimit.Amounts{
 		Input: int64(u.Input), Cached: int64(u.Cached), CacheWrite: int64(u.CacheWrite), Output: int64(u.Output),
 	}

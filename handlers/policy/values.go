@@ -34,9 +34,10 @@ func (s *Size) UnmarshalJSON(data []byte) error {
 	if json.Unmarshal(data, &text) != nil {
 		return json.Unmarshal(data, (*int64)(s))
 	}
+
 	bytes, err := options.ParseSize(text, 1)
 	if err != nil {
-		// to which the decoder adds the field
+		// The decoder adds the name of the field to an error of this type.
 		return &json.UnmarshalTypeError{Value: strconv.Quote(text), Type: reflect.TypeFor[Size]()}
 	}
 	*s = Size(bytes) //nolint:gosec // bounded by ParseSize

@@ -50,7 +50,7 @@ type Step struct {
 // Verdict says what to do with a step that applies to a request.
 type Verdict uint8
 
-// The verdicts of [State.BeginStep].
+// The results of [State.BeginStep].
 const (
 	Deny     Verdict = iota // respond with 403
 	Skip                    // continue with the next step
@@ -75,6 +75,7 @@ func (s *State) BeginStep(route Route, step Step) Verdict {
 	s.current = step.Kind
 	s.guardAhead = step.GuardAhead || denied
 	s.withheld = route.StrictGuards && (step.GuardPending || denied)
+
 	switch {
 	case denied && step.Delivers:
 		return Skip
@@ -96,7 +97,7 @@ func (s *State) GuardsUnknown() { s.current = Guard }
 // EndSteps reports that no step remains in the chain. The chain of a service that a hook has chosen may still follow.
 func (s *State) EndSteps(route Route) { s.withheld = route.StrictGuards && s.Denied(route) }
 
-// LeaveChain reports that no other chain follows. What remains are checks that policies have put off, such as budgets.
+// LeaveChain reports that no other chain follows. Only the checks that policies have deferred remain, such as budgets.
 func (s *State) LeaveChain() {
 	s.current = Policy
 	s.guardAhead = false
@@ -163,6 +164,7 @@ const (
 	Guard                  // all but a success, including its own failure and a redirect to a login
 )
 
+// refuses reports whether a status is a refusal when a request ends at a step of this kind.
 func (k Kind) refuses(status int) bool {
 	switch k {
 	case Undeclared:

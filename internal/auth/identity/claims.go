@@ -74,7 +74,8 @@ func (c Claims) Opaque(name string) string {
 	return fmt.Sprint(claim)
 }
 
-// List returns what a claim grants: its [Claims.Members], without the keys of an object whose value is false or null.
+// List returns the values that a claim grants: its [Claims.Members], without those keys of an object whose value is
+// false or null.
 func (c Claims) List(name string) []string {
 	object, isObject := c.Lookup(name).(map[string]any)
 	return slices.DeleteFunc(c.Members(name), func(key string) bool {
@@ -94,6 +95,7 @@ func (c Claims) Members(name string) (items []string) {
 	if object, ok := claim.(map[string]any); ok {
 		return slices.Sorted(maps.Keys(object))
 	}
+
 	list, ok := claim.([]any)
 	if !ok {
 		list = []any{claim}
@@ -106,7 +108,8 @@ func (c Claims) Members(name string) (items []string) {
 	return items
 }
 
-// Items is [Identity.Field] for an entry that states its separator. The caller may change the result.
+// Items is like [Identity.Field], but returns a list. It is for an entry of identityHeaders that has its own separator.
+// The caller may change the result.
 func (who Identity) Items(name string) []string {
 	switch name {
 	case "sub", "id", "consumer", "key", "plan":

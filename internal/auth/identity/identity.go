@@ -49,6 +49,7 @@ func (who Identity) Field(name string) string {
 	if who.Consumer != nil {
 		consumer = *who.Consumer
 	}
+
 	switch {
 	case name == "id", name == "sub" && who.Claims == nil:
 		return who.Subject

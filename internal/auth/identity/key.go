@@ -38,6 +38,7 @@ func (who Identity) Key() Key {
 	case who.Consumer != nil && who.Consumer.Name == who.Subject:
 		return ConsumerKey(who.Subject)
 	}
+
 	key := Key{Kind: "user", Issuer: who.Issuer, Subject: who.Subject}
 	if who.Method != nil && who.Method.Signer != "" {
 		key.Kind = who.Method.Signer
@@ -48,7 +49,8 @@ func (who Identity) Key() Key {
 	return key
 }
 
-// ReportedIssuer returns the issuer as usage reports have it: after the label of its method, if that differs.
+// ReportedIssuer returns the issuer as it appears in usage reports: prefixed with the label of its method, if the two
+// differ.
 func (who Identity) ReportedIssuer() string {
 	if label := who.label(); label != "" && label != who.Issuer {
 		return label + " " + who.Issuer

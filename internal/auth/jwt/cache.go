@@ -37,11 +37,13 @@ func (c *Cache) get(ctx context.Context, keys Keys, text string) *verifiedToken 
 	if c == nil || len(text) > maxCachedToken {
 		return nil
 	}
+
 	key := cacheKey{c, sha256.Sum256([]byte(text))}
 	token := c.store.get(key)
 	if token == nil {
 		return nil
 	}
+
 	if found, err := keys.find(ctx, token.keyID, token.algorithm, token.signedBy); err != nil || found == nil {
 		c.store.remove(key)
 		return nil
@@ -74,7 +76,7 @@ type tokenStore struct {
 
 func newTokenStore(limit int) *tokenStore {
 	s := &tokenStore{limit: limit}
-	// fails only for a size below 1
+	// NewLRU fails only for a size below 1.
 	s.tokens, _ = simplelru.NewLRU(math.MaxInt, func(_ cacheKey, e cacheEntry) { s.size -= e.size })
 	return s
 }
@@ -97,6 +99,7 @@ func (s *tokenStore) remove(key cacheKey) {
 func (s *tokenStore) add(key cacheKey, token *verifiedToken) {
 	size := token.size()
 	now := clock.Now()
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for range 2 {
@@ -104,6 +107,7 @@ func (s *tokenStore) add(key cacheKey, token *verifiedToken) {
 			s.tokens.RemoveOldest()
 		}
 	}
+
 	s.tokens.Remove(key) // concurrent requests may verify the same token
 	s.tokens.Add(key, cacheEntry{token, size})
 	s.size += size
@@ -115,7 +119,7 @@ func (s *tokenStore) add(key cacheKey, token *verifiedToken) {
 // size estimates the memory of a cached token, rounding up. The length of its text is no measure: decoded JSON can be
 // fifty times as large.
 func (t *verifiedToken) size() int {
-	const entry = 512 // signed, its dates, and the list element and map slot of the store
+	const entry = 512 // the struct, its dates, and the store's list element and map slot
 	return entry + sizeOf(t.keyID) + 32*len(t.registered.Audience) + sizeOf(t.claims)
 }
 
@@ -146,12 +150,12 @@ func sizeOf(value any) (size int) {
 // verifiedToken is a token with a verified signature.
 type verifiedToken struct {
 	keyID, algorithm string // from the header
-	key              any    // that verified the signature
+	key              any    // the key that verified the signature
 	registered       jwt.Claims
 	claims           map[string]any
 }
 
-// signedBy reports whether key verified the signature.
+// signedBy reports whether key is the one that verified the signature.
 func (t *verifiedToken) signedBy(key any) bool {
 	if public, ok := key.(interface{ Equal(crypto.PublicKey) bool }); ok {
 		return public.Equal(t.key)

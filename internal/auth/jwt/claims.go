@@ -36,7 +36,7 @@ func NormalizeNumbers(value any) any {
 		switch {
 		case writtenAsInteger && magnitude > maxSafeInteger:
 			return string(v)
-		case writtenAsInteger, magnitude >= 1e21, magnitude > 0 && magnitude < 1e-6: // a large exponent is not written out
+		case writtenAsInteger, magnitude >= 1e21, magnitude > 0 && magnitude < 1e-6: // stays as it is
 		case magnitude <= maxSafeInteger:
 			return json.Number(strconv.FormatFloat(f, 'f', -1, 64))
 		default:
@@ -71,6 +71,7 @@ func registeredClaims(claims map[string]any) (registered jwt.Claims, _ error) {
 			return registered, invalid("the claim %s must be a string", name)
 		}
 	}
+
 	dates := [...]**jwt.NumericDate{&registered.Expiry, &registered.NotBefore, &registered.IssuedAt}
 	for i, name := range [...]string{"exp", "nbf", "iat"} {
 		if claims[name] == nil {
@@ -83,6 +84,7 @@ func registeredClaims(claims map[string]any) (registered jwt.Claims, _ error) {
 		}
 		*dates[i] = date
 	}
+
 	audiences, isList := claims["aud"].([]any)
 	if !isList && claims["aud"] != nil {
 		audiences = []any{claims["aud"]}

@@ -22,6 +22,7 @@ func CheckTenants(issuer string, tenants []string) error {
 	case len(tenants) == 0:
 		return errors.New("tenants must list at least one tenant ID")
 	}
+
 	for _, tenant := range tenants {
 		if !guid.MatchString(tenant) {
 			return fmt.Errorf("tenants: %q must be a tenant ID, the GUID in the claim tid", tenant)
@@ -33,7 +34,7 @@ func CheckTenants(issuer string, tenants []string) error {
 // TenantIssuer returns the issuer that a multi-tenant endpoint, such as https://login.microsoftonline.com/common/v2.0,
 // uses for one tenant. Other issuers are returned unchanged.
 func TenantIssuer(issuer, tenant string) string {
-	const tenantSegment = 3 // the first of the path
+	const tenantSegment = 3 // the first path segment, after "https:", "" and the host
 	parts := strings.Split(issuer, "/")
 	if len(parts) <= tenantSegment ||
 		!slices.Contains([]string{"common", "organizations", TenantPlaceholder}, parts[tenantSegment]) {
@@ -57,6 +58,7 @@ func CheckIssuer(claims map[string]any, issuer string, tenants []string) error {
 	if len(tenants) == 0 && (issuer == "" || sameIssuer) {
 		return nil
 	}
+
 	if got != TenantIssuer(issuer, tenant) {
 		return invalid("the token is from another issuer")
 	}
