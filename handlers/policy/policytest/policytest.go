@@ -86,19 +86,19 @@ func Serve(r *http.Request, handlers ...policy.Handler) Result {
 	state := request.StateOf(r)
 	state.Namespace = resource.DefaultNamespace
 	state.Stats = new(gateway.RouteStats)
-	var from func(i int) caddyhttp.HandlerFunc
-	from = func(i int) caddyhttp.HandlerFunc {
+	var chainFrom func(i int) caddyhttp.HandlerFunc
+	chainFrom = func(i int) caddyhttp.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) error {
 			if i < len(handlers) {
 				state.Step = strconv.Itoa(i)
-				return handlers[i].ServeHTTP(w, r, from(i+1))
+				return handlers[i].ServeHTTP(w, r, chainFrom(i+1))
 			}
 			result.Upstream = r
 			w.WriteHeader(http.StatusOK)
 			return nil
 		}
 	}
-	if err := from(0)(result.ResponseRecorder, r); err != nil {
+	if err := chainFrom(0)(result.ResponseRecorder, r); err != nil {
 		result.Reason = request.Reason(err)
 		result.WriteHeader(request.StatusOf(err))
 	}

@@ -62,17 +62,17 @@ func skippedLLM(state *request.State) bool {
 // serveBudget admits a request while the count is below the limit. The policy llm reserves its use after the last step,
 // and [request.State.Charge] charges it.
 func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	at, who, rule := l.read(r)
+	where, cl, rule := l.classify(r)
 	state := request.StateOf(r)
-	if !state.ServedBy(at.service()) {
+	if !state.ServedBy(where.service()) {
 		return next.ServeHTTP(w, r)
 	}
-	claim, _ := l.claim(at, who, rule)
+	claim, _ := l.claim(where, cl, rule)
 	claim.Mode = ratelimit.Below
 	chain, index, header := state.Chain, int(state.Index), w.Header()
 	d := rehearsal.Decide(r.Context(), l.env.Limiter, &claim)
-	item := len(header["Ratelimit"])
-	l.announce(header, rule, ratelimit.Decision{Pass: true, Left: d.Left, More: d.More})
+	itemIndex := len(header["Ratelimit"])
+	l.addHeaders(header, rule, ratelimit.Decision{Pass: true, Left: d.Left, More: d.More})
 	reject := func(d ratelimit.Decision) error {
 		reason := "is used up; try again at " + clock.Now().Add(d.More).Round(time.Second).UTC().Format(time.RFC3339)
 		if d.Pass {
@@ -81,29 +81,29 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 			}
 			reason = "is reserved for requests in progress; try again when they have ended, or lower their max_tokens"
 		}
-		if items := header["Ratelimit"]; item < len(items) {
-			items[item] = rule.remaining(d)
+		if items := header["Ratelimit"]; itemIndex < len(items) {
+			items[itemIndex] = rule.remainingItem(d)
 		}
-		header["Retry-After"] = []string{seconds(d.More)}
+		header["Retry-After"] = []string{formatSeconds(d.More)}
 		state.Limited = true
 		if chain != nil {
 			state.Enter(chain, index)
 		}
-		return policy.Reject(http.StatusTooManyRequests, "the %s in %s %s", rule.budget, l.span(), reason)
+		return policy.Reject(http.StatusTooManyRequests, "the %s in %s %s", rule.budget, l.describeWindow(), reason)
 	}
 	// A later llm may choose another service. If not, its reservation fails.
-	chooses := func(s resource.Step) bool { return s.Policy == "llm" && s.When == "" }
+	isUnconditionalLLM := func(s resource.Step) bool { return s.Policy == "llm" && s.When == "" }
 	extra := state.Extra()
 	// such as the list of models, which has those of other services
-	free := extra.BeforeProxy != nil && r.ContentLength == 0
+	usesNoTokens := extra.BeforeProxy != nil && r.ContentLength == 0
 	if !d.Pass {
-		mayAvoidBudget := at.service() != "" && (free || slices.ContainsFunc(chain.Source.Steps[index:], chooses))
+		mayAvoidBudget := where.service() != "" && (usesNoTokens || slices.ContainsFunc(chain.Source.Steps[index:], isUnconditionalLLM))
 		if !mayAvoidBudget {
 			return reject(d)
 		}
 	}
 	state.Limited, extra.Budgets = false, append(extra.Budgets, request.Budget{
-		Limiter: l.env.Limiter, Claim: claim, Entry: l.entry(r, at, rule), Service: at.service(), Reject: reject,
+		Limiter: l.env.Limiter, Claim: claim, Entry: l.billingEntry(r, where, rule), Service: where.service(), Reject: reject,
 		Count: l.Count,
 	})
 	if l.Count == ratelimit.Cost {

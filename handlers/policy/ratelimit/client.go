@@ -36,10 +36,10 @@ var addressPlaceholders = []string{"http.vars.client_ip", "http.request.remote.h
 // Without one, it is the client's address.
 func clientOf(r *http.Request, repl *caddy.Replacer, by string, countsUsers bool) client {
 	if countsUsers {
-		if who := request.IdentityOf(r); who.Subject != "" {
-			return client{byUser, who.FormerClient(), who.Key()}
+		if id := request.IdentityOf(r); id.Subject != "" {
+			return client{byUser, id.FormerClient(), id.Key()}
 		}
-	} else if text := expand(repl, by); text != "" {
+	} else if text := expandBy(repl, by); text != "" {
 		if by == defaultBy {
 			return client{byValue, text, request.IdentityOf(r).Key()}
 		}
@@ -55,8 +55,8 @@ func clientOf(r *http.Request, repl *caddy.Replacer, by string, countsUsers bool
 	return client{kind: byAddress, id: address}
 }
 
-// expand returns the value of by.
-func expand(repl *caddy.Replacer, by string) string {
+// expandBy returns the value of by.
+func expandBy(repl *caddy.Replacer, by string) string {
 	text, _ := repl.ReplaceFunc(by, func(placeholder string, value any) (any, error) { // only the function could fail
 		if slices.Contains(addressPlaceholders, placeholder) {
 			return unmap(caddy.ToString(value)), nil

@@ -131,20 +131,20 @@ func (c *Concurrency) Findings(where policy.LintContext) lint.Findings {
 func (c *Concurrency) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	state := request.StateOf(r)
 	repl := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
-	who := clientOf(r, repl, c.By, c.By == "")
-	key := c.key(state, who)
+	cl := clientOf(r, repl, c.By, c.By == "")
+	key := c.key(state, cl)
 	limit := c.limitOf(repl)
 
 	// If an earlier step has the same count, the request keeps its one slot.
 	if state.Counted.Has(key) {
 		if c.slots.count(key) > limit {
-			return tooManyInFlight(who, limit)
+			return tooManyInFlight(cl, limit)
 		}
 		return next.ServeHTTP(w, r)
 	}
 
 	if !c.slots.take(key, limit) {
-		return tooManyInFlight(who, limit)
+		return tooManyInFlight(cl, limit)
 	}
 	defer c.slots.release(key) // also if a response breaks off, which is a panic
 
@@ -157,15 +157,15 @@ func (c *Concurrency) ServeHTTP(w http.ResponseWriter, r *http.Request, next cad
 
 // key identifies the count of a client at the running step. It never leaves the process, so it needs no SHA-256 as
 // in [ratelimit.NewKey], which would take a third of the step's time.
-func (c *Concurrency) key(state *request.State, who client) (key ratelimit.Key) {
+func (c *Concurrency) key(state *request.State, cl client) (key ratelimit.Key) {
 	count := struct {
-		at  place
-		id  string
-		who client
-	}{id: c.id, who: who}
+		where  place
+		id     string
+		client client
+	}{id: c.id, client: cl}
 	if !c.env.Site {
-		count.at = currentPlace(state)
-		count.at.step = "" // it changes with the step's position and options
+		count.where = currentPlace(state)
+		count.where.step = "" // it changes with the step's position and options
 	}
 
 	binary.LittleEndian.PutUint64(key[:], maphash.Comparable(c.slots.seed, count))
@@ -184,9 +184,9 @@ func (c *Concurrency) limitOf(repl *caddy.Replacer) int {
 	return c.Limit
 }
 
-func tooManyInFlight(who client, limit int) error {
+func tooManyInFlight(cl client, limit int) error {
 	return policy.Reject(
-		http.StatusTooManyRequests, "%s has reached the limit of %d requests in flight", who.kind, limit,
+		http.StatusTooManyRequests, "%s has reached the limit of %d requests in flight", cl.kind, limit,
 	)
 }
 

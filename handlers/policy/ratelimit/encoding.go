@@ -59,20 +59,20 @@ func (l *RateLimit) UnmarshalJSON(data []byte) error {
 			l.level = state.LevelAccess
 		}
 	}
-	var given struct { // an older node rejects them even if they are empty
+	var present struct { // an older node rejects them even if they are empty
 		Name, Timezone, Count json.RawMessage
 		SkipGatewayErrors     json.RawMessage `json:"skip_gateway_errors"`
 	}
-	if json.Unmarshal(data, &given) == nil && (given.Name != nil || given.Timezone != nil || l.Period != "") {
+	if json.Unmarshal(data, &present) == nil && (present.Name != nil || present.Timezone != nil || l.Period != "") {
 		l.level = state.LevelQuotas
 	}
-	if given.Count != nil {
+	if present.Count != nil {
 		l.level = state.LevelTokens
 	}
 	if l.Count == ratelimit.Cost {
 		l.level = state.LevelDeclared
 	}
-	if given.SkipGatewayErrors != nil {
+	if present.SkipGatewayErrors != nil {
 		l.level = state.LevelGatewayErrors
 	}
 	return nil

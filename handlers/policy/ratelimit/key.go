@@ -39,28 +39,28 @@ func (l *RateLimit) countsUsers() bool { return l.By == "" || (l.Name != "" && l
 func (l *RateLimit) SharesCounters() bool { return l.Name != "" }
 
 // key returns the key of a client's counter by its kind and ID. With the zero client, it identifies the limit.
-func (l *RateLimit) key(at place, who client) ratelimit.Key { return l.keyOf(at, who.kind, who.id) }
+func (l *RateLimit) key(where place, cl client) ratelimit.Key { return l.keyOf(where, cl.kind, cl.id) }
 
-func (l *RateLimit) keyOf(at place, who ...string) ratelimit.Key {
+func (l *RateLimit) keyOf(where place, clientParts ...string) ratelimit.Key {
 	parts := make([]string, 0, 8)
 	switch {
 	case l.Name != "":
-		parts = append(parts, "named", at.namespace(), l.Name, l.measure)
-	case at.owner.Kind == "":
-		parts = append(parts, at.step, l.id)
+		parts = append(parts, "named", where.namespace(), l.Name, l.measure)
+	case where.owner.Kind == "":
+		parts = append(parts, where.step, l.id)
 	default:
-		parts = append(parts, at.owner.Kind, at.owner.Namespace, at.owner.Name, at.when, l.id)
+		parts = append(parts, where.owner.Kind, where.owner.Namespace, where.owner.Name, where.when, l.id)
 	}
-	return ratelimit.NewKey(append(parts, who...)...)
+	return ratelimit.NewKey(append(parts, clientParts...)...)
 }
 
 // keys returns the counter in which a client counts now, and the other one in which a user may have counts.
-func (l *RateLimit) keys(at place, who client) (key ratelimit.Key, also []ratelimit.Key) {
-	former := l.key(at, who)
-	if who.user.Subject == "" {
+func (l *RateLimit) keys(where place, cl client) (key ratelimit.Key, also []ratelimit.Key) {
+	former := l.key(where, cl)
+	if cl.user.Subject == "" {
 		return former, nil
 	}
-	key = l.keyOf(at, who.user.Kind, who.user.Issuer, who.user.Subject)
+	key = l.keyOf(where, cl.user.Kind, cl.user.Issuer, cl.user.Subject)
 	if l.env.Limiter.UsesFormerNames() {
 		return former, []ratelimit.Key{key} // another node may learn first that the upgrade is complete
 	}
@@ -68,33 +68,33 @@ func (l *RateLimit) keys(at place, who client) (key ratelimit.Key, also []rateli
 }
 
 // positionKey returns the key that format 2 uses at a step.
-func (l *RateLimit) positionKey(step string, who client) ratelimit.Key {
-	return ratelimit.NewKey(step, l.id, who.kind, who.id)
+func (l *RateLimit) positionKey(step string, cl client) ratelimit.Key {
+	return ratelimit.NewKey(step, l.id, cl.kind, cl.id)
 }
 
-// hasPosition reports whether format 2 can run the limit as a step.
-func (l *RateLimit) hasPosition() bool {
+// supportsPosition reports whether format 2 can run the limit as a step.
+func (l *RateLimit) supportsPosition() bool {
 	return !l.env.Site && l.Name == "" && l.Period == "" && !l.isBudget()
 }
 
-// byPosition reports whether requests must be counted where nodes of format 2 look for them.
-func (l *RateLimit) byPosition() bool { return l.hasPosition() && l.env.Limiter.Mixed() }
+// countsByPosition reports whether requests must be counted where nodes of format 2 look for them.
+func (l *RateLimit) countsByPosition() bool { return l.supportsPosition() && l.env.Limiter.Mixed() }
 
 // claim returns the claim of one request, and the first result of keys.
-func (l *RateLimit) claim(at place, who client, rule limitRule) (ratelimit.Claim, ratelimit.Key) {
-	key, also := l.keys(at, who)
+func (l *RateLimit) claim(where place, cl client, rule limitRule) (ratelimit.Claim, ratelimit.Key) {
+	key, also := l.keys(where, cl)
 	claim := ratelimit.Claim{Key: key, Also: also, Rule: rule.Rule, Cost: 1, Pool: l.pool}
-	if who.kind == byAddress {
+	if cl.kind == byAddress {
 		claim.Pool = ratelimit.Addresses
 	}
-	if !l.hasPosition() || !l.env.Limiter.HasPositions() {
+	if !l.supportsPosition() || !l.env.Limiter.HasPositions() {
 		return claim, key
 	}
-	if l.byPosition() {
-		claim.Key, claim.Also = l.positionKey(at.step, who), append(also, key)
+	if l.countsByPosition() {
+		claim.Key, claim.Also = l.positionKey(where.step, cl), append(also, key)
 	}
-	for _, step := range l.env.Limiter.AppendPositions(make([]string, 0, 2), l.key(at, client{})) {
-		if former := l.positionKey(step, who); former != claim.Key {
+	for _, step := range l.env.Limiter.AppendPositions(make([]string, 0, 2), l.key(where, client{})) {
+		if former := l.positionKey(step, cl); former != claim.Key {
 			claim.Also = append(claim.Also, former)
 		}
 	}
@@ -102,10 +102,10 @@ func (l *RateLimit) claim(at place, who client, rule limitRule) (ratelimit.Claim
 }
 
 // burstClaim returns the claim for the burst of a step whose counter, and so its bucket, belongs to an earlier step.
-func (l *RateLimit) burstClaim(shared *ratelimit.Claim, at place, who client) *ratelimit.Claim {
-	if who.user.Subject != "" && !l.env.Limiter.UsesFormerNames() {
-		who.id = who.user.String()
+func (l *RateLimit) burstClaim(shared *ratelimit.Claim, where place, cl client) *ratelimit.Claim {
+	if cl.user.Subject != "" && !l.env.Limiter.UsesFormerNames() {
+		cl.id = cl.user.String()
 	}
-	key := ratelimit.NewKey("burst", at.step, l.id, strconv.Itoa(l.Burst), who.kind, who.id)
+	key := ratelimit.NewKey("burst", where.step, l.id, strconv.Itoa(l.Burst), cl.kind, cl.id)
 	return &ratelimit.Claim{Key: key, Rule: shared.Rule, Cost: 1, Pool: shared.Pool}
 }

@@ -16,11 +16,11 @@ func (l *RateLimit) Lint(where policy.LintContext) []string { return l.Findings(
 // Findings returns the warnings of Lint with their rules.
 func (l *RateLimit) Findings(where policy.LintContext) lint.Findings {
 	site := l.env == nil || l.env.Site
-	window := l.warnings
+	windowWarnings := l.warnings
 	if site {
-		window = options.SiteWarnings(&slidingWindow{l.Window})
+		windowWarnings = options.SiteWarnings(&slidingWindow{l.Window})
 	}
-	return slices.Concat(window, lint.RateLimit{
+	return slices.Concat(windowWarnings, lint.RateLimit{
 		By: l.By, Unset: options.UnsetPlaceholders(policyinfo.ReadsOf(l.By)), Plans: slices.Sorted(maps.Keys(l.Plans)),
 		Calendar: l.Period != "", Named: l.Name != "", Place: lint.Place{Site: site, Routed: where.Routed},
 	}.Findings())

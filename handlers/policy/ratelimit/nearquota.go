@@ -18,7 +18,7 @@ type Quotas []*sharedUse
 
 // sharedUse is a limit with the resources that use it.
 type sharedUse struct {
-	use
+	limitUse
 	owners []string
 }
 
@@ -30,14 +30,14 @@ func QuotasOf(limiter *ratelimit.Limiter, table *gateway.Table) map[string]Quota
 	}
 	all := map[string]Quotas{}
 	known := map[identity]*sharedUse{}
-	for u := range uses(limiter, table) {
-		if _, ok := u.consumer(&resource.Consumer{Name: "any"}); !ok ||
+	for u := range limitUses(limiter, table) {
+		if _, ok := u.clientOfConsumer(&resource.Consumer{Name: "any"}); !ok ||
 			(u.Period == "" && time.Duration(u.Window) < ratelimit.MinQuota) {
 			continue
 		}
 		id := identity{u.key(u.place, client{}), u.RateLimit}
 		if known[id] == nil {
-			known[id] = &sharedUse{use: u}
+			known[id] = &sharedUse{limitUse: u}
 			all[u.namespace()] = append(all[u.namespace()], known[id])
 		}
 		known[id].owners = append(known[id].owners, u.owner.Kind+" "+u.owner.Name)
@@ -54,11 +54,11 @@ func QuotasOf(limiter *ratelimit.Limiter, table *gateway.Table) map[string]Quota
 const maxOwners = 10
 
 // Near returns the quotas that a consumer of their namespace has nearly used up.
-func (all Quotas) Near(consumer *resource.Consumer) (near []ratelimit.Quota) {
-	for _, u := range all {
-		who, _ := u.consumer(consumer)
+func (qs Quotas) Near(consumer *resource.Consumer) (near []ratelimit.Quota) {
+	for _, u := range qs {
+		cl, _ := u.clientOfConsumer(consumer)
 		rule := u.ruleOf(consumer.Plan)
-		claim, _ := u.claim(u.place, who, rule)
+		claim, _ := u.claim(u.place, cl, rule)
 		claim.Mode = u.peekMode()
 		if used := u.env.Limiter.Decide(&claim).Used; used == 0 || float64(used) < nearShare*float64(rule.Limit()) {
 			continue

@@ -73,11 +73,11 @@ type RateLimit struct {
 	windowErr error
 
 	env         *policy.Env
-	window      string // in messages
+	windowText  string // in messages
 	measure     string // in keys: the window, and the unit unless that is requests
 	id          string // the options that identify counters
 	calendar    *ratelimit.Calendar
-	billed      bool           // whether it is a calendar quota of each user, which has totals
+	isBilled    bool           // whether it is a calendar quota of each user, which has totals
 	pool        ratelimit.Pool // of the counters for values of By
 	defaultRule limitRule
 	plans       map[string]limitRule
@@ -136,12 +136,12 @@ func (l *RateLimit) prepare() (err error) {
 	if err := l.prepareKey(); err != nil {
 		return err
 	}
-	if l.defaultRule, err = l.rule("limit", l.Limit); err != nil {
+	if l.defaultRule, err = l.newRule("limit", l.Limit); err != nil {
 		return err
 	}
 	l.plans = make(map[string]limitRule, len(l.Plans))
 	for plan, limit := range l.Plans {
-		if l.plans[plan], err = l.rule("plans."+plan, limit); err != nil {
+		if l.plans[plan], err = l.newRule("plans."+plan, limit); err != nil {
 			return err
 		}
 	}
@@ -153,7 +153,7 @@ func (l *RateLimit) prepareWindow() (err error) {
 		return policy.OptionError("window", "%s; the calendar periods are day, week and month", invalid.Problem)
 	}
 	window := time.Duration(l.Window)
-	l.window = cmp.Or(l.Period, window.String())
+	l.windowText = cmp.Or(l.Period, window.String())
 	switch {
 	case l.Period != "" && !ratelimit.IsPeriod(l.Period):
 		return policy.OptionError(
@@ -184,12 +184,12 @@ func (l *RateLimit) prepareKey() error {
 	if err := options.CheckPlaceholders(l.By); !l.env.Site && err != nil {
 		return fmt.Errorf("by: %w", err)
 	}
-	l.measure = l.window
+	l.measure = l.windowText
 	if l.isBudget() {
 		l.measure += "/" + l.Count
 	}
-	_, perUser := l.consumer(&resource.Consumer{Name: "any", Plan: "any"})
-	l.billed = perUser && l.calendar != nil && !l.env.Site
+	_, perUser := l.clientOfConsumer(&resource.Consumer{Name: "any", Plan: "any"})
+	l.isBilled = perUser && l.calendar != nil && !l.env.Site
 	l.id = l.measure + " " + l.By
 	if l.env.Site {
 		l.id = fmt.Sprint(l.id, l.Limit, l.Burst, l.Plans)
@@ -205,12 +205,12 @@ func (l *RateLimit) prepareKey() error {
 	return nil
 }
 
-func (l *RateLimit) rule(field string, limit int) (r limitRule, err error) {
-	most := ratelimit.MaxLimit
+func (l *RateLimit) newRule(field string, limit int) (r limitRule, err error) {
+	maxLimit := ratelimit.MaxLimit
 	scale := 1
 	unit := ""
 	if l.isBudget() && l.calendar != nil {
-		most = ratelimit.MaxBudget
+		maxLimit = ratelimit.MaxBudget
 	}
 	switch l.Count {
 	case ratelimit.Tokens:
@@ -219,11 +219,11 @@ func (l *RateLimit) rule(field string, limit int) (r limitRule, err error) {
 	case ratelimit.Cost: // the headers allow only integers
 		unit = `;qu="cost-millionths"`
 		r.budget = fmt.Sprintf("cost budget of %d", limit)
-		most = most / ratelimit.Million
+		maxLimit = maxLimit / ratelimit.Million
 		scale = ratelimit.Million
 	}
-	if limit < 1 || limit > most {
-		return r, fmt.Errorf("%s must be from 1 to %d, not %d", field, most, limit)
+	if limit < 1 || limit > maxLimit {
+		return r, fmt.Errorf("%s must be from 1 to %d, not %d", field, maxLimit, limit)
 	}
 	if l.calendar != nil {
 		r.Rule, r.name = l.calendar.Rule(limit*scale), fmt.Sprintf(`"%d/%s"`, limit, l.Period)
@@ -231,8 +231,8 @@ func (l *RateLimit) rule(field string, limit int) (r limitRule, err error) {
 		return r, nil
 	}
 	window := time.Duration(l.Window)
-	r.Rule, r.name = ratelimit.NewRule(limit*scale, l.Burst, window), fmt.Sprintf(`"%d/%ss"`, limit, seconds(window))
-	r.policy = fmt.Sprintf("%s;q=%d%s;w=%s", r.name, r.Limit(), unit, seconds(window))
+	r.Rule, r.name = ratelimit.NewRule(limit*scale, l.Burst, window), fmt.Sprintf(`"%d/%ss"`, limit, formatSeconds(window))
+	r.policy = fmt.Sprintf("%s;q=%d%s;w=%s", r.name, r.Limit(), unit, formatSeconds(window))
 	return r, nil
 }
 

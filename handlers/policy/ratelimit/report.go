@@ -16,7 +16,7 @@ import (
 
 // billedQuota is a calendar quota that exists now.
 type billedQuota struct {
-	use
+	limitUse
 	item   ratelimit.Item
 	period ratelimit.Period
 	limits []*RateLimit // that share the counter
@@ -64,9 +64,9 @@ func ReportIn(
 		r.totals[t.Account] = append(r.totals[t.Account], t)
 	}
 	if len(totals) == 0 {
-		return adminapi.UsageReport{Of: r.of, Gaps: gaps}
+		return adminapi.UsageReport{Of: r.rowsOfConsumer, Gaps: gaps}
 	}
-	return adminapi.UsageReport{Of: r.of, Rest: r.rest, Gaps: gaps}
+	return adminapi.UsageReport{Of: r.rowsOfConsumer, Rest: r.remainingRows, Gaps: gaps}
 }
 
 type report struct {
@@ -76,7 +76,7 @@ type report struct {
 	current bool
 }
 
-func (r *report) of(c *resource.Consumer) []ratelimit.PeriodUsage {
+func (r *report) rowsOfConsumer(c *resource.Consumer) []ratelimit.PeriodUsage {
 	r.listed[c.Name] = true
 	byItem := map[ratelimit.Item]ratelimit.Total{}
 	for _, t := range r.totals[ratelimit.Account{Consumer: c.Name}] {
@@ -103,8 +103,8 @@ func (r *report) of(c *resource.Consumer) []ratelimit.PeriodUsage {
 	return rowsOf(slices.Collect(maps.Values(byItem)))
 }
 
-// rest yields the consumers that were not listed, and then users.
-func (r *report) rest(yield func(ratelimit.PeriodUsage) bool) {
+// remainingRows yields the consumers that were not listed, and then users.
+func (r *report) remainingRows(yield func(ratelimit.PeriodUsage) bool) {
 	for _, account := range slices.SortedFunc(maps.Keys(r.totals), func(a, b ratelimit.Account) int {
 		return cmp.Or(cmp.Compare(a.Issuer, b.Issuer), cmp.Compare(a.User, b.User), cmp.Compare(a.Consumer, b.Consumer))
 	}) {
@@ -152,8 +152,8 @@ func CarryOver(limiter *ratelimit.Limiter, table *gateway.Table, plans map[resou
 		month := ratelimit.Months().Period(now, previous)
 		for c, plan := range plans {
 			for _, q := range quotas[c.Namespace] {
-				who, _ := q.consumer(&resource.Consumer{Name: c.Name, Plan: plan})
-				limiter.CarryQuota(q.entryOf(c.Name, plan), q.period, q.key(q.place, who))
+				cl, _ := q.clientOfConsumer(&resource.Consumer{Name: c.Name, Plan: plan})
+				limiter.CarryQuota(q.entryOf(c.Name, plan), q.period, q.key(q.place, cl))
 			}
 			account := ratelimit.Account{Consumer: c.Name}
 			for _, model := range limiter.Models(c.Namespace) {
@@ -172,13 +172,13 @@ func billedQuotas(
 		item      ratelimit.Item
 	}
 	known := map[identity]*billedQuota{}
-	for u := range uses(limiter, table) {
-		if !u.billed {
+	for u := range limitUses(limiter, table) {
+		if !u.isBilled {
 			continue
 		}
-		id := identity{u.namespace(), u.item(u.place)}
+		id := identity{u.namespace(), u.billingItem(u.place)}
 		if known[id] == nil {
-			known[id] = &billedQuota{use: u, item: id.item}
+			known[id] = &billedQuota{limitUse: u, item: id.item}
 		}
 		q := known[id]
 		if !slices.Contains(q.limits, u.RateLimit) {

@@ -16,16 +16,16 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// use is a limit in one chain.
-type use struct {
+// limitUse is a limit in one chain.
+type limitUse struct {
 	*RateLimit
 	place
 	afterKeyAuth bool
 }
 
-// uses yields the valid limits in the chains of a table, in their order within each.
-func uses(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[use] {
-	return func(yield func(use) bool) {
+// limitUses yields the valid limits in the chains of a table, in their order within each.
+func limitUses(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[limitUse] {
+	return func(yield func(limitUse) bool) {
 		env := &policy.Env{Limiter: limiter}
 		decoded := map[string]*RateLimit{}
 		for _, chain := range table.Chains() {
@@ -43,7 +43,7 @@ func uses(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[use] {
 					}
 					decoded[string(step.Options)] = l
 				}
-				if l != nil && !yield(use{l, placeOf(chain, i), afterKeyAuth}) {
+				if l != nil && !yield(limitUse{l, placeOf(chain, i), afterKeyAuth}) {
 					return
 				}
 			}
@@ -55,8 +55,8 @@ func uses(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[use] {
 // dgate app.
 func RecordPositions(limiter *ratelimit.Limiter, table *gateway.Table) {
 	seen := map[ratelimit.Key]bool{} // two steps with one identity have counted the same requests
-	for u := range uses(limiter, table) {
-		if key := u.key(u.place, client{}); u.hasPosition() && !seen[key] {
+	for u := range limitUses(limiter, table) {
+		if key := u.key(u.place, client{}); u.supportsPosition() && !seen[key] {
 			seen[key] = true
 			limiter.AddPosition(key, u.step, time.Duration(u.Window))
 		}
@@ -74,14 +74,14 @@ func Usage(
 		timezone string
 	}
 	rows := map[row]*ratelimit.Quota{}
-	for u := range uses(limiter, table) {
-		who, ok := u.consumer(consumer)
+	for u := range limitUses(limiter, table) {
+		cl, ok := u.clientOfConsumer(consumer)
 		isQuota := u.Period != "" || time.Duration(u.Window) >= ratelimit.MinQuota
 		if !ok || u.namespace() != consumer.Namespace || !isQuota {
 			continue
 		}
 		rule := u.ruleOf(consumer.Plan)
-		claim, key := u.claim(u.place, who, rule)
+		claim, key := u.claim(u.place, cl, rule)
 		id := row{key, rule.Limit(), u.Timezone}
 		if rows[id] == nil {
 			claim.Mode = u.peekMode()
@@ -110,8 +110,8 @@ func Usage(
 	return all
 }
 
-// consumer returns the client that a consumer's requests have, unless that depends on more than the consumer.
-func (l *RateLimit) consumer(c *resource.Consumer) (client, bool) {
+// clientOfConsumer returns the client that a consumer's requests have, unless that depends on more than the consumer.
+func (l *RateLimit) clientOfConsumer(c *resource.Consumer) (client, bool) {
 	if l.countsUsers() {
 		return client{byUser, c.Name, identity.ConsumerKey(c.Name)}, true
 	}
@@ -122,7 +122,7 @@ func (l *RateLimit) consumer(c *resource.Consumer) (client, bool) {
 	return client{kind: byValue, id: text}, strings.Contains(l.By, defaultBy) && !strings.Contains(text, "{")
 }
 
-func (u use) quota(claim ratelimit.Claim) *ratelimit.Quota {
+func (u limitUse) quota(claim ratelimit.Claim) *ratelimit.Quota {
 	limit := claim.Rule.Limit()
 	if u.Period == "" {
 		claim.Rule = ratelimit.NewRule(limit, 0, time.Duration(u.Window)) // a burst does not change what remains
@@ -130,7 +130,7 @@ func (u use) quota(claim ratelimit.Claim) *ratelimit.Quota {
 	d := u.env.Limiter.Decide(&claim)
 	q := &ratelimit.Quota{
 		Name:      u.Name,
-		Window:    u.window,
+		Window:    u.windowText,
 		Timezone:  u.Timezone,
 		Limit:     limit,
 		Used:      d.Used,

@@ -9,24 +9,24 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 )
 
-// item names the limit in totals. Limits have the same item if and only if they share their counters.
-func (l *RateLimit) item(at place) ratelimit.Item {
+// billingItem names the limit in totals. Limits have the same item if and only if they share their counters.
+func (l *RateLimit) billingItem(where place) ratelimit.Item {
 	item := ratelimit.Item{Quota: l.Name, Window: l.Period, Count: cmp.Or(l.Count, "requests")}
 	if !l.countsUsers() {
 		item.By = l.By
 	}
 	if l.Name == "" {
-		item.Quota = at.owner.Kind + " " + at.owner.Name
-		if at.when != "" {
-			item.Quota += " when " + at.when
+		item.Quota = where.owner.Kind + " " + where.owner.Name
+		if where.when != "" {
+			item.Quota += " when " + where.when
 		}
 	}
 	return item
 }
 
-// entry returns the total to which a request is billed, or nil.
-func (l *RateLimit) entry(r *http.Request, at place, rule limitRule) *ratelimit.Entry {
-	if !l.billed || rehearsal.Of(r.Context()) != nil {
+// billingEntry returns the total to which a request is billed, or nil.
+func (l *RateLimit) billingEntry(r *http.Request, where place, rule limitRule) *ratelimit.Entry {
+	if !l.isBilled || rehearsal.Of(r.Context()) != nil {
 		return nil
 	}
 	account, plan := request.AccountOf(r)
@@ -34,7 +34,7 @@ func (l *RateLimit) entry(r *http.Request, at place, rule limitRule) *ratelimit.
 		return nil
 	}
 	return &ratelimit.Entry{
-		Namespace: at.namespace(), Account: account, Item: l.item(at), Plan: plan, Limit: rule.Limit(),
+		Namespace: where.namespace(), Account: account, Item: l.billingItem(where), Plan: plan, Limit: rule.Limit(),
 		Calendar: l.calendar,
 	}
 }
