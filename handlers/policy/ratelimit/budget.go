@@ -69,16 +69,16 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 	}
 	claim, _ := l.claim(where, cl, rule)
 	claim.Mode = ratelimit.Below
-	chain, index, header := state.Chain, int(state.Index), w.Header()
+	chain := state.Chain
+	index := int(state.Index)
+	header := w.Header()
 	d := rehearsal.Decide(r.Context(), l.env.Limiter, &claim)
 	itemIndex := len(header["Ratelimit"])
 	l.addHeaders(header, rule, ratelimit.Decision{Pass: true, Left: d.Left, More: d.More})
 	reject := func(d ratelimit.Decision) error {
 		reason := "is used up; try again at " + clock.Now().Add(d.More).Round(time.Second).UTC().Format(time.RFC3339)
 		if d.Pass {
-			d = ratelimit.Decision{
-				More: time.Second,
-			}
+			d = ratelimit.Decision{More: time.Second}
 			reason = "is reserved for requests in progress; try again when they have ended, or lower their max_tokens"
 		}
 		if items := header["Ratelimit"]; itemIndex < len(items) {
@@ -91,20 +91,28 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 		}
 		return policy.Reject(http.StatusTooManyRequests, "the %s in %s %s", rule.budget, l.describeWindow(), reason)
 	}
-	// A later llm may choose another service. If not, its reservation fails.
+
 	isUnconditionalLLM := func(s resource.Step) bool { return s.Policy == "llm" && s.When == "" }
 	extra := state.Extra()
-	// such as the list of models, which has those of other services
+	// An example is the list of models, which also has those of other services.
 	usesNoTokens := extra.BeforeProxy != nil && r.ContentLength == 0
 	if !d.Pass {
-		mayAvoidBudget := where.service() != "" && (usesNoTokens || slices.ContainsFunc(chain.Source.Steps[index:], isUnconditionalLLM))
+		// A later llm may choose another service. If it does not, its reservation fails.
+		mayAvoidBudget := where.service() != "" &&
+			(usesNoTokens || slices.ContainsFunc(chain.Source.Steps[index:], isUnconditionalLLM))
 		if !mayAvoidBudget {
 			return reject(d)
 		}
 	}
-	state.Limited, extra.Budgets = false, append(extra.Budgets, request.Budget{
-		Limiter: l.env.Limiter, Claim: claim, Entry: l.billingEntry(r, where, rule), Service: where.service(), Reject: reject,
-		Count: l.Count,
+
+	state.Limited = false
+	extra.Budgets = append(extra.Budgets, request.Budget{
+		Limiter: l.env.Limiter,
+		Claim:   claim,
+		Entry:   l.billingEntry(r, where, rule),
+		Service: where.service(),
+		Reject:  reject,
+		Count:   l.Count,
 	})
 	if l.Count == ratelimit.Cost {
 		state.Script.SetVeto(func(out *http.Request) error { return requirePrice(state, out) })

@@ -37,11 +37,11 @@ var addressPlaceholders = []string{"http.vars.client_ip", "http.request.remote.h
 func clientOf(r *http.Request, repl *caddy.Replacer, by string, countsUsers bool) client {
 	if countsUsers {
 		if id := request.IdentityOf(r); id.Subject != "" {
-			return client{byUser, id.FormerClient(), id.Key()}
+			return client{kind: byUser, id: id.FormerClient(), user: id.Key()}
 		}
 	} else if text := expandBy(repl, by); text != "" {
 		if by == defaultBy {
-			return client{byValue, text, request.IdentityOf(r).Key()}
+			return client{kind: byValue, id: text, user: request.IdentityOf(r).Key()}
 		}
 		return client{kind: byValue, id: text}
 	}

@@ -92,8 +92,11 @@ func (l *RateLimit) UnmarshalJSON(data []byte) error {
 //	}
 func (l *RateLimit) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return options.Block(d, map[string]func() error{
-		"limit": options.Int(d, &l.Limit), "by": options.String(d, &l.By), "burst": options.Int(d, &l.Burst),
-		"name": options.String(d, &l.Name), "timezone": options.String(d, &l.Timezone),
+		"limit":    options.Int(d, &l.Limit),
+		"by":       options.String(d, &l.By),
+		"burst":    options.Int(d, &l.Burst),
+		"name":     options.String(d, &l.Name),
+		"timezone": options.String(d, &l.Timezone),
 		"window": func() error {
 			if d.NextArg() {
 				if ratelimit.IsPeriod(d.Val()) {
@@ -104,7 +107,8 @@ func (l *RateLimit) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 			}
 			return options.Duration(d, &l.Window)()
 		},
-		"plan": planOption(d, &l.Plans), "skip_gateway_errors": options.Flag(&l.SkipGatewayErrors),
+		"plan":                planOption(d, &l.Plans),
+		"skip_gateway_errors": options.Flag(&l.SkipGatewayErrors),
 	}, "plan")
 }
 

@@ -19,7 +19,7 @@ type place struct {
 }
 
 func placeOf(chain *gateway.Chain, index int) place {
-	return place{chain.Users[index], chain.Steps[index].When, chain.IDs[index]}
+	return place{owner: chain.Users[index], when: chain.Steps[index].When, step: chain.IDs[index]}
 }
 
 // currentPlace returns the place of the step that is running.
@@ -91,7 +91,8 @@ func (l *RateLimit) claim(where place, cl client, rule limitRule) (ratelimit.Cla
 		return claim, key
 	}
 	if l.countsByPosition() {
-		claim.Key, claim.Also = l.positionKey(where.step, cl), append(also, key)
+		claim.Key = l.positionKey(where.step, cl)
+		claim.Also = append(also, key)
 	}
 	for _, step := range l.env.Limiter.AppendPositions(make([]string, 0, 2), l.key(where, client{})) {
 		if former := l.positionKey(step, cl); former != claim.Key {

@@ -31,8 +31,9 @@ func QuotasOf(limiter *ratelimit.Limiter, table *gateway.Table) map[string]Quota
 	all := map[string]Quotas{}
 	known := map[identity]*sharedUse{}
 	for u := range limitUses(limiter, table) {
-		if _, ok := u.clientOfConsumer(&resource.Consumer{Name: "any"}); !ok ||
-			(u.Period == "" && time.Duration(u.Window) < ratelimit.MinQuota) {
+		_, perConsumer := u.clientOfConsumer(&resource.Consumer{Name: "any"})
+		isShortWindow := u.Period == "" && time.Duration(u.Window) < ratelimit.MinQuota
+		if !perConsumer || isShortWindow {
 			continue
 		}
 		id := identity{u.key(u.place, client{}), u.RateLimit}
@@ -60,7 +61,8 @@ func (qs Quotas) Near(consumer *resource.Consumer) (near []ratelimit.Quota) {
 		rule := u.ruleOf(consumer.Plan)
 		claim, _ := u.claim(u.place, cl, rule)
 		claim.Mode = u.peekMode()
-		if used := u.env.Limiter.Decide(&claim).Used; used == 0 || float64(used) < nearShare*float64(rule.Limit()) {
+		used := u.env.Limiter.Decide(&claim).Used
+		if used == 0 || float64(used) < nearShare*float64(rule.Limit()) {
 			continue
 		}
 		quota := u.quota(claim)

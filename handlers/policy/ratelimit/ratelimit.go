@@ -219,19 +219,21 @@ func (l *RateLimit) newRule(field string, limit int) (r limitRule, err error) {
 	case ratelimit.Cost: // the headers allow only integers
 		unit = `;qu="cost-millionths"`
 		r.budget = fmt.Sprintf("cost budget of %d", limit)
-		maxLimit = maxLimit / ratelimit.Million
+		maxLimit /= ratelimit.Million
 		scale = ratelimit.Million
 	}
 	if limit < 1 || limit > maxLimit {
 		return r, fmt.Errorf("%s must be from 1 to %d, not %d", field, maxLimit, limit)
 	}
 	if l.calendar != nil {
-		r.Rule, r.name = l.calendar.Rule(limit*scale), fmt.Sprintf(`"%d/%s"`, limit, l.Period)
+		r.Rule = l.calendar.Rule(limit * scale)
+		r.name = fmt.Sprintf(`"%d/%s"`, limit, l.Period)
 		r.policy = fmt.Sprintf("%s;q=%d%s;w=", r.name, r.Limit(), unit)
 		return r, nil
 	}
 	window := time.Duration(l.Window)
-	r.Rule, r.name = ratelimit.NewRule(limit*scale, l.Burst, window), fmt.Sprintf(`"%d/%ss"`, limit, formatSeconds(window))
+	r.Rule = ratelimit.NewRule(limit*scale, l.Burst, window)
+	r.name = fmt.Sprintf(`"%d/%ss"`, limit, formatSeconds(window))
 	r.policy = fmt.Sprintf("%s;q=%d%s;w=%s", r.name, r.Limit(), unit, formatSeconds(window))
 	return r, nil
 }
@@ -239,5 +241,6 @@ func (l *RateLimit) newRule(field string, limit int) (r limitRule, err error) {
 // AdjustTraits implements [policy.TraitsAdjuster].
 func (l *RateLimit) AdjustTraits(t *policy.Traits) {
 	t.NeedsIdentity = len(l.Plans) > 0 || strings.Contains(l.By, "{http.auth.user.")
-	t.Level, t.NeedsUsage = max(t.Level, l.level), l.isBudget()
+	t.Level = max(t.Level, l.level)
+	t.NeedsUsage = l.isBudget()
 }

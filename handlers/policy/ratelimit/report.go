@@ -89,9 +89,12 @@ func (r *report) rowsOfConsumer(c *resource.Consumer) []ratelimit.PeriodUsage {
 		t, used := byItem[q.item]
 		switch {
 		case r.current && (used || q.afterKeyAuth):
-			t.Entry, t.Period = q.entryOf(c.Name, c.Plan), cmp.Or(t.Period, q.period)
+			t.Entry = q.entryOf(c.Name, c.Plan)
+			t.Period = cmp.Or(t.Period, q.period)
 		case !used && q.afterKeyAuth && c.CreatedAt.Before(q.period.End):
-			t.Consumer, t.Item, t.Period = c.Name, q.item, q.period
+			t.Consumer = c.Name
+			t.Item = q.item
+			t.Period = q.period
 			if c.UpdatedAt.Before(q.period.End) {
 				t.Entry = q.entryOf(c.Name, c.Plan)
 			}
@@ -105,9 +108,11 @@ func (r *report) rowsOfConsumer(c *resource.Consumer) []ratelimit.PeriodUsage {
 
 // remainingRows yields the consumers that were not listed, and then users.
 func (r *report) remainingRows(yield func(ratelimit.PeriodUsage) bool) {
-	for _, account := range slices.SortedFunc(maps.Keys(r.totals), func(a, b ratelimit.Account) int {
+	accounts := slices.SortedFunc(maps.Keys(r.totals), func(a, b ratelimit.Account) int {
 		return cmp.Or(cmp.Compare(a.Issuer, b.Issuer), cmp.Compare(a.User, b.User), cmp.Compare(a.Consumer, b.Consumer))
-	}) {
+	})
+
+	for _, account := range accounts {
 		if r.listed[account.Consumer] {
 			continue
 		}

@@ -70,7 +70,8 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 
 // addHeaders adds the headers for a decision, and returns its item of RateLimit.
 func (l *RateLimit) addHeaders(header http.Header, rule limitRule, d ratelimit.Decision) string {
-	quota, remaining := rule.policy, rule.remainingItem(d)
+	quota := rule.policy
+	remaining := rule.remainingItem(d)
 	if l.calendar != nil {
 		quota += formatSeconds(l.calendar.Length())
 	}
@@ -107,9 +108,11 @@ func (l *RateLimit) decideCounted(r *http.Request, claim *ratelimit.Claim, where
 // RetryAfter implements [policy.Throttler].
 func (l *RateLimit) RetryAfter(r *http.Request) time.Duration {
 	where, cl, rule := l.classify(r)
-	if state := request.StateOf(r); l.isBudget() &&
-		(!state.ServedBy(where.service()) || (where.service() != "" && skippedLLM(state))) {
-		return 0
+	if state := request.StateOf(r); l.isBudget() {
+		// The budget of a service does not apply if another service has served the request, or might have.
+		if !state.ServedBy(where.service()) || (where.service() != "" && skippedLLM(state)) {
+			return 0
+		}
 	}
 	claim, key := l.claim(where, cl, rule)
 	claim.Mode = l.peekMode()

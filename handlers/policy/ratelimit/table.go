@@ -37,13 +37,13 @@ func limitUses(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[limitU
 				}
 				l, known := decoded[string(step.Options)]
 				if !known {
-					if handler, _, err := Spec().Decode(env, step.Options); err == nil &&
-						handler.(*RateLimit).prepare() == nil {
+					handler, _, err := Spec().Decode(env, step.Options)
+					if err == nil && handler.(*RateLimit).prepare() == nil {
 						l = handler.(*RateLimit)
 					}
 					decoded[string(step.Options)] = l
 				}
-				if l != nil && !yield(limitUse{l, placeOf(chain, i), afterKeyAuth}) {
+				if l != nil && !yield(limitUse{RateLimit: l, place: placeOf(chain, i), afterKeyAuth: afterKeyAuth}) {
 					return
 				}
 			}
@@ -113,10 +113,10 @@ func Usage(
 // clientOfConsumer returns the client that a consumer's requests have, unless that depends on more than the consumer.
 func (l *RateLimit) clientOfConsumer(c *resource.Consumer) (client, bool) {
 	if l.countsUsers() {
-		return client{byUser, c.Name, identity.ConsumerKey(c.Name)}, true
+		return client{kind: byUser, id: c.Name, user: identity.ConsumerKey(c.Name)}, true
 	}
 	if l.By == defaultBy {
-		return client{byValue, c.Name, identity.ConsumerKey(c.Name)}, true
+		return client{kind: byValue, id: c.Name, user: identity.ConsumerKey(c.Name)}, true
 	}
 	text := strings.NewReplacer(defaultBy, c.Name, "{http.auth.user.plan}", c.Plan).Replace(l.By)
 	return client{kind: byValue, id: text}, strings.Contains(l.By, defaultBy) && !strings.Contains(text, "{")
