@@ -36,12 +36,14 @@ func Load(t testing.TB, name, options string, secrets Secrets) (policy.Handler, 
 	if !ok {
 		t.Fatalf("the policy %q is not registered", name)
 	}
+
 	handler, _, err := spec.Decode(
 		&policy.Env{Secrets: secrets, Limiter: ratelimit.New(), Values: new(sync.Map)}, []byte(options),
 	)
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := caddy.NewContext(caddy.Context{Context: t.Context()})
 	t.Cleanup(func() {
 		defer cancel()
@@ -51,12 +53,14 @@ func Load(t testing.TB, name, options string, secrets Secrets) (policy.Handler, 
 			}
 		}
 	})
+
 	if provisioner, ok := handler.(caddy.Provisioner); ok {
 		err = provisioner.Provision(ctx)
 	}
 	if validator, ok := handler.(caddy.Validator); ok && err == nil {
 		err = validator.Validate()
 	}
+
 	if option, ok := err.(*resource.FieldError); ok { //nolint:errorlint // a wrapped one is not about an option
 		err = policy.OptionError(name+"."+option.Field, "%s", option.Problem)
 	}
@@ -82,10 +86,13 @@ func Serve(r *http.Request, handlers ...policy.Handler) Result {
 	result := Result{
 		ResponseRecorder: httptest.NewRecorder(), Counts: map[string]uint64{}, Placeholders: caddy.NewReplacer(),
 	}
+
 	r = caddyhttp.PrepareRequest(r, result.Placeholders, result.ResponseRecorder, new(caddyhttp.Server))
 	state := request.StateOf(r)
 	state.Namespace = resource.DefaultNamespace
 	state.Stats = new(gateway.RouteStats)
+
+	// chainFrom returns a handler that runs handlers[i:], and then the upstream.
 	var chainFrom func(i int) caddyhttp.HandlerFunc
 	chainFrom = func(i int) caddyhttp.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) error {
@@ -98,10 +105,12 @@ func Serve(r *http.Request, handlers ...policy.Handler) Result {
 			return nil
 		}
 	}
+
 	if err := chainFrom(0)(result.ResponseRecorder, r); err != nil {
 		result.Reason = request.Reason(err)
 		result.WriteHeader(request.StatusOf(err))
 	}
+
 	for series, count := range state.Stats.Counters() {
 		result.Counts[series.Counter+"/"+series.Label] = count
 	}

@@ -18,7 +18,7 @@ import (
 // isBudget reports whether the limit counts what llm reports after the response.
 func (l *RateLimit) isBudget() bool { return l.Count == ratelimit.Tokens || l.Count == ratelimit.Cost }
 
-// peekMode is the mode of a claim that decides without counting.
+// peekMode returns the mode of a claim that decides without counting.
 func (l *RateLimit) peekMode() ratelimit.Mode {
 	if l.isBudget() {
 		return ratelimit.Below
@@ -26,6 +26,7 @@ func (l *RateLimit) peekMode() ratelimit.Mode {
 	return ratelimit.Peek
 }
 
+// checkCount validates the option count.
 func (l *RateLimit) checkCount() error {
 	switch {
 	case l.Count == "" || l.Count == "requests":
@@ -43,7 +44,8 @@ func (l *RateLimit) checkCount() error {
 	return nil
 }
 
-// service returns the service that lists a limit, or "".
+// service returns the name of the service whose steps include the limit, or "" if it belongs to another kind of
+// resource.
 func (p place) service() string {
 	if p.owner.Kind == "service" {
 		return p.owner.Name
@@ -59,14 +61,15 @@ func skippedLLM(state *request.State) bool {
 		})
 }
 
-// serveBudget admits a request while the count is below the limit. The policy llm reserves its use after the last step,
-// and [request.State.Charge] charges it.
+// serveBudget admits a request while the count is below the limit. It only registers the budget: the policy llm
+// reserves tokens against it after the last step, and [request.State.Charge] charges it.
 func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	where, cl, rule := l.classify(r)
 	state := request.StateOf(r)
 	if !state.ServedBy(where.service()) {
 		return next.ServeHTTP(w, r)
 	}
+
 	claim, _ := l.claim(where, cl, rule)
 	claim.Mode = ratelimit.Below
 	chain := state.Chain
@@ -75,16 +78,20 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 	d := rehearsal.Decide(r.Context(), l.env.Limiter, &claim)
 	itemIndex := len(header["Ratelimit"])
 	l.addHeaders(header, rule, ratelimit.Decision{Pass: true, Left: d.Left, More: d.More})
+
+	// reject is also called later, if a reservation fails. If d.Pass is true, the budget is not used up but reserved.
 	reject := func(d ratelimit.Decision) error {
 		reason := "is used up; try again at " + clock.Now().Add(d.More).Round(time.Second).UTC().Format(time.RFC3339)
 		if d.Pass {
 			d = ratelimit.Decision{More: time.Second}
 			reason = "is reserved for requests in progress; try again when they have ended, or lower their max_tokens"
 		}
+
 		if items := header["Ratelimit"]; itemIndex < len(items) {
 			items[itemIndex] = rule.remainingItem(d)
 		}
 		header["Retry-After"] = []string{formatSeconds(d.More)}
+
 		state.Limited = true
 		if chain != nil {
 			state.Enter(chain, index)
@@ -114,6 +121,7 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 		Reject:  reject,
 		Count:   l.Count,
 	})
+
 	if l.Count == ratelimit.Cost {
 		state.Script.SetVeto(func(out *http.Request) error { return requirePrice(state, out) })
 	}
@@ -123,8 +131,9 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 // requirePrice rejects a request that could use a model without being charged to its cost budgets.
 func requirePrice(state *request.State, r *http.Request) error {
 	limited := slices.ContainsFunc(state.Budgets(), func(b request.Budget) bool { return b.Count == ratelimit.Cost })
-	// llm, which sets BeforeProxy, has rejected WebSockets but accepts an offer of h2c.
+	// BeforeProxy shows that llm has run. It rejects WebSockets, so an Upgrade header is then only an offer of h2c.
 	onlyReads := r.ContentLength == 0 && (r.Header["Upgrade"] == nil || state.Extra().BeforeProxy != nil)
+
 	switch priced := state.Extra().Priced; {
 	case !limited:
 	case priced != nil && !priced(r):

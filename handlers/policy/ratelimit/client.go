@@ -15,13 +15,13 @@ import (
 
 // A client is part of the keys that are saved and sent to other nodes: its kind and ID must not change.
 
-// client is whose requests count together.
+// client identifies the requests that count together.
 type client struct {
 	kind, id string
 	user     identity.Key // if it is set, kind and id name only the counter of releases up to 0.5.0
 }
 
-// The kinds of clients.
+// The kinds of clients. They also appear in messages.
 const (
 	byValue   = "this client"
 	byUser    = "this user"
@@ -46,16 +46,16 @@ func clientOf(r *http.Request, repl *caddy.Replacer, by string, countsUsers bool
 		return client{kind: byValue, id: text}
 	}
 
-	address, _, _ := strings.Cut(policy.ClientIP(r), "%")
+	address, _, _ := strings.Cut(policy.ClientIP(r), "%") // without the IPv6 zone
 	address = unmap(address)
 	if addr, err := netip.ParseAddr(address); err == nil && addr.Is6() {
-		network, _ := addr.Prefix(64) // the least that one client has
+		network, _ := addr.Prefix(64) // one client has at least a /64
 		address = network.String()
 	}
 	return client{kind: byAddress, id: address}
 }
 
-// expandBy returns the value of by.
+// expandBy replaces the placeholders in the option by. IPv4-mapped addresses become IPv4.
 func expandBy(repl *caddy.Replacer, by string) string {
 	text, _ := repl.ReplaceFunc(by, func(placeholder string, value any) (any, error) { // only the function could fail
 		if slices.Contains(addressPlaceholders, placeholder) {

@@ -95,7 +95,7 @@ func (c *Concurrency) Provision(ctx caddy.Context) error {
 		return fmt.Errorf("by: %w", err)
 	}
 
-	// A step is known by its resource, so its counts survive a new limit. A directive has only its options.
+	// A step is identified by its resource, so its counts survive a new limit. A directive has only its options.
 	c.id = c.By
 	if c.env.Site {
 		c.id = fmt.Sprintf("%d %v %s", c.Limit, c.Plans, c.By)
@@ -172,6 +172,7 @@ func (c *Concurrency) key(state *request.State, cl client) (key ratelimit.Key) {
 	return key
 }
 
+// limitOf returns the limit for the plan of the request's user.
 func (c *Concurrency) limitOf(repl *caddy.Replacer) int {
 	if len(c.Plans) == 0 {
 		return c.Limit
@@ -203,7 +204,7 @@ type slots struct {
 
 func newSlots() *slots { return &slots{seed: maphash.MakeSeed(), taken: map[ratelimit.Key]int{}} }
 
-// take counts a request, unless there are limit already.
+// take counts a request and returns true, unless limit requests are already in flight.
 func (s *slots) take(key ratelimit.Key, limit int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

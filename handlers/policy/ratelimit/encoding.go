@@ -46,6 +46,7 @@ func (l *RateLimit) UnmarshalJSON(data []byte) error {
 	if err := resource.StrictJSON(data, &in); err != nil {
 		return err
 	}
+
 	var period string
 	if json.Unmarshal(in.Window, &period) == nil && ratelimit.IsPeriod(period) {
 		l.Period = period
@@ -59,10 +60,13 @@ func (l *RateLimit) UnmarshalJSON(data []byte) error {
 			l.level = state.LevelAccess
 		}
 	}
-	var present struct { // an older node rejects them even if they are empty
+
+	// Find the feature level that the options need. An older node rejects a new option even if it is empty.
+	var present struct {
 		Name, Timezone, Count json.RawMessage
 		SkipGatewayErrors     json.RawMessage `json:"skip_gateway_errors"`
 	}
+
 	if json.Unmarshal(data, &present) == nil && (present.Name != nil || present.Timezone != nil || l.Period != "") {
 		l.level = state.LevelQuotas
 	}

@@ -11,8 +11,12 @@ import (
 )
 
 // Keys are saved and sent to other nodes: what this file puts into them must not change.
+//
+// Older releases, which use the limiter's format 2, key a counter by its position: the ID of its step in a chain. Newer
+// ones key it by the resource that owns the limit.
 
-// place is where a limit is used. It is empty on a site.
+// place is where a limit is used: the resource that lists it, and the condition and ID of its step. It is empty on a
+// site.
 type place struct {
 	owner      resource.Key
 	when, step string
@@ -30,9 +34,11 @@ func currentPlace(state *request.State) place {
 	return placeOf(state.Chain.Source, int(state.Index))
 }
 
+// namespace returns the owner's namespace, or its name if the owner is a namespace.
 func (p place) namespace() string { return cmp.Or(p.owner.Namespace, p.owner.Name) }
 
-// countsUsers reports whether by has its default. Named limits share counters with those that write it out.
+// countsUsers reports whether the option by has its default. A named limit that spells the default out counts too, so
+// that it shares its counters with those that omit it.
 func (l *RateLimit) countsUsers() bool { return l.By == "" || (l.Name != "" && l.By == defaultBy) }
 
 // SharesCounters reports whether equal limits of other resources count together with this one.
@@ -41,6 +47,7 @@ func (l *RateLimit) SharesCounters() bool { return l.Name != "" }
 // key returns the key of a client's counter by its kind and ID. With the zero client, it identifies the limit.
 func (l *RateLimit) key(where place, cl client) ratelimit.Key { return l.keyOf(where, cl.kind, cl.id) }
 
+// keyOf returns the key of a counter. It begins with what identifies the limit: its name, its step or its owner.
 func (l *RateLimit) keyOf(where place, clientParts ...string) ratelimit.Key {
 	parts := make([]string, 0, 8)
 	switch {
@@ -54,12 +61,14 @@ func (l *RateLimit) keyOf(where place, clientParts ...string) ratelimit.Key {
 	return ratelimit.NewKey(append(parts, clientParts...)...)
 }
 
-// keys returns the counter in which a client counts now, and the other one in which a user may have counts.
+// keys returns the counter in which a client counts now. For a user, also has the counter under the other form of its
+// name, which may have counts too.
 func (l *RateLimit) keys(where place, cl client) (key ratelimit.Key, also []ratelimit.Key) {
 	former := l.key(where, cl)
 	if cl.user.Subject == "" {
 		return former, nil
 	}
+
 	key = l.keyOf(where, cl.user.Kind, cl.user.Issuer, cl.user.Subject)
 	if l.env.Limiter.UsesFormerNames() {
 		return former, []ratelimit.Key{key} // another node may learn first that the upgrade is complete
@@ -72,7 +81,7 @@ func (l *RateLimit) positionKey(step string, cl client) ratelimit.Key {
 	return ratelimit.NewKey(step, l.id, cl.kind, cl.id)
 }
 
-// supportsPosition reports whether format 2 can run the limit as a step.
+// supportsPosition reports whether nodes of format 2 can run the limit as a step.
 func (l *RateLimit) supportsPosition() bool {
 	return !l.env.Site && l.Name == "" && l.Period == "" && !l.isBudget()
 }
@@ -80,20 +89,25 @@ func (l *RateLimit) supportsPosition() bool {
 // countsByPosition reports whether requests must be counted where nodes of format 2 look for them.
 func (l *RateLimit) countsByPosition() bool { return l.supportsPosition() && l.env.Limiter.Mixed() }
 
-// claim returns the claim of one request, and the first result of keys.
+// claim returns the claim of one request, and the client's key as keys returns it. The claim has another key while
+// requests are counted by position.
 func (l *RateLimit) claim(where place, cl client, rule limitRule) (ratelimit.Claim, ratelimit.Key) {
 	key, also := l.keys(where, cl)
 	claim := ratelimit.Claim{Key: key, Also: also, Rule: rule.Rule, Cost: 1, Pool: l.pool}
 	if cl.kind == byAddress {
 		claim.Pool = ratelimit.Addresses
 	}
+
 	if !l.supportsPosition() || !l.env.Limiter.HasPositions() {
 		return claim, key
 	}
+
 	if l.countsByPosition() {
 		claim.Key = l.positionKey(where.step, cl)
 		claim.Also = append(also, key)
 	}
+
+	// The counters of the limit's earlier positions may still have counts.
 	for _, step := range l.env.Limiter.AppendPositions(make([]string, 0, 2), l.key(where, client{})) {
 		if former := l.positionKey(step, cl); former != claim.Key {
 			claim.Also = append(claim.Also, former)

@@ -9,7 +9,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// nearShare is the part of a limit from which a consumer is near it.
+// nearShare is the share of a limit that a consumer must have used to count as near it.
 const nearShare = 0.8
 
 // Quotas are the limits of a namespace that [Usage] lists, prepared to check many consumers. They are for the dgate
@@ -28,6 +28,7 @@ func QuotasOf(limiter *ratelimit.Limiter, table *gateway.Table) map[string]Quota
 		key     ratelimit.Key
 		options *RateLimit
 	}
+
 	all := map[string]Quotas{}
 	known := map[identity]*sharedUse{}
 	for u := range limitUses(limiter, table) {
@@ -36,6 +37,7 @@ func QuotasOf(limiter *ratelimit.Limiter, table *gateway.Table) map[string]Quota
 		if !perConsumer || isShortWindow {
 			continue
 		}
+
 		id := identity{u.key(u.place, client{}), u.RateLimit}
 		if known[id] == nil {
 			known[id] = &sharedUse{limitUse: u}
@@ -43,6 +45,7 @@ func QuotasOf(limiter *ratelimit.Limiter, table *gateway.Table) map[string]Quota
 		}
 		known[id].owners = append(known[id].owners, u.owner.Kind+" "+u.owner.Name)
 	}
+
 	for _, u := range known {
 		slices.Sort(u.owners)
 		u.owners = slices.Compact(u.owners)
@@ -65,6 +68,7 @@ func (qs Quotas) Near(consumer *resource.Consumer) (near []ratelimit.Quota) {
 		if used == 0 || float64(used) < nearShare*float64(rule.Limit()) {
 			continue
 		}
+
 		quota := u.quota(claim)
 		quota.Of = u.owners
 		near = append(near, *quota)

@@ -1,7 +1,13 @@
 // Package ratelimit implements the policies that limit what a client may use: rate-limit and concurrency.
 //
-// Both tell clients apart as in client.go. concurrency.go has all else of that policy. Of rate-limit, ratelimit.go has
-// the options, serve.go counts requests, budget.go tokens and cost, and totals.go what is billed.
+// Both identify clients as in client.go. The rest of concurrency is in concurrency.go. The files of rate-limit are:
+//
+//   - ratelimit.go, encoding.go and lint.go: the options
+//   - key.go: the keys of counters
+//   - serve.go: limits on requests
+//   - budget.go: limits on tokens and cost
+//   - totals.go: what is billed
+//   - table.go, report.go and nearquota.go: reports on the limits of a routing table, for the dgate app
 package ratelimit
 
 import (
@@ -67,18 +73,19 @@ type RateLimit struct {
 	// upstream is down. An upstream's own error responses count. Default: they all count.
 	SkipGatewayErrors bool `json:"skip_gateway_errors,omitempty"`
 
-	// From decoding.
+	// UnmarshalJSON sets these.
 	level     int
 	warnings  lint.Findings
 	windowErr error
 
-	env         *policy.Env
-	windowText  string // in messages
-	measure     string // in keys: the window, and the unit unless that is requests
-	id          string // the options that identify counters
-	calendar    *ratelimit.Calendar
-	isBilled    bool           // whether it is a calendar quota of each user, which has totals
-	pool        ratelimit.Pool // of the counters for values of By
+	env        *policy.Env
+	windowText string // the window as messages show it
+	measure    string // part of keys: the window, and the unit unless that is requests
+	id         string // the options that identify counters
+	calendar   *ratelimit.Calendar
+	isBilled   bool           // whether it is a calendar quota of each user, which has totals
+	pool       ratelimit.Pool // the pool that holds the counters for values of By
+
 	defaultRule limitRule
 	plans       map[string]limitRule
 }
@@ -86,8 +93,8 @@ type RateLimit struct {
 // limitRule is a limit with its header values.
 type limitRule struct {
 	ratelimit.Rule
-	name, policy string // for a calendar period, policy ends before its length
-	budget       string // in messages
+	name, policy string // for the headers; for a calendar period, policy lacks the period's length
+	budget       string // describes a budget in messages
 }
 
 const policyName = "rate-limit"
@@ -125,6 +132,7 @@ func (l *RateLimit) prepare() (err error) {
 	if !validName.MatchString(l.Name) {
 		return policy.OptionError("name", "must have at most 64 letters, digits, dots, hyphens and underscores")
 	}
+
 	if err := cmp.Or(l.checkCount(), l.prepareWindow()); err != nil {
 		return err
 	}
@@ -133,9 +141,11 @@ func (l *RateLimit) prepare() (err error) {
 			"skip_gateway_errors", "is only for a quota of requests with the window day, week or month: remove it",
 		)
 	}
+
 	if err := l.prepareKey(); err != nil {
 		return err
 	}
+
 	if l.defaultRule, err = l.newRule("limit", l.Limit); err != nil {
 		return err
 	}
@@ -148,10 +158,12 @@ func (l *RateLimit) prepare() (err error) {
 	return nil
 }
 
+// prepareWindow validates the options window, timezone and burst, and sets windowText and calendar.
 func (l *RateLimit) prepareWindow() (err error) {
 	if invalid, ok := errors.AsType[*resource.FieldError](l.windowErr); ok {
 		return policy.OptionError("window", "%s; the calendar periods are day, week and month", invalid.Problem)
 	}
+
 	window := time.Duration(l.Window)
 	l.windowText = cmp.Or(l.Period, window.String())
 	switch {
@@ -179,21 +191,26 @@ func (l *RateLimit) prepareWindow() (err error) {
 	return nil
 }
 
+// prepareKey validates the option by, and sets the fields that identify the limit's counters.
 func (l *RateLimit) prepareKey() error {
 	l.By = options.ExpandShorthands(l.By)
 	if err := options.CheckPlaceholders(l.By); !l.env.Site && err != nil {
 		return fmt.Errorf("by: %w", err)
 	}
+
 	l.measure = l.windowText
 	if l.isBudget() {
 		l.measure += "/" + l.Count
 	}
+
 	_, perUser := l.clientOfConsumer(&resource.Consumer{Name: "any", Plan: "any"})
 	l.isBilled = perUser && l.calendar != nil && !l.env.Site
+
 	l.id = l.measure + " " + l.By
 	if l.env.Site {
 		l.id = fmt.Sprint(l.id, l.Limit, l.Burst, l.Plans)
 	}
+
 	switch {
 	case !policyinfo.Placeholder.MatchString(l.By), strings.Contains(l.By, "{http.auth.user."):
 		l.pool = ratelimit.Users
@@ -205,6 +222,7 @@ func (l *RateLimit) prepareKey() error {
 	return nil
 }
 
+// newRule validates a limit, and returns its rule. field is the option's name in messages.
 func (l *RateLimit) newRule(field string, limit int) (r limitRule, err error) {
 	maxLimit := ratelimit.MaxLimit
 	scale := 1
@@ -222,15 +240,18 @@ func (l *RateLimit) newRule(field string, limit int) (r limitRule, err error) {
 		maxLimit /= ratelimit.Million
 		scale = ratelimit.Million
 	}
+
 	if limit < 1 || limit > maxLimit {
 		return r, fmt.Errorf("%s must be from 1 to %d, not %d", field, maxLimit, limit)
 	}
+
 	if l.calendar != nil {
 		r.Rule = l.calendar.Rule(limit * scale)
 		r.name = fmt.Sprintf(`"%d/%s"`, limit, l.Period)
 		r.policy = fmt.Sprintf("%s;q=%d%s;w=", r.name, r.Limit(), unit)
 		return r, nil
 	}
+
 	window := time.Duration(l.Window)
 	r.Rule = ratelimit.NewRule(limit*scale, l.Burst, window)
 	r.name = fmt.Sprintf(`"%d/%ss"`, limit, formatSeconds(window))

@@ -19,7 +19,7 @@ type billedQuota struct {
 	limitUse
 	item   ratelimit.Item
 	period ratelimit.Period
-	limits []*RateLimit // that share the counter
+	limits []*RateLimit // the limits that share the counter
 }
 
 // limit returns the highest limit of a plan.
@@ -30,6 +30,7 @@ func (q *billedQuota) limit(plan string) (highest int) {
 	return highest
 }
 
+// entryOf returns the entry under which a consumer's use of the quota is totaled.
 func (q *billedQuota) entryOf(consumer, plan string) ratelimit.Entry {
 	return ratelimit.Entry{
 		Namespace: q.namespace(), Account: ratelimit.Account{Consumer: consumer}, Item: q.item, Plan: plan,
@@ -59,23 +60,27 @@ func ReportIn(
 	if r.current || span.Previous {
 		r.quotas = billedQuotas(limiter, table, now, span.Previous)[namespace]
 	}
+
 	totals, gaps := limiter.Totals(namespace, now, span)
 	for _, t := range totals {
 		r.totals[t.Account] = append(r.totals[t.Account], t)
 	}
+
 	if len(totals) == 0 {
 		return adminapi.UsageReport{Of: r.rowsOfConsumer, Gaps: gaps}
 	}
 	return adminapi.UsageReport{Of: r.rowsOfConsumer, Rest: r.remainingRows, Gaps: gaps}
 }
 
+// report has the data of one call of [ReportIn].
 type report struct {
 	quotas  []*billedQuota
 	totals  map[ratelimit.Account][]ratelimit.Total
-	listed  map[string]bool // the consumers that exist
-	current bool
+	listed  map[string]bool // the consumers whose rows have been requested
+	current bool            // whether the report is for the current period
 }
 
+// rowsOfConsumer returns the rows of an existing consumer, including the quotas that it has not used.
 func (r *report) rowsOfConsumer(c *resource.Consumer) []ratelimit.PeriodUsage {
 	r.listed[c.Name] = true
 	byItem := map[ratelimit.Item]ratelimit.Total{}
@@ -85,6 +90,7 @@ func (r *report) rowsOfConsumer(c *resource.Consumer) []ratelimit.PeriodUsage {
 		}
 		byItem[t.Item] = t
 	}
+
 	for _, q := range r.quotas {
 		t, used := byItem[q.item]
 		switch {
@@ -103,10 +109,11 @@ func (r *report) rowsOfConsumer(c *resource.Consumer) []ratelimit.PeriodUsage {
 		}
 		byItem[q.item] = t
 	}
+
 	return rowsOf(slices.Collect(maps.Values(byItem)))
 }
 
-// remainingRows yields the consumers that were not listed, and then users.
+// remainingRows yields the rows of the consumers that were not passed to rowsOfConsumer, and then those of users.
 func (r *report) remainingRows(yield func(ratelimit.PeriodUsage) bool) {
 	accounts := slices.SortedFunc(maps.Keys(r.totals), func(a, b ratelimit.Account) int {
 		return cmp.Or(cmp.Compare(a.Issuer, b.Issuer), cmp.Compare(a.User, b.User), cmp.Compare(a.Consumer, b.Consumer))
@@ -132,6 +139,7 @@ func rowsOf(totals []ratelimit.Total) (rows []ratelimit.PeriodUsage) {
 			cmp.Compare(a.Count, b.Count), cmp.Compare(a.By, b.By),
 		)
 	})
+
 	for _, t := range totals {
 		row := ratelimit.PeriodUsage{
 			Account: t.Account, Plan: t.Plan, Quota: t.Quota, Window: t.Window, Period: t.Period, Count: t.Count,
@@ -168,7 +176,8 @@ func CarryOver(limiter *ratelimit.Limiter, table *gateway.Table, plans map[resou
 	}
 }
 
-// billedQuotas lists each counter once, by namespace, with the highest of its limits.
+// billedQuotas returns the calendar quotas of a table by namespace. Limits that share a counter are listed once, with
+// the highest of them.
 func billedQuotas(
 	limiter *ratelimit.Limiter, table *gateway.Table, now time.Time, previous bool,
 ) map[string][]*billedQuota {
@@ -176,6 +185,7 @@ func billedQuotas(
 		namespace string
 		item      ratelimit.Item
 	}
+
 	known := map[identity]*billedQuota{}
 	for u := range limitUses(limiter, table) {
 		if !u.isBilled {
@@ -185,6 +195,7 @@ func billedQuotas(
 		if known[id] == nil {
 			known[id] = &billedQuota{limitUse: u, item: id.item}
 		}
+
 		q := known[id]
 		if !slices.Contains(q.limits, u.RateLimit) {
 			q.limits = append(q.limits, u.RateLimit)
@@ -194,6 +205,7 @@ func billedQuotas(
 			q.RateLimit = u.RateLimit
 		}
 	}
+
 	all := map[string][]*billedQuota{}
 	for id, q := range known {
 		q.period = q.calendar.Period(now, previous)

@@ -19,10 +19,12 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	if l.isBudget() {
 		return l.serveBudget(w, r, next)
 	}
+
 	ctx := r.Context()
 	state := request.StateOf(r)
 	where, cl, rule := l.classify(r)
 	claim, key := l.claim(where, cl, rule)
+
 	var d ratelimit.Decision
 	if state.Counted.Has(key) {
 		d = l.decideCounted(r, &claim, where, cl)
@@ -32,6 +34,7 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 		}
 		d = rehearsal.Decide(ctx, l.env.Limiter, &claim)
 	}
+
 	header := w.Header()
 	itemIndex := len(header["Ratelimit"])
 	remaining := l.addHeaders(header, rule, d)
@@ -43,6 +46,7 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 		)
 	}
 
+	// Bill the request when it has ended, unless it is refunded or an earlier step has the same counter.
 	earlier := state.Counted
 	refunded := false
 	if entry := l.billingEntry(r, where, rule); entry != nil && !earlier.Has(key) {
@@ -53,10 +57,12 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 			}
 		}()
 	}
+
 	state.Counted = &request.Counted{Key: key, Earlier: earlier}
 	err := next.ServeHTTP(w, r)
 	state.Counted = earlier
 
+	// A request that a later limit has rejected does not count.
 	refunded = state.Throttled(w, err) || (l.SkipGatewayErrors && state.FailedByGateway(w, err))
 	if refunded {
 		rehearsal.Refund(ctx, l.env.Limiter, d.Receipt)
@@ -68,7 +74,8 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	return err
 }
 
-// addHeaders adds the headers for a decision, and returns its item of RateLimit.
+// addHeaders adds the headers RateLimit-Policy, RateLimit and Retry-After for a decision. It returns the item that it
+// has added to RateLimit.
 func (l *RateLimit) addHeaders(header http.Header, rule limitRule, d ratelimit.Decision) string {
 	quota := rule.policy
 	remaining := rule.remainingItem(d)
@@ -89,6 +96,7 @@ func (l *RateLimit) decideCounted(r *http.Request, claim *ratelimit.Claim, where
 		claim.Also = nil // each step has its own counter
 		return rehearsal.Decide(r.Context(), l.env.Limiter, claim)
 	}
+
 	claim.Mode = ratelimit.Counted
 	d := rehearsal.Decide(r.Context(), l.env.Limiter, claim)
 	if !d.Pass {
@@ -97,6 +105,7 @@ func (l *RateLimit) decideCounted(r *http.Request, claim *ratelimit.Claim, where
 	if !d.Pass || l.Burst == 0 {
 		return d
 	}
+
 	burst := rehearsal.Decide(r.Context(), l.env.Limiter, l.burstClaim(claim, where, cl))
 	if !burst.Pass || burst.Left < d.Left {
 		return burst
@@ -114,11 +123,13 @@ func (l *RateLimit) RetryAfter(r *http.Request) time.Duration {
 			return 0
 		}
 	}
+
 	claim, key := l.claim(where, cl, rule)
 	claim.Mode = l.peekMode()
 	if request.StateOf(r).Counted.Has(key) && !l.countsByPosition() {
 		claim.Mode = ratelimit.Counted
 	}
+
 	wait := l.burstWait(r, &claim, where, cl)
 	if d := rehearsal.Decide(r.Context(), l.env.Limiter, &claim); !d.Pass {
 		return max(wait, d.More)
@@ -139,7 +150,7 @@ func (l *RateLimit) burstWait(r *http.Request, shared *ratelimit.Claim, where pl
 	return 0
 }
 
-// classify finds where the limit is running, and the client and the limit of a request.
+// classify returns where the limit is running, the client of a request, and the rule for its plan.
 func (l *RateLimit) classify(r *http.Request) (where place, cl client, rule limitRule) {
 	repl := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
 	if !l.env.Site {
@@ -161,7 +172,7 @@ func (r *limitRule) remainingItem(d ratelimit.Decision) string {
 	return r.name + ";r=" + strconv.Itoa(d.Left) + ";t=" + formatSeconds(d.More)
 }
 
-// formatSeconds rounds a duration up.
+// formatSeconds formats a duration as a number of seconds, rounded up.
 func formatSeconds(d time.Duration) string {
 	return strconv.FormatInt(int64((d+time.Second-1)/time.Second), 10)
 }

@@ -20,14 +20,14 @@ import (
 type limitUse struct {
 	*RateLimit
 	place
-	afterKeyAuth bool
+	afterKeyAuth bool // whether key-auth or auth comes earlier in the chain
 }
 
 // limitUses yields the valid limits in the chains of a table, in their order within each.
 func limitUses(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[limitUse] {
 	return func(yield func(limitUse) bool) {
 		env := &policy.Env{Limiter: limiter}
-		decoded := map[string]*RateLimit{}
+		decoded := map[string]*RateLimit{} // by options; nil if they are invalid
 		for _, chain := range table.Chains() {
 			afterKeyAuth := false
 			for i, step := range chain.Steps {
@@ -35,6 +35,7 @@ func limitUses(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[limitU
 				if step.Policy != policyName {
 					continue
 				}
+
 				l, known := decoded[string(step.Options)]
 				if !known {
 					handler, _, err := Spec().Decode(env, step.Options)
@@ -73,6 +74,7 @@ func Usage(
 		limit    int
 		timezone string
 	}
+
 	rows := map[row]*ratelimit.Quota{}
 	for u := range limitUses(limiter, table) {
 		cl, ok := u.clientOfConsumer(consumer)
@@ -80,13 +82,14 @@ func Usage(
 		if !ok || u.namespace() != consumer.Namespace || !isQuota {
 			continue
 		}
+
 		rule := u.ruleOf(consumer.Plan)
 		claim, key := u.claim(u.place, cl, rule)
 		id := row{key, rule.Limit(), u.Timezone}
 		if rows[id] == nil {
 			claim.Mode = u.peekMode()
 			if !u.afterKeyAuth && limiter.Decide(&claim).Used == 0 {
-				continue // unless a site authenticates, it counts addresses or the users of tokens
+				continue // unless a site authenticates, the limit counts addresses or the users of tokens
 			}
 			if reset {
 				limiter.Reset(&claim)
@@ -95,6 +98,7 @@ func Usage(
 		}
 		rows[id].Of = append(rows[id].Of, u.owner.Kind+" "+u.owner.Name)
 	}
+
 	all := make([]ratelimit.Quota, 0, len(rows))
 	for _, quota := range rows {
 		slices.Sort(quota.Of)
@@ -110,7 +114,8 @@ func Usage(
 	return all
 }
 
-// clientOfConsumer returns the client that a consumer's requests have, unless that depends on more than the consumer.
+// clientOfConsumer returns the client as which a consumer's requests count. It returns false if that depends on more
+// than the consumer.
 func (l *RateLimit) clientOfConsumer(c *resource.Consumer) (client, bool) {
 	if l.countsUsers() {
 		return client{kind: byUser, id: c.Name, user: identity.ConsumerKey(c.Name)}, true
@@ -118,15 +123,18 @@ func (l *RateLimit) clientOfConsumer(c *resource.Consumer) (client, bool) {
 	if l.By == defaultBy {
 		return client{kind: byValue, id: c.Name, user: identity.ConsumerKey(c.Name)}, true
 	}
+
 	text := strings.NewReplacer(defaultBy, c.Name, "{http.auth.user.plan}", c.Plan).Replace(l.By)
 	return client{kind: byValue, id: text}, strings.Contains(l.By, defaultBy) && !strings.Contains(text, "{")
 }
 
+// quota describes the limit and the current state of the claim's counter.
 func (u limitUse) quota(claim ratelimit.Claim) *ratelimit.Quota {
 	limit := claim.Rule.Limit()
 	if u.Period == "" {
 		claim.Rule = ratelimit.NewRule(limit, 0, time.Duration(u.Window)) // a burst does not change what remains
 	}
+
 	d := u.env.Limiter.Decide(&claim)
 	q := &ratelimit.Quota{
 		Name:      u.Name,
@@ -136,12 +144,15 @@ func (u limitUse) quota(claim ratelimit.Claim) *ratelimit.Quota {
 		Used:      d.Used,
 		Remaining: max(int64(limit)-d.Used, 0),
 	}
+
 	if u.isBudget() {
 		q.Count = u.Count
 	}
 	if u.Name == "" {
 		q.When = u.when
 	}
+
+	// Shorten 48h0m0s to 2d, and 1h0m0s to 1h.
 	switch window := time.Duration(u.Window); {
 	case u.Period != "":
 	case window%(24*time.Hour) == 0:
@@ -149,6 +160,7 @@ func (u limitUse) quota(claim ratelimit.Claim) *ratelimit.Quota {
 	case window%time.Hour == 0:
 		q.Window = strings.TrimSuffix(q.Window, "0m0s")
 	}
+
 	if d.More > 0 {
 		q.Reset = clock.Now().Add(d.More).Round(time.Second).UTC()
 	}

@@ -39,7 +39,8 @@ func (l *RateLimit) billingEntry(r *http.Request, where place, rule limitRule) *
 	}
 }
 
-// bill adds one request to a total. After llm, a limit runs once for each attempt, and only the first is billed.
+// bill adds one request to a total. A limit that comes after llm runs once for each attempt, and only the first is
+// billed.
 func (l *RateLimit) bill(state *request.State, key ratelimit.Key, entry *ratelimit.Entry) {
 	if extra := state.PeekExtra(); extra != nil {
 		if extra.Billed.Has(key) {
