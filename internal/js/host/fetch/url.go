@@ -13,8 +13,8 @@ import (
 )
 
 var (
-	errNoURL  = js.Errorf("expected an absolute one that begins with http:// or https://")
-	errScheme = js.Errorf("expected one that begins with http:// or https://")
+	errNotAbsolute = js.Errorf("expected an absolute one that begins with http:// or https://")
+	errScheme      = js.Errorf("expected one that begins with http:// or https://")
 )
 
 // notInURI matches the characters %, | and ^, which RFC 3986 forbids but the WHATWG URL parser may leave unescaped. It
@@ -28,14 +28,14 @@ func parseURL(raw string) (*url.URL, error) {
 	}
 	parsed, err := whatwg.Parse(raw)
 	if err != nil {
-		return nil, errNoURL
+		return nil, errNotAbsolute
 	}
 	if s := parsed.Scheme(); s != "http" && s != "https" {
 		return nil, errScheme
 	}
 	u, err := url.Parse(escapeReference(parsed.Href(false)))
 	if err != nil {
-		return nil, errNoURL
+		return nil, errNotAbsolute
 	}
 	return u, nil
 }

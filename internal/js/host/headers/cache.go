@@ -52,7 +52,7 @@ func (c *cache) prototype() *goja.Object {
 	switch {
 	case c.proto != nil:
 	case c.vm.Program().StandardObjects():
-		c.proto = c.headers().Prototype()
+		c.proto = c.headersClass().Prototype()
 	default:
 		c.proto = native.Iterable(c.vm, func(call goja.FunctionCall) goja.Value { return entries(c, call) })
 	}
@@ -83,8 +83,8 @@ func (c *cache) lower(name string) string {
 	return lower
 }
 
-// name validates and canonicalizes a header name.
-func (c *cache) name(what, name string) string {
+// checkName validates and canonicalizes a header name.
+func (c *cache) checkName(what, name string) string {
 	if !httpguts.ValidHeaderFieldName(name) {
 		c.vm.ThrowType("%s: %q is not a valid header name", what, name)
 	}
@@ -94,7 +94,7 @@ func (c *cache) name(what, name string) string {
 // Name returns v as a canonical header name, or throws a TypeError if v is invalid. The parameter "what" is the prefix
 // of the error message.
 func Name(vm *js.VM, what string, v goja.Value) string {
-	return cacheOf(vm).name(what, v.String())
+	return cacheOf(vm).checkName(what, v.String())
 }
 
 // Value converts v to a header value: one line, without whitespace at either end. It throws for a symbol.
@@ -128,8 +128,8 @@ func Line(s string) string {
 	}, s)
 }
 
-// values converts v to a list of header values. An array yields one value per element.
-func (c *cache) values(v goja.Value) []string {
+// toValues converts v to a list of header values. An array yields one value per element.
+func (c *cache) toValues(v goja.Value) []string {
 	obj, ok := v.(*goja.Object)
 	if !ok || jsjson.ClassName(obj) != "Array" {
 		return []string{Value(c.vm, v)}
@@ -152,7 +152,7 @@ func From(vm *js.VM, what string, v goja.Value) http.Header {
 	c := cacheOf(vm)
 	if view, ok := native.Data[*View](v); ok {
 		view.check()
-		for name := range view.h { // the copy may lose the mark Incoming
+		for name := range view.header { // the copy may lose the mark Incoming
 			view.noteRead(name)
 		}
 		return view.read().Clone()
@@ -167,15 +167,15 @@ func From(vm *js.VM, what string, v goja.Value) http.Header {
 			if !ok || native.Missing(pair.Get("0")) || pair.Get("1") == nil {
 				vm.ThrowType("%s: expected pairs of name and value", what)
 			}
-			name := c.name(what, pair.Get("0").String())
+			name := c.checkName(what, pair.Get("0").String())
 			h[name] = append(h[name], Value(vm, pair.Get("1")))
 			return true
 		})
 		return h
 	}
 	for _, key := range obj.Keys() {
-		name := c.name(what, key)
-		h[name] = append(h[name], c.values(obj.Get(key))...)
+		name := c.checkName(what, key)
+		h[name] = append(h[name], c.toValues(obj.Get(key))...)
 	}
 	return h
 }

@@ -13,22 +13,22 @@ import (
 
 // Global returns the global Headers.
 func Global() js.Global {
-	return js.Global{Name: "Headers", New: func(vm *js.VM) goja.Value { return cacheOf(vm).headers().Constructor }}
+	return js.Global{Name: "Headers", New: func(vm *js.VM) goja.Value { return cacheOf(vm).headersClass().Constructor }}
 }
 
 // Web binds the View to h and returns its JavaScript object, an instance of the standard Headers class. If an earlier
 // call of Web or Open has already created the object, Web returns that object and ignores vm.
 func (v *View) Web(vm *js.VM, h http.Header) *goja.Object {
 	if v.obj == nil {
-		v.c = cacheOf(vm)
-		v.web = true
-		v.obj = v.c.headers().Object(v)
+		v.cache = cacheOf(vm)
+		v.isStandard = true
+		v.obj = v.cache.headersClass().Object(v)
 	}
-	v.h = h
+	v.header = h
 	return v.obj
 }
 
-func (c *cache) headers() *native.Made {
+func (c *cache) headersClass() *native.Made {
 	if c.class == nil {
 		class := native.Class[*cache]{
 			Name: "Headers", Methods: webMethods, Iterator: "entries",
@@ -38,7 +38,7 @@ func (c *cache) headers() *native.Made {
 				if original, ok := native.Data[*View](init); ok {
 					original.copyHost(h)
 				}
-				return &View{c: c, web: true, h: h, Incoming: AreIncoming(init)}
+				return &View{cache: c, isStandard: true, header: h, Incoming: AreIncoming(init)}
 			},
 		}
 		c.class = class.Make(c.vm, c)
@@ -51,7 +51,7 @@ func (c *cache) headers() *native.Made {
 var webMethods = map[string]native.Method[*cache]{
 	"get": {Arity: 1, Call: func(c *cache, call goja.FunctionCall) goja.Value {
 		name := c.nameArg("headers.get", call)
-		v := c.of(call.This)
+		v := c.viewOf(call.This)
 		values := v.values(name)
 		if len(values) == 0 && !v.has(name) {
 			return goja.Null()
@@ -61,7 +61,7 @@ var webMethods = map[string]native.Method[*cache]{
 	"set": {Arity: 2, Call: func(c *cache, call goja.FunctionCall) goja.Value {
 		name := c.nameArg("headers.set", call)
 		value := c.webValue("set", call)
-		c.of(call.This).set(name, []string{value})
+		c.viewOf(call.This).set(name, []string{value})
 		return goja.Undefined()
 	}},
 	"append": {Arity: 2, Call: webAppend},
@@ -69,24 +69,24 @@ var webMethods = map[string]native.Method[*cache]{
 	"delete": {Arity: 1, Call: webDelete},
 	"del":    {Arity: 1, Call: webDelete},
 	"has": {Arity: 1, Call: func(c *cache, call goja.FunctionCall) goja.Value {
-		return c.vm.Runtime().ToValue(c.of(call.This).has(c.nameArg("headers.has", call)))
+		return c.vm.Runtime().ToValue(c.viewOf(call.This).has(c.nameArg("headers.has", call)))
 	}},
-	"keys":         {Call: iterate(func(name, _ string) any { return name })},
+	"keys":         {Call: iteratorMethod(func(name, _ string) any { return name })},
 	"values":       {Call: webValues},
 	"entries":      {Call: webEntries},
 	"forEach":      {Arity: 1, Call: forEach},
 	"getSetCookie": {Call: getSetCookie},
 	"clone": {Call: func(c *cache, call goja.FunctionCall) goja.Value {
-		v := c.of(call.This)
+		v := c.viewOf(call.This)
 		h := v.cloneHeader()
 		v.copyHost(h)
-		return c.class.Object(&View{c: c, web: true, h: h, Incoming: v.Incoming})
+		return c.class.Object(&View{cache: c, isStandard: true, header: h, Incoming: v.Incoming})
 	}},
 }
 
 // nameArg validates and returns a method's header name argument.
 func (c *cache) nameArg(what string, call goja.FunctionCall) string {
-	return c.name(what, call.Argument(0).String())
+	return c.checkName(what, call.Argument(0).String())
 }
 
 // webValue returns a method's header value argument, and throws if it is invalid.
@@ -102,34 +102,34 @@ func (c *cache) webValue(method string, call goja.FunctionCall) string {
 func webAppend(c *cache, call goja.FunctionCall) goja.Value {
 	name := c.nameArg("headers.append", call)
 	value := c.webValue("append", call)
-	c.of(call.This).add(name, value)
+	c.viewOf(call.This).add(name, value)
 	return goja.Undefined()
 }
 
 func webDelete(c *cache, call goja.FunctionCall) goja.Value {
-	v := c.of(call.This)
-	delete(v.h, v.changing(c.nameArg("headers.delete", call)))
+	v := c.viewOf(call.This)
+	delete(v.header, v.noteChange(c.nameArg("headers.delete", call)))
 	return goja.Undefined()
 }
 
-// iterate builds an iterator method of Headers, such as entries(). The item function converts each header to the value
-// that the iterator yields.
-func iterate(item func(name, value string) any) func(*cache, goja.FunctionCall) goja.Value {
+// iteratorMethod builds an iterator method of Headers, such as entries(). The item function converts each header to the
+// value that the iterator yields.
+func iteratorMethod(item func(name, value string) any) func(*cache, goja.FunctionCall) goja.Value {
 	return func(c *cache, call goja.FunctionCall) goja.Value {
 		var items []any
-		c.of(call.This).each(func(name, value string) { items = append(items, item(name, value)) })
+		c.viewOf(call.This).each(func(name, value string) { items = append(items, item(name, value)) })
 		return native.Iterate(c.vm, c.vm.Runtime().NewArray(items...))
 	}
 }
 
 func webEntries(c *cache, call goja.FunctionCall) goja.Value {
 	rt := c.vm.Runtime()
-	return iterate(func(name, value string) any { return rt.NewArray(name, value) })(c, call)
+	return iteratorMethod(func(name, value string) any { return rt.NewArray(name, value) })(c, call)
 }
 
 func webValues(c *cache, call goja.FunctionCall) goja.Value {
 	if len(call.Arguments) > 0 {
-		return native.Strings(c.vm, c.of(call.This).values(c.nameArg("headers.values", call)))
+		return native.Strings(c.vm, c.viewOf(call.This).values(c.nameArg("headers.values", call)))
 	}
-	return iterate(func(_, value string) any { return value })(c, call)
+	return iteratorMethod(func(_, value string) any { return value })(c, call)
 }

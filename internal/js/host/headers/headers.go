@@ -39,11 +39,11 @@ type View struct {
 	// Incoming is true for the headers of the client's request, and for copies of them as a whole.
 	Incoming bool
 
-	web   bool // whether obj is an instance of the standard Headers class
-	c     *cache
-	guard Guard
-	obj   *goja.Object
-	h     http.Header
+	isStandard bool // whether obj is an instance of the standard Headers class
+	cache      *cache
+	guard      Guard
+	obj        *goja.Object
+	header     http.Header
 }
 
 var _ goja.DynamicObject = (*View)(nil)
@@ -55,11 +55,11 @@ var _ goja.DynamicObject = (*View)(nil)
 // with symbols or descriptors, which saves a Proxy for each request.
 func (v *View) Open(vm *js.VM, guard Guard, h http.Header) *goja.Object {
 	if v.obj == nil {
-		v.c, v.guard, v.web = cacheOf(vm), guard, vm.Program().StandardObjects()
+		v.cache, v.guard, v.isStandard = cacheOf(vm), guard, vm.Program().StandardObjects()
 		v.obj = vm.Runtime().NewDynamicObject(v)
-		vm.Must(v.obj.SetPrototype(v.c.prototype()))
+		vm.Must(v.obj.SetPrototype(v.cache.prototype()))
 	}
-	v.h = h
+	v.header = h
 	return v.obj
 }
 
@@ -80,7 +80,7 @@ func (v *View) read() http.Header {
 	if v.Watcher != nil {
 		v.Watcher.BeforeRead()
 	}
-	return v.h
+	return v.header
 }
 
 // values returns one header for a script to read.
@@ -112,7 +112,7 @@ func (v *View) set(name string, values []string) {
 
 // replace replaces the values of a header in v.h.
 func (v *View) replace(name string, values []string) {
-	v.h[v.changing(name)] = values
+	v.header[v.noteChange(name)] = values
 	if watcher, ok := v.Watcher.(SetWatcher); ok {
 		watcher.AfterSet(name, values)
 	}
@@ -121,10 +121,10 @@ func (v *View) replace(name string, values []string) {
 // add appends a value to a header.
 func (v *View) add(name, value string) {
 	if v.ownerOf(name) != nil {
-		v.c.vm.ThrowType(`headers.append: a request has only one host; use headers.set("host", value)`)
+		v.cache.vm.ThrowType(`headers.append: a request has only one host; use headers.set("host", value)`)
 	}
-	v.changing(name)
-	v.h[name] = append(v.h[name], value)
+	v.noteChange(name)
+	v.header[name] = append(v.header[name], value)
 	if owner, ok := v.guard.(interface{ NoteAdded(*View, string, string) }); ok {
 		owner.NoteAdded(v, name, value)
 	}
@@ -140,7 +140,7 @@ func (v *View) noteRead(name string) {
 	if !v.Incoming || !strings.HasPrefix(name, "X-Forwarded-") {
 		return
 	}
-	if scope, ok := v.c.vm.Scope().(interface{ NoteForwarded(name string) }); ok {
+	if scope, ok := v.cache.vm.Scope().(interface{ NoteForwarded(name string) }); ok {
 		scope.NoteForwarded(name)
 	}
 }
@@ -148,15 +148,15 @@ func (v *View) noteRead(name string) {
 // cloneHeader returns a copy of v.h for a new View, which has no watcher.
 func (v *View) cloneHeader() http.Header {
 	if watcher, ok := v.Watcher.(SetWatcher); ok {
-		for name := range v.h {
+		for name := range v.header {
 			watcher.AfterGet(name)
 		}
 	}
 	return v.read().Clone()
 }
 
-// changing announces that a script sets or deletes a header, and returns its name.
-func (v *View) changing(name string) string {
+// noteChange announces that a script sets or deletes a header, and returns its name.
+func (v *View) noteChange(name string) string {
 	if v.Watcher != nil {
 		v.Watcher.BeforeWrite(name)
 	}
@@ -167,55 +167,55 @@ func (v *View) changing(name string) string {
 // commas.
 func (v *View) Get(key string) goja.Value {
 	v.check()
-	if !v.web {
-		if fn := v.c.members.Get(v.c.vm, v.c, key); fn != nil {
-			v.c.last = v
+	if !v.isStandard {
+		if fn := v.cache.members.Get(v.cache.vm, v.cache, key); fn != nil {
+			v.cache.last = v
 			return fn
 		}
 	}
-	if v.method(key) {
+	if v.isMethod(key) {
 		if v.guard != nil {
-			v.c.last = v
+			v.cache.last = v
 		}
 		return nil // let goja find the method on the prototype
 	}
-	values := v.values(v.c.canonical(key))
+	values := v.values(v.cache.canonical(key))
 	switch len(values) {
 	case 0:
 		return nil
 	case 1:
-		return v.c.vm.Runtime().ToValue(values[0])
+		return v.cache.vm.Runtime().ToValue(values[0])
 	}
-	return v.c.vm.Runtime().ToValue(strings.Join(values, ", "))
+	return v.cache.vm.Runtime().ToValue(strings.Join(values, ", "))
 }
 
 // Set implements goja.DynamicObject: it sets a header.
 func (v *View) Set(key string, val goja.Value) bool {
 	v.check()
-	if v.method(key) {
-		v.c.vm.ThrowType("headers.%s is a method; use headers.set(%q, value)", key, key)
+	if v.isMethod(key) {
+		v.cache.vm.ThrowType("headers.%s is a method; use headers.set(%q, value)", key, key)
 	}
-	v.set(v.c.name("headers", key), v.c.values(val))
+	v.set(v.cache.checkName("headers", key), v.cache.toValues(val))
 	return true
 }
 
 // Has implements goja.DynamicObject.
 func (v *View) Has(key string) bool {
 	v.check()
-	if v.method(key) {
-		return !v.web && v.c.members.Has(key)
+	if v.isMethod(key) {
+		return !v.isStandard && v.cache.members.Has(key)
 	}
-	name := v.c.canonical(key)
+	name := v.cache.canonical(key)
 	return len(v.read()[name]) > 0 || v.ownerOf(name) != nil
 }
 
-// method reports whether key names a method instead of a header.
-func (v *View) method(key string) bool {
+// isMethod reports whether key names a method instead of a header.
+func (v *View) isMethod(key string) bool {
 	if native.IsObjectMember(key) {
 		return true
 	}
-	if !v.web {
-		return v.c.members.Has(key)
+	if !v.isStandard {
+		return v.cache.members.Has(key)
 	}
 	_, ok := webMethods[key]
 	return ok
@@ -224,7 +224,7 @@ func (v *View) method(key string) bool {
 // Delete implements goja.DynamicObject.
 func (v *View) Delete(key string) bool {
 	v.check()
-	delete(v.h, v.changing(v.c.canonical(key)))
+	delete(v.header, v.noteChange(v.cache.canonical(key)))
 	return true
 }
 
@@ -235,10 +235,10 @@ func (v *View) Keys() []string {
 	names := make([]string, 0, len(h)+1)
 	for name, values := range h {
 		switch {
-		case !v.web:
+		case !v.isStandard:
 			names = append(names, name)
 		case v.guard == nil || isField(name, values):
-			names = append(names, v.c.lower(name))
+			names = append(names, v.cache.lower(name))
 		}
 	}
 	if owner := v.ownerOf(host); owner != nil {
@@ -261,11 +261,11 @@ func isField(name string, values []string) bool {
 func (v *View) each(fn func(name, value string)) {
 	for _, name := range v.Keys() {
 		canonical := name
-		if v.web {
-			canonical = v.c.canonical(name)
+		if v.isStandard {
+			canonical = v.cache.canonical(name)
 		}
 		if canonical == "Set-Cookie" {
-			for _, value := range v.h[canonical] {
+			for _, value := range v.header[canonical] {
 				fn(name, value)
 			}
 			continue
@@ -274,9 +274,9 @@ func (v *View) each(fn func(name, value string)) {
 	}
 }
 
-// of returns the View on which a JavaScript method was called. It throws if the receiver is not a View, or if the
+// viewOf returns the View on which a JavaScript method was called. It throws if the receiver is not a View, or if the
 // View's guard denies access.
-func (c *cache) of(this goja.Value) *View {
+func (c *cache) viewOf(this goja.Value) *View {
 	if v := c.last; v != nil && this == goja.Value(v.obj) {
 		v.check()
 		return v

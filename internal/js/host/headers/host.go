@@ -16,7 +16,7 @@ type HostOwner interface {
 
 // ownerOf returns the owner of a header that is not kept in v.h, or else nil.
 func (v *View) ownerOf(name string) HostOwner {
-	if !v.web || name != host {
+	if !v.isStandard || name != host {
 		return nil
 	}
 	owner, _ := v.Watcher.(HostOwner)

@@ -13,26 +13,26 @@ var methods map[string]native.Method[*cache]
 func init() {
 	methods = map[string]native.Method[*cache]{
 		"get": {Arity: 1, Call: func(c *cache, call goja.FunctionCall) goja.Value {
-			values := c.of(call.This).values(c.canonical(call.Argument(0).String()))
+			values := c.viewOf(call.This).values(c.canonical(call.Argument(0).String()))
 			if len(values) == 0 || values[0] == "" {
 				return c.empty
 			}
 			return c.vm.Runtime().ToValue(values[0])
 		}},
 		"set": {Arity: 2, Call: func(c *cache, call goja.FunctionCall) goja.Value {
-			v := c.of(call.This)
-			name := c.name("headers.set", call.Argument(0).String())
+			v := c.viewOf(call.This)
+			name := c.checkName("headers.set", call.Argument(0).String())
 			v.replace(name, []string{Value(c.vm, call.Argument(1))})
 			return goja.Undefined()
 		}},
 		"add": {Arity: 2, Call: add}, "append": {Arity: 2, Call: add},
 		"del": {Arity: 1, Call: remove}, "delete": {Arity: 1, Call: remove},
 		"has": {Arity: 1, Call: func(c *cache, call goja.FunctionCall) goja.Value {
-			v := c.of(call.This)
+			v := c.viewOf(call.This)
 			return c.vm.Runtime().ToValue(len(v.read()[c.canonical(call.Argument(0).String())]) > 0)
 		}},
 		"values": {Arity: 1, Call: func(c *cache, call goja.FunctionCall) goja.Value {
-			v := c.of(call.This)
+			v := c.viewOf(call.This)
 			if len(call.Arguments) > 0 {
 				return native.Strings(c.vm, v.values(c.canonical(call.Argument(0).String())))
 			}
@@ -41,12 +41,12 @@ func init() {
 			return native.Strings(c.vm, list)
 		}},
 		"keys": {Call: func(c *cache, call goja.FunctionCall) goja.Value {
-			return native.Strings(c.vm, c.of(call.This).Keys())
+			return native.Strings(c.vm, c.viewOf(call.This).Keys())
 		}},
 		"entries": {Call: entries},
 		"forEach": {Arity: 1, Call: forEach},
 		"clone": {Call: func(c *cache, call goja.FunctionCall) goja.Value {
-			v := c.of(call.This)
+			v := c.viewOf(call.This)
 			return (&View{Incoming: v.Incoming}).Open(c.vm, v.guard, v.cloneHeader())
 		}},
 		"getSetCookie": {Call: getSetCookie},
@@ -54,7 +54,7 @@ func init() {
 }
 
 func forEach(c *cache, call goja.FunctionCall) goja.Value {
-	v := c.of(call.This)
+	v := c.viewOf(call.This)
 	fn := native.Callback(c.vm, "headers.forEach", call.Argument(0))
 	rt := c.vm.Runtime()
 	v.each(func(name, value string) {
@@ -64,25 +64,25 @@ func forEach(c *cache, call goja.FunctionCall) goja.Value {
 }
 
 func getSetCookie(c *cache, call goja.FunctionCall) goja.Value {
-	return native.Strings(c.vm, c.of(call.This).h["Set-Cookie"])
+	return native.Strings(c.vm, c.viewOf(call.This).header["Set-Cookie"])
 }
 
 func entries(c *cache, call goja.FunctionCall) goja.Value {
 	var list []any
 	rt := c.vm.Runtime()
-	c.of(call.This).each(func(name, value string) { list = append(list, rt.NewArray(name, value)) })
+	c.viewOf(call.This).each(func(name, value string) { list = append(list, rt.NewArray(name, value)) })
 	return rt.NewArray(list...)
 }
 
 func add(c *cache, call goja.FunctionCall) goja.Value {
-	v := c.of(call.This)
-	name := c.name("headers.add", call.Argument(0).String())
+	v := c.viewOf(call.This)
+	name := c.checkName("headers.add", call.Argument(0).String())
 	v.add(name, Value(c.vm, call.Argument(1)))
 	return goja.Undefined()
 }
 
 func remove(c *cache, call goja.FunctionCall) goja.Value {
-	v := c.of(call.This)
-	delete(v.h, v.changing(c.canonical(call.Argument(0).String())))
+	v := c.viewOf(call.This)
+	delete(v.header, v.noteChange(c.canonical(call.Argument(0).String())))
 	return goja.Undefined()
 }

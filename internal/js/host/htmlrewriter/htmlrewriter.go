@@ -29,13 +29,13 @@ var script = native.NewScript("HTMLRewriter", source, native.Needs(
 		}
 		s := sessionOf(call)
 		s.doc.Write(data)
-		s.fresh = true
+		s.hasNewInput = true
 		return goja.Undefined()
 	}),
 	native.Function("close", 1, func(_ *js.VM, call goja.FunctionCall) goja.Value {
 		s := sessionOf(call)
 		s.doc.Close()
-		s.fresh = true
+		s.hasNewInput = true
 		return goja.Undefined()
 	}),
 	native.Function("run", 1, func(_ *js.VM, call goja.FunctionCall) goja.Value { return sessionOf(call).run() }),
@@ -97,18 +97,18 @@ func newRule(vm *js.VM, call goja.FunctionCall) goja.Value {
 // session holds the state for rewriting one document.
 type session struct {
 	native.Opaque
-	vm      *js.VM
-	classes *classes
-	charset charset
-	rules   []*rule
-	read    goja.Callable // read(content, fill) passes the text of a stream or Response to fill, and returns a promise
-	doc     *markup.Rewriter
-	fresh   bool // whether doc.Write or doc.Close was called since the last call of advance
+	vm          *js.VM
+	classes     *classes
+	charset     charset
+	rules       []*rule
+	read        goja.Callable // read(content, fill) passes the text of a stream or Response to fill, and returns a promise
+	doc         *markup.Rewriter
+	hasNewInput bool // whether doc.Write or doc.Close was called since the last call of advance
 
-	unit    *markup.Unit // the tag, text or comment that is being passed to handlers, or nil
-	object  goja.Value   // the JavaScript object for unit
-	called  int          // the number of handlers already called for unit
-	reading []goja.Value // promises for streams and Responses that handlers inserted; awaited before advancing
+	unit         *markup.Unit // the tag, text or comment that is being passed to handlers, or nil
+	object       goja.Value   // the JavaScript object for unit
+	called       int          // the number of handlers already called for unit
+	pendingReads []goja.Value // promises for streams and Responses that handlers inserted; awaited before advancing
 }
 
 func sessionOf(call goja.FunctionCall) *session {
@@ -150,9 +150,9 @@ func (s *session) run() goja.Value {
 			}
 			continue
 		}
-		if len(s.reading) > 0 {
-			promise := s.reading[0]
-			s.reading = s.reading[1:]
+		if len(s.pendingReads) > 0 {
+			promise := s.pendingReads[0]
+			s.pendingReads = s.pendingReads[1:]
 			return promise
 		}
 		s.advance()
@@ -189,9 +189,9 @@ func (s *session) nextHandler() (handler goja.Callable, this goja.Value) {
 // finished. The time spent scanning large input is not charged to the CPU limit.
 func (s *session) advance() {
 	size := 0
-	if s.fresh {
+	if s.hasNewInput {
 		size = s.doc.Buffered()
-		s.fresh = false
+		s.hasNewInput = false
 	}
 	var err error
 	s.vm.Work(size, func() { s.unit, err = s.doc.Next() })
@@ -200,6 +200,6 @@ func (s *session) advance() {
 	}
 	s.called = 0
 	if s.unit != nil {
-		s.object = s.classes.object(s)
+		s.object = s.classes.wrapUnit(s)
 	}
 }

@@ -44,8 +44,8 @@ func classesOf(vm *js.VM) *classes {
 	return vm.Value(classesKey{}, func(*js.VM) any { return &classes{map[markup.Kind]*goja.Object{}} }).(*classes)
 }
 
-// object wraps s.unit in a new JavaScript object, to be passed to the script's handlers.
-func (c *classes) object(s *session) goja.Value {
+// wrapUnit wraps s.unit in a new JavaScript object, to be passed to the script's handlers.
+func (c *classes) wrapUnit(s *session) goja.Value {
 	vm := s.vm
 	kind := s.unit.Kind
 	proto := c.prototypes[kind]
@@ -82,20 +82,20 @@ func newPrototype(vm *js.VM, kind markup.Kind) *goja.Object {
 // methods implements the methods of the objects that handlers receive, such as Element. If a function returns nil, the
 // JavaScript method returns "this", which allows chaining.
 var methods = map[string]func(*view, goja.FunctionCall) goja.Value{
-	"before":               inserting((*markup.Unit).Before),
-	"after":                inserting((*markup.Unit).After),
-	"prepend":              inserting((*markup.Unit).Prepend),
-	"append":               inserting((*markup.Unit).Append),
-	"replace":              inserting((*markup.Unit).Replace),
-	"setInnerContent":      inserting((*markup.Unit).SetInnerContent),
+	"before":               insertMethod((*markup.Unit).Before),
+	"after":                insertMethod((*markup.Unit).After),
+	"prepend":              insertMethod((*markup.Unit).Prepend),
+	"append":               insertMethod((*markup.Unit).Append),
+	"replace":              insertMethod((*markup.Unit).Replace),
+	"setInnerContent":      insertMethod((*markup.Unit).SetInnerContent),
 	"remove":               func(v *view, _ goja.FunctionCall) goja.Value { v.Remove(); return nil },
 	"removeAndKeepContent": func(v *view, _ goja.FunctionCall) goja.Value { v.RemoveAndKeepContent(); return nil },
 	"getAttribute": func(v *view, call goja.FunctionCall) goja.Value {
-		return v.optional(v.Attribute(v.encode(call.Argument(0))))
+		return v.stringOrNull(v.Attribute(v.encode(call.Argument(0))))
 	},
 	"hasAttribute": func(v *view, call goja.FunctionCall) goja.Value {
 		_, ok := v.Attribute(v.encode(call.Argument(0)))
-		return v.s.vm.Runtime().ToValue(ok)
+		return v.session.vm.Runtime().ToValue(ok)
 	},
 	"setAttribute": func(v *view, call goja.FunctionCall) goja.Value {
 		v.must("setAttribute", v.SetAttribute(v.encode(call.Argument(0)), v.encode(call.Argument(1))))
@@ -107,20 +107,20 @@ var methods = map[string]func(*view, goja.FunctionCall) goja.Value{
 	},
 	"onEndTag": func(v *view, call goja.FunctionCall) goja.Value {
 		if v.Void {
-			v.s.vm.ThrowType("HTMLRewriter: onEndTag: <%s> has no end tag: check canHaveContent first", v.Name)
+			v.session.vm.ThrowType("HTMLRewriter: onEndTag: <%s> has no end tag: check canHaveContent first", v.Name)
 		}
 		list, _ := v.OnEndTag.([]goja.Callable)
-		v.OnEndTag = append(list, native.Callback(v.s.vm, "HTMLRewriter: onEndTag", call.Argument(0)))
+		v.OnEndTag = append(list, native.Callback(v.session.vm, "HTMLRewriter: onEndTag", call.Argument(0)))
 		return goja.Undefined()
 	},
 }
 
 var escaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
 
-// inserting wraps insert as a JavaScript method that takes the arguments (content, options).
-func inserting(insert func(*markup.Unit, *markup.Content)) func(*view, goja.FunctionCall) goja.Value {
+// insertMethod wraps insert as a JavaScript method that takes the arguments (content, options).
+func insertMethod(insert func(*markup.Unit, *markup.Content)) func(*view, goja.FunctionCall) goja.Value {
 	return func(v *view, call goja.FunctionCall) goja.Value {
-		s := v.s
+		s := v.session
 		content := new(markup.Content)
 		options, ok := call.Argument(1).(*goja.Object)
 		if !ok && !native.Missing(call.Argument(1)) {
@@ -144,7 +144,7 @@ func inserting(insert func(*markup.Unit, *markup.Content)) func(*view, goja.Func
 				return goja.Undefined()
 			}),
 		); !native.Missing(promise) {
-			s.reading = append(s.reading, promise)
+			s.pendingReads = append(s.pendingReads, promise)
 		}
 		insert(v.Unit, content)
 		return nil
@@ -153,13 +153,13 @@ func inserting(insert func(*markup.Unit, *markup.Content)) func(*view, goja.Func
 
 // view is the goja.DynamicObject through which a handler accesses an element, text or other [markup.Unit].
 type view struct {
-	s *session
+	session *session
 	*markup.Unit
 }
 
 func (v *view) check() {
-	if v.s.unit != v.Unit {
-		v.s.vm.ThrowType(
+	if v.session.unit != v.Unit {
+		v.session.vm.ThrowType(
 			"HTMLRewriter: this %s is no longer valid: use it only in its handler, and await asynchronous work there",
 			shapes[v.Kind].name,
 		)
@@ -168,17 +168,17 @@ func (v *view) check() {
 
 func (v *view) must(what string, err error) {
 	if err != nil {
-		v.s.vm.ThrowType("HTMLRewriter: %s: %v", what, err)
+		v.session.vm.ThrowType("HTMLRewriter: %s: %v", what, err)
 	}
 }
 
-func (v *view) encode(text goja.Value) string { return v.s.charset.encode(text.String()) }
+func (v *view) encode(text goja.Value) string { return v.session.charset.encode(text.String()) }
 
-func (v *view) optional(text string, ok bool) goja.Value {
+func (v *view) stringOrNull(text string, ok bool) goja.Value {
 	if !ok {
 		return goja.Null()
 	}
-	return v.s.vm.Runtime().ToValue(v.s.charset.decode(text))
+	return v.session.vm.Runtime().ToValue(v.session.charset.decode(text))
 }
 
 // Get implements [goja.DynamicObject].
@@ -187,17 +187,17 @@ func (v *view) Get(key string) goja.Value {
 		return nil
 	}
 	v.check()
-	rt := v.s.vm.Runtime()
+	rt := v.session.vm.Runtime()
 	switch key {
 	case "name", "tagName":
 		if v.Kind == markup.Doctype {
-			return v.optional(v.DoctypeField("name"))
+			return v.stringOrNull(v.DoctypeField("name"))
 		}
-		return v.optional(v.Name, true)
+		return v.stringOrNull(v.Name, true)
 	case "publicId", "systemId":
-		return v.optional(v.DoctypeField(strings.TrimSuffix(key, "Id")))
+		return v.stringOrNull(v.DoctypeField(strings.TrimSuffix(key, "Id")))
 	case "text":
-		return v.optional(v.Text(), true)
+		return v.stringOrNull(v.Text(), true)
 	case "namespaceURI":
 		return rt.ToValue(v.Namespace)
 	case "removed":
@@ -211,9 +211,9 @@ func (v *view) Get(key string) goja.Value {
 	}
 	pairs := make([]any, len(v.Attributes()))
 	for i, a := range v.Attributes() {
-		pairs[i] = rt.NewArray(v.optional(a.Name, true), v.optional(a.Value, true))
+		pairs[i] = rt.NewArray(v.stringOrNull(a.Name, true), v.stringOrNull(a.Value, true))
 	}
-	return native.Iterate(v.s.vm, rt.NewArray(pairs...))
+	return native.Iterate(v.session.vm, rt.NewArray(pairs...))
 }
 
 // Set implements [goja.DynamicObject].
@@ -225,7 +225,7 @@ func (v *view) Set(key string, value goja.Value) bool {
 	case v.Kind == markup.Comment && key == "text":
 		v.must(key, v.SetText(v.encode(value)))
 	default:
-		v.s.vm.ThrowType(
+		v.session.vm.ThrowType(
 			"HTMLRewriter: %s.%s cannot be set: use a method such as replace or setAttribute", shapes[v.Kind].name, key,
 		)
 	}

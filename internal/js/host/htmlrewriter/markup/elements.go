@@ -21,21 +21,21 @@ type traits struct {
 
 var traitsByName = sync.OnceValue(func() map[string]traits {
 	all := map[string]traits{}
-	each := func(names string, set func(*traits)) {
+	setTrait := func(names string, set func(*traits)) {
 		for name := range strings.FieldsSeq(names) {
 			t := all[name]
 			set(&t)
 			all[name] = t
 		}
 	}
-	each(
+	setTrait(
 		"area base basefont bgsound br col embed frame hr img input keygen link meta param source track wbr",
 		func(t *traits) { t.void = true },
 	)
-	each("iframe noembed noframes noscript plaintext script style textarea title xmp", func(t *traits) {
+	setTrait("iframe noembed noframes noscript plaintext script style textarea title xmp", func(t *traits) {
 		t.rawText = true
 	})
-	each(
+	setTrait(
 		"b big blockquote body br center code dd div dl dt em embed h1 h2 h3 h4 h5 h6 head hr i img li listing menu meta nobr ol p pre "+
 			"ruby s small span strong strike sub sup table tt u ul var",
 		func(t *traits) { t.breaksOut = true },
@@ -59,7 +59,7 @@ var traitsByName = sync.OnceValue(func() map[string]traits {
 		for name := range strings.FieldsSeq(starts) {
 			set[name] = true
 		}
-		each(names, func(t *traits) { t.endedBy = set })
+		setTrait(names, func(t *traits) { t.endedBy = set })
 	}
 	return all
 })

@@ -22,21 +22,21 @@ type matches struct {
 // match tests u, a new child of parent, against all rules and returns u's matching state. Each selector step is
 // evaluated at most once. The rules that select u are recorded in u.Rules.
 func (r *Rewriter) match(u *Unit, parent *matches) matches {
-	e := &r.subject
+	subject := &r.subject
 	parent.children++
-	e.child = parent.children
-	e.node.Type = html.ElementNode
-	e.node.Data = u.Name
-	e.node.Attr = e.node.Attr[:0]
-	if r.ofType {
+	subject.child = parent.children
+	subject.node.Type = html.ElementNode
+	subject.node.Data = u.Name
+	subject.node.Attr = subject.node.Attr[:0]
+	if r.needsTypeCounts {
 		if parent.ofType == nil {
 			parent.ofType = map[string]int{}
 		}
 		parent.ofType[u.Name]++
-		e.childOfType = parent.ofType[u.Name]
+		subject.childOfType = parent.ofType[u.Name]
 	}
-	r.describe(u)
-	m := matches{own: r.none, within: parent.within, text: parent.text, comments: parent.comments}
+	r.loadAttributes(u)
+	m := matches{own: r.emptySet, within: parent.within, text: parent.text, comments: parent.comments}
 	bit := -1
 	for i, rule := range r.rules {
 		if rule.Selector == nil {
@@ -47,11 +47,11 @@ func (r *Rewriter) match(u *Unit, parent *matches) matches {
 			bit++
 			switch {
 			case s.combinator == '>' && parent.own.Bit(bit-1) == 0,
-				s.combinator == ' ' && parent.within.Bit(bit-1) == 0, !s.test(e):
+				s.combinator == ' ' && parent.within.Bit(bit-1) == 0, !s.test(subject):
 			case s.last:
 				matched = true
 			default:
-				if m.own == r.none {
+				if m.own == r.emptySet {
 					m.own = new(big.Int)
 				}
 				m.own.SetBit(m.own, bit, 1)
@@ -64,25 +64,25 @@ func (r *Rewriter) match(u *Unit, parent *matches) matches {
 			u.Rules = append(u.Rules, i)
 		}
 		if rule.Kinds&Text != 0 {
-			m.text = with(m.text, i)
+			m.text = withIndex(m.text, i)
 		}
 		if rule.Kinds&Comment != 0 {
-			m.comments = with(m.comments, i)
+			m.comments = withIndex(m.comments, i)
 		}
 	}
-	if m.own != r.none {
+	if m.own != r.emptySet {
 		m.within = new(big.Int).Or(m.within, m.own)
 	}
 	return m
 }
 
-// describe copies the attributes of u to r.subject, the node that selectors are tested against. If an attribute is
-// repeated, only the first occurrence is copied.
-func (r *Rewriter) describe(u *Unit) {
-	const few = 16
+// loadAttributes copies the attributes of u to r.subject, the node that selectors are tested against. If an attribute
+// is repeated, only the first occurrence is copied.
+func (r *Rewriter) loadAttributes(u *Unit) {
+	const maxLinearSearch = 16
 	node, attributes := &r.subject.node, u.Attributes()
 	var seen map[string]bool
-	if len(attributes) > few {
+	if len(attributes) > maxLinearSearch {
 		seen = make(map[string]bool, len(attributes))
 	}
 	for _, a := range attributes {
@@ -97,8 +97,9 @@ func (r *Rewriter) describe(u *Unit) {
 	}
 }
 
-// with returns list, which is sorted, with i inserted unless it is already present. The original slice is not modified.
-func with(list []int, i int) []int {
+// withIndex returns list, which is sorted, with i inserted unless it is already present. The original slice is not
+// modified.
+func withIndex(list []int, i int) []int {
 	at, found := slices.BinarySearch(list, i)
 	if found {
 		return list

@@ -26,18 +26,18 @@ type Rule struct {
 
 // Rewriter rewrites one HTML document. The document's encoding must be compatible with ASCII.
 type Rewriter struct {
-	rules   []Rule
-	decode  func(string) string
-	ofType  bool
-	none    *big.Int
-	subject subject
+	rules           []Rule
+	decode          func(string) string
+	needsTypeCounts bool
+	emptySet        *big.Int
+	subject         subject
 
-	in      scanner
-	token   token // a tag to process again after popping an element that the tag implicitly closes
-	textEnd bool  // whether step must next return the empty Unit that marks the end of a text node
-	current *Unit
-	hungry  bool
-	ended   bool
+	in         scanner
+	retryToken token // a tag to process again after popping an element that the tag implicitly closes
+	textEnd    bool  // whether step must next return the empty Unit that marks the end of a text node
+	current    *Unit
+	needsInput bool
+	ended      bool
 
 	stack  []frame        // the document, then the open elements
 	open   map[string]int // number of open elements by tag name
@@ -48,24 +48,24 @@ type Rewriter struct {
 // frame is an entry of Rewriter.stack: an element that has started but not yet ended.
 type frame struct {
 	matches
-	name, namespace, inside string // inside is the namespace of the element's children
-	start                   *Unit  // the start tag, or nil if no rule selected the element
+	name, namespace, childNamespace string // inside is the namespace of the element's children
+	start                           *Unit  // the start tag, or nil if no rule selected the element
 }
 
 // New returns a rewriter. No token may be larger than limit bytes. decode converts attribute values to UTF-8 for
 // selectors.
 func New(rules []Rule, limit int64, decode func(string) string) *Rewriter {
 	r := &Rewriter{
-		rules:  rules,
-		decode: decode,
-		none:   new(big.Int),
-		in:     scanner{limit: limit},
-		open:   map[string]int{},
-		hungry: true,
+		rules:      rules,
+		decode:     decode,
+		emptySet:   new(big.Int),
+		in:         scanner{limit: limit},
+		open:       map[string]int{},
+		needsInput: true,
 	}
-	r.ofType = slices.ContainsFunc(rules, func(rule Rule) bool { return rule.Selector != nil && rule.Selector.ofType })
-	document := matches{own: r.none, within: r.none, text: r.documentRules(Text), comments: r.documentRules(Comment)}
-	r.stack = []frame{{matches: document, namespace: htmlNS, inside: htmlNS}}
+	r.needsTypeCounts = slices.ContainsFunc(rules, func(rule Rule) bool { return rule.Selector != nil && rule.Selector.ofType })
+	document := matches{own: r.emptySet, within: r.emptySet, text: r.documentRules(Text), comments: r.documentRules(Comment)}
+	r.stack = []frame{{matches: document, namespace: htmlNS, childNamespace: htmlNS}}
 	return r
 }
 
@@ -79,7 +79,7 @@ func (r *Rewriter) documentRules(kind Kind) (list []int) {
 }
 
 // Hungry reports whether Next needs a Write or Close to continue.
-func (r *Rewriter) Hungry() bool { return r.hungry }
+func (r *Rewriter) Hungry() bool { return r.needsInput }
 
 // Done reports whether all output has been produced.
 func (r *Rewriter) Done() bool { return r.ended && r.current == nil }
@@ -90,11 +90,11 @@ func (r *Rewriter) Buffered() int { return len(r.in.buf) - r.in.pos }
 // Write adds a copy of p to the input. It may be called only when [Rewriter.Hungry] reports true.
 func (r *Rewriter) Write(p []byte) {
 	r.in.write(p)
-	r.hungry = false
+	r.needsInput = false
 }
 
 // Close marks the end of the input. It may be called only when [Rewriter.Hungry] reports true.
-func (r *Rewriter) Close() { r.in.eof, r.hungry = true, false }
+func (r *Rewriter) Close() { r.in.eof, r.needsInput = true, false }
 
 // Take returns the output produced since the previous call of Take.
 func (r *Rewriter) Take() []byte {
@@ -111,7 +111,7 @@ func (r *Rewriter) Next() (*Unit, error) {
 		r.commit(r.current)
 		r.current = nil
 	}
-	for !r.hungry && !r.ended && len(r.out) < chunkSize {
+	for !r.needsInput && !r.ended && len(r.out) < chunkSize {
 		u, err := r.step()
 		switch {
 		case err != nil:
@@ -137,8 +137,8 @@ func (r *Rewriter) step() (u *Unit, err error) {
 		r.textEnd = false
 		return &Unit{Kind: Text, Rules: top.text, Last: true}, nil
 	}
-	t := r.token
-	r.token = (token{})
+	t := r.retryToken
+	r.retryToken = (token{})
 	if t.raw == nil {
 		if t, err = r.in.next(top.namespace != htmlNS); err != nil {
 			return nil, err
@@ -146,7 +146,7 @@ func (r *Rewriter) step() (u *Unit, err error) {
 	}
 	switch {
 	case t.raw == nil && !r.in.eof:
-		r.hungry = true
+		r.needsInput = true
 	case t.raw == nil && len(r.stack) > 1:
 		u = r.pop(nil)
 	case t.raw == nil:
@@ -171,29 +171,29 @@ func (r *Rewriter) step() (u *Unit, err error) {
 func (r *Rewriter) startTag(t token) (*Unit, error) {
 	name := lower(atom.String(tagName(t.raw)))
 	top := r.top()
-	known := traitsByName()[name]
-	leavesForeignContent := top.inside != htmlNS && known.breaksOut                    // as in <svg><p>
+	elementTraits := traitsByName()[name]
+	leavesForeignContent := top.childNamespace != htmlNS && elementTraits.breaksOut    // as in <svg><p>
 	impliesEndTag := top.namespace == htmlNS && traitsByName()[top.name].endedBy[name] // as in <li><li>
 	if leavesForeignContent || impliesEndTag {
-		r.token = t
+		r.retryToken = t
 		return r.pop(nil), nil
 	}
 	u := &Unit{
-		Kind: Element, Name: name, Namespace: top.inside, SelfClosing: t.kind == html.SelfClosingTagToken, raw: t.raw,
+		Kind: Element, Name: name, Namespace: top.childNamespace, SelfClosing: t.kind == html.SelfClosingTagToken, raw: t.raw,
 	}
 	switch {
-	case name == "svg" && (top.inside == htmlNS || top.name == "annotation-xml"):
+	case name == "svg" && (top.childNamespace == htmlNS || top.name == "annotation-xml"):
 		u.Namespace = svgNS
-	case name == "math" && top.inside == htmlNS:
+	case name == "math" && top.childNamespace == htmlNS:
 		u.Namespace = mathMLNS
 	}
 	isHTML := u.Namespace == htmlNS
 	if isHTML {
-		u.Void = known.void // HTML ignores the slash in <div/>
+		u.Void = elementTraits.void // HTML ignores the slash in <div/>
 	} else {
 		u.Void = u.SelfClosing
 	}
-	r.in.started(name, isHTML && known.rawText)
+	r.in.noteStartTag(name, isHTML && elementTraits.rawText)
 	m := r.match(u, &top.matches)
 	if u.Void {
 		return u, nil
@@ -201,7 +201,7 @@ func (r *Rewriter) startTag(t token) (*Unit, error) {
 	if len(r.stack) > maxDepth {
 		return nil, fmt.Errorf("more than %d elements are open at once", maxDepth)
 	}
-	r.stack = append(r.stack, frame{matches: m, name: name, namespace: u.Namespace, inside: contentNamespace(u)})
+	r.stack = append(r.stack, frame{matches: m, name: name, namespace: u.Namespace, childNamespace: contentNamespace(u)})
 	r.open[name]++
 	return u, nil
 }
@@ -212,7 +212,7 @@ func (r *Rewriter) endTag(t token) *Unit {
 		r.emit(t.raw)
 		return nil
 	case r.top().name != name:
-		r.token = t
+		r.retryToken = t
 		return r.pop(nil)
 	}
 	return r.pop(t.raw)

@@ -108,9 +108,9 @@ func (s *scanner) restart(rest []byte) {
 	}
 }
 
-// started must be called after each start tag to tell the scanner whether raw text follows. The tokenizer cannot decide
-// that itself, because it does not know the element's namespace: <title> holds raw text in HTML, but not in SVG.
-func (s *scanner) started(name string, rawText bool) {
+// noteStartTag must be called after each start tag to tell the scanner whether raw text follows. The tokenizer cannot
+// decide that itself, because it does not know the element's namespace: <title> holds raw text in HTML, but not in SVG.
+func (s *scanner) noteStartTag(name string, rawText bool) {
 	if rawText {
 		s.rawTag = name
 	} else if s.z != nil {
