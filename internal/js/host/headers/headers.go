@@ -55,7 +55,9 @@ var _ goja.DynamicObject = (*View)(nil)
 // with symbols or descriptors, which saves a Proxy for each request.
 func (v *View) Open(vm *js.VM, guard Guard, h http.Header) *goja.Object {
 	if v.obj == nil {
-		v.cache, v.guard, v.isStandard = cacheOf(vm), guard, vm.Program().StandardObjects()
+		v.cache = cacheOf(vm)
+		v.guard = guard
+		v.isStandard = vm.Program().StandardObjects()
 		v.obj = vm.Runtime().NewDynamicObject(v)
 		vm.Must(v.obj.SetPrototype(v.cache.prototype()))
 	}
@@ -112,7 +114,8 @@ func (v *View) set(name string, values []string) {
 
 // replace replaces the values of a header in v.h.
 func (v *View) replace(name string, values []string) {
-	v.header[v.noteChange(name)] = values
+	v.noteChange(name)
+	v.header[name] = values
 	if watcher, ok := v.Watcher.(SetWatcher); ok {
 		watcher.AfterSet(name, values)
 	}

@@ -68,7 +68,8 @@ func newRule(vm *js.VM, call goja.FunctionCall) goja.Value {
 	names := map[markup.Kind]string{markup.Text: "text", markup.Comment: "comments"}
 	r := &rule{this: call.Argument(0), handlers: map[markup.Kind]goja.Callable{}}
 	if selector := call.Argument(1); goja.IsUndefined(selector) {
-		names[markup.Doctype], names[markup.End] = "doctype", "end"
+		names[markup.Doctype] = "doctype"
+		names[markup.End] = "end"
 	} else {
 		what = "HTMLRewriter.on"
 		names[markup.Element] = "element"
@@ -126,7 +127,8 @@ func open(vm *js.VM, call goja.FunctionCall) goja.Value {
 	var rules []markup.Rule
 	vm.Runtime().ForOf(call.Argument(0), func(v goja.Value) bool {
 		r, _ := native.Data[*rule](v)
-		s.rules, rules = append(s.rules, r), append(rules, r.Rule)
+		s.rules = append(s.rules, r)
+		rules = append(rules, r.Rule)
 		return true
 	})
 	if len(rules) > maxRules {
@@ -144,8 +146,8 @@ func open(vm *js.VM, call goja.FunctionCall) goja.Value {
 func (s *session) run() goja.Value {
 	for {
 		if handler, this := s.nextHandler(); handler != nil {
-			if result, ok := native.Invoke(handler, this, s.object).(*goja.Object); ok &&
-				native.Truthy(result.Get("then")) {
+			result, ok := native.Invoke(handler, this, s.object).(*goja.Object)
+			if ok && native.Truthy(result.Get("then")) {
 				return result
 			}
 			continue

@@ -18,21 +18,26 @@ var shapes = map[markup.Kind]struct {
 	properties, methods []string
 }{
 	markup.Element: {
-		"Element",
-		[]string{"tagName", "namespaceURI", "attributes", "removed", "selfClosing", "canHaveContent"},
-		[]string{
+		name:       "Element",
+		properties: []string{"tagName", "namespaceURI", "attributes", "removed", "selfClosing", "canHaveContent"},
+		methods: []string{
 			"getAttribute", "hasAttribute", "setAttribute", "removeAttribute", "before", "after", "prepend", "append",
-			"replace",
-			"setInnerContent", "remove", "removeAndKeepContent", "onEndTag",
+			"replace", "setInnerContent", "remove", "removeAndKeepContent", "onEndTag",
 		},
 	},
-	markup.EndTag: {"EndTag", []string{"name"}, []string{"before", "after", "remove"}},
+	markup.EndTag: {name: "EndTag", properties: []string{"name"}, methods: []string{"before", "after", "remove"}},
 	markup.Text: {
-		"Text", []string{"text", "lastInTextNode", "removed"}, []string{"before", "after", "replace", "remove"},
+		name:       "Text",
+		properties: []string{"text", "lastInTextNode", "removed"},
+		methods:    []string{"before", "after", "replace", "remove"},
 	},
-	markup.Comment: {"Comment", []string{"text", "removed"}, []string{"before", "after", "replace", "remove"}},
-	markup.Doctype: {"Doctype", []string{"name", "publicId", "systemId"}, nil},
-	markup.End:     {"DocumentEnd", nil, []string{"append"}},
+	markup.Comment: {
+		name:       "Comment",
+		properties: []string{"text", "removed"},
+		methods:    []string{"before", "after", "replace", "remove"},
+	},
+	markup.Doctype: {name: "Doctype", properties: []string{"name", "publicId", "systemId"}},
+	markup.End:     {name: "DocumentEnd", methods: []string{"append"}},
 }
 
 // classes caches one VM's prototypes for the classes listed in shapes.
@@ -136,15 +141,18 @@ func insertMethod(insert func(*markup.Unit, *markup.Content)) func(*view, goja.F
 			}
 			content.HTML = s.charset.encode(content.HTML)
 		}
-		if obj, ok := call.Argument(0).(*goja.Object); !ok {
-			fill(call.Argument(0))
-		} else if promise := native.Invoke(
-			s.read, goja.Undefined(), obj, s.vm.Func("fill", 1, func(call goja.FunctionCall) goja.Value {
+
+		if obj, ok := call.Argument(0).(*goja.Object); ok {
+			// A stream or a Response fills the content later, and the session waits for that before it advances.
+			fillFunc := s.vm.Func("fill", 1, func(call goja.FunctionCall) goja.Value {
 				fill(call.Argument(0))
 				return goja.Undefined()
-			}),
-		); !native.Missing(promise) {
-			s.pendingReads = append(s.pendingReads, promise)
+			})
+			if promise := native.Invoke(s.read, goja.Undefined(), obj, fillFunc); !native.Missing(promise) {
+				s.pendingReads = append(s.pendingReads, promise)
+			}
+		} else {
+			fill(call.Argument(0))
 		}
 		insert(v.Unit, content)
 		return nil

@@ -46,8 +46,9 @@ func (r *Rewriter) match(u *Unit, parent *matches) matches {
 		for _, s := range rule.Selector.steps {
 			bit++
 			switch {
-			case s.combinator == '>' && parent.own.Bit(bit-1) == 0,
-				s.combinator == ' ' && parent.within.Bit(bit-1) == 0, !s.test(subject):
+			case s.combinator == '>' && parent.own.Bit(bit-1) == 0: // the parent does not match the previous step
+			case s.combinator == ' ' && parent.within.Bit(bit-1) == 0: // no ancestor matches it
+			case !s.test(subject):
 			case s.last:
 				matched = true
 			default:
@@ -80,14 +81,15 @@ func (r *Rewriter) match(u *Unit, parent *matches) matches {
 // is repeated, only the first occurrence is copied.
 func (r *Rewriter) loadAttributes(u *Unit) {
 	const maxLinearSearch = 16
-	node, attributes := &r.subject.node, u.Attributes()
+	node := &r.subject.node
+	attributes := u.Attributes()
 	var seen map[string]bool
 	if len(attributes) > maxLinearSearch {
 		seen = make(map[string]bool, len(attributes))
 	}
 	for _, a := range attributes {
-		if seen[a.Name] ||
-			(seen == nil && slices.ContainsFunc(node.Attr, func(b html.Attribute) bool { return b.Key == a.Name })) {
+		hasSameName := func(b html.Attribute) bool { return b.Key == a.Name }
+		if seen[a.Name] || (seen == nil && slices.ContainsFunc(node.Attr, hasSameName)) {
 			continue
 		}
 		if seen != nil {

@@ -48,8 +48,9 @@ type Rewriter struct {
 // frame is an entry of Rewriter.stack: an element that has started but not yet ended.
 type frame struct {
 	matches
-	name, namespace, childNamespace string // inside is the namespace of the element's children
-	start                           *Unit  // the start tag, or nil if no rule selected the element
+	name, namespace string
+	childNamespace  string
+	start           *Unit // the start tag, or nil if no rule selected the element
 }
 
 // New returns a rewriter. No token may be larger than limit bytes. decode converts attribute values to UTF-8 for
@@ -94,7 +95,10 @@ func (r *Rewriter) Write(p []byte) {
 }
 
 // Close marks the end of the input. It may be called only when [Rewriter.Hungry] reports true.
-func (r *Rewriter) Close() { r.in.eof, r.needsInput = true, false }
+func (r *Rewriter) Close() {
+	r.in.eof = true
+	r.needsInput = false
+}
 
 // Take returns the output produced since the previous call of Take.
 func (r *Rewriter) Take() []byte {
@@ -138,7 +142,7 @@ func (r *Rewriter) step() (u *Unit, err error) {
 		return &Unit{Kind: Text, Rules: top.text, Last: true}, nil
 	}
 	t := r.retryToken
-	r.retryToken = (token{})
+	r.retryToken = token{}
 	if t.raw == nil {
 		if t, err = r.in.next(top.namespace != htmlNS); err != nil {
 			return nil, err
@@ -150,7 +154,8 @@ func (r *Rewriter) step() (u *Unit, err error) {
 	case t.raw == nil && len(r.stack) > 1:
 		u = r.pop(nil)
 	case t.raw == nil:
-		r.ended, u = true, &Unit{Kind: End, Rules: r.documentRules(End)}
+		r.ended = true
+		u = &Unit{Kind: End, Rules: r.documentRules(End)}
 	case t.kind == html.StartTagToken || t.kind == html.SelfClosingTagToken:
 		return r.startTag(t)
 	case t.kind == html.EndTagToken:
@@ -221,7 +226,8 @@ func (r *Rewriter) endTag(t token) *Unit {
 // pop closes the innermost open element. raw is its end tag, or nil if the end tag is implied. If a rule selected the
 // element, pop returns a Unit for the end tag; otherwise it copies raw to the output and returns nil.
 func (r *Rewriter) pop(raw []byte) *Unit {
-	name, start := r.top().name, r.top().start
+	name := r.top().name
+	start := r.top().start
 	*r.top() = frame{}
 	r.stack = r.stack[:len(r.stack)-1]
 	r.open[name]--
