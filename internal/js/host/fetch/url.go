@@ -26,6 +26,7 @@ func parseURL(raw string) (*url.URL, error) {
 	if err := weburl.CheckSize(raw); err != nil {
 		return nil, err
 	}
+
 	parsed, err := whatwg.Parse(raw)
 	if err != nil {
 		return nil, errNotAbsolute
@@ -33,6 +34,7 @@ func parseURL(raw string) (*url.URL, error) {
 	if s := parsed.Scheme(); s != "http" && s != "https" {
 		return nil, errScheme
 	}
+
 	u, err := url.Parse(escapeReference(parsed.Href(false)))
 	if err != nil {
 		return nil, errNotAbsolute
@@ -45,6 +47,7 @@ func escapeReference(reference string) string {
 	rest, fragment, hasFragment := strings.Cut(reference, "#")
 	href, query, hasQuery := strings.Cut(rest, "?")
 	href = urlpath.Valid(escapeStrict(href))
+
 	if hasQuery {
 		href += "?" + query
 	}

@@ -25,7 +25,7 @@ type cache struct {
 	lowered map[string]string // maps canonical names to lower case
 	empty   goja.Value
 	class   *native.Made // nil until Headers is first used
-	last    *View        // the View on which a method was last looked up; a fast path for cache.of
+	last    *View        // the View on which a method was last looked up; a fast path for cache.viewOf
 }
 
 type cacheKey struct{}
@@ -64,6 +64,7 @@ func (c *cache) canonical(name string) string {
 	if known, ok := c.names[name]; ok {
 		return known
 	}
+
 	canonical := http.CanonicalHeaderKey(name)
 	if len(c.names) < maxNames && len(name) < 256 {
 		c.names[strings.Clone(name)] = canonical
@@ -134,6 +135,7 @@ func (c *cache) toValues(v goja.Value) []string {
 	if !ok || jsjson.ClassName(obj) != "Array" {
 		return []string{Value(c.vm, v)}
 	}
+
 	var values []string
 	c.vm.Runtime().ForOf(obj, func(item goja.Value) bool {
 		values = append(values, Value(c.vm, item))
@@ -149,6 +151,7 @@ func From(vm *js.VM, what string, v goja.Value) http.Header {
 	if native.Missing(v) {
 		return h
 	}
+
 	c := cacheOf(vm)
 	if view, ok := native.Data[*View](v); ok {
 		view.check()
@@ -157,10 +160,12 @@ func From(vm *js.VM, what string, v goja.Value) http.Header {
 		}
 		return view.read().Clone()
 	}
+
 	obj, ok := v.(*goja.Object)
 	if !ok {
 		vm.ThrowType("%s: expected an object of headers, got %s", what, native.TypeName(v))
 	}
+
 	if !native.Missing(obj.GetSymbol(goja.SymIterator)) {
 		vm.Runtime().ForOf(obj, func(item goja.Value) bool {
 			pair, ok := item.(*goja.Object)
@@ -173,6 +178,7 @@ func From(vm *js.VM, what string, v goja.Value) http.Header {
 		})
 		return h
 	}
+
 	for _, key := range obj.Keys() {
 		name := c.checkName(what, key)
 		h[name] = append(h[name], c.toValues(obj.Get(key))...)

@@ -28,6 +28,7 @@ func (v *View) Web(vm *js.VM, h http.Header) *goja.Object {
 	return v.obj
 }
 
+// headersClass returns the VM's Headers class, which is created on first use.
 func (c *cache) headersClass() *native.Made {
 	if c.class == nil {
 		class := native.Class[*cache]{

@@ -18,15 +18,16 @@ import (
 // longer be used.
 type Guard interface{ Check() }
 
-// Watcher is told when a script is about to use the headers of a [View] that was made by Open.
+// Watcher is notified when a script is about to use the headers of a [View] that was made by Open.
 type Watcher interface {
 	BeforeRead()
 	BeforeWrite(name string)
 }
 
-// SetWatcher is a [Watcher] that tells a script's own values from those that it writes back.
+// SetWatcher extends a [Watcher], so that it can distinguish a script's own values from those that it has read and
+// writes back.
 type SetWatcher interface {
-	// AfterGet is called when a script has got the values of a header, or a copy that has them.
+	// AfterGet is called when a script has read the values of a header, or has made a copy that includes them.
 	AfterGet(name string)
 	// AfterSet is called when a script has replaced all values of a header.
 	AfterSet(name string, values []string)
@@ -112,7 +113,7 @@ func (v *View) set(name string, values []string) {
 	v.replace(name, values)
 }
 
-// replace replaces the values of a header in v.h.
+// replace replaces the values of a header in v.header.
 func (v *View) replace(name string, values []string) {
 	v.noteChange(name)
 	v.header[name] = values
@@ -126,6 +127,7 @@ func (v *View) add(name, value string) {
 	if v.ownerOf(name) != nil {
 		v.cache.vm.ThrowType(`headers.append: a request has only one host; use headers.set("host", value)`)
 	}
+
 	v.noteChange(name)
 	v.header[name] = append(v.header[name], value)
 	if owner, ok := v.guard.(interface{ NoteAdded(*View, string, string) }); ok {
@@ -133,8 +135,8 @@ func (v *View) add(name, value string) {
 	}
 }
 
-// noteRead tells a [SetWatcher] that a script gets the value of a header. The scope is told only of the client's
-// X-Forwarded-*.
+// noteRead notifies a [SetWatcher] that a script reads the value of a header. If that is an X-Forwarded-* header of the
+// client, it also notifies the call's scope.
 func (v *View) noteRead(name string) {
 	if watcher, ok := v.Watcher.(SetWatcher); ok {
 		watcher.AfterGet(name)
@@ -148,7 +150,7 @@ func (v *View) noteRead(name string) {
 	}
 }
 
-// cloneHeader returns a copy of v.h for a new View, which has no watcher.
+// cloneHeader returns a copy of v.header for a new View, which has no watcher.
 func (v *View) cloneHeader() http.Header {
 	if watcher, ok := v.Watcher.(SetWatcher); ok {
 		for name := range v.header {
@@ -158,7 +160,7 @@ func (v *View) cloneHeader() http.Header {
 	return v.read().Clone()
 }
 
-// noteChange announces that a script sets or deletes a header, and returns its name.
+// noteChange notifies the watcher that a script is about to set or delete a header, and returns name.
 func (v *View) noteChange(name string) string {
 	if v.Watcher != nil {
 		v.Watcher.BeforeWrite(name)
@@ -176,12 +178,14 @@ func (v *View) Get(key string) goja.Value {
 			return fn
 		}
 	}
+
 	if v.isMethod(key) {
 		if v.guard != nil {
 			v.cache.last = v
 		}
 		return nil // let goja find the method on the prototype
 	}
+
 	values := v.values(v.cache.canonical(key))
 	switch len(values) {
 	case 0:
@@ -234,6 +238,7 @@ func (v *View) Delete(key string) bool {
 // Keys implements goja.DynamicObject.
 func (v *View) Keys() []string {
 	v.check()
+
 	h := v.read()
 	names := make([]string, 0, len(h)+1)
 	for name, values := range h {
@@ -244,12 +249,14 @@ func (v *View) Keys() []string {
 			names = append(names, v.cache.lower(name))
 		}
 	}
+
 	if owner := v.ownerOf(host); owner != nil {
 		owner.NoteHostListed()
 		if len(h[host]) == 0 {
 			names = append(names, "host")
 		}
 	}
+
 	slices.Sort(names)
 	return names
 }
@@ -284,6 +291,7 @@ func (c *cache) viewOf(this goja.Value) *View {
 		v.check()
 		return v
 	}
+
 	v, ok := native.Data[*View](this)
 	if !ok {
 		c.vm.ThrowType("this method must be called on headers, as in headers.get(name)")

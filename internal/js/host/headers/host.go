@@ -14,7 +14,7 @@ type HostOwner interface {
 	NoteHostListed()
 }
 
-// ownerOf returns the owner of a header that is not kept in v.h, or else nil.
+// ownerOf returns the HostOwner if name is Host and that header is kept outside v.header. Otherwise it returns nil.
 func (v *View) ownerOf(name string) HostOwner {
 	if !v.isStandard || name != host {
 		return nil
@@ -23,7 +23,7 @@ func (v *View) ownerOf(name string) HostOwner {
 	return owner
 }
 
-// copyHost completes a copy of v.h.
+// copyHost adds Host to a copy of v.header, if a HostOwner keeps that header.
 func (v *View) copyHost(to http.Header) {
 	if owner := v.ownerOf(host); owner != nil {
 		owner.NoteHostListed()

@@ -38,10 +38,12 @@ func (h Host) Run(t *testing.T, cases map[string]Case) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			got, err := h.Eval(t, tt.Code)
+
 			text := ""
 			if err != nil {
 				text = js.Errors(err)[0].Message
 			}
+
 			if diff := cmp.Diff(tt.Err, text); diff != "" {
 				t.Errorf("error (-want +got):\n%s", diff)
 			}
@@ -64,6 +66,7 @@ func (h Host) limits() js.Limits {
 func (h Host) Load(tb testing.TB, code string) string {
 	tb.Helper()
 	engine := js.NewEngine(js.Options{Hooks: []string{"test"}, Modules: h.Modules, Globals: h.Globals})
+
 	_, err := engine.Compile(
 		tb.Context(),
 		[]js.Source{{Name: "test", Code: []byte(h.Prelude + "\n" + code + "\nexport function test() {}")}},
@@ -79,11 +82,13 @@ func (h Host) Load(tb testing.TB, code string) string {
 func (h Host) Eval(tb testing.TB, code string) (string, error) {
 	tb.Helper()
 	engine := js.NewEngine(js.Options{Hooks: []string{"test"}, Modules: h.Modules, Globals: h.Globals})
+
 	src := js.Source{Name: "test", Code: []byte(h.Prelude + "\nexport async function test() {\n" + code + "\n}")}
 	program, err := engine.Compile(tb.Context(), []js.Source{src}, h.limits())
 	if err != nil {
 		tb.Fatalf("compile: %v", err)
 	}
+
 	pool := engine.NewPool(program, h.limits(), nil)
 	defer pool.Close()
 	vm, err := pool.Get(tb.Context())
@@ -91,12 +96,14 @@ func (h Host) Eval(tb testing.TB, code string) (string, error) {
 		tb.Fatalf("get a VM: %v", err)
 	}
 	defer pool.Put(vm)
+
 	run := vm.Start(tb.Context(), 0, scope{h.Namespace})
 	defer run.End()
 	v, err := run.Wait()
 	if err != nil {
 		return "", err
 	}
+
 	data, err := vm.Stringify(v)
 	if err != nil || data == nil {
 		return "", err

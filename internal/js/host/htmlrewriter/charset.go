@@ -15,16 +15,19 @@ import (
 // charset converts between a document's encoding and the strings of scripts. The zero value is UTF-8.
 type charset struct{ legacy encoding.Encoding }
 
+// charsetOf returns the charset that a Content-Type names. The default is UTF-8.
 func charsetOf(contentType string) (charset, error) {
 	_, params, _ := mime.ParseMediaType(contentType) // a malformed type has no charset
 	label := params["charset"]
 	if label == "" {
 		return charset{}, nil
 	}
+
 	e, err := htmlindex.Get(label)
 	if err != nil {
 		return charset{}, fmt.Errorf("the Content-Type has the unknown charset %q", label)
 	}
+
 	switch name, _ := htmlindex.Name(e); {
 	case name == "utf-8":
 		return charset{}, nil
@@ -48,7 +51,7 @@ func (c charset) decode(s string) string {
 // encode converts s to the document's encoding. Unsupported characters become HTML character references.
 func (c charset) encode(s string) string {
 	if c.legacy != nil {
-		// cannot fail: unsupported runes are escaped
+		// This cannot fail, because unsupported runes are escaped.
 		s, _ = encoding.HTMLEscapeUnsupported(c.legacy.NewEncoder()).String(s)
 	}
 	return s

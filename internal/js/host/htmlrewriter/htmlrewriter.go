@@ -78,12 +78,14 @@ func newRule(vm *js.VM, call goja.FunctionCall) goja.Value {
 			vm.ThrowType("%s: %v", what, err)
 		}
 	}
+
 	obj, ok := r.this.(*goja.Object)
 	if _, isFunction := goja.AssertFunction(r.this); !ok || isFunction {
 		vm.ThrowType(
 			"%s: expected an object with handlers, such as { text(chunk) {} }, got %s", what, native.TypeName(r.this),
 		)
 	}
+
 	for kind := markup.Element; kind <= markup.End; kind <<= 1 {
 		if name := names[kind]; name != "" {
 			if v := obj.Get(name); !native.Missing(v) {
@@ -124,6 +126,7 @@ func open(vm *js.VM, call goja.FunctionCall) goja.Value {
 	if s.charset, err = charsetOf(native.Text(call.Argument(1))); err != nil {
 		vm.ThrowType("HTMLRewriter.transform: %v", err)
 	}
+
 	var rules []markup.Rule
 	vm.Runtime().ForOf(call.Argument(0), func(v goja.Value) bool {
 		r, _ := native.Data[*rule](v)
@@ -131,11 +134,13 @@ func open(vm *js.VM, call goja.FunctionCall) goja.Value {
 		rules = append(rules, r.Rule)
 		return true
 	})
+
 	if len(rules) > maxRules {
 		vm.ThrowType(
 			"HTMLRewriter.transform: on and onDocument may be called at most %d times, got %d", maxRules, len(rules),
 		)
 	}
+
 	s.doc = markup.New(rules, vm.Limits().Body, s.charset.decode)
 	return vm.Runtime().NewDynamicObject(s)
 }
@@ -152,11 +157,13 @@ func (s *session) run() goja.Value {
 			}
 			continue
 		}
+
 		if len(s.pendingReads) > 0 {
 			promise := s.pendingReads[0]
 			s.pendingReads = s.pendingReads[1:]
 			return promise
 		}
+
 		s.advance()
 		switch {
 		case s.unit != nil:
@@ -170,10 +177,12 @@ func (s *session) run() goja.Value {
 	}
 }
 
+// nextHandler returns the next handler for s.unit with its receiver, or nil once all have been called.
 func (s *session) nextHandler() (handler goja.Callable, this goja.Value) {
 	if s.unit == nil {
 		return nil, nil
 	}
+
 	i := s.called
 	s.called++
 	if s.unit.Kind == markup.EndTag {
@@ -195,11 +204,13 @@ func (s *session) advance() {
 		size = s.doc.Buffered()
 		s.hasNewInput = false
 	}
+
 	var err error
 	s.vm.Work(size, func() { s.unit, err = s.doc.Next() })
 	if err != nil {
 		s.vm.Throw(&js.LimitError{Kind: js.Body, Message: "HTMLRewriter: " + err.Error()})
 	}
+
 	s.called = 0
 	if s.unit != nil {
 		s.object = s.classes.wrapUnit(s)

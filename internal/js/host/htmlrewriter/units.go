@@ -58,6 +58,7 @@ func (c *classes) wrapUnit(s *session) goja.Value {
 		proto = newPrototype(vm, kind)
 		c.prototypes[kind] = proto
 	}
+
 	obj := vm.Runtime().NewDynamicObject(&view{s, s.unit})
 	vm.Must(obj.SetPrototype(proto))
 	return obj
@@ -67,6 +68,7 @@ func newPrototype(vm *js.VM, kind markup.Kind) *goja.Object {
 	proto := vm.Runtime().NewObject()
 	shape := shapes[kind]
 	vm.Must(proto.SetSymbol(goja.SymToStringTag, vm.Runtime().ToValue(shape.name)))
+
 	for _, name := range shape.methods {
 		method := methods[name]
 		native.Define(vm, proto, name, vm.Func(name, 0, func(call goja.FunctionCall) goja.Value {
@@ -74,6 +76,7 @@ func newPrototype(vm *js.VM, kind markup.Kind) *goja.Object {
 			if !ok || v.Kind != kind {
 				vm.ThrowType("HTMLRewriter: %s must be called on its %s", name, shape.name)
 			}
+
 			v.check()
 			if result := method(v, call); result != nil {
 				return result
@@ -133,6 +136,7 @@ func insertMethod(insert func(*markup.Unit, *markup.Content)) func(*view, goja.F
 				"HTMLRewriter: expected options such as { html: true }, got %s", native.TypeName(call.Argument(1)),
 			)
 		}
+
 		isHTML := ok && native.Truthy(options.Get("html"))
 		fill := func(text goja.Value) {
 			content.HTML = text.String()
@@ -165,6 +169,7 @@ type view struct {
 	*markup.Unit
 }
 
+// check throws if the rewriter has moved on from the unit.
 func (v *view) check() {
 	if v.session.unit != v.Unit {
 		v.session.vm.ThrowType(
@@ -182,6 +187,7 @@ func (v *view) must(what string, err error) {
 
 func (v *view) encode(text goja.Value) string { return v.session.charset.encode(text.String()) }
 
+// stringOrNull decodes text from the document's charset, or returns null if ok is false.
 func (v *view) stringOrNull(text string, ok bool) goja.Value {
 	if !ok {
 		return goja.Null()
@@ -194,6 +200,7 @@ func (v *view) Get(key string) goja.Value {
 	if !v.Has(key) {
 		return nil
 	}
+
 	v.check()
 	rt := v.session.vm.Runtime()
 	switch key {
@@ -217,6 +224,8 @@ func (v *view) Get(key string) goja.Value {
 	case "lastInTextNode":
 		return rt.ToValue(v.Last)
 	}
+
+	// The remaining property is "attributes".
 	pairs := make([]any, len(v.Attributes()))
 	for i, a := range v.Attributes() {
 		pairs[i] = rt.NewArray(v.stringOrNull(a.Name, true), v.stringOrNull(a.Value, true))

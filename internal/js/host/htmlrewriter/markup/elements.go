@@ -19,6 +19,7 @@ type traits struct {
 	endedBy       map[string]bool // start tags that implicitly close the element
 }
 
+// traitsByName returns the traits of the elements that have any, by tag name.
 var traitsByName = sync.OnceValue(func() map[string]traits {
 	all := map[string]traits{}
 	setTrait := func(names string, set func(*traits)) {
@@ -28,6 +29,7 @@ var traitsByName = sync.OnceValue(func() map[string]traits {
 			all[name] = t
 		}
 	}
+
 	setTrait(
 		"area base basefont bgsound br col embed frame hr img input keygen link meta param source track wbr",
 		func(t *traits) { t.void = true },
@@ -40,6 +42,7 @@ var traitsByName = sync.OnceValue(func() map[string]traits {
 			"ruby s small span strong strike sub sup table tt u ul var",
 		func(t *traits) { t.breaksOut = true },
 	)
+
 	const sections = "tbody tfoot thead"
 	for names, starts := range map[string]string{
 		"p": "address article aside blockquote center dd details dialog dir div dl dt fieldset figcaption figure footer form h1 h2 h3 h4 h5 h6 " +

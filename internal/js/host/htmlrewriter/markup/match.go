@@ -11,12 +11,12 @@ import (
 // has the steps "ul" and "li.a". The bit sets own and within have one bit per step, numbered consecutively across the
 // selectors of all rules.
 type matches struct {
-	own      *big.Int // steps that the element matches
-	within   *big.Int // steps that the element or one of its ancestors matches
-	text     []int    // indexes of the rules that select text inside the element
-	comments []int
-	children int
-	ofType   map[string]int
+	own      *big.Int       // steps that the element matches
+	within   *big.Int       // steps that the element or one of its ancestors matches
+	text     []int          // indexes of the rules that select text inside the element
+	comments []int          // indexes of the rules that select comments inside the element
+	children int            // number of child elements so far
+	ofType   map[string]int // the same by tag name; nil unless a selector needs it
 }
 
 // match tests u, a new child of parent, against all rules and returns u's matching state. Each selector step is
@@ -28,6 +28,7 @@ func (r *Rewriter) match(u *Unit, parent *matches) matches {
 	subject.node.Type = html.ElementNode
 	subject.node.Data = u.Name
 	subject.node.Attr = subject.node.Attr[:0]
+
 	if r.needsTypeCounts {
 		if parent.ofType == nil {
 			parent.ofType = map[string]int{}
@@ -35,13 +36,16 @@ func (r *Rewriter) match(u *Unit, parent *matches) matches {
 		parent.ofType[u.Name]++
 		subject.childOfType = parent.ofType[u.Name]
 	}
+
 	r.loadAttributes(u)
+
 	m := matches{own: r.emptySet, within: parent.within, text: parent.text, comments: parent.comments}
 	bit := -1
 	for i, rule := range r.rules {
 		if rule.Selector == nil {
 			continue
 		}
+
 		matched := false
 		for _, s := range rule.Selector.steps {
 			bit++
@@ -58,6 +62,7 @@ func (r *Rewriter) match(u *Unit, parent *matches) matches {
 				m.own.SetBit(m.own, bit, 1)
 			}
 		}
+
 		if !matched {
 			continue
 		}
@@ -71,6 +76,7 @@ func (r *Rewriter) match(u *Unit, parent *matches) matches {
 			m.comments = withIndex(m.comments, i)
 		}
 	}
+
 	if m.own != r.emptySet {
 		m.within = new(big.Int).Or(m.within, m.own)
 	}
@@ -87,6 +93,7 @@ func (r *Rewriter) loadAttributes(u *Unit) {
 	if len(attributes) > maxLinearSearch {
 		seen = make(map[string]bool, len(attributes))
 	}
+
 	for _, a := range attributes {
 		hasSameName := func(b html.Attribute) bool { return b.Key == a.Name }
 		if seen[a.Name] || (seen == nil && slices.ContainsFunc(node.Attr, hasSameName)) {

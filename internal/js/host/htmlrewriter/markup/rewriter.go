@@ -28,14 +28,14 @@ type Rule struct {
 type Rewriter struct {
 	rules           []Rule
 	decode          func(string) string
-	needsTypeCounts bool
-	emptySet        *big.Int
-	subject         subject
+	needsTypeCounts bool     // whether a selector counts siblings of the same type
+	emptySet        *big.Int // shared by all elements that match no step; never modified
+	subject         subject  // reused for each element that is tested
 
 	in         scanner
 	retryToken token // a tag to process again after popping an element that the tag implicitly closes
 	textEnd    bool  // whether step must next return the empty Unit that marks the end of a text node
-	current    *Unit
+	current    *Unit // returned by Next, and not yet written to the output
 	needsInput bool
 	ended      bool
 
@@ -64,12 +64,14 @@ func New(rules []Rule, limit int64, decode func(string) string) *Rewriter {
 		open:       map[string]int{},
 		needsInput: true,
 	}
+
 	r.needsTypeCounts = slices.ContainsFunc(rules, func(rule Rule) bool { return rule.Selector != nil && rule.Selector.ofType })
 	document := matches{own: r.emptySet, within: r.emptySet, text: r.documentRules(Text), comments: r.documentRules(Comment)}
 	r.stack = []frame{{matches: document, namespace: htmlNS, childNamespace: htmlNS}}
 	return r
 }
 
+// documentRules returns the indexes of the rules without a selector that select units of the given kind.
 func (r *Rewriter) documentRules(kind Kind) (list []int) {
 	for i, rule := range r.rules {
 		if rule.Selector == nil && rule.Kinds&kind != 0 {
@@ -115,6 +117,7 @@ func (r *Rewriter) Next() (*Unit, error) {
 		r.commit(r.current)
 		r.current = nil
 	}
+
 	for !r.needsInput && !r.ended && len(r.out) < chunkSize {
 		u, err := r.step()
 		switch {
@@ -141,6 +144,7 @@ func (r *Rewriter) step() (u *Unit, err error) {
 		r.textEnd = false
 		return &Unit{Kind: Text, Rules: top.text, Last: true}, nil
 	}
+
 	t := r.retryToken
 	r.retryToken = token{}
 	if t.raw == nil {
@@ -148,10 +152,11 @@ func (r *Rewriter) step() (u *Unit, err error) {
 			return nil, err
 		}
 	}
+
 	switch {
 	case t.raw == nil && !r.in.eof:
 		r.needsInput = true
-	case t.raw == nil && len(r.stack) > 1:
+	case t.raw == nil && len(r.stack) > 1: // the input has ended with elements still open
 		u = r.pop(nil)
 	case t.raw == nil:
 		r.ended = true
@@ -173,6 +178,8 @@ func (r *Rewriter) step() (u *Unit, err error) {
 	return u, nil
 }
 
+// startTag opens an element and returns its unit. If the tag implicitly closes the innermost element, startTag pops
+// that one instead, and leaves the tag for the next step.
 func (r *Rewriter) startTag(t token) (*Unit, error) {
 	name := lower(atom.String(tagName(t.raw)))
 	top := r.top()
@@ -183,6 +190,7 @@ func (r *Rewriter) startTag(t token) (*Unit, error) {
 		r.retryToken = t
 		return r.pop(nil), nil
 	}
+
 	u := &Unit{
 		Kind: Element, Name: name, Namespace: top.childNamespace, SelfClosing: t.kind == html.SelfClosingTagToken, raw: t.raw,
 	}
@@ -192,17 +200,20 @@ func (r *Rewriter) startTag(t token) (*Unit, error) {
 	case name == "math" && top.childNamespace == htmlNS:
 		u.Namespace = mathMLNS
 	}
+
 	isHTML := u.Namespace == htmlNS
 	if isHTML {
 		u.Void = elementTraits.void // HTML ignores the slash in <div/>
 	} else {
 		u.Void = u.SelfClosing
 	}
+
 	r.in.noteStartTag(name, isHTML && elementTraits.rawText)
 	m := r.match(u, &top.matches)
 	if u.Void {
 		return u, nil
 	}
+
 	if len(r.stack) > maxDepth {
 		return nil, fmt.Errorf("more than %d elements are open at once", maxDepth)
 	}
@@ -211,6 +222,8 @@ func (r *Rewriter) startTag(t token) (*Unit, error) {
 	return u, nil
 }
 
+// endTag closes the innermost element. If the tag belongs to an outer element, it is left for the next step. An end tag
+// without an open element is copied to the output.
 func (r *Rewriter) endTag(t token) *Unit {
 	switch name := lower(atom.String(tagName(t.raw))); {
 	case r.open[name] == 0:
@@ -234,10 +247,12 @@ func (r *Rewriter) pop(raw []byte) *Unit {
 	if r.open[name] == 0 {
 		delete(r.open, name)
 	}
+
 	if start == nil {
 		r.emit(raw)
 		return nil
 	}
+
 	if start.emptied {
 		r.hidden--
 	}
@@ -257,13 +272,16 @@ func (r *Rewriter) commit(u *Unit) {
 	if u.Kind == End {
 		r.insert(u.appended...)
 	}
+
 	if u.Kind != Element || u.Void {
 		slices.Reverse(u.after)
 		r.insert(u.after...)
 		return
 	}
+
 	slices.Reverse(u.prepend)
 	r.insert(u.prepend...)
+	// Keep the start tag for its end tag, but release what has been written.
 	if len(u.Rules) > 0 {
 		u.raw = nil
 		u.attributes = nil
@@ -278,6 +296,7 @@ func (r *Rewriter) commit(u *Unit) {
 	}
 }
 
+// emit writes p to the output, unless it is inside an element whose content is being dropped.
 func (r *Rewriter) emit(p []byte) {
 	if r.hidden == 0 {
 		r.out = append(r.out, p...)
