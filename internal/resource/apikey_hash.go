@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// minKey is how long the text of a key or a token must be that was not made here, in bytes, and maxKeyText how
+// minKeyText is how long the text of a key or a token must be that was not made here, in bytes, and maxKeyText how
 // long it may be.
 const (
-	minKey     = 16
+	minKeyText = 16
 	maxKeyText = 4 << 10
 )
 
@@ -33,8 +33,8 @@ func HashKey(text string) [sha256.Size]byte { return sha256.Sum256([]byte(text))
 // guess the text, or could not send it.
 func HashValue(text string) (hash string, err error) {
 	switch {
-	case len(text) < minKey || len(text) > maxKeyText:
-		err = Invalid("value", "", "must have %d to %d characters: a short one could be guessed", minKey, maxKeyText)
+	case len(text) < minKeyText || len(text) > maxKeyText:
+		err = Invalid("value", "", "must have %d to %d characters: a short one could be guessed", minKeyText, maxKeyText)
 	case strings.ContainsFunc(text, func(c rune) bool { return c <= ' ' || c >= 0x7f }):
 		err = Invalid("value", "", "may only contain printable ASCII without spaces")
 	}

@@ -26,43 +26,43 @@ type Difference struct {
 
 // Differences compares the fields of two resources of one kind, in their order, and then their projects.
 func Differences(before, after Object) ([]Difference, error) {
-	var all []Difference
+	var diffs []Difference
 	for _, f := range MustKind(before.Key().Kind).Fields {
-		a := f.Value(before)
-		b := f.Value(after)
-		was, is, err := f.encodeBoth(before, after)
+		oldValue := f.Value(before)
+		newValue := f.Value(after)
+		oldJSON, newJSON, err := f.encodeBoth(before, after)
 		if err != nil {
 			return nil, err
 		}
-		if bytes.Equal(was, is) {
+		if bytes.Equal(oldJSON, newJSON) {
 			continue
 		}
 		if f.Name == "use" {
-			all = append(all, useDifferences(was, is)...)
+			diffs = append(diffs, useDifferences(oldJSON, newJSON)...)
 			continue
 		}
 		if f.Name == "split" { // no release has hidden it
-			all = append(all, fieldDetails(f.Name, was, is)...)
+			diffs = append(diffs, fieldDetails(f.Name, oldJSON, newJSON)...)
 			continue
 		}
 		d := Difference{Field: f.Name}
 		if _, module := after.(*Module); !f.Quiet || (module && f.Name == "limits") { // which are only numbers
-			d.Old = was
-			d.New = is
-		} else if text, file := a.([]byte); file && !f.Secret && len(text) > 0 && len(b.([]byte)) > 0 {
-			d.Lines = codeDifference(text, b.([]byte))
+			d.Old = oldJSON
+			d.New = newJSON
+		} else if text, file := oldValue.([]byte); file && !f.Secret && len(text) > 0 && len(newValue.([]byte)) > 0 {
+			d.Lines = codeDifference(text, newValue.([]byte))
 		}
-		all = append(all, d)
+		diffs = append(diffs, d)
 	}
-	return append(all, projectDifference(before, after)...), nil
+	return append(diffs, projectDifference(before, after)...), nil
 }
 
 // encodeBoth returns the JSON of the field in two resources.
-func (f *Field) encodeBoth(before, after Object) (was, is []byte, err error) {
-	if was, err = PlainJSON(f.Value(before)); err == nil {
-		is, err = PlainJSON(f.Value(after))
+func (f *Field) encodeBoth(before, after Object) (oldJSON, newJSON []byte, err error) {
+	if oldJSON, err = PlainJSON(f.Value(before)); err == nil {
+		newJSON, err = PlainJSON(f.Value(after))
 	}
-	return was, is, err
+	return oldJSON, newJSON, err
 }
 
 func projectDifference(before, after Object) []Difference {
@@ -72,81 +72,81 @@ func projectDifference(before, after Object) []Difference {
 	return nil
 }
 
-// free are the parts of a list of policies that anything can be in, also passwords: directives of Caddy, and
+// freeFormPath are the parts of a list of policies that anything can be in, also passwords: directives of Caddy, and
 // options of modules.
-var free = regexp.MustCompile(`^use\[[0-9]+\]\.(caddy|options)\b`)
+var freeFormPath = regexp.MustCompile(`^use\[[0-9]+\]\.(caddy|options)\b`)
 
 // stepDepth has steps compared by policy and by option.
 const stepDepth = 2
 
 // useDifferences compares two lists of policies by step and option.
 func useDifferences(before, after json.RawMessage) []Difference {
-	var was, is []json.RawMessage
-	if json.Unmarshal(before, &was) != nil || json.Unmarshal(after, &is) != nil {
+	var oldSteps, newSteps []json.RawMessage
+	if json.Unmarshal(before, &oldSteps) != nil || json.Unmarshal(after, &newSteps) != nil {
 		return []Difference{{Field: "use"}}
 	}
-	var all []Difference
-	eachChangedItem(was, is, func(i int, a, b json.RawMessage) {
-		all = append(all, memberDifferences(index("use", i), a, b, stepDepth)...)
+	var diffs []Difference
+	eachChangedItem(oldSteps, newSteps, func(i int, a, b json.RawMessage) {
+		diffs = append(diffs, memberDifferences(indexPath("use", i), a, b, stepDepth)...)
 	})
-	for i := range all {
-		if free.MatchString(all[i].Field) {
-			all[i].Old = nil
-			all[i].New = nil
+	for i := range diffs {
+		if freeFormPath.MatchString(diffs[i].Field) {
+			diffs[i].Old = nil
+			diffs[i].New = nil
 		}
 	}
-	if all == nil { // only the order of options
+	if diffs == nil { // only the order of options
 		return []Difference{{Field: "use"}}
 	}
-	return all
+	return diffs
 }
 
 // eachChangedItem pairs the items of two lists of objects, without the equal ones at both ends, which may have moved.
 // A missing item is an empty object.
-func eachChangedItem(was, is []json.RawMessage, visit func(i int, a, b json.RawMessage)) {
+func eachChangedItem(before, after []json.RawMessage, visit func(i int, a, b json.RawMessage)) {
 	first := 0
-	for len(was) > first && len(is) > first && bytes.Equal(was[first], is[first]) {
+	for len(before) > first && len(after) > first && bytes.Equal(before[first], after[first]) {
 		first++
 	}
-	for len(was) > first && len(is) > first && bytes.Equal(was[len(was)-1], is[len(is)-1]) {
-		was = was[:len(was)-1]
-		is = is[:len(is)-1]
+	for len(before) > first && len(after) > first && bytes.Equal(before[len(before)-1], after[len(after)-1]) {
+		before = before[:len(before)-1]
+		after = after[:len(after)-1]
 	}
-	for i := first; i < max(len(was), len(is)); i++ {
+	for i := first; i < max(len(before), len(after)); i++ {
 		a := json.RawMessage("{}")
 		b := json.RawMessage("{}")
-		if i < len(was) {
-			a = was[i]
+		if i < len(before) {
+			a = before[i]
 		}
-		if i < len(is) {
-			b = is[i]
+		if i < len(after) {
+			b = after[i]
 		}
 		visit(i, a, b)
 	}
 }
 
 // memberDifferences compares two values: by their members if both are objects, down to a depth.
-func memberDifferences(at string, before, after json.RawMessage, depth int) (all []Difference) {
+func memberDifferences(at string, before, after json.RawMessage, depth int) (diffs []Difference) {
 	if bytes.Equal(before, after) {
 		return nil
 	}
-	var was, is map[string]json.RawMessage
+	var oldMembers, newMembers map[string]json.RawMessage
 	isObject := func(value json.RawMessage, members *map[string]json.RawMessage) bool {
 		return json.Unmarshal(value, members) == nil && *members != nil
 	}
-	if depth == 0 || !isObject(before, &was) || !isObject(after, &is) {
+	if depth == 0 || !isObject(before, &oldMembers) || !isObject(after, &newMembers) {
 		return []Difference{{Field: at, Old: orNull(before), New: orNull(after)}}
 	}
-	names := maps.Clone(was)
-	maps.Copy(names, is)
-	for _, name := range sorted(names) {
+	names := maps.Clone(oldMembers)
+	maps.Copy(names, newMembers)
+	for _, name := range sortedKeys(names) {
 		if name == "headers" && depth == stepDepth { // this policy can set a credential
-			all = append(all, valueDetails(at+selector(name), []string{name}, was[name], is[name])...)
+			diffs = append(diffs, valueDetails(at+memberSelector(name), []string{name}, oldMembers[name], newMembers[name])...)
 			continue
 		}
-		all = append(all, memberDifferences(at+selector(name), was[name], is[name], depth-1)...)
+		diffs = append(diffs, memberDifferences(at+memberSelector(name), oldMembers[name], newMembers[name], depth-1)...)
 	}
-	return all
+	return diffs
 }
 
 func orNull(value json.RawMessage) json.RawMessage {
@@ -187,9 +187,9 @@ func lineDifference(before, after []byte) string {
 	if !found {
 		return ""
 	}
-	all := strings.SplitAfter("@@"+string(text), "\n")
-	if more := len(all) - maxLines; more > 0 {
-		all = append(all[:maxLines], fmt.Sprintf("… and %d more lines\n", more))
+	lines := strings.SplitAfter("@@"+string(text), "\n")
+	if more := len(lines) - maxLines; more > 0 {
+		lines = append(lines[:maxLines], fmt.Sprintf("… and %d more lines\n", more))
 	}
-	return strings.Join(all, "")
+	return strings.Join(lines, "")
 }

@@ -18,65 +18,65 @@ const maxDetail = 16 << 10
 // Details is [Differences] for a review. It also shows what changes within JSON fields, and the code of a new module.
 // What may be a credential is replaced with [Redacted].
 func Details(before, after Object) ([]Difference, error) {
-	var all []Difference
+	var diffs []Difference
 	for _, f := range MustKind(before.Key().Kind).Fields {
-		was, is, err := f.encodeBoth(before, after)
+		oldJSON, newJSON, err := f.encodeBoth(before, after)
 		switch {
 		case err != nil:
 			return nil, err
-		case bytes.Equal(was, is):
+		case bytes.Equal(oldJSON, newJSON):
 		case f.Type == "bytes" && !f.Secret:
 			lines := codeDifference(f.Value(before).([]byte), f.Value(after).([]byte))
-			all = append(all, Difference{Field: f.Name, Lines: lines})
+			diffs = append(diffs, Difference{Field: f.Name, Lines: lines})
 		case f.Quiet && f.Type != "json", f.Name == "hash":
-			all = append(all, Difference{Field: f.Name})
+			diffs = append(diffs, Difference{Field: f.Name})
 		default:
-			all = append(all, fieldDetails(f.Name, was, is)...)
+			diffs = append(diffs, fieldDetails(f.Name, oldJSON, newJSON)...)
 		}
 	}
-	return append(all, projectDifference(before, after)...), nil
+	return append(diffs, projectDifference(before, after)...), nil
 }
 
 func fieldDetails(name string, before, after json.RawMessage) []Difference {
-	all := valueDetails(name, []string{name}, before, after)
-	if all == nil { // only the order of members
+	diffs := valueDetails(name, []string{name}, before, after)
+	if diffs == nil { // only the order of members
 		return []Difference{{Field: name}}
 	}
-	if more := len(all) - maxLines; more > 0 {
-		all = append(all[:maxLines], Difference{Field: name, Lines: fmt.Sprintf("… and %d more changes\n", more)})
+	if more := len(diffs) - maxLines; more > 0 {
+		diffs = append(diffs[:maxLines], Difference{Field: name, Lines: fmt.Sprintf("… and %d more changes\n", more)})
 	}
-	return all
+	return diffs
 }
 
 // valueDetails compares objects by member, and lists of objects by item. path has the names of the members in at.
-func valueDetails(at string, path []string, before, after json.RawMessage) (all []Difference) {
+func valueDetails(at string, path []string, before, after json.RawMessage) (diffs []Difference) {
 	before = orNull(before)
 	after = orNull(after)
 	if bytes.Equal(before, after) {
 		return nil
 	}
-	var was, is map[string]json.RawMessage
-	objects := json.Unmarshal(before, &was) == nil && json.Unmarshal(after, &is) == nil
-	if objects && was != nil && is != nil {
-		names := maps.Clone(was)
-		maps.Copy(names, is)
-		for _, name := range sorted(names) {
-			label := at + selector(maskText(name))
-			if credentialPath(path) { // a table of keys can have them as its names
-				label = at + selector(Redacted)
+	var oldMembers, newMembers map[string]json.RawMessage
+	bothObjects := json.Unmarshal(before, &oldMembers) == nil && json.Unmarshal(after, &newMembers) == nil
+	if bothObjects && oldMembers != nil && newMembers != nil {
+		names := maps.Clone(oldMembers)
+		maps.Copy(names, newMembers)
+		for _, name := range sortedKeys(names) {
+			label := at + memberSelector(maskText(name))
+			if isCredentialPath(path) { // a table of keys can have them as its names
+				label = at + memberSelector(Redacted)
 			}
-			all = append(all, valueDetails(label, append(slices.Clip(path), name), was[name], is[name])...)
+			diffs = append(diffs, valueDetails(label, append(slices.Clip(path), name), oldMembers[name], newMembers[name])...)
 		}
-		return all
+		return diffs
 	}
 	oldItems, wasList := objectList(before)
 	newItems, isList := objectList(after)
 	if wasList && isList {
 		eachChangedItem(oldItems, newItems, func(i int, a, b json.RawMessage) {
-			all = append(all, valueDetails(index(at, i), path, a, b)...)
+			diffs = append(diffs, valueDetails(indexPath(at, i), path, a, b)...)
 		})
-		if all != nil {
-			return all
+		if diffs != nil {
+			return diffs
 		}
 	}
 	return []Difference{maskedDifference(at, path, before, after)}
@@ -92,10 +92,10 @@ func objectList(value json.RawMessage) (items []json.RawMessage, ok bool) {
 func maskedDifference(at string, path []string, before, after json.RawMessage) Difference {
 	before = maskJSON(path, before)
 	after = maskJSON(path, after)
-	var was, is string
-	texts := json.Unmarshal(before, &was) == nil && json.Unmarshal(after, &is) == nil
-	if texts && strings.Contains(was+is, "\n") {
-		return Difference{Field: at, Lines: lineDifference(wholeLines(was), wholeLines(is))}
+	var oldText, newText string
+	bothStrings := json.Unmarshal(before, &oldText) == nil && json.Unmarshal(after, &newText) == nil
+	if bothStrings && strings.Contains(oldText+newText, "\n") {
+		return Difference{Field: at, Lines: lineDifference(withFinalNewline(oldText), withFinalNewline(newText))}
 	}
 	if max(len(before), len(after)) > maxDetail {
 		return Difference{Field: at}
@@ -103,7 +103,7 @@ func maskedDifference(at string, path []string, before, after json.RawMessage) D
 	return Difference{Field: at, Old: before, New: after}
 }
 
-func wholeLines(text string) []byte {
+func withFinalNewline(text string) []byte {
 	if text == "" {
 		return nil
 	}

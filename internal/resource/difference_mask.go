@@ -37,18 +37,18 @@ var (
 	noLiteral = regexp.MustCompile(`^(?:[\s"]|Bearer|\{[\w.-]+\})*[{*]?\s*$`)
 )
 
-// openMembers contain names that users choose. Elsewhere, names such as key-auth and secret are DGate's own, and their
-// values are no credentials.
-var openMembers = []string{"options", "data", "proxy", "headers", "params", "caddy"}
+// freeFormMembers contain names that users choose. Elsewhere, names such as key-auth and secret are DGate's own, and
+// their values are no credentials.
+var freeFormMembers = []string{"options", "data", "proxy", "headers", "params", "caddy"}
 
-func credentialName(name string) bool {
+func isCredentialName(name string) bool {
 	return credentialWord.MatchString(harmlessWord.ReplaceAllString(name, ""))
 }
 
-// credentialPath reports whether the names of the members around a value suggest a credential.
-func credentialPath(path []string) bool {
-	open := slices.IndexFunc(path, func(name string) bool { return slices.Contains(openMembers, name) })
-	return open >= 0 && slices.ContainsFunc(path[open:], credentialName)
+// isCredentialPath reports whether the names of the members around a value suggest a credential.
+func isCredentialPath(path []string) bool {
+	start := slices.IndexFunc(path, func(name string) bool { return slices.Contains(freeFormMembers, name) })
+	return start >= 0 && slices.ContainsFunc(path[start:], isCredentialName)
 }
 
 // maskJSON replaces what may be a credential in the value at a path.
@@ -64,16 +64,16 @@ func maskJSON(path []string, value json.RawMessage) json.RawMessage {
 }
 
 func maskValue(path []string, value any) any {
-	if _, flag := value.(bool); flag || value == nil {
+	if _, isBool := value.(bool); isBool || value == nil {
 		return value
 	}
-	if credentialPath(path) {
+	if isCredentialPath(path) {
 		return Redacted
 	}
 	switch value := value.(type) {
 	case map[string]any:
 		masked := make(map[string]any, len(value))
-		for _, name := range sorted(value) {
+		for _, name := range sortedKeys(value) {
 			masked[maskText(name)] = maskValue(append(slices.Clip(path), name), value[name])
 		}
 		return masked
@@ -95,7 +95,7 @@ func maskText(text string) string {
 	text = credentialForm.ReplaceAllString(text, "${1}"+Redacted)
 	text = userInfo.ReplaceAllString(text, "://"+Redacted+"@")
 	text = assignment.ReplaceAllStringFunc(text, func(pair string) string {
-		if parts := assignment.FindStringSubmatch(pair); credentialName(parts[1]) {
+		if parts := assignment.FindStringSubmatch(pair); isCredentialName(parts[1]) {
 			return parts[1] + parts[2] + Redacted
 		}
 		return pair
@@ -122,7 +122,7 @@ func maskDirectives(text string) string {
 		}
 		for _, word := range directiveWord.FindAllStringIndex(line, -1) {
 			name := nameWord.FindStringSubmatch(line[word[0]:word[1]])
-			if name == nil || !credentialName(name[1]) {
+			if name == nil || !isCredentialName(name[1]) {
 				continue
 			}
 			if !noLiteral.MatchString(line[word[1]:]) {

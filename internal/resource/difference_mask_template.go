@@ -22,39 +22,39 @@ var listIndex = regexp.MustCompile(`\[\d+\]`)
 // Mask returns the differences with the file's text in place of values from variables. It omits the old values of
 // those, which were probably credentials too.
 func (t Template) Mask(differences []Difference) []Difference {
-	all := slices.Clone(differences)
+	diffs := slices.Clone(differences)
 	masked := map[string]bool{}
-	for i, d := range all {
+	for i, d := range diffs {
 		shown := d.New != nil || d.Lines != ""
 		removed := string(d.New) == "null" || strings.Contains(d.Lines, " +0,0 @@")
 		if !shown || !withinField(d.Field, t.Field) {
 			continue
 		}
-		at, path, written := t.find(d.Field)
-		if (removed && at == d.Field) || credentialPath(path) || !strings.Contains(written, variablePrefix) {
+		at, path, written := t.lookup(d.Field)
+		if (removed && at == d.Field) || isCredentialPath(path) || !strings.Contains(written, variablePrefix) {
 			continue
 		}
-		all[i] = maskedDifference(at, path, orNull(nil), json.RawMessage(written))
-		all[i].Old = nil
+		diffs[i] = maskedDifference(at, path, orNull(nil), json.RawMessage(written))
+		diffs[i].Old = nil
 		masked[at] = true
 	}
 	// If a step has moved, its old value appears under another index.
 	for at := range masked {
-		for i, d := range all {
-			a := listIndex.ReplaceAllString(at, "")
-			b := listIndex.ReplaceAllString(d.Field, "")
-			if !masked[d.Field] && (withinField(a, b) || withinField(b, a)) {
-				all[i].Old = nil
-				all[i].Lines = ""
+		for i, d := range diffs {
+			maskedPath := listIndex.ReplaceAllString(at, "")
+			otherPath := listIndex.ReplaceAllString(d.Field, "")
+			if !masked[d.Field] && (withinField(maskedPath, otherPath) || withinField(otherPath, maskedPath)) {
+				diffs[i].Old = nil
+				diffs[i].Lines = ""
 			}
 		}
 	}
-	return slices.CompactFunc(all, func(a, b Difference) bool { return a.Field == b.Field && masked[a.Field] })
+	return slices.CompactFunc(diffs, func(a, b Difference) bool { return a.Field == b.Field && masked[a.Field] })
 }
 
-// find returns the JSON at a path such as use[0].when, or "". It stops early at a value whose structure depends on a
+// lookup returns the JSON at a path such as use[0].when, or "". It stops early at a value whose structure depends on a
 // variable. path has the names of the members in at.
-func (t Template) find(field string) (at string, path []string, written string) {
+func (t Template) lookup(field string) (at string, path []string, written string) {
 	at = t.Field
 	path = []string{t.Field}
 	value := gjson.ParseBytes(t.Value)
@@ -62,13 +62,13 @@ func (t Template) find(field string) (at string, path []string, written string) 
 		var next gjson.Result
 		var nextAt, name string
 		for key, item := range value.ForEach {
-			label := at + selector(maskText(key.Str))
-			decisive := key.Str
+			label := at + memberSelector(maskText(key.Str))
+			structuralText := key.Str
 			if value.IsArray() {
-				label = index(at, int(key.Int()))
-				decisive = item.Str
+				label = indexPath(at, int(key.Int()))
+				structuralText = item.Str
 			}
-			if strings.Contains(decisive, variablePrefix) {
+			if strings.Contains(structuralText, variablePrefix) {
 				return at, path, value.Raw
 			}
 			if withinField(field, label) {

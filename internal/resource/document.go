@@ -42,7 +42,7 @@ type Document struct {
 // NewDocument makes the document that key names, of JSON that came alone. Errors are about the
 // JSON and have the code bad_request. The document is not validated yet.
 func NewDocument(key Key, data []byte) (*Document, error) {
-	if err := wellFormed(data); err != nil {
+	if err := checkWellFormed(data); err != nil {
 		return nil, err
 	}
 	d := &Document{Data: data}

@@ -16,11 +16,11 @@ const maxCount = 1<<53 - 1
 type Increment map[string]int64
 
 // Check says what is wrong with it, whatever it is added to.
-func (by Increment) Check() error {
-	if len(by) == 0 {
+func (inc Increment) Check() error {
+	if len(inc) == 0 {
 		return Invalid("increment", "", "must name a numeric field, such as {\"hits\": 1}")
 	}
-	for name, n := range by {
+	for name, n := range inc {
 		if n > maxCount || n < -maxCount {
 			return Invalid("increment."+name, "", "must be from -%d to %d", maxCount, maxCount)
 		}
@@ -30,24 +30,24 @@ func (by Increment) Check() error {
 
 // AddTo adds to the numbers of a stored document. One that is not there counts as 0, and everything else stays
 // as it is. Errors are about fields.
-func (by Increment) AddTo(stored []byte) ([]byte, error) {
-	from, to, found := find(stored, "data")
+func (inc Increment) AddTo(stored []byte) ([]byte, error) {
+	from, to, found := findMember(stored, "data")
 	if !found || stored[from] != '{' {
 		return nil, Invalid("data", "", "must be an object to increment its fields")
 	}
 	data := stored[from:to]
-	for _, name := range slices.Sorted(maps.Keys(by)) {
+	for _, name := range slices.Sorted(maps.Keys(inc)) {
 		var err error
-		if data, err = add(data, name, by[name]); err != nil {
+		if data, err = addToMember(data, name, inc[name]); err != nil {
 			return nil, err
 		}
 	}
 	return slices.Concat(stored[:from], data, stored[to:]), nil
 }
 
-// add adds to one number of an object.
-func add(object []byte, name string, by int64) ([]byte, error) {
-	from, to, found := find(object, name)
+// addToMember adds to one number of an object.
+func addToMember(object []byte, name string, amount int64) ([]byte, error) {
+	from, to, found := findMember(object, name)
 	if !found {
 		quoted, err := PlainJSON(name)
 		if err != nil {
@@ -58,22 +58,22 @@ func add(object []byte, name string, by int64) ([]byte, error) {
 			separator = ""
 		}
 		end := bytes.LastIndexByte(object, '}')
-		return slices.Concat(object[:end], []byte(separator), quoted, []byte(":"+strconv.FormatInt(by, 10)+"}")), nil
+		return slices.Concat(object[:end], []byte(separator), quoted, []byte(":"+strconv.FormatInt(amount, 10)+"}")), nil
 	}
 	before, err := strconv.ParseInt(string(object[from:to]), 10, 64)
 	if err != nil || before > maxCount || before < -maxCount {
 		return nil, Invalid("data."+name, "", "must be an integer to be incremented")
 	}
-	after := before + by
+	after := before + amount
 	if after > maxCount || after < -maxCount {
 		return nil, Invalid("data."+name, "", "would exceed %d", maxCount)
 	}
 	return slices.Concat(object[:from], strconv.AppendInt(nil, after, 10), object[to:]), nil
 }
 
-// find finds the value of a member of an object, which is valid JSON; the last one, if there are several. If
+// findMember finds the value of a member of an object, which is valid JSON; the last one, if there are several. If
 // there is none, it gives the last value that there is, or zeros.
-func find(object []byte, name string) (from, to int, found bool) {
+func findMember(object []byte, name string) (from, to int, found bool) {
 	dec := json.NewDecoder(bytes.NewReader(object))
 	_, _ = dec.Token() // the brace
 	for dec.More() {

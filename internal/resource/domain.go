@@ -64,8 +64,8 @@ func (d *Domain) SetKey(k Key) { d.Namespace, d.Name = k.Namespace, k.Name }
 func (d *Domain) Validate() error {
 	d.Patterns, d.Tags = unique(d.Patterns), unique(d.Tags)
 	errs := checkScoped(d.Name, d.Namespace, d.Tags)
-	patterns, wrong := d.checkPatterns()
-	errs = append(errs, wrong...)
+	patterns, patternErrs := d.checkPatterns()
+	errs = append(errs, patternErrs...)
 	errs = append(errs, checkEnum("tls", &d.TLS, "must be auto, each or off", TLSAuto, TLSEach, TLSOff))
 	errs = append(errs, d.checkPorts()...)
 	if d.DefaultCert && d.Cert == "" {
@@ -86,7 +86,7 @@ func (d *Domain) checkPatterns() ([]HostPattern, []error) {
 	for i, text := range d.Patterns {
 		var err error
 		if parsed[i], err = ParseHostPattern(text); err != nil {
-			errs = append(errs, Invalid(index("patterns", i), text, "%s", err))
+			errs = append(errs, Invalid(indexPath("patterns", i), text, "%s", err))
 		}
 	}
 	if len(errs) > 0 {
@@ -101,9 +101,9 @@ func (d *Domain) checkPorts() (errs []error) {
 	}
 	for i, port := range d.Ports {
 		if port < 1 || port > math.MaxUint16 {
-			errs = append(errs, Invalid(index("ports", i), strconv.Itoa(port), "must be between 1 and 65535"))
+			errs = append(errs, Invalid(indexPath("ports", i), strconv.Itoa(port), "must be between 1 and 65535"))
 		} else if slices.Contains(d.Ports[:i], port) {
-			errs = append(errs, Invalid(index("ports", i), strconv.Itoa(port), "is listed twice"))
+			errs = append(errs, Invalid(indexPath("ports", i), strconv.Itoa(port), "is listed twice"))
 		}
 	}
 	return errs

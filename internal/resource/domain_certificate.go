@@ -23,7 +23,7 @@ import (
 // Bounds of the certificate and the key of a domain, in bytes of PEM.
 const (
 	maxCertificate = 128 << 10
-	maxKey         = 32 << 10
+	maxPrivateKey  = 32 << 10
 )
 
 // checkCertificate brings certificate and key into canonical form, which is PEM of nothing but
@@ -38,13 +38,13 @@ func (d *Domain) checkCertificate(patterns []HostPattern) []error {
 		return []error{Invalid("key", "", "is required with cert")}
 	}
 	var errs []error
-	leaf, wrong := d.readCert()
-	if wrong != nil {
-		errs = append(errs, wrong)
+	leaf, certErr := d.normalizeCert()
+	if certErr != nil {
+		errs = append(errs, certErr)
 	}
 	if d.PrivateKey != Redacted {
-		if wrong := d.readKey(); wrong != nil {
-			errs = append(errs, wrong)
+		if keyErr := d.normalizeKey(); keyErr != nil {
+			errs = append(errs, keyErr)
 		} else if leaf != nil {
 			if _, err := tls.X509KeyPair([]byte(d.Cert), []byte(d.PrivateKey)); err != nil {
 				errs = append(errs, Invalid(
@@ -57,22 +57,22 @@ func (d *Domain) checkCertificate(patterns []HostPattern) []error {
 	if leaf == nil {
 		return errs
 	}
-	var missing []string
+	var uncovered []string
 	for i, p := range patterns {
-		if !names(leaf, p) {
-			missing = append(missing, d.Patterns[i])
+		if !certCovers(leaf, p) {
+			uncovered = append(uncovered, d.Patterns[i])
 		}
 	}
-	if len(missing) > 0 {
+	if len(uncovered) > 0 {
 		errs = append(errs, Invalid(
-			"cert", "", "does not cover %s, only %s", shorten(strings.Join(missing, ", ")), nameList(leaf),
+			"cert", "", "does not cover %s, only %s", shorten(strings.Join(uncovered, ", ")), nameList(leaf),
 		))
 	}
 	return errs
 }
 
-// readCert parses the certificates and gives the first.
-func (d *Domain) readCert() (*x509.Certificate, error) {
+// normalizeCert parses the certificates and gives the first.
+func (d *Domain) normalizeCert() (*x509.Certificate, error) {
 	blocks, err := decodePEM("cert", d.Cert, maxCertificate)
 	if err != nil {
 		return nil, err
@@ -80,7 +80,7 @@ func (d *Domain) readCert() (*x509.Certificate, error) {
 	var chain []*x509.Certificate
 	var canonical bytes.Buffer
 	for i, block := range blocks {
-		if problem := misplaced(block.Type); problem != "" {
+		if problem := blockTypeProblem(block.Type); problem != "" {
 			return nil, Invalid("cert", "", "must contain only certificates; %s", problem)
 		}
 		cert, err := x509.ParseCertificate(block.Bytes)
@@ -96,7 +96,7 @@ func (d *Domain) readCert() (*x509.Certificate, error) {
 	if len(chain) == 0 {
 		return nil, Invalid("cert", "", "must contain a PEM certificate")
 	}
-	if problem := unusable(chain[0]); problem != "" {
+	if problem := leafProblem(chain[0]); problem != "" {
 		return nil, Invalid("cert", "", "%s", problem)
 	}
 	for i, cert := range chain[1:] {
@@ -111,7 +111,7 @@ func (d *Domain) readCert() (*x509.Certificate, error) {
 				shorten(chain[i].Issuer.String()),
 			)
 		}
-		if err := chain[i].CheckSignatureFrom(cert); err != nil && !isOld(err) {
+		if err := chain[i].CheckSignatureFrom(cert); err != nil && !isObsoleteAlgorithm(err) {
 			return nil, Invalid(
 				"cert", "",
 				"must have each certificate signed by the next one: number %d, of %s, has not signed number %d: %s",
@@ -123,35 +123,35 @@ func (d *Domain) readCert() (*x509.Certificate, error) {
 	return chain[0], nil
 }
 
-// misplaced says what to do with a block that is not a certificate, "" for one.
-func misplaced(kind string) string {
+// blockTypeProblem says what to do with a block that is not a certificate, "" for one.
+func blockTypeProblem(blockType string) string {
 	switch {
-	case kind == "CERTIFICATE":
+	case blockType == "CERTIFICATE":
 		return ""
-	case strings.HasSuffix(kind, "PRIVATE KEY"):
+	case strings.HasSuffix(blockType, "PRIVATE KEY"):
 		return "a private key belongs in key"
-	case kind == "PKCS7":
+	case blockType == "PKCS7":
 		return "openssl pkcs7 -print_certs extracts them from PKCS #7"
 	}
-	return "found a block of type " + kind
+	return "found a block of type " + blockType
 }
 
-// isOld tells that a signature is not checked because nobody relies on its kind any more: that of a
+// isObsoleteAlgorithm tells that a signature is not checked because nobody relies on its kind any more: that of a
 // root, which clients do not look at.
-func isOld(err error) bool {
+func isObsoleteAlgorithm(err error) bool {
 	_, insecure := errors.AsType[x509.InsecureAlgorithmError](err)
 	return insecure || errors.Is(err, x509.ErrUnsupportedAlgorithm)
 }
 
-// minRSA is how many bits an RSA key must have for browsers.
-const minRSA = 2048
+// minRSABits is how many bits an RSA key must have for browsers.
+const minRSABits = 2048
 
-// unusable says why no client would take a certificate of a server, or "".
-func unusable(leaf *x509.Certificate) string {
+// leafProblem says why no client would take a certificate of a server, or "".
+func leafProblem(leaf *x509.Certificate) string {
 	switch key := leaf.PublicKey.(type) {
 	case *rsa.PublicKey:
-		if bits := key.N.BitLen(); bits < minRSA {
-			return fmt.Sprintf("must have an RSA key of at least %d bits, not %d", minRSA, bits)
+		if bits := key.N.BitLen(); bits < minRSABits {
+			return fmt.Sprintf("must have an RSA key of at least %d bits, not %d", minRSABits, bits)
 		}
 	case *ecdsa.PublicKey:
 		if key.Curve != elliptic.P256() && key.Curve != elliptic.P384() && key.Curve != elliptic.P521() {
@@ -161,16 +161,16 @@ func unusable(leaf *x509.Certificate) string {
 	default:
 		return "must have an RSA, ECDSA or Ed25519 key"
 	}
-	limited := len(leaf.ExtKeyUsage)+len(leaf.UnknownExtKeyUsage) > 0
-	if limited && !slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageServerAuth) &&
+	hasKeyUsages := len(leaf.ExtKeyUsage)+len(leaf.UnknownExtKeyUsage) > 0
+	if hasKeyUsages && !slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageServerAuth) &&
 		!slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageAny) {
 		return "must allow server authentication in its extended key usage"
 	}
 	return ""
 }
 
-func (d *Domain) readKey() error {
-	blocks, err := decodePEM("key", d.PrivateKey, maxKey)
+func (d *Domain) normalizeKey() error {
+	blocks, err := decodePEM("key", d.PrivateKey, maxPrivateKey)
 	if err != nil {
 		return err
 	}
@@ -201,9 +201,9 @@ func decodePEM(field, text string, limit int) ([]*pem.Block, error) {
 	return blocks, nil
 }
 
-// names tells whether a certificate can be shown to hosts that match a pattern, as far as
+// certCovers tells whether a certificate can be shown to hosts that match a pattern, as far as
 // certificates can say so: they have exact names, and wildcards for one label.
-func names(cert *x509.Certificate, p HostPattern) bool {
+func certCovers(cert *x509.Certificate, p HostPattern) bool {
 	switch {
 	case p.Form == HostExact && !p.HasPort():
 		return cert.VerifyHostname(p.Text) == nil
@@ -274,22 +274,22 @@ func (d *Domain) Keeps(before Object) error {
 	if !ok || old.Cert == d.Cert {
 		return nil
 	}
-	was := old.Leaf()
-	is := d.Leaf()
-	if was == nil || is == nil {
+	oldLeaf := old.Leaf()
+	newLeaf := d.Leaf()
+	if oldLeaf == nil || newLeaf == nil {
 		return nil // a mistake that is found elsewhere
 	}
-	if key, ok := was.PublicKey.(interface{ Equal(crypto.PublicKey) bool }); !ok || !key.Equal(is.PublicKey) {
+	if key, ok := oldLeaf.PublicKey.(interface{ Equal(crypto.PublicKey) bool }); !ok || !key.Equal(newLeaf.PublicKey) {
 		return Invalid("key", "", "is %s, but the stored key does not match the certificate in cert", Redacted)
 	}
 	return nil
 }
 
-// endsSoon is how long before the end of a certificate there must be another one, at the latest.
-const endsSoon = 30 * 24 * time.Hour
+// maxRenewalWindow is how long before the end of a certificate there must be another one, at the latest.
+const maxRenewalWindow = 30 * 24 * time.Hour
 
 // EndsSoon tells whether it is time to replace a certificate: when less than a third of its life is
 // left, and at most 30 days. Those that renew certificates by themselves have done so by then.
 func EndsSoon(cert *x509.Certificate, now time.Time) bool {
-	return cert.NotAfter.Sub(now) < min(endsSoon, cert.NotAfter.Sub(cert.NotBefore)/3)
+	return cert.NotAfter.Sub(now) < min(maxRenewalWindow, cert.NotAfter.Sub(cert.NotBefore)/3)
 }

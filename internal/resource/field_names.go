@@ -32,12 +32,12 @@ func checkTags(tags []string) []error {
 	var errs []error
 	for i, tag := range tags {
 		if tag == "" || len(tag) > MaxNameLength {
-			errs = append(errs, Invalid(index("tags", i), tag, "must have 1 to %d bytes", MaxNameLength))
+			errs = append(errs, Invalid(indexPath("tags", i), tag, "must have 1 to %d bytes", MaxNameLength))
 			continue
 		}
 		if strings.ContainsFunc(tag, func(c rune) bool { return c <= ' ' || c >= 0x7f || c == ',' }) {
 			errs = append(errs, Invalid(
-				index("tags", i), tag, "may only have printable ASCII without spaces and commas",
+				indexPath("tags", i), tag, "may only have printable ASCII without spaces and commas",
 			))
 		}
 	}

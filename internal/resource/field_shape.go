@@ -49,12 +49,12 @@ func object(members map[string]shape) shape {
 			return one(at, "must be an object")
 		}
 		var errs []error
-		for _, name := range sorted(m) {
+		for _, name := range sortedKeys(m) {
 			if member := members[name].check; member != nil {
-				errs = append(errs, member(at+selector(name), m[name])...)
+				errs = append(errs, member(at+memberSelector(name), m[name])...)
 			} else {
 				errs = append(errs, Invalid(
-					at+selector(name), "", "is not a field of %s%s", at, Hint(name, "available:", sorted(members)),
+					at+memberSelector(name), "", "is not a field of %s%s", at, Hint(name, "available:", sortedKeys(members)),
 				))
 			}
 		}
@@ -64,7 +64,7 @@ func object(members map[string]shape) shape {
 
 // kindOf is an object whose member by the name tag says which other members it has.
 func kindOf(tag string, kinds map[string]shape) shape {
-	properties := jsonSchema{tag: word(sorted(kinds)...).schema}
+	properties := jsonSchema{tag: word(sortedKeys(kinds)...).schema}
 	for _, kind := range kinds {
 		maps.Copy(properties, kind.properties())
 	}
@@ -78,10 +78,10 @@ func kindOf(tag string, kinds map[string]shape) shape {
 		name, ok := m[tag].(string)
 		if kinds[name].check == nil {
 			if !ok {
-				return one(at+"."+tag, "is required; available: %s", strings.Join(sorted(kinds), ", "))
+				return one(at+"."+tag, "is required; available: %s", strings.Join(sortedKeys(kinds), ", "))
 			}
 			return []error{
-				Invalid(at+"."+tag, name, "is not supported here%s", Hint(name, "available:", sorted(kinds))),
+				Invalid(at+"."+tag, name, "is not supported here%s", Hint(name, "available:", sortedKeys(kinds))),
 			}
 		}
 		rest := maps.Clone(m)
@@ -90,8 +90,8 @@ func kindOf(tag string, kinds map[string]shape) shape {
 	}}
 }
 
-// sorted lists the keys of a map.
-func sorted[V any](m map[string]V) []string {
+// sortedKeys lists the keys of a map.
+func sortedKeys[V any](m map[string]V) []string {
 	return slices.Sorted(maps.Keys(m))
 }
 
@@ -104,7 +104,7 @@ func list(each shape) shape {
 		}
 		var errs []error
 		for i, value := range values {
-			errs = append(errs, each.check(index(at, i), value)...)
+			errs = append(errs, each.check(indexPath(at, i), value)...)
 		}
 		return errs
 	}}
@@ -118,12 +118,12 @@ func byName(name func(string) string, each shape) shape {
 			return one(at, "must be an object")
 		}
 		var errs []error
-		for _, key := range sorted(m) {
+		for _, key := range sortedKeys(m) {
 			if problem := name(key); problem != "" {
-				errs = append(errs, one(at+selector(key), "%s", problem)...)
+				errs = append(errs, one(at+memberSelector(key), "%s", problem)...)
 				continue
 			}
-			errs = append(errs, each.check(at+selector(key), m[key])...)
+			errs = append(errs, each.check(at+memberSelector(key), m[key])...)
 		}
 		return errs
 	}}

@@ -16,8 +16,8 @@ const (
 	maxExponent = 3    // digits
 )
 
-// wellFormed says what is wrong with the body of a request that is one JSON value.
-func wellFormed(data []byte) error {
+// checkWellFormed says what is wrong with the body of a request that is one JSON value.
+func checkWellFormed(data []byte) error {
 	bad := func(format string, args ...any) error {
 		return Errorf(BadRequest, "error unmarshalling body: "+format, args...)
 	}

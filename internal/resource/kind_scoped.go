@@ -39,5 +39,5 @@ func unique(values []string) []string {
 	})
 }
 
-// index is the path of one element of a list field.
-func index(field string, i int) string { return field + "[" + strconv.Itoa(i) + "]" }
+// indexPath is the path of one element of a list field.
+func indexPath(field string, i int) string { return field + "[" + strconv.Itoa(i) + "]" }

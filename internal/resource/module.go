@@ -104,9 +104,9 @@ func (m *Module) checkImports() (errs []error) {
 	}
 	for i, name := range m.Imports {
 		if name == m.Name {
-			errs = append(errs, Invalid(index("imports", i), name, "must name another module"))
+			errs = append(errs, Invalid(indexPath("imports", i), name, "must name another module"))
 		}
-		errs = append(errs, checkName(index("imports", i), name))
+		errs = append(errs, checkName(indexPath("imports", i), name))
 	}
 	return errs
 }
@@ -116,7 +116,7 @@ func (m *Module) References() []Reference {
 	refs := []Reference{namespaceRef(m.Namespace)}
 	for i, name := range m.Imports {
 		refs = append(refs, Reference{
-			Field: index("imports", i), Target: Key{Kind: "module", Namespace: m.Namespace, Name: name},
+			Field: indexPath("imports", i), Target: Key{Kind: "module", Namespace: m.Namespace, Name: name},
 		})
 	}
 	return refs

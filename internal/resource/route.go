@@ -83,7 +83,7 @@ func (r *Route) Validate() error {
 		errs = append(errs, Invalid("modules", "", "must not be more than %d", MaxModules))
 	}
 	for i, m := range r.Modules {
-		errs = append(errs, checkName(index("modules", i), m))
+		errs = append(errs, checkName(indexPath("modules", i), m))
 	}
 	return errors.Join(append(errs, checkUse(&r.Use, r)...)...)
 }
@@ -116,12 +116,12 @@ func (r *Route) checkPaths() []error {
 	seen := map[string]string{}
 	for i, path := range r.Paths {
 		if problem := checkPattern(path); problem != "" {
-			errs = append(errs, Invalid(index("paths", i), path, "%s", problem))
+			errs = append(errs, Invalid(indexPath("paths", i), path, "%s", problem))
 			continue
 		}
 		shape := patternShape(path)
 		if twin, ok := seen[shape]; ok {
-			errs = append(errs, Invalid(index("paths", i), path, "matches the same requests as %s", twin))
+			errs = append(errs, Invalid(indexPath("paths", i), path, "matches the same requests as %s", twin))
 		}
 		seen[shape] = path
 	}
@@ -165,7 +165,7 @@ func (r *Route) References() []Reference {
 	}
 	for i, m := range r.Modules {
 		refs = append(refs, Reference{
-			Field: index("modules", i), Target: Key{Kind: "module", Namespace: r.Namespace, Name: m},
+			Field: indexPath("modules", i), Target: Key{Kind: "module", Namespace: r.Namespace, Name: m},
 		})
 	}
 	return slices.Concat(refs, r.splitReferences(), ModuleUses(r), ServiceUses(r))
@@ -184,7 +184,7 @@ func (r *Route) Claims() []Claim {
 			shape := ParsePattern(path).shape
 			for _, m := range methods {
 				claims = append(claims, Claim{
-					Field: index("paths", i), Token: m + " " + shape + scope.Token, Text: m + " " + path + scope.Text,
+					Field: indexPath("paths", i), Token: m + " " + shape + scope.Token, Text: m + " " + path + scope.Text,
 				})
 			}
 		}

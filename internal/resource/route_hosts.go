@@ -20,7 +20,7 @@ func (r *Route) checkHosts() (errs []error) {
 			problem = "is the same host as " + twin
 		}
 		if problem != "" {
-			errs = append(errs, Invalid(index("hosts", i), host, "%s", problem))
+			errs = append(errs, Invalid(indexPath("hosts", i), host, "%s", problem))
 			continue
 		}
 		seen[p.Text] = host

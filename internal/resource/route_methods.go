@@ -46,7 +46,7 @@ func (r *Route) checkMethods() []error {
 	}
 	for i, m := range r.Methods {
 		if !isToken(m) {
-			e := Invalid(index("methods", i), m, "must be a method such as GET or PROPFIND, or *")
+			e := Invalid(indexPath("methods", i), m, "must be a method such as GET or PROPFIND, or *")
 			e.Sentence = "unsupported method: " + e.Value
 			errs = append(errs, e)
 		}

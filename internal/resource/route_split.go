@@ -78,7 +78,7 @@ func (r *Route) splitReferences() (refs []Reference) {
 	for i, entry := range r.splitEntries() {
 		if entry.Service != "" {
 			target := Key{Kind: "service", Namespace: r.Namespace, Name: entry.Service}
-			refs = append(refs, Reference{Field: index("split", i) + ".service", Target: target})
+			refs = append(refs, Reference{Field: indexPath("split", i) + ".service", Target: target})
 		}
 	}
 	return refs
@@ -119,7 +119,7 @@ func (r *Route) checkSplit() []error {
 	}
 	total := 0
 	for i, entry := range r.splitEntries() {
-		at := index("split", i)
+		at := indexPath("split", i)
 		total += entry.Weight
 		if written[i].(map[string]any)["weight"] == nil {
 			errs = append(errs, one(at+".weight", "is required")...)
@@ -138,7 +138,7 @@ func (e splitEntry) check(at string) (errs []error) {
 		steps, errs = parseUse(at+".use", e.Use)
 	}
 	if i := slices.IndexFunc(steps, func(s Step) bool { return s.Origin }); i >= 0 {
-		errs = append(errs, one(index(at+".use", i)+".origin", "is only for the route's own use")...)
+		errs = append(errs, one(indexPath(at+".use", i)+".origin", "is only for the route's own use")...)
 	}
 	if e.Service == "" && len(steps) == 0 {
 		return append(errs, one(at+".service", "is required, unless a step in the entry's use responds")...)

@@ -89,7 +89,7 @@ func place(doc any, root string, tokens []string) string {
 			b.WriteString("[" + token + "]")
 		case map[string]any:
 			doc = v[token]
-			b.WriteString(selector(token))
+			b.WriteString(memberSelector(token))
 		default:
 			return b.String()
 		}
@@ -97,8 +97,8 @@ func place(doc any, root string, tokens []string) string {
 	return b.String()
 }
 
-// selector is how a path goes on to a member of an object.
-func selector(name string) string {
+// memberSelector is how a path goes on to a member of an object.
+func memberSelector(name string) string {
 	plain := name != "" && len(name) <= MaxNameLength
 	for i := range len(name) {
 		plain = plain && (letterOrDigit(name[i]) || strings.IndexByte("_-$", name[i]) >= 0)

@@ -72,7 +72,7 @@ func (t *teller) one(e *jsonschema.ValidationError, text string) []*FieldError {
 func (t *teller) each(e *jsonschema.ValidationError, names []string, text string) []*FieldError {
 	var all []*FieldError
 	for _, name := range names {
-		all = append(all, Invalid(t.place(e)+selector(name), "", "%s", text))
+		all = append(all, Invalid(t.place(e)+memberSelector(name), "", "%s", text))
 	}
 	return all
 }

@@ -54,7 +54,7 @@ func (r *RequestSchema) Check(data json.RawMessage) error {
 }
 
 // MemberField returns the field of a [FieldError] for a member of the object at parent, such as query.page.
-func MemberField(parent, name string) string { return parent + selector(name) }
+func MemberField(parent, name string) string { return parent + memberSelector(name) }
 
 // CheckECMAScriptPattern reports whether a request schema with ECMAScript patterns can have a pattern.
 func CheckECMAScriptPattern(pattern string) error {

@@ -73,7 +73,7 @@ func (s *Service) Validate() error {
 	}
 	for i, raw := range s.URLs {
 		if problem := checkURL(raw); problem != "" {
-			errs = append(errs, Invalid(index("urls", i), raw, "%s", problem))
+			errs = append(errs, Invalid(indexPath("urls", i), raw, "%s", problem))
 		}
 	}
 	if s.Retries < 0 || s.Retries > MaxRetries {
@@ -104,7 +104,7 @@ func (s *Service) checkRetryOn() (errs []error) {
 	for i, status := range s.RetryOn {
 		if status < 400 || status > 599 {
 			errs = append(errs, Invalid(
-				index("retryOn", i), strconv.Itoa(status), "must be an error status, from 400 to 599",
+				indexPath("retryOn", i), strconv.Itoa(status), "must be an error status, from 400 to 599",
 			))
 		}
 	}

@@ -46,7 +46,7 @@ func (s *Service) checkAltNames() (errs []error) {
 		isURI := err == nil && u.Scheme != "" && !validPort(u.Opaque+u.Host+u.Path) && !strings.Contains(name, " ")
 		if len(name) > maxAltNameLength || (!isURI && !dnsAltName.MatchString(name)) {
 			errs = append(errs, Invalid(
-				index(field, i), name, "must be a DNS name, or a URI such as spiffe://example.org/orders",
+				indexPath(field, i), name, "must be a DNS name, or a URI such as spiffe://example.org/orders",
 			))
 		}
 	}

@@ -33,7 +33,7 @@ func (s *Service) checkDiscovery() (errs []error) {
 		names++
 		if s.Discovery == DiscoverySRV && u.Port() != "" {
 			errs = append(errs, Invalid(
-				index("urls", i), raw, "must not have a port with discovery srv: the SRV records supply it",
+				indexPath("urls", i), raw, "must not have a port with discovery srv: the SRV records supply it",
 			))
 		}
 	}

@@ -63,9 +63,9 @@ func (s *Service) checkIdentityHeaders() []error {
 	if c := CredentialOf(s); c.Secret != "" {
 		setBy[c.HeaderName()] = "credential"
 	}
-	for _, name := range sorted(members) {
+	for _, name := range sortedKeys(members) {
 		header := textproto.CanonicalMIMEHeaderKey(name)
-		field := at + selector(name)
+		field := at + memberSelector(name)
 		if other := setBy[header]; other != "" {
 			errs = append(errs, one(field, "is also set by %s: remove one", other)...)
 		}

@@ -28,7 +28,7 @@ func InstanceAddresses(field string, addresses []string) ([]string, error) {
 		all[i] = canonicalAddress(text)
 		if all[i] == "" {
 			errs = append(errs, Invalid(
-				index(field, i), text, "must be a host and a port without a scheme, such as 10.0.0.1:8080",
+				indexPath(field, i), text, "must be a host and a port without a scheme, such as 10.0.0.1:8080",
 			))
 		}
 	}

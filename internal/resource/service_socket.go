@@ -39,7 +39,7 @@ func CheckSockets(s *Service, allowed func(path string) error) (errs []error) {
 	for i, raw := range s.URLs {
 		if socket := SocketOf(raw); socket != "" {
 			if err := allowed(socket); err != nil {
-				errs = append(errs, Invalid(index("urls", i), raw, "is not allowed: %s", err))
+				errs = append(errs, Invalid(indexPath("urls", i), raw, "is not allowed: %s", err))
 			}
 		}
 	}

@@ -123,7 +123,7 @@ func SecretUses(holder PolicyHolder) []SecretUse {
 		}
 		if !isMethod {
 			for i, method := range readUse(options.Any) {
-				visit(index(field+".any", i), method, true)
+				visit(indexPath(field+".any", i), method, true)
 			}
 		}
 	}
@@ -157,7 +157,7 @@ func ServiceUses(holder PolicyHolder) (refs []Reference) {
 		add("service", options.Service)
 		for _, model := range slices.Sorted(maps.Keys(options.Models)) {
 			for n, entry := range options.Models[model] {
-				add(index("models."+model, n)+".service", entry.Service)
+				add(indexPath("models."+model, n)+".service", entry.Service)
 			}
 		}
 	}
@@ -242,7 +242,7 @@ func parseUse(at string, use json.RawMessage) (all []Step, errs []error) {
 		return nil, one(at, "must not be more than %d", MaxSteps)
 	}
 	for i, data := range list {
-		step, wrong := parseStep(index(at, i), data)
+		step, wrong := parseStep(indexPath(at, i), data)
 		all = append(all, step)
 		errs = append(errs, wrong...)
 	}
@@ -282,7 +282,7 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 	if _, ok := members["servesRefused"]; ok && len(members) > 1 {
 		return step, one(at+".servesRefused", "is only for a module: set it on the step that has the errorHandler")
 	}
-	names := sorted(members)
+	names := sortedKeys(members)
 	if len(names) != 1 {
 		found := "none"
 		if len(names) > 1 {
@@ -300,7 +300,7 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 		step.Options = options
 		return step, nil
 	}
-	step.Options, errs = stepOptions(at+selector(step.Policy), members[step.Policy])
+	step.Options, errs = stepOptions(at+memberSelector(step.Policy), members[step.Policy])
 	return step, errs
 }
 
@@ -336,10 +336,10 @@ func (step *Step) readModule(at string, module json.RawMessage, members map[stri
 			errs = append(errs, one(at+".servesRefused", "must be true or false")...)
 		}
 	}
-	for _, name := range sorted(members) {
+	for _, name := range sortedKeys(members) {
 		if !slices.Contains([]string{"module", "options", "origin", "servesRefused"}, name) {
 			errs = append(errs, one(
-				at+selector(name),
+				at+memberSelector(name),
 				"cannot be combined with module; only options, when, guard, public, origin and servesRefused can",
 			)...)
 		}

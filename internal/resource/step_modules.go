@@ -34,7 +34,7 @@ func (s Step) Modules() (all []StepModule) {
 		_ = json.Unmarshal(s.Options, &options) // the policy reports invalid options
 		for i, method := range readUse(options.Any) {
 			if method.Policy == policyinfo.Authenticate {
-				all = append(all, method.authenticator(index(".auth.any", i))...)
+				all = append(all, method.authenticator(indexPath(".auth.any", i))...)
 			}
 		}
 	}
@@ -62,7 +62,7 @@ func ListedSteps(holder PolicyHolder) iter.Seq2[string, Step] {
 	return func(yield func(string, Step) bool) {
 		each := func(list string, steps []Step) bool {
 			for i, step := range steps {
-				if !yield(index(list, i), step) {
+				if !yield(indexPath(list, i), step) {
 					return false
 				}
 			}
@@ -75,7 +75,7 @@ func ListedSteps(holder PolicyHolder) iter.Seq2[string, Step] {
 		}
 		more := each("use", readUse(r.Use))
 		for i, entry := range r.splitEntries() {
-			more = more && each(index("split", i)+".use", readUse(entry.Use))
+			more = more && each(indexPath("split", i)+".use", readUse(entry.Use))
 		}
 	}
 }
@@ -134,7 +134,7 @@ func checkOrigin(use json.RawMessage, route *Route) (errs []error) {
 		default:
 			continue
 		}
-		errs = append(errs, one(index("use", i)+".origin", "%s", problem)...)
+		errs = append(errs, one(indexPath("use", i)+".origin", "%s", problem)...)
 	}
 	return errs
 }

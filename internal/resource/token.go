@@ -88,10 +88,10 @@ func (t *Token) CheckRights() (errs []error) {
 	for i, name := range t.Namespaces {
 		if name == Everywhere {
 			errs = append(errs, Invalid(
-				index("namespaces", i), name, "means all namespaces and cannot be combined with others",
+				indexPath("namespaces", i), name, "means all namespaces and cannot be combined with others",
 			))
 		} else {
-			errs = append(errs, checkName(index("namespaces", i), name))
+			errs = append(errs, checkName(indexPath("namespaces", i), name))
 		}
 	}
 	return errs
@@ -106,7 +106,7 @@ func (t *Token) References() (refs []Reference) {
 		return nil
 	}
 	for i, name := range t.Namespaces {
-		refs = append(refs, Reference{Field: index("namespaces", i), Target: Key{Kind: "namespace", Name: name}})
+		refs = append(refs, Reference{Field: indexPath("namespaces", i), Target: Key{Kind: "namespace", Name: name}})
 	}
 	return refs
 }

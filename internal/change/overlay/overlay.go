@@ -16,17 +16,17 @@ import (
 // Overlay indexes the changes of a candidate for requests, which read secrets, consumers, keys, collections and
 // documents from the store and not from the routing table.
 type Overlay struct {
-	began     time.Time
-	changes   map[resource.Key]overlaid
-	hashes    map[keyHash]resource.Key        // the API keys that it stores
-	documents map[resource.Key][]resource.Key // by collection
-	kinds     map[resource.Key]bool           // kinds and namespaces, without names
-	data      bool                            // see [View.ChangesData]
-	readers   sync.Map                        // a set of [moduleReader]
-	ended     atomic.Bool
+	began       time.Time
+	changes     map[resource.Key]indexedOp
+	hashes      map[keyHash]resource.Key        // the API keys that it stores
+	documents   map[resource.Key][]resource.Key // by collection
+	kinds       map[resource.Key]bool           // kinds and namespaces, without names
+	changesData bool                            // see [View.ChangesData]
+	readers     sync.Map                        // a set of [moduleReader]
+	ended       atomic.Bool
 }
 
-type overlaid struct {
+type indexedOp struct {
 	state.Op
 	position int // in the Changes of the record
 }
@@ -42,18 +42,18 @@ type keyHash struct{ namespace, hash string }
 // New indexes the operations of a candidate that began at the given time.
 func New(ops []state.Op, began time.Time) (*Overlay, error) {
 	o := &Overlay{
-		began: began, changes: map[resource.Key]overlaid{}, hashes: map[keyHash]resource.Key{},
+		began: began, changes: map[resource.Key]indexedOp{}, hashes: map[keyHash]resource.Key{},
 		documents: map[resource.Key][]resource.Key{}, kinds: map[resource.Key]bool{},
 	}
 	for _, op := range ops {
 		if op.Only {
 			continue
 		}
-		o.changes[op.Key] = overlaid{op, len(o.changes)}
+		o.changes[op.Key] = indexedOp{op, len(o.changes)}
 		o.kinds[resource.Key{
 			Kind: op.Key.Kind, Namespace: op.Key.Namespace,
 		}], o.kinds[resource.Key{Kind: op.Key.Kind}] = true, true
-		o.data = o.data || !slices.Contains([]string{"route", "module", "namespace", "domain"}, op.Key.Kind)
+		o.changesData = o.changesData || !slices.Contains([]string{"route", "module", "namespace", "domain"}, op.Key.Kind)
 		if op.Key.Kind == "document" {
 			o.documents[CollectionOf(op.Key)] = append(o.documents[CollectionOf(op.Key)], op.Key)
 		}
@@ -172,17 +172,17 @@ func (v *View) Use(keys ...resource.Key) (changed bool) {
 func (v *View) Group() (time.Time, ViewMode) { return v.overlay.began, v.mode }
 
 // ChangesData reports whether the candidate changes something that the modules of an unchanged route may read.
-func (v *View) ChangesData() bool { return v.overlay.data }
+func (v *View) ChangesData() bool { return v.overlay.changesData }
 
 // Enter notes that the request runs a module until leave is called.
 func (v *View) Enter(namespace, module string) (leave func()) {
 	if v == nil {
 		return func() {}
 	}
-	key, before := moduleReader{namespace, module, v.mode == InCanary}, v.reads.Load()
-	v.checkReader(key)
+	key, readsBefore := moduleReader{namespace, module, v.mode == InCanary}, v.reads.Load()
+	v.noteIfReader(key)
 	return func() {
-		if v.reads.Load() != before {
+		if v.reads.Load() != readsBefore {
 			v.overlay.addReader(key)
 		}
 	}
@@ -192,13 +192,13 @@ func (v *View) Enter(namespace, module string) (leave func()) {
 // request has read to others.
 func (v *View) SharesCache(namespace string) {
 	key := moduleReader{namespace, "dgate/storage", v.mode == InCanary}
-	v.checkReader(key)
+	v.noteIfReader(key)
 	if v.reads.Load() > 0 {
 		v.overlay.addReader(key)
 	}
 }
 
-func (v *View) checkReader(key moduleReader) {
+func (v *View) noteIfReader(key moduleReader) {
 	if _, ok := v.overlay.readers.Load(key); ok {
 		v.ranReader.Store(true)
 	}
