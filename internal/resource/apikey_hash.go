@@ -49,7 +49,8 @@ func checkHash(kind string, hash, value *string) (errs []error) {
 	if *value != "" {
 		var err error
 		*hash, err = HashValue(*value)
-		*value, errs = "", append(errs, err)
+		*value = ""
+		errs = append(errs, err)
 	}
 	if digits, err := hex.DecodeString(*hash); *hash == "" {
 		errs = append(errs, Invalid("hash", "", "is required unless value contains the plaintext %s", kind))

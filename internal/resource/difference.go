@@ -45,12 +45,16 @@ func Differences(before, after Object) ([]Difference, error) {
 			diffs = append(diffs, fieldDetails(f.Name, oldJSON, newJSON)...)
 			continue
 		}
+
 		d := Difference{Field: f.Name}
-		if _, module := after.(*Module); !f.Quiet || (module && f.Name == "limits") { // which are only numbers
+		_, isModule := after.(*Module)
+		oldText, isFile := oldValue.([]byte)
+		switch {
+		case !f.Quiet, isModule && f.Name == "limits": // limits are only numbers
 			d.Old = oldJSON
 			d.New = newJSON
-		} else if text, file := oldValue.([]byte); file && !f.Secret && len(text) > 0 && len(newValue.([]byte)) > 0 {
-			d.Lines = codeDifference(text, newValue.([]byte))
+		case isFile && !f.Secret && len(oldText) > 0 && len(newValue.([]byte)) > 0:
+			d.Lines = codeDifference(oldText, newValue.([]byte))
 		}
 		diffs = append(diffs, d)
 	}
@@ -66,8 +70,10 @@ func (f *Field) encodeBoth(before, after Object) (oldJSON, newJSON []byte, err e
 }
 
 func projectDifference(before, after Object) []Difference {
-	if was, is := before.Metadata().Project, after.Metadata().Project; was != is {
-		return []Difference{{Field: "project", Old: []byte(`"` + was + `"`), New: []byte(`"` + is + `"`)}}
+	oldProject := before.Metadata().Project
+	newProject := after.Metadata().Project
+	if oldProject != newProject {
+		return []Difference{{Field: "project", Old: []byte(`"` + oldProject + `"`), New: []byte(`"` + newProject + `"`)}}
 	}
 	return nil
 }
@@ -141,7 +147,8 @@ func memberDifferences(at string, before, after json.RawMessage, depth int) (dif
 	maps.Copy(names, newMembers)
 	for _, name := range sortedKeys(names) {
 		if name == "headers" && depth == stepDepth { // this policy can set a credential
-			diffs = append(diffs, valueDetails(at+memberSelector(name), []string{name}, oldMembers[name], newMembers[name])...)
+			path := at + memberSelector(name)
+			diffs = append(diffs, valueDetails(path, []string{name}, oldMembers[name], newMembers[name])...)
 			continue
 		}
 		diffs = append(diffs, memberDifferences(at+memberSelector(name), oldMembers[name], newMembers[name], depth-1)...)

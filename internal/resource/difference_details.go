@@ -65,7 +65,8 @@ func valueDetails(at string, path []string, before, after json.RawMessage) (diff
 			if isCredentialPath(path) { // a table of keys can have them as its names
 				label = at + memberSelector(Redacted)
 			}
-			diffs = append(diffs, valueDetails(label, append(slices.Clip(path), name), oldMembers[name], newMembers[name])...)
+			memberPath := append(slices.Clip(path), name)
+			diffs = append(diffs, valueDetails(label, memberPath, oldMembers[name], newMembers[name])...)
 		}
 		return diffs
 	}

@@ -77,7 +77,10 @@ func (t Template) lookup(field string) (at string, path []string, written string
 				name = key.Str
 			}
 		}
-		value, at, path = next, nextAt, append(path, name)
+
+		value = next
+		at = nextAt
+		path = append(path, name)
 	}
 	return at, path, value.Raw
 }

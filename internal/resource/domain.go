@@ -62,7 +62,8 @@ func (d *Domain) SetKey(k Key) { d.Namespace, d.Name = k.Namespace, k.Name }
 // Validate implements [Object]. It leaves certificates in cert, the key in key, and nothing else
 // that was there.
 func (d *Domain) Validate() error {
-	d.Patterns, d.Tags = unique(d.Patterns), unique(d.Tags)
+	d.Patterns = unique(d.Patterns)
+	d.Tags = unique(d.Tags)
 	errs := checkScoped(d.Name, d.Namespace, d.Tags)
 	patterns, patternErrs := d.checkPatterns()
 	errs = append(errs, patternErrs...)

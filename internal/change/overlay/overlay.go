@@ -42,18 +42,23 @@ type keyHash struct{ namespace, hash string }
 // New indexes the operations of a candidate that began at the given time.
 func New(ops []state.Op, began time.Time) (*Overlay, error) {
 	o := &Overlay{
-		began: began, changes: map[resource.Key]indexedOp{}, hashes: map[keyHash]resource.Key{},
-		documents: map[resource.Key][]resource.Key{}, kinds: map[resource.Key]bool{},
+		began:     began,
+		changes:   map[resource.Key]indexedOp{},
+		hashes:    map[keyHash]resource.Key{},
+		documents: map[resource.Key][]resource.Key{},
+		kinds:     map[resource.Key]bool{},
 	}
 	for _, op := range ops {
 		if op.Only {
 			continue
 		}
-		o.changes[op.Key] = indexedOp{op, len(o.changes)}
-		o.kinds[resource.Key{
-			Kind: op.Key.Kind, Namespace: op.Key.Namespace,
-		}], o.kinds[resource.Key{Kind: op.Key.Kind}] = true, true
-		o.changesData = o.changesData || !slices.Contains([]string{"route", "module", "namespace", "domain"}, op.Key.Kind)
+
+		o.changes[op.Key] = indexedOp{Op: op, position: len(o.changes)}
+		o.kinds[resource.Key{Kind: op.Key.Kind, Namespace: op.Key.Namespace}] = true
+		o.kinds[resource.Key{Kind: op.Key.Kind}] = true
+		if !slices.Contains([]string{"route", "module", "namespace", "domain"}, op.Key.Kind) {
+			o.changesData = true
+		}
 		if op.Key.Kind == "document" {
 			o.documents[CollectionOf(op.Key)] = append(o.documents[CollectionOf(op.Key)], op.Key)
 		}
@@ -162,7 +167,8 @@ func (v *View) Use(keys ...resource.Key) (changed bool) {
 		if v.used == nil {
 			v.used = map[int]bool{}
 		}
-		v.used[c.position], changed = true, true
+		v.used[c.position] = true
+		changed = true
 		v.mu.Unlock()
 	}
 	return changed
@@ -179,7 +185,9 @@ func (v *View) Enter(namespace, module string) (leave func()) {
 	if v == nil {
 		return func() {}
 	}
-	key, readsBefore := moduleReader{namespace, module, v.mode == InCanary}, v.reads.Load()
+
+	key := moduleReader{namespace: namespace, module: module, inCanary: v.mode == InCanary}
+	readsBefore := v.reads.Load()
 	v.noteIfReader(key)
 	return func() {
 		if v.reads.Load() != readsBefore {
@@ -191,7 +199,7 @@ func (v *View) Enter(namespace, module string) (leave func()) {
 // SharesCache notes that the request uses dgate/storage. Like the variables of a module, that can pass what one
 // request has read to others.
 func (v *View) SharesCache(namespace string) {
-	key := moduleReader{namespace, "dgate/storage", v.mode == InCanary}
+	key := moduleReader{namespace: namespace, module: "dgate/storage", inCanary: v.mode == InCanary}
 	v.noteIfReader(key)
 	if v.reads.Load() > 0 {
 		v.overlay.addReader(key)
@@ -206,7 +214,7 @@ func (v *View) noteIfReader(key moduleReader) {
 
 func (o *Overlay) addReader(key moduleReader) {
 	o.readers.Store(key, true)
-	o.readers.Store(moduleReader{key.namespace, key.module, false}, true)
+	o.readers.Store(moduleReader{namespace: key.namespace, module: key.module, inCanary: false}, true)
 }
 
 // RanReader reports whether the request has run a module that read a changed resource for an earlier request. The
