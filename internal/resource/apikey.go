@@ -35,7 +35,7 @@ func (k *APIKey) Key() Key { return Key{Kind: "key", Namespace: k.Namespace, Nam
 // SetKey implements [Object].
 func (k *APIKey) SetKey(key Key) { k.Namespace, k.Name = key.Namespace, key.Name }
 
-// Validate implements [Object]. It puts the hash of the text in place of the text.
+// Validate implements [Object]. It replaces a plaintext value with its hash.
 func (k *APIKey) Validate() error {
 	k.Tags = unique(k.Tags)
 	errs := append(checkScoped(k.Name, k.Namespace, k.Tags), checkName("consumer", k.Consumer))

@@ -7,30 +7,30 @@ import (
 	"strings"
 )
 
-// minKeyText is how long the text of a key or a token must be that was not made here, in bytes, and maxKeyText how
-// long it may be.
+// The limits for the length of a key or token that DGate has not generated itself, in bytes.
 const (
 	minKeyText = 16
 	maxKeyText = 4 << 10
 )
 
-// NewKeyText makes the text of a key or a token, which shows its name to who finds it in a log or a repository.
+// NewKeyText generates the plaintext of a key or token. It includes the name, so that whoever finds it in a log or a
+// repository knows which one has leaked.
 func NewKeyText(name string) string {
 	return keyPrefix + name + "_" + strings.ToLower(rand.Text()+rand.Text())
 }
 
-// IsKeyText tells whether a text looks like one that was made here.
+// IsKeyText reports whether text looks like a result of [NewKeyText].
 func IsKeyText(text string) bool { return strings.HasPrefix(text, keyPrefix) }
 
-// keyPrefix begins the texts that are made here.
+// keyPrefix starts every generated key and token.
 const keyPrefix = "dgate_"
 
-// HashKey is what is stored of the text of a key or a token. Those that are made here have 256 random bits,
-// which nobody can try one by one; so a hash that is slow on purpose, as for passwords, would gain nothing.
+// HashKey returns the hash that is stored for a key or token. Generated ones have 256 random bits, which cannot be
+// brute-forced, so a deliberately slow hash, as for passwords, would gain nothing.
 func HashKey(text string) [sha256.Size]byte { return sha256.Sum256([]byte(text)) }
 
-// HashValue is the hash of the field value, as the field hash has it. The error is a *[FieldError] if others could
-// guess the text, or could not send it.
+// HashValue converts the plaintext in the field value to the hexadecimal form of the field hash. It also returns a
+// *[FieldError] if the text is easy to guess, or cannot be sent in a header.
 func HashValue(text string) (hash string, err error) {
 	switch {
 	case len(text) < minKeyText || len(text) > maxKeyText:
@@ -38,12 +38,13 @@ func HashValue(text string) (hash string, err error) {
 	case strings.ContainsFunc(text, func(c rune) bool { return c <= ' ' || c >= 0x7f }):
 		err = Invalid("value", "", "may only contain printable ASCII without spaces")
 	}
+
 	sum := HashKey(text)
 	return hex.EncodeToString(sum[:]), err
 }
 
-// checkHash puts the hash of a text in place of the text, if there is one, and says what is wrong with them. The
-// text is that of a kind.
+// checkHash validates the fields hash and value of a key or token, whose kind is named for the messages. If there is a
+// value, it replaces that with its hash.
 func checkHash(kind string, hash, value *string) (errs []error) {
 	*hash = strings.ToLower(*hash)
 	if *value != "" {
@@ -52,6 +53,7 @@ func checkHash(kind string, hash, value *string) (errs []error) {
 		*value = ""
 		errs = append(errs, err)
 	}
+
 	if digits, err := hex.DecodeString(*hash); *hash == "" {
 		errs = append(errs, Invalid("hash", "", "is required unless value contains the plaintext %s", kind))
 	} else if err != nil || len(digits) != sha256.Size {
@@ -62,7 +64,7 @@ func checkHash(kind string, hash, value *string) (errs []error) {
 	return errs
 }
 
-// hashClaim makes a hash that of one resource only. It is also how that is found by its text.
+// hashClaim returns the claim that keeps a hash unique. Keys and tokens are also looked up through that claim.
 func hashClaim(hash string) []Claim {
 	if hash == "" { // validation reports it
 		return nil

@@ -25,8 +25,8 @@ const (
 	Public = "public"
 )
 
-// The types of collections. The original DGate had two words and one meaning; only collections of
-// type document hold documents.
+// The types of collections. The original DGate had both names. Only collections of the type document can hold
+// documents.
 const (
 	TypeDocument = "document"
 	TypeFetcher  = "fetcher"
@@ -64,11 +64,13 @@ func (c *Collection) Validate() error {
 	return errors.Join(errs...)
 }
 
-// checkSchema brings the schema into canonical form and says what is wrong with it.
+// checkSchema brings the schema into canonical form, and returns its errors.
 func (c *Collection) checkSchema() []error {
 	if errs := checkOptionalJSON("schema", &c.Schema, MaxSchemaSize); errs != nil || c.Schema == nil {
 		return errs
 	}
+
+	// Taking the schema from the cache compiles it if necessary.
 	s, err := schemas.take(c.Schema)
 	if err != nil {
 		return []error{err}

@@ -19,7 +19,7 @@ var consumerKind = Kind{
 // maxConsumerData bounds the data of a consumer, in bytes of compact JSON. Nodes keep it in memory.
 const maxConsumerData = 16 << 10
 
-// Consumer is who requests are from. Its fields are described by their help tags.
+// Consumer is a client of an API. Its fields are described by their help tags.
 type Consumer struct {
 	Name      string          `json:"name" dgate:"required" help:"Name of the consumer, available as {http.auth.user.id}."`
 	Namespace string          `json:"namespace" dgate:"default=default" help:"Namespace of the consumer."`

@@ -13,14 +13,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/sourcemap"
 )
 
-// Difference is a field that two resources do not have in common.
+// Difference is a field whose value differs between two resources.
 type Difference struct {
-	// Field is its JSON name, or a path such as use[0].cache.ttl.
+	// Field is the JSON name of the field, or a path such as use[0].cache.ttl.
 	Field string `json:"field"`
-	// Old and New are its values as JSON; absent for fields that are large or secret.
+	// Old and New are the values as JSON. They are absent for fields that are large or secret.
 	Old json.RawMessage `json:"old,omitempty"`
 	New json.RawMessage `json:"new,omitempty"`
-	// Lines are those that differ in a field that is a file, as diff -u writes them; not if it was empty, or is.
+	// Lines is a unified diff, for a field that holds a file. It is empty if either version of the file is.
 	Lines string `json:"lines,omitempty"`
 }
 
@@ -37,11 +37,12 @@ func Differences(before, after Object) ([]Difference, error) {
 		if bytes.Equal(oldJSON, newJSON) {
 			continue
 		}
+
 		if f.Name == "use" {
 			diffs = append(diffs, useDifferences(oldJSON, newJSON)...)
 			continue
 		}
-		if f.Name == "split" { // no release has hidden it
+		if f.Name == "split" { // no release has hidden its values
 			diffs = append(diffs, fieldDetails(f.Name, oldJSON, newJSON)...)
 			continue
 		}
@@ -78,11 +79,11 @@ func projectDifference(before, after Object) []Difference {
 	return nil
 }
 
-// freeFormPath are the parts of a list of policies that anything can be in, also passwords: directives of Caddy, and
-// options of modules.
+// freeFormPath matches the parts of a list of steps that can contain anything, including passwords: Caddy directives
+// and the options of modules.
 var freeFormPath = regexp.MustCompile(`^use\[[0-9]+\]\.(caddy|options)\b`)
 
-// stepDepth has steps compared by policy and by option.
+// stepDepth is how many levels of a step are compared separately: the policy, and its options.
 const stepDepth = 2
 
 // useDifferences compares two lists of policies by step and option.
@@ -91,33 +92,38 @@ func useDifferences(before, after json.RawMessage) []Difference {
 	if json.Unmarshal(before, &oldSteps) != nil || json.Unmarshal(after, &newSteps) != nil {
 		return []Difference{{Field: "use"}}
 	}
+
 	var diffs []Difference
 	eachChangedItem(oldSteps, newSteps, func(i int, a, b json.RawMessage) {
 		diffs = append(diffs, memberDifferences(indexPath("use", i), a, b, stepDepth)...)
 	})
+
 	for i := range diffs {
 		if freeFormPath.MatchString(diffs[i].Field) {
 			diffs[i].Old = nil
 			diffs[i].New = nil
 		}
 	}
-	if diffs == nil { // only the order of options
+
+	if diffs == nil { // only the order of options has changed
 		return []Difference{{Field: "use"}}
 	}
 	return diffs
 }
 
-// eachChangedItem pairs the items of two lists of objects, without the equal ones at both ends, which may have moved.
-// A missing item is an empty object.
+// eachChangedItem calls visit for each pair of items with the same index in two lists of objects. It skips the equal
+// items at both ends, which may have moved. A missing item is passed as an empty object.
 func eachChangedItem(before, after []json.RawMessage, visit func(i int, a, b json.RawMessage)) {
 	first := 0
 	for len(before) > first && len(after) > first && bytes.Equal(before[first], after[first]) {
 		first++
 	}
+
 	for len(before) > first && len(after) > first && bytes.Equal(before[len(before)-1], after[len(after)-1]) {
 		before = before[:len(before)-1]
 		after = after[:len(after)-1]
 	}
+
 	for i := first; i < max(len(before), len(after)); i++ {
 		a := json.RawMessage("{}")
 		b := json.RawMessage("{}")
@@ -131,11 +137,13 @@ func eachChangedItem(before, after []json.RawMessage, visit func(i int, a, b jso
 	}
 }
 
-// memberDifferences compares two values: by their members if both are objects, down to a depth.
+// memberDifferences compares two values at the path at. If both are objects, it compares their members, down to the
+// given depth.
 func memberDifferences(at string, before, after json.RawMessage, depth int) (diffs []Difference) {
 	if bytes.Equal(before, after) {
 		return nil
 	}
+
 	var oldMembers, newMembers map[string]json.RawMessage
 	isObject := func(value json.RawMessage, members *map[string]json.RawMessage) bool {
 		return json.Unmarshal(value, members) == nil && *members != nil
@@ -143,6 +151,7 @@ func memberDifferences(at string, before, after json.RawMessage, depth int) (dif
 	if depth == 0 || !isObject(before, &oldMembers) || !isObject(after, &newMembers) {
 		return []Difference{{Field: at, Old: orNull(before), New: orNull(after)}}
 	}
+
 	names := maps.Clone(oldMembers)
 	maps.Copy(names, newMembers)
 	for _, name := range sortedKeys(names) {
@@ -163,7 +172,7 @@ func orNull(value json.RawMessage) json.RawMessage {
 	return value
 }
 
-// maxLines is how many lines of a difference are told.
+// maxLines is how many lines of a diff are shown.
 const maxLines = 200
 
 // codeDifference compares two payloads. For bundles it compares their sources, or if those are equal, the scripts
@@ -188,12 +197,13 @@ func unbundle(payload []byte) (source, script []byte) {
 	return script, script
 }
 
-// lineDifference compares two texts, as diff -u does, without the names of files.
+// lineDifference returns the unified diff of two texts, without the header that names the files.
 func lineDifference(before, after []byte) string {
 	_, text, found := bytes.Cut(diff.Diff("", before, "", after), []byte("\n@@"))
 	if !found {
 		return ""
 	}
+
 	lines := strings.SplitAfter("@@"+string(text), "\n")
 	if more := len(lines) - maxLines; more > 0 {
 		lines = append(lines[:maxLines], fmt.Sprintf("… and %d more lines\n", more))

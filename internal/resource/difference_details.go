@@ -15,8 +15,8 @@ type Comparer func(before, after Object) ([]Difference, error)
 // maxDetail is the size in bytes of the largest value that [Details] shows.
 const maxDetail = 16 << 10
 
-// Details is [Differences] for a review. It also shows what changes within JSON fields, and the code of a new module.
-// What may be a credential is replaced with [Redacted].
+// Details is like [Differences], but shows more, for a review: what changes within JSON fields, and the code of a new
+// module. Anything that may be a credential is replaced with [Redacted].
 func Details(before, after Object) ([]Difference, error) {
 	var diffs []Difference
 	for _, f := range MustKind(before.Key().Kind).Fields {
@@ -37,9 +37,10 @@ func Details(before, after Object) ([]Difference, error) {
 	return append(diffs, projectDifference(before, after)...), nil
 }
 
+// fieldDetails compares two different values of a JSON field, and limits the number of differences.
 func fieldDetails(name string, before, after json.RawMessage) []Difference {
 	diffs := valueDetails(name, []string{name}, before, after)
-	if diffs == nil { // only the order of members
+	if diffs == nil { // only the order of members has changed
 		return []Difference{{Field: name}}
 	}
 	if more := len(diffs) - maxLines; more > 0 {
@@ -48,13 +49,15 @@ func fieldDetails(name string, before, after json.RawMessage) []Difference {
 	return diffs
 }
 
-// valueDetails compares objects by member, and lists of objects by item. path has the names of the members in at.
+// valueDetails compares objects by member, and lists of objects by item. at is the path of the values as it is shown,
+// and path has the member names in it, which decide what is masked.
 func valueDetails(at string, path []string, before, after json.RawMessage) (diffs []Difference) {
 	before = orNull(before)
 	after = orNull(after)
 	if bytes.Equal(before, after) {
 		return nil
 	}
+
 	var oldMembers, newMembers map[string]json.RawMessage
 	bothObjects := json.Unmarshal(before, &oldMembers) == nil && json.Unmarshal(after, &newMembers) == nil
 	if bothObjects && oldMembers != nil && newMembers != nil {
@@ -62,7 +65,7 @@ func valueDetails(at string, path []string, before, after json.RawMessage) (diff
 		maps.Copy(names, newMembers)
 		for _, name := range sortedKeys(names) {
 			label := at + memberSelector(maskText(name))
-			if isCredentialPath(path) { // a table of keys can have them as its names
+			if isCredentialPath(path) { // the member names themselves may be keys
 				label = at + memberSelector(Redacted)
 			}
 			memberPath := append(slices.Clip(path), name)
@@ -70,6 +73,7 @@ func valueDetails(at string, path []string, before, after json.RawMessage) (diff
 		}
 		return diffs
 	}
+
 	oldItems, wasList := objectList(before)
 	newItems, isList := objectList(after)
 	if wasList && isList {
@@ -80,6 +84,7 @@ func valueDetails(at string, path []string, before, after json.RawMessage) (diff
 			return diffs
 		}
 	}
+
 	return []Difference{maskedDifference(at, path, before, after)}
 }
 
@@ -93,11 +98,13 @@ func objectList(value json.RawMessage) (items []json.RawMessage, ok bool) {
 func maskedDifference(at string, path []string, before, after json.RawMessage) Difference {
 	before = maskJSON(path, before)
 	after = maskJSON(path, after)
+
 	var oldText, newText string
 	bothStrings := json.Unmarshal(before, &oldText) == nil && json.Unmarshal(after, &newText) == nil
 	if bothStrings && strings.Contains(oldText+newText, "\n") {
 		return Difference{Field: at, Lines: lineDifference(withFinalNewline(oldText), withFinalNewline(newText))}
 	}
+
 	if max(len(before), len(after)) > maxDetail {
 		return Difference{Field: at}
 	}

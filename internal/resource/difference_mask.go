@@ -15,21 +15,25 @@ var (
 	credentialWord = regexp.MustCompile(
 		`(?i)auth|key|token|secret|pass|pwd|cookie|session|signature|credential|jwt|hmac|salt|^(sig|pin)$`,
 	)
-	// harmlessWord matches words that only contain a credentialWord, and names that describe a credential.
+	// harmlessWord matches words that merely contain a credentialWord, and names that describe a credential without
+	// holding one.
 	harmlessWord = regexp.MustCompile(
 		`(?i)passive|bypass|keyword|authors?$|max.?tokens|^(forward_auth|access-control-.*|www-authenticate)$|` +
 			`.*(url|uri|name|ttl|timeout)$`,
 	)
 
-	// credentialForm matches a credential after its first group.
+	// credentialForm matches well-known formats of credentials. Its first group is a prefix that stays visible.
 	credentialForm = regexp.MustCompile(
 		`(\b(?:[Bb]earer|Basic) +)[\w.~+/=-]+|\$(?:2[a-z]?|argon2\w*)\$[^\s"]+|\beyJ[\w-]+\.[\w.-]+|` +
 			`\bsk[-_][\w-]{8,}|\bdgate_[\w.-]+_[\w-]{20,}|-----BEGIN [A-Z ]*PRIVATE KEY(?s:.*)`,
 	)
-	userInfo   = regexp.MustCompile(`://[^\s/"]+@`)
-	longWord   = regexp.MustCompile(`[A-Za-z0-9+]{20,}`)
+	userInfo = regexp.MustCompile(`://[^\s/"]+@`)
+	longWord = regexp.MustCompile(`[A-Za-z0-9+]{20,}`)
+
+	// assignment matches a name, an operator and a value, as in a query string, JSON or an expression.
 	assignment = regexp.MustCompile(`([\w-]+)(=|\\?": *|\} *[=!]= *)(\\?"[^"]*"|'[^']*'|[^\s&;,"'?{}]+)`)
 
+	// directiveWord matches one token of a Caddyfile line.
 	directiveWord = regexp.MustCompile(`"(?:\\.|[^"\\])*"|\S+`)
 	// nameWord matches a header, a variable or a placeholder. Its group is the last part of the name.
 	nameWord = regexp.MustCompile(`^"?[+>?]?(?:\{[\w.]+\.)?([\w-]+)\}?"?$`)
@@ -37,15 +41,15 @@ var (
 	noLiteral = regexp.MustCompile(`^(?:[\s"]|Bearer|\{[\w.-]+\})*[{*]?\s*$`)
 )
 
-// freeFormMembers contain names that users choose. Elsewhere, names such as key-auth and secret are DGate's own, and
-// their values are no credentials.
+// freeFormMembers are the members that contain names which users choose. Elsewhere, names such as key-auth and secret
+// are DGate's own, and their values are not credentials.
 var freeFormMembers = []string{"options", "data", "proxy", "headers", "params", "caddy"}
 
 func isCredentialName(name string) bool {
 	return credentialWord.MatchString(harmlessWord.ReplaceAllString(name, ""))
 }
 
-// isCredentialPath reports whether the names of the members around a value suggest a credential.
+// isCredentialPath reports whether the member names that lead to a value suggest a credential.
 func isCredentialPath(path []string) bool {
 	start := slices.IndexFunc(path, func(name string) bool { return slices.Contains(freeFormMembers, name) })
 	return start >= 0 && slices.ContainsFunc(path[start:], isCredentialName)
@@ -59,10 +63,12 @@ func maskJSON(path []string, value json.RawMessage) json.RawMessage {
 	if dec.Decode(&decoded) != nil {
 		return nil
 	}
-	masked, _ := PlainJSON(maskValue(path, decoded)) // it comes from JSON
+
+	masked, _ := PlainJSON(maskValue(path, decoded)) // it was decoded from JSON, so it encodes
 	return masked
 }
 
+// maskValue replaces what may be a credential in a decoded JSON value. It modifies lists in place.
 func maskValue(path []string, value any) any {
 	if _, isBool := value.(bool); isBool || value == nil {
 		return value
@@ -70,6 +76,7 @@ func maskValue(path []string, value any) any {
 	if isCredentialPath(path) {
 		return Redacted
 	}
+
 	switch value := value.(type) {
 	case map[string]any:
 		masked := make(map[string]any, len(value))
@@ -94,12 +101,15 @@ func maskValue(path []string, value any) any {
 func maskText(text string) string {
 	text = credentialForm.ReplaceAllString(text, "${1}"+Redacted)
 	text = userInfo.ReplaceAllString(text, "://"+Redacted+"@")
+
 	text = assignment.ReplaceAllStringFunc(text, func(pair string) string {
 		if parts := assignment.FindStringSubmatch(pair); isCredentialName(parts[1]) {
 			return parts[1] + parts[2] + Redacted
 		}
 		return pair
 	})
+
+	// A long word with digits is probably random.
 	return longWord.ReplaceAllStringFunc(text, func(word string) string {
 		if strings.ContainsAny(word, "0123456789") {
 			return Redacted
@@ -120,11 +130,13 @@ func maskDirectives(text string) string {
 			lines[i] = strings.Replace(line, content, Redacted, 1)
 			continue
 		}
-		for _, word := range directiveWord.FindAllStringIndex(line, -1) {
+
+		for _, word := range directiveWord.FindAllStringIndex(line, -1) { // word has a start and an end offset
 			name := nameWord.FindStringSubmatch(line[word[0]:word[1]])
 			if name == nil || !isCredentialName(name[1]) {
 				continue
 			}
+
 			if !noLiteral.MatchString(line[word[1]:]) {
 				lines[i] = line[:word[1]] + " " + Redacted
 			}

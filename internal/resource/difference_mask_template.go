@@ -19,25 +19,28 @@ const variablePrefix = "{env."
 
 var listIndex = regexp.MustCompile(`\[\d+\]`)
 
-// Mask returns the differences with the file's text in place of values from variables. It omits the old values of
-// those, which were probably credentials too.
+// Mask returns the differences, with the text of the file in place of values that came from variables. It omits the old
+// values of those fields, which were probably credentials too.
 func (t Template) Mask(differences []Difference) []Difference {
 	diffs := slices.Clone(differences)
 	masked := map[string]bool{}
 	for i, d := range diffs {
 		shown := d.New != nil || d.Lines != ""
-		removed := string(d.New) == "null" || strings.Contains(d.Lines, " +0,0 @@")
+		removed := string(d.New) == "null" || strings.Contains(d.Lines, " +0,0 @@") // the new text has no lines
 		if !shown || !withinField(d.Field, t.Field) {
 			continue
 		}
+
 		at, path, written := t.lookup(d.Field)
 		if (removed && at == d.Field) || isCredentialPath(path) || !strings.Contains(written, variablePrefix) {
 			continue
 		}
+
 		diffs[i] = maskedDifference(at, path, orNull(nil), json.RawMessage(written))
 		diffs[i].Old = nil
 		masked[at] = true
 	}
+
 	// If a step has moved, its old value appears under another index.
 	for at := range masked {
 		for i, d := range diffs {
@@ -49,25 +52,28 @@ func (t Template) Mask(differences []Difference) []Difference {
 			}
 		}
 	}
+
 	return slices.CompactFunc(diffs, func(a, b Difference) bool { return a.Field == b.Field && masked[a.Field] })
 }
 
-// lookup returns the JSON at a path such as use[0].when, or "". It stops early at a value whose structure depends on a
-// variable. path has the names of the members in at.
+// lookup returns the JSON that the file has at a field such as use[0].when, or "". It stops early at a value whose
+// structure depends on a variable. at is the path where it has stopped, and path has the member names in it.
 func (t Template) lookup(field string) (at string, path []string, written string) {
 	at = t.Field
 	path = []string{t.Field}
 	value := gjson.ParseBytes(t.Value)
+
 	for at != field && value.Type == gjson.JSON {
 		var next gjson.Result
 		var nextAt, name string
 		for key, item := range value.ForEach {
 			label := at + memberSelector(maskText(key.Str))
-			structuralText := key.Str
+			structuralText := key.Str // a member's name, or a list item that is a string
 			if value.IsArray() {
 				label = indexPath(at, int(key.Int()))
 				structuralText = item.Str
 			}
+
 			if strings.Contains(structuralText, variablePrefix) {
 				return at, path, value.Raw
 			}
@@ -85,7 +91,7 @@ func (t Template) lookup(field string) (at string, path []string, written string
 	return at, path, value.Raw
 }
 
-// withinField reports whether a path such as use[0].when is equal to another, or leads into it.
+// withinField reports whether a path such as use[0].when is equal to outer, or lies inside it.
 func withinField(path, outer string) bool {
 	rest, ok := strings.CutPrefix(path, outer)
 	return ok && (rest == "" || rest[0] == '.' || rest[0] == '[')

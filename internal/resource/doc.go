@@ -1,5 +1,5 @@
-// Package resource defines what DGate stores: the kinds of resources, their fields, and the
-// rules that a resource must keep by itself.
+// Package resource defines what DGate stores: the kinds of resources, their fields, and the rules that each resource
+// must satisfy on its own.
 //
 // [All] is the only list of kinds. Admin routes, CLI nouns, replicated commands, resource files
 // and documentation range over it, so a new kind is one file here and one entry in that list.

@@ -28,8 +28,8 @@ const MaxDocumentSize = 1 << 20
 // MaxIDLength is the length of the longest id of a document, in bytes.
 const MaxIDLength = 256
 
-// Document is data that modules keep. Its fields are described by their help tags. The data keeps
-// the order of its keys and the digits of its numbers; the rest has one spelling: see respell.
+// Document is data that modules store. Its fields are described by their help tags. The data keeps the order of its
+// keys and the digits of its numbers. Everything else is normalized; see [respell].
 type Document struct {
 	ID         string          `json:"id" dgate:"required" help:"Id of the document, unique in its collection: up to 256 bytes without control characters."`
 	Collection string          `json:"collection" dgate:"required" help:"Collection of the document."`
@@ -39,8 +39,8 @@ type Document struct {
 	Meta       `json:"-"`
 }
 
-// NewDocument makes the document that key names, of JSON that came alone. Errors are about the
-// JSON and have the code bad_request. The document is not validated yet.
+// NewDocument returns the document with the given key, and with data as its field data. It fails with the code
+// bad_request if data is not well-formed JSON. It does not validate the document.
 func NewDocument(key Key, data []byte) (*Document, error) {
 	if err := checkWellFormed(data); err != nil {
 		return nil, err
@@ -50,10 +50,10 @@ func NewDocument(key Key, data []byte) (*Document, error) {
 	return d, nil
 }
 
-// InThatCollection is how the names of all documents of a collection begin, in their keys.
+// InThatCollection returns the prefix that the key names of all documents in a collection share.
 func InThatCollection(collection string) string { return collection + "/" }
 
-// Key implements [Object]. The name in it is that of the collection, a slash and the id.
+// Key implements [Object]. The name in the key is the collection, a slash and the ID.
 func (d *Document) Key() Key {
 	return Key{Kind: "document", Namespace: d.Namespace, Name: documentName(d.Collection, d.ID)}
 }
@@ -64,13 +64,13 @@ func (d *Document) SetKey(k Key) {
 	d.Collection, d.ID = splitDocumentName(k.Name)
 }
 
-// Validate implements [Object]. Whether the data matches the schema is for [Collection.Check] to
-// say.
+// Validate implements [Object]. It does not check the data against the schema; [Collection.Check] does.
 func (d *Document) Validate() error {
 	errs := []error{checkID(d.ID), checkName("collection", d.Collection), checkName("namespace", d.Namespace)}
 	if len(d.Data) == 0 {
 		return errors.Join(append(errs, Invalid("data", "", "is required"))...)
 	}
+
 	compact, err := checkJSON("data", d.Data, MaxDocumentSize)
 	if err != nil {
 		return errors.Join(append(errs, err)...)
@@ -89,9 +89,9 @@ func (d *Document) References() []Reference {
 	}
 }
 
-// documentName joins what identifies a document in its namespace. No collection has a slash in
-// its name, so the first one separates; the id may have more. The name of a collection that cannot
-// be is left out, so that the key is one that cannot be either, and not that of another document.
+// documentName returns the name in a document's key. No collection has a slash in its name, so the first slash
+// separates the two parts, and the ID may have more. An invalid collection name with a slash is left out, so that the
+// result is an invalid key, and not that of another document.
 func documentName(collection, id string) string {
 	if strings.Contains(collection, "/") {
 		collection = ""
@@ -104,7 +104,7 @@ func splitDocumentName(name string) (collection, id string) {
 	return collection, id
 }
 
-// checkID says what is wrong with the id of a document, or nil.
+// checkID validates the ID of a document.
 func checkID(id string) error {
 	switch {
 	case id == "":
@@ -121,5 +121,5 @@ func checkID(id string) error {
 	return nil
 }
 
-// isControl tells the C0 and C1 control characters and DEL.
+// isControl reports whether r is a C0 or C1 control character, or DEL.
 func isControl(r rune) bool { return r < ' ' || (r >= 0x7f && r < 0xa0) }

@@ -8,14 +8,14 @@ import (
 	"strconv"
 )
 
-// maxCount is the largest integer that numbers of scripts hold exactly.
+// maxCount is the largest integer that a JavaScript number holds exactly.
 const maxCount = 1<<53 - 1
 
-// Increment is what is added to numbers in the data of a document, by their names. It is part of how changes are
-// applied: what comes out of it must be the same in all versions.
+// Increment holds the amounts to add to numbers in a document's data, by member name. Every node applies it to its own
+// state, so its results must be the same in all releases.
 type Increment map[string]int64
 
-// Check says what is wrong with it, whatever it is added to.
+// Check validates the increment itself, regardless of the document.
 func (inc Increment) Check() error {
 	if len(inc) == 0 {
 		return Invalid("increment", "", "must name a numeric field, such as {\"hits\": 1}")
@@ -28,13 +28,14 @@ func (inc Increment) Check() error {
 	return nil
 }
 
-// AddTo adds to the numbers of a stored document. One that is not there counts as 0, and everything else stays
-// as it is. Errors are about fields.
+// AddTo returns the JSON of a stored document with the increment added to its data. A missing member counts as 0, and
+// everything else stays byte for byte as it is. Its errors are field errors.
 func (inc Increment) AddTo(stored []byte) ([]byte, error) {
 	from, to, found := findMember(stored, "data")
 	if !found || stored[from] != '{' {
 		return nil, Invalid("data", "", "must be an object to increment its fields")
 	}
+
 	data := stored[from:to]
 	for _, name := range slices.Sorted(maps.Keys(inc)) {
 		var err error
@@ -45,7 +46,7 @@ func (inc Increment) AddTo(stored []byte) ([]byte, error) {
 	return slices.Concat(stored[:from], data, stored[to:]), nil
 }
 
-// addToMember adds to one number of an object.
+// addToMember adds an amount to one member of a JSON object, or appends the member if it is missing.
 func addToMember(object []byte, name string, amount int64) ([]byte, error) {
 	from, to, found := findMember(object, name)
 	if !found {
@@ -54,16 +55,18 @@ func addToMember(object []byte, name string, amount int64) ([]byte, error) {
 			return nil, err
 		}
 		separator := ","
-		if from == 0 {
+		if from == 0 { // the object is empty
 			separator = ""
 		}
 		end := bytes.LastIndexByte(object, '}')
 		return slices.Concat(object[:end], []byte(separator), quoted, []byte(":"+strconv.FormatInt(amount, 10)+"}")), nil
 	}
+
 	before, err := strconv.ParseInt(string(object[from:to]), 10, 64)
 	if err != nil || before > maxCount || before < -maxCount {
 		return nil, Invalid("data."+name, "", "must be an integer to be incremented")
 	}
+
 	after := before + amount
 	if after > maxCount || after < -maxCount {
 		return nil, Invalid("data."+name, "", "would exceed %d", maxCount)
@@ -71,17 +74,18 @@ func addToMember(object []byte, name string, amount int64) ([]byte, error) {
 	return slices.Concat(object[:from], strconv.AppendInt(nil, after, 10), object[to:]), nil
 }
 
-// findMember finds the value of a member of an object, which is valid JSON; the last one, if there are several. If
-// there is none, it gives the last value that there is, or zeros.
+// findMember returns the byte range of a member's value in a valid JSON object. If the name occurs several times, the
+// last one counts. If it is missing, the range is that of the object's last value, or zero for an empty object.
 func findMember(object []byte, name string) (from, to int, found bool) {
 	dec := json.NewDecoder(bytes.NewReader(object))
-	_, _ = dec.Token() // the brace
+	_, _ = dec.Token() // the opening brace
 	for dec.More() {
 		key, err := dec.Token()
 		var value json.RawMessage
 		if err != nil || dec.Decode(&value) != nil {
 			return 0, 0, false
 		}
+
 		if key == name || !found {
 			to = int(dec.InputOffset())
 			from = to - len(value)

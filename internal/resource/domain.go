@@ -20,11 +20,11 @@ var domainKind = Kind{
 	},
 }
 
-// What domains say about certificates that Caddy obtains.
+// The values of a domain's field tls, which say for which names Caddy obtains certificates.
 const (
 	// TLSAuto obtains certificates for the exact names.
 	TLSAuto = "auto"
-	// TLSEach also obtains one for each name that is asked for and matches.
+	// TLSEach also obtains one for each matching name that a client asks for.
 	TLSEach = "each"
 	// TLSOff obtains none.
 	TLSOff = "off"
@@ -36,8 +36,8 @@ const MaxPatterns = 1000
 // maxPorts is how many ports one domain may have. Its patterns are indexed once for each.
 const maxPorts = 64
 
-// Domain gives the requests for some hosts to a namespace. Its fields are described by their help
-// tags. What is stored of PrivateKey is encrypted: see package change.
+// Domain assigns the requests for some hosts to a namespace. Its fields are described by their help tags. Package
+// change encrypts PrivateKey before it is stored.
 type Domain struct {
 	Name        string   `json:"name" dgate:"required" help:"Name of the domain."`
 	Namespace   string   `json:"namespace" dgate:"default=default" help:"Namespace whose routes serve the hosts."`
@@ -59,8 +59,8 @@ func (d *Domain) Key() Key { return Key{Kind: "domain", Namespace: d.Namespace, 
 // SetKey implements [Object].
 func (d *Domain) SetKey(k Key) { d.Namespace, d.Name = k.Namespace, k.Name }
 
-// Validate implements [Object]. It leaves certificates in cert, the key in key, and nothing else
-// that was there.
+// Validate implements [Object]. It normalizes cert and key, so that they contain only the PEM blocks of the
+// certificates and of the key.
 func (d *Domain) Validate() error {
 	d.Patterns = unique(d.Patterns)
 	d.Tags = unique(d.Tags)
@@ -75,6 +75,7 @@ func (d *Domain) Validate() error {
 	return errors.Join(append(errs, d.checkCertificate(patterns)...)...)
 }
 
+// checkPatterns returns the parsed patterns, or their errors.
 func (d *Domain) checkPatterns() ([]HostPattern, []error) {
 	switch {
 	case len(d.Patterns) == 0:
@@ -82,6 +83,7 @@ func (d *Domain) checkPatterns() ([]HostPattern, []error) {
 	case len(d.Patterns) > MaxPatterns:
 		return nil, []error{Invalid("patterns", "", "must not be more than %d", MaxPatterns)}
 	}
+
 	parsed := make([]HostPattern, len(d.Patterns))
 	var errs []error
 	for i, text := range d.Patterns {
@@ -90,6 +92,7 @@ func (d *Domain) checkPatterns() ([]HostPattern, []error) {
 			errs = append(errs, Invalid(indexPath("patterns", i), text, "%s", err))
 		}
 	}
+
 	if len(errs) > 0 {
 		return nil, errs
 	}

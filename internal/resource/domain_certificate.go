@@ -20,14 +20,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/text/pemfile"
 )
 
-// Bounds of the certificate and the key of a domain, in bytes of PEM.
+// The size limits for the certificate chain and the private key of a domain, in bytes of PEM.
 const (
 	maxCertificate = 128 << 10
 	maxPrivateKey  = 32 << 10
 )
 
-// checkCertificate brings certificate and key into canonical form, which is PEM of nothing but
-// them, and says what is wrong with them. A key that is kept cannot be looked at: see [Domain.Keeps].
+// checkCertificate validates the certificate and the key, and reduces each to its PEM blocks. A redacted key cannot be
+// checked here; see [Domain.Keeps].
 func (d *Domain) checkCertificate(patterns []HostPattern) []error {
 	switch {
 	case d.Cert == "" && d.PrivateKey == "":
@@ -37,11 +37,13 @@ func (d *Domain) checkCertificate(patterns []HostPattern) []error {
 	case d.PrivateKey == "":
 		return []error{Invalid("key", "", "is required with cert")}
 	}
+
 	var errs []error
 	leaf, certErr := d.normalizeCert()
 	if certErr != nil {
 		errs = append(errs, certErr)
 	}
+
 	if d.PrivateKey != Redacted {
 		if keyErr := d.normalizeKey(); keyErr != nil {
 			errs = append(errs, keyErr)
@@ -57,6 +59,7 @@ func (d *Domain) checkCertificate(patterns []HostPattern) []error {
 	if leaf == nil {
 		return errs
 	}
+
 	var uncovered []string
 	for i, p := range patterns {
 		if !certCovers(leaf, p) {
@@ -71,12 +74,13 @@ func (d *Domain) checkCertificate(patterns []HostPattern) []error {
 	return errs
 }
 
-// normalizeCert parses the certificates and gives the first.
+// normalizeCert validates the chain in d.Cert, rewrites it as canonical PEM, and returns its leaf.
 func (d *Domain) normalizeCert() (*x509.Certificate, error) {
 	blocks, err := decodePEM("cert", d.Cert, maxCertificate)
 	if err != nil {
 		return nil, err
 	}
+
 	var chain []*x509.Certificate
 	var canonical bytes.Buffer
 	for i, block := range blocks {
@@ -93,12 +97,15 @@ func (d *Domain) normalizeCert() (*x509.Certificate, error) {
 		chain = append(chain, cert)
 		canonical.Write(pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: block.Bytes}))
 	}
+
 	if len(chain) == 0 {
 		return nil, Invalid("cert", "", "must contain a PEM certificate")
 	}
 	if problem := leafProblem(chain[0]); problem != "" {
 		return nil, Invalid("cert", "", "%s", problem)
 	}
+
+	// Each certificate must have issued the one before it, which is chain[i]. The messages count from 1.
 	for i, cert := range chain[1:] {
 		if !bytes.Equal(chain[i].RawIssuer, cert.RawSubject) {
 			return nil, Invalid(
@@ -119,11 +126,12 @@ func (d *Domain) normalizeCert() (*x509.Certificate, error) {
 			)
 		}
 	}
+
 	d.Cert = canonical.String()
 	return chain[0], nil
 }
 
-// blockTypeProblem says what to do with a block that is not a certificate, "" for one.
+// blockTypeProblem returns advice for a PEM block that is not a certificate, or "" for a certificate.
 func blockTypeProblem(blockType string) string {
 	switch {
 	case blockType == "CERTIFICATE":
@@ -136,8 +144,8 @@ func blockTypeProblem(blockType string) string {
 	return "found a block of type " + blockType
 }
 
-// isObsoleteAlgorithm tells that a signature is not checked because nobody relies on its kind any more: that of a
-// root, which clients do not look at.
+// isObsoleteAlgorithm reports whether a signature was not checked because its algorithm is obsolete. Such a signature
+// is that of a root, which clients do not check either.
 func isObsoleteAlgorithm(err error) bool {
 	_, insecure := errors.AsType[x509.InsecureAlgorithmError](err)
 	return insecure || errors.Is(err, x509.ErrUnsupportedAlgorithm)
@@ -146,7 +154,7 @@ func isObsoleteAlgorithm(err error) bool {
 // minRSABits is how many bits an RSA key must have for browsers.
 const minRSABits = 2048
 
-// leafProblem says why no client would take a certificate of a server, or "".
+// leafProblem returns the reason that clients would reject a server's certificate, or "".
 func leafProblem(leaf *x509.Certificate) string {
 	switch key := leaf.PublicKey.(type) {
 	case *rsa.PublicKey:
@@ -161,6 +169,7 @@ func leafProblem(leaf *x509.Certificate) string {
 	default:
 		return "must have an RSA, ECDSA or Ed25519 key"
 	}
+
 	hasKeyUsages := len(leaf.ExtKeyUsage)+len(leaf.UnknownExtKeyUsage) > 0
 	if hasKeyUsages && !slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageServerAuth) &&
 		!slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageAny) {
@@ -169,6 +178,7 @@ func leafProblem(leaf *x509.Certificate) string {
 	return ""
 }
 
+// normalizeKey validates d.PrivateKey, and rewrites it as one canonical PEM block.
 func (d *Domain) normalizeKey() error {
 	blocks, err := decodePEM("key", d.PrivateKey, maxPrivateKey)
 	if err != nil {
@@ -191,6 +201,7 @@ func decodePEM(field, text string, limit int) ([]*pem.Block, error) {
 		}
 		text = string(plain)
 	}
+
 	if len(text) > limit {
 		return nil, Invalid(field, "", "must not be larger than %d bytes", limit)
 	}
@@ -201,8 +212,8 @@ func decodePEM(field, text string, limit int) ([]*pem.Block, error) {
 	return blocks, nil
 }
 
-// certCovers tells whether a certificate can be shown to hosts that match a pattern, as far as
-// certificates can say so: they have exact names, and wildcards for one label.
+// certCovers reports whether a certificate is valid for hosts that match a pattern. Certificates have only exact names
+// and wildcards for one label, so patterns that cannot be compared with those count as covered.
 func certCovers(cert *x509.Certificate, p HostPattern) bool {
 	switch {
 	case p.Form == HostExact && !p.HasPort():
@@ -210,12 +221,13 @@ func certCovers(cert *x509.Certificate, p HostPattern) bool {
 	case p.Form != HostSuffix:
 		return true
 	}
+
 	for _, name := range cert.DNSNames {
 		name = strings.ToLower(name)
 		if strings.HasSuffix(name, p.Text) {
 			return true
 		}
-		// *.example.com names xa.example.com, which *a.example.com matches.
+		// A certificate for *.example.com covers xa.example.com, which the pattern *a.example.com matches.
 		if domain, ok := strings.CutPrefix(name, "*"); ok {
 			if part, ok := strings.CutSuffix(p.Text, domain); ok && !strings.Contains(part, ".") {
 				return true
@@ -225,7 +237,7 @@ func certCovers(cert *x509.Certificate, p HostPattern) bool {
 	return false
 }
 
-// nameList shows what a certificate names.
+// nameList lists the DNS names and IP addresses of a certificate, for an error message.
 func nameList(cert *x509.Certificate) string {
 	all := append([]string(nil), cert.DNSNames...)
 	for _, ip := range cert.IPAddresses {
@@ -237,8 +249,7 @@ func nameList(cert *x509.Certificate) string {
 	return shorten(strings.Join(all, ", "))
 }
 
-// Leaf parses the first certificate, that of the domain itself; nil if there is none, or none
-// that can be read.
+// Leaf parses the first certificate of the chain. It returns nil if there is none, or if it is invalid.
 func (d *Domain) Leaf() *x509.Certificate {
 	block, _ := pem.Decode([]byte(d.Cert))
 	if block == nil {
@@ -251,7 +262,7 @@ func (d *Domain) Leaf() *x509.Certificate {
 	return leaf
 }
 
-// Chain parses all certificates, the one of the domain itself first. There is none without an error.
+// Chain parses all certificates, the leaf first. It fails if there is none.
 func (d *Domain) Chain() ([]*x509.Certificate, error) {
 	var chain []*x509.Certificate
 	for block, rest := pem.Decode([]byte(d.Cert)); block != nil; block, rest = pem.Decode(rest) {
@@ -261,35 +272,38 @@ func (d *Domain) Chain() ([]*x509.Certificate, error) {
 		}
 		chain = append(chain, cert)
 	}
+
 	if len(chain) == 0 {
 		return nil, errors.New("no certificate")
 	}
 	return chain, nil
 }
 
-// Keeps says whether the key that is stored for before, and is to be kept, belongs to the
-// certificate of the domain. It must be valid by itself, and so must before.
+// Keeps returns an error if the domain cannot keep the private key of its previous version, because that key does not
+// match the new certificate. Both domains must be valid.
 func (d *Domain) Keeps(before Object) error {
 	old, ok := before.(*Domain)
 	if !ok || old.Cert == d.Cert {
 		return nil
 	}
+
 	oldLeaf := old.Leaf()
 	newLeaf := d.Leaf()
 	if oldLeaf == nil || newLeaf == nil {
-		return nil // a mistake that is found elsewhere
+		return nil // an invalid certificate is reported elsewhere
 	}
+
 	if key, ok := oldLeaf.PublicKey.(interface{ Equal(crypto.PublicKey) bool }); !ok || !key.Equal(newLeaf.PublicKey) {
 		return Invalid("key", "", "is %s, but the stored key does not match the certificate in cert", Redacted)
 	}
 	return nil
 }
 
-// maxRenewalWindow is how long before the end of a certificate there must be another one, at the latest.
+// maxRenewalWindow is the longest time before its expiry at which a certificate is due for replacement.
 const maxRenewalWindow = 30 * 24 * time.Hour
 
-// EndsSoon tells whether it is time to replace a certificate: when less than a third of its life is
-// left, and at most 30 days. Those that renew certificates by themselves have done so by then.
+// EndsSoon reports whether it is time to replace a certificate: less than a third of its lifetime is left, and at most
+// 30 days. Automatic renewal would have replaced it by then.
 func EndsSoon(cert *x509.Certificate, now time.Time) bool {
 	return cert.NotAfter.Sub(now) < min(maxRenewalWindow, cert.NotAfter.Sub(cert.NotBefore)/3)
 }

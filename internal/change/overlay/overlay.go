@@ -16,22 +16,26 @@ import (
 // Overlay indexes the changes of a candidate for requests, which read secrets, consumers, keys, collections and
 // documents from the store and not from the routing table.
 type Overlay struct {
-	began       time.Time
-	changes     map[resource.Key]indexedOp
-	hashes      map[keyHash]resource.Key        // the API keys that it stores
+	began   time.Time
+	changes map[resource.Key]indexedOp
+
+	hashes      map[keyHash]resource.Key        // the API keys that the candidate stores
 	documents   map[resource.Key][]resource.Key // by collection
-	kinds       map[resource.Key]bool           // kinds and namespaces, without names
+	kinds       map[resource.Key]bool           // the changed kinds, once with and once without a namespace
 	changesData bool                            // see [View.ChangesData]
-	readers     sync.Map                        // a set of [moduleReader]
-	ended       atomic.Bool
+
+	readers sync.Map // a set of [moduleReader]
+	ended   atomic.Bool
 }
 
+// indexedOp is one operation of the candidate.
 type indexedOp struct {
 	state.Op
-	position int // in the Changes of the record
+	position int // its index in the Changes of the candidate's record
 }
 
-// moduleReader is a module that has read a changed resource: for any request, or for one of the canary.
+// moduleReader identifies a module that has read a changed resource: for any request or, with inCanary, for a request
+// of the canary.
 type moduleReader struct {
 	namespace, module string
 	inCanary          bool
@@ -94,17 +98,18 @@ func (o *Overlay) Positions(selected func(resource.Key) bool) (positions []int) 
 	return positions
 }
 
-// Deletes reports whether it deletes a resource.
+// Deletes reports whether the candidate deletes a resource.
 func (o *Overlay) Deletes(key resource.Key) bool { return o.changes[key].Delete }
 
-// ChangesAny reports whether it changes a resource of one of the kinds in a namespace, or in any if that is empty.
+// ChangesAny reports whether the candidate changes a resource of one of the kinds in a namespace. The empty namespace
+// stands for all.
 func (o *Overlay) ChangesAny(namespace string, kinds ...string) bool {
 	return slices.ContainsFunc(kinds, func(kind string) bool {
 		return o.kinds[resource.Key{Kind: kind, Namespace: namespace}]
 	})
 }
 
-// End makes the open requests of a canary read the store again, so that its keys do not outlive it.
+// End makes the canary's requests that are still open read the store again, so that its API keys do not outlive it.
 func (o *Overlay) End() { o.ended.Store(true) }
 
 // ViewMode says whether a request sees the changes of a candidate.
@@ -112,9 +117,9 @@ type ViewMode int
 
 // The modes of a [View].
 const (
-	Baseline ViewMode = iota // it does not
-	InCanary                 // until the canary ends
-	InReplay                 // it does
+	Baseline ViewMode = iota // never sees them
+	InCanary                 // sees them until the canary ends
+	InReplay                 // always sees them, as a request that a rehearsal replays
 )
 
 // View is how one request reads the store while there is a candidate. It records which changes the request depends on.
@@ -122,11 +127,11 @@ const (
 type View struct {
 	overlay   *Overlay
 	mode      ViewMode
-	reads     atomic.Uint64 // of changed resources
-	ranReader atomic.Bool
+	reads     atomic.Uint64 // how often a changed resource was read
+	ranReader atomic.Bool   // see [View.RanReader]
 
 	mu   sync.Mutex
-	used map[int]bool
+	used map[int]bool // the positions of the changes that the request depends on
 }
 
 // View returns a new view.
@@ -152,16 +157,18 @@ func (v *View) Applies() bool {
 	return v.mode == InReplay || inRunningCanary
 }
 
-// Use notes that the request depends on some resources, and reports whether the candidate changes one of them.
+// Use records that the request depends on some resources, and reports whether the candidate changes one of them.
 func (v *View) Use(keys ...resource.Key) (changed bool) {
 	if v == nil {
 		return false
 	}
+
 	for _, key := range keys {
 		c, ok := v.overlay.changes[key]
 		if !ok {
 			continue
 		}
+
 		v.reads.Add(1)
 		v.mu.Lock()
 		if v.used == nil {
@@ -180,7 +187,8 @@ func (v *View) Group() (time.Time, ViewMode) { return v.overlay.began, v.mode }
 // ChangesData reports whether the candidate changes something that the modules of an unchanged route may read.
 func (v *View) ChangesData() bool { return v.overlay.changesData }
 
-// Enter notes that the request runs a module until leave is called.
+// Enter records that the request runs a module until leave is called. If the request reads a changed resource in that
+// time, the module is remembered for [View.RanReader].
 func (v *View) Enter(namespace, module string) (leave func()) {
 	if v == nil {
 		return func() {}
@@ -196,8 +204,8 @@ func (v *View) Enter(namespace, module string) (leave func()) {
 	}
 }
 
-// SharesCache notes that the request uses dgate/storage. Like the variables of a module, that can pass what one
-// request has read to others.
+// SharesCache records that the request uses dgate/storage. Like the variables of a module, that cache can pass what one
+// request has read to other requests.
 func (v *View) SharesCache(namespace string) {
 	key := moduleReader{namespace: namespace, module: "dgate/storage", inCanary: v.mode == InCanary}
 	v.noteIfReader(key)
@@ -206,12 +214,14 @@ func (v *View) SharesCache(namespace string) {
 	}
 }
 
+// noteIfReader sets v.ranReader if the module has read a changed resource before.
 func (v *View) noteIfReader(key moduleReader) {
 	if _, ok := v.overlay.readers.Load(key); ok {
 		v.ranReader.Store(true)
 	}
 }
 
+// addReader records that a module has read a changed resource. A read in the canary counts for the other requests too.
 func (o *Overlay) addReader(key moduleReader) {
 	o.readers.Store(key, true)
 	o.readers.Store(moduleReader{namespace: key.namespace, module: key.module, inCanary: false}, true)
@@ -222,7 +232,7 @@ func (o *Overlay) addReader(key moduleReader) {
 // nothing.
 func (v *View) RanReader() bool { return v.ranReader.Load() }
 
-// Used returns the positions of those changes in the candidate's record.
+// Used returns the positions, in the candidate's record, of the changes that the request depends on.
 func (v *View) Used() []int {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -243,12 +253,14 @@ func (v *View) Key(namespace, hash string) (key resource.Key, ok bool) {
 	return key, ok
 }
 
-// Get reads a resource. A change of the store since the candidate began wins, so a revoked key stays revoked.
+// Get reads a resource as the request sees it. If the stored resource has changed since the candidate began, the stored
+// one wins, so that a revoked key stays revoked.
 func (v *View) Get(r *state.Reader, key resource.Key) (state.Record, bool, error) {
 	stored, found, err := r.Get(key)
 	if err != nil || !v.Use(key) || !v.Applies() {
 		return stored, found, err
 	}
+
 	op := v.overlay.changes[key]
 	switch {
 	case stored.Version != op.If.Version:
@@ -256,6 +268,7 @@ func (v *View) Get(r *state.Reader, key resource.Key) (state.Record, bool, error
 	case op.Delete, !op.Expires.IsZero() && op.Expires.Before(time.Now()):
 		return state.Record{}, false, nil
 	}
+
 	rec := state.Record{
 		Key: key, Data: op.Data, CreatedAt: v.overlay.began, UpdatedAt: v.overlay.began, Version: stored.Version,
 	}
