@@ -39,20 +39,20 @@ func NewRetryingStore(o Options) *RetryingStore { return &RetryingStore{Options:
 type RetryingStore struct {
 	Options
 
-	running atomic.Bool
-	began   atomic.Pointer[time.Time] // start of the running append, or nil
-	blocked atomic.Pointer[time.Time] // when state writes began to fail, or nil
+	running       atomic.Bool
+	appendStarted atomic.Pointer[time.Time] // start of the running append, or nil
+	blockedSince  atomic.Pointer[time.Time] // when state writes began to fail, or nil
 
-	mu       sync.Mutex
-	failures []failure
-	broken   context.CancelCauseFunc // cancels the context of WhileWorking; may be nil
+	mu            sync.Mutex
+	failures      []failure
+	cancelWatcher context.CancelCauseFunc // cancels the context of WhileWorking; may be nil
 }
 
 // failure is an operation that is currently failing.
 type failure struct {
-	what  string
-	err   error
-	since time.Time
+	operation string
+	err       error
+	since     time.Time
 }
 
 // Start enables retries, and is called just before raft starts its goroutines. Before Start, a failed log or stable
@@ -63,14 +63,14 @@ func (s *RetryingStore) Start() { s.running.Store(true) }
 func (s *RetryingStore) Failed() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.failing()
+	return s.failedLocked()
 }
 
-// failing is like Failed, but the caller must hold s.mu.
-func (s *RetryingStore) failing() error {
+// failedLocked is like Failed, but the caller must hold s.mu.
+func (s *RetryingStore) failedLocked() error {
 	var errs []error
 	for _, f := range s.failures {
-		errs = append(errs, fmt.Errorf("%s: %w", f.what, f.err))
+		errs = append(errs, fmt.Errorf("%s: %w", f.operation, f.err))
 	}
 	return errors.Join(errs...)
 }
@@ -81,10 +81,10 @@ func (s *RetryingStore) WhileWorking(ctx context.Context) (context.Context, cont
 	ctx, cancel := context.WithCancelCause(ctx)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.failing(); err != nil {
+	if err := s.failedLocked(); err != nil {
 		cancel(err)
 	}
-	s.broken = cancel
+	s.cancelWatcher = cancel
 	return ctx, func() { cancel(nil) }
 }
 
@@ -95,16 +95,16 @@ func (s *RetryingStore) Stalled() error {
 	for _, f := range s.failures {
 		if time.Since(f.since) > s.Stall/failureStallDivisor {
 			s.mu.Unlock()
-			return fmt.Errorf("the storage of this server fails: %s: %w", f.what, f.err)
+			return fmt.Errorf("the storage of this server fails: %s: %w", f.operation, f.err)
 		}
 	}
 	s.mu.Unlock()
-	for _, since := range []*time.Time{s.began.Load(), s.blocked.Load()} {
+	for _, since := range []*time.Time{s.appendStarted.Load(), s.blockedSince.Load()} {
 		if since == nil {
 			continue
 		}
-		if span := time.Since(*since); span > s.Stall {
-			return fmt.Errorf("a disk write on this server has been stalled for %s", span.Round(time.Second))
+		if elapsed := time.Since(*since); elapsed > s.Stall {
+			return fmt.Errorf("a disk write on this server has been stalled for %s", elapsed.Round(time.Second))
 		}
 	}
 	return nil
@@ -115,24 +115,24 @@ func (s *RetryingStore) Stalled() error {
 const failureStallDivisor = 8
 
 // Note records that the named operation failed with err. A nil err records that the operation works again.
-func (s *RetryingStore) Note(what string, err error) {
+func (s *RetryingStore) Note(operation string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err != nil && s.broken != nil {
-		s.broken(fmt.Errorf("%s: %w", what, err))
+	if err != nil && s.cancelWatcher != nil {
+		s.cancelWatcher(fmt.Errorf("%s: %w", operation, err))
 	}
-	i := slices.IndexFunc(s.failures, func(f failure) bool { return f.what == what })
+	i := slices.IndexFunc(s.failures, func(f failure) bool { return f.operation == operation })
 	if i < 0 && err == nil {
 		return
 	}
-	task := event.StateOf("storage (" + what + ")")
+	task := event.StateOf("storage (" + operation + ")")
 	switch {
 	case i < 0:
-		s.failures = append(s.failures, failure{what, err, time.Now()})
-		s.Logger().Error("storage is failing; retrying", zap.String("operation", what), zap.Error(err), task)
+		s.failures = append(s.failures, failure{operation, err, time.Now()})
+		s.Logger().Error("storage is failing; retrying", zap.String("operation", operation), zap.Error(err), task)
 	case err == nil:
 		s.failures = slices.Delete(s.failures, i, i+1)
-		s.Logger().Info("storage recovered", zap.String("operation", what), task)
+		s.Logger().Info("storage recovered", zap.String("operation", operation), task)
 	default:
 		s.failures[i].err = err
 	}
@@ -141,21 +141,21 @@ func (s *RetryingStore) Note(what string, err error) {
 // Blocked records whether writes to the state are currently failing; see [RetryingStore.Stalled].
 func (s *RetryingStore) Blocked(blocked bool) {
 	if !blocked {
-		s.blocked.Store(nil)
+		s.blockedSince.Store(nil)
 		return
 	}
 	now := time.Now()
-	s.blocked.CompareAndSwap(nil, &now)
+	s.blockedSince.CompareAndSwap(nil, &now)
 }
 
 // Retry runs op until it succeeds. It returns false if the store is closed first.
-func (s *RetryingStore) Retry(what string, op func() error) bool {
+func (s *RetryingStore) Retry(operation string, op func() error) bool {
 	err := Safely(op)
 	if err == nil {
 		return true
 	}
 	for pause := s.Pause; ; pause = min(2*pause, 100*s.Pause) {
-		s.Note(what, err)
+		s.Note(operation, err)
 		timer := time.NewTimer(pause)
 		select {
 		case <-timer.C:
@@ -164,7 +164,7 @@ func (s *RetryingStore) Retry(what string, op func() error) bool {
 			return false
 		}
 		if err = Safely(op); err == nil {
-			s.Note(what, nil)
+			s.Note(operation, nil)
 			return true
 		}
 	}
@@ -183,22 +183,22 @@ func Safely(op func() error) (err error) {
 // call runs op for raft and, after Start, retries until op succeeds. If s.Stop is closed first, call ends the calling
 // goroutine with runtime.Goexit. That goroutine belongs to raft, which is shutting down and would panic if call
 // returned the error.
-func (s *RetryingStore) call(what string, op func() error) error {
+func (s *RetryingStore) call(operation string, op func() error) error {
 	if !s.running.Load() {
 		return Safely(op)
 	}
-	var answer error
-	worked := s.Retry(what, func() error {
-		answer = op()
-		if IsAnswer(answer) {
+	var result error
+	completed := s.Retry(operation, func() error {
+		result = op()
+		if IsAnswer(result) {
 			return nil
 		}
-		return answer
+		return result
 	})
-	if !worked {
+	if !completed {
 		runtime.Goexit()
 	}
-	return answer
+	return result
 }
 
 // IsAnswer reports whether err is nil or a not-found result that raft expects, rather than a disk failure.
@@ -229,8 +229,8 @@ func (s *RetryingStore) StoreLog(entry *raft.Log) error { return s.StoreLogs([]*
 // StoreLogs implements raft.LogStore.
 func (s *RetryingStore) StoreLogs(entries []*raft.Log) error {
 	began := time.Now()
-	s.began.Store(&began)
-	defer s.began.Store(nil)
+	s.appendStarted.Store(&began)
+	defer s.appendStarted.Store(nil)
 	err := s.call("write log", func() error { return s.Logs.StoreLogs(entries) })
 	if err == nil && s.Grown != nil {
 		var size int
@@ -258,10 +258,10 @@ func (s *RetryingStore) Set(key, value []byte) error {
 // save calls write to update the stable store, unless same reports that the value is already stored. Unchanged values
 // are common: raft saves its term at every start, and a sole voter always votes for itself. A retry always writes,
 // because a value that can be read back after a failed write may not be durable.
-func (s *RetryingStore) save(same func() bool, write func() error) error {
+func (s *RetryingStore) save(isStored func() bool, write func() error) error {
 	tried := false
 	return s.call("write raft state", func() error {
-		if !tried && same() {
+		if !tried && isStored() {
 			return nil
 		}
 		tried = true

@@ -25,9 +25,9 @@ type Host interface {
 
 // Bootstrapper forms a new cluster from servers that do not belong to one yet.
 type Bootstrapper struct {
-	host   Host
-	pledge *Pledge
-	failed int // number of Round calls in which not all servers accepted our proposal
+	host         Host
+	pledge       *Pledge
+	failedRounds int // number of Round calls in which not all servers accepted our proposal
 }
 
 // New returns a Bootstrapper for host, whose promises are kept in pledge.
@@ -58,35 +58,35 @@ const (
 
 // Round runs one step of the bootstrap protocol. It returns the reason why this server must keep waiting, or "" if
 // there is a cluster to join or the bootstrap has begun. Round is not safe for concurrent use.
-func (f *Bootstrapper) Round(ctx context.Context, seen Sight) (string, error) {
-	held := f.pledge.Promises().Promised
-	self, _ := f.host.Self()
+func (b *Bootstrapper) Round(ctx context.Context, seen Sight) (string, error) {
+	promised := b.pledge.Promises().Promised
+	self, _ := b.host.Self()
 	switch {
-	case held == nil && seen.Exists != "":
+	case promised == nil && seen.Exists != "":
 		return "", nil // the caller joins that cluster
-	case held != nil && held.Proposer == self.ID && seen.Exists != "" && seen.Exists != held.Cluster:
-		return fmt.Sprintf("cluster %s already exists; not bootstrapping another", seen.Exists), f.withdraw(ctx, *held)
-	case held == nil:
-		chosen, why := f.choose(seen)
+	case promised != nil && promised.Proposer == self.ID && seen.Exists != "" && seen.Exists != promised.Cluster:
+		return fmt.Sprintf("cluster %s already exists; not bootstrapping another", seen.Exists), b.withdraw(ctx, *promised)
+	case promised == nil:
+		chosen, why := b.choose(seen)
 		if why != "" {
 			return why, nil
 		}
-		made, err := f.pledge.propose(self.ID, chosen)
+		proposal, err := b.pledge.propose(self.ID, chosen)
 		if err != nil {
 			return "", err
 		}
-		f.failed = 0
-		return f.collect(ctx, made)
-	case held.Proposer == self.ID:
-		return f.collect(ctx, *held)
+		b.failedRounds = 0
+		return b.collectPromises(ctx, proposal)
+	case promised.Proposer == self.ID:
+		return b.collectPromises(ctx, *promised)
 	}
-	return f.ask(ctx, *held, seen.Waiting)
+	return b.pollProposer(ctx, *promised, seen.Waiting)
 }
 
 // choose picks the members of a new cluster: the reachable servers with the lowest IDs. Only the server with the lowest
 // ID may propose. If this server must wait, why gives the reason.
-func (f *Bootstrapper) choose(seen Sight) (chosen []Server, why string) {
-	self, expect := f.host.Self()
+func (b *Bootstrapper) choose(seen Sight) (chosen []Server, why string) {
+	self, expect := b.host.Self()
 	all := append([]Server{self}, seen.Waiting...)
 	// A server without an address is still starting.
 	all = slices.DeleteFunc(all, func(s Server) bool { return s.Address == "" })
@@ -107,60 +107,60 @@ func (f *Bootstrapper) choose(seen Sight) (chosen []Server, why string) {
 	return all[:expect], ""
 }
 
-// collect asks each server in p, which this server proposed, to promise to join that cluster and no other. If all
-// agree, it bootstraps the cluster. Otherwise it returns the reason, and withdraws p after a rejection or
+// collectPromises asks each server in p, which this server proposed, to promise to join that cluster and no other. If
+// all agree, it bootstraps the cluster. Otherwise it returns the reason, and withdraws p after a rejection or
 // maxFailedRounds attempts.
-func (f *Bootstrapper) collect(ctx context.Context, p Proposal) (string, error) {
+func (b *Bootstrapper) collectPromises(ctx context.Context, p Proposal) (string, error) {
 	var missing []string
-	self, _ := f.host.Self()
+	self, _ := b.host.Self()
 	for _, server := range p.Servers {
 		if server.ID == self.ID {
 			continue
 		}
-		err := f.host.Call(ctx, server.Address, methodPromise, p, nil)
+		err := b.host.Call(ctx, server.Address, methodPromise, p, nil)
 		if err == nil {
 			continue
 		}
 		missing = append(missing, fmt.Sprintf("%s: %v", server.ID, err))
 		if resource.CodeOf(err) == resource.Conflict {
-			f.failed = maxFailedRounds
+			b.failedRounds = maxFailedRounds
 		}
 	}
 	if len(missing) == 0 {
-		f.failed = 0
-		return "", f.host.Begin(p)
+		b.failedRounds = 0
+		return "", b.host.Begin(p)
 	}
 	why := "the cluster is not formed yet: " + strings.Join(missing, "; ")
 	if ctx.Err() != nil {
 		return why, nil // this server is stopping or restarting, so the round does not count as failed
 	}
-	f.failed++
-	if f.failed < maxFailedRounds {
+	b.failedRounds++
+	if b.failedRounds < maxFailedRounds {
 		return why, nil
 	}
-	f.failed = 0
-	return why, f.withdraw(ctx, p)
+	b.failedRounds = 0
+	return why, b.withdraw(ctx, p)
 }
 
 // withdraw permanently abandons this server's proposal, and releases the other servers from their promises to join. A
-// server that misses the message finds out when it next polls; see [Bootstrapper.ask]. A proposal cannot be withdrawn
-// once its bootstrap has begun.
-func (f *Bootstrapper) withdraw(ctx context.Context, p Proposal) error {
-	if err := f.pledge.release(p.Cluster); err != nil {
+// server that misses the message finds out when it next polls; see [Bootstrapper.pollProposer]. A proposal cannot be
+// withdrawn once its bootstrap has begun.
+func (b *Bootstrapper) withdraw(ctx context.Context, p Proposal) error {
+	if err := b.pledge.release(p.Cluster); err != nil {
 		return err
 	}
-	self, _ := f.host.Self()
+	self, _ := b.host.Self()
 	for _, server := range p.Servers {
 		if server.ID != self.ID {
-			_ = f.host.Call(ctx, server.Address, methodRelease, p, nil) // best effort: the server also polls
+			_ = b.host.Call(ctx, server.Address, methodRelease, p, nil) // best effort: the server also polls
 		}
 	}
 	return nil
 }
 
-// ask polls the proposer of the cluster that this server has promised to join. If the proposal was withdrawn, the
-// promise is dropped.
-func (f *Bootstrapper) ask(ctx context.Context, p Proposal, waiting []Server) (string, error) {
+// pollProposer polls the proposer of the cluster that this server has promised to join. If the proposal was withdrawn,
+// the promise is dropped.
+func (b *Bootstrapper) pollProposer(ctx context.Context, p Proposal, waiting []Server) (string, error) {
 	proposer, _ := p.find(p.Proposer)
 	for _, w := range waiting {
 		if w.ID == p.Proposer {
@@ -169,7 +169,7 @@ func (f *Bootstrapper) ask(ctx context.Context, p Proposal, waiting []Server) (s
 	}
 	why := fmt.Sprintf("%s forms the cluster", p.Proposer)
 	var answer fate
-	if err := f.host.Call(ctx, proposer.Address, methodFate, p, &answer); err != nil {
+	if err := b.host.Call(ctx, proposer.Address, methodFate, p, &answer); err != nil {
 		return fmt.Sprintf(
 			"%s, which does not respond (%v); if it is permanently lost, stop this server and delete the file %s in its data directory",
 			why,
@@ -178,7 +178,7 @@ func (f *Bootstrapper) ask(ctx context.Context, p Proposal, waiting []Server) (s
 		), nil
 	}
 	if answer.State == fateGone {
-		return why, f.pledge.release(p.Cluster)
+		return why, b.pledge.release(p.Cluster)
 	}
 	return why, nil
 }
@@ -194,55 +194,55 @@ const (
 func Methods() []string { return []string{methodPromise, methodRelease, methodFate} }
 
 // Answer handles a bootstrap RPC from the server identified by senderID.
-func (f *Bootstrapper) Answer(method, senderID string, p Proposal) (any, error) {
+func (b *Bootstrapper) Answer(method, senderID string, p Proposal) (any, error) {
 	switch {
 	case method == methodFate:
-		return f.fateOf(p)
+		return b.fateOf(p)
 	case senderID != p.Proposer:
 		return nil, resource.Errorf(resource.Unauthorized, "server %s claims to be server %s", senderID, p.Proposer)
 	case method == methodRelease:
-		return struct{}{}, f.pledge.release(p.Cluster)
+		return struct{}{}, b.pledge.release(p.Cluster)
 	}
-	return struct{}{}, f.agree(p)
+	return struct{}{}, b.acceptProposal(p)
 }
 
-// agree promises to join the proposed cluster and no other. It returns a conflict error if this server is committed to
-// another cluster, or if the proposal does not match this server's ID, address or expect option.
-func (f *Bootstrapper) agree(asked Proposal) error {
-	self, expect := f.host.Self()
-	mine, ok := asked.find(self.ID)
-	id, member := f.host.Cluster()
-	bound := f.pledge.Bound(id)
+// acceptProposal promises to join the proposed cluster and no other. It returns a conflict error if this server is
+// committed to another cluster, or if the proposal does not match this server's ID, address or expect option.
+func (b *Bootstrapper) acceptProposal(proposal Proposal) error {
+	self, expect := b.host.Self()
+	listed, ok := proposal.find(self.ID)
+	id, member := b.host.Cluster()
+	bound := b.pledge.Bound(id)
 	switch {
-	case member && bound == asked.Cluster:
+	case member && bound == proposal.Cluster:
 		return nil // a delayed request: this server has already joined the proposed cluster
 	case member:
 		return resource.Errorf(resource.Conflict, "this server is in cluster %s", bound)
 	case !ok:
 		return resource.Errorf(resource.Conflict, "%s is not the expected server", self.ID)
-	case mine.Address != self.Address:
-		return resource.Errorf(resource.Conflict, "%s has the address %s, not %s", self.ID, self.Address, mine.Address)
-	case len(asked.Servers) != expect:
+	case listed.Address != self.Address:
+		return resource.Errorf(resource.Conflict, "%s has the address %s, not %s", self.ID, self.Address, listed.Address)
+	case len(proposal.Servers) != expect:
 		return resource.Errorf(resource.Conflict, "%s has expect %d and %s has expect %d: they must be equal",
-			self.ID, expect, asked.Proposer, len(asked.Servers))
+			self.ID, expect, proposal.Proposer, len(proposal.Servers))
 	}
-	return f.pledge.promise(asked)
+	return b.pledge.promise(proposal)
 }
 
 // fateOf reports whether a cluster that this server proposed is pending, formed or withdrawn. Promises.Promised is
 // cleared once the cluster exists, so fateOf must read that field before the cluster ID. In the opposite order, it
 // could find neither and report a formed cluster as withdrawn.
-func (f *Bootstrapper) fateOf(asked Proposal) (fate, error) {
-	held := f.pledge.Promises().Promised
-	if self, _ := f.host.Self(); asked.Proposer != self.ID {
+func (b *Bootstrapper) fateOf(proposal Proposal) (fate, error) {
+	promised := b.pledge.Promises().Promised
+	if self, _ := b.host.Self(); proposal.Proposer != self.ID {
 		return fate{}, resource.Errorf(
-			resource.Conflict, "%s is not the server %s that made the proposal", self.ID, asked.Proposer,
+			resource.Conflict, "%s is not the server %s that made the proposal", self.ID, proposal.Proposer,
 		)
 	}
-	if held != nil && held.Cluster == asked.Cluster {
+	if promised != nil && promised.Cluster == proposal.Cluster {
 		return fate{fateOpen}, nil
 	}
-	if id, _ := f.host.Cluster(); id == asked.Cluster {
+	if id, _ := b.host.Cluster(); id == proposal.Cluster {
 		return fate{fateFormed}, nil
 	}
 	return fate{fateGone}, nil

@@ -137,36 +137,36 @@ func (p *Pledge) Change(fn func(*Promises) error) error {
 
 // promise records that this server will join the proposed cluster. It returns a conflict error if the server has
 // committed to another cluster, unless asked is a newer proposal by the same proposer.
-func (p *Pledge) promise(asked Proposal) error {
+func (p *Pledge) promise(proposal Proposal) error {
 	return p.Change(func(v *Promises) error {
 		if v.Joining != "" {
 			return resource.Errorf(resource.Conflict, "this server is joining cluster %s", v.Joining)
 		}
-		had := v.Promised
-		promisedAnother := had != nil && had.Cluster != asked.Cluster
-		supersedes := had != nil && had.Proposer == asked.Proposer && asked.Number > had.Number
+		previous := v.Promised
+		promisedAnother := previous != nil && previous.Cluster != proposal.Cluster
+		supersedes := previous != nil && previous.Proposer == proposal.Proposer && proposal.Number > previous.Number
 		if promisedAnother && !supersedes {
 			return resource.Errorf(
-				resource.Conflict, "this server has promised %s to form another cluster", had.Proposer,
+				resource.Conflict, "this server has promised %s to form another cluster", previous.Proposer,
 			)
 		}
-		v.Promised = &asked
+		v.Promised = &proposal
 		return nil
 	})
 }
 
 // propose creates this server's next proposal, and records the server's own promise to join it.
-func (p *Pledge) propose(self string, servers []Server) (made Proposal, err error) {
+func (p *Pledge) propose(self string, servers []Server) (proposal Proposal, err error) {
 	err = p.Change(func(v *Promises) error {
 		if bound := v.Cluster(); bound != "" {
 			return fmt.Errorf("this server is bound to cluster %s", bound)
 		}
 		v.Number++
-		made = Proposal{Cluster: NewID(), Proposer: self, Number: v.Number, Servers: servers}
-		v.Promised = &made
+		proposal = Proposal{Cluster: NewID(), Proposer: self, Number: v.Number, Servers: servers}
+		v.Promised = &proposal
 		return nil
 	})
-	return made, err
+	return proposal, err
 }
 
 // Begin calls fn to bootstrap the cluster that this server proposed. It fails if the proposal was withdrawn. Once fn
@@ -175,7 +175,7 @@ func (p *Pledge) propose(self string, servers []Server) (made Proposal, err erro
 func (p *Pledge) Begin(cluster string, fn func() error) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if held := p.promises.Promised; held == nil || held.Cluster != cluster {
+	if promised := p.promises.Promised; promised == nil || promised.Cluster != cluster {
 		return fmt.Errorf("the proposal of cluster %s was abandoned", cluster)
 	}
 	p.begun = cluster
@@ -185,7 +185,7 @@ func (p *Pledge) Begin(cluster string, fn func() error) error {
 // release drops this server's promise to join cluster, whose proposal is being withdrawn. It fails if this server has
 // already begun to bootstrap that cluster.
 func (p *Pledge) release(cluster string) error {
-	if held := p.Promises().Promised; held == nil || held.Cluster != cluster {
+	if promised := p.Promises().Promised; promised == nil || promised.Cluster != cluster {
 		return nil
 	}
 	return p.Change(func(v *Promises) error {

@@ -15,13 +15,13 @@ type sighting struct {
 }
 
 // Watch expires the sessions of dead nodes until stop is closed.
-func (l *Manager) Watch(stop <-chan struct{}) {
-	tick := time.NewTicker(l.timing.Tick)
+func (m *Manager) Watch(stop <-chan struct{}) {
+	tick := time.NewTicker(m.timing.Tick)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
-			l.expire(time.Now())
+			m.expire(time.Now())
 		case <-stop:
 			return
 		}
@@ -31,25 +31,25 @@ func (l *Manager) Watch(stop <-chan struct{}) {
 // expire deletes the sessions whose records have not changed for the TTL, by this node's clock. Every node tracks the
 // records, but only the leader deletes them. Each deletion requires the version that this node saw, so a session that
 // was renewed meanwhile survives. Failures are retried at the next tick.
-func (l *Manager) expire(now time.Time) {
-	calls := l.group.Calls()
+func (m *Manager) expire(now time.Time) {
+	usesKeepAlive := m.group.Calls()
 	stored := map[string]sighting{}
-	ops, err := l.endSessionOps(func(rec state.Record, data sessionData) bool {
-		seen := l.seen[rec.Key.Name]
+	ops, err := m.endSessionOps(func(rec state.Record, data sessionData) bool {
+		seen := m.seen[rec.Key.Name]
 		if seen.version != rec.Version {
 			seen = sighting{rec.Version, now}
 		}
 		stored[rec.Key.Name] = seen
-		return now.Sub(seen.since) > l.timing.TTL && (data.Beat > 0 || !calls)
+		return now.Sub(seen.since) > m.timing.TTL && (data.Beat > 0 || !usesKeepAlive)
 	})
 	if err != nil {
 		return
 	}
-	l.seen = stored
-	if len(ops) == 0 || !l.group.Leads() {
+	m.seen = stored
+	if len(ops) == 0 || !m.group.Leads() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), l.timing.TTL/2)
+	ctx, cancel := context.WithTimeout(context.Background(), m.timing.TTL/2)
 	defer cancel()
-	_, _ = l.group.Change(ctx, ops...)
+	_, _ = m.group.Change(ctx, ops...)
 }

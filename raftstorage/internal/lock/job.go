@@ -20,30 +20,30 @@ type lastRun struct {
 }
 
 // Once claims a slot of a job, and reports whether this call is the first for that slot or a later one.
-func (l *Manager) Once(ctx context.Context, job, slot string) (bool, error) {
-	return l.OnceUpTo(ctx, job, slot, "")
+func (m *Manager) Once(ctx context.Context, job, slot string) (bool, error) {
+	return m.OnceUpTo(ctx, job, slot, "")
 }
 
 // OnceUpTo is like [Manager.Once], but disregards a claim of a slot after latest, unless that is "".
-func (l *Manager) OnceUpTo(ctx context.Context, job, slot, latest string) (bool, error) {
+func (m *Manager) OnceUpTo(ctx context.Context, job, slot, latest string) (bool, error) {
 	if job == "" || slot == "" {
 		return false, resource.Errorf(resource.BadRequest, "a job and its slot must have names")
 	}
 	key := resource.Key{Kind: state.Job, Name: job}
-	mine := lastRun{Slot: slot, Server: l.server(), Claim: rand.Text()}
-	data, err := json.Marshal(mine)
+	claim := lastRun{Slot: slot, Server: m.server(), Claim: rand.Text()}
+	data, err := json.Marshal(claim)
 	if err != nil {
 		return false, err
 	}
 	for {
-		last, cond, err := l.lastRun(key)
+		last, cond, err := m.lastRun(key)
 		if err != nil {
 			return false, err
 		}
 		if disregarded := latest != "" && last.Slot > latest; last.Slot >= slot && !disregarded {
-			return last.Claim == mine.Claim, nil
+			return last.Claim == claim.Claim, nil
 		}
-		_, err = l.group.Change(ctx, state.Op{Key: key, Data: data, If: cond})
+		_, err = m.group.Change(ctx, state.Op{Key: key, Data: data, If: cond})
 		if err == nil {
 			return true, nil
 		}
@@ -51,7 +51,7 @@ func (l *Manager) OnceUpTo(ctx context.Context, job, slot, latest string) (bool,
 		if !unknown && resource.CodeOf(err) != resource.PreconditionFailed {
 			return false, fmt.Errorf("job %s: %w", job, err)
 		}
-		if current := l.group.Current(ctx); current != nil && unknown {
+		if current := m.group.Current(ctx); current != nil && unknown {
 			return false, fmt.Errorf("job %s: %w", job, err)
 		} else if current != nil {
 			return false, fmt.Errorf("job %s: %w", job, current)
@@ -61,14 +61,14 @@ func (l *Manager) OnceUpTo(ctx context.Context, job, slot, latest string) (bool,
 
 // LastRun returns the latest slot (run identifier) that [Manager.Once] claimed for job, and the ID of the server that
 // claimed it.
-func (l *Manager) LastRun(job string) (slot, server string, err error) {
-	last, _, err := l.lastRun(resource.Key{Kind: state.Job, Name: job})
+func (m *Manager) LastRun(job string) (slot, server string, err error) {
+	last, _, err := m.lastRun(resource.Key{Kind: state.Job, Name: job})
 	return last.Slot, last.Server, err
 }
 
 // lastRun reads a job's record. A write that uses cond succeeds only if the record has not changed since this read.
-func (l *Manager) lastRun(key resource.Key) (last lastRun, cond state.Condition, err error) {
-	rec, found, err := l.group.Database().Get(key)
+func (m *Manager) lastRun(key resource.Key) (last lastRun, cond state.Condition, err error) {
+	rec, found, err := m.group.Database().Get(key)
 	if found {
 		err = json.Unmarshal(rec.Data, &last)
 	}

@@ -28,14 +28,14 @@ type Lock struct {
 	// Token is a fencing token that increases with each holder; see [Lock.Fence].
 	Token uint64
 
-	locker  *Manager
+	manager *Manager
 	session *session
 	attempt string
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
 
-	ticket *ticket
-	left   sync.Once
+	ticket    *ticket
+	leaveOnce sync.Once
 
 	mu       sync.Mutex
 	unlocked bool
@@ -47,41 +47,41 @@ type Lock struct {
 // The timer stops while a machine is suspended. After a resume, the context can stay active for up to 18 s, even if
 // another node has held the lock for hours. Protect work that must not happen twice with [Lock.Fence], not with this
 // context.
-func (k *Lock) Context() context.Context { return k.ctx }
+func (l *Lock) Context() context.Context { return l.ctx }
 
 // Fence returns an operation that makes a command fail with the code precondition_failed unless k is still held.
-func (k *Lock) Fence() state.Op {
-	return state.Require(Key(k.Name), state.Condition{Mode: state.AtVersion, Version: k.Token})
+func (l *Lock) Fence() state.Op {
+	return state.Require(Key(l.Name), state.Condition{Mode: state.AtVersion, Version: l.Token})
 }
 
 // Unlock releases the lock. A lost or already released lock is not an error. After an error (usually no_leader) this
 // node keeps retrying in the background.
-func (k *Lock) Unlock(ctx context.Context) error {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.unlocked || k.ctx.Err() != nil {
+func (l *Lock) Unlock(ctx context.Context) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.unlocked || l.ctx.Err() != nil {
 		return nil
 	}
-	k.unlocked = true
-	_, err := k.locker.group.Change(ctx, state.Delete(Key(k.Name), k.Fence().If))
-	if outdated(err) || k.ctx.Err() != nil {
+	l.unlocked = true
+	_, err := l.manager.group.Change(ctx, state.Delete(Key(l.Name), l.Fence().If))
+	if isOutdated(err) || l.ctx.Err() != nil {
 		err = nil
 	}
 	if err != nil {
-		k.session.markUnsettled(k.attempt, k.Name)
-		err = fmt.Errorf("unlock %s: %w", k.Name, err)
+		l.session.markUnsettled(l.attempt, l.Name)
+		err = fmt.Errorf("unlock %s: %w", l.Name, err)
 	}
-	k.session.forget(k.attempt)
-	k.cancel(ErrUnlocked)
-	k.leave()
+	l.session.forget(l.attempt)
+	l.cancel(ErrUnlocked)
+	l.leave()
 	return err
 }
 
 // leave releases k's reference to its session, and lets the next waiter on this node try to acquire the lock.
-func (k *Lock) leave() {
-	k.left.Do(func() {
-		k.session.leave()
-		k.locker.dequeue(k.Name, k.ticket)
+func (l *Lock) leave() {
+	l.leaveOnce.Do(func() {
+		l.session.leave()
+		l.manager.dequeue(l.Name, l.ticket)
 	})
 }
 
@@ -101,44 +101,44 @@ func holderOf(rec state.Record) (h holder) {
 func Key(name string) resource.Key { return resource.Key{Kind: state.Lock, Name: name} }
 
 // Acquire acquires the named lock. If another caller holds the lock and wait is false, Acquire returns nil, nil.
-func (l *Manager) Acquire(ctx context.Context, name string, wait bool) (*Lock, error) {
+func (m *Manager) Acquire(ctx context.Context, name string, wait bool) (*Lock, error) {
 	if name == "" || len(name) > maxLockName || strings.IndexByte(name, 0) >= 0 {
 		return nil, resource.Errorf(
 			resource.BadRequest, "the name of a lock must have 1 to %d bytes and no zero byte", maxLockName,
 		)
 	}
-	t, first := l.enqueue(name)
+	t, first := m.enqueue(name)
 	if !first && !wait {
-		l.dequeue(name, t)
+		m.dequeue(name, t)
 		return nil, nil
 	}
 	select {
 	case <-t.turn:
 	case <-ctx.Done():
-		l.dequeue(name, t)
+		m.dequeue(name, t)
 		return nil, fmt.Errorf("lock %s: %w", name, context.Cause(ctx))
-	case <-l.ctx.Done():
-		l.dequeue(name, t)
-		return nil, l.gone
+	case <-m.ctx.Done():
+		m.dequeue(name, t)
+		return nil, m.errClosed
 	}
 	if !first {
-		l.giveWay(ctx)
+		m.giveWay(ctx)
 	}
-	k, err := l.contend(ctx, name, wait)
-	if k == nil {
-		l.dequeue(name, t)
+	lock, err := m.contend(ctx, name, wait)
+	if lock == nil {
+		m.dequeue(name, t)
 		return nil, err
 	}
-	k.ticket = t
-	context.AfterFunc(k.ctx, k.leave) // a lost lock must also wake the next waiter
-	return k, nil
+	lock.ticket = t
+	context.AfterFunc(lock.ctx, lock.leave) // a lost lock must also wake the next waiter
+	return lock, nil
 }
 
 // giveWay pauses after another caller on this node has released the lock. Other nodes learn of the release later than
 // this one, so without the pause, local waiters would always win the lock.
-func (l *Manager) giveWay(ctx context.Context) {
+func (m *Manager) giveWay(ctx context.Context) {
 	sessions := 0
-	err := l.group.Database().View(func(r *state.Reader) error {
+	err := m.group.Database().View(func(r *state.Reader) error {
 		sessions = r.Count(state.Session, "", "")
 		return nil
 	})
@@ -146,23 +146,23 @@ func (l *Manager) giveWay(ctx context.Context) {
 		return
 	}
 	select {
-	case <-time.After(l.timing.GiveWay):
+	case <-time.After(m.timing.GiveWay):
 	case <-ctx.Done():
-	case <-l.ctx.Done():
+	case <-m.ctx.Done():
 	}
 }
 
 // contend competes with other nodes for the named lock. The caller must be first among this node's waiters for that
 // lock; see [Manager.enqueue].
-func (l *Manager) contend(ctx context.Context, name string, wait bool) (*Lock, error) {
+func (m *Manager) contend(ctx context.Context, name string, wait bool) (*Lock, error) {
 	for {
-		s, err := l.use(ctx)
+		s, err := m.useSession(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("lock %s: %w", name, err)
 		}
-		k, held, err := l.claim(ctx, s, name)
-		if k != nil {
-			return k, nil
+		lock, held, err := m.claim(ctx, s, name)
+		if lock != nil {
+			return lock, nil
 		}
 		s.leave()
 		switch {
@@ -171,9 +171,9 @@ func (l *Manager) contend(ctx context.Context, name string, wait bool) (*Lock, e
 		case held && !wait:
 			return nil, nil
 		case held:
-			err = l.watch(ctx, name)
+			err = m.waitForRelease(ctx, name)
 		default:
-			err = l.group.Current(ctx) // the local state is stale
+			err = m.group.Current(ctx) // the local state is stale
 		}
 		if err != nil {
 			return nil, fmt.Errorf("lock %s: %w", name, err)
@@ -183,20 +183,20 @@ func (l *Manager) contend(ctx context.Context, name string, wait bool) (*Lock, e
 
 // claim makes one attempt to acquire the lock. held is true if the lock already has a holder. If all three results are
 // zero, the caller should catch up with the leader and try again.
-func (l *Manager) claim(ctx context.Context, s *session, name string) (k *Lock, held bool, err error) {
-	rec, found, err := l.look(name)
+func (m *Manager) claim(ctx context.Context, s *session, name string) (lock *Lock, held bool, err error) {
+	rec, found, err := m.readLock(name)
 	if err != nil {
 		return nil, false, err
 	}
 	if found {
 		h := holderOf(rec)
-		if h.Session != s.key.Name || s.lives(h.Attempt) {
+		if h.Session != s.key.Name || s.isLive(h.Attempt) {
 			return nil, true, nil
 		}
 		// This node holds the lock, but no caller is using it: an earlier Acquire or Unlock did not complete. Release
 		// it.
-		_, err := l.group.Change(ctx, deletion(rec))
-		if err != nil && !outdated(err) {
+		_, err := m.group.Change(ctx, deleteOp(rec))
+		if err != nil && !isOutdated(err) {
 			return nil, false, err
 		}
 		return nil, false, nil
@@ -207,17 +207,17 @@ func (l *Manager) claim(ctx context.Context, s *session, name string) (k *Lock, 
 		return nil, false, err
 	}
 	put := state.Op{Key: Key(name), Data: data, If: state.Condition{Mode: state.Absent}, Needs: []resource.Key{s.key}}
-	outcome, err := l.put(ctx, s, h.Attempt, put)
+	outcome, err := m.put(ctx, s, h.Attempt, put)
 	switch {
 	case err == nil:
-		k = &Lock{Name: name, Token: outcome.Results[0].Version, locker: l, session: s, attempt: h.Attempt}
-		k.ctx, k.cancel = context.WithCancelCause(s.ctx)
-		return k, false, nil
+		lock = &Lock{Name: name, Token: outcome.Results[0].Version, manager: m, session: s, attempt: h.Attempt}
+		lock.ctx, lock.cancel = context.WithCancelCause(s.ctx)
+		return lock, false, nil
 	case resource.CodeOf(err) == resource.ValidationFailed: // the session record in put.Needs was deleted
 		s.end(errSessionGone)
 		return nil, false, nil
 	case resource.CodeOf(err) == resource.PreconditionFailed:
-		_, found, err := l.look(name)
+		_, found, err := m.readLock(name)
 		return nil, found, err
 	}
 	return nil, false, err
@@ -225,16 +225,16 @@ func (l *Manager) claim(ctx context.Context, s *session, name string) (k *Lock, 
 
 // put proposes op, which creates a lock record. If ctx is done first, put returns while the proposal continues in the
 // background. A lock that is acquired after put has returned is released again.
-func (l *Manager) put(ctx context.Context, s *session, attempt string, op state.Op) (state.Outcome, error) {
-	type answer struct {
+func (m *Manager) put(ctx context.Context, s *session, attempt string, op state.Op) (state.Outcome, error) {
+	type result struct {
 		outcome state.Outcome
 		err     error
 	}
-	s.born(attempt)
-	answers := make(chan answer)
-	gone := make(chan struct{})
-	started := l.start(func() {
-		outcome, err := l.group.Change(l.ctx, op)
+	s.markLive(attempt)
+	results := make(chan result)
+	abandoned := make(chan struct{})
+	started := m.startGoroutine(func() {
+		outcome, err := m.group.Change(m.ctx, op)
 		if err != nil {
 			if mayBeApplied(err) {
 				s.markUnsettled(attempt, op.Key.Name)
@@ -242,35 +242,35 @@ func (l *Manager) put(ctx context.Context, s *session, attempt string, op state.
 			s.forget(attempt)
 		}
 		select {
-		case answers <- answer{outcome, err}:
-		case <-gone:
+		case results <- result{outcome, err}:
+		case <-abandoned:
 			if err == nil {
 				s.markUnsettled(attempt, op.Key.Name)
 				s.forget(attempt)
-				l.settle(l.ctx, s)
+				m.releaseUnsettled(m.ctx, s)
 			}
 		}
 	})
 	if !started {
-		return state.Outcome{}, l.gone
+		return state.Outcome{}, m.errClosed
 	}
 	select {
-	case a := <-answers:
+	case a := <-results:
 		return a.outcome, a.err
 	case <-ctx.Done():
-		close(gone)
+		close(abandoned)
 		return state.Outcome{}, context.Cause(ctx)
 	}
 }
 
-// look reads a lock from the local state.
-func (l *Manager) look(name string) (rec state.Record, found bool, err error) {
-	return l.group.Database().Get(Key(name))
+// readLock reads a lock from the local state.
+func (m *Manager) readLock(name string) (rec state.Record, found bool, err error) {
+	return m.group.Database().Get(Key(name))
 }
 
-// watch blocks until the named lock may have been released, or the poll interval has passed.
-func (l *Manager) watch(ctx context.Context, name string) error {
-	db := l.group.Database()
+// waitForRelease blocks until the named lock may have been released, or the poll interval has passed.
+func (m *Manager) waitForRelease(ctx context.Context, name string) error {
+	db := m.group.Database()
 	key := Key(name)
 	var index uint64
 	var found bool
@@ -283,17 +283,17 @@ func (l *Manager) watch(ctx context.Context, name string) error {
 		return err
 	}
 	changes := db.Subscribe(index)
-	polling, cancel := context.WithTimeout(ctx, l.timing.Poll)
+	pollCtx, cancel := context.WithTimeout(ctx, m.timing.Poll)
 	defer cancel()
-	defer context.AfterFunc(l.ctx, cancel)()
+	defer context.AfterFunc(m.ctx, cancel)()
 	for {
-		batch, resync, err := changes.Next(polling)
+		batch, resync, err := changes.Next(pollCtx)
 		switch {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
-		case l.ctx.Err() != nil:
-			return l.gone
-		case polling.Err() != nil || resync:
+		case m.ctx.Err() != nil:
+			return m.errClosed
+		case pollCtx.Err() != nil || resync:
 			return nil
 		case err != nil:
 			return err

@@ -9,12 +9,12 @@ type ticket struct {
 }
 
 // enqueue appends a ticket and reports whether it is the head.
-func (l *Manager) enqueue(name string) (t *ticket, first bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (m *Manager) enqueue(name string) (t *ticket, first bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	t = &ticket{turn: make(chan struct{})}
-	l.queues[name] = append(l.queues[name], t)
-	first = len(l.queues[name]) == 1
+	m.queues[name] = append(m.queues[name], t)
+	first = len(m.queues[name]) == 1
 	if first {
 		close(t.turn)
 	}
@@ -22,20 +22,20 @@ func (l *Manager) enqueue(name string) (t *ticket, first bool) {
 }
 
 // dequeue removes a ticket and wakes the new head.
-func (l *Manager) dequeue(name string, t *ticket) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	queue := l.queues[name]
+func (m *Manager) dequeue(name string, t *ticket) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	queue := m.queues[name]
 	i := slices.Index(queue, t)
 	if i < 0 {
 		return
 	}
 	queue = slices.Delete(queue, i, i+1)
 	if len(queue) == 0 {
-		delete(l.queues, name)
+		delete(m.queues, name)
 		return
 	}
-	l.queues[name] = queue
+	m.queues[name] = queue
 	if i == 0 {
 		close(queue[0].turn)
 	}

@@ -9,10 +9,10 @@ import (
 
 // Reclaim releases, in the background, the locks that this node held before it restarted, so that other nodes need not
 // wait for them to expire. Call Reclaim before this node takes any lock.
-func (l *Manager) Reclaim() {
+func (m *Manager) Reclaim() {
 	earlier := map[string]bool{}
-	server := l.server()
-	if _, err := l.endSessionOps(func(rec state.Record, data sessionData) bool {
+	server := m.server()
+	if _, err := m.endSessionOps(func(rec state.Record, data sessionData) bool {
 		if data.Server == server {
 			earlier[rec.Key.Name] = true
 		}
@@ -20,15 +20,15 @@ func (l *Manager) Reclaim() {
 	}); err != nil || len(earlier) == 0 {
 		return // the leader expires any remaining sessions later
 	}
-	l.start(func() {
+	m.startGoroutine(func() {
 		for {
-			ops, err := l.endSessionOps(func(rec state.Record, _ sessionData) bool { return earlier[rec.Key.Name] })
+			ops, err := m.endSessionOps(func(rec state.Record, _ sessionData) bool { return earlier[rec.Key.Name] })
 			if err != nil || len(ops) == 0 {
 				return
 			}
-			_, err = l.group.Change(l.ctx, ops...)
-			if outdated(err) {
-				err = l.group.Current(l.ctx)
+			_, err = m.group.Change(m.ctx, ops...)
+			if isOutdated(err) {
+				err = m.group.Current(m.ctx)
 			} else if err == nil {
 				return
 			}
@@ -36,8 +36,8 @@ func (l *Manager) Reclaim() {
 				continue
 			}
 			select {
-			case <-time.After(l.timing.Tick):
-			case <-l.ctx.Done():
+			case <-time.After(m.timing.Tick):
+			case <-m.ctx.Done():
 				return
 			}
 		}
@@ -45,47 +45,47 @@ func (l *Manager) Reclaim() {
 }
 
 // endServerSessionOps returns the operations that end all stored sessions of a server.
-func (l *Manager) endServerSessionOps(server string) (ops []state.Op, err error) {
-	return l.endSessionOps(func(_ state.Record, data sessionData) bool { return data.Server == server })
+func (m *Manager) endServerSessionOps(server string) (ops []state.Op, err error) {
+	return m.endSessionOps(func(_ state.Record, data sessionData) bool { return data.Server == server })
 }
 
 // endSessionOps returns the operations that end the selected sessions and delete their locks.
-func (l *Manager) endSessionOps(which func(state.Record, sessionData) bool) (ops []state.Op, err error) {
-	err = l.group.Database().View(func(r *state.Reader) error {
+func (m *Manager) endSessionOps(selected func(state.Record, sessionData) bool) (ops []state.Op, err error) {
+	err = m.group.Database().View(func(r *state.Reader) error {
 		ended := map[string]bool{}
 		for rec, err := range r.List(state.Session, "") {
 			if err != nil {
 				return err
 			}
 			var data sessionData
-			if json.Unmarshal(rec.Data, &data) == nil && which(rec, data) {
+			if json.Unmarshal(rec.Data, &data) == nil && selected(rec, data) {
 				ended[rec.Key.Name] = true
-				ops = append(ops, deletion(rec))
+				ops = append(ops, deleteOp(rec))
 			}
 		}
 		if len(ended) == 0 {
 			return nil
 		}
-		locks, err := locksOf(r, ended)
+		locks, err := deleteLockOps(r, ended)
 		ops = append(locks, ops...)
 		return err
 	})
 	return ops, err
 }
 
-// locksOf returns the operations that delete the locks of sessions.
-func locksOf(r *state.Reader, sessions map[string]bool) (ops []state.Op, err error) {
+// deleteLockOps returns the operations that delete the locks of sessions.
+func deleteLockOps(r *state.Reader, sessions map[string]bool) (ops []state.Op, err error) {
 	for rec, err := range r.List(state.Lock, "") {
 		if err != nil {
 			return nil, err
 		}
 		if sessions[holderOf(rec).Session] {
-			ops = append(ops, deletion(rec))
+			ops = append(ops, deleteOp(rec))
 		}
 	}
 	return ops, nil
 }
 
-func deletion(rec state.Record) state.Op {
+func deleteOp(rec state.Record) state.Op {
 	return state.Delete(rec.Key, state.Condition{Mode: state.AtVersion, Version: rec.Version})
 }

@@ -52,19 +52,19 @@ type Group interface {
 
 // Manager owns this node's session and its locks.
 type Manager struct {
-	group  Group
-	server func() string // id of this node
-	timing Timing
-	gone   error           // returned after Close
-	ctx    context.Context // canceled by Close
-	cancel context.CancelCauseFunc
-	wg     sync.WaitGroup
+	group     Group
+	server    func() string // id of this node
+	timing    Timing
+	errClosed error           // returned after Close
+	ctx       context.Context // canceled by Close
+	cancel    context.CancelCauseFunc
+	wg        sync.WaitGroup
 
 	mu      sync.Mutex
 	closed  bool
 	session *session
 	opening chan struct{} // non-nil while a session is being opened; closed when that attempt ends
-	failure error         // error of the last attempt to open a session
+	openErr error         // error of the last attempt to open a session
 	queues  map[string][]*ticket
 
 	seen map[string]sighting // sessions of all nodes; used only by Watch
@@ -72,17 +72,17 @@ type Manager struct {
 
 // New returns a Manager. The server function returns this node's ID. gone is the error that operations return after
 // Close.
-func New(group Group, server func() string, timing Timing, gone error) *Manager {
-	l := &Manager{
-		group:  group,
-		server: server,
-		timing: timing,
-		gone:   gone,
-		queues: map[string][]*ticket{},
-		seen:   map[string]sighting{},
+func New(group Group, server func() string, timing Timing, errClosed error) *Manager {
+	m := &Manager{
+		group:     group,
+		server:    server,
+		timing:    timing,
+		errClosed: errClosed,
+		queues:    map[string][]*ticket{},
+		seen:      map[string]sighting{},
 	}
-	l.ctx, l.cancel = context.WithCancelCause(context.Background())
-	return l
+	m.ctx, m.cancel = context.WithCancelCause(context.Background())
+	return m
 }
 
 // session is the lease that a node's locks belong to. It begins when the node first takes a lock. When it is closed or
@@ -94,16 +94,16 @@ type session struct {
 	end     context.CancelCauseFunc
 	overdue *time.Timer // ends the session if it is not renewed in time
 
-	mu     sync.Mutex
-	users  int             // locks that are held or being acquired
-	unused time.Time       // when users was last decremented
-	live   map[string]bool // holder.Attempt IDs of the locks that are held or being acquired
+	mu       sync.Mutex
+	users    int             // locks that are held or being acquired
+	lastUsed time.Time       // when users was last decremented
+	live     map[string]bool // holder.Attempt IDs of the locks that are held or being acquired
 	// locks that an incomplete Acquire or Unlock may have left held, keyed by holder.Attempt
 	unsettled map[string]unsettledLock
 }
 
 // unsettledLock is a lock that may still be stored as held by this node, because an Acquire or Unlock did not complete.
-// [Manager.settle] releases it.
+// [Manager.releaseUnsettled] releases it.
 type unsettledLock struct {
 	name  string // the lock's name
 	since time.Time
@@ -121,64 +121,64 @@ var (
 	errSessionGone    = errors.New("this node's lock session has expired")
 )
 
-// use returns this node's session, opening one if needed. The caller must call [session.leave] when done.
-func (l *Manager) use(ctx context.Context) (*session, error) {
+// useSession returns this node's session, opening one if needed. The caller must call [session.leave] when done.
+func (m *Manager) useSession(ctx context.Context) (*session, error) {
 	for {
-		l.mu.Lock()
-		if l.closed {
-			l.mu.Unlock()
-			return nil, l.gone
+		m.mu.Lock()
+		if m.closed {
+			m.mu.Unlock()
+			return nil, m.errClosed
 		}
-		if s := l.session; s != nil && s.ctx.Err() == nil {
+		if s := m.session; s != nil && s.ctx.Err() == nil {
 			s.enter()
-			l.mu.Unlock()
+			m.mu.Unlock()
 			return s, nil
 		}
-		if l.opening == nil {
-			l.opening = make(chan struct{})
-			l.failure = nil
-			l.wg.Go(l.open)
+		if m.opening == nil {
+			m.opening = make(chan struct{})
+			m.openErr = nil
+			m.wg.Go(m.runSession)
 		}
-		opening := l.opening
-		l.mu.Unlock()
+		opening := m.opening
+		m.mu.Unlock()
 		select {
 		case <-opening:
 		case <-ctx.Done():
 			return nil, fmt.Errorf("open a session for locks: %w", context.Cause(ctx))
 		}
-		l.mu.Lock()
-		err := l.failure
-		l.mu.Unlock()
+		m.mu.Lock()
+		err := m.openErr
+		m.mu.Unlock()
 		if err != nil {
 			return nil, err
 		}
 	}
 }
 
-// open opens a session and keeps it alive until it ends.
-func (l *Manager) open() {
-	s, err := l.begin()
-	l.mu.Lock()
-	close(l.opening)
-	l.opening = nil
-	l.failure = err
-	if err == nil && !l.closed {
-		l.session = s
+// runSession opens a session and keeps it alive until it ends.
+func (m *Manager) runSession() {
+	s, err := m.createSession()
+	m.mu.Lock()
+	close(m.opening)
+	m.opening = nil
+	m.openErr = err
+	if err == nil && !m.closed {
+		m.session = s
 	}
-	l.mu.Unlock()
+	m.mu.Unlock()
 	if err == nil {
-		l.keep(s)
+		m.keepRenewing(s)
 	}
 }
 
-// begin stores a new session. The same command deletes this node's previous sessions and their locks, whether they were
-// lost or left by an earlier process.
-func (l *Manager) begin() (*session, error) {
+// createSession stores a new session. The same command deletes this node's previous sessions and their locks, whether
+// they were lost or left by an earlier process.
+func (m *Manager) createSession() (*session, error) {
 	var nonce [8]byte
 	if _, err := rand.Read(nonce[:]); err != nil {
 		return nil, err
 	}
-	server := l.server()
+	server := m.server()
 	data, err := json.Marshal(sessionData{server, 1})
 	if err != nil {
 		return nil, err
@@ -186,14 +186,14 @@ func (l *Manager) begin() (*session, error) {
 	key := resource.Key{Kind: state.Session, Name: server + "-" + hex.EncodeToString(nonce[:])}
 	put := state.Op{Key: key, Data: data, If: state.Condition{Mode: state.Absent}}
 	for {
-		ops, err := l.endServerSessionOps(server)
+		ops, err := m.endServerSessionOps(server)
 		if err != nil {
 			return nil, err
 		}
 		sent := time.Now()
-		_, err = l.group.Change(l.ctx, append(ops, put)...)
-		if len(ops) > 0 && outdated(err) {
-			if err := l.group.Current(l.ctx); err != nil {
+		_, err = m.group.Change(m.ctx, append(ops, put)...)
+		if len(ops) > 0 && isOutdated(err) {
+			if err := m.group.Current(m.ctx); err != nil {
 				return nil, err
 			}
 			continue
@@ -201,25 +201,25 @@ func (l *Manager) begin() (*session, error) {
 		if err != nil {
 			return nil, fmt.Errorf("open a session for locks: %w", err)
 		}
-		return l.began(key, sent), nil
+		return m.newSession(key, sent), nil
 	}
 }
 
-// began creates the in-memory session for a stored record. The TTL starts at proposedAt, the time when the record was
-// proposed.
-func (l *Manager) began(key resource.Key, proposedAt time.Time) *session {
+// newSession creates the in-memory session for a stored record. The TTL starts at proposedAt, the time when the record
+// was proposed.
+func (m *Manager) newSession(key resource.Key, proposedAt time.Time) *session {
 	s := &session{
-		key: key, beats: 1, unused: time.Now(), live: map[string]bool{}, unsettled: map[string]unsettledLock{},
+		key: key, beats: 1, lastUsed: time.Now(), live: map[string]bool{}, unsettled: map[string]unsettledLock{},
 	}
-	s.ctx, s.end = context.WithCancelCause(l.ctx)
+	s.ctx, s.end = context.WithCancelCause(m.ctx)
 	s.overdue = time.AfterFunc(time.Until(
-		proposedAt.Add(l.timing.TTL-l.timing.Margin),
+		proposedAt.Add(m.timing.TTL-m.timing.Margin),
 	), func() { s.end(errSessionOverdue) })
 	return s
 }
 
-// outdated reports whether a command failed because it was based on stale state.
-func outdated(err error) bool {
+// isOutdated reports whether a command failed because it was based on stale state.
+func isOutdated(err error) bool {
 	switch resource.CodeOf(err) {
 	case resource.PreconditionFailed, resource.InUse, resource.NotFound, resource.ValidationFailed:
 		return err != nil
@@ -227,11 +227,11 @@ func outdated(err error) bool {
 	return false
 }
 
-// keep renews the session until it ends or has been idle for too long.
-func (l *Manager) keep(s *session) {
+// keepRenewing renews the session until it ends or has been idle for too long.
+func (m *Manager) keepRenewing(s *session) {
 	defer s.overdue.Stop()
-	every := l.timing.TTL / 3
-	timer := time.NewTimer(every)
+	interval := m.timing.TTL / 3
+	timer := time.NewTimer(interval)
 	defer timer.Stop()
 	for {
 		select {
@@ -239,47 +239,47 @@ func (l *Manager) keep(s *session) {
 		case <-s.ctx.Done():
 			return
 		}
-		if l.retire(s) {
-			_ = l.free(l.ctx, s) // on failure, the leader or the next session deletes this session
+		if m.detachIfIdle(s) {
+			_ = m.deleteSession(m.ctx, s) // on failure, the leader or the next session deletes this session
 			return
 		}
-		timer.Reset(l.refresh(s, every))
+		timer.Reset(m.renew(s, interval))
 	}
 }
 
-// refresh renews s by rewriting its stored record, and returns the delay until the next renewal. Only this node writes
+// renew renews s by rewriting its stored record, and returns the delay until the next renewal. Only this node writes
 // that record. The leader deletes a record that stops changing; see [Manager.expire].
-func (l *Manager) refresh(s *session, every time.Duration) time.Duration {
+func (m *Manager) renew(s *session, interval time.Duration) time.Duration {
 	sent := time.Now()
-	ctx, cancel := context.WithTimeout(s.ctx, every)
+	ctx, cancel := context.WithTimeout(s.ctx, interval)
 	defer cancel()
 	s.beats++
-	data, err := json.Marshal(sessionData{l.server(), s.beats})
+	data, err := json.Marshal(sessionData{m.server(), s.beats})
 	if err == nil {
-		_, err = l.group.Change(ctx, state.Op{Key: s.key, Data: data, If: state.Condition{Mode: state.Present}})
+		_, err = m.group.Change(ctx, state.Op{Key: s.key, Data: data, If: state.Condition{Mode: state.Present}})
 	}
-	if err == nil && l.group.Calls() {
-		err = l.group.KeepAlive(ctx, s.key.Name)
+	if err == nil && m.group.Calls() {
+		err = m.group.KeepAlive(ctx, s.key.Name)
 	}
 	switch {
 	case err == nil:
-		s.overdue.Reset(time.Until(sent.Add(l.timing.TTL - l.timing.Margin)))
-		l.settle(ctx, s)
-		return every
+		s.overdue.Reset(time.Until(sent.Add(m.timing.TTL - m.timing.Margin)))
+		m.releaseUnsettled(ctx, s)
+		return interval
 	case resource.CodeOf(err) == resource.PreconditionFailed, resource.CodeOf(err) == resource.NotFound:
 		s.end(errSessionGone)
 	}
-	return every / 6
+	return interval / 6
 }
 
-// start runs a goroutine that Close waits for. It returns false if the Manager is closed.
-func (l *Manager) start(run func()) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.closed {
+// startGoroutine runs a goroutine that Close waits for. It returns false if the Manager is closed.
+func (m *Manager) startGoroutine(run func()) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.closed {
 		return false
 	}
-	l.wg.Go(run)
+	m.wg.Go(run)
 	return true
 }
 
@@ -293,5 +293,5 @@ func (s *session) leave() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.users--
-	s.unused = time.Now()
+	s.lastUsed = time.Now()
 }

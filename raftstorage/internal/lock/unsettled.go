@@ -14,26 +14,26 @@ func mayBeApplied(err error) bool {
 	return code == resource.OutcomeUnknown || code == resource.IndexTimeout
 }
 
-// settle releases locks that s still holds in the store although no caller is using them. Such locks are left by a
-// failed Unlock, or by an Acquire that was canceled or had an unknown outcome.
-func (l *Manager) settle(ctx context.Context, s *session) {
-	for attempt, d := range s.unsettledLocks() {
-		rec, found, err := l.look(d.name)
+// releaseUnsettled releases locks that s still holds in the store although no caller is using them. Such locks are left
+// by a failed Unlock, or by an Acquire that was canceled or had an unknown outcome.
+func (m *Manager) releaseUnsettled(ctx context.Context, s *session) {
+	for attempt, unsettled := range s.unsettledLocks() {
+		rec, found, err := m.readLock(unsettled.name)
 		if err != nil {
 			return
 		}
 		if found && holderOf(rec) == (holder{s.key.Name, attempt}) {
-			if _, err := l.group.Change(ctx, deletion(rec)); err != nil && !outdated(err) {
+			if _, err := m.group.Change(ctx, deleteOp(rec)); err != nil && !isOutdated(err) {
 				return
 			}
 			s.resolve(attempt)
-		} else if time.Since(d.since) > l.timing.TTL { // until then, a delayed write may still take the lock
+		} else if time.Since(unsettled.since) > m.timing.TTL { // until then, a delayed write may still take the lock
 			s.resolve(attempt)
 		}
 	}
 }
 
-func (s *session) born(attempt string) {
+func (s *session) markLive(attempt string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.live[attempt] = true
@@ -45,7 +45,7 @@ func (s *session) forget(attempt string) {
 	delete(s.live, attempt)
 }
 
-func (s *session) lives(attempt string) bool {
+func (s *session) isLive(attempt string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.live[attempt]
