@@ -128,7 +128,7 @@ func (s *RetryingStore) Note(operation string, err error) {
 	task := event.StateOf("storage (" + operation + ")")
 	switch {
 	case i < 0:
-		s.failures = append(s.failures, failure{operation, err, time.Now()})
+		s.failures = append(s.failures, failure{operation: operation, err: err, since: time.Now()})
 		s.Logger().Error("storage is failing; retrying", zap.String("operation", operation), zap.Error(err), task)
 	case err == nil:
 		s.failures = slices.Delete(s.failures, i, i+1)
@@ -250,7 +250,10 @@ func (s *RetryingStore) DeleteRange(first, last uint64) error {
 // Set implements raft.StableStore.
 func (s *RetryingStore) Set(key, value []byte) error {
 	return s.save(
-		func() bool { old, err := s.Stable.Get(key); return err == nil && bytes.Equal(old, value) },
+		func() bool {
+			old, err := s.Stable.Get(key)
+			return err == nil && bytes.Equal(old, value)
+		},
 		func() error { return s.Stable.Set(key, value) },
 	)
 }
@@ -278,7 +281,10 @@ func (s *RetryingStore) Get(key []byte) (value []byte, err error) {
 // SetUint64 implements raft.StableStore.
 func (s *RetryingStore) SetUint64(key []byte, value uint64) error {
 	return s.save(
-		func() bool { old, err := s.Stable.GetUint64(key); return err == nil && old == value },
+		func() bool {
+			old, err := s.Stable.GetUint64(key)
+			return err == nil && old == value
+		},
 		func() error { return s.Stable.SetUint64(key, value) },
 	)
 }

@@ -246,7 +246,8 @@ func (p *Pledge) Kept() error {
 // NewID returns a new cluster ID, a random UUID.
 func NewID() string {
 	b := make([]byte, 16)
-	rand.Read(b) //nolint:errcheck // never fails, by contract
-	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
+	rand.Read(b)            //nolint:errcheck // never fails, by contract
+	b[6] = b[6]&0x0f | 0x40 // version 4
+	b[8] = b[8]&0x3f | 0x80 // variant of RFC 9562
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }

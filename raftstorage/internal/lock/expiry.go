@@ -37,10 +37,13 @@ func (m *Manager) expire(now time.Time) {
 	ops, err := m.endSessionOps(func(rec state.Record, data sessionData) bool {
 		seen := m.seen[rec.Key.Name]
 		if seen.version != rec.Version {
-			seen = sighting{rec.Version, now}
+			seen = sighting{version: rec.Version, since: now}
 		}
 		stored[rec.Key.Name] = seen
-		return now.Sub(seen.since) > m.timing.TTL && (data.Beat > 0 || !usesKeepAlive)
+
+		// A session without beats is renewed by RPC, so its record never changes.
+		renewsByRPC := data.Beat == 0 && usesKeepAlive
+		return now.Sub(seen.since) > m.timing.TTL && !renewsByRPC
 	})
 	if err != nil {
 		return

@@ -40,7 +40,8 @@ func (m *Manager) OnceUpTo(ctx context.Context, job, slot, latest string) (bool,
 		if err != nil {
 			return false, err
 		}
-		if disregarded := latest != "" && last.Slot > latest; last.Slot >= slot && !disregarded {
+		disregarded := latest != "" && last.Slot > latest
+		if last.Slot >= slot && !disregarded {
 			return last.Claim == claim.Claim, nil
 		}
 		_, err = m.group.Change(ctx, state.Op{Key: key, Data: data, If: cond})
@@ -51,10 +52,13 @@ func (m *Manager) OnceUpTo(ctx context.Context, job, slot, latest string) (bool,
 		if !unknown && resource.CodeOf(err) != resource.PreconditionFailed {
 			return false, fmt.Errorf("job %s: %w", job, err)
 		}
-		if current := m.group.Current(ctx); current != nil && unknown {
-			return false, fmt.Errorf("job %s: %w", job, err)
-		} else if current != nil {
-			return false, fmt.Errorf("job %s: %w", job, current)
+
+		// Catch up, so that the next round sees whose claim was stored.
+		if catchUpErr := m.group.Current(ctx); catchUpErr != nil {
+			if unknown {
+				return false, fmt.Errorf("job %s: %w", job, err)
+			}
+			return false, fmt.Errorf("job %s: %w", job, catchUpErr)
 		}
 	}
 }

@@ -12,12 +12,14 @@ import (
 func (m *Manager) Reclaim() {
 	earlier := map[string]bool{}
 	server := m.server()
-	if _, err := m.endSessionOps(func(rec state.Record, data sessionData) bool {
+	// This call only collects the names of this server's sessions, so it selects none.
+	_, err := m.endSessionOps(func(rec state.Record, data sessionData) bool {
 		if data.Server == server {
 			earlier[rec.Key.Name] = true
 		}
 		return false
-	}); err != nil || len(earlier) == 0 {
+	})
+	if err != nil || len(earlier) == 0 {
 		return // the leader expires any remaining sessions later
 	}
 	m.startGoroutine(func() {
@@ -27,13 +29,11 @@ func (m *Manager) Reclaim() {
 				return
 			}
 			_, err = m.group.Change(m.ctx, ops...)
-			if isOutdated(err) {
-				err = m.group.Current(m.ctx)
-			} else if err == nil {
+			if err == nil {
 				return
 			}
-			if err == nil {
-				continue
+			if isOutdated(err) && m.group.Current(m.ctx) == nil {
+				continue // the local state has caught up, so try again at once
 			}
 			select {
 			case <-time.After(m.timing.Tick):

@@ -179,7 +179,7 @@ func (m *Manager) createSession() (*session, error) {
 		return nil, err
 	}
 	server := m.server()
-	data, err := json.Marshal(sessionData{server, 1})
+	data, err := json.Marshal(sessionData{Server: server, Beat: 1})
 	if err != nil {
 		return nil, err
 	}
@@ -212,9 +212,8 @@ func (m *Manager) newSession(key resource.Key, proposedAt time.Time) *session {
 		key: key, beats: 1, lastUsed: time.Now(), live: map[string]bool{}, unsettled: map[string]unsettledLock{},
 	}
 	s.ctx, s.end = context.WithCancelCause(m.ctx)
-	s.overdue = time.AfterFunc(time.Until(
-		proposedAt.Add(m.timing.TTL-m.timing.Margin),
-	), func() { s.end(errSessionOverdue) })
+	deadline := proposedAt.Add(m.timing.TTL - m.timing.Margin)
+	s.overdue = time.AfterFunc(time.Until(deadline), func() { s.end(errSessionOverdue) })
 	return s
 }
 
@@ -254,7 +253,7 @@ func (m *Manager) renew(s *session, interval time.Duration) time.Duration {
 	ctx, cancel := context.WithTimeout(s.ctx, interval)
 	defer cancel()
 	s.beats++
-	data, err := json.Marshal(sessionData{m.server(), s.beats})
+	data, err := json.Marshal(sessionData{Server: m.server(), Beat: s.beats})
 	if err == nil {
 		_, err = m.group.Change(ctx, state.Op{Key: s.key, Data: data, If: state.Condition{Mode: state.Present}})
 	}

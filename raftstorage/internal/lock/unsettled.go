@@ -54,7 +54,7 @@ func (s *session) isLive(attempt string) bool {
 func (s *session) markUnsettled(attempt, name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.unsettled[attempt] = unsettledLock{name, time.Now()}
+	s.unsettled[attempt] = unsettledLock{name: name, since: time.Now()}
 }
 
 func (s *session) resolve(attempt string) {
