@@ -99,6 +99,7 @@ func (s *RetryingStore) Stalled() error {
 		}
 	}
 	s.mu.Unlock()
+
 	for _, since := range []*time.Time{s.appendStarted.Load(), s.blockedSince.Load()} {
 		if since == nil {
 			continue
@@ -121,10 +122,12 @@ func (s *RetryingStore) Note(operation string, err error) {
 	if err != nil && s.cancelWatcher != nil {
 		s.cancelWatcher(fmt.Errorf("%s: %w", operation, err))
 	}
+
 	i := slices.IndexFunc(s.failures, func(f failure) bool { return f.operation == operation })
 	if i < 0 && err == nil {
 		return
 	}
+
 	task := event.StateOf("storage (" + operation + ")")
 	switch {
 	case i < 0:
@@ -154,6 +157,7 @@ func (s *RetryingStore) Retry(operation string, op func() error) bool {
 	if err == nil {
 		return true
 	}
+
 	for pause := s.Pause; ; pause = min(2*pause, 100*s.Pause) {
 		s.Note(operation, err)
 		timer := time.NewTimer(pause)
@@ -187,6 +191,7 @@ func (s *RetryingStore) call(operation string, op func() error) error {
 	if !s.running.Load() {
 		return Safely(op)
 	}
+
 	var result error
 	completed := s.Retry(operation, func() error {
 		result = op()
@@ -231,6 +236,7 @@ func (s *RetryingStore) StoreLogs(entries []*raft.Log) error {
 	began := time.Now()
 	s.appendStarted.Store(&began)
 	defer s.appendStarted.Store(nil)
+
 	err := s.call("write log", func() error { return s.Logs.StoreLogs(entries) })
 	if err == nil && s.Grown != nil {
 		var size int
@@ -258,9 +264,9 @@ func (s *RetryingStore) Set(key, value []byte) error {
 	)
 }
 
-// save calls write to update the stable store, unless same reports that the value is already stored. Unchanged values
-// are common: raft saves its term at every start, and a sole voter always votes for itself. A retry always writes,
-// because a value that can be read back after a failed write may not be durable.
+// save calls write to update the stable store, unless isStored reports that the value is already there. Unchanged
+// values are common: raft saves its term at every start, and a sole voter always votes for itself. A retry always
+// writes, because a value that can be read back after a failed write may not be durable.
 func (s *RetryingStore) save(isStored func() bool, write func() error) error {
 	tried := false
 	return s.call("write raft state", func() error {

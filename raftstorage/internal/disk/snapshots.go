@@ -33,6 +33,7 @@ func OpenSnapshots(d Dir, log hclog.Logger) (*Snapshots, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("snapshot directory: %w", err)
 	}
+
 	files, err := raft.NewFileSnapshotStoreWithLogger(d.Path, snapshotsKept, log)
 	if err != nil {
 		return nil, fmt.Errorf("snapshot directory: %w", err)
@@ -75,16 +76,19 @@ func (s *Snapshots) Create(
 	if err != nil || s.dir == "" {
 		return sink, err
 	}
+
 	if err := makePrivate(filepath.Join(s.dir, sink.ID()+".tmp")); err != nil {
 		return nil, errors.Join(fmt.Errorf("snapshot: %w", err), sink.Cancel())
 	}
 	return sink, nil
 }
 
+// makePrivate makes dir and the files in it accessible only to their owner.
 func makePrivate(dir string) error {
 	if err := os.Chmod(dir, 0o700); err != nil {
 		return err
 	}
+
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return err

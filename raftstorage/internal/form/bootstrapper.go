@@ -71,6 +71,7 @@ func (b *Bootstrapper) Round(ctx context.Context, seen Sight) (string, error) {
 		if why != "" {
 			return why, nil
 		}
+
 		proposal, err := b.pledge.propose(self.ID, chosen)
 		if err != nil {
 			return "", err
@@ -92,6 +93,7 @@ func (b *Bootstrapper) choose(seen Sight) (chosen []Server, why string) {
 	all = slices.DeleteFunc(all, func(s Server) bool { return s.Address == "" })
 	slices.SortFunc(all, func(a, b Server) int { return cmp.Compare(a.ID, b.ID) })
 	all = slices.CompactFunc(all, func(a, b Server) bool { return a.ID == b.ID })
+
 	if len(all) < expect {
 		return nil, fmt.Sprintf(
 			"%d of the %d servers needed to bootstrap the cluster are reachable (option expect)", len(all), expect,
@@ -117,23 +119,27 @@ func (b *Bootstrapper) collectPromises(ctx context.Context, p Proposal) (string,
 		if server.ID == self.ID {
 			continue
 		}
+
 		err := b.host.Call(ctx, server.Address, methodPromise, p, nil)
 		if err == nil {
 			continue
 		}
 		missing = append(missing, fmt.Sprintf("%s: %v", server.ID, err))
 		if resource.CodeOf(err) == resource.Conflict {
-			b.failedRounds = maxFailedRounds
+			b.failedRounds = maxFailedRounds // a rejection is final, so withdraw in this round
 		}
 	}
+
 	if len(missing) == 0 {
 		b.failedRounds = 0
 		return "", b.host.Begin(p)
 	}
+
 	why := "the cluster is not formed yet: " + strings.Join(missing, "; ")
 	if ctx.Err() != nil {
 		return why, nil // this server is stopping or restarting, so the round does not count as failed
 	}
+
 	b.failedRounds++
 	if b.failedRounds < maxFailedRounds {
 		return why, nil
@@ -143,12 +149,13 @@ func (b *Bootstrapper) collectPromises(ctx context.Context, p Proposal) (string,
 }
 
 // withdraw permanently abandons this server's proposal, and releases the other servers from their promises to join. A
-// server that misses the message finds out when it next polls; see [Bootstrapper.pollProposer]. A proposal cannot be
-// withdrawn once its bootstrap has begun.
+// server that misses the message finds out in [Bootstrapper.pollProposer]. A proposal cannot be withdrawn once its
+// bootstrap has begun.
 func (b *Bootstrapper) withdraw(ctx context.Context, p Proposal) error {
 	if err := b.pledge.release(p.Cluster); err != nil {
 		return err
 	}
+
 	self, _ := b.host.Self()
 	for _, server := range p.Servers {
 		if server.ID != self.ID {
@@ -167,6 +174,7 @@ func (b *Bootstrapper) pollProposer(ctx context.Context, p Proposal, waiting []S
 			proposer = w // w has the proposer's current address
 		}
 	}
+
 	why := fmt.Sprintf("%s forms the cluster", p.Proposer)
 	var answer fate
 	if err := b.host.Call(ctx, proposer.Address, methodFate, p, &answer); err != nil {
@@ -177,6 +185,7 @@ func (b *Bootstrapper) pollProposer(ctx context.Context, p Proposal, waiting []S
 			File,
 		), nil
 	}
+
 	if answer.State == fateGone {
 		return why, b.pledge.release(p.Cluster)
 	}
@@ -213,6 +222,7 @@ func (b *Bootstrapper) acceptProposal(proposal Proposal) error {
 	listed, ok := proposal.find(self.ID)
 	id, member := b.host.Cluster()
 	bound := b.pledge.Bound(id)
+
 	switch {
 	case member && bound == proposal.Cluster:
 		return nil // a delayed request: this server has already joined the proposed cluster
@@ -239,6 +249,7 @@ func (b *Bootstrapper) fateOf(proposal Proposal) (fate, error) {
 			resource.Conflict, "%s is not the server %s that made the proposal", self.ID, proposal.Proposer,
 		)
 	}
+
 	if promised != nil && promised.Cluster == proposal.Cluster {
 		return fate{fateOpen}, nil
 	}

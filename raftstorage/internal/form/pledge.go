@@ -87,6 +87,7 @@ func Open(path string) (*Pledge, error) {
 	if path == "" {
 		return p, nil
 	}
+
 	data, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return p, nil
@@ -118,10 +119,12 @@ func (p *Pledge) Bound(id string) string {
 func (p *Pledge) Change(fn func(*Promises) error) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	next := p.promises
 	if err := fn(&next); err != nil {
 		return err
 	}
+
 	if p.path != "" {
 		data, err := json.Marshal(next)
 		if err == nil {
@@ -131,17 +134,19 @@ func (p *Pledge) Change(fn func(*Promises) error) error {
 			return fmt.Errorf("write %s: %w", p.path, err)
 		}
 	}
+
 	p.promises = next
 	return nil
 }
 
 // promise records that this server will join the proposed cluster. It returns a conflict error if the server has
-// committed to another cluster, unless asked is a newer proposal by the same proposer.
+// committed to another cluster, unless this is a newer proposal by the same proposer.
 func (p *Pledge) promise(proposal Proposal) error {
 	return p.Change(func(v *Promises) error {
 		if v.Joining != "" {
 			return resource.Errorf(resource.Conflict, "this server is joining cluster %s", v.Joining)
 		}
+
 		previous := v.Promised
 		promisedAnother := previous != nil && previous.Cluster != proposal.Cluster
 		supersedes := previous != nil && previous.Proposer == proposal.Proposer && proposal.Number > previous.Number
@@ -150,6 +155,7 @@ func (p *Pledge) promise(proposal Proposal) error {
 				resource.Conflict, "this server has promised %s to form another cluster", previous.Proposer,
 			)
 		}
+
 		v.Promised = &proposal
 		return nil
 	})
@@ -188,6 +194,7 @@ func (p *Pledge) release(cluster string) error {
 	if promised := p.Promises().Promised; promised == nil || promised.Cluster != cluster {
 		return nil
 	}
+
 	return p.Change(func(v *Promises) error {
 		if p.begun == cluster {
 			return fmt.Errorf("cluster %s is being bootstrapped", cluster)
@@ -205,6 +212,7 @@ func (p *Pledge) Join(cluster string) error {
 	if v.Joining == cluster || (v.Promised != nil && v.Promised.Cluster == cluster) {
 		return nil
 	}
+
 	return p.Change(func(v *Promises) error {
 		if bound := v.Cluster(); bound != "" && bound != cluster {
 			return fmt.Errorf("this server is bound to cluster %s already", bound)

@@ -14,9 +14,11 @@ func (m *Manager) detachIfIdle(s *session) bool {
 	defer m.mu.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.users > 0 || len(s.unsettled) > 0 || time.Since(s.lastUsed) < m.timing.Idle {
 		return false
 	}
+
 	if m.session == s {
 		m.session = nil
 	}
@@ -35,11 +37,14 @@ func (m *Manager) deleteSession(ctx context.Context, s *session) error {
 		if err != nil {
 			return err
 		}
+
 		ops = append(ops, state.Delete(s.key, state.Condition{}))
 		_, err = m.group.Change(ctx, ops...)
 		if !isOutdated(err) {
 			return err
 		}
+
+		// The local state was stale. Catch up, and try again unless the session is gone by now.
 		if err := m.group.Current(ctx); err != nil {
 			return err
 		}
@@ -55,9 +60,11 @@ func (m *Manager) Yield(ctx context.Context) {
 	s := m.session
 	m.session = nil
 	m.mu.Unlock()
+
 	if s == nil || s.ctx.Err() != nil {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, m.timing.Close)
 	defer cancel()
 	_ = m.deleteSession(ctx, s) // on failure the leader expires the session
@@ -79,6 +86,7 @@ func (m *Manager) Close() {
 	}
 	m.closed = true
 	m.mu.Unlock()
+
 	m.Yield(m.ctx)
 	m.cancel(m.errClosed)
 	m.wg.Wait()

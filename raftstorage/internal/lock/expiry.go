@@ -48,10 +48,12 @@ func (m *Manager) expire(now time.Time) {
 	if err != nil {
 		return
 	}
+
 	m.seen = stored
 	if len(ops) == 0 || !m.group.Leads() {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), m.timing.TTL/2)
 	defer cancel()
 	_, _ = m.group.Change(ctx, ops...)

@@ -24,17 +24,19 @@ func (m *Manager) Once(ctx context.Context, job, slot string) (bool, error) {
 	return m.OnceUpTo(ctx, job, slot, "")
 }
 
-// OnceUpTo is like [Manager.Once], but disregards a claim of a slot after latest, unless that is "".
+// OnceUpTo is like [Manager.Once], but disregards a claim of a slot after latest, unless latest is "".
 func (m *Manager) OnceUpTo(ctx context.Context, job, slot, latest string) (bool, error) {
 	if job == "" || slot == "" {
 		return false, resource.Errorf(resource.BadRequest, "a job and its slot must have names")
 	}
+
 	key := resource.Key{Kind: state.Job, Name: job}
 	claim := lastRun{Slot: slot, Server: m.server(), Claim: rand.Text()}
 	data, err := json.Marshal(claim)
 	if err != nil {
 		return false, err
 	}
+
 	for {
 		last, cond, err := m.lastRun(key)
 		if err != nil {
@@ -44,10 +46,12 @@ func (m *Manager) OnceUpTo(ctx context.Context, job, slot, latest string) (bool,
 		if last.Slot >= slot && !disregarded {
 			return last.Claim == claim.Claim, nil
 		}
+
 		_, err = m.group.Change(ctx, state.Op{Key: key, Data: data, If: cond})
 		if err == nil {
 			return true, nil
 		}
+
 		unknown := mayBeApplied(err)
 		if !unknown && resource.CodeOf(err) != resource.PreconditionFailed {
 			return false, fmt.Errorf("job %s: %w", job, err)

@@ -49,7 +49,7 @@ type Lock struct {
 // context.
 func (l *Lock) Context() context.Context { return l.ctx }
 
-// Fence returns an operation that makes a command fail with the code precondition_failed unless k is still held.
+// Fence returns an operation that makes a command fail with the code precondition_failed unless l is still held.
 func (l *Lock) Fence() state.Op {
 	return state.Require(Key(l.Name), state.Condition{Mode: state.AtVersion, Version: l.Token})
 }
@@ -62,6 +62,7 @@ func (l *Lock) Unlock(ctx context.Context) error {
 	if l.unlocked || l.ctx.Err() != nil {
 		return nil
 	}
+
 	l.unlocked = true
 	_, err := l.manager.group.Change(ctx, state.Delete(Key(l.Name), l.Fence().If))
 	if isOutdated(err) || l.ctx.Err() != nil {
@@ -71,13 +72,14 @@ func (l *Lock) Unlock(ctx context.Context) error {
 		l.session.markUnsettled(l.attempt, l.Name)
 		err = fmt.Errorf("unlock %s: %w", l.Name, err)
 	}
+
 	l.session.forget(l.attempt)
 	l.cancel(ErrUnlocked)
 	l.leave()
 	return err
 }
 
-// leave releases k's reference to its session, and lets the next waiter on this node try to acquire the lock.
+// leave releases l's reference to its session, and lets the next waiter on this node try to acquire the lock.
 func (l *Lock) leave() {
 	l.leaveOnce.Do(func() {
 		l.session.leave()
@@ -98,6 +100,7 @@ func holderOf(rec state.Record) (h holder) {
 	return h
 }
 
+// Key returns the key of the named lock's record.
 func Key(name string) resource.Key { return resource.Key{Kind: state.Lock, Name: name} }
 
 // Acquire acquires the named lock. If another caller holds the lock and wait is false, Acquire returns nil, nil.
@@ -107,11 +110,14 @@ func (m *Manager) Acquire(ctx context.Context, name string, wait bool) (*Lock, e
 			resource.BadRequest, "the name of a lock must have 1 to %d bytes and no zero byte", maxLockName,
 		)
 	}
+
+	// Callers on this node take turns, and only the first competes with other nodes.
 	t, first := m.enqueue(name)
 	if !first && !wait {
 		m.dequeue(name, t)
 		return nil, nil
 	}
+
 	select {
 	case <-t.turn:
 	case <-ctx.Done():
@@ -121,6 +127,7 @@ func (m *Manager) Acquire(ctx context.Context, name string, wait bool) (*Lock, e
 		m.dequeue(name, t)
 		return nil, m.errClosed
 	}
+
 	if !first {
 		m.giveWay(ctx)
 	}
@@ -129,6 +136,7 @@ func (m *Manager) Acquire(ctx context.Context, name string, wait bool) (*Lock, e
 		m.dequeue(name, t)
 		return nil, err
 	}
+
 	lock.ticket = t
 	context.AfterFunc(lock.ctx, lock.leave) // a lost lock must also wake the next waiter
 	return lock, nil
@@ -145,6 +153,7 @@ func (m *Manager) giveWay(ctx context.Context) {
 	if err != nil || sessions < 2 {
 		return
 	}
+
 	select {
 	case <-time.After(m.timing.GiveWay):
 	case <-ctx.Done():
@@ -160,10 +169,12 @@ func (m *Manager) contend(ctx context.Context, name string, wait bool) (*Lock, e
 		if err != nil {
 			return nil, fmt.Errorf("lock %s: %w", name, err)
 		}
+
 		lock, held, err := m.claim(ctx, s, name)
 		if lock != nil {
 			return lock, nil
 		}
+
 		s.leave()
 		switch {
 		case err != nil:
@@ -188,6 +199,7 @@ func (m *Manager) claim(ctx context.Context, s *session, name string) (lock *Loc
 	if err != nil {
 		return nil, false, err
 	}
+
 	if found {
 		h := holderOf(rec)
 		if h.Session != s.key.Name || s.isLive(h.Attempt) {
@@ -201,11 +213,13 @@ func (m *Manager) claim(ctx context.Context, s *session, name string) (lock *Loc
 		}
 		return nil, false, nil
 	}
+
 	h := holder{Session: s.key.Name, Attempt: rand.Text()}
 	data, err := json.Marshal(h)
 	if err != nil {
 		return nil, false, err
 	}
+
 	put := state.Op{Key: Key(name), Data: data, If: state.Condition{Mode: state.Absent}, Needs: []resource.Key{s.key}}
 	outcome, err := m.put(ctx, s, h.Attempt, put)
 	switch {
@@ -230,6 +244,7 @@ func (m *Manager) put(ctx context.Context, s *session, attempt string, op state.
 		outcome state.Outcome
 		err     error
 	}
+
 	s.markLive(attempt)
 	results := make(chan result)
 	abandoned := make(chan struct{})
@@ -254,6 +269,7 @@ func (m *Manager) put(ctx context.Context, s *session, attempt string, op state.
 	if !started {
 		return state.Outcome{}, m.errClosed
 	}
+
 	select {
 	case a := <-results:
 		return a.outcome, a.err
@@ -282,10 +298,12 @@ func (m *Manager) waitForRelease(ctx context.Context, name string) error {
 	if err != nil || !found {
 		return err
 	}
+
 	changes := db.Subscribe(index)
 	pollCtx, cancel := context.WithTimeout(ctx, m.timing.Poll)
 	defer cancel()
 	defer context.AfterFunc(m.ctx, cancel)()
+
 	for {
 		batch, resync, err := changes.Next(pollCtx)
 		switch {

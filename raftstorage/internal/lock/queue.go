@@ -30,11 +30,13 @@ func (m *Manager) dequeue(name string, t *ticket) {
 	if i < 0 {
 		return
 	}
+
 	queue = slices.Delete(queue, i, i+1)
 	if len(queue) == 0 {
 		delete(m.queues, name)
 		return
 	}
+
 	m.queues[name] = queue
 	if i == 0 {
 		close(queue[0].turn)

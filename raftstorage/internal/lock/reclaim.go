@@ -22,12 +22,14 @@ func (m *Manager) Reclaim() {
 	if err != nil || len(earlier) == 0 {
 		return // the leader expires any remaining sessions later
 	}
+
 	m.startGoroutine(func() {
 		for {
 			ops, err := m.endSessionOps(func(rec state.Record, _ sessionData) bool { return earlier[rec.Key.Name] })
 			if err != nil || len(ops) == 0 {
 				return
 			}
+
 			_, err = m.group.Change(m.ctx, ops...)
 			if err == nil {
 				return
@@ -35,6 +37,7 @@ func (m *Manager) Reclaim() {
 			if isOutdated(err) && m.group.Current(m.ctx) == nil {
 				continue // the local state has caught up, so try again at once
 			}
+
 			select {
 			case <-time.After(m.timing.Tick):
 			case <-m.ctx.Done():
@@ -63,6 +66,7 @@ func (m *Manager) endSessionOps(selected func(state.Record, sessionData) bool) (
 				ops = append(ops, deleteOp(rec))
 			}
 		}
+
 		if len(ended) == 0 {
 			return nil
 		}
@@ -86,6 +90,7 @@ func deleteLockOps(r *state.Reader, sessions map[string]bool) (ops []state.Op, e
 	return ops, nil
 }
 
+// deleteOp returns the operation that deletes rec, provided that it has not changed.
 func deleteOp(rec state.Record) state.Op {
 	return state.Delete(rec.Key, state.Condition{Mode: state.AtVersion, Version: rec.Version})
 }

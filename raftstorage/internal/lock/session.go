@@ -70,8 +70,8 @@ type Manager struct {
 	seen map[string]sighting // sessions of all nodes; used only by Watch
 }
 
-// New returns a Manager. The server function returns this node's ID. gone is the error that operations return after
-// Close.
+// New returns a Manager. The server function returns this node's ID. errClosed is the error that operations return
+// after Close.
 func New(group Group, server func() string, timing Timing, errClosed error) *Manager {
 	m := &Manager{
 		group:     group,
@@ -109,6 +109,7 @@ type unsettledLock struct {
 	since time.Time
 }
 
+// sessionData is the stored record of a session.
 type sessionData struct {
 	Server string `json:"server"`
 	// Beat is incremented so that each renewal changes the record.
@@ -134,6 +135,7 @@ func (m *Manager) useSession(ctx context.Context) (*session, error) {
 			m.mu.Unlock()
 			return s, nil
 		}
+
 		if m.opening == nil {
 			m.opening = make(chan struct{})
 			m.openErr = nil
@@ -141,11 +143,13 @@ func (m *Manager) useSession(ctx context.Context) (*session, error) {
 		}
 		opening := m.opening
 		m.mu.Unlock()
+
 		select {
 		case <-opening:
 		case <-ctx.Done():
 			return nil, fmt.Errorf("open a session for locks: %w", context.Cause(ctx))
 		}
+
 		m.mu.Lock()
 		err := m.openErr
 		m.mu.Unlock()
@@ -158,6 +162,7 @@ func (m *Manager) useSession(ctx context.Context) (*session, error) {
 // runSession opens a session and keeps it alive until it ends.
 func (m *Manager) runSession() {
 	s, err := m.createSession()
+
 	m.mu.Lock()
 	close(m.opening)
 	m.opening = nil
@@ -166,6 +171,7 @@ func (m *Manager) runSession() {
 		m.session = s
 	}
 	m.mu.Unlock()
+
 	if err == nil {
 		m.keepRenewing(s)
 	}
@@ -178,6 +184,7 @@ func (m *Manager) createSession() (*session, error) {
 	if _, err := rand.Read(nonce[:]); err != nil {
 		return nil, err
 	}
+
 	server := m.server()
 	data, err := json.Marshal(sessionData{Server: server, Beat: 1})
 	if err != nil {
@@ -185,11 +192,13 @@ func (m *Manager) createSession() (*session, error) {
 	}
 	key := resource.Key{Kind: state.Session, Name: server + "-" + hex.EncodeToString(nonce[:])}
 	put := state.Op{Key: key, Data: data, If: state.Condition{Mode: state.Absent}}
+
 	for {
 		ops, err := m.endServerSessionOps(server)
 		if err != nil {
 			return nil, err
 		}
+
 		sent := time.Now()
 		_, err = m.group.Change(m.ctx, append(ops, put)...)
 		if len(ops) > 0 && isOutdated(err) {
@@ -229,6 +238,7 @@ func isOutdated(err error) bool {
 // keepRenewing renews the session until it ends or has been idle for too long.
 func (m *Manager) keepRenewing(s *session) {
 	defer s.overdue.Stop()
+
 	interval := m.timing.TTL / 3
 	timer := time.NewTimer(interval)
 	defer timer.Stop()
@@ -238,6 +248,7 @@ func (m *Manager) keepRenewing(s *session) {
 		case <-s.ctx.Done():
 			return
 		}
+
 		if m.detachIfIdle(s) {
 			_ = m.deleteSession(m.ctx, s) // on failure, the leader or the next session deletes this session
 			return
@@ -252,6 +263,7 @@ func (m *Manager) renew(s *session, interval time.Duration) time.Duration {
 	sent := time.Now()
 	ctx, cancel := context.WithTimeout(s.ctx, interval)
 	defer cancel()
+
 	s.beats++
 	data, err := json.Marshal(sessionData{Server: m.server(), Beat: s.beats})
 	if err == nil {
@@ -260,6 +272,7 @@ func (m *Manager) renew(s *session, interval time.Duration) time.Duration {
 	if err == nil && m.group.Calls() {
 		err = m.group.KeepAlive(ctx, s.key.Name)
 	}
+
 	switch {
 	case err == nil:
 		s.overdue.Reset(time.Until(sent.Add(m.timing.TTL - m.timing.Margin)))
@@ -268,7 +281,7 @@ func (m *Manager) renew(s *session, interval time.Duration) time.Duration {
 	case resource.CodeOf(err) == resource.PreconditionFailed, resource.CodeOf(err) == resource.NotFound:
 		s.end(errSessionGone)
 	}
-	return interval / 6
+	return interval / 6 // retry soon after a failure
 }
 
 // startGoroutine runs a goroutine that Close waits for. It returns false if the Manager is closed.
@@ -282,6 +295,7 @@ func (m *Manager) startGoroutine(run func()) bool {
 	return true
 }
 
+// enter counts a lock that is held or being acquired, which keeps the session open until the matching leave.
 func (s *session) enter() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

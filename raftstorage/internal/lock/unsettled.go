@@ -33,6 +33,7 @@ func (m *Manager) releaseUnsettled(ctx context.Context, s *session) {
 	}
 }
 
+// markLive records that a caller is acquiring or holding the lock that is written with this attempt ID.
 func (s *session) markLive(attempt string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -51,12 +52,14 @@ func (s *session) isLive(attempt string) bool {
 	return s.live[attempt]
 }
 
+// markUnsettled records that the named lock may be stored with this attempt ID although no caller is using it.
 func (s *session) markUnsettled(attempt, name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.unsettled[attempt] = unsettledLock{name: name, since: time.Now()}
 }
 
+// resolve undoes markUnsettled.
 func (s *session) resolve(attempt string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
