@@ -14,7 +14,7 @@ import (
 // (unless the hook is already done), and then call Finish. All calls must be on one goroutine.
 type ResponseRun struct {
 	f   *frame
-	up  *upstream
+	up  *upstreamResponse
 	run *js.Run
 
 	delivered bool // the hook has been given the body
@@ -26,7 +26,7 @@ type ResponseRun struct {
 func (s *Scope) StartResponseModifier(vm *js.VM, resp *http.Response, types BodyTypes, repeater *Repeater) *ResponseRun {
 	f := s.bind(vm)
 	up := newUpstream(resp, s.info.MaxBody, types)
-	up.part = newPartial(f, up, repeater)
+	up.partial = newPartial(f, up, repeater)
 
 	f.up = up
 	f.hook = ResponseModifier
@@ -55,7 +55,7 @@ func (r *ResponseRun) Done() bool { return r.run.Done() }
 func (r *ResponseRun) WantsBody() bool { return r.up.deliver != nil }
 
 // Replaced reports whether the hook has replaced the response body.
-func (r *ResponseRun) Replaced() bool { return r.up.wrote }
+func (r *ResponseRun) Replaced() bool { return r.up.replaced }
 
 // Deliver passes the response body to the hook. The body must be as the upstream sent it, not decompressed.
 func (r *ResponseRun) Deliver(body []byte) {
@@ -76,12 +76,12 @@ func (r *ResponseRun) Refuse(why error) {
 // does nothing if the body has another source, or is already loaded.
 func (r *ResponseRun) deliver(body []byte, err error) {
 	up := r.up
-	if up.src != nil || up.loaded() {
+	if up.src != nil || up.tryLoad() {
 		return
 	}
 
 	if up.load == nil {
-		up.load = &load{done: make(chan struct{})}
+		up.load = &bodyLoad{done: make(chan struct{})}
 	}
 	up.load.raw = body
 	up.load.err = err
@@ -96,7 +96,7 @@ func (r *ResponseRun) deliver(body []byte, err error) {
 
 // Abandon cancels the hook when there is no longer a response to modify. Call it instead of Finish.
 func (r *ResponseRun) Abandon() {
-	r.up.part.end()
+	r.up.partial.end()
 	_ = r.f.end(r.run, nil)
 	r.f.background.hookEnded()
 	r.f.up = nil
@@ -116,17 +116,17 @@ func (r *ResponseRun) Finish() error {
 		err = f.refusal.allow(r.up.resp.StatusCode)
 	}
 	if err == nil {
-		r.up.checkHabits(f, v)
+		r.up.warnOfMistakes(f, v)
 	}
 
 	if err == nil && f.hasOpenBags() {
 		err = r.run.Do(func() error { f.closeBags(); return nil })
 	}
-	if err == nil && r.up.part != nil && !f.scope.wrote {
-		err = r.run.Do(func() error { f.vm.Must(r.up.part.settle()); return nil })
+	if err == nil && r.up.partial != nil && !f.scope.wrote {
+		err = r.run.Do(func() error { f.vm.Must(r.up.partial.decideResponse()); return nil })
 	}
 
-	r.up.part.end()
+	r.up.partial.end()
 	err = f.end(r.run, err)
 	f.background.hookEnded()
 	f.up = nil
@@ -137,7 +137,7 @@ func (r *ResponseRun) Finish() error {
 	if err == nil {
 		r.up.finish()
 		up := r.up
-		bodyUntouched := up.src == nil && !r.delivered && !up.wrote
+		bodyUntouched := up.src == nil && !r.delivered && !up.replaced
 		if bodyUntouched && up.resp.Body != http.NoBody {
 			up.resp.Body = nil
 		}

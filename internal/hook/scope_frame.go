@@ -28,7 +28,7 @@ type frame struct {
 	streaming  *streamedResponse // the response that the script is still streaming, or nil
 	refusal    *refusal          // nil unless the request has been refused
 	// up is the upstream response while responseModifier runs, and nil otherwise.
-	up *upstream
+	up *upstreamResponse
 
 	forwardedRead forwardedSet // a copy of the State's, which background work must not access
 

@@ -26,8 +26,8 @@ func (f *frame) upstream() *goja.Object {
 	return f.upstreamObj
 }
 
-// answer returns the upstream response, and throws outside responseModifier.
-func (f *frame) answer() *upstream {
+// mustUpstream returns the upstream response, and throws outside responseModifier.
+func (f *frame) mustUpstream() *upstreamResponse {
 	if f.up == nil {
 		f.vm.ThrowType("ctx.upstream() is only available in responseModifier")
 	}
@@ -38,15 +38,15 @@ func (f *frame) answer() *upstream {
 func (v *upstreamView) Get(key string) goja.Value {
 	f := (*frame)(v)
 	f.Check()
-	up := f.answer()
+	up := f.mustUpstream()
 	resp := up.resp
 	c := f.cache
 	switch key {
 	case "headers":
 		if f.upstreamHeaders == nil {
 			f.upstreamHeaders = new(headers.View)
-			if up.part != nil {
-				f.upstreamHeaders.Watcher = up.part
+			if up.partial != nil {
+				f.upstreamHeaders.Watcher = up.partial
 			}
 		}
 		return f.upstreamHeaders.Open(f.vm, f, resp.Header)
@@ -58,7 +58,7 @@ func (v *upstreamView) Get(key string) goja.Value {
 		if f.vm.Program().StandardObjects() {
 			return c.rt.ToValue(resp.StatusCode)
 		}
-		up.statusReads.read(f.vm)
+		up.statusReads.noteRead(f.vm)
 	case "url", "redirected":
 		js.WarnOnce(f.vm, "upstream has no url or redirected: read ctx.request().url, or the header Location")
 	case "statusText":
@@ -73,7 +73,7 @@ func (v *upstreamView) Get(key string) goja.Value {
 	case "uncompressed":
 		return c.rt.ToValue(resp.Uncompressed)
 	case "contentLength":
-		up.part.describe()
+		up.partial.fetchHeaders()
 		return c.rt.ToValue(resp.ContentLength)
 	case "transferEncoding":
 		return native.Strings(c.vm, resp.TransferEncoding)
@@ -87,7 +87,7 @@ func (v *upstreamView) Get(key string) goja.Value {
 func (v *upstreamView) Set(key string, val goja.Value) bool {
 	f := (*frame)(v)
 	f.Check()
-	up := f.answer()
+	up := f.mustUpstream()
 	switch {
 	case key == "statusCode":
 		up.setStatus(f.statusArg("upstream.statusCode", val))
@@ -121,13 +121,13 @@ func (v *upstreamView) Keys() []string {
 	return upstreamKeys
 }
 
-func (up *upstream) setStatus(status int) {
+func (up *upstreamResponse) setStatus(status int) {
 	up.resp.StatusCode = status
 	up.resp.Status = strings.TrimSpace(strconv.Itoa(status) + " " + http.StatusText(status))
 }
 
 // redirect turns the response into a redirect without a body.
-func (up *upstream) redirect(f *frame, target string, status int) {
+func (up *upstreamResponse) redirect(f *frame, target string, status int) {
 	up.resp.Header["Location"] = []string{headers.Location(target)}
 	up.setStatus(status)
 	up.replace(nil)
@@ -145,34 +145,34 @@ func (c *vmCache) parseUpstreamJSON(data []byte) (goja.Value, error) {
 var upstreamMethods = fetchMethods(map[string]method{
 	"readBody": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.current()
-		return f.answer().read(f, func(data []byte) (goja.Value, error) { return f.buffer(data), nil })
+		return f.mustUpstream().read(f, func(data []byte) (goja.Value, error) { return f.buffer(data), nil })
 	}},
 	"readJson": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.current()
-		return f.answer().read(f, c.parseUpstreamJSON)
+		return f.mustUpstream().read(f, c.parseUpstreamJSON)
 	}},
 	"writeBody": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.current()
-		f.answer().write(f.bytesArg("writeBody", call.Argument(0)))
+		f.mustUpstream().write(f.bytesArg("writeBody", call.Argument(0)))
 		return f.upstream()
 	}},
 	"writeJson": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.current()
-		up := f.answer()
+		up := f.mustUpstream()
 		up.write(f.stringify("writeJson", call.Argument(0)))
 		up.resp.Header["Content-Type"] = []string{"application/json"}
 		return f.upstream()
 	}},
 	"status": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.current()
-		f.answer().statusReads.called()
+		f.mustUpstream().statusReads.noteCall()
 		f.up.setStatus(f.statusArg("upstream.status", call.Argument(0)))
 		return f.upstream()
 	}},
 	"redirect": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.current()
 		status := http.StatusTemporaryRedirect
-		if s := f.answer().resp.StatusCode; f.up.chosen(s) && s >= 300 && s <= 399 {
+		if s := f.mustUpstream().resp.StatusCode; f.up.isScriptStatus(s) && s >= 300 && s <= 399 {
 			status = s
 		}
 		target := redirectArgs(f, "upstream.redirect", call, &status)
@@ -181,20 +181,20 @@ var upstreamMethods = fetchMethods(map[string]method{
 	}},
 	"redirectPermanent": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.current()
-		f.answer().redirect(f, redirectArgs(f, "upstream.redirectPermanent", call, nil), http.StatusMovedPermanently)
+		f.mustUpstream().redirect(f, redirectArgs(f, "upstream.redirectPermanent", call, nil), http.StatusMovedPermanently)
 		return goja.Undefined()
 	}},
 	"query": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.current()
 		var p queryParams
-		if r := f.answer().resp.Request; r != nil {
+		if r := f.mustUpstream().resp.Request; r != nil {
 			p.list = parseQuery(r.URL.RawQuery)
 		}
 		return f.newQueryObject(&p)
 	}},
 	"cookie": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
-		return c.cookies(setCookiesOf(c.current().answer().resp.Header))
+		return c.cookies(setCookiesOf(c.current().mustUpstream().resp.Header))
 	}},
 }, func(f *frame, convert func([]byte) (goja.Value, error)) goja.Value {
-	return f.answer().read(f, convert)
+	return f.mustUpstream().read(f, convert)
 }, (*vmCache).parseUpstreamJSON)

@@ -12,47 +12,47 @@ import (
 	"github.com/dop251/goja"
 )
 
-// upstream is the response that a responseModifier works on. The body is buffered only if the script reads it. Reading
-// does not consume the body: the client still receives it.
-type upstream struct {
+// upstreamResponse is the response that a responseModifier works on. The body is buffered only if the script reads it.
+// Reading does not consume the body: the client still receives it.
+type upstreamResponse struct {
 	resp *http.Response
 	// src is the original response body, or nil if the body will be passed to [ResponseRun.Deliver] instead.
 	src io.ReadCloser
 	// status and encoding hold the values from the upstream's original response.
-	status        int
-	encoding      []string // Content-Encoding
-	facts         bodyHeaders
-	restoreHeader func(http.Header) // see ResponseRun.Keep; may be nil
-	limit         int64
+	status          int
+	encoding        []string // Content-Encoding
+	originalHeaders bodyHeaders
+	restoreHeader   func(http.Header) // see ResponseRun.Keep; may be nil
+	limit           int64
 
 	types       BodyTypes
-	contentType string   // of the whole body, or "" if it is unknown
-	part        *partial // nil if the response is whole
+	contentType string           // of the whole body, or "" if it is unknown
+	partial     *partialResponse // nil if the response is whole
 
-	load    *load        // the result of reading src; nil until a script needs the body
-	waiters []func()     // called on the VM's event loop once the body is loaded
-	deliver func(func()) // resumes the hook that is waiting for Deliver
-	decoded []byte
-	plain   bool // whether the decoded field is valid
+	load      *bodyLoad    // the result of reading src; nil until a script needs the body
+	waiters   []func()     // called on the VM's event loop once the body is loaded
+	deliver   func(func()) // resumes the hook that is waiting for Deliver
+	decoded   []byte
+	isDecoded bool // whether the decoded field is valid
 
-	written []byte        // the script's replacement body
-	stream  io.ReadCloser // the body of a returned Response, if it can be read without the VM
-	wrote   bool
+	written  []byte        // the script's replacement body
+	stream   io.ReadCloser // the body of a returned Response, if it can be read without the VM
+	replaced bool
 
 	statusReads statusReads
 }
 
-// load is the result of reading a whole response body into memory. raw and err are valid once done is closed.
-type load struct {
+// bodyLoad is the result of reading a whole response body into memory. raw and err are valid once done is closed.
+type bodyLoad struct {
 	done chan struct{}
 	raw  []byte
 	err  error
 }
 
-func newUpstream(resp *http.Response, limit int64, types BodyTypes) *upstream {
-	return &upstream{
+func newUpstream(resp *http.Response, limit int64, types BodyTypes) *upstreamResponse {
+	return &upstreamResponse{
 		resp: resp, src: resp.Body, limit: limit, types: types, contentType: resp.Header.Get("Content-Type"),
-		status: resp.StatusCode, facts: bodyHeadersOf(resp.Header), encoding: resp.Header["Content-Encoding"],
+		status: resp.StatusCode, originalHeaders: bodyHeadersOf(resp.Header), encoding: resp.Header["Content-Encoding"],
 	}
 }
 
@@ -66,24 +66,24 @@ type brokenBodyError struct{ err error }
 func (b *brokenBodyError) Error() string   { return "read the upstream's body: " + b.err.Error() }
 func (b *brokenBodyError) Unwrap() []error { return []error{ErrUpstreamBody, b.err} }
 
-// chosen reports whether status differs from the one that the upstream sent, which means that a script set it.
-func (up *upstream) chosen(status int) bool { return status != up.status }
+// isScriptStatus reports whether status differs from the one that the upstream sent, which means that a script set it.
+func (up *upstreamResponse) isScriptStatus(status int) bool { return status != up.status }
 
-// arrived is implemented by bodies that can report whether they are fully readable without blocking.
-type arrived interface{ Arrived() bool }
+// arrivalReporter is implemented by bodies that can report whether they are fully readable without blocking.
+type arrivalReporter interface{ Arrived() bool }
 
-// loaded reports whether up.content can be called without waiting for the body. If the whole body has arrived but has
+// tryLoad reports whether up.content can be called without waiting for the body. If the whole body has arrived but has
 // not been read yet, loaded reads it.
-func (up *upstream) loaded() bool {
-	if up.wrote || !bodyAllowed(up.status) {
+func (up *upstreamResponse) tryLoad() bool {
+	if up.replaced || !bodyAllowed(up.status) {
 		return true
 	}
 	if up.load == nil {
-		body, ok := up.src.(arrived)
+		body, ok := up.src.(arrivalReporter)
 		if !ok || !body.Arrived() {
 			return false
 		}
-		l := &load{done: make(chan struct{})}
+		l := &bodyLoad{done: make(chan struct{})}
 		l.read(up.src, up.resp.ContentLength, up.limit)
 		up.load = l
 	}
@@ -95,9 +95,10 @@ func (up *upstream) loaded() bool {
 	}
 }
 
-// start reads the body into up.load on a new goroutine, which then calls finished. Call start only if up.load is nil.
-func (up *upstream) start(f *frame, finished func()) {
-	l := &load{done: make(chan struct{})}
+// startLoad reads the body into up.load on a new goroutine, which then calls finished. Call start only if up.load is
+// nil.
+func (up *upstreamResponse) startLoad(f *frame, finished func()) {
+	l := &bodyLoad{done: make(chan struct{})}
 	up.load = l
 	size := up.resp.ContentLength
 	limit := up.limit
@@ -108,18 +109,18 @@ func (up *upstream) start(f *frame, finished func()) {
 	}()
 }
 
-func (l *load) read(src io.Reader, size, limit int64) {
+func (l *bodyLoad) read(src io.Reader, size, limit int64) {
 	l.raw, l.err = readAll(src, size, limit)
 	close(l.done)
 }
 
 // beforeRead prepares for a script that reads the body. It throws if the module has declared other types.
-func (up *upstream) beforeRead(f *frame) {
-	if up.wrote {
+func (up *upstreamResponse) beforeRead(f *frame) {
+	if up.replaced {
 		return
 	}
 	if up.types.Declared != nil {
-		up.part.describe()
+		up.partial.fetchHeaders()
 	}
 	if !up.types.allows(up.contentType) {
 		err := f.cache.rt.NewTypeError(
@@ -129,13 +130,13 @@ func (up *upstream) beforeRead(f *frame) {
 		f.vm.Must(err.Set("code", "ERR_UNDECLARED_BODY")) // HTMLRewriter tests for it
 		panic(err)
 	}
-	if up.part != nil {
-		up.part.mask()
+	if up.partial != nil {
+		up.partial.mask()
 	}
 }
 
 // read returns a promise that resolves to the result of calling convert on the decoded response body.
-func (up *upstream) read(f *frame, convert func([]byte) (goja.Value, error)) goja.Value {
+func (up *upstreamResponse) read(f *frame, convert func([]byte) (goja.Value, error)) goja.Value {
 	up.beforeRead(f)
 	promise, resolve, reject := f.vm.NewPromise()
 	complete := func() {
@@ -149,7 +150,7 @@ func (up *upstream) read(f *frame, convert func([]byte) (goja.Value, error)) goj
 		}
 		reject(f.vm.Error(err))
 	}
-	if up.loaded() {
+	if up.tryLoad() {
 		complete()
 		return promise
 	}
@@ -160,10 +161,10 @@ func (up *upstream) read(f *frame, convert func([]byte) (goja.Value, error)) goj
 	settle := f.vm.Pending()
 	switch {
 	case up.src == nil:
-		up.load = &load{done: make(chan struct{})}
+		up.load = &bodyLoad{done: make(chan struct{})}
 		up.deliver = settle
 	case up.load == nil:
-		up.start(f, func() { settle(up.wake) })
+		up.startLoad(f, func() { settle(up.wake) })
 	default: // readNow has already started the read
 		reading := up.load
 		go func() {
@@ -175,7 +176,7 @@ func (up *upstream) read(f *frame, convert func([]byte) (goja.Value, error)) goj
 }
 
 // wake completes the promises that wait for the body.
-func (up *upstream) wake() {
+func (up *upstreamResponse) wake() {
 	waiters := up.waiters
 	up.waiters = nil
 	for _, complete := range waiters {
@@ -185,14 +186,14 @@ func (up *upstream) wake() {
 
 // readNow is the synchronous form of read: it blocks the script until the response body has arrived, and returns the
 // decoded body. It throws on failure.
-func (up *upstream) readNow(f *frame) []byte {
+func (up *upstreamResponse) readNow(f *frame) []byte {
 	up.beforeRead(f)
-	if !up.loaded() {
+	if !up.tryLoad() {
 		if up.src == nil {
 			f.vm.ThrowType("the body has not arrived yet: use await upstream.readBody()")
 		}
 		if up.load == nil {
-			up.start(f, func() {})
+			up.startLoad(f, func() {})
 		}
 		ctx := f.vm.Context()
 		f.vm.Blocking(func() {
@@ -212,9 +213,9 @@ func (up *upstream) readNow(f *frame) []byte {
 
 // content returns the script's replacement body if there is one, and otherwise the upstream's decoded body. The body
 // must be loaded.
-func (up *upstream) content(f *frame) ([]byte, error) {
+func (up *upstreamResponse) content(f *frame) ([]byte, error) {
 	switch {
-	case up.wrote:
+	case up.replaced:
 		return up.written, nil
 	case !bodyAllowed(up.status) && up.load == nil: // in particular, the upgraded connection of a 101 is never read
 		return nil, nil
@@ -227,12 +228,12 @@ func (up *upstream) content(f *frame) ([]byte, error) {
 }
 
 // decodeBody returns the upstream's whole body, decoded. raw is the body of its response, which may be partial.
-func (up *upstream) decodeBody(f *frame, raw []byte) (_ []byte, err error) {
-	if up.plain {
+func (up *upstreamResponse) decodeBody(f *frame, raw []byte) (_ []byte, err error) {
+	if up.isDecoded {
 		return up.decoded, nil
 	}
-	if up.part != nil {
-		if raw, err = up.part.body(raw); err != nil {
+	if up.partial != nil {
+		if raw, err = up.partial.wholeBody(raw); err != nil {
 			return nil, err
 		}
 	}
@@ -244,23 +245,23 @@ func (up *upstream) decodeBody(f *frame, raw []byte) (_ []byte, err error) {
 		return nil, &brokenBodyError{err}
 	}
 	up.decoded = data
-	up.plain = true
+	up.isDecoded = true
 	return data, nil
 }
 
 // write replaces the body for a script, and keeps the other headers of the whole response.
-func (up *upstream) write(data []byte) {
-	up.part.describe()
+func (up *upstreamResponse) write(data []byte) {
+	up.partial.fetchHeaders()
 	up.replace(data)
 }
 
 // replace makes data the response body, and updates the headers. If the final status allows no body, finish discards
 // data.
-func (up *upstream) replace(data []byte) {
+func (up *upstreamResponse) replace(data []byte) {
 	resp := up.resp
 	up.written = data
-	up.wrote = true
-	if up.plain && up.part == nil { // free the original, so that a slow client does not keep both bodies in memory
+	up.replaced = true
+	if up.isDecoded && up.partial == nil { // free the original, so that a slow client does not keep both bodies in memory
 		up.load.raw = nil
 		up.decoded = nil
 	}
@@ -274,45 +275,45 @@ func (up *upstream) replace(data []byte) {
 }
 
 // finish sets resp.Body, and the headers that describe it, for forwarding.
-func (up *upstream) finish() {
+func (up *upstreamResponse) finish() {
 	resp := up.resp
-	head := resp.Request != nil && resp.Request.Method == http.MethodHead
+	isHead := resp.Request != nil && resp.Request.Method == http.MethodHead
 	if !bodyAllowed(up.status) && !bodyAllowed(resp.StatusCode) {
-		up.wrote = false // there is no body to replace
+		up.replaced = false // there is no body to replace
 	}
-	if up.wrote {
-		if head && up.load != nil && up.part == nil {
+	if up.replaced {
+		if isHead && up.load != nil && up.partial == nil {
 			// The script read the empty body of a HEAD response, so its replacement may differ in length from the one
 			// that it would produce for a GET. Omit Content-Length rather than send a wrong value.
 			resp.ContentLength = -1
 		}
-		up.facts.dropStale(resp.Header)
+		up.originalHeaders.dropStale(resp.Header)
 		setLength(resp.Header, resp.ContentLength)
 		if partial := http.StatusPartialContent; up.status == partial && resp.StatusCode == partial &&
 			resp.Header["Content-Range"] == nil {
 			up.setStatus(http.StatusOK) // the script's body is complete, so 206 no longer applies
 		}
 	} else {
-		up.facts.keepLength(resp.Header)
+		up.originalHeaders.restoreLength(resp.Header)
 	}
 	bodyless := !bodyAllowed(resp.StatusCode)
 	switch {
 	case resp.StatusCode == http.StatusSwitchingProtocols && up.status == resp.StatusCode:
-	case bodyless && bodyAllowed(up.status), up.status == http.StatusSwitchingProtocols && !up.wrote:
-		up.drop()
+	case bodyless && bodyAllowed(up.status), up.status == http.StatusSwitchingProtocols && !up.replaced:
+		up.closeOriginal()
 		resp.Body = http.NoBody
 		resp.ContentLength = 0
 		resp.TransferEncoding = nil
 		resp.Header.Del("Content-Length")
-	case up.wrote:
-		up.drop()
+	case up.replaced:
+		up.closeOriginal()
 		switch {
-		case up.stream != nil && (bodyless || head):
+		case up.stream != nil && (bodyless || isHead):
 			_ = up.stream.Close() // the body is discarded
 			resp.Body = http.NoBody
 		case up.stream != nil:
 			resp.Body = up.stream
-		case bodyless || head || len(up.written) == 0:
+		case bodyless || isHead || len(up.written) == 0:
 			resp.Body = http.NoBody
 		default:
 			resp.Body = io.NopCloser(bytes.NewReader(up.written))
@@ -324,8 +325,8 @@ func (up *upstream) finish() {
 	}
 }
 
-// drop closes the original body.
-func (up *upstream) drop() {
+// closeOriginal closes the original body.
+func (up *upstreamResponse) closeOriginal() {
 	if up.src != nil {
 		_ = up.src.Close() // the body is discarded
 	}
@@ -334,7 +335,7 @@ func (up *upstream) drop() {
 // loadedBody forwards a response body that a script has read or is still reading. It returns the buffered bytes first.
 // If buffering stopped at the size limit, it then streams the remainder from src.
 type loadedBody struct {
-	load *load
+	load *bodyLoad
 	src  io.ReadCloser
 	r    io.Reader
 }
@@ -343,13 +344,13 @@ type loadedBody struct {
 func (b *loadedBody) Read(p []byte) (int, error) {
 	if b.r == nil {
 		<-b.load.done
-		switch rest := bytes.NewReader(b.load.raw); {
+		switch buffered := bytes.NewReader(b.load.raw); {
 		case b.load.err == nil:
-			b.r = rest
+			b.r = buffered
 		case errors.Is(b.load.err, errLimit):
-			b.r = io.MultiReader(rest, b.src)
+			b.r = io.MultiReader(buffered, b.src)
 		default:
-			b.r = io.MultiReader(rest, failedBody{b.src, b.load.err})
+			b.r = io.MultiReader(buffered, failedBody{b.src, b.load.err})
 		}
 	}
 	return b.r.Read(p)

@@ -11,51 +11,52 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// partial is a response that lacks some or all of its body, because the client sent HEAD, a range or a condition.
+// partialResponse is a response that lacks some or all of its body, because the client sent HEAD, a range or a
+// condition.
 //
 // A client must not evade a hook in that way, so the hook is shown the 200 that a plain GET would have got. But the
 // request may be signed, and the body may be huge, so it is repeated only once the hook asks for something that is
 // missing. If the hook leaves the body and the status alone, the client gets the upstream's first response, with the
 // hook's changes to the headers.
-type partial struct {
+type partialResponse struct {
 	f        *frame
-	up       *upstream
+	up       *upstreamResponse
 	repeater *Repeater
 
-	sent   http.Response // as it came, with a copy of the header
+	first  http.Response // as it came, with a copy of the header
 	ranged bool          // it has content, which is unsafe to send if the hook could not check it
 	opaque bool          // see [Repeater.Opaque]
 	offset int64         // of a single range, or -1
 	size   int64         // of the whole body, or -1
 
-	masked    bool            // the hook sees the whole response
-	described bool            // the headers that it lacks have been requested
-	edited    map[string]bool // the headers that the hook has set or deleted
-	adopted   http.Header     // the headers taken from repeated requests
-	whole     *repeated       // the response to the repeated GET, or nil
-	err       error           // why that has failed
-	ended     bool            // the hook has returned, so the request can no longer be repeated
+	masked           bool              // the hook sees the whole response
+	headersRequested bool              // the headers that it lacks have been requested
+	edited           map[string]bool   // the headers that the hook has set or deleted
+	adopted          http.Header       // the headers taken from repeated requests
+	whole            *repeatedResponse // the response to the repeated GET, or nil
+	err              error             // why that has failed
+	ended            bool              // the hook has returned, so the request can no longer be repeated
 }
 
 // contentHeaders differ between a partial response and the whole one, even if both have them.
 var contentHeaders = []string{"Content-Type", "Content-Length", "Content-Encoding", "Content-Range"}
 
 // newPartial returns nil if the response is whole. rp may be nil.
-func newPartial(f *frame, up *upstream, rp *Repeater) *partial {
-	if rp == nil {
+func newPartial(f *frame, up *upstreamResponse, repeater *Repeater) *partialResponse {
+	if repeater == nil {
 		return nil
 	}
 	h := up.resp.Header
-	ranged := rp.isRange(up.status, h)
-	opaque := rp.Opaque(up.status, h)
-	if !ranged && !opaque && rp.request.Method != http.MethodHead {
+	ranged := repeater.isRange(up.status, h)
+	opaque := repeater.Opaque(up.status, h)
+	if !ranged && !opaque && repeater.request.Method != http.MethodHead {
 		return nil
 	}
-	p := &partial{
-		f: f, up: up, repeater: rp, sent: *up.resp, ranged: ranged, opaque: opaque, offset: -1, size: -1,
+	p := &partialResponse{
+		f: f, up: up, repeater: repeater, first: *up.resp, ranged: ranged, opaque: opaque, offset: -1, size: -1,
 		edited: map[string]bool{}, adopted: http.Header{},
 	}
-	p.sent.Header = h.Clone()
+	p.first.Header = h.Clone()
 	if ranged {
 		var last int64
 		_, _ = fmt.Sscanf(h.Get("Content-Range"), "bytes %d-%d/%d", &p.offset, &last, &p.size) // the rest is unknown
@@ -72,7 +73,7 @@ func newPartial(f *frame, up *upstream, rp *Repeater) *partial {
 }
 
 // mask makes the response look like the whole one.
-func (p *partial) mask() {
+func (p *partialResponse) mask() {
 	if p.masked {
 		return
 	}
@@ -86,38 +87,38 @@ func (p *partial) mask() {
 }
 
 // showStatus changes the status that counts as the upstream's. One that the hook has set stays.
-func (p *partial) showStatus(status int) {
-	if !p.up.chosen(p.up.resp.StatusCode) {
+func (p *partialResponse) showStatus(status int) {
+	if !p.up.isScriptStatus(p.up.resp.StatusCode) {
 		p.up.setStatus(status)
 	}
 	p.up.status = status
 }
 
 // BeforeWrite implements headers.Watcher.
-func (p *partial) BeforeWrite(name string) { p.edited[name] = true }
+func (p *partialResponse) BeforeWrite(name string) { p.edited[name] = true }
 
 // BeforeRead implements headers.Watcher.
-func (p *partial) BeforeRead() { p.describe() }
+func (p *partialResponse) BeforeRead() { p.fetchHeaders() }
 
-// describe gets the headers that an opaque response lacks. p may be nil.
-func (p *partial) describe() {
+// fetchHeaders gets the headers that an opaque response lacks. p may be nil.
+func (p *partialResponse) fetchHeaders() {
 	if p == nil || !p.masked || !p.opaque {
 		return
 	}
-	if p.described || p.ended || p.up.wrote {
+	if p.headersRequested || p.ended || p.up.replaced {
 		return
 	}
-	p.described = true
+	p.headersRequested = true
 	res, err := p.repeater.send(p.f.vm, http.MethodHead, p.up.limit)
 	if err == nil && res.status == http.StatusOK && res.header.Get("Content-Type") != "" {
-		p.adopt(res.header)
+		p.adoptHeaders(res.header)
 		return
 	}
-	p.fetch() // not every upstream supports HEAD, and a URL may be signed for GET
+	p.fetchWhole() // not every upstream supports HEAD, and a URL may be signed for GET
 }
 
-// fetch repeats the request as a GET, once. It sets either whole or err.
-func (p *partial) fetch() {
+// fetchWhole repeats the request as a GET, once. It sets either whole or err.
+func (p *partialResponse) fetchWhole() {
 	if p.whole != nil || p.err != nil {
 		return
 	}
@@ -133,14 +134,14 @@ func (p *partial) fetch() {
 		p.err = repeatError(fmt.Errorf("got status %d", res.status))
 	default:
 		p.whole = res
-		p.described = true
+		p.headersRequested = true
 		p.showStatus(res.status)
-		p.adopt(res.header)
+		p.adoptHeaders(res.header)
 	}
 }
 
-// adopt shows the hook the headers of the whole response, without undoing its changes.
-func (p *partial) adopt(whole http.Header) {
+// adoptHeaders shows the hook the headers of the whole response, without undoing its changes.
+func (p *partialResponse) adoptHeaders(whole http.Header) {
 	up, h := p.up, p.up.resp.Header
 	p.size = httpmsg.ContentLength(whole)
 	up.resp.ContentLength, up.contentType, up.encoding = p.size, whole.Get("Content-Type"), whole["Content-Encoding"]
@@ -156,21 +157,21 @@ func (p *partial) adopt(whole http.Header) {
 		}
 	}
 	for i, name := range bodyHeaderNames {
-		if up.facts.about[i] == nil {
-			up.facts.about[i] = whole[name]
+		if up.originalHeaders.values[i] == nil {
+			up.originalHeaders.values[i] = whole[name]
 		}
 	}
 }
 
-// body returns the whole body, still encoded. got is what the first response had of it.
-func (p *partial) body(got []byte) ([]byte, error) {
-	if p.offset == 0 && !p.opaque && int64(len(got)) == p.size {
-		return got, nil
+// wholeBody returns the whole body, still encoded. got is what the first response had of it.
+func (p *partialResponse) wholeBody(firstBody []byte) ([]byte, error) {
+	if p.offset == 0 && !p.opaque && int64(len(firstBody)) == p.size {
+		return firstBody, nil
 	}
 	if limit := p.up.limit; limit > 0 && p.size > limit {
 		return nil, tooLarge("upstream", limit)
 	}
-	p.fetch()
+	p.fetchWhole()
 	switch {
 	case p.err != nil:
 		return nil, p.err
@@ -180,20 +181,20 @@ func (p *partial) body(got []byte) ([]byte, error) {
 	return p.whole.body.data, nil
 }
 
-// settle decides what the client gets, after the hook has returned.
-func (p *partial) settle() error {
+// decideResponse decides what the client gets, after the hook has returned.
+func (p *partialResponse) decideResponse() error {
 	up := p.up
-	if !p.masked || up.wrote {
+	if !p.masked || up.replaced {
 		return nil
 	}
 	if len(up.waiters) > 0 && up.src != nil { // ctx.waitUntil work reads the body, and gets any error then
-		_, _ = p.body(nil)
+		_, _ = p.wholeBody(nil)
 	}
-	chosen := up.chosen(up.resp.StatusCode)
+	statusChanged := up.isScriptStatus(up.resp.StatusCode)
 	bodyless := !bodyAllowed(up.resp.StatusCode) || p.repeater.request.Method == http.MethodHead
 	switch {
-	case chosen && bodyless:
-	case chosen, p.differs():
+	case statusChanged && bodyless:
+	case statusChanged, p.mayDifferFromWhole():
 		data, err := up.decodeBody(p.f, nil)
 		if err != nil {
 			return err
@@ -208,60 +209,60 @@ func (p *partial) settle() error {
 }
 
 // end records that the hook has returned. p may be nil.
-func (p *partial) end() {
+func (p *partialResponse) end() {
 	if p == nil {
 		return
 	}
 	p.ended = true
-	if p.up.wrote { // so that a slow client does not keep both bodies in memory
+	if p.up.replaced { // so that a slow client does not keep both bodies in memory
 		p.whole = nil
 		p.up.decoded = nil
 	}
 }
 
-// differs reports whether the hook has read and accepted a response of which the first may not be a part.
-func (p *partial) differs() bool {
+// mayDifferFromWhole reports whether the hook has read and accepted a response of which the first may not be a part.
+func (p *partialResponse) mayDifferFromWhole() bool {
 	up := p.up
 	switch {
-	case p.whole == nil || !up.plain:
+	case p.whole == nil || !up.isDecoded:
 		return false
 	case !p.ranged:
-		return !p.opaque && p.whole.status != p.sent.StatusCode
+		return !p.opaque && p.whole.status != p.first.StatusCode
 	}
-	has := func(body []byte) bool {
+	containsRange := func(body []byte) bool {
 		return p.offset >= 0 && p.offset <= int64(len(body)) && bytes.HasPrefix(body[p.offset:], up.load.raw)
 	}
-	return !has(p.whole.body.data) && !has(up.decoded) // many servers compress only whole bodies
+	return !containsRange(p.whole.body.data) && !containsRange(up.decoded) // many servers compress only whole bodies
 }
 
 // restore undoes mask and adopt.
-func (p *partial) restore() {
+func (p *partialResponse) restore() {
 	resp, h := p.up.resp, p.up.resp.Header
-	resp.StatusCode = p.sent.StatusCode
-	resp.Status = p.sent.Status
-	resp.ContentLength = p.sent.ContentLength
+	resp.StatusCode = p.first.StatusCode
+	resp.Status = p.first.Status
+	resp.ContentLength = p.first.ContentLength
 	p.up.status = resp.StatusCode
 	for name, values := range p.adopted {
 		if !p.edited[name] && slices.Equal(h[name], values) {
 			delete(h, name)
 		}
 	}
-	failed := p.opaque && resp.StatusCode >= http.StatusBadRequest
-	multipart := p.ranged && p.sent.Header["Content-Range"] == nil
+	isErrorPage := p.opaque && resp.StatusCode >= http.StatusBadRequest
+	multipart := p.ranged && p.first.Header["Content-Range"] == nil
 	// The hook's Content-Type is meant for the content, and not for an error page or a multipart envelope.
-	notContent := failed || multipart
-	replaced := p.described || p.whole != nil
+	notContent := isErrorPage || multipart
+	headersAdopted := p.headersRequested || p.whole != nil
 	for _, name := range contentHeaders {
-		if notContent || (replaced && !p.edited[name]) {
-			copyField(h, p.sent.Header, name)
+		if notContent || (headersAdopted && !p.edited[name]) {
+			copyField(h, p.first.Header, name)
 		}
 	}
-	copyField(h, p.sent.Header, "Content-Range")
-	if failed {
+	copyField(h, p.first.Header, "Content-Range")
+	if isErrorPage {
 		// With the lifetime that the hook has given to a 200, caches would serve the error to other requests.
 		for name, values := range h {
 			if allowsCaching(name, values) {
-				copyField(h, p.sent.Header, name)
+				copyField(h, p.first.Header, name)
 			}
 		}
 	}

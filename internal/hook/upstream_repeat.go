@@ -39,28 +39,28 @@ func (rp *Repeater) Opaque(status int, h http.Header) bool {
 	}
 	switch status {
 	case http.StatusNotModified, http.StatusPreconditionFailed, http.StatusRequestedRangeNotSatisfiable:
-		return rp.safe()
+		return rp.canRepeat()
 	}
 	return rp.isRange(status, h) && (h.Get("Content-Type") == "" || h["Content-Range"] == nil)
 }
 
-// safe reports whether the request can be sent again.
-func (rp *Repeater) safe() bool {
+// canRepeat reports whether the request can be sent again.
+func (rp *Repeater) canRepeat() bool {
 	r := rp.request
 	bodyless := r.ContentLength == 0 || (r.ContentLength < 0 && r.ProtoMajor == 3) // HTTP/3 does not tell in advance
 	return bodyless && (r.Method == http.MethodGet || r.Method == http.MethodHead)
 }
 
-// repeated is the response to a repeated request.
-type repeated struct {
+// repeatedResponse is the response to a repeated request.
+type repeatedResponse struct {
 	status int
 	header http.Header
 	body   limitedBuffer
 }
 
 // send repeats the request with a method, while the hook waits. It keeps up to limit bytes of the body.
-func (rp *Repeater) send(vm *js.VM, method string, limit int64) (_ *repeated, err error) {
-	if !rp.safe() {
+func (rp *Repeater) send(vm *js.VM, method string, limit int64) (_ *repeatedResponse, err error) {
+	if !rp.canRepeat() {
 		return nil, errors.New("only GET and HEAD without a body can be repeated")
 	}
 	// The request needs the values of its own context, and ends when the hook times out.
@@ -72,7 +72,7 @@ func (rp *Repeater) send(vm *js.VM, method string, limit int64) (_ *repeated, er
 	for _, name := range httpmsg.PartialHeaders {
 		delete(r.Header, name)
 	}
-	res := &repeated{body: limitedBuffer{limit: limit, budget: vm.Bodies()}}
+	res := &repeatedResponse{body: limitedBuffer{limit: limit, budget: vm.Bodies()}}
 	w := &httpwriter.Recorder{Discard: httpwriter.Discard{}, Body: &res.body}
 	vm.Blocking(func() { err = rp.serve(w, r) })
 	if err = errors.Join(err, ctx.Err()); err != nil && !res.body.exceeded {

@@ -15,19 +15,19 @@ var bodyHeaderNames = [...]string{
 // bodyHeaders holds the original values of the headers that describe a response body.
 type bodyHeaders struct {
 	length []string
-	about  [len(bodyHeaderNames)][]string
+	values [len(bodyHeaderNames)][]string
 }
 
 func bodyHeadersOf(h http.Header) bodyHeaders {
-	facts := bodyHeaders{length: h["Content-Length"]}
+	original := bodyHeaders{length: h["Content-Length"]}
 	for i, name := range bodyHeaderNames {
-		facts.about[i] = h[name]
+		original.values[i] = h[name]
 	}
-	return facts
+	return original
 }
 
-// keepLength restores the original Content-Length, in case a script changed the header without replacing the body.
-func (b *bodyHeaders) keepLength(h http.Header) {
+// restoreLength restores the original Content-Length, in case a script changed the header without replacing the body.
+func (b *bodyHeaders) restoreLength(h http.Header) {
 	if b.length == nil {
 		delete(h, "Content-Length")
 	} else {
@@ -38,7 +38,7 @@ func (b *bodyHeaders) keepLength(h http.Header) {
 // dropStale removes the headers that describe the original body, except those that a script has changed.
 func (b *bodyHeaders) dropStale(h http.Header) {
 	for i, name := range bodyHeaderNames {
-		if said := b.about[i]; len(said) > 0 && slices.Equal(said, h[name]) {
+		if original := b.values[i]; len(original) > 0 && slices.Equal(original, h[name]) {
 			delete(h, name)
 		}
 	}

@@ -52,7 +52,7 @@ type statusReads struct {
 	warn     func() // about the first of those reads
 }
 
-func (s *statusReads) read(vm *js.VM) {
+func (s *statusReads) noteRead(vm *js.VM) {
 	s.uncalled++
 	if s.uncalled == 1 {
 		s.warn = js.Warning(
@@ -61,18 +61,18 @@ func (s *statusReads) read(vm *js.VM) {
 	}
 }
 
-func (s *statusReads) called() { s.uncalled = max(s.uncalled-1, 0) }
+func (s *statusReads) noteCall() { s.uncalled = max(s.uncalled-1, 0) }
 
-// checkHabits warns about the parts of a responseModifier that had no effect. v is what it returned.
-func (up *upstream) checkHabits(f *frame, v goja.Value) {
+// warnOfMistakes warns about the parts of a responseModifier that had no effect. v is what it returned.
+func (up *upstreamResponse) warnOfMistakes(f *frame, v goja.Value) {
 	if up.statusReads.uncalled > 0 {
 		up.statusReads.warn()
 	}
 	// An arrow function also returns the value of an assignment, of a chained call, or of a condition.
 	obj, _ := v.(*goja.Object)
 	meantAsBody := (obj != nil && obj != f.upstreamObj) || (goja.IsString(v) && v.ToBoolean())
-	meantAsStatus := goja.IsNumber(v) && v.ToBoolean() && !up.chosen(up.resp.StatusCode)
-	if !up.wrote && (meantAsBody || meantAsStatus) {
+	meantAsStatus := goja.IsNumber(v) && v.ToBoolean() && !up.isScriptStatus(up.resp.StatusCode)
+	if !up.replaced && (meantAsBody || meantAsStatus) {
 		js.WarnOnce(f.vm, "responseModifier returned a value that is not a Response, so the upstream's response "+
 			"was sent: call upstream.writeJson(…) or upstream.writeBody(…), or return a Response")
 	}
