@@ -51,8 +51,14 @@ type bodyLoad struct {
 
 func newUpstream(resp *http.Response, limit int64, types BodyTypes) *upstreamResponse {
 	return &upstreamResponse{
-		resp: resp, src: resp.Body, limit: limit, types: types, contentType: resp.Header.Get("Content-Type"),
-		status: resp.StatusCode, originalHeaders: bodyHeadersOf(resp.Header), encoding: resp.Header["Content-Encoding"],
+		resp:            resp,
+		src:             resp.Body,
+		limit:           limit,
+		types:           types,
+		contentType:     resp.Header.Get("Content-Type"),
+		status:          resp.StatusCode,
+		originalHeaders: bodyHeadersOf(resp.Header),
+		encoding:        resp.Header["Content-Encoding"],
 	}
 }
 
@@ -143,7 +149,8 @@ func (up *upstreamResponse) read(f *frame, convert func([]byte) (goja.Value, err
 		data, err := up.content(f)
 		if err == nil {
 			var v goja.Value
-			if v, err = convert(data); err == nil {
+			v, err = convert(data)
+			if err == nil {
 				resolve(v)
 				return
 			}
@@ -233,7 +240,8 @@ func (up *upstreamResponse) decodeBody(f *frame, raw []byte) (_ []byte, err erro
 		return up.decoded, nil
 	}
 	if up.partial != nil {
-		if raw, err = up.partial.wholeBody(raw); err != nil {
+		raw, err = up.partial.wholeBody(raw)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -289,8 +297,8 @@ func (up *upstreamResponse) finish() {
 		}
 		up.originalHeaders.dropStale(resp.Header)
 		setLength(resp.Header, resp.ContentLength)
-		if partial := http.StatusPartialContent; up.status == partial && resp.StatusCode == partial &&
-			resp.Header["Content-Range"] == nil {
+		stillPartial := up.status == http.StatusPartialContent && resp.StatusCode == http.StatusPartialContent
+		if stillPartial && resp.Header["Content-Range"] == nil {
 			up.setStatus(http.StatusOK) // the script's body is complete, so 206 no longer applies
 		}
 	} else {

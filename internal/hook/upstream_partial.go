@@ -53,8 +53,16 @@ func newPartial(f *frame, up *upstreamResponse, repeater *Repeater) *partialResp
 		return nil
 	}
 	p := &partialResponse{
-		f: f, up: up, repeater: repeater, first: *up.resp, ranged: ranged, opaque: opaque, offset: -1, size: -1,
-		edited: map[string]bool{}, adopted: http.Header{},
+		f:        f,
+		up:       up,
+		repeater: repeater,
+		first:    *up.resp,
+		ranged:   ranged,
+		opaque:   opaque,
+		offset:   -1,
+		size:     -1,
+		edited:   map[string]bool{},
+		adopted:  http.Header{},
 	}
 	p.first.Header = h.Clone()
 	if ranged {
@@ -142,9 +150,12 @@ func (p *partialResponse) fetchWhole() {
 
 // adoptHeaders shows the hook the headers of the whole response, without undoing its changes.
 func (p *partialResponse) adoptHeaders(whole http.Header) {
-	up, h := p.up, p.up.resp.Header
+	up := p.up
+	h := up.resp.Header
 	p.size = httpmsg.ContentLength(whole)
-	up.resp.ContentLength, up.contentType, up.encoding = p.size, whole.Get("Content-Type"), whole["Content-Encoding"]
+	up.resp.ContentLength = p.size
+	up.contentType = whole.Get("Content-Type")
+	up.encoding = whole["Content-Encoding"]
 	for _, name := range contentHeaders {
 		if !p.edited[name] {
 			copyField(h, whole, name)
@@ -153,7 +164,8 @@ func (p *partialResponse) adoptHeaders(whole http.Header) {
 	for name, values := range whole {
 		perHop := name == "Via" || slices.Contains(Framing[:], name)
 		if h[name] == nil && !p.edited[name] && !perHop {
-			h[name], p.adopted[name] = values, values
+			h[name] = values
+			p.adopted[name] = values
 		}
 	}
 	for i, name := range bodyHeaderNames {
@@ -237,7 +249,8 @@ func (p *partialResponse) mayDifferFromWhole() bool {
 
 // restore undoes mask and adopt.
 func (p *partialResponse) restore() {
-	resp, h := p.up.resp, p.up.resp.Header
+	resp := p.up.resp
+	h := resp.Header
 	resp.StatusCode = p.first.StatusCode
 	resp.Status = p.first.Status
 	resp.ContentLength = p.first.ContentLength

@@ -68,14 +68,17 @@ func (rp *Repeater) send(vm *js.VM, method string, limit int64) (_ *repeatedResp
 	defer cancel()
 	defer context.AfterFunc(vm.Context(), cancel)()
 	r := rp.request.Clone(ctx)
-	r.Method, r.Body, r.ContentLength = method, http.NoBody, 0
+	r.Method = method
+	r.Body = http.NoBody
+	r.ContentLength = 0
 	for _, name := range httpmsg.PartialHeaders {
 		delete(r.Header, name)
 	}
 	res := &repeatedResponse{body: limitedBuffer{limit: limit, budget: vm.Bodies()}}
 	w := &httpwriter.Recorder{Discard: httpwriter.Discard{}, Body: &res.body}
 	vm.Blocking(func() { err = rp.serve(w, r) })
-	if err = errors.Join(err, ctx.Err()); err != nil && !res.body.exceeded {
+	err = errors.Join(err, ctx.Err())
+	if err != nil && !res.body.exceeded {
 		return nil, err
 	}
 	w.Flush()

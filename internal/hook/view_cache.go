@@ -46,14 +46,16 @@ func cacheOf(vm *js.VM) *vmCache {
 func newVMCache(vm *js.VM) *vmCache {
 	rt := vm.Runtime()
 	return &vmCache{
-		vm: vm, rt: rt, leftovers: js.Leftovers(vm),
-		ctx:      members{Table: ctxMethods},
-		request:  members{Table: requestMethods},
-		response: members{Table: responseMethods},
-		upstream: members{Table: upstreamMethods},
-		query:    members{Table: queryMethods},
-		record:   members{Table: recordMethods},
-		empty:    rt.ToValue(""),
+		vm:        vm,
+		rt:        rt,
+		leftovers: js.Leftovers(vm),
+		ctx:       members{Table: ctxMethods},
+		request:   members{Table: requestMethods},
+		response:  members{Table: responseMethods},
+		upstream:  members{Table: upstreamMethods},
+		query:     members{Table: queryMethods},
+		record:    members{Table: recordMethods},
+		empty:     rt.ToValue(""),
 	}
 }
 
