@@ -41,6 +41,7 @@ func (v *upstreamView) Get(key string) goja.Value {
 	up := f.mustUpstream()
 	resp := up.resp
 	c := f.cache
+
 	switch key {
 	case "headers":
 		if f.upstreamHeaders == nil {
@@ -58,6 +59,7 @@ func (v *upstreamView) Get(key string) goja.Value {
 		if f.vm.Program().StandardObjects() {
 			return c.rt.ToValue(resp.StatusCode)
 		}
+		// Without standard objects, status is the method that is returned below.
 		up.statusReads.noteRead(f.vm)
 	case "url", "redirected":
 		js.WarnOnce(f.vm, "upstream has no url or redirected: read ctx.request().url, or the header Location")
@@ -88,6 +90,7 @@ func (v *upstreamView) Set(key string, val goja.Value) bool {
 	f := (*frame)(v)
 	f.Check()
 	up := f.mustUpstream()
+
 	switch {
 	case key == "statusCode":
 		up.setStatus(f.statusArg("upstream.statusCode", val))

@@ -26,18 +26,18 @@ type upstreamResponse struct {
 	limit           int64
 
 	types       BodyTypes
-	contentType string           // of the whole body, or "" if it is unknown
+	contentType string           // the type of the whole body, or "" if it is unknown
 	partial     *partialResponse // nil if the response is whole
 
 	load      *bodyLoad    // the result of reading src; nil until a script needs the body
 	waiters   []func()     // called on the VM's event loop once the body is loaded
 	deliver   func(func()) // resumes the hook that is waiting for Deliver
 	decoded   []byte
-	isDecoded bool // whether the decoded field is valid
+	isDecoded bool // decoded is valid
 
 	written  []byte        // the script's replacement body
 	stream   io.ReadCloser // the body of a returned Response, if it can be read without the VM
-	replaced bool
+	replaced bool          // the script has replaced the body
 
 	statusReads statusReads
 }
@@ -79,11 +79,12 @@ func (up *upstreamResponse) isScriptStatus(status int) bool { return status != u
 type arrivalReporter interface{ Arrived() bool }
 
 // tryLoad reports whether up.content can be called without waiting for the body. If the whole body has arrived but has
-// not been read yet, loaded reads it.
+// not been read yet, it reads it.
 func (up *upstreamResponse) tryLoad() bool {
 	if up.replaced || !bodyAllowed(up.status) {
 		return true
 	}
+
 	if up.load == nil {
 		body, ok := up.src.(arrivalReporter)
 		if !ok || !body.Arrived() {
@@ -93,6 +94,7 @@ func (up *upstreamResponse) tryLoad() bool {
 		l.read(up.src, up.resp.ContentLength, up.limit)
 		up.load = l
 	}
+
 	select {
 	case <-up.load.done:
 		return true
@@ -101,8 +103,7 @@ func (up *upstreamResponse) tryLoad() bool {
 	}
 }
 
-// startLoad reads the body into up.load on a new goroutine, which then calls finished. Call start only if up.load is
-// nil.
+// startLoad reads the body into up.load on a new goroutine, which then calls finished. Call it only if up.load is nil.
 func (up *upstreamResponse) startLoad(f *frame, finished func()) {
 	l := &bodyLoad{done: make(chan struct{})}
 	up.load = l
@@ -120,11 +121,13 @@ func (l *bodyLoad) read(src io.Reader, size, limit int64) {
 	close(l.done)
 }
 
-// beforeRead prepares for a script that reads the body. It throws if the module has declared other types.
+// beforeRead prepares for a script that reads the body. It throws if the module's export `bodies` does not cover the
+// response's type.
 func (up *upstreamResponse) beforeRead(f *frame) {
 	if up.replaced {
 		return
 	}
+
 	if up.types.Declared != nil {
 		up.partial.fetchHeaders()
 	}
@@ -136,6 +139,7 @@ func (up *upstreamResponse) beforeRead(f *frame) {
 		f.vm.Must(err.Set("code", "ERR_UNDECLARED_BODY")) // HTMLRewriter tests for it
 		panic(err)
 	}
+
 	if up.partial != nil {
 		up.partial.mask()
 	}
@@ -145,6 +149,7 @@ func (up *upstreamResponse) beforeRead(f *frame) {
 func (up *upstreamResponse) read(f *frame, convert func([]byte) (goja.Value, error)) goja.Value {
 	up.beforeRead(f)
 	promise, resolve, reject := f.vm.NewPromise()
+
 	complete := func() {
 		data, err := up.content(f)
 		if err == nil {
@@ -157,17 +162,20 @@ func (up *upstreamResponse) read(f *frame, convert func([]byte) (goja.Value, err
 		}
 		reject(f.vm.Error(err))
 	}
+
 	if up.tryLoad() {
 		complete()
 		return promise
 	}
+
 	up.waiters = append(up.waiters, complete)
 	if up.load != nil && len(up.waiters) > 1 {
 		return promise // an earlier call has already arranged to wake all waiters
 	}
+
 	settle := f.vm.Pending()
 	switch {
-	case up.src == nil:
+	case up.src == nil: // the body will come through ResponseRun.Deliver
 		up.load = &bodyLoad{done: make(chan struct{})}
 		up.deliver = settle
 	case up.load == nil:
@@ -202,6 +210,7 @@ func (up *upstreamResponse) readNow(f *frame) []byte {
 		if up.load == nil {
 			up.startLoad(f, func() {})
 		}
+
 		ctx := f.vm.Context()
 		f.vm.Blocking(func() {
 			select {
@@ -213,6 +222,7 @@ func (up *upstreamResponse) readNow(f *frame) []byte {
 			f.vm.Throw(fmt.Errorf("read the upstream's body: %w", context.Cause(ctx)))
 		}
 	}
+
 	data, err := up.content(f)
 	f.vm.Must(err)
 	return data
@@ -234,17 +244,19 @@ func (up *upstreamResponse) content(f *frame) ([]byte, error) {
 	return up.decodeBody(f, up.load.raw)
 }
 
-// decodeBody returns the upstream's whole body, decoded. raw is the body of its response, which may be partial.
+// decodeBody returns the upstream's whole body, decoded. raw is the body of its first response, which may be partial.
 func (up *upstreamResponse) decodeBody(f *frame, raw []byte) (_ []byte, err error) {
 	if up.isDecoded {
 		return up.decoded, nil
 	}
+
 	if up.partial != nil {
 		raw, err = up.partial.wholeBody(raw)
 		if err != nil {
 			return nil, err
 		}
 	}
+
 	data, err := f.decodeResponse(raw, up.encoding, up.limit)
 	switch {
 	case errors.Is(err, errLimit):
@@ -252,6 +264,7 @@ func (up *upstreamResponse) decodeBody(f *frame, raw []byte) (_ []byte, err erro
 	case err != nil:
 		return nil, &brokenBodyError{err}
 	}
+
 	up.decoded = data
 	up.isDecoded = true
 	return data, nil
@@ -273,6 +286,7 @@ func (up *upstreamResponse) replace(data []byte) {
 		up.load.raw = nil
 		up.decoded = nil
 	}
+
 	resp.ContentLength = int64(len(data))
 	resp.TransferEncoding = nil
 	resp.Uncompressed = false
@@ -289,12 +303,14 @@ func (up *upstreamResponse) finish() {
 	if !bodyAllowed(up.status) && !bodyAllowed(resp.StatusCode) {
 		up.replaced = false // there is no body to replace
 	}
+
 	if up.replaced {
 		if isHead && up.load != nil && up.partial == nil {
 			// The script read the empty body of a HEAD response, so its replacement may differ in length from the one
 			// that it would produce for a GET. Omit Content-Length rather than send a wrong value.
 			resp.ContentLength = -1
 		}
+
 		up.originalHeaders.dropStale(resp.Header)
 		setLength(resp.Header, resp.ContentLength)
 		stillPartial := up.status == http.StatusPartialContent && resp.StatusCode == http.StatusPartialContent
@@ -304,10 +320,12 @@ func (up *upstreamResponse) finish() {
 	} else {
 		up.originalHeaders.restoreLength(resp.Header)
 	}
+
 	bodyless := !bodyAllowed(resp.StatusCode)
 	switch {
-	case resp.StatusCode == http.StatusSwitchingProtocols && up.status == resp.StatusCode:
+	case resp.StatusCode == http.StatusSwitchingProtocols && up.status == resp.StatusCode: // the upgraded connection stays the body
 	case bodyless && bodyAllowed(up.status), up.status == http.StatusSwitchingProtocols && !up.replaced:
+		// The script has changed the status, so the original body no longer fits.
 		up.closeOriginal()
 		resp.Body = http.NoBody
 		resp.ContentLength = 0
@@ -326,9 +344,9 @@ func (up *upstreamResponse) finish() {
 		default:
 			resp.Body = io.NopCloser(bytes.NewReader(up.written))
 		}
-	case up.load != nil && up.src != nil:
+	case up.load != nil && up.src != nil: // the script has read the body, or is still reading it
 		resp.Body = &loadedBody{load: up.load, src: up.src}
-	case up.load != nil:
+	case up.load != nil: // the body came through ResponseRun.Deliver
 		resp.Body = io.NopCloser(bytes.NewReader(up.load.raw))
 	}
 }

@@ -26,6 +26,7 @@ func ParseBodyTypes(export []byte) (BodyTypes, error) {
 	if err := json.Unmarshal(export, &patterns); err != nil || patterns == nil {
 		return BodyTypes{}, errors.New("it is not an array of strings")
 	}
+
 	for i, pattern := range patterns {
 		if !mediaPattern.MatchString(pattern) {
 			return BodyTypes{}, fmt.Errorf("%q is not a media type without parameters", pattern)
@@ -43,6 +44,7 @@ func (b BodyTypes) allows(contentType string) bool {
 	if b.Declared == nil || contentType == "" {
 		return !b.None()
 	}
+
 	name := mediaType(contentType)
 	return slices.ContainsFunc(b.Declared, func(pattern string) bool {
 		matched, _ := path.Match(pattern, name) // ParseBodyTypes has checked the pattern

@@ -23,35 +23,37 @@ type partialResponse struct {
 	up       *upstreamResponse
 	repeater *Repeater
 
-	first  http.Response // as it came, with a copy of the header
-	ranged bool          // it has content, which is unsafe to send if the hook could not check it
+	first  http.Response // the upstream's first response as it came, with a copy of the header
+	ranged bool          // first has content, which is unsafe to send if the hook could not check it
 	opaque bool          // see [Repeater.Opaque]
-	offset int64         // of a single range, or -1
-	size   int64         // of the whole body, or -1
+	offset int64         // the start of a single range, or -1
+	size   int64         // the size of the whole body, or -1
 
 	masked           bool              // the hook sees the whole response
-	headersRequested bool              // the headers that it lacks have been requested
+	headersRequested bool              // the headers that first lacks have been requested
 	edited           map[string]bool   // the headers that the hook has set or deleted
 	adopted          http.Header       // the headers taken from repeated requests
 	whole            *repeatedResponse // the response to the repeated GET, or nil
-	err              error             // why that has failed
+	err              error             // why the repeated GET has failed
 	ended            bool              // the hook has returned, so the request can no longer be repeated
 }
 
 // contentHeaders differ between a partial response and the whole one, even if both have them.
 var contentHeaders = []string{"Content-Type", "Content-Length", "Content-Encoding", "Content-Range"}
 
-// newPartial returns nil if the response is whole. rp may be nil.
+// newPartial returns nil if the response is whole. repeater may be nil.
 func newPartial(f *frame, up *upstreamResponse, repeater *Repeater) *partialResponse {
 	if repeater == nil {
 		return nil
 	}
+
 	h := up.resp.Header
 	ranged := repeater.isRange(up.status, h)
 	opaque := repeater.Opaque(up.status, h)
 	if !ranged && !opaque && repeater.request.Method != http.MethodHead {
 		return nil
 	}
+
 	p := &partialResponse{
 		f:        f,
 		up:       up,
@@ -65,12 +67,15 @@ func newPartial(f *frame, up *upstreamResponse, repeater *Repeater) *partialResp
 		adopted:  http.Header{},
 	}
 	p.first.Header = h.Clone()
+
 	if ranged {
 		var last int64
-		_, _ = fmt.Sscanf(h.Get("Content-Range"), "bytes %d-%d/%d", &p.offset, &last, &p.size) // the rest is unknown
+		// Values that cannot be parsed stay at -1.
+		_, _ = fmt.Sscanf(h.Get("Content-Range"), "bytes %d-%d/%d", &p.offset, &last, &p.size)
 	} else if !opaque {
 		p.size = up.resp.ContentLength
 	}
+
 	if opaque {
 		up.contentType = ""
 	}
@@ -108,7 +113,7 @@ func (p *partialResponse) BeforeWrite(name string) { p.edited[name] = true }
 // BeforeRead implements headers.Watcher.
 func (p *partialResponse) BeforeRead() { p.fetchHeaders() }
 
-// fetchHeaders gets the headers that an opaque response lacks. p may be nil.
+// fetchHeaders repeats the request to get the headers that an opaque response lacks, at most once. p may be nil.
 func (p *partialResponse) fetchHeaders() {
 	if p == nil || !p.masked || !p.opaque {
 		return
@@ -116,6 +121,7 @@ func (p *partialResponse) fetchHeaders() {
 	if p.headersRequested || p.ended || p.up.replaced {
 		return
 	}
+
 	p.headersRequested = true
 	res, err := p.repeater.send(p.f.vm, http.MethodHead, p.up.limit)
 	if err == nil && res.status == http.StatusOK && res.header.Get("Content-Type") != "" {
@@ -134,6 +140,7 @@ func (p *partialResponse) fetchWhole() {
 		p.err = repeatError(errors.New("the hook has ended"))
 		return
 	}
+
 	res, err := p.repeater.send(p.f.vm, http.MethodGet, p.up.limit)
 	switch {
 	case err != nil:
@@ -156,11 +163,13 @@ func (p *partialResponse) adoptHeaders(whole http.Header) {
 	up.resp.ContentLength = p.size
 	up.contentType = whole.Get("Content-Type")
 	up.encoding = whole["Content-Encoding"]
+
 	for _, name := range contentHeaders {
 		if !p.edited[name] {
 			copyField(h, whole, name)
 		}
 	}
+
 	for name, values := range whole {
 		perHop := name == "Via" || slices.Contains(Framing[:], name)
 		if h[name] == nil && !p.edited[name] && !perHop {
@@ -168,6 +177,7 @@ func (p *partialResponse) adoptHeaders(whole http.Header) {
 			p.adopted[name] = values
 		}
 	}
+
 	for i, name := range bodyHeaderNames {
 		if up.originalHeaders.values[i] == nil {
 			up.originalHeaders.values[i] = whole[name]
@@ -175,14 +185,15 @@ func (p *partialResponse) adoptHeaders(whole http.Header) {
 	}
 }
 
-// wholeBody returns the whole body, still encoded. got is what the first response had of it.
+// wholeBody returns the whole body, still encoded. firstBody is the part that the first response had.
 func (p *partialResponse) wholeBody(firstBody []byte) ([]byte, error) {
-	if p.offset == 0 && !p.opaque && int64(len(firstBody)) == p.size {
+	if p.offset == 0 && !p.opaque && int64(len(firstBody)) == p.size { // the range covers everything
 		return firstBody, nil
 	}
 	if limit := p.up.limit; limit > 0 && p.size > limit {
 		return nil, tooLarge("upstream", limit)
 	}
+
 	p.fetchWhole()
 	switch {
 	case p.err != nil:
@@ -193,15 +204,17 @@ func (p *partialResponse) wholeBody(firstBody []byte) ([]byte, error) {
 	return p.whole.body.data, nil
 }
 
-// decideResponse decides what the client gets, after the hook has returned.
+// decideResponse decides whether the client gets the whole body or the first response, after the hook has returned.
 func (p *partialResponse) decideResponse() error {
 	up := p.up
 	if !p.masked || up.replaced {
 		return nil
 	}
+
 	if len(up.waiters) > 0 && up.src != nil { // ctx.waitUntil work reads the body, and gets any error then
 		_, _ = p.wholeBody(nil)
 	}
+
 	statusChanged := up.isScriptStatus(up.resp.StatusCode)
 	bodyless := !bodyAllowed(up.resp.StatusCode) || p.repeater.request.Method == http.MethodHead
 	switch {
@@ -232,7 +245,8 @@ func (p *partialResponse) end() {
 	}
 }
 
-// mayDifferFromWhole reports whether the hook has read and accepted a response of which the first may not be a part.
+// mayDifferFromWhole reports whether the hook has read and accepted a whole response that the first response may not be
+// a part of.
 func (p *partialResponse) mayDifferFromWhole() bool {
 	up := p.up
 	switch {
@@ -241,13 +255,14 @@ func (p *partialResponse) mayDifferFromWhole() bool {
 	case !p.ranged:
 		return !p.opaque && p.whole.status != p.first.StatusCode
 	}
+
 	containsRange := func(body []byte) bool {
 		return p.offset >= 0 && p.offset <= int64(len(body)) && bytes.HasPrefix(body[p.offset:], up.load.raw)
 	}
 	return !containsRange(p.whole.body.data) && !containsRange(up.decoded) // many servers compress only whole bodies
 }
 
-// restore undoes mask and adopt.
+// restore undoes mask and adoptHeaders.
 func (p *partialResponse) restore() {
 	resp := p.up.resp
 	h := resp.Header
@@ -255,11 +270,13 @@ func (p *partialResponse) restore() {
 	resp.Status = p.first.Status
 	resp.ContentLength = p.first.ContentLength
 	p.up.status = resp.StatusCode
+
 	for name, values := range p.adopted {
 		if !p.edited[name] && slices.Equal(h[name], values) {
 			delete(h, name)
 		}
 	}
+
 	isErrorPage := p.opaque && resp.StatusCode >= http.StatusBadRequest
 	multipart := p.ranged && p.first.Header["Content-Range"] == nil
 	// The hook's Content-Type is meant for the content, and not for an error page or a multipart envelope.
@@ -270,6 +287,7 @@ func (p *partialResponse) restore() {
 			copyField(h, p.first.Header, name)
 		}
 	}
+
 	copyField(h, p.first.Header, "Content-Range")
 	if isErrorPage {
 		// With the lifetime that the hook has given to a 200, caches would serve the error to other requests.
@@ -286,6 +304,7 @@ func allowsCaching(name string, values []string) bool {
 	if !strings.HasSuffix(name, "Cache-Control") && name != "Surrogate-Control" {
 		return strings.HasSuffix(name, "Expires")
 	}
+
 	value := strings.ToLower(strings.Join(values, ","))
 	has := func(directive string) bool { return strings.Contains(value, directive) }
 	return !has("no-store") && slices.ContainsFunc([]string{"max-age", "s-maxage", "public"}, has)

@@ -18,9 +18,8 @@ type Repeater struct {
 	omit    []string
 }
 
-// NewRepeater returns a Repeater for a request that [httpmsg.AsksPart]. Call it before next gets r, which it may
-// modify.
-// omit names the response headers that earlier hooks have overridden.
+// NewRepeater returns a Repeater for a request for which [httpmsg.AsksPart] is true. Call it before next gets r, which
+// it may modify. omit names the response headers that earlier hooks have overridden.
 func NewRepeater(r *http.Request, next func(http.ResponseWriter, *http.Request) error, omit []string) *Repeater {
 	return &Repeater{request: r.Clone(r.Context()), next: next, omit: omit}
 }
@@ -31,8 +30,8 @@ func (rp *Repeater) isRange(status int, h http.Header) bool {
 	return labeled && rp.request.Header["Range"] != nil
 }
 
-// Opaque reports whether the headers of a response fail to describe the whole body: they lack its type, or have that of
-// an error page or of multiple ranges. rp may be nil.
+// Opaque reports whether the headers of a response fail to describe the whole body: they lack its type, or have the
+// type of an error page or of multiple ranges. rp may be nil.
 func (rp *Repeater) Opaque(status int, h http.Header) bool {
 	if rp == nil {
 		return false
@@ -63,6 +62,7 @@ func (rp *Repeater) send(vm *js.VM, method string, limit int64) (_ *repeatedResp
 	if !rp.canRepeat() {
 		return nil, errors.New("only GET and HEAD without a body can be repeated")
 	}
+
 	// The request needs the values of its own context, and ends when the hook times out.
 	ctx, cancel := context.WithCancel(rp.request.Context())
 	defer cancel()
@@ -71,9 +71,11 @@ func (rp *Repeater) send(vm *js.VM, method string, limit int64) (_ *repeatedResp
 	r.Method = method
 	r.Body = http.NoBody
 	r.ContentLength = 0
+
 	for _, name := range httpmsg.PartialHeaders {
 		delete(r.Header, name)
 	}
+
 	res := &repeatedResponse{body: limitedBuffer{limit: limit, budget: vm.Bodies()}}
 	w := &httpwriter.Recorder{Discard: httpwriter.Discard{}, Body: &res.body}
 	vm.Blocking(func() { err = rp.serve(w, r) })
@@ -81,6 +83,7 @@ func (rp *Repeater) send(vm *js.VM, method string, limit int64) (_ *repeatedResp
 	if err != nil && !res.body.exceeded {
 		return nil, err
 	}
+
 	w.Flush()
 	res.status = w.Status
 	res.header = w.Sent
@@ -125,6 +128,7 @@ func (b *limitedBuffer) Write(p []byte) (int, error) {
 		b.exceeded = true
 		return 0, errLimit
 	}
+
 	b.budget.Add(len(p))
 	b.data = append(b.data, p...)
 	return len(p), nil

@@ -15,7 +15,7 @@ var bodyHeaderNames = [...]string{
 // bodyHeaders holds the original values of the headers that describe a response body.
 type bodyHeaders struct {
 	length []string
-	values [len(bodyHeaderNames)][]string
+	values [len(bodyHeaderNames)][]string // in the order of bodyHeaderNames
 }
 
 func bodyHeadersOf(h http.Header) bodyHeaders {

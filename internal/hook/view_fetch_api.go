@@ -12,7 +12,8 @@ import (
 // The request and the upstream response are not a Request and a Response, but scripts treat them as such. This file has
 // the methods that they share with those classes, and the warnings for what they cannot share.
 
-// fetchMethods returns table with the body methods of the Fetch API. read returns a promise of the converted body.
+// fetchMethods adds the body methods of the Fetch API (json, text and arrayBuffer) to table, and returns it. read
+// returns the converted body or a promise of it, and parse converts it for json.
 func fetchMethods(
 	table map[string]method,
 	read func(f *frame, convert func([]byte) (goja.Value, error)) goja.Value,
@@ -29,6 +30,7 @@ func fetchMethods(
 			})
 		}}
 	}
+
 	add("json", "writeJson", parse)
 	add("text", "writeBody", func(c *vmCache, data []byte) (goja.Value, error) {
 		return c.str(native.UTF8(bytes.TrimPrefix(data, []byte("\ufeff")))), nil
@@ -45,11 +47,11 @@ func isOverridable(key string) bool {
 	return key == "url" || key == "json" || key == "text" || key == "arrayBuffer"
 }
 
-// statusReads finds a script that takes the method upstream.status for a number. It reads it more often than it calls
-// it.
+// statusReads detects a script that mistakes the method upstream.status for a number. Such a script reads the property
+// more often than it calls it.
 type statusReads struct {
-	uncalled int
-	warn     func() // about the first of those reads
+	uncalled int    // reads that no call has followed
+	warn     func() // logs a warning about the first of those reads
 }
 
 func (s *statusReads) noteRead(vm *js.VM) {
@@ -68,6 +70,7 @@ func (up *upstreamResponse) warnOfMistakes(f *frame, v goja.Value) {
 	if up.statusReads.uncalled > 0 {
 		up.statusReads.warn()
 	}
+
 	// An arrow function also returns the value of an assignment, of a chained call, or of a condition.
 	obj, _ := v.(*goja.Object)
 	meantAsBody := (obj != nil && obj != f.upstreamObj) || (goja.IsString(v) && v.ToBoolean())

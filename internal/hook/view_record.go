@@ -38,11 +38,12 @@ func (r *record) Get(key string) goja.Value {
 	r.f.Check()
 	found := r.find(key)
 	if found == nil {
-		if key == "targets" && r.find("urls") == nil { // only a service has them
+		if key == "targets" && r.find("urls") == nil { // only a service has targets
 			return nil
 		}
 		return r.f.cache.record.Get(r.f.vm, r.f.cache, key)
 	}
+
 	switch v := found.value.(type) {
 	case string:
 		return r.f.cache.str(v)

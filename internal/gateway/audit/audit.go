@@ -41,7 +41,7 @@ const (
 type Endpoint struct {
 	Access    string `json:"access"`
 	Namespace string `json:"namespace"`
-	// Hosts are those of the route. Without any, it has all hosts of the namespace.
+	// Hosts are the route's hosts. Without any, it has all hosts of the namespace.
 	Hosts   []string `json:"hosts,omitempty"`
 	Methods []string `json:"methods"`
 	Path    string   `json:"path"`
@@ -50,9 +50,9 @@ type Endpoint struct {
 	Route   string  `json:"route"`
 	Service string  `json:"service,omitempty"`
 	Guards  []Guard `json:"guards"`
-	// Percent is set for a share: the part of the requests that it gets.
+	// Percent is set for a share of a split, and is the percentage of the requests that the share gets.
 	Percent *float64 `json:"percent,omitempty"`
-	// Public is the field of the route.
+	// Public is the route's field of that name.
 	Public bool `json:"public,omitempty"`
 	// Caveat says why one of the guards may not run although its condition holds, or runs too late, and which
 	// modules can serve refused requests.
