@@ -65,14 +65,14 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 				}
 
 				if !p.Differs() {
-					err := s.checkCanaries(cmd.Context(), client, p, in.Prune, tr.wanted())
+					err := s.checkCanaries(cmd.Context(), client, p, in.Prune, tr.isRequested())
 					if err != nil || tr.rehearse != 0 {
 						return err
 					}
 					return p.RecordCopies(cmd.Context(), client)
 				}
 
-				if tr.wanted() {
+				if tr.isRequested() {
 					return tr.run(s, cmd, client, p)
 				}
 

@@ -29,7 +29,7 @@ func (d *deployment) runCanary(ctx context.Context) error {
 		}
 	}
 
-	w, err := d.start(ctx, d.rehearsal.ID, d.canaryQuery())
+	w, err := d.startWhenFree(ctx, d.rehearsal.ID, d.canaryQuery())
 	if err != nil {
 		return err
 	}
@@ -39,7 +39,7 @@ func (d *deployment) runCanary(ctx context.Context) error {
 	waitCtx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	w.observe = d.watchTraffic(giveUp)
-	err = w.canary(waitCtx, d.deadline)
+	err = w.awaitCanary(waitCtx, d.deadline)
 
 	r := w.report
 	switch {

@@ -26,7 +26,7 @@ func (d *deployment) rollOut() error {
 	ctx, stop := signal.NotifyContext(d.cmd.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
-	w, err := d.start(ctx, "", url.Values{"rehearse": {d.rehearse.String()}, "rules": {strconv.Itoa(candidate.Rules2)}})
+	w, err := d.startWhenFree(ctx, "", url.Values{"rehearse": {d.rehearse.String()}, "rules": {strconv.Itoa(candidate.Rules2)}})
 	if err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func (d *deployment) rollOut() error {
 		d.notef("the new warnings will stop this deployment; the rehearsal may find more reasons")
 	}
 	d.notef("rehearsing for %s", display.Duration(d.rehearse))
-	if err := w.endOfRehearsal(ctx); err != nil {
+	if err := w.awaitFinalReport(ctx); err != nil {
 		d.overtaken = w.overtaken
 		return err
 	}
@@ -66,24 +66,25 @@ func (d *deployment) rollOut() error {
 	return d.commit("without a canary, because the changes affect no traffic")
 }
 
-// start starts a candidate as soon as no other is in the way. own is the ID of this deployment's rehearsal, or "".
-func (d *deployment) start(ctx context.Context, own string, query url.Values) (*waiter, error) {
+// startWhenFree starts a candidate as soon as no other is in the way. own is the ID of this deployment's rehearsal, or
+// "".
+func (d *deployment) startWhenFree(ctx context.Context, ownID string, query url.Values) (*waiter, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.deadline)
 	defer cancel()
 	for announced := ""; ; {
-		other, err := d.otherCandidate(ctx, own)
+		other, err := d.otherCandidate(ctx, ownID)
 		if err != nil {
 			return nil, err
 		}
-		pause := reportPause
+		pause := pollInterval
 		if other == "" {
-			w, err := d.try(query)
+			w, err := d.startCandidate(query)
 			if resource.CodeOf(err) != resource.Conflict || !strings.Contains(err.Error(), "another candidate") {
 				return w, err
 			}
 			// It has just begun, or the token may not see it. Each attempt makes the server check all changes.
 			other = "another rehearsal or canary"
-			pause = 5 * reportPause
+			pause = 5 * pollInterval
 		}
 		if other != announced {
 			announced = other
@@ -97,9 +98,9 @@ func (d *deployment) start(ctx context.Context, own string, query url.Values) (*
 	}
 }
 
-// try is not interrupted by a signal, which could leave a candidate behind.
-func (d *deployment) try(query url.Values) (*waiter, error) {
-	report, err := try(d.cmd.Context(), d.plan, d.client, query)
+// startCandidate is not interrupted by a signal, which could leave a candidate behind.
+func (d *deployment) startCandidate(query url.Values) (*waiter, error) {
+	report, err := startCandidate(d.cmd.Context(), d.plan, d.client, query)
 	if err != nil {
 		d.outcomeUnknown = query.Has("canary") && !isRefusal(err)
 		return nil, err
@@ -112,14 +113,14 @@ func (d *deployment) try(query url.Values) (*waiter, error) {
 }
 
 // otherCandidate describes an active candidate that the plan has to wait for, or returns "".
-func (d *deployment) otherCandidate(ctx context.Context, own string) (string, error) {
-	all, err := d.client.Candidates(ctx)
+func (d *deployment) otherCandidate(ctx context.Context, ownID string) (string, error) {
+	reports, err := d.client.Candidates(ctx)
 	if err != nil {
 		return "", fmt.Errorf("list the candidates: %w", err)
 	}
-	for _, r := range all {
+	for _, r := range reports {
 		switch {
-		case r.ID == own || !isActive(&r) || !mayAffect(d.plan, r.Namespace):
+		case r.ID == ownID || !isActive(&r) || !mayAffect(d.plan, r.Namespace):
 		case r.Project == d.plan.Files.Project: // earlier ones were aborted before the plan was made
 			d.overtaken = true
 			return "", fmt.Errorf("another deployment of project %s has begun meanwhile", r.Project)

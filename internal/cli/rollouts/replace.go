@@ -18,11 +18,11 @@ func (s *commands) abortCandidatesOf(ctx context.Context, client *adminclient.Cl
 	if project == "" {
 		return errors.New(`--replace needs files that declare a project, as in "project: shop"; nothing was applied`)
 	}
-	all, err := client.Candidates(ctx)
+	reports, err := client.Candidates(ctx)
 	if err != nil {
 		return fmt.Errorf("list the candidates: %w", err)
 	}
-	for _, r := range all {
+	for _, r := range reports {
 		if !isActive(&r) || r.Project != project {
 			continue
 		}
@@ -38,7 +38,7 @@ func (s *commands) abortCandidatesOf(ctx context.Context, client *adminclient.Cl
 // isActive reports whether a candidate is running, or is a rehearsal whose deploy command may still go on to a canary.
 func isActive(r *candidate.Report) bool {
 	if r.Unattended && r.State == candidate.Over && r.Ends != nil {
-		return time.Since(*r.Ends) < finalGrace+5*reportPause
+		return time.Since(*r.Ends) < finalGrace+5*pollInterval
 	}
 	return r.State == candidate.Running || r.Pending
 }

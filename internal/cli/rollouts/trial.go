@@ -29,8 +29,8 @@ type trial struct {
 	canary, maxErrors, maxUndecided, minRequests string
 	wait, conclusive                             bool
 
-	accept, by string
-	untested   []string
+	accept, canaryBy string
+	untested         []string
 }
 
 func (t *trial) register(s *commands, cmd *cobra.Command) {
@@ -77,7 +77,7 @@ func (t *trial) register(s *commands, cmd *cobra.Command) {
 		"`duration` by which the canary's median and p95 latency may exceed the baseline (default: not judged)",
 	)
 	flags.StringVar(
-		&t.by, "canary-by", "",
+		&t.canaryBy, "canary-by", "",
 		"`unit` of a canary's share: request, or address to keep each client on one version (default address)",
 	)
 	_ = cmd.RegisterFlagCompletionFunc("canary-by", cobra.FixedCompletions(
@@ -141,8 +141,8 @@ func (t *trial) register(s *commands, cmd *cobra.Command) {
 	}
 }
 
-// wanted tells whether there is to be a trial.
-func (t *trial) wanted() bool { return t.rehearse != 0 || t.canary != "" }
+// isRequested tells whether there is to be a trial.
+func (t *trial) isRequested() bool { return t.rehearse != 0 || t.canary != "" }
 
 // query returns the options for the server.
 func (t *trial) query(cmd *cobra.Command) url.Values {
@@ -163,14 +163,14 @@ func (t *trial) query(cmd *cobra.Command) url.Values {
 	return query
 }
 
-// unsupported returns a flag of a canary that an older server has ignored, or "".
-func (t *trial) unsupported(cmd *cobra.Command, r *candidate.Report) string {
+// ignoredFlag returns a flag of a canary that an older server has ignored, or "".
+func (t *trial) ignoredFlag(cmd *cobra.Command, r *candidate.Report) string {
 	switch {
 	case cmd.Flags().Changed("max-4xx") && r.Max4xx == nil:
 		return "--max-4xx"
 	case cmd.Flags().Changed("max-latency") && r.MaxLatency == 0:
 		return "--max-latency"
-	case t.by == candidate.ByRequest && r.By != t.by:
+	case t.canaryBy == candidate.ByRequest && r.By != t.canaryBy:
 		return "--canary-by"
 	case t.conclusive && !r.Conclusive:
 		return "--conclusive"
@@ -186,15 +186,15 @@ func (t *trial) run(s *commands, cmd *cobra.Command, client *adminclient.Client,
 		ctx, stop = signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 		defer stop()
 	}
-	report, err := try(cmd.Context(), p, client, t.query(cmd))
+	report, err := startCandidate(cmd.Context(), p, client, t.query(cmd))
 	if err != nil {
 		return err
 	}
 	w := &waiter{commands: s, cmd: cmd, client: client, report: report}
 	if t.canary == "" {
-		return w.rehearsal(ctx, t.accept)
+		return w.awaitRehearsal(ctx, t.accept)
 	}
-	if flag := t.unsupported(cmd, report); flag != "" {
+	if flag := t.ignoredFlag(cmd, report); flag != "" {
 		if _, err := client.Abort(cmd.Context(), report.ID); err != nil {
 			return fmt.Errorf("this server does not support %s, and the canary could not be aborted: %w", flag, err)
 		}
@@ -214,13 +214,13 @@ func (t *trial) run(s *commands, cmd *cobra.Command, client *adminclient.Client,
 		)
 	}
 	if t.wait {
-		return w.canary(ctx, t.deadline)
+		return w.awaitCanary(ctx, t.deadline)
 	}
 	return nil
 }
 
-// try starts a rehearsal or a canary of the plan.
-func try(ctx context.Context, p *plan.Plan, client *adminclient.Client, query url.Values) (*candidate.Report, error) {
+// startCandidate starts a rehearsal or a canary of the plan.
+func startCandidate(ctx context.Context, p *plan.Plan, client *adminclient.Client, query url.Values) (*candidate.Report, error) {
 	if len(p.Parts) > 1 {
 		return nil, errors.New("too many changes for one candidate: make fewer at a time")
 	}

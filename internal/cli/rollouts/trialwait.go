@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// reportPause is how often a waiting command asks for the report.
-	reportPause = time.Second
+	// pollInterval is how often a waiting command asks for the report.
+	pollInterval = time.Second
 	// finalGrace is how long the last nodes have to tell what they have seen.
 	finalGrace = 10 * time.Second
 	// maxOutage is how long a waiting command tolerates a server that does not respond, as during a restart.
@@ -42,13 +42,13 @@ type waiter struct {
 // errTooQuiet is the cause with which an observer ends the wait for a canary.
 var errTooQuiet = errors.New("the changes get too few requests to pass before the deadline")
 
-// until polls the report until done is true of it. It returns the error of ctx if that ends first.
-func (w *waiter) until(ctx context.Context, done func(*candidate.Report) bool) error {
+// pollUntil polls the report until done is true of it. It returns the error of ctx if that ends first.
+func (w *waiter) pollUntil(ctx context.Context, done func(*candidate.Report) bool) error {
 	defer w.showProgress("")
-	for heard := time.Now(); !done(w.report); {
-		w.showProgress(progress(w.report))
+	for lastResponse := time.Now(); !done(w.report); {
+		w.showProgress(progressText(w.report))
 		select {
-		case <-time.After(reportPause):
+		case <-time.After(pollInterval):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -64,8 +64,8 @@ func (w *waiter) until(ctx context.Context, done func(*candidate.Report) bool) e
 				w.Name,
 			)
 		case err == nil:
-			w.report, heard = latest, time.Now()
-		case code == resource.Unauthorized || time.Since(heard) > maxOutage:
+			w.report, lastResponse = latest, time.Now()
+		case code == resource.Unauthorized || time.Since(lastResponse) > maxOutage:
 			return err
 		}
 	}
@@ -79,7 +79,7 @@ func (w *waiter) showProgress(text string) {
 	}
 }
 
-func progress(r *candidate.Report) string {
+func progressText(r *candidate.Report) string {
 	if r.Mode == candidate.Rehearsal && r.Ends != nil {
 		return fmt.Sprintf(
 			"%s left: %d requests, %d would change", max(0, time.Until(*r.Ends)).Round(time.Second), r.Requests,
@@ -91,14 +91,14 @@ func progress(r *candidate.Report) string {
 	)
 }
 
-// endOfRehearsal waits for the final report of a rehearsal. It ends the rehearsal if ctx ends first.
-func (w *waiter) endOfRehearsal(ctx context.Context) error {
-	var over time.Time // by this clock, which may differ from the server's
-	err := w.until(ctx, func(r *candidate.Report) bool {
-		if r.State == candidate.Over && over.IsZero() {
-			over = time.Now()
+// awaitFinalReport waits for the final report of a rehearsal. It ends the rehearsal if ctx ends first.
+func (w *waiter) awaitFinalReport(ctx context.Context) error {
+	var endedAt time.Time // by this clock, which may differ from the server's
+	err := w.pollUntil(ctx, func(r *candidate.Report) bool {
+		if r.State == candidate.Over && endedAt.IsZero() {
+			endedAt = time.Now()
 		}
-		awaitsNodes := r.State == candidate.Over && len(r.Missing) > 0 && time.Since(over) <= finalGrace
+		awaitsNodes := r.State == candidate.Over && len(r.Missing) > 0 && time.Since(endedAt) <= finalGrace
 		return r.State != candidate.Running && !awaitsNodes
 	})
 	if ctx.Err() != nil {
@@ -114,9 +114,9 @@ func (w *waiter) endOfRehearsal(ctx context.Context) error {
 	return err
 }
 
-// rehearsal waits for the end of a rehearsal, and prints what it has found.
-func (w *waiter) rehearsal(ctx context.Context, accept string) error {
-	if err := w.endOfRehearsal(ctx); err != nil {
+// awaitRehearsal waits for the end of a rehearsal, and prints what it has found.
+func (w *waiter) awaitRehearsal(ctx context.Context, accept string) error {
+	if err := w.awaitFinalReport(ctx); err != nil {
 		return err
 	}
 	if err := w.printReport(w.cmd, w.report); err != nil {
@@ -144,21 +144,22 @@ func (w *waiter) rehearsal(ctx context.Context, accept string) error {
 	return nil
 }
 
-// canary waits until a canary is promoted or aborted. With a deadline, it aborts the canary if that or ctx ends first.
-func (w *waiter) canary(ctx context.Context, deadline time.Duration) error {
+// awaitCanary waits until a canary is promoted or aborted. With a deadline, it aborts the canary if that or ctx ends
+// first.
+func (w *waiter) awaitCanary(ctx context.Context, deadline time.Duration) error {
 	if deadline > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, deadline)
 		defer cancel()
 	}
 	last, waiting := w.report, false // the last report of the running canary
-	var ended time.Time
-	err := w.until(ctx, func(r *candidate.Report) bool {
+	var endedAt time.Time
+	err := w.pollUntil(ctx, func(r *candidate.Report) bool {
 		if r.State != candidate.Running {
-			if ended.IsZero() {
-				ended = time.Now()
+			if endedAt.IsZero() {
+				endedAt = time.Now()
 			}
-			return !r.Pending && (len(r.Missing) == 0 || time.Since(ended) > finalGrace)
+			return !r.Pending && (len(r.Missing) == 0 || time.Since(endedAt) > finalGrace)
 		}
 		if r.Share != last.Share {
 			w.showProgress("")
@@ -190,19 +191,19 @@ func (w *waiter) canary(ctx context.Context, deadline time.Duration) error {
 	case err != nil:
 		return err
 	}
-	return w.canaryResult(last)
+	return w.printCanaryResult(last)
 }
 
 // giveUp aborts the canary because ctx has ended. It returns nil if the canary has just ended by itself.
 func (w *waiter) giveUp(ctx context.Context) error {
-	why := "the command was interrupted"
+	reason := "the command was interrupted"
 	code := session.ExitFailure
 	switch cause := context.Cause(ctx); {
 	case errors.Is(cause, context.DeadlineExceeded):
-		why = "inconclusive: the deadline has passed"
+		reason = "inconclusive: the deadline has passed"
 		code = exitInconclusive
 	case errors.Is(cause, errTooQuiet):
-		why = "inconclusive: " + cause.Error()
+		reason = "inconclusive: " + cause.Error()
 		code = exitInconclusive
 	}
 
@@ -217,15 +218,15 @@ func (w *waiter) giveUp(ctx context.Context) error {
 		return fmt.Errorf("the canary may still be running; stop it with %s candidate abort: %w", w.Name, err)
 	}
 	w.report = r
-	r.State, r.Reason = candidate.Aborted, cmp.Or(r.Reason, strings.TrimSuffix(why+"; "+r.Waiting, "; "))
+	r.State, r.Reason = candidate.Aborted, cmp.Or(r.Reason, strings.TrimSuffix(reason+"; "+r.Waiting, "; "))
 	if err := w.printReport(w.cmd, r); err != nil {
 		return err
 	}
 	return session.Exit(code, "")
 }
 
-// canaryResult prints how a canary has ended. last is the last report from while it ran.
-func (w *waiter) canaryResult(last *candidate.Report) error {
+// printCanaryResult prints how a canary has ended. last is the last report from while it ran.
+func (w *waiter) printCanaryResult(last *candidate.Report) error {
 	r := w.report
 	if r.Began.IsZero() { // it is known only from the history
 		if len(r.Nodes) > 0 { // the server still has the counts that it has judged by

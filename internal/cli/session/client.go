@@ -53,7 +53,7 @@ func (s *Session) Connected(cmd *cobra.Command, use func(*adminclient.Client) er
 }
 
 // Client makes the client that the flags ask for.
-func (s *Session) Client(given func(flag string) bool) (*adminclient.Client, error) {
+func (s *Session) Client(isSet func(flag string) bool) (*adminclient.Client, error) {
 	if !slices.Contains(Formats, s.Flags.Output) {
 		return nil, fmt.Errorf("output must be one of %s", strings.Join(Formats, ", "))
 	}
@@ -63,13 +63,13 @@ func (s *Session) Client(given func(flag string) bool) (*adminclient.Client, err
 		Version: s.Version.Version,
 		Source:  adminclient.FromCommand,
 	}
-	if env := s.Getenv("DGATE_ADMIN_API"); env != "" && !given("admin") {
+	if env := s.Getenv("DGATE_ADMIN_API"); env != "" && !isSet("admin") {
 		options.Address = env
 	}
-	if err := s.credentials(&options, given); err != nil {
+	if err := s.setCredentials(&options, isSet); err != nil {
 		return nil, err
 	}
-	if !given("show-values") {
+	if !isSet("show-values") {
 		s.Flags.ShowValues = s.Terminal
 	}
 	options.ShowValues = s.Flags.ShowValues
@@ -88,14 +88,14 @@ func (s *Session) Trace() func(adminclient.Exchange) {
 	}
 }
 
-// credentials are those of the flags, or else of the environment.
-func (s *Session) credentials(options *adminclient.Options, given func(flag string) bool) error {
+// setCredentials are those of the flags, or else of the environment.
+func (s *Session) setCredentials(options *adminclient.Options, isSet func(flag string) bool) error {
 	auth := s.Flags.auth
 	token := s.Flags.token
 	switch {
-	case given("auth") && given("token"):
+	case isSet("auth") && isSet("token"):
 		return errors.New("either --auth or --token, not both")
-	case !given("auth") && !given("token"):
+	case !isSet("auth") && !isSet("token"):
 		auth = s.Getenv("DGATE_ADMIN_AUTH")
 		token = s.Getenv("DGATE_ADMIN_TOKEN")
 	}

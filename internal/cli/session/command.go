@@ -79,14 +79,14 @@ func NoTopic(parent *cobra.Command, word string) error {
 	for _, cmd := range parent.Commands() {
 		names = append(names, cmd.Name())
 	}
-	near := Synonyms[word]
-	if !slices.Contains(names, near) {
-		near = resource.Nearest(word, names)
+	suggestion := Synonyms[word]
+	if !slices.Contains(names, suggestion) {
+		suggestion = resource.Nearest(word, names)
 	}
 	if !IsTerminal(parent.ErrOrStderr()) { // scripts may match the released message
-		return Exit(exitNoTopic, withSuggestion("No help topic for '"+word+"'", near))
+		return Exit(exitNoTopic, withSuggestion("No help topic for '"+word+"'", suggestion))
 	}
-	return Exit(exitNoTopic, UnknownCommand(parent, word, near))
+	return Exit(exitNoTopic, UnknownCommand(parent, word, suggestion))
 }
 
 // UnknownCommand returns the message for a word that is no subcommand of parent. The suggestion may be empty.

@@ -43,28 +43,28 @@ const (
 var Formats = []string{FormatJSON, FormatYAML, FormatTable, FormatSource, FormatValue}
 
 // Register adds the flags. What the environment has is not a default, since help would show it.
-func (f *Flags) Register(set *pflag.FlagSet, getenv func(string) string) {
+func (f *Flags) Register(flags *pflag.FlagSet, getenv func(string) string) {
 	follow, _ := strconv.ParseBool(getenv("DGATE_FOLLOW_REDIRECTS"))
-	set.StringVar(
+	flags.StringVar(
 		&f.admin, "admin", adminclient.DefaultAddress,
 		"Caddy's admin `address`: a URL, or unix//path (env DGATE_ADMIN_API)",
 	)
-	set.StringVarP(
+	flags.StringVarP(
 		&f.auth, "auth", "a", "",
 		"`user:password` for the admin API; prompts if the password is omitted (env DGATE_ADMIN_AUTH)",
 	)
-	set.StringVar(&f.token, "token", "", "bearer `token` for the admin API (env DGATE_ADMIN_TOKEN)")
-	set.StringVarP(&f.Namespace, "namespace", "n", "", "`namespace` of the resource; * lists all")
-	set.StringVarP(
+	flags.StringVar(&f.token, "token", "", "bearer `token` for the admin API (env DGATE_ADMIN_TOKEN)")
+	flags.StringVarP(&f.Namespace, "namespace", "n", "", "`namespace` of the resource; * lists all")
+	flags.StringVarP(
 		&f.Output,
 		"output",
 		"o",
 		FormatJSON,
 		"output `format`: json, yaml or table; source for module get; value for a new key or token; on a terminal, lists default to table",
 	)
-	set.BoolVarP(&f.Follow, "follow", "f", follow, "follow redirects (env DGATE_FOLLOW_REDIRECTS)")
-	set.BoolVarP(&f.Verbose, "verbose", "V", false, "print a line for each request")
-	set.BoolVarP(&f.Version, "version", "v", false, "print the version")
+	flags.BoolVarP(&f.Follow, "follow", "f", follow, "follow redirects (env DGATE_FOLLOW_REDIRECTS)")
+	flags.BoolVarP(&f.Verbose, "verbose", "V", false, "print a line for each request")
+	flags.BoolVarP(&f.Version, "version", "v", false, "print the version")
 }
 
 // LoadEnv adds the variables of files to the environment.

@@ -14,7 +14,7 @@ const redrawInterval = 200 * time.Millisecond
 // StatusLine shows progress and elapsed time on the last line of a terminal. It must be cleared before anything
 // else is printed. A nil statusLine shows nothing.
 type StatusLine struct {
-	to io.Writer
+	out io.Writer
 
 	mu    sync.Mutex
 	began time.Time
@@ -28,7 +28,7 @@ func (s *Session) StatusLine() *StatusLine {
 	if s.Flags.Verbose || !IsTerminal(s.Stderr) {
 		return nil
 	}
-	return &StatusLine{to: s.Stderr}
+	return &StatusLine{out: s.Stderr}
 }
 
 // Set changes the text. It is cheap enough to call for each resource.
@@ -60,7 +60,7 @@ func (l *StatusLine) draw() {
 	if elapsed := time.Since(l.began).Truncate(time.Second); elapsed > 0 {
 		line += " (" + elapsed.String() + ")"
 	}
-	fmt.Fprintf(l.to, "\r%-*s", l.width, line)
+	fmt.Fprintf(l.out, "\r%-*s", l.width, line)
 	l.width = max(l.width, len(line))
 }
 
@@ -73,7 +73,7 @@ func (l *StatusLine) Clear() {
 	defer l.mu.Unlock()
 	if l.timer != nil {
 		l.timer.Stop()
-		fmt.Fprintf(l.to, "\r%s\r", strings.Repeat(" ", l.width))
+		fmt.Fprintf(l.out, "\r%s\r", strings.Repeat(" ", l.width))
 		l.timer = nil
 		l.width = 0
 	}

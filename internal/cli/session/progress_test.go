@@ -10,7 +10,7 @@ import (
 func TestStatusLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var screen strings.Builder
-		line := &StatusLine{to: &screen}
+		line := &StatusLine{out: &screen}
 		expect := func(want string) {
 			t.Helper()
 			line.mu.Lock()
