@@ -53,10 +53,7 @@ func (t *trial) register(s *commands, cmd *cobra.Command) {
 		"apply the changes to this `share` of traffic, such as 5%, or with --step to 5%,25%,100% in turn",
 	)
 	flags.Var(
-		(*duration.Flag)(
-			&t.step,
-		),
-		"step",
+		(*duration.Flag)(&t.step), "step",
 		"`duration` of each stage of the canary, which is promoted after the last one",
 	)
 	flags.StringVar(
@@ -97,48 +94,58 @@ func (t *trial) register(s *commands, cmd *cobra.Command) {
 		&t.conclusive, "conclusive", false,
 		"with --step, abort a canary that ends above a limit, or with one that cannot be judged",
 	)
-	cmd.PreRunE = func(*cobra.Command, []string) error {
-		ways := slices.DeleteFunc([]string{
-			"rehearse", "canary", "dry-run",
-		}, func(name string) bool { return !flags.Changed(name) })
-		if len(ways) > 1 {
-			return fmt.Errorf("--%s: choose one of them", strings.Join(ways, " and --"))
-		}
-		isImpact := t.accept == candidate.ImpactUpstream || t.accept == candidate.ImpactResponse
-		if flags.Changed("accept") && (!isImpact || !flags.Changed("rehearse")) {
-			return errors.New("--accept takes upstream or response, and needs --rehearse; nothing was applied")
-		}
-		if flags.Changed("deadline") && t.deadline <= t.step*time.Duration(1+strings.Count(t.canary, ",")) {
-			return errors.New("--deadline must be longer than all steps together; nothing was applied")
-		}
-		// An empty variable in a pipeline must not turn a test into a plain apply.
-		emptyRehearse := flags.Changed("rehearse") && t.rehearse == 0
-		emptyCanary := flags.Changed("canary") && t.canary == ""
-		if emptyRehearse || emptyCanary {
-			return fmt.Errorf("--%s needs a value such as 60s or 5%%; nothing was applied", ways[0])
-		}
-		for _, pair := range [...][2]string{
-			{"step", "canary"},
-			{"wait", "canary"},
-			{"deadline", "wait"},
-			{"conclusive", "step"},
-			{"max-4xx", "canary"},
-			{"max-latency", "canary"},
-			{"canary-by", "canary"},
-			{"accept-untested", "rehearse"},
-			{"show-bodies", "rehearse"},
-			{"min-requests", "step"},
-			{"max-undecided", "rehearse"},
-		} {
-			if flags.Changed(pair[0]) && !flags.Changed(pair[1]) {
-				return fmt.Errorf("--%s needs --%s; nothing was applied", pair[0], pair[1])
-			}
-		}
-		if flags.Changed("max-errors") && !flags.Changed("canary") {
-			s.Warn(lint.IneffectiveFlag.New("--max-errors has no effect without --canary"))
-		}
-		return nil
+
+	cmd.PreRunE = func(*cobra.Command, []string) error { return t.checkFlags(s, cmd) }
+}
+
+// checkFlags rejects flags that conflict, lack a value, or lack a flag that they depend on.
+func (t *trial) checkFlags(s *commands, cmd *cobra.Command) error {
+	flags := cmd.Flags()
+	isUnset := func(name string) bool { return !flags.Changed(name) }
+	modes := slices.DeleteFunc([]string{"rehearse", "canary", "dry-run"}, isUnset)
+	if len(modes) > 1 {
+		return fmt.Errorf("--%s: choose one of them", strings.Join(modes, " and --"))
 	}
+
+	isImpact := t.accept == candidate.ImpactUpstream || t.accept == candidate.ImpactResponse
+	if flags.Changed("accept") && (!isImpact || !flags.Changed("rehearse")) {
+		return errors.New("--accept takes upstream or response, and needs --rehearse; nothing was applied")
+	}
+	stages := 1 + strings.Count(t.canary, ",")
+	if flags.Changed("deadline") && t.deadline <= t.step*time.Duration(stages) {
+		return errors.New("--deadline must be longer than all steps together; nothing was applied")
+	}
+
+	// An empty variable in a pipeline must not turn a test into a plain apply.
+	emptyRehearse := flags.Changed("rehearse") && t.rehearse == 0
+	emptyCanary := flags.Changed("canary") && t.canary == ""
+	if emptyRehearse || emptyCanary {
+		return fmt.Errorf("--%s needs a value such as 60s or 5%%; nothing was applied", modes[0])
+	}
+
+	// The first flag of each pair needs the second.
+	for _, pair := range [...][2]string{
+		{"step", "canary"},
+		{"wait", "canary"},
+		{"deadline", "wait"},
+		{"conclusive", "step"},
+		{"max-4xx", "canary"},
+		{"max-latency", "canary"},
+		{"canary-by", "canary"},
+		{"accept-untested", "rehearse"},
+		{"show-bodies", "rehearse"},
+		{"min-requests", "step"},
+		{"max-undecided", "rehearse"},
+	} {
+		if flags.Changed(pair[0]) && !flags.Changed(pair[1]) {
+			return fmt.Errorf("--%s needs --%s; nothing was applied", pair[0], pair[1])
+		}
+	}
+
+	if flags.Changed("max-errors") && !flags.Changed("canary") {
+		s.Warn(lint.IneffectiveFlag.New("--max-errors has no effect without --canary"))
+	}
+	return nil
 }
 
 // isRequested tells whether there is to be a trial.

@@ -64,7 +64,8 @@ func (w *waiter) pollUntil(ctx context.Context, done func(*candidate.Report) boo
 				w.Name,
 			)
 		case err == nil:
-			w.report, lastResponse = latest, time.Now()
+			w.report = latest
+			lastResponse = time.Now()
 		case code == resource.Unauthorized || time.Since(lastResponse) > maxOutage:
 			return err
 		}
@@ -152,7 +153,9 @@ func (w *waiter) awaitCanary(ctx context.Context, deadline time.Duration) error 
 		ctx, cancel = context.WithTimeout(ctx, deadline)
 		defer cancel()
 	}
-	last, waiting := w.report, false // the last report of the running canary
+
+	last := w.report // the last report of the running canary
+	waiting := false // whether that report said what the canary is waiting for
 	var endedAt time.Time
 	err := w.pollUntil(ctx, func(r *candidate.Report) bool {
 		if r.State != candidate.Running {
@@ -218,7 +221,8 @@ func (w *waiter) giveUp(ctx context.Context) error {
 		return fmt.Errorf("the canary may still be running; stop it with %s candidate abort: %w", w.Name, err)
 	}
 	w.report = r
-	r.State, r.Reason = candidate.Aborted, cmp.Or(r.Reason, strings.TrimSuffix(reason+"; "+r.Waiting, "; "))
+	r.State = candidate.Aborted
+	r.Reason = cmp.Or(r.Reason, strings.TrimSuffix(reason+"; "+r.Waiting, "; "))
 	if err := w.printReport(w.cmd, r); err != nil {
 		return err
 	}
@@ -230,7 +234,8 @@ func (w *waiter) printCanaryResult(last *candidate.Report) error {
 	r := w.report
 	if r.Began.IsZero() { // it is known only from the history
 		if len(r.Nodes) > 0 { // the server still has the counts that it has judged by
-			last.Counts, last.Doubts = r.Counts, r.Doubts
+			last.Counts = r.Counts
+			last.Doubts = r.Doubts
 		}
 		fmt.Fprint(w.Stderr, groupLines(last))
 	}

@@ -74,7 +74,9 @@ func (s *Session) Client(isSet func(flag string) bool) (*adminclient.Client, err
 	}
 	options.ShowValues = s.Flags.ShowValues
 	options.Unattended = s.Flags.Unattended
-	options.Trace, options.Findings, options.Warn = s.Trace(), s.Flags.Findings, s.Warn
+	options.Trace = s.Trace()
+	options.Findings = s.Flags.Findings
+	options.Warn = s.Warn
 	return adminclient.New(options)
 }
 

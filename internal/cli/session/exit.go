@@ -16,7 +16,7 @@ type exitError struct {
 func (e exitError) Error() string { return e.text }
 
 // Exit returns an error that ends the program with code. If text is empty, nothing is printed.
-func Exit(code int, text string) error { return exitError{code, text} }
+func Exit(code int, text string) error { return exitError{code: code, text: text} }
 
 // ExitCode returns the exit code of a command that has failed with err.
 func ExitCode(err error) int {

@@ -40,7 +40,8 @@ func (l *StatusLine) Set(format string, args ...any) {
 	defer l.mu.Unlock()
 	l.text = fmt.Sprintf(format, args...)
 	if l.timer == nil {
-		l.began, l.timer = time.Now(), time.AfterFunc(redrawInterval, l.redraw)
+		l.began = time.Now()
+		l.timer = time.AfterFunc(redrawInterval, l.redraw)
 		l.draw()
 	}
 }

@@ -69,7 +69,8 @@ func (s *Session) WarnAt(warnings lint.Findings, locate func(lint.Finding) lint.
 	}
 	for _, f := range s.Flags.Findings.Shown(warnings) {
 		if !s.printed[f] {
-			s.printed[f], s.Warnings = true, append(s.Warnings, f)
+			s.printed[f] = true
+			s.Warnings = append(s.Warnings, f)
 			fmt.Fprintln(s.Stderr, "warning:", locate(f))
 		}
 	}
