@@ -30,17 +30,20 @@ func (d *deployment) rollOut() error {
 	if err != nil {
 		return err
 	}
+
 	if w.report.Rules < candidate.Rules2 {
 		d.notef("a node has release 0.7.0, so its rules apply: new addresses and redirects may pass untested")
 	}
 	if d.describeUnaccepted() != "" {
 		d.notef("the new warnings will stop this deployment; the rehearsal may find more reasons")
 	}
+
 	d.notef("rehearsing for %s", display.Duration(d.rehearse))
 	if err := w.awaitFinalReport(ctx); err != nil {
 		d.overtaken = w.overtaken
 		return err
 	}
+
 	r := w.report
 	if r.State != candidate.Over || r.Coverage == nil {
 		d.overtaken = r.State == candidate.Broken
@@ -54,7 +57,7 @@ func (d *deployment) rollOut() error {
 	d.checkCoverage(r)
 	d.addPrecautions()
 	if err := d.stopUnlessAccepted(); err != nil {
-		return err // the report stays for candidate status
+		return err // the report remains available to candidate status
 	}
 
 	if !affectsNothing(r) {
@@ -66,8 +69,8 @@ func (d *deployment) rollOut() error {
 	return d.commit("without a canary, because the changes affect no traffic")
 }
 
-// startWhenFree starts a candidate as soon as no other is in the way. own is the ID of this deployment's rehearsal, or
-// "".
+// startWhenFree starts a candidate as soon as no other is in the way. ownID is the ID of this deployment's rehearsal,
+// or "".
 func (d *deployment) startWhenFree(ctx context.Context, ownID string, query url.Values) (*waiter, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.deadline)
 	defer cancel()
@@ -76,16 +79,19 @@ func (d *deployment) startWhenFree(ctx context.Context, ownID string, query url.
 		if err != nil {
 			return nil, err
 		}
+
 		pause := pollInterval
 		if other == "" {
 			w, err := d.startCandidate(query)
 			if resource.CodeOf(err) != resource.Conflict || !strings.Contains(err.Error(), "another candidate") {
 				return w, err
 			}
-			// It has just begun, or the token may not see it. Each attempt makes the server check all changes.
+			// The other one has just begun, or the token may not see it. Retry slowly, because each attempt makes the
+			// server check all changes.
 			other = "another rehearsal or canary"
 			pause = 5 * pollInterval
 		}
+
 		if other != announced {
 			announced = other
 			d.notef("waiting for %s", other)
@@ -98,13 +104,15 @@ func (d *deployment) startWhenFree(ctx context.Context, ownID string, query url.
 	}
 }
 
-// startCandidate is not interrupted by a signal, which could leave a candidate behind.
+// startCandidate makes one attempt to start a candidate. A signal does not interrupt it, because that could leave the
+// candidate behind.
 func (d *deployment) startCandidate(query url.Values) (*waiter, error) {
 	report, err := startCandidate(d.cmd.Context(), d.plan, d.client, query)
 	if err != nil {
 		d.outcomeUnknown = query.Has("canary") && !isRefusal(err)
 		return nil, err
 	}
+
 	if !report.Unattended { // a load balancer has chosen an older node this time
 		_, err := d.client.Abort(d.cmd.Context(), report.ID)
 		return nil, errors.Join(errors.New("this server is too old for deploy: upgrade it, or use apply"), err)
@@ -118,9 +126,10 @@ func (d *deployment) otherCandidate(ctx context.Context, ownID string) (string, 
 	if err != nil {
 		return "", fmt.Errorf("list the candidates: %w", err)
 	}
+
 	for _, r := range reports {
 		switch {
-		case r.ID == ownID || !isActive(&r) || !mayAffect(d.plan, r.Namespace):
+		case r.ID == ownID || !isActive(&r) || !mayAffect(d.plan, r.Namespace): // not in the way
 		case r.Project == d.plan.Files.Project: // earlier ones were aborted before the plan was made
 			d.overtaken = true
 			return "", fmt.Errorf("another deployment of project %s has begun meanwhile", r.Project)

@@ -12,16 +12,18 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// abortCandidatesOf implements --replace. It must precede the plan, which the promotion of such a candidate would
-// outdate: a Git revert would find nothing to change.
+// abortCandidatesOf implements --replace. It must run before the plan is made, because promoting such a candidate would
+// make the plan outdated. For example, the files of a Git revert would seem to change nothing.
 func (s *commands) abortCandidatesOf(ctx context.Context, client *adminclient.Client, project string) error {
 	if project == "" {
 		return errors.New(`--replace needs files that declare a project, as in "project: shop"; nothing was applied`)
 	}
+
 	reports, err := client.Candidates(ctx)
 	if err != nil {
 		return fmt.Errorf("list the candidates: %w", err)
 	}
+
 	for _, r := range reports {
 		if !isActive(&r) || r.Project != project {
 			continue

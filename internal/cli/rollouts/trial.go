@@ -23,7 +23,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// trial is how apply is to try changes instead of making them.
+// trial holds the flags with which apply tests changes in a rehearsal or a canary, instead of applying them.
 type trial struct {
 	rehearse, step, deadline                     time.Duration
 	canary, maxErrors, maxUndecided, minRequests string
@@ -148,7 +148,7 @@ func (t *trial) checkFlags(s *commands, cmd *cobra.Command) error {
 	return nil
 }
 
-// isRequested tells whether there is to be a trial.
+// isRequested reports whether the flags ask for a rehearsal or a canary.
 func (t *trial) isRequested() bool { return t.rehearse != 0 || t.canary != "" }
 
 // query returns the options for the server.
@@ -170,7 +170,7 @@ func (t *trial) query(cmd *cobra.Command) url.Values {
 	return query
 }
 
-// ignoredFlag returns a flag of a canary that an older server has ignored, or "".
+// ignoredFlag returns a flag of a canary that an older server has ignored, as its report shows, or "".
 func (t *trial) ignoredFlag(cmd *cobra.Command, r *candidate.Report) string {
 	switch {
 	case cmd.Flags().Changed("max-4xx") && r.Max4xx == nil:
@@ -185,22 +185,27 @@ func (t *trial) ignoredFlag(cmd *cobra.Command, r *candidate.Report) string {
 	return ""
 }
 
-// run tries the changes of a plan.
+// run starts a rehearsal or a canary of a plan. It waits for the end of a rehearsal, and with --wait for that of a
+// canary.
 func (t *trial) run(s *commands, cmd *cobra.Command, client *adminclient.Client, p *plan.Plan) error {
 	ctx := cmd.Context()
-	if t.canary == "" || t.wait { // before the candidate exists, so that a canceled job cannot leave it behind
+	// Signals are caught before the candidate exists, so that a canceled job cannot leave it behind.
+	if t.canary == "" || t.wait {
 		var stop context.CancelFunc
 		ctx, stop = signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 		defer stop()
 	}
+
 	report, err := startCandidate(cmd.Context(), p, client, t.query(cmd))
 	if err != nil {
 		return err
 	}
+
 	w := &waiter{commands: s, cmd: cmd, client: client, report: report}
 	if t.canary == "" {
 		return w.awaitRehearsal(ctx, t.accept)
 	}
+
 	if flag := t.ignoredFlag(cmd, report); flag != "" {
 		if _, err := client.Abort(cmd.Context(), report.ID); err != nil {
 			return fmt.Errorf("this server does not support %s, and the canary could not be aborted: %w", flag, err)
@@ -209,12 +214,14 @@ func (t *trial) run(s *commands, cmd *cobra.Command, client *adminclient.Client,
 			"this server does not support %s, so the canary was aborted: upgrade the server or omit the flag", flag,
 		)
 	}
+
 	if _, err := fmt.Fprintf(
 		s.Notes(cmd), "%s are served by these changes; see %s candidate status\n",
 		candidate.Portion(report.Share, report.By), s.Name,
 	); err != nil {
 		return err
 	}
+
 	if t.step != 0 && report.Schedule == nil {
 		return errors.New(
 			"this server does not support --step: the canary stays at its share until it is promoted or aborted",
@@ -234,6 +241,7 @@ func startCandidate(ctx context.Context, p *plan.Plan, client *adminclient.Clien
 	if err := p.CheckOmitted(ctx, client); err != nil {
 		return nil, err
 	}
+
 	ops := divide.Pick(p.Guarded(), slices.Sorted(slices.Values(p.Parts[0])))
 	report, err := client.Try(ctx, ops, query)
 	if code := resource.CodeOf(err); err == nil || code == resource.BadRequest || code == resource.Conflict {

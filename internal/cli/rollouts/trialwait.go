@@ -21,7 +21,7 @@ import (
 const (
 	// pollInterval is how often a waiting command asks for the report.
 	pollInterval = time.Second
-	// finalGrace is how long the last nodes have to tell what they have seen.
+	// finalGrace is how long to wait for the final counts of the last nodes.
 	finalGrace = 10 * time.Second
 	// maxOutage is how long a waiting command tolerates a server that does not respond, as during a restart.
 	maxOutage = time.Minute
@@ -35,14 +35,14 @@ type waiter struct {
 	report *candidate.Report // the latest
 
 	observe   func(*candidate.Report) // gets each report of a running canary; may be nil
-	served    uint64                  // the requests of a canary that has ended
+	served    uint64                  // how many requests the canary has served; set once it has ended
 	overtaken bool                    // someone else has ended the candidate, and it is unknown how
 }
 
 // errTooQuiet is the cause with which an observer ends the wait for a canary.
 var errTooQuiet = errors.New("the changes get too few requests to pass before the deadline")
 
-// pollUntil polls the report until done is true of it. It returns the error of ctx if that ends first.
+// pollUntil fetches the report until done returns true for it. It returns the error of ctx if that ends first.
 func (w *waiter) pollUntil(ctx context.Context, done func(*candidate.Report) bool) error {
 	defer w.showProgress("")
 	for lastResponse := time.Now(); !done(w.report); {
@@ -52,6 +52,7 @@ func (w *waiter) pollUntil(ctx context.Context, done func(*candidate.Report) boo
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+
 		latest, err := w.client.Candidate(ctx, w.report.ID)
 		switch code := resource.CodeOf(err); {
 		case ctx.Err() != nil:
@@ -102,6 +103,7 @@ func (w *waiter) awaitFinalReport(ctx context.Context) error {
 		awaitsNodes := r.State == candidate.Over && len(r.Missing) > 0 && time.Since(endedAt) <= finalGrace
 		return r.State != candidate.Running && !awaitsNodes
 	})
+
 	if ctx.Err() != nil {
 		latest, err := w.client.Abort(context.WithoutCancel(ctx), w.report.ID)
 		if err != nil {
@@ -115,7 +117,8 @@ func (w *waiter) awaitFinalReport(ctx context.Context) error {
 	return err
 }
 
-// awaitRehearsal waits for the end of a rehearsal, and prints what it has found.
+// awaitRehearsal waits for the end of a rehearsal, and prints its report. It returns an error with the exit code for
+// the verdict. accept is the value of --accept.
 func (w *waiter) awaitRehearsal(ctx context.Context, accept string) error {
 	if err := w.awaitFinalReport(ctx); err != nil {
 		return err
@@ -123,6 +126,7 @@ func (w *waiter) awaitRehearsal(ctx context.Context, accept string) error {
 	if err := w.printReport(w.cmd, w.report); err != nil {
 		return err
 	}
+
 	switch r := w.report; {
 	case r.State != candidate.Over:
 		return errors.New("the rehearsal was ended: " + r.Reason)
@@ -139,7 +143,7 @@ func (w *waiter) awaitRehearsal(ctx context.Context, accept string) error {
 		}
 	case r.Changed > 0:
 		return session.Exit(exitDifferences, "")
-	case r.Verdict != candidate.Unchanged: // also that of a server which has no verdicts
+	case r.Verdict != candidate.Unchanged: // also if an older server has no verdicts
 		return session.Exit(exitInconclusive, "")
 	}
 	return nil
@@ -164,6 +168,7 @@ func (w *waiter) awaitCanary(ctx context.Context, deadline time.Duration) error 
 			}
 			return !r.Pending && (len(r.Missing) == 0 || time.Since(endedAt) > finalGrace)
 		}
+
 		if r.Share != last.Share {
 			w.showProgress("")
 			fmt.Fprint(w.Stderr, emptyStepLines(r, last.Share))
@@ -180,6 +185,7 @@ func (w *waiter) awaitCanary(ctx context.Context, deadline time.Duration) error 
 		}
 		return false
 	})
+
 	switch {
 	case w.report.State != candidate.Running && !w.report.Pending: // at most the final counts are missing
 	case ctx.Err() != nil && deadline > 0:
@@ -220,6 +226,7 @@ func (w *waiter) giveUp(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("the canary may still be running; stop it with %s candidate abort: %w", w.Name, err)
 	}
+
 	w.report = r
 	r.State = candidate.Aborted
 	r.Reason = cmp.Or(r.Reason, strings.TrimSuffix(reason+"; "+r.Waiting, "; "))
@@ -229,10 +236,11 @@ func (w *waiter) giveUp(ctx context.Context) error {
 	return session.Exit(code, "")
 }
 
-// printCanaryResult prints how a canary has ended. last is the last report from while it ran.
+// printCanaryResult prints how a canary has ended, and returns an error with the exit code unless it was promoted. last
+// is the last report from while it ran.
 func (w *waiter) printCanaryResult(last *candidate.Report) error {
 	r := w.report
-	if r.Began.IsZero() { // it is known only from the history
+	if r.Began.IsZero() { // the final report comes from the history
 		if len(r.Nodes) > 0 { // the server still has the counts that it has judged by
 			last.Counts = r.Counts
 			last.Doubts = r.Doubts
@@ -247,6 +255,7 @@ func (w *waiter) printCanaryResult(last *candidate.Report) error {
 			w.Warn(lint.CanaryInconclusive.New("promoted although %s; see --conclusive", display.Line(doubt)))
 		}
 	}
+
 	if err := w.printReport(w.cmd, r); err != nil || r.State == candidate.Promoted {
 		return err
 	}

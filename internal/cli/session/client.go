@@ -44,6 +44,7 @@ func (s *Session) Connected(cmd *cobra.Command, use func(*adminclient.Client) er
 	if err := s.CheckOutput(nil); err != nil {
 		return err
 	}
+
 	client, err := s.Client(cmd.Flags().Changed)
 	if err != nil {
 		return err
@@ -52,23 +53,27 @@ func (s *Session) Connected(cmd *cobra.Command, use func(*adminclient.Client) er
 	return use(client)
 }
 
-// Client makes the client that the flags ask for.
+// Client returns a client for the admin API, configured by the flags and the environment. isSet reports whether a flag
+// was given.
 func (s *Session) Client(isSet func(flag string) bool) (*adminclient.Client, error) {
 	if !slices.Contains(Formats, s.Flags.Output) {
 		return nil, fmt.Errorf("output must be one of %s", strings.Join(Formats, ", "))
 	}
+
 	options := adminclient.Options{
 		Address: s.Flags.admin,
 		Follow:  s.Flags.Follow,
 		Version: s.Version.Version,
 		Source:  adminclient.FromCommand,
 	}
+
 	if env := s.Getenv("DGATE_ADMIN_API"); env != "" && !isSet("admin") {
 		options.Address = env
 	}
 	if err := s.setCredentials(&options, isSet); err != nil {
 		return nil, err
 	}
+
 	if !isSet("show-values") {
 		s.Flags.ShowValues = s.Terminal
 	}
@@ -90,7 +95,7 @@ func (s *Session) Trace() func(adminclient.Exchange) {
 	}
 }
 
-// setCredentials are those of the flags, or else of the environment.
+// setCredentials takes the credentials from the flags, or else from the environment. It may prompt for a password.
 func (s *Session) setCredentials(options *adminclient.Options, isSet func(flag string) bool) error {
 	auth := s.Flags.auth
 	token := s.Flags.token
@@ -101,7 +106,8 @@ func (s *Session) setCredentials(options *adminclient.Options, isSet func(flag s
 		auth = s.Getenv("DGATE_ADMIN_AUTH")
 		token = s.Getenv("DGATE_ADMIN_TOKEN")
 	}
-	options.Token = text.Word(token) // as the server reads those that it compares with
+
+	options.Token = text.Word(token) // normalized as the server does with its configured tokens
 	if auth == "" || token != "" {
 		return nil
 	}
@@ -110,7 +116,7 @@ func (s *Session) setCredentials(options *adminclient.Options, isSet func(flag s
 	return err
 }
 
-// UserInfo splits user:password, and asks for a password that is not there.
+// UserInfo splits user:password. If there is no colon, it prompts for the password.
 func (s *Session) UserInfo(auth string) (user, password string, err error) {
 	user, password, ok := strings.Cut(auth, ":")
 	if !ok {
@@ -119,14 +125,16 @@ func (s *Session) UserInfo(auth string) (user, password string, err error) {
 	return user, password, err
 }
 
-// askPassword reads a password, unseen if somebody is typing.
+// askPassword prompts for a password. On a terminal, it is not echoed.
 func (s *Session) askPassword(user string) (string, error) {
 	fmt.Fprintf(s.Stderr, "password for %s:", user)
 	defer fmt.Fprintln(s.Stderr)
+
 	if f, ok := s.Stdin.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
 		password, err := term.ReadPassword(int(f.Fd()))
 		return string(password), err
 	}
+
 	line, err := bufio.NewReader(s.Stdin).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
 		return "", fmt.Errorf("read the password: %w", err)

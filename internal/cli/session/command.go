@@ -23,22 +23,23 @@ const (
 	GroupNode      = "node"
 )
 
-// HelpCommand is "help [command…]", on every level.
+// HelpCommand returns the subcommand "help [command…]" for parent.
 func HelpCommand(parent *cobra.Command) *cobra.Command {
 	return &cobra.Command{
 		Use: "help [command]", Aliases: []string{"h"}, Short: "Show help for a command",
 		RunE: func(_ *cobra.Command, args []string) error {
 			target, rest, err := parent.Find(args)
 			if err != nil || len(rest) > 0 {
+				// Name the first argument that is not a command.
 				return NoTopic(target, args[len(args)-max(1, len(rest))])
 			}
-			target.InitDefaultHelpFlag() // which cobra adds only to what it runs
+			target.InitDefaultHelpFlag() // cobra adds it only to the command that it runs
 			return target.Help()
 		},
 	}
 }
 
-// RequestCommand prints the answer to a request without a body.
+// RequestCommand returns a command that sends a request without a body, and prints the response.
 func (s *Session) RequestCommand(use, short, method string, path ...string) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Args: cobra.NoArgs, Example: "  " + s.Name + " " + strings.Join(path, " "),
@@ -79,11 +80,13 @@ func NoTopic(parent *cobra.Command, word string) error {
 	for _, cmd := range parent.Commands() {
 		names = append(names, cmd.Name())
 	}
+
 	suggestion := Synonyms[word]
 	if !slices.Contains(names, suggestion) {
 		suggestion = resource.Nearest(word, names)
 	}
-	if !IsTerminal(parent.ErrOrStderr()) { // scripts may match the released message
+
+	if !IsTerminal(parent.ErrOrStderr()) { // scripts may match the message of earlier releases
 		return Exit(exitNoTopic, withSuggestion("No help topic for '"+word+"'", suggestion))
 	}
 	return Exit(exitNoTopic, UnknownCommand(parent, word, suggestion))

@@ -35,14 +35,15 @@ const (
 	FormatJSON   = "json"
 	FormatYAML   = "yaml"
 	FormatTable  = "table"
-	FormatSource = "source" // what a field has that is a file; only get knows it
+	FormatSource = "source" // the source code of a resource; only for get
 	FormatValue  = "value"  // only the generated key or token
 )
 
 // Formats lists the values of --output.
 var Formats = []string{FormatJSON, FormatYAML, FormatTable, FormatSource, FormatValue}
 
-// Register adds the flags. What the environment has is not a default, since help would show it.
+// Register adds the global flags. The address and the credentials in the environment are not used as defaults, because
+// help would print them.
 func (f *Flags) Register(flags *pflag.FlagSet, getenv func(string) string) {
 	follow, _ := strconv.ParseBool(getenv("DGATE_FOLLOW_REDIRECTS"))
 	flags.StringVar(

@@ -13,8 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// CheckOutput refuses an output that a command does not have, before it does anything. kind is nil
-// for what does not show one resource.
+// CheckOutput rejects an output format that a command does not support, before the command does anything. kind is nil
+// unless the command shows one resource.
 func (s *Session) CheckOutput(kind *resource.Kind) error {
 	if s.Flags.Output == FormatValue {
 		return fmt.Errorf("output %s is for key create and token create, when they generate the value", FormatValue)
@@ -22,6 +22,7 @@ func (s *Session) CheckOutput(kind *resource.Kind) error {
 	if s.Flags.Output != FormatSource || (kind != nil && display.SourceField(kind) != nil) {
 		return nil
 	}
+
 	var kinds []string
 	for _, k := range resource.All {
 		if display.SourceField(k) != nil {
@@ -31,8 +32,7 @@ func (s *Session) CheckOutput(kind *resource.Kind) error {
 	return fmt.Errorf("output %s is for %s", FormatSource, strings.Join(kinds, ", "))
 }
 
-// End writes what follows every success: an extra newline, as it always did, unless what was
-// printed is a file or a bare value.
+// End writes the empty line that follows the output of a successful command, except after source code or a bare value.
 func (s *Session) End() error {
 	if s.Flags.Output == FormatSource || s.Flags.Output == FormatValue {
 		return nil
@@ -63,6 +63,7 @@ func (s *Session) Print(kind *resource.Kind, data json.RawMessage) error {
 	default:
 		out, err = display.JSON(data)
 	}
+
 	if err != nil {
 		return fmt.Errorf("print response: %w", err)
 	}
@@ -82,7 +83,7 @@ func (s *Session) PrintValue(value any) error {
 	return s.PrintData(data)
 }
 
-// Last wraps show for the last thing that a command prints, which [Session.End] follows.
+// Last returns a function that calls show and then [Session.End], for the last thing that a command prints.
 func (s *Session) Last(show func(json.RawMessage) error) func(json.RawMessage) error {
 	return func(data json.RawMessage) error {
 		if err := show(data); err != nil {
@@ -124,7 +125,7 @@ func (s *Session) ChooseOutput(cmd *cobra.Command) {
 	}
 }
 
-// Wording chooses between two forms of a message. A pipe gets the released one, which scripts may match.
+// Wording chooses between two forms of a message. A pipe gets the form of earlier releases, which scripts may match.
 func (s *Session) Wording(terminal, pipe string) string {
 	if s.Terminal {
 		return terminal

@@ -11,15 +11,15 @@ import (
 // redrawInterval is how often a status line is updated.
 const redrawInterval = 200 * time.Millisecond
 
-// StatusLine shows progress and elapsed time on the last line of a terminal. It must be cleared before anything
-// else is printed. A nil statusLine shows nothing.
+// StatusLine shows progress and elapsed time on the last line of a terminal. It must be cleared before anything else is
+// printed. A nil StatusLine shows nothing.
 type StatusLine struct {
 	out io.Writer
 
 	mu    sync.Mutex
 	began time.Time
 	text  string
-	width int         // of what is on the screen
+	width int         // the length of the text on the screen
 	timer *time.Timer // nil while the line is cleared
 }
 
@@ -36,6 +36,7 @@ func (l *StatusLine) Set(format string, args ...any) {
 	if l == nil {
 		return
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.text = fmt.Sprintf(format, args...)
@@ -55,7 +56,8 @@ func (l *StatusLine) redraw() {
 	}
 }
 
-// draw uses no escape sequences, which not every terminal understands.
+// draw overwrites the line, padded with spaces, because not every terminal understands escape sequences. The caller
+// holds l.mu.
 func (l *StatusLine) draw() {
 	line := l.text
 	if elapsed := time.Since(l.began).Truncate(time.Second); elapsed > 0 {
@@ -65,11 +67,12 @@ func (l *StatusLine) draw() {
 	l.width = max(l.width, len(line))
 }
 
-// Clear erases the line until the next call of set.
+// Clear erases the line until the next call of Set.
 func (l *StatusLine) Clear() {
 	if l == nil {
 		return
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.timer != nil {

@@ -31,7 +31,7 @@ type Session struct {
 	Warnings lint.Findings         // those printed so far
 	printed  map[lint.Finding]bool // the same as a set
 
-	Terminal bool // whether stdout is one
+	Terminal bool // whether Stdout is a terminal
 
 	ReadAhead map[string][]byte // files that were read to detect their format; a pipe cannot be read twice
 }
@@ -41,11 +41,13 @@ func (s *Session) Confirm(yes bool) error {
 	if yes || !IsTerminal(s.Stdin) {
 		return nil
 	}
+
 	fmt.Fprint(s.Stderr, "apply this? [y/N] ")
 	line, err := bufio.NewReader(s.Stdin).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
 		return fmt.Errorf("read response: %w", err)
 	}
+
 	switch strings.ToLower(strings.TrimSpace(line)) {
 	case "y", "yes":
 		return nil
@@ -59,11 +61,12 @@ func IsTerminal(stream any) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// ReadFile reads the text of a file that is to become a value; "-" is the standard input.
+// ReadFile reads a text file of at most limit bytes, and decodes it to UTF-8. "-" is standard input.
 func (s *Session) ReadFile(name string, limit int64) ([]byte, error) {
 	if content, ok := s.ReadAhead[name]; ok {
 		return content, nil
 	}
+
 	from := s.Stdin
 	if name != "-" {
 		f, err := os.Open(name)
@@ -73,6 +76,7 @@ func (s *Session) ReadFile(name string, limit int64) ([]byte, error) {
 		defer f.Close()
 		from = f
 	}
+
 	content, err := io.ReadAll(io.LimitReader(from, limit+1))
 	if err != nil {
 		return nil, err
@@ -80,6 +84,7 @@ func (s *Session) ReadFile(name string, limit int64) ([]byte, error) {
 	if int64(len(content)) > limit {
 		return nil, fmt.Errorf("%s is larger than %d bytes", name, limit)
 	}
+
 	decoded, err := text.Decode(content)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w, or binary data as base64", name, err)

@@ -82,11 +82,13 @@ func (s *Session) CheckStrict() error {
 	if len(failing) == 0 {
 		return nil
 	}
+
 	const rejected = "--strict: there are warnings; nothing was stored"
 	first := failing[0]
 	if first.Rule == "" { // the server is too old to name rules
 		return errors.New(rejected)
 	}
+
 	entry := string(first.Rule)
 	if first.Resource.Kind != "" {
 		entry += ":" + first.Resource.String()
