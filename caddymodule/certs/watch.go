@@ -11,13 +11,13 @@ import (
 )
 
 const (
-	// watchPause is the interval between checks for expiring certificates and old failures.
-	watchPause = time.Hour
+	// watchInterval is the interval between checks for expiring certificates and old failures.
+	watchInterval = time.Hour
 	// recheckDelay is the time between a change to the domains and the next expiry check, so that a burst of changes
 	// causes few checks.
 	recheckDelay = time.Second
-	// warnPause is the minimum interval between warnings about one domain.
-	warnPause = 24 * time.Hour
+	// expiryWarningInterval is the minimum interval between warnings about one domain.
+	expiryWarningInterval = 24 * time.Hour
 )
 
 // expiringEvent is emitted once a day, by one node, for a custom certificate that expires soon.
@@ -26,26 +26,26 @@ const expiringEvent = "dgate.certificate_expiring"
 // watch periodically warns about expiring custom certificates and deletes old records of failed issuance, until ctx
 // is done.
 func (k *Keeper) watch(ctx context.Context) {
-	warned := map[resource.Key]time.Time{} // time of the last warning about each domain
-	tick := time.NewTimer(watchPause)
-	defer tick.Stop()
-	var swept time.Time
+	lastWarned := map[resource.Key]time.Time{} // time of the last warning about each domain
+	timer := time.NewTimer(watchInterval)
+	defer timer.Stop()
+	var lastPruned time.Time
 	for {
 		if config, now := k.node.Config(), time.Now(); config != nil {
-			k.warn(ctx, config, now, warned)
-			if now.Sub(swept) >= watchPause {
-				swept = now
+			k.warnOfExpiry(ctx, config, now, lastWarned)
+			if now.Sub(lastPruned) >= watchInterval {
+				lastPruned = now
 				k.pruneFailures(ctx, config.ctx.Storage(), now)
 			}
 		}
-		tick.Reset(watchPause)
+		timer.Reset(watchInterval)
 		select {
-		case <-tick.C:
+		case <-timer.C:
 		case <-k.wakeWatch:
 		case <-k.domainsChanged:
-			tick.Reset(recheckDelay)
+			timer.Reset(recheckDelay)
 			select {
-			case <-tick.C:
+			case <-timer.C:
 			case <-ctx.Done():
 				return
 			}
@@ -55,28 +55,28 @@ func (k *Keeper) watch(ctx context.Context) {
 	}
 }
 
-// warn logs a warning for each expiring certificate, at most once a day.
-func (k *Keeper) warn(ctx context.Context, config *Config, now time.Time, warned map[resource.Key]time.Time) {
+// warnOfExpiry logs a warning for each expiring certificate, at most once a day.
+func (k *Keeper) warnOfExpiry(ctx context.Context, config *Config, now time.Time, lastWarned map[resource.Key]time.Time) {
 	for d := range k.Domains() {
 		if d.Own == nil || !resource.EndsSoon(d.Own, now) {
-			delete(warned, d.Key)
+			delete(lastWarned, d.Key)
 			continue
 		}
-		if last, ok := warned[d.Key]; ok && now.Sub(last) < warnPause {
+		if last, ok := lastWarned[d.Key]; ok && now.Sub(last) < expiryWarningInterval {
 			continue
 		}
-		warned[d.Key] = now
+		lastWarned[d.Key] = now
 		k.node.Logger().Warn("a domain certificate has expired or expires soon; replace it",
 			zap.String("namespace", d.Key.Namespace), zap.String("domain", d.Key.Name),
 			zap.Time("not_after", d.Own.NotAfter), zap.Int("days_left", daysLeft(d.Own.NotAfter, now)))
-		k.announce(ctx, config, d, now)
+		k.emitExpiringEvent(ctx, config, d, now)
 	}
 }
 
-func daysLeft(end, now time.Time) int { return int(end.Sub(now) / (24 * time.Hour)) }
+func daysLeft(expiry, now time.Time) int { return int(expiry.Sub(now) / (24 * time.Hour)) }
 
-// announce emits expiringEvent, unless another node has done so today.
-func (k *Keeper) announce(ctx context.Context, config *Config, d domaintls.Domain, now time.Time) {
+// emitExpiringEvent emits expiringEvent, unless another node has done so today.
+func (k *Keeper) emitExpiringEvent(ctx context.Context, config *Config, d domaintls.Domain, now time.Time) {
 	if !config.events.ShouldEmit(expiringEvent) {
 		return
 	}

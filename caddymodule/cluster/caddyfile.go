@@ -36,7 +36,7 @@ func Unmarshal(d *caddyfile.Dispenser) (*Cluster, error) {
 		return nil, d.Errf("cluster takes a block, not %q", d.Val())
 	}
 	c := new(Cluster)
-	texts := map[string]*string{
+	stringOptions := map[string]*string{
 		"name": &c.Name, "node_name": &c.NodeName, "secret": &c.Secret, "token": &c.Token,
 		"listen": &c.Listen, "advertise": &c.Advertise, "role": &c.Role,
 	}
@@ -48,8 +48,8 @@ func Unmarshal(d *caddyfile.Dispenser) (*Cluster, error) {
 				return nil, err
 			}
 		}
-		if to, ok := texts[option]; ok {
-			if !d.AllArgs(to) {
+		if field, ok := stringOptions[option]; ok {
+			if !d.AllArgs(field) {
 				return nil, d.ArgErr()
 			}
 			continue
@@ -71,7 +71,7 @@ func Unmarshal(d *caddyfile.Dispenser) (*Cluster, error) {
 				err = d.Errf("expect must be 1, 3 or 5, the number of nodes that bootstrap the cluster, not %q", text)
 			}
 		case "leave_on_exit":
-			c.LeaveOnExit, err = onOff(d)
+			c.LeaveOnExit, err = parseOnOff(d)
 		case "tls":
 			c.TLS, err = unmarshalTLS(d)
 		default:
@@ -87,8 +87,8 @@ func Unmarshal(d *caddyfile.Dispenser) (*Cluster, error) {
 	return c, nil
 }
 
-// onOff parses on or off. No argument means on.
-func onOff(d *caddyfile.Dispenser) (bool, error) {
+// parseOnOff parses on or off. No argument means on.
+func parseOnOff(d *caddyfile.Dispenser) (bool, error) {
 	option := d.Val()
 	switch args := d.RemainingArgs(); {
 	case len(args) == 0, len(args) == 1 && args[0] == "on":
@@ -112,15 +112,15 @@ func unmarshalTLS(d *caddyfile.Dispenser) (*TLS, error) {
 		if err := once.Check(d); err != nil {
 			return nil, err
 		}
-		to, ok := options[d.Val()]
+		field, ok := options[d.Val()]
 		if !ok {
 			return nil, d.Errf("unrecognized tls option %q; available: ca, cert, key and verify_name", d.Val())
 		}
-		if !d.AllArgs(to) {
+		if !d.AllArgs(field) {
 			return nil, d.ArgErr()
 		}
-		if to != &t.VerifyName {
-			*to = handlers.Beside(d, *to)
+		if field != &t.VerifyName {
+			*field = handlers.Beside(d, *field)
 		}
 	}
 	return t, nil

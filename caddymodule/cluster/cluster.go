@@ -101,27 +101,27 @@ func Resolve(c *Cluster, version string) (*raftstorage.Cluster, error) {
 	}
 	cluster := &raftstorage.Cluster{Expect: c.Expect, LeaveOnExit: c.LeaveOnExit, Version: version}
 	var errs []error
-	read := func(option, text string) string {
+	expand := func(option, text string) string {
 		value, err := caddy.NewReplacer().ReplaceOrErr(text, true, true)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("cluster: %s: %w", option, err))
 		}
 		return value
 	}
-	cluster.Name, cluster.NodeName = read("name", c.Name), read("node_name", c.NodeName)
-	cluster.Listen, cluster.Advertise = read("listen", c.Listen), read("advertise", c.Advertise)
-	secret := read("secret", c.Secret)
-	token := read("token", c.Token)
+	cluster.Name, cluster.NodeName = expand("name", c.Name), expand("node_name", c.NodeName)
+	cluster.Listen, cluster.Advertise = expand("listen", c.Listen), expand("advertise", c.Advertise)
+	secret := expand("secret", c.Secret)
+	token := expand("token", c.Token)
 	var previous []string
 	for _, text := range c.SecretPrevious {
-		previous = append(previous, read("secret_previous", text))
+		previous = append(previous, expand("secret_previous", text))
 	}
 	for _, text := range c.Join {
-		cluster.Join = append(cluster.Join, strings.FieldsFunc(read("join", text), func(r rune) bool {
+		cluster.Join = append(cluster.Join, strings.FieldsFunc(expand("join", text), func(r rune) bool {
 			return r == ',' || r == ' ' || r == '\n' || r == '\t'
 		})...)
 	}
-	switch role := read("role", c.Role); role {
+	switch role := expand("role", c.Role); role {
 	case "", string(raftstorage.Voter):
 	case string(raftstorage.Edge):
 		cluster.Edge = true
@@ -132,10 +132,10 @@ func Resolve(c *Cluster, version string) (*raftstorage.Cluster, error) {
 	}
 	if c.TLS != nil {
 		cluster.Files = &peer.Files{
-			CA:         read("tls ca", c.TLS.CA),
-			Cert:       read("tls cert", c.TLS.Cert),
-			Key:        read("tls key", c.TLS.Key),
-			VerifyName: read("tls verify_name", c.TLS.VerifyName),
+			CA:         expand("tls ca", c.TLS.CA),
+			Cert:       expand("tls cert", c.TLS.Cert),
+			Key:        expand("tls key", c.TLS.Key),
+			VerifyName: expand("tls verify_name", c.TLS.VerifyName),
 		}
 	}
 	if err := errors.Join(errs...); err != nil {

@@ -24,10 +24,10 @@ type Opener interface {
 // Directory indexes the stored domains. It is safe for concurrent use, and the methods that handshakes and requests
 // call never block. A port selects the domains that list it, and 0 those without ports.
 type Directory struct {
-	keys  Opener
-	table atomic.Pointer[tables]
-	seen  seenPatterns
-	news  chan struct{} // signals changed domains; capacity 1
+	keys    Opener
+	table   atomic.Pointer[tables]
+	seen    seenPatterns
+	changed chan struct{} // signals changed domains; capacity 1
 
 	mu      sync.Mutex // held while building a table
 	entries map[resource.Key]*entry
@@ -35,7 +35,7 @@ type Directory struct {
 
 // New returns an empty directory.
 func New(keys Opener) *Directory {
-	d := &Directory{keys: keys, news: make(chan struct{}, 1), entries: map[resource.Key]*entry{}}
+	d := &Directory{keys: keys, changed: make(chan struct{}, 1), entries: map[resource.Key]*entry{}}
 	d.table.Store(newTables(nil))
 	return d
 }
@@ -47,23 +47,23 @@ func (d *Directory) Update(domains iter.Seq[*resource.Domain]) {
 	defer d.mu.Unlock()
 	entries := make(map[resource.Key]*entry, len(d.entries))
 	for res := range domains {
-		entries[res.Key()] = d.entry(res, d.entries[res.Key()])
+		entries[res.Key()] = d.newEntry(res, d.entries[res.Key()])
 	}
 	d.entries = entries
-	d.swap()
+	d.publish()
 }
 
-// swap rebuilds the lookup table from d.entries, publishes it, and signals d.news. The caller must hold d.mu.
-func (d *Directory) swap() {
+// publish rebuilds the lookup table from d.entries, publishes it, and signals d.news. The caller must hold d.mu.
+func (d *Directory) publish() {
 	d.table.Store(newTables(d.entries))
 	select {
-	case d.news <- struct{}{}:
+	case d.changed <- struct{}{}:
 	default:
 	}
 }
 
 // News returns a channel that signals changes to the domains. It supports only one receiver.
-func (d *Directory) News() <-chan struct{} { return d.news }
+func (d *Directory) News() <-chan struct{} { return d.changed }
 
 // Retry parses unusable certificates again. Call it when more private keys may have become decryptable.
 func (d *Directory) Retry() {
@@ -73,19 +73,19 @@ func (d *Directory) Retry() {
 	for key, e := range d.entries {
 		if e.err != nil {
 			changed = true
-			d.entries[key] = d.entry(e.res, nil)
+			d.entries[key] = d.newEntry(e.res, nil)
 		}
 	}
 	if changed {
-		d.swap()
+		d.publish()
 	}
 }
 
-// entry parses the patterns and the custom certificate of the domain res. It reuses what is unchanged in before,
+// newEntry parses the patterns and the custom certificate of the domain res. It reuses what is unchanged in before,
 // which is the previous result for the same domain, or nil.
-func (d *Directory) entry(res *resource.Domain, before *entry) *entry {
-	if before != nil && before.res == res && before.err == nil {
-		return before
+func (d *Directory) newEntry(res *resource.Domain, previous *entry) *entry {
+	if previous != nil && previous.res == res && previous.err == nil {
+		return previous
 	}
 	e := &entry{res: res}
 	for _, text := range res.Patterns {
@@ -97,31 +97,31 @@ func (d *Directory) entry(res *resource.Domain, before *entry) *entry {
 	if res.Cert == "" {
 		return e
 	}
-	parsedBefore := before != nil && before.err == nil && before.own != nil
-	if parsedBefore && before.res.Cert == res.Cert && before.res.PrivateKey == res.PrivateKey {
-		e.own = before.own
+	parsedBefore := previous != nil && previous.err == nil && previous.own != nil
+	if parsedBefore && previous.res.Cert == res.Cert && previous.res.PrivateKey == res.PrivateKey {
+		e.own = previous.own
 		return e
 	}
-	e.own, e.err = d.parse(res)
+	e.own, e.err = d.parseCertificate(res)
 	return e
 }
 
-// parse parses the custom certificate of a domain. On error, the returned certificate has no private key. Errors
-// never include the key.
-func (d *Directory) parse(res *resource.Domain) (*tls.Certificate, error) {
+// parseCertificate parses the custom certificate of a domain. On error, the returned certificate has no private key.
+// Errors never include the key.
+func (d *Directory) parseCertificate(res *resource.Domain) (*tls.Certificate, error) {
 	key, err := d.keys.Open(res.Key(), "key", res.PrivateKey)
 	if err != nil {
-		return public(res), fmt.Errorf("its private key cannot be read: %w", err)
+		return certificateWithoutKey(res), fmt.Errorf("its private key cannot be read: %w", err)
 	}
 	cert, err := tls.X509KeyPair([]byte(res.Cert), []byte(key))
 	if err != nil {
-		return public(res), fmt.Errorf("it cannot be used: %w", err)
+		return certificateWithoutKey(res), fmt.Errorf("it cannot be used: %w", err)
 	}
 	return &cert, nil // X509KeyPair has set Leaf
 }
 
-// public returns the certificate of a domain without its private key, or nil.
-func public(res *resource.Domain) *tls.Certificate {
+// certificateWithoutKey returns the certificate of a domain without its private key, or nil.
+func certificateWithoutKey(res *resource.Domain) *tls.Certificate {
 	if leaf := res.Leaf(); leaf != nil {
 		return &tls.Certificate{Leaf: leaf}
 	}
@@ -160,15 +160,15 @@ func (d *Directory) Allow(name string) (resource.Key, error) {
 // domain with the most specific matching pattern decides. If several are equally specific, it is enough that one allows
 // issuance.
 func (d *Directory) AllowOn(port int, name string) (resource.Key, error) {
-	name = canonical(name)
-	t := d.table.Load().on(port)
-	if e := t.own(name, time.Now()); e != nil {
+	name = canonicalName(name)
+	t := d.table.Load().forPort(port)
+	if e := t.customCertDomain(name, time.Now()); e != nil {
 		if e.err != nil {
 			return resource.Key{}, fmt.Errorf("%w: %s, but %w", ErrOwn, e.res.Key(), e.err)
 		}
 		return resource.Key{}, fmt.Errorf("%w: %s", ErrOwn, e.res.Key())
 	}
-	switch r, ok := t.ruling(name); {
+	switch r, ok := t.decisionFor(name); {
 	case !ok:
 		return resource.Key{}, ErrNoDomain
 	case r.allows && strings.IndexByte(name, '_') >= 0:
@@ -191,13 +191,13 @@ func (d *Directory) Certificate(name string) *tls.Certificate {
 }
 
 // CertificateOf is like [Directory.Certificate], and also returns the domain that provides it.
-func (d *Directory) CertificateOf(name string) (cert *tls.Certificate, of resource.Key) {
+func (d *Directory) CertificateOf(name string) (cert *tls.Certificate, domain resource.Key) {
 	return d.CertificateOn(0, name)
 }
 
 // CertificateOn is [Directory.CertificateOf] for the domains of a port.
-func (d *Directory) CertificateOn(port int, name string) (cert *tls.Certificate, of resource.Key) {
-	if e := d.table.Load().on(port).own(canonical(name), time.Now()); e != nil && e.err == nil {
+func (d *Directory) CertificateOn(port int, name string) (cert *tls.Certificate, domain resource.Key) {
+	if e := d.table.Load().forPort(port).customCertDomain(canonicalName(name), time.Now()); e != nil && e.err == nil {
 		return e.own, e.res.Key()
 	}
 	return nil, resource.Key{}
@@ -205,7 +205,7 @@ func (d *Directory) CertificateOn(port int, name string) (cert *tls.Certificate,
 
 // Default returns the default certificate, or nil if there is none or if name is to get a certificate of its own.
 func (d *Directory) Default(port int, name string) *tls.Certificate {
-	cert := d.table.Load().on(port).fallback
+	cert := d.table.Load().forPort(port).defaultCert
 	if cert == nil {
 		return nil
 	}
@@ -224,10 +224,10 @@ func (d *Directory) Elsewhere(key resource.Key, names []string) map[string]strin
 
 // ElsewhereOn is [Directory.Elsewhere] for the domains of a port.
 func (d *Directory) ElsewhereOn(port int, key resource.Key, names []string) map[string]string {
-	t := d.table.Load().on(port)
+	t := d.table.Load().forPort(port)
 	elsewhere := map[string]string{}
 	for _, name := range names {
-		if owner := t.owner(canonical(name)); owner != nil && owner.Namespace != key.Namespace {
+		if owner := t.owner(canonicalName(name)); owner != nil && owner.Namespace != key.Namespace {
 			elsewhere[name] = owner.Namespace
 		}
 	}
@@ -237,7 +237,7 @@ func (d *Directory) ElsewhereOn(port int, key resource.Key, names []string) map[
 // Granted records that a domain has provided a certificate for name, for use by [Directory.Misdirected]. If the name
 // matched a wildcard, the record covers all names under that wildcard. Granted is idempotent.
 func (d *Directory) Granted(name string) {
-	name = canonical(name)
+	name = canonicalName(name)
 	if d.seen.has(name) {
 		return
 	}
@@ -249,7 +249,7 @@ func (d *Directory) Granted(name string) {
 // Misdirected reports whether a domain once provided a certificate for host, but none does now. host is a request's
 // host, as returned by [resource.CanonicalHost].
 func (d *Directory) Misdirected(host string) bool {
-	if !d.seen.has(host) || d.table.Load().fallback != nil {
+	if !d.seen.has(host) || d.table.Load().defaultCert != nil {
 		return false
 	}
 	_, err := d.AllowOn(0, host)
@@ -259,8 +259,8 @@ func (d *Directory) Misdirected(host string) bool {
 // Exact reports whether a domain lists name as an exact pattern, rather than only matching it by wildcard.
 func (d *Directory) Exact(name string) bool {
 	t := d.table.Load()
-	name = canonical(name)
-	lists := func(port int) bool { return t.on(port).exact[name].entry != nil }
+	name = canonicalName(name)
+	lists := func(port int) bool { return t.forPort(port).exact[name].entry != nil }
 	return lists(0) || slices.ContainsFunc(t.ports, lists)
 }
 
@@ -329,9 +329,9 @@ func (e *entry) describe() Domain {
 	return d
 }
 
-// canonical converts a hostname or IP address to the form used as a lookup key. Hostnames are lowercased and lose a
+// canonicalName converts a hostname or IP address to the form used as a lookup key. Hostnames are lowercased and lose a
 // trailing dot.
-func canonical(name string) string {
+func canonicalName(name string) string {
 	if strings.IndexByte(name, ':') >= 0 {
 		return resource.CanonicalHost("[" + strings.Trim(name, "[]") + "]")
 	}

@@ -37,14 +37,14 @@ const (
 
 // limit is a single issuance limit that applies to an order.
 type limit struct {
-	option string
-	of     string // the namespace or registered domain; "" for all orders
-	bound  int
-	window time.Duration
+	option    string
+	subject   string // the namespace or registered domain; "" for all orders
+	maxOrders int
+	window    time.Duration
 }
 
-// of returns the limits that apply to an order.
-func (limits *Limits) of(o Order) []limit {
+// applyingTo returns the limits that apply to an order.
+func (limits *Limits) applyingTo(o Order) []limit {
 	all := []limit{
 		{"per_hour", "", limits.PerHour, hour},
 		{perNamespace, o.Namespace, limits.PerNamespace, hour},
@@ -66,20 +66,20 @@ const (
 type Limiter struct {
 	limits atomic.Pointer[Limits]
 
-	mu      sync.Mutex
-	counted map[string]time.Time // when each name was last counted
-	taken   map[group][]taken    // the orders counted in each group, oldest first
-	swept   time.Time            // when all groups were last pruned
-	refused map[Refusal]uint64
+	mu         sync.Mutex
+	counted    map[string]time.Time     // when each name was last counted
+	orders     map[group][]countedOrder // the orders counted in each group, oldest first
+	lastPruned time.Time                // when all groups were last pruned
+	refused    map[Refusal]uint64
 }
 
 // group identifies the orders that count against the same limit. It pairs an option name, such as per_namespace,
 // with the namespace or registered domain being counted ("" for per_hour).
-type group struct{ option, of string }
+type group struct{ option, subject string }
 
-// taken records a certificate order that [Limiter.Take] allowed, and the time when it stops counting against a
+// countedOrder records a certificate order that [Limiter.Take] allowed, and the time when it stops counting against a
 // limit.
-type taken struct {
+type countedOrder struct {
 	name  string
 	until time.Time
 }
@@ -113,7 +113,7 @@ func (e *LimitError) Error() string {
 
 // NewLimiter returns a limiter with no limits set.
 func NewLimiter() *Limiter {
-	l := &Limiter{counted: map[string]time.Time{}, taken: map[group][]taken{}, refused: map[Refusal]uint64{}}
+	l := &Limiter{counted: map[string]time.Time{}, orders: map[group][]countedOrder{}, refused: map[Refusal]uint64{}}
 	l.limits.Store(&Limits{})
 	return l
 }
@@ -124,27 +124,27 @@ func (l *Limiter) Configure(limits Limits) { l.limits.Store(&limits) }
 // Take counts an order against the limits, or returns a [*LimitError] if a limit is reached. Repeated orders for a name
 // within an hour count only once, unless the earlier order has failed.
 func (l *Limiter) Take(o Order, now time.Time) error {
-	limits := l.limits.Load().of(o)
+	limits := l.limits.Load().applyingTo(o)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if now.Sub(l.swept) >= hour {
-		l.forget(now)
+	if now.Sub(l.lastPruned) >= hour {
+		l.pruneAll(now)
 	}
 	if at, ok := l.counted[o.Name]; ok && now.Sub(at) < hour {
 		return nil
 	}
 	for _, limit := range limits {
-		all := l.live(group{limit.option, limit.of}, now)
-		if limit.bound > 0 && len(all) >= limit.bound {
-			e := &LimitError{Refusal{o.Namespace, limit.option}, limit.bound, all[len(all)-limit.bound].until}
+		orders := l.pruneGroup(group{limit.option, limit.subject}, now)
+		if limit.maxOrders > 0 && len(orders) >= limit.maxOrders {
+			e := &LimitError{Refusal{o.Namespace, limit.option}, limit.maxOrders, orders[len(orders)-limit.maxOrders].until}
 			l.refused[e.Refusal]++
 			return e
 		}
 	}
 	l.counted[o.Name] = now
 	for _, limit := range limits {
-		g := group{limit.option, limit.of}
-		l.taken[g] = append(l.taken[g], taken{o.Name, now.Add(limit.window)})
+		g := group{limit.option, limit.subject}
+		l.orders[g] = append(l.orders[g], countedOrder{o.Name, now.Add(limit.window)})
 	}
 	return nil
 }
@@ -159,35 +159,35 @@ func (l *Limiter) Failed(name string) {
 	}
 	delete(l.counted, name)
 	g := group{perRegisteredDomain, registeredDomain(name)}
-	l.keep(g, slices.DeleteFunc(l.taken[g], func(t taken) bool { return t.name == name }))
+	l.setOrders(g, slices.DeleteFunc(l.orders[g], func(t countedOrder) bool { return t.name == name }))
 }
 
-// live removes the orders in g that have left their time window, and returns the rest. The caller must hold l.mu.
-func (l *Limiter) live(g group, now time.Time) []taken {
-	all := l.taken[g]
-	ended := 0
-	for ended < len(all) && !now.Before(all[ended].until) {
-		ended++
+// pruneGroup removes the orders in g that have left their time window, and returns the rest. The caller must hold l.mu.
+func (l *Limiter) pruneGroup(g group, now time.Time) []countedOrder {
+	orders := l.orders[g]
+	expired := 0
+	for expired < len(orders) && !now.Before(orders[expired].until) {
+		expired++
 	}
-	l.keep(g, all[ended:])
-	return all[ended:]
+	l.setOrders(g, orders[expired:])
+	return orders[expired:]
 }
 
-// keep replaces the counted orders of g, and deletes the map entry if none are left. The caller must hold l.mu.
-func (l *Limiter) keep(g group, all []taken) {
-	if len(all) == 0 {
-		delete(l.taken, g)
+// setOrders replaces the counted orders of g, and deletes the map entry if none are left. The caller must hold l.mu.
+func (l *Limiter) setOrders(g group, orders []countedOrder) {
+	if len(orders) == 0 {
+		delete(l.orders, g)
 	} else {
-		l.taken[g] = all
+		l.orders[g] = orders
 	}
 }
 
-// forget drops all expired orders.
-func (l *Limiter) forget(now time.Time) {
-	l.swept = now
+// pruneAll drops all expired orders.
+func (l *Limiter) pruneAll(now time.Time) {
+	l.lastPruned = now
 	maps.DeleteFunc(l.counted, func(_ string, at time.Time) bool { return now.Sub(at) >= hour })
-	for g := range l.taken {
-		l.live(g, now)
+	for g := range l.orders {
+		l.pruneGroup(g, now)
 	}
 }
 
@@ -195,11 +195,11 @@ func (l *Limiter) forget(now time.Time) {
 func (l *Limiter) Counts(now time.Time) (inHour map[string]int, refused map[Refusal]uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.forget(now)
+	l.pruneAll(now)
 	inHour = map[string]int{}
-	for g, all := range l.taken {
+	for g, all := range l.orders {
 		if g.option == perNamespace {
-			inHour[g.of] = len(all)
+			inHour[g.subject] = len(all)
 		}
 	}
 	return inHour, maps.Clone(l.refused)

@@ -66,9 +66,9 @@ func (l *Log) All() map[string]Record {
 // maxNames bounds how many names have a record.
 const maxNames = 1 << 17
 
-// change calls the given function to modify the record for name, creating the record if necessary. If the log is
+// update calls the given function to modify the record for name, creating the record if necessary. If the log is
 // full, it first evicts another name's record.
-func (l *Log) change(name string, change func(*Record)) {
+func (l *Log) update(name string, change func(*Record)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r, ok := l.records[name]
@@ -81,15 +81,15 @@ func (l *Log) change(name string, change func(*Record)) {
 
 // evict samples a few records and drops one, preferring one without a backoff.
 func (l *Log) evict() {
-	const few = 16
-	looked := 0
+	const sampleSize = 16
+	sampled := 0
 	victim := ""
 	for name, r := range l.records {
-		looked++
-		if looked == 1 || r.Next.IsZero() {
+		sampled++
+		if sampled == 1 || r.Next.IsZero() {
 			victim = name
 		}
-		if r.Next.IsZero() || looked == few {
+		if r.Next.IsZero() || sampled == sampleSize {
 			break
 		}
 	}
@@ -98,7 +98,7 @@ func (l *Log) evict() {
 
 // Obtaining records the start of issuance.
 func (l *Log) Obtaining(name string, now time.Time) {
-	l.change(name, func(r *Record) { r.Obtaining = now })
+	l.update(name, func(r *Record) { r.Obtaining = now })
 }
 
 // GivenUp marks issuance for name as no longer in progress, without recording a failure for name. It is used when
@@ -117,7 +117,7 @@ func (l *Log) GivenUp(name string) {
 
 // Obtained records a successful issuance.
 func (l *Log) Obtained(name string) {
-	l.change(name, func(r *Record) { *r = Record{Leaf: r.Leaf} })
+	l.update(name, func(r *Record) { *r = Record{Leaf: r.Leaf} })
 }
 
 // Served records leaf as the current certificate for name, after it was served in a handshake or found in storage.
@@ -130,7 +130,7 @@ func (l *Log) Served(name string, leaf *x509.Certificate) {
 	if leaf == nil || known == leaf {
 		return
 	}
-	l.change(name, func(r *Record) {
+	l.update(name, func(r *Record) {
 		if r.Leaf == nil || leaf.NotAfter.After(r.Leaf.NotAfter) {
 			*r = Record{Obtaining: r.Obtaining}
 		}
@@ -138,19 +138,19 @@ func (l *Log) Served(name string, leaf *x509.Certificate) {
 	})
 }
 
-// retryPauses is the backoff after each consecutive failure. Let's Encrypt allows a burst of five failures per name,
+// retryDelays is the backoff after each consecutive failure. Let's Encrypt allows a burst of five failures per name,
 // then one every twelve minutes. A single attempt can count as two failures there, one per challenge type.
-var retryPauses = [...]time.Duration{
+var retryDelays = [...]time.Duration{
 	2 * time.Minute, 15 * time.Minute, 30 * time.Minute, time.Hour, 2 * time.Hour, 4 * time.Hour, 6 * time.Hour,
 }
 
 // Failed records a failed issuance and returns the updated record. scope is one name or a group of names; see
-// [Scopes]. The next attempt is delayed according to retryPauses, or until the retry time in the issuer's message if
+// [Scopes]. The next attempt is delayed according to retryDelays, or until the retry time in the issuer's message if
 // that is later.
 func (l *Log) Failed(scope string, now time.Time, f Failure) (record Record) {
-	l.change(scope, func(r *Record) {
+	l.update(scope, func(r *Record) {
 		r.Obtaining, r.Failed, r.Failure = time.Time{}, now, f
-		r.Next = now.Add(retryPauses[min(r.Failures, len(retryPauses)-1)])
+		r.Next = now.Add(retryDelays[min(r.Failures, len(retryDelays)-1)])
 		if at := RetryAfter(f.Problem); at.After(r.Next) {
 			r.Next = at
 		}
@@ -163,7 +163,7 @@ func (l *Log) Failed(scope string, now time.Time, f Failure) (record Record) {
 // Learn adds a failure record from storage if it is newer than the last known failure for name. The record may come
 // from another node, or from before a restart.
 func (l *Log) Learn(name string, other Record) {
-	l.change(name, func(r *Record) {
+	l.update(name, func(r *Record) {
 		if other.Failed.After(r.Failed) {
 			other.Leaf, other.Obtaining = r.Leaf, r.Obtaining
 			*r = other
@@ -174,7 +174,7 @@ func (l *Log) Learn(name string, other Record) {
 // Refused records that an order was rejected locally, without contacting an issuer, and is blocked until the given
 // time.
 func (l *Log) Refused(name string, now time.Time, problem string, until time.Time, version uint64) {
-	l.change(name, func(r *Record) {
+	l.update(name, func(r *Record) {
 		r.Obtaining, r.Failed, r.Failure = time.Time{}, now, Failure{Problem: problem, Version: version}
 		r.Next = until
 	})
@@ -207,11 +207,13 @@ func (l *Log) Waits(name string, now time.Time, version uint64, issuers string) 
 	return Record{}, false
 }
 
-// remembered is how long a failure record is kept after its backoff ends, unless another attempt replaces it.
-const remembered = 24 * time.Hour
+// failureRetention is how long a failure record is kept after its backoff ends, unless another attempt replaces it.
+const failureRetention = 24 * time.Hour
 
 // Ended reports whether a failure is old enough to be forgotten.
-func (r Record) Ended(now time.Time) bool { return !r.Failed.IsZero() && now.Sub(r.Next) > remembered }
+func (r Record) Ended(now time.Time) bool {
+	return !r.Failed.IsZero() && now.Sub(r.Next) > failureRetention
+}
 
 // Forget drops the failures for which [Record.Ended] is true.
 func (l *Log) Forget(now time.Time) {

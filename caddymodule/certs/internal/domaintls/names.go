@@ -44,7 +44,7 @@ func (s *seenPatterns) add(pattern string) {
 		if other == pattern {
 			return true
 		}
-		if _, there := s.all.LoadAndDelete(other); there {
+		if _, deleted := s.all.LoadAndDelete(other); deleted {
 			s.count.Add(-1)
 		}
 		return false

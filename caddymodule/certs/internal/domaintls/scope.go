@@ -12,17 +12,17 @@ import (
 // RateLimited is the ACME problem type for an exceeded rate limit.
 const RateLimited = "urn:ietf:params:acme:error:rateLimited"
 
-// everything is the key under which a failure that affects all names is recorded, such as a rate limit on the ACME
+// allNamesScope is the key under which a failure that affects all names is recorded, such as a rate limit on the ACME
 // account.
-const everything = "*"
+const allNamesScope = "*"
 
 // Scopes returns the groups of names that an issuer's rejection of name may apply to. From narrowest to widest, they
 // are the name itself, its registered domain (written *.example.com), and all names.
 func Scopes(name string) []string {
 	if registered := registeredDomain(name); registered != "" {
-		return []string{name, "*." + registered, everything}
+		return []string{name, "*." + registered, allNamesScope}
 	}
-	return []string{name, everything}
+	return []string{name, allNamesScope}
 }
 
 // isScope reports whether text denotes a group of names ("*" or "*.example.com") rather than a single name.
@@ -52,7 +52,7 @@ func ScopeOf(name, kind, problem string) string {
 	text := strings.ToLower(problem)
 	switch {
 	case strings.Contains(text, "from this "): // the limit is per account, IP address or subnet
-		return everything
+		return allNamesScope
 	case strings.Contains(text, "exact set"), strings.Contains(text, "failed authorizations"):
 		return name
 	case scopes[1] != "*."+name && mentions(text, name):
@@ -73,16 +73,16 @@ func mentions(text, name string) bool {
 	return false
 }
 
-var retryAfter = regexp.MustCompile(`(?i)\bretry after (\d{4}-\d\d-\d\d)[ T](\d\d:\d\d:\d\d)(?: ?UTC|Z)`)
+var retryAfterPattern = regexp.MustCompile(`(?i)\bretry after (\d{4}-\d\d-\d\d)[ T](\d\d:\d\d:\d\d)(?: ?UTC|Z)`)
 
 // RetryAfter parses the "retry after <time>" phrase in an ACME error message. It returns the zero time if there is
 // none.
 func RetryAfter(problem string) time.Time {
-	found := retryAfter.FindStringSubmatch(problem)
-	if found == nil {
+	match := retryAfterPattern.FindStringSubmatch(problem)
+	if match == nil {
 		return time.Time{}
 	}
-	at, err := time.Parse(time.DateTime, found[1]+" "+found[2])
+	at, err := time.Parse(time.DateTime, match[1]+" "+match[2])
 	if err != nil {
 		return time.Time{}
 	}

@@ -26,8 +26,8 @@ func (e *entry) matches(name string) bool {
 	return slices.ContainsFunc(e.patterns, func(p resource.HostPattern) bool { return p.Match(name) })
 }
 
-// names reports whether the domain lists name as an exact pattern.
-func (e *entry) names(name string) bool {
+// listsExactly reports whether the domain lists name as an exact pattern.
+func (e *entry) listsExactly(name string) bool {
 	return slices.ContainsFunc(e.patterns, func(p resource.HostPattern) bool {
 		return p.Form == resource.HostExact && p.Text == name
 	})
@@ -38,14 +38,14 @@ type table struct {
 	ranked []*entry            // all domains in routing order, highest rank first
 	hosts  func() *hosts.Index // indexes all patterns; built on first use
 
-	exact    map[string]ruling // issuance decisions, by exact name
-	suffixes map[string]ruling // issuance decisions, by the suffix after the *
-	lengths  []int             // distinct key lengths in suffixes, longest first
+	exact         map[string]decision // issuance decisions, by exact name
+	suffixes      map[string]decision // issuance decisions, by the suffix after the *
+	suffixLengths []int               // distinct key lengths in suffixes, longest first
 
-	named map[string][]*entry // domains by the exact names in their certificates, in rank order
-	wild  map[string][]*entry // domains by the wildcard suffixes in their certificates, in rank order
+	certsByName   map[string][]*entry // domains by the exact names in their certificates, in rank order
+	certsBySuffix map[string][]*entry // domains by the wildcard suffixes in their certificates, in rank order
 
-	fallback *tls.Certificate // that of the first usable domain with defaultCert, or nil
+	defaultCert *tls.Certificate // that of the first usable domain with defaultCert, or nil
 }
 
 // tables holds the table of the domains without ports, and one for each port.
@@ -56,8 +56,8 @@ type tables struct {
 	byPort map[int]*table
 }
 
-// on returns the table of a port, or for 0 that of the domains without ports.
-func (t *tables) on(port int) *table {
+// forPort returns the table of a port, or for 0 that of the domains without ports.
+func (t *tables) forPort(port int) *table {
 	if port == 0 {
 		return t.table
 	}
@@ -93,34 +93,34 @@ func newTables(entries map[resource.Key]*entry) *tables {
 // newTable indexes the patterns and custom certificates of domains.
 func newTable(ranked []*entry) *table {
 	t := &table{
-		ranked: ranked, exact: make(map[string]ruling, len(ranked)), suffixes: map[string]ruling{},
-		named: map[string][]*entry{}, wild: map[string][]*entry{},
+		ranked: ranked, exact: make(map[string]decision, len(ranked)), suffixes: map[string]decision{},
+		certsByName: map[string][]*entry{}, certsBySuffix: map[string][]*entry{},
 	}
 	for _, e := range t.ranked {
 		for _, p := range e.patterns {
 			switch {
 			case p.Form == resource.HostExact && !p.HasPort():
-				decide(t.exact, p.Text, e, e.res.TLS != resource.TLSOff)
+				recordDecision(t.exact, p.Text, e, e.res.TLS != resource.TLSOff)
 			// require a dot after the *, because *shop.com also matches evilshop.com
 			case p.Form == resource.HostSuffix:
-				decide(t.suffixes, p.Text, e, e.res.TLS == resource.TLSEach && p.Text[0] == '.')
+				recordDecision(t.suffixes, p.Text, e, e.res.TLS == resource.TLSEach && p.Text[0] == '.')
 			}
 		}
-		t.enterOwn(e)
+		t.indexCertificate(e)
 	}
-	t.hosts = sync.OnceValue(t.index)
+	t.hosts = sync.OnceValue(t.buildHostIndex)
 	for suffix := range t.suffixes {
-		if !slices.Contains(t.lengths, len(suffix)) {
-			t.lengths = append(t.lengths, len(suffix))
+		if !slices.Contains(t.suffixLengths, len(suffix)) {
+			t.suffixLengths = append(t.suffixLengths, len(suffix))
 		}
 	}
-	slices.SortFunc(t.lengths, func(a, b int) int { return cmp.Compare(b, a) })
+	slices.SortFunc(t.suffixLengths, func(a, b int) int { return cmp.Compare(b, a) })
 	return t
 }
 
-// index builds an index of the host patterns of all domains. A lookup in it yields the matching domain's position in
-// t.ranked.
-func (t *table) index() *hosts.Index {
+// buildHostIndex builds an index of the host patterns of all domains. A lookup in it yields the matching domain's
+// position in t.ranked.
+func (t *table) buildHostIndex() *hosts.Index {
 	var patterns []hosts.Ranked
 	for rank, e := range t.ranked {
 		for _, p := range e.patterns {
@@ -138,33 +138,33 @@ func (t *table) owner(host string) *resource.Domain {
 	return nil
 }
 
-// ruling records whether certificates may be issued for a host pattern, and which domain determined that.
-type ruling struct {
+// decision records whether certificates may be issued for a host pattern, and which domain determined that.
+type decision struct {
 	*entry
 	allows bool
 }
 
-// decide records whether a domain allows issuance for a pattern. If several domains have the same pattern, the first
-// one that allows issuance wins.
-func decide(rulings map[string]ruling, text string, e *entry, allows bool) {
-	if before, ok := rulings[text]; !ok || (allows && !before.allows) {
-		rulings[text] = ruling{e, allows}
+// recordDecision records whether a domain allows issuance for a pattern. If several domains have the same pattern, the
+// first one that allows issuance wins.
+func recordDecision(decisions map[string]decision, text string, e *entry, allows bool) {
+	if before, ok := decisions[text]; !ok || (allows && !before.allows) {
+		decisions[text] = decision{e, allows}
 	}
 }
 
-// enterOwn adds domain e to t.named and t.wild under the names in its custom certificate, if it has one.
-func (t *table) enterOwn(e *entry) {
+// indexCertificate adds domain e to t.named and t.wild under the names in its custom certificate, if it has one.
+func (t *table) indexCertificate(e *entry) {
 	if e.own == nil {
 		return
 	}
-	if e.res.DefaultCert && e.err == nil && t.fallback == nil {
-		t.fallback = e.own
+	if e.res.DefaultCert && e.err == nil && t.defaultCert == nil {
+		t.defaultCert = e.own
 	}
 	for _, name := range namesOf(e.own) {
 		if rest, ok := strings.CutPrefix(name, "*"); ok {
-			t.wild[rest] = append(t.wild[rest], e)
+			t.certsBySuffix[rest] = append(t.certsBySuffix[rest], e)
 		} else if e.matches(name) {
-			t.named[name] = append(t.named[name], e)
+			t.certsByName[name] = append(t.certsByName[name], e)
 		}
 	}
 }
@@ -182,31 +182,31 @@ func namesOf(cert *tls.Certificate) []string {
 	return slices.Compact(names)
 }
 
-// ruling returns the issuance decision of the most specific pattern that matches name. Only exact and suffix patterns
-// count. ok is false if none matches.
-func (t *table) ruling(name string) (r ruling, ok bool) {
+// decisionFor returns the issuance decision of the most specific pattern that matches name. Only exact and suffix
+// patterns count. ok is false if none matches.
+func (t *table) decisionFor(name string) (r decision, ok bool) {
 	if r, ok := t.exact[name]; ok {
 		return r, true
 	}
-	for _, n := range t.lengths {
+	for _, n := range t.suffixLengths {
 		if n < len(name) {
 			if r, ok := t.suffixes[name[len(name)-n:]]; ok {
 				return r, true
 			}
 		}
 	}
-	return ruling{}, false
+	return decision{}, false
 }
 
 // pattern returns the pattern through which name gets its certificate. For an exact match, this is the name itself. For
 // a wildcard, it is the suffix after the *. ok is false if no domain matches.
 func (t *table) pattern(name string, now time.Time) (pattern string, ok bool) {
-	r, ok := t.ruling(name)
-	if e := t.own(name, now); e != nil {
-		r = ruling{entry: e}
+	r, ok := t.decisionFor(name)
+	if e := t.customCertDomain(name, now); e != nil {
+		r = decision{entry: e}
 		ok = true
 	}
-	if !ok || r.names(name) {
+	if !ok || r.listsExactly(name) {
 		return name, ok
 	}
 	for _, p := range r.patterns {
@@ -220,17 +220,17 @@ func (t *table) pattern(name string, now time.Time) (pattern string, ok bool) {
 	return name, true
 }
 
-// own returns the domain whose custom certificate is served for name, or nil. Only domains in the namespace that name
-// is routed to qualify. Usable, currently valid certificates take precedence. In a tie, a certificate for the exact
-// name wins over a wildcard certificate.
-func (t *table) own(name string, now time.Time) *entry {
-	exact, valid := t.pick(t.named[name], name, now)
+// customCertDomain returns the domain whose custom certificate is served for name, or nil. Only domains in the
+// namespace that name is routed to qualify. Usable, currently valid certificates take precedence. In a tie, a
+// certificate for the exact name wins over a wildcard certificate.
+func (t *table) customCertDomain(name string, now time.Time) *entry {
+	exact, valid := t.pick(t.certsByName[name], name, now)
 	if valid {
 		return exact
 	}
 	var wild *entry
 	if dot := strings.IndexByte(name, '.'); dot > 0 {
-		wild, valid = t.pick(t.wild[name[dot:]], name, now)
+		wild, valid = t.pick(t.certsBySuffix[name[dot:]], name, now)
 	}
 	if exact == nil || valid {
 		return wild
@@ -240,23 +240,23 @@ func (t *table) own(name string, now time.Time) *entry {
 
 // pick returns the domain among candidates whose custom certificate should be served for name, or nil. It prefers
 // the first with a usable, currently valid certificate, and valid reports whether it found one.
-func (t *table) pick(candidates []*entry, name string, now time.Time) (first *entry, valid bool) {
+func (t *table) pick(candidates []*entry, name string, now time.Time) (best *entry, valid bool) {
 	for _, e := range candidates {
-		if !e.matches(name) || !t.routes(e, name) {
+		if !e.matches(name) || !t.routesToNamespaceOf(e, name) {
 			continue
 		}
 		if leaf := e.own.Leaf; e.err == nil && !now.Before(leaf.NotBefore) && !now.After(leaf.NotAfter) {
 			return e, true
 		}
-		if first == nil || (first.err != nil && e.err == nil) {
-			first = e
+		if best == nil || (best.err != nil && e.err == nil) {
+			best = e
 		}
 	}
-	return first, false
+	return best, false
 }
 
-// routes reports whether requests for name are routed to the namespace of domain e.
-func (t *table) routes(e *entry, name string) bool {
+// routesToNamespaceOf reports whether requests for name are routed to the namespace of domain e.
+func (t *table) routesToNamespaceOf(e *entry, name string) bool {
 	owner := t.owner(name)
 	return owner != nil && owner.Namespace == e.res.Namespace
 }
