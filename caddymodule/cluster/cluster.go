@@ -108,8 +108,10 @@ func Resolve(c *Cluster, version string) (*raftstorage.Cluster, error) {
 		}
 		return value
 	}
-	cluster.Name, cluster.NodeName = expand("name", c.Name), expand("node_name", c.NodeName)
-	cluster.Listen, cluster.Advertise = expand("listen", c.Listen), expand("advertise", c.Advertise)
+	cluster.Name = expand("name", c.Name)
+	cluster.NodeName = expand("node_name", c.NodeName)
+	cluster.Listen = expand("listen", c.Listen)
+	cluster.Advertise = expand("advertise", c.Advertise)
 	secret := expand("secret", c.Secret)
 	token := expand("token", c.Token)
 	var previous []string

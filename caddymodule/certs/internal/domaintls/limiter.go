@@ -46,12 +46,19 @@ type limit struct {
 // applyingTo returns the limits that apply to an order.
 func (limits *Limits) applyingTo(o Order) []limit {
 	all := []limit{
-		{"per_hour", "", limits.PerHour, hour},
-		{perNamespace, o.Namespace, limits.PerNamespace, hour},
+		{option: "per_hour", maxOrders: limits.PerHour, window: hour},
+		{option: perNamespace, subject: o.Namespace, maxOrders: limits.PerNamespace, window: hour},
 	}
+
 	coversIssuers := limits.Issuers == "" || limits.Issuers == o.Issuers
-	if registered := registeredDomain(o.Name); limits.PerRegisteredDomain > 0 && registered != "" && coversIssuers {
-		all = append(all, limit{perRegisteredDomain, registered, limits.PerRegisteredDomain, week})
+	registered := registeredDomain(o.Name)
+	if limits.PerRegisteredDomain > 0 && registered != "" && coversIssuers {
+		all = append(all, limit{
+			option:    perRegisteredDomain,
+			subject:   registered,
+			maxOrders: limits.PerRegisteredDomain,
+			window:    week,
+		})
 	}
 	return all
 }
@@ -113,7 +120,11 @@ func (e *LimitError) Error() string {
 
 // NewLimiter returns a limiter with no limits set.
 func NewLimiter() *Limiter {
-	l := &Limiter{counted: map[string]time.Time{}, orders: map[group][]countedOrder{}, refused: map[Refusal]uint64{}}
+	l := &Limiter{
+		counted: map[string]time.Time{},
+		orders:  map[group][]countedOrder{},
+		refused: map[Refusal]uint64{},
+	}
 	l.limits.Store(&Limits{})
 	return l
 }
@@ -136,7 +147,13 @@ func (l *Limiter) Take(o Order, now time.Time) error {
 	for _, limit := range limits {
 		orders := l.pruneGroup(group{limit.option, limit.subject}, now)
 		if limit.maxOrders > 0 && len(orders) >= limit.maxOrders {
-			e := &LimitError{Refusal{o.Namespace, limit.option}, limit.maxOrders, orders[len(orders)-limit.maxOrders].until}
+			// Another order fits once this one has left the window.
+			blocking := orders[len(orders)-limit.maxOrders]
+			e := &LimitError{
+				Refusal: Refusal{Namespace: o.Namespace, Limit: limit.option},
+				Bound:   limit.maxOrders,
+				Until:   blocking.until,
+			}
 			l.refused[e.Refusal]++
 			return e
 		}
@@ -144,7 +161,7 @@ func (l *Limiter) Take(o Order, now time.Time) error {
 	l.counted[o.Name] = now
 	for _, limit := range limits {
 		g := group{limit.option, limit.subject}
-		l.orders[g] = append(l.orders[g], countedOrder{o.Name, now.Add(limit.window)})
+		l.orders[g] = append(l.orders[g], countedOrder{name: o.Name, until: now.Add(limit.window)})
 	}
 	return nil
 }

@@ -107,7 +107,7 @@ func (l *Log) GivenUp(name string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r := l.records[name]
-	r.Obtaining = (time.Time{})
+	r.Obtaining = time.Time{}
 	if r == (Record{}) {
 		delete(l.records, name)
 	} else {
@@ -149,7 +149,9 @@ var retryDelays = [...]time.Duration{
 // that is later.
 func (l *Log) Failed(scope string, now time.Time, f Failure) (record Record) {
 	l.update(scope, func(r *Record) {
-		r.Obtaining, r.Failed, r.Failure = time.Time{}, now, f
+		r.Obtaining = time.Time{}
+		r.Failed = now
+		r.Failure = f
 		r.Next = now.Add(retryDelays[min(r.Failures, len(retryDelays)-1)])
 		if at := RetryAfter(f.Problem); at.After(r.Next) {
 			r.Next = at
@@ -165,7 +167,8 @@ func (l *Log) Failed(scope string, now time.Time, f Failure) (record Record) {
 func (l *Log) Learn(name string, other Record) {
 	l.update(name, func(r *Record) {
 		if other.Failed.After(r.Failed) {
-			other.Leaf, other.Obtaining = r.Leaf, r.Obtaining
+			other.Leaf = r.Leaf
+			other.Obtaining = r.Obtaining
 			*r = other
 		}
 	})
@@ -175,7 +178,9 @@ func (l *Log) Learn(name string, other Record) {
 // time.
 func (l *Log) Refused(name string, now time.Time, problem string, until time.Time, version uint64) {
 	l.update(name, func(r *Record) {
-		r.Obtaining, r.Failed, r.Failure = time.Time{}, now, Failure{Problem: problem, Version: version}
+		r.Obtaining = time.Time{}
+		r.Failed = now
+		r.Failure = Failure{Problem: problem, Version: version}
 		r.Next = until
 	})
 }

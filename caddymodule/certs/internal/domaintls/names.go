@@ -37,7 +37,10 @@ func (s *seenPatterns) has(name string) bool {
 
 // add inserts a pattern, evicting an arbitrary other one if the set is full.
 func (s *seenPatterns) add(pattern string) {
-	if _, there := s.all.LoadOrStore(pattern, struct{}{}); there || s.count.Add(1) <= maxPatterns {
+	if _, loaded := s.all.LoadOrStore(pattern, struct{}{}); loaded {
+		return
+	}
+	if s.count.Add(1) <= maxPatterns {
 		return
 	}
 	s.all.Range(func(other, _ any) bool {

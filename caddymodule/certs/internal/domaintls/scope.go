@@ -63,9 +63,10 @@ func ScopeOf(name, kind, problem string) string {
 
 // mentions reports whether text contains name as a whole name, not as part of another.
 func mentions(text, name string) bool {
-	for word := range strings.FieldsFuncSeq(text, func(r rune) bool {
+	isSeparator := func(r rune) bool {
 		return r != '.' && r != '-' && (r < '0' || r > '9') && (r < 'a' || r > 'z')
-	}) {
+	}
+	for word := range strings.FieldsFuncSeq(text, isSeparator) {
 		if strings.Trim(word, ".") == name {
 			return true
 		}

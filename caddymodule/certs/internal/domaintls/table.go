@@ -93,16 +93,19 @@ func newTables(entries map[resource.Key]*entry) *tables {
 // newTable indexes the patterns and custom certificates of domains.
 func newTable(ranked []*entry) *table {
 	t := &table{
-		ranked: ranked, exact: make(map[string]decision, len(ranked)), suffixes: map[string]decision{},
-		certsByName: map[string][]*entry{}, certsBySuffix: map[string][]*entry{},
+		ranked:        ranked,
+		exact:         make(map[string]decision, len(ranked)),
+		suffixes:      map[string]decision{},
+		certsByName:   map[string][]*entry{},
+		certsBySuffix: map[string][]*entry{},
 	}
 	for _, e := range t.ranked {
 		for _, p := range e.patterns {
 			switch {
 			case p.Form == resource.HostExact && !p.HasPort():
 				recordDecision(t.exact, p.Text, e, e.res.TLS != resource.TLSOff)
-			// require a dot after the *, because *shop.com also matches evilshop.com
 			case p.Form == resource.HostSuffix:
+				// Require a dot after the *, because *shop.com also matches evilshop.com.
 				recordDecision(t.suffixes, p.Text, e, e.res.TLS == resource.TLSEach && p.Text[0] == '.')
 			}
 		}
