@@ -30,6 +30,7 @@ func (k *Keeper) watch(ctx context.Context) {
 	timer := time.NewTimer(watchInterval)
 	defer timer.Stop()
 	var lastPruned time.Time
+
 	for {
 		if config, now := k.node.Config(), time.Now(); config != nil {
 			k.warnOfExpiry(ctx, config, now, lastWarned)
@@ -38,6 +39,7 @@ func (k *Keeper) watch(ctx context.Context) {
 				k.pruneFailures(ctx, config.ctx.Storage(), now)
 			}
 		}
+
 		timer.Reset(watchInterval)
 		select {
 		case <-timer.C:
@@ -65,6 +67,7 @@ func (k *Keeper) warnOfExpiry(ctx context.Context, config *Config, now time.Time
 		if last, ok := lastWarned[d.Key]; ok && now.Sub(last) < expiryWarningInterval {
 			continue
 		}
+
 		lastWarned[d.Key] = now
 		k.node.Logger().Warn("a domain certificate has expired or expires soon; replace it",
 			zap.String("namespace", d.Key.Namespace), zap.String("domain", d.Key.Name),
@@ -80,6 +83,7 @@ func (k *Keeper) emitExpiringEvent(ctx context.Context, config *Config, d domain
 	if !config.events.ShouldEmit(expiringEvent) {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	first, err := k.node.Store.Once(
@@ -91,6 +95,7 @@ func (k *Keeper) emitExpiringEvent(ctx context.Context, config *Config, d domain
 	if err != nil || !first {
 		return
 	}
+
 	config.events.Emit(config.ctx, expiringEvent, map[string]any{
 		"namespace": d.Key.Namespace, "domain": d.Key.Name, "names": d.Own.DNSNames,
 		"not_after": d.Own.NotAfter, "days_left": daysLeft(d.Own.NotAfter, now),

@@ -35,11 +35,13 @@ func Unmarshal(d *caddyfile.Dispenser) (*Cluster, error) {
 	if d.NextArg() {
 		return nil, d.Errf("cluster takes a block, not %q", d.Val())
 	}
+
 	c := new(Cluster)
 	stringOptions := map[string]*string{
 		"name": &c.Name, "node_name": &c.NodeName, "secret": &c.Secret, "token": &c.Token,
 		"listen": &c.Listen, "advertise": &c.Advertise, "role": &c.Role,
 	}
+
 	var once handlers.Once
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
 		option := d.Val()
@@ -48,12 +50,14 @@ func Unmarshal(d *caddyfile.Dispenser) (*Cluster, error) {
 				return nil, err
 			}
 		}
+
 		if field, ok := stringOptions[option]; ok {
 			if !d.AllArgs(field) {
 				return nil, d.ArgErr()
 			}
 			continue
 		}
+
 		var err error
 		switch option {
 		case "secret_previous":
@@ -105,6 +109,7 @@ func unmarshalTLS(d *caddyfile.Dispenser) (*TLS, error) {
 	if d.NextArg() {
 		return nil, d.Errf("tls takes a block with ca, cert and key, not %q", d.Val())
 	}
+
 	t := new(TLS)
 	options := map[string]*string{"ca": &t.CA, "cert": &t.Cert, "key": &t.Key, "verify_name": &t.VerifyName}
 	var once handlers.Once
@@ -112,6 +117,7 @@ func unmarshalTLS(d *caddyfile.Dispenser) (*TLS, error) {
 		if err := once.Check(d); err != nil {
 			return nil, err
 		}
+
 		field, ok := options[d.Val()]
 		if !ok {
 			return nil, d.Errf("unrecognized tls option %q; available: ca, cert, key and verify_name", d.Val())
@@ -119,7 +125,8 @@ func unmarshalTLS(d *caddyfile.Dispenser) (*TLS, error) {
 		if !d.AllArgs(field) {
 			return nil, d.ArgErr()
 		}
-		if field != &t.VerifyName {
+
+		if field != &t.VerifyName { // the other options are file paths
 			*field = handlers.Beside(d, *field)
 		}
 	}

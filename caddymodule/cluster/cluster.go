@@ -99,6 +99,7 @@ func Resolve(c *Cluster, version string) (*raftstorage.Cluster, error) {
 	if c == nil {
 		return nil, nil //nolint:nilnil // nil means standalone
 	}
+
 	cluster := &raftstorage.Cluster{Expect: c.Expect, LeaveOnExit: c.LeaveOnExit, Version: version}
 	var errs []error
 	expand := func(option, text string) string {
@@ -108,6 +109,7 @@ func Resolve(c *Cluster, version string) (*raftstorage.Cluster, error) {
 		}
 		return value
 	}
+
 	cluster.Name = expand("name", c.Name)
 	cluster.NodeName = expand("node_name", c.NodeName)
 	cluster.Listen = expand("listen", c.Listen)
@@ -118,11 +120,13 @@ func Resolve(c *Cluster, version string) (*raftstorage.Cluster, error) {
 	for _, text := range c.SecretPrevious {
 		previous = append(previous, expand("secret_previous", text))
 	}
+
 	for _, text := range c.Join {
 		cluster.Join = append(cluster.Join, strings.FieldsFunc(expand("join", text), func(r rune) bool {
 			return r == ',' || r == ' ' || r == '\n' || r == '\t'
 		})...)
 	}
+
 	switch role := expand("role", c.Role); role {
 	case "", string(raftstorage.Voter):
 	case string(raftstorage.Edge):
@@ -132,6 +136,7 @@ func Resolve(c *Cluster, version string) (*raftstorage.Cluster, error) {
 			"cluster: role must be %s or %s, not %q", raftstorage.Voter, raftstorage.Edge, role,
 		))
 	}
+
 	if c.TLS != nil {
 		cluster.Files = &peer.Files{
 			CA:         expand("tls ca", c.TLS.CA),
@@ -140,6 +145,7 @@ func Resolve(c *Cluster, version string) (*raftstorage.Cluster, error) {
 			VerifyName: expand("tls verify_name", c.TLS.VerifyName),
 		}
 	}
+
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
@@ -161,6 +167,7 @@ func useToken(cluster *raftstorage.Cluster, given string, secret *string) error 
 	if given == "" {
 		return nil
 	}
+
 	token, err := peer.ParseToken(text.Word(given))
 	if err != nil {
 		return fmt.Errorf("cluster: %w", err)
@@ -168,18 +175,21 @@ func useToken(cluster *raftstorage.Cluster, given string, secret *string) error 
 	if *secret != "" || cluster.Name != "" {
 		return errors.New("cluster: token already contains a name and a secret; set either token, or name and secret")
 	}
+
 	cluster.Name = token.Cluster
 	*secret = token.Secret
 	cluster.Join = append(cluster.Join, token.Addresses...)
 	return nil
 }
 
+// useSecrets parses the current and the previous secrets into cluster.
 func useSecrets(cluster *raftstorage.Cluster, current string, previous []string) (err error) {
 	if current != "" {
 		if cluster.Secret, err = peer.ParseSecret(current); err != nil {
 			return fmt.Errorf("cluster: secret %w", err)
 		}
 	}
+
 	if len(previous) > 0 && current == "" {
 		return errors.New("cluster: secret_previous is for secret rotation and requires secret")
 	}
@@ -205,6 +215,7 @@ func checkFiles(files *peer.Files) error {
 			)
 		}
 	}
+
 	if _, _, err := files.Read(); err != nil {
 		return fmt.Errorf("cluster: tls: %w", err)
 	}
@@ -217,6 +228,7 @@ func KEKs(cluster *raftstorage.Cluster) ([]*keyring.KEK, error) {
 	if cluster == nil || cluster.Secret == nil {
 		return nil, nil
 	}
+
 	var keks []*keyring.KEK
 	for _, secret := range append([]*peer.Secret{cluster.Secret}, cluster.Previous...) {
 		key := secret.Derive(Name(cluster), kekLabel)

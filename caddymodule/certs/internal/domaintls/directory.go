@@ -27,7 +27,7 @@ type Directory struct {
 	keys    Opener
 	table   atomic.Pointer[tables]
 	seen    seenPatterns
-	changed chan struct{} // signals changed domains; capacity 1
+	changed chan struct{} // see News; capacity 1
 
 	mu      sync.Mutex // held while building a table
 	entries map[resource.Key]*entry
@@ -45,6 +45,7 @@ func New(keys Opener) *Directory {
 func (d *Directory) Update(domains iter.Seq[*resource.Domain]) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	entries := make(map[resource.Key]*entry, len(d.entries))
 	for res := range domains {
 		entries[res.Key()] = d.newEntry(res, d.entries[res.Key()])
@@ -53,7 +54,7 @@ func (d *Directory) Update(domains iter.Seq[*resource.Domain]) {
 	d.publish()
 }
 
-// publish rebuilds the lookup table from d.entries, publishes it, and signals d.news. The caller must hold d.mu.
+// publish rebuilds the lookup table from d.entries, stores it, and signals d.changed. The caller must hold d.mu.
 func (d *Directory) publish() {
 	d.table.Store(newTables(d.entries))
 	select {
@@ -69,6 +70,7 @@ func (d *Directory) News() <-chan struct{} { return d.changed }
 func (d *Directory) Retry() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	changed := false
 	for key, e := range d.entries {
 		if e.err != nil {
@@ -81,12 +83,13 @@ func (d *Directory) Retry() {
 	}
 }
 
-// newEntry parses the patterns and the custom certificate of the domain res. It reuses what is unchanged in before,
-// which is the previous result for the same domain, or nil.
+// newEntry parses the patterns and the custom certificate of the domain res. It reuses what is unchanged in previous,
+// which is the last result for the same domain, or nil.
 func (d *Directory) newEntry(res *resource.Domain, previous *entry) *entry {
 	if previous != nil && previous.res == res && previous.err == nil {
 		return previous
 	}
+
 	e := &entry{res: res}
 	for _, text := range res.Patterns {
 		// Skip invalid patterns, which another release may have stored.
@@ -94,6 +97,7 @@ func (d *Directory) newEntry(res *resource.Domain, previous *entry) *entry {
 			e.patterns = append(e.patterns, p)
 		}
 	}
+
 	if res.Cert == "" {
 		return e
 	}
@@ -143,7 +147,8 @@ var (
 	ErrOwn = errors.New("a domain provides its own certificate for it")
 )
 
-// Allow is [Directory.AllowOn] for any port, because all share the certificate that is issued for a name.
+// Allow is like [Directory.AllowOn], but succeeds if any port allows issuance, because all ports share the certificate
+// that is issued for a name.
 func (d *Directory) Allow(name string) (resource.Key, error) {
 	key, err := d.AllowOn(0, name)
 	if err != nil {
@@ -168,6 +173,7 @@ func (d *Directory) AllowOn(port int, name string) (resource.Key, error) {
 		}
 		return resource.Key{}, fmt.Errorf("%w: %s", ErrOwn, e.res.Key())
 	}
+
 	switch r, ok := t.decisionFor(name); {
 	case !ok:
 		return resource.Key{}, ErrNoDomain
@@ -209,6 +215,7 @@ func (d *Directory) Default(port int, name string) *tls.Certificate {
 	if cert == nil {
 		return nil
 	}
+
 	if _, err := d.AllowOn(port, name); err == nil || errors.Is(err, ErrOwn) {
 		return nil
 	}
@@ -318,11 +325,13 @@ func (e *entry) describe() Domain {
 		HasOwn:   e.res.Cert != "",
 		Err:      e.err,
 	}
+
 	for _, p := range e.patterns {
 		if p.Form == resource.HostExact && !p.HasPort() {
 			d.Exact = append(d.Exact, p.Text)
 		}
 	}
+
 	if e.own != nil {
 		d.Own = e.own.Leaf
 	}
@@ -332,7 +341,7 @@ func (e *entry) describe() Domain {
 // canonicalName converts a hostname or IP address to the form used as a lookup key. Hostnames are lowercased and lose a
 // trailing dot.
 func canonicalName(name string) string {
-	if strings.IndexByte(name, ':') >= 0 {
+	if strings.IndexByte(name, ':') >= 0 { // an IPv6 address
 		return resource.CanonicalHost("[" + strings.Trim(name, "[]") + "]")
 	}
 	return strings.ToLower(strings.TrimSuffix(name, "."))

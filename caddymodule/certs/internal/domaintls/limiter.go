@@ -63,6 +63,7 @@ func (limits *Limits) applyingTo(o Order) []limit {
 	return all
 }
 
+// The names of the options that set the limits.
 const (
 	perNamespace        = "per_namespace"
 	perRegisteredDomain = "per_registered_domain"
@@ -138,12 +139,14 @@ func (l *Limiter) Take(o Order, now time.Time) error {
 	limits := l.limits.Load().applyingTo(o)
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if now.Sub(l.lastPruned) >= hour {
 		l.pruneAll(now)
 	}
 	if at, ok := l.counted[o.Name]; ok && now.Sub(at) < hour {
 		return nil
 	}
+
 	for _, limit := range limits {
 		orders := l.pruneGroup(group{limit.option, limit.subject}, now)
 		if limit.maxOrders > 0 && len(orders) >= limit.maxOrders {
@@ -158,6 +161,7 @@ func (l *Limiter) Take(o Order, now time.Time) error {
 			return e
 		}
 	}
+
 	l.counted[o.Name] = now
 	for _, limit := range limits {
 		g := group{limit.option, limit.subject}
@@ -171,10 +175,12 @@ func (l *Limiter) Take(o Order, now time.Time) error {
 func (l *Limiter) Failed(name string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if _, ok := l.counted[name]; !ok {
 		return
 	}
 	delete(l.counted, name)
+
 	g := group{perRegisteredDomain, registeredDomain(name)}
 	l.setOrders(g, slices.DeleteFunc(l.orders[g], func(t countedOrder) bool { return t.name == name }))
 }
@@ -186,6 +192,7 @@ func (l *Limiter) pruneGroup(g group, now time.Time) []countedOrder {
 	for expired < len(orders) && !now.Before(orders[expired].until) {
 		expired++
 	}
+
 	l.setOrders(g, orders[expired:])
 	return orders[expired:]
 }
@@ -212,6 +219,7 @@ func (l *Limiter) pruneAll(now time.Time) {
 func (l *Limiter) Counts(now time.Time) (inHour map[string]int, refused map[Refusal]uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	l.pruneAll(now)
 	inHour = map[string]int{}
 	for g, all := range l.orders {

@@ -71,6 +71,7 @@ const maxNames = 1 << 17
 func (l *Log) update(name string, change func(*Record)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	r, ok := l.records[name]
 	if !ok && len(l.records) >= maxNames {
 		l.evict()
@@ -106,6 +107,7 @@ func (l *Log) Obtaining(name string, now time.Time) {
 func (l *Log) GivenUp(name string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	r := l.records[name]
 	r.Obtaining = time.Time{}
 	if r == (Record{}) {
@@ -130,6 +132,7 @@ func (l *Log) Served(name string, leaf *x509.Certificate) {
 	if leaf == nil || known == leaf {
 		return
 	}
+
 	l.update(name, func(r *Record) {
 		if r.Leaf == nil || leaf.NotAfter.After(r.Leaf.NotAfter) {
 			*r = Record{Obtaining: r.Obtaining}
@@ -190,6 +193,7 @@ func (l *Log) Refused(name string, now time.Time, problem string, until time.Tim
 func (l *Log) Reconsider() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	for name, r := range l.records {
 		if r.Type == "" && !r.Next.IsZero() {
 			l.records[name] = Record{Leaf: r.Leaf, Obtaining: r.Obtaining}
@@ -224,6 +228,7 @@ func (r Record) Ended(now time.Time) bool {
 func (l *Log) Forget(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	for name, r := range l.records {
 		switch {
 		case !r.Ended(now):

@@ -24,6 +24,7 @@ func (s *seenPatterns) has(name string) bool {
 	if _, ok := s.all.Load(name); ok {
 		return true
 	}
+
 	for i := range len(name) {
 		if name[i] != '.' {
 			continue

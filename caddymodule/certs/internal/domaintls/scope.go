@@ -48,6 +48,7 @@ func ScopeOf(name, kind, problem string) string {
 	if kind != RateLimited {
 		return name
 	}
+
 	scopes := Scopes(name)
 	text := strings.ToLower(problem)
 	switch {
@@ -55,10 +56,11 @@ func ScopeOf(name, kind, problem string) string {
 		return allNamesScope
 	case strings.Contains(text, "exact set"), strings.Contains(text, "failed authorizations"):
 		return name
+		// The message names this host. If the host is itself the registered domain, that says nothing about the scope.
 	case scopes[1] != "*."+name && mentions(text, name):
 		return name
 	}
-	return scopes[len(scopes)-2]
+	return scopes[len(scopes)-2] // the registered domain, or name if it has none
 }
 
 // mentions reports whether text contains name as a whole name, not as part of another.

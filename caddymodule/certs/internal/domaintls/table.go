@@ -45,7 +45,7 @@ type table struct {
 	certsByName   map[string][]*entry // domains by the exact names in their certificates, in rank order
 	certsBySuffix map[string][]*entry // domains by the wildcard suffixes in their certificates, in rank order
 
-	defaultCert *tls.Certificate // that of the first usable domain with defaultCert, or nil
+	defaultCert *tls.Certificate // from the first usable domain with defaultCert, or nil
 }
 
 // tables holds the table of the domains without ports, and one for each port.
@@ -75,12 +75,14 @@ func newTables(entries map[resource.Key]*entry) *tables {
 			cmp.Compare(b.res.Namespace, a.res.Namespace),
 		)
 	})
+
 	scopes := map[int][]*entry{}
 	for _, e := range all {
 		for _, port := range e.res.Scopes() {
 			scopes[port] = append(scopes[port], e)
 		}
 	}
+
 	t := &tables{table: newTable(scopes[0]), all: all, byPort: map[int]*table{}}
 	delete(scopes, 0)
 	t.ports = slices.Sorted(maps.Keys(scopes))
@@ -99,6 +101,7 @@ func newTable(ranked []*entry) *table {
 		certsByName:   map[string][]*entry{},
 		certsBySuffix: map[string][]*entry{},
 	}
+
 	for _, e := range t.ranked {
 		for _, p := range e.patterns {
 			switch {
@@ -111,6 +114,7 @@ func newTable(ranked []*entry) *table {
 		}
 		t.indexCertificate(e)
 	}
+
 	t.hosts = sync.OnceValue(t.buildHostIndex)
 	for suffix := range t.suffixes {
 		if !slices.Contains(t.suffixLengths, len(suffix)) {
@@ -155,7 +159,8 @@ func recordDecision(decisions map[string]decision, text string, e *entry, allows
 	}
 }
 
-// indexCertificate adds domain e to t.named and t.wild under the names in its custom certificate, if it has one.
+// indexCertificate adds domain e to t.certsByName and t.certsBySuffix under the names in its custom certificate, if it
+// has one.
 func (t *table) indexCertificate(e *entry) {
 	if e.own == nil {
 		return
@@ -163,6 +168,7 @@ func (t *table) indexCertificate(e *entry) {
 	if e.res.DefaultCert && e.err == nil && t.defaultCert == nil {
 		t.defaultCert = e.own
 	}
+
 	for _, name := range namesOf(e.own) {
 		if rest, ok := strings.CutPrefix(name, "*"); ok {
 			t.certsBySuffix[rest] = append(t.certsBySuffix[rest], e)
@@ -191,6 +197,7 @@ func (t *table) decisionFor(name string) (r decision, ok bool) {
 	if r, ok := t.exact[name]; ok {
 		return r, true
 	}
+
 	for _, n := range t.suffixLengths {
 		if n < len(name) {
 			if r, ok := t.suffixes[name[len(name)-n:]]; ok {
@@ -212,11 +219,13 @@ func (t *table) pattern(name string, now time.Time) (pattern string, ok bool) {
 	if !ok || r.listsExactly(name) {
 		return name, ok
 	}
+
 	for _, p := range r.patterns {
 		if p.Form == resource.HostSuffix && p.Text[0] == '.' && p.Match(name) {
 			return p.Text, true
 		}
 	}
+
 	if dot := strings.IndexByte(name, '.'); r.own != nil && dot > 0 { // a wildcard certificate covers one label
 		return name[dot:], true
 	}
@@ -231,6 +240,7 @@ func (t *table) customCertDomain(name string, now time.Time) *entry {
 	if valid {
 		return exact
 	}
+
 	var wild *entry
 	if dot := strings.IndexByte(name, '.'); dot > 0 {
 		wild, valid = t.pick(t.certsBySuffix[name[dot:]], name, now)
@@ -248,6 +258,7 @@ func (t *table) pick(candidates []*entry, name string, now time.Time) (best *ent
 		if !e.matches(name) || !t.routesToNamespaceOf(e, name) {
 			continue
 		}
+
 		if leaf := e.own.Leaf; e.err == nil && !now.Before(leaf.NotBefore) && !now.After(leaf.NotAfter) {
 			return e, true
 		}
