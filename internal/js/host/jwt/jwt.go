@@ -33,74 +33,74 @@ const (
 // Module returns the module "dgate/jwt". It fetches the public keys of token issuers through transport, and reports
 // failures to events, which may be nil.
 func Module(transport http.RoundTripper, events *event.Log) js.Module {
-	r := &remotes{client: jwt.Client(transport), events: events, known: map[string]*jwt.Remote{}}
+	cache := &keyCache{client: jwt.Client(transport), events: events, remotes: map[string]*jwt.Remote{}}
 	return js.Module{
 		Name:    "dgate/jwt",
-		Exports: []js.Export{native.Function("verify", 2, r.verify), native.Function("sign", 2, sign)},
+		Exports: []js.Export{native.Function("verify", 2, cache.verify), native.Function("sign", 2, sign)},
 	}
 }
 
-// remotes caches the published keys of issuers, for all scripts.
-type remotes struct {
-	client *http.Client
-	events *event.Log
-	mu     sync.Mutex
-	known  map[string]*jwt.Remote // by URL and issuer
+// keyCache caches the published keys of issuers, for all scripts.
+type keyCache struct {
+	client  *http.Client
+	events  *event.Log
+	mu      sync.Mutex
+	remotes map[string]*jwt.Remote // by URL and issuer
 }
 
-func (r *remotes) of(url, issuer string) *jwt.Remote {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+func (c *keyCache) remote(url, issuer string) *jwt.Remote {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	key := url + " " + issuer
-	found := r.known[key]
+	found := c.remotes[key]
 	if found == nil {
-		if len(r.known) >= maxIssuers {
-			clear(r.known)
+		if len(c.remotes) >= maxIssuers {
+			clear(c.remotes)
 		}
-		found = jwt.NewRemote(url, issuer, r.client)
-		r.known[key] = found
+		found = jwt.NewRemote(url, issuer, c.client)
+		c.remotes[key] = found
 	}
 	return found
 }
 
 // verify implements verify(token, options).
-func (r *remotes) verify(vm *js.VM, call goja.FunctionCall) goja.Value {
-	o := read(
+func (c *keyCache) verify(vm *js.VM, call goja.FunctionCall) goja.Value {
+	opts := readOptions(
 		vm, "verify", call.Argument(1), "issuer", "tenants", "audience", "jwks", "secret", "pem", "algorithms",
 		"leeway",
 	)
 	rules := jwt.Rules{
-		Keys:     r.keys(o),
-		Issuer:   o.text("issuer"),
-		Tenants:  o.texts("tenants"),
-		Audience: o.texts("audience"),
+		Keys:     c.keys(opts),
+		Issuer:   opts.text("issuer"),
+		Tenants:  opts.texts("tenants"),
+		Audience: opts.texts("audience"),
 		Leeway:   jwt.Leeway,
 	}
 	if err := jwt.CheckTenants(rules.Issuer, rules.Tenants); err != nil {
-		o.fail("%s", err)
+		opts.fail("%s", err)
 	}
-	if !native.Missing(o.obj.Get("leeway")) {
-		rules.Leeway = o.span("leeway")
+	if !native.Missing(opts.obj.Get("leeway")) {
+		rules.Leeway = opts.duration("leeway")
 	}
-	for _, name := range o.texts("algorithms") {
-		rules.Algorithms = append(rules.Algorithms, o.algorithm("algorithms", name, rules.Keys.Algorithms()))
+	for _, name := range opts.texts("algorithms") {
+		rules.Algorithms = append(rules.Algorithms, opts.algorithm("algorithms", name, rules.Keys.Algorithms()))
 	}
-	text := ""
+	token := ""
 	if goja.IsString(call.Argument(0)) {
-		text = call.Argument(0).String()
+		token = call.Argument(0).String()
 	}
 	// an Authorization header value
-	if scheme, rest, ok := strings.Cut(text, " "); ok && strings.EqualFold(scheme, "Bearer") {
-		text = strings.TrimSpace(rest)
+	if scheme, rest, ok := strings.Cut(token, " "); ok && strings.EqualFold(scheme, "Bearer") {
+		token = strings.TrimSpace(rest)
 	}
 	var namespace string // the script of a site may have none
 	if scope, ok := vm.Scope().(interface{ Namespace() string }); ok {
 		namespace = scope.Namespace()
 	}
 	return js.Async(vm, func(ctx context.Context) ([]byte, error) {
-		claims, err := rules.Verify(ctx, text)
-		if remote, ok := rules.Keys.(*jwt.Remote); ok && r.events != nil {
-			r.events.Attempted(event.Subject{Namespace: namespace, Task: "JWKS", Name: remote.Name()}, remote.Problem())
+		claims, err := rules.Verify(ctx, token)
+		if remote, ok := rules.Keys.(*jwt.Remote); ok && c.events != nil {
+			c.events.Attempted(event.Subject{Namespace: namespace, Task: "JWKS", Name: remote.Name()}, remote.Problem())
 		}
 		if invalid, ok := errors.AsType[*jwt.InvalidError](err); ok {
 			return nil, native.Coded(resource.Errorf(resource.Unauthorized, "%s", invalid.Reason))
@@ -113,9 +113,9 @@ func (r *remotes) verify(vm *js.VM, call goja.FunctionCall) goja.Value {
 }
 
 // keys returns the key source that the options specify, and throws if there is none.
-func (r *remotes) keys(o options) (keys jwt.Keys) {
+func (c *keyCache) keys(o options) (keys jwt.Keys) {
 	var err error
-	switch o.only("secret", "pem", "jwks") {
+	switch o.oneOf("secret", "pem", "jwks") {
 	case "secret":
 		if keys, err = jwt.Secret(o.bytes("secret")); err != nil {
 			o.fail("secret: %s", err)
@@ -125,28 +125,28 @@ func (r *remotes) keys(o options) (keys jwt.Keys) {
 			o.fail("pem %s", err)
 		}
 	case "jwks":
-		return r.of(o.text("jwks"), "")
+		return c.remote(o.text("jwks"), "")
 	default:
 		if o.text("issuer") == "" {
 			o.fail("one of secret, pem, jwks and issuer is required")
 		}
-		return r.of("", o.text("issuer"))
+		return c.remote("", o.text("issuer"))
 	}
 	return keys
 }
 
 // sign implements sign(claims, options).
 func sign(vm *js.VM, call goja.FunctionCall) goja.Value {
-	o := read(vm, "sign", call.Argument(1), "secret", "pem", "algorithm", "expiresIn")
+	o := readOptions(vm, "sign", call.Argument(1), "secret", "pem", "algorithm", "expiresIn")
 	claims := o.claims(call.Argument(0))
 	var key any
 	var algorithms []jose.SignatureAlgorithm
 	var err error
-	switch o.only("secret", "pem") {
+	switch o.oneOf("secret", "pem") {
 	case "secret":
-		keys, wrong := jwt.Secret(o.bytes("secret"))
-		if wrong != nil {
-			o.fail("secret: %s", wrong)
+		keys, secretErr := jwt.Secret(o.bytes("secret"))
+		if secretErr != nil {
+			o.fail("secret: %s", secretErr)
 		}
 		key, algorithms = slices.Clone(o.bytes("secret")), keys.Algorithms()
 	case "pem":
@@ -160,10 +160,10 @@ func sign(vm *js.VM, call goja.FunctionCall) goja.Value {
 	if name := o.text("algorithm"); name != "" {
 		algorithm = o.algorithm("algorithm", name, algorithms)
 	}
-	var text string
-	vm.Blocking(func() { text, err = jwt.Sign(claims, key, algorithm) })
+	var token string
+	vm.Blocking(func() { token, err = jwt.Sign(claims, key, algorithm) })
 	vm.Must(err)
-	return vm.Runtime().ToValue(text)
+	return vm.Runtime().ToValue(token)
 }
 
 // claims returns v, the first argument of sign, as JSON. It adds "iat" if that claim is missing, and sets "exp" from
@@ -178,13 +178,13 @@ func (o options) claims(v goja.Value) []byte {
 		o.fail("the claims must be an object")
 	}
 	now := o.vm.Now()
-	if _, there := claims["iat"]; !there {
+	if _, ok := claims["iat"]; !ok {
 		claims["iat"] = now.Unix()
 	}
 	if !native.Missing(o.obj.Get("expiresIn")) {
-		claims["exp"] = now.Add(o.span("expiresIn")).Unix()
+		claims["exp"] = now.Add(o.duration("expiresIn")).Unix()
 	}
-	if _, there := claims["exp"]; !there {
+	if _, ok := claims["exp"]; !ok {
 		o.fail(`expiresIn is required, such as "1h", or the claim exp`)
 	}
 	data, err = json.Marshal(claims)

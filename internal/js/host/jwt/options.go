@@ -23,9 +23,9 @@ type options struct {
 	obj  *goja.Object
 }
 
-// read wraps the options argument v. It throws if an option has the value undefined or is not listed in names, so that
-// a typo cannot silently disable a check.
-func read(vm *js.VM, what string, v goja.Value, names ...string) options {
+// readOptions wraps the options argument v. It throws if an option has the value undefined or is not listed in names,
+// so that a typo cannot silently disable a check.
+func readOptions(vm *js.VM, what string, v goja.Value, names ...string) options {
 	o := options{vm: vm, what: what}
 	obj, ok := v.(*goja.Object)
 	if !ok {
@@ -47,9 +47,9 @@ func (o options) fail(format string, args ...any) {
 	o.vm.ThrowType("%s: %s", o.what, js.Errorf(format, args...))
 }
 
-// only checks the mutually exclusive options listed in names. It returns the name of the option that is set, or "" if
+// oneOf checks the mutually exclusive options listed in names. It returns the name of the option that is set, or "" if
 // none is, and throws if several are set.
-func (o options) only(names ...string) string {
+func (o options) oneOf(names ...string) string {
 	names = slices.DeleteFunc(names, func(name string) bool { return o.obj.Get(name) == nil })
 	if len(names) > 1 {
 		o.fail("%s are mutually exclusive", strings.Join(names, " and "))
@@ -101,8 +101,8 @@ func (o options) pem() string {
 	return text
 }
 
-// span returns a duration option: a number of seconds or a duration string.
-func (o options) span(name string) time.Duration {
+// duration returns a duration option: a number of seconds or a duration string.
+func (o options) duration(name string) time.Duration {
 	v := o.obj.Get(name)
 	if goja.IsNumber(v) && v.ToFloat() >= 0 && v.ToFloat() <= math.MaxInt32 {
 		return time.Duration(v.ToFloat() * float64(time.Second))
@@ -116,9 +116,9 @@ func (o options) span(name string) time.Duration {
 
 // algorithm returns name as a signature algorithm. It throws unless name is in the list "of", which holds the
 // algorithms that the key supports.
-func (o options) algorithm(option, name string, of []jose.SignatureAlgorithm) jose.SignatureAlgorithm {
-	if !slices.Contains(of, jose.SignatureAlgorithm(name)) {
-		o.fail("%s: %q does not match this key type, which supports %s", option, name, jwt.Names(of))
+func (o options) algorithm(option, name string, supported []jose.SignatureAlgorithm) jose.SignatureAlgorithm {
+	if !slices.Contains(supported, jose.SignatureAlgorithm(name)) {
+		o.fail("%s: %q does not match this key type, which supports %s", option, name, jwt.Names(supported))
 	}
 	return jose.SignatureAlgorithm(name)
 }

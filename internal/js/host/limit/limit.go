@@ -30,15 +30,15 @@ func take(vm *js.VM, limiter *ratelimit.Limiter, call goja.FunctionCall) goja.Va
 	if !goja.IsString(key) || key.String() == "" {
 		vm.ThrowType("take: expected a key, a non-empty string, got %s", native.TypeName(key))
 	}
-	limit := integer(vm, "limit", call.Argument(1), 1, ratelimit.MaxLimit)
-	o := readOptions(vm, call.Argument(3), limit)
-	rule, window := newRule(vm, limit, call.Argument(2), o)
+	limit := integerArg(vm, "limit", call.Argument(1), 1, ratelimit.MaxLimit)
+	opts := readOptions(vm, call.Argument(3), limit)
+	rule, window := newRule(vm, limit, call.Argument(2), opts)
 	claim := ratelimit.Claim{
 		Key:  ratelimit.NewKey("dgate/limit", native.Namespace(vm, "take"), window, key.String()),
 		Rule: rule,
-		Cost: o.cost,
+		Cost: opts.cost,
 	}
-	if o.cost == 0 {
+	if opts.cost == 0 {
 		claim.Cost = 1
 		claim.Mode = ratelimit.Peek
 	}
@@ -47,20 +47,20 @@ func take(vm *js.VM, limiter *ratelimit.Limiter, call goja.FunctionCall) goja.Va
 	// counters start at zero, so the replayed requests may reach neither limit.
 	if run := rehearsal.Of(vm.Context()); run != nil {
 		run.Did(rehearsal.Effect{
-			Kind: "dgate/limit calls", Value: []any{key.String(), limit, window, o.burst, o.cost, o.timezone},
+			Kind: "dgate/limit calls", Value: []any{key.String(), limit, window, opts.burst, opts.cost, opts.timezone},
 		})
 	}
-	d := rehearsal.Decide(vm.Context(), limiter, &claim)
-	wait := 0.0
-	if d.More == ratelimit.Never {
-		wait = math.Inf(1)
-	} else if d.Left == 0 || !d.Pass {
-		wait = math.Ceil(d.More.Seconds())
+	decision := rehearsal.Decide(vm.Context(), limiter, &claim)
+	retryAfter := 0.0
+	if decision.More == ratelimit.Never {
+		retryAfter = math.Inf(1)
+	} else if decision.Left == 0 || !decision.Pass {
+		retryAfter = math.Ceil(decision.More.Seconds())
 	}
 	result := vm.Runtime().NewObject()
-	native.Set(vm, result, "allowed", vm.Runtime().ToValue(d.Pass))
-	native.Set(vm, result, "remaining", vm.Runtime().ToValue(d.Left))
-	native.Set(vm, result, "retryAfter", vm.Runtime().ToValue(wait))
+	native.Set(vm, result, "allowed", vm.Runtime().ToValue(decision.Pass))
+	native.Set(vm, result, "remaining", vm.Runtime().ToValue(decision.Left))
+	native.Set(vm, result, "retryAfter", vm.Runtime().ToValue(retryAfter))
 	return result
 }
 
@@ -75,7 +75,7 @@ func readOptions(vm *js.VM, v goja.Value, limit int) options {
 	object, ok := v.(*goja.Object)
 	if !ok {
 		if !native.Missing(v) {
-			o.burst = integer(vm, "burst", v, 1, limit)
+			o.burst = integerArg(vm, "burst", v, 1, limit)
 		}
 		return o
 	}
@@ -85,9 +85,9 @@ func readOptions(vm *js.VM, v goja.Value, limit int) options {
 			vm.ThrowType("take: unknown option %.100q; there are burst, cost and timezone", name)
 		case native.Missing(value):
 		case name == "burst":
-			o.burst = integer(vm, name, value, 1, limit)
+			o.burst = integerArg(vm, name, value, 1, limit)
 		case name == "cost":
-			o.cost = integer(vm, name, value, 0, ratelimit.MaxLimit)
+			o.cost = integerArg(vm, name, value, 0, ratelimit.MaxLimit)
 		default:
 			o.timezone = value.String()
 		}
@@ -107,7 +107,7 @@ func newRule(vm *js.VM, limit int, window goja.Value, o options) (ratelimit.Rule
 		}
 		return calendar.Rule(limit), window.String()
 	}
-	length := span(window)
+	length := parseWindow(window)
 	if length < ratelimit.MinWindow || length > ratelimit.MaxWindow {
 		vm.ThrowType(
 			`take: the window must be "day", "week", "month", or from 1 second to 31 days: a number of seconds, or a string such as "1m"`,
@@ -119,8 +119,8 @@ func newRule(vm *js.VM, limit int, window goja.Value, o options) (ratelimit.Rule
 	return ratelimit.NewRule(limit, o.burst, length), length.String()
 }
 
-// integer returns an integer argument, and throws if it is out of range.
-func integer(vm *js.VM, name string, v goja.Value, least, most int) int {
+// integerArg returns an integer argument, and throws if it is out of range.
+func integerArg(vm *js.VM, name string, v goja.Value, least, most int) int {
 	n := v.ToFloat()
 	isInteger := goja.IsNumber(v) && n == math.Trunc(n)
 	if !isInteger || n < float64(least) || n > float64(most) {
@@ -129,8 +129,8 @@ func integer(vm *js.VM, name string, v goja.Value, least, most int) int {
 	return int(n)
 }
 
-// span parses a number of seconds or a duration string. It returns 0 for anything else.
-func span(v goja.Value) time.Duration {
+// parseWindow parses a number of seconds or a duration string. It returns 0 for anything else.
+func parseWindow(v goja.Value) time.Duration {
 	if goja.IsNumber(v) {
 		return time.Duration(min(max(v.ToFloat(), 0), 2*ratelimit.MaxWindow.Seconds()) * float64(time.Second))
 	}

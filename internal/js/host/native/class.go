@@ -51,9 +51,9 @@ func (class *Class[C]) Make(vm *js.VM, c C) *Made {
 	}
 	methods := Methods(vm, c, class.Methods)
 	vm.Must(proto.SetPrototype(methods))
-	symbol(vm, proto, goja.SymToStringTag, rt.ToValue(class.Name))
+	defineSymbol(vm, proto, goja.SymToStringTag, rt.ToValue(class.Name))
 	if class.Iterator != "" {
-		symbol(vm, proto, goja.SymIterator, methods.Get(class.Iterator))
+		defineSymbol(vm, proto, goja.SymIterator, methods.Get(class.Iterator))
 	}
 	return &Made{Constructor: ctor, proto: proto, vm: vm}
 }
@@ -66,7 +66,7 @@ func (m *Made) Object(data goja.DynamicObject) *goja.Object {
 	return m.vm.NewInstance(data, m.proto)
 }
 
-func symbol(vm *js.VM, obj *goja.Object, name *goja.Symbol, v goja.Value) {
+func defineSymbol(vm *js.VM, obj *goja.Object, name *goja.Symbol, v goja.Value) {
 	vm.Must(obj.DefineDataPropertySymbol(name, v, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE))
 }
 
@@ -75,7 +75,7 @@ func Data[T goja.DynamicObject](v goja.Value) (data T, ok bool) {
 	if obj, isObject := v.(*goja.Object); isObject && obj.ExportType() == reflect.TypeFor[T]() {
 		data, ok = obj.Export().(T)
 	} else {
-		data, ok = holder(v).(T)
+		data, ok = instanceData(v).(T)
 	}
 	return data, ok
 }

@@ -9,21 +9,21 @@ import (
 
 // Coded wraps err so that scripts see an Error whose code property is [resource.CodeOf] of err, such as "not_found". If
 // err reports invalid fields, the Error lists them in a fields property.
-func Coded(err error) error { return &coded{err} }
+func Coded(err error) error { return &codedError{err} }
 
-type coded struct{ error }
+type codedError struct{ error }
 
 // Unwrap returns the error that was passed to [Coded].
-func (e *coded) Unwrap() error { return e.error }
+func (e *codedError) Unwrap() error { return e.error }
 
 // Object returns the JavaScript error object, for js.VM.Error.
-func (e *coded) Object(vm *js.VM) *goja.Object {
+func (e *codedError) Object(vm *js.VM) *goja.Object {
 	obj := vm.Error(e.error)
 	rt := vm.Runtime()
 	_ = obj.Set("code", string(resource.CodeOf(e.error))) // Set cannot fail on these new objects
-	if wrong := resource.FieldErrors(e.error); len(wrong) > 0 {
-		fields := make([]any, len(wrong))
-		for i, f := range wrong {
+	if fieldErrs := resource.FieldErrors(e.error); len(fieldErrs) > 0 {
+		fields := make([]any, len(fieldErrs))
+		for i, f := range fieldErrs {
 			field := rt.NewObject()
 			_ = field.Set("field", f.Field)
 			_ = field.Set("problem", f.Problem)

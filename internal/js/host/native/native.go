@@ -31,8 +31,8 @@ type Method[C any] struct {
 // Members creates the JavaScript functions for a table of methods on first use, and caches them for one VM.
 type Members[C any] struct {
 	// Table holds the methods by name. All VMs share it.
-	Table map[string]Method[C]
-	made  map[string]*goja.Object
+	Table   map[string]Method[C]
+	created map[string]*goja.Object
 }
 
 // Has reports whether there is a method called name.
@@ -43,7 +43,7 @@ func (m *Members[C]) Has(name string) bool {
 
 // Get returns the function called name, or nil if there is none.
 func (m *Members[C]) Get(vm *js.VM, c C, name string) goja.Value {
-	if fn, ok := m.made[name]; ok {
+	if fn, ok := m.created[name]; ok {
 		return fn
 	}
 	def, ok := m.Table[name]
@@ -51,10 +51,10 @@ func (m *Members[C]) Get(vm *js.VM, c C, name string) goja.Value {
 		return nil
 	}
 	fn := vm.Func(name, def.Arity, func(call goja.FunctionCall) goja.Value { return def.Call(c, call) })
-	if m.made == nil {
-		m.made = make(map[string]*goja.Object, 4)
+	if m.created == nil {
+		m.created = make(map[string]*goja.Object, 4)
 	}
-	m.made[name] = fn
+	m.created[name] = fn
 	return fn
 }
 
@@ -197,8 +197,8 @@ func WarnUnknown(vm *js.VM, what string, options *goja.Object, names ...string) 
 	}
 }
 
-// class returns the class name of obj.
-func class(obj *goja.Object) string {
+// className returns the class name of obj.
+func className(obj *goja.Object) string {
 	name := jsjson.ClassName(obj)
 	if name == "Object" { // goja also reports "Object" for every class newer than ES5
 		if tag := obj.GetSymbol(goja.SymToStringTag); goja.IsString(tag) {
@@ -214,7 +214,7 @@ func TypeName(v goja.Value) string {
 	case nil:
 		return "undefined"
 	case *goja.Object:
-		return class(x)
+		return className(x)
 	case *goja.Symbol:
 		return "symbol"
 	}
@@ -243,8 +243,8 @@ func Namespace(vm *js.VM, what string) string {
 	case scope == nil:
 		vm.ThrowType("request is finished")
 	}
-	if of, ok := scope.(interface{ Namespace() string }); ok && of.Namespace() != "" {
-		return of.Namespace()
+	if namespaced, ok := scope.(interface{ Namespace() string }); ok && namespaced.Namespace() != "" {
+		return namespaced.Namespace()
 	}
 	vm.ThrowType("%s is not available: this script belongs to no namespace", what)
 	return ""
@@ -272,14 +272,15 @@ func Duration(vm *js.VM, what string, v goja.Value) time.Duration {
 	return 0
 }
 
-// maxTrusted is the largest declared body size for which the buffer is allocated in advance.
-const maxTrusted = 1 << 20
+// maxPreallocated is the largest declared body size for which the buffer is allocated in advance.
+const maxPreallocated = 1 << 20
 
-// ReadAll is like [io.ReadAll], but preallocates the buffer if size, the declared length, is at most maxTrusted. Pass
+// ReadAll is like [io.ReadAll], but preallocates the buffer if size, the declared length, is at most maxPreallocated.
+// Pass
 // -1 if the length is unknown. Preallocating avoids the spare capacity of a growing buffer, which the memory budget for
 // bodies does not count.
 func ReadAll(r io.Reader, size int64) ([]byte, error) {
-	if size < 0 || size > maxTrusted {
+	if size < 0 || size > maxPreallocated {
 		return io.ReadAll(r)
 	}
 	buf := bytes.NewBuffer(make([]byte, 0, size+bytes.MinRead))

@@ -28,16 +28,16 @@ func Needs(exports ...js.Export) func(*js.VM) []goja.Value {
 	return func(vm *js.VM) []goja.Value { return []goja.Value{vm.Lazy(exports)} }
 }
 
-// made caches the object that a Script's function returned on one VM. Object is nil until the function has run.
-type made struct{ *goja.Object }
+// scriptResult caches the object that a Script's function returned on one VM. Object is nil until the function has run.
+type scriptResult struct{ *goja.Object }
 
-func (s *Script) made(vm *js.VM) *made {
-	return vm.Value(s, func(*js.VM) any { return new(made) }).(*made)
+func (s *Script) result(vm *js.VM) *scriptResult {
+	return vm.Value(s, func(*js.VM) any { return new(scriptResult) }).(*scriptResult)
 }
 
 // Object returns the object that the script's function returns. It calls the function on first use on each VM.
 func (s *Script) Object(vm *js.VM) *goja.Object {
-	m := s.made(vm)
+	m := s.result(vm)
 	if m.Object == nil {
 		var args []goja.Value
 		if s.args != nil {
@@ -68,7 +68,7 @@ func (s *Script) Call(vm *js.VM, name string, args ...goja.Value) goja.Value {
 // no instance of its classes can exist, so Is returns false without running it.
 func (s *Script) Is(vm *js.VM, test string, v goja.Value) bool {
 	_, ok := v.(*goja.Object)
-	return ok && s.made(vm).Object != nil && s.Call(vm, test, v).ToBoolean()
+	return ok && s.result(vm).Object != nil && s.Call(vm, test, v).ToBoolean()
 }
 
 // Define defines a non-enumerable property, like a class member.

@@ -49,8 +49,8 @@ func FormDecode(s string) string {
 		case s[i] == '+':
 			b = append(b, ' ')
 		case s[i] == '%' && i+2 < len(s):
-			if one, err := hex.AppendDecode(b, []byte(s[i+1:i+3])); err == nil {
-				b = one
+			if decoded, err := hex.AppendDecode(b, []byte(s[i+1:i+3])); err == nil {
+				b = decoded
 				i += 2
 				continue
 			}

@@ -24,8 +24,8 @@ type scanner struct {
 	rawTag  string // the name of the element just opened, if its content is raw text, as in <script>
 	rescans int    // bytes scanned again, minus rescansPerByte for each input byte; limited by freeRescans
 
-	z   *html.Tokenizer // nil if a new tokenizer must be started at pos
-	src window
+	tokenizer *html.Tokenizer // nil if a new tokenizer must be started at pos
+	src       window
 }
 
 // To keep the total work linear, the scanner rescans at most freeRescans bytes, plus rescansPerByte for each byte of
@@ -65,24 +65,24 @@ func (s *scanner) write(p []byte) {
 	}
 	s.buf = append(s.buf, p...)
 	s.pos = 0
-	s.z = nil
+	s.tokenizer = nil
 	s.rescans -= rescansPerByte * len(p)
 }
 
 // next returns the next token. It returns the zero token if more input is needed or the input has ended.
 func (s *scanner) next(allowCDATA bool) (token, error) {
 	rest := s.buf[s.pos:]
-	postponeRescan := s.z == nil && !s.eof && s.rescans+len(rest) > freeRescans
+	postponeRescan := s.tokenizer == nil && !s.eof && s.rescans+len(rest) > freeRescans
 	if len(rest) == 0 || postponeRescan {
 		return token{}, nil
 	}
-	if s.z == nil {
+	if s.tokenizer == nil {
 		s.restart(rest)
 	}
-	s.z.AllowCDATA(allowCDATA)
-	t := token{kind: s.z.Next(), raw: rest}
+	s.tokenizer.AllowCDATA(allowCDATA)
+	t := token{kind: s.tokenizer.Next(), raw: rest}
 	if t.kind != html.ErrorToken {
-		t.raw = rest[:len(s.z.Raw())]
+		t.raw = rest[:len(s.tokenizer.Raw())]
 	}
 	if int64(len(t.raw)) > s.limit {
 		return token{}, fmt.Errorf(
@@ -91,7 +91,7 @@ func (s *scanner) next(allowCDATA bool) (token, error) {
 	}
 	if s.src.drained && !s.eof {
 		s.rescans = s.rescans + len(rest)
-		s.z = nil
+		s.tokenizer = nil
 		return token{}, nil
 	}
 	s.pos = s.pos + len(t.raw)
@@ -101,10 +101,10 @@ func (s *scanner) next(allowCDATA bool) (token, error) {
 
 func (s *scanner) restart(rest []byte) {
 	s.src = window{rest: rest}
-	s.z = html.NewTokenizer(&s.src)
+	s.tokenizer = html.NewTokenizer(&s.src)
 	if s.rawTag != "" { // repeat the start tag, which is the only way to put the tokenizer into raw text mode
 		s.src.prefix = []byte("<" + s.rawTag + ">")
-		s.z.Next()
+		s.tokenizer.Next()
 	}
 }
 
@@ -113,7 +113,7 @@ func (s *scanner) restart(rest []byte) {
 func (s *scanner) noteStartTag(name string, rawText bool) {
 	if rawText {
 		s.rawTag = name
-	} else if s.z != nil {
-		s.z.NextIsNotRawText()
+	} else if s.tokenizer != nil {
+		s.tokenizer.NextIsNotRawText()
 	}
 }

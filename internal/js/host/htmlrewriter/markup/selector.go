@@ -48,7 +48,7 @@ func ParseSelector(text string) (*Selector, error) {
 		return nil, fmt.Errorf("the selector must have at most %d bytes, got %d", maxSelector, len(text))
 	}
 	s := new(Selector)
-	for _, complexSelector := range split(text, ",") {
+	for _, complexSelector := range splitTopLevel(text, ",") {
 		if err := s.addComplex(strings.Trim(complexSelector, space)); err != nil {
 			return nil, fmt.Errorf("invalid selector %q: %w", text, err)
 		}
@@ -59,8 +59,8 @@ func ParseSelector(text string) (*Selector, error) {
 func (s *Selector) addComplex(text string) error {
 	var combinator byte
 	for {
-		end := find(text, space+">+~")
-		t, err := s.compound(text[:end])
+		end := indexTopLevel(text, space+">+~")
+		t, err := s.parseCompound(text[:end])
 		if err != nil {
 			return err
 		}
@@ -79,18 +79,18 @@ func (s *Selector) addComplex(text string) error {
 	}
 }
 
-func (s *Selector) compound(text string) (test, error) {
+func (s *Selector) parseCompound(text string) (test, error) {
 	if text == "" {
 		return nil, errors.New("expected a type, class, ID, attribute or pseudo-class")
 	}
 	var tests []test
 	for text != "" {
-		end := 1 + find(text[1:], ":.#[")
+		end := 1 + indexTopLevel(text[1:], ":.#[")
 		if text[0] == '[' || text[0] == '\\' {
-			end = span(text)
-			end += find(text[end:], ":.#[")
+			end = unitLength(text)
+			end += indexTopLevel(text[end:], ":.#[")
 		}
-		t, err := s.simple(text[:end])
+		t, err := s.parseSimple(text[:end])
 		if err != nil {
 			return nil, err
 		}
@@ -104,7 +104,7 @@ func (s *Selector) compound(text string) (test, error) {
 // Removing it is safe because matching is case-sensitive by default.
 var caseSensitive = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(["']\s*|[^=\s]\s+)[sS]\s*\]$`) })
 
-func (s *Selector) simple(text string) (test, error) {
+func (s *Selector) parseSimple(text string) (test, error) {
 	if text[0] != ':' {
 		sel, err := cascadia.Parse(caseSensitive().ReplaceAllString(text, "$1]"))
 		if err != nil {
@@ -119,7 +119,7 @@ func (s *Selector) simple(text string) (test, error) {
 	case hasArgument && !closed:
 		return nil, fmt.Errorf("%s lacks a closing parenthesis", name)
 	case name == ":not":
-		return s.not(argument)
+		return s.parseNot(argument)
 	case (name == ":first-child" || name == ":first-of-type") && !hasArgument:
 		argument = "1"
 	case name != ":nth-child" && name != ":nth-of-type":
@@ -127,22 +127,22 @@ func (s *Selector) simple(text string) (test, error) {
 			"%s is not supported: use :not, :first-child, :nth-child, :first-of-type or :nth-of-type", text,
 		)
 	}
-	at, err := parseNth(argument)
+	matchesPosition, err := parseNth(argument)
 	if strings.HasSuffix(name, "-child") {
-		return func(e *subject) bool { return at(e.child) }, err
+		return func(e *subject) bool { return matchesPosition(e.child) }, err
 	}
 	s.ofType = true
-	return func(e *subject) bool { return at(e.childOfType) }, err
+	return func(e *subject) bool { return matchesPosition(e.childOfType) }, err
 }
 
-func (s *Selector) not(list string) (test, error) {
+func (s *Selector) parseNot(list string) (test, error) {
 	var tests []test
-	for _, text := range split(list, ",") {
+	for _, text := range splitTopLevel(list, ",") {
 		text = strings.Trim(text, space)
-		if find(text, space+">+~") < len(text) {
+		if indexTopLevel(text, space+">+~") < len(text) {
 			return nil, errors.New("combinators are not supported in :not")
 		}
-		t, err := s.compound(text)
+		t, err := s.parseCompound(text)
 		if err != nil {
 			return nil, err
 		}
@@ -178,18 +178,19 @@ func parseNth(text string) (func(int) bool, error) {
 	}, nil
 }
 
-// find is like strings.IndexAny, but skips brackets, strings and escapes, and returns len(text) if there is no match.
-func find(text, chars string) int {
+// indexTopLevel is like strings.IndexAny, but skips brackets, strings and escapes, and returns len(text) if there is no
+// match.
+func indexTopLevel(text, chars string) int {
 	i := 0
 	for i < len(text) && strings.IndexByte(chars, text[i]) < 0 {
-		i += span(text[i:])
+		i += unitLength(text[i:])
 	}
 	return i
 }
 
-// span returns the length in bytes of the CSS escape, quoted string or bracketed expression at the start of text. It
-// returns 1 if text starts with anything else.
-func span(text string) int {
+// unitLength returns the length in bytes of the CSS escape, quoted string or bracketed expression at the start of text.
+// It returns 1 if text starts with anything else.
+func unitLength(text string) int {
 	switch c := text[0]; c {
 	case '\\':
 		digits := min(6, len(text)-1-len(strings.TrimLeft(text[1:], "0123456789abcdefABCDEF")))
@@ -208,16 +209,16 @@ func span(text string) int {
 		}
 		return len(text)
 	case '[':
-		return min(len(text), 2+find(text[1:], "]"))
+		return min(len(text), 2+indexTopLevel(text[1:], "]"))
 	case '(':
-		return min(len(text), 2+find(text[1:], ")"))
+		return min(len(text), 2+indexTopLevel(text[1:], ")"))
 	}
 	return 1
 }
 
-func split(text, separator string) (parts []string) {
+func splitTopLevel(text, separator string) (parts []string) {
 	for {
-		i := find(text, separator)
+		i := indexTopLevel(text, separator)
 		parts = append(parts, text[:i])
 		if i == len(text) {
 			return parts

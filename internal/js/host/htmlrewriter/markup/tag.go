@@ -43,7 +43,7 @@ func tagName(raw []byte) []byte {
 // splitAttributes parses s, the part of a start tag after the name. The tokenizer does not report the source positions
 // of attributes, which are needed to copy unmodified attributes byte for byte.
 func splitAttributes(s string) (list []Attribute, tail string) {
-	until := func(s, stop string) int {
+	indexOrEnd := func(s, stop string) int {
 		if i := strings.IndexAny(s, stop); i >= 0 {
 			return i
 		}
@@ -54,14 +54,14 @@ func splitAttributes(s string) (list []Attribute, tail string) {
 		if body == "" || body[0] == '>' {
 			return list, s
 		}
-		a := Attribute{lead: s[:len(s)-len(body)], key: body[:1+until(body[1:], space+"/>=")]}
+		a := Attribute{lead: s[:len(s)-len(body)], key: body[:1+indexOrEnd(body[1:], space+"/>=")]}
 		s = body[len(a.key):]
 		if v, ok := strings.CutPrefix(strings.TrimLeft(s, space), "="); ok {
 			v = strings.TrimLeft(v, space)
 			if v != "" && (v[0] == '"' || v[0] == '\'') {
 				a.Value, v, _ = strings.Cut(v[1:], v[:1])
 			} else {
-				a.Value = v[:until(v, space+">")]
+				a.Value = v[:indexOrEnd(v, space+">")]
 				v = v[len(a.Value):]
 			}
 			a.rest = s[:len(s)-len(v)]
@@ -82,13 +82,13 @@ func (u *Unit) Attributes() []Attribute {
 
 // Attribute returns the value of the first attribute of that name.
 func (u *Unit) Attribute(name string) (value string, ok bool) {
-	if i := u.index(lower(name)); i >= 0 {
+	if i := u.attributeIndex(lower(name)); i >= 0 {
 		return u.attributes[i].Value, true
 	}
 	return "", false
 }
 
-func (u *Unit) index(name string) int {
+func (u *Unit) attributeIndex(name string) int {
 	return slices.IndexFunc(u.Attributes(), func(a Attribute) bool { return a.Name == name })
 }
 
@@ -98,7 +98,7 @@ func (u *Unit) SetAttribute(name, value string) error {
 	if name == "" || strings.ContainsAny(name, space+"/>=<\"'\x00") {
 		return fmt.Errorf("%q is not an attribute name", name)
 	}
-	i := u.index(lower(name))
+	i := u.attributeIndex(lower(name))
 	if i < 0 {
 		i, u.attributes = len(u.attributes), append(u.attributes, Attribute{Name: lower(name), lead: " ", key: name})
 	}
@@ -117,7 +117,7 @@ func (u *Unit) RemoveAttribute(name string) {
 			u.attributes[i+1].changed = true
 		}
 	}
-	if u.index(name) >= 0 {
+	if u.attributeIndex(name) >= 0 {
 		u.attributes = slices.DeleteFunc(u.attributes, func(a Attribute) bool {
 			return a.Name == name
 		})
@@ -149,7 +149,7 @@ func (u *Unit) startTag() []byte {
 		switch {
 		case previous.rest == "" && a.key[0] == '=' && a.changed:
 			b = append(b, `=""`...)
-		case previous.rest != "" && previous.Value == "" && !quoted(previous): // unquoted empty value, as in <a b=>
+		case previous.rest != "" && previous.Value == "" && !isQuoted(previous): // unquoted empty value, as in <a b=>
 			b = append(b, `""`...)
 		}
 		if a.changed && (a.lead == "" || a.lead[0] == '/') {
@@ -158,14 +158,14 @@ func (u *Unit) startTag() []byte {
 		b = append(append(append(b, a.lead...), a.key...), a.rest...)
 		previous = a
 	}
-	if u.tail[0] == '/' && previous.rest != "" && !quoted(previous) {
+	if u.tail[0] == '/' && previous.rest != "" && !isQuoted(previous) {
 		b = append(b, ' ')
 	}
 	return append(b, u.tail...)
 }
 
-// quoted reports whether the attribute has a value in quotes.
-func quoted(a Attribute) bool {
+// isQuoted reports whether the attribute has a value in quotes.
+func isQuoted(a Attribute) bool {
 	v := strings.TrimLeft(a.rest, space)
 	v = strings.TrimLeft(strings.TrimPrefix(v, "="), space)
 	return v != "" && (v[0] == '"' || v[0] == '\'')
