@@ -148,7 +148,8 @@ func sign(vm *js.VM, call goja.FunctionCall) goja.Value {
 		if secretErr != nil {
 			o.fail("secret: %s", secretErr)
 		}
-		key, algorithms = slices.Clone(o.bytes("secret")), keys.Algorithms()
+		key = slices.Clone(o.bytes("secret"))
+		algorithms = keys.Algorithms()
 	case "pem":
 		if key, algorithms, err = jwt.Private(o.pem()); err != nil {
 			o.fail("pem %s", err)

@@ -45,9 +45,8 @@ func (class *Class[C]) Make(vm *js.VM, c C) *Made {
 	Define(vm, ctor, "name", rt.ToValue(class.Name))
 	Define(vm, ctor, "length", rt.ToValue(class.Arity))
 	for name, m := range class.Static {
-		Define(
-			vm, ctor, name, vm.Func(name, m.Arity, func(call goja.FunctionCall) goja.Value { return m.Call(c, call) }),
-		)
+		fn := vm.Func(name, m.Arity, func(call goja.FunctionCall) goja.Value { return m.Call(c, call) })
+		Define(vm, ctor, name, fn)
 	}
 	methods := Methods(vm, c, class.Methods)
 	vm.Must(proto.SetPrototype(methods))
@@ -133,8 +132,7 @@ func (Opaque) Keys() []string { return nil }
 func IsObjectMember(name string) bool {
 	switch name {
 	case "constructor", "hasOwnProperty", "isPrototypeOf", "propertyIsEnumerable", "toLocaleString", "toString",
-		"valueOf",
-		"__proto__", "__defineGetter__", "__defineSetter__", "__lookupGetter__", "__lookupSetter__":
+		"valueOf", "__proto__", "__defineGetter__", "__defineSetter__", "__lookupGetter__", "__lookupSetter__":
 		return true
 	}
 	return false

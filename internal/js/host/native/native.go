@@ -180,13 +180,11 @@ func IsPromise(v goja.Value) bool {
 // Catch registers fn as a rejection handler of a native promise.
 func Catch(vm *js.VM, promise goja.Value, fn func(reason goja.Value)) {
 	obj, _ := promise.(*goja.Object)
-	Invoke(
-		Callback(vm, "Promise.prototype.catch", obj.Get("catch")), obj,
-		vm.Func("catch", 1, func(call goja.FunctionCall) goja.Value {
-			fn(call.Argument(0))
-			return goja.Undefined()
-		}),
-	)
+	catch := Callback(vm, "Promise.prototype.catch", obj.Get("catch"))
+	Invoke(catch, obj, vm.Func("catch", 1, func(call goja.FunctionCall) goja.Value {
+		fn(call.Argument(0))
+		return goja.Undefined()
+	}))
 }
 
 // WarnUnknown logs a warning if options has a property other than the given ones. The message omits that property,

@@ -19,7 +19,8 @@ type Script struct {
 // NewScript returns a Script for source, a JavaScript function expression. args supplies the function's arguments on
 // each VM, and may be nil if there are none.
 func NewScript(name, source string, args func(*js.VM) []goja.Value) *Script {
-	return &Script{name, sync.OnceValue(func() *goja.Program { return goja.MustCompile(name, source, true) }), args}
+	program := sync.OnceValue(func() *goja.Program { return goja.MustCompile(name, source, true) })
+	return &Script{name: name, program: program, args: args}
 }
 
 // Needs returns an args function for [NewScript] that passes a single argument to the script: an object with one

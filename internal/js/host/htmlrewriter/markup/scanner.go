@@ -90,11 +90,11 @@ func (s *scanner) next(allowCDATA bool) (token, error) {
 		)
 	}
 	if s.src.drained && !s.eof {
-		s.rescans = s.rescans + len(rest)
+		s.rescans += len(rest)
 		s.tokenizer = nil
 		return token{}, nil
 	}
-	s.pos = s.pos + len(t.raw)
+	s.pos += len(t.raw)
 	s.rawTag = ""
 	return t, nil
 }

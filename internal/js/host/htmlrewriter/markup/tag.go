@@ -100,11 +100,14 @@ func (u *Unit) SetAttribute(name, value string) error {
 	}
 	i := u.attributeIndex(lower(name))
 	if i < 0 {
-		i, u.attributes = len(u.attributes), append(u.attributes, Attribute{Name: lower(name), lead: " ", key: name})
+		i = len(u.attributes)
+		u.attributes = append(u.attributes, Attribute{Name: lower(name), lead: " ", key: name})
 	}
 	a := &u.attributes[i]
-	a.Value, a.rest = value, `="`+strings.ReplaceAll(value, `"`, "&quot;")+`"`
-	a.changed, u.changed = true, true
+	a.Value = value
+	a.rest = `="` + strings.ReplaceAll(value, `"`, "&quot;") + `"`
+	a.changed = true
+	u.changed = true
 	return nil
 }
 
@@ -155,7 +158,9 @@ func (u *Unit) startTag() []byte {
 		if a.changed && (a.lead == "" || a.lead[0] == '/') {
 			b = append(b, ' ')
 		}
-		b = append(append(append(b, a.lead...), a.key...), a.rest...)
+		b = append(b, a.lead...)
+		b = append(b, a.key...)
+		b = append(b, a.rest...)
 		previous = a
 	}
 	if u.tail[0] == '/' && previous.rest != "" && !isQuoted(previous) {

@@ -84,7 +84,12 @@ func (u *Unit) Replace(c *Content) {
 }
 
 // Remove removes the unit, including its content.
-func (u *Unit) Remove() { u.Removed, u.emptied, u.prepend, u.appended = true, true, nil, nil }
+func (u *Unit) Remove() {
+	u.Removed = true
+	u.emptied = true
+	u.prepend = nil
+	u.appended = nil
+}
 
 // RemoveAndKeepContent removes the tags of an element.
 func (u *Unit) RemoveAndKeepContent() { u.Removed = true }
@@ -112,8 +117,9 @@ func (u *Unit) Text() string {
 
 // SetText changes the text of a comment.
 func (u *Unit) SetText(text string) error {
-	if strings.Contains(text, "-->") || strings.Contains(text, "--!>") || strings.HasPrefix(text, ">") ||
-		strings.HasPrefix(text, "->") {
+	containsEnd := strings.Contains(text, "-->") || strings.Contains(text, "--!>")
+	startsWithEnd := strings.HasPrefix(text, ">") || strings.HasPrefix(text, "->")
+	if containsEnd || startsWithEnd {
 		return errors.New(
 			`the text would end the comment: it must not contain "-->" or "--!>", or start with ">" or "->"`,
 		)
