@@ -48,9 +48,11 @@ type keyCache struct {
 	remotes map[string]*jwt.Remote // by URL and issuer
 }
 
+// remote returns the cached key source for a JWKS URL or an issuer. A full cache is emptied.
 func (c *keyCache) remote(url, issuer string) *jwt.Remote {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	key := url + " " + issuer
 	found := c.remotes[key]
 	if found == nil {
@@ -69,6 +71,7 @@ func (c *keyCache) verify(vm *js.VM, call goja.FunctionCall) goja.Value {
 		vm, "verify", call.Argument(1), "issuer", "tenants", "audience", "jwks", "secret", "pem", "algorithms",
 		"leeway",
 	)
+
 	rules := jwt.Rules{
 		Keys:     c.keys(opts),
 		Issuer:   opts.text("issuer"),
@@ -79,29 +82,34 @@ func (c *keyCache) verify(vm *js.VM, call goja.FunctionCall) goja.Value {
 	if err := jwt.CheckTenants(rules.Issuer, rules.Tenants); err != nil {
 		opts.fail("%s", err)
 	}
+
 	if !native.Missing(opts.obj.Get("leeway")) {
 		rules.Leeway = opts.duration("leeway")
 	}
 	for _, name := range opts.texts("algorithms") {
 		rules.Algorithms = append(rules.Algorithms, opts.algorithm("algorithms", name, rules.Keys.Algorithms()))
 	}
+
 	token := ""
 	if goja.IsString(call.Argument(0)) {
 		token = call.Argument(0).String()
 	}
-	// an Authorization header value
+	// Accept the whole value of an Authorization header, too.
 	if scheme, rest, ok := strings.Cut(token, " "); ok && strings.EqualFold(scheme, "Bearer") {
 		token = strings.TrimSpace(rest)
 	}
+
 	var namespace string // the script of a site may have none
 	if scope, ok := vm.Scope().(interface{ Namespace() string }); ok {
 		namespace = scope.Namespace()
 	}
+
 	return js.Async(vm, func(ctx context.Context) ([]byte, error) {
 		claims, err := rules.Verify(ctx, token)
 		if remote, ok := rules.Keys.(*jwt.Remote); ok && c.events != nil {
 			c.events.Attempted(event.Subject{Namespace: namespace, Task: "JWKS", Name: remote.Name()}, remote.Problem())
 		}
+
 		if invalid, ok := errors.AsType[*jwt.InvalidError](err); ok {
 			return nil, native.Coded(resource.Errorf(resource.Unauthorized, "%s", invalid.Reason))
 		}
@@ -139,6 +147,7 @@ func (c *keyCache) keys(o options) (keys jwt.Keys) {
 func sign(vm *js.VM, call goja.FunctionCall) goja.Value {
 	o := readOptions(vm, "sign", call.Argument(1), "secret", "pem", "algorithm", "expiresIn")
 	claims := o.claims(call.Argument(0))
+
 	var key any
 	var algorithms []jose.SignatureAlgorithm
 	var err error
@@ -157,10 +166,12 @@ func sign(vm *js.VM, call goja.FunctionCall) goja.Value {
 	default:
 		o.fail("secret or pem is required")
 	}
+
 	algorithm := algorithms[0]
 	if name := o.text("algorithm"); name != "" {
 		algorithm = o.algorithm("algorithm", name, algorithms)
 	}
+
 	var token string
 	vm.Blocking(func() { token, err = jwt.Sign(claims, key, algorithm) })
 	vm.Must(err)
@@ -172,12 +183,14 @@ func sign(vm *js.VM, call goja.FunctionCall) goja.Value {
 func (o options) claims(v goja.Value) []byte {
 	data, err := o.vm.Stringify(v)
 	o.vm.Must(err)
+
 	var claims map[string]any
 	dec := json.NewDecoder(bytes.NewReader(data))
 	dec.UseNumber() // avoids rounding numbers to float64
 	if dec.Decode(&claims) != nil || claims == nil {
 		o.fail("the claims must be an object")
 	}
+
 	now := o.vm.Now()
 	if _, ok := claims["iat"]; !ok {
 		claims["iat"] = now.Unix()
@@ -188,6 +201,7 @@ func (o options) claims(v goja.Value) []byte {
 	if _, ok := claims["exp"]; !ok {
 		o.fail(`expiresIn is required, such as "1h", or the claim exp`)
 	}
+
 	data, err = json.Marshal(claims)
 	o.vm.Must(err)
 	return data

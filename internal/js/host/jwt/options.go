@@ -32,6 +32,7 @@ func readOptions(vm *js.VM, what string, v goja.Value, names ...string) options 
 		o.fail("expected an options object, got %s", native.TypeName(v))
 	}
 	o.obj = obj
+
 	for _, name := range obj.Keys() {
 		if !slices.Contains(names, name) {
 			o.fail("unknown option %s%s", name, resource.Hint(name, "available:", names))
@@ -107,6 +108,7 @@ func (o options) duration(name string) time.Duration {
 	if goja.IsNumber(v) && v.ToFloat() >= 0 && v.ToFloat() <= math.MaxInt32 {
 		return time.Duration(v.ToFloat() * float64(time.Second))
 	}
+
 	d, err := duration.Parse(v.String())
 	if err != nil || !goja.IsString(v) || d < 0 {
 		o.fail(`%s must be a number of seconds or a duration like "1h"`, name)
@@ -114,8 +116,7 @@ func (o options) duration(name string) time.Duration {
 	return d
 }
 
-// algorithm returns name as a signature algorithm. It throws unless name is in the list "of", which holds the
-// algorithms that the key supports.
+// algorithm returns name as a signature algorithm. It throws unless name is among the algorithms that the key supports.
 func (o options) algorithm(option, name string, supported []jose.SignatureAlgorithm) jose.SignatureAlgorithm {
 	if !slices.Contains(supported, jose.SignatureAlgorithm(name)) {
 		o.fail("%s: %q does not match this key type, which supports %s", option, name, jwt.Names(supported))

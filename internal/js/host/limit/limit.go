@@ -30,18 +30,22 @@ func take(vm *js.VM, limiter *ratelimit.Limiter, call goja.FunctionCall) goja.Va
 	if !goja.IsString(key) || key.String() == "" {
 		vm.ThrowType("take: expected a key, a non-empty string, got %s", native.TypeName(key))
 	}
+
 	limit := integerArg(vm, "limit", call.Argument(1), 1, ratelimit.MaxLimit)
 	opts := readOptions(vm, call.Argument(3), limit)
 	rule, window := newRule(vm, limit, call.Argument(2), opts)
+
 	claim := ratelimit.Claim{
 		Key:  ratelimit.NewKey("dgate/limit", native.Namespace(vm, "take"), window, key.String()),
 		Rule: rule,
 		Cost: opts.cost,
 	}
+	// A cost of zero only asks whether one more request would be allowed.
 	if opts.cost == 0 {
 		claim.Cost = 1
 		claim.Mode = ratelimit.Peek
 	}
+
 	// A rehearsal replays requests against the old and the new configuration and reports the differences. Record the
 	// arguments of take, so that a changed limit is reported. The responses alone may not differ: a rehearsal's
 	// counters start at zero, so the replayed requests may reach neither limit.
@@ -50,6 +54,7 @@ func take(vm *js.VM, limiter *ratelimit.Limiter, call goja.FunctionCall) goja.Va
 			Kind: "dgate/limit calls", Value: []any{key.String(), limit, window, opts.burst, opts.cost, opts.timezone},
 		})
 	}
+
 	decision := rehearsal.Decide(vm.Context(), limiter, &claim)
 	retryAfter := 0.0
 	if decision.More == ratelimit.Never {
@@ -57,6 +62,7 @@ func take(vm *js.VM, limiter *ratelimit.Limiter, call goja.FunctionCall) goja.Va
 	} else if decision.Left == 0 || !decision.Pass {
 		retryAfter = math.Ceil(decision.More.Seconds())
 	}
+
 	result := vm.Runtime().NewObject()
 	native.Set(vm, result, "allowed", vm.Runtime().ToValue(decision.Pass))
 	native.Set(vm, result, "remaining", vm.Runtime().ToValue(decision.Left))
@@ -64,6 +70,7 @@ func take(vm *js.VM, limiter *ratelimit.Limiter, call goja.FunctionCall) goja.Va
 	return result
 }
 
+// options holds the optional arguments of take.
 type options struct {
 	burst, cost int
 	timezone    string
@@ -79,6 +86,7 @@ func readOptions(vm *js.VM, v goja.Value, limit int) options {
 		}
 		return o
 	}
+
 	for _, name := range object.Keys() {
 		switch value := object.Get(name); {
 		case name != "burst" && name != "cost" && name != "timezone":
@@ -107,6 +115,7 @@ func newRule(vm *js.VM, limit int, window goja.Value, o options) (ratelimit.Rule
 		}
 		return calendar.Rule(limit), window.String()
 	}
+
 	length := parseWindow(window)
 	if length < ratelimit.MinWindow || length > ratelimit.MaxWindow {
 		vm.ThrowType(

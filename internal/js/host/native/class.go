@@ -41,6 +41,7 @@ func (class *Class[C]) Make(vm *js.VM, c C) *Made {
 	ctor = rt.ToValue(func(call goja.ConstructorCall) *goja.Object {
 		return Instance(vm, ctor, call, class.New(c, call), class.Properties)
 	}).(*goja.Object)
+
 	proto, _ := ctor.Get("prototype").(*goja.Object)
 	Define(vm, ctor, "name", rt.ToValue(class.Name))
 	Define(vm, ctor, "length", rt.ToValue(class.Arity))
@@ -48,6 +49,7 @@ func (class *Class[C]) Make(vm *js.VM, c C) *Made {
 		fn := vm.Func(name, m.Arity, func(call goja.FunctionCall) goja.Value { return m.Call(c, call) })
 		Define(vm, ctor, name, fn)
 	}
+
 	methods := Methods(vm, c, class.Methods)
 	vm.Must(proto.SetPrototype(methods))
 	defineSymbol(vm, proto, goja.SymToStringTag, rt.ToValue(class.Name))

@@ -7,7 +7,7 @@ import (
 )
 
 // dataSymbol is the symbol of a hidden property. On an instance of a subclass, the property holds the object with the
-// Go data. On a prototype, it marks that [defineAccessors] has already defined the accessors.
+// Go data. On a prototype, it marks that [defineAccessors] has already run.
 var dataSymbol = goja.NewSymbol("data") //nolint:gochecknoglobals // symbols are compared by identity, and never change
 
 // Instance returns the object for a JavaScript "new" expression. class is the constructor, data is the Go state behind
@@ -22,6 +22,7 @@ func Instance(
 	if call.NewTarget == nil || call.NewTarget == class {
 		return vm.NewInstance(data, call.This.Prototype())
 	}
+
 	obj := vm.Runtime().NewDynamicObject(data)
 	proto, _ := class.Get("prototype").(*goja.Object)
 	vm.Must(obj.SetPrototype(proto))
@@ -41,6 +42,7 @@ func defineAccessors(vm *js.VM, proto *goja.Object, properties []string) {
 		return
 	}
 	setHiddenData(vm, proto, goja.Null())
+
 	for _, name := range properties {
 		get := vm.Func("get "+name, 0, func(call goja.FunctionCall) goja.Value {
 			if obj := instanceData(call.This); obj != nil {

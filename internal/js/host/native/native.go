@@ -46,10 +46,12 @@ func (m *Members[C]) Get(vm *js.VM, c C, name string) goja.Value {
 	if fn, ok := m.created[name]; ok {
 		return fn
 	}
+
 	def, ok := m.Table[name]
 	if !ok {
 		return nil
 	}
+
 	fn := vm.Func(name, def.Arity, func(call goja.FunctionCall) goja.Value { return def.Call(c, call) })
 	if m.created == nil {
 		m.created = make(map[string]*goja.Object, 4)
@@ -112,6 +114,7 @@ func Promise(vm *js.VM, fn func() goja.Value) goja.Value {
 	if thrown == nil && IsPromise(v) {
 		return v
 	}
+
 	promise, resolve, reject := vm.NewPromise()
 	if thrown != nil {
 		reject(thrown.Value())
@@ -216,6 +219,7 @@ func TypeName(v goja.Value) string {
 	case *goja.Symbol:
 		return "symbol"
 	}
+
 	switch {
 	case goja.IsUndefined(v):
 		return "undefined"
@@ -241,6 +245,7 @@ func Namespace(vm *js.VM, what string) string {
 	case scope == nil:
 		vm.ThrowType("request is finished")
 	}
+
 	if namespaced, ok := scope.(interface{ Namespace() string }); ok && namespaced.Namespace() != "" {
 		return namespaced.Namespace()
 	}

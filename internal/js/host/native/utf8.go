@@ -25,6 +25,7 @@ func WellFormed(v goja.Value) bool {
 	if !ok {
 		return true
 	}
+
 	for i := 0; i < s.Length(); i++ {
 		unit := rune(s.CharAt(i))
 		if !utf16.IsSurrogate(unit) {
@@ -43,6 +44,7 @@ func FormDecode(s string) string {
 	if !strings.ContainsAny(s, "%+") && utf8.ValidString(s) {
 		return s
 	}
+
 	b := make([]byte, 0, len(s))
 	for i := 0; i < len(s); i++ {
 		switch {

@@ -53,6 +53,7 @@ func (w *window) Read(p []byte) (int, error) {
 		w.drained = true
 		return 0, io.EOF
 	}
+
 	n := copy(p, *from)
 	*from = (*from)[n:]
 	return n, nil
@@ -76,6 +77,7 @@ func (s *scanner) next(allowCDATA bool) (token, error) {
 	if len(rest) == 0 || postponeRescan {
 		return token{}, nil
 	}
+
 	if s.tokenizer == nil {
 		s.restart(rest)
 	}
@@ -84,21 +86,26 @@ func (s *scanner) next(allowCDATA bool) (token, error) {
 	if t.kind != html.ErrorToken {
 		t.raw = rest[:len(s.tokenizer.Raw())]
 	}
+
 	if int64(len(t.raw)) > s.limit {
 		return token{}, fmt.Errorf(
 			"a single tag, comment or text is larger than the %d bytes that a script may buffer (limit body)", s.limit,
 		)
 	}
+
+	// The token may continue in input that has not arrived yet.
 	if s.src.drained && !s.eof {
 		s.rescans += len(rest)
 		s.tokenizer = nil
 		return token{}, nil
 	}
+
 	s.pos += len(t.raw)
 	s.rawTag = ""
 	return t, nil
 }
 
+// restart starts a new tokenizer on rest.
 func (s *scanner) restart(rest []byte) {
 	s.src = window{rest: rest}
 	s.tokenizer = html.NewTokenizer(&s.src)

@@ -30,7 +30,7 @@ type Selector struct {
 // the steps "ul" and "li.a".
 type step struct {
 	combinator byte // relation to the previous step: ' ' (descendant), '>' (child), or 0 in the first step
-	last       bool
+	last       bool // whether this step ends its selector
 	test       test
 }
 
@@ -40,6 +40,7 @@ type subject struct {
 	child, childOfType int // 1-based position among all siblings, and among siblings of the same type
 }
 
+// test reports whether an element matches a part of a selector.
 type test func(*subject) bool
 
 // ParseSelector parses a selector list.
@@ -47,6 +48,7 @@ func ParseSelector(text string) (*Selector, error) {
 	if len(text) > maxSelector {
 		return nil, fmt.Errorf("the selector must have at most %d bytes, got %d", maxSelector, len(text))
 	}
+
 	s := new(Selector)
 	for _, complexSelector := range splitTopLevel(text, ",") {
 		if err := s.addComplex(strings.Trim(complexSelector, space)); err != nil {
@@ -56,6 +58,7 @@ func ParseSelector(text string) (*Selector, error) {
 	return s, nil
 }
 
+// addComplex parses one selector of the list, such as "ul > li.a", and appends its steps.
 func (s *Selector) addComplex(text string) error {
 	var combinator byte
 	for {
@@ -65,9 +68,11 @@ func (s *Selector) addComplex(text string) error {
 			return err
 		}
 		s.steps = append(s.steps, step{combinator: combinator, last: end == len(text), test: t})
+
 		if end == len(text) {
 			return nil
 		}
+
 		combinator = ' '
 		text = strings.TrimLeft(text[end:], space)
 		if rest, ok := strings.CutPrefix(text, ">"); ok {
@@ -79,10 +84,12 @@ func (s *Selector) addComplex(text string) error {
 	}
 }
 
+// parseCompound parses a step, such as "li.a". Its test passes if those of all its simple selectors do.
 func (s *Selector) parseCompound(text string) (test, error) {
 	if text == "" {
 		return nil, errors.New("expected a type, class, ID, attribute or pseudo-class")
 	}
+
 	var tests []test
 	for text != "" {
 		end := 1 + indexTopLevel(text[1:], ":.#[")
@@ -90,6 +97,7 @@ func (s *Selector) parseCompound(text string) (test, error) {
 			end = unitLength(text)
 			end += indexTopLevel(text[end:], ":.#[")
 		}
+
 		t, err := s.parseSimple(text[:end])
 		if err != nil {
 			return nil, err
@@ -97,6 +105,7 @@ func (s *Selector) parseCompound(text string) (test, error) {
 		tests = append(tests, t)
 		text = text[end:]
 	}
+
 	return func(e *subject) bool { return !slices.ContainsFunc(tests, func(t test) bool { return !t(e) }) }, nil
 }
 
@@ -104,6 +113,7 @@ func (s *Selector) parseCompound(text string) (test, error) {
 // Removing it is safe because matching is case-sensitive by default.
 var caseSensitive = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(["']\s*|[^=\s]\s+)[sS]\s*\]$`) })
 
+// parseSimple parses one type, class, ID, attribute or pseudo-class selector.
 func (s *Selector) parseSimple(text string) (test, error) {
 	if text[0] != ':' {
 		sel, err := cascadia.Parse(caseSensitive().ReplaceAllString(text, "$1]"))
@@ -112,6 +122,7 @@ func (s *Selector) parseSimple(text string) (test, error) {
 		}
 		return func(e *subject) bool { return sel.Match(&e.node) }, nil
 	}
+
 	name, argument, hasArgument := strings.Cut(text, "(")
 	argument, closed := strings.CutSuffix(argument, ")")
 	name = lower(name)
@@ -127,6 +138,7 @@ func (s *Selector) parseSimple(text string) (test, error) {
 			"%s is not supported: use :not, :first-child, :nth-child, :first-of-type or :nth-of-type", text,
 		)
 	}
+
 	matchesPosition, err := parseNth(argument)
 	if strings.HasSuffix(name, "-child") {
 		return func(e *subject) bool { return matchesPosition(e.child) }, err
@@ -135,6 +147,7 @@ func (s *Selector) parseSimple(text string) (test, error) {
 	return func(e *subject) bool { return matchesPosition(e.childOfType) }, err
 }
 
+// parseNot parses the argument of :not. Its test passes if no selector of the list matches.
 func (s *Selector) parseNot(list string) (test, error) {
 	var tests []test
 	for _, text := range splitTopLevel(list, ",") {
@@ -151,6 +164,8 @@ func (s *Selector) parseNot(list string) (test, error) {
 	return func(e *subject) bool { return !slices.ContainsFunc(tests, func(t test) bool { return t(e) }) }, nil
 }
 
+// nthSyntax matches an+b, and captures the sign and digits of a, the n, and the sign and digits of b. The last group
+// captures a plain number instead.
 var nthSyntax = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(?:([+-]?)(\d{0,9})(n)(?:\s*([+-])\s*(\d{1,9}))?|([+-]?\d{1,9}))$`)
 })
@@ -161,11 +176,13 @@ func parseNth(text string) (func(int) bool, error) {
 	if keyword, ok := map[string]string{"odd": "2n+1", "even": "2n"}[text]; ok {
 		text = keyword
 	}
+
 	m := nthSyntax().FindStringSubmatch(text)
 	if m == nil {
 		return nil, fmt.Errorf("expected a position such as 2, 2n+1 or odd, got %q", text)
 	}
-	if m[3] != "" && m[2] == "" {
+
+	if m[3] != "" && m[2] == "" { // n stands for 1n
 		m[2] = "1"
 	}
 	a, _ := strconv.Atoi(m[1] + m[2]) // 0 if absent
@@ -216,6 +233,7 @@ func unitLength(text string) int {
 	return 1
 }
 
+// splitTopLevel splits text at each separator that is outside brackets, strings and escapes.
 func splitTopLevel(text, separator string) (parts []string) {
 	for {
 		i := indexTopLevel(text, separator)

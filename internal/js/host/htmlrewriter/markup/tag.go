@@ -25,6 +25,7 @@ func lower(s string) string {
 	if !strings.ContainsFunc(s, func(r rune) bool { return 'A' <= r && r <= 'Z' }) {
 		return s
 	}
+
 	b := []byte(s)
 	for i, c := range b {
 		if 'A' <= c && c <= 'Z' {
@@ -49,11 +50,13 @@ func splitAttributes(s string) (list []Attribute, tail string) {
 		}
 		return len(s)
 	}
+
 	for {
 		body := strings.TrimLeft(s, space+"/")
 		if body == "" || body[0] == '>' {
 			return list, s
 		}
+
 		a := Attribute{lead: s[:len(s)-len(body)], key: body[:1+indexOrEnd(body[1:], space+"/>=")]}
 		s = body[len(a.key):]
 		if v, ok := strings.CutPrefix(strings.TrimLeft(s, space), "="); ok {
@@ -67,6 +70,7 @@ func splitAttributes(s string) (list []Attribute, tail string) {
 			a.rest = s[:len(s)-len(v)]
 			s = v
 		}
+
 		a.Name = lower(a.key)
 		list = append(list, a)
 	}
@@ -98,11 +102,13 @@ func (u *Unit) SetAttribute(name, value string) error {
 	if name == "" || strings.ContainsAny(name, space+"/>=<\"'\x00") {
 		return fmt.Errorf("%q is not an attribute name", name)
 	}
+
 	i := u.attributeIndex(lower(name))
 	if i < 0 {
 		i = len(u.attributes)
 		u.attributes = append(u.attributes, Attribute{Name: lower(name), lead: " ", key: name})
 	}
+
 	a := &u.attributes[i]
 	a.Value = value
 	a.rest = `="` + strings.ReplaceAll(value, `"`, "&quot;") + `"`
@@ -120,6 +126,7 @@ func (u *Unit) RemoveAttribute(name string) {
 			u.attributes[i+1].changed = true
 		}
 	}
+
 	if u.attributeIndex(name) >= 0 {
 		u.attributes = slices.DeleteFunc(u.attributes, func(a Attribute) bool {
 			return a.Name == name
@@ -134,6 +141,7 @@ func (u *Unit) Rename(name string) error {
 	if !startsWithLetter || strings.ContainsAny(name, space+"/><\x00") {
 		return fmt.Errorf("%q is not a tag name", name)
 	}
+
 	u.Name = lower(name)
 	u.newName = name
 	u.changed = true
@@ -147,7 +155,8 @@ func (u *Unit) startTag() []byte {
 	if u.newName == "" {
 		b = append(b, tagName(u.raw)...)
 	}
-	previous := Attribute{rest: `""`}
+
+	previous := Attribute{rest: `""`} // behaves like a quoted value, after which anything may follow
 	for _, a := range u.Attributes() {
 		switch {
 		case previous.rest == "" && a.key[0] == '=' && a.changed:
@@ -155,6 +164,7 @@ func (u *Unit) startTag() []byte {
 		case previous.rest != "" && previous.Value == "" && !isQuoted(previous): // unquoted empty value, as in <a b=>
 			b = append(b, `""`...)
 		}
+
 		if a.changed && (a.lead == "" || a.lead[0] == '/') {
 			b = append(b, ' ')
 		}
@@ -163,6 +173,7 @@ func (u *Unit) startTag() []byte {
 		b = append(b, a.rest...)
 		previous = a
 	}
+
 	if u.tail[0] == '/' && previous.rest != "" && !isQuoted(previous) {
 		b = append(b, ' ')
 	}

@@ -100,6 +100,7 @@ func (u *Unit) Text() string {
 	if u.Kind != Comment {
 		return s
 	}
+
 	body, ok := strings.CutPrefix(s, "<!--")
 	switch {
 	case strings.HasPrefix(s, "<?"):
@@ -134,6 +135,7 @@ func (u *Unit) DoctypeField(key string) (value string, ok bool) {
 	if err != nil || doc.FirstChild == nil {
 		return "", false
 	}
+
 	n := doc.FirstChild
 	if key == "name" {
 		return n.Data, n.Data != ""
