@@ -41,7 +41,7 @@ func TestAttacks(t *testing.T) {
 		},
 		"with the name of a cluster changed": &attacker{protocol: RaftProtocol, cert: forged(t, secret)},
 		"with a certificate that expired": &attacker{
-			protocol: RaftProtocol, cert: leafOf(t, secret, "prod", now.Add(-leafLife-time.Hour)),
+			protocol: RaftProtocol, cert: leafOf(t, secret, "prod", now.Add(-leafLifetime-time.Hour)),
 		},
 		"with a certificate that is not yet": &attacker{
 			protocol: RaftProtocol, cert: leafOf(t, secret, "prod", now.Add(leafSkew+time.Hour)),
@@ -263,7 +263,7 @@ func leafOf(t *testing.T, secret *Secret, cluster string, at time.Time) *tls.Cer
 	if err != nil {
 		t.Fatal(err)
 	}
-	leaf, err := a.leaf(cluster, "evil", at)
+	leaf, err := a.issueLeaf(cluster, "evil", at)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -277,7 +277,7 @@ func forged(t *testing.T, secret *Secret) *tls.Certificate {
 	if err != nil {
 		t.Fatal(err)
 	}
-	leaf, err := a.leaf("prod", "evil", time.Now())
+	leaf, err := a.issueLeaf("prod", "evil", time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -288,7 +288,7 @@ func forged(t *testing.T, secret *Secret) *tls.Certificate {
 func signedByMember(t *testing.T, secret *Secret) *tls.Certificate {
 	t.Helper()
 	member := leafOf(t, secret, "prod", time.Now())
-	leaf, err := (&authority{member.Leaf, member.PrivateKey.(ed25519.PrivateKey)}).leaf("prod", "evil", time.Now())
+	leaf, err := (&authority{member.Leaf, member.PrivateKey.(ed25519.PrivateKey)}).issueLeaf("prod", "evil", time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}

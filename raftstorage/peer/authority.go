@@ -19,12 +19,12 @@ const memberLabel = "dgate/raft/ca/v1"
 const (
 	// dnsName is the DNS name in every node certificate derived from a secret.
 	dnsName = "dgate-cluster"
-	// leafLife is how long a node certificate is valid after its creation. leafSkew is how far NotBefore is backdated,
-	// so that peers whose clocks are behind accept the certificate.
-	leafLife = 30 * 24 * time.Hour
-	leafSkew = 48 * time.Hour
-	// leafRenew is the age after which the next handshake creates a new certificate. Certificates are not persisted.
-	leafRenew = 10 * 24 * time.Hour
+	// leafLifetime is how long a node certificate is valid after its creation. leafSkew is how far NotBefore is
+	// backdated, so that peers whose clocks are behind accept the certificate.
+	leafLifetime = 30 * 24 * time.Hour
+	leafSkew     = 48 * time.Hour
+	// leafRenewAge is the age after which the next handshake creates a new certificate. Certificates are not persisted.
+	leafRenewAge = 10 * 24 * time.Hour
 )
 
 // authority is a CA derived from a secret. Anyone who knows the secret can sign with it.
@@ -38,7 +38,7 @@ type authority struct {
 func newAuthority(secret *Secret, cluster string) (*authority, error) {
 	seed := secret.Derive(cluster, memberLabel)
 	key := ed25519.NewKeyFromSeed(seed[:])
-	public := sha256.Sum256(key.Public().(ed25519.PublicKey))
+	keyHash := sha256.Sum256(key.Public().(ed25519.PublicKey))
 	template := &x509.Certificate{
 		SerialNumber:          big.NewInt(1),
 		Subject:               pkix.Name{Organization: []string{"DGate cluster"}, CommonName: cluster},
@@ -49,7 +49,7 @@ func newAuthority(secret *Secret, cluster string) (*authority, error) {
 		MaxPathLenZero:        true,
 		KeyUsage:              x509.KeyUsageCertSign,
 		// set explicitly, because the crypto/x509 default varies between Go versions
-		SubjectKeyId: public[:20],
+		SubjectKeyId: keyHash[:20],
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
@@ -59,8 +59,8 @@ func newAuthority(secret *Secret, cluster string) (*authority, error) {
 	return &authority{cert, key}, err
 }
 
-// leaf issues a node certificate for serverID, with a newly generated key.
-func (a *authority) leaf(cluster, serverID string, now time.Time) (*tls.Certificate, error) {
+// issueLeaf issues a node certificate for serverID, with a newly generated key.
+func (a *authority) issueLeaf(cluster, serverID string, now time.Time) (*tls.Certificate, error) {
 	public, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		return nil, err
@@ -71,7 +71,7 @@ func (a *authority) leaf(cluster, serverID string, now time.Time) (*tls.Certific
 		SerialNumber: new(big.Int).SetBytes(bytes.TrimLeft(serial, "\x00")),
 		Subject:      pkix.Name{CommonName: serverID},
 		NotBefore:    now.Add(-leafSkew),
-		NotAfter:     now.Add(leafLife),
+		NotAfter:     now.Add(leafLifetime),
 		KeyUsage:     x509.KeyUsageDigitalSignature,
 		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 		DNSNames:     []string{dnsName},

@@ -50,7 +50,7 @@ func BenchmarkStrangersHandshake(b *testing.B) {
 		b.Fatal(err)
 	}
 
-	leaf, err := foreign.leaf("prod", "evil", time.Now())
+	leaf, err := foreign.issueLeaf("prod", "evil", time.Now())
 	if err != nil {
 		b.Fatal(err)
 	}

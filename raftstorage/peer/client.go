@@ -17,17 +17,17 @@ type client struct {
 	http *http.Transport // used only to create connections, which are pooled in conns
 
 	mu    sync.Mutex
-	conns map[string]*link // by address
+	conns map[string]*pooledConn // by address
 }
 
-// link is a connection to one address. The dial may still be in progress.
-type link struct {
+// pooledConn is a connection to one address. The dial may still be in progress.
+type pooledConn struct {
 	ready chan struct{} // closed when conn and err are set
 	conn  *http.ClientConn
 	err   error
 }
 
-func (l *link) closed() bool {
+func (l *pooledConn) closed() bool {
 	select {
 	case <-l.ready:
 		return l.err != nil || l.conn.Err() != nil
@@ -37,7 +37,7 @@ func (l *link) closed() bool {
 }
 
 func newClient(p *Port) *client {
-	c := &client{port: p, conns: map[string]*link{}}
+	c := &client{port: p, conns: map[string]*pooledConn{}}
 	c.http = &http.Transport{
 		Protocols:       onlyHTTP2(),
 		HTTP2:           http2Config(p.options.StallTimeout),
@@ -61,16 +61,16 @@ func (c *client) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		return nil, err
 	}
-	var begun atomic.Bool
-	trace := &httptrace.ClientTrace{WroteHeaders: func() { begun.Store(true) }}
-	answer, err := l.conn.RoundTrip(r.WithContext(httptrace.WithClientTrace(r.Context(), trace)))
+	var wroteHeaders atomic.Bool
+	trace := &httptrace.ClientTrace{WroteHeaders: func() { wroteHeaders.Store(true) }}
+	res, err := l.conn.RoundTrip(r.WithContext(httptrace.WithClientTrace(r.Context(), trace)))
 	// If no headers were written, the request was not sent, so return an *Error for [NotSent] to recognize. Exclude
 	// canceled requests: for those, RoundTrip can return while another goroutine is still writing the headers.
-	if err != nil && !begun.Load() && r.Context().Err() == nil {
+	if err != nil && !wroteHeaders.Load() && r.Context().Err() == nil {
 		c.drop(r.URL.Host, l)
 		err = &Error{Address: r.URL.Host, Err: err}
 	}
-	return answer, err
+	return res, err
 }
 
 // initialMaxStreams is the number of concurrent requests that any connection allows, even before the peer's SETTINGS
@@ -80,9 +80,9 @@ const initialMaxStreams = 100
 // reserve returns the connection to address, dialing if necessary, and reserves an HTTP/2 stream on it. If all streams
 // are in use, it returns the connection without a reservation, and the request waits for a stream. Errors have the type
 // *Error.
-func (c *client) reserve(ctx context.Context, address string) (*link, error) {
+func (c *client) reserve(ctx context.Context, address string) (*pooledConn, error) {
 	for {
-		l := c.link(address)
+		l := c.connTo(address)
 		select {
 		case <-l.ready:
 		case <-ctx.Done():
@@ -98,17 +98,17 @@ func (c *client) reserve(ctx context.Context, address string) (*link, error) {
 	}
 }
 
-// link returns the pooled link for address. If there is none, it creates a link and dials in the background.
-func (c *client) link(address string) *link {
+// connTo returns the pooled link for address. If there is none, it creates a link and dials in the background.
+func (c *client) connTo(address string) *pooledConn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if l := c.conns[address]; l != nil {
 		return l
 	}
 	// No request will find out that the connection to a node that has left is closed, and its buffers are large.
-	maps.DeleteFunc(c.conns, func(_ string, l *link) bool { return l.closed() })
-	l := &link{ready: make(chan struct{})}
-	if !c.port.start(func() { c.open(address, l) }) {
+	maps.DeleteFunc(c.conns, func(_ string, l *pooledConn) bool { return l.closed() })
+	l := &pooledConn{ready: make(chan struct{})}
+	if !c.port.startGoroutine(func() { c.open(address, l) }) {
 		l.err = &Error{Address: address, Err: net.ErrClosed}
 		close(l.ready)
 		return l
@@ -118,7 +118,7 @@ func (c *client) link(address string) *link {
 }
 
 // open dials address, stores the result in l, and wakes the requests that are waiting for it.
-func (c *client) open(address string, l *link) {
+func (c *client) open(address string, l *pooledConn) {
 	l.conn, l.err = c.http.NewClientConn(c.port.ctx, "http", address)
 	if l.err != nil {
 		if _, ok := errors.AsType[*Error](l.err); !ok {
@@ -130,7 +130,7 @@ func (c *client) open(address string, l *link) {
 }
 
 // drop removes l from the pool, unless a newer link has replaced it. It does not close the connection.
-func (c *client) drop(address string, l *link) {
+func (c *client) drop(address string, l *pooledConn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.conns[address] == l {
@@ -138,9 +138,9 @@ func (c *client) drop(address string, l *link) {
 	}
 }
 
-// renew empties the connection pool, so that later requests dial again with the current credentials. Each old
+// resetPool empties the connection pool, so that later requests dial again with the current credentials. Each old
 // connection closes once its requests have finished.
-func (c *client) renew() {
+func (c *client) resetPool() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for address, l := range c.conns {
@@ -148,15 +148,15 @@ func (c *client) renew() {
 		select {
 		case <-l.ready:
 			if l.conn != nil {
-				l.conn.SetStateHook(endIdle)
-				endIdle(l.conn)
+				l.conn.SetStateHook(closeIfIdle)
+				closeIfIdle(l.conn)
 			}
 		default: // the dial is still in progress; the idle timeout closes this connection later
 		}
 	}
 }
 
-func endIdle(conn *http.ClientConn) {
+func closeIfIdle(conn *http.ClientConn) {
 	if conn.InFlight() == 0 {
 		conn.Close() //nolint:errcheck // best effort
 	}
@@ -178,8 +178,8 @@ func (c *client) close() {
 	clear(c.conns)
 }
 
-// start runs a goroutine that Close waits for. It returns false if the port is closed.
-func (p *Port) start(run func()) bool {
+// startGoroutine runs a goroutine that Close waits for. It returns false if the port is closed.
+func (p *Port) startGoroutine(run func()) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {

@@ -23,7 +23,7 @@ type conn struct {
 	from        netip.Addr
 	handshaking bool // counted in port.handshakes; guarded by port.mu
 	counted     bool // counted in port.accepted; guarded by port.mu
-	settled     bool // the handshake is done, so peer is set; guarded by port.mu
+	established bool // the handshake is done, so peer is set; guarded by port.mu
 	once        sync.Once
 }
 
@@ -38,27 +38,27 @@ func (c *conn) Close() error {
 	return err
 }
 
-// steady is a raft connection that times out if it stalls in the middle of a message. Raft's own deadlines are not
+// stallConn is a raft connection that times out if it stalls in the middle of a message. Raft's own deadlines are not
 // enough: it sets them only on the sending side, and for a snapshot the deadline is practically infinite.
-type steady struct {
+type stallConn struct {
 	*conn
-	stall time.Duration
-	serve bool // true for an inbound connection, on which this node receives raft requests
+	stall   time.Duration
+	inbound bool // true for an inbound connection, on which this node receives raft requests
 
-	mu      sync.Mutex
-	write   time.Time // the write deadline set by raft
-	partial bool      // a request is partly read; used only by the serving goroutine
+	mu            sync.Mutex
+	writeDeadline time.Time // the write deadline set by raft
+	partial       bool      // a request is partly read; used only by the serving goroutine
 }
 
-func newSteady(c *conn, stall time.Duration, serve bool) *steady {
-	return &steady{conn: c, stall: stall, serve: serve}
+func newStallConn(c *conn, stall time.Duration, inbound bool) *stallConn {
+	return &stallConn{conn: c, stall: stall, inbound: inbound}
 }
 
 // Read implements net.Conn. On an inbound connection, it waits indefinitely for a request to begin, but at most s.stall
 // for each further read. Raft handles one request at a time, so the next Write marks the end of the request. On an
 // outbound connection, only raft's own deadline applies.
-func (s *steady) Read(b []byte) (int, error) {
-	if s.serve {
+func (s *stallConn) Read(b []byte) (int, error) {
+	if s.inbound {
 		s.mu.Lock()
 		partial := s.partial
 		s.partial = true
@@ -68,20 +68,20 @@ func (s *steady) Read(b []byte) (int, error) {
 			deadline = time.Now().Add(s.stall)
 		}
 		if err := s.conn.SetReadDeadline(deadline); err != nil {
-			return 0, ended(err)
+			return 0, closedAsEOF(err)
 		}
 	}
 	n, err := s.conn.Read(b)
-	return n, ended(err)
+	return n, closedAsEOF(err)
 }
 
 // Write implements net.Conn. It times out after s.stall, or at the deadline that raft has set if that is sooner.
-func (s *steady) Write(b []byte) (int, error) {
+func (s *stallConn) Write(b []byte) (int, error) {
 	s.mu.Lock()
 	s.partial = false
 	deadline := time.Now().Add(s.stall)
-	if !s.write.IsZero() && s.write.Before(deadline) {
-		deadline = s.write
+	if !s.writeDeadline.IsZero() && s.writeDeadline.Before(deadline) {
+		deadline = s.writeDeadline
 	}
 	s.mu.Unlock()
 	if err := s.conn.SetWriteDeadline(deadline); err != nil {
@@ -91,63 +91,63 @@ func (s *steady) Write(b []byte) (int, error) {
 }
 
 // SetDeadline implements net.Conn.
-func (s *steady) SetDeadline(t time.Time) error {
+func (s *stallConn) SetDeadline(t time.Time) error {
 	return errors.Join(s.SetReadDeadline(t), s.SetWriteDeadline(t))
 }
 
 // SetWriteDeadline implements net.Conn.
-func (s *steady) SetWriteDeadline(t time.Time) error {
+func (s *stallConn) SetWriteDeadline(t time.Time) error {
 	s.mu.Lock()
-	s.write = t
+	s.writeDeadline = t
 	s.mu.Unlock()
 	return s.conn.SetWriteDeadline(t)
 }
 
-// ended maps net.ErrClosed, which raft would log, to io.EOF.
-func ended(err error) error {
+// closedAsEOF maps net.ErrClosed, which raft would log, to io.EOF.
+func closedAsEOF(err error) error {
 	if errors.Is(err, net.ErrClosed) {
 		return io.EOF
 	}
 	return err
 }
 
-// feed is a net.Listener that accepts the connections passed to its deliver method.
-type feed struct {
+// chanListener is a net.Listener that accepts the connections passed to its deliver method.
+type chanListener struct {
 	addr  net.Addr
 	conns chan net.Conn
 	done  chan struct{}
 	once  sync.Once
 }
 
-func newFeed(addr net.Addr) *feed {
-	return &feed{addr: addr, conns: make(chan net.Conn), done: make(chan struct{})}
+func newChanListener(addr net.Addr) *chanListener {
+	return &chanListener{addr: addr, conns: make(chan net.Conn), done: make(chan struct{})}
 }
 
 // deliver passes c to Accept. It returns false if the feed is closed.
-func (f *feed) deliver(c net.Conn) bool {
+func (l *chanListener) deliver(c net.Conn) bool {
 	select {
-	case f.conns <- c:
+	case l.conns <- c:
 		return true
-	case <-f.done:
+	case <-l.done:
 		return false
 	}
 }
 
 // Accept implements net.Listener.
-func (f *feed) Accept() (net.Conn, error) {
+func (l *chanListener) Accept() (net.Conn, error) {
 	select {
-	case c := <-f.conns:
+	case c := <-l.conns:
 		return c, nil
-	case <-f.done:
+	case <-l.done:
 		return nil, net.ErrClosed
 	}
 }
 
 // Addr implements net.Listener.
-func (f *feed) Addr() net.Addr { return f.addr }
+func (l *chanListener) Addr() net.Addr { return l.addr }
 
 // Close implements net.Listener.
-func (f *feed) Close() error {
-	f.once.Do(func() { close(f.done) })
+func (l *chanListener) Close() error {
+	l.once.Do(func() { close(l.done) })
 	return nil
 }

@@ -24,14 +24,14 @@ type Credentials struct {
 	cluster, serverID string
 	now               func() time.Time
 
-	mu      sync.Mutex
-	trust   *trust // nil until UseSecrets or UseFiles
-	leaf    *tls.Certificate
-	made    time.Time  // when signer issued leaf; unused if the credentials come from files
-	signer  *authority // nil if the credentials come from files
-	files   *files     // nil if the credentials come from secrets
-	problem error
-	ports   map[*Port]bool // the ports that use these credentials
+	mu        sync.Mutex
+	trust     *trust // nil until UseSecrets or UseFiles
+	leaf      *tls.Certificate
+	issuedAt  time.Time  // when signer issued leaf; unused if the credentials come from files
+	signer    *authority // nil if the credentials come from files
+	files     *files     // nil if the credentials come from secrets
+	reloadErr error
+	ports     map[*Port]bool // the ports that use these credentials
 }
 
 // NewCredentials returns credentials for a server of a cluster. Every handshake fails until UseSecrets or UseFiles is
@@ -60,62 +60,62 @@ func (c *Credentials) UseSecrets(current *Secret, previous ...*Secret) error {
 	t := &trust{cluster: c.cluster, members: x509.NewCertPool(), roots: map[string]bool{}}
 	var signer *authority
 	for i, secret := range append([]*Secret{current}, previous...) {
-		members, err := newAuthority(secret, c.cluster)
+		ca, err := newAuthority(secret, c.cluster)
 		if err != nil {
 			return fmt.Errorf("cluster secret: %w", err)
 		}
-		t.members.AddCert(members.cert)
-		t.roots[string(members.cert.Raw)] = true
+		t.members.AddCert(ca.cert)
+		t.roots[string(ca.cert.Raw)] = true
 		if i == 0 {
-			signer = members
+			signer = ca
 		}
 	}
 	now := c.now()
-	leaf, err := signer.leaf(c.cluster, c.serverID, now)
+	leaf, err := signer.issueLeaf(c.cluster, c.serverID, now)
 	if err != nil {
 		return fmt.Errorf("cluster secret: %w", err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	same := c.signer != nil && bytes.Equal(c.signer.cert.Raw, signer.cert.Raw)
-	if same {
+	sameSigner := c.signer != nil && bytes.Equal(c.signer.cert.Raw, signer.cert.Raw)
+	if sameSigner {
 		leaf = c.leaf
-		now = c.made
+		now = c.issuedAt
 	}
-	if !same || !maps.Equal(c.trust.roots, t.roots) {
-		defer c.tell(t)
+	if !sameSigner || !maps.Equal(c.trust.roots, t.roots) {
+		defer c.notifyPorts(t)
 	}
-	c.trust, c.leaf, c.made, c.signer, c.files, c.problem = t, leaf, now, signer, nil, nil
+	c.trust, c.leaf, c.issuedAt, c.signer, c.files, c.reloadErr = t, leaf, now, signer, nil, nil
 	return nil
 }
 
-// serve adds p to the ports that are notified when the credentials change, or removes p if the second argument is
+// setPort adds p to the ports that are notified when the credentials change, or removes p if the second argument is
 // false.
-func (c *Credentials) serve(p *Port, is bool) {
+func (c *Credentials) setPort(p *Port, inUse bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ports == nil {
 		c.ports = map[*Port]bool{}
 	}
-	c.ports[p] = is
-	if !is {
+	c.ports[p] = inUse
+	if !inUse {
 		delete(c.ports, p)
 	}
 }
 
-// holds reports whether the current credentials still trust the peer v. They may have changed since v's handshake
+// stillTrusts reports whether the current credentials still trust the peer v. They may have changed since v's handshake
 // began.
-func (c *Credentials) holds(v verified) bool {
+func (c *Credentials) stillTrusts(v verified) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.trust.holds(v)
 }
 
-// tell notifies each port, in the background, that the credentials have changed, so that it disconnects the peers that
-// t does not trust. The caller holds c.mu.
-func (c *Credentials) tell(t *trust) {
+// notifyPorts notifies each port, in the background, that the credentials have changed, so that it disconnects the
+// peers that t does not trust. The caller holds c.mu.
+func (c *Credentials) notifyPorts(t *trust) {
 	for p := range c.ports {
-		p.start(func() { p.recheck(t) })
+		p.startGoroutine(func() { p.recheck(t) })
 	}
 }
 
@@ -129,9 +129,9 @@ func (c *Credentials) check() error {
 	return nil
 }
 
-// present returns the rules for verifying the peer, and this node's certificate, for a new handshake. It first reloads
-// changed PKI files, or renews a secret-derived certificate that is due.
-func (c *Credentials) present() (*trust, *tls.Certificate, error) {
+// forHandshake returns the rules for verifying the peer, and this node's certificate, for a new handshake. It first
+// reloads changed PKI files, or renews a secret-derived certificate that is due.
+func (c *Credentials) forHandshake() (*trust, *tls.Certificate, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.now()
@@ -139,23 +139,23 @@ func (c *Credentials) present() (*trust, *tls.Certificate, error) {
 	case c.trust == nil:
 		return nil, nil, errors.New("the cluster has no secret (option secret of the cluster block)")
 	case c.files != nil:
-		c.reread(now)
-	case now.Sub(c.made) > leafRenew || now.Before(c.made.Add(-leafSkew/2)):
+		c.reloadFiles(now)
+	case now.Sub(c.issuedAt) > leafRenewAge || now.Before(c.issuedAt.Add(-leafSkew/2)):
 		// The certificate is due for renewal, or the clock was set back.
-		leaf, err := c.signer.leaf(c.cluster, c.serverID, now)
+		leaf, err := c.signer.issueLeaf(c.cluster, c.serverID, now)
 		if err != nil {
 			return nil, nil, fmt.Errorf("certificate of this node: %w", err)
 		}
-		c.leaf, c.made = leaf, now
+		c.leaf, c.issuedAt = leaf, now
 	}
 	return c.trust, c.leaf, nil
 }
 
-// config returns the TLS configuration for one handshake. peerIs is the key usage that the peer's certificate must
+// tlsConfig returns the TLS configuration for one handshake. peerIs is the key usage that the peer's certificate must
 // allow, and *who receives the peer's identity. VerifyConnection replaces the standard verification on both sides, to
 // extract that identity and to return errors that name the configuration option to check.
-func (c *Credentials) config(peerIs x509.ExtKeyUsage, protocols []string, who *verified) (*tls.Config, error) {
-	t, leaf, err := c.present()
+func (c *Credentials) tlsConfig(peerUsage x509.ExtKeyUsage, protocols []string, peer *verified) (*tls.Config, error) {
+	t, leaf, err := c.forHandshake()
 	if err != nil {
 		return nil, err
 	}
@@ -171,8 +171,8 @@ func (c *Credentials) config(peerIs x509.ExtKeyUsage, protocols []string, who *v
 		GetCertificate:         func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return leaf, nil },
 		GetClientCertificate:   func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return leaf, nil },
 		VerifyConnection: func(state tls.ConnectionState) error {
-			id, err := t.identify(state, peerIs, c.now())
-			*who = id
+			id, err := t.identify(state, peerUsage, c.now())
+			*peer = id
 			return err
 		},
 	}, nil

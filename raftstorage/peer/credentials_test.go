@@ -68,7 +68,7 @@ func TestLeafIsRenewed(t *testing.T) {
 	made := map[string]bool{}
 	for range 365 {
 		now = now.Add(24 * time.Hour)
-		_, leaf, err := cred.present()
+		_, leaf, err := cred.forHandshake()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -82,7 +82,7 @@ func TestLeafIsRenewed(t *testing.T) {
 	}
 
 	now = now.AddDate(-3, 0, 0) // the clock was wrong, and is set
-	if _, leaf, err := cred.present(); err != nil || now.Before(leaf.Leaf.NotBefore) {
+	if _, leaf, err := cred.forHandshake(); err != nil || now.Before(leaf.Leaf.NotBefore) {
 		t.Errorf("the clock was set back: valid from %v, %v", leaf.Leaf.NotBefore, err)
 	}
 }
@@ -91,11 +91,11 @@ func TestLeafIsRenewed(t *testing.T) {
 func TestUseSecretsKeepsTheLeaf(t *testing.T) {
 	t.Parallel()
 	cred := credentials(t, "a", secretOf(t, "a"))
-	_, before, _ := cred.present()
+	_, before, _ := cred.forHandshake()
 	if err := cred.UseSecrets(secretOf(t, "a"), secretOf(t, "b")); err != nil {
 		t.Fatal(err)
 	}
-	if _, after, _ := cred.present(); after != before {
+	if _, after, _ := cred.forHandshake(); after != before {
 		t.Error("the certificate was made again")
 	}
 }
@@ -124,7 +124,7 @@ func TestRotation(t *testing.T) {
 
 	anew := func() { // rather than on the connections that exist
 		for _, m := range members {
-			m.client.renew() // it may not have noticed yet, otherwise
+			m.client.resetPool() // it may not have noticed yet, otherwise
 			m.closeConns(func(*conn) bool { return true })
 		}
 

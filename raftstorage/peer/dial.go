@@ -23,7 +23,7 @@ func (p *Port) connect(ctx context.Context, address, protocol string, l *layer) 
 	ctx, cancel := context.WithTimeout(ctx, p.options.HandshakeTimeout)
 	defer cancel()
 	c := &conn{port: p, protocol: protocol, layer: l}
-	config, err := p.cred.config(asServer, []string{protocol}, &c.peer)
+	config, err := p.cred.tlsConfig(asServer, []string{protocol}, &c.peer)
 	if err != nil {
 		return nil, err
 	}
@@ -34,42 +34,42 @@ func (p *Port) connect(ctx context.Context, address, protocol string, l *layer) 
 		}
 		return nil, err
 	}
-	secure := tls.Client(c.raw, config)
-	c.Conn = secure
+	tlsConn := tls.Client(c.raw, config)
+	c.Conn = tlsConn
 	if !p.track(c) {
 		c.raw.Close() //nolint:errcheck // best effort
 		return nil, net.ErrClosed
 	}
-	if err := c.greet(ctx, secure); err != nil {
+	if err := c.clientHandshake(ctx, tlsConn); err != nil {
 		c.Close() //nolint:errcheck // already failing
 		return nil, classifyOutbound(err)
 	}
 	p.mu.Lock()
-	c.settled = true
+	c.established = true
 	p.mu.Unlock()
-	if !p.cred.holds(c.peer) {
+	if !p.cred.stillTrusts(c.peer) {
 		c.Close() //nolint:errcheck // already failing
-		return nil, errChanged()
+		return nil, untrustedError()
 	}
 	return c, nil
 }
 
-// greet performs the client's side of the TLS handshake, then reads the status byte with which the server accepts or
-// rejects the connection.
-func (c *conn) greet(ctx context.Context, secure *tls.Conn) error {
-	if err := secure.HandshakeContext(ctx); err != nil {
+// clientHandshake performs the client's side of the TLS handshake, then reads the status byte with which the server
+// accepts or rejects the connection.
+func (c *conn) clientHandshake(ctx context.Context, tlsConn *tls.Conn) error {
+	if err := tlsConn.HandshakeContext(ctx); err != nil {
 		return err
 	}
 	stop := context.AfterFunc(ctx, func() { c.raw.SetDeadline(time.Now()) }) //nolint:errcheck // fails only if closed
 	defer stop()
-	var first [1]byte
-	if _, err := c.Read(first[:]); err != nil {
+	var status [1]byte
+	if _, err := c.Read(status[:]); err != nil {
 		if cause := context.Cause(ctx); cause != nil {
 			return cause
 		}
 		return err
 	}
-	switch answer(first[0]) {
+	switch answer(status[0]) {
 	case answerWelcome:
 	case answerFull:
 		return &refusal{reason: reasonLimit, text: "it has too many connections for " + c.protocol}
@@ -78,7 +78,7 @@ func (c *conn) greet(ctx context.Context, secure *tls.Conn) error {
 	default:
 		return &refusal{
 			reason: reasonProtocol,
-			text:   fmt.Sprintf("it responded to the handshake with %q, so it runs another version of DGate", first[0]),
+			text:   fmt.Sprintf("it responded to the handshake with %q, so it runs another version of DGate", status[0]),
 		}
 	}
 	if !stop() {

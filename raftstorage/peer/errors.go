@@ -34,17 +34,17 @@ func NotSent(err error) bool {
 
 // Reasons for rejecting a connection. Logs are rate-limited per reason.
 const (
-	reasonCertificate = "certificate"
-	reasonClock       = "clock"
-	reasonCluster     = "cluster"
-	reasonFiles       = "files"
-	reasonLimit       = "limit"
-	reasonOther       = "other"
-	reasonPlain       = "plaintext"
-	reasonProtocol    = "protocol"
-	reasonSecret      = "secret"
-	reasonSilent      = "silent"
-	reasonUs          = "refused by the peer"
+	reasonCertificate   = "certificate"
+	reasonClock         = "clock"
+	reasonCluster       = "cluster"
+	reasonFiles         = "files"
+	reasonLimit         = "limit"
+	reasonOther         = "other"
+	reasonPlain         = "plaintext"
+	reasonProtocol      = "protocol"
+	reasonSecret        = "secret"
+	reasonSilent        = "silent"
+	reasonRefusedByPeer = "refused by the peer"
 )
 
 // refusal is the error for a rejected connection. Its message does not name the peer, so callers add the peer's
@@ -55,8 +55,8 @@ type refusal struct {
 	err    error
 }
 
-// errChanged returns the error for a peer whose certificate stopped being trusted during the handshake.
-func errChanged() error {
+// untrustedError returns the error for a peer whose certificate stopped being trusted during the handshake.
+func untrustedError() error {
 	return &refusal{reason: reasonSecret, text: "its certificate is no longer accepted"}
 }
 
@@ -71,10 +71,10 @@ func classifyInbound(err error) *refusal {
 	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
 		return &refusal{reasonPlain, "it does not speak TLS; this port is for nodes of the cluster only", err}
 	}
-	if timedOut(err) {
+	if isTimeout(err) {
 		return &refusal{reasonSilent, "it did not finish the handshake in time", err}
 	}
-	if gone(err) {
+	if isConnClosed(err) {
 		return &refusal{reasonSilent, "it closed the connection during the handshake", err}
 	}
 	text := err.Error()
@@ -83,7 +83,7 @@ func classifyInbound(err error) *refusal {
 		return &refusal{reasonProtocol, "it speaks none of the protocols " + RaftProtocol + " and " + RPCProtocol, err}
 	case strings.Contains(text, "remote error"):
 		return &refusal{
-			reasonUs,
+			reasonRefusedByPeer,
 			"it does not accept the certificate of this node: its secret, cluster name or clock differs; see its log",
 			err,
 		}
@@ -104,7 +104,7 @@ func classifyOutbound(err error) error {
 			reasonPlain, "it does not speak TLS; is this the cluster port (option listen of the cluster block)?", err,
 		}
 	}
-	if gone(err) {
+	if isConnClosed(err) {
 		return &refusal{
 			reasonSilent,
 			"it closed the connection during the handshake; it may have too many connections, or this is not a cluster port",
@@ -119,7 +119,7 @@ func classifyOutbound(err error) error {
 		}
 	case strings.Contains(text, "remote error"):
 		return &refusal{
-			reasonUs,
+			reasonRefusedByPeer,
 			"it does not accept the certificate of this node: its secret (option secret of the cluster block), cluster name or clock differs; see its log",
 			err,
 		}
@@ -127,12 +127,12 @@ func classifyOutbound(err error) error {
 	return err
 }
 
-func timedOut(err error) bool {
+func isTimeout(err error) bool {
 	timeout, ok := errors.AsType[net.Error](err)
 	return (ok && timeout.Timeout()) || errors.Is(err, context.DeadlineExceeded)
 }
 
-func gone(err error) bool {
+func isConnClosed(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed) ||
 		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
@@ -145,7 +145,7 @@ func Refusal(err error) string {
 		return ""
 	}
 	switch r.reason {
-	case reasonSecret, reasonCluster, reasonClock, reasonCertificate, reasonUs:
+	case reasonSecret, reasonCluster, reasonClock, reasonCertificate, reasonRefusedByPeer:
 		return r.text
 	}
 	return ""

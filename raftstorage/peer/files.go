@@ -13,8 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/text/pemfile"
 )
 
-// filesCheck is the minimum interval between checks for changed PKI files.
-const filesCheck = time.Second
+// filesCheckInterval is the minimum interval between checks for changed PKI files.
+const filesCheckInterval = time.Second
 
 // Files are the PEM files of a custom PKI. Changed files are reloaded at the next handshake. Any certificate that the
 // CA signs for server and client authentication grants membership, so either dedicate the CA to the cluster or set
@@ -61,41 +61,41 @@ func (c *Credentials) UseFiles(f Files) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.trust == nil || c.trust.name != t.name || !maps.Equal(c.trust.roots, t.roots) {
-		defer c.tell(t)
+		defer c.notifyPorts(t)
 	}
-	c.trust, c.leaf, c.made, c.signer, c.problem = t, leaf, now, nil, nil
+	c.trust, c.leaf, c.issuedAt, c.signer, c.reloadErr = t, leaf, now, nil, nil
 	c.files = &files{f, stamps, now}
 	return nil
 }
 
-// reread reloads the CA, certificate and key files if they have changed. If the new files are invalid, it logs the
+// reloadFiles reloads the CA, certificate and key files if they have changed. If the new files are invalid, it logs the
 // error and keeps the previous credentials. The caller holds c.mu.
-func (c *Credentials) reread(now time.Time) {
+func (c *Credentials) reloadFiles(now time.Time) {
 	since := now.Sub(c.files.checked)
-	if since >= 0 && since < filesCheck {
+	if since >= 0 && since < filesCheckInterval {
 		return
 	}
 	c.files.checked = now
 	stamps := c.files.paths.stamps()
-	if stamps == c.files.stamps && c.problem == nil {
+	if stamps == c.files.stamps && c.reloadErr == nil {
 		return
 	}
 	t, leaf, err := c.files.paths.load(c.cluster, now)
-	if err != nil && (c.problem == nil || c.problem.Error() != err.Error()) {
+	if err != nil && (c.reloadErr == nil || c.reloadErr.Error() != err.Error()) {
 		for p := range c.ports {
-			p.start(func() {
+			p.startGoroutine(func() {
 				p.logRejection(nil, &refusal{
 					reasonFiles, "failed to reload changed certificates; keeping the previous ones", err,
 				})
 			})
 		}
 	}
-	c.problem = err
+	c.reloadErr = err
 	if err == nil {
 		changed := !maps.Equal(c.trust.roots, t.roots)
 		c.trust, c.leaf, c.files.stamps = t, leaf, stamps
 		if changed {
-			c.tell(t)
+			c.notifyPorts(t)
 		}
 	}
 }

@@ -215,7 +215,7 @@ func TestOwnPKIChanges(t *testing.T) {
 	later := func(d time.Duration) { b.clock(start.Add(d)) } // so that files are looked at again
 	serial := func() string {
 		t.Helper()
-		_, cert, err := cred.present()
+		_, cert, err := cred.forHandshake()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -228,7 +228,7 @@ func TestOwnPKIChanges(t *testing.T) {
 
 	first := serial()
 	own.files(t, dir, leaf{})
-	later(filesCheck / 2)
+	later(filesCheckInterval / 2)
 	if serial() != first {
 		t.Error("the files were looked at again within a second")
 	}
@@ -327,7 +327,7 @@ func TestFilesErrors(t *testing.T) {
 func problemOf(c *Credentials) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.problem
+	return c.reloadErr
 }
 
 func TestVerifyNameClosesConnections(t *testing.T) {

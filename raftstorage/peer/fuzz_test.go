@@ -28,7 +28,7 @@ func FuzzServerFirstBytes(f *testing.F) {
 		defer c.Close()
 		c.SetDeadline(time.Now().Add(time.Minute))
 		c.Write(data)
-		if _, err := io.Copy(io.Discard, c); timedOut(err) {
+		if _, err := io.Copy(io.Discard, c); isTimeout(err) {
 			t.Error("was not hung up on")
 		}
 
@@ -68,7 +68,7 @@ func FuzzIdentify(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	stranger, err := foreign.leaf("prod", "b", time.Now())
+	stranger, err := foreign.issueLeaf("prod", "b", time.Now())
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -52,7 +52,7 @@ func TestSlowHandshakes(t *testing.T) {
 
 		wg.Go(func() {
 			c.SetDeadline(time.Now().Add(time.Minute))
-			if _, err := io.Copy(io.Discard, c); timedOut(err) {
+			if _, err := io.Copy(io.Discard, c); isTimeout(err) {
 				t.Error("was not hung up on")
 			}
 		})
@@ -191,7 +191,7 @@ func TestSilentMember(t *testing.T) {
 	}
 	defer c.Close()
 	c.SetDeadline(time.Now().Add(time.Minute))
-	if _, err := io.Copy(io.Discard, c); timedOut(err) {
+	if _, err := io.Copy(io.Discard, c); isTimeout(err) {
 		t.Error("was not hung up on")
 	}
 }

@@ -114,7 +114,7 @@ func Listen(address string, cred *Credentials, o Options) (*Port, error) {
 	p.server = newServer(p)
 	p.client = newClient(p)
 	p.wg.Go(p.acceptLoop)
-	cred.serve(p, true)
+	cred.setPort(p, true)
 	return p, nil
 }
 
@@ -147,7 +147,7 @@ func (p *Port) Close() error {
 	raft := p.raft
 	p.mu.Unlock()
 
-	p.cred.serve(p, false)
+	p.cred.setPort(p, false)
 	p.cancel()
 	err := p.listener.Close()
 	if raft != nil {
@@ -176,11 +176,11 @@ func (p *Port) Close() error {
 // existing ones were authenticated with this node's previous certificate, and peers will close them once that
 // certificate is no longer trusted.
 func (p *Port) recheck(t *trust) {
-	p.client.renew()
+	p.client.resetPool()
 	p.closeConns(func(c *conn) bool {
 		// Skip outbound RPC connections. p.client.renew has arranged to close them once their requests finish.
 		ours := !c.counted && c.layer == nil
-		return c.settled && !ours && !t.holds(c.peer)
+		return c.established && !ours && !t.holds(c.peer)
 	})
 }
 
@@ -268,7 +268,7 @@ func (p *Port) receive(c *conn) {
 }
 
 func (p *Port) welcome(c *conn) error {
-	config, err := p.cred.config(asClient, []string{RaftProtocol, RPCProtocol}, &c.peer)
+	config, err := p.cred.tlsConfig(asClient, []string{RaftProtocol, RPCProtocol}, &c.peer)
 	if err != nil {
 		return &refusal{reasonOther, "this node is not in a cluster yet: " + err.Error(), err}
 	}
@@ -290,8 +290,8 @@ func (p *Port) welcome(c *conn) error {
 	if err != nil {
 		return err
 	}
-	if !p.cred.holds(c.peer) {
-		return errChanged()
+	if !p.cred.stillTrusts(c.peer) {
+		return untrustedError()
 	}
 	if err := c.SetDeadline(time.Time{}); err != nil {
 		return classifyInbound(err)
@@ -337,12 +337,12 @@ func (p *Port) settle(c *conn) (answer, func(net.Conn) bool, error) {
 	p.endHandshake(c)
 	p.accepted[c.protocol]++
 	c.counted = true
-	c.settled = true
+	c.established = true
 	return answerWelcome, deliver, nil
 }
 
 func (p *Port) deliverRaft(c *conn) bool {
-	return c.layer.feed.deliver(newSteady(c, p.options.StallTimeout, true))
+	return c.layer.chanListener.deliver(newStallConn(c, p.options.StallTimeout, true))
 }
 
 // endHandshake removes c from the count of handshakes in progress. The caller holds p.mu.

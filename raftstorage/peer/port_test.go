@@ -212,7 +212,7 @@ func TestStall(t *testing.T) {
 		client, server := connect()
 		client.Write([]byte("half"))
 		server.Read(buffer)
-		if _, err := server.Read(buffer); !timedOut(err) {
+		if _, err := server.Read(buffer); !isTimeout(err) {
 			t.Errorf("read: %v", err)
 		}
 	})
@@ -238,7 +238,7 @@ func TestStall(t *testing.T) {
 		for err == nil {
 			_, err = client.Write(buffer)
 		}
-		if !timedOut(err) {
+		if !isTimeout(err) {
 			t.Errorf("write: %v", err)
 		}
 	})

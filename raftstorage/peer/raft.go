@@ -10,7 +10,7 @@ import (
 
 // layer implements raft.StreamLayer on a Port.
 type layer struct {
-	*feed
+	*chanListener
 	port   *Port
 	ctx    context.Context // canceled by Close, to abort dials in progress
 	cancel context.CancelFunc
@@ -31,7 +31,7 @@ func (p *Port) Raft() raft.StreamLayer {
 		addr = p.Addr()
 	}
 	ctx, cancel := context.WithCancel(p.ctx)
-	l := &layer{feed: newFeed(addr), port: p, ctx: ctx, cancel: cancel}
+	l := &layer{chanListener: newChanListener(addr), port: p, ctx: ctx, cancel: cancel}
 	p.mu.Lock()
 	before := p.raft
 	closed := p.closed
@@ -59,13 +59,13 @@ func (l *layer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Con
 	if err != nil {
 		return nil, err
 	}
-	return newSteady(c, l.port.options.StallTimeout, false), nil
+	return newStallConn(c, l.port.options.StallTimeout, false), nil
 }
 
 // Close implements net.Listener.
 func (l *layer) Close() error {
 	l.cancel()
-	l.feed.Close() //nolint:errcheck // never fails
+	l.chanListener.Close() //nolint:errcheck // never fails
 	l.port.mu.Lock()
 	if l.port.raft == l {
 		l.port.raft = nil

@@ -125,7 +125,7 @@ func TestStrangers(t *testing.T) {
 			fmt.Fprint(c, tt.send)
 			c.(*net.TCPConn).CloseWrite()
 			c.SetDeadline(time.Now().Add(time.Minute))
-			if _, err := io.Copy(io.Discard, c); timedOut(err) {
+			if _, err := io.Copy(io.Discard, c); isTimeout(err) {
 				t.Error("was not hung up on")
 			}
 

@@ -48,7 +48,7 @@ func onlyHTTP2() *http.Protocols {
 // server serves the RPCs of a port.
 type server struct {
 	port *Port
-	feed *feed
+	feed *chanListener
 	http *http.Server
 
 	mu      sync.Mutex
@@ -57,7 +57,7 @@ type server struct {
 }
 
 func newServer(p *Port) *server {
-	s := &server{port: p, feed: newFeed(p.Addr())}
+	s := &server{port: p, feed: newChanListener(p.Addr())}
 	s.http = &http.Server{
 		Handler:           s,
 		ReadHeaderTimeout: p.options.HandshakeTimeout, // limits the wait for a connection's first bytes

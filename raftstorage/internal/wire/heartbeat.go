@@ -19,33 +19,33 @@ type heartbeatWaiters struct {
 }
 
 // notify wakes the calls that are waiting for a server. It is called after each successful heartbeat.
-func (r *heartbeatWaiters) notify(id raft.ServerID) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if back := r.waiting[id]; back != nil {
-		close(back)
-		delete(r.waiting, id)
+func (w *heartbeatWaiters) notify(id raft.ServerID) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if responded := w.waiting[id]; responded != nil {
+		close(responded)
+		delete(w.waiting, id)
 	}
 }
 
 // await waits for a successful heartbeat. It returns false on timeout or when done is closed.
-func (r *heartbeatWaiters) await(id raft.ServerID, done <-chan struct{}) bool {
-	r.mu.Lock()
-	back := r.waiting[id]
-	if back == nil {
-		back = make(chan struct{})
-		if r.waiting == nil {
-			r.waiting = map[raft.ServerID]chan struct{}{}
+func (w *heartbeatWaiters) await(id raft.ServerID, done <-chan struct{}) bool {
+	w.mu.Lock()
+	responded := w.waiting[id]
+	if responded == nil {
+		responded = make(chan struct{})
+		if w.waiting == nil {
+			w.waiting = map[raft.ServerID]chan struct{}{}
 		}
-		r.waiting[id] = back
+		w.waiting[id] = responded
 	}
-	r.mu.Unlock()
-	bound := time.NewTimer(heartbeatWait)
-	defer bound.Stop()
+	w.mu.Unlock()
+	timeout := time.NewTimer(heartbeatWait)
+	defer timeout.Stop()
 	select {
-	case <-back:
+	case <-responded:
 		return true
-	case <-bound.C:
+	case <-timeout.C:
 	case <-done:
 	}
 	return false

@@ -14,18 +14,18 @@ type pipeline struct {
 	id     raft.ServerID
 	target raft.ServerAddress
 
-	answers chan raft.AppendFuture
-	closed  chan struct{}
-	once    sync.Once
+	responses chan raft.AppendFuture
+	closed    chan struct{}
+	once      sync.Once
 }
 
-func newPipeline(of raft.AppendPipeline, t *Transport, id raft.ServerID, target raft.ServerAddress) *pipeline {
+func newPipeline(inner raft.AppendPipeline, t *Transport, id raft.ServerID, target raft.ServerAddress) *pipeline {
 	p := &pipeline{
-		AppendPipeline: of,
+		AppendPipeline: inner,
 		t:              t,
 		id:             id,
 		target:         target,
-		answers:        make(chan raft.AppendFuture),
+		responses:      make(chan raft.AppendFuture),
 		closed:         make(chan struct{}),
 	}
 	go p.forward() // exits once raft closes the pipeline, if not earlier
@@ -38,12 +38,12 @@ func newPipeline(of raft.AppendPipeline, t *Transport, id raft.ServerID, target 
 func (p *pipeline) forward() {
 	for {
 		select {
-		case answer := <-p.AppendPipeline.Consumer():
-			err := answer.Error()
-			failed := err != nil || !answer.Response().Success
-			p.t.sizeLimits.adjust(p.id, bytesOf(answer.Request()), err)
+		case future := <-p.AppendPipeline.Consumer():
+			err := future.Error()
+			failed := err != nil || !future.Response().Success
+			p.t.sizeLimits.adjust(p.id, payloadSize(future.Request()), err)
 			select {
-			case p.answers <- answer:
+			case p.responses <- future:
 			case <-p.closed:
 				return
 			}
@@ -57,8 +57,8 @@ func (p *pipeline) forward() {
 	}
 }
 
-// bytesOf returns the payload size of a request.
-func bytesOf(args *raft.AppendEntriesRequest) (size int) {
+// payloadSize returns the payload size of a request.
+func payloadSize(args *raft.AppendEntriesRequest) (size int) {
 	for _, e := range args.Entries {
 		size += len(e.Data) + len(e.Extensions)
 	}
@@ -66,7 +66,7 @@ func bytesOf(args *raft.AppendEntriesRequest) (size int) {
 }
 
 // Consumer implements raft.AppendPipeline.
-func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.answers }
+func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.responses }
 
 // Close implements raft.AppendPipeline.
 func (p *pipeline) Close() error {
@@ -86,7 +86,7 @@ func (p *pipeline) AppendEntries(
 	if _, err := p.t.dialTarget(p.id, p.target); err != nil {
 		return nil, err
 	}
-	sent := shorten(args, p.t.sizeLimits.of(p.id))
+	sent := truncateEntries(args, p.t.sizeLimits.of(p.id))
 	future, err := p.AppendPipeline.AppendEntries(args, resp)
 	if err != nil {
 		p.t.sizeLimits.adjust(p.id, sent, err)

@@ -24,41 +24,41 @@ type sizeLimits struct {
 }
 
 // of returns the limit for a server.
-func (r *sizeLimits) of(id raft.ServerID) int {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if n, ok := r.bytes[id]; ok {
+func (l *sizeLimits) of(id raft.ServerID) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if n, ok := l.bytes[id]; ok {
 		return n
 	}
 	return maxAppendBytes
 }
 
-func (r *sizeLimits) forget(id raft.ServerID) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	delete(r.bytes, id)
+func (l *sizeLimits) forget(id raft.ServerID) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.bytes, id)
 }
 
 // adjust adjusts a server's size limit after a request. A timeout halves the limit. A successful request that used more
 // than half of the limit doubles it.
-func (r *sizeLimits) adjust(id raft.ServerID, sent int, err error) {
+func (l *sizeLimits) adjust(id raft.ServerID, sent int, err error) {
 	slow := sent > 0 && isTimeout(err)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	now, bounded := r.bytes[id]
-	if !bounded {
-		now = maxAppendBytes
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	limit, isReduced := l.bytes[id]
+	if !isReduced {
+		limit = maxAppendBytes
 	}
 	switch {
 	case slow:
-		if r.bytes == nil {
-			r.bytes = map[raft.ServerID]int{}
+		if l.bytes == nil {
+			l.bytes = map[raft.ServerID]int{}
 		}
-		r.bytes[id] = max(min(now, sent)/2, minAppendBytes)
-	case err == nil && bounded && sent > now/2:
-		r.bytes[id] = 2 * now
-		if r.bytes[id] >= maxAppendBytes {
-			delete(r.bytes, id)
+		l.bytes[id] = max(min(limit, sent)/2, minAppendBytes)
+	case err == nil && isReduced && sent > limit/2:
+		l.bytes[id] = 2 * limit
+		if l.bytes[id] >= maxAppendBytes {
+			delete(l.bytes, id)
 		}
 	}
 }
@@ -70,9 +70,9 @@ func isTimeout(err error) bool {
 		(errors.Is(err, os.ErrDeadlineExceeded) || strings.Contains(err.Error(), os.ErrDeadlineExceeded.Error()))
 }
 
-// shorten truncates args.Entries to at most maxBytes, but keeps at least one entry. It returns the size of the entries
-// that it kept. Raft sends the others in later requests.
-func shorten(args *raft.AppendEntriesRequest, maxBytes int) (size int) {
+// truncateEntries truncates args.Entries to at most maxBytes, but keeps at least one entry. It returns the size of the
+// entries that it kept. Raft sends the others in later requests.
+func truncateEntries(args *raft.AppendEntriesRequest, maxBytes int) (size int) {
 	for i, e := range args.Entries {
 		next := size + len(e.Data) + len(e.Extensions)
 		if next > maxBytes && i > 0 {

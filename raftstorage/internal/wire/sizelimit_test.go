@@ -28,7 +28,7 @@ func TestShorten(t *testing.T) {
 				size += n
 			}
 		}
-		if got := shorten(args, 100); len(args.Entries) != tt.want || got != size {
+		if got := truncateEntries(args, 100); len(args.Entries) != tt.want || got != size {
 			t.Errorf("%s: %d entries of %d bytes, want %d of %d", name, len(args.Entries), got, tt.want, size)
 		}
 	}

@@ -33,28 +33,28 @@ func splitTarget(target raft.ServerAddress) (raft.ServerID, raft.ServerAddress) 
 	return raft.ServerID(target[:i]), target[i+1:]
 }
 
-// ownCluster accepts only connections that come from the same cluster and are addressed to this server.
-type ownCluster struct {
+// checkedLayer accepts only connections that come from the same cluster and are addressed to this server.
+type checkedLayer struct {
 	raft.StreamLayer
-	id      func() string // returns this server's cluster ID, or "" if it has none yet
-	self    func() raft.ServerID
-	foreign func(error)
+	clusterID func() string // returns this server's cluster ID, or "" if it has none yet
+	self      func() raft.ServerID
+	onForeign func(error)
 }
 
 // Dial implements raft.StreamLayer.
-func (l *ownCluster) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+func (l *checkedLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	server, address := splitTarget(address)
 	conn, err := l.StreamLayer.Dial(address, timeout)
 	if err != nil {
 		return nil, err
 	}
-	id := l.id()
-	if len(id) > maxClusterID || len(server) > maxServerID {
+	clusterID := l.clusterID()
+	if len(clusterID) > maxClusterID || len(server) > maxServerID {
 		return nil, errors.Join(errors.New("the id of the cluster or of a server is too long"), conn.Close())
 	}
 	err = conn.SetWriteDeadline(time.Now().Add(timeout))
 	if err == nil {
-		first := append([]byte{byte(len(id))}, id...)
+		first := append([]byte{byte(len(clusterID))}, clusterID...)
 		_, err = conn.Write(append(append(first, byte(len(server))), server...))
 	}
 	if err == nil {
@@ -67,7 +67,7 @@ func (l *ownCluster) Dial(address raft.ServerAddress, timeout time.Duration) (ne
 }
 
 // Accept implements net.Listener.
-func (l *ownCluster) Accept() (net.Conn, error) {
+func (l *checkedLayer) Accept() (net.Conn, error) {
 	conn, err := l.StreamLayer.Accept()
 	if err != nil {
 		return nil, err
@@ -79,22 +79,22 @@ func (l *ownCluster) Accept() (net.Conn, error) {
 // safe for concurrent use.
 type checkedConn struct {
 	net.Conn
-	layer *ownCluster
-	done  bool
+	layer   *checkedLayer
+	checked bool
 }
 
 // Read implements net.Conn.
 func (c *checkedConn) Read(b []byte) (int, error) {
-	if !c.done {
-		if err := c.introduce(); err != nil {
+	if !c.checked {
+		if err := c.checkPreamble(); err != nil {
 			return 0, err
 		}
-		c.done = true
+		c.checked = true
 	}
 	return c.Conn.Read(b)
 }
 
-func (c *checkedConn) introduce() error {
+func (c *checkedConn) checkPreamble() error {
 	theirs, err := c.readID(maxClusterID)
 	if err != nil {
 		return err
@@ -103,9 +103,9 @@ func (c *checkedConn) introduce() error {
 	if err != nil {
 		return err
 	}
-	if ours := c.layer.id(); theirs != "" && ours != "" && theirs != ours {
+	if ours := c.layer.clusterID(); theirs != "" && ours != "" && theirs != ours {
 		err := fmt.Errorf("a server at %s is in cluster %s, and this one in cluster %s", c.RemoteAddr(), theirs, ours)
-		c.layer.foreign(err)
+		c.layer.onForeign(err)
 		return err
 	}
 	if server != string(c.layer.self()) {

@@ -13,9 +13,9 @@ import (
 
 // Limits of the raft transport.
 const (
-	maxSending  = 4 // concurrent snapshots
-	raftTimeout = 10 * time.Second
-	raftConns   = 3 // pooled connections per member
+	maxSnapshotTransfers = 4 // concurrent snapshots
+	raftTimeout          = 10 * time.Second
+	raftConns            = 3 // pooled connections per member
 )
 
 // Transport is raft's transport between nodes. It dials members at their last reported address, keeps requests small
@@ -27,7 +27,7 @@ type Transport struct {
 	starting         func()
 	stalled          func() error               // why this node must not lead, or nil
 	link             func(address string) error // simulates network partitions in tests
-	sending          chan struct{}
+	snapshotSlots    chan struct{}
 	heartbeatWaiters heartbeatWaiters
 	sizeLimits       sizeLimits
 	mayLead          func(raft.ServerAddress, uint64) error
@@ -57,30 +57,30 @@ type Options struct {
 // New makes a transport.
 func New(o Options) *Transport {
 	trans := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream:  &ownCluster{&layer{o.Port, o.Advertise}, o.Cluster, o.Self, o.Foreign},
+		Stream:  &checkedLayer{&advertisingLayer{o.Port, o.Advertise}, o.Cluster, o.Self, o.Foreign},
 		MaxPool: raftConns, Timeout: raftTimeout, Logger: o.Logger,
 	})
 	return &Transport{
 		NetworkTransport: trans, addresses: o.Addresses, self: o.Self(),
 		starting: o.Starting, stalled: o.Stalled, link: o.Link, mayLead: o.MayLead,
-		sending: make(chan struct{}, maxSending), done: o.Done,
+		snapshotSlots: make(chan struct{}, maxSnapshotTransfers), done: o.Done,
 	}
 }
 
-// layer wraps the cluster port so that Addr returns the advertised address instead of the listen address.
-type layer struct {
+// advertisingLayer wraps the cluster port so that Addr returns the advertised address instead of the listen address.
+type advertisingLayer struct {
 	raft.StreamLayer
 	address raft.ServerAddress
 }
 
 // Addr implements net.Listener.
-func (l *layer) Addr() net.Addr { return advertised(l.address) }
+func (l *advertisingLayer) Addr() net.Addr { return advertisedAddr(l.address) }
 
-// advertised is a net.Addr for the address that peers dial, which need not be a local address.
-type advertised string
+// advertisedAddr is a net.Addr for the address that peers dial, which need not be a local address.
+type advertisedAddr string
 
-func (advertised) Network() string  { return "tcp" }
-func (a advertised) String() string { return string(a) }
+func (advertisedAddr) Network() string  { return "tcp" }
+func (a advertisedAddr) String() string { return string(a) }
 
 // Addresses holds each server's last reported address, which can be newer than the one in the raft configuration.
 type Addresses struct {
@@ -127,8 +127,8 @@ func (t *Transport) dialTarget(id raft.ServerID, target raft.ServerAddress) (raf
 	return joinTarget(id, target), nil
 }
 
-// lead calls send with a server's dial target, if [Options.MayLead] allows it.
-func (t *Transport) lead(
+// sendAsLeader calls send with a server's dial target, if [Options.MayLead] allows it.
+func (t *Transport) sendAsLeader(
 	id raft.ServerID, target raft.ServerAddress, term uint64, send func(raft.ServerAddress) error,
 ) error {
 	target, err := t.dialTarget(id, target)
@@ -150,9 +150,9 @@ func (t *Transport) lead(
 
 // Retain releases what the transport holds for servers that are no longer members. Raft never closes their pooled
 // connections, and can only close those of all servers, so the members are dialed again.
-func (t *Transport) Retain(member func(id string) bool) {
+func (t *Transport) Retain(isMember func(id string) bool) {
 	for key := range t.approved.Range {
-		if id := key.(raft.ServerID); !member(string(id)) {
+		if id := key.(raft.ServerID); !isMember(string(id)) {
 			t.approved.Delete(id)
 			t.sizeLimits.forget(id)
 			t.heartbeatWaiters.notify(id) // no heartbeat will end the wait
@@ -191,8 +191,8 @@ func (t *Transport) Append(
 	if err := t.stalled(); err != nil {
 		return err
 	}
-	return t.lead(id, target, args.Term, func(target raft.ServerAddress) error {
-		sent := shorten(args, t.sizeLimits.of(id))
+	return t.sendAsLeader(id, target, args.Term, func(target raft.ServerAddress) error {
+		sent := truncateEntries(args, t.sizeLimits.of(id))
 		err := t.NetworkTransport.AppendEntries(id, target, args, resp)
 		t.sizeLimits.adjust(id, sent, err)
 		return err
@@ -216,7 +216,7 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 func (t *Transport) RequestVote(
 	id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
 ) error {
-	return t.lead(id, target, args.Term, func(target raft.ServerAddress) error {
+	return t.sendAsLeader(id, target, args.Term, func(target raft.ServerAddress) error {
 		return t.NetworkTransport.RequestVote(id, target, args, resp)
 	})
 }
@@ -246,8 +246,8 @@ func (t *Transport) TimeoutNow(
 	return t.NetworkTransport.TimeoutNow(id, target, args, resp)
 }
 
-// errSending is returned when maxSending snapshots are already being sent. Raft retries later.
-var errSending = errors.New("too many concurrent snapshot transfers")
+// errTooManySnapshots is returned when maxSnapshotTransfers snapshots are already being sent. Raft retries later.
+var errTooManySnapshots = errors.New("too many concurrent snapshot transfers")
 
 // InstallSnapshot implements raft.Transport.
 func (t *Transport) InstallSnapshot(
@@ -258,12 +258,12 @@ func (t *Transport) InstallSnapshot(
 	data io.Reader,
 ) error {
 	select {
-	case t.sending <- struct{}{}:
-		defer func() { <-t.sending }()
+	case t.snapshotSlots <- struct{}{}:
+		defer func() { <-t.snapshotSlots }()
 	default:
-		return errSending
+		return errTooManySnapshots
 	}
-	return t.lead(id, target, args.Term, func(target raft.ServerAddress) error {
+	return t.sendAsLeader(id, target, args.Term, func(target raft.ServerAddress) error {
 		return t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
 	})
 }
