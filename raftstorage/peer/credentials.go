@@ -85,7 +85,12 @@ func (c *Credentials) UseSecrets(current *Secret, previous ...*Secret) error {
 	if !sameSigner || !maps.Equal(c.trust.roots, t.roots) {
 		defer c.notifyPorts(t)
 	}
-	c.trust, c.leaf, c.issuedAt, c.signer, c.files, c.reloadErr = t, leaf, now, signer, nil, nil
+	c.trust = t
+	c.leaf = leaf
+	c.issuedAt = now
+	c.signer = signer
+	c.files = nil
+	c.reloadErr = nil
 	return nil
 }
 
@@ -146,7 +151,8 @@ func (c *Credentials) forHandshake() (*trust, *tls.Certificate, error) {
 		if err != nil {
 			return nil, nil, fmt.Errorf("certificate of this node: %w", err)
 		}
-		c.leaf, c.issuedAt = leaf, now
+		c.leaf = leaf
+		c.issuedAt = now
 	}
 	return c.trust, c.leaf, nil
 }

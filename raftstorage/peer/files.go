@@ -63,8 +63,13 @@ func (c *Credentials) UseFiles(f Files) error {
 	if c.trust == nil || c.trust.name != t.name || !maps.Equal(c.trust.roots, t.roots) {
 		defer c.notifyPorts(t)
 	}
-	c.trust, c.leaf, c.issuedAt, c.signer, c.reloadErr = t, leaf, now, nil, nil
-	c.files = &files{f, stamps, now}
+
+	c.trust = t
+	c.leaf = leaf
+	c.issuedAt = now
+	c.signer = nil
+	c.reloadErr = nil
+	c.files = &files{paths: f, stamps: stamps, checked: now}
 	return nil
 }
 
@@ -91,12 +96,16 @@ func (c *Credentials) reloadFiles(now time.Time) {
 		}
 	}
 	c.reloadErr = err
-	if err == nil {
-		changed := !maps.Equal(c.trust.roots, t.roots)
-		c.trust, c.leaf, c.files.stamps = t, leaf, stamps
-		if changed {
-			c.notifyPorts(t)
-		}
+	if err != nil {
+		return
+	}
+
+	changed := !maps.Equal(c.trust.roots, t.roots)
+	c.trust = t
+	c.leaf = leaf
+	c.files.stamps = stamps
+	if changed {
+		c.notifyPorts(t)
 	}
 }
 

@@ -54,8 +54,10 @@ func (l *checkedLayer) Dial(address raft.ServerAddress, timeout time.Duration) (
 	}
 	err = conn.SetWriteDeadline(time.Now().Add(timeout))
 	if err == nil {
-		first := append([]byte{byte(len(clusterID))}, clusterID...)
-		_, err = conn.Write(append(append(first, byte(len(server))), server...))
+		preamble := append([]byte{byte(len(clusterID))}, clusterID...)
+		preamble = append(preamble, byte(len(server)))
+		preamble = append(preamble, server...)
+		_, err = conn.Write(preamble)
 	}
 	if err == nil {
 		err = conn.SetWriteDeadline(time.Time{})

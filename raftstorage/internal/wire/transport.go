@@ -57,7 +57,12 @@ type Options struct {
 // New makes a transport.
 func New(o Options) *Transport {
 	trans := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream:  &checkedLayer{&advertisingLayer{o.Port, o.Advertise}, o.Cluster, o.Self, o.Foreign},
+		Stream: &checkedLayer{
+			StreamLayer: &advertisingLayer{StreamLayer: o.Port, address: o.Advertise},
+			clusterID:   o.Cluster,
+			self:        o.Self,
+			onForeign:   o.Foreign,
+		},
 		MaxPool: raftConns, Timeout: raftTimeout, Logger: o.Logger,
 	})
 	return &Transport{
