@@ -51,6 +51,7 @@ func newAuthority(secret *Secret, cluster string) (*authority, error) {
 		// set explicitly, because the crypto/x509 default varies between Go versions
 		SubjectKeyId: keyHash[:20],
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		return nil, err
@@ -65,6 +66,7 @@ func (a *authority) issueLeaf(cluster, serverID string, now time.Time) (*tls.Cer
 	if err != nil {
 		return nil, err
 	}
+
 	serial := make([]byte, 16)
 	rand.Read(serial) //nolint:errcheck // never fails, by contract
 	template := &x509.Certificate{
@@ -77,6 +79,7 @@ func (a *authority) issueLeaf(cluster, serverID string, now time.Time) (*tls.Cer
 		DNSNames:     []string{dnsName},
 		URIs:         []*url.URL{{Scheme: "dgate", Host: cluster, Path: "/node/" + serverID}},
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, public, a.key)
 	if err != nil {
 		return nil, err

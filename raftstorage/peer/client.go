@@ -27,6 +27,7 @@ type pooledConn struct {
 	err   error
 }
 
+// closed reports whether the dial has failed, or the connection has been closed since.
 func (l *pooledConn) closed() bool {
 	select {
 	case <-l.ready:
@@ -61,6 +62,7 @@ func (c *client) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		return nil, err
 	}
+
 	var wroteHeaders atomic.Bool
 	trace := &httptrace.ClientTrace{WroteHeaders: func() { wroteHeaders.Store(true) }}
 	res, err := l.conn.RoundTrip(r.WithContext(httptrace.WithClientTrace(r.Context(), trace)))
@@ -88,6 +90,7 @@ func (c *client) reserve(ctx context.Context, address string) (*pooledConn, erro
 		case <-ctx.Done():
 			return nil, &Error{Address: address, Err: context.Cause(ctx)}
 		}
+
 		if l.err != nil {
 			return nil, l.err
 		}
@@ -98,15 +101,18 @@ func (c *client) reserve(ctx context.Context, address string) (*pooledConn, erro
 	}
 }
 
-// connTo returns the pooled link for address. If there is none, it creates a link and dials in the background.
+// connTo returns the pooled connection to address. If there is none, it adds one and dials in the background.
 func (c *client) connTo(address string) *pooledConn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if l := c.conns[address]; l != nil {
 		return l
 	}
-	// No request will find out that the connection to a node that has left is closed, and its buffers are large.
+
+	// Drop closed connections here. No request would ever notice one to a node that has left, and its buffers are
+	// large.
 	maps.DeleteFunc(c.conns, func(_ string, l *pooledConn) bool { return l.closed() })
+
 	l := &pooledConn{ready: make(chan struct{})}
 	if !c.port.startGoroutine(func() { c.open(address, l) }) {
 		l.err = &Error{Address: address, Err: net.ErrClosed}
@@ -129,7 +135,7 @@ func (c *client) open(address string, l *pooledConn) {
 	close(l.ready)
 }
 
-// drop removes l from the pool, unless a newer link has replaced it. It does not close the connection.
+// drop removes l from the pool, unless a newer connection has replaced it. It does not close the connection.
 func (c *client) drop(address string, l *pooledConn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -63,6 +63,7 @@ func (s *stallConn) Read(b []byte) (int, error) {
 		partial := s.partial
 		s.partial = true
 		s.mu.Unlock()
+
 		var deadline time.Time
 		if partial {
 			deadline = time.Now().Add(s.stall)
@@ -71,6 +72,7 @@ func (s *stallConn) Read(b []byte) (int, error) {
 			return 0, closedAsEOF(err)
 		}
 	}
+
 	n, err := s.conn.Read(b)
 	return n, closedAsEOF(err)
 }
@@ -84,6 +86,7 @@ func (s *stallConn) Write(b []byte) (int, error) {
 		deadline = s.writeDeadline
 	}
 	s.mu.Unlock()
+
 	if err := s.conn.SetWriteDeadline(deadline); err != nil {
 		return 0, err
 	}
@@ -123,7 +126,7 @@ func newChanListener(addr net.Addr) *chanListener {
 	return &chanListener{addr: addr, conns: make(chan net.Conn), done: make(chan struct{})}
 }
 
-// deliver passes c to Accept. It returns false if the feed is closed.
+// deliver passes c to Accept. It returns false if the listener is closed.
 func (l *chanListener) deliver(c net.Conn) bool {
 	select {
 	case l.conns <- c:

@@ -57,6 +57,7 @@ func (c *Credentials) UseSecrets(current *Secret, previous ...*Secret) error {
 	if current == nil {
 		return errors.New("the cluster has no secret (option secret of the cluster block)")
 	}
+
 	t := &trust{cluster: c.cluster, members: x509.NewCertPool(), roots: map[string]bool{}}
 	var signer *authority
 	for i, secret := range append([]*Secret{current}, previous...) {
@@ -70,11 +71,13 @@ func (c *Credentials) UseSecrets(current *Secret, previous ...*Secret) error {
 			signer = ca
 		}
 	}
+
 	now := c.now()
 	leaf, err := signer.issueLeaf(c.cluster, c.serverID, now)
 	if err != nil {
 		return fmt.Errorf("cluster secret: %w", err)
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	sameSigner := c.signer != nil && bytes.Equal(c.signer.cert.Raw, signer.cert.Raw)
@@ -83,8 +86,9 @@ func (c *Credentials) UseSecrets(current *Secret, previous ...*Secret) error {
 		now = c.issuedAt
 	}
 	if !sameSigner || !maps.Equal(c.trust.roots, t.roots) {
-		defer c.notifyPorts(t)
+		defer c.notifyPorts(t) // runs after the assignments below, while c.mu is still held
 	}
+
 	c.trust = t
 	c.leaf = leaf
 	c.issuedAt = now
@@ -94,8 +98,7 @@ func (c *Credentials) UseSecrets(current *Secret, previous ...*Secret) error {
 	return nil
 }
 
-// setPort adds p to the ports that are notified when the credentials change, or removes p if the second argument is
-// false.
+// setPort adds p to the ports that are notified when the credentials change, or removes p if inUse is false.
 func (c *Credentials) setPort(p *Port, inUse bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -139,6 +142,7 @@ func (c *Credentials) check() error {
 func (c *Credentials) forHandshake() (*trust, *tls.Certificate, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	now := c.now()
 	switch {
 	case c.trust == nil:
@@ -154,12 +158,13 @@ func (c *Credentials) forHandshake() (*trust, *tls.Certificate, error) {
 		c.leaf = leaf
 		c.issuedAt = now
 	}
+
 	return c.trust, c.leaf, nil
 }
 
-// tlsConfig returns the TLS configuration for one handshake. peerIs is the key usage that the peer's certificate must
-// allow, and *who receives the peer's identity. VerifyConnection replaces the standard verification on both sides, to
-// extract that identity and to return errors that name the configuration option to check.
+// tlsConfig returns the TLS configuration for one handshake. peerUsage is the key usage that the peer's certificate
+// must allow, and *peer receives the peer's identity. VerifyConnection replaces the standard verification on both
+// sides, to extract that identity and to return errors that name the configuration option to check.
 func (c *Credentials) tlsConfig(peerUsage x509.ExtKeyUsage, protocols []string, peer *verified) (*tls.Config, error) {
 	t, leaf, err := c.forHandshake()
 	if err != nil {

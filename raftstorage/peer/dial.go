@@ -19,14 +19,17 @@ func (p *Port) dial(ctx context.Context, address, protocol string, l *layer) (*c
 	return c, nil
 }
 
+// connect does the work of [Port.dial].
 func (p *Port) connect(ctx context.Context, address, protocol string, l *layer) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.options.HandshakeTimeout)
 	defer cancel()
+
 	c := &conn{port: p, protocol: protocol, layer: l}
 	config, err := p.cred.tlsConfig(asServer, []string{protocol}, &c.peer)
 	if err != nil {
 		return nil, err
 	}
+
 	dialer := net.Dialer{KeepAliveConfig: keepAliveConfig()}
 	if c.raw, err = dialer.DialContext(ctx, "tcp", address); err != nil {
 		if op, ok := errors.AsType[*net.OpError](err); ok {
@@ -34,16 +37,20 @@ func (p *Port) connect(ctx context.Context, address, protocol string, l *layer) 
 		}
 		return nil, err
 	}
+
 	tlsConn := tls.Client(c.raw, config)
 	c.Conn = tlsConn
 	if !p.track(c) {
 		c.raw.Close() //nolint:errcheck // best effort
 		return nil, net.ErrClosed
 	}
+
 	if err := c.clientHandshake(ctx, tlsConn); err != nil {
 		c.Close() //nolint:errcheck // already failing
 		return nil, classifyOutbound(err)
 	}
+
+	// The credentials may have changed during the handshake, so check the peer again.
 	p.mu.Lock()
 	c.established = true
 	p.mu.Unlock()
@@ -60,6 +67,7 @@ func (c *conn) clientHandshake(ctx context.Context, tlsConn *tls.Conn) error {
 	if err := tlsConn.HandshakeContext(ctx); err != nil {
 		return err
 	}
+
 	stop := context.AfterFunc(ctx, func() { c.raw.SetDeadline(time.Now()) }) //nolint:errcheck // fails only if closed
 	defer stop()
 	var status [1]byte
@@ -69,6 +77,7 @@ func (c *conn) clientHandshake(ctx context.Context, tlsConn *tls.Conn) error {
 		}
 		return err
 	}
+
 	switch answer(status[0]) {
 	case answerWelcome:
 	case answerFull:
@@ -81,6 +90,7 @@ func (c *conn) clientHandshake(ctx context.Context, tlsConn *tls.Conn) error {
 			text:   fmt.Sprintf("it responded to the handshake with %q, so it runs another version of DGate", status[0]),
 		}
 	}
+
 	if !stop() {
 		return context.Cause(ctx)
 	}

@@ -22,7 +22,7 @@ type Error struct {
 // Error returns the peer's address and the cause.
 func (e *Error) Error() string { return fmt.Sprintf("peer %s: %v", e.Address, e.Err) }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
 // NotSent reports whether err guarantees that a request never reached the peer. err comes from [Port.Client] or from
@@ -77,6 +77,7 @@ func classifyInbound(err error) *refusal {
 	if isConnClosed(err) {
 		return &refusal{reasonSilent, "it closed the connection during the handshake", err}
 	}
+
 	text := err.Error()
 	switch {
 	case strings.Contains(text, "application protocol"):
@@ -111,6 +112,7 @@ func classifyOutbound(err error) error {
 			err,
 		}
 	}
+
 	text := err.Error()
 	switch {
 	case strings.Contains(text, "no application protocol"):

@@ -52,16 +52,18 @@ func (c *Credentials) UseFiles(f Files) error {
 	if err := c.check(); err != nil {
 		return err
 	}
+
 	now := c.now()
 	stamps := f.stamps()
 	t, leaf, err := f.load(c.cluster, now)
 	if err != nil {
 		return err
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.trust == nil || c.trust.name != t.name || !maps.Equal(c.trust.roots, t.roots) {
-		defer c.notifyPorts(t)
+		defer c.notifyPorts(t) // runs after the assignments below, while c.mu is still held
 	}
 
 	c.trust = t
@@ -80,12 +82,15 @@ func (c *Credentials) reloadFiles(now time.Time) {
 	if since >= 0 && since < filesCheckInterval {
 		return
 	}
+
 	c.files.checked = now
 	stamps := c.files.paths.stamps()
 	if stamps == c.files.stamps && c.reloadErr == nil {
 		return
 	}
+
 	t, leaf, err := c.files.paths.load(c.cluster, now)
+	// Log each distinct error only once.
 	if err != nil && (c.reloadErr == nil || c.reloadErr.Error() != err.Error()) {
 		for p := range c.ports {
 			p.startGoroutine(func() {
@@ -95,6 +100,7 @@ func (c *Credentials) reloadFiles(now time.Time) {
 			})
 		}
 	}
+
 	c.reloadErr = err
 	if err != nil {
 		return
@@ -109,6 +115,7 @@ func (c *Credentials) reloadFiles(now time.Time) {
 	}
 }
 
+// stamps returns the stamps of the CA, certificate and key files. That of an unreadable file is zero.
 func (f Files) stamps() (stamps [3]fileStamp) {
 	for i, path := range [...]string{f.CA, f.Cert, f.Key} {
 		if info, err := os.Stat(path); err == nil {
@@ -135,6 +142,7 @@ func (f Files) Read() (authorities []*x509.Certificate, own tls.Certificate, err
 	if len(authorities) == 0 {
 		return nil, own, fmt.Errorf("cluster CA: %s contains no PEM certificate", f.CA)
 	}
+
 	certs, err := readPEM(f.Cert)
 	if err != nil {
 		return nil, own, fmt.Errorf("certificate of this node: %w", err)
@@ -147,6 +155,7 @@ func (f Files) Read() (authorities []*x509.Certificate, own tls.Certificate, err
 	if err != nil {
 		return nil, own, fmt.Errorf("key of this node: %s %w", f.Key, err)
 	}
+
 	var chain []byte
 	for _, block := range certs {
 		chain = append(chain, pem.EncodeToMemory(block)...)
@@ -158,15 +167,18 @@ func (f Files) Read() (authorities []*x509.Certificate, own tls.Certificate, err
 	return authorities, own, nil
 }
 
+// readPEM returns the PEM blocks of a file.
 func readPEM(path string) ([]*pem.Block, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
+
 	data, err = text.Decode(data)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
+
 	blocks, err := pemfile.Decode(string(data))
 	if err != nil {
 		return nil, fmt.Errorf("%s %w", path, err)
@@ -180,11 +192,13 @@ func (f Files) load(cluster string, now time.Time) (*trust, *tls.Certificate, er
 	if err != nil {
 		return nil, nil, err
 	}
+
 	t := &trust{cluster: cluster, members: x509.NewCertPool(), own: true, name: f.VerifyName, roots: map[string]bool{}}
 	for _, root := range authorities {
 		t.members.AddCert(root)
 		t.roots[string(root.Raw)] = true
 	}
+
 	// Verify our own certificate as peers will.
 	state := tls.ConnectionState{NegotiatedProtocol: RPCProtocol}
 	for _, der := range pair.Certificate {
@@ -194,6 +208,7 @@ func (f Files) load(cluster string, now time.Time) (*trust, *tls.Certificate, er
 		}
 		state.PeerCertificates = append(state.PeerCertificates, parsed)
 	}
+
 	for _, usage := range [...]x509.ExtKeyUsage{asServer, asClient} {
 		if _, err := t.identify(state, usage, now); err != nil {
 			return nil, nil, fmt.Errorf(

@@ -40,6 +40,7 @@ func (w *heartbeatWaiters) await(id raft.ServerID, done <-chan struct{}) bool {
 		w.waiting[id] = responded
 	}
 	w.mu.Unlock()
+
 	timeout := time.NewTimer(heartbeatWait)
 	defer timeout.Stop()
 	select {

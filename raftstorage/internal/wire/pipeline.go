@@ -42,6 +42,7 @@ func (p *pipeline) forward() {
 			err := future.Error()
 			failed := err != nil || !future.Response().Success
 			p.t.sizeLimits.adjust(p.id, payloadSize(future.Request()), err)
+
 			select {
 			case p.responses <- future:
 			case <-p.closed:
@@ -86,6 +87,7 @@ func (p *pipeline) AppendEntries(
 	if _, err := p.t.dialTarget(p.id, p.target); err != nil {
 		return nil, err
 	}
+
 	sent := truncateEntries(args, p.t.sizeLimits.of(p.id))
 	future, err := p.AppendPipeline.AppendEntries(args, resp)
 	if err != nil {

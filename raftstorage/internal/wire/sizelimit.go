@@ -49,6 +49,7 @@ func (l *sizeLimits) adjust(id raft.ServerID, sent int, err error) {
 	if !isReduced {
 		limit = maxAppendBytes
 	}
+
 	switch {
 	case slow:
 		if l.bytes == nil {

@@ -48,10 +48,12 @@ func (l *checkedLayer) Dial(address raft.ServerAddress, timeout time.Duration) (
 	if err != nil {
 		return nil, err
 	}
+
 	clusterID := l.clusterID()
 	if len(clusterID) > maxClusterID || len(server) > maxServerID {
 		return nil, errors.Join(errors.New("the id of the cluster or of a server is too long"), conn.Close())
 	}
+
 	err = conn.SetWriteDeadline(time.Now().Add(timeout))
 	if err == nil {
 		preamble := append([]byte{byte(len(clusterID))}, clusterID...)
@@ -96,6 +98,7 @@ func (c *checkedConn) Read(b []byte) (int, error) {
 	return c.Conn.Read(b)
 }
 
+// checkPreamble reads the cluster ID and server ID that begin a connection, and checks that they are this server's.
 func (c *checkedConn) checkPreamble() error {
 	theirs, err := c.readID(maxClusterID)
 	if err != nil {
@@ -105,6 +108,7 @@ func (c *checkedConn) checkPreamble() error {
 	if err != nil {
 		return err
 	}
+
 	if ours := c.layer.clusterID(); theirs != "" && ours != "" && theirs != ours {
 		err := fmt.Errorf("a server at %s is in cluster %s, and this one in cluster %s", c.RemoteAddr(), theirs, ours)
 		c.layer.onForeign(err)
@@ -126,6 +130,7 @@ func (c *checkedConn) readID(limit byte) (string, error) {
 	if size[0] > limit {
 		return "", errors.New("the caller did not send its cluster ID and target server ID")
 	}
+
 	id := make([]byte, size[0])
 	_, err := io.ReadFull(c.Conn, id)
 	return string(id), err

@@ -22,12 +22,13 @@ const (
 // enough for slow links, and stops sending entries, heartbeats and pre-votes while this node's disk is stalled.
 type Transport struct {
 	*raft.NetworkTransport
-	addresses        *Addresses
-	self             raft.ServerID
-	starting         func()
-	stalled          func() error               // why this node must not lead, or nil
-	link             func(address string) error // simulates network partitions in tests
-	snapshotSlots    chan struct{}
+	addresses     *Addresses
+	self          raft.ServerID
+	starting      func()
+	stalled       func() error               // why this node must not lead, or nil
+	link          func(address string) error // simulates network partitions in tests
+	snapshotSlots chan struct{}
+
 	heartbeatWaiters heartbeatWaiters
 	sizeLimits       sizeLimits
 	mayLead          func(raft.ServerAddress, uint64) error
@@ -140,6 +141,7 @@ func (t *Transport) sendAsLeader(
 	if err != nil {
 		return err
 	}
+
 	if approved, _ := t.approved.Load(id); approved != term {
 		_, address := splitTarget(target)
 		if err := t.mayLead(address, term); err != nil {
@@ -147,6 +149,7 @@ func (t *Transport) sendAsLeader(
 		}
 		t.approved.Store(id, term)
 	}
+
 	if err = send(target); err != nil {
 		t.approved.Store(id, nil) // the key stays for Retain
 	}
@@ -178,6 +181,7 @@ func (t *Transport) AppendEntries(
 	id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
 	err := t.Append(id, target, args, resp)
+	// A heartbeat's success wakes the waiting calls. Any other call that fails waits for that, and is then repeated.
 	switch {
 	case isHeartbeat(args):
 		if err == nil {
@@ -196,6 +200,7 @@ func (t *Transport) Append(
 	if err := t.stalled(); err != nil {
 		return err
 	}
+
 	return t.sendAsLeader(id, target, args.Term, func(target raft.ServerAddress) error {
 		sent := truncateEntries(args, t.sizeLimits.of(id))
 		err := t.NetworkTransport.AppendEntries(id, target, args, resp)
@@ -268,6 +273,7 @@ func (t *Transport) InstallSnapshot(
 	default:
 		return errTooManySnapshots
 	}
+
 	return t.sendAsLeader(id, target, args.Term, func(target raft.ServerAddress) error {
 		return t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
 	})
