@@ -63,13 +63,13 @@ var (
 func (p *Redirect) Provision(caddy.Context) error {
 	const wantPath = "must be a path such as /new, without a host, query or fragment; write a percent sign as %%25"
 	p.Host = strings.Trim(p.Host, "[]")
-	_, notAddress := netip.ParseAddr(p.Host)
+	_, addrErr := netip.ParseAddr(p.Host)
 	switch {
 	case *p == Redirect{Status: p.Status}:
 		return errors.New("scheme, host, port, path or prefix is required")
 	case p.Scheme != "" && defaultPorts[p.Scheme] == "":
 		return policy.OptionError("scheme", "must be http or https")
-	case p.Host != "" && notAddress != nil && !hostName.MatchString(p.Host):
+	case p.Host != "" && addrErr != nil && !hostName.MatchString(p.Host):
 		return policy.OptionError("host", "must be a name such as shop.example, without a scheme, port or path")
 	case p.Port < 0 || p.Port > math.MaxUint16:
 		return policy.OptionError("port", "must be between 1 and 65535")
@@ -100,28 +100,28 @@ func (*Redirect) MayServe() bool { return false }
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (p *Redirect) ServeHTTP(w http.ResponseWriter, r *http.Request, _ caddyhttp.Handler) error {
-	w.Header().Set("Location", request.Location(p.origin(r), p.path(r), r.URL.RawQuery))
+	w.Header().Set("Location", request.Location(p.targetOrigin(r), p.targetPath(r), r.URL.RawQuery))
 	w.WriteHeader(p.Status)
 	return nil
 }
 
-// origin returns "" if it stays the same, because only the client knows its scheme and port for sure.
-func (p *Redirect) origin(r *http.Request) string {
+// targetOrigin returns "" if it stays the same, because only the client knows its scheme and port for sure.
+func (p *Redirect) targetOrigin(r *http.Request) string {
 	if p.Scheme == "" && p.Host == "" && p.Port == 0 {
 		return ""
 	}
-	to := request.Origin(r)
-	to.Scheme = cmp.Or(p.Scheme, to.Scheme)
-	port := cmp.Or(defaultPorts[p.Scheme], to.Port(), defaultPorts[to.Scheme])
+	target := request.Origin(r)
+	target.Scheme = cmp.Or(p.Scheme, target.Scheme)
+	port := cmp.Or(defaultPorts[p.Scheme], target.Port(), defaultPorts[target.Scheme])
 	if p.Port != 0 {
 		port = strconv.Itoa(p.Port)
 	}
-	to.Host = strings.TrimSuffix(net.JoinHostPort(cmp.Or(p.Host, to.Hostname()), port), ":"+defaultPorts[to.Scheme])
-	return to.String()
+	target.Host = strings.TrimSuffix(net.JoinHostPort(cmp.Or(p.Host, target.Hostname()), port), ":"+defaultPorts[target.Scheme])
+	return target.String()
 }
 
-// path returns the escaped path of the target.
-func (p *Redirect) path(r *http.Request) string {
+// targetPath returns the escaped path of the target.
+func (p *Redirect) targetPath(r *http.Request) string {
 	chain := request.StateOf(r).Chain
 	if p.Prefix == "" || chain == nil {
 		return cmp.Or(p.Path, p.Prefix, r.URL.EscapedPath())

@@ -33,11 +33,11 @@ func (v *Validate) provisionContent() (err error) {
 		media := strings.ToLower(key)
 		schema := v.Content[key]
 		parsed, _, _ := mime.ParseMediaType(key)
-		_, twice := v.content[media]
+		_, isDuplicate := v.content[media]
 		switch {
 		case parsed != media || !strings.Contains(media, "/"):
 			return fmt.Errorf("%s must be a media type without parameters, such as text/csv or image/*", option)
-		case twice:
+		case isDuplicate:
 			return fmt.Errorf("%s is listed twice", option)
 		case string(schema) == "true":
 			v.content[media] = nil
@@ -132,10 +132,10 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 			return 0, []violation{{"body", "is required"}}, nil
 		}
 	}
-	charset, given := params["charset"]
+	charset, hasCharset := params["charset"]
 	knownType := valid && schema != nil
 	compressed := strings.Join(r.Header["Content-Encoding"], "") != ""
-	otherCharset := given && !strings.EqualFold(charset, "utf-8")
+	otherCharset := hasCharset && !strings.EqualFold(charset, "utf-8")
 	if !knownType || compressed || otherCharset {
 		return http.StatusUnsupportedMediaType, []violation{
 			{"headers.content-type", "must be " + v.mediaTypes() + " in UTF-8, and the body not compressed"},
@@ -177,15 +177,15 @@ func (s *partSchema) checkJSON(body []byte) []violation {
 	if violations := s.check(body); violations != nil {
 		return violations
 	}
-	if err := checkMembers(json.NewDecoder(bytes.NewReader(body))); err != nil {
+	if err := checkDuplicateMembers(json.NewDecoder(bytes.NewReader(body))); err != nil {
 		return []violation{{"body", err.Error()}}
 	}
 	return nil
 }
 
-// checkMembers rejects objects that have a member twice: some programs read the first one, others the last. The
-// JSON must be valid, and so is not too deep.
-func checkMembers(dec *json.Decoder) error {
+// checkDuplicateMembers rejects objects that have a member twice: some programs read the first one, others the last.
+// The JSON must be valid, and so is not too deep.
+func checkDuplicateMembers(dec *json.Decoder) error {
 	token, err := dec.Token()
 	if err != nil {
 		return err
@@ -210,7 +210,7 @@ func checkMembers(dec *json.Decoder) error {
 			}
 			members[name] = true
 		}
-		if err := checkMembers(dec); err != nil {
+		if err := checkDuplicateMembers(dec); err != nil {
 			return err
 		}
 	}

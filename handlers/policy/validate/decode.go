@@ -17,9 +17,9 @@ const maxBrackets = 32
 // decoder converts the fields of a request to a JSON object.
 type decoder struct {
 	*partSchema
-	data       []byte      // the result
-	violations []violation // of the serialization, without a look at the schema
-	empty      []string    // fields that are empty and may be
+	data        []byte      // the result
+	violations  []violation // of the serialization, without a look at the schema
+	emptyFields []string    // fields that are empty and may be
 
 	name     string // of the current field
 	asString bool   // prefer a string, where the current field has alternatives
@@ -29,16 +29,16 @@ type decoder struct {
 func (s *partSchema) decode(fields map[string][]string, asString func(name string) bool) *decoder {
 	d := &decoder{partSchema: s}
 	members := make(object, len(fields))
-	begin := func(name string) *shape {
+	beginField := func(name string) *shape {
 		d.name, d.asString = name, asString != nil && asString(name)
 		return s.property(name)
 	}
-	trees, rest := s.group(fields)
+	trees, rest := s.groupFields(fields)
 	for name, t := range trees {
-		members[name] = d.tree(t, begin(name))
+		members[name] = d.decodeTree(t, beginField(name))
 	}
 	for name, texts := range rest {
-		members[name] = d.field(texts, begin(name))
+		members[name] = d.decodeField(texts, beginField(name))
 	}
 	slices.SortFunc(d.violations, func(a, b violation) int {
 		return cmp.Or(strings.Compare(a.Field, b.Field), strings.Compare(a.Problem, b.Problem))
@@ -52,10 +52,10 @@ func (d *decoder) reject(problem string) {
 	d.violations = append(d.violations, violation{resource.MemberField(d.part, d.name), problem})
 }
 
-// allowed removes the violations of fields that may be empty and are.
-func (d *decoder) allowed(violations []violation) []violation {
+// dropAllowedEmpty removes the violations of fields that may be empty and are.
+func (d *decoder) dropAllowedEmpty(violations []violation) []violation {
 	violations = slices.DeleteFunc(violations, func(v violation) bool {
-		return slices.Contains(d.empty, v.Field)
+		return slices.Contains(d.emptyFields, v.Field)
 	})
 	if len(violations) == 0 {
 		return nil
@@ -63,28 +63,28 @@ func (d *decoder) allowed(violations []violation) []violation {
 	return violations
 }
 
-// tree is a value that is written as several fields.
-type tree struct {
+// fieldTree is a value that is written as several fields.
+type fieldTree struct {
 	texts    []string
-	children map[string]*tree
+	children map[string]*fieldTree
 }
 
-func (t *tree) child(key string) *tree {
+func (t *fieldTree) child(key string) *fieldTree {
 	if t.children == nil {
-		t.children = map[string]*tree{}
+		t.children = map[string]*fieldTree{}
 	}
 	if t.children[key] == nil {
-		t.children[key] = &tree{}
+		t.children[key] = &fieldTree{}
 	}
 	return t.children[key]
 }
 
-// group collects the fields that belong to a deepObject or an exploded object, and returns the others.
-func (s *partSchema) group(fields map[string][]string) (trees map[string]*tree, rest map[string][]string) {
+// groupFields collects the fields that belong to a deepObject or an exploded object, and returns the others.
+func (s *partSchema) groupFields(fields map[string][]string) (trees map[string]*fieldTree, rest map[string][]string) {
 	if len(s.styles) == 0 {
 		return nil, fields
 	}
-	var top tree
+	var top fieldTree
 	rest = maps.Clone(fields)
 	for key, texts := range fields {
 		name, brackets, nested := strings.Cut(key, "[")
@@ -104,15 +104,15 @@ func (s *partSchema) group(fields map[string][]string) (trees map[string]*tree, 
 		t.texts = append(t.texts, texts...)
 		delete(rest, key)
 	}
-	free := maps.Clone(rest) // fields that no property has declared
-	maps.DeleteFunc(free, func(key string, _ []string) bool { return s.properties[key] != nil })
-	var open []string // objects that take those
+	undeclared := maps.Clone(rest) // fields that no property has declared
+	maps.DeleteFunc(undeclared, func(key string, _ []string) bool { return s.properties[key] != nil })
+	var openObjects []string // objects that take those
 	for name, style := range s.styles {
-		p := s.properties[name]
-		if !style.spreads(s.part) || !p.isObject() {
+		prop := s.properties[name]
+		if !style.spreads(s.part) || !prop.isObject() {
 			continue
 		}
-		members := p.names()
+		members := prop.propertyNames()
 		owns := func(key string) bool { return fields[key] != nil && (key == name || s.properties[key] == nil) }
 		present := slices.ContainsFunc(members, owns)
 		direct := fields[name] != nil && !slices.Contains(members, name)
@@ -121,7 +121,7 @@ func (s *partSchema) group(fields map[string][]string) (trees map[string]*tree, 
 		}
 		if present || s.shape.requires(name) {
 			t := top.child(name)
-			t.children = map[string]*tree{}
+			t.children = map[string]*fieldTree{}
 			if direct { // an empty object has no fields
 				t.texts = fields[name]
 			}
@@ -130,17 +130,17 @@ func (s *partSchema) group(fields map[string][]string) (trees map[string]*tree, 
 					t.child(key).texts = fields[key]
 				}
 				if owns(key) {
-					delete(free, key)
+					delete(undeclared, key)
 					delete(rest, key)
 				}
 			}
 		}
-		if p.has("additionalProperties") || p.has("patternProperties") || !p.has("properties") {
-			open = append(open, name)
+		if prop.hasKeyword("additionalProperties") || prop.hasKeyword("patternProperties") || !prop.hasKeyword("properties") {
+			openObjects = append(openObjects, name)
 		}
 	}
-	for _, name := range open {
-		for key, texts := range free {
+	for _, name := range openObjects {
+		for key, texts := range undeclared {
 			top.child(name).child(key).texts = texts
 			delete(rest, key)
 		}
@@ -148,11 +148,11 @@ func (s *partSchema) group(fields map[string][]string) (trees map[string]*tree, 
 	return top.children, rest
 }
 
-// tree converts nested fields. Indexes and [] make an array if the schema allows one.
-func (d *decoder) tree(t *tree, s *shape) any {
+// decodeTree converts nested fields. Indexes and [] make an array if the schema allows one.
+func (d *decoder) decodeTree(t *fieldTree, s *shape) any {
 	switch {
 	case t.children == nil:
-		return d.values(t.texts, s)
+		return d.decodeValues(t.texts, s)
 	case t.texts != nil:
 		d.reject("must not have both a value and members")
 		return nil
@@ -160,11 +160,11 @@ func (d *decoder) tree(t *tree, s *shape) any {
 	keys := slices.SortedFunc(maps.Keys(t.children), func(a, b string) int {
 		return cmp.Or(len(a)-len(b), strings.Compare(a, b))
 	})
-	if !s.is("array") ||
+	if !s.allowsType("array") ||
 		slices.ContainsFunc(keys, func(key string) bool { return strings.Trim(key, "0123456789") != "" }) {
 		members := make(object, len(keys))
 		for _, key := range keys {
-			members[key] = d.tree(t.children[key], s.property(key))
+			members[key] = d.decodeTree(t.children[key], s.property(key))
 		}
 		return members
 	}
@@ -173,32 +173,32 @@ func (d *decoder) tree(t *tree, s *shape) any {
 	for _, key := range keys {
 		child := t.children[key]
 		if key != "" || child.children != nil {
-			list = append(list, d.tree(child, items(len(list))))
+			list = append(list, d.decodeTree(child, items(len(list))))
 			continue
 		}
 		for _, text := range child.texts {
-			list = append(list, d.scalar(text, items(len(list))))
+			list = append(list, d.decodeScalar(text, items(len(list))))
 		}
 	}
 	return list
 }
 
-// field converts the values of one field by its style.
-func (d *decoder) field(texts []string, s *shape) any {
+// decodeField converts the values of one field by its style.
+func (d *decoder) decodeField(texts []string, s *shape) any {
 	style, ok := d.styles[d.name]
 	switch {
 	case !ok:
-		return d.values(texts, s)
+		return d.decodeValues(texts, s)
 	case style.AllowEmpty && len(texts) == 1 && texts[0] == "":
-		d.empty = append(d.empty, resource.MemberField(d.part, d.name))
+		d.emptyFields = append(d.emptyFields, resource.MemberField(d.part, d.name))
 		return ""
 	case style.Style == "json" && len(texts) == 1:
-		return d.json(texts[0])
+		return d.decodeJSON(texts[0])
 	case style.Style == "json":
 		d.reject("must be given once")
 		return nil
 	}
-	isObject := s.isObject() && !s.is("array")
+	isObject := s.isObject() && !s.allowsType("array")
 	var items []string
 	for _, text := range texts {
 		text, delimiter, problem := style.unwrap(d.part, d.name, text, isObject)
@@ -206,7 +206,7 @@ func (d *decoder) field(texts []string, s *shape) any {
 		case problem != "":
 			d.reject(problem)
 			return nil
-		case delimiter == "" || (!isObject && !s.is("array")) || d.prefersString(s):
+		case delimiter == "" || (!isObject && !s.allowsType("array")) || d.prefersString(s):
 			items = append(items, text)
 			isObject = false
 		case text != "":
@@ -219,14 +219,14 @@ func (d *decoder) field(texts []string, s *shape) any {
 		}
 	}
 	if isObject {
-		return d.pairs(items, *style.Explode, s)
+		return d.decodePairs(items, *style.Explode, s)
 	}
-	return d.values(items, s)
+	return d.decodeValues(items, s)
 }
 
-// pairs converts the items of an object: a=1 and b=2 if it is exploded, else a, 1, b and 2.
-func (d *decoder) pairs(items []string, exploded bool, s *shape) any {
-	t := &tree{children: map[string]*tree{}}
+// decodePairs converts the items of an object: a=1 and b=2 if it is exploded, else a, 1, b and 2.
+func (d *decoder) decodePairs(items []string, exploded bool, s *shape) any {
+	t := &fieldTree{children: map[string]*fieldTree{}}
 	for len(items) > 0 {
 		key, value, ok := strings.Cut(items[0], "=")
 		if !exploded {
@@ -241,26 +241,28 @@ func (d *decoder) pairs(items []string, exploded bool, s *shape) any {
 		}
 		t.child(key).texts, items = append(t.child(key).texts, value), items[1:]
 	}
-	return d.tree(t, s)
+	return d.decodeTree(t, s)
 }
 
-func (d *decoder) prefersString(s *shape) bool { return d.asString && !s.fixed && s.is("string") }
+func (d *decoder) prefersString(s *shape) bool {
+	return d.asString && !s.hasFixedTypes && s.allowsType("string")
+}
 
-// values converts the values of a field that may be repeated.
-func (d *decoder) values(texts []string, s *shape) any {
+// decodeValues converts the values of a field that may be repeated.
+func (d *decoder) decodeValues(texts []string, s *shape) any {
 	hasScalar := slices.ContainsFunc(s.types, func(typ string) bool { return typ != "array" && typ != "null" })
-	prefersScalar := d.asString && !s.fixed && hasScalar
-	if len(texts) == 1 && (!s.is("array") || prefersScalar) {
-		return d.scalar(texts[0], s)
+	prefersScalar := d.asString && !s.hasFixedTypes && hasScalar
+	if len(texts) == 1 && (!s.allowsType("array") || prefersScalar) {
+		return d.decodeScalar(texts[0], s)
 	}
 	list := make([]any, len(texts))
 	items := s.items()
 	for i, text := range texts {
 		item := items(i)
 		if len(texts) == 1 && d.takesJSON(item) && strings.HasPrefix(strings.TrimSpace(text), "[") {
-			return d.json(text) // the whole array in one field
+			return d.decodeJSON(text) // the whole array in one field
 		}
-		list[i] = d.scalar(text, item)
+		list[i] = d.decodeScalar(text, item)
 	}
 	return list
 }
@@ -268,31 +270,31 @@ func (d *decoder) values(texts []string, s *shape) any {
 // takesJSON reports whether a field may hold JSON, which is how a form carries objects.
 func (d *decoder) takesJSON(s *shape) bool { return d.part == "body" && s.isObject() }
 
-// scalar converts a string to the schema's type, if possible. In a form, an object is JSON.
-func (d *decoder) scalar(text string, s *shape) any {
+// decodeScalar converts a string to the schema's type, if possible. In a form, an object is JSON.
+func (d *decoder) decodeScalar(text string, s *shape) any {
 	if d.prefersString(s) {
 		return text
 	}
-	if s.is("integer") || s.is("number") {
+	if s.allowsType("integer") || s.allowsType("number") {
 		if _, err := strconv.ParseFloat(text, 64); err == nil && json.Valid([]byte(text)) {
 			return json.Number(text)
 		}
 	}
 	switch {
-	case s.is("boolean") && (text == "true" || text == "false"):
+	case s.allowsType("boolean") && (text == "true" || text == "false"):
 		return text == "true"
 	case d.takesJSON(s) && strings.HasPrefix(strings.TrimSpace(text), "{") && json.Valid([]byte(text)):
-		return d.json(text)
+		return d.decodeJSON(text)
 	}
 	return text
 }
 
-func (d *decoder) json(text string) any {
+func (d *decoder) decodeJSON(text string) any {
 	if !json.Valid([]byte(text)) {
 		d.reject("must be JSON")
 		return nil
 	}
-	if err := checkMembers(json.NewDecoder(strings.NewReader(text))); err != nil {
+	if err := checkDuplicateMembers(json.NewDecoder(strings.NewReader(text))); err != nil {
 		d.reject(err.Error())
 	}
 	return json.RawMessage(text)

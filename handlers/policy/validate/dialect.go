@@ -13,8 +13,8 @@ import (
 // maxTranslated bounds the subschemas of a translated schema. One definition can have several translations.
 const maxTranslated = 50_000
 
-// inPlace are the keywords whose subschemas apply to the same value as their parent.
-var inPlace = []string{"allOf", "anyOf", "oneOf", "then", "else", "dependentSchemas"}
+// inPlaceKeywords are the keywords whose subschemas apply to the same value as their parent.
+var inPlaceKeywords = []string{"allOf", "anyOf", "oneOf", "then", "else", "dependentSchemas"}
 
 // translator rewrites OpenAPI's keywords nullable, readOnly and discriminator in plain JSON Schema.
 type translator struct {
@@ -51,14 +51,14 @@ func translate(root any) (any, error) {
 		closures: map[string]closure{},
 		subtypes: map[string]map[string]bool{},
 	}
-	translated := t.schema(root, scope{owner: "#"})
+	translated := t.translateSchema(root, scope{owner: "#"})
 	if node, ok := translated.(object); ok && len(t.defs) > 0 {
 		node["$defs"] = t.defs
 	}
 	return translated, t.err
 }
 
-func (t *translator) schema(schema any, in scope) any {
+func (t *translator) translateSchema(schema any, in scope) any {
 	from, ok := schema.(object)
 	t.count++
 	if t.count > maxTranslated {
@@ -74,7 +74,7 @@ func (t *translator) schema(schema any, in scope) any {
 	for _, keyword := range slices.Sorted(maps.Keys(from)) {
 		value := from[keyword]
 		inner := scope{}
-		if slices.Contains(inPlace, keyword) {
+		if slices.Contains(inPlaceKeywords, keyword) {
 			inner = in
 			inner.branch = in.branch || keyword != "allOf"
 		}
@@ -88,7 +88,7 @@ func (t *translator) schema(schema any, in scope) any {
 			ref, _ := value.(string)
 			// a schema that includes itself adds nothing
 			if ref != in.owner && (in.branch || !t.closureOf(ref).refs[in.owner]) {
-				to[keyword] = t.reference(ref, t.subtypesOf(ref)[in.owner], in.readOnly)
+				to[keyword] = t.translateRef(ref, t.subtypesOf(ref)[in.owner], in.readOnly)
 			}
 		case keyword == "$id", keyword == "$anchor", keyword == "$dynamicAnchor": // references are rewritten
 		case keyword == "required":
@@ -98,19 +98,19 @@ func (t *translator) schema(schema any, in scope) any {
 		case slices.Contains(mapKeywords, keyword):
 			members := object{}
 			for _, name := range slices.Sorted(maps.Keys(objectOf(value))) {
-				members[name] = t.schema(objectOf(value)[name], inner)
+				members[name] = t.translateSchema(objectOf(value)[name], inner)
 			}
 			to[keyword] = members
 		case slices.Contains(schemaKeywords, keyword) && listOf(value) != nil:
-			to[keyword] = t.list(listOf(value), inner)
+			to[keyword] = t.translateList(listOf(value), inner)
 		case slices.Contains(schemaKeywords, keyword):
-			to[keyword] = t.schema(value, inner)
+			to[keyword] = t.translateSchema(value, inner)
 		default:
 			to[keyword] = value
 		}
 	}
 	if from["discriminator"] != nil && !base {
-		to["allOf"] = append(listOf(to["allOf"]), t.discriminate(from, in))
+		to["allOf"] = append(listOf(to["allOf"]), t.translateDiscriminator(from, in))
 	}
 	if from["nullable"] == true {
 		allowNull(to)
@@ -118,16 +118,16 @@ func (t *translator) schema(schema any, in scope) any {
 	return to
 }
 
-func (t *translator) list(schemas []any, in scope) []any {
+func (t *translator) translateList(schemas []any, in scope) []any {
 	list := make([]any, len(schemas))
 	for i, schema := range schemas {
-		list[i] = t.schema(schema, in)
+		list[i] = t.translateSchema(schema, in)
 	}
 	return list
 }
 
-// reference translates the target of a reference, and returns the reference to the result.
-func (t *translator) reference(ref string, base bool, readOnly []string) string {
+// translateRef translates the target of a reference, and returns the reference to the result.
+func (t *translator) translateRef(ref string, base bool, readOnly []string) string {
 	target := resolve(t.root, ref)
 	if target == nil {
 		t.err = cmp.Or(t.err, fmt.Errorf(
@@ -149,7 +149,7 @@ func (t *translator) reference(ref string, base bool, readOnly []string) string 
 	if !ok {
 		name = strconv.Itoa(len(t.names))
 		t.names[key] = name
-		t.defs[name] = t.schema(target, scope{owner: ref, base: base, readOnly: readOnly})
+		t.defs[name] = t.translateSchema(target, scope{owner: ref, base: base, readOnly: readOnly})
 	}
 	return "#/$defs/" + name
 }
@@ -160,7 +160,7 @@ type closure struct {
 	refs  map[string]bool
 }
 
-func (t *translator) closure(schema any) closure {
+func (t *translator) newClosure(schema any) closure {
 	c := closure{refs: map[string]bool{}}
 	for queue := []any{schema}; len(queue) > 0; queue = queue[1:] {
 		node := objectOf(queue[0])
@@ -178,7 +178,7 @@ func (t *translator) closure(schema any) closure {
 func (t *translator) closureOf(ref string) closure {
 	c, ok := t.closures[ref]
 	if !ok {
-		c = t.closure(object{"$ref": ref})
+		c = t.newClosure(object{"$ref": ref})
 		t.closures[ref] = c
 	}
 	return c
@@ -186,9 +186,9 @@ func (t *translator) closureOf(ref string) closure {
 
 // readOnlyOf returns the properties that a schema marks as readOnly. A request need not have them.
 func (t *translator) readOnlyOf(schema object) (names []string) {
-	for _, node := range t.closure(schema).nodes {
+	for _, node := range t.newClosure(schema).nodes {
 		for name, property := range objectOf(node["properties"]) {
-			if slices.ContainsFunc(t.closure(property).nodes, func(node object) bool {
+			if slices.ContainsFunc(t.newClosure(property).nodes, func(node object) bool {
 				return node["readOnly"] == true
 			}) {
 				names = append(names, name)

@@ -40,8 +40,8 @@ func (t *translator) subtypesOf(ref string) map[string]bool {
 	}
 	schema := objectOf(resolve(t.root, ref))
 	subtypes := slices.Collect(maps.Values(mappingOf(schema)))
-	for _, each := range listOf(schema[alternativesKeyword(schema)]) {
-		subtypes = slices.AppendSeq(subtypes, maps.Keys(t.closure(each).refs))
+	for _, alternative := range listOf(schema[alternativesKeyword(schema)]) {
+		subtypes = slices.AppendSeq(subtypes, maps.Keys(t.newClosure(alternative).refs))
 	}
 	found := map[string]bool{}
 	for _, subtype := range subtypes {
@@ -53,8 +53,9 @@ func (t *translator) subtypesOf(ref string) map[string]bool {
 	return found
 }
 
-// discriminate returns a schema that validates an object against the subtype that its discriminator property names.
-func (t *translator) discriminate(from object, in scope) any {
+// translateDiscriminator returns a schema that validates an object against the subtype that its discriminator property
+// names.
+func (t *translator) translateDiscriminator(from object, in scope) any {
 	property, _ := objectOf(from["discriminator"])["propertyName"].(string)
 	if property == "" {
 		t.err = cmp.Or(t.err, errors.New("has a discriminator without propertyName"))
@@ -65,17 +66,17 @@ func (t *translator) discriminate(from object, in scope) any {
 	for _, value := range slices.Sorted(maps.Keys(mapping)) {
 		selected[value] = []any{true} // for a base type that names itself
 		if mapping[value] != in.owner {
-			selected[value] = []any{object{"$ref": t.reference(mapping[value], false, in.readOnly)}}
+			selected[value] = []any{object{"$ref": t.translateRef(mapping[value], false, in.readOnly)}}
 		}
 	}
 	alternatives := listOf(from[alternativesKeyword(from)])
 	in.branch = true
-	translated := t.list(alternatives, in)
+	translated := t.translateList(alternatives, in)
 	var unnamed []any
 	for i, alternative := range alternatives {
 		name := "alternative" + strconv.Itoa(len(t.defs)) // it is used more than once
 		t.defs[name], translated[i] = translated[i], object{"$ref": "#/$defs/" + name}
-		values := t.valuesOf(alternative, property)
+		values := t.selectingValues(alternative, property)
 		if values == nil {
 			unnamed = append(unnamed, translated[i])
 		}
@@ -85,7 +86,7 @@ func (t *translator) discriminate(from object, in scope) any {
 			}
 		}
 	}
-	having := func(values ...any) object {
+	hasValueIn := func(values ...any) object {
 		return object{
 			"type": "object", "required": []any{property}, "properties": object{property: object{"enum": values}},
 		}
@@ -94,7 +95,7 @@ func (t *translator) discriminate(from object, in scope) any {
 	cases := []any{true}
 	for _, value := range slices.Sorted(maps.Keys(selected)) {
 		known = append(known, value)
-		cases = append(cases, object{"if": having(value), "then": anyOf(selected[value])})
+		cases = append(cases, object{"if": hasValueIn(value), "then": anyOf(selected[value])})
 	}
 	switch {
 	case alternatives == nil: // subtypes inherit with allOf, and not all of them need to be listed
@@ -102,7 +103,7 @@ func (t *translator) discriminate(from object, in scope) any {
 		cases = append(cases, anyOf(translated))
 	default:
 		// An unknown value leaves the alternatives that no value selects. Without the property, any of them will do.
-		unknown := any(having(known...))
+		unknown := any(hasValueIn(known...))
 		if unnamed != nil {
 			unknown = anyOf(append(unnamed, unknown))
 		}
@@ -121,11 +122,11 @@ func anyOf(schemas []any) any {
 	return object{"anyOf": schemas}
 }
 
-// valuesOf returns the values that select an alternative without a mapping: the name of its definition. Many
+// selectingValues returns the values that select an alternative without a mapping: the name of its definition. Many
 // descriptions rely on the const or enum of the property instead, so those count if they exclude the name.
-func (t *translator) valuesOf(alternative any, property string) (values []string) {
-	for _, node := range t.closure(alternative).nodes {
-		for _, schema := range t.closure(objectOf(node["properties"])[property]).nodes {
+func (t *translator) selectingValues(alternative any, property string) (values []string) {
+	for _, node := range t.newClosure(alternative).nodes {
+		for _, schema := range t.newClosure(objectOf(node["properties"])[property]).nodes {
 			listed := append(stringsOf(schema["enum"]), stringsOf(schema["const"])...)
 			if listed != nil && (values == nil || len(listed) < len(values)) {
 				values = listed

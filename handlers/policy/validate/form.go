@@ -45,45 +45,45 @@ func (s *partSchema) checkForm(fields map[string][]string) []violation {
 	if violations := s.checkFields(fields); violations != nil {
 		return violations
 	}
-	var read map[string][]string
+	var regrouped map[string][]string
 	var styles map[string]serialization
 	for key, texts := range fields {
-		normal := request.BracketName(key)
-		name, _, _ := strings.Cut(normal, "[")
+		normalized := request.BracketName(key)
+		name, _, _ := strings.Cut(normalized, "[")
 		member := key != name && s.properties[name] == nil && s.isMember(name) && !s.isMember(key)
 		if declaredAsSent := s.properties[key] != nil; declaredAsSent {
 			continue
 		}
 		unknown := s.properties[name] == nil && !member
-		if unknown || (key == normal && s.styles[name].Style == "deepObject") { // checkFields has covered the latter
+		if unknown || (key == normalized && s.styles[name].Style == "deepObject") { // checkFields has covered the latter
 			continue
 		}
-		if read == nil {
-			read = maps.Clone(fields)
+		if regrouped == nil {
+			regrouped = maps.Clone(fields)
 			styles = maps.Clone(s.styles)
 		}
 		if member {
-			normal = name
+			normalized = name
 		} else {
 			styles[name] = serialization{Style: "deepObject", Explode: new(bool)}
 		}
-		if key != normal {
-			read[normal] = append(read[normal], texts...)
-			delete(read, key)
+		if key != normalized {
+			regrouped[normalized] = append(regrouped[normalized], texts...)
+			delete(regrouped, key)
 		}
 	}
-	if read == nil {
+	if regrouped == nil {
 		return nil
 	}
 	deep := *s
 	deep.styles = styles
-	return deep.checkFields(read)
+	return deep.checkFields(regrouped)
 }
 
 // isMember reports whether a field is a scalar or a list in an exploded object.
 func (s *partSchema) isMember(field string) bool {
 	for name, style := range s.styles {
-		if p := s.properties[name]; style.spreads(s.part) && slices.Contains(p.names(), field) {
+		if p := s.properties[name]; style.spreads(s.part) && slices.Contains(p.propertyNames(), field) {
 			return !p.property(field).isObject()
 		}
 	}
@@ -155,20 +155,20 @@ func (s *partSchema) checkMultipart(body []byte, boundary string) []violation {
 
 // isFile reports whether the schema takes a field for binary data, or says nothing about it.
 func (s *partSchema) isFile(name string) bool {
-	p := s.property(name)
+	prop := s.property(name)
 	if keys := strings.SplitN(request.BracketName(name), "[", maxBrackets); s.properties[name] == nil &&
 		s.properties[keys[0]] != nil {
-		p = s.properties[keys[0]]
+		prop = s.properties[keys[0]]
 		for _, key := range keys[1:] {
-			if p.is("array") {
-				p = p.items()(0)
+			if prop.allowsType("array") {
+				prop = prop.items()(0)
 			} else {
-				p = p.property(strings.TrimSuffix(key, "]"))
+				prop = prop.property(strings.TrimSuffix(key, "]"))
 			}
 		}
 	}
-	if p.is("array") {
-		p = p.items()(0)
+	if prop.allowsType("array") {
+		prop = prop.items()(0)
 	}
-	return p.file || !slices.ContainsFunc(p.nodes, func(node object) bool { return len(node) > 0 })
+	return prop.isBinary || !slices.ContainsFunc(prop.nodes, func(node object) bool { return len(node) > 0 })
 }

@@ -14,13 +14,13 @@ func (v *Validate) Lint(where policy.LintContext) []string { return v.Findings(w
 
 // Findings returns the warnings of Lint with their rules.
 func (v *Validate) Findings(policy.LintContext) lint.Findings {
-	advice := lint.Validate{
+	step := lint.Validate{
 		Nesting: slices.Concat(mapKeywords, schemaKeywords), OpenAPI: v.OpenAPI,
 		HasBodySchema: v.Body != nil || len(v.Content) > 0, HasBodyOptions: v.MaxBody != 0 || v.OptionalBody,
 	}
 	add := func(part, option string, schema json.RawMessage) {
 		walkSchema(option, schema, func(path string, keywords map[string]any) {
-			advice.Schemas = append(advice.Schemas, lint.Schema{
+			step.Schemas = append(step.Schemas, lint.Schema{
 				Part: part, Path: path, Keywords: keywords, Required: stringsOf(keywords["required"]),
 			})
 		})
@@ -33,5 +33,5 @@ func (v *Validate) Findings(policy.LintContext) lint.Findings {
 	for media, schema := range v.Content {
 		add("body", resource.MemberField("content", media), schema)
 	}
-	return advice.Findings()
+	return step.Findings()
 }

@@ -57,7 +57,7 @@ func newPartSchema(option, part string, schema json.RawMessage, openAPI bool) (*
 		properties: map[string]*shape{},
 		styles:     map[string]serialization{},
 	}
-	for _, name := range s.shape.names() {
+	for _, name := range s.shape.propertyNames() {
 		s.properties[name] = s.shape.property(name)
 	}
 	if part == "headers" || part == "path" {
@@ -112,7 +112,7 @@ func (s *partSchema) checkFields(fields map[string][]string) []violation {
 	if first.violations != nil {
 		return first.violations
 	}
-	violations := first.allowed(s.check(first.data))
+	violations := first.dropAllowedEmpty(s.check(first.data))
 	if violations == nil {
 		return nil
 	}
@@ -125,7 +125,7 @@ func (s *partSchema) checkFields(fields map[string][]string) []violation {
 		})
 	})
 	if second.violations == nil && !bytes.Equal(first.data, second.data) &&
-		second.allowed(s.check(second.data)) == nil {
+		second.dropAllowedEmpty(s.check(second.data)) == nil {
 		return nil
 	}
 	return violations

@@ -15,11 +15,11 @@ type object = map[string]any
 // shape is what a schema says about the type of a value, also through references and alternatives. Values that arrive
 // as strings are converted by it before they are validated.
 type shape struct {
-	root  any      // the schema that references point into
-	nodes []object // the subschemas that can apply to the value
-	types []string
-	fixed bool // the schema names the types itself, so there are no alternatives to try
-	file  bool // the value is binary
+	root          any      // the schema that references point into
+	nodes         []object // the subschemas that can apply to the value
+	types         []string
+	hasFixedTypes bool // the schema names the types itself, so there are no alternatives to try
+	isBinary      bool // the value is binary
 }
 
 // newShape returns the shape of a value to which some subschemas of root can apply.
@@ -38,8 +38,8 @@ func newShape(root any, schemas ...any) *shape {
 			add(resolve(root, ref))
 		}
 		for _, keyword := range []string{"allOf", "anyOf", "oneOf"} {
-			for _, each := range listOf(node[keyword]) {
-				add(each)
+			for _, subschema := range listOf(node[keyword]) {
+				add(subschema)
 			}
 		}
 		add(node["then"])
@@ -49,13 +49,13 @@ func newShape(root any, schemas ...any) *shape {
 		add(schema)
 	}
 	for i, node := range s.nodes {
-		s.file = s.file || node["format"] == "binary" ||
+		s.isBinary = s.isBinary || node["format"] == "binary" ||
 			(node["contentMediaType"] != nil && node["contentEncoding"] == nil)
-		if !s.fixed {
+		if !s.hasFixedTypes {
 			s.types = append(s.types, typesOf(node)...)
 		}
 		onlyRoot := i == 0 && len(schemas) == 1
-		s.fixed = s.fixed || (onlyRoot && node["type"] != nil)
+		s.hasFixedTypes = s.hasFixedTypes || (onlyRoot && node["type"] != nil)
 	}
 	slices.Sort(s.types)
 	s.types = slices.Compact(s.types)
@@ -80,19 +80,21 @@ func typesOf(node object) (types []string) {
 	return types
 }
 
-func (s *shape) is(typ string) bool { return slices.Contains(s.types, typ) }
+func (s *shape) allowsType(typ string) bool { return slices.Contains(s.types, typ) }
 
 // isObject is also true for a schema that has properties and no type.
-func (s *shape) isObject() bool { return s.is("object") || (s.types == nil && s.has("properties")) }
+func (s *shape) isObject() bool {
+	return s.allowsType("object") || (s.types == nil && s.hasKeyword("properties"))
+}
 
-func (s *shape) has(keyword string) bool {
+func (s *shape) hasKeyword(keyword string) bool {
 	return slices.ContainsFunc(s.nodes, func(node object) bool {
 		return node[keyword] != nil && node[keyword] != false
 	})
 }
 
-// names returns the declared properties.
-func (s *shape) names() (names []string) {
+// propertyNames returns the declared properties.
+func (s *shape) propertyNames() (names []string) {
 	for _, node := range s.nodes {
 		names = slices.AppendSeq(names, maps.Keys(objectOf(node["properties"])))
 	}
@@ -182,8 +184,8 @@ func listOf(value any) []any {
 
 // stringsOf returns a string, or the strings in a list.
 func stringsOf(value any) (all []string) {
-	for _, each := range append(slices.Clip(listOf(value)), value) {
-		if text, ok := each.(string); ok {
+	for _, element := range append(slices.Clip(listOf(value)), value) {
+		if text, ok := element.(string); ok {
 			all = append(all, text)
 		}
 	}

@@ -25,8 +25,8 @@ type serialization struct {
 	AllowReserved bool `json:"allow_reserved,omitempty"`
 }
 
-// stylesOf has the styles of each part, the default first.
-var stylesOf = map[string][]string{
+// stylesByPart has the styles of each part, the default first.
+var stylesByPart = map[string][]string{
 	"path":    {"simple", "label", "matrix", "spaceDelimited", "pipeDelimited", "tabDelimited", "json"},
 	"headers": {"simple", "spaceDelimited", "pipeDelimited", "tabDelimited", "json"},
 	"cookies": {"form", "json"},
@@ -61,7 +61,7 @@ func (v *Validate) provisionStyles() error {
 			continue
 		}
 		part, name, _ := strings.Cut(field, ".")
-		known := stylesOf[part]
+		known := stylesByPart[part]
 		if known == nil {
 			errs = append(
 				errs, errors.New(option+" must begin with query, headers, cookies, path or body, as in query.ids"),

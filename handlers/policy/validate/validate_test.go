@@ -191,7 +191,7 @@ func serialize(style string, explode, isObject bool, items []string) url.Values 
 func TestStylesRoundTrip(t *testing.T) {
 	random := seedtest.Rand(1, 2)
 	for _, part := range []string{"query", "path", "headers", "cookies"} {
-		for _, style := range stylesOf[part] {
+		for _, style := range stylesByPart[part] {
 			for i := range 20 {
 				explode, isObject := i%2 == 0, i%4 < 2 || style == "deepObject"
 				if style == "json" || (explode && strings.HasSuffix(style, "Delimited")) {
