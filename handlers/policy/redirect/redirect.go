@@ -82,7 +82,9 @@ func (p *Redirect) Provision(caddy.Context) error {
 	case !slices.Contains([]int{301, 302, 303, 307, 308}, p.Status):
 		return policy.OptionError("status", "must be 301, 302, 303, 307 or 308")
 	}
-	p.Path, p.Prefix = urlpath.Valid(p.Path), urlpath.Valid(p.Prefix)
+
+	p.Path = urlpath.Valid(p.Path)
+	p.Prefix = urlpath.Valid(p.Prefix)
 	return nil
 }
 
@@ -116,7 +118,9 @@ func (p *Redirect) targetOrigin(r *http.Request) string {
 	if p.Port != 0 {
 		port = strconv.Itoa(p.Port)
 	}
-	target.Host = strings.TrimSuffix(net.JoinHostPort(cmp.Or(p.Host, target.Hostname()), port), ":"+defaultPorts[target.Scheme])
+
+	hostPort := net.JoinHostPort(cmp.Or(p.Host, target.Hostname()), port)
+	target.Host = strings.TrimSuffix(hostPort, ":"+defaultPorts[target.Scheme])
 	return target.String()
 }
 

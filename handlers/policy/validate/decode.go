@@ -30,7 +30,8 @@ func (s *partSchema) decode(fields map[string][]string, asString func(name strin
 	d := &decoder{partSchema: s}
 	members := make(object, len(fields))
 	beginField := func(name string) *shape {
-		d.name, d.asString = name, asString != nil && asString(name)
+		d.name = name
+		d.asString = asString != nil && asString(name)
 		return s.property(name)
 	}
 	trees, rest := s.groupFields(fields)
@@ -230,7 +231,9 @@ func (d *decoder) decodePairs(items []string, exploded bool, s *shape) any {
 	for len(items) > 0 {
 		key, value, ok := strings.Cut(items[0], "=")
 		if !exploded {
-			if key, ok = items[0], len(items) > 1; ok {
+			key = items[0]
+			ok = len(items) > 1
+			if ok {
 				value = items[1]
 				items = items[1:]
 			}
@@ -239,7 +242,10 @@ func (d *decoder) decodePairs(items []string, exploded bool, s *shape) any {
 			d.reject("must have a value for each name")
 			return nil
 		}
-		t.child(key).texts, items = append(t.child(key).texts, value), items[1:]
+
+		child := t.child(key)
+		child.texts = append(child.texts, value)
+		items = items[1:]
 	}
 	return d.decodeTree(t, s)
 }

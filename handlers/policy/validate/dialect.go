@@ -144,7 +144,7 @@ func (t *translator) translateRef(ref string, base bool, readOnly []string) stri
 	}
 	slices.Sort(readOnly)
 	readOnly = slices.Compact(readOnly)
-	key := variant{ref, base, strings.Join(readOnly, "\x00")}
+	key := variant{ref: ref, base: base, readOnly: strings.Join(readOnly, "\x00")}
 	name, ok := t.names[key]
 	if !ok {
 		name = strconv.Itoa(len(t.names))
@@ -219,6 +219,7 @@ func allowNull(schema object) {
 		}
 	}
 	if len(others) > 0 {
-		schema["if"], schema["else"] = object{"type": "null"}, others
+		schema["if"] = object{"type": "null"}
+		schema["else"] = others
 	}
 }

@@ -74,8 +74,10 @@ func (t *translator) translateDiscriminator(from object, in scope) any {
 	translated := t.translateList(alternatives, in)
 	var unnamed []any
 	for i, alternative := range alternatives {
-		name := "alternative" + strconv.Itoa(len(t.defs)) // it is used more than once
-		t.defs[name], translated[i] = translated[i], object{"$ref": "#/$defs/" + name}
+		// The translation is used more than once, so it becomes a definition.
+		name := "alternative" + strconv.Itoa(len(t.defs))
+		t.defs[name] = translated[i]
+		translated[i] = object{"$ref": "#/$defs/" + name}
 		values := t.selectingValues(alternative, property)
 		if values == nil {
 			unnamed = append(unnamed, translated[i])

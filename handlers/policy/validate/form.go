@@ -156,8 +156,10 @@ func (s *partSchema) checkMultipart(body []byte, boundary string) []violation {
 // isFile reports whether the schema takes a field for binary data, or says nothing about it.
 func (s *partSchema) isFile(name string) bool {
 	prop := s.property(name)
-	if keys := strings.SplitN(request.BracketName(name), "[", maxBrackets); s.properties[name] == nil &&
-		s.properties[keys[0]] != nil {
+
+	// A name such as a[b] leads into the declared field a.
+	keys := strings.SplitN(request.BracketName(name), "[", maxBrackets)
+	if s.properties[name] == nil && s.properties[keys[0]] != nil {
 		prop = s.properties[keys[0]]
 		for _, key := range keys[1:] {
 			if prop.allowsType("array") {

@@ -96,7 +96,8 @@ func (s *partSchema) check(data []byte) []violation {
 	err := s.schema.Check(data)
 	for _, fe := range resource.FieldErrors(err) {
 		all = append(all, violation{
-			s.part + strings.TrimPrefix(fe.Field, "data"), nestedField.ReplaceAllString(fe.Problem, "${1}"+s.part+"$2"),
+			Field:   s.part + strings.TrimPrefix(fe.Field, "data"),
+			Problem: nestedField.ReplaceAllString(fe.Problem, "${1}"+s.part+"$2"),
 		})
 	}
 	if err != nil && all == nil {

@@ -100,7 +100,8 @@ func (s *partSchema) setStyle(name string, style serialization) (declared bool) 
 	}
 	for _, name := range names {
 		if s.properties[name] != nil {
-			s.styles[name], declared = style, true
+			s.styles[name] = style
+			declared = true
 		}
 	}
 	return declared
