@@ -62,8 +62,10 @@ var (
 // Provision implements [caddy.Provisioner].
 func (p *Redirect) Provision(caddy.Context) error {
 	const wantPath = "must be a path such as /new, without a host, query or fragment; write a percent sign as %%25"
+
 	p.Host = strings.Trim(p.Host, "[]")
 	_, addrErr := netip.ParseAddr(p.Host)
+
 	switch {
 	case *p == Redirect{Status: p.Status}:
 		return errors.New("scheme, host, port, path or prefix is required")
@@ -107,11 +109,13 @@ func (p *Redirect) ServeHTTP(w http.ResponseWriter, r *http.Request, _ caddyhttp
 	return nil
 }
 
-// targetOrigin returns "" if it stays the same, because only the client knows its scheme and port for sure.
+// targetOrigin returns the scheme, host and port of the target. It returns "" if they stay the same, because only the
+// client knows its scheme and port for sure.
 func (p *Redirect) targetOrigin(r *http.Request) string {
 	if p.Scheme == "" && p.Host == "" && p.Port == 0 {
 		return ""
 	}
+
 	target := request.Origin(r)
 	target.Scheme = cmp.Or(p.Scheme, target.Scheme)
 	port := cmp.Or(defaultPorts[p.Scheme], target.Port(), defaultPorts[target.Scheme])
@@ -130,6 +134,8 @@ func (p *Redirect) targetPath(r *http.Request) string {
 	if p.Prefix == "" || chain == nil {
 		return cmp.Or(p.Path, p.Prefix, r.URL.EscapedPath())
 	}
+
+	// Keep the part of the path that the route's wildcard has matched, with the slash before it.
 	matched := chain.Match.Routing.Path
 	rest := urlpath.Last(matched, len(policy.PathParam(r, "*")))
 	if strings.HasSuffix(strings.TrimSuffix(matched, rest), "/") {

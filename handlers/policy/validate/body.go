@@ -26,6 +26,8 @@ func isJSON(media string) bool {
 	return strings.HasSuffix(media, "/json") || strings.HasSuffix(media, "+json")
 }
 
+// provisionContent validates the option content, and compiles its schemas. A media type that is accepted unchecked gets
+// a nil schema.
 func (v *Validate) provisionContent() (err error) {
 	v.content = make(map[string]*partSchema, len(v.Content))
 	for _, key := range slices.Sorted(maps.Keys(v.Content)) {
@@ -34,6 +36,7 @@ func (v *Validate) provisionContent() (err error) {
 		schema := v.Content[key]
 		parsed, _, _ := mime.ParseMediaType(key)
 		_, isDuplicate := v.content[media]
+
 		switch {
 		case parsed != media || !strings.Contains(media, "/"):
 			return fmt.Errorf("%s must be a media type without parameters, such as text/csv or image/*", option)
@@ -70,21 +73,24 @@ func (v *Validate) releaseShapes() {
 	}
 }
 
-// schemaFor returns the schema of the most specific option that accepts a media type. It is nil if the body passes
-// unread.
+// schemaFor returns the schema of the most specific option that accepts a media type, and whether any accepts it. The
+// schema is nil if the body is accepted without being read.
 func (v *Validate) schemaFor(media string) (s *partSchema, accepted bool) {
 	if s, ok := v.content[media]; ok {
 		return s, true
 	}
+
 	major, minor, ok := strings.Cut(media, "/")
 	if _, suffix, ok := strings.Cut(minor, "+"); ok {
 		if s, ok := v.content[major+"/*+"+suffix]; ok {
 			return s, true
 		}
 	}
+
 	if v.body != nil && (media == "application/json" || strings.HasSuffix(media, "+json")) {
 		return v.body, true
 	}
+
 	s, accepted = v.content[major+"/*"]
 	if !accepted || !ok {
 		s, accepted = v.content["*/*"]
@@ -95,18 +101,20 @@ func (v *Validate) schemaFor(media string) (s *partSchema, accepted bool) {
 	return s, accepted
 }
 
-// checkBody validates the body and restores it. It rejects bodies that the upstream could parse differently. A zero
-// status means 400.
+// checkBody validates the body, and puts it back for later handlers. It rejects bodies that the upstream could parse
+// differently. status is that of the response if there are violations, and zero means 400.
 func (v *Validate) checkBody(r *http.Request) (status int, violations []violation, _ error) {
 	if httpmsg.Connects(r) {
 		return 0, nil, nil
 	}
+
 	media, params, valid := mediaTypeOf(r.Header)
 	schema, accepted := v.schemaFor(media)
 	acceptedUnchecked := valid && accepted && schema == nil
 	if acceptedUnchecked && r.ContentLength != 0 {
 		return 0, nil, nil
 	}
+
 	body, err := io.ReadAll(io.LimitReader(r.Body, int64(v.MaxBody)+1))
 	if timeout := httpmsg.BodyTimeout(err); timeout != nil {
 		return 0, nil, timeout
@@ -119,6 +127,7 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 			{"body", fmt.Sprintf("must have at most %d bytes", v.MaxBody)},
 		}, nil
 	}
+
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	r.ContentLength = int64(len(body))
 	r.TransferEncoding = nil
@@ -132,6 +141,7 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 			return 0, []violation{{"body", "is required"}}, nil
 		}
 	}
+
 	charset, hasCharset := params["charset"]
 	knownType := valid && schema != nil
 	compressed := strings.Join(r.Header["Content-Encoding"], "") != ""
@@ -141,6 +151,7 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 			{"headers.content-type", "must be " + v.mediaTypes() + " in UTF-8, and the body not compressed"},
 		}, nil
 	}
+
 	switch media {
 	case urlEncoded:
 		return 0, schema.checkEncoded(string(body), "form"), nil
@@ -160,7 +171,7 @@ func mediaTypeOf(h http.Header) (media string, params map[string]string, valid b
 	return media, params, err == nil
 }
 
-// mediaTypes lists the accepted ones for an error message.
+// mediaTypes lists the accepted media types for an error message.
 func (v *Validate) mediaTypes() string {
 	all := slices.Collect(maps.Keys(v.content))
 	if v.body != nil {
@@ -170,6 +181,7 @@ func (v *Validate) mediaTypes() string {
 	return strings.Join(slices.Compact(all), " or ")
 }
 
+// checkJSON returns the violations of a JSON body.
 func (s *partSchema) checkJSON(body []byte) []violation {
 	if !utf8.Valid(body) {
 		return []violation{{"body", "must be valid UTF-8"}}
@@ -183,14 +195,15 @@ func (s *partSchema) checkJSON(body []byte) []violation {
 	return nil
 }
 
-// checkDuplicateMembers rejects objects that have a member twice: some programs read the first one, others the last.
-// The JSON must be valid, and so is not too deep.
+// checkDuplicateMembers reads one value, and rejects it if an object has a member twice: some programs read the first
+// one, others the last. The JSON must have been validated, which also bounds the depth of the recursion.
 func checkDuplicateMembers(dec *json.Decoder) error {
 	token, err := dec.Token()
 	if err != nil {
 		return err
 	}
-	var members map[string]bool
+
+	var members map[string]bool // nil for an array
 	switch token {
 	case json.Delim('{'):
 		members = map[string]bool{}
@@ -198,6 +211,7 @@ func checkDuplicateMembers(dec *json.Decoder) error {
 	default:
 		return nil
 	}
+
 	for dec.More() {
 		if members != nil {
 			key, err := dec.Token()
@@ -214,6 +228,7 @@ func checkDuplicateMembers(dec *json.Decoder) error {
 			return err
 		}
 	}
-	_, err = dec.Token()
+
+	_, err = dec.Token() // the closing delimiter
 	return err
 }

@@ -18,14 +18,15 @@ const maxBrackets = 32
 type decoder struct {
 	*partSchema
 	data        []byte      // the result
-	violations  []violation // of the serialization, without a look at the schema
-	emptyFields []string    // fields that are empty and may be
+	violations  []violation // errors in how fields are written, found without validating against the schema
+	emptyFields []string    // the fields that are empty, and have allow_empty
 
-	name     string // of the current field
-	asString bool   // prefer a string, where the current field has alternatives
+	name     string // the name of the current field
+	asString bool   // whether to prefer a string, if the current field has alternative types
 }
 
-// decode converts fields. asString selects declared properties for their second reading, and may be nil.
+// decode converts fields to JSON, and returns the decoder with the result. asString selects the fields that are to be
+// read as strings where the schema allows it, and may be nil.
 func (s *partSchema) decode(fields map[string][]string, asString func(name string) bool) *decoder {
 	d := &decoder{partSchema: s}
 	members := make(object, len(fields))
@@ -34,6 +35,7 @@ func (s *partSchema) decode(fields map[string][]string, asString func(name strin
 		d.asString = asString != nil && asString(name)
 		return s.property(name)
 	}
+
 	trees, rest := s.groupFields(fields)
 	for name, t := range trees {
 		members[name] = d.decodeTree(t, beginField(name))
@@ -41,6 +43,7 @@ func (s *partSchema) decode(fields map[string][]string, asString func(name strin
 	for name, texts := range rest {
 		members[name] = d.decodeField(texts, beginField(name))
 	}
+
 	slices.SortFunc(d.violations, func(a, b violation) int {
 		return cmp.Or(strings.Compare(a.Field, b.Field), strings.Compare(a.Problem, b.Problem))
 	})
@@ -49,11 +52,13 @@ func (s *partSchema) decode(fields map[string][]string, asString func(name strin
 	return d
 }
 
+// reject records a violation of the current field.
 func (d *decoder) reject(problem string) {
 	d.violations = append(d.violations, violation{resource.MemberField(d.part, d.name), problem})
 }
 
-// dropAllowedEmpty removes the violations of fields that may be empty and are.
+// dropAllowedEmpty removes the violations of fields that are empty and have allow_empty. It returns nil if none are
+// left.
 func (d *decoder) dropAllowedEmpty(violations []violation) []violation {
 	violations = slices.DeleteFunc(violations, func(v violation) bool {
 		return slices.Contains(d.emptyFields, v.Field)
@@ -64,12 +69,13 @@ func (d *decoder) dropAllowedEmpty(violations []violation) []violation {
 	return violations
 }
 
-// fieldTree is a value that is written as several fields.
+// fieldTree is a value that is written as several fields, such as a[b]=1 and a[c]=2.
 type fieldTree struct {
 	texts    []string
 	children map[string]*fieldTree
 }
 
+// child returns the subtree for a key, which it creates if necessary.
 func (t *fieldTree) child(key string) *fieldTree {
 	if t.children == nil {
 		t.children = map[string]*fieldTree{}
@@ -80,11 +86,14 @@ func (t *fieldTree) child(key string) *fieldTree {
 	return t.children[key]
 }
 
-// groupFields collects the fields that belong to a deepObject or an exploded object, and returns the others.
+// groupFields collects the fields that belong to a deepObject or an exploded object into trees, by property. rest has
+// the other fields.
 func (s *partSchema) groupFields(fields map[string][]string) (trees map[string]*fieldTree, rest map[string][]string) {
 	if len(s.styles) == 0 {
 		return nil, fields
 	}
+
+	// The fields of a deepObject have their path in brackets.
 	var top fieldTree
 	rest = maps.Clone(fields)
 	for key, texts := range fields {
@@ -96,6 +105,7 @@ func (s *partSchema) groupFields(fields map[string][]string) (trees map[string]*
 		if literalName := nested && (s.properties[key] != nil || !strings.HasSuffix(key, "]")); literalName {
 			continue
 		}
+
 		t := top.child(name)
 		if nested {
 			for _, key := range strings.SplitN(strings.TrimSuffix(brackets, "]"), "][", maxBrackets) {
@@ -105,14 +115,17 @@ func (s *partSchema) groupFields(fields map[string][]string) (trees map[string]*
 		t.texts = append(t.texts, texts...)
 		delete(rest, key)
 	}
+
+	// The members of an exploded object are fields with their own names.
 	undeclared := maps.Clone(rest) // fields that no property has declared
 	maps.DeleteFunc(undeclared, func(key string, _ []string) bool { return s.properties[key] != nil })
-	var openObjects []string // objects that take those
+	var openObjects []string // the objects that also take undeclared fields
 	for name, style := range s.styles {
 		prop := s.properties[name]
 		if !style.spreads(s.part) || !prop.isObject() {
 			continue
 		}
+
 		members := prop.propertyNames()
 		owns := func(key string) bool { return fields[key] != nil && (key == name || s.properties[key] == nil) }
 		present := slices.ContainsFunc(members, owns)
@@ -120,6 +133,7 @@ func (s *partSchema) groupFields(fields map[string][]string) (trees map[string]*
 		if direct && !present { // JSON in a form, or an alternative to the object
 			continue
 		}
+
 		if present || s.shape.requires(name) {
 			t := top.child(name)
 			t.children = map[string]*fieldTree{}
@@ -136,10 +150,12 @@ func (s *partSchema) groupFields(fields map[string][]string) (trees map[string]*
 				}
 			}
 		}
+
 		if prop.hasKeyword("additionalProperties") || prop.hasKeyword("patternProperties") || !prop.hasKeyword("properties") {
 			openObjects = append(openObjects, name)
 		}
 	}
+
 	for _, name := range openObjects {
 		for key, texts := range undeclared {
 			top.child(name).child(key).texts = texts
@@ -158,6 +174,8 @@ func (d *decoder) decodeTree(t *fieldTree, s *shape) any {
 		d.reject("must not have both a value and members")
 		return nil
 	}
+
+	// Sorting by length first puts indexes in numeric order.
 	keys := slices.SortedFunc(maps.Keys(t.children), func(a, b string) int {
 		return cmp.Or(len(a)-len(b), strings.Compare(a, b))
 	})
@@ -169,6 +187,7 @@ func (d *decoder) decodeTree(t *fieldTree, s *shape) any {
 		}
 		return members
 	}
+
 	list := []any{}
 	items := s.items()
 	for _, key := range keys {
@@ -219,6 +238,7 @@ func (d *decoder) decodeField(texts []string, s *shape) any {
 			}
 		}
 	}
+
 	if isObject {
 		return d.decodePairs(items, *style.Explode, s)
 	}
@@ -238,6 +258,7 @@ func (d *decoder) decodePairs(items []string, exploded bool, s *shape) any {
 				items = items[1:]
 			}
 		}
+
 		if !ok {
 			d.reject("must have a value for each name")
 			return nil
@@ -261,6 +282,7 @@ func (d *decoder) decodeValues(texts []string, s *shape) any {
 	if len(texts) == 1 && (!s.allowsType("array") || prefersScalar) {
 		return d.decodeScalar(texts[0], s)
 	}
+
 	list := make([]any, len(texts))
 	items := s.items()
 	for i, text := range texts {
@@ -295,6 +317,7 @@ func (d *decoder) decodeScalar(text string, s *shape) any {
 	return text
 }
 
+// decodeJSON converts a field whose value is JSON.
 func (d *decoder) decodeJSON(text string) any {
 	if !json.Valid([]byte(text)) {
 		d.reject("must be JSON")

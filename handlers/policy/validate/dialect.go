@@ -18,13 +18,13 @@ var inPlaceKeywords = []string{"allOf", "anyOf", "oneOf", "then", "else", "depen
 
 // translator rewrites OpenAPI's keywords nullable, readOnly and discriminator in plain JSON Schema.
 type translator struct {
-	root     any
-	defs     object
-	names    map[variant]string // in defs
-	closures map[string]closure
-	subtypes map[string]map[string]bool
-	count    int
-	err      error
+	root     any                        // the schema as written
+	defs     object                     // the translated definitions, which become $defs
+	names    map[variant]string         // the name of each variant in defs
+	closures map[string]closure         // caches closureOf
+	subtypes map[string]map[string]bool // caches subtypesOf
+	count    int                        // the subschemas translated so far
+	err      error                      // the first error
 }
 
 // variant is a definition in the context of a reference to it.
@@ -58,6 +58,7 @@ func translate(root any) (any, error) {
 	return translated, t.err
 }
 
+// translateSchema returns the translation of one subschema. An error is recorded in t.err.
 func (t *translator) translateSchema(schema any, in scope) any {
 	from, ok := schema.(object)
 	t.count++
@@ -67,9 +68,11 @@ func (t *translator) translateSchema(schema any, in scope) any {
 	if !ok || t.err != nil {
 		return schema
 	}
+
 	in.readOnly = slices.Concat(in.readOnly, t.readOnlyOf(from))
 	base := in.base
 	in.base = false
+
 	to := object{}
 	for _, keyword := range slices.Sorted(maps.Keys(from)) {
 		value := from[keyword]
@@ -78,15 +81,17 @@ func (t *translator) translateSchema(schema any, in scope) any {
 			inner = in
 			inner.branch = in.branch || keyword != "allOf"
 		}
+
 		switch {
-		case keyword == "$defs", keyword == "definitions", keyword == "nullable", keyword == "discriminator":
+		case keyword == "$defs", keyword == "definitions", keyword == "nullable", keyword == "discriminator": // dropped, or handled after the loop
 		case (keyword == "oneOf" || keyword == "anyOf") && (base || from["discriminator"] != nil) &&
 			keyword == alternativesKeyword(from):
+			// The list of subtypes is left to translateDiscriminator, and is dropped from a base type.
 		case keyword == "$dynamicRef", keyword == "$recursiveRef":
 			t.err = cmp.Or(t.err, fmt.Errorf("cannot have %s with openapi: true; use $ref", keyword))
 		case keyword == "$ref":
 			ref, _ := value.(string)
-			// a schema that includes itself adds nothing
+			// A schema that includes itself adds nothing, so such a reference is dropped.
 			if ref != in.owner && (in.branch || !t.closureOf(ref).refs[in.owner]) {
 				to[keyword] = t.translateRef(ref, t.subtypesOf(ref)[in.owner], in.readOnly)
 			}
@@ -109,6 +114,7 @@ func (t *translator) translateSchema(schema any, in scope) any {
 			to[keyword] = value
 		}
 	}
+
 	if from["discriminator"] != nil && !base {
 		to["allOf"] = append(listOf(to["allOf"]), t.translateDiscriminator(from, in))
 	}
@@ -135,6 +141,7 @@ func (t *translator) translateRef(ref string, base bool, readOnly []string) stri
 		))
 		return ""
 	}
+
 	if len(readOnly) > 0 { // only names that make a difference need another variant
 		own := t.readOnlyOf(objectOf(target))
 		s := newShape(t.root, target)
@@ -142,6 +149,7 @@ func (t *translator) translateRef(ref string, base bool, readOnly []string) stri
 			return slices.Contains(own, name) || !s.requires(name)
 		})
 	}
+
 	slices.Sort(readOnly)
 	readOnly = slices.Compact(readOnly)
 	key := variant{ref: ref, base: base, readOnly: strings.Join(readOnly, "\x00")}
@@ -160,6 +168,7 @@ type closure struct {
 	refs  map[string]bool
 }
 
+// newClosure collects the closure of a schema.
 func (t *translator) newClosure(schema any) closure {
 	c := closure{refs: map[string]bool{}}
 	for queue := []any{schema}; len(queue) > 0; queue = queue[1:] {
@@ -211,6 +220,8 @@ func allowNull(schema object) {
 		!slices.ContainsFunc(values, func(v any) bool { return v == nil }) {
 		schema["enum"] = append(slices.Clip(values), nil)
 	}
+
+	// Keywords that could still reject null move into a branch for all other values.
 	others := object{}
 	for _, keyword := range []string{"$ref", "allOf", "anyOf", "oneOf", "not", "const", "if", "then", "else"} {
 		if value, ok := schema[keyword]; ok {

@@ -32,17 +32,19 @@ func mappingOf(schema object) map[string]string {
 	return mapping
 }
 
-// subtypesOf returns the subtypes of a definition, and the definitions that they include. If one of them refers back to
-// the definition, it inherits from it.
+// subtypesOf returns the subtypes of a definition and the definitions that they include, by reference. The value is
+// true for those that refer back to the definition, and so inherit from it.
 func (t *translator) subtypesOf(ref string) map[string]bool {
 	if found, ok := t.subtypes[ref]; ok {
 		return found
 	}
+
 	schema := objectOf(resolve(t.root, ref))
 	subtypes := slices.Collect(maps.Values(mappingOf(schema)))
 	for _, alternative := range listOf(schema[alternativesKeyword(schema)]) {
 		subtypes = slices.AppendSeq(subtypes, maps.Keys(t.newClosure(alternative).refs))
 	}
+
 	found := map[string]bool{}
 	for _, subtype := range subtypes {
 		for included := range t.closureOf(subtype).refs {
@@ -61,6 +63,8 @@ func (t *translator) translateDiscriminator(from object, in scope) any {
 		t.err = cmp.Or(t.err, errors.New("has a discriminator without propertyName"))
 		return true
 	}
+
+	// Find the schemas that each value selects: first by the mapping, and then by the alternatives themselves.
 	mapping := mappingOf(from)
 	selected := map[string][]any{} // by value
 	for _, value := range slices.Sorted(maps.Keys(mapping)) {
@@ -69,10 +73,11 @@ func (t *translator) translateDiscriminator(from object, in scope) any {
 			selected[value] = []any{object{"$ref": t.translateRef(mapping[value], false, in.readOnly)}}
 		}
 	}
+
 	alternatives := listOf(from[alternativesKeyword(from)])
 	in.branch = true
 	translated := t.translateList(alternatives, in)
-	var unnamed []any
+	var unnamed []any // the alternatives that no value selects
 	for i, alternative := range alternatives {
 		// The translation is used more than once, so it becomes a definition.
 		name := "alternative" + strconv.Itoa(len(t.defs))
@@ -88,17 +93,20 @@ func (t *translator) translateDiscriminator(from object, in scope) any {
 			}
 		}
 	}
+
 	hasValueIn := func(values ...any) object {
 		return object{
 			"type": "object", "required": []any{property}, "properties": object{property: object{"enum": values}},
 		}
 	}
+
 	var known []any
 	cases := []any{true}
 	for _, value := range slices.Sorted(maps.Keys(selected)) {
 		known = append(known, value)
 		cases = append(cases, object{"if": hasValueIn(value), "then": anyOf(selected[value])})
 	}
+
 	switch {
 	case alternatives == nil: // subtypes inherit with allOf, and not all of them need to be listed
 	case known == nil:
@@ -124,8 +132,9 @@ func anyOf(schemas []any) any {
 	return object{"anyOf": schemas}
 }
 
-// selectingValues returns the values that select an alternative without a mapping: the name of its definition. Many
-// descriptions rely on the const or enum of the property instead, so those count if they exclude the name.
+// selectingValues returns the values of the discriminator that select an alternative without a mapping: the name of its
+// definition. Many OpenAPI descriptions rely on the const or enum of the property instead, so those count if they
+// exclude the name.
 func (t *translator) selectingValues(alternative any, property string) (values []string) {
 	for _, node := range t.newClosure(alternative).nodes {
 		for _, schema := range t.newClosure(objectOf(node["properties"])[property]).nodes {
@@ -135,6 +144,7 @@ func (t *translator) selectingValues(alternative any, property string) (values [
 			}
 		}
 	}
+
 	ref, ok := objectOf(alternative)["$ref"].(string)
 	name, _ := url.PathUnescape(ref)
 	name = pointerEscapes.Replace(name)

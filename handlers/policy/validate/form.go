@@ -27,7 +27,7 @@ const maxParts = 10_000
 
 func isForm(media string) bool { return media == urlEncoded || media == multipartForm }
 
-// checkEncoded checks a query or a URL-encoded form.
+// checkEncoded checks a query or a URL-encoded form. noun names it in messages.
 func (s *partSchema) checkEncoded(encoded, noun string) (violations []violation) {
 	fields, err := url.ParseQuery(s.escapeReserved(encoded))
 	if err != nil {
@@ -39,13 +39,14 @@ func (s *partSchema) checkEncoded(encoded, noun string) (violations []violation)
 	return append(violations, s.checkForm(fields)...)
 }
 
-// checkForm checks fields as sent, then as Express 4, PHP and Rails read them: an undeclared a[] or a[b] is a part of
-// a.
+// checkForm checks fields as they were sent, and then as Express 4, PHP and Rails read them. For those, an undeclared
+// field a[] or a[b] is a part of the field a.
 func (s *partSchema) checkForm(fields map[string][]string) []violation {
 	if violations := s.checkFields(fields); violations != nil {
 		return violations
 	}
-	var regrouped map[string][]string
+
+	var regrouped map[string][]string // nil until a field is read differently
 	var styles map[string]serialization
 	for key, texts := range fields {
 		normalized := request.BracketName(key)
@@ -58,6 +59,7 @@ func (s *partSchema) checkForm(fields map[string][]string) []violation {
 		if unknown || (key == normalized && s.styles[name].Style == "deepObject") { // checkFields has covered the latter
 			continue
 		}
+
 		if regrouped == nil {
 			regrouped = maps.Clone(fields)
 			styles = maps.Clone(s.styles)
@@ -72,6 +74,7 @@ func (s *partSchema) checkForm(fields map[string][]string) []violation {
 			delete(regrouped, key)
 		}
 	}
+
 	if regrouped == nil {
 		return nil
 	}
@@ -90,12 +93,13 @@ func (s *partSchema) isMember(field string) bool {
 	return false
 }
 
-// escapeReserved encodes the semicolons in the fields with allow_reserved. Some upstreams split there, so one that is
-// followed by a declared field stays invalid.
+// escapeReserved encodes the semicolons in the fields with allow_reserved. Some upstreams split fields at a semicolon,
+// so one that is followed by a declared field stays as it is, which makes the input invalid.
 func (s *partSchema) escapeReserved(encoded string) string {
 	if !strings.Contains(encoded, ";") {
 		return encoded
 	}
+
 	nameOf := func(pair string) string {
 		name, _, _ := strings.Cut(pair, "=")
 		name, _ = url.QueryUnescape(name)
@@ -104,6 +108,7 @@ func (s *partSchema) escapeReserved(encoded string) string {
 		}
 		return name
 	}
+
 	pairs := strings.Split(encoded, "&")
 	for i, pair := range pairs {
 		parts := strings.Split(pair, ";")
@@ -131,16 +136,19 @@ func (s *partSchema) checkMultipart(body []byte, boundary string) []violation {
 		if err != nil || part.FormName() == "" || len(part.Header["Content-Disposition"]) != 1 {
 			return invalid
 		}
+
 		name := part.FormName()
 		switch strings.ToLower(strings.Join(part.Header["Content-Transfer-Encoding"], ",")) {
 		case "", "binary", "8bit", "7bit":
 		default: // some upstreams decode it, others do not
 			return []violation{{resource.MemberField(s.part, name), "must not have a Content-Transfer-Encoding"}}
 		}
+
 		if s.isFile(name) {
 			fields[name] = append(fields[name], cmp.Or(part.FileName(), name))
 			continue
 		}
+
 		value, err := io.ReadAll(part)
 		if err != nil {
 			return invalid
@@ -169,6 +177,7 @@ func (s *partSchema) isFile(name string) bool {
 			}
 		}
 	}
+
 	if prop.allowsType("array") {
 		prop = prop.items()(0)
 	}

@@ -21,6 +21,7 @@ func spellingsOf(schema json.RawMessage) map[string][]string {
 			}
 		}
 	}
+
 	walkSchema("", schema, func(_ string, keywords map[string]any) {
 		required, _ := keywords["required"].([]any)
 		add(required...)
@@ -48,6 +49,7 @@ func (s *partSchema) headersOf(r *http.Request) map[string][]string {
 			headers[spelling] = values
 		}
 	}
+
 	for _, spelling := range s.spellings["host"] { // net/http keeps it out of r.Header
 		headers[spelling] = []string{r.Host}
 	}
@@ -63,6 +65,7 @@ func cookiesOf(r *http.Request) map[string][]string {
 			name, value, _ := strings.Cut(pair, "=")
 			name = strings.TrimSpace(name)
 			value = strings.TrimSpace(value)
+
 			if len(value) > 1 && value[0] == '"' && value[len(value)-1] == '"' {
 				value = value[1 : len(value)-1]
 			}

@@ -18,6 +18,7 @@ func (v *Validate) Findings(policy.LintContext) lint.Findings {
 		Nesting: slices.Concat(mapKeywords, schemaKeywords), OpenAPI: v.OpenAPI,
 		HasBodySchema: v.Body != nil || len(v.Content) > 0, HasBodyOptions: v.MaxBody != 0 || v.OptionalBody,
 	}
+
 	add := func(part, option string, schema json.RawMessage) {
 		walkSchema(option, schema, func(path string, keywords map[string]any) {
 			step.Schemas = append(step.Schemas, lint.Schema{
@@ -25,6 +26,7 @@ func (v *Validate) Findings(policy.LintContext) lint.Findings {
 			})
 		})
 	}
+
 	for part, schema := range map[string]json.RawMessage{
 		"body": v.Body, "query": v.Query, "headers": v.Headers, "cookies": v.Cookies, "path": v.Path,
 	} {

@@ -11,13 +11,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
+// partSchema is the compiled schema for one part of a request.
 type partSchema struct {
-	part       string
+	part       string // path, query, headers, cookies or body
 	schema     *resource.RequestSchema
 	shape      *shape
 	properties map[string]*shape        // those that the schema declares
 	styles     map[string]serialization // by property, with their defaults filled in
-	spellings  map[string][]string      // of property names, by their lowercase form
+	spellings  map[string][]string      // the spellings of property names, by their lowercase form
 }
 
 // newPartSchema compiles the schema of an option. It returns nil if there is no schema.
@@ -28,15 +29,18 @@ func newPartSchema(option, part string, schema json.RawMessage, openAPI bool) (*
 	if string(schema) == "null" {
 		schema = json.RawMessage("true")
 	}
+
 	var compact bytes.Buffer
 	if err := json.Compact(&compact, schema); err != nil || compact.Len() > resource.MaxSchemaSize {
 		return nil, resource.Invalid(option, "", "must be JSON of at most %d bytes", resource.MaxSchemaSize)
 	}
 	schema = compact.Bytes()
+
 	compiled, err := resource.NewRequestSchema(schema, openAPI) // as written, so that errors name the right place
 	if err != nil {
 		return nil, schemaError(option, schema, openAPI, err)
 	}
+
 	var root any
 	dec := json.NewDecoder(bytes.NewReader(schema))
 	dec.UseNumber()
@@ -50,6 +54,7 @@ func newPartSchema(option, part string, schema json.RawMessage, openAPI bool) (*
 			return nil, schemaError(option, translated, true, err)
 		}
 	}
+
 	s := &partSchema{
 		part:       part,
 		schema:     compiled,
@@ -57,6 +62,7 @@ func newPartSchema(option, part string, schema json.RawMessage, openAPI bool) (*
 		properties: map[string]*shape{},
 		styles:     map[string]serialization{},
 	}
+
 	for _, name := range s.shape.propertyNames() {
 		s.properties[name] = s.shape.property(name)
 	}
@@ -66,7 +72,7 @@ func newPartSchema(option, part string, schema json.RawMessage, openAPI bool) (*
 	return s, nil
 }
 
-// schemaError words the first error of a schema for an option.
+// schemaError returns the first error of a schema, with the option's name in its message.
 func schemaError(option string, schema json.RawMessage, openAPI bool, err error) error {
 	fields := resource.FieldErrors(err)
 	if len(fields) == 0 {
@@ -87,7 +93,7 @@ type violation struct {
 	Problem string `json:"problem"`
 }
 
-// nestedField matches the root of a field that the problem of an alternative names.
+// nestedField matches the name data where a message about alternatives uses it as the root of a field.
 var nestedField = regexp.MustCompile(`(\(\d+\) |, )data([.\[])`)
 
 // check returns the violations of the schema.
@@ -113,10 +119,13 @@ func (s *partSchema) checkFields(fields map[string][]string) []violation {
 	if first.violations != nil {
 		return first.violations
 	}
+
 	violations := first.dropAllowedEmpty(s.check(first.data))
 	if violations == nil {
 		return nil
 	}
+
+	// Try again with strings for the fields that have violations.
 	second := s.decode(fields, func(name string) bool {
 		field := resource.MemberField(s.part, name)
 		return slices.ContainsFunc(violations, func(v violation) bool {

@@ -26,6 +26,7 @@ type shape struct {
 func newShape(root any, schemas ...any) *shape {
 	s := &shape{root: root}
 	seen := map[string]bool{}
+
 	var add func(schema any)
 	add = func(schema any) {
 		node, ok := schema.(object)
@@ -45,9 +46,11 @@ func newShape(root any, schemas ...any) *shape {
 		add(node["then"])
 		add(node["else"])
 	}
+
 	for _, schema := range schemas {
 		add(schema)
 	}
+
 	for i, node := range s.nodes {
 		s.isBinary = s.isBinary || node["format"] == "binary" ||
 			(node["contentMediaType"] != nil && node["contentEncoding"] == nil)
@@ -87,6 +90,7 @@ func (s *shape) isObject() bool {
 	return s.allowsType("object") || (s.types == nil && s.hasKeyword("properties"))
 }
 
+// hasKeyword reports whether a subschema has a keyword with a value other than false.
 func (s *shape) hasKeyword(keyword string) bool {
 	return slices.ContainsFunc(s.nodes, func(node object) bool {
 		return node[keyword] != nil && node[keyword] != false
@@ -122,6 +126,7 @@ func (s *shape) property(name string) *shape {
 			others = append(others, node["additionalProperties"])
 		}
 	}
+
 	if declared == nil {
 		return newShape(s.root, others...)
 	}
@@ -143,6 +148,7 @@ func (s *shape) items() func(index int) *shape {
 			prefixes[i] = append(prefixes[i], schema)
 		}
 	}
+
 	others := newShape(s.root, rest...)
 	return func(index int) *shape {
 		if index < len(prefixes) {
@@ -160,6 +166,7 @@ func resolve(root any, ref string) any {
 	if !ok || err != nil || !isPointer {
 		return nil
 	}
+
 	for _, token := range strings.Split(pointer, "/")[1:] {
 		if i, err := strconv.Atoi(token); err == nil && i >= 0 && i < len(listOf(root)) {
 			root = listOf(root)[i]

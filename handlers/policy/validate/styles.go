@@ -25,7 +25,7 @@ type serialization struct {
 	AllowReserved bool `json:"allow_reserved,omitempty"`
 }
 
-// stylesByPart has the styles of each part, the default first.
+// stylesByPart has the styles that each part of a request allows, the default first.
 var stylesByPart = map[string][]string{
 	"path":    {"simple", "label", "matrix", "spaceDelimited", "pipeDelimited", "tabDelimited", "json"},
 	"headers": {"simple", "spaceDelimited", "pipeDelimited", "tabDelimited", "json"},
@@ -46,6 +46,7 @@ func (v *Validate) provisionStyles() error {
 			parts["body"] = append(parts["body"], s)
 		}
 	}
+
 	var errs []error
 	for _, field := range slices.Sorted(maps.Keys(v.Styles)) {
 		option := resource.MemberField("styles", field)
@@ -60,6 +61,7 @@ func (v *Validate) provisionStyles() error {
 			)
 			continue
 		}
+
 		part, name, _ := strings.Cut(field, ".")
 		known := stylesByPart[part]
 		if known == nil {
@@ -68,6 +70,7 @@ func (v *Validate) provisionStyles() error {
 			)
 			continue
 		}
+
 		style.Style = cmp.Or(style.Style, known[0])
 		if !slices.Contains(known, style.Style) {
 			errs = append(
@@ -78,6 +81,7 @@ func (v *Validate) provisionStyles() error {
 			)
 			continue
 		}
+
 		style.Explode = cmp.Or(style.Explode, new(style.Style == "form"))
 		used := false
 		for _, s := range parts[part] {
@@ -92,7 +96,7 @@ func (v *Validate) provisionStyles() error {
 	return errors.Join(errs...)
 }
 
-// setStyle reports whether the schema declares the property.
+// setStyle sets the style of a property, and reports whether the schema declares it.
 func (s *partSchema) setStyle(name string, style serialization) (declared bool) {
 	names := []string{name}
 	if s.part == "headers" {
@@ -114,7 +118,8 @@ func (st serialization) spreads(part string) bool {
 	return hasFormFields && !underOneName && *st.Explode
 }
 
-// unwrap removes the prefix of the styles label and matrix, and returns the delimiter of items.
+// unwrap removes the prefix of the styles label and matrix from text, and returns the delimiter of its items. problem
+// is not empty if the prefix is missing.
 func (st serialization) unwrap(part, name, text string, isObject bool) (rest, delimiter, problem string) {
 	prefix := ""
 	delimiter = cmp.Or(delimiters[st.Style], ",")
@@ -137,6 +142,7 @@ func (st serialization) unwrap(part, name, text string, isObject bool) (rest, de
 	case st.spreads(part):
 		delimiter = ""
 	}
+
 	rest, ok := strings.CutPrefix(text, prefix)
 	if !ok {
 		problem = "must begin with " + prefix
