@@ -59,10 +59,10 @@ func TestCacheKeys(t *testing.T) {
 		key        any
 		own, other Keys
 	}{
-		jose.RS256: {rsaKeys[0], public{rsaKeys[0].Public()}, public{rsaKeys[1].Public()}},
-		jose.ES256: {ecKey, public{ecKey.Public()}, public{newKey(t).Public()}},
-		jose.EdDSA: {edKeys[0], public{edKeys[0].Public()}, public{edKeys[1].Public()}},
-		jose.HS256: {[]byte(strings.Repeat("a", 32)), secret(strings.Repeat("a", 32)), secret(strings.Repeat("b", 32))},
+		jose.RS256: {rsaKeys[0], publicKey{rsaKeys[0].Public()}, publicKey{rsaKeys[1].Public()}},
+		jose.ES256: {ecKey, publicKey{ecKey.Public()}, publicKey{newKey(t).Public()}},
+		jose.EdDSA: {edKeys[0], publicKey{edKeys[0].Public()}, publicKey{edKeys[1].Public()}},
+		jose.HS256: {[]byte(strings.Repeat("a", 32)), sharedSecret(strings.Repeat("a", 32)), sharedSecret(strings.Repeat("b", 32))},
 	} {
 		t.Run(string(algorithm), func(t *testing.T) {
 			text := lasting(t, tt.key, algorithm)
@@ -102,7 +102,7 @@ func TestCacheRotatedKey(t *testing.T) {
 	}
 
 	publish(newKey(t), "1")
-	keys.attempted, keys.read = time.Time{}, time.Time{}
+	keys.attemptedAt, keys.fetchedAt = time.Time{}, time.Time{}
 	wantVerify(t, &rules, text, "not match any of the issuer's keys")
 	wantVerify(t, &rules, anonymous, "not match any of the issuer's keys")
 }
@@ -110,7 +110,7 @@ func TestCacheRotatedKey(t *testing.T) {
 func TestCacheTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		key := newKey(t)
-		rules := Rules{Keys: public{key.Public()}, Leeway: time.Minute, Cache: NewCache()}
+		rules := Rules{Keys: publicKey{key.Public()}, Leeway: time.Minute, Cache: NewCache()}
 		text := lasting(t, key, jose.ES256)
 		wantVerify(t, &rules, text, "")
 		time.Sleep(time.Hour + 30*time.Second)
@@ -123,7 +123,7 @@ func TestCacheTimes(t *testing.T) {
 // Only accepted tokens are in the cache, and no long ones.
 func TestCacheRefused(t *testing.T) {
 	key := newKey(t)
-	rules := Rules{Keys: public{key.Public()}, Cache: &Cache{newTokenStore(maxCacheSize)}}
+	rules := Rules{Keys: publicKey{key.Public()}, Cache: &Cache{newTokenStore(maxCacheSize)}}
 	wantVerify(t, &rules, lasting(t, newKey(t), jose.ES256), "not match any of the issuer's keys")
 	rules.Issuer = "https://id.test"
 	wantVerify(t, &rules, lasting(t, key, jose.ES256), "another issuer")
@@ -155,7 +155,7 @@ func BenchmarkVerify(b *testing.B) {
 	text := lasting(b, key, jose.ES256)
 	for name, cache := range map[string]*Cache{"each time": nil, "cached": NewCache()} {
 		b.Run(name, func(b *testing.B) {
-			rules := Rules{Keys: public{key.Public()}, Cache: cache}
+			rules := Rules{Keys: publicKey{key.Public()}, Cache: cache}
 			b.ReportAllocs()
 			for b.Loop() {
 				if _, err := rules.Verify(b.Context(), text); err != nil {

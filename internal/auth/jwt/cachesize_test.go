@@ -28,7 +28,7 @@ const typicalClaims = `"iss":"https://id.example/realms/shop","aud":["shop","acc
 	`"scope":"openid profile email","email":"ada@example.com","name":"Ada Lovelace","realm_access":{"roles":["user","buyer"]}`
 
 func TestCacheHoldsManyTokens(t *testing.T) {
-	rules := Rules{Keys: secret(cacheSecret), Cache: NewCache()}
+	rules := Rules{Keys: sharedSecret(cacheSecret), Cache: NewCache()}
 	text := numbered(t, 0, typicalClaims)
 	wantVerify(t, &rules, text, "")
 	token := rules.Cache.get(t.Context(), rules.Keys, text)
@@ -71,7 +71,7 @@ func TestCacheMemory(t *testing.T) {
 				if n > limit/100 {
 					t.Fatal("no token is evicted")
 				}
-				rules := Rules{Keys: secret(cacheSecret), Cache: &Cache{store}}
+				rules := Rules{Keys: sharedSecret(cacheSecret), Cache: &Cache{store}}
 				wantVerify(t, &rules, numbered(t, n, claims), "")
 			}
 
@@ -85,8 +85,8 @@ func TestCacheMemory(t *testing.T) {
 
 // Caches share memory, but a token that one has accepted is unknown to another.
 func TestCachesShareNoTokens(t *testing.T) {
-	lenient := Rules{Keys: secret(cacheSecret), Cache: NewCache()}
-	strict := Rules{Keys: secret(cacheSecret), Algorithms: []jose.SignatureAlgorithm{jose.HS512}, Cache: NewCache()}
+	lenient := Rules{Keys: sharedSecret(cacheSecret), Cache: NewCache()}
+	strict := Rules{Keys: sharedSecret(cacheSecret), Algorithms: []jose.SignatureAlgorithm{jose.HS512}, Cache: NewCache()}
 	if lenient.Cache.store != strict.Cache.store {
 		t.Error("each cache has its own limit")
 	}
@@ -97,7 +97,7 @@ func TestCachesShareNoTokens(t *testing.T) {
 
 func TestCacheEvictsExpiredTokens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rules := Rules{Keys: secret(cacheSecret), Cache: &Cache{newTokenStore(maxCacheSize)}}
+		rules := Rules{Keys: sharedSecret(cacheSecret), Cache: &Cache{newTokenStore(maxCacheSize)}}
 		for _, tokens := range []int{100, 50} {
 			for n := range tokens {
 				wantVerify(t, &rules, numbered(t, n, `"a":1`), "")

@@ -45,7 +45,7 @@ func TestRegisteredClaims(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			wantVerify(t, &Rules{Keys: secret(key), Issuer: tt.issuer}, token, tt.want)
+			wantVerify(t, &Rules{Keys: sharedSecret(key), Issuer: tt.issuer}, token, tt.want)
 		})
 	}
 }

@@ -38,12 +38,12 @@ type Remote struct {
 	name   string
 	client *http.Client
 
-	fetching  sync.Mutex // held during a fetch
-	mu        sync.Mutex
-	keys      []publishedKey
-	read      time.Time // of the last successful fetch
-	attempted time.Time // of the last fetch
-	lastErr   error     // of that attempt
+	fetching    sync.Mutex // held during a fetch
+	mu          sync.Mutex
+	keys        []publishedKey
+	fetchedAt   time.Time // of the last successful fetch
+	attemptedAt time.Time // of the last fetch
+	lastErr     error     // of that attempt
 }
 
 // publishedKey is a member of a key set.
@@ -64,14 +64,14 @@ func Client(transport http.RoundTripper) *http.Client {
 }
 
 // Algorithms implements [Keys].
-func (*Remote) Algorithms() []jose.SignatureAlgorithm { return signatures }
+func (*Remote) Algorithms() []jose.SignatureAlgorithm { return publicKeyAlgorithms }
 
 // limitedTransport truncates response bodies to maxResponse.
 type limitedTransport struct{ http.RoundTripper }
 
 // RoundTrip implements [http.RoundTripper].
-func (b limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	res, err := b.RoundTripper.RoundTrip(r)
+func (t limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	res, err := t.RoundTripper.RoundTrip(r)
 	if err == nil {
 		res.Body = struct {
 			io.Reader
@@ -82,76 +82,76 @@ func (b limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // find implements [Keys]. Stale keys are used until a refresh succeeds.
-func (k *Remote) find(ctx context.Context, id, algorithm string, fits func(key any) bool) (any, error) {
-	found, read := k.known(id, algorithm, fits)
+func (s *Remote) find(ctx context.Context, id, algorithm string, accept func(key any) bool) (any, error) {
+	found, fetchedAt := s.findCached(id, algorithm, accept)
 	if run := rehearsal.Of(ctx); run != nil { // a rehearsal sends no requests
 		if found == nil {
-			run.Undecided("no cached key of " + redactURL(k.name) + " matches the token")
+			run.Undecided("no cached key of " + redactURL(s.name) + " matches the token")
 		}
 		return found, nil
 	}
 	switch {
-	case found != nil && time.Since(read) < keysTTL:
+	case found != nil && time.Since(fetchedAt) < keysTTL:
 		return found, nil
 	case found != nil: // one request refreshes, and the others do not wait
-		if !k.fetching.TryLock() {
+		if !s.fetching.TryLock() {
 			return found, nil
 		}
 	default:
-		k.fetching.Lock()
+		s.fetching.Lock()
 	}
-	defer k.fetching.Unlock()
-	k.refresh(ctx, found != nil)
-	k.mu.Lock()
-	renewed := !k.read.Equal(read)
-	none := k.keys == nil
-	lastErr := k.lastErr
-	k.mu.Unlock()
+	defer s.fetching.Unlock()
+	s.refresh(ctx, found != nil)
+	s.mu.Lock()
+	renewed := !s.fetchedAt.Equal(fetchedAt)
+	hasNoKeys := s.keys == nil
+	lastErr := s.lastErr
+	s.mu.Unlock()
 	switch {
-	case none:
+	case hasNoKeys:
 		return nil, fmt.Errorf("the keys of the issuer cannot be read: %w", lastErr)
 	case renewed:
-		found, _ = k.known(id, algorithm, fits)
+		found, _ = s.findCached(id, algorithm, accept)
 	}
 	return found, nil
 }
 
 // Name returns the issuer, or else the URL of the keys. It may contain credentials, which the event log removes.
-func (k *Remote) Name() string { return k.name }
+func (s *Remote) Name() string { return s.name }
 
 // Problem returns the error of the last fetch, or nil. After an error, the cached keys may be stale.
-func (k *Remote) Problem() error {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.lastErr
+func (s *Remote) Problem() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.lastErr
 }
 
-// known returns the matching cached key, which need not have an ID, and the time of the last successful fetch.
-func (k *Remote) known(id, algorithm string, fits func(key any) bool) (found any, read time.Time) {
-	k.mu.Lock()
-	keys := k.keys
-	read = k.read
-	k.mu.Unlock()
+// findCached returns the matching cached key, which need not have an ID, and the time of the last successful fetch.
+func (s *Remote) findCached(id, algorithm string, accept func(key any) bool) (found any, fetchedAt time.Time) {
+	s.mu.Lock()
+	keys := s.keys
+	fetchedAt = s.fetchedAt
+	s.mu.Unlock()
 	for _, key := range keys {
 		idMatches := id == "" || key.KeyID == "" || key.KeyID == id
 		algorithmMatches := key.Algorithm == "" || key.Algorithm == algorithm
 		if !idMatches || !algorithmMatches {
 			continue
 		}
-		if verifiesSignatures := key.Use != "enc" && key.IsPublic(); verifiesSignatures && fits(key.Key) {
+		if verifiesSignatures := key.Use != "enc" && key.IsPublic(); verifiesSignatures && accept(key.Key) {
 			found = key.Key
 			break
 		}
 	}
-	return found, read
+	return found, fetchedAt
 }
 
 // signsForTenant reports whether the signing key of a token is valid for the token's tenant.
-func (k *Remote) signsForTenant(token *verifiedToken) bool {
+func (s *Remote) signsForTenant(token *verifiedToken) bool {
 	tenant, _ := token.claims["tid"].(string)
-	k.mu.Lock()
-	keys := k.keys
-	k.mu.Unlock()
+	s.mu.Lock()
+	keys := s.keys
+	s.mu.Unlock()
 	return slices.ContainsFunc(keys, func(key publishedKey) bool {
 		if !token.signedBy(key.Key) {
 			return false
@@ -162,39 +162,39 @@ func (k *Remote) signsForTenant(token *verifiedToken) bool {
 }
 
 // refresh fetches the keys unless that was attempted recently. The caller holds fetching.
-func (k *Remote) refresh(ctx context.Context, known bool) {
-	k.mu.Lock()
-	if time.Since(k.attempted) < RetryInterval || (known && time.Since(k.read) < keysTTL) {
-		k.mu.Unlock()
+func (s *Remote) refresh(ctx context.Context, hasKey bool) {
+	s.mu.Lock()
+	if time.Since(s.attemptedAt) < RetryInterval || (hasKey && time.Since(s.fetchedAt) < keysTTL) {
+		s.mu.Unlock()
 		return
 	}
-	k.mu.Unlock()
-	keys, err := k.fetch(context.WithoutCancel(ctx)) // other requests wait for the result
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.attempted = time.Now()
-	k.lastErr = err
+	s.mu.Unlock()
+	keys, err := s.fetch(context.WithoutCancel(ctx)) // other requests wait for the result
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.attemptedAt = time.Now()
+	s.lastErr = err
 	if err == nil {
-		k.keys, k.read = keys, k.attempted
+		s.keys, s.fetchedAt = keys, s.attemptedAt
 	}
 }
 
-func (k *Remote) fetch(ctx context.Context) ([]publishedKey, error) {
-	address := k.url
+func (s *Remote) fetch(ctx context.Context) ([]publishedKey, error) {
+	address := s.url
 	if address == "" {
-		var found struct {
+		var discovery struct {
 			Issuer string `json:"issuer"`
 			JWKS   string `json:"jwks_uri"`
 		}
-		if err := k.get(
-			ctx, strings.TrimSuffix(k.issuer, "/")+"/.well-known/openid-configuration", &found,
+		if err := s.getJSON(
+			ctx, strings.TrimSuffix(s.issuer, "/")+"/.well-known/openid-configuration", &discovery,
 		); err != nil {
 			return nil, err
 		}
-		if err := CheckDiscoveredIssuer(found.Issuer, k.issuer); err != nil {
+		if err := CheckDiscoveredIssuer(discovery.Issuer, s.issuer); err != nil {
 			return nil, err
 		}
-		address = found.JWKS
+		address = discovery.JWKS
 		if address == "" {
 			return nil, errors.New("the discovery document has no jwks_uri")
 		}
@@ -202,7 +202,7 @@ func (k *Remote) fetch(ctx context.Context) ([]publishedKey, error) {
 	var raw struct {
 		Keys []json.RawMessage `json:"keys"`
 	}
-	if err := k.get(ctx, address, &raw); err != nil {
+	if err := s.getJSON(ctx, address, &raw); err != nil {
 		return nil, err
 	}
 	keys := []publishedKey{}
@@ -220,15 +220,15 @@ func (k *Remote) fetch(ctx context.Context) ([]publishedKey, error) {
 	return keys, nil
 }
 
-// get reads a JSON document. Its errors reach logs and modules, so their URLs are redacted.
-func (k *Remote) get(ctx context.Context, address string, to any) error {
+// getJSON reads a JSON document. Its errors reach logs and modules, so their URLs are redacted.
+func (s *Remote) getJSON(ctx context.Context, address string, to any) error {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return redactError(err)
 	}
 	// Kubernetes offers its keys only as the latter
 	r.Header.Set("Accept", "application/json, application/jwk-set+json")
-	res, err := k.client.Do(r)
+	res, err := s.client.Do(r)
 	if err != nil {
 		return redactError(err)
 	}
@@ -262,8 +262,8 @@ func redactURL(address string) string {
 
 // redactError redacts the URL in an error of net/http, which itself hides only the password.
 func redactError(err error) error {
-	if failed, ok := errors.AsType[*url.Error](err); ok {
-		return &url.Error{Op: failed.Op, URL: redactURL(failed.URL), Err: failed.Err}
+	if urlErr, ok := errors.AsType[*url.Error](err); ok {
+		return &url.Error{Op: urlErr.Op, URL: redactURL(urlErr.URL), Err: urlErr.Err}
 	}
 	return err
 }

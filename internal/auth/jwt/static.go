@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/text/pemfile"
 )
 
-// signatures are the algorithms that need no shared secret.
-var signatures = []jose.SignatureAlgorithm{
+// publicKeyAlgorithms are the algorithms that need no shared secret.
+var publicKeyAlgorithms = []jose.SignatureAlgorithm{
 	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512,
 	jose.EdDSA,
 }
@@ -23,8 +23,8 @@ var signatures = []jose.SignatureAlgorithm{
 // MinSecret is how long a secret must be for HS256, in bytes: RFC 7518, 3.2.
 const MinSecret = 32
 
-// secret is shared with the issuer.
-type secret []byte
+// sharedSecret is shared with the issuer.
+type sharedSecret []byte
 
 // Secret returns an HMAC key. It rejects PEM, because a public key is no secret.
 func Secret(text []byte) (Keys, error) {
@@ -34,11 +34,11 @@ func Secret(text []byte) (Keys, error) {
 	if len(text) < MinSecret {
 		return nil, fmt.Errorf("a secret for HS256 must have at least %d bytes, not %d", MinSecret, len(text))
 	}
-	return secret(text), nil
+	return sharedSecret(text), nil
 }
 
 // Algorithms implements [Keys]: longer ones need longer secrets.
-func (s secret) Algorithms() []jose.SignatureAlgorithm {
+func (s sharedSecret) Algorithms() []jose.SignatureAlgorithm {
 	switch {
 	case len(s) >= 64:
 		return []jose.SignatureAlgorithm{jose.HS256, jose.HS384, jose.HS512}
@@ -48,20 +48,20 @@ func (s secret) Algorithms() []jose.SignatureAlgorithm {
 	return []jose.SignatureAlgorithm{jose.HS256}
 }
 
-func (s secret) find(_ context.Context, _, _ string, fits func(any) bool) (any, error) {
-	return only([]byte(s), fits), nil
+func (s sharedSecret) find(_ context.Context, _, _ string, accept func(any) bool) (any, error) {
+	return keyIfAccepted([]byte(s), accept), nil
 }
 
-// only returns key if it fits, else nil.
-func only(key any, fits func(any) bool) any {
-	if fits(key) {
+// keyIfAccepted returns key if it fits, else nil.
+func keyIfAccepted(key any, accept func(any) bool) any {
+	if accept(key) {
 		return key
 	}
 	return nil
 }
 
-// public is the only key of an issuer.
-type public struct{ key any }
+// publicKey is the only key of an issuer.
+type publicKey struct{ key any }
 
 // Public parses a PEM public key or certificate. The error continues a sentence that begins with the option's name.
 func Public(text string) (Keys, error) {
@@ -69,22 +69,22 @@ func Public(text string) (Keys, error) {
 	if err != nil {
 		return nil, err
 	}
-	return public{key}, nil
+	return publicKey{key}, nil
 }
 
 // Algorithms implements [Keys].
-func (p public) Algorithms() []jose.SignatureAlgorithm {
+func (p publicKey) Algorithms() []jose.SignatureAlgorithm {
 	switch key := p.key.(type) {
 	case *rsa.PublicKey:
-		return signatures[:6]
+		return publicKeyAlgorithms[:6]
 	case *ecdsa.PublicKey:
 		return []jose.SignatureAlgorithm{curveAlgorithm(key)}
 	}
 	return []jose.SignatureAlgorithm{jose.EdDSA}
 }
 
-func (p public) find(_ context.Context, _, _ string, fits func(any) bool) (any, error) {
-	return only(p.key, fits), nil
+func (p publicKey) find(_ context.Context, _, _ string, accept func(any) bool) (any, error) {
+	return keyIfAccepted(p.key, accept), nil
 }
 
 func curveAlgorithm(key *ecdsa.PublicKey) jose.SignatureAlgorithm {
@@ -117,7 +117,7 @@ func Private(text string) (key any, _ []jose.SignatureAlgorithm, _ error) {
 		}
 		switch key := key.(type) {
 		case *rsa.PrivateKey:
-			return key, signatures[:6], nil
+			return key, publicKeyAlgorithms[:6], nil
 		case *ecdsa.PrivateKey:
 			return key, []jose.SignatureAlgorithm{curveAlgorithm(&key.PublicKey)}, nil
 		case ed25519.PrivateKey:

@@ -41,13 +41,13 @@ type Keys interface {
 	// Algorithms are those that the keys can be for.
 	Algorithms() []jose.SignatureAlgorithm
 	// find returns the candidate key for which fits is true, or nil. An error means that the keys are unavailable.
-	find(ctx context.Context, id, algorithm string, fits func(key any) bool) (any, error)
+	find(ctx context.Context, id, algorithm string, accept func(key any) bool) (any, error)
 }
 
 // InvalidError is the reason why a token is rejected.
 type InvalidError struct{ Reason string }
 
-func (r *InvalidError) Error() string { return r.Reason }
+func (e *InvalidError) Error() string { return e.Reason }
 
 // ErrSignature rejects a token that none of the known keys has signed.
 var ErrSignature = invalid("the signature does not match any of the issuer's keys")
@@ -79,36 +79,36 @@ func (r *Rules) verifySignature(ctx context.Context, text string) (*verifiedToke
 	if algorithms == nil {
 		algorithms = r.Keys.Algorithms()
 	}
-	token, err := jose.ParseSignedCompact(text, algorithms)
-	if _, other := errors.AsType[*jose.ErrUnexpectedSignatureAlgorithm](err); err != nil && !other {
+	jws, err := jose.ParseSignedCompact(text, algorithms)
+	if _, wrongAlgorithm := errors.AsType[*jose.ErrUnexpectedSignatureAlgorithm](err); err != nil && !wrongAlgorithm {
 		return nil, invalid("it is not a signed JSON Web Token")
 	}
 	if err != nil {
 		return nil, invalid("it is not a token signed with %s", Names(algorithms))
 	}
-	s := &verifiedToken{keyID: token.Signatures[0].Header.KeyID, algorithm: token.Signatures[0].Header.Algorithm}
-	if s.claims, err = decodeClaims(token.UnsafePayloadWithoutVerification()); err != nil {
+	token := &verifiedToken{keyID: jws.Signatures[0].Header.KeyID, algorithm: jws.Signatures[0].Header.Algorithm}
+	if token.claims, err = decodeClaims(jws.UnsafePayloadWithoutVerification()); err != nil {
 		return nil, err
 	}
 	// A token of another issuer must neither trigger nor wait for a key fetch.
-	if err := CheckIssuer(s.claims, r.Issuer, r.Tenants); err != nil {
+	if err := CheckIssuer(token.claims, r.Issuer, r.Tenants); err != nil {
 		return nil, err
 	}
-	s.key, err = r.Keys.find(ctx, s.keyID, s.algorithm, func(key any) bool {
-		_, err := token.Verify(key)
+	token.key, err = r.Keys.find(ctx, token.keyID, token.algorithm, func(key any) bool {
+		_, err := jws.Verify(key)
 		return err == nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	if s.key == nil {
+	if token.key == nil {
 		return nil, ErrSignature
 	}
-	if s.registered, err = registeredClaims(s.claims); err != nil {
+	if token.registered, err = registeredClaims(token.claims); err != nil {
 		return nil, err
 	}
-	NormalizeNumbers(s.claims)
-	return s, nil
+	NormalizeNumbers(token.claims)
+	return token, nil
 }
 
 // validate checks the claims of a token whose signature is verified.

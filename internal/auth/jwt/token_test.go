@@ -87,7 +87,7 @@ func TestKeysOfIssuer(t *testing.T) {
 	}
 
 	check(first, "1", "no keys")
-	keys.attempted = time.Time{}
+	keys.attemptedAt = time.Time{}
 	publish(jose.JSONWebKey{Key: first.Public(), KeyID: "1"}, jose.JSONWebKey{
 		Key: second.Public(), KeyID: "2", Use: "enc",
 	})
@@ -101,18 +101,18 @@ func TestKeysOfIssuer(t *testing.T) {
 	}
 
 	publish(jose.JSONWebKey{Key: second.Public(), KeyID: "2"})
-	keys.attempted = time.Time{}
+	keys.attemptedAt = time.Time{}
 	check(second, "2", "accepted")
 	publish(jose.JSONWebKey{Key: first.Public()})
-	keys.attempted = time.Time{}
+	keys.attemptedAt = time.Time{}
 	check(first, "1", "accepted") // by a key that has no ID
 	publish(jose.JSONWebKey{Key: second.Public()})
 
-	keys.attempted = time.Time{}
+	keys.attemptedAt = time.Time{}
 	i.place.Add(1)
 	check(second, "1", "accepted") // by one that cannot be told from the last, and is elsewhere
 	i.Close()
-	keys.attempted, keys.read = time.Time{}, time.Time{}
+	keys.attemptedAt, keys.fetchedAt = time.Time{}, time.Time{}
 	check(second, "1", "accepted") // while the issuer is away
 }
 

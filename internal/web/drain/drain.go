@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// lastWrite is how long a handler may still read and write after its request was canceled.
-const lastWrite = time.Second
+// graceAfterCancel is how long a handler may still read and write after its request was canceled.
+const graceAfterCancel = time.Second
 
 // Limit returns a copy of r that is canceled after closing is done: it then calls due every interval, until that
 // returns true. Blocked reads and writes fail too. The handler must call release before it returns.
@@ -34,7 +34,7 @@ func Limit(
 				continue
 			}
 			cancel()
-			for wait(lastWrite) { // repeatedly, because idle timeouts renew the deadlines
+			for wait(graceAfterCancel) { // repeatedly, because idle timeouts renew the deadlines
 				interrupt(w)
 			}
 		}

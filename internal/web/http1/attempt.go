@@ -55,28 +55,28 @@ type Rewinder interface {
 // Send is RoundTrip for a caller that decides on retries itself. It never repeats a request that an upstream may have
 // processed, and ignores the traces of the request's context. The caller may modify the header once Send has returned.
 func (t *Transport) Send(req *http.Request, a *Attempt) (*http.Response, error) {
-	if !t.able || !t.ordinary(req) {
-		return t.delegate(req, a)
+	if !t.enabled || !t.isOrdinary(req) {
+		return t.sendFallback(req, a)
 	}
 	for reuse := !a.Fresh; ; reuse = false {
 		a.Stage = Connecting
-		c, err := t.connection(req, nil, reuse)
+		c, err := t.getConn(req, nil, reuse)
 		if err == errHTTP2 { //nolint:errorlint // it is not wrapped
-			t.http2.Store(req.URL.Host, true)
-			return t.delegate(req, a)
+			t.http2Hosts.Store(req.URL.Host, true)
+			return t.sendFallback(req, a)
 		}
 		if err != nil {
-			closeContent(req)
+			closeBody(req)
 			return nil, err
 		}
 		a.Stage = Sent
 		a.Conn = c.nc
 		res, err := c.roundTrip(req, &httptrace.ClientTrace{Got1xxResponse: a.Interim})
-		lost, ok := errors.AsType[lostError](err)
+		lost, isLost := errors.AsType[lostError](err)
 		switch {
-		case !ok:
+		case !isLost:
 			return res, err
-		case lost.unsent && c.used && !hasContent(req):
+		case lost.unsent && c.used && !hasBody(req):
 			continue
 		case lost.unsent:
 			a.Stage = Connected
@@ -91,8 +91,8 @@ var (
 	errRefused = errors.New("the upstream has refused the stream")
 )
 
-// delegate is Send through the other RoundTripper.
-func (t *Transport) delegate(req *http.Request, a *Attempt) (*http.Response, error) {
+// sendFallback is Send through the other RoundTripper.
+func (t *Transport) sendFallback(req *http.Request, a *Attempt) (*http.Response, error) {
 	if a.Fresh {
 		t.settings.CloseIdleConnections()
 	}
@@ -110,13 +110,13 @@ func (t *Transport) delegate(req *http.Request, a *Attempt) (*http.Response, err
 	if a.Body != nil {
 		out.GetBody = d.rewind
 	}
-	res, err := t.others.RoundTrip(out)
-	d.lease.follow(res)
+	res, err := t.fallback.RoundTrip(out)
+	d.lease.expireAfter(res)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	a.Stage = d.stage
 	a.Conn = d.conn
-	timeout, _ := errors.AsType[net.Error](err)
+	netErr, _ := errors.AsType[net.Error](err)
 	switch {
 	case err == nil:
 		a.Stage = Sent
@@ -136,7 +136,7 @@ func (t *Transport) delegate(req *http.Request, a *Attempt) (*http.Response, err
 	case d.stage == Connected && d.http2 && isInvalidRequest(err):
 		a.Stage = Rejected // HTTP/2 checks a request only when it has a connection
 	case d.reusesHTTP1() && !d.responding && ctx.Err() == nil:
-		a.Stale = timeout == nil || !timeout.Timeout()
+		a.Stale = netErr == nil || !netErr.Timeout()
 	}
 	return res, err
 }

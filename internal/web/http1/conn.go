@@ -23,15 +23,15 @@ type conn struct {
 	tls   *tls.Conn // nc, if it is one
 	state *tls.ConnectionState
 	watch watch
-	idle  *idle // where it is kept
+	pool  *idlePool // where it is kept
 
 	fields []field // of the last request, sorted, without values
 
-	used   bool // for a request that was answered
-	failed bool // when it was read: nobody can use it again
-	left   int64
-	since  time.Time     // it is idle
-	limit  time.Duration // the idleLimit of its last response
+	used      bool // for a request that was answered
+	failed    bool // when it was read: nobody can use it again
+	readLimit int64
+	idleSince time.Time     // it is idle
+	idleLimit time.Duration // the idleLimit of its last response
 }
 
 func newConn(t *Transport, host string, nc net.Conn) *conn {
@@ -41,10 +41,12 @@ func newConn(t *Transport, host string, nc net.Conn) *conn {
 }
 
 // mayCloseUnannounced reports whether an idle connection has outlasted safeIdle without a limit from its upstream.
-func (c *conn) mayCloseUnannounced() bool { return c.limit == 0 && time.Since(c.since) > safeIdle }
+func (c *conn) mayCloseUnannounced() bool {
+	return c.idleLimit == 0 && time.Since(c.idleSince) > safeIdle
+}
 
-// secure begins TLS.
-func (c *conn) secure(ctx context.Context, addr string, trace *httptrace.ClientTrace) error {
+// startTLS begins TLS.
+func (c *conn) startTLS(ctx context.Context, addr string, trace *httptrace.ClientTrace) error {
 	nc, err := c.t.handshake(ctx, c.nc, addr, trace)
 	if err != nil {
 		return err
@@ -60,19 +62,19 @@ func (c *conn) secure(ctx context.Context, addr string, trace *httptrace.ClientT
 
 // Read implements [io.Reader] for what reads the answer. It ends a header that is too long.
 func (c *conn) Read(p []byte) (int, error) {
-	if c.left <= 0 {
-		return 0, c.tooLong()
+	if c.readLimit <= 0 {
+		return 0, c.errHeaderTooLong()
 	}
-	if int64(len(p)) > c.left {
-		p = p[:c.left]
+	if int64(len(p)) > c.readLimit {
+		p = p[:c.readLimit]
 	}
 	n, err := c.nc.Read(p)
 	c.failed = c.failed || err != nil
-	c.left -= int64(n)
+	c.readLimit -= int64(n)
 	return n, err
 }
 
-func (c *conn) tooLong() error {
+func (c *conn) errHeaderTooLong() error {
 	return fmt.Errorf("net/http: server response headers exceeded %d bytes; aborted", c.headerLimit())
 }
 
@@ -87,39 +89,39 @@ func (c *conn) headerLimit() int64 {
 // connection, also while the answer is read.
 func (c *conn) roundTrip(req *http.Request, trace *httptrace.ClientTrace) (*http.Response, error) {
 	ctx := req.Context()
-	a := &answer{conn: c, ctx: ctx, reader: c.t.readers.Get().(*bufio.Reader)}
-	a.reader.Reset(c)
-	a.stop = context.AfterFunc(ctx, c.close)
+	body := &responseBody{conn: c, ctx: ctx, reader: c.t.readers.Get().(*bufio.Reader)}
+	body.reader.Reset(c)
+	body.stopCancel = context.AfterFunc(ctx, c.close)
 	var (
 		res *http.Response
 		err error
 	)
 	if needsUpload(req) {
-		a.upload = c.startUpload(req)
-		res, err = c.read(a.reader, req, trace)
-		err = a.upload.result(err)
+		body.upload = c.startUpload(req)
+		res, err = c.readHeader(body.reader, req, trace)
+		err = body.upload.result(err)
 	} else if err = c.send(req, trace); err == nil {
-		res, err = c.receive(a.reader, req, trace)
+		res, err = c.receive(body.reader, req, trace)
 	}
 	if err != nil {
-		a.stop()
+		body.stopCancel()
 		c.close()
 		if ctx.Err() != nil {
 			err = context.Cause(ctx)
 		}
 		return nil, err
 	}
-	res.TLS, c.limit = c.state, idleLimit(res.Header)
-	a.keep = !res.Close && res.StatusCode > 199
-	a.unsure = res.ContentLength < 0
-	if switches(res) {
-		a.content = a.reader
-		res.Body = &stream{a}
+	res.TLS, c.idleLimit = c.state, idleLimit(res.Header)
+	body.keepAlive = !res.Close && res.StatusCode > 199
+	body.unknownLength = res.ContentLength < 0
+	if switchesProtocol(res) {
+		body.content = body.reader
+		res.Body = &upgradedBody{body}
 	} else if req.Method == http.MethodHead || res.ContentLength == 0 {
-		a.end(io.EOF) //nolint:errcheck // the same
+		body.finish(io.EOF) //nolint:errcheck // the same
 	} else {
-		a.content = res.Body
-		res.Body = a
+		body.content = res.Body
+		res.Body = body
 	}
 	return res, nil
 }
@@ -131,31 +133,31 @@ func (c *conn) send(req *http.Request, trace *httptrace.ClientTrace) error {
 		buf.Reset()
 		c.t.requests.Put(buf)
 	}()
-	if err := c.write(buf, req, trace); err != nil {
+	if err := c.writeRequest(buf, req, trace); err != nil {
 		return err
 	}
 	n, err := c.nc.Write(buf.Bytes())
 	if err != nil && n == 0 {
 		return lostError{error: err, unsent: true}
 	}
-	return broken(err)
+	return wrapBroken(err)
 }
 
 // receive reads the header of the answer, and passes on those that come before it.
 func (c *conn) receive(r *bufio.Reader, req *http.Request, trace *httptrace.ClientTrace) (*http.Response, error) {
 	if limit := c.t.settings.ResponseHeaderTimeout; limit > 0 {
 		timer := time.AfterFunc(limit, c.close)
-		res, err := c.read(r, req, trace)
+		res, err := c.readHeader(r, req, trace)
 		if !timer.Stop() {
 			return nil, timeoutError{}
 		}
 		return res, err
 	}
-	return c.read(r, req, trace)
+	return c.readHeader(r, req, trace)
 }
 
-func (c *conn) read(r *bufio.Reader, req *http.Request, trace *httptrace.ClientTrace) (*http.Response, error) {
-	c.left = c.headerLimit()
+func (c *conn) readHeader(r *bufio.Reader, req *http.Request, trace *httptrace.ClientTrace) (*http.Response, error) {
+	c.readLimit = c.headerLimit()
 	if _, err := r.Peek(1); err != nil {
 		return nil, lostError{error: err}
 	}
@@ -164,29 +166,29 @@ func (c *conn) read(r *bufio.Reader, req *http.Request, trace *httptrace.ClientT
 	}
 	for {
 		res, err := readResponse(r, req)
-		if err != nil && c.left <= 0 {
-			err = c.tooLong()
+		if err != nil && c.readLimit <= 0 {
+			err = c.errHeaderTooLong()
 		}
 		if err != nil {
-			return nil, broken(err)
+			return nil, wrapBroken(err)
 		}
 		if res.StatusCode < 100 || res.StatusCode > 199 || res.StatusCode == http.StatusSwitchingProtocols {
-			c.left = math.MaxInt64
+			c.readLimit = math.MaxInt64
 			return res, nil
 		}
 		if trace != nil && trace.Got1xxResponse != nil {
 			if err := trace.Got1xxResponse(res.StatusCode, textproto.MIMEHeader(res.Header)); err != nil {
-				return nil, broken(err)
+				return nil, wrapBroken(err)
 			}
-			c.left = c.headerLimit()
+			c.readLimit = c.headerLimit()
 		}
 	}
 }
 
 func (c *conn) close() { c.nc.Close() } //nolint:errcheck // what was to be sent is sent
 
-// broken words an error as net/http does.
-func broken(err error) error {
+// wrapBroken words an error as net/http does.
+func wrapBroken(err error) error {
 	if err == nil {
 		return nil
 	}

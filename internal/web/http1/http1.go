@@ -29,34 +29,34 @@ type Transport struct {
 	// ReadTimeout is the limit that dialed connections set for each read, or 0.
 	ReadTimeout time.Duration
 
-	settings *http.Transport
-	others   http.RoundTripper
-	able     bool        // to keep what the settings say
-	tls      *tls.Config // nil if https is left to others
-	http2    sync.Map    // hosts that have chosen it
-	idle     idle        // of http
-	secure   idle        // of https
-	leases   leases      // of the connections of others
-	readers  sync.Pool   // of *bufio.Reader: a connection has one only while it is read
-	requests sync.Pool   // of *bytes.Buffer
+	settings   *http.Transport
+	fallback   http.RoundTripper
+	enabled    bool        // to keep what the settings say
+	tls        *tls.Config // nil if https is left to others
+	http2Hosts sync.Map    // hosts that have chosen it
+	idleHTTP   idlePool    // of http
+	idleHTTPS  idlePool    // of https
+	leases     leases      // of the connections of others
+	readers    sync.Pool   // of *bufio.Reader: a connection has one only while it is read
+	requests   sync.Pool   // of *bytes.Buffer
 }
 
 // New returns a transport that takes its dialer, timeouts and pool sizes from settings, which must not change
 // afterwards. It passes requests that are not ordinary to others. The two have separate pools, so they cannot enforce a
 // common limit such as MaxConnsPerHost. With such a setting, others gets every request.
-func New(settings *http.Transport, others http.RoundTripper) *Transport {
-	t := &Transport{settings: settings, others: others, leases: leases{last: map[net.Conn]*lease{}}}
+func New(settings *http.Transport, fallback http.RoundTripper) *Transport {
+	t := &Transport{settings: settings, fallback: fallback, leases: leases{last: map[net.Conn]*lease{}}}
 	keepsConnections := !settings.DisableKeepAlives && settings.MaxIdleConnsPerHost >= 0
 	limitsBothPools := settings.MaxConnsPerHost != 0 || settings.MaxIdleConns != 0
 	canPool := canWatch && keepsConnections && !limitsBothPools
 	allowsHTTP1 := settings.Protocols == nil || settings.Protocols.HTTP1()
-	t.able = canPool && allowsHTTP1 && settings.DialContext != nil
-	if t.able {
+	t.enabled = canPool && allowsHTTP1 && settings.DialContext != nil
+	if t.enabled {
 		t.tls = tlsConfig(settings)
 	}
-	for _, i := range []*idle{&t.idle, &t.secure} {
-		i.limit, i.conns = settings.IdleConnTimeout, map[string][]*conn{}
-		i.most = cmp.Or(settings.MaxIdleConnsPerHost, http.DefaultMaxIdleConnsPerHost)
+	for _, pool := range []*idlePool{&t.idleHTTP, &t.idleHTTPS} {
+		pool.timeout, pool.conns = settings.IdleConnTimeout, map[string][]*conn{}
+		pool.maxPerHost = cmp.Or(settings.MaxIdleConnsPerHost, http.DefaultMaxIdleConnsPerHost)
 	}
 	t.readers.New = func() any { return bufio.NewReaderSize(nil, sizeOr(settings.ReadBufferSize, 4<<10)) }
 	t.requests.New = func() any { return new(bytes.Buffer) }
@@ -72,8 +72,8 @@ func sizeOr(size, otherwise int) int {
 
 // Close closes the connections that no request uses, and the others when their requests have ended.
 func (t *Transport) Close() {
-	t.idle.close()
-	t.secure.close()
+	t.idleHTTP.close()
+	t.idleHTTPS.close()
 }
 
 // LeaveTLS leaves requests to https URLs to others. It is called before the first request.
@@ -85,18 +85,18 @@ func (t *Transport) LeaveTLS() { t.tls = nil }
 // A request that is lost on a reused connection is resent at most once, on a new connection: if the request itself
 // makes the upstream fail, it must not do so once for each idle connection.
 func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
-	if !t.able || !t.ordinary(req) {
-		return t.leave(req)
+	if !t.enabled || !t.isOrdinary(req) {
+		return t.roundTripFallback(req)
 	}
 	trace := httptrace.ContextClientTrace(req.Context())
 	for reuse := true; ; reuse = false {
-		c, err := t.connection(req, trace, reuse)
+		c, err := t.getConn(req, trace, reuse)
 		if err == errHTTP2 { //nolint:errorlint // ours
-			t.http2.Store(req.URL.Host, true)
-			return t.leave(req)
+			t.http2Hosts.Store(req.URL.Host, true)
+			return t.roundTripFallback(req)
 		}
 		if err != nil {
-			closeContent(req)
+			closeBody(req)
 			return nil, err
 		}
 		res, err := c.roundTrip(req, trace)
@@ -113,8 +113,8 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 }
 
-// leave is RoundTrip through the other RoundTripper.
-func (t *Transport) leave(req *http.Request) (*http.Response, error) {
+// roundTripFallback is RoundTrip through the other RoundTripper.
+func (t *Transport) roundTripFallback(req *http.Request) (*http.Response, error) {
 	l := t.newLease(req)
 	ctx := httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{
 		GotConn: func(info httptrace.GotConnInfo) {
@@ -123,8 +123,8 @@ func (t *Transport) leave(req *http.Request) (*http.Response, error) {
 			}
 		},
 	})
-	res, err := t.others.RoundTrip(withoutReplay(req.WithContext(ctx)))
-	l.follow(res)
+	res, err := t.fallback.RoundTrip(withoutReplay(req.WithContext(ctx)))
+	l.expireAfter(res)
 	return res, err
 }
 
@@ -137,29 +137,29 @@ func (t *Transport) speaksHTTP2(c net.Conn) bool {
 	return ok && secure.ConnectionState().NegotiatedProtocol == "h2"
 }
 
-func closeContent(req *http.Request) {
+func closeBody(req *http.Request) {
 	if req.Body != nil {
 		req.Body.Close() //nolint:errcheck // nobody has read it
 	}
 }
 
-// connection returns an idle connection if reuse allows it, or dials a new one.
-func (t *Transport) connection(req *http.Request, trace *httptrace.ClientTrace, reuse bool) (*conn, error) {
+// getConn returns an idle connection if reuse allows it, or dials a new one.
+func (t *Transport) getConn(req *http.Request, trace *httptrace.ClientTrace, reuse bool) (*conn, error) {
 	ctx := req.Context()
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	addr := address(req.URL)
+	addr := dialAddress(req.URL)
 	if trace != nil && trace.GetConn != nil {
 		trace.GetConn(addr)
 	}
-	kept := &t.idle
+	pool := &t.idleHTTP
 	if req.URL.Scheme == "https" {
-		kept = &t.secure
+		pool = &t.idleHTTPS
 	}
 	var c *conn
 	if reuse {
-		c = kept.take(req.URL.Host)
+		c = pool.take(req.URL.Host)
 	}
 	if c != nil && avoidsIdleClose(req) && c.mayCloseUnannounced() {
 		c.close() // the new one takes its place, or the pool would grow with each such request
@@ -174,9 +174,9 @@ func (t *Transport) connection(req *http.Request, trace *httptrace.ClientTrace, 
 			return nil, err
 		}
 		c = newConn(t, req.URL.Host, nc)
-		c.idle = kept
-		if kept == &t.secure {
-			if err := c.secure(ctx, addr, trace); err != nil {
+		c.pool = pool
+		if pool == &t.idleHTTPS {
+			if err := c.startTLS(ctx, addr, trace); err != nil {
 				nc.Close() //nolint:errcheck // nothing was sent
 				return nil, err
 			}

@@ -14,7 +14,7 @@ func TestOldConnectionsAreNotTaken(t *testing.T) {
 	}
 	defer l.Close() //nolint:errcheck // the test ends
 
-	i := &idle{most: 1, limit: time.Hour, conns: map[string][]*conn{}}
+	i := &idlePool{maxPerHost: 1, timeout: time.Hour, conns: map[string][]*conn{}}
 	for age, taken := range map[time.Duration]bool{0: true, 2 * time.Hour: false} {
 		nc, err := net.Dial("tcp", l.Addr().String())
 		if err != nil {
@@ -22,7 +22,7 @@ func TestOldConnectionsAreNotTaken(t *testing.T) {
 		}
 		c := newConn(nil, "host", nc)
 		i.put(c)
-		c.since = c.since.Add(-age)
+		c.idleSince = c.idleSince.Add(-age)
 		if got := i.take("host"); (got == c) != taken {
 			t.Errorf("idle for %v: taken %t", age, !taken)
 		}

@@ -49,7 +49,7 @@ type lease struct {
 // newLease returns the lease for a request. One with a body declines no connection, because net/http may consume a part
 // of the body before it notices.
 func (t *Transport) newLease(req *http.Request) *lease {
-	return &lease{all: &t.leases, wantsRecent: req.URL != nil && !hasContent(req) && avoidsIdleClose(req)}
+	return &lease{all: &t.leases, wantsRecent: req.URL != nil && !hasBody(req) && avoidsIdleClose(req)}
 }
 
 // begin records that the request has got an HTTP/1 connection, perhaps its second. It declines one by closing it:
@@ -72,8 +72,8 @@ func (l *lease) takeOver(nc net.Conn) (announced bool) {
 	l.forget()
 	l.all.mu.Lock()
 	defer l.all.mu.Unlock()
-	if before := l.all.last[nc]; before != nil && before.timer != nil {
-		before.timer.Stop()
+	if previous := l.all.last[nc]; previous != nil && previous.timer != nil {
+		previous.timer.Stop()
 		announced = true
 	}
 	l.conn = nc
@@ -92,8 +92,8 @@ func (l *lease) forget() bool {
 	return isLast
 }
 
-// follow has the connection closed when it has been idle for too long after a response, which may be nil.
-func (l *lease) follow(res *http.Response) {
+// expireAfter has the connection closed when it has been idle for too long after a response, which may be nil.
+func (l *lease) expireAfter(res *http.Response) {
 	var limit time.Duration
 	if res != nil && res.ProtoMajor == 1 && res.StatusCode != http.StatusSwitchingProtocols {
 		limit = idleLimit(res.Header)

@@ -9,9 +9,9 @@ import (
 	"golang.org/x/net/http/httpguts"
 )
 
-// ordinary reports whether this transport sends a request itself, instead of passing it to net/http. Invalid requests
+// isOrdinary reports whether this transport sends a request itself, instead of passing it to net/http. Invalid requests
 // are passed on too, so that the caller gets the usual errors of net/http.
-func (t *Transport) ordinary(req *http.Request) bool {
+func (t *Transport) isOrdinary(req *http.Request) bool {
 	switch req.Method {
 	case http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete,
 		http.MethodOptions:
@@ -26,7 +26,7 @@ func (t *Transport) ordinary(req *http.Request) bool {
 	if !framedByLength {
 		return false
 	}
-	if !plain(req.Header) || (!t.settings.DisableCompression && asksGzip(req)) {
+	if !isPlainHeader(req.Header) || (!t.settings.DisableCompression && wouldRequestGzip(req)) {
 		return false
 	}
 	if needsUpload(req) && !hasSimpleHeader(req, u.RequestURI(), httptrace.ContextClientTrace(req.Context())) {
@@ -35,27 +35,27 @@ func (t *Transport) ordinary(req *http.Request) bool {
 	if t.settings.Proxy == nil {
 		return true
 	}
-	by, err := t.settings.Proxy(req)
-	return by == nil && err == nil
+	proxyURL, err := t.settings.Proxy(req)
+	return proxyURL == nil && err == nil
 }
 
 // canDial reports whether the transport supports the scheme of u, and can use its host without converting it.
 func (t *Transport) canDial(u *url.URL) bool {
-	knownScheme := u != nil && (u.Scheme == "http" || t.secures(u))
-	return knownScheme && u.Host != "" && ascii(u.Host)
+	knownScheme := u != nil && (u.Scheme == "http" || t.handlesTLS(u))
+	return knownScheme && u.Host != "" && isASCII(u.Host)
 }
 
-// secures tells whether a URL is one of https that the transport does not leave to others.
-func (t *Transport) secures(u *url.URL) bool {
+// handlesTLS tells whether a URL is one of https that the transport does not leave to others.
+func (t *Transport) handlesTLS(u *url.URL) bool {
 	if t.tls == nil || u.Scheme != "https" {
 		return false
 	}
-	_, other := t.http2.Load(u.Host)
-	return !other
+	_, usesHTTP2 := t.http2Hosts.Load(u.Host)
+	return !usesHTTP2
 }
 
-// plain reports whether a header is valid, and has no field that changes how the connection is used.
-func plain(h http.Header) bool {
+// isPlainHeader reports whether a header is valid, and has no field that changes how the connection is used.
+func isPlainHeader(h http.Header) bool {
 	for name, values := range h {
 		if name == "Connection" || name == "Upgrade" || name == "Expect" || !httpguts.ValidHeaderFieldName(name) {
 			return false
@@ -69,14 +69,14 @@ func plain(h http.Header) bool {
 	return true
 }
 
-// asksGzip tells whether net/http would ask for an answer in gzip by itself, and decode it.
-func asksGzip(req *http.Request) bool {
+// wouldRequestGzip tells whether net/http would ask for an answer in gzip by itself, and decode it.
+func wouldRequestGzip(req *http.Request) bool {
 	return req.Header.Get("Accept-Encoding") == "" && req.Header.Get("Range") == "" && req.Method != http.MethodHead
 }
 
 // hasKnownLength reports whether a request states the length of its body.
 func hasKnownLength(req *http.Request) bool {
-	if hasContent(req) {
+	if hasBody(req) {
 		return req.ContentLength > 0
 	}
 	return req.ContentLength == 0
@@ -88,12 +88,12 @@ const SmallBody = 4 << 10
 
 // needsUpload reports whether sending a request could block on its body or on the upstream.
 func needsUpload(req *http.Request) bool {
-	return hasContent(req) && (req.GetBody == nil || req.ContentLength > SmallBody)
+	return hasBody(req) && (req.GetBody == nil || req.ContentLength > SmallBody)
 }
 
-func hasContent(req *http.Request) bool { return req.Body != nil && req.Body != http.NoBody }
+func hasBody(req *http.Request) bool { return req.Body != nil && req.Body != http.NoBody }
 
-func ascii(s string) bool {
+func isASCII(s string) bool {
 	for i := range len(s) {
 		if s[i] >= 0x80 {
 			return false
@@ -102,8 +102,8 @@ func ascii(s string) bool {
 	return true
 }
 
-// address is where a URL leads.
-func address(u *url.URL) string {
+// dialAddress is where a URL leads.
+func dialAddress(u *url.URL) string {
 	switch {
 	case u.Port() != "":
 		return u.Host

@@ -19,18 +19,18 @@ type field struct {
 	values []string
 }
 
-// rememberedSize is the largest header, in bytes, whose field names a connection keeps for its next request. Without a
-// limit, a client could make each of many connections hold a megabyte of them.
-const rememberedSize = 4 << 10
+// maxRememberedHeader is the largest header, in bytes, whose field names a connection keeps for its next request.
+// Without a limit, a client could make each of many connections hold a megabyte of them.
+const maxRememberedHeader = 4 << 10
 
-// sorted returns the fields of a header, sorted by name. Successive requests on a connection often have the same names,
-// in which case it reuses the previous order.
-func (c *conn) sorted(h http.Header) []field {
-	same := len(c.fields) == len(h)
-	for i := 0; same && i < len(c.fields); i++ {
-		c.fields[i].values, same = h[c.fields[i].name]
+// sortedFields returns the fields of a header, sorted by name. Successive requests on a connection often have the same
+// names, in which case it reuses the previous order.
+func (c *conn) sortedFields(h http.Header) []field {
+	sameNames := len(c.fields) == len(h)
+	for i := 0; sameNames && i < len(c.fields); i++ {
+		c.fields[i].values, sameNames = h[c.fields[i].name]
 	}
-	if same {
+	if sameNames {
 		return c.fields
 	}
 	c.fields = c.fields[:0]
@@ -41,10 +41,10 @@ func (c *conn) sorted(h http.Header) []field {
 	return c.fields
 }
 
-// write writes a request with a small body or none.
-func (c *conn) write(buf *bytes.Buffer, req *http.Request, trace *httptrace.ClientTrace) error {
+// writeRequest writes a request with a small body or none.
+func (c *conn) writeRequest(buf *bytes.Buffer, req *http.Request, trace *httptrace.ClientTrace) error {
 	target := req.URL.RequestURI()
-	if req.Method != http.MethodGet || hasContent(req) || !hasSimpleHeader(req, target, trace) {
+	if req.Method != http.MethodGet || hasBody(req) || !hasSimpleHeader(req, target, trace) {
 		return req.Write(buf)
 	}
 	buf.Write(c.appendHeader(buf.AvailableBuffer(), req, target))
@@ -55,8 +55,8 @@ func (c *conn) write(buf *bytes.Buffer, req *http.Request, trace *httptrace.Clie
 // rejected, and no trace observes it.
 func hasSimpleHeader(req *http.Request, target string, trace *httptrace.ClientTrace) bool {
 	host := cmp.Or(req.Host, req.URL.Host)
-	verbatimHost := graphic(host) && !strings.Contains(host, "%") && httpguts.ValidHostHeader(host)
-	return !tracesFields(trace) && verbatimHost && graphic(target)
+	verbatimHost := isVisibleASCII(host) && !strings.Contains(host, "%") && httpguts.ValidHostHeader(host)
+	return !tracesFields(trace) && verbatimHost && isVisibleASCII(target)
 }
 
 // appendHeader appends the bytes that [http.Request.Write] writes for the header of a GET, or of a request with a body.
@@ -68,32 +68,32 @@ func (c *conn) appendHeader(b []byte, req *http.Request, target string) []byte {
 			agent = values[0]
 		}
 	}
-	b = line(append(b, req.Method...), " ", target, " HTTP/1.1")
-	b = line(b, "Host", ": ", cmp.Or(req.Host, req.URL.Host))
+	b = appendLine(append(b, req.Method...), " ", target, " HTTP/1.1")
+	b = appendLine(b, "Host", ": ", cmp.Or(req.Host, req.URL.Host))
 	if agent != "" {
-		b = line(b, "User-Agent", ": ", textproto.TrimString(agent))
+		b = appendLine(b, "User-Agent", ": ", textproto.TrimString(agent))
 	}
 	if req.ContentLength > 0 {
 		b = append(strconv.AppendInt(append(b, "Content-Length: "...), req.ContentLength, 10), "\r\n"...)
 	}
-	for i, f := range c.sorted(req.Header) {
+	for i, f := range c.sortedFields(req.Header) {
 		switch f.name {
 		case "Host", "User-Agent", "Content-Length", "Transfer-Encoding", "Trailer":
 		default:
 			for _, v := range f.values {
-				b = line(b, f.name, ": ", textproto.TrimString(v))
+				b = appendLine(b, f.name, ": ", textproto.TrimString(v))
 			}
 		}
 		c.fields[i].values = nil // others may be done with the request before the connection is used again
 	}
-	if len(b) > rememberedSize {
+	if len(b) > maxRememberedHeader {
 		c.fields = nil
 	}
 	return append(b, "\r\n"...)
 }
 
-// line appends a, b, c and a line break.
-func line(to []byte, a, b, c string) []byte {
+// appendLine appends a, b, c and a line break.
+func appendLine(to []byte, a, b, c string) []byte {
 	to = append(to, a...)
 	to = append(to, b...)
 	to = append(to, c...)
@@ -105,8 +105,8 @@ func tracesFields(t *httptrace.ClientTrace) bool {
 	return t != nil && (t.WroteHeaderField != nil || t.WroteHeaders != nil || t.WroteRequest != nil)
 }
 
-// graphic reports whether a string has only visible ASCII characters.
-func graphic(s string) bool {
+// isVisibleASCII reports whether a string has only visible ASCII characters.
+func isVisibleASCII(s string) bool {
 	for i := range len(s) {
 		if s[i] <= ' ' || s[i] >= 0x7f {
 			return false

@@ -22,7 +22,7 @@ func TestFieldsKept(t *testing.T) {
 			req.Header[fmt.Sprintf("X%0*d", tt.length, i)] = []string{""}
 		}
 		c := new(conn)
-		if err := c.write(new(bytes.Buffer), req, nil); err != nil {
+		if err := c.writeRequest(new(bytes.Buffer), req, nil); err != nil {
 			t.Fatal(err)
 		}
 		if (c.fields != nil) != tt.kept {

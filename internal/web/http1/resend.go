@@ -17,7 +17,7 @@ type lostError struct {
 // This is stricter than [http.Transport], which also resends requests with a GetBody or an Idempotency-Key. A proxy
 // cannot know whether the upstream honors that header, and must not retry a non-idempotent request (RFC 9110, 9.2.2).
 func (l lostError) resendable(req *http.Request) bool {
-	return !hasContent(req) && (l.unsent || isSafe(req.Method))
+	return !hasBody(req) && (l.unsent || isSafe(req.Method))
 }
 
 // safeIdle is how long an upstream is trusted to keep an idle connection open if it announces no limit. Short defaults,

@@ -60,7 +60,7 @@ func (u *upload) end(bodyErr, writeErr error) {
 		u.err = bodyErr
 		u.conn.close()
 	case writeErr != nil:
-		u.err = broken(writeErr)
+		u.err = wrapBroken(writeErr)
 		// An upstream may have responded before it closed the connection. Reading finds that response, or fails.
 		if !errors.Is(writeErr, syscall.EPIPE) && !errors.Is(writeErr, syscall.ECONNRESET) {
 			u.conn.close()
@@ -160,7 +160,7 @@ func (g *gatherer) copy(body io.Reader, length int64) (err error) {
 		case err != io.EOF: //nolint:errorlint // readers return it unwrapped
 			return err
 		case total != length:
-			return broken(fmt.Errorf("http: ContentLength=%d with Body length %d", length, total))
+			return wrapBroken(fmt.Errorf("http: ContentLength=%d with Body length %d", length, total))
 		default:
 			return nil
 		}
