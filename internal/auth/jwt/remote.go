@@ -138,7 +138,8 @@ func (s *Remote) findCached(id, algorithm string, accept func(key any) bool) (fo
 		if !idMatches || !algorithmMatches {
 			continue
 		}
-		if verifiesSignatures := key.Use != "enc" && key.IsPublic(); verifiesSignatures && accept(key.Key) {
+		verifiesSignatures := key.Use != "enc" && key.IsPublic()
+		if verifiesSignatures && accept(key.Key) {
 			found = key.Key
 			break
 		}
@@ -175,7 +176,8 @@ func (s *Remote) refresh(ctx context.Context, hasKey bool) {
 	s.attemptedAt = time.Now()
 	s.lastErr = err
 	if err == nil {
-		s.keys, s.fetchedAt = keys, s.attemptedAt
+		s.keys = keys
+		s.fetchedAt = s.attemptedAt
 	}
 }
 
@@ -186,9 +188,8 @@ func (s *Remote) fetch(ctx context.Context) ([]publishedKey, error) {
 			Issuer string `json:"issuer"`
 			JWKS   string `json:"jwks_uri"`
 		}
-		if err := s.getJSON(
-			ctx, strings.TrimSuffix(s.issuer, "/")+"/.well-known/openid-configuration", &discovery,
-		); err != nil {
+		discoveryURL := strings.TrimSuffix(s.issuer, "/") + "/.well-known/openid-configuration"
+		if err := s.getJSON(ctx, discoveryURL, &discovery); err != nil {
 			return nil, err
 		}
 		if err := CheckDiscoveredIssuer(discovery.Issuer, s.issuer); err != nil {
@@ -211,7 +212,7 @@ func (s *Remote) fetch(ctx context.Context) ([]publishedKey, error) {
 		if json.Unmarshal(data, &key) == nil { // skip unsupported key types
 			var extra struct{ Issuer string }
 			_ = json.Unmarshal(data, &extra) // a nonstandard member may have any type
-			keys = append(keys, publishedKey{key, extra.Issuer})
+			keys = append(keys, publishedKey{JSONWebKey: key, issuer: extra.Issuer})
 		}
 	}
 	if len(keys) == 0 {

@@ -98,13 +98,20 @@ func (t *Transport) sendFallback(req *http.Request, a *Attempt) (*http.Response,
 	}
 	ctx, cancel := context.WithCancelCause(req.Context()) // the context of the request releases it
 	d := &delegation{
-		body: a.Body, cancel: cancel, replays: isSafe(req.Method) || hasIdempotencyKey(req),
-		transport: t, timeout: t.ReadTimeout, lease: t.newLease(req),
+		body:      a.Body,
+		cancel:    cancel,
+		replays:   isSafe(req.Method) || hasIdempotencyKey(req),
+		transport: t,
+		timeout:   t.ReadTimeout,
+		lease:     t.newLease(req),
 	}
 	out := req.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GetConn: d.getConn, GotConn: d.gotConn, WroteHeaders: d.wroteHeaders, GotFirstResponseByte: d.gotByte,
-		Got1xxResponse: a.Interim,
-		WroteRequest:   func(info httptrace.WroteRequestInfo) { d.wroteRequest(ctx, info.Err) },
+		GetConn:              d.getConn,
+		GotConn:              d.gotConn,
+		WroteHeaders:         d.wroteHeaders,
+		GotFirstResponseByte: d.gotByte,
+		Got1xxResponse:       a.Interim,
+		WroteRequest:         func(info httptrace.WroteRequestInfo) { d.wroteRequest(ctx, info.Err) },
 	}))
 	out.Header = req.Header.Clone() // a goroutine of net/http may still read it after RoundTrip has returned
 	if a.Body != nil {
@@ -120,8 +127,8 @@ func (t *Transport) sendFallback(req *http.Request, a *Attempt) (*http.Response,
 	switch {
 	case err == nil:
 		a.Stage = Sent
-		if res.ContentLength > 0 &&
-			(res.StatusCode == http.StatusNotModified || res.StatusCode == http.StatusNoContent) {
+		bodyless := res.StatusCode == http.StatusNotModified || res.StatusCode == http.StatusNoContent
+		if res.ContentLength > 0 && bodyless {
 			res.Body.Close() //nolint:errcheck // there is none, which HTTP/2 would report as truncated
 			res.Body = http.NoBody
 			res.ContentLength = 0

@@ -56,7 +56,9 @@ func (c *conn) startTLS(ctx context.Context, addr string, trace *httptrace.Clien
 		nc.Close() //nolint:errcheck // nothing was sent
 		return errHTTP2
 	}
-	c.nc, c.tls, c.state = nc, nc, &state
+	c.nc = nc
+	c.tls = nc
+	c.state = &state
 	return nil
 }
 
@@ -111,7 +113,8 @@ func (c *conn) roundTrip(req *http.Request, trace *httptrace.ClientTrace) (*http
 		}
 		return nil, err
 	}
-	res.TLS, c.idleLimit = c.state, idleLimit(res.Header)
+	res.TLS = c.state
+	c.idleLimit = idleLimit(res.Header)
 	body.keepAlive = !res.Close && res.StatusCode > 199
 	body.unknownLength = res.ContentLength < 0
 	if switchesProtocol(res) {

@@ -55,7 +55,8 @@ func New(settings *http.Transport, fallback http.RoundTripper) *Transport {
 		t.tls = tlsConfig(settings)
 	}
 	for _, pool := range []*idlePool{&t.idleHTTP, &t.idleHTTPS} {
-		pool.timeout, pool.conns = settings.IdleConnTimeout, map[string][]*conn{}
+		pool.timeout = settings.IdleConnTimeout
+		pool.conns = map[string][]*conn{}
 		pool.maxPerHost = cmp.Or(settings.MaxIdleConnsPerHost, http.DefaultMaxIdleConnsPerHost)
 	}
 	t.readers.New = func() any { return bufio.NewReaderSize(nil, sizeOr(settings.ReadBufferSize, 4<<10)) }

@@ -71,7 +71,8 @@ func (p *idlePool) scheduleSweep(c *conn, now time.Time) {
 	}
 	switch due := now.Add(delay); {
 	case p.timer == nil:
-		p.due, p.timer = due, time.AfterFunc(delay, p.sweep)
+		p.due = due
+		p.timer = time.AfterFunc(delay, p.sweep)
 	case due.Before(p.due) && p.timer.Stop():
 		p.due = due
 		p.timer.Reset(delay)

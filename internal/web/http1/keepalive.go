@@ -104,7 +104,7 @@ func (l *lease) expireAfter(res *http.Response) {
 	case res.Body == http.NoBody:
 		l.expireIn(limit)
 	default:
-		res.Body = &leasedBody{res.Body, l, limit}
+		res.Body = &leasedBody{ReadCloser: res.Body, lease: l, limit: limit}
 	}
 }
 

@@ -68,13 +68,16 @@ func (c *conn) appendHeader(b []byte, req *http.Request, target string) []byte {
 			agent = values[0]
 		}
 	}
-	b = appendLine(append(b, req.Method...), " ", target, " HTTP/1.1")
+	b = append(b, req.Method...)
+	b = appendLine(b, " ", target, " HTTP/1.1")
 	b = appendLine(b, "Host", ": ", cmp.Or(req.Host, req.URL.Host))
 	if agent != "" {
 		b = appendLine(b, "User-Agent", ": ", textproto.TrimString(agent))
 	}
 	if req.ContentLength > 0 {
-		b = append(strconv.AppendInt(append(b, "Content-Length: "...), req.ContentLength, 10), "\r\n"...)
+		b = append(b, "Content-Length: "...)
+		b = strconv.AppendInt(b, req.ContentLength, 10)
+		b = append(b, "\r\n"...)
 	}
 	for i, f := range c.sortedFields(req.Header) {
 		switch f.name {
