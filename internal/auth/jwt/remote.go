@@ -38,12 +38,13 @@ type Remote struct {
 	name   string
 	client *http.Client
 
-	fetching    sync.Mutex // held during a fetch
+	fetching sync.Mutex // held during a fetch
+
 	mu          sync.Mutex
 	keys        []publishedKey
 	fetchedAt   time.Time // of the last successful fetch
 	attemptedAt time.Time // of the last fetch
-	lastErr     error     // of that attempt
+	lastErr     error     // of the last fetch
 }
 
 // publishedKey is a member of a key set.
@@ -90,6 +91,7 @@ func (s *Remote) find(ctx context.Context, id, algorithm string, accept func(key
 		}
 		return found, nil
 	}
+
 	switch {
 	case found != nil && time.Since(fetchedAt) < keysTTL:
 		return found, nil
@@ -101,12 +103,15 @@ func (s *Remote) find(ctx context.Context, id, algorithm string, accept func(key
 		s.fetching.Lock()
 	}
 	defer s.fetching.Unlock()
+
 	s.refresh(ctx, found != nil)
+
 	s.mu.Lock()
 	renewed := !s.fetchedAt.Equal(fetchedAt)
 	hasNoKeys := s.keys == nil
 	lastErr := s.lastErr
 	s.mu.Unlock()
+
 	switch {
 	case hasNoKeys:
 		return nil, fmt.Errorf("the keys of the issuer cannot be read: %w", lastErr)
@@ -126,12 +131,14 @@ func (s *Remote) Problem() error {
 	return s.lastErr
 }
 
-// findCached returns the matching cached key, which need not have an ID, and the time of the last successful fetch.
+// findCached returns the cached key that matches a token's header and that accept returns true for, or nil. A key need
+// not have an ID. It also returns the time of the last successful fetch.
 func (s *Remote) findCached(id, algorithm string, accept func(key any) bool) (found any, fetchedAt time.Time) {
 	s.mu.Lock()
 	keys := s.keys
 	fetchedAt = s.fetchedAt
 	s.mu.Unlock()
+
 	for _, key := range keys {
 		idMatches := id == "" || key.KeyID == "" || key.KeyID == id
 		algorithmMatches := key.Algorithm == "" || key.Algorithm == algorithm
@@ -162,7 +169,8 @@ func (s *Remote) signsForTenant(token *verifiedToken) bool {
 	})
 }
 
-// refresh fetches the keys unless that was attempted recently. The caller holds fetching.
+// refresh fetches the keys, unless that was attempted recently, or the caller has found its key and another request has
+// renewed the set since. The caller holds s.fetching.
 func (s *Remote) refresh(ctx context.Context, hasKey bool) {
 	s.mu.Lock()
 	if time.Since(s.attemptedAt) < RetryInterval || (hasKey && time.Since(s.fetchedAt) < keysTTL) {
@@ -170,7 +178,9 @@ func (s *Remote) refresh(ctx context.Context, hasKey bool) {
 		return
 	}
 	s.mu.Unlock()
+
 	keys, err := s.fetch(context.WithoutCancel(ctx)) // other requests wait for the result
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.attemptedAt = time.Now()
@@ -181,6 +191,7 @@ func (s *Remote) refresh(ctx context.Context, hasKey bool) {
 	}
 }
 
+// fetch downloads the key set, after finding its URL by discovery if necessary.
 func (s *Remote) fetch(ctx context.Context) ([]publishedKey, error) {
 	address := s.url
 	if address == "" {
@@ -200,12 +211,14 @@ func (s *Remote) fetch(ctx context.Context) ([]publishedKey, error) {
 			return nil, errors.New("the discovery document has no jwks_uri")
 		}
 	}
+
 	var raw struct {
 		Keys []json.RawMessage `json:"keys"`
 	}
 	if err := s.getJSON(ctx, address, &raw); err != nil {
 		return nil, err
 	}
+
 	keys := []publishedKey{}
 	for _, data := range raw.Keys {
 		var key jose.JSONWebKey
@@ -215,6 +228,7 @@ func (s *Remote) fetch(ctx context.Context) ([]publishedKey, error) {
 			keys = append(keys, publishedKey{JSONWebKey: key, issuer: extra.Issuer})
 		}
 	}
+
 	if len(keys) == 0 {
 		return nil, errors.New(redactURL(address) + " has no keys")
 	}
@@ -227,16 +241,19 @@ func (s *Remote) getJSON(ctx context.Context, address string, to any) error {
 	if err != nil {
 		return redactError(err)
 	}
-	// Kubernetes offers its keys only as the latter
+
+	// Kubernetes offers its keys only as application/jwk-set+json.
 	r.Header.Set("Accept", "application/json, application/jwk-set+json")
 	res, err := s.client.Do(r)
 	if err != nil {
 		return redactError(err)
 	}
 	defer res.Body.Close() //nolint:errcheck // it was read
+
 	if res.StatusCode != http.StatusOK {
 		return fmt.Errorf("%s responded with %s", redactURL(address), res.Status)
 	}
+
 	data, err := io.ReadAll(res.Body)
 	if err != nil {
 		return err

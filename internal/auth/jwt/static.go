@@ -14,7 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/text/pemfile"
 )
 
-// publicKeyAlgorithms are the algorithms that need no shared secret.
+// publicKeyAlgorithms are the algorithms that need no shared secret. The first six are those for RSA.
 var publicKeyAlgorithms = []jose.SignatureAlgorithm{
 	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512,
 	jose.EdDSA,
@@ -23,7 +23,7 @@ var publicKeyAlgorithms = []jose.SignatureAlgorithm{
 // MinSecret is how long a secret must be for HS256, in bytes: RFC 7518, 3.2.
 const MinSecret = 32
 
-// sharedSecret is shared with the issuer.
+// sharedSecret is an HMAC key that is shared with the issuer.
 type sharedSecret []byte
 
 // Secret returns an HMAC key. It rejects PEM, because a public key is no secret.
@@ -37,7 +37,7 @@ func Secret(text []byte) (Keys, error) {
 	return sharedSecret(text), nil
 }
 
-// Algorithms implements [Keys]: longer ones need longer secrets.
+// Algorithms implements [Keys]. A secret must be at least as long as the hash of an algorithm.
 func (s sharedSecret) Algorithms() []jose.SignatureAlgorithm {
 	switch {
 	case len(s) >= 64:
@@ -52,7 +52,7 @@ func (s sharedSecret) find(_ context.Context, _, _ string, accept func(any) bool
 	return keyIfAccepted([]byte(s), accept), nil
 }
 
-// keyIfAccepted returns key if it fits, else nil.
+// keyIfAccepted returns key if accept returns true for it, and otherwise nil.
 func keyIfAccepted(key any, accept func(any) bool) any {
 	if accept(key) {
 		return key
@@ -76,7 +76,7 @@ func Public(text string) (Keys, error) {
 func (p publicKey) Algorithms() []jose.SignatureAlgorithm {
 	switch key := p.key.(type) {
 	case *rsa.PublicKey:
-		return publicKeyAlgorithms[:6]
+		return publicKeyAlgorithms[:6] // RS* and PS*
 	case *ecdsa.PublicKey:
 		return []jose.SignatureAlgorithm{curveAlgorithm(key)}
 	}
@@ -104,6 +104,7 @@ func Private(text string) (key any, _ []jose.SignatureAlgorithm, _ error) {
 	if err != nil {
 		return nil, nil, err
 	}
+
 	for _, block := range blocks {
 		key, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 		if err != nil {
@@ -115,9 +116,10 @@ func Private(text string) (key any, _ []jose.SignatureAlgorithm, _ error) {
 		if err != nil {
 			continue
 		}
+
 		switch key := key.(type) {
 		case *rsa.PrivateKey:
-			return key, publicKeyAlgorithms[:6], nil
+			return key, publicKeyAlgorithms[:6], nil // RS* and PS*
 		case *ecdsa.PrivateKey:
 			return key, []jose.SignatureAlgorithm{curveAlgorithm(&key.PublicKey)}, nil
 		case ed25519.PrivateKey:

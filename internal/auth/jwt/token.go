@@ -35,12 +35,13 @@ type Rules struct {
 	Cache *Cache
 }
 
-// Keys are those of an issuer. A public key never serves as a secret: what Algorithms has follows from the kind
-// of the keys, never from a token.
+// Keys are the signing keys of an issuer. The allowed algorithms follow from the kind of the keys, and never from a
+// token, so a public key cannot be misused as an HMAC secret.
 type Keys interface {
-	// Algorithms are those that the keys can be for.
+	// Algorithms returns the algorithms that the keys can be used with.
 	Algorithms() []jose.SignatureAlgorithm
-	// find returns the candidate key for which fits is true, or nil. An error means that the keys are unavailable.
+	// find returns the first key for id and algorithm that accept returns true for, or nil. An error means that the
+	// keys are unavailable.
 	find(ctx context.Context, id, algorithm string, accept func(key any) bool) (any, error)
 }
 
@@ -65,6 +66,7 @@ func (r *Rules) Verify(ctx context.Context, text string) (map[string]any, error)
 			return nil, err
 		}
 	}
+
 	if err := r.validate(token); err != nil {
 		return nil, err
 	}
@@ -74,11 +76,13 @@ func (r *Rules) Verify(ctx context.Context, text string) (map[string]any, error)
 	return token.claims, nil
 }
 
+// verifySignature parses a token and checks its issuer and signature, but not its times or audience.
 func (r *Rules) verifySignature(ctx context.Context, text string) (*verifiedToken, error) {
 	algorithms := r.Algorithms
 	if algorithms == nil {
 		algorithms = r.Keys.Algorithms()
 	}
+
 	jws, err := jose.ParseSignedCompact(text, algorithms)
 	if _, wrongAlgorithm := errors.AsType[*jose.ErrUnexpectedSignatureAlgorithm](err); err != nil && !wrongAlgorithm {
 		return nil, invalid("it is not a signed JSON Web Token")
@@ -86,14 +90,17 @@ func (r *Rules) verifySignature(ctx context.Context, text string) (*verifiedToke
 	if err != nil {
 		return nil, invalid("it is not a token signed with %s", Names(algorithms))
 	}
+
 	token := &verifiedToken{keyID: jws.Signatures[0].Header.KeyID, algorithm: jws.Signatures[0].Header.Algorithm}
 	if token.claims, err = decodeClaims(jws.UnsafePayloadWithoutVerification()); err != nil {
 		return nil, err
 	}
+
 	// A token of another issuer must neither trigger nor wait for a key fetch.
 	if err := CheckIssuer(token.claims, r.Issuer, r.Tenants); err != nil {
 		return nil, err
 	}
+
 	token.key, err = r.Keys.find(ctx, token.keyID, token.algorithm, func(key any) bool {
 		_, err := jws.Verify(key)
 		return err == nil
@@ -104,6 +111,7 @@ func (r *Rules) verifySignature(ctx context.Context, text string) (*verifiedToke
 	if token.key == nil {
 		return nil, ErrSignature
 	}
+
 	if token.registered, err = registeredClaims(token.claims); err != nil {
 		return nil, err
 	}
@@ -119,10 +127,12 @@ func (r *Rules) validate(token *verifiedToken) error {
 	if remote, ok := r.Keys.(*Remote); ok && len(r.Tenants) > 0 && !remote.signsForTenant(token) {
 		return invalid("the signing key belongs to another tenant")
 	}
+
 	claims := &token.registered
 	if claims.Expiry == nil {
 		return invalid("the token has no expiry")
 	}
+
 	expected := jwt.Expected{AnyAudience: jwt.Audience(r.Audience)}
 	err := claims.ValidateWithLeeway(expected.WithTime(clock.Now()), r.Leeway)
 	switch {

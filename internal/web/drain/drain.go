@@ -11,14 +11,17 @@ import (
 // graceAfterCancel is how long a handler may still read and write after its request was canceled.
 const graceAfterCancel = time.Second
 
-// Limit returns a copy of r that is canceled after closing is done: it then calls due every interval, until that
-// returns true. Blocked reads and writes fail too. The handler must call release before it returns.
+// Limit returns a copy of r that is canceled when the server shuts down. Once closing is done, it calls due every
+// interval, and cancels the request when that returns true. Blocked reads and writes then fail too. The handler must
+// call release before it returns.
 func Limit(
 	closing context.Context, w http.ResponseWriter, r *http.Request, interval time.Duration, due func() bool,
 ) (limited *http.Request, release func()) {
 	ctx, cancel := context.WithCancel(r.Context())
 	released := make(chan struct{})
 	ended := make(chan struct{})
+
+	// wait sleeps for d, and returns false if the handler has called release in the meantime.
 	wait := func(d time.Duration) bool {
 		select {
 		case <-released:
@@ -27,6 +30,7 @@ func Limit(
 			return true
 		}
 	}
+
 	stop := context.AfterFunc(closing, func() {
 		defer close(ended)
 		for wait(interval) {
@@ -39,6 +43,7 @@ func Limit(
 			}
 		}
 	})
+
 	return r.WithContext(ctx), func() {
 		cancel()
 		close(released)

@@ -12,19 +12,19 @@ import (
 	"golang.org/x/net/http/httpguts"
 )
 
-// responseBody is the body of an answer. When it was read to its end, another request may use the connection.
+// responseBody is the body of a response. Once it has been read to its end, another request may use the connection.
 type responseBody struct {
 	conn          *conn
 	reader        *bufio.Reader
 	content       io.Reader
 	ctx           context.Context //nolint:containedctx // of the request
-	stopCancel    func() bool     // ends waiting for a cancelled request
-	keepAlive     bool            // the connection, afterwards
-	unknownLength bool            // how long it is
-	upload        *upload         // nil if the request was sent in one write
+	stopCancel    func() bool     // stops the request's context from closing the connection
+	keepAlive     bool            // the response allows reusing the connection
+	unknownLength bool
+	upload        *upload // nil if the request was sent in one write
 
 	mu  sync.Mutex
-	err error // how it has ended
+	err error // how the body has ended, or nil
 }
 
 var errClosed = errors.New("http: read on closed response body")
@@ -37,6 +37,7 @@ func (b *responseBody) Read(p []byte) (int, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	n, err := b.content.Read(p)
 	if err != nil {
 		err = b.finish(err)
@@ -47,29 +48,30 @@ func (b *responseBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// yieldToFlusher lets other goroutines run, as net/http does at the end of an answer. If the length is not known,
-// reverse proxies send the header from a timer that is due when they begin to read. Did the content come first, a
-// server would guess its type: clients would get a Content-Type that they do not get otherwise.
+// yieldToFlusher lets other goroutines run, as net/http does at the end of a response. If the length is unknown,
+// reverse proxies flush the header from a timer that is due when they begin to read. If the body were written first,
+// the server would sniff its type, and clients would get a Content-Type that they otherwise do not get.
 func yieldToFlusher() {
 	for range 2 { // the scheduler looks elsewhere first once in a while, but not twice in a row
 		runtime.Gosched()
 	}
 }
 
-// Arrived tells whether all that is left can be read without waiting.
+// Arrived reports whether the rest of the body can be read without waiting.
 func (b *responseBody) Arrived() bool {
 	content, ok := b.content.(*measured)
-	// at its end, others may use the reader
+	// At the end of the body, the reader may already belong to another request, so the length is checked first.
 	return ok && (content.left == 0 || int64(b.reader.Buffered()) >= content.left)
 }
 
-// Close implements [io.Closer]. What is left of the answer is not read.
+// Close implements [io.Closer]. It does not read the rest of the body.
 func (b *responseBody) Close() error {
 	b.finish(errClosed) //nolint:errcheck // it says that the answer is closed
 	return nil
 }
 
-// finish ends the answer, the first time that it is called, and returns how it has ended.
+// finish ends the body with err, which is [io.EOF] if it is complete, and either closes the connection or returns it to
+// the pool. Only the first call has an effect. It returns the error with which the body has ended.
 func (b *responseBody) finish(err error) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -77,6 +79,7 @@ func (b *responseBody) finish(err error) error {
 		return b.err
 	}
 	b.err = err
+
 	c := b.conn
 	stopped := b.stopCancel()
 	complete := err == io.EOF && stopped //nolint:errorlint // readers return it unwrapped
@@ -87,6 +90,7 @@ func (b *responseBody) finish(err error) error {
 		}
 		return b.err
 	}
+
 	b.reader.Reset(nil)
 	c.t.readers.Put(b.reader)
 	c.used = true
@@ -104,14 +108,14 @@ func (b *responseBody) leavesReusable(c *conn) bool {
 	return !strayBytes && (b.upload == nil || b.upload.succeeded())
 }
 
-// switchesProtocol tells whether the upstream goes on in another protocol. Nobody has asked for it, but it is up to the
-// caller to refuse that.
+// switchesProtocol reports whether the upstream continues in another protocol. This transport never asks for that, but
+// it is up to the caller to reject it.
 func switchesProtocol(res *http.Response) bool {
 	return res.StatusCode == http.StatusSwitchingProtocols && res.Header.Get("Upgrade") != "" &&
 		httpguts.HeaderValuesContainsToken(res.Header["Connection"], "Upgrade")
 }
 
-// upgradedBody is what the upstream says in another protocol, and takes what is said to it.
+// upgradedBody is the body of a 101 response. It reads from and writes to the upstream in the new protocol.
 type upgradedBody struct{ *responseBody }
 
 // Write implements [io.Writer].

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// Attempt holds the options of one call of [Transport.Send], and what that has found out.
+// Attempt holds the options of one call of [Transport.Send], and receives details about its result.
 type Attempt struct {
 	// Fresh avoids idle connections.
 	Fresh bool
@@ -58,6 +58,8 @@ func (t *Transport) Send(req *http.Request, a *Attempt) (*http.Response, error) 
 	if !t.enabled || !t.isOrdinary(req) {
 		return t.sendFallback(req, a)
 	}
+
+	// The loop runs again only if a reused connection was lost before anything was written to it.
 	for reuse := !a.Fresh; ; reuse = false {
 		a.Stage = Connecting
 		c, err := t.getConn(req, nil, reuse)
@@ -69,6 +71,7 @@ func (t *Transport) Send(req *http.Request, a *Attempt) (*http.Response, error) 
 			closeBody(req)
 			return nil, err
 		}
+
 		a.Stage = Sent
 		a.Conn = c.nc
 		res, err := c.roundTrip(req, &httptrace.ClientTrace{Got1xxResponse: a.Interim})
@@ -91,11 +94,12 @@ var (
 	errRefused = errors.New("the upstream has refused the stream")
 )
 
-// sendFallback is Send through the other RoundTripper.
+// sendFallback is Send through the fallback RoundTripper.
 func (t *Transport) sendFallback(req *http.Request, a *Attempt) (*http.Response, error) {
 	if a.Fresh {
 		t.settings.CloseIdleConnections()
 	}
+
 	ctx, cancel := context.WithCancelCause(req.Context()) // the context of the request releases it
 	d := &delegation{
 		body:      a.Body,
@@ -105,6 +109,7 @@ func (t *Transport) sendFallback(req *http.Request, a *Attempt) (*http.Response,
 		timeout:   t.ReadTimeout,
 		lease:     t.newLease(req),
 	}
+
 	out := req.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn:              d.getConn,
 		GotConn:              d.gotConn,
@@ -117,12 +122,15 @@ func (t *Transport) sendFallback(req *http.Request, a *Attempt) (*http.Response,
 	if a.Body != nil {
 		out.GetBody = d.rewind
 	}
+
 	res, err := t.fallback.RoundTrip(out)
 	d.lease.expireAfter(res)
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	a.Stage = d.stage
 	a.Conn = d.conn
+
 	netErr, _ := errors.AsType[net.Error](err)
 	switch {
 	case err == nil:
@@ -156,8 +164,9 @@ func isInvalidRequest(err error) bool {
 // reusesHTTP1 reports whether the request has got an HTTP/1 connection that was used before. The caller holds mu.
 func (d *delegation) reusesHTTP1() bool { return d.stage >= Connected && d.reused && !d.http2 }
 
-// delegation follows a request through [http.Transport]. That resends some requests on one idle connection after
-// another, and a refused stream for a minute. It has no option to prevent either.
+// delegation follows a request through [http.Transport], by way of its trace callbacks, in order to stop it from
+// resending. That transport resends some requests on one idle connection after another, and retries a refused HTTP/2
+// stream for a minute. It has no option to prevent either.
 type delegation struct {
 	body      Rewinder
 	lease     *lease
@@ -171,13 +180,14 @@ type delegation struct {
 	conn       net.Conn
 	reused     bool
 	http2      bool
-	responding bool
+	responding bool  // the first byte of a response has arrived
 	declined   bool  // the lease has closed the connection, so nothing reaches the upstream
 	repeated   bool  // the request has had this connection before
 	stopped    error // why net/http was not allowed to resend the request, or nil
 }
 
-// mayResend is called before net/http sends the request, perhaps again. The caller holds mu.
+// mayResend is called before net/http sends the request, for the first time or again. If that must not happen, it
+// cancels the request and returns false. The caller holds mu.
 func (d *delegation) mayResend() bool {
 	switch {
 	case d.stage != Sent, d.declined:
@@ -192,6 +202,7 @@ func (d *delegation) mayResend() bool {
 	return d.stopped == nil
 }
 
+// rewind is the GetBody of the request.
 func (d *delegation) rewind() (io.ReadCloser, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -209,10 +220,12 @@ func (d *delegation) getConn(string) {
 	}
 }
 
+// gotConn records the connection that the request has got, or closes it if the request must not be sent again.
 func (d *delegation) gotConn(info httptrace.GotConnInfo) {
 	if info.WasIdle && d.timeout > 0 { // the pending read began when the connection became idle
 		_ = info.Conn.SetReadDeadline(time.Now().Add(d.timeout))
 	}
+
 	http2 := d.transport.speaksHTTP2(info.Conn)
 	declined := false
 	if !http2 {
@@ -220,6 +233,7 @@ func (d *delegation) gotConn(info httptrace.GotConnInfo) {
 	} else if d.body != nil {
 		d.body.Record()
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch {
@@ -247,6 +261,7 @@ func (d *delegation) wroteRequest(ctx context.Context, err error) {
 	d.mu.Lock()
 	wait := err != nil && !d.http2
 	d.mu.Unlock()
+
 	if wait {
 		select {
 		case <-time.After(finishTime):

@@ -18,20 +18,20 @@ import (
 // conn is a connection to an upstream. One request uses it at a time.
 type conn struct {
 	t     *Transport
-	host  string // that of the URL
+	host  string // as in the URL
 	nc    net.Conn
-	tls   *tls.Conn // nc, if it is one
+	tls   *tls.Conn // the same as nc if that uses TLS, and otherwise nil
 	state *tls.ConnectionState
 	watch watch
-	pool  *idlePool // where it is kept
+	pool  *idlePool // holds the connection while it is idle
 
 	fields []field // of the last request, sorted, without values
 
-	used      bool // for a request that was answered
-	failed    bool // when it was read: nobody can use it again
-	readLimit int64
-	idleSince time.Time     // it is idle
-	idleLimit time.Duration // the idleLimit of its last response
+	used      bool  // a request has got a response on it
+	failed    bool  // a read has failed, so it cannot be reused
+	readLimit int64 // how many more bytes the response header may have
+	idleSince time.Time
+	idleLimit time.Duration // announced by the last response, or 0
 }
 
 func newConn(t *Transport, host string, nc net.Conn) *conn {
@@ -45,24 +45,26 @@ func (c *conn) mayCloseUnannounced() bool {
 	return c.idleLimit == 0 && time.Since(c.idleSince) > safeIdle
 }
 
-// startTLS begins TLS.
+// startTLS performs the TLS handshake. It returns errHTTP2 if the upstream chooses HTTP/2.
 func (c *conn) startTLS(ctx context.Context, addr string, trace *httptrace.ClientTrace) error {
 	nc, err := c.t.handshake(ctx, c.nc, addr, trace)
 	if err != nil {
 		return err
 	}
+
 	state := nc.ConnectionState()
 	if state.NegotiatedProtocol == "h2" {
 		nc.Close() //nolint:errcheck // nothing was sent
 		return errHTTP2
 	}
+
 	c.nc = nc
 	c.tls = nc
 	c.state = &state
 	return nil
 }
 
-// Read implements [io.Reader] for what reads the answer. It ends a header that is too long.
+// Read implements [io.Reader] for the reader of responses. It fails if the response header is too long.
 func (c *conn) Read(p []byte) (int, error) {
 	if c.readLimit <= 0 {
 		return 0, c.errHeaderTooLong()
@@ -70,6 +72,7 @@ func (c *conn) Read(p []byte) (int, error) {
 	if int64(len(p)) > c.readLimit {
 		p = p[:c.readLimit]
 	}
+
 	n, err := c.nc.Read(p)
 	c.failed = c.failed || err != nil
 	c.readLimit -= int64(n)
@@ -84,16 +87,17 @@ func (c *conn) headerLimit() int64 {
 	if limit := c.t.settings.MaxResponseHeaderBytes; limit > 0 {
 		return limit
 	}
-	return 10 << 20 // as net/http
+	return 10 << 20 // the default of net/http
 }
 
-// roundTrip sends a request and waits for the header of its answer. A request that is cancelled closes the
-// connection, also while the answer is read.
+// roundTrip sends a request and waits for the header of its response. Canceling the request closes the connection, also
+// while the body is being read.
 func (c *conn) roundTrip(req *http.Request, trace *httptrace.ClientTrace) (*http.Response, error) {
 	ctx := req.Context()
 	body := &responseBody{conn: c, ctx: ctx, reader: c.t.readers.Get().(*bufio.Reader)}
 	body.reader.Reset(c)
 	body.stopCancel = context.AfterFunc(ctx, c.close)
+
 	var (
 		res *http.Response
 		err error
@@ -105,6 +109,7 @@ func (c *conn) roundTrip(req *http.Request, trace *httptrace.ClientTrace) (*http
 	} else if err = c.send(req, trace); err == nil {
 		res, err = c.receive(body.reader, req, trace)
 	}
+
 	if err != nil {
 		body.stopCancel()
 		c.close()
@@ -113,10 +118,12 @@ func (c *conn) roundTrip(req *http.Request, trace *httptrace.ClientTrace) (*http
 		}
 		return nil, err
 	}
+
 	res.TLS = c.state
 	c.idleLimit = idleLimit(res.Header)
 	body.keepAlive = !res.Close && res.StatusCode > 199
 	body.unknownLength = res.ContentLength < 0
+
 	if switchesProtocol(res) {
 		body.content = body.reader
 		res.Body = &upgradedBody{body}
@@ -129,16 +136,18 @@ func (c *conn) roundTrip(req *http.Request, trace *httptrace.ClientTrace) (*http
 	return res, nil
 }
 
-// send sends a request in one piece.
+// send sends a request in a single write.
 func (c *conn) send(req *http.Request, trace *httptrace.ClientTrace) error {
 	buf := c.t.requests.Get().(*bytes.Buffer)
 	defer func() {
 		buf.Reset()
 		c.t.requests.Put(buf)
 	}()
+
 	if err := c.writeRequest(buf, req, trace); err != nil {
 		return err
 	}
+
 	n, err := c.nc.Write(buf.Bytes())
 	if err != nil && n == 0 {
 		return lostError{error: err, unsent: true}
@@ -146,7 +155,7 @@ func (c *conn) send(req *http.Request, trace *httptrace.ClientTrace) error {
 	return wrapBroken(err)
 }
 
-// receive reads the header of the answer, and passes on those that come before it.
+// receive is like readHeader, but limited by the ResponseHeaderTimeout.
 func (c *conn) receive(r *bufio.Reader, req *http.Request, trace *httptrace.ClientTrace) (*http.Response, error) {
 	if limit := c.t.settings.ResponseHeaderTimeout; limit > 0 {
 		timer := time.AfterFunc(limit, c.close)
@@ -159,6 +168,7 @@ func (c *conn) receive(r *bufio.Reader, req *http.Request, trace *httptrace.Clie
 	return c.readHeader(r, req, trace)
 }
 
+// readHeader reads the header of the final response, and passes earlier 1xx responses to the trace.
 func (c *conn) readHeader(r *bufio.Reader, req *http.Request, trace *httptrace.ClientTrace) (*http.Response, error) {
 	c.readLimit = c.headerLimit()
 	if _, err := r.Peek(1); err != nil {
@@ -167,6 +177,7 @@ func (c *conn) readHeader(r *bufio.Reader, req *http.Request, trace *httptrace.C
 	if trace != nil && trace.GotFirstResponseByte != nil {
 		trace.GotFirstResponseByte()
 	}
+
 	for {
 		res, err := readResponse(r, req)
 		if err != nil && c.readLimit <= 0 {
@@ -175,8 +186,9 @@ func (c *conn) readHeader(r *bufio.Reader, req *http.Request, trace *httptrace.C
 		if err != nil {
 			return nil, wrapBroken(err)
 		}
+
 		if res.StatusCode < 100 || res.StatusCode > 199 || res.StatusCode == http.StatusSwitchingProtocols {
-			c.readLimit = math.MaxInt64
+			c.readLimit = math.MaxInt64 // the body has no limit
 			return res, nil
 		}
 		if trace != nil && trace.Got1xxResponse != nil {
@@ -190,7 +202,7 @@ func (c *conn) readHeader(r *bufio.Reader, req *http.Request, trace *httptrace.C
 
 func (c *conn) close() { c.nc.Close() } //nolint:errcheck // what was to be sent is sent
 
-// wrapBroken words an error as net/http does.
+// wrapBroken wraps an error of the connection in the words that net/http uses. It returns nil for nil.
 func wrapBroken(err error) error {
 	if err == nil {
 		return nil
@@ -198,14 +210,14 @@ func wrapBroken(err error) error {
 	return fmt.Errorf("net/http: HTTP/1.x transport connection broken: %w", err)
 }
 
-// timeoutError is that of an answer that has not begun in time.
+// timeoutError is the error for a response whose header has not arrived in time.
 type timeoutError struct{}
 
 func (timeoutError) Error() string   { return "net/http: timeout awaiting response headers" }
 func (timeoutError) Timeout() bool   { return true }
 func (timeoutError) Temporary() bool { return true }
 
-// Is makes it the error of a deadline, as that of net/http.
+// Is makes the error match [context.DeadlineExceeded], as the one of net/http does.
 //
 //nolint:errorlint // this is the Is of an error
 func (timeoutError) Is(err error) bool { return err == context.DeadlineExceeded }

@@ -1,13 +1,18 @@
-// Package http1 is an [http.RoundTripper] for proxies: it sends ordinary requests over HTTP/1.1 on the
-// goroutine that asks, where [http.Transport] has two more for each connection, and leaves all others
-// to another RoundTripper.
+// Package http1 is an [http.RoundTripper] for proxies. It sends ordinary requests over HTTP/1.1 on the caller's
+// goroutine, whereas [http.Transport] runs two more goroutines for each connection. It leaves all other requests to a
+// fallback RoundTripper.
 //
-// The bytes on the wire are those of net/http, which itself writes and reads whatever is not of the usual form. This
-// package keeps connections, and knows when a request may be sent again. It does not know HTTP/2: an upstream that
-// chooses it is left to the other RoundTripper.
+// The bytes on the wire are the same as with net/http, which still writes and parses any message that is not of the
+// usual form. This package pools connections, and decides when a request may be sent again. It does not speak HTTP/2:
+// an upstream that chooses it is left to the fallback.
 //
 // A request with a small body in memory, which a GetBody indicates, is also sent on the caller's goroutine. Any other
 // body of known length is streamed by one more goroutine. A body is never sent twice.
+//
+// [Transport.RoundTrip] is in http1.go, and [Transport.Send] in attempt.go. ordinary.go decides which requests go to
+// the fallback, and resend.go which may be repeated. conn.go performs one exchange, with request.go and upload.go for
+// writing, and response.go and responsebody.go for reading. idle.go is the pool, and keepalive.go honors the
+// Keep-Alive header, also for the fallback's connections.
 package http1
 
 import (
@@ -29,23 +34,26 @@ type Transport struct {
 	// ReadTimeout is the limit that dialed connections set for each read, or 0.
 	ReadTimeout time.Duration
 
-	settings   *http.Transport
-	fallback   http.RoundTripper
-	enabled    bool        // to keep what the settings say
-	tls        *tls.Config // nil if https is left to others
-	http2Hosts sync.Map    // hosts that have chosen it
-	idleHTTP   idlePool    // of http
-	idleHTTPS  idlePool    // of https
-	leases     leases      // of the connections of others
-	readers    sync.Pool   // of *bufio.Reader: a connection has one only while it is read
-	requests   sync.Pool   // of *bytes.Buffer
+	settings *http.Transport   // supplies the dialer, timeouts and pool sizes
+	fallback http.RoundTripper // gets the requests that are not ordinary
+	enabled  bool              // false if the settings require the fallback for all requests
+	tls      *tls.Config       // nil if https is left to the fallback
+
+	http2Hosts sync.Map // the hosts that have negotiated HTTP/2
+	idleHTTP   idlePool
+	idleHTTPS  idlePool
+	leases     leases // tracks the connections of the fallback
+
+	readers  sync.Pool // of *bufio.Reader: a connection has one only while it is read
+	requests sync.Pool // of *bytes.Buffer
 }
 
 // New returns a transport that takes its dialer, timeouts and pool sizes from settings, which must not change
-// afterwards. It passes requests that are not ordinary to others. The two have separate pools, so they cannot enforce a
-// common limit such as MaxConnsPerHost. With such a setting, others gets every request.
+// afterwards. It passes requests that are not ordinary to fallback. The two have separate pools, so they cannot enforce
+// a common limit such as MaxConnsPerHost. With such a setting, fallback gets every request.
 func New(settings *http.Transport, fallback http.RoundTripper) *Transport {
 	t := &Transport{settings: settings, fallback: fallback, leases: leases{last: map[net.Conn]*lease{}}}
+
 	keepsConnections := !settings.DisableKeepAlives && settings.MaxIdleConnsPerHost >= 0
 	limitsBothPools := settings.MaxConnsPerHost != 0 || settings.MaxIdleConns != 0
 	canPool := canWatch && keepsConnections && !limitsBothPools
@@ -54,11 +62,13 @@ func New(settings *http.Transport, fallback http.RoundTripper) *Transport {
 	if t.enabled {
 		t.tls = tlsConfig(settings)
 	}
+
 	for _, pool := range []*idlePool{&t.idleHTTP, &t.idleHTTPS} {
 		pool.timeout = settings.IdleConnTimeout
 		pool.conns = map[string][]*conn{}
 		pool.maxPerHost = cmp.Or(settings.MaxIdleConnsPerHost, http.DefaultMaxIdleConnsPerHost)
 	}
+
 	t.readers.New = func() any { return bufio.NewReaderSize(nil, sizeOr(settings.ReadBufferSize, 4<<10)) }
 	t.requests.New = func() any { return new(bytes.Buffer) }
 	return t
@@ -71,13 +81,13 @@ func sizeOr(size, otherwise int) int {
 	return otherwise
 }
 
-// Close closes the connections that no request uses, and the others when their requests have ended.
+// Close closes the idle connections now, and the others when their requests have ended.
 func (t *Transport) Close() {
 	t.idleHTTP.close()
 	t.idleHTTPS.close()
 }
 
-// LeaveTLS leaves requests to https URLs to others. It is called before the first request.
+// LeaveTLS leaves all requests for https URLs to the fallback. It must be called before the first request.
 func (t *Transport) LeaveTLS() { t.tls = nil }
 
 // RoundTrip implements [http.RoundTripper]. Ordinary requests go to an http or https URL, have a common method, and a
@@ -89,6 +99,7 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if !t.enabled || !t.isOrdinary(req) {
 		return t.roundTripFallback(req)
 	}
+
 	trace := httptrace.ContextClientTrace(req.Context())
 	for reuse := true; ; reuse = false {
 		c, err := t.getConn(req, trace, reuse)
@@ -100,6 +111,7 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 			closeBody(req)
 			return nil, err
 		}
+
 		res, err := c.roundTrip(req, trace)
 		if err == nil {
 			return res, nil
@@ -114,7 +126,7 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 }
 
-// roundTripFallback is RoundTrip through the other RoundTripper.
+// roundTripFallback is RoundTrip through the fallback RoundTripper.
 func (t *Transport) roundTripFallback(req *http.Request) (*http.Response, error) {
 	l := t.newLease(req)
 	ctx := httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{
@@ -129,7 +141,7 @@ func (t *Transport) roundTripFallback(req *http.Request) (*http.Response, error)
 	return res, err
 }
 
-// speaksHTTP2 reports whether a connection of the other RoundTripper uses HTTP/2.
+// speaksHTTP2 reports whether a connection of the fallback uses HTTP/2.
 func (t *Transport) speaksHTTP2(c net.Conn) bool {
 	if t.settings.Protocols != nil && !t.settings.Protocols.HTTP1() {
 		return true
@@ -150,10 +162,12 @@ func (t *Transport) getConn(req *http.Request, trace *httptrace.ClientTrace, reu
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
+
 	addr := dialAddress(req.URL)
 	if trace != nil && trace.GetConn != nil {
 		trace.GetConn(addr)
 	}
+
 	pool := &t.idleHTTP
 	if req.URL.Scheme == "https" {
 		pool = &t.idleHTTPS
@@ -166,6 +180,7 @@ func (t *Transport) getConn(req *http.Request, trace *httptrace.ClientTrace, reu
 		c.close() // the new one takes its place, or the pool would grow with each such request
 		c = nil
 	}
+
 	if c == nil {
 		nc, err := t.settings.DialContext(ctx, "tcp", addr)
 		if err != nil {
@@ -183,6 +198,7 @@ func (t *Transport) getConn(req *http.Request, trace *httptrace.ClientTrace, reu
 			}
 		}
 	}
+
 	if trace != nil && trace.GotConn != nil {
 		trace.GotConn(httptrace.GotConnInfo{Conn: c.nc, Reused: c.used, WasIdle: c.used})
 	}

@@ -5,26 +5,26 @@ import (
 	"time"
 )
 
-// idlePool are the connections that no request uses.
+// idlePool holds the connections that no request is using.
 type idlePool struct {
-	maxPerHost int           // for each host
-	timeout    time.Duration // how long they are kept, or 0
+	maxPerHost int
+	timeout    time.Duration // how long a connection may be idle, or 0 for no limit
 
 	mu     sync.Mutex
 	conns  map[string][]*conn // by host, the longest idle first
-	timer  *time.Timer        // runs sweep as long as there are any
-	due    time.Time          // of timer
+	timer  *time.Timer        // runs sweep as long as there are connections
+	due    time.Time          // when timer fires
 	closed bool
 }
 
-// sweepInterval is how often connections are looked at that nobody uses: upstreams may have closed them.
+// sweepInterval is how often idle connections are checked, because their upstreams may have closed them.
 const sweepInterval = 2 * time.Second
 
 // minSweepInterval keeps connections that expire one after another from causing a sweep each.
 const minSweepInterval = 250 * time.Millisecond
 
-// take gives the connection to a host that was used last, or nil. Those that the upstream has closed, or says
-// something on without being asked, are closed.
+// take removes and returns the most recently used connection to a host, or nil. On the way, it closes connections that
+// have expired, that the upstream has closed, or on which the upstream has sent unsolicited data.
 func (p *idlePool) take(host string) *conn {
 	for {
 		p.mu.Lock()
@@ -37,6 +37,7 @@ func (p *idlePool) take(host string) *conn {
 		conns[len(conns)-1] = nil
 		p.conns[host] = conns[:len(conns)-1]
 		p.mu.Unlock()
+
 		if !p.isExpired(c, time.Now()) && c.watch.quiet() {
 			return c
 		}
@@ -44,13 +45,13 @@ func (p *idlePool) take(host string) *conn {
 	}
 }
 
-// isExpired tells whether a connection was idle for too long: its upstream may be about to close it.
+// isExpired reports whether a connection has been idle for so long that its upstream may be about to close it.
 func (p *idlePool) isExpired(c *conn, now time.Time) bool {
 	exceeds := func(limit time.Duration) bool { return limit > 0 && now.Sub(c.idleSince) >= limit }
 	return exceeds(p.timeout) || exceeds(c.idleLimit)
 }
 
-// put keeps a connection, unless there are enough.
+// put adds a connection to the pool, or closes it if the pool is full or closed.
 func (p *idlePool) put(c *conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -58,17 +59,19 @@ func (p *idlePool) put(c *conn) {
 		c.close()
 		return
 	}
+
 	c.idleSince = time.Now()
 	p.conns[c.host] = append(p.conns[c.host], c)
 	p.scheduleSweep(c, c.idleSince)
 }
 
-// scheduleSweep has sweep run in time for an idle connection. The caller holds mu.
+// scheduleSweep makes sure that sweep runs in time for an idle connection. The caller holds mu.
 func (p *idlePool) scheduleSweep(c *conn, now time.Time) {
 	delay := p.interval()
 	if c.idleLimit > 0 {
 		delay = min(delay, max(c.idleLimit-now.Sub(c.idleSince), minSweepInterval))
 	}
+
 	switch due := now.Add(delay); {
 	case p.timer == nil:
 		p.due = due
@@ -90,6 +93,7 @@ func (p *idlePool) interval() time.Duration {
 func (p *idlePool) sweep() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	p.timer = nil
 	now := time.Now()
 	for host, conns := range p.conns {
@@ -102,6 +106,7 @@ func (p *idlePool) sweep() {
 				p.scheduleSweep(c, now)
 			}
 		}
+
 		clear(conns[len(alive):])
 		p.conns[host] = alive
 		if len(alive) == 0 {
@@ -110,10 +115,11 @@ func (p *idlePool) sweep() {
 	}
 }
 
-// close closes all, and those that come later.
+// close closes all idle connections, and any that are put back later.
 func (p *idlePool) close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	p.closed = true
 	if p.timer != nil {
 		p.timer.Stop()

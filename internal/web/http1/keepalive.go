@@ -30,8 +30,9 @@ func idleLimit(h http.Header) time.Duration {
 	return 0
 }
 
-// leases applies idleLimit to the connections of net/http, which has only one limit for all. It knows which request
-// has used each connection last, since net/http can hand one on before the previous body is closed.
+// leases applies idleLimit to the connections of net/http, which has only one limit for all. It tracks which request
+// has used each connection last, because net/http can give a connection to the next request before the previous body is
+// closed.
 type leases struct {
 	mu   sync.Mutex
 	last map[net.Conn]*lease
@@ -41,13 +42,13 @@ type leases struct {
 type lease struct {
 	all   *leases
 	conn  net.Conn    // nil until the request has one
-	timer *time.Timer // closes it; nil until the response has ended
+	timer *time.Timer // closes the connection; nil until the response has ended
 
 	wantsRecent bool // the request declines a connection that has outlasted safeIdle
 }
 
-// newLease returns the lease for a request. One with a body declines no connection, because net/http may consume a part
-// of the body before it notices.
+// newLease returns the lease for a request. A request with a body never declines a connection, because net/http may
+// consume a part of the body before it notices that the connection is closed.
 func (t *Transport) newLease(req *http.Request) *lease {
 	return &lease{all: &t.leases, wantsRecent: req.URL != nil && !hasBody(req) && avoidsIdleClose(req)}
 }
@@ -59,6 +60,7 @@ func (l *lease) begin(info httptrace.GotConnInfo) (declined bool) {
 	if announced || !l.wantsRecent || info.IdleTime <= safeIdle {
 		return false
 	}
+
 	nc := info.Conn
 	if secure, ok := nc.(*tls.Conn); ok {
 		nc = secure.NetConn() // net/http would give up if it read the upstream's reply to a TLS close
@@ -70,6 +72,7 @@ func (l *lease) begin(info httptrace.GotConnInfo) (declined bool) {
 // takeOver makes l the last lease of a connection, and reports whether the previous response announced an idle limit.
 func (l *lease) takeOver(nc net.Conn) (announced bool) {
 	l.forget()
+
 	l.all.mu.Lock()
 	defer l.all.mu.Unlock()
 	if previous := l.all.last[nc]; previous != nil && previous.timer != nil {
@@ -92,12 +95,14 @@ func (l *lease) forget() bool {
 	return isLast
 }
 
-// expireAfter has the connection closed when it has been idle for too long after a response, which may be nil.
+// expireAfter arranges for the connection to be closed once it has been idle for as long as the response allows. res
+// may be nil.
 func (l *lease) expireAfter(res *http.Response) {
 	var limit time.Duration
 	if res != nil && res.ProtoMajor == 1 && res.StatusCode != http.StatusSwitchingProtocols {
 		limit = idleLimit(res.Header)
 	}
+
 	switch {
 	case limit == 0:
 		l.forget()
@@ -108,12 +113,14 @@ func (l *lease) expireAfter(res *http.Response) {
 	}
 }
 
+// expireIn closes the connection after limit, unless another request takes it first.
 func (l *lease) expireIn(limit time.Duration) {
 	l.all.mu.Lock()
 	defer l.all.mu.Unlock()
 	if l.timer != nil || l.all.last[l.conn] != l {
 		return
 	}
+
 	l.timer = time.AfterFunc(limit, func() {
 		if l.forget() {
 			l.conn.Close() //nolint:errcheck // it is idle

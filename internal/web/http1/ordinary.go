@@ -18,20 +18,24 @@ func (t *Transport) isOrdinary(req *http.Request) bool {
 	default:
 		return false
 	}
+
 	u := req.URL
 	if !t.canDial(u) || req.Close || req.Header == nil {
 		return false
 	}
+
 	framedByLength := req.TransferEncoding == nil && hasKnownLength(req) && len(req.Trailer) == 0
 	if !framedByLength {
 		return false
 	}
+
 	if !isPlainHeader(req.Header) || (!t.settings.DisableCompression && wouldRequestGzip(req)) {
 		return false
 	}
 	if needsUpload(req) && !hasSimpleHeader(req, u.RequestURI(), httptrace.ContextClientTrace(req.Context())) {
 		return false
 	}
+
 	if t.settings.Proxy == nil {
 		return true
 	}
@@ -45,7 +49,7 @@ func (t *Transport) canDial(u *url.URL) bool {
 	return knownScheme && u.Host != "" && isASCII(u.Host)
 }
 
-// handlesTLS tells whether a URL is one of https that the transport does not leave to others.
+// handlesTLS reports whether u is an https URL that the transport does not leave to the fallback.
 func (t *Transport) handlesTLS(u *url.URL) bool {
 	if t.tls == nil || u.Scheme != "https" {
 		return false
@@ -69,7 +73,7 @@ func isPlainHeader(h http.Header) bool {
 	return true
 }
 
-// wouldRequestGzip tells whether net/http would ask for an answer in gzip by itself, and decode it.
+// wouldRequestGzip reports whether net/http would ask for a gzip response on its own, and decode it.
 func wouldRequestGzip(req *http.Request) bool {
 	return req.Header.Get("Accept-Encoding") == "" && req.Header.Get("Range") == "" && req.Method != http.MethodHead
 }
@@ -102,7 +106,7 @@ func isASCII(s string) bool {
 	return true
 }
 
-// dialAddress is where a URL leads.
+// dialAddress returns the host and port of a URL, with the default port of its scheme if it has none.
 func dialAddress(u *url.URL) string {
 	switch {
 	case u.Port() != "":

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 )
 
-// field is one of a header.
+// field is one field of a header.
 type field struct {
 	name   string
 	values []string
@@ -33,6 +33,7 @@ func (c *conn) sortedFields(h http.Header) []field {
 	if sameNames {
 		return c.fields
 	}
+
 	c.fields = c.fields[:0]
 	for name, values := range h {
 		c.fields = append(c.fields, field{name, values})
@@ -68,6 +69,7 @@ func (c *conn) appendHeader(b []byte, req *http.Request, target string) []byte {
 			agent = values[0]
 		}
 	}
+
 	b = append(b, req.Method...)
 	b = appendLine(b, " ", target, " HTTP/1.1")
 	b = appendLine(b, "Host", ": ", cmp.Or(req.Host, req.URL.Host))
@@ -79,16 +81,18 @@ func (c *conn) appendHeader(b []byte, req *http.Request, target string) []byte {
 		b = strconv.AppendInt(b, req.ContentLength, 10)
 		b = append(b, "\r\n"...)
 	}
+
 	for i, f := range c.sortedFields(req.Header) {
 		switch f.name {
-		case "Host", "User-Agent", "Content-Length", "Transfer-Encoding", "Trailer":
+		case "Host", "User-Agent", "Content-Length", "Transfer-Encoding", "Trailer": // written above, or not at all
 		default:
 			for _, v := range f.values {
 				b = appendLine(b, f.name, ": ", textproto.TrimString(v))
 			}
 		}
-		c.fields[i].values = nil // others may be done with the request before the connection is used again
+		c.fields[i].values = nil // an idle connection must not keep the request's values alive
 	}
+
 	if len(b) > maxRememberedHeader {
 		c.fields = nil
 	}

@@ -25,8 +25,9 @@ func (l lostError) resendable(req *http.Request) bool {
 var safeIdle = time.Second //nolint:gochecknoglobals // a test shortens it
 
 // avoidsIdleClose reports whether a request gets a new connection in place of one that has been idle for longer than
-// safeIdle. If it crossed the upstream's close, it could not be sent again, because a crash looks the same. With TLS,
-// only PUT and DELETE do, or most calls to a remote API would wait for a handshake.
+// safeIdle. If the upstream closed that connection just as the request was sent, the request could not be sent again,
+// because a crash looks the same. With TLS this applies only to PUT and DELETE, or most calls to a remote API would
+// wait for a handshake.
 func avoidsIdleClose(req *http.Request) bool {
 	if req.URL.Scheme == "https" {
 		return req.Method == http.MethodPut || req.Method == http.MethodDelete
