@@ -59,37 +59,37 @@ func run(flags *pflag.FlagSet, args []string) error {
 	return group.Wait()
 }
 
-func parseOptions(flags *pflag.FlagSet, args []string) (o reconcile.Options, err error) {
-	flags.StringVar(&o.ControllerName, "controller-name", "", "controller of the GatewayClasses and IngressClasses")
-	admin := flags.String("admin-service", "", "namespace/name of the Service whose port admin leads to the nodes")
-	flags.IntVar(&o.SparePorts, "ports", 16, "how many ports the nodes have from 10000 (HTTP), and from 11000 (HTTPS)")
+func parseOptions(flags *pflag.FlagSet, args []string) (opts reconcile.Options, err error) {
+	flags.StringVar(&opts.ControllerName, "controller-name", "", "controller of the GatewayClasses and IngressClasses")
+	adminService := flags.String("admin-service", "", "namespace/name of the Service whose port admin leads to the nodes")
+	flags.IntVar(&opts.SparePorts, "ports", 16, "how many ports the nodes have from 10000 (HTTP), and from 11000 (HTTPS)")
 	serviceType := flags.String("service-type", "LoadBalancer", "type of the Gateways' Services")
 	service := flags.String("service", "{}", "annotations and fields of the spec of the Gateways' Services, as JSON")
 	if err := flags.Parse(args); err != nil {
-		return o, err
+		return opts, err
 	}
-	if err := yaml.UnmarshalStrict([]byte(*service), &o.Service); err != nil {
-		return o, fmt.Errorf("--service: %w", err)
+	if err := yaml.UnmarshalStrict([]byte(*service), &opts.Service); err != nil {
+		return opts, fmt.Errorf("--service: %w", err)
 	}
-	o.AdminSecret = os.Getenv("DGATE_ADMIN_SECRET") // not a flag, which an older image would reject
-	namespace, name, _ := strings.Cut(*admin, "/")
-	o.AdminService = object.Ref{Kind: "Service", Namespace: namespace, Name: name}
-	o.ServiceType, o.AdminToken = corev1.ServiceType(*serviceType), strings.TrimSpace(os.Getenv("DGATE_ADMIN_TOKEN"))
+	opts.AdminSecret = os.Getenv("DGATE_ADMIN_SECRET") // not a flag, which an older image would reject
+	namespace, name, _ := strings.Cut(*adminService, "/")
+	opts.AdminService = object.Ref{Kind: "Service", Namespace: namespace, Name: name}
+	opts.ServiceType, opts.AdminToken = corev1.ServiceType(*serviceType), strings.TrimSpace(os.Getenv("DGATE_ADMIN_TOKEN"))
 	switch {
 	case flags.NArg() > 0:
 		err = fmt.Errorf("unexpected argument %q: run takes only flags", flags.Arg(0))
-	case o.ControllerName == "":
+	case opts.ControllerName == "":
 		err = errors.New("--controller-name is required: give the controllerName of the GatewayClass")
 	case namespace == "" || name == "":
 		err = errors.New("--admin-service must be a namespace and a name, such as dgate/dgate-admin")
-	case o.SparePorts < 1 || o.SparePorts > translate.MaxSparePorts:
+	case opts.SparePorts < 1 || opts.SparePorts > translate.MaxSparePorts:
 		err = fmt.Errorf("--ports must be between 1 and %d", translate.MaxSparePorts)
 	case !slices.Contains([]string{"LoadBalancer", "NodePort", "ClusterIP"}, *serviceType):
 		err = errors.New("--service-type must be LoadBalancer, NodePort or ClusterIP")
-	case o.AdminToken == "":
+	case opts.AdminToken == "":
 		err = errors.New("set DGATE_ADMIN_TOKEN to a token that may write in all namespaces")
 	}
-	return o, err
+	return opts, err
 }
 
 func serveProbes(ctx context.Context, controller *reconcile.Controller) error {

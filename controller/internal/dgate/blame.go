@@ -15,7 +15,7 @@ var operationField = regexp.MustCompile(`^operations\[(\d+)]\.put\.?(.*)`)
 
 // blame finds the resources for which DGate has rejected a transaction, and returns the reasons by their causes.
 func (p *project) blame(ctx context.Context, ops []operation, err error) map[translate.Digest]string {
-	failure := rejection(err)
+	failure := asRejection(err)
 	if failure == nil {
 		return nil
 	}
@@ -36,29 +36,29 @@ func (p *project) blame(ctx context.Context, ops []operation, err error) map[tra
 // bisect finds a culprit with dry runs, for an error that names no operation. Resources come after those that they
 // refer to, so any leading part of the operations can be tried, provided that it includes the namespace.
 func (p *project) bisect(ctx context.Context, ops []operation) map[translate.Digest]string {
-	least := max(slices.IndexFunc(ops, func(op operation) bool { return op.Kind == "namespace" }), 0)
-	var last error
-	culprit := least + sort.Search(len(ops)-least, func(n int) bool {
-		part := slices.Clone(ops[:least+n+1])
+	namespaceIndex := max(slices.IndexFunc(ops, func(op operation) bool { return op.Kind == "namespace" }), 0)
+	var lastErr error
+	culprit := namespaceIndex + sort.Search(len(ops)-namespaceIndex, func(n int) bool {
+		prefix := slices.Clone(ops[:namespaceIndex+n+1])
 		// The stored versions of the remaining routes may not agree with a changed module.
-		for _, op := range ops[len(part):] {
+		for _, op := range ops[len(prefix):] {
 			if op.resource == nil || (op.Kind == "route" && p.members[op.key] != nil) {
-				part = append(part, p.deletion(op.key))
+				prefix = append(prefix, p.deleteOperation(op.key))
 			}
 		}
 		_, err := p.client.call(
 			ctx,
 			http.MethodPost,
 			"api/v1/apply?dryRun=true",
-			map[string]any{"operations": part},
+			map[string]any{"operations": prefix},
 			nil,
 		)
 		if err != nil {
-			last = err
+			lastErr = err
 		}
 		return err != nil
 	})
-	if failure := rejection(last); failure != nil && ops[culprit].resource != nil {
+	if failure := asRejection(lastErr); failure != nil && ops[culprit].resource != nil {
 		return map[translate.Digest]string{ops[culprit].resource.Cause: failure.Message}
 	}
 	return nil

@@ -32,9 +32,9 @@ var errNoNodes = errors.New("no DGate node is ready")
 
 // Client calls the admin API of any ready node.
 type Client struct {
-	nodes func() []string
-	http  http.Client
-	last  atomic.Value // the address of the node that has responded last
+	nodes    func() []string
+	http     http.Client
+	lastNode atomic.Value // the address of the node that has responded last
 
 	mu     sync.Mutex
 	tokens []string // the one that a node has accepted last comes first
@@ -85,8 +85,8 @@ func (e *apiError) Error() string {
 	return fmt.Sprintf("DGate responds with %d: %s", e.Status, e.Message)
 }
 
-// rejection returns the error if it is about the content of the request, which no retry can cure.
-func rejection(err error) *apiError {
+// asRejection returns the error if it is about the content of the request, which no retry can cure.
+func asRejection(err error) *apiError {
 	const tooLarge = http.StatusRequestEntityTooLarge
 	if e, ok := errors.AsType[*apiError](err); ok && (e.Status == http.StatusBadRequest || e.Status == tooLarge) {
 		return e
@@ -95,15 +95,15 @@ func rejection(err error) *apiError {
 }
 
 // call tries the nodes until one gives a definite response, and decodes its data. All requests are safe to repeat.
-func (c *Client) call(ctx context.Context, method, path string, body, data any) (r response, err error) {
+func (c *Client) call(ctx context.Context, method, path string, body, data any) (res response, err error) {
 	var payload []byte
 	if body != nil {
 		if payload, err = json.Marshal(body); err != nil {
-			return r, err
+			return res, err
 		}
 	}
 	nodes := c.nodes()
-	last, _ := c.last.Load().(string)
+	last, _ := c.lastNode.Load().(string)
 	rand.Shuffle(len(nodes), reflect.Swapper(nodes)) //nolint:gosec // it only varies which nodes a retry asks
 	if i := slices.Index(nodes, last); i > 0 {
 		nodes[0], nodes[i] = nodes[i], nodes[0]
@@ -111,44 +111,44 @@ func (c *Client) call(ctx context.Context, method, path string, body, data any) 
 	err = errNoNodes
 	for _, node := range nodes[:min(len(nodes), 3)] { // without a quorum, thirty edges would all make it wait
 		timeout := requestTimeout + time.Duration(len(payload)>>10)*timePerKiB
-		r, err = c.send(ctx, timeout, method, node, path, payload)
+		res, err = c.send(ctx, timeout, method, node, path, payload)
 		if isUnauthorized(err) {
 			continue // during a rotation, another node may have one of our tokens
 		}
 		if e, ok := errors.AsType[*apiError](err); err == nil || (ok && e.Status < http.StatusInternalServerError) {
-			c.last.Store(node)
+			c.lastNode.Store(node)
 			break
 		}
 	}
 	if err == nil && data != nil {
-		err = json.Unmarshal(r.Data, data)
+		err = json.Unmarshal(res.Data, data)
 	}
-	return r, err
+	return res, err
 }
 
 func (c *Client) send(
 	ctx context.Context, timeout time.Duration, method, node, path string, payload []byte,
-) (r response, err error) {
+) (res response, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	c.mu.Lock()
 	tokens := c.tokens
 	c.mu.Unlock()
 	for i, token := range tokens {
-		if r, err = c.sendWith(ctx, token, method, "http://"+node+"/dgate/"+path, payload); err == nil && i > 0 {
+		if res, err = c.sendWithToken(ctx, token, method, "http://"+node+"/dgate/"+path, payload); err == nil && i > 0 {
 			c.AddToken(token)
 		}
 		if !isUnauthorized(err) {
 			break
 		}
 	}
-	return r, err
+	return res, err
 }
 
-func (c *Client) sendWith(ctx context.Context, token, method, url string, payload []byte) (r response, _ error) {
+func (c *Client) sendWithToken(ctx context.Context, token, method, url string, payload []byte) (res response, _ error) {
 	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(payload))
 	if err != nil {
-		return r, err
+		return res, err
 	}
 	req.Header.Set("Authorization", "Bearer "+token)
 	req.Header.Set("Content-Type", "application/json")
@@ -156,21 +156,21 @@ func (c *Client) sendWith(ctx context.Context, token, method, url string, payloa
 	req.Header.Set("X-DGate-Source", "file") // or DGate would take our deletions for manual changes
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return r, err
+		return res, err
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
 	if err != nil {
-		return r, err
+		return res, err
 	}
 	if resp.StatusCode >= http.StatusMultipleChoices {
 		failure := &apiError{Message: http.StatusText(resp.StatusCode), Status: resp.StatusCode}
 		_ = json.Unmarshal(body, failure) // without JSON, the status has to do
-		return r, failure
+		return res, failure
 	}
-	r.index = resp.Header.Get("X-DGate-Index")
-	err = json.Unmarshal(body, &r)
-	return r, err
+	res.index = resp.Header.Get("X-DGate-Index")
+	err = json.Unmarshal(body, &res)
+	return res, err
 }
 
 // confirm waits until every ready node serves the changes up to an index.
@@ -180,9 +180,9 @@ func (c *Client) confirm(ctx context.Context, index string) error {
 		return errNoNodes
 	}
 	errs := make([]error, len(nodes))
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, node := range nodes {
-		all.Go(func() {
+		wg.Go(func() {
 			if _, err := c.send(
 				ctx,
 				confirmTimeout,
@@ -196,6 +196,6 @@ func (c *Client) confirm(ctx context.Context, index string) error {
 			}
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	return errors.Join(errs...)
 }

@@ -21,31 +21,31 @@ const concurrency = 16
 // Instances copies the endpoints of Services to DGate's lists of instances. It bypasses the translation, so that
 // a pod that stops never waits for a module to compile.
 type Instances struct {
-	client *Client
-	slices func(service object.Ref) []*discoveryv1.EndpointSlice
+	client   *Client
+	slicesOf func(service object.Ref) []*discoveryv1.EndpointSlice
 
 	// lists is used only by the [Syncer].
-	lists map[listKey]*list
+	lists map[listKey]*instanceList
 
 	mu        sync.Mutex
-	byService map[object.Ref][]*list
+	byService map[object.Ref][]*instanceList
 }
 
 type listKey struct{ Namespace, Name string }
 
-type list struct {
+type instanceList struct {
 	listKey
-	idle int // the audits since a translation has wanted it
+	idleAudits int // the audits since a translation has wanted it
 
 	mu        sync.Mutex // held during a write, so that an older one cannot overtake it
 	backend   translate.Backend
 	addresses []string
-	known     bool // whether DGate has addresses
+	inSync    bool // whether DGate has addresses
 }
 
 // NewInstances returns an updater that gets the endpoints of a Service from a function.
-func NewInstances(client *Client, of func(service object.Ref) []*discoveryv1.EndpointSlice) *Instances {
-	return &Instances{client: client, slices: of, lists: map[listKey]*list{}, byService: map[object.Ref][]*list{}}
+func NewInstances(client *Client, slicesOf func(service object.Ref) []*discoveryv1.EndpointSlice) *Instances {
+	return &Instances{client: client, slicesOf: slicesOf, lists: map[listKey]*instanceList{}, byService: map[object.Ref][]*instanceList{}}
 }
 
 // Update writes the lists of a Service whose endpoints have changed. It may be called concurrently.
@@ -56,7 +56,7 @@ func (in *Instances) Update(ctx context.Context, service object.Ref) error {
 	return in.writeAll(ctx, lists)
 }
 
-func (in *Instances) writeAll(ctx context.Context, lists []*list) error {
+func (in *Instances) writeAll(ctx context.Context, lists []*instanceList) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(concurrency)
 	for _, l := range lists {
@@ -65,32 +65,32 @@ func (in *Instances) writeAll(ctx context.Context, lists []*list) error {
 	return group.Wait()
 }
 
-func (in *Instances) write(ctx context.Context, l *list) error {
+func (in *Instances) write(ctx context.Context, l *instanceList) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	addresses := l.backend.Addresses(in.slices(l.backend.Service))
-	if l.known && slices.Equal(addresses, l.addresses) {
+	addresses := l.backend.Addresses(in.slicesOf(l.backend.Service))
+	if l.inSync && slices.Equal(addresses, l.addresses) {
 		return nil
 	}
 	body := map[string]any{"addresses": append([]string{}, addresses...)}
 	_, err := in.client.call(ctx, http.MethodPut, "api/v1/instances/"+l.Namespace+"/"+l.Name, body, nil)
 	l.addresses = addresses
-	l.known = err == nil
+	l.inSync = err == nil
 	return err
 }
 
-// want fills the lists of the Gateways. It must precede their routes, whose first requests would get 503 otherwise.
-func (in *Instances) want(ctx context.Context, gateways []*translate.Gateway) error {
-	var outdated []*list
+// fill fills the lists of the Gateways. It must precede their routes, whose first requests would get 503 otherwise.
+func (in *Instances) fill(ctx context.Context, gateways []*translate.Gateway) error {
+	var outdated []*instanceList
 	for _, g := range gateways {
 		for name, backend := range g.Backends {
 			key := listKey{g.Namespace, name}
 			l := in.lists[key]
 			if l == nil {
-				l = &list{listKey: key, known: true} // the last read has not found it, so it is empty
+				l = &instanceList{listKey: key, inSync: true} // the last read has not found it, so it is empty
 				in.lists[key] = l
 			}
-			l.idle = 0
+			l.idleAudits = 0
 			if in.assign(l, backend) {
 				outdated = append(outdated, l)
 			}
@@ -100,16 +100,16 @@ func (in *Instances) want(ctx context.Context, gateways []*translate.Gateway) er
 }
 
 // assign sets the backend of a list, and reports whether the list may need a write.
-func (in *Instances) assign(l *list, backend translate.Backend) bool {
+func (in *Instances) assign(l *instanceList, backend translate.Backend) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.backend == backend {
-		return !l.known
+		return !l.inSync
 	}
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	before := l.backend.Service
-	in.byService[before] = slices.DeleteFunc(in.byService[before], func(other *list) bool { return other == l })
+	in.byService[before] = slices.DeleteFunc(in.byService[before], func(other *instanceList) bool { return other == l })
 	if len(in.byService[before]) == 0 {
 		delete(in.byService, before)
 	}
@@ -122,47 +122,47 @@ func (in *Instances) assign(l *list, backend translate.Backend) bool {
 
 // read learns what is stored, so that the next call of want repairs it.
 func (in *Instances) read(ctx context.Context) error {
-	var all []struct {
+	var storedLists []struct {
 		listKey
 		Addresses []string
 	}
-	if _, err := in.client.call(ctx, http.MethodGet, "api/v1/instances?consistency=strong", nil, &all); err != nil {
+	if _, err := in.client.call(ctx, http.MethodGet, "api/v1/instances?consistency=strong", nil, &storedLists); err != nil {
 		return err
 	}
 	found := map[listKey][]string{}
-	for _, s := range all {
-		const own = translate.NamespacePrefix
-		if !strings.HasPrefix(s.Namespace, own) || !strings.HasPrefix(s.Name, own) {
+	for _, s := range storedLists {
+		const prefix = translate.NamespacePrefix
+		if !strings.HasPrefix(s.Namespace, prefix) || !strings.HasPrefix(s.Name, prefix) {
 			continue
 		}
 		slices.Sort(s.Addresses)
 		found[s.listKey] = s.Addresses
 		if in.lists[s.listKey] == nil {
-			in.lists[s.listKey] = &list{listKey: s.listKey, addresses: s.Addresses, known: true}
+			in.lists[s.listKey] = &instanceList{listKey: s.listKey, addresses: s.Addresses, inSync: true}
 		}
 	}
 	for key, l := range in.lists {
 		l.mu.Lock()
-		l.known = l.known && slices.Equal(l.addresses, found[key])
+		l.inSync = l.inSync && slices.Equal(l.addresses, found[key])
 		l.mu.Unlock()
 	}
 	return nil
 }
 
-// collect empties the lists that no translation has wanted since the previous call. Until then they stay current, for
-// requests that have begun with an earlier routing table.
-func (in *Instances) collect(ctx context.Context) error {
-	var unused []*list
+// collectGarbage empties the lists that no translation has wanted since the previous call. Until then they stay
+// current, for requests that have begun with an earlier routing table.
+func (in *Instances) collectGarbage(ctx context.Context) error {
+	var unused []*instanceList
 	for _, l := range in.lists {
-		l.idle++
-		if l.idle > 1 {
+		l.idleAudits++
+		if l.idleAudits > 1 {
 			in.assign(l, translate.Backend{})
 			unused = append(unused, l)
 		}
 	}
 	err := in.writeAll(ctx, unused)
 	if err == nil {
-		maps.DeleteFunc(in.lists, func(_ listKey, l *list) bool { return l.idle > 1 })
+		maps.DeleteFunc(in.lists, func(_ listKey, l *instanceList) bool { return l.idleAudits > 1 })
 	}
 	return err
 }

@@ -56,13 +56,13 @@ type operation struct {
 	resource *translate.Resource // nil for a deletion
 }
 
-func (p *project) put(r *translate.Resource) operation {
+func (p *project) putOperation(r *translate.Resource) operation {
 	return operation{
 		Kind: r.Kind, Put: r.Body, Project: translate.Project(p.namespace), Adopt: true, key: r.Key, resource: r,
 	}
 }
 
-func (p *project) deletion(key translate.Key) operation {
+func (p *project) deleteOperation(key translate.Key) operation {
 	target := map[string]string{"name": key.Name}
 	if key.Kind != "namespace" {
 		target["namespace"] = p.namespace
@@ -70,8 +70,8 @@ func (p *project) deletion(key translate.Key) operation {
 	return operation{Kind: key.Kind, Delete: target, key: key}
 }
 
-// stored is the part of a resource that tells whether it has changed.
-type stored struct {
+// storedResource is the part of a resource that tells whether it has changed.
+type storedResource struct {
 	Name, Project string
 	Version       uint64
 	Payload       []byte
@@ -82,10 +82,10 @@ func lastValidKey() translate.Key {
 }
 
 // read learns what is stored, so that the next apply undoes the changes of others.
-func (p *project) read(ctx context.Context, namespace stored) error {
+func (p *project) read(ctx context.Context, namespace storedResource) error {
 	members := map[translate.Key]*member{}
 	for _, kind := range kinds {
-		list := []stored{namespace}
+		list := []storedResource{namespace}
 		if kind != "namespace" {
 			list = nil
 			path := "api/v1/" + kind + "?consistency=strong&namespace=" + p.namespace
@@ -112,9 +112,9 @@ func (p *project) read(ctx context.Context, namespace stored) error {
 	return nil
 }
 
-// difference returns the operations that make the nodes serve the resources. Unused members of the kinds that decide
-// nothing about a request are left to [project.collect].
-func (p *project) difference(resources []*translate.Resource) (ops []operation) {
+// diff returns the operations that make the nodes serve the resources. Unused members of the kinds that decide
+// nothing about a request are left to [project.collectGarbage].
+func (p *project) diff(resources []*translate.Resource) (ops []operation) {
 	for _, m := range p.members {
 		m.wanted = false
 	}
@@ -126,7 +126,7 @@ func (p *project) difference(resources []*translate.Resource) (ops []operation) 
 				continue
 			}
 		}
-		ops = append(ops, p.put(r))
+		ops = append(ops, p.putOperation(r))
 		// After a restart, most resources turn out to be unchanged. Their objects stay programmed meanwhile.
 		if m == nil || m.digest != (translate.Digest{}) {
 			p.unconfirmed[r.Source] = true
@@ -134,7 +134,7 @@ func (p *project) difference(resources []*translate.Resource) (ops []operation) 
 	}
 	for key, m := range p.members {
 		if !m.wanted && (key.Kind == "route" || key.Kind == "domain") {
-			ops = append(ops, p.deletion(key))
+			ops = append(ops, p.deleteOperation(key))
 			p.unconfirmed[m.source] = true
 		}
 	}
@@ -143,7 +143,7 @@ func (p *project) difference(resources []*translate.Resource) (ops []operation) 
 
 // apply stores the resources. If DGate rejects some, it also returns the reasons, by [translate.Resource.Cause].
 func (p *project) apply(ctx context.Context, resources []*translate.Resource) (map[translate.Digest]string, error) {
-	for _, batch := range transactions(p.difference(resources)) {
+	for _, batch := range splitTransactions(p.diff(resources)) {
 		if err := p.commit(ctx, batch); err != nil {
 			return p.blame(ctx, batch, err), err
 		}
@@ -151,9 +151,9 @@ func (p *project) apply(ctx context.Context, resources []*translate.Resource) (m
 	return nil, nil
 }
 
-// transactions divides operations that do not fit into one. It fills the last one first, which keeps the deletions
+// splitTransactions divides operations that do not fit into one. It fills the last one first, which keeps the deletions
 // together with the routes that replace them.
-func transactions(ops []operation) (batches [][]operation) {
+func splitTransactions(ops []operation) (batches [][]operation) {
 	for len(ops) > 0 {
 		start := len(ops)
 		size := 0
@@ -174,14 +174,14 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 			Version uint64
 		}
 	}
-	r, err := p.client.call(ctx, http.MethodPost, "api/v1/apply", map[string]any{"operations": ops}, &applied)
+	res, err := p.client.call(ctx, http.MethodPost, "api/v1/apply", map[string]any{"operations": ops}, &applied)
 	if err != nil {
 		return err
 	}
-	p.index = r.index
+	p.index = res.index
 	wasFiller := func(key translate.Key) bool { return p.members[key] != nil && p.members[key].filler }
 	wasClosed := wasFiller(translate.Key{Kind: "namespace", Name: p.namespace})
-	r.Findings = slices.DeleteFunc(r.Findings, func(f finding) bool {
+	res.Findings = slices.DeleteFunc(res.Findings, func(f finding) bool {
 		return f.Rule == "guard-removed" && (wasClosed || wasFiller(f.Resource))
 	})
 	for i, result := range applied.Results {
@@ -197,7 +197,7 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 			filler:  resource.Filler,
 			wanted:  true,
 		}
-		var record stored
+		var record storedResource
 		if resource.Key == lastValidKey() && json.Unmarshal(resource.Body, &record) == nil {
 			p.members[resource.Key].payload = record.Payload
 		}
@@ -205,7 +205,7 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 			p.unconfirmed[resource.Source] = true
 		}
 	}
-	for _, finding := range r.Findings {
+	for _, finding := range res.Findings {
 		if fact, _, found := strings.Cut(finding.Message, "add it to identityHeaders"); found {
 			finding.Message = fact + translate.IdentityRemedy // manifests lack that field
 		}
@@ -216,25 +216,26 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 	return nil
 }
 
-// collect deletes the members that are no longer wanted. This is separate from apply, because a resource that someone
-// has added by hand can still refer to one, as a consumer does to its namespace, and must not block other changes.
-func (p *project) collect(ctx context.Context) error {
+// collectGarbage deletes the members that are no longer wanted. This is separate from apply, because a resource that
+// someone has added by hand can still refer to one, as a consumer does to its namespace, and must not block other
+// changes.
+func (p *project) collectGarbage(ctx context.Context) error {
 	var ops []operation
 	for key, m := range p.members {
 		if !m.wanted && !m.inUse {
-			ops = append(ops, p.deletion(key))
+			ops = append(ops, p.deleteOperation(key))
 		}
 	}
 	if ops == nil {
 		return nil
 	}
 	defer func() { p.index = "" }() // no status depends on these deletions
-	if err := p.commit(ctx, ops); rejection(err) == nil {
+	if err := p.commit(ctx, ops); asRejection(err) == nil {
 		return err
 	}
 	slices.SortFunc(ops, func(a, b operation) int { return slices.Index(kinds, a.Kind) - slices.Index(kinds, b.Kind) })
 	for _, op := range ops {
-		if err := p.commit(ctx, []operation{op}); rejection(err) != nil {
+		if err := p.commit(ctx, []operation{op}); asRejection(err) != nil {
 			p.members[op.key].inUse = true
 		} else if err != nil {
 			return err

@@ -61,10 +61,10 @@ func NewSyncer(client *Client, instances *Instances) *Syncer {
 // Sync makes DGate serve the objects. An audit also undoes the changes of others, and offers rejected resources again,
 // because the reason may have been outside the objects.
 func (s *Syncer) Sync(ctx context.Context, in translate.Input, audit bool) Outcome {
-	var unreadable error
+	var readErr error
 	if audit || s.readIndex == "" {
-		unreadable = s.read(ctx)
-		if unreadable == nil && audit {
+		readErr = s.read(ctx)
+		if readErr == nil && audit {
 			clear(s.rejected)
 		}
 	}
@@ -77,10 +77,10 @@ func (s *Syncer) Sync(ctx context.Context, in translate.Input, audit bool) Outco
 	}
 	var out Outcome
 	failures := map[string]error{} // by namespace
-	for known := -1; known < len(s.rejected); {
-		known = len(s.rejected)
+	for knownRejections := -1; knownRejections < len(s.rejected); {
+		knownRejections = len(s.rejected)
 		out.Result = translate.Translate(in)
-		out.Err = unreadable
+		out.Err = readErr
 		if out.Err == nil {
 			out.Err = s.prepare(ctx, out.Gateways)
 		}
@@ -89,13 +89,13 @@ func (s *Syncer) Sync(ctx context.Context, in translate.Input, audit bool) Outco
 			if out.Err == nil {
 				failures[g.Namespace] = s.apply(ctx, g)
 			} else if p := s.projects[g.Namespace]; p != nil && len(p.members) > 0 {
-				p.difference(g.Resources) // marks the objects that have to wait
+				p.diff(g.Resources) // marks the objects that have to wait
 			}
 		}
 	}
 	s.finish(ctx, &out, failures)
 	if out.Err == nil && audit {
-		out.Err = s.instances.collect(ctx)
+		out.Err = s.instances.collectGarbage(ctx)
 	}
 	return out
 }
@@ -115,12 +115,12 @@ func (s *Syncer) prepare(ctx context.Context, gateways []*translate.Gateway) err
 	// Lists of instances need their namespace.
 	for _, g := range gateways {
 		if p := s.project(g.Namespace); len(p.members) == 0 {
-			if err := p.commit(ctx, []operation{p.put(translate.EmptyNamespace(g.Namespace))}); err != nil {
+			if err := p.commit(ctx, []operation{p.putOperation(translate.EmptyNamespace(g.Namespace))}); err != nil {
 				return err
 			}
 		}
 	}
-	return s.instances.want(ctx, gateways)
+	return s.instances.fill(ctx, gateways)
 }
 
 // remove deletes the resources of a deleted Gateway. Its namespace stays while it has consumers or other data.
@@ -135,7 +135,7 @@ func (s *Syncer) remove(ctx context.Context, p *project) error {
 	}
 	p.members[namespace.Key].wanted = false
 	p.warnings = nil
-	return p.collect(ctx)
+	return p.collectGarbage(ctx)
 }
 
 // apply stores the resources of a Gateway, or adds to s.rejected, which makes Sync translate again.
@@ -151,22 +151,22 @@ func (s *Syncer) apply(ctx context.Context, g *translate.Gateway) error {
 // finish waits for the nodes, and deletes what they no longer need.
 func (s *Syncer) finish(ctx context.Context, out *Outcome, failures map[string]error) {
 	out.Pending = map[object.Ref]Pending{}
-	var lagging error
+	var confirmErr error
 	for _, g := range out.Gateways {
 		p := s.project(g.Namespace)
 		err := failures[g.Namespace]
 		if err == nil && p.index != "" {
-			if lagging == nil { // one wait for a lagging node is enough
-				lagging = s.client.confirm(ctx, p.index)
+			if confirmErr == nil { // one wait for a lagging node is enough
+				confirmErr = s.client.confirm(ctx, p.index)
 			}
-			err = lagging
+			err = confirmErr
 		}
 		if err != nil {
 			out.Pending[g.Ref] = Pending{err, failures[g.Namespace] == nil, maps.Clone(p.unconfirmed)}
 		} else {
 			p.index = ""
 			p.unconfirmed = map[object.Ref]bool{}
-			if err = p.collect(ctx); err != nil {
+			if err = p.collectGarbage(ctx); err != nil {
 				s.readIndex = ""
 			}
 		}
@@ -186,14 +186,14 @@ func (s *Syncer) project(namespace string) *project {
 
 // read learns what DGate has stored, unless nothing has been written since the last time.
 func (s *Syncer) read(ctx context.Context) error {
-	var namespaces []stored
+	var namespaces []storedResource
 	r, err := s.client.call(ctx, http.MethodGet, "api/v1/namespace?consistency=strong", nil, &namespaces)
 	if err != nil || r.index == s.readIndex {
 		return err
 	}
 	s.readIndex = ""
 	maps.DeleteFunc(s.projects, func(name string, _ *project) bool {
-		return !slices.ContainsFunc(namespaces, func(n stored) bool { return n.Name == name })
+		return !slices.ContainsFunc(namespaces, func(n storedResource) bool { return n.Name == name })
 	})
 	for _, namespace := range namespaces {
 		if strings.HasPrefix(namespace.Name, translate.NamespacePrefix) {
@@ -225,9 +225,9 @@ func (s *Syncer) Restored(ctx context.Context) bool {
 		return false
 	}
 	s.polledIndex = r.index
-	read, _ := strconv.ParseUint(s.readIndex, 10, 64)
+	readIndex, _ := strconv.ParseUint(s.readIndex, 10, 64)
 	for _, transaction := range latest {
-		if transaction.Index > read && len(transaction.Changes) == 0 {
+		if transaction.Index > readIndex && len(transaction.Changes) == 0 {
 			return true
 		}
 	}

@@ -48,13 +48,13 @@ type Map map[Ref]Object
 func (m Map) Get(ref Ref) Object { return m[ref] }
 
 // List implements [Set].
-func (m Map) List(kind string) (all []Object) {
+func (m Map) List(kind string) (objects []Object) {
 	for ref, o := range m {
 		if ref.Kind == kind {
-			all = append(all, o)
+			objects = append(objects, o)
 		}
 	}
-	return all
+	return objects
 }
 
 // Kind says where the API server has a kind of object, and gives its Go types.

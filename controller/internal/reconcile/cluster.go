@@ -25,15 +25,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/controller/internal/translate"
 )
 
-const byService = "service"
+const byServiceIndex = "service"
 
 // cluster has an informer and a client for each of [object.Kinds]. It is an [object.Set].
 type cluster struct {
 	scheme    *runtime.Scheme
 	clients   map[string]*rest.RESTClient
 	informers map[string]cache.SharedIndexInformer
-	// lacksSets is set if ListenerSets could not be listed at the start. Their informer keeps trying.
-	lacksSets atomic.Bool
+	// lacksListenerSets is set if ListenerSets could not be listed at the start. Their informer keeps trying.
+	lacksListenerSets atomic.Bool
 }
 
 func newCluster(config *rest.Config, transport *http.Client) (*cluster, error) {
@@ -43,14 +43,14 @@ func newCluster(config *rest.Config, transport *http.Client) (*cluster, error) {
 	}
 	codecs := serializer.NewCodecFactory(c.scheme).WithoutConversion()
 	for name, kind := range object.Kinds {
-		own := rest.CopyConfig(config)
-		own.GroupVersion = new(kind.GroupVersion())
-		own.NegotiatedSerializer = codecs
-		own.APIPath = "/apis"
-		if own.GroupVersion.Group == "" {
-			own.APIPath = "/api"
+		kindConfig := rest.CopyConfig(config)
+		kindConfig.GroupVersion = new(kind.GroupVersion())
+		kindConfig.NegotiatedSerializer = codecs
+		kindConfig.APIPath = "/apis"
+		if kindConfig.GroupVersion.Group == "" {
+			kindConfig.APIPath = "/api"
 		}
-		client, err := rest.RESTClientForConfigAndClient(own, transport)
+		client, err := rest.RESTClientForConfigAndClient(kindConfig, transport)
 		if err != nil {
 			return nil, fmt.Errorf("client for %s: %w", kind.Resource, err)
 		}
@@ -60,31 +60,31 @@ func newCluster(config *rest.Config, transport *http.Client) (*cluster, error) {
 		case "Secret": // Helm's records are often most of a cluster's Secrets by size
 			selector = fields.OneTermNotEqualSelector("type", "helm.sh/release.v1")
 		case "EndpointSlice":
-			indexers[byService] = func(o any) ([]string, error) { return []string{serviceOf(o.(object.Object)).Key()}, nil }
+			indexers[byServiceIndex] = func(o any) ([]string, error) { return []string{serviceOf(o.(object.Object)).Key()}, nil }
 		}
 		source := cache.NewListWatchFromClient(client, kind.Resource, corev1.NamespaceAll, selector)
-		source.ListWithContextFunc = untilReachable(source.ListWithContextFunc)
-		source.WatchFuncWithContext = untilReachable(source.WatchFuncWithContext)
+		source.ListWithContextFunc = retryUntilReachable(source.ListWithContextFunc)
+		source.WatchFuncWithContext = retryUntilReachable(source.WatchFuncWithContext)
 		c.clients[name], c.informers[name] = client, cache.NewSharedIndexInformer(source, kind.Object, 0, indexers)
 		if err := c.informers[name].SetTransform(dropBookkeeping); err != nil {
 			return nil, err
 		}
 	}
-	return c, c.informers["ListenerSet"].SetWatchErrorHandlerWithContext(c.tolerateMissingSets)
+	return c, c.informers["ListenerSet"].SetWatchErrorHandlerWithContext(c.tolerateMissingListenerSets)
 }
 
-// tolerateMissingSets lets the controller start with older CRDs, or with the role of an older chart.
-func (c *cluster) tolerateMissingSets(ctx context.Context, r *cache.Reflector, err error) {
+// tolerateMissingListenerSets lets the controller start with older CRDs, or with the role of an older chart.
+func (c *cluster) tolerateMissingListenerSets(ctx context.Context, r *cache.Reflector, err error) {
 	if !apierrors.IsNotFound(err) && !apierrors.IsForbidden(err) {
 		cache.DefaultWatchErrorHandler(ctx, r, err)
-	} else if !c.lacksSets.Swap(true) {
+	} else if !c.lacksListenerSets.Swap(true) {
 		klog.FromContext(ctx).Info("ListenerSets are not served until they can be listed", "reason", err)
 	}
 }
 
-// untilReachable repeats a request every few seconds while the API server is down. An informer's own delay grows to a
-// minute, for which endpoints would stay outdated after the server has returned.
-func untilReachable[T any](
+// retryUntilReachable repeats a request every few seconds while the API server is down. An informer's own delay grows
+// to a minute, for which endpoints would stay outdated after the server has returned.
+func retryUntilReachable[T any](
 	request func(context.Context, metav1.ListOptions) (T, error),
 ) func(context.Context, metav1.ListOptions) (T, error) {
 	return func(ctx context.Context, options metav1.ListOptions) (T, error) {
@@ -128,7 +128,7 @@ func serviceOf(slice object.Object) object.Ref {
 // synced reports whether the caches are complete. Acting earlier would delete the routes that they lack.
 func (c *cluster) synced() bool {
 	for kind, informer := range c.informers {
-		isMissing := kind == "ListenerSet" && c.lacksSets.Load()
+		isMissing := kind == "ListenerSet" && c.lacksListenerSets.Load()
 		if !informer.HasSynced() && !isMissing {
 			return false
 		}
@@ -167,12 +167,12 @@ func (c *cluster) Get(ref object.Ref) object.Object {
 
 // List implements [object.Set].
 func (c *cluster) List(kind string) []object.Object {
-	return typed[object.Object](c.informers[kind].GetStore().List())
+	return assertAll[object.Object](c.informers[kind].GetStore().List())
 }
 
 func (c *cluster) slicesOf(service object.Ref) []*discoveryv1.EndpointSlice {
-	all, _ := c.informers["EndpointSlice"].GetIndexer().ByIndex(byService, service.Key()) // the index exists
-	return typed[*discoveryv1.EndpointSlice](all)
+	all, _ := c.informers["EndpointSlice"].GetIndexer().ByIndex(byServiceIndex, service.Key()) // the index exists
+	return assertAll[*discoveryv1.EndpointSlice](all)
 }
 
 // nodes returns the addresses of the admin API on the ready nodes.
@@ -186,7 +186,7 @@ func (c *cluster) request(verb string, ref object.Ref) *rest.Request {
 		Resource(object.Kinds[ref.Kind].Resource).Name(ref.Name).Timeout(apiTimeout)
 }
 
-func typed[T any](values []any) []T {
+func assertAll[T any](values []any) []T {
 	all := make([]T, len(values))
 	for i, value := range values {
 		all[i] = value.(T)
@@ -197,20 +197,20 @@ func typed[T any](values []any) []T {
 // snapshot is an [object.Set] that keeps what it has returned. A translation so sees one version of each object, and
 // the record tells afterwards which changes concern it.
 type snapshot struct {
-	from    object.Set
+	source  object.Set
 	objects object.Map
 	lists   map[string][]object.Object
 }
 
-func newSnapshot(from object.Set) *snapshot {
-	return &snapshot{from, object.Map{}, map[string][]object.Object{}}
+func newSnapshot(source object.Set) *snapshot {
+	return &snapshot{source, object.Map{}, map[string][]object.Object{}}
 }
 
 // Get implements [object.Set].
 func (s *snapshot) Get(ref object.Ref) object.Object {
 	o, seen := s.objects[ref]
 	if !seen {
-		o = s.from.Get(ref)
+		o = s.source.Get(ref)
 		s.objects[ref] = o
 	}
 	return o
@@ -219,13 +219,13 @@ func (s *snapshot) Get(ref object.Ref) object.Object {
 // List implements [object.Set].
 func (s *snapshot) List(kind string) []object.Object {
 	if _, seen := s.lists[kind]; !seen {
-		s.lists[kind] = s.from.List(kind)
+		s.lists[kind] = s.source.List(kind)
 	}
 	return s.lists[kind]
 }
 
-// wasAskedFor reports whether an object has been read, or would have been if it had existed.
-func (s *snapshot) wasAskedFor(ref object.Ref) bool {
+// wasRequested reports whether an object has been read, or would have been if it had existed.
+func (s *snapshot) wasRequested(ref object.Ref) bool {
 	_, got := s.objects[ref]
 	_, listed := s.lists[ref.Kind]
 	return got || listed

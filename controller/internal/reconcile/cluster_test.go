@@ -15,7 +15,7 @@ import (
 func TestRequestsResumeSoonAfterOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		back, expired := time.Now().Add(time.Hour), apierrors.NewResourceExpired("list again")
-		_, err := untilReachable(func(context.Context, metav1.ListOptions) (int, error) {
+		_, err := retryUntilReachable(func(context.Context, metav1.ListOptions) (int, error) {
 			if time.Now().Before(back) {
 				return 0, &net.OpError{Op: "dial", Err: errors.New("refused")}
 			}

@@ -27,7 +27,7 @@ type event struct {
 }
 
 func (w *eventWriter) publish(out dgate.Outcome) {
-	before := w.sent
+	lastSent := w.sent
 	w.sent = map[event]time.Time{}
 	send := func(ref object.Ref, reason string, messages ...string) {
 		for _, message := range messages {
@@ -36,8 +36,8 @@ func (w *eventWriter) publish(out dgate.Outcome) {
 				return
 			}
 			e := event{o.GetUID(), message}
-			w.sent[e] = before[e]
-			if time.Since(before[e]) >= eventInterval {
+			w.sent[e] = lastSent[e]
+			if time.Since(lastSent[e]) >= eventInterval {
 				w.sent[e] = time.Now()
 				w.recorder.Event(o, corev1.EventTypeWarning, reason, shorten(message))
 			}

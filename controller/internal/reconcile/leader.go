@@ -57,10 +57,10 @@ func (l *leader) run(ctx context.Context) error {
 	}
 	var workers sync.WaitGroup
 	l.configuration.Add(l.AdminService)
-	workers.Go(func() { work(ctx, l.Log, l.configuration, "cannot update the Gateways", l.reconcile) })
+	workers.Go(func() { runWorker(ctx, l.Log, l.configuration, "cannot update the Gateways", l.reconcile) })
 	for range 4 {
-		workers.Go(func() { work(ctx, l.Log, l.endpoints, "cannot update endpoints", l.instances.Update) })
-		workers.Go(func() { work(ctx, l.Log, l.statuses.queue, "cannot write a status", l.statuses.write) })
+		workers.Go(func() { runWorker(ctx, l.Log, l.endpoints, "cannot update endpoints", l.instances.Update) })
+		workers.Go(func() { runWorker(ctx, l.Log, l.statuses.queue, "cannot write a status", l.statuses.write) })
 	}
 	workers.Wait()
 	return nil
@@ -88,15 +88,15 @@ func (l *leader) observe(kind string, before, o object.Object) {
 	l.configuration.Add(l.AdminService)
 }
 
-// isConcerned takes the changes, and reports whether any matters. Most Secrets and ConfigMaps of a cluster do not.
-func (l *leader) isConcerned() bool {
+// takeChanges takes the changes, and reports whether any matters. Most Secrets and ConfigMaps of a cluster do not.
+func (l *leader) takeChanges() bool {
 	l.mu.Lock()
 	changed := l.changed
 	l.changed = map[object.Ref]bool{}
 	l.mu.Unlock()
 	for ref := range changed {
 		isOwnService := ref.Kind == "Service" && ref.Namespace == l.AdminService.Namespace
-		if (l.lastRead != nil && l.lastRead.wasAskedFor(ref)) || isOwnService {
+		if (l.lastRead != nil && l.lastRead.wasRequested(ref)) || isOwnService {
 			return true
 		}
 	}
@@ -106,7 +106,7 @@ func (l *leader) isConcerned() bool {
 func (l *leader) reconcile(ctx context.Context, key object.Ref) error {
 	defer l.configuration.AddAfter(key, time.Second)
 	audit := time.Since(l.lastAudit) >= auditInterval
-	if !l.isConcerned() && !audit {
+	if !l.takeChanges() && !audit {
 		audit = l.syncer.Restored(ctx)
 		if !audit {
 			return nil
@@ -143,12 +143,12 @@ func newQueue() queue {
 	return workqueue.NewTypedRateLimitingQueue(backoff)
 }
 
-// work handles the keys of a queue until the context ends, and retries those that fail.
-func work(
+// runWorker handles the keys of a queue until the context ends, and retries those that fail.
+func runWorker(
 	ctx context.Context,
 	log *slog.Logger,
 	q queue,
-	failure string,
+	failureMessage string,
 	handle func(context.Context, object.Ref) error,
 ) {
 	context.AfterFunc(ctx, q.ShutDown)
@@ -162,7 +162,7 @@ func work(
 		} else {
 			q.AddRateLimited(key)
 			if ctx.Err() == nil && !apierrors.IsConflict(err) {
-				log.Warn(failure, "object", key.String(), "error", err)
+				log.Warn(failureMessage, "object", key.String(), "error", err)
 			}
 		}
 		q.Done(key)
