@@ -74,7 +74,8 @@ func parseOptions(flags *pflag.FlagSet, args []string) (opts reconcile.Options, 
 	opts.AdminSecret = os.Getenv("DGATE_ADMIN_SECRET") // not a flag, which an older image would reject
 	namespace, name, _ := strings.Cut(*adminService, "/")
 	opts.AdminService = object.Ref{Kind: "Service", Namespace: namespace, Name: name}
-	opts.ServiceType, opts.AdminToken = corev1.ServiceType(*serviceType), strings.TrimSpace(os.Getenv("DGATE_ADMIN_TOKEN"))
+	opts.ServiceType = corev1.ServiceType(*serviceType)
+	opts.AdminToken = strings.TrimSpace(os.Getenv("DGATE_ADMIN_TOKEN"))
 	switch {
 	case flags.NArg() > 0:
 		err = fmt.Errorf("unexpected argument %q: run takes only flags", flags.Arg(0))

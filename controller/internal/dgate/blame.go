@@ -46,13 +46,9 @@ func (p *project) bisect(ctx context.Context, ops []operation) map[translate.Dig
 				prefix = append(prefix, p.deleteOperation(op.key))
 			}
 		}
-		_, err := p.client.call(
-			ctx,
-			http.MethodPost,
-			"api/v1/apply?dryRun=true",
-			map[string]any{"operations": prefix},
-			nil,
-		)
+
+		body := map[string]any{"operations": prefix}
+		_, err := p.client.call(ctx, http.MethodPost, "api/v1/apply?dryRun=true", body, nil)
 		if err != nil {
 			lastErr = err
 		}

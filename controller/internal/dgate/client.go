@@ -115,7 +115,10 @@ func (c *Client) call(ctx context.Context, method, path string, body, data any) 
 		if isUnauthorized(err) {
 			continue // during a rotation, another node may have one of our tokens
 		}
-		if e, ok := errors.AsType[*apiError](err); err == nil || (ok && e.Status < http.StatusInternalServerError) {
+
+		e, ok := errors.AsType[*apiError](err)
+		isDefinite := err == nil || (ok && e.Status < http.StatusInternalServerError)
+		if isDefinite {
 			c.lastNode.Store(node)
 			break
 		}
@@ -135,7 +138,8 @@ func (c *Client) send(
 	tokens := c.tokens
 	c.mu.Unlock()
 	for i, token := range tokens {
-		if res, err = c.sendWithToken(ctx, token, method, "http://"+node+"/dgate/"+path, payload); err == nil && i > 0 {
+		res, err = c.sendWithToken(ctx, token, method, "http://"+node+"/dgate/"+path, payload)
+		if err == nil && i > 0 {
 			c.AddToken(token)
 		}
 		if !isUnauthorized(err) {
@@ -183,14 +187,8 @@ func (c *Client) confirm(ctx context.Context, index string) error {
 	var wg sync.WaitGroup
 	for i, node := range nodes {
 		wg.Go(func() {
-			if _, err := c.send(
-				ctx,
-				confirmTimeout,
-				http.MethodGet,
-				node,
-				"api/v1/namespace?index="+index,
-				nil,
-			); err != nil {
+			path := "api/v1/namespace?index=" + index
+			if _, err := c.send(ctx, confirmTimeout, http.MethodGet, node, path, nil); err != nil {
 				// The text goes into statuses, so it must stay the same from one attempt to the next.
 				errs[i] = fmt.Errorf("the DGate node %s has not confirmed the change", node)
 			}

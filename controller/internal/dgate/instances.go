@@ -84,7 +84,7 @@ func (in *Instances) fill(ctx context.Context, gateways []*translate.Gateway) er
 	var outdated []*instanceList
 	for _, g := range gateways {
 		for name, backend := range g.Backends {
-			key := listKey{g.Namespace, name}
+			key := listKey{Namespace: g.Namespace, Name: name}
 			l := in.lists[key]
 			if l == nil {
 				l = &instanceList{listKey: key, inSync: true} // the last read has not found it, so it is empty

@@ -100,7 +100,9 @@ func (p *project) read(ctx context.Context, namespace storedResource) error {
 			key := translate.Key{Kind: kind, Name: s.Name}
 			m := &member{version: s.Version}
 			if known := p.members[key]; known != nil && known.version == s.Version {
-				m.digest, m.source, m.filler = known.digest, known.source, known.filler
+				m.digest = known.digest
+				m.source = known.source
+				m.filler = known.filler
 			}
 			if key == lastValidKey() {
 				m.payload = s.Payload
@@ -210,7 +212,8 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 			finding.Message = fact + translate.IdentityRemedy // manifests lack that field
 		}
 		if m := p.members[finding.Resource]; m != nil && m.source.Kind != "" && !m.filler {
-			p.warnings = append(p.warnings, Warning{m.source, finding.Message + " [" + finding.Rule + "]"})
+			message := finding.Message + " [" + finding.Rule + "]"
+			p.warnings = append(p.warnings, Warning{Object: m.source, Message: message})
 		}
 	}
 	return nil

@@ -162,7 +162,9 @@ func (s *Syncer) finish(ctx context.Context, out *Outcome, failures map[string]e
 			err = confirmErr
 		}
 		if err != nil {
-			out.Pending[g.Ref] = Pending{err, failures[g.Namespace] == nil, maps.Clone(p.unconfirmed)}
+			out.Pending[g.Ref] = Pending{
+				Err: err, Stored: failures[g.Namespace] == nil, Objects: maps.Clone(p.unconfirmed),
+			}
 		} else {
 			p.index = ""
 			p.unconfirmed = map[object.Ref]bool{}
@@ -170,7 +172,10 @@ func (s *Syncer) finish(ctx context.Context, out *Outcome, failures map[string]e
 				s.readIndex = ""
 			}
 		}
-		out.Err, out.Warnings, p.warnings = cmp.Or(out.Err, err), append(out.Warnings, p.warnings...), nil
+
+		out.Err = cmp.Or(out.Err, err)
+		out.Warnings = append(out.Warnings, p.warnings...)
+		p.warnings = nil
 	}
 }
 

@@ -21,7 +21,9 @@ type Object interface {
 type Ref struct{ Kind, Namespace, Name string }
 
 // RefOf returns the identity of an object. The kind is a parameter because decoding removes it from the object.
-func RefOf(kind string, o metav1.Object) Ref { return Ref{kind, o.GetNamespace(), o.GetName()} }
+func RefOf(kind string, o metav1.Object) Ref {
+	return Ref{Kind: kind, Namespace: o.GetNamespace(), Name: o.GetName()}
+}
 
 // Key returns namespace/name, or only the name of a cluster-scoped object.
 func (r Ref) Key() string {

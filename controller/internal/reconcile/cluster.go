@@ -65,7 +65,8 @@ func newCluster(config *rest.Config, transport *http.Client) (*cluster, error) {
 		source := cache.NewListWatchFromClient(client, kind.Resource, corev1.NamespaceAll, selector)
 		source.ListWithContextFunc = retryUntilReachable(source.ListWithContextFunc)
 		source.WatchFuncWithContext = retryUntilReachable(source.WatchFuncWithContext)
-		c.clients[name], c.informers[name] = client, cache.NewSharedIndexInformer(source, kind.Object, 0, indexers)
+		c.clients[name] = client
+		c.informers[name] = cache.NewSharedIndexInformer(source, kind.Object, 0, indexers)
 		if err := c.informers[name].SetTransform(dropBookkeeping); err != nil {
 			return nil, err
 		}
@@ -90,10 +91,8 @@ func retryUntilReachable[T any](
 	return func(ctx context.Context, options metav1.ListOptions) (T, error) {
 		for first := true; ; first = false {
 			result, err := request(ctx, options)
-			if _, unreachable := errors.AsType[*net.OpError](
-				err,
-			); !unreachable &&
-				!apierrors.IsServiceUnavailable(err) {
+			_, unreachable := errors.AsType[*net.OpError](err)
+			if !unreachable && !apierrors.IsServiceUnavailable(err) {
 				return result, err
 			}
 			if first {
@@ -203,7 +202,7 @@ type snapshot struct {
 }
 
 func newSnapshot(source object.Set) *snapshot {
-	return &snapshot{source, object.Map{}, map[string][]object.Object{}}
+	return &snapshot{source: source, objects: object.Map{}, lists: map[string][]object.Object{}}
 }
 
 // Get implements [object.Set].

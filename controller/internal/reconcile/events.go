@@ -35,7 +35,7 @@ func (w *eventWriter) publish(out dgate.Outcome) {
 			if o == nil {
 				return
 			}
-			e := event{o.GetUID(), message}
+			e := event{object: o.GetUID(), message: message}
 			w.sent[e] = lastSent[e]
 			if time.Since(lastSent[e]) >= eventInterval {
 				w.sent[e] = time.Now()
