@@ -26,10 +26,12 @@ func main() {
 	}
 }
 
+// dispatch runs the command that the first argument names.
 func dispatch(args []string) error {
 	if len(args) == 0 {
 		return errors.New("a command is required\n" + usage)
 	}
+
 	flags := pflag.NewFlagSet("dgate-controller "+args[0], pflag.ContinueOnError)
 	switch args[0] {
 	case "run":
@@ -48,6 +50,7 @@ func renderManifests(flags *pflag.FlagSet, args []string) error {
 	flags.StringVar(&command.Class, "class", "dgate", "name of the GatewayClass and the IngressClass")
 	flags.StringVarP(&command.Namespace, "namespace", "n", "default", "namespace of the objects that name none")
 	flags.BoolVar(&command.IngressNginx, "ingress-nginx", false, "give the class the mode ingress-nginx, and a Gateway")
+
 	if err := flags.Parse(args); err != nil {
 		return err
 	}

@@ -28,29 +28,35 @@ import (
 
 const probeAddress = ":8082"
 
+// run runs the controller and its probes until a signal arrives.
 func run(flags *pflag.FlagSet, args []string) error {
 	options, err := parseOptions(flags, args)
 	if err != nil {
 		return err
 	}
+
 	// The heap is mostly cached objects, and the process mostly idle, so more frequent collections cost little.
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(40)
 	}
+
 	options.Log = slog.New(slog.NewJSONHandler(os.Stderr, nil))
 	klog.SetSlogLogger(options.Log)
 	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(
 		clientcmd.NewDefaultClientConfigLoadingRules(),
 		nil,
 	)
+
 	config, err := loader.ClientConfig()
 	if err != nil {
 		return fmt.Errorf("run in a pod with a service account, or set KUBECONFIG: %w", err)
 	}
+
 	controller, err := reconcile.New(config, options)
 	if err != nil {
 		return err
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	group, ctx := errgroup.WithContext(ctx)
@@ -65,17 +71,21 @@ func parseOptions(flags *pflag.FlagSet, args []string) (opts reconcile.Options, 
 	flags.IntVar(&opts.SparePorts, "ports", 16, "how many ports the nodes have from 10000 (HTTP), and from 11000 (HTTPS)")
 	serviceType := flags.String("service-type", "LoadBalancer", "type of the Gateways' Services")
 	service := flags.String("service", "{}", "annotations and fields of the spec of the Gateways' Services, as JSON")
+
 	if err := flags.Parse(args); err != nil {
 		return opts, err
 	}
+
 	if err := yaml.UnmarshalStrict([]byte(*service), &opts.Service); err != nil {
 		return opts, fmt.Errorf("--service: %w", err)
 	}
+
 	opts.AdminSecret = os.Getenv("DGATE_ADMIN_SECRET") // not a flag, which an older image would reject
 	namespace, name, _ := strings.Cut(*adminService, "/")
 	opts.AdminService = object.Ref{Kind: "Service", Namespace: namespace, Name: name}
 	opts.ServiceType = corev1.ServiceType(*serviceType)
 	opts.AdminToken = strings.TrimSpace(os.Getenv("DGATE_ADMIN_TOKEN"))
+
 	switch {
 	case flags.NArg() > 0:
 		err = fmt.Errorf("unexpected argument %q: run takes only flags", flags.Arg(0))
@@ -93,6 +103,7 @@ func parseOptions(flags *pflag.FlagSet, args []string) (opts reconcile.Options, 
 	return opts, err
 }
 
+// serveProbes serves the liveness and readiness probes and the metrics, until ctx ends.
 func serveProbes(ctx context.Context, controller *reconcile.Controller) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(http.ResponseWriter, *http.Request) {})
@@ -107,6 +118,7 @@ func serveProbes(ctx context.Context, controller *reconcile.Controller) error {
 		fmt.Fprintf(w, "# HELP %s When this replica last found all nodes up to date.\n", name)
 		fmt.Fprintf(w, "# TYPE %s gauge\n%[1]s %d\n", name, controller.LastSync()) //nolint:gosec // it is a number
 	})
+
 	server := &http.Server{Addr: probeAddress, Handler: mux, ReadHeaderTimeout: 10 * time.Second}
 	context.AfterFunc(ctx, func() { server.Close() })
 	if err := server.ListenAndServe(); !errors.Is(err, http.ErrServerClosed) {

@@ -34,10 +34,10 @@ var errNoNodes = errors.New("no DGate node is ready")
 type Client struct {
 	nodes    func() []string
 	http     http.Client
-	lastNode atomic.Value // the address of the node that has responded last
+	lastNode atomic.Value // the address of the node that responded most recently
 
 	mu     sync.Mutex
-	tokens []string // the one that a node has accepted last comes first
+	tokens []string // the most recently accepted one comes first
 }
 
 // NewClient returns a client for the nodes whose admin addresses the function returns, as a new slice each time.
@@ -48,8 +48,8 @@ func NewClient(token string, nodes func() []string) *Client {
 	}}}
 }
 
-// AddToken gives the client a token to try first. It also keeps the two before, because each node accepts only the one
-// with which it has started.
+// AddToken gives the client a token to try first. It also keeps the two previous ones, because each node accepts only
+// the token with which it was started.
 func (c *Client) AddToken(token string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -85,7 +85,8 @@ func (e *apiError) Error() string {
 	return fmt.Sprintf("DGate responds with %d: %s", e.Status, e.Message)
 }
 
-// asRejection returns the error if it is about the content of the request, which no retry can cure.
+// asRejection returns err if it is about the content of the request, so that no retry can help. Otherwise it returns
+// nil.
 func asRejection(err error) *apiError {
 	const tooLarge = http.StatusRequestEntityTooLarge
 	if e, ok := errors.AsType[*apiError](err); ok && (e.Status == http.StatusBadRequest || e.Status == tooLarge) {
@@ -94,7 +95,8 @@ func asRejection(err error) *apiError {
 	return nil
 }
 
-// call tries the nodes until one gives a definite response, and decodes its data. All requests are safe to repeat.
+// call tries up to three nodes until one gives a definite response, and decodes its data into data unless that is nil.
+// All requests are safe to repeat.
 func (c *Client) call(ctx context.Context, method, path string, body, data any) (res response, err error) {
 	var payload []byte
 	if body != nil {
@@ -102,14 +104,17 @@ func (c *Client) call(ctx context.Context, method, path string, body, data any) 
 			return res, err
 		}
 	}
+
+	// The node that responded last comes first, and the others follow in random order.
 	nodes := c.nodes()
 	last, _ := c.lastNode.Load().(string)
 	rand.Shuffle(len(nodes), reflect.Swapper(nodes)) //nolint:gosec // it only varies which nodes a retry asks
 	if i := slices.Index(nodes, last); i > 0 {
 		nodes[0], nodes[i] = nodes[i], nodes[0]
 	}
+
 	err = errNoNodes
-	for _, node := range nodes[:min(len(nodes), 3)] { // without a quorum, thirty edges would all make it wait
+	for _, node := range nodes[:min(len(nodes), 3)] { // without a quorum, every further node would only add a wait
 		timeout := requestTimeout + time.Duration(len(payload)>>10)*timePerKiB
 		res, err = c.send(ctx, timeout, method, node, path, payload)
 		if isUnauthorized(err) {
@@ -123,20 +128,24 @@ func (c *Client) call(ctx context.Context, method, path string, body, data any) 
 			break
 		}
 	}
+
 	if err == nil && data != nil {
 		err = json.Unmarshal(res.Data, data)
 	}
 	return res, err
 }
 
+// send sends a request to one node, with each token in turn until one is accepted.
 func (c *Client) send(
 	ctx context.Context, timeout time.Duration, method, node, path string, payload []byte,
 ) (res response, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	c.mu.Lock()
 	tokens := c.tokens
 	c.mu.Unlock()
+
 	for i, token := range tokens {
 		res, err = c.sendWithToken(ctx, token, method, "http://"+node+"/dgate/"+path, payload)
 		if err == nil && i > 0 {
@@ -154,24 +163,29 @@ func (c *Client) sendWithToken(ctx context.Context, token, method, url string, p
 	if err != nil {
 		return res, err
 	}
+
 	req.Header.Set("Authorization", "Bearer "+token)
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("User-Agent", "dgate-controller")
 	req.Header.Set("X-DGate-Source", "file") // or DGate would take our deletions for manual changes
+
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return res, err
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(resp.Body)
 	if err != nil {
 		return res, err
 	}
+
 	if resp.StatusCode >= http.StatusMultipleChoices {
 		failure := &apiError{Message: http.StatusText(resp.StatusCode), Status: resp.StatusCode}
-		_ = json.Unmarshal(body, failure) // without JSON, the status has to do
+		_ = json.Unmarshal(body, failure) // without JSON, the status text remains
 		return res, failure
 	}
+
 	res.index = resp.Header.Get("X-DGate-Index")
 	err = json.Unmarshal(body, &res)
 	return res, err
@@ -183,6 +197,7 @@ func (c *Client) confirm(ctx context.Context, index string) error {
 	if len(nodes) == 0 {
 		return errNoNodes
 	}
+
 	errs := make([]error, len(nodes))
 	var wg sync.WaitGroup
 	for i, node := range nodes {
@@ -194,6 +209,7 @@ func (c *Client) confirm(ctx context.Context, index string) error {
 			}
 		})
 	}
+
 	wg.Wait()
 	return errors.Join(errs...)
 }

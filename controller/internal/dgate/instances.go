@@ -33,14 +33,15 @@ type Instances struct {
 
 type listKey struct{ Namespace, Name string }
 
+// instanceList is one of DGate's lists of instances, with the backend whose endpoints it holds.
 type instanceList struct {
 	listKey
-	idleAudits int // the audits since a translation has wanted it
+	idleAudits int // the number of audits since a translation last needed it
 
 	mu        sync.Mutex // held during a write, so that an older one cannot overtake it
 	backend   translate.Backend
 	addresses []string
-	inSync    bool // whether DGate has addresses
+	inSync    bool // whether DGate is known to have these addresses
 }
 
 // NewInstances returns an updater that gets the endpoints of a Service from a function.
@@ -65,21 +66,25 @@ func (in *Instances) writeAll(ctx context.Context, lists []*instanceList) error 
 	return group.Wait()
 }
 
+// write sends the current endpoints of a list's backend to DGate, unless it already has them.
 func (in *Instances) write(ctx context.Context, l *instanceList) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	addresses := l.backend.Addresses(in.slicesOf(l.backend.Service))
 	if l.inSync && slices.Equal(addresses, l.addresses) {
 		return nil
 	}
-	body := map[string]any{"addresses": append([]string{}, addresses...)}
+
+	body := map[string]any{"addresses": append([]string{}, addresses...)} // an empty list must not become null
 	_, err := in.client.call(ctx, http.MethodPut, "api/v1/instances/"+l.Namespace+"/"+l.Name, body, nil)
 	l.addresses = addresses
 	l.inSync = err == nil
 	return err
 }
 
-// fill fills the lists of the Gateways. It must precede their routes, whose first requests would get 503 otherwise.
+// fill writes the lists that the Gateways need. It must run before their routes are stored, whose first requests would
+// otherwise get 503.
 func (in *Instances) fill(ctx context.Context, gateways []*translate.Gateway) error {
 	var outdated []*instanceList
 	for _, g := range gateways {
@@ -90,6 +95,7 @@ func (in *Instances) fill(ctx context.Context, gateways []*translate.Gateway) er
 				l = &instanceList{listKey: key, inSync: true} // the last read has not found it, so it is empty
 				in.lists[key] = l
 			}
+
 			l.idleAudits = 0
 			if in.assign(l, backend) {
 				outdated = append(outdated, l)
@@ -106,6 +112,7 @@ func (in *Instances) assign(l *instanceList, backend translate.Backend) bool {
 	if l.backend == backend {
 		return !l.inSync
 	}
+
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	before := l.backend.Service
@@ -113,6 +120,7 @@ func (in *Instances) assign(l *instanceList, backend translate.Backend) bool {
 	if len(in.byService[before]) == 0 {
 		delete(in.byService, before)
 	}
+
 	l.backend = backend
 	if backend != (translate.Backend{}) {
 		in.byService[backend.Service] = append(in.byService[backend.Service], l)
@@ -120,7 +128,7 @@ func (in *Instances) assign(l *instanceList, backend translate.Backend) bool {
 	return true
 }
 
-// read learns what is stored, so that the next call of want repairs it.
+// read fetches the stored lists, so that the next call of fill repairs those that differ.
 func (in *Instances) read(ctx context.Context) error {
 	var storedLists []struct {
 		listKey
@@ -129,6 +137,7 @@ func (in *Instances) read(ctx context.Context) error {
 	if _, err := in.client.call(ctx, http.MethodGet, "api/v1/instances?consistency=strong", nil, &storedLists); err != nil {
 		return err
 	}
+
 	found := map[listKey][]string{}
 	for _, s := range storedLists {
 		const prefix = translate.NamespacePrefix
@@ -141,6 +150,7 @@ func (in *Instances) read(ctx context.Context) error {
 			in.lists[s.listKey] = &instanceList{listKey: s.listKey, addresses: s.Addresses, inSync: true}
 		}
 	}
+
 	for key, l := range in.lists {
 		l.mu.Lock()
 		l.inSync = l.inSync && slices.Equal(l.addresses, found[key])
@@ -149,8 +159,8 @@ func (in *Instances) read(ctx context.Context) error {
 	return nil
 }
 
-// collectGarbage empties the lists that no translation has wanted since the previous call. Until then they stay
-// current, for requests that have begun with an earlier routing table.
+// collectGarbage empties the lists that no translation has needed since the previous call. Until then they stay
+// current, for requests that began with an earlier routing table.
 func (in *Instances) collectGarbage(ctx context.Context) error {
 	var unused []*instanceList
 	for _, l := range in.lists {
@@ -160,6 +170,7 @@ func (in *Instances) collectGarbage(ctx context.Context) error {
 			unused = append(unused, l)
 		}
 	}
+
 	err := in.writeAll(ctx, unused)
 	if err == nil {
 		maps.DeleteFunc(in.lists, func(_ listKey, l *instanceList) bool { return l.idleAudits > 1 })

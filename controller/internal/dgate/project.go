@@ -32,19 +32,21 @@ type project struct {
 	warnings []Warning
 }
 
+// member is what the controller knows about a stored resource of a project.
 type member struct {
 	version uint64
 	// digest is zero unless the controller has written this version itself.
 	digest translate.Digest
-	source object.Ref
-	filler bool
-	wanted bool
+	source object.Ref // the Kubernetes object that it was translated from
+	filler bool       // see [translate.Resource.Filler]
+	wanted bool       // whether the latest translation has it
 	// payload is set only for [translate.LastValidModule].
 	payload []byte
 	// inUse is set if something outside the project prevents its deletion.
 	inUse bool
 }
 
+// operation is a put or a delete in a request to the apply endpoint.
 type operation struct {
 	Kind    string            `json:"kind"`
 	Put     json.RawMessage   `json:"put,omitempty"`
@@ -70,7 +72,7 @@ func (p *project) deleteOperation(key translate.Key) operation {
 	return operation{Kind: key.Kind, Delete: target, key: key}
 }
 
-// storedResource is the part of a resource that tells whether it has changed.
+// storedResource has the fields of a listed resource that show whether it has changed.
 type storedResource struct {
 	Name, Project string
 	Version       uint64
@@ -81,7 +83,8 @@ func lastValidKey() translate.Key {
 	return translate.Key{Kind: "module", Name: translate.LastValidModule}
 }
 
-// read learns what is stored, so that the next apply undoes the changes of others.
+// read fetches the stored members, so that the next apply undoes the changes of others. namespace is the project's
+// stored namespace.
 func (p *project) read(ctx context.Context, namespace storedResource) error {
 	members := map[translate.Key]*member{}
 	for _, kind := range kinds {
@@ -93,10 +96,12 @@ func (p *project) read(ctx context.Context, namespace storedResource) error {
 				return err
 			}
 		}
+
 		for _, s := range list {
 			if s.Project != translate.Project(p.namespace) {
 				continue
 			}
+
 			key := translate.Key{Kind: kind, Name: s.Name}
 			m := &member{version: s.Version}
 			if known := p.members[key]; known != nil && known.version == s.Version {
@@ -114,12 +119,14 @@ func (p *project) read(ctx context.Context, namespace storedResource) error {
 	return nil
 }
 
-// diff returns the operations that make the nodes serve the resources. Unused members of the kinds that decide
-// nothing about a request are left to [project.collectGarbage].
+// diff returns the operations that make the nodes serve the resources. It also marks the wanted members, and the
+// objects whose changes are unconfirmed. It deletes only routes and domains, which decide where requests go, and leaves
+// other unused members to [project.collectGarbage].
 func (p *project) diff(resources []*translate.Resource) (ops []operation) {
 	for _, m := range p.members {
 		m.wanted = false
 	}
+
 	for _, r := range resources {
 		m := p.members[r.Key]
 		if m != nil {
@@ -134,6 +141,7 @@ func (p *project) diff(resources []*translate.Resource) (ops []operation) {
 			p.unconfirmed[r.Source] = true
 		}
 	}
+
 	for key, m := range p.members {
 		if !m.wanted && (key.Kind == "route" || key.Kind == "domain") {
 			ops = append(ops, p.deleteOperation(key))
@@ -153,8 +161,8 @@ func (p *project) apply(ctx context.Context, resources []*translate.Resource) (m
 	return nil, nil
 }
 
-// splitTransactions divides operations that do not fit into one. It fills the last one first, which keeps the deletions
-// together with the routes that replace them.
+// splitTransactions divides operations that do not fit into one transaction. It fills the last one first, which keeps
+// the deletions together with the routes that replace them.
 func splitTransactions(ops []operation) (batches [][]operation) {
 	for len(ops) > 0 {
 		start := len(ops)
@@ -169,6 +177,7 @@ func splitTransactions(ops []operation) (batches [][]operation) {
 	return batches
 }
 
+// commit applies operations in one transaction. It records the new members, and DGate's warnings about them.
 func (p *project) commit(ctx context.Context, ops []operation) error {
 	var applied struct {
 		Results []struct {
@@ -176,16 +185,20 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 			Version uint64
 		}
 	}
+
 	res, err := p.client.call(ctx, http.MethodPost, "api/v1/apply", map[string]any{"operations": ops}, &applied)
 	if err != nil {
 		return err
 	}
+
 	p.index = res.index
+	// Replacing a filler removes its guard on purpose, so that is worth no warning.
 	wasFiller := func(key translate.Key) bool { return p.members[key] != nil && p.members[key].filler }
 	wasClosed := wasFiller(translate.Key{Kind: "namespace", Name: p.namespace})
 	res.Findings = slices.DeleteFunc(res.Findings, func(f finding) bool {
 		return f.Rule == "guard-removed" && (wasClosed || wasFiller(f.Resource))
 	})
+
 	for i, result := range applied.Results {
 		resource := ops[i].resource
 		if resource == nil {
@@ -199,6 +212,7 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 			filler:  resource.Filler,
 			wanted:  true,
 		}
+
 		var record storedResource
 		if resource.Key == lastValidKey() && json.Unmarshal(resource.Body, &record) == nil {
 			p.members[resource.Key].payload = record.Payload
@@ -207,6 +221,7 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 			p.unconfirmed[resource.Source] = true
 		}
 	}
+
 	for _, finding := range res.Findings {
 		if fact, _, found := strings.Cut(finding.Message, "add it to identityHeaders"); found {
 			finding.Message = fact + translate.IdentityRemedy // manifests lack that field
@@ -220,7 +235,7 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 }
 
 // collectGarbage deletes the members that are no longer wanted. This is separate from apply, because a resource that
-// someone has added by hand can still refer to one, as a consumer does to its namespace, and must not block other
+// someone has added by hand can still refer to one, as a consumer does to its namespace, and that must not block other
 // changes.
 func (p *project) collectGarbage(ctx context.Context) error {
 	var ops []operation
@@ -229,13 +244,17 @@ func (p *project) collectGarbage(ctx context.Context) error {
 			ops = append(ops, p.deleteOperation(key))
 		}
 	}
+
 	if ops == nil {
 		return nil
 	}
+
 	defer func() { p.index = "" }() // no status depends on these deletions
 	if err := p.commit(ctx, ops); asRejection(err) == nil {
 		return err
 	}
+
+	// Something is still in use, so delete the members one at a time to find it.
 	slices.SortFunc(ops, func(a, b operation) int { return slices.Index(kinds, a.Kind) - slices.Index(kinds, b.Kind) })
 	for _, op := range ops {
 		if err := p.commit(ctx, []operation{op}); asRejection(err) != nil {

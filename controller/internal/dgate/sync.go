@@ -17,11 +17,11 @@ import (
 type Syncer struct {
 	client    *Client
 	instances *Instances
-	projects  map[string]*project // by namespace
-	rejected  map[translate.Digest]string
+	projects  map[string]*project         // by namespace
+	rejected  map[translate.Digest]string // DGate's reasons, by [translate.Resource.Cause]
 	// readIndex is the index at the last read. It is empty if a failed write has left the stored state uncertain.
 	readIndex string
-	// polledIndex is the index at the last look for a restore.
+	// polledIndex is the index when [Syncer.Restored] last checked the history.
 	polledIndex string
 }
 
@@ -68,6 +68,7 @@ func (s *Syncer) Sync(ctx context.Context, in translate.Input, audit bool) Outco
 			clear(s.rejected)
 		}
 	}
+
 	in.Rejected = s.rejected
 	in.LastValid = map[string][]byte{}
 	for namespace, p := range s.projects {
@@ -75,8 +76,10 @@ func (s *Syncer) Sync(ctx context.Context, in translate.Input, audit bool) Outco
 			in.LastValid[namespace] = record.payload
 		}
 	}
+
 	var out Outcome
 	failures := map[string]error{} // by namespace
+	// Translate again for as long as DGate rejects further resources.
 	for knownRejections := -1; knownRejections < len(s.rejected); {
 		knownRejections = len(s.rejected)
 		out.Result = translate.Translate(in)
@@ -93,6 +96,7 @@ func (s *Syncer) Sync(ctx context.Context, in translate.Input, audit bool) Outco
 			}
 		}
 	}
+
 	s.finish(ctx, &out, failures)
 	if out.Err == nil && audit {
 		out.Err = s.instances.collectGarbage(ctx)
@@ -100,7 +104,8 @@ func (s *Syncer) Sync(ctx context.Context, in translate.Input, audit bool) Outco
 	return out
 }
 
-// prepare does what must precede the resources of the Gateways.
+// prepare does what must happen before the resources of the Gateways are stored: it removes deleted Gateways, creates
+// namespaces, and fills the lists of instances.
 func (s *Syncer) prepare(ctx context.Context, gateways []*translate.Gateway) error {
 	// A new Gateway may get the ports of a deleted one.
 	for name, p := range s.projects {
@@ -112,6 +117,7 @@ func (s *Syncer) prepare(ctx context.Context, gateways []*translate.Gateway) err
 			return err
 		}
 	}
+
 	// Lists of instances need their namespace.
 	for _, g := range gateways {
 		if p := s.project(g.Namespace); len(p.members) == 0 {
@@ -129,10 +135,12 @@ func (s *Syncer) remove(ctx context.Context, p *project) error {
 		delete(s.projects, p.namespace)
 		return nil
 	}
+
 	namespace := translate.EmptyNamespace(p.namespace)
 	if _, err := p.apply(ctx, []*translate.Resource{namespace}); err != nil {
 		return err
 	}
+
 	p.members[namespace.Key].wanted = false
 	p.warnings = nil
 	return p.collectGarbage(ctx)
@@ -148,7 +156,8 @@ func (s *Syncer) apply(ctx context.Context, g *translate.Gateway) error {
 	return err
 }
 
-// finish waits for the nodes, and deletes what they no longer need.
+// finish waits until the nodes serve the changes, and then deletes what they no longer need. It completes out. failures
+// has the errors so far, by namespace.
 func (s *Syncer) finish(ctx context.Context, out *Outcome, failures map[string]error) {
 	out.Pending = map[object.Ref]Pending{}
 	var confirmErr error
@@ -161,6 +170,7 @@ func (s *Syncer) finish(ctx context.Context, out *Outcome, failures map[string]e
 			}
 			err = confirmErr
 		}
+
 		if err != nil {
 			out.Pending[g.Ref] = Pending{
 				Err: err, Stored: failures[g.Namespace] == nil, Objects: maps.Clone(p.unconfirmed),
@@ -179,6 +189,7 @@ func (s *Syncer) finish(ctx context.Context, out *Outcome, failures map[string]e
 	}
 }
 
+// project returns the project of a namespace, and creates it on first use.
 func (s *Syncer) project(namespace string) *project {
 	if s.projects[namespace] == nil {
 		s.projects[namespace] = &project{
@@ -189,17 +200,19 @@ func (s *Syncer) project(namespace string) *project {
 	return s.projects[namespace]
 }
 
-// read learns what DGate has stored, unless nothing has been written since the last time.
+// read fetches what DGate has stored, unless nothing has been written since the last read.
 func (s *Syncer) read(ctx context.Context) error {
 	var namespaces []storedResource
 	r, err := s.client.call(ctx, http.MethodGet, "api/v1/namespace?consistency=strong", nil, &namespaces)
 	if err != nil || r.index == s.readIndex {
 		return err
 	}
+
 	s.readIndex = ""
 	maps.DeleteFunc(s.projects, func(name string, _ *project) bool {
 		return !slices.ContainsFunc(namespaces, func(n storedResource) bool { return n.Name == name })
 	})
+
 	for _, namespace := range namespaces {
 		if strings.HasPrefix(namespace.Name, translate.NamespacePrefix) {
 			if err := s.project(namespace.Name).read(ctx, namespace); err != nil {
@@ -207,21 +220,25 @@ func (s *Syncer) read(ctx context.Context) error {
 			}
 		}
 	}
+
 	if err = s.instances.read(ctx); err == nil {
 		s.readIndex = r.index
 	}
 	return err
 }
 
-// Restored reports whether a backup has been restored since the last audit. That brings back old routes and the
-// addresses of pods that are gone, so it cannot wait for the next one. It is cheap enough to call every second.
+// Restored reports whether a backup has been restored since the last audit. A restore brings back old routes and the
+// addresses of pods that are gone, so the repair cannot wait for the next audit. It is cheap enough to call every
+// second.
 func (s *Syncer) Restored(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
+
 	r, err := s.client.call(ctx, http.MethodGet, "api/v1/namespace", nil, nil)
 	if err != nil || r.index == s.polledIndex {
 		return false
 	}
+
 	var latest []struct {
 		Index   uint64
 		Changes []struct{} // only a restore has none
@@ -229,6 +246,7 @@ func (s *Syncer) Restored(ctx context.Context) bool {
 	if _, err := s.client.call(ctx, http.MethodGet, "history?limit=5", nil, &latest); err != nil {
 		return false
 	}
+
 	s.polledIndex = r.index
 	readIndex, _ := strconv.ParseUint(s.readIndex, 10, 64)
 	for _, transaction := range latest {

@@ -25,6 +25,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/controller/internal/translate"
 )
 
+// byServiceIndex names the informer's index of EndpointSlices by their Service.
 const byServiceIndex = "service"
 
 // cluster has an informer and a client for each of [object.Kinds]. It is an [object.Set].
@@ -42,6 +43,7 @@ func newCluster(config *rest.Config, transport *http.Client) (*cluster, error) {
 		informers: map[string]cache.SharedIndexInformer{},
 	}
 	codecs := serializer.NewCodecFactory(c.scheme).WithoutConversion()
+
 	for name, kind := range object.Kinds {
 		kindConfig := rest.CopyConfig(config)
 		kindConfig.GroupVersion = new(kind.GroupVersion())
@@ -54,6 +56,7 @@ func newCluster(config *rest.Config, transport *http.Client) (*cluster, error) {
 		if err != nil {
 			return nil, fmt.Errorf("client for %s: %w", kind.Resource, err)
 		}
+
 		selector := fields.Everything()
 		indexers := cache.Indexers{}
 		switch name {
@@ -62,6 +65,7 @@ func newCluster(config *rest.Config, transport *http.Client) (*cluster, error) {
 		case "EndpointSlice":
 			indexers[byServiceIndex] = func(o any) ([]string, error) { return []string{serviceOf(o.(object.Object)).Key()}, nil }
 		}
+
 		source := cache.NewListWatchFromClient(client, kind.Resource, corev1.NamespaceAll, selector)
 		source.ListWithContextFunc = retryUntilReachable(source.ListWithContextFunc)
 		source.WatchFuncWithContext = retryUntilReachable(source.WatchFuncWithContext)
@@ -83,8 +87,8 @@ func (c *cluster) tolerateMissingListenerSets(ctx context.Context, r *cache.Refl
 	}
 }
 
-// retryUntilReachable repeats a request every few seconds while the API server is down. An informer's own delay grows
-// to a minute, for which endpoints would stay outdated after the server has returned.
+// retryUntilReachable wraps a request so that it is repeated every few seconds while the API server is down. An
+// informer's own delay grows to a minute, during which endpoints would stay outdated after the server has returned.
 func retryUntilReachable[T any](
 	request func(context.Context, metav1.ListOptions) (T, error),
 ) func(context.Context, metav1.ListOptions) (T, error) {
@@ -95,6 +99,7 @@ func retryUntilReachable[T any](
 			if !unreachable && !apierrors.IsServiceUnavailable(err) {
 				return result, err
 			}
+
 			if first {
 				klog.FromContext(ctx).Error(err, "waiting for the API server")
 			}
@@ -119,6 +124,7 @@ func dropBookkeeping(value any) (any, error) {
 	return value, nil
 }
 
+// serviceOf returns the Service that an EndpointSlice belongs to.
 func serviceOf(slice object.Object) object.Ref {
 	name := slice.GetLabels()[discoveryv1.LabelServiceName]
 	return object.Ref{Kind: "Service", Namespace: slice.GetNamespace(), Name: name}
@@ -144,6 +150,7 @@ func (c *cluster) watch(ctx context.Context, changed func(kind string, before, o
 			}
 			changed(kind, nil, o.(object.Object))
 		}
+
 		registration, err := informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
 			AddFunc: report, DeleteFunc: report,
 			UpdateFunc: func(before, o any) { changed(kind, before.(object.Object), o.(object.Object)) },
@@ -185,6 +192,7 @@ func (c *cluster) request(verb string, ref object.Ref) *rest.Request {
 		Resource(object.Kinds[ref.Kind].Resource).Name(ref.Name).Timeout(apiTimeout)
 }
 
+// assertAll converts each value to T, and panics if one has another type.
 func assertAll[T any](values []any) []T {
 	all := make([]T, len(values))
 	for i, value := range values {
@@ -193,8 +201,8 @@ func assertAll[T any](values []any) []T {
 	return all
 }
 
-// snapshot is an [object.Set] that keeps what it has returned. A translation so sees one version of each object, and
-// the record tells afterwards which changes concern it.
+// snapshot is an [object.Set] that remembers what it has returned. A translation therefore sees one version of each
+// object, and afterwards the snapshot shows which changes affect it.
 type snapshot struct {
 	source  object.Set
 	objects object.Map

@@ -26,6 +26,8 @@ type event struct {
 	message string
 }
 
+// publish records an event for each problem of an outcome, unless it has done so within eventInterval. It forgets the
+// problems that are gone.
 func (w *eventWriter) publish(out dgate.Outcome) {
 	lastSent := w.sent
 	w.sent = map[event]time.Time{}
@@ -43,6 +45,7 @@ func (w *eventWriter) publish(out dgate.Outcome) {
 			}
 		}
 	}
+
 	for ref, status := range out.Statuses {
 		send(ref, "Warning", status.Warnings...)
 		if ref.Kind == "Ingress" {

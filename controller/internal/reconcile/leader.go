@@ -20,8 +20,8 @@ import (
 // auditInterval bounds how long a manual change to the controller's resources lasts.
 const auditInterval = 30 * time.Second
 
-// leader is the state of one term. Endpoints, configuration and statuses each have a queue, so none delays another.
-// The configuration's has a single key, because attachment and precedence depend on all routes.
+// leader is the state of one term of leadership. Endpoints, configuration and statuses each have a queue, so that none
+// delays another. The configuration's queue has a single key, because attachment and precedence depend on all routes.
 type leader struct {
 	*Controller
 	instances *dgate.Instances
@@ -33,11 +33,11 @@ type leader struct {
 	endpoints, configuration queue
 
 	ports     translate.Ports
-	lastRead  *snapshot // nil if the last attempt has failed
+	lastRead  *snapshot // the objects that the last translation read; nil if that attempt failed
 	lastAudit time.Time
 
 	mu      sync.Mutex
-	changed map[object.Ref]bool
+	changed map[object.Ref]bool // since the last call of takeChanges
 }
 
 func (c *Controller) newLeader(recorder record.EventRecorder) *leader {
@@ -51,10 +51,12 @@ func (c *Controller) newLeader(recorder record.EventRecorder) *leader {
 	}
 }
 
+// run watches the objects and works through the queues, until ctx ends.
 func (l *leader) run(ctx context.Context) error {
 	if err := l.cluster.watch(ctx, l.observe); err != nil {
 		return err
 	}
+
 	var workers sync.WaitGroup
 	l.configuration.Add(l.AdminService)
 	workers.Go(func() { runWorker(ctx, l.Log, l.configuration, "cannot update the Gateways", l.reconcile) })
@@ -66,6 +68,7 @@ func (l *leader) run(ctx context.Context) error {
 	return nil
 }
 
+// observe queues the work for an object that was added, updated or deleted. before is nil unless it was updated.
 func (l *leader) observe(kind string, before, o object.Object) {
 	if kind == "EndpointSlice" {
 		l.endpoints.Add(serviceOf(o))
@@ -74,6 +77,7 @@ func (l *leader) observe(kind string, before, o object.Object) {
 		}
 		return
 	}
+
 	ref := object.RefOf(kind, o)
 	if hasStatus(kind) {
 		l.statuses.queue.Add(ref)
@@ -82,18 +86,21 @@ func (l *leader) observe(kind string, before, o object.Object) {
 			return
 		}
 	}
+
 	l.mu.Lock()
 	l.changed[ref] = true
 	l.mu.Unlock()
 	l.configuration.Add(l.AdminService)
 }
 
-// takeChanges takes the changes, and reports whether any matters. Most Secrets and ConfigMaps of a cluster do not.
+// takeChanges clears the set of changed objects, and reports whether a new translation is needed. Most Secrets and
+// ConfigMaps of a cluster do not matter.
 func (l *leader) takeChanges() bool {
 	l.mu.Lock()
 	changed := l.changed
 	l.changed = map[object.Ref]bool{}
 	l.mu.Unlock()
+
 	for ref := range changed {
 		isOwnService := ref.Kind == "Service" && ref.Namespace == l.AdminService.Namespace
 		if (l.lastRead != nil && l.lastRead.wasRequested(ref)) || isOwnService {
@@ -103,6 +110,8 @@ func (l *leader) takeChanges() bool {
 	return l.lastRead == nil
 }
 
+// reconcile brings DGate, the Services and the statuses up to date if something has changed or an audit is due. It
+// schedules itself again after a second, to notice audits and restores.
 func (l *leader) reconcile(ctx context.Context, key object.Ref) error {
 	defer l.configuration.AddAfter(key, time.Second)
 	audit := time.Since(l.lastAudit) >= auditInterval
@@ -112,9 +121,11 @@ func (l *leader) reconcile(ctx context.Context, key object.Ref) error {
 			return nil
 		}
 	}
+
 	if audit {
 		l.lastAudit = time.Now()
 	}
+
 	objects := newSnapshot(l.cluster)
 	out := l.syncer.Sync(ctx, translate.Input{
 		Objects: objects, Controller: l.ControllerName, SparePorts: l.SparePorts, Ports: l.ports,
@@ -122,12 +133,15 @@ func (l *leader) reconcile(ctx context.Context, key object.Ref) error {
 	if ctx.Err() != nil {
 		return ctx.Err() // an interrupted attempt says nothing about the objects
 	}
+
 	if out.Err == nil {
 		l.lastSync.Store(time.Now().Unix())
 	}
+
 	exposures, err := l.services.sync(ctx, out)
 	l.statuses.publish(&report{out.Statuses, out.Pending, exposures})
 	l.events.publish(out)
+
 	l.ports = out.Ports
 	l.lastRead = objects
 	if err = errors.Join(out.Err, err); err != nil {
@@ -157,6 +171,7 @@ func runWorker(
 		if closed {
 			return
 		}
+
 		if err := handle(ctx, key); err == nil {
 			q.Forget(key)
 		} else {

@@ -1,5 +1,5 @@
-// Package reconcile is the running controller. It watches the API server, has DGate serve what it sees, and writes
-// Services, statuses and events back.
+// Package reconcile is the running controller. It watches the API server, configures DGate from the objects there, and
+// writes Services, statuses and events back.
 package reconcile
 
 import (
@@ -36,10 +36,11 @@ const (
 type Options struct {
 	// ControllerName selects the GatewayClasses and IngressClasses.
 	ControllerName string
-	// AdminService leads to the nodes. The Lease and the Gateways' Services are created beside it.
+	// AdminService is the Service of the nodes' admin API. The Lease and the Gateways' Services are created in its
+	// namespace.
 	AdminService object.Ref
 	AdminToken   string
-	// AdminSecret names the Secret beside AdminService whose key admin-token has later values of AdminToken.
+	// AdminSecret names a Secret in the namespace of AdminService. Its key admin-token has later values of AdminToken.
 	AdminSecret string
 	SparePorts  int
 	ServiceType corev1.ServiceType
@@ -60,9 +61,11 @@ type Controller struct {
 // New prepares a controller, without contacting the API server.
 func New(config *rest.Config, options Options) (*Controller, error) {
 	config = rest.CopyConfig(config)
-	// The few workers limit the load, and the API server has its own flow control.
+	// This turns off client-side rate limiting. The few workers limit the load, and the API server has its own flow
+	// control.
 	config.QPS = -1
 	config.UserAgent = programName
+
 	transport, err := rest.HTTPClientFor(config)
 	if err != nil {
 		return nil, err
@@ -71,6 +74,7 @@ func New(config *rest.Config, options Options) (*Controller, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c := &Controller{Options: options, events: core.Events(corev1.NamespaceAll)}
 	if c.leases, err = coordinationclient.NewForConfigAndClient(config, transport); err != nil {
 		return nil, err
@@ -102,18 +106,22 @@ func (c *Controller) Run(ctx context.Context) error {
 	if err := c.cluster.watch(ctx, c.followToken); err != nil {
 		return err
 	}
+
 	for _, informer := range c.cluster.informers {
 		go informer.RunWithContext(ctx)
 	}
 	cache.WaitForCacheSync(ctx.Done(), c.cluster.synced)
+
 	broadcaster := record.NewBroadcaster(record.WithContext(ctx))
 	broadcaster.StartRecordingToSink(&coreclient.EventSinkImpl{Interface: c.events})
 	recorder := broadcaster.NewRecorder(c.cluster.scheme, corev1.EventSource{Component: programName})
+
 	host, err := os.Hostname()
 	lock := &resourcelock.LeaseLock{
 		LeaseMeta: metav1.ObjectMeta{Namespace: c.AdminService.Namespace, Name: c.AdminService.Name},
 		Client:    c.leases, LockConfig: resourcelock.ResourceLockConfig{Identity: host + "_" + rand.Text()},
 	}
+
 	// A replica also loses the Lease when the API server is down. Exiting would only delay its return.
 	for err == nil && ctx.Err() == nil {
 		err = c.serveTerm(ctx, lock, recorder)
@@ -135,11 +143,14 @@ func (c *Controller) serveTerm(ctx context.Context, lock resourcelock.Interface,
 	if err != nil {
 		return err
 	}
+
 	var electing sync.WaitGroup
 	defer electing.Wait()
+	// The election does not end with ctx, so that the Lease is held until the work has stopped.
 	election, resign := context.WithCancel(context.WithoutCancel(ctx))
 	defer resign()
 	electing.Go(func() { elector.Run(election) })
+
 	select {
 	case <-ctx.Done():
 		return nil
