@@ -53,16 +53,16 @@ only warnings. Warnings that are newer than 0.4.0 count only with --strict=all.
 				names = []string{"."}
 			}
 			namespace, _ := cmd.Flags().GetString("namespace") // a global flag, so this cannot fail
-			var aboutEnv lint.Findings
+			var envWarnings lint.Findings
 			err := loadEnv(cmd, envfiles, names[0], func(found lint.Findings) {
-				aboutEnv = options.Shown(found)
-				printer(cmd)(aboutEnv)
+				envWarnings = options.Shown(found)
+				warningPrinter(cmd)(envWarnings)
 			})
 			if err == nil {
-				err = check(cmd, names, env, namespace, options)
+				err = runCheck(cmd, names, env, namespace, options)
 			}
 			// In 0.4.0, the warnings about an environment file failed apply --strict, but not check.
-			if err == nil && len(aboutEnv) > 0 && options.Strictness == lint.StrictAll {
+			if err == nil && len(envWarnings) > 0 && options.Strictness == lint.StrictAll {
 				return cli.Exit(exitWarnings, "")
 			}
 			return err
@@ -88,7 +88,7 @@ only warnings. Warnings that are newer than 0.4.0 count only with --strict=all.
 	return cmd
 }
 
-func check(cmd *cobra.Command, names, env []string, namespace string, options lint.Options) error {
+func runCheck(cmd *cobra.Command, names, env []string, namespace string, options lint.Options) error {
 	stdin := bufio.NewReader(cmd.InOrStdin())
 	cmd.SetIn(stdin)
 	for _, name := range names {
@@ -103,14 +103,14 @@ func check(cmd *cobra.Command, names, env []string, namespace string, options li
 			return checkBackup(cmd, name, env, options)
 		}
 	}
-	files, warnings, err := try(cmd, names, env, namespace)
+	files, warnings, err := validateFiles(cmd, names, env, namespace)
 	warnings = append(warnings, manifest.Unread(names)...)
 	filesNamed := cmd.Flags().NArg() > 0 || cmd.Flags().Changed("file")
 	if err == nil && len(files.Kinds) == 0 && !filesNamed {
-		printer(cmd)(options.Shown(warnings))
+		warningPrinter(cmd)(options.Shown(warnings))
 		return cli.Exit(exitErrors, "no resource files in this directory; specify them with -f <file>")
 	}
-	err = report(cmd, findingsOf(files.Resources, warnings, err), len(files.Resources), options)
+	err = printReport(cmd, findingsOf(files.Resources, warnings, err), len(files.Resources), options)
 	if len(files.Projects) > 0 && refersOutside(files.Resources) {
 		fmt.Fprintln(cmd.ErrOrStderr(), "if another project has the missing resources, add its files with -f")
 	}
@@ -134,11 +134,12 @@ func refersOutside(resources manifest.Resources) bool {
 	})
 }
 
-// report prints the findings, and the number of valid resources unless a finding fails the check. Scripts read that
-// line, so a warning that does not change the exit code must not hide it. The returned error carries the exit code.
-func report(cmd *cobra.Command, all []finding, resources int, options lint.Options) error {
-	all = slices.DeleteFunc(all, func(f finding) bool { return options.Accepts(f.asWarning()) })
-	failure := exitFor(all, options)
+// printReport prints the findings, and the number of valid resources unless a finding fails the check. Scripts read
+// that line, so a warning that does not change the exit code must not hide it. The returned error carries the exit
+// code.
+func printReport(cmd *cobra.Command, findings []finding, resourceCount int, options lint.Options) error {
+	findings = slices.DeleteFunc(findings, func(f finding) bool { return options.Accepts(f.asWarning()) })
+	exitErr := exitErrorFor(findings, options)
 	// GetString cannot fail, because --output is a global flag and is always defined.
 	if format, _ := cmd.Flags().GetString("output"); cmd.Flags().Changed("output") {
 		if format != "json" {
@@ -146,21 +147,21 @@ func report(cmd *cobra.Command, all []finding, resources int, options lint.Optio
 		}
 		enc := json.NewEncoder(cmd.OutOrStdout())
 		enc.SetIndent("", "  ")
-		if err := enc.Encode(all); err != nil {
+		if err := enc.Encode(findings); err != nil {
 			return err
 		}
 	} else {
 		out := cmd.ErrOrStderr()
-		writeFindings(out, styleOf(out), all)
-		if failure == nil {
-			fmt.Fprintf(cmd.OutOrStdout(), "%d resources are valid\n", resources)
+		writeFindings(out, styleOf(out), findings)
+		if exitErr == nil {
+			fmt.Fprintf(cmd.OutOrStdout(), "%d resources are valid\n", resourceCount)
 		}
 	}
-	return failure
+	return exitErr
 }
 
-// exitFor returns an error with the exit code for the findings, or nil if none of them fails the check.
-func exitFor(all []finding, options lint.Options) error {
+// exitErrorFor returns an error with the exit code for the findings, or nil if none of them fails the check.
+func exitErrorFor(all []finding, options lint.Options) error {
 	switch {
 	case slices.ContainsFunc(all, func(f finding) bool { return f.Level == "error" }):
 		return cli.Exit(exitErrors, "")
@@ -170,8 +171,8 @@ func exitFor(all []finding, options lint.Options) error {
 	return nil
 }
 
-// try reads the files and validates their resources.
-func try(
+// validateFiles reads the files and validates their resources.
+func validateFiles(
 	cmd *cobra.Command, names, env []string, namespace string,
 ) (files manifest.Files, warnings lint.Findings, err error) {
 	reader := manifest.Reader{
@@ -182,7 +183,7 @@ func try(
 	if files, err = reader.Read(names); err != nil {
 		return files, nil, err
 	}
-	app, err := provisioned(env)
+	app, err := newValidator(env)
 	if err != nil {
 		return files, nil, err
 	}
@@ -212,9 +213,9 @@ type validator interface {
 	CheckResources(ctx context.Context, resources manifest.Resources) (warnings lint.Findings, err error)
 }
 
-// provisioned returns an in-memory dgate app for validating resources. The app is provisioned but never started. env
+// newValidator returns an in-memory dgate app for validating resources. The app is provisioned but never started. env
 // names the environment variables that modules may read.
-func provisioned(env []string) (validator, error) {
+func newValidator(env []string) (validator, error) {
 	// Only the server knows which directives it enables.
 	options, err := json.Marshal(map[string]any{"storage": "memory", "env": env, "directives": []string{"*"}})
 	if err != nil {

@@ -59,13 +59,13 @@ func checkBackup(cmd *cobra.Command, name string, env []string, options lint.Opt
 	}
 	objs, level, err := readBackup(in)
 	if err != nil {
-		return report(cmd, []finding{{Level: "error", File: name, Message: err.Error()}}, 0, options)
+		return printReport(cmd, []finding{{Level: "error", File: name, Message: err.Error()}}, 0, options)
 	}
-	all := findingsOf(nil, upgradeWarnings(objs, level), nil)
-	found, err := tryStored(cmd.Context(), objs, env)
-	all = append(all, found...)
+	findings := findingsOf(nil, upgradeWarnings(objs, level), nil)
+	found, err := validateStored(cmd.Context(), objs, env)
+	findings = append(findings, found...)
 	if err != nil {
-		all = append(all, finding{Level: "error", Message: "the remaining resources were not checked: " + err.Error()})
+		findings = append(findings, finding{Level: "error", Message: "the remaining resources were not checked: " + err.Error()})
 	}
 	if latest := behaviorChanges[len(behaviorChanges)-1]; level < latest.level {
 		defer fmt.Fprintln(
@@ -73,7 +73,7 @@ func checkBackup(cmd *cobra.Command, name string, env []string, options lint.Opt
 			"the backup is from an earlier release: for changes that affect all routes, see docs/upgrading.md",
 		)
 	}
-	return report(cmd, all, len(objs), options)
+	return printReport(cmd, findings, len(objs), options)
 }
 
 // readBackup returns the resources of a backup in dependency order, without documents and secret values. It also
@@ -108,9 +108,9 @@ func readBackup(in io.Reader) (objs []resource.Object, level int, err error) {
 	return objs, cmp.Or(header.WriterLevel, min(level, state.LevelTokens)), err
 }
 
-// tryStored validates the resources of a backup in batches. Later batches may refer to earlier ones, so a batch is
+// validateStored validates the resources of a backup in batches. Later batches may refer to earlier ones, so a batch is
 // stored even if it has errors. An upgraded node would keep those resources too.
-func tryStored(ctx context.Context, objs []resource.Object, env []string) (all []finding, err error) {
+func validateStored(ctx context.Context, objs []resource.Object, env []string) (findings []finding, err error) {
 	batches, err := divide.Objects(objs)
 	if err != nil {
 		return nil, err
@@ -118,25 +118,25 @@ func tryStored(ctx context.Context, objs []resource.Object, env []string) (all [
 	// Allow all directives, since the original server accepted these resources.
 	options := offline.Options{Directives: []string{"*"}}
 	options.Settings.Gateway.Env = env
-	g, err := offline.New(ctx, options)
+	gw, err := offline.New(ctx, options)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, g.Close()) }()
+	defer func() { err = errors.Join(err, gw.Close()) }()
 	for n, batch := range batches {
 		changes := make([]change.Change, len(batch))
 		ops := make([]state.Op, len(batch))
 		listed := make(manifest.Resources, len(batch))
 		for i, obj := range batch {
 			if ops[i], err = state.Put(obj, state.Condition{}); err != nil {
-				return all, err
+				return findings, err
 			}
 			changes[i] = change.Change{Object: obj, Kept: true}
 			// Set a distinct Place for each resource. Otherwise identical errors in different resources would be
 			// merged.
 			listed[i] = manifest.Resource{Object: obj, Place: obj.Key().String()}
 		}
-		plan, rejected := g.Writer().Plan(ctx, changes...)
+		plan, rejected := gw.Writer().Plan(ctx, changes...)
 		if rejected != nil {
 			rejected = listed.Locate(rejected)
 		}
@@ -145,13 +145,13 @@ func tryStored(ctx context.Context, objs []resource.Object, env []string) (all [
 				f.Message = f.File + ": " + f.Message
 			}
 			f.File, f.Line = "", 0 // it was no file
-			all = append(all, f)
+			findings = append(findings, f)
 		}
 		if n < len(batches)-1 {
-			if _, err := g.Writer().Store.Propose(ctx, ops...); err != nil {
-				return all, err
+			if _, err := gw.Writer().Store.Propose(ctx, ops...); err != nil {
+				return findings, err
 			}
 		}
 	}
-	return all, nil
+	return findings, nil
 }

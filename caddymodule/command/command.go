@@ -43,9 +43,9 @@ func commands() []*cobra.Command {
 	return []*cobra.Command{initCommand(), devCommand(), testCommand(), checkCommand()}
 }
 
-// variablesOf loads env files into the process environment. It returns the effective value of each variable that the
+// loadEnvFiles loads env files into the process environment. It returns the effective value of each variable that the
 // files define.
-func variablesOf(files []string, warn func(lint.Findings)) (map[string]string, error) {
+func loadEnvFiles(files []string, warn func(lint.Findings)) (map[string]string, error) {
 	values := map[string]string{}
 	warnings, err := envfile.Load(files, func(name, value string) error {
 		err := envfile.Setenv(name, value)

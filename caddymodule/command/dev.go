@@ -28,11 +28,11 @@ const (
 	devAdmin = "localhost:2019"
 )
 
-// devPause is the interval at which `caddy dgate dev` polls the project's files for changes.
-const devPause = 100 * time.Millisecond
+// devPollInterval is the interval at which `caddy dgate dev` polls the project's files for changes.
+const devPollInterval = 100 * time.Millisecond
 
-// hidden is the project subdirectory in which `caddy dgate dev` keeps its store and Caddy's data.
-const hidden = ".dgate"
+// devDataDir is the project subdirectory in which `caddy dgate dev` keeps its store and Caddy's data.
+const devDataDir = ".dgate"
 
 // devCommand serves a directory and reloads it on changes.
 func devCommand() *cobra.Command {
@@ -57,21 +57,21 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 			if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 				return fmt.Errorf("%s is not a directory; caddy dgate init %s creates one", dir, dir)
 			}
-			if err := loadEnv(cmd, envfiles, dir, printer(cmd)); err != nil {
+			if err := loadEnv(cmd, envfiles, dir, warningPrinter(cmd)); err != nil {
 				return err
 			}
 			d := &dev{dir: dir, env: env, screen: newScreen(cmd.OutOrStdout())}
 			var err error
-			if d.site, err = address(listen, cmd.Flags().Changed("listen")); err != nil {
+			if d.site, err = freeAddress(listen, cmd.Flags().Changed("listen")); err != nil {
 				return err
 			}
 			admin := devAdmin
-			given := cmd.Flags().Changed("admin")
-			if given {
+			isExplicit := cmd.Flags().Changed("admin")
+			if isExplicit {
 				admin, _ = cmd.Flags().GetString("admin") // a global flag, so this cannot fail
 				admin = strings.TrimPrefix(admin, "http://")
 			}
-			if d.admin, err = address(admin, given); err != nil {
+			if d.admin, err = freeAddress(admin, isExplicit); err != nil {
 				return err
 			}
 			return d.run(cmd.Context())
@@ -89,9 +89,9 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 	return cmd
 }
 
-// address returns addr if it is free to listen on. Otherwise it tries the following ports, unless the user chose addr
-// explicitly.
-func address(addr string, given bool) (string, error) {
+// freeAddress returns addr if it is free to listen on. Otherwise it tries the following ports, unless the user chose
+// addr explicitly.
+func freeAddress(addr string, isExplicit bool) (string, error) {
 	host, text, err := net.SplitHostPort(addr)
 	port, portErr := strconv.Atoi(text)
 	if err != nil || portErr != nil {
@@ -104,7 +104,7 @@ func address(addr string, given bool) (string, error) {
 			bound := l.Addr().(*net.TCPAddr).Port // the system's choice, if the port is 0
 			return net.JoinHostPort(host, strconv.Itoa(bound)), l.Close()
 		}
-		if given {
+		if isExplicit {
 			return "", fmt.Errorf("%w; specify another address, or omit it to use the next free port", err)
 		}
 		if next == port+100 {
@@ -143,37 +143,37 @@ func (d *dev) run(ctx context.Context) error {
 	}
 	seen := d.stamps()
 	d.apply(ctx)
-	w := watch.Start(devPause, seen, d.stamps, d.apply)
+	watcher := watch.Start(devPollInterval, seen, d.stamps, d.apply)
 	<-ctx.Done()
 	d.screen.print("") // start a new line after the terminal's ^C
-	w.Stop()
+	watcher.Stop()
 	return caddy.Stop()
 }
 
 // config returns the JSON configuration for the development server. It also creates the server's data directory
 // inside d.dir, with a .gitignore file.
 func (d *dev) config() ([]byte, error) {
-	keep, err := filepath.Abs(filepath.Join(d.dir, hidden))
+	dataDir, err := filepath.Abs(filepath.Join(d.dir, devDataDir))
 	if err != nil {
 		return nil, err
 	}
-	if err := os.MkdirAll(keep, 0o700); err != nil {
+	if err := os.MkdirAll(dataDir, 0o700); err != nil {
 		return nil, err
 	}
-	if err := writeNew(filepath.Join(keep, ".gitignore"), []byte("*\n")); err != nil && !errors.Is(err, os.ErrExist) {
+	if err := writeNew(filepath.Join(dataDir, ".gitignore"), []byte("*\n")); err != nil && !errors.Is(err, os.ErrExist) {
 		return nil, err
 	}
 	type object map[string]any
 	return json.Marshal(object{
 		"admin":   object{"listen": d.admin, "config": object{"persist": false}},
-		"storage": object{"module": "file_system", "root": filepath.Join(keep, "caddy")},
+		"storage": object{"module": "file_system", "root": filepath.Join(dataDir, "caddy")},
 		"logging": object{
 			"logs": object{
 				"default": object{"writer": object{"output": logOutput}, "encoder": object{"format": "json"}},
 			},
 		},
 		"apps": object{
-			"dgate": object{"data_dir": filepath.Join(keep, "data"), "env": d.env},
+			"dgate": object{"data_dir": filepath.Join(dataDir, "data"), "env": d.env},
 			"http": object{"grace_period": "1s", "servers": object{"dev": object{
 				"listen": []string{d.site}, "automatic_https": object{"disable": true}, "logs": object{},
 				"routes": []object{{"handle": []object{{"handler": "dgate"}}}},

@@ -38,7 +38,7 @@ func TestDevWatchesOnlyItsInputs(t *testing.T) {
 }
 
 func TestAddressResolvesPortZero(t *testing.T) {
-	got, err := address("127.0.0.1:0", true)
+	got, err := freeAddress("127.0.0.1:0", true)
 	if err != nil || got == "127.0.0.1:0" {
 		t.Errorf("got %q, %v; want the port that the system chose", got, err)
 	}

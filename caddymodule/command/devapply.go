@@ -19,8 +19,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// store is the part of the dgate app that dev needs. Importing the app's package would be an import cycle.
-type store interface {
+// storeApp is the part of the dgate app that dev needs. Importing the app's package would be an import cycle.
+type storeApp interface {
 	State(ctx context.Context) (*state.DB, error)
 	Writer() *change.Writer
 }
@@ -28,7 +28,7 @@ type store interface {
 // apply syncs the gateway with the files, or prints the errors.
 func (d *dev) apply(ctx context.Context) {
 	began := time.Now()
-	files, results, changes, err := d.store(ctx)
+	files, results, changes, err := d.syncStore(ctx)
 	if ctx.Err() != nil {
 		return
 	}
@@ -41,29 +41,29 @@ func (d *dev) apply(ctx context.Context) {
 	for _, f := range findingsOf(files.Resources, slices.Concat(files.Warnings, results.Warnings), err) {
 		f.write(d.screen.out, d.screen.style)
 	}
-	gray := func(text string) { fmt.Fprintln(d.screen.out, d.screen.style.Paint(codeframe.Gray, text)) }
+	printGray := func(text string) { fmt.Fprintln(d.screen.out, d.screen.style.Paint(codeframe.Gray, text)) }
 	if err != nil {
 		if d.applied {
-			gray("still serving the last working version")
+			printGray("still serving the last working version")
 		}
 		return
 	}
-	first := !d.applied
+	isFirstApply := !d.applied
 	d.applied = true
 	summary := "no changes to apply"
 	for i, r := range results.Each {
-		if r.Changed || first { // the first time, list everything
+		if r.Changed || isFirstApply { // the first time, list everything
 			fmt.Fprintln(
-				d.screen.out, d.screen.style.Paint(codeframe.Green, formatChange(changes[i], r.Created || first)),
+				d.screen.out, d.screen.style.Paint(codeframe.Green, formatChange(changes[i], r.Created || isFirstApply)),
 			)
 			summary = fmt.Sprintf("applied in %d ms", time.Since(began).Milliseconds())
 		}
 	}
-	gray(summary)
+	printGray(summary)
 }
 
-// store atomically applies the differences between the files and the store.
-func (d *dev) store(
+// syncStore atomically applies the differences between the files and the store.
+func (d *dev) syncStore(
 	ctx context.Context,
 ) (files manifest.Files, results change.Results, changes []change.Change, err error) {
 	//nolint:forbidigo // secrets may refer to environment variables
@@ -75,21 +75,21 @@ func (d *dev) store(
 	if err != nil {
 		return files, results, nil, err
 	}
-	db, err := app.(store).State(ctx)
+	db, err := app.(storeApp).State(ctx)
 	if err != nil {
 		return files, results, nil, err
 	}
-	changes, kept, err := changesTo(db, files)
+	changes, keptWarnings, err := changesTo(db, files)
 	if err != nil || len(changes) == 0 {
-		return files, change.Results{Warnings: kept}, nil, err
+		return files, change.Results{Warnings: keptWarnings}, nil, err
 	}
-	results, err = app.(store).Writer().Apply(state.WithOrigin(ctx, state.Origin{Source: "file"}), changes...)
-	results.Warnings = append(results.Warnings, kept...)
+	results, err = app.(storeApp).Writer().Apply(state.WithOrigin(ctx, state.Origin{Source: "file"}), changes...)
+	results.Warnings = append(results.Warnings, keptWarnings...)
 	return files, results, changes, files.Resources.Locate(err)
 }
 
 // changesTo returns the changes that make the store match the files, and findings about what has to stay.
-func changesTo(db *state.DB, files manifest.Files) (changes []change.Change, kept lint.Findings, err error) {
+func changesTo(db *state.DB, files manifest.Files) (changes []change.Change, keptWarnings lint.Findings, err error) {
 	listed := map[resource.Key]bool{}
 	for _, r := range files.Resources {
 		listed[r.Key()] = true
@@ -99,7 +99,7 @@ func changesTo(db *state.DB, files manifest.Files) (changes []change.Change, kep
 	required := files.Resources.Required()
 	var removals []change.Change
 	if files.Project != "" {
-		removals, kept, err = change.Prune(db, []string{files.Project}, listed, required.Has)
+		removals, keptWarnings, err = change.Prune(db, []string{files.Project}, listed, required.Has)
 	} else {
 		removals, err = unlistedRouting(db, listed)
 		removals = slices.DeleteFunc(removals, func(c change.Change) bool { return required.Has(c.Target()) })
@@ -107,26 +107,26 @@ func changesTo(db *state.DB, files manifest.Files) (changes []change.Change, kep
 	if err != nil {
 		return nil, nil, err
 	}
-	changes, steps, err := change.WithRequired(db, required, append(changes, removals...))
+	changes, requiredWarnings, err := change.WithRequired(db, required, append(changes, removals...))
 	if err != nil {
 		return nil, nil, err
 	}
-	left, err := leftByRename(db, files.Project, listed)
-	return changes, slices.Concat(kept, steps, left).Few(), err
+	renameWarnings, err := leftByRename(db, files.Project, listed)
+	return changes, slices.Concat(keptWarnings, requiredWarnings, renameWarnings).Few(), err
 }
 
 // leftByRename warns about the unlisted members of the projects that the files take resources from.
 func leftByRename(db *state.DB, project string, listed map[resource.Key]bool) (found lint.Findings, err error) {
-	var former []string
+	var formerProjects []string
 	unlisted := map[string][]resource.Key{}
 	err = change.EachMember(db, func(owner string, rec state.Record) {
 		if !listed[rec.Key] {
 			unlisted[owner] = append(unlisted[owner], rec.Key)
-		} else if owner != project && !slices.Contains(former, owner) {
-			former = append(former, owner)
+		} else if owner != project && !slices.Contains(formerProjects, owner) {
+			formerProjects = append(formerProjects, owner)
 		}
 	})
-	for _, owner := range former {
+	for _, owner := range formerProjects {
 		for _, key := range unlisted[owner] {
 			found = append(found, lint.LeftInProject.At(
 				key, "", "%s is not listed, and stays in project %s", key, owner,

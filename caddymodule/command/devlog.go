@@ -22,7 +22,7 @@ type screen struct {
 
 	mu        sync.Mutex
 	resources manifest.Resources // for locating errors
-	failure   string             // the previous log entry if it was an error, or ""
+	lastError string             // the previous log entry if it was an error, or ""
 }
 
 func newScreen(out io.Writer) *screen { return &screen{out: out, style: styleOf(out)} }
@@ -86,13 +86,13 @@ func (w logWriter) Write(line []byte) (int, error) {
 	}
 	w.screen.mu.Lock()
 	defer w.screen.mu.Unlock()
-	w.screen.entry(e)
+	w.screen.printEntry(e)
 	return len(line), nil
 }
 
-// entry prints a log entry if it is relevant to a module author. The caller holds mu.
-func (s *screen) entry(e entry) {
-	module, ofModule := strings.CutPrefix(e.Logger, "dgate.module.")
+// printEntry prints a log entry if it is relevant to a module author. The caller holds mu.
+func (s *screen) printEntry(e entry) {
+	module, isFromModule := strings.CutPrefix(e.Logger, "dgate.module.")
 	text := e.Msg
 	// the gateway has logged why a request failed
 	if e.Error != "" && e.Logger == "http.handlers.dgate" && e.Status != 0 {
@@ -100,28 +100,28 @@ func (s *screen) entry(e entry) {
 	} else if e.Error != "" {
 		text += ": " + e.Error
 	}
-	before := s.failure
-	s.failure = ""
+	previousError := s.lastError
+	s.lastError = ""
 	switch {
 	case strings.HasPrefix(e.Logger, "http.log.access"):
-		if strings.Contains(before, e.DGate.Reason) { // already printed above
+		if strings.Contains(previousError, e.DGate.Reason) { // already printed above
 			e.DGate.Reason = ""
 		}
-		s.request(e)
-	case ofModule && e.Error == "":
+		s.printRequest(e)
+	case isFromModule && e.Error == "":
 		_, name, _ := strings.Cut(module, ".")
-		s.console(e.Level, name, text)
-	case e.Stack == "" && before != "" && strings.Contains(before, text): // the server repeats the module's error
+		s.printConsole(e.Level, name, text)
+	case e.Stack == "" && previousError != "" && strings.Contains(previousError, text): // the server repeats the module's error
 	case e.Level == "error":
-		s.problem("error", text, e.Stack)
-		s.failure = text
-	case ofModule: // such as a failure to which errorHandler has responded
-		s.problem("warning", text, e.Stack)
+		s.printProblem("error", text, e.Stack)
+		s.lastError = text
+	case isFromModule: // such as a failure to which errorHandler has responded
+		s.printProblem("warning", text, e.Stack)
 	}
 }
 
-// problem prints an error or a warning with an excerpt of its source, and the stack of its exception.
-func (s *screen) problem(level, message, stack string) {
+// printProblem prints an error or a warning with an excerpt of its source, and the stack of its exception.
+func (s *screen) printProblem(level, message, stack string) {
 	places := s.resources.Places()
 	f := locatedError(message, places)
 	f.Level = level
@@ -136,8 +136,8 @@ func (s *screen) problem(level, message, stack string) {
 
 var levelColors = map[string]string{"debug": codeframe.Gray, "warn": codeframe.Yellow, "error": codeframe.Red}
 
-// console prints a module's console output.
-func (s *screen) console(level, name, text string) {
+// printConsole prints a module's console output.
+func (s *screen) printConsole(level, name, text string) {
 	for line := range strings.Lines(text) {
 		line = strings.TrimRight(line, "\n")
 		if color := levelColors[level]; color != "" {
@@ -147,8 +147,9 @@ func (s *screen) console(level, name, text string) {
 	}
 }
 
-// request prints an access log entry as one line: the status, method, URI, duration, and how the request was routed.
-func (s *screen) request(e entry) {
+// printRequest prints an access log entry as one line: the status, method, URI, duration, and how the request was
+// routed.
+func (s *screen) printRequest(e entry) {
 	color := codeframe.Green
 	switch {
 	case e.Status >= http.StatusInternalServerError:
@@ -156,25 +157,25 @@ func (s *screen) request(e entry) {
 	case e.Status >= http.StatusBadRequest:
 		color = codeframe.Yellow
 	}
-	went := "no route"
+	routing := "no route"
 	if e.Status == http.StatusMethodNotAllowed {
-		went += " for this method"
+		routing += " for this method"
 	}
 	if e.DGate.Route != "" {
-		went = "route " + e.DGate.Route
+		routing = "route " + e.DGate.Route
 	}
 	if e.DGate.Upstream != "" {
-		went += ", " + e.DGate.Service + " at " + e.DGate.Upstream
+		routing += ", " + e.DGate.Service + " at " + e.DGate.Upstream
 	}
 	if e.DGate.Policy != "" {
-		went += ", handled by " + e.DGate.Policy
+		routing += ", handled by " + e.DGate.Policy
 	}
 	if e.DGate.Reason != "" {
-		went += ": " + text.Printable(e.DGate.Reason)
+		routing += ": " + text.Printable(e.DGate.Reason)
 	}
 	fmt.Fprintf(s.out, "%s %s %s %s\n", s.style.Paint(color, fmt.Sprint(e.Status)), e.Request.Method,
 		text.PrintableLine(e.Request.URI),
-		s.style.Paint(codeframe.Gray, fmt.Sprintf("%.1f ms, %s", e.Duration*1000, went)))
+		s.style.Paint(codeframe.Gray, fmt.Sprintf("%.1f ms, %s", e.Duration*1000, routing)))
 }
 
 var (

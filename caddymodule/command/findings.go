@@ -37,33 +37,33 @@ type finding struct {
 
 // findingsOf returns the warnings and then the individual errors in err, each group sorted by position.
 func findingsOf(resources manifest.Resources, warnings lint.Findings, err error) []finding {
-	all := []finding{}
+	findings := []finding{}
 	places := resources.Places()
 	for _, w := range warnings {
 		f := finding{Level: "warning", Message: w.Message, Rule: w.Rule, Resource: w.Resource, Field: w.Field}
 		f.File, f.Line, f.Column = places.Of(w)
-		all = append(all, f)
+		findings = append(findings, f)
 	}
-	inOrder(all)
-	warned := len(all)
+	sortByPosition(findings)
+	warningCount := len(findings)
 	if err == nil {
-		return all
+		return findings
 	}
-	for _, mistake := range manifest.Mistakes(err) {
-		f := locatedError(mistake.Error(), places)
-		if bad, ok := errors.AsType[*manifest.Error](mistake); ok && f.Column == 0 {
-			f.File, f.Line, f.Message = bad.File, bad.Line, bad.Err.Error()
+	for _, cause := range manifest.Mistakes(err) {
+		f := locatedError(cause.Error(), places)
+		if fileErr, ok := errors.AsType[*manifest.Error](cause); ok && f.Column == 0 {
+			f.File, f.Line, f.Message = fileErr.File, fileErr.Line, fileErr.Err.Error()
 		}
-		all = append(all, f)
+		findings = append(findings, f)
 	}
-	inOrder(all[warned:])
-	return all
+	sortByPosition(findings[warningCount:])
+	return findings
 }
 
 // asWarning returns what --strict and --ignore look at.
 func (f finding) asWarning() lint.Finding { return lint.Finding{Rule: f.Rule, Resource: f.Resource} }
 
-func inOrder(all []finding) {
+func sortByPosition(all []finding) {
 	slices.SortStableFunc(all, func(a, b finding) int {
 		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line))
 	})
@@ -76,9 +76,9 @@ func locatedError(text string, places manifest.Places) finding {
 	return f
 }
 
-// listed returns the "file:line: " prefix for a finding in a resource file. It returns "" if the file is unknown, or if
-// the finding is in module code, where positions have a column.
-func (f finding) listed() string {
+// positionPrefix returns the "file:line: " prefix for a finding in a resource file. It returns "" if the file is
+// unknown, or if the finding is in module code, where positions have a column.
+func (f finding) positionPrefix() string {
 	if f.File == "" || f.Column > 0 {
 		return ""
 	}
@@ -106,7 +106,7 @@ func writeFindings(out io.Writer, style codeframe.Style, all []finding) {
 }
 
 func (f finding) writeMessage(out io.Writer, style codeframe.Style) {
-	text := lint.Finding{Rule: f.Rule, Message: f.listed() + f.Message}
+	text := lint.Finding{Rule: f.Rule, Message: f.positionPrefix() + f.Message}
 	fmt.Fprintln(out, style.Paint(findingColors[f.Level], f.Level+": ")+text.String())
 }
 
@@ -136,15 +136,15 @@ func mayHoldSecrets(file []byte) bool {
 	return slices.ContainsFunc(resource.All, func(k *resource.Kind) bool {
 		// Match the kind's name as a key whose value is a list or an object. A key with a string value, such as
 		// `secret: name`, is only an option.
-		list := `(?i)\b(` + strings.Join(append([]string{k.Name, k.Plural}, k.Aliases...), "|") +
+		keyPattern := `(?i)\b(` + strings.Join(append([]string{k.Name, k.Plural}, k.Aliases...), "|") +
 			`)["']?\s*:[ \t]*[\r\n\[{#&*!-]`
 		return slices.ContainsFunc(k.Fields, func(f resource.Field) bool { return f.Secret }) &&
-			regexp.MustCompile(list).Match(file)
+			regexp.MustCompile(keyPattern).Match(file)
 	})
 }
 
-// printer returns a function that prints warnings that have no place in a resource file.
-func printer(cmd *cobra.Command) func(lint.Findings) {
+// warningPrinter returns a function that prints warnings that have no place in a resource file.
+func warningPrinter(cmd *cobra.Command) func(lint.Findings) {
 	return func(found lint.Findings) {
 		for _, f := range found {
 			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", f)

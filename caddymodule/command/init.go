@@ -24,11 +24,11 @@ import (
 //go:embed template
 var template embed.FS
 
-const declarations = "dgate.d.ts"
+const declarationsFile = "dgate.d.ts"
 
-// ignored is the .gitignore of a new project. It lists the dev server's data (which includes keys), npm packages and
+// gitignore is the .gitignore of a new project. It lists the dev server's data (which includes keys), npm packages and
 // the .env file.
-const ignored = hidden + "/\nnode_modules/\n.env\n"
+const gitignore = devDataDir + "/\nnode_modules/\n.env\n"
 
 // howToDeploy tells the two ways to deploy apart, because a project must not mix them.
 const howToDeploy = `
@@ -55,9 +55,9 @@ func initCommand() *cobra.Command {
 				return err
 			}
 			note := ""
-			switch err := writeNew(filepath.Join(args[0], ".gitignore"), []byte(ignored)); {
+			switch err := writeNew(filepath.Join(args[0], ".gitignore"), []byte(gitignore)); {
 			case errors.Is(err, fs.ErrExist):
-				note = "kept the existing .gitignore; it should list " + strings.Join(strings.Fields(ignored), ", ") +
+				note = "kept the existing .gitignore; it should list " + strings.Join(strings.Fields(gitignore), ", ") +
 					"\n"
 			case err != nil:
 				return err
@@ -65,7 +65,7 @@ func initCommand() *cobra.Command {
 				names = append(names, ".gitignore")
 			}
 			_, err = fmt.Fprintf(
-				cmd.OutOrStdout(), "%s has %s\n%s\nnext:\n%s", args[0], strings.Join(names, ", "), note, next(args[0]),
+				cmd.OutOrStdout(), "%s has %s\n%s\nnext:\n%s", args[0], strings.Join(names, ", "), note, nextCommands(args[0]),
 			)
 			fmt.Fprint(cmd.ErrOrStderr(), howToDeploy)
 			return err
@@ -73,8 +73,8 @@ func initCommand() *cobra.Command {
 	}
 }
 
-// next returns the commands to suggest after init.
-func next(dir string) string {
+// nextCommands returns the commands to suggest after init.
+func nextCommands(dir string) string {
 	text := "  caddy dgate test\n  caddy dgate dev\n"
 	if filepath.Clean(dir) != "." {
 		text = "  cd " + dir + "\n" + text
@@ -85,7 +85,7 @@ func next(dir string) string {
 // writeProject writes the files of a new project to dir and returns their names. If any of them already exists, it
 // fails without writing anything.
 func writeProject(dir string) (names []string, err error) {
-	files := map[string][]byte{declarations: []byte(types.Declarations + types.Edition2027)}
+	files := map[string][]byte{declarationsFile: []byte(types.Declarations + types.Edition2027)}
 	if files[schemas.FileName], err = schemas.File(); err != nil {
 		return nil, err
 	}
@@ -100,16 +100,16 @@ func writeProject(dir string) (names []string, err error) {
 		names = append(names, entry.Name())
 	}
 	files["resources.yaml"] = bytes.Replace(files["resources.yaml"], []byte("PROJECT"), []byte(projectName(dir)), 1)
-	names = append(names, declarations, schemas.FileName)
-	var there []string
+	names = append(names, declarationsFile, schemas.FileName)
+	var existing []string
 	for _, name := range names {
 		if _, err := os.Lstat(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {
-			there = append(there, name)
+			existing = append(existing, name)
 		}
 	}
-	if len(there) > 0 {
+	if len(existing) > 0 {
 		return nil, fmt.Errorf(
-			"%s already contains %s, so nothing was written; choose another directory", dir, strings.Join(there, ", "),
+			"%s already contains %s, so nothing was written; choose another directory", dir, strings.Join(existing, ", "),
 		)
 	}
 	if err := os.MkdirAll(dir, 0o777); err != nil { //nolint:gosec // the umask is the user's

@@ -45,8 +45,8 @@ func projectEnv(file string, warn func(lint.Findings)) map[string]string {
 	}
 	values := map[string]string{}
 	warnings, err := envfile.Load([]string{file}, func(name, value string) error {
-		if own, set := os.LookupEnv(name); set { //nolint:forbidigo // the environment takes precedence over files
-			value = own
+		if inherited, set := os.LookupEnv(name); set { //nolint:forbidigo // the environment takes precedence over files
+			value = inherited
 		}
 		values[name] = value
 		return nil
@@ -62,7 +62,7 @@ func projectEnv(file string, warn func(lint.Findings)) map[string]string {
 // directory, it loads the nearest .env file instead.
 func loadEnv(cmd *cobra.Command, files []string, path string, warn func(lint.Findings)) error {
 	if info, err := os.Stat(path); err != nil || !info.IsDir() || cmd.Flags().Changed("envfile") {
-		_, err := variablesOf(files, warn)
+		_, err := loadEnvFiles(files, warn)
 		return err
 	}
 	for name, value := range projectEnv(findEnv(path, []string{path}), warn) {

@@ -22,24 +22,24 @@ func markAllCode(routes []storedRoute, objs []resource.Object, modules map[resou
 
 	for i, r := range routes {
 		seen := map[resource.Key]bool{}
-		var add func(user resource.Key)
-		add = func(user resource.Key) {
+		var addModulesOf func(user resource.Key)
+		addModulesOf = func(user resource.Key) {
 			for _, module := range uses[user] {
 				if !seen[module] {
 					seen[module] = true
 					routes[i].allCode = append(routes[i].allCode, modules[module])
-					add(module)
+					addModulesOf(module)
 				}
 			}
 		}
 
-		add(resource.MustKind("namespace").KeyOf(r.Namespace))
-		add(r.Key())
+		addModulesOf(resource.MustKind("namespace").KeyOf(r.Namespace))
+		addModulesOf(r.Key())
 
 		mayChooseAny := routes[i].allCode.has(upstreamHook)
 		for _, service := range services[r.Namespace] {
 			if mayChooseAny || r.HasService(func(name string) bool { return name == service.Name }) {
-				add(service)
+				addModulesOf(service)
 			}
 		}
 	}

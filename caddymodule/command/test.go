@@ -38,12 +38,12 @@ func testCommand() *cobra.Command {
 				args = []string{"."}
 			}
 			var err error
-			if t.Env, err = variablesOf(envfiles, printer(cmd)); err != nil {
+			if t.Env, err = loadEnvFiles(envfiles, warningPrinter(cmd)); err != nil {
 				return cli.Exit(exitMisuse, err.Error())
 			}
 			if !cmd.Flags().Changed("envfile") {
 				t.envOf = func(file string) map[string]string {
-					return projectEnv(findEnv(filepath.Dir(file), foldersOf(args)), printer(cmd))
+					return projectEnv(findEnv(filepath.Dir(file), foldersOf(args)), warningPrinter(cmd))
 				}
 			}
 			return t.run(cmd, args)
