@@ -176,8 +176,12 @@ func validateFiles(
 	cmd *cobra.Command, names, env []string, namespace string,
 ) (files manifest.Files, warnings lint.Findings, err error) {
 	reader := manifest.Reader{
-		Env:    os.LookupEnv, //nolint:forbidigo // secrets may refer to environment variables
-		Listed: env, Namespace: namespace, Stdin: cmd.InOrStdin(), WithoutSecrets: true, MaxSize: manifest.MaxExport,
+		Env:             os.LookupEnv, //nolint:forbidigo // secrets may refer to environment variables
+		Listed:          env,
+		Namespace:       namespace,
+		Stdin:           cmd.InOrStdin(),
+		WithoutSecrets:  true,
+		MaxSize:         manifest.MaxExport,
 		SeveralProjects: true,
 	}
 	if files, err = reader.Read(names); err != nil {

@@ -65,7 +65,8 @@ func checkBackup(cmd *cobra.Command, name string, env []string, options lint.Opt
 	found, err := validateStored(cmd.Context(), objs, env)
 	findings = append(findings, found...)
 	if err != nil {
-		findings = append(findings, finding{Level: "error", Message: "the remaining resources were not checked: " + err.Error()})
+		message := "the remaining resources were not checked: " + err.Error()
+		findings = append(findings, finding{Level: "error", Message: message})
 	}
 	if latest := behaviorChanges[len(behaviorChanges)-1]; level < latest.level {
 		defer fmt.Fprintln(
@@ -80,9 +81,8 @@ func checkBackup(cmd *cobra.Command, name string, env []string, options lint.Opt
 // returns a lower bound for the feature level of the release that wrote the backup.
 func readBackup(in io.Reader) (objs []resource.Object, level int, err error) {
 	byKind := map[string][]resource.Object{}
-	header, err := state.ScanBackup(in, func(kind string) bool {
-		return !state.Internal(kind)
-	}, func(rec state.Record) error {
+	isResourceKind := func(kind string) bool { return !state.Internal(kind) }
+	header, err := state.ScanBackup(in, isResourceKind, func(rec state.Record) error {
 		obj, err := rec.Object()
 		if err != nil {
 			return fmt.Errorf("%s: %w", rec.Key, err)
@@ -96,7 +96,8 @@ func readBackup(in io.Reader) (objs []resource.Object, level int, err error) {
 				*field.Value = resource.Redacted
 			}
 		}
-		level, byKind[kind.Name] = max(level, kind.LevelOf(rec.Data)), append(byKind[kind.Name], obj)
+		level = max(level, kind.LevelOf(rec.Data))
+		byKind[kind.Name] = append(byKind[kind.Name], obj)
 		return nil
 	})
 	if err == nil && header.WriterLevel > state.FeatureLevel {
@@ -144,7 +145,8 @@ func validateStored(ctx context.Context, objs []resource.Object, env []string) (
 			if f.File != "" && !strings.HasPrefix(f.Message, f.File) {
 				f.Message = f.File + ": " + f.Message
 			}
-			f.File, f.Line = "", 0 // it was no file
+			f.File = "" // it held the resource's key, and not a file name
+			f.Line = 0
 			findings = append(findings, f)
 		}
 		if n < len(batches)-1 {

@@ -160,7 +160,8 @@ func (d *dev) config() ([]byte, error) {
 	if err := os.MkdirAll(dataDir, 0o700); err != nil {
 		return nil, err
 	}
-	if err := writeNew(filepath.Join(dataDir, ".gitignore"), []byte("*\n")); err != nil && !errors.Is(err, os.ErrExist) {
+	err = writeNew(filepath.Join(dataDir, ".gitignore"), []byte("*\n"))
+	if err != nil && !errors.Is(err, os.ErrExist) {
 		return nil, err
 	}
 	type object map[string]any

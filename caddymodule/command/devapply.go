@@ -53,9 +53,8 @@ func (d *dev) apply(ctx context.Context) {
 	summary := "no changes to apply"
 	for i, r := range results.Each {
 		if r.Changed || isFirstApply { // the first time, list everything
-			fmt.Fprintln(
-				d.screen.out, d.screen.style.Paint(codeframe.Green, formatChange(changes[i], r.Created || isFirstApply)),
-			)
+			line := formatChange(changes[i], r.Created || isFirstApply)
+			fmt.Fprintln(d.screen.out, d.screen.style.Paint(codeframe.Green, line))
 			summary = fmt.Sprintf("applied in %d ms", time.Since(began).Milliseconds())
 		}
 	}
@@ -153,9 +152,14 @@ func unlistedRouting(db *state.DB, listed map[resource.Key]bool) (changes []chan
 				}
 				if kind.Scope != resource.Global {
 					changes = append(changes, change.Change{Key: record.Key})
-				} else if obj, err := record.Object(); err != nil {
+					continue
+				}
+
+				obj, err := record.Object()
+				if err != nil {
 					return err
-				} else if ns, ok := obj.(*resource.Namespace); ok && hasSettings(ns) {
+				}
+				if ns, ok := obj.(*resource.Namespace); ok && hasSettings(ns) {
 					changes = append(changes, change.Change{Object: &resource.Namespace{Name: ns.Name, Tags: ns.Tags}})
 				}
 			}

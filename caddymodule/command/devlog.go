@@ -94,9 +94,8 @@ func (w logWriter) Write(line []byte) (int, error) {
 func (s *screen) printEntry(e entry) {
 	module, isFromModule := strings.CutPrefix(e.Logger, "dgate.module.")
 	text := e.Msg
-	// the gateway has logged why a request failed
 	if e.Error != "" && e.Logger == "http.handlers.dgate" && e.Status != 0 {
-		text = e.Error
+		text = e.Error // the gateway has logged why a request failed
 	} else if e.Error != "" {
 		text += ": " + e.Error
 	}
@@ -111,7 +110,8 @@ func (s *screen) printEntry(e entry) {
 	case isFromModule && e.Error == "":
 		_, name, _ := strings.Cut(module, ".")
 		s.printConsole(e.Level, name, text)
-	case e.Stack == "" && previousError != "" && strings.Contains(previousError, text): // the server repeats the module's error
+	case e.Stack == "" && previousError != "" && strings.Contains(previousError, text):
+		// The server repeats the module's error.
 	case e.Level == "error":
 		s.printProblem("error", text, e.Stack)
 		s.lastError = text

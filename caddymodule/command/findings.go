@@ -52,7 +52,9 @@ func findingsOf(resources manifest.Resources, warnings lint.Findings, err error)
 	for _, cause := range manifest.Mistakes(err) {
 		f := locatedError(cause.Error(), places)
 		if fileErr, ok := errors.AsType[*manifest.Error](cause); ok && f.Column == 0 {
-			f.File, f.Line, f.Message = fileErr.File, fileErr.Line, fileErr.Err.Error()
+			f.File = fileErr.File
+			f.Line = fileErr.Line
+			f.Message = fileErr.Err.Error()
 		}
 		findings = append(findings, f)
 	}

@@ -57,15 +57,16 @@ func initCommand() *cobra.Command {
 			note := ""
 			switch err := writeNew(filepath.Join(args[0], ".gitignore"), []byte(gitignore)); {
 			case errors.Is(err, fs.ErrExist):
-				note = "kept the existing .gitignore; it should list " + strings.Join(strings.Fields(gitignore), ", ") +
-					"\n"
+				entries := strings.Join(strings.Fields(gitignore), ", ")
+				note = "kept the existing .gitignore; it should list " + entries + "\n"
 			case err != nil:
 				return err
 			default:
 				names = append(names, ".gitignore")
 			}
 			_, err = fmt.Fprintf(
-				cmd.OutOrStdout(), "%s has %s\n%s\nnext:\n%s", args[0], strings.Join(names, ", "), note, nextCommands(args[0]),
+				cmd.OutOrStdout(),
+				"%s has %s\n%s\nnext:\n%s", args[0], strings.Join(names, ", "), note, nextCommands(args[0]),
 			)
 			fmt.Fprint(cmd.ErrOrStderr(), howToDeploy)
 			return err

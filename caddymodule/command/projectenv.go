@@ -24,9 +24,11 @@ func findEnv(dir string, roots []string) string {
 		rel, err := filepath.Rel(root, dir)
 		return err == nil && filepath.IsLocal(rel)
 	}
+
+	// The loop ends at the root directory, which is its own parent.
 	for last := ""; dir != last; last, dir = dir, filepath.Dir(dir) {
-		if _, err := os.Stat(filepath.Join(dir, "resources.yaml")); err != nil && !contains(".") &&
-			!slices.ContainsFunc(roots, contains) {
+		_, statErr := os.Stat(filepath.Join(dir, "resources.yaml"))
+		if statErr != nil && !contains(".") && !slices.ContainsFunc(roots, contains) {
 			continue
 		}
 		name := filepath.Join(dir, ".env")
