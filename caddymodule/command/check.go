@@ -53,6 +53,7 @@ only warnings. Warnings that are newer than 0.4.0 count only with --strict=all.
 				names = []string{"."}
 			}
 			namespace, _ := cmd.Flags().GetString("namespace") // a global flag, so this cannot fail
+
 			var envWarnings lint.Findings
 			err := loadEnv(cmd, envfiles, names[0], func(found lint.Findings) {
 				envWarnings = options.Shown(found)
@@ -68,6 +69,7 @@ only warnings. Warnings that are newer than 0.4.0 count only with --strict=all.
 			return err
 		},
 	}
+
 	cmd.Flags().StringArrayVarP(
 		&names, "file", "f", nil, "resource `file`, directory, pattern such as '*.yaml', backup, or -; may be repeated",
 	)
@@ -88,9 +90,11 @@ only warnings. Warnings that are newer than 0.4.0 count only with --strict=all.
 	return cmd
 }
 
+// runCheck validates the named resource files, or a single backup, and prints the findings.
 func runCheck(cmd *cobra.Command, names, env []string, namespace string, options lint.Options) error {
 	stdin := bufio.NewReader(cmd.InOrStdin())
 	cmd.SetIn(stdin)
+
 	for _, name := range names {
 		switch backup, err := isBackup(name, stdin); {
 		case err != nil:
@@ -103,6 +107,7 @@ func runCheck(cmd *cobra.Command, names, env []string, namespace string, options
 			return checkBackup(cmd, name, env, options)
 		}
 	}
+
 	files, warnings, err := validateFiles(cmd, names, env, namespace)
 	warnings = append(warnings, manifest.Unread(names)...)
 	filesNamed := cmd.Flags().NArg() > 0 || cmd.Flags().Changed("file")
@@ -110,6 +115,7 @@ func runCheck(cmd *cobra.Command, names, env []string, namespace string, options
 		warningPrinter(cmd)(options.Shown(warnings))
 		return cli.Exit(exitErrors, "no resource files in this directory; specify them with -f <file>")
 	}
+
 	err = printReport(cmd, findingsOf(files.Resources, warnings, err), len(files.Resources), options)
 	if len(files.Projects) > 0 && refersOutside(files.Resources) {
 		fmt.Fprintln(cmd.ErrOrStderr(), "if another project has the missing resources, add its files with -f")
@@ -128,6 +134,7 @@ func refersOutside(resources manifest.Resources) bool {
 	for _, r := range resources {
 		listed[r.Key()] = true
 	}
+
 	outside := func(ref resource.Reference) bool { return !listed[ref.Target] && ref.Target.Kind != "namespace" }
 	return slices.ContainsFunc(resources, func(r manifest.Resource) bool {
 		return slices.ContainsFunc(r.References(), outside)
@@ -140,6 +147,7 @@ func refersOutside(resources manifest.Resources) bool {
 func printReport(cmd *cobra.Command, findings []finding, resourceCount int, options lint.Options) error {
 	findings = slices.DeleteFunc(findings, func(f finding) bool { return options.Accepts(f.asWarning()) })
 	exitErr := exitErrorFor(findings, options)
+
 	// GetString cannot fail, because --output is a global flag and is always defined.
 	if format, _ := cmd.Flags().GetString("output"); cmd.Flags().Changed("output") {
 		if format != "json" {
@@ -184,13 +192,16 @@ func validateFiles(
 		MaxSize:         manifest.MaxExport,
 		SeveralProjects: true,
 	}
+
 	if files, err = reader.Read(names); err != nil {
 		return files, nil, err
 	}
+
 	app, err := newValidator(env)
 	if err != nil {
 		return files, nil, err
 	}
+
 	var settings []byte
 	if flag := cmd.Flag(settingsFlag); flag.Changed {
 		settings = []byte(flag.Value.String())
@@ -199,11 +210,12 @@ func validateFiles(
 	if err != nil {
 		return files, nil, fmt.Errorf("--%s: %w", settingsFlag, err)
 	}
-	if settings != nil { // Otherwise, only the server knows the guards of the namespace.
+	if settings != nil { // otherwise, only the server knows the guards of the namespace
 		if err := checkGuards(files, resources[0]); err != nil {
 			return files, nil, err
 		}
 	}
+
 	warnings, err = app.CheckResources(cmd.Context(), resources)
 	warnings = append(warnings, files.Warnings...)
 	for _, pattern := range files.Unmatched {
@@ -225,6 +237,7 @@ func newValidator(env []string) (validator, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	silent := &caddy.CustomLog{BaseLog: caddy.BaseLog{Level: "PANIC"}}
 	ctx, err := caddy.ProvisionContext(&caddy.Config{
 		Logging: &caddy.Logging{Logs: map[string]*caddy.CustomLog{caddy.DefaultLoggerName: silent}},
@@ -233,6 +246,7 @@ func newValidator(env []string) (validator, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	app, err := ctx.App("dgate")
 	if err != nil {
 		return nil, err

@@ -39,6 +39,7 @@ func isBackup(name string, stdin *bufio.Reader) (bool, error) {
 		defer f.Close()
 		in = bufio.NewReader(f)
 	}
+
 	start, _ := in.Peek(sniffSize) // a shorter file is fine
 	if bytes.HasPrefix(start, []byte("age-encryption.org/")) || bytes.HasPrefix(start, []byte("-----BEGIN AGE ")) {
 		return false, fmt.Errorf("%s is encrypted; use: age -d -i <identity> <file> | caddy dgate check -f -", name)
@@ -57,10 +58,12 @@ func checkBackup(cmd *cobra.Command, name string, env []string, options lint.Opt
 		defer f.Close()
 		in = f
 	}
+
 	objs, level, err := readBackup(in)
 	if err != nil {
 		return printReport(cmd, []finding{{Level: "error", File: name, Message: err.Error()}}, 0, options)
 	}
+
 	findings := findingsOf(nil, upgradeWarnings(objs, level), nil)
 	found, err := validateStored(cmd.Context(), objs, env)
 	findings = append(findings, found...)
@@ -68,7 +71,9 @@ func checkBackup(cmd *cobra.Command, name string, env []string, options lint.Opt
 		message := "the remaining resources were not checked: " + err.Error()
 		findings = append(findings, finding{Level: "error", Message: message})
 	}
+
 	if latest := behaviorChanges[len(behaviorChanges)-1]; level < latest.level {
+		// The note is deferred, so that it follows the report.
 		defer fmt.Fprintln(
 			cmd.ErrOrStderr(),
 			"the backup is from an earlier release: for changes that affect all routes, see docs/upgrading.md",
@@ -87,6 +92,7 @@ func readBackup(in io.Reader) (objs []resource.Object, level int, err error) {
 		if err != nil {
 			return fmt.Errorf("%s: %w", rec.Key, err)
 		}
+
 		kind := resource.MustKind(rec.Key.Kind)
 		if kind.Scope == resource.InCollection {
 			return nil
@@ -103,6 +109,7 @@ func readBackup(in io.Reader) (objs []resource.Object, level int, err error) {
 	if err == nil && header.WriterLevel > state.FeatureLevel {
 		err = errors.New("it was written by a newer release; check it with that release or a later one")
 	}
+
 	for _, kind := range resource.All {
 		objs = append(objs, byKind[kind.Name]...)
 	}
@@ -116,6 +123,7 @@ func validateStored(ctx context.Context, objs []resource.Object, env []string) (
 	if err != nil {
 		return nil, err
 	}
+
 	// Allow all directives, since the original server accepted these resources.
 	options := offline.Options{Directives: []string{"*"}}
 	options.Settings.Gateway.Env = env
@@ -124,6 +132,7 @@ func validateStored(ctx context.Context, objs []resource.Object, env []string) (
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, gw.Close()) }()
+
 	for n, batch := range batches {
 		changes := make([]change.Change, len(batch))
 		ops := make([]state.Op, len(batch))
@@ -137,6 +146,7 @@ func validateStored(ctx context.Context, objs []resource.Object, env []string) (
 			// merged.
 			listed[i] = manifest.Resource{Object: obj, Place: obj.Key().String()}
 		}
+
 		plan, rejected := gw.Writer().Plan(ctx, changes...)
 		if rejected != nil {
 			rejected = listed.Locate(rejected)
@@ -149,6 +159,7 @@ func validateStored(ctx context.Context, objs []resource.Object, env []string) (
 			f.Line = 0
 			findings = append(findings, f)
 		}
+
 		if n < len(batches)-1 {
 			if _, err := gw.Writer().Store.Propose(ctx, ops...); err != nil {
 				return findings, err

@@ -23,6 +23,7 @@ func withNamespace(resources manifest.Resources, name string, settings []byte) (
 	listed := slices.ContainsFunc(resources, func(r manifest.Resource) bool { return r.Key() == key })
 	isRequired := resources.Required().Has(key)
 	missing := needed && !listed && !isRequired && key.Name != resource.DefaultNamespace
+
 	switch {
 	case settings == nil && !missing:
 		return resources, nil
@@ -33,6 +34,7 @@ func withNamespace(resources manifest.Resources, name string, settings []byte) (
 	case !needed:
 		return nil, fmt.Errorf("no resource is in %s; name theirs with -n", key)
 	}
+
 	namespace, err := decodeSettings(key, settings)
 	if err == nil && isRequired {
 		namespace, _ = required.Complete(*namespace.(*resource.Namespace))
@@ -45,16 +47,19 @@ func checkGuards(files manifest.Files, added manifest.Resource) error {
 	return files.CheckGuards(func() (*resource.Namespace, error) { return added.Object.(*resource.Namespace), nil })
 }
 
+// decodeSettings parses the value of --namespace-settings as the namespace with the given key.
 func decodeSettings(key resource.Key, settings []byte) (resource.Object, error) {
 	data, err := manifest.JSON(settings)
 	if err != nil {
 		return nil, err
 	}
+
 	kind, _ := resource.ByName(key.Kind)
 	namespace, err := resource.Decode(kind, data, resource.Strict)
 	if err != nil {
 		return nil, err
 	}
+
 	if name := namespace.Key().Name; name != "" && name != key.Name {
 		return nil, fmt.Errorf("they are for namespace %s, not %s; remove the name, or pass -n %[1]s", name, key.Name)
 	}

@@ -62,6 +62,7 @@ func styleOf(out io.Writer) codeframe.Style {
 	if !ok || !term.IsTerminal(int(file.Fd())) {
 		return codeframe.Style{}
 	}
+
 	width, _, _ := term.GetSize(int(file.Fd())) // width is 0 if unknown
 	//nolint:forbidigo // standard terminal variables
 	return codeframe.Style{Width: width, Color: os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"}

@@ -57,14 +57,17 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 			if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 				return fmt.Errorf("%s is not a directory; caddy dgate init %s creates one", dir, dir)
 			}
+
 			if err := loadEnv(cmd, envfiles, dir, warningPrinter(cmd)); err != nil {
 				return err
 			}
+
 			d := &dev{dir: dir, env: env, screen: newScreen(cmd.OutOrStdout())}
 			var err error
 			if d.site, err = freeAddress(listen, cmd.Flags().Changed("listen")); err != nil {
 				return err
 			}
+
 			admin := devAdmin
 			isExplicit := cmd.Flags().Changed("admin")
 			if isExplicit {
@@ -77,6 +80,7 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 			return d.run(cmd.Context())
 		},
 	}
+
 	cmd.Flags().StringVar(
 		&listen, "listen", devSite,
 		"`address` to listen on; if the default port is in use, the next free one is chosen",
@@ -89,14 +93,15 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 	return cmd
 }
 
-// freeAddress returns addr if it is free to listen on. Otherwise it tries the following ports, unless the user chose
-// addr explicitly.
+// freeAddress returns addr if it is free to listen on. Otherwise it tries the following 100 ports, unless the user
+// chose addr explicitly.
 func freeAddress(addr string, isExplicit bool) (string, error) {
 	host, text, err := net.SplitHostPort(addr)
 	port, portErr := strconv.Atoi(text)
 	if err != nil || portErr != nil {
 		return "", fmt.Errorf("%q is not an address such as %s", addr, devSite)
 	}
+
 	for next := port; ; next++ {
 		addr := net.JoinHostPort(host, strconv.Itoa(next))
 		l, err := net.Listen("tcp", addr) //nolint:noctx // it is closed at once
@@ -104,6 +109,7 @@ func freeAddress(addr string, isExplicit bool) (string, error) {
 			bound := l.Addr().(*net.TCPAddr).Port // the system's choice, if the port is 0
 			return net.JoinHostPort(host, strconv.Itoa(bound)), l.Close()
 		}
+
 		if isExplicit {
 			return "", fmt.Errorf("%w; specify another address, or omit it to use the next free port", err)
 		}
@@ -123,27 +129,33 @@ type dev struct {
 	applied     bool      // whether any version has been applied
 }
 
+// run starts Caddy, and applies the files whenever they change, until the process is interrupted.
 func (d *dev) run(ctx context.Context) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
+
 	config, err := d.config()
 	if err != nil {
 		return err
 	}
+
 	caddy.RegisterModule(logWriter{d.screen}) // registered here, so that the module exists only in the dev command
 	caddy.BufferedLog()                       // buffer log entries until the configured log is open
 	if err := caddy.Load(config, true); err != nil {
 		return err
 	}
+
 	d.screen.print(fmt.Sprintf(
 		"http://%s serves %s; changes are applied on save. Press Ctrl+C to stop.", d.site, d.dir,
 	))
 	if d.admin != devAdmin {
 		d.screen.print("manage it with dgate-cli --admin http://" + d.admin)
 	}
+
 	seen := d.stamps()
 	d.apply(ctx)
 	watcher := watch.Start(devPollInterval, seen, d.stamps, d.apply)
+
 	<-ctx.Done()
 	d.screen.print("") // start a new line after the terminal's ^C
 	watcher.Stop()
@@ -157,6 +169,7 @@ func (d *dev) config() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := os.MkdirAll(dataDir, 0o700); err != nil {
 		return nil, err
 	}
@@ -164,6 +177,7 @@ func (d *dev) config() ([]byte, error) {
 	if err != nil && !errors.Is(err, os.ErrExist) {
 		return nil, err
 	}
+
 	type object map[string]any
 	return json.Marshal(object{
 		"admin":   object{"listen": d.admin, "config": object{"persist": false}},

@@ -33,6 +33,7 @@ func (d *dev) apply(ctx context.Context) {
 		return
 	}
 	results.Warnings = append(results.Warnings, manifest.Unread([]string{d.dir})...)
+
 	d.screen.mu.Lock()
 	defer d.screen.mu.Unlock()
 	if files.Resources != nil {
@@ -41,6 +42,7 @@ func (d *dev) apply(ctx context.Context) {
 	for _, f := range findingsOf(files.Resources, slices.Concat(files.Warnings, results.Warnings), err) {
 		f.write(d.screen.out, d.screen.style)
 	}
+
 	printGray := func(text string) { fmt.Fprintln(d.screen.out, d.screen.style.Paint(codeframe.Gray, text)) }
 	if err != nil {
 		if d.applied {
@@ -48,6 +50,7 @@ func (d *dev) apply(ctx context.Context) {
 		}
 		return
 	}
+
 	isFirstApply := !d.applied
 	d.applied = true
 	summary := "no changes to apply"
@@ -70,6 +73,7 @@ func (d *dev) syncStore(
 	if files, err = reader.Read([]string{d.dir}); err != nil {
 		return files, results, nil, err
 	}
+
 	app, err := caddy.ActiveContext().App("dgate")
 	if err != nil {
 		return files, results, nil, err
@@ -78,16 +82,19 @@ func (d *dev) syncStore(
 	if err != nil {
 		return files, results, nil, err
 	}
+
 	changes, keptWarnings, err := changesTo(db, files)
 	if err != nil || len(changes) == 0 {
 		return files, change.Results{Warnings: keptWarnings}, nil, err
 	}
+
 	results, err = app.(storeApp).Writer().Apply(state.WithOrigin(ctx, state.Origin{Source: "file"}), changes...)
 	results.Warnings = append(results.Warnings, keptWarnings...)
 	return files, results, changes, files.Resources.Locate(err)
 }
 
-// changesTo returns the changes that make the store match the files, and findings about what has to stay.
+// changesTo returns the changes that make the store match the files, and warnings about unlisted resources that are
+// kept.
 func changesTo(db *state.DB, files manifest.Files) (changes []change.Change, keptWarnings lint.Findings, err error) {
 	listed := map[resource.Key]bool{}
 	for _, r := range files.Resources {
@@ -95,6 +102,7 @@ func changesTo(db *state.DB, files manifest.Files) (changes []change.Change, kep
 		// The store belongs to this directory, so another project in it is an earlier name of this one.
 		changes = append(changes, change.Change{Object: r.Object, Adopt: true})
 	}
+
 	required := files.Resources.Required()
 	var removals []change.Change
 	if files.Project != "" {
@@ -106,6 +114,7 @@ func changesTo(db *state.DB, files manifest.Files) (changes []change.Change, kep
 	if err != nil {
 		return nil, nil, err
 	}
+
 	changes, requiredWarnings, err := change.WithRequired(db, required, append(changes, removals...))
 	if err != nil {
 		return nil, nil, err
@@ -114,7 +123,8 @@ func changesTo(db *state.DB, files manifest.Files) (changes []change.Change, kep
 	return changes, slices.Concat(keptWarnings, requiredWarnings, renameWarnings).Few(), err
 }
 
-// leftByRename warns about the unlisted members of the projects that the files take resources from.
+// leftByRename warns about the unlisted members of the projects that the files take resources from. Renaming a project
+// leaves such members behind.
 func leftByRename(db *state.DB, project string, listed map[resource.Key]bool) (found lint.Findings, err error) {
 	var formerProjects []string
 	unlisted := map[string][]resource.Key{}
@@ -125,6 +135,7 @@ func leftByRename(db *state.DB, project string, listed map[resource.Key]bool) (f
 			formerProjects = append(formerProjects, owner)
 		}
 	})
+
 	for _, owner := range formerProjects {
 		for _, key := range unlisted[owner] {
 			found = append(found, lint.LeftInProject.At(
@@ -182,12 +193,14 @@ func formatChange(c change.Change, created bool) string {
 	if key.Namespace != "" && key.Namespace != resource.DefaultNamespace {
 		text = key.Kind + " " + key.Namespace + "/" + key.Name
 	}
+
 	switch {
 	case c.Object == nil:
 		return "- " + text
 	case !created:
 		return "~ " + text
 	}
+
 	if route, ok := c.Object.(*resource.Route); ok {
 		text += "  " + strings.Join(route.Methods, ",") + " " + strings.Join(route.Paths, " ")
 		if route.Hosts != nil {

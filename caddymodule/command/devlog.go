@@ -84,6 +84,7 @@ func (w logWriter) Write(line []byte) (int, error) {
 		w.screen.print(strings.TrimRight(string(line), "\n"))
 		return len(line), nil
 	}
+
 	w.screen.mu.Lock()
 	defer w.screen.mu.Unlock()
 	w.screen.printEntry(e)
@@ -99,6 +100,7 @@ func (s *screen) printEntry(e entry) {
 	} else if e.Error != "" {
 		text += ": " + e.Error
 	}
+
 	previousError := s.lastError
 	s.lastError = ""
 	switch {
@@ -128,6 +130,7 @@ func (s *screen) printProblem(level, message, stack string) {
 	if f.File == "" {
 		f.File, f.Line = places.Named(message)
 	}
+
 	f.write(s.out, s.style)
 	for line := range strings.Lines(stack) {
 		fmt.Fprintln(s.out, "    "+s.style.Paint(codeframe.Gray, text.PrintableLine(strings.TrimSpace(line))))
@@ -157,6 +160,7 @@ func (s *screen) printRequest(e entry) {
 	case e.Status >= http.StatusBadRequest:
 		color = codeframe.Yellow
 	}
+
 	routing := "no route"
 	if e.Status == http.StatusMethodNotAllowed {
 		routing += " for this method"
@@ -173,6 +177,7 @@ func (s *screen) printRequest(e entry) {
 	if e.DGate.Reason != "" {
 		routing += ": " + text.Printable(e.DGate.Reason)
 	}
+
 	fmt.Fprintf(s.out, "%s %s %s %s\n", s.style.Paint(color, fmt.Sprint(e.Status)), e.Request.Method,
 		text.PrintableLine(e.Request.URI),
 		s.style.Paint(codeframe.Gray, fmt.Sprintf("%.1f ms, %s", e.Duration*1000, routing)))

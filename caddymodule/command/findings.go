@@ -49,6 +49,7 @@ func findingsOf(resources manifest.Resources, warnings lint.Findings, err error)
 	if err == nil {
 		return findings
 	}
+
 	for _, cause := range manifest.Mistakes(err) {
 		f := locatedError(cause.Error(), places)
 		if fileErr, ok := errors.AsType[*manifest.Error](cause); ok && f.Column == 0 {
@@ -62,7 +63,7 @@ func findingsOf(resources manifest.Resources, warnings lint.Findings, err error)
 	return findings
 }
 
-// asWarning returns what --strict and --ignore look at.
+// asWarning returns the parts of a finding that --strict and --ignore look at.
 func (f finding) asWarning() lint.Finding { return lint.Finding{Rule: f.Rule, Resource: f.Resource} }
 
 func sortByPosition(all []finding) {
@@ -115,6 +116,7 @@ func (f finding) writeMessage(out io.Writer, style codeframe.Style) {
 // write prints a finding with an excerpt of its source.
 func (f finding) write(out io.Writer, style codeframe.Style) {
 	f.writeMessage(out, style)
+
 	data, err := os.ReadFile(f.File)
 	if f.Line == 0 || err != nil {
 		return // there is nothing to show
@@ -122,6 +124,7 @@ func (f finding) write(out io.Writer, style codeframe.Style) {
 	if f.Column == 0 && mayHoldSecrets(data) {
 		return
 	}
+
 	if f.Column > 0 {
 		fmt.Fprintln(out, style.Paint(
 			codeframe.Gray, fmt.Sprintf("  at %s:%d:%d", filepath.ToSlash(f.File), f.Line, f.Column),

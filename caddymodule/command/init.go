@@ -30,7 +30,7 @@ const declarationsFile = "dgate.d.ts"
 // the .env file.
 const gitignore = devDataDir + "/\nnode_modules/\n.env\n"
 
-// howToDeploy tells the two ways to deploy apart, because a project must not mix them.
+// howToDeploy explains the two ways to deploy, because a project must not mix them.
 const howToDeploy = `
 note: this project's Caddyfile loads resources.yaml at each start and reload.
 To deploy with dgate-cli apply instead, as the guides do, remove its option resources.
@@ -54,6 +54,7 @@ func initCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			note := ""
 			switch err := writeNew(filepath.Join(args[0], ".gitignore"), []byte(gitignore)); {
 			case errors.Is(err, fs.ErrExist):
@@ -64,6 +65,7 @@ func initCommand() *cobra.Command {
 			default:
 				names = append(names, ".gitignore")
 			}
+
 			_, err = fmt.Fprintf(
 				cmd.OutOrStdout(),
 				"%s has %s\n%s\nnext:\n%s", args[0], strings.Join(names, ", "), note, nextCommands(args[0]),
@@ -102,6 +104,7 @@ func writeProject(dir string) (names []string, err error) {
 	}
 	files["resources.yaml"] = bytes.Replace(files["resources.yaml"], []byte("PROJECT"), []byte(projectName(dir)), 1)
 	names = append(names, declarationsFile, schemas.FileName)
+
 	var existing []string
 	for _, name := range names {
 		if _, err := os.Lstat(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {
@@ -113,6 +116,7 @@ func writeProject(dir string) (names []string, err error) {
 			"%s already contains %s, so nothing was written; choose another directory", dir, strings.Join(existing, ", "),
 		)
 	}
+
 	if err := os.MkdirAll(dir, 0o777); err != nil { //nolint:gosec // the umask is the user's
 		return nil, err
 	}
@@ -127,7 +131,7 @@ func writeProject(dir string) (names []string, err error) {
 // projectName returns a name like shop-x7kq for a project in dir. Without the random part, two teams whose directories
 // are both called gateway would delete each other's resources.
 func projectName(dir string) string {
-	absolute, _ := filepath.Abs(dir) // after an error, the name is not valid
+	absolute, _ := filepath.Abs(dir) // after an error, ProjectID rejects the name
 	suffix := "-" + strings.ToLower(rand.Text()[:4])
 	name, err := resource.ProjectID(filepath.Base(absolute)+suffix, "")
 	if err != nil {

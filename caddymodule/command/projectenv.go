@@ -45,14 +45,16 @@ func projectEnv(file string, warn func(lint.Findings)) map[string]string {
 	if file == "" {
 		return nil
 	}
+
 	values := map[string]string{}
 	warnings, err := envfile.Load([]string{file}, func(name, value string) error {
-		if inherited, set := os.LookupEnv(name); set { //nolint:forbidigo // the environment takes precedence over files
+		if inherited, set := os.LookupEnv(name); set { //nolint:forbidigo
 			value = inherited
 		}
 		values[name] = value
 		return nil
 	})
+
 	if err != nil {
 		warnings = append(warnings, "ignoring .env: "+err.Error())
 	}
@@ -67,6 +69,7 @@ func loadEnv(cmd *cobra.Command, files []string, path string, warn func(lint.Fin
 		_, err := loadEnvFiles(files, warn)
 		return err
 	}
+
 	for name, value := range projectEnv(findEnv(path, []string{path}), warn) {
 		if err := envfile.Setenv(name, value); err != nil {
 			return fmt.Errorf(".env: %q: %w", name, err)

@@ -6,10 +6,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// markAllCode sets allCode.
+// markAllCode sets allCode of each route to all modules that may run for it: those of the route, its namespace and its
+// services, and all that they import.
 func markAllCode(routes []storedRoute, objs []resource.Object, modules map[resource.Key]storedModule) {
 	uses := map[resource.Key][]resource.Key{} // the modules that a resource runs or imports
-	services := map[string][]resource.Key{}   // those that have modules, by namespace
+	services := map[string][]resource.Key{}   // the services that have modules, by namespace
 	for _, obj := range objs {
 		key := obj.Key()
 		for _, name := range moduleNames(obj) {
@@ -36,6 +37,7 @@ func markAllCode(routes []storedRoute, objs []resource.Object, modules map[resou
 		addModulesOf(resource.MustKind("namespace").KeyOf(r.Namespace))
 		addModulesOf(r.Key())
 
+		// A hook that selects the upstream may choose any service of the namespace.
 		mayChooseAny := routes[i].allCode.has(upstreamHook)
 		for _, service := range services[r.Namespace] {
 			if mayChooseAny || r.HasService(func(name string) bool { return name == service.Name }) {
