@@ -62,13 +62,13 @@ func Modules(hashes []js.Export, web js.Global) []js.Module {
 	}
 	modules := []js.Module{{Name: "stream/web", Exports: stream.Globals()}}
 	for _, m := range list {
-		modules = append(modules, m.module())
+		modules = append(modules, m.toJSModule())
 	}
 	return modules
 }
 
-// module converts m to a js.Module. The object that m's JavaScript source returns becomes the default export.
-func (m module) module() js.Module {
+// toJSModule converts m to a js.Module. The object that m's JavaScript source returns becomes the default export.
+func (m module) toJSModule() js.Module {
 	source, _ := files.ReadFile(path.Base(m.name) + ".js") // cannot fail: the file is embedded
 	script := native.NewScript(m.name, string(source), native.Needs(m.needs...))
 	exports := []js.Export{{Name: "default", New: func(vm *js.VM) goja.Value { return script.Object(vm) }}}

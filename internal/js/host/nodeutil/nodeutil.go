@@ -20,14 +20,14 @@ import (
 const maxText = 32 << 20
 
 // Module returns the module "util". others lists additional exports, such as TextEncoder.
-func Module(others ...js.Export) js.Module {
+func Module(extra ...js.Export) js.Module {
 	return js.Module{Name: "util", Exports: slices.Concat([]js.Export{
 		native.Function("format", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 			return vm.Runtime().ToValue(vm.FormatUpTo(call.Arguments, maxText))
 		}),
 		{Name: "inspect", New: newInspect},
 		{Name: "types", New: func(vm *js.VM) goja.Value { return vm.Lazy(types()) }},
-	}, script.Exports("promisify", "inherits", "callbackify", "debuglog", "deprecate", "isDeepStrictEqual"), others)}
+	}, script.Exports("promisify", "inherits", "callbackify", "debuglog", "deprecate", "isDeepStrictEqual"), extra)}
 }
 
 // Comparing returns the two functions that the "assert" module depends on: inspect(value) and same(a, b, strict).
@@ -87,9 +87,9 @@ func types() []js.Export {
 		{"isSet", func(obj *goja.Object, t reflect.Type) bool {
 			return t == reflect.TypeFor[[]any]() && obj.ClassName() != "Array"
 		}},
-		{"isTypedArray", func(_ *goja.Object, t reflect.Type) bool { return isTyped(t) }},
+		{"isTypedArray", func(_ *goja.Object, t reflect.Type) bool { return isTypedArray(t) }},
 		{"isUint8Array", func(obj *goja.Object, t reflect.Type) bool {
-			return isTyped(t) && native.Text(obj.GetSymbol(goja.SymToStringTag)) == "Uint8Array"
+			return isTypedArray(t) && native.Text(obj.GetSymbol(goja.SymToStringTag)) == "Uint8Array"
 		}},
 	}
 	exports := make([]js.Export, len(tests))
@@ -102,7 +102,7 @@ func types() []js.Export {
 	return exports
 }
 
-func isTyped(t reflect.Type) bool {
+func isTypedArray(t reflect.Type) bool {
 	return t != nil && t.Kind() == reflect.Slice && t.Elem().Kind() >= reflect.Int8 &&
 		t.Elem().Kind() <= reflect.Float64
 }

@@ -8,17 +8,17 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// maxNames bounds the total length of the names that one VM records, because a module may take them from requests. A
-// VM that has read more is replaced when any secret changes.
-const maxNames = 4 << 10
+// maxNameBytes bounds the total length of the names that one VM records, because a module may take them from requests.
+// A VM that has read more is replaced when any secret changes.
+const maxNameBytes = 4 << 10
 
-// reads records the secrets that a VM has read. A module may keep a secret, or a key made from it, in a variable, so
-// the VM must not be reused once one of them has changed.
-type reads struct {
+// readRecord records the secrets that a VM has read. A module may keep a secret, or a key made from it, in a variable,
+// so the VM must not be reused once one of them has changed.
+type readRecord struct {
 	src        Source
 	generation uint64 // no value in seen was read before this generation
 	seen       map[secretID]fingerprint
-	size       int // of all names that were read
+	nameBytes  int // of all names that were read
 }
 
 type secretID struct{ namespace, name string }
@@ -36,18 +36,18 @@ func fingerprintOf(value string, found bool, err error) fingerprint {
 
 type readsKey struct{}
 
-// readsOf returns the record of vm.
-func readsOf(vm *js.VM, src Source) *reads {
+// readRecordOf returns the record of vm.
+func readRecordOf(vm *js.VM, src Source) *readRecord {
 	return vm.Value(readsKey{}, func(vm *js.VM) any {
-		r := &reads{src: src, seen: map[secretID]fingerprint{}}
-		js.ReuseWhile(vm, r.current)
+		r := &readRecord{src: src, seen: map[secretID]fingerprint{}}
+		js.ReuseWhile(vm, r.isUpToDate)
 		return r
-	}).(*reads)
+	}).(*readRecord)
 }
 
 // read returns a secret and records it.
-func (r *reads) read(ctx context.Context, id secretID) (value string, found bool, err error) {
-	if r.size == 0 {
+func (r *readRecord) read(ctx context.Context, id secretID) (value string, found bool, err error) {
+	if r.nameBytes == 0 {
 		r.generation, _ = r.src.SecretGeneration(ctx) // after an error it is 0, so current compares the values
 	}
 	value, found, err = r.src.Secret(ctx, id.namespace, id.name)
@@ -57,23 +57,23 @@ func (r *reads) read(ctx context.Context, id secretID) (value string, found bool
 			r.seen[id] = fingerprint{} // the VM has seen two values, and this matches neither
 		}
 	} else {
-		r.size += len(id.name)
-		if r.size <= maxNames {
+		r.nameBytes += len(id.name)
+		if r.nameBytes <= maxNameBytes {
 			r.seen[secretID{id.namespace, strings.Clone(id.name)}] = result
 		}
 	}
 	return value, found, err
 }
 
-// current reports whether every recorded secret still has the value that the VM has read.
-func (r *reads) current(ctx context.Context) bool {
+// isUpToDate reports whether every recorded secret still has the value that the VM has read.
+func (r *readRecord) isUpToDate(ctx context.Context) bool {
 	generation, err := r.src.SecretGeneration(ctx)
 	switch {
 	case err != nil:
 		return false
 	case generation == r.generation:
 		return true
-	case r.size > maxNames:
+	case r.nameBytes > maxNameBytes:
 		return false
 	}
 	ctx = context.WithoutCancel(ctx) // a client that has left says nothing about the VM

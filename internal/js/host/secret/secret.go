@@ -37,8 +37,8 @@ func Module(src Source, observe Observer) js.Module {
 // exists reports whether the running script's namespace has a readable secret. The script does not get the value, so
 // the VM does not depend on it.
 func exists(vm *js.VM, src Source, name string) (found bool) {
-	if of, ok := vm.Scope().(interface{ Namespace() string }); ok && src != nil && of.Namespace() != "" {
-		namespace := of.Namespace()
+	if scope, ok := vm.Scope().(interface{ Namespace() string }); ok && src != nil && scope.Namespace() != "" {
+		namespace := scope.Namespace()
 		ctx := vm.Context()
 		vm.Blocking(func() { _, found, _ = src.Secret(ctx, namespace, name) })
 	}
@@ -58,7 +58,7 @@ func getSecret(vm *js.VM, src Source, observe Observer, name goja.Value) goja.Va
 	var value string
 	var ok bool
 	var err error
-	record := readsOf(vm, src)
+	record := readRecordOf(vm, src)
 	id := secretID{namespace, name.String()}
 	vm.Blocking(func() { value, ok, err = record.read(ctx, id) })
 	if observe != nil {

@@ -24,8 +24,8 @@ type arguments struct {
 	call      goja.FunctionCall
 }
 
-// name returns a string argument.
-func (a *arguments) name(i int, expected string) string {
+// stringArg returns a string argument.
+func (a *arguments) stringArg(i int, expected string) string {
 	v := a.call.Argument(i)
 	if !goja.IsString(v) {
 		a.vm.ThrowType("%s: expected the "+expected+", a string, got %s", a.what, native.TypeName(v))
@@ -57,7 +57,7 @@ func (a *arguments) options(i int, name string) properties {
 	if native.Missing(a.call.Argument(i)) {
 		return properties{a, nil}
 	}
-	return a.object(i, "{ option: value }").expect(name)
+	return a.object(i, "{ option: value }").warnUnlessOnly(name)
 }
 
 // properties reads the properties of an object argument. If obj is nil, every property is treated as missing.
@@ -66,9 +66,9 @@ type properties struct {
 	obj *goja.Object
 }
 
-// expect logs a warning if the object has a property other than the given ones. Metadata is allowed too, so that a
-// script can write back what it has read.
-func (p properties) expect(names ...string) properties {
+// warnUnlessOnly logs a warning if the object has a property other than the given ones. Metadata is allowed too, so
+// that a script can write back what it has read.
+func (p properties) warnUnlessOnly(names ...string) properties {
 	for _, key := range p.obj.Keys() {
 		metadata := (key == "createdAt" || key == "updatedAt" || key == "version") &&
 			(p.get("createdAt") != nil || p.get("id") != nil)
@@ -179,8 +179,8 @@ func (p properties) condition() *Condition {
 	return &Condition{Version: uint64(p.integer("ifVersion", 0, maxInteger))}
 }
 
-// own throws if the object's "namespace" property is set to a namespace other than the calling module's.
-func (p properties) own(namespace string) {
+// checkNamespace throws if the object's "namespace" property is set to a namespace other than the calling module's.
+func (p properties) checkNamespace(namespace string) {
 	if named := p.text("namespace", ""); named != "" && named != namespace {
 		p.vm.ThrowType("%s: a module of namespace %s cannot write to namespace %s", p.what, namespace, named)
 	}
@@ -188,6 +188,6 @@ func (p properties) own(namespace string) {
 
 // key returns the key of a document in the module's namespace.
 func (p properties) key(namespace string) Key {
-	p.own(namespace)
+	p.checkNamespace(namespace)
 	return Key{Namespace: namespace, Collection: p.required("collection"), ID: p.required("id")}
 }

@@ -19,9 +19,9 @@ const maxChanges = 1000
 // addDocument implements addDocument({id, collection, data, expiresAt, increment}, {ifVersion}), which resolves to the
 // stored document.
 func (m module) addDocument(a *arguments) goja.Value {
-	c := a.object(0, "{ id, collection, data }").expect(
+	c := a.object(0, "{ id, collection, data }").warnUnlessOnly(
 		"id", "collection", "namespace", "data", "expiresAt", "increment",
-	).stored()
+	).parseWrite()
 	c.If = a.options(1, "ifVersion").condition()
 	return write(a, func(ctx context.Context) (*resource.Document, error) {
 		docs, err := m.store.ChangeDocuments(ctx, []Change{c})
@@ -44,7 +44,7 @@ func (m module) changeDocuments(a *arguments) goja.Value {
 		if len(changes) == maxChanges {
 			a.vm.Throw(&js.RangeError{Message: "changeDocuments: at most 1000 documents can be changed at once"})
 		}
-		changes = append(changes, a.change(item))
+		changes = append(changes, a.parseChange(item))
 		return true
 	})
 	if len(changes) == 0 {
@@ -64,28 +64,28 @@ func (m module) changeDocuments(a *arguments) goja.Value {
 	})
 }
 
-// change parses one element of the argument of changeDocuments.
-func (a *arguments) change(item goja.Value) (c Change) {
+// parseChange parses one element of the argument of changeDocuments.
+func (a *arguments) parseChange(item goja.Value) (c Change) {
 	obj, ok := item.(*goja.Object)
 	if !ok {
 		a.vm.ThrowType(
 			"changeDocuments: expected an object like { id, collection, data }, got %s", native.TypeName(item),
 		)
 	}
-	p := properties{a, obj}.expect(
+	p := properties{a, obj}.warnUnlessOnly(
 		"id", "collection", "namespace", "data", "expiresAt", "increment", "delete", "ifVersion",
 	)
 	if p.get("delete") != nil && p.get("delete").ToBoolean() {
 		c.Key, c.Delete = p.key(a.namespace), true
 	} else {
-		c = p.stored()
+		c = p.parseWrite()
 	}
 	c.If = p.condition()
 	return c
 }
 
-// stored parses a change that writes a document instead of deleting it.
-func (p properties) stored() Change {
+// parseWrite parses a change that writes a document instead of deleting it.
+func (p properties) parseWrite() Change {
 	c := Change{Key: p.key(p.namespace), Data: p.json("data"), ExpiresAt: p.time("expiresAt"), Increment: p.increment()}
 	switch {
 	case c.Data != nil:
@@ -110,17 +110,17 @@ func (p properties) increment() map[string]int64 {
 	if p.get("increment") == nil {
 		return nil
 	}
-	var given map[string]*int64
-	wrong := json.Unmarshal(p.json("increment"), &given) != nil || len(given) == 0
-	by := make(map[string]int64, len(given))
-	for name, n := range given {
-		wrong = wrong || n == nil
-		if !wrong {
-			by[name] = *n
+	var parsed map[string]*int64
+	invalid := json.Unmarshal(p.json("increment"), &parsed) != nil || len(parsed) == 0
+	increments := make(map[string]int64, len(parsed))
+	for name, n := range parsed {
+		invalid = invalid || n == nil
+		if !invalid {
+			increments[name] = *n
 		}
 	}
-	if wrong {
+	if invalid {
 		p.vm.ThrowType("%s: expected increment to be an object of integers, such as { hits: 1 }", p.what)
 	}
-	return by
+	return increments
 }

@@ -46,7 +46,7 @@ type module struct{ store Store }
 
 // getDocument implements getDocument(id, collection, {namespace}), which resolves to the document or null.
 func (m module) getDocument(a *arguments) goja.Value {
-	key := Key{ID: a.name(0, "id of a document"), Collection: a.name(1, "name of a collection")}
+	key := Key{ID: a.stringArg(0, "id of a document"), Collection: a.stringArg(1, "name of a collection")}
 	key.Namespace = a.options(2, "namespace").text("namespace", a.namespace)
 	var doc *resource.Document
 	var ok bool
@@ -62,7 +62,7 @@ func (m module) getDocument(a *arguments) goja.Value {
 
 // getDocuments implements getDocuments({collection, limit, offset, namespace}), which resolves to an array.
 func (m module) getDocuments(a *arguments) goja.Value {
-	q := a.object(0, "{ collection, limit, offset }").expect("collection", "namespace", "limit", "offset")
+	q := a.object(0, "{ collection, limit, offset }").warnUnlessOnly("collection", "namespace", "limit", "offset")
 	page := Page{
 		Collection: q.required("collection"),
 		Namespace:  q.text("namespace", a.namespace),
@@ -84,7 +84,7 @@ func (m module) getDocuments(a *arguments) goja.Value {
 
 // deleteDocument implements deleteDocument({id, collection}, {ifVersion}), which resolves to its first argument.
 func (m module) deleteDocument(a *arguments) goja.Value {
-	o := a.object(0, "{ id, collection }").expect("id", "collection", "namespace", "data", "expiresAt")
+	o := a.object(0, "{ id, collection }").warnUnlessOnly("id", "collection", "namespace", "data", "expiresAt")
 	key := o.key(a.namespace)
 	cond := a.options(1, "ifVersion").condition()
 	return write(a, func(ctx context.Context) (struct{}, error) {
@@ -94,7 +94,7 @@ func (m module) deleteDocument(a *arguments) goja.Value {
 
 // getCollection implements getCollection(name, {namespace}), which resolves to the collection.
 func (m module) getCollection(a *arguments) goja.Value {
-	name := a.name(0, "name of a collection")
+	name := a.stringArg(0, "name of a collection")
 	namespace := a.options(1, "namespace").text("namespace", a.namespace)
 	var c *resource.Collection
 	a.read(func(ctx context.Context) (err error) {
@@ -107,8 +107,8 @@ func (m module) getCollection(a *arguments) goja.Value {
 // addCollection implements addCollection({name, schema, type, visibility, tags}), which resolves to the stored
 // collection.
 func (m module) addCollection(a *arguments) goja.Value {
-	o := a.object(0, "{ name, schema, visibility }").expect("name", "namespace", "schema", "type", "visibility", "tags")
-	o.own(a.namespace)
+	o := a.object(0, "{ name, schema, visibility }").warnUnlessOnly("name", "namespace", "schema", "type", "visibility", "tags")
+	o.checkNamespace(a.namespace)
 	c := &resource.Collection{
 		Namespace: a.namespace, Name: o.required("name"), Schema: o.json("schema"),
 		Type: o.text("type", ""), Visibility: o.text("visibility", ""), Tags: o.texts("tags"),
@@ -121,7 +121,7 @@ func (m module) addCollection(a *arguments) goja.Value {
 // deleteCollection implements deleteCollection({name}), which resolves to its argument.
 func (m module) deleteCollection(a *arguments) goja.Value {
 	o := a.object(0, "{ name }")
-	o.own(a.namespace)
+	o.checkNamespace(a.namespace)
 	name := o.required("name")
 	return write(a, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, m.store.DeleteCollection(ctx, a.namespace, name)
@@ -129,10 +129,10 @@ func (m module) deleteCollection(a *arguments) goja.Value {
 }
 
 // read reads from the store on this goroutine, without charging the time to the CPU limit.
-func (a *arguments) read(from func(context.Context) error) {
+func (a *arguments) read(fn func(context.Context) error) {
 	ctx := a.vm.Context()
 	var err error
-	a.vm.Blocking(func() { err = from(ctx) })
+	a.vm.Blocking(func() { err = fn(ctx) })
 	if err != nil {
 		a.vm.Throw(native.Coded(err))
 	}

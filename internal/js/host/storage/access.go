@@ -38,7 +38,7 @@ func (c Caller) With(ctx context.Context) context.Context {
 	return context.WithValue(ctx, callerKey{}, c)
 }
 
-func (c Caller) share(namespace string) {
+func (c Caller) noteSharing(namespace string) {
 	if c.Shares != nil {
 		c.Shares(namespace)
 	}
@@ -72,11 +72,11 @@ func (a *access) resolve(k key) (key, Change) {
 	}
 	if table := a.caller.Table; table != 0 && table < a.lastUndo {
 		undone := func(key resource.Key) bool { return a.undone[key] > table }
-		if a.includes(undone, k.namespace, a.module) {
+		if a.affectsModule(undone, k.namespace, a.module) {
 			return k.in(generation{table, a.caller.Canary}), undone
 		}
 	}
-	if a.caller.Canary != "" && a.includes(a.caller.Changes, k.namespace, a.module) {
+	if a.caller.Canary != "" && a.affectsModule(a.caller.Changes, k.namespace, a.module) {
 		return k.in(generation{canary: a.caller.Canary}), a.caller.Changes
 	}
 	return k.live(), nil
@@ -97,7 +97,7 @@ func (a *access) writesForAll(k key) bool {
 	if a.derivesFromCanary(k) {
 		return false
 	}
-	return a.shared || (k == k.live() && !a.includes(a.caller.Changes, k.namespace, a.module))
+	return a.shared || (k == k.live() && !a.affectsModule(a.caller.Changes, k.namespace, a.module))
 }
 
 func (a *access) get(k key) []byte {
@@ -113,7 +113,7 @@ func (a *access) get(k key) []byte {
 	// A canary runs no schedules, so it could not compute their values itself.
 	e, ok := a.lookup(k.live())
 	inherited := e.scheduled || (e.provided && a.provided)
-	if ok && (inherited || !a.owns(changes, k, e)) {
+	if ok && (inherited || !a.ownsEntry(changes, k, e)) {
 		return e.value
 	}
 	return nil

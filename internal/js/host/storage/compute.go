@@ -31,32 +31,32 @@ func (c *Cache) join(vm *js.VM, call goja.FunctionCall) goja.Value {
 	k := a.keyOf(vm, getOrSet, call.Argument(0))
 	noteLookup(vm, k)
 	native.Callback(vm, getOrSet, call.Argument(1))
-	if _, later := goja.AssertFunction(ttl); !later {
+	if _, isFunc := goja.AssertFunction(ttl); !isFunc {
 		lifetime(vm, getOrSet, ttl) // an invalid option also fails when the value is cached
 	}
 	s := a.storeFor(vm, k)
 	caller := a.caller
-	value, f, leads := s.flights().join(s, k)
-	turn := vm.Runtime().CreateObject(nil)
+	value, f, isLeader := s.flights().join(s, k)
+	result := vm.Runtime().CreateObject(nil)
 	switch {
-	case leads:
+	case isLeader:
 		l := &leader{vm: vm, call: vm.Context(), caller: caller, store: s, flight: f, ttl: ttl}
 		l.unwatch = context.AfterFunc(l.call, func() { s.flights().end(f, outcome{}, nil) })
-		native.Set(vm, turn, "finish", vm.Runtime().ToValue(l.finish))
-		native.Set(vm, turn, "fail", vm.Runtime().ToValue(l.fail))
+		native.Set(vm, result, "finish", vm.Runtime().ToValue(l.finish))
+		native.Set(vm, result, "fail", vm.Runtime().ToValue(l.fail))
 	case f != nil:
 		wait := func(ctx context.Context) (outcome, error) {
-			defer caller.share(k.namespace)
+			defer caller.noteSharing(k.namespace)
 			return f.wait(ctx)
 		}
-		native.Set(vm, turn, "value", js.Async(vm, wait, func(vm *js.VM, o outcome) goja.Value {
-			native.Set(vm, turn, "failure", parseOutcome(vm, o.failure))
+		native.Set(vm, result, "value", js.Async(vm, wait, func(vm *js.VM, o outcome) goja.Value {
+			native.Set(vm, result, "failure", parseOutcome(vm, o.failure))
 			return parseOutcome(vm, o.value)
 		}))
 	default:
-		native.Set(vm, turn, "value", native.ParseJSON(vm, value))
+		native.Set(vm, result, "value", native.ParseJSON(vm, value))
 	}
-	return turn
+	return result
 }
 
 func parseOutcome(vm *js.VM, value []byte) goja.Value {
@@ -88,8 +88,8 @@ func (l *leader) finish(call goja.FunctionCall) goja.Value {
 			vm.ThrowType("%s: the ttl function returned %s, expected a number of seconds", getOrSet, ttl)
 		}
 	}
-	lives := lifetime(vm, getOrSet, ttl)
-	l.end(outcome{value: data}, func() { save(vm, l.store, l.flight.key, data, lives) })
+	duration := lifetime(vm, getOrSet, ttl)
+	l.end(outcome{value: data}, func() { save(vm, l.store, l.flight.key, data, duration) })
 	return native.ParseJSON(vm, data)
 }
 
@@ -106,7 +106,7 @@ func (l *leader) fail(call goja.FunctionCall) goja.Value {
 
 func (l *leader) end(o outcome, save func()) {
 	l.unwatch()
-	l.caller.share(l.flight.key.namespace)
+	l.caller.noteSharing(l.flight.key.namespace)
 	if l.call.Err() != nil { // the outcome may be a consequence of the cancellation
 		o = outcome{}
 	}

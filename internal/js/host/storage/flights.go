@@ -21,8 +21,9 @@ type flight struct {
 	outcome outcome
 }
 
-// moved reports whether the leader has left the generation of f, whose other callers then must not get its outcome.
-func (f *flight) moved() bool { return f.leader.locate(f.key) != f.key }
+// leaderMoved reports whether the leader has left the generation of f, whose other callers then must not get its
+// outcome.
+func (f *flight) leaderMoved() bool { return f.leader.locate(f.key) != f.key }
 
 // outcome is how a flight has ended. It is zero if the flight was abandoned.
 type outcome struct {
@@ -32,7 +33,7 @@ type outcome struct {
 
 // join returns the value in s, or else the flight that computes it. If leads is true, the flight is new, and the
 // caller must end it.
-func (fs *flights) join(s store, k key) (value []byte, f *flight, leads bool) {
+func (fs *flights) join(s store, k key) (value []byte, f *flight, isLeader bool) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	value = s.get(k)
@@ -40,7 +41,7 @@ func (fs *flights) join(s store, k key) (value []byte, f *flight, leads bool) {
 		return value, nil, false
 	}
 	f = fs.running[k]
-	if f != nil && !f.moved() {
+	if f != nil && !f.leaderMoved() {
 		return nil, f, false
 	}
 	if fs.running == nil {
@@ -63,7 +64,7 @@ func (fs *flights) end(f *flight, o outcome, save func()) {
 				save()
 			}
 		}
-		if !f.moved() {
+		if !f.leaderMoved() {
 			f.outcome = o
 		}
 		close(f.done)

@@ -53,9 +53,9 @@ func (c *Cache) NoteSecret(vm *js.VM, namespace, name string, exists bool) {
 	}
 }
 
-// includes reports whether a change, which may be nil, has a module, one of its imports, or a secret that it has read.
-// Only such a module is affected by a canary or an undo. c.mu must be held.
-func (c *Cache) includes(changes Change, namespace string, m module) bool {
+// affectsModule reports whether a change, which may be nil, has a module, one of its imports, or a secret that it has
+// read. Only such a module is affected by a canary or an undo. c.mu must be held.
+func (c *Cache) affectsModule(changes Change, namespace string, m module) bool {
 	if changes == nil {
 		return false
 	}
@@ -72,10 +72,10 @@ func (c *Cache) includes(changes Change, namespace string, m module) bool {
 	return changes(moduleKey(namespace, m.name))
 }
 
-// owns reports whether a value is not shared, and a change includes all modules that wrote it. c.mu must be held.
-func (c *Cache) owns(changes Change, k key, e entry) bool {
-	bystander := func(m module) bool { return !c.includes(changes, k.namespace, m) }
-	return !e.shared && !slices.ContainsFunc(e.writers, bystander)
+// ownsEntry reports whether a value is not shared, and a change includes all modules that wrote it. c.mu must be held.
+func (c *Cache) ownsEntry(changes Change, k key, e entry) bool {
+	isUnaffected := func(m module) bool { return !c.affectsModule(changes, k.namespace, m) }
+	return !e.shared && !slices.ContainsFunc(e.writers, isUnaffected)
 }
 
 // invalidateCopies removes the id of k from the other generations that are in use, and reports whether one had it.
@@ -131,7 +131,7 @@ func (c *Cache) ownedBy(changed map[resource.Key]bool) iter.Seq2[key, entry] {
 	changes := func(key resource.Key) bool { return changed[key] }
 	return func(yield func(key, entry) bool) {
 		for _, k := range c.entries.Keys() {
-			if e, _ := c.entries.Peek(k); c.owns(changes, k, e) && !yield(k, e) {
+			if e, _ := c.entries.Peek(k); c.ownsEntry(changes, k, e) && !yield(k, e) {
 				return
 			}
 		}
@@ -157,7 +157,7 @@ func (c *Cache) Promote(canary string, changed map[resource.Key]bool) {
 		}
 		e, _ := c.entries.Peek(k)
 		c.entries.Remove(k)
-		if old, ok := c.lookup(k.live()); !ok || c.owns(changes, k, old) {
+		if old, ok := c.lookup(k.live()); !ok || c.ownsEntry(changes, k, old) {
 			c.add(k.live(), e)
 		}
 	}

@@ -10,23 +10,23 @@ import (
 // A value is provided if a request stores it without having looked it up, as with a ban, and does not state the option
 // shared. A miss would not bring it back, so a canary's getCache reads it from the live generation.
 
-// lookups is the scope of a script that remembers which ids its request has looked up.
-type lookups interface {
+// lookupScope is the scope of a script that remembers which ids its request has looked up.
+type lookupScope interface {
 	NoteLookup(id string)
 	MayHaveLookedUp(id string) bool
 }
 
 func noteLookup(vm *js.VM, k key) {
-	if scope, ok := vm.Scope().(lookups); ok {
+	if scope, ok := vm.Scope().(lookupScope); ok {
 		scope.NoteLookup(k.id)
 	}
 }
 
-// provides reports whether a value that setCache stores under k is provided.
-func provides(vm *js.VM, k key, options goja.Value) bool {
+// isProvided reports whether a value that setCache stores under k is provided.
+func isProvided(vm *js.VM, k key, options goja.Value) bool {
 	if obj, ok := options.(*goja.Object); ok && !native.Missing(obj.Get("shared")) {
 		return false
 	}
-	scope, ok := vm.Scope().(lookups)
+	scope, ok := vm.Scope().(lookupScope)
 	return ok && !scope.MayHaveLookedUp(k.id)
 }

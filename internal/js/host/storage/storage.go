@@ -39,7 +39,7 @@ func (a *access) keyOf(vm *js.VM, what string, id goja.Value) key {
 		vm.Work(len(name), func() { name = fmt.Sprintf("%s%x", name[:maxID], sha256.Sum256([]byte(name))) })
 	}
 	namespace := native.Namespace(vm, what)
-	a.caller.share(namespace)
+	a.caller.noteSharing(namespace)
 	return a.locate(key{namespace: namespace, id: name})
 }
 
@@ -48,7 +48,7 @@ func (c *Cache) setCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	ttl, shared := readOptions(vm, "setCache", call.Argument(2))
 	a := c.accessOf(vm, shared)
 	k := a.keyOf(vm, "setCache", call.Argument(0))
-	a.provided = provides(vm, k, call.Argument(2))
+	a.provided = isProvided(vm, k, call.Argument(2))
 	lives := lifetime(vm, "setCache", ttl)
 	data := encode(vm, "setCache", call.Argument(1))
 	s := a.storeFor(vm, k)
