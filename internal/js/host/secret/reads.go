@@ -31,7 +31,7 @@ type fingerprint struct {
 }
 
 func fingerprintOf(value string, found bool, err error) fingerprint {
-	return fingerprint{sha256.Sum256([]byte(value)), found, err != nil}
+	return fingerprint{sum: sha256.Sum256([]byte(value)), found: found, failed: err != nil}
 }
 
 type readsKey struct{}

@@ -27,11 +27,14 @@ const moduleName = "dgate/secret"
 
 // Module returns the module "dgate/secret". If src is nil, getSecret returns null for every name. observe may be nil.
 func Module(src Source, observe Observer) js.Module {
-	return js.Module{Name: moduleName, Exports: []js.Export{
-		native.Function("getSecret", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-			return getSecret(vm, src, observe, call.Argument(0))
-		}),
-	}, HasSecret: func(vm *js.VM, name string) bool { return exists(vm, src, name) }}
+	get := func(vm *js.VM, call goja.FunctionCall) goja.Value {
+		return getSecret(vm, src, observe, call.Argument(0))
+	}
+	return js.Module{
+		Name:      moduleName,
+		Exports:   []js.Export{native.Function("getSecret", 1, get)},
+		HasSecret: func(vm *js.VM, name string) bool { return exists(vm, src, name) },
+	}
 }
 
 // exists reports whether the running script's namespace has a readable secret. The script does not get the value, so

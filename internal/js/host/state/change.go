@@ -19,9 +19,8 @@ const maxChanges = 1000
 // addDocument implements addDocument({id, collection, data, expiresAt, increment}, {ifVersion}), which resolves to the
 // stored document.
 func (m module) addDocument(a *arguments) goja.Value {
-	c := a.object(0, "{ id, collection, data }").warnUnlessOnly(
-		"id", "collection", "namespace", "data", "expiresAt", "increment",
-	).parseWrite()
+	fields := a.object(0, "{ id, collection, data }")
+	c := fields.warnUnlessOnly("id", "collection", "namespace", "data", "expiresAt", "increment").parseWrite()
 	c.If = a.options(1, "ifVersion").condition()
 	return write(a, func(ctx context.Context) (*resource.Document, error) {
 		docs, err := m.store.ChangeDocuments(ctx, []Change{c})
@@ -76,7 +75,8 @@ func (a *arguments) parseChange(item goja.Value) (c Change) {
 		"id", "collection", "namespace", "data", "expiresAt", "increment", "delete", "ifVersion",
 	)
 	if p.get("delete") != nil && p.get("delete").ToBoolean() {
-		c.Key, c.Delete = p.key(a.namespace), true
+		c.Key = p.key(a.namespace)
+		c.Delete = true
 	} else {
 		c = p.parseWrite()
 	}

@@ -61,7 +61,13 @@ func (c *Cache) accessOf(vm *js.VM, shared bool) *access {
 	if scope, ok := vm.Scope().(interface{ Table() uint64 }); ok {
 		caller.Table = cmp.Or(caller.Table, scope.Table())
 	}
-	return &access{c, vm.Scope(), caller, module{vm.Program().Entry(), vm.Program().Imported}, shared, false}
+	return &access{
+		Cache:  c,
+		scope:  vm.Scope(),
+		caller: caller,
+		module: module{name: vm.Program().Entry(), imports: vm.Program().Imported},
+		shared: shared,
+	}
 }
 
 // resolve returns k in the caller's generation. Unless that is the live one, it also returns the change that separates
@@ -73,7 +79,7 @@ func (a *access) resolve(k key) (key, Change) {
 	if table := a.caller.Table; table != 0 && table < a.lastUndo {
 		undone := func(key resource.Key) bool { return a.undone[key] > table }
 		if a.affectsModule(undone, k.namespace, a.module) {
-			return k.in(generation{table, a.caller.Canary}), undone
+			return k.in(generation{undone: table, canary: a.caller.Canary}), undone
 		}
 	}
 	if a.caller.Canary != "" && a.affectsModule(a.caller.Changes, k.namespace, a.module) {
@@ -147,7 +153,14 @@ func (a *access) derivesFromCanary(k key) bool {
 }
 
 func (a *access) set(k key, value []byte, expires time.Time) {
-	e := entry{value, expires, []module{a.module}, a.shared, a.caller.Scheduled, a.provided}
+	e := entry{
+		value:     value,
+		expires:   expires,
+		writers:   []module{a.module},
+		shared:    a.shared,
+		scheduled: a.caller.Scheduled,
+		provided:  a.provided,
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	k, _ = a.resolve(k)

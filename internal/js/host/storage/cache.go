@@ -96,7 +96,9 @@ func (c *Cache) add(k key, e entry) {
 	k.id = strings.Clone(k.id) // a substring would keep its whole source, such as a body, in memory
 	c.entries.Remove(k)
 	c.entries.Add(k, e)
-	for c.size += k.size(e); c.size > maxTotal; {
+
+	c.size += k.size(e)
+	for c.size > maxTotal {
 		c.entries.RemoveOldest()
 	}
 }

@@ -102,7 +102,8 @@ func (c *Cache) Undo(changed map[resource.Key]bool, table uint64) {
 	defer c.mu.Unlock()
 	for key := range changed {
 		if Affects(key) {
-			c.undone[key], c.lastUndo = table, table
+			c.undone[key] = table
+			c.lastUndo = table
 		}
 	}
 	for k := range c.ownedBy(changed) {

@@ -39,7 +39,7 @@ func (a *access) storeFor(vm *js.VM, k key) store {
 	if run == nil { // top-level module code runs outside any replay
 		run = rehearsal.NewRun(nil, new(rehearsal.Start))
 	}
-	return replay{a.live, run, &rehearsal.Local[replayWrites](run).Map}
+	return replay{live: a.live, run: run, written: &rehearsal.Local[replayWrites](run).Map}
 }
 
 // replayWrites holds the cache writes of one replayed request. A nil value marks a removed key.
