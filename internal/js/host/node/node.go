@@ -60,6 +60,7 @@ func Modules(hashes []js.Export, web js.Global) []js.Module {
 			},
 		},
 	}
+
 	modules := []js.Module{{Name: "stream/web", Exports: stream.Globals()}}
 	for _, m := range list {
 		modules = append(modules, m.toJSModule())

@@ -19,7 +19,7 @@ import (
 // maxText is the maximum size of the result of format, in bytes.
 const maxText = 32 << 20
 
-// Module returns the module "util". others lists additional exports, such as TextEncoder.
+// Module returns the module "util". extra lists additional exports, such as TextEncoder.
 func Module(extra ...js.Export) js.Module {
 	return js.Module{Name: "util", Exports: slices.Concat([]js.Export{
 		native.Function("format", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
@@ -92,6 +92,7 @@ func types() []js.Export {
 			return isTypedArray(t) && native.Text(obj.GetSymbol(goja.SymToStringTag)) == "Uint8Array"
 		}},
 	}
+
 	exports := make([]js.Export, len(tests))
 	for i, test := range tests {
 		exports[i] = native.Function(test.name, 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
@@ -102,6 +103,7 @@ func types() []js.Export {
 	return exports
 }
 
+// isTypedArray reports whether t, the export type of an object, is that of a typed array: a slice of numbers.
 func isTypedArray(t reflect.Type) bool {
 	return t != nil && t.Kind() == reflect.Slice && t.Elem().Kind() >= reflect.Int8 &&
 		t.Elem().Kind() <= reflect.Float64

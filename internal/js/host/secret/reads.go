@@ -18,7 +18,7 @@ type readRecord struct {
 	src        Source
 	generation uint64 // no value in seen was read before this generation
 	seen       map[secretID]fingerprint
-	nameBytes  int // of all names that were read
+	nameBytes  int // total length of the names that were read
 }
 
 type secretID struct{ namespace, name string }
@@ -48,10 +48,12 @@ func readRecordOf(vm *js.VM, src Source) *readRecord {
 // read returns a secret and records it.
 func (r *readRecord) read(ctx context.Context, id secretID) (value string, found bool, err error) {
 	if r.nameBytes == 0 {
-		r.generation, _ = r.src.SecretGeneration(ctx) // after an error it is 0, so current compares the values
+		r.generation, _ = r.src.SecretGeneration(ctx) // after an error it is 0, so isUpToDate compares the values
 	}
+
 	value, found, err = r.src.Secret(ctx, id.namespace, id.name)
 	result := fingerprintOf(value, found, err)
+
 	if earlier, ok := r.seen[id]; ok {
 		if earlier != result {
 			r.seen[id] = fingerprint{} // the VM has seen two values, and this matches neither
@@ -76,12 +78,14 @@ func (r *readRecord) isUpToDate(ctx context.Context) bool {
 	case r.nameBytes > maxNameBytes:
 		return false
 	}
+
 	ctx = context.WithoutCancel(ctx) // a client that has left says nothing about the VM
 	for id, earlier := range r.seen {
 		if fingerprintOf(r.src.Secret(ctx, id.namespace, id.name)) != earlier {
 			return false
 		}
 	}
+
 	r.generation = generation
 	return true
 }

@@ -20,7 +20,7 @@ type Source interface {
 	SecretGeneration(ctx context.Context) (uint64, error)
 }
 
-// Observer is told of each secret that a script reads.
+// Observer is called for each secret that a script reads.
 type Observer func(vm *js.VM, namespace, name string, exists bool)
 
 const moduleName = "dgate/secret"
@@ -53,11 +53,13 @@ func getSecret(vm *js.VM, src Source, observe Observer, name goja.Value) goja.Va
 	if !goja.IsString(name) {
 		vm.ThrowType("getSecret: expected the name of a secret, a string, got %s", native.TypeName(name))
 	}
+
 	namespace := native.Namespace(vm, "getSecret")
 	ctx := vm.Context()
 	if src == nil {
 		return goja.Null()
 	}
+
 	var value string
 	var ok bool
 	var err error
@@ -67,6 +69,7 @@ func getSecret(vm *js.VM, src Source, observe Observer, name goja.Value) goja.Va
 	if observe != nil {
 		observe(vm, namespace, id.name, ok)
 	}
+
 	switch {
 	case err != nil:
 		vm.Throw(native.Coded(err))
@@ -83,6 +86,7 @@ func Prototype(vm *js.VM, visible func() bool) *goja.Object {
 	return vm.Runtime().NewDynamicObject(&properties{vm: vm, visible: visible})
 }
 
+// properties is the object that [Prototype] returns.
 type properties struct {
 	native.Opaque
 	vm      *js.VM
@@ -94,6 +98,7 @@ func (p *properties) Get(name string) goja.Value {
 	if native.IsObjectMember(name) || !p.visible() {
 		return nil
 	}
+
 	get, ok := goja.AssertFunction(p.vm.HostExport(moduleName, "getSecret"))
 	if !ok {
 		return nil

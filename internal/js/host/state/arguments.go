@@ -24,7 +24,7 @@ type arguments struct {
 	call      goja.FunctionCall
 }
 
-// stringArg returns a string argument.
+// stringArg returns argument i, which must be a string. expected describes it in error messages.
 func (a *arguments) stringArg(i int, expected string) string {
 	v := a.call.Argument(i)
 	if !goja.IsString(v) {
@@ -52,7 +52,7 @@ func (a *arguments) object(i int, expected string) properties {
 	return properties{a, obj}
 }
 
-// options returns an optional object argument with the given option.
+// options returns argument i, an optional object. name is the only option that it is expected to have.
 func (a *arguments) options(i int, name string) properties {
 	if native.Missing(a.call.Argument(i)) {
 		return properties{a, nil}
@@ -122,10 +122,12 @@ func (p properties) texts(name string) []string {
 	if v == nil {
 		return nil
 	}
+
 	list, ok := v.(*goja.Object)
 	if !ok || jsjson.ClassName(list) != "Array" {
 		p.vm.ThrowType("%s: expected %s to be an array of strings, got %s", p.what, name, native.TypeName(v))
 	}
+
 	var texts []string
 	p.vm.Runtime().ForOf(list, func(item goja.Value) bool {
 		if !goja.IsString(item) {
@@ -146,11 +148,13 @@ func (p properties) integer(name string, fallback, limit int) int {
 	if v == nil {
 		return fallback
 	}
+
 	f := v.ToFloat()
 	isInteger := goja.IsNumber(v) && f == float64(int(f))
 	if isInteger && f >= 0 && f <= float64(limit) {
 		return int(f)
 	}
+
 	got := native.TypeName(v)
 	if goja.IsNumber(v) {
 		got = v.String()

@@ -22,6 +22,7 @@ func (m module) addDocument(a *arguments) goja.Value {
 	fields := a.object(0, "{ id, collection, data }")
 	c := fields.warnUnlessOnly("id", "collection", "namespace", "data", "expiresAt", "increment").parseWrite()
 	c.If = a.options(1, "ifVersion").condition()
+
 	return write(a, func(ctx context.Context) (*resource.Document, error) {
 		docs, err := m.store.ChangeDocuments(ctx, []Change{c})
 		if err != nil {
@@ -38,6 +39,7 @@ func (m module) changeDocuments(a *arguments) goja.Value {
 	if !ok || jsjson.ClassName(list) != "Array" {
 		a.vm.ThrowType("changeDocuments: expected an array of changes, got %s", native.TypeName(a.call.Argument(0)))
 	}
+
 	var changes []Change
 	a.vm.Runtime().ForOf(list, func(item goja.Value) bool {
 		if len(changes) == maxChanges {
@@ -46,9 +48,11 @@ func (m module) changeDocuments(a *arguments) goja.Value {
 		changes = append(changes, a.parseChange(item))
 		return true
 	})
+
 	if len(changes) == 0 {
 		return a.vm.Runtime().NewArray()
 	}
+
 	return write(a, func(ctx context.Context) ([]*resource.Document, error) {
 		return m.store.ChangeDocuments(ctx, changes)
 	}, func(vm *js.VM, docs []*resource.Document) goja.Value {
@@ -71,6 +75,7 @@ func (a *arguments) parseChange(item goja.Value) (c Change) {
 			"changeDocuments: expected an object like { id, collection, data }, got %s", native.TypeName(item),
 		)
 	}
+
 	p := properties{a, obj}.warnUnlessOnly(
 		"id", "collection", "namespace", "data", "expiresAt", "increment", "delete", "ifVersion",
 	)
@@ -110,6 +115,7 @@ func (p properties) increment() map[string]int64 {
 	if p.get("increment") == nil {
 		return nil
 	}
+
 	var parsed map[string]*int64
 	invalid := json.Unmarshal(p.json("increment"), &parsed) != nil || len(parsed) == 0
 	increments := make(map[string]int64, len(parsed))
@@ -119,6 +125,7 @@ func (p properties) increment() map[string]int64 {
 			increments[name] = *n
 		}
 	}
+
 	if invalid {
 		p.vm.ThrowType("%s: expected increment to be an object of integers, such as { hits: 1 }", p.what)
 	}

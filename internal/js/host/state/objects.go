@@ -10,6 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
+// documentObject converts a document to the object that scripts get.
 func documentObject(vm *js.VM, doc *resource.Document) goja.Value {
 	b := builder{vm, vm.Runtime().NewObject()}
 	b.set("id", doc.ID)
@@ -23,6 +24,7 @@ func documentObject(vm *js.VM, doc *resource.Document) goja.Value {
 	return b.obj
 }
 
+// collectionObject converts a collection to the object that scripts get.
 func collectionObject(vm *js.VM, c *resource.Collection) goja.Value {
 	b := builder{vm, vm.Runtime().NewObject()}
 	b.set("name", c.Name)

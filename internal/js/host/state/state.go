@@ -21,7 +21,7 @@ const (
 	maxLimit     = 1000
 )
 
-// Module returns the module.
+// Module returns the module "dgate/state".
 func Module(store Store) js.Module {
 	m := module{store}
 	function := func(name string, arity int, fn func(*arguments) goja.Value) js.Export {
@@ -30,6 +30,7 @@ func Module(store Store) js.Module {
 			return native.Promise(vm, func() goja.Value { return fn(a) })
 		})
 	}
+
 	return js.Module{Name: "dgate/state", Exports: []js.Export{
 		function("getDocument", 2, m.getDocument),
 		function("getDocuments", 1, m.getDocuments),
@@ -48,12 +49,14 @@ type module struct{ store Store }
 func (m module) getDocument(a *arguments) goja.Value {
 	key := Key{ID: a.stringArg(0, "id of a document"), Collection: a.stringArg(1, "name of a collection")}
 	key.Namespace = a.options(2, "namespace").text("namespace", a.namespace)
+
 	var doc *resource.Document
 	var ok bool
 	a.read(func(ctx context.Context) (err error) {
 		doc, ok, err = m.store.Document(ctx, a.namespace, key)
 		return err
 	})
+
 	if !ok {
 		return goja.Null()
 	}
@@ -70,11 +73,13 @@ func (m module) getDocuments(a *arguments) goja.Value {
 		Offset:     q.integer("offset", 0, maxInteger),
 		MaxBytes:   a.vm.Limits().Body,
 	}
+
 	var docs []*resource.Document
 	a.read(func(ctx context.Context) (err error) {
 		docs, err = m.store.Documents(ctx, a.namespace, page)
 		return err
 	})
+
 	list := make([]any, len(docs))
 	for i, doc := range docs {
 		list[i] = documentObject(a.vm, doc)

@@ -12,16 +12,17 @@ import (
 
 // Caller says which version of a namespace a script belongs to.
 type Caller struct {
-	// Table is the index of the routing table that it began with, or 0 for the current one.
+	// Table is the index of the routing table with which the script's request began, or 0 for the current table.
 	Table uint64
-	// Canary is the ID of the canary that its client belongs to, or "".
+	// Canary is the ID of the canary that the request's client belongs to, or "".
 	Canary string
 	// Scheduled is set for a scheduled job.
 	Scheduled bool
-	// Changes is set in both groups of a canary, on the routes that it can affect.
+	// Changes reports which resources a canary changes. It is set on the routes that the canary can affect, both for
+	// clients that get the canary and for those that do not.
 	Changes Change
-	// Shares is set along with Changes. It is called whenever the script may pass a value to other requests,
-	// or get one from them.
+	// Shares is set along with Changes. It is called whenever the script may pass a value to other requests, or get one
+	// from them.
 	Shares func(namespace string)
 
 	// readCanary exists along with Canary. It is set once an unchanged module has read one of the canary's values.
@@ -48,14 +49,15 @@ func (c Caller) noteSharing(namespace string) {
 // because an undo or the reading of a secret can come between the start of a computation and its result.
 type access struct {
 	*Cache
-	scope  any // of the running script
+	scope  any // the scope of the running script
 	caller Caller
 	module module
-	shared bool // the option of that name
+	shared bool // the script has passed the option shared
 
 	provided bool // the call writes a provided value, or may read one
 }
 
+// accessOf returns the access of the running call.
 func (c *Cache) accessOf(vm *js.VM, shared bool) *access {
 	caller, _ := vm.ContextValue(callerKey{}).(Caller)
 	if scope, ok := vm.Scope().(interface{ Table() uint64 }); ok {
@@ -76,12 +78,15 @@ func (a *access) resolve(k key) (key, Change) {
 	if a.shared {
 		return k.live(), nil
 	}
+
+	// A request that began before an undo of its module keeps to a generation of its own.
 	if table := a.caller.Table; table != 0 && table < a.lastUndo {
 		undone := func(key resource.Key) bool { return a.undone[key] > table }
 		if a.affectsModule(undone, k.namespace, a.module) {
 			return k.in(generation{undone: table, canary: a.caller.Canary}), undone
 		}
 	}
+
 	if a.caller.Canary != "" && a.affectsModule(a.caller.Changes, k.namespace, a.module) {
 		return k.in(generation{canary: a.caller.Canary}), a.caller.Changes
 	}
@@ -95,8 +100,8 @@ func (a *access) locate(k key) key {
 	return k
 }
 
-// writesForAll reports whether the caller's writes replace a canary's copy, because no other version of its module
-// maintains that.
+// writesForAll reports whether the caller's writes also invalidate a canary's copy of k. They do if no other version
+// of the caller's module maintains that copy.
 func (a *access) writesForAll(k key) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -106,17 +111,22 @@ func (a *access) writesForAll(k key) bool {
 	return a.shared || (k == k.live() && !a.affectsModule(a.caller.Changes, k.namespace, a.module))
 }
 
+// get returns the value of k in the caller's generation, or nil. A caller outside the live generation falls back to the
+// live value, unless that was written only by modules that its change affects.
 func (a *access) get(k key) []byte {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	k, changes := a.resolve(k)
 	if e, ok := a.lookup(k); ok {
 		return e.value
 	}
+
 	if changes == nil {
 		return a.getFromCanary(k)
 	}
-	// A canary runs no schedules, so it could not compute their values itself.
+
+	// A canary runs no scheduled jobs, so it could not compute their values itself.
 	e, ok := a.lookup(k.live())
 	inherited := e.scheduled || (e.provided && a.provided)
 	if ok && (inherited || !a.ownsEntry(changes, k, e)) {
@@ -131,10 +141,12 @@ func (a *access) getFromCanary(k key) []byte {
 	if a.caller.Canary == "" || a.shared {
 		return nil
 	}
+
 	e, found := a.lookup(k.in(generation{canary: a.caller.Canary}))
 	if !found {
 		return nil
 	}
+
 	a.caller.readCanary.Store(true)
 	if scope, ok := a.scope.(interface{ NoteCanaryValue() }); ok {
 		scope.NoteCanaryValue()
@@ -142,8 +154,9 @@ func (a *access) getFromCanary(k key) []byte {
 	return e.value
 }
 
-// derivesFromCanary reports whether a write fills a missing key with what may have been computed from a value of the
-// canary. If that were live, it would reach all clients and outlast an abort. a.mu must be held.
+// derivesFromCanary reports whether a write fills a missing key with a value that may have been computed from a value
+// of the canary. If such a value were stored as live, it would reach all clients and outlast an abort. a.mu must be
+// held.
 func (a *access) derivesFromCanary(k key) bool {
 	if a.caller.readCanary == nil || !a.caller.readCanary.Load() {
 		return false
@@ -152,6 +165,7 @@ func (a *access) derivesFromCanary(k key) bool {
 	return !exists && !a.shared && !a.provided
 }
 
+// set stores a value in the caller's generation. The entry also lists the other modules that have written the key.
 func (a *access) set(k key, value []byte, expires time.Time) {
 	e := entry{
 		value:     value,
@@ -161,12 +175,14 @@ func (a *access) set(k key, value []byte, expires time.Time) {
 		scheduled: a.caller.Scheduled,
 		provided:  a.provided,
 	}
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	k, _ = a.resolve(k)
 	if k == k.live() && a.derivesFromCanary(k) {
 		k = k.in(generation{canary: a.caller.Canary})
 	}
+
 	old, _ := a.lookup(k)
 	for _, m := range old.writers {
 		if m.name != a.module.name {

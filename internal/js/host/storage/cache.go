@@ -28,10 +28,10 @@ type Cache struct {
 	size    int
 	live    *Cache // if set, this Cache has no entries of its own and only reads from live; see Replayed
 
-	secrets map[resource.Key]map[string]bool // by module, the names of those that it has read
+	secrets map[resource.Key]map[string]bool // by module, the names of the secrets that it has read
 
 	undone   map[resource.Key]uint64 // by module or secret, the index of the first table after its latest undo
-	lastUndo uint64                  // the highest of those
+	lastUndo uint64                  // the highest index in undone
 	canaries map[string]string       // the IDs of the running canaries, by namespace or "" for all
 
 	computing flights
@@ -39,21 +39,24 @@ type Cache struct {
 
 func (c *Cache) flights() *flights { return &c.computing }
 
+// key identifies a cached value.
 type key struct {
 	namespace, id string
 	generation
 }
 
+// in returns the same key in the generation g.
 func (k key) in(g generation) key { return key{k.namespace, k.id, g} }
 
+// live returns the same key in the live generation.
 func (k key) live() key { return k.in(generation{}) }
 
 // entry is a cached value. The value is immutable.
 type entry struct {
 	value     []byte
 	expires   time.Time // the zero time means that the entry never expires
-	writers   []module  // of this value, then of those that it has replaced
-	shared    bool      // the option of that name
+	writers   []module  // the module that wrote this value, then those that wrote the values it replaced
+	shared    bool      // written with the option shared
 	scheduled bool      // whether a scheduled job has written it
 	provided  bool      // see provided.go
 }
@@ -66,7 +69,7 @@ func (k key) size(e entry) int { return len(k.namespace) + len(k.id) + len(e.val
 // New returns an empty cache.
 func New() *Cache {
 	c := &Cache{undone: map[resource.Key]uint64{}, secrets: map[resource.Key]map[string]bool{}}
-	// fails only for sizes below 1
+	// NewLRU fails only for sizes below 1. The limit is on bytes, which add enforces.
 	c.entries, _ = simplelru.NewLRU(math.MaxInt, func(k key, e entry) { c.size -= k.size(e) })
 	return c
 }

@@ -22,21 +22,27 @@ func (c *Cache) getOrSetCache() js.Export {
 	return native.NewScript("dgate/storage", computeSource, needs).Exports(getOrSet)[0]
 }
 
-// join takes the arguments of getOrSetCache. It returns {finish, fail} if the caller must compute the value. Otherwise
-// it returns {value}, with the value or a promise for it. That promise yields undefined if there is no value. The
-// object then has the property failure if the computation has failed; if not, the caller must try again.
+// join is called by compute.js with the arguments of getOrSetCache. Its result is one of these objects:
+//
+//   - {finish, fail} if the caller must compute the value.
+//   - {value} with the cached value.
+//   - {value} with a promise, if another caller is computing the value. If that promise yields undefined, the object
+//     has the property failure if the computation has failed, and otherwise the caller must try again.
 func (c *Cache) join(vm *js.VM, call goja.FunctionCall) goja.Value {
 	ttl, shared := readOptions(vm, getOrSet, call.Argument(2))
 	a := c.accessOf(vm, shared)
 	k := a.keyOf(vm, getOrSet, call.Argument(0))
 	noteLookup(vm, k)
-	native.Callback(vm, getOrSet, call.Argument(1))
+	native.Callback(vm, getOrSet, call.Argument(1)) // throws unless the argument is a function
+
 	if _, isFunc := goja.AssertFunction(ttl); !isFunc {
 		lifetime(vm, getOrSet, ttl) // an invalid option also fails when the value is cached
 	}
+
 	s := a.storeFor(vm, k)
 	caller := a.caller
 	value, f, isLeader := s.flights().join(s, k)
+
 	result := vm.Runtime().CreateObject(nil)
 	switch {
 	case isLeader:
@@ -88,6 +94,7 @@ func (l *leader) finish(call goja.FunctionCall) goja.Value {
 			vm.ThrowType("%s: the ttl function returned %s, expected a number of seconds", getOrSet, ttl)
 		}
 	}
+
 	duration := lifetime(vm, getOrSet, ttl)
 	l.end(outcome{value: data}, func() { save(vm, l.store, l.flight.key, data, duration) })
 	return native.ParseJSON(vm, data)
@@ -104,6 +111,7 @@ func (l *leader) fail(call goja.FunctionCall) goja.Value {
 	return goja.Undefined()
 }
 
+// end ends the flight with o, or abandons it if the leader's call has been canceled.
 func (l *leader) end(o outcome, save func()) {
 	l.unwatch()
 	l.caller.noteSharing(l.flight.key.namespace)

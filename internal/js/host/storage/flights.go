@@ -36,14 +36,17 @@ type outcome struct {
 func (fs *flights) join(s store, k key) (value []byte, f *flight, isLeader bool) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
+
 	value = s.get(k)
 	if value != nil {
 		return value, nil, false
 	}
+
 	f = fs.running[k]
 	if f != nil && !f.leaderMoved() {
 		return nil, f, false
 	}
+
 	if fs.running == nil {
 		fs.running = map[key]*flight{}
 	}
@@ -64,6 +67,7 @@ func (fs *flights) end(f *flight, o outcome, save func()) {
 				save()
 			}
 		}
+
 		if !f.leaderMoved() {
 			f.outcome = o
 		}

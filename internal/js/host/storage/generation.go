@@ -15,7 +15,7 @@ import (
 // evicted in time.
 type generation struct {
 	undone uint64 // the table of a request that still runs an undone version, or 0
-	canary string // its ID, or ""
+	canary string // the ID of the canary, or ""
 }
 
 // Change reports whether a canary or an undo changes a resource.
@@ -31,21 +31,23 @@ func moduleKey(namespace, name string) resource.Key {
 	return resource.Key{Kind: "module", Namespace: namespace, Name: name}
 }
 
-// maxSecrets bounds the names of missing secrets that are recorded for a module, which may take them from requests.
+// maxSecrets bounds the number of missing secrets that are recorded for a module, which may take names from requests.
 const maxSecrets = 256
 
-// NoteSecret records that the running module has read a secret. Its later versions inherit that, as they do its values.
-// c may be nil.
+// NoteSecret records that the running module has read a secret. Later versions of the module inherit that record, as
+// they inherit its cached values. c may be nil.
 func (c *Cache) NoteSecret(vm *js.VM, namespace, name string, exists bool) {
 	if c == nil || c.live != nil {
 		return
 	}
+
 	reader := moduleKey(namespace, vm.Program().Entry())
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.secrets[reader] == nil {
 		c.secrets[reader] = map[string]bool{}
 	}
+
 	read := c.secrets[reader]
 	fits := exists || (len(read) < maxSecrets && len(name) <= resource.MaxNameLength)
 	if fits && !read[name] {
@@ -53,12 +55,13 @@ func (c *Cache) NoteSecret(vm *js.VM, namespace, name string, exists bool) {
 	}
 }
 
-// affectsModule reports whether a change, which may be nil, has a module, one of its imports, or a secret that it has
-// read. Only such a module is affected by a canary or an undo. c.mu must be held.
+// affectsModule reports whether a change includes the module m, one of its imports, or a secret that it has read. Only
+// such a module is affected by a canary or an undo. changes may be nil. c.mu must be held.
 func (c *Cache) affectsModule(changes Change, namespace string, m module) bool {
 	if changes == nil {
 		return false
 	}
+
 	for name := range m.imports {
 		if changes(moduleKey(namespace, name)) {
 			return true
@@ -72,7 +75,8 @@ func (c *Cache) affectsModule(changes Change, namespace string, m module) bool {
 	return changes(moduleKey(namespace, m.name))
 }
 
-// ownsEntry reports whether a value is not shared, and a change includes all modules that wrote it. c.mu must be held.
+// ownsEntry reports whether a change owns a value: the value is not shared, and the change affects all modules that
+// wrote it. c.mu must be held.
 func (c *Cache) ownsEntry(changes Change, k key, e entry) bool {
 	isUnaffected := func(m module) bool { return !c.affectsModule(changes, k.namespace, m) }
 	return !e.shared && !slices.ContainsFunc(e.writers, isUnaffected)
@@ -83,9 +87,11 @@ func (c *Cache) invalidateCopies(k key) (existed bool) {
 	if c.live != nil { // a replay has no effect
 		return false
 	}
+
 	c.mu.Lock()
 	running := cmp.Or(c.canaries[k.namespace], c.canaries[""])
 	c.mu.Unlock()
+
 	for _, canary := range [...]string{"", running} {
 		if other := k.in(generation{canary: canary}); other != k {
 			c.computing.forget(other)
@@ -95,8 +101,8 @@ func (c *Cache) invalidateCopies(k key) (existed bool) {
 	return existed
 }
 
-// Undo drops the values of the modules that an undo of the given resources includes. table is the index of the first
-// routing table after it.
+// Undo drops the values of the modules that an undo of the given resources affects. table is the index of the first
+// routing table after the undo.
 func (c *Cache) Undo(changed map[resource.Key]bool, table uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -106,12 +112,13 @@ func (c *Cache) Undo(changed map[resource.Key]bool, table uint64) {
 			c.lastUndo = table
 		}
 	}
+
 	for k := range c.ownedBy(changed) {
 		c.entries.Remove(k)
 	}
 }
 
-// Affects reports whether the change of a resource can include a module.
+// Affects reports whether changing a resource can affect the cached values of a module.
 func Affects(key resource.Key) bool { return key.Kind == "module" || key.Kind == "secret" }
 
 // PlanUndo counts the values that [Cache.Undo] would drop, by the NAMESPACE/NAME of the module that wrote them last.
@@ -156,6 +163,7 @@ func (c *Cache) Promote(canary string, changed map[resource.Key]bool) {
 		if k.generation != (generation{canary: canary}) {
 			continue
 		}
+
 		e, _ := c.entries.Peek(k)
 		c.entries.Remove(k)
 		if old, ok := c.lookup(k.live()); !ok || c.ownsEntry(changes, k, old) {

@@ -35,6 +35,7 @@ func (a *access) storeFor(vm *js.VM, k key) store {
 		}
 		return a
 	}
+
 	run := rehearsal.Of(vm.Context())
 	if run == nil { // top-level module code runs outside any replay
 		run = rehearsal.NewRun(nil, new(rehearsal.Start))
