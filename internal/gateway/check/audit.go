@@ -18,31 +18,31 @@ import (
 
 // Audit lists the endpoints of the selected namespaces with their guards. There must be a table.
 func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Report {
-	t := g.Table()
+	table := g.Table()
 	hosts := map[string][]string{}
-	for d := range t.Domains.All() {
+	for d := range table.Domains.All() {
 		hosts[d.Namespace] = append(hosts[d.Namespace], hostsOf(d)...)
 	}
-	if n := t.NamespaceOf("", !g.Options().NoDefault); n != nil && t.Domains.Find("") == nil {
+	if n := table.NamespaceOf("", !g.Options().NoDefault); n != nil && table.Domains.Find("") == nil {
 		hosts[n.Resource.Name] = append(hosts[n.Resource.Name], "*")
 	}
 	report := &audit.Report{Namespaces: []audit.Namespace{}, Endpoints: []audit.Endpoint{}}
-	report.Candidate = slices.ContainsFunc(t.Candidates(), func(c *gateway.Candidate) bool {
+	report.Candidate = slices.ContainsFunc(table.Candidates(), func(c *gateway.Candidate) bool {
 		return c.Runs() && (c.Record.Namespace == "" || selected(c.Record.Namespace))
 	})
-	known := classes{}
+	classifier := classes{}
 	program := storedPrograms(func(modules []*resource.Module) (*js.Program, error) {
 		return g.Scripts.Engine.Compile(context.Background(), script.Sources(modules), g.Options().LimitsOf(modules[0]))
 	})
-	for _, name := range slices.Sorted(maps.Keys(t.Namespaces)) {
-		if n := t.Namespaces[name]; selected(name) {
-			own := append([]string{}, hosts[name]...)
-			slices.Sort(own)
+	for _, name := range slices.Sorted(maps.Keys(table.Namespaces)) {
+		if n := table.Namespaces[name]; selected(name) {
+			namespaceHosts := append([]string{}, hosts[name]...)
+			slices.Sort(namespaceHosts)
 			report.Namespaces = append(report.Namespaces, audit.Namespace{
-				Name: name, Hosts: slices.Compact(own), StrictPaths: n.Resource.StrictPaths,
+				Name: name, Hosts: slices.Compact(namespaceHosts), StrictPaths: n.Resource.StrictPaths,
 				DenyByDefault: n.Resource.DenyByDefault, StrictGuards: n.Resource.StrictGuards,
 			})
-			report.Endpoints = append(report.Endpoints, known.audit(n, program)...)
+			report.Endpoints = append(report.Endpoints, classifier.audit(n, program)...)
 		}
 	}
 	order := []string{audit.Public, audit.Unknown, audit.Conditional, audit.Guarded, audit.Denied}
@@ -67,68 +67,68 @@ func hostsOf(d *resource.Domain) (hosts []string) {
 
 // audit returns the endpoints of the namespace, sorted by path.
 func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []audit.Endpoint) {
-	var ways []*router.Route
+	var routes []*router.Route
 	for _, name := range slices.Sorted(maps.Keys(n.Routes)) {
-		ways = append(ways, n.Routes[name].Ways()...)
+		routes = append(routes, n.Routes[name].Ways()...)
 	}
-	guarded := map[string]string{} // a guarded route for each service
-	for _, p := range slices.Backward(ways) {
-		if p.Resource.Service != "" && len(c.admitting(p)) > 0 {
-			guarded[p.Resource.Service] = p.Resource.Name
+	guardedByService := map[string]string{} // a guarded route for each service
+	for _, route := range slices.Backward(routes) {
+		if route.Resource.Service != "" && len(c.admitting(route)) > 0 {
+			guardedByService[route.Resource.Service] = route.Resource.Name
 		}
 	}
-	avoids := func(p, other *router.Route) bool {
-		return p != other && !c.closed(other) &&
-			slices.ContainsFunc(p.Guards, func(g router.Guard) bool { return !other.Enforces(g) })
+	avoidsGuard := func(route, other *router.Route) bool {
+		return route != other && !c.closed(other) &&
+			slices.ContainsFunc(route.Guards, func(g router.Guard) bool { return !other.Enforces(g) })
 	}
-	for _, p := range ways {
-		name := p.Resource.Name
-		e := audit.Endpoint{
-			Namespace: n.Resource.Name, Hosts: p.Resource.Hosts, Methods: p.Resource.Methods,
-			When:  p.Resource.When,
-			Route: name, Service: p.Resource.Service, Public: p.Resource.Public, Guards: []audit.Guard{},
+	for _, route := range routes {
+		name := route.Resource.Name
+		endpoint := audit.Endpoint{
+			Namespace: n.Resource.Name, Hosts: route.Resource.Hosts, Methods: route.Resource.Methods,
+			When:  route.Resource.When,
+			Route: name, Service: route.Resource.Service, Public: route.Resource.Public, Guards: []audit.Guard{},
 		}
-		if share := gateway.RouteOf(p).Share; share != nil {
-			e.Percent = &share.Percent
+		if share := gateway.RouteOf(route).Share; share != nil {
+			endpoint.Percent = &share.Percent
 		}
-		e.Access, e.Caveat = c.accessInOrder(p, n.Resource, program)
-		for _, f := range append(c.lateGuards(p, n.Resource, program), c.anonymousQuota(p, namesUser)...).Unique() {
-			e.Caveat = strings.TrimPrefix(e.Caveat+"; "+f.Message, "; ")
-			if e.Access == audit.Guarded && (f.Rule == lint.AvoidableGuard || f.Rule == lint.ModuleBeforeGuard) {
-				e.Access = audit.Conditional
+		endpoint.Access, endpoint.Caveat = c.accessInOrder(route, n.Resource, program)
+		for _, f := range append(c.lateGuards(route, n.Resource, program), c.anonymousQuota(route, namesUser)...).Unique() {
+			endpoint.Caveat = strings.TrimPrefix(endpoint.Caveat+"; "+f.Message, "; ")
+			if endpoint.Access == audit.Guarded && (f.Rule == lint.AvoidableGuard || f.Rule == lint.ModuleBeforeGuard) {
+				endpoint.Access = audit.Conditional
 			}
 		}
-		if e.Access == audit.Unknown && e.Public { // the declaration settles what its steps leave open
-			e.Access = audit.Public
+		if endpoint.Access == audit.Unknown && endpoint.Public { // the declaration settles what its steps leave open
+			endpoint.Access = audit.Public
 		}
-		for _, g := range p.Guards {
-			e.Guards = append(e.Guards, audit.Guard{
-				Name: g.String(), When: g.When, Unknown: !c.certain(p, g), Partial: g.Known && !c.admits(p, g),
+		for _, g := range route.Guards {
+			endpoint.Guards = append(endpoint.Guards, audit.Guard{
+				Name: g.String(), When: g.When, Unknown: !c.certain(route, g), Partial: g.Known && !c.admits(route, g),
 			})
 		}
-		if d := c.denialOf(p, program); d.reason != "" {
-			e.Denial = (&audit.Denial{All: d.all, Reason: d.reason})
-			if d.all && p.NeedsGuard() {
-				e.Access = audit.Denied
-				e.Caveat = ""
+		if d := c.denialOf(route, program); d.reason != "" {
+			endpoint.Denial = (&audit.Denial{All: d.all, Reason: d.reason})
+			if d.all && route.NeedsGuard() {
+				endpoint.Access = audit.Denied
+				endpoint.Caveat = ""
 			}
 		}
-		e.Caveat = withServesRefused(e.Caveat, p.Steps)
-		if e.Access == audit.Public || e.Access == audit.Unknown {
-			e.SharesServiceWith = guarded[e.Service]
-			for _, ref := range resource.ServiceUses(p.Resource) {
-				if other := guarded[ref.Target.Name]; e.SharesServiceWith == "" && other != "" {
-					e.SharesServiceWith = other
-					e.SharedService = ref.Target.Name
+		endpoint.Caveat = withServesRefused(endpoint.Caveat, route.Steps)
+		if endpoint.Access == audit.Public || endpoint.Access == audit.Unknown {
+			endpoint.SharesServiceWith = guardedByService[endpoint.Service]
+			for _, ref := range resource.ServiceUses(route.Resource) {
+				if other := guardedByService[ref.Target.Name]; endpoint.SharesServiceWith == "" && other != "" {
+					endpoint.SharesServiceWith = other
+					endpoint.SharedService = ref.Target.Name
 				}
 			}
 		}
-		for i, path := range p.Resource.Paths {
-			e.Path = path
-			if !n.Resource.StrictPaths && len(p.Guards) > 0 {
-				e.Bypass = bypass(n.Router, n.Routes[name].Route, i, avoids)
+		for i, path := range route.Resource.Paths {
+			endpoint.Path = path
+			if !n.Resource.StrictPaths && len(route.Guards) > 0 {
+				endpoint.Bypass = bypass(n.Router, n.Routes[name].Route, i, avoidsGuard)
 			}
-			endpoints = append(endpoints, e)
+			endpoints = append(endpoints, endpoint)
 		}
 	}
 	slices.SortStableFunc(endpoints, func(a, b audit.Endpoint) int { return strings.Compare(a.Path, b.Path) })
@@ -150,26 +150,26 @@ func withServesRefused(caveat string, steps []resource.Step) string {
 }
 
 // accessInOrder is accessOf, but allows for guards that do not run. caveat says why they do not.
-func (c classes) accessInOrder(p *router.Route, n *resource.Namespace, program programOf) (access, caveat string) {
-	steps, o := p.Steps, c.orderOf(p, n.StrictGuards, program)
+func (c classes) accessInOrder(route *router.Route, n *resource.Namespace, program programOf) (access, caveat string) {
+	steps, order := route.Steps, c.orderOf(route, n.StrictGuards, program)
 	precedes := func(i int, verb string) string {
-		return fmt.Sprintf("%s %s before %s", asGuard(p.Steps[i]), verb, asGuard(p.Steps[o.guard]))
+		return fmt.Sprintf("%s %s before %s", asGuard(route.Steps[i]), verb, asGuard(route.Steps[order.guard]))
 	}
 	switch {
-	case o.withheld && o.public < 0:
-		return audit.Denied, precedes(o.responder, "responds") + ", which strictGuards turns into 403"
-	case o.responder >= 0:
-		steps, caveat = steps[:o.responder+1], precedes(o.responder, "responds")
-	case o.early >= 0 && o.required >= 0:
-		caveat = precedes(o.early, "can respond") + "; set strictGuards on namespace " + n.Name
-	case o.early >= 0:
-		caveat = precedes(o.early, "can respond")
-	case o.public >= 0:
-		caveat = precedes(o.public, "is public, and can respond")
-	case slices.ContainsFunc(steps[:o.guard+1], func(step resource.Step) bool { return step.ServesRefused }):
-		caveat = "clients whom " + asGuard(steps[o.guard]).String() + " refuses can still get content"
+	case order.withheld && order.public < 0:
+		return audit.Denied, precedes(order.responder, "responds") + ", which strictGuards turns into 403"
+	case order.responder >= 0:
+		steps, caveat = steps[:order.responder+1], precedes(order.responder, "responds")
+	case order.early >= 0 && order.required >= 0:
+		caveat = precedes(order.early, "can respond") + "; set strictGuards on namespace " + n.Name
+	case order.early >= 0:
+		caveat = precedes(order.early, "can respond")
+	case order.public >= 0:
+		caveat = precedes(order.public, "is public, and can respond")
+	case slices.ContainsFunc(steps[:order.guard+1], func(step resource.Step) bool { return step.ServesRefused }):
+		caveat = "clients whom " + asGuard(steps[order.guard]).String() + " refuses can still get content"
 	}
-	if module := falseGuard(p, program); module != "" {
+	if module := falseGuard(route, program); module != "" {
 		steps = slices.Clone(steps)
 		caveat = "no step runs the hook authenticate of module " + module
 		for i, step := range steps {
@@ -177,22 +177,22 @@ func (c classes) accessInOrder(p *router.Route, n *resource.Namespace, program p
 		}
 	}
 	if caveat == "" {
-		return c.accessOf(p), ""
+		return c.accessOf(route), ""
 	}
-	access = c.accessOf(draftRoute(p.Resource, steps, false))
+	access = c.accessOf(draftRoute(route.Resource, steps, false))
 	if access == audit.Guarded {
 		access = audit.Conditional
 	}
 	return access, caveat
 }
 
-func (c classes) accessOf(p *router.Route) string {
+func (c classes) accessOf(route *router.Route) string {
 	switch {
-	case p.Guarded, c.exemptAddresses(p) != nil:
+	case route.Guarded, c.exemptAddresses(route) != nil:
 		return audit.Guarded
-	case len(c.admitting(p)) > 0:
+	case len(c.admitting(route)) > 0:
 		return audit.Conditional
-	case slices.ContainsFunc(p.Guards, func(g router.Guard) bool { return !g.Known }):
+	case slices.ContainsFunc(route.Guards, func(g router.Guard) bool { return !g.Known }):
 		return audit.Unknown
 	}
 	return audit.Public

@@ -46,7 +46,7 @@ var checks = []func(*checker){
 	(*checker).loginPathWarnings,
 	(*checker).hostWarnings,
 	(*checker).takenHostWarnings,
-	(*checker).closingWarnings,
+	(*checker).firstDomainWarnings,
 	(*checker).domainWarnings,
 	(*checker).checkDates,
 }
@@ -59,8 +59,8 @@ func (g Changes) Check(ctx context.Context, db *state.DB, changes []change.Chang
 	c := &checker{
 		ctx: ctx, db: db, changes: changes, options: g.Options(), engine: g.Scripts.Engine, now: time.Now(),
 		modules: map[resource.Key]*resource.Module{}, routes: map[resource.Key]*resource.Route{},
-		bad:       map[resource.Key]bool{},
-		validated: map[resource.Object]bool{},
+		invalidModules: map[resource.Key]bool{},
+		validated:      map[resource.Object]bool{},
 	}
 	var err error
 	if c.table, err = g.CurrentTable(ctx, db); err != nil {
@@ -96,8 +96,8 @@ func (g Changes) Check(ctx context.Context, db *state.DB, changes []change.Chang
 	return c.findings, errors.Join(c.errs...)
 }
 
-// confined reports whether the caller must learn nothing about other namespaces.
-func (c *checker) confined() bool {
+// isConfined reports whether the caller must learn nothing about other namespaces.
+func (c *checker) isConfined() bool {
 	return slices.ContainsFunc(c.changes, func(ch change.Change) bool { return ch.Confined })
 }
 
@@ -140,28 +140,28 @@ type checker struct {
 	db      *state.DB
 	now     time.Time
 
-	validated  map[resource.Object]bool               // see valid
-	changed    map[resource.Key]bool                  // the routed resources that the changes put
-	proxies    []*resource.Service                    // changed services with a `proxy` object
-	users      []resource.PolicyHolder                // valid changed resources that can have steps
-	runs       []run                                  // the steps that requests pass because of changed resources
-	put        []*resource.Module                     // changed modules
-	touched    []*resource.Route                      // routes with modules that change, or whose modules do
-	modules    map[resource.Key]*resource.Module      // all that are needed
-	routes     map[resource.Key]*resource.Route       // nil for deleted ones
-	importable map[string]map[string]*resource.Module // what scheduled modules can import, by namespace and name
-	holders    map[resource.Key]resource.PolicyHolder // of the steps in runs; nil if missing
-	loaded     map[resource.Key]bool                  // the modules that are in modules with their imports
+	validated      map[resource.Object]bool               // see valid
+	changed        map[resource.Key]bool                  // the routed resources that the changes put
+	proxies        []*resource.Service                    // changed services with a `proxy` object
+	changedHolders []resource.PolicyHolder                // valid changed resources that can have steps
+	runs           []run                                  // the steps that requests pass because of changed resources
+	changedModules []*resource.Module                     // changed modules
+	touchedRoutes  []*resource.Route                      // routes with modules that change, or whose modules do
+	modules        map[resource.Key]*resource.Module      // all that are needed
+	routes         map[resource.Key]*resource.Route       // nil for deleted ones
+	importable     map[string]map[string]*resource.Module // what scheduled modules can import, by namespace and name
+	holders        map[resource.Key]resource.PolicyHolder // of the steps in runs; nil if missing
+	loaded         map[resource.Key]bool                  // the modules that are in modules with their imports
 	// the stored resources that run a changed module, or one that imports it
 	moduleUsers []resource.Key
 	// namespaces and services with modules that the changes touch or use
-	shared []resource.PolicyHolder
+	sharedHolders []resource.PolicyHolder
 
-	bad        map[resource.Key]bool        // modules that have errors of their own
-	validSteps map[[sha256.Size]byte]bool   // the results of tryPolicies, by digest
-	programs   map[routeEntry]*js.Program   // of the touched routes
-	alone      map[resource.Key]*js.Program // of the modules of shared
-	exposure   *exposure                    // the namespaces as the changes leave them
-	findings   lint.Findings
-	errs       []error
+	invalidModules map[resource.Key]bool        // modules that have errors of their own
+	validSteps     map[[sha256.Size]byte]bool   // the results of tryPolicies, by digest
+	programs       map[routeEntry]*js.Program   // of the touched routes
+	sharedPrograms map[resource.Key]*js.Program // of the modules of shared
+	exposure       *exposure                    // the namespaces as the changes leave them
+	findings       lint.Findings
+	errs           []error
 }

@@ -17,15 +17,15 @@ func (c *checker) gather(r *state.Reader) error {
 	c.loaded = map[resource.Key]bool{}
 	c.changed, c.programs = map[resource.Key]bool{}, map[routeEntry]*js.Program{}
 	for _, ch := range c.changes {
-		if user, ok := ch.Object.(resource.PolicyHolder); ok && c.valid(user) {
-			c.users = append(c.users, user)
+		if holder, ok := ch.Object.(resource.PolicyHolder); ok && c.isValid(holder) {
+			c.changedHolders = append(c.changedHolders, holder)
 		}
 		if ch.Object != nil && gateway.Routed(ch.Target().Kind) {
 			c.changed[ch.Target()] = true
 		}
 		switch obj := ch.Object.(type) {
 		case *resource.Module:
-			c.put = append(c.put, obj)
+			c.changedModules = append(c.changedModules, obj)
 			c.modules[obj.Key()] = obj
 		case *resource.Service:
 			if allowed := c.options.AllowedSocket; allowed != nil {
@@ -44,7 +44,7 @@ func (c *checker) gather(r *state.Reader) error {
 			}
 		}
 	}
-	if err := c.gatherUsers(r); err != nil {
+	if err := c.gatherModuleUsers(r); err != nil {
 		return err
 	}
 	for _, source := range c.moduleUsers {
@@ -61,10 +61,10 @@ func (c *checker) gather(r *state.Reader) error {
 		return err
 	}
 	for _, route := range c.routes {
-		if route == nil || !c.valid(route) || len(route.Entries()) == 0 {
+		if route == nil || !c.isValid(route) || len(route.Entries()) == 0 {
 			continue
 		}
-		c.touched = append(c.touched, route)
+		c.touchedRoutes = append(c.touchedRoutes, route)
 		for _, name := range slices.Concat(route.Entries(), route.Modules) {
 			key := resource.Key{Kind: "module", Namespace: route.Namespace, Name: name}
 			if err := c.loadModule(r, key); err != nil {
@@ -75,11 +75,11 @@ func (c *checker) gather(r *state.Reader) error {
 	return nil
 }
 
-// gatherUsers sets moduleUsers.
-func (c *checker) gatherUsers(r *state.Reader) error {
+// gatherModuleUsers sets moduleUsers.
+func (c *checker) gatherModuleUsers(r *state.Reader) error {
 	var modules []resource.Key
 	seen := map[resource.Key]bool{}
-	for _, m := range c.put {
+	for _, m := range c.changedModules {
 		modules, seen[m.Key()] = append(modules, m.Key()), true
 	}
 	for i := 0; i < len(modules); i++ {
@@ -99,8 +99,8 @@ func (c *checker) gatherUsers(r *state.Reader) error {
 	return nil
 }
 
-// valid validates each resource once.
-func (c *checker) valid(obj resource.Object) bool {
+// isValid validates each resource once.
+func (c *checker) isValid(obj resource.Object) bool {
 	valid, known := c.validated[obj]
 	if !known {
 		valid = obj.Validate() == nil
@@ -136,17 +136,17 @@ func (c *checker) gatherRuns(r *state.Reader) error {
 	known := map[resource.Key]resource.PolicyHolder{}
 	c.holders = known
 	for _, ch := range c.changes {
-		if user, ok := ch.Object.(resource.PolicyHolder); ok {
-			known[user.Key()] = user
+		if holder, ok := ch.Object.(resource.PolicyHolder); ok {
+			known[holder.Key()] = holder
 		}
 	}
 	find := func(key resource.Key) (resource.PolicyHolder, error) {
-		if user, ok := known[key]; ok {
-			return user, nil
+		if holder, ok := known[key]; ok {
+			return holder, nil
 		}
-		user, _, err := state.Load[resource.PolicyHolder](r, key) // a missing one is reported elsewhere
-		known[key] = user
-		return user, err
+		holder, _, err := state.Load[resource.PolicyHolder](r, key) // a missing one is reported elsewhere
+		known[key] = holder
+		return holder, err
 	}
 	addRoute := func(route *resource.Route, share resource.PolicyHolder) error {
 		var service resource.PolicyHolder
@@ -158,10 +158,10 @@ func (c *checker) gatherRuns(r *state.Reader) error {
 		return err
 	}
 	var errs []error
-	for _, user := range c.users {
-		switch route, isRoute := user.(*resource.Route); {
+	for _, holder := range c.changedHolders {
+		switch route, isRoute := holder.(*resource.Route); {
 		case !isRoute:
-			c.runs = append(c.runs, newRun(user, []resource.PolicyHolder{user}))
+			c.runs = append(c.runs, newRun(holder, []resource.PolicyHolder{holder}))
 		case route.Split == nil:
 			errs = append(errs, addRoute(route, nil))
 		default:
@@ -194,10 +194,10 @@ func (c *checker) gatherShared(r *state.Reader) error {
 		sharesModules := key.Kind != "route" && holder != nil && resource.ModuleUses(holder) != nil
 		return !sharesModules || holder.Validate() != nil
 	})
-	c.shared = slices.SortedFunc(maps.Values(c.holders), func(a, b resource.PolicyHolder) int {
+	c.sharedHolders = slices.SortedFunc(maps.Values(c.holders), func(a, b resource.PolicyHolder) int {
 		return strings.Compare(a.Key().String(), b.Key().String())
 	})
-	for _, holder := range c.shared {
+	for _, holder := range c.sharedHolders {
 		for _, ref := range resource.ModuleUses(holder) {
 			if err := c.loadModule(r, ref.Target); err != nil {
 				return err
@@ -210,7 +210,7 @@ func (c *checker) gatherShared(r *state.Reader) error {
 // gatherImportable reads what modules with a schedule can import.
 func (c *checker) gatherImportable(r *state.Reader) error {
 	c.importable = map[string]map[string]*resource.Module{}
-	for _, m := range c.put {
+	for _, m := range c.changedModules {
 		if m.Schedule == "" || c.importable[m.Namespace] != nil {
 			continue
 		}
@@ -227,7 +227,7 @@ func (c *checker) gatherImportable(r *state.Reader) error {
 		}
 		c.importable[m.Namespace] = all
 	}
-	for _, m := range c.put {
+	for _, m := range c.changedModules {
 		if all := c.importable[m.Namespace]; all != nil {
 			all[m.Name] = m
 		}

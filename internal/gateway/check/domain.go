@@ -20,7 +20,7 @@ func (c *checker) hostWarnings() {
 	}
 	for _, ch := range c.changes {
 		route, ok := ch.Object.(*resource.Route)
-		if !ok || len(route.Hosts) == 0 || !c.valid(route) {
+		if !ok || len(route.Hosts) == 0 || !c.isValid(route) {
 			continue
 		}
 		for i, host := range route.HostPatterns() {
@@ -28,7 +28,7 @@ func (c *checker) hostWarnings() {
 			field := fmt.Sprintf("hosts[%d]", i)
 			switch {
 			case host.Form != resource.HostExact, n != nil && n.Resource.Name == route.Namespace:
-			case leadsByPort(c.table.Domains, host.Text, route.Namespace):
+			case isReachableOnPort(c.table.Domains, host.Text, route.Namespace):
 			case c.table.Domains.Find(host.Text) != nil && n != nil && !ch.Confined:
 				c.warn(lint.HostInOtherNamespace.At(
 					route.Key(), field,
@@ -73,7 +73,7 @@ func (c *checker) takenHostWarnings() {
 	}
 	var found lint.Findings
 	after := sync.OnceValue(c.domainsAfter)
-	confined := c.confined()
+	confined := c.isConfined()
 	examine := func(route *resource.Route, isNew bool) {
 		for _, host := range route.HostPatterns() {
 			d := after().Find(host.Text)
@@ -83,7 +83,7 @@ func (c *checker) takenHostWarnings() {
 			before := c.table.NamespaceOf(host.Text, !c.options.NoDefault)
 			wasServed := before != nil && before.Resource.Name == route.Namespace
 			switch {
-			case !wasServed && !isNew, leadsByPort(after(), host.Text, route.Namespace):
+			case !wasServed && !isNew, isReachableOnPort(after(), host.Text, route.Namespace):
 			case confined:
 				found.Add(lint.HostTaken, "", "a domain takes a host from a route of another namespace")
 			default:
@@ -94,12 +94,12 @@ func (c *checker) takenHostWarnings() {
 	}
 	stored := map[resource.Key]*resource.Route{}
 	for _, n := range c.table.Namespaces {
-		for _, p := range n.Routes {
-			stored[p.Resource.Key()] = p.Resource
+		for _, route := range n.Routes {
+			stored[route.Resource.Key()] = route.Resource
 		}
 	}
 	for _, ch := range c.changes {
-		if route, ok := ch.Object.(*resource.Route); ok && c.valid(route) {
+		if route, ok := ch.Object.(*resource.Route); ok && c.isValid(route) {
 			old := stored[route.Key()]
 			examine(route, old == nil || !slices.Equal(old.Hosts, route.Hosts))
 		}
@@ -112,8 +112,8 @@ func (c *checker) takenHostWarnings() {
 	c.warn(found.Unique().Few()...)
 }
 
-// leadsByPort reports whether the domains of any port lead a host to a namespace.
-func leadsByPort(all *router.Domains, host, namespace string) bool {
+// isReachableOnPort reports whether the domains of any port lead a host to a namespace.
+func isReachableOnPort(all *router.Domains, host, namespace string) bool {
 	for _, listed := range all.Ports {
 		if d := listed.Find(host); d != nil && d.Resource.Namespace == namespace {
 			return true
@@ -122,13 +122,13 @@ func leadsByPort(all *router.Domains, host, namespace string) bool {
 	return false
 }
 
-// closingWarnings reports the first domain of a namespace that has served all hosts so far.
-func (c *checker) closingWarnings() {
-	open := c.table.NamespaceOf("", !c.options.NoDefault)
-	if open == nil || c.table.Domains.Find("") != nil {
+// firstDomainWarnings reports the first domain of a namespace that has served all hosts so far.
+func (c *checker) firstDomainWarnings() {
+	fallback := c.table.NamespaceOf("", !c.options.NoDefault)
+	if fallback == nil || c.table.Domains.Find("") != nil {
 		return
 	}
-	routes := len(open.Routes) > 0
+	hasRoutes := len(fallback.Routes) > 0
 	for _, ch := range c.changes {
 		switch obj := ch.Object.(type) {
 		case *resource.Domain:
@@ -136,26 +136,26 @@ func (c *checker) closingWarnings() {
 				return
 			}
 		case *resource.Route:
-			routes = routes || obj.Namespace == open.Resource.Name
+			hasRoutes = hasRoutes || obj.Namespace == fallback.Resource.Name
 		}
 	}
-	if !routes {
+	if !hasRoutes {
 		return
 	}
 	for _, ch := range c.changes {
 		d, ok := ch.Object.(*resource.Domain)
-		staysOpen := open.Resource.Name == resource.DefaultNamespace && !c.options.NoDefault
-		if ok && len(d.Ports) > 0 && (staysOpen || d.Namespace != open.Resource.Name) {
+		staysOpen := fallback.Resource.Name == resource.DefaultNamespace && !c.options.NoDefault
+		if ok && len(d.Ports) > 0 && (staysOpen || d.Namespace != fallback.Resource.Name) {
 			continue // see [router.Fallback]
 		}
 		if ok &&
-			(d.Namespace == open.Resource.Name || (open.Resource.Name != resource.DefaultNamespace && !ch.Confined)) {
+			(d.Namespace == fallback.Resource.Name || (fallback.Resource.Name != resource.DefaultNamespace && !ch.Confined)) {
 			c.warn(lint.FirstDomain.At(
 				d.Key(),
 				"patterns",
 				"domain %s is the first in the namespace %s, which no longer serves other hosts: they get 404 unless a lower-priority domain with the pattern * matches them",
 				d.Name,
-				open.Resource.Name,
+				fallback.Resource.Name,
 			))
 			return
 		}
@@ -182,9 +182,9 @@ func (c *checker) domainWarnings() {
 // takenBy names the other namespace whose domain takes precedence over res for a host, or returns "".
 func takenBy(d *router.Domains, res *resource.Domain, host string) string {
 	for _, port := range res.Scopes() {
-		by := d.On(port).Find(host)
-		if by != nil && by.Resource.Namespace != res.Namespace && router.CompareDomains(by.Resource, res) < 0 {
-			return by.Resource.Namespace
+		winner := d.On(port).Find(host)
+		if winner != nil && winner.Resource.Namespace != res.Namespace && router.CompareDomains(winner.Resource, res) < 0 {
+			return winner.Resource.Namespace
 		}
 	}
 	return ""

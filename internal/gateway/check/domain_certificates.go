@@ -47,11 +47,11 @@ func (c *checker) checkDates() {
 				"domain %s: its certificate %s", d.Name, problem,
 			))
 		default:
-			field := &resource.FieldError{Field: "cert", Problem: problem}
+			fieldErr := &resource.FieldError{Field: "cert", Problem: problem}
 			if len(c.changes) > 1 {
-				field = field.In(d.Key())
+				fieldErr = fieldErr.In(d.Key())
 			}
-			c.errs = append(c.errs, field)
+			c.errs = append(c.errs, fieldErr)
 		}
 	}
 }

@@ -63,19 +63,19 @@ type domainPattern struct {
 
 // eachTie calls visit, in both orders, with the patterns of different namespaces of which one covers the other.
 func eachTie(all []*router.Domain, visit func(a, b domainPattern)) {
-	holders := map[rankedPattern][]domainPattern{}
+	byPattern := map[rankedPattern][]domainPattern{}
 	for _, d := range all {
 		for i, p := range d.Patterns {
 			key := rankedPattern{p.Form, p.Text, d.Resource.Priority}
-			holders[key] = append(holders[key], domainPattern{d.Resource, i})
+			byPattern[key] = append(byPattern[key], domainPattern{d.Resource, i})
 		}
 	}
 	for _, d := range all {
 		for i, p := range d.Patterns {
 			own := domainPattern{d.Resource, i}
 			for _, key := range coveringPatterns(p, own.Priority) {
-				for _, rival := range holders[key] {
-					if rival.Namespace != own.Namespace && compete(own.Domain, rival.Domain) {
+				for _, rival := range byPattern[key] {
+					if rival.Namespace != own.Namespace && sharePort(own.Domain, rival.Domain) {
 						visit(own, rival)
 						visit(rival, own)
 					}
@@ -85,8 +85,8 @@ func eachTie(all []*router.Domain, visit func(a, b domainPattern)) {
 	}
 }
 
-// compete reports whether two domains share a port, or both have none.
-func compete(a, b *resource.Domain) bool {
+// sharePort reports whether two domains share a port, or both have none.
+func sharePort(a, b *resource.Domain) bool {
 	return slices.ContainsFunc(a.Scopes(), func(port int) bool { return slices.Contains(b.Scopes(), port) })
 }
 

@@ -15,8 +15,8 @@ import (
 func CanaryNotes(g *gateway.Gateway, ns string, r *http.Request) (notes []string) {
 	table := g.Table()
 	n := g.NamespaceFor(table, ns, r)
-	for _, t := range table.Candidates() {
-		rec := t.Record
+	for _, canary := range table.Candidates() {
+		rec := canary.Record
 		coversRequest := rec.Namespace == "" || (n != nil && n.Resource.Name == rec.Namespace)
 		if rec.Mode != candidate.Canary || !coversRequest {
 			continue
@@ -25,12 +25,12 @@ func CanaryNotes(g *gateway.Gateway, ns string, r *http.Request) (notes []string
 		if rec.Author != "" {
 			name += " by " + rec.Author
 		}
-		if reason := cmp.Or(rec.Aborted, t.Tally.Counts().Stopped); reason != "" {
+		if reason := cmp.Or(rec.Aborted, canary.Tally.Counts().Stopped); reason != "" {
 			notes = append(notes, name+" was aborted: "+reason)
-		} else if t.Runs() {
+		} else if canary.Runs() {
 			notes = append(notes, fmt.Sprintf(
 				"%s serves %s; %s", name, candidate.Portion(rec.Share, rec.By),
-				canaryEffect(g, t, table, n, ns, r),
+				canaryEffect(g, canary, table, n, ns, r),
 			))
 		}
 	}
@@ -39,10 +39,10 @@ func CanaryNotes(g *gateway.Gateway, ns string, r *http.Request) (notes []string
 
 // canaryEffect describes what changes for the clients of a canary. n is the request's namespace, or nil.
 func canaryEffect(
-	g *gateway.Gateway, t *gateway.Candidate, table *gateway.Table, n *gateway.Namespace, ns string, r *http.Request,
+	g *gateway.Gateway, canary *gateway.Candidate, table *gateway.Table, n *gateway.Namespace, ns string, r *http.Request,
 ) string {
 	live, liveErr := g.MatchIn(table, ns, r.Clone(r.Context()))
-	next, nextErr := g.MatchCandidate(t, ns, r.Clone(r.Context()))
+	next, nextErr := g.MatchCandidate(canary, ns, r.Clone(r.Context()))
 	same := gateway.SameMatch(live, liveErr, next, nextErr)
 	if same && live.Route != nil { // the change may concern another share
 		same = slices.EqualFunc(
@@ -52,7 +52,7 @@ func canaryEffect(
 		)
 	}
 	switch {
-	case same && t.MayReach(live):
+	case same && canary.MayReach(live):
 		return "they get this route, whose policies and modules see the canary's resources"
 	case same:
 		return "it does not affect this request"
@@ -63,18 +63,18 @@ func canaryEffect(
 	case next.Route.Share != nil:
 		return "the change affects this request, which goes to the split of route " + next.Names().Route
 	}
-	p := next.Route
-	parts := []string{"route " + p.Resource.Name}
-	if p.Chain != nil {
-		for _, step := range p.Chain.Steps {
+	route := next.Route
+	parts := []string{"route " + route.Resource.Name}
+	if route.Chain != nil {
+		for _, step := range route.Chain.Steps {
 			parts = append(parts, "step "+cmp.Or(step.Module, step.Policy))
 		}
 	}
-	if p.Last != nil {
-		parts = append(parts, "module "+p.Names.Module)
+	if route.Last != nil {
+		parts = append(parts, "module "+route.Names.Module)
 	}
-	if p.Service != nil {
-		parts = append(parts, "service "+p.Service.Resource.Name)
+	if route.Service != nil {
+		parts = append(parts, "service "+route.Service.Resource.Name)
 	}
 	return "the change affects this request, which passes " + strings.Join(parts, ", ")
 }

@@ -99,7 +99,7 @@ func (c *checker) draftChanges() {
 	c.exposure = newExposure(c.table, c.routePrograms())
 	c.exposure.unattended = change.IsUnattended(c.ctx)
 	c.exposure.readChanges(c.changes, c.routes)
-	for _, holder := range c.shared {
+	for _, holder := range c.sharedHolders {
 		if slices.ContainsFunc(resource.ModuleUses(holder), func(ref resource.Reference) bool {
 			return c.changed[ref.Target]
 		}) {
@@ -175,7 +175,7 @@ func (c *checker) exposureWarnings() {
 			lax = append(lax, "host "+move.examples[0].host)
 		}
 	}
-	if (len(e.openings) > own || len(lax) > ownLax) && c.confined() {
+	if (len(e.openings) > own || len(lax) > ownLax) && c.isConfined() {
 		e.openings = e.openings[:own]
 		lax = lax[:ownLax]
 		c.warn(lint.GuardRemoved.New(

@@ -27,7 +27,7 @@ func (c *checker) checkUsage() {
 	namespaces := map[string]bool{}
 	for _, ch := range c.changes {
 		holder, ok := ch.Object.(resource.PolicyHolder)
-		if ok && !c.valid(holder) {
+		if ok && !c.isValid(holder) {
 			return // reported elsewhere
 		}
 		u.changed[ch.Target()] = holder

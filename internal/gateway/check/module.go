@@ -45,7 +45,7 @@ func (u moduleUse) fits(prog *js.Program) error {
 // has errors, which are reported elsewhere.
 func (c *checker) withImports(namespace string, names ...string) []*resource.Module {
 	modules, _ := resource.WithImports(names, func(name string) *resource.Module {
-		if key := (resource.Key{Kind: "module", Namespace: namespace, Name: name}); !c.bad[key] {
+		if key := (resource.Key{Kind: "module", Namespace: namespace, Name: name}); !c.invalidModules[key] {
 			return c.modules[key]
 		}
 		return nil
@@ -59,15 +59,15 @@ func (c *checker) compile(modules []*resource.Module) (*js.Program, error) {
 
 // compileModules checks each changed module by itself.
 func (c *checker) compileModules() {
-	for _, m := range c.put {
+	for _, m := range c.changedModules {
 		if m.Validate() != nil {
-			c.bad[m.Key()] = true // reported elsewhere
+			c.invalidModules[m.Key()] = true // reported elsewhere
 			continue
 		}
 		c.reject(m.Key(), c.options.MaxLimits.Check(resource.LimitsOf(m)))
 		warnings, err := c.engine.CheckWithSecrets(c.ctx, script.Source(m), c.options.LimitsOf(m), c.secretsOf(m))
 		if err != nil {
-			c.bad[m.Key()] = true
+			c.invalidModules[m.Key()] = true
 			c.rejectCode(m.Key(), "payload", "", err)
 		}
 		c.warn(warnings.Under("payload", "").Of(m.Key())...)
@@ -76,8 +76,8 @@ func (c *checker) compileModules() {
 
 // compileScheduled compiles the modules that have a schedule as they will run.
 func (c *checker) compileScheduled() {
-	for _, m := range c.put {
-		if m.Schedule == "" || c.bad[m.Key()] {
+	for _, m := range c.changedModules {
+		if m.Schedule == "" || c.invalidModules[m.Key()] {
 			continue
 		}
 		prog, err := c.compile(script.WithOthers(m, c.importable[m.Namespace]))
@@ -92,8 +92,8 @@ func (c *checker) compileScheduled() {
 
 // compileShared checks the module steps of namespaces and services.
 func (c *checker) compileShared() {
-	c.alone = map[resource.Key]*js.Program{}
-	for _, holder := range c.shared {
+	c.sharedPrograms = map[resource.Key]*js.Program{}
+	for _, holder := range c.sharedHolders {
 		for at, step := range resource.ListedSteps(holder) {
 			for _, m := range step.Modules() {
 				c.compileSharedModule(holder.Key(), moduleUse{m, step, at})
@@ -111,7 +111,7 @@ func (c *checker) compileSharedModule(holder resource.Key, use moduleUse) {
 	prog, err := c.compile(modules)
 	if err == nil {
 		c.bundleEditions(holder, modules, prog)
-		c.alone[module], err = prog, use.fits(prog)
+		c.sharedPrograms[module], err = prog, use.fits(prog)
 	}
 	switch culprit := c.culprit(holder, modules); {
 	case !c.changed[holder] && culprit == holder:
@@ -126,7 +126,7 @@ func (c *checker) compileSharedModule(holder resource.Key, use moduleUse) {
 
 // compileRoutes checks that the modules of each touched route work together.
 func (c *checker) compileRoutes() {
-	for _, route := range c.touched {
+	for _, route := range c.touchedRoutes {
 		for at, step := range resource.ListedSteps(route) {
 			for _, m := range step.Modules() {
 				use := moduleUse{m, step, at}

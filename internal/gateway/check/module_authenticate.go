@@ -88,7 +88,7 @@ func (c *checker) checkLoginHooks() {
 	// Only the modules that the change has compiled are checked, so that editing a service stays fast.
 	compiled := func(p *router.Route, module string) *js.Program {
 		key := resource.Key{Kind: "module", Namespace: p.Resource.Namespace, Name: module}
-		return cmp.Or(c.programs[routeEntry{p.Resource.Key(), module}], c.alone[key])
+		return cmp.Or(c.programs[routeEntry{p.Resource.Key(), module}], c.sharedPrograms[key])
 	}
 	c.warnOfRoutes(func(d *draft, p *router.Route) (f lint.Finding, found bool) {
 		key := p.Resource.Key()

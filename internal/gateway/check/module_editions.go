@@ -11,7 +11,7 @@ import (
 
 // gatherEditions compares the edition of each changed module with its stored one, and with those of its imports.
 func (c *checker) gatherEditions(r *state.Reader) error {
-	for _, m := range c.put {
+	for _, m := range c.changedModules {
 		if resource.CheckEdition(m.Edition) != nil { // reported elsewhere
 			continue
 		}

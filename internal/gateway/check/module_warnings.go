@@ -18,13 +18,13 @@ func (c *checker) routeWarnings(route *resource.Route, modules []*resource.Modul
 		Entry: prog.Entry(), All: hook.Names(), Any: script.HasHooks(prog),
 		RequestHandler: prog.Has(hook.RequestHandler), RequestModifier: prog.Has(hook.RequestModifier),
 		InFront:      route.Proxies() && script.RunsInFront(prog),
-		RouteChanged: changed, EntryChanged: slices.Contains(c.put, modules[0]),
+		RouteChanged: changed, EntryChanged: slices.Contains(c.changedModules, modules[0]),
 	}
 	mayReject := hooks.RequestModifier || hooks.InFront
 	hooks.Cached = changed && mayReject && c.caches(route) // the last is slow
 	for i, m := range modules[1:len(route.Modules)] {      // the imports of modules follow
 		used := prog.Imports(m.Name) || slices.Contains(route.Entries(), m.Name)
-		affected := changed || slices.Contains(c.put, m)
+		affected := changed || slices.Contains(c.changedModules, m)
 		if used || !affected {
 			continue
 		}
@@ -59,7 +59,7 @@ func (c *checker) ownWarnings() {
 // missingServices warns of policies that name a service that does not exist. For routes, that is an error.
 func (c *checker) missingServices() {
 	var after map[resource.Key]bool
-	for _, user := range c.users {
+	for _, user := range c.changedHolders {
 		if user.Key().Kind == "route" {
 			continue
 		}

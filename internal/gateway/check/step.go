@@ -125,7 +125,7 @@ func (c *checker) tryPolicies() {
 		return
 	}
 	c.validSteps = map[[sha256.Size]byte]bool{}
-	for _, user := range c.users {
+	for _, user := range c.changedHolders {
 		for at, step := range resource.ListedSteps(user) {
 			if key := step.Digest(); !c.validSteps[key] {
 				err := c.options.Policies.Try(at, step)
@@ -146,7 +146,7 @@ func (c *checker) invalidStep(step resource.Step) bool {
 func (c *checker) checkConditions() {
 	for _, ch := range c.changes {
 		route, ok := ch.Object.(*resource.Route)
-		if !ok || route.When == "" || !c.valid(route) || c.options.Policies == nil {
+		if !ok || route.When == "" || !c.isValid(route) || c.options.Policies == nil {
 			continue
 		}
 		if _, err := c.options.Policies.TryCondition(route.When); err != nil {

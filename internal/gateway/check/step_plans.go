@@ -54,7 +54,7 @@ func (c *checker) plansOf(namespace string) []string {
 			stored(r.Resource, r.Resource.Split)
 		}
 	}
-	for _, holder := range c.users {
+	for _, holder := range c.changedHolders {
 		if namespaceOf(holder.Key()) == namespace {
 			add(holder)
 		}

@@ -80,7 +80,7 @@ func (c *checker) routePrograms() programs {
 	return programs{before, func(p *router.Route, module string) *js.Program {
 		key := resource.Key{Kind: "module", Namespace: p.Resource.Namespace, Name: module}
 		if prog := cmp.Or(
-			c.programs[routeEntry{p.Resource.Key(), module}], c.alone[key],
+			c.programs[routeEntry{p.Resource.Key(), module}], c.sharedPrograms[key],
 		); prog != nil || c.changed[p.Resource.Key()] {
 			return prog
 		}
