@@ -39,8 +39,11 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 			namespaceHosts := append([]string{}, hosts[name]...)
 			slices.Sort(namespaceHosts)
 			report.Namespaces = append(report.Namespaces, audit.Namespace{
-				Name: name, Hosts: slices.Compact(namespaceHosts), StrictPaths: n.Resource.StrictPaths,
-				DenyByDefault: n.Resource.DenyByDefault, StrictGuards: n.Resource.StrictGuards,
+				Name:          name,
+				Hosts:         slices.Compact(namespaceHosts),
+				StrictPaths:   n.Resource.StrictPaths,
+				DenyByDefault: n.Resource.DenyByDefault,
+				StrictGuards:  n.Resource.StrictGuards,
 			})
 			report.Endpoints = append(report.Endpoints, classifier.audit(n, program)...)
 		}
@@ -84,17 +87,24 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 	for _, route := range routes {
 		name := route.Resource.Name
 		endpoint := audit.Endpoint{
-			Namespace: n.Resource.Name, Hosts: route.Resource.Hosts, Methods: route.Resource.Methods,
-			When:  route.Resource.When,
-			Route: name, Service: route.Resource.Service, Public: route.Resource.Public, Guards: []audit.Guard{},
+			Namespace: n.Resource.Name,
+			Hosts:     route.Resource.Hosts,
+			Methods:   route.Resource.Methods,
+			When:      route.Resource.When,
+			Route:     name,
+			Service:   route.Resource.Service,
+			Public:    route.Resource.Public,
+			Guards:    []audit.Guard{},
 		}
 		if share := gateway.RouteOf(route).Share; share != nil {
 			endpoint.Percent = &share.Percent
 		}
 		endpoint.Access, endpoint.Caveat = c.accessInOrder(route, n.Resource, program)
-		for _, f := range append(c.lateGuards(route, n.Resource, program), c.anonymousQuota(route, namesUser)...).Unique() {
+		findings := append(c.lateGuards(route, n.Resource, program), c.anonymousQuota(route, namesUser)...)
+		for _, f := range findings.Unique() {
 			endpoint.Caveat = strings.TrimPrefix(endpoint.Caveat+"; "+f.Message, "; ")
-			if endpoint.Access == audit.Guarded && (f.Rule == lint.AvoidableGuard || f.Rule == lint.ModuleBeforeGuard) {
+			weakensGuard := f.Rule == lint.AvoidableGuard || f.Rule == lint.ModuleBeforeGuard
+			if endpoint.Access == audit.Guarded && weakensGuard {
 				endpoint.Access = audit.Conditional
 			}
 		}
@@ -103,11 +113,14 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 		}
 		for _, g := range route.Guards {
 			endpoint.Guards = append(endpoint.Guards, audit.Guard{
-				Name: g.String(), When: g.When, Unknown: !c.certain(route, g), Partial: g.Known && !c.admits(route, g),
+				Name:    g.String(),
+				When:    g.When,
+				Unknown: !c.certain(route, g),
+				Partial: g.Known && !c.admits(route, g),
 			})
 		}
 		if d := c.denialOf(route, program); d.reason != "" {
-			endpoint.Denial = (&audit.Denial{All: d.all, Reason: d.reason})
+			endpoint.Denial = &audit.Denial{All: d.all, Reason: d.reason}
 			if d.all && route.NeedsGuard() {
 				endpoint.Access = audit.Denied
 				endpoint.Caveat = ""
@@ -151,7 +164,8 @@ func withServesRefused(caveat string, steps []resource.Step) string {
 
 // accessInOrder is accessOf, but allows for guards that do not run. caveat says why they do not.
 func (c classes) accessInOrder(route *router.Route, n *resource.Namespace, program programOf) (access, caveat string) {
-	steps, order := route.Steps, c.orderOf(route, n.StrictGuards, program)
+	steps := route.Steps
+	order := c.orderOf(route, n.StrictGuards, program)
 	precedes := func(i int, verb string) string {
 		return fmt.Sprintf("%s %s before %s", asGuard(route.Steps[i]), verb, asGuard(route.Steps[order.guard]))
 	}
@@ -159,7 +173,8 @@ func (c classes) accessInOrder(route *router.Route, n *resource.Namespace, progr
 	case order.withheld && order.public < 0:
 		return audit.Denied, precedes(order.responder, "responds") + ", which strictGuards turns into 403"
 	case order.responder >= 0:
-		steps, caveat = steps[:order.responder+1], precedes(order.responder, "responds")
+		steps = steps[:order.responder+1]
+		caveat = precedes(order.responder, "responds")
 	case order.early >= 0 && order.required >= 0:
 		caveat = precedes(order.early, "can respond") + "; set strictGuards on namespace " + n.Name
 	case order.early >= 0:

@@ -57,30 +57,38 @@ type Changes struct{ *gateway.Gateway }
 // Check implements [change.Code]. It reports all errors at once.
 func (g Changes) Check(ctx context.Context, db *state.DB, changes []change.Change) (lint.Findings, error) {
 	c := &checker{
-		ctx: ctx, db: db, changes: changes, options: g.Options(), engine: g.Scripts.Engine, now: time.Now(),
-		modules: map[resource.Key]*resource.Module{}, routes: map[resource.Key]*resource.Route{},
+		ctx:            ctx,
+		db:             db,
+		changes:        changes,
+		options:        g.Options(),
+		engine:         g.Scripts.Engine,
+		now:            time.Now(),
+		modules:        map[resource.Key]*resource.Module{},
+		routes:         map[resource.Key]*resource.Route{},
 		invalidModules: map[resource.Key]bool{},
 		validated:      map[resource.Object]bool{},
 	}
 	var err error
-	if c.table, err = g.CurrentTable(ctx, db); err != nil {
+	c.table, err = g.CurrentTable(ctx, db)
+	if err != nil {
 		return nil, err
 	}
 	if c.table == nil {
 		c.table = &gateway.Table{Domains: router.NoDomains()}
 	}
-	if err := db.View(func(r *state.Reader) (err error) {
-		if err = c.gather(r); err == nil {
-			err = c.gatherRuns(r)
+	err = db.View(func(r *state.Reader) error {
+		if err := c.gather(r); err != nil {
+			return err
 		}
-		if err == nil {
-			err = c.gatherShared(r)
+		if err := c.gatherRuns(r); err != nil {
+			return err
 		}
-		if err == nil {
-			err = c.gatherEditions(r)
+		if err := c.gatherShared(r); err != nil {
+			return err
 		}
-		return err
-	}); err != nil {
+		return c.gatherEditions(r)
+	})
+	if err != nil {
 		return nil, err
 	}
 	for _, check := range checks {
@@ -111,7 +119,8 @@ func (c *checker) reject(key resource.Key, err error) {
 	}
 	for _, fe := range fields {
 		if len(c.changes) > 1 {
-			fe.Sentence, fe.Of = key.String()+": "+fe.Error(), key
+			fe.Sentence = key.String() + ": " + fe.Error()
+			fe.Of = key
 		}
 		c.errs = append(c.errs, fe)
 	}

@@ -15,7 +15,8 @@ import (
 // gather collects the changed resources, and the routes and modules that they affect.
 func (c *checker) gather(r *state.Reader) error {
 	c.loaded = map[resource.Key]bool{}
-	c.changed, c.programs = map[resource.Key]bool{}, map[routeEntry]*js.Program{}
+	c.changed = map[resource.Key]bool{}
+	c.programs = map[routeEntry]*js.Program{}
 	for _, ch := range c.changes {
 		if holder, ok := ch.Object.(resource.PolicyHolder); ok && c.isValid(holder) {
 			c.changedHolders = append(c.changedHolders, holder)
@@ -80,7 +81,8 @@ func (c *checker) gatherModuleUsers(r *state.Reader) error {
 	var modules []resource.Key
 	seen := map[resource.Key]bool{}
 	for _, m := range c.changedModules {
-		modules, seen[m.Key()] = append(modules, m.Key()), true
+		modules = append(modules, m.Key())
+		seen[m.Key()] = true
 	}
 	for i := 0; i < len(modules); i++ {
 		for source, err := range r.Referrers(modules[i]) {

@@ -35,7 +35,9 @@ func (c *checker) hostWarnings() {
 					"route %s: host %s belongs to namespace %s, by domain %s", route.Name, route.Hosts[i],
 					n.Resource.Name, c.table.Domains.Find(host.Text).Resource.Name,
 				))
-			case c.table.Domains.Find(host.Text) != nil && n != nil, c.table.Domains.Owners[route.Namespace],
+			// This message does not name the other namespace, if there is one.
+			case c.table.Domains.Find(host.Text) != nil && n != nil,
+				c.table.Domains.Owners[route.Namespace],
 				c.table.Domains.PortOwners[route.Namespace]:
 				c.warn(lint.HostInOtherNamespace.At(
 					route.Key(), field,
@@ -144,12 +146,17 @@ func (c *checker) firstDomainWarnings() {
 	}
 	for _, ch := range c.changes {
 		d, ok := ch.Object.(*resource.Domain)
-		staysOpen := fallback.Resource.Name == resource.DefaultNamespace && !c.options.NoDefault
-		if ok && len(d.Ports) > 0 && (staysOpen || d.Namespace != fallback.Resource.Name) {
+		if !ok {
+			continue
+		}
+
+		isDefault := fallback.Resource.Name == resource.DefaultNamespace
+		inFallback := d.Namespace == fallback.Resource.Name
+		staysFallback := isDefault && !c.options.NoDefault
+		if len(d.Ports) > 0 && (staysFallback || !inFallback) {
 			continue // see [router.Fallback]
 		}
-		if ok &&
-			(d.Namespace == fallback.Resource.Name || (fallback.Resource.Name != resource.DefaultNamespace && !ch.Confined)) {
+		if inFallback || (!isDefault && !ch.Confined) {
 			c.warn(lint.FirstDomain.At(
 				d.Key(),
 				"patterns",

@@ -66,7 +66,7 @@ func eachTie(all []*router.Domain, visit func(a, b domainPattern)) {
 	byPattern := map[rankedPattern][]domainPattern{}
 	for _, d := range all {
 		for i, p := range d.Patterns {
-			key := rankedPattern{p.Form, p.Text, d.Resource.Priority}
+			key := rankedPattern{form: p.Form, text: p.Text, priority: d.Resource.Priority}
 			byPattern[key] = append(byPattern[key], domainPattern{d.Resource, i})
 		}
 	}

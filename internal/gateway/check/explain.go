@@ -30,18 +30,24 @@ func Explain(g *gateway.Gateway, ns string, r *http.Request) (*gateway.Match, *e
 		scheme = "https"
 	}
 	answer := &explain.Answer{
-		Method: r.Method, URL: scheme + "://" + r.Host + r.URL.RequestURI(),
-		Steps: []explain.Step{}, Upstreams: []string{}, Notes: []string{}, Others: []explain.Other{},
+		Method:    r.Method,
+		URL:       scheme + "://" + r.Host + r.URL.RequestURI(),
+		Steps:     []explain.Step{},
+		Upstreams: []string{},
+		Notes:     []string{},
+		Others:    []explain.Other{},
 	}
 	n := explainNamespace(table, ns, host, gateway.PortOf(ns, r), !g.Options().NoDefault, answer)
 	conditions := offlineEvaluator{g.Options()}
 	m, err := g.MatchWith(table, ns, r, conditions)
-	method, path := httpmsg.Method(r), urlpath.Normal(r.URL) // which has no dot segments any more
+	method := httpmsg.Method(r)
+	path := urlpath.Normal(r.URL) // it has no dot segments any more
 	if m.Routing.Rejection != nil {
 		err = m.Routing.Rejection
 	}
 	if statusErr, ok := errors.AsType[*httpmsg.StatusError](err); ok {
-		answer.Status, answer.Error = statusErr.Status, statusErr.Err.Error()
+		answer.Status = statusErr.Status
+		answer.Error = statusErr.Err.Error()
 	}
 	if m.Route == nil {
 		if n != nil {
@@ -130,8 +136,12 @@ func ExplainSplit(m gateway.Match, r *http.Request, answer *explain.Answer, fini
 		answer.Module = shareAnswer.Module
 		answer.Hooks = shareAnswer.Hooks
 		answer.Split = append(answer.Split, explain.Share{
-			Percent: share.Route.Share.Percent, Status: shareAnswer.Status, Error: shareAnswer.Error, Steps: shareAnswer.Steps[common:],
-			Service: share.Names().Service, Upstreams: shareAnswer.Upstreams,
+			Percent:   share.Route.Share.Percent,
+			Status:    shareAnswer.Status,
+			Error:     shareAnswer.Error,
+			Steps:     shareAnswer.Steps[common:],
+			Service:   share.Names().Service,
+			Upstreams: shareAnswer.Upstreams,
 		})
 		for _, note := range shareAnswer.Notes {
 			if !slices.Contains(answer.Notes, note) {
@@ -140,7 +150,8 @@ func ExplainSplit(m gateway.Match, r *http.Request, answer *explain.Answer, fini
 		}
 	}
 	if !slices.ContainsFunc(answer.Split, func(share explain.Share) bool { return share.Status == 0 }) {
-		answer.Status, answer.Error = answer.Split[0].Status, answer.Split[0].Error
+		answer.Status = answer.Split[0].Status
+		answer.Error = answer.Split[0].Error
 	}
 }
 

@@ -46,7 +46,7 @@ func nearRoutes(
 		route := compiled.Route
 		isWinner := winner != nil && route == winner.Route
 		if common, whole := pathSimilarity(route, path); !isWinner && (common > 1 || whole) {
-			found = append(found, neighbour{route, common, !route.HasHost(host)})
+			found = append(found, neighbour{route: route, commonPrefix: common, otherHosts: !route.HasHost(host)})
 		}
 	}
 	slices.SortFunc(found, func(a, b neighbour) int {
@@ -112,7 +112,9 @@ func pathSimilarity(route *router.Route, path string) (common int, whole bool) {
 
 // explainUnmetCondition says why the condition of a matching route keeps it from taking precedence over won, or returns
 // "".
-func explainUnmetCondition(route *router.Route, r *http.Request, conditions offlineEvaluator, method, path string, winner *router.Entry) string {
+func explainUnmetCondition(
+	route *router.Route, r *http.Request, conditions offlineEvaluator, method, path string, winner *router.Entry,
+) string {
 	if route.Resource.When == "" {
 		return ""
 	}
