@@ -16,24 +16,29 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// Audit lists the endpoints of the selected namespaces with their guards. There must be a table.
+// Audit lists the endpoints of the selected namespaces with their guards. The gateway must have a routing table.
 func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Report {
 	table := g.Table()
+
 	hosts := map[string][]string{}
 	for d := range table.Domains.All() {
 		hosts[d.Namespace] = append(hosts[d.Namespace], hostsOf(d)...)
 	}
+	// The namespace that gets the hosts without a domain is shown with the host "*".
 	if n := table.NamespaceOf("", !g.Options().NoDefault); n != nil && table.Domains.Find("") == nil {
 		hosts[n.Resource.Name] = append(hosts[n.Resource.Name], "*")
 	}
+
 	report := &audit.Report{Namespaces: []audit.Namespace{}, Endpoints: []audit.Endpoint{}}
 	report.Candidate = slices.ContainsFunc(table.Candidates(), func(c *gateway.Candidate) bool {
 		return c.Runs() && (c.Record.Namespace == "" || selected(c.Record.Namespace))
 	})
+
 	classifier := classes{}
 	program := storedPrograms(func(modules []*resource.Module) (*js.Program, error) {
 		return g.Scripts.Engine.Compile(context.Background(), script.Sources(modules), g.Options().LimitsOf(modules[0]))
 	})
+
 	for _, name := range slices.Sorted(maps.Keys(table.Namespaces)) {
 		if n := table.Namespaces[name]; selected(name) {
 			namespaceHosts := append([]string{}, hosts[name]...)
@@ -48,6 +53,7 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 			report.Endpoints = append(report.Endpoints, classifier.audit(n, program)...)
 		}
 	}
+
 	order := []string{audit.Public, audit.Unknown, audit.Conditional, audit.Guarded, audit.Denied}
 	slices.SortStableFunc(report.Endpoints, func(a, b audit.Endpoint) int {
 		return slices.Index(order, a.Access) - slices.Index(order, b.Access)
@@ -60,6 +66,7 @@ func hostsOf(d *resource.Domain) (hosts []string) {
 	if len(d.Ports) == 0 {
 		return d.Patterns
 	}
+
 	for _, port := range d.Ports {
 		for _, pattern := range d.Patterns {
 			hosts = append(hosts, fmt.Sprintf("%s:%d", pattern, port))
@@ -70,20 +77,23 @@ func hostsOf(d *resource.Domain) (hosts []string) {
 
 // audit returns the endpoints of the namespace, sorted by path.
 func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []audit.Endpoint) {
-	var routes []*router.Route
+	var routes []*router.Route // a route with a split has one entry for each share
 	for _, name := range slices.Sorted(maps.Keys(n.Routes)) {
 		routes = append(routes, n.Routes[name].Ways()...)
 	}
-	guardedByService := map[string]string{} // a guarded route for each service
+
+	guardedByService := map[string]string{} // the name of the first guarded route of each service
 	for _, route := range slices.Backward(routes) {
 		if route.Resource.Service != "" && len(c.admitting(route)) > 0 {
 			guardedByService[route.Resource.Service] = route.Resource.Name
 		}
 	}
+
 	avoidsGuard := func(route, other *router.Route) bool {
 		return route != other && !c.closed(other) &&
 			slices.ContainsFunc(route.Guards, func(g router.Guard) bool { return !other.Enforces(g) })
 	}
+
 	for _, route := range routes {
 		name := route.Resource.Name
 		endpoint := audit.Endpoint{
@@ -99,6 +109,7 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 		if share := gateway.RouteOf(route).Share; share != nil {
 			endpoint.Percent = &share.Percent
 		}
+
 		endpoint.Access, endpoint.Caveat = c.accessInOrder(route, n.Resource, program)
 		findings := append(c.lateGuards(route, n.Resource, program), c.anonymousQuota(route, namesUser)...)
 		for _, f := range findings.Unique() {
@@ -108,9 +119,10 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 				endpoint.Access = audit.Conditional
 			}
 		}
-		if endpoint.Access == audit.Unknown && endpoint.Public { // the declaration settles what its steps leave open
+		if endpoint.Access == audit.Unknown && endpoint.Public { // public: true settles what the steps leave open
 			endpoint.Access = audit.Public
 		}
+
 		for _, g := range route.Guards {
 			endpoint.Guards = append(endpoint.Guards, audit.Guard{
 				Name:    g.String(),
@@ -119,6 +131,7 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 				Partial: g.Known && !c.admits(route, g),
 			})
 		}
+
 		if d := c.denialOf(route, program); d.reason != "" {
 			endpoint.Denial = &audit.Denial{All: d.all, Reason: d.reason}
 			if d.all && route.NeedsGuard() {
@@ -126,7 +139,10 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 				endpoint.Caveat = ""
 			}
 		}
+
 		endpoint.Caveat = withServesRefused(endpoint.Caveat, route.Steps)
+
+		// An unguarded route may expose a service that another route guards.
 		if endpoint.Access == audit.Public || endpoint.Access == audit.Unknown {
 			endpoint.SharesServiceWith = guardedByService[endpoint.Service]
 			for _, ref := range resource.ServiceUses(route.Resource) {
@@ -136,6 +152,7 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 				}
 			}
 		}
+
 		for i, path := range route.Resource.Paths {
 			endpoint.Path = path
 			if !n.Resource.StrictPaths && len(route.Guards) > 0 {
@@ -144,11 +161,12 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 			endpoints = append(endpoints, endpoint)
 		}
 	}
+
 	slices.SortStableFunc(endpoints, func(a, b audit.Endpoint) int { return strings.Compare(a.Path, b.Path) })
 	return endpoints
 }
 
-// withServesRefused begins a caveat, which may be empty, with the steps that have that option.
+// withServesRefused returns caveat, which may be empty, preceded by a note for each step that has servesRefused.
 func withServesRefused(caveat string, steps []resource.Step) string {
 	var parts []string
 	for _, step := range steps {
@@ -162,13 +180,16 @@ func withServesRefused(caveat string, steps []resource.Step) string {
 	return strings.Join(parts, "; ")
 }
 
-// accessInOrder is accessOf, but allows for guards that do not run. caveat says why they do not.
+// accessInOrder is like accessOf, but takes into account that a step may respond before a guard has run. caveat says
+// why a guard does not run.
 func (c classes) accessInOrder(route *router.Route, n *resource.Namespace, program programOf) (access, caveat string) {
 	steps := route.Steps
 	order := c.orderOf(route, n.StrictGuards, program)
+
 	precedes := func(i int, verb string) string {
 		return fmt.Sprintf("%s %s before %s", asGuard(route.Steps[i]), verb, asGuard(route.Steps[order.guard]))
 	}
+
 	switch {
 	case order.withheld && order.public < 0:
 		return audit.Denied, precedes(order.responder, "responds") + ", which strictGuards turns into 403"
@@ -184,6 +205,7 @@ func (c classes) accessInOrder(route *router.Route, n *resource.Namespace, progr
 	case slices.ContainsFunc(steps[:order.guard+1], func(step resource.Step) bool { return step.ServesRefused }):
 		caveat = "clients whom " + asGuard(steps[order.guard]).String() + " refuses can still get content"
 	}
+
 	if module := falseGuard(route, program); module != "" {
 		steps = slices.Clone(steps)
 		caveat = "no step runs the hook authenticate of module " + module
@@ -191,9 +213,12 @@ func (c classes) accessInOrder(route *router.Route, n *resource.Namespace, progr
 			steps[i].Guard = step.Guard && step.Module != module
 		}
 	}
+
 	if caveat == "" {
 		return c.accessOf(route), ""
 	}
+
+	// The access is that of the steps which do run, and is at best conditional.
 	access = c.accessOf(draftRoute(route.Resource, steps, false))
 	if access == audit.Guarded {
 		access = audit.Conditional
@@ -201,6 +226,7 @@ func (c classes) accessInOrder(route *router.Route, n *resource.Namespace, progr
 	return access, caveat
 }
 
+// accessOf returns the value of [audit.Endpoint.Access] for a route, assuming that all its guards run.
 func (c classes) accessOf(route *router.Route) string {
 	switch {
 	case route.Guarded, c.exemptAddresses(route) != nil:

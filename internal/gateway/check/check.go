@@ -16,7 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// checks run in this order, which is that of their errors and warnings.
+// checks run in this order, which is also the order of their errors and warnings.
 var checks = []func(*checker){
 	(*checker).tryProxies,
 	(*checker).tryPolicies,
@@ -68,6 +68,7 @@ func (g Changes) Check(ctx context.Context, db *state.DB, changes []change.Chang
 		invalidModules: map[resource.Key]bool{},
 		validated:      map[resource.Object]bool{},
 	}
+
 	var err error
 	c.table, err = g.CurrentTable(ctx, db)
 	if err != nil {
@@ -76,6 +77,7 @@ func (g Changes) Check(ctx context.Context, db *state.DB, changes []change.Chang
 	if c.table == nil {
 		c.table = &gateway.Table{Domains: router.NoDomains()}
 	}
+
 	err = db.View(func(r *state.Reader) error {
 		if err := c.gather(r); err != nil {
 			return err
@@ -91,10 +93,13 @@ func (g Changes) Check(ctx context.Context, db *state.DB, changes []change.Chang
 	if err != nil {
 		return nil, err
 	}
+
 	for _, check := range checks {
 		check(c)
 	}
-	seen := map[lint.Finding]bool{} // the shares of a split have most of their steps in common
+
+	// The shares of a split have most of their steps in common, so repeated findings of such a route are dropped.
+	seen := map[lint.Finding]bool{}
 	c.findings = slices.DeleteFunc(c.findings, func(f lint.Finding) bool {
 		route := c.routes[resource.Key{Kind: f.Resource.Kind, Namespace: f.Resource.Namespace, Name: f.Resource.Name}]
 		repeated := seen[f] && route != nil && route.Split != nil
@@ -111,12 +116,13 @@ func (c *checker) isConfined() bool {
 
 func (c *checker) warn(found ...lint.Finding) { c.findings = append(c.findings, found...) }
 
-// reject records the errors of a resource. If several resources change, they name it.
+// reject records the errors of a resource. If several resources change, each error names the resource.
 func (c *checker) reject(key resource.Key, err error) {
 	fields := resource.FieldErrors(err)
 	if err != nil && len(fields) == 0 {
 		c.errs = append(c.errs, err)
 	}
+
 	for _, fe := range fields {
 		if len(c.changes) > 1 {
 			fe.Sentence = key.String() + ": " + fe.Error()
@@ -132,6 +138,7 @@ func (c *checker) rejectCode(key resource.Key, field, prefix string, err error) 
 	if err != nil && len(found) == 0 { // not about the code, such as a canceled context
 		c.errs = append(c.errs, err)
 	}
+
 	for _, e := range found {
 		fe := resource.Invalid(field, "", "%s%s", prefix, e.Error())
 		fe.Sentence = field + ": " + fe.Problem
@@ -149,28 +156,33 @@ type checker struct {
 	db      *state.DB
 	now     time.Time
 
-	validated      map[resource.Object]bool               // see valid
-	changed        map[resource.Key]bool                  // the routed resources that the changes put
-	proxies        []*resource.Service                    // changed services with a `proxy` object
-	changedHolders []resource.PolicyHolder                // valid changed resources that can have steps
-	runs           []run                                  // the steps that requests pass because of changed resources
-	changedModules []*resource.Module                     // changed modules
-	touchedRoutes  []*resource.Route                      // routes with modules that change, or whose modules do
-	modules        map[resource.Key]*resource.Module      // all that are needed
-	routes         map[resource.Key]*resource.Route       // nil for deleted ones
-	importable     map[string]map[string]*resource.Module // what scheduled modules can import, by namespace and name
-	holders        map[resource.Key]resource.PolicyHolder // of the steps in runs; nil if missing
-	loaded         map[resource.Key]bool                  // the modules that are in modules with their imports
-	// the stored resources that run a changed module, or one that imports it
+	validated      map[resource.Object]bool // see isValid
+	changed        map[resource.Key]bool    // the routed resources that the changes put
+	proxies        []*resource.Service      // changed services with a `proxy` object
+	changedHolders []resource.PolicyHolder  // valid changed resources that can have steps
+	runs           []run                    // the lists of steps that the changes affect
+	changedModules []*resource.Module
+	touchedRoutes  []*resource.Route // routes that run modules, if either change
+
+	modules map[resource.Key]*resource.Module // all modules that the checks need
+	routes  map[resource.Key]*resource.Route  // nil for deleted ones
+	// importable holds what scheduled modules can import, by namespace and name.
+	importable map[string]map[string]*resource.Module
+	holders    map[resource.Key]resource.PolicyHolder // the owners of the steps in runs; nil if missing
+	loaded     map[resource.Key]bool                  // modules that loadModule has visited
+
+	// moduleUsers are the stored resources that run a changed module, or a module that imports one.
 	moduleUsers []resource.Key
-	// namespaces and services with modules that the changes touch or use
+
+	// sharedHolders are the namespaces and services with module steps that the changes touch or use.
 	sharedHolders []resource.PolicyHolder
 
 	invalidModules map[resource.Key]bool        // modules that have errors of their own
 	validSteps     map[[sha256.Size]byte]bool   // the results of tryPolicies, by digest
-	programs       map[routeEntry]*js.Program   // of the touched routes
-	sharedPrograms map[resource.Key]*js.Program // of the modules of shared
-	exposure       *exposure                    // the namespaces as the changes leave them
-	findings       lint.Findings
-	errs           []error
+	programs       map[routeEntry]*js.Program   // the programs of touchedRoutes
+	sharedPrograms map[resource.Key]*js.Program // the programs of the modules of sharedHolders
+
+	exposure *exposure // the namespaces as the changes leave them
+	findings lint.Findings
+	errs     []error
 }

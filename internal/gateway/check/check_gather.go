@@ -17,6 +17,7 @@ func (c *checker) gather(r *state.Reader) error {
 	c.loaded = map[resource.Key]bool{}
 	c.changed = map[resource.Key]bool{}
 	c.programs = map[routeEntry]*js.Program{}
+
 	for _, ch := range c.changes {
 		if holder, ok := ch.Object.(resource.PolicyHolder); ok && c.isValid(holder) {
 			c.changedHolders = append(c.changedHolders, holder)
@@ -24,6 +25,7 @@ func (c *checker) gather(r *state.Reader) error {
 		if ch.Object != nil && gateway.Routed(ch.Target().Kind) {
 			c.changed[ch.Target()] = true
 		}
+
 		switch obj := ch.Object.(type) {
 		case *resource.Module:
 			c.changedModules = append(c.changedModules, obj)
@@ -39,12 +41,14 @@ func (c *checker) gather(r *state.Reader) error {
 			}
 		case *resource.Route:
 			c.routes[obj.Key()] = obj
-		case nil:
+		case nil: // a deletion
 			if ch.Key.Kind == "route" {
 				c.routes[ch.Key] = nil
 			}
 		}
 	}
+
+	// Stored routes are affected if they run a changed module.
 	if err := c.gatherModuleUsers(r); err != nil {
 		return err
 	}
@@ -58,13 +62,16 @@ func (c *checker) gather(r *state.Reader) error {
 		}
 		c.routes[source] = route
 	}
+
 	if err := c.gatherImportable(r); err != nil {
 		return err
 	}
+
 	for _, route := range c.routes {
 		if route == nil || !c.isValid(route) || len(route.Entries()) == 0 {
 			continue
 		}
+
 		c.touchedRoutes = append(c.touchedRoutes, route)
 		for _, name := range slices.Concat(route.Entries(), route.Modules) {
 			key := resource.Key{Kind: "module", Namespace: route.Namespace, Name: name}
@@ -76,7 +83,7 @@ func (c *checker) gather(r *state.Reader) error {
 	return nil
 }
 
-// gatherModuleUsers sets moduleUsers.
+// gatherModuleUsers sets moduleUsers, by following the references to the changed modules through all that import them.
 func (c *checker) gatherModuleUsers(r *state.Reader) error {
 	var modules []resource.Key
 	seen := map[resource.Key]bool{}
@@ -84,7 +91,8 @@ func (c *checker) gatherModuleUsers(r *state.Reader) error {
 		modules = append(modules, m.Key())
 		seen[m.Key()] = true
 	}
-	for i := 0; i < len(modules); i++ {
+
+	for i := 0; i < len(modules); i++ { // modules grows during the loop
 		for source, err := range r.Referrers(modules[i]) {
 			switch {
 			case err != nil:
@@ -101,7 +109,7 @@ func (c *checker) gatherModuleUsers(r *state.Reader) error {
 	return nil
 }
 
-// isValid validates each resource once.
+// isValid reports whether a resource passes validation, and caches the result.
 func (c *checker) isValid(obj resource.Object) bool {
 	valid, known := c.validated[obj]
 	if !known {
@@ -117,6 +125,7 @@ func (c *checker) loadModule(r *state.Reader, key resource.Key) error {
 		return nil
 	}
 	c.loaded[key] = true
+
 	if c.modules[key] == nil {
 		m, _, err := state.Load[*resource.Module](r, key)
 		if m == nil {
@@ -124,6 +133,7 @@ func (c *checker) loadModule(r *state.Reader, key resource.Key) error {
 		}
 		c.modules[key] = m
 	}
+
 	for _, name := range c.modules[key].Imports {
 		if err := c.loadModule(r, resource.Key{Kind: "module", Namespace: key.Namespace, Name: name}); err != nil {
 			return err
@@ -132,8 +142,8 @@ func (c *checker) loadModule(r *state.Reader, key resource.Key) error {
 	return nil
 }
 
-// gatherRuns collects the runs of the resources that change. That of a route has the policies of its namespace
-// and its service, too.
+// gatherRuns sets runs, the lists of steps of the resources that change. The list of a route also has the steps of its
+// namespace and its service.
 func (c *checker) gatherRuns(r *state.Reader) error {
 	known := map[resource.Key]resource.PolicyHolder{}
 	c.holders = known
@@ -142,6 +152,7 @@ func (c *checker) gatherRuns(r *state.Reader) error {
 			known[holder.Key()] = holder
 		}
 	}
+
 	find := func(key resource.Key) (resource.PolicyHolder, error) {
 		if holder, ok := known[key]; ok {
 			return holder, nil
@@ -150,6 +161,7 @@ func (c *checker) gatherRuns(r *state.Reader) error {
 		known[key] = holder
 		return holder, err
 	}
+
 	addRoute := func(route *resource.Route, share resource.PolicyHolder) error {
 		var service resource.PolicyHolder
 		namespace, err := find(resource.Key{Kind: "namespace", Name: route.Namespace})
@@ -159,6 +171,7 @@ func (c *checker) gatherRuns(r *state.Reader) error {
 		c.runs = append(c.runs, newRun(route, []resource.PolicyHolder{namespace, route, share, service}))
 		return err
 	}
+
 	var errs []error
 	for _, holder := range c.changedHolders {
 		switch route, isRoute := holder.(*resource.Route); {
@@ -176,13 +189,14 @@ func (c *checker) gatherRuns(r *state.Reader) error {
 }
 
 // gatherShared collects the namespaces and services with module steps that change, that a changed route uses, or whose
-// modules change. It follows gatherRuns.
+// modules change. It must be called after gatherRuns.
 func (c *checker) gatherShared(r *state.Reader) error {
 	for _, ch := range c.changes {
 		if ch.Object == nil {
 			c.holders[ch.Key] = nil
 		}
 	}
+
 	for _, source := range c.moduleUsers {
 		if _, known := c.holders[source]; !known && source.Kind != "route" {
 			holder, _, err := state.Load[resource.PolicyHolder](r, source)
@@ -192,6 +206,7 @@ func (c *checker) gatherShared(r *state.Reader) error {
 			c.holders[source] = holder
 		}
 	}
+
 	maps.DeleteFunc(c.holders, func(key resource.Key, holder resource.PolicyHolder) bool {
 		sharesModules := key.Kind != "route" && holder != nil && resource.ModuleUses(holder) != nil
 		return !sharesModules || holder.Validate() != nil
@@ -199,6 +214,7 @@ func (c *checker) gatherShared(r *state.Reader) error {
 	c.sharedHolders = slices.SortedFunc(maps.Values(c.holders), func(a, b resource.PolicyHolder) int {
 		return strings.Compare(a.Key().String(), b.Key().String())
 	})
+
 	for _, holder := range c.sharedHolders {
 		for _, ref := range resource.ModuleUses(holder) {
 			if err := c.loadModule(r, ref.Target); err != nil {
@@ -209,13 +225,14 @@ func (c *checker) gatherShared(r *state.Reader) error {
 	return nil
 }
 
-// gatherImportable reads what modules with a schedule can import.
+// gatherImportable reads the modules that a changed module with a schedule can import, which are all in its namespace.
 func (c *checker) gatherImportable(r *state.Reader) error {
 	c.importable = map[string]map[string]*resource.Module{}
 	for _, m := range c.changedModules {
 		if m.Schedule == "" || c.importable[m.Namespace] != nil {
 			continue
 		}
+
 		all := map[string]*resource.Module{}
 		for rec, err := range r.List("module", m.Namespace) {
 			if err != nil {
@@ -229,6 +246,8 @@ func (c *checker) gatherImportable(r *state.Reader) error {
 		}
 		c.importable[m.Namespace] = all
 	}
+
+	// Changed modules replace their stored versions.
 	for _, m := range c.changedModules {
 		if all := c.importable[m.Namespace]; all != nil {
 			all[m.Name] = m

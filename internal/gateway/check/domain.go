@@ -18,6 +18,7 @@ func (c *checker) hostWarnings() {
 	if c.changesDomains() {
 		return
 	}
+
 	for _, ch := range c.changes {
 		route, ok := ch.Object.(*resource.Route)
 		if !ok || len(route.Hosts) == 0 || !c.isValid(route) {
@@ -58,12 +59,14 @@ func (c *checker) domainsAfter() *router.Domains {
 	for _, d := range slices.Concat(c.table.Domains.Ranked, c.table.Domains.Ported) {
 		all[d.Resource.Key()] = d
 	}
+
 	for _, ch := range c.changes {
 		delete(all, ch.Target())
 		if d, ok := ch.Object.(*resource.Domain); ok {
 			all[d.Key()] = router.ParseDomain(d)
 		}
 	}
+
 	after, _ := router.NewDomains(all) // validation reports the error
 	return after
 }
@@ -73,15 +76,18 @@ func (c *checker) takenHostWarnings() {
 	if !c.changesDomains() {
 		return
 	}
+
 	var found lint.Findings
 	after := sync.OnceValue(c.domainsAfter)
 	confined := c.isConfined()
+
 	examine := func(route *resource.Route, isNew bool) {
 		for _, host := range route.HostPatterns() {
 			d := after().Find(host.Text)
 			if host.Form != resource.HostExact || d == nil || d.Resource.Namespace == route.Namespace {
 				continue
 			}
+
 			before := c.table.NamespaceOf(host.Text, !c.options.NoDefault)
 			wasServed := before != nil && before.Resource.Name == route.Namespace
 			switch {
@@ -94,12 +100,15 @@ func (c *checker) takenHostWarnings() {
 			}
 		}
 	}
+
+	// Changed routes are examined in their new version, and all others as they are stored.
 	stored := map[resource.Key]*resource.Route{}
 	for _, n := range c.table.Namespaces {
 		for _, route := range n.Routes {
 			stored[route.Resource.Key()] = route.Resource
 		}
 	}
+
 	for _, ch := range c.changes {
 		if route, ok := ch.Object.(*resource.Route); ok && c.isValid(route) {
 			old := stored[route.Key()]
@@ -110,6 +119,7 @@ func (c *checker) takenHostWarnings() {
 	for _, route := range stored {
 		examine(route, false)
 	}
+
 	slices.SortFunc(found, func(a, b lint.Finding) int { return strings.Compare(a.Message, b.Message) })
 	c.warn(found.Unique().Few()...)
 }
@@ -130,12 +140,13 @@ func (c *checker) firstDomainWarnings() {
 	if fallback == nil || c.table.Domains.Find("") != nil {
 		return
 	}
+
 	hasRoutes := len(fallback.Routes) > 0
 	for _, ch := range c.changes {
 		switch obj := ch.Object.(type) {
 		case *resource.Domain:
 			if len(obj.Ports) == 0 && slices.Contains(obj.Patterns, "*") {
-				return
+				return // a domain for all hosts takes the place of the fallback
 			}
 		case *resource.Route:
 			hasRoutes = hasRoutes || obj.Namespace == fallback.Resource.Name
@@ -144,6 +155,7 @@ func (c *checker) firstDomainWarnings() {
 	if !hasRoutes {
 		return
 	}
+
 	for _, ch := range c.changes {
 		d, ok := ch.Object.(*resource.Domain)
 		if !ok {
@@ -172,6 +184,7 @@ func (c *checker) firstDomainWarnings() {
 // domainWarnings reports patterns and certificates that will not work as intended.
 func (c *checker) domainWarnings() {
 	c.tieWarnings()
+
 	for _, ch := range c.changes {
 		d, ok := ch.Object.(*resource.Domain)
 		if !ok {

@@ -9,19 +9,21 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// checkDates rejects a domain whose chain has an expired certificate. If that is stored already, it only warns: storing
-// the same resource again must not fail because time has passed. It also warns of a certificate that is not valid yet
-// or expires soon.
+// checkDates rejects a domain whose chain has an expired certificate. If that certificate is stored already, it only
+// warns, because storing the same resource again must not fail just because time has passed. It also warns of a
+// certificate that is not valid yet or expires soon.
 func (c *checker) checkDates() {
 	for _, ch := range c.changes {
 		d, ok := ch.Object.(*resource.Domain)
 		if !ok || d.Cert == "" {
 			continue
 		}
+
 		chain, err := d.Chain()
 		if err != nil {
 			continue // reported by validation
 		}
+
 		problem := ""
 		for i, cert := range chain {
 			if c.now.After(cert.NotAfter) {
@@ -37,6 +39,7 @@ func (c *checker) checkDates() {
 			c.warn(lint.Certificate(chain[0], c.now).Under("", "its certificate ").Of(d.Key())...)
 			continue
 		}
+
 		before, _, err := state.Load[*resource.Domain](c.db, d.Key())
 		switch {
 		case err != nil:

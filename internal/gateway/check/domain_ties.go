@@ -28,20 +28,24 @@ func (c *checker) tieWarnings() {
 			all = append(all, router.ParseDomain(d))
 		}
 	}
+
 	if len(all) == 0 {
 		return
 	}
+
 	for _, d := range slices.Concat(c.table.Domains.Ranked, c.table.Domains.Ported) {
 		if _, replaced := changed[d.Resource.Key()]; !replaced {
 			all = append(all, d)
 		}
 	}
+
 	var found lint.Findings
 	eachTie(all, func(d, rival domainPattern) {
 		if !changed[d.Key()] {
 			return
 		}
 		delete(changed, d.Key()) // One finding for each domain is enough.
+
 		winner := d
 		if router.CompareDomains(rival.Domain, d.Domain) < 0 {
 			winner = rival
@@ -70,6 +74,7 @@ func eachTie(all []*router.Domain, visit func(a, b domainPattern)) {
 			byPattern[key] = append(byPattern[key], domainPattern{d.Resource, i})
 		}
 	}
+
 	for _, d := range all {
 		for i, p := range d.Patterns {
 			own := domainPattern{d.Resource, i}
@@ -96,6 +101,7 @@ func coveringPatterns(p resource.HostPattern, priority int) []rankedPattern {
 	if p.Form != resource.HostExact && p.Form != resource.HostSuffix {
 		return keys
 	}
+
 	for i, char := range p.Text {
 		if char == '.' && i > 0 {
 			keys = append(keys, rankedPattern{resource.HostSuffix, p.Text[i:], priority})

@@ -25,6 +25,7 @@ func Explain(g *gateway.Gateway, ns string, r *http.Request) (*gateway.Match, *e
 	r.URL.RawPath = urlpath.Valid(r.URL.RawPath) // as the handler does
 	table := g.Table()
 	host := resource.CanonicalHost(r.Host)
+
 	scheme := "http"
 	if r.TLS != nil {
 		scheme = "https"
@@ -37,6 +38,7 @@ func Explain(g *gateway.Gateway, ns string, r *http.Request) (*gateway.Match, *e
 		Notes:     []string{},
 		Others:    []explain.Other{},
 	}
+
 	n := explainNamespace(table, ns, host, gateway.PortOf(ns, r), !g.Options().NoDefault, answer)
 	conditions := offlineEvaluator{g.Options()}
 	m, err := g.MatchWith(table, ns, r, conditions)
@@ -49,6 +51,7 @@ func Explain(g *gateway.Gateway, ns string, r *http.Request) (*gateway.Match, *e
 		answer.Status = statusErr.Status
 		answer.Error = statusErr.Err.Error()
 	}
+
 	if m.Route == nil {
 		if n != nil {
 			answer.Others = append(answer.Others, nearRoutes(n, r, conditions, method, path, nil)...)
@@ -56,13 +59,14 @@ func Explain(g *gateway.Gateway, ns string, r *http.Request) (*gateway.Match, *e
 		answer.Others = append(answer.Others, routesInOtherNamespaces(table, n, r, conditions, method, path)...)
 		return nil, answer
 	}
+
 	winner := n.Router.EntryOf(n.Routes[m.Names().Route].Route, r, conditions, method, path)
 	answer.Others = append(answer.Others, nearRoutes(n, r, conditions, method, path, winner)...)
 	explainMatch(m, r, winner, answer)
 	return &m, answer
 }
 
-// explainNamespace returns the namespace of a request, and adds the reason to a.
+// explainNamespace returns the namespace of a request, or nil, and adds the reason to answer.
 func explainNamespace(
 	t *gateway.Table, ns, host string, port int, withDefault bool, answer *explain.Answer,
 ) *gateway.Namespace {
@@ -73,6 +77,7 @@ func explainNamespace(
 		}
 		return t.Namespaces[ns]
 	}
+
 	answer.Others = append(answer.Others, nearDomains(t.Domains.On(port), host)...)
 	n := t.NamespaceOn(port, host, withDefault)
 	if n == nil {
@@ -84,6 +89,7 @@ func explainNamespace(
 		}
 		return nil
 	}
+
 	answer.Namespace = n.Resource.Name
 	switch d := t.Domains.On(port).Find(host); {
 	case d != nil:
@@ -102,7 +108,8 @@ func explainNamespace(
 	return n
 }
 
-// explainMatch adds the route, steps, hooks and upstreams of a match to a. won is the entry that has matched.
+// explainMatch adds the route of a match to answer. Unless it has a split, it also adds the steps, hooks and upstreams.
+// winner is the entry that has matched.
 func explainMatch(m gateway.Match, r *http.Request, winner *router.Entry, answer *explain.Answer) {
 	route := m.Route
 	answer.Route = &explain.Route{
@@ -124,11 +131,13 @@ func ExplainSplit(m gateway.Match, r *http.Request, answer *explain.Answer, fini
 		finish(m, answer)
 		return
 	}
+
 	for _, share := range m.Shares() {
 		shareAnswer := &explain.Answer{Steps: []explain.Step{}, Upstreams: []string{}}
-		common := 0
+		common := 0 // the number of steps that all shares have in common
 		explainProcessing(share, r, shareAnswer)
 		finish(share, shareAnswer)
+
 		if share.Chain() != nil {
 			common = share.Chain().Common
 		}
@@ -143,19 +152,22 @@ func ExplainSplit(m gateway.Match, r *http.Request, answer *explain.Answer, fini
 			Service:   share.Names().Service,
 			Upstreams: shareAnswer.Upstreams,
 		})
+
 		for _, note := range shareAnswer.Notes {
 			if !slices.Contains(answer.Notes, note) {
 				answer.Notes = append(answer.Notes, note)
 			}
 		}
 	}
+
+	// If every share is rejected, so is the request.
 	if !slices.ContainsFunc(answer.Split, func(share explain.Share) bool { return share.Status == 0 }) {
 		answer.Status = answer.Split[0].Status
 		answer.Error = answer.Split[0].Error
 	}
 }
 
-// explainProcessing adds the steps, hooks and upstreams of a match to a.
+// explainProcessing adds the steps, hooks and upstreams of a match to answer.
 func explainProcessing(m gateway.Match, r *http.Request, answer *explain.Answer) {
 	route := m.Route
 	if route.Chain != nil {
@@ -171,9 +183,10 @@ func explainProcessing(m gateway.Match, r *http.Request, answer *explain.Answer)
 				s.Policy = "module"
 				s.Hooks = hooksOf(r.Context(), script.Bundle, answer)
 			}
+
 			var modules []string
 			for _, script := range route.Chain.Authenticators[i] {
-				hooksOf(r.Context(), script.Bundle, answer) // for its note
+				hooksOf(r.Context(), script.Bundle, answer) // called only for the note that it may add
 				modules = append(modules, script.Names.Module)
 			}
 			if modules != nil {
@@ -185,15 +198,19 @@ func explainProcessing(m gateway.Match, r *http.Request, answer *explain.Answer)
 	if m.Routing.Rejection != nil {
 		return
 	}
+
 	if route.Last != nil {
 		answer.Module = route.Names.Module
 		answer.Hooks = hooksOf(r.Context(), route.Last.Bundle, answer)
 	}
+
 	if route.Service == nil {
 		return
 	}
+
 	answer.Service = route.Service.Resource.Name
 	answer.Upstreams = append(answer.Upstreams, m.UpstreamRequest().URLs(r.URL)...)
+
 	var proxy struct {
 		Rewrite json.RawMessage `json:"rewrite"`
 	}
@@ -202,12 +219,13 @@ func explainProcessing(m gateway.Match, r *http.Request, answer *explain.Answer)
 	}
 }
 
-// ExplainChoices adds to a what follows from the fetchUpstream hooks that run. The states of the steps must be final.
+// ExplainChoices adds the effects of the fetchUpstream hooks that run to answer. The states of the steps must be final.
 func ExplainChoices(m gateway.Match, answer *explain.Answer) {
 	name := hook.Hooks[hook.FetchUpstream].Name
 	note := func(module string) {
 		answer.Notes = append(answer.Notes, name+" of the module "+module+" chooses the upstream")
 	}
+
 	mayChangeService := false
 	for i, step := range answer.Steps {
 		ofService := i >= m.Chain().Common
@@ -220,6 +238,7 @@ func ExplainChoices(m gateway.Match, answer *explain.Answer) {
 			mayChangeService = mayChangeService || !ofService
 		}
 	}
+
 	if slices.Contains(answer.Hooks, name) && answer.Service != "" {
 		note(answer.Module)
 	}
@@ -234,7 +253,8 @@ func hooksOf(ctx context.Context, bundle *script.Bundle, a *explain.Answer) []st
 	return names
 }
 
-// offlineEvaluator evaluates conditions for a request that no client has sent. Those that need a real one do not hold.
+// offlineEvaluator evaluates conditions for a request that no client has sent. Conditions that need a real request do
+// not hold.
 type offlineEvaluator struct{ options *gateway.Options }
 
 // Holds implements [router.Evaluator].
@@ -245,6 +265,7 @@ func (o offlineEvaluator) Holds(route *router.Route, r *http.Request, as router.
 	return o.options.Holds(route, r, as)
 }
 
+// liveInput names an input of the route's condition that only a real request has, or returns "".
 func (o offlineEvaluator) liveInput(route *router.Route) string {
 	if o.options.Policies == nil {
 		return ""

@@ -21,6 +21,7 @@ func CanaryNotes(g *gateway.Gateway, ns string, r *http.Request) (notes []string
 		if rec.Mode != candidate.Canary || !coversRequest {
 			continue
 		}
+
 		name := "a canary"
 		if rec.Author != "" {
 			name += " by " + rec.Author
@@ -51,6 +52,7 @@ func canaryEffect(
 			func(a, b gateway.Match) bool { return a.Route == b.Route },
 		)
 	}
+
 	switch {
 	case same && canary.MayReach(live):
 		return "they get this route, whose policies and modules see the canary's resources"
@@ -63,6 +65,7 @@ func canaryEffect(
 	case next.Route.Share != nil:
 		return "the change affects this request, which goes to the split of route " + next.Names().Route
 	}
+
 	route := next.Route
 	parts := []string{"route " + route.Resource.Name}
 	if route.Chain != nil {

@@ -15,17 +15,17 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// How many resources are looked at, and shown, as being near.
+// These limit how many similar resources are examined and shown.
 const (
 	maxExamined = 1000
 	maxNear     = 5
 )
 
-// neighbour is a route whose paths begin like the one that is asked for.
+// neighbour is a route whose paths begin like the request's path.
 type neighbour struct {
 	route        *router.Route
-	commonPrefix int // bytes
-	otherHosts   bool
+	commonPrefix int  // in bytes
+	otherHosts   bool // the route does not have the request's host
 }
 
 // rank is higher for routes that are more like the request.
@@ -36,7 +36,8 @@ func (n neighbour) rank() int {
 	return n.commonPrefix
 }
 
-// nearRoutes says why other routes than won, which may be nil, do not match a request. The most similar come first.
+// nearRoutes says why similar routes do not get a request. winner is the entry that has matched, or nil. The most
+// similar come first.
 func nearRoutes(
 	n *gateway.Namespace, r *http.Request, conditions offlineEvaluator, method, path string, winner *router.Entry,
 ) (all []explain.Other) {
@@ -49,15 +50,18 @@ func nearRoutes(
 			found = append(found, neighbour{route: route, commonPrefix: common, otherHosts: !route.HasHost(host)})
 		}
 	}
+
 	slices.SortFunc(found, func(a, b neighbour) int {
 		return cmp.Or(cmp.Compare(b.rank(), a.rank()), cmp.Compare(a.route.Resource.Name, b.route.Resource.Name))
 	})
+
 	for _, near := range found[:min(len(found), maxExamined)] {
 		why, fits := explainMiss(near.route, method, path)
 		condition := ""
 		if fits && !near.otherHosts {
 			condition = explainUnmetCondition(near.route, r, conditions, method, path, winner)
 		}
+
 		wonByHost := winner != nil && winner.Host != router.AnyHost
 		switch {
 		case fits && near.otherHosts && !wonByHost:
@@ -78,10 +82,11 @@ func nearRoutes(
 				why += " and its condition"
 			}
 		case why == "" && winner != nil:
-			continue // that is no wonder
+			continue // its paths simply differ, which needs no explanation
 		case why == "":
 			why = "its paths are " + strings.Join(near.route.Resource.Paths, ", ")
 		}
+
 		all = append(all, explain.Other{
 			Kind: "route", Namespace: n.Resource.Name, Name: near.route.Resource.Name, Why: why,
 		})
@@ -92,14 +97,15 @@ func nearRoutes(
 	return all
 }
 
-// pathSimilarity returns the longest common prefix of path and the route's patterns, and whether the whole literal
-// prefix of a pattern matches.
+// pathSimilarity returns the length of the longest common prefix of path and any of the route's patterns, ignoring
+// case, and whether the whole literal prefix of a pattern matches.
 func pathSimilarity(route *router.Route, path string) (common int, whole bool) {
 	for _, pattern := range route.Patterns {
 		literal := pattern.Text
 		if !pattern.Fixed {
 			literal = literal[:strings.IndexAny(literal, "{*")]
 		}
+
 		i := 0
 		for i < min(len(literal), len(path)) && strings.EqualFold(literal[i:i+1], path[i:i+1]) {
 			i++
@@ -110,14 +116,15 @@ func pathSimilarity(route *router.Route, path string) (common int, whole bool) {
 	return common, whole
 }
 
-// explainUnmetCondition says why the condition of a matching route keeps it from taking precedence over won, or returns
-// "".
+// explainUnmetCondition says why the condition of a matching route keeps it from taking precedence over winner, or
+// returns "".
 func explainUnmetCondition(
 	route *router.Route, r *http.Request, conditions offlineEvaluator, method, path string, winner *router.Entry,
 ) string {
 	if route.Resource.When == "" {
 		return ""
 	}
+
 	alone := routerOf(map[string]*router.Route{route.Resource.Name: route})
 	entry := alone.Find(
 		router.Probe{Host: router.HostKey(resource.CanonicalHost(r.Host)), When: [2]string{route.Resource.When}},
@@ -127,6 +134,7 @@ func explainUnmetCondition(
 	if winner != nil && router.Compare(winner, entry) < 0 {
 		return ""
 	}
+
 	if input := conditions.liveInput(route); input != "" {
 		return "it takes precedence if its condition holds, which depends on " + input + ": " + route.Resource.When
 	}
@@ -147,10 +155,12 @@ func explainMiss(route *router.Route, method, path string) (why string, fits boo
 	if alone.Find(probe, method, path) != nil {
 		return "", true
 	}
+
 	allowed := func(path string) []string { return alone.Allowed(probe, path) }
 	if methods := allowed(path); methods != nil {
 		return "it does not accept " + method + ", only " + strings.Join(methods, ", "), false
 	}
+
 	withoutSlash := strings.TrimSuffix(path, "/")
 	switch {
 	case withoutSlash != path && allowed(withoutSlash) != nil:
@@ -158,6 +168,7 @@ func explainMiss(route *router.Route, method, path string) (why string, fits boo
 	case allowed(path+"/") != nil:
 		return "its path has a trailing slash", false
 	}
+
 	for _, pattern := range route.Patterns {
 		if strings.EqualFold(pattern.Text, path) {
 			return "the case differs from its path " + pattern.Text, false
@@ -198,6 +209,7 @@ func describeNamespaceHosts(d *router.Domains, namespace string) string {
 	if len(patterns) == 0 {
 		return "its namespace has no domain"
 	}
+
 	more := ""
 	if len(patterns) > maxNear {
 		patterns = patterns[:maxNear]
@@ -230,6 +242,7 @@ func nearDomains(d *router.Domains, host string) (all []explain.Other) {
 		default:
 			continue
 		}
+
 		all = append(all, explain.Other{
 			Kind: "domain", Namespace: domain.Resource.Namespace, Name: domain.Resource.Name, Why: why,
 		})
