@@ -232,7 +232,7 @@ func (a *attacker) Dial(address raft.ServerAddress, timeout time.Duration) (net.
 	}
 	if a.admitted {
 		var welcome [1]byte
-		if _, err := c.Read(welcome[:]); err != nil || answer(welcome[0]) != answerWelcome {
+		if _, err := c.Read(welcome[:]); err != nil || handshakeStatus(welcome[0]) != statusAccepted {
 			return nil, fmt.Errorf("not welcome: %q, %w", welcome, err)
 		}
 	}
@@ -255,7 +255,7 @@ func (a *attacker) Close() error {
 	return nil
 }
 
-func (a *attacker) Addr() net.Addr { return advertised("evil:1") }
+func (a *attacker) Addr() net.Addr { return advertisedAddr("evil:1") }
 
 func leafOf(t *testing.T, secret *Secret, cluster string, at time.Time) *tls.Certificate {
 	t.Helper()

@@ -17,7 +17,7 @@ type conn struct {
 
 	port        *Port
 	raw         net.Conn
-	peer        verified
+	peer        verifiedPeer
 	protocol    string
 	layer       *layer // nil for RPC connections
 	from        netip.Addr

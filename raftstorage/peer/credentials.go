@@ -113,10 +113,10 @@ func (c *Credentials) setPort(p *Port, inUse bool) {
 
 // stillTrusts reports whether the current credentials still trust the peer v. They may have changed since v's handshake
 // began.
-func (c *Credentials) stillTrusts(v verified) bool {
+func (c *Credentials) stillTrusts(v verifiedPeer) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.trust.holds(v)
+	return c.trust.stillTrusts(v)
 }
 
 // notifyPorts notifies each port, in the background, that the credentials have changed, so that it disconnects the
@@ -165,7 +165,7 @@ func (c *Credentials) forHandshake() (*trust, *tls.Certificate, error) {
 // tlsConfig returns the TLS configuration for one handshake. peerUsage is the key usage that the peer's certificate
 // must allow, and *peer receives the peer's identity. VerifyConnection replaces the standard verification on both
 // sides, to extract that identity and to return errors that name the configuration option to check.
-func (c *Credentials) tlsConfig(peerUsage x509.ExtKeyUsage, protocols []string, peer *verified) (*tls.Config, error) {
+func (c *Credentials) tlsConfig(peerUsage x509.ExtKeyUsage, protocols []string, peer *verifiedPeer) (*tls.Config, error) {
 	t, leaf, err := c.forHandshake()
 	if err != nil {
 		return nil, err

@@ -78,11 +78,11 @@ func (c *conn) clientHandshake(ctx context.Context, tlsConn *tls.Conn) error {
 		return err
 	}
 
-	switch answer(status[0]) {
-	case answerWelcome:
-	case answerFull:
+	switch handshakeStatus(status[0]) {
+	case statusAccepted:
+	case statusFull:
 		return &refusal{reason: reasonLimit, text: "it has too many connections for " + c.protocol}
-	case answerAbsent:
+	case statusNotServed:
 		return &refusal{reason: reasonOther, text: "it accepts no connections for " + c.protocol + " at the moment"}
 	default:
 		return &refusal{

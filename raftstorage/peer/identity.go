@@ -40,11 +40,11 @@ func From(ctx context.Context) Identity {
 
 // trust is an immutable set of rules for accepting certificates.
 type trust struct {
-	cluster string
-	members *x509.CertPool
-	roots   map[string]bool // the DER encodings of the CA certificates in members
-	own     bool            // true for a custom PKI, whose certificates need not contain the cluster name
-	name    string          // custom PKI only: the DNS name or URI that certificates must have
+	cluster   string
+	members   *x509.CertPool
+	roots     map[string]bool // the DER encodings of the CA certificates in members
+	customPKI bool            // true for a custom PKI, whose certificates need not contain the cluster name
+	name      string          // custom PKI only: the DNS name or URI that certificates must have
 }
 
 // The key usages required of the server and client sides of a connection.
@@ -53,29 +53,29 @@ const (
 	asClient = x509.ExtKeyUsageClientAuth
 )
 
-// verified is an authenticated peer.
-type verified struct {
+// verifiedPeer is an authenticated peer.
+type verifiedPeer struct {
 	Identity
 	roots []string // the root certificates of the peer's verified chains
 	leaf  *x509.Certificate
 }
 
-// holds reports whether t trusts the already authenticated peer v: one of v's root CAs must be in t.roots, and v's
-// certificate must match t.name, if set.
-func (t *trust) holds(v verified) bool {
+// stillTrusts reports whether t trusts the already authenticated peer v: one of v's root CAs must be in t.roots, and
+// v's certificate must match t.name, if set.
+func (t *trust) stillTrusts(v verifiedPeer) bool {
 	return slices.ContainsFunc(v.roots, func(root string) bool { return t.roots[root] }) && t.checkName(v.leaf) == nil
 }
 
 // identify authenticates the peer of a handshake. usage is asServer if this node dialed the peer, and otherwise
 // asClient.
-func (t *trust) identify(state tls.ConnectionState, usage x509.ExtKeyUsage, now time.Time) (verified, error) {
+func (t *trust) identify(state tls.ConnectionState, usage x509.ExtKeyUsage, now time.Time) (verifiedPeer, error) {
 	if state.NegotiatedProtocol != RaftProtocol && state.NegotiatedProtocol != RPCProtocol {
-		return verified{}, &refusal{
+		return verifiedPeer{}, &refusal{
 			reason: reasonProtocol, text: "it speaks none of the protocols " + RaftProtocol + " and " + RPCProtocol,
 		}
 	}
 	if len(state.PeerCertificates) == 0 {
-		return verified{}, &refusal{reason: reasonCertificate, text: "it has no certificate"}
+		return verifiedPeer{}, &refusal{reason: reasonCertificate, text: "it has no certificate"}
 	}
 	leaf := state.PeerCertificates[0]
 	options := x509.VerifyOptions{
@@ -90,36 +90,36 @@ func (t *trust) identify(state tls.ConnectionState, usage x509.ExtKeyUsage, now 
 	case err != nil:
 		// Verify checks expiry first, which can hide an unknown CA. Verify again at a time when the certificate was
 		// valid.
-		if expired(err) {
+		if isExpired(err) {
 			options.CurrentTime = leaf.NotAfter
-			if _, other := leaf.Verify(options); other != nil {
-				err = other
+			if _, retryErr := leaf.Verify(options); retryErr != nil {
+				err = retryErr
 			}
 		}
-		return verified{}, t.explain(leaf, err, now)
+		return verifiedPeer{}, t.explain(leaf, err, now)
 	case !allowsServerAndClient(leaf):
-		return verified{}, &refusal{
+		return verifiedPeer{}, &refusal{
 			reason: reasonCertificate,
 			text:   "its certificate must be for server authentication and client authentication",
 		}
 	}
-	cluster, serverID := named(leaf)
-	if t.own {
+	cluster, serverID := identityIn(leaf)
+	if t.customPKI {
 		if err := t.checkName(leaf); err != nil {
-			return verified{}, err
+			return verifiedPeer{}, err
 		}
 		if cluster != "" && cluster != t.cluster {
-			return verified{}, t.otherCluster(cluster)
+			return verifiedPeer{}, t.otherClusterError(cluster)
 		}
-		return verified{Identity{Cluster: t.cluster, ServerID: serverID}, ends(chains), leaf}, nil
+		return verifiedPeer{Identity{Cluster: t.cluster, ServerID: serverID}, chainRoots(chains), leaf}, nil
 	}
 	if cluster != t.cluster || serverID == "" {
-		return verified{}, t.otherCluster(cluster)
+		return verifiedPeer{}, t.otherClusterError(cluster)
 	}
-	return verified{Identity{Cluster: cluster, ServerID: serverID}, ends(chains), leaf}, nil
+	return verifiedPeer{Identity{Cluster: cluster, ServerID: serverID}, chainRoots(chains), leaf}, nil
 }
 
-func ends(chains [][]*x509.Certificate) []string {
+func chainRoots(chains [][]*x509.Certificate) []string {
 	var roots []string
 	for _, chain := range chains {
 		roots = append(roots, string(chain[len(chain)-1].Raw))
@@ -158,9 +158,9 @@ func (t *trust) checkName(leaf *x509.Certificate) error {
 	return nil
 }
 
-// named reads the cluster and the server id from a certificate. Until the certificate is verified, use the results only
-// in error messages.
-func named(cert *x509.Certificate) (cluster, serverID string) {
+// identityIn reads the cluster and the server id from a certificate. Until the certificate is verified, use the results
+// only in error messages.
+func identityIn(cert *x509.Certificate) (cluster, serverID string) {
 	for _, uri := range cert.URIs {
 		if id, ok := strings.CutPrefix(uri.Path, "/node/"); ok && id != "" && uri.Scheme == "dgate" {
 			return uri.Host, id
@@ -169,32 +169,32 @@ func named(cert *x509.Certificate) (cluster, serverID string) {
 	return "", ""
 }
 
-func expired(err error) bool {
+func isExpired(err error) bool {
 	invalid, ok := errors.AsType[x509.CertificateInvalidError](err)
 	return ok && invalid.Reason == x509.Expired
 }
 
 // explain converts a certificate verification error into a message that points to the likely misconfiguration.
 func (t *trust) explain(leaf *x509.Certificate, err error, now time.Time) error {
-	if expired(err) {
+	if isExpired(err) {
 		text := "its certificate expired"
 		if now.Before(leaf.NotBefore) {
 			text = "its certificate is valid only in " + leaf.NotBefore.Sub(now).Round(time.Minute).String()
 		} else if now.After(leaf.NotAfter) {
 			text += " " + now.Sub(leaf.NotAfter).Round(time.Minute).String() + " ago"
 		}
-		if !t.own {
+		if !t.customPKI {
 			text += ": the clocks differ by days; set the time on both machines (NTP)"
 		}
 		return &refusal{reason: reasonClock, text: text, err: err}
 	}
-	if t.own {
+	if t.customPKI {
 		return &refusal{reason: reasonCertificate, text: "its certificate is not accepted: " + err.Error(), err: err}
 	}
-	if cluster, _ := named(leaf); cluster == "" {
+	if cluster, _ := identityIn(leaf); cluster == "" {
 		return &refusal{reason: reasonCertificate, text: "its certificate is not that of a DGate node", err: err}
 	} else if cluster != t.cluster {
-		return t.otherCluster(cluster)
+		return t.otherClusterError(cluster)
 	}
 	return &refusal{
 		reason: reasonSecret,
@@ -203,7 +203,7 @@ func (t *trust) explain(leaf *x509.Certificate, err error, now time.Time) error 
 	}
 }
 
-func (t *trust) otherCluster(cluster string) error {
+func (t *trust) otherClusterError(cluster string) error {
 	return &refusal{reason: reasonCluster, text: fmt.Sprintf(
 		"it belongs to the cluster %.80q, this node to %q (option name of the cluster block)", cluster, t.cluster)}
 }

@@ -179,16 +179,16 @@ func (p *Port) recheck(t *trust) {
 	p.client.resetPool()
 	p.closeConns(func(c *conn) bool {
 		// Skip outbound RPC connections. p.client.renew has arranged to close them once their requests finish.
-		ours := !c.counted && c.layer == nil
-		return c.established && !ours && !t.holds(c.peer)
+		outboundRPC := !c.counted && c.layer == nil
+		return c.established && !outboundRPC && !t.stillTrusts(c.peer)
 	})
 }
 
-func (p *Port) closeConns(meant func(*conn) bool) {
+func (p *Port) closeConns(selected func(*conn) bool) {
 	p.mu.Lock()
 	var conns []*conn
 	for c := range p.conns {
-		if meant(c) {
+		if selected(c) {
 			conns = append(conns, c)
 		}
 	}
@@ -219,7 +219,7 @@ func (p *Port) acceptLoop() {
 			p.logRejection(raw, err)
 			continue
 		}
-		p.wg.Go(func() { p.receive(c) })
+		p.wg.Go(func() { p.handleInbound(c) })
 	}
 }
 
@@ -255,9 +255,9 @@ func (p *Port) admit(raw net.Conn) (*conn, error) {
 	return c, nil
 }
 
-// receive performs the handshake and hands the connection to raft or the RPC server.
-func (p *Port) receive(c *conn) {
-	err := p.welcome(c)
+// handleInbound performs the handshake and hands the connection to raft or the RPC server.
+func (p *Port) handleInbound(c *conn) {
+	err := p.serverHandshake(c)
 	if err == nil {
 		return
 	}
@@ -267,24 +267,24 @@ func (p *Port) receive(c *conn) {
 	}
 }
 
-func (p *Port) welcome(c *conn) error {
+func (p *Port) serverHandshake(c *conn) error {
 	config, err := p.cred.tlsConfig(asClient, []string{RaftProtocol, RPCProtocol}, &c.peer)
 	if err != nil {
 		return &refusal{reasonOther, "this node is not in a cluster yet: " + err.Error(), err}
 	}
 	ctx, cancel := context.WithTimeout(p.ctx, p.options.HandshakeTimeout)
 	defer cancel()
-	secure := tls.Server(c.raw, config)
-	if err := secure.HandshakeContext(ctx); err != nil {
+	tlsConn := tls.Server(c.raw, config)
+	if err := tlsConn.HandshakeContext(ctx); err != nil {
 		return classifyInbound(err)
 	}
-	c.Conn, c.protocol = secure, secure.ConnectionState().NegotiatedProtocol
+	c.Conn, c.protocol = tlsConn, tlsConn.ConnectionState().NegotiatedProtocol
 	deadline, _ := ctx.Deadline()
 	if err := c.SetDeadline(deadline); err != nil {
 		return classifyInbound(err)
 	}
-	answer, deliver, err := p.settle(c)
-	if _, writeErr := c.Write([]byte{byte(answer)}); writeErr != nil && err == nil {
+	status, deliver, err := p.register(c)
+	if _, writeErr := c.Write([]byte{byte(status)}); writeErr != nil && err == nil {
 		return classifyInbound(writeErr)
 	}
 	if err != nil {
@@ -302,35 +302,36 @@ func (p *Port) welcome(c *conn) error {
 	return nil
 }
 
-// answer is the status byte that the server sends after the handshake. In TLS 1.3, the client finishes its handshake
-// before the server verifies the client's certificate, so the client waits for this byte to learn that it was accepted.
-type answer byte
+// handshakeStatus is the status byte that the server sends after the handshake. In TLS 1.3, the client finishes its
+// handshake before the server verifies the client's certificate, so the client waits for this byte to learn that it was
+// accepted.
+type handshakeStatus byte
 
 const (
-	answerWelcome answer = 'W' // accepted
-	answerFull    answer = 'F' // there are too many connections for this protocol
-	answerAbsent  answer = 'A' // this protocol is not being served
+	statusAccepted  handshakeStatus = 'W' // accepted
+	statusFull      handshakeStatus = 'F' // there are too many connections for this protocol
+	statusNotServed handshakeStatus = 'A' // this protocol is not being served
 )
 
-// settle registers an inbound connection whose handshake has succeeded, unless that would exceed MaxRaft or MaxRPC. It
-// returns the status byte to send to the client, and a function that hands the connection to raft or the RPC server.
-func (p *Port) settle(c *conn) (answer, func(net.Conn) bool, error) {
+// register registers an inbound connection whose handshake has succeeded, unless that would exceed MaxRaft or MaxRPC.
+// It returns the status byte to send to the client, and a function that hands the connection to raft or the RPC server.
+func (p *Port) register(c *conn) (handshakeStatus, func(net.Conn) bool, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
-		return answerAbsent, nil, net.ErrClosed
+		return statusNotServed, nil, net.ErrClosed
 	}
 	limit := p.options.MaxRPC
-	deliver := p.server.feed.deliver
+	deliver := p.server.listener.deliver
 	if c.protocol == RaftProtocol {
 		if p.raft == nil {
-			return answerAbsent, nil, &refusal{reason: reasonOther, text: "raft is not running on this node"}
+			return statusNotServed, nil, &refusal{reason: reasonOther, text: "raft is not running on this node"}
 		}
 		c.layer = p.raft
 		limit, deliver = p.options.MaxRaft, func(c net.Conn) bool { return p.deliverRaft(c.(*conn)) }
 	}
 	if p.accepted[c.protocol] >= limit {
-		return answerFull, nil, &refusal{
+		return statusFull, nil, &refusal{
 			reason: reasonLimit, text: fmt.Sprintf("there are %d connections for %s already", limit, c.protocol),
 		}
 	}
@@ -338,7 +339,7 @@ func (p *Port) settle(c *conn) (answer, func(net.Conn) bool, error) {
 	p.accepted[c.protocol]++
 	c.counted = true
 	c.established = true
-	return answerWelcome, deliver, nil
+	return statusAccepted, deliver, nil
 }
 
 func (p *Port) deliverRaft(c *conn) bool {

@@ -296,7 +296,7 @@ func TestComplaints(t *testing.T) {
 	began := time.Now()
 	var logged, skipped int
 	for i := range 100 {
-		if n, ok := c.due("a wrong secret", began.Add(time.Duration(i)*time.Second/5)); ok {
+		if n, ok := c.allow("a wrong secret", began.Add(time.Duration(i)*time.Second/5)); ok {
 			logged, skipped = logged+1, skipped+n
 		}
 	}

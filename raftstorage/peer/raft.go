@@ -16,31 +16,31 @@ type layer struct {
 	cancel context.CancelFunc
 }
 
-// advertised is the address that peers dial.
-type advertised string
+// advertisedAddr is the address that peers dial.
+type advertisedAddr string
 
-func (advertised) Network() string  { return "tcp" }
-func (a advertised) String() string { return string(a) }
+func (advertisedAddr) Network() string  { return "tcp" }
+func (a advertisedAddr) String() string { return string(a) }
 
 // Raft opens the stream layer for a raft.NetworkTransport. While no layer is open, the port rejects raft connections.
 // Each call opens a new layer and closes the previous layer. Closing a layer closes all its inbound and outbound
 // connections, because raft's transport does not.
 func (p *Port) Raft() raft.StreamLayer {
-	var addr net.Addr = advertised(p.options.Advertise)
+	var addr net.Addr = advertisedAddr(p.options.Advertise)
 	if p.options.Advertise == "" {
 		addr = p.Addr()
 	}
 	ctx, cancel := context.WithCancel(p.ctx)
 	l := &layer{chanListener: newChanListener(addr), port: p, ctx: ctx, cancel: cancel}
 	p.mu.Lock()
-	before := p.raft
+	previous := p.raft
 	closed := p.closed
 	if !closed {
 		p.raft = l
 	}
 	p.mu.Unlock()
-	if before != nil {
-		before.Close() //nolint:errcheck // never fails
+	if previous != nil {
+		previous.Close() //nolint:errcheck // never fails
 	}
 	if closed {
 		l.Close() //nolint:errcheck // never fails

@@ -14,31 +14,31 @@ const rejectionLogInterval = 10 * time.Second
 
 // rejectionLog rate-limits logs about rejected connections.
 type rejectionLog struct {
-	mu sync.Mutex
-	by map[string]*complaint
+	mu       sync.Mutex
+	byReason map[string]*loggedRejection
 }
 
-type complaint struct {
+type loggedRejection struct {
 	at      time.Time
 	skipped int
 }
 
-// due reports whether to log now, and how often reason was suppressed since it was last logged.
-func (c *rejectionLog) due(reason string, now time.Time) (skipped int, ok bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.by == nil {
-		c.by = map[string]*complaint{}
+// allow reports whether to log now, and how often reason was suppressed since it was last logged.
+func (l *rejectionLog) allow(reason string, now time.Time) (skipped int, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.byReason == nil {
+		l.byReason = map[string]*loggedRejection{}
 	}
-	before := c.by[reason]
-	if before != nil && now.Sub(before.at) < rejectionLogInterval {
-		before.skipped++
+	last := l.byReason[reason]
+	if last != nil && now.Sub(last.at) < rejectionLogInterval {
+		last.skipped++
 		return 0, false
 	}
-	if before != nil {
-		skipped = before.skipped
+	if last != nil {
+		skipped = last.skipped
 	}
-	c.by[reason] = &complaint{at: now}
+	l.byReason[reason] = &loggedRejection{at: now}
 	return skipped, true
 }
 
@@ -49,7 +49,7 @@ func (p *Port) logRejection(from net.Conn, err error) {
 	if known {
 		reason = r.reason
 	}
-	skipped, ok := p.rejectionLog.due(reason, time.Now())
+	skipped, ok := p.rejectionLog.allow(reason, time.Now())
 	if !ok {
 		return
 	}

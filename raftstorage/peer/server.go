@@ -47,9 +47,9 @@ func onlyHTTP2() *http.Protocols {
 
 // server serves the RPCs of a port.
 type server struct {
-	port *Port
-	feed *chanListener
-	http *http.Server
+	port     *Port
+	listener *chanListener
+	http     *http.Server
 
 	mu      sync.Mutex
 	closed  bool
@@ -57,7 +57,7 @@ type server struct {
 }
 
 func newServer(p *Port) *server {
-	s := &server{port: p, feed: newChanListener(p.Addr())}
+	s := &server{port: p, listener: newChanListener(p.Addr())}
 	s.http = &http.Server{
 		Handler:           s,
 		ReadHeaderTimeout: p.options.HandshakeTimeout, // limits the wait for a connection's first bytes
@@ -79,7 +79,7 @@ func newServer(p *Port) *server {
 		},
 	}
 	p.wg.Go(func() {
-		err := s.http.Serve(s.feed)
+		err := s.http.Serve(s.listener)
 		if p.ctx.Err() == nil && !errors.Is(err, http.ErrServerClosed) {
 			p.logRejection(nil, err)
 		}

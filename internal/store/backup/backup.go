@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// longestPause bounds the delay of a retry, and of noticing that the clock was set.
-	longestPause = time.Minute
+	// maxPause bounds the delay of a retry, and of noticing that the clock was set.
+	maxPause = time.Minute
 	// readyPause is how often a source that is not ready is asked again.
 	readyPause = time.Second
 )
@@ -101,22 +101,22 @@ func (s *Scheduler) update(change func(*Status)) {
 
 // Run makes backups until ctx is done.
 func (s *Scheduler) Run(ctx context.Context) {
-	var known series
+	var current series
 	var applied Options
 	for {
 		var timer <-chan time.Time
 		if options := s.Status().Options; options.Dir != "" {
-			if files := (series{options.Dir, s.source.ID()}); files != known {
-				known = files
-				s.resume(files)
+			if files := (series{options.Dir, s.source.ID()}); files != current {
+				current = files
+				s.loadLastBackup(files)
 			}
 			if options != applied {
 				applied = options
-				if err := known.trim(time.Now(), options.Keep); err != nil {
+				if err := current.trim(time.Now(), options.Keep); err != nil {
 					s.logger().Warn("cannot delete surplus backups before the next one is written", zap.Error(err))
 				}
 			}
-			timer = time.After(min(s.step(ctx, known, options), longestPause))
+			timer = time.After(min(s.backUpIfDue(ctx, current, options), maxPause))
 		} else if applied.Dir != "" {
 			applied = options
 			s.logger().Info("scheduled backups are turned off", event.StateOf(task))
@@ -130,8 +130,8 @@ func (s *Scheduler) Run(ctx context.Context) {
 	}
 }
 
-// resume finds the last backup of an earlier process or configuration.
-func (s *Scheduler) resume(files series) {
+// loadLastBackup finds the last backup of an earlier process or configuration.
+func (s *Scheduler) loadLastBackup(files series) {
 	last, err := files.newest(time.Now())
 	if err != nil {
 		s.logger().Warn("an earlier backup is unusable", zap.Error(err))
@@ -157,8 +157,8 @@ func (s *Scheduler) sourceReady(ctx context.Context) bool {
 	return err == nil
 }
 
-// step makes a backup if one is due, and returns how long to wait.
-func (s *Scheduler) step(ctx context.Context, files series, options Options) time.Duration {
+// backUpIfDue makes a backup if one is due, and returns how long to wait.
+func (s *Scheduler) backUpIfDue(ctx context.Context, files series, options Options) time.Duration {
 	began := time.Now()
 	if age := began.Sub(s.Status().Last.Time); age >= 0 && age < options.Interval {
 		return options.Interval - age

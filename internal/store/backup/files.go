@@ -40,9 +40,9 @@ func (s series) list(now time.Time) ([]File, error) {
 	entries, err := os.ReadDir(s.dir)
 	var files []File
 	for _, entry := range slices.Backward(entries) {
-		rest, own := strings.CutPrefix(entry.Name(), s.prefix())
+		rest, hasPrefix := strings.CutPrefix(entry.Name(), s.prefix())
 		at, err := time.Parse(nameLayout, rest)
-		inSeries := own && err == nil && at.Format(nameLayout) == rest
+		inSeries := hasPrefix && err == nil && at.Format(nameLayout) == rest
 		if inSeries && entry.Type().IsRegular() && !at.After(now) {
 			files = append(files, File{Path: filepath.Join(s.dir, entry.Name()), Time: at})
 		}
@@ -57,12 +57,12 @@ func (s series) newest(now time.Time) (File, error) {
 		err = nil
 	}
 	for _, file := range files {
-		var damaged error
-		file.Size, damaged = verify(file.Path)
-		if damaged == nil {
+		var verifyErr error
+		file.Size, verifyErr = verify(file.Path)
+		if verifyErr == nil {
 			return file, err
 		}
-		err = errors.Join(err, damaged)
+		err = errors.Join(err, verifyErr)
 	}
 	return File{}, err
 }

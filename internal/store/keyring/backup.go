@@ -37,7 +37,7 @@ func (k *Keyring) Unreadable(backup io.Reader) (warnings lint.Findings, err erro
 	if err != nil {
 		return nil, err
 	}
-	keks, unavailable := k.source.keys(false)
+	keks, keysErr := k.source.keys(false)
 	for _, name := range slices.Sorted(maps.Keys(users)) {
 		k.mu.RLock()
 		known := k.known[string(dataKeys[name])] != nil // as after a rotation without a restart
@@ -49,7 +49,7 @@ func (k *Keyring) Unreadable(backup io.Reader) (warnings lint.Findings, err erro
 				named = append(named[:maxNamed], fmt.Sprintf("and %d more", more))
 			}
 			warnings = append(warnings, lint.UnreadableBackup.New(
-				"this node cannot decrypt %s in the backup: %v", strings.Join(named, ", "), cmp.Or(unavailable, err),
+				"this node cannot decrypt %s in the backup: %v", strings.Join(named, ", "), cmp.Or(keysErr, err),
 			))
 		}
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// maxAge is after how long new values get a new data key.
-const maxAge = 365 * 24 * time.Hour
+// maxDataKeyAge is after how long new values get a new data key.
+const maxDataKeyAge = 365 * 24 * time.Hour
 
 // wrapped is a data key as it is stored.
 type wrapped struct {
@@ -62,7 +62,7 @@ func (s wrapped) wrappedBy(kek *KEK) (*wrapper, bool) {
 	if err == nil && w != nil && string(w.fingerprint[:]) == string(s.KEK) {
 		return w, true
 	}
-	for _, other := range kek.others {
+	for _, other := range kek.variants {
 		if w, ok := s.wrappedBy(other); ok {
 			return w, true
 		}

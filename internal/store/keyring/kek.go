@@ -37,12 +37,12 @@ type KEK struct {
 	key        []byte // of 32 bytes; nil for a passphrase
 	passphrase []byte
 	salt       []byte // for wrapping with a passphrase; fixed, so that a retry derives no new key
-	// others are what the same key was taken for with quotes, a comma or a byte-order mark around
+	// variants are what the same key was taken for with quotes, a comma or a byte-order mark around
 	// it, or without them. They only decrypt.
-	others []*KEK
+	variants []*KEK
 
-	mu   sync.Mutex
-	uses map[string]*wrapper // by salt
+	mu       sync.Mutex
+	wrappers map[string]*wrapper // by salt
 }
 
 // wrapper is what a KEK comes down to for one salt.
@@ -61,19 +61,19 @@ type wrapper struct {
 // way round.
 func ParseKEK(key string) (*KEK, error) {
 	key = strings.TrimSpace(key)
-	kek, err := parse(key)
+	kek, err := parseOneKEK(key)
 	if err != nil {
 		return nil, err
 	}
 	word := strings.TrimSuffix(text.Word(key), ",") // as between two keys in a Caddyfile
-	if plain, err := parse(word); err == nil && word != key {
-		kek.others = append(kek.others, plain)
+	if plain, err := parseOneKEK(word); err == nil && word != key {
+		kek.variants = append(kek.variants, plain)
 	}
 	for _, form := range [...]string{
 		`"` + word + `"`, "'" + word + "'", "\ufeff" + word, word + ",", fromPowerShell(word),
 	} {
 		if form != key {
-			kek.others = append(kek.others, &KEK{passphrase: []byte(form)})
+			kek.variants = append(kek.variants, &KEK{passphrase: []byte(form)})
 		}
 	}
 	return kek, nil
@@ -84,11 +84,11 @@ func fromPowerShell(word string) string {
 	return "\xff\xfe" + strings.ReplaceAll(word+"\r\n", "", "\x00")[1:]
 }
 
-func parse(text string) (*KEK, error) {
+func parseOneKEK(text string) (*KEK, error) {
 	if key := parseKey(text); key != nil {
 		return &KEK{key: key}, nil
 	}
-	if err := almostKey(text); err != nil {
+	if err := checkNearMiss(text); err != nil {
 		return nil, err
 	}
 	if len(text) < minPassphrase {
@@ -99,8 +99,8 @@ func parse(text string) (*KEK, error) {
 	return &KEK{passphrase: []byte(text), salt: randomBytes(saltSize)}, nil
 }
 
-// almostKey says what is wrong with text that was probably meant to be a key and is none.
-func almostKey(text string) error {
+// checkNearMiss says what is wrong with text that was probably meant to be a key and is none.
+func checkNearMiss(text string) error {
 	packed := strings.Join(strings.Fields(text), "")
 	if n := len(packed); n >= 60 && n <= 68 && consistsOf(packed, hexDigits) {
 		return fmt.Errorf("looks like a key as hex, but must have 64 digits and no space between them; it has %d", n)
@@ -147,7 +147,7 @@ func (k *KEK) wrapper(salt []byte) (*wrapper, error) {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if w := k.uses[string(salt)]; w != nil {
+	if w := k.wrappers[string(salt)]; w != nil {
 		return w, nil
 	}
 	root := k.key
@@ -158,10 +158,10 @@ func (k *KEK) wrapper(salt []byte) (*wrapper, error) {
 	if err != nil {
 		return nil, err
 	}
-	if k.uses == nil {
-		k.uses = map[string]*wrapper{}
+	if k.wrappers == nil {
+		k.wrappers = map[string]*wrapper{}
 	}
-	k.uses[string(salt)] = w
+	k.wrappers[string(salt)] = w
 	return w, nil
 }
 

@@ -169,7 +169,7 @@ func (k *Keyring) newest(ctx context.Context, db *state.DB) (string, *dataKey, e
 		var locked []string
 		for _, rec := range slices.Backward(records) {
 			dk, err := k.unwrap(db, rec)
-			if err == nil && time.Since(rec.CreatedAt) < maxAge {
+			if err == nil && time.Since(rec.CreatedAt) < maxDataKeyAge {
 				return rec.Key.Name, dk, nil
 			}
 			if err == nil {
