@@ -111,12 +111,16 @@ func (t *trust) identify(state tls.ConnectionState, usage x509.ExtKeyUsage, now 
 		if cluster != "" && cluster != t.cluster {
 			return verifiedPeer{}, t.otherClusterError(cluster)
 		}
-		return verifiedPeer{Identity{Cluster: t.cluster, ServerID: serverID}, chainRoots(chains), leaf}, nil
+		return verifiedPeer{
+			Identity: Identity{Cluster: t.cluster, ServerID: serverID}, roots: chainRoots(chains), leaf: leaf,
+		}, nil
 	}
 	if cluster != t.cluster || serverID == "" {
 		return verifiedPeer{}, t.otherClusterError(cluster)
 	}
-	return verifiedPeer{Identity{Cluster: cluster, ServerID: serverID}, chainRoots(chains), leaf}, nil
+	return verifiedPeer{
+		Identity: Identity{Cluster: cluster, ServerID: serverID}, roots: chainRoots(chains), leaf: leaf,
+	}, nil
 }
 
 func chainRoots(chains [][]*x509.Certificate) []string {
@@ -191,9 +195,12 @@ func (t *trust) explain(leaf *x509.Certificate, err error, now time.Time) error 
 	if t.customPKI {
 		return &refusal{reason: reasonCertificate, text: "its certificate is not accepted: " + err.Error(), err: err}
 	}
-	if cluster, _ := identityIn(leaf); cluster == "" {
+
+	cluster, _ := identityIn(leaf)
+	if cluster == "" {
 		return &refusal{reason: reasonCertificate, text: "its certificate is not that of a DGate node", err: err}
-	} else if cluster != t.cluster {
+	}
+	if cluster != t.cluster {
 		return t.otherClusterError(cluster)
 	}
 	return &refusal{

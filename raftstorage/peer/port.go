@@ -278,7 +278,8 @@ func (p *Port) serverHandshake(c *conn) error {
 	if err := tlsConn.HandshakeContext(ctx); err != nil {
 		return classifyInbound(err)
 	}
-	c.Conn, c.protocol = tlsConn, tlsConn.ConnectionState().NegotiatedProtocol
+	c.Conn = tlsConn
+	c.protocol = tlsConn.ConnectionState().NegotiatedProtocol
 	deadline, _ := ctx.Deadline()
 	if err := c.SetDeadline(deadline); err != nil {
 		return classifyInbound(err)
@@ -328,7 +329,8 @@ func (p *Port) register(c *conn) (handshakeStatus, func(net.Conn) bool, error) {
 			return statusNotServed, nil, &refusal{reason: reasonOther, text: "raft is not running on this node"}
 		}
 		c.layer = p.raft
-		limit, deliver = p.options.MaxRaft, func(c net.Conn) bool { return p.deliverRaft(c.(*conn)) }
+		limit = p.options.MaxRaft
+		deliver = func(c net.Conn) bool { return p.deliverRaft(c.(*conn)) }
 	}
 	if p.accepted[c.protocol] >= limit {
 		return statusFull, nil, &refusal{

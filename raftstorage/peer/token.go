@@ -54,8 +54,8 @@ func ParseToken(text string) (Token, error) {
 		return Token{}, fmt.Errorf("token: the secret %w", err)
 	}
 	for address := range strings.SplitSeq(parts[2], ",") {
-		if _, port, err := net.SplitHostPort(address); err != nil || port == "" ||
-			strings.ContainsAny(address, " \t\r\n") {
+		_, port, err := net.SplitHostPort(address)
+		if err != nil || port == "" || strings.ContainsAny(address, " \t\r\n") {
 			return Token{}, fmt.Errorf("token: the address %q must be host:port", address)
 		}
 		t.Addresses = append(t.Addresses, address)

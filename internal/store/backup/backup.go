@@ -106,7 +106,7 @@ func (s *Scheduler) Run(ctx context.Context) {
 	for {
 		var timer <-chan time.Time
 		if options := s.Status().Options; options.Dir != "" {
-			if files := (series{options.Dir, s.source.ID()}); files != current {
+			if files := (series{dir: options.Dir, node: s.source.ID()}); files != current {
 				current = files
 				s.loadLastBackup(files)
 			}
@@ -136,7 +136,10 @@ func (s *Scheduler) loadLastBackup(files series) {
 	if err != nil {
 		s.logger().Warn("an earlier backup is unusable", zap.Error(err))
 	}
-	s.update(func(status *Status) { status.Last, status.Problem = last, nil })
+	s.update(func(status *Status) {
+		status.Last = last
+		status.Problem = nil
+	})
 }
 
 // sourceReady reports whether a backup can be made, and otherwise records why not.
@@ -182,7 +185,10 @@ func (s *Scheduler) backUpIfDue(ctx context.Context, files series, options Optio
 		s.logger().Error(
 			"the scheduled backup failed", zap.String("dir", options.Dir), zap.Error(err), event.StateOf(task),
 		)
-		s.update(func(status *Status) { status.Problem, status.Failures = err, status.Failures+1 })
+		s.update(func(status *Status) {
+			status.Problem = err
+			status.Failures++
+		})
 		return options.Interval
 	}
 	s.update(func(status *Status) { status.Problem = nil })

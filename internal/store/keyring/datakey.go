@@ -50,10 +50,14 @@ func newDataKey(key []byte, kek *KEK, cluster, name string) (*dataKey, error) {
 		return nil, err
 	}
 	nonce := randomBytes(w.NonceSize())
-	return &dataKey{aead, key, wrapped{
-		Version: wrappedVersion, KEK: w.fingerprint[:], Salt: kek.salt,
-		Nonce: nonce, Key: w.Seal(nil, nonce, key, bind("dgate/datakey/v1", cluster, name)),
-	}}, nil
+	stored := wrapped{
+		Version: wrappedVersion,
+		KEK:     w.fingerprint[:],
+		Salt:    kek.salt,
+		Nonce:   nonce,
+		Key:     w.Seal(nil, nonce, key, bind("dgate/datakey/v1", cluster, name)),
+	}
+	return &dataKey{AEAD: aead, key: key, stored: stored}, nil
 }
 
 // wrappedBy tells whether kek decrypts the stored key, and with what.
@@ -95,7 +99,7 @@ func unwrap(data []byte, keks []*KEK, cluster, name string) (*dataKey, error) {
 		if err != nil {
 			return nil, err
 		}
-		return &dataKey{aead, key, stored}, nil
+		return &dataKey{AEAD: aead, key: key, stored: stored}, nil
 	}
 	return nil, errLocked
 }

@@ -142,7 +142,9 @@ func parseKey(text string) []byte {
 // wrapper derives what wraps data keys with a salt; nil if the KEK is not one that goes with such
 // a salt. A passphrase costs 64 MiB and about a tenth of a second, once for each salt.
 func (k *KEK) wrapper(salt []byte) (*wrapper, error) {
-	if (k.key == nil) != (len(salt) == saltSize) {
+	isPassphrase := k.key == nil
+	hasSalt := len(salt) == saltSize
+	if isPassphrase != hasSalt {
 		return nil, nil
 	}
 	k.mu.Lock()
