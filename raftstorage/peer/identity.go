@@ -77,6 +77,7 @@ func (t *trust) identify(state tls.ConnectionState, usage x509.ExtKeyUsage, now 
 	if len(state.PeerCertificates) == 0 {
 		return verifiedPeer{}, &refusal{reason: reasonCertificate, text: "it has no certificate"}
 	}
+
 	leaf := state.PeerCertificates[0]
 	options := x509.VerifyOptions{
 		Roots: t.members, Intermediates: x509.NewCertPool(), CurrentTime: now,
@@ -85,6 +86,7 @@ func (t *trust) identify(state tls.ConnectionState, usage x509.ExtKeyUsage, now 
 	for _, cert := range state.PeerCertificates[1:] {
 		options.Intermediates.AddCert(cert)
 	}
+
 	chains, err := leaf.Verify(options)
 	switch {
 	case err != nil:
@@ -103,6 +105,7 @@ func (t *trust) identify(state tls.ConnectionState, usage x509.ExtKeyUsage, now 
 			text:   "its certificate must be for server authentication and client authentication",
 		}
 	}
+
 	cluster, serverID := identityIn(leaf)
 	if t.customPKI {
 		if err := t.checkName(leaf); err != nil {
@@ -115,6 +118,7 @@ func (t *trust) identify(state tls.ConnectionState, usage x509.ExtKeyUsage, now 
 			Identity: Identity{Cluster: t.cluster, ServerID: serverID}, roots: chainRoots(chains), leaf: leaf,
 		}, nil
 	}
+
 	if cluster != t.cluster || serverID == "" {
 		return verifiedPeer{}, t.otherClusterError(cluster)
 	}
@@ -123,6 +127,7 @@ func (t *trust) identify(state tls.ConnectionState, usage x509.ExtKeyUsage, now 
 	}, nil
 }
 
+// chainRoots returns the DER encoding of each chain's root certificate.
 func chainRoots(chains [][]*x509.Certificate) []string {
 	var roots []string
 	for _, chain := range chains {
@@ -145,6 +150,7 @@ func (t *trust) checkName(leaf *x509.Certificate) error {
 	if t.name == "" {
 		return nil
 	}
+
 	ok := false
 	if strings.Contains(t.name, "://") {
 		for _, uri := range leaf.URIs {
@@ -153,6 +159,7 @@ func (t *trust) checkName(leaf *x509.Certificate) error {
 	} else {
 		ok = leaf.VerifyHostname(t.name) == nil
 	}
+
 	if !ok {
 		return &refusal{
 			reason: reasonCertificate,
@@ -192,6 +199,7 @@ func (t *trust) explain(leaf *x509.Certificate, err error, now time.Time) error 
 		}
 		return &refusal{reason: reasonClock, text: text, err: err}
 	}
+
 	if t.customPKI {
 		return &refusal{reason: reasonCertificate, text: "its certificate is not accepted: " + err.Error(), err: err}
 	}

@@ -49,11 +49,13 @@ func (o Options) withDefaults() Options {
 		nop := zap.NewNop()
 		o.Logger = func() *zap.Logger { return nop }
 	}
+
 	for field, value := range map[*int]int{&o.MaxRaft: 64, &o.MaxRPC: 512, &o.MaxPerIP: 32, &o.maxHandshakes: 256} {
 		if *field <= 0 {
 			*field = value
 		}
 	}
+
 	if o.HandshakeTimeout <= 0 {
 		o.HandshakeTimeout = 5 * time.Second
 	}
@@ -99,6 +101,7 @@ func Listen(address string, cred *Credentials, o Options) (*Port, error) {
 	if err := cred.check(); err != nil {
 		return nil, fmt.Errorf("cluster port: %w", err)
 	}
+
 	config := net.ListenConfig{KeepAliveConfig: keepAliveConfig()}
 	ctx, cancel := context.WithCancel(context.Background())
 	listener, err := config.Listen(ctx, "tcp", address)
@@ -106,6 +109,7 @@ func Listen(address string, cred *Credentials, o Options) (*Port, error) {
 		cancel()
 		return nil, fmt.Errorf("option listen: %w", err)
 	}
+
 	p := &Port{
 		cred: cred, options: o.withDefaults(), listener: listener,
 		ctx: ctx, cancel: cancel,
@@ -178,12 +182,13 @@ func (p *Port) Close() error {
 func (p *Port) recheck(t *trust) {
 	p.client.resetPool()
 	p.closeConns(func(c *conn) bool {
-		// Skip outbound RPC connections. p.client.renew has arranged to close them once their requests finish.
+		// Skip outbound RPC connections. p.client.resetPool has arranged to close them once their requests finish.
 		outboundRPC := !c.counted && c.layer == nil
 		return c.established && !outboundRPC && !t.stillTrusts(c.peer)
 	})
 }
 
+// closeConns closes the connections for which selected, which is called with p.mu held, returns true.
 func (p *Port) closeConns(selected func(*conn) bool) {
 	p.mu.Lock()
 	var conns []*conn
@@ -193,6 +198,7 @@ func (p *Port) closeConns(selected func(*conn) bool) {
 		}
 	}
 	p.mu.Unlock()
+
 	for _, c := range conns {
 		c.Close() //nolint:errcheck // best effort
 	}
@@ -213,6 +219,7 @@ func (p *Port) acceptLoop() {
 			}
 			continue
 		}
+
 		c, err := p.admit(raw)
 		if err != nil {
 			raw.Close() //nolint:errcheck // best effort
@@ -232,6 +239,7 @@ func (p *Port) admit(raw net.Conn) (*conn, error) {
 			c.from = ip
 		}
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
@@ -246,6 +254,7 @@ func (p *Port) admit(raw net.Conn) (*conn, error) {
 			reason: reasonLimit, text: fmt.Sprintf("it has %d connections already", p.options.MaxPerIP),
 		}
 	}
+
 	p.handshakes++
 	if c.from.IsValid() {
 		p.perIP[c.from]++
@@ -267,23 +276,29 @@ func (p *Port) handleInbound(c *conn) {
 	}
 }
 
+// serverHandshake performs the TLS handshake of an inbound connection, sends the status byte, and delivers the
+// connection to raft or the RPC server.
 func (p *Port) serverHandshake(c *conn) error {
 	config, err := p.cred.tlsConfig(asClient, []string{RaftProtocol, RPCProtocol}, &c.peer)
 	if err != nil {
 		return &refusal{reasonOther, "this node is not in a cluster yet: " + err.Error(), err}
 	}
+
 	ctx, cancel := context.WithTimeout(p.ctx, p.options.HandshakeTimeout)
 	defer cancel()
 	tlsConn := tls.Server(c.raw, config)
 	if err := tlsConn.HandshakeContext(ctx); err != nil {
 		return classifyInbound(err)
 	}
+
 	c.Conn = tlsConn
 	c.protocol = tlsConn.ConnectionState().NegotiatedProtocol
 	deadline, _ := ctx.Deadline()
 	if err := c.SetDeadline(deadline); err != nil {
 		return classifyInbound(err)
 	}
+
+	// The status byte is sent after a rejection too, so that the client learns the reason.
 	status, deliver, err := p.register(c)
 	if _, writeErr := c.Write([]byte{byte(status)}); writeErr != nil && err == nil {
 		return classifyInbound(writeErr)
@@ -291,12 +306,14 @@ func (p *Port) serverHandshake(c *conn) error {
 	if err != nil {
 		return err
 	}
+
 	if !p.cred.stillTrusts(c.peer) {
 		return untrustedError()
 	}
 	if err := c.SetDeadline(time.Time{}); err != nil {
 		return classifyInbound(err)
 	}
+
 	if !deliver(c) {
 		return net.ErrClosed
 	}
@@ -322,6 +339,7 @@ func (p *Port) register(c *conn) (handshakeStatus, func(net.Conn) bool, error) {
 	if p.closed {
 		return statusNotServed, nil, net.ErrClosed
 	}
+
 	limit := p.options.MaxRPC
 	deliver := p.server.listener.deliver
 	if c.protocol == RaftProtocol {
@@ -332,11 +350,13 @@ func (p *Port) register(c *conn) (handshakeStatus, func(net.Conn) bool, error) {
 		limit = p.options.MaxRaft
 		deliver = func(c net.Conn) bool { return p.deliverRaft(c.(*conn)) }
 	}
+
 	if p.accepted[c.protocol] >= limit {
 		return statusFull, nil, &refusal{
 			reason: reasonLimit, text: fmt.Sprintf("there are %d connections for %s already", limit, c.protocol),
 		}
 	}
+
 	p.endHandshake(c)
 	p.accepted[c.protocol]++
 	c.counted = true
@@ -363,6 +383,7 @@ func (p *Port) forget(c *conn) {
 	if _, ok := p.conns[c]; !ok {
 		return
 	}
+
 	delete(p.conns, c)
 	p.endHandshake(c)
 	if c.counted {

@@ -30,8 +30,10 @@ func (p *Port) Raft() raft.StreamLayer {
 	if p.options.Advertise == "" {
 		addr = p.Addr()
 	}
+
 	ctx, cancel := context.WithCancel(p.ctx)
 	l := &layer{chanListener: newChanListener(addr), port: p, ctx: ctx, cancel: cancel}
+
 	p.mu.Lock()
 	previous := p.raft
 	closed := p.closed
@@ -39,6 +41,7 @@ func (p *Port) Raft() raft.StreamLayer {
 		p.raft = l
 	}
 	p.mu.Unlock()
+
 	if previous != nil {
 		previous.Close() //nolint:errcheck // never fails
 	}
@@ -53,6 +56,7 @@ func (l *layer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Con
 	if timeout <= 0 {
 		timeout = l.port.options.HandshakeTimeout
 	}
+
 	ctx, cancel := context.WithTimeout(l.ctx, timeout)
 	defer cancel()
 	c, err := l.port.dial(ctx, string(address), RaftProtocol, l)
@@ -66,6 +70,7 @@ func (l *layer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Con
 func (l *layer) Close() error {
 	l.cancel()
 	l.chanListener.Close() //nolint:errcheck // never fails
+
 	l.port.mu.Lock()
 	if l.port.raft == l {
 		l.port.raft = nil

@@ -18,6 +18,7 @@ type rejectionLog struct {
 	byReason map[string]*loggedRejection
 }
 
+// loggedRejection records when a reason was last logged, and how often it was suppressed since.
 type loggedRejection struct {
 	at      time.Time
 	skipped int
@@ -30,6 +31,7 @@ func (l *rejectionLog) allow(reason string, now time.Time) (skipped int, ok bool
 	if l.byReason == nil {
 		l.byReason = map[string]*loggedRejection{}
 	}
+
 	last := l.byReason[reason]
 	if last != nil && now.Sub(last.at) < rejectionLogInterval {
 		last.skipped++
@@ -53,6 +55,7 @@ func (p *Port) logRejection(from net.Conn, err error) {
 	if !ok {
 		return
 	}
+
 	fields := []zap.Field{zap.String("reason", reason), zap.Error(err)}
 	if from != nil {
 		fields = append(fields, zap.Stringer("peer", from.RemoteAddr()))
@@ -63,6 +66,7 @@ func (p *Port) logRejection(from net.Conn, err error) {
 	if skipped > 0 {
 		fields = append(fields, zap.Int("not_logged", skipped))
 	}
+
 	if from == nil {
 		p.options.Logger().Warn("error on the cluster port", fields...)
 		return

@@ -60,6 +60,7 @@ func NewSecret() *Secret {
 func ParseSecret(text string) (*Secret, error) {
 	text = strings.TrimSpace(text)
 	digits := strings.TrimRight(text, "=")
+
 	if isHex(digits) {
 		key, err := hex.DecodeString(digits)
 		if err == nil && len(key) >= secretSize {
@@ -73,6 +74,7 @@ func ParseSecret(text string) (*Secret, error) {
 			)
 		}
 	}
+
 	if isBase64(digits) {
 		key, err := decodeBase64(digits)
 		if err == nil && len(key) >= secretSize {
@@ -86,6 +88,7 @@ func ParseSecret(text string) (*Secret, error) {
 			)
 		}
 	}
+
 	if len(text) < minPassphrase {
 		return nil, fmt.Errorf(
 			"must be at least %d bytes as hex or base64, or a passphrase of at least %d characters; `openssl rand -base64 32` makes a good one",
@@ -139,11 +142,13 @@ func (s *Secret) root(cluster string) []byte {
 	if s.key != nil {
 		return s.key
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if root := s.roots[cluster]; root != nil {
 		return root
 	}
+
 	salt := sha256.Sum256([]byte("dgate/secret/v1\x00" + cluster))
 	root := argon2.IDKey([]byte(s.text), salt[:16], argonTime, argonMemory, argonThreads, secretSize)
 	if s.roots == nil {

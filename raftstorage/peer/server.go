@@ -78,6 +78,7 @@ func newServer(p *Port) *server {
 			}
 		},
 	}
+
 	p.wg.Go(func() {
 		err := s.http.Serve(s.listener)
 		if p.ctx.Err() == nil && !errors.Is(err, http.ErrServerClosed) {
@@ -99,6 +100,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.serving.Add(1)
 	s.mu.Unlock()
 	defer s.serving.Done()
+
 	if id := From(r.Context()); id.ServerID == "" {
 		id.ServerID = r.Header.Get(ServerIDHeader)
 		r = r.WithContext(context.WithValue(r.Context(), identityKey{}, id))

@@ -33,12 +33,14 @@ func ParseToken(text string) (Token, error) {
 		}
 		return Token{}, fmt.Errorf("token: must begin with %q; `dgate-cli cluster token` prints one", tokenPrefix+":")
 	}
+
 	parts := strings.SplitN(rest, ":", 3)
 	if len(parts) < 3 {
 		return Token{}, fmt.Errorf(
 			"token: must be %s:<cluster>:<secret>:<addresses>, but a part is missing", tokenPrefix,
 		)
 	}
+
 	var t Token
 	var err error
 	if t.Cluster, err = url.QueryUnescape(parts[0]); err != nil {
@@ -47,12 +49,14 @@ func ParseToken(text string) (Token, error) {
 	if err := CheckName(t.Cluster); err != nil {
 		return Token{}, fmt.Errorf("token: %w", err)
 	}
+
 	if t.Secret, err = url.QueryUnescape(parts[1]); err != nil {
 		return Token{}, errors.New("token: the secret is damaged")
 	}
 	if _, err := ParseSecret(t.Secret); err != nil {
 		return Token{}, fmt.Errorf("token: the secret %w", err)
 	}
+
 	for address := range strings.SplitSeq(parts[2], ",") {
 		_, port, err := net.SplitHostPort(address)
 		if err != nil || port == "" || strings.ContainsAny(address, " \t\r\n") {

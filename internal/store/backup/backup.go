@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	// maxPause bounds the delay of a retry, and of noticing that the clock was set.
+	// maxPause bounds how long the scheduler sleeps, and so the delay of a retry and of noticing that the clock was
+	// set.
 	maxPause = time.Minute
 	// readyPause is how often a source that is not ready is asked again.
 	readyPause = time.Second
@@ -53,7 +54,7 @@ type Status struct {
 	Last File
 	// Problem is why the last attempt has failed or was not made, or nil.
 	Problem error
-	// Untouched is true while the source returns [ErrUntouched], which is no Problem.
+	// Untouched is true while the source returns [ErrUntouched], which does not count as a Problem.
 	Untouched bool
 	// Failures counts the failed attempts of this process.
 	Failures uint64
@@ -121,6 +122,7 @@ func (s *Scheduler) Run(ctx context.Context) {
 			applied = options
 			s.logger().Info("scheduled backups are turned off", event.StateOf(task))
 		}
+
 		select {
 		case <-timer:
 		case <-s.changed:
@@ -149,6 +151,7 @@ func (s *Scheduler) sourceReady(ctx context.Context) bool {
 	if untouched && !s.Status().Untouched {
 		s.logger().Info("scheduled backups begin when the store has resources")
 	}
+
 	s.update(func(status *Status) {
 		status.Untouched = untouched
 		if untouched {
@@ -169,6 +172,7 @@ func (s *Scheduler) backUpIfDue(ctx context.Context, files series, options Optio
 	if !s.sourceReady(ctx) {
 		return readyPause
 	}
+
 	file, err := files.add(began, func(w io.Writer) error { return s.source.Backup(ctx, w) })
 	if err == nil {
 		s.logger().
@@ -178,6 +182,7 @@ func (s *Scheduler) backUpIfDue(ctx context.Context, files series, options Optio
 			err = fmt.Errorf("delete old backups: %w", err)
 		}
 	}
+
 	if ctx.Err() != nil {
 		return 0
 	}
@@ -191,6 +196,7 @@ func (s *Scheduler) backUpIfDue(ctx context.Context, files series, options Optio
 		})
 		return options.Interval
 	}
+
 	s.update(func(status *Status) { status.Problem = nil })
-	return time.Since(began) // a rest, in case backups take longer than the interval
+	return time.Since(began) // pause for as long as the backup took, in case that exceeds the interval
 }

@@ -34,8 +34,8 @@ type series struct{ dir, node string }
 
 func (s series) prefix() string { return "dgate-" + s.node + "-" }
 
-// list returns the files, newest first. It omits those from the future, which a wrong clock has named: they would
-// postpone the next backup, and displace it.
+// list returns the files, newest first. It omits files with a time in the future, which were named while the clock was
+// wrong: they would postpone the next backup, and cause it to be pruned.
 func (s series) list(now time.Time) ([]File, error) {
 	entries, err := os.ReadDir(s.dir)
 	var files []File
@@ -56,6 +56,7 @@ func (s series) newest(now time.Time) (File, error) {
 	if errors.Is(err, os.ErrNotExist) {
 		err = nil
 	}
+
 	for _, file := range files {
 		var verifyErr error
 		file.Size, verifyErr = verify(file.Path)
@@ -72,12 +73,14 @@ func (s series) add(now time.Time, write func(io.Writer) error) (file File, err 
 	file.Time = now.UTC().Truncate(time.Second)
 	file.Path = filepath.Join(s.dir, s.prefix()+file.Time.Format(nameLayout))
 	temp := filepath.Join(s.dir, "."+s.prefix()+"incomplete") // one name, so that crashes leave one file at most
+
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {
 		return File{}, err
 	}
 	if err := atomicfile.Remove(temp); err != nil {
 		return File{}, err
 	}
+
 	err = atomicfile.Stream(file.Path, atomicfile.Options{Temp: temp}, func(f *os.File) (err error) {
 		if err = write(f); err == nil {
 			file.Size, err = verify(temp)
@@ -90,7 +93,7 @@ func (s series) add(now time.Time, write func(io.Writer) error) (file File, err 
 	return file, atomicfile.SyncDir(s.dir)
 }
 
-// prune deletes all but the keep newest files up to last.
+// prune keeps the newest keep files that are not newer than last, and deletes the older ones.
 func (s series) prune(last File, keep int) error {
 	files, err := s.list(last.Time)
 	for _, file := range files[min(keep, len(files)):] {
@@ -106,6 +109,7 @@ func (s series) trim(now time.Time, keep int) error {
 	if len(files) <= keep {
 		return nil
 	}
+
 	for _, file := range files[:keep] {
 		if _, err := verify(file.Path); err != nil {
 			return err
@@ -114,13 +118,14 @@ func (s series) trim(now time.Time, keep int) error {
 	return s.prune(files[0], keep)
 }
 
-// verify makes the checks of a restore, and returns the file's size.
+// verify checks a backup file as a restore would, and returns its size.
 func verify(path string) (int64, error) {
 	f, err := os.Open(filepath.Clean(path))
 	if err != nil {
 		return 0, err
 	}
 	defer f.Close() //nolint:errcheck // it is only read
+
 	if _, _, err := state.VerifyBackup(bufio.NewReader(f)); err != nil {
 		return 0, fmt.Errorf("verify %s: %w", path, err)
 	}

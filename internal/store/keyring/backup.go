@@ -19,6 +19,7 @@ const maxNamed = 100
 // Unreadable returns a warning for each data key of a backup that this node cannot decrypt, with the resources that
 // need it.
 func (k *Keyring) Unreadable(backup io.Reader) (warnings lint.Findings, err error) {
+	// Collect the backup's data keys, and the records that use each of them.
 	dataKeys := map[string][]byte{}
 	users := map[string][]string{}
 	header, err := state.ScanBackup(backup, func(kind string) bool {
@@ -37,6 +38,7 @@ func (k *Keyring) Unreadable(backup io.Reader) (warnings lint.Findings, err erro
 	if err != nil {
 		return nil, err
 	}
+
 	keks, keysErr := k.source.keys(false)
 	for _, name := range slices.Sorted(maps.Keys(users)) {
 		k.mu.RLock()
@@ -69,10 +71,12 @@ func dataKeysOf(rec state.Record) (names []string, err error) {
 			names = append(names, s.dataKey)
 		}
 	}
+
 	if rec.Key.Kind == state.File {
 		add(string(rec.Data[min(1, len(rec.Data)):])) // the first byte is the format
 		return names, nil
 	}
+
 	obj, err := rec.Object()
 	if err != nil {
 		return nil, err

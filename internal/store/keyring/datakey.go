@@ -14,16 +14,16 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// maxDataKeyAge is after how long new values get a new data key.
+// maxDataKeyAge is the age of a data key after which new values are encrypted with a new one.
 const maxDataKeyAge = 365 * 24 * time.Hour
 
 // wrapped is a data key as it is stored.
 type wrapped struct {
-	// Version is the version of all of this: the fields, the ciphers, the cost of a passphrase.
+	// Version identifies the format: the fields, the ciphers and the cost of deriving a key from a passphrase.
 	Version int `json:"version"`
 	// KEK is the fingerprint of the KEK that decrypts it.
 	KEK []byte `json:"kek"`
-	// Salt is that of the KEK if it is a passphrase.
+	// Salt is the KEK's salt, if the KEK is a passphrase.
 	Salt []byte `json:"salt,omitempty"`
 	// Nonce and Key are the encrypted key.
 	Nonce []byte `json:"nonce"`
@@ -39,7 +39,7 @@ type dataKey struct {
 	stored wrapped
 }
 
-// newDataKey encrypts a key for the store.
+// newDataKey returns the data key for the key material in key, together with its stored form, encrypted by kek.
 func newDataKey(key []byte, kek *KEK, cluster, name string) (*dataKey, error) {
 	w, err := kek.wrapper(kek.salt)
 	if err != nil {
@@ -49,6 +49,7 @@ func newDataKey(key []byte, kek *KEK, cluster, name string) (*dataKey, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	nonce := randomBytes(w.NonceSize())
 	stored := wrapped{
 		Version: wrappedVersion,
@@ -60,12 +61,13 @@ func newDataKey(key []byte, kek *KEK, cluster, name string) (*dataKey, error) {
 	return &dataKey{AEAD: aead, key: key, stored: stored}, nil
 }
 
-// wrappedBy tells whether kek decrypts the stored key, and with what.
+// wrappedBy reports whether kek or one of its variants decrypts the stored key, and returns the cipher that does.
 func (s wrapped) wrappedBy(kek *KEK) (*wrapper, bool) {
 	w, err := kek.wrapper(s.Salt)
 	if err == nil && w != nil && string(w.fingerprint[:]) == string(s.KEK) {
 		return w, true
 	}
+
 	for _, other := range kek.variants {
 		if w, ok := s.wrappedBy(other); ok {
 			return w, true
@@ -83,11 +85,13 @@ func unwrap(data []byte, keks []*KEK, cluster, name string) (*dataKey, error) {
 	if stored.Version > wrappedVersion {
 		return nil, fmt.Errorf("its key was stored by a newer version of DGate (%d)", stored.Version)
 	}
+
 	for _, kek := range keks {
 		w, ok := stored.wrappedBy(kek)
 		if !ok {
 			continue
 		}
+
 		if len(stored.Nonce) != w.NonceSize() {
 			return nil, errDamaged
 		}
@@ -95,6 +99,7 @@ func unwrap(data []byte, keks []*KEK, cluster, name string) (*dataKey, error) {
 		if err != nil || len(key) != keySize {
 			return nil, errDamaged
 		}
+
 		aead, err := chacha20poly1305.NewX(key)
 		if err != nil {
 			return nil, err
@@ -112,15 +117,15 @@ var (
 	errDamaged = errors.New("the ciphertext is damaged or belongs to another resource")
 )
 
-// Locked tells whether an error of this package is that a KEK is missing, or another one.
+// Locked reports whether err means that the KEK which encrypted a value is not available.
 func Locked(err error) bool { return errors.Is(err, errLocked) }
 
-// nextName is the name of the data key that comes after records. Names are numbers that sort by
-// age, so two nodes that make the next one at the same time want the same name, which one gets.
+// nextName returns the name for the data key that follows records. Names are consecutive numbers, so two nodes that
+// create the next key at the same time choose the same name, and only one of them succeeds.
 func nextName(records []state.Record) string {
 	last := 0
 	if len(records) > 0 {
-		last, _ = strconv.Atoi(records[len(records)-1].Key.Name) // we made it
+		last, _ = strconv.Atoi(records[len(records)-1].Key.Name) // nextName generated it, so it is a number
 	}
 	return fmt.Sprintf("%08d", last+1)
 }

@@ -24,8 +24,8 @@ const (
 	minPassphrase = 16
 )
 
-// The cost of trying one passphrase, as RFC 9106 recommends it where memory is scarce. A change
-// needs another version of the stored data key.
+// The Argon2id parameters that RFC 9106 recommends for memory-constrained environments. Changing them requires a new
+// wrappedVersion.
 const (
 	argonTime    = 3
 	argonMemory  = 64 << 10 // KiB
@@ -37,34 +37,34 @@ type KEK struct {
 	key        []byte // of 32 bytes; nil for a passphrase
 	passphrase []byte
 	salt       []byte // for wrapping with a passphrase; fixed, so that a retry derives no new key
-	// variants are what the same key was taken for with quotes, a comma or a byte-order mark around
-	// it, or without them. They only decrypt.
+	// variants are the KEKs that the same configured text yields with or without surrounding quotes, a comma or a
+	// byte-order mark. They are used only to decrypt.
 	variants []*KEK
 
 	mu       sync.Mutex
 	wrappers map[string]*wrapper // by salt
 }
 
-// wrapper is what a KEK comes down to for one salt.
+// wrapper is the cipher that is derived from a KEK and a salt. It encrypts and decrypts data keys.
 type wrapper struct {
 	cipher.AEAD
-	fingerprint [8]byte // tells KEKs apart, and tells nothing about them
+	fingerprint [8]byte // identifies the KEK without revealing anything about it
 }
 
-// ParseKEK reads a KEK: 32 bytes as hexadecimal or base64, or else a passphrase of at least 16
-// bytes, which is stretched with argon2id. Space around it does not count. What looks like a key
-// that lost or gained a few characters is refused: it would do as a passphrase, until the key is
-// given in full. The error does not repeat the text.
+// ParseKEK reads a KEK: 32 bytes as hexadecimal or base64, or else a passphrase of at least 16 bytes, which is
+// stretched with argon2id. Surrounding whitespace is ignored. Text that looks like a key with a few characters missing
+// or added is rejected, because it would work as a passphrase only until someone corrects it. The error does not repeat
+// the text.
 //
-// Quotes and the like around a key count, as they always did: nodes that are not upgraded yet must be able to read
-// what is encrypted with it. But it decrypts what the key without them has encrypted, and the other
-// way round.
+// Quotes and similar characters around a key are part of the KEK, because nodes that are not upgraded yet treat them so
+// and must be able to read what it encrypts. For decryption, the forms with and without them are interchangeable.
 func ParseKEK(key string) (*KEK, error) {
 	key = strings.TrimSpace(key)
 	kek, err := parseOneKEK(key)
 	if err != nil {
 		return nil, err
 	}
+
 	word := strings.TrimSuffix(text.Word(key), ",") // as between two keys in a Caddyfile
 	if plain, err := parseOneKEK(word); err == nil && word != key {
 		kek.variants = append(kek.variants, plain)
@@ -79,11 +79,13 @@ func ParseKEK(key string) (*KEK, error) {
 	return kek, nil
 }
 
-// fromPowerShell is what `"key" > file` writes in Windows PowerShell, for keys in ASCII.
+// fromPowerShell returns what `"key" > file` writes in Windows PowerShell for an ASCII key: a byte-order mark, and then
+// the key and a line ending in UTF-16LE.
 func fromPowerShell(word string) string {
 	return "\xff\xfe" + strings.ReplaceAll(word+"\r\n", "", "\x00")[1:]
 }
 
+// parseOneKEK is like [ParseKEK], but takes text literally and adds no variants.
 func parseOneKEK(text string) (*KEK, error) {
 	if key := parseKey(text); key != nil {
 		return &KEK{key: key}, nil
@@ -91,6 +93,7 @@ func parseOneKEK(text string) (*KEK, error) {
 	if err := checkNearMiss(text); err != nil {
 		return nil, err
 	}
+
 	if len(text) < minPassphrase {
 		return nil, fmt.Errorf(
 			"must be 32 bytes as hex or base64, or a passphrase of at least %d characters", minPassphrase,
@@ -99,12 +102,13 @@ func parseOneKEK(text string) (*KEK, error) {
 	return &KEK{passphrase: []byte(text), salt: randomBytes(saltSize)}, nil
 }
 
-// checkNearMiss says what is wrong with text that was probably meant to be a key and is none.
+// checkNearMiss returns an error if text is not a valid key, but was probably meant to be one.
 func checkNearMiss(text string) error {
 	packed := strings.Join(strings.Fields(text), "")
 	if n := len(packed); n >= 60 && n <= 68 && consistsOf(packed, hexDigits) {
 		return fmt.Errorf("looks like a key as hex, but must have 64 digits and no space between them; it has %d", n)
 	}
+
 	digits := strings.TrimRight(text, "=")
 	if n := len(digits); n >= 40 && n <= 48 && consistsOf(digits, letters+decimals+"+/-_") {
 		return fmt.Errorf(
@@ -139,19 +143,22 @@ func parseKey(text string) []byte {
 	return nil
 }
 
-// wrapper derives what wraps data keys with a salt; nil if the KEK is not one that goes with such
-// a salt. A passphrase costs 64 MiB and about a tenth of a second, once for each salt.
+// wrapper returns the cipher that wraps data keys with the given salt. It returns nil if the salt does not fit the KEK:
+// a passphrase needs one, and a raw key has none. A passphrase costs 64 MiB and about a tenth of a second, once for
+// each salt.
 func (k *KEK) wrapper(salt []byte) (*wrapper, error) {
 	isPassphrase := k.key == nil
 	hasSalt := len(salt) == saltSize
 	if isPassphrase != hasSalt {
 		return nil, nil
 	}
+
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if w := k.wrappers[string(salt)]; w != nil {
 		return w, nil
 	}
+
 	root := k.key
 	if root == nil {
 		root = argon2.IDKey(k.passphrase, salt, argonTime, argonMemory, argonThreads, keySize)
@@ -160,6 +167,7 @@ func (k *KEK) wrapper(salt []byte) (*wrapper, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if k.wrappers == nil {
 		k.wrappers = map[string]*wrapper{}
 	}
@@ -167,6 +175,7 @@ func (k *KEK) wrapper(salt []byte) (*wrapper, error) {
 	return w, nil
 }
 
+// newWrapper derives the cipher and the fingerprint from a KEK's key material.
 func newWrapper(root []byte) (*wrapper, error) {
 	key, err := hkdf.Key(sha256.New, root, nil, "dgate/kek/v1", keySize)
 	if err != nil {
@@ -176,6 +185,7 @@ func newWrapper(root []byte) (*wrapper, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	aead, err := chacha20poly1305.NewX(key)
 	if err != nil {
 		return nil, err
