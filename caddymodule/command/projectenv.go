@@ -48,8 +48,8 @@ func projectEnv(file string, warn func(lint.Findings)) map[string]string {
 
 	values := map[string]string{}
 	warnings, err := envfile.Load([]string{file}, func(name, value string) error {
-		if inherited, set := os.LookupEnv(name); set { //nolint:forbidigo
-			value = inherited
+		if own, set := os.LookupEnv(name); set { //nolint:forbidigo
+			value = own
 		}
 		values[name] = value
 		return nil
