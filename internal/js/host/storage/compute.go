@@ -36,7 +36,7 @@ func (c *Cache) join(vm *js.VM, call goja.FunctionCall) goja.Value {
 	native.Callback(vm, getOrSet, call.Argument(1)) // throws unless the argument is a function
 
 	if _, isFunc := goja.AssertFunction(ttl); !isFunc {
-		lifetime(vm, getOrSet, ttl) // an invalid option also fails when the value is cached
+		parseTTL(vm, getOrSet, ttl) // an invalid option also fails when the value is cached
 	}
 
 	s := a.storeFor(vm, k)
@@ -95,7 +95,7 @@ func (l *leader) finish(call goja.FunctionCall) goja.Value {
 		}
 	}
 
-	duration := lifetime(vm, getOrSet, ttl)
+	duration := parseTTL(vm, getOrSet, ttl)
 	l.end(outcome{value: data}, func() { save(vm, l.store, l.flight.key, data, duration) })
 	return native.ParseJSON(vm, data)
 }

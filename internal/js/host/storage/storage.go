@@ -49,12 +49,12 @@ func (c *Cache) setCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	a := c.accessOf(vm, shared)
 	k := a.keyOf(vm, "setCache", call.Argument(0))
 	a.provided = isProvided(vm, k, call.Argument(2))
-	lives := lifetime(vm, "setCache", ttl)
+	duration := parseTTL(vm, "setCache", ttl)
 	data := encode(vm, "setCache", call.Argument(1))
 	s := a.storeFor(vm, k)
 	s.flights().forget(k)
-	save(vm, s, k, data, lives)
-	if lives == 0 || a.writesForAll(k) {
+	save(vm, s, k, data, duration)
+	if duration == 0 || a.writesForAll(k) {
 		c.invalidateCopies(k)
 	}
 	return goja.Undefined()
@@ -72,15 +72,15 @@ func encode(vm *js.VM, what string, v goja.Value) []byte {
 	return data
 }
 
-// save stores data for the given result of [lifetime].
-func save(vm *js.VM, s store, k key, data []byte, lives time.Duration) {
+// save stores data for the given result of [parseTTL].
+func save(vm *js.VM, s store, k key, data []byte, duration time.Duration) {
 	switch {
-	case lives == 0:
+	case duration == 0:
 		s.remove(k)
-	case lives < 0:
+	case duration < 0:
 		s.set(k, data, time.Time{})
 	default:
-		s.set(k, data, vm.Now().Add(lives))
+		s.set(k, data, vm.Now().Add(duration))
 	}
 }
 
@@ -103,8 +103,8 @@ func readOptions(vm *js.VM, what string, options goja.Value) (ttl goja.Value, sh
 	return obj.Get("ttl"), shared
 }
 
-// lifetime parses a ttl. A negative result means no expiry.
-func lifetime(vm *js.VM, what string, v goja.Value) time.Duration {
+// parseTTL parses a ttl. A negative result means no expiry.
+func parseTTL(vm *js.VM, what string, v goja.Value) time.Duration {
 	const forever = -1
 	if native.Missing(v) {
 		return forever

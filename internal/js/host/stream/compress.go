@@ -50,9 +50,9 @@ var formats = map[string]format{
 	},
 }
 
-// codec creates the readable and writable sides of a CompressionStream or DecompressionStream. They are joined by a
+// newCodec creates the readable and writable sides of a CompressionStream or DecompressionStream. They are joined by a
 // pipe, so a write waits until the readable side is read.
-func codec(vm *js.VM, call goja.FunctionCall) goja.Value {
+func newCodec(vm *js.VM, call goja.FunctionCall) goja.Value {
 	class := call.Argument(0).String()
 	name := call.Argument(1).String()
 	f, ok := formats[name]
@@ -69,7 +69,7 @@ func codec(vm *js.VM, call goja.FunctionCall) goja.Value {
 	} else {
 		out = &inflater{format: f, pipe: r}
 	}
-	work := func(name string, do func([]byte) error) goja.Value {
+	asyncMethod := func(name string, do func([]byte) error) goja.Value {
 		return vm.Func(name, 1, func(call goja.FunctionCall) goja.Value {
 			data, ok := vm.Bytes(call.Argument(0))
 			if name == "write" && (!ok || goja.IsString(call.Argument(0))) {
@@ -83,40 +83,40 @@ func codec(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return vm.Lazy([]js.Export{
 		{Name: "readable", New: func(vm *js.VM) goja.Value { return New(vm, out, nil) }},
 		{Name: "write", New: func(*js.VM) goja.Value {
-			return work("write", func(data []byte) error {
+			return asyncMethod("write", func(data []byte) error {
 				_, err := in.Write(data)
 				return err
 			})
 		}},
 		{Name: "close", New: func(*js.VM) goja.Value {
-			return work("close", func([]byte) error { return errors.Join(in.Close(), w.Close()) })
+			return asyncMethod("close", func([]byte) error { return errors.Join(in.Close(), w.Close()) })
 		}},
 		{Name: "abort", New: func(*js.VM) goja.Value {
-			return work("abort", func([]byte) error { return w.CloseWithError(errors.New("the stream was aborted")) })
+			return asyncMethod("abort", func([]byte) error { return w.CloseWithError(errors.New("the stream was aborted")) })
 		}},
 	})
 }
 
 // inflater decompresses data from a pipe.
 type inflater struct {
-	format format
-	pipe   *io.PipeReader
-	from   *bufio.Reader
-	r      io.Reader // nil until the first Read
+	format       format
+	pipe         *io.PipeReader
+	compressed   *bufio.Reader
+	decompressed io.Reader // nil until the first Read
 }
 
 // Read implements io.Reader.
 func (i *inflater) Read(p []byte) (n int, err error) {
-	if i.r == nil {
-		i.from = bufio.NewReader(i.pipe)
-		if i.r, err = i.format.reader(i.from); err != nil {
-			i.r = nil
+	if i.decompressed == nil {
+		i.compressed = bufio.NewReader(i.pipe)
+		if i.decompressed, err = i.format.reader(i.compressed); err != nil {
+			i.decompressed = nil
 			return 0, i.fail(err)
 		}
 	}
-	n, err = i.r.Read(p)
+	n, err = i.decompressed.Read(p)
 	if errors.Is(err, io.EOF) {
-		if _, more := i.from.ReadByte(); more == nil {
+		if _, readErr := i.compressed.ReadByte(); readErr == nil {
 			return n, i.fail(errors.New("unexpected trailing data"))
 		}
 		return n, io.EOF
@@ -133,9 +133,9 @@ func (i *inflater) fail(err error) error {
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}
-	wrong := &js.TypeError{Message: "DecompressionStream: invalid compressed data: " + err.Error()}
-	_ = i.pipe.CloseWithError(wrong) // closing a pipe cannot fail
-	return wrong
+	typeErr := &js.TypeError{Message: "DecompressionStream: invalid compressed data: " + err.Error()}
+	_ = i.pipe.CloseWithError(typeErr) // closing a pipe cannot fail
+	return typeErr
 }
 
 // Close implements io.Closer.

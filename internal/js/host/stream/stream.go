@@ -41,10 +41,10 @@ var (
 		native.Function("cancel", 1, func(_ *js.VM, call goja.FunctionCall) goja.Value {
 			s := sourceArg(call)
 			_ = s.Close() // Read has reported any relevant error
-			if s.canceled != nil {
+			if s.markCanceled != nil {
 				// Mark the pending Read as canceled, so that the VM stays reusable. The nil reason avoids rejecting the
 				// promise of s.pull: the stream has already settled the script's pending reads.
-				s.canceled(nil)
+				s.markCanceled(nil)
 			}
 			return goja.Undefined()
 		}),
@@ -62,7 +62,7 @@ var (
 	})
 	compression = native.NewScript("CompressionStream", compressSource, func(vm *js.VM) []goja.Value {
 		return []goja.Value{
-			readable.Object(vm), writable.Object(vm), vm.Lazy([]js.Export{native.Function("codec", 2, codec)}),
+			readable.Object(vm), writable.Object(vm), vm.Lazy([]js.Export{native.Function("codec", 2, newCodec)}),
 		}
 	})
 )
@@ -84,9 +84,9 @@ func Globals() []js.Global {
 type source struct {
 	native.Opaque
 	io.ReadCloser
-	fail     func(*js.VM, error)
-	err      error            // the error of the last Read, reported after any bytes that came with it
-	canceled func(goja.Value) // the cancel function from js.Cancelable for the latest pull; nil before the first
+	fail         func(*js.VM, error)
+	err          error            // the error of the last Read, reported after any bytes that came with it
+	markCanceled func(goja.Value) // the cancel function from js.Cancelable for the latest pull; nil before the first
 }
 
 func sourceArg(call goja.FunctionCall) *source {
@@ -104,7 +104,7 @@ func (s *source) pull(vm *js.VM) (chunk goja.Value) {
 	if s.err != nil {
 		return s.end(vm)
 	}
-	chunk, s.canceled = js.Cancelable(vm, func(context.Context) ([]byte, error) {
+	chunk, s.markCanceled = js.Cancelable(vm, func(context.Context) ([]byte, error) {
 		buf, _ := buffers.Get().(*[chunkSize]byte)
 		defer buffers.Put(buf)
 		for s.err == nil {

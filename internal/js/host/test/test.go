@@ -68,15 +68,15 @@ func Module(gateway func(*js.VM, goja.FunctionCall) goja.Value) js.Module {
 	return js.Module{Name: Name, Exports: exports}
 }
 
-// ranges matches the hunk headers of a diff.
-var ranges = regexp.MustCompile(`(?m)^@@ .* @@$`)
+// hunkHeader matches the hunk headers of a diff.
+var hunkHeader = regexp.MustCompile(`(?m)^@@ .* @@$`)
 
 // compare implements compare(expected, received), which returns a line diff of two strings, with context.
 func compare(vm *js.VM, call goja.FunctionCall) goja.Value {
 	text := func(v goja.Value) []byte { return []byte(v.String() + "\n") }
-	found := string(diff.Diff("", text(call.Argument(0)), "", text(call.Argument(1))))
-	_, found, _ = strings.Cut(found, "@@\n") // drop the diff header
-	return vm.Runtime().ToValue("(- expected, + received)\n" + ranges.ReplaceAllString(found, "…"))
+	lines := string(diff.Diff("", text(call.Argument(0)), "", text(call.Argument(1))))
+	_, lines, _ = strings.Cut(lines, "@@\n") // drop the diff header
+	return vm.Runtime().ToValue("(- expected, + received)\n" + hunkHeader.ReplaceAllString(lines, "…"))
 }
 
 // setClock implements clock.set(time), which accepts a Date, or a string or number that converts to one.

@@ -16,10 +16,10 @@ type group struct {
 
 // groupsOf lists the capture groups in pattern, the normalized pattern for one URL component. path is true for the
 // pathname, where a slash directly before a group is optional or repeated together with that group, as in "/:id*".
-func groupsOf(pattern string, path bool) []group {
+func groupsOf(pattern string, isPath bool) []group {
 	var groups []group
 	unnamed := 0
-	braces := false
+	inBraces := false
 	for i := 0; i < len(pattern); {
 		start := i
 		name := ""
@@ -28,16 +28,16 @@ func groupsOf(pattern string, path bool) []group {
 			i += 2
 			continue
 		case '{':
-			braces = true
+			inBraces = true
 			i++
 			continue
 		case '}': // closes braces that contain only fixed text
-			braces = false
+			inBraces = false
 			_, i = modifier(pattern, i+1)
 			continue
 		case ':':
 			rest := pattern[i+1:]
-			name = rest[:len(rest)-len(strings.TrimLeftFunc(rest, inName))]
+			name = rest[:len(rest)-len(strings.TrimLeftFunc(rest, isNameRune))]
 			i = skipRegexp(pattern, i+1+len(name))
 		case '(':
 			i = skipRegexp(pattern, i)
@@ -52,26 +52,26 @@ func groupsOf(pattern string, path bool) []group {
 			unnamed++
 		}
 		source := pattern[start:i]
-		affix := path && start > 0 && pattern[start-1] == '/'
-		if braces {
-			affix = pattern[start-1] != '{' || !strings.HasPrefix(pattern[i:], "}")
+		hasAffix := isPath && start > 0 && pattern[start-1] == '/'
+		if inBraces {
+			hasAffix = pattern[start-1] != '{' || !strings.HasPrefix(pattern[i:], "}")
 			for ; i < len(pattern) && pattern[i] != '}'; i++ {
 				if pattern[i] == '\\' {
 					i++
 				}
 			}
 			i = i + 1
-			braces = false
+			inBraces = false
 		}
-		var m byte
-		m, i = modifier(pattern, i)
-		groups = append(groups, group{name, m == '?' || (m == '*' && affix), source})
+		var mod byte
+		mod, i = modifier(pattern, i)
+		groups = append(groups, group{name, mod == '?' || (mod == '*' && hasAffix), source})
 	}
 	return groups
 }
 
-// inName reports whether go-urlpattern accepts r in a group name.
-func inName(r rune) bool {
+// isNameRune reports whether go-urlpattern accepts r in a group name.
+func isNameRune(r rune) bool {
 	return unicode.In(
 		r, unicode.L, unicode.Nl, unicode.Nd, unicode.Mn, unicode.Mc, unicode.Pc, unicode.Other_ID_Start,
 		unicode.Other_ID_Continue,

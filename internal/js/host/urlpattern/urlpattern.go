@@ -73,14 +73,14 @@ var setOperation = sync.OnceValue(func() *regexp.Regexp {
 // compile implements compile(input, base, ignoreCase).
 func compile(vm *js.VM, call goja.FunctionCall) goja.Value {
 	options := &spec.Options{IgnoreCase: call.Argument(2).ToBoolean()}
-	var u *spec.URLPattern
+	var compiled *spec.URLPattern
 	var err error
 	if init, ok := call.Argument(0).(*goja.Object); ok {
-		u, err = readInit(vm, init, maxPattern).New(options)
+		compiled, err = readInit(vm, init, maxPattern).New(options)
 	} else {
-		u, err = spec.New(
-			text(vm, "the pattern", call.Argument(0), maxPattern),
-			text(vm, "baseURL", call.Argument(1), maxInput),
+		compiled, err = spec.New(
+			boundedText(vm, "the pattern", call.Argument(0), maxPattern),
+			boundedText(vm, "baseURL", call.Argument(1), maxInput),
 			options,
 		)
 	}
@@ -93,9 +93,9 @@ func compile(vm *js.VM, call goja.FunctionCall) goja.Value {
 	}
 	p := &pattern{
 		vm:   vm,
-		spec: u,
+		spec: compiled,
 		texts: [...]string{
-			u.Protocol(), u.Username(), u.Password(), u.Hostname(), u.Port(), u.Pathname(), u.Search(), u.Hash(),
+			compiled.Protocol(), compiled.Username(), compiled.Password(), compiled.Hostname(), compiled.Port(), compiled.Pathname(), compiled.Search(), compiled.Hash(),
 		},
 	}
 	for i, name := range components {
@@ -121,7 +121,7 @@ func match(vm *js.VM, call goja.FunctionCall) (*pattern, *spec.URLPatternResult)
 		return p, p.spec.ExecInit(readInit(vm, init, maxInput))
 	}
 	return p, p.spec.Exec(
-		text(vm, "the URL", call.Argument(1), maxInput), text(vm, "baseURL", call.Argument(2), maxInput),
+		boundedText(vm, "the URL", call.Argument(1), maxInput), boundedText(vm, "baseURL", call.Argument(2), maxInput),
 	)
 }
 
@@ -156,7 +156,7 @@ func exec(vm *js.VM, call goja.FunctionCall) goja.Value {
 func readInit(vm *js.VM, obj *goja.Object, limit int) *spec.URLPatternInit {
 	field := func(name string, limit int) *string {
 		if v := obj.Get(name); !native.Missing(v) {
-			return new(text(vm, name, v, limit))
+			return new(boundedText(vm, name, v, limit))
 		}
 		return nil
 	}
@@ -176,9 +176,9 @@ func readInit(vm *js.VM, obj *goja.Object, limit int) *spec.URLPatternInit {
 	return init
 }
 
-// text converts v to a string, and throws if it exceeds limit bytes. Treating an oversized URL as a mismatch instead
-// would let it bypass a script that blocks matching URLs.
-func text(vm *js.VM, what string, v goja.Value, limit int) string {
+// boundedText converts v to a string, and throws if it exceeds limit bytes. Treating an oversized URL as a mismatch
+// instead would let it bypass a script that blocks matching URLs.
+func boundedText(vm *js.VM, what string, v goja.Value, limit int) string {
 	s := native.Text(v)
 	if len(s) > limit {
 		vm.Throw(&js.RangeError{

@@ -61,11 +61,11 @@ func (p params) scheme() *scheme {
 	for i, s := range schemes {
 		names[i] = s.name
 	}
-	p.unsupported("algorithm", p.name, names)
+	p.throwUnsupported("algorithm", p.name, names)
 	return nil
 }
 
-func (p params) unsupported(what, name string, known []string) {
+func (p params) throwUnsupported(what, name string, known []string) {
 	domexception.Throw(
 		p.vm, "NotSupportedError", "%s: the %s %q is not supported, expected one of %s", p.what, what, name,
 		strings.Join(known, ", "),
@@ -86,7 +86,7 @@ func hashOf(vm *js.VM, what string, v goja.Value) string {
 			return name
 		}
 	}
-	p.unsupported("hash", p.name, slices.Sorted(maps.Keys(hashes)))
+	p.throwUnsupported("hash", p.name, slices.Sorted(maps.Keys(hashes)))
 	return ""
 }
 
@@ -94,7 +94,7 @@ func hashOf(vm *js.VM, what string, v goja.Value) string {
 func (p params) curve() string {
 	name := native.Text(p.get("namedCurve"))
 	if curves[name] == nil {
-		p.unsupported("curve", name, []string{"P-256", "P-384", "P-521"})
+		p.throwUnsupported("curve", name, []string{"P-256", "P-384", "P-521"})
 	}
 	return name
 }
@@ -124,8 +124,8 @@ func bytesOf(vm *js.VM, what string, v goja.Value) []byte {
 	return bytes.Clone(b)
 }
 
-// stringsOf converts an array of key usages to strings.
-func stringsOf(vm *js.VM, what string, v goja.Value) []string {
+// usagesOf converts an array of key usages to strings.
+func usagesOf(vm *js.VM, what string, v goja.Value) []string {
 	obj, ok := v.(*goja.Object)
 	if !ok {
 		vm.ThrowType("%s: expected an array of usages, got %s", what, native.TypeName(v))

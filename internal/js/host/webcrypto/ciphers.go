@@ -28,7 +28,7 @@ func encryption(p params, k *key) transform {
 		c, iv, additional := gcm(p, k)
 		return func(data []byte) ([]byte, error) { return c.Seal(nil, iv, data, additional), nil }
 	case "AES-CBC":
-		c := blockOf(p, k)
+		c := newAESCipher(p, k)
 		iv := p.block("iv")
 		return func(data []byte) ([]byte, error) {
 			n := aes.BlockSize - len(data)%aes.BlockSize
@@ -39,11 +39,11 @@ func encryption(p params, k *key) transform {
 	case "AES-CTR":
 		return ctr(p, k)
 	case "AES-KW":
-		c := blockOf(p, k)
+		c := newAESCipher(p, k)
 		return func(data []byte) ([]byte, error) { return wrapAES(c, data) }
 	case "RSA-OAEP":
 		public, _ := k.material.(*rsa.PublicKey)
-		hash, label := hashes[k.hash], p.optional("label")
+		hash, label := hashes[k.hash], p.optionalBytes("label")
 		return func(data []byte) ([]byte, error) {
 			return rsa.EncryptOAEP(hash.New(), rand.Reader, public, data, label)
 		}
@@ -59,7 +59,7 @@ func decryption(p params, k *key) transform {
 		c, iv, additional := gcm(p, k)
 		return func(data []byte) ([]byte, error) { return c.Open([]byte{}, iv, data, additional) }
 	case "AES-CBC":
-		c := blockOf(p, k)
+		c := newAESCipher(p, k)
 		iv := p.block("iv")
 		return func(data []byte) ([]byte, error) {
 			if len(data) == 0 || len(data)%aes.BlockSize != 0 {
@@ -76,11 +76,11 @@ func decryption(p params, k *key) transform {
 	case "AES-CTR":
 		return ctr(p, k)
 	case "AES-KW":
-		c := blockOf(p, k)
+		c := newAESCipher(p, k)
 		return func(data []byte) ([]byte, error) { return unwrapAES(c, data) }
 	case "RSA-OAEP":
 		private, _ := k.material.(*rsa.PrivateKey)
-		hash, label := hashes[k.hash], p.optional("label")
+		hash, label := hashes[k.hash], p.optionalBytes("label")
 		return func(data []byte) ([]byte, error) { return rsa.DecryptOAEP(hash.New(), nil, private, data, label) }
 	}
 	domexception.Throw(p.vm, "NotSupportedError", "%s: %s does not decrypt", p.what, k.scheme.name)
@@ -98,15 +98,15 @@ func (p params) block(name string) []byte {
 	return b
 }
 
-// optional is like [params.bytes], but returns nil if the parameter is missing.
-func (p params) optional(name string) []byte {
+// optionalBytes is like [params.bytes], but returns nil if the parameter is missing.
+func (p params) optionalBytes(name string) []byte {
 	if goja.IsUndefined(p.get(name)) {
 		return nil
 	}
 	return p.bytes(name)
 }
 
-func blockOf(p params, k *key) cipher.Block {
+func newAESCipher(p params, k *key) cipher.Block {
 	secret, _ := k.material.([]byte)
 	c, err := aes.NewCipher(secret)
 	p.vm.Must(err)
@@ -117,13 +117,13 @@ func blockOf(p params, k *key) cipher.Block {
 // counter block are incremented, whereas Go increments the whole block. The transform therefore fails if those bits
 // would overflow.
 func ctr(p params, k *key) transform {
-	c := blockOf(p, k)
+	c := newAESCipher(p, k)
 	counter := p.block("counter")
 	length := p.integer("length", 1, 8*aes.BlockSize)
 	limit := new(big.Int).Lsh(big.NewInt(1), uint(length))
-	left := new(big.Int).Sub(limit, new(big.Int).Mod(new(big.Int).SetBytes(counter), limit))
+	blocksLeft := new(big.Int).Sub(limit, new(big.Int).Mod(new(big.Int).SetBytes(counter), limit))
 	return func(data []byte) ([]byte, error) {
-		if length < 8*aes.BlockSize && left.Cmp(big.NewInt(int64((len(data)+aes.BlockSize-1)/aes.BlockSize))) < 0 {
+		if length < 8*aes.BlockSize && blocksLeft.Cmp(big.NewInt(int64((len(data)+aes.BlockSize-1)/aes.BlockSize))) < 0 {
 			return nil, errors.New("the counter overflows its length")
 		}
 		out := make([]byte, len(data))
@@ -139,11 +139,11 @@ func encrypt(vm *js.VM, args []goja.Value) job {
 	do := encryption(p, k)
 	data := bytesOf(vm, "encrypt", args[2])
 	return job{size: len(data), do: func() (any, error) {
-		secret, err := do(data)
+		ciphertext, err := do(data)
 		if err != nil {
 			return nil, domexception.Errorf("OperationError", "encrypt: %v", err)
 		}
-		return secret, nil
+		return ciphertext, nil
 	}}
 }
 
@@ -157,7 +157,7 @@ func decrypt(vm *js.VM, args []goja.Value) job {
 		plain, err := do(data)
 		if err != nil { // hide the cause, which could give an attacker a padding oracle
 			return nil, domexception.Errorf(
-				"OperationError", "decrypt: the data was not encrypted with this key%s, or has changed", k.scheme.with,
+				"OperationError", "decrypt: the data was not encrypted with this key%s, or has changed", k.scheme.paramsHint,
 			)
 		}
 		return plain, nil
@@ -167,9 +167,9 @@ func decrypt(vm *js.VM, args []goja.Value) job {
 // wrapKey implements wrapKey(format, key, wrappingKey, algorithm).
 func wrapKey(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "wrapKey", args[3])
-	by := keyArg(p, args[2])
+	wrappingKey := keyArg(p, args[2])
 	exported := exportKey(vm, args[:2])
-	do := encryption(p, by)
+	do := encryption(p, wrappingKey)
 	return job{do: func() (any, error) {
 		v, err := exported.do()
 		if err != nil {
@@ -194,10 +194,10 @@ func unwrapKey(vm *js.VM, args []goja.Value) job {
 	format := formatOf(vm, "unwrapKey", args[0])
 	data := bytesOf(vm, "unwrapKey", args[1])
 	p := paramsOf(vm, "unwrapKey", args[3])
-	by := keyArg(p, args[2])
-	do := decryption(p, by)
+	unwrappingKey := keyArg(p, args[2])
+	do := decryption(p, unwrappingKey)
 	importArgs := []goja.Value{args[0], nil, args[4], args[5], args[6]}
-	return job{slow: by.scheme.slow, size: len(data), do: func() (any, error) {
+	return job{slow: unwrappingKey.scheme.slow, size: len(data), do: func() (any, error) {
 		plain, err := do(data)
 		if err != nil {
 			return nil, domexception.Errorf(

@@ -53,18 +53,18 @@ func deriveBits(vm *js.VM, args []goja.Value) job {
 // deriveKey implements deriveKey(algorithm, baseKey, derivedKeyAlgorithm, extractable, usages).
 func deriveKey(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "deriveKey", args[0])
-	to := paramsOf(vm, "deriveKey", args[2])
+	target := paramsOf(vm, "deriveKey", args[2])
 	base := keyArg(p, args[1])
-	k := newKey(to, args[3], args[4])
+	k := newKey(target, args[3], args[4])
 	if k.scheme.kty != "oct" {
 		domexception.Throw(
 			vm, "NotSupportedError", "deriveKey: %s keys cannot be derived, only HMAC and AES keys", k.scheme.name,
 		)
 	}
-	j := derivation(p, base, k.length(to)/8)
-	bytes := j.do
+	j := derivation(p, base, k.length(target)/8)
+	deriveSecret := j.do
 	j.do = func() (any, error) {
-		secret, err := bytes()
+		secret, err := deriveSecret()
 		if err != nil {
 			return nil, err
 		}
@@ -72,7 +72,7 @@ func deriveKey(vm *js.VM, args []goja.Value) job {
 		if err := k.check(); err != nil {
 			return nil, err
 		}
-		return k, k.permit("deriveKey")
+		return k, k.checkUsages("deriveKey")
 	}
 	return j
 }
@@ -80,7 +80,7 @@ func deriveKey(vm *js.VM, args []goja.Value) job {
 // derivation returns a job that derives n bytes from k.
 func derivation(p params, k *key, n int) job {
 	if k.scheme.name == "ECDH" {
-		return agreement(p, k, n)
+		return ecdhAgreement(p, k, n)
 	}
 	h, salt, secret := hashes[p.hash()], p.bytes("salt"), k.material.([]byte)
 	switch k.scheme.name {
@@ -95,19 +95,19 @@ func derivation(p params, k *key, n int) job {
 		}
 		return job{
 			slow: iterations > 100,
-			do:   func() (any, error) { return derived(pbkdf2.Key(h.New, string(secret), salt, iterations, n)) },
+			do:   func() (any, error) { return derivationResult(pbkdf2.Key(h.New, string(secret), salt, iterations, n)) },
 		}
 	default: // HKDF, the only other scheme that can derive keys
 		info := p.bytes("info")
-		return job{do: func() (any, error) { return derived(hkdf.Key(h.New, secret, salt, string(info), n)) }}
+		return job{do: func() (any, error) { return derivationResult(hkdf.Key(h.New, secret, salt, string(info), n)) }}
 	}
 }
 
-// agreement returns a job that derives n bytes of the ECDH shared secret, or all of it if n is 0.
-func agreement(p params, k *key, n int) job {
+// ecdhAgreement returns a job that derives n bytes of the ECDH shared secret, or all of it if n is 0.
+func ecdhAgreement(p params, k *key, n int) job {
 	public := keyOf(p.vm, p.what+": public", p.get("public"))
-	theirs, ok := public.material.(*ecdsa.PublicKey)
-	ours, isPrivate := k.material.(*ecdsa.PrivateKey)
+	peerKey, ok := public.material.(*ecdsa.PublicKey)
+	ownKey, isPrivate := k.material.(*ecdsa.PrivateKey)
 	compatible := public.scheme == k.scheme && public.curve == k.curve
 	if !ok || !isPrivate || !compatible {
 		domexception.Throw(
@@ -115,26 +115,26 @@ func agreement(p params, k *key, n int) job {
 		)
 	}
 	return job{do: func() (any, error) {
-		private, err := ours.ECDH()
+		private, err := ownKey.ECDH()
 		if err != nil {
-			return derived(nil, err)
+			return derivationResult(nil, err)
 		}
-		other, err := theirs.ECDH()
+		peer, err := peerKey.ECDH()
 		if err != nil {
-			return derived(nil, err)
+			return derivationResult(nil, err)
 		}
-		secret, err := private.ECDH(other)
+		secret, err := private.ECDH(peer)
 		if err == nil && n > len(secret) {
 			err = fmt.Errorf("%s: the curve %s gives %d bits, not %d", p.what, k.curve, 8*len(secret), 8*n)
 		}
 		if err != nil {
-			return derived(nil, err)
+			return derivationResult(nil, err)
 		}
 		return secret[:cmp.Or(n, len(secret))], nil
 	}}
 }
 
-func derived(b []byte, err error) (any, error) {
+func derivationResult(b []byte, err error) (any, error) {
 	if err != nil {
 		return nil, domexception.Errorf("OperationError", "%v", err)
 	}
@@ -144,22 +144,22 @@ func derived(b []byte, err error) (any, error) {
 // gcm returns the AES-GCM cipher for p and k, with the IV and the additional data.
 func gcm(p params, k *key) (c cipher.AEAD, iv, additional []byte) {
 	iv = p.bytes("iv")
-	additional = p.optional("additionalData")
-	tag := 128
+	additional = p.optionalBytes("additionalData")
+	tagBits := 128
 	if v := p.get("tagLength"); !goja.IsUndefined(v) {
-		tag = p.integer("tagLength", 96, 128)
+		tagBits = p.integer("tagLength", 96, 128)
 	}
 	var err error
-	bothNonstandard := tag != 128 && len(iv) != 12 // crypto/cipher can vary only one of the two sizes
-	switch block := blockOf(p, k); {
-	case len(iv) == 0 || tag%8 != 0 || bothNonstandard:
+	bothNonstandard := tagBits != 128 && len(iv) != 12 // crypto/cipher can vary only one of the two sizes
+	switch block := newAESCipher(p, k); {
+	case len(iv) == 0 || tagBits%8 != 0 || bothNonstandard:
 		domexception.Throw(
 			p.vm, "OperationError",
 			"%s: expected an iv (12 bytes recommended) and a tagLength of 128, got %d bytes and %d bits", p.what,
-			len(iv), tag,
+			len(iv), tagBits,
 		)
-	case tag != 128:
-		c, err = cipher.NewGCMWithTagSize(block, tag/8)
+	case tagBits != 128:
+		c, err = cipher.NewGCMWithTagSize(block, tagBits/8)
 	default:
 		c, err = cipher.NewGCMWithNonceSize(block, len(iv))
 	}

@@ -22,18 +22,18 @@ func exportKey(vm *js.VM, args []goja.Value) job {
 		domexception.Throw(vm, "InvalidAccessError", "exportKey: the key is not extractable")
 	}
 	if format == "jwk" {
-		return done(toJWK(k))
+		return completedJob(toJWK(k))
 	}
 	data, err := k.marshal(format)
 	if err != nil {
-		return done(nil, domexception.Errorf("OperationError", "exportKey: %v", err))
+		return completedJob(nil, domexception.Errorf("OperationError", "exportKey: %v", err))
 	}
 	if data == nil {
-		return done(nil, domexception.Errorf(
+		return completedJob(nil, domexception.Errorf(
 			"InvalidAccessError", "exportKey: a %s %s key cannot be exported as %s", k.kind(), k.scheme.name, format,
 		))
 	}
-	return done(data, nil)
+	return completedJob(data, nil)
 }
 
 // marshal encodes k in a binary format. It returns nil if the format does not apply to the key.
@@ -72,7 +72,7 @@ func generateKey(vm *js.VM, args []goja.Value) job {
 		secret := make([]byte, n)
 		_, _ = rand.Read(secret) // crypto/rand.Read never fails
 		k.material = secret
-		return done(k, k.permit("generateKey"))
+		return completedJob(k, k.checkUsages("generateKey"))
 	case "EC":
 		private, err := ecdsa.GenerateKey(curves[k.curve], rand.Reader)
 		vm.Must(err)
@@ -82,7 +82,7 @@ func generateKey(vm *js.VM, args []goja.Value) job {
 		vm.Must(err)
 		return pairOf(k, private, public)
 	}
-	return done(nil, domexception.Errorf(
+	return completedJob(nil, domexception.Errorf(
 		"NotSupportedError",
 		"generateKey: %s keys cannot be generated here; generate them elsewhere and import them",
 		k.scheme.name,
@@ -113,13 +113,13 @@ func pairOf(k *key, private, public any) job {
 	}
 	for _, usage := range k.usages {
 		if all := slices.Concat(forPrivate, forPublic); !slices.Contains(all, usage) {
-			return done(nil, domexception.Errorf(
+			return completedJob(nil, domexception.Errorf(
 				"SyntaxError", "generateKey: %s keys do not support %q, only %s", k.scheme.name, usage,
 				strings.Join(all, ", "),
 			))
 		}
 	}
-	half := func(material any, usages []string, extractable bool) *key {
+	newHalf := func(material any, usages []string, extractable bool) *key {
 		part := *k
 		part.material = material
 		part.extractable = extractable
@@ -128,6 +128,6 @@ func pairOf(k *key, private, public any) job {
 		})
 		return &part
 	}
-	pair := keyPair{private: half(private, forPrivate, k.extractable), public: half(public, forPublic, true)}
-	return done(&pair, pair.private.permit("generateKey"))
+	pair := keyPair{private: newHalf(private, forPrivate, k.extractable), public: newHalf(public, forPublic, true)}
+	return completedJob(&pair, pair.private.checkUsages("generateKey"))
 }

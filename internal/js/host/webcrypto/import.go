@@ -33,26 +33,26 @@ func importKey(vm *js.VM, args []goja.Value) job {
 	var material any
 	var err error
 	if format == "jwk" {
-		var w *jwk
-		if w, err = jwkOf(vm, args[1]); err == nil {
-			material, err = w.material(k)
+		var webKey *jwk
+		if webKey, err = jwkOf(vm, args[1]); err == nil {
+			material, err = webKey.material(k)
 		}
 	} else {
 		material, err = k.parse(format, bytesOf(vm, "importKey", args[1]))
 	}
 	if err != nil {
-		return done(nil, err)
+		return completedJob(nil, err)
 	}
 	k.material = material
 	if err := k.check(); err != nil {
-		return done(nil, err)
+		return completedJob(nil, err)
 	}
-	return done(k, k.permit("importKey"))
+	return completedJob(k, k.checkUsages("importKey"))
 }
 
 // newKey returns a key for the algorithm p, without key material.
 func newKey(p params, extractable, usages goja.Value) *key {
-	k := &key{scheme: p.scheme(), extractable: extractable.ToBoolean(), usages: stringsOf(p.vm, p.what, usages)}
+	k := &key{scheme: p.scheme(), extractable: extractable.ToBoolean(), usages: usagesOf(p.vm, p.what, usages)}
 	if k.scheme.hashed {
 		k.hash = p.hash()
 	}

@@ -42,8 +42,8 @@ func (k *key) kind() string {
 	return "secret"
 }
 
-// permit returns an error unless k.usages is valid for k's algorithm and type (public, private or secret).
-func (k *key) permit(what string) error {
+// checkUsages returns an error unless k.usages is valid for k's algorithm and type (public, private or secret).
+func (k *key) checkUsages(what string) error {
 	allowed := k.scheme.usages[k.kind()]
 	for _, u := range k.usages {
 		if !slices.Contains(allowed, u) {

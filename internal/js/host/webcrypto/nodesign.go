@@ -65,13 +65,13 @@ func nodeSigning(vm *js.VM, what string, call goja.FunctionCall) signing {
 		if encoding := options.get("dsaEncoding"); native.Missing(encoding) || encoding.String() == "der" {
 			k.scheme = &scheme{sign: signASN1, verify: verifyASN1}
 		} else if encoding.String() != "ieee-p1363" {
-			options.unsupported("dsaEncoding", encoding.String(), []string{"der", "ieee-p1363"})
+			options.throwUnsupported("dsaEncoding", encoding.String(), []string{"der", "ieee-p1363"})
 		}
 	case "RSA":
 		if padding := options.get("padding"); padding.ToInteger() == paddingPSS {
 			k.scheme, s.salt = schemeNamed("RSA-PSS"), nodeSalt(options)
 		} else if !native.Missing(padding) && padding.ToInteger() != paddingPKCS1 {
-			options.unsupported("padding", padding.String(), []string{"RSA_PKCS1_PADDING", "RSA_PKCS1_PSS_PADDING"})
+			options.throwUnsupported("padding", padding.String(), []string{"RSA_PKCS1_PADDING", "RSA_PKCS1_PSS_PADDING"})
 		}
 	}
 	return s
@@ -88,7 +88,7 @@ func nodeHash(p params, algorithm goja.Value) gocrypto.Hash {
 			return hash
 		}
 	}
-	p.unsupported("algorithm", algorithm.String(), []string{"sha1", "sha256", "sha384", "sha512"})
+	p.throwUnsupported("algorithm", algorithm.String(), []string{"sha1", "sha256", "sha384", "sha512"})
 	return 0
 }
 

@@ -20,17 +20,17 @@ import (
 
 // scheme describes a Web Crypto algorithm that uses keys, such as HMAC or AES-GCM.
 type scheme struct {
-	name   string
-	usages map[string][]string // allowed usages by key type: public, private or secret
-	hashed bool                // creating a key requires the "hash" parameter
-	curved bool                // creating a key requires the "namedCurve" parameter
-	sized  bool                // key.algorithm has a "length" property
-	kty    string              // the key type ("kty") in a JSON Web Key
-	alg    string              // the part of a JSON Web Key's "alg" before the hash size, such as "HS"
-	sign   func(s signing, data []byte) ([]byte, error)
-	verify func(s signing, signature, data []byte) (bool, error)
-	slow   bool   // signing and decrypting are slow, so they run on another goroutine
-	with   string // the inputs besides the key that a decryption error names, such as " and iv"
+	name       string
+	usages     map[string][]string // allowed usages by key type: public, private or secret
+	hashed     bool                // creating a key requires the "hash" parameter
+	curved     bool                // creating a key requires the "namedCurve" parameter
+	sized      bool                // key.algorithm has a "length" property
+	kty        string              // the key type ("kty") in a JSON Web Key
+	alg        string              // the part of a JSON Web Key's "alg" before the hash size, such as "HS"
+	sign       func(s signing, data []byte) ([]byte, error)
+	verify     func(s signing, signature, data []byte) (bool, error)
+	slow       bool   // signing and decrypting are slow, so they run on another goroutine
+	paramsHint string // the inputs besides the key that a decryption error names, such as " and iv"
 }
 
 func (s *scheme) aes() bool { return strings.HasPrefix(s.name, "AES-") }
@@ -88,8 +88,8 @@ var schemes = []scheme{
 		alg:    "RSA-OAEP-",
 		slow:   true,
 	},
-	{name: "AES-GCM", usages: forEncryption, sized: true, kty: "oct", with: ", iv and additionalData"},
-	{name: "AES-CBC", usages: forEncryption, sized: true, kty: "oct", with: " and iv"},
+	{name: "AES-GCM", usages: forEncryption, sized: true, kty: "oct", paramsHint: ", iv and additionalData"},
+	{name: "AES-CBC", usages: forEncryption, sized: true, kty: "oct", paramsHint: " and iv"},
 	{name: "AES-CTR", usages: forEncryption, sized: true, kty: "oct"},
 	{name: "AES-KW", usages: map[string][]string{"secret": {"wrapKey", "unwrapKey"}}, sized: true, kty: "oct"},
 	{name: "PBKDF2", usages: forDerivation},

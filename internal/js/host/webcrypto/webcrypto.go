@@ -98,8 +98,10 @@ type job struct {
 	do   func() (any, error)
 }
 
-// done returns a job with a precomputed result.
-func done(result any, err error) job { return job{do: func() (any, error) { return result, err }} }
+// completedJob returns a job with a precomputed result.
+func completedJob(result any, err error) job {
+	return job{do: func() (any, error) { return result, err }}
+}
 
 // operation defines a crypto.subtle method that runs the job returned by prepare. The method always returns a promise.
 // If prepare throws, the promise is rejected.
