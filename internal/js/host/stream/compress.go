@@ -28,8 +28,8 @@ type format struct {
 
 var formats = map[string]format{
 	"gzip": {
-		func(w io.Writer) io.WriteCloser { return gzip.NewWriter(w) },
-		func(r *bufio.Reader) (io.Reader, error) {
+		writer: func(w io.Writer) io.WriteCloser { return gzip.NewWriter(w) },
+		reader: func(r *bufio.Reader) (io.Reader, error) {
 			z, err := gzip.NewReader(r)
 			if err == nil {
 				z.Multistream(false)
@@ -38,15 +38,15 @@ var formats = map[string]format{
 		},
 	},
 	"deflate": {
-		func(w io.Writer) io.WriteCloser { return zlib.NewWriter(w) },
-		func(r *bufio.Reader) (io.Reader, error) { return zlib.NewReader(r) },
+		writer: func(w io.Writer) io.WriteCloser { return zlib.NewWriter(w) },
+		reader: func(r *bufio.Reader) (io.Reader, error) { return zlib.NewReader(r) },
 	},
 	"deflate-raw": {
-		func(w io.Writer) io.WriteCloser {
+		writer: func(w io.Writer) io.WriteCloser {
 			z, _ := flate.NewWriter(w, flate.DefaultCompression) // fails only for an invalid level
 			return z
 		},
-		func(r *bufio.Reader) (io.Reader, error) { return flate.NewReader(r), nil },
+		reader: func(r *bufio.Reader) (io.Reader, error) { return flate.NewReader(r), nil },
 	},
 }
 

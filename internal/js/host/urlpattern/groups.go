@@ -60,12 +60,13 @@ func groupsOf(pattern string, isPath bool) []group {
 					i++
 				}
 			}
-			i = i + 1
+			i++
 			inBraces = false
 		}
 		var mod byte
 		mod, i = modifier(pattern, i)
-		groups = append(groups, group{name, mod == '?' || (mod == '*' && hasAffix), source})
+		optional := mod == '?' || (mod == '*' && hasAffix)
+		groups = append(groups, group{name: name, optional: optional, source: source})
 	}
 	return groups
 }

@@ -31,7 +31,8 @@ type params struct {
 func paramsOf(vm *js.VM, what string, v goja.Value) params {
 	p := params{vm: vm, what: what}
 	if obj, ok := v.(*goja.Object); ok && obj.ClassName() != "String" {
-		p.obj, v = obj, obj.Get("name")
+		p.obj = obj
+		v = obj.Get("name")
 	}
 	if !goja.IsString(v) {
 		vm.ThrowType("%s: expected an algorithm, a name or an object with a name, got %s", what, native.TypeName(v))

@@ -43,7 +43,8 @@ func encryption(p params, k *key) transform {
 		return func(data []byte) ([]byte, error) { return wrapAES(c, data) }
 	case "RSA-OAEP":
 		public, _ := k.material.(*rsa.PublicKey)
-		hash, label := hashes[k.hash], p.optionalBytes("label")
+		hash := hashes[k.hash]
+		label := p.optionalBytes("label")
 		return func(data []byte) ([]byte, error) {
 			return rsa.EncryptOAEP(hash.New(), rand.Reader, public, data, label)
 		}
@@ -80,7 +81,8 @@ func decryption(p params, k *key) transform {
 		return func(data []byte) ([]byte, error) { return unwrapAES(c, data) }
 	case "RSA-OAEP":
 		private, _ := k.material.(*rsa.PrivateKey)
-		hash, label := hashes[k.hash], p.optionalBytes("label")
+		hash := hashes[k.hash]
+		label := p.optionalBytes("label")
 		return func(data []byte) ([]byte, error) { return rsa.DecryptOAEP(hash.New(), nil, private, data, label) }
 	}
 	domexception.Throw(p.vm, "NotSupportedError", "%s: %s does not decrypt", p.what, k.scheme.name)
@@ -123,7 +125,8 @@ func ctr(p params, k *key) transform {
 	limit := new(big.Int).Lsh(big.NewInt(1), uint(length))
 	blocksLeft := new(big.Int).Sub(limit, new(big.Int).Mod(new(big.Int).SetBytes(counter), limit))
 	return func(data []byte) ([]byte, error) {
-		if length < 8*aes.BlockSize && blocksLeft.Cmp(big.NewInt(int64((len(data)+aes.BlockSize-1)/aes.BlockSize))) < 0 {
+		blocks := (len(data) + aes.BlockSize - 1) / aes.BlockSize
+		if length < 8*aes.BlockSize && blocksLeft.Cmp(big.NewInt(int64(blocks))) < 0 {
 			return nil, errors.New("the counter overflows its length")
 		}
 		out := make([]byte, len(data))

@@ -82,7 +82,9 @@ func derivation(p params, k *key, n int) job {
 	if k.scheme.name == "ECDH" {
 		return ecdhAgreement(p, k, n)
 	}
-	h, salt, secret := hashes[p.hash()], p.bytes("salt"), k.material.([]byte)
+	h := hashes[p.hash()]
+	salt := p.bytes("salt")
+	secret := k.material.([]byte)
 	switch k.scheme.name {
 	case "PBKDF2":
 		iterations := p.integer("iterations", 1, maxIterations)
