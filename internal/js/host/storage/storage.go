@@ -35,9 +35,11 @@ func (a *access) keyOf(vm *js.VM, what string, id goja.Value) key {
 	if name == "" {
 		vm.ThrowType("cache id cannot be empty")
 	}
+
 	if len(name) > maxID {
 		vm.Work(len(name), func() { name = fmt.Sprintf("%s%x", name[:maxID], sha256.Sum256([]byte(name))) })
 	}
+
 	namespace := native.Namespace(vm, what)
 	a.caller.noteSharing(namespace)
 	return a.locate(key{namespace: namespace, id: name})
@@ -51,9 +53,11 @@ func (c *Cache) setCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	a.provided = isProvided(vm, k, call.Argument(2))
 	duration := parseTTL(vm, "setCache", ttl)
 	data := encode(vm, "setCache", call.Argument(1))
+
 	s := a.storeFor(vm, k)
 	s.flights().forget(k)
 	save(vm, s, k, data, duration)
+
 	if duration == 0 || a.writesForAll(k) {
 		c.invalidateCopies(k)
 	}
@@ -72,7 +76,8 @@ func encode(vm *js.VM, what string, v goja.Value) []byte {
 	return data
 }
 
-// save stores data for the given result of [parseTTL].
+// save stores data for a duration that [parseTTL] has returned. Zero removes the value, and a negative one never
+// expires.
 func save(vm *js.VM, s store, k key, data []byte, duration time.Duration) {
 	switch {
 	case duration == 0:
@@ -84,7 +89,7 @@ func save(vm *js.VM, s store, k key, data []byte, duration time.Duration) {
 	}
 }
 
-// readOptions returns the members of an options argument. ttl may be nil.
+// readOptions returns the properties of an options argument. ttl may be nil.
 func readOptions(vm *js.VM, what string, options goja.Value) (ttl goja.Value, shared bool) {
 	if native.Missing(options) {
 		return nil, false
@@ -93,6 +98,7 @@ func readOptions(vm *js.VM, what string, options goja.Value) (ttl goja.Value, sh
 	if !ok {
 		vm.ThrowType("%s: expected options like { ttl: 60 }, got %s", what, native.TypeName(options))
 	}
+
 	native.WarnUnknown(vm, what, obj, "ttl", "shared")
 	if v := obj.Get("shared"); !native.Missing(v) {
 		shared = v.ToBoolean()
@@ -109,6 +115,7 @@ func parseTTL(vm *js.VM, what string, v goja.Value) time.Duration {
 	if native.Missing(v) {
 		return forever
 	}
+
 	seconds := v.ToFloat()
 	switch {
 	case !goja.IsNumber(v) || math.IsNaN(seconds):

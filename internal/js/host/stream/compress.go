@@ -59,8 +59,9 @@ func newCodec(vm *js.VM, call goja.FunctionCall) goja.Value {
 	if !ok {
 		vm.ThrowType("%s: the format %q is unknown, expected gzip, deflate or deflate-raw", class, name)
 	}
+
 	r, w := io.Pipe()
-	// unblock the pipe when the hook call ends
+	// Unblock the pipe when the hook call ends.
 	context.AfterFunc(vm.Context(), func() { _ = r.CloseWithError(context.Canceled) })
 	var in io.WriteCloser = w
 	var out io.ReadCloser = r
@@ -69,6 +70,8 @@ func newCodec(vm *js.VM, call goja.FunctionCall) goja.Value {
 	} else {
 		out = &inflater{format: f, pipe: r}
 	}
+
+	// asyncMethod returns a JavaScript function that calls do on another goroutine, because the pipe may block.
 	asyncMethod := func(name string, do func([]byte) error) goja.Value {
 		return vm.Func(name, 1, func(call goja.FunctionCall) goja.Value {
 			data, ok := vm.Bytes(call.Argument(0))
@@ -80,6 +83,7 @@ func newCodec(vm *js.VM, call goja.FunctionCall) goja.Value {
 				func(*js.VM, any) goja.Value { return goja.Undefined() })
 		})
 	}
+
 	return vm.Lazy([]js.Export{
 		{Name: "readable", New: func(vm *js.VM) goja.Value { return New(vm, out, nil) }},
 		{Name: "write", New: func(*js.VM) goja.Value {
@@ -114,6 +118,7 @@ func (i *inflater) Read(p []byte) (n int, err error) {
 			return 0, i.fail(err)
 		}
 	}
+
 	n, err = i.decompressed.Read(p)
 	if errors.Is(err, io.EOF) {
 		if _, readErr := i.compressed.ReadByte(); readErr == nil {

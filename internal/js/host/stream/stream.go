@@ -104,6 +104,7 @@ func (s *source) pull(vm *js.VM) (chunk goja.Value) {
 	if s.err != nil {
 		return s.end(vm)
 	}
+
 	chunk, s.markCanceled = js.Cancelable(vm, func(context.Context) ([]byte, error) {
 		buf, _ := buffers.Get().(*[chunkSize]byte)
 		defer buffers.Put(buf)

@@ -10,11 +10,11 @@ import (
 // are incomplete: it reports unmatched groups as empty, and omits some empty groups.
 type group struct {
 	name     string
-	optional bool // whether an empty match is reported as undefined
-	source   string
+	optional bool   // whether an empty match is reported as undefined
+	source   string // the group's text in the pattern
 }
 
-// groupsOf lists the capture groups in pattern, the normalized pattern for one URL component. path is true for the
+// groupsOf lists the capture groups in pattern, the normalized pattern for one URL component. isPath is true for the
 // pathname, where a slash directly before a group is optional or repeated together with that group, as in "/:id*".
 func groupsOf(pattern string, isPath bool) []group {
 	var groups []group
@@ -47,12 +47,15 @@ func groupsOf(pattern string, isPath bool) []group {
 			i++
 			continue
 		}
+
+		// A group has just been read. Those without a name are numbered.
 		if name == "" {
 			name = strconv.Itoa(unnamed)
 			unnamed++
 		}
+
 		source := pattern[start:i]
-		hasAffix := isPath && start > 0 && pattern[start-1] == '/'
+		hasAffix := isPath && start > 0 && pattern[start-1] == '/' // whether fixed text belongs to the group
 		if inBraces {
 			hasAffix = pattern[start-1] != '{' || !strings.HasPrefix(pattern[i:], "}")
 			for ; i < len(pattern) && pattern[i] != '}'; i++ {
@@ -63,6 +66,7 @@ func groupsOf(pattern string, isPath bool) []group {
 			i++
 			inBraces = false
 		}
+
 		var mod byte
 		mod, i = modifier(pattern, i)
 		optional := mod == '?' || (mod == '*' && hasAffix)

@@ -84,6 +84,7 @@ func compile(vm *js.VM, call goja.FunctionCall) goja.Value {
 			options,
 		)
 	}
+
 	if err != nil {
 		reason := err.Error()
 		if strings.Contains(reason, "&urlpattern.") { // the message is an unreadable dump of the library's state
@@ -91,6 +92,7 @@ func compile(vm *js.VM, call goja.FunctionCall) goja.Value {
 		}
 		vm.ThrowType("URLPattern: invalid pattern %s: %s", vm.Inspect(call.Argument(0)), reason)
 	}
+
 	p := &pattern{
 		vm:   vm,
 		spec: compiled,
@@ -98,6 +100,7 @@ func compile(vm *js.VM, call goja.FunctionCall) goja.Value {
 			compiled.Protocol(), compiled.Username(), compiled.Password(), compiled.Hostname(), compiled.Port(), compiled.Pathname(), compiled.Search(), compiled.Hash(),
 		},
 	}
+
 	for i, name := range components {
 		p.groups[i] = groupsOf(p.texts[i], name == "pathname")
 		for _, g := range p.groups[i] {
@@ -132,6 +135,7 @@ func exec(vm *js.VM, call goja.FunctionCall) goja.Value {
 	if r == nil {
 		return goja.Null()
 	}
+
 	rt := vm.Runtime()
 	result := rt.NewObject()
 	for i, c := range [...]spec.URLPatternComponentResult{
@@ -153,6 +157,7 @@ func exec(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return result
 }
 
+// readInit converts an object with URL components, each of at most limit bytes.
 func readInit(vm *js.VM, obj *goja.Object, limit int) *spec.URLPatternInit {
 	field := func(name string, limit int) *string {
 		if v := obj.Get(name); !native.Missing(v) {
@@ -160,6 +165,7 @@ func readInit(vm *js.VM, obj *goja.Object, limit int) *spec.URLPatternInit {
 		}
 		return nil
 	}
+
 	init := &spec.URLPatternInit{BaseURL: field("baseURL", maxInput)}
 	for i, to := range [...]**string{
 		&init.Protocol,

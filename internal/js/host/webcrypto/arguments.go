@@ -28,6 +28,7 @@ type params struct {
 	obj  *goja.Object
 }
 
+// paramsOf parses v, the algorithm argument of the method what.
 func paramsOf(vm *js.VM, what string, v goja.Value) params {
 	p := params{vm: vm, what: what}
 	if obj, ok := v.(*goja.Object); ok && obj.ClassName() != "String" {
@@ -41,6 +42,7 @@ func paramsOf(vm *js.VM, what string, v goja.Value) params {
 	return p
 }
 
+// get returns the named algorithm parameter, or undefined.
 func (p params) get(name string) goja.Value {
 	if p.obj == nil {
 		return goja.Undefined()
@@ -58,6 +60,7 @@ func (p params) scheme() *scheme {
 			return &schemes[i]
 		}
 	}
+
 	names := make([]string, len(schemes))
 	for i, s := range schemes {
 		names[i] = s.name
@@ -77,10 +80,12 @@ func (p params) throwUnsupported(what, name string, known []string) {
 // missing or not supported.
 func (p params) hash() string { return hashOf(p.vm, p.what, p.get("hash")) }
 
+// hashOf returns the canonical name of the hash algorithm v, or throws.
 func hashOf(vm *js.VM, what string, v goja.Value) string {
 	if native.Missing(v) {
 		vm.ThrowType("%s: the algorithm needs a hash", what)
 	}
+
 	p := paramsOf(vm, what, v)
 	for name := range hashes {
 		if strings.EqualFold(name, p.name) {
@@ -131,12 +136,13 @@ func usagesOf(vm *js.VM, what string, v goja.Value) []string {
 	if !ok {
 		vm.ThrowType("%s: expected an array of usages, got %s", what, native.TypeName(v))
 	}
+
 	var list []string
 	vm.Runtime().ForOf(obj, func(item goja.Value) bool {
 		if s := item.String(); !slices.Contains(list, s) {
 			list = append(list, s)
 		}
-		return len(list) < 100
+		return len(list) < 100 // the iterator may be endless
 	})
 	return list
 }

@@ -31,7 +31,7 @@ func encryption(p params, k *key) transform {
 		c := newAESCipher(p, k)
 		iv := p.block("iv")
 		return func(data []byte) ([]byte, error) {
-			n := aes.BlockSize - len(data)%aes.BlockSize
+			n := aes.BlockSize - len(data)%aes.BlockSize // the length of the PKCS #7 padding
 			data = append(bytes.Clone(data), bytes.Repeat([]byte{byte(n)}, n)...)
 			cipher.NewCBCEncrypter(c, iv).CryptBlocks(data, data)
 			return data, nil
@@ -49,6 +49,7 @@ func encryption(p params, k *key) transform {
 			return rsa.EncryptOAEP(hash.New(), rand.Reader, public, data, label)
 		}
 	}
+
 	domexception.Throw(p.vm, "NotSupportedError", "%s: %s does not encrypt", p.what, k.scheme.name)
 	return nil
 }
@@ -66,9 +67,10 @@ func decryption(p params, k *key) transform {
 			if len(data) == 0 || len(data)%aes.BlockSize != 0 {
 				return nil, errors.New("no whole blocks")
 			}
+
 			data = bytes.Clone(data)
 			cipher.NewCBCDecrypter(c, iv).CryptBlocks(data, data)
-			n := int(data[len(data)-1])
+			n := int(data[len(data)-1]) // the length of the PKCS #7 padding
 			if n == 0 || n > aes.BlockSize || !bytes.HasSuffix(data, bytes.Repeat([]byte{byte(n)}, n)) {
 				return nil, errors.New("wrong padding")
 			}
@@ -85,6 +87,7 @@ func decryption(p params, k *key) transform {
 		label := p.optionalBytes("label")
 		return func(data []byte) ([]byte, error) { return rsa.DecryptOAEP(hash.New(), nil, private, data, label) }
 	}
+
 	domexception.Throw(p.vm, "NotSupportedError", "%s: %s does not decrypt", p.what, k.scheme.name)
 	return nil
 }
@@ -124,6 +127,7 @@ func ctr(p params, k *key) transform {
 	length := p.integer("length", 1, 8*aes.BlockSize)
 	limit := new(big.Int).Lsh(big.NewInt(1), uint(length))
 	blocksLeft := new(big.Int).Sub(limit, new(big.Int).Mod(new(big.Int).SetBytes(counter), limit))
+
 	return func(data []byte) ([]byte, error) {
 		blocks := (len(data) + aes.BlockSize - 1) / aes.BlockSize
 		if length < 8*aes.BlockSize && blocksLeft.Cmp(big.NewInt(int64(blocks))) < 0 {
@@ -178,12 +182,14 @@ func wrapKey(vm *js.VM, args []goja.Value) job {
 		if err != nil {
 			return nil, err
 		}
+
 		data, ok := v.([]byte)
-		if !ok {
+		if !ok { // a JSON Web Key
 			if data, err = json.Marshal(v); err != nil {
 				return nil, err
 			}
 		}
+
 		wrapped, err := do(data)
 		if err != nil {
 			return nil, domexception.Errorf("OperationError", "wrapKey: %v", err)
@@ -207,6 +213,7 @@ func unwrapKey(vm *js.VM, args []goja.Value) job {
 				"OperationError", "unwrapKey: the key was not wrapped with this one, or has changed",
 			)
 		}
+		// Importing needs the VM, so it is a second job.
 		return func() job {
 			importArgs[1] = vm.ArrayBuffer(plain)
 			if format == "jwk" {
@@ -226,6 +233,7 @@ func wrapAES(c cipher.Block, data []byte) ([]byte, error) {
 	if len(data) < 16 || len(data)%8 != 0 {
 		return nil, errors.New("AES-KW wraps keys of 16, 24, 32 and so on bytes")
 	}
+
 	out := append([]byte(wrapStart), data...)
 	block := make([]byte, aes.BlockSize)
 	for step, n := 0, len(data)/8; step < 6*n; step++ {
@@ -244,6 +252,7 @@ func unwrapAES(c cipher.Block, data []byte) ([]byte, error) {
 	if len(data) < 24 || len(data)%8 != 0 {
 		return nil, errors.New("no wrapped key")
 	}
+
 	out := bytes.Clone(data)
 	block := make([]byte, aes.BlockSize)
 	n := len(data)/8 - 1
@@ -255,6 +264,7 @@ func unwrapAES(c cipher.Block, data []byte) ([]byte, error) {
 		copy(out, block[:8])
 		copy(part, block[8:])
 	}
+
 	if string(out[:8]) != wrapStart {
 		return nil, errors.New("another key")
 	}

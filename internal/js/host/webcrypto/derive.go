@@ -39,6 +39,7 @@ func deriveBits(vm *js.VM, args []goja.Value) job {
 	if native.Missing(args[2]) && strings.EqualFold(p.name, "ECDH") {
 		return derivation(p, keyArg(p, args[1]), 0)
 	}
+
 	bits := args[2].ToFloat()
 	wholeBytes := bits == float64(int(bits)) && int(bits)%8 == 0
 	if !wholeBytes || bits <= 0 || bits > 8*maxDerived {
@@ -61,6 +62,7 @@ func deriveKey(vm *js.VM, args []goja.Value) job {
 			vm, "NotSupportedError", "deriveKey: %s keys cannot be derived, only HMAC and AES keys", k.scheme.name,
 		)
 	}
+
 	j := derivation(p, base, k.length(target)/8)
 	deriveSecret := j.do
 	j.do = func() (any, error) {
@@ -82,6 +84,7 @@ func derivation(p params, k *key, n int) job {
 	if k.scheme.name == "ECDH" {
 		return ecdhAgreement(p, k, n)
 	}
+
 	h := hashes[p.hash()]
 	salt := p.bytes("salt")
 	secret := k.material.([]byte)
@@ -116,6 +119,7 @@ func ecdhAgreement(p params, k *key, n int) job {
 			p.vm, "InvalidAccessError", "%s: public must be an ECDH public key on the curve %s", p.what, k.curve,
 		)
 	}
+
 	return job{do: func() (any, error) {
 		private, err := ownKey.ECDH()
 		if err != nil {
@@ -125,6 +129,7 @@ func ecdhAgreement(p params, k *key, n int) job {
 		if err != nil {
 			return derivationResult(nil, err)
 		}
+
 		secret, err := private.ECDH(peer)
 		if err == nil && n > len(secret) {
 			err = fmt.Errorf("%s: the curve %s gives %d bits, not %d", p.what, k.curve, 8*len(secret), 8*n)
@@ -136,6 +141,7 @@ func ecdhAgreement(p params, k *key, n int) job {
 	}}
 }
 
+// derivationResult returns the result of a job, with any error as an OperationError.
 func derivationResult(b []byte, err error) (any, error) {
 	if err != nil {
 		return nil, domexception.Errorf("OperationError", "%v", err)
@@ -151,6 +157,7 @@ func gcm(p params, k *key) (c cipher.AEAD, iv, additional []byte) {
 	if v := p.get("tagLength"); !goja.IsUndefined(v) {
 		tagBits = p.integer("tagLength", 96, 128)
 	}
+
 	var err error
 	bothNonstandard := tagBits != 128 && len(iv) != 12 // crypto/cipher can vary only one of the two sizes
 	switch block := newAESCipher(p, k); {

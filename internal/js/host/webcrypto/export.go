@@ -15,15 +15,18 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/domexception"
 )
 
+// exportKey implements exportKey(format, key).
 func exportKey(vm *js.VM, args []goja.Value) job {
 	format := formatOf(vm, "exportKey", args[0])
 	k := keyOf(vm, "exportKey", args[1])
 	if !k.extractable {
 		domexception.Throw(vm, "InvalidAccessError", "exportKey: the key is not extractable")
 	}
+
 	if format == "jwk" {
 		return completedJob(toJWK(k))
 	}
+
 	data, err := k.marshal(format)
 	if err != nil {
 		return completedJob(nil, domexception.Errorf("OperationError", "exportKey: %v", err))
@@ -82,6 +85,7 @@ func generateKey(vm *js.VM, args []goja.Value) job {
 		vm.Must(err)
 		return pairOf(k, private, public)
 	}
+
 	return completedJob(nil, domexception.Errorf(
 		"NotSupportedError",
 		"generateKey: %s keys cannot be generated here; generate them elsewhere and import them",
@@ -95,6 +99,7 @@ func (k *key) length(p params) int {
 	if v := p.get("length"); k.hash != "" && goja.IsUndefined(v) {
 		return 8 * hashes[k.hash].New().BlockSize()
 	}
+
 	n := p.integer("length", 8, 1<<16)
 	if n%8 != 0 {
 		domexception.Throw(p.vm, "NotSupportedError", "%s: the length is %d bits, expected a multiple of 8", p.what, n)
@@ -111,6 +116,7 @@ func pairOf(k *key, private, public any) job {
 		forPrivate = k.scheme.usages["private"]
 		forPublic = nil
 	}
+
 	for _, usage := range k.usages {
 		if all := slices.Concat(forPrivate, forPublic); !slices.Contains(all, usage) {
 			return completedJob(nil, domexception.Errorf(
@@ -119,6 +125,7 @@ func pairOf(k *key, private, public any) job {
 			))
 		}
 	}
+
 	newHalf := func(material any, usages []string, extractable bool) *key {
 		part := *k
 		part.material = material
@@ -128,6 +135,7 @@ func pairOf(k *key, private, public any) job {
 		})
 		return &part
 	}
+
 	pair := keyPair{private: newHalf(private, forPrivate, k.extractable), public: newHalf(public, forPublic, true)}
 	return completedJob(&pair, pair.private.checkUsages("generateKey"))
 }

@@ -30,6 +30,7 @@ func formatOf(vm *js.VM, what string, v goja.Value) string {
 func importKey(vm *js.VM, args []goja.Value) job {
 	format := formatOf(vm, "importKey", args[0])
 	k := newKey(paramsOf(vm, "importKey", args[2]), args[3], args[4])
+
 	var material any
 	var err error
 	if format == "jwk" {
@@ -43,6 +44,7 @@ func importKey(vm *js.VM, args []goja.Value) job {
 	if err != nil {
 		return completedJob(nil, err)
 	}
+
 	k.material = material
 	if err := k.check(); err != nil {
 		return completedJob(nil, err)
@@ -81,6 +83,7 @@ func (k *key) parse(format string, data []byte) (material any, err error) {
 			"NotSupportedError", "importKey: %s keys cannot be imported as %s", k.scheme.name, format,
 		)
 	}
+
 	if err != nil {
 		return nil, dataError("%v", err)
 	}
@@ -116,6 +119,7 @@ func (k *key) check() error {
 	return k.checkType("")
 }
 
+// checkType returns an error unless k's algorithm uses keys of the JWK key type kty.
 func (k *key) checkType(kty string) error {
 	if kty != k.scheme.kty {
 		return dataError("the key is not valid for %s", k.scheme.name)
