@@ -29,7 +29,7 @@ const MaxDocumentSize = 1 << 20
 const MaxIDLength = 256
 
 // Document is data that modules store. Its fields are described by their help tags. The data keeps the order of its
-// keys and the digits of its numbers. Everything else is normalized; see [respell].
+// keys and the digits of its numbers. Everything else is normalized; see [canonicalJSON].
 type Document struct {
 	ID         string          `json:"id" dgate:"required" help:"Id of the document, unique in its collection: up to 256 bytes without control characters."`
 	Collection string          `json:"collection" dgate:"required" help:"Collection of the document."`

@@ -53,9 +53,9 @@ func (e *Error) ErrorCode() Code { return e.Code }
 
 // CodeOf tells the code of an error. What has none is ours.
 func CodeOf(err error) Code {
-	var c interface{ ErrorCode() Code }
-	if errors.As(err, &c) {
-		return c.ErrorCode()
+	var coded interface{ ErrorCode() Code }
+	if errors.As(err, &coded) {
+		return coded.ErrorCode()
 	}
 	return Internal
 }
@@ -84,9 +84,9 @@ type FieldError struct {
 }
 
 // In is the mistake as one of several resources.
-func (e *FieldError) In(of Key) *FieldError {
+func (e *FieldError) In(key Key) *FieldError {
 	located := *e
-	located.Of = of
+	located.Of = key
 	return &located
 }
 
@@ -97,8 +97,8 @@ func (e *FieldError) Error() string {
 // ErrorCode makes every field error a validation error.
 func (e *FieldError) ErrorCode() Code { return ValidationFailed }
 
-// maxValue is how much of a wrong value an error repeats, in bytes.
-const maxValue = 200
+// maxShownValue is how much of a wrong value an error repeats, in bytes.
+const maxShownValue = 200
 
 // Invalid makes a field error. The value is shortened; pass "" to keep it out. What looks like a
 // private key, in whatever field, is kept out anyway.
@@ -109,8 +109,8 @@ func Invalid(field, value, format string, args ...any) *FieldError {
 	if hasPEM(field) { // the name of an unknown one
 		field = "a field"
 	}
-	if len(value) > maxValue {
-		value = strings.ToValidUTF8(value[:maxValue], "") + "…"
+	if len(value) > maxShownValue {
+		value = strings.ToValidUTF8(value[:maxShownValue], "") + "…"
 	}
 	return &FieldError{Field: field, Problem: fmt.Sprintf(format, args...), Value: value}
 }
@@ -157,9 +157,9 @@ func ValidationError(err error) error {
 	if len(fields) == 0 {
 		return err
 	}
-	texts := make([]string, len(fields))
+	messages := make([]string, len(fields))
 	for i, f := range fields {
-		texts[i] = f.Error()
+		messages[i] = f.Error()
 	}
-	return &Error{Code: ValidationFailed, Message: strings.Join(texts, "; "), Fields: fields}
+	return &Error{Code: ValidationFailed, Message: strings.Join(messages, "; "), Fields: fields}
 }

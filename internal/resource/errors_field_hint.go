@@ -38,44 +38,44 @@ var synonyms = []struct{ field, words string }{
 
 var separators = strings.NewReplacer("_", "", "-", "")
 
-// folded removes the differences between naming styles, and between singular and plural.
-func folded(name string) string {
+// foldName removes the differences between naming styles, and between singular and plural.
+func foldName(name string) string {
 	return strings.TrimSuffix(strings.ToLower(separators.Replace(name)), "s")
 }
 
-// nested maps the folded names of policies and proxy options to the field that they belong in, and a hint.
-var nested = sync.OnceValue(func() map[string][2]string {
-	all := map[string][2]string{}
+// nestedNames maps the folded names of policies and proxy options to the field that they belong in, and a hint.
+var nestedNames = sync.OnceValue(func() map[string][2]string {
+	hints := map[string][2]string{}
 	policies, _ := policyinfo.List() // without them, the hint lists the fields
 	for _, p := range policies {
-		all[folded(p.Name)] = [2]string{"use", "; " + p.Name + " is a policy: list it in use"}
+		hints[foldName(p.Name)] = [2]string{"use", "; " + p.Name + " is a policy: list it in use"}
 	}
 	for name := range proxyShape.properties() {
-		all[folded(name)] = [2]string{"proxy", "; did you mean " + name + " in proxy?"}
+		hints[foldName(name)] = [2]string{"proxy", "; did you mean " + name + " in proxy?"}
 	}
-	return all
+	return hints
 })
 
 // FieldHint is [Hint] for the fields of a resource. It also recognizes synonyms, and names that belong inside a field.
-func FieldHint(name, all string, fields []string) string {
-	word := folded(name)
-	same := func(other string) bool { return folded(other) == word }
-	if i := slices.IndexFunc(fields, same); i >= 0 {
+func FieldHint(name, listIntro string, fields []string) string {
+	folded := foldName(name)
+	matches := func(other string) bool { return foldName(other) == folded }
+	if i := slices.IndexFunc(fields, matches); i >= 0 {
 		return "; did you mean " + fields[i] + "?"
 	}
 	for _, s := range synonyms {
-		if slices.Contains(fields, s.field) && slices.ContainsFunc(strings.Fields(s.words), same) {
+		if slices.Contains(fields, s.field) && slices.ContainsFunc(strings.Fields(s.words), matches) {
 			return "; did you mean " + s.field + "?"
 		}
 	}
-	if in, ok := nested()[word]; ok && slices.Contains(fields, in[0]) {
+	if in, ok := nestedNames()[folded]; ok && slices.Contains(fields, in[0]) {
 		return in[1]
 	}
-	return Hint(name, all, fields)
+	return Hint(name, listIntro, fields)
 }
 
-// suggest completes the message about an unknown field of a kind.
-func suggest(kind *Kind, name string, mode Mode) string {
+// unknownFieldHint completes the message about an unknown field of a kind.
+func unknownFieldHint(kind *Kind, name string, mode Mode) string {
 	var names []string
 	for _, f := range kind.Fields {
 		names = append(names, f.Name)

@@ -4,14 +4,14 @@ import "strings"
 
 // Hint completes an error about an unknown word: it names the candidate that was probably meant, or
 // all of them after the words all, as in "the kinds are".
-func Hint(word, all string, candidates []string) string {
+func Hint(word, listIntro string, candidates []string) string {
 	if best := Nearest(word, candidates); best != "" {
 		return "; did you mean " + best + "?"
 	}
 	if len(candidates) == 0 {
 		return "; there are none"
 	}
-	return "; " + all + " " + strings.Join(candidates, ", ")
+	return "; " + listIntro + " " + strings.Join(candidates, ", ")
 }
 
 // Nearest picks the candidate that differs least from word, or "" if none is near enough to be
@@ -23,7 +23,7 @@ func Nearest(word string, candidates []string) string {
 		return ""
 	}
 	for _, c := range candidates {
-		if d := distance(strings.ToLower(word), strings.ToLower(c)); d < limit {
+		if d := editDistance(strings.ToLower(word), strings.ToLower(c)); d < limit {
 			best = c
 			limit = d
 		}
@@ -31,8 +31,8 @@ func Nearest(word string, candidates []string) string {
 	return best
 }
 
-// distance is the Levenshtein distance of two short words.
-func distance(a, b string) int {
+// editDistance is the Levenshtein distance of two short words.
+func editDistance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j

@@ -99,24 +99,24 @@ func ParseHostPattern(pattern string) (HostPattern, error) {
 	return p, nil
 }
 
-// hostNames turns Unicode into what browsers send of it. Underscores are for hosts inside.
+// idnaProfile turns Unicode into what browsers send of it. Underscores are for hosts inside.
 //
 //nolint:gochecknoglobals // it never changes
-var hostNames = idna.New(idna.MapForLookup(), idna.BidiRule(), idna.StrictDomainName(false))
+var idnaProfile = idna.New(idna.MapForLookup(), idna.BidiRule(), idna.StrictDomainName(false))
 
 // toASCII converts labels that are not ASCII to punycode, as clients send them. Punycode encodes a label as a whole, so
 // such a label cannot have a wildcard in it.
 func (p *HostPattern) toASCII() error {
-	if ascii(p.Text) {
+	if isASCII(p.Text) {
 		return nil
 	}
 	labels := strings.Split(p.Text, ".")
 	leading := p.Form == HostSuffix || p.Form == HostInfix
 	trailing := p.Form == HostPrefix || p.Form == HostInfix
-	if (leading && !ascii(labels[0])) || (trailing && !ascii(labels[len(labels)-1])) {
+	if (leading && !isASCII(labels[0])) || (trailing && !isASCII(labels[len(labels)-1])) {
 		return errors.New("must have a dot or ASCII next to the *, since hosts are sent in punycode")
 	}
-	text, err := hostNames.ToASCII(p.Text)
+	text, err := idnaProfile.ToASCII(p.Text)
 	if err != nil || !utf8.ValidString(p.Text) {
 		return errors.New("must be a host name that can be written in punycode")
 	}
@@ -124,7 +124,7 @@ func (p *HostPattern) toASCII() error {
 	return nil
 }
 
-func ascii(s string) bool {
+func isASCII(s string) bool {
 	for i := range len(s) {
 		if s[i] >= 0x80 {
 			return false
@@ -140,7 +140,7 @@ func parseHostRegexp(expr string) (HostPattern, error) {
 	switch {
 	case expr == "":
 		return p, errors.New("must have a regular expression between the slashes")
-	case !ascii(expr):
+	case !isASCII(expr):
 		return p, errors.New("must have its regular expression in ASCII, since hosts are sent in punycode")
 	}
 	_, err := compileRegexp(expr)
@@ -148,8 +148,8 @@ func parseHostRegexp(expr string) (HostPattern, error) {
 		p.expr, err = regexp.Compile("(?i:" + expr + ")")
 	}
 	if err != nil {
-		if wrong, ok := errors.AsType[*syntax.Error](err); ok {
-			return p, fmt.Errorf("must be a regular expression between slashes: %s", wrong.Code)
+		if syntaxErr, ok := errors.AsType[*syntax.Error](err); ok {
+			return p, fmt.Errorf("must be a regular expression between slashes: %s", syntaxErr.Code)
 		}
 		return p, fmt.Errorf("must be a regular expression between slashes, but %w", err)
 	}
@@ -220,16 +220,16 @@ func NormalHost(header string) (normal string, ok bool) {
 		canonical = "[" + string(text) + "]"
 	} else {
 		canonical = strings.ToLower(strings.TrimSuffix(host, "."))
-		last := byte('.')
+		previous := byte('.')
 		for _, c := range []byte(canonical) {
-			emptyLabel := c == '.' && last == '.'
+			emptyLabel := c == '.' && previous == '.'
 			allowed := (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '.' || c == '-' || c == '_'
 			if emptyLabel || !allowed {
 				return "", false
 			}
-			last = c
+			previous = c
 		}
-		if last == '.' && header != "" {
+		if previous == '.' && header != "" {
 			return "", false
 		}
 	}

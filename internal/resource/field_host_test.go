@@ -146,7 +146,7 @@ func FuzzHostPattern(f *testing.F) {
 		if p.Form == HostRegexp || p.HasPort() {
 			return
 		}
-		if !ascii(p.Text) || strings.ToLower(p.Text) != p.Text {
+		if !isASCII(p.Text) || strings.ToLower(p.Text) != p.Text {
 			t.Errorf("%q is compared as %q", pattern, p.Text)
 		}
 		if p.Form == HostExact && !p.Match(CanonicalHost(p.Text)) {

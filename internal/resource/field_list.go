@@ -5,9 +5,9 @@ import "strings"
 // SplitList separates words between commas, without the space around them. A comma in braces, as in
 // /a/{id:[0-9]{1,3}}, is part of its word.
 func SplitList(text string) []string {
-	var words []string
+	var items []string
 	depth := 0
-	begin := 0
+	start := 0
 	for i, c := range text {
 		switch {
 		case c == '{':
@@ -15,16 +15,16 @@ func SplitList(text string) []string {
 		case c == '}':
 			depth--
 		case c == ',' && depth == 0:
-			words = append(words, strings.TrimSpace(text[begin:i]))
-			begin = i + 1
+			items = append(items, strings.TrimSpace(text[start:i]))
+			start = i + 1
 		}
 	}
 	if depth != 0 { // no braces that belong together
-		words = strings.Split(text, ",")
-		for i := range words {
-			words[i] = strings.TrimSpace(words[i])
+		items = strings.Split(text, ",")
+		for i := range items {
+			items[i] = strings.TrimSpace(items[i])
 		}
-		return words
+		return items
 	}
-	return append(words, strings.TrimSpace(text[begin:]))
+	return append(items, strings.TrimSpace(text[start:]))
 }

@@ -12,18 +12,18 @@ func checkName(field, name string) error {
 		return Invalid(field, "", "is required")
 	case len(name) > MaxNameLength:
 		return Invalid(field, name, "must not be longer than %d bytes", MaxNameLength)
-	case !letterOrDigit(name[0]):
+	case !isLetterOrDigit(name[0]):
 		return Invalid(field, name, "must begin with a letter or a digit")
 	}
 	for i := range len(name) {
-		if c := name[i]; !letterOrDigit(c) && c != '.' && c != '_' && c != '-' {
+		if c := name[i]; !isLetterOrDigit(c) && c != '.' && c != '_' && c != '-' {
 			return Invalid(field, name, "may only have ASCII letters, digits, '.', '_' and '-'")
 		}
 	}
 	return nil
 }
 
-func letterOrDigit(c byte) bool {
+func isLetterOrDigit(c byte) bool {
 	return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9')
 }
 

@@ -13,9 +13,9 @@ const (
 	maxRegexp = 1 << 10
 	// maxRegexpProgram bounds what it is compiled to, in instructions.
 	maxRegexpProgram = 10_000
-	// foldedRange is how many steps a range of characters may take to parse: if case is ignored,
+	// foldedRangeSteps is how many steps a range of characters may take to parse: if case is ignored,
 	// all of its characters are looked up one by one.
-	foldedRange = 4096
+	foldedRangeSteps = 4096
 )
 
 // boundedRegexp is a compiled regular expression. Matching takes time in proportion to the text, and
@@ -26,16 +26,16 @@ type boundedRegexp struct {
 }
 
 func compileRegexp(pattern string) (*boundedRegexp, error) {
-	return compileSpending(pattern, func(int) {})
+	return compileRegexpWithCost(pattern, func(int) {})
 }
 
-// compileSpending is compileRegexp for many of them. It calls spend with what one costs, in steps
+// compileRegexpWithCost is compileRegexp for many of them. It calls spend with what one costs, in steps
 // like those of [costBudget].
-func compileSpending(pattern string, spend func(int)) (*boundedRegexp, error) {
+func compileRegexpWithCost(pattern string, spend func(int)) (*boundedRegexp, error) {
 	if len(pattern) > maxRegexp {
 		return nil, fmt.Errorf("it is longer than %d bytes", maxRegexp)
 	}
-	spend(parseSteps(pattern))
+	spend(estimateParseSteps(pattern))
 	parsed, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {
 		return nil, err
@@ -55,13 +55,13 @@ func compileSpending(pattern string, spend func(int)) (*boundedRegexp, error) {
 	return &boundedRegexp{re, len(program.Inst)}, nil
 }
 
-// parseSteps is what a regular expression may cost to parse, before it is known what is in it.
-func parseSteps(pattern string) int {
-	n := 1 + 2*len(pattern)
+// estimateParseSteps is what a regular expression may cost to parse, before it is known what is in it.
+func estimateParseSteps(pattern string) int {
+	steps := 1 + 2*len(pattern)
 	beyondASCII := strings.ContainsFunc(pattern, func(r rune) bool { return r >= 0x80 }) ||
 		strings.Contains(pattern, `\x{`)
 	if beyondASCII && strings.Contains(pattern, "(?") {
-		n += foldedRange * strings.Count(pattern, "-")
+		steps += foldedRangeSteps * strings.Count(pattern, "-")
 	}
-	return n
+	return steps
 }

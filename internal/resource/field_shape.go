@@ -32,11 +32,13 @@ func (k *Kind) FieldSchema(field string) map[string]any {
 	}[k.Name+"."+field].schema
 }
 
-// one makes a list of one mistake.
-func one(at, format string, args ...any) []error { return []error{Invalid(at, "", format, args...)} }
+// errorAt makes a list of one mistake.
+func errorAt(at, format string, args ...any) []error {
+	return []error{Invalid(at, "", format, args...)}
+}
 
-// object has members that are known, of which none is required.
-func object(members map[string]shape) shape {
+// objectOf has members that are known, of which none is required.
+func objectOf(members map[string]shape) shape {
 	properties := jsonSchema{}
 	for name, member := range members {
 		properties[name] = member.schema
@@ -46,7 +48,7 @@ func object(members map[string]shape) shape {
 	}, func(at string, v any) []error {
 		m, ok := v.(map[string]any)
 		if !ok {
-			return one(at, "must be an object")
+			return errorAt(at, "must be an object")
 		}
 		var errs []error
 		for _, name := range sortedKeys(m) {
@@ -62,31 +64,31 @@ func object(members map[string]shape) shape {
 	}}
 }
 
-// kindOf is an object whose member by the name tag says which other members it has.
-func kindOf(tag string, kinds map[string]shape) shape {
-	properties := jsonSchema{tag: word(sortedKeys(kinds)...).schema}
-	for _, kind := range kinds {
-		maps.Copy(properties, kind.properties())
+// taggedUnion is an object whose member by the name tag says which other members it has.
+func taggedUnion(tag string, variants map[string]shape) shape {
+	properties := jsonSchema{tag: oneOf(sortedKeys(variants)...).schema}
+	for _, variant := range variants {
+		maps.Copy(properties, variant.properties())
 	}
 	return shape{jsonSchema{
 		"type": "object", "properties": properties, "additionalProperties": false, "required": []string{tag},
 	}, func(at string, v any) []error {
 		m, ok := v.(map[string]any)
 		if !ok {
-			return one(at, "must be an object")
+			return errorAt(at, "must be an object")
 		}
 		name, ok := m[tag].(string)
-		if kinds[name].check == nil {
+		if variants[name].check == nil {
 			if !ok {
-				return one(at+"."+tag, "is required; available: %s", strings.Join(sortedKeys(kinds), ", "))
+				return errorAt(at+"."+tag, "is required; available: %s", strings.Join(sortedKeys(variants), ", "))
 			}
 			return []error{
-				Invalid(at+"."+tag, name, "is not supported here%s", Hint(name, "available:", sortedKeys(kinds))),
+				Invalid(at+"."+tag, name, "is not supported here%s", Hint(name, "available:", sortedKeys(variants))),
 			}
 		}
 		rest := maps.Clone(m)
 		delete(rest, tag)
-		return kinds[name].check(at, rest)
+		return variants[name].check(at, rest)
 	}}
 }
 
@@ -95,80 +97,80 @@ func sortedKeys[V any](m map[string]V) []string {
 	return slices.Sorted(maps.Keys(m))
 }
 
-// list has elements of one shape.
-func list(each shape) shape {
-	return shape{jsonSchema{"type": "array", "items": each.schema}, func(at string, v any) []error {
+// listOf has elements of one shape.
+func listOf(item shape) shape {
+	return shape{jsonSchema{"type": "array", "items": item.schema}, func(at string, v any) []error {
 		values, ok := v.([]any)
 		if !ok {
-			return one(at, "must be a list")
+			return errorAt(at, "must be a list")
 		}
 		var errs []error
 		for i, value := range values {
-			errs = append(errs, each.check(indexPath(at, i), value)...)
+			errs = append(errs, item.check(indexPath(at, i), value)...)
 		}
 		return errs
 	}}
 }
 
-// byName is an object whose members are named freely, within what name allows.
-func byName(name func(string) string, each shape) shape {
-	return shape{jsonSchema{"type": "object", "additionalProperties": each.schema}, func(at string, v any) []error {
+// mapOf is an object whose members are named freely, within what name allows.
+func mapOf(nameProblem func(string) string, value shape) shape {
+	return shape{jsonSchema{"type": "object", "additionalProperties": value.schema}, func(at string, v any) []error {
 		m, ok := v.(map[string]any)
 		if !ok {
-			return one(at, "must be an object")
+			return errorAt(at, "must be an object")
 		}
 		var errs []error
 		for _, key := range sortedKeys(m) {
-			if problem := name(key); problem != "" {
-				errs = append(errs, one(at+memberSelector(key), "%s", problem)...)
+			if problem := nameProblem(key); problem != "" {
+				errs = append(errs, errorAt(at+memberSelector(key), "%s", problem)...)
 				continue
 			}
-			errs = append(errs, each.check(at+memberSelector(key), m[key])...)
+			errs = append(errs, value.check(at+memberSelector(key), m[key])...)
 		}
 		return errs
 	}}
 }
 
-// text is a string that fits, which is to say what is wrong with it.
-func text(fits func(string) string) shape {
+// stringWith is a string that fits, which is to say what is wrong with it.
+func stringWith(problemOf func(string) string) shape {
 	return shape{jsonSchema{"type": "string"}, func(at string, v any) []error {
 		s, ok := v.(string)
 		if !ok {
-			return one(at, "must be a string")
+			return errorAt(at, "must be a string")
 		}
-		if problem := fits(s); problem != "" {
+		if problem := problemOf(s); problem != "" {
 			return []error{Invalid(at, s, "%s", problem)}
 		}
 		return nil
 	}}
 }
 
-// word is one of some strings.
-func word(words ...string) shape {
-	choice := text(func(s string) string {
-		if !slices.Contains(words, s) {
-			return "must be " + strings.Join(words, " or ")
+// oneOf is one of some strings.
+func oneOf(choices ...string) shape {
+	enum := stringWith(func(s string) string {
+		if !slices.Contains(choices, s) {
+			return "must be " + strings.Join(choices, " or ")
 		}
 		return ""
 	})
-	choice.schema["enum"] = words
-	return choice
+	enum.schema["enum"] = choices
+	return enum
 }
 
 func checkBoolean(at string, v any) []error {
 	if _, ok := v.(bool); !ok {
-		return one(at, "must be true or false")
+		return errorAt(at, "must be true or false")
 	}
 	return nil
 }
 
-// whole is an integer.
-func whole(low, high int64) shape {
+// intRange is an integer.
+func intRange(low, high int64) shape {
 	return shape{jsonSchema{"type": "integer", "minimum": low, "maximum": high}, func(at string, v any) []error {
 		number, ok := v.(json.Number)
 		n, err := strconv.ParseInt(number.String(), 10, 64)
 		if !ok || err != nil {
-			return one(at, "must be an integer")
+			return errorAt(at, "must be an integer")
 		}
 		if n < low || n > high {
 			return []error{Invalid(at, number.String(), "must be from %d to %d", low, high)}
@@ -177,8 +179,8 @@ func whole(low, high int64) shape {
 	}}
 }
 
-// span is a duration of at least low; 0 always means the default.
-func span(low time.Duration) shape {
+// minDuration is a duration of at least low; 0 always means the default.
+func minDuration(low time.Duration) shape {
 	return shape{jsonSchema{"type": []string{"string", "integer"}}, func(at string, v any) []error {
 		var d time.Duration
 		var err error
@@ -191,10 +193,10 @@ func span(low time.Duration) shape {
 		case string:
 			d, err = time.ParseDuration(v) //nolint:forbidigo // the stored form, see respellDurations
 		default:
-			return one(at, "must be %s", expected["duration"])
+			return errorAt(at, "must be %s", typeDescriptions["duration"])
 		}
 		if err != nil {
-			return []error{Invalid(at, shown, "must be %s", expected["duration"])}
+			return []error{Invalid(at, shown, "must be %s", typeDescriptions["duration"])}
 		}
 		if d != 0 && d < low {
 			return []error{Invalid(at, shown, "must be at least %s", low)}

@@ -31,11 +31,11 @@ func ParseTime(text string) (t Time, err error) {
 		return t, nil
 	}
 	for _, layout := range []string{time.RFC3339, time.DateOnly} {
-		if moment, err := time.Parse(layout, text); err == nil {
-			return Time{moment.UTC()}, nil
+		if parsed, err := time.Parse(layout, text); err == nil {
+			return Time{parsed.UTC()}, nil
 		}
 	}
-	return t, errors.New("must be " + expected["time"])
+	return t, errors.New("must be " + typeDescriptions["time"])
 }
 
 // Passed tells whether there is such a moment and it is over.
@@ -48,28 +48,28 @@ type Duration time.Duration
 // UnmarshalJSON implements [json.Unmarshaler].
 func (d *Duration) UnmarshalJSON(data []byte) error {
 	var text string
-	var span time.Duration
+	var parsed time.Duration
 	var err error
 	if json.Unmarshal(data, &text) == nil {
-		span, err = duration.Parse(text)
+		parsed, err = duration.Parse(text)
 	} else {
-		err = json.Unmarshal(data, &span)
+		err = json.Unmarshal(data, &parsed)
 	}
 	if err != nil {
 		return errors.New(`must be a number of nanoseconds or a duration such as "50ms"`)
 	}
-	*d = Duration(span)
+	*d = Duration(parsed)
 	return nil
 }
 
-// leastNumber is the shortest span that a number without a unit is believed to mean: timeouts below
+// minUnitlessDuration is the shortest span that a number without a unit is believed to mean: timeouts below
 // it are seconds or milliseconds that somebody forgot to name.
-const leastNumber = Duration(time.Millisecond)
+const minUnitlessDuration = Duration(time.Millisecond)
 
 // CheckUnit refuses a number that cannot be meant as nanoseconds.
 func CheckUnit(field string, value json.RawMessage) error {
 	var n int64
-	if json.Unmarshal(value, &n) != nil || n <= 0 || Duration(n) >= leastNumber {
+	if json.Unmarshal(value, &n) != nil || n <= 0 || Duration(n) >= minUnitlessDuration {
 		return nil
 	}
 	return Invalid(

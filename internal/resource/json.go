@@ -18,20 +18,20 @@ const (
 
 // checkWellFormed says what is wrong with the body of a request that is one JSON value.
 func checkWellFormed(data []byte) error {
-	bad := func(format string, args ...any) error {
+	badRequest := func(format string, args ...any) error {
 		return Errorf(BadRequest, "error unmarshalling body: "+format, args...)
 	}
 	var value json.RawMessage
 	switch {
 	case !utf8.Valid(data):
-		return bad("it is not valid UTF-8")
+		return badRequest("it is not valid UTF-8")
 	case depthExceeds(data, maxDepth-1):
-		return bad("it is nested deeper than %d", maxDepth-1)
+		return badRequest("it is nested deeper than %d", maxDepth-1)
 	case len(bytes.TrimSpace(data)) == 0:
-		return bad("it is empty; JSON is expected")
+		return badRequest("it is empty; JSON is expected")
 	}
 	if err := json.Unmarshal(data, &value); err != nil {
-		return bad("%s", err)
+		return badRequest("%s", err)
 	}
 	return nil
 }
@@ -47,7 +47,7 @@ func checkJSON(field string, data json.RawMessage, limit int) (json.RawMessage, 
 	if err := json.Unmarshal(data, new(json.RawMessage)); err != nil {
 		return nil, Invalid(field, "", "must be JSON: %s", err)
 	}
-	data = respell(data)
+	data = canonicalJSON(data)
 	switch {
 	case len(data) > limit:
 		return nil, Invalid(field, "", "must not be larger than %d bytes", limit)

@@ -9,179 +9,179 @@ import (
 	"unicode/utf8"
 )
 
-// respell writes valid JSON the one way that we store: without white space, with no escapes but
+// canonicalJSON writes valid JSON the one way that we store: without white space, with no escapes but
 // those that JSON needs, and each key of an object once, at its first place and with its last value,
 // which is what scripts see. The digits of numbers stay. The result is never longer than data.
-func respell(data []byte) []byte {
-	s := speller{in: data, out: make([]byte, 0, len(data))}
-	s.value()
-	return s.out
+func canonicalJSON(data []byte) []byte {
+	c := canonicalizer{in: data, out: make([]byte, 0, len(data))}
+	c.copyValue()
+	return c.out
 }
 
-type speller struct {
+type canonicalizer struct {
 	in  []byte // what is left
 	out []byte
 }
 
 // peek skips white space and gives the character behind it.
-func (s *speller) peek() byte {
+func (c *canonicalizer) peek() byte {
 	i := 0
-	for s.in[i] == ' ' || s.in[i] == '\n' || s.in[i] == '\t' || s.in[i] == '\r' {
+	for c.in[i] == ' ' || c.in[i] == '\n' || c.in[i] == '\t' || c.in[i] == '\r' {
 		i++
 	}
-	s.in = s.in[i:]
-	return s.in[0]
+	c.in = c.in[i:]
+	return c.in[0]
 }
 
 // next takes the character that peek gives.
-func (s *speller) next() byte {
-	c := s.peek()
-	s.in = s.in[1:]
-	return c
+func (c *canonicalizer) next() byte {
+	char := c.peek()
+	c.in = c.in[1:]
+	return char
 }
 
-func (s *speller) value() {
-	switch c := s.next(); c {
+func (c *canonicalizer) copyValue() {
+	switch first := c.next(); first {
 	case '{':
-		s.object()
+		c.copyObject()
 	case '[':
-		s.list()
+		c.copyList()
 	case '"':
-		s.text()
+		c.copyString()
 	default: // a number or a word
 		end := 0
-		for end < len(s.in) && s.in[end] > ' ' && s.in[end] != ',' && s.in[end] != ']' && s.in[end] != '}' {
+		for end < len(c.in) && c.in[end] > ' ' && c.in[end] != ',' && c.in[end] != ']' && c.in[end] != '}' {
 			end++
 		}
-		s.out = append(append(s.out, c), s.in[:end]...)
-		s.in = s.in[end:]
+		c.out = append(append(c.out, first), c.in[:end]...)
+		c.in = c.in[end:]
 	}
 }
 
-func (s *speller) list() {
-	s.out = append(s.out, '[')
-	if s.peek() == ']' {
-		s.next()
+func (c *canonicalizer) copyList() {
+	c.out = append(c.out, '[')
+	if c.peek() == ']' {
+		c.next()
 	} else {
-		for s.value(); s.next() == ','; s.value() {
-			s.out = append(s.out, ',')
+		for c.copyValue(); c.next() == ','; c.copyValue() {
+			c.out = append(c.out, ',')
 		}
 	}
-	s.out = append(s.out, ']')
+	c.out = append(c.out, ']')
 }
 
-// object writes the members one behind the other, and puts them in order if a key came again.
-func (s *speller) object() {
-	start := len(s.out)
-	s.out = append(s.out, '{')
-	var all members
-	again := false
-	for s.peek() != '}' {
-		if s.next() == ',' {
-			s.next()
+// copyObject writes the members one behind the other, and puts them in order if a key came again.
+func (c *canonicalizer) copyObject() {
+	start := len(c.out)
+	c.out = append(c.out, '{')
+	var members memberSet
+	hasDuplicate := false
+	for c.peek() != '}' {
+		if c.next() == ',' {
+			c.next()
 		} // and with it the quote of the name
-		if len(all.list) > 0 {
-			s.out = append(s.out, ',')
+		if len(members.list) > 0 {
+			c.out = append(c.out, ',')
 		}
-		m := piece{from: len(s.out)}
-		s.text()
-		m.name = len(s.out)
-		s.next() // the colon
-		s.out = append(s.out, ':')
-		s.value()
-		m.to = len(s.out)
-		again = all.add(s.out, m) || again
+		m := memberSpan{from: len(c.out)}
+		c.copyString()
+		m.nameEnd = len(c.out)
+		c.next() // the colon
+		c.out = append(c.out, ':')
+		c.copyValue()
+		m.to = len(c.out)
+		hasDuplicate = members.add(c.out, m) || hasDuplicate
 	}
-	s.next()
-	if again {
-		before := slices.Clone(s.out)
-		s.out = s.out[:start+1]
-		for i, m := range all.list {
+	c.next()
+	if hasDuplicate {
+		written := slices.Clone(c.out)
+		c.out = c.out[:start+1]
+		for i, m := range members.list {
 			if i > 0 {
-				s.out = append(s.out, ',')
+				c.out = append(c.out, ',')
 			}
-			s.out = append(s.out, before[m.from:m.to]...)
+			c.out = append(c.out, written[m.from:m.to]...)
 		}
 	}
-	s.out = append(s.out, '}')
+	c.out = append(c.out, '}')
 }
 
-// text writes what is left of a text whose first quote has been taken. A half of a surrogate pair,
+// copyString writes what is left of a text whose first quote has been taken. A half of a surrogate pair,
 // which no character stands for, stays an escape.
-func (s *speller) text() {
-	s.out = append(s.out, '"')
+func (c *canonicalizer) copyString() {
+	c.out = append(c.out, '"')
 	for {
 		i := 0
-		for s.in[i] != '"' && s.in[i] != '\\' {
+		for c.in[i] != '"' && c.in[i] != '\\' {
 			i++
 		}
-		s.out = append(s.out, s.in[:i]...)
-		c := s.in[i]
-		s.in = s.in[i+1:]
-		if c == '"' {
-			s.out = append(s.out, '"')
+		c.out = append(c.out, c.in[:i]...)
+		char := c.in[i]
+		c.in = c.in[i+1:]
+		if char == '"' {
+			c.out = append(c.out, '"')
 			return
 		}
-		c = s.in[0]
-		s.in = s.in[1:]
-		switch c {
+		char = c.in[0]
+		c.in = c.in[1:]
+		switch char {
 		case 'u':
-			s.escape()
+			c.copyUnicodeEscape()
 		case '/':
-			s.out = append(s.out, '/')
+			c.out = append(c.out, '/')
 		default:
-			s.out = append(s.out, '\\', c)
+			c.out = append(c.out, '\\', char)
 		}
 	}
 }
 
-// escape writes the character of the escape whose \u has been taken.
-func (s *speller) escape() {
-	digits := s.in[:4]
-	s.in = s.in[4:]
-	r := unhex(digits)
+// copyUnicodeEscape writes the character of the escape whose \u has been taken.
+func (c *canonicalizer) copyUnicodeEscape() {
+	digits := c.in[:4]
+	c.in = c.in[4:]
+	r := parseHex4(digits)
 	if utf16.IsSurrogate(r) {
-		if bytes.HasPrefix(s.in, []byte(`\u`)) {
-			if both := utf16.DecodeRune(r, unhex(s.in[2:6])); both != utf8.RuneError {
-				s.in = s.in[6:]
-				s.out = utf8.AppendRune(s.out, both)
+		if bytes.HasPrefix(c.in, []byte(`\u`)) {
+			if pair := utf16.DecodeRune(r, parseHex4(c.in[2:6])); pair != utf8.RuneError {
+				c.in = c.in[6:]
+				c.out = utf8.AppendRune(c.out, pair)
 				return
 			}
 		}
-		s.out = append(append(s.out, `\u`...), bytes.ToLower(digits)...)
+		c.out = append(append(c.out, `\u`...), bytes.ToLower(digits)...)
 		return
 	}
 	if r >= ' ' && r != '"' && r != '\\' {
-		s.out = utf8.AppendRune(s.out, r)
+		c.out = utf8.AppendRune(c.out, r)
 		return
 	}
 	quoted, _ := json.Marshal(string(r)) // it is a text
-	s.out = append(s.out, quoted[1:len(quoted)-1]...)
+	c.out = append(c.out, quoted[1:len(quoted)-1]...)
 }
 
-// unhex reads four digits.
-func unhex(digits []byte) rune {
+// parseHex4 reads four digits.
+func parseHex4(digits []byte) rune {
 	r, _ := strconv.ParseUint(string(digits), 16, 16) // they are valid
 	return rune(r)
 }
 
-// piece is where a member of an object begins, where its name ends, and where its value does.
-type piece struct{ from, name, to int }
+// memberSpan is where a member of an object begins, where its name ends, and where its value does.
+type memberSpan struct{ from, nameEnd, to int }
 
-// members are those of one object, each key once.
-type members struct {
-	list  []piece
-	place map[string]int // of keys in list, once there are more than few
+// memberSet are those of one object, each key once.
+type memberSet struct {
+	list        []memberSpan
+	indexByName map[string]int // of keys in list, once there are more than few
 }
 
-const few = 16
+const maxLinearSearch = 16
 
 // add appends a member of text, or puts it where its key was, and tells whether that was there.
-func (ms *members) add(text []byte, m piece) (again bool) {
-	name := text[m.from:m.name]
-	i, found := ms.place[string(name)]
-	if ms.place == nil {
-		i = slices.IndexFunc(ms.list, func(o piece) bool { return bytes.Equal(text[o.from:o.name], name) })
+func (ms *memberSet) add(text []byte, m memberSpan) (replaced bool) {
+	name := text[m.from:m.nameEnd]
+	i, found := ms.indexByName[string(name)]
+	if ms.indexByName == nil {
+		i = slices.IndexFunc(ms.list, func(other memberSpan) bool { return bytes.Equal(text[other.from:other.nameEnd], name) })
 		found = i >= 0
 	}
 	if found {
@@ -189,12 +189,12 @@ func (ms *members) add(text []byte, m piece) (again bool) {
 		return true
 	}
 	ms.list = append(ms.list, m)
-	if ms.place != nil {
-		ms.place[string(name)] = len(ms.list) - 1
-	} else if len(ms.list) > few {
-		ms.place = make(map[string]int, 2*len(ms.list))
-		for i, o := range ms.list {
-			ms.place[string(text[o.from:o.name])] = i
+	if ms.indexByName != nil {
+		ms.indexByName[string(name)] = len(ms.list) - 1
+	} else if len(ms.list) > maxLinearSearch {
+		ms.indexByName = make(map[string]int, 2*len(ms.list))
+		for i, other := range ms.list {
+			ms.indexByName[string(text[other.from:other.nameEnd])] = i
 		}
 	}
 	return false

@@ -16,11 +16,11 @@ func TestRespell(t *testing.T) {
 		`{"a":1,"a":2}`: `{"a":2}`,
 		`7`:             `7`,
 	} {
-		got := respell([]byte(in))
+		got := canonicalJSON([]byte(in))
 		if string(got) != want {
 			t.Errorf("%s: %s instead of %s", in, got, want)
 		}
-		if again := respell(got); !bytes.Equal(again, got) {
+		if again := canonicalJSON(got); !bytes.Equal(again, got) {
 			t.Errorf("%s: %s, and then %s", in, got, again)
 		}
 	}
@@ -33,8 +33,8 @@ func FuzzRespell(f *testing.F) {
 		if depthExceeds(data, maxDepth) || !json.Valid(data) {
 			return
 		}
-		got := respell(data)
-		if len(got) > len(data) || !bytes.Equal(respell(got), got) {
+		got := canonicalJSON(data)
+		if len(got) > len(data) || !bytes.Equal(canonicalJSON(got), got) {
 			t.Errorf("%q became %q", data, got)
 		}
 		if was, is := valueOf(t, data), valueOf(t, got); was != is {
@@ -64,6 +64,6 @@ func BenchmarkRespell(b *testing.B) {
 	)
 	b.ReportAllocs()
 	for b.Loop() {
-		respell(data)
+		canonicalJSON(data)
 	}
 }

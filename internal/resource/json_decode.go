@@ -38,48 +38,48 @@ func Decode(kind *Kind, data []byte, mode Mode) (Object, error) {
 	obj := kind.New()
 	target := reflect.ValueOf(obj).Elem()
 	var errs []error
-	unknown := false
+	hasUnknown := false
 	// What has a version is sent back by a program, which has read its numbers here.
-	typed := !slices.ContainsFunc(members, func(m member) bool { return m.name == "version" })
+	handWritten := !slices.ContainsFunc(members, func(m member) bool { return m.name == "version" })
 	given := map[string]string{} // field -> the spelling that was used
 	for _, m := range members {
-		field := kind.field(m.name, mode)
+		findField := kind.field(m.name, mode)
 		switch {
-		case m.name == "project" && mode == InFile && typed:
+		case m.name == "project" && mode == InFile && handWritten:
 			errs = append(errs, Invalid(m.name, "", "belongs at the top level of the file, beside the lists"))
 			continue
-		case field == nil && mode != Lenient && !isMeta(m.name):
-			errs = append(errs, Invalid(m.name, "", "is not a field of %s%s", kind.Name, suggest(kind, m.name, mode)))
-			unknown = true
+		case findField == nil && mode != Lenient && !isMetadataField(m.name):
+			errs = append(errs, Invalid(m.name, "", "is not a field of %s%s", kind.Name, unknownFieldHint(kind, m.name, mode)))
+			hasUnknown = true
 			continue
-		case field == nil:
+		case findField == nil:
 			continue
-		case given[field.Name] != "":
-			errs = append(errs, Invalid(m.name, "", "is given twice%s", alsoAs(given[field.Name], m.name)))
+		case given[findField.Name] != "":
+			errs = append(errs, Invalid(m.name, "", "is given twice%s", aliasNote(given[findField.Name], m.name)))
 			continue
 		}
-		given[field.Name] = m.name
-		if err := setField(target.FieldByIndex(field.index), field, m, typed); err != nil {
+		given[findField.Name] = m.name
+		if err := setField(target.FieldByIndex(findField.index), findField, m, handWritten); err != nil {
 			errs = append(errs, err)
 		}
 	}
 	if len(errs) > 0 {
-		return nil, ValidationError(errors.Join(append(errs, otherMistakes(kind, obj, given, unknown, errs)...)...))
+		return nil, ValidationError(errors.Join(append(errs, remainingErrors(kind, obj, given, hasUnknown, errs)...)...))
 	}
-	if route, ok := obj.(*Route); ok && !typed {
+	if route, ok := obj.(*Route); ok && !handWritten {
 		route.fromResponse(members)
 	}
 	return obj, nil
 }
 
-// otherMistakes validates what could be read of an object with mistakes, so that they are
+// remainingErrors validates what could be read of an object with mistakes, so that they are
 // reported together. Its names may still come from elsewhere, such as a path; and what is missing
 // may be what an unknown field was meant to be.
-func otherMistakes(kind *Kind, obj Object, given map[string]string, unknown bool, errs []error) []error {
-	said := map[string]bool{}
+func remainingErrors(kind *Kind, obj Object, given map[string]string, hasUnknown bool, errs []error) []error {
+	reported := map[string]bool{}
 	for _, e := range FieldErrors(errors.Join(errs...)) {
 		if f := kind.field(e.Field, Lenient); f != nil {
-			said[f.Name] = true
+			reported[f.Name] = true
 		}
 	}
 	var more []error
@@ -88,8 +88,8 @@ func otherMistakes(kind *Kind, obj Object, given map[string]string, unknown bool
 		if i := strings.IndexAny(name, ".["); i > 0 {
 			name = name[:i]
 		}
-		missing := given[name] == "" && (unknown || slices.Contains(kind.KeyFields(), name))
-		if !said[name] && !missing {
+		mayComeLater := given[name] == "" && (hasUnknown || slices.Contains(kind.KeyFields(), name))
+		if !reported[name] && !mayComeLater {
 			more = append(more, e)
 		}
 	}
@@ -103,16 +103,16 @@ func DecodeStored(kind *Kind, data []byte) (Object, error) {
 		return nil, fmt.Errorf("stored %s: %w", kind.Name, err)
 	}
 	obj.Metadata().Project = ProjectOf(data)
-	if apart, ok := obj.(storedApart); ok {
-		if err := apart.fromStored(data); err != nil {
+	if converter, ok := obj.(storageConverter); ok {
+		if err := converter.fromStored(data); err != nil {
 			return nil, fmt.Errorf("stored %s: %w", kind.Name, err)
 		}
 	}
 	return obj, nil
 }
 
-// storedApart is a resource that is stored in another form than clients see.
-type storedApart interface {
+// storageConverter is a resource that is stored in another form than clients see.
+type storageConverter interface {
 	toStored() any
 	// fromStored completes what was read of the stored form as if it were the other one.
 	fromStored(data []byte) error
@@ -122,8 +122,8 @@ type storedApart interface {
 // Secret fields are written as they are.
 func Encode(obj Object) ([]byte, error) {
 	var fields any = obj
-	if apart, ok := obj.(storedApart); ok {
-		fields = apart.toStored()
+	if converter, ok := obj.(storageConverter); ok {
+		fields = converter.toStored()
 	}
 	data, err := PlainJSON(fields)
 	if project := obj.Metadata().Project; project != "" && err == nil {
@@ -195,49 +195,49 @@ type member struct {
 
 // splitObject reads a JSON object into its members, bounded in depth.
 func splitObject(data []byte) ([]member, error) {
-	bad := func(format string, args ...any) error {
+	badRequest := func(format string, args ...any) error {
 		return Errorf(BadRequest, "error unmarshalling body: "+format, args...)
 	}
 	if !utf8.Valid(data) {
-		return nil, bad("it is not valid UTF-8")
+		return nil, badRequest("it is not valid UTF-8")
 	}
 	if depthExceeds(data, maxDepth) {
-		return nil, bad("it is nested deeper than %d", maxDepth)
+		return nil, badRequest("it is nested deeper than %d", maxDepth)
 	}
 	dec := json.NewDecoder(bytes.NewReader(data))
 	start, err := dec.Token()
 	if errors.Is(err, io.EOF) {
-		return nil, bad("it is empty; a JSON object is expected")
+		return nil, badRequest("it is empty; a JSON object is expected")
 	}
 	if err != nil {
-		return nil, bad("%s at byte %d", err, dec.InputOffset())
+		return nil, badRequest("%s at byte %d", err, dec.InputOffset())
 	}
 	if start != json.Delim('{') {
-		return nil, bad("a JSON object is expected")
+		return nil, badRequest("a JSON object is expected")
 	}
 	var members []member
 	for dec.More() {
 		name, err := dec.Token()
 		if err != nil {
-			return nil, bad("%s at byte %d", err, dec.InputOffset())
+			return nil, badRequest("%s at byte %d", err, dec.InputOffset())
 		}
 		var m member
 		m.name, _ = name.(string)
 		if err := dec.Decode(&m.value); err != nil {
-			return nil, bad("%s at byte %d", jsonProblem(err), dec.InputOffset())
+			return nil, badRequest("%s at byte %d", explainEOF(err), dec.InputOffset())
 		}
 		members = append(members, m)
 	}
 	if _, err := dec.Token(); err != nil {
-		return nil, bad("%s at byte %d", jsonProblem(err), dec.InputOffset())
+		return nil, badRequest("%s at byte %d", explainEOF(err), dec.InputOffset())
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return nil, bad("unexpected data after the object, at byte %d", dec.InputOffset())
+		return nil, badRequest("unexpected data after the object, at byte %d", dec.InputOffset())
 	}
 	return members, nil
 }
 
-func jsonProblem(err error) error {
+func explainEOF(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return errors.New("unexpected end of input")
 	}
@@ -266,12 +266,12 @@ func (k *Kind) FieldByName(name string) (*Field, bool) {
 	return f, f != nil
 }
 
-// isMeta tells the fields that we add on output, so that what was read can be sent back.
-func isMeta(name string) bool {
+// isMetadataField tells the fields that we add on output, so that what was read can be sent back.
+func isMetadataField(name string) bool {
 	return slices.Contains([]string{"project", "createdAt", "updatedAt", "version", HostMarker}, name)
 }
 
-func alsoAs(first, second string) string {
+func aliasNote(first, second string) string {
 	if first == second {
 		return ""
 	}
@@ -280,7 +280,7 @@ func alsoAs(first, second string) string {
 
 // setField decodes one value into its field of the struct. One that was typed needs a unit where a
 // number makes no sense.
-func setField(target reflect.Value, field *Field, m member, typed bool) error {
+func setField(target reflect.Value, field *Field, m member, handWritten bool) error {
 	if bytes.Equal(m.value, []byte("null")) && field.Type != "json" {
 		return nil // absent: the default stays
 	}
@@ -299,16 +299,16 @@ func setField(target reflect.Value, field *Field, m member, typed bool) error {
 		if field.Quiet {
 			shown = ""
 		}
-		return Invalid(m.name, shown, "must be %s", expected[field.Type])
+		return Invalid(m.name, shown, "must be %s", typeDescriptions[field.Type])
 	}
-	if typed && field.Type == "duration" {
+	if handWritten && field.Type == "duration" {
 		return CheckUnit(m.name, m.value)
 	}
 	return nil
 }
 
-// expected describes the JSON of a field type.
-var expected = map[string]string{
+// typeDescriptions describes the JSON of a field type.
+var typeDescriptions = map[string]string{
 	"string":   "a string",
 	"strings":  "a list of strings",
 	"int":      "an integer",

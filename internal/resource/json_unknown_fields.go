@@ -5,12 +5,12 @@ import "slices"
 // IgnoredFields returns the members of a JSON object that [Decode] ignores in [Lenient] mode.
 func (k *Kind) IgnoredFields(data []byte) []string {
 	return slices.DeleteFunc(MemberNames(data), func(name string) bool {
-		return isMeta(name) || k.field(name, Lenient) != nil
+		return isMetadataField(name) || k.field(name, Lenient) != nil
 	})
 }
 
 // FieldHint continues a message about an ignored field with what may have been meant.
-func (k *Kind) FieldHint(name string) string { return suggest(k, name, Lenient) }
+func (k *Kind) FieldHint(name string) string { return unknownFieldHint(k, name, Lenient) }
 
 // MemberNames returns the names in a JSON object, in their order.
 func MemberNames(data []byte) (names []string) {

@@ -100,7 +100,7 @@ func (m *Module) Validate() error {
 
 func (m *Module) checkImports() (errs []error) {
 	if len(m.Imports) > MaxModules {
-		return one("imports", "must not be more than %d", MaxModules)
+		return errorAt("imports", "must not be more than %d", MaxModules)
 	}
 	for i, name := range m.Imports {
 		if name == m.Name {

@@ -30,7 +30,7 @@ func (m *Module) checkLimits() []error {
 	}
 	var members map[string]any
 	if json.Unmarshal(m.Limits, &members) != nil {
-		return one("limits", `must be an object such as {"cpu": "1s", "timeout": "2m"}`)
+		return errorAt("limits", `must be an object such as {"cpu": "1s", "timeout": "2m"}`)
 	}
 	if len(members) == 0 {
 		m.Limits = nil
@@ -39,11 +39,11 @@ func (m *Module) checkLimits() []error {
 }
 
 func limitsShape() shape {
-	limit := text(func(s string) string {
+	limit := stringWith(func(s string) string {
 		if d, err := duration.Parse(s); err != nil || d < time.Millisecond {
 			return `must be a duration of at least 1ms, such as "2s"`
 		}
 		return ""
 	})
-	return object(map[string]shape{"cpu": limit, "timeout": limit})
+	return objectOf(map[string]shape{"cpu": limit, "timeout": limit})
 }

@@ -131,13 +131,13 @@ func (r *Route) checkPaths() []error {
 func (r *Route) checkWhen() (errs []error) {
 	switch {
 	case len(r.When) > MaxWhen:
-		return one("when", "must not be longer than %d bytes", MaxWhen)
+		return errorAt("when", "must not be longer than %d bytes", MaxWhen)
 	case r.When != "" && strings.TrimSpace(r.When) == "":
-		return one("when", "must be an expression, such as header({'X-Beta': '1'})")
+		return errorAt("when", "must be an expression, such as header({'X-Beta': '1'})")
 	}
 	for _, name := range unique(PathParams(r.When)) {
 		if path := r.PathWithout(name); path != "" {
-			errs = append(errs, one(
+			errs = append(errs, errorAt(
 				"when", "must not use {path.%s}, because path %s has no parameter {%[1]s}", name, path,
 			)...)
 		}

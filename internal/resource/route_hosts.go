@@ -11,7 +11,7 @@ func (r *Route) checkHosts() (errs []error) {
 		r.Hosts = nil
 	}
 	if len(r.Hosts)*max(len(r.Paths), 1) > MaxHostPaths {
-		return one("hosts", "must not make more than %d combinations with paths; split the route", MaxHostPaths)
+		return errorAt("hosts", "must not make more than %d combinations with paths; split the route", MaxHostPaths)
 	}
 	seen := map[string]string{}
 	for i, host := range r.Hosts {

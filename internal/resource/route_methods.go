@@ -76,7 +76,7 @@ type storedRoute struct {
 	AllMethods []string `json:"allMethods"`
 }
 
-// toStored implements [storedApart].
+// toStored implements [storageConverter].
 func (r *Route) toStored() any {
 	usual := []string{}
 	for _, m := range r.Methods {
@@ -91,7 +91,7 @@ func (r *Route) toStored() any {
 	return storedRoute{marked, usual, r.Methods}
 }
 
-// fromStored implements [storedApart].
+// fromStored implements [storageConverter].
 func (r *Route) fromStored(data []byte) error {
 	if r.PreserveHost == Off && !gjson.GetBytes(data, HostMarker).Bool() {
 		r.PreserveHost = Unset

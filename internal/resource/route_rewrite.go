@@ -76,10 +76,10 @@ func (r *Route) checkRewrite() (errs []error) {
 		return nil
 	}
 	if r.StripPath {
-		errs = one("rewrite", "cannot be combined with stripPath; /{*} keeps only what the wildcard matched")
+		errs = errorAt("rewrite", "cannot be combined with stripPath; /{*} keeps only what the wildcard matched")
 	}
 	if !r.Proxies() {
-		errs = append(errs, one(
+		errs = append(errs, errorAt(
 			"rewrite", "needs a service, because it changes only the path that is sent upstream",
 		)...)
 	}

@@ -90,8 +90,8 @@ func splitShape() shape {
 		jsonSchema{"type": "array", "items": jsonSchema{"type": "object", "additionalProperties": true}},
 		func(string, any) []error { return nil },
 	}
-	anyName := text(func(string) string { return "" })
-	return list(object(map[string]shape{"service": anyName, "weight": whole(0, maxWeight), "use": steps}))
+	anyName := stringWith(func(string) string { return "" })
+	return listOf(objectOf(map[string]shape{"service": anyName, "weight": intRange(0, maxWeight), "use": steps}))
 }
 
 // checkSplit validates the field split. An empty list is as good as none.
@@ -104,14 +104,14 @@ func (r *Route) checkSplit() []error {
 	decoder.UseNumber()
 	switch {
 	case decoder.Decode(&written) != nil:
-		return one("split", `must be a list such as [{"service": "a", "weight": 9}, {"service": "b", "weight": 1}]`)
+		return errorAt("split", `must be a list such as [{"service": "a", "weight": 9}, {"service": "b", "weight": 1}]`)
 	case len(written) == 0:
 		r.Split = nil
 		return nil
 	case len(written) > maxShares:
-		return one("split", "must not have more than %d entries", maxShares)
+		return errorAt("split", "must not have more than %d entries", maxShares)
 	case r.Service != "":
-		return one("split", "cannot be combined with service: remove that, and list %s in split", r.Service)
+		return errorAt("split", "cannot be combined with service: remove that, and list %s in split", r.Service)
 	}
 	errs := splitShape().check("split", written)
 	if errs != nil {
@@ -122,12 +122,12 @@ func (r *Route) checkSplit() []error {
 		at := indexPath("split", i)
 		total += entry.Weight
 		if written[i].(map[string]any)["weight"] == nil {
-			errs = append(errs, one(at+".weight", "is required")...)
+			errs = append(errs, errorAt(at+".weight", "is required")...)
 		}
 		errs = append(errs, entry.check(at)...)
 	}
 	if errs == nil && total == 0 {
-		return one("split", "needs a weight above 0")
+		return errorAt("split", "needs a weight above 0")
 	}
 	return errs
 }
@@ -138,10 +138,10 @@ func (e splitEntry) check(at string) (errs []error) {
 		steps, errs = parseUse(at+".use", e.Use)
 	}
 	if i := slices.IndexFunc(steps, func(s Step) bool { return s.Origin }); i >= 0 {
-		errs = append(errs, one(indexPath(at+".use", i)+".origin", "is only for the route's own use")...)
+		errs = append(errs, errorAt(indexPath(at+".use", i)+".origin", "is only for the route's own use")...)
 	}
 	if e.Service == "" && len(steps) == 0 {
-		return append(errs, one(at+".service", "is required, unless a step in the entry's use responds")...)
+		return append(errs, errorAt(at+".service", "is required, unless a step in the entry's use responds")...)
 	}
 	if err := checkName(at+".service", e.Service); err != nil && e.Service != "" {
 		errs = append(errs, err)

@@ -59,7 +59,7 @@ func (a *applied) Validate(c *jsonschema.ValidatorContext, v any) {
 
 // compile is a [jsonschema.RegexpEngine].
 func (s *costBudget) compile(pattern string) (jsonschema.Regexp, error) {
-	re, err := compileSpending(pattern, func(n int) { s.spend(n, pattern) })
+	re, err := compileRegexpWithCost(pattern, func(n int) { s.spend(n, pattern) })
 	if err != nil {
 		return nil, err
 	}
@@ -86,5 +86,5 @@ func (e *spentError) Error() string {
 	if e.pattern == "" {
 		return ""
 	}
-	return fmt.Sprintf(", at the regular expression %.*s", maxValue, e.pattern)
+	return fmt.Sprintf(", at the regular expression %.*s", maxShownValue, e.pattern)
 }

@@ -101,7 +101,7 @@ func place(doc any, root string, tokens []string) string {
 func memberSelector(name string) string {
 	plain := name != "" && len(name) <= MaxNameLength
 	for i := range len(name) {
-		plain = plain && (letterOrDigit(name[i]) || strings.IndexByte("_-$", name[i]) >= 0)
+		plain = plain && (isLetterOrDigit(name[i]) || strings.IndexByte("_-$", name[i]) >= 0)
 	}
 	if plain {
 		return "." + name

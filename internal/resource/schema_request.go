@@ -73,7 +73,7 @@ func (s *costBudget) compileECMAScript(pattern string) (jsonschema.Regexp, error
 	if len(pattern) > maxECMAScriptPattern {
 		return nil, fmt.Errorf("it is longer than %d bytes", maxECMAScriptPattern)
 	}
-	s.spend(parseSteps(pattern), pattern)
+	s.spend(estimateParseSteps(pattern), pattern)
 	options := regexp2.ECMAScript
 	if strings.Contains(pattern, `\p{`) || strings.Contains(pattern, `\P{`) || strings.Contains(pattern, `\u{`) {
 		options |= regexp2.Unicode

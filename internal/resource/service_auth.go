@@ -127,19 +127,19 @@ func (s *Service) checkAuth() (errs []error) {
 	switch {
 	case s.ClientCertificate == "":
 	case checkName("", s.ClientCertificate) != nil:
-		errs = one("clientCertificate", notAName)
+		errs = errorAt("clientCertificate", notAName)
 	case !slices.ContainsFunc(s.URLs, overTLS):
-		errs = one("clientCertificate", "has no effect: none of urls begins with https or wss")
+		errs = errorAt("clientCertificate", "has no effect: none of urls begins with https or wss")
 	}
 	if wrong := checkOptionalJSON("credential", &s.Credential, maxCredentialSize); wrong != nil || s.Credential == nil {
 		return append(errs, wrong...)
 	}
 	var members map[string]any
 	if json.Unmarshal(s.Credential, &members) != nil {
-		return append(errs, one("credential", `must be an object such as {"secret": "orders-key"}`)...)
+		return append(errs, errorAt("credential", `must be an object such as {"secret": "orders-key"}`)...)
 	}
 	if _, ok := members["secret"]; !ok {
-		errs = append(errs, one("credential.secret", "is required")...)
+		errs = append(errs, errorAt("credential.secret", "is required")...)
 	}
 	return append(errs, credentialShape().check("credential", members)...)
 }
@@ -147,11 +147,11 @@ func (s *Service) checkAuth() (errs []error) {
 const notAName = "must be the name of a secret, not its value"
 
 func credentialShape() shape {
-	return object(map[string]shape{
-		"header": text(credentialHeader),
+	return objectOf(map[string]shape{
+		"header": stringWith(credentialHeader),
 		"secret": {jsonSchema{"type": "string"}, func(at string, v any) []error {
 			if name, _ := v.(string); checkName("", name) != nil {
-				return one(at, notAName)
+				return errorAt(at, notAName)
 			}
 			return nil
 		}},

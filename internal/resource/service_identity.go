@@ -53,7 +53,7 @@ func (s *Service) checkIdentityHeaders() []error {
 	}
 	var members map[string]any
 	if json.Unmarshal(s.IdentityHeaders, &members) != nil {
-		return one(at, `must be an object such as {"X-User": "sub"}`)
+		return errorAt(at, `must be an object such as {"X-User": "sub"}`)
 	}
 	if len(members) == 0 {
 		s.IdentityHeaders = nil
@@ -67,11 +67,11 @@ func (s *Service) checkIdentityHeaders() []error {
 		header := textproto.CanonicalMIMEHeaderKey(name)
 		field := at + memberSelector(name)
 		if other := setBy[header]; other != "" {
-			errs = append(errs, one(field, "is also set by %s: remove one", other)...)
+			errs = append(errs, errorAt(field, "is also set by %s: remove one", other)...)
 		}
 		claim, _ := members[name].(string)
 		if isCustomHeader(claim) && !isCustomHeader(name) {
-			errs = append(errs, one(field, "has the header and the claim swapped: write %s: %s", claim, name)...)
+			errs = append(errs, errorAt(field, "has the header and the claim swapped: write %s: %s", claim, name)...)
 		}
 		setBy[header] = field
 	}
@@ -81,17 +81,17 @@ func (s *Service) checkIdentityHeaders() []error {
 func isCustomHeader(name string) bool { return strings.HasPrefix(strings.ToLower(name), "x-") }
 
 func identityHeadersShape() shape {
-	claim := text(identityField)
-	joined := object(map[string]shape{"claim": claim, "join": text(listSeparator)})
+	claim := stringWith(identityField)
+	joined := objectOf(map[string]shape{"claim": claim, "join": stringWith(listSeparator)})
 	joined.schema["type"], joined.schema["required"] = []string{"string", "object"}, []string{"claim", "join"}
-	return byName(identityHeader, shape{joined.schema, func(at string, v any) []error {
+	return mapOf(identityHeader, shape{joined.schema, func(at string, v any) []error {
 		members, isObject := v.(map[string]any)
 		if !isObject {
 			return claim.check(at, v)
 		}
 		errs := joined.check(at, v)
 		if errs == nil && len(members) < 2 {
-			return one(at, `needs both claim and join, as in {"claim": "groups", "join": ","}`)
+			return errorAt(at, `needs both claim and join, as in {"claim": "groups", "join": ","}`)
 		}
 		return errs
 	}})

@@ -35,7 +35,7 @@ func (s *Service) checkProxy() []error {
 	dec.UseNumber()
 	var v any
 	if err := dec.Decode(&v); err != nil {
-		return one("proxy", "must be JSON: %s", err)
+		return errorAt("proxy", "must be JSON: %s", err)
 	}
 	if errs := proxyShape.check("proxy", v); len(errs) > 0 {
 		return errs
@@ -133,86 +133,86 @@ func overTLS(raw string) bool {
 // out reads files of the node, leads to other places than urls, or runs other handlers.
 //
 //nolint:gochecknoglobals // a table
-var proxyShape = object(map[string]shape{
-	"load_balancing": object(map[string]shape{
+var proxyShape = objectOf(map[string]shape{
+	"load_balancing": objectOf(map[string]shape{
 		"selection_policy": policy(),
-		"retries":          whole(0, MaxRetries),
-		"try_duration":     span(0),
-		"try_interval":     span(time.Millisecond),
+		"retries":          intRange(0, MaxRetries),
+		"try_duration":     minDuration(0),
+		"try_interval":     minDuration(time.Millisecond),
 	}),
-	"health_checks": object(map[string]shape{
-		"active": object(map[string]shape{
-			"uri":              text(requestURI),
-			"port":             whole(1, math.MaxUint16),
-			"scheme":           word("http", "https", "h2c"),
-			"method":           text(token),
+	"health_checks": objectOf(map[string]shape{
+		"active": objectOf(map[string]shape{
+			"uri":              stringWith(requestURI),
+			"port":             intRange(1, math.MaxUint16),
+			"scheme":           oneOf("http", "https", "h2c"),
+			"method":           stringWith(token),
 			"headers":          headerValues,
-			"body":             text(plain),
+			"body":             stringWith(plain),
 			"follow_redirects": truth,
-			"interval":         span(minInterval),
-			"timeout":          span(0),
-			"passes":           whole(0, math.MaxInt32),
-			"fails":            whole(0, math.MaxInt32),
-			"max_size":         whole(0, maxBuffer),
+			"interval":         minDuration(minInterval),
+			"timeout":          minDuration(0),
+			"passes":           intRange(0, math.MaxInt32),
+			"fails":            intRange(0, math.MaxInt32),
+			"max_size":         intRange(0, maxBuffer),
 			"expect_status":    statusCode,
-			"expect_body":      text(expression),
+			"expect_body":      stringWith(expression),
 		}),
-		"passive": object(map[string]shape{
-			"fail_duration":           span(0),
-			"max_fails":               whole(0, math.MaxInt32),
-			"unhealthy_request_count": whole(0, math.MaxInt32),
-			"unhealthy_status":        list(statusCode),
-			"unhealthy_latency":       span(0),
+		"passive": objectOf(map[string]shape{
+			"fail_duration":           minDuration(0),
+			"max_fails":               intRange(0, math.MaxInt32),
+			"unhealthy_request_count": intRange(0, math.MaxInt32),
+			"unhealthy_status":        listOf(statusCode),
+			"unhealthy_latency":       minDuration(0),
 		}),
 	}),
-	"transport": kindOf("protocol", map[string]shape{"http": object(map[string]shape{
-		"tls": object(map[string]shape{
-			"ca": kindOf("provider", map[string]shape{"inline": object(map[string]shape{
-				"trusted_ca_certs": list(text(plain)),
+	"transport": taggedUnion("protocol", map[string]shape{"http": objectOf(map[string]shape{
+		"tls": objectOf(map[string]shape{
+			"ca": taggedUnion("provider", map[string]shape{"inline": objectOf(map[string]shape{
+				"trusted_ca_certs": listOf(stringWith(plain)),
 			})}),
 			"insecure_skip_verify": truth,
-			"handshake_timeout":    span(0),
-			"server_name":          text(plain),
-			"renegotiation":        word("never", "once", "freely"),
-			"curves":               list(text(plain)),
+			"handshake_timeout":    minDuration(0),
+			"server_name":          stringWith(plain),
+			"renegotiation":        oneOf("never", "once", "freely"),
+			"curves":               listOf(stringWith(plain)),
 		}),
-		"keep_alive": object(map[string]shape{
+		"keep_alive": objectOf(map[string]shape{
 			"enabled":                 truth,
-			"probe_interval":          span(math.MinInt64),
-			"max_idle_conns":          whole(0, math.MaxInt32),
-			"max_idle_conns_per_host": whole(-1, math.MaxInt32),
-			"idle_timeout":            span(0),
+			"probe_interval":          minDuration(math.MinInt64),
+			"max_idle_conns":          intRange(0, math.MaxInt32),
+			"max_idle_conns_per_host": intRange(-1, math.MaxInt32),
+			"idle_timeout":            minDuration(0),
 		}),
 		"compression":              truth,
-		"max_conns_per_host":       whole(0, math.MaxInt32),
-		"dial_timeout":             span(0),
-		"dial_fallback_delay":      span(math.MinInt64),
-		"response_header_timeout":  span(0),
-		"expect_continue_timeout":  span(0),
-		"max_response_header_size": whole(0, maxBuffer),
-		"write_buffer_size":        whole(0, 1<<20),
-		"read_buffer_size":         whole(0, 1<<20),
-		"read_timeout":             span(0),
-		"write_timeout":            span(0),
-		"versions":                 list(word("1.1", "2", "h2c")),
-		"resolver":                 object(map[string]shape{"addresses": list(text(ipAddress))}),
+		"max_conns_per_host":       intRange(0, math.MaxInt32),
+		"dial_timeout":             minDuration(0),
+		"dial_fallback_delay":      minDuration(math.MinInt64),
+		"response_header_timeout":  minDuration(0),
+		"expect_continue_timeout":  minDuration(0),
+		"max_response_header_size": intRange(0, maxBuffer),
+		"write_buffer_size":        intRange(0, 1<<20),
+		"read_buffer_size":         intRange(0, 1<<20),
+		"read_timeout":             minDuration(0),
+		"write_timeout":            minDuration(0),
+		"versions":                 listOf(oneOf("1.1", "2", "h2c")),
+		"resolver":                 objectOf(map[string]shape{"addresses": listOf(stringWith(ipAddress))}),
 	})}),
-	"headers": object(map[string]shape{
-		"request": object(map[string]shape{
-			"add": headerValues, "set": headerValues, "delete": list(text(token)), "replace": headerReplacements,
+	"headers": objectOf(map[string]shape{
+		"request": objectOf(map[string]shape{
+			"add": headerValues, "set": headerValues, "delete": listOf(stringWith(token)), "replace": headerReplacements,
 		}),
-		"response": object(map[string]shape{
-			"add": headerValues, "set": headerValues, "delete": list(text(token)), "replace": headerReplacements,
+		"response": objectOf(map[string]shape{
+			"add": headerValues, "set": headerValues, "delete": listOf(stringWith(token)), "replace": headerReplacements,
 			"deferred": truth,
-			"require":  object(map[string]shape{"status_code": list(statusCode), "headers": headerValues}),
+			"require":  objectOf(map[string]shape{"status_code": listOf(statusCode), "headers": headerValues}),
 		}),
 	}),
-	"flush_interval":     span(math.MinInt64),
-	"request_buffers":    whole(0, maxBuffer),
-	"response_buffers":   whole(0, maxBuffer),
-	"stream_timeout":     span(0),
-	"stream_buffer_size": whole(0, 1<<20),
-	"stream_close_delay": span(0),
+	"flush_interval":     minDuration(math.MinInt64),
+	"request_buffers":    intRange(0, maxBuffer),
+	"response_buffers":   intRange(0, maxBuffer),
+	"stream_timeout":     minDuration(0),
+	"stream_buffer_size": intRange(0, 1<<20),
+	"stream_close_delay": minDuration(0),
 })
 
 // policy is a selection policy, perhaps with one that stands in for it. It has no secret for the
@@ -222,28 +222,28 @@ func policy() shape {
 		jsonSchema{"type": "object", "additionalProperties": true},
 		func(at string, v any) []error { return policy().check(at, v) },
 	}
-	none := object(nil)
-	return kindOf("policy", map[string]shape{
+	none := objectOf(nil)
+	return taggedUnion("policy", map[string]shape{
 		"random": none, "least_conn": none, "round_robin": none, "first": none,
 		"ip_hash": none, "client_ip_hash": none, "uri_hash": none,
-		"random_choose":        object(map[string]shape{"choose": whole(2, MaxURLs)}),
-		"weighted_round_robin": object(map[string]shape{"weights": list(whole(0, math.MaxInt16))}),
-		"query":                object(map[string]shape{"key": text(plain), "fallback": fallback}),
-		"header":               object(map[string]shape{"field": text(token), "fallback": fallback}),
-		"cookie":               object(map[string]shape{"name": text(token), "max_age": span(0), "fallback": fallback}),
+		"random_choose":        objectOf(map[string]shape{"choose": intRange(2, MaxURLs)}),
+		"weighted_round_robin": objectOf(map[string]shape{"weights": listOf(intRange(0, math.MaxInt16))}),
+		"query":                objectOf(map[string]shape{"key": stringWith(plain), "fallback": fallback}),
+		"header":               objectOf(map[string]shape{"field": stringWith(token), "fallback": fallback}),
+		"cookie":               objectOf(map[string]shape{"name": stringWith(token), "max_age": minDuration(0), "fallback": fallback}),
 	})
 }
 
 //nolint:gochecknoglobals // tables
 var (
 	truth        = shape{jsonSchema{"type": "boolean"}, checkBoolean}
-	statusCode   = whole(1, 599) // 1 to 5 stand for whole classes
-	headerValues = byName(token, list(text(plain)))
+	statusCode   = intRange(1, 599) // 1 to 5 stand for whole classes
+	headerValues = mapOf(token, listOf(stringWith(plain)))
 
-	headerReplacements = byName(token, list(object(map[string]shape{
-		"search":        text(plain),
-		"search_regexp": text(func(s string) string { return cmp.Or(plain(s), expression(s)) }),
-		"replace":       text(plain),
+	headerReplacements = mapOf(token, listOf(objectOf(map[string]shape{
+		"search":        stringWith(plain),
+		"search_regexp": stringWith(func(s string) string { return cmp.Or(plain(s), expression(s)) }),
+		"replace":       stringWith(plain),
 	})))
 )
 
@@ -262,7 +262,7 @@ func plain(s string) string {
 // token is the name of a header, where it can have stars, or a method.
 func token(s string) string {
 	for i := range len(s) {
-		if c := s[i]; !letterOrDigit(c) && strings.IndexByte("!#$%&'*+-.^_`|~", c) < 0 {
+		if c := s[i]; !isLetterOrDigit(c) && strings.IndexByte("!#$%&'*+-.^_`|~", c) < 0 {
 			return "must have only letters, digits and hyphens"
 		}
 	}

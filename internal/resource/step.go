@@ -236,10 +236,10 @@ func normalizeUse(use *json.RawMessage) []error {
 func parseUse(at string, use json.RawMessage) (all []Step, errs []error) {
 	var list []json.RawMessage
 	if json.Unmarshal(use, &list) != nil {
-		return nil, one(at, `must be a list of policies, such as [{"cors": {"origins": ["https://example.com"]}}]`)
+		return nil, errorAt(at, `must be a list of policies, such as [{"cors": {"origins": ["https://example.com"]}}]`)
 	}
 	if len(list) > MaxSteps {
-		return nil, one(at, "must not be more than %d", MaxSteps)
+		return nil, errorAt(at, "must not be more than %d", MaxSteps)
 	}
 	for i, data := range list {
 		step, wrong := parseStep(indexPath(at, i), data)
@@ -252,11 +252,11 @@ func parseUse(at string, use json.RawMessage) (all []Step, errs []error) {
 func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 	var members map[string]json.RawMessage
 	if json.Unmarshal(data, &members) != nil || members == nil {
-		return step, one(at, `must be an object that names a policy, such as {"cors": {}}`)
+		return step, errorAt(at, `must be an object that names a policy, such as {"cors": {}}`)
 	}
 	if when, ok := members["when"]; ok {
 		if json.Unmarshal(when, &step.When) != nil || step.When == "" {
-			return step, one(at+".when", "must be an expression, such as method('POST')")
+			return step, errorAt(at+".when", "must be an expression, such as method('POST')")
 		}
 		delete(members, "when")
 	}
@@ -270,7 +270,7 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 	// A plugin may have this name too. Then nothing else names a policy.
 	if public, ok := members["public"]; ok && len(members) > 1 {
 		if json.Unmarshal(public, &step.Public) != nil {
-			return step, one(at+".public", "must be true or false")
+			return step, errorAt(at+".public", "must be true or false")
 		}
 		step.hasPublicField = true
 		delete(members, "public")
@@ -280,7 +280,7 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 		return step, errs
 	}
 	if _, ok := members["servesRefused"]; ok && len(members) > 1 {
-		return step, one(at+".servesRefused", "is only for a module: set it on the step that has the errorHandler")
+		return step, errorAt(at+".servesRefused", "is only for a module: set it on the step that has the errorHandler")
 	}
 	names := sortedKeys(members)
 	if len(names) != 1 {
@@ -288,7 +288,7 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 		if len(names) > 1 {
 			found = strings.Join(names, " and ")
 		}
-		return step, one(
+		return step, errorAt(
 			at,
 			"must name one policy, not %s; use one list item per policy, and indent its options below its name",
 			found,
@@ -309,9 +309,9 @@ func (step *Step) readGuard(at string, value json.RawMessage, isModule bool) []e
 	step.NeverGuards = string(value) == `"never"`
 	switch {
 	case step.NeverGuards && !isModule:
-		return one(at, "can be never only for a module")
+		return errorAt(at, "can be never only for a module")
 	case !step.NeverGuards && json.Unmarshal(value, &step.Guard) != nil:
-		return one(at, "must be true or false, or never for a module")
+		return errorAt(at, "must be true or false, or never for a module")
 	}
 	return nil
 }
@@ -319,7 +319,7 @@ func (step *Step) readGuard(at string, value json.RawMessage, isModule bool) []e
 // readModule reads {"module": "audit", "options": {}}.
 func (step *Step) readModule(at string, module json.RawMessage, members map[string]json.RawMessage) (errs []error) {
 	if json.Unmarshal(module, &step.Module) != nil {
-		return one(at+".module", "must be the name of a module")
+		return errorAt(at+".module", "must be the name of a module")
 	}
 	if err := checkName(at+".module", step.Module); err != nil {
 		errs = append(errs, err)
@@ -327,18 +327,18 @@ func (step *Step) readModule(at string, module json.RawMessage, members map[stri
 	if origin, ok := members["origin"]; ok {
 		step.hasOriginField = true
 		if json.Unmarshal(origin, &step.Origin) != nil {
-			errs = append(errs, one(at+".origin", "must be true or false")...)
+			errs = append(errs, errorAt(at+".origin", "must be true or false")...)
 		}
 	}
 	if serves, ok := members["servesRefused"]; ok {
 		step.hasServesField = true
 		if json.Unmarshal(serves, &step.ServesRefused) != nil {
-			errs = append(errs, one(at+".servesRefused", "must be true or false")...)
+			errs = append(errs, errorAt(at+".servesRefused", "must be true or false")...)
 		}
 	}
 	for _, name := range sortedKeys(members) {
 		if !slices.Contains([]string{"module", "options", "origin", "servesRefused"}, name) {
-			errs = append(errs, one(
+			errs = append(errs, errorAt(
 				at+memberSelector(name),
 				"cannot be combined with module; only options, when, guard, public, origin and servesRefused can",
 			)...)
@@ -355,7 +355,7 @@ func stepOptions(at string, data json.RawMessage) (json.RawMessage, []error) {
 		return json.RawMessage("{}"), nil
 	}
 	if !bytes.HasPrefix(data, []byte("{")) {
-		return nil, one(at, "must be an object with options")
+		return nil, errorAt(at, "must be an object with options")
 	}
 	return data, nil
 }

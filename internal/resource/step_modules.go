@@ -134,7 +134,7 @@ func checkOrigin(use json.RawMessage, route *Route) (errs []error) {
 		default:
 			continue
 		}
-		errs = append(errs, one(indexPath("use", i)+".origin", "%s", problem)...)
+		errs = append(errs, errorAt(indexPath("use", i)+".origin", "%s", problem)...)
 	}
 	return errs
 }
