@@ -68,8 +68,12 @@ func FieldHint(name, listIntro string, fields []string) string {
 			return "; did you mean " + s.field + "?"
 		}
 	}
-	if in, ok := nestedNames()[folded]; ok && slices.Contains(fields, in[0]) {
-		return in[1]
+
+	if nested, ok := nestedNames()[folded]; ok {
+		field, hint := nested[0], nested[1]
+		if slices.Contains(fields, field) {
+			return hint
+		}
 	}
 	return Hint(name, listIntro, fields)
 }

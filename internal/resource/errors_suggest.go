@@ -17,11 +17,12 @@ func Hint(word, listIntro string, candidates []string) string {
 // Nearest picks the candidate that differs least from word, or "" if none is near enough to be
 // what somebody meant.
 func Nearest(word string, candidates []string) string {
-	best := ""
-	limit := len(word)/3 + 2
 	if len(word) > MaxNameLength {
 		return ""
 	}
+
+	best := ""
+	limit := len(word)/3 + 2 // the distance that a better candidate must stay below
 	for _, c := range candidates {
 		if d := editDistance(strings.ToLower(word), strings.ToLower(c)); d < limit {
 			best = c

@@ -57,16 +57,18 @@ func ParseHostPattern(pattern string) (HostPattern, error) {
 	rest := strings.TrimLeft(pattern, "*")
 	text := strings.TrimRight(rest, "*")
 	p := HostPattern{Form: HostExact, Text: text}
-	switch first, last := len(rest) < len(pattern), len(text) < len(rest); {
+	leadingStar := len(rest) < len(pattern)
+	trailingStar := len(text) < len(rest)
+	switch {
 	case pattern == "":
 		return p, errors.New("must not be empty")
 	case text == "":
 		return HostPattern{Form: HostAny}, nil
-	case first && last:
+	case leadingStar && trailingStar:
 		p.Form = HostInfix
-	case first:
+	case leadingStar:
 		p.Form = HostSuffix
-	case last:
+	case trailingStar:
 		p.Form = HostPrefix
 	}
 	if len(text) <= maxUnicodeHost {
@@ -203,7 +205,9 @@ func NormalHost(header string) (normal string, ok bool) {
 		host = header[:colon]
 		port = header[colon:]
 	}
-	if len(host) > MaxHost+1 || (len(port) > 1 && strings.Trim(port[1:], "0123456789") != "") {
+
+	tooLong := len(host) > MaxHost+1 // a trailing dot does not count
+	if tooLong || (len(port) > 1 && strings.Trim(port[1:], "0123456789") != "") {
 		return "", false
 	}
 	var canonical string

@@ -52,7 +52,7 @@ func compileRegexpWithCost(pattern string, spend func(int)) (*boundedRegexp, err
 	if err != nil {
 		return nil, err
 	}
-	return &boundedRegexp{re, len(program.Inst)}, nil
+	return &boundedRegexp{Regexp: re, size: len(program.Inst)}, nil
 }
 
 // estimateParseSteps is what a regular expression may cost to parse, before it is known what is in it.

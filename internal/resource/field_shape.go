@@ -24,12 +24,14 @@ func (s shape) properties() jsonSchema { return s.schema["properties"].(jsonSche
 
 // FieldSchema returns the JSON Schema of a field that is an object with known members, or nil. Do not modify it.
 func (k *Kind) FieldSchema(field string) map[string]any {
-	return map[string]shape{
-		"service.proxy": proxyShape, "service.credential": credentialShape(),
+	shapes := map[string]shape{
+		"service.proxy":           proxyShape,
+		"service.credential":      credentialShape(),
 		"service.identityHeaders": identityHeadersShape(),
 		"route.split":             splitShape(),
 		"module.limits":           limitsShape(),
-	}[k.Name+"."+field].schema
+	}
+	return shapes[k.Name+"."+field].schema
 }
 
 // errorAt makes a list of one mistake.
@@ -43,21 +45,22 @@ func objectOf(members map[string]shape) shape {
 	for name, member := range members {
 		properties[name] = member.schema
 	}
-	return shape{jsonSchema{
-		"type": "object", "properties": properties, "additionalProperties": false,
-	}, func(at string, v any) []error {
+	schema := jsonSchema{"type": "object", "properties": properties, "additionalProperties": false}
+
+	return shape{schema: schema, check: func(at string, v any) []error {
 		m, ok := v.(map[string]any)
 		if !ok {
 			return errorAt(at, "must be an object")
 		}
+
 		var errs []error
 		for _, name := range sortedKeys(m) {
-			if member := members[name].check; member != nil {
-				errs = append(errs, member(at+memberSelector(name), m[name])...)
+			path := at + memberSelector(name)
+			if check := members[name].check; check != nil {
+				errs = append(errs, check(path, m[name])...)
 			} else {
-				errs = append(errs, Invalid(
-					at+memberSelector(name), "", "is not a field of %s%s", at, Hint(name, "available:", sortedKeys(members)),
-				))
+				hint := Hint(name, "available:", sortedKeys(members))
+				errs = append(errs, Invalid(path, "", "is not a field of %s%s", at, hint))
 			}
 		}
 		return errs
@@ -70,9 +73,11 @@ func taggedUnion(tag string, variants map[string]shape) shape {
 	for _, variant := range variants {
 		maps.Copy(properties, variant.properties())
 	}
-	return shape{jsonSchema{
+	schema := jsonSchema{
 		"type": "object", "properties": properties, "additionalProperties": false, "required": []string{tag},
-	}, func(at string, v any) []error {
+	}
+
+	return shape{schema: schema, check: func(at string, v any) []error {
 		m, ok := v.(map[string]any)
 		if !ok {
 			return errorAt(at, "must be an object")
@@ -99,7 +104,8 @@ func sortedKeys[V any](m map[string]V) []string {
 
 // listOf has elements of one shape.
 func listOf(item shape) shape {
-	return shape{jsonSchema{"type": "array", "items": item.schema}, func(at string, v any) []error {
+	schema := jsonSchema{"type": "array", "items": item.schema}
+	return shape{schema: schema, check: func(at string, v any) []error {
 		values, ok := v.([]any)
 		if !ok {
 			return errorAt(at, "must be a list")
@@ -114,7 +120,8 @@ func listOf(item shape) shape {
 
 // mapOf is an object whose members are named freely, within what name allows.
 func mapOf(nameProblem func(string) string, value shape) shape {
-	return shape{jsonSchema{"type": "object", "additionalProperties": value.schema}, func(at string, v any) []error {
+	schema := jsonSchema{"type": "object", "additionalProperties": value.schema}
+	return shape{schema: schema, check: func(at string, v any) []error {
 		m, ok := v.(map[string]any)
 		if !ok {
 			return errorAt(at, "must be an object")
@@ -133,7 +140,7 @@ func mapOf(nameProblem func(string) string, value shape) shape {
 
 // stringWith is a string that fits, which is to say what is wrong with it.
 func stringWith(problemOf func(string) string) shape {
-	return shape{jsonSchema{"type": "string"}, func(at string, v any) []error {
+	return shape{schema: jsonSchema{"type": "string"}, check: func(at string, v any) []error {
 		s, ok := v.(string)
 		if !ok {
 			return errorAt(at, "must be a string")
@@ -166,7 +173,8 @@ func checkBoolean(at string, v any) []error {
 
 // intRange is an integer.
 func intRange(low, high int64) shape {
-	return shape{jsonSchema{"type": "integer", "minimum": low, "maximum": high}, func(at string, v any) []error {
+	schema := jsonSchema{"type": "integer", "minimum": low, "maximum": high}
+	return shape{schema: schema, check: func(at string, v any) []error {
 		number, ok := v.(json.Number)
 		n, err := strconv.ParseInt(number.String(), 10, 64)
 		if !ok || err != nil {
@@ -181,7 +189,8 @@ func intRange(low, high int64) shape {
 
 // minDuration is a duration of at least low; 0 always means the default.
 func minDuration(low time.Duration) shape {
-	return shape{jsonSchema{"type": []string{"string", "integer"}}, func(at string, v any) []error {
+	schema := jsonSchema{"type": []string{"string", "integer"}}
+	return shape{schema: schema, check: func(at string, v any) []error {
 		var d time.Duration
 		var err error
 		shown := fmt.Sprint(v)

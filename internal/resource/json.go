@@ -112,8 +112,10 @@ func hasHugeNumber(data []byte) bool {
 			if end := bytes.IndexAny(number, ",]} \t\r\n"); end >= 0 {
 				number = number[:end]
 			}
+
 			e := bytes.IndexAny(number, "eE")
-			if len(number) > maxNumber || (e >= 0 && len(bytes.TrimLeft(number[e+1:], "+-0")) > maxExponent) {
+			hugeExponent := e >= 0 && len(bytes.TrimLeft(number[e+1:], "+-0")) > maxExponent
+			if len(number) > maxNumber || hugeExponent {
 				return true
 			}
 			i += len(number) - 1

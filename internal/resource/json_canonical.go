@@ -53,7 +53,8 @@ func (c *canonicalizer) copyValue() {
 		for end < len(c.in) && c.in[end] > ' ' && c.in[end] != ',' && c.in[end] != ']' && c.in[end] != '}' {
 			end++
 		}
-		c.out = append(append(c.out, first), c.in[:end]...)
+		c.out = append(c.out, first)
+		c.out = append(c.out, c.in[:end]...)
 		c.in = c.in[end:]
 	}
 }
@@ -63,8 +64,10 @@ func (c *canonicalizer) copyList() {
 	if c.peek() == ']' {
 		c.next()
 	} else {
-		for c.copyValue(); c.next() == ','; c.copyValue() {
+		c.copyValue()
+		for c.next() == ',' {
 			c.out = append(c.out, ',')
+			c.copyValue()
 		}
 	}
 	c.out = append(c.out, ']')
@@ -77,9 +80,10 @@ func (c *canonicalizer) copyObject() {
 	var members memberSet
 	hasDuplicate := false
 	for c.peek() != '}' {
+		// Consume the opening quote of the name, and the comma before it if there is one.
 		if c.next() == ',' {
 			c.next()
-		} // and with it the quote of the name
+		}
 		if len(members.list) > 0 {
 			c.out = append(c.out, ',')
 		}
@@ -90,7 +94,10 @@ func (c *canonicalizer) copyObject() {
 		c.out = append(c.out, ':')
 		c.copyValue()
 		m.to = len(c.out)
-		hasDuplicate = members.add(c.out, m) || hasDuplicate
+
+		if members.add(c.out, m) {
+			hasDuplicate = true
+		}
 	}
 	c.next()
 	if hasDuplicate {

@@ -49,7 +49,8 @@ func Decode(kind *Kind, data []byte, mode Mode) (Object, error) {
 			errs = append(errs, Invalid(m.name, "", "belongs at the top level of the file, beside the lists"))
 			continue
 		case findField == nil && mode != Lenient && !isMetadataField(m.name):
-			errs = append(errs, Invalid(m.name, "", "is not a field of %s%s", kind.Name, unknownFieldHint(kind, m.name, mode)))
+			hint := unknownFieldHint(kind, m.name, mode)
+			errs = append(errs, Invalid(m.name, "", "is not a field of %s%s", kind.Name, hint))
 			hasUnknown = true
 			continue
 		case findField == nil:
@@ -64,7 +65,8 @@ func Decode(kind *Kind, data []byte, mode Mode) (Object, error) {
 		}
 	}
 	if len(errs) > 0 {
-		return nil, ValidationError(errors.Join(append(errs, remainingErrors(kind, obj, given, hasUnknown, errs)...)...))
+		errs = append(errs, remainingErrors(kind, obj, given, hasUnknown, errs)...)
+		return nil, ValidationError(errors.Join(errs...))
 	}
 	if route, ok := obj.(*Route); ok && !handWritten {
 		route.fromResponse(members)
@@ -286,9 +288,9 @@ func setField(target reflect.Value, field *Field, m member, handWritten bool) er
 	}
 	value := m.value
 	if strings.HasSuffix(m.name, "_ms") && field.Type == "duration" {
+		const maxMillis = int64(1<<63-1) / int64(time.Millisecond)
 		var ms int64
-		if json.Unmarshal(value, &ms) != nil || ms > int64(1<<63-1)/int64(time.Millisecond) ||
-			ms < -int64(1<<63-1)/int64(time.Millisecond) {
+		if json.Unmarshal(value, &ms) != nil || ms > maxMillis || ms < -maxMillis {
 			return Invalid(m.name, string(value), "must be an integer number of milliseconds")
 		}
 		target.SetInt(ms * int64(time.Millisecond))
