@@ -10,7 +10,7 @@ import (
 // Code classifies an error for clients; the admin API turns it into an HTTP status.
 type Code string
 
-// The codes of the contract.
+// The error codes of the admin API.
 const (
 	BadRequest         Code = "bad_request"
 	ValidationFailed   Code = "validation_failed"
@@ -25,7 +25,7 @@ const (
 	Overloaded         Code = "overloaded"
 	OutcomeUnknown     Code = "outcome_unknown"
 	IndexTimeout       Code = "index_timeout"
-	// Internal errors are ours: they are logged, and hidden from clients.
+	// Internal marks a failure of DGate itself. It is logged, and its message is hidden from clients.
 	Internal Code = "internal"
 )
 
@@ -51,7 +51,7 @@ func (e *Error) Unwrap() error { return e.Err }
 // ErrorCode implements the interface that [CodeOf] looks for.
 func (e *Error) ErrorCode() Code { return e.Code }
 
-// CodeOf tells the code of an error. What has none is ours.
+// CodeOf returns the code of an error, or [Internal] if it has none.
 func CodeOf(err error) Code {
 	var coded interface{ ErrorCode() Code }
 	if errors.As(err, &coded) {
@@ -60,7 +60,7 @@ func CodeOf(err error) Code {
 	return Internal
 }
 
-// Passes tells errors that pass by themselves: what they are about can be tried again later.
+// Passes reports whether an error is temporary, so that the same request may succeed later.
 func Passes(err error) bool {
 	switch CodeOf(err) {
 	case NoLeader, Overloaded, OutcomeUnknown, IndexTimeout:
@@ -69,21 +69,21 @@ func Passes(err error) bool {
 	return false
 }
 
-// FieldError is a mistake in one field.
+// FieldError is a validation error in one field.
 type FieldError struct {
 	// Field is the path of the field in the JSON, such as "urls[0]".
 	Field string `json:"field"`
 	// Problem completes the sentence that begins with the field: "is required".
 	Problem string `json:"problem"`
-	// Value is what was wrong, shortened; empty for fields that are large or secret.
+	// Value is the invalid value, shortened. It is empty for fields that are large or secret.
 	Value string `json:"value,omitempty"`
 	// Sentence replaces "<field> <problem>" where clients expect a certain text.
 	Sentence string `json:"-"`
-	// Of is the resource that has the field, in errors that are about several.
+	// Of is the resource that has the field. It is set in errors about several resources.
 	Of Key `json:"-"`
 }
 
-// In is the mistake as one of several resources.
+// In returns a copy of the error that is attributed to one of several resources.
 func (e *FieldError) In(key Key) *FieldError {
 	located := *e
 	located.Of = key
@@ -100,13 +100,13 @@ func (e *FieldError) ErrorCode() Code { return ValidationFailed }
 // maxShownValue is how much of a wrong value an error repeats, in bytes.
 const maxShownValue = 200
 
-// Invalid makes a field error. The value is shortened; pass "" to keep it out. What looks like a
-// private key, in whatever field, is kept out anyway.
+// Invalid returns a field error. It shortens the value; pass "" to omit it. A value that looks like PEM is always
+// omitted, in any field, because it may be a private key.
 func Invalid(field, value, format string, args ...any) *FieldError {
 	if hasPEM(value) {
 		value = ""
 	}
-	if hasPEM(field) { // the name of an unknown one
+	if hasPEM(field) { // an unknown field can have any name
 		field = "a field"
 	}
 	if len(value) > maxShownValue {
@@ -115,12 +115,13 @@ func Invalid(field, value, format string, args ...any) *FieldError {
 	return &FieldError{Field: field, Problem: fmt.Sprintf(format, args...), Value: value}
 }
 
-// hasPEM tells whether a text has PEM in it, or base64 of PEM.
+// hasPEM reports whether text contains PEM, or base64-encoded PEM.
 func hasPEM(text string) bool {
 	if strings.Contains(text, "-----BEGIN") || strings.Contains(text, "PRIVATE KEY") {
 		return true
 	}
-	// -----BEGIN behind 0, 1 and 2 other bytes
+
+	// These are the base64 encodings of -----BEGIN after 0, 1 and 2 other bytes.
 	for _, begin := range []string{"LS0tLS1CRUdJTi", "0tLS0tQkVHSU4", "tLS0tLUJFR0lO"} {
 		if strings.Contains(text, begin) {
 			return true
@@ -148,7 +149,7 @@ func FieldErrors(err error) []*FieldError {
 	return FieldErrors(errors.Unwrap(err))
 }
 
-// ValidationError turns joined field errors into one error with all of them, or nil.
+// ValidationError combines joined field errors into one [Error]. It returns err itself if that has no field errors.
 func ValidationError(err error) error {
 	if err == nil {
 		return nil
@@ -157,6 +158,7 @@ func ValidationError(err error) error {
 	if len(fields) == 0 {
 		return err
 	}
+
 	messages := make([]string, len(fields))
 	for i, f := range fields {
 		messages[i] = f.Error()

@@ -43,7 +43,7 @@ func foldName(name string) string {
 	return strings.TrimSuffix(strings.ToLower(separators.Replace(name)), "s")
 }
 
-// nestedNames maps the folded names of policies and proxy options to the field that they belong in, and a hint.
+// nestedNames maps the folded names of policies and proxy options to a pair: the field that they belong in, and a hint.
 var nestedNames = sync.OnceValue(func() map[string][2]string {
 	hints := map[string][2]string{}
 	policies, _ := policyinfo.List() // without them, the hint lists the fields
@@ -56,7 +56,8 @@ var nestedNames = sync.OnceValue(func() map[string][2]string {
 	return hints
 })
 
-// FieldHint is [Hint] for the fields of a resource. It also recognizes synonyms, and names that belong inside a field.
+// FieldHint is like [Hint], for the fields of a resource. It also recognizes synonyms, and names that belong inside a
+// field.
 func FieldHint(name, listIntro string, fields []string) string {
 	folded := foldName(name)
 	matches := func(other string) bool { return foldName(other) == folded }
@@ -78,7 +79,7 @@ func FieldHint(name, listIntro string, fields []string) string {
 	return Hint(name, listIntro, fields)
 }
 
-// unknownFieldHint completes the message about an unknown field of a kind.
+// unknownFieldHint returns the end of the message about an unknown field of a kind.
 func unknownFieldHint(kind *Kind, name string, mode Mode) string {
 	var names []string
 	for _, f := range kind.Fields {

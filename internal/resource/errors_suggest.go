@@ -2,8 +2,8 @@ package resource
 
 import "strings"
 
-// Hint completes an error about an unknown word: it names the candidate that was probably meant, or
-// all of them after the words all, as in "the kinds are".
+// Hint returns the end of an error message about an unknown word. It names the candidate that was probably meant, or
+// else lists all candidates after listIntro, such as "the kinds are".
 func Hint(word, listIntro string, candidates []string) string {
 	if best := Nearest(word, candidates); best != "" {
 		return "; did you mean " + best + "?"
@@ -14,8 +14,7 @@ func Hint(word, listIntro string, candidates []string) string {
 	return "; " + listIntro + " " + strings.Join(candidates, ", ")
 }
 
-// Nearest picks the candidate that differs least from word, or "" if none is near enough to be
-// what somebody meant.
+// Nearest returns the candidate that differs least from word, or "" if none is close enough to have been meant.
 func Nearest(word string, candidates []string) string {
 	if len(word) > MaxNameLength {
 		return ""
@@ -34,10 +33,12 @@ func Nearest(word string, candidates []string) string {
 
 // editDistance is the Levenshtein distance of two short words.
 func editDistance(a, b string) int {
+	// Only one row of the table is kept, and overwritten from left to right.
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j
 	}
+
 	for i := range len(a) {
 		diagonal := row[0]
 		row[0] = i + 1

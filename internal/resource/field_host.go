@@ -13,10 +13,10 @@ import (
 	"golang.org/x/net/idna"
 )
 
-// MaxHost bounds a host name in a pattern, in bytes. Longer ones cannot be in the DNS.
+// MaxHost is the maximum length of a host name in a pattern, in bytes. DNS allows no longer ones.
 const MaxHost = 255
 
-// maxUnicodeHost bounds what is turned into punycode, which takes time by the square of its length.
+// maxUnicodeHost limits the text that is converted to punycode, because the conversion takes quadratic time.
 const maxUnicodeHost = 4 * MaxHost
 
 // HostForm says how a [HostPattern] is compared with a host.
@@ -38,22 +38,22 @@ const (
 	HostRegexp
 )
 
-// HostPattern is what hosts are compared with. Case does not count.
+// HostPattern is a parsed pattern for host names. Matching is case-insensitive.
 type HostPattern struct {
-	// Form says how.
+	// Form says how Text is compared with a host.
 	Form HostForm
-	// Text is what is fixed: without stars and slashes; lower-case ASCII unless Form is HostRegexp.
+	// Text is the pattern without its stars or slashes. It is lower-case ASCII unless Form is HostRegexp.
 	Text string
 
 	expr *regexp.Regexp
 }
 
-// ParseHostPattern reads a pattern. The error completes a sentence that begins with what the
-// pattern is of.
+// ParseHostPattern parses a pattern. The error message continues a sentence that begins with the name of the field.
 func ParseHostPattern(pattern string) (HostPattern, error) {
 	if len(pattern) > 1 && pattern[0] == '/' && pattern[len(pattern)-1] == '/' {
 		return parseHostRegexp(pattern[1 : len(pattern)-1])
 	}
+
 	rest := strings.TrimLeft(pattern, "*")
 	text := strings.TrimRight(rest, "*")
 	p := HostPattern{Form: HostExact, Text: text}
@@ -71,6 +71,7 @@ func ParseHostPattern(pattern string) (HostPattern, error) {
 	case trailingStar:
 		p.Form = HostPrefix
 	}
+
 	if len(text) <= maxUnicodeHost {
 		if err := p.toASCII(); err != nil {
 			return p, err
@@ -84,6 +85,7 @@ func ParseHostPattern(pattern string) (HostPattern, error) {
 			"must be a host name such as example.com, *.example.com, api.* or *shop*, or a regular expression between slashes",
 		)
 	}
+
 	switch p.Form {
 	case HostExact:
 		p.Text = canonicalHost(p.Text)
@@ -92,6 +94,7 @@ func ParseHostPattern(pattern string) (HostPattern, error) {
 	default:
 		p.Text = strings.ToLower(p.Text)
 	}
+
 	switch {
 	case p.Text == "":
 		return p, errors.New("must be more than a dot")
@@ -101,7 +104,7 @@ func ParseHostPattern(pattern string) (HostPattern, error) {
 	return p, nil
 }
 
-// idnaProfile turns Unicode into what browsers send of it. Underscores are for hosts inside.
+// idnaProfile converts Unicode host names as browsers do. It allows underscores, which internal hosts may have.
 //
 //nolint:gochecknoglobals // it never changes
 var idnaProfile = idna.New(idna.MapForLookup(), idna.BidiRule(), idna.StrictDomainName(false))
@@ -112,12 +115,14 @@ func (p *HostPattern) toASCII() error {
 	if isASCII(p.Text) {
 		return nil
 	}
+
 	labels := strings.Split(p.Text, ".")
 	leading := p.Form == HostSuffix || p.Form == HostInfix
 	trailing := p.Form == HostPrefix || p.Form == HostInfix
 	if (leading && !isASCII(labels[0])) || (trailing && !isASCII(labels[len(labels)-1])) {
 		return errors.New("must have a dot or ASCII next to the *, since hosts are sent in punycode")
 	}
+
 	text, err := idnaProfile.ToASCII(p.Text)
 	if err != nil || !utf8.ValidString(p.Text) {
 		return errors.New("must be a host name that can be written in punycode")
@@ -135,8 +140,8 @@ func isASCII(s string) bool {
 	return true
 }
 
-// parseHostRegexp reads what is between the slashes. What a match costs is bounded by the size of
-// the program and of the host.
+// parseHostRegexp parses the expression between the slashes. The cost of a match is bounded by the sizes of the program
+// and of the host.
 func parseHostRegexp(expr string) (HostPattern, error) {
 	p := HostPattern{Form: HostRegexp, Text: expr}
 	switch {
@@ -145,6 +150,8 @@ func parseHostRegexp(expr string) (HostPattern, error) {
 	case !isASCII(expr):
 		return p, errors.New("must have its regular expression in ASCII, since hosts are sent in punycode")
 	}
+
+	// The first compilation only enforces the size limits.
 	_, err := compileRegexp(expr)
 	if err == nil {
 		p.expr, err = regexp.Compile("(?i:" + expr + ")")
@@ -158,7 +165,7 @@ func parseHostRegexp(expr string) (HostPattern, error) {
 	return p, nil
 }
 
-// Match tells whether a host, as [CanonicalHost] gives it, fits the pattern.
+// Match reports whether a host, in the form of [CanonicalHost], matches the pattern.
 func (p HostPattern) Match(host string) bool {
 	switch p.Form {
 	case HostSuffix:
@@ -175,14 +182,14 @@ func (p HostPattern) Match(host string) bool {
 	return host == p.Text
 }
 
-// HasPort tells that the pattern is a name with a port, which no host is: they are compared
-// without.
+// HasPort reports whether the pattern is a name with a port. Such a pattern matches nothing, because hosts are compared
+// without their port.
 func (p HostPattern) HasPort() bool {
 	return p.Form == HostExact && strings.Contains(p.Text, ":") && CanonicalHost(p.Text) != p.Text
 }
 
-// CanonicalHost is the host of a Host header as patterns are compared with it: without a port,
-// brackets and trailing dots, in lower case, and IPv6 addresses in their shortest form.
+// CanonicalHost converts a Host header to the form that patterns are compared with: without a port, brackets and
+// trailing dots, in lower case, and with IPv6 addresses in their shortest form.
 func CanonicalHost(header string) string {
 	host := header
 	if host != "" && host[0] == '[' {
@@ -190,14 +197,15 @@ func CanonicalHost(header string) string {
 			host = host[:end+1]
 		}
 	} else if colon := strings.IndexByte(host, ':'); colon >= 0 && colon == strings.LastIndexByte(host, ':') {
+		// A single colon starts the port. With several, the host is an IPv6 address without brackets.
 		host = host[:colon]
 	}
 	return canonicalHost(host)
 }
 
-// NormalHost returns a Host header with its host in canonical form, and its port as it is. It is not ok unless the
-// host is empty, an IPv6 address in brackets, or labels of letters, digits, hyphens and underscores, and the port is a
-// number. Upstreams disagree about all others.
+// NormalHost returns a Host header with its host in canonical form, and its port unchanged. ok is false unless the host
+// is empty, an IPv6 address in brackets, or labels of letters, digits, hyphens and underscores, and the port is a
+// number. Upstreams disagree on how to read other hosts.
 func NormalHost(header string) (normal string, ok bool) {
 	host := header
 	port := ""
@@ -210,6 +218,7 @@ func NormalHost(header string) (normal string, ok bool) {
 	if tooLong || (len(port) > 1 && strings.Trim(port[1:], "0123456789") != "") {
 		return "", false
 	}
+
 	var canonical string
 	if inner, bracketed := strings.CutPrefix(host, "["); bracketed {
 		inner, closed := strings.CutSuffix(inner, "]")
@@ -217,6 +226,7 @@ func NormalHost(header string) (normal string, ok bool) {
 		if !closed || err != nil || !addr.Is6() {
 			return "", false
 		}
+
 		text := addr.WithZone("").AppendTo(make([]byte, 0, 64))
 		if string(text) == inner {
 			return header, true
@@ -224,7 +234,7 @@ func NormalHost(header string) (normal string, ok bool) {
 		canonical = "[" + string(text) + "]"
 	} else {
 		canonical = strings.ToLower(strings.TrimSuffix(host, "."))
-		previous := byte('.')
+		previous := byte('.') // so that a leading dot is an empty label
 		for _, c := range []byte(canonical) {
 			emptyLabel := c == '.' && previous == '.'
 			allowed := (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '.' || c == '-' || c == '_'
@@ -237,13 +247,14 @@ func NormalHost(header string) (normal string, ok bool) {
 			return "", false
 		}
 	}
+
 	if canonical == host {
 		return header, true
 	}
 	return canonical + port, true
 }
 
-// canonicalHost is [CanonicalHost] for what has no port.
+// canonicalHost is [CanonicalHost] for a host without a port.
 func canonicalHost(host string) string {
 	if strings.IndexByte(host, ':') >= 0 {
 		text := host
@@ -257,14 +268,16 @@ func canonicalHost(host string) string {
 	return strings.ToLower(strings.TrimRight(host, "."))
 }
 
-// Warning tells why no host fits the pattern. It completes a sentence that begins with the pattern, or is empty.
+// Warning explains why the pattern can match no host, in words that follow the pattern in a sentence. It returns "" if
+// the pattern is fine.
 func (p HostPattern) Warning() string {
 	if p.Form == HostRegexp || p.Form == HostAny {
 		return ""
 	}
+
 	colon := strings.IndexByte(p.Text, ':')
 	switch {
-	case p.HasPort(), colon >= 0 && strings.Trim(p.Text[:colon], "0123456789abcdef[") != "": // not IPv6
+	case p.HasPort(), colon >= 0 && strings.Trim(p.Text[:colon], "0123456789abcdef[") != "": // a colon outside IPv6
 		return "matches nothing, because hosts are compared without their port"
 	case strings.HasPrefix(p.Text, ".") && p.Form == HostExact:
 		return "matches nothing, because no host begins with a dot; did you mean *" + p.Text + "?"

@@ -2,8 +2,8 @@ package resource
 
 import "strings"
 
-// SplitList separates words between commas, without the space around them. A comma in braces, as in
-// /a/{id:[0-9]{1,3}}, is part of its word.
+// SplitList splits text at commas, and trims the space around the items. A comma in braces, as in /a/{id:[0-9]{1,3}},
+// is part of its item.
 func SplitList(text string) []string {
 	var items []string
 	depth := 0
@@ -19,7 +19,8 @@ func SplitList(text string) []string {
 			start = i + 1
 		}
 	}
-	if depth != 0 { // no braces that belong together
+
+	if depth != 0 { // unbalanced braces protect no commas
 		items = strings.Split(text, ",")
 		for i := range items {
 			items[i] = strings.TrimSpace(items[i])

@@ -5,7 +5,7 @@ import "strings"
 // MaxNameLength is the length of the longest name, in bytes.
 const MaxNameLength = 128
 
-// checkName says what is wrong with a name, or nil.
+// checkName validates the name of a resource.
 func checkName(field, name string) error {
 	switch {
 	case name == "":
@@ -15,6 +15,7 @@ func checkName(field, name string) error {
 	case !isLetterOrDigit(name[0]):
 		return Invalid(field, name, "must begin with a letter or a digit")
 	}
+
 	for i := range len(name) {
 		if c := name[i]; !isLetterOrDigit(c) && c != '.' && c != '_' && c != '-' {
 			return Invalid(field, name, "may only have ASCII letters, digits, '.', '_' and '-'")
@@ -27,7 +28,7 @@ func isLetterOrDigit(c byte) bool {
 	return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9')
 }
 
-// checkTags says what is wrong with tags.
+// checkTags returns an error for each invalid tag.
 func checkTags(tags []string) []error {
 	var errs []error
 	for i, tag := range tags {

@@ -9,17 +9,17 @@ import (
 )
 
 const (
-	// maxRegexp bounds a regular expression, in bytes.
+	// maxRegexp is the maximum length of a regular expression, in bytes.
 	maxRegexp = 1 << 10
-	// maxRegexpProgram bounds what it is compiled to, in instructions.
+	// maxRegexpProgram is the maximum size of its compiled program, in instructions.
 	maxRegexpProgram = 10_000
-	// foldedRangeSteps is how many steps a range of characters may take to parse: if case is ignored,
-	// all of its characters are looked up one by one.
+	// foldedRangeSteps is how many steps it may take to parse a range of characters. If case is ignored, the parser
+	// looks up each character of the range.
 	foldedRangeSteps = 4096
 )
 
-// boundedRegexp is a compiled regular expression. Matching takes time in proportion to the text, and
-// at worst to the size of the program, which is bounded for that.
+// boundedRegexp is a compiled regular expression whose program has a limited size. That limits the cost of matching,
+// which at worst is proportional to the sizes of the text and of the program.
 type boundedRegexp struct {
 	*regexp.Regexp
 	size int // in instructions
@@ -29,12 +29,13 @@ func compileRegexp(pattern string) (*boundedRegexp, error) {
 	return compileRegexpWithCost(pattern, func(int) {})
 }
 
-// compileRegexpWithCost is compileRegexp for many of them. It calls spend with what one costs, in steps
-// like those of [costBudget].
+// compileRegexpWithCost is [compileRegexp] for callers that compile many expressions. It calls spend with the cost of
+// each phase, in the steps of [costBudget].
 func compileRegexpWithCost(pattern string, spend func(int)) (*boundedRegexp, error) {
 	if len(pattern) > maxRegexp {
 		return nil, fmt.Errorf("it is longer than %d bytes", maxRegexp)
 	}
+
 	spend(estimateParseSteps(pattern))
 	parsed, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {
@@ -44,10 +45,12 @@ func compileRegexpWithCost(pattern string, spend func(int)) (*boundedRegexp, err
 	if err != nil {
 		return nil, err
 	}
+
 	spend(len(program.Inst) / 2)
 	if len(program.Inst) > maxRegexpProgram {
 		return nil, errors.New("its repeat counts are too large")
 	}
+
 	re, err := regexp.Compile(pattern)
 	if err != nil {
 		return nil, err
@@ -55,11 +58,12 @@ func compileRegexpWithCost(pattern string, spend func(int)) (*boundedRegexp, err
 	return &boundedRegexp{Regexp: re, size: len(program.Inst)}, nil
 }
 
-// estimateParseSteps is what a regular expression may cost to parse, before it is known what is in it.
+// estimateParseSteps returns the most that parsing a regular expression may cost, judging by its text alone.
 func estimateParseSteps(pattern string) int {
 	steps := 1 + 2*len(pattern)
 	beyondASCII := strings.ContainsFunc(pattern, func(r rune) bool { return r >= 0x80 }) ||
 		strings.Contains(pattern, `\x{`)
+		// Any "(?" may turn on case folding, and any "-" may be a range.
 	if beyondASCII && strings.Contains(pattern, "(?") {
 		steps += foldedRangeSteps * strings.Count(pattern, "-")
 	}

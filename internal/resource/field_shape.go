@@ -10,11 +10,12 @@ import (
 	"time"
 )
 
-// shape says what some JSON must look like.
+// shape describes the JSON that a field accepts, both as a JSON Schema and as a function that validates it. The
+// functions in this file build shapes from simpler ones.
 type shape struct {
 	// schema accepts everything that check does, and perhaps more.
 	schema jsonSchema
-	// check reports all errors in a value at a path. Numbers are of type [json.Number].
+	// check returns all errors in the decoded value v, whose path is at. Numbers are of type [json.Number].
 	check func(at string, v any) []error
 }
 
@@ -34,12 +35,12 @@ func (k *Kind) FieldSchema(field string) map[string]any {
 	return shapes[k.Name+"."+field].schema
 }
 
-// errorAt makes a list of one mistake.
+// errorAt returns a list with one error, for the value at a path.
 func errorAt(at, format string, args ...any) []error {
 	return []error{Invalid(at, "", format, args...)}
 }
 
-// objectOf has members that are known, of which none is required.
+// objectOf returns the shape of an object with known members, all of which are optional.
 func objectOf(members map[string]shape) shape {
 	properties := jsonSchema{}
 	for name, member := range members {
@@ -67,7 +68,8 @@ func objectOf(members map[string]shape) shape {
 	}}
 }
 
-// taggedUnion is an object whose member by the name tag says which other members it has.
+// taggedUnion returns the shape of an object whose member named tag selects one of the variants, which defines the
+// other members.
 func taggedUnion(tag string, variants map[string]shape) shape {
 	properties := jsonSchema{tag: oneOf(sortedKeys(variants)...).schema}
 	for _, variant := range variants {
@@ -82,6 +84,7 @@ func taggedUnion(tag string, variants map[string]shape) shape {
 		if !ok {
 			return errorAt(at, "must be an object")
 		}
+
 		name, ok := m[tag].(string)
 		if variants[name].check == nil {
 			if !ok {
@@ -91,18 +94,19 @@ func taggedUnion(tag string, variants map[string]shape) shape {
 				Invalid(at+"."+tag, name, "is not supported here%s", Hint(name, "available:", sortedKeys(variants))),
 			}
 		}
+
 		rest := maps.Clone(m)
 		delete(rest, tag)
 		return variants[name].check(at, rest)
 	}}
 }
 
-// sortedKeys lists the keys of a map.
+// sortedKeys returns the keys of a map in ascending order.
 func sortedKeys[V any](m map[string]V) []string {
 	return slices.Sorted(maps.Keys(m))
 }
 
-// listOf has elements of one shape.
+// listOf returns the shape of a list whose items all have one shape.
 func listOf(item shape) shape {
 	schema := jsonSchema{"type": "array", "items": item.schema}
 	return shape{schema: schema, check: func(at string, v any) []error {
@@ -110,6 +114,7 @@ func listOf(item shape) shape {
 		if !ok {
 			return errorAt(at, "must be a list")
 		}
+
 		var errs []error
 		for i, value := range values {
 			errs = append(errs, item.check(indexPath(at, i), value)...)
@@ -118,7 +123,8 @@ func listOf(item shape) shape {
 	}}
 }
 
-// mapOf is an object whose members are named freely, within what name allows.
+// mapOf returns the shape of an object whose members all have one shape, and names that the user chooses. nameProblem
+// returns what is wrong with a name, or "".
 func mapOf(nameProblem func(string) string, value shape) shape {
 	schema := jsonSchema{"type": "object", "additionalProperties": value.schema}
 	return shape{schema: schema, check: func(at string, v any) []error {
@@ -126,6 +132,7 @@ func mapOf(nameProblem func(string) string, value shape) shape {
 		if !ok {
 			return errorAt(at, "must be an object")
 		}
+
 		var errs []error
 		for _, key := range sortedKeys(m) {
 			if problem := nameProblem(key); problem != "" {
@@ -138,7 +145,7 @@ func mapOf(nameProblem func(string) string, value shape) shape {
 	}}
 }
 
-// stringWith is a string that fits, which is to say what is wrong with it.
+// stringWith returns the shape of a string. problemOf returns what is wrong with the string, or "".
 func stringWith(problemOf func(string) string) shape {
 	return shape{schema: jsonSchema{"type": "string"}, check: func(at string, v any) []error {
 		s, ok := v.(string)
@@ -152,7 +159,7 @@ func stringWith(problemOf func(string) string) shape {
 	}}
 }
 
-// oneOf is one of some strings.
+// oneOf returns the shape of a string that must be one of the choices.
 func oneOf(choices ...string) shape {
 	enum := stringWith(func(s string) string {
 		if !slices.Contains(choices, s) {
@@ -171,7 +178,7 @@ func checkBoolean(at string, v any) []error {
 	return nil
 }
 
-// intRange is an integer.
+// intRange returns the shape of an integer from low to high, inclusive.
 func intRange(low, high int64) shape {
 	schema := jsonSchema{"type": "integer", "minimum": low, "maximum": high}
 	return shape{schema: schema, check: func(at string, v any) []error {
@@ -187,7 +194,7 @@ func intRange(low, high int64) shape {
 	}}
 }
 
-// minDuration is a duration of at least low; 0 always means the default.
+// minDuration returns the shape of a duration of at least low. It also accepts 0, which stands for the default.
 func minDuration(low time.Duration) shape {
 	schema := jsonSchema{"type": []string{"string", "integer"}}
 	return shape{schema: schema, check: func(at string, v any) []error {
@@ -204,6 +211,7 @@ func minDuration(low time.Duration) shape {
 		default:
 			return errorAt(at, "must be %s", typeDescriptions["duration"])
 		}
+
 		if err != nil {
 			return []error{Invalid(at, shown, "must be %s", typeDescriptions["duration"])}
 		}

@@ -8,11 +8,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
 )
 
-// Time is a moment. It is written as RFC 3339 has it, in UTC, and read from that or from a date, which
-// means its first moment. The zero value is none.
+// Time is a point in time. It is encoded as RFC 3339 in UTC, and decoded from RFC 3339 or from a date, which means the
+// start of that day. The zero value means that no time is set.
 type Time struct{ time.Time }
 
-// UnmarshalJSON implements [json.Unmarshaler]. An empty text is none.
+// UnmarshalJSON implements [json.Unmarshaler]. An empty string is the zero value.
 func (t *Time) UnmarshalJSON(data []byte) error {
 	var text string
 	if err := json.Unmarshal(data, &text); err != nil {
@@ -25,7 +25,7 @@ func (t *Time) UnmarshalJSON(data []byte) error {
 	return err
 }
 
-// ParseTime reads the text of a time.
+// ParseTime parses an RFC 3339 time or a date. An empty string is the zero value.
 func ParseTime(text string) (t Time, err error) {
 	if text == "" {
 		return t, nil
@@ -38,7 +38,7 @@ func ParseTime(text string) (t Time, err error) {
 	return t, errors.New("must be " + typeDescriptions["time"])
 }
 
-// Passed tells whether there is such a moment and it is over.
+// Passed reports whether the time is set, and is not after now.
 func (t Time) Passed(now time.Time) bool { return !t.IsZero() && !now.Before(t.Time) }
 
 // Duration is a time span that is written as integer nanoseconds and read from those or from a
@@ -55,6 +55,7 @@ func (d *Duration) UnmarshalJSON(data []byte) error {
 	} else {
 		err = json.Unmarshal(data, &parsed)
 	}
+
 	if err != nil {
 		return errors.New(`must be a number of nanoseconds or a duration such as "50ms"`)
 	}
@@ -62,11 +63,11 @@ func (d *Duration) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// minUnitlessDuration is the shortest span that a number without a unit is believed to mean: timeouts below
-// it are seconds or milliseconds that somebody forgot to name.
+// minUnitlessDuration is the shortest duration that is accepted as a plain number of nanoseconds. A smaller number is
+// probably seconds or milliseconds whose unit was forgotten.
 const minUnitlessDuration = Duration(time.Millisecond)
 
-// CheckUnit refuses a number that cannot be meant as nanoseconds.
+// CheckUnit rejects a number that is too small to have been meant as nanoseconds.
 func CheckUnit(field string, value json.RawMessage) error {
 	var n int64
 	if json.Unmarshal(value, &n) != nil || n <= 0 || Duration(n) >= minUnitlessDuration {
@@ -78,5 +79,5 @@ func CheckUnit(field string, value json.RawMessage) error {
 	)
 }
 
-// String is Go's notation.
+// String formats the duration as [time.Duration] does.
 func (d Duration) String() string { return time.Duration(d).String() }

@@ -25,6 +25,7 @@ func (t *Toggle) UnmarshalJSON(data []byte) error {
 	if err := json.Unmarshal(data, &on); err != nil {
 		return err
 	}
+
 	switch {
 	case on == nil:
 		*t = Unset

@@ -6,21 +6,22 @@ import (
 	"unicode/utf8"
 )
 
-// maxDepth bounds the nesting of JSON that is read.
+// maxDepth is how deeply JSON input may be nested.
 const maxDepth = 64
 
-// Bounds of the numbers in schemas and documents. Beyond any that a script can hold, they keep
-// exact arithmetic cheap.
+// The limits for numbers in schemas and documents. They exceed any number that JavaScript can hold, and keep exact
+// arithmetic cheap.
 const (
 	maxNumber   = 1000 // characters
 	maxExponent = 3    // digits
 )
 
-// checkWellFormed says what is wrong with the body of a request that is one JSON value.
+// checkWellFormed returns a bad_request error unless a request body is one JSON value.
 func checkWellFormed(data []byte) error {
 	badRequest := func(format string, args ...any) error {
 		return Errorf(BadRequest, "error unmarshalling body: "+format, args...)
 	}
+
 	var value json.RawMessage
 	switch {
 	case !utf8.Valid(data):
@@ -36,17 +37,19 @@ func checkWellFormed(data []byte) error {
 	return nil
 }
 
-// checkJSON brings the JSON of a field into canonical form: see respell.
+// checkJSON validates the JSON of a field, and returns it in the form of [canonicalJSON]. limit is its maximum size in
+// that form.
 func checkJSON(field string, data json.RawMessage, limit int) (json.RawMessage, error) {
 	switch {
 	case !utf8.Valid(data):
 		return nil, Invalid(field, "", "must be valid UTF-8")
-	case depthExceeds(data, maxDepth-1): // inside its object it is one deeper
+	case depthExceeds(data, maxDepth-1): // the resource's own object adds one level
 		return nil, Invalid(field, "", "must not be nested deeper than %d", maxDepth-1)
 	}
 	if err := json.Unmarshal(data, new(json.RawMessage)); err != nil {
 		return nil, Invalid(field, "", "must be JSON: %s", err)
 	}
+
 	data = canonicalJSON(data)
 	switch {
 	case len(data) > limit:
@@ -74,14 +77,15 @@ func checkOptionalJSON(field string, data *json.RawMessage, limit int) []error {
 	return nil
 }
 
-// depthExceeds counts brackets outside strings, before any parser recurses into them.
+// depthExceeds reports whether data is nested deeper than limit. It only counts brackets outside strings, so it can run
+// before a recursive parser does.
 func depthExceeds(data []byte, limit int) bool {
 	depth := 0
 	inString := false
 	for i := 0; i < len(data); i++ {
 		switch c := data[i]; {
 		case inString && c == '\\':
-			i++
+			i++ // skip the escaped character
 		case c == '"':
 			inString = !inString
 		case inString:
@@ -97,13 +101,13 @@ func depthExceeds(data []byte, limit int) bool {
 	return false
 }
 
-// hasHugeNumber looks for numbers, in valid JSON, that are beyond the bounds.
+// hasHugeNumber reports whether valid JSON has a number that exceeds maxNumber or maxExponent.
 func hasHugeNumber(data []byte) bool {
 	inString := false
 	for i := 0; i < len(data); i++ {
 		switch c := data[i]; {
 		case inString && c == '\\':
-			i++
+			i++ // skip the escaped character
 		case c == '"':
 			inString = !inString
 		case inString:

@@ -9,21 +9,23 @@ import (
 	"unicode/utf8"
 )
 
-// canonicalJSON writes valid JSON the one way that we store: without white space, with no escapes but
-// those that JSON needs, and each key of an object once, at its first place and with its last value,
-// which is what scripts see. The digits of numbers stay. The result is never longer than data.
+// canonicalJSON rewrites valid JSON in the form that is stored: without white space, and with only the escapes that
+// JSON requires. A repeated key of an object is kept once, at its first position and with its last value, as JavaScript
+// would see it. Numbers keep their digits. The result is never longer than data.
 func canonicalJSON(data []byte) []byte {
 	c := canonicalizer{in: data, out: make([]byte, 0, len(data))}
 	c.copyValue()
 	return c.out
 }
 
+// canonicalizer copies JSON from in to out. The input must be valid, because its methods check neither the syntax nor
+// the bounds.
 type canonicalizer struct {
-	in  []byte // what is left
+	in  []byte // the input that has not been read yet
 	out []byte
 }
 
-// peek skips white space and gives the character behind it.
+// peek skips white space, and returns the next character without consuming it.
 func (c *canonicalizer) peek() byte {
 	i := 0
 	for c.in[i] == ' ' || c.in[i] == '\n' || c.in[i] == '\t' || c.in[i] == '\r' {
@@ -33,7 +35,7 @@ func (c *canonicalizer) peek() byte {
 	return c.in[0]
 }
 
-// next takes the character that peek gives.
+// next skips white space, and consumes and returns the next character.
 func (c *canonicalizer) next() byte {
 	char := c.peek()
 	c.in = c.in[1:]
@@ -48,7 +50,7 @@ func (c *canonicalizer) copyValue() {
 		c.copyList()
 	case '"':
 		c.copyString()
-	default: // a number or a word
+	default: // a number, true, false or null
 		end := 0
 		for end < len(c.in) && c.in[end] > ' ' && c.in[end] != ',' && c.in[end] != ']' && c.in[end] != '}' {
 			end++
@@ -59,6 +61,7 @@ func (c *canonicalizer) copyValue() {
 	}
 }
 
+// copyList copies a list whose opening bracket has been consumed.
 func (c *canonicalizer) copyList() {
 	c.out = append(c.out, '[')
 	if c.peek() == ']' {
@@ -73,10 +76,12 @@ func (c *canonicalizer) copyList() {
 	c.out = append(c.out, ']')
 }
 
-// copyObject writes the members one behind the other, and puts them in order if a key came again.
+// copyObject copies an object whose opening brace has been consumed. It writes the members as they come, and rewrites
+// them at the end if a key was repeated.
 func (c *canonicalizer) copyObject() {
 	start := len(c.out)
 	c.out = append(c.out, '{')
+
 	var members memberSet
 	hasDuplicate := false
 	for c.peek() != '}' {
@@ -87,6 +92,7 @@ func (c *canonicalizer) copyObject() {
 		if len(members.list) > 0 {
 			c.out = append(c.out, ',')
 		}
+
 		m := memberSpan{from: len(c.out)}
 		c.copyString()
 		m.nameEnd = len(c.out)
@@ -99,7 +105,8 @@ func (c *canonicalizer) copyObject() {
 			hasDuplicate = true
 		}
 	}
-	c.next()
+	c.next() // the closing brace
+
 	if hasDuplicate {
 		written := slices.Clone(c.out)
 		c.out = c.out[:start+1]
@@ -113,8 +120,8 @@ func (c *canonicalizer) copyObject() {
 	c.out = append(c.out, '}')
 }
 
-// copyString writes what is left of a text whose first quote has been taken. A half of a surrogate pair,
-// which no character stands for, stays an escape.
+// copyString copies a string whose opening quote has been consumed. An unpaired surrogate stands for no character, so
+// it stays an escape.
 func (c *canonicalizer) copyString() {
 	c.out = append(c.out, '"')
 	for {
@@ -123,12 +130,15 @@ func (c *canonicalizer) copyString() {
 			i++
 		}
 		c.out = append(c.out, c.in[:i]...)
+
 		char := c.in[i]
 		c.in = c.in[i+1:]
 		if char == '"' {
 			c.out = append(c.out, '"')
 			return
 		}
+
+		// A backslash starts an escape.
 		char = c.in[0]
 		c.in = c.in[1:]
 		switch char {
@@ -142,11 +152,12 @@ func (c *canonicalizer) copyString() {
 	}
 }
 
-// copyUnicodeEscape writes the character of the escape whose \u has been taken.
+// copyUnicodeEscape copies an escape whose \u has been consumed. It writes the character itself where JSON allows that.
 func (c *canonicalizer) copyUnicodeEscape() {
 	digits := c.in[:4]
 	c.in = c.in[4:]
 	r := parseHex4(digits)
+
 	if utf16.IsSurrogate(r) {
 		if bytes.HasPrefix(c.in, []byte(`\u`)) {
 			if pair := utf16.DecodeRune(r, parseHex4(c.in[2:6])); pair != utf8.RuneError {
@@ -158,32 +169,34 @@ func (c *canonicalizer) copyUnicodeEscape() {
 		c.out = append(append(c.out, `\u`...), bytes.ToLower(digits)...)
 		return
 	}
+
 	if r >= ' ' && r != '"' && r != '\\' {
 		c.out = utf8.AppendRune(c.out, r)
 		return
 	}
-	quoted, _ := json.Marshal(string(r)) // it is a text
+	quoted, _ := json.Marshal(string(r)) // a string always encodes
 	c.out = append(c.out, quoted[1:len(quoted)-1]...)
 }
 
-// parseHex4 reads four digits.
+// parseHex4 parses four hexadecimal digits.
 func parseHex4(digits []byte) rune {
 	r, _ := strconv.ParseUint(string(digits), 16, 16) // they are valid
 	return rune(r)
 }
 
-// memberSpan is where a member of an object begins, where its name ends, and where its value does.
+// memberSpan holds the offsets of an object's member in the output: its start, the end of its name, and its end.
 type memberSpan struct{ from, nameEnd, to int }
 
-// memberSet are those of one object, each key once.
+// memberSet holds the members of one object, each key once.
 type memberSet struct {
 	list        []memberSpan
-	indexByName map[string]int // of keys in list, once there are more than few
+	indexByName map[string]int // positions in list; nil while that has at most maxLinearSearch members
 }
 
 const maxLinearSearch = 16
 
-// add appends a member of text, or puts it where its key was, and tells whether that was there.
+// add appends a member, whose offsets refer to text. If its key is already there, it replaces that member and returns
+// true.
 func (ms *memberSet) add(text []byte, m memberSpan) (replaced bool) {
 	name := text[m.from:m.nameEnd]
 	i, found := ms.indexByName[string(name)]
@@ -195,6 +208,7 @@ func (ms *memberSet) add(text []byte, m memberSpan) (replaced bool) {
 		ms.list[i] = m
 		return true
 	}
+
 	ms.list = append(ms.list, m)
 	if ms.indexByName != nil {
 		ms.indexByName[string(name)] = len(ms.list) - 1

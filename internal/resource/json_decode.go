@@ -26,22 +26,23 @@ const (
 	InFile
 )
 
-// Decode reads a resource of kind from JSON. It reports every field that has the wrong type and,
-// in Strict mode, every unknown one, and beside those whatever else is wrong. A result without
-// error is not validated yet. A missing namespace stays empty: what that means is for the caller
-// to say.
+// Decode reads a resource of a kind from JSON. It reports every field that has the wrong type and, in Strict mode,
+// every unknown one, together with any other validation errors. A result without an error has not been validated yet. A
+// missing namespace stays empty, and the caller decides what that means.
 func Decode(kind *Kind, data []byte, mode Mode) (Object, error) {
 	members, err := splitObject(data)
 	if err != nil {
 		return nil, err
 	}
+
 	obj := kind.New()
 	target := reflect.ValueOf(obj).Elem()
 	var errs []error
 	hasUnknown := false
-	// What has a version is sent back by a program, which has read its numbers here.
+
+	// Input with a version is a response that a program sends back, so its numbers need no units.
 	handWritten := !slices.ContainsFunc(members, func(m member) bool { return m.name == "version" })
-	given := map[string]string{} // field -> the spelling that was used
+	given := map[string]string{} // for each field, the spelling that the input has used
 	for _, m := range members {
 		findField := kind.field(m.name, mode)
 		switch {
@@ -59,24 +60,27 @@ func Decode(kind *Kind, data []byte, mode Mode) (Object, error) {
 			errs = append(errs, Invalid(m.name, "", "is given twice%s", aliasNote(given[findField.Name], m.name)))
 			continue
 		}
+
 		given[findField.Name] = m.name
 		if err := setField(target.FieldByIndex(findField.index), findField, m, handWritten); err != nil {
 			errs = append(errs, err)
 		}
 	}
+
 	if len(errs) > 0 {
 		errs = append(errs, remainingErrors(kind, obj, given, hasUnknown, errs)...)
 		return nil, ValidationError(errors.Join(errs...))
 	}
+
 	if route, ok := obj.(*Route); ok && !handWritten {
 		route.fromResponse(members)
 	}
 	return obj, nil
 }
 
-// remainingErrors validates what could be read of an object with mistakes, so that they are
-// reported together. Its names may still come from elsewhere, such as a path; and what is missing
-// may be what an unknown field was meant to be.
+// remainingErrors validates the part of an object that could be decoded, so that all errors are reported together. It
+// skips the fields that errs already covers. It also skips a missing key field, which may still come from elsewhere,
+// such as the URL, and any missing field if an unknown one may have been meant for it.
 func remainingErrors(kind *Kind, obj Object, given map[string]string, hasUnknown bool, errs []error) []error {
 	reported := map[string]bool{}
 	for _, e := range FieldErrors(errors.Join(errs...)) {
@@ -84,12 +88,14 @@ func remainingErrors(kind *Kind, obj Object, given map[string]string, hasUnknown
 			reported[f.Name] = true
 		}
 	}
+
 	var more []error
 	for _, e := range FieldErrors(obj.Validate()) {
 		name := e.Field
 		if i := strings.IndexAny(name, ".["); i > 0 {
 			name = name[:i]
 		}
+
 		mayComeLater := given[name] == "" && (hasUnknown || slices.Contains(kind.KeyFields(), name))
 		if !reported[name] && !mayComeLater {
 			more = append(more, e)
@@ -98,12 +104,13 @@ func remainingErrors(kind *Kind, obj Object, given map[string]string, hasUnknown
 	return more
 }
 
-// DecodeStored reads what [Encode] wrote. Unknown fields are those of a newer version.
+// DecodeStored reads what [Encode] wrote. It ignores unknown fields, which come from a newer release.
 func DecodeStored(kind *Kind, data []byte) (Object, error) {
 	obj := kind.New()
 	if err := json.Unmarshal(data, obj); err != nil {
 		return nil, fmt.Errorf("stored %s: %w", kind.Name, err)
 	}
+
 	obj.Metadata().Project = ProjectOf(data)
 	if converter, ok := obj.(storageConverter); ok {
 		if err := converter.fromStored(data); err != nil {
@@ -113,33 +120,36 @@ func DecodeStored(kind *Kind, data []byte) (Object, error) {
 	return obj, nil
 }
 
-// storageConverter is a resource that is stored in another form than clients see.
+// storageConverter is implemented by a resource whose stored JSON differs from the JSON that clients see.
 type storageConverter interface {
+	// toStored returns the value to encode for the store.
 	toStored() any
-	// fromStored completes what was read of the stored form as if it were the other one.
+	// fromStored corrects a resource that was decoded from its stored JSON as if that were the clients' form.
 	fromStored(data []byte) error
 }
 
-// Encode writes the fields of a resource and its project: equal resources give equal bytes.
-// Secret fields are written as they are.
+// Encode returns the stored JSON of a resource: its fields and its project. Equal resources have equal bytes. Secret
+// fields are written as they are.
 func Encode(obj Object) ([]byte, error) {
 	var fields any = obj
 	if converter, ok := obj.(storageConverter); ok {
 		fields = converter.toStored()
 	}
+
 	data, err := PlainJSON(fields)
 	if project := obj.Metadata().Project; project != "" && err == nil {
-		data = append(data[:len(data)-1], ProjectMark(project)...)
+		data = append(data[:len(data)-1], ProjectMark(project)...) // in place of the closing brace
 	}
 	return data, err
 }
 
-// EncodeRequest writes the fields of a resource for a server, secret ones as they are. The version
-// tells [Decode] that numbers are nanoseconds, however few.
+// EncodeRequest returns the JSON of a resource for a request to the admin API, with secret fields as they are. It adds
+// a version, which tells [Decode] that even small numbers are nanoseconds.
 func EncodeRequest(obj Object) ([]byte, error) {
 	if route, ok := obj.(*Route); ok { // it has no durations
 		return PlainJSON(route.toRequest())
 	}
+
 	data, err := PlainJSON(obj)
 	if err != nil {
 		return nil, err
@@ -158,6 +168,7 @@ func Marshal(obj Object) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	meta := obj.Metadata()
 	tail, err := PlainJSON(struct {
 		Project   string    `json:"project,omitempty"`
@@ -168,6 +179,8 @@ func Marshal(obj Object) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Merge the two objects into one.
 	data = append(data[:len(data)-1], ',')
 	return append(data, tail[1:]...), nil
 }
@@ -183,29 +196,33 @@ func PlainJSON(v any) ([]byte, error) {
 	return bytes.TrimSuffix(buf.Bytes(), []byte("\n")), nil
 }
 
-// StrictJSON decodes the first JSON value of data, and rejects members that the struct to does not have.
+// StrictJSON decodes the first JSON value of data into the struct that to points to, and rejects unknown members.
 func StrictJSON(data []byte, to any) error {
 	dec := json.NewDecoder(bytes.NewReader(data))
 	dec.DisallowUnknownFields()
 	return dec.Decode(to)
 }
 
+// member is one member of a JSON object.
 type member struct {
 	name  string
 	value json.RawMessage
 }
 
-// splitObject reads a JSON object into its members, bounded in depth.
+// splitObject returns the members of a JSON object in their order, including repeated ones. It rejects JSON that is
+// nested too deeply.
 func splitObject(data []byte) ([]member, error) {
 	badRequest := func(format string, args ...any) error {
 		return Errorf(BadRequest, "error unmarshalling body: "+format, args...)
 	}
+
 	if !utf8.Valid(data) {
 		return nil, badRequest("it is not valid UTF-8")
 	}
 	if depthExceeds(data, maxDepth) {
 		return nil, badRequest("it is nested deeper than %d", maxDepth)
 	}
+
 	dec := json.NewDecoder(bytes.NewReader(data))
 	start, err := dec.Token()
 	if errors.Is(err, io.EOF) {
@@ -217,6 +234,7 @@ func splitObject(data []byte) ([]member, error) {
 	if start != json.Delim('{') {
 		return nil, badRequest("a JSON object is expected")
 	}
+
 	var members []member
 	for dec.More() {
 		name, err := dec.Token()
@@ -230,7 +248,8 @@ func splitObject(data []byte) ([]member, error) {
 		}
 		members = append(members, m)
 	}
-	if _, err := dec.Token(); err != nil {
+
+	if _, err := dec.Token(); err != nil { // the closing brace
 		return nil, badRequest("%s at byte %d", explainEOF(err), dec.InputOffset())
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
@@ -246,12 +265,13 @@ func explainEOF(err error) error {
 	return err
 }
 
-// field finds a field by one of its spellings.
+// findField returns the field with a name or alias, or nil. In [Lenient] mode, it ignores case.
 func (k *Kind) field(name string, mode Mode) *Field {
 	equal := func(a, b string) bool { return a == b }
 	if mode == Lenient {
 		equal = strings.EqualFold
 	}
+
 	for i := range k.Fields {
 		f := &k.Fields[i]
 		if equal(f.Name, name) ||
@@ -268,11 +288,13 @@ func (k *Kind) FieldByName(name string) (*Field, bool) {
 	return f, f != nil
 }
 
-// isMetadataField tells the fields that we add on output, so that what was read can be sent back.
+// isMetadataField reports whether name is a field that responses add. Input may have it, so that a response can be sent
+// back.
 func isMetadataField(name string) bool {
 	return slices.Contains([]string{"project", "createdAt", "updatedAt", "version", HostMarker}, name)
 }
 
+// aliasNote ends the message for a repeated field, by naming its first spelling if that was different.
 func aliasNote(first, second string) string {
 	if first == second {
 		return ""
@@ -280,12 +302,13 @@ func aliasNote(first, second string) string {
 	return ": it is the same as " + first
 }
 
-// setField decodes one value into its field of the struct. One that was typed needs a unit where a
-// number makes no sense.
+// setField decodes the value of m into target, the struct field that belongs to field. In hand-written input, a
+// duration that is implausibly short needs a unit.
 func setField(target reflect.Value, field *Field, m member, handWritten bool) error {
 	if bytes.Equal(m.value, []byte("null")) && field.Type != "json" {
 		return nil // absent: the default stays
 	}
+
 	value := m.value
 	if strings.HasSuffix(m.name, "_ms") && field.Type == "duration" {
 		const maxMillis = int64(1<<63-1) / int64(time.Millisecond)
@@ -296,6 +319,7 @@ func setField(target reflect.Value, field *Field, m member, handWritten bool) er
 		target.SetInt(ms * int64(time.Millisecond))
 		return nil
 	}
+
 	if err := json.Unmarshal(value, target.Addr().Interface()); err != nil {
 		shown := string(value)
 		if field.Quiet {
@@ -309,7 +333,7 @@ func setField(target reflect.Value, field *Field, m member, handWritten bool) er
 	return nil
 }
 
-// typeDescriptions describes the JSON of a field type.
+// typeDescriptions describes the JSON of each field type, for error messages.
 var typeDescriptions = map[string]string{
 	"string":   "a string",
 	"strings":  "a list of strings",

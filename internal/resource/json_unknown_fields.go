@@ -9,7 +9,7 @@ func (k *Kind) IgnoredFields(data []byte) []string {
 	})
 }
 
-// FieldHint continues a message about an ignored field with what may have been meant.
+// FieldHint returns the end of a message about an ignored field, which suggests what may have been meant.
 func (k *Kind) FieldHint(name string) string { return unknownFieldHint(k, name, Lenient) }
 
 // MemberNames returns the names in a JSON object, in their order.
