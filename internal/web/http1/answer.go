@@ -59,9 +59,9 @@ func yieldToFlusher() {
 
 // Arrived reports whether the rest of the body can be read without waiting.
 func (b *responseBody) Arrived() bool {
-	content, ok := b.content.(*measured)
+	content, ok := b.content.(*fixedLengthBody)
 	// At the end of the body, the reader may already belong to another request, so the length is checked first.
-	return ok && (content.left == 0 || int64(b.reader.Buffered()) >= content.left)
+	return ok && (content.remaining == 0 || int64(b.reader.Buffered()) >= content.remaining)
 }
 
 // Close implements [io.Closer]. It does not read the rest of the body.
@@ -104,7 +104,7 @@ func (b *responseBody) leavesReusable(c *conn) bool {
 	if !b.keepAlive || c.failed {
 		return false
 	}
-	strayBytes := b.reader.Buffered() > 0 || (c.tls != nil && !drained(c.tls))
+	strayBytes := b.reader.Buffered() > 0 || (c.tls != nil && !isTLSDrained(c.tls))
 	return !strayBytes && (b.upload == nil || b.upload.succeeded())
 }
 

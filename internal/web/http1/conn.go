@@ -105,7 +105,7 @@ func (c *conn) roundTrip(req *http.Request, trace *httptrace.ClientTrace) (*http
 	if needsUpload(req) {
 		body.upload = c.startUpload(req)
 		res, err = c.readHeader(body.reader, req, trace)
-		err = body.upload.result(err)
+		err = body.upload.finishRoundTrip(err)
 	} else if err = c.send(req, trace); err == nil {
 		res, err = c.receive(body.reader, req, trace)
 	}

@@ -39,22 +39,22 @@ func (t *Transport) handshake(
 		config = config.Clone()
 		config.ServerName = host
 	}
-	limited := ctx
+	handshakeCtx := ctx
 	if limit := t.settings.TLSHandshakeTimeout; limit > 0 {
 		var cancel context.CancelFunc
-		limited, cancel = context.WithTimeout(ctx, limit)
+		handshakeCtx, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()
 	}
 	if trace != nil && trace.TLSHandshakeStart != nil {
 		trace.TLSHandshakeStart()
 	}
-	c := tls.Client(&wire{Conn: nc}, config)
-	err := c.HandshakeContext(limited)
+	c := tls.Client(&pausableConn{Conn: nc}, config)
+	err := c.HandshakeContext(handshakeCtx)
 	switch {
 	case err == nil:
 	case ctx.Err() != nil:
 		err = context.Cause(ctx)
-	case limited.Err() != nil:
+	case handshakeCtx.Err() != nil:
 		err = handshakeTimeoutError{}
 	}
 	if trace != nil && trace.TLSHandshakeDone != nil {
@@ -68,31 +68,31 @@ type handshakeTimeoutError struct{ timeoutError }
 
 func (handshakeTimeoutError) Error() string { return "net/http: TLS handshake timeout" }
 
-// wire is a connection below TLS. While it is dry, nothing is read from it.
-type wire struct {
+// pausableConn is a connection below TLS. While it is dry, nothing is read from it.
+type pausableConn struct {
 	net.Conn
-	dry bool
+	paused bool
 }
 
 // Read implements [net.Conn].
-func (w *wire) Read(p []byte) (int, error) {
-	if w.dry {
-		return 0, dryError{}
+func (c *pausableConn) Read(p []byte) (int, error) {
+	if c.paused {
+		return 0, pausedError{}
 	}
-	return w.Conn.Read(p)
+	return c.Conn.Read(p)
 }
 
-// dryError is temporary, so that TLS goes on after it.
-type dryError struct{ timeoutError }
+// pausedError is temporary, so that TLS goes on after it.
+type pausedError struct{ timeoutError }
 
-// drained tells whether TLS has given all that came: what an upstream sends after an answer, unasked, must not be taken
-// for the next one. What has not been read from the network yet is for [watch].
-func drained(c *tls.Conn) bool {
-	w := c.NetConn().(*wire) //nolint:errcheck // see handshake
-	w.dry = true
-	defer func() { w.dry = false }()
+// isTLSDrained tells whether TLS has given all that came: what an upstream sends after an answer, unasked, must not be
+// taken for the next one. What has not been read from the network yet is for [watch].
+func isTLSDrained(c *tls.Conn) bool {
+	raw := c.NetConn().(*pausableConn) //nolint:errcheck // see handshake
+	raw.paused = true
+	defer func() { raw.paused = false }()
 	var one [1]byte
 	n, err := c.Read(one[:])
-	_, dry := errors.AsType[dryError](err)
-	return n == 0 && dry
+	_, wouldBlock := errors.AsType[pausedError](err)
+	return n == 0 && wouldBlock
 }

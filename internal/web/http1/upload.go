@@ -78,9 +78,9 @@ func (u *upload) startTimeout() {
 	}
 }
 
-// result takes the result of reading the response header, and returns the error of the round trip. Like net/http, it
-// returns an error only when the body is no longer being read.
-func (u *upload) result(err error) error {
+// finishRoundTrip takes the result of reading the response header, and returns the error of the round trip. Like
+// net/http, it returns an error only when the body is no longer being read.
+func (u *upload) finishRoundTrip(err error) error {
 	u.mu.Lock()
 	u.responded = true
 	expired := u.timer != nil && !u.timer.Stop()
@@ -135,7 +135,7 @@ func (g *gatherer) send(body io.Reader, length int64) (bodyErr, writeErr error) 
 		g.flush()
 	})
 	defer timer.Stop()
-	bodyErr = g.copy(body, length)
+	bodyErr = g.copyBody(body, length)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if bodyErr == nil {
@@ -145,9 +145,9 @@ func (g *gatherer) send(body io.Reader, length int64) (bodyErr, writeErr error) 
 	return bodyErr, g.err
 }
 
-// copy reads the body into the buffer until it ends or a write fails. It does not hold mu while it reads, so that the
-// timer can send what has arrived.
-func (g *gatherer) copy(body io.Reader, length int64) (err error) {
+// copyBody reads the body into the buffer until it ends or a write fails. It does not hold mu while it reads, so that
+// the timer can send what has arrived.
+func (g *gatherer) copyBody(body io.Reader, length int64) (err error) {
 	var total int64
 	for n := 0; g.add(n); total += int64(n) {
 		if err == nil && total == length { // a body of HTTP/2 can still fail at its end

@@ -12,10 +12,10 @@ const canWatch = true
 
 // watch looks at a connection that nobody reads.
 type watch struct {
-	raw    syscall.RawConn // nil if the connection has none: then it is not kept
-	look   func(fd uintptr) bool
-	one    [1]byte
-	silent bool
+	raw        syscall.RawConn // nil if the connection has none: then it is not kept
+	tryRead    func(fd uintptr) bool
+	buf        [1]byte
+	wouldBlock bool
 }
 
 func (w *watch) init(nc net.Conn) {
@@ -28,14 +28,14 @@ func (w *watch) init(nc net.Conn) {
 		return
 	}
 	w.raw = raw
-	w.look = func(fd uintptr) bool {
-		_, err := syscall.Read(int(fd), w.one[:]) // it does not wait: the runtime has made it so
-		w.silent = err == syscall.EAGAIN          //nolint:errorlint // a number
+	w.tryRead = func(fd uintptr) bool {
+		_, err := syscall.Read(int(fd), w.buf[:]) // it does not wait: the runtime has made it so
+		w.wouldBlock = err == syscall.EAGAIN      //nolint:errorlint // a number
 		return true
 	}
 }
 
 // quiet tells whether the connection is open and nothing has come.
 func (w *watch) quiet() bool {
-	return w.raw != nil && w.raw.Read(w.look) == nil && w.silent
+	return w.raw != nil && w.raw.Read(w.tryRead) == nil && w.wouldBlock
 }

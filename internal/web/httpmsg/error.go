@@ -72,10 +72,10 @@ func UpstreamError(ctx context.Context, err error) *StatusError {
 	if ClientLeft(ctx, err) {
 		return &StatusError{Status: StatusClientClosed, Err: err}
 	}
-	if se, ok := errors.AsType[*StatusError](err); ok {
-		return se
+	if statusErr, ok := errors.AsType[*StatusError](err); ok {
+		return statusErr
 	}
-	if ne, ok := errors.AsType[net.Error](err); ok && ne.Timeout() {
+	if netErr, ok := errors.AsType[net.Error](err); ok && netErr.Timeout() {
 		return &StatusError{Status: http.StatusGatewayTimeout, Err: err}
 	}
 	return &StatusError{Status: http.StatusBadGateway, Err: err}

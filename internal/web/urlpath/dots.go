@@ -6,19 +6,19 @@ import (
 )
 
 // HasDots tells whether an escaped path has a segment that is "." or "..".
-func HasDots(path string) bool { return hasSegment(path, 1) }
+func HasDots(path string) bool { return hasDotSegment(path, 1) }
 
 // GoesUp tells whether an escaped path has a segment that is "..".
-func GoesUp(path string) bool { return hasSegment(path, 2) }
+func GoesUp(path string) bool { return hasDotSegment(path, 2) }
 
-// hasSegment reports whether a path has a dot segment with at least the given number of dots.
-func hasSegment(path string, least int) bool {
+// hasDotSegment reports whether a path has a dot segment with at least the given number of dots.
+func hasDotSegment(path string, minDots int) bool {
 	for rest := path; rest != ""; {
 		i := strings.IndexByte(rest, '/')
 		if i < 0 {
-			return dots(rest) >= least
+			return countDots(rest) >= minDots
 		}
-		if dots(rest[:i]) >= least {
+		if countDots(rest[:i]) >= minDots {
 			return true
 		}
 		rest = rest[i+1:]
@@ -26,9 +26,9 @@ func hasSegment(path string, least int) bool {
 	return false
 }
 
-// dots counts the dots of a segment that has nothing else: 1 for ".", 2 for "..", else 0.
+// countDots counts the dots of a segment that has nothing else: 1 for ".", 2 for "..", else 0.
 // "%2e" is a dot too: upstreams may read it as one.
-func dots(segment string) int {
+func countDots(segment string) int {
 	n := 0
 	for segment != "" {
 		switch {
@@ -56,7 +56,7 @@ func Clean(path string) string {
 	segments := strings.Split(path[1:], "/")
 	out := segments[:0]
 	for i, segment := range segments {
-		n := dots(segment)
+		n := countDots(segment)
 		if n == 2 {
 			out = out[:max(0, len(out)-1)]
 		}
@@ -75,7 +75,7 @@ func Clean(path string) string {
 func HasHiddenDots(escaped string) bool {
 	start := 0 // of the segment, or -1 in its parameters
 	for i := 0; i < len(escaped); i++ {
-		at := i
+		charStart := i
 		c := escaped[i]
 		if c == '%' && i+2 < len(escaped) {
 			if decoded, err := strconv.ParseUint(escaped[i+1:i+3], 16, 8); err == nil {
@@ -86,7 +86,7 @@ func HasHiddenDots(escaped string) bool {
 		if c != '/' && c != '\\' && c != ';' {
 			continue
 		}
-		if start >= 0 && dots(escaped[start:at]) > 0 {
+		if start >= 0 && countDots(escaped[start:charStart]) > 0 {
 			return true
 		}
 		start = i + 1
@@ -94,5 +94,5 @@ func HasHiddenDots(escaped string) bool {
 			start = -1
 		}
 	}
-	return start >= 0 && dots(escaped[start:]) > 0
+	return start >= 0 && countDots(escaped[start:]) > 0
 }

@@ -40,9 +40,9 @@ var (
 // them, may do any of these in any order: decode %2F, treat a backslash as a slash, and merge slashes. With dropParams,
 // it may also ignore ;parameters. The list is incomplete if there are too many, or if the path has hidden dots.
 func Readings(escaped string, dropParams bool) (readings []string, complete bool) {
-	steps := []func(string) string{slashes.Replace, backslashes.Replace, semicolons.Replace, mergeSlashes}
+	transforms := []func(string) string{slashes.Replace, backslashes.Replace, semicolons.Replace, mergeSlashes}
 	if dropParams {
-		steps = append(steps, dropAllParams, cutAtParams)
+		transforms = append(transforms, dropAllParams, cutAtParams)
 	}
 	readings = []string{escaped}
 	if HasHiddenDots(escaped) {
@@ -55,8 +55,8 @@ func Readings(escaped string, dropParams bool) (readings []string, complete bool
 		}
 	}
 	for i := 0; i < len(readings); i++ {
-		for _, step := range steps {
-			if next := step(readings[i]); !slices.Contains(readings, next) {
+		for _, transform := range transforms {
+			if next := transform(readings[i]); !slices.Contains(readings, next) {
 				if len(readings) == maxReadings {
 					return readings, false
 				}

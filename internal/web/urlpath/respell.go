@@ -9,69 +9,69 @@ import (
 
 // Last returns the end of an escaped path that decodes to n bytes: for /a%20b and 2, that is %20b.
 func Last(escaped string, n int) string {
-	at := len(escaped)
-	for ; n > 0 && at > 0; n-- {
-		if at >= 3 && unit(escaped[at-3:]) == 3 {
-			at -= 3
+	start := len(escaped)
+	for ; n > 0 && start > 0; n-- {
+		if start >= 3 && encodedLen(escaped[start-3:]) == 3 {
+			start -= 3
 		} else {
-			at--
+			start--
 		}
 	}
-	return escaped[at:]
+	return escaped[start:]
 }
 
-// maxKept bounds how many segments [Respell] looks for: each costs a search.
-const maxKept = 64
+// maxRespelled bounds how many segments [Respell] looks for: each costs a search.
+const maxRespelled = 64
 
 // Respell escapes a decoded path that was made of the path of u. Segments that are still there are
 // written as they are in u, whatever is around them and in whatever letter case. So a name with an
 // escaped slash stays one segment.
 func Respell(u *url.URL, path string) string {
-	before := u.EscapedPath()
-	if path == u.Path || path == shown(u.Path) {
-		return before
+	original := u.EscapedPath()
+	if path == u.Path || path == toValidUTF8(u.Path) {
+		return original
 	}
-	var kept []span
+	var spans []span
 	tries := 0
-	for segment := range strings.SplitSeq(before, "/") {
-		value := shown(decode(segment))
+	for segment := range strings.SplitSeq(original, "/") {
+		value := toValidUTF8(decode(segment))
 		if segment == escape(value) {
 			continue
 		}
 		tries++
-		if tries > maxKept {
+		if tries > maxRespelled {
 			break
 		}
-		if s, ok := locate(path, value, kept); ok {
-			s.written = segment
+		if s, ok := locate(path, value, spans); ok {
+			s.escaped = segment
 			if path[s.start:s.end] != value { // the letter case differs
-				s.written = strings.ReplaceAll(escape(path[s.start:s.end]), "/", "%2F")
+				s.escaped = strings.ReplaceAll(escape(path[s.start:s.end]), "/", "%2F")
 			}
-			kept = append(kept, s)
+			spans = append(spans, s)
 		}
 	}
-	slices.SortFunc(kept, func(a, b span) int { return a.start - b.start })
+	slices.SortFunc(spans, func(a, b span) int { return a.start - b.start })
 	var b strings.Builder
-	at := 0
-	for _, s := range kept {
-		b.WriteString(escape(path[at:s.start]))
-		b.WriteString(s.written)
-		at = s.end
+	done := 0
+	for _, s := range spans {
+		b.WriteString(escape(path[done:s.start]))
+		b.WriteString(s.escaped)
+		done = s.end
 	}
-	b.WriteString(escape(path[at:]))
+	b.WriteString(escape(path[done:]))
 	return b.String()
 }
 
 // span is a part of a path with how it is written.
 type span struct {
 	start, end int
-	written    string
+	escaped    string
 }
 
 // locate finds a value between slashes in a path, outside of the spans that are taken.
 func locate(path, value string, taken []span) (span, bool) {
-	path = lower(path) + "/"
-	value = "/" + lower(value) + "/"
+	path = lowerASCII(path) + "/"
+	value = "/" + lowerASCII(value) + "/"
 	for from := 0; ; {
 		i := strings.Index(path[from:], value)
 		if i < 0 {
@@ -85,8 +85,8 @@ func locate(path, value string, taken []span) (span, bool) {
 	}
 }
 
-// lower is [strings.ToLower] for ASCII: it changes no length.
-func lower(s string) string {
+// lowerASCII is [strings.ToLower] for ASCII: it changes no length.
+func lowerASCII(s string) string {
 	b := []byte(s)
 	for i, c := range b {
 		if c >= 'A' && c <= 'Z' {
@@ -96,8 +96,8 @@ func lower(s string) string {
 	return string(b)
 }
 
-// shown returns a text as scripts see it, with replacement characters for invalid UTF-8.
-func shown(s string) string {
+// toValidUTF8 returns a text as scripts see it, with replacement characters for invalid UTF-8.
+func toValidUTF8(s string) string {
 	if utf8.ValidString(s) {
 		return s
 	}

@@ -25,7 +25,7 @@ func Normal(u *url.URL) string {
 	if strings.IndexByte(u.Path, '%') < 0 {
 		return u.Path
 	}
-	return percents.Replace(u.Path)
+	return escapePercents.Replace(u.Path)
 }
 
 // Normalize is [Normal] for an escaped path, or a part of one. A % that begins no escape stands for itself.
@@ -35,7 +35,7 @@ func Normalize(escaped string) string {
 	}
 	parts := strings.Split(strings.ReplaceAll(escaped, "%2f", "%2F"), "%2F")
 	for i, part := range parts {
-		parts[i] = percents.Replace(decode(part))
+		parts[i] = escapePercents.Replace(decode(part))
 	}
 	return strings.Join(parts, "%2F")
 }
@@ -45,13 +45,13 @@ func Value(normal string) string {
 	if strings.IndexByte(normal, '%') < 0 {
 		return normal
 	}
-	return values.Replace(normal)
+	return unescapeNormal.Replace(normal)
 }
 
 //nolint:gochecknoglobals // they never change
 var (
-	percents = strings.NewReplacer("%2F", "%252F", "%25", "%2525")
-	values   = strings.NewReplacer("%2F", "/", "%25", "%")
+	escapePercents = strings.NewReplacer("%2F", "%252F", "%25", "%2525")
+	unescapeNormal = strings.NewReplacer("%2F", "/", "%25", "%")
 )
 
 func hasEscapedSlash(escaped string) bool {
@@ -62,7 +62,7 @@ func hasEscapedSlash(escaped string) bool {
 func decode(text string) string {
 	var b strings.Builder
 	for len(text) > 0 {
-		n := unit(text)
+		n := encodedLen(text)
 		if n == 1 {
 			b.WriteByte(text[0])
 		} else {
@@ -73,8 +73,8 @@ func decode(text string) string {
 	return b.String()
 }
 
-// unit returns 3 if a path begins with a valid escape such as %2F, and otherwise 1.
-func unit(escaped string) int {
+// encodedLen returns 3 if a path begins with a valid escape such as %2F, and otherwise 1.
+func encodedLen(escaped string) int {
 	if len(escaped) >= 3 && escaped[0] == '%' && isHex(escaped[1]) && isHex(escaped[2]) {
 		return 3
 	}

@@ -72,8 +72,8 @@ var Requests = map[string]string{
 	"POST": "POST / HTTP/1.1\r\nHost: example.com\r\nContent-Type: a/b\r\nContent-Length: 5\r\nConnection: close\r\n\r\nhello",
 }
 
-var changing = regexp.MustCompile(`\r\n(Date: [^\r]*|Content-Type: text/[^\r]*; charset=utf-8)`)
+var variableHeaders = regexp.MustCompile(`\r\n(Date: [^\r]*|Content-Type: text/[^\r]*; charset=utf-8)`)
 
 // Steady takes out of an answer to a client what differs from one to the next: the time, and the type that a server
 // guesses if there is none. Whether it does so depends on the scheduler, where the length of the answer is not known.
-func Steady(answer string) string { return changing.ReplaceAllString(answer, "") }
+func Steady(response string) string { return variableHeaders.ReplaceAllString(response, "") }

@@ -100,7 +100,7 @@ func (f Failure) Run(connect func(addr string), warm func() error, send func() s
 		if err != nil {
 			return Result{}, err
 		}
-		u := &failingUpstream{Failure: f, together: make(chan struct{})}
+		u := &failingUpstream{Failure: f, allWarm: make(chan struct{})}
 		stop := u.start(l)
 		connect(l.Addr().String())
 		errs := make([]error, f.Idle)
@@ -109,7 +109,7 @@ func (f Failure) Run(connect func(addr string), warm func() error, send func() s
 			clients.Go(func() {
 				errs[i] = warm()
 				if errs[i] != nil {
-					u.release.Do(func() { close(u.together) })
+					u.closeAllWarm.Do(func() { close(u.allWarm) })
 				}
 			})
 		}
@@ -126,12 +126,12 @@ func (f Failure) Run(connect func(addr string), warm func() error, send func() s
 
 type failingUpstream struct {
 	Failure
-	waiting  atomic.Int32
-	together chan struct{} // closed when each idle connection has its first request
-	release  sync.Once
-	failing  atomic.Bool
-	attempts atomic.Int32
-	reused   atomic.Bool
+	waiting      atomic.Int32
+	allWarm      chan struct{} // closed when each idle connection has its first request
+	closeAllWarm sync.Once
+	failing      atomic.Bool
+	attempts     atomic.Int32
+	reused       atomic.Bool
 }
 
 func (u *failingUpstream) start(l net.Listener) (stop func()) {
@@ -163,9 +163,9 @@ func (u *failingUpstream) serve(c *net.TCPConn) {
 			return
 		}
 		if int(u.waiting.Add(1)) == u.Idle {
-			u.release.Do(func() { close(u.together) })
+			u.closeAllWarm.Do(func() { close(u.allWarm) })
 		}
-		<-u.together
+		<-u.allWarm
 		_, _ = io.WriteString(c, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
 	}
 	first := make([]byte, 1)
