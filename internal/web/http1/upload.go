@@ -141,7 +141,10 @@ func (g *gatherer) send(body io.Reader, length int64) (bodyErr, writeErr error) 
 	if bodyErr == nil {
 		g.flush()
 	}
-	g.buf, g.sent, g.used = nil, 0, 0 // the timer may have fired
+	// The timer may have fired already, and must find nothing to send.
+	g.buf = nil
+	g.sent = 0
+	g.used = 0
 	return bodyErr, g.err
 }
 
@@ -152,7 +155,7 @@ func (g *gatherer) copyBody(body io.Reader, length int64) (err error) {
 	for n := 0; g.add(n); total += int64(n) {
 		if err == nil && total == length { // a body of HTTP/2 can still fail at its end
 			extra, endErr := io.Copy(io.Discard, body)
-			total = total + extra
+			total += extra
 			err = cmp.Or(endErr, io.EOF)
 		}
 		switch {

@@ -100,7 +100,8 @@ type Recorder struct {
 // WriteHeader implements [http.ResponseWriter].
 func (w *Recorder) WriteHeader(status int) {
 	if w.Status == 0 && Final(status) {
-		w.Status, w.Sent = status, w.Header().Clone()
+		w.Status = status
+		w.Sent = w.Header().Clone()
 	}
 }
 

@@ -80,7 +80,7 @@ func HasHiddenDots(escaped string) bool {
 		if c == '%' && i+2 < len(escaped) {
 			if decoded, err := strconv.ParseUint(escaped[i+1:i+3], 16, 8); err == nil {
 				c = byte(decoded)
-				i = i + 2
+				i += 2
 			}
 		}
 		if c != '/' && c != '\\' && c != ';' {

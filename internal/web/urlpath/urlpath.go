@@ -91,7 +91,10 @@ func unhex(c byte) byte {
 }
 
 // Set gives a URL an escaped path. Each character is sent as it is written there, if it may be.
-func Set(u *url.URL, escaped string) { u.Path, u.RawPath = decode(escaped), escaped }
+func Set(u *url.URL, escaped string) {
+	u.Path = decode(escaped)
+	u.RawPath = escaped
+}
 
 // Valid escapes the characters that clients send in paths although RFC 3986 forbids them, such as |. If a path has one,
 // net/url discards all of its escapes, which turns %2F into a slash.
