@@ -12,8 +12,8 @@ import (
 	"golang.org/x/net/http/httpguts"
 )
 
-// readResponse reads the header of an answer as [http.ReadResponse] does, which reads all that are not of the usual
-// form.
+// readResponse reads the header of a response like [http.ReadResponse], to which it leaves every header that is not of
+// the usual form.
 func readResponse(r *bufio.Reader, req *http.Request) (*http.Response, error) {
 	if res := readUsualResponse(r, req); res != nil {
 		return res, nil
@@ -31,17 +31,20 @@ func readUsualResponse(r *bufio.Reader, req *http.Request) *http.Response {
 	if end < 0 || req.Method == http.MethodHead {
 		return nil
 	}
-	statusLine, lines, _ := strings.Cut(string(buffered[:end+2]), "\r\n")
+
+	statusLine, lines, _ := strings.Cut(string(buffered[:end+2]), "\r\n") // with the CRLF of the last field
 	status, ok := strings.CutPrefix(statusLine, "HTTP/1.1 ")
 	code := parseStatusCode(status)
 	bodyless := code < 200 || code == http.StatusNoContent || code == http.StatusNotModified
 	if !ok || bodyless || !isPrintableASCII(status) {
 		return nil
 	}
+
 	header, length := parseFields(lines)
 	if length < 0 {
 		return nil
 	}
+
 	r.Discard(end + len(headerEnd)) //nolint:errcheck // it is there
 	res := &http.Response{
 		Status: status, StatusCode: code, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
@@ -53,11 +56,12 @@ func readUsualResponse(r *bufio.Reader, req *http.Request) *http.Response {
 	return res
 }
 
-// parseStatusCode is the number that a status line has after the version, or -1.
+// parseStatusCode returns the code at the start of a status such as "200 OK", or -1.
 func parseStatusCode(status string) int {
 	if len(status) < 3 || (len(status) > 3 && status[3] != ' ') {
 		return -1
 	}
+
 	code := 0
 	for _, c := range []byte(status[:3]) {
 		if c < '0' || c > '9' {
@@ -68,13 +72,14 @@ func parseStatusCode(status string) int {
 	return code
 }
 
-// parseFields reads the lines of a header. The length is that of the content, or -1 if the header is not of the usual
-// form.
+// parseFields parses the lines of a header, and returns its Content-Length. That is -1 if the header is not of the
+// usual form.
 func parseFields(lines string) (_ http.Header, length int64) {
 	count := strings.Count(lines, "\r\n")
 	header := make(http.Header, count)
-	values := make([]string, 0, count)
+	values := make([]string, 0, count) // one allocation for the values of all fields
 	length = -1
+
 	for lines != "" {
 		var line string
 		line, lines, _ = strings.Cut(lines, "\r\n")
@@ -82,6 +87,7 @@ func parseFields(lines string) (_ http.Header, length int64) {
 		if len(name) == len(line) || !httpguts.ValidHeaderFieldName(name) || !isPrintableASCII(value) {
 			return nil, -1
 		}
+
 		name = textproto.CanonicalMIMEHeaderKey(name)
 		value = strings.Trim(value, " ")
 		switch name {
@@ -98,6 +104,7 @@ func parseFields(lines string) (_ http.Header, length int64) {
 			}
 			length = int64(n) //nolint:gosec // it has 63 bits
 		}
+
 		if earlier, repeated := header[name]; repeated {
 			header[name] = append(earlier, value)
 		} else {
@@ -108,7 +115,7 @@ func parseFields(lines string) (_ http.Header, length int64) {
 	return header, length
 }
 
-// isPrintableASCII tells whether a string has nothing but ASCII without control characters.
+// isPrintableASCII reports whether a string has only ASCII characters, and no control characters.
 func isPrintableASCII(s string) bool {
 	for i := range len(s) {
 		if s[i] < ' ' || s[i] >= 0x7f {
@@ -118,17 +125,18 @@ func isPrintableASCII(s string) bool {
 	return true
 }
 
-// fixedLengthBody is content of a known length.
+// fixedLengthBody is a response body with a Content-Length.
 type fixedLengthBody struct {
 	r         *bufio.Reader
 	remaining int64
 }
 
-// Read implements [io.Reader]. The end comes with the last bytes.
+// Read implements [io.Reader]. It returns [io.EOF] together with the last bytes.
 func (b *fixedLengthBody) Read(p []byte) (int, error) {
 	if b.remaining == 0 {
 		return 0, io.EOF
 	}
+
 	n, err := b.r.Read(p[:min(int64(len(p)), b.remaining)])
 	b.remaining -= int64(n)
 	switch {

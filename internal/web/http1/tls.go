@@ -23,10 +23,10 @@ func tlsConfig(settings *http.Transport) *tls.Config {
 	return settings.TLSClientConfig.Clone()
 }
 
-// errHTTP2 is that of a connection on which the upstream wants to speak HTTP/2.
+// errHTTP2 is the error for a connection on which the upstream has negotiated HTTP/2.
 var errHTTP2 = errors.New("the upstream has chosen HTTP/2")
 
-// handshake begins TLS on a connection to addr, as net/http does.
+// handshake performs the TLS handshake on a connection to addr, as net/http does.
 func (t *Transport) handshake(
 	ctx context.Context, nc net.Conn, addr string, trace *httptrace.ClientTrace,
 ) (*tls.Conn, error) {
@@ -39,12 +39,14 @@ func (t *Transport) handshake(
 		config = config.Clone()
 		config.ServerName = host
 	}
+
 	handshakeCtx := ctx
 	if limit := t.settings.TLSHandshakeTimeout; limit > 0 {
 		var cancel context.CancelFunc
 		handshakeCtx, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()
 	}
+
 	if trace != nil && trace.TLSHandshakeStart != nil {
 		trace.TLSHandshakeStart()
 	}
@@ -57,18 +59,19 @@ func (t *Transport) handshake(
 	case handshakeCtx.Err() != nil:
 		err = handshakeTimeoutError{}
 	}
+
 	if trace != nil && trace.TLSHandshakeDone != nil {
 		trace.TLSHandshakeDone(c.ConnectionState(), err)
 	}
 	return c, err
 }
 
-// handshakeTimeoutError is that of a handshake that takes too long.
+// handshakeTimeoutError is the error for a handshake that takes too long.
 type handshakeTimeoutError struct{ timeoutError }
 
 func (handshakeTimeoutError) Error() string { return "net/http: TLS handshake timeout" }
 
-// pausableConn is a connection below TLS. While it is dry, nothing is read from it.
+// pausableConn is the connection below TLS. While it is paused, reads fail at once instead of touching the network.
 type pausableConn struct {
 	net.Conn
 	paused bool
@@ -82,15 +85,16 @@ func (c *pausableConn) Read(p []byte) (int, error) {
 	return c.Conn.Read(p)
 }
 
-// pausedError is temporary, so that TLS goes on after it.
+// pausedError is the error of a read from a paused connection. It is temporary, so that TLS stays usable after it.
 type pausedError struct{ timeoutError }
 
-// isTLSDrained tells whether TLS has given all that came: what an upstream sends after an answer, unasked, must not be
-// taken for the next one. What has not been read from the network yet is for [watch].
+// isTLSDrained reports whether the TLS layer has no buffered data. Anything that an upstream sends after a response
+// must not be mistaken for the next response. Data that has not been read from the network yet is found by [watch].
 func isTLSDrained(c *tls.Conn) bool {
 	raw := c.NetConn().(*pausableConn) //nolint:errcheck // see handshake
 	raw.paused = true
 	defer func() { raw.paused = false }()
+
 	var one [1]byte
 	n, err := c.Read(one[:])
 	_, wouldBlock := errors.AsType[pausedError](err)

@@ -29,7 +29,7 @@ type upload struct {
 	conn *conn
 	out  gatherer
 	done chan struct{}
-	err  error // valid after done
+	err  error // valid once done is closed
 
 	mu        sync.Mutex
 	responded bool        // the wait for the response header is over
@@ -42,6 +42,7 @@ func (c *conn) startUpload(req *http.Request) *upload {
 	buf := uploadBuffers.Get().(*[uploadBufferSize]byte)
 	header := c.appendHeader(buf[:0], req, req.URL.RequestURI())
 	u.out = gatherer{to: c.nc, buf: header[:cap(header)], used: len(header)}
+
 	body := req.Body
 	length := req.ContentLength
 	go func() {
@@ -78,19 +79,21 @@ func (u *upload) startTimeout() {
 	}
 }
 
-// finishRoundTrip takes the result of reading the response header, and returns the error of the round trip. Like
-// net/http, it returns an error only when the body is no longer being read.
+// finishRoundTrip takes the error from reading the response header, which may be nil, and returns the error of the
+// round trip. Like net/http, it returns an error only once the body is no longer being read.
 func (u *upload) finishRoundTrip(err error) error {
 	u.mu.Lock()
 	u.responded = true
 	expired := u.timer != nil && !u.timer.Stop()
 	u.mu.Unlock()
+
 	if expired {
 		return timeoutError{}
 	}
 	if err == nil {
 		return nil
 	}
+
 	u.conn.close()
 	<-u.done
 	if u.err != nil && !errors.Is(u.err, net.ErrClosed) {
@@ -135,7 +138,9 @@ func (g *gatherer) send(body io.Reader, length int64) (bodyErr, writeErr error) 
 		g.flush()
 	})
 	defer timer.Stop()
+
 	bodyErr = g.copyBody(body, length)
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if bodyErr == nil {
@@ -152,6 +157,7 @@ func (g *gatherer) send(body io.Reader, length int64) (bodyErr, writeErr error) 
 // the timer can send what has arrived.
 func (g *gatherer) copyBody(body io.Reader, length int64) (err error) {
 	var total int64
+	// Each round first accounts for the n bytes and the error of the previous read, and then reads again.
 	for n := 0; g.add(n); total += int64(n) {
 		if err == nil && total == length { // a body of HTTP/2 can still fail at its end
 			extra, endErr := io.Copy(io.Discard, body)
@@ -167,6 +173,7 @@ func (g *gatherer) copyBody(body io.Reader, length int64) (err error) {
 		default:
 			return nil
 		}
+
 		free := g.buf[g.used:]
 		n, err = body.Read(free[:min(int64(len(free)), length-total)])
 	}

@@ -4,7 +4,7 @@ package http1
 
 import "net"
 
-// canWatch tells that connections cannot be kept here.
+// canWatch is false here, so connections are not pooled.
 const canWatch = false
 
 type watch struct{}

@@ -7,15 +7,15 @@ import (
 	"syscall"
 )
 
-// canWatch tells that connections can be kept: whether an upstream has closed them shows without waiting.
+// canWatch says that connections can be pooled, because a non-blocking read shows whether an upstream has closed one.
 const canWatch = true
 
-// watch looks at a connection that nobody reads.
+// watch checks an idle connection, from which no goroutine is reading.
 type watch struct {
-	raw        syscall.RawConn // nil if the connection has none: then it is not kept
+	raw        syscall.RawConn // nil if the connection has none; it is then never reused
 	tryRead    func(fd uintptr) bool
 	buf        [1]byte
-	wouldBlock bool
+	wouldBlock bool // the result of the last tryRead
 }
 
 func (w *watch) init(nc net.Conn) {
@@ -27,15 +27,16 @@ func (w *watch) init(nc net.Conn) {
 	if err != nil {
 		return
 	}
+
 	w.raw = raw
 	w.tryRead = func(fd uintptr) bool {
-		_, err := syscall.Read(int(fd), w.buf[:]) // it does not wait: the runtime has made it so
+		_, err := syscall.Read(int(fd), w.buf[:]) // the runtime has made the socket non-blocking
 		w.wouldBlock = err == syscall.EAGAIN      //nolint:errorlint // a number
 		return true
 	}
 }
 
-// quiet tells whether the connection is open and nothing has come.
+// quiet reports whether the connection is open and has no unread data.
 func (w *watch) quiet() bool {
 	return w.raw != nil && w.raw.Read(w.tryRead) == nil && w.wouldBlock
 }

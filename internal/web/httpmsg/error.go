@@ -47,7 +47,7 @@ type StatusError struct {
 	RetryAfter time.Duration
 	// Err is for logs, never for the client.
 	Err error
-	// Logged reports that it has been logged at level ERROR.
+	// Logged reports that the error has been logged at level ERROR already.
 	Logged bool
 }
 

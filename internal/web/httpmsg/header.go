@@ -62,7 +62,8 @@ func Connects(r *http.Request) bool {
 	return overHTTP2 || overHTTP3
 }
 
-// Method is that of a request as routes, policies and modules see it: a WebSocket is a GET in every version of HTTP.
+// Method returns the method of a request as routes, policies and modules see it: a WebSocket is a GET in every version
+// of HTTP.
 func Method(r *http.Request) string {
 	if Connects(r) {
 		return http.MethodGet

@@ -11,8 +11,8 @@ func Final(status int) bool {
 	return status >= http.StatusOK || status == http.StatusSwitchingProtocols
 }
 
-// Interceptor calls a hook before a header is written, by whichever method. The hook can embed it, to save an
-// allocation.
+// Interceptor calls a hook before a header is written, whichever method causes that. The hook's type can embed the
+// Interceptor, to save an allocation.
 type Interceptor struct {
 	http.ResponseWriter
 	// Hook sees the informational headers and the final one. It may set Body and Drop.
@@ -22,7 +22,7 @@ type Interceptor struct {
 	// Drop discards the response.
 	Drop bool
 
-	final bool
+	final bool // the final header has been written
 }
 
 // WriteHeader implements [http.ResponseWriter].

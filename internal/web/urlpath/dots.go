@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// HasDots tells whether an escaped path has a segment that is "." or "..".
+// HasDots reports whether an escaped path has a segment that is "." or "..".
 func HasDots(path string) bool { return hasDotSegment(path, 1) }
 
-// GoesUp tells whether an escaped path has a segment that is "..".
+// GoesUp reports whether an escaped path has a segment that is "..".
 func GoesUp(path string) bool { return hasDotSegment(path, 2) }
 
 // hasDotSegment reports whether a path has a dot segment with at least the given number of dots.
@@ -26,8 +26,8 @@ func hasDotSegment(path string, minDots int) bool {
 	return false
 }
 
-// countDots counts the dots of a segment that has nothing else: 1 for ".", 2 for "..", else 0.
-// "%2e" is a dot too: upstreams may read it as one.
+// countDots returns 1 for the segment ".", 2 for "..", and 0 for any other. "%2e" counts as a dot, because upstreams
+// may read it as one.
 func countDots(segment string) int {
 	n := 0
 	for segment != "" {
@@ -39,6 +39,7 @@ func countDots(segment string) int {
 		default:
 			return 0
 		}
+
 		n++
 		if n > 2 {
 			return 0
@@ -53,6 +54,7 @@ func Clean(path string) string {
 	if !HasDots(path) {
 		return path
 	}
+
 	segments := strings.Split(path[1:], "/")
 	out := segments[:0]
 	for i, segment := range segments {
@@ -63,7 +65,7 @@ func Clean(path string) string {
 		switch {
 		case n == 0:
 			out = append(out, segment)
-		case i == len(segments)-1: // it was a folder
+		case i == len(segments)-1: // "/a/." and "/a/b/.." become "/a/"
 			out = append(out, "")
 		}
 	}
@@ -83,6 +85,7 @@ func HasHiddenDots(escaped string) bool {
 				i += 2
 			}
 		}
+
 		if c != '/' && c != '\\' && c != ';' {
 			continue
 		}

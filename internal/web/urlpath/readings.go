@@ -44,6 +44,7 @@ func Readings(escaped string, dropParams bool) (readings []string, complete bool
 	if dropParams {
 		transforms = append(transforms, dropAllParams, cutAtParams)
 	}
+
 	readings = []string{escaped}
 	if HasHiddenDots(escaped) {
 		return readings, false
@@ -54,6 +55,8 @@ func Readings(escaped string, dropParams bool) (readings []string, complete bool
 			readings = append(readings, "/"+path)
 		}
 	}
+
+	// The list grows while it is traversed, until no transformation yields a new path.
 	for i := 0; i < len(readings); i++ {
 		for _, transform := range transforms {
 			if next := transform(readings[i]); !slices.Contains(readings, next) {
@@ -79,6 +82,7 @@ func dropAllParams(path string) string {
 	if !strings.Contains(path, ";") {
 		return path
 	}
+
 	var b strings.Builder
 	for segment := range strings.SplitSeq(path[1:], "/") {
 		name, _, _ := strings.Cut(segment, ";")

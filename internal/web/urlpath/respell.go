@@ -20,17 +20,19 @@ func Last(escaped string, n int) string {
 	return escaped[start:]
 }
 
-// maxRespelled bounds how many segments [Respell] looks for: each costs a search.
+// maxRespelled bounds how many segments [Respell] looks for, because each costs a search.
 const maxRespelled = 64
 
-// Respell escapes a decoded path that was made of the path of u. Segments that are still there are
-// written as they are in u, whatever is around them and in whatever letter case. So a name with an
-// escaped slash stays one segment.
+// Respell escapes a decoded path that was derived from the path of u. Segments of u that are still present keep their
+// original escapes, wherever they now are and in whatever letter case. So a name with an escaped slash stays one
+// segment.
 func Respell(u *url.URL, path string) string {
 	original := u.EscapedPath()
 	if path == u.Path || path == toValidUTF8(u.Path) {
 		return original
 	}
+
+	// Find the segments whose original spelling differs from the default one.
 	var spans []span
 	tries := 0
 	for segment := range strings.SplitSeq(original, "/") {
@@ -38,6 +40,7 @@ func Respell(u *url.URL, path string) string {
 		if segment == escape(value) {
 			continue
 		}
+
 		tries++
 		if tries > maxRespelled {
 			break
@@ -50,6 +53,7 @@ func Respell(u *url.URL, path string) string {
 			spans = append(spans, s)
 		}
 	}
+
 	slices.SortFunc(spans, func(a, b span) int { return a.start - b.start })
 	var b strings.Builder
 	done := 0
@@ -62,7 +66,7 @@ func Respell(u *url.URL, path string) string {
 	return b.String()
 }
 
-// span is a part of a path with how it is written.
+// span is a part of a decoded path, with its escaped form.
 type span struct {
 	start, end int
 	escaped    string
@@ -72,6 +76,7 @@ type span struct {
 func locate(path, value string, taken []span) (span, bool) {
 	path = lowerASCII(path) + "/"
 	value = "/" + lowerASCII(value) + "/"
+
 	for from := 0; ; {
 		i := strings.Index(path[from:], value)
 		if i < 0 {
@@ -85,7 +90,7 @@ func locate(path, value string, taken []span) (span, bool) {
 	}
 }
 
-// lowerASCII is [strings.ToLower] for ASCII: it changes no length.
+// lowerASCII is like [strings.ToLower] for ASCII letters only, so it never changes the length.
 func lowerASCII(s string) string {
 	b := []byte(s)
 	for i, c := range b {
@@ -106,5 +111,5 @@ func toValidUTF8(s string) string {
 
 // escape escapes a part of a decoded path.
 func escape(part string) string {
-	return (&url.URL{Path: "/" + part}).EscapedPath()[1:] // a "*" alone would be a target of its own
+	return (&url.URL{Path: "/" + part}).EscapedPath()[1:] // without the slash, a lone "*" would be treated specially
 }

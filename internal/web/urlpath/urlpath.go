@@ -1,5 +1,5 @@
-// Package urlpath works on the paths of URLs as they are sent, with their escapes: it compares them,
-// cleans them and changes parts of them. It knows no requests, and nothing of queries.
+// Package urlpath compares, cleans and edits the paths of URLs as they are sent, with their escapes. It does not deal
+// with requests or queries.
 //
 // A path has three forms: escaped as it is sent (/a%20b%2Fc), normal for comparing (/a b%2Fc), and fully decoded
 // (/a b/c). [Readings] lists the other paths that a server may take it for. Package router explains how those keep a
@@ -13,9 +13,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
-// Normal is the path of a URL in the form in which paths and patterns are compared: decoded, except
-// for %2F, which is not a slash. A % that would look like the beginning of %2F or %25 is %25. Use
-// [Value] to decode a part of the result fully.
+// Normal returns the path of a URL in the form in which paths and patterns are compared. That form is decoded, except
+// for %2F, which must not become a slash. A literal % that would look like the beginning of %2F or %25 is written as
+// %25. Use [Value] to decode a part of the result fully.
 func Normal(u *url.URL) string {
 	if u.RawPath != "" { // otherwise no slash is escaped
 		if escaped := u.EscapedPath(); hasEscapedSlash(escaped) {
@@ -73,7 +73,7 @@ func decode(text string) string {
 	return b.String()
 }
 
-// encodedLen returns 3 if a path begins with a valid escape such as %2F, and otherwise 1.
+// encodedLen returns the length of the first character of a path: 3 for a valid escape such as %2F, and otherwise 1.
 func encodedLen(escaped string) int {
 	if len(escaped) >= 3 && escaped[0] == '%' && isHex(escaped[1]) && isHex(escaped[2]) {
 		return 3
@@ -90,7 +90,7 @@ func unhex(c byte) byte {
 	return c | 0x20 - 'a' + 10
 }
 
-// Set gives a URL an escaped path. Each character is sent as it is written there, if it may be.
+// Set sets the path of a URL from its escaped form. Each character is sent as it is written there, if that is allowed.
 func Set(u *url.URL, escaped string) {
 	u.Path = decode(escaped)
 	u.RawPath = escaped

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Answers are what upstreams may say, right and wrong. They hang up afterwards.
+// Answers are valid and invalid responses that an upstream may send before it closes the connection.
 var Answers = map[string]string{ //nolint:gosec // no secret is in here
 	"a length":                   "HTTP/1.1 200 OK\r\nContent-Length: 2\r\nX-A: 1\r\nx-a: 2\r\n\r\nhi",
 	"no content":                 "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n",
@@ -65,7 +65,7 @@ var Answers = map[string]string{ //nolint:gosec // no secret is in here
 		"\r\nContent-Length: 2\r\n\r\nhi",
 }
 
-// Requests are those of a client that hangs up afterwards, by method.
+// Requests are raw requests, by method, from a client that closes its connection afterwards.
 var Requests = map[string]string{
 	"GET":  "GET /a%2Fb?c=d HTTP/1.1\r\nHost: example.com\r\nAccept: */*\r\nAccept: a\r\nConnection: close\r\n\r\n",
 	"HEAD": "HEAD / HTTP/1.1\r\nHost: example.com\r\nUser-Agent: x\r\nConnection: close\r\n\r\n",
@@ -74,6 +74,6 @@ var Requests = map[string]string{
 
 var variableHeaders = regexp.MustCompile(`\r\n(Date: [^\r]*|Content-Type: text/[^\r]*; charset=utf-8)`)
 
-// Steady takes out of an answer to a client what differs from one to the next: the time, and the type that a server
-// guesses if there is none. Whether it does so depends on the scheduler, where the length of the answer is not known.
+// Steady removes from a raw response the headers that vary between runs: Date, and the Content-Type that a server
+// sniffs if there is none. For a response of unknown length, whether it sniffs depends on the scheduler.
 func Steady(response string) string { return variableHeaders.ReplaceAllString(response, "") }

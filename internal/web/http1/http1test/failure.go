@@ -100,9 +100,11 @@ func (f Failure) Run(connect func(addr string), warm func() error, send func() s
 		if err != nil {
 			return Result{}, err
 		}
+
 		u := &failingUpstream{Failure: f, allWarm: make(chan struct{})}
 		stop := u.start(l)
 		connect(l.Addr().String())
+
 		errs := make([]error, f.Idle)
 		var clients sync.WaitGroup
 		for i := range errs {
@@ -114,6 +116,7 @@ func (f Failure) Run(connect func(addr string), warm func() error, send func() s
 			})
 		}
 		clients.Wait()
+
 		u.failing.Store(true)
 		response := send()
 		stop()
@@ -124,6 +127,7 @@ func (f Failure) Run(connect func(addr string), warm func() error, send func() s
 	return Result{}, errors.New("no connection is reused")
 }
 
+// failingUpstream serves the warm-up requests of [Failure.Run], and then fails each request.
 type failingUpstream struct {
 	Failure
 	waiting      atomic.Int32
@@ -145,6 +149,7 @@ func (u *failingUpstream) start(l net.Listener) (stop func()) {
 			serving.Go(func() { u.serve(c.(*net.TCPConn)) })
 		}
 	})
+
 	return func() {
 		_ = l.Close()
 		accepting.Wait()
@@ -155,6 +160,7 @@ func (u *failingUpstream) start(l net.Listener) (stop func()) {
 	}
 }
 
+// serve handles one connection. One that is opened before the failure begins first gets a warm-up request.
 func (u *failingUpstream) serve(c *net.TCPConn) {
 	defer c.Close() //nolint:errcheck // closing is the failure
 	reused := !u.failing.Load()
@@ -168,16 +174,19 @@ func (u *failingUpstream) serve(c *net.TCPConn) {
 		<-u.allWarm
 		_, _ = io.WriteString(c, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
 	}
+
 	first := make([]byte, 1)
 	if reused || u.Point != BeforeReading { // on a reused connection, only the first byte shows that there is a request
 		if _, err := c.Read(first); err != nil {
 			return
 		}
 	}
+
 	u.attempts.Add(1)
 	if reused {
 		u.reused.Store(true)
 	}
+
 	u.fail(io.MultiReader(bytes.NewReader(first), c), c)
 	if u.Reset {
 		_ = c.SetLinger(0)
@@ -196,6 +205,7 @@ func (u *failingUpstream) fail(from io.Reader, to io.Writer) {
 		_, _ = io.CopyN(io.Discard, from, 20)
 		return
 	}
+
 	req, err := http.ReadRequest(bufio.NewReader(from))
 	if err != nil {
 		return
