@@ -48,7 +48,7 @@ func projectEnv(file string, warn func(lint.Findings)) map[string]string {
 
 	values := map[string]string{}
 	warnings, err := envfile.Load([]string{file}, func(name, value string) error {
-		if own, set := os.LookupEnv(name); set { //nolint:forbidigo
+		if own, set := os.LookupEnv(name); set { //nolint:forbidigo // the environment takes precedence over files
 			value = own
 		}
 		values[name] = value
