@@ -16,18 +16,18 @@ type storedRoute struct {
 	*resource.Route
 	service *resource.Service // nil if the route has no service
 	steps   []storedStep      // the namespace's steps, then the route's, then the service's
-	// besideUnchecked is true if this route has a guard (a step that can reject requests) that another route in the
+	// guardBypassable is true if this route has a guard (a step that can reject requests) that another route in the
 	// namespace lacks, and that other route has a path parameter or wildcard. A request could then bypass the guard by
 	// matching the other route.
-	besideUnchecked bool
-	strictPaths     bool // of its namespace
-	lastCode        code // of the field modules
-	// besideApplication is true if a route without this one's service has a path that begins with literal text.
-	besideApplication bool
+	guardBypassable bool
+	strictPaths     bool       // of its namespace
+	routeModules    moduleList // of the field modules
+	// besideOtherApp is true if a route without this one's service has a path that begins with literal text.
+	besideOtherApp bool
 	// limitSpansLogins is true if a rate limit counts this route's users, and on another route those of another login.
 	limitSpansLogins bool
 	// allCode has every module that may run for the route, also by an import, a split or a chosen service.
-	allCode code
+	allCode moduleList
 	// mayPreserveHost is true if some service of the namespace would get the client's host from this route.
 	mayPreserveHost bool
 	// hasInstances is true if a service of the route has a list of instances, or discovers its addresses.
@@ -38,13 +38,13 @@ type storedStep struct {
 	resource.Step
 	owner   resource.Key
 	rejects bool
-	code    code
+	code    moduleList
 }
 
 func (s storedStep) option(name string) string { return gjson.GetBytes(s.Options, name).String() }
 
-// login returns a text that is equal for authentication steps with the same users.
-func (s storedStep) login() string {
+// loginID returns a text that is equal for authentication steps with the same users.
+func (s storedStep) loginID() string {
 	if issuer := s.option("issuer"); issuer != "" {
 		return issuer
 	}
@@ -64,11 +64,11 @@ func (m storedModule) has(pattern *regexp.Regexp) bool {
 	return m.matches[pattern]
 }
 
-// code is a list of modules that run together.
-type code []storedModule
+// moduleList is a list of modules that run together.
+type moduleList []storedModule
 
 // has reports whether each pattern matches one of the modules.
-func (c code) has(patterns ...*regexp.Regexp) bool {
+func (c moduleList) has(patterns ...*regexp.Regexp) bool {
 	for _, pattern := range patterns {
 		if !slices.ContainsFunc(c, func(m storedModule) bool { return m.has(pattern) }) {
 			return false
@@ -79,16 +79,16 @@ func (c code) has(patterns ...*regexp.Regexp) bool {
 
 // hasModuleStep reports whether the source of a module step matches all patterns.
 func (r storedRoute) hasModuleStep(patterns ...*regexp.Regexp) bool {
-	return r.count(func(s storedStep) bool { return s.Module != "" && s.code.has(patterns...) }) > 0
+	return r.countSteps(func(s storedStep) bool { return s.Module != "" && s.code.has(patterns...) }) > 0
 }
 
 // hasCode is like hasModuleStep, but includes custom logins and the field modules.
 func (r storedRoute) hasCode(patterns ...*regexp.Regexp) bool {
-	return r.lastCode.has(patterns...) ||
-		r.count(func(s storedStep) bool { return s.code.has(patterns...) }) > 0
+	return r.routeModules.has(patterns...) ||
+		r.countSteps(func(s storedStep) bool { return s.code.has(patterns...) }) > 0
 }
 
-func (r storedRoute) count(matches func(storedStep) bool) (n int) {
+func (r storedRoute) countSteps(matches func(storedStep) bool) (n int) {
 	for _, s := range r.steps {
 		if matches(s) {
 			n++
@@ -116,7 +116,7 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 			modules[m.Key()] = storedModule{m.Payload, map[*regexp.Regexp]bool{}}
 		}
 	}
-	source := func(user resource.Key, module string) storedModule {
+	moduleOf := func(user resource.Key, module string) storedModule {
 		return modules[resource.MustKind("module").KeyOf(cmp.Or(user.Namespace, user.Name), module)]
 	}
 	for _, obj := range objs {
@@ -124,7 +124,7 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 			for _, s := range holder.Steps() {
 				step := storedStep{Step: s, owner: obj.Key(), rejects: !s.Traits().NeverRejects}
 				for _, m := range s.Modules() {
-					step.code = append(step.code, source(obj.Key(), m.Name))
+					step.code = append(step.code, moduleOf(obj.Key(), m.Name))
 				}
 				steps[obj.Key()] = append(steps[obj.Key()], step)
 			}
@@ -139,20 +139,20 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 			service := resource.MustKind("service").KeyOf(
 				o.Namespace, o.Service,
 			)
-			var lastCode code
+			var routeModules moduleList
 			for _, name := range o.Modules {
-				lastCode = append(lastCode, source(o.Key(), name))
+				routeModules = append(routeModules, moduleOf(o.Key(), name))
 			}
 			routes = append(routes, storedRoute{
-				Route:       o,
-				service:     services[service],
-				strictPaths: strictPaths[o.Namespace],
-				lastCode:    lastCode,
-				steps:       slices.Concat(steps[namespace], steps[o.Key()], steps[service]),
+				Route:        o,
+				service:      services[service],
+				strictPaths:  strictPaths[o.Namespace],
+				routeModules: routeModules,
+				steps:        slices.Concat(steps[namespace], steps[o.Key()], steps[service]),
 			})
 		}
 	}
-	markUnchecked(routes)
+	markBypassableGuards(routes)
 	markApplications(routes)
 	markSharedLimits(routes)
 	markPreservedHosts(routes, objs)
@@ -192,62 +192,62 @@ func markInstances(routes []storedRoute, services map[resource.Key]*resource.Ser
 	}
 }
 
-// markUnchecked sets besideUnchecked on each route that has a rejecting step that some other route in its namespace
-// lacks. Only other routes with a path parameter or wildcard count, because only they can match an ambiguous path,
-// such as one with %2F or //.
-func markUnchecked(routes []storedRoute) {
+// markBypassableGuards sets guardBypassable on each route that has a rejecting step that some other route in its
+// namespace lacks. Only other routes with a path parameter or wildcard count, because only they can match an ambiguous
+// path, such as one with %2F or //.
+func markBypassableGuards(routes []storedRoute) {
 	type use struct{ namespace, step string }
 	useOf := func(r storedRoute, s storedStep) use {
 		return use{r.Namespace, strings.Join([]string{s.Policy, s.Module, s.When, string(s.Options)}, "\x00")}
 	}
-	wide := map[string]int{}
-	having := map[use]int{}
+	wideRoutes := map[string]int{}
+	wideRoutesWith := map[use]int{}
 	for _, r := range routes {
 		if !strings.ContainsAny(strings.Join(r.Paths, ""), "{*") {
 			continue
 		}
-		wide[r.Namespace]++
+		wideRoutes[r.Namespace]++
 		seen := map[use]bool{}
 		for _, s := range r.steps {
 			if u := useOf(r, s); !seen[u] {
 				seen[u] = true
-				having[u]++
+				wideRoutesWith[u]++
 			}
 		}
 	}
 	for i, r := range routes {
-		routes[i].besideUnchecked = r.count(func(s storedStep) bool {
-			return s.rejects && having[useOf(r, s)] < wide[r.Namespace]
+		routes[i].guardBypassable = r.countSteps(func(s storedStep) bool {
+			return s.rejects && wideRoutesWith[useOf(r, s)] < wideRoutes[r.Namespace]
 		}) > 0
 	}
 }
 
-// markApplications sets besideApplication.
+// markApplications sets besideOtherApp.
 func markApplications(routes []storedRoute) {
 	namesDirectory := func(path string) bool { return len(path) > 1 && path[1] != '*' && path[1] != '{' }
 	type application struct{ namespace, service string }
-	all := map[string]int{}
-	own := map[application]int{}
+	byNamespace := map[string]int{}
+	byApplication := map[application]int{}
 	for _, r := range routes {
 		if slices.ContainsFunc(r.Paths, namesDirectory) {
-			all[r.Namespace]++
-			own[application{r.Namespace, r.Service}]++
+			byNamespace[r.Namespace]++
+			byApplication[application{r.Namespace, r.Service}]++
 		}
 	}
 	for i, r := range routes {
-		routes[i].besideApplication = own[application{r.Namespace, r.Service}] < all[r.Namespace]
+		routes[i].besideOtherApp = byApplication[application{r.Namespace, r.Service}] < byNamespace[r.Namespace]
 	}
 }
 
 // markSharedLimits sets limitSpansLogins.
 func markSharedLimits(routes []storedRoute) {
 	logins := map[resource.Key][]string{}
-	users := map[resource.Key][]int{}
+	routeIndexes := map[resource.Key][]int{}
 	for i, r := range routes {
 		var login string
 		for _, s := range r.steps {
 			if s.Traits().Identifies {
-				login = s.login()
+				login = s.loginID()
 			}
 			by := s.option("by")
 			countsUsers := s.Policy == "rate-limit" && (by == "" || by == "{http.auth.user.id}")
@@ -258,12 +258,12 @@ func markSharedLimits(routes []storedRoute) {
 			if name := s.option("name"); name != "" {
 				limit = resource.Key{Namespace: r.Namespace, Name: name}
 			}
-			logins[limit], users[limit] = append(logins[limit], login), append(users[limit], i)
+			logins[limit], routeIndexes[limit] = append(logins[limit], login), append(routeIndexes[limit], i)
 		}
 	}
 	for limit, all := range logins {
 		if len(slices.Compact(all)) > 1 {
-			for _, i := range users[limit] {
+			for _, i := range routeIndexes[limit] {
 				routes[i].limitSpansLogins = true
 			}
 		}

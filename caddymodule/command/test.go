@@ -25,7 +25,7 @@ const (
 )
 
 func testCommand() *cobra.Command {
-	var t tests
+	var t testOptions
 	var envfiles []string
 	cmd := &cobra.Command{
 		Use: "test [file or directory...]", Short: "Run module tests without a server", GroupID: cli.GroupAuthors,
@@ -59,29 +59,29 @@ func testCommand() *cobra.Command {
 	return cmd
 }
 
-// tests holds the flags of the test command.
-type tests struct {
+// testOptions holds the flags of the test command.
+type testOptions struct {
 	moduletest.Runner
 	junit string
 	watch bool
 	envOf func(file string) map[string]string // returns the environment variables for a test file; may be nil
 }
 
-func (t tests) run(cmd *cobra.Command, paths []string) error {
+func (t testOptions) run(cmd *cobra.Command, paths []string) error {
 	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if t.watch {
-		return t.again(ctx, cmd.OutOrStdout(), paths)
+		return t.runAndWatch(ctx, cmd.OutOrStdout(), paths)
 	}
 	names, err := moduletest.Find(paths)
 	if err != nil {
 		return cli.Exit(exitMisuse, err.Error())
 	}
-	return t.once(ctx, cmd.OutOrStdout(), names)
+	return t.runOnce(ctx, cmd.OutOrStdout(), names)
 }
 
-// once runs the named test files and prints their results. The returned error carries the exit code.
-func (t tests) once(ctx context.Context, out io.Writer, names []string) error {
+// runOnce runs the named test files and prints their results. The returned error carries the exit code.
+func (t testOptions) runOnce(ctx context.Context, out io.Writer, names []string) error {
 	report := moduletest.Report{Out: out, Style: styleOf(out)}
 	var files []moduletest.File
 	for _, name := range names {

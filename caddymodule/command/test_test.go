@@ -33,7 +33,7 @@ func TestNothingToTest(t *testing.T) {
 		cmd := new(cobra.Command)
 		cmd.SetContext(t.Context())
 		cmd.SetOut(io.Discard)
-		err := tests{
+		err := testOptions{
 			Runner: moduletest.Runner{Timeout: time.Minute, Filter: test.filter},
 		}.run(cmd, []string{filepath.Join(dir, test.name)})
 		if want := strings.ReplaceAll(test.want, "DIR", dir); err == nil || err.Error() != want {

@@ -15,13 +15,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/watch"
 )
 
-// testPause is the interval at which files are polled. Tests rerun once a changed file is the same in two consecutive
-// polls.
-const testPause = 30 * time.Millisecond
+// testPollInterval is the interval at which files are polled. Tests rerun once a changed file is the same in two
+// consecutive polls.
+const testPollInterval = 30 * time.Millisecond
 
-// again runs the tests, and reruns them whenever files change. If only test files have changed, it reruns only those
-// files.
-func (t tests) again(ctx context.Context, out io.Writer, paths []string) error {
+// runAndWatch runs the tests, and reruns them whenever files change. If only test files have changed, it reruns only
+// those files.
+func (t testOptions) runAndWatch(ctx context.Context, out io.Writer, paths []string) error {
 	folders := foldersOf(paths)
 	// A test may read any file, but a log is probably this command's output.
 	notLog := func(name string) bool { return filepath.Ext(name) != ".log" && name != "nohup.out" }
@@ -35,7 +35,7 @@ func (t tests) again(ctx context.Context, out io.Writer, paths []string) error {
 			names = own
 		}
 		if err == nil {
-			err = t.once(ctx, out, names)
+			err = t.runOnce(ctx, out, names)
 		}
 		if ctx.Err() == nil {
 			if err != nil && err.Error() != "" {
@@ -45,7 +45,7 @@ func (t tests) again(ctx context.Context, out io.Writer, paths []string) error {
 		}
 	}
 	run(ctx, nil)
-	w := watch.Start(testPause, seen, stamps, func(context.Context) {
+	watcher := watch.Start(testPollInterval, seen, stamps, func(context.Context) {
 		now := stamps()
 		changed := watch.Changed(seen, now)
 		seen = now
@@ -53,7 +53,7 @@ func (t tests) again(ctx context.Context, out io.Writer, paths []string) error {
 		run(ctx, changed)
 	})
 	<-ctx.Done()
-	w.Stop()
+	watcher.Stop()
 	return nil
 }
 

@@ -37,7 +37,7 @@ func TestWatch(t *testing.T) {
 	out, in := io.Pipe()
 	done := make(chan error, 1)
 	go func() {
-		done <- tests{Runner: moduletest.Runner{Timeout: time.Minute}}.again(ctx, in, []string{dir})
+		done <- testOptions{Runner: moduletest.Runner{Timeout: time.Minute}}.runAndWatch(ctx, in, []string{dir})
 		in.Close() //nolint:errcheck // it cannot fail
 	}()
 

@@ -57,10 +57,10 @@ var strictChanges = []behaviorChange{
 	{state.LevelAccess, "HEAD requests must pass the steps of the route for GET, even if a wider route matches", func(
 		r storedRoute,
 	) bool {
-		return r.besideUnchecked && slices.Contains(r.Methods, "GET") && !slices.Contains(r.Methods, "HEAD")
+		return r.guardBypassable && slices.Contains(r.Methods, "GET") && !slices.Contains(r.Methods, "HEAD")
 	}},
 	{state.LevelAccess, "the cors step of a route or service replaces that of the namespace", func(r storedRoute) bool {
-		return r.count(func(s storedStep) bool { return s.Policy == "cors" }) > 1
+		return r.countSteps(func(s storedStep) bool { return s.Policy == "cors" }) > 1
 	}},
 	{state.LevelAccess, "required claims must match whole values; only scope and scp are split at spaces", func(
 		r storedRoute,
@@ -70,7 +70,7 @@ var strictChanges = []behaviorChange{
 	{state.LevelAccess, "an unset placeholder in a condition equals '' instead of skipping the step", func(
 		r storedRoute,
 	) bool {
-		return r.count(func(s storedStep) bool { return when.Reads(s.When).Placeholders != nil }) > 0
+		return r.countSteps(func(s storedStep) bool { return when.Reads(s.When).Placeholders != nil }) > 0
 	}},
 	{state.LevelAccess, "validate enforces header names with capitals", func(r storedRoute) bool {
 		return r.hasOption("validate", "headers")
@@ -80,14 +80,14 @@ var strictChanges = []behaviorChange{
 		"a request for another route must pass these routes' steps, or gets 400, if an upstream could read its path as theirs, " +
 			"as with %2F or //; set literalPaths on the service if it takes paths literally",
 		func(r storedRoute) bool {
-			return r.besideUnchecked
+			return r.guardBypassable
 		},
 	},
 	{
 		state.LevelDeny,
 		"a conditional step also runs if its condition holds for the upper-case method, for GET in place of HEAD, " +
 			"or for one value of a repeated parameter, header or cookie", func(r storedRoute) bool {
-			return r.count(func(s storedStep) bool { return s.rejects && s.When != "" }) > 0
+			return r.countSteps(func(s storedStep) bool { return s.rejects && s.When != "" }) > 0
 		},
 	},
 	{
@@ -100,15 +100,15 @@ var strictChanges = []behaviorChange{
 				capturesHeaders := condition.SetsCaptures && condition.May(policyinfo.Headers)
 				return s.Module != "" || editsHeaders || capturesHeaders
 			}
-			return r.count(func(s storedStep) bool { return s.Policy == "cache" }) > 0 &&
-				len(r.Modules)+r.count(reads) > 0
+			return r.countSteps(func(s storedStep) bool { return s.Policy == "cache" }) > 0 &&
+				len(r.Modules)+r.countSteps(reads) > 0
 		},
 	},
 	{
 		state.LevelDeny,
 		"llm rejects requests for stored completions without allow_stored, restricts the models of tools, " +
 			"and no longer forwards the client's cookies", func(r storedRoute) bool {
-			return r.count(func(s storedStep) bool { return s.Policy == "llm" }) > 0
+			return r.countSteps(func(s storedStep) bool { return s.Policy == "llm" }) > 0
 		},
 	},
 	{state.LevelDeny, "a 4xx status in the service's retryOn no longer makes an upstream unhealthy", func(
@@ -120,7 +120,7 @@ var strictChanges = []behaviorChange{
 		return r.hasOption("oidc", "params.max_age") || r.hasOption("oidc", "params.acr_values")
 	}},
 	{state.LevelFindings, "a Worker runs in front of its route's service", func(r storedRoute) bool {
-		return r.Service != "" && len(r.lastCode) > 0 && r.lastCode[0].has(defaultExport)
+		return r.Service != "" && len(r.routeModules) > 0 && r.routeModules[0].has(defaultExport)
 	}},
 	{state.LevelFindings, "literalPaths forwards the segments . and .. as sent", func(r storedRoute) bool {
 		return r.service != nil && r.service.LiteralPaths
@@ -131,7 +131,7 @@ var strictChanges = []behaviorChange{
 		func(r storedRoute) bool {
 			return r.strictPaths &&
 				(matchesPath(r.When) ||
-					r.count(func(s storedStep) bool { return s.rejects && matchesPath(s.When) }) > 0)
+					r.countSteps(func(s storedStep) bool { return s.rejects && matchesPath(s.When) }) > 0)
 		},
 	},
 	{
@@ -144,7 +144,7 @@ var strictChanges = []behaviorChange{
 				custom := s.Module != "" || s.Guard || traits.Opaque
 				return custom || passesOn
 			}
-			return r.count(func(s storedStep) bool { return s.Policy == "cache" }) > 0 && r.count(examines) > 0
+			return r.countSteps(func(s storedStep) bool { return s.Policy == "cache" }) > 0 && r.countSteps(examines) > 0
 		},
 	},
 	{
@@ -155,7 +155,7 @@ var strictChanges = []behaviorChange{
 				single := c.Input == policyinfo.UserPrefix+"id" || c.Input == policyinfo.UserPrefix+"plan"
 				return c.Parts == policyinfo.User && c.Whole && !single
 			}
-			return r.count(func(s storedStep) bool {
+			return r.countSteps(func(s storedStep) bool {
 				return s.rejects && slices.ContainsFunc(when.Reads(s.When).Comparisons, ofClaim)
 			}) > 0
 		},
@@ -183,8 +183,8 @@ var behaviorChanges = []behaviorChange{
 	{
 		state.LevelSteps, "responseModifier also sees, and can delete, the headers and cookies of requestModifier",
 		func(r storedRoute) bool {
-			return r.lastCode.has(requestHook, responseHook) &&
-				(r.lastCode.has(setsResponseHeader) || r.lastCode.has(setsCookie))
+			return r.routeModules.has(requestHook, responseHook) &&
+				(r.routeModules.has(setsResponseHeader) || r.routeModules.has(setsCookie))
 		},
 	},
 	{state.LevelSteps, "fetch(url, ctx.request()) no longer follows redirects", func(r storedRoute) bool {
@@ -217,14 +217,14 @@ var behaviorChanges = []behaviorChange{
 		state.LevelSteps,
 		"forwardPrefix leaves an absolute redirect alone if another application's route has its path, " +
 			"unless the route has ownRedirects",
-		func(r storedRoute) bool { return r.ForwardPrefix && r.besideApplication },
+		func(r storedRoute) bool { return r.ForwardPrefix && r.besideOtherApp },
 	},
 	{
 		state.LevelSteps,
 		"an oidc renewal replaces the session's claims, and a logout revokes the refresh token " +
 			"unless the step has skip_revocation",
 		func(r storedRoute) bool {
-			return r.count(func(s storedStep) bool { return s.Policy == "oidc" }) > 0 ||
+			return r.countSteps(func(s storedStep) bool { return s.Policy == "oidc" }) > 0 ||
 				r.hasOption("auth", "any.#(oidc)")
 		},
 	},
@@ -232,7 +232,7 @@ var behaviorChanges = []behaviorChange{
 		state.LevelDeclared,
 		"forwardPrefix adds the prefix to a redirect that extends the request's path, even into another " +
 			"application's route, unless the route has foreignRedirects",
-		func(r storedRoute) bool { return r.ForwardPrefix && r.besideApplication },
+		func(r storedRoute) bool { return r.ForwardPrefix && r.besideOtherApp },
 	},
 	{
 		state.LevelDeclared, "service().fetch(ctx.request()) sends the host and the prefix that the route would send",
@@ -257,14 +257,14 @@ func resendsHostOrPrefix(r storedRoute) bool {
 
 // mayServeRefused reports whether a hook that sees the refusals of later steps may fetch or change their status.
 func mayServeRefused(r storedRoute) bool {
-	refusable := false
+	laterStepRefuses := false
 	for _, s := range slices.Backward(r.steps) {
 		serves := s.code.has(errorHook) || s.code.has(responseHook, fetchesOrResponds)
-		if s.Module != "" && serves && (refusable || s.Guard) {
+		if s.Module != "" && serves && (laterStepRefuses || s.Guard) {
 			return true
 		}
 		// What a requestHandler responds is no refusal.
-		refusable = refusable || (s.rejects && (s.Module == "" || s.code.has(requestHook)))
+		laterStepRefuses = laterStepRefuses || (s.rejects && (s.Module == "" || s.code.has(requestHook)))
 	}
 	return false
 }

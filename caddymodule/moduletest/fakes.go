@@ -28,49 +28,49 @@ import (
 
 // fakes serves a gateway's outgoing requests with functions that the test provides.
 type fakes struct {
-	vm     *js.VM
-	inbox  *inbox       // runs functions on vm, which other goroutines must not access
-	byName *goja.Object // the test's fake functions, by service name or host
-	failed []failure    // accessed only on the VM's event loop
+	vm       *js.VM
+	inbox    *inbox        // runs functions on vm, which other goroutines must not access
+	byName   *goja.Object  // the test's fake functions, by service name or host
+	failures []fakeFailure // accessed only on the VM's event loop
 
 	mu       sync.Mutex
 	services map[string][]string // service names, by upstream address
 }
 
-// failure records why a fake upstream did not respond.
-type failure struct {
-	error goja.Value
-	own   bool // true if the test's own function threw the error
-	text  string
+// fakeFailure records why a fake upstream did not respond.
+type fakeFailure struct {
+	error        goja.Value
+	thrownByTest bool // true if the test's own function threw the error
+	text         string
 }
 
-// failure returns the first failure as a JavaScript value, or undefined if there is none, and clears the list.
-func (f *fakes) failure() goja.Value {
-	if len(f.failed) == 0 {
+// takeFailure returns the first failure as a JavaScript value, or undefined if there is none, and clears the list.
+func (f *fakes) takeFailure() goja.Value {
+	if len(f.failures) == 0 {
 		return goja.Undefined()
 	}
-	first := f.failed[0]
-	f.failed = nil
+	first := f.failures[0]
+	f.failures = nil
 	obj := f.vm.Runtime().NewObject()
 	native.Set(f.vm, obj, "error", first.error)
-	native.Set(f.vm, obj, "own", f.vm.Runtime().ToValue(first.own))
+	native.Set(f.vm, obj, "own", f.vm.Runtime().ToValue(first.thrownByTest))
 	return obj
 }
 
-// late returns the first failure left in f.failed at the end of a test, and clears the list. Such a failure happened
-// after the response, for example in ctx.waitUntil, so the test's request could not report it.
-func (f *fakes) late() error {
-	if len(f.failed) == 0 {
+// takeLateFailure returns the first failure left in f.failed at the end of a test, and clears the list. Such a failure
+// happened after the response, for example in ctx.waitUntil, so the test's request could not report it.
+func (f *fakes) takeLateFailure() error {
+	if len(f.failures) == 0 {
 		return nil
 	}
-	first := f.failed[0]
-	f.failed = nil
+	first := f.failures[0]
+	f.failures = nil
 	return &js.Error{Kind: js.Reject, Message: "after the response: " + first.text}
 }
 
-// know records the upstream addresses of the services in all, so that a request to an address can be passed to the fake
-// that is registered under the service's name.
-func (f *fakes) know(all manifest.Resources) {
+// registerServices records the upstream addresses of the services in all, so that a request to an address can be passed
+// to the fake that is registered under the service's name.
+func (f *fakes) registerServices(all manifest.Resources) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, res := range all {
@@ -101,10 +101,10 @@ func addressOf(u *url.URL) string {
 	return net.JoinHostPort(u.Hostname(), port)
 }
 
-// names returns the keys under which a test may have registered the fake upstream for address. In order of
+// candidateNames returns the keys under which a test may have registered the fake upstream for address. In order of
 // precedence, they are the names of the services that use the address (the given service first), the address itself,
 // and its host.
-func (f *fakes) names(address, service string) []string {
+func (f *fakes) candidateNames(address, service string) []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	names := slices.Clone(f.services[address])
@@ -118,8 +118,8 @@ func (f *fakes) names(address, service string) []string {
 	return append(names, address, host)
 }
 
-// answered is the result of a fake upstream function.
-type answered struct {
+// fakeResponse is the result of a fake upstream function.
+type fakeResponse struct {
 	*fetch.Answer
 	body io.Reader
 	err  error
@@ -127,52 +127,52 @@ type answered struct {
 
 // ServeHTTP implements [http.Handler].
 func (f *fakes) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	a, err := f.ask(r)
+	res, err := f.awaitResponse(r)
 	if err != nil {
 		panic(http.ErrAbortHandler) // abort the connection
 	}
-	maps.Copy(w.Header(), a.Header)
-	w.WriteHeader(a.Status)
-	if a.body == nil {
+	maps.Copy(w.Header(), res.Header)
+	w.WriteHeader(res.Status)
+	if res.body == nil {
 		return
 	}
-	if _, err := io.Copy(hook.Flushing{ResponseWriter: w}, a.body); err != nil {
+	if _, err := io.Copy(hook.Flushing{ResponseWriter: w}, res.body); err != nil {
 		panic(http.ErrAbortHandler)
 	}
 }
 
-// ask runs the test's fake upstream function for r on the VM's event loop, and waits for its response.
-func (f *fakes) ask(r *http.Request) (answered, error) {
+// awaitResponse runs the test's fake upstream function for r on the VM's event loop, and waits for its response.
+func (f *fakes) awaitResponse(r *http.Request) (fakeResponse, error) {
 	content, err := io.ReadAll(r.Body)
 	if err != nil {
-		return answered{}, err
+		return fakeResponse{}, err
 	}
-	result := make(chan answered, 1)
-	test := f.inbox.post(func() { f.call(r, content, func(a answered) { result <- a }) })
+	result := make(chan fakeResponse, 1)
+	testCtx := f.inbox.post(func() { f.call(r, content, func(a fakeResponse) { result <- a }) })
 	select {
 	case a := <-result:
 		return a, a.err
 	case <-r.Context().Done():
-		return answered{}, context.Cause(r.Context())
-	case <-test.Done():
-		return answered{}, errors.New("the test is over")
+		return fakeResponse{}, context.Cause(r.Context())
+	case <-testCtx.Done():
+		return fakeResponse{}, errors.New("the test is over")
 	}
 }
 
 // call invokes the test's fake for a request. It runs on the VM's event loop.
-func (f *fakes) call(r *http.Request, content []byte, done func(answered)) {
-	vm, c := f.vm, offline.ConnOf(r)
+func (f *fakes) call(r *http.Request, content []byte, done func(fakeResponse)) {
+	vm, conn := f.vm, offline.ConnOf(r)
 	u := &url.URL{Scheme: "http", Host: r.Host, Path: r.URL.Path, RawPath: r.URL.RawPath, RawQuery: r.URL.RawQuery}
-	if c.Secure {
+	if conn.Secure {
 		u.Scheme = "https"
 	}
-	fail := func(v goja.Value, own bool) {
-		f.failed = append(f.failed, failure{v, own, v.String()})
-		done(answered{err: errors.New("the fake upstream failed")})
+	fail := func(v goja.Value, thrownByTest bool) {
+		f.failures = append(f.failures, fakeFailure{v, thrownByTest, v.String()})
+		done(fakeResponse{err: errors.New("the fake upstream failed")})
 	}
-	fake := f.find(c.Address, r.Header.Get("X-Dgate-Service"))
+	fake := f.find(conn.Address, r.Header.Get("X-Dgate-Service"))
 	if fake == nil {
-		fail(vm.Error(f.unknown(c.Address, u)), false)
+		fail(vm.Error(f.missingFakeError(conn.Address, u)), false)
 		return
 	}
 	init := fetch.RequestInit{Method: r.Method, URL: u, Header: r.Header, Host: r.Host}
@@ -183,24 +183,24 @@ func (f *fakes) call(r *http.Request, content []byte, done func(answered)) {
 	}
 	script.Call(vm, "call", fake, fetch.NewRequest(vm, init),
 		vm.Func("answered", 1, func(call goja.FunctionCall) goja.Value {
-			a, err := fetch.AnswerOf(r.Context(), call.Argument(0))
+			answer, err := fetch.AnswerOf(r.Context(), call.Argument(0))
 			switch {
 			case errors.Is(err, fetch.ErrNetwork):
-				done(answered{err: err})
+				done(fakeResponse{err: err})
 			case err != nil:
 				vm.Throw(err)
-			case a == nil:
+			case answer == nil:
 				vm.ThrowType("the fake for %s must return a Response, got %s", u, native.TypeName(call.Argument(0)))
-			case a.Scripted():
+			case answer.Scripted():
 				body := newPipe()
 				// Copy the status and headers, because Pump may modify the original.
-				head := &fetch.Answer{Status: a.Status, Header: a.Header.Clone()}
-				done(answered{Answer: head, body: body})
-				return body.fill(vm, a)
-			case a.Body == nil:
-				done(answered{Answer: a})
+				head := &fetch.Answer{Status: answer.Status, Header: answer.Header.Clone()}
+				done(fakeResponse{Answer: head, body: body})
+				return body.fill(vm, answer)
+			case answer.Body == nil:
+				done(fakeResponse{Answer: answer})
 			default:
-				done(answered{Answer: a, body: a.Body})
+				done(fakeResponse{Answer: answer, body: answer.Body})
 			}
 			return goja.Undefined()
 		}),
@@ -213,7 +213,7 @@ func (f *fakes) call(r *http.Request, content []byte, done func(answered)) {
 
 // find returns the fake for an address, or nil.
 func (f *fakes) find(address, service string) goja.Value {
-	for _, name := range f.names(address, service) {
+	for _, name := range f.candidateNames(address, service) {
 		if v := f.byName.Get(name); !native.Missing(v) {
 			return v
 		}
@@ -221,9 +221,10 @@ func (f *fakes) find(address, service string) goja.Value {
 	return nil
 }
 
-// unknown returns the error for a request to an address that has no fake. The message explains how to add the fake.
-func (f *fakes) unknown(address string, u *url.URL) error {
-	name := f.names(address, "")[0]
+// missingFakeError returns the error for a request to an address that has no fake. The message explains how to add the
+// fake.
+func (f *fakes) missingFakeError(address string, u *url.URL) error {
+	name := f.candidateNames(address, "")[0]
 	if name == address {
 		name = u.Hostname()
 	}

@@ -46,23 +46,23 @@ type file struct {
 	bundling sync.Mutex
 }
 
-// nowhere is the network behind the global fetch function in test code. It rejects all connections.
-type nowhere struct{}
+// noNetwork is the network behind the global fetch function in test code. It rejects all connections.
+type noNetwork struct{}
 
-func (nowhere) Dial(_ context.Context, address string, _ bool) (net.Conn, error) {
+func (noNetwork) Dial(_ context.Context, address string, _ bool) (net.Conn, error) {
 	return nil, fmt.Errorf("tests have no network access: %s; use a gateway's fetch method", address)
 }
 
-// ownState makes the "dgate/state" module fail in test code.
-func ownState(context.Context) (*change.Writer, error) {
+// noOwnState makes the "dgate/state" module fail in test code.
+func noOwnState(context.Context) (*change.Writer, error) {
 	return nil, errors.New("a test has no store of its own: use a gateway's, as in gw.state.getDocument(…)")
 }
 
-// engine returns the script engine for tests.
-func (f *file) engine() *js.Engine {
-	data := moduledata.New(ownState, nil)
+// newEngine returns the script engine for tests.
+func (f *file) newEngine() *js.Engine {
+	data := moduledata.New(noOwnState, nil)
 	deps := host.Deps{
-		Fetch:     fetch.New(fetch.Options{Network: nowhere{}}),
+		Fetch:     fetch.New(fetch.Options{Network: noNetwork{}}),
 		Documents: data,
 		Secrets:   data,
 		Cache:     storage.New(),
@@ -80,7 +80,7 @@ func (f *file) load(ctx context.Context, timeout time.Duration) error {
 	if err != nil {
 		return err
 	}
-	engine := f.engine()
+	engine := f.newEngine()
 	limits := js.Limits{CPU: timeout, Timeout: timeout}
 	entry := fmt.Sprintf("import %q;\nexport { %s } from %q;\n", "./"+source.Name, test.Run, test.Runner().Name)
 	program, err := engine.Compile(ctx, []js.Source{{Name: "entry of tests", Code: []byte(entry)}, source}, limits)
@@ -92,9 +92,9 @@ func (f *file) load(ctx context.Context, timeout time.Duration) error {
 	return err
 }
 
-// renew replaces a VM that can no longer run. The file's variables and gateways are discarded with it.
-func (f *file) renew(ctx context.Context) (err error) {
-	err = f.end(func(*gateway) bool { return true })
+// replaceVM replaces a VM that can no longer run. The file's variables and gateways are discarded with it.
+func (f *file) replaceVM(ctx context.Context) (err error) {
+	err = f.closeGateways(func(*gateway) bool { return true })
 	f.pool.Put(f.vm)
 	f.vm = nil
 	if err == nil {
@@ -103,11 +103,11 @@ func (f *file) renew(ctx context.Context) (err error) {
 	return err
 }
 
-// end closes and removes the gateways for which the given function returns true.
-func (f *file) end(which func(*gateway) bool) error {
+// closeGateways closes and removes the gateways for which the given function returns true.
+func (f *file) closeGateways(shouldClose func(*gateway) bool) error {
 	var errs []error
 	f.gateways = slices.DeleteFunc(f.gateways, func(g *gateway) bool {
-		if !which(g) {
+		if !shouldClose(g) {
 			return false
 		}
 		errs = append(errs, g.close())
@@ -165,23 +165,23 @@ func (f *file) run(ctx context.Context, number int) error {
 	run := f.vm.Start(ctx, 0, scope{}, f.vm.Runtime().ToValue(number))
 	_, err := run.Wait()
 	if err == nil {
-		err = unawaited(run)
+		err = unhandledRejections(run)
 	}
 	call := f.vm.Call()
 	run.End()
 	for _, g := range f.gateways {
-		err = cmp.Or(err, g.fakes.late())
+		err = cmp.Or(err, g.fakes.takeLateFailure())
 	}
-	err = cmp.Or(err, f.end(func(g *gateway) bool { return g.call == call }))
+	err = cmp.Or(err, f.closeGateways(func(g *gateway) bool { return g.call == call }))
 	switch js.KindOf(err) {
 	case js.CPU, js.Timeout, js.Heap, js.Stack, js.Panic, js.Cancelled:
-		return cmp.Or(f.renew(ctx), err)
+		return cmp.Or(f.replaceVM(ctx), err)
 	}
 	return err
 }
 
-// unawaited returns the unhandled promise rejections of a test.
-func unawaited(run *js.Run) error {
+// unhandledRejections returns the unhandled promise rejections of a test.
+func unhandledRejections(run *js.Run) error {
 	var errs []error
 	for _, e := range run.Unhandled() {
 		e.Message += "\n(in a promise that the test does not await)"
@@ -192,7 +192,7 @@ func unawaited(run *js.Run) error {
 
 func (f *file) close() error {
 	clock.Reset()
-	err := f.end(func(*gateway) bool { return true })
+	err := f.closeGateways(func(*gateway) bool { return true })
 	if f.vm != nil {
 		f.pool.Put(f.vm)
 	}

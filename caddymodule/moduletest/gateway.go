@@ -32,17 +32,17 @@ var script = native.NewScript("gateway", source, nil) //nolint:gochecknoglobals 
 // gateway backs the object that gateway(…) returns to a test. The real gateway is opened on first use, so that loading
 // a file just to list its tests opens nothing.
 type gateway struct {
-	log   *zap.Logger
-	env   map[string]string
-	call  uint64 // identifies the test that created the gateway; 0 if it was created outside a test
-	fakes *fakes
-	back  *offline.Network // carries the gateway's requests to the fake upstreams
-	front *offline.Network // carries the test's requests to the gateway
-	first resources
+	log         *zap.Logger
+	env         map[string]string
+	call        uint64 // identifies the test that created the gateway; 0 if it was created outside a test
+	fakes       *fakes
+	upstreamNet *offline.Network // carries the gateway's requests to the fake upstreams
+	clientNet   *offline.Network // carries the test's requests to the gateway
+	initial     resources
 
-	mu   sync.Mutex
-	real *offline.Gateway
-	err  error // set if the gateway failed to open or was closed
+	mu    sync.Mutex
+	inner *offline.Gateway
+	err   error // set if the gateway failed to open or was closed
 }
 
 // newGateway implements the JavaScript function gateway(resources, options) of the "dgate/test" module.
@@ -61,10 +61,10 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 			native.Entries(vm, env, func(name, value goja.Value) { g.env[name.String()] = value.String() })
 		}
 	}
-	g.first = f.read(vm, call.Argument(0), g.env)
+	g.initial = f.read(vm, call.Argument(0), g.env)
 	g.fakes = &fakes{vm: vm, inbox: inboxOf(vm), byName: upstreams, services: map[string][]string{}}
-	g.back = offline.NewNetwork(g.fakes)
-	g.front = offline.NewNetwork(g)
+	g.upstreamNet = offline.NewNetwork(g.fakes)
+	g.clientNet = offline.NewNetwork(g)
 	f.gateways = append(f.gateways, g)
 	return script.Call(vm, "make", vm.Lazy([]js.Export{
 		{Name: "upstreams", New: func(*js.VM) goja.Value { return upstreams }},
@@ -81,8 +81,8 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 			Name: "state",
 			New:  func(vm *js.VM) goja.Value { return vm.Lazy(state.Module(moduledata.New(g.writer, nil)).Exports) },
 		},
-		{Name: "send", New: fetch.New(fetch.Options{Network: g.front}).Global().New},
-		native.Function("failure", 0, func(*js.VM, goja.FunctionCall) goja.Value { return g.fakes.failure() }),
+		{Name: "send", New: fetch.New(fetch.Options{Network: g.clientNet}).Global().New},
+		native.Function("failure", 0, func(*js.VM, goja.FunctionCall) goja.Value { return g.fakes.takeFailure() }),
 		native.Function("open", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
 			inboxOf(vm).open()
 			return g.async(vm, func(context.Context, *offline.Gateway) error { return nil })
@@ -90,14 +90,14 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 		native.Function("runScheduled", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 			inboxOf(vm).open()
 			module := call.Argument(0).String()
-			return g.async(vm, func(ctx context.Context, real *offline.Gateway) error {
-				return real.RunScheduled(ctx, resource.DefaultNamespace, module)
+			return g.async(vm, func(ctx context.Context, inner *offline.Gateway) error {
+				return inner.RunScheduled(ctx, resource.DefaultNamespace, module)
 			})
 		}),
 		native.Function("apply", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 			more := f.read(vm, call.Argument(0), g.env)
-			return g.async(vm, func(ctx context.Context, real *offline.Gateway) error {
-				return g.apply(ctx, real, more)
+			return g.async(vm, func(ctx context.Context, inner *offline.Gateway) error {
+				return g.apply(ctx, inner, more)
 			})
 		}),
 	}))
@@ -106,9 +106,9 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 // async opens the gateway and calls work in the background. It returns a promise that resolves to undefined.
 func (g *gateway) async(vm *js.VM, work func(context.Context, *offline.Gateway) error) goja.Value {
 	return js.Async(vm, func(ctx context.Context) (struct{}, error) {
-		real, err := g.open(ctx)
+		inner, err := g.open(ctx)
 		if err == nil {
-			err = work(ctx, real)
+			err = work(ctx, inner)
 		}
 		return struct{}{}, err
 	}, func(*js.VM, struct{}) goja.Value { return goja.Undefined() })
@@ -119,41 +119,41 @@ func (g *gateway) async(vm *js.VM, work func(context.Context, *offline.Gateway) 
 func (g *gateway) open(ctx context.Context) (*offline.Gateway, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.real != nil || g.err != nil {
-		return g.real, g.err
+	if g.inner != nil || g.err != nil {
+		return g.inner, g.err
 	}
 	ctx = context.WithoutCancel(ctx) // later tests reuse g.real or g.err, so ignore this test's cancellation
-	real, err := offline.New(ctx, offline.Options{
-		Network: g.back, Env: g.env, Logger: g.log,
+	inner, err := offline.New(ctx, offline.Options{
+		Network: g.upstreamNet, Env: g.env, Logger: g.log,
 		Directives: []string{"*"}, Isolated: true, // only the server knows which directives it enables
 	})
 	if err == nil {
-		err = g.apply(ctx, real, g.first)
+		err = g.apply(ctx, inner, g.initial)
 	}
 	if err != nil {
-		if real != nil {
-			err = errors.Join(err, real.Close())
+		if inner != nil {
+			err = errors.Join(err, inner.Close())
 		}
 		g.err = err
 		return nil, err
 	}
-	g.real = real
-	return real, nil
+	g.inner = inner
+	return inner, nil
 }
 
 // writer opens the gateway and returns a writer for its store. Tests use it through the gateway object's state
 // property, which has the API of "dgate/state".
 func (g *gateway) writer(ctx context.Context) (*change.Writer, error) {
-	real, err := g.open(ctx)
+	inner, err := g.open(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("the gateway failed to start: %w", err)
 	}
-	return real.Writer(), nil
+	return inner.Writer(), nil
 }
 
 // apply loads the resources in r and stores them in the in-memory gateway. Their services lose their health checks
 // and are registered with g.fakes, because all upstreams are fake.
-func (g *gateway) apply(ctx context.Context, real *offline.Gateway, r resources) error {
+func (g *gateway) apply(ctx context.Context, inner *offline.Gateway, r resources) error {
 	all, err := r.load()
 	if err != nil {
 		return err
@@ -168,40 +168,40 @@ func (g *gateway) apply(ctx context.Context, real *offline.Gateway, r resources)
 			}
 		}
 	}
-	g.fakes.know(all)
-	return real.Apply(ctx, all)
+	g.fakes.registerServices(all)
+	return inner.Apply(ctx, all)
 }
 
 // ServeHTTP serves the test's requests.
 func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	real, err := g.open(r.Context())
+	inner, err := g.open(r.Context())
 	if err != nil {
 		panic(http.ErrAbortHandler) // the test already got the error when it opened the gateway
 	}
 	if offline.ConnOf(r).Secure {
 		r.TLS = &tls.ConnectionState{Version: tls.VersionTLS13, HandshakeComplete: true, ServerName: r.Host}
 	}
-	real.ServeHTTP(w, r)
+	inner.ServeHTTP(w, r)
 }
 
 func (g *gateway) resetLimits() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.real != nil {
-		g.real.ResetLimits()
+	if g.inner != nil {
+		g.inner.ResetLimits()
 	}
 }
 
 func (g *gateway) close() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.front.End()
-	g.back.End()
+	g.clientNet.End()
+	g.upstreamNet.End()
 	g.err = errors.New("the test that created this gateway has finished")
-	if g.real == nil {
+	if g.inner == nil {
 		return nil
 	}
-	real := g.real
-	g.real = nil
-	return real.Close()
+	inner := g.inner
+	g.inner = nil
+	return inner.Close()
 }

@@ -15,7 +15,7 @@ type inbox struct {
 	mu      sync.Mutex
 	ctx     context.Context //nolint:containedctx // the current test's context
 	wake    func(func())    // runs its argument on the event loop; set to nil after one use
-	waiting []func()
+	pending []func()
 }
 
 type inboxKey struct{}
@@ -32,7 +32,7 @@ func (b *inbox) open() {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.call, b.ctx, b.wake, b.waiting = b.vm.Call(), b.vm.Context(), js.Subscribe(b.vm), nil
+	b.call, b.ctx, b.wake, b.pending = b.vm.Call(), b.vm.Context(), js.Subscribe(b.vm), nil
 }
 
 // post schedules fn on the event loop. The returned context is canceled when the test ends, after which fn may never
@@ -40,13 +40,13 @@ func (b *inbox) open() {
 func (b *inbox) post(fn func()) context.Context {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.waiting = append(b.waiting, fn)
+	b.pending = append(b.pending, fn)
 	if b.wake != nil {
 		b.wake(b.deliver)
 		b.wake = nil
 	}
 	if b.ctx == nil {
-		return ended
+		return canceledContext
 	}
 	return b.ctx
 }
@@ -54,16 +54,16 @@ func (b *inbox) post(fn func()) context.Context {
 // deliver runs the posted functions, on the event loop.
 func (b *inbox) deliver() {
 	b.mu.Lock()
-	fns := b.waiting
-	b.waiting, b.wake = nil, js.Subscribe(b.vm)
+	fns := b.pending
+	b.pending, b.wake = nil, js.Subscribe(b.vm)
 	b.mu.Unlock()
 	for _, fn := range fns {
 		fn()
 	}
 }
 
-// ended is an already canceled context. inbox.post returns it if no test has opened the inbox yet.
-var ended = func() context.Context { //nolint:gochecknoglobals // a constant
+// canceledContext is an already canceled context. inbox.post returns it if no test has opened the inbox yet.
+var canceledContext = func() context.Context { //nolint:gochecknoglobals // a constant
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	return ctx

@@ -17,25 +17,25 @@ type suites struct {
 }
 
 type suite struct {
-	Name     string  `xml:"name,attr"`
-	Tests    int     `xml:"tests,attr"`
-	Failures int     `xml:"failures,attr"`
-	Skipped  int     `xml:"skipped,attr"`
-	Time     seconds `xml:"time,attr"`
-	Cases    []tried `xml:"testcase"`
+	Name     string     `xml:"name,attr"`
+	Tests    int        `xml:"tests,attr"`
+	Failures int        `xml:"failures,attr"`
+	Skipped  int        `xml:"skipped,attr"`
+	Time     seconds    `xml:"time,attr"`
+	Cases    []testCase `xml:"testcase"`
 }
 
-type tried struct {
-	Name    string    `xml:"name,attr"`
-	Class   string    `xml:"classname,attr"`
-	File    string    `xml:"file,attr"`
-	Time    seconds   `xml:"time,attr"`
-	Failure *problem  `xml:"failure"`
-	Skipped *struct{} `xml:"skipped"`
-	Output  string    `xml:"system-out,omitempty"`
+type testCase struct {
+	Name    string       `xml:"name,attr"`
+	Class   string       `xml:"classname,attr"`
+	File    string       `xml:"file,attr"`
+	Time    seconds      `xml:"time,attr"`
+	Failure *testFailure `xml:"failure"`
+	Skipped *struct{}    `xml:"skipped"`
+	Output  string       `xml:"system-out,omitempty"`
 }
 
-type problem struct {
+type testFailure struct {
 	Message string `xml:"message,attr"`
 	Text    string `xml:",chardata"`
 }
@@ -56,19 +56,19 @@ func WriteJUnit(name string, files []File) error {
 		}
 		s := suite{Name: f.Path, Tests: len(tests), Time: seconds(f.Took)}
 		for _, t := range tests {
-			one := tried{Name: t.Name, Class: f.Path, File: f.Path, Time: seconds(t.Took)}
+			tc := testCase{Name: t.Name, Class: f.Path, File: f.Path, Time: seconds(t.Took)}
 			switch {
 			case t.Skipped:
 				s.Skipped++
-				one.Skipped = new(struct{})
+				tc.Skipped = new(struct{})
 			case t.Err != nil:
 				s.Failures++
-				one.Failure = newProblem(t.Err)
+				tc.Failure = newTestFailure(t.Err)
 			}
 			for _, line := range t.Lines {
-				one.Output += line.Text + "\n"
+				tc.Output += line.Text + "\n"
 			}
-			s.Cases = append(s.Cases, one)
+			s.Cases = append(s.Cases, tc)
 		}
 		all.Suites = append(all.Suites, s)
 	}
@@ -80,8 +80,8 @@ func WriteJUnit(name string, files []File) error {
 	return err
 }
 
-func newProblem(err error) *problem {
-	p := &problem{Message: err.Error(), Text: err.Error()}
+func newTestFailure(err error) *testFailure {
+	p := &testFailure{Message: err.Error(), Text: err.Error()}
 	if failures := js.Errors(err); len(failures) > 0 {
 		p.Message = failures[0].Message
 		p.Text += "\n" + failures[0].Stack

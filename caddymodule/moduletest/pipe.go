@@ -16,21 +16,21 @@ import (
 // pipe buffers a response body that a fake upstream streams. Writes never block, because the test that reads the body
 // may run on the same event loop as the fake.
 type pipe struct {
-	mu    sync.Mutex
-	more  *sync.Cond
-	data  bytes.Buffer
-	ended error
+	mu       sync.Mutex
+	readable *sync.Cond
+	data     bytes.Buffer
+	endErr   error
 }
 
 func newPipe() *pipe {
 	p := new(pipe)
-	p.more = sync.NewCond(&p.mu)
+	p.readable = sync.NewCond(&p.mu)
 	return p
 }
 
 // fill pumps a script-generated response body into the pipe. It runs on the VM's event loop.
 func (p *pipe) fill(vm *js.VM, a *fetch.Answer) goja.Value {
-	sent := a.Pump(vm, func(data []byte) error {
+	promise := a.Pump(vm, func(data []byte) error {
 		p.add(data, nil)
 		return nil
 	}).ToObject(vm.Runtime())
@@ -41,29 +41,29 @@ func (p *pipe) fill(vm *js.VM, a *fetch.Answer) goja.Value {
 			return goja.Undefined()
 		})
 	}
-	native.Invoke(native.Callback(vm, "then", sent.Get("then")), sent, end(io.EOF), end(io.ErrUnexpectedEOF))
+	native.Invoke(native.Callback(vm, "then", promise.Get("then")), promise, end(io.EOF), end(io.ErrUnexpectedEOF))
 	return goja.Undefined()
 }
 
 func (p *pipe) add(data []byte, end error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.ended == nil {
+	if p.endErr == nil {
 		p.data.Write(data)
-		p.ended = end
+		p.endErr = end
 	}
-	p.more.Signal()
+	p.readable.Signal()
 }
 
 // Read implements [io.Reader].
-func (p *pipe) Read(to []byte) (int, error) {
+func (p *pipe) Read(buf []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for p.data.Len() == 0 && p.ended == nil {
-		p.more.Wait()
+	for p.data.Len() == 0 && p.endErr == nil {
+		p.readable.Wait()
 	}
 	if p.data.Len() == 0 {
-		return 0, p.ended
+		return 0, p.endErr
 	}
-	return p.data.Read(to)
+	return p.data.Read(buf)
 }

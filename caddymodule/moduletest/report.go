@@ -43,40 +43,40 @@ func (r *Report) File(f File) {
 		case t.Err != nil:
 			r.failed++
 			fmt.Fprintf(r.Out, "  %s %s\n", r.Style.Paint(codeframe.Red, "✗"), t.Name)
-			r.failure(f.Path, t.Err)
+			r.printFailure(f.Path, t.Err)
 		default:
 			r.passed++
 			fmt.Fprintf(
 				r.Out, "  %s %s %s\n", r.Style.Paint(codeframe.Green, "✓"), t.Name,
-				r.Style.Paint(codeframe.Gray, short(t.Took)),
+				r.Style.Paint(codeframe.Gray, formatDuration(t.Took)),
 			)
 		}
-		r.lines(t.Lines, t.Err != nil)
+		r.printLines(t.Lines, t.Err != nil)
 	}
 	if f.Err != nil {
 		r.failed++
 		fmt.Fprintf(r.Out, "  %s the file cannot be run\n", r.Style.Paint(codeframe.Red, "✗"))
-		r.failure(f.Path, f.Err)
+		r.printFailure(f.Path, f.Err)
 	}
-	r.lines(f.Lines, f.Err != nil)
+	r.printLines(f.Lines, f.Err != nil)
 }
 
 // End prints the summary.
 func (r *Report) End() {
 	var parts []string
 	for _, part := range []struct {
-		count       int
-		what, color string
+		count        int
+		label, color string
 	}{
 		{r.failed, "failed", codeframe.Red},
 		{r.passed, "passed", codeframe.Green},
 		{r.skipped, "skipped", codeframe.Gray},
 	} {
 		if part.count > 0 {
-			parts = append(parts, r.Style.Paint(part.color, fmt.Sprintf("%d %s", part.count, part.what)))
+			parts = append(parts, r.Style.Paint(part.color, fmt.Sprintf("%d %s", part.count, part.label)))
 		}
 	}
-	fmt.Fprintf(r.Out, "\n%s in %s\n", strings.Join(parts, ", "), short(r.took))
+	fmt.Fprintf(r.Out, "\n%s in %s\n", strings.Join(parts, ", "), formatDuration(r.took))
 }
 
 // Failed reports whether any test or file failed.
@@ -85,7 +85,7 @@ func (r *Report) Failed() bool { return r.failed > 0 }
 // Empty reports whether there were no tests.
 func (r *Report) Empty() bool { return r.failed+r.passed+r.skipped == 0 }
 
-func short(d time.Duration) string {
+func formatDuration(d time.Duration) string {
 	if d < time.Second {
 		return fmt.Sprintf("%d ms", d.Milliseconds())
 	}
@@ -94,15 +94,15 @@ func short(d time.Duration) string {
 
 const indent = "      "
 
-// failure prints a test's error with a source excerpt.
-func (r *Report) failure(path string, err error) {
+// printFailure prints a test's error with a source excerpt.
+func (r *Report) printFailure(path string, err error) {
 	failures := js.Errors(err)
 	if len(failures) == 0 {
-		r.text(err.Error())
+		r.printMessage(err.Error())
 		return
 	}
 	for _, e := range failures {
-		r.text(e.Message)
+		r.printMessage(e.Message)
 		if e.Line == 0 {
 			continue
 		}
@@ -110,12 +110,12 @@ func (r *Report) failure(path string, err error) {
 		fmt.Fprintf(
 			r.Out, "%s%s\n", indent, r.Style.Paint(codeframe.Gray, fmt.Sprintf("at %s:%d:%d", file, e.Line, e.Column)),
 		)
-		r.frame(file, e.Line, e.Column)
+		r.printExcerpt(file, e.Line, e.Column)
 	}
 }
 
-// text prints a message, coloring the lines of a diff.
-func (r *Report) text(message string) {
+// printMessage prints a message, coloring the lines of a diff.
+func (r *Report) printMessage(message string) {
 	for line := range strings.Lines(text.Printable(strings.TrimRight(message, "\n"))) {
 		line = strings.TrimRight(line, "\n")
 		switch {
@@ -128,8 +128,8 @@ func (r *Report) text(message string) {
 	}
 }
 
-// frame prints the lines around a position in a file.
-func (r *Report) frame(file string, line, column int) {
+// printExcerpt prints the lines around a position in a file.
+func (r *Report) printExcerpt(file string, line, column int) {
 	var b bytes.Buffer
 	style := r.Style
 	if style.Width > 0 {
@@ -143,8 +143,8 @@ func (r *Report) frame(file string, line, column int) {
 	}
 }
 
-// lines prints log output. Gateway errors are shown only for failed tests.
-func (r *Report) lines(all []Line, failed bool) {
+// printLines prints log output. Gateway errors are shown only for failed tests.
+func (r *Report) printLines(all []Line, failed bool) {
 	for _, line := range all {
 		if line.Reason && !failed {
 			continue
