@@ -22,7 +22,8 @@ type storedRoute struct {
 	guardBypassable bool
 	strictPaths     bool       // of its namespace
 	routeModules    moduleList // of the field modules
-	// besideOtherApp is true if a route without this one's service has a path that begins with literal text.
+
+	// besideOtherApp is true if another service's route in the namespace has a path that begins with literal text.
 	besideOtherApp bool
 	// limitSpansLogins is true if a rate limit counts this route's users, and on another route those of another login.
 	limitSpansLogins bool
@@ -113,7 +114,7 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 	modules := map[resource.Key]storedModule{}
 	for _, obj := range objs {
 		if m, ok := obj.(*resource.Module); ok {
-			modules[m.Key()] = storedModule{m.Payload, map[*regexp.Regexp]bool{}}
+			modules[m.Key()] = storedModule{source: m.Payload, matches: map[*regexp.Regexp]bool{}}
 		}
 	}
 	moduleOf := func(user resource.Key, module string) storedModule {
@@ -136,9 +137,7 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 			services[o.Key()] = o
 		case *resource.Route:
 			namespace := resource.MustKind("namespace").KeyOf(o.Namespace)
-			service := resource.MustKind("service").KeyOf(
-				o.Namespace, o.Service,
-			)
+			service := resource.MustKind("service").KeyOf(o.Namespace, o.Service)
 			var routeModules moduleList
 			for _, name := range o.Modules {
 				routeModules = append(routeModules, moduleOf(o.Key(), name))
@@ -235,7 +234,8 @@ func markApplications(routes []storedRoute) {
 		}
 	}
 	for i, r := range routes {
-		routes[i].besideOtherApp = byApplication[application{r.Namespace, r.Service}] < byNamespace[r.Namespace]
+		ownRoutes := byApplication[application{r.Namespace, r.Service}]
+		routes[i].besideOtherApp = ownRoutes < byNamespace[r.Namespace]
 	}
 }
 
@@ -258,7 +258,8 @@ func markSharedLimits(routes []storedRoute) {
 			if name := s.option("name"); name != "" {
 				limit = resource.Key{Namespace: r.Namespace, Name: name}
 			}
-			logins[limit], routeIndexes[limit] = append(logins[limit], login), append(routeIndexes[limit], i)
+			logins[limit] = append(logins[limit], login)
+			routeIndexes[limit] = append(routeIndexes[limit], i)
 		}
 	}
 	for limit, all := range logins {

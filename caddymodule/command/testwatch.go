@@ -29,10 +29,11 @@ func (t testOptions) runAndWatch(ctx context.Context, out io.Writer, paths []str
 	seen := stamps()
 	run := func(ctx context.Context, changed []string) {
 		names, err := moduletest.Find(paths)
-		if own := slices.DeleteFunc(slices.Clone(changed), func(name string) bool {
+		changedTests := slices.DeleteFunc(slices.Clone(changed), func(name string) bool {
 			return !slices.Contains(names, name)
-		}); len(own) == len(changed) && len(own) > 0 {
-			names = own
+		})
+		if len(changedTests) == len(changed) && len(changedTests) > 0 {
+			names = changedTests
 		}
 		if err == nil {
 			err = t.runOnce(ctx, out, names)

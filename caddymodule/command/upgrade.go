@@ -54,24 +54,25 @@ var strictChanges = []behaviorChange{
 			return slices.ContainsFunc(r.Paths, suffixedParameter.MatchString)
 		},
 	},
-	{state.LevelAccess, "HEAD requests must pass the steps of the route for GET, even if a wider route matches", func(
-		r storedRoute,
-	) bool {
-		return r.guardBypassable && slices.Contains(r.Methods, "GET") && !slices.Contains(r.Methods, "HEAD")
-	}},
+	{
+		state.LevelAccess, "HEAD requests must pass the steps of the route for GET, even if a wider route matches",
+		func(r storedRoute) bool {
+			return r.guardBypassable && slices.Contains(r.Methods, "GET") && !slices.Contains(r.Methods, "HEAD")
+		},
+	},
 	{state.LevelAccess, "the cors step of a route or service replaces that of the namespace", func(r storedRoute) bool {
 		return r.countSteps(func(s storedStep) bool { return s.Policy == "cors" }) > 1
 	}},
-	{state.LevelAccess, "required claims must match whole values; only scope and scp are split at spaces", func(
-		r storedRoute,
-	) bool {
-		return r.hasOption("jwt", "claims") || r.hasOption("oidc", "claims")
-	}},
-	{state.LevelAccess, "an unset placeholder in a condition equals '' instead of skipping the step", func(
-		r storedRoute,
-	) bool {
-		return r.countSteps(func(s storedStep) bool { return when.Reads(s.When).Placeholders != nil }) > 0
-	}},
+	{
+		state.LevelAccess, "required claims must match whole values; only scope and scp are split at spaces",
+		func(r storedRoute) bool { return r.hasOption("jwt", "claims") || r.hasOption("oidc", "claims") },
+	},
+	{
+		state.LevelAccess, "an unset placeholder in a condition equals '' instead of skipping the step",
+		func(r storedRoute) bool {
+			return r.countSteps(func(s storedStep) bool { return when.Reads(s.When).Placeholders != nil }) > 0
+		},
+	},
 	{state.LevelAccess, "validate enforces header names with capitals", func(r storedRoute) bool {
 		return r.hasOption("validate", "headers")
 	}},
@@ -111,11 +112,13 @@ var strictChanges = []behaviorChange{
 			return r.countSteps(func(s storedStep) bool { return s.Policy == "llm" }) > 0
 		},
 	},
-	{state.LevelDeny, "a 4xx status in the service's retryOn no longer makes an upstream unhealthy", func(
-		r storedRoute,
-	) bool {
-		return r.service != nil && slices.ContainsFunc(r.service.RetryOn, func(status int) bool { return status < 500 })
-	}},
+	{
+		state.LevelDeny, "a 4xx status in the service's retryOn no longer makes an upstream unhealthy",
+		func(r storedRoute) bool {
+			isBelow500 := func(status int) bool { return status < 500 }
+			return r.service != nil && slices.ContainsFunc(r.service.RetryOn, isBelow500)
+		},
+	},
 	{state.LevelFindings, "oidc rejects logins that do not confirm max_age and acr_values", func(r storedRoute) bool {
 		return r.hasOption("oidc", "params.max_age") || r.hasOption("oidc", "params.acr_values")
 	}},
@@ -144,7 +147,8 @@ var strictChanges = []behaviorChange{
 				custom := s.Module != "" || s.Guard || traits.Opaque
 				return custom || passesOn
 			}
-			return r.countSteps(func(s storedStep) bool { return s.Policy == "cache" }) > 0 && r.countSteps(examines) > 0
+			usesCache := r.countSteps(func(s storedStep) bool { return s.Policy == "cache" }) > 0
+			return usesCache && r.countSteps(examines) > 0
 		},
 	},
 	{

@@ -161,13 +161,14 @@ func (f *fakes) awaitResponse(r *http.Request) (fakeResponse, error) {
 
 // call invokes the test's fake for a request. It runs on the VM's event loop.
 func (f *fakes) call(r *http.Request, content []byte, done func(fakeResponse)) {
-	vm, conn := f.vm, offline.ConnOf(r)
+	vm := f.vm
+	conn := offline.ConnOf(r)
 	u := &url.URL{Scheme: "http", Host: r.Host, Path: r.URL.Path, RawPath: r.URL.RawPath, RawQuery: r.URL.RawQuery}
 	if conn.Secure {
 		u.Scheme = "https"
 	}
 	fail := func(v goja.Value, thrownByTest bool) {
-		f.failures = append(f.failures, fakeFailure{v, thrownByTest, v.String()})
+		f.failures = append(f.failures, fakeFailure{error: v, thrownByTest: thrownByTest, text: v.String()})
 		done(fakeResponse{err: errors.New("the fake upstream failed")})
 	}
 	fake := f.find(conn.Address, r.Header.Get("X-Dgate-Service"))
@@ -190,7 +191,8 @@ func (f *fakes) call(r *http.Request, content []byte, done func(fakeResponse)) {
 			case err != nil:
 				vm.Throw(err)
 			case answer == nil:
-				vm.ThrowType("the fake for %s must return a Response, got %s", u, native.TypeName(call.Argument(0)))
+				got := native.TypeName(call.Argument(0))
+				vm.ThrowType("the fake for %s must return a Response, got %s", u, got)
 			case answer.Scripted():
 				body := newPipe()
 				// Copy the status and headers, because Pump may modify the original.

@@ -122,10 +122,14 @@ func (g *gateway) open(ctx context.Context) (*offline.Gateway, error) {
 	if g.inner != nil || g.err != nil {
 		return g.inner, g.err
 	}
-	ctx = context.WithoutCancel(ctx) // later tests reuse g.real or g.err, so ignore this test's cancellation
+	// Later tests reuse g.inner or g.err, so ignore this test's cancellation.
+	ctx = context.WithoutCancel(ctx)
 	inner, err := offline.New(ctx, offline.Options{
-		Network: g.upstreamNet, Env: g.env, Logger: g.log,
-		Directives: []string{"*"}, Isolated: true, // only the server knows which directives it enables
+		Network:    g.upstreamNet,
+		Env:        g.env,
+		Logger:     g.log,
+		Directives: []string{"*"}, // only the server knows which directives it enables
+		Isolated:   true,
 	})
 	if err == nil {
 		err = g.apply(ctx, inner, g.initial)

@@ -30,9 +30,13 @@ func (b *inbox) open() {
 	if b.call == b.vm.Call() {
 		return
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.call, b.ctx, b.wake, b.pending = b.vm.Call(), b.vm.Context(), js.Subscribe(b.vm), nil
+	b.call = b.vm.Call()
+	b.ctx = b.vm.Context()
+	b.wake = js.Subscribe(b.vm)
+	b.pending = nil
 }
 
 // post schedules fn on the event loop. The returned context is canceled when the test ends, after which fn may never
@@ -55,7 +59,8 @@ func (b *inbox) post(fn func()) context.Context {
 func (b *inbox) deliver() {
 	b.mu.Lock()
 	fns := b.pending
-	b.pending, b.wake = nil, js.Subscribe(b.vm)
+	b.pending = nil
+	b.wake = js.Subscribe(b.vm)
 	b.mu.Unlock()
 	for _, fn := range fns {
 		fn()
