@@ -16,18 +16,19 @@ type storedRoute struct {
 	*resource.Route
 	service *resource.Service // nil if the route has no service
 	steps   []storedStep      // the namespace's steps, then the route's, then the service's
+
 	// guardBypassable is true if this route has a guard (a step that can reject requests) that another route in the
 	// namespace lacks, and that other route has a path parameter or wildcard. A request could then bypass the guard by
 	// matching the other route.
 	guardBypassable bool
-	strictPaths     bool       // of its namespace
-	routeModules    moduleList // of the field modules
+	strictPaths     bool       // the setting of the route's namespace
+	routeModules    moduleList // the modules in the route's field modules
 
 	// besideOtherApp is true if another service's route in the namespace has a path that begins with literal text.
 	besideOtherApp bool
 	// limitSpansLogins is true if a rate limit counts this route's users, and on another route those of another login.
 	limitSpansLogins bool
-	// allCode has every module that may run for the route, also by an import, a split or a chosen service.
+	// allCode has every module that may run for the route, including through an import, a split or a chosen service.
 	allCode moduleList
 	// mayPreserveHost is true if some service of the namespace would get the client's host from this route.
 	mayPreserveHost bool
@@ -35,16 +36,17 @@ type storedRoute struct {
 	hasInstances bool
 }
 
+// storedStep is a step of a [storedRoute].
 type storedStep struct {
 	resource.Step
-	owner   resource.Key
-	rejects bool
-	code    moduleList
+	owner   resource.Key // the resource that lists the step
+	rejects bool         // whether the step can reject requests
+	code    moduleList   // the modules that the step runs
 }
 
 func (s storedStep) option(name string) string { return gjson.GetBytes(s.Options, name).String() }
 
-// loginID returns a text that is equal for authentication steps with the same users.
+// loginID returns a text that is equal for authentication steps that identify the same set of users.
 func (s storedStep) loginID() string {
 	if issuer := s.option("issuer"); issuer != "" {
 		return issuer
@@ -52,7 +54,8 @@ func (s storedStep) loginID() string {
 	return s.Policy + s.option("[secret,jwks,module,any]")
 }
 
-// storedModule remembers what its source matches, because a large bundle can run on thousands of routes.
+// storedModule is the source of a module. It caches which patterns match, because a large bundle can run on thousands
+// of routes.
 type storedModule struct {
 	source  []byte
 	matches map[*regexp.Regexp]bool
@@ -112,14 +115,18 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 	services := map[resource.Key]*resource.Service{}
 	strictPaths := map[string]bool{}
 	modules := map[resource.Key]storedModule{}
+
 	for _, obj := range objs {
 		if m, ok := obj.(*resource.Module); ok {
 			modules[m.Key()] = storedModule{source: m.Payload, matches: map[*regexp.Regexp]bool{}}
 		}
 	}
+
+	// A namespace has no namespace of its own, so its modules are found by its name.
 	moduleOf := func(user resource.Key, module string) storedModule {
 		return modules[resource.MustKind("module").KeyOf(cmp.Or(user.Namespace, user.Name), module)]
 	}
+
 	for _, obj := range objs {
 		if holder, ok := obj.(resource.PolicyHolder); ok {
 			for _, s := range holder.Steps() {
@@ -130,6 +137,7 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 				steps[obj.Key()] = append(steps[obj.Key()], step)
 			}
 		}
+
 		switch o := obj.(type) {
 		case *resource.Namespace:
 			strictPaths[o.Name] = o.StrictPaths
@@ -151,6 +159,7 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 			})
 		}
 	}
+
 	markBypassableGuards(routes)
 	markApplications(routes)
 	markSharedLimits(routes)
@@ -199,8 +208,9 @@ func markBypassableGuards(routes []storedRoute) {
 	useOf := func(r storedRoute, s storedStep) use {
 		return use{r.Namespace, strings.Join([]string{s.Policy, s.Module, s.When, string(s.Options)}, "\x00")}
 	}
-	wideRoutes := map[string]int{}
-	wideRoutesWith := map[use]int{}
+
+	wideRoutes := map[string]int{}  // the number of routes with a parameter or wildcard, by namespace
+	wideRoutesWith := map[use]int{} // how many of those have a step
 	for _, r := range routes {
 		if !strings.ContainsAny(strings.Join(r.Paths, ""), "{*") {
 			continue
@@ -214,6 +224,7 @@ func markBypassableGuards(routes []storedRoute) {
 			}
 		}
 	}
+
 	for i, r := range routes {
 		routes[i].guardBypassable = r.countSteps(func(s storedStep) bool {
 			return s.rejects && wideRoutesWith[useOf(r, s)] < wideRoutes[r.Namespace]
@@ -221,7 +232,7 @@ func markBypassableGuards(routes []storedRoute) {
 	}
 }
 
-// markApplications sets besideOtherApp.
+// markApplications sets besideOtherApp. An application is the routes of one service.
 func markApplications(routes []storedRoute) {
 	namesDirectory := func(path string) bool { return len(path) > 1 && path[1] != '*' && path[1] != '{' }
 	type application struct{ namespace, service string }
@@ -233,6 +244,7 @@ func markApplications(routes []storedRoute) {
 			byApplication[application{r.Namespace, r.Service}]++
 		}
 	}
+
 	for i, r := range routes {
 		ownRoutes := byApplication[application{r.Namespace, r.Service}]
 		routes[i].besideOtherApp = ownRoutes < byNamespace[r.Namespace]
@@ -241,19 +253,22 @@ func markApplications(routes []storedRoute) {
 
 // markSharedLimits sets limitSpansLogins.
 func markSharedLimits(routes []storedRoute) {
-	logins := map[resource.Key][]string{}
-	routeIndexes := map[resource.Key][]int{}
+	logins := map[resource.Key][]string{}    // the logins whose users each limit counts
+	routeIndexes := map[resource.Key][]int{} // the routes that each limit applies to
 	for i, r := range routes {
 		var login string
 		for _, s := range r.steps {
 			if s.Traits().Identifies {
 				login = s.loginID()
 			}
+
 			by := s.option("by")
 			countsUsers := s.Policy == "rate-limit" && (by == "" || by == "{http.auth.user.id}")
 			if !countsUsers || login == "" {
 				continue
 			}
+
+			// A named limit is shared within the namespace. Any other belongs to the resource that lists it.
 			limit := s.owner
 			if name := s.option("name"); name != "" {
 				limit = resource.Key{Namespace: r.Namespace, Name: name}
@@ -262,6 +277,7 @@ func markSharedLimits(routes []storedRoute) {
 			routeIndexes[limit] = append(routeIndexes[limit], i)
 		}
 	}
+
 	for limit, all := range logins {
 		if len(slices.Compact(all)) > 1 {
 			for _, i := range routeIndexes[limit] {

@@ -37,6 +37,7 @@ func testCommand() *cobra.Command {
 			if len(args) == 0 {
 				args = []string{"."}
 			}
+
 			var err error
 			if t.Env, err = loadEnvFiles(envfiles, warningPrinter(cmd)); err != nil {
 				return cli.Exit(exitMisuse, err.Error())
@@ -49,6 +50,7 @@ func testCommand() *cobra.Command {
 			return t.run(cmd, args)
 		},
 	}
+
 	cmd.Flags().StringVar(&t.Filter, "filter", "", "run only tests whose names contain this string")
 	t.Timeout = 10 * time.Second
 	cmd.Flags().Var((*duration.Flag)(&t.Timeout), "timeout", "timeout for each test")
@@ -70,9 +72,11 @@ type testOptions struct {
 func (t testOptions) run(cmd *cobra.Command, paths []string) error {
 	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+
 	if t.watch {
 		return t.runAndWatch(ctx, cmd.OutOrStdout(), paths)
 	}
+
 	names, err := moduletest.Find(paths)
 	if err != nil {
 		return cli.Exit(exitMisuse, err.Error())
@@ -95,15 +99,18 @@ func (t testOptions) runOnce(ctx context.Context, out io.Writer, names []string)
 		report.File(file)
 		files = append(files, file)
 	}
+
 	if report.Empty() {
 		return cli.Exit(exitMisuse, moduletest.None(names, t.Filter).Error())
 	}
+
 	report.End()
 	if t.junit != "" {
 		if err := moduletest.WriteJUnit(t.junit, files); err != nil {
 			return cli.Exit(exitMisuse, err.Error())
 		}
 	}
+
 	if report.Failed() {
 		return cli.Exit(exitFailed, "")
 	}

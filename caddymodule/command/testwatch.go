@@ -27,6 +27,7 @@ func (t testOptions) runAndWatch(ctx context.Context, out io.Writer, paths []str
 	notLog := func(name string) bool { return filepath.Ext(name) != ".log" && name != "nohup.out" }
 	stamps := func() []watch.Stamp { return watch.Below(notLog, folders...) }
 	seen := stamps()
+
 	run := func(ctx context.Context, changed []string) {
 		names, err := moduletest.Find(paths)
 		changedTests := slices.DeleteFunc(slices.Clone(changed), func(name string) bool {
@@ -45,6 +46,7 @@ func (t testOptions) runAndWatch(ctx context.Context, out io.Writer, paths []str
 			fmt.Fprintln(out, styleOf(out).Paint(codeframe.Gray, "waiting for changes; press Ctrl+C to stop"))
 		}
 	}
+
 	run(ctx, nil)
 	watcher := watch.Start(testPollInterval, seen, stamps, func(context.Context) {
 		now := stamps()
@@ -53,6 +55,7 @@ func (t testOptions) runAndWatch(ctx context.Context, out io.Writer, paths []str
 		fmt.Fprintf(out, "\n%s changed\n", strings.Join(changed[:min(len(changed), 3)], ", "))
 		run(ctx, changed)
 	})
+
 	<-ctx.Done()
 	watcher.Stop()
 	return nil

@@ -28,7 +28,7 @@ var suffixedParameter = regexp.MustCompile(`\{\w+\}[^/]`)
 // defaultExport matches the default export of a module, also as bundlers write it.
 var defaultExport = regexp.MustCompile(`\b(export|as)\s+default\b`)
 
-// These patterns tell from a module's source what it may do. They follow no variables, so they match in case of doubt.
+// These patterns infer from a module's source what it may do. They follow no variables, so they match in case of doubt.
 var (
 	requestHook        = regexp.MustCompile(`\brequestModifier\b`)
 	responseHook       = regexp.MustCompile(`\bresponseModifier\b`)
@@ -46,7 +46,8 @@ var (
 	fetchesVariable    = regexp.MustCompile(`\.fetch\(\s*[\w$]+(\.request)?(\(\))?\s*([,)!]|as\b)`)
 )
 
-// strictChanges fail plain --strict, so they must not name further routes. Add new entries to [behaviorChanges].
+// strictChanges are the behavior changes whose warnings fail a plain --strict, so they must not start to match further
+// routes. Add new entries to [behaviorChanges].
 var strictChanges = []behaviorChange{
 	{
 		state.LevelAccess, "a parameter that text follows matches more paths: /{name}.pdf also matches /q3.final.pdf",
@@ -182,7 +183,7 @@ var strictChanges = []behaviorChange{
 	}},
 }
 
-// behaviorChanges is ordered by level.
+// behaviorChanges holds the behavior changes whose warnings fail only --strict=all. It is ordered by level.
 var behaviorChanges = []behaviorChange{
 	{
 		state.LevelSteps, "responseModifier also sees, and can delete, the headers and cookies of requestModifier",
@@ -267,7 +268,7 @@ func mayServeRefused(r storedRoute) bool {
 		if s.Module != "" && serves && (laterStepRefuses || s.Guard) {
 			return true
 		}
-		// What a requestHandler responds is no refusal.
+		// A response from a requestHandler does not count as a refusal.
 		laterStepRefuses = laterStepRefuses || (s.rejects && (s.Module == "" || s.code.has(requestHook)))
 	}
 	return false
@@ -290,6 +291,7 @@ func upgradeWarnings(objs []resource.Object, level int) lint.Findings {
 	)
 }
 
+// warningsOf returns a warning of the given rule for each change that is newer than level and affects some route.
 func warningsOf(rule lint.Rule, changes []behaviorChange, routes []storedRoute, level int) (warnings lint.Findings) {
 	for _, change := range changes {
 		var names []string

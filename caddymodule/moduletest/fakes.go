@@ -51,14 +51,15 @@ func (f *fakes) takeFailure() goja.Value {
 	}
 	first := f.failures[0]
 	f.failures = nil
+
 	obj := f.vm.Runtime().NewObject()
 	native.Set(f.vm, obj, "error", first.error)
 	native.Set(f.vm, obj, "own", f.vm.Runtime().ToValue(first.thrownByTest))
 	return obj
 }
 
-// takeLateFailure returns the first failure left in f.failed at the end of a test, and clears the list. Such a failure
-// happened after the response, for example in ctx.waitUntil, so the test's request could not report it.
+// takeLateFailure returns the first failure left in f.failures at the end of a test, and clears the list. Such a
+// failure happened after the response, for example in ctx.waitUntil, so the test's request could not report it.
 func (f *fakes) takeLateFailure() error {
 	if len(f.failures) == 0 {
 		return nil
@@ -73,6 +74,7 @@ func (f *fakes) takeLateFailure() error {
 func (f *fakes) registerServices(all manifest.Resources) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	for _, res := range all {
 		service, ok := res.Object.(*resource.Service)
 		if !ok {
@@ -111,6 +113,7 @@ func (f *fakes) candidateNames(address, service string) []string {
 	if i := slices.Index(names, service); i > 0 {
 		names[0], names[i] = names[i], names[0]
 	}
+
 	host, _, _ := strings.Cut(address, ":")
 	if h, _, err := net.SplitHostPort(address); err == nil {
 		host = h
@@ -131,6 +134,7 @@ func (f *fakes) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		panic(http.ErrAbortHandler) // abort the connection
 	}
+
 	maps.Copy(w.Header(), res.Header)
 	w.WriteHeader(res.Status)
 	if res.body == nil {
@@ -147,6 +151,7 @@ func (f *fakes) awaitResponse(r *http.Request) (fakeResponse, error) {
 	if err != nil {
 		return fakeResponse{}, err
 	}
+
 	result := make(chan fakeResponse, 1)
 	testCtx := f.inbox.post(func() { f.call(r, content, func(a fakeResponse) { result <- a }) })
 	select {
@@ -167,21 +172,25 @@ func (f *fakes) call(r *http.Request, content []byte, done func(fakeResponse)) {
 	if conn.Secure {
 		u.Scheme = "https"
 	}
+
 	fail := func(v goja.Value, thrownByTest bool) {
 		f.failures = append(f.failures, fakeFailure{error: v, thrownByTest: thrownByTest, text: v.String()})
 		done(fakeResponse{err: errors.New("the fake upstream failed")})
 	}
+
 	fake := f.find(conn.Address, r.Header.Get("X-Dgate-Service"))
 	if fake == nil {
 		fail(vm.Error(f.missingFakeError(conn.Address, u)), false)
 		return
 	}
+
 	init := fetch.RequestInit{Method: r.Method, URL: u, Header: r.Header, Host: r.Host}
-	init.Client = r.Header.Get("Cf-Connecting-Ip") // a fake sees what was sent
+	init.Client = r.Header.Get("Cf-Connecting-Ip") // the fake sees the client address that the gateway has sent
 	if len(content) > 0 {
 		init.Body = bytes.NewReader(content)
 		init.Size = int64(len(content))
 	}
+
 	script.Call(vm, "call", fake, fetch.NewRequest(vm, init),
 		vm.Func("answered", 1, func(call goja.FunctionCall) goja.Value {
 			answer, err := fetch.AnswerOf(r.Context(), call.Argument(0))
@@ -223,8 +232,7 @@ func (f *fakes) find(address, service string) goja.Value {
 	return nil
 }
 
-// missingFakeError returns the error for a request to an address that has no fake. The message explains how to add the
-// fake.
+// missingFakeError returns the error for a request to an address that has no fake. The message explains how to add it.
 func (f *fakes) missingFakeError(address string, u *url.URL) error {
 	name := f.candidateNames(address, "")[0]
 	if name == address {

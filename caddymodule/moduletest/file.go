@@ -80,6 +80,7 @@ func (f *file) load(ctx context.Context, timeout time.Duration) error {
 	if err != nil {
 		return err
 	}
+
 	engine := f.newEngine()
 	limits := js.Limits{CPU: timeout, Timeout: timeout}
 	entry := fmt.Sprintf("import %q;\nexport { %s } from %q;\n", "./"+source.Name, test.Run, test.Runner().Name)
@@ -87,6 +88,7 @@ func (f *file) load(ctx context.Context, timeout time.Duration) error {
 	if err != nil {
 		return err
 	}
+
 	f.pool = engine.NewPool(program, limits, f.log)
 	f.vm, err = f.pool.Get(ctx)
 	return err
@@ -103,7 +105,7 @@ func (f *file) replaceVM(ctx context.Context) (err error) {
 	return err
 }
 
-// closeGateways closes and removes the gateways for which the given function returns true.
+// closeGateways closes and removes the gateways for which shouldClose returns true.
 func (f *file) closeGateways(shouldClose func(*gateway) bool) error {
 	var errs []error
 	f.gateways = slices.DeleteFunc(f.gateways, func(g *gateway) bool {
@@ -125,6 +127,7 @@ func readSource(path string) (source js.Source, err error) {
 	if source.Code, err = text.Decode(source.Code); err != nil {
 		return source, err
 	}
+
 	code, bundled, err := npm.File{Path: path, Code: source.Code, Module: func(string) bool { return false }}.Bundle()
 	if bundled {
 		source.Code = code
@@ -158,20 +161,25 @@ func (f *file) run(ctx context.Context, number int) error {
 	if f.vm == nil {
 		return errors.New("not run: the file could not be reloaded after an earlier test failed")
 	}
+
 	clock.Reset()
 	for _, g := range f.gateways {
 		g.resetLimits()
 	}
+
 	run := f.vm.Start(ctx, 0, scope{}, f.vm.Runtime().ToValue(number))
 	_, err := run.Wait()
 	if err == nil {
 		err = unhandledRejections(run)
 	}
+
 	call := f.vm.Call()
 	run.End()
 	for _, g := range f.gateways {
 		err = cmp.Or(err, g.fakes.takeLateFailure())
 	}
+
+	// Gateways that the test has created end with it. A VM that has been interrupted cannot run the next test.
 	err = cmp.Or(err, f.closeGateways(func(g *gateway) bool { return g.call == call }))
 	switch js.KindOf(err) {
 	case js.CPU, js.Timeout, js.Heap, js.Stack, js.Panic, js.Cancelled:
@@ -193,6 +201,7 @@ func unhandledRejections(run *js.Run) error {
 func (f *file) close() error {
 	clock.Reset()
 	err := f.closeGateways(func(*gateway) bool { return true })
+
 	if f.vm != nil {
 		f.pool.Put(f.vm)
 	}

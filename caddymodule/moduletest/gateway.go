@@ -38,7 +38,7 @@ type gateway struct {
 	fakes       *fakes
 	upstreamNet *offline.Network // carries the gateway's requests to the fake upstreams
 	clientNet   *offline.Network // carries the test's requests to the gateway
-	initial     resources
+	initial     resources        // the resources given to gateway(…)
 
 	mu    sync.Mutex
 	inner *offline.Gateway
@@ -52,6 +52,7 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 	if vm.Scope() == nil {
 		g.call = 0
 	}
+
 	upstreams := vm.Runtime().NewObject()
 	if options, ok := call.Argument(1).(*goja.Object); ok {
 		if given, ok := options.Get("upstreams").(*goja.Object); ok {
@@ -61,11 +62,13 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 			native.Entries(vm, env, func(name, value goja.Value) { g.env[name.String()] = value.String() })
 		}
 	}
+
 	g.initial = f.read(vm, call.Argument(0), g.env)
 	g.fakes = &fakes{vm: vm, inbox: inboxOf(vm), byName: upstreams, services: map[string][]string{}}
 	g.upstreamNet = offline.NewNetwork(g.fakes)
 	g.clientNet = offline.NewNetwork(g)
 	f.gateways = append(f.gateways, g)
+
 	return script.Call(vm, "make", vm.Lazy([]js.Export{
 		{Name: "upstreams", New: func(*js.VM) goja.Value { return upstreams }},
 		native.Function("fake", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
@@ -122,6 +125,7 @@ func (g *gateway) open(ctx context.Context) (*offline.Gateway, error) {
 	if g.inner != nil || g.err != nil {
 		return g.inner, g.err
 	}
+
 	// Later tests reuse g.inner or g.err, so ignore this test's cancellation.
 	ctx = context.WithoutCancel(ctx)
 	inner, err := offline.New(ctx, offline.Options{
@@ -134,6 +138,7 @@ func (g *gateway) open(ctx context.Context) (*offline.Gateway, error) {
 	if err == nil {
 		err = g.apply(ctx, inner, g.initial)
 	}
+
 	if err != nil {
 		if inner != nil {
 			err = errors.Join(err, inner.Close())
@@ -141,6 +146,7 @@ func (g *gateway) open(ctx context.Context) (*offline.Gateway, error) {
 		g.err = err
 		return nil, err
 	}
+
 	g.inner = inner
 	return inner, nil
 }
@@ -165,6 +171,7 @@ func (g *gateway) apply(ctx context.Context, inner *offline.Gateway, r resources
 	if len(all) == 0 {
 		return nil
 	}
+
 	for _, res := range all {
 		if service, ok := res.Object.(*resource.Service); ok {
 			if err := offline.RemoveHealthChecks(service); err != nil {
@@ -172,6 +179,7 @@ func (g *gateway) apply(ctx context.Context, inner *offline.Gateway, r resources
 			}
 		}
 	}
+
 	g.fakes.registerServices(all)
 	return inner.Apply(ctx, all)
 }
@@ -182,6 +190,7 @@ func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		panic(http.ErrAbortHandler) // the test already got the error when it opened the gateway
 	}
+
 	if offline.ConnOf(r).Secure {
 		r.TLS = &tls.ConnectionState{Version: tls.VersionTLS13, HandshakeComplete: true, ServerName: r.Host}
 	}
@@ -199,9 +208,11 @@ func (g *gateway) resetLimits() {
 func (g *gateway) close() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	g.clientNet.End()
 	g.upstreamNet.End()
 	g.err = errors.New("the test that created this gateway has finished")
+
 	if g.inner == nil {
 		return nil
 	}

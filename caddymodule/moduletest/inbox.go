@@ -44,11 +44,13 @@ func (b *inbox) open() {
 func (b *inbox) post(fn func()) context.Context {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	b.pending = append(b.pending, fn)
 	if b.wake != nil {
 		b.wake(b.deliver)
 		b.wake = nil
 	}
+
 	if b.ctx == nil {
 		return canceledContext
 	}
@@ -62,6 +64,7 @@ func (b *inbox) deliver() {
 	b.pending = nil
 	b.wake = js.Subscribe(b.vm)
 	b.mu.Unlock()
+
 	for _, fn := range fns {
 		fn()
 	}

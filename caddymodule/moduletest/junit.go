@@ -54,6 +54,7 @@ func WriteJUnit(name string, files []File) error {
 		if f.Err != nil {
 			tests = append(slices.Clip(tests), Result{Name: "the file as a whole", Err: f.Err, Lines: f.Lines})
 		}
+
 		s := suite{Name: f.Path, Tests: len(tests), Time: seconds(f.Took)}
 		for _, t := range tests {
 			tc := testCase{Name: t.Name, Class: f.Path, File: f.Path, Time: seconds(t.Took)}
@@ -72,6 +73,7 @@ func WriteJUnit(name string, files []File) error {
 		}
 		all.Suites = append(all.Suites, s)
 	}
+
 	data, err := xml.MarshalIndent(all, "", "  ")
 	if err == nil {
 		//nolint:gosec // the umask is the user's

@@ -19,7 +19,7 @@ type pipe struct {
 	mu       sync.Mutex
 	readable *sync.Cond
 	data     bytes.Buffer
-	endErr   error
+	endErr   error // io.EOF or another error, once the body has ended
 }
 
 func newPipe() *pipe {
@@ -34,7 +34,9 @@ func (p *pipe) fill(vm *js.VM, a *fetch.Answer) goja.Value {
 		p.add(data, nil)
 		return nil
 	}).ToObject(vm.Runtime())
+
 	context.AfterFunc(vm.Context(), func() { p.add(nil, io.ErrUnexpectedEOF) })
+
 	end := func(err error) goja.Value {
 		return vm.Func("end", 0, func(goja.FunctionCall) goja.Value {
 			p.add(nil, err)
@@ -45,6 +47,7 @@ func (p *pipe) fill(vm *js.VM, a *fetch.Answer) goja.Value {
 	return goja.Undefined()
 }
 
+// add appends data, and ends the body if end is not nil. It does nothing after the end.
 func (p *pipe) add(data []byte, end error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -59,6 +62,7 @@ func (p *pipe) add(data []byte, end error) {
 func (p *pipe) Read(buf []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	for p.data.Len() == 0 && p.endErr == nil {
 		p.readable.Wait()
 	}

@@ -35,6 +35,7 @@ func (r *Report) File(f File) {
 	if len(f.Tests) == 0 && f.Err == nil {
 		fmt.Fprintln(r.Out, "  "+r.Style.Paint(codeframe.Gray, "no tests to run"))
 	}
+
 	for _, t := range f.Tests {
 		switch {
 		case t.Skipped:
@@ -53,6 +54,7 @@ func (r *Report) File(f File) {
 		}
 		r.printLines(t.Lines, t.Err != nil)
 	}
+
 	if f.Err != nil {
 		r.failed++
 		fmt.Fprintf(r.Out, "  %s the file cannot be run\n", r.Style.Paint(codeframe.Red, "✗"))
@@ -101,11 +103,13 @@ func (r *Report) printFailure(path string, err error) {
 		r.printMessage(err.Error())
 		return
 	}
+
 	for _, e := range failures {
 		r.printMessage(e.Message)
 		if e.Line == 0 {
 			continue
 		}
+
 		file := filepath.Join(filepath.Dir(path), filepath.FromSlash(e.File))
 		fmt.Fprintf(
 			r.Out, "%s%s\n", indent, r.Style.Paint(codeframe.Gray, fmt.Sprintf("at %s:%d:%d", file, e.Line, e.Column)),
@@ -135,6 +139,7 @@ func (r *Report) printExcerpt(file string, line, column int) {
 	if style.Width > 0 {
 		style.Width = max(style.Width-len(indent), 1)
 	}
+
 	if data, err := os.ReadFile(file); err == nil { // an unreadable file gets no excerpt
 		style.Write(&b, data, line, column)
 	}
@@ -149,6 +154,7 @@ func (r *Report) printLines(all []Line, failed bool) {
 		if line.Reason && !failed {
 			continue
 		}
+
 		source := line.Source
 		if source != "" {
 			source += ": "
