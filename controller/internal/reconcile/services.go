@@ -59,15 +59,15 @@ type exposure struct {
 
 func newServices(c *Controller) *services { return &services{c, map[object.Ref]appliedService{}} }
 
-func (s *services) owned() (all []*corev1.Service) {
+func (s *services) owned() (services []*corev1.Service) {
 	isAdmin := func(owner metav1.OwnerReference) bool { return owner.Name == s.AdminService.Name }
 	for _, o := range s.cluster.List("Service") {
-		isGateways := o.GetNamespace() == s.AdminService.Namespace && o.GetAnnotations()[namespaceAnnotation] != ""
-		if isGateways && slices.ContainsFunc(o.GetOwnerReferences(), isAdmin) {
-			all = append(all, o.(*corev1.Service))
+		leadsToGateway := o.GetNamespace() == s.AdminService.Namespace && o.GetAnnotations()[namespaceAnnotation] != ""
+		if leadsToGateway && slices.ContainsFunc(o.GetOwnerReferences(), isAdmin) {
+			services = append(services, o.(*corev1.Service))
 		}
 	}
-	return all
+	return services
 }
 
 // ports returns the assignments of the previous leader.
@@ -120,11 +120,11 @@ func (s *services) sync(ctx context.Context, out dgate.Outcome) (map[object.Ref]
 // refFor names the Service of a Gateway. The hash tells a-b/c from a/b-c, and both from the Services of others.
 func (s *services) refFor(g *translate.Gateway) object.Ref {
 	hash := sha256.Sum256([]byte(s.AdminService.Name + "/" + g.Ref.Key()))
-	readable := strings.ReplaceAll("gateway-"+g.Ref.Namespace+"-"+g.Ref.Name, ".", "-")
+	readableName := strings.ReplaceAll("gateway-"+g.Ref.Namespace+"-"+g.Ref.Name, ".", "-")
 	return object.Ref{
 		Kind:      "Service",
 		Namespace: s.AdminService.Namespace,
-		Name:      fmt.Sprintf("%.52s-%x", readable, hash[:5]),
+		Name:      fmt.Sprintf("%.52s-%x", readableName, hash[:5]),
 	}
 }
 
@@ -200,16 +200,16 @@ func (s *services) serviceFor(g *translate.Gateway, name string, admin *corev1.S
 
 // nodePort returns a fixed node port, or 0. Only one Service can have it, so it goes to the chart's own Gateway.
 func (s *services) nodePort(g *translate.Gateway, number int32) int32 {
-	isCharts := g.Ref.Key()+"-admin" == s.AdminService.Key()
+	isChartGateway := g.Ref.Key()+"-admin" == s.AdminService.Key()
 	for _, port := range s.Service.Ports {
-		if isCharts && port.Port == number {
+		if isChartGateway && port.Port == number {
 			return port.NodePort
 		}
 	}
 	return 0
 }
 
-func exposureOf(ref object.Ref, service *corev1.Service, asked string, err error) (e exposure) {
+func exposureOf(ref object.Ref, service *corev1.Service, requested string, err error) (e exposure) {
 	if service != nil && service.Spec.Type != corev1.ServiceTypeLoadBalancer {
 		e.addresses = service.Spec.ClusterIPs
 		e.internal = service.Spec.Type == corev1.ServiceTypeNodePort
@@ -221,8 +221,8 @@ func exposureOf(ref object.Ref, service *corev1.Service, asked string, err error
 	switch {
 	case err != nil:
 		e.reason, e.message = "NoResources", fmt.Sprintf("cannot apply %s: %v", ref, err)
-	case asked != "" && !slices.Contains(e.addresses, asked):
-		e.reason, e.message = "AddressNotUsable", fmt.Sprintf("no load balancer has given %s to %s", asked, ref)
+	case requested != "" && !slices.Contains(e.addresses, requested):
+		e.reason, e.message = "AddressNotUsable", fmt.Sprintf("no load balancer has given %s to %s", requested, ref)
 	case e.addresses == nil:
 		e.reason = "AddressNotAssigned"
 		e.message = fmt.Sprintf(

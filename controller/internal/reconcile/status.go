@@ -52,8 +52,8 @@ type statusBuilder struct {
 // statusOf returns the status that an object has, and the one that it should have.
 func (r *report) statusOf(controller string, ref object.Ref, o object.Object) (current, next any) {
 	b := statusBuilder{r, r.statuses[ref], gatewayv1.GatewayController(controller), ref}
-	ours := b.Status != nil
-	if !ours {
+	isOurs := b.Status != nil
+	if !isOurs {
 		b.Status = &translate.Status{} // removes our entries from a route that has left
 	} else if b.UID != o.GetUID() || b.Generation != o.GetGeneration() {
 		return nil, nil // the next report will be about this generation
@@ -74,7 +74,7 @@ func (r *report) statusOf(controller string, ref object.Ref, o object.Object) (c
 	case *networkingv1.Ingress:
 		current, next = o.Status, b.ingress(o.Status)
 	}
-	if !ours {
+	if !isOurs {
 		return nil, nil
 	}
 	return current, next
@@ -90,7 +90,7 @@ func (b statusBuilder) conditions(
 		return !isWanted && slices.Contains(ownConditions, c.Type)
 	})
 	for _, c := range wanted {
-		if c.Type == "Programmed" && c.True && b.waits(gateway, meta.FindStatusCondition(current, c.Type)) {
+		if c.Type == "Programmed" && c.True && b.isPending(gateway, meta.FindStatusCondition(current, c.Type)) {
 			c.True, c.Reason, c.Message = false, "Pending", b.pending[gateway].Err.Error()
 		}
 		status := metav1.ConditionFalse
@@ -108,14 +108,14 @@ func (b statusBuilder) conditions(
 	return next
 }
 
-// waits reports whether the object has a change that some node may lack. The other routes of its Gateway are still
+// isPending reports whether the object has a change that some node may lack. The other routes of its Gateway are still
 // served as they were, and stay programmed.
-func (b statusBuilder) waits(gateway object.Ref, programmed *metav1.Condition) bool {
+func (b statusBuilder) isPending(gateway object.Ref, programmed *metav1.Condition) bool {
 	pending, ok := b.pending[gateway]
-	was := programmed != nil && programmed.Status == metav1.ConditionTrue &&
+	wasProgrammed := programmed != nil && programmed.Status == metav1.ConditionTrue &&
 		programmed.ObservedGeneration == b.Generation
 	changed := b.ref == gateway || pending.Objects[b.ref]
-	return ok && (changed || !was)
+	return ok && (changed || !wasProgrammed)
 }
 
 // shorten makes a message fit into a condition or an event.
@@ -148,11 +148,11 @@ func (b statusBuilder) gateway(current gatewayv1.GatewayStatus) (next gatewayv1.
 		}
 		next.Addresses = append(next.Addresses, gatewayv1.GatewayStatusAddress{Type: &kind, Value: address})
 	}
-	before := map[string][]metav1.Condition{}
+	conditionsByListener := map[string][]metav1.Condition{}
 	for _, l := range current.Listeners {
-		before[string(l.Name)] = l.Conditions
+		conditionsByListener[string(l.Name)] = l.Conditions
 	}
-	next.Listeners = b.listeners(before, b.ref)
+	next.Listeners = b.listeners(conditionsByListener, b.ref)
 	if b.AttachedSets > 0 { // older CRDs lack the field
 		next.AttachedListenerSets = &b.AttachedSets
 	}
@@ -161,18 +161,18 @@ func (b statusBuilder) gateway(current gatewayv1.GatewayStatus) (next gatewayv1.
 
 func (b statusBuilder) listenerSet(current gatewayv1.ListenerSetStatus) (next gatewayv1.ListenerSetStatus) {
 	next.Conditions = b.conditions(current.Conditions, b.Conditions, b.Gateway)
-	before := map[string][]metav1.Condition{}
+	conditionsByListener := map[string][]metav1.Condition{}
 	for _, l := range current.Listeners {
-		before[string(l.Name)] = l.Conditions
+		conditionsByListener[string(l.Name)] = l.Conditions
 	}
-	for _, l := range b.listeners(before, b.Gateway) {
+	for _, l := range b.listeners(conditionsByListener, b.Gateway) {
 		next.Listeners = append(next.Listeners, gatewayv1.ListenerEntryStatus(l))
 	}
 	return next
 }
 
 func (b statusBuilder) listeners(
-	before map[string][]metav1.Condition, gateway object.Ref,
+	conditionsByListener map[string][]metav1.Condition, gateway object.Ref,
 ) (next []gatewayv1.ListenerStatus) {
 	for _, l := range b.Listeners {
 		kinds := []gatewayv1.RouteGroupKind{}
@@ -182,7 +182,7 @@ func (b statusBuilder) listeners(
 		}
 		next = append(next, gatewayv1.ListenerStatus{
 			Name: gatewayv1.SectionName(l.Name), SupportedKinds: kinds, AttachedRoutes: l.AttachedRoutes,
-			Conditions: b.conditions(before[l.Name], l.Conditions, gateway),
+			Conditions: b.conditions(conditionsByListener[l.Name], l.Conditions, gateway),
 		})
 	}
 	return next

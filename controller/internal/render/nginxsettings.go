@@ -28,7 +28,7 @@ func warnOfGlobalGuards(objects object.Map, refs []object.Ref, warnings io.Write
 		return
 	}
 
-	namedLogin := false
+	warnedOfAuth := false
 	for _, ref := range refs {
 		settings, isConfigMap := objects[ref].(*corev1.ConfigMap)
 		if !isConfigMap {
@@ -40,11 +40,11 @@ func warnOfGlobalGuards(objects object.Map, refs []object.Ref, warnings io.Write
 					"it: add its guard to your Ingresses, or to the Gateway's Middleware\n", ref, key)
 			}
 		}
-		namedLogin = namedLogin || settings.Data["global-auth-url"] != ""
+		warnedOfAuth = warnedOfAuth || settings.Data["global-auth-url"] != ""
 	}
 
 	optsOut := func(ref object.Ref) bool { return objects[ref].GetAnnotations()[globalAuthAnnotation] == "false" }
-	if i := slices.IndexFunc(refs, optsOut); i >= 0 && !namedLogin {
+	if i := slices.IndexFunc(refs, optsOut); i >= 0 && !warnedOfAuth {
 		fmt.Fprintf(warnings, "warning: %s: %s suggests that ingress-nginx requires a login for the other Ingresses, "+
 			"which DGate would not: look for global-auth-url in its ConfigMap\n", refs[i], globalAuthAnnotation)
 	}

@@ -55,7 +55,7 @@ func (c Command) Run(paths ...string) (err error) {
 
 func render(objects object.Map, class string, out, warnings io.Writer) error {
 	result := translate.Translate(translate.Input{
-		Objects: objects, Controller: complete(objects, class), SparePorts: translate.MaxSparePorts, Offline: true,
+		Objects: objects, Controller: addImplicitObjects(objects, class), SparePorts: translate.MaxSparePorts, Offline: true,
 	})
 	if len(result.Gateways) == 0 {
 		return fmt.Errorf("the manifests have no Gateway of the class %s: add it, or pass --class", class)
@@ -82,38 +82,39 @@ func render(objects object.Map, class string, out, warnings io.Writer) error {
 	if errs != nil {
 		return errors.Join(errs...)
 	}
-	return write(out, result.Gateways)
+	return writeResourceFile(out, result.Gateways)
 }
 
 // assumeMove makes the IngressClass ours, in the mode for ingress-nginx. Without a Gateway, it adds the chart's.
 func assumeMove(objects object.Map, class, namespace string) {
 	if !slices.ContainsFunc(objects.List("Gateway"), func(o object.Object) bool { return o.GetName() == class }) {
-		all := &gatewayv1.AllowedRoutes{Namespaces: &gatewayv1.RouteNamespaces{From: new(gatewayv1.NamespacesFromAll)}}
+		fromAll := &gatewayv1.AllowedRoutes{Namespaces: &gatewayv1.RouteNamespaces{From: new(gatewayv1.NamespacesFromAll)}}
 		automatic := &gatewayv1.ListenerTLSConfig{
 			Options: map[gatewayv1.AnnotationKey]gatewayv1.AnnotationValue{object.Group + "/certificates": "automatic"},
 		}
 		gateway := &gatewayv1.Gateway{
 			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: class},
 			Spec: gatewayv1.GatewaySpec{GatewayClassName: gatewayv1.ObjectName(class), Listeners: []gatewayv1.Listener{
-				{Name: "http", Protocol: "HTTP", Port: 80, AllowedRoutes: all},
-				{Name: "https", Protocol: "HTTPS", Port: 443, AllowedRoutes: all, TLS: automatic},
+				{Name: "http", Protocol: "HTTP", Port: 80, AllowedRoutes: fromAll},
+				{Name: "https", Protocol: "HTTPS", Port: 443, AllowedRoutes: fromAll, TLS: automatic},
 			}},
 		}
 		objects[object.RefOf("Gateway", gateway)] = gateway
 	}
 	ref := object.Ref{Kind: "IngressClass", Name: class}
 	annotations := map[string]string{}
-	if theirs := objects[ref]; theirs != nil {
-		maps.Copy(annotations, theirs.GetAnnotations())
+	if existing := objects[ref]; existing != nil {
+		maps.Copy(annotations, existing.GetAnnotations())
 	}
 	annotations[translate.ModeAnnotation] = translate.NginxMode
 	delete(objects, ref)
-	complete(objects, class)
+	addImplicitObjects(objects, class)
 	objects[ref].SetAnnotations(annotations)
 }
 
-// complete adds the objects that a cluster has but manifests usually lack, and returns the name of the controller.
-func complete(objects object.Map, class string) (controller string) {
+// addImplicitObjects adds the objects that a cluster has but manifests usually lack, and returns the name of the
+// controller.
+func addImplicitObjects(objects object.Map, class string) (controller string) {
 	ensure := func(kind string, o object.Object) object.Object {
 		ref := object.RefOf(kind, o)
 		if objects[ref] == nil {
@@ -121,25 +122,25 @@ func complete(objects object.Map, class string) (controller string) {
 		}
 		return objects[ref]
 	}
-	named := metav1.ObjectMeta{Name: class}
+	classMeta := metav1.ObjectMeta{Name: class}
 	gatewayClass := ensure("GatewayClass", &gatewayv1.GatewayClass{
-		ObjectMeta: named, Spec: gatewayv1.GatewayClassSpec{ControllerName: object.Group + "/render"},
+		ObjectMeta: classMeta, Spec: gatewayv1.GatewayClassSpec{ControllerName: object.Group + "/render"},
 	})
 	controller = string(gatewayClass.(*gatewayv1.GatewayClass).Spec.ControllerName)
 	// The chart gives its IngressClass and its Gateway the same name.
 	spec := networkingv1.IngressClassSpec{Controller: controller}
-	namesakes := slices.DeleteFunc(objects.List("Gateway"), func(o object.Object) bool { return o.GetName() != class })
-	if len(namesakes) == 1 {
+	sameName := slices.DeleteFunc(objects.List("Gateway"), func(o object.Object) bool { return o.GetName() != class })
+	if len(sameName) == 1 {
 		spec.Parameters = &networkingv1.IngressClassParametersReference{
 			APIGroup: new(
 				gatewayv1.GroupName,
 			),
 			Kind:      "Gateway",
 			Name:      class,
-			Namespace: new(namesakes[0].GetNamespace()),
+			Namespace: new(sameName[0].GetNamespace()),
 		}
 	}
-	ensure("IngressClass", &networkingv1.IngressClass{ObjectMeta: named, Spec: spec})
+	ensure("IngressClass", &networkingv1.IngressClass{ObjectMeta: classMeta, Spec: spec})
 	for _, ref := range slices.Collect(maps.Keys(objects)) {
 		if ref.Namespace != "" {
 			o := ensure("Namespace", &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ref.Namespace}})
@@ -149,7 +150,7 @@ func complete(objects object.Map, class string) (controller string) {
 	return controller
 }
 
-func write(out io.Writer, gateways []*translate.Gateway) error {
+func writeResourceFile(out io.Writer, gateways []*translate.Gateway) error {
 	lists := map[string][]map[string]json.RawMessage{}
 	for _, g := range gateways {
 		for _, r := range g.Resources {

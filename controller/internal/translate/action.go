@@ -21,7 +21,7 @@ type action struct {
 	Public  bool     `json:"public,omitempty"`
 
 	gateway     *gateway
-	from        object.Ref
+	route       object.Ref
 	scopes      []scope
 	rewrite     *gatewayv1.HTTPPathModifier
 	redirect    fields // a step
@@ -48,7 +48,7 @@ func errorAction(status int) *action {
 }
 
 func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
-	a := &action{gateway: g, from: from, scopes: scopes, revision: g.guards, invalid: r.invalid}
+	a := &action{gateway: g, route: from, scopes: scopes, revision: g.guards, invalid: r.invalid}
 	if r.Retry != nil || r.SessionPersistence != nil {
 		a.fail(unsupported("retry and sessionPersistence are not supported: remove them"))
 	}
@@ -61,7 +61,7 @@ func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
 		after = p.stepsAfter(a)
 	}
 	a.Use = slices.Concat(before, a.filters("", r.Filters, &f), after)
-	shares := a.shares(r.BackendRefs, f)
+	shares := a.buildShares(r.BackendRefs, f)
 	switch {
 	case a.redirect != nil:
 		// It comes last, because it would skip a guard or a header in a later filter.
@@ -100,10 +100,10 @@ func solvesChallenge(matches []gatewayv1.HTTPRouteMatch) bool {
 
 func (a *action) fail(p *problem) { a.invalid = cmp.Or(a.invalid, p) }
 
-func (a *action) shares(refs []gatewayv1.HTTPBackendRef, ofRule forwarding) (shares []share) {
+func (a *action) buildShares(refs []gatewayv1.HTTPBackendRef, ruleForwarding forwarding) (shares []share) {
 	for i, ref := range refs {
 		s := share{Weight: ptr.Deref(ref.Weight, 1)}
-		f := ofRule
+		f := ruleForwarding
 		if ref.Filters != nil {
 			f.headers = slices.Clone(f.headers)
 			s.Use = a.filters(fmt.Sprintf("backendRefs[%d].", i), ref.Filters, &f)
@@ -123,7 +123,7 @@ func (a *action) shares(refs []gatewayv1.HTTPBackendRef, ofRule forwarding) (sha
 
 // service returns the name of the DGate service for a backend, or "" if the reference does not resolve.
 func (a *action) service(ref gatewayv1.BackendObjectReference, f forwarding) string {
-	needs, unresolved := a.gateway.service(a.from, ref, f)
+	needs, unresolved := a.gateway.service(a.route, ref, f)
 	if unresolved != nil {
 		a.unresolved = cmp.Or(a.unresolved, unresolved)
 		return ""

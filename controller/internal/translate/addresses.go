@@ -13,10 +13,10 @@ import (
 // addressesAnnotation lists the IP addresses and host names that the Ingresses of an IngressClass publish.
 const addressesAnnotation = object.Group + "/addresses"
 
-// stateAddresses gives an Ingress the addresses that its class states, if it states any.
+// setClassAddresses gives an Ingress the addresses that its class states, if it states any.
 //
 // An invalid list is only a warning, because the addresses have no part in serving requests.
-func (t *translation) stateAddresses(ingress *networkingv1.Ingress, class *networkingv1.IngressClass) {
+func (t *translation) setClassAddresses(ingress *networkingv1.Ingress, class *networkingv1.IngressClass) {
 	var addresses []string
 	for _, address := range splitList(class.Annotations[addressesAnnotation]) {
 		if ip := net.ParseIP(address); ip != nil {

@@ -48,7 +48,7 @@ func checkAnnotations(ingress, class object.Object) *problem {
 		declared := declaresIgnored(ingress, name) || declaresIgnored(class, name)
 		return isHarmless(name) || admitsAll || declared
 	})
-	return foreignAnnotations(foreign)
+	return rejectAnnotations(foreign)
 }
 
 // checkRouteAnnotations rejects an HTTPRoute or GRPCRoute that expects a guard from an annotation. The Gateway API
@@ -63,10 +63,10 @@ func checkRouteAnnotations(route object.Object) *problem {
 			foreign = append(foreign, name)
 		}
 	}
-	return foreignAnnotations(foreign)
+	return rejectAnnotations(foreign)
 }
 
-func foreignAnnotations(names []string) *problem {
+func rejectAnnotations(names []string) *problem {
 	if len(names) == 0 {
 		return nil
 	}

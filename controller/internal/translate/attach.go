@@ -15,8 +15,8 @@ type attachment struct {
 	refused   *problem
 }
 
-// verdict sums up the rules of a route.
-type verdict struct {
+// ruleSummary sums up the rules of a route.
+type ruleSummary struct {
 	anyValid bool
 	// anyWaiting is set if a rule is invalid because of another object, such as a missing Secret.
 	anyWaiting bool
@@ -48,32 +48,32 @@ func (g *gateway) addRoute(r *route) {
 		l.attached++
 	}
 	status := g.statusOf(r.ref.Kind, r.object)
-	v := verdict{invalid: r.unserved}
+	summary := ruleSummary{invalid: r.unserved}
 	for _, s := range r.sites {
-		scopes := g.scopes(r, s, listeners)
+		scopes := g.scopesOf(r, s, listeners)
 		if scopes == nil && len(listeners) > 0 && len(r.sites) > 1 {
 			status.warn("no listener of %s serves the host %v", g.Ref, s.hostnames)
 		}
 		for i := range s.rules {
-			g.addRule(r, s, i, scopes, &v)
+			g.addRule(r, s, i, scopes, &summary)
 		}
 	}
 	g.certifyIngress(r, listeners)
 	for _, a := range attachments {
-		status.Parents = append(status.Parents, ParentStatus{g.Ref, a.parent, g.routeConditions(r, a, v)})
+		status.Parents = append(status.Parents, ParentStatus{g.Ref, a.parent, g.routeConditions(r, a, summary)})
 	}
 }
 
 func (g *gateway) attach(r *route, parent gatewayv1.ParentReference) attachment {
 	a := attachment{parent: parent}
-	named := false
+	matchesReference := false
 	admitted := false
 	owner := parentOf(r.ref.Namespace, parent)
 	for _, l := range g.listenersOf(owner) {
 		if ptr.Deref(parent.SectionName, l.Name) != l.Name || ptr.Deref(parent.Port, l.Port) != l.Port {
 			continue
 		}
-		named = true
+		matchesReference = true
 		if !g.admits(l, r.ref) {
 			continue
 		}
@@ -85,7 +85,7 @@ func (g *gateway) attach(r *route, parent gatewayv1.ParentReference) attachment 
 	switch {
 	case owner != g.Ref && !slices.Contains(g.sets, owner):
 		a.refused = problemf("NoMatchingParent", "%s is not accepted: see its status", owner)
-	case !named:
+	case !matchesReference:
 		a.refused = problemf("NoMatchingParent", "%s has no listener with this sectionName and port", owner)
 	case !admitted:
 		a.refused = problemf(
@@ -97,8 +97,8 @@ func (g *gateway) attach(r *route, parent gatewayv1.ParentReference) attachment 
 	return a
 }
 
-// scopes returns where the listeners serve a site, and asks for the automatic certificates that this needs.
-func (g *gateway) scopes(r *route, s site, listeners []*listener) (scopes []scope) {
+// scopesOf returns where the listeners serve a site, and asks for the automatic certificates that this needs.
+func (g *gateway) scopesOf(r *route, s site, listeners []*listener) (scopes []scope) {
 	var hosts []string
 	ports := map[string]portSet{}
 	for _, l := range listeners {
@@ -112,8 +112,8 @@ func (g *gateway) scopes(r *route, s site, listeners []*listener) (scopes []scop
 			if !l.automatic || r.ref.Kind == "Ingress" || host == "" {
 				continue
 			}
-			if none := g.certify(r.ref, hostOnPort{host, l.port}, nil); none != nil && l.TLS.CertificateRefs == nil {
-				g.statusOf(r.ref.Kind, r.object).warn("%s", none.message)
+			if missing := g.certify(r.ref, hostOnPort{host, l.port}, nil); missing != nil && l.TLS.CertificateRefs == nil {
+				g.statusOf(r.ref.Kind, r.object).warn("%s", missing.message)
 			}
 		}
 	}
@@ -129,13 +129,13 @@ func (g *gateway) scopes(r *route, s site, listeners []*listener) (scopes []scop
 	return scopes
 }
 
-func (g *gateway) routeConditions(r *route, a attachment, v verdict) []Condition {
+func (g *gateway) routeConditions(r *route, a attachment, summary ruleSummary) []Condition {
 	refused := a.refused
-	if !v.anyValid {
-		refused = cmp.Or(refused, v.invalid.as("UnsupportedValue"))
+	if !summary.anyValid {
+		refused = cmp.Or(refused, summary.invalid.as("UnsupportedValue"))
 	}
 	unserved := refused
-	if v.anyWaiting && g.settings.KeepServing {
+	if summary.anyWaiting && g.settings.KeepServing {
 		refused = a.refused // ExternalDNS deletes the records of a route that is not accepted
 	}
 	if unserved == nil && g.closed != nil {
@@ -145,12 +145,12 @@ func (g *gateway) routeConditions(r *route, a attachment, v verdict) []Condition
 		unserved = problemf("", "its listeners of %s are invalid, or more specific ones have all its hosts", g.Ref)
 	}
 	conditions := []Condition{
-		condition("Accepted", refused), condition("ResolvedRefs", v.unresolved),
+		condition("Accepted", refused), condition("ResolvedRefs", summary.unresolved),
 		condition("Programmed", unserved.as("Invalid")),
 	}
-	if refused == nil && v.anyValid && v.invalid != nil {
+	if refused == nil && summary.anyValid && summary.invalid != nil {
 		// The Gateway API prescribes the first words.
-		message := "Dropped Rule: " + v.invalid.message
+		message := "Dropped Rule: " + summary.invalid.message
 		conditions = append(conditions, Condition{"PartiallyInvalid", true, "UnsupportedValue", message})
 	}
 	return conditions

@@ -25,18 +25,18 @@ type Backend struct {
 	Service  object.Ref
 	PortName string
 
-	target int32           // the number of its targetPort, if that is not a name
-	alone  bool            // whether the Service has no other port
-	family corev1.IPFamily // the Service's primary one
-	list   string          // the name of its list of instances
+	target     int32           // the number of its targetPort, if that is not a name
+	isOnlyPort bool            // whether the Service has no other port
+	family     corev1.IPFamily // the Service's primary one
+	list       string          // the name of its list of instances
 }
 
 // Addresses returns the sorted addresses of the ready endpoints. If there are none, it returns those that are
 // terminating but still serve, as kube-proxy does.
-func (b Backend) Addresses(all []*discoveryv1.EndpointSlice) []string {
+func (b Backend) Addresses(endpointSlices []*discoveryv1.EndpointSlice) []string {
 	// In order of preference. A pod of a dual-stack Service is in the slices of both families, and must count once.
 	var primary, secondary, terminating []string
-	for _, slice := range all {
+	for _, slice := range endpointSlices {
 		port := strconv.Itoa(int(b.portIn(slice)))
 		for _, endpoint := range slice.Endpoints {
 			address := net.JoinHostPort(endpoint.Addresses[0], port)
@@ -66,16 +66,16 @@ func (b Backend) Addresses(all []*discoveryv1.EndpointSlice) []string {
 
 // portIn returns the port of a slice's endpoints, or 0. When a port is renamed, the Service and its slices disagree
 // for a moment, so the name is not the only way to recognize it.
-func (b Backend) portIn(slice *discoveryv1.EndpointSlice) (renamed int32) {
+func (b Backend) portIn(slice *discoveryv1.EndpointSlice) (fallback int32) {
 	for _, port := range slice.Ports {
 		switch number := ptr.Deref(port.Port, 0); {
 		case text(port.Name, "") == b.PortName:
 			return number
-		case number == b.target, b.alone && len(slice.Ports) == 1:
-			renamed = number
+		case number == b.target, b.isOnlyPort && len(slice.Ports) == 1:
+			fallback = number
 		}
 	}
-	return renamed
+	return fallback
 }
 
 // forwarding is what a rule asks of its backends that DGate sets on a service.
@@ -144,7 +144,7 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 		list:     Shorten(NamespacePrefix+name, maxName),
 	}
 	backend.target = port.TargetPort.IntVal
-	backend.alone = len(service.Spec.Ports) == 1
+	backend.isOnlyPort = len(service.Spec.Ports) == 1
 	if families := service.Spec.IPFamilies; len(families) > 0 {
 		backend.family = families[0]
 	}

@@ -37,7 +37,7 @@ func (n *nginxIngress) basicAuthStep(a *action) fields {
 	}
 	options := fields{"realm": n.values["auth-realm"]}
 
-	users, missing := n.usersSecret(a.from)
+	users, missing := n.usersSecret(a.route)
 	if missing == nil {
 		options["secret"] = users.Name
 		a.needs = append(a.needs, users, g.basicAuthModule)

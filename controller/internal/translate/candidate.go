@@ -25,7 +25,7 @@ type candidate struct {
 }
 
 // addRule adds the candidates of a rule, and its problems to the verdict.
-func (g *gateway) addRule(r *route, s site, index int, scopes []scope, v *verdict) {
+func (g *gateway) addRule(r *route, s site, index int, scopes []scope, v *ruleSummary) {
 	rule := s.rules[index]
 	a := g.newAction(r.ref, rule, scopes)
 	if scopes != nil {

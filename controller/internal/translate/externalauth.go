@@ -51,7 +51,7 @@ func (a *action) externalAuthSteps(filter *gatewayv1.HTTPExternalAuthFilter) ([]
 			}
 		}
 	}
-	server, missing := a.gateway.service(a.from, filter.BackendRef, forwarding{})
+	server, missing := a.gateway.service(a.route, filter.BackendRef, forwarding{})
 	a.badReference = cmp.Or(a.badReference, missing)
 	return a.authSteps(call, server), missing
 }

@@ -19,7 +19,7 @@ var proxyOwnHeaders = []string{"Host", "X-Forwarded-For", "X-Forwarded-Host", "X
 func (a *action) filters(backend string, filters []gatewayv1.HTTPRouteFilter, f *forwarding) (steps []fields) {
 	for i, filter := range filters {
 		more, invalid := a.filter(filter, backend != "", f)
-		if invalid != nil && a.from.Kind != "Ingress" {
+		if invalid != nil && a.route.Kind != "Ingress" {
 			invalid = invalid.at(fmt.Sprintf("%sfilters[%d]", backend, i))
 		}
 		a.fail(invalid)
@@ -62,7 +62,7 @@ func (a *action) filter(filter gatewayv1.HTTPRouteFilter, ofBackend bool, f *for
 }
 
 func (a *action) middlewareSteps(ref *gatewayv1.LocalObjectReference, ofBackend bool) ([]fields, *problem) {
-	o, missing := a.gateway.findMiddleware(a.from.Namespace, ref.Group, ref.Kind, string(ref.Name))
+	o, missing := a.gateway.findMiddleware(a.route.Namespace, ref.Group, ref.Kind, string(ref.Name))
 	switch {
 	case missing != nil:
 		a.unresolved = cmp.Or(a.unresolved, missing)

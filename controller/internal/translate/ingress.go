@@ -44,7 +44,7 @@ func (t *translation) ingresses() (all []*route) {
 			))}
 			continue
 		}
-		t.stateAddresses(ingress, class)
+		t.setClassAddresses(ingress, class)
 		r := &route{
 			ref:     object.RefOf("Ingress", ingress),
 			object:  ingress,

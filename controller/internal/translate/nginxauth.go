@@ -30,7 +30,7 @@ func (p *nginxPath) authSteps(a *action) []fields {
 		a.fail(unsupported("%s must be a URL without a user, and can have $host only in a rule for one host", place))
 		return nil
 	}
-	server, missing := p.authServer(a.from, target)
+	server, missing := p.authServer(a.route, target)
 	a.fail(missing.at(place))
 	return a.authSteps(authCall{
 		Nginx: true, Path: target.RequestURI(), Method: cmp.Or(v["auth-method"], "GET"), SignIn: v.signIn(),

@@ -142,7 +142,7 @@ func (r *nginxReading) checkBasicAuth() {
 // problem names all annotations that are refused or invalid. It is nil if there are none.
 func (r *nginxReading) problem() *problem {
 	messages := slices.Clone(r.invalid)
-	if refused := foreignAnnotations(r.refused); refused != nil {
+	if refused := rejectAnnotations(r.refused); refused != nil {
 		messages = append(messages, refused.message)
 	}
 
