@@ -57,7 +57,9 @@ type exposure struct {
 	reason, message string
 }
 
-func newServices(c *Controller) *services { return &services{c, map[object.Ref]appliedService{}} }
+func newServices(c *Controller) *services {
+	return &services{Controller: c, applied: map[object.Ref]appliedService{}}
+}
 
 func (s *services) owned() (services []*corev1.Service) {
 	isAdmin := func(owner metav1.OwnerReference) bool { return owner.Name == s.AdminService.Name }
@@ -98,7 +100,9 @@ func (s *services) sync(ctx context.Context, out dgate.Outcome) (map[object.Ref]
 		service, _ := s.cluster.Get(ref).(*corev1.Service)
 		var err error
 		// Until its resources are stored, a new port may still lead to the Gateway that had it before.
-		if pending, ok := out.Pending[g.Ref]; (!ok || pending.Stored) && !g.Unaddressable {
+		pending, isPending := out.Pending[g.Ref]
+		isStored := !isPending || pending.Stored
+		if isStored && !g.Unaddressable {
 			service, err = s.apply(ctx, ref, g, service)
 		}
 		exposures[g.Ref] = exposureOf(ref, service, g.Address, err)
@@ -148,7 +152,7 @@ func (s *services) apply(
 	if err != nil {
 		return current, err
 	}
-	s.applied[ref] = appliedService{request, result}
+	s.applied[ref] = appliedService{request: request, result: result}
 	return result, nil
 }
 
@@ -220,9 +224,11 @@ func exposureOf(ref object.Ref, service *corev1.Service, requested string, err e
 	}
 	switch {
 	case err != nil:
-		e.reason, e.message = "NoResources", fmt.Sprintf("cannot apply %s: %v", ref, err)
+		e.reason = "NoResources"
+		e.message = fmt.Sprintf("cannot apply %s: %v", ref, err)
 	case requested != "" && !slices.Contains(e.addresses, requested):
-		e.reason, e.message = "AddressNotUsable", fmt.Sprintf("no load balancer has given %s to %s", requested, ref)
+		e.reason = "AddressNotUsable"
+		e.message = fmt.Sprintf("no load balancer has given %s to %s", requested, ref)
 	case e.addresses == nil:
 		e.reason = "AddressNotAssigned"
 		e.message = fmt.Sprintf(

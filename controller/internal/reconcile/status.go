@@ -51,7 +51,7 @@ type statusBuilder struct {
 
 // statusOf returns the status that an object has, and the one that it should have.
 func (r *report) statusOf(controller string, ref object.Ref, o object.Object) (current, next any) {
-	b := statusBuilder{r, r.statuses[ref], gatewayv1.GatewayController(controller), ref}
+	b := statusBuilder{report: r, Status: r.statuses[ref], controller: gatewayv1.GatewayController(controller), ref: ref}
 	isOurs := b.Status != nil
 	if !isOurs {
 		b.Status = &translate.Status{} // removes our entries from a route that has left
@@ -91,7 +91,9 @@ func (b statusBuilder) conditions(
 	})
 	for _, c := range wanted {
 		if c.Type == "Programmed" && c.True && b.isPending(gateway, meta.FindStatusCondition(current, c.Type)) {
-			c.True, c.Reason, c.Message = false, "Pending", b.pending[gateway].Err.Error()
+			c.True = false
+			c.Reason = "Pending"
+			c.Message = b.pending[gateway].Err.Error()
 		}
 		status := metav1.ConditionFalse
 		if c.True {
@@ -133,10 +135,12 @@ func (b statusBuilder) class(current gatewayv1.GatewayClassStatus) (next gateway
 }
 
 func (b statusBuilder) gateway(current gatewayv1.GatewayStatus) (next gatewayv1.GatewayStatus) {
-	exposed, wanted := b.exposures[b.ref], slices.Clone(b.Conditions)
+	exposed := b.exposures[b.ref]
+	wanted := slices.Clone(b.Conditions)
 	_, isPending := b.pending[b.ref]
 	for i, c := range wanted {
-		if isProgrammed := c.Type == "Programmed" && c.True && !isPending; isProgrammed && exposed.reason != "" {
+		isProgrammed := c.Type == "Programmed" && c.True && !isPending
+		if isProgrammed && exposed.reason != "" {
 			wanted[i] = translate.Condition{Type: c.Type, Reason: exposed.reason, Message: exposed.message}
 		}
 	}

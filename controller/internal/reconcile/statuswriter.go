@@ -24,7 +24,8 @@ type statusWriter struct {
 // publish queues the objects whose status may have changed.
 func (w *statusWriter) publish(next *report) {
 	last := w.latest.Swap(next)
-	if last == nil || len(last.pending)+len(next.pending) > 0 || !reflect.DeepEqual(last.exposures, next.exposures) {
+	hasPending := last != nil && len(last.pending)+len(next.pending) > 0
+	if last == nil || hasPending || !reflect.DeepEqual(last.exposures, next.exposures) {
 		for _, kind := range statusKinds {
 			for _, o := range w.cluster.List(kind) {
 				w.queue.Add(object.RefOf(kind, o))

@@ -132,9 +132,7 @@ func addImplicitObjects(objects object.Map, class string) (controller string) {
 	sameName := slices.DeleteFunc(objects.List("Gateway"), func(o object.Object) bool { return o.GetName() != class })
 	if len(sameName) == 1 {
 		spec.Parameters = &networkingv1.IngressClassParametersReference{
-			APIGroup: new(
-				gatewayv1.GroupName,
-			),
+			APIGroup:  new(gatewayv1.GroupName),
 			Kind:      "Gateway",
 			Name:      class,
 			Namespace: new(sameName[0].GetNamespace()),

@@ -20,13 +20,14 @@ type action struct {
 	Use     []fields `json:"use,omitempty"`
 	Public  bool     `json:"public,omitempty"`
 
-	gateway     *gateway
-	route       object.Ref
-	scopes      []scope
+	gateway *gateway
+	route   object.Ref // the object that has the rule
+	scopes  []scope
+
 	rewrite     *gatewayv1.HTTPPathModifier
-	redirect    fields // a step
+	redirect    fields // the step that redirects, if any
 	backends    []object.Ref
-	needs       []*Resource
+	needs       []*Resource // the resources that the route refers to
 	revision    string
 	middlewares []string
 	filler      bool // see [Resource.Filler]
@@ -69,7 +70,8 @@ func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
 	case len(shares) > 1:
 		a.Split = shares
 	case len(shares) == 1:
-		a.Service, a.Use = shares[0].Service, append(a.Use, shares[0].Use...)
+		a.Service = shares[0].Service
+		a.Use = append(a.Use, shares[0].Use...)
 	case a.middlewares == nil || len(r.BackendRefs) > 0: // otherwise, a step is meant to respond
 		a.Use = append(a.Use, respond(http.StatusInternalServerError))
 	}

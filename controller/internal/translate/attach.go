@@ -60,7 +60,8 @@ func (g *gateway) addRoute(r *route) {
 	}
 	g.certifyIngress(r, listeners)
 	for _, a := range attachments {
-		status.Parents = append(status.Parents, ParentStatus{g.Ref, a.parent, g.routeConditions(r, a, summary)})
+		conditions := g.routeConditions(r, a, summary)
+		status.Parents = append(status.Parents, ParentStatus{Gateway: g.Ref, Reference: a.parent, Conditions: conditions})
 	}
 }
 
@@ -121,7 +122,7 @@ func (g *gateway) scopesOf(r *route, s site, listeners []*listener) (scopes []sc
 	for _, host := range hosts {
 		i := slices.IndexFunc(scopes, func(s scope) bool { return s.ports == ports[host] && s.hosts[0] != "" })
 		if i < 0 {
-			scopes = append(scopes, scope{[]string{host}, ports[host]})
+			scopes = append(scopes, scope{hosts: []string{host}, ports: ports[host]})
 		} else {
 			scopes[i].hosts = append(scopes[i].hosts, host)
 		}
@@ -151,7 +152,9 @@ func (g *gateway) routeConditions(r *route, a attachment, summary ruleSummary) [
 	if refused == nil && summary.anyValid && summary.invalid != nil {
 		// The Gateway API prescribes the first words.
 		message := "Dropped Rule: " + summary.invalid.message
-		conditions = append(conditions, Condition{"PartiallyInvalid", true, "UnsupportedValue", message})
+		conditions = append(conditions, Condition{
+			Type: "PartiallyInvalid", True: true, Reason: "UnsupportedValue", Message: message,
+		})
 	}
 	return conditions
 }

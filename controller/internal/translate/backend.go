@@ -117,7 +117,8 @@ func (g *gateway) service(from object.Ref, to gatewayv1.BackendObjectReference, 
 	if missing != nil {
 		return nil, missing
 	}
-	use := backendUse{port, from.Kind == "GRPCRoute"}
+
+	use := backendUse{port: port, grpc: from.Kind == "GRPCRoute"}
 	isPlain := f.headers == nil && f.protocol == "" && f.timeouts == gatewayv1.HTTPRouteTimeouts{}
 	if needs := g.plainServices[use]; needs != nil && isPlain {
 		return needs, nil
@@ -178,7 +179,8 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 			body.ClientCertificate = secret.Name
 		}
 	case strings.HasSuffix(f.protocol, "S"):
-		scheme, body.TLSSkipVerify = "https", true // as in ingress-nginx
+		scheme = "https"
+		body.TLSSkipVerify = true // as in ingress-nginx
 	case protocol == "https" || protocol == "wss":
 		return nil, problemf(
 			"UnsupportedProtocol",
@@ -196,7 +198,7 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 	body.URLs = []string{scheme + "://" + net.JoinHostPort(host, fmt.Sprint(port.Port))}
 	// Rules can use one backend with different settings, so the settings are part of the name.
 	data := encode(body)
-	key := Key{"service", name + "-" + digestOf(string(data)).short()}
+	key := Key{Kind: "service", Name: name + "-" + digestOf(string(data)).short()}
 	resource := newResource(g.Namespace, key, backend.Service, data)
 	resource.backend = backend
 	return append(needs, resource), g.rejection(resource)
