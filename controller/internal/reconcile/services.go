@@ -29,8 +29,8 @@ import (
 // namespaceAnnotation names the DGate namespace that a Service leads to.
 const namespaceAnnotation = object.Group + "/namespace"
 
-// services keeps a Service for each Gateway. They are in the namespace of the nodes, where a selector finds those.
-// Kubernetes then maintains their endpoints even while the controller is down.
+// services keeps a Service for each Gateway. The Services are in the namespace of the nodes, so that a selector can
+// find the nodes. Kubernetes then maintains their endpoints even while the controller is down.
 type services struct {
 	*Controller
 	applied map[object.Ref]appliedService
@@ -38,11 +38,12 @@ type services struct {
 
 // ServiceSettings are the operator's choices for the Services of all Gateways.
 type ServiceSettings struct {
-	// The controller replaces the type, the selector and the ports. Of those, it takes only the node ports.
+	// The controller replaces the type, the selector and the ports. From the ports, it takes only the node ports.
 	corev1.ServiceSpec
 	Annotations map[string]string `json:"annotations"`
 }
 
+// appliedService is the last request that applied a Service, and its result. It lets an unchanged Service be skipped.
 type appliedService struct {
 	request []byte
 	result  *corev1.Service
@@ -51,9 +52,10 @@ type appliedService struct {
 // exposure is how clients reach a Gateway.
 type exposure struct {
 	addresses []string
-	// internal is set if clients use the addresses of the machines instead, so DNS records must not get these.
+	// internal is set if clients use the addresses of the machines instead, so DNS records must not point to addresses.
 	internal bool
-	// reason and message say why they cannot, in terms of the condition Programmed.
+	// reason and message say why clients cannot reach the Gateway, for its condition Programmed. They are empty if
+	// clients can.
 	reason, message string
 }
 
@@ -61,6 +63,7 @@ func newServices(c *Controller) *services {
 	return &services{Controller: c, applied: map[object.Ref]appliedService{}}
 }
 
+// owned returns the Services that the controller has created for Gateways.
 func (s *services) owned() (services []*corev1.Service) {
 	isAdmin := func(owner metav1.OwnerReference) bool { return owner.Name == s.AdminService.Name }
 	for _, o := range s.cluster.List("Service") {
@@ -72,7 +75,7 @@ func (s *services) owned() (services []*corev1.Service) {
 	return services
 }
 
-// ports returns the assignments of the previous leader.
+// ports recovers the port assignments of the previous leader from its Services.
 func (s *services) ports() translate.Ports {
 	ports := translate.Ports{}
 	for _, service := range s.owned() {
@@ -86,7 +89,7 @@ func (s *services) ports() translate.Ports {
 	return ports
 }
 
-// sync creates, updates and deletes the Services.
+// sync creates, updates and deletes the Services. It returns how each Gateway is exposed, also after an error.
 func (s *services) sync(ctx context.Context, out dgate.Outcome) (map[object.Ref]exposure, error) {
 	exposures := map[object.Ref]exposure{}
 	wanted := map[object.Ref]bool{}
@@ -95,6 +98,7 @@ func (s *services) sync(ctx context.Context, out dgate.Outcome) (map[object.Ref]
 		if len(g.Ports) == 0 {
 			continue
 		}
+
 		ref := s.refFor(g)
 		wanted[ref] = true
 		service, _ := s.cluster.Get(ref).(*corev1.Service)
@@ -105,11 +109,13 @@ func (s *services) sync(ctx context.Context, out dgate.Outcome) (map[object.Ref]
 		if isStored && !g.Unaddressable {
 			service, err = s.apply(ctx, ref, g, service)
 		}
+
 		exposures[g.Ref] = exposureOf(ref, service, g.Address, err)
-		if !apierrors.IsInvalid(err) { // only an edit of the Gateway can cure that
+		if !apierrors.IsInvalid(err) { // a retry would not help, only an edit of the Gateway
 			errs = append(errs, err)
 		}
 	}
+
 	maps.DeleteFunc(s.applied, func(ref object.Ref, _ appliedService) bool { return !wanted[ref] })
 	for _, service := range s.owned() {
 		if ref := object.RefOf("Service", service); !wanted[ref] && service.DeletionTimestamp == nil {
@@ -121,7 +127,8 @@ func (s *services) sync(ctx context.Context, out dgate.Outcome) (map[object.Ref]
 	return exposures, errors.Join(errs...)
 }
 
-// refFor names the Service of a Gateway. The hash tells a-b/c from a/b-c, and both from the Services of others.
+// refFor names the Service of a Gateway. The hash distinguishes a-b/c from a/b-c, and both from other Services. The
+// name has at most 63 characters.
 func (s *services) refFor(g *translate.Gateway) object.Ref {
 	hash := sha256.Sum256([]byte(s.AdminService.Name + "/" + g.Ref.Key()))
 	readableName := strings.ReplaceAll("gateway-"+g.Ref.Namespace+"-"+g.Ref.Name, ".", "-")
@@ -132,7 +139,8 @@ func (s *services) refFor(g *translate.Gateway) object.Ref {
 	}
 }
 
-// apply returns the Service as it is afterwards. Server-side apply leaves the fields that others have added.
+// apply creates or updates the Service of a Gateway, and returns it as it is afterwards. Server-side apply keeps the
+// fields that others have added.
 func (s *services) apply(
 	ctx context.Context, ref object.Ref, g *translate.Gateway, current *corev1.Service,
 ) (*corev1.Service, error) {
@@ -140,22 +148,26 @@ func (s *services) apply(
 	if !ok {
 		return current, fmt.Errorf("%s does not exist", s.AdminService)
 	}
+
 	request, err := json.Marshal(s.serviceFor(g, ref.Name, admin))
 	last := s.applied[ref]
 	untouched := current != nil && last.result != nil && current.ResourceVersion == last.result.ResourceVersion
 	if err != nil || (untouched && bytes.Equal(request, last.request)) {
 		return current, err
 	}
+
 	result := &corev1.Service{}
 	err = s.cluster.request(http.MethodPatch, ref).SetHeader("Content-Type", string(types.ApplyYAMLPatchType)).
 		Param("fieldManager", programName).Param("force", "true").Body(request).Do(ctx).Into(result)
 	if err != nil {
 		return current, err
 	}
+
 	s.applied[ref] = appliedService{request: request, result: result}
 	return result, nil
 }
 
+// serviceFor builds the Service of a Gateway. It selects the same pods as the admin Service.
 func (s *services) serviceFor(g *translate.Gateway, name string, admin *corev1.Service) *corev1.Service {
 	service := &corev1.Service{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
@@ -170,9 +182,11 @@ func (s *services) serviceFor(g *translate.Gateway, name string, admin *corev1.S
 		},
 		Spec: s.Service.ServiceSpec,
 	}
+
 	service.Spec.Type = s.ServiceType
 	service.Spec.Selector = admin.Spec.Selector
 	service.Spec.Ports = nil
+
 	maps.Copy(service.Annotations, s.Service.Annotations)
 	if infrastructure := g.Object.Spec.Infrastructure; infrastructure != nil {
 		for name, value := range infrastructure.Labels {
@@ -182,9 +196,11 @@ func (s *services) serviceFor(g *translate.Gateway, name string, admin *corev1.S
 			service.Annotations[string(name)] = string(value)
 		}
 	}
+
 	service.Labels[gatewayv1.GatewayNameLabelKey] = translate.Shorten(g.Ref.Name, validation.LabelValueMaxLength)
 	service.Labels[object.Group+"/gateway-namespace"] = g.Ref.Namespace
 	service.Annotations[namespaceAnnotation] = g.Namespace
+
 	if s.ServiceType != corev1.ServiceTypeClusterIP && service.Spec.ExternalTrafficPolicy == "" {
 		// Rate limits and the policy ip need the client's address.
 		service.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
@@ -193,6 +209,7 @@ func (s *services) serviceFor(g *translate.Gateway, name string, admin *corev1.S
 		// Not externalIPs, with which a Gateway could intercept the cluster's traffic to any address.
 		service.Spec.LoadBalancerIP = g.Address
 	}
+
 	for _, port := range g.Ports {
 		service.Spec.Ports = append(service.Spec.Ports, corev1.ServicePort{
 			Name: fmt.Sprint(strings.ToLower(port.Protocol), "-", port.Number), Protocol: corev1.ProtocolTCP,
@@ -213,6 +230,8 @@ func (s *services) nodePort(g *translate.Gateway, number int32) int32 {
 	return 0
 }
 
+// exposureOf works out how clients reach a Gateway from its Service, which may be nil. requested is the address that
+// the Gateway asks for, or "", and err is the error of applying the Service.
 func exposureOf(ref object.Ref, service *corev1.Service, requested string, err error) (e exposure) {
 	if service != nil && service.Spec.Type != corev1.ServiceTypeLoadBalancer {
 		e.addresses = service.Spec.ClusterIPs
@@ -222,6 +241,7 @@ func exposureOf(ref object.Ref, service *corev1.Service, requested string, err e
 			e.addresses = append(e.addresses, cmp.Or(ingress.IP, ingress.Hostname))
 		}
 	}
+
 	switch {
 	case err != nil:
 		e.reason = "NoResources"

@@ -34,7 +34,7 @@ var (
 
 func hasStatus(kind string) bool { return slices.Contains(statusKinds, kind) }
 
-// report is what one reconciliation has found. It does not change.
+// report is the result of one reconciliation. It is immutable.
 type report struct {
 	statuses  map[object.Ref]*translate.Status
 	pending   map[object.Ref]dgate.Pending // by Gateway
@@ -49,15 +49,17 @@ type statusBuilder struct {
 	ref        object.Ref
 }
 
-// statusOf returns the status that an object has, and the one that it should have.
+// statusOf returns the status that an object has, and the one that it should have. Both are nil if the controller must
+// leave it alone.
 func (r *report) statusOf(controller string, ref object.Ref, o object.Object) (current, next any) {
 	b := statusBuilder{report: r, Status: r.statuses[ref], controller: gatewayv1.GatewayController(controller), ref: ref}
 	isOurs := b.Status != nil
 	if !isOurs {
-		b.Status = &translate.Status{} // removes our entries from a route that has left
+		b.Status = &translate.Status{} // removes our entries from a route that has left our Gateways
 	} else if b.UID != o.GetUID() || b.Generation != o.GetGeneration() {
 		return nil, nil // the next report will be about this generation
 	}
+
 	switch o := o.(type) {
 	case *gatewayv1.HTTPRoute:
 		return o.Status.RouteStatus, gatewayv1.RouteStatus{Parents: b.parents(o.Status.Parents, maxParents)}
@@ -74,14 +76,15 @@ func (r *report) statusOf(controller string, ref object.Ref, o object.Object) (c
 	case *networkingv1.Ingress:
 		current, next = o.Status, b.ingress(o.Status)
 	}
+
 	if !isOurs {
 		return nil, nil
 	}
 	return current, next
 }
 
-// conditions keeps the times of the conditions that stay the same. It withholds Programmed while the nodes lack the
-// object's resources.
+// conditions merges the wanted conditions into the current ones, and keeps the times of those that stay the same. It
+// withholds Programmed while the nodes lack the object's resources.
 func (b statusBuilder) conditions(
 	current []metav1.Condition, wanted []translate.Condition, gateway object.Ref,
 ) []metav1.Condition {
@@ -89,12 +92,14 @@ func (b statusBuilder) conditions(
 		isWanted := slices.ContainsFunc(wanted, func(w translate.Condition) bool { return w.Type == c.Type })
 		return !isWanted && slices.Contains(ownConditions, c.Type)
 	})
+
 	for _, c := range wanted {
 		if c.Type == "Programmed" && c.True && b.isPending(gateway, meta.FindStatusCondition(current, c.Type)) {
 			c.True = false
 			c.Reason = "Pending"
 			c.Message = b.pending[gateway].Err.Error()
 		}
+
 		status := metav1.ConditionFalse
 		if c.True {
 			status = metav1.ConditionTrue
@@ -134,6 +139,7 @@ func (b statusBuilder) class(current gatewayv1.GatewayClassStatus) (next gateway
 	return next
 }
 
+// gateway returns the status of a Gateway. It is programmed only once clients can reach it.
 func (b statusBuilder) gateway(current gatewayv1.GatewayStatus) (next gatewayv1.GatewayStatus) {
 	exposed := b.exposures[b.ref]
 	wanted := slices.Clone(b.Conditions)
@@ -144,6 +150,7 @@ func (b statusBuilder) gateway(current gatewayv1.GatewayStatus) (next gatewayv1.
 			wanted[i] = translate.Condition{Type: c.Type, Reason: exposed.reason, Message: exposed.message}
 		}
 	}
+
 	next.Conditions = b.conditions(current.Conditions, wanted, b.ref)
 	for _, address := range exposed.addresses[:min(len(exposed.addresses), maxAddresses)] {
 		kind := gatewayv1.IPAddressType
@@ -152,11 +159,13 @@ func (b statusBuilder) gateway(current gatewayv1.GatewayStatus) (next gatewayv1.
 		}
 		next.Addresses = append(next.Addresses, gatewayv1.GatewayStatusAddress{Type: &kind, Value: address})
 	}
+
 	conditionsByListener := map[string][]metav1.Condition{}
 	for _, l := range current.Listeners {
 		conditionsByListener[string(l.Name)] = l.Conditions
 	}
 	next.Listeners = b.listeners(conditionsByListener, b.ref)
+
 	if b.AttachedSets > 0 { // older CRDs lack the field
 		next.AttachedListenerSets = &b.AttachedSets
 	}
@@ -192,10 +201,11 @@ func (b statusBuilder) listeners(
 	return next
 }
 
-// parents updates our entries in place. Moving one could make two controllers reorder the list forever.
+// parents returns the parent statuses of a route, with the entries of other controllers unchanged. It updates ours in
+// place, because moving one could make two controllers reorder the list forever.
 func (b statusBuilder) parents(current []gatewayv1.RouteParentStatus, limit int) []gatewayv1.RouteParentStatus {
 	next := []gatewayv1.RouteParentStatus{}
-	missing := slices.Clone(b.Parents)
+	missing := slices.Clone(b.Parents) // those that have no entry yet
 	for _, entry := range current {
 		if entry.ControllerName == b.controller {
 			i := slices.IndexFunc(missing, func(p translate.ParentStatus) bool {
@@ -209,6 +219,7 @@ func (b statusBuilder) parents(current []gatewayv1.RouteParentStatus, limit int)
 		}
 		next = append(next, entry)
 	}
+
 	for _, p := range missing {
 		next = append(next, gatewayv1.RouteParentStatus{
 			ParentRef:      p.Reference,
@@ -219,7 +230,8 @@ func (b statusBuilder) parents(current []gatewayv1.RouteParentStatus, limit int)
 	return next[:min(len(next), limit)]
 }
 
-// policy treats ancestors as parents, from which they differ only in the name of a field.
+// policy returns the status of a policy. It treats ancestors as parents, from which they differ only in the name of a
+// field.
 func (b statusBuilder) policy(current gatewayv1.PolicyStatus) gatewayv1.PolicyStatus {
 	var parents []gatewayv1.RouteParentStatus
 	for _, a := range current.Ancestors {
@@ -227,6 +239,7 @@ func (b statusBuilder) policy(current gatewayv1.PolicyStatus) gatewayv1.PolicySt
 			ParentRef: a.AncestorRef, ControllerName: a.ControllerName, Conditions: a.Conditions,
 		})
 	}
+
 	ancestors := []gatewayv1.PolicyAncestorStatus{}
 	for _, p := range b.parents(parents, maxAncestors) {
 		ancestors = append(ancestors, gatewayv1.PolicyAncestorStatus{

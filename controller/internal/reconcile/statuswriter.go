@@ -33,6 +33,7 @@ func (w *statusWriter) publish(next *report) {
 		}
 		return
 	}
+
 	for ref, status := range next.statuses {
 		if !reflect.DeepEqual(status, last.statuses[ref]) {
 			w.queue.Add(ref)
@@ -45,16 +46,19 @@ func (w *statusWriter) publish(next *report) {
 	}
 }
 
+// write updates the status of an object, if it differs from what the latest report calls for.
 func (w *statusWriter) write(ctx context.Context, ref object.Ref) error {
 	r := w.latest.Load()
 	o := w.cluster.Get(ref)
 	if r == nil || o == nil {
 		return nil
 	}
+
 	current, next := r.statusOf(w.ControllerName, ref, o)
 	if equality.Semantic.DeepEqual(current, next) {
 		return nil
 	}
+
 	// The version makes the patch fail if another controller has written its entries meanwhile.
 	patch, err := json.Marshal([]map[string]any{
 		{"op": "replace", "path": "/metadata/resourceVersion", "value": o.GetResourceVersion()},
@@ -63,6 +67,7 @@ func (w *statusWriter) write(ctx context.Context, ref object.Ref) error {
 	if err != nil {
 		return err
 	}
+
 	err = w.cluster.request(http.MethodPatch, ref).SubResource("status").
 		SetHeader("Content-Type", string(types.JSONPatchType)).Body(patch).Do(ctx).Error()
 	if apierrors.IsNotFound(err) {

@@ -39,6 +39,7 @@ func (m *Manifests) readPath(root string) error {
 	if err != nil {
 		return err
 	}
+
 	return filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -51,6 +52,7 @@ func (m *Manifests) readPath(root string) error {
 		case hidden || entry.IsDir() || !isManifest:
 			return nil
 		}
+
 		data, err := os.ReadFile(path) //nolint:gosec // the user has named the directory
 		if err != nil {
 			return err
@@ -79,12 +81,14 @@ func (m *Manifests) Read(name string, r io.Reader) error {
 	}
 }
 
+// add decodes one document, which may be a List, and adds its objects.
 func (m *Manifests) add(data []byte) error {
 	var head struct {
 		metav1.TypeMeta
 		Items []json.RawMessage
 	}
-	_ = json.Unmarshal(data, &head) // what has another shape is not a manifest
+	_ = json.Unmarshal(data, &head) // a document of another shape is skipped
+
 	if head.Kind == "List" {
 		var errs []error
 		for _, item := range head.Items {
@@ -92,6 +96,7 @@ func (m *Manifests) add(data []byte) error {
 		}
 		return errors.Join(errs...)
 	}
+
 	kind, known := object.Kinds[head.Kind]
 	if known && head.APIVersion == "" {
 		return fmt.Errorf("the %s needs apiVersion: %s", head.Kind, kind.APIVersion)
@@ -100,15 +105,18 @@ func (m *Manifests) add(data []byte) error {
 	if !known || head.GroupVersionKind().Group != kind.GroupVersion().Group || head.Kind == "Secret" {
 		return nil
 	}
+
 	o := kind.Object.DeepCopyObject().(object.Object)
 	unknown, err := strictjson.UnmarshalStrict(data, o)
 	if err = errors.Join(append(unknown, err)...); err != nil {
 		return fmt.Errorf("%s %s: %w", head.Kind, o.GetName(), err)
 	}
+
 	o.SetNamespace(cmp.Or(o.GetNamespace(), m.Namespace))
 	if slices.Contains(clusterScoped, head.Kind) {
 		o.SetNamespace("")
 	}
+
 	ref := object.RefOf(head.Kind, o)
 	if ref.Name == "" {
 		return fmt.Errorf("the %s needs metadata.name", head.Kind)
@@ -116,6 +124,7 @@ func (m *Manifests) add(data []byte) error {
 	if m.Objects[ref] != nil {
 		return fmt.Errorf("%s appears twice; for overlays, pipe in the output of kustomize", ref)
 	}
+
 	m.Objects[ref] = o
 	return nil
 }

@@ -21,7 +21,7 @@ var globalGuards = []string{
 
 const globalAuthAnnotation = "nginx.ingress.kubernetes.io/enable-global-auth"
 
-// warnOfGlobalGuards names the guards of ingress-nginx that no Ingress shows, and that a move would lose.
+// warnOfGlobalGuards warns about guards of ingress-nginx that no Ingress shows, and that a move to DGate would lose.
 func warnOfGlobalGuards(objects object.Map, refs []object.Ref, warnings io.Writer) {
 	inMode := func(o object.Object) bool { return o.GetAnnotations()[translate.ModeAnnotation] == translate.NginxMode }
 	if !slices.ContainsFunc(objects.List("IngressClass"), inMode) {

@@ -40,12 +40,14 @@ func (c Command) Run(paths ...string) (err error) {
 			err = errors.Join(err, manifests.readPath(path))
 		}
 	}
+
 	if c.IngressNginx {
 		assumeMove(manifests.Objects, c.Class, c.Namespace)
 	}
 	if err == nil {
 		err = render(manifests.Objects, c.Class, c.Stdout, c.Stderr)
 	}
+
 	if err != nil {
 		// A pipe has the exit code of its last command, and a check would accept an empty file.
 		fmt.Fprintln(c.Stdout, "render-has-failed: see standard error")
@@ -53,6 +55,8 @@ func (c Command) Run(paths ...string) (err error) {
 	return err
 }
 
+// render translates the objects and writes the resource file to out. If any object has a problem, it returns all
+// problems instead.
 func render(objects object.Map, class string, out, warnings io.Writer) error {
 	result := translate.Translate(translate.Input{
 		Objects: objects, Controller: addImplicitObjects(objects, class), SparePorts: translate.MaxSparePorts, Offline: true,
@@ -60,10 +64,12 @@ func render(objects object.Map, class string, out, warnings io.Writer) error {
 	if len(result.Gateways) == 0 {
 		return fmt.Errorf("the manifests have no Gateway of the class %s: add it, or pass --class", class)
 	}
+
 	var errs []error
 	byName := func(a, b object.Ref) int { return strings.Compare(a.String(), b.String()) }
 	refs := slices.SortedFunc(maps.Keys(objects), byName)
 	warnOfGlobalGuards(objects, refs, warnings)
+
 	for _, ref := range refs {
 		status := result.Statuses[ref]
 		if status == nil {
@@ -72,6 +78,7 @@ func render(objects object.Map, class string, out, warnings io.Writer) error {
 			}
 			continue
 		}
+
 		for _, warning := range status.Warnings {
 			fmt.Fprintf(warnings, "warning: %s: %s\n", ref, warning)
 		}
@@ -79,13 +86,15 @@ func render(objects object.Map, class string, out, warnings io.Writer) error {
 			errs = append(errs, fmt.Errorf("%s: %s", ref, problem))
 		}
 	}
+
 	if errs != nil {
 		return errors.Join(errs...)
 	}
 	return writeResourceFile(out, result.Gateways)
 }
 
-// assumeMove makes the IngressClass ours, in the mode for ingress-nginx. Without a Gateway, it adds the chart's.
+// assumeMove changes the objects as a move from ingress-nginx would. It replaces the IngressClass with ours, in the
+// mode for ingress-nginx, and adds the chart's Gateway unless one has that name.
 func assumeMove(objects object.Map, class, namespace string) {
 	if !slices.ContainsFunc(objects.List("Gateway"), func(o object.Object) bool { return o.GetName() == class }) {
 		fromAll := &gatewayv1.AllowedRoutes{Namespaces: &gatewayv1.RouteNamespaces{From: new(gatewayv1.NamespacesFromAll)}}
@@ -101,12 +110,14 @@ func assumeMove(objects object.Map, class, namespace string) {
 		}
 		objects[object.RefOf("Gateway", gateway)] = gateway
 	}
+
 	ref := object.Ref{Kind: "IngressClass", Name: class}
 	annotations := map[string]string{}
 	if existing := objects[ref]; existing != nil {
 		maps.Copy(annotations, existing.GetAnnotations())
 	}
 	annotations[translate.ModeAnnotation] = translate.NginxMode
+
 	delete(objects, ref)
 	addImplicitObjects(objects, class)
 	objects[ref].SetAnnotations(annotations)
@@ -122,11 +133,13 @@ func addImplicitObjects(objects object.Map, class string) (controller string) {
 		}
 		return objects[ref]
 	}
+
 	classMeta := metav1.ObjectMeta{Name: class}
 	gatewayClass := ensure("GatewayClass", &gatewayv1.GatewayClass{
 		ObjectMeta: classMeta, Spec: gatewayv1.GatewayClassSpec{ControllerName: object.Group + "/render"},
 	})
 	controller = string(gatewayClass.(*gatewayv1.GatewayClass).Spec.ControllerName)
+
 	// The chart gives its IngressClass and its Gateway the same name.
 	spec := networkingv1.IngressClassSpec{Controller: controller}
 	sameName := slices.DeleteFunc(objects.List("Gateway"), func(o object.Object) bool { return o.GetName() != class })
@@ -139,6 +152,7 @@ func addImplicitObjects(objects object.Map, class string) (controller string) {
 		}
 	}
 	ensure("IngressClass", &networkingv1.IngressClass{ObjectMeta: classMeta, Spec: spec})
+
 	for _, ref := range slices.Collect(maps.Keys(objects)) {
 		if ref.Namespace != "" {
 			o := ensure("Namespace", &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ref.Namespace}})
@@ -148,6 +162,7 @@ func addImplicitObjects(objects object.Map, class string) (controller string) {
 	return controller
 }
 
+// writeResourceFile prints the resources of the Gateways as one YAML resource file.
 func writeResourceFile(out io.Writer, gateways []*translate.Gateway) error {
 	lists := map[string][]map[string]json.RawMessage{}
 	for _, g := range gateways {
@@ -160,6 +175,7 @@ func writeResourceFile(out io.Writer, gateways []*translate.Gateway) error {
 			lists[r.Kind+"s"] = append(lists[r.Kind+"s"], fields)
 		}
 	}
+
 	text, err := yaml.Marshal(lists)
 	if err != nil {
 		return err

@@ -33,26 +33,29 @@ type action struct {
 	filler      bool // see [Resource.Filler]
 	// An invalid action cannot be used. With an unresolved backend, only that backend's share of requests gets 500.
 	invalid, unresolved *problem
-	// badReference is set if it is invalid because of another object, such as a Middleware.
+	// badReference is set if the action is invalid because of another object, such as a Middleware.
 	badReference *problem
 }
 
+// share is one backend's part in a route's split.
 type share struct {
 	Service string   `json:"service,omitempty"`
 	Weight  int32    `json:"weight"`
 	Use     []fields `json:"use,omitempty"`
 }
 
-// errorAction responds with a status. It shows nothing, so it needs no guard.
+// errorAction returns an action that only responds with a status. It reveals nothing, so it needs no guard.
 func errorAction(status int) *action {
 	return &action{Use: []fields{respond(status)}, Public: true, filler: true}
 }
 
+// newAction translates the filters and backends of a rule of the object from. Problems are recorded in the action.
 func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
 	a := &action{gateway: g, route: from, scopes: scopes, revision: g.guards, invalid: r.invalid}
 	if r.Retry != nil || r.SessionPersistence != nil {
 		a.fail(unsupported("retry and sessionPersistence are not supported: remove them"))
 	}
+
 	f := forwarding{timeouts: ptr.Deref(r.Timeouts, gatewayv1.HTTPRouteTimeouts{})}
 	var before, after []fields
 	if p := r.nginx; p != nil {
@@ -61,26 +64,29 @@ func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
 		before = p.stepsBefore(a, solvesChallenge(r.Matches))
 		after = p.stepsAfter(a)
 	}
+
 	a.Use = slices.Concat(before, a.filters("", r.Filters, &f), after)
 	shares := a.buildShares(r.BackendRefs, f)
 	switch {
 	case a.redirect != nil:
-		// It comes last, because it would skip a guard or a header in a later filter.
+		// The redirect comes last, because it would otherwise skip a guard or a header in a later filter.
 		a.Use = append(a.Use, a.redirect)
 	case len(shares) > 1:
 		a.Split = shares
 	case len(shares) == 1:
 		a.Service = shares[0].Service
 		a.Use = append(a.Use, shares[0].Use...)
-	case a.middlewares == nil || len(r.BackendRefs) > 0: // otherwise, a step is meant to respond
+	case a.middlewares == nil || len(r.BackendRefs) > 0: // otherwise, a step of the Middleware is meant to respond
 		a.Use = append(a.Use, respond(http.StatusInternalServerError))
 	}
+
 	if a.Service == "" && a.Split == nil {
 		a.rewrite = nil
 		a.Public = a.Public || a.middlewares == nil // it is only a redirect or an error
 		a.filler = a.middlewares == nil && a.redirect == nil
 	}
 	a.Public = a.Public || (a.middlewares == nil && solvesChallenge(r.Matches))
+
 	rejected := g.rejection(a.needs...)
 	a.fail(rejected)
 	a.badReference = cmp.Or(a.badReference, rejected.as(invalidMiddleware))
@@ -100,8 +106,11 @@ func solvesChallenge(matches []gatewayv1.HTTPRouteMatch) bool {
 	return isLiteral && strings.HasPrefix(text(path.Value, ""), challengePath)
 }
 
+// fail makes the action invalid, unless p is nil. The first problem is kept.
 func (a *action) fail(p *problem) { a.invalid = cmp.Or(a.invalid, p) }
 
+// buildShares returns a share for each backend with a positive weight. The share of an unresolved backend responds with
+// 500.
 func (a *action) buildShares(refs []gatewayv1.HTTPBackendRef, ruleForwarding forwarding) (shares []share) {
 	for i, ref := range refs {
 		s := share{Weight: ptr.Deref(ref.Weight, 1)}
@@ -110,12 +119,14 @@ func (a *action) buildShares(refs []gatewayv1.HTTPBackendRef, ruleForwarding for
 			f.headers = slices.Clone(f.headers)
 			s.Use = a.filters(fmt.Sprintf("backendRefs[%d].", i), ref.Filters, &f)
 		}
+
 		s.Service = a.service(ref.BackendObjectReference, f)
 		if s.Service == "" {
 			s.Use = append(s.Use, respond(http.StatusInternalServerError))
 		} else {
 			a.backends = append(a.backends, a.needs[len(a.needs)-1].Source)
 		}
+
 		if s.Weight > 0 {
 			shares = append(shares, s)
 		}

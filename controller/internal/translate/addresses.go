@@ -13,7 +13,7 @@ import (
 // addressesAnnotation lists the IP addresses and host names that the Ingresses of an IngressClass publish.
 const addressesAnnotation = object.Group + "/addresses"
 
-// setClassAddresses gives an Ingress the addresses that its class states, if it states any.
+// setClassAddresses gives an Ingress the addresses that its class lists, if it lists any.
 //
 // An invalid list is only a warning, because the addresses have no part in serving requests.
 func (t *translation) setClassAddresses(ingress *networkingv1.Ingress, class *networkingv1.IngressClass) {

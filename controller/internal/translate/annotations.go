@@ -52,7 +52,7 @@ func checkAnnotations(ingress, class object.Object) *problem {
 }
 
 // checkRouteAnnotations rejects an HTTPRoute or GRPCRoute that expects a guard from an annotation. The Gateway API
-// discourages that, so only Kong's and our own come into question.
+// discourages such annotations, so only Kong's and our own are checked.
 func checkRouteAnnotations(route object.Object) *problem {
 	var foreign []string
 	for name := range route.GetAnnotations() {
@@ -66,6 +66,7 @@ func checkRouteAnnotations(route object.Object) *problem {
 	return rejectAnnotations(foreign)
 }
 
+// rejectAnnotations returns the problem that DGate does not implement these annotations, or nil if there are none.
 func rejectAnnotations(names []string) *problem {
 	if len(names) == 0 {
 		return nil
@@ -82,6 +83,7 @@ func declaresIgnored(o object.Object, name string) bool {
 	return listsAnnotation(splitList(o.GetAnnotations()[ignoreAnnotation]), name)
 }
 
+// listsAnnotation reports whether list has an annotation's name, its domain, or a parent of that domain.
 func listsAnnotation(list []string, name string) bool {
 	domain, _, _ := strings.Cut(name, "/")
 	return slices.ContainsFunc(list, func(item string) bool {

@@ -12,8 +12,8 @@ func rankByLength(text string) string {
 	return fmt.Sprintf("%s%04d", rankExact, max(9999-len(text), 0))
 }
 
-// startCondition stands in for a case-insensitive expression that is invalid. Other matches need none, because their
-// pattern has their literal start.
+// startCondition returns the condition that replaces an invalid case-insensitive expression: a test of its literal
+// start. Other matches need none, because their pattern already has their literal start.
 func (m *match) startCondition() string {
 	if m.anyCase == "" {
 		return ""
@@ -22,18 +22,20 @@ func (m *match) startCondition() string {
 }
 
 // addOtherCases ranks case-insensitive expressions by their literal start in every letter case. Patterns are
-// case-sensitive, so /ADMIN misses /admin* and arrives at a shorter one, such as /*. A copy of the candidate waits at
-// each such pattern, ahead of that pattern's own rules.
+// case-sensitive, so a request for /ADMIN misses /admin* and matches a shorter pattern, such as /*. Each such pattern
+// therefore gets a copy of the candidate, ranked ahead of that pattern's own rules.
 func (g *gateway) addOtherCases() {
 	if !slices.ContainsFunc(g.candidates, func(c *candidate) bool { return c.anyCase != "" }) {
 		return
 	}
+
 	byHost := map[string][]string{}
 	for _, c := range g.candidates {
 		for _, host := range c.hosts {
 			byHost[host] = append(byHost[host], c.patterns...)
 		}
 	}
+
 	for _, c := range g.candidates {
 		if c.anyCase == "" {
 			continue
@@ -48,6 +50,7 @@ func (g *gateway) addOtherCases() {
 				}
 			}
 		}
+
 		other := *c
 		other.rank = rankByLength(start) + c.rank
 		other.patterns = slices.DeleteFunc(shorter, func(pattern string) bool { return pattern == c.patterns[0] })

@@ -24,7 +24,7 @@ type ruleSummary struct {
 	invalid, unresolved *problem
 }
 
-// scope is hosts that are served on the same ports.
+// scope is a set of hosts that are served on the same ports.
 type scope struct {
 	hosts []string // a single "" means all
 	ports portSet
@@ -44,9 +44,11 @@ func (g *gateway) addRoute(r *route) {
 			listeners = appendNew(listeners, l)
 		}
 	}
+
 	for _, l := range listeners {
 		l.attached++
 	}
+
 	status := g.statusOf(r.ref.Kind, r.object)
 	summary := ruleSummary{invalid: r.unserved}
 	for _, s := range r.sites {
@@ -58,6 +60,7 @@ func (g *gateway) addRoute(r *route) {
 			g.addRule(r, s, i, scopes, &summary)
 		}
 	}
+
 	g.certifyIngress(r, listeners)
 	for _, a := range attachments {
 		conditions := g.routeConditions(r, a, summary)
@@ -65,6 +68,8 @@ func (g *gateway) addRoute(r *route) {
 	}
 }
 
+// attach finds the listeners that a parent reference selects, that admit the route, and that share a host with it. If
+// there are none, the result says why.
 func (g *gateway) attach(r *route, parent gatewayv1.ParentReference) attachment {
 	a := attachment{parent: parent}
 	matchesReference := false
@@ -83,6 +88,7 @@ func (g *gateway) attach(r *route, parent gatewayv1.ParentReference) attachment 
 			a.listeners = append(a.listeners, l)
 		}
 	}
+
 	switch {
 	case owner != g.Ref && !slices.Contains(g.sets, owner):
 		a.refused = problemf("NoMatchingParent", "%s is not accepted: see its status", owner)
@@ -98,7 +104,8 @@ func (g *gateway) attach(r *route, parent gatewayv1.ParentReference) attachment 
 	return a
 }
 
-// scopesOf returns where the listeners serve a site, and asks for the automatic certificates that this needs.
+// scopesOf returns the hosts and ports on which the listeners serve a site, and requests the automatic certificates
+// that they need.
 func (g *gateway) scopesOf(r *route, s site, listeners []*listener) (scopes []scope) {
 	var hosts []string
 	ports := map[string]portSet{}
@@ -109,6 +116,7 @@ func (g *gateway) scopesOf(r *route, s site, listeners []*listener) (scopes []sc
 			}
 			hosts = appendNew(hosts, host)
 			ports[host] |= g.portSetOf(l.port)
+
 			// An Ingress lists the hosts that get certificates.
 			if !l.automatic || r.ref.Kind == "Ingress" || host == "" {
 				continue
@@ -118,6 +126,8 @@ func (g *gateway) scopesOf(r *route, s site, listeners []*listener) (scopes []sc
 			}
 		}
 	}
+
+	// Hosts with the same ports share a scope, except for "", which stands for all hosts.
 	slices.Sort(hosts)
 	for _, host := range hosts {
 		i := slices.IndexFunc(scopes, func(s scope) bool { return s.ports == ports[host] && s.hosts[0] != "" })
@@ -130,6 +140,7 @@ func (g *gateway) scopesOf(r *route, s site, listeners []*listener) (scopes []sc
 	return scopes
 }
 
+// routeConditions returns the conditions of a route for one of its parents.
 func (g *gateway) routeConditions(r *route, a attachment, summary ruleSummary) []Condition {
 	refused := a.refused
 	if !summary.anyValid {
@@ -139,12 +150,14 @@ func (g *gateway) routeConditions(r *route, a attachment, summary ruleSummary) [
 	if summary.anyWaiting && g.settings.KeepServing {
 		refused = a.refused // ExternalDNS deletes the records of a route that is not accepted
 	}
+
 	if unserved == nil && g.closed != nil {
 		unserved = problemf("", "%s has invalid parameters: see its status", g.Ref)
 	}
 	if unserved == nil && !slices.ContainsFunc(a.listeners, func(l *listener) bool { return g.servesAny(l, r) }) {
 		unserved = problemf("", "its listeners of %s are invalid, or more specific ones have all its hosts", g.Ref)
 	}
+
 	conditions := []Condition{
 		condition("Accepted", refused), condition("ResolvedRefs", summary.unresolved),
 		condition("Programmed", unserved.as("Invalid")),

@@ -40,11 +40,12 @@ func (b Backend) Addresses(endpointSlices []*discoveryv1.EndpointSlice) []string
 		port := strconv.Itoa(int(b.portIn(slice)))
 		for _, endpoint := range slice.Endpoints {
 			address := net.JoinHostPort(endpoint.Addresses[0], port)
-			// The API server accepts host names and any number as a port. DGate would reject the whole list for the
-			// latter.
+			// The API server accepts host names as addresses, and any number as a port. An invalid port would make
+			// DGate reject the whole list.
 			if parsed, err := netip.ParseAddrPort(address); err != nil || parsed.Port() == 0 {
 				continue
 			}
+
 			switch ready := ptr.Deref(endpoint.Conditions.Ready, true); {
 			case ready && string(slice.AddressType) == cmp.Or(string(b.family), "IPv4"):
 				primary = append(primary, address)
@@ -55,6 +56,7 @@ func (b Backend) Addresses(endpointSlices []*discoveryv1.EndpointSlice) []string
 			}
 		}
 	}
+
 	for _, addresses := range [][]string{primary, secondary, terminating} {
 		if addresses != nil {
 			slices.Sort(addresses)
@@ -78,7 +80,7 @@ func (b Backend) portIn(slice *discoveryv1.EndpointSlice) (fallback int32) {
 	return fallback
 }
 
-// forwarding is what a rule asks of its backends that DGate sets on a service.
+// forwarding holds the settings of a rule that DGate keeps on a service, and not on a route.
 type forwarding struct {
 	timeouts gatewayv1.HTTPRouteTimeouts
 	// headers replace those that the proxy sets after all steps have run. An empty value removes the header.
@@ -91,6 +93,7 @@ type forwarding struct {
 	firstForwardedFor bool
 }
 
+// serviceBody is the JSON of a DGate service.
 type serviceBody struct {
 	URLs              []string `json:"urls"`
 	Instances         string   `json:"instances,omitempty"`
@@ -111,7 +114,7 @@ type serviceBody struct {
 	} `json:"proxy,omitzero"`
 }
 
-// service returns the DGate service for a backend, as the last of the resources that it needs.
+// service returns the resources that a backend needs. The last of them is its DGate service.
 func (g *gateway) service(from object.Ref, to gatewayv1.BackendObjectReference, f forwarding) ([]*Resource, *problem) {
 	service, port, missing := g.findPort(from, to)
 	if missing != nil {
@@ -123,6 +126,7 @@ func (g *gateway) service(from object.Ref, to gatewayv1.BackendObjectReference, 
 	if needs := g.plainServices[use]; needs != nil && isPlain {
 		return needs, nil
 	}
+
 	needs, invalid := g.newService(service, use, f)
 	if invalid == nil && isPlain {
 		g.plainServices[use] = needs
@@ -136,6 +140,8 @@ type backendUse struct {
 	grpc bool
 }
 
+// newService translates a port of a Kubernetes Service to a DGate service, which is the last of the resources that it
+// returns.
 func (g *gateway) newService(service *corev1.Service, use backendUse, f forwarding) ([]*Resource, *problem) {
 	port := use.port
 	name := service.Namespace + "." + service.Name + "." + strconv.Itoa(int(port.Port))
@@ -149,8 +155,10 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 	if families := service.Spec.IPFamilies; len(families) > 0 {
 		backend.family = families[0]
 	}
+
 	protocol := strings.TrimPrefix(strings.ToLower(text(port.AppProtocol, "")), "kubernetes.io/")
 	if f.protocol != "" {
+		// The final S of HTTPS and GRPCS only selects TLS, which is handled below.
 		protocol = strings.ToLower(strings.TrimSuffix(f.protocol, "S"))
 	}
 	body := serviceBody{
@@ -163,6 +171,7 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 	if f.cookie != "" {
 		body.Proxy.LoadBalancing = fields{"selection_policy": fields{"policy": "cookie", "name": f.cookie}}
 	}
+
 	var needs []*Resource
 	scheme := "http"
 	switch settings, invalid := g.backendTLS(service, port.Name); {
@@ -189,6 +198,7 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 			protocol,
 		)
 	}
+
 	host := service.Name + "." + service.Namespace + ".svc"
 	if service.Spec.Type == corev1.ServiceTypeExternalName {
 		host = service.Spec.ExternalName
@@ -196,6 +206,7 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 		backend.list = ""
 	}
 	body.URLs = []string{scheme + "://" + net.JoinHostPort(host, fmt.Sprint(port.Port))}
+
 	// Rules can use one backend with different settings, so the settings are part of the name.
 	data := encode(body)
 	key := Key{Kind: "service", Name: name + "-" + digestOf(string(data)).short()}
@@ -204,6 +215,7 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 	return append(needs, resource), g.rejection(resource)
 }
 
+// findPort resolves a backend reference of the object from to a Service and one of its TCP ports.
 func (g *gateway) findPort(
 	from object.Ref, to gatewayv1.BackendObjectReference,
 ) (*corev1.Service, *corev1.ServicePort, *problem) {
@@ -218,6 +230,7 @@ func (g *gateway) findPort(
 	if denied := g.checkGrant(from, ref); denied != nil {
 		return nil, nil, denied
 	}
+
 	service := get[*corev1.Service](g.translation, ref)
 	if service == nil {
 		return nil, nil, problemf("BackendNotFound", "%s does not exist", ref)
@@ -232,6 +245,7 @@ func (g *gateway) findPort(
 			ref.Namespace,
 		)
 	}
+
 	var numbers []int32
 	for i, port := range service.Spec.Ports {
 		if cmp.Or(port.Protocol, corev1.ProtocolTCP) != corev1.ProtocolTCP {
@@ -242,12 +256,14 @@ func (g *gateway) findPort(
 		}
 		numbers = append(numbers, port.Port)
 	}
+
 	if isExternal && ptr.Deref(to.Port, 0) > 0 { // such a Service need not list its ports
 		return service, &corev1.ServicePort{Port: *to.Port}, nil
 	}
 	return nil, nil, problemf("BackendNotFound", "%s does not have that port, only the TCP ports %v", ref, numbers)
 }
 
+// proxyHeaders returns the header operations of Caddy's reverse proxy for f, or nil if there are none.
 func proxyHeaders(f forwarding) fields {
 	if f.headers == nil && !f.firstForwardedFor {
 		return nil
