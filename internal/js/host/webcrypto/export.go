@@ -67,7 +67,7 @@ func generateKey(vm *js.VM, args []goja.Value) job {
 	switch k.scheme.kty {
 	case "oct":
 		n := k.length(p) / 8
-		if k.scheme.aes() && !isAESKeySize(n) {
+		if k.scheme.isAES() && !isAESKeySize(n) {
 			domexception.Throw(
 				vm, "OperationError", "generateKey: the length is %d bits, expected 128, 192 or 256", 8*n,
 			)

@@ -55,10 +55,10 @@ func importKey(vm *js.VM, args []goja.Value) job {
 // newKey returns a key for the algorithm p, without key material.
 func newKey(p params, extractable, usages goja.Value) *key {
 	k := &key{scheme: p.scheme(), extractable: extractable.ToBoolean(), usages: usagesOf(p.vm, p.what, usages)}
-	if k.scheme.hashed {
+	if k.scheme.needsHash {
 		k.hash = p.hash()
 	}
-	if k.scheme.curved {
+	if k.scheme.needsCurve {
 		k.curve = p.curve()
 	}
 	return k
@@ -74,7 +74,7 @@ func (k *key) parse(format string, data []byte) (material any, err error) {
 	case format == "raw" && k.scheme.usages["secret"] != nil && k.scheme.usages["public"] == nil,
 		format == "raw" && k.scheme.kty == "oct":
 		return data, nil
-	case format == "raw" && k.scheme.curved:
+	case format == "raw" && k.scheme.needsCurve:
 		material, err = ecdsa.ParseUncompressedPublicKey(curves[k.curve], data)
 	case format == "raw" && k.scheme.kty == "OKP":
 		return ed25519.PublicKey(data), nil
@@ -146,11 +146,11 @@ func (k *key) checkECDSA(pub *ecdsa.PublicKey) error {
 
 func (k *key) checkSecret(n int) error {
 	switch {
-	case k.scheme.aes() && !isAESKeySize(n):
+	case k.scheme.isAES() && !isAESKeySize(n):
 		return dataError("%s keys have 16, 24 or 32 bytes, not %d", k.scheme.name, n)
 	case n == 0 && k.scheme.name == "HMAC":
 		return dataError("the key is empty")
-	case k.extractable && !k.scheme.sized:
+	case k.extractable && !k.scheme.hasLength:
 		return domexception.Errorf("SyntaxError", "importKey: %s keys must not be extractable", k.scheme.name)
 	}
 	return nil

@@ -90,7 +90,7 @@ func algOf(k *key) string {
 		return "RSA-OAEP"
 	case k.scheme.alg != "":
 		return k.scheme.alg + k.hash[len("SHA-"):]
-	case k.scheme.aes():
+	case k.scheme.isAES():
 		if m, ok := k.material.([]byte); ok {
 			return "A" + big.NewInt(int64(8*len(m))).String() + strings.TrimPrefix(k.scheme.name, "AES-")
 		}
@@ -120,11 +120,11 @@ func (w *jwk) material(k *key) (any, error) {
 	}
 	switch w.Kty {
 	case "RSA":
-		return w.rsa()
+		return w.rsaKey()
 	case "EC":
-		return w.ec(k.curve)
+		return w.ecKey(k.curve)
 	case "OKP":
-		return w.ed25519()
+		return w.ed25519Key()
 	}
 	if w.K == nil {
 		return nil, dataError("the member k is missing")
@@ -132,7 +132,7 @@ func (w *jwk) material(k *key) (any, error) {
 	return []byte(w.K), nil
 }
 
-func (w *jwk) rsa() (any, error) {
+func (w *jwk) rsaKey() (any, error) {
 	e := new(big.Int).SetBytes(w.E)
 	validExponent := e.IsInt64() && 3 <= e.Int64() && e.Int64() <= 1<<31-1
 	if !validExponent || len(w.N) == 0 {
@@ -162,14 +162,14 @@ func (w *jwk) rsa() (any, error) {
 	return key, nil
 }
 
-func (w *jwk) ec(curve string) (any, error) {
+func (w *jwk) ecKey(curve string) (any, error) {
 	if w.Crv != curve {
 		return nil, dataError("the member crv is %q, expected %q", w.Crv, curve)
 	}
 	c := curves[curve]
-	n := (c.Params().BitSize + 7) / 8
-	if len(w.X) != n || len(w.Y) != n {
-		return nil, dataError("the members x and y must have %d bytes", n)
+	coordinateSize := (c.Params().BitSize + 7) / 8
+	if len(w.X) != coordinateSize || len(w.Y) != coordinateSize {
+		return nil, dataError("the members x and y must have %d bytes", coordinateSize)
 	}
 	pub, err := ecdsa.ParseUncompressedPublicKey(c, slices.Concat([]byte{4}, w.X, w.Y))
 	if err != nil {
@@ -188,7 +188,7 @@ func (w *jwk) ec(curve string) (any, error) {
 	return private, nil
 }
 
-func (w *jwk) ed25519() (any, error) {
+func (w *jwk) ed25519Key() (any, error) {
 	if w.Crv != "Ed25519" {
 		return nil, dataError("the member crv is %q, expected %q", w.Crv, "Ed25519")
 	}
@@ -218,14 +218,14 @@ func toJWK(k *key) (*jwk, error) {
 		w.D, w.P, w.Q = m.D.Bytes(), m.Primes[0].Bytes(), m.Primes[1].Bytes()
 		w.DP, w.DQ, w.QI = m.Precomputed.Dp.Bytes(), m.Precomputed.Dq.Bytes(), m.Precomputed.Qinv.Bytes()
 	case *ecdsa.PublicKey:
-		return w, w.point(m)
+		return w, w.setPoint(m)
 	case *ecdsa.PrivateKey:
 		d, err := m.Bytes()
 		if err != nil {
 			return nil, err
 		}
 		w.D = d
-		return w, w.point(&m.PublicKey)
+		return w, w.setPoint(&m.PublicKey)
 	case ed25519.PublicKey:
 		w.Crv = "Ed25519"
 		w.X = b64(m)
@@ -235,8 +235,8 @@ func toJWK(k *key) (*jwk, error) {
 	return w, nil
 }
 
-// point sets w.X and w.Y to the coordinates of pub.
-func (w *jwk) point(pub *ecdsa.PublicKey) error {
+// setPoint sets w.X and w.Y to the coordinates of pub.
+func (w *jwk) setPoint(pub *ecdsa.PublicKey) error {
 	p, err := pub.Bytes()
 	if err != nil {
 		return err

@@ -24,8 +24,8 @@ type key struct {
 	extractable bool
 	usages      []string
 
-	class *keyClass
-	made  map[string]goja.Value // caches the JavaScript values of the properties "usages" and "algorithm"
+	class  *keyClass
+	values map[string]goja.Value // caches the JavaScript values of the properties "usages" and "algorithm"
 }
 
 // keyPair is a CryptoKeyPair.
@@ -127,7 +127,7 @@ var _ goja.DynamicObject = (*key)(nil)
 
 // Get implements goja.DynamicObject.
 func (k *key) Get(name string) goja.Value {
-	if v := k.made[name]; v != nil {
+	if v := k.values[name]; v != nil {
 		return v
 	}
 	vm := k.class.vm
@@ -144,10 +144,10 @@ func (k *key) Get(name string) goja.Value {
 	default:
 		return nil
 	}
-	if k.made == nil {
-		k.made = map[string]goja.Value{}
+	if k.values == nil {
+		k.values = map[string]goja.Value{}
 	}
-	k.made[name] = v
+	k.values[name] = v
 	return v
 }
 
@@ -165,18 +165,18 @@ func (k *key) algorithm(vm *js.VM) goja.Value {
 	}
 	switch m := k.material.(type) {
 	case []byte:
-		if k.scheme.sized {
+		if k.scheme.hasLength {
 			native.Set(vm, obj, "length", rt.ToValue(8*len(m)))
 		}
 	case *rsa.PublicKey:
-		rsaAlgorithm(vm, obj, m)
+		setRSAParams(vm, obj, m)
 	case *rsa.PrivateKey:
-		rsaAlgorithm(vm, obj, &m.PublicKey)
+		setRSAParams(vm, obj, &m.PublicKey)
 	}
 	return obj
 }
 
-func rsaAlgorithm(vm *js.VM, obj *goja.Object, pub *rsa.PublicKey) {
+func setRSAParams(vm *js.VM, obj *goja.Object, pub *rsa.PublicKey) {
 	native.Set(vm, obj, "modulusLength", vm.Runtime().ToValue(pub.N.BitLen()))
 	native.Set(vm, obj, "publicExponent", native.Uint8Array(vm, big.NewInt(int64(pub.E)).Bytes()))
 }

@@ -25,7 +25,7 @@ func NodeKeys() []js.Export {
 		native.Function("readKey", 3, readKey),
 		native.Function("writeKey", 3, writeKey),
 		native.Function("publicKey", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-			k, err := keyFor(publicPart(keyOf(vm, "createPublicKey", call.Argument(0)).material))
+			k, err := asymmetricKey(publicPart(keyOf(vm, "createPublicKey", call.Argument(0)).material))
 			vm.Must(err)
 			return k.object(vm)
 		}),
@@ -59,7 +59,7 @@ func readKey(vm *js.VM, call goja.FunctionCall) goja.Value {
 	material, err := readMaterial(vm, call.Argument(0), call.Argument(1).String(), call.Argument(2).String())
 	var k *key
 	if err == nil {
-		k, err = keyFor(material)
+		k, err = asymmetricKey(material)
 	}
 	if err != nil {
 		vm.ThrowType("cannot read the key: %v", err)
@@ -87,11 +87,11 @@ func readJWK(vm *js.VM, v goja.Value) (any, error) {
 	case err != nil:
 		return nil, err
 	case w.Kty == "RSA":
-		return w.rsa()
+		return w.rsaKey()
 	case w.Kty == "EC" && curves[w.Crv] != nil:
-		return w.ec(w.Crv)
+		return w.ecKey(w.Crv)
 	case w.Kty == "OKP":
-		return w.ed25519()
+		return w.ed25519Key()
 	}
 	return nil, errKeyType
 }
@@ -139,8 +139,8 @@ func publicPart(material any) any {
 	return material
 }
 
-// keyFor checks asymmetric key material, and returns a key of the signature scheme that is the default for it.
-func keyFor(material any) (*key, error) {
+// asymmetricKey checks asymmetric key material, and returns a key of the signature scheme that is the default for it.
+func asymmetricKey(material any) (*key, error) {
 	k := &key{material: material}
 	switch public := publicPart(material).(type) {
 	case *rsa.PublicKey:
@@ -197,13 +197,13 @@ func (k *key) encode(encoding string) (label string, der []byte, err error) {
 		return "EC PRIVATE KEY", der, err
 	}
 	label = "PUBLIC KEY"
-	general := "spki"
+	genericEncoding := "spki"
 	if k.kind() == "private" {
 		label = "PRIVATE KEY"
-		general = "pkcs8"
+		genericEncoding = "pkcs8"
 	}
-	if encoding != general {
-		return "", nil, fmt.Errorf("export: the type %s does not fit this key: use %s", encoding, general)
+	if encoding != genericEncoding {
+		return "", nil, fmt.Errorf("export: the type %s does not fit this key: use %s", encoding, genericEncoding)
 	}
 	der, err = k.marshal(encoding)
 	return label, der, err

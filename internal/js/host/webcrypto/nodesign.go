@@ -29,12 +29,12 @@ func nodeSign(vm *js.VM, call goja.FunctionCall) goja.Value {
 	var signature any
 	var err error
 	if s.key.scheme.slow {
-		vm.Blocking(func() { signature, err = queued(ctx, do) })
+		vm.Blocking(func() { signature, err = runThrottled(ctx, do) })
 	} else {
 		vm.Work(len(data), func() { signature, err = do() })
 	}
 	vm.Must(err)
-	return result(vm, signature)
+	return resultValue(vm, signature)
 }
 
 // nodeVerify implements verifyData(algorithm, data, publicKey, options, signature).
@@ -51,7 +51,7 @@ func nodeVerify(vm *js.VM, call goja.FunctionCall) goja.Value {
 
 // nodeSigning reads the algorithm, the key and the options of signData or verifyData.
 func nodeSigning(vm *js.VM, what string, call goja.FunctionCall) signing {
-	k, err := keyFor(keyOf(vm, what, call.Argument(2)).material)
+	k, err := asymmetricKey(keyOf(vm, what, call.Argument(2)).material)
 	vm.Must(err)
 	algorithm := call.Argument(0)
 	options := params{vm: vm, what: what, obj: call.Argument(3).ToObject(vm.Runtime())}
@@ -69,7 +69,7 @@ func nodeSigning(vm *js.VM, what string, call goja.FunctionCall) signing {
 		}
 	case "RSA":
 		if padding := options.get("padding"); padding.ToInteger() == paddingPSS {
-			k.scheme, s.salt = schemeNamed("RSA-PSS"), nodeSalt(options)
+			k.scheme, s.saltLength = schemeNamed("RSA-PSS"), nodeSalt(options)
 		} else if !native.Missing(padding) && padding.ToInteger() != paddingPKCS1 {
 			options.throwUnsupported("padding", padding.String(), []string{"RSA_PKCS1_PADDING", "RSA_PKCS1_PSS_PADDING"})
 		}

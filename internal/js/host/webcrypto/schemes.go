@@ -22,9 +22,9 @@ import (
 type scheme struct {
 	name       string
 	usages     map[string][]string // allowed usages by key type: public, private or secret
-	hashed     bool                // creating a key requires the "hash" parameter
-	curved     bool                // creating a key requires the "namedCurve" parameter
-	sized      bool                // key.algorithm has a "length" property
+	needsHash  bool                // creating a key requires the "hash" parameter
+	needsCurve bool                // creating a key requires the "namedCurve" parameter
+	hasLength  bool                // key.algorithm has a "length" property
 	kty        string              // the key type ("kty") in a JSON Web Key
 	alg        string              // the part of a JSON Web Key's "alg" before the hash size, such as "HS"
 	sign       func(s signing, data []byte) ([]byte, error)
@@ -33,7 +33,7 @@ type scheme struct {
 	paramsHint string // the inputs besides the key that a decryption error names, such as " and iv"
 }
 
-func (s *scheme) aes() bool { return strings.HasPrefix(s.name, "AES-") }
+func (s *scheme) isAES() bool { return strings.HasPrefix(s.name, "AES-") }
 
 var (
 	forSignatures = map[string][]string{"secret": {"sign", "verify"}, "public": {"verify"}, "private": {"sign"}}
@@ -43,55 +43,55 @@ var (
 
 var schemes = []scheme{
 	{
-		name:   "HMAC",
-		usages: forSignatures,
-		hashed: true,
-		sized:  true,
-		kty:    "oct",
-		alg:    "HS",
-		sign:   signHMAC,
-		verify: verifyHMAC,
+		name:      "HMAC",
+		usages:    forSignatures,
+		needsHash: true,
+		hasLength: true,
+		kty:       "oct",
+		alg:       "HS",
+		sign:      signHMAC,
+		verify:    verifyHMAC,
 	},
 	{
-		name:   "RSASSA-PKCS1-v1_5",
-		usages: forSignatures,
-		hashed: true,
-		kty:    "RSA",
-		alg:    "RS",
-		sign:   signRSA,
-		verify: verifyRSA,
-		slow:   true,
+		name:      "RSASSA-PKCS1-v1_5",
+		usages:    forSignatures,
+		needsHash: true,
+		kty:       "RSA",
+		alg:       "RS",
+		sign:      signRSA,
+		verify:    verifyRSA,
+		slow:      true,
 	},
 	{
-		name:   "RSA-PSS",
-		usages: forSignatures,
-		hashed: true,
-		kty:    "RSA",
-		alg:    "PS",
-		sign:   signPSS,
-		verify: verifyPSS,
-		slow:   true,
+		name:      "RSA-PSS",
+		usages:    forSignatures,
+		needsHash: true,
+		kty:       "RSA",
+		alg:       "PS",
+		sign:      signPSS,
+		verify:    verifyPSS,
+		slow:      true,
 	},
-	{name: "ECDSA", usages: forSignatures, curved: true, kty: "EC", sign: signECDSA, verify: verifyECDSA},
+	{name: "ECDSA", usages: forSignatures, needsCurve: true, kty: "EC", sign: signECDSA, verify: verifyECDSA},
 	{name: "Ed25519", usages: forSignatures, kty: "OKP", sign: signEd25519, verify: verifyEd25519},
 	{
-		name:   "ECDH",
-		usages: map[string][]string{"public": {}, "private": {"deriveKey", "deriveBits"}},
-		curved: true,
-		kty:    "EC",
+		name:       "ECDH",
+		usages:     map[string][]string{"public": {}, "private": {"deriveKey", "deriveBits"}},
+		needsCurve: true,
+		kty:        "EC",
 	},
 	{
-		name:   "RSA-OAEP",
-		usages: map[string][]string{"public": {"encrypt", "wrapKey"}, "private": {"decrypt", "unwrapKey"}},
-		hashed: true,
-		kty:    "RSA",
-		alg:    "RSA-OAEP-",
-		slow:   true,
+		name:      "RSA-OAEP",
+		usages:    map[string][]string{"public": {"encrypt", "wrapKey"}, "private": {"decrypt", "unwrapKey"}},
+		needsHash: true,
+		kty:       "RSA",
+		alg:       "RSA-OAEP-",
+		slow:      true,
 	},
-	{name: "AES-GCM", usages: forEncryption, sized: true, kty: "oct", paramsHint: ", iv and additionalData"},
-	{name: "AES-CBC", usages: forEncryption, sized: true, kty: "oct", paramsHint: " and iv"},
-	{name: "AES-CTR", usages: forEncryption, sized: true, kty: "oct"},
-	{name: "AES-KW", usages: map[string][]string{"secret": {"wrapKey", "unwrapKey"}}, sized: true, kty: "oct"},
+	{name: "AES-GCM", usages: forEncryption, hasLength: true, kty: "oct", paramsHint: ", iv and additionalData"},
+	{name: "AES-CBC", usages: forEncryption, hasLength: true, kty: "oct", paramsHint: " and iv"},
+	{name: "AES-CTR", usages: forEncryption, hasLength: true, kty: "oct"},
+	{name: "AES-KW", usages: map[string][]string{"secret": {"wrapKey", "unwrapKey"}}, hasLength: true, kty: "oct"},
 	{name: "PBKDF2", usages: forDerivation},
 	{name: "HKDF", usages: forDerivation},
 }
@@ -100,9 +100,9 @@ var curves = map[string]elliptic.Curve{"P-256": elliptic.P256(), "P-384": ellipt
 
 // signing holds the parameters for signing or verifying.
 type signing struct {
-	key  *key
-	hash gocrypto.Hash
-	salt int // salt length in bytes, for RSA-PSS
+	key        *key
+	hash       gocrypto.Hash
+	saltLength int // salt length in bytes, for RSA-PSS
 }
 
 func (s signing) sum(data []byte) []byte {
@@ -116,11 +116,11 @@ func signingOf(p params, k *key) signing {
 		domexception.Throw(p.vm, "NotSupportedError", "%s: %s is not for signatures", p.what, k.scheme.name)
 	}
 	s := signing{key: k, hash: hashes[k.hash]}
-	if k.scheme.curved {
+	if k.scheme.needsCurve {
 		s.hash = hashes[p.hash()]
 	}
 	if k.scheme.alg == "PS" {
-		s.salt = p.integer("saltLength", 1, 1024)
+		s.saltLength = p.integer("saltLength", 1, 1024)
 	}
 	return s
 }
@@ -172,7 +172,7 @@ func signRSA(s signing, data []byte) ([]byte, error) {
 }
 
 func verifyRSA(s signing, signature, data []byte) (bool, error) {
-	return verified(rsa.VerifyPKCS1v15(s.key.material.(*rsa.PublicKey), s.hash, s.sum(data), signature))
+	return verificationResult(rsa.VerifyPKCS1v15(s.key.material.(*rsa.PublicKey), s.hash, s.sum(data), signature))
 }
 
 func signPSS(s signing, data []byte) ([]byte, error) {
@@ -180,15 +180,17 @@ func signPSS(s signing, data []byte) ([]byte, error) {
 }
 
 func verifyPSS(s signing, signature, data []byte) (bool, error) {
-	return verified(rsa.VerifyPSS(s.key.material.(*rsa.PublicKey), s.hash, s.sum(data), signature, s.pss()))
+	return verificationResult(rsa.VerifyPSS(s.key.material.(*rsa.PublicKey), s.hash, s.sum(data), signature, s.pss()))
 }
 
 // pss returns the RSA-PSS options. Go would treat a salt length of 0 as "choose automatically", so signingOf rejects 0.
-func (s signing) pss() *rsa.PSSOptions { return &rsa.PSSOptions{SaltLength: s.salt, Hash: s.hash} }
+func (s signing) pss() *rsa.PSSOptions {
+	return &rsa.PSSOptions{SaltLength: s.saltLength, Hash: s.hash}
+}
 
-// verified converts the error of an RSA verification to a result. An invalid signature yields false without an error;
-// other errors are returned.
-func verified(err error) (bool, error) {
+// verificationResult converts the error of an RSA verification to a result. An invalid signature yields false without
+// an error; other errors are returned.
+func verificationResult(err error) (bool, error) {
 	if errors.Is(err, rsa.ErrVerification) {
 		return false, nil
 	}

@@ -33,7 +33,7 @@ var scryptMemory = sync.OnceValue(func() *semaphore.Weighted { return semaphore.
 func Scrypt() []js.Export {
 	return []js.Export{
 		native.Function("scrypt", 4, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-			return js.Async(vm, readScrypt(vm, call).derive, result)
+			return js.Async(vm, readScrypt(vm, call).derive, resultValue)
 		}),
 		native.Function("scryptSync", 4, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 			params := readScrypt(vm, call)
@@ -42,7 +42,7 @@ func Scrypt() []js.Export {
 			var err error
 			vm.Blocking(func() { key, err = params.derive(ctx) })
 			vm.Must(err)
-			return result(vm, key)
+			return resultValue(vm, key)
 		}),
 	}
 }
@@ -62,21 +62,21 @@ func (s scryptParams) derive(ctx context.Context) (any, error) {
 		return nil, context.Cause(ctx)
 	}
 	defer scryptMemory().Release(s.memory())
-	return queued(ctx, func() (any, error) { return scrypt.Key(s.password, s.salt, s.n, s.r, s.p, s.size) })
+	return runThrottled(ctx, func() (any, error) { return scrypt.Key(s.password, s.salt, s.n, s.r, s.p, s.size) })
 }
 
 func readScrypt(vm *js.VM, call goja.FunctionCall) scryptParams {
 	reject := func(format string, args ...any) {
 		vm.Throw(&js.RangeError{Message: "scrypt: " + fmt.Sprintf(format, args...)})
 	}
-	data := func(name string, v goja.Value) []byte {
+	bytesArg := func(name string, v goja.Value) []byte {
 		b, ok := vm.Bytes(v)
 		if !ok {
 			vm.ThrowType("scrypt: %s must be a string or bytes, got %s", name, native.TypeName(v))
 		}
 		return bytes.Clone(b)
 	}
-	integer := func(name string, v goja.Value, limit int64) int64 {
+	integerArg := func(name string, v goja.Value, limit int64) int64 {
 		if !goja.IsNumber(v) {
 			vm.ThrowType("scrypt: %s must be a number, got %s", name, native.TypeName(v))
 		}
@@ -100,7 +100,7 @@ func readScrypt(vm *js.VM, call goja.FunctionCall) scryptParams {
 			if seen {
 				vm.ThrowType("scrypt: %s and %s are the same option: set only one", names[0], name)
 			}
-			n = integer(name, options.Get(name), limit)
+			n = integerArg(name, options.Get(name), limit)
 			seen = true
 		}
 		if n == 0 { // as in Node.js, 0 selects the default
@@ -109,9 +109,9 @@ func readScrypt(vm *js.VM, call goja.FunctionCall) scryptParams {
 		return n
 	}
 	s := scryptParams{
-		password: data("password", call.Argument(0)),
-		salt:     data("salt", call.Argument(1)),
-		size:     int(integer("keylen", call.Argument(2), maxScryptKey)),
+		password: bytesArg("password", call.Argument(0)),
+		salt:     bytesArg("salt", call.Argument(1)),
+		size:     int(integerArg("keylen", call.Argument(2), maxScryptKey)),
 		n:        int(option(16384, maxScryptCost, "N", "cost")),
 		r:        int(option(8, maxScryptBlocks, "r", "blockSize")),
 		p:        int(option(1, maxScryptBlocks, "p", "parallelization")),

@@ -115,7 +115,7 @@ func operation(name string, arity int, prepare func(*js.VM, []goja.Value) job) j
 			j = prepare(vm, call.Arguments)
 		})
 		if ex == nil && j.slow {
-			return js.Async(vm, func(ctx context.Context) (any, error) { return queued(ctx, j.do) }, result)
+			return js.Async(vm, func(ctx context.Context) (any, error) { return runThrottled(ctx, j.do) }, resultValue)
 		}
 		promise, resolve, reject := vm.NewPromise()
 		if ex != nil {
@@ -127,7 +127,7 @@ func operation(name string, arity int, prepare func(*js.VM, []goja.Value) job) j
 		vm.Work(j.size, func() { v, err = j.do() })
 		if err != nil {
 			reject(vm.Error(err))
-		} else if ex := vm.Runtime().Try(func() { resolve(result(vm, v)) }); ex != nil {
+		} else if ex := vm.Runtime().Try(func() { resolve(resultValue(vm, v)) }); ex != nil {
 			reject(ex.Value())
 		}
 		return promise
@@ -137,9 +137,9 @@ func operation(name string, arity int, prepare func(*js.VM, []goja.Value) job) j
 // processors is a semaphore that allows at most GOMAXPROCS slow jobs to run at once.
 var processors = sync.OnceValue(func() chan struct{} { return make(chan struct{}, runtime.GOMAXPROCS(0)) })
 
-// queued waits for a slot in the processors semaphore, and holds the slot while it calls do. It returns an error if ctx
-// is done first.
-func queued(ctx context.Context, do func() (any, error)) (any, error) {
+// runThrottled waits for a slot in the processors semaphore, and holds the slot while it calls do. It returns an error
+// if ctx is done first.
+func runThrottled(ctx context.Context, do func() (any, error)) (any, error) {
 	select {
 	case processors() <- struct{}{}:
 		defer func() { <-processors() }()
@@ -149,13 +149,13 @@ func queued(ctx context.Context, do func() (any, error)) (any, error) {
 	}
 }
 
-// result converts a job's result to a JavaScript value.
-func result(vm *js.VM, v any) goja.Value {
+// resultValue converts a job's result to a JavaScript value.
+func resultValue(vm *js.VM, v any) goja.Value {
 	switch v := v.(type) {
 	case func() job:
 		next, err := v().do()
 		vm.Must(err)
-		return result(vm, next)
+		return resultValue(vm, next)
 	case []byte:
 		return vm.ArrayBuffer(v)
 	case *key:

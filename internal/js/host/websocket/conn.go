@@ -42,9 +42,9 @@ type conn struct {
 	bodies *js.Bodies
 	limit  int64 // maximum size in bytes of a received message, and of the send queue
 
-	call  context.Context //nolint:containedctx // the closing handshake starts when this context is done
-	life  context.Context //nolint:containedctx // the socket is closed immediately when this context is done
-	abort context.CancelFunc
+	callCtx   context.Context //nolint:containedctx // the closing handshake starts when this context is done
+	socketCtx context.Context //nolint:containedctx // the socket is closed immediately when this context is done
+	abort     context.CancelFunc
 
 	ws      *websocket.Conn // set by dial
 	largest int             // size of the largest message so far; this many bytes are charged to the memory budget
@@ -55,16 +55,16 @@ type conn struct {
 	queue    []message
 	closing  *websocket.CloseError // the close frame to send once the queue is empty, or nil
 
-	done     chan struct{}         // closed when the writer has ended
-	accepted *websocket.CloseError // the peer's reply to our close frame; valid once done is closed
+	done       chan struct{}         // closed when the writer has ended
+	closeReply *websocket.CloseError // the peer's reply to our close frame; valid once done is closed
 }
 
 func newConn(vm *js.VM, client *fetch.Client) *conn {
 	c := &conn{
-		client: client, origin: fetch.OriginOf(vm), bodies: vm.Bodies(), limit: vm.Limits().Body, call: vm.Context(),
+		client: client, origin: fetch.OriginOf(vm), bodies: vm.Bodies(), limit: vm.Limits().Body, callCtx: vm.Context(),
 		wake: make(chan struct{}, 1), done: make(chan struct{}), permit: fetch.PermitOf(vm),
 	}
-	c.life, c.abort = context.WithCancel(context.WithoutCancel(c.call)) //nolint:gosec // dial and write call c.abort
+	c.socketCtx, c.abort = context.WithCancel(context.WithoutCancel(c.callCtx)) //nolint:gosec // dial and write call c.abort
 	return c
 }
 
@@ -81,7 +81,7 @@ func (c *conn) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	socket := resp.Body
-	context.AfterFunc(c.life, func() { _ = socket.Close() }) // pending reads and writes then return an error
+	context.AfterFunc(c.socketCtx, func() { _ = socket.Close() }) // pending reads and writes then return an error
 	return resp, nil
 }
 
@@ -90,23 +90,23 @@ func (c *conn) dial(target string, options *websocket.DialOptions) (string, erro
 	options.HTTPClient = &http.Client{
 		Transport: c, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
-	stop := context.AfterFunc(c.call, c.abort)
-	ws, _, err := websocket.Dial(c.life, target, options) //nolint:bodyclose // see RoundTrip
+	stop := context.AfterFunc(c.callCtx, c.abort)
+	ws, _, err := websocket.Dial(c.socketCtx, target, options) //nolint:bodyclose // see RoundTrip
 	stop()
 	if err != nil {
 		c.abort()
-		if failed, ok := errors.AsType[*url.Error](err); ok {
-			err = failed.Err // omit the URL, which often contains an access token
+		if urlErr, ok := errors.AsType[*url.Error](err); ok {
+			err = urlErr.Err // omit the URL, which often contains an access token
 		}
 		return "", &networkError{err}
 	}
 	c.ws = ws
 	ws.SetReadLimit(c.limit)
-	context.AfterFunc(c.call, func() {
+	context.AfterFunc(c.callCtx, func() {
 		c.close(websocket.StatusGoingAway, "")
 		time.AfterFunc(closeTimeout, c.abort)
 	})
-	go c.write()
+	go c.writeLoop()
 	return ws.Subprotocol(), nil
 }
 
@@ -132,7 +132,7 @@ func (c *conn) send(m message) error {
 	}
 	c.buffered.Add(size)
 	c.queue = append(c.queue, m)
-	c.signal()
+	c.wakeWriter()
 	return nil
 }
 
@@ -143,25 +143,25 @@ func (c *conn) close(code websocket.StatusCode, reason string) {
 	if c.closing == nil {
 		c.closing = &websocket.CloseError{Code: code, Reason: reason}
 	}
-	c.signal()
+	c.wakeWriter()
 }
 
-func (c *conn) signal() {
+func (c *conn) wakeWriter() {
 	select {
 	case c.wake <- struct{}{}:
 	default:
 	}
 }
 
-// write sends queued messages until the connection ends.
-func (c *conn) write() {
+// writeLoop sends queued messages until the connection ends.
+func (c *conn) writeLoop() {
 	defer close(c.done)
 	defer c.ws.CloseNow() //nolint:errcheck // the connection has already ended, so CloseNow only frees buffers
 	defer c.abort()
 	for {
 		select {
 		case <-c.wake:
-		case <-c.life.Done():
+		case <-c.socketCtx.Done():
 			return
 		}
 		c.mu.Lock()
@@ -170,29 +170,29 @@ func (c *conn) write() {
 		c.queue = nil
 		c.mu.Unlock()
 		for i, m := range batch {
-			if c.ws.Write(c.life, m.kind, m.data) != nil {
+			if c.ws.Write(c.socketCtx, m.kind, m.data) != nil {
 				// Leave the failure for c.receive to report, after it has delivered the messages that already arrived.
-				<-c.life.Done()
+				<-c.socketCtx.Done()
 				return
 			}
 			c.buffered.Add(-int64(len(m.data)))
 			batch[i] = message{}
 		}
 		if closing != nil {
-			c.handshake(*closing)
+			c.closeHandshake(*closing)
 			return
 		}
 	}
 }
 
-// handshake sends a close frame and waits for the peer's close frame.
-func (c *conn) handshake(frame websocket.CloseError) {
+// closeHandshake sends a close frame and waits for the peer's close frame.
+func (c *conn) closeHandshake(frame websocket.CloseError) {
 	defer time.AfterFunc(closeTimeout, c.abort).Stop()
 	err := c.ws.Close(frame.Code, frame.Reason)
-	if other, ok := errors.AsType[websocket.CloseError](err); ok {
-		c.accepted = &other
-	} else if err == nil && c.life.Err() == nil {
-		c.accepted = &frame
+	if reply, ok := errors.AsType[websocket.CloseError](err); ok {
+		c.closeReply = &reply
+	} else if err == nil && c.socketCtx.Err() == nil {
+		c.closeReply = &frame
 	}
 }
 
@@ -220,42 +220,42 @@ func (c *conn) receive(context.Context) (message, error) {
 	if closing && (errors.Is(err, net.ErrClosed) || errors.Is(err, context.Canceled)) {
 		select {
 		case <-c.done:
-			if c.accepted != nil {
-				return message{closed: c.accepted}, nil
+			if c.closeReply != nil {
+				return message{closed: c.closeReply}, nil
 			}
-		case <-c.call.Done():
+		case <-c.callCtx.Done():
 		}
 	}
 	return m, &networkError{err}
 }
 
 func (c *conn) read() (message, error) {
-	kind, r, err := c.ws.Reader(c.life)
+	kind, r, err := c.ws.Reader(c.socketCtx)
 	if err != nil {
 		return message{}, err
 	}
-	data, err := io.ReadAll(&counter{Reader: r, c: c})
+	data, err := io.ReadAll(&chargingReader{Reader: r, conn: c})
 	if err == nil && kind == websocket.MessageText && !utf8.Valid(data) {
 		err = errors.New("a text message is not valid UTF-8")
 	}
 	return message{kind: kind, data: data}, err
 }
 
-// counter is a reader that charges a received message to the call's memory budget for bodies. Only the bytes beyond the
-// size of the largest earlier message are charged.
-type counter struct {
+// chargingReader is a reader that charges a received message to the call's memory budget for bodies. Only the bytes
+// beyond the size of the largest earlier message are charged.
+type chargingReader struct {
 	io.Reader
-	c    *conn
+	conn *conn
 	size int
 }
 
 // Read implements [io.Reader].
-func (r *counter) Read(p []byte) (int, error) {
+func (r *chargingReader) Read(p []byte) (int, error) {
 	n, err := r.Reader.Read(p)
 	r.size += n
-	if r.size > r.c.largest {
-		r.c.bodies.Add(r.size - r.c.largest)
-		r.c.largest = r.size
+	if r.size > r.conn.largest {
+		r.conn.bodies.Add(r.size - r.conn.largest)
+		r.conn.largest = r.size
 	}
 	return n, err
 }

@@ -65,31 +65,31 @@ func connect(vm *js.VM, client *fetch.Client, call goja.FunctionCall) goja.Value
 	// If a dial or receive is still pending when the hook call ends, the VM is discarded. To keep the VM reusable,
 	// these operations are marked as canceled once the script closes the socket.
 	closed := false
-	opened, canceled := js.Cancelable(vm,
+	opened, markCanceled := js.Cancelable(vm,
 		func(context.Context) (string, error) { return c.dial(target, options) },
 		func(_ *js.VM, protocol string) goja.Value { return rt.ToValue(protocol) })
 	native.Set(vm, handle, "opened", opened)
 	for name, fn := range map[string]func(goja.FunctionCall) goja.Value{
 		"receive": func(goja.FunctionCall) (next goja.Value) {
-			next, canceled = js.Cancelable(vm, c.receive, received)
+			next, markCanceled = js.Cancelable(vm, c.receive, messageValue)
 			if closed {
-				canceled(nil)
+				markCanceled(nil)
 			}
 			return next
 		},
 		"buffered": func(goja.FunctionCall) goja.Value { return rt.ToValue(c.buffered.Load()) },
 		"send": func(call goja.FunctionCall) goja.Value {
-			vm.Must(c.send(outgoing(vm, call.Argument(0))))
+			vm.Must(c.send(messageOf(vm, call.Argument(0))))
 			return goja.Undefined()
 		},
 		"close": func(call goja.FunctionCall) goja.Value {
 			closed = true
-			canceled(nil)
+			markCanceled(nil)
 			c.close(websocket.StatusCode(call.Argument(0).ToInteger()), call.Argument(1).String())
 			return goja.Undefined()
 		},
 		"abort": func(goja.FunctionCall) goja.Value {
-			canceled(nil)
+			markCanceled(nil)
 			c.abort()
 			return goja.Undefined()
 		},
@@ -99,8 +99,8 @@ func connect(vm *js.VM, client *fetch.Client, call goja.FunctionCall) goja.Value
 	return handle
 }
 
-// outgoing copies a string, bytes or a Blob into a message.
-func outgoing(vm *js.VM, v goja.Value) message {
+// messageOf copies a string, bytes or a Blob into a message.
+func messageOf(vm *js.VM, v goja.Value) message {
 	if goja.IsString(v) {
 		return message{kind: websocket.MessageText, data: []byte(v.String())}
 	}
@@ -113,8 +113,8 @@ func outgoing(vm *js.VM, v goja.Value) message {
 	return message{kind: websocket.MessageBinary, data: slices.Clone(data)}
 }
 
-// received converts a message to a string or an ArrayBuffer, and a close frame to [code, reason].
-func received(vm *js.VM, m message) goja.Value {
+// messageValue converts a message to a string or an ArrayBuffer, and a close frame to [code, reason].
+func messageValue(vm *js.VM, m message) goja.Value {
 	switch {
 	case m.closed != nil:
 		return vm.Runtime().NewArray(int(m.closed.Code), native.UTF8([]byte(m.closed.Reason)))
