@@ -212,11 +212,17 @@ func toJWK(k *key) (*jwk, error) {
 	case []byte:
 		w.K = m
 	case *rsa.PublicKey:
-		w.N, w.E = m.N.Bytes(), big.NewInt(int64(m.E)).Bytes()
+		w.N = m.N.Bytes()
+		w.E = big.NewInt(int64(m.E)).Bytes()
 	case *rsa.PrivateKey:
-		w.N, w.E = m.N.Bytes(), big.NewInt(int64(m.E)).Bytes()
-		w.D, w.P, w.Q = m.D.Bytes(), m.Primes[0].Bytes(), m.Primes[1].Bytes()
-		w.DP, w.DQ, w.QI = m.Precomputed.Dp.Bytes(), m.Precomputed.Dq.Bytes(), m.Precomputed.Qinv.Bytes()
+		w.N = m.N.Bytes()
+		w.E = big.NewInt(int64(m.E)).Bytes()
+		w.D = m.D.Bytes()
+		w.P = m.Primes[0].Bytes()
+		w.Q = m.Primes[1].Bytes()
+		w.DP = m.Precomputed.Dp.Bytes()
+		w.DQ = m.Precomputed.Dq.Bytes()
+		w.QI = m.Precomputed.Qinv.Bytes()
 	case *ecdsa.PublicKey:
 		return w, w.setPoint(m)
 	case *ecdsa.PrivateKey:
@@ -230,7 +236,9 @@ func toJWK(k *key) (*jwk, error) {
 		w.Crv = "Ed25519"
 		w.X = b64(m)
 	case ed25519.PrivateKey:
-		w.Crv, w.X, w.D = "Ed25519", b64(m.Public().(ed25519.PublicKey)), m.Seed()
+		w.Crv = "Ed25519"
+		w.X = b64(m.Public().(ed25519.PublicKey))
+		w.D = m.Seed()
 	}
 	return w, nil
 }

@@ -111,7 +111,7 @@ func keyClassOf(vm *js.VM) *keyClass {
 		native.Define(vm, class, "name", vm.Runtime().ToValue("CryptoKey"))
 		proto := class.Get("prototype").(*goja.Object)
 		vm.Must(proto.SetSymbol(goja.SymToStringTag, "CryptoKey"))
-		return &keyClass{vm, class, proto}
+		return &keyClass{vm: vm, class: class, proto: proto}
 	}).(*keyClass)
 }
 

@@ -146,7 +146,8 @@ func asymmetricKey(material any) (*key, error) {
 	case *rsa.PublicKey:
 		k.scheme = schemeNamed("RSASSA-PKCS1-v1_5")
 	case *ecdsa.PublicKey:
-		k.scheme, k.curve = schemeNamed("ECDSA"), public.Params().Name
+		k.scheme = schemeNamed("ECDSA")
+		k.curve = public.Params().Name
 		if curves[k.curve] == nil {
 			return nil, errKeyType
 		}

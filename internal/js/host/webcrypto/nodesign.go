@@ -69,7 +69,8 @@ func nodeSigning(vm *js.VM, what string, call goja.FunctionCall) signing {
 		}
 	case "RSA":
 		if padding := options.get("padding"); padding.ToInteger() == paddingPSS {
-			k.scheme, s.saltLength = schemeNamed("RSA-PSS"), nodeSalt(options)
+			k.scheme = schemeNamed("RSA-PSS")
+			s.saltLength = nodeSalt(options)
 		} else if !native.Missing(padding) && padding.ToInteger() != paddingPKCS1 {
 			options.throwUnsupported("padding", padding.String(), []string{"RSA_PKCS1_PADDING", "RSA_PKCS1_PSS_PADDING"})
 		}

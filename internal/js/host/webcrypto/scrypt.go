@@ -116,7 +116,10 @@ func readScrypt(vm *js.VM, call goja.FunctionCall) scryptParams {
 		r:        int(option(8, maxScryptBlocks, "r", "blockSize")),
 		p:        int(option(1, maxScryptBlocks, "p", "parallelization")),
 	}
-	switch maxmem, cost := option(defaultMaxmem, 1<<53, "maxmem"), int64(s.n)*int64(s.r*s.p); {
+
+	maxmem := option(defaultMaxmem, 1<<53, "maxmem")
+	cost := int64(s.n) * int64(s.r*s.p)
+	switch {
 	case s.n < 2 || s.n&(s.n-1) != 0:
 		reject("N must be a power of two above 1, got %d", s.n)
 	case len(s.salt) > maxScryptSalt:

@@ -61,8 +61,14 @@ type conn struct {
 
 func newConn(vm *js.VM, client *fetch.Client) *conn {
 	c := &conn{
-		client: client, origin: fetch.OriginOf(vm), bodies: vm.Bodies(), limit: vm.Limits().Body, callCtx: vm.Context(),
-		wake: make(chan struct{}, 1), done: make(chan struct{}), permit: fetch.PermitOf(vm),
+		client:  client,
+		origin:  fetch.OriginOf(vm),
+		bodies:  vm.Bodies(),
+		limit:   vm.Limits().Body,
+		callCtx: vm.Context(),
+		wake:    make(chan struct{}, 1),
+		done:    make(chan struct{}),
+		permit:  fetch.PermitOf(vm),
 	}
 	c.socketCtx, c.abort = context.WithCancel(context.WithoutCancel(c.callCtx)) //nolint:gosec // dial and write call c.abort
 	return c
