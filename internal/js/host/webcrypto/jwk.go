@@ -65,8 +65,10 @@ func jwkOf(vm *js.VM, v goja.Value) (*jwk, error) {
 	if _, ok := v.(*goja.Object); !ok {
 		vm.ThrowType("importKey: expected a JSON Web Key, an object, got %s", native.TypeName(v))
 	}
+
 	data, err := vm.Stringify(v)
 	vm.Must(err)
+
 	var w jwk
 	if err := json.Unmarshal(data, &w); err != nil {
 		return nil, dataError("the JSON Web Key: %v", err)
@@ -118,6 +120,7 @@ func (w *jwk) material(k *key) (any, error) {
 			return nil, dataError("the member key_ops does not allow %q", usage)
 		}
 	}
+
 	switch w.Kty {
 	case "RSA":
 		return w.rsaKey()
@@ -132,6 +135,7 @@ func (w *jwk) material(k *key) (any, error) {
 	return []byte(w.K), nil
 }
 
+// rsaKey returns the RSA key in w. It is private if w has the member d.
 func (w *jwk) rsaKey() (any, error) {
 	e := new(big.Int).SetBytes(w.E)
 	validExponent := e.IsInt64() && 3 <= e.Int64() && e.Int64() <= 1<<31-1
@@ -141,10 +145,12 @@ func (w *jwk) rsaKey() (any, error) {
 	if len(w.N) > maxModulus/8 {
 		return nil, dataError("the RSA key has more than %d bits", maxModulus)
 	}
+
 	pub := rsa.PublicKey{N: new(big.Int).SetBytes(w.N), E: int(e.Int64())}
 	if w.D == nil {
 		return &pub, nil
 	}
+
 	r := rsaNumbers{
 		N:    pub.N,
 		E:    pub.E,
@@ -162,22 +168,27 @@ func (w *jwk) rsaKey() (any, error) {
 	return key, nil
 }
 
+// ecKey returns the key in w, which must be on the named curve. It is private if w has the member d.
 func (w *jwk) ecKey(curve string) (any, error) {
 	if w.Crv != curve {
 		return nil, dataError("the member crv is %q, expected %q", w.Crv, curve)
 	}
+
 	c := curves[curve]
 	coordinateSize := (c.Params().BitSize + 7) / 8
 	if len(w.X) != coordinateSize || len(w.Y) != coordinateSize {
 		return nil, dataError("the members x and y must have %d bytes", coordinateSize)
 	}
+	// The byte 4 marks an uncompressed point.
 	pub, err := ecdsa.ParseUncompressedPublicKey(c, slices.Concat([]byte{4}, w.X, w.Y))
 	if err != nil {
 		return nil, dataError("%v", err)
 	}
+
 	if w.D == nil {
 		return pub, nil
 	}
+
 	private, err := ecdsa.ParseRawPrivateKey(c, w.D)
 	if err != nil {
 		return nil, dataError("%v", err)
@@ -188,6 +199,7 @@ func (w *jwk) ecKey(curve string) (any, error) {
 	return private, nil
 }
 
+// ed25519Key returns the Ed25519 key in w. It is private if w has the member d.
 func (w *jwk) ed25519Key() (any, error) {
 	if w.Crv != "Ed25519" {
 		return nil, dataError("the member crv is %q, expected %q", w.Crv, "Ed25519")
@@ -198,6 +210,7 @@ func (w *jwk) ed25519Key() (any, error) {
 	if len(w.D) != ed25519.SeedSize {
 		return nil, dataError("the member d must have %d bytes", ed25519.SeedSize)
 	}
+
 	private := ed25519.NewKeyFromSeed(w.D)
 	if !bytes.Equal(private.Public().(ed25519.PublicKey), w.X) {
 		return nil, dataError("the member d does not belong to x")
@@ -249,6 +262,8 @@ func (w *jwk) setPoint(pub *ecdsa.PublicKey) error {
 	if err != nil {
 		return err
 	}
+
+	// An uncompressed point is a marker byte and two coordinates of equal size.
 	n := len(p) / 2
 	w.X = p[1 : 1+n]
 	w.Y = p[1+n:]

@@ -18,7 +18,7 @@ import (
 // key is the Go state of a CryptoKey.
 type key struct {
 	scheme      *scheme
-	hash        string // name of the hash function, if scheme.hashed is set
+	hash        string // name of the hash function, if scheme.needsHash is set
 	curve       string // name of the elliptic curve, for ECDSA and ECDH
 	material    any    // []byte, or a key type of Go's crypto packages
 	extractable bool
@@ -53,6 +53,7 @@ func (k *key) checkUsages(what string) error {
 			)
 		}
 	}
+
 	if len(k.usages) == 0 && k.kind() != "public" {
 		return domexception.Errorf(
 			"SyntaxError", "%s: the key needs usages, some of %s", what, strings.Join(allowed, ", "),
@@ -130,6 +131,7 @@ func (k *key) Get(name string) goja.Value {
 	if v := k.values[name]; v != nil {
 		return v
 	}
+
 	vm := k.class.vm
 	var v goja.Value
 	switch name {
@@ -144,6 +146,7 @@ func (k *key) Get(name string) goja.Value {
 	default:
 		return nil
 	}
+
 	if k.values == nil {
 		k.values = map[string]goja.Value{}
 	}
@@ -151,10 +154,12 @@ func (k *key) Get(name string) goja.Value {
 	return v
 }
 
+// algorithm creates the value of the property CryptoKey.algorithm.
 func (k *key) algorithm(vm *js.VM) goja.Value {
 	rt := vm.Runtime()
 	obj := rt.NewObject()
 	native.Set(vm, obj, "name", rt.ToValue(k.scheme.name))
+
 	if k.hash != "" {
 		hash := rt.NewObject()
 		native.Set(vm, hash, "name", rt.ToValue(k.hash))
@@ -163,6 +168,7 @@ func (k *key) algorithm(vm *js.VM) goja.Value {
 	if k.curve != "" {
 		native.Set(vm, obj, "namedCurve", rt.ToValue(k.curve))
 	}
+
 	switch m := k.material.(type) {
 	case []byte:
 		if k.scheme.hasLength {

@@ -37,7 +37,7 @@ func NodeKeys() []js.Export {
 // keyEncoding is a DER structure that holds a key.
 type keyEncoding struct {
 	name  string // the option "type" of Node.js
-	label string // of the PEM block
+	label string // the type of the PEM block
 	parse func([]byte) (any, error)
 }
 
@@ -67,10 +67,12 @@ func readKey(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return k.object(vm)
 }
 
+// readMaterial parses a key in the format pem, der or jwk. encoding names the structure of a DER key.
 func readMaterial(vm *js.VM, v goja.Value, format, encoding string) (any, error) {
 	if format == "jwk" {
 		return readJWK(vm, v)
 	}
+
 	switch data := bytesOf(vm, "key", v); {
 	case len(data) > maxKeySize:
 		return nil, fmt.Errorf("it is larger than %d bytes", maxKeySize)
@@ -111,6 +113,7 @@ func readPEM(data []byte) (any, error) {
 			certificate = block
 		}
 	}
+
 	if certificate == nil {
 		return nil, errors.New("expected a key or a certificate in PEM format, with its line breaks")
 	}
@@ -121,6 +124,7 @@ func readPEM(data []byte) (any, error) {
 	return parsed.PublicKey, nil
 }
 
+// readDER parses data as the structure that encoding names in keyEncodings.
 func readDER(data []byte, encoding string) (material any, err error) {
 	err = fmt.Errorf("the type is %s, expected spki, pkcs8, pkcs1 or sec1", encoding)
 	for _, e := range keyEncodings {
@@ -167,6 +171,7 @@ func schemeNamed(name string) *scheme {
 func writeKey(vm *js.VM, call goja.FunctionCall) goja.Value {
 	k := keyOf(vm, "export", call.Argument(0))
 	format := call.Argument(1).String()
+
 	if format == "jwk" {
 		// A scheme without a name and a prefix yields no "alg".
 		w, err := toJWK(&key{scheme: &scheme{kty: k.scheme.kty}, curve: k.curve, material: k.material})
@@ -174,9 +179,11 @@ func writeKey(vm *js.VM, call goja.FunctionCall) goja.Value {
 		w.Ext = nil
 		return w.object(vm)
 	}
+
 	if format != "pem" && format != "der" {
 		vm.ThrowType("export: the format is %s, expected pem, der or jwk", format)
 	}
+
 	label, der, err := k.encode(call.Argument(2).String())
 	vm.Must(err)
 	if format == "der" {
@@ -185,7 +192,7 @@ func writeKey(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return vm.Runtime().ToValue(string(pem.EncodeToMemory(&pem.Block{Type: label, Bytes: der})))
 }
 
-// encode returns k in the named one of keyEncodings, and the label for a PEM block.
+// encode returns k in the DER structure that encoding names in keyEncodings, and the label for a PEM block.
 func (k *key) encode(encoding string) (label string, der []byte, err error) {
 	if m, ok := k.material.(*rsa.PublicKey); ok && encoding == "pkcs1" {
 		return "RSA PUBLIC KEY", x509.MarshalPKCS1PublicKey(m), nil
@@ -197,12 +204,14 @@ func (k *key) encode(encoding string) (label string, der []byte, err error) {
 		der, err = x509.MarshalECPrivateKey(m)
 		return "EC PRIVATE KEY", der, err
 	}
+
 	label = "PUBLIC KEY"
 	genericEncoding := "spki"
 	if k.kind() == "private" {
 		label = "PRIVATE KEY"
 		genericEncoding = "pkcs8"
 	}
+
 	if encoding != genericEncoding {
 		return "", nil, fmt.Errorf("export: the type %s does not fit this key: use %s", encoding, genericEncoding)
 	}

@@ -26,6 +26,7 @@ func nodeSign(vm *js.VM, call goja.FunctionCall) goja.Value {
 	data := bytesOf(vm, "sign", call.Argument(1))
 	ctx := vm.Context()
 	do := func() (any, error) { return s.key.scheme.sign(s, data) }
+
 	var signature any
 	var err error
 	if s.key.scheme.slow {
@@ -42,6 +43,7 @@ func nodeVerify(vm *js.VM, call goja.FunctionCall) goja.Value {
 	s := nodeSigning(vm, "verify", call)
 	data := bytesOf(vm, "verify", call.Argument(1))
 	signature := bytesOf(vm, "verify", call.Argument(4))
+
 	var valid bool
 	var err error
 	vm.Work(len(data), func() { valid, err = s.key.scheme.verify(s, signature, data) })
@@ -53,9 +55,11 @@ func nodeVerify(vm *js.VM, call goja.FunctionCall) goja.Value {
 func nodeSigning(vm *js.VM, what string, call goja.FunctionCall) signing {
 	k, err := asymmetricKey(keyOf(vm, what, call.Argument(2)).material)
 	vm.Must(err)
+
 	algorithm := call.Argument(0)
 	options := params{vm: vm, what: what, obj: call.Argument(3).ToObject(vm.Runtime())}
 	s := signing{key: k, hash: nodeHash(options, algorithm)}
+
 	switch k.scheme.kty {
 	case "OKP":
 		if !native.Missing(algorithm) {
@@ -83,6 +87,7 @@ func nodeHash(p params, algorithm goja.Value) gocrypto.Hash {
 	if native.Missing(algorithm) {
 		return gocrypto.SHA256
 	}
+
 	name := strings.TrimSuffix(strings.TrimPrefix(strings.ToUpper(algorithm.String()), "RSA-"), "WITHRSAENCRYPTION")
 	for known, hash := range hashes {
 		if name == known || name == strings.ReplaceAll(known, "-", "") {
@@ -93,7 +98,7 @@ func nodeHash(p params, algorithm goja.Value) gocrypto.Hash {
 	return 0
 }
 
-// nodeSalt converts the option saltLength to that of [rsa.PSSOptions].
+// nodeSalt converts the option saltLength to the SaltLength of [rsa.PSSOptions].
 func nodeSalt(options params) int {
 	switch length := options.get("saltLength"); {
 	case native.Missing(length), length.ToInteger() == saltAuto:

@@ -63,6 +63,7 @@ func (r *rsaNumbers) key() (*rsa.PrivateKey, error) {
 			return nil, errors.New("a private RSA key has a number that is not between 0 and n")
 		}
 	}
+
 	key := &rsa.PrivateKey{PublicKey: rsa.PublicKey{N: r.N, E: r.E}, D: r.D, Primes: []*big.Int{r.P, r.Q}}
 	key.Precomputed.Dp = r.Dp
 	key.Precomputed.Dq = r.Dq

@@ -111,10 +111,12 @@ func (s signing) sum(data []byte) []byte {
 	return h.Sum(nil)
 }
 
+// signingOf returns the parameters for signing or verifying with k. ECDSA takes its hash from p instead of the key.
 func signingOf(p params, k *key) signing {
 	if k.scheme.sign == nil {
 		domexception.Throw(p.vm, "NotSupportedError", "%s: %s is not for signatures", p.what, k.scheme.name)
 	}
+
 	s := signing{key: k, hash: hashes[k.hash]}
 	if k.scheme.needsCurve {
 		s.hash = hashes[p.hash()]
@@ -205,6 +207,7 @@ func signECDSA(s signing, data []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	n := (k.Params().BitSize + 7) / 8
 	signature := make([]byte, 2*n)
 	a.FillBytes(signature[:n])

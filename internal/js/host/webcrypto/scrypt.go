@@ -47,17 +47,20 @@ func Scrypt() []js.Export {
 	}
 }
 
+// scryptParams holds the arguments of scrypt. n, r and p are as in RFC 7914, and size is the key length in bytes.
 type scryptParams struct {
 	password, salt []byte
 	n, r, p, size  int
 }
 
+// memory returns how many bytes the derivation needs.
 func (s scryptParams) memory() int64 { return 128 * int64(s.r) * int64(s.n+s.p+2) }
 
 func (s scryptParams) derive(ctx context.Context) (any, error) {
 	if s.size == 0 {
 		return []byte{}, nil
 	}
+
 	if scryptMemory().Acquire(ctx, s.memory()) != nil {
 		return nil, context.Cause(ctx)
 	}
@@ -65,6 +68,7 @@ func (s scryptParams) derive(ctx context.Context) (any, error) {
 	return runThrottled(ctx, func() (any, error) { return scrypt.Key(s.password, s.salt, s.n, s.r, s.p, s.size) })
 }
 
+// readScrypt parses the arguments (password, salt, keylen, options), and throws if they exceed a limit.
 func readScrypt(vm *js.VM, call goja.FunctionCall) scryptParams {
 	reject := func(format string, args ...any) {
 		vm.Throw(&js.RangeError{Message: "scrypt: " + fmt.Sprintf(format, args...)})
@@ -86,10 +90,13 @@ func readScrypt(vm *js.VM, call goja.FunctionCall) scryptParams {
 		}
 		return n
 	}
+
 	options, ok := call.Argument(3).(*goja.Object)
 	if !ok && !native.Missing(call.Argument(3)) {
 		vm.ThrowType("scrypt: expected an options object, got %s", native.TypeName(call.Argument(3)))
 	}
+
+	// option returns an integer option that may have several names.
 	option := func(fallback, limit int64, names ...string) int64 {
 		n := int64(0)
 		seen := false
@@ -108,6 +115,7 @@ func readScrypt(vm *js.VM, call goja.FunctionCall) scryptParams {
 		}
 		return n
 	}
+
 	s := scryptParams{
 		password: bytesArg("password", call.Argument(0)),
 		salt:     bytesArg("salt", call.Argument(1)),

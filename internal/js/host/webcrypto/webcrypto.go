@@ -68,6 +68,7 @@ func randomValues(vm *js.VM, call goja.FunctionCall) goja.Value {
 			vm, "TypeMismatchError", "getRandomValues: expected a typed array of integers, got %s", native.TypeName(v),
 		)
 	}
+
 	b, ok := vm.Bytes(obj)
 	if !ok {
 		vm.ThrowType("getRandomValues: the array's buffer is detached")
@@ -77,6 +78,7 @@ func randomValues(vm *js.VM, call goja.FunctionCall) goja.Value {
 			vm, "QuotaExceededError", "getRandomValues: expected at most %d bytes, got %d", maxRandom, len(b),
 		)
 	}
+
 	_, _ = vm.Random("bytes").Read(b) // the random source never fails
 	return v
 }
@@ -117,11 +119,13 @@ func operation(name string, arity int, prepare func(*js.VM, []goja.Value) job) j
 		if ex == nil && j.slow {
 			return js.Async(vm, func(ctx context.Context) (any, error) { return runThrottled(ctx, j.do) }, resultValue)
 		}
+
 		promise, resolve, reject := vm.NewPromise()
 		if ex != nil {
 			reject(ex.Value())
 			return promise
 		}
+
 		var v any
 		var err error
 		vm.Work(j.size, func() { v, err = j.do() })

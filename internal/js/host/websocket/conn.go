@@ -75,17 +75,19 @@ func newConn(vm *js.VM, client *fetch.Client) *conn {
 }
 
 // RoundTrip implements [http.RoundTripper] for the opening handshake. It arranges for the underlying socket to be
-// closed when c.life is done, because a peer can keep [websocket.Conn.Close] waiting indefinitely.
+// closed when c.socketCtx is done, because a peer can keep [websocket.Conn.Close] waiting indefinitely.
 func (c *conn) RoundTrip(r *http.Request) (*http.Response, error) {
 	if c.permit != nil {
 		if err := c.permit(r.Context()); err != nil {
 			return nil, err
 		}
 	}
+
 	resp, err := c.client.Upgrade(r, c.origin)
 	if err != nil {
 		return nil, err
 	}
+
 	socket := resp.Body
 	context.AfterFunc(c.socketCtx, func() { _ = socket.Close() }) // pending reads and writes then return an error
 	return resp, nil
@@ -96,6 +98,7 @@ func (c *conn) dial(target string, options *websocket.DialOptions) (string, erro
 	options.HTTPClient = &http.Client{
 		Transport: c, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
+
 	stop := context.AfterFunc(c.callCtx, c.abort)
 	ws, _, err := websocket.Dial(c.socketCtx, target, options) //nolint:bodyclose // see RoundTrip
 	stop()
@@ -106,6 +109,7 @@ func (c *conn) dial(target string, options *websocket.DialOptions) (string, erro
 		}
 		return "", &networkError{err}
 	}
+
 	c.ws = ws
 	ws.SetReadLimit(c.limit)
 	context.AfterFunc(c.callCtx, func() {
@@ -127,6 +131,7 @@ func (c *conn) send(m message) error {
 			),
 		}
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.queue) >= maxQueued {
@@ -136,6 +141,7 @@ func (c *conn) send(m message) error {
 			),
 		}
 	}
+
 	c.buffered.Add(size)
 	c.queue = append(c.queue, m)
 	c.wakeWriter()
@@ -170,11 +176,13 @@ func (c *conn) writeLoop() {
 		case <-c.socketCtx.Done():
 			return
 		}
+
 		c.mu.Lock()
 		batch := c.queue
 		closing := c.closing
 		c.queue = nil
 		c.mu.Unlock()
+
 		for i, m := range batch {
 			if c.ws.Write(c.socketCtx, m.kind, m.data) != nil {
 				// Leave the failure for c.receive to report, after it has delivered the messages that already arrived.
@@ -184,6 +192,7 @@ func (c *conn) writeLoop() {
 			c.buffered.Add(-int64(len(m.data)))
 			batch[i] = message{}
 		}
+
 		if closing != nil {
 			c.closeHandshake(*closing)
 			return
@@ -209,6 +218,7 @@ func (c *conn) receive(context.Context) (message, error) {
 	if err == nil {
 		return m, nil
 	}
+
 	defer c.abort()
 	if frame, ok := errors.AsType[websocket.CloseError](err); ok {
 		return message{closed: &frame}, nil
@@ -218,11 +228,12 @@ func (c *conn) receive(context.Context) (message, error) {
 			Kind: js.Body, Message: fmt.Sprintf("WebSocket: a message is larger than %d bytes (limit body)", c.limit),
 		}
 	}
+
 	c.mu.Lock()
 	closing := c.closing != nil
 	c.mu.Unlock()
-	// The read may have failed because c.handshake consumed the peer's close frame and closed the socket. That is a
-	// normal closure, so wait for the writer to finish and return the frame that it saved in c.accepted.
+	// The read may have failed because c.closeHandshake consumed the peer's close frame and closed the socket. That is
+	// a normal closure, so wait for the writer to finish and return the frame that it saved in c.closeReply.
 	if closing && (errors.Is(err, net.ErrClosed) || errors.Is(err, context.Canceled)) {
 		select {
 		case <-c.done:
@@ -240,6 +251,7 @@ func (c *conn) read() (message, error) {
 	if err != nil {
 		return message{}, err
 	}
+
 	data, err := io.ReadAll(&chargingReader{Reader: r, conn: c})
 	if err == nil && kind == websocket.MessageText && !utf8.Valid(data) {
 		err = errors.New("a text message is not valid UTF-8")

@@ -42,12 +42,13 @@ func Globals(client *fetch.Client) []js.Global {
 // connection.
 func connect(vm *js.VM, client *fetch.Client, call goja.FunctionCall) goja.Value {
 	switch {
-	case vm.Scope() != nil:
+	case vm.Scope() != nil: // a hook is running
 	case vm.Call() != 0:
 		vm.ThrowType("WebSocket is not available while a module is being loaded: connect in a hook")
 	default:
 		vm.ThrowType("request is finished")
 	}
+
 	rt := vm.Runtime()
 	target := call.Argument(0).String()
 	options := &websocket.DialOptions{HTTPHeader: http.Header{}}
@@ -60,6 +61,7 @@ func connect(vm *js.VM, client *fetch.Client, call goja.FunctionCall) goja.Value
 		options.HTTPHeader.Add(native.Text(pair.Get("0")), native.Text(pair.Get("1")))
 		return true
 	})
+
 	c := newConn(vm, client)
 	handle := rt.NewObject()
 	// If a dial or receive is still pending when the hook call ends, the VM is discarded. To keep the VM reusable,
@@ -69,6 +71,7 @@ func connect(vm *js.VM, client *fetch.Client, call goja.FunctionCall) goja.Value
 		func(context.Context) (string, error) { return c.dial(target, options) },
 		func(_ *js.VM, protocol string) goja.Value { return rt.ToValue(protocol) })
 	native.Set(vm, handle, "opened", opened)
+
 	for name, fn := range map[string]func(goja.FunctionCall) goja.Value{
 		"receive": func(goja.FunctionCall) (next goja.Value) {
 			next, markCanceled = js.Cancelable(vm, c.receive, messageValue)
@@ -104,6 +107,7 @@ func messageOf(vm *js.VM, v goja.Value) message {
 	if goja.IsString(v) {
 		return message{kind: websocket.MessageText, data: []byte(v.String())}
 	}
+
 	data, ok := vm.Bytes(v)
 	if !ok {
 		if data, _, ok = blob.Body(vm, v); !ok {
