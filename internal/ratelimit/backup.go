@@ -4,14 +4,14 @@ import "encoding/binary"
 
 // Backup encodes the totals and the counters that survive a restart. Each record is like a file with one message.
 func (l *Limiter) Backup(add func(record []byte) error) error {
-	tell := func(message []byte) error {
+	addMessage := func(message []byte) error {
 		record := binary.LittleEndian.AppendUint64(nil, uint64(l.now()))
 		return add(append(binary.AppendUvarint(record, uint64(len(message))), message...))
 	}
-	if err := l.snapshot(snapshot, allNodes, (*counter).durable, tell); err != nil {
+	if err := l.snapshot(kindSnapshot, allNodes, (*counter).isDurable, addMessage); err != nil {
 		return err
 	}
-	return l.totals.encode(tell, allParts())
+	return l.totals.encode(addMessage, allParts())
 }
 
 // Restore merges a record of [Limiter.Backup] into the counts of all nodes. Later counts and resets stay in effect.

@@ -113,14 +113,14 @@ func heap() uint64 {
 // once and in each part of the window.
 func BenchmarkMessages(b *testing.B) {
 	names := clients()[:1000]
-	for _, times := range []int{1, kept} {
+	for _, times := range []int{1, keptParts} {
 		b.Run(fmt.Sprintf("%d requests", times), func(b *testing.B) {
 			rule, size := NewRule(100, 0, time.Minute), 0
 			for b.Loop() {
 				l := New()
 				l.sharing.Store(true)
 				for range times {
-					l.began = l.began.Add(-time.Minute / parts) // time passes
+					l.epoch = l.epoch.Add(-time.Minute / windowParts) // time passes
 					for _, name := range names {
 						l.Take(keyOf(name), rule)
 					}

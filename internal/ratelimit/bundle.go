@@ -9,23 +9,23 @@ import (
 // bundler packs messages into bundles, as far as all nodes can read those. Without bundles, each process that has ever
 // counted would cost a round trip.
 type bundler struct {
-	level int
-	size  int // at which a bundle is sent
-	open  []byte
-	send  func(message []byte) error
+	level   int
+	size    int // at which a bundle is sent
+	pending []byte
+	send    func(message []byte) error
 }
 
 func (l *Limiter) newBundler(cluster Cluster, send func(message []byte) error) *bundler {
-	return &bundler{cluster.Level(), maxMessage, newMessage(bundle, l.id), send}
+	return &bundler{cluster.Level(), maxMessage, newMessage(kindBundle, l.id), send}
 }
 
 func (b *bundler) add(message []byte) error {
-	fits := b.level >= levelSums || (b.level >= levelBundles && kind(message[0]) == totalParts)
-	if !fits {
+	canBundle := b.level >= levelSums || (b.level >= levelBundles && kind(message[0]) == kindTotalParts)
+	if !canBundle {
 		return b.send(message)
 	}
-	b.open = append(binary.AppendUvarint(b.open, uint64(len(message))), message...)
-	if len(b.open) < b.size {
+	b.pending = append(binary.AppendUvarint(b.pending, uint64(len(message))), message...)
+	if len(b.pending) < b.size {
 		return nil
 	}
 	return b.finish(nil)
@@ -33,22 +33,22 @@ func (b *bundler) add(message []byte) error {
 
 // finish sends the open bundle, unless adding to it has failed with err. The bundler can then be used again.
 func (b *bundler) finish(err error) error {
-	if err != nil || len(b.open) == headerSize {
+	if err != nil || len(b.pending) == headerSize {
 		return err
 	}
-	full := b.open
-	b.open = slices.Clone(full[:headerSize])
+	full := b.pending
+	b.pending = slices.Clone(full[:headerSize])
 	return b.send(full)
 }
 
 // unbundle calls use with each message of a bundle.
-func unbundle(all []byte, use func(message []byte) error) error {
-	for m := (reader{rest: all[headerSize:]}); len(m.rest) > 0; {
-		message := m.bytes(int(m.number(uint64(len(all)))))
-		if len(message) < headerSize || kind(message[0]) == bundle {
+func unbundle(data []byte, handle func(message []byte) error) error {
+	for m := (reader{rest: data[headerSize:]}); len(m.rest) > 0; {
+		message := m.bytes(int(m.number(uint64(len(data)))))
+		if len(message) < headerSize || kind(message[0]) == kindBundle {
 			return errMessage
 		}
-		if err := use(message); err != nil {
+		if err := handle(message); err != nil {
 			return err
 		}
 	}

@@ -62,19 +62,19 @@ func (c *Calendar) Rule(limit int) Rule {
 
 // Length returns the length of the current period.
 func (c *Calendar) Length() time.Duration {
-	p := c.at(clock.Now().Unix())
+	p := c.periodAt(clock.Now().Unix())
 	return time.Duration(p.end-p.start) * time.Second
 }
 
-// at returns the period of a time. It searches for the bounds, because some zones skip or repeat midnight.
-func (c *Calendar) at(now int64) *period {
+// periodAt returns the period of a time. It searches for the bounds, because some zones skip or repeat midnight.
+func (c *Calendar) periodAt(now int64) *period {
 	if p := c.current.Load(); p != nil && p.start <= now && now < p.end {
 		return p
 	}
-	const reach = 33 * 24 * 60 * 60
+	const maxPeriodSeconds = 33 * 24 * 60 * 60
 	p := &period{date: c.dateAfter(now)}
-	p.start = now - int64(sort.Search(reach, func(i int) bool { return c.dateAfter(now-int64(i)-1) < p.date }))
-	p.end = now + int64(sort.Search(reach, func(i int) bool { return c.dateAfter(now+int64(i)) > p.date }))
+	p.start = now - int64(sort.Search(maxPeriodSeconds, func(i int) bool { return c.dateAfter(now-int64(i)-1) < p.date }))
+	p.end = now + int64(sort.Search(maxPeriodSeconds, func(i int) bool { return c.dateAfter(now+int64(i)) > p.date }))
 	c.current.Store(p)
 	return p
 }
@@ -101,7 +101,7 @@ func (r *Rule) locate(key Key, now int64) (_ Key, left time.Duration, expires in
 		return key, 0, 0
 	}
 	wall := clock.Now()
-	p := r.calendar.at(wall.Unix())
+	p := r.calendar.periodAt(wall.Unix())
 	return key.dated(p.date), time.Unix(p.end, 0).Sub(wall), now + int64(time.Unix(p.date, 0).Sub(wall)+lastZone)
 }
 

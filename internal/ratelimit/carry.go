@@ -43,12 +43,12 @@ func (l *Limiter) carry(e Entry, p Period, key Key, amounts func(count int64) Am
 	if c == nil {
 		return
 	}
-	to := totalKey{e.Namespace, e.Account, e.Item, p.date}
-	under := terms{0, &allowance{e.Plan, e.Limit, e.Calendar}}
+	dst := totalKey{e.Namespace, e.Account, e.Item, p.date}
+	partTerms := terms{0, &allowance{e.Plan, e.Limit, e.Calendar}}
 	for _, other := range c.others {
 		if !keepsTotals(other.node) && other.sum > 0 {
 			// After a reset, the node counts from zero again, so it needs another part.
-			l.totals.merge(to, totalPart{other.node ^ uint64(c.reset), under, amounts(int64(other.sum))})
+			l.totals.merge(dst, totalPart{other.node ^ uint64(c.resetAt), partTerms, amounts(int64(other.sum))})
 		}
 	}
 }

@@ -138,7 +138,7 @@ func (s *simulation) run(t *testing.T, size, limit int, window, end time.Duratio
 
 	start := func(i int) {
 		node := New()
-		node.began = node.began.Add(time.Duration(i) * 3601 * time.Second) // clocks an hour apart
+		node.epoch = node.epoch.Add(time.Duration(i) * 3601 * time.Second) // clocks an hour apart
 		s.nodes[i].Store(node)
 		sharing.Go(func() { node.Share(ctx, view{s, i}) })
 	}
@@ -232,8 +232,8 @@ func FuzzHear(f *testing.F) {
 		return nil
 	})
 
-	f.Add(newMessage(legacy, 1))
-	f.Add(position{"route a rate-limit 1", 1, 1}.append(newMessage(positions, 1), key))
+	f.Add(newMessage(kindLegacy, 1))
+	f.Add(position{"route a rate-limit 1", 1, 1}.append(newMessage(kindPositions, 1), key))
 	f.Fuzz(func(t *testing.T, message []byte) {
 		l := New()
 		_ = l.Hear("a", message)

@@ -9,8 +9,8 @@ func (l *Limiter) SaveOften(done <-chan struct{}) {
 	defer ticker.Stop()
 	var saved uint64
 	for {
-		if now := l.version(); now != saved {
-			saved = now
+		if version := l.version(); version != saved {
+			saved = version
 			l.saveSoon()
 		}
 		select {

@@ -16,8 +16,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/atomicfile"
 )
 
-// saving is between two times that counts are saved.
-const saving = time.Minute
+// saveInterval is between two times that counts are saved.
+const saveInterval = time.Minute
 
 // extraSuffix names a second file. While the cluster is mixed, it has what format 2 cannot read, so that a
 // node can be rolled back.
@@ -29,7 +29,7 @@ const extraSuffix = ".extra"
 // If a file exists but cannot be read, [Limiter.FileError] says so. Nothing is saved until a later attempt has read it,
 // because that would replace its counts.
 func (l *Limiter) Keep(path string, logger func() *zap.Logger) func(context.Context) {
-	k := &keeper{
+	k := &persister{
 		limiter: l, path: path, logger: logger,
 		unread: []string{path, path + extraSuffix, path + totalsSuffix},
 	}
@@ -47,8 +47,8 @@ func (l *Limiter) FileError() error {
 	return nil
 }
 
-// keeper is the state of [Limiter.Keep].
-type keeper struct {
+// persister is the state of [Limiter.Keep].
+type persister struct {
 	limiter *Limiter
 	path    string
 	logger  func() *zap.Logger
@@ -58,7 +58,7 @@ type keeper struct {
 }
 
 // loadUnread loads the files that can be read now, and returns the errors of the others.
-func (k *keeper) loadUnread() error {
+func (k *persister) loadUnread() error {
 	var errs []error
 	k.unread = slices.DeleteFunc(k.unread, func(file string) bool {
 		load := k.limiter.loadCounters
@@ -93,9 +93,9 @@ func (l *Limiter) loadCounters(path string, logger func() *zap.Logger) error {
 	return nil
 }
 
-func (k *keeper) run(ctx context.Context) {
+func (k *persister) run(ctx context.Context) {
 	l := k.limiter
-	ticker := time.NewTicker(saving)
+	ticker := time.NewTicker(saveInterval)
 	defer ticker.Stop()
 
 	for {
@@ -103,13 +103,13 @@ func (k *keeper) run(ctx context.Context) {
 		due := l.FileError() != nil
 		select {
 		case <-ticker.C:
-		case <-l.urgent:
+		case <-l.saveNow:
 			due = true
 		case <-ctx.Done():
 		}
 
 		stopping := ctx.Err() != nil // if it ends while saving, that may have missed some
-		if due || l.version() != k.saved || (stopping && len(l.urgent) > 0) {
+		if due || l.version() != k.saved || (stopping && len(l.saveNow) > 0) {
 			k.save()
 		}
 		if stopping {
@@ -119,7 +119,7 @@ func (k *keeper) run(ctx context.Context) {
 }
 
 // save saves the counts, and reports the result.
-func (k *keeper) save() {
+func (k *persister) save() {
 	l := k.limiter
 	err := k.loadUnread()
 	version := l.version()
@@ -146,7 +146,7 @@ func (k *keeper) save() {
 // saveSoon has the file saved without waiting for the next minute.
 func (l *Limiter) saveSoon() {
 	select {
-	case l.urgent <- struct{}{}:
+	case l.saveNow <- struct{}{}:
 	default:
 	}
 }
@@ -174,18 +174,18 @@ func (l *Limiter) save(path string) (err error) {
 func (l *Limiter) saveCounters(path string) error {
 	if l.Mixed() {
 		return errors.Join(
-			l.write(path+extraSuffix, snapshot, func(c *counter) bool { return c.durable() && !c.fitsLegacy() }),
-			l.write(path, legacy, func(c *counter) bool { return c.durable() && c.fitsLegacy() }),
+			l.writeFile(path+extraSuffix, kindSnapshot, func(c *counter) bool { return c.isDurable() && !c.fitsLegacy() }),
+			l.writeFile(path, kindLegacy, func(c *counter) bool { return c.isDurable() && c.fitsLegacy() }),
 		)
 	}
-	if err := l.write(path, snapshot, (*counter).durable); err != nil {
+	if err := l.writeFile(path, kindSnapshot, (*counter).isDurable); err != nil {
 		return err
 	}
 	return atomicfile.Remove(path + extraSuffix)
 }
 
-// write replaces a file atomically.
-func (l *Limiter) write(path string, k kind, selected func(*counter) bool) error {
+// writeFile replaces a file atomically.
+func (l *Limiter) writeFile(path string, k kind, selected func(*counter) bool) error {
 	return atomicfile.Stream(path, atomicfile.Options{}, func(f *os.File) error {
 		w := bufio.NewWriter(f) // Flush returns the first error
 		_, _ = w.Write(make([]byte, 8))
@@ -212,17 +212,17 @@ func (l *Limiter) load(saved []byte) error {
 	if m.failed {
 		return errFile
 	}
-	at := max(int64(binary.LittleEndian.Uint64(head)), 0) //nolint:gosec // any time will do
+	savedAt := max(int64(binary.LittleEndian.Uint64(head)), 0) //nolint:gosec // any time will do
 	for len(m.rest) > 0 {
 		message := m.bytes(int(m.number(1 << 30))) //nolint:gosec // bounded
 		if m.failed {
 			return errFile
 		}
-		from, err := l.read(message, at, 0)
+		from, err := l.readMessage(message, savedAt, 0)
 		if err != nil {
 			return errFile
 		}
-		if from.kind == legacy {
+		if from.kind == kindLegacy {
 			l.upgrade.loaded.Store(true)
 		}
 	}

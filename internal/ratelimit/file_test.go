@@ -58,7 +58,7 @@ func TestKeep(t *testing.T) {
 				t.Errorf("%d are left, want 6", left)
 			}
 
-			time.Sleep(saving + time.Second)
+			time.Sleep(saveInterval + time.Second)
 			saved, err := os.ReadFile(path)
 			if err != nil {
 				t.Error(err)
@@ -177,7 +177,7 @@ func TestUnreadableFileIsKept(t *testing.T) {
 		keeping.Go(func() { keep(ctx) })
 
 		l.Take(key, rule)
-		time.Sleep(saving + time.Second)
+		time.Sleep(saveInterval + time.Second)
 		if _, err := os.Readlink(path); err != nil || l.FileError() == nil {
 			t.Fatalf("the file was replaced: %v, %v", err, l.FileError())
 		}
@@ -185,7 +185,7 @@ func TestUnreadableFileIsKept(t *testing.T) {
 		if err := os.Rename(path+".real", path); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(saving)
+		time.Sleep(saveInterval)
 		if left := l.Take(key, rule).Left; left != 7 || l.FileError() != nil {
 			t.Errorf("%d requests are left, want 7: %v", left, l.FileError())
 		}

@@ -37,11 +37,11 @@ func (l *Limiter) handOverRest(b *bundler) error {
 		return err
 	}
 	now := clock.Now()
-	heard := partsWhere(func(key *totalKey, p *totalPart) bool { return p.node() != l.id && !key.old(now) })
-	if err := b.finish(l.totals.encode(b.add, heard)); err != nil || b.level < levelBundles {
+	relayed := partsWhere(func(key *totalKey, p *totalPart) bool { return p.node() != l.id && !key.old(now) })
+	if err := b.finish(l.totals.encode(b.add, relayed)); err != nil || b.level < levelBundles {
 		return err
 	}
-	return b.send(newMessage(farewell, l.id))
+	return b.send(newMessage(kindFarewell, l.id))
 }
 
 // HasHandedOver reports whether another node has stopped after sending all its totals, and has not been heard since.

@@ -28,10 +28,10 @@ func NewKey(purpose ...string) Key {
 // Limiter counts requests by key.
 type Limiter struct {
 	id       uint64    // of this start of the node
-	began    time.Time // long before any window, and the same after a restart; see [Limiter.load]
-	shards   [shards]shard
+	epoch    time.Time // long before any window, and the same after a restart; see [Limiter.load]
+	shards   [shardCount]shard
 	sharing  atomic.Bool   // there are other nodes to tell
-	urgent   chan struct{} // has a value if the file should be saved now
+	saveNow  chan struct{} // has a value if the file should be saved now
 	upgrade  upgrade
 	models   modelNames
 	totals   totals
@@ -54,16 +54,16 @@ var Process = New() //nolint:gochecknoglobals // see above
 func New() *Limiter {
 	now := time.Now()
 	return &Limiter{
-		id:     totalsMark<<randomIDBits | rand.Uint64N(1<<randomIDBits), //nolint:gosec // it only has to be new
-		totals: totals{seed: maphash.MakeSeed()},
-		began:  now.Add(-time.Duration(now.UnixNano()) - 3*MaxWindow),
-		urgent: make(chan struct{}, 1),
-		others: map[string]*other{},
+		id:      totalsMark<<randomIDBits | rand.Uint64N(1<<randomIDBits), //nolint:gosec // it only has to be new
+		totals:  totals{seed: maphash.MakeSeed()},
+		epoch:   now.Add(-time.Duration(now.UnixNano()) - 3*MaxWindow),
+		saveNow: make(chan struct{}, 1),
+		others:  map[string]*other{},
 	}
 }
 
 // now is the time in nanoseconds, by a clock that nobody sets.
-func (l *Limiter) now() int64 { return int64(time.Since(l.began) + clock.Ahead()) }
+func (l *Limiter) now() int64 { return int64(time.Since(l.epoch) + clock.Ahead()) }
 
 // Forget forgets all that was counted here, as if the limiter were new.
 func (l *Limiter) Forget() {
@@ -75,7 +75,7 @@ func (l *Limiter) Forget() {
 		for _, c := range s.counters {
 			s.remove(c)
 		}
-		s.news = nil
+		s.unsentKeys = nil
 		s.mu.Unlock()
 	}
 }
@@ -86,24 +86,24 @@ func (l *Limiter) shard(key Key) *shard { return &l.shards[key[0]] }
 func (l *Limiter) Take(key Key, r Rule) Decision { return l.Decide(&Claim{Key: key, Rule: r, Cost: 1}) }
 
 // Decide admits a claim or not.
-func (l *Limiter) Decide(q *Claim) Decision {
+func (l *Limiter) Decide(claim *Claim) Decision {
 	now := l.now()
 	var also tally
-	for _, key := range q.Also {
-		key, _, _ = q.Rule.locate(key, now)
+	for _, key := range claim.Also {
+		key, _, _ = claim.Rule.locate(key, now)
 		l.addCounts(&also, key, now)
 	}
-	key, periodLeft, expires := q.Rule.locate(q.Key, now)
+	key, periodLeft, expires := claim.Rule.locate(claim.Key, now)
 	s := l.shard(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if q.Mode != Count && q.Mode != Charge && s.counters[key] == nil {
-		return newCounter(key, q.Rule.length, expires, now).decide(q, &also, periodLeft, now)
+	if claim.Mode != Count && claim.Mode != Charge && s.counters[key] == nil {
+		return newCounter(key, claim.Rule.length, expires, now).decide(claim, &also, periodLeft, now)
 	}
-	c := s.counter(key, q.Rule.length, expires, q.Pool, now)
-	d := c.decide(q, &also, periodLeft, now)
+	c := s.counter(key, claim.Rule.length, expires, claim.Pool, now)
+	d := c.decide(claim, &also, periodLeft, now)
 	if d.Receipt.cost > 0 {
-		l.changed(s, c, int64(d.Receipt.cost))
+		l.markChanged(s, c, int64(d.Receipt.cost))
 	}
 	return d
 }
@@ -114,9 +114,9 @@ func (l *Limiter) addCounts(to *tally, key Key, now int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if c := s.counters[key]; c != nil {
-		c.move(now)
-		for part := range int64(kept) {
-			to.add(part, c.inPart(part))
+		c.advance(now)
+		for part := range int64(keptParts) {
+			to.add(part, c.usedInPart(part))
 		}
 	}
 }
@@ -127,43 +127,43 @@ func (l *Limiter) Refund(r Receipt) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if c := s.counters[r.key]; c != nil && r.cost > 0 && c.refund(r, l.now()) {
-		l.changed(s, c, -int64(r.cost))
+		l.markChanged(s, c, -int64(r.cost))
 	}
 }
 
-// changed has a counter saved and sent, after this node has changed it by an amount. s.mu is held.
-func (l *Limiter) changed(s *shard, c *counter, by int64) {
-	if c.durable() {
+// markChanged has a counter saved and sent, after this node has changed it by an amount. s.mu is held.
+func (l *Limiter) markChanged(s *shard, c *counter, delta int64) {
+	if c.isDurable() {
 		s.changes++
 	}
 	if !l.sharing.Load() {
 		return
 	}
-	c.unsent += by
+	c.unsent += delta
 	if !c.queued {
 		c.queued = true
-		s.news = append(s.news, c.key)
+		s.unsentKeys = append(s.unsentKeys, c.key)
 	}
 }
 
-// hear takes in what a node said of a key at a time. See [counter.hear].
-func (l *Limiter) hear(from *header, t *told, at, before int64) {
+// mergeRemote takes in what a node said of a key at a time. See [counter.mergeRemote].
+func (l *Limiter) mergeRemote(from *header, entry *counterEntry, at, skew int64) {
 	if from.node == l.id {
 		return
 	}
-	s := l.shard(t.key)
+	s := l.shard(entry.key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if known := s.counters[t.key]; known != nil && from.kind == legacy {
-		t.pool = known.pool
+	if known := s.counters[entry.key]; known != nil && from.kind == kindLegacy {
+		entry.pool = known.pool
 	}
 	now := l.now()
-	c := s.counter(t.key, t.length, t.expires, t.pool, now)
-	if c.durable() {
+	c := s.counter(entry.key, entry.partLength, entry.expires, entry.pool, now)
+	if c.isDurable() {
 		s.changes++
 	}
-	c.hear(from, t, min(at, now), before, now)
-	if t.expires != 0 && !keepsTotals(from.node) {
+	c.mergeRemote(from, entry, min(at, now), skew, now)
+	if entry.expires != 0 && !keepsTotals(from.node) {
 		l.totals.uncarried.Store(true)
 	}
 }

@@ -38,7 +38,7 @@ func TestWindow(t *testing.T) {
 				}
 			}
 
-			time.Sleep(window + window/parts + time.Microsecond)
+			time.Sleep(window + window/windowParts + time.Microsecond)
 			for range limit {
 				if !l.Take(key, rule).Pass {
 					t.Fatalf("seed %d: old requests still count", seed)

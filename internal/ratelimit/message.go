@@ -15,15 +15,15 @@ import (
 type kind byte
 
 const (
-	legacy     kind = 1 + iota // the only kind that format 2 reads, for updates and snapshots
-	update                     // what the sender has admitted in the last interval
-	snapshot                   // counts of any age
-	positions                  // not counts, but entries of [position]
-	models                     // the same entries, for the names of models
-	totalParts                 // usage totals, which releases up to 0.4.0 cannot read
-	bundle                     // other messages, each after its length; never stored
-	farewell                   // no entries: the sender has sent all that it has, and stops
-	totalSums                  // a sealed total, which releases up to 0.6.0 cannot read
+	kindLegacy     kind = 1 + iota // the only kind that format 2 reads, for updates and snapshots
+	kindUpdate                     // what the sender has admitted in the last interval
+	kindSnapshot                   // counts of any age
+	kindPositions                  // not counts, but entries of [position]
+	kindModels                     // the same entries, for the names of models
+	kindTotalParts                 // usage totals, which releases up to 0.4.0 cannot read
+	kindBundle                     // other messages, each after its length; never stored
+	kindFarewell                   // no entries: the sender has sent all that it has, and stops
+	kindTotalSums                  // a sealed total, which releases up to 0.6.0 cannot read
 )
 
 // maxMessage is about how long a message gets.
@@ -47,58 +47,58 @@ func newMessage(k kind, node uint64) []byte {
 }
 
 // fitsLegacy reports whether the legacy kind can describe the counter.
-func (c *counter) fitsLegacy() bool { return c.expires == 0 && c.reset == 0 }
+func (c *counter) fitsLegacy() bool { return c.expires == 0 && c.resetAt == 0 }
 
 // appendTally appends an entry. The counter has moved to now.
 //
 //nolint:gosec // times are positive
 func (c *counter) appendTally(message []byte, t *tally) []byte {
 	message = append(message, c.key[:]...)
-	message = binary.AppendUvarint(message, uint64(c.length))
+	message = binary.AppendUvarint(message, uint64(c.partLength))
 	message = binary.AppendUvarint(message, uint64(c.pace))
 	message = binary.AppendUvarint(message, t.total)
-	ages := int64(kept)
-	for ages > 0 && *t.at(c.newest - ages + 1) == 0 {
+	ages := int64(keptParts)
+	for ages > 0 && *t.slot(c.currentPart - ages + 1) == 0 {
 		ages--
 	}
 	message = append(message, byte(ages))
 	for age := range ages {
-		message = binary.AppendUvarint(message, uint64(*t.at(c.newest - age)))
+		message = binary.AppendUvarint(message, uint64(*t.slot(c.currentPart - age)))
 	}
-	if kind(message[0]) == legacy {
+	if kind(message[0]) == kindLegacy {
 		return message
 	}
 	message = append(message, byte(min(c.pool, Short))) // older nodes know no later pool
 	message = binary.AppendUvarint(message, uint64(c.expires))
-	message = binary.AppendUvarint(message, uint64(c.reset))
+	message = binary.AppendUvarint(message, uint64(c.resetAt))
 	return binary.AppendVarint(message, c.unsent)
 }
 
 var errMessage = errors.New("cannot decode a rate limit message from another node; it may run a newer version")
 
-// read takes in a message that was written at a time; see [counter.hear]. It returns the header.
-func (l *Limiter) read(message []byte, at, before int64) (from header, err error) {
-	if len(message) < headerSize || kind(message[0]) < legacy || kind(message[0]) > totalSums {
+// readMessage takes in a message that was written at a time; see [counter.mergeRemote]. It returns the header.
+func (l *Limiter) readMessage(message []byte, at, skew int64) (from header, err error) {
+	if len(message) < headerSize || kind(message[0]) < kindLegacy || kind(message[0]) > kindTotalSums {
 		return from, errMessage
 	}
 	from = header{kind(message[0]), binary.LittleEndian.Uint64(message[1:])}
-	if from.kind == bundle || from.kind == farewell {
+	if from.kind == kindBundle || from.kind == kindFarewell {
 		return from, unbundle(message, func(inner []byte) error {
-			_, err := l.read(inner, at, before)
+			_, err := l.readMessage(inner, at, skew)
 			return err
 		})
 	}
 	m := reader{rest: message[headerSize:]}
 	for len(m.rest) > 0 && !m.failed {
-		if from.kind < positions {
-			if t := readTold(&m, from.kind); !m.failed {
-				l.hear(&from, &t, at, before)
+		if from.kind < kindPositions {
+			if t := readCounterEntry(&m, from.kind); !m.failed {
+				l.mergeRemote(&from, &t, at, skew)
 			}
-		} else if from.kind == totalParts {
+		} else if from.kind == kindTotalParts {
 			l.readTotal(&m, from.node)
-		} else if from.kind == totalSums {
+		} else if from.kind == kindTotalSums {
 			l.readSums(&m)
-		} else if key, p := readPosition(&m); !m.failed && from.kind == models {
+		} else if key, p := readPosition(&m); !m.failed && from.kind == kindModels {
 			l.addModel(key, p)
 		} else if !m.failed {
 			l.addPosition(key, p)
@@ -110,34 +110,34 @@ func (l *Limiter) read(message []byte, at, before int64) (from header, err error
 	return from, nil
 }
 
-// told is what a message says of a key.
-type told struct {
-	key                    Key
-	length, pace           int64
-	total                  uint64
-	ages                   [kept]uint32
-	pool                   Pool
-	expires, reset, unsent int64
+// counterEntry is what a message says of a key.
+type counterEntry struct {
+	key                      Key
+	partLength, pace         int64
+	total                    uint64
+	countByAge               [keptParts]uint32
+	pool                     Pool
+	expires, resetAt, unsent int64
 }
 
 // maxTime bounds the times in messages, so that sums do not overflow.
 const maxTime = 1 << 62
 
 //nolint:gosec // all numbers are bounded
-func readTold(m *reader, k kind) (t told) {
+func readCounterEntry(m *reader, k kind) (t counterEntry) {
 	copy(t.key[:], m.bytes(len(t.key)))
-	t.length = int64(m.number(uint64(MaxWindow)/parts + 1))
-	t.pace = int64(m.number(uint64(t.length) * parts))
+	t.partLength = int64(m.number(uint64(MaxWindow)/windowParts + 1))
+	t.pace = int64(m.number(uint64(t.partLength) * windowParts))
 	t.total = m.number(1 << 63)
-	for age := range m.number(kept) {
-		t.ages[age] = uint32(m.number(1<<32 - 1))
+	for age := range m.number(keptParts) {
+		t.countByAge[age] = uint32(m.number(1<<32 - 1))
 	}
-	m.failed = m.failed || t.length < int64(MinWindow)/parts || t.pace == 0
-	if k == legacy {
+	m.failed = m.failed || t.partLength < int64(MinWindow)/windowParts || t.pace == 0
+	if k == kindLegacy {
 		t.pool = Users // it may be a paid quota
 		return t
 	}
-	t.pool, t.expires, t.reset = Pool(m.number(uint64(Short))), int64(m.number(maxTime)), int64(m.number(maxTime))
+	t.pool, t.expires, t.resetAt = Pool(m.number(uint64(Short))), int64(m.number(maxTime)), int64(m.number(maxTime))
 	zigzag := m.number(maxTime)
 	t.unsent = int64(zigzag>>1) ^ -int64(zigzag&1)
 	return t
@@ -175,9 +175,9 @@ func (m *reader) bytes(n int) []byte {
 }
 
 // number reads one that is at most a given one.
-func (m *reader) number(most uint64) uint64 {
+func (m *reader) number(limit uint64) uint64 {
 	n, size := binary.Uvarint(m.rest)
-	if m.failed || size <= 0 || n > most {
+	if m.failed || size <= 0 || n > limit {
 		m.failed = true
 		return 0
 	}

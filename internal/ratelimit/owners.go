@@ -6,7 +6,7 @@ import "time"
 // owner, and the other has the owner in its key.
 
 // ownerWindow is how long an owner is kept. Its odd length selects the pool, for which messages have no number.
-const ownerWindow = 30*24*time.Hour + parts*time.Nanosecond
+const ownerWindow = 30*24*time.Hour + windowParts*time.Nanosecond
 
 func ownerKeys(namespace, id, user string) (owned, byUser Key) {
 	owned = NewKey("owned", namespace, id)

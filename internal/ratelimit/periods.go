@@ -17,9 +17,9 @@ type Period struct {
 
 // Period returns the period of a time, or the one before it.
 func (c *Calendar) Period(at time.Time, previous bool) Period {
-	p := c.at(at.Unix())
+	p := c.periodAt(at.Unix())
 	if previous {
-		p = c.at(p.start - 1)
+		p = c.periodAt(p.start - 1)
 	}
 	return Period{time.Unix(p.start, 0).In(c.zone), time.Unix(p.end, 0).In(c.zone), p.date}
 }

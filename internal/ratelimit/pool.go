@@ -8,24 +8,26 @@ import (
 // Pool is a class of counters with its own capacity. A new counter evicts only counters of its pool.
 type Pool uint8
 
-// The pools. All but Short are for windows of at least [MinQuota].
+// The poolCount. All but Short are for windows of at least [MinQuota].
 const (
 	Keys      Pool = iota // by a value of the request, or a key of a module or plugin
 	Users                 // by an authenticated user, or one for all clients
 	Addresses             // by IP address
 	Short
-	owners // not limits, but the records of [Limiter.AddOwner]
-	pools
+	ownerPool // not limits, but the records of [Limiter.AddOwner]
+	poolCount
 )
 
-const shards = 256
+const shardCount = 256
 
 // String returns the pool's label in metrics.
-func (p Pool) String() string { return [pools]string{"key", "user", "address", "short", "owner"}[p] }
+func (p Pool) String() string {
+	return [poolCount]string{"key", "user", "address", "short", "owner"}[p]
+}
 
 // capacity is how many counters of the pool one shard holds.
 func (p Pool) capacity() int {
-	return [pools]int{1 << 20, 1 << 23, 1 << 18, 1 << 18, 1 << 18}[p] / shards
+	return [poolCount]int{1 << 20, 1 << 23, 1 << 18, 1 << 18, 1 << 18}[p] / shardCount
 }
 
 // PoolStats describes a pool.
@@ -38,32 +40,32 @@ type PoolStats struct {
 
 // Stats describes the pools of limits.
 func (l *Limiter) Stats() []PoolStats {
-	all := make([]PoolStats, pools)
+	all := make([]PoolStats, poolCount)
 	for i := range l.shards {
 		s := &l.shards[i]
 		s.mu.Lock()
-		for p := range pools {
+		for p := range poolCount {
 			all[p] = PoolStats{p, all[p].Counters + s.pools[p].size, all[p].Evictions + s.pools[p].evictions}
 		}
 		s.mu.Unlock()
 	}
-	return all[:owners]
+	return all[:ownerPool]
 }
 
 // shard has some of the keys. Its methods require mu.
 type shard struct {
-	mu       sync.Mutex
-	counters map[Key]*counter
-	pools    [pools]list
-	news     []Key // that the other nodes are to be told of
+	mu         sync.Mutex
+	counters   map[Key]*counter
+	pools      [poolCount]lruList
+	unsentKeys []Key // that the other nodes are to be told of
 	// total is where new counters begin: no key has ever had more. So what the others hear of a key only grows,
 	// also if it was forgotten here.
 	total   uint64
 	changes uint64 // of windows that are long enough to be saved
 }
 
-// list has the counters of a pool in the order of their last use.
-type list struct {
+// lruList has the counters of a pool in the order of their last use.
+type lruList struct {
 	oldest, newest *counter
 	size           int
 	evictions      uint64
@@ -71,7 +73,7 @@ type list struct {
 	swept          int64 // when that was
 }
 
-func (l *list) push(c *counter) {
+func (l *lruList) push(c *counter) {
 	c.older = l.newest
 	c.newer = nil
 	if l.newest != nil {
@@ -83,7 +85,7 @@ func (l *list) push(c *counter) {
 	l.size++
 }
 
-func (l *list) unlink(c *counter) {
+func (l *lruList) unlink(c *counter) {
 	if c.older != nil {
 		c.older.newer = c.newer
 	} else {
@@ -99,13 +101,13 @@ func (l *list) unlink(c *counter) {
 
 // counter finds or creates the counter of a key, and makes it the newest of a pool.
 func (s *shard) counter(key Key, length, expires int64, pool Pool, now int64) *counter {
-	if length*parts < int64(MinQuota) {
+	if length*windowParts < int64(MinQuota) {
 		pool = Short
-	} else if length*parts == int64(ownerWindow) {
-		pool = owners
+	} else if length*windowParts == int64(ownerWindow) {
+		pool = ownerPool
 	}
 	c := s.counters[key]
-	if c != nil && (c.length != length || (c.expires == 0) != (expires == 0)) {
+	if c != nil && (c.partLength != length || (c.expires == 0) != (expires == 0)) {
 		s.remove(c)
 		c = nil
 	}
@@ -129,21 +131,21 @@ func (s *shard) counter(key Key, length, expires int64, pool Pool, now int64) *c
 }
 
 func newCounter(key Key, length, expires, now int64) *counter {
-	c := &counter{key: key, length: length, expires: expires, pace: 1}
-	c.newest = c.part(now)
+	c := &counter{key: key, partLength: length, expires: expires, pace: 1}
+	c.currentPart = c.partAt(now)
 	return c
 }
 
 // makeRoom drops finished counters of a pool, and evicts the least recently used one if it is still full.
 func (s *shard) makeRoom(pool Pool, now int64) {
 	l := &s.pools[pool]
-	for i := 0; i < 2 && l.oldest != nil && l.oldest.idle(now); i++ { // so that there are fewer again after a rush
+	for i := 0; i < 2 && l.oldest != nil && l.oldest.isIdle(now); i++ { // so that there are fewer again after a rush
 		s.remove(l.oldest)
 	}
 	// Finished counters can also be newer than one with a longer window.
 	if l.size > 2*l.live || (l.size >= pool.capacity() && now-l.swept > int64(10*time.Second)) {
 		for c := l.oldest; c != nil; c = c.newer {
-			if c.idle(now) {
+			if c.isIdle(now) {
 				s.remove(c)
 			}
 		}

@@ -59,7 +59,7 @@ func inShard(i int) (key Key) {
 // One shard stands for all: it has its share of a million quotas, with a wide margin.
 func TestPools(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const quotas, crowd = 2 * 1_000_000 / shards, 20_000
+		const quotas, crowd = 2 * 1_000_000 / shardCount, 20_000
 		l, n := New(), 0
 		fill := func(count int, window time.Duration, pool Pool) {
 			for range count {
@@ -211,7 +211,7 @@ func TestMixed(t *testing.T) {
 		l.Take(key, daily.Rule(1))
 
 		check := func(message []byte) error {
-			if kind(message[0]) != legacy {
+			if kind(message[0]) != kindLegacy {
 				t.Errorf("a message has the kind %d", message[0])
 			}
 			return nil

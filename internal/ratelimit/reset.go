@@ -13,16 +13,16 @@ func (l *Limiter) Reset(q *Claim) {
 		s := l.shard(key)
 		s.mu.Lock()
 		c := s.counter(key, q.Rule.length, expires, q.Pool, now)
-		c.clear(max(now, c.reset+1))
-		l.changed(s, c, 0)
+		c.clear(max(now, c.resetAt+1))
+		l.markChanged(s, c, 0)
 		s.mu.Unlock()
 	}
 	l.saveSoon()
 }
 
 func (c *counter) clear(reset int64) {
-	c.reset = reset
-	c.full = 0
+	c.resetAt = reset
+	c.fullAt = 0
 	c.unsent = 0
 	c.own = tally{total: c.own.total}
 	c.others = nil
@@ -34,13 +34,15 @@ func (c *counter) inForce(reset, now int64) bool {
 }
 
 // remembersReset outlasts inForce, so that no node rejects the messages of one whose clock is ahead.
-func (c *counter) remembersReset(now int64) bool { return c.inForce(c.reset, now-int64(24*time.Hour)) }
+func (c *counter) remembersReset(now int64) bool {
+	return c.inForce(c.resetAt, now-int64(24*time.Hour))
+}
 
 // hearReset applies the reset of a message if it is new, and reports whether the counts of that message are valid.
 func (c *counter) hearReset(reset, now int64) bool {
-	if reset > c.reset && c.inForce(reset, now) {
+	if reset > c.resetAt && c.inForce(reset, now) {
 		c.clear(reset)
 	}
-	c.reset = max(c.reset, reset)
-	return reset == c.reset || !c.inForce(c.reset, now)
+	c.resetAt = max(c.resetAt, reset)
+	return reset == c.resetAt || !c.inForce(c.resetAt, now)
 }

@@ -63,7 +63,7 @@ func (s sender) send(message []byte) error {
 	k, id := kind(message[0]), s.id.Load()
 	lacksTotals := id != 0 && !keepsTotals(id)
 	// Older releases reject these, and get them after the upgrade. From levelSums on, sums are inside bundles.
-	if k == totalSums || (k == totalParts && lacksTotals) {
+	if k == kindTotalSums || (k == kindTotalParts && lacksTotals) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, timeout*time.Duration(1+len(message)/slowBytes))
@@ -120,7 +120,7 @@ func (s sender) sendSnapshots() {
 		case <-s.ctx.Done():
 			return
 		case <-s.lost:
-			if err = s.send(newMessage(legacy, s.limiter.id)); err == nil { // a greeting
+			if err = s.send(newMessage(kindLegacy, s.limiter.id)); err == nil { // a greeting
 				err = s.sendSnapshot(allNodes)
 			}
 		case node := <-s.relays:

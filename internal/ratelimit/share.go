@@ -123,13 +123,13 @@ func (l *Limiter) relay(gone *other) {
 
 // Hear takes in what another node tells. One that has started again knows nothing, so it is told everything.
 func (l *Limiter) Hear(from string, message []byte) error {
-	h, err := l.read(message, math.MaxInt64, 1)
+	h, err := l.readMessage(message, math.MaxInt64, 1)
 	if err != nil {
 		return err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if h.kind == farewell {
+	if h.kind == kindFarewell {
 		l.saveSoon() // the sender's disk may be discarded
 	}
 	o := l.others[from]
@@ -138,10 +138,10 @@ func (l *Limiter) Hear(from string, message []byte) error {
 	}
 	empty := len(message) == headerSize // a greeting or a farewell
 	if empty {
-		o.stopped = h.kind == farewell
+		o.stopped = h.kind == kindFarewell
 	}
 	// The greeting alone is not enough, because it can arrive before this node knows of the member.
-	namesSender := empty || h.kind == update || h.kind == bundle
+	namesSender := empty || h.kind == kindUpdate || h.kind == kindBundle
 	if namesSender && o.id.Load() != h.node {
 		l.relay(o)
 		o.id.Store(h.node)
@@ -152,18 +152,18 @@ func (l *Limiter) Hear(from string, message []byte) error {
 
 // changes tells of the keys that this node has changed since the last time.
 func (l *Limiter) changes(tell func(message []byte)) {
-	k := update
+	k := kindUpdate
 	if l.Mixed() {
-		k = legacy
+		k = kindLegacy
 	}
 	message := newMessage(k, l.id)
 	for i := range l.shards {
 		s := &l.shards[i]
 		s.mu.Lock()
-		for _, key := range s.news {
+		for _, key := range s.unsentKeys {
 			if c := s.counters[key]; c != nil && c.queued {
-				c.move(l.now())
-				if k != legacy || c.fitsLegacy() {
+				c.advance(l.now())
+				if k != kindLegacy || c.fitsLegacy() {
 					message = c.appendTally(message, &c.own)
 				}
 				c.queued = false
@@ -171,9 +171,9 @@ func (l *Limiter) changes(tell func(message []byte)) {
 				c.unsent = 0
 			}
 		}
-		s.news = s.news[:0]
+		s.unsentKeys = s.unsentKeys[:0]
 		s.mu.Unlock()
-		if len(message) >= maxMessage || (i == shards-1 && len(message) > headerSize) {
+		if len(message) >= maxMessage || (i == shardCount-1 && len(message) > headerSize) {
 			tell(message)
 			message = newMessage(k, l.id)
 		}

@@ -15,11 +15,11 @@ func (l *Limiter) countsOf(node uint64, tell func(message []byte) error) error {
 
 func (l *Limiter) countersOf(node uint64, tell func(message []byte) error) error {
 	if l.Mixed() {
-		return l.snapshot(legacy, node, (*counter).fitsLegacy, tell)
+		return l.snapshot(kindLegacy, node, (*counter).fitsLegacy, tell)
 	}
 	now := l.now()
 	upgraded := l.totals.sealing.Load()
-	return l.snapshot(snapshot, node, func(c *counter) bool { return !upgraded || !c.settled(now) }, tell)
+	return l.snapshot(kindSnapshot, node, func(c *counter) bool { return !upgraded || !c.settled(now) }, tell)
 }
 
 // settled reports whether the counter's period has ended, and the totals have all its counts. Only releases without
@@ -32,7 +32,7 @@ func (c *counter) settled(now int64) bool {
 // snapshot encodes a process's counts in the selected counters, and drops finished counters. Unless the kind is
 // legacy, it begins with the positions and the names of models.
 func (l *Limiter) snapshot(k kind, of uint64, selected func(*counter) bool, tell func(message []byte) error) error {
-	if k != legacy {
+	if k != kindLegacy {
 		for _, message := range append(l.positionMessages(), l.modelMessages()...) {
 			if err := tell(message); err != nil {
 				return err
@@ -53,7 +53,7 @@ func (l *Limiter) snapshot(k kind, of uint64, selected func(*counter) bool, tell
 				return
 			}
 			counted := c.own.sum > 0 || c.refunded
-			if (counted && wanted(l.id)) || c.reset != 0 { // any process may have made the reset
+			if (counted && wanted(l.id)) || c.resetAt != 0 { // any process may have made the reset
 				c.exposed = c.queued
 				add(l.id, c, c.own)
 			}
@@ -68,7 +68,7 @@ func (l *Limiter) snapshot(k kind, of uint64, selected func(*counter) bool, tell
 			buffered += len(message)
 		}
 		for node, message := range messages {
-			if len(message) >= maxPiece || buffered >= maxBuffered || i == shards-1 {
+			if len(message) >= maxPiece || buffered >= maxBuffered || i == shardCount-1 {
 				if err := tell(message); err != nil {
 					return err
 				}
@@ -86,7 +86,7 @@ func (l *Limiter) visit(s *shard, f func(*counter)) {
 	now := l.now()
 	for p := range s.pools {
 		for c := s.pools[p].oldest; c != nil; c = c.newer {
-			if c.idle(now) {
+			if c.isIdle(now) {
 				s.remove(c)
 			} else {
 				f(c)

@@ -305,7 +305,7 @@ func (t *totals) merge(key totalKey, heard totalPart) {
 func (l *Limiter) AddTotal(e Entry, more Amounts) {
 	e.Issuer, e.User, e.Plan = shorten(e.Issuer), shorten(e.User), shorten(e.Plan)
 	t, now := &l.totals, clock.Now()
-	key, s := totalKey{e.Namespace, e.Account, e.Item, e.Calendar.at(now.Unix()).date}, t.shard(e.Account)
+	key, s := totalKey{e.Namespace, e.Account, e.Item, e.Calendar.periodAt(now.Unix()).date}, t.shard(e.Account)
 	t.lock(s, now)
 	sum := s.all[key]
 	if sum == nil {

@@ -41,7 +41,7 @@ func (l *Limiter) loadTotals(path string, logger func() *zap.Logger) error {
 	err := scanTotals(path, func([]byte) error { return nil })
 	if err == nil {
 		err = scanTotals(path, func(message []byte) error {
-			if _, err := l.read(message, 0, 0); err != nil {
+			if _, err := l.readMessage(message, 0, 0); err != nil {
 				return errFile
 			}
 			return nil

@@ -10,10 +10,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 )
 
-// A message of the kind totalParts has the parts with the ID in its header. Each entry has the texts of the key, the
-// plan and the time zone, each after its length. The date, the time of the terms, the limit and the amounts follow.
+// A message of the kind kindTotalParts has the parts with the ID in its header. Each entry has the texts of the key,
+// the plan and the time zone, each after its length. The date, the time of the terms, the limit and the amounts follow.
 //
-// A message of the kind totalSums has one sealed total, with such an entry for each plan.
+// A message of the kind kindTotalSums has one sealed total, with such an entry for each plan.
 
 func (k *totalKey) texts(plan, zone *string) [11]*string {
 	return [...]*string{
@@ -33,7 +33,7 @@ type totalsEncoder struct {
 func (e *totalsEncoder) add(key totalKey, part *totalPart) {
 	before := e.open[part.id]
 	if before == nil {
-		before = newMessage(totalParts, part.id)
+		before = newMessage(kindTotalParts, part.id)
 	}
 	message := appendPart(before, key, part)
 	e.size += len(message) - len(before)
@@ -45,7 +45,7 @@ func (e *totalsEncoder) add(key totalKey, part *totalPart) {
 }
 
 func (e *totalsEncoder) addSums(key totalKey, sums []totalPart) {
-	message := newMessage(totalSums, 0)
+	message := newMessage(kindTotalSums, 0)
 	for i := range sums {
 		message = appendPart(message, key, &sums[i])
 	}
@@ -74,7 +74,7 @@ func (l *Limiter) readTotal(m *reader, id uint64) {
 	}
 }
 
-// readSums takes in all entries of a message of the kind totalSums.
+// readSums takes in all entries of a message of the kind kindTotalSums.
 func (l *Limiter) readSums(m *reader) {
 	key, first := readPart(m)
 	sums := []totalPart{first}

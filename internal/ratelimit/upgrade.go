@@ -107,7 +107,7 @@ func (l *Limiter) positionMessages() (messages [][]byte) {
 				continue
 			}
 			if len(messages) == 0 || len(messages[len(messages)-1]) >= maxMessage {
-				messages = append(messages, newMessage(positions, l.id))
+				messages = append(messages, newMessage(kindPositions, l.id))
 			}
 			messages[len(messages)-1] = p.append(messages[len(messages)-1], limit)
 		}

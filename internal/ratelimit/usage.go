@@ -143,7 +143,7 @@ func (l *Limiter) useModel(namespace Key, name string) string {
 	if !fresh {
 		p := position{step: name, expires: now + int64(nameLife)}
 		l.addModel(namespace, p)
-		l.tellAll(p.append(newMessage(models, l.id), namespace))
+		l.tellAll(p.append(newMessage(kindModels, l.id), namespace))
 	}
 	return name
 }
@@ -173,7 +173,7 @@ func (l *Limiter) modelMessages() (messages [][]byte) {
 			delete(l.models.expires, namespace)
 			continue
 		}
-		message := newMessage(models, l.id)
+		message := newMessage(kindModels, l.id)
 		for name, expires := range names {
 			message = position{step: name, expires: expires}.append(message, namespace)
 		}

@@ -33,7 +33,7 @@ func TestCharge(t *testing.T) {
 
 		decide(Charge, 5000)
 		d := decide(Below, 0)
-		if d.Pass || d.Used != 5100 || d.More > time.Minute+time.Minute/parts {
+		if d.Pass || d.Used != 5100 || d.More > time.Minute+time.Minute/windowParts {
 			t.Errorf("beyond the limit: %+v", d)
 		}
 

@@ -72,9 +72,9 @@ func (v *Validate) UnmarshalJSON(data []byte) error {
 		return err
 	}
 	// An older node rejects a new option even if it is empty.
-	var given struct{ Content, Cookies, Path, Styles, OpenAPI json.RawMessage }
-	_ = json.Unmarshal(data, &given) // it is an object
-	if len(given.Content)+len(given.Cookies)+len(given.Path)+len(given.Styles)+len(given.OpenAPI) > 0 {
+	var present struct{ Content, Cookies, Path, Styles, OpenAPI json.RawMessage }
+	_ = json.Unmarshal(data, &present) // it is an object
+	if len(present.Content)+len(present.Cookies)+len(present.Path)+len(present.Styles)+len(present.OpenAPI) > 0 {
 		v.level = state.LevelRoutes
 	}
 	for _, style := range v.Styles {
@@ -155,20 +155,20 @@ func (v *Validate) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyh
 		violations = append(violations, v.cookies.checkFields(cookiesOf(r))...)
 	}
 	if v.body != nil || len(v.content) > 0 {
-		own, more, err := v.checkBody(r)
+		bodyStatus, bodyViolations, err := v.checkBody(r)
 		if err != nil {
 			return err
 		}
-		status = cmp.Or(own, status)
-		violations = append(violations, more...)
+		status = cmp.Or(bodyStatus, status)
+		violations = append(violations, bodyViolations...)
 	}
 	if violations == nil {
 		return next.ServeHTTP(w, r)
 	}
-	current := request.StateOf(r)
-	current.Reason = violations[0].Field + " " + violations[0].Problem
-	if current.Chain.FormatsErrors(r) {
-		return policy.Reject(status, "%s", current.Reason)
+	reqState := request.StateOf(r)
+	reqState.Reason = violations[0].Field + " " + violations[0].Problem
+	if reqState.Chain.FormatsErrors(r) {
+		return policy.Reject(status, "%s", reqState.Reason)
 	}
 	response, err := json.Marshal(map[string]any{
 		"title": "the request is not valid", "status": status, "errors": violations,
