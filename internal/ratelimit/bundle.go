@@ -16,7 +16,7 @@ type bundler struct {
 }
 
 func (l *Limiter) newBundler(cluster Cluster, send func(message []byte) error) *bundler {
-	return &bundler{cluster.Level(), maxMessage, newMessage(kindBundle, l.id), send}
+	return &bundler{level: cluster.Level(), size: maxMessage, pending: newMessage(kindBundle, l.id), send: send}
 }
 
 func (b *bundler) add(message []byte) error {

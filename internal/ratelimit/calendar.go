@@ -73,8 +73,12 @@ func (c *Calendar) periodAt(now int64) *period {
 	}
 	const maxPeriodSeconds = 33 * 24 * 60 * 60
 	p := &period{date: c.dateAfter(now)}
-	p.start = now - int64(sort.Search(maxPeriodSeconds, func(i int) bool { return c.dateAfter(now-int64(i)-1) < p.date }))
-	p.end = now + int64(sort.Search(maxPeriodSeconds, func(i int) bool { return c.dateAfter(now+int64(i)) > p.date }))
+	p.start = now - int64(sort.Search(maxPeriodSeconds, func(i int) bool {
+		return c.dateAfter(now-int64(i)-1) < p.date
+	}))
+	p.end = now + int64(sort.Search(maxPeriodSeconds, func(i int) bool {
+		return c.dateAfter(now+int64(i)) > p.date
+	}))
 	c.current.Store(p)
 	return p
 }
@@ -84,7 +88,7 @@ func (c *Calendar) dateAfter(now int64) int64 {
 	year, month, day := local.Date()
 	switch c.unit {
 	case "month":
-		month = month + 1
+		month++
 		day = 1
 	case "week":
 		day += 7 - (int(local.Weekday())+6)%7
@@ -102,7 +106,9 @@ func (r *Rule) locate(key Key, now int64) (_ Key, left time.Duration, expires in
 	}
 	wall := clock.Now()
 	p := r.calendar.periodAt(wall.Unix())
-	return key.dated(p.date), time.Unix(p.end, 0).Sub(wall), now + int64(time.Unix(p.date, 0).Sub(wall)+lastZone)
+	left = time.Unix(p.end, 0).Sub(wall)
+	expires = now + int64(time.Unix(p.date, 0).Sub(wall)+lastZone)
+	return key.dated(p.date), left, expires
 }
 
 // lastZone is how long after midnight UTC a date has begun in every zone.

@@ -81,7 +81,7 @@ func (l *Limiter) readMessage(message []byte, at, skew int64) (from header, err 
 	if len(message) < headerSize || kind(message[0]) < kindLegacy || kind(message[0]) > kindTotalSums {
 		return from, errMessage
 	}
-	from = header{kind(message[0]), binary.LittleEndian.Uint64(message[1:])}
+	from = header{kind: kind(message[0]), node: binary.LittleEndian.Uint64(message[1:])}
 	if from.kind == kindBundle || from.kind == kindFarewell {
 		return from, unbundle(message, func(inner []byte) error {
 			_, err := l.readMessage(inner, at, skew)
@@ -90,18 +90,22 @@ func (l *Limiter) readMessage(message []byte, at, skew int64) (from header, err 
 	}
 	m := reader{rest: message[headerSize:]}
 	for len(m.rest) > 0 && !m.failed {
-		if from.kind < kindPositions {
+		switch {
+		case from.kind < kindPositions: // the kinds that have counters
 			if t := readCounterEntry(&m, from.kind); !m.failed {
 				l.mergeRemote(&from, &t, at, skew)
 			}
-		} else if from.kind == kindTotalParts {
+		case from.kind == kindTotalParts:
 			l.readTotal(&m, from.node)
-		} else if from.kind == kindTotalSums {
+		case from.kind == kindTotalSums:
 			l.readSums(&m)
-		} else if key, p := readPosition(&m); !m.failed && from.kind == kindModels {
-			l.addModel(key, p)
-		} else if !m.failed {
-			l.addPosition(key, p)
+		default:
+			key, p := readPosition(&m)
+			if !m.failed && from.kind == kindModels {
+				l.addModel(key, p)
+			} else if !m.failed {
+				l.addPosition(key, p)
+			}
 		}
 	}
 	if m.failed {
@@ -137,7 +141,9 @@ func readCounterEntry(m *reader, k kind) (t counterEntry) {
 		t.pool = Users // it may be a paid quota
 		return t
 	}
-	t.pool, t.expires, t.resetAt = Pool(m.number(uint64(Short))), int64(m.number(maxTime)), int64(m.number(maxTime))
+	t.pool = Pool(m.number(uint64(Short)))
+	t.expires = int64(m.number(maxTime))
+	t.resetAt = int64(m.number(maxTime))
 	zigzag := m.number(maxTime)
 	t.unsent = int64(zigzag>>1) ^ -int64(zigzag&1)
 	return t
@@ -153,7 +159,8 @@ func (p position) append(message []byte, limit Key) []byte {
 //nolint:gosec // all numbers are bounded
 func readPosition(m *reader) (limit Key, p position) {
 	copy(limit[:], m.bytes(len(limit)))
-	p.window, p.expires = int64(m.number(uint64(MaxWindow))), int64(m.number(maxTime))
+	p.window = int64(m.number(uint64(MaxWindow)))
+	p.expires = int64(m.number(maxTime))
 	p.step = string(m.bytes(int(m.number(maxMessage))))
 	return limit, p
 }

@@ -21,7 +21,7 @@ func (c *Calendar) Period(at time.Time, previous bool) Period {
 	if previous {
 		p = c.periodAt(p.start - 1)
 	}
-	return Period{time.Unix(p.start, 0).In(c.zone), time.Unix(p.end, 0).In(c.zone), p.date}
+	return Period{Start: time.Unix(p.start, 0).In(c.zone), End: time.Unix(p.end, 0).In(c.zone), date: p.date}
 }
 
 // Used returns the count of all nodes for a key in the current or the previous period.
@@ -100,7 +100,7 @@ func (u PeriodUsage) ByPlan() (rows []PeriodUsage) {
 		row.Used = p.Used
 		row.Plans = nil
 		if u.ModelUsage != nil {
-			row.ModelUsage = &ModelUsage{u.Model, p.Input, p.Cached, p.Output}
+			row.ModelUsage = &ModelUsage{Model: u.Model, Input: p.Input, Cached: p.Cached, Output: p.Output}
 			row.CacheWrite = p.CacheWrite
 			row.Estimated = p.Estimated
 		}

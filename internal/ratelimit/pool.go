@@ -45,7 +45,11 @@ func (l *Limiter) Stats() []PoolStats {
 		s := &l.shards[i]
 		s.mu.Lock()
 		for p := range poolCount {
-			all[p] = PoolStats{p, all[p].Counters + s.pools[p].size, all[p].Evictions + s.pools[p].evictions}
+			all[p] = PoolStats{
+				Pool:      p,
+				Counters:  all[p].Counters + s.pools[p].size,
+				Evictions: all[p].Evictions + s.pools[p].evictions,
+			}
 		}
 		s.mu.Unlock()
 	}

@@ -205,11 +205,14 @@ func (v *Validate) AdjustTraits(t *policy.Traits) {
 // Schemas are JSON, between backquotes for instance.
 func (v *Validate) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return options.Block(d, map[string]func() error{
-		"body": options.JSON(d, &v.Body), "query": options.JSON(d, &v.Query), "headers": options.JSON(d, &v.Headers),
+		"body":          options.JSON(d, &v.Body),
+		"query":         options.JSON(d, &v.Query),
+		"headers":       options.JSON(d, &v.Headers),
 		"max_body":      options.Size(d, &v.MaxBody),
-		"optional_body": options.Flag(&v.OptionalBody), "cookies": options.JSON(d, &v.Cookies),
-		"openapi": options.Flag(&v.OpenAPI),
-		"content": func() error { return v.contentOption(d) },
+		"optional_body": options.Flag(&v.OptionalBody),
+		"cookies":       options.JSON(d, &v.Cookies),
+		"openapi":       options.Flag(&v.OpenAPI),
+		"content":       func() error { return v.contentOption(d) },
 		"styles": func() error {
 			var data json.RawMessage
 			if err := options.JSON(d, &data)(); err != nil {
