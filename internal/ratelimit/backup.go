@@ -8,6 +8,7 @@ func (l *Limiter) Backup(add func(record []byte) error) error {
 		record := binary.LittleEndian.AppendUint64(nil, uint64(l.now()))
 		return add(append(binary.AppendUvarint(record, uint64(len(message))), message...))
 	}
+
 	if err := l.snapshot(kindSnapshot, allNodes, (*counter).isDurable, addMessage); err != nil {
 		return err
 	}
@@ -20,12 +21,13 @@ func (l *Limiter) Restore(record []byte) error {
 	return l.load(record)
 }
 
-// publish has everything saved and sent to the other nodes.
+// publish schedules all counts to be saved and sent to the other nodes.
 func (l *Limiter) publish() {
 	l.saveSoon()
 	l.resendAll()
 }
 
+// resendAll schedules a full snapshot for each other node.
 func (l *Limiter) resendAll() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -6,12 +6,12 @@ import (
 	"slices"
 )
 
-// bundler packs messages into bundles, as far as all nodes can read those. Without bundles, each process that has ever
+// bundler packs messages into bundles, where all nodes can read those. Without bundles, each process that has ever
 // counted would cost a round trip.
 type bundler struct {
-	level   int
-	size    int // at which a bundle is sent
-	pending []byte
+	level   int    // the cluster's feature level
+	size    int    // the size at which a bundle is sent
+	pending []byte // the bundle that is being filled
 	send    func(message []byte) error
 }
 
@@ -19,11 +19,14 @@ func (l *Limiter) newBundler(cluster Cluster, send func(message []byte) error) *
 	return &bundler{level: cluster.Level(), size: maxMessage, pending: newMessage(kindBundle, l.id), send: send}
 }
 
+// add appends a message to the pending bundle, and sends that if it is full. A message that some nodes could not read
+// in a bundle is sent by itself.
 func (b *bundler) add(message []byte) error {
 	canBundle := b.level >= levelSums || (b.level >= levelBundles && kind(message[0]) == kindTotalParts)
 	if !canBundle {
 		return b.send(message)
 	}
+
 	b.pending = append(binary.AppendUvarint(b.pending, uint64(len(message))), message...)
 	if len(b.pending) < b.size {
 		return nil
@@ -31,7 +34,7 @@ func (b *bundler) add(message []byte) error {
 	return b.finish(nil)
 }
 
-// finish sends the open bundle, unless adding to it has failed with err. The bundler can then be used again.
+// finish sends the pending bundle, unless adding to it has failed with err. The bundler can then be used again.
 func (b *bundler) finish(err error) error {
 	if err != nil || len(b.pending) == headerSize {
 		return err
@@ -41,7 +44,7 @@ func (b *bundler) finish(err error) error {
 	return b.send(full)
 }
 
-// unbundle calls use with each message of a bundle.
+// unbundle calls handle with each message of a bundle.
 func unbundle(data []byte, handle func(message []byte) error) error {
 	for m := (reader{rest: data[headerSize:]}); len(m.rest) > 0; {
 		message := m.bytes(int(m.number(uint64(len(data)))))

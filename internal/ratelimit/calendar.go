@@ -44,6 +44,7 @@ func LoadCalendar(unit, zone string) (*Calendar, error) {
 	if c, ok := calendars.Load(key); ok {
 		return c.(*Calendar), nil
 	}
+
 	location, err := time.LoadLocation(zone)
 	sameOnAllNodes := zone == "" || (zone != "Local" && zoneName.MatchString(zone))
 	if err != nil || !sameOnAllNodes {
@@ -66,11 +67,12 @@ func (c *Calendar) Length() time.Duration {
 	return time.Duration(p.end-p.start) * time.Second
 }
 
-// periodAt returns the period of a time. It searches for the bounds, because some zones skip or repeat midnight.
+// periodAt returns the period of a Unix time. It searches for the bounds, because some zones skip or repeat midnight.
 func (c *Calendar) periodAt(now int64) *period {
 	if p := c.current.Load(); p != nil && p.start <= now && now < p.end {
 		return p
 	}
+
 	const maxPeriodSeconds = 33 * 24 * 60 * 60
 	p := &period{date: c.dateAfter(now)}
 	p.start = now - int64(sort.Search(maxPeriodSeconds, func(i int) bool {
@@ -83,6 +85,7 @@ func (c *Calendar) periodAt(now int64) *period {
 	return p
 }
 
+// dateAfter returns the first date after the period of a Unix time, in the form of [period.date].
 func (c *Calendar) dateAfter(now int64) int64 {
 	local := time.Unix(now, 0).In(c.zone)
 	year, month, day := local.Date()
@@ -91,7 +94,7 @@ func (c *Calendar) dateAfter(now int64) int64 {
 		month++
 		day = 1
 	case "week":
-		day += 7 - (int(local.Weekday())+6)%7
+		day += 7 - (int(local.Weekday())+6)%7 // to the next Monday
 	default:
 		day++
 	}
@@ -104,6 +107,7 @@ func (r *Rule) locate(key Key, now int64) (_ Key, left time.Duration, expires in
 	if r.calendar == nil {
 		return key, 0, 0
 	}
+
 	wall := clock.Now()
 	p := r.calendar.periodAt(wall.Unix())
 	left = time.Unix(p.end, 0).Sub(wall)

@@ -3,8 +3,8 @@ package ratelimit
 // Releases up to 0.4.0 keep no totals, so their counts are copied from the counters of limits. Those have a part for
 // each start of a node, like totals. Any node can therefore copy the parts of older nodes, as often as it likes.
 
-// The ID of a node that keeps totals begins with totalsMark. Older nodes relay and save counts under their IDs, so the
-// mark reaches wherever the counts do.
+// The ID of a node that keeps totals begins with totalsMark. Older nodes relay and save counts under the IDs of the
+// nodes that counted them, so the mark reaches wherever the counts do.
 const (
 	totalsMark   = 0xb111e
 	randomIDBits = 44
@@ -34,6 +34,8 @@ func (l *Limiter) CarryModel(e Entry, month Period) {
 	l.carry(e, month, key("output"), func(n int64) Amounts { return Amounts{Output: n} })
 }
 
+// carry copies the counts of older nodes from the counter of key to the total of e. amounts says what a count stands
+// for.
 func (l *Limiter) carry(e Entry, p Period, key Key, amounts func(count int64) Amounts) {
 	key = key.dated(p.date)
 	s := l.shard(key)
@@ -43,6 +45,7 @@ func (l *Limiter) carry(e Entry, p Period, key Key, amounts func(count int64) Am
 	if c == nil {
 		return
 	}
+
 	dst := totalKey{e.Namespace, e.Account, e.Item, p.date}
 	partTerms := terms{0, &allowance{e.Plan, e.Limit, e.Calendar}}
 	for _, other := range c.others {

@@ -6,14 +6,15 @@ import (
 	"time"
 )
 
-// counter is what a node knows of a key. Times are in nanoseconds, see [Limiter.now].
+// counter is what a node knows about a key: its own counts, those of other nodes, and the token bucket. Times are in
+// nanoseconds; see [Limiter.now].
 type counter struct {
 	key          Key
-	older, newer *counter // in its pool
+	older, newer *counter // its neighbors in the LRU list of its pool
 
-	partLength  int64 // of a part of the window
-	currentPart int64 // the number of the part that now is in
-	expires     int64 // for a calendar period, whose parts do not move; otherwise 0
+	partLength  int64 // the length of one part of the window
+	currentPart int64 // the number of the newest part
+	expires     int64 // when a calendar period expires; 0 for a sliding window
 	pace        int64 // how long it takes to refill the bucket by one
 	fullAt      int64 // when the bucket will be full again
 	resetAt     int64 // when it was last reset, or 0
@@ -59,10 +60,10 @@ const maxDebt = 16
 
 func (c *counter) window() int64 { return c.partLength * windowParts }
 
-// isDurable reports whether the counter is saved.
+// isDurable reports whether the counter is saved to the file.
 func (c *counter) isDurable() bool { return c.window() >= int64(MinQuota) }
 
-// partAt returns the number of the part of a time.
+// partAt returns the number of the part that a time falls into. For a calendar period, it is always the same.
 func (c *counter) partAt(at int64) int64 {
 	if c.expires != 0 {
 		return windowParts
@@ -70,11 +71,12 @@ func (c *counter) partAt(at int64) int64 {
 	return at / c.partLength
 }
 
-// advance forgets what is not in the window any more.
+// advance moves the window to now, and forgets the parts that have left it.
 func (c *counter) advance(now int64) {
 	part := c.partAt(now)
 	from := max(c.currentPart, part-keptParts)
 	c.currentPart = max(c.currentPart, part)
+
 	for from < part {
 		from++
 		c.own.drop(from)
@@ -86,7 +88,7 @@ func (c *counter) advance(now int64) {
 	}
 }
 
-// used is how many requests count.
+// used returns the count of all nodes in the window.
 func (c *counter) used() uint64 {
 	sum := c.own.sum
 	for i := range c.others {
@@ -95,7 +97,7 @@ func (c *counter) used() uint64 {
 	return sum
 }
 
-// usedInPart is how many of them came in a part.
+// usedInPart returns the count of all nodes in one part.
 func (c *counter) usedInPart(part int64) uint64 {
 	sum := uint64(*c.own.slot(part))
 	for i := range c.others {
@@ -104,7 +106,7 @@ func (c *counter) usedInPart(part int64) uint64 {
 	return sum
 }
 
-// timeUntilAtMost is how long it takes until at most n requests count, together with those in also.
+// timeUntilAtMost returns how long it takes until at most n requests count, together with those in also.
 func (c *counter) timeUntilAtMost(n uint64, also *tally, now int64) int64 {
 	remaining := c.used() + also.sum
 	part := c.currentPart - keptParts
@@ -115,16 +117,16 @@ func (c *counter) timeUntilAtMost(n uint64, also *tally, now int64) int64 {
 	return max((part+keptParts)*c.partLength-now, 0)
 }
 
-// takeFromBucket takes n requests out of the bucket, or returns them if n is negative. It overdraws up to a number of
-// windows.
+// takeFromBucket takes n tokens out of the bucket, or returns them if n is negative. The bucket can be overdrawn, but
+// never takes longer than the given number of windows to refill.
 func (c *counter) takeFromBucket(n, windows, now int64) {
 	maxDelay := windows * c.window()
 	n = min(max(n, -maxDelay/c.pace), maxDelay/c.pace)
 	c.fullAt = min(max(c.fullAt, now)+n*c.pace, max(c.fullAt, now+maxDelay))
 }
 
-// setPace changes how quickly the bucket is refilled. A slower pace does not delay the time at which it is full: what
-// a higher limit has admitted is no debt.
+// setPace changes how quickly the bucket is refilled. A slower pace does not delay the time at which it is full,
+// because the requests that a higher limit has admitted are not a debt.
 func (c *counter) setPace(pace, now int64) {
 	if pace < c.pace && c.fullAt > now {
 		c.fullAt = now + int64(float64(c.fullAt-now)/float64(c.pace)*float64(pace))
@@ -132,7 +134,7 @@ func (c *counter) setPace(pace, now int64) {
 	c.pace = pace
 }
 
-// isIdle reports whether nothing is lost with the counter.
+// isIdle reports whether the counter can be dropped without losing anything.
 func (c *counter) isIdle(now int64) bool {
 	if c.expires != 0 {
 		return now >= c.expires && now >= c.expires+int64(c.retention(now))
@@ -141,8 +143,8 @@ func (c *counter) isIdle(now int64) bool {
 	return c.used() == 0 && c.fullAt <= now && !c.queued && !c.remembersReset(now)
 }
 
-// decide admits a claim or not, and counts it if it does. also has the counts of [Claim.Also], and periodLeft is the
-// rest of a calendar period.
+// decide admits or rejects a claim, and counts it if its mode says so. also has the counts of [Claim.Also], and
+// periodLeft is the rest of a calendar period.
 //
 //nolint:gosec // amounts are at most MaxLimit, and sums far below 1<<63
 func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, now int64) (d Decision) {
@@ -150,7 +152,9 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 	cost := uint64(claim.Cost)
 	usesBucket := c.expires == 0 && (claim.Mode == Count || claim.Mode == Peek)
 	c.advance(now)
+
 	if claim.Mode == Charge {
+		// A cost is rounded up, so deduct one whenever the excess adds up to a whole unit.
 		c.excess += claim.Excess
 		if c.excess >= Million {
 			c.excess -= Million
@@ -158,13 +162,15 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 		}
 		return c.charge(cost, rule.pace)
 	}
+
 	if claim.Mode == Counted {
 		cost = 0
 	} else if claim.Mode == Below {
 		cost = 1
-	} else if rule.pace < c.pace { // only an admission slows it, so that earlier requests keep their pace
+	} else if rule.pace < c.pace { // only an admission slows the pace, so that earlier requests keep theirs
 		c.setPace(rule.pace, now)
 	}
+
 	used := c.used() + also.sum
 	withinBurst := !usesBucket || (cost <= rule.burst && c.fullAt-now <= int64(rule.burst-cost)*rule.pace)
 	d.Pass = used+cost <= rule.limit && withinBurst
@@ -178,12 +184,15 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 			c.takeFromBucket(int64(cost), maxDebt, now)
 		}
 	}
+
 	left := rule.limit - min(used, rule.limit)
 	if usesBucket && c.fullAt > now {
 		left = min(left, rule.burst-min(uint64((c.fullAt-now+rule.pace-1)/rule.pace), rule.burst))
 	}
 	d.Used = int64(used)
 	d.Left = int(left)
+
+	// Find out when the claim could pass or, if it has passed, when Left will grow.
 	want := left + 1
 	if !d.Pass {
 		want = cost
@@ -208,6 +217,7 @@ func (c *counter) charge(cost uint64, pace int64) Decision {
 	for c.expires != 0 && part > 0 && uint64(*c.own.slot(part))+cost > math.MaxUint32 {
 		part--
 	}
+
 	c.own.total += cost
 	c.own.add(part, cost)
 	c.pace = pace
@@ -215,18 +225,21 @@ func (c *counter) charge(cost uint64, pace int64) Decision {
 	return Decision{Pass: true, Receipt: Receipt{key: c.key, part: part, reset: c.resetAt, cost: uint32(cost)}}
 }
 
-// refund takes back a count, and reports whether it was still there.
+// refund takes back the count of a receipt, and reports whether it was still in the window.
 func (c *counter) refund(r Receipt, now int64) bool {
 	c.advance(now)
 	inWindow := r.part >= c.currentPart-windowParts && r.part <= c.currentPart
 	if r.reset != c.resetAt || !inWindow || *c.own.slot(r.part) < r.cost {
 		return false
 	}
+
 	*c.own.slot(r.part) -= r.cost
 	c.own.sum -= uint64(r.cost)
 	c.takeFromBucket(-int64(r.cost), maxDebt, now)
+
+	// Other nodes accept only a higher total, so it may shrink only if none has seen the count.
 	if c.unsent >= int64(r.cost) && !c.exposed {
-		c.own.total -= uint64(r.cost) // format 2 takes any growth for requests
+		c.own.total -= uint64(r.cost) // format 2 takes any growth of the total for new requests
 	} else {
 		c.own.total++
 		c.refunded = true
@@ -234,16 +247,17 @@ func (c *counter) refund(r Receipt, now int64) bool {
 	return true
 }
 
-// mergeRemote takes in what a node said at a time that it has admitted. Its parts begin so many parts before ours at
-// most: nothing is to be forgotten too early.
+// mergeRemote merges an entry of another node's message, which was written at the time at. That node's parts may begin
+// up to skew parts before ours, so its counts are made that much younger, and none is forgotten too early.
 func (c *counter) mergeRemote(from *header, entry *counterEntry, at, skew, now int64) {
 	c.advance(now)
 	if !c.hearReset(entry.resetAt, now) {
 		return
 	}
+
 	i := slices.IndexFunc(c.others, func(t otherTally) bool { return t.node == from.node })
 	if i < 0 {
-		// perhaps of nodes that are gone
+		// Drop the empty tallies first, which may be of nodes that are gone.
 		c.others = slices.DeleteFunc(c.others, func(t otherTally) bool { return t.sum == 0 })
 		i = len(c.others)
 		c.others = append(withRoom(c.others), otherTally{node: from.node})
@@ -251,31 +265,36 @@ func (c *counter) mergeRemote(from *header, entry *counterEntry, at, skew, now i
 			c.others[i].inPart = new([keptParts]uint32)
 		}
 	}
+
 	known := &c.others[i]
 	if entry.total <= known.total {
-		return // it came late, or twice
+		return // the message is late or repeated
 	}
+
 	growth := entry.total - known.total
 	isFirst := known.total == 0
 	var received tally
 	if c.expires != 0 {
-		skew = 0 // its parts are not times
+		skew = 0 // the parts of a calendar period do not stand for times
 	}
 	for age, n := range entry.countByAge {
 		if partsAgo := c.currentPart - c.partAt(at) + max(int64(age)-skew, 0); partsAgo <= windowParts {
 			received.add(c.currentPart-partsAgo, uint64(n))
 		}
 	}
+
 	known.total = entry.total
 	known.sum = received.sum
 	if known.inPart != nil {
 		*known.inPart = received.inPart
 	}
+
 	if entry.pace < c.pace || c.unsent <= 0 {
 		c.setPace(entry.pace, now)
 	}
-	// Only requests of the last moments go into the bucket. It may have been refilled since older ones, or they may
-	// have been admitted under a higher limit.
+
+	// Only recent requests are taken from the bucket. It may have been refilled since older ones, or they may have been
+	// admitted under a higher limit.
 	switch {
 	case c.expires != 0:
 	case from.kind == kindUpdate:
@@ -286,22 +305,24 @@ func (c *counter) mergeRemote(from *header, entry *counterEntry, at, skew, now i
 }
 
 const (
-	// windowParts is into how many parts a window is divided.
+	// windowParts is the number of parts into which a window is divided.
 	windowParts = 16
-	// keptParts is how many parts count: the newest is not over yet.
+
+	// keptParts is how many parts count. It is one more, because the newest part is not over yet.
 	keptParts = windowParts + 1
 )
 
-// tally is how many requests for a key one node has let through, by the part of the window that they came in.
+// tally counts the requests that one node has admitted for a key, by the part of the window in which they came.
 type tally struct {
-	total  uint64 // whenever they came; only grows
-	sum    uint64 // of inPart
-	inPart [keptParts]uint32
+	total  uint64            // of all time; it only grows
+	sum    uint64            // the sum of inPart
+	inPart [keptParts]uint32 // a ring, indexed by the number of a part
 }
 
-// slot is the number of a part.
+// slot returns the address of a part's count.
 func (t *tally) slot(part int64) *uint32 { return &t.inPart[part%keptParts] }
 
+// add adds n to a part, as far as its count can hold it.
 func (t *tally) add(part int64, n uint64) {
 	count := t.slot(part)
 	n = min(n, math.MaxUint32-uint64(*count))

@@ -7,6 +7,7 @@ import "time"
 func (l *Limiter) SaveOften(done <-chan struct{}) {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
+
 	var saved uint64
 	for {
 		if version := l.version(); version != saved {

@@ -16,15 +16,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/atomicfile"
 )
 
-// saveInterval is between two times that counts are saved.
+// saveInterval is the time between two saves of the counts.
 const saveInterval = time.Minute
 
 // extraSuffix names a second file. While the cluster is mixed, it has what format 2 cannot read, so that a
 // node can be rolled back.
 const extraSuffix = ".extra"
 
-// Keep loads the counts of long windows and the usage totals from the files at a path, if there are any. What it
-// returns saves them there every minute, and when its context ends.
+// Keep loads the counts of long windows and the usage totals from the files at a path, if there are any. The function
+// that it returns saves them there every minute, and when its context ends.
 //
 // If a file exists but cannot be read, [Limiter.FileError] says so. Nothing is saved until a later attempt has read it,
 // because that would replace its counts.
@@ -93,6 +93,7 @@ func (l *Limiter) loadCounters(path string, logger func() *zap.Logger) error {
 	return nil
 }
 
+// run saves the counts whenever they have changed, until ctx ends.
 func (k *persister) run(ctx context.Context) {
 	l := k.limiter
 	ticker := time.NewTicker(saveInterval)
@@ -108,7 +109,7 @@ func (k *persister) run(ctx context.Context) {
 		case <-ctx.Done():
 		}
 
-		stopping := ctx.Err() != nil // if it ends while saving, that may have missed some
+		stopping := ctx.Err() != nil // read before saving, so that a last save follows if ctx ends meanwhile
 		if due || l.version() != k.saved || (stopping && len(l.saveNow) > 0) {
 			k.save()
 		}
@@ -143,7 +144,7 @@ func (k *persister) save() {
 	}
 }
 
-// saveSoon has the file saved without waiting for the next minute.
+// saveSoon asks for the file to be saved without waiting for the next minute.
 func (l *Limiter) saveSoon() {
 	select {
 	case l.saveNow <- struct{}{}:
@@ -151,9 +152,9 @@ func (l *Limiter) saveSoon() {
 	}
 }
 
-// A file has the time when it was saved, see [Limiter.now], and messages, each with its length before it.
+// A file begins with the time when it was saved (see [Limiter.now]). Messages follow, each preceded by its length.
 
-// version is another number if there is something new to save.
+// version returns a number that changes whenever there is something new to save.
 func (l *Limiter) version() (sum uint64) {
 	for i := range l.shards {
 		s := &l.shards[i]
@@ -171,6 +172,8 @@ func (l *Limiter) save(path string) (err error) {
 	return errors.Join(err, l.saveCounters(path))
 }
 
+// saveCounters writes the durable counters. While the cluster is mixed, those that format 2 cannot read go to a second
+// file.
 func (l *Limiter) saveCounters(path string) error {
 	if l.Mixed() {
 		return errors.Join(
@@ -184,16 +187,17 @@ func (l *Limiter) saveCounters(path string) error {
 	return atomicfile.Remove(path + extraSuffix)
 }
 
-// writeFile replaces a file atomically.
+// writeFile atomically replaces a file with the selected counters, as messages of kind k.
 func (l *Limiter) writeFile(path string, k kind, selected func(*counter) bool) error {
 	return atomicfile.Stream(path, atomicfile.Options{}, func(f *os.File) error {
-		w := bufio.NewWriter(f) // Flush returns the first error
-		_, _ = w.Write(make([]byte, 8))
+		w := bufio.NewWriter(f)         // Flush returns the first error
+		_, _ = w.Write(make([]byte, 8)) // room for the time, which is written last
 		_ = l.snapshot(k, allNodes, selected, func(message []byte) error {
 			_, _ = w.Write(binary.AppendUvarint(nil, uint64(len(message))))
 			_, err := w.Write(message)
 			return err
 		})
+
 		if err := w.Flush(); err != nil {
 			return err
 		}
@@ -204,20 +208,22 @@ func (l *Limiter) writeFile(path string, k kind, selected func(*counter) bool) e
 
 var errFile = errors.New("it is damaged")
 
-// load takes in what was saved. Parts have the same numbers as then, so that a request is not counted for longer by
-// each restart. If the clock was set back meanwhile, all is as if it came just now.
+// load merges the contents of a file. Parts have the same numbers as when it was saved, so that a restart does not make
+// a request count for longer. If the clock has been set back since, the file is treated as if it was saved just now.
 func (l *Limiter) load(saved []byte) error {
 	m := reader{rest: saved}
 	head := m.bytes(8)
 	if m.failed {
 		return errFile
 	}
+
 	savedAt := max(int64(binary.LittleEndian.Uint64(head)), 0) //nolint:gosec // any time will do
 	for len(m.rest) > 0 {
 		message := m.bytes(int(m.number(1 << 30))) //nolint:gosec // bounded
 		if m.failed {
 			return errFile
 		}
+
 		from, err := l.readMessage(message, savedAt, 0)
 		if err != nil {
 			return errFile

@@ -3,8 +3,8 @@ package ratelimit
 // Releases up to 0.5.0 have other names for users in the keys of counters and owners. Keys are hashes, so they cannot
 // be renamed. Instead, callers read under both names, and write under the one that all nodes read.
 
-// UseFormerNamesWhile makes [Limiter.UsesFormerNames] true until older first reports that the cluster has no nodes of
-// those releases.
+// UseFormerNamesWhile makes [Limiter.UsesFormerNames] true until the first time that older returns false. older reports
+// whether the cluster has nodes of those releases.
 func (l *Limiter) UseFormerNamesWhile(older func() bool) { l.formerNames.Store(&older) }
 
 // UsesFormerNames reports whether users must be counted and recorded under the names that 0.5.0 has for them.

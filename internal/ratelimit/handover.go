@@ -25,6 +25,7 @@ func (l *Limiter) HandOver(ctx context.Context, cluster Cluster) error {
 		})
 	}
 	wg.Wait()
+
 	if slices.Contains(failures, nil) {
 		return nil
 	}
@@ -36,6 +37,7 @@ func (l *Limiter) handOverRest(b *bundler) error {
 	if err := b.finish(l.countersOf(l.id, b.add)); err != nil {
 		return err
 	}
+
 	now := clock.Now()
 	relayed := partsWhere(func(key *totalKey, p *totalPart) bool { return p.node() != l.id && !key.old(now) })
 	if err := b.finish(l.totals.encode(b.add, relayed)); err != nil || b.level < levelBundles {
@@ -44,7 +46,7 @@ func (l *Limiter) handOverRest(b *bundler) error {
 	return b.send(newMessage(kindFarewell, l.id))
 }
 
-// HasHandedOver reports whether another node has stopped after sending all its totals, and has not been heard since.
+// HasHandedOver reports whether another node has stopped after sending all its totals, and has sent nothing since.
 func (l *Limiter) HasHandedOver(name string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

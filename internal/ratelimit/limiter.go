@@ -12,10 +12,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 )
 
-// Key is whose requests are counted together. It is the same on all nodes.
+// Key identifies requests that are counted together. It is the same on all nodes.
 type Key [16]byte
 
-// NewKey makes the key of whoever is counted for a purpose. Other texts make other keys.
+// NewKey hashes the strings that say who is counted, and for what. Different lists of strings give different keys.
 func NewKey(purpose ...string) Key {
 	text := make([]byte, 0, 512) // on the stack, if that is enough
 	for _, s := range purpose {
@@ -27,10 +27,10 @@ func NewKey(purpose ...string) Key {
 
 // Limiter counts requests by key.
 type Limiter struct {
-	id       uint64    // of this start of the node
-	epoch    time.Time // long before any window, and the same after a restart; see [Limiter.load]
+	id       uint64    // identifies this start of the node
+	epoch    time.Time // the origin of now: long before any window, and the same after a restart
 	shards   [shardCount]shard
-	sharing  atomic.Bool   // there are other nodes to tell
+	sharing  atomic.Bool   // whether there are other nodes to send counts to
 	saveNow  chan struct{} // has a value if the file should be saved now
 	upgrade  upgrade
 	models   modelNames
@@ -62,7 +62,7 @@ func New() *Limiter {
 	}
 }
 
-// now is the time in nanoseconds, by a clock that nobody sets.
+// now returns the nanoseconds since l.epoch, on the monotonic clock.
 func (l *Limiter) now() int64 { return int64(time.Since(l.epoch) + clock.Ahead()) }
 
 // Forget forgets all that was counted here, as if the limiter were new.
@@ -85,7 +85,7 @@ func (l *Limiter) shard(key Key) *shard { return &l.shards[key[0]] }
 // Take decides about a request with the cost 1.
 func (l *Limiter) Take(key Key, r Rule) Decision { return l.Decide(&Claim{Key: key, Rule: r, Cost: 1}) }
 
-// Decide admits a claim or not.
+// Decide admits or rejects a claim.
 func (l *Limiter) Decide(claim *Claim) Decision {
 	now := l.now()
 	var also tally
@@ -93,13 +93,17 @@ func (l *Limiter) Decide(claim *Claim) Decision {
 		key, _, _ = claim.Rule.locate(key, now)
 		l.addCounts(&also, key, now)
 	}
+
 	key, periodLeft, expires := claim.Rule.locate(claim.Key, now)
 	s := l.shard(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
+	// A claim that counts nothing must not create a counter.
 	if claim.Mode != Count && claim.Mode != Charge && s.counters[key] == nil {
 		return newCounter(key, claim.Rule.length, expires, now).decide(claim, &also, periodLeft, now)
 	}
+
 	c := s.counter(key, claim.Rule.length, expires, claim.Pool, now)
 	d := c.decide(claim, &also, periodLeft, now)
 	if d.Receipt.cost > 0 {
@@ -131,11 +135,12 @@ func (l *Limiter) Refund(r Receipt) {
 	}
 }
 
-// markChanged has a counter saved and sent, after this node has changed it by an amount. s.mu is held.
+// markChanged schedules a counter to be saved and sent, after this node has changed it by delta. s.mu must be held.
 func (l *Limiter) markChanged(s *shard, c *counter, delta int64) {
 	if c.isDurable() {
 		s.changes++
 	}
+
 	if !l.sharing.Load() {
 		return
 	}
@@ -146,22 +151,25 @@ func (l *Limiter) markChanged(s *shard, c *counter, delta int64) {
 	}
 }
 
-// mergeRemote takes in what a node said of a key at a time. See [counter.mergeRemote].
+// mergeRemote merges an entry of another node's message into its counter. See [counter.mergeRemote].
 func (l *Limiter) mergeRemote(from *header, entry *counterEntry, at, skew int64) {
 	if from.node == l.id {
 		return
 	}
+
 	s := l.shard(entry.key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if known := s.counters[entry.key]; known != nil && from.kind == kindLegacy {
-		entry.pool = known.pool
+		entry.pool = known.pool // a legacy message does not have the pool
 	}
+
 	now := l.now()
 	c := s.counter(entry.key, entry.partLength, entry.expires, entry.pool, now)
 	if c.isDurable() {
 		s.changes++
 	}
+
 	c.mergeRemote(from, entry, min(at, now), skew, now)
 	if entry.expires != 0 && !keepsTotals(from.node) {
 		l.totals.uncarried.Store(true)

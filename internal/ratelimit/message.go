@@ -26,15 +26,16 @@ const (
 	kindTotalSums                  // a sealed total, which releases up to 0.6.0 cannot read
 )
 
-// maxMessage is about how long a message gets.
+// maxMessage is the approximate maximum size of a message.
 const maxMessage = 1 << 20
 
-// maxPiece is about how long the messages get that a snapshot is made of, and so the least size of its bundles.
+// maxPiece is the approximate size of the messages that a snapshot is made of, and so the minimum size of its bundles.
 const maxPiece = 32 << 10
 
 // maxBuffered is about how many bytes of unfinished messages a snapshot holds, with one message for each process.
 const maxBuffered = 8 * maxMessage
 
+// header is the start of a message. Encoded, it has headerSize bytes.
 type header struct {
 	kind kind
 	node uint64
@@ -49,7 +50,7 @@ func newMessage(k kind, node uint64) []byte {
 // fitsLegacy reports whether the legacy kind can describe the counter.
 func (c *counter) fitsLegacy() bool { return c.expires == 0 && c.resetAt == 0 }
 
-// appendTally appends an entry. The counter has moved to now.
+// appendTally appends the entry for one tally of the counter to a message. The counter must have been advanced to now.
 //
 //nolint:gosec // times are positive
 func (c *counter) appendTally(message []byte, t *tally) []byte {
@@ -57,6 +58,8 @@ func (c *counter) appendTally(message []byte, t *tally) []byte {
 	message = binary.AppendUvarint(message, uint64(c.partLength))
 	message = binary.AppendUvarint(message, uint64(c.pace))
 	message = binary.AppendUvarint(message, t.total)
+
+	// The oldest parts are left out if they are empty.
 	ages := int64(keptParts)
 	for ages > 0 && *t.slot(c.currentPart - ages + 1) == 0 {
 		ages--
@@ -65,6 +68,7 @@ func (c *counter) appendTally(message []byte, t *tally) []byte {
 	for age := range ages {
 		message = binary.AppendUvarint(message, uint64(*t.slot(c.currentPart - age)))
 	}
+
 	if kind(message[0]) == kindLegacy {
 		return message
 	}
@@ -76,11 +80,13 @@ func (c *counter) appendTally(message []byte, t *tally) []byte {
 
 var errMessage = errors.New("cannot decode a rate limit message from another node; it may run a newer version")
 
-// readMessage takes in a message that was written at a time; see [counter.mergeRemote]. It returns the header.
+// readMessage merges a message that was written at the time at, and returns its header. For skew, see
+// [counter.mergeRemote].
 func (l *Limiter) readMessage(message []byte, at, skew int64) (from header, err error) {
 	if len(message) < headerSize || kind(message[0]) < kindLegacy || kind(message[0]) > kindTotalSums {
 		return from, errMessage
 	}
+
 	from = header{kind: kind(message[0]), node: binary.LittleEndian.Uint64(message[1:])}
 	if from.kind == kindBundle || from.kind == kindFarewell {
 		return from, unbundle(message, func(inner []byte) error {
@@ -88,6 +94,7 @@ func (l *Limiter) readMessage(message []byte, at, skew int64) (from header, err 
 			return err
 		})
 	}
+
 	m := reader{rest: message[headerSize:]}
 	for len(m.rest) > 0 && !m.failed {
 		switch {
@@ -108,18 +115,19 @@ func (l *Limiter) readMessage(message []byte, at, skew int64) (from header, err 
 			}
 		}
 	}
+
 	if m.failed {
 		return from, errMessage
 	}
 	return from, nil
 }
 
-// counterEntry is what a message says of a key.
+// counterEntry is a decoded entry of a message: the counts of one node for one key. See [counter] for the fields.
 type counterEntry struct {
 	key                      Key
 	partLength, pace         int64
 	total                    uint64
-	countByAge               [keptParts]uint32
+	countByAge               [keptParts]uint32 // the newest part first
 	pool                     Pool
 	expires, resetAt, unsent int64
 }
@@ -136,15 +144,17 @@ func readCounterEntry(m *reader, k kind) (t counterEntry) {
 	for age := range m.number(keptParts) {
 		t.countByAge[age] = uint32(m.number(1<<32 - 1))
 	}
+
 	m.failed = m.failed || t.partLength < int64(MinWindow)/windowParts || t.pace == 0
 	if k == kindLegacy {
 		t.pool = Users // it may be a paid quota
 		return t
 	}
+
 	t.pool = Pool(m.number(uint64(Short)))
 	t.expires = int64(m.number(maxTime))
 	t.resetAt = int64(m.number(maxTime))
-	zigzag := m.number(maxTime)
+	zigzag := m.number(maxTime) // the encoding of binary.AppendVarint
 	t.unsent = int64(zigzag>>1) ^ -int64(zigzag&1)
 	return t
 }
@@ -165,7 +175,7 @@ func readPosition(m *reader) (limit Key, p position) {
 	return limit, p
 }
 
-// reader reads a message. After a failure all is 0.
+// reader decodes a message. After a failure, its methods return zero values.
 type reader struct {
 	rest   []byte
 	failed bool
@@ -181,7 +191,7 @@ func (m *reader) bytes(n int) []byte {
 	return read
 }
 
-// number reads one that is at most a given one.
+// number reads an unsigned varint, and fails if it is above limit.
 func (m *reader) number(limit uint64) uint64 {
 	n, size := binary.Uvarint(m.rest)
 	if m.failed || size <= 0 || n > limit {

@@ -5,7 +5,8 @@ import "time"
 // The owner of an ID is stored as two counters, which are shared and saved like any other: one says that the ID has an
 // owner, and the other has the owner in its key.
 
-// ownerWindow is how long an owner is kept. Its odd length selects the pool, for which messages have no number.
+// ownerWindow is how long an owner is kept. Its unusual length selects the pool, because messages have no number for
+// that.
 const ownerWindow = 30*24*time.Hour + windowParts*time.Nanosecond
 
 func ownerKeys(namespace, id, user string) (owned, byUser Key) {

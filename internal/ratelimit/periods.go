@@ -93,6 +93,7 @@ func (u PeriodUsage) ByPlan() (rows []PeriodUsage) {
 	if len(u.Plans) == 0 {
 		return []PeriodUsage{u}
 	}
+
 	for _, p := range u.Plans {
 		row := u
 		row.Plan = p.Plan

@@ -13,8 +13,8 @@ const (
 	Keys      Pool = iota // by a value of the request, or a key of a module or plugin
 	Users                 // by an authenticated user, or one for all clients
 	Addresses             // by IP address
-	Short
-	ownerPool // not limits, but the records of [Limiter.AddOwner]
+	Short                 // all shorter windows
+	ownerPool             // not limits, but the records of [Limiter.AddOwner]
 	poolCount
 )
 
@@ -56,16 +56,18 @@ func (l *Limiter) Stats() []PoolStats {
 	return all[:ownerPool]
 }
 
-// shard has some of the keys. Its methods require mu.
+// shard has the counters whose keys begin with the same byte. Its methods require mu.
 type shard struct {
 	mu         sync.Mutex
 	counters   map[Key]*counter
 	pools      [poolCount]lruList
-	unsentKeys []Key // that the other nodes are to be told of
-	// total is where new counters begin: no key has ever had more. So what the others hear of a key only grows,
-	// also if it was forgotten here.
-	total   uint64
-	changes uint64 // of windows that are long enough to be saved
+	unsentKeys []Key // the keys whose changes have not been sent to other nodes
+
+	// total is the total with which new counters begin: the highest of any removed counter. So the total that other
+	// nodes receive for a key only grows, even if its counter was removed in between.
+	total uint64
+
+	changes uint64 // counts the changes of durable counters
 }
 
 // lruList has the counters of a pool in the order of their last use.
@@ -74,7 +76,7 @@ type lruList struct {
 	size           int
 	evictions      uint64
 	live           int   // its size after the last sweep
-	swept          int64 // when that was
+	swept          int64 // the time of the last sweep
 }
 
 func (l *lruList) push(c *counter) {
@@ -110,11 +112,14 @@ func (s *shard) counter(key Key, length, expires int64, pool Pool, now int64) *c
 	} else if length*windowParts == int64(ownerWindow) {
 		pool = ownerPool
 	}
+
 	c := s.counters[key]
+	// A counter for another kind of window starts over.
 	if c != nil && (c.partLength != length || (c.expires == 0) != (expires == 0)) {
 		s.remove(c)
 		c = nil
 	}
+
 	if c == nil {
 		if s.counters == nil {
 			s.counters = map[Key]*counter{}
@@ -129,6 +134,7 @@ func (s *shard) counter(key Key, length, expires int64, pool Pool, now int64) *c
 			s.makeRoom(pool, now)
 		}
 	}
+
 	c.pool = pool
 	s.pools[pool].push(c)
 	return c
@@ -140,13 +146,15 @@ func newCounter(key Key, length, expires, now int64) *counter {
 	return c
 }
 
-// makeRoom drops finished counters of a pool, and evicts the least recently used one if it is still full.
+// makeRoom drops idle counters of a pool, and evicts the least recently used one if it is still full.
 func (s *shard) makeRoom(pool Pool, now int64) {
 	l := &s.pools[pool]
-	for i := 0; i < 2 && l.oldest != nil && l.oldest.isIdle(now); i++ { // so that there are fewer again after a rush
+	// Drop up to two for each new counter, so that the pool shrinks again after a peak.
+	for i := 0; i < 2 && l.oldest != nil && l.oldest.isIdle(now); i++ {
 		s.remove(l.oldest)
 	}
-	// Finished counters can also be newer than one with a longer window.
+
+	// Idle counters can also be behind one with a longer window, so sweep the whole list now and then.
 	if l.size > 2*l.live || (l.size >= pool.capacity() && now-l.swept > int64(10*time.Second)) {
 		for c := l.oldest; c != nil; c = c.newer {
 			if c.isIdle(now) {
@@ -156,6 +164,7 @@ func (s *shard) makeRoom(pool Pool, now int64) {
 		l.live = l.size
 		l.swept = now
 	}
+
 	if l.size >= pool.capacity() {
 		l.evictions++
 		s.remove(l.oldest)

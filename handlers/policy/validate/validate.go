@@ -61,8 +61,8 @@ type Validate struct {
 
 	env                                 *policy.Env
 	body, query, headers, cookies, path *partSchema
-	content                             map[string]*partSchema // by lowercase media range; nil passes unread
-	level                               int
+	content                             map[string]*partSchema // by lowercase media range; nil accepts a body unread
+	level                               int                    // the feature level that the options need
 }
 
 // UnmarshalJSON implements [json.Unmarshaler]. It rejects unknown fields.
@@ -71,12 +71,14 @@ func (v *Validate) UnmarshalJSON(data []byte) error {
 	if err := resource.StrictJSON(data, (*fields)(v)); err != nil {
 		return err
 	}
+
 	// An older node rejects a new option even if it is empty.
 	var present struct{ Content, Cookies, Path, Styles, OpenAPI json.RawMessage }
 	_ = json.Unmarshal(data, &present) // it is an object
 	if len(present.Content)+len(present.Cookies)+len(present.Path)+len(present.Styles)+len(present.OpenAPI) > 0 {
 		v.level = state.LevelRoutes
 	}
+
 	for _, style := range v.Styles {
 		var members map[string]json.RawMessage
 		if json.Unmarshal(style, &members) == nil && members["allow_reserved"] != nil {
@@ -108,6 +110,7 @@ func (*Validate) CaddyModule() caddy.ModuleInfo {
 // Provision implements [caddy.Provisioner].
 func (v *Validate) Provision(ctx caddy.Context) error {
 	v.env.LogWarnings(ctx, v)
+
 	if len(v.Body)+len(v.Query)+len(v.Headers)+len(v.Cookies)+len(v.Path)+len(v.Content) == 0 {
 		return errors.New("body, query or headers is required, a JSON Schema; or cookies, path or content")
 	}
@@ -120,6 +123,7 @@ func (v *Validate) Provision(ctx caddy.Context) error {
 	if v.MaxBody == 0 {
 		v.MaxBody = defaultMaxBody
 	}
+
 	var errs [6]error
 	v.body, errs[0] = newPartSchema("body", "body", v.Body, v.OpenAPI)
 	v.query, errs[1] = newPartSchema("query", "query", v.Query, v.OpenAPI)
@@ -129,6 +133,7 @@ func (v *Validate) Provision(ctx caddy.Context) error {
 	if errs[0] == nil {
 		errs[5] = v.provisionContent()
 	}
+
 	if err := errors.Join(errs[:]...); err != nil {
 		return err
 	}
@@ -154,6 +159,7 @@ func (v *Validate) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyh
 		request.StateOf(r).MarkPersonal()
 		violations = append(violations, v.cookies.checkFields(cookiesOf(r))...)
 	}
+
 	if v.body != nil || len(v.content) > 0 {
 		bodyStatus, bodyViolations, err := v.checkBody(r)
 		if err != nil {
@@ -162,20 +168,24 @@ func (v *Validate) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyh
 		status = cmp.Or(bodyStatus, status)
 		violations = append(violations, bodyViolations...)
 	}
+
 	if violations == nil {
 		return next.ServeHTTP(w, r)
 	}
+
 	reqState := request.StateOf(r)
 	reqState.Reason = violations[0].Field + " " + violations[0].Problem
 	if reqState.Chain.FormatsErrors(r) {
 		return policy.Reject(status, "%s", reqState.Reason)
 	}
+
 	response, err := json.Marshal(map[string]any{
 		"title": "the request is not valid", "status": status, "errors": violations,
 	})
 	if err != nil {
 		return err
 	}
+
 	w.Header().Set("Content-Type", "application/problem+json")
 	w.WriteHeader(status)
 	_, err = w.Write(append(response, '\n'))
@@ -231,6 +241,7 @@ func (v *Validate) contentOption(d *caddyfile.Dispenser) error {
 	if !d.NextArg() {
 		return d.ArgErr()
 	}
+
 	media := d.Val()
 	schema := json.RawMessage("true")
 	if d.NextArg() {
@@ -239,6 +250,7 @@ func (v *Validate) contentOption(d *caddyfile.Dispenser) error {
 			schema = json.RawMessage(sameAsBody)
 		}
 	}
+
 	switch {
 	case !json.Valid(schema):
 		return d.Errf("%q is not JSON; write it between backquotes", schema)

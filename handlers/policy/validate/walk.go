@@ -6,7 +6,8 @@ import (
 	"slices"
 )
 
-// The keywords of JSON Schema, drafts 4 to 2020-12, that hold subschemas: one or a list, and several by name.
+// The keywords of JSON Schema, drafts 4 to 2020-12, that hold subschemas. Those in schemaKeywords hold one or a list,
+// and those in mapKeywords hold an object of them.
 var (
 	schemaKeywords = []string{
 		"allOf", "anyOf", "oneOf", "not", "if", "then", "else", "items",
@@ -44,6 +45,7 @@ func walkSchema(path string, data json.RawMessage, visit func(path string, keywo
 			}
 		}
 	}
+
 	var root any
 	_ = json.Unmarshal(data, &root) // Provision reports invalid schemas
 	walk(path, root)
