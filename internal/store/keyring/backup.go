@@ -42,7 +42,7 @@ func (k *Keyring) Unreadable(backup io.Reader) (warnings lint.Findings, err erro
 	keks, keysErr := k.source.keys(false)
 	for _, name := range slices.Sorted(maps.Keys(users)) {
 		k.mu.RLock()
-		known := k.known[string(dataKeys[name])] != nil // as after a rotation without a restart
+		known := k.decrypted[string(dataKeys[name])] != nil // as after a rotation without a restart
 		k.mu.RUnlock()
 		if _, err := unwrap(dataKeys[name], keks, header.SealID, name); err != nil && !known {
 			named := users[name]

@@ -31,18 +31,18 @@ type Keyring struct {
 	store  Store
 	source Source
 
-	making sync.Mutex // held while KEKs are looked up to make a data key: the file is made once
+	keyFileMu sync.Mutex // held while KEKs are looked up to make a data key: the file is made once
 
-	unfinished atomic.Bool // an Unlock could not do everything, for a reason that passes
+	needsRetry atomic.Bool // an Unlock could not do everything, for a reason that passes
 
-	mu    sync.RWMutex
-	known map[string]*dataKey // by the bytes that are stored
-	inUse usersAt
+	mu         sync.RWMutex
+	decrypted  map[string]*dataKey // by the bytes that are stored
+	usersCache usersAt
 }
 
 // New makes a keyring. It does no I/O.
 func New(store Store, source Source) *Keyring {
-	return &Keyring{store: store, source: source, known: map[string]*dataKey{}}
+	return &Keyring{store: store, source: source, decrypted: map[string]*dataKey{}}
 }
 
 // Seal encrypts the value of a field. The result is printable and differs with each call. The
@@ -54,13 +54,13 @@ func (k *Keyring) Seal(ctx context.Context, key resource.Key, field, plain strin
 	if err != nil {
 		return "", err
 	}
-	name, dk, err := k.newest(ctx, db)
+	name, dk, err := k.currentDataKey(ctx, db)
 	if err != nil {
 		return "", fmt.Errorf("encrypt %s: %w", key, err)
 	}
 	nonce := randomBytes(dk.NonceSize())
-	text := dk.AEAD.Seal(nil, nonce, []byte(plain), place(db.SealID(), key, field))
-	return sealed{name, nonce, text}.String(), nil
+	ciphertext := dk.AEAD.Seal(nil, nonce, []byte(plain), valueAAD(db.SealID(), key, field))
+	return sealed{name, nonce, ciphertext}.String(), nil
 }
 
 // Open decrypts what Seal made for the same field of the same resource. It reads local state only.
@@ -95,7 +95,7 @@ func (k *Keyring) open(db *state.DB, key resource.Key, field, text string) (stri
 	if err != nil {
 		return "", err
 	}
-	plain, err := dk.AEAD.Open(nil, s.nonce, s.text, place(db.SealID(), key, field))
+	plain, err := dk.AEAD.Open(nil, s.nonce, s.ciphertext, valueAAD(db.SealID(), key, field))
 	if err != nil {
 		return "", errDamaged
 	}
@@ -105,7 +105,7 @@ func (k *Keyring) open(db *state.DB, key resource.Key, field, text string) (stri
 // unwrap decrypts a stored data key, once.
 func (k *Keyring) unwrap(db *state.DB, rec state.Record) (*dataKey, error) {
 	k.mu.RLock()
-	dk := k.known[string(rec.Data)]
+	dk := k.decrypted[string(rec.Data)]
 	k.mu.RUnlock()
 	if dk != nil {
 		return dk, nil
@@ -131,14 +131,14 @@ func (k *Keyring) Learn(keks []*KEK) error {
 	if err != nil {
 		return err
 	}
-	records, err := list(db)
+	records, err := listDataKeys(db)
 	for _, rec := range records {
 		if _, err := k.unwrap(db, rec); err == nil {
 			continue
 		}
 		if dk, err := unwrap(rec.Data, keks, db.SealID(), rec.Key.Name); err == nil {
 			k.remember(rec.Data, dk)
-			k.unfinished.Store(true)
+			k.needsRetry.Store(true)
 		}
 	}
 	return err
@@ -147,7 +147,7 @@ func (k *Keyring) Learn(keks []*KEK) error {
 func (k *Keyring) remember(data []byte, dk *dataKey) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.known[string(data)] = dk
+	k.decrypted[string(data)] = dk
 }
 
 func (k *Keyring) db() (*state.DB, error) {
@@ -158,14 +158,14 @@ func (k *Keyring) db() (*state.DB, error) {
 	return db, nil
 }
 
-// newest finds the data key for new values, and makes one if there is none or it is too old.
-func (k *Keyring) newest(ctx context.Context, db *state.DB) (string, *dataKey, error) {
+// currentDataKey finds the data key for new values, and makes one if there is none or it is too old.
+func (k *Keyring) currentDataKey(ctx context.Context, db *state.DB) (string, *dataKey, error) {
 	for {
-		records, err := list(db)
+		records, err := listDataKeys(db)
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return "", nil, err
 		}
-		var problem error
+		var unwrapErr error
 		var locked []string
 		for _, rec := range slices.Backward(records) {
 			dk, err := k.unwrap(db, rec)
@@ -176,53 +176,53 @@ func (k *Keyring) newest(ctx context.Context, db *state.DB) (string, *dataKey, e
 				locked = nil
 				break // old, but ours: the next one is for everybody
 			}
-			problem = err
+			unwrapErr = err
 			locked = append(locked, rec.Key.Name)
 		}
 		if len(locked) > 0 {
-			if err := mayBegin(db, locked, problem); err != nil {
+			if err := checkUnused(db, locked, unwrapErr); err != nil {
 				return "", nil, err
 			}
 		}
-		err = k.make(ctx, db, nextName(records))
+		err = k.createDataKey(ctx, db, nextName(records))
 		if err != nil && resource.CodeOf(err) != resource.PreconditionFailed { // somebody else has made it: take theirs
 			return "", nil, err
 		}
 	}
 }
 
-// mayBegin says whether a node that cannot read any data key may make its own: only if nothing is
+// checkUnused says whether a node that cannot read any data key may make its own: only if nothing is
 // encrypted with the others any more.
-func mayBegin(db *state.DB, locked []string, problem error) error {
-	inUse, err := users(db)
+func checkUnused(db *state.DB, locked []string, unwrapErr error) error {
+	inUse, err := findUsers(db)
 	if err != nil {
 		return err
 	}
 	for _, name := range locked {
 		if user, ok := inUse[name]; ok {
-			return unreadable(user, problem)
+			return unreadableError(user, unwrapErr)
 		}
 	}
 	return nil
 }
 
-// unreadable says what can be done about it.
-func unreadable(user resource.Key, problem error) error {
+// unreadableError says what can be done about it.
+func unreadableError(user resource.Key, unwrapErr error) error {
 	return &resource.Error{
-		Code: resource.Conflict, Err: problem,
+		Code: resource.Conflict, Err: unwrapErr,
 		Message: fmt.Sprintf(
 			"%s cannot be read: %v; give this node the encryption_key that was used, or delete what cannot be read",
 			user,
-			problem,
+			unwrapErr,
 		),
 	}
 }
 
-// make stores a new data key.
-func (k *Keyring) make(ctx context.Context, db *state.DB, name string) error {
-	k.making.Lock()
+// createDataKey stores a new data key.
+func (k *Keyring) createDataKey(ctx context.Context, db *state.DB, name string) error {
+	k.keyFileMu.Lock()
 	keks, err := k.source.keys(true)
-	k.making.Unlock()
+	k.keyFileMu.Unlock()
 	if err != nil {
 		return err
 	}
@@ -260,60 +260,60 @@ func (k *Keyring) Unlock(ctx context.Context) (renewed int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	records, err := list(db)
+	records, err := listDataKeys(db)
 	if err != nil {
 		return 0, err
 	}
-	renewed, unfinished, err := k.unlockAll(ctx, db, records, k.notFirst)
-	k.unfinished.Store(unfinished)
+	renewed, needsRetry, err := k.unlockAll(ctx, db, records, k.usesOlderKEK)
+	k.needsRetry.Store(needsRetry)
 	return renewed, err
 }
 
 // unlockAll calls unlock for each data key. unfinished reports a failure that a retry may fix.
 func (k *Keyring) unlockAll(
-	ctx context.Context, db *state.DB, records []state.Record, outdated func(*dataKey, []*KEK) bool,
-) (renewed int, unfinished bool, err error) {
+	ctx context.Context, db *state.DB, records []state.Record, needsRewrap func(*dataKey, []*KEK) bool,
+) (renewed int, needsRetry bool, err error) {
 	var problems []error
 	for _, rec := range records {
-		changed, err := k.unlock(ctx, db, rec, outdated)
+		changed, err := k.unlock(ctx, db, rec, needsRewrap)
 		if err != nil {
 			problems = append(problems, fmt.Errorf(
 				"data key %s of %s: %w", rec.Key.Name, rec.CreatedAt.Format(time.DateOnly), err,
 			))
-			unfinished = unfinished || !Locked(err)
+			needsRetry = needsRetry || !Locked(err)
 		}
 		if changed {
 			renewed++
 		}
 	}
-	return renewed, unfinished, errors.Join(problems...)
+	return renewed, needsRetry, errors.Join(problems...)
 }
 
-// notFirst tells whether a data key is encrypted with another KEK than the first one.
-func (k *Keyring) notFirst(dk *dataKey, keks []*KEK) bool {
+// usesOlderKEK tells whether a data key is encrypted with another KEK than the first one.
+func (k *Keyring) usesOlderKEK(dk *dataKey, keks []*KEK) bool {
 	_, ok := dk.stored.wrappedBy(keks[0])
 	return !ok
 }
 
 // unlock decrypts one data key, and has it encrypted with the first KEK if it is an outdated one.
 func (k *Keyring) unlock(
-	ctx context.Context, db *state.DB, rec state.Record, outdated func(*dataKey, []*KEK) bool,
+	ctx context.Context, db *state.DB, rec state.Record, needsRewrap func(*dataKey, []*KEK) bool,
 ) (renewed bool, err error) {
 	dk, err := k.unwrap(db, rec)
 	if err != nil {
-		used, lost := k.users(db)
+		used, usersErr := k.cachedUsers(db)
 		if _, ok := used[rec.Key.Name]; !ok {
-			return false, lost
+			return false, usersErr
 		}
 		return false, err
 	}
-	k.making.Lock()
+	k.keyFileMu.Lock()
 	keks, err := k.source.keys(true) // the key may be in memory only, after a change of the configuration
-	k.making.Unlock()
+	k.keyFileMu.Unlock()
 	if err != nil {
 		return false, err
 	}
-	if !outdated(dk, keks) {
+	if !needsRewrap(dk, keks) {
 		return false, nil
 	}
 	err = k.put(ctx, db, rec.Key.Name, dk.key, rec.Data, keks[0], state.Condition{
@@ -325,8 +325,8 @@ func (k *Keyring) unlock(
 	return err == nil, err
 }
 
-// list reads the stored data keys, oldest first.
-func list(db *state.DB) (records []state.Record, err error) {
+// listDataKeys reads the stored data keys, oldest first.
+func listDataKeys(db *state.DB) (records []state.Record, err error) {
 	err = db.View(func(r *state.Reader) error {
 		for rec, err := range r.List(state.DataKey, "") {
 			if err != nil {

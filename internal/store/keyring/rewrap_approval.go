@@ -22,7 +22,7 @@ func (k *Keyring) LockedOutBy(r Rewrap) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	_, before := unwrap(r.Before, keks, db.SealID(), r.Name)
-	_, after := unwrap(r.After, keks, db.SealID(), r.Name)
-	return before == nil && after != nil, nil
+	_, beforeErr := unwrap(r.Before, keks, db.SealID(), r.Name)
+	_, afterErr := unwrap(r.After, keks, db.SealID(), r.Name)
+	return beforeErr == nil && afterErr != nil, nil
 }

@@ -14,27 +14,27 @@ import (
 // algorithm as one byte, the length of the data key's name as one byte and the name, the nonce,
 // the ciphertext.
 const (
-	prefix = "dg1."
+	sealedPrefix = "dg1."
 
 	xchacha20poly1305 = 1
 )
 
 // sealed is an encrypted value in parts.
 type sealed struct {
-	dataKey string // name of the key that it is encrypted with
-	nonce   []byte
-	text    []byte
+	dataKey    string // name of the key that it is encrypted with
+	nonce      []byte
+	ciphertext []byte
 }
 
 func (s sealed) String() string {
 	b := append([]byte{xchacha20poly1305, byte(len(s.dataKey))}, s.dataKey...)
-	b = append(append(b, s.nonce...), s.text...)
-	return prefix + base64.RawURLEncoding.EncodeToString(b)
+	b = append(append(b, s.nonce...), s.ciphertext...)
+	return sealedPrefix + base64.RawURLEncoding.EncodeToString(b)
 }
 
 // parseSealed undoes String; false for everything that it has not made.
 func parseSealed(text string) (sealed, bool) {
-	encoded, ok := strings.CutPrefix(text, prefix)
+	encoded, ok := strings.CutPrefix(text, sealedPrefix)
 	if !ok {
 		return sealed{}, false
 	}
@@ -42,19 +42,19 @@ func parseSealed(text string) (sealed, bool) {
 	if err != nil || len(b) < 2 || b[0] != xchacha20poly1305 {
 		return sealed{}, false
 	}
-	name := int(b[1])
+	nameLen := int(b[1])
 	b = b[2:]
-	if len(b) < name+chacha20poly1305.NonceSizeX+chacha20poly1305.Overhead {
+	if len(b) < nameLen+chacha20poly1305.NonceSizeX+chacha20poly1305.Overhead {
 		return sealed{}, false
 	}
-	s := sealed{dataKey: string(b[:name])}
-	s.nonce = b[name : name+chacha20poly1305.NonceSizeX]
-	s.text = b[name+chacha20poly1305.NonceSizeX:]
+	s := sealed{dataKey: string(b[:nameLen])}
+	s.nonce = b[nameLen : nameLen+chacha20poly1305.NonceSizeX]
+	s.ciphertext = b[nameLen+chacha20poly1305.NonceSizeX:]
 	return s, true
 }
 
-// place is what a value is bound to, so that it decrypts nowhere else.
-func place(cluster string, key resource.Key, field string) []byte {
+// valueAAD is what a value is bound to, so that it decrypts nowhere else.
+func valueAAD(cluster string, key resource.Key, field string) []byte {
 	return bind("dgate/value/v1", cluster, key.Kind, key.Namespace, key.Name, field)
 }
 

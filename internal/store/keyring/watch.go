@@ -14,8 +14,8 @@ import (
 const (
 	retrySoon  = time.Second
 	retryLater = 30 * time.Second
-	// idle is how often somebody asks whether there is anything to try again.
-	idle = 5 * time.Second
+	// pollInterval is how often somebody asks whether there is anything to try again.
+	pollInterval = 5 * time.Second
 )
 
 // Watch looks after the data keys until ctx ends. What [Keyring.Unlock] could not do for a passing
@@ -33,31 +33,31 @@ func (k *Keyring) Watch(ctx context.Context, report func(renewed int, err error)
 		return
 	}
 	changes := db.Subscribe(db.Applied())
-	said := ""
-	for pause, failed := idle, retrySoon; ctx.Err() == nil; {
-		all, came := k.waitForKeys(ctx, changes, pause)
-		if errors.Is(came, state.ErrClosed) || ctx.Err() != nil {
+	lastMessage := ""
+	for pause, backoff := pollInterval, retrySoon; ctx.Err() == nil; {
+		resync, waitErr := k.waitForKeys(ctx, changes, pause)
+		if errors.Is(waitErr, state.ErrClosed) || ctx.Err() != nil {
 			return
 		}
 		var renewed int
 		var err error
 		switch {
-		case k.unfinished.Load(), all:
+		case k.needsRetry.Load(), resync:
 			renewed, err = k.Unlock(ctx)
-		case came == nil:
+		case waitErr == nil:
 			renewed, err = k.adopt(ctx, db)
 		default:
 			continue // nothing to do
 		}
-		pause = idle
-		if k.unfinished.Load() {
-			pause = failed
-			failed = min(2*failed, retryLater)
+		pause = pollInterval
+		if k.needsRetry.Load() {
+			pause = backoff
+			backoff = min(2*backoff, retryLater)
 		} else {
-			failed = retrySoon
+			backoff = retrySoon
 		}
-		if renewed > 0 || message(err) != said {
-			said = message(err)
+		if renewed > 0 || errorText(err) != lastMessage {
+			lastMessage = errorText(err)
 			report(renewed, err)
 		}
 	}
@@ -66,37 +66,37 @@ func (k *Keyring) Watch(ctx context.Context, report func(renewed int, err error)
 // waitForKeys waits until data keys have changed, or all is another state; at most so long, and then
 // the error is that.
 func (k *Keyring) waitForKeys(
-	ctx context.Context, changes *state.Subscription, atMost time.Duration,
-) (all bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, atMost)
+	ctx context.Context, changes *state.Subscription, timeout time.Duration,
+) (resynced bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
 		list, resync, err := changes.Next(ctx)
-		if err != nil || resync || slices.ContainsFunc(list, changesKeys) {
+		if err != nil || resync || slices.ContainsFunc(list, touchesDataKey) {
 			return resync, err
 		}
 	}
 }
 
-func changesKeys(c state.Change) bool {
+func touchesDataKey(c state.Change) bool {
 	return slices.ContainsFunc(c.Keys, func(key resource.Key) bool { return key.Kind == state.DataKey })
 }
 
 // adopt decrypts all data keys, and takes over those that only this node can.
 func (k *Keyring) adopt(ctx context.Context, db *state.DB) (renewed int, err error) {
-	records, err := list(db)
+	records, err := listDataKeys(db)
 	if err != nil {
 		return 0, err
 	}
-	renewed, unfinished, err := k.unlockAll(ctx, db, records, k.ownFile)
-	if unfinished {
-		k.unfinished.Store(true)
+	renewed, needsRetry, err := k.unlockAll(ctx, db, records, k.usesOnlyKeyFile)
+	if needsRetry {
+		k.needsRetry.Store(true)
 	}
 	return renewed, err
 }
 
-// ownFile tells whether a data key is encrypted with the key file, though there are other KEKs.
-func (k *Keyring) ownFile(dk *dataKey, keks []*KEK) bool {
+// usesOnlyKeyFile tells whether a data key is encrypted with the key file, though there are other KEKs.
+func (k *Keyring) usesOnlyKeyFile(dk *dataKey, keks []*KEK) bool {
 	if k.source.File == "" || len(keks) < 2 {
 		return false
 	}
@@ -105,11 +105,11 @@ func (k *Keyring) ownFile(dk *dataKey, keks []*KEK) bool {
 			return false
 		}
 	}
-	file, err := readKey(k.source.File)
+	fileKey, err := readKey(k.source.File)
 	if err != nil {
 		return false
 	}
-	_, ok := dk.stored.wrappedBy(&KEK{key: file})
+	_, ok := dk.stored.wrappedBy(&KEK{key: fileKey})
 	return ok
 }
 
@@ -120,7 +120,7 @@ func (k *Keyring) Locked() string {
 	if err != nil {
 		return ""
 	}
-	records, err := list(db)
+	records, err := listDataKeys(db)
 	if err != nil {
 		return err.Error()
 	}
@@ -130,17 +130,17 @@ func (k *Keyring) Locked() string {
 		if err == nil {
 			continue
 		}
-		used, lost := k.users(db)
+		used, usersErr := k.cachedUsers(db)
 		if user, ok := used[rec.Key.Name]; ok {
-			problems = append(problems, unreadable(user, err))
-		} else if lost != nil {
-			problems = append(problems, lost)
+			problems = append(problems, unreadableError(user, err))
+		} else if usersErr != nil {
+			problems = append(problems, usersErr)
 		}
 	}
-	return message(errors.Join(problems...))
+	return errorText(errors.Join(problems...))
 }
 
-func message(err error) string {
+func errorText(err error) string {
 	if err == nil {
 		return ""
 	}
@@ -154,28 +154,28 @@ type usersAt struct {
 	found map[string]resource.Key
 }
 
-// users is [users], once for each state. Those who get it must not change it.
-func (k *Keyring) users(db *state.DB) (map[string]resource.Key, error) {
+// cachedUsers is [users], once for each state. Those who get it must not change it.
+func (k *Keyring) cachedUsers(db *state.DB) (map[string]resource.Key, error) {
 	index := db.Changelog().LatestIndex // before reading: what is found may be newer, never older
 	k.mu.RLock()
-	last := k.inUse
+	last := k.usersCache
 	k.mu.RUnlock()
 	if last.db == db && last.index == index {
 		return last.found, nil
 	}
-	found, err := users(db)
+	found, err := findUsers(db)
 	if err != nil {
 		return nil, err
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.inUse = usersAt{db, index, found}
+	k.usersCache = usersAt{db, index, found}
 	return found, nil
 }
 
-// users finds, for each data key that encrypts something, a stored resource with such a field, or a
+// findUsers finds, for each data key that encrypts something, a stored resource with such a field, or a
 // file of the certificate storage. It reads every one that can have it.
-func users(db *state.DB) (map[string]resource.Key, error) {
+func findUsers(db *state.DB) (map[string]resource.Key, error) {
 	found := map[string]resource.Key{}
 	var kinds []string
 	for _, kind := range resource.All {

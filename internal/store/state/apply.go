@@ -57,8 +57,8 @@ type Outcome struct {
 // every later call. If state.db cannot be written, the unapplied entries fail with a *[StorageError] and can be
 // retried.
 func (db *DB) Apply(entries []Entry) []Outcome {
-	db.applying.Lock()
-	defer db.applying.Unlock()
+	db.applyMu.Lock()
+	defer db.applyMu.Unlock()
 	outcomes := make([]Outcome, len(entries))
 	for i, e := range entries {
 		outcomes[i].Index = e.Index
@@ -69,7 +69,7 @@ func (db *DB) Apply(entries []Entry) []Outcome {
 	case db.Halted() != nil:
 		return failAll(outcomes, db.Halted())
 	}
-	if err := db.mark(); err != nil {
+	if err := db.markDirty(); err != nil {
 		return failAll(outcomes, &StorageError{err})
 	}
 	for done := 0; done < len(entries); {
@@ -111,7 +111,7 @@ func (db *DB) failRest(outcomes []Outcome, from int, err error) []Outcome {
 // *StorageError.
 func (db *DB) applyAll(entries []Entry, outcomes []Outcome) error {
 	if db.applyBatch(entries, outcomes) == nil {
-		return stopped(outcomes)
+		return fatalError(outcomes)
 	}
 	// The batch panicked and nothing was applied. Retry one entry at a time, so that all entries before the one that
 	// panics are still applied.
@@ -121,7 +121,7 @@ func (db *DB) applyAll(entries []Entry, outcomes []Outcome) error {
 			db.halt(&HaltError{Index: entries[i].Index, Reason: err.Error()})
 			outcomes[i].Err = db.Halted()
 		}
-		if err := stopped(outcomes[:i+1]); err != nil {
+		if err := fatalError(outcomes[:i+1]); err != nil {
 			failAll(outcomes[i:], err)
 			return err
 		}
@@ -129,8 +129,8 @@ func (db *DB) applyAll(entries []Entry, outcomes []Outcome) error {
 	return nil
 }
 
-// stopped returns the last outcome's error if it prevents further entries from being applied.
-func stopped(outcomes []Outcome) error {
+// fatalError returns the last outcome's error if it prevents further entries from being applied.
+func fatalError(outcomes []Outcome) error {
 	err := outcomes[len(outcomes)-1].Err
 	if storage := new(StorageError); errors.As(err, &storage) {
 		return err
@@ -151,14 +151,14 @@ func failAll(outcomes []Outcome, err error) []Outcome {
 
 // batch is the write transaction of an Apply call.
 type batch struct {
-	tx      *bolt.Tx
-	window  int // number of command IDs kept for deduplication
-	bounds  bounds
-	meta    meta
-	rewind  *rewindLog
-	changes []Change
-	hashes  []hashAt // state hash after each change
-	renamed bool     // the current command sets or replaces the cluster ID
+	tx               *bolt.Tx
+	window           int // number of command IDs kept for deduplication
+	bounds           bounds
+	meta             meta
+	rewind           *rewindLog
+	changes          []Change
+	hashes           []hashAt // state hash after each change
+	changesClusterID bool     // the current command sets or replaces the cluster ID
 }
 
 // applyBatch applies entries in one transaction. It returns an error only after a panic, in which case nothing was
@@ -177,7 +177,7 @@ func (db *DB) applyBatch(entries []Entry, outcomes []Outcome) (panicked error) {
 			if e.Index <= b.meta.index {
 				continue
 			}
-			if err := b.entry(e, &outcomes[i]); err != nil {
+			if err := b.applyEntry(e, &outcomes[i]); err != nil {
 				if !errors.As(err, &halted) {
 					return err
 				}
@@ -200,8 +200,9 @@ func (db *DB) applyBatch(entries []Entry, outcomes []Outcome) (panicked error) {
 	return nil
 }
 
-// entry applies one entry. It returns a *HaltError if the entry is not understood; other errors come from the database.
-func (b *batch) entry(e Entry, outcome *Outcome) error {
+// applyEntry applies one entry. It returns a *HaltError if the entry is not understood; other errors come from the
+// database.
+func (b *batch) applyEntry(e Entry, outcome *Outcome) error {
 	if e.NoOp {
 		return nil
 	}
@@ -231,19 +232,19 @@ func (b *batch) entry(e Entry, outcome *Outcome) error {
 			return &HaltError{Index: e.Index, Reason: "a chunked command contains nested chunks"}
 		}
 	}
-	return b.command(e.Index, &env.command, outcome)
+	return b.applyCommand(e.Index, &env.command, outcome)
 }
 
-func (b *batch) command(index uint64, cmd *Command, outcome *Outcome) error {
-	before, err := remembered(b.tx, cmd.ID, cmd.written())
+func (b *batch) applyCommand(index uint64, cmd *Command, outcome *Outcome) error {
+	previous, err := rememberedOutcome(b.tx, cmd.ID, cmd.intendedWrites())
 	if err != nil {
 		return err
 	}
-	if before != nil {
-		*outcome = *before
+	if previous != nil {
+		*outcome = *previous
 		return nil
 	}
-	outcome.Err = b.meta.forgotten(cmd)
+	outcome.Err = b.meta.checkNotForgotten(cmd)
 	if outcome.Err != nil {
 		return nil
 	}
@@ -267,23 +268,23 @@ func (b *batch) command(index uint64, cmd *Command, outcome *Outcome) error {
 			return err
 		}
 	}
-	b.renamed = p.cluster != "" && p.cluster != b.meta.clusterID
+	b.changesClusterID = p.cluster != "" && p.cluster != b.meta.clusterID
 	b.meta.rename(p.cluster)
 	outcome.Results = p.results
-	b.roll(index, cmd.ID, p)
+	b.recordChanges(index, cmd.ID, p)
 	return b.remember(cmd.ID, outcome)
 }
 
-// roll folds a command's changes into b.meta.hash, the rolling hash that nodes compare to detect divergence. It also
-// queues the changes in b.changes, which subscribers receive after the commit.
-func (b *batch) roll(index uint64, id [16]byte, p *plan) {
+// recordChanges folds a command's changes into b.meta.hash, the rolling hash that nodes compare to detect divergence.
+// It also queues the changes in b.changes, which subscribers receive after the commit.
+func (b *batch) recordChanges(index uint64, id [16]byte, p *plan) {
 	h := sha256.New()
-	number := func(v uint64) { h.Write(binary.BigEndian.AppendUint64(nil, v)) }
-	text := func(s []byte) { number(uint64(len(s))); h.Write(s) }
+	writeNumber := func(v uint64) { h.Write(binary.BigEndian.AppendUint64(nil, v)) }
+	writeBytes := func(s []byte) { writeNumber(uint64(len(s))); h.Write(s) }
 	h.Write(b.meta.hash[:])
-	number(index)
+	writeNumber(index)
 	h.Write(id[:])
-	text([]byte(p.cluster))
+	writeBytes([]byte(p.cluster))
 	var keys []resource.Key
 	var deleted []bool
 	for _, e := range p.order {
@@ -292,16 +293,16 @@ func (b *batch) roll(index uint64, id [16]byte, p *plan) {
 		}
 		keys = append(keys, e.key)
 		deleted = append(deleted, e.new == nil)
-		text([]byte(e.key.Kind))
-		text(itemKey(e.key))
+		writeBytes([]byte(e.key.Kind))
+		writeBytes(itemKey(e.key))
 		if e.new == nil {
-			number(0)
+			writeNumber(0)
 			continue
 		}
-		number(e.new.version)
-		text(e.new.encode())
+		writeNumber(e.new.version)
+		writeBytes(e.new.encode())
 	}
-	if len(keys) == 0 && !b.renamed {
+	if len(keys) == 0 && !b.changesClusterID {
 		return
 	}
 	h.Sum(b.meta.hash[:0])

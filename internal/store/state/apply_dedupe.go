@@ -18,10 +18,10 @@ const dedupeWindow = 65_536
 // earlier attempt of the command may have been applied.
 var ErrForgotten = errors.New("the outcome of the command is no longer known")
 
-// forgotten returns an error if cmd is too old to be deduplicated. An earlier attempt of cmd may have been applied at
-// any index after cmd.Since. Once a command ID from that range has been evicted, a duplicate can no longer be ruled
-// out. The result is the same on every node.
-func (m *meta) forgotten(cmd *Command) error {
+// checkNotForgotten returns an error if cmd is too old to be deduplicated. An earlier attempt of cmd may have been
+// applied at any index after cmd.Since. Once a command ID from that range has been evicted, a duplicate can no longer
+// be ruled out. The result is the same on every node.
+func (m *meta) checkNotForgotten(cmd *Command) error {
 	if cmd.ID == [16]byte{} || cmd.Since >= m.forgot {
 		return nil
 	}
@@ -46,7 +46,7 @@ const (
 // applied command if the resource has changed since.
 type intendedWrite struct {
 	Record
-	counted bool // the operation is an increment, so Data is not the resulting value
+	isIncrement bool // the operation is an increment, so Data is not the resulting value
 }
 
 // Outcome returns the outcome of a command that this node has applied, as [DB.Apply] would for a duplicate. known is
@@ -59,7 +59,7 @@ func (db *DB) Outcome(cmd *Command) (outcome Outcome, known bool, err error) {
 		}
 	}
 	err = db.View(func(r *Reader) error {
-		o, err := remembered(r.tx, cmd.ID, written)
+		o, err := rememberedOutcome(r.tx, cmd.ID, written)
 		if o != nil {
 			outcome = *o
 			known = true
@@ -69,8 +69,8 @@ func (db *DB) Outcome(cmd *Command) (outcome Outcome, known bool, err error) {
 	return outcome, known, err
 }
 
-// written returns the record that each operation asks to store. c must have been decoded from a log entry.
-func (c *Command) written() (all []intendedWrite) {
+// intendedWrites returns the record that each operation asks to store. c must have been decoded from a log entry.
+func (c *Command) intendedWrites() (all []intendedWrite) {
 	for _, ch := range c.changes {
 		if !ch.typ.ofCluster() {
 			all = append(all, intendedWrite{
@@ -82,11 +82,11 @@ func (c *Command) written() (all []intendedWrite) {
 	return all
 }
 
-// remembered returns the outcome of the command with the given ID if it was already applied, or else nil. The outcome
-// holds the records as that command wrote them; those that have since changed are reconstructed from written. Returning
-// current versions instead would let the caller use them in a conditional write, and overwrite a change that it has
-// never seen.
-func remembered(tx *bolt.Tx, id [16]byte, written []intendedWrite) (*Outcome, error) {
+// rememberedOutcome returns the outcome of the command with the given ID if it was already applied, or else nil. The
+// outcome holds the records as that command wrote them; those that have since changed are reconstructed from written.
+// Returning current versions instead would let the caller use them in a conditional write, and overwrite a change that
+// it has never seen.
+func rememberedOutcome(tx *bolt.Tx, id [16]byte, written []intendedWrite) (*Outcome, error) {
 	if id == [16]byte{} {
 		return nil, nil
 	}
@@ -100,45 +100,45 @@ func remembered(tx *bolt.Tx, id [16]byte, written []intendedWrite) (*Outcome, er
 	}
 	outcome := &Outcome{Index: index}
 	value = value[n:]
-	for _, own := range written {
+	for _, write := range written {
 		flags, n := binary.Uvarint(value)
 		version, m := binary.Uvarint(value[max(n, 0):])
 		if n <= 0 || m <= 0 {
-			return otherCommand(index), nil
+			return idConflict(index), nil
 		}
 		value = value[n+m:]
 		result := OpResult{
 			Created: flags&flagCreated != 0,
 			Changed: flags&flagChanged != 0,
 			Version: version,
-			Record:  Record{Key: own.Key},
+			Record:  Record{Key: write.Key},
 		}
-		if err := checkKey(own.Key); err != nil {
-			return otherCommand(index), nil
+		if err := checkKey(write.Key); err != nil {
+			return idConflict(index), nil
 		}
-		if s, err := getStored(tx, own.Key); err != nil {
+		if s, err := getStored(tx, write.Key); err != nil {
 			return nil, err
 		} else if s != nil && s.version == version {
-			result.Record = s.record(own.Key)
-		} else if own.counted {
+			result.Record = s.record(write.Key)
+		} else if write.isIncrement {
 			return &Outcome{Index: index, Err: resource.Errorf(resource.OutcomeUnknown,
-				"%s was incremented, but has changed since: the resulting value is unknown", own.Key)}, nil
-		} else if own.Data != nil {
+				"%s was incremented, but has changed since: the resulting value is unknown", write.Key)}, nil
+		} else if write.Data != nil {
 			if s != nil && !result.Created {
-				own.CreatedAt = s.record(own.Key).CreatedAt
+				write.CreatedAt = s.record(write.Key).CreatedAt
 			}
-			result.Record, result.Record.Version = own.Record, version
+			result.Record, result.Record.Version = write.Record, version
 		}
 		outcome.Results = append(outcome.Results, result)
 	}
 	if len(value) > 0 {
-		return otherCommand(index), nil
+		return idConflict(index), nil
 	}
 	return outcome, nil
 }
 
-// otherCommand returns the outcome of a command that reuses another command's ID.
-func otherCommand(index uint64) *Outcome {
+// idConflict returns the outcome of a command that reuses another command's ID.
+func idConflict(index uint64) *Outcome {
 	return &Outcome{
 		Index: index, Err: resource.Errorf(resource.Conflict, "another command had the same id, at index %d", index),
 	}

@@ -21,7 +21,7 @@ func (p *plan) checkFingerprints(e *effect) error {
 		if r.Fingerprint == "" {
 			continue
 		}
-		target, err := p.left(r.Target)
+		target, err := p.finalValue(r.Target)
 		if err != nil {
 			return err
 		}
@@ -42,7 +42,7 @@ func (p *plan) checkFingerprints(e *effect) error {
 		p.fail(e.op, e.key, &resource.Error{
 			Code: resource.InUse, Err: ErrOutdated, // the proposer has not seen those resources, or the fingerprint
 			Message: fmt.Sprintf(
-				"%s %s: its %s cannot change while it holds %s", e.key.Kind, e.key.Name, fingerprinted(e.key.Kind),
+				"%s %s: its %s cannot change while it holds %s", e.key.Kind, e.key.Name, fingerprintedPart(e.key.Kind),
 				plural(firstKind(kinds)),
 			),
 		})
@@ -50,8 +50,8 @@ func (p *plan) checkFingerprints(e *effect) error {
 	return err
 }
 
-// left returns a resource as it will be after the command, or nil if it will not exist.
-func (p *plan) left(key resource.Key) (*stored, error) {
+// finalValue returns a resource as it will be after the command, or nil if it will not exist.
+func (p *plan) finalValue(key resource.Key) (*stored, error) {
 	if e, ok := p.touched[key]; ok {
 		return e.new, nil
 	}
@@ -79,9 +79,9 @@ func withoutFingerprints(refs []resource.Reference) []resource.Reference {
 	return plain
 }
 
-// fingerprinted returns the word that error messages use for the part of a resource that its fingerprint covers, such
-// as the schema of a collection.
-func fingerprinted(kind string) string {
+// fingerprintedPart returns the word that error messages use for the part of a resource that its fingerprint covers,
+// such as the schema of a collection.
+func fingerprintedPart(kind string) string {
 	if k, ok := resource.ByName(kind); ok && k.Fingerprinted != "" {
 		return k.Fingerprinted
 	}

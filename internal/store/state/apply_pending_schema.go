@@ -42,7 +42,7 @@ func (p *plan) dropPending() error {
 		if !drops {
 			continue
 		}
-		pending, err := p.left(PendingKey(collection))
+		pending, err := p.finalValue(PendingKey(collection))
 		if err != nil {
 			return err
 		}
@@ -64,7 +64,7 @@ func (p *plan) checkPending(e *effect) error {
 	if !ok {
 		return nil
 	}
-	pending, err := p.left(PendingKey(collection))
+	pending, err := p.finalValue(PendingKey(collection))
 	if pending != nil && pending.version != e.pending.Version {
 		p.fail(e.op, e.key, &resource.Error{
 			Code: resource.Conflict, Err: ErrOutdated,

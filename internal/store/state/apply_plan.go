@@ -66,7 +66,7 @@ func newPlan(tx *bolt.Tx, m *meta, changes []change, index uint64, now time.Time
 			p.cluster = c.clusterID
 			continue // a cluster-wide change is not an Op, so it has no result
 		}
-		if err := p.run(i, c); err != nil {
+		if err := p.addOperation(i, c); err != nil {
 			return nil, err
 		}
 	}
@@ -111,8 +111,8 @@ func (p *plan) effect(key resource.Key) (*effect, error) {
 	return e, nil
 }
 
-// run applies one operation to the plan.
-func (p *plan) run(i int, c change) error {
+// addOperation applies one operation to the plan.
+func (p *plan) addOperation(i int, c change) error {
 	e, err := p.effect(c.key)
 	if err != nil {
 		return err
@@ -123,7 +123,7 @@ func (p *plan) run(i int, c change) error {
 		p.fail(i, c.key, resource.Errorf(resource.NotFound, "%s not found: %s", c.key.Kind, c.key.Name))
 	}
 	if c.typ == incrementResource {
-		if c, err = c.counted(e.new); err != nil {
+		if c, err = c.incremented(e.new); err != nil {
 			p.fail(i, c.key, err)
 		}
 	}
@@ -165,9 +165,9 @@ func (p *plan) run(i int, c change) error {
 	return nil
 }
 
-// counted returns a copy of c whose data is the document after the increment. It increments the stored document s, or
-// the initial value in c.data if s is nil.
-func (c change) counted(s *stored) (change, error) {
+// incremented returns a copy of c whose data is the document after the increment. It increments the stored document s,
+// or the initial value in c.data if s is nil.
+func (c change) incremented(s *stored) (change, error) {
 	if s != nil {
 		c.data = s.data
 		c.expires = s.expires
@@ -237,7 +237,7 @@ func (p *plan) apply() error {
 			}
 		}
 	}
-	var stored []*effect
+	var written []*effect
 	for _, e := range p.order {
 		if !e.changed() {
 			continue
@@ -255,9 +255,9 @@ func (p *plan) apply() error {
 		if err := bucket.Put(itemKey(e.key), e.new.encode()); err != nil {
 			return err
 		}
-		stored = append(stored, e)
+		written = append(written, e)
 	}
-	return linkAll(p.tx, stored)
+	return linkAll(p.tx, written)
 }
 
 // getStored reads a resource, including its references and claims. It returns nil if the resource does not exist.

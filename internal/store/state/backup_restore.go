@@ -113,7 +113,7 @@ func (r *replacement) drop(path string) error {
 func (r *replacement) build() error {
 	return r.old.View(func(tx *bolt.Tx) error {
 		r.outcome = Outcome{Index: r.entry.Index}
-		known, err := remembered(tx, r.cmd.ID, nil)
+		known, err := rememberedOutcome(tx, r.cmd.ID, nil)
 		if err != nil {
 			return err
 		}
@@ -121,7 +121,7 @@ func (r *replacement) build() error {
 			r.before, r.outcome = true, *known
 			return nil
 		}
-		r.outcome.Err = r.meta.forgotten(r.cmd)
+		r.outcome.Err = r.meta.checkNotForgotten(r.cmd)
 		if r.outcome.Err != nil {
 			return nil
 		}

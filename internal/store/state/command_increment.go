@@ -5,8 +5,8 @@ import "slices"
 // Counted returns the new data of each document that the command incremented, keyed by operation index. The command
 // must come from [Decode].
 func (c *Command) Counted(o Outcome) (counted map[int][]byte) {
-	for i, op := range c.written() {
-		if op.counted && i < len(o.Results) {
+	for i, op := range c.intendedWrites() {
+		if op.isIncrement && i < len(o.Results) {
 			if counted == nil {
 				counted = map[int][]byte{}
 			}

@@ -32,7 +32,7 @@ type DB struct {
 	bounds  bounds // history limits; the same on all nodes
 	rebuilt string // why Open discarded the state
 
-	applying sync.Mutex // serializes Apply, Restore and Close
+	applyMu  sync.Mutex // serializes Apply, Restore and Close
 	handle   *handle    // replacing the handle requires both applying and mu
 	unmarked bool       // [dirtyFile] has yet to be written, because the disk was full during Open
 
@@ -85,7 +85,7 @@ func Open(dir string, opts Options) (*DB, error) {
 			return nil, err
 		}
 	}
-	marked := db.mark()
+	marked := db.markDirty()
 	if marked != nil && !NoSpace(marked) {
 		return nil, marked
 	}
@@ -266,8 +266,8 @@ func (db *DB) Size() int64 {
 // Close closes the state. It waits for running Apply calls, and up to 5 s for open views. Subscribers and waiters get
 // [ErrClosed]. Closing twice is not an error.
 func (db *DB) Close() error {
-	db.applying.Lock()
-	defer db.applying.Unlock()
+	db.applyMu.Lock()
+	defer db.applyMu.Unlock()
 	db.mu.Lock()
 	if db.closed {
 		db.mu.Unlock()

@@ -81,8 +81,8 @@ func (db *DB) openFile(markErr error) error {
 	return nil
 }
 
-// mark durably writes [dirtyFile], unless it exists. That must precede any write to state.db.
-func (db *DB) mark() error {
+// markDirty durably writes [dirtyFile], unless it exists. That must precede any write to state.db.
+func (db *DB) markDirty() error {
 	if !db.unmarked {
 		return nil
 	}

@@ -58,21 +58,21 @@ type getter interface {
 // missed; see [Subscription.Next]. The view ends at exactly the same log index as the changes. A separate call of
 // [DB.View] could see changes that s has not received yet.
 func (db *DB) ViewChanges(s *Subscription, fn func(r *Reader, changes []Change, resync bool) error) error {
-	db.applying.Lock()
+	db.applyMu.Lock()
 	h, err := db.acquire()
 	if err != nil {
-		db.applying.Unlock()
+		db.applyMu.Unlock()
 		return err
 	}
 	defer db.release(h)
 	tx, err := h.bolt.Begin(false)
 	if err != nil {
-		db.applying.Unlock()
+		db.applyMu.Unlock()
 		return err
 	}
 	defer tx.Rollback() //nolint:errcheck // it fails only if the transaction has ended
 	changes, resync, err := s.Poll()
-	db.applying.Unlock()
+	db.applyMu.Unlock()
 	if err != nil {
 		return err
 	}

@@ -40,8 +40,8 @@ func (e rewindEntry) size() int {
 // AllowRewind starts recording previous values for [DB.Rewind] at the current index. Recording ends with the first
 // command whose timestamp is after the given time. Passing the zero time ends recording immediately.
 func (db *DB) AllowRewind(until time.Time) {
-	db.applying.Lock()
-	defer db.applying.Unlock()
+	db.applyMu.Lock()
+	defer db.applyMu.Unlock()
 	l := &db.rewind
 	l.mu.Lock()
 	defer l.mu.Unlock()

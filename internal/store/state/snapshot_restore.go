@@ -16,8 +16,8 @@ import (
 // Restore replaces the state with a snapshot. The snapshot is first written to a separate file and fully verified; if
 // it is invalid, the state is unchanged. Open views keep reading the old state. Subscribers must resync.
 func (db *DB) Restore(r io.Reader) error {
-	db.applying.Lock()
-	defer db.applying.Unlock()
+	db.applyMu.Lock()
+	defer db.applyMu.Unlock()
 	if db.isClosed() {
 		return ErrClosed
 	}
