@@ -60,7 +60,7 @@ func (k *Keyring) Seal(ctx context.Context, key resource.Key, field, plain strin
 	}
 	nonce := randomBytes(dk.NonceSize())
 	ciphertext := dk.AEAD.Seal(nil, nonce, []byte(plain), valueAAD(db.SealID(), key, field))
-	return sealed{name, nonce, ciphertext}.String(), nil
+	return sealed{dataKey: name, nonce: nonce, ciphertext: ciphertext}.String(), nil
 }
 
 // Open decrypts what Seal made for the same field of the same resource. It reads local state only.
@@ -185,7 +185,8 @@ func (k *Keyring) currentDataKey(ctx context.Context, db *state.DB) (string, *da
 			}
 		}
 		err = k.createDataKey(ctx, db, nextName(records))
-		if err != nil && resource.CodeOf(err) != resource.PreconditionFailed { // somebody else has made it: take theirs
+		// After a failed precondition, another node has created the key first. The next round finds it.
+		if err != nil && resource.CodeOf(err) != resource.PreconditionFailed {
 			return "", nil, err
 		}
 	}
@@ -239,7 +240,7 @@ func (k *Keyring) put(
 	}
 	data, err := json.Marshal(dk.stored)
 	if err == nil && before != nil && k.Approve != nil {
-		err = k.Approve(ctx, Rewrap{name, before, data})
+		err = k.Approve(ctx, Rewrap{Name: name, Before: before, After: data})
 	}
 	if err != nil {
 		return err

@@ -28,7 +28,8 @@ type sealed struct {
 
 func (s sealed) String() string {
 	b := append([]byte{xchacha20poly1305, byte(len(s.dataKey))}, s.dataKey...)
-	b = append(append(b, s.nonce...), s.ciphertext...)
+	b = append(b, s.nonce...)
+	b = append(b, s.ciphertext...)
 	return sealedPrefix + base64.RawURLEncoding.EncodeToString(b)
 }
 

@@ -169,7 +169,7 @@ func (k *Keyring) cachedUsers(db *state.DB) (map[string]resource.Key, error) {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.usersCache = usersAt{db, index, found}
+	k.usersCache = usersAt{db: db, index: index, found: found}
 	return found, nil
 }
 

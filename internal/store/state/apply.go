@@ -280,7 +280,10 @@ func (b *batch) applyCommand(index uint64, cmd *Command, outcome *Outcome) error
 func (b *batch) recordChanges(index uint64, id [16]byte, p *plan) {
 	h := sha256.New()
 	writeNumber := func(v uint64) { h.Write(binary.BigEndian.AppendUint64(nil, v)) }
-	writeBytes := func(s []byte) { writeNumber(uint64(len(s))); h.Write(s) }
+	writeBytes := func(s []byte) {
+		writeNumber(uint64(len(s)))
+		h.Write(s)
+	}
 	h.Write(b.meta.hash[:])
 	writeNumber(index)
 	h.Write(id[:])
@@ -309,7 +312,7 @@ func (b *batch) recordChanges(index uint64, id [16]byte, p *plan) {
 	b.meta.changes += uint64(len(keys))
 	b.meta.latest = id
 	b.meta.latestIndex = index
-	b.hashes = append(b.hashes, hashAt{index, b.meta.hash})
+	b.hashes = append(b.hashes, hashAt{index: index, hash: b.meta.hash})
 	if len(keys) > 0 {
 		b.changes = append(b.changes, Change{index, keys, deleted})
 	}

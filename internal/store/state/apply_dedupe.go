@@ -55,7 +55,8 @@ func (db *DB) Outcome(cmd *Command) (outcome Outcome, known bool, err error) {
 	written := make([]intendedWrite, len(cmd.Ops))
 	for i, op := range cmd.Ops {
 		written[i] = intendedWrite{
-			Record{Key: op.Key, Data: op.Data, CreatedAt: cmd.Time, UpdatedAt: cmd.Time}, op.Increment != nil,
+			Record:      Record{Key: op.Key, Data: op.Data, CreatedAt: cmd.Time, UpdatedAt: cmd.Time},
+			isIncrement: op.Increment != nil,
 		}
 	}
 	err = db.View(func(r *Reader) error {
@@ -74,8 +75,10 @@ func (c *Command) intendedWrites() (all []intendedWrite) {
 	for _, ch := range c.changes {
 		if !ch.typ.ofCluster() {
 			all = append(all, intendedWrite{
-				Record{Key: ch.key, Data: ch.data, CreatedAt: c.Time, UpdatedAt: c.Time, Fingerprint: ch.fingerprint},
-				ch.increment != nil,
+				Record: Record{
+					Key: ch.key, Data: ch.data, CreatedAt: c.Time, UpdatedAt: c.Time, Fingerprint: ch.fingerprint,
+				},
+				isIncrement: ch.increment != nil,
 			})
 		}
 	}
@@ -116,18 +119,21 @@ func rememberedOutcome(tx *bolt.Tx, id [16]byte, written []intendedWrite) (*Outc
 		if err := checkKey(write.Key); err != nil {
 			return idConflict(index), nil
 		}
-		if s, err := getStored(tx, write.Key); err != nil {
+		s, err := getStored(tx, write.Key)
+		switch {
+		case err != nil:
 			return nil, err
-		} else if s != nil && s.version == version {
+		case s != nil && s.version == version:
 			result.Record = s.record(write.Key)
-		} else if write.isIncrement {
+		case write.isIncrement:
 			return &Outcome{Index: index, Err: resource.Errorf(resource.OutcomeUnknown,
 				"%s was incremented, but has changed since: the resulting value is unknown", write.Key)}, nil
-		} else if write.Data != nil {
+		case write.Data != nil:
 			if s != nil && !result.Created {
 				write.CreatedAt = s.record(write.Key).CreatedAt
 			}
-			result.Record, result.Record.Version = write.Record, version
+			result.Record = write.Record
+			result.Record.Version = version
 		}
 		outcome.Results = append(outcome.Results, result)
 	}
@@ -159,7 +165,8 @@ func (b *batch) remember(id [16]byte, outcome *Outcome) error {
 		if r.Changed {
 			flags |= flagChanged
 		}
-		value = binary.AppendUvarint(binary.AppendUvarint(value, flags), r.Version)
+		value = binary.AppendUvarint(value, flags)
+		value = binary.AppendUvarint(value, r.Version)
 	}
 	ids := b.tx.Bucket(bucketIDs)
 	order := b.tx.Bucket(bucketIDOrder)

@@ -25,7 +25,8 @@ type hashAt struct {
 func (h *hashes) reset(m meta) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.floor, h.list = m.latestIndex, []hashAt{{m.latestIndex, m.hash}}
+	h.floor = m.latestIndex
+	h.list = []hashAt{{index: m.latestIndex, hash: m.hash}}
 }
 
 // add appends hashes, which must be in index order.

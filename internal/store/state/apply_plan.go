@@ -89,7 +89,7 @@ func newPlan(tx *bolt.Tx, m *meta, changes []change, index uint64, now time.Time
 }
 
 func (p *plan) fail(op int, key resource.Key, err error) {
-	p.failures = append(p.failures, failure{op, key, err})
+	p.failures = append(p.failures, failure{op: op, key: key, err: err})
 }
 
 // effect returns the plan's entry for the resource at key, loading the resource on first use. An expired resource
@@ -131,7 +131,8 @@ func (p *plan) addOperation(i int, c change) error {
 	switch {
 	case c.typ == requireResource:
 		if e.new != nil {
-			result.Version, result.Record = e.new.version, e.new.record(c.key)
+			result.Version = e.new.version
+			result.Record = e.new.record(c.key)
 		}
 		p.results = append(p.results, result)
 		return nil
@@ -160,7 +161,9 @@ func (p *plan) addOperation(i int, c change) error {
 		e.checked = c.refs
 		result.Record = next.record(c.key)
 	}
-	e.op, e.pending, e.revalidated = i, c.pending, c.revalidated
+	e.op = i
+	e.pending = c.pending
+	e.revalidated = c.revalidated
 	p.results = append(p.results, result)
 	return nil
 }
