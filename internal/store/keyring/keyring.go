@@ -17,26 +17,27 @@ import (
 
 // Store is the part of the replicated store that keys are kept in.
 type Store interface {
-	// Propose has ops agreed on and applied on this node, all or none of them.
+	// Propose commits ops atomically, and returns once this node has applied them.
 	Propose(ctx context.Context, ops ...state.Op) (state.Outcome, error)
-	// DB is what this node has applied; nil before the store is open.
+	// DB returns this node's state, or nil before the store is open.
 	DB() *state.DB
 }
 
 // Keyring encrypts and decrypts values. Its methods may be called from several goroutines.
 type Keyring struct {
-	// Approve, if set before first use, is called before a data key gets another KEK. An error postpones that.
+	// Approve, if set before first use, is called before a data key is re-encrypted with another KEK. An error
+	// postpones the change.
 	Approve func(context.Context, Rewrap) error
 
 	store  Store
 	source Source
 
-	keyFileMu sync.Mutex // held while KEKs are looked up to make a data key: the file is made once
+	keyFileMu sync.Mutex // held during calls that may generate the key file, so that it is generated once
 
-	needsRetry atomic.Bool // an Unlock could not do everything, for a reason that passes
+	needsRetry atomic.Bool // Unlock has work left, for example after a transient error
 
 	mu         sync.RWMutex
-	decrypted  map[string]*dataKey // by the bytes that are stored
+	decrypted  map[string]*dataKey // by the stored, encrypted form
 	usersCache usersAt
 }
 
@@ -45,26 +46,29 @@ func New(store Store, source Source) *Keyring {
 	return &Keyring{store: store, source: source, decrypted: map[string]*dataKey{}}
 }
 
-// Seal encrypts the value of a field. The result is printable and differs with each call. The
-// first call makes a data key, and perhaps the key file; so does the first one after a year. While
-// values are stored that no KEK of this node decrypts, it refuses with the code conflict to make a
-// data key of its own: the other nodes could not read what it encrypts.
+// Seal encrypts the value of a field. The result is printable and differs with each call. The first call creates a data
+// key, and the key file if it is needed. A new data key is also created after a year.
+//
+// While the store has values that no KEK of this node decrypts, Seal fails with the code conflict instead of creating a
+// data key, because the other nodes could not read what that key encrypts.
 func (k *Keyring) Seal(ctx context.Context, key resource.Key, field, plain string) (string, error) {
 	db, err := k.db()
 	if err != nil {
 		return "", err
 	}
+
 	name, dk, err := k.currentDataKey(ctx, db)
 	if err != nil {
 		return "", fmt.Errorf("encrypt %s: %w", key, err)
 	}
+
 	nonce := randomBytes(dk.NonceSize())
 	ciphertext := dk.AEAD.Seal(nil, nonce, []byte(plain), valueAAD(db.SealID(), key, field))
 	return sealed{dataKey: name, nonce: nonce, ciphertext: ciphertext}.String(), nil
 }
 
-// Open decrypts what Seal made for the same field of the same resource. It reads local state only.
-// The error has the code conflict and says what is the matter, see also [Locked].
+// Open decrypts a result of Seal for the same field of the same resource. It reads only local state. The error has the
+// code conflict and explains the cause; see also [Locked].
 func (k *Keyring) Open(key resource.Key, field, text string) (string, error) {
 	db, err := k.db()
 	if err != nil {
@@ -79,11 +83,13 @@ func (k *Keyring) Open(key resource.Key, field, text string) (string, error) {
 	return plain, nil
 }
 
+// open does the work of [Keyring.Open], and returns the bare cause as its error.
 func (k *Keyring) open(db *state.DB, key resource.Key, field, text string) (string, error) {
 	s, ok := parseSealed(text)
 	if !ok {
 		return "", errDamaged
 	}
+
 	rec, ok, err := db.Get(storeKey(s.dataKey))
 	if err != nil {
 		return "", err
@@ -91,10 +97,12 @@ func (k *Keyring) open(db *state.DB, key resource.Key, field, text string) (stri
 	if !ok {
 		return "", errDamaged
 	}
+
 	dk, err := k.unwrap(db, rec)
 	if err != nil {
 		return "", err
 	}
+
 	plain, err := dk.AEAD.Open(nil, s.nonce, s.ciphertext, valueAAD(db.SealID(), key, field))
 	if err != nil {
 		return "", errDamaged
@@ -102,7 +110,7 @@ func (k *Keyring) open(db *state.DB, key resource.Key, field, text string) (stri
 	return string(plain), nil
 }
 
-// unwrap decrypts a stored data key, once.
+// unwrap decrypts a stored data key, and caches the result.
 func (k *Keyring) unwrap(db *state.DB, rec state.Record) (*dataKey, error) {
 	k.mu.RLock()
 	dk := k.decrypted[string(rec.Data)]
@@ -110,6 +118,7 @@ func (k *Keyring) unwrap(db *state.DB, rec state.Record) (*dataKey, error) {
 	if dk != nil {
 		return dk, nil
 	}
+
 	keks, err := k.source.keys(false)
 	if err != nil {
 		return nil, err
@@ -120,17 +129,19 @@ func (k *Keyring) unwrap(db *state.DB, rec state.Record) (*dataKey, error) {
 		}
 		return nil, err
 	}
+
 	k.remember(rec.Data, dk)
 	return dk, nil
 }
 
-// Learn decrypts what only other KEKs than those of the source can, and keeps it in memory. [Keyring.Watch], or the
-// next Unlock, has it encrypted with the first one of the source.
+// Learn decrypts the data keys that keks can decrypt but the source's KEKs cannot, and keeps them in memory.
+// [Keyring.Watch] or the next Unlock then re-encrypts them with the source's first KEK.
 func (k *Keyring) Learn(keks []*KEK) error {
 	db, err := k.db()
 	if err != nil {
 		return err
 	}
+
 	records, err := listDataKeys(db)
 	for _, rec := range records {
 		if _, err := k.unwrap(db, rec); err == nil {
@@ -158,13 +169,15 @@ func (k *Keyring) db() (*state.DB, error) {
 	return db, nil
 }
 
-// currentDataKey finds the data key for new values, and makes one if there is none or it is too old.
+// currentDataKey returns the data key for new values, and its name. It creates one if there is none or it is too old.
 func (k *Keyring) currentDataKey(ctx context.Context, db *state.DB) (string, *dataKey, error) {
 	for {
 		records, err := listDataKeys(db)
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return "", nil, err
 		}
+
+		// Find the newest key that this node can decrypt. locked collects the newer ones.
 		var unwrapErr error
 		var locked []string
 		for _, rec := range slices.Backward(records) {
@@ -174,16 +187,18 @@ func (k *Keyring) currentDataKey(ctx context.Context, db *state.DB) (string, *da
 			}
 			if err == nil {
 				locked = nil
-				break // old, but ours: the next one is for everybody
+				break // too old, but this node shares a KEK with the cluster, so it may create the next key
 			}
 			unwrapErr = err
 			locked = append(locked, rec.Key.Name)
 		}
+
 		if len(locked) > 0 {
 			if err := checkUnused(db, locked, unwrapErr); err != nil {
 				return "", nil, err
 			}
 		}
+
 		err = k.createDataKey(ctx, db, nextName(records))
 		// After a failed precondition, another node has created the key first. The next round finds it.
 		if err != nil && resource.CodeOf(err) != resource.PreconditionFailed {
@@ -192,8 +207,8 @@ func (k *Keyring) currentDataKey(ctx context.Context, db *state.DB) (string, *da
 	}
 }
 
-// checkUnused says whether a node that cannot read any data key may make its own: only if nothing is
-// encrypted with the others any more.
+// checkUnused returns an error if any stored value is encrypted with one of the locked data keys. A node that cannot
+// read any data key may create its own only if none is.
 func checkUnused(db *state.DB, locked []string, unwrapErr error) error {
 	inUse, err := findUsers(db)
 	if err != nil {
@@ -207,7 +222,7 @@ func checkUnused(db *state.DB, locked []string, unwrapErr error) error {
 	return nil
 }
 
-// unreadableError says what can be done about it.
+// unreadableError returns the error for a resource whose data key cannot be decrypted, with the remedy.
 func unreadableError(user resource.Key, unwrapErr error) error {
 	return &resource.Error{
 		Code: resource.Conflict, Err: unwrapErr,
@@ -219,7 +234,7 @@ func unreadableError(user resource.Key, unwrapErr error) error {
 	}
 }
 
-// createDataKey stores a new data key.
+// createDataKey generates and stores a data key. It fails with the code precondition_failed if the name is taken.
 func (k *Keyring) createDataKey(ctx context.Context, db *state.DB, name string) error {
 	k.keyFileMu.Lock()
 	keks, err := k.source.keys(true)
@@ -238,6 +253,7 @@ func (k *Keyring) put(
 	if err != nil {
 		return err
 	}
+
 	data, err := json.Marshal(dk.stored)
 	if err == nil && before != nil && k.Approve != nil {
 		err = k.Approve(ctx, Rewrap{Name: name, Before: before, After: data})
@@ -245,6 +261,7 @@ func (k *Keyring) put(
 	if err != nil {
 		return err
 	}
+
 	outcome, err := k.store.Propose(ctx, state.Op{Key: storeKey(name), Data: data, If: cond})
 	if err = cmp.Or(err, outcome.Err); err == nil {
 		k.remember(data, dk)
@@ -252,10 +269,10 @@ func (k *Keyring) put(
 	return err
 }
 
-// Unlock decrypts all data keys, so that later calls find them in memory, and has those that an
-// older KEK encrypts encrypted with the first one: renewed is how many. Without an error the first
-// one suffices from then on. If there are some that are in use and that no KEK decrypts, the error
-// says so and [Locked] holds; everything else works as before.
+// Unlock decrypts all data keys, so that later calls find them in memory. It re-encrypts those that use an older KEK
+// with the first KEK, and returns their number. If it succeeds, the older KEKs are no longer needed.
+//
+// If a data key is in use and no KEK decrypts it, [Locked] reports true for the error. The other data keys still work.
 func (k *Keyring) Unlock(ctx context.Context) (renewed int, err error) {
 	db, err := k.db()
 	if err != nil {
@@ -270,7 +287,7 @@ func (k *Keyring) Unlock(ctx context.Context) (renewed int, err error) {
 	return renewed, err
 }
 
-// unlockAll calls unlock for each data key. unfinished reports a failure that a retry may fix.
+// unlockAll calls unlock for each data key. needsRetry reports a failure that a retry may fix.
 func (k *Keyring) unlockAll(
 	ctx context.Context, db *state.DB, records []state.Record, needsRewrap func(*dataKey, []*KEK) bool,
 ) (renewed int, needsRetry bool, err error) {
@@ -290,13 +307,14 @@ func (k *Keyring) unlockAll(
 	return renewed, needsRetry, errors.Join(problems...)
 }
 
-// usesOlderKEK tells whether a data key is encrypted with another KEK than the first one.
+// usesOlderKEK reports whether a data key is encrypted with a KEK other than the first.
 func (k *Keyring) usesOlderKEK(dk *dataKey, keks []*KEK) bool {
 	_, ok := dk.stored.wrappedBy(keks[0])
 	return !ok
 }
 
-// unlock decrypts one data key, and has it encrypted with the first KEK if it is an outdated one.
+// unlock decrypts one data key, and re-encrypts it with the first KEK if needsRewrap returns true. A key that cannot be
+// decrypted is an error only if it is in use.
 func (k *Keyring) unlock(
 	ctx context.Context, db *state.DB, rec state.Record, needsRewrap func(*dataKey, []*KEK) bool,
 ) (renewed bool, err error) {
@@ -308,19 +326,22 @@ func (k *Keyring) unlock(
 		}
 		return false, err
 	}
+
 	k.keyFileMu.Lock()
 	keks, err := k.source.keys(true) // the key may be in memory only, after a change of the configuration
 	k.keyFileMu.Unlock()
 	if err != nil {
 		return false, err
 	}
+
 	if !needsRewrap(dk, keks) {
 		return false, nil
 	}
+
 	err = k.put(ctx, db, rec.Key.Name, dk.key, rec.Data, keks[0], state.Condition{
 		Mode: state.AtVersion, Version: rec.Version,
 	})
-	if err != nil && resource.CodeOf(err) == resource.PreconditionFailed { // another node was first
+	if err != nil && resource.CodeOf(err) == resource.PreconditionFailed { // another node has re-encrypted it first
 		return false, nil
 	}
 	return err == nil, err

@@ -22,6 +22,7 @@ func (k *Keyring) LockedOutBy(r Rewrap) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+
 	_, beforeErr := unwrap(r.Before, keks, db.SealID(), r.Name)
 	_, afterErr := unwrap(r.After, keks, db.SealID(), r.Name)
 	return beforeErr == nil && afterErr != nil, nil

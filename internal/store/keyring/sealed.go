@@ -10,16 +10,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// A sealed value is the prefix, which is the version of the format, and in base64url: the
-// algorithm as one byte, the length of the data key's name as one byte and the name, the nonce,
-// the ciphertext.
+// A sealed value consists of sealedPrefix, which names the format's version, followed by these parts in base64url: the
+// algorithm (one byte), the length of the data key's name (one byte), the name, the nonce and the ciphertext.
 const (
 	sealedPrefix = "dg1."
 
 	xchacha20poly1305 = 1
 )
 
-// sealed is an encrypted value in parts.
+// sealed is a parsed encrypted value.
 type sealed struct {
 	dataKey    string // name of the key that it is encrypted with
 	nonce      []byte
@@ -33,33 +32,36 @@ func (s sealed) String() string {
 	return sealedPrefix + base64.RawURLEncoding.EncodeToString(b)
 }
 
-// parseSealed undoes String; false for everything that it has not made.
+// parseSealed is the inverse of [sealed.String]. It returns false if text does not have that format.
 func parseSealed(text string) (sealed, bool) {
 	encoded, ok := strings.CutPrefix(text, sealedPrefix)
 	if !ok {
 		return sealed{}, false
 	}
+
 	b, err := base64.RawURLEncoding.Strict().DecodeString(encoded)
 	if err != nil || len(b) < 2 || b[0] != xchacha20poly1305 {
 		return sealed{}, false
 	}
+
 	nameLen := int(b[1])
 	b = b[2:]
 	if len(b) < nameLen+chacha20poly1305.NonceSizeX+chacha20poly1305.Overhead {
 		return sealed{}, false
 	}
+
 	s := sealed{dataKey: string(b[:nameLen])}
 	s.nonce = b[nameLen : nameLen+chacha20poly1305.NonceSizeX]
 	s.ciphertext = b[nameLen+chacha20poly1305.NonceSizeX:]
 	return s, true
 }
 
-// valueAAD is what a value is bound to, so that it decrypts nowhere else.
+// valueAAD returns the associated data that binds an encrypted value to its field, so that it decrypts nowhere else.
 func valueAAD(cluster string, key resource.Key, field string) []byte {
 	return bind("dgate/value/v1", cluster, key.Kind, key.Namespace, key.Name, field)
 }
 
-// bind joins parts so that different lists never give the same bytes.
+// bind joins parts with length prefixes, so that different lists never give the same bytes.
 func bind(parts ...string) []byte {
 	var b []byte
 	for _, p := range parts {

@@ -17,15 +17,16 @@ const FileName = "encryption.key"
 
 // Source says where KEKs come from.
 type Source struct {
-	// Keys returns those of the configuration: the first encrypts, all of them decrypt. It may
-	// change while the program runs. Nil: there are none.
+	// Keys returns the configured KEKs. The first one encrypts, and all of them decrypt. The result may change while
+	// the program runs. Keys may be nil.
 	Keys func() []*KEK
-	// File is a key file. It decrypts if it exists; without other keys it encrypts too, and is
-	// made when it is first needed. Empty: there is none.
+	// File is the path of a key file, or "". If the file exists, its key decrypts. Without configured KEKs it also
+	// encrypts, and the file is generated when it is first needed.
 	File string
 }
 
-// keys lists the KEKs, the one that encrypts first. With generate there is at least one.
+// keys lists the KEKs, beginning with the one that encrypts. If generate is true, the list is never empty: the key file
+// is created if necessary.
 func (s Source) keys(generate bool) ([]*KEK, error) {
 	var keks []*KEK
 	if s.Keys != nil {
@@ -37,6 +38,7 @@ func (s Source) keys(generate bool) ([]*KEK, error) {
 		}
 		return keks, nil
 	}
+
 	key, err := readKey(s.File)
 	if errors.Is(err, fs.ErrNotExist) {
 		if len(keks) > 0 || !generate {
@@ -63,8 +65,8 @@ func readKey(path string) ([]byte, error) {
 	return key, nil
 }
 
-// writeKey writes a key file that is there as a whole or not at all, also after the machine went
-// down. The directory belongs to one process, and the caller makes sure that it calls once.
+// writeKey writes a key file atomically and durably. The directory belongs to one process, and the caller prevents
+// concurrent calls.
 func writeKey(path string, key []byte) error {
 	if err := atomicfile.Remove(path + ".new"); err != nil { // a leftover may have other permissions
 		return err

@@ -10,28 +10,30 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// How often what an Unlock could not do is tried again.
+// The backoff for retrying an unfinished Unlock grows from retrySoon to retryLater.
 const (
 	retrySoon  = time.Second
 	retryLater = 30 * time.Second
-	// pollInterval is how often somebody asks whether there is anything to try again.
+	// pollInterval is how often Watch checks whether there is anything to retry.
 	pollInterval = 5 * time.Second
 )
 
-// Watch looks after the data keys until ctx ends. What [Keyring.Unlock] could not do for a passing
-// reason, for want of a leader most likely, is done as soon as that goes. It is done again when
-// everything comes from elsewhere, as when a backup is restored. And data keys that others change
-// are decrypted; those that only the key file of this node encrypts are encrypted with the first KEK
-// of the configuration, because no other node has that file. Others stay: while keys are rotated,
-// another node's first KEK is not ours yet, and neither should undo what the other does.
+// Watch maintains the data keys until ctx is done:
 //
-// The store must be open. Report is called with what was done or is wrong, when that is new.
+//   - It retries a [Keyring.Unlock] that has failed for a transient reason, such as a missing leader.
+//   - It calls Unlock again when the whole state is replaced, as by the restore of a backup.
+//   - It decrypts the data keys that other nodes change. Those that only this node's key file encrypts are re-encrypted
+//     with the first configured KEK, because no other node has that file. The others are left alone: during a rotation,
+//     nodes have different first KEKs, and must not undo each other's changes.
+//
+// The store must be open. report is called when keys were re-encrypted, or when the error has changed.
 func (k *Keyring) Watch(ctx context.Context, report func(renewed int, err error)) {
 	db, err := k.db()
 	if err != nil {
 		report(0, err)
 		return
 	}
+
 	changes := db.Subscribe(db.Applied())
 	lastMessage := ""
 	for pause, backoff := pollInterval, retrySoon; ctx.Err() == nil; {
@@ -39,6 +41,7 @@ func (k *Keyring) Watch(ctx context.Context, report func(renewed int, err error)
 		if errors.Is(waitErr, state.ErrClosed) || ctx.Err() != nil {
 			return
 		}
+
 		var renewed int
 		var err error
 		switch {
@@ -49,6 +52,7 @@ func (k *Keyring) Watch(ctx context.Context, report func(renewed int, err error)
 		default:
 			continue // nothing to do
 		}
+
 		pause = pollInterval
 		if k.needsRetry.Load() {
 			pause = backoff
@@ -56,6 +60,7 @@ func (k *Keyring) Watch(ctx context.Context, report func(renewed int, err error)
 		} else {
 			backoff = retrySoon
 		}
+
 		if renewed > 0 || errorText(err) != lastMessage {
 			lastMessage = errorText(err)
 			report(renewed, err)
@@ -63,8 +68,8 @@ func (k *Keyring) Watch(ctx context.Context, report func(renewed int, err error)
 	}
 }
 
-// waitForKeys waits until data keys have changed, or all is another state; at most so long, and then
-// the error is that.
+// waitForKeys waits until a data key has changed or the whole state was replaced (resynced). After timeout, it returns
+// an error.
 func (k *Keyring) waitForKeys(
 	ctx context.Context, changes *state.Subscription, timeout time.Duration,
 ) (resynced bool, err error) {
@@ -82,7 +87,7 @@ func touchesDataKey(c state.Change) bool {
 	return slices.ContainsFunc(c.Keys, func(key resource.Key) bool { return key.Kind == state.DataKey })
 }
 
-// adopt decrypts all data keys, and takes over those that only this node can.
+// adopt decrypts all data keys, and re-encrypts those that only this node's key file can decrypt.
 func (k *Keyring) adopt(ctx context.Context, db *state.DB) (renewed int, err error) {
 	records, err := listDataKeys(db)
 	if err != nil {
@@ -95,16 +100,17 @@ func (k *Keyring) adopt(ctx context.Context, db *state.DB) (renewed int, err err
 	return renewed, err
 }
 
-// usesOnlyKeyFile tells whether a data key is encrypted with the key file, though there are other KEKs.
+// usesOnlyKeyFile reports whether a data key is encrypted with the key file although KEKs are configured.
 func (k *Keyring) usesOnlyKeyFile(dk *dataKey, keks []*KEK) bool {
 	if k.source.File == "" || len(keks) < 2 {
 		return false
 	}
-	for _, kek := range keks[:len(keks)-1] {
+	for _, kek := range keks[:len(keks)-1] { // the key file's KEK is the last one
 		if _, ok := dk.stored.wrappedBy(kek); ok {
 			return false
 		}
 	}
+
 	fileKey, err := readKey(k.source.File)
 	if err != nil {
 		return false
@@ -113,8 +119,8 @@ func (k *Keyring) usesOnlyKeyFile(dk *dataKey, keks []*KEK) bool {
 	return ok
 }
 
-// Locked says which stored resource cannot be read for want of a KEK, and what to do, or "". It is
-// for status pages: it is quick as long as nothing is locked.
+// Locked says which stored resources cannot be read because a KEK is missing, and what to do, or returns "". It is
+// meant for status pages, and is fast as long as nothing is locked.
 func (k *Keyring) Locked() string {
 	db, err := k.db()
 	if err != nil {
@@ -124,12 +130,14 @@ func (k *Keyring) Locked() string {
 	if err != nil {
 		return err.Error()
 	}
+
 	var problems []error
 	for _, rec := range records {
 		_, err := k.unwrap(db, rec)
 		if err == nil {
 			continue
 		}
+
 		used, usersErr := k.cachedUsers(db)
 		if user, ok := used[rec.Key.Name]; ok {
 			problems = append(problems, unreadableError(user, err))
@@ -147,34 +155,36 @@ func errorText(err error) string {
 	return err.Error()
 }
 
-// usersAt are the [users] at one index of the state.
+// usersAt is the result of [findUsers] at one index of the state.
 type usersAt struct {
 	db    *state.DB
 	index uint64
 	found map[string]resource.Key
 }
 
-// cachedUsers is [users], once for each state. Those who get it must not change it.
+// cachedUsers is like [findUsers], but reuses the result until the state changes. Callers must not modify it.
 func (k *Keyring) cachedUsers(db *state.DB) (map[string]resource.Key, error) {
-	index := db.Changelog().LatestIndex // before reading: what is found may be newer, never older
+	index := db.Changelog().LatestIndex // read first, so that the result is never older than index
 	k.mu.RLock()
 	last := k.usersCache
 	k.mu.RUnlock()
 	if last.db == db && last.index == index {
 		return last.found, nil
 	}
+
 	found, err := findUsers(db)
 	if err != nil {
 		return nil, err
 	}
+
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.usersCache = usersAt{db: db, index: index, found: found}
 	return found, nil
 }
 
-// findUsers finds, for each data key that encrypts something, a stored resource with such a field, or a
-// file of the certificate storage. It reads every one that can have it.
+// findUsers maps the name of each data key that is in use to one resource, or one file of the certificate storage, that
+// it encrypts. It reads every record that can have an encrypted value.
 func findUsers(db *state.DB) (map[string]resource.Key, error) {
 	found := map[string]resource.Key{}
 	var kinds []string
@@ -183,6 +193,7 @@ func findUsers(db *state.DB) (map[string]resource.Key, error) {
 			kinds = append(kinds, kind.Name)
 		}
 	}
+
 	err := db.View(func(r *state.Reader) error {
 		for _, kind := range append(kinds, state.File) {
 			for rec, err := range r.List(kind, "") {

@@ -59,10 +59,12 @@ type Outcome struct {
 func (db *DB) Apply(entries []Entry) []Outcome {
 	db.applyMu.Lock()
 	defer db.applyMu.Unlock()
+
 	outcomes := make([]Outcome, len(entries))
 	for i, e := range entries {
 		outcomes[i].Index = e.Index
 	}
+
 	switch {
 	case db.isClosed():
 		return failAll(outcomes, ErrClosed)
@@ -72,6 +74,7 @@ func (db *DB) Apply(entries []Entry) []Outcome {
 	if err := db.markDirty(); err != nil {
 		return failAll(outcomes, &StorageError{err})
 	}
+
 	for done := 0; done < len(entries); {
 		n := db.batchLen(entries[done:])
 		if n == 0 { // the next entry restores a backup, which replaces the database file
@@ -113,6 +116,7 @@ func (db *DB) applyAll(entries []Entry, outcomes []Outcome) error {
 	if db.applyBatch(entries, outcomes) == nil {
 		return fatalError(outcomes)
 	}
+
 	// The batch panicked and nothing was applied. Retry one entry at a time, so that all entries before the one that
 	// panics are still applied.
 	for i := range entries {
@@ -169,8 +173,10 @@ func (db *DB) applyBatch(entries []Entry, outcomes []Outcome) (panicked error) {
 			panicked = fmt.Errorf("applying a change panicked: %v\n%s", r, debug.Stack())
 		}
 	}()
+
 	b := &batch{meta: db.current(), window: db.window, bounds: db.bounds, rewind: &db.rewind}
 	var halted *HaltError
+
 	err := db.handle.bolt.Update(func(tx *bolt.Tx) error {
 		b.tx = tx
 		for i, e := range entries {
@@ -189,10 +195,12 @@ func (db *DB) applyBatch(entries []Entry, outcomes []Outcome) (panicked error) {
 		}
 		return b.meta.write(tx)
 	})
+
 	if err != nil {
 		failAll(outcomes, &StorageError{err})
 		return nil
 	}
+
 	db.publish(b.meta, b.changes, b.hashes)
 	if halted != nil {
 		db.halt(halted)
@@ -210,12 +218,15 @@ func (b *batch) applyEntry(e Entry, outcome *Outcome) error {
 	if err != nil {
 		return &HaltError{Index: e.Index, Reason: err.Error()}
 	}
+
 	if env.chunk != nil {
 		return b.putChunk(e.Index, env.chunk)
 	}
+
 	if err := b.collectChunks(e.Index); err != nil {
 		return err
 	}
+
 	if env.large != nil {
 		data, refused, err := b.assemble(env.large)
 		if err != nil {
@@ -232,9 +243,12 @@ func (b *batch) applyEntry(e Entry, outcome *Outcome) error {
 			return &HaltError{Index: e.Index, Reason: "a chunked command contains nested chunks"}
 		}
 	}
+
 	return b.applyCommand(e.Index, &env.command, outcome)
 }
 
+// applyCommand applies a decoded command, unless it is a duplicate. A rejection is stored in outcome.Err, and only
+// database errors are returned.
 func (b *batch) applyCommand(index uint64, cmd *Command, outcome *Outcome) error {
 	previous, err := rememberedOutcome(b.tx, cmd.ID, cmd.intendedWrites())
 	if err != nil {
@@ -244,10 +258,13 @@ func (b *batch) applyCommand(index uint64, cmd *Command, outcome *Outcome) error
 		*outcome = *previous
 		return nil
 	}
+
 	outcome.Err = b.meta.checkNotForgotten(cmd)
 	if outcome.Err != nil {
 		return nil
 	}
+
+	// Plan on a copy of the metadata, because a rejected command must change nothing.
 	m := b.meta
 	m.anew(cmd, index, 0)
 	p, err := newPlan(b.tx, &m, cmd.changes, index, cmd.Time)
@@ -258,18 +275,22 @@ func (b *batch) applyCommand(index uint64, cmd *Command, outcome *Outcome) error
 	if outcome.Err != nil {
 		return nil
 	}
+
 	b.rewind.note(index, p)
 	if err := p.apply(); err != nil {
 		return err
 	}
 	b.meta.ahead = m.ahead
+
 	if cmd.Origin != nil {
 		if err := b.keep(cmd, p); err != nil {
 			return err
 		}
 	}
+
 	b.changesClusterID = p.cluster != "" && p.cluster != b.meta.clusterID
 	b.meta.rename(p.cluster)
+
 	outcome.Results = p.results
 	b.recordChanges(index, cmd.ID, p)
 	return b.remember(cmd.ID, outcome)
@@ -284,16 +305,19 @@ func (b *batch) recordChanges(index uint64, id [16]byte, p *plan) {
 		writeNumber(uint64(len(s)))
 		h.Write(s)
 	}
+
 	h.Write(b.meta.hash[:])
 	writeNumber(index)
 	h.Write(id[:])
 	writeBytes([]byte(p.cluster))
+
 	var keys []resource.Key
 	var deleted []bool
 	for _, e := range p.order {
 		if !e.changed() {
 			continue
 		}
+
 		keys = append(keys, e.key)
 		deleted = append(deleted, e.new == nil)
 		writeBytes([]byte(e.key.Kind))
@@ -305,9 +329,11 @@ func (b *batch) recordChanges(index uint64, id [16]byte, p *plan) {
 		writeNumber(e.new.version)
 		writeBytes(e.new.encode())
 	}
+
 	if len(keys) == 0 && !b.changesClusterID {
 		return
 	}
+
 	h.Sum(b.meta.hash[:0])
 	b.meta.changes += uint64(len(keys))
 	b.meta.latest = id
@@ -346,6 +372,7 @@ func (db *DB) plan(ops []Op, now time.Time, fn func(*plan)) error {
 	if err != nil {
 		return err
 	}
+
 	return db.View(func(r *Reader) error {
 		m, err := readMeta(r.tx)
 		if err != nil {

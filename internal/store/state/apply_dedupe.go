@@ -59,6 +59,7 @@ func (db *DB) Outcome(cmd *Command) (outcome Outcome, known bool, err error) {
 			isIncrement: op.Increment != nil,
 		}
 	}
+
 	err = db.View(func(r *Reader) error {
 		o, err := rememberedOutcome(r.tx, cmd.ID, written)
 		if o != nil {
@@ -97,12 +98,14 @@ func rememberedOutcome(tx *bolt.Tx, id [16]byte, written []intendedWrite) (*Outc
 	if value == nil {
 		return nil, nil
 	}
+
 	index, n := binary.Uvarint(value)
 	if n <= 0 {
 		return nil, fmt.Errorf("remembered command: %w", errMalformed)
 	}
 	outcome := &Outcome{Index: index}
 	value = value[n:]
+
 	for _, write := range written {
 		flags, n := binary.Uvarint(value)
 		version, m := binary.Uvarint(value[max(n, 0):])
@@ -110,12 +113,14 @@ func rememberedOutcome(tx *bolt.Tx, id [16]byte, written []intendedWrite) (*Outc
 			return idConflict(index), nil
 		}
 		value = value[n+m:]
+
 		result := OpResult{
 			Created: flags&flagCreated != 0,
 			Changed: flags&flagChanged != 0,
 			Version: version,
 			Record:  Record{Key: write.Key},
 		}
+
 		if err := checkKey(write.Key); err != nil {
 			return idConflict(index), nil
 		}
@@ -135,8 +140,10 @@ func rememberedOutcome(tx *bolt.Tx, id [16]byte, written []intendedWrite) (*Outc
 			result.Record = write.Record
 			result.Record.Version = version
 		}
+
 		outcome.Results = append(outcome.Results, result)
 	}
+
 	if len(value) > 0 {
 		return idConflict(index), nil
 	}
@@ -156,6 +163,7 @@ func (b *batch) remember(id [16]byte, outcome *Outcome) error {
 	if id == [16]byte{} {
 		return nil
 	}
+
 	value := binary.AppendUvarint(nil, outcome.Index)
 	for _, r := range outcome.Results {
 		var flags uint64
@@ -168,6 +176,7 @@ func (b *batch) remember(id [16]byte, outcome *Outcome) error {
 		value = binary.AppendUvarint(value, flags)
 		value = binary.AppendUvarint(value, r.Version)
 	}
+
 	ids := b.tx.Bucket(bucketIDs)
 	order := b.tx.Bucket(bucketIDOrder)
 	if err := ids.Put(id[:], value); err != nil {
@@ -176,6 +185,7 @@ func (b *batch) remember(id [16]byte, outcome *Outcome) error {
 	if err := order.Put(indexKey(outcome.Index), id[:]); err != nil {
 		return err
 	}
+
 	b.meta.ids++
 	for b.meta.ids > uint64(b.window) {
 		key, old := order.Cursor().First()

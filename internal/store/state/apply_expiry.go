@@ -32,6 +32,7 @@ func expiryKey(key resource.Key, s *stored) []byte {
 	return append(binary.BigEndian.AppendUint64(nil, uint64(s.expires)), join(key.Kind, key.Namespace, key.Name)...)
 }
 
+// linkExpiry adds a resource to bucketExpiries, if it expires.
 func linkExpiry(tx *bolt.Tx, key resource.Key, s *stored) error {
 	if s.expires == 0 {
 		return nil
@@ -56,10 +57,11 @@ func expiredBy(tx *bolt.Tx, now time.Time, limit int) (keys []resource.Key, err 
 	if expiries == nil || now.UnixMilli() < 0 {
 		return nil, nil
 	}
+
 	end := binary.BigEndian.AppendUint64(nil, uint64(now.UnixMilli())+1)
 	cursor := expiries.Cursor()
 	for k, _ := cursor.First(); k != nil && len(keys) < limit && bytes.Compare(k, end) < 0; k, _ = cursor.Next() {
-		key, ok := splitSource(k[min(len(k), 8):])
+		key, ok := splitSource(k[min(len(k), 8):]) // skip the 8 bytes of the time
 		if !ok {
 			return nil, damaged(key, errMalformed)
 		}
@@ -71,6 +73,7 @@ func expiredBy(tx *bolt.Tx, now time.Time, limit int) (keys []resource.Key, err 
 // expire adds the deletion of expired resources to the plan.
 func (p *plan) expire() error {
 	keys, err := expiredBy(p.tx, p.now, maxExpired)
+	// Loading an expired resource into the plan marks it as deleted.
 	for _, key := range keys {
 		if _, err := p.effect(key); err != nil {
 			return err

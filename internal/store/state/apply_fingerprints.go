@@ -34,6 +34,7 @@ func (p *plan) checkFingerprints(e *effect) error {
 			})
 		}
 	}
+
 	if e.old == nil || e.old.fingerprint == e.new.fingerprint || e.revalidated {
 		return nil
 	}

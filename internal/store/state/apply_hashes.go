@@ -51,12 +51,14 @@ func (db *DB) HashAt(index uint64) (string, bool) {
 	if index > db.Applied() {
 		return "", false
 	}
+
 	h := &db.hashes
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if index < h.floor {
 		return "", false
 	}
+
 	i := sort.Search(len(h.list), func(i int) bool { return h.list[i].index > index })
 	if i == 0 {
 		return "", false

@@ -42,6 +42,7 @@ func (p *plan) dropPending() error {
 		if !drops {
 			continue
 		}
+
 		pending, err := p.finalValue(PendingKey(collection))
 		if err != nil {
 			return err
@@ -49,6 +50,7 @@ func (p *plan) dropPending() error {
 		if pending == nil {
 			continue
 		}
+
 		dropped, err := p.effect(PendingKey(collection))
 		if err != nil {
 			return err

@@ -53,6 +53,7 @@ func (e *effect) changed() bool { return !equalStored(e.old, e.new) }
 // are recorded in the plan's failures field.
 func newPlan(tx *bolt.Tx, m *meta, changes []change, index uint64, now time.Time) (*plan, error) {
 	p := &plan{tx: tx, version: m.version(index), now: now, touched: map[resource.Key]*effect{}}
+
 	for i, c := range changes {
 		if err := c.check(); err != nil {
 			p.fail(i, c.key, err)
@@ -70,12 +71,14 @@ func newPlan(tx *bolt.Tx, m *meta, changes []change, index uint64, now time.Time
 			return nil, err
 		}
 	}
+
 	if err := p.expire(); err != nil {
 		return nil, err
 	}
 	if err := p.dropPending(); err != nil {
 		return nil, err
 	}
+
 	for _, e := range p.order {
 		if !e.changed() {
 			continue
@@ -84,6 +87,7 @@ func newPlan(tx *bolt.Tx, m *meta, changes []change, index uint64, now time.Time
 			return nil, err
 		}
 	}
+
 	slices.SortStableFunc(p.failures, func(a, b failure) int { return a.op - b.op })
 	return p, nil
 }
@@ -98,10 +102,12 @@ func (p *plan) effect(key resource.Key) (*effect, error) {
 	if e, ok := p.touched[key]; ok {
 		return e, nil
 	}
+
 	s, err := getStored(p.tx, key)
 	if err != nil {
 		return nil, err
 	}
+
 	e := &effect{key: key, old: s, new: s}
 	if s != nil && s.expired(p.now) {
 		e.new = nil
@@ -117,6 +123,7 @@ func (p *plan) addOperation(i int, c change) error {
 	if err != nil {
 		return err
 	}
+
 	if problem := c.cond.check(c.key, e.new); problem != nil {
 		p.fail(i, c.key, problem)
 	} else if c.typ == deleteResource && e.new == nil {
@@ -127,6 +134,7 @@ func (p *plan) addOperation(i int, c change) error {
 			p.fail(i, c.key, err)
 		}
 	}
+
 	result := OpResult{Record: Record{Key: c.key}}
 	switch {
 	case c.typ == requireResource:
@@ -141,7 +149,7 @@ func (p *plan) addOperation(i int, c change) error {
 		result.Version = p.version
 		e.new = nil
 		e.checked = nil
-	case e.new != nil && bytes.Equal(e.new.data, c.data):
+	case e.new != nil && bytes.Equal(e.new.data, c.data): // the data is unchanged
 		result.Version = e.new.version
 		result.Record = e.new.record(c.key)
 		e.checked = c.refs
@@ -161,6 +169,7 @@ func (p *plan) addOperation(i int, c change) error {
 		e.checked = c.refs
 		result.Record = next.record(c.key)
 	}
+
 	e.op = i
 	e.pending = c.pending
 	e.revalidated = c.revalidated
@@ -202,6 +211,7 @@ func (p *plan) checkLinks(e *effect) error {
 	if e.new == nil {
 		return p.checkUnused(e)
 	}
+
 	for _, r := range e.new.refs {
 		exists, err := p.exists(r.Target)
 		if err != nil {
@@ -215,6 +225,7 @@ func (p *plan) checkLinks(e *effect) error {
 			})
 		}
 	}
+
 	p.checkClaims(e)
 	if err := p.checkPending(e); err != nil {
 		return err
@@ -233,6 +244,7 @@ func (p *plan) exists(key resource.Key) (bool, error) {
 
 // apply writes the plan's effects.
 func (p *plan) apply() error {
+	// Remove all old index entries first, because resources may exchange claims.
 	for _, e := range p.order {
 		if e.changed() && e.old != nil {
 			if err := unlink(p.tx, e.key, e.old); err != nil {
@@ -240,6 +252,7 @@ func (p *plan) apply() error {
 			}
 		}
 	}
+
 	var written []*effect
 	for _, e := range p.order {
 		if !e.changed() {
@@ -273,6 +286,7 @@ func getStored(tx *bolt.Tx, key resource.Key) (*stored, error) {
 	if value == nil {
 		return nil, nil
 	}
+
 	s, err := decodeStored(value, true)
 	if err != nil {
 		return nil, damaged(key, err)
