@@ -124,8 +124,8 @@ func (c *checker) exposureWarnings() {
 		return
 	}
 	e := c.exposure
-	var lax []string
-	var laxNamespace resource.Key // the subject of the warning, if lax has nothing else
+	var lostStrictPaths []string
+	var warningSubject resource.Key // the subject of the warning, if lax has nothing else
 	for _, d := range e.drafts() {
 		e.compareNamespace(d)
 		if near := d.neighborhood(); near != nil {
@@ -133,19 +133,19 @@ func (c *checker) exposureWarnings() {
 			c.subtreeWarnings(d, near)
 		}
 		if d.base != nil && losesStrictPaths(d.base, d) {
-			lax = append(lax, "namespace "+d.res.Name)
-			laxNamespace = d.res.Key()
+			lostStrictPaths = append(lostStrictPaths, "namespace "+d.res.Name)
+			warningSubject = d.res.Key()
 		}
-		if d.base != nil && len(d.literal) > 0 && guardsDependOnPath(d.base) {
+		if d.base != nil && len(d.gainLiteralPaths) > 0 && guardsDependOnPath(d.base) {
 			var service resource.Key
-			if len(d.literal) == 1 {
-				service = resource.Key{Kind: "service", Namespace: d.res.Name, Name: d.literal[0]}
+			if len(d.gainLiteralPaths) == 1 {
+				service = resource.Key{Kind: "service", Namespace: d.res.Name, Name: d.gainLiteralPaths[0]}
 			}
 			c.warn(lint.GuardBypass.At(
 				service,
 				"literalPaths",
 				"service %s: with literalPaths, a path such as //a or /a%%2Fb bypasses the guards of other paths, unless the upstream takes it literally",
-				abbreviate(d.literal),
+				abbreviate(d.gainLiteralPaths),
 			))
 		}
 		if d.base != nil && d.base.Resource.StrictGuards && !d.res.StrictGuards {
@@ -163,8 +163,8 @@ func (c *checker) exposureWarnings() {
 		}
 	}
 	c.canaryWarnings()
-	own := len(e.openings)
-	ownLax := len(lax)
+	namespaceOpenings := len(e.openings)
+	namespacesLosingStrictPaths := len(lostStrictPaths)
 	for _, move := range e.hostMoves(c.changes, !c.options.NoDefault) {
 		from, to := c.table.Namespaces[move.from], e.draft(move.to)
 		if from == nil || to.res == nil || !e.budget.Spend(len(from.Routes)) {
@@ -172,26 +172,26 @@ func (c *checker) exposureWarnings() {
 		}
 		e.compareHost(move, from, to)
 		if losesStrictPaths(from, to) && len(to.allRoutes()) > 0 { // without routes, every spelling gets 404
-			lax = append(lax, "host "+move.examples[0].host)
+			lostStrictPaths = append(lostStrictPaths, "host "+move.examples[0].host)
 		}
 	}
-	if (len(e.openings) > own || len(lax) > ownLax) && c.isConfined() {
-		e.openings = e.openings[:own]
-		lax = lax[:ownLax]
+	if (len(e.openings) > namespaceOpenings || len(lostStrictPaths) > namespacesLosingStrictPaths) && c.isConfined() {
+		e.openings = e.openings[:namespaceOpenings]
+		lostStrictPaths = lostStrictPaths[:namespacesLosingStrictPaths]
 		c.warn(lint.GuardRemoved.New(
 			"this change may admit more clients: hosts move between namespaces; a token for all namespaces sees the details",
 		))
 	}
 	c.warn(e.describe()...)
-	if len(lax) > 1 || ownLax == 0 {
-		laxNamespace = resource.Key{}
+	if len(lostStrictPaths) > 1 || namespacesLosingStrictPaths == 0 {
+		warningSubject = resource.Key{}
 	}
-	if len(lax) > 0 {
+	if len(lostStrictPaths) > 0 {
 		c.warn(lint.GuardBypass.At(
-			laxNamespace,
+			warningSubject,
 			"strictPaths",
 			"%s: strictPaths no longer applies, so a path in another letter case, with a trailing slash or with ;parameters can bypass a guard",
-			abbreviate(lax),
+			abbreviate(lostStrictPaths),
 		))
 	}
 	if e.budget.Exhausted() && hasGuards(c.table) {
@@ -203,8 +203,8 @@ func (c *checker) exposureWarnings() {
 
 func hasGuards(t *gateway.Table) bool {
 	for _, n := range t.Namespaces {
-		for _, p := range n.Routes {
-			if len(p.Guards) > 0 {
+		for _, route := range n.Routes {
+			if len(route.Guards) > 0 {
 				return true
 			}
 		}
@@ -225,8 +225,8 @@ func (e *exposure) compareNamespace(d *draft) {
 		e.checkCondition(from, to)
 		if from != nil && to != nil && router.SameRequests(from.Resource, to.Resource) {
 			how := handover{acknowledged: d.publishes(to) && !e.unattended}
-			if lost := e.lost(from, to, how); lost.reasons != nil {
-				e.openRoute(lost, to)
+			if compareGuards := e.lost(from, to, how); compareGuards.reasons != nil {
+				e.openRoute(compareGuards, to)
 			}
 			continue
 		}
@@ -238,17 +238,17 @@ func (e *exposure) compareNamespace(d *draft) {
 		}
 	}
 	if removed != nil || added != nil {
-		t := e.newTakeovers(d.base, removed, added)
-		t.pairWithUnmoved(d, slices.Concat(removed, added))
-		t.confirm(func(host router.HostKey) []router.HostKey { return []router.HostKey{host} })
+		takeovers := e.newTakeovers(d.base, removed, added)
+		takeovers.pairWithUnmoved(d, slices.Concat(removed, added))
+		takeovers.confirm(func(host router.HostKey) []router.HostKey { return []router.HostKey{host} })
 	}
 }
 
 // openRoute records an opening of all requests of a route.
-func (e *exposure) openRoute(lost loss, p *router.Route) {
-	paths := func() string { return abbreviate(p.Resource.Paths) }
+func (e *exposure) openRoute(lost loss, route *router.Route) {
+	paths := func() string { return abbreviate(route.Resource.Paths) }
 	e.openings = append(e.openings, opening{
-		loss: lost, host: abbreviate(p.Resource.Hosts), from: p, to: p, methods: p.Resource.Methods, paths: paths,
+		loss: lost, host: abbreviate(route.Resource.Hosts), from: route, to: route, methods: route.Resource.Methods, paths: paths,
 	})
 }
 
@@ -304,13 +304,13 @@ func losesStrictPaths(before *gateway.Namespace, after *draft) bool {
 }
 
 func guardsDependOnPath(n *gateway.Namespace) bool {
-	var other *gateway.Route
-	for _, p := range n.Routes {
-		if (other != nil && !slices.Equal(p.Guards, other.Guards)) ||
-			slices.ContainsFunc(p.Guards, func(g router.Guard) bool { return g.When != "" }) {
+	var previous *gateway.Route
+	for _, route := range n.Routes {
+		if (previous != nil && !slices.Equal(route.Guards, previous.Guards)) ||
+			slices.ContainsFunc(route.Guards, func(g router.Guard) bool { return g.When != "" }) {
 			return true
 		}
-		other = p
+		previous = route
 	}
 	return false
 }
@@ -318,7 +318,7 @@ func guardsDependOnPath(n *gateway.Namespace) bool {
 // describe turns the openings into warnings, those that lose a known guard first. It counts those beyond maxOpenings by
 // their rule, so that ignoring one rule does not hide another.
 func (e *exposure) describe() (found lint.Findings) {
-	more := map[lint.Rule]int{}
+	omitted := map[lint.Rule]int{}
 	for _, known := range []bool{true, false} {
 		for _, o := range e.openings {
 			if o.known != known {
@@ -328,14 +328,14 @@ func (e *exposure) describe() (found lint.Findings) {
 				if len(found) < maxOpenings {
 					found = append(found, o.finding(r))
 				} else {
-					more[r.rule]++
+					omitted[r.rule]++
 				}
 			}
 		}
 	}
-	for _, rule := range slices.Sorted(maps.Keys(more)) {
+	for _, rule := range slices.Sorted(maps.Keys(omitted)) {
 		found = append(found, rule.New(
-			"and %d more that may admit more clients; audit lists all routes with their guards", more[rule],
+			"and %d more that may admit more clients; audit lists all routes with their guards", omitted[rule],
 		))
 	}
 	return slices.Compact(found)

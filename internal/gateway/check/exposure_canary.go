@@ -27,8 +27,8 @@ func (c *checker) canaryWarnings() {
 				changed[ch.Target()] = true
 			}
 		}
-		own, err := change.ChangesOf(cand.Record)
-		if err != nil || slices.ContainsFunc(own, func(ch change.Change) bool { return changed[ch.Target()] }) {
+		canaryChanges, err := change.ChangesOf(cand.Record)
+		if err != nil || slices.ContainsFunc(canaryChanges, func(ch change.Change) bool { return changed[ch.Target()] }) {
 			continue // the changes promote or outdate it
 		}
 		table := &gateway.Table{Namespaces: maps.Clone(c.table.Namespaces)}
@@ -38,9 +38,9 @@ func (c *checker) canaryWarnings() {
 				table.Namespaces[d.res.Name], names = d.namespace(), append(names, d.res.Name)
 			}
 		}
-		known := openedBy(own, c.table, names)
-		for _, warning := range openedBy(own, table, names) {
-			if !slices.Contains(known, warning) {
+		existing := openedBy(canaryChanges, c.table, names)
+		for _, warning := range openedBy(canaryChanges, table, names) {
+			if !slices.Contains(existing, warning) {
 				warning.Message = "in the running canary, " + warning.Message
 				c.warn(warning)
 			}

@@ -15,15 +15,15 @@ import (
 
 // draft is a namespace as a change would leave it. Its routes are prepared on demand, only for routing.
 type draft struct {
-	base     *gateway.Namespace           // nil if the namespace is new
-	res      *resource.Namespace          // nil if it is deleted
-	newUse   bool                         // whether its own steps, denyByDefault or strictGuards change
-	services map[string]*resource.Service // those whose steps or identity headers change
-	routes   map[string]*resource.Route   // those that change, or whose modules do; nil if deleted
-	literal  []string                     // the services that gain literalPaths
-	drafted  map[string]*router.Route
-	runs     map[moduleRun]bool // see runsAnywhere
-	classes  classes
+	base             *gateway.Namespace           // nil if the namespace is new
+	res              *resource.Namespace          // nil if it is deleted
+	stepsChanged     bool                         // whether its own steps, denyByDefault or strictGuards change
+	services         map[string]*resource.Service // those whose steps or identity headers change
+	routes           map[string]*resource.Route   // those that change, or whose modules do; nil if deleted
+	gainLiteralPaths []string                     // the services that gain literalPaths
+	drafted          map[string]*router.Route
+	runs             map[moduleRun]bool // see runsAnywhere
+	classes          classes
 }
 
 func (e *exposure) draft(name string) *draft {
@@ -43,26 +43,26 @@ func (e *exposure) draft(name string) *draft {
 
 // readChanges makes a draft of each namespace that changes.
 func (e *exposure) readChanges(changes []change.Change, routes map[resource.Key]*resource.Route) {
-	for _, c := range changes {
-		switch obj := c.Object.(type) {
+	for _, ch := range changes {
+		switch obj := ch.Object.(type) {
 		case *resource.Namespace:
 			d := e.draft(obj.Name)
-			d.res, d.newUse = obj, d.base == nil || !guardsAlike(d.base.Resource, obj)
+			d.res, d.stepsChanged = obj, d.base == nil || !sameGuardSettings(d.base.Resource, obj)
 		case *resource.Service:
 			d := e.draft(obj.Namespace)
 			old := d.service(obj.Name)
 			if old != nil && obj.LiteralPaths && !old.LiteralPaths {
-				d.literal = append(d.literal, obj.Name)
+				d.gainLiteralPaths = append(d.gainLiteralPaths, obj.Name)
 			}
 			if old == nil || !bytes.Equal(old.Use, obj.Use) || !bytes.Equal(old.IdentityHeaders, obj.IdentityHeaders) {
 				d.services[obj.Name] = obj
 			}
 		case nil:
-			switch c.Key.Kind {
+			switch ch.Key.Kind {
 			case "namespace":
-				e.draft(c.Key.Name).res = nil
+				e.draft(ch.Key.Name).res = nil
 			case "service": // other services may rely on its identity headers
-				e.draft(c.Key.Namespace)
+				e.draft(ch.Key.Namespace)
 			}
 		}
 	}
@@ -71,7 +71,7 @@ func (e *exposure) readChanges(changes []change.Change, routes map[resource.Key]
 	}
 }
 
-func guardsAlike(a, b *resource.Namespace) bool {
+func sameGuardSettings(a, b *resource.Namespace) bool {
 	return bytes.Equal(a.Use, b.Use) && a.DenyByDefault == b.DenyByDefault && a.StrictGuards == b.StrictGuards
 }
 
@@ -80,7 +80,7 @@ func (e *exposure) readModuleChange(holder resource.PolicyHolder) {
 	if s, ok := holder.(*resource.Service); ok {
 		e.draft(s.Namespace).services[s.Name] = s
 	} else {
-		e.draft(holder.Key().Name).newUse = true
+		e.draft(holder.Key().Name).stepsChanged = true
 	}
 }
 
@@ -91,18 +91,18 @@ func (d *draft) service(name string) *resource.Service {
 	return d.base.Services[name].Resource
 }
 
-// inherits reports whether the steps change that a route gets from its namespace or service.
-func (d *draft) inherits(route *resource.Route) bool {
-	return d.newUse ||
+// inheritsChange reports whether the steps change that a route gets from its namespace or service.
+func (d *draft) inheritsChange(route *resource.Route) bool {
+	return d.stepsChanged ||
 		(len(d.services) > 0 && route.HasService(func(name string) bool { return d.services[name] != nil }))
 }
 
 // affected returns the sorted names of the routes whose patterns or guards may change.
 func (d *draft) affected() []string {
-	if !d.newUse && len(d.services) == 0 {
+	if !d.stepsChanged && len(d.services) == 0 {
 		return slices.Sorted(maps.Keys(d.routes))
 	}
-	return d.names(d.inherits)
+	return d.names(d.inheritsChange)
 }
 
 // names returns the sorted names of the changed routes, and of the stored ones that are selected.
@@ -119,8 +119,8 @@ func (d *draft) names(selected func(*resource.Route) bool) []string {
 	return slices.Compact(names)
 }
 
-// each yields the routes that the namespace has after the change, in any order.
-func (d *draft) each(yield func(*router.Route) bool) {
+// eachRoute yields the routes that the namespace has after the change, in any order.
+func (d *draft) eachRoute(yield func(*router.Route) bool) {
 	for name := range d.routes {
 		if p := d.route(name); p != nil && !yield(p) {
 			return
@@ -133,11 +133,11 @@ func (d *draft) each(yield func(*router.Route) bool) {
 		if _, changed := d.routes[name]; changed {
 			continue
 		}
-		p := stored.Route
-		if d.inherits(p.Resource) {
-			p = d.route(name)
+		route := stored.Route
+		if d.inheritsChange(route.Resource) {
+			route = d.route(name)
 		}
-		if !yield(p) {
+		if !yield(route) {
 			return
 		}
 	}
@@ -146,18 +146,18 @@ func (d *draft) each(yield func(*router.Route) bool) {
 func byName(a, b *router.Route) int { return strings.Compare(a.Resource.Name, b.Resource.Name) }
 
 // allRoutes returns the routes in the order of their names.
-func (d *draft) allRoutes() []*router.Route { return slices.SortedFunc(d.each, byName) }
+func (d *draft) allRoutes() []*router.Route { return slices.SortedFunc(d.eachRoute, byName) }
 
 // exposedBy returns the routes, in the order of their names, with a guard that one of others lacks. Only those can be
 // bypassed through others, and searching their paths is much slower than comparing guards. The time is linear, because
 // the search for a guard ends at the first route without it.
 func exposedBy(others, routes []*router.Route) (exposed []*router.Route) {
-	known := map[router.Guard]bool{}
+	cache := map[router.Guard]bool{}
 	isMissing := func(g router.Guard) bool {
-		missing, ok := known[g]
+		missing, ok := cache[g]
 		if !ok {
 			missing = slices.ContainsFunc(others, func(other *router.Route) bool { return !other.Enforces(g) })
-			known[g] = missing
+			cache[g] = missing
 		}
 		return missing
 	}
@@ -177,7 +177,7 @@ func (d *draft) route(name string) *router.Route {
 	switch {
 	case d.drafted[name] != nil:
 		return d.drafted[name]
-	case !changed && !d.inherits(stored.Resource):
+	case !changed && !d.inheritsChange(stored.Resource):
 		return stored
 	case !changed:
 		route = stored.Resource
@@ -186,8 +186,8 @@ func (d *draft) route(name string) *router.Route {
 	case (stored == nil || !router.SameRequests(stored.Resource, route)) && route.Validate() != nil:
 		return stored // the change is rejected, and the patterns must not reach a router
 	}
-	way := func(route *resource.Route, ofShare []resource.Step) *router.Route {
-		steps := slices.Concat(d.res.Steps(), route.Steps(), ofShare)
+	build := func(route *resource.Route, shareSteps []resource.Step) *router.Route {
+		steps := slices.Concat(d.res.Steps(), route.Steps(), shareSteps)
 		if s := d.service(route.Service); s != nil {
 			steps = append(steps, s.Steps()...)
 		}
@@ -195,27 +195,28 @@ func (d *draft) route(name string) *router.Route {
 	}
 	var shares []*router.Route
 	for _, share := range route.Shares() {
-		shares = append(shares, way(share.Route, share.Steps()))
+		shares = append(shares, build(share.Route, share.Steps()))
 	}
 	if shares == nil {
-		d.drafted[name] = way(route, nil)
+		d.drafted[name] = build(route, nil)
 	} else {
 		d.drafted[name] = router.NewSplit(route, shares)
 	}
 	return d.drafted[name]
 }
 
-// ways returns the named routes that are not deleted, with the shares of a split in its place.
-func (d *draft) ways(names []string) (all []*router.Route) {
+// expandSplits returns the named routes that are not deleted, with the shares of a split in its place.
+func (d *draft) expandSplits(names []string) (all []*router.Route) {
 	for _, name := range names {
 		all = append(all, d.route(name).Ways()...)
 	}
 	return all
 }
 
-// storedWay is stored for a result of ways. Of a split, it returns the share with the same service, or the first.
-func (d *draft) storedWay(p *router.Route) *router.Route {
-	if before := predecessors(d.stored(p.Resource.Name), p); before != nil {
+// storedCounterpart is stored for a result of ways. Of a split, it returns the share with the same service, or the
+// first.
+func (d *draft) storedCounterpart(route *router.Route) *router.Route {
+	if before := predecessors(d.stored(route.Resource.Name), route); before != nil {
 		return before[0]
 	}
 	return nil
@@ -226,8 +227,8 @@ func predecessors(from, to *router.Route) []*router.Route {
 	if from == nil || from.Shares == nil {
 		return from.Ways()
 	}
-	other := func(p *router.Route) bool { return p.Resource.Service != to.Resource.Service }
-	if same := slices.DeleteFunc(slices.Clone(from.Shares), other); len(same) > 0 {
+	hasOtherService := func(p *router.Route) bool { return p.Resource.Service != to.Resource.Service }
+	if same := slices.DeleteFunc(slices.Clone(from.Shares), hasOtherService); len(same) > 0 {
 		return same
 	}
 	return from.Shares
@@ -253,8 +254,8 @@ func (d *draft) namespace() *gateway.Namespace {
 		Resource: d.res, Routes: map[string]*gateway.Route{}, Services: map[string]*upstream.Service{},
 	}
 	routes := map[string]*router.Route{}
-	for _, p := range d.allRoutes() {
-		routes[p.Resource.Name], n.Routes[p.Resource.Name] = p, &gateway.Route{Route: p}
+	for _, route := range d.allRoutes() {
+		routes[route.Resource.Name], n.Routes[route.Resource.Name] = route, &gateway.Route{Route: route}
 	}
 	if d.base != nil {
 		maps.Copy(n.Services, d.base.Services)

@@ -54,7 +54,7 @@ type handover struct {
 func (e *exposure) lost(from, to *router.Route, how handover) (l loss) {
 	for _, next := range to.Ways() {
 		for _, before := range predecessors(from, next) {
-			l = e.lostOnWay(before, next, how)
+			l = e.compareShareGuards(before, next, how)
 			if l.reasons != nil {
 				return l
 			}
@@ -63,24 +63,24 @@ func (e *exposure) lost(from, to *router.Route, how handover) (l loss) {
 	return l
 }
 
-func (e *exposure) lostOnWay(from, to *router.Route, how handover) (l loss) {
+func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l loss) {
 	if e.closed(to) {
 		return l
 	}
 	for i, g := range from.Guards {
 		rule := lint.GuardWeakened
-		phrase, kept := e.weakening(from, i, to, policyinfo.Reads.Does)
-		if kept && phrase == "" && when.Reads(g.When).Does(policyinfo.Unknown) {
+		phrase, stillPresent := e.weakening(from, i, to, policyinfo.Reads.Does)
+		if stillPresent && phrase == "" && when.Reads(g.When).Does(policyinfo.Unknown) {
 			rule = lint.OpaqueCondition
 			phrase, _ = e.weakening(from, i, to, policyinfo.Reads.May)
 		}
 		known := e.certain(from, g)
 		switch {
-		case kept && phrase == "", !kept && how.acknowledged:
+		case stillPresent && phrase == "", !stillPresent && how.acknowledged:
 		case !known && isDeclaredNoGuard(to, g.Module):
-		case g.Module != "" && !e.moduleHasGuarded(from, to, g, kept, how):
+		case g.Module != "" && !e.moduleHasGuarded(from, to, g, stillPresent, how):
 		case i == len(from.Guards)-1 && e.editsFixedResponse(from, to):
-		case kept:
+		case stillPresent:
 			l.add(rule, "use", "may admit more clients: "+phrase, known)
 		case known:
 			l.add(lint.GuardRemoved, "use", "no longer requires "+g.String(), true)
@@ -110,9 +110,9 @@ func (e *exposure) lostOnWay(from, to *router.Route, how handover) (l loss) {
 }
 
 // isDeclaredNoGuard reports whether a route has steps for a module, and all of them say guard: never.
-func isDeclaredNoGuard(p *router.Route, module string) bool {
+func isDeclaredNoGuard(route *router.Route, module string) bool {
 	declared := false
-	for _, step := range append(slices.Clip(p.Steps), p.Resource.Last()) {
+	for _, step := range append(slices.Clip(route.Steps), route.Resource.Last()) {
 		if module == "" || step.Module != module {
 			continue
 		}
@@ -126,46 +126,46 @@ func isDeclaredNoGuard(p *router.Route, module string) bool {
 
 // moduleHasGuarded reports whether the module g of from may have held back requests, so that losing it matters. kept
 // says whether to still has the module.
-func (e *exposure) moduleHasGuarded(from, to *router.Route, g router.Guard, kept bool, how handover) bool {
+func (e *exposure) moduleHasGuarded(from, to *router.Route, g router.Guard, stillPresent bool, how handover) bool {
 	if !how.vacated && e.isDestination(from, g) && responder(to, to.Steps, e.programs.after) >= 0 {
 		return false // the change edits the handler's step, or puts another handler in its place
 	}
 	if interceptsOn(from, e.programs.before(from, g.Module), g) {
 		return true
 	}
-	entryRemoved := !kept && g.Options == ""
+	entryRemoved := !stillPresent && g.Options == ""
 	return entryRemoved && e.stopsResponding(from, to, how)
 }
 
 // isDestination reports whether the module g only produces the responses of a stored route. That is assumed of a
 // requestHandler with nothing behind it, if the route is declared public or has another guard.
-func (e *exposure) isDestination(p *router.Route, g router.Guard) bool {
-	i := responder(p, p.Steps, e.programs.before)
-	if i < 0 || p.Steps[i].Module != g.Module {
+func (e *exposure) isDestination(route *router.Route, g router.Guard) bool {
+	i := responder(route, route.Steps, e.programs.before)
+	if i < 0 || route.Steps[i].Module != g.Module {
 		return false
 	}
-	nothingBehind := i == len(p.Steps)-1 && p.Resource.Service == "" && len(p.Resource.Modules) == 0
-	checksRequests := p.Steps[i].Guard || has(e.programs.before(p, g.Module), hook.RequestModifier)
-	accessDeclared := p.Resource.Public || p.Guarded
+	nothingBehind := i == len(route.Steps)-1 && route.Resource.Service == "" && len(route.Resource.Modules) == 0
+	checksRequests := route.Steps[i].Guard || has(e.programs.before(route, g.Module), hook.RequestModifier)
+	accessDeclared := route.Resource.Public || route.Guarded
 	return nothingBehind && accessDeclared && !checksRequests
 }
 
 // editsFixedResponse is isDestination for directives such as respond and redir: both versions of a route end with a
 // caddy step that has nothing behind it to protect.
 func (e *exposure) editsFixedResponse(from, to *router.Route) bool {
-	endsWithOne := func(p *router.Route) bool {
-		if len(p.Steps) == 0 || p.Resource.Proxies() || len(p.Resource.Modules) > 0 {
+	endsWithFixedResponse := func(route *router.Route) bool {
+		if len(route.Steps) == 0 || route.Resource.Proxies() || len(route.Resource.Modules) > 0 {
 			return false
 		}
-		last := p.Steps[len(p.Steps)-1]
+		last := route.Steps[len(route.Steps)-1]
 		traits := e.traitsOf(asGuard(last))
 		// KeepsRequest implies the default directives, of which only basic_auth checks the client.
 		responds := last.Policy == "caddy" && traits.Guard != policyinfo.NoGuard && traits.KeepsRequest
 		checksRequests := last.Guard || last.When != "" || strings.Contains(last.OptionsText(), "basic_auth")
-		accessDeclared := p.Resource.Public || p.Guarded
+		accessDeclared := route.Resource.Public || route.Guarded
 		return responds && accessDeclared && !checksRequests
 	}
-	return from.Resource.Key() == to.Resource.Key() && endsWithOne(from) && endsWithOne(to)
+	return from.Resource.Key() == to.Resource.Key() && endsWithFixedResponse(from) && endsWithFixedResponse(to)
 }
 
 // stopsResponding reports whether requests get past the requestHandler of a route, which may have blocked them. That
@@ -189,33 +189,33 @@ func (e *exposure) stopsResponding(from, to *router.Route, how handover) bool {
 // newIdentities describes how the new route accepts credentials that the optional authentication of the old one
 // rejects. It returns "" if there are none.
 func (e *exposure) newIdentities(from, to *router.Route) string {
-	before := e.identifiers(from.Steps)
-	for _, g := range before {
-		if e.traitsOf(g).Admits {
+	before := e.authenticators(from.Steps)
+	for _, oldStep := range before {
+		if e.traitsOf(oldStep).Admits {
 			continue
 		}
-		for _, h := range e.identifiers(to.Steps) {
-			shared := func(name string) bool {
-				return slices.ContainsFunc(e.traitsOf(g).IdentityHeaders, func(own string) bool {
+		for _, newStep := range e.authenticators(to.Steps) {
+			isOldHeader := func(name string) bool {
+				return slices.ContainsFunc(e.traitsOf(oldStep).IdentityHeaders, func(own string) bool {
 					return strings.EqualFold(own, name)
 				})
 			}
 			switch {
 			case slices.ContainsFunc(before, func(old router.Guard) bool {
-				return old.Policy == h.Policy && e.loosening(old, h) == nil
+				return old.Policy == newStep.Policy && e.loosenedOptions(old, newStep) == nil
 			}):
-			case g.Policy == h.Policy:
-				return "may admit more clients: " + g.String() + " differs in " + abbreviate(e.loosening(g, h))
-			case slices.ContainsFunc(e.traitsOf(h).IdentityHeaders, shared):
-				return "may admit more clients: " + h.String() + " now sets an identity header of " + g.String()
+			case oldStep.Policy == newStep.Policy:
+				return "may admit more clients: " + oldStep.String() + " differs in " + abbreviate(e.loosenedOptions(oldStep, newStep))
+			case slices.ContainsFunc(e.traitsOf(newStep).IdentityHeaders, isOldHeader):
+				return "may admit more clients: " + newStep.String() + " now sets an identity header of " + oldStep.String()
 			}
 		}
 	}
 	return ""
 }
 
-// identifiers returns the steps that authenticate clients.
-func (e *exposure) identifiers(steps []resource.Step) (found []router.Guard) {
+// authenticators returns the steps that authenticate clients.
+func (e *exposure) authenticators(steps []resource.Step) (found []router.Guard) {
 	for _, step := range steps {
 		if g := asGuard(step); e.traitsOf(g).Identifies {
 			found = append(found, g)
@@ -224,37 +224,37 @@ func (e *exposure) identifiers(steps []resource.Step) (found []router.Guard) {
 	return found
 }
 
-// loosening returns the options in which h may admit more clients than g.
-func (e *exposure) loosening(g, h router.Guard) []string {
-	if g.Options == h.Options {
+// loosenedOptions returns the options in which h may admit more clients than g.
+func (e *exposure) loosenedOptions(before, after router.Guard) []string {
+	if before.Options == after.Options {
 		return nil
 	}
-	names, ok := e.loosened[[2]router.Guard{g, h}]
+	names, ok := e.loosened[[2]router.Guard{before, after}]
 	if !ok { // many routes can inherit one long list
-		names = e.traitsOf(h).Access.Loosened(g.Options, h.Options)
-		e.loosened[[2]router.Guard{g, h}] = names
+		names = e.traitsOf(after).Access.Loosened(before.Options, after.Options)
+		e.loosened[[2]router.Guard{before, after}] = names
 	}
 	return names
 }
 
 // weakening reports whether to has the i-th guard of from, and why it is weaker there, or "". It never quotes
 // options, which can be long or confidential.
-func (e *exposure) weakening(from *router.Route, i int, to *router.Route, does readsParts) (why string, kept bool) {
-	g := from.Guards[i]
-	for j, h := range to.Guards {
-		sameKind := h.Policy == g.Policy && h.Module == g.Module
-		if !sameKind || (g.Known && !h.Known) {
+func (e *exposure) weakening(from *router.Route, i int, to *router.Route, does readsParts) (why string, stillPresent bool) {
+	oldGuard := from.Guards[i]
+	for j, newGuard := range to.Guards {
+		sameKind := newGuard.Policy == oldGuard.Policy && newGuard.Module == oldGuard.Module
+		if !sameKind || (oldGuard.Known && !newGuard.Known) {
 			continue
 		}
-		if g.Module != "" &&
-			(from.Resource.Namespace != to.Resource.Namespace || !interceptsOn(to, e.programs.after(to, h.Module), h)) {
+		if oldGuard.Module != "" &&
+			(from.Resource.Namespace != to.Resource.Namespace || !interceptsOn(to, e.programs.after(to, newGuard.Module), newGuard)) {
 			continue
 		}
 		difference := e.guardDifference(from, i, to, j, does)
 		if difference == "" {
 			return "", true
 		}
-		if h == g || !slices.Contains(from.Guards, h) { // otherwise h is another step with the same policy
+		if newGuard == oldGuard || !slices.Contains(from.Guards, newGuard) { // otherwise h is another step with the same policy
 			why = difference
 		}
 	}
@@ -263,31 +263,31 @@ func (e *exposure) weakening(from *router.Route, i int, to *router.Route, does r
 
 // guardDifference says why the j-th guard of to may admit a request that the i-th guard of from rejects.
 func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, j int, does readsParts) string {
-	g := from.Guards[i]
-	h := to.Guards[j]
-	reads := when.Reads(h.When)
+	oldGuard := from.Guards[i]
+	newGuard := to.Guards[j]
+	reads := when.Reads(newGuard.When)
 	switch {
-	case h.When == "":
-	case to.NeedsGuard() && slices.Equal(e.admitting(to), []router.Guard{h}): // a request that skips it gets 403
-	case g.When == "":
-		return g.String() + " now has a condition"
-	case g.When != h.When:
-		return g.String() + " has a different condition"
+	case newGuard.When == "":
+	case to.NeedsGuard() && slices.Equal(e.admitting(to), []router.Guard{newGuard}): // a request that skips it gets 403
+	case oldGuard.When == "":
+		return oldGuard.String() + " now has a condition"
+	case oldGuard.When != newGuard.When:
+		return oldGuard.String() + " has a different condition"
 	case does(reads, policyinfo.Route) &&
 		(from.Resource.Key() != to.Resource.Key() || from.Resource.Service != to.Resource.Service),
 		!slices.Equal(from.Resource.Paths, to.Resource.Paths) && reads.Params != nil:
-		return "the condition of " + g.String() + " depends on the route"
+		return "the condition of " + oldGuard.String() + " depends on the route"
 	}
-	if names := e.loosening(g, h); names != nil {
-		return g.String() + " differs in " + abbreviate(names)
+	if names := e.loosenedOptions(oldGuard, newGuard); names != nil {
+		return oldGuard.String() + " differs in " + abbreviate(names)
 	}
 	// Modules and directives can respond before a guard runs.
 	for _, early := range to.Guards[:j] {
 		if !early.Known && !slices.Contains(from.Guards[:i], early) && slices.Contains(from.Guards[i:], early) {
-			return early.String() + " now runs before " + g.String()
+			return early.String() + " now runs before " + oldGuard.String()
 		}
 	}
-	if h.When == "" && h.Known {
+	if newGuard.When == "" && newGuard.Known {
 		return ""
 	}
 	before := e.stepsBefore(from, i)
@@ -296,11 +296,11 @@ func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, 
 		return !step.Guard && isDeclaredNoGuard(to, step.Module) // this change may have added the declaration
 	})
 	if !slices.Equal(e.rewriters(from, before, e.programs.before), e.rewriters(to, after, e.programs.after)) {
-		return "the request may be rewritten differently before " + g.String()
+		return "the request may be rewritten differently before " + oldGuard.String()
 	}
-	if (!h.Known || !reads.Only(apartFromIdentity)) &&
+	if (!newGuard.Known || !reads.Only(apartFromIdentity)) &&
 		!e.sameIdentity(before, after, to, does(reads, policyinfo.User)) {
-		return "authentication differs before " + g.String() + ", which may depend on it"
+		return "authentication differs before " + oldGuard.String() + ", which may depend on it"
 	}
 	return ""
 }
@@ -313,12 +313,12 @@ const apartFromIdentity = policyinfo.Method | policyinfo.Host | policyinfo.Path 
 // sameIdentity reports whether a guard of to sees the identity that it saw before. before and after are the steps that
 // precede it. A removed step is reported by itself.
 func (e *exposure) sameIdentity(before, after []resource.Step, to *router.Route, readsUser bool) bool {
-	remaining := e.identifiers(to.Steps)
-	old := slices.DeleteFunc(e.identifiers(before), func(g router.Guard) bool {
+	remaining := e.authenticators(to.Steps)
+	old := slices.DeleteFunc(e.authenticators(before), func(g router.Guard) bool {
 		return e.traitsOf(g).Admits &&
 			!slices.ContainsFunc(remaining, func(other router.Guard) bool { return other.Policy == g.Policy })
 	})
-	next := e.identifiers(after)
+	next := e.authenticators(after)
 	if !readsUser { // further authentication only rejects more
 		next = next[max(0, len(next)-len(old)):]
 	}
@@ -328,25 +328,25 @@ func (e *exposure) sameIdentity(before, after []resource.Step, to *router.Route,
 }
 
 // stepsBefore returns the steps that precede the i-th guard.
-func (e *exposure) stepsBefore(p *router.Route, i int) []resource.Step {
-	for n, step := range p.Steps {
+func (e *exposure) stepsBefore(route *router.Route, i int) []resource.Step {
+	for n, step := range route.Steps {
 		if e.traitsOf(asGuard(step)).Guard != policyinfo.NoGuard && !step.NeverGuards {
 			i--
 			if i < 0 {
-				return p.Steps[:n]
+				return route.Steps[:n]
 			}
 		}
 	}
-	return p.Steps
+	return route.Steps
 }
 
 // rewriters returns those of a route's steps that can alter what a later condition or module sees.
-func (e *exposure) rewriters(p *router.Route, steps []resource.Step, program programOf) (found []router.Guard) {
+func (e *exposure) rewriters(route *router.Route, steps []resource.Step, program programOf) (found []router.Guard) {
 	for _, step := range steps {
 		if step.NeverGuards {
 			continue
 		}
-		if g := asGuard(step); !e.traitsOf(g).KeepsRequest && (g.Module == "" || intercepts(program(p, g.Module), g)) {
+		if g := asGuard(step); !e.traitsOf(g).KeepsRequest && (g.Module == "" || intercepts(program(route, g.Module), g)) {
 			found = append(found, g)
 		}
 	}
@@ -354,8 +354,8 @@ func (e *exposure) rewriters(p *router.Route, steps []resource.Step, program pro
 }
 
 // interceptsOn is intercepts for a module of route p, where a Worker may run in front of the service.
-func interceptsOn(p *router.Route, prog *js.Program, g router.Guard) bool {
-	return intercepts(prog, g) || (p.Resource.Service != "" && script.RunsInFront(prog))
+func interceptsOn(route *router.Route, prog *js.Program, g router.Guard) bool {
+	return intercepts(prog, g) || (route.Resource.Service != "" && script.RunsInFront(prog))
 }
 
 // intercepts reports whether a program, nil if unknown, has a hook that can keep a request from its destination.

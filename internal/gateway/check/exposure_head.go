@@ -9,9 +9,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 )
 
-// onlyGET reports whether a route serves HEAD only because it serves GET.
-func onlyGET(p *router.Route) bool {
-	return p.Resource.Answers(http.MethodGet) && !p.Resource.Answers(http.MethodHead)
+// servesHEADThroughGET reports whether a route serves HEAD only because it serves GET.
+func servesHEADThroughGET(route *router.Route) bool {
+	return route.Resource.Answers(http.MethodGet) && !route.Resource.Answers(http.MethodHead)
 }
 
 // findShadowedHEAD continues a search that has excluded all paths of a GET route because it got a HEAD request. That
@@ -23,7 +23,7 @@ func (t *takeovers) findShadowedHEAD(
 		t.gets = new(overlap.Index[endpoint])
 		for _, p := range slices.AppendSeq(slices.Collect(maps.Keys(t.moved)), maps.Values(t.contenders)) {
 			for get := range endpoints(p) {
-				if onlyGET(p) {
+				if servesHEADThroughGET(p) {
 					t.gets.Add(get.key(nil), get)
 				}
 			}

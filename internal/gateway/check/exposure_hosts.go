@@ -16,11 +16,11 @@ import (
 
 // hostMove says that hosts go from one namespace to another.
 type hostMove struct {
-	from, to string
-	examples []movedHosts // one for each pair of claims
-	moves    func(host string) bool
-	before   *router.Domains
-	after    func() *router.Domains
+	from, to  string
+	examples  []movedHosts // one for each pair of claims
+	movesHost func(host string) bool
+	before    *router.Domains
+	after     func() *router.Domains
 }
 
 // movedHosts are hosts that pass from one claim to another. host is one of them.
@@ -33,7 +33,7 @@ type movedHosts struct {
 // no route lists.
 func (m *hostMove) within(key router.HostKey, budget *overlap.Budget) (found []router.HostKey) {
 	if key.Exact() {
-		if m.moves(string(key)) {
+		if m.movesHost(string(key)) {
 			found = append(found, key)
 		}
 		return found
@@ -49,27 +49,27 @@ func (m *hostMove) within(key router.HostKey, budget *overlap.Budget) (found []r
 			continue
 		}
 		// The example may have routes of its own.
-		rest := key
+		wildcard := key
 		for _, p := range [...]resource.HostPattern{moved.from, moved.to} {
 			if p.Form != resource.HostSuffix || p.Text[0] != '.' {
 				continue
 			}
-			if suffix := router.HostKey(p.Text); rest.Covers(suffix) {
-				rest = suffix
-			} else if !suffix.Covers(rest) {
-				rest = noHost
+			if suffix := router.HostKey(p.Text); wildcard.Covers(suffix) {
+				wildcard = suffix
+			} else if !suffix.Covers(wildcard) {
+				wildcard = noHost
 			}
 		}
-		if rest != noHost && !shadowed(m.before, hostClaim{m.from, moved.from}, rest) &&
-			!shadowed(m.after(), hostClaim{m.to, moved.to}, rest) {
-			found = append(found, rest)
+		if wildcard != noHost && !isShadowed(m.before, hostClaim{m.from, moved.from}, wildcard) &&
+			!isShadowed(m.after(), hostClaim{m.to, moved.to}, wildcard) {
+			found = append(found, wildcard)
 		}
 	}
 	return found
 }
 
-// shadowed reports whether the domain of another namespace takes all names of a wildcard from a claim.
-func shadowed(all *router.Domains, c hostClaim, wildcard router.HostKey) bool {
+// isShadowed reports whether the domain of another namespace takes all names of a wildcard from a claim.
+func isShadowed(all *router.Domains, c hostClaim, wildcard router.HostKey) bool {
 	name := "x" + string(wildcard)
 	d := all.Find(name)
 	goesElsewhere := d != nil && d.Resource.Namespace != c.namespace
@@ -103,10 +103,10 @@ func (c hostClaim) mayTake(other hostClaim) bool {
 func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves []*hostMove) {
 	changed := map[resource.Key]*router.Domain{} // nil if deleted
 	relevant := false
-	for _, c := range changes {
-		key := c.Target()
+	for _, ch := range changes {
+		key := ch.Target()
 		relevant = relevant || key.Kind == "domain" || key.Kind == "namespace"
-		if d, ok := c.Object.(*resource.Domain); ok {
+		if d, ok := ch.Object.(*resource.Domain); ok {
 			changed[key] = router.ParseDomain(d)
 		} else if key.Kind == "domain" {
 			changed[key] = nil
@@ -132,13 +132,13 @@ func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves [
 // hostMovesOn returns the moves among the domains of a port, or for 0 those without ports.
 func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain, withDefault bool) []*hostMove {
 	before := e.before.Domains.On(port)
-	here := maps.Clone(changed)
-	for key, d := range here {
+	changedOnPort := maps.Clone(changed)
+	for key, d := range changedOnPort {
 		if d != nil && !slices.Contains(d.Resource.Scopes(), port) {
-			here[key] = nil
+			changedOnPort[key] = nil
 		}
 	}
-	removed, kept, added := partition(before, here)
+	removed, kept, added := partition(before, changedOnPort)
 	var oldFallback, newFallback string
 	if port == 0 {
 		oldFallback = router.Fallback(e.before.Namespaces, before.Owners, before.PortOwners, withDefault)
@@ -148,9 +148,9 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 		return nil
 	}
 	pairs, after := e.pairHosts(removed, kept, added, fallbackClaim(oldFallback), fallbackClaim(newFallback))
-	all := sync.OnceValue(func() *router.Domains { return router.RankDomains(slices.Concat(kept, added)) })
+	allAfter := sync.OnceValue(func() *router.Domains { return router.RankDomains(slices.Concat(kept, added)) })
 	var moves []*hostMove
-	seen := map[[2]string]*hostMove{}
+	byNamespaces := map[[2]string]*hostMove{}
 	for _, pair := range pairs {
 		from := pair[0]
 		to := pair[1]
@@ -162,16 +162,16 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 		if !ok {
 			continue
 		}
-		move := seen[[2]string{from.namespace, to.namespace}]
+		move := byNamespaces[[2]string{from.namespace, to.namespace}]
 		if move == nil {
 			move = &hostMove{
-				from: from.namespace, to: to.namespace, before: before, after: all,
-				moves: func(host string) bool {
+				from: from.namespace, to: to.namespace, before: before, after: allAfter,
+				movesHost: func(host string) bool {
 					return from.rival(before, oldFallback, host) == nil &&
-						to.rival(all(), newFallback, host) == nil
+						to.rival(allAfter(), newFallback, host) == nil
 				},
 			}
-			seen[[2]string{from.namespace, to.namespace}], moves = move, append(moves, move)
+			byNamespaces[[2]string{from.namespace, to.namespace}], moves = move, append(moves, move)
 		}
 		move.examples = append(move.examples, movedHosts{host, from.pattern, to.pattern})
 	}
@@ -203,14 +203,14 @@ func sameClaims(a, b *resource.Domain) bool {
 func (e *exposure) pairHosts(
 	removed, kept, added []*router.Domain, oldFallback, newFallback hostClaim,
 ) (pairs [][2]hostClaim, after *router.Domains) {
-	pair := func(from, to hostClaim) {
+	addPair := func(from, to hostClaim) {
 		mayMove := from.namespace != to.namespace && from.mayTake(to) && to.mayTake(from)
 		if mayMove && e.budget.Spend(pairCost) {
 			pairs = append(pairs, [2]hostClaim{from, to})
 		}
 	}
 	var key overlap.Key
-	each := func(all []*router.Domain, visit func(*router.Domain, hostClaim)) {
+	eachClaim := func(all []*router.Domain, visit func(*router.Domain, hostClaim)) {
 		for _, d := range all {
 			for _, p := range d.Patterns {
 				e.budget.Grant(4 * patternBudget)
@@ -219,33 +219,33 @@ func (e *exposure) pairHosts(
 			}
 		}
 	}
-	var old, next overlap.Index[hostClaim]
+	var removedClaims, addedClaims overlap.Index[hostClaim]
 	contenders := map[resource.Key]*router.Domain{}
-	each(added, func(d *router.Domain, c hostClaim) {
+	eachClaim(added, func(d *router.Domain, c hostClaim) {
 		contenders[d.Resource.Key()] = d
-		next.Add(key, c)
-		pair(oldFallback, c)
+		addedClaims.Add(key, c)
+		addPair(oldFallback, c)
 	})
-	each(removed, func(_ *router.Domain, c hostClaim) {
-		old.Add(key, c)
-		for _, to := range append(next.Overlapping(nil, key, &e.budget), newFallback) {
-			pair(c, to)
+	eachClaim(removed, func(_ *router.Domain, c hostClaim) {
+		removedClaims.Add(key, c)
+		for _, to := range append(addedClaims.Overlapping(nil, key, &e.budget), newFallback) {
+			addPair(c, to)
 		}
 	})
-	each(kept, func(d *router.Domain, c hostClaim) {
+	eachClaim(kept, func(d *router.Domain, c hostClaim) {
 		if oldFallback != newFallback {
 			contenders[d.Resource.Key()] = d
 		}
-		for _, from := range old.Overlapping(nil, key, &e.budget) {
+		for _, from := range removedClaims.Overlapping(nil, key, &e.budget) {
 			contenders[d.Resource.Key()] = d
-			pair(from, c)
+			addPair(from, c)
 		}
-		for _, to := range next.Overlapping(nil, key, &e.budget) {
+		for _, to := range addedClaims.Overlapping(nil, key, &e.budget) {
 			contenders[d.Resource.Key()] = d
-			pair(c, to)
+			addPair(c, to)
 		}
 	})
-	pair(oldFallback, newFallback)
+	addPair(oldFallback, newFallback)
 	return pairs, router.RankDomains(slices.Collect(maps.Values(contenders)))
 }
 
@@ -270,10 +270,10 @@ func (c hostClaim) rival(all *router.Domains, fallback, host string) *overlap.Se
 // newFallback names the namespace of hosts without a domain after the change.
 func (e *exposure) newFallback(changed map[resource.Key]*router.Domain, withDefault bool) string {
 	owners := map[string]bool{}
-	ported := map[string]bool{}
+	portOwners := map[string]bool{}
 	add := func(d *resource.Domain) {
 		if len(d.Ports) > 0 {
-			ported[d.Namespace] = true
+			portOwners[d.Namespace] = true
 		} else {
 			owners[d.Namespace] = true
 		}
@@ -296,5 +296,5 @@ func (e *exposure) newFallback(changed map[resource.Key]*router.Domain, withDefa
 			delete(namespaces, name)
 		}
 	}
-	return router.Fallback(namespaces, owners, ported, withDefault)
+	return router.Fallback(namespaces, owners, portOwners, withDefault)
 }

@@ -17,19 +17,19 @@ type upstreamPaths struct {
 	sets   []*overlap.Set // nil unless they are known
 }
 
-func upstreamPathsOf(p *router.Route) *upstreamPaths {
-	u := &upstreamPaths{route: p}
+func upstreamPathsOf(route *router.Route) *upstreamPaths {
+	u := &upstreamPaths{route: route}
 	switch {
-	case p.RewriteKey == "" && !p.Resource.StripPath:
-		u.prefix = laxPrefix(commonPrefix([]*router.Route{p}))
-		for _, pattern := range p.Patterns {
+	case route.RewriteKey == "" && !route.Resource.StripPath:
+		u.prefix = laxPrefix(commonPrefix([]*router.Route{route}))
+		for _, pattern := range route.Patterns {
 			if strings.Contains(pattern.Text, "%") { // a template is compared in decoded form
-				return &upstreamPaths{route: p, prefix: u.prefix}
+				return &upstreamPaths{route: route, prefix: u.prefix}
 			}
 			u.sets = append(u.sets, overlap.Path(pattern).Lax())
 		}
-	case p.RewriteKey != "" && p.RewriteKey == p.Resource.Rewrite:
-		if rw, err := resource.ParseRewrite(p.Resource.Rewrite); err == nil {
+	case route.RewriteKey != "" && route.RewriteKey == route.Resource.Rewrite:
+		if rw, err := resource.ParseRewrite(route.Resource.Rewrite); err == nil {
 			if set := overlap.Template(rw); set != nil {
 				plain, _, _ := strings.Cut(rw.Literals[0], "%")
 				u.prefix, u.sets = laxPrefix(plain), []*overlap.Set{set.Lax()}
@@ -42,11 +42,11 @@ func upstreamPathsOf(p *router.Route) *upstreamPaths {
 // laxPrefix returns what all spellings of the paths with a prefix begin with, in lower case.
 func laxPrefix(prefix string) string { return strings.ToLower(strings.TrimSuffix(prefix, "/")) }
 
-func prefixesMeet(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
+func prefixesOverlap(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
 
-// meets is false if the two are known to have no path in common.
-func (u *upstreamPaths) meets(other *upstreamPaths, budget *overlap.Budget) bool {
-	if !prefixesMeet(u.prefix, other.prefix) {
+// mayOverlap is false if the two are known to have no path in common.
+func (u *upstreamPaths) mayOverlap(other *upstreamPaths, budget *overlap.Budget) bool {
+	if !prefixesOverlap(u.prefix, other.prefix) {
 		return false
 	}
 	return u.sets == nil || other.sets == nil || slices.ContainsFunc(u.sets, func(a *overlap.Set) bool {
@@ -59,26 +59,26 @@ func (u *upstreamPaths) meets(other *upstreamPaths, budget *overlap.Budget) bool
 
 // guardedPaths are what one known guard protects on a service.
 type guardedPaths struct {
-	guard      router.Guard
-	all, fresh []*upstreamPaths // fresh: it did not protect them before the change
+	guard             router.Guard
+	all, newlyGuarded []*upstreamPaths // fresh: it did not protect them before the change
 }
 
 // checkRewrites records an opening for each route whose rewritten paths can now lead to what another route to its
 // service guards: with stripPath, /public/admin/x reaches the upstream as /admin/x.
 func (e *exposure) checkRewrites(d *draft) {
 	rewrites := func(p *router.Route) bool { return p.RewriteKey != "" && p.Resource.Service != "" && !e.closed(p) }
-	redirected := func(p *router.Route) bool {
-		stored := d.storedWay(p)
+	destinationChanges := func(p *router.Route) bool {
+		stored := d.storedCounterpart(p)
 		return stored == nil || stored.RewriteKey != p.RewriteKey || stored.Resource.Service != p.Resource.Service
 	}
-	if !slices.ContainsFunc(d.ways(d.affected()), func(p *router.Route) bool {
-		opensNewWay := rewrites(p) && (redirected(p) || d.publishes(p))
+	if !slices.ContainsFunc(d.expandSplits(d.affected()), func(p *router.Route) bool {
+		opensNewWay := rewrites(p) && (destinationChanges(p) || d.publishes(p))
 		return opensNewWay || d.gainsGuard(p)
 	}) {
 		return
 	}
 	var routes []*router.Route
-	for p := range d.each {
+	for p := range d.eachRoute {
 		routes = append(routes, p.Ways()...)
 	}
 	rewriters := slices.DeleteFunc(slices.Clone(routes), func(p *router.Route) bool { return !rewrites(p) })
@@ -87,45 +87,45 @@ func (e *exposure) checkRewrites(d *draft) {
 	}
 	slices.SortFunc(rewriters, byName)
 	guarded := d.guardedPaths(exposedBy(rewriters, routes))
-	for _, p := range rewriters {
-		if d.publishes(p) && p.RewriteKey == p.Resource.Rewrite && !strings.Contains(p.RewriteKey, "{") {
+	for _, route := range rewriters {
+		if d.publishes(route) && route.RewriteKey == route.Resource.Rewrite && !strings.Contains(route.RewriteKey, "{") {
 			continue // it declares one path of the upstream public
 		}
-		e.fund(p)
-		stored := d.storedWay(p)
-		e.checkRewrite(p, guarded[p.Resource.Service], func(g router.Guard) bool {
-			if redirected(p) {
+		e.fund(route)
+		stored := d.storedCounterpart(route)
+		e.checkRewrite(route, guarded[route.Resource.Service], func(g router.Guard) bool {
+			if destinationChanges(route) {
 				return true
 			}
 			wasProtected := stored.Enforces(g) || denies(stored)
-			return d.publishes(p) && wasProtected
+			return d.publishes(route) && wasProtected
 		})
 	}
 }
 
 // checkRewrite is checkRewrites for one route. fresh reports whether its way around a guard is new.
-func (e *exposure) checkRewrite(p *router.Route, guarded []*guardedPaths, fresh func(router.Guard) bool) {
-	own := upstreamPathsOf(p)
+func (e *exposure) checkRewrite(route *router.Route, guarded []*guardedPaths, isNewBypass func(router.Guard) bool) {
+	paths := upstreamPathsOf(route)
 	for _, g := range guarded {
 		if !e.budget.Spend(1) {
 			return
 		}
-		if p.Enforces(g.guard) {
+		if route.Enforces(g.guard) {
 			continue
 		}
-		targets := g.fresh
-		if fresh(g.guard) {
+		targets := g.newlyGuarded
+		if isNewBypass(g.guard) {
 			targets = g.all
 		}
 		for _, target := range targets {
 			if !e.budget.Spend(1) {
 				return
 			}
-			if own.meets(target, &e.budget) {
+			if paths.mayOverlap(target, &e.budget) {
 				var lost loss
 				lost.add(lint.GuardBypass, "", "may admit more clients: its rewritten path can lead to what route "+
 					target.route.Resource.Name+" guards with "+g.guard.String(), false)
-				e.openRoute(lost, p)
+				e.openRoute(lost, route)
 				return
 			}
 		}
@@ -140,15 +140,15 @@ func (d *draft) guardedPaths(routes []*router.Route) map[string][]*guardedPaths 
 	}
 	groups := map[key]*guardedPaths{}
 	byService := map[string][]*guardedPaths{}
-	for _, p := range routes {
+	for _, route := range routes {
 		var paths *upstreamPaths
-		for _, g := range p.Guards {
-			k := key{p.Resource.Service, g}
-			if k.service == "" || !d.classes.certain(p, g) {
+		for _, g := range route.Guards {
+			k := key{route.Resource.Service, g}
+			if k.service == "" || !d.classes.certain(route, g) {
 				continue
 			}
 			if paths == nil {
-				paths = upstreamPathsOf(p)
+				paths = upstreamPathsOf(route)
 			}
 			group := groups[k]
 			if group == nil {
@@ -156,23 +156,23 @@ func (d *draft) guardedPaths(routes []*router.Route) map[string][]*guardedPaths 
 				groups[k], byService[k.service] = group, append(byService[k.service], group)
 			}
 			group.all = append(group.all, paths)
-			if d.gains(p, g) {
-				group.fresh = append(group.fresh, paths)
+			if d.isNewGuard(route, g) {
+				group.newlyGuarded = append(group.newlyGuarded, paths)
 			}
 		}
 	}
 	return byService
 }
 
-// gains reports whether a guard of a draft's route protects requests that it did not protect before, whatever its
+// isNewGuard reports whether a guard of a draft's route protects requests that it did not protect before, whatever its
 // options.
-func (d *draft) gains(p *router.Route, g router.Guard) bool {
-	stored := d.storedWay(p)
-	if stored == nil || !router.SameRequests(stored.Resource, p.Resource) {
+func (d *draft) isNewGuard(route *router.Route, g router.Guard) bool {
+	stored := d.storedCounterpart(route)
+	if stored == nil || !router.SameRequests(stored.Resource, route.Resource) {
 		return true
 	}
-	redirected := stored.Resource.Service != p.Resource.Service || stored.RewriteKey != p.RewriteKey
-	return redirected || !slices.ContainsFunc(stored.Guards, func(old router.Guard) bool {
+	destinationChanges := stored.Resource.Service != route.Resource.Service || stored.RewriteKey != route.RewriteKey
+	return destinationChanges || !slices.ContainsFunc(stored.Guards, func(old router.Guard) bool {
 		return old.Policy == g.Policy && old.Module == g.Module
 	})
 }
@@ -181,5 +181,5 @@ func (d *draft) gainsGuard(p *router.Route) bool {
 	if p.Shares != nil {
 		return slices.ContainsFunc(p.Shares, d.gainsGuard)
 	}
-	return slices.ContainsFunc(p.Guards, func(g router.Guard) bool { return d.classes.certain(p, g) && d.gains(p, g) })
+	return slices.ContainsFunc(p.Guards, func(g router.Guard) bool { return d.classes.certain(p, g) && d.isNewGuard(p, g) })
 }

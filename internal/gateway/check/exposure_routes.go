@@ -119,7 +119,7 @@ func (t *takeovers) pairWithUnmoved(d *draft, moved []*router.Route) {
 		found = t.removed.Overlapping(found[:0], key, &t.budget)
 		removed := len(found)
 		found = t.added.Overlapping(found, key, &t.budget)
-		if len(found) > 0 && onlyGET(p) && !t.moved[p] {
+		if len(found) > 0 && servesHEADThroughGET(p) && !t.moved[p] {
 			gets = append(gets, p.Resource.Name)
 		}
 		for n, other := range found {
@@ -240,7 +240,7 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 			continue
 		}
 		joinsGET := false
-		isGETRoute := func(c *router.Entry) bool { return c != nil && onlyGET(c.Route) }
+		isGETRoute := func(c *router.Entry) bool { return c != nil && servesHEADThroughGET(c.Route) }
 		rival := func(path string) *overlap.Set {
 			if method == http.MethodHead && o.from.Resource.Answers(method) {
 				old := t.stored.Router.Find(q, method, path)

@@ -68,7 +68,7 @@ func (d *draft) neighborhood() *neighborhood {
 	slices.Sort(names)
 	var near []*router.Route
 	for _, name := range slices.Compact(names) {
-		if p := d.route(name); p != nil && prefixesMeet(n.prefix, laxPrefix(commonPrefix([]*router.Route{p}))) {
+		if p := d.route(name); p != nil && prefixesOverlap(n.prefix, laxPrefix(commonPrefix([]*router.Route{p}))) {
 			near = append(near, p)
 		}
 	}
@@ -122,7 +122,7 @@ func (n *neighborhood) newBypasses(
 			}
 			for i, path := range p.Resource.Paths {
 				found := find(n.router, p, i)
-				isNew := found != nil && prefixesMeet(n.prefix, strings.ToLower(found.Path)) && !existed(p, path)
+				isNew := found != nil && prefixesOverlap(n.prefix, strings.ToLower(found.Path)) && !existed(p, path)
 				if isNew && !yield(routePath{p, path}, found) {
 					return
 				}

@@ -127,8 +127,8 @@ func (c *checker) checkDenials() {
 		if !d.res.DenyByDefault {
 			continue
 		}
-		for _, to := range d.ways(d.affected()) {
-			from := d.storedWay(to)
+		for _, to := range d.expandSplits(d.affected()) {
+			from := d.storedCounterpart(to)
 			name := to.Resource.Name + shareNote(to)
 			if to.Resource.Service != "" && d.service(to.Resource.Service) == nil { // reported elsewhere
 				continue

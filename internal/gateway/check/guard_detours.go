@@ -22,7 +22,7 @@ func (c *checker) detourWarnings() {
 		if len(d.services) == 0 {
 			continue
 		}
-		for _, p := range d.ways(d.names(func(r *resource.Route) bool {
+		for _, p := range d.expandSplits(d.names(func(r *resource.Route) bool {
 			return r.Split != nil || bytes.Contains(r.Use, []byte(`"service"`))
 		})) {
 			if c.changed[p.Resource.Key()] {

@@ -31,7 +31,7 @@ func (c *checker) lateGuardWarnings() {
 	}
 	var found lint.Findings
 	for _, d := range c.exposure.drafts() {
-		for _, p := range d.ways(d.affected()) {
+		for _, p := range d.expandSplits(d.affected()) {
 			key := p.Resource.Key()
 			for _, f := range c.exposure.lateGuards(p, d.res, c.exposure.programs.after) {
 				if f.Rule != lint.AvoidableGuard || !p.Resource.Public {

@@ -15,10 +15,10 @@ func (c *checker) llmWarnings() {
 		}
 	}
 	for _, d := range c.exposure.drafts() {
-		if d.res == nil || (!d.newUse && len(d.services) == 0) {
+		if d.res == nil || (!d.stepsChanged && len(d.services) == 0) {
 			continue
 		}
-		for _, p := range d.ways(d.names(d.inherits)) {
+		for _, p := range d.expandSplits(d.names(d.inheritsChange)) {
 			if !c.changed[p.Resource.Key()] {
 				c.llmRouteWarnings(p.Resource, p.Steps)
 			}

@@ -132,7 +132,7 @@ func (c *checker) checkLoginHooks() {
 func (d *draft) runsAnywhere(run moduleRun) bool {
 	if d.runs == nil {
 		d.runs = map[moduleRun]bool{}
-		for p := range d.each {
+		for p := range d.eachRoute {
 			for _, each := range moduleRuns(p) {
 				d.runs[each] = true
 			}

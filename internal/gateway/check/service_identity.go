@@ -36,7 +36,7 @@ func (c *checker) identityWarnings() {
 func (d *draft) routesOfAffectedServices() map[string][]*router.Route {
 	routes := map[string][]*router.Route{}
 	setsHeaders := false
-	for _, p := range d.ways(d.affected()) {
+	for _, p := range d.expandSplits(d.affected()) {
 		if p.Resource.Service != "" {
 			routes[p.Resource.Service] = append(routes[p.Resource.Service], p)
 			setsHeaders = setsHeaders || len(p.Protections) > len(p.Guards)
@@ -60,7 +60,7 @@ func (d *draft) routesOfAffectedServices() map[string][]*router.Route {
 
 func (d *draft) affects(p *router.Route) bool {
 	_, changed := d.routes[p.Resource.Name]
-	return changed || d.inherits(p.Resource)
+	return changed || d.inheritsChange(p.Resource)
 }
 
 // example returns the route that a warning should name: an affected one, and then the first by name. a may be nil.

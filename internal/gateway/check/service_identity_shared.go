@@ -112,7 +112,7 @@ func (c *checker) forgeableElsewhere(d *draft, a applications) {
 	if len(a.changed) > 0 {
 		names = d.names(func(*resource.Route) bool { return true })
 	}
-	for _, p := range d.ways(names) {
+	for _, p := range d.expandSplits(names) {
 		if reported[p.Resource.Service] || len(reported) == maxOpenings {
 			continue
 		}
@@ -142,7 +142,7 @@ func (a applications) forgeable(d *draft, p *router.Route) (header, owner string
 	for _, address := range addressesOf(service) {
 		maps.Copy(owners, a.trusted[address])
 	}
-	if stored := d.storedWay(p); stored != nil && stored.Resource.Service != service.Name {
+	if stored := d.storedCounterpart(p); stored != nil && stored.Resource.Service != service.Name {
 		if previous := d.base.Services[stored.Resource.Service]; previous != nil {
 			for header := range previous.IdentityHeaders {
 				owners[header] = previous.Resource.Name

@@ -43,7 +43,7 @@ func (c *checker) loginPathWarnings() {
 		// One finding for each path is enough, however many routes have the step.
 		first := map[loginPath]*router.Route{}
 		takers := map[loginPath]*router.Route{}
-		for p := range d.each {
+		for p := range d.eachRoute {
 			for _, step := range p.Steps {
 				for _, path := range l.read(step).needed {
 					if taker := l.taker(p, path); taker != nil && d.example(first[path], p) == p {
@@ -135,7 +135,7 @@ func (l loginRouting) routerFor(path string) *router.Router {
 			return strings.HasPrefix(path, strings.TrimSuffix(pattern, "/"))
 		}
 		routes := map[string]*router.Route{}
-		for p := range l.each {
+		for p := range l.eachRoute {
 			if slices.ContainsFunc(p.Resource.Paths, mayMatch) {
 				routes[p.Resource.Name] = p
 			}

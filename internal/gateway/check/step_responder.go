@@ -118,7 +118,7 @@ func (c *checker) warnOfRoutes(examine func(*draft, *router.Route) (_ lint.Findi
 	}
 	counts := map[lint.Rule]int{}
 	for _, d := range c.exposure.drafts() {
-		for _, p := range d.ways(d.affected()) {
+		for _, p := range d.expandSplits(d.affected()) {
 			if f, found := examine(d, p); found {
 				counts[f.Rule]++
 				if counts[f.Rule] <= maxOpenings {
