@@ -19,8 +19,11 @@ import (
 const (
 	// maxOpenings is how many openings of a change are listed. The rest are counted.
 	maxOpenings = 20
+
 	// A comparison may spend baseBudget, and patternBudget for each pattern involved, which keeps it linear.
-	baseBudget, patternBudget = 5_000_000, 5_000
+	baseBudget    = 5_000_000
+	patternBudget = 5_000
+
 	// pairCost is spent on each pair of patterns that is kept, which bounds memory.
 	pairCost = 200
 )
@@ -89,8 +92,13 @@ type opening struct {
 
 func newExposure(before *gateway.Table, programs programs) *exposure {
 	return &exposure{
-		before: before, after: map[string]*draft{}, programs: programs, budget: baseBudget,
-		funded: map[*router.Route]bool{}, classes: classes{}, loosened: map[[2]router.Guard][]string{},
+		before:   before,
+		after:    map[string]*draft{},
+		programs: programs,
+		budget:   baseBudget,
+		funded:   map[*router.Route]bool{},
+		classes:  classes{},
+		loosened: map[[2]router.Guard][]string{},
 	}
 }
 
@@ -100,9 +108,8 @@ func (c *checker) draftChanges() {
 	c.exposure.unattended = change.IsUnattended(c.ctx)
 	c.exposure.readChanges(c.changes, c.routes)
 	for _, holder := range c.sharedHolders {
-		if slices.ContainsFunc(resource.ModuleUses(holder), func(ref resource.Reference) bool {
-			return c.changed[ref.Target]
-		}) {
+		isChanged := func(ref resource.Reference) bool { return c.changed[ref.Target] }
+		if slices.ContainsFunc(resource.ModuleUses(holder), isChanged) {
 			c.exposure.readModuleChange(holder)
 		}
 	}
@@ -166,7 +173,8 @@ func (c *checker) exposureWarnings() {
 	namespaceOpenings := len(e.openings)
 	namespacesLosingStrictPaths := len(lostStrictPaths)
 	for _, move := range e.hostMoves(c.changes, !c.options.NoDefault) {
-		from, to := c.table.Namespaces[move.from], e.draft(move.to)
+		from := c.table.Namespaces[move.from]
+		to := e.draft(move.to)
 		if from == nil || to.res == nil || !e.budget.Spend(len(from.Routes)) {
 			continue
 		}
@@ -175,7 +183,9 @@ func (c *checker) exposureWarnings() {
 			lostStrictPaths = append(lostStrictPaths, "host "+move.examples[0].host)
 		}
 	}
-	if (len(e.openings) > namespaceOpenings || len(lostStrictPaths) > namespacesLosingStrictPaths) && c.isConfined() {
+	// A confined caller must not learn about other namespaces, so a summary replaces the findings about hosts.
+	hostsHaveFindings := len(e.openings) > namespaceOpenings || len(lostStrictPaths) > namespacesLosingStrictPaths
+	if hostsHaveFindings && c.isConfined() {
 		e.openings = e.openings[:namespaceOpenings]
 		lostStrictPaths = lostStrictPaths[:namespacesLosingStrictPaths]
 		c.warn(lint.GuardRemoved.New(
@@ -248,7 +258,12 @@ func (e *exposure) compareNamespace(d *draft) {
 func (e *exposure) openRoute(lost loss, route *router.Route) {
 	paths := func() string { return abbreviate(route.Resource.Paths) }
 	e.openings = append(e.openings, opening{
-		loss: lost, host: abbreviate(route.Resource.Hosts), from: route, to: route, methods: route.Resource.Methods, paths: paths,
+		loss:    lost,
+		host:    abbreviate(route.Resource.Hosts),
+		from:    route,
+		to:      route,
+		methods: route.Resource.Methods,
+		paths:   paths,
 	})
 }
 
@@ -266,7 +281,8 @@ func (e *exposure) checkCondition(from, to *router.Route) {
 	if from.Resource.When == to.Resource.When || !readsClient(from) {
 		return
 	}
-	if published := to.Resource.Public && !from.Resource.Public && !e.unattended; !published || readsClient(to) {
+	published := to.Resource.Public && !from.Resource.Public && !e.unattended
+	if !published || readsClient(to) {
 		rule := lint.GuardWeakened
 		phrase := "the route's condition on the client has changed"
 		if !when.Reads(from.Resource.When).Does(policyinfo.Client | policyinfo.User) {
@@ -281,21 +297,26 @@ func (e *exposure) checkCondition(from, to *router.Route) {
 
 // compareHost finds the openings of the hosts that move to another namespace.
 func (e *exposure) compareHost(move *hostMove, from *gateway.Namespace, to *draft) {
-	if added := to.allRoutes(); len(added) > 0 {
-		var guarded []*router.Route
-		for _, p := range from.Routes {
-			if len(p.Guards) > 0 || denies(p.Route) {
-				guarded = append(guarded, p.Route)
-			}
-		}
-		if !from.Router.HasHosts() &&
-			!slices.ContainsFunc(added, func(p *router.Route) bool { return len(p.Resource.Hosts) > 0 }) {
-			move.examples = move.examples[:1] // all hosts are routed alike
-		}
-		e.newTakeovers(from, guarded, added).confirm(func(host router.HostKey) []router.HostKey {
-			return move.within(host, &e.budget)
-		})
+	added := to.allRoutes()
+	if len(added) == 0 {
+		return
 	}
+
+	var guarded []*router.Route
+	for _, route := range from.Routes {
+		if len(route.Guards) > 0 || denies(route.Route) {
+			guarded = append(guarded, route.Route)
+		}
+	}
+
+	hasHosts := func(route *router.Route) bool { return len(route.Resource.Hosts) > 0 }
+	if !from.Router.HasHosts() && !slices.ContainsFunc(added, hasHosts) {
+		move.examples = move.examples[:1] // all hosts are routed alike
+	}
+
+	e.newTakeovers(from, guarded, added).confirm(func(host router.HostKey) []router.HostKey {
+		return move.within(host, &e.budget)
+	})
 }
 
 // losesStrictPaths reports whether strictPaths ends where the guards of a request can depend on its path.
@@ -350,7 +371,8 @@ func (o opening) finding(r reason) lint.Finding {
 		}
 		return "route " + p.Resource.Namespace + "/" + p.Resource.Name
 	}
-	requests, cause := strings.Join(o.methods, ",")+" "+o.paths(), name(o.to)
+	requests := strings.Join(o.methods, ",") + " " + o.paths()
+	cause := name(o.to)
 	if o.host != "" {
 		requests += " on " + o.host
 	}

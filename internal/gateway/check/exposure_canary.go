@@ -35,7 +35,8 @@ func (c *checker) canaryWarnings() {
 		var names []string
 		for _, d := range c.exposure.drafts() {
 			if ns := cand.Record.Namespace; ns == "" || ns == d.res.Name {
-				table.Namespaces[d.res.Name], names = d.namespace(), append(names, d.res.Name)
+				table.Namespaces[d.res.Name] = d.namespace()
+				names = append(names, d.res.Name)
 			}
 		}
 		existing := openedBy(canaryChanges, c.table, names)
@@ -62,7 +63,7 @@ func openedBy(changes []change.Change, table *gateway.Table, namespaces []string
 // uncompiledExposure drafts changes without their modules.
 func uncompiledExposure(changes []change.Change, table *gateway.Table) *exposure {
 	unknown := func(*router.Route, string) *js.Program { return nil }
-	e := newExposure(table, programs{unknown, unknown})
+	e := newExposure(table, programs{before: unknown, after: unknown})
 	routes := map[resource.Key]*resource.Route{}
 	for _, ch := range changes {
 		if key := ch.Target(); key.Kind == "route" {

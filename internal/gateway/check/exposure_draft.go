@@ -30,8 +30,11 @@ func (e *exposure) draft(name string) *draft {
 	d := e.after[name]
 	if d == nil {
 		d = &draft{
-			base: e.before.Namespaces[name], services: map[string]*resource.Service{},
-			routes: map[string]*resource.Route{}, drafted: map[string]*router.Route{}, classes: e.classes,
+			base:     e.before.Namespaces[name],
+			services: map[string]*resource.Service{},
+			routes:   map[string]*resource.Route{},
+			drafted:  map[string]*router.Route{},
+			classes:  e.classes,
 		}
 		if d.base != nil {
 			d.res = d.base.Resource
@@ -47,7 +50,8 @@ func (e *exposure) readChanges(changes []change.Change, routes map[resource.Key]
 		switch obj := ch.Object.(type) {
 		case *resource.Namespace:
 			d := e.draft(obj.Name)
-			d.res, d.stepsChanged = obj, d.base == nil || !sameGuardSettings(d.base.Resource, obj)
+			d.res = obj
+			d.stepsChanged = d.base == nil || !sameGuardSettings(d.base.Resource, obj)
 		case *resource.Service:
 			d := e.draft(obj.Namespace)
 			old := d.service(obj.Name)
@@ -255,7 +259,8 @@ func (d *draft) namespace() *gateway.Namespace {
 	}
 	routes := map[string]*router.Route{}
 	for _, route := range d.allRoutes() {
-		routes[route.Resource.Name], n.Routes[route.Resource.Name] = route, &gateway.Route{Route: route}
+		routes[route.Resource.Name] = route
+		n.Routes[route.Resource.Name] = &gateway.Route{Route: route}
 	}
 	if d.base != nil {
 		maps.Copy(n.Services, d.base.Services)

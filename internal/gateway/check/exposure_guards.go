@@ -31,7 +31,8 @@ type reason struct {
 func (l *loss) add(rule lint.Rule, field, phrase string, known bool) {
 	i := slices.IndexFunc(l.reasons, func(r reason) bool { return r.rule == rule })
 	if i < 0 {
-		i, l.reasons = len(l.reasons), append(l.reasons, reason{rule: rule, field: field})
+		i = len(l.reasons)
+		l.reasons = append(l.reasons, reason{rule: rule, field: field})
 	}
 	if r := &l.reasons[i]; !slices.Contains(r.phrases, phrase) {
 		r.phrases = append(r.phrases, phrase)
@@ -246,8 +247,9 @@ func (e *exposure) weakening(from *router.Route, i int, to *router.Route, does r
 		if !sameKind || (oldGuard.Known && !newGuard.Known) {
 			continue
 		}
-		if oldGuard.Module != "" &&
-			(from.Resource.Namespace != to.Resource.Namespace || !interceptsOn(to, e.programs.after(to, newGuard.Module), newGuard)) {
+		// A module counts only within the same namespace, and only if it can still stop requests.
+		if oldGuard.Module != "" && (from.Resource.Namespace != to.Resource.Namespace ||
+			!interceptsOn(to, e.programs.after(to, newGuard.Module), newGuard)) {
 			continue
 		}
 		difference := e.guardDifference(from, i, to, j, does)
@@ -268,7 +270,8 @@ func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, 
 	reads := when.Reads(newGuard.When)
 	switch {
 	case newGuard.When == "":
-	case to.NeedsGuard() && slices.Equal(e.admitting(to), []router.Guard{newGuard}): // a request that skips it gets 403
+	case to.NeedsGuard() && slices.Equal(e.admitting(to), []router.Guard{newGuard}):
+		// A request that skips the guard gets 403.
 	case oldGuard.When == "":
 		return oldGuard.String() + " now has a condition"
 	case oldGuard.When != newGuard.When:

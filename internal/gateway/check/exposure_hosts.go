@@ -60,8 +60,9 @@ func (m *hostMove) within(key router.HostKey, budget *overlap.Budget) (found []r
 				wildcard = noHost
 			}
 		}
-		if wildcard != noHost && !isShadowed(m.before, hostClaim{m.from, moved.from}, wildcard) &&
-			!isShadowed(m.after(), hostClaim{m.to, moved.to}, wildcard) {
+		if wildcard != noHost &&
+			!isShadowed(m.before, hostClaim{namespace: m.from, pattern: moved.from}, wildcard) &&
+			!isShadowed(m.after(), hostClaim{namespace: m.to, pattern: moved.to}, wildcard) {
 			found = append(found, wildcard)
 		}
 	}
@@ -154,26 +155,30 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 	for _, pair := range pairs {
 		from := pair[0]
 		to := pair[1]
-		host, ok := overlap.Find(overlap.Host(
-			from.pattern,
-		), overlap.Host(to.pattern), &e.budget, func(host string) *overlap.Set {
+		rival := func(host string) *overlap.Set {
 			return cmp.Or(from.rival(before, oldFallback, host), to.rival(after, newFallback, host))
-		})
+		}
+		host, ok := overlap.Find(overlap.Host(from.pattern), overlap.Host(to.pattern), &e.budget, rival)
 		if !ok {
 			continue
 		}
-		move := byNamespaces[[2]string{from.namespace, to.namespace}]
+		namespaces := [2]string{from.namespace, to.namespace}
+		move := byNamespaces[namespaces]
 		if move == nil {
 			move = &hostMove{
-				from: from.namespace, to: to.namespace, before: before, after: allAfter,
+				from:   from.namespace,
+				to:     to.namespace,
+				before: before,
+				after:  allAfter,
 				movesHost: func(host string) bool {
 					return from.rival(before, oldFallback, host) == nil &&
 						to.rival(allAfter(), newFallback, host) == nil
 				},
 			}
-			byNamespaces[[2]string{from.namespace, to.namespace}], moves = move, append(moves, move)
+			byNamespaces[namespaces] = move
+			moves = append(moves, move)
 		}
-		move.examples = append(move.examples, movedHosts{host, from.pattern, to.pattern})
+		move.examples = append(move.examples, movedHosts{host: host, from: from.pattern, to: to.pattern})
 	}
 	return moves
 }

@@ -32,7 +32,8 @@ func upstreamPathsOf(route *router.Route) *upstreamPaths {
 		if rw, err := resource.ParseRewrite(route.Resource.Rewrite); err == nil {
 			if set := overlap.Template(rw); set != nil {
 				plain, _, _ := strings.Cut(rw.Literals[0], "%")
-				u.prefix, u.sets = laxPrefix(plain), []*overlap.Set{set.Lax()}
+				u.prefix = laxPrefix(plain)
+				u.sets = []*overlap.Set{set.Lax()}
 			}
 		}
 	}
@@ -71,10 +72,11 @@ func (e *exposure) checkRewrites(d *draft) {
 		stored := d.storedCounterpart(p)
 		return stored == nil || stored.RewriteKey != p.RewriteKey || stored.Resource.Service != p.Resource.Service
 	}
-	if !slices.ContainsFunc(d.expandSplits(d.affected()), func(p *router.Route) bool {
-		opensNewWay := rewrites(p) && (destinationChanges(p) || d.publishes(p))
-		return opensNewWay || d.gainsGuard(p)
-	}) {
+	mayOpenBypass := func(route *router.Route) bool {
+		opensNewWay := rewrites(route) && (destinationChanges(route) || d.publishes(route))
+		return opensNewWay || d.gainsGuard(route)
+	}
+	if !slices.ContainsFunc(d.expandSplits(d.affected()), mayOpenBypass) {
 		return
 	}
 	var routes []*router.Route
@@ -153,7 +155,8 @@ func (d *draft) guardedPaths(routes []*router.Route) map[string][]*guardedPaths 
 			group := groups[k]
 			if group == nil {
 				group = &guardedPaths{guard: g}
-				groups[k], byService[k.service] = group, append(byService[k.service], group)
+				groups[k] = group
+				byService[k.service] = append(byService[k.service], group)
 			}
 			group.all = append(group.all, paths)
 			if d.isNewGuard(route, g) {
