@@ -68,12 +68,13 @@ type exposure struct {
 	after    map[string]*draft // by namespace
 	programs programs
 	budget   overlap.Budget
-	funded   map[*router.Route]bool
+	funded   map[*router.Route]bool // routes whose patterns have been added to the budget
 	openings []opening
 
-	// unattended keeps public from acknowledging that a route loses its own guards: a pasted line can do both.
+	// unattended is set if nobody reviews the change. The field public then does not acknowledge that a route loses its
+	// own guards, because a single pasted line could both remove the guards and set public.
 	unattended bool
-	// anyMove makes an opening of all requests that change their route, even if they lose no guard.
+	// anyMove records an opening for all requests that change their route, even if they lose no guard.
 	anyMove bool
 
 	// Caches.
@@ -84,7 +85,7 @@ type exposure struct {
 // opening is a set of requests that lose guards.
 type opening struct {
 	loss
-	host     string // empty for all that the routes have
+	host     string // empty for all hosts of the routes
 	from, to *router.Route
 	methods  []string
 	paths    func() string // called only for the openings that are listed
@@ -107,6 +108,7 @@ func (c *checker) draftChanges() {
 	c.exposure = newExposure(c.table, c.routePrograms())
 	c.exposure.unattended = change.IsUnattended(c.ctx)
 	c.exposure.readChanges(c.changes, c.routes)
+
 	for _, holder := range c.sharedHolders {
 		isChanged := func(ref resource.Reference) bool { return c.changed[ref.Target] }
 		if slices.ContainsFunc(resource.ModuleUses(holder), isChanged) {
@@ -130,15 +132,17 @@ func (c *checker) exposureWarnings() {
 	if len(c.errs) > 0 {
 		return
 	}
+
 	e := c.exposure
-	var lostStrictPaths []string
-	var warningSubject resource.Key // the subject of the warning, if lax has nothing else
+	var lostStrictPaths []string    // the namespaces and hosts to which strictPaths no longer applies
+	var warningSubject resource.Key // set only if lostStrictPaths is a single namespace
 	for _, d := range e.drafts() {
 		e.compareNamespace(d)
 		if near := d.neighborhood(); near != nil {
 			c.bypassWarning(d, near)
 			c.subtreeWarnings(d, near)
 		}
+
 		if d.base != nil && losesStrictPaths(d.base, d) {
 			lostStrictPaths = append(lostStrictPaths, "namespace "+d.res.Name)
 			warningSubject = d.res.Key()
@@ -155,6 +159,7 @@ func (c *checker) exposureWarnings() {
 				abbreviate(d.gainLiteralPaths),
 			))
 		}
+
 		if d.base != nil && d.base.Resource.StrictGuards && !d.res.StrictGuards {
 			c.warn(lint.StrictGuardsTurnedOff.At(d.res.Key(), "strictGuards",
 				"namespace %s: strictGuards is turned off, so steps can respond before guards, "+
@@ -169,7 +174,10 @@ func (c *checker) exposureWarnings() {
 			))
 		}
 	}
+
 	c.canaryWarnings()
+
+	// Hosts that move between namespaces can lose guards too.
 	namespaceOpenings := len(e.openings)
 	namespacesLosingStrictPaths := len(lostStrictPaths)
 	for _, move := range e.hostMoves(c.changes, !c.options.NoDefault) {
@@ -183,6 +191,7 @@ func (c *checker) exposureWarnings() {
 			lostStrictPaths = append(lostStrictPaths, "host "+move.examples[0].host)
 		}
 	}
+
 	// A confined caller must not learn about other namespaces, so a summary replaces the findings about hosts.
 	hostsHaveFindings := len(e.openings) > namespaceOpenings || len(lostStrictPaths) > namespacesLosingStrictPaths
 	if hostsHaveFindings && c.isConfined() {
@@ -192,7 +201,9 @@ func (c *checker) exposureWarnings() {
 			"this change may admit more clients: hosts move between namespaces; a token for all namespaces sees the details",
 		))
 	}
+
 	c.warn(e.describe()...)
+
 	if len(lostStrictPaths) > 1 || namespacesLosingStrictPaths == 0 {
 		warningSubject = resource.Key{}
 	}
@@ -204,6 +215,7 @@ func (c *checker) exposureWarnings() {
 			abbreviate(lostStrictPaths),
 		))
 	}
+
 	if e.budget.Exhausted() && hasGuards(c.table) {
 		c.warn(lint.ExposureUnchecked.New(
 			"this change may admit more clients: its patterns are too complex to compare completely; run audit afterwards",
@@ -228,6 +240,7 @@ func (e *exposure) compareNamespace(d *draft) {
 	if d.base == nil {
 		return
 	}
+
 	var removed, added []*router.Route
 	for _, name := range d.affected() {
 		from := d.stored(name)
@@ -240,6 +253,7 @@ func (e *exposure) compareNamespace(d *draft) {
 			}
 			continue
 		}
+
 		if from != nil {
 			removed = append(removed, from)
 		}
@@ -247,6 +261,7 @@ func (e *exposure) compareNamespace(d *draft) {
 			added = append(added, to)
 		}
 	}
+
 	if removed != nil || added != nil {
 		takeovers := e.newTakeovers(d.base, removed, added)
 		takeovers.pairWithUnmoved(d, slices.Concat(removed, added))
@@ -281,6 +296,7 @@ func (e *exposure) checkCondition(from, to *router.Route) {
 	if from.Resource.When == to.Resource.When || !readsClient(from) {
 		return
 	}
+
 	published := to.Resource.Public && !from.Resource.Public && !e.unattended
 	if !published || readsClient(to) {
 		rule := lint.GuardWeakened
@@ -289,6 +305,7 @@ func (e *exposure) checkCondition(from, to *router.Route) {
 			rule = lint.OpaqueCondition
 			phrase = "the route's condition has changed, and may depend on the client"
 		}
+
 		var lost loss
 		lost.add(rule, "when", "may admit more clients: "+phrase, false)
 		e.openRoute(lost, to)
@@ -324,6 +341,7 @@ func losesStrictPaths(before *gateway.Namespace, after *draft) bool {
 	return before.Resource.StrictPaths && !after.res.StrictPaths && guardsDependOnPath(before)
 }
 
+// guardsDependOnPath reports whether the routes of a namespace differ in their guards, or a guard has a condition.
 func guardsDependOnPath(n *gateway.Namespace) bool {
 	var previous *gateway.Route
 	for _, route := range n.Routes {
@@ -354,6 +372,7 @@ func (e *exposure) describe() (found lint.Findings) {
 			}
 		}
 	}
+
 	for _, rule := range slices.Sorted(maps.Keys(omitted)) {
 		found = append(found, rule.New(
 			"and %d more that may admit more clients; audit lists all routes with their guards", omitted[rule],
@@ -362,8 +381,8 @@ func (e *exposure) describe() (found lint.Findings) {
 	return slices.Compact(found)
 }
 
-// finding is about the route whose requests lose something. The route that takes them may be a catch-all, and accepting
-// the warning for that would accept it for all routes below it.
+// finding returns the warning for one reason of an opening. Its subject is the route whose requests lose something. The
+// route that takes them may be a catch-all, and accepting the warning for that would accept it for all routes below it.
 func (o opening) finding(r reason) lint.Finding {
 	name := func(p *router.Route) string {
 		if p.Resource.Namespace == resource.DefaultNamespace && o.from.Resource.Namespace == o.to.Resource.Namespace {
@@ -371,6 +390,7 @@ func (o opening) finding(r reason) lint.Finding {
 		}
 		return "route " + p.Resource.Namespace + "/" + p.Resource.Name
 	}
+
 	requests := strings.Join(o.methods, ",") + " " + o.paths()
 	cause := name(o.to)
 	if o.host != "" {

@@ -13,24 +13,28 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// canaryWarnings reports what a running canary opens only together with the changes. It serves that at once, and may be
-// promoted without a further review.
+// canaryWarnings reports the openings that a running canary has only in combination with the changes. The canary serves
+// that combination at once, and may be promoted without a further review.
 func (c *checker) canaryWarnings() {
 	var changed map[resource.Key]bool
 	for _, cand := range c.table.Candidates() {
 		if !cand.Runs() || cand.Record.Mode != candidate.Canary {
 			continue
 		}
+
 		if changed == nil {
 			changed = make(map[resource.Key]bool, len(c.changes))
 			for _, ch := range c.changes {
 				changed[ch.Target()] = true
 			}
 		}
+
 		canaryChanges, err := change.ChangesOf(cand.Record)
 		if err != nil || slices.ContainsFunc(canaryChanges, func(ch change.Change) bool { return changed[ch.Target()] }) {
-			continue // the changes promote or outdate it
+			continue // the changes promote the canary, or make it outdated
 		}
+
+		// table is the routing table as the changes leave it.
 		table := &gateway.Table{Namespaces: maps.Clone(c.table.Namespaces)}
 		var names []string
 		for _, d := range c.exposure.drafts() {
@@ -39,6 +43,7 @@ func (c *checker) canaryWarnings() {
 				names = append(names, d.res.Name)
 			}
 		}
+
 		existing := openedBy(canaryChanges, c.table, names)
 		for _, warning := range openedBy(canaryChanges, table, names) {
 			if !slices.Contains(existing, warning) {
@@ -49,7 +54,8 @@ func (c *checker) canaryWarnings() {
 	}
 }
 
-// openedBy describes what changes open in some namespaces of a table. It assumes that each module can stop requests.
+// openedBy describes the openings that changes cause in some namespaces of a table. It assumes that each module can
+// stop requests.
 func openedBy(changes []change.Change, table *gateway.Table, namespaces []string) lint.Findings {
 	e := uncompiledExposure(changes, table)
 	for _, name := range namespaces {
@@ -60,10 +66,11 @@ func openedBy(changes []change.Change, table *gateway.Table, namespaces []string
 	return e.describe()
 }
 
-// uncompiledExposure drafts changes without their modules.
+// uncompiledExposure returns an exposure with drafts of the changes, without compiling their modules.
 func uncompiledExposure(changes []change.Change, table *gateway.Table) *exposure {
 	unknown := func(*router.Route, string) *js.Program { return nil }
 	e := newExposure(table, programs{before: unknown, after: unknown})
+
 	routes := map[resource.Key]*resource.Route{}
 	for _, ch := range changes {
 		if key := ch.Target(); key.Kind == "route" {

@@ -15,17 +15,20 @@ import (
 
 // draft is a namespace as a change would leave it. Its routes are prepared on demand, only for routing.
 type draft struct {
-	base             *gateway.Namespace           // nil if the namespace is new
-	res              *resource.Namespace          // nil if it is deleted
-	stepsChanged     bool                         // whether its own steps, denyByDefault or strictGuards change
+	base         *gateway.Namespace  // nil if the namespace is new
+	res          *resource.Namespace // nil if it is deleted
+	stepsChanged bool                // its own steps, denyByDefault or strictGuards change
+
 	services         map[string]*resource.Service // those whose steps or identity headers change
 	routes           map[string]*resource.Route   // those that change, or whose modules do; nil if deleted
 	gainLiteralPaths []string                     // the services that gain literalPaths
-	drafted          map[string]*router.Route
-	runs             map[moduleRun]bool // see runsAnywhere
-	classes          classes
+
+	drafted map[string]*router.Route // the results of route, by name
+	runs    map[moduleRun]bool       // see runsAnywhere
+	classes classes
 }
 
+// draft returns the draft of a namespace, and creates it on first use.
 func (e *exposure) draft(name string) *draft {
 	d := e.after[name]
 	if d == nil {
@@ -61,7 +64,7 @@ func (e *exposure) readChanges(changes []change.Change, routes map[resource.Key]
 			if old == nil || !bytes.Equal(old.Use, obj.Use) || !bytes.Equal(old.IdentityHeaders, obj.IdentityHeaders) {
 				d.services[obj.Name] = obj
 			}
-		case nil:
+		case nil: // a deletion
 			switch ch.Key.Kind {
 			case "namespace":
 				e.draft(ch.Key.Name).res = nil
@@ -70,6 +73,7 @@ func (e *exposure) readChanges(changes []change.Change, routes map[resource.Key]
 			}
 		}
 	}
+
 	for key, route := range routes {
 		e.draft(key.Namespace).routes[key.Name] = route
 	}
@@ -88,6 +92,7 @@ func (e *exposure) readModuleChange(holder resource.PolicyHolder) {
 	}
 }
 
+// service returns a service as far as guards are concerned after the change, or nil.
 func (d *draft) service(name string) *resource.Service {
 	if s := d.services[name]; s != nil || d.base == nil || d.base.Services[name] == nil {
 		return s
@@ -95,7 +100,7 @@ func (d *draft) service(name string) *resource.Service {
 	return d.base.Services[name].Resource
 }
 
-// inheritsChange reports whether the steps change that a route gets from its namespace or service.
+// inheritsChange reports whether the steps that a route gets from its namespace or service change.
 func (d *draft) inheritsChange(route *resource.Route) bool {
 	return d.stepsChanged ||
 		(len(d.services) > 0 && route.HasService(func(name string) bool { return d.services[name] != nil }))
@@ -130,6 +135,7 @@ func (d *draft) eachRoute(yield func(*router.Route) bool) {
 			return
 		}
 	}
+
 	if d.base == nil {
 		return
 	}
@@ -137,6 +143,7 @@ func (d *draft) eachRoute(yield func(*router.Route) bool) {
 		if _, changed := d.routes[name]; changed {
 			continue
 		}
+
 		route := stored.Route
 		if d.inheritsChange(route.Resource) {
 			route = d.route(name)
@@ -165,6 +172,7 @@ func exposedBy(others, routes []*router.Route) (exposed []*router.Route) {
 		}
 		return missing
 	}
+
 	for _, p := range routes {
 		if slices.ContainsFunc(p.Guards, isMissing) {
 			exposed = append(exposed, p)
@@ -190,6 +198,7 @@ func (d *draft) route(name string) *router.Route {
 	case (stored == nil || !router.SameRequests(stored.Resource, route)) && route.Validate() != nil:
 		return stored // the change is rejected, and the patterns must not reach a router
 	}
+
 	build := func(route *resource.Route, shareSteps []resource.Step) *router.Route {
 		steps := slices.Concat(d.res.Steps(), route.Steps(), shareSteps)
 		if s := d.service(route.Service); s != nil {
@@ -197,6 +206,7 @@ func (d *draft) route(name string) *router.Route {
 		}
 		return draftRoute(route, steps, d.res.DenyByDefault)
 	}
+
 	var shares []*router.Route
 	for _, share := range route.Shares() {
 		shares = append(shares, build(share.Route, share.Steps()))
@@ -209,7 +219,7 @@ func (d *draft) route(name string) *router.Route {
 	return d.drafted[name]
 }
 
-// expandSplits returns the named routes that are not deleted, with the shares of a split in its place.
+// expandSplits returns the named routes that are not deleted. A route with a split is replaced by its shares.
 func (d *draft) expandSplits(names []string) (all []*router.Route) {
 	for _, name := range names {
 		all = append(all, d.route(name).Ways()...)
@@ -217,8 +227,8 @@ func (d *draft) expandSplits(names []string) (all []*router.Route) {
 	return all
 }
 
-// storedCounterpart is stored for a result of ways. Of a split, it returns the share with the same service, or the
-// first.
+// storedCounterpart returns the stored version of a route or share, or nil. If the stored route has a split, it returns
+// the share with the same service, or else the first.
 func (d *draft) storedCounterpart(route *router.Route) *router.Route {
 	if before := predecessors(d.stored(route.Resource.Name), route); before != nil {
 		return before[0]
@@ -226,11 +236,13 @@ func (d *draft) storedCounterpart(route *router.Route) *router.Route {
 	return nil
 }
 
-// predecessors returns the ways of a route, which may be nil, that have the service of another way, or else all.
+// predecessors returns what to is compared with: the route from, which may be nil, or its shares if it has a split. If
+// some shares have the same service as to, it returns only those.
 func predecessors(from, to *router.Route) []*router.Route {
 	if from == nil || from.Shares == nil {
 		return from.Ways()
 	}
+
 	hasOtherService := func(p *router.Route) bool { return p.Resource.Service != to.Resource.Service }
 	if same := slices.DeleteFunc(slices.Clone(from.Shares), hasOtherService); len(same) > 0 {
 		return same
@@ -252,22 +264,26 @@ func (d *draft) publishes(p *router.Route) bool {
 	return p.Resource.Public && (stored == nil || !stored.Resource.Public)
 }
 
-// namespace returns as much of the draft's compiled form as an analysis needs. It takes time for each route.
+// namespace returns as much of the draft's compiled form as an analysis needs. Its cost grows with the number of
+// routes.
 func (d *draft) namespace() *gateway.Namespace {
 	n := &gateway.Namespace{
 		Resource: d.res, Routes: map[string]*gateway.Route{}, Services: map[string]*upstream.Service{},
 	}
+
 	routes := map[string]*router.Route{}
 	for _, route := range d.allRoutes() {
 		routes[route.Resource.Name] = route
 		n.Routes[route.Resource.Name] = &gateway.Route{Route: route}
 	}
+
 	if d.base != nil {
 		maps.Copy(n.Services, d.base.Services)
 	}
 	for name, s := range d.services {
 		n.Services[name] = &upstream.Service{Resource: s}
 	}
+
 	n.Router = routerOf(routes)
 	return n
 }

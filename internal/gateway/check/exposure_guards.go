@@ -24,10 +24,11 @@ type loss struct {
 // reason is what is lost under one rule. Each gets its own warning, so that ignoring one rule does not hide another.
 type reason struct {
 	rule    lint.Rule
-	field   string   // of the route that loses it
+	field   string   // the field of the route that loses the guard
 	phrases []string // each completes a sentence about the requests
 }
 
+// add records a phrase under a rule, unless it is there already. known says whether it concerns a known guard.
 func (l *loss) add(rule lint.Rule, field, phrase string, known bool) {
 	i := slices.IndexFunc(l.reasons, func(r reason) bool { return r.rule == rule })
 	if i < 0 {
@@ -40,18 +41,18 @@ func (l *loss) add(rule lint.Rule, field, phrase string, known bool) {
 	}
 }
 
-// readsParts is Reads.Does, or Reads.May to assume the worst of what a condition is not known to read.
+// readsParts is either Reads.Does, or Reads.May to assume that a condition reads everything that is not ruled out.
 type readsParts func(policyinfo.Reads, policyinfo.Parts) bool
 
 // handover says how requests get from a stored route to a draft's route.
 type handover struct {
 	acknowledged bool // the change declares them public, so guards may be absent, but not weaker
-	vacated      bool // another route gets them because theirs is deleted or changed
+	vacated      bool // another route gets them because their own is deleted or changed
 }
 
-// lost compares the guards of a stored route with those of a draft's route. If none is lost, it also compares
+// compareGuards compares the guards of a stored route with those of a draft's route. If none is lost, it also compares
 // their authentication: the service still trusts identity headers, which clients could forge once no step sets them.
-// Of a split, it returns the first loss of a share.
+// For a split, it returns the first loss of a share.
 func (e *exposure) lost(from, to *router.Route, how handover) (l loss) {
 	for _, next := range to.Ways() {
 		for _, before := range predecessors(from, next) {
@@ -64,10 +65,12 @@ func (e *exposure) lost(from, to *router.Route, how handover) (l loss) {
 	return l
 }
 
+// compareShareGuards is compareGuards for two shares, or for routes without a split.
 func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l loss) {
 	if e.closed(to) {
 		return l
 	}
+
 	for i, g := range from.Guards {
 		rule := lint.GuardWeakened
 		phrase, stillPresent := e.weakening(from, i, to, policyinfo.Reads.Does)
@@ -75,7 +78,9 @@ func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l l
 			rule = lint.OpaqueCondition
 			phrase, _ = e.weakening(from, i, to, policyinfo.Reads.May)
 		}
+
 		known := e.certain(from, g)
+		// The empty cases are losses that do not matter.
 		switch {
 		case stillPresent && phrase == "", !stillPresent && how.acknowledged:
 		case !known && isDeclaredNoGuard(to, g.Module):
@@ -89,10 +94,13 @@ func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l l
 			l.add(lint.GuardRemoved, "use", "is no longer checked by "+g.String()+", which may be a guard", false)
 		}
 	}
+
 	openToAll := !to.NeedsGuard() && !to.Guarded
 	if denies(from) && openToAll && !how.acknowledged {
 		l.add(lint.GuardRemoved, "use", "no longer gets 403 from denyByDefault", true)
 	}
+
+	// The steps that set identity headers protect the service too.
 	sameService := to.Resource.Service != "" && from.Resource.Service == to.Resource.Service &&
 		from.Resource.Namespace == to.Resource.Namespace
 	if l.reasons == nil && sameService {
@@ -102,6 +110,7 @@ func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l l
 			}
 		}
 	}
+
 	if l.reasons == nil && (sameService || from.Resource.Key() == to.Resource.Key()) {
 		if phrase := e.newIdentities(from, to); phrase != "" {
 			l.add(lint.GuardWeakened, "use", phrase, true)
@@ -125,8 +134,8 @@ func isDeclaredNoGuard(route *router.Route, module string) bool {
 	return declared
 }
 
-// moduleHasGuarded reports whether the module g of from may have held back requests, so that losing it matters. kept
-// says whether to still has the module.
+// moduleHasGuarded reports whether the module g of from may have held back requests, so that losing it matters.
+// stillPresent says whether to still has the module.
 func (e *exposure) moduleHasGuarded(from, to *router.Route, g router.Guard, stillPresent bool, how handover) bool {
 	if !how.vacated && e.isDestination(from, g) && responder(to, to.Steps, e.programs.after) >= 0 {
 		return false // the change edits the handler's step, or puts another handler in its place
@@ -145,6 +154,7 @@ func (e *exposure) isDestination(route *router.Route, g router.Guard) bool {
 	if i < 0 || route.Steps[i].Module != g.Module {
 		return false
 	}
+
 	nothingBehind := i == len(route.Steps)-1 && route.Resource.Service == "" && len(route.Resource.Modules) == 0
 	checksRequests := route.Steps[i].Guard || has(e.programs.before(route, g.Module), hook.RequestModifier)
 	accessDeclared := route.Resource.Public || route.Guarded
@@ -158,6 +168,7 @@ func (e *exposure) editsFixedResponse(from, to *router.Route) bool {
 		if len(route.Steps) == 0 || route.Resource.Proxies() || len(route.Resource.Modules) > 0 {
 			return false
 		}
+
 		last := route.Steps[len(route.Steps)-1]
 		traits := e.traitsOf(asGuard(last))
 		// KeepsRequest implies the default directives, of which only basic_auth checks the client.
@@ -179,10 +190,12 @@ func (e *exposure) stopsResponding(from, to *router.Route, how handover) bool {
 	if !servedByModule || takenByGuardedRoute {
 		return false
 	}
+
 	sameHandler := old.Namespace == next.Namespace && len(next.Modules) > 0 && next.Modules[0] == old.Modules[0]
 	if next.Service == "" && (!how.vacated || sameHandler) {
 		return false
 	}
+
 	prog := e.programs.before(from, old.Modules[0])
 	return prog == nil || prog.Has(hook.RequestHandler)
 }
@@ -204,7 +217,7 @@ func (e *exposure) newIdentities(from, to *router.Route) string {
 			switch {
 			case slices.ContainsFunc(before, func(old router.Guard) bool {
 				return old.Policy == newStep.Policy && e.loosenedOptions(old, newStep) == nil
-			}):
+			}): // an old step accepts at least the same credentials
 			case oldStep.Policy == newStep.Policy:
 				return "may admit more clients: " + oldStep.String() + " differs in " + abbreviate(e.loosenedOptions(oldStep, newStep))
 			case slices.ContainsFunc(e.traitsOf(newStep).IdentityHeaders, isOldHeader):
@@ -225,11 +238,12 @@ func (e *exposure) authenticators(steps []resource.Step) (found []router.Guard) 
 	return found
 }
 
-// loosenedOptions returns the options in which h may admit more clients than g.
+// loosenedOptions returns the names of the options in which after may admit more clients than before.
 func (e *exposure) loosenedOptions(before, after router.Guard) []string {
 	if before.Options == after.Options {
 		return nil
 	}
+
 	names, ok := e.loosened[[2]router.Guard{before, after}]
 	if !ok { // many routes can inherit one long list
 		names = e.traitsOf(after).Access.Loosened(before.Options, after.Options)
@@ -238,7 +252,7 @@ func (e *exposure) loosenedOptions(before, after router.Guard) []string {
 	return names
 }
 
-// weakening reports whether to has the i-th guard of from, and why it is weaker there, or "". It never quotes
+// weakening reports whether to still has the i-th guard of from, and why it is weaker there, or "". It never quotes
 // options, which can be long or confidential.
 func (e *exposure) weakening(from *router.Route, i int, to *router.Route, does readsParts) (why string, stillPresent bool) {
 	oldGuard := from.Guards[i]
@@ -252,18 +266,20 @@ func (e *exposure) weakening(from *router.Route, i int, to *router.Route, does r
 			!interceptsOn(to, e.programs.after(to, newGuard.Module), newGuard)) {
 			continue
 		}
+
 		difference := e.guardDifference(from, i, to, j, does)
 		if difference == "" {
 			return "", true
 		}
-		if newGuard == oldGuard || !slices.Contains(from.Guards, newGuard) { // otherwise h is another step with the same policy
+		// If from has newGuard as well, it is another step with the same policy, and no weaker version of this one.
+		if newGuard == oldGuard || !slices.Contains(from.Guards, newGuard) {
 			why = difference
 		}
 	}
 	return why, why != ""
 }
 
-// guardDifference says why the j-th guard of to may admit a request that the i-th guard of from rejects.
+// guardDifference says why the j-th guard of to may admit a request that the i-th guard of from rejects, or returns "".
 func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, j int, does readsParts) string {
 	oldGuard := from.Guards[i]
 	newGuard := to.Guards[j]
@@ -281,18 +297,23 @@ func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, 
 		!slices.Equal(from.Resource.Paths, to.Resource.Paths) && reads.Params != nil:
 		return "the condition of " + oldGuard.String() + " depends on the route"
 	}
+
 	if names := e.loosenedOptions(oldGuard, newGuard); names != nil {
 		return oldGuard.String() + " differs in " + abbreviate(names)
 	}
+
 	// Modules and directives can respond before a guard runs.
 	for _, early := range to.Guards[:j] {
 		if !early.Known && !slices.Contains(from.Guards[:i], early) && slices.Contains(from.Guards[i:], early) {
 			return early.String() + " now runs before " + oldGuard.String()
 		}
 	}
+
 	if newGuard.When == "" && newGuard.Known {
 		return ""
 	}
+
+	// A guard with a condition, or an unknown one, may depend on what earlier steps do to the request.
 	before := e.stepsBefore(from, i)
 	after := e.stepsBefore(to, j)
 	before = slices.DeleteFunc(slices.Clone(before), func(step resource.Step) bool {
@@ -301,6 +322,7 @@ func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, 
 	if !slices.Equal(e.rewriters(from, before, e.programs.before), e.rewriters(to, after, e.programs.after)) {
 		return "the request may be rewritten differently before " + oldGuard.String()
 	}
+
 	if (!newGuard.Known || !reads.Only(apartFromIdentity)) &&
 		!e.sameIdentity(before, after, to, does(reads, policyinfo.User)) {
 		return "authentication differs before " + oldGuard.String() + ", which may depend on it"
@@ -313,18 +335,20 @@ func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, 
 const apartFromIdentity = policyinfo.Method | policyinfo.Host | policyinfo.Path | policyinfo.Route |
 	policyinfo.Client | policyinfo.Connection
 
-// sameIdentity reports whether a guard of to sees the identity that it saw before. before and after are the steps that
-// precede it. A removed step is reported by itself.
+// sameIdentity reports whether a guard of to sees the same identity as before the change. before and after are the
+// steps that precede it. A removed step is ignored, because it gets its own warning.
 func (e *exposure) sameIdentity(before, after []resource.Step, to *router.Route, readsUser bool) bool {
 	remaining := e.authenticators(to.Steps)
 	old := slices.DeleteFunc(e.authenticators(before), func(g router.Guard) bool {
 		return e.traitsOf(g).Admits &&
 			!slices.ContainsFunc(remaining, func(other router.Guard) bool { return other.Policy == g.Policy })
 	})
+
 	next := e.authenticators(after)
 	if !readsUser { // further authentication only rejects more
 		next = next[max(0, len(next)-len(old)):]
 	}
+
 	return slices.EqualFunc(old, next, func(a, b router.Guard) bool {
 		return a.Policy == b.Policy && cmp.Or(b.When, a.When) == a.When
 	})
@@ -356,7 +380,7 @@ func (e *exposure) rewriters(route *router.Route, steps []resource.Step, program
 	return found
 }
 
-// interceptsOn is intercepts for a module of route p, where a Worker may run in front of the service.
+// interceptsOn is like intercepts, but also counts a Worker that runs in front of the route's service.
 func interceptsOn(route *router.Route, prog *js.Program, g router.Guard) bool {
 	return intercepts(prog, g) || (route.Resource.Service != "" && script.RunsInFront(prog))
 }
@@ -367,6 +391,7 @@ func intercepts(prog *js.Program, g router.Guard) bool {
 	if prog == nil {
 		return true
 	}
+
 	respondsAsStep := g.Options != "" && prog.Has(hook.RequestHandler) // only an entry module has no options
 	return prog.Has(hook.RequestModifier) || prog.Has(hook.FetchUpstream) || respondsAsStep
 }

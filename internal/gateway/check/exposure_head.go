@@ -15,7 +15,8 @@ func servesHEADThroughGET(route *router.Route) bool {
 }
 
 // findShadowedHEAD continues a search that has excluded all paths of a GET route because it got a HEAD request. That
-// route gets no HEAD where another GET route shadows it, so the paths of each are searched.
+// route gets no HEAD where another GET route shadows it, so the paths of each such GET route are searched. It returns
+// an example path, if there is one.
 func (t *takeovers) findShadowedHEAD(
 	pair takeover, rival func(path string) *overlap.Set, served func(path string) bool,
 ) (string, bool) {
@@ -29,6 +30,7 @@ func (t *takeovers) findShadowedHEAD(
 			}
 		}
 	}
+
 	narrower := pair.from
 	if overlap.Path(pair.to.pattern()).Within(overlap.Path(pair.from.pattern()), &t.budget) {
 		narrower = pair.to
@@ -36,6 +38,7 @@ func (t *takeovers) findShadowedHEAD(
 	paths := overlap.Path(narrower.pattern())
 	gets := t.gets.Overlapping(nil, narrower.key(nil), &t.budget)
 	slices.SortFunc(gets, endpoint.compare)
+
 	for _, get := range gets {
 		example, ok := overlap.Find(paths, overlap.Path(get.pattern()), &t.budget, func(path string) *overlap.Set {
 			if !served(path) {

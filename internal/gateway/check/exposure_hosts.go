@@ -17,7 +17,7 @@ import (
 // hostMove says that hosts go from one namespace to another.
 type hostMove struct {
 	from, to  string
-	examples  []movedHosts // one for each pair of claims
+	examples  []movedHosts // one for each pair of claims that confirms the move
 	movesHost func(host string) bool
 	before    *router.Domains
 	after     func() *router.Domains
@@ -29,8 +29,8 @@ type movedHosts struct {
 	from, to resource.HostPattern
 }
 
-// within returns hosts that move and that the key of a route matches. A wildcard among them stands for the names that
-// no route lists.
+// within returns the hosts that move and that match the host key of a route. A wildcard among them stands for the names
+// that no route lists.
 func (m *hostMove) within(key router.HostKey, budget *overlap.Budget) (found []router.HostKey) {
 	if key.Exact() {
 		if m.movesHost(string(key)) {
@@ -38,6 +38,7 @@ func (m *hostMove) within(key router.HostKey, budget *overlap.Budget) (found []r
 		}
 		return found
 	}
+
 	for _, moved := range m.examples {
 		if !budget.Spend(1) {
 			break
@@ -48,7 +49,8 @@ func (m *hostMove) within(key router.HostKey, budget *overlap.Budget) (found []r
 		if moved.from.Form == resource.HostExact || moved.to.Form == resource.HostExact {
 			continue
 		}
-		// The example may have routes of its own.
+
+		// The example may have routes of its own, so the other names are added too, as the narrowest of the wildcards.
 		wildcard := key
 		for _, p := range [...]resource.HostPattern{moved.from, moved.to} {
 			if p.Form != resource.HostSuffix || p.Text[0] != '.' {
@@ -60,6 +62,7 @@ func (m *hostMove) within(key router.HostKey, budget *overlap.Budget) (found []r
 				wildcard = noHost
 			}
 		}
+
 		if wildcard != noHost &&
 			!isShadowed(m.before, hostClaim{namespace: m.from, pattern: moved.from}, wildcard) &&
 			!isShadowed(m.after(), hostClaim{namespace: m.to, pattern: moved.to}, wildcard) {
@@ -71,7 +74,7 @@ func (m *hostMove) within(key router.HostKey, budget *overlap.Budget) (found []r
 
 // isShadowed reports whether the domain of another namespace takes all names of a wildcard from a claim.
 func isShadowed(all *router.Domains, c hostClaim, wildcard router.HostKey) bool {
-	name := "x" + string(wildcard)
+	name := "x" + string(wildcard) // an arbitrary name that the wildcard matches
 	d := all.Find(name)
 	goesElsewhere := d != nil && d.Resource.Namespace != c.namespace
 	return goesElsewhere && c.pattern.Match(name) &&
@@ -80,7 +83,7 @@ func isShadowed(all *router.Domains, c hostClaim, wildcard router.HostKey) bool 
 		})
 }
 
-// noHost neither covers a key, nor is it covered by a wildcard.
+// noHost is a key that covers no other, and that no wildcard covers.
 const noHost router.HostKey = "/"
 
 // hostClaim is a pattern of a domain, or the claim of the fallback namespace to all other hosts.
@@ -116,7 +119,8 @@ func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves [
 	if !relevant {
 		return nil
 	}
-	ports := []int{0}
+
+	ports := []int{0} // 0 stands for the domains without ports
 	for _, d := range changed {
 		if d != nil {
 			ports = append(ports, d.Resource.Ports...)
@@ -124,6 +128,7 @@ func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves [
 	}
 	ports = slices.AppendSeq(ports, maps.Keys(e.before.Domains.Ports))
 	slices.Sort(ports)
+
 	for _, port := range slices.Compact(ports) {
 		moves = append(moves, e.hostMovesOn(port, changed, withDefault)...)
 	}
@@ -139,17 +144,21 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 			changedOnPort[key] = nil
 		}
 	}
+
 	removed, kept, added := partition(before, changedOnPort)
 	var oldFallback, newFallback string
 	if port == 0 {
 		oldFallback = router.Fallback(e.before.Namespaces, before.Owners, before.PortOwners, withDefault)
 		newFallback = e.newFallback(changed, withDefault)
 	}
+
 	if removed == nil && added == nil && oldFallback == newFallback {
 		return nil
 	}
+
 	pairs, after := e.pairHosts(removed, kept, added, fallbackClaim(oldFallback), fallbackClaim(newFallback))
 	allAfter := sync.OnceValue(func() *router.Domains { return router.RankDomains(slices.Concat(kept, added)) })
+
 	var moves []*hostMove
 	byNamespaces := map[[2]string]*hostMove{}
 	for _, pair := range pairs {
@@ -162,6 +171,7 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 		if !ok {
 			continue
 		}
+
 		namespaces := [2]string{from.namespace, to.namespace}
 		move := byNamespaces[namespaces]
 		if move == nil {
@@ -183,7 +193,8 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 	return moves
 }
 
-// partition sorts domains by what happens to their claims. It consumes changed.
+// partition groups domains by what happens to their claims. A domain whose claims change is both removed and added. It
+// modifies changed.
 func partition(d *router.Domains, changed map[resource.Key]*router.Domain) (removed, kept, added []*router.Domain) {
 	for _, old := range d.Ranked {
 		key := old.Resource.Key()
@@ -194,6 +205,7 @@ func partition(d *router.Domains, changed map[resource.Key]*router.Domain) (remo
 		kept = append(kept, old)
 		delete(changed, key)
 	}
+
 	maps.DeleteFunc(changed, func(_ resource.Key, d *router.Domain) bool { return d == nil })
 	return removed, kept, slices.SortedFunc(maps.Values(changed), func(a, b *router.Domain) int {
 		return router.CompareDomains(a.Resource, b.Resource)
@@ -214,6 +226,8 @@ func (e *exposure) pairHosts(
 			pairs = append(pairs, [2]hostClaim{from, to})
 		}
 	}
+
+	// eachClaim sets key to the index key of the claim that it visits.
 	var key overlap.Key
 	eachClaim := func(all []*router.Domain, visit func(*router.Domain, hostClaim)) {
 		for _, d := range all {
@@ -224,6 +238,7 @@ func (e *exposure) pairHosts(
 			}
 		}
 	}
+
 	var removedClaims, addedClaims overlap.Index[hostClaim]
 	contenders := map[resource.Key]*router.Domain{}
 	eachClaim(added, func(d *router.Domain, c hostClaim) {
@@ -250,11 +265,13 @@ func (e *exposure) pairHosts(
 			addPair(c, to)
 		}
 	})
+
 	addPair(oldFallback, newFallback)
 	return pairs, router.RankDomains(slices.Collect(maps.Values(contenders)))
 }
 
-// rival returns nil if a host goes to the namespace of the claim, and otherwise the hosts that go elsewhere with it.
+// rival returns nil if a host goes to the namespace of the claim. Otherwise it returns a set of hosts, including this
+// one, that all go elsewhere, so that a search can exclude them together.
 func (c hostClaim) rival(all *router.Domains, fallback, host string) *overlap.Set {
 	d := all.Find(host)
 	switch {
@@ -283,6 +300,7 @@ func (e *exposure) newFallback(changed map[resource.Key]*router.Domain, withDefa
 			owners[d.Namespace] = true
 		}
 	}
+
 	for d := range e.before.Domains.All() {
 		if _, replaced := changed[d.Key()]; !replaced {
 			add(d)
@@ -293,6 +311,7 @@ func (e *exposure) newFallback(changed map[resource.Key]*router.Domain, withDefa
 			add(d.Resource)
 		}
 	}
+
 	namespaces := map[string]*gateway.Namespace{} // only the keys matter
 	maps.Copy(namespaces, e.before.Namespaces)
 	for name, d := range e.after {

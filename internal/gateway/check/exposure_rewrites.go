@@ -13,10 +13,12 @@ import (
 // upstreamPaths are the paths that a service may read in the requests of a route.
 type upstreamPaths struct {
 	route  *router.Route
-	prefix string         // of all of them, in lower case
+	prefix string         // the common prefix of the paths, in lower case
 	sets   []*overlap.Set // nil unless they are known
 }
 
+// upstreamPathsOf returns the paths that a route sends to its service. They are known if the route does not rewrite
+// them, or does so only with its field rewrite.
 func upstreamPathsOf(route *router.Route) *upstreamPaths {
 	u := &upstreamPaths{route: route}
 	switch {
@@ -45,7 +47,7 @@ func laxPrefix(prefix string) string { return strings.ToLower(strings.TrimSuffix
 
 func prefixesOverlap(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
 
-// mayOverlap is false if the two are known to have no path in common.
+// mayOverlap is false only if u and other are known to have no path in common.
 func (u *upstreamPaths) mayOverlap(other *upstreamPaths, budget *overlap.Budget) bool {
 	if !prefixesOverlap(u.prefix, other.prefix) {
 		return false
@@ -61,7 +63,7 @@ func (u *upstreamPaths) mayOverlap(other *upstreamPaths, budget *overlap.Budget)
 // guardedPaths are what one known guard protects on a service.
 type guardedPaths struct {
 	guard             router.Guard
-	all, newlyGuarded []*upstreamPaths // fresh: it did not protect them before the change
+	all, newlyGuarded []*upstreamPaths // the latter are those that it did not protect before the change
 }
 
 // checkRewrites records an opening for each route whose rewritten paths can now lead to what another route to its
@@ -72,6 +74,7 @@ func (e *exposure) checkRewrites(d *draft) {
 		stored := d.storedCounterpart(p)
 		return stored == nil || stored.RewriteKey != p.RewriteKey || stored.Resource.Service != p.Resource.Service
 	}
+
 	mayOpenBypass := func(route *router.Route) bool {
 		opensNewWay := rewrites(route) && (destinationChanges(route) || d.publishes(route))
 		return opensNewWay || d.gainsGuard(route)
@@ -79,6 +82,7 @@ func (e *exposure) checkRewrites(d *draft) {
 	if !slices.ContainsFunc(d.expandSplits(d.affected()), mayOpenBypass) {
 		return
 	}
+
 	var routes []*router.Route
 	for p := range d.eachRoute {
 		routes = append(routes, p.Ways()...)
@@ -87,12 +91,15 @@ func (e *exposure) checkRewrites(d *draft) {
 	if len(rewriters) == 0 {
 		return
 	}
+
 	slices.SortFunc(rewriters, byName)
 	guarded := d.guardedPaths(exposedBy(rewriters, routes))
+
 	for _, route := range rewriters {
 		if d.publishes(route) && route.RewriteKey == route.Resource.Rewrite && !strings.Contains(route.RewriteKey, "{") {
 			continue // it declares one path of the upstream public
 		}
+
 		e.fund(route)
 		stored := d.storedCounterpart(route)
 		e.checkRewrite(route, guarded[route.Resource.Service], func(g router.Guard) bool {
@@ -105,7 +112,7 @@ func (e *exposure) checkRewrites(d *draft) {
 	}
 }
 
-// checkRewrite is checkRewrites for one route. fresh reports whether its way around a guard is new.
+// checkRewrite is checkRewrites for one route. isNewBypass reports whether the route's way around a guard is new.
 func (e *exposure) checkRewrite(route *router.Route, guarded []*guardedPaths, isNewBypass func(router.Guard) bool) {
 	paths := upstreamPathsOf(route)
 	for _, g := range guarded {
@@ -115,6 +122,7 @@ func (e *exposure) checkRewrite(route *router.Route, guarded []*guardedPaths, is
 		if route.Enforces(g.guard) {
 			continue
 		}
+
 		targets := g.newlyGuarded
 		if isNewBypass(g.guard) {
 			targets = g.all
@@ -140,6 +148,7 @@ func (d *draft) guardedPaths(routes []*router.Route) map[string][]*guardedPaths 
 		service string
 		guard   router.Guard
 	}
+
 	groups := map[key]*guardedPaths{}
 	byService := map[string][]*guardedPaths{}
 	for _, route := range routes {
@@ -149,6 +158,7 @@ func (d *draft) guardedPaths(routes []*router.Route) map[string][]*guardedPaths 
 			if k.service == "" || !d.classes.certain(route, g) {
 				continue
 			}
+
 			if paths == nil {
 				paths = upstreamPathsOf(route)
 			}
@@ -174,12 +184,14 @@ func (d *draft) isNewGuard(route *router.Route, g router.Guard) bool {
 	if stored == nil || !router.SameRequests(stored.Resource, route.Resource) {
 		return true
 	}
+
 	destinationChanges := stored.Resource.Service != route.Resource.Service || stored.RewriteKey != route.RewriteKey
 	return destinationChanges || !slices.ContainsFunc(stored.Guards, func(old router.Guard) bool {
 		return old.Policy == g.Policy && old.Module == g.Module
 	})
 }
 
+// gainsGuard reports whether a route of the draft, or one of its shares, has a new guard that is certain.
 func (d *draft) gainsGuard(p *router.Route) bool {
 	if p.Shares != nil {
 		return slices.ContainsFunc(p.Shares, d.gainsGuard)
