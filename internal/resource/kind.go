@@ -190,7 +190,7 @@ type Field struct {
 
 // All lists the kinds in dependency order: a kind comes after those that it refers to, except for the modules that
 // namespaces and services list in `use`.
-var All = kinds(
+var All = newKinds(
 	namespaceKind, serviceKind, moduleKind, routeKind, domainKind, collectionKind, documentKind, secretKind,
 	consumerKind, apiKeyKind, tokenKind,
 )
@@ -238,11 +238,11 @@ func (k *Kind) ExpiresAt(obj Object) (at Time) {
 	return at
 }
 
-func kinds(ks ...Kind) []*Kind {
-	all := make([]*Kind, len(ks))
-	for i := range ks {
-		ks[i].Fields = fieldsOf(reflect.TypeOf(ks[i].New()).Elem())
-		all[i] = &ks[i]
+func newKinds(definitions ...Kind) []*Kind {
+	all := make([]*Kind, len(definitions))
+	for i := range definitions {
+		definitions[i].Fields = fieldsOf(reflect.TypeOf(definitions[i].New()).Elem())
+		all[i] = &definitions[i]
 	}
 	return all
 }
@@ -250,16 +250,16 @@ func kinds(ks ...Kind) []*Kind {
 // fieldsOf reads the tags json (name), dgate (options), label and help of a resource's struct.
 func fieldsOf(t reflect.Type) []Field {
 	var fields []Field
-	for _, sf := range reflect.VisibleFields(t) {
-		name, _, _ := strings.Cut(sf.Tag.Get("json"), ",")
+	for _, structField := range reflect.VisibleFields(t) {
+		name, _, _ := strings.Cut(structField.Tag.Get("json"), ",")
 		if name == "" || name == "-" {
 			continue
 		}
 		f := Field{
-			Name: name, Type: typeName(sf.Type), Help: sf.Tag.Get("help"), Label: sf.Tag.Get("label"), index: sf.Index,
+			Name: name, Type: typeName(structField.Type), Help: structField.Tag.Get("help"), Label: structField.Tag.Get("label"), index: structField.Index,
 		}
-		f.Aliases, f.Toggle = spellings(name, f.Type), sf.Type == reflect.TypeFor[Toggle]()
-		for opt := range strings.SplitSeq(sf.Tag.Get("dgate"), ",") {
+		f.Aliases, f.Toggle = legacyAliases(name, f.Type), structField.Type == reflect.TypeFor[Toggle]()
+		for opt := range strings.SplitSeq(structField.Tag.Get("dgate"), ",") {
 			switch key, value, _ := strings.Cut(opt, "="); key {
 			case "":
 			case "required":
@@ -276,12 +276,12 @@ func fieldsOf(t reflect.Type) []Field {
 			case "level":
 				var err error
 				if f.Level, err = strconv.Atoi(value); err != nil {
-					panic(fmt.Sprintf("resource: %s.%s: level: %v", t, sf.Name, err))
+					panic(fmt.Sprintf("resource: %s.%s: level: %v", t, structField.Name, err))
 				}
 			case "alias":
 				f.Aliases = append(f.Aliases, value)
 			default:
-				panic(fmt.Sprintf("resource: %s.%s: unknown option %q", t, sf.Name, key))
+				panic(fmt.Sprintf("resource: %s.%s: unknown option %q", t, structField.Name, key))
 			}
 		}
 		fields = append(fields, f)
@@ -313,9 +313,9 @@ func typeName(t reflect.Type) string {
 	panic("resource: no name for field type " + t.String())
 }
 
-// spellings are the names that the Rust successor of DGate gave to a field: snake case, and
+// legacyAliases are the names that the Rust successor of DGate gave to a field: snake case, and
 // for durations a number of milliseconds under a name that says so.
-func spellings(name, typ string) []string {
+func legacyAliases(name, typ string) []string {
 	snake := snakeCase(name)
 	if typ == "duration" {
 		return []string{snake, snake + "_ms"}

@@ -45,12 +45,12 @@ func MayHaveProject(data []byte) bool { return bytes.Contains(data, []byte(proje
 // ProjectOf returns the project of a resource that [Encode] wrote, or "". It reads only the end of the data.
 func ProjectOf(data []byte) string {
 	const longest = len(projectMember) + 2*MaxNameLength + len(`/"}`)
-	end, isString := bytes.CutSuffix(data[max(len(data)-longest, 0):], []byte(`"}`))
-	value := bytes.LastIndexByte(end, '"') + 1
-	if !isString || !bytes.HasSuffix(end[:value], []byte(projectMember)) {
+	tail, isString := bytes.CutSuffix(data[max(len(data)-longest, 0):], []byte(`"}`))
+	valueStart := bytes.LastIndexByte(tail, '"') + 1
+	if !isString || !bytes.HasSuffix(tail[:valueStart], []byte(projectMember)) {
 		return ""
 	}
-	return string(end[value:])
+	return string(tail[valueStart:])
 }
 
 // InProject returns obj as a member of a project, or of none. It does not modify obj.

@@ -33,9 +33,9 @@ func checkEnum(field string, value *string, problem string, values ...string) er
 func unique(values []string) []string {
 	seen := make(map[string]bool, len(values))
 	return slices.DeleteFunc(values, func(v string) bool {
-		again := seen[v]
+		repeated := seen[v]
 		seen[v] = true
-		return again
+		return repeated
 	})
 }
 

@@ -113,17 +113,17 @@ func (r *Route) checkPaths() []error {
 		return []error{Invalid("paths", "", "must not be more than %d", MaxPaths)}
 	}
 	var errs []error
-	seen := map[string]string{}
+	pathByShape := map[string]string{}
 	for i, path := range r.Paths {
-		if problem := checkPattern(path); problem != "" {
+		if problem := patternProblem(path); problem != "" {
 			errs = append(errs, Invalid(indexPath("paths", i), path, "%s", problem))
 			continue
 		}
 		shape := patternShape(path)
-		if twin, ok := seen[shape]; ok {
-			errs = append(errs, Invalid(indexPath("paths", i), path, "matches the same requests as %s", twin))
+		if other, ok := pathByShape[shape]; ok {
+			errs = append(errs, Invalid(indexPath("paths", i), path, "matches the same requests as %s", other))
 		}
-		seen[shape] = path
+		pathByShape[shape] = path
 	}
 	return errs
 }
@@ -179,12 +179,12 @@ func (r *Route) Claims() []Claim {
 	if r.AnyMethod() {
 		methods = Methods
 	}
-	for _, scope := range r.scopes() {
+	for _, suffix := range r.claimSuffixes() {
 		for i, path := range r.Paths {
 			shape := ParsePattern(path).shape
 			for _, m := range methods {
 				claims = append(claims, Claim{
-					Field: indexPath("paths", i), Token: m + " " + shape + scope.Token, Text: m + " " + path + scope.Text,
+					Field: indexPath("paths", i), Token: m + " " + shape + suffix.Token, Text: m + " " + path + suffix.Text,
 				})
 			}
 		}
@@ -192,8 +192,9 @@ func (r *Route) Claims() []Claim {
 	return claims
 }
 
-// scopes returns, for each host, what the host and the condition add to a claim. No pattern contains a line feed.
-func (r *Route) scopes() []Claim {
+// claimSuffixes returns, for each host, what the host and the condition add to a claim. No pattern contains a line
+// feed.
+func (r *Route) claimSuffixes() []Claim {
 	var when Claim
 	if r.When != "" {
 		when = Claim{Token: fmt.Sprintf("\nwhen %x", sha256.Sum256([]byte(r.When))), Text: " with the same condition"}
@@ -201,11 +202,11 @@ func (r *Route) scopes() []Claim {
 	if len(r.Hosts) == 0 {
 		return []Claim{when}
 	}
-	scopes := make([]Claim, len(r.Hosts))
+	suffixes := make([]Claim, len(r.Hosts))
 	for i, host := range r.HostPatterns() {
-		scopes[i] = Claim{Token: "\nhost " + host.Text + when.Token, Text: " on " + r.Hosts[i] + when.Text}
+		suffixes[i] = Claim{Token: "\nhost " + host.Text + when.Token, Text: " on " + r.Hosts[i] + when.Text}
 	}
-	return scopes
+	return suffixes
 }
 
 // pathParam matches a placeholder for a parameter, and Caddy's own {path.dir} and {path.file}.
@@ -213,9 +214,9 @@ var pathParam = regexp.MustCompile(`\{(?:path|http\.request\.uri\.path)\.([A-Za-
 
 // PathParams returns the names of the route parameters that the placeholders in a string read, such as id in {path.id}.
 func PathParams(text string) (names []string) {
-	for _, found := range pathParam.FindAllStringSubmatch(text, -1) {
-		if found[1] != "dir" && found[1] != "file" {
-			names = append(names, found[1])
+	for _, match := range pathParam.FindAllStringSubmatch(text, -1) {
+		if match[1] != "dir" && match[1] != "file" {
+			names = append(names, match[1])
 		}
 	}
 	return names

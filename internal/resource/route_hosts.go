@@ -16,8 +16,8 @@ func (r *Route) checkHosts() (errs []error) {
 	seen := map[string]string{}
 	for i, host := range r.Hosts {
 		p, problem := parseRouteHost(host)
-		if twin, ok := seen[p.Text]; ok && problem == "" {
-			problem = "is the same host as " + twin
+		if other, ok := seen[p.Text]; ok && problem == "" {
+			problem = "is the same host as " + other
 		}
 		if problem != "" {
 			errs = append(errs, Invalid(indexPath("hosts", i), host, "%s", problem))
@@ -31,22 +31,22 @@ func (r *Route) checkHosts() (errs []error) {
 // parseRouteHost parses an exact name or a wildcard. The text of a wildcard begins with a dot; that of a name never
 // does.
 func parseRouteHost(host string) (p HostPattern, problem string) {
-	const forms = "must be a name such as example.com or a wildcard such as *.example.com"
+	const badForm = "must be a name such as example.com or a wildcard such as *.example.com"
 	name := strings.TrimPrefix(host, "*.")
 	switch {
 	case host == "*":
-		return p, forms + "; omit hosts to match all"
+		return p, badForm + "; omit hosts to match all"
 	case name == "", name[0] == '.', strings.ContainsAny(name, "*/,"), strings.Contains(name, ".."):
-		return p, forms
+		return p, badForm
 	}
 	p, err := ParseHostPattern(host)
 	switch {
 	case err != nil:
-		return p, forms
+		return p, badForm
 	case p.HasPort(), p.Form == HostSuffix && strings.Contains(name, ":"):
 		return p, "must not have a port, because hosts are compared without it"
 	case p.Warning() != "", p.Form == HostExact && p.Text[0] == '.':
-		return p, forms
+		return p, badForm
 	}
 	return p, ""
 }

@@ -45,7 +45,7 @@ func (r *Route) checkMethods() []error {
 		errs = append(errs, Invalid("methods", "", "must not be more than %d", MaxMethods))
 	}
 	for i, m := range r.Methods {
-		if !isToken(m) {
+		if !isValidMethod(m) {
 			e := Invalid(indexPath("methods", i), m, "must be a method such as GET or PROPFIND, or *")
 			e.Sentence = "unsupported method: " + e.Value
 			errs = append(errs, e)
@@ -54,8 +54,8 @@ func (r *Route) checkMethods() []error {
 	return errs
 }
 
-// isToken tells what can be a method: a token of RFC 9110.
-func isToken(s string) bool { return len(s) <= maxMethod && httpguts.ValidHeaderFieldName(s) }
+// isValidMethod tells what can be a method: a token of RFC 9110.
+func isValidMethod(s string) bool { return len(s) <= maxMethod && httpguts.ValidHeaderFieldName(s) }
 
 // AnyMethod tells that the route answers every method.
 func (r *Route) AnyMethod() bool {
@@ -99,14 +99,14 @@ func (r *Route) fromStored(data []byte) error {
 	if !bytes.Contains(data, []byte(`"allMethods"`)) {
 		return nil
 	}
-	var all struct {
+	var stored struct {
 		AllMethods []string `json:"allMethods"`
 	}
-	if err := json.Unmarshal(data, &all); err != nil {
+	if err := json.Unmarshal(data, &stored); err != nil {
 		return err
 	}
-	if all.AllMethods != nil {
-		r.Methods = all.AllMethods
+	if stored.AllMethods != nil {
+		r.Methods = stored.AllMethods
 	}
 	return nil
 }

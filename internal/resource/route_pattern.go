@@ -13,9 +13,9 @@ import (
 // maxPattern bounds a route pattern, in bytes.
 const maxPattern = 1024
 
-// checkPattern says what is wrong with a route pattern, or nothing. chi, whose syntax it has,
+// patternProblem says what is wrong with a route pattern, or nothing. chi, whose syntax it has,
 // is asked itself: it reports a bad pattern by a panic with a text.
-func checkPattern(pattern string) (problem string) {
+func patternProblem(pattern string) (problem string) {
 	switch {
 	case pattern == "":
 		return "must not be empty"
@@ -54,7 +54,7 @@ func (p Pattern) Equivalent(other Pattern) bool { return p.shape == other.shape 
 func ParsePattern(pattern string) Pattern {
 	if !strings.ContainsAny(pattern, "{*") {
 		text := urlpath.Normalize(pattern)
-		return Pattern{Text: text, Fixed: true, Respelled: text != pattern, shape: literals.Replace(text)}
+		return Pattern{Text: text, Fixed: true, Respelled: text != pattern, shape: fixedShapeEscaper.Replace(text)}
 	}
 	if strings.IndexByte(pattern, '%') < 0 {
 		return Pattern{Text: pattern, shape: patternShape(pattern)}
@@ -66,7 +66,7 @@ func ParsePattern(pattern string) Pattern {
 			end = len(rest)
 		}
 		// What is decoded to { or * here would look like a variable: it stays escaped.
-		b.WriteString(specials.Replace(urlpath.Normalize(rest[:end])))
+		b.WriteString(variableEscaper.Replace(urlpath.Normalize(rest[:end])))
 		rest = rest[end:]
 		end = VariableLen(rest)
 		b.WriteString(rest[:end])
@@ -77,8 +77,8 @@ func ParsePattern(pattern string) Pattern {
 
 //nolint:gochecknoglobals // they never change
 var (
-	specials = strings.NewReplacer("{", "%7B", "*", "%2A")
-	literals = strings.NewReplacer("{", "{{", "*", "{*") // no shape of a parameter begins like this
+	variableEscaper   = strings.NewReplacer("{", "%7B", "*", "%2A")
+	fixedShapeEscaper = strings.NewReplacer("{", "{{", "*", "{*") // no shape of a parameter begins like this
 )
 
 // VariableLen is the length of the parameter or wildcard that a part of a pattern begins with.
@@ -103,7 +103,7 @@ func VariableLen(part string) int {
 func patternShape(pattern string) string {
 	var b strings.Builder
 	depth := 0
-	name := false
+	inName := false
 	for i := range len(pattern) {
 		c := pattern[i]
 		switch {
@@ -111,18 +111,18 @@ func patternShape(pattern string) string {
 			depth++
 			if depth == 1 {
 				b.WriteByte(c)
-				name = true
+				inName = true
 				continue
 			}
 		case c == '}':
 			depth--
 			if depth == 0 {
-				name = false
+				inName = false
 			}
 		case c == ':' && depth == 1:
-			name = false
+			inName = false
 		}
-		if !name {
+		if !inName {
 			b.WriteByte(c)
 		}
 	}

@@ -99,21 +99,21 @@ func (r *Route) checkSplit() []error {
 	if errs := checkOptionalJSON("split", &r.Split, MaxUseSize); errs != nil || r.Split == nil {
 		return errs
 	}
-	var written []any
+	var decoded []any
 	decoder := json.NewDecoder(bytes.NewReader(r.Split))
 	decoder.UseNumber()
 	switch {
-	case decoder.Decode(&written) != nil:
+	case decoder.Decode(&decoded) != nil:
 		return errorAt("split", `must be a list such as [{"service": "a", "weight": 9}, {"service": "b", "weight": 1}]`)
-	case len(written) == 0:
+	case len(decoded) == 0:
 		r.Split = nil
 		return nil
-	case len(written) > maxShares:
+	case len(decoded) > maxShares:
 		return errorAt("split", "must not have more than %d entries", maxShares)
 	case r.Service != "":
 		return errorAt("split", "cannot be combined with service: remove that, and list %s in split", r.Service)
 	}
-	errs := splitShape().check("split", written)
+	errs := splitShape().check("split", decoded)
 	if errs != nil {
 		return errs
 	}
@@ -121,7 +121,7 @@ func (r *Route) checkSplit() []error {
 	for i, entry := range r.splitEntries() {
 		at := indexPath("split", i)
 		total += entry.Weight
-		if written[i].(map[string]any)["weight"] == nil {
+		if decoded[i].(map[string]any)["weight"] == nil {
 			errs = append(errs, errorAt(at+".weight", "is required")...)
 		}
 		errs = append(errs, entry.check(at)...)
