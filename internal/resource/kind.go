@@ -255,10 +255,16 @@ func fieldsOf(t reflect.Type) []Field {
 		if name == "" || name == "-" {
 			continue
 		}
+
 		f := Field{
-			Name: name, Type: typeName(structField.Type), Help: structField.Tag.Get("help"), Label: structField.Tag.Get("label"), index: structField.Index,
+			Name:  name,
+			Type:  typeName(structField.Type),
+			Help:  structField.Tag.Get("help"),
+			Label: structField.Tag.Get("label"),
+			index: structField.Index,
 		}
-		f.Aliases, f.Toggle = legacyAliases(name, f.Type), structField.Type == reflect.TypeFor[Toggle]()
+		f.Aliases = legacyAliases(name, f.Type)
+		f.Toggle = structField.Type == reflect.TypeFor[Toggle]()
 		for opt := range strings.SplitSeq(structField.Tag.Get("dgate"), ",") {
 			switch key, value, _ := strings.Cut(opt, "="); key {
 			case "":

@@ -46,9 +46,8 @@ func (k *Kind) LevelOf(data []byte) int {
 	// Fast path: fields with a level are omitted when unset, so most resources need no decoding.
 	mayHaveScheme := k.Name == "service" &&
 		(bytes.Contains(data, []byte(`"scheme"`)) || bytes.Contains(data, []byte(`"unix:`)))
-	if !mayHaveScheme && !slices.ContainsFunc(k.Fields, func(f Field) bool {
-		return f.Level > 0 && bytes.Contains(data, []byte(`"`+f.Name+`"`))
-	}) {
+	mayHaveNewField := func(f Field) bool { return f.Level > 0 && bytes.Contains(data, []byte(`"`+f.Name+`"`)) }
+	if !mayHaveScheme && !slices.ContainsFunc(k.Fields, mayHaveNewField) {
 		return level
 	}
 	obj, err := DecodeStored(k, data)

@@ -74,7 +74,8 @@ func (m *Module) StandardObjects() bool { return m.Edition >= Edition2027 }
 
 // Validate implements [Object].
 func (m *Module) Validate() error {
-	m.Imports, m.Tags = unique(m.Imports), unique(m.Tags)
+	m.Imports = unique(m.Imports)
+	m.Tags = unique(m.Tags)
 	errs := append(checkScoped(m.Name, m.Namespace, m.Tags), m.checkImports()...)
 	switch {
 	case len(m.Payload) == 0:

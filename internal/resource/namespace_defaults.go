@@ -21,6 +21,7 @@ func IsAsInstalled(obj Object) bool {
 		return false
 	}
 	safe := SafeNamespace(DefaultNamespace)
-	safe.StrictGuards, safe.Meta = n.StrictGuards, n.Meta
+	safe.StrictGuards = n.StrictGuards
+	safe.Meta = n.Meta
 	return reflect.DeepEqual(n, safe)
 }

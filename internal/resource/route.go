@@ -70,8 +70,10 @@ func (r *Route) Validate() error {
 			r.Methods[i] = upper
 		}
 	}
-	r.Paths, r.Methods = unique(r.Paths), unique(r.Methods)
-	r.Modules, r.Tags = unique(r.Modules), unique(r.Tags)
+	r.Paths = unique(r.Paths)
+	r.Methods = unique(r.Methods)
+	r.Modules = unique(r.Modules)
+	r.Tags = unique(r.Tags)
 	errs := checkScoped(r.Name, r.Namespace, r.Tags)
 	errs = slices.Concat(errs, r.checkPaths(), r.checkSplit())
 	errs = slices.Concat(errs, r.checkMethods(), r.checkHosts(), r.checkWhen(), r.checkRewrite())
@@ -184,7 +186,9 @@ func (r *Route) Claims() []Claim {
 			shape := ParsePattern(path).shape
 			for _, m := range methods {
 				claims = append(claims, Claim{
-					Field: indexPath("paths", i), Token: m + " " + shape + suffix.Token, Text: m + " " + path + suffix.Text,
+					Field: indexPath("paths", i),
+					Token: m + " " + shape + suffix.Token,
+					Text:  m + " " + path + suffix.Text,
 				})
 			}
 		}

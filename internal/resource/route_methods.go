@@ -84,11 +84,13 @@ func (r *Route) toStored() any {
 			usual = append(usual, m)
 		}
 	}
-	marked := markedRoute{r, r.PreserveHost == Off} // true needs no marker, and keeps the bytes of earlier releases
+
+	// true needs no marker, and so keeps the bytes that earlier releases stored.
+	marked := markedRoute{Route: r, Set: r.PreserveHost == Off}
 	if len(usual) == len(r.Methods) {
 		return marked
 	}
-	return storedRoute{marked, usual, r.Methods}
+	return storedRoute{markedRoute: marked, Methods: usual, AllMethods: r.Methods}
 }
 
 // fromStored implements [storageConverter].

@@ -19,7 +19,7 @@ type markedRoute struct {
 }
 
 // toResponse marks true as well as false, so that a client can change it to false and send the route back.
-func (r *Route) toResponse() any { return markedRoute{r, r.PreserveHost != Unset} }
+func (r *Route) toResponse() any { return markedRoute{Route: r, Set: r.PreserveHost != Unset} }
 
 // fromResponse completes a route that was decoded from the members of a response.
 func (r *Route) fromResponse(members []member) {

@@ -54,7 +54,7 @@ func (r *Route) Shares() (shares []*Share) {
 	for i, entry := range r.splitEntries() {
 		route := *r
 		route.Service = entry.Service
-		total = total + entry.Weight
+		total += entry.Weight
 		shares = append(shares, &Share{Route: &route, Index: i, Weight: entry.Weight, use: entry.Use})
 	}
 	for _, share := range shares {
@@ -87,8 +87,8 @@ func (r *Route) splitReferences() (refs []Reference) {
 func splitShape() shape {
 	// checkSplit checks the steps, which are parsed from their JSON.
 	steps := shape{
-		jsonSchema{"type": "array", "items": jsonSchema{"type": "object", "additionalProperties": true}},
-		func(string, any) []error { return nil },
+		schema: jsonSchema{"type": "array", "items": jsonSchema{"type": "object", "additionalProperties": true}},
+		check:  func(string, any) []error { return nil },
 	}
 	anyName := stringWith(func(string) string { return "" })
 	return listOf(objectOf(map[string]shape{"service": anyName, "weight": intRange(0, maxWeight), "use": steps}))
