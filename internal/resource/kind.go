@@ -37,38 +37,42 @@ const (
 	StageLast
 )
 
-// DefaultNamespace is the namespace of whatever does not name one. It exists from the start.
+// DefaultNamespace is the namespace of resources that name none. It exists from the start.
 const DefaultNamespace = "default"
 
 // Kind describes one kind of resource. Everything that handles resources derives from it.
 type Kind struct {
 	// Name is the singular, lower-case noun used in paths, commands and errors.
 	Name string
-	// Plural is used in listings and in "routes still linked".
+	// Plural is used in listings, and in messages such as "routes still linked".
 	Plural string
 	// Aliases are shorter nouns for the command line.
 	Aliases []string
-	// Scope is what the name is unique in.
+
+	// Scope says where the name of a resource must be unique.
 	Scope Scope
-	// Routed kinds are what requests are routed by: the gateway makes its table of them.
+	// Routed is set for the kinds from which the gateway builds its routing table.
 	Routed bool
-	// Credential kinds are what somebody is let in with. One that was revoked must not come back by accident.
+	// Credential is set for kinds that grant access. A revoked resource of such a kind must not come back by accident.
 	Credential bool
 	// Level is the feature level that introduced the kind, or 0 if every version knows it.
 	Level int
-	// MaxBody bounds the JSON of one resource on its way in, in bytes.
+	// MaxBody is the maximum size of one resource's JSON in a request, in bytes.
 	MaxBody int64
-	// Help is one sentence for people.
+
+	// Help describes the kind to users, in one sentence.
 	Help string
 	// Fingerprinted names the fields that [Object.Fingerprint] covers, for messages; empty for kinds without
 	// fingerprints.
 	Fingerprinted string
 	// Examples are the arguments that the CLI's help shows, by verb. "create" and "set" are required.
 	Examples map[string][]string
-	// Stage is when resources of this kind are sent in a change of several parts.
+
+	// Stage says when resources of this kind are sent, in a change that is split into batches.
 	Stage Stage
 	// InTestRuns kinds are copied into the test run of a module even if its routes do not refer to them.
 	InTestRuns bool
+
 	// New makes an empty object with the defaults filled in.
 	New func() Object
 	// Fields lists what users may set, in the order of the JSON. Derived from the struct tags of New's result.
@@ -77,27 +81,27 @@ type Kind struct {
 
 // Object is a resource of some kind. Implementations are pointers to the structs of this package.
 type Object interface {
-	// Key says which resource this is.
+	// Key returns the key that identifies the resource.
 	Key() Key
 	// SetKey names the resource, for callers that take the name from a path.
 	SetKey(Key)
-	// Metadata gives access to what the store keeps beside the fields.
+	// Metadata returns the data that the store keeps in addition to the fields.
 	Metadata() *Meta
-	// Validate reports every mistake of the object itself at once, as joined *FieldError values.
-	// It may bring fields into canonical form, for example by removing duplicates.
+	// Validate reports all errors of the object itself at once, as joined *FieldError values. It may bring fields into
+	// canonical form, for example by removing duplicates.
 	Validate() error
 	// References lists the resources that must exist for this one to be stored.
 	References() []Reference
 	// Claims lists what no other resource of the same kind and namespace may claim.
 	Claims() []Claim
-	// Fingerprint identifies the fields that referring resources depend on. It can change only if they
-	// are validated again. Most resources have none, "".
+	// Fingerprint identifies the fields that referring resources depend on. It can change only if those resources are
+	// validated again. Most resources have none, and return "".
 	Fingerprint() string
 }
 
-// Expirer is a resource that there is for a time.
+// Expirer is a resource that may exist only for a limited time.
 type Expirer interface {
-	// Expires is from when on it does not exist any more; the zero time is never.
+	// Expires returns the time from which the resource no longer exists. The zero time means never.
 	Expires() time.Time
 }
 
@@ -108,7 +112,7 @@ type Key struct {
 	Name      string
 }
 
-// String is "kind namespace/name", for messages.
+// String returns "kind namespace/name", for messages.
 func (k Key) String() string {
 	if k.Namespace == "" {
 		return k.Kind + " " + k.Name
@@ -120,13 +124,13 @@ func (k Key) String() string {
 type Reference struct {
 	// Field is the path of the field that names it, such as "modules[1]".
 	Field string
-	// Target is what must exist.
+	// Target is the resource that must exist.
 	Target Key
-	// Fingerprint is that of the target that the resource was checked against, if it was.
+	// Fingerprint is the target's fingerprint when the resource was checked against it, or "" if it was not.
 	Fingerprint string
 }
 
-// Claim is something exclusive within a kind and namespace.
+// Claim is something that only one resource of a kind and namespace may have, such as a path or a hash.
 type Claim struct {
 	// Field is the path of the field that claims it.
 	Field string
@@ -136,7 +140,7 @@ type Claim struct {
 	Text string
 }
 
-// Meta is what the store keeps beside a resource's own fields.
+// Meta is the data that the store keeps in addition to a resource's own fields.
 type Meta struct {
 	// CreatedAt is when the resource was first stored.
 	CreatedAt time.Time
@@ -151,7 +155,7 @@ type Meta struct {
 // Metadata implements [Object] for the structs that embed Meta.
 func (m *Meta) Metadata() *Meta { return m }
 
-// Fingerprint implements [Object]: whatever changes, those that refer to the resource can go on.
+// Fingerprint implements [Object] for the kinds whose changes cannot invalidate the resources that refer to them.
 func (m *Meta) Fingerprint() string { return "" }
 
 // Claims implements [Object] for the kinds that claim nothing.
@@ -170,22 +174,24 @@ type Field struct {
 	Required bool
 	// Default is shown in help, empty if the zero value is the default.
 	Default string
-	// Help is one sentence for people.
+
+	// Help describes the field to users, in one sentence.
 	Help string
 	// Label is what forms call the field, if that is not its name in words.
 	Label string
 	// Choices are the values that forms offer, if a string has only a few.
 	Choices []string
+
 	// Toggle marks a bool for which false differs from no value.
 	Toggle bool
 	// Quiet fields are never repeated in an error, because they are large or secret.
 	Quiet bool
-	// Secret fields are quiet, encrypted at rest, and answered as [Redacted].
+	// Secret fields are quiet, encrypted at rest, and shown as [Redacted] in responses.
 	Secret bool
 	// Level is the feature level that introduced the field, or 0 if it is as old as its kind.
 	Level int
 
-	index []int
+	index []int // of the struct field, for [reflect.Value.FieldByIndex]
 }
 
 // All lists the kinds in dependency order: a kind comes after those that it refers to, except for the modules that
@@ -205,7 +211,7 @@ func ByName(name string) (*Kind, bool) {
 	return nil, false
 }
 
-// MustKind is [ByName] for names that are written in the program.
+// MustKind is [ByName] for names that are known to exist. It panics for any other.
 func MustKind(name string) *Kind {
 	k, ok := ByName(name)
 	if !ok {
@@ -222,7 +228,7 @@ func KindNames() (names []string) {
 	return names
 }
 
-// Key makes a key of this kind, putting an absent namespace right.
+// Key returns the key of a resource of this kind. For a global kind, it ignores the namespace.
 func (k *Kind) Key(namespace, name string) Key {
 	if k.Scope == Global {
 		namespace = ""
@@ -238,6 +244,7 @@ func (k *Kind) ExpiresAt(obj Object) (at Time) {
 	return at
 }
 
+// newKinds completes the definitions of kinds with the fields of their structs.
 func newKinds(definitions ...Kind) []*Kind {
 	all := make([]*Kind, len(definitions))
 	for i := range definitions {
@@ -295,6 +302,7 @@ func fieldsOf(t reflect.Type) []Field {
 	return fields
 }
 
+// typeName returns the [Field.Type] for a Go type.
 func typeName(t reflect.Type) string {
 	switch {
 	case t == reflect.TypeFor[Duration]():
@@ -319,8 +327,8 @@ func typeName(t reflect.Type) string {
 	panic("resource: no name for field type " + t.String())
 }
 
-// legacyAliases are the names that the Rust successor of DGate gave to a field: snake case, and
-// for durations a number of milliseconds under a name that says so.
+// legacyAliases returns the names that the Rust successor of DGate gave to a field: its name in snake case and, for a
+// duration, also one that ends in _ms and takes milliseconds.
 func legacyAliases(name, typ string) []string {
 	snake := snakeCase(name)
 	if typ == "duration" {

@@ -50,8 +50,8 @@ func (k Key) Fields() map[string]string {
 	return fields
 }
 
-// CheckKey says what is wrong with the names in a key. A key with mistakes cannot exist, and must
-// not be looked up: its text may be that of another key.
+// CheckKey validates the names in a key. An invalid key cannot exist, and must not be looked up, because its encoding
+// may equal that of another key.
 func (k *Kind) CheckKey(key Key) error {
 	var errs []error
 	for i, field := range k.KeyFields() {

@@ -43,6 +43,7 @@ func (k *Kind) LevelOf(data []byte) int {
 	if k.Name == "token" && bytes.Contains(data, []byte(`"role":"keys"`)) {
 		level = max(level, levelKeysRole)
 	}
+
 	// Fast path: fields with a level are omitted when unset, so most resources need no decoding.
 	mayHaveScheme := k.Name == "service" &&
 		(bytes.Contains(data, []byte(`"scheme"`)) || bytes.Contains(data, []byte(`"unix:`)))
@@ -50,16 +51,20 @@ func (k *Kind) LevelOf(data []byte) int {
 	if !mayHaveScheme && !slices.ContainsFunc(k.Fields, mayHaveNewField) {
 		return level
 	}
+
 	obj, err := DecodeStored(k, data)
 	if err != nil {
 		return level // the store rejects it with a better error than a missing level
 	}
+
 	fields := reflect.ValueOf(obj).Elem()
 	for _, f := range k.Fields {
 		if f.Level > level && !fields.FieldByIndex(f.index).IsZero() {
 			level = f.Level
 		}
 	}
+
+	// Some features are values of older fields.
 	if m, ok := obj.(*Module); ok && schedule.Extended(m.Schedule) {
 		level = max(level, levelRoutes)
 	}
@@ -75,6 +80,7 @@ func (k *Kind) LevelOf(data []byte) int {
 	if r, ok := obj.(*Route); ok && RepeatCount.MatchString(r.When) {
 		level = max(level, levelDeny)
 	}
+
 	if holder, ok := obj.(PolicyHolder); ok {
 		for _, step := range ListedSteps(holder) {
 			if step.NeverGuards {

@@ -23,28 +23,31 @@ func ProjectID(declared, namespace string) (string, error) {
 	} else if namespace == "" {
 		namespace = DefaultNamespace
 	}
+
 	if err := cmp.Or(checkName("project", name), checkName("project", namespace)); err != nil {
 		return "", err
 	}
+
 	if namespace == DefaultNamespace {
 		return name, nil
 	}
 	return namespace + "/" + name, nil
 }
 
-// projectMember begins the last member of a stored resource that has a project. Because the project is part of the
+// projectMember begins the last JSON member of a stored resource that has a project. Because the project is part of the
 // stored data, backups, candidates and the history keep it without knowing about it.
 const projectMember = `,"project":"`
 
-// ProjectMark returns the bytes that [Encode] writes at the end of each member of a project.
+// ProjectMark returns the bytes with which [Encode] ends the JSON of each resource in a project.
 func ProjectMark(project string) []byte { return []byte(projectMember + project + `"}`) }
 
-// MayHaveProject is a fast filter: it is true for all data that contain a project's member as [Encode] wrote it.
+// MayHaveProject is a fast filter for stored data. It is true for every resource that has a project, and perhaps for
+// others.
 func MayHaveProject(data []byte) bool { return bytes.Contains(data, []byte(projectMember)) }
 
 // ProjectOf returns the project of a resource that [Encode] wrote, or "". It reads only the end of the data.
 func ProjectOf(data []byte) string {
-	const longest = len(projectMember) + 2*MaxNameLength + len(`/"}`)
+	const longest = len(projectMember) + 2*MaxNameLength + len(`/"}`) // with "namespace/name" as the value
 	tail, isString := bytes.CutSuffix(data[max(len(data)-longest, 0):], []byte(`"}`))
 	valueStart := bytes.LastIndexByte(tail, '"') + 1
 	if !isString || !bytes.HasSuffix(tail[:valueStart], []byte(projectMember)) {

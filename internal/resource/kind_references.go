@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Refers tells which fields name other resources, and of which kind these are. It asks a resource all of whose
-// texts are set. Lists of policies are left out.
+// Refers returns the fields that name other resources, each with the kind of that resource. It finds them by calling
+// References on a resource whose strings are all set. Lists of steps are left out.
 func (k *Kind) Refers() map[string]string {
 	obj := k.New()
 	for _, f := range k.Fields {
@@ -17,6 +17,7 @@ func (k *Kind) Refers() map[string]string {
 			value.Set(reflect.ValueOf([]string{"x"}))
 		}
 	}
+
 	kinds := map[string]string{}
 	for _, ref := range obj.References() {
 		name, _, _ := strings.Cut(ref.Field, "[")

@@ -5,20 +5,20 @@ import (
 	"strconv"
 )
 
-// smallBody bounds what is not a module, in bytes.
+// smallBody is the [Kind.MaxBody] of all kinds but modules: 1.5 MiB.
 const smallBody = 3 << 19
 
-// namespaceRef is the reference that everything in a namespace has.
+// namespaceRef returns the reference that every resource in a namespace has to that namespace.
 func namespaceRef(namespace string) Reference {
 	return Reference{Field: "namespace", Target: Key{Kind: "namespace", Name: namespace}}
 }
 
-// checkScoped says what is wrong with the name, namespace and tags of a resource in a namespace.
+// checkScoped validates the name, namespace and tags of a resource in a namespace.
 func checkScoped(name, namespace string, tags []string) []error {
 	return append(checkTags(tags), checkName("name", name), checkName("namespace", namespace))
 }
 
-// checkEnum validates a field that has one of several values. The first is its default.
+// checkEnum validates a field that must have one of several values. It sets an empty field to the first.
 func checkEnum(field string, value *string, problem string, values ...string) error {
 	if *value == "" {
 		*value = values[0]
@@ -29,7 +29,7 @@ func checkEnum(field string, value *string, problem string, values ...string) er
 	return nil
 }
 
-// unique removes repeated values and keeps the order.
+// unique removes repeated values in place, and keeps the order.
 func unique(values []string) []string {
 	seen := make(map[string]bool, len(values))
 	return slices.DeleteFunc(values, func(v string) bool {

@@ -85,6 +85,7 @@ func (m *Module) Validate() error {
 	}
 	errs = append(errs, checkEnum("moduleType", &m.Type, "must be typescript or javascript", TypeScript, JavaScript))
 	errs = append(errs, CheckEdition(m.Edition))
+
 	m.Schedule = schedule.Portable(strings.TrimSpace(m.Schedule))
 	if m.Schedule != "" {
 		if _, err := schedule.Parse(m.Schedule); err != nil {

@@ -24,10 +24,12 @@ func LimitsOf(m *Module) (l ModuleLimits) {
 // maxLimitsSize bounds the JSON of the field `limits`, in bytes.
 const maxLimitsSize = 1 << 10
 
+// checkLimits validates and normalizes the field limits. An empty object is the same as none.
 func (m *Module) checkLimits() []error {
 	if errs := checkOptionalJSON("limits", &m.Limits, maxLimitsSize); errs != nil || m.Limits == nil {
 		return errs
 	}
+
 	var members map[string]any
 	if json.Unmarshal(m.Limits, &members) != nil {
 		return errorAt("limits", `must be an object such as {"cpu": "1s", "timeout": "2m"}`)

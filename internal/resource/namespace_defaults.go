@@ -2,9 +2,9 @@ package resource
 
 import "reflect"
 
-// SafeNamespace returns a namespace with the safe defaults: the settings that everything which starts a project
-// writes. They cannot be the defaults of the fields, because that would change existing gateways. A test compares
-// this definition with the resource files of init, the examples, the packages and the chart.
+// SafeNamespace returns a namespace with the safe defaults: the settings that every way of starting a project writes.
+// They cannot be the defaults of the fields, because that would change existing gateways. A test compares this
+// definition with the resource files of init, the examples, the packages and the chart.
 //
 // Scripts rely on exactly these five through the flag --safe-defaults, so a further setting needs another name.
 func SafeNamespace(name string) *Namespace {
@@ -20,6 +20,7 @@ func IsAsInstalled(obj Object) bool {
 	if !ok {
 		return false
 	}
+
 	safe := SafeNamespace(DefaultNamespace)
 	safe.StrictGuards = n.StrictGuards
 	safe.Meta = n.Meta

@@ -62,11 +62,11 @@ func (r *Route) SetKey(k Key) { r.Namespace, r.Name = k.Namespace, k.Name }
 // Validate implements [Object].
 func (r *Route) Validate() error {
 	if r.Methods == nil {
-		r.Methods = []string{"*"} // which every release can read
+		r.Methods = []string{"*"} // every release can read this, unlike a missing list
 	}
 	for i, m := range r.Methods {
 		if upper := strings.ToUpper(m); upper != m {
-			r.Methods = slices.Clone(r.Methods) // they may be a list that others read
+			r.Methods = slices.Clone(r.Methods) // the slice may be shared
 			r.Methods[i] = upper
 		}
 	}
@@ -81,6 +81,7 @@ func (r *Route) Validate() error {
 		errs = append(errs, checkName("service", r.Service))
 	}
 	errs = append(errs, r.checkForwardPrefix()...)
+
 	if len(r.Modules) > MaxModules {
 		errs = append(errs, Invalid("modules", "", "must not be more than %d", MaxModules))
 	}
@@ -114,6 +115,7 @@ func (r *Route) checkPaths() []error {
 	case len(r.Paths) > MaxPaths:
 		return []error{Invalid("paths", "", "must not be more than %d", MaxPaths)}
 	}
+
 	var errs []error
 	pathByShape := map[string]string{}
 	for i, path := range r.Paths {
@@ -121,6 +123,7 @@ func (r *Route) checkPaths() []error {
 			errs = append(errs, Invalid(indexPath("paths", i), path, "%s", problem))
 			continue
 		}
+
 		shape := patternShape(path)
 		if other, ok := pathByShape[shape]; ok {
 			errs = append(errs, Invalid(indexPath("paths", i), path, "matches the same requests as %s", other))
@@ -137,6 +140,7 @@ func (r *Route) checkWhen() (errs []error) {
 	case r.When != "" && strings.TrimSpace(r.When) == "":
 		return errorAt("when", "must be an expression, such as header({'X-Beta': '1'})")
 	}
+
 	for _, name := range unique(PathParams(r.When)) {
 		if path := r.PathWithout(name); path != "" {
 			errs = append(errs, errorAt(
@@ -147,7 +151,7 @@ func (r *Route) checkWhen() (errs []error) {
 	return errs
 }
 
-// PathWithout returns the first pattern that lacks a parameter, or "".
+// PathWithout returns the first of the route's patterns that lacks a parameter, or "" if all have it.
 func (r *Route) PathWithout(param string) string {
 	for _, path := range r.Paths {
 		if !slices.Contains(patternParams(path), param) {
@@ -181,6 +185,7 @@ func (r *Route) Claims() []Claim {
 	if r.AnyMethod() {
 		methods = Methods
 	}
+
 	for _, suffix := range r.claimSuffixes() {
 		for i, path := range r.Paths {
 			shape := ParsePattern(path).shape
@@ -196,8 +201,8 @@ func (r *Route) Claims() []Claim {
 	return claims
 }
 
-// claimSuffixes returns, for each host, what the host and the condition add to a claim. No pattern contains a line
-// feed.
+// claimSuffixes returns, for each host, what the host and the condition append to the token and the text of a claim. A
+// line feed separates the parts of a token, because no pattern contains one.
 func (r *Route) claimSuffixes() []Claim {
 	var when Claim
 	if r.When != "" {
@@ -206,6 +211,7 @@ func (r *Route) claimSuffixes() []Claim {
 	if len(r.Hosts) == 0 {
 		return []Claim{when}
 	}
+
 	suffixes := make([]Claim, len(r.Hosts))
 	for i, host := range r.HostPatterns() {
 		suffixes[i] = Claim{Token: "\nhost " + host.Text + when.Token, Text: " on " + r.Hosts[i] + when.Text}

@@ -13,6 +13,7 @@ func (r *Route) checkHosts() (errs []error) {
 	if len(r.Hosts)*max(len(r.Paths), 1) > MaxHostPaths {
 		return errorAt("hosts", "must not make more than %d combinations with paths; split the route", MaxHostPaths)
 	}
+
 	seen := map[string]string{}
 	for i, host := range r.Hosts {
 		p, problem := parseRouteHost(host)
@@ -28,8 +29,8 @@ func (r *Route) checkHosts() (errs []error) {
 	return errs
 }
 
-// parseRouteHost parses an exact name or a wildcard. The text of a wildcard begins with a dot; that of a name never
-// does.
+// parseRouteHost parses an exact name or a wildcard. In the result, the Text of a wildcard begins with a dot, and that
+// of a name never does.
 func parseRouteHost(host string) (p HostPattern, problem string) {
 	const badForm = "must be a name such as example.com or a wildcard such as *.example.com"
 	name := strings.TrimPrefix(host, "*.")
@@ -39,6 +40,7 @@ func parseRouteHost(host string) (p HostPattern, problem string) {
 	case name == "", name[0] == '.', strings.ContainsAny(name, "*/,"), strings.Contains(name, ".."):
 		return p, badForm
 	}
+
 	p, err := ParseHostPattern(host)
 	switch {
 	case err != nil:

@@ -28,6 +28,7 @@ func (r *Route) checkMethods() []error {
 			},
 		}
 	}
+
 	if slices.Contains(r.Methods, "*") {
 		if len(r.Methods) > 1 {
 			return []error{
@@ -40,6 +41,7 @@ func (r *Route) checkMethods() []error {
 		}
 		return nil
 	}
+
 	var errs []error
 	if len(r.Methods) > MaxMethods {
 		errs = append(errs, Invalid("methods", "", "must not be more than %d", MaxMethods))
@@ -54,22 +56,22 @@ func (r *Route) checkMethods() []error {
 	return errs
 }
 
-// isValidMethod tells what can be a method: a token of RFC 9110.
+// isValidMethod reports whether s can be an HTTP method, which is a token as RFC 9110 defines it.
 func isValidMethod(s string) bool { return len(s) <= maxMethod && httpguts.ValidHeaderFieldName(s) }
 
-// AnyMethod tells that the route answers every method.
+// AnyMethod reports whether the route matches every method.
 func (r *Route) AnyMethod() bool {
 	return (len(r.Methods) == 1 && r.Methods[0] == "*") || r.Methods == nil
 }
 
-// Answers tells that the route answers a method.
+// Answers reports whether the route matches a method.
 func (r *Route) Answers(method string) bool {
 	return r.AnyMethod() || slices.Contains(r.Methods, method)
 }
 
-// storedRoute is a route that names methods beside the usual ones. Earlier versions of the program stop
-// updating a whole namespace when they read such a method, and nodes of a cluster are upgraded one by
-// one. So methods has only what they know, and they pass over allMethods.
+// storedRoute is the stored form of a route that names methods besides the usual [Methods]. Earlier releases stop
+// updating a whole namespace when they read such a method, and the nodes of a cluster are upgraded one by one. So
+// methods has only those that they know, and allMethods, which they ignore, has the full list.
 type storedRoute struct {
 	markedRoute
 	Methods    []string `json:"methods"`
@@ -98,6 +100,7 @@ func (r *Route) fromStored(data []byte) error {
 	if r.PreserveHost == Off && !gjson.GetBytes(data, HostMarker).Bool() {
 		r.PreserveHost = Unset
 	}
+
 	if !bytes.Contains(data, []byte(`"allMethods"`)) {
 		return nil
 	}

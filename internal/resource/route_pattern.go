@@ -13,8 +13,8 @@ import (
 // maxPattern bounds a route pattern, in bytes.
 const maxPattern = 1024
 
-// patternProblem says what is wrong with a route pattern, or nothing. chi, whose syntax it has,
-// is asked itself: it reports a bad pattern by a panic with a text.
+// patternProblem returns what is wrong with a route pattern, or "". Patterns have the syntax of chi, so it lets chi
+// parse the pattern, which reports an error by panicking.
 func patternProblem(pattern string) (problem string) {
 	switch {
 	case pattern == "":
@@ -26,6 +26,7 @@ func patternProblem(pattern string) (problem string) {
 	case strings.ToValidUTF8(pattern, "") != pattern:
 		return "must be valid UTF-8"
 	}
+
 	defer func() {
 		if r := recover(); r != nil {
 			problem = "is not a valid pattern: " + strings.TrimPrefix(fmt.Sprint(r), "chi: ")
@@ -35,22 +36,22 @@ func patternProblem(pattern string) (problem string) {
 	return ""
 }
 
-// Pattern is a pattern of a route as requests are compared with it.
+// Pattern is a path pattern of a route, in the form that requests are compared with.
 type Pattern struct {
-	// Text is in the normal form of package urlpath, but for names and regular expressions of parameters.
+	// Text is in the normal form of package urlpath, except for the names and regular expressions of parameters.
 	Text string
-	// Fixed tells that it has neither parameters nor a wildcard: it is the path that it matches.
+	// Fixed is set if the pattern has neither parameters nor a wildcard, so that Text is the only path that it matches.
 	Fixed bool
-	// Respelled tells that it was written in another way.
+	// Respelled is set if normalization has changed the pattern.
 	Respelled bool
 
-	shape string
+	shape string // see [patternShape]
 }
 
 // Equivalent reports whether two patterns differ at most in the names of their parameters.
 func (p Pattern) Equivalent(other Pattern) bool { return p.shape == other.shape }
 
-// ParsePattern reads a pattern that is valid.
+// ParsePattern normalizes a valid pattern.
 func ParsePattern(pattern string) Pattern {
 	if !strings.ContainsAny(pattern, "{*") {
 		text := urlpath.Normalize(pattern)
@@ -59,15 +60,18 @@ func ParsePattern(pattern string) Pattern {
 	if strings.IndexByte(pattern, '%') < 0 {
 		return Pattern{Text: pattern, shape: patternShape(pattern)}
 	}
+
+	// Normalize the literal text between the variables, and copy the variables as they are.
 	var b strings.Builder
 	for rest := pattern; rest != ""; {
 		end := strings.IndexAny(rest, "{*")
 		if end < 0 {
 			end = len(rest)
 		}
-		// What is decoded to { or * here would look like a variable: it stays escaped.
+		// An escape that decodes to { or * would look like a variable, so it stays escaped.
 		b.WriteString(variableEscaper.Replace(urlpath.Normalize(rest[:end])))
 		rest = rest[end:]
+
 		end = VariableLen(rest)
 		b.WriteString(rest[:end])
 		rest = rest[end:]
@@ -77,11 +81,13 @@ func ParsePattern(pattern string) Pattern {
 
 //nolint:gochecknoglobals // they never change
 var (
-	variableEscaper   = strings.NewReplacer("{", "%7B", "*", "%2A")
-	fixedShapeEscaper = strings.NewReplacer("{", "{{", "*", "{*") // no shape of a parameter begins like this
+	// variableEscaper percent-encodes the characters that start a parameter or the wildcard.
+	variableEscaper = strings.NewReplacer("{", "%7B", "*", "%2A")
+	// fixedShapeEscaper escapes them in the shape of a fixed pattern. No parameter's shape begins with {{ or {*.
+	fixedShapeEscaper = strings.NewReplacer("{", "{{", "*", "{*")
 )
 
-// VariableLen is the length of the parameter or wildcard that a part of a pattern begins with.
+// VariableLen returns the length of the parameter or wildcard at the start of part, which is the rest of a pattern.
 func VariableLen(part string) int {
 	depth := 0
 	for i := range len(part) {
@@ -98,8 +104,8 @@ func VariableLen(part string) int {
 	return len(part)
 }
 
-// patternShape is the pattern without the names of its parameters: two patterns with equal
-// shape match the same paths.
+// patternShape returns the pattern without the names of its parameters. Two patterns with the same shape match the same
+// paths.
 func patternShape(pattern string) string {
 	var b strings.Builder
 	depth := 0

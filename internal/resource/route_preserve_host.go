@@ -13,15 +13,17 @@ import (
 // The marker needs no feature level, because a route has nothing to inherit until all nodes know it.
 const HostMarker = "preserveHostSet"
 
+// markedRoute is the JSON of a route together with [HostMarker].
 type markedRoute struct {
 	*Route
 	Set bool `json:"preserveHostSet,omitempty"`
 }
 
-// toResponse marks true as well as false, so that a client can change it to false and send the route back.
+// toResponse returns the JSON form of the route for a response. It marks true as well as false, so that a client can
+// change the value to false and send the route back.
 func (r *Route) toResponse() any { return markedRoute{Route: r, Set: r.PreserveHost != Unset} }
 
-// fromResponse completes a route that was decoded from the members of a response.
+// fromResponse corrects a route that was decoded from the members of a response: false without the marker means unset.
 func (r *Route) fromResponse(members []member) {
 	isMarker := func(m member) bool { return m.name == HostMarker && string(m.value) == "true" }
 	if r.PreserveHost == Off && !slices.ContainsFunc(members, isMarker) {

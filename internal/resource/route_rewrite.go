@@ -9,9 +9,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
-// Rewrite is the parsed field rewrite of a route: literal text with a parameter between each two.
+// Rewrite is the parsed field rewrite of a route. Literal texts and parameters alternate in it.
 type Rewrite struct {
-	// Literals are percent-encoded. There is one more of them than of Params.
+	// Literals are percent-encoded. Literals[i] precedes Params[i], and the last one follows the last parameter.
 	Literals []string
 	// Params are the names of parameters; "*" is the wildcard.
 	Params []string
@@ -27,6 +27,7 @@ func ParseRewrite(template string) (rw Rewrite, err error) {
 	case urlpath.HasDots(template):
 		return rw, errors.New("must not have dot segments")
 	}
+
 	for rest, more := template, true; more; {
 		var literal, name string
 		literal, rest, more = strings.Cut(rest, "{")
@@ -37,6 +38,7 @@ func ParseRewrite(template string) (rw Rewrite, err error) {
 		if !more {
 			break
 		}
+
 		name, rest, more = strings.Cut(rest, "}")
 		if !more || name == "" || strings.ContainsAny(name, "{:") {
 			return rw, errors.New("must write a parameter as {name} and the wildcard as {*}")
@@ -60,6 +62,7 @@ func escapeLiteral(literal string) (string, error) {
 	case strings.ContainsFunc(literal, func(r rune) bool { return r < ' ' || r == 0x7f }):
 		return "", errors.New("must not have control characters")
 	}
+
 	var b strings.Builder
 	for _, c := range []byte(literal) {
 		if c > '~' || strings.IndexByte(" \"<>\\^`|", c) >= 0 {
@@ -75,6 +78,7 @@ func (r *Route) checkRewrite() (errs []error) {
 	if r.Rewrite == "" {
 		return nil
 	}
+
 	if r.StripPath {
 		errs = errorAt("rewrite", "cannot be combined with stripPath; /{*} keeps only what the wildcard matched")
 	}
@@ -83,6 +87,7 @@ func (r *Route) checkRewrite() (errs []error) {
 			"rewrite", "needs a service, because it changes only the path that is sent upstream",
 		)...)
 	}
+
 	rw, err := ParseRewrite(r.Rewrite)
 	if err != nil {
 		return append(errs, Invalid("rewrite", r.Rewrite, "%s", err))

@@ -20,7 +20,7 @@ type Share struct {
 	// Route is a copy of the route that names the entry's service.
 	*Route
 	Index, Weight int
-	// Percent is the part of the route's requests that it gets.
+	// Percent is the percentage of the route's requests that the entry gets.
 	Percent float64
 
 	use json.RawMessage
@@ -57,6 +57,7 @@ func (r *Route) Shares() (shares []*Share) {
 		total += entry.Weight
 		shares = append(shares, &Share{Route: &route, Index: i, Weight: entry.Weight, use: entry.Use})
 	}
+
 	for _, share := range shares {
 		share.Percent = 100 * float64(share.Weight) / float64(total)
 	}
@@ -85,7 +86,7 @@ func (r *Route) splitReferences() (refs []Reference) {
 }
 
 func splitShape() shape {
-	// checkSplit checks the steps, which are parsed from their JSON.
+	// The shape accepts any steps, because [splitEntry.check] validates them from their JSON.
 	steps := shape{
 		schema: jsonSchema{"type": "array", "items": jsonSchema{"type": "object", "additionalProperties": true}},
 		check:  func(string, any) []error { return nil },
@@ -94,11 +95,12 @@ func splitShape() shape {
 	return listOf(objectOf(map[string]shape{"service": anyName, "weight": intRange(0, maxWeight), "use": steps}))
 }
 
-// checkSplit validates the field split. An empty list is as good as none.
+// checkSplit validates the field split. An empty list is the same as none.
 func (r *Route) checkSplit() []error {
 	if errs := checkOptionalJSON("split", &r.Split, MaxUseSize); errs != nil || r.Split == nil {
 		return errs
 	}
+
 	var decoded []any
 	decoder := json.NewDecoder(bytes.NewReader(r.Split))
 	decoder.UseNumber()
@@ -113,10 +115,12 @@ func (r *Route) checkSplit() []error {
 	case r.Service != "":
 		return errorAt("split", "cannot be combined with service: remove that, and list %s in split", r.Service)
 	}
+
 	errs := splitShape().check("split", decoded)
 	if errs != nil {
 		return errs
 	}
+
 	total := 0
 	for i, entry := range r.splitEntries() {
 		at := indexPath("split", i)
@@ -132,6 +136,7 @@ func (r *Route) checkSplit() []error {
 	return errs
 }
 
+// check validates the steps and the service of the entry at a path.
 func (e splitEntry) check(at string) (errs []error) {
 	var steps []Step
 	if e.Use != nil {
@@ -140,6 +145,7 @@ func (e splitEntry) check(at string) (errs []error) {
 	if i := slices.IndexFunc(steps, func(s Step) bool { return s.Origin }); i >= 0 {
 		errs = append(errs, errorAt(indexPath(at+".use", i)+".origin", "is only for the route's own use")...)
 	}
+
 	if e.Service == "" && len(steps) == 0 {
 		return append(errs, errorAt(at+".service", "is required, unless a step in the entry's use responds")...)
 	}
