@@ -23,31 +23,31 @@ const (
 // bundler runs esbuild for a file.
 type bundler struct {
 	File
-	from     string // the file's directory as given by the caller; the file's imports are resolved from here
-	dir      string // the same directory with symbolic links resolved, as in the paths that esbuild reports
-	project  string // the nearest package.json above dir, or ""
-	tsconfig string // the nearest tsconfig.json above the file, or ""
-	extra    string // code to append to the file
+	resolveDir  string // the file's directory as given by the caller; the file's imports are resolved from here
+	dir         string // the same directory with symbolic links resolved, as in the paths that esbuild reports
+	packageJSON string // the nearest package.json above dir, or ""
+	tsconfig    string // the nearest tsconfig.json above the file, or ""
+	extra       string // code to append to the file
 
-	keepLinks  bool // see [locate]
-	configured bool // the tsconfig.json changes how the file itself is compiled
-	syntaxOnly bool // the last build failed because the file itself does not parse
+	keepLinks         bool // see [locate]
+	changedByTSConfig bool // the tsconfig.json changes how the file itself is compiled
+	syntaxOnly        bool // the last build failed because the file itself does not parse
 
 	// Esbuild resolves and loads files concurrently.
-	resolved atomic.Bool // an import was resolved, so the file parses
-	required sync.Map    // import paths of the stored modules that are loaded with require()
-	watched  sync.Map    // the directories whose configuration files were passed to Watch
-	maps     sync.Map    // maps the path of each file compiled with tsconfig to its *sourcemap.Map
+	resolved   atomic.Bool // an import was resolved, so the file parses
+	required   sync.Map    // import paths of the stored modules that are loaded with require()
+	watched    sync.Map    // the directories whose configuration files were passed to Watch
+	sourceMaps sync.Map    // maps the path of each file compiled with tsconfig to its *sourcemap.Map
 }
 
 func newBundler(f File) *bundler {
-	b := &bundler{File: f, from: filepath.Dir(f.Path)}
+	b := &bundler{File: f, resolveDir: filepath.Dir(f.Path)}
 	b.dir, b.keepLinks = locate(f.Path)
 	if b.keepLinks {
-		b.from = b.dir
+		b.resolveDir = b.dir
 	}
 	b.Path = filepath.Join(b.dir, filepath.Base(f.Path))
-	b.project, b.tsconfig = above(b.dir, "package.json"), above(b.from, "tsconfig.json")
+	b.packageJSON, b.tsconfig = findUpwards(b.dir, "package.json"), findUpwards(b.resolveDir, "tsconfig.json")
 	return b
 }
 
@@ -55,25 +55,25 @@ func newBundler(f File) *bundler {
 func (b *bundler) build(extra string) (*output, error) {
 	b.extra = extra
 	b.watch(b.Path)
-	o := options()
-	o.AbsWorkingDir = b.dir
-	o.PreserveSymlinks = b.keepLinks
-	o.Outfile = "module.js"
-	o.EntryPoints = []string{b.Path}
-	o.Plugins = []api.Plugin{{Name: "dgate", Setup: b.setup}}
-	result := api.Build(o)
+	opts := buildOptions()
+	opts.AbsWorkingDir = b.dir
+	opts.PreserveSymlinks = b.keepLinks
+	opts.Outfile = "module.js"
+	opts.EntryPoints = []string{b.Path}
+	opts.Plugins = []api.Plugin{{Name: "dgate", Setup: b.setup}}
+	result := api.Build(opts)
 	if len(result.Errors) > 0 {
 		first := result.Errors[0]
 		b.syntaxOnly = first.Location != nil && first.Location.File == filepath.Base(b.Path) && !b.resolved.Load()
-		return nil, b.errors(result.Errors)
+		return nil, b.convertErrors(result.Errors)
 	}
 	out := new(output)
 	for _, file := range result.OutputFiles {
 		switch filepath.Base(file.Path) { // CSS modules of packages also produce a style sheet
-		case o.Outfile:
+		case opts.Outfile:
 			out.code = append(b.restoreRequire(file.Contents), out.code...)
-		case o.Outfile + ".map":
-			m, err := smallMap(file.Contents)
+		case opts.Outfile + ".map":
+			m, err := reduceSourceMap(file.Contents)
 			if err != nil {
 				return nil, err
 			}
@@ -121,7 +121,7 @@ func (b *bundler) watch(file string) {
 		return
 	}
 	if name := packageOf(file); name != "" {
-		packages := file[:strings.LastIndex(filepath.ToSlash(file), folder)+len(folder)]
+		packages := file[:strings.LastIndex(filepath.ToSlash(file), packagesDir)+len(packagesDir)]
 		b.Watch(filepath.Join(packages, name, "package.json"))
 		return
 	}
@@ -137,25 +137,25 @@ func (b *bundler) watch(file string) {
 	}
 }
 
-// errors converts esbuild's messages to errors, with hints.
-func (b *bundler) errors(messages []api.Message) error {
+// convertErrors converts esbuild's messages to errors, with hints.
+func (b *bundler) convertErrors(messages []api.Message) error {
 	var errs []error
 	for _, m := range messages[:min(len(messages), 5)] {
 		text := m.Text
 		if l := m.Location; l != nil {
 			if quoted, ok := strings.CutPrefix(text, "Could not resolve "); ok {
-				text = b.unresolved(quoted, m)
+				text = b.explainUnresolved(quoted, m)
 			}
 			line, column := b.position(l)
-			text = fmt.Sprintf("%s:%d:%d: %s", l.File[max(0, strings.LastIndex(l.File, folder)):], line, column, text)
+			text = fmt.Sprintf("%s:%d:%d: %s", l.File[max(0, strings.LastIndex(l.File, packagesDir)):], line, column, text)
 		}
 		errs = append(errs, errors.New(text))
 	}
 	return errors.Join(errs...)
 }
 
-// unresolved explains why esbuild could not resolve an import.
-func (b *bundler) unresolved(quoted string, m api.Message) string {
+// explainUnresolved explains why esbuild could not resolve an import.
+func (b *bundler) explainUnresolved(quoted string, m api.Message) string {
 	path, _ := strconv.Unquote(quoted) // yields "" if the import is a glob pattern
 	subject := quoted
 	if importer := packageOf(m.Location.File); importer != "" {
@@ -165,7 +165,7 @@ func (b *bundler) unresolved(quoted string, m api.Message) string {
 	case len(m.Notes) > 0 && m.Notes[0].Location != nil: // the cause is in a package.json
 		return fmt.Sprintf("%s cannot be resolved: %s", subject, strings.TrimSuffix(m.Notes[0].Text, ":"))
 	case path == "" || isRelative(path) ||
-		b.installed(filepath.Dir(filepath.Join(b.dir, m.Location.File)), nameOf(path)):
+		b.isInstalled(filepath.Dir(filepath.Join(b.dir, m.Location.File)), packageName(path)):
 		return subject + " matches no file"
 	}
 	return subject + " is not installed"

@@ -46,9 +46,9 @@ type cached struct {
 // Next returns a cache for loading the files again. The new cache starts with the bundles that c has used.
 func (c *Cache) Next() *Cache { return &Cache{Dir: c.Dir, earlier: c.used} }
 
-// program identifies the running executable. It is part of the cache key, because another version may produce different
-// bundles.
-var program = sync.OnceValue(func() string {
+// executableID identifies the running executable. It is part of the cache key, because another version may produce
+// different bundles.
+var executableID = sync.OnceValue(func() string {
 	info, _ := debug.ReadBuildInfo()
 	id := fmt.Sprint(info)
 	if path, err := os.Executable(); err == nil {
@@ -63,11 +63,11 @@ var program = sync.OnceValue(func() string {
 func (c *Cache) bundle(f File) ([]byte, bool, error) {
 	dir, _ := filepath.EvalSymlinks(filepath.Dir(f.Path)) // if this fails, resolving imports fails too
 	name := fmt.Sprintf(
-		"%x", sha256.Sum256(fmt.Appendf(nil, "%s %q %q %d %s", program(), f.Path, dir, f.Limit, f.Code)),
+		"%x", sha256.Sum256(fmt.Appendf(nil, "%s %q %q %d %s", executableID(), f.Path, dir, f.Limit, f.Code)),
 	)
 	entry := c.find(name)
 	if entry == nil || !entry.Inputs.unchanged(f, &c.seen) {
-		entry = &cached{Inputs: record(&f, &c.seen)}
+		entry = &cached{Inputs: recordInputs(&f, &c.seen)}
 		code, ok, err := f.bundle()
 		if ok {
 			sum := sha256.Sum256(code)

@@ -35,17 +35,17 @@ const importFormat = "%d %q %q"
 // observer caches file digests and resolved imports, so that each input is checked once.
 type observer struct{ results sync.Map }
 
-func (o *observer) once(key any, look func() string) string {
+func (o *observer) memoize(key any, compute func() string) string {
 	result, ok := o.results.Load(key)
 	if !ok {
-		result, _ = o.results.LoadOrStore(key, look())
+		result, _ = o.results.LoadOrStore(key, compute())
 	}
 	return result.(string)
 }
 
 // digest returns a hash of the file's content, or "" if the file cannot be read.
 func (o *observer) digest(path string) string {
-	return o.once(path, func() string {
+	return o.memoize(path, func() string {
 		data, err := os.ReadFile(path)
 		if err != nil {
 			return ""
@@ -55,17 +55,17 @@ func (o *observer) digest(path string) string {
 }
 
 func (o *observer) resolve(build api.PluginBuild, key importKey) string {
-	return o.once(key, func() string {
+	return o.memoize(key, func() string {
 		var path string
-		how := api.ResolveOptions{PluginData: skipPlugin}
+		opts := api.ResolveOptions{PluginData: skipPlugin}
 		// an invalid key does not resolve
-		_, _ = fmt.Sscanf(string(key), importFormat, &how.Kind, &how.ResolveDir, &path)
-		return build.Resolve(path, how).Path
+		_, _ = fmt.Sscanf(string(key), importFormat, &opts.Kind, &opts.ResolveDir, &path)
+		return build.Resolve(path, opts).Path
 	})
 }
 
-// record returns a new inputs, and modifies f so that bundling f records its dependencies there.
-func record(f *File, seen *observer) *inputs {
+// recordInputs returns a new inputs, and modifies f so that bundling f records its dependencies there.
+func recordInputs(f *File, seen *observer) *inputs {
 	in := &inputs{Files: map[string]string{}, Imports: map[importKey]string{}, Modules: map[string]bool{}, seen: seen}
 	module := f.Module
 	f.inputs, f.Module = in, func(path string) bool {
@@ -108,8 +108,8 @@ func (in *inputs) addSource(path string) {
 // These patterns find the files that a tsconfig.json extends. encoding/json cannot parse the file, because it may
 // contain comments.
 var (
-	extends = regexp.MustCompile(`"extends"\s*:\s*("[^"]*"|\[[^\]]*\])`)
-	quoted  = regexp.MustCompile(`"([^"]*)"`)
+	extendsProperty = regexp.MustCompile(`"extends"\s*:\s*("[^"]*"|\[[^\]]*\])`)
+	quotedString    = regexp.MustCompile(`"([^"]*)"`)
 )
 
 // addConfig records the tsconfig.json at path and the files that it extends. It reports whether path exists.
@@ -119,10 +119,10 @@ func (in *inputs) addConfig(path string) bool {
 	}
 	data, _ := os.ReadFile(path) // if the file was just deleted, its recorded digest invalidates the bundle
 	path, _ = filepath.EvalSymlinks(path)
-	all := extends.FindAllStringSubmatch(string(data), -1)
+	all := extendsProperty.FindAllStringSubmatch(string(data), -1)
 	complete := len(all) == strings.Count(string(data), `"extends"`)
 	for _, list := range all {
-		for _, base := range quoted.FindAllStringSubmatch(list[1], -1) {
+		for _, base := range quotedString.FindAllStringSubmatch(list[1], -1) {
 			complete = in.addBase(filepath.Dir(path), base[1]) && complete
 		}
 	}
@@ -140,8 +140,8 @@ func (in *inputs) addBase(dir, base string) (found bool) {
 		return add(filepath.Join(dir, base))
 	}
 	for dir := range ancestors(dir) {
-		in.addFile(filepath.Join(dir, folder, nameOf(base), "package.json"))
-		found = found || add(filepath.Join(dir, folder, base))
+		in.addFile(filepath.Join(dir, packagesDir, packageName(base), "package.json"))
+		found = found || add(filepath.Join(dir, packagesDir, base))
 	}
 	return found
 }
@@ -183,9 +183,9 @@ func (in *inputs) unchanged(f File, seen *observer) bool {
 	}
 	if same < len(in.Imports) {
 		same = 0
-		o := options() // esbuild exposes its resolver only during a build, so run one without entry points
-		_, o.PreserveSymlinks = locate(f.Path)
-		o.Sourcemap, o.Plugins = api.SourceMapNone, []api.Plugin{{Name: "dgate", Setup: func(build api.PluginBuild) {
+		opts := buildOptions() // esbuild exposes its resolver only during a build, so run one without entry points
+		_, opts.PreserveSymlinks = locate(f.Path)
+		opts.Sourcemap, opts.Plugins = api.SourceMapNone, []api.Plugin{{Name: "dgate", Setup: func(build api.PluginBuild) {
 			build.OnStart(func() (api.OnStartResult, error) {
 				for key, path := range in.Imports {
 					if seen.resolve(build, key) == path {
@@ -195,7 +195,7 @@ func (in *inputs) unchanged(f File, seen *observer) bool {
 				return api.OnStartResult{}, nil
 			})
 		}}}
-		api.Build(o)
+		api.Build(opts)
 	}
 	return same == len(in.Imports)
 }

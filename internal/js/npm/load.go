@@ -20,9 +20,9 @@ import (
 func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	if args.Path == b.Path {
 		code := string(b.Code) + b.extra
-		result, changed := b.configure(args.Path, code+jsx.Runtime(code), loader(args.Path))
-		b.configured = changed
-		result.ResolveDir = b.from
+		result, changed := b.applyTSConfig(args.Path, code+jsx.Runtime(code), loader(args.Path))
+		b.changedByTSConfig = changed
+		result.ResolveDir = b.resolveDir
 		return result, nil
 	}
 	b.watch(args.Path)
@@ -39,7 +39,7 @@ func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	if name := packageOf(args.Path); name != "" {
 		return loadFromPackage(name, args.Path)
 	}
-	if !textual.MatchString(args.Path) {
+	if !textFile.MatchString(args.Path) {
 		return api.OnLoadResult{}, nil
 	}
 	data, err := os.ReadFile(args.Path)
@@ -53,21 +53,21 @@ func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	if hasJSX(args.Path) {
 		code += jsx.Runtime(code)
 	}
-	if script.MatchString(args.Path) && above(filepath.Dir(args.Path), "tsconfig.json") == "" {
-		if result, changed := b.configure(args.Path, code, loader(args.Path)); changed {
+	if configurableFile.MatchString(args.Path) && findUpwards(filepath.Dir(args.Path), "tsconfig.json") == "" {
+		if result, changed := b.applyTSConfig(args.Path, code, loader(args.Path)); changed {
 			return result, nil
 		}
 	}
 	return api.OnLoadResult{Contents: &code, Loader: api.LoaderDefault}, nil
 }
 
-// configure compiles code with the module's tsconfig.json, if that changes the output.
+// applyTSConfig compiles code with the module's tsconfig.json, if that changes the output.
 //
 // esbuild normally applies the nearest tsconfig.json itself, but misses two cases. The first is an imported file with
 // no tsconfig.json in any parent directory. The second is the module's own file: the plugin bypasses esbuild's resolver
 // for it, so that "type" in package.json cannot change its format. esbuild's Tsconfig option would cover both cases,
 // but it would also override the paths and JSX settings of every other package in a workspace.
-func (b *bundler) configure(path, code string, loader api.Loader) (result api.OnLoadResult, changed bool) {
+func (b *bundler) applyTSConfig(path, code string, loader api.Loader) (result api.OnLoadResult, changed bool) {
 	result = api.OnLoadResult{Contents: &code, Loader: loader}
 	if b.tsconfig == "" {
 		return result, false
@@ -77,13 +77,13 @@ func (b *bundler) configure(path, code string, loader api.Loader) (result api.On
 		return api.OnLoadResult{Errors: errs}, false
 	}
 	plain, _ := b.transform(path, result, "") // a failure yields nil, which counts as different output
-	with, m := sourcemap.Split(compiled)
-	without, _ := sourcemap.Split(plain)
-	if strings.TrimPrefix(string(with), useStrict) == strings.TrimPrefix(string(without), useStrict) {
+	withConfig, m := sourcemap.Split(compiled)
+	withoutConfig, _ := sourcemap.Split(plain)
+	if strings.TrimPrefix(string(withConfig), useStrict) == strings.TrimPrefix(string(withoutConfig), useStrict) {
 		return result, false
 	}
 	if m != nil {
-		b.maps.Store(path, m)
+		b.sourceMaps.Store(path, m)
 	}
 	code = string(compiled)
 	return api.OnLoadResult{Contents: &code, Loader: api.LoaderJS}, true
@@ -116,17 +116,17 @@ func (b *bundler) transform(path string, source api.OnLoadResult, tsconfig strin
 
 // position returns the line and column of an error in the original file, counted from 1.
 func (b *bundler) position(l *api.Location) (line, column int) {
-	if m, ok := b.maps.Load(filepath.Join(b.dir, l.File)); ok {
+	if m, ok := b.sourceMaps.Load(filepath.Join(b.dir, l.File)); ok {
 		_, line, column, _ = m.(*sourcemap.Map).Find(l.Line, l.Column+1)
 	}
 	return cmp.Or(line, l.Line), cmp.Or(column, l.Column+1)
 }
 
-// script matches the names of files that a tsconfig.json can affect.
-var script = regexp.MustCompile(`(?i)\.([cm]?ts|[jt]sx)$`)
+// configurableFile matches the names of files that a tsconfig.json can affect.
+var configurableFile = regexp.MustCompile(`(?i)\.([cm]?ts|[jt]sx)$`)
 
-// textual matches the names of files that esbuild reads as text.
-var textual = regexp.MustCompile(`(?i)\.([cm]?[jt]s|[jt]sx|json|txt|css)$`)
+// textFile matches the names of files that esbuild reads as text.
+var textFile = regexp.MustCompile(`(?i)\.([cm]?[jt]s|[jt]sx|json|txt|css)$`)
 
 // loader returns the esbuild loader for a file. Any JavaScript file may contain JSX.
 func loader(path string) api.Loader {
@@ -147,7 +147,7 @@ func hasJSX(path string) bool {
 
 // loadMissing generates a stub for a Node.js module that the engine lacks.
 func loadMissing(args api.OnLoadArgs) (api.OnLoadResult, error) {
-	code := fmt.Sprintf(missing, args.Path, globalMembers[args.Path])
+	code := fmt.Sprintf(missingModuleStub, args.Path, globalMembers[args.Path])
 	return api.OnLoadResult{Contents: &code, Loader: api.LoaderJS}, nil
 }
 
@@ -159,9 +159,9 @@ var globalMembers = map[string]string{
 	"perf_hooks": "performance",
 }
 
-// missing is the stub for a module that the engine lacks. Importing the stub succeeds, but calling one of its functions
-// throws. This suits packages that import a module but use it only in some cases, or only on Node.js.
-const missing = `
+// missingModuleStub is the stub for a module that the engine lacks. Importing the stub succeeds, but calling one of its
+// functions throws. This suits packages that import a module but use it only in some cases, or only on Node.js.
+const missingModuleStub = `
 const absent = (what) => function () { throw new Error(what + " of Node.js is not available here"); };
 const get = (target, name) => {
 	if (typeof name === "symbol" || name in target || name === "then" || name === "__esModule") return target[name];

@@ -10,9 +10,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/sourcemap"
 )
 
-// smallMap reduces a source map for storage with a module. For packages it keeps only line mappings: with columns, the
-// map would be as large as the code.
-func smallMap(data []byte) (*sourcemap.Map, error) {
+// reduceSourceMap reduces a source map for storage with a module. For packages it keeps only line mappings: with
+// columns, the map would be as large as the code.
+func reduceSourceMap(data []byte) (*sourcemap.Map, error) {
 	m := new(sourcemap.Map)
 	if err := json.Unmarshal(data, m); err != nil {
 		return nil, err
@@ -21,18 +21,18 @@ func smallMap(data []byte) (*sourcemap.Map, error) {
 	if err != nil {
 		return nil, err
 	}
-	packages := make([]bool, len(m.Sources))
+	isPackage := make([]bool, len(m.Sources))
 	for i, source := range m.Sources {
 		m.Sources[i] = path.Clean("/" + source)[1:] // without any leading "../"
-		if at := strings.LastIndex(source, folder); at >= 0 {
-			packages[i] = true
+		if at := strings.LastIndex(source, packagesDir); at >= 0 {
+			isPackage[i] = true
 			m.Sources[i] = source[at:]
 		}
 	}
 	for i, segments := range lines {
 		kept := segments[:0]
 		for j, s := range segments {
-			if !packages[s.Source] || j == 0 || segments[j-1].Source != s.Source {
+			if !isPackage[s.Source] || j == 0 || segments[j-1].Source != s.Source {
 				kept = append(kept, s)
 			}
 		}
@@ -52,8 +52,8 @@ func (f File) withSource(bundle []byte) []byte {
 		return bundle
 	}
 	m.Embed(filepath.Base(f.Path), string(f.Code))
-	if with := slices.Concat(script, []byte(m.Comment())); f.Limit == 0 || len(with) <= f.Limit {
-		return with
+	if embedded := slices.Concat(script, []byte(m.Comment())); f.Limit == 0 || len(embedded) <= f.Limit {
+		return embedded
 	}
 	return bundle
 }

@@ -54,7 +54,7 @@ func (f File) Bundle() (code []byte, ok bool, err error) {
 		return nil, false, err
 	}
 	// a file with a map is already a bundle
-	if _, m := sourcemap.Split(f.Code); m != nil || (!hasJSX(f.Path) && !f.includes()) {
+	if _, m := sourcemap.Split(f.Code); m != nil || (!hasJSX(f.Path) && !f.mayNeedBundling()) {
 		return nil, false, nil
 	}
 	if f.Cache != nil {
@@ -69,11 +69,11 @@ func (f File) bundle() (code []byte, ok bool, err error) {
 	if b.syntaxOnly && !hasJSX(f.Path) && !f.importsAny(f.isPackage) {
 		return nil, false, nil // the compiler reports the error, or accepts the file as TypeScript with JSX
 	}
-	needsTSConfig := b.configured && hasJSX(f.Path)
+	needsTSConfig := b.changedByTSConfig && hasJSX(f.Path)
 	if err != nil || (len(out.meta.Inputs) == 1 && !needsTSConfig) {
 		return nil, false, err
 	}
-	if hooks := b.plain(out); len(hooks) > 0 {
+	if hooks := b.hooksToExport(out); len(hooks) > 0 {
 		if out, err = b.build("\nexport { " + strings.Join(hooks, ", ") + " };"); err != nil {
 			return nil, false, err
 		}
@@ -82,7 +82,7 @@ func (f File) bundle() (code []byte, ok bool, err error) {
 	}
 	if f.Limit > 0 && len(out.code) > f.Limit {
 		return nil, false, fmt.Errorf("is %s including imported packages, and the limit is %s; the largest are %s",
-			size(len(out.code)), size(f.Limit), out.largest())
+			formatSize(len(out.code)), formatSize(f.Limit), out.largest())
 	}
 	return f.withSource(out.code), true, nil
 }
@@ -95,9 +95,9 @@ func inSameDir(path string) bool {
 
 const specifier = `\s*\(?\s*["']([^"'\n]+)["']`
 
-// imports holds patterns that find likely import specifiers in a source. Each pattern begins with a literal, which
-// makes the search fast.
-var imports = []*regexp.Regexp{
+// importPatterns holds patterns that find likely import specifiers in a source. Each pattern begins with a literal,
+// which makes the search fast.
+var importPatterns = []*regexp.Regexp{
 	regexp.MustCompile("from" + specifier),
 	regexp.MustCompile("import" + specifier),
 	regexp.MustCompile("require" + specifier),
@@ -105,14 +105,14 @@ var imports = []*regexp.Regexp{
 
 var wordEnd = regexp.MustCompile(`\w$`)
 
-// includes reports whether the file may have an import that needs bundling. This quick check avoids parsing most
+// mayNeedBundling reports whether the file may have an import that needs bundling. This quick check avoids parsing most
 // modules.
-func (f File) includes() bool {
+func (f File) mayNeedBundling() bool {
 	return f.importsAny(func(path string) bool { return !builtIn(path) && !f.isModule(path) })
 }
 
 func (f File) importsAny(match func(path string) bool) bool {
-	for _, re := range imports {
+	for _, re := range importPatterns {
 		for _, m := range re.FindAllSubmatchIndex(f.Code, -1) {
 			if !wordEnd.Match(f.Code[max(m[0]-1, 0):m[0]]) && match(string(f.Code[m[2]:m[3]])) {
 				return true
@@ -137,13 +137,13 @@ func (f File) isModule(path string) bool {
 
 // isPackage reports whether an import path refers to an installed package.
 func (f File) isPackage(path string) bool {
-	return !isRelative(path) && f.installed(filepath.Dir(f.Path), nameOf(path))
+	return !isRelative(path) && f.isInstalled(filepath.Dir(f.Path), packageName(path))
 }
 
 func isRelative(path string) bool { return strings.HasPrefix(path, ".") }
 
-// nameOf returns the package name in an import path.
-func nameOf(path string) string {
+// packageName returns the package name in an import path.
+func packageName(path string) string {
 	parts := strings.SplitN(path, "/", 3)
 	if strings.HasPrefix(path, "@") && len(parts) > 1 {
 		return parts[0] + "/" + parts[1]
@@ -151,8 +151,8 @@ func nameOf(path string) string {
 	return parts[0]
 }
 
-// installed reports whether a package is in the node_modules of dir or of an ancestor.
-func (f File) installed(dir, name string) bool {
+// isInstalled reports whether a package is in the node_modules of dir or of an ancestor.
+func (f File) isInstalled(dir, name string) bool {
 	manifest := filepath.Join("node_modules", filepath.FromSlash(name), "package.json")
 	for dir := range ancestors(dir) {
 		f.inputs.addFile(filepath.Join(dir, manifest))
@@ -160,7 +160,7 @@ func (f File) installed(dir, name string) bool {
 			f.Watch(filepath.Join(dir, manifest))
 		}
 	}
-	return above(dir, manifest) != ""
+	return findUpwards(dir, manifest) != ""
 }
 
 // ancestors yields a directory and those above it.
@@ -172,8 +172,8 @@ func ancestors(dir string) iter.Seq[string] {
 	}
 }
 
-// above returns the path of the named file in dir or in the nearest ancestor that has it, or "" if there is none.
-func above(dir, name string) string {
+// findUpwards returns the path of the named file in dir or in the nearest ancestor that has it, or "" if there is none.
+func findUpwards(dir, name string) string {
 	for dir := range ancestors(dir) {
 		file := filepath.Join(dir, name)
 		if _, err := os.Stat(file); err == nil {
@@ -189,15 +189,15 @@ type output struct {
 	meta metafile
 }
 
-// plain returns the hooks that the file declares but does not export. The caller adds exports for them, because esbuild
-// would otherwise remove them. The compiler uses [File.UnexportedHooks] to distinguish the added exports from the
-// author's.
-func (f File) plain(out *output) []string {
+// hooksToExport returns the hooks that the file declares but does not export. The caller adds exports for them, because
+// esbuild would otherwise remove them. The compiler uses [File.UnexportedHooks] to distinguish the added exports from
+// the author's.
+func (f File) hooksToExport(out *output) []string {
 	if out.meta.format(f.Path) == "cjs" {
 		return nil
 	}
 	var names []string
-	for _, m := range declared.FindAllSubmatch(f.Code, -1) {
+	for _, m := range hookDeclaration.FindAllSubmatch(f.Code, -1) {
 		if name := string(m[1]); !slices.Contains(out.meta.exports(), name) && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
@@ -208,7 +208,7 @@ func (f File) plain(out *output) []string {
 // UnexportedHooks returns the hooks that the file declares but does not export. [File.Bundle] adds exports for them.
 // UnexportedHooks does not access the file system.
 func (f File) UnexportedHooks() []string {
-	if !declared.Match(f.Code) {
+	if !hookDeclaration.Match(f.Code) {
 		return nil
 	}
 	result := api.Build(api.BuildOptions{
@@ -220,11 +220,11 @@ func (f File) UnexportedHooks() []string {
 	if len(result.Errors) > 0 || json.Unmarshal([]byte(result.Metafile), &out.meta) != nil {
 		return nil
 	}
-	return f.plain(out)
+	return f.hooksToExport(out)
 }
 
-// declared finds the hooks that a file declares at its top level.
-var declared = regexp.MustCompile(
+// hookDeclaration finds the hooks that a file declares at its top level.
+var hookDeclaration = regexp.MustCompile(
 	`(?m)^(?:async\s+function|function|const|let|var)\s+(fetchUpstream|fetchUpstreamUrl|requestModifier|responseModifier|errorHandler|requestHandler|scheduled)\b`,
 )
 
@@ -238,32 +238,32 @@ func (out *output) largest() string {
 	names := slices.Collect(maps.Keys(sizes))
 	slices.SortFunc(names, func(a, b string) int { return cmp.Or(sizes[b]-sizes[a], strings.Compare(a, b)) })
 	for i, name := range names {
-		names[i] = fmt.Sprintf("%s (%s)", name, size(sizes[name]))
+		names[i] = fmt.Sprintf("%s (%s)", name, formatSize(sizes[name]))
 	}
 	return strings.Join(names[:min(len(names), 3)], ", ")
 }
 
-func size(n int) string {
+func formatSize(n int) string {
 	if n < 1<<20 {
 		return fmt.Sprintf("%d KiB", (n+1<<10-1)>>10)
 	}
 	return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20))
 }
 
-// folder is the directory of installed packages.
-const folder = "node_modules/"
+// packagesDir is the directory of installed packages.
+const packagesDir = "node_modules/"
 
 // packageOf returns the name of the package that contains file, or "".
 func packageOf(file string) string {
-	i := strings.LastIndex(filepath.ToSlash(file), folder)
+	i := strings.LastIndex(filepath.ToSlash(file), packagesDir)
 	if i < 0 {
 		return ""
 	}
-	return nameOf(filepath.ToSlash(file)[i+len(folder):])
+	return packageName(filepath.ToSlash(file)[i+len(packagesDir):])
 }
 
-// options returns the esbuild options common to all files.
-func options() api.BuildOptions {
+// buildOptions returns the esbuild options common to all files.
+func buildOptions() api.BuildOptions {
 	return api.BuildOptions{
 		Bundle: true,
 		Format: api.FormatESModule,

@@ -98,7 +98,7 @@ func (b *bundler) resolveRelative(build api.PluginBuild, args api.OnResolveArgs)
 func (b *bundler) resolveBare(build api.PluginBuild, args api.OnResolveArgs) api.OnResolveResult {
 	own := b.inProject(args.Importer)
 	switch name := strings.TrimPrefix(args.Path, "node:"); {
-	case b.installed(args.ResolveDir, nameOf(args.Path)):
+	case b.isInstalled(args.ResolveDir, packageName(args.Path)):
 		return api.OnResolveResult{}
 	case own && b.isModule(args.Path):
 		return b.external(args.Path, args)
@@ -122,7 +122,7 @@ func (b *bundler) external(path string, args api.OnResolveArgs) api.OnResolveRes
 
 // inProject reports whether a file belongs to the same package as the module, and not to an installed or linked one.
 func (b *bundler) inProject(file string) bool {
-	return file == b.Path || (packageOf(file) == "" && above(filepath.Dir(file), "package.json") == b.project)
+	return file == b.Path || (packageOf(file) == "" && findUpwards(filepath.Dir(file), "package.json") == b.packageJSON)
 }
 
 // builtIn reports whether path imports a module that the engine provides.

@@ -30,8 +30,8 @@ func locate(file string) (dir string, keepLinks bool) {
 func hasLinkedPackages(dir string) bool {
 	for dir := range ancestors(dir) {
 		// Glob fails only if dir is an invalid pattern.
-		plain, _ := filepath.Glob(filepath.Join(dir, folder, "*"))
-		scoped, _ := filepath.Glob(filepath.Join(dir, folder, "@*", "*"))
+		plain, _ := filepath.Glob(filepath.Join(dir, packagesDir, "*"))
+		scoped, _ := filepath.Glob(filepath.Join(dir, packagesDir, "@*", "*"))
 		if slices.ContainsFunc(slices.Concat(plain, scoped), isLink) {
 			return true
 		}

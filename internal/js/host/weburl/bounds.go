@@ -39,10 +39,10 @@ func parseURL(text, base string, hasBase bool) (*url.Url, error) {
 	return parser().ParseRef(base, text)
 }
 
-var special = map[string]bool{"http": true, "https": true, "ws": true, "wss": true, "ftp": true, "file": true}
+var specialSchemes = map[string]bool{"http": true, "https": true, "ws": true, "wss": true, "ftp": true, "file": true}
 
-// dropped removes tabs and newlines, which the parser ignores anywhere in a URL.
-var dropped = strings.NewReplacer("\t", "", "\n", "", "\r", "")
+// ignoredChars removes tabs and newlines, which the parser ignores anywhere in a URL.
+var ignoredChars = strings.NewReplacer("\t", "", "\n", "", "\r", "")
 
 // CheckSize returns an error if the URL in text exceeds maxURL, maxAuthority or maxSegments.
 func CheckSize(text string) error {
@@ -52,7 +52,7 @@ func CheckSize(text string) error {
 	if len(text) < maxSegments { // too short to exceed maxSegments or maxAuthority
 		return nil
 	}
-	text = strings.TrimLeftFunc(dropped.Replace(text), func(r rune) bool { return r <= ' ' })
+	text = strings.TrimLeftFunc(ignoredChars.Replace(text), func(r rune) bool { return r <= ' ' })
 	if i := strings.IndexAny(text, "?#"); i >= 0 {
 		text = text[:i]
 	}
@@ -61,21 +61,21 @@ func CheckSize(text string) error {
 	switch {
 	case !ok || !isScheme(scheme):
 		if len(text)-len(strings.TrimLeft(text, `/\`)) < 2 {
-			return segments(text) // a relative URL without an authority
+			return checkSegments(text) // a relative URL without an authority
 		}
 		rest = text
-	case !special[scheme] && !strings.HasPrefix(rest, "/"):
+	case !specialSchemes[scheme] && !strings.HasPrefix(rest, "/"):
 		return nil // the URL has an opaque path, with no authority or segments to limit
 	}
 	rest = strings.TrimLeft(rest, `/\`)
 	if n := strings.IndexAny(rest+"/", `/\`); n > maxAuthority {
 		return fmt.Errorf("its authority is longer than %d bytes", maxAuthority)
 	}
-	return segments(text)
+	return checkSegments(text)
 }
 
-// segments returns an error if a path has too many segments.
-func segments(path string) error {
+// checkSegments returns an error if a path has too many segments.
+func checkSegments(path string) error {
 	if strings.Count(path, "/")+strings.Count(path, `\`) > maxSegments {
 		return fmt.Errorf("its path has more than %d segments", maxSegments)
 	}

@@ -14,7 +14,7 @@ import (
 
 // params is a URLSearchParams instance.
 type params struct {
-	c       *classes
+	classes *classes
 	list    []param
 	changed bool // the associated URL, if any, has an outdated query
 }
@@ -26,7 +26,7 @@ var _ goja.DynamicObject = (*params)(nil)
 // Get implements goja.DynamicObject.
 func (p *params) Get(key string) goja.Value {
 	if key == "size" {
-		return p.c.vm.Runtime().ToValue(len(p.list))
+		return p.classes.vm.Runtime().ToValue(len(p.list))
 	}
 	return nil
 }
@@ -43,8 +43,8 @@ func (p *params) Delete(key string) bool { return key != "size" }
 // Keys implements goja.DynamicObject.
 func (p *params) Keys() []string { return nil }
 
-// parse parses a query as application/x-www-form-urlencoded.
-func parse(query string) []param {
+// parseQuery parses a query as application/x-www-form-urlencoded.
+func parseQuery(query string) []param {
 	var list []param
 	for part := range strings.SplitSeq(query, "&") {
 		if part != "" {
@@ -81,8 +81,8 @@ func (c *classes) paramsClass() *goja.Object {
 	if c.params != nil {
 		return c.params
 	}
-	class, proto := c.class("URLSearchParams", []string{"size"}, func(call goja.ConstructorCall) goja.DynamicObject {
-		return &params{c: c, list: c.paramsFrom(call.Argument(0))}
+	class, proto := c.newClass("URLSearchParams", []string{"size"}, func(call goja.ConstructorCall) goja.DynamicObject {
+		return &params{classes: c, list: c.paramsFrom(call.Argument(0))}
 	}, paramsMethods)
 	c.vm.Must(proto.SetSymbol(goja.SymIterator, proto.Get("entries")))
 	c.params = class
@@ -101,7 +101,7 @@ func (c *classes) paramsFrom(v goja.Value) []param {
 		if goja.IsUndefined(v) {
 			return nil
 		}
-		return parse(strings.TrimPrefix(v.String(), "?"))
+		return parseQuery(strings.TrimPrefix(v.String(), "?"))
 	}
 	if p, ok := native.Data[*params](v); ok {
 		return slices.Clone(p.list)
@@ -134,8 +134,8 @@ func (c *classes) paramsOf(this goja.Value) *params {
 	return nil
 }
 
-// each returns a method that iterates over a snapshot of the parameters.
-func each(item func(*classes, param) any) native.Method[*classes] {
+// iteratorMethod returns a method that iterates over a snapshot of the parameters.
+func iteratorMethod(item func(*classes, param) any) native.Method[*classes] {
 	return native.Method[*classes]{Call: func(c *classes, call goja.FunctionCall) goja.Value {
 		var items []any
 		for _, q := range c.paramsOf(call.This).list {
@@ -149,14 +149,14 @@ func each(item func(*classes, param) any) native.Method[*classes] {
 func (p *params) Inspect() goja.Value {
 	pairs := make([]any, len(p.list))
 	for i, q := range p.list {
-		pairs[i] = p.c.vm.Runtime().NewArray(q.name, q.value)
+		pairs[i] = p.classes.vm.Runtime().NewArray(q.name, q.value)
 	}
-	return p.c.vm.Runtime().NewArray(pairs...)
+	return p.classes.vm.Runtime().NewArray(pairs...)
 }
 
-// matches returns a predicate that selects parameters by name, the call's first argument. If the call has a second
+// paramMatcher returns a predicate that selects parameters by name, the call's first argument. If the call has a second
 // argument, the parameter's value must also match.
-func matches(call goja.FunctionCall) func(param) bool {
+func paramMatcher(call goja.FunctionCall) func(param) bool {
 	name := call.Argument(0).String()
 	if v := call.Argument(1); !goja.IsUndefined(v) {
 		value := v.String()
@@ -186,7 +186,7 @@ var paramsMethods = map[string]native.Method[*classes]{
 		return native.Strings(c.vm, values)
 	}},
 	"has": {Arity: 1, Call: func(c *classes, call goja.FunctionCall) goja.Value {
-		return c.vm.Runtime().ToValue(slices.ContainsFunc(c.paramsOf(call.This).list, matches(call)))
+		return c.vm.Runtime().ToValue(slices.ContainsFunc(c.paramsOf(call.This).list, paramMatcher(call)))
 	}},
 	"append": {Arity: 2, Call: func(c *classes, call goja.FunctionCall) goja.Value {
 		p := c.paramsOf(call.This)
@@ -195,16 +195,16 @@ var paramsMethods = map[string]native.Method[*classes]{
 	"set": {Arity: 2, Call: func(c *classes, call goja.FunctionCall) goja.Value {
 		p := c.paramsOf(call.This)
 		q := param{call.Argument(0).String(), call.Argument(1).String()}
-		same := func(other param) bool { return other.name == q.name }
-		at := slices.IndexFunc(p.list, same)
+		hasName := func(other param) bool { return other.name == q.name }
+		at := slices.IndexFunc(p.list, hasName)
 		if at < 0 {
 			at = len(p.list)
 		}
-		return p.update(slices.Insert(slices.DeleteFunc(p.list, same), at, q))
+		return p.update(slices.Insert(slices.DeleteFunc(p.list, hasName), at, q))
 	}},
 	"delete": {Arity: 1, Call: func(c *classes, call goja.FunctionCall) goja.Value {
 		p := c.paramsOf(call.This)
-		return p.update(slices.DeleteFunc(p.list, matches(call)))
+		return p.update(slices.DeleteFunc(p.list, paramMatcher(call)))
 	}},
 	"sort": {Call: func(c *classes, call goja.FunctionCall) goja.Value {
 		p := c.paramsOf(call.This)
@@ -222,9 +222,9 @@ var paramsMethods = map[string]native.Method[*classes]{
 		}
 		return goja.Undefined()
 	}},
-	"keys":    each(func(_ *classes, q param) any { return q.name }),
-	"values":  each(func(_ *classes, q param) any { return q.value }),
-	"entries": each(func(c *classes, q param) any { return c.vm.Runtime().NewArray(q.name, q.value) }),
+	"keys":    iteratorMethod(func(_ *classes, q param) any { return q.name }),
+	"values":  iteratorMethod(func(_ *classes, q param) any { return q.value }),
+	"entries": iteratorMethod(func(c *classes, q param) any { return c.vm.Runtime().NewArray(q.name, q.value) }),
 	"toString": {Call: func(c *classes, call goja.FunctionCall) goja.Value {
 		return c.vm.Runtime().ToValue(c.paramsOf(call.This).String())
 	}},

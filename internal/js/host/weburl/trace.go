@@ -44,7 +44,7 @@ func (t *Trace) Has(v goja.Value) bool {
 
 // newURL returns the instance for u, which was parsed from the arguments (url, base).
 func (c *classes) newURL(u *url.Url, args []goja.Value) *webURL {
-	w := &webURL{c: c, u: u}
+	w := &webURL{classes: c, url: u}
 	if scope, ok := c.vm.Scope().(interface{ URLTrace() *Trace }); ok {
 		if t := scope.URLTrace(); t.Has(args[0]) || (len(args) > 1 && t.Has(args[1]) && keepsOrigin(args[0])) {
 			w.trace = t

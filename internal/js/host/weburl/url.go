@@ -36,8 +36,8 @@ func classesOf(vm *js.VM) *classes {
 	return vm.Value(classesKey{}, func(vm *js.VM) any { return &classes{vm: vm} }).(*classes)
 }
 
-// class creates a class whose instances are backed by the result of construct.
-func (c *classes) class(
+// newClass creates a class whose instances are backed by the result of construct.
+func (c *classes) newClass(
 	name string,
 	properties []string,
 	construct func(goja.ConstructorCall) goja.DynamicObject,
@@ -67,10 +67,10 @@ func (c *classes) urlClass() *goja.Object {
 		return c.url
 	}
 	var proto *goja.Object
-	c.url, proto = c.class("URL", urlKeys, func(call goja.ConstructorCall) goja.DynamicObject {
+	c.url, proto = c.newClass("URL", urlKeys, func(call goja.ConstructorCall) goja.DynamicObject {
 		u, err := c.parse("URL", call.Arguments)
 		if err != nil {
-			c.invalid(call.Argument(0), err)
+			c.throwInvalid(call.Argument(0), err)
 		}
 		return c.newURL(u, call.Arguments)
 	}, map[string]native.Method[*classes]{
@@ -102,8 +102,8 @@ func (c *classes) parse(what string, args []goja.Value) (*url.Url, error) {
 	return parseURL(args[0].String(), base.String(), !goja.IsUndefined(base))
 }
 
-// invalid throws the TypeError for an invalid URL.
-func (c *classes) invalid(v goja.Value, err error) {
+// throwInvalid throws the TypeError for an invalid URL.
+func (c *classes) throwInvalid(v goja.Value, err error) {
 	text := v.String()
 	if len(text) > 200 {
 		c.vm.ThrowType("Invalid URL: %s…: %v", strings.ToValidUTF8(text[:200], ""), err)
@@ -121,11 +121,11 @@ func hrefOf(c *classes, call goja.FunctionCall) goja.Value {
 
 // webURL is a URL instance.
 type webURL struct {
-	c      *classes
-	u      *url.Url
-	params *params
-	obj    *goja.Object // the URLSearchParams object backed by params; nil until first used
-	trace  *Trace       // where the origin comes from, or nil
+	classes      *classes
+	url          *url.Url
+	params       *params
+	paramsObject *goja.Object // the URLSearchParams object backed by params; nil until first used
+	trace        *Trace       // where the origin comes from, or nil
 }
 
 var _ goja.DynamicObject = (*webURL)(nil)
@@ -153,27 +153,27 @@ var parts = map[string]struct {
 
 // Get implements goja.DynamicObject.
 func (w *webURL) Get(key string) goja.Value {
-	rt := w.c.vm.Runtime()
+	rt := w.classes.vm.Runtime()
 	p := w.params
 	queryIsStale := p != nil && p.changed
 	if queryIsStale && (key == "href" || key == "search") {
-		w.u.SetSearch(p.String())
+		w.url.SetSearch(p.String())
 		p.changed = false
 	}
 	switch key {
 	case "href":
-		return rt.ToValue(w.trace.Add(w.u.Href(false)))
+		return rt.ToValue(w.trace.Add(w.url.Href(false)))
 	case "origin":
-		return rt.ToValue(origin(w.u))
+		return rt.ToValue(origin(w.url))
 	case "searchParams":
-		if w.obj == nil {
-			w.params = &params{c: w.c, list: parse(w.u.Query())}
-			w.obj = w.c.newParams(w.params)
+		if w.paramsObject == nil {
+			w.params = &params{classes: w.classes, list: parseQuery(w.url.Query())}
+			w.paramsObject = w.classes.newParams(w.params)
 		}
-		return w.obj
+		return w.paramsObject
 	}
 	if part, ok := parts[key]; ok {
-		return rt.ToValue(part.get(w.u))
+		return rt.ToValue(part.get(w.url))
 	}
 	return nil
 }
@@ -181,7 +181,7 @@ func (w *webURL) Get(key string) goja.Value {
 // Set implements goja.DynamicObject. As in browsers, an invalid value is ignored, except that href must be a valid URL.
 func (w *webURL) Set(key string, v goja.Value) bool {
 	if key == "searchParams" || key == "origin" {
-		w.c.vm.ThrowType("URL.%s cannot be set", key)
+		w.classes.vm.ThrowType("URL.%s cannot be set", key)
 	}
 	if !slices.Contains(urlKeys, key) {
 		return false
@@ -194,16 +194,16 @@ func (w *webURL) Set(key string, v goja.Value) bool {
 	if key == "href" {
 		u, err := parseURL(text, "", false)
 		if err != nil {
-			w.c.invalid(v, err)
+			w.classes.throwInvalid(v, err)
 		}
-		*w.u = *u
+		*w.url = *u
 	} else if w.fits(key, text) {
-		parts[key].set(w.u, text)
+		parts[key].set(w.url, text)
 	} else {
 		return true
 	}
 	if w.params != nil && (key == "href" || key == "search") {
-		w.params.list = parse(w.u.Query())
+		w.params.list = parseQuery(w.url.Query())
 		w.params.changed = false
 	}
 	return true
@@ -213,9 +213,9 @@ func (w *webURL) Set(key string, v goja.Value) bool {
 func (w *webURL) fits(key, text string) bool {
 	switch key {
 	case "search", "hash":
-		return len(text)+len(w.u.Pathname()) <= maxURL
+		return len(text)+len(w.url.Pathname()) <= maxURL
 	case "pathname":
-		return len(text) <= maxURL && segments(text) == nil
+		return len(text) <= maxURL && checkSegments(text) == nil
 	}
 	return len(text) <= maxAuthority
 }
