@@ -47,7 +47,8 @@ func newBundler(f File) *bundler {
 		b.resolveDir = b.dir
 	}
 	b.Path = filepath.Join(b.dir, filepath.Base(f.Path))
-	b.packageJSON, b.tsconfig = findUpwards(b.dir, "package.json"), findUpwards(b.resolveDir, "tsconfig.json")
+	b.packageJSON = findUpwards(b.dir, "package.json")
+	b.tsconfig = findUpwards(b.resolveDir, "tsconfig.json")
 	return b
 }
 

@@ -62,9 +62,8 @@ var executableID = sync.OnceValue(func() string {
 // bundle is [File.Bundle] for a file with an absolute path.
 func (c *Cache) bundle(f File) ([]byte, bool, error) {
 	dir, _ := filepath.EvalSymlinks(filepath.Dir(f.Path)) // if this fails, resolving imports fails too
-	name := fmt.Sprintf(
-		"%x", sha256.Sum256(fmt.Appendf(nil, "%s %q %q %d %s", executableID(), f.Path, dir, f.Limit, f.Code)),
-	)
+	key := fmt.Appendf(nil, "%s %q %q %d %s", executableID(), f.Path, dir, f.Limit, f.Code)
+	name := fmt.Sprintf("%x", sha256.Sum256(key))
 	entry := c.find(name)
 	if entry == nil || !entry.Inputs.unchanged(f, &c.seen) {
 		entry = &cached{Inputs: recordInputs(&f, &c.seen)}
@@ -81,7 +80,8 @@ func (c *Cache) bundle(f File) ([]byte, bool, error) {
 			}
 			return code, ok, err
 		}
-		entry.code, entry.Checksum = code, crc32.ChecksumIEEE(code)
+		entry.code = code
+		entry.Checksum = crc32.ChecksumIEEE(code)
 	}
 	if c.used == nil {
 		c.used = map[string]*cached{}

@@ -68,7 +68,8 @@ func (o *observer) resolve(build api.PluginBuild, key importKey) string {
 func recordInputs(f *File, seen *observer) *inputs {
 	in := &inputs{Files: map[string]string{}, Imports: map[importKey]string{}, Modules: map[string]bool{}, seen: seen}
 	module := f.Module
-	f.inputs, f.Module = in, func(path string) bool {
+	f.inputs = in
+	f.Module = func(path string) bool {
 		in.mu.Lock()
 		defer in.mu.Unlock()
 		in.Modules[path] = module(path)
@@ -114,7 +115,9 @@ var (
 
 // addConfig records the tsconfig.json at path and the files that it extends. It reports whether path exists.
 func (in *inputs) addConfig(path string) bool {
-	if isNew, exists := in.addFile(path), in.seen.digest(path) != ""; !isNew || !exists {
+	isNew := in.addFile(path)
+	exists := in.seen.digest(path) != ""
+	if !isNew || !exists {
 		return exists
 	}
 	data, _ := os.ReadFile(path) // if the file was just deleted, its recorded digest invalidates the bundle
@@ -185,7 +188,8 @@ func (in *inputs) unchanged(f File, seen *observer) bool {
 		same = 0
 		opts := buildOptions() // esbuild exposes its resolver only during a build, so run one without entry points
 		_, opts.PreserveSymlinks = locate(f.Path)
-		opts.Sourcemap, opts.Plugins = api.SourceMapNone, []api.Plugin{{Name: "dgate", Setup: func(build api.PluginBuild) {
+		opts.Sourcemap = api.SourceMapNone
+		opts.Plugins = []api.Plugin{{Name: "dgate", Setup: func(build api.PluginBuild) {
 			build.OnStart(func() (api.OnStartResult, error) {
 				for key, path := range in.Imports {
 					if seen.resolve(build, key) == path {

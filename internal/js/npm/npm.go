@@ -114,7 +114,8 @@ func (f File) mayNeedBundling() bool {
 func (f File) importsAny(match func(path string) bool) bool {
 	for _, re := range importPatterns {
 		for _, m := range re.FindAllSubmatchIndex(f.Code, -1) {
-			if !wordEnd.Match(f.Code[max(m[0]-1, 0):m[0]]) && match(string(f.Code[m[2]:m[3]])) {
+			insideWord := wordEnd.Match(f.Code[max(m[0]-1, 0):m[0]]) // as in "reimport"
+			if !insideWord && match(string(f.Code[m[2]:m[3]])) {
 				return true
 			}
 		}

@@ -191,16 +191,17 @@ func (w *webURL) Set(key string, v goja.Value) bool {
 	case "href", "protocol", "host", "hostname", "port":
 		w.trace = nil
 	}
-	if key == "href" {
+	switch {
+	case key == "href":
 		u, err := parseURL(text, "", false)
 		if err != nil {
 			w.classes.throwInvalid(v, err)
 		}
 		*w.url = *u
-	} else if w.fits(key, text) {
+	case w.fits(key, text):
 		parts[key].set(w.url, text)
-	} else {
-		return true
+	default:
+		return true // an oversized value is ignored like an invalid one
 	}
 	if w.params != nil && (key == "href" || key == "search") {
 		w.params.list = parseQuery(w.url.Query())
@@ -226,8 +227,8 @@ func origin(u *url.Url) string {
 	case "http", "https", "ws", "wss", "ftp":
 		return u.Protocol() + "//" + u.Host()
 	case "blob":
-		if inner, err := parseURL(u.Pathname(), "", false); err == nil &&
-			(inner.Scheme() == "http" || inner.Scheme() == "https") {
+		inner, err := parseURL(u.Pathname(), "", false)
+		if err == nil && (inner.Scheme() == "http" || inner.Scheme() == "https") {
 			return origin(inner)
 		}
 	}
