@@ -46,6 +46,7 @@ func newBundler(f File) *bundler {
 	if b.keepLinks {
 		b.resolveDir = b.dir
 	}
+
 	b.Path = filepath.Join(b.dir, filepath.Base(f.Path))
 	b.packageJSON = findUpwards(b.dir, "package.json")
 	b.tsconfig = findUpwards(b.resolveDir, "tsconfig.json")
@@ -56,18 +57,21 @@ func newBundler(f File) *bundler {
 func (b *bundler) build(extra string) (*output, error) {
 	b.extra = extra
 	b.watch(b.Path)
+
 	opts := buildOptions()
 	opts.AbsWorkingDir = b.dir
 	opts.PreserveSymlinks = b.keepLinks
 	opts.Outfile = "module.js"
 	opts.EntryPoints = []string{b.Path}
 	opts.Plugins = []api.Plugin{{Name: "dgate", Setup: b.setup}}
+
 	result := api.Build(opts)
 	if len(result.Errors) > 0 {
 		first := result.Errors[0]
 		b.syntaxOnly = first.Location != nil && first.Location.File == filepath.Base(b.Path) && !b.resolved.Load()
 		return nil, b.convertErrors(result.Errors)
 	}
+
 	out := new(output)
 	for _, file := range result.OutputFiles {
 		switch filepath.Base(file.Path) { // CSS modules of packages also produce a style sheet
@@ -104,6 +108,7 @@ func (b *bundler) setup(build api.PluginBuild) {
 		b.inputs.addImport(build, args)
 		return b.resolve(build, args), nil
 	})
+
 	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: "file"}, b.load)
 	build.OnLoad(api.OnLoadOptions{
 		Filter: ".*", Namespace: nsRequired,
@@ -121,11 +126,13 @@ func (b *bundler) watch(file string) {
 	if b.Watch == nil {
 		return
 	}
+
 	if name := packageOf(file); name != "" {
 		packages := file[:strings.LastIndex(filepath.ToSlash(file), packagesDir)+len(packagesDir)]
 		b.Watch(filepath.Join(packages, name, "package.json"))
 		return
 	}
+
 	b.Watch(file)
 	for dir := range ancestors(filepath.Dir(file)) {
 		if _, done := b.watched.LoadOrStore(dir, true); done {
@@ -162,6 +169,7 @@ func (b *bundler) explainUnresolved(quoted string, m api.Message) string {
 	if importer := packageOf(m.Location.File); importer != "" {
 		subject = fmt.Sprintf("%s, which the package %s imports,", quoted, importer)
 	}
+
 	switch {
 	case len(m.Notes) > 0 && m.Notes[0].Location != nil: // the cause is in a package.json
 		return fmt.Sprintf("%s cannot be resolved: %s", subject, strings.TrimSuffix(m.Notes[0].Text, ":"))

@@ -64,6 +64,7 @@ func (c *Cache) bundle(f File) ([]byte, bool, error) {
 	dir, _ := filepath.EvalSymlinks(filepath.Dir(f.Path)) // if this fails, resolving imports fails too
 	key := fmt.Appendf(nil, "%s %q %q %d %s", executableID(), f.Path, dir, f.Limit, f.Code)
 	name := fmt.Sprintf("%x", sha256.Sum256(key))
+
 	entry := c.find(name)
 	if entry == nil || !entry.Inputs.unchanged(f, &c.seen) {
 		entry = &cached{Inputs: recordInputs(&f, &c.seen)}
@@ -72,6 +73,7 @@ func (c *Cache) bundle(f File) ([]byte, bool, error) {
 			sum := sha256.Sum256(code)
 			entry.Digest = sum[:]
 		}
+
 		// Do not cache a bundle whose inputs are not all known. __glob marks a dynamic import such as import("./" +
 		// name), which esbuild expands without reporting the inputs.
 		if err != nil || entry.Inputs.incomplete || bytes.Contains(code, []byte("__glob")) {
@@ -83,10 +85,12 @@ func (c *Cache) bundle(f File) ([]byte, bool, error) {
 		entry.code = code
 		entry.Checksum = crc32.ChecksumIEEE(code)
 	}
+
 	if c.used == nil {
 		c.used = map[string]*cached{}
 	}
 	c.used[name] = entry
+
 	if c.Digests {
 		return entry.Digest, len(entry.Digest) > 0, nil
 	}
@@ -98,11 +102,13 @@ func (c *Cache) find(name string) *cached {
 	if entry := cmp.Or(c.used[name], c.earlier[name]); entry != nil || c.Dir == "" {
 		return entry
 	}
+
 	file, err := os.Open(filepath.Join(c.Dir, name))
 	if err != nil {
 		return nil
 	}
 	defer file.Close()
+
 	r := bufio.NewReader(file)
 	entry := &cached{saved: true}
 	header, _ := r.ReadBytes('\n') // a truncated header fails to unmarshal below
@@ -110,6 +116,7 @@ func (c *Cache) find(name string) *cached {
 	if err != nil || json.Unmarshal(header, entry) != nil || entry.Inputs == nil {
 		return nil
 	}
+
 	if !c.Digests {
 		entry.code = make([]byte, max(stat.Size()-int64(len(header)), 0))
 		if _, err := io.ReadFull(r, entry.code); err != nil || entry.Checksum != crc32.ChecksumIEEE(entry.code) {
@@ -125,6 +132,7 @@ func (c *Cache) Save() error {
 	if c.Dir == "" {
 		return nil
 	}
+
 	files, err := os.ReadDir(c.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		if len(c.used) == 0 {
@@ -132,11 +140,13 @@ func (c *Cache) Save() error {
 		}
 		err = os.Mkdir(c.Dir, 0o700)
 	}
+
 	for _, file := range files {
 		if c.used[file.Name()] == nil {
 			err = cmp.Or(err, os.Remove(filepath.Join(c.Dir, file.Name())))
 		}
 	}
+
 	for name, entry := range c.used {
 		if err == nil && !entry.saved {
 			header, _ := json.Marshal(entry) // these field types always marshal

@@ -54,11 +54,12 @@ func (o *observer) digest(path string) string {
 	})
 }
 
+// resolve returns the path to which esbuild resolves an import, or "".
 func (o *observer) resolve(build api.PluginBuild, key importKey) string {
 	return o.memoize(key, func() string {
 		var path string
 		opts := api.ResolveOptions{PluginData: skipPlugin}
-		// an invalid key does not resolve
+		// An invalid key simply does not resolve.
 		_, _ = fmt.Sscanf(string(key), importFormat, &opts.Kind, &opts.ResolveDir, &path)
 		return build.Resolve(path, opts).Path
 	})
@@ -75,6 +76,7 @@ func recordInputs(f *File, seen *observer) *inputs {
 		in.Modules[path] = module(path)
 		return in.Modules[path]
 	}
+
 	in.addSource(f.Path)
 	return in
 }
@@ -97,6 +99,7 @@ func (in *inputs) addSource(path string) {
 	if !in.addFile(path) {
 		return
 	}
+
 	for dir := range ancestors(filepath.Dir(path)) {
 		in.addFile(filepath.Join(dir, "package.json"))
 		if packageOf(dir) == "" {
@@ -120,6 +123,7 @@ func (in *inputs) addConfig(path string) bool {
 	if !isNew || !exists {
 		return exists
 	}
+
 	data, _ := os.ReadFile(path) // if the file was just deleted, its recorded digest invalidates the bundle
 	path, _ = filepath.EvalSymlinks(path)
 	all := extendsProperty.FindAllStringSubmatch(string(data), -1)
@@ -129,16 +133,20 @@ func (in *inputs) addConfig(path string) bool {
 			complete = in.addBase(filepath.Dir(path), base[1]) && complete
 		}
 	}
+
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.incomplete = in.incomplete || !complete
 	return true
 }
 
+// addBase records base, which a tsconfig.json in dir extends, and reports whether it exists. base is a relative path or
+// a file of a package.
 func (in *inputs) addBase(dir, base string) (found bool) {
 	add := func(path string) bool {
 		return in.addConfig(path) || in.addConfig(path+".json") || in.addConfig(filepath.Join(path, "tsconfig.json"))
 	}
+
 	if isRelative(base) {
 		return add(filepath.Join(dir, base))
 	}
@@ -149,15 +157,18 @@ func (in *inputs) addBase(dir, base string) (found bool) {
 	return found
 }
 
+// addImport records the path to which an import resolves.
 func (in *inputs) addImport(build api.PluginBuild, args api.OnResolveArgs) {
 	if in == nil {
 		return
 	}
+
 	importedByFile := args.Namespace == "file" && args.Kind != api.ResolveEntryPoint
 	withinPackage := isRelative(args.Path) && packageOf(args.Importer) != ""
 	if !importedByFile || builtIn(args.Path) || withinPackage {
 		return
 	}
+
 	key := importKey(fmt.Sprintf(importFormat, args.Kind, args.ResolveDir, args.Path))
 	path := in.seen.resolve(build, key)
 	in.mu.Lock()
@@ -178,6 +189,8 @@ func (in *inputs) unchanged(f File, seen *observer) bool {
 			return false
 		}
 	}
+
+	// Run esbuild only if the results that are already known do not confirm all imports.
 	same := 0
 	for key, path := range in.Imports {
 		if known, _ := seen.results.Load(key); known == path {

@@ -25,6 +25,7 @@ func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 		result.ResolveDir = b.resolveDir
 		return result, nil
 	}
+
 	b.watch(args.Path)
 	if name := strings.ToLower(args.Path); strings.HasSuffix(name, ".css") {
 		switch {
@@ -36,12 +37,14 @@ func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 			return api.OnLoadResult{Contents: new(string), Loader: api.LoaderEmpty}, nil
 		}
 	}
+
 	if name := packageOf(args.Path); name != "" {
 		return loadFromPackage(name, args.Path)
 	}
 	if !textFile.MatchString(args.Path) {
 		return api.OnLoadResult{}, nil
 	}
+
 	data, err := os.ReadFile(args.Path)
 	if err != nil {
 		return api.OnLoadResult{}, err
@@ -49,6 +52,7 @@ func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	if data, err = text.Decode(data); err != nil {
 		return api.OnLoadResult{}, fmt.Errorf("%s: %w", filepath.Base(args.Path), err)
 	}
+
 	code := string(data)
 	if hasJSX(args.Path) {
 		code += jsx.Runtime(code)
@@ -72,16 +76,19 @@ func (b *bundler) applyTSConfig(path, code string, loader api.Loader) (result ap
 	if b.tsconfig == "" {
 		return result, false
 	}
+
 	compiled, errs := b.transform(path, result, b.tsconfig)
 	if len(errs) > 0 {
 		return api.OnLoadResult{Errors: errs}, false
 	}
+
 	plain, _ := b.transform(path, result, "") // a failure yields nil, which counts as different output
 	withConfig, m := sourcemap.Split(compiled)
 	withoutConfig, _ := sourcemap.Split(plain)
 	if strings.TrimPrefix(string(withConfig), useStrict) == strings.TrimPrefix(string(withoutConfig), useStrict) {
 		return result, false
 	}
+
 	if m != nil {
 		b.sourceMaps.Store(path, m)
 	}

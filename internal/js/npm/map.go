@@ -21,6 +21,7 @@ func reduceSourceMap(data []byte) (*sourcemap.Map, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	isPackage := make([]bool, len(m.Sources))
 	for i, source := range m.Sources {
 		m.Sources[i] = path.Clean("/" + source)[1:] // without any leading "../"
@@ -29,6 +30,7 @@ func reduceSourceMap(data []byte) (*sourcemap.Map, error) {
 			m.Sources[i] = source[at:]
 		}
 	}
+
 	for i, segments := range lines {
 		kept := segments[:0]
 		for j, s := range segments {
@@ -38,6 +40,7 @@ func reduceSourceMap(data []byte) (*sourcemap.Map, error) {
 		}
 		lines[i] = kept
 	}
+
 	m.Names = []string{}
 	m.SetSegments(lines)
 	return m, nil
@@ -51,6 +54,7 @@ func (f File) withSource(bundle []byte) []byte {
 	if m == nil {
 		return bundle
 	}
+
 	m.Embed(filepath.Base(f.Path), string(f.Code))
 	if embedded := slices.Concat(script, []byte(m.Comment())); f.Limit == 0 || len(embedded) <= f.Limit {
 		return embedded

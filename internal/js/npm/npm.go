@@ -53,33 +53,39 @@ func (f File) Bundle() (code []byte, ok bool, err error) {
 	if f.Path, err = filepath.Abs(f.Path); err != nil {
 		return nil, false, err
 	}
-	// a file with a map is already a bundle
+
+	// A file with a source map is already a bundle.
 	if _, m := sourcemap.Split(f.Code); m != nil || (!hasJSX(f.Path) && !f.mayNeedBundling()) {
 		return nil, false, nil
 	}
+
 	if f.Cache != nil {
 		return f.Cache.bundle(f)
 	}
 	return f.bundle()
 }
 
+// bundle is [File.Bundle] without the cache.
 func (f File) bundle() (code []byte, ok bool, err error) {
 	b := newBundler(f)
 	out, err := b.build("")
 	if b.syntaxOnly && !hasJSX(f.Path) && !f.importsAny(f.isPackage) {
 		return nil, false, nil // the compiler reports the error, or accepts the file as TypeScript with JSX
 	}
+
 	needsTSConfig := b.changedByTSConfig && hasJSX(f.Path)
 	if err != nil || (len(out.meta.Inputs) == 1 && !needsTSConfig) {
 		return nil, false, err
 	}
+
 	if hooks := b.hooksToExport(out); len(hooks) > 0 {
 		if out, err = b.build("\nexport { " + strings.Join(hooks, ", ") + " };"); err != nil {
 			return nil, false, err
 		}
-		// ignore Limit: the compiler needs the source to find unexported hooks
+		// Ignore f.Limit here, because the compiler needs the source to find unexported hooks.
 		out.code = File{Path: f.Path, Code: f.Code}.withSource(out.code)
 	}
+
 	if f.Limit > 0 && len(out.code) > f.Limit {
 		return nil, false, fmt.Errorf("is %s including imported packages, and the limit is %s; the largest are %s",
 			formatSize(len(out.code)), formatSize(f.Limit), out.largest())
@@ -93,6 +99,7 @@ func inSameDir(path string) bool {
 	return ok && !strings.Contains(name, "/")
 }
 
+// specifier is the part of importPatterns that captures the quoted import path.
 const specifier = `\s*\(?\s*["']([^"'\n]+)["']`
 
 // importPatterns holds patterns that find likely import specifiers in a source. Each pattern begins with a literal,
@@ -111,6 +118,7 @@ func (f File) mayNeedBundling() bool {
 	return f.importsAny(func(path string) bool { return !builtIn(path) && !f.isModule(path) })
 }
 
+// importsAny reports whether the file appears to import a path for which match returns true.
 func (f File) importsAny(match func(path string) bool) bool {
 	for _, re := range importPatterns {
 		for _, m := range re.FindAllSubmatchIndex(f.Code, -1) {
@@ -197,6 +205,7 @@ func (f File) hooksToExport(out *output) []string {
 	if out.meta.format(f.Path) == "cjs" {
 		return nil
 	}
+
 	var names []string
 	for _, m := range hookDeclaration.FindAllSubmatch(f.Code, -1) {
 		if name := string(m[1]); !slices.Contains(out.meta.exports(), name) && !slices.Contains(names, name) {
@@ -212,11 +221,13 @@ func (f File) UnexportedHooks() []string {
 	if !hookDeclaration.Match(f.Code) {
 		return nil
 	}
+
 	result := api.Build(api.BuildOptions{
 		Stdin:  &api.StdinOptions{Contents: string(f.Code), Loader: loader(f.Path)},
 		Format: api.FormatESModule, Metafile: true, LogLevel: api.LogLevelSilent,
 		TsconfigRaw: `{"compilerOptions":{"experimentalDecorators":true}}`,
 	})
+
 	out := new(output)
 	if len(result.Errors) > 0 || json.Unmarshal([]byte(result.Metafile), &out.meta) != nil {
 		return nil
@@ -236,6 +247,7 @@ func (out *output) largest() string {
 		sizes[packageOf(name)] += n
 	}
 	delete(sizes, "")
+
 	names := slices.Collect(maps.Keys(sizes))
 	slices.SortFunc(names, func(a, b string) int { return cmp.Or(sizes[b]-sizes[a], strings.Compare(a, b)) })
 	for i, name := range names {
@@ -244,6 +256,7 @@ func (out *output) largest() string {
 	return strings.Join(names[:min(len(names), 3)], ", ")
 }
 
+// formatSize formats n bytes as KiB, rounded up, or as MiB.
 func formatSize(n int) string {
 	if n < 1<<20 {
 		return fmt.Sprintf("%d KiB", (n+1<<10-1)>>10)

@@ -30,6 +30,7 @@ func parseURL(text, base string, hasBase bool) (*url.Url, error) {
 	if !hasBase {
 		return parser().Parse(text)
 	}
+
 	if base == "" {
 		return nil, errors.New("the base is empty")
 	}
@@ -39,6 +40,7 @@ func parseURL(text, base string, hasBase bool) (*url.Url, error) {
 	return parser().ParseRef(base, text)
 }
 
+// specialSchemes lists the schemes whose URLs always have an authority and a hierarchical path.
 var specialSchemes = map[string]bool{"http": true, "https": true, "ws": true, "wss": true, "ftp": true, "file": true}
 
 // ignoredChars removes tabs and newlines, which the parser ignores anywhere in a URL.
@@ -52,10 +54,12 @@ func CheckSize(text string) error {
 	if len(text) < maxSegments { // too short to exceed maxSegments or maxAuthority
 		return nil
 	}
+
 	text = strings.TrimLeftFunc(ignoredChars.Replace(text), func(r rune) bool { return r <= ' ' })
 	if i := strings.IndexAny(text, "?#"); i >= 0 {
 		text = text[:i]
 	}
+
 	scheme, rest, ok := strings.Cut(text, ":")
 	scheme = strings.ToLower(scheme)
 	switch {
@@ -67,6 +71,7 @@ func CheckSize(text string) error {
 	case !specialSchemes[scheme] && !strings.HasPrefix(rest, "/"):
 		return nil // the URL has an opaque path, with no authority or segments to limit
 	}
+
 	rest = strings.TrimLeft(rest, `/\`)
 	if n := strings.IndexAny(rest+"/", `/\`); n > maxAuthority {
 		return fmt.Errorf("its authority is longer than %d bytes", maxAuthority)

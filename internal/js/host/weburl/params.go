@@ -71,6 +71,7 @@ func (p *params) String() string {
 	return b.String()
 }
 
+// update replaces the parameters, and returns undefined as the result of a JavaScript method.
 func (p *params) update(list []param) goja.Value {
 	p.list = list
 	p.changed = true
@@ -81,6 +82,7 @@ func (c *classes) paramsClass() *goja.Object {
 	if c.params != nil {
 		return c.params
 	}
+
 	class, proto := c.newClass("URLSearchParams", []string{"size"}, func(call goja.ConstructorCall) goja.DynamicObject {
 		return &params{classes: c, list: c.paramsFrom(call.Argument(0))}
 	}, paramsMethods)
@@ -106,11 +108,13 @@ func (c *classes) paramsFrom(v goja.Value) []param {
 	if p, ok := native.Data[*params](v); ok {
 		return slices.Clone(p.list)
 	}
+
 	var list []param
 	if it := obj.GetSymbol(goja.SymIterator); native.Missing(it) {
 		native.Entries(c.vm, obj, func(name, v goja.Value) { list = append(list, param{name.String(), v.String()}) })
 		return list
 	}
+
 	c.vm.Runtime().ForOf(obj, func(item goja.Value) bool {
 		pair, ok := item.(*goja.Object)
 		if !ok || native.Missing(pair.Get("length")) || pair.Get("length").ToInteger() != 2 {

@@ -12,7 +12,7 @@ import (
 
 // Trace follows the origin of one URL through a script: into the URL objects that are made from it, and into their
 // href. Equal text proves nothing, because a client can send the text of any constant. So strings are compared by
-// identity, and one that a script has assembled is not traced. A nil Trace has nothing.
+// identity, and one that a script has assembled is not traced. A nil Trace contains no URLs.
 type Trace struct{ texts []string }
 
 // The limits of the strings that a Trace keeps in memory.
@@ -38,6 +38,7 @@ func (t *Trace) Has(v goja.Value) bool {
 		w, ok := native.Data[*webURL](v)
 		return ok && w.trace == t
 	}
+
 	data := unsafe.StringData(v.String())
 	return slices.ContainsFunc(t.texts, func(text string) bool { return unsafe.StringData(text) == data })
 }

@@ -46,9 +46,11 @@ func (c *classes) newClass(
 	class = c.vm.Runtime().ToValue(func(call goja.ConstructorCall) *goja.Object {
 		return native.Instance(c.vm, class, call, construct(call), properties)
 	}).(*goja.Object)
+
 	proto = class.Get("prototype").(*goja.Object)
 	native.Define(c.vm, class, "name", c.vm.Runtime().ToValue(name))
 	c.vm.Must(proto.SetSymbol(goja.SymToStringTag, name))
+
 	for method, m := range methods {
 		native.Define(c.vm, proto, method, c.vm.Func(method, m.Arity, func(call goja.FunctionCall) goja.Value {
 			if len(call.Arguments) < m.Arity {
@@ -66,6 +68,7 @@ func (c *classes) urlClass() *goja.Object {
 	if c.url != nil {
 		return c.url
 	}
+
 	var proto *goja.Object
 	c.url, proto = c.newClass("URL", urlKeys, func(call goja.ConstructorCall) goja.DynamicObject {
 		u, err := c.parse("URL", call.Arguments)
@@ -76,6 +79,7 @@ func (c *classes) urlClass() *goja.Object {
 	}, map[string]native.Method[*classes]{
 		"toString": {Call: hrefOf}, "toJSON": {Call: hrefOf},
 	})
+
 	native.Define(c.vm, c.url, "canParse", c.vm.Func("canParse", 1, func(call goja.FunctionCall) goja.Value {
 		_, err := c.parse("URL.canParse", call.Arguments)
 		return c.vm.Runtime().ToValue(err == nil)
@@ -95,6 +99,7 @@ func (c *classes) parse(what string, args []goja.Value) (*url.Url, error) {
 	if len(args) == 0 {
 		c.vm.ThrowType("%s: expected a URL as first argument", what)
 	}
+
 	base := goja.Undefined()
 	if len(args) > 1 {
 		base = args[1]
@@ -160,6 +165,7 @@ func (w *webURL) Get(key string) goja.Value {
 		w.url.SetSearch(p.String())
 		p.changed = false
 	}
+
 	switch key {
 	case "href":
 		return rt.ToValue(w.trace.Add(w.url.Href(false)))
@@ -186,11 +192,14 @@ func (w *webURL) Set(key string, v goja.Value) bool {
 	if !slices.Contains(urlKeys, key) {
 		return false
 	}
+
 	text := v.String()
+	// A URL whose origin the script has changed no longer belongs to the trace.
 	switch key {
 	case "href", "protocol", "host", "hostname", "port":
 		w.trace = nil
 	}
+
 	switch {
 	case key == "href":
 		u, err := parseURL(text, "", false)
@@ -203,6 +212,7 @@ func (w *webURL) Set(key string, v goja.Value) bool {
 	default:
 		return true // an oversized value is ignored like an invalid one
 	}
+
 	if w.params != nil && (key == "href" || key == "search") {
 		w.params.list = parseQuery(w.url.Query())
 		w.params.changed = false
