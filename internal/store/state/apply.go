@@ -79,7 +79,7 @@ func (db *DB) Apply(entries []Entry) []Outcome {
 		n := db.batchLen(entries[done:])
 		if n == 0 { // the next entry restores a backup, which replaces the database file
 			n = 1
-			if err := db.replace(entries[done], &outcomes[done]); err != nil {
+			if err := db.applyRestore(entries[done], &outcomes[done]); err != nil {
 				return db.failRest(outcomes, done, err)
 			}
 		} else if err := db.applyAll(entries[done:done+n], outcomes[done:done+n]); err != nil {
@@ -94,7 +94,7 @@ func (db *DB) Apply(entries []Entry) []Outcome {
 // restores a backup.
 func (db *DB) batchLen(entries []Entry) int {
 	applied := db.current().index
-	i := slices.IndexFunc(entries, func(e Entry) bool { return !e.NoOp && e.Index > applied && replaces(e.Data) })
+	i := slices.IndexFunc(entries, func(e Entry) bool { return !e.NoOp && e.Index > applied && isRestoreEntry(e.Data) })
 	if i < 0 {
 		return len(entries)
 	}
@@ -368,7 +368,7 @@ func (db *DB) checkAt(ops []Op, now time.Time) (refused error) {
 // plan computes the effects of ops without applying them, and calls fn with the resulting plan.
 func (db *DB) plan(ops []Op, now time.Time, fn func(*plan)) error {
 	cmd := Command{Ops: ops, Time: now}
-	changes, err := cmd.changesOf()
+	changes, err := cmd.toChanges()
 	if err != nil {
 		return err
 	}

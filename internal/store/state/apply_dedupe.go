@@ -74,7 +74,7 @@ func (db *DB) Outcome(cmd *Command) (outcome Outcome, known bool, err error) {
 // intendedWrites returns the record that each operation asks to store. c must have been decoded from a log entry.
 func (c *Command) intendedWrites() (all []intendedWrite) {
 	for _, ch := range c.changes {
-		if !ch.typ.ofCluster() {
+		if !ch.typ.isClusterWide() {
 			all = append(all, intendedWrite{
 				Record: Record{
 					Key: ch.key, Data: ch.data, CreatedAt: c.Time, UpdatedAt: c.Time, Fingerprint: ch.fingerprint,

@@ -61,7 +61,7 @@ func expiredBy(tx *bolt.Tx, now time.Time, limit int) (keys []resource.Key, err 
 	end := binary.BigEndian.AppendUint64(nil, uint64(now.UnixMilli())+1)
 	cursor := expiries.Cursor()
 	for k, _ := cursor.First(); k != nil && len(keys) < limit && bytes.Compare(k, end) < 0; k, _ = cursor.Next() {
-		key, ok := splitSource(k[min(len(k), 8):]) // skip the 8 bytes of the time
+		key, ok := splitKey(k[min(len(k), 8):]) // skip the 8 bytes of the time
 		if !ok {
 			return nil, damaged(key, errMalformed)
 		}

@@ -60,7 +60,7 @@ func newPlan(tx *bolt.Tx, m *meta, changes []change, index uint64, now time.Time
 			p.results = append(p.results, OpResult{})
 			continue
 		}
-		if c.typ.ofCluster() {
+		if c.typ.isClusterWide() {
 			if c.typ == setClusterID && m.clusterID != "" && m.clusterID != c.clusterID {
 				p.fail(i, c.key, resource.Errorf(resource.Conflict, "the cluster already has an id: %s", m.clusterID))
 			}

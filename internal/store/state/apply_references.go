@@ -12,9 +12,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// linkedFirst decides which kind a "cannot delete: ... still linked" error names when resources of several kinds refer
-// to the deleted resource. Earlier kinds take precedence, and unlisted kinds come last.
-var linkedFirst = []string{"route", "service", "module", "domain", "collection"}
+// linkedKindOrder decides which kind a "cannot delete: ... still linked" error names when resources of several kinds
+// refer to the deleted resource. Earlier kinds take precedence, and unlisted kinds come last.
+var linkedKindOrder = []string{"route", "service", "module", "domain", "collection"}
 
 // checkUnused records a failure if other resources still refer to the resource that e deletes.
 func (p *plan) checkUnused(e *effect) error {
@@ -35,18 +35,18 @@ func (p *plan) checkUnused(e *effect) error {
 // linkedKinds returns the kinds of the resources that will still refer to e after the command. A referrer that the
 // command itself touches is included only if count returns true for it. Expired referrers are skipped and added to the
 // plan for deletion.
-func (p *plan) linkedKinds(e *effect, count func(*effect) bool) (map[string]bool, error) {
+func (p *plan) linkedKinds(e *effect, include func(*effect) bool) (map[string]bool, error) {
 	kinds := map[string]bool{}
 	// Look up the referrers that the command does not touch. One per kind is enough, so seek to the next kind after a
 	// match.
 	prefix := refPrefix(e.key)
 	cursor := p.tx.Bucket(bucketRefs).Cursor()
 	for k, _ := cursor.Seek(prefix); k != nil && bytes.HasPrefix(k, prefix); {
-		source, ok := splitSource(k[len(prefix):])
+		source, ok := splitKey(k[len(prefix):])
 		if !ok {
 			return nil, damaged(e.key, errMalformed)
 		}
-		if touched, err := p.touches(source); err != nil {
+		if touched, err := p.coverOrExpire(source); err != nil {
 			return nil, err
 		} else if touched {
 			k, _ = cursor.Next()
@@ -56,16 +56,16 @@ func (p *plan) linkedKinds(e *effect, count func(*effect) bool) (map[string]bool
 		k, _ = cursor.Seek(append(append([]byte(nil), prefix...), source.Kind+"\x01"...))
 	}
 	for _, other := range p.linkedTo(e.key) {
-		if count(other) {
+		if include(other) {
 			kinds[other.key.Kind] = true
 		}
 	}
 	return kinds, nil
 }
 
-// touches reports whether the plan covers the resource at key. If the resource has expired, touches adds its deletion
-// to the plan and returns true.
-func (p *plan) touches(key resource.Key) (bool, error) {
+// coverOrExpire reports whether the plan covers the resource at key. If the resource has expired, touches adds its
+// deletion to the plan and returns true.
+func (p *plan) coverOrExpire(key resource.Key) (bool, error) {
 	if p.touched[key] != nil {
 		return true, nil
 	}
@@ -93,7 +93,7 @@ func (p *plan) linkedTo(target resource.Key) []*effect {
 	return p.linked[target]
 }
 
-func splitSource(b []byte) (resource.Key, bool) {
+func splitKey(b []byte) (resource.Key, bool) {
 	parts := bytes.Split(b, []byte{0})
 	if len(parts) != 3 {
 		return resource.Key{}, false
@@ -101,9 +101,9 @@ func splitSource(b []byte) (resource.Key, bool) {
 	return resource.Key{Kind: string(parts[0]), Namespace: string(parts[1]), Name: string(parts[2])}, true
 }
 
-// firstKind picks the kind to name in an error message; see linkedFirst.
+// firstKind picks the kind to name in an error message; see linkedKindOrder.
 func firstKind(kinds map[string]bool) string {
-	for _, name := range linkedFirst {
+	for _, name := range linkedKindOrder {
 		if kinds[name] {
 			return name
 		}
@@ -122,21 +122,21 @@ func plural(kind string) string {
 // checkClaims records a failure if e claims a value that must be unique, such as a route's method and path, and another
 // resource already holds it. Conflicts in the same field with the same resource are combined into one failure.
 func (p *plan) checkClaims(e *effect) {
-	type clash struct{ field, owner string }
-	texts := map[clash][]string{}
-	var clashes []clash
+	type conflict struct{ field, owner string }
+	texts := map[conflict][]string{}
+	var conflicts []conflict
 	for _, c := range e.new.claims {
-		owner, ok := p.owner(e, c.Token)
+		owner, ok := p.claimOwner(e, c.Token)
 		if !ok {
 			continue
 		}
-		cl := clash{c.Field, owner}
+		cl := conflict{c.Field, owner}
 		if texts[cl] == nil {
-			clashes = append(clashes, cl)
+			conflicts = append(conflicts, cl)
 		}
 		texts[cl] = append(texts[cl], c.Text)
 	}
-	for _, cl := range clashes {
+	for _, cl := range conflicts {
 		verb := "is"
 		if len(texts[cl]) > 1 {
 			verb = "are"
@@ -146,9 +146,10 @@ func (p *plan) checkClaims(e *effect) {
 	}
 }
 
-// owner returns the name of the resource, other than e, that will hold the unique value token ([resource.Claim.Token])
-// after the command. If the command stores several resources that claim token, the first of them gets it.
-func (p *plan) owner(e *effect, token string) (string, bool) {
+// claimOwner returns the name of the resource, other than e, that will hold the unique value token
+// ([resource.Claim.Token]) after the command. If the command stores several resources that claim token, the first of
+// them gets it.
+func (p *plan) claimOwner(e *effect, token string) (string, bool) {
 	if name := p.tx.Bucket(bucketClaims).Get(claimKey(e.key, token)); name != nil {
 		key := resource.Key{Kind: e.key.Kind, Namespace: e.key.Namespace, Name: string(name)}
 		if p.touched[key] == nil || (!p.touched[key].changed() && key != e.key) {
@@ -236,7 +237,7 @@ func (r *Reader) Referrers(target resource.Key) iter.Seq2[resource.Key, error] {
 		prefix := refPrefix(target)
 		cursor := r.tx.Bucket(bucketRefs).Cursor()
 		for k, _ := cursor.Seek(prefix); k != nil && bytes.HasPrefix(k, prefix); k, _ = cursor.Next() {
-			source, ok := splitSource(k[len(prefix):])
+			source, ok := splitKey(k[len(prefix):])
 			if !ok {
 				yield(resource.Key{}, damaged(target, errMalformed))
 				return

@@ -44,8 +44,8 @@ func (db *DB) LastRestore() (restored Restored, found bool, err error) {
 	return restored, found, err
 }
 
-// note records the restore, for [DB.LastRestore].
-func (r *replacement) note(tx *bolt.Tx, backup meta) error {
+// recordRestore records the restore, for [DB.LastRestore].
+func (r *replacement) recordRestore(tx *bolt.Tx, backup meta) error {
 	header := backup.header()
 	at := r.cmd.Time.UTC()
 	data, err := json.Marshal(Restored{

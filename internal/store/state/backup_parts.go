@@ -55,36 +55,36 @@ func (c change) restore() *Restore {
 	return r
 }
 
-// restores returns the restore that a decoded command performs, or nil.
-func (c *Command) restores() *Restore {
+// decodedRestore returns the restore that a decoded command performs, or nil.
+func (c *Command) decodedRestore() *Restore {
 	if len(c.changes) != 1 || c.changes[0].typ != restoreBackup {
 		return nil
 	}
 	return c.changes[0].restore()
 }
 
-// replaces reports whether a log entry restores a backup. It checks the type of the entry's first change before
+// isRestoreEntry reports whether a log entry restores a backup. It checks the type of the entry's first change before
 // decoding the rest, so the call is cheap for ordinary entries.
-func replaces(entry []byte) bool {
+func isRestoreEntry(entry []byte) bool {
 	if len(entry) == 0 || entry[0] != formatPlain {
 		return false
 	}
 	var typ uint64
-	looked := errors.New("that is enough")
+	errStop := errors.New("that is enough")
 	err := eachField(entry[1:], func(f field) error {
 		if f.number != envChange {
 			return nil
 		}
 		return cmp.Or(eachField(f.data, func(f field) error {
 			typ = f.num
-			return looked
-		}), looked)
+			return errStop
+		}), errStop)
 	})
-	if !errors.Is(err, looked) || changeType(typ) != restoreBackup {
+	if !errors.Is(err, errStop) || changeType(typ) != restoreBackup {
 		return false
 	}
 	env, err := decodeEnvelope(entry)
-	return err == nil && env.command.restores() != nil
+	return err == nil && env.command.decodedRestore() != nil
 }
 
 // partReader reads an uploaded backup as one stream, by concatenating the [Part] resources that hold it.

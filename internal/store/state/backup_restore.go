@@ -14,9 +14,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// replace applies an entry that restores a backup. It returns a *HaltError if this version does not understand the
+// applyRestore applies an entry that restores a backup. It returns a *HaltError if this version does not understand the
 // entry, or a *StorageError if writing failed and the entry can be retried.
-func (db *DB) replace(e Entry, outcome *Outcome) (err error) {
+func (db *DB) applyRestore(e Entry, outcome *Outcome) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = &HaltError{
@@ -33,9 +33,9 @@ func (db *DB) replace(e Entry, outcome *Outcome) (err error) {
 		bounds:  db.bounds,
 		entry:   e,
 		cmd:     &env.command,
-		restore: env.command.restores(),
+		restore: env.command.decodedRestore(),
 		meta:    db.current(),
-		old:     db.handle.bolt,
+		oldDB:   db.handle.bolt,
 	}
 	err = r.begin(db.newPath())
 	if err == nil {
@@ -43,20 +43,20 @@ func (db *DB) replace(e Entry, outcome *Outcome) (err error) {
 	}
 	var unknown *unknownError
 	switch {
-	case err == nil && r.outcome.Err == nil && !r.before:
-		if err = r.fresh.Sync(); err == nil {
+	case err == nil && r.outcome.Err == nil && !r.isDuplicate:
+		if err = r.newDB.Sync(); err == nil {
 			err = os.Rename(db.newPath(), db.path())
 		}
 		if err == nil {
-			db.swap(r.fresh, r.meta)
+			db.swap(r.newDB, r.meta)
 			*outcome = r.outcome
 			return nil // the rename need not be synced, because the entry can be replayed from the log
 		}
 	case errors.As(err, &unknown):
 		err = &HaltError{Index: e.Index, Reason: err.Error()}
 	}
-	if dropped := r.drop(db.newPath()); err == nil {
-		err = dropped
+	if dropErr := r.drop(db.newPath()); err == nil {
+		err = dropErr
 	}
 	if halted := (*HaltError)(nil); errors.As(err, &halted) {
 		return halted
@@ -65,28 +65,28 @@ func (db *DB) replace(e Entry, outcome *Outcome) (err error) {
 		return &StorageError{err}
 	}
 	// The command was rejected or is a duplicate. Only advance the applied index.
-	nothing := make([]Outcome, 1)
-	if panicked := db.applyBatch([]Entry{{Index: e.Index, Term: e.Term, NoOp: true}}, nothing); panicked != nil {
+	noOpOutcome := make([]Outcome, 1)
+	if panicked := db.applyBatch([]Entry{{Index: e.Index, Term: e.Term, NoOp: true}}, noOpOutcome); panicked != nil {
 		return &StorageError{panicked}
 	}
 	*outcome = r.outcome
-	return nothing[0].Err
+	return noOpOutcome[0].Err
 }
 
 // replacement builds the database that replaces state.db when a backup is restored. It combines the backup with the
 // cluster-specific data of the old database, such as members and locks.
 type replacement struct {
-	window  int // number of command IDs kept for deduplication
-	bounds  bounds
-	entry   Entry
-	cmd     *Command
-	restore *Restore
-	meta    meta // starts as the old state's metadata, and is updated for the new state
-	old     *bolt.DB
-	fresh   *bolt.DB
-	outcome Outcome
-	before  bool // the restore command is a duplicate of one already applied
-	changed uint64
+	window      int // number of command IDs kept for deduplication
+	bounds      bounds
+	entry       Entry
+	cmd         *Command
+	restore     *Restore
+	meta        meta // starts as the old state's metadata, and is updated for the new state
+	oldDB       *bolt.DB
+	newDB       *bolt.DB
+	outcome     Outcome
+	isDuplicate bool // the restore command is a duplicate of one already applied
+	changed     uint64
 }
 
 // begin creates an empty database.
@@ -94,43 +94,43 @@ func (r *replacement) begin(path string) (err error) {
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	if r.fresh, err = bolt.Open(path, 0o600, boltOptions()); err != nil {
+	if r.newDB, err = bolt.Open(path, 0o600, boltOptions()); err != nil {
 		return err
 	}
-	return r.fresh.Update(func(tx *bolt.Tx) error { return create(tx, &meta{format: fileFormat}) })
+	return r.newDB.Update(func(tx *bolt.Tx) error { return create(tx, &meta{format: fileFormat}) })
 }
 
 // drop closes and deletes the unfinished database.
 func (r *replacement) drop(path string) error {
-	if r.fresh == nil {
+	if r.newDB == nil {
 		return nil
 	}
-	return errors.Join(r.fresh.Close(), os.Remove(path))
+	return errors.Join(r.newDB.Close(), os.Remove(path))
 }
 
 // build fills the new database. It returns disk errors and errors caused by a newer format. An invalid backup is
 // reported in the outcome instead, identically on every node.
 func (r *replacement) build() error {
-	return r.old.View(func(tx *bolt.Tx) error {
+	return r.oldDB.View(func(tx *bolt.Tx) error {
 		r.outcome = Outcome{Index: r.entry.Index}
-		known, err := rememberedOutcome(tx, r.cmd.ID, nil)
+		previous, err := rememberedOutcome(tx, r.cmd.ID, nil)
 		if err != nil {
 			return err
 		}
-		if known != nil {
-			r.before, r.outcome = true, *known
+		if previous != nil {
+			r.isDuplicate, r.outcome = true, *previous
 			return nil
 		}
 		r.outcome.Err = r.meta.checkNotForgotten(r.cmd)
 		if r.outcome.Err != nil {
 			return nil
 		}
-		backup, refused, err := r.check(tx)
+		backup, rejection, err := r.check(tx)
 		if err != nil {
 			return err
 		}
-		if refused != nil {
-			r.outcome.Err = refused
+		if rejection != nil {
+			r.outcome.Err = rejection
 			return nil
 		}
 		err = r.fill(tx, backup)
@@ -156,16 +156,16 @@ func (e *contentError) Unwrap() error { return e.err }
 // failure or a backup in a newer format.
 func (r *replacement) check(tx *bolt.Tx) (backup meta, rejection, err error) {
 	in := newPartReader(tx, r.restore.ID)
-	var highest uint64
+	var highestVersion uint64
 	backup, err = readBackup(in, func(_ resource.Key, value []byte) error {
 		s, err := decodeStored(value, false)
 		if err == nil {
-			highest = max(highest, s.version)
+			highestVersion = max(highestVersion, s.version)
 		}
 		return err
 	}, func(s section, key, _ []byte) error {
 		if s == sectionHistory {
-			highest = max(highest, binary.BigEndian.Uint64(key))
+			highestVersion = max(highestVersion, binary.BigEndian.Uint64(key))
 		}
 		return nil
 	})
@@ -187,14 +187,14 @@ func (r *replacement) check(tx *bolt.Tx) (backup meta, rejection, err error) {
 			Code: resource.ValidationFailed, Message: fmt.Sprintf("the backup cannot be restored: %v", err), Err: err,
 		}, nil
 	}
-	r.meta.anew(r.cmd, r.entry.Index, highest)
+	r.meta.anew(r.cmd, r.entry.Index, highestVersion)
 	return backup, nil, nil
 }
 
 // fill writes the backup, the data kept from the old database, and the updated metadata to r.fresh. tx reads the old
 // database.
 func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
-	l := &loader{db: r.fresh}
+	l := &loader{db: r.newDB}
 	defer l.rollback()
 	_, err := readBackup(newPartReader(tx, r.restore.ID), func(key resource.Key, value []byte) error {
 		return r.put(l, tx, key, value)
@@ -207,19 +207,19 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 	if err != nil {
 		return err
 	}
-	if err := r.keep(l, tx); err != nil {
+	if err := r.copySurviving(l, tx); err != nil {
 		return err
 	}
 	if err := l.begin(); err != nil {
 		return err
 	}
-	if err := danglingRefs(l.tx); err != nil {
+	if err := checkRefs(l.tx); err != nil {
 		return err
 	}
-	if err := r.note(l.tx, backup); err != nil {
+	if err := r.recordRestore(l.tx, backup); err != nil {
 		return err
 	}
-	r.describe(backup)
+	r.updateMeta(backup)
 	if err := r.meta.countHistory(l.tx); err != nil {
 		return err
 	}
@@ -264,10 +264,10 @@ func (r *replacement) put(l *loader, tx *bolt.Tx, key resource.Key, value []byte
 	return l.add(sectionResource, join(key.Kind, key.Namespace, key.Name), value)
 }
 
-// keep copies the data that survives a restore from the old database, tx, to the new one. That data consists of
-// cluster-specific resources, the chunks of large commands not yet applied, and recent command IDs. Without the IDs, a
-// retried command could be applied twice.
-func (r *replacement) keep(l *loader, tx *bolt.Tx) error {
+// copySurviving copies the data that survives a restore from the old database, tx, to the new one. That data consists
+// of cluster-specific resources, the chunks of large commands not yet applied, and recent command IDs. Without the IDs,
+// a retried command could be applied twice.
+func (r *replacement) copySurviving(l *loader, tx *bolt.Tx) error {
 	resources := tx.Bucket(bucketResources)
 	kinds := clusterKinds
 	if r.cmd.KeepInstances {
@@ -295,8 +295,8 @@ func (r *replacement) keep(l *loader, tx *bolt.Tx) error {
 	return tx.Bucket(bucketChunks).ForEach(func(k, v []byte) error { return l.add(sectionChunk, k, v) })
 }
 
-// describe updates the hash, indexes, change count and seal ID in r.meta to reflect the restore.
-func (r *replacement) describe(backup meta) {
+// updateMeta updates the hash, indexes, change count and seal ID in r.meta to reflect the restore.
+func (r *replacement) updateMeta(backup meta) {
 	m := &r.meta
 	h := sha256.New()
 	for _, part := range [][]byte{
@@ -317,8 +317,8 @@ func (r *replacement) describe(backup meta) {
 	}
 }
 
-// danglingRefs returns an error if a reference has no target.
-func danglingRefs(tx *bolt.Tx) error {
+// checkRefs returns an error if a reference has no target.
+func checkRefs(tx *bolt.Tx) error {
 	resources := tx.Bucket(bucketResources)
 	return tx.Bucket(bucketRefs).ForEach(func(k, _ []byte) error {
 		parts := bytes.Split(k, []byte{0})

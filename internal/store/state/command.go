@@ -144,15 +144,15 @@ const (
 	// declare. They do not count toward MaxOps, because loading the files takes one for each declared or removed
 	// resource, in addition to the actual changes. The same holds for [PendingSchema] records.
 	maxListed = 3 * MaxOps
-	// maxPart is the maximum length of the kind, the namespace and the name in a key.
-	maxPart = 1 << 10
+	// maxKeyPart is the maximum length of the kind, the namespace and the name in a key.
+	maxKeyPart = 1 << 10
 	// maxToken is the maximum length of [resource.Claim.Token]. The token becomes part of a key, and bbolt limits key
 	// size.
 	maxToken = 16 << 10
 )
 
-// accompanies reports whether operations on a kind count toward maxListed instead of [MaxOps].
-func accompanies(kind string) bool { return kind == Listed || kind == PendingSchema }
+// isAuxiliary reports whether operations on a kind count toward maxListed instead of [MaxOps].
+func isAuxiliary(kind string) bool { return kind == Listed || kind == PendingSchema }
 
 // changeType is the type of a change. Its values are part of the wire format.
 type changeType uint64
@@ -182,8 +182,8 @@ func (op Op) changeType() changeType {
 	return putResource
 }
 
-// ofCluster reports whether the change affects the whole cluster rather than one resource.
-func (t changeType) ofCluster() bool {
+// isClusterWide reports whether the change affects the whole cluster rather than one resource.
+func (t changeType) isClusterWide() bool {
 	return t == setClusterID || t == replaceClusterID || t == restoreBackup
 }
 
@@ -205,11 +205,11 @@ type change struct {
 	revalidated bool
 }
 
-// changesOf converts the command's operations to their wire form.
-func (c *Command) changesOf() ([]change, error) {
+// toChanges converts the command's operations to their wire form.
+func (c *Command) toChanges() ([]change, error) {
 	listed := 0
 	for _, op := range c.Ops {
-		if accompanies(op.Key.Kind) {
+		if isAuxiliary(op.Key.Kind) {
 			listed++
 		}
 	}
@@ -228,7 +228,7 @@ func (c *Command) changesOf() ([]change, error) {
 		changes = append(changes, change{typ: typ, clusterID: c.ClusterID})
 	}
 	for _, op := range c.Ops {
-		ch, err := op.derive()
+		ch, err := op.toChange()
 		if err != nil {
 			return nil, err
 		}
@@ -237,15 +237,15 @@ func (c *Command) changesOf() ([]change, error) {
 	return changes, nil
 }
 
-// derive converts op to its wire form. It decodes the object to extract its references, claims and fingerprint.
-func (op Op) derive() (change, error) {
+// toChange converts op to its wire form. It decodes the object to extract its references, claims and fingerprint.
+func (op Op) toChange() (change, error) {
 	switch {
 	case op.Only:
 		return change{typ: requireResource, key: op.Key, cond: op.If}, nil
 	case op.Delete:
 		return change{typ: deleteResource, key: op.Key, cond: op.If}, nil
 	case Internal(op.Key.Kind):
-		return change{typ: putResource, key: op.Key, data: op.Data, cond: op.If, refs: needed(op.Needs)}, nil
+		return change{typ: putResource, key: op.Key, data: op.Data, cond: op.If, refs: needsToRefs(op.Needs)}, nil
 	}
 	kind, ok := resource.ByName(op.Key.Kind)
 	if !ok || kind.Name != op.Key.Kind {
@@ -281,8 +281,8 @@ func (op Op) derive() (change, error) {
 	}, nil
 }
 
-// needed converts [Op.Needs] to references.
-func needed(keys []resource.Key) (refs []resource.Reference) {
+// needsToRefs converts [Op.Needs] to references.
+func needsToRefs(keys []resource.Key) (refs []resource.Reference) {
 	for _, key := range keys {
 		refs = append(refs, resource.Reference{Field: key.Kind, Target: key})
 	}
@@ -322,7 +322,7 @@ func (c change) op() Op {
 // names.
 func checkKey(k resource.Key) error {
 	for _, part := range [...]string{k.Kind, k.Namespace, k.Name} {
-		if len(part) > maxPart || strings.IndexByte(part, 0) >= 0 {
+		if len(part) > maxKeyPart || strings.IndexByte(part, 0) >= 0 {
 			return resource.Errorf(resource.BadRequest, "a key has a part that is too long or has a zero byte")
 		}
 	}
@@ -337,9 +337,9 @@ func (c change) check() error {
 	if c.typ == restoreBackup {
 		return resource.Errorf(resource.BadRequest, "a backup must be restored by a command of its own")
 	}
-	if c.typ.ofCluster() {
-		if c.clusterID == "" || len(c.clusterID) > maxPart {
-			return resource.Errorf(resource.BadRequest, "the id of a cluster must have 1 to %d bytes", maxPart)
+	if c.typ.isClusterWide() {
+		if c.clusterID == "" || len(c.clusterID) > maxKeyPart {
+			return resource.Errorf(resource.BadRequest, "the id of a cluster must have 1 to %d bytes", maxKeyPart)
 		}
 		return nil
 	}

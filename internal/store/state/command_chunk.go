@@ -36,9 +36,9 @@ const (
 // entry. It is safe to propose the command again from its first chunk.
 var ErrChunksMissing = errors.New("parts of the command are missing")
 
-// large is the final log entry of a command that was split into chunks. It holds the command's total size and the
-// hashes of the chunks, in order.
-type large struct {
+// largeCommand is the final log entry of a command that was split into chunks. It holds the command's total size and
+// the hashes of the chunks, in order.
+type largeCommand struct {
 	size uint64
 	sums [][sha256.Size]byte
 }
@@ -50,7 +50,7 @@ func Split(command []byte) [][]byte {
 		return [][]byte{command}
 	}
 	var entries [][]byte
-	l := large{size: uint64(len(command))}
+	l := largeCommand{size: uint64(len(command))}
 	for rest := command; len(rest) > 0; {
 		n := min(chunkSize, len(rest))
 		entry := appendVarint([]byte{formatPlain}, envMinVersion, levelSplit)
@@ -62,7 +62,7 @@ func Split(command []byte) [][]byte {
 	return append(entries, appendChecksum(appendString(last, envLarge, l.encode())))
 }
 
-func (l *large) encode() []byte {
+func (l *largeCommand) encode() []byte {
 	b := appendVarint(nil, 1, l.size)
 	for _, sum := range l.sums {
 		b = appendString(b, 2, sum[:])
@@ -70,8 +70,8 @@ func (l *large) encode() []byte {
 	return b
 }
 
-func decodeLarge(msg []byte) (*large, error) {
-	l := &large{}
+func decodeLarge(msg []byte) (*largeCommand, error) {
+	l := &largeCommand{}
 	err := eachField(msg, func(f field) (err error) {
 		switch f.number {
 		case 1:
@@ -93,14 +93,14 @@ func decodeLarge(msg []byte) (*large, error) {
 // chunkHeader precedes the data of a stored chunk. wanted is the reference count. index is that of the last log entry
 // that carried the chunk, and is the chunk's key in bucketChunkOrder.
 type chunkHeader struct {
-	wanted uint32
-	index  uint64
+	refCount uint32
+	index    uint64
 }
 
 const chunkHeaderSize = 12
 
 func (h chunkHeader) append(data []byte) []byte {
-	b := binary.BigEndian.AppendUint32(make([]byte, 0, chunkHeaderSize+len(data)), h.wanted)
+	b := binary.BigEndian.AppendUint32(make([]byte, 0, chunkHeaderSize+len(data)), h.refCount)
 	b = binary.BigEndian.AppendUint64(b, h.index)
 	return append(b, data...)
 }
@@ -126,11 +126,11 @@ func (b *batch) putChunk(index uint64, data []byte) error {
 		if err := order.Delete(indexKey(h.index)); err != nil {
 			return err
 		}
-		header.wanted = h.wanted
+		header.refCount = h.refCount
 	} else {
 		b.meta.chunkBytes += uint64(len(data))
 	}
-	header.wanted++
+	header.refCount++
 	if err := order.Put(indexKey(index), sum[:]); err != nil {
 		return err
 	}
@@ -177,7 +177,7 @@ func (b *batch) dropChunk(orderKey, sum []byte) error {
 
 // assemble joins a command's chunks and releases its references to them. If the command must be rejected, rejection
 // gives the reason. err reports a database failure.
-func (b *batch) assemble(l *large) (command []byte, rejection, err error) {
+func (b *batch) assemble(l *largeCommand) (command []byte, rejection, err error) {
 	chunks := b.tx.Bucket(bucketChunks)
 	if l.size > MaxCommandSize+1024 {
 		return nil, resource.Errorf(
@@ -201,8 +201,8 @@ func (b *batch) assemble(l *large) (command []byte, rejection, err error) {
 			return nil, resource.Errorf(resource.BadRequest, "a command does not match its declared size"), nil
 		}
 		command = append(command, data...)
-		if header.wanted > 1 {
-			header.wanted--
+		if header.refCount > 1 {
+			header.refCount--
 			err = chunks.Put(sum[:], header.append(data))
 		} else {
 			err = b.dropChunk(indexKey(header.index), sum[:])

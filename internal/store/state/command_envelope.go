@@ -71,13 +71,13 @@ const (
 type envelope struct {
 	command Command
 	chunk   []byte
-	large   *large
+	large   *largeCommand
 }
 
 // Encode serializes the command. The result may exceed [MaxEntry], so pass it to [Split] to get log entries. Errors
 // have the code bad_request for invalid operations, or too_large above [MaxCommandSize].
 func (c *Command) Encode() ([]byte, error) {
-	changes, err := c.changesOf()
+	changes, err := c.toChanges()
 	if err != nil {
 		return nil, err
 	}
@@ -206,7 +206,7 @@ func decodeEnvelope(entry []byte) (*envelope, error) {
 			}
 			ch, err := decodeChange(msg)
 			cmd.changes = append(cmd.changes, ch)
-			if accompanies(ch.key.Kind) {
+			if isAuxiliary(ch.key.Kind) {
 				listed++
 			}
 			return err
