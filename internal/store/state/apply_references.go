@@ -46,9 +46,11 @@ func (p *plan) linkedKinds(e *effect, include func(*effect) bool) (map[string]bo
 		if !ok {
 			return nil, damaged(e.key, errMalformed)
 		}
-		if touched, err := p.coverOrExpire(source); err != nil {
+		touched, err := p.coverOrExpire(source)
+		if err != nil {
 			return nil, err
-		} else if touched {
+		}
+		if touched {
 			k, _ = cursor.Next()
 			continue
 		}

@@ -33,7 +33,13 @@ func (db *DB) BackupWith(
 	}
 	defer s.Release()
 	m := s.meta
-	m.ids, m.forgot, m.chunkBytes, m.ahead, m.taken = 0, 0, 0, 0, at.UnixNano()
+
+	// Clear what belongs to this cluster's log.
+	m.ids = 0
+	m.forgot = 0
+	m.chunkBytes = 0
+	m.ahead = 0
+	m.taken = at.UnixNano()
 	m.writer = FeatureLevel
 	err = writeFramed(w, backupMagic, &m, func(out *recordWriter) error {
 		if err := s.resources(out, func(kind string) bool { return !slices.Contains(clusterKinds, kind) }); err != nil {
@@ -137,8 +143,8 @@ func readBackup(
 		if s == sectionUsage {
 			return other(s, recordKey, value)
 		}
-		if kind, _, _ := strings.Cut(string(recordKey), "\x00"); s != sectionResource ||
-			slices.Contains(clusterKinds, kind) {
+		kind, _, _ := strings.Cut(string(recordKey), "\x00")
+		if s != sectionResource || slices.Contains(clusterKinds, kind) {
 			return errMalformed
 		}
 		key, _, err := decodeResource(recordKey, value)

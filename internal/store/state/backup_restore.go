@@ -118,7 +118,8 @@ func (r *replacement) build() error {
 			return err
 		}
 		if previous != nil {
-			r.isDuplicate, r.outcome = true, *previous
+			r.isDuplicate = true
+			r.outcome = *previous
 			return nil
 		}
 		r.outcome.Err = r.meta.checkNotForgotten(r.cmd)

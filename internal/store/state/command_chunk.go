@@ -109,7 +109,8 @@ func cutChunkHeader(value []byte) (chunkHeader, []byte, error) {
 	if len(value) < chunkHeaderSize {
 		return chunkHeader{}, nil, fmt.Errorf("stored chunk: %w", errMalformed)
 	}
-	return chunkHeader{binary.BigEndian.Uint32(value), binary.BigEndian.Uint64(value[4:])}, value[chunkHeaderSize:], nil
+	header := chunkHeader{refCount: binary.BigEndian.Uint32(value), index: binary.BigEndian.Uint64(value[4:])}
+	return header, value[chunkHeaderSize:], nil
 }
 
 // putChunk stores a chunk or increments its reference count.
