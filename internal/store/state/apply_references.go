@@ -33,10 +33,11 @@ func (p *plan) checkUnused(e *effect) error {
 }
 
 // linkedKinds returns the kinds of the resources that will still refer to e after the command. A referrer that the
-// command itself touches is included only if count returns true for it. Expired referrers are skipped and added to the
-// plan for deletion.
+// command itself touches is included only if include returns true for it. Expired referrers are skipped and added to
+// the plan for deletion.
 func (p *plan) linkedKinds(e *effect, include func(*effect) bool) (map[string]bool, error) {
 	kinds := map[string]bool{}
+
 	// Look up the referrers that the command does not touch. One per kind is enough, so seek to the next kind after a
 	// match.
 	prefix := refPrefix(e.key)
@@ -54,9 +55,12 @@ func (p *plan) linkedKinds(e *effect, include func(*effect) bool) (map[string]bo
 			k, _ = cursor.Next()
 			continue
 		}
+
 		kinds[source.Kind] = true
+		// A zero byte follows the kind in each key, so \x01 sorts after all keys of this kind.
 		k, _ = cursor.Seek(append(append([]byte(nil), prefix...), source.Kind+"\x01"...))
 	}
+
 	for _, other := range p.linkedTo(e.key) {
 		if include(other) {
 			kinds[other.key.Kind] = true
@@ -65,12 +69,13 @@ func (p *plan) linkedKinds(e *effect, include func(*effect) bool) (map[string]bo
 	return kinds, nil
 }
 
-// coverOrExpire reports whether the plan covers the resource at key. If the resource has expired, touches adds its
-// deletion to the plan and returns true.
+// coverOrExpire reports whether the plan covers the resource at key. If the resource has expired, it adds its deletion
+// to the plan and returns true.
 func (p *plan) coverOrExpire(key resource.Key) (bool, error) {
 	if p.touched[key] != nil {
 		return true, nil
 	}
+
 	s, err := getStored(p.tx, key)
 	if err != nil || s == nil || !s.expired(p.now) {
 		return false, err
@@ -95,6 +100,7 @@ func (p *plan) linkedTo(target resource.Key) []*effect {
 	return p.linked[target]
 }
 
+// splitKey parses a kind, a namespace and a name that are separated by zero bytes.
 func splitKey(b []byte) (resource.Key, bool) {
 	parts := bytes.Split(b, []byte{0})
 	if len(parts) != 3 {
@@ -138,6 +144,7 @@ func (p *plan) checkClaims(e *effect) {
 		}
 		texts[cl] = append(texts[cl], c.Text)
 	}
+
 	for _, cl := range conflicts {
 		verb := "is"
 		if len(texts[cl]) > 1 {
@@ -152,12 +159,14 @@ func (p *plan) checkClaims(e *effect) {
 // ([resource.Claim.Token]) after the command. If the command stores several resources that claim token, the first of
 // them gets it.
 func (p *plan) claimOwner(e *effect, token string) (string, bool) {
+	// A stored claim counts only if the command leaves its owner unchanged.
 	if name := p.tx.Bucket(bucketClaims).Get(claimKey(e.key, token)); name != nil {
 		key := resource.Key{Kind: e.key.Kind, Namespace: e.key.Namespace, Name: string(name)}
 		if p.touched[key] == nil || (!p.touched[key].changed() && key != e.key) {
 			return key.Name, true
 		}
 	}
+
 	if p.claimed == nil {
 		p.claimed = map[string]*effect{}
 		for _, other := range p.order {
@@ -172,6 +181,7 @@ func (p *plan) claimOwner(e *effect, token string) (string, bool) {
 			}
 		}
 	}
+
 	if first := p.claimed[string(claimKey(e.key, token))]; first != nil && first != e {
 		return first.key.Name, true
 	}
@@ -200,6 +210,7 @@ func linkAll(tx *bolt.Tx, effects []*effect) error {
 			return err
 		}
 	}
+
 	put := func(bucket *bolt.Bucket, entries []entry) error {
 		slices.SortStableFunc(entries, func(a, b entry) int { return bytes.Compare(a.key, b.key) })
 		for _, e := range entries {
@@ -209,6 +220,7 @@ func linkAll(tx *bolt.Tx, effects []*effect) error {
 		}
 		return nil
 	}
+
 	if err := put(tx.Bucket(bucketRefs), refs); err != nil {
 		return err
 	}
@@ -224,6 +236,7 @@ func unlink(tx *bolt.Tx, key resource.Key, s *stored) error {
 			return err
 		}
 	}
+
 	for _, c := range s.claims {
 		if err := claims.Delete(claimKey(key, c.Token)); err != nil {
 			return err

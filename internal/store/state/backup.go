@@ -32,6 +32,7 @@ func (db *DB) BackupWith(
 		return SnapshotHeader{}, err
 	}
 	defer s.Release()
+
 	m := s.meta
 
 	// Clear what belongs to this cluster's log.
@@ -41,6 +42,7 @@ func (db *DB) BackupWith(
 	m.ahead = 0
 	m.taken = at.UnixNano()
 	m.writer = FeatureLevel
+
 	err = writeFramed(w, backupMagic, &m, func(out *recordWriter) error {
 		if err := s.resources(out, func(kind string) bool { return !slices.Contains(clusterKinds, kind) }); err != nil {
 			return err
@@ -53,6 +55,7 @@ func (db *DB) BackupWith(
 	if err != nil {
 		return SnapshotHeader{}, fmt.Errorf("write backup: %w", err)
 	}
+
 	return m.header(), nil
 }
 
@@ -72,6 +75,7 @@ func VerifyBackup(r io.Reader) (SnapshotHeader, map[string]int, error) {
 		if Internal(key.Kind) {
 			return nil
 		}
+
 		s, err := decodeStored(value, false)
 		if err == nil {
 			level = max(level, levelOfData(key, s.data), levelOfExpiry(s.expires))
@@ -88,6 +92,7 @@ func VerifyBackup(r io.Reader) (SnapshotHeader, map[string]int, error) {
 	if err != nil {
 		return SnapshotHeader{}, nil, fmt.Errorf("read backup: %w", err)
 	}
+
 	header := m.header()
 	header.Level = level
 	return header, counts, nil
@@ -112,6 +117,7 @@ func ScanBackup(r io.Reader, wanted func(kind string) bool, visit func(Record) e
 	if err != nil {
 		return SnapshotHeader{}, fmt.Errorf("read backup: %w", err)
 	}
+
 	header := m.header()
 	header.HasUsage = hasUsage
 	return header, nil
@@ -143,6 +149,7 @@ func readBackup(
 		if s == sectionUsage {
 			return other(s, recordKey, value)
 		}
+
 		kind, _, _ := strings.Cut(string(recordKey), "\x00")
 		if s != sectionResource || slices.Contains(clusterKinds, kind) {
 			return errMalformed

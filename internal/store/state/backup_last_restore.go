@@ -34,6 +34,7 @@ func (db *DB) LastRestore() (restored Restored, found bool, err error) {
 		if err != nil || !ok {
 			return err
 		}
+
 		found = true
 		restored.Version = rec.Version
 		if err := json.Unmarshal(rec.Data, &restored); err != nil {
@@ -54,6 +55,7 @@ func (r *replacement) recordRestore(tx *bolt.Tx, backup meta) error {
 	if err != nil {
 		return &contentError{err} // only a timestamp can fail to encode, so every node rejects the backup alike
 	}
+
 	kind, err := tx.Bucket(bucketResources).CreateBucketIfNotExists([]byte(restoredKey().Kind))
 	if err != nil {
 		return err

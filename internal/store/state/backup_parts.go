@@ -69,6 +69,8 @@ func isRestoreEntry(entry []byte) bool {
 	if len(entry) == 0 || entry[0] != formatPlain {
 		return false
 	}
+
+	// Read only the first field of the first change, which is its type. errStop ends both iterations.
 	var typ uint64
 	errStop := errors.New("that is enough")
 	err := eachField(entry[1:], func(f field) error {
@@ -83,6 +85,7 @@ func isRestoreEntry(entry []byte) bool {
 	if !errors.Is(err, errStop) || changeType(typ) != restoreBackup {
 		return false
 	}
+
 	env, err := decodeEnvelope(entry)
 	return err == nil && env.command.decodedRestore() != nil
 }
@@ -116,6 +119,7 @@ func (p *partReader) Read(b []byte) (int, error) {
 		if p.next == nil || !bytes.HasPrefix(p.next, p.prefix) {
 			return 0, io.EOF
 		}
+
 		s, err := decodeStored(p.value, false)
 		if err != nil {
 			p.err = damaged(resource.Key{Kind: Part, Name: string(p.next)}, err)
@@ -125,6 +129,7 @@ func (p *partReader) Read(b []byte) (int, error) {
 		p.rest = s.data
 		p.next, p.value = p.cursor.Next()
 	}
+
 	n := copy(b, p.rest)
 	p.rest = p.rest[n:]
 	return n, nil

@@ -24,10 +24,12 @@ func (db *DB) applyRestore(e Entry, outcome *Outcome) (err error) {
 			}
 		}
 	}()
+
 	env, err := decodeEnvelope(e.Data)
 	if err != nil {
 		return &HaltError{Index: e.Index, Reason: err.Error()}
 	}
+
 	r := &replacement{
 		window:  db.window,
 		bounds:  db.bounds,
@@ -42,6 +44,7 @@ func (db *DB) applyRestore(e Entry, outcome *Outcome) (err error) {
 		err = r.build()
 	}
 	var unknown *unknownError
+	// On success, the new database replaces state.db. In all other cases it is dropped.
 	switch {
 	case err == nil && r.outcome.Err == nil && !r.isDuplicate:
 		if err = r.newDB.Sync(); err == nil {
@@ -55,6 +58,7 @@ func (db *DB) applyRestore(e Entry, outcome *Outcome) (err error) {
 	case errors.As(err, &unknown):
 		err = &HaltError{Index: e.Index, Reason: err.Error()}
 	}
+
 	if dropErr := r.drop(db.newPath()); err == nil {
 		err = dropErr
 	}
@@ -64,6 +68,7 @@ func (db *DB) applyRestore(e Entry, outcome *Outcome) (err error) {
 	if err != nil {
 		return &StorageError{err}
 	}
+
 	// The command was rejected or is a duplicate. Only advance the applied index.
 	noOpOutcome := make([]Outcome, 1)
 	if panicked := db.applyBatch([]Entry{{Index: e.Index, Term: e.Term, NoOp: true}}, noOpOutcome); panicked != nil {
@@ -113,6 +118,7 @@ func (r *replacement) drop(path string) error {
 func (r *replacement) build() error {
 	return r.oldDB.View(func(tx *bolt.Tx) error {
 		r.outcome = Outcome{Index: r.entry.Index}
+
 		previous, err := rememberedOutcome(tx, r.cmd.ID, nil)
 		if err != nil {
 			return err
@@ -122,10 +128,12 @@ func (r *replacement) build() error {
 			r.outcome = *previous
 			return nil
 		}
+
 		r.outcome.Err = r.meta.checkNotForgotten(r.cmd)
 		if r.outcome.Err != nil {
 			return nil
 		}
+
 		backup, rejection, err := r.check(tx)
 		if err != nil {
 			return err
@@ -134,6 +142,7 @@ func (r *replacement) build() error {
 			r.outcome.Err = rejection
 			return nil
 		}
+
 		err = r.fill(tx, backup)
 		if content, ok := errors.AsType[*contentError](err); ok {
 			r.outcome.Err = &resource.Error{
@@ -170,6 +179,7 @@ func (r *replacement) check(tx *bolt.Tx) (backup meta, rejection, err error) {
 		}
 		return nil
 	})
+
 	var unknown *unknownError
 	switch {
 	case in.err != nil:
@@ -188,15 +198,17 @@ func (r *replacement) check(tx *bolt.Tx) (backup meta, rejection, err error) {
 			Code: resource.ValidationFailed, Message: fmt.Sprintf("the backup cannot be restored: %v", err), Err: err,
 		}, nil
 	}
+
 	r.meta.anew(r.cmd, r.entry.Index, highestVersion)
 	return backup, nil, nil
 }
 
-// fill writes the backup, the data kept from the old database, and the updated metadata to r.fresh. tx reads the old
+// fill writes the backup, the data kept from the old database, and the updated metadata to r.newDB. tx reads the old
 // database.
 func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 	l := &loader{db: r.newDB}
 	defer l.rollback()
+
 	_, err := readBackup(newPartReader(tx, r.restore.ID), func(key resource.Key, value []byte) error {
 		return r.put(l, tx, key, value)
 	}, func(s section, key, value []byte) error {
@@ -208,9 +220,11 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 	if err != nil {
 		return err
 	}
+
 	if err := r.copySurviving(l, tx); err != nil {
 		return err
 	}
+
 	if err := l.begin(); err != nil {
 		return err
 	}
@@ -220,10 +234,12 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 	if err := r.recordRestore(l.tx, backup); err != nil {
 		return err
 	}
+
 	r.updateMeta(backup)
 	if err := r.meta.countHistory(l.tx); err != nil {
 		return err
 	}
+
 	b := &batch{tx: l.tx, meta: r.meta, window: r.window, bounds: r.bounds, rewind: new(rewindLog)}
 	if r.cmd.Origin != nil {
 		if err := b.addTransaction(
@@ -235,6 +251,7 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 	if err := b.remember(r.cmd.ID, &r.outcome); err != nil {
 		return err
 	}
+
 	r.meta = b.meta
 	if err := r.meta.write(l.tx); err != nil {
 		return err
@@ -249,10 +266,11 @@ func (r *replacement) put(l *loader, tx *bolt.Tx, key resource.Key, value []byte
 	if kind := tx.Bucket(bucketResources).Bucket([]byte(key.Kind)); kind != nil {
 		current := kind.Get(itemKey(key))
 		if current != nil && key.Kind == Instances && r.cmd.KeepInstances {
-			return nil // keep copies it
+			return nil // copySurviving copies the current list instead
 		}
 		same = bytes.Equal(current, value)
 	}
+
 	if !same {
 		s, err := decodeStored(value, true)
 		if err != nil {
@@ -262,6 +280,7 @@ func (r *replacement) put(l *loader, tx *bolt.Tx, key resource.Key, value []byte
 		value = s.encode()
 		r.changed++
 	}
+
 	return l.add(sectionResource, join(key.Kind, key.Namespace, key.Name), value)
 }
 
@@ -274,6 +293,7 @@ func (r *replacement) copySurviving(l *loader, tx *bolt.Tx) error {
 	if r.cmd.KeepInstances {
 		kinds = append([]string{Instances}, kinds...)
 	}
+
 	for _, name := range kinds {
 		kind := resources.Bucket([]byte(name))
 		if kind == nil || name == Part || name == PendingSchema {
@@ -289,6 +309,7 @@ func (r *replacement) copySurviving(l *loader, tx *bolt.Tx) error {
 			return err
 		}
 	}
+
 	err := tx.Bucket(bucketIDs).ForEach(func(k, v []byte) error { return l.add(sectionID, k, v) })
 	if err != nil {
 		return err
@@ -307,11 +328,13 @@ func (r *replacement) updateMeta(backup meta) {
 		h.Write(part)
 	}
 	h.Sum(m.hash[:0])
+
 	m.index = r.entry.Index
 	m.term = r.entry.Term
 	m.latest = r.cmd.ID
 	m.latestIndex = r.entry.Index
 	m.changes += r.changed
+
 	m.origin = backup.sealID()
 	if m.origin == m.clusterID {
 		m.origin = ""
@@ -322,7 +345,7 @@ func (r *replacement) updateMeta(backup meta) {
 func checkRefs(tx *bolt.Tx) error {
 	resources := tx.Bucket(bucketResources)
 	return tx.Bucket(bucketRefs).ForEach(func(k, _ []byte) error {
-		parts := bytes.Split(k, []byte{0})
+		parts := bytes.Split(k, []byte{0}) // the target's kind, namespace and name, and then the source's
 		if len(parts) != 6 {
 			return &contentError{errMalformed}
 		}

@@ -81,6 +81,7 @@ func Put(obj resource.Object, cond Condition) (Op, error) {
 	if err != nil {
 		return Op{}, fmt.Errorf("encode %s: %w", obj.Key(), err)
 	}
+
 	op := Op{Key: obj.Key(), Data: data, If: cond}
 	if e, ok := obj.(resource.Expirer); ok {
 		op.Expires = e.Expires()
@@ -213,12 +214,15 @@ func (c *Command) toChanges() ([]change, error) {
 			listed++
 		}
 	}
+
 	if len(c.Ops)-listed > MaxOps || listed > maxListed {
 		return nil, resource.Errorf(resource.TooLarge, "a command must not have more than %d operations", MaxOps)
 	}
+
 	if c.Restore != nil {
 		return c.Restore.changes(c)
 	}
+
 	changes := make([]change, 0, len(c.Ops)+1)
 	if c.ClusterID != "" {
 		typ := setClusterID
@@ -227,6 +231,7 @@ func (c *Command) toChanges() ([]change, error) {
 		}
 		changes = append(changes, change{typ: typ, clusterID: c.ClusterID})
 	}
+
 	for _, op := range c.Ops {
 		ch, err := op.toChange()
 		if err != nil {
@@ -247,10 +252,12 @@ func (op Op) toChange() (change, error) {
 	case Internal(op.Key.Kind):
 		return change{typ: putResource, key: op.Key, data: op.Data, cond: op.If, refs: needsToRefs(op.Needs)}, nil
 	}
+
 	kind, ok := resource.ByName(op.Key.Kind)
 	if !ok || kind.Name != op.Key.Kind {
 		return change{}, resource.Errorf(resource.BadRequest, "no such kind: %s", op.Key.Kind)
 	}
+
 	obj, err := resource.DecodeStored(kind, op.Data)
 	if err != nil {
 		return change{}, &resource.Error{
@@ -260,6 +267,7 @@ func (op Op) toChange() (change, error) {
 	if obj.Key() != op.Key {
 		return change{}, resource.Errorf(resource.BadRequest, "%s has the data of %s", op.Key, obj.Key())
 	}
+
 	if op.Increment != nil {
 		if kind.Scope != resource.InCollection {
 			return change{}, resource.Errorf(
@@ -270,6 +278,7 @@ func (op Op) toChange() (change, error) {
 			return change{}, resource.ValidationError(err)
 		}
 	}
+
 	refs := obj.References()
 	for i := range refs {
 		refs[i].Fingerprint = op.Against[refs[i].Target]
@@ -304,6 +313,7 @@ func (c change) op() Op {
 	if c.expires != 0 {
 		op.Expires = time.UnixMilli(c.expires).UTC()
 	}
+
 	for _, r := range c.refs {
 		if Internal(c.key.Kind) {
 			op.Needs = append(op.Needs, r.Target)
@@ -326,6 +336,7 @@ func checkKey(k resource.Key) error {
 			return resource.Errorf(resource.BadRequest, "a key has a part that is too long or has a zero byte")
 		}
 	}
+
 	if k.Kind == "" || k.Name == "" {
 		return resource.Errorf(resource.BadRequest, "a key must have a kind and a name")
 	}
@@ -343,6 +354,7 @@ func (c change) check() error {
 		}
 		return nil
 	}
+
 	if err := checkKey(c.key); err != nil {
 		return err
 	}
@@ -359,6 +371,7 @@ func (c change) check() error {
 	return nil
 }
 
+// equalStored reports whether two values of a resource have the same version and data. nil equals only nil.
 func equalStored(a, b *stored) bool {
 	if a == nil || b == nil {
 		return a == b

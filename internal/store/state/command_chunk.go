@@ -49,6 +49,7 @@ func Split(command []byte) [][]byte {
 	if len(command) <= MaxEntry {
 		return [][]byte{command}
 	}
+
 	var entries [][]byte
 	l := largeCommand{size: uint64(len(command))}
 	for rest := command; len(rest) > 0; {
@@ -58,10 +59,12 @@ func Split(command []byte) [][]byte {
 		l.sums = append(l.sums, sha256.Sum256(rest[:n]))
 		rest = rest[n:]
 	}
+
 	last := appendVarint([]byte{formatPlain}, envMinVersion, levelSplit)
 	return append(entries, appendChecksum(appendString(last, envLarge, l.encode())))
 }
 
+// encode returns the wire form: field 1 is the size, and field 2 is repeated for each hash.
 func (l *largeCommand) encode() []byte {
 	b := appendVarint(nil, 1, l.size)
 	for _, sum := range l.sums {
@@ -90,8 +93,8 @@ func decodeLarge(msg []byte) (*largeCommand, error) {
 	return l, err
 }
 
-// chunkHeader precedes the data of a stored chunk. wanted is the reference count. index is that of the last log entry
-// that carried the chunk, and is the chunk's key in bucketChunkOrder.
+// chunkHeader precedes the data of a stored chunk. index is that of the last log entry that carried the chunk, and is
+// the chunk's key in bucketChunkOrder.
 type chunkHeader struct {
 	refCount uint32
 	index    uint64
@@ -105,6 +108,7 @@ func (h chunkHeader) append(data []byte) []byte {
 	return append(b, data...)
 }
 
+// cutChunkHeader splits a stored chunk into its header and its data.
 func cutChunkHeader(value []byte) (chunkHeader, []byte, error) {
 	if len(value) < chunkHeaderSize {
 		return chunkHeader{}, nil, fmt.Errorf("stored chunk: %w", errMalformed)
@@ -119,6 +123,7 @@ func (b *batch) putChunk(index uint64, data []byte) error {
 	order := b.tx.Bucket(bucketChunkOrder)
 	sum := sha256.Sum256(data)
 	header := chunkHeader{index: index}
+
 	if old := chunks.Get(sum[:]); old != nil {
 		h, _, err := cutChunkHeader(old)
 		if err != nil {
@@ -131,6 +136,7 @@ func (b *batch) putChunk(index uint64, data []byte) error {
 	} else {
 		b.meta.chunkBytes += uint64(len(data))
 	}
+
 	header.refCount++
 	if err := order.Put(indexKey(index), sum[:]); err != nil {
 		return err
@@ -153,6 +159,7 @@ func (b *batch) collectChunks(index uint64) error {
 		if len(key) != 8 {
 			return fmt.Errorf("order of chunks: %w", errMalformed)
 		}
+
 		old := binary.BigEndian.Uint64(key)
 		if b.meta.chunkBytes <= chunkBudget && old+chunkAge > index {
 			return nil
@@ -163,12 +170,14 @@ func (b *batch) collectChunks(index uint64) error {
 	}
 }
 
+// dropChunk deletes the chunk with the given hash, whatever its reference count.
 func (b *batch) dropChunk(orderKey, sum []byte) error {
 	chunks := b.tx.Bucket(bucketChunks)
 	_, data, err := cutChunkHeader(chunks.Get(sum))
 	if err != nil {
 		return err
 	}
+
 	b.meta.chunkBytes -= uint64(len(data))
 	if err := chunks.Delete(sum); err != nil {
 		return err
@@ -185,6 +194,7 @@ func (b *batch) assemble(l *largeCommand) (command []byte, rejection, err error)
 			resource.TooLarge, "a command must not be larger than %d bytes", MaxCommandSize,
 		), nil
 	}
+
 	command = make([]byte, 0, l.size)
 	for _, sum := range l.sums {
 		value := chunks.Get(sum[:])
@@ -192,8 +202,9 @@ func (b *batch) assemble(l *largeCommand) (command []byte, rejection, err error)
 			rejection = &resource.Error{
 				Code: resource.Overloaded, Message: "too many large changes at once; try again", Err: ErrChunksMissing,
 			}
-			continue
+			continue // the remaining chunks must still be released
 		}
+
 		header, data, err := cutChunkHeader(value)
 		if err != nil {
 			return nil, nil, err
@@ -201,6 +212,7 @@ func (b *batch) assemble(l *largeCommand) (command []byte, rejection, err error)
 		if uint64(len(command)+len(data)) > l.size {
 			return nil, resource.Errorf(resource.BadRequest, "a command does not match its declared size"), nil
 		}
+
 		command = append(command, data...)
 		if header.refCount > 1 {
 			header.refCount--
@@ -212,6 +224,7 @@ func (b *batch) assemble(l *largeCommand) (command []byte, rejection, err error)
 			return nil, nil, err
 		}
 	}
+
 	if rejection == nil && uint64(len(command)) != l.size {
 		rejection = resource.Errorf(resource.BadRequest, "a command does not match its declared size")
 	}
