@@ -84,10 +84,10 @@ func (g *Gateway) NamespaceFor(t *Table, ns string, r *http.Request) *Namespace 
 }
 
 // Runs reports whether the candidate, which may be nil, gets requests.
-func (t *Candidate) Runs() bool { return t != nil && t.table != nil }
+func (c *Candidate) Runs() bool { return c != nil && c.table != nil }
 
 // Applied returns the index of the store.
-func (t *Candidate) Applied() uint64 { return t.db.Applied() }
+func (c *Candidate) Applied() uint64 { return c.db.Applied() }
 
 // MatchCandidate is [Gateway.MatchIn] for the candidate's table.
 func (g *Gateway) MatchCandidate(t *Candidate, ns string, r *http.Request) (Match, error) {
@@ -96,7 +96,7 @@ func (g *Gateway) MatchCandidate(t *Candidate, ns string, r *http.Request) (Matc
 
 // SameMatch reports whether two tables treat a request alike, as far as matching decides that.
 func SameMatch(a Match, aErr error, b Match, bErr error) bool {
-	return a.Route == b.Route && sameRejection(statusOf(aErr), statusOf(bErr)) &&
+	return a.Route == b.Route && sameRejection(asStatusError(aErr), asStatusError(bErr)) &&
 		sameRejection(a.Routing.Rejection, b.Routing.Rejection) &&
 		sameAmbiguity(a.Routing.Ambiguity, b.Routing.Ambiguity) &&
 		(aErr == nil || a.ErrorFormat() == b.ErrorFormat())
@@ -113,8 +113,8 @@ func (m Match) ErrorFormat() string {
 	return resource.ErrorsJSON
 }
 
-// statusOf returns the error of a match, which may be nil.
-func statusOf(err error) *httpmsg.StatusError {
+// asStatusError returns the error of a match, which may be nil.
+func asStatusError(err error) *httpmsg.StatusError {
 	status, _ := errors.AsType[*httpmsg.StatusError](err)
 	return status
 }
@@ -129,30 +129,30 @@ func sameRejection(a, b *httpmsg.StatusError) bool {
 
 // MayReach reports whether the policies or modules of a route can use a resource that the candidate changes, although
 // the route itself is unchanged.
-func (t *Candidate) MayReach(m Match) bool {
-	p := m.Route
-	if p == nil || (!m.HasSteps() && p.Last == nil) {
+func (c *Candidate) MayReach(m Match) bool {
+	route := m.Route
+	if route == nil || (!m.HasSteps() && route.Last == nil) {
 		return false
 	}
-	return t.Overlay.ChangesAny(p.Names.Namespace, "secret", "consumer", "key", "service") ||
-		(m.RunsScripts() && t.Overlay.ChangesAny("", "collection", "document")) ||
-		(t.serviceModules[p.Names.Namespace] && p.ChoosesUpstream(context.Background()))
+	return c.Overlay.ChangesAny(route.Names.Namespace, "secret", "consumer", "key", "service") ||
+		(m.RunsScripts() && c.Overlay.ChangesAny("", "collection", "document")) ||
+		(c.serviceModules[route.Names.Namespace] && route.ChoosesUpstream(context.Background()))
 }
 
 // ChangedRoutes returns the routes of the live table that the candidate keeps, but with other settings, modules, steps
 // or services.
-func (t *Candidate) ChangedRoutes(live *Table) (keys []resource.Key) {
-	if t.table == nil {
+func (c *Candidate) ChangedRoutes(live *Table) (keys []resource.Key) {
+	if c.table == nil {
 		return nil
 	}
 
 	for namespace, n := range live.Namespaces {
-		next := t.table.Namespaces[namespace]
-		if next == nil || next == n {
+		changed := c.table.Namespaces[namespace]
+		if changed == nil || changed == n {
 			continue
 		}
 		for name, route := range n.Routes {
-			if other := next.Routes[name]; other != nil && other != route {
+			if other := changed.Routes[name]; other != nil && other != route {
 				keys = append(keys, route.Resource.Key())
 			}
 		}
@@ -161,36 +161,36 @@ func (t *Candidate) ChangedRoutes(live *Table) (keys []resource.Key) {
 }
 
 // findServiceModules sets serviceModules.
-func (t *Candidate) findServiceModules(live *Table) {
-	t.serviceModules = map[string]bool{}
-	changed := func(m *resource.Module) bool { return t.Overlay.Changes(m.Key()) }
-	for name, n := range t.table.Namespaces {
+func (c *Candidate) findServiceModules(live *Table) {
+	c.serviceModules = map[string]bool{}
+	changed := func(m *resource.Module) bool { return c.Overlay.Changes(m.Key()) }
+	for name, n := range c.table.Namespaces {
 		if n == live.Namespaces[name] {
 			continue
 		}
-		var entries []string
+		var entryModules []string
 		for _, s := range n.Services {
 			for _, ref := range resource.ModuleUses(s.Resource) {
-				entries = append(entries, ref.Target.Name)
+				entryModules = append(entryModules, ref.Target.Name)
 			}
 		}
-		modules, _ := resource.WithImports(entries, n.variants.objs.module) // a missing one fails its requests
-		t.serviceModules[name] = slices.ContainsFunc(modules, changed)
+		modules, _ := resource.WithImports(entryModules, n.variants.objs.module) // a missing one fails its requests
+		c.serviceModules[name] = slices.ContainsFunc(modules, changed)
 	}
 }
 
 // Resources returns the resources that took part in a request of the candidate's table or the live one. ran reports
 // whether a module's hook has run, and proxied whether the request was sent upstream.
 func (m Match) Resources(ran func(module string) bool, proxied bool) (keys []resource.Key) {
-	p := m.Route
-	if p == nil {
+	route := m.Route
+	if route == nil {
 		return nil
 	}
-	keys = append(keys, p.namespace.Key(), p.Resource.Key())
-	if p.Service != nil && proxied {
-		keys = append(keys, p.Service.Keys()...)
+	keys = append(keys, route.namespace.Key(), route.Resource.Key())
+	if route.Service != nil && proxied {
+		keys = append(keys, route.Service.Keys()...)
 	}
-	for _, bundle := range p.bundles() {
+	for _, bundle := range route.bundles() {
 		if ran(bundle[0].Name) {
 			for _, module := range bundle {
 				keys = append(keys, module.Key())
@@ -201,8 +201,8 @@ func (m Match) Resources(ran func(module string) bool, proxied bool) (keys []res
 }
 
 // Domains returns the domains that match the host of m in the candidate's table and in the live one.
-func (t *Candidate) Domains(live *Table, m Match, host string) (keys []resource.Key) {
-	for _, table := range [...]*Table{live, t.table} {
+func (c *Candidate) Domains(live *Table, m Match, host string) (keys []resource.Key) {
+	for _, table := range [...]*Table{live, c.table} {
 		if d := table.Domains.On(m.port).Find(resource.CanonicalHost(host)); d != nil {
 			keys = append(keys, d.Resource.Key())
 		}
@@ -213,6 +213,6 @@ func (t *Candidate) Domains(live *Table, m Match, host string) (keys []resource.
 type candidateKey struct{}
 
 // On marks the context of a request that the candidate serves.
-func (t *Candidate) On(ctx context.Context) context.Context {
-	return context.WithValue(ctx, candidateKey{}, t)
+func (c *Candidate) On(ctx context.Context) context.Context {
+	return context.WithValue(ctx, candidateKey{}, c)
 }

@@ -22,10 +22,10 @@ import (
 
 // storedCandidates is the builder's copy of the stored candidates.
 type storedCandidates struct {
-	all    []*storedCandidate
-	keys   map[resource.Key]bool // of their operations
-	moved  bool                  // whether they differ from those of the table
-	rewind time.Time             // until when the store keeps previous values for them
+	all         []*storedCandidate
+	keys        map[resource.Key]bool // of their operations
+	changed     bool                  // whether they differ from those of the table
+	rewindUntil time.Time             // until when the store keeps previous values for them
 }
 
 // storedCandidate is one of them.
@@ -39,66 +39,66 @@ type storedCandidate struct {
 
 // readCandidates reads the stored candidates. One that is unreadable must not block other changes.
 func (b *builder) readCandidates(r *state.Reader) error {
-	before, logger := b.stored.all, b.gateway.Scripts.Events.Watch(b.gateway.options.Load().Logger)
+	previous, logger := b.stored.all, b.gateway.Scripts.Events.Watch(b.gateway.options.Load().Logger)
 	b.stored.all = nil
 	b.stored.keys = map[resource.Key]bool{}
-	b.stored.moved = true
+	b.stored.changed = true
 	stored, err := change.Candidates(r)
 	if err != nil {
 		logger.Error("ignoring the candidates: they cannot be read", zap.Error(err))
 	}
-	for _, c := range stored {
-		var t *storedCandidate
-		if i := slices.IndexFunc(before, func(t *storedCandidate) bool { return t.record.ID == c.ID }); i >= 0 {
-			t = before[i]
-		} else if t, err = newStoredCandidate(c.Record); err != nil {
+	for _, entry := range stored {
+		var cand *storedCandidate
+		if i := slices.IndexFunc(previous, func(t *storedCandidate) bool { return t.record.ID == entry.ID }); i >= 0 {
+			cand = previous[i]
+		} else if cand, err = newStoredCandidate(entry.Record); err != nil {
 			logger.Error("ignoring the candidate: it cannot be read", zap.Error(err))
 			continue
 		}
 		if b.table == nil {
-			t.tally.Restarted()
+			cand.tally.Restarted()
 		}
-		t.record, b.stored.all = c.Record, append(b.stored.all, t)
-		for _, op := range t.ops {
+		cand.record, b.stored.all = entry.Record, append(b.stored.all, cand)
+		for _, op := range cand.ops {
 			b.stored.keys[op.Key] = true
 		}
-		if err := t.check(r); err != nil {
+		if err := cand.checkStale(r); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func newStoredCandidate(record *candidate.Record) (t *storedCandidate, err error) {
-	t = &storedCandidate{tally: candidate.NewTally()}
-	if t.ops, err = change.Operations(record); err == nil {
-		t.overlay, err = overlay.New(t.ops, record.Began)
+func newStoredCandidate(record *candidate.Record) (cand *storedCandidate, err error) {
+	cand = &storedCandidate{tally: candidate.NewTally()}
+	if cand.ops, err = change.Operations(record); err == nil {
+		cand.overlay, err = overlay.New(cand.ops, record.Began)
 	}
-	return t, err
+	return cand, err
 }
 
-// check marks the candidate as stale if one of its resources has changed.
-func (t *storedCandidate) check(r *state.Reader) error {
-	for _, op := range t.ops {
+// checkStale marks the candidate as stale if one of its resources has changed.
+func (c *storedCandidate) checkStale(r *state.Reader) error {
+	for _, op := range c.ops {
 		rec, found, err := r.Get(op.Key)
 		if err != nil {
 			return err
 		}
 		existed := op.If.Mode == state.AtVersion
 		changed := found != existed || (found && rec.Version != op.If.Version)
-		if t.stale == nil && changed {
-			t.stale = fmt.Errorf("%s has changed since the candidate was made", op.Key)
+		if c.stale == nil && changed {
+			c.stale = fmt.Errorf("%s has changed since the candidate was made", op.Key)
 		}
 	}
 	return nil
 }
 
-// untilOver returns a context that also ends when the first of the running candidates does.
-func (b *builder) untilOver(ctx context.Context) (context.Context, context.CancelFunc) {
+// untilCandidateEnds returns a context that also ends when the first of the running candidates does.
+func (b *builder) untilCandidateEnds(ctx context.Context) (context.Context, context.CancelFunc) {
 	var first time.Time
-	for _, t := range b.table.Candidates() {
-		ends := t.Record.Ends
-		willEnd := t.Runs() && !ends.IsZero()
+	for _, cand := range b.table.Candidates() {
+		ends := cand.Record.Ends
+		willEnd := cand.Runs() && !ends.IsZero()
 		if willEnd && (first.IsZero() || ends.Before(first)) {
 			first = ends
 		}
@@ -112,23 +112,23 @@ func (b *builder) untilOver(ctx context.Context) (context.Context, context.Cance
 // replayGrace is how long after the end of a rehearsal its last replays can read the state of their requests.
 const replayGrace = 2 * time.Minute
 
-// candidates returns the candidates beside the table next, or nil.
-func (b *builder) candidates(next *Table) *tableCandidates {
-	all := &tableCandidates{running: map[string]*Candidate{}}
-	rewind := time.Time{}
-	for _, c := range b.stored.all {
-		t := b.candidate(c, next, all.running)
-		all.all = append(all.all, t)
-		if t.Runs() {
-			all.running[c.record.Namespace] = t
+// compileCandidates returns the candidates beside the table next, or nil.
+func (b *builder) compileCandidates(next *Table) *tableCandidates {
+	result := &tableCandidates{running: map[string]*Candidate{}}
+	rewindUntil := time.Time{}
+	for _, stored := range b.stored.all {
+		cand := b.compileCandidate(stored, next, result.running)
+		result.all = append(result.all, cand)
+		if cand.Runs() {
+			result.running[stored.record.Namespace] = cand
 		}
-		if until := c.record.Ends.Add(replayGrace); c.record.Mode == candidate.Rehearsal && until.After(rewind) {
-			rewind = until
+		if until := stored.record.Ends.Add(replayGrace); stored.record.Mode == candidate.Rehearsal && until.After(rewindUntil) {
+			rewindUntil = until
 		}
 	}
-	if !rewind.Equal(b.stored.rewind) {
-		b.stored.rewind = rewind
-		b.db.AllowRewind(rewind)
+	if !rewindUntil.Equal(b.stored.rewindUntil) {
+		b.stored.rewindUntil = rewindUntil
+		b.db.AllowRewind(rewindUntil)
 	}
 	for _, old := range b.table.Candidates() {
 		if !slices.ContainsFunc(b.stored.all, func(c *storedCandidate) bool {
@@ -137,37 +137,37 @@ func (b *builder) candidates(next *Table) *tableCandidates {
 			old.Overlay.End()
 		}
 	}
-	b.announceCanaries(all.running)
-	if len(all.all) == 0 {
+	b.announceCanaries(result.running)
+	if len(result.all) == 0 {
 		return nil
 	}
-	return all
+	return result
 }
 
-// candidate compiles one candidate. running are the older ones.
-func (b *builder) candidate(c *storedCandidate, next *Table, running map[string]*Candidate) *Candidate {
-	t := &Candidate{
-		Record: c.record, Tally: c.tally, Overlay: c.overlay, Problem: c.stale, Outdated: c.stale != nil, db: b.db,
+// compileCandidate compiles one candidate. running are the older ones.
+func (b *builder) compileCandidate(stored *storedCandidate, next *Table, running map[string]*Candidate) *Candidate {
+	cand := &Candidate{
+		Record: stored.record, Tally: stored.tally, Overlay: stored.overlay, Problem: stored.stale, Outdated: stored.stale != nil, db: b.db,
 	}
-	if t.Record.Over(time.Now()) {
-		return t
+	if cand.Record.Over(time.Now()) {
+		return cand
 	}
 	// Candidates can overlap if they began at the same time. The namespace "" stands for all namespaces.
-	overlaps := running[""] != nil || (c.record.Namespace == "" && len(running) > 0)
-	if t.Problem == nil && overlaps {
-		t.Problem = errors.New("another candidate covers the same requests")
+	overlaps := running[""] != nil || (stored.record.Namespace == "" && len(running) > 0)
+	if cand.Problem == nil && overlaps {
+		cand.Problem = errors.New("another candidate covers the same requests")
 	}
-	if t.Problem == nil {
-		t.table, t.Problem = b.overlay(c, next)
+	if cand.Problem == nil {
+		cand.table, cand.Problem = b.compileOverlay(stored, next)
 	}
-	if t.Problem == nil {
-		t.findServiceModules(next)
+	if cand.Problem == nil {
+		cand.findServiceModules(next)
 	}
-	c.stale, t.Outdated = t.Problem, t.Problem != nil // it must not resume after it was reported as broken
-	if before := b.table.Candidate(c.record.ID); t.Problem != nil && (before == nil || before.Problem == nil) {
-		b.gateway.reportIgnored(c.record, next.Index, t.Problem)
+	stored.stale, cand.Outdated = cand.Problem, cand.Problem != nil // it must not resume after it was reported as broken
+	if before := b.table.Candidate(stored.record.ID); cand.Problem != nil && (before == nil || before.Problem == nil) {
+		b.gateway.reportIgnored(stored.record, next.Index, cand.Problem)
 	}
-	return t
+	return cand
 }
 
 // reportIgnored marks a candidate as failing until it ends. The table at index, which ignores it, is not in use yet.
@@ -186,29 +186,29 @@ func (g *Gateway) reportIgnored(record *candidate.Record, index uint64, problem 
 	)
 }
 
-// overlay compiles the table that the operations of a candidate would produce.
-func (b *builder) overlay(c *storedCandidate, live *Table) (*Table, error) {
-	over := &builder{
+// compileOverlay compiles the table that the operations of a candidate would produce.
+func (b *builder) compileOverlay(c *storedCandidate, live *Table) (*Table, error) {
+	staged := &builder{
 		gateway:    b.gateway,
 		bundles:    b.bundles,
 		namespaces: maps.Clone(b.namespaces),
 		dirty:      map[string]bool{},
 		domains:    maps.Clone(b.domains),
 	}
-	if err := over.stage(c); err != nil {
+	if err := staged.stage(c); err != nil {
 		return nil, err
 	}
-	t := &Table{Index: live.Index, Namespaces: maps.Clone(live.Namespaces), Domains: live.Domains}
-	if over.moved {
+	table := &Table{Index: live.Index, Namespaces: maps.Clone(live.Namespaces), Domains: live.Domains}
+	if staged.domainsChanged {
 		var err error
-		if t.Domains, err = router.NewDomains(over.domains); err != nil {
+		if table.Domains, err = router.NewDomains(staged.domains); err != nil {
 			return nil, err
 		}
 	}
-	for name := range over.dirty {
-		objs := over.namespaces[name]
+	for name := range staged.dirty {
+		objs := staged.namespaces[name]
 		if objs == nil || objs.namespace == nil {
-			delete(t.Namespaces, name)
+			delete(table.Namespaces, name)
 			continue
 		}
 		n, err := b.compile(objs, live.Namespaces[name])
@@ -220,15 +220,15 @@ func (b *builder) overlay(c *storedCandidate, live *Table) (*Table, error) {
 				s.BelongTo(c.record.ID, c.overlay)
 			}
 		}
-		t.Namespaces[name] = n
+		table.Namespaces[name] = n
 	}
-	return t, nil
+	return table, nil
 }
 
 // stage applies the operations of a candidate to a builder that shares its resources with the live one. A service whose
 // credentials it changes is compiled again, because health checks have no request that could select the value.
 func (b *builder) stage(c *storedCandidate) error {
-	own := func(name string) {
+	copyOnWrite := func(name string) {
 		if !b.dirty[name] && b.namespaces[name] != nil {
 			b.namespaces[name] = b.namespaces[name].clone()
 		}
@@ -239,8 +239,8 @@ func (b *builder) stage(c *storedCandidate) error {
 		}
 		for _, s := range objs.services {
 			if slices.ContainsFunc(upstream.CredentialKeys(s), c.overlay.Changes) {
-				own(name)
-				b.objects(name).services[s.Name] = new(*s)
+				copyOnWrite(name)
+				b.editObjects(name).services[s.Name] = new(*s)
 			}
 		}
 	}
@@ -249,9 +249,9 @@ func (b *builder) stage(c *storedCandidate) error {
 			continue
 		}
 		if op.Key.Kind == "namespace" {
-			own(op.Key.Name)
+			copyOnWrite(op.Key.Name)
 		} else if op.Key.Kind != "domain" {
-			own(op.Key.Namespace)
+			copyOnWrite(op.Key.Namespace)
 		}
 		if op.Delete {
 			b.remove(op.Key)
@@ -263,11 +263,11 @@ func (b *builder) stage(c *storedCandidate) error {
 }
 
 // clone is a copy whose resources can be replaced.
-func (o *objects) clone() *objects {
-	return &objects{
-		namespace: o.namespace,
-		services:  maps.Clone(o.services),
-		modules:   maps.Clone(o.modules),
-		routes:    maps.Clone(o.routes),
+func (objs *namespaceObjects) clone() *namespaceObjects {
+	return &namespaceObjects{
+		namespace: objs.namespace,
+		services:  maps.Clone(objs.services),
+		modules:   maps.Clone(objs.modules),
+		routes:    maps.Clone(objs.routes),
 	}
 }

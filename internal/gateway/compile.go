@@ -15,8 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// objects are the stored resources of one namespace.
-type objects struct {
+// namespaceObjects are the stored resources of one namespace.
+type namespaceObjects struct {
 	namespace *resource.Namespace
 	services  map[string]*resource.Service
 	modules   map[string]*resource.Module
@@ -24,7 +24,7 @@ type objects struct {
 }
 
 // compile compiles a namespace. It reuses the unchanged parts of prev, its previous version, which may be nil.
-func compile(objs *objects, prev *Namespace, bundles script.Bundles) (_ *Namespace, err error) {
+func compile(objs *namespaceObjects, prev *Namespace, bundles script.Bundles) (_ *Namespace, err error) {
 	defer func() { // pathtree panics on a pattern that was stored without validation
 		if r := recover(); r != nil {
 			err = fmt.Errorf("namespace %s: %v", objs.namespace.Name, r)
@@ -49,31 +49,31 @@ func compile(objs *objects, prev *Namespace, bundles script.Bundles) (_ *Namespa
 			}
 		}
 	}
-	dropOthers(n.Services, objs.services)
+	dropDeleted(n.Services, objs.services)
 	sameModules := prev.variants != nil && maps.Equal(prev.variants.objs.modules, objs.modules)
 	onlyRoutesChange := sameModules && prev.Resource == n.Resource && maps.Equal(prev.Services, n.Services)
 	for name, route := range objs.routes {
-		p := prev.Routes[name]
-		if unchanged := onlyRoutesChange && p != nil && p.Resource == route; !unchanged && !p.upToDate(route, n, objs) {
-			if p, err = n.recompile(route, p, objs, bundles); err != nil {
+		compiled := prev.Routes[name]
+		if unchanged := onlyRoutesChange && compiled != nil && compiled.Resource == route; !unchanged && !compiled.upToDate(route, n, objs) {
+			if compiled, err = n.recompile(route, compiled, objs, bundles); err != nil {
 				return nil, err
 			}
-			n.Routes[name] = p
+			n.Routes[name] = compiled
 		}
-		if p.When != nil {
-			n.conditions = append(n.conditions, p.When)
+		if compiled.When != nil {
+			n.conditions = append(n.conditions, compiled.When)
 		}
-		n.chains = p.appendChains(n.chains)
+		n.chains = compiled.appendChains(n.chains)
 	}
-	dropOthers(n.Routes, objs.routes)
+	dropDeleted(n.Routes, objs.routes)
 	n.scheduled = scheduledOf(objs, prev, bundles)
 	n.cors, n.reservedHeaders = corsChain(n.Resource), reservedHeaders(n)
 	n.Router = router.New(n.Routes, prev.Routes, prev.Router, n.Resource.StrictPaths)
 	return n, nil
 }
 
-// dropOthers deletes what is no longer stored. compiled has all names of stored.
-func dropOthers[C, S any](compiled map[string]C, stored map[string]*S) {
+// dropDeleted deletes what is no longer stored. compiled has all names of stored.
+func dropDeleted[C, S any](compiled map[string]C, stored map[string]*S) {
 	if len(compiled) > len(stored) {
 		maps.DeleteFunc(compiled, func(name string, _ C) bool { return stored[name] == nil })
 	}
@@ -81,57 +81,57 @@ func dropOthers[C, S any](compiled map[string]C, stored map[string]*S) {
 
 // recompile compiles a route of the table. It keeps the counters of before, which may be nil.
 func (n *Namespace) recompile(
-	route *resource.Route, before *Route, objs *objects, bundles script.Bundles,
-) (p *Route, err error) {
+	route *resource.Route, before *Route, objs *namespaceObjects, bundles script.Bundles,
+) (compiled *Route, err error) {
 	stats := new(RouteStats)
 	if before != nil {
 		stats = before.stats
 	}
 	if route.Split != nil {
-		p, err = n.compileSplit(route, before, stats, objs, bundles)
+		compiled, err = n.compileSplit(route, before, stats, objs, bundles)
 	} else {
-		p, err = n.compileRoute(route, nil, objs, bundles)
+		compiled, err = n.compileRoute(route, nil, objs, bundles)
 	}
 	if err == nil {
-		p.stats = stats
+		compiled.stats = stats
 	}
-	return p, err
+	return compiled, err
 }
 
 // upToDate reports whether p, which may be nil, is what compiling the route again would produce.
-func (p *Route) upToDate(route *resource.Route, n *Namespace, objs *objects) bool {
-	if p == nil {
+func (rt *Route) upToDate(route *resource.Route, n *Namespace, objs *namespaceObjects) bool {
+	if rt == nil {
 		return false
 	}
-	if p.shares != nil {
+	if rt.shares != nil {
 		outdated := func(share *Route) bool { return !share.upToDate(share.Resource, n, objs) }
-		return p.Resource == route && !slices.ContainsFunc(p.shares, outdated)
+		return rt.Resource == route && !slices.ContainsFunc(rt.shares, outdated)
 	}
-	sameResources := p.Resource == route && p.namespace == n.Resource && p.Service == n.Services[route.Service]
-	if !sameResources || p.Chain.entriesChanged(objs) {
+	sameResources := rt.Resource == route && rt.namespace == n.Resource && rt.Service == n.Services[route.Service]
+	if !sameResources || rt.Chain.entriesChanged(objs) {
 		return false
 	}
 	changed := func(m *resource.Module) bool { return m != objs.modules[m.Name] }
-	return !p.NeedsParams || !slices.ContainsFunc(slices.Concat(p.bundles()...), changed)
+	return !rt.NeedsParams || !slices.ContainsFunc(slices.Concat(rt.bundles()...), changed)
 }
 
 // compileRoute compiles one route, or one share of a split unless share is nil.
 func (n *Namespace) compileRoute(
-	route *resource.Route, share *resource.Share, objs *objects, bundles script.Bundles,
+	route *resource.Route, share *resource.Share, objs *namespaceObjects, bundles script.Bundles,
 ) (_ *Route, err error) {
-	p := &Route{Share: share, namespace: n.Resource, header: []string{route.Name}}
-	p.revision = rand.Uint64() //nolint:gosec // it only has to differ from earlier ones
-	p.Names = telemetry.Names{Namespace: route.Namespace, Route: route.Name, Service: route.Service}
+	compiled := &Route{Share: share, namespace: n.Resource, header: []string{route.Name}}
+	compiled.revision = rand.Uint64() //nolint:gosec // it only has to differ from earlier ones
+	compiled.Names = telemetry.Names{Namespace: route.Namespace, Route: route.Name, Service: route.Service}
 	if route.Service != "" {
-		p.Service = n.Services[route.Service]
-		if p.Service == nil {
+		compiled.Service = n.Services[route.Service]
+		if compiled.Service == nil {
 			return nil, fmt.Errorf("route %s: service not found: %s", route.Name, route.Service)
 		}
 	}
 	if route.When != "" {
-		p.When = &Chain{Key: sha256.Sum256([]byte("when " + route.When)), When: route.When}
+		compiled.When = &Chain{Key: sha256.Sum256([]byte("when " + route.When)), When: route.When}
 	}
-	if p.Chain, err = newChain(objs, route, p, bundles); err != nil {
+	if compiled.Chain, err = newChain(objs, route, compiled, bundles); err != nil {
 		return nil, err
 	}
 	if last := route.Last(); last.Module != "" {
@@ -139,30 +139,30 @@ func (n *Namespace) compileRoute(
 		if err != nil {
 			return nil, err
 		}
-		p.Names.Module = last.Module
-		p.Last = bundles.NewStep(modules, p.Names, last.Options)
+		compiled.Names.Module = last.Module
+		compiled.Last = bundles.NewStep(modules, compiled.Names, last.Options)
 	}
 	var steps []resource.Step
 	var owners []resource.Key
-	if p.Chain != nil {
-		steps = p.Chain.Steps
-		owners = p.Chain.Users
+	if compiled.Chain != nil {
+		steps = compiled.Chain.Steps
+		owners = compiled.Chain.Users
 	}
-	if p.Route, err = router.NewRoute(route, steps, n.Resource.DenyByDefault, owners...); err != nil {
+	if compiled.Route, err = router.NewRoute(route, steps, n.Resource.DenyByDefault, owners...); err != nil {
 		return nil, fmt.Errorf("route %s: rewrite %w", route.Name, err)
 	}
-	p.Owner, p.NeedsParams = p, p.Scripts() != nil
-	if p.NeedsParams {
-		p.Modules = sync.OnceValue(p.moduleEffects)
+	compiled.Owner, compiled.NeedsParams = compiled, compiled.Scripts() != nil
+	if compiled.NeedsParams {
+		compiled.Modules = sync.OnceValue(compiled.moduleEffects)
 	}
-	if p.Service != nil && p.Service.Resource.LiteralPaths {
-		p.SetLiteralPaths()
+	if compiled.Service != nil && compiled.Service.Resource.LiteralPaths {
+		compiled.SetLiteralPaths()
 	}
-	return p, nil
+	return compiled, nil
 }
 
 // bundle returns the named modules for a route, with their imports.
-func (objs *objects) bundle(route *resource.Route, names []string) ([]*resource.Module, error) {
+func (objs *namespaceObjects) bundle(route *resource.Route, names []string) ([]*resource.Module, error) {
 	modules, missing := resource.WithImports(names, objs.module)
 	if missing != "" {
 		return nil, fmt.Errorf("route %s: module not found: %s", route.Name, missing)
@@ -170,4 +170,4 @@ func (objs *objects) bundle(route *resource.Route, names []string) ([]*resource.
 	return modules, nil
 }
 
-func (objs *objects) module(name string) *resource.Module { return objs.modules[name] }
+func (objs *namespaceObjects) module(name string) *resource.Module { return objs.modules[name] }

@@ -27,7 +27,7 @@ func (m Match) RetryOn() []int {
 // checks, timeouts and TLS, but without its policies. Their URLs begin with base. In a canary, it is the candidate's
 // service.
 func (g *Gateway) Service(ctx context.Context, namespace, name string) (base *url.URL, to http.RoundTripper, _ error) {
-	s, err := g.callable(ctx, namespace, name)
+	s, err := g.callableService(ctx, namespace, name)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -43,11 +43,11 @@ func canaryOf(ctx context.Context) string {
 	return ""
 }
 
-// callable finds a service that the gateway itself is to send requests to.
-func (g *Gateway) callable(ctx context.Context, namespace, name string) (*upstream.Service, error) {
+// callableService finds a service that the gateway itself is to send requests to.
+func (g *Gateway) callableService(ctx context.Context, namespace, name string) (*upstream.Service, error) {
 	t := g.table.Load()
-	if tried, ok := ctx.Value(candidateKey{}).(*Candidate); ok {
-		t = tried.table
+	if cand, ok := ctx.Value(candidateKey{}).(*Candidate); ok {
+		t = cand.table
 	}
 	if t == nil || g.options.Load().Scripted == nil {
 		return nil, errors.New("services are not available here")
@@ -92,12 +92,12 @@ func (n *Namespace) service(ctx context.Context, namespace, name string) (*upstr
 	view := overlay.ViewOf(ctx)
 	view.Use(resource.Key{Kind: "service", Namespace: namespace, Name: name})
 	if n == nil || n.Services[name] == nil {
-		var others []string
+		var available []string
 		if n != nil {
-			others = slices.Sorted(maps.Keys(n.Services))
+			available = slices.Sorted(maps.Keys(n.Services))
 		}
 		return nil, fmt.Errorf(
-			"there is no service %q in the namespace %s%s", name, namespace, resource.Hint(name, "available:", others),
+			"there is no service %q in the namespace %s%s", name, namespace, resource.Hint(name, "available:", available),
 		)
 	}
 	if view != nil {

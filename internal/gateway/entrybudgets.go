@@ -8,7 +8,7 @@ import (
 )
 
 // entryServices returns the services, other than the route's, that the steps of some resources list in models.
-func (objs *objects) entryServices(route *resource.Route, users []resource.PolicyHolder) (all []*resource.Service) {
+func (objs *namespaceObjects) entryServices(route *resource.Route, users []resource.PolicyHolder) (all []*resource.Service) {
 	for _, user := range users {
 		for _, ref := range resource.ServiceUses(user) {
 			s := objs.services[ref.Target.Name]
@@ -22,7 +22,7 @@ func (objs *objects) entryServices(route *resource.Route, users []resource.Polic
 }
 
 // entriesChanged reports whether the steps of a service in models have changed. c may be nil.
-func (c *Chain) entriesChanged(objs *objects) bool {
+func (c *Chain) entriesChanged(objs *namespaceObjects) bool {
 	return c != nil && slices.ContainsFunc(c.entries, func(before *resource.Service) bool {
 		now := objs.services[before.Name]
 		return now == nil || !bytes.Equal(now.Use, before.Use)

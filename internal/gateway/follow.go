@@ -55,15 +55,15 @@ func (f *Follower) Follow(ctx context.Context) (err error) {
 	defer stop()
 	background.Go(func() { f.builder.gateway.precompile(ctx) })
 	for {
-		waiting, cancel := f.builder.untilOver(ctx)
-		changes, resync, err := f.sub.Next(waiting)
-		over := waiting.Err() != nil
+		waitCtx, cancel := f.builder.untilCandidateEnds(ctx)
+		changes, resync, err := f.sub.Next(waitCtx)
+		candidateEnded := waitCtx.Err() != nil
 		cancel()
 		if ctx.Err() != nil || errors.Is(err, state.ErrClosed) {
 			return nil
 		}
-		if err != nil && over {
-			f.builder.stored.moved = true
+		if err != nil && candidateEnded {
+			f.builder.stored.changed = true
 			f.builder.publish(f.builder.table.Index)
 			continue
 		}
@@ -77,7 +77,7 @@ func (f *Follower) Follow(ctx context.Context) (err error) {
 			if resync || missed {
 				return f.builder.readAll(r)
 			}
-			return f.builder.read(r, append(changes, more...))
+			return f.builder.readChanges(r, append(changes, more...))
 		})
 		if errors.Is(err, state.ErrClosed) {
 			return nil
@@ -97,25 +97,25 @@ func Routed(kind string) bool {
 
 // builder compiles tables, one after the other, on the goroutine of Load, then of Follow.
 type builder struct {
-	gateway    *Gateway
-	db         *state.DB
-	namespaces map[string]*objects
-	dirty      map[string]bool // namespaces that differ from the table
-	domains    map[resource.Key]*router.Domain
-	moved      bool // whether the domains differ from the table
-	bundles    script.Bundles
-	stored     storedCandidates
-	table      *Table
+	gateway        *Gateway
+	db             *state.DB
+	namespaces     map[string]*namespaceObjects
+	dirty          map[string]bool // namespaces that differ from the table
+	domains        map[resource.Key]*router.Domain
+	domainsChanged bool // whether the domains differ from the table
+	bundles        script.Bundles
+	stored         storedCandidates
+	table          *Table
 
 	lastTransaction uint64 // the newest one that followHistory has seen
 }
 
 // readAll reads everything.
 func (b *builder) readAll(r *state.Reader) error {
-	b.namespaces = map[string]*objects{}
+	b.namespaces = map[string]*namespaceObjects{}
 	b.dirty = map[string]bool{}
 	b.domains = map[resource.Key]*router.Domain{}
-	b.moved = true
+	b.domainsChanged = true
 	if b.table != nil {
 		for name := range b.table.Namespaces {
 			b.dirty[name] = true
@@ -140,13 +140,13 @@ func (b *builder) readAll(r *state.Reader) error {
 	return b.readCandidates(r)
 }
 
-// read reads what has changed.
-func (b *builder) read(r *state.Reader, changes []state.Change) error {
-	stale := false // whether the candidates must be read again
+// readChanges reads what has changed.
+func (b *builder) readChanges(r *state.Reader, changes []state.Change) error {
+	candidatesAffected := false // whether the candidates must be read again
 	for _, change := range changes {
 		for _, key := range change.Keys {
 			if key.Kind == state.Candidate || b.stored.keys[key] {
-				stale = true
+				candidatesAffected = true
 			}
 			if key.Kind == state.Instances {
 				if err := b.readInstances(r, key); err != nil {
@@ -167,7 +167,7 @@ func (b *builder) read(r *state.Reader, changes []state.Change) error {
 			}
 		}
 	}
-	if stale {
+	if candidatesAffected {
 		return b.readCandidates(r)
 	}
 	return nil
@@ -181,15 +181,15 @@ func (b *builder) put(rec state.Record) error {
 	}
 	switch o := obj.(type) {
 	case *resource.Namespace:
-		b.objects(o.Name).namespace = o
+		b.editObjects(o.Name).namespace = o
 	case *resource.Service:
-		b.objects(o.Namespace).services[o.Name] = o
+		b.editObjects(o.Namespace).services[o.Name] = o
 	case *resource.Module:
-		b.objects(o.Namespace).modules[o.Name] = o
+		b.editObjects(o.Namespace).modules[o.Name] = o
 	case *resource.Route:
-		b.objects(o.Namespace).routes[o.Name] = o
+		b.editObjects(o.Namespace).routes[o.Name] = o
 	case *resource.Domain:
-		b.moved = true
+		b.domainsChanged = true
 		b.domains[o.Key()] = router.ParseDomain(o)
 	}
 	return nil
@@ -202,23 +202,23 @@ func (b *builder) remove(key resource.Key) {
 		delete(b.namespaces, key.Name)
 		b.dirty[key.Name] = true
 	case "service":
-		delete(b.objects(key.Namespace).services, key.Name)
+		delete(b.editObjects(key.Namespace).services, key.Name)
 	case "module":
-		delete(b.objects(key.Namespace).modules, key.Name)
+		delete(b.editObjects(key.Namespace).modules, key.Name)
 	case "route":
-		delete(b.objects(key.Namespace).routes, key.Name)
+		delete(b.editObjects(key.Namespace).routes, key.Name)
 	case "domain":
 		delete(b.domains, key)
-		b.moved = true
+		b.domainsChanged = true
 	}
 }
 
-// objects are the resources of a namespace, which is about to change.
-func (b *builder) objects(name string) *objects {
+// editObjects are the resources of a namespace, which is about to change.
+func (b *builder) editObjects(name string) *namespaceObjects {
 	b.dirty[name] = true
 	objs := b.namespaces[name]
 	if objs == nil {
-		objs = &objects{
+		objs = &namespaceObjects{
 			services: map[string]*resource.Service{},
 			modules:  map[string]*resource.Module{},
 			routes:   map[string]*resource.Route{},
@@ -233,33 +233,33 @@ func (b *builder) objects(name string) *objects {
 func (b *builder) publish(index uint64) {
 	b.gateway.building.Lock()
 	defer b.gateway.building.Unlock()
-	if len(b.dirty) > 0 || b.moved {
+	if len(b.dirty) > 0 || b.domainsChanged {
 		defer func(began time.Time) { b.gateway.builds.Observe(time.Since(began)) }(time.Now())
 	}
-	before := b.table
-	if before == nil {
-		before = new(Table)
+	prev := b.table
+	if prev == nil {
+		prev = new(Table)
 	}
 	next := &Table{
 		Index:      index,
-		Namespaces: before.Namespaces,
-		Domains:    before.Domains,
-		candidates: before.candidates,
-		outdated:   before.outdated,
+		Namespaces: prev.Namespaces,
+		Domains:    prev.Domains,
+		candidates: prev.candidates,
+		outdated:   prev.outdated,
 	}
-	again := len(b.dirty) > 0 || b.moved || b.stored.moved
+	tableChanges := len(b.dirty) > 0 || b.domainsChanged || b.stored.changed
 	var problem error
-	if b.moved {
+	if b.domainsChanged {
 		next.Domains, problem = router.NewDomains(b.domains)
 		if h := b.gateway.hosts; h != nil {
 			h.Update(next.Domains.All())
 		}
-		b.moved = problem != nil
+		b.domainsChanged = problem != nil
 	}
 	compiling := len(b.dirty) > 0
 	if compiling {
-		next.Namespaces = make(map[string]*Namespace, len(before.Namespaces))
-		maps.Copy(next.Namespaces, before.Namespaces)
+		next.Namespaces = make(map[string]*Namespace, len(prev.Namespaces))
+		maps.Copy(next.Namespaces, prev.Namespaces)
 	}
 	for name := range b.dirty {
 		objs := b.namespaces[name]
@@ -277,12 +277,12 @@ func (b *builder) publish(index uint64) {
 		next.Namespaces[name] = n
 		delete(b.dirty, name)
 	}
-	if again {
-		next.candidates = b.candidates(next)
-		b.stored.moved = false
+	if tableChanges {
+		next.candidates = b.compileCandidates(next)
+		b.stored.changed = false
 	}
 	b.table = next
-	if again {
+	if tableChanges {
 		b.gateway.swap(next)
 		b.bundles.Keep(bundlesInUse(next))
 		b.gateway.wakePrecompile()

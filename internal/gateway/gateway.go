@@ -98,11 +98,11 @@ type Gateway struct {
 	rehearsing sync.Mutex
 	rehearsers map[string]*Rehearser // by the ID of their candidate
 
-	building  sync.Mutex // see [variants]
-	swapping  sync.Mutex // held while the table or the options change
-	unmatched RouteStats
-	homeless  RouteStats // the unmatched requests without a namespace
-	builds    telemetry.Durations
+	building    sync.Mutex // see [variants]
+	swapping    sync.Mutex // held while the table or the options change
+	unmatched   RouteStats
+	noNamespace RouteStats // the unmatched requests without a namespace
+	builds      telemetry.Durations
 }
 
 // New returns a gateway that has no table until [Gateway.Load].

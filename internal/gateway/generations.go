@@ -17,16 +17,16 @@ func (b *builder) followHistory(r *state.Reader) {
 		return
 	}
 	index := r.Index()
-	for t, err := range r.History(0) {
+	for tx, err := range r.History(0) {
 		switch {
 		case err != nil: // it must not block changes
 			b.gateway.options.Load().Logger.Error("dgate/storage may keep outdated values", zap.Error(err))
-		case t.Index <= seen:
+		case tx.Index <= seen:
 			return
-		case t.Canary.Action == candidate.Promoted:
-			cache.Promote(t.Canary.ID, changedBy(t))
-		case t.Reverts != 0 || t.Rollback:
-			cache.Undo(changedBy(t), index)
+		case tx.Canary.Action == candidate.Promoted:
+			cache.Promote(tx.Canary.ID, changedBy(tx))
+		case tx.Reverts != 0 || tx.Rollback:
+			cache.Undo(changedBy(tx), index)
 		}
 	}
 }

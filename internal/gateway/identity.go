@@ -40,18 +40,18 @@ func reservedHeaders(n *Namespace) []string {
 
 // DropReservedHeaders removes the headers that strictGuards keeps clients from sending. It returns those that it has
 // left because a step reads credentials from them.
-func (m Match) DropReservedHeaders(h http.Header, credentials []string) (left []string) {
+func (m Match) DropReservedHeaders(h http.Header, credentials []string) (remaining []string) {
 	if m.namespace == nil {
 		return nil
 	}
 	for _, name := range m.namespace.reservedHeaders {
 		if listsHeader(credentials, name) {
-			left = append(left, name)
+			remaining = append(remaining, name)
 		} else {
 			delete(h, name)
 		}
 	}
-	return left
+	return remaining
 }
 
 func listsHeader(names []string, name string) bool {

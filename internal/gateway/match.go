@@ -84,11 +84,11 @@ func (g *Gateway) MatchWith(t *Table, ns string, r *http.Request, conditions rou
 }
 
 // Holds implements [router.Evaluator].
-func (o *Options) Holds(route *router.Route, r *http.Request, as router.Reading) (bool, int, error) {
+func (o *Options) Holds(route *router.Route, r *http.Request, reading router.Reading) (bool, int, error) {
 	if o.Policies == nil {
 		return false, 0, errors.New("this gateway cannot evaluate conditions")
 	}
-	return o.Policies.Holds(RouteOf(route).When, r, as)
+	return o.Policies.Holds(RouteOf(route).When, r, reading)
 }
 
 // HasSteps reports whether the request must pass steps, of its route or of another reading, before it is served.
@@ -125,16 +125,16 @@ func (m Match) JSONErrors() (cors *Chain, ok bool) {
 }
 
 // ScriptReason is [script.Reason] for the modules of the route and its steps.
-func (m Match) ScriptReason(failed *js.Error) string {
+func (m Match) ScriptReason(scriptErr *js.Error) string {
 	if m.Route == nil {
-		return script.Reason(failed, nil)
+		return script.Reason(scriptErr, nil)
 	}
-	return script.Reason(failed, slices.Concat(m.Route.bundles()...))
+	return script.Reason(scriptErr, slices.Concat(m.Route.bundles()...))
 }
 
 // bundles returns the modules of the route and of each of its steps.
-func (p *Route) bundles() (all [][]*resource.Module) {
-	for _, s := range p.Scripts() {
+func (rt *Route) bundles() (all [][]*resource.Module) {
+	for _, s := range rt.Scripts() {
 		all = append(all, s.Modules)
 	}
 	return all

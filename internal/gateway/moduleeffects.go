@@ -12,13 +12,13 @@ import (
 )
 
 // moduleEffects examines the entry module of the route and those of its steps, which may compile them.
-func (p *Route) moduleEffects() map[string]router.Effects {
+func (rt *Route) moduleEffects() map[string]router.Effects {
 	all := map[string]router.Effects{}
-	for _, step := range p.Scripts() {
-		effects := p.effectsBeforeProxy(step.Bundle)
-		if p.Service == nil && p.endsWith(step) {
+	for _, step := range rt.Scripts() {
+		effects := rt.effectsBeforeProxy(step.Bundle)
+		if rt.Service == nil && rt.endsWith(step) {
 			effects = router.Effects{
-				OnlyResponds: hasOnly(step.Bundle, "requestHandler") && !slices.ContainsFunc(step.Modules, maySend),
+				OnlyResponds: hasOnlyHooks(step.Bundle, "requestHandler") && !slices.ContainsFunc(step.Modules, maySend),
 			}
 		}
 		all[step.Names.Module] = effects
@@ -27,39 +27,39 @@ func (p *Route) moduleEffects() map[string]router.Effects {
 }
 
 // endsWith reports whether a module is the last thing that the route runs, for all its requests, and is no guard.
-func (p *Route) endsWith(module *script.Step) bool {
-	if p.Last != nil {
-		return module == p.Last
+func (rt *Route) endsWith(module *script.Step) bool {
+	if rt.Last != nil {
+		return module == rt.Last
 	}
-	last := len(p.Chain.Steps) - 1
-	return p.Chain.Scripts[last] == module && p.Chain.Steps[last].When == "" && !p.Chain.Steps[last].Guard
+	last := len(rt.Chain.Steps) - 1
+	return rt.Chain.Scripts[last] == module && rt.Chain.Steps[last].When == "" && !rt.Chain.Steps[last].Guard
 }
 
-func (p *Route) effectsBeforeProxy(b *script.Bundle) (e router.Effects) {
-	e.ProxiesElsewhere = p.proxiesElsewhere
-	if hasOnly(b, "requestModifier", "responseModifier") {
+func (rt *Route) effectsBeforeProxy(b *script.Bundle) (e router.Effects) {
+	e.ProxiesElsewhere = rt.proxiesElsewhere
+	if hasOnlyHooks(b, "requestModifier", "responseModifier") {
 		e.RequestHeaders, e.OnlyEditsHeaders = compiler.OnlyEditsHeaders(script.Source(b.Modules[0]))
 	}
 	return e
 }
 
 // proxiesElsewhere implements [router.Effects.ProxiesElsewhere].
-func (p *Route) proxiesElsewhere(than *router.Route) bool {
+func (rt *Route) proxiesElsewhere(than *router.Route) bool {
 	other, ok := than.Owner.(*Route)
-	if !ok || !p.usesOnlyService() || !other.usesOnlyService() {
+	if !ok || !rt.usesOnlyService() || !other.usesOnlyService() {
 		return false
 	}
-	return !p.Service.SharesAddress(other.Service)
+	return !rt.Service.SharesAddress(other.Service)
 }
 
 // usesOnlyService reports whether the route has a service, and no hook that could choose another upstream.
-func (p *Route) usesOnlyService() bool {
-	staysThere := p.Last == nil || hasOnly(p.Last.Bundle, "requestModifier", "responseModifier", "errorHandler")
-	return p.Service != nil && staysThere && !p.ChoosesUpstream(context.Background())
+func (rt *Route) usesOnlyService() bool {
+	keepsUpstream := rt.Last == nil || hasOnlyHooks(rt.Last.Bundle, "requestModifier", "responseModifier", "errorHandler")
+	return rt.Service != nil && keepsUpstream && !rt.ChoosesUpstream(context.Background())
 }
 
-// hasOnly reports whether a bundle compiles, and has no hooks but the named ones.
-func hasOnly(b *script.Bundle, names ...string) bool {
+// hasOnlyHooks reports whether a bundle compiles, and has no hooks but the named ones.
+func hasOnlyHooks(b *script.Bundle, names ...string) bool {
 	hooks, err := b.Hooks(context.Background())
 	return err == nil && !slices.ContainsFunc(hooks, func(name string) bool { return !slices.Contains(names, name) })
 }

@@ -36,31 +36,31 @@ func Prepare(r *http.Request, change func(*http.Request)) *http.Request {
 
 // forward proxies a request of a route, and calls its observers.
 func (g *Gateway) forward(
-	w http.ResponseWriter, r *http.Request, p *Route, x *upstream.Exchange, fw upstream.Forwarder,
+	w http.ResponseWriter, r *http.Request, route *Route, exchange *upstream.Exchange, fw upstream.Forwarder,
 ) error {
 	var observers []Observer
-	if p.Chain != nil {
+	if route.Chain != nil {
 		observers, _ = r.Context().Value(observersKey{}).([]Observer)
 	}
 	if observers == nil {
-		return x.Forward(w, r, fw)
+		return exchange.Forward(w, r, fw)
 	}
-	to := func(ctx context.Context, name string) (http.RoundTripper, error) {
-		s, err := g.callable(ctx, p.Names.Namespace, name)
+	copier := func(ctx context.Context, name string) (http.RoundTripper, error) {
+		s, err := g.callableService(ctx, route.Names.Namespace, name)
 		if err != nil {
 			return nil, err
 		}
-		return x.To(s), nil
+		return exchange.To(s), nil
 	}
 	r = r.WithContext(r.Context()) // a copy, whose body may be wrapped
 	done := make([]func(), len(observers))
 	for i, observe := range observers {
-		done[i] = observe(to, r)
+		done[i] = observe(copier, r)
 	}
 	defer func() {
 		for _, f := range done {
 			f()
 		}
 	}()
-	return x.Forward(w, r, fw)
+	return exchange.Forward(w, r, fw)
 }

@@ -165,12 +165,12 @@ func (m Match) Denied(trace *Trace) error {
 }
 
 // Admission returns the settings by which the route admits requests.
-func (p *Route) Admission() admission.Route {
-	return admission.Route{NeedsGuard: p.NeedsGuard(), StrictGuards: p.StrictGuards()}
+func (rt *Route) Admission() admission.Route {
+	return admission.Route{NeedsGuard: rt.NeedsGuard(), StrictGuards: rt.StrictGuards()}
 }
 
 // StrictGuards returns that setting of the route's namespace.
-func (p *Route) StrictGuards() bool { return p.namespace != nil && p.namespace.StrictGuards }
+func (rt *Route) StrictGuards() bool { return rt.namespace != nil && rt.namespace.StrictGuards }
 
 // UpstreamRequest describes what the route sends to its service, unless steps or hooks change it.
 func (m Match) UpstreamRequest() upstream.Request {
@@ -209,15 +209,15 @@ func (m Match) HookInfo(client string, trace *Trace) hook.Info {
 }
 
 // unanswered returns the error for a request that has passed all steps of a route without a service.
-func (p *Route) unanswered(ctx context.Context) error {
+func (rt *Route) unanswered(ctx context.Context) error {
 	problem := "has neither a service nor a module"
 	switch {
-	case p.Last != nil:
-		problem = "has no service, and module " + p.Names.Module + " has no requestHandler"
-	case p.ChoosesUpstream(ctx):
+	case rt.Last != nil:
+		problem = "has no service, and module " + rt.Names.Module + " has no requestHandler"
+	case rt.ChoosesUpstream(ctx):
 		problem = "has no service, and fetchUpstream has chosen none"
-	case len(p.Resource.Entries()) > 0:
+	case len(rt.Resource.Entries()) > 0:
 		problem = "has no service, and no module in its use has responded: export a requestHandler"
 	}
-	return httpmsg.Errorf(http.StatusNotImplemented, "route %s %s", p.Resource.Name, problem)
+	return httpmsg.Errorf(http.StatusNotImplemented, "route %s %s", rt.Resource.Name, problem)
 }

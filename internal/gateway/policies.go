@@ -60,7 +60,7 @@ type Chain struct {
 }
 
 // newChain is the chain of a route, or nil if nothing uses policies. p has its condition, share and service.
-func newChain(objs *objects, route *resource.Route, p *Route, bundles script.Bundles) (*Chain, error) {
+func newChain(objs *namespaceObjects, route *resource.Route, p *Route, bundles script.Bundles) (*Chain, error) {
 	users := []resource.PolicyHolder{objs.namespace, route}
 	if p.Share != nil {
 		users = append(users, p.Share)
@@ -214,11 +214,11 @@ func (t *Table) Chains() (all []*Chain) {
 }
 
 // appendChains appends the chain of a route, or those of its shares.
-func (p *Route) appendChains(all []*Chain) []*Chain {
-	if p.Chain != nil {
-		return append(all, p.Chain)
+func (rt *Route) appendChains(all []*Chain) []*Chain {
+	if rt.Chain != nil {
+		return append(all, rt.Chain)
 	}
-	for _, share := range p.shares {
+	for _, share := range rt.shares {
 		all = share.appendChains(all)
 	}
 	return all

@@ -18,7 +18,7 @@ type scheduled struct {
 }
 
 // scheduledOf prepares the modules of a namespace that have a schedule. prev is its previous version.
-func scheduledOf(objs *objects, prev *Namespace, bundles script.Bundles) map[string]*scheduled {
+func scheduledOf(objs *namespaceObjects, prev *Namespace, bundles script.Bundles) map[string]*scheduled {
 	all := map[string]*scheduled{}
 	for name, m := range objs.modules {
 		if m.Schedule == "" {

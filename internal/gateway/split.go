@@ -16,7 +16,7 @@ import (
 // compileSplit compiles a route with a split. It keeps the shares of before, which may be nil, that are up to date, so
 // that a change of one service leaves the caches of the others alone, and does not affect them in a canary.
 func (n *Namespace) compileSplit(
-	route *resource.Route, before *Route, stats *RouteStats, objs *objects, bundles script.Bundles,
+	route *resource.Route, before *Route, stats *RouteStats, objs *namespaceObjects, bundles script.Bundles,
 ) (_ *Route, err error) {
 	p := &Route{namespace: n.Resource}
 	var routed []*router.Route
@@ -84,9 +84,9 @@ func (m Match) Shares() (all []Match) {
 }
 
 // shareOf returns the first share of the route that has a service, or nil.
-func (p *Route) shareOf(service string) *Route {
-	if i := slices.IndexFunc(p.shares, func(share *Route) bool { return share.Names.Service == service }); i >= 0 {
-		return p.shares[i]
+func (rt *Route) shareOf(service string) *Route {
+	if i := slices.IndexFunc(rt.shares, func(share *Route) bool { return share.Names.Service == service }); i >= 0 {
+		return rt.shares[i]
 	}
 	return nil
 }

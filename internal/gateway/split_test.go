@@ -24,7 +24,7 @@ func TestSharesFollowTheirWeights(t *testing.T) {
 
 		split, _ := resource.PlainJSON(entries)
 		route := &resource.Route{Name: "r", Paths: []string{"/"}, Split: split}
-		objs := &objects{namespace: new(resource.Namespace), routes: map[string]*resource.Route{"r": route}}
+		objs := &namespaceObjects{namespace: new(resource.Namespace), routes: map[string]*resource.Route{"r": route}}
 		n, err := compile(objs, nil, script.Bundles{})
 		if err != nil {
 			t.Fatal(err)

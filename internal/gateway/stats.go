@@ -107,7 +107,7 @@ func (m Match) CountPolicy(name string, status int) {
 // Metrics have one series for all of them, and statistics one for each namespace.
 func (g *Gateway) CountUnmatched(m *Match, status int, took time.Duration) {
 	g.unmatched.observe(status, took)
-	s := &g.homeless
+	s := &g.noNamespace
 	if m.namespace != nil {
 		s = m.namespace.unmatched
 	}

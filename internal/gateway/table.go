@@ -96,13 +96,13 @@ type Route struct {
 }
 
 // Scripts returns the modules of the route's steps, and its last one.
-func (p *Route) Scripts() []*script.Step {
-	all := p.Chain.ScriptSteps()
-	for _, share := range p.shares {
+func (rt *Route) Scripts() []*script.Step {
+	all := rt.Chain.ScriptSteps()
+	for _, share := range rt.shares {
 		all = append(all, share.Scripts()...)
 	}
-	if p.Last != nil {
-		all = append(all, p.Last)
+	if rt.Last != nil {
+		all = append(all, rt.Last)
 	}
 	return all
 }

@@ -23,7 +23,7 @@ import (
 func testNamespace(t testing.TB, svc resource.Service, routes ...*resource.Route) *Namespace {
 	t.Helper()
 	svc.Name, svc.Namespace = "s", "default"
-	objs := &objects{
+	objs := &namespaceObjects{
 		namespace: &resource.Namespace{Name: "default"}, services: map[string]*resource.Service{"s": &svc},
 		routes: map[string]*resource.Route{},
 	}
@@ -74,7 +74,7 @@ func upstreamURI(t *testing.T, n *Namespace, target string) string {
 		err = g.Serve(httptest.NewRecorder(), r, m, "", new(Trace), sent, nil)
 	}
 	if err != nil {
-		return fmt.Sprint(statusOf(err).Status)
+		return fmt.Sprint(asStatusError(err).Status)
 	}
 	return sent.url.RequestURI()
 }

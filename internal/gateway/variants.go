@@ -21,7 +21,7 @@ type variants struct {
 	// building is held while a table is built. It guards bundles, which must not close one that a variant has just got.
 	building *sync.Mutex
 	bundles  script.Bundles
-	objs     *objects // without routes
+	objs     *namespaceObjects // without routes
 	unnamed  func() *upstream.Service
 
 	mu     sync.RWMutex
@@ -31,7 +31,7 @@ type variants struct {
 type variantKey struct{ route, service string }
 
 // compile compiles a namespace, with those variants of its previous version that are up to date. prev may be nil.
-func (b *builder) compile(objs *objects, prev *Namespace) (*Namespace, error) {
+func (b *builder) compile(objs *namespaceObjects, prev *Namespace) (*Namespace, error) {
 	n, err := compile(objs, prev, b.bundles)
 	if err != nil {
 		return nil, err
@@ -39,7 +39,7 @@ func (b *builder) compile(objs *objects, prev *Namespace) (*Namespace, error) {
 	name := objs.namespace.Name
 	n.variants = &variants{
 		building: &b.gateway.building, bundles: b.bundles, routes: map[variantKey]*Route{},
-		objs: &objects{
+		objs: &namespaceObjects{
 			namespace: objs.namespace, services: maps.Clone(objs.services), modules: maps.Clone(objs.modules),
 		},
 		unnamed: sync.OnceValue(func() *upstream.Service { return upstream.Unnamed(name) }),
@@ -134,7 +134,7 @@ func (m Match) UseServiceModules(ctx context.Context) {
 }
 
 // ChoosesUpstream reports whether a module of the route has fetchUpstream. It may compile them.
-func (p *Route) ChoosesUpstream(ctx context.Context) bool {
+func (rt *Route) ChoosesUpstream(ctx context.Context) bool {
 	chooses := func(s *script.Step) bool { return s != nil && s.Bundle.Has(ctx, hook.FetchUpstream) }
-	return chooses(p.Last) || (p.Chain != nil && slices.ContainsFunc(p.Chain.Scripts, chooses))
+	return chooses(rt.Last) || (rt.Chain != nil && slices.ContainsFunc(rt.Chain.Scripts, chooses))
 }
