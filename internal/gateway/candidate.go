@@ -134,9 +134,11 @@ func (c *Candidate) MayReach(m Match) bool {
 	if route == nil || (!m.HasSteps() && route.Last == nil) {
 		return false
 	}
-	return c.Overlay.ChangesAny(route.Names.Namespace, "secret", "consumer", "key", "service") ||
+
+	namespace := route.Names.Namespace
+	return c.Overlay.ChangesAny(namespace, "secret", "consumer", "key", "service") ||
 		(m.RunsScripts() && c.Overlay.ChangesAny("", "collection", "document")) ||
-		(c.serviceModules[route.Names.Namespace] && route.ChoosesUpstream(context.Background()))
+		(c.serviceModules[namespace] && route.ChoosesUpstream(context.Background()))
 }
 
 // ChangedRoutes returns the routes of the live table that the candidate keeps, but with other settings, modules, steps

@@ -39,7 +39,8 @@ type storedCandidate struct {
 
 // readCandidates reads the stored candidates. One that is unreadable must not block other changes.
 func (b *builder) readCandidates(r *state.Reader) error {
-	previous, logger := b.stored.all, b.gateway.Scripts.Events.Watch(b.gateway.options.Load().Logger)
+	previous := b.stored.all
+	logger := b.gateway.Scripts.Events.Watch(b.gateway.options.Load().Logger)
 	b.stored.all = nil
 	b.stored.keys = map[resource.Key]bool{}
 	b.stored.changed = true
@@ -49,7 +50,8 @@ func (b *builder) readCandidates(r *state.Reader) error {
 	}
 	for _, entry := range stored {
 		var cand *storedCandidate
-		if i := slices.IndexFunc(previous, func(t *storedCandidate) bool { return t.record.ID == entry.ID }); i >= 0 {
+		sameID := func(known *storedCandidate) bool { return known.record.ID == entry.ID }
+		if i := slices.IndexFunc(previous, sameID); i >= 0 {
 			cand = previous[i]
 		} else if cand, err = newStoredCandidate(entry.Record); err != nil {
 			logger.Error("ignoring the candidate: it cannot be read", zap.Error(err))
@@ -58,7 +60,8 @@ func (b *builder) readCandidates(r *state.Reader) error {
 		if b.table == nil {
 			cand.tally.Restarted()
 		}
-		cand.record, b.stored.all = entry.Record, append(b.stored.all, cand)
+		cand.record = entry.Record
+		b.stored.all = append(b.stored.all, cand)
 		for _, op := range cand.ops {
 			b.stored.keys[op.Key] = true
 		}
@@ -131,9 +134,10 @@ func (b *builder) compileCandidates(next *Table) *tableCandidates {
 		b.db.AllowRewind(rewindUntil)
 	}
 	for _, old := range b.table.Candidates() {
-		if !slices.ContainsFunc(b.stored.all, func(c *storedCandidate) bool {
+		stillRuns := slices.ContainsFunc(b.stored.all, func(c *storedCandidate) bool {
 			return c.overlay == old.Overlay && c.record.Aborted == "" && c.stale == nil
-		}) {
+		})
+		if !stillRuns {
 			old.Overlay.End()
 		}
 	}
@@ -147,7 +151,12 @@ func (b *builder) compileCandidates(next *Table) *tableCandidates {
 // compileCandidate compiles one candidate. running are the older ones.
 func (b *builder) compileCandidate(stored *storedCandidate, next *Table, running map[string]*Candidate) *Candidate {
 	cand := &Candidate{
-		Record: stored.record, Tally: stored.tally, Overlay: stored.overlay, Problem: stored.stale, Outdated: stored.stale != nil, db: b.db,
+		Record:   stored.record,
+		Tally:    stored.tally,
+		Overlay:  stored.overlay,
+		Problem:  stored.stale,
+		Outdated: stored.stale != nil,
+		db:       b.db,
 	}
 	if cand.Record.Over(time.Now()) {
 		return cand
@@ -163,7 +172,10 @@ func (b *builder) compileCandidate(stored *storedCandidate, next *Table, running
 	if cand.Problem == nil {
 		cand.findServiceModules(next)
 	}
-	stored.stale, cand.Outdated = cand.Problem, cand.Problem != nil // it must not resume after it was reported as broken
+
+	// A candidate must not resume after it has been reported as broken.
+	stored.stale = cand.Problem
+	cand.Outdated = cand.Problem != nil
 	if before := b.table.Candidate(stored.record.ID); cand.Problem != nil && (before == nil || before.Problem == nil) {
 		b.gateway.reportIgnored(stored.record, next.Index, cand.Problem)
 	}

@@ -37,9 +37,11 @@ func compile(objs *namespaceObjects, prev *Namespace, bundles script.Bundles) (_
 	}
 	// Most changes concern one resource, and cloning a map is several times faster than filling one.
 	n := &Namespace{
-		Resource: objs.namespace, Services: maps.Clone(prev.Services),
-		Routes: maps.Clone(prev.Routes), unmatched: prev.unmatched,
-		chains: make([]*Chain, 0, len(prev.chains)+1),
+		Resource:  objs.namespace,
+		Services:  maps.Clone(prev.Services),
+		Routes:    maps.Clone(prev.Routes),
+		unmatched: prev.unmatched,
+		chains:    make([]*Chain, 0, len(prev.chains)+1),
 	}
 	for name, res := range objs.services {
 		n.passesIdentity = n.passesIdentity || res.IdentityHeaders != nil
@@ -54,7 +56,8 @@ func compile(objs *namespaceObjects, prev *Namespace, bundles script.Bundles) (_
 	onlyRoutesChange := sameModules && prev.Resource == n.Resource && maps.Equal(prev.Services, n.Services)
 	for name, route := range objs.routes {
 		compiled := prev.Routes[name]
-		if unchanged := onlyRoutesChange && compiled != nil && compiled.Resource == route; !unchanged && !compiled.upToDate(route, n, objs) {
+		unchanged := onlyRoutesChange && compiled != nil && compiled.Resource == route
+		if !unchanged && !compiled.upToDate(route, n, objs) {
 			if compiled, err = n.recompile(route, compiled, objs, bundles); err != nil {
 				return nil, err
 			}
@@ -67,7 +70,8 @@ func compile(objs *namespaceObjects, prev *Namespace, bundles script.Bundles) (_
 	}
 	dropDeleted(n.Routes, objs.routes)
 	n.scheduled = scheduledOf(objs, prev, bundles)
-	n.cors, n.reservedHeaders = corsChain(n.Resource), reservedHeaders(n)
+	n.cors = corsChain(n.Resource)
+	n.reservedHeaders = reservedHeaders(n)
 	n.Router = router.New(n.Routes, prev.Routes, prev.Router, n.Resource.StrictPaths)
 	return n, nil
 }
@@ -151,7 +155,8 @@ func (n *Namespace) compileRoute(
 	if compiled.Route, err = router.NewRoute(route, steps, n.Resource.DenyByDefault, owners...); err != nil {
 		return nil, fmt.Errorf("route %s: rewrite %w", route.Name, err)
 	}
-	compiled.Owner, compiled.NeedsParams = compiled, compiled.Scripts() != nil
+	compiled.Owner = compiled
+	compiled.NeedsParams = compiled.Scripts() != nil
 	if compiled.NeedsParams {
 		compiled.Modules = sync.OnceValue(compiled.moduleEffects)
 	}

@@ -29,7 +29,8 @@ func (g *Gateway) Load(db *state.DB) (*Follower, error) {
 	b := &builder{gateway: g, db: db, bundles: g.Scripts.NewBundles()}
 	var index uint64
 	err := db.View(func(r *state.Reader) error {
-		index, b.lastTransaction = r.Index(), r.LastTransaction()
+		index = r.Index()
+		b.lastTransaction = r.LastTransaction()
 		return b.readAll(r)
 	})
 	if err != nil {

@@ -116,8 +116,11 @@ func New(engine js.Options, options Options) *Gateway {
 
 // Attach connects the gateway to the services of a node, any of which may be nil. It must precede the first request.
 func (g *Gateway) Attach(secrets upstream.Secrets, hub *tail.Hub, recorder *traffic.Recorder) {
-	g.Tail, g.Scripts.Tail = hub, hub
-	g.Traffic, g.pools.Traffic, g.pools.Secrets = recorder, recorder, secrets
+	g.Tail = hub
+	g.Scripts.Tail = hub
+	g.Traffic = recorder
+	g.pools.Traffic = recorder
+	g.pools.Secrets = secrets
 }
 
 // Watch keeps h informed about the domains. It must precede [Gateway.Load].
@@ -139,14 +142,21 @@ func (g *Gateway) Configure(options Options) {
 	g.swapping.Lock()
 	defer g.swapping.Unlock()
 	g.pools.Configure(upstream.Options{
-		Proxies: options.Proxies, Scripted: options.Scripted, Discover: options.Discover, Resolvers: options.Resolvers,
-		Tags: tags, MaxBody: cmp.Or(options.Limits.Body, js.DefaultBody), Logger: options.Logger,
-		Started: options.Started,
+		Proxies:   options.Proxies,
+		Scripted:  options.Scripted,
+		Discover:  options.Discover,
+		Resolvers: options.Resolvers,
+		Tags:      tags,
+		MaxBody:   cmp.Or(options.Limits.Body, js.DefaultBody),
+		Logger:    options.Logger,
+		Started:   options.Started,
 	})
 	options.keep(g.table.Load())
 	g.Scripts.Configure(script.Options{
-		Limits: options.Limits, MaxLimits: options.MaxLimits, Env: strings.Join(options.Env, ","),
-		Logger: options.Logger,
+		Limits:    options.Limits,
+		MaxLimits: options.MaxLimits,
+		Env:       strings.Join(options.Env, ","),
+		Logger:    options.Logger,
 	})
 	g.options.Store(&options)
 	g.wakePrecompile()

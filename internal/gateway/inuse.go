@@ -17,7 +17,8 @@ func (g *Gateway) InUse(ctx context.Context) map[resource.Key]bool {
 		if series.Kind == traffic.Service {
 			used[resource.Key{Kind: "service", Namespace: series.Namespace, Name: series.Name}] = true
 		} else if n != nil {
-			for _, key := range (Match{Route: n.Routes[series.Name]}).Resources(func(string) bool { return true }, true) {
+			allHooksRan := func(string) bool { return true }
+			for _, key := range (Match{Route: n.Routes[series.Name]}).Resources(allHooksRan, true) {
 				used[key] = true
 			}
 		}

@@ -26,12 +26,17 @@ type origin struct {
 // Origin implements [script.Destination].
 func (d *destination) Origin(w http.ResponseWriter, r *http.Request) http.RoundTripper {
 	o := &origin{
-		pools: &d.gateway.pools, request: d.request(r), chosen: d.trace.Script.Decisions().URL,
-		path: r.URL.Path, remoteAddr: r.RemoteAddr, tls: r.TLS,
+		pools:      &d.gateway.pools,
+		request:    d.request(r),
+		chosen:     d.trace.Script.Decisions().URL,
+		path:       r.URL.Path,
+		remoteAddr: r.RemoteAddr,
+		tls:        r.TLS,
 	}
 	// The Worker's Response overrides the headers of earlier hooks, so it must not get the upstream's values of them.
 	if decided := d.trace.Script.Decisions(); decided.Headers != nil {
-		o.request.Replaced, o.request.Header = decided.Headers, w.Header().Clone()
+		o.request.Replaced = decided.Headers
+		o.request.Header = w.Header().Clone()
 		o.request.OnReplace = decided.OnReplace
 	}
 	if m := d.match; m.Route.Resource.StripPath {
