@@ -17,13 +17,13 @@ import (
 // Candidate is a stored candidate on this node: a second table, which shares everything unchanged with the live one.
 type Candidate struct {
 	Record *candidate.Record
-	// Problem is why it has no table, or nil.
+	// Problem is the reason why the candidate has no table, or nil.
 	Problem error
-	// Outdated reports whether it has a problem. That is permanent.
+	// Outdated reports whether the candidate has a Problem, from which it never recovers.
 	Outdated bool
-	// Tally counts its requests, and survives the replacement of tables.
+	// Tally counts the candidate's requests, and survives the replacement of tables.
 	Tally *candidate.Tally
-	// Overlay has its changes of the resources that are not in tables.
+	// Overlay has the candidate's changes to the resources that are not part of tables.
 	Overlay *overlay.Overlay
 
 	db    *state.DB
@@ -63,12 +63,14 @@ func (g *Gateway) CandidateFor(t *Table, ns string, r *http.Request) *Candidate 
 	if t.candidates == nil || len(t.candidates.running) == 0 {
 		return nil
 	}
+
 	cand := t.candidates.running[""]
 	if cand == nil {
 		if n := g.NamespaceFor(t, ns, r); n != nil {
 			cand = t.candidates.running[n.Resource.Name]
 		}
 	}
+
 	if cand == nil || cand.Tally.Stopped() {
 		return nil
 	}
@@ -102,7 +104,7 @@ func SameMatch(a Match, aErr error, b Match, bErr error) bool {
 		(aErr == nil || a.ErrorFormat() == b.ErrorFormat())
 }
 
-// ErrorFormat is equal for matches whose errors become the same responses.
+// ErrorFormat returns a string that is equal for two matches if their errors become the same responses.
 func (m Match) ErrorFormat() string {
 	switch cors, ok := m.JSONErrors(); {
 	case !ok:
@@ -113,7 +115,7 @@ func (m Match) ErrorFormat() string {
 	return resource.ErrorsJSON
 }
 
-// asStatusError returns the error of a match, which may be nil.
+// statusOf returns the error of a match as a status error, or nil if there is none.
 func asStatusError(err error) *httpmsg.StatusError {
 	status, _ := errors.AsType[*httpmsg.StatusError](err)
 	return status
@@ -162,7 +164,7 @@ func (c *Candidate) ChangedRoutes(live *Table) (keys []resource.Key) {
 	return keys
 }
 
-// findServiceModules sets serviceModules.
+// findServiceModules fills in c.serviceModules, for the namespaces that differ from those of the live table.
 func (c *Candidate) findServiceModules(live *Table) {
 	c.serviceModules = map[string]bool{}
 	changed := func(m *resource.Module) bool { return c.Overlay.Changes(m.Key()) }
@@ -170,6 +172,7 @@ func (c *Candidate) findServiceModules(live *Table) {
 		if n == live.Namespaces[name] {
 			continue
 		}
+
 		var entryModules []string
 		for _, s := range n.Services {
 			for _, ref := range resource.ModuleUses(s.Resource) {
@@ -188,10 +191,12 @@ func (m Match) Resources(ran func(module string) bool, proxied bool) (keys []res
 	if route == nil {
 		return nil
 	}
+
 	keys = append(keys, route.namespace.Key(), route.Resource.Key())
 	if route.Service != nil && proxied {
 		keys = append(keys, route.Service.Keys()...)
 	}
+
 	for _, bundle := range route.bundles() {
 		if ran(bundle[0].Name) {
 			for _, module := range bundle {

@@ -23,12 +23,12 @@ import (
 // storedCandidates is the builder's copy of the stored candidates.
 type storedCandidates struct {
 	all         []*storedCandidate
-	keys        map[resource.Key]bool // of their operations
+	keys        map[resource.Key]bool // the resources that their operations change
 	changed     bool                  // whether they differ from those of the table
 	rewindUntil time.Time             // until when the store keeps previous values for them
 }
 
-// storedCandidate is one of them.
+// storedCandidate is one stored candidate, with the state that outlives tables.
 type storedCandidate struct {
 	record  *candidate.Record
 	ops     []state.Op
@@ -37,17 +37,20 @@ type storedCandidate struct {
 	stale   error // set once a resource that it replaces has changed, or it has failed to compile
 }
 
-// readCandidates reads the stored candidates. One that is unreadable must not block other changes.
+// readCandidates reads the stored candidates. An unreadable one is only logged, because it must not block other
+// changes.
 func (b *builder) readCandidates(r *state.Reader) error {
 	previous := b.stored.all
 	logger := b.gateway.Scripts.Events.Watch(b.gateway.options.Load().Logger)
 	b.stored.all = nil
 	b.stored.keys = map[resource.Key]bool{}
 	b.stored.changed = true
+
 	stored, err := change.Candidates(r)
 	if err != nil {
 		logger.Error("ignoring the candidates: they cannot be read", zap.Error(err))
 	}
+
 	for _, entry := range stored {
 		var cand *storedCandidate
 		sameID := func(known *storedCandidate) bool { return known.record.ID == entry.ID }
@@ -57,6 +60,7 @@ func (b *builder) readCandidates(r *state.Reader) error {
 			logger.Error("ignoring the candidate: it cannot be read", zap.Error(err))
 			continue
 		}
+
 		if b.table == nil {
 			cand.tally.Restarted()
 		}
@@ -87,6 +91,7 @@ func (c *storedCandidate) checkStale(r *state.Reader) error {
 		if err != nil {
 			return err
 		}
+
 		existed := op.If.Mode == state.AtVersion
 		changed := found != existed || (found && rec.Version != op.If.Version)
 		if c.stale == nil && changed {
@@ -106,6 +111,7 @@ func (b *builder) untilCandidateEnds(ctx context.Context) (context.Context, cont
 			first = ends
 		}
 	}
+
 	if first.IsZero() {
 		return ctx, func() {}
 	}
@@ -115,7 +121,8 @@ func (b *builder) untilCandidateEnds(ctx context.Context) (context.Context, cont
 // replayGrace is how long after the end of a rehearsal its last replays can read the state of their requests.
 const replayGrace = 2 * time.Minute
 
-// compileCandidates returns the candidates beside the table next, or nil.
+// compileCandidates compiles the stored candidates on top of the table next, and ends the overlays of those that no
+// longer run. It returns nil if there are none.
 func (b *builder) compileCandidates(next *Table) *tableCandidates {
 	result := &tableCandidates{running: map[string]*Candidate{}}
 	rewindUntil := time.Time{}
@@ -129,10 +136,12 @@ func (b *builder) compileCandidates(next *Table) *tableCandidates {
 			rewindUntil = until
 		}
 	}
+
 	if !rewindUntil.Equal(b.stored.rewindUntil) {
 		b.stored.rewindUntil = rewindUntil
 		b.db.AllowRewind(rewindUntil)
 	}
+
 	for _, old := range b.table.Candidates() {
 		stillRuns := slices.ContainsFunc(b.stored.all, func(c *storedCandidate) bool {
 			return c.overlay == old.Overlay && c.record.Aborted == "" && c.stale == nil
@@ -141,6 +150,7 @@ func (b *builder) compileCandidates(next *Table) *tableCandidates {
 			old.Overlay.End()
 		}
 	}
+
 	b.announceCanaries(result.running)
 	if len(result.all) == 0 {
 		return nil
@@ -148,7 +158,7 @@ func (b *builder) compileCandidates(next *Table) *tableCandidates {
 	return result
 }
 
-// compileCandidate compiles one candidate. running are the older ones.
+// compileCandidate compiles one candidate on top of the table next. running has the older candidates that run.
 func (b *builder) compileCandidate(stored *storedCandidate, next *Table, running map[string]*Candidate) *Candidate {
 	cand := &Candidate{
 		Record:   stored.record,
@@ -161,6 +171,7 @@ func (b *builder) compileCandidate(stored *storedCandidate, next *Table, running
 	if cand.Record.Over(time.Now()) {
 		return cand
 	}
+
 	// Candidates can overlap if they began at the same time. The namespace "" stands for all namespaces.
 	overlaps := running[""] != nil || (stored.record.Namespace == "" && len(running) > 0)
 	if cand.Problem == nil && overlaps {
@@ -182,7 +193,8 @@ func (b *builder) compileCandidate(stored *storedCandidate, next *Table, running
 	return cand
 }
 
-// reportIgnored marks a candidate as failing until it ends. The table at index, which ignores it, is not in use yet.
+// reportIgnored marks a candidate as failing until it ends. index is that of the first table that ignores it, which is
+// not in use yet.
 func (g *Gateway) reportIgnored(record *candidate.Record, index uint64, problem error) {
 	subject := event.Subject{Namespace: record.Namespace, Task: "candidate", Name: record.ID}
 	g.Scripts.Events.Watch(g.options.Load().Logger).Warn(
@@ -210,6 +222,7 @@ func (b *builder) compileOverlay(c *storedCandidate, live *Table) (*Table, error
 	if err := staged.stage(c); err != nil {
 		return nil, err
 	}
+
 	table := &Table{Index: live.Index, Namespaces: maps.Clone(live.Namespaces), Domains: live.Domains}
 	if staged.domainsChanged {
 		var err error
@@ -217,16 +230,19 @@ func (b *builder) compileOverlay(c *storedCandidate, live *Table) (*Table, error
 			return nil, err
 		}
 	}
+
 	for name := range staged.dirty {
 		objs := staged.namespaces[name]
 		if objs == nil || objs.namespace == nil {
 			delete(table.Namespaces, name)
 			continue
 		}
+
 		n, err := b.compile(objs, live.Namespaces[name])
 		if err != nil {
 			return nil, fmt.Errorf("namespace %s: %w", name, err)
 		}
+
 		for _, s := range n.Services {
 			if shared, _ := live.Service(name, s.Resource.Name); s != shared {
 				s.BelongTo(c.record.ID, c.overlay)
@@ -245,6 +261,7 @@ func (b *builder) stage(c *storedCandidate) error {
 			b.namespaces[name] = b.namespaces[name].clone()
 		}
 	}
+
 	for name, objs := range b.namespaces {
 		if !c.overlay.ChangesAny(name, "secret") {
 			continue
@@ -256,6 +273,7 @@ func (b *builder) stage(c *storedCandidate) error {
 			}
 		}
 	}
+
 	for _, op := range c.ops {
 		if op.Only || !Routed(op.Key.Kind) {
 			continue
@@ -265,6 +283,7 @@ func (b *builder) stage(c *storedCandidate) error {
 		} else if op.Key.Kind != "domain" {
 			copyOnWrite(op.Key.Namespace)
 		}
+
 		if op.Delete {
 			b.remove(op.Key)
 		} else if err := b.put(state.Record{Key: op.Key, Data: op.Data}); err != nil {
@@ -274,7 +293,7 @@ func (b *builder) stage(c *storedCandidate) error {
 	return nil
 }
 
-// clone is a copy whose resources can be replaced.
+// clone returns a copy in which resources can be replaced.
 func (objs *namespaceObjects) clone() *namespaceObjects {
 	return &namespaceObjects{
 		namespace: objs.namespace,

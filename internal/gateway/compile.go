@@ -30,11 +30,13 @@ func compile(objs *namespaceObjects, prev *Namespace, bundles script.Bundles) (_
 			err = fmt.Errorf("namespace %s: %v", objs.namespace.Name, r)
 		}
 	}()
+
 	if prev == nil {
 		prev = &Namespace{
 			Services: map[string]*upstream.Service{}, Routes: map[string]*Route{}, unmatched: new(RouteStats),
 		}
 	}
+
 	// Most changes concern one resource, and cloning a map is several times faster than filling one.
 	n := &Namespace{
 		Resource:  objs.namespace,
@@ -43,6 +45,7 @@ func compile(objs *namespaceObjects, prev *Namespace, bundles script.Bundles) (_
 		unmatched: prev.unmatched,
 		chains:    make([]*Chain, 0, len(prev.chains)+1),
 	}
+
 	for name, res := range objs.services {
 		n.passesIdentity = n.passesIdentity || res.IdentityHeaders != nil
 		if before := prev.Services[name]; before == nil || before.Resource != res {
@@ -52,6 +55,7 @@ func compile(objs *namespaceObjects, prev *Namespace, bundles script.Bundles) (_
 		}
 	}
 	dropDeleted(n.Services, objs.services)
+
 	sameModules := prev.variants != nil && maps.Equal(prev.variants.objs.modules, objs.modules)
 	onlyRoutesChange := sameModules && prev.Resource == n.Resource && maps.Equal(prev.Services, n.Services)
 	for name, route := range objs.routes {
@@ -68,6 +72,7 @@ func compile(objs *namespaceObjects, prev *Namespace, bundles script.Bundles) (_
 		}
 		n.chains = compiled.appendChains(n.chains)
 	}
+
 	dropDeleted(n.Routes, objs.routes)
 	n.scheduled = scheduledOf(objs, prev, bundles)
 	n.cors = corsChain(n.Resource)
@@ -76,7 +81,7 @@ func compile(objs *namespaceObjects, prev *Namespace, bundles script.Bundles) (_
 	return n, nil
 }
 
-// dropDeleted deletes what is no longer stored. compiled has all names of stored.
+// dropDeleted removes the entries of compiled that are no longer stored. compiled must have every name in stored.
 func dropDeleted[C, S any](compiled map[string]C, stored map[string]*S) {
 	if len(compiled) > len(stored) {
 		maps.DeleteFunc(compiled, func(name string, _ C) bool { return stored[name] == nil })
@@ -91,6 +96,7 @@ func (n *Namespace) recompile(
 	if before != nil {
 		stats = before.stats
 	}
+
 	if route.Split != nil {
 		compiled, err = n.compileSplit(route, before, stats, objs, bundles)
 	} else {
@@ -102,19 +108,22 @@ func (n *Namespace) recompile(
 	return compiled, err
 }
 
-// upToDate reports whether p, which may be nil, is what compiling the route again would produce.
+// upToDate reports whether rt, which may be nil, is what compiling the route again would produce.
 func (rt *Route) upToDate(route *resource.Route, n *Namespace, objs *namespaceObjects) bool {
 	if rt == nil {
 		return false
 	}
+
 	if rt.shares != nil {
 		outdated := func(share *Route) bool { return !share.upToDate(share.Resource, n, objs) }
 		return rt.Resource == route && !slices.ContainsFunc(rt.shares, outdated)
 	}
+
 	sameResources := rt.Resource == route && rt.namespace == n.Resource && rt.Service == n.Services[route.Service]
 	if !sameResources || rt.Chain.entriesChanged(objs) {
 		return false
 	}
+
 	changed := func(m *resource.Module) bool { return m != objs.modules[m.Name] }
 	return !rt.NeedsParams || !slices.ContainsFunc(slices.Concat(rt.bundles()...), changed)
 }
@@ -126,18 +135,21 @@ func (n *Namespace) compileRoute(
 	compiled := &Route{Share: share, namespace: n.Resource, header: []string{route.Name}}
 	compiled.revision = rand.Uint64() //nolint:gosec // it only has to differ from earlier ones
 	compiled.Names = telemetry.Names{Namespace: route.Namespace, Route: route.Name, Service: route.Service}
+
 	if route.Service != "" {
 		compiled.Service = n.Services[route.Service]
 		if compiled.Service == nil {
 			return nil, fmt.Errorf("route %s: service not found: %s", route.Name, route.Service)
 		}
 	}
+
 	if route.When != "" {
 		compiled.When = &Chain{Key: sha256.Sum256([]byte("when " + route.When)), When: route.When}
 	}
 	if compiled.Chain, err = newChain(objs, route, compiled, bundles); err != nil {
 		return nil, err
 	}
+
 	if last := route.Last(); last.Module != "" {
 		modules, err := objs.bundle(route, route.Bundle(last.Module))
 		if err != nil {
@@ -146,6 +158,7 @@ func (n *Namespace) compileRoute(
 		compiled.Names.Module = last.Module
 		compiled.Last = bundles.NewStep(modules, compiled.Names, last.Options)
 	}
+
 	var steps []resource.Step
 	var owners []resource.Key
 	if compiled.Chain != nil {
@@ -155,6 +168,7 @@ func (n *Namespace) compileRoute(
 	if compiled.Route, err = router.NewRoute(route, steps, n.Resource.DenyByDefault, owners...); err != nil {
 		return nil, fmt.Errorf("route %s: rewrite %w", route.Name, err)
 	}
+
 	compiled.Owner = compiled
 	compiled.NeedsParams = compiled.Scripts() != nil
 	if compiled.NeedsParams {

@@ -15,7 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// RetryOn returns the field of the service, if there is one.
+// RetryOn returns the statuses in the retryOn of the route's service, or nil if it has no service.
 func (m Match) RetryOn() []int {
 	if m.Route.Service == nil {
 		return nil
@@ -43,7 +43,7 @@ func canaryOf(ctx context.Context) string {
 	return ""
 }
 
-// callableService finds a service that the gateway itself is to send requests to.
+// callableService finds a service to which the gateway itself is to send requests, for a script or a mirror.
 func (g *Gateway) callableService(ctx context.Context, namespace, name string) (*upstream.Service, error) {
 	t := g.table.Load()
 	if cand, ok := ctx.Value(candidateKey{}).(*Candidate); ok {
@@ -91,6 +91,7 @@ func (n *Namespace) AsRoute(to http.RoundTripper, route *resource.Route, r hook.
 func (n *Namespace) service(ctx context.Context, namespace, name string) (*upstream.Service, error) {
 	view := overlay.ViewOf(ctx)
 	view.Use(resource.Key{Kind: "service", Namespace: namespace, Name: name})
+
 	if n == nil || n.Services[name] == nil {
 		var available []string
 		if n != nil {
@@ -100,6 +101,7 @@ func (n *Namespace) service(ctx context.Context, namespace, name string) (*upstr
 			"there is no service %q in the namespace %s%s", name, namespace, resource.Hint(name, "available:", available),
 		)
 	}
+
 	if view != nil {
 		view.Use(n.Services[name].Keys()...)
 	}

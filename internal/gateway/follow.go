@@ -36,6 +36,7 @@ func (g *Gateway) Load(db *state.DB) (*Follower, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	sub := db.Subscribe(index)
 	b.publish(index)
 	return &Follower{builder: b, db: db, sub: sub}, nil
@@ -50,19 +51,23 @@ func (f *Follower) Follow(ctx context.Context) (err error) {
 			f.builder.gateway.live.end()
 		}
 	}()
+
 	var background sync.WaitGroup
 	defer background.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	background.Go(func() { f.builder.gateway.precompile(ctx) })
+
 	for {
 		waitCtx, cancel := f.builder.untilCandidateEnds(ctx)
 		changes, resync, err := f.sub.Next(waitCtx)
 		candidateEnded := waitCtx.Err() != nil
 		cancel()
+
 		if ctx.Err() != nil || errors.Is(err, state.ErrClosed) {
 			return nil
 		}
+		// A candidate has reached its end time. Nothing was stored, but the table must stop serving it.
 		if err != nil && candidateEnded {
 			f.builder.stored.changed = true
 			f.builder.publish(f.builder.table.Index)
@@ -71,6 +76,7 @@ func (f *Follower) Follow(ctx context.Context) (err error) {
 		if err != nil {
 			return fmt.Errorf("follow changes: %w", err)
 		}
+
 		var index uint64
 		err = f.db.ViewChanges(f.sub, func(r *state.Reader, more []state.Change, missed bool) error {
 			index = r.Index()
@@ -86,6 +92,7 @@ func (f *Follower) Follow(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
+
 		f.builder.publish(index)
 	}
 }
@@ -96,14 +103,14 @@ func Routed(kind string) bool {
 	return ok && k.Routed
 }
 
-// builder compiles tables, one after the other, on the goroutine of Load, then of Follow.
+// builder compiles one table after another. It runs on the goroutine of Load, and then on that of Follow.
 type builder struct {
 	gateway        *Gateway
 	db             *state.DB
 	namespaces     map[string]*namespaceObjects
 	dirty          map[string]bool // namespaces that differ from the table
 	domains        map[resource.Key]*router.Domain
-	domainsChanged bool // whether the domains differ from the table
+	domainsChanged bool // since the last table
 	bundles        script.Bundles
 	stored         storedCandidates
 	table          *Table
@@ -111,7 +118,7 @@ type builder struct {
 	lastTransaction uint64 // the newest one that followHistory has seen
 }
 
-// readAll reads everything.
+// readAll replaces the builder's resources with everything that is stored.
 func (b *builder) readAll(r *state.Reader) error {
 	b.namespaces = map[string]*namespaceObjects{}
 	b.dirty = map[string]bool{}
@@ -122,6 +129,7 @@ func (b *builder) readAll(r *state.Reader) error {
 			b.dirty[name] = true
 		}
 	}
+
 	if err := b.readAllInstances(r); err != nil {
 		return err
 	}
@@ -141,7 +149,7 @@ func (b *builder) readAll(r *state.Reader) error {
 	return b.readCandidates(r)
 }
 
-// readChanges reads what has changed.
+// readChanges updates the builder's resources with those that have changed.
 func (b *builder) readChanges(r *state.Reader, changes []state.Change) error {
 	candidatesAffected := false // whether the candidates must be read again
 	for _, change := range changes {
@@ -154,6 +162,7 @@ func (b *builder) readChanges(r *state.Reader, changes []state.Change) error {
 					return err
 				}
 			}
+
 			if !Routed(key.Kind) {
 				continue
 			}
@@ -168,6 +177,7 @@ func (b *builder) readChanges(r *state.Reader, changes []state.Change) error {
 			}
 		}
 	}
+
 	if candidatesAffected {
 		return b.readCandidates(r)
 	}
@@ -180,6 +190,7 @@ func (b *builder) put(rec state.Record) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", rec.Key, err)
 	}
+
 	switch o := obj.(type) {
 	case *resource.Namespace:
 		b.editObjects(o.Name).namespace = o
@@ -214,7 +225,7 @@ func (b *builder) remove(key resource.Key) {
 	}
 }
 
-// editObjects are the resources of a namespace, which is about to change.
+// editObjects returns the resources of a namespace for the caller to change, and marks the namespace as dirty.
 func (b *builder) editObjects(name string) *namespaceObjects {
 	b.dirty[name] = true
 	objs := b.namespaces[name]
@@ -229,14 +240,15 @@ func (b *builder) editObjects(name string) *namespaceObjects {
 	return objs
 }
 
-// publish compiles the dirty namespaces and swaps the table. One that fails to compile keeps its previous version, and
-// does not block the others. A change of domains compiles no namespace.
+// publish compiles the dirty namespaces and swaps the table. A namespace that fails to compile keeps its previous
+// version, and does not block the others. A change of domains compiles no namespace.
 func (b *builder) publish(index uint64) {
 	b.gateway.building.Lock()
 	defer b.gateway.building.Unlock()
 	if len(b.dirty) > 0 || b.domainsChanged {
 		defer func(began time.Time) { b.gateway.builds.Observe(time.Since(began)) }(time.Now())
 	}
+
 	prev := b.table
 	if prev == nil {
 		prev = new(Table)
@@ -248,15 +260,18 @@ func (b *builder) publish(index uint64) {
 		candidates: prev.candidates,
 		outdated:   prev.outdated,
 	}
+
 	tableChanges := len(b.dirty) > 0 || b.domainsChanged || b.stored.changed
 	var problem error
+
 	if b.domainsChanged {
 		next.Domains, problem = router.NewDomains(b.domains)
 		if h := b.gateway.hosts; h != nil {
 			h.Update(next.Domains.All())
 		}
-		b.domainsChanged = problem != nil
+		b.domainsChanged = problem != nil // if it has failed, the next publish tries again
 	}
+
 	compiling := len(b.dirty) > 0
 	if compiling {
 		next.Namespaces = make(map[string]*Namespace, len(prev.Namespaces))
@@ -278,18 +293,21 @@ func (b *builder) publish(index uint64) {
 		next.Namespaces[name] = n
 		delete(b.dirty, name)
 	}
+
 	if tableChanges {
 		next.candidates = b.compileCandidates(next)
 		b.stored.changed = false
 	}
+
 	b.table = next
 	if tableChanges {
 		b.gateway.swap(next)
 		b.bundles.Keep(bundlesInUse(next))
 		b.gateway.wakePrecompile()
 	} else {
-		b.gateway.table.Store(next) // which serves the same, and needs the same
+		b.gateway.table.Store(next) // only the index has advanced
 	}
+
 	b.gateway.pools.UseInstances()
 	b.gateway.live.reach(index, problem)
 }

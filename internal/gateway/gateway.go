@@ -37,7 +37,7 @@ type Options struct {
 	Env []string
 	// AllowedDomains limits the hosts that are served unless a site selects a namespace. Default: all.
 	AllowedDomains []resource.HostPattern
-	// NoDefault keeps requests for hosts that no domain has from the default namespace.
+	// NoDefault prevents requests for hosts that match no domain from going to the default namespace.
 	NoDefault bool
 	// Proxies, Scripted, Discover and Resolvers are as in [upstream.Options]. Without Scripted, scripts cannot call
 	// services.
@@ -79,7 +79,7 @@ type Gateway struct {
 	// Tail streams requests and script logs, and Traffic keeps statistics. Both are nil without [Gateway.Attach].
 	Tail    *tail.Hub
 	Traffic *traffic.Recorder
-	// Cache is that of dgate/storage, or nil. It is set before [Gateway.Load].
+	// Cache holds the values of dgate/storage, and may be nil. It is set before [Gateway.Load].
 	Cache *storage.Cache
 	// NewReplayGateway returns a gateway whose scripts have no effect, for rehearsals. It is set before the first
 	// request.
@@ -139,6 +139,7 @@ func (g *Gateway) Configure(options Options) {
 		}
 		options.allowed = hosts.NewIndex(patterns)
 	}
+
 	g.swapping.Lock()
 	defer g.swapping.Unlock()
 	g.pools.Configure(upstream.Options{
@@ -168,7 +169,8 @@ func (g *Gateway) Options() *Options { return g.options.Load() }
 // Table returns the current table, or nil before [Gateway.Load].
 func (g *Gateway) Table() *Table { return g.table.Load() }
 
-// Finish closes WebSockets, and waits for the background tasks of scripts until ctx ends. It follows the last request.
+// Finish closes WebSockets, and waits for the background tasks of scripts until ctx ends. Call it after the last
+// request.
 func (g *Gateway) Finish(ctx context.Context) {
 	g.pools.CloseTunnels()
 	defer g.pools.Close()

@@ -16,7 +16,9 @@ func (b *builder) followHistory(r *state.Reader) {
 	if cache == nil || b.lastTransaction == seen {
 		return
 	}
+
 	index := r.Index()
+	// The history is read from the newest transaction back to the last one seen.
 	for tx, err := range r.History(0) {
 		switch {
 		case err != nil: // it must not block changes
@@ -39,11 +41,12 @@ func changedBy(t *state.Transaction) map[resource.Key]bool {
 	return keys
 }
 
-// announceCanaries tells that cache which of the running candidates have a generation in it.
+// announceCanaries tells the cache of dgate/storage which canaries are running. Each has its own generation of values.
 func (b *builder) announceCanaries(running map[string]*Candidate) {
 	if b.gateway.Cache == nil {
 		return
 	}
+
 	ids := map[string]string{}
 	for namespace, c := range running {
 		if c.Record.Mode == candidate.Canary {

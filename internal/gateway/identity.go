@@ -30,6 +30,7 @@ func reservedHeaders(n *Namespace) []string {
 	if !n.Resource.StrictGuards {
 		return nil
 	}
+
 	names := []string{"X-Forwarded-Prefix"}
 	for _, s := range n.Services {
 		names = slices.AppendSeq(names, maps.Keys(s.IdentityHeaders))

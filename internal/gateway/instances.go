@@ -18,7 +18,7 @@ func (b *builder) readInstances(r *state.Reader, key resource.Key) error {
 	return err
 }
 
-// readAllInstances replaces all lists.
+// readAllInstances passes all lists of instances to the pools, in place of the previous ones.
 func (b *builder) readAllInstances(r *state.Reader) error {
 	lists := upstream.InstanceLists{}
 	for rec, readErr := range r.List(state.Instances, "") {

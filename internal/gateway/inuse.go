@@ -23,6 +23,7 @@ func (g *Gateway) InUse(ctx context.Context) map[resource.Key]bool {
 			}
 		}
 	}
+
 	for _, n := range table.Namespaces {
 		for _, s := range n.scheduled {
 			for i, m := range s.modules {
@@ -32,6 +33,7 @@ func (g *Gateway) InUse(ctx context.Context) map[resource.Key]bool {
 			}
 		}
 	}
+
 	for d := range table.Domains.All() {
 		used[d.Key()] = used[resource.Key{Kind: "namespace", Name: d.Namespace}]
 	}

@@ -51,11 +51,14 @@ func (g *Gateway) MatchWith(t *Table, ns string, r *http.Request, conditions rou
 	if _, ok := resource.NormalHost(r.Host); !ok {
 		return m, httpmsg.Errorf(http.StatusBadRequest, "malformed host %q", r.Host)
 	}
+
 	m.port = PortOf(ns, r)
-	// A port needs no 421, because its handshakes never get a cached certificate that its domains do not allow.
+	// With by_port no 421 is needed, because handshakes on such a port never get a cached certificate that the port's
+	// domains do not allow.
 	if m.port == 0 && r.TLS != nil && g.hosts != nil && g.hosts.Misdirected(resource.CanonicalHost(r.Host)) {
 		return m, httpmsg.Errorf(http.StatusMisdirectedRequest, "no domain needs certificates for %s any more", r.Host)
 	}
+
 	if ns != "" && ns != ByPort {
 		m.namespace = t.Namespaces[ns]
 		if m.namespace == nil {
@@ -74,6 +77,7 @@ func (g *Gateway) MatchWith(t *Table, ns string, r *http.Request, conditions rou
 			}
 		}
 	}
+
 	if m.Routing, err = m.namespace.Router.Match(r, conditions); err == nil {
 		if shares := m.Routing.Route.Shares; shares != nil {
 			m.Routing.Route = shares[0]
@@ -94,7 +98,7 @@ func (o *Options) Holds(route *router.Route, r *http.Request, reading router.Rea
 // HasSteps reports whether the request must pass steps, of its route or of another reading, before it is served.
 func (m Match) HasSteps() bool { return m.Route.Chain != nil || m.Routing.Ambiguity != nil }
 
-// Names are the resources behind the match.
+// Names returns the names of the resources behind the match.
 func (m Match) Names() telemetry.Names { return m.Route.Names }
 
 // Revision changes with each edit of the route, or of its namespace, service or modules.
@@ -108,6 +112,7 @@ func (m Match) Module() string {
 	if m.Route.Last == nil {
 		return ""
 	}
+
 	names := make([]string, len(m.Route.Last.Modules))
 	for i, module := range m.Route.Last.Modules {
 		names[i] = fmt.Sprintf("%s@%d", module.Name, module.Version)

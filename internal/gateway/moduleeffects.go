@@ -35,6 +35,7 @@ func (rt *Route) endsWith(module *script.Step) bool {
 	return rt.Chain.Scripts[last] == module && rt.Chain.Steps[last].When == "" && !rt.Chain.Steps[last].Guard
 }
 
+// effectsBeforeProxy describes what a module of the route can do to a request that is then proxied.
 func (rt *Route) effectsBeforeProxy(b *script.Bundle) (e router.Effects) {
 	e.ProxiesElsewhere = rt.proxiesElsewhere
 	if hasOnlyHooks(b, "requestModifier", "responseModifier") {
@@ -64,7 +65,8 @@ func hasOnlyHooks(b *script.Bundle, names ...string) bool {
 	return err == nil && !slices.ContainsFunc(hooks, func(name string) bool { return !slices.Contains(names, name) })
 }
 
-// maySend reports whether a module names one of the APIs that send requests. A false match only keeps a check in place.
+// maySend reports whether a module's source names one of the APIs that send requests. A false positive is harmless: it
+// only keeps a check in place.
 func maySend(m *resource.Module) bool {
 	return bytes.Contains(m.Payload, []byte("fetch")) || bytes.Contains(m.Payload, []byte("WebSocket"))
 }

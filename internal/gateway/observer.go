@@ -45,6 +45,7 @@ func (g *Gateway) forward(
 	if observers == nil {
 		return exchange.Forward(w, r, fw)
 	}
+
 	copier := func(ctx context.Context, name string) (http.RoundTripper, error) {
 		s, err := g.callableService(ctx, route.Names.Namespace, name)
 		if err != nil {
@@ -52,6 +53,7 @@ func (g *Gateway) forward(
 		}
 		return exchange.To(s), nil
 	}
+
 	r = r.WithContext(r.Context()) // a copy, whose body may be wrapped
 	done := make([]func(), len(observers))
 	for i, observe := range observers {
@@ -62,5 +64,6 @@ func (g *Gateway) forward(
 			f()
 		}
 	}()
+
 	return exchange.Forward(w, r, fw)
 }

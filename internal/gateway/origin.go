@@ -33,12 +33,14 @@ func (d *destination) Origin(w http.ResponseWriter, r *http.Request) http.RoundT
 		remoteAddr: r.RemoteAddr,
 		tls:        r.TLS,
 	}
+
 	// The Worker's Response overrides the headers of earlier hooks, so it must not get the upstream's values of them.
 	if decided := d.trace.Script.Decisions(); decided.Headers != nil {
 		o.request.Replaced = decided.Headers
 		o.request.Header = w.Header().Clone()
 		o.request.OnReplace = decided.OnReplace
 	}
+
 	if m := d.match; m.Route.Resource.StripPath {
 		o.prefix = strings.TrimSuffix(m.Routing.Stripped(), "/") + "/"
 	}
@@ -50,17 +52,19 @@ func (o *origin) RoundTrip(r *http.Request) (*http.Response, error) {
 	req := o.request
 	overlay.ViewOf(r.Context()).Use(req.Service.Keys()...)
 	switch rest, below := strings.CutPrefix(r.URL.EscapedPath(), o.prefix); {
-	case r.URL.Path == o.path:
+	case r.URL.Path == o.path: // the same path, so the route's rewriting applies
 	case below && o.prefix != "":
 		req.Path = urlpath.Clean("/" + rest)
 		req.Slash = false
 	default:
 		req.OwnPath = true
 	}
+
 	if r.Host != "" && r.Host != r.URL.Host { // the script has set the header
 		req.Host = r.Host
 	}
-	// As the client's request, it gets true X-Forwarded-* headers in place of those that the Worker has copied.
+
+	// Like the client's request, it gets true X-Forwarded-* headers in place of those that the Worker has copied.
 	r = r.WithContext(r.Context())
 	r.RemoteAddr = o.remoteAddr
 	r.TLS = o.tls
