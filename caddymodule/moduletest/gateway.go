@@ -38,7 +38,7 @@ type gateway struct {
 	fakes       *fakes
 	upstreamNet *offline.Network // carries the gateway's requests to the fake upstreams
 	clientNet   *offline.Network // carries the test's requests to the gateway
-	initial     resources        // the resources given to gateway(…)
+	initial     resourceArgs     // the resources given to gateway(…)
 
 	mu    sync.Mutex
 	inner *offline.Gateway
@@ -63,7 +63,7 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 		}
 	}
 
-	g.initial = f.read(vm, call.Argument(0), g.env)
+	g.initial = f.parseResourceArgs(vm, call.Argument(0), g.env)
 	g.fakes = &fakes{vm: vm, inbox: inboxOf(vm), byName: upstreams, services: map[string][]string{}}
 	g.upstreamNet = offline.NewNetwork(g.fakes)
 	g.clientNet = offline.NewNetwork(g)
@@ -98,7 +98,7 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 			})
 		}),
 		native.Function("apply", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-			more := f.read(vm, call.Argument(0), g.env)
+			more := f.parseResourceArgs(vm, call.Argument(0), g.env)
 			return g.async(vm, func(ctx context.Context, inner *offline.Gateway) error {
 				return g.apply(ctx, inner, more)
 			})
@@ -163,7 +163,7 @@ func (g *gateway) writer(ctx context.Context) (*change.Writer, error) {
 
 // apply loads the resources in r and stores them in the in-memory gateway. Their services lose their health checks
 // and are registered with g.fakes, because all upstreams are fake.
-func (g *gateway) apply(ctx context.Context, inner *offline.Gateway, r resources) error {
+func (g *gateway) apply(ctx context.Context, inner *offline.Gateway, r resourceArgs) error {
 	all, err := r.load()
 	if err != nil {
 		return err

@@ -18,17 +18,18 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// resources holds the resources that a test passes to a gateway, as files or inline objects.
-type resources struct {
+// resourceArgs holds the resources that a test passes to a gateway, as files or inline objects.
+type resourceArgs struct {
 	file   *file
 	files  []string
 	inline [][]byte // each inline object, as JSON
 	env    map[string]string
 }
 
-// read parses the resources argument of gateway(…) or apply(…): a file name, an object, or an array of these.
-func (f *file) read(vm *js.VM, v goja.Value, env map[string]string) resources {
-	r := resources{file: f, env: env}
+// parseResourceArgs parses the resources argument of gateway(…) or apply(…): a file name, an object, or an array of
+// these.
+func (f *file) parseResourceArgs(vm *js.VM, v goja.Value, env map[string]string) resourceArgs {
+	r := resourceArgs{file: f, env: env}
 	if native.TypeName(v) == "Array" {
 		vm.Runtime().ForOf(v, func(item goja.Value) bool {
 			r.add(vm, item)
@@ -40,7 +41,7 @@ func (f *file) read(vm *js.VM, v goja.Value, env map[string]string) resources {
 	return r
 }
 
-func (r *resources) add(vm *js.VM, v goja.Value) {
+func (r *resourceArgs) add(vm *js.VM, v goja.Value) {
 	if goja.IsString(v) {
 		path := filepath.FromSlash(v.String())
 		if !filepath.IsAbs(path) {
@@ -88,7 +89,7 @@ func jsonOf(v any) json.RawMessage {
 }
 
 // load reads the resources, using the test's environment variables.
-func (r resources) load() (all manifest.Resources, err error) {
+func (r resourceArgs) load() (all manifest.Resources, err error) {
 	var errs []error
 	read := func(reader manifest.Reader, patterns ...string) (manifest.Resources, error) {
 		reader.Env = func(name string) (string, bool) { value, ok := r.env[name]; return value, ok }
@@ -103,7 +104,7 @@ func (r resources) load() (all manifest.Resources, err error) {
 		r.file.mu.Lock()
 		defer r.file.mu.Unlock()
 		r.file.missing = append(r.file.missing, files.Missing...)
-		return withValues(files.Resources), err
+		return withoutMissingSecrets(files.Resources), err
 	}
 	if len(r.files) > 0 {
 		found, err := read(manifest.Reader{}, r.files...)
@@ -115,20 +116,20 @@ func (r resources) load() (all manifest.Resources, err error) {
 		for i := range found {
 			found[i].Place = r.file.path // inline objects have no line numbers
 		}
-		for _, mistake := range manifest.Mistakes(err) {
-			if at, ok := errors.AsType[*manifest.Error](mistake); ok {
-				mistake = at.Err
+		for _, cause := range manifest.Mistakes(err) {
+			if fileErr, ok := errors.AsType[*manifest.Error](cause); ok {
+				cause = fileErr.Err
 			}
-			errs = append(errs, mistake)
+			errs = append(errs, cause)
 		}
 		all = append(all, found...)
 	}
 	return all, errors.Join(errs...)
 }
 
-// withValues drops the secrets, and clears the domain certificates, whose secret values were unavailable, for
-// example because an environment variable is unset. A test therefore needs to provide only the values that it uses.
-func withValues(all manifest.Resources) manifest.Resources {
+// withoutMissingSecrets drops the secrets, and clears the domain certificates, whose secret values were unavailable,
+// for example because an environment variable is unset. A test therefore needs to provide only the values that it uses.
+func withoutMissingSecrets(all manifest.Resources) manifest.Resources {
 	for _, r := range all {
 		if d, ok := r.Object.(*resource.Domain); ok && d.PrivateKey == resource.Redacted {
 			d.Cert = ""

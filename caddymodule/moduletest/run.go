@@ -69,24 +69,24 @@ func (r Runner) Run(ctx context.Context, path string) (result File) {
 		result.Err = err
 		return result
 	}
-	only := slices.ContainsFunc(tests, func(t test.Test) bool { return t.Mode == "only" })
+	hasOnly := slices.ContainsFunc(tests, func(t test.Test) bool { return t.Mode == "only" })
 	for number, t := range tests {
 		if !strings.Contains(t.Name, r.Filter) {
 			continue
 		}
-		one := Result{Name: t.Name, Skipped: t.Mode == "skip" || (only && t.Mode != "only")}
-		if !one.Skipped {
+		res := Result{Name: t.Name, Skipped: t.Mode == "skip" || (hasOnly && t.Mode != "only")}
+		if !res.Skipped {
 			began := time.Now()
-			one.Err = f.run(ctx, number)
-			one.Lines, one.Took = append(takeLines(logs), f.missingValues(one.Err)...), time.Since(began)
+			res.Err = f.run(ctx, number)
+			res.Lines, res.Took = append(takeLines(logs), f.missingValues(res.Err)...), time.Since(began)
 		}
-		result.Tests = append(result.Tests, one)
+		result.Tests = append(result.Tests, res)
 	}
 	return result
 }
 
-// isTest matches the names of files with tests.
-var isTest = regexp.MustCompile(`(?i)\.test\.([cm]?[jt]s|[jt]sx)$`)
+// testFilePattern matches the names of files with tests.
+var testFilePattern = regexp.MustCompile(`(?i)\.test\.([cm]?[jt]s|[jt]sx)$`)
 
 // Find lists the test files under the given folders. A path that names a file is always included, even if it is not
 // named like a test.
@@ -98,13 +98,13 @@ func Find(paths []string) (files []string, err error) {
 				return err
 			case d.IsDir() && name != path && belongsToTool(d.Name()):
 				return filepath.SkipDir
-			case !d.IsDir() && (name == path || isTest.MatchString(name)):
+			case !d.IsDir() && (name == path || testFilePattern.MatchString(name)):
 				files = append(files, filepath.Clean(name))
 			}
 			return nil
 		})
-		if failed, ok := errors.AsType[*fs.PathError](err); ok {
-			err = fmt.Errorf("%s: %w", failed.Path, failed.Err) // without the name of the system call
+		if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
+			err = fmt.Errorf("%s: %w", pathErr.Path, pathErr.Err) // without the name of the system call
 		}
 		if err != nil {
 			return nil, err
@@ -123,7 +123,7 @@ func None(files []string, filter string) error {
 		return fmt.Errorf("%w whose names contain %q", ErrNone, filter)
 	}
 	for _, name := range files {
-		if !isTest.MatchString(name) {
+		if !testFilePattern.MatchString(name) {
 			ext := filepath.Ext(name)
 			return fmt.Errorf("%w in %s: they belong in %s", ErrNone, name, strings.TrimSuffix(name, ext)+".test"+ext)
 		}

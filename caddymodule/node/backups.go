@@ -12,9 +12,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 
-// interimCertificates is how long certificates alone are no reason for a backup. Caddy also stores some in a new
+// certificatesOnlyGrace is how long certificates alone are no reason for a backup. Caddy also stores some in a new
 // cluster that is waiting for its restore, but a store that is used for nothing else needs backups too.
-const interimCertificates = 24 * time.Hour
+const certificatesOnlyGrace = 24 * time.Hour
 
 type backupSource struct{ *raftstorage.Node }
 
@@ -31,7 +31,7 @@ func (s backupSource) Ready(ctx context.Context) error {
 	if excluded || leftBehind {
 		return errors.New("this node does not follow its cluster")
 	}
-	if s.Untouched(time.Now().Add(-interimCertificates)) {
+	if s.Untouched(time.Now().Add(-certificatesOnlyGrace)) {
 		return backup.ErrUntouched
 	}
 	return nil

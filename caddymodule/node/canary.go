@@ -19,28 +19,28 @@ import (
 // abortedEvent is emitted by the node that aborts a canary for having too many errors or being out of date.
 const abortedEvent = "dgate.candidate_aborted"
 
-// canaryPilot advances or aborts one running canary. Any node can abort a canary, but only the leader advances it.
-type canaryPilot struct {
+// canaryController advances or aborts one running canary. Any node can abort a canary, but only the leader advances it.
+type canaryController struct {
 	node    *Node
 	lastErr string // the last logged error, to suppress repeats
 }
 
-// steer evaluates canary t against the request counts of all nodes. It aborts the canary if its error rate is too
+// evaluate evaluates canary t against the request counts of all nodes. It aborts the canary if its error rate is too
 // high or it is out of date. Otherwise, on the leader, it advances the canary to its next stage when that is due.
-func (p *canaryPilot) steer(ctx context.Context, t *gateway.Candidate) {
-	n := p.node
-	rec := t.Record
-	report := n.sumCounts(t)
-	decision := t.Tally.Judge.Observe(rec, report.Counts, len(report.Nodes), time.Now())
-	t.Tally.Judge.Describe(report)
-	n.judged.Store(rec.Namespace, report)
+func (c *canaryController) evaluate(ctx context.Context, cand *gateway.Candidate) {
+	n := c.node
+	rec := cand.Record
+	report := n.sumCounts(cand)
+	decision := cand.Tally.Judge.Observe(rec, report.Counts, len(report.Nodes), time.Now())
+	cand.Tally.Judge.Describe(report)
+	n.lastReports.Store(rec.Namespace, report)
 	switch reason := cmp.Or(report.Stopped, decision.Abort); {
 	case reason != "":
-		t.Tally.Stop(reason) // stop locally first, because storing the abort needs a leader
-		t.Overlay.End()
-		p.abort(ctx, rec, reason, false)
-	case t.Outdated:
-		p.abort(ctx, rec, t.Problem.Error(), true)
+		cand.Tally.Stop(reason) // stop locally first, because storing the abort needs a leader
+		cand.Overlay.End()
+		c.abort(ctx, rec, reason, false)
+	case cand.Outdated:
+		c.abort(ctx, rec, cand.Problem.Error(), true)
 	case !n.Store.Leads():
 	case report.State == candidate.Running && decision.Advance:
 		warnings, err := n.Writer().Advance(ctx, rec)
@@ -56,14 +56,14 @@ func (p *canaryPilot) steer(ctx context.Context, t *gateway.Candidate) {
 			)
 		}
 		if resource.CodeOf(err) != resource.NotFound {
-			p.failed("failed to advance the canary", err)
+			c.logError("failed to advance the canary", err)
 		}
 	}
 }
 
 // trafficBefore returns the request counts of the busiest routes for the 15 minutes before a canary began.
 func (n *Node) trafficBefore(ctx context.Context, rec *candidate.Record) map[candidate.Route]candidate.Earlier {
-	ctx, cancel := context.WithTimeout(ctx, countsPause)
+	ctx, cancel := context.WithTimeout(ctx, countsInterval)
 	defer cancel()
 	q := traffic.Query{
 		From:       rec.Began.Add(-15 * time.Minute),
@@ -109,10 +109,10 @@ func subtractCanary(earlier map[candidate.Route]candidate.Earlier, counts candid
 
 // abort stores the abort of the canary, which ends it on all nodes. If several nodes abort it at once, only the one
 // whose write succeeds logs the warning and emits abortedEvent.
-func (p *canaryPilot) abort(ctx context.Context, rec *candidate.Record, reason string, outdated bool) {
-	n := p.node
+func (c *canaryController) abort(ctx context.Context, rec *candidate.Record, reason string, outdated bool) {
+	n := c.node
 	first, err := n.Writer().AbortCandidate(ctx, rec.ID, reason, outdated)
-	p.failed(
+	c.logError(
 		"this node has stopped serving the canary, but cannot store the abort yet", err, zap.String("reason", reason),
 	)
 	if !first {
@@ -138,25 +138,26 @@ func (p *canaryPilot) abort(ctx context.Context, rec *candidate.Record, reason s
 	}
 }
 
-// failed logs err, unless it is nil or repeats the last logged error.
-func (p *canaryPilot) failed(message string, err error, fields ...zap.Field) {
-	if err != nil && err.Error() != p.lastErr {
-		p.lastErr = err.Error()
-		p.node.logger().Error(message, append(fields, zap.Error(err))...)
+// logError logs err, unless it is nil or repeats the last logged error.
+func (c *canaryController) logError(message string, err error, fields ...zap.Field) {
+	if err != nil && err.Error() != c.lastErr {
+		c.lastErr = err.Error()
+		c.node.logger().Error(message, append(fields, zap.Error(err))...)
 	}
 }
 
-// ended records the canary's outcome in the metrics. t is nil if the canary has been removed from the routing table.
-func (p *canaryPilot) ended(rec *candidate.Record, t *gateway.Candidate) {
+// recordEnd records the canary's outcome in the metrics. t is nil if the canary has been removed from the routing
+// table.
+func (c *canaryController) recordEnd(rec *candidate.Record, cand *gateway.Candidate) {
 	outcome := candidate.Aborted
-	if t == nil {
-		end, err := change.CanaryEnd(p.node.Store.DB(), rec.ID)
+	if cand == nil {
+		end, err := change.CanaryEnd(c.node.Store.DB(), rec.ID)
 		if end == nil || err != nil { // the history does not record canaries during a rolling upgrade
 			return
 		}
 		outcome = end.Canary.Action
 	}
-	p.node.metrics.canaries.ended.WithLabelValues(rec.Namespace, outcome).Inc()
+	c.node.metrics.canaries.ended.WithLabelValues(rec.Namespace, outcome).Inc()
 }
 
 // canaryMetrics describe the canaries on this node.
@@ -186,12 +187,12 @@ func newCanaryMetrics(d *descs) canaryMetrics {
 
 func (m *canaryMetrics) collect(out chan<- prometheus.Metric, table *gateway.Table) {
 	m.ended.Collect(out)
-	for _, t := range table.Candidates() {
-		if t.Record.Mode != candidate.Canary {
+	for _, cand := range table.Candidates() {
+		if cand.Record.Mode != candidate.Canary {
 			continue
 		}
-		namespace, counts := t.Record.Namespace, t.Tally.Counts()
-		out <- gauge(m.share, t.Record.Share*boolToFloat(t.Runs() && !t.Tally.Stopped()), namespace)
+		namespace, counts := cand.Record.Namespace, cand.Tally.Counts()
+		out <- gauge(m.share, cand.Record.Share*boolToFloat(cand.Runs() && !cand.Tally.Stopped()), namespace)
 		for group, served := range map[string]candidate.Served{"canary": counts.Canary, "baseline": counts.Live} {
 			out <- counter(m.requests, served.Requests, namespace, group)
 			out <- counter(m.failures, served.Failures, namespace, group)

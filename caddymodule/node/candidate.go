@@ -17,15 +17,15 @@ import (
 // canary).
 const candidateSubject = "candidate"
 
-// countsPause is the interval at which a node sends its request counts for a rehearsal or canary to the other nodes.
-const countsPause = time.Second
+// countsInterval is the interval at which a node sends its request counts for a rehearsal or canary to the other nodes.
+const countsInterval = time.Second
 
 type nodeCounts struct {
 	Candidate string           `json:"candidate"` // the candidate's ID
 	Final     bool             `json:"final"`     // the counts will not change
 	Counts    candidate.Counts `json:"counts"`
 
-	heard time.Time
+	receivedAt time.Time
 }
 
 // peerCounts holds the latest request counts that each other node has sent for each rehearsal or canary.
@@ -37,27 +37,27 @@ type peerCounts struct {
 type countsKey struct{ node, candidate string }
 
 // receive records the counts sent by another node.
-func (n *peerCounts) receive(from string, message []byte) error {
-	c := nodeCounts{heard: time.Now()}
+func (p *peerCounts) receive(from string, message []byte) error {
+	c := nodeCounts{receivedAt: time.Now()}
 	if err := json.Unmarshal(message, &c); err != nil {
 		return err
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.last == nil {
-		n.last = map[countsKey]nodeCounts{}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.last == nil {
+		p.last = map[countsKey]nodeCounts{}
 	}
-	n.last[countsKey{from, c.Candidate}] = c
+	p.last[countsKey{from, c.Candidate}] = c
 	return nil
 }
 
 // prune drops the counts of candidates that are not in the routing table. It keeps recently received counts, because
 // their candidate may not have reached this node yet.
-func (n *peerCounts) prune(table *gateway.Table) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	maps.DeleteFunc(n.last, func(key countsKey, c nodeCounts) bool {
-		return table.Candidate(key.candidate) == nil && time.Since(c.heard) > time.Minute
+func (p *peerCounts) prune(table *gateway.Table) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	maps.DeleteFunc(p.last, func(key countsKey, c nodeCounts) bool {
+		return table.Candidate(key.candidate) == nil && time.Since(c.receivedAt) > time.Minute
 	})
 }
 
@@ -67,16 +67,16 @@ func (n *Node) Candidate() *candidate.Report {
 	if len(all) == 0 {
 		return nil
 	}
-	return n.report(all[len(all)-1])
+	return n.reportOf(all[len(all)-1])
 }
 
 // CandidateReport returns the results of the rehearsal or canary with the given ID, summed over all nodes. It
 // returns nil if this node does not know that ID. For a canary that was removed, it is the last report of its run.
 func (n *Node) CandidateReport(id string) *candidate.Report {
 	if t := n.Gateway.Table().Candidate(id); t != nil {
-		return n.report(t)
+		return n.reportOf(t)
 	}
-	for _, value := range n.judged.Range {
+	for _, value := range n.lastReports.Range {
 		if last := *value.(*candidate.Report); last.ID == id {
 			return &last
 		}
@@ -84,62 +84,62 @@ func (n *Node) CandidateReport(id string) *candidate.Report {
 	return nil
 }
 
-func (n *Node) report(t *gateway.Candidate) *candidate.Report {
-	r := n.sumCounts(t)
-	t.Tally.Judge.Describe(r)
+func (n *Node) reportOf(cand *gateway.Candidate) *candidate.Report {
+	r := n.sumCounts(cand)
+	cand.Tally.Judge.Describe(r)
 	return r
 }
 
 // sumCounts builds the report for t by adding this node's request counts to the latest ones from the other nodes.
 // The report's Missing field lists the nodes that have sent none, or whose counts are not final although t has
 // ended.
-func (n *Node) sumCounts(t *gateway.Candidate) *candidate.Report {
-	rec, now := t.Record, time.Now()
-	r := candidate.NewReport(rec, now)
+func (n *Node) sumCounts(cand *gateway.Candidate) *candidate.Report {
+	rec, now := cand.Record, time.Now()
+	report := candidate.NewReport(rec, now)
 	over := rec.Over(now)
-	if rec.Aborted == "" && t.Problem != nil {
-		r.State, r.Reason = candidate.Broken, t.Problem.Error()
+	if rec.Aborted == "" && cand.Problem != nil {
+		report.State, report.Reason = candidate.Broken, cand.Problem.Error()
 	}
-	idle := t.Tally.Idle()
-	all := []candidate.Counts{t.Tally.Counts()}
+	idle := cand.Tally.Idle()
+	all := []candidate.Counts{cand.Tally.Counts()}
 	awaitsCoverage := rec.Unattended && rec.Mode == candidate.Rehearsal && all[0].Coverage == nil
-	r.Nodes = append(r.Nodes, n.Store.ID())
+	report.Nodes = append(report.Nodes, n.Store.ID())
 	if over && (!idle || awaitsCoverage) {
-		r.Missing = append(r.Missing, n.Store.ID())
+		report.Missing = append(report.Missing, n.Store.ID())
 	}
 	n.peerCounts.mu.Lock()
 	defer n.peerCounts.mu.Unlock()
 	for _, other := range n.Store.Others() {
-		told, ok := n.peerCounts.last[countsKey{other, rec.ID}]
-		if !ok || (over && !told.Final) {
-			r.Missing = append(r.Missing, other)
+		received, ok := n.peerCounts.last[countsKey{other, rec.ID}]
+		if !ok || (over && !received.Final) {
+			report.Missing = append(report.Missing, other)
 		}
 		if ok {
-			r.Nodes, all = append(r.Nodes, other), append(all, told.Counts)
+			report.Nodes, all = append(report.Nodes, other), append(all, received.Counts)
 		}
 	}
-	slices.Sort(r.Nodes)
-	r.Counts = candidate.Sum(all...)
-	r.Conclude(rec, now)
-	r.Pending = rec.Mode == candidate.Canary && rec.Aborted == "" && r.State != candidate.Running
-	return r
+	slices.Sort(report.Nodes)
+	report.Counts = candidate.Sum(all...)
+	report.Conclude(rec, now)
+	report.Pending = rec.Mode == candidate.Canary && rec.Aborted == "" && report.State != candidate.Running
+	return report
 }
 
 // followCandidates calls followCandidate for each rehearsal or canary that appears in the routing table, until ctx
 // is done. Each call has its own goroutine, so that a slow store write in one does not delay the others.
 func (n *Node) followCandidates(ctx context.Context) {
-	var following sync.WaitGroup
-	defer following.Wait()
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	changes := n.Store.DB().Subscribe(0)
 	known := map[string]bool{}
 	for {
 		table := n.Gateway.Table()
 		maps.DeleteFunc(known, func(id string, _ bool) bool { return table.Candidate(id) == nil })
 		n.peerCounts.prune(table)
-		for _, t := range table.Candidates() {
-			if !known[t.Record.ID] {
-				known[t.Record.ID] = true
-				following.Go(func() { n.followCandidate(ctx, t) })
+		for _, cand := range table.Candidates() {
+			if !known[cand.Record.ID] {
+				known[cand.Record.ID] = true
+				wg.Go(func() { n.followCandidate(ctx, cand) })
 			}
 		}
 		if _, _, err := changes.Next(ctx); err != nil {
@@ -151,44 +151,44 @@ func (n *Node) followCandidates(ctx context.Context) {
 
 // followCandidate periodically sends this node's request counts for t to the other nodes. If t is a canary, it also
 // advances or aborts it. It returns once all nodes have received the final counts, t is removed, or ctx is done.
-func (n *Node) followCandidate(ctx context.Context, t *gateway.Candidate) {
-	id := t.Record.ID
+func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
+	id := cand.Record.ID
 	defer n.Gateway.EndRehearsal(id)
-	var pilot *canaryPilot
-	if t.Record.Mode == candidate.Canary && t.Record.Aborted == "" {
-		pilot = &canaryPilot{node: n}
-		earlier := n.trafficBefore(ctx, t.Record)
-		subtractCanary(earlier, t.Tally.Counts())
-		t.Tally.SetEarlier(earlier)
+	var controller *canaryController
+	if cand.Record.Mode == candidate.Canary && cand.Record.Aborted == "" {
+		controller = &canaryController{node: n}
+		earlier := n.trafficBefore(ctx, cand.Record)
+		subtractCanary(earlier, cand.Tally.Counts())
+		cand.Tally.SetEarlier(earlier)
 	}
-	if t.Record.Mode == candidate.Rehearsal {
-		inUse := n.changesInUse(ctx, t)
-		t.Tally.SetInUse(inUse)
-		if t.Record.Unattended {
-			t.Tally.SetCoverage(n.coverage(ctx, t, inUse))
+	if cand.Record.Mode == candidate.Rehearsal {
+		inUse := n.changesInUse(ctx, cand)
+		cand.Tally.SetInUse(inUse)
+		if cand.Record.Unattended {
+			cand.Tally.SetCoverage(n.coverage(ctx, cand, inUse))
 		}
 	}
-	for last := t.Record; ctx.Err() == nil; t = n.Gateway.Table().Candidate(id) {
-		if pilot != nil && (t == nil || t.Record.Aborted != "") {
-			pilot.ended(last, t)
-			pilot = nil
+	for last := cand.Record; ctx.Err() == nil; cand = n.Gateway.Table().Candidate(id) {
+		if controller != nil && (cand == nil || cand.Record.Aborted != "") {
+			controller.recordEnd(last, cand)
+			controller = nil
 		}
-		if t == nil {
+		if cand == nil {
 			return
 		}
-		last = t.Record
-		message := nodeCounts{Candidate: id, Final: finished(t), Counts: t.Tally.Counts()}
+		last = cand.Record
+		message := nodeCounts{Candidate: id, Final: finishIfOver(cand), Counts: cand.Tally.Counts()}
 		if message.Final {
 			n.Gateway.EndRehearsal(id)
 		}
 		if n.broadcastCounts(ctx, message) && message.Final {
 			return
 		}
-		if pilot != nil {
-			pilot.steer(ctx, t)
+		if controller != nil {
+			controller.evaluate(ctx, cand)
 		}
 		select {
-		case <-time.After(countsPause):
+		case <-time.After(countsInterval):
 		case <-ctx.Done():
 		}
 	}
@@ -196,31 +196,31 @@ func (n *Node) followCandidate(ctx context.Context, t *gateway.Candidate) {
 
 // changesInUse returns the positions of the changes of t whose resources this node has used. If it cannot tell, it
 // returns all.
-func (n *Node) changesInUse(ctx context.Context, t *gateway.Candidate) []int {
+func (n *Node) changesInUse(ctx context.Context, cand *gateway.Candidate) []int {
 	routed := n.Gateway.InUse(ctx)
-	read, err := n.Data.InUse(ctx, t.Record.Namespace)
-	return t.Overlay.Positions(func(key resource.Key) bool { return err != nil || routed[key] || read(key) })
+	isRead, err := n.Data.InUse(ctx, cand.Record.Namespace)
+	return cand.Overlay.Positions(func(key resource.Key) bool { return err != nil || routed[key] || isRead(key) })
 }
 
-// openGrace is how long a rehearsal that has ended still waits for in-flight requests before its counts become
+// inFlightGrace is how long a rehearsal that has ended still waits for in-flight requests before its counts become
 // final.
-const openGrace = 2 * time.Second
+const inFlightGrace = 2 * time.Second
 
-// finished reports whether candidate t has ended and its request counts are final. As a side effect, it stops t.Tally
-// from counting once t has ended.
-func finished(t *gateway.Candidate) bool {
+// finishIfOver reports whether candidate t has ended and its request counts are final. As a side effect, it stops
+// t.Tally from counting once t has ended.
+func finishIfOver(cand *gateway.Candidate) bool {
 	switch now := time.Now(); {
-	case !t.Record.Over(now):
+	case !cand.Record.Over(now):
 		return false
-	case t.Record.Mode == candidate.Canary:
-		t.Tally.Finish(true, "")
+	case cand.Record.Mode == candidate.Canary:
+		cand.Tally.Finish(true, "")
 	default:
-		t.Tally.Finish(
-			now.Sub(t.Record.Ends) > openGrace,
+		cand.Tally.Finish(
+			now.Sub(cand.Record.Ends) > inFlightGrace,
 			"the request was still open when the rehearsal ended, as a stream may be",
 		)
 	}
-	return t.Tally.Idle()
+	return cand.Tally.Idle()
 }
 
 // broadcastCounts sends counts to all other nodes, and reports whether all of them received the message.
@@ -229,7 +229,7 @@ func (n *Node) broadcastCounts(ctx context.Context, c nodeCounts) bool {
 	if err != nil {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, countsPause)
+	ctx, cancel := context.WithTimeout(ctx, countsInterval)
 	defer cancel()
 	var wg sync.WaitGroup
 	others := n.Store.Others()

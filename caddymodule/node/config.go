@@ -60,11 +60,11 @@ type Config struct {
 	// Certs exposes the certificate settings of the configuration's sites.
 	Certs *certs.Config
 
-	node   *Node
-	ctx    caddy.Context
-	events *caddyevents.App
-	loaded time.Time   // when provisioning began, which is before any request can meet the configuration
-	began  atomic.Bool // all apps of the configuration have started
+	node          *Node
+	ctx           caddy.Context
+	events        *caddyevents.App
+	provisionedAt time.Time   // when provisioning began, which is before any request can meet the configuration
+	started       atomic.Bool // all apps of the configuration have started
 
 	options map[string]json.RawMessage // of the dgate app
 
@@ -85,7 +85,7 @@ func (n *Node) NewConfigFor(ctx caddy.Context, app any) (*Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("events: %w", err)
 	}
-	c := &Config{node: n, ctx: ctx, events: events.(*caddyevents.App), loaded: time.Now()}
+	c := &Config{node: n, ctx: ctx, events: events.(*caddyevents.App), provisionedAt: time.Now()}
 	options, err := json.Marshal(app)
 	if err == nil {
 		err = json.Unmarshal(options, &c.options)
@@ -108,14 +108,14 @@ func (n *Node) NewConfigFor(ctx caddy.Context, app any) (*Config, error) {
 func (c *Config) Handle(_ context.Context, e caddy.Event) error {
 	if e.Name() == "started" {
 		c.recordStart()
-		c.began.Store(true)
+		c.started.Store(true)
 		c.endStartup()
 		// Apply the backup settings only after a successful start. A configuration that fails to start must not delete
 		// old backups.
 		c.node.Backups.Configure(c.Backup)
 		c.node.Certs.Wake()
 	} else if caddy.Exiting() && c.node.Open() {
-		go c.node.Limiter.SaveOften(c.node.followed)
+		go c.node.Limiter.SaveOften(c.node.followDone)
 		// Transfer leadership or leave the cluster on a timer, instead of waiting for the node to close. Closing
 		// happens only after Caddy has drained its requests, which has no time limit by default.
 		time.AfterFunc(c.stepDownDelay(), c.node.stepDown)
@@ -129,7 +129,7 @@ func (c *Config) recordStart() {
 	if before := c.node.config(); before != nil {
 		message = "reloaded with DGate " + version.Get().String() + "; " + c.changesSince(before)
 	}
-	c.node.Events().Add(c.loaded, event.Changed, event.Subject{Task: "Caddy"}, message)
+	c.node.Events().Add(c.provisionedAt, event.Changed, event.Subject{Task: "Caddy"}, message)
 }
 
 // changesSince names the options that differ, without their values, which can be secrets. Caddy does not show a module
@@ -185,7 +185,7 @@ func (n *Node) Running() bool { return n.config() != nil }
 // therefore falls back to the previous configuration.
 func (n *Node) config() *Config {
 	for _, c := range slices.Backward(*n.configs.Load()) {
-		if c.began.Load() && c.ctx.Err() == nil {
+		if c.started.Load() && c.ctx.Err() == nil {
 			return c
 		}
 	}
@@ -198,15 +198,15 @@ func (n *Node) Unconfigure(c *Config) {
 	defer c.endStartup() // last, so that repeated health checks use the restored settings
 	n.configuring.Lock()
 	defer n.configuring.Unlock()
-	rest := slices.DeleteFunc(slices.Clone(*n.configs.Load()), func(other *Config) bool { return other == c })
-	n.configs.Store(&rest)
-	if len(rest) == 0 || n.settings.Load() != &c.Settings {
+	remaining := slices.DeleteFunc(slices.Clone(*n.configs.Load()), func(other *Config) bool { return other == c })
+	n.configs.Store(&remaining)
+	if len(remaining) == 0 || n.settings.Load() != &c.Settings {
 		return
 	}
-	if err := n.Use(&rest[len(rest)-1].Settings); err != nil {
+	if err := n.Use(&remaining[len(remaining)-1].Settings); err != nil {
 		c.Logger.Error("failed to restore the cluster settings after a failed config load", zap.Error(err))
 	}
-	n.Backups.Configure(rest[len(rest)-1].Backup)
+	n.Backups.Configure(remaining[len(remaining)-1].Backup)
 	n.Certs.Wake()
 	if n.Open() {
 		// Re-encrypt the data keys with the restored configuration's encryption key. The failed configuration may have

@@ -11,39 +11,39 @@ import (
 )
 
 // coverage returns what the earlier traffic of this node says about the changes of a rehearsal.
-func (n *Node) coverage(ctx context.Context, t *gateway.Candidate, inUse []int) candidate.Coverage {
-	changes, err := change.ChangesOf(t.Record)
+func (n *Node) coverage(ctx context.Context, cand *gateway.Candidate, inUse []int) candidate.Coverage {
+	changes, err := change.ChangesOf(cand.Record)
 	diversions, complete := check.Changes{Gateway: n.Gateway}.Diversions(changes)
-	c := candidate.Coverage{InUse: inUse, Diverts: err != nil || !complete}
+	cov := candidate.Coverage{InUse: inUse, Diverts: err != nil || !complete}
 
 	// Unused routes count too: the next rehearsal may see their first request.
-	c.Routes = map[string]uint64{}
+	cov.Routes = map[string]uint64{}
 	addRoute := func(key resource.Key) {
-		if t.Record.Rules >= candidate.Rules2 {
-			c.Routes[key.Namespace+"/"+key.Name] = 0 // the tally adds its requests
+		if cand.Record.Rules >= candidate.Rules2 {
+			cov.Routes[key.Namespace+"/"+key.Name] = 0 // the tally adds its requests
 		}
 	}
-	for _, key := range t.ChangedRoutes(n.Gateway.Table()) {
+	for _, key := range cand.ChangedRoutes(n.Gateway.Table()) {
 		addRoute(key)
 	}
 	if len(diversions) == 0 {
-		return c
+		return cov
 	}
 
 	used := n.Gateway.InUse(ctx)
-	recent := n.trafficBefore(ctx, t.Record)
-	shadows := map[resource.Key]bool{}
+	recent := n.trafficBefore(ctx, cand.Record)
+	shadowing := map[resource.Key]bool{}
 	for _, d := range diversions {
 		if !used[d.From] {
 			continue
 		}
-		c.Diverts = true
-		rare := recent[candidate.Route{Namespace: d.From.Namespace, Name: d.From.Name}].Requests < candidate.Enough
-		if d.From.Kind == "route" && rare {
-			shadows[d.To] = true
+		cov.Diverts = true
+		isRarelyUsed := recent[candidate.Route{Namespace: d.From.Namespace, Name: d.From.Name}].Requests < candidate.Enough
+		if d.From.Kind == "route" && isRarelyUsed {
+			shadowing[d.To] = true
 			addRoute(d.From)
 		}
 	}
-	c.Shadowing = t.Overlay.Positions(func(key resource.Key) bool { return shadows[key] })
-	return c
+	cov.Shadowing = cand.Overlay.Positions(func(key resource.Key) bool { return shadowing[key] })
+	return cov
 }

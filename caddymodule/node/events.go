@@ -10,9 +10,9 @@ import (
 // changeEvent is the Caddy event emitted for each applied resource change.
 const changeEvent = "dgate.change_applied"
 
-// announce emits changeEvent for each user-facing resource in change, and waits for the event handlers. Events
+// emitChange emits changeEvent for each user-facing resource in change, and waits for the event handlers. Events
 // identify the resource but omit its content, because handlers may pass event data to logs and external commands.
-func (c *Config) announce(change state.Change, version uint64) {
+func (c *Config) emitChange(change state.Change, version uint64) {
 	if !c.events.ShouldEmit(changeEvent) {
 		return
 	}
@@ -34,10 +34,10 @@ func eventData(key resource.Key, index uint64, deleted bool) map[string]any {
 	}
 }
 
-// announceAll emits an event for each change on sub until the node is closed. Slow event handlers block only this
+// emitChanges emits an event for each change on sub until the node is closed. Slow event handlers block only this
 // goroutine. If it falls so far behind that sub drops changes, no events are emitted for the dropped changes.
-func (n *Node) announceAll(ctx context.Context, sub *state.Subscription) {
-	defer close(n.announced)
+func (n *Node) emitChanges(ctx context.Context, sub *state.Subscription) {
+	defer close(n.emitChangesDone)
 	for {
 		changes, missed, err := sub.Next(ctx)
 		if err != nil { // the node is closed
@@ -51,7 +51,7 @@ func (n *Node) announceAll(ctx context.Context, sub *state.Subscription) {
 		}
 		for _, change := range changes {
 			if c := n.config(); c != nil && ctx.Err() == nil {
-				c.announce(change, n.Store.DB().VersionOf(change.Index))
+				c.emitChange(change, n.Store.DB().VersionOf(change.Index))
 			}
 		}
 	}

@@ -8,37 +8,37 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 )
 
-// forbidden holds the addresses of all admin endpoints that this process has had. None is ever removed, because Caddy
-// closes old endpoints with a delay.
+// forbiddenAddresses holds the addresses of all admin endpoints that this process has had. None is ever removed,
+// because Caddy closes old endpoints with a delay.
 //
 //nolint:gochecknoglobals // admin endpoints belong to the whole process
-var forbidden endpoints
+var forbiddenAddresses addressSet
 
-type endpoints struct {
+type addressSet struct {
 	mu    sync.Mutex
 	addrs []netip.AddrPort
 }
 
-func (e *endpoints) add(addrs []netip.AddrPort) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
+func (s *addressSet) add(addrs []netip.AddrPort) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for _, addr := range addrs {
-		if !slices.Contains(e.addrs, addr) {
-			e.addrs = append(slices.Clip(e.addrs), addr) // copy, because readers hold the old slice
+		if !slices.Contains(s.addrs, addr) {
+			s.addrs = append(slices.Clip(s.addrs), addr) // copy, because readers hold the old slice
 		}
 	}
 }
 
-func (e *endpoints) list() []netip.AddrPort {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.addrs
+func (s *addressSet) list() []netip.AddrPort {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.addrs
 }
 
 // Forbid permanently blocks the scripts and services of all nodes from reaching addrs. It reports whether any node
 // exists.
 func Forbid(addrs []netip.AddrPort) (running bool) {
-	forbidden.add(addrs)
+	forbiddenAddresses.add(addrs)
 	nodes.Range(func(_, n any) bool {
 		running = true
 		n.(*Node).configureFetch()
@@ -52,5 +52,5 @@ func (n *Node) configureFetch() {
 	n.fetchMu.Lock()
 	defer n.fetchMu.Unlock()
 	s := n.settings.Load()
-	n.Fetch.Configure(fetch.Options{Policy: s.Fetch, Forbidden: forbidden.list(), Network: s.Network})
+	n.Fetch.Configure(fetch.Options{Policy: s.Fetch, Forbidden: forbiddenAddresses.list(), Network: s.Network})
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
-// askTimeout is how long another node may take to report its health checks.
-const askTimeout = 2 * time.Second
+// healthQueryTimeout is how long another node may take to report its health checks.
+const healthQueryTimeout = 2 * time.Second
 
 type healthQuery struct{ Namespace, Service string }
 
@@ -35,7 +35,7 @@ type ServiceHealth struct {
 
 // Health asks all nodes for the health of a service. This node's result comes first.
 func (n *Node) Health(ctx context.Context, namespace, service string) []ServiceHealth {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, healthQueryTimeout)
 	defer cancel()
 	ids := append([]string{n.Store.ID()}, n.Store.Others()...)
 	all := make([]ServiceHealth, len(ids))

@@ -15,9 +15,9 @@ import (
 // to the configured ones.
 func (n *Node) kekSource() keyring.Source {
 	if n.key.Memory {
-		own := keyring.NewKEK()
+		ephemeral := keyring.NewKEK()
 		return keyring.Source{Keys: func() []*keyring.KEK {
-			return append(slices.Clip(n.settings.Load().KEKs), own)
+			return append(slices.Clip(n.settings.Load().KEKs), ephemeral)
 		}}
 	}
 	return keyring.Source{
@@ -29,13 +29,13 @@ func (n *Node) kekSource() keyring.Source {
 // Unlock makes secrets readable with the encryption keys of the newest configuration. A failure is only logged, because
 // everything that needs no secret keeps working.
 func (n *Node) Unlock(ctx context.Context) {
-	n.unlocked(n.Keys.Unlock(ctx))
+	n.onUnlock(n.Keys.Unlock(ctx))
 }
 
-// unlocked handles the result of decrypting the data keys, which encrypt secrets. It logs the result, and retries
+// onUnlock handles the result of decrypting the data keys, which encrypt secrets. It logs the result, and retries
 // the domain certificates whose private keys were unreadable. It is called whenever the data keys or the
 // configuration change.
-func (n *Node) unlocked(renewed int, err error) {
+func (n *Node) onUnlock(renewed int, err error) {
 	logger := n.logger()
 	n.Certs.Retry()
 	switch {

@@ -54,16 +54,16 @@ func (n *Node) Opened(ctx context.Context) (*change.Writer, error) {
 // Start opens the store, waits until the stored resources are being served, and unlocks the secrets. It does nothing if
 // the store is already open.
 func (n *Node) Start(ctx context.Context) error {
-	opened, err := n.serve(ctx)
+	opened, err := n.openAndServe(ctx)
 	if opened {
 		n.Unlock(ctx)
 	}
 	return err
 }
 
-// serve opens the store, builds the first routing table and starts the background work. opened is false if the store
-// was already open.
-func (n *Node) serve(ctx context.Context) (opened bool, err error) {
+// openAndServe opens the store, builds the first routing table and starts the background work. opened is false if the
+// store was already open.
+func (n *Node) openAndServe(ctx context.Context) (opened bool, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.closed {
@@ -87,19 +87,19 @@ func (n *Node) serve(ctx context.Context) (opened bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("read the store: %w", err)
 	}
-	following, cancel := context.WithCancel(context.Background())
+	runCtx, cancel := context.WithCancel(context.Background())
 	n.started = true
 	n.cancel = cancel
-	n.startLimits(following, keepLimits) // must run before any change is applied to the routing table
-	n.startStats(following)
-	go n.follow(following, follower)
-	n.background.Go(func() { n.Keys.Watch(following, n.unlocked) })
-	n.background.Go(func() { followPurges(following) })
-	n.startSchedules(following)
-	n.background.Go(func() { n.Backups.Run(following) })
-	n.background.Go(func() { n.followCandidates(following) })
-	go n.announceAll(following, n.Store.DB().Subscribe(n.Gateway.Table().Index))
-	n.Certs.Start(following)
+	n.startLimits(runCtx, keepLimits) // must run before any change is applied to the routing table
+	n.startStats(runCtx)
+	go n.follow(runCtx, follower)
+	n.background.Go(func() { n.Keys.Watch(runCtx, n.onUnlock) })
+	n.background.Go(func() { followPurges(runCtx) })
+	n.startSchedules(runCtx)
+	n.background.Go(func() { n.Backups.Run(runCtx) })
+	n.background.Go(func() { n.followCandidates(runCtx) })
+	go n.emitChanges(runCtx, n.Store.DB().Subscribe(n.Gateway.Table().Index))
+	n.Certs.Start(runCtx)
 	close(n.Ready)
 	n.Storage.serve()
 	n.logger().Info(
@@ -110,7 +110,7 @@ func (n *Node) serve(ctx context.Context) (opened bool, err error) {
 
 // follow keeps the gateway's table up to date until the node is closed.
 func (n *Node) follow(ctx context.Context, follower *gateway.Follower) {
-	defer close(n.followed)
+	defer close(n.followDone)
 	if err := follower.Follow(ctx); err != nil {
 		n.logger().Error(
 			"failed to read the store; keeping the current routing table", zap.Error(err), event.StateOf("routing"),
@@ -129,9 +129,9 @@ func (n *Node) Destruct() error {
 
 // close closes the store, after waiting for scripts that may still need it.
 func (n *Node) close() error {
-	late, done := context.WithTimeout(context.Background(), stopTimeout)
-	n.Gateway.Finish(late)
-	done()
+	finishCtx, cancelFinish := context.WithTimeout(context.Background(), stopTimeout)
+	n.Gateway.Finish(finishCtx)
+	cancelFinish()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.closed = true
@@ -145,11 +145,11 @@ func (n *Node) close() error {
 		}
 		n.cancel()
 		n.Gateway.Tail.Close()
-		<-n.followed
+		<-n.followDone
 		n.background.Wait()
 		n.Certs.Wait()
 		select {
-		case <-n.announced:
+		case <-n.emitChangesDone:
 		case <-ctx.Done(): // a handler of events is still busy
 		}
 	}

@@ -25,15 +25,15 @@ const levelUserKeys = 16
 //
 // If a file cannot be read, a single node must not start: it would serve all quotas anew, and bill too little. A member
 // of a cluster gets the counts from the others.
-func (n *Node) loadLimits() (keep func(context.Context), _ error) {
+func (n *Node) loadLimits() (keepSaving func(context.Context), _ error) {
 	if n.key.Memory {
 		return func(context.Context) {}, nil
 	}
 
-	keep = n.Limiter.Keep(filepath.Join(n.key.Dir, "rate-limits"), n.logger)
+	keepSaving = n.Limiter.Keep(filepath.Join(n.key.Dir, "rate-limits"), n.logger)
 	err := n.Limiter.FileError()
 	if err == nil {
-		return keep, nil
+		return keepSaving, nil
 	}
 	if len(n.Store.Others()) == 0 {
 		return nil, fmt.Errorf(
@@ -46,29 +46,29 @@ func (n *Node) loadLimits() (keep func(context.Context), _ error) {
 		"failed to read the counts of quotas and usage; using those of the other nodes, and saving none",
 		zap.Error(err), event.StateOf("rate limit file"),
 	)
-	return keep, nil
+	return keepSaving, nil
 }
 
 // startLimits starts goroutines that run keep, and exchange the counters with other nodes, until ctx is done.
-func (n *Node) startLimits(ctx context.Context, keep func(context.Context)) {
+func (n *Node) startLimits(ctx context.Context, keepSaving func(context.Context)) {
 	n.Limiter.SkipOwnersWhile(func() bool { return ctx.Err() == nil && n.Store.DB().UsedLevel() < state.LevelDeny })
-	settled := n.afterLastBill(ctx)
+	billingCtx := n.afterLastBill(ctx)
 	n.Limiter.UseFormerNamesWhile(func() bool {
-		return settled.Err() == nil && n.Store.DB().UsedLevel() < levelUserKeys
+		return billingCtx.Err() == nil && n.Store.DB().UsedLevel() < levelUserKeys
 	})
-	mixed := n.mixed()
-	n.Limiter.SetMixed(mixed)
-	if mixed || n.Limiter.LoadedLegacy() {
+	hasLegacyMembers := n.hasLegacyMembers()
+	n.Limiter.SetMixed(hasLegacyMembers)
+	if hasLegacyMembers || n.Limiter.LoadedLegacy() {
 		ratelimit.RecordPositions(n.Limiter, n.Gateway.Table())
 	}
-	if mixed {
+	if hasLegacyMembers {
 		n.background.Go(func() { n.followUpgrade(ctx) })
 	}
 	n.carryOver()
 	n.background.Go(func() { n.followOlderCounts(ctx) })
-	n.background.Go(func() { keep(settled) })
+	n.background.Go(func() { keepSaving(billingCtx) })
 	n.background.Go(func() {
-		n.Limiter.Share(settled, limitPeers{n.limitCluster(), n, new(sync.Map)})
+		n.Limiter.Share(billingCtx, limitPeers{n.limitCluster(), n, new(sync.Map)})
 		n.handOverTotals()
 	})
 }
@@ -120,9 +120,9 @@ func (p limitPeers) Tell(ctx context.Context, to string, message []byte) error {
 	return err
 }
 
-// mixed reports whether the cluster may have members whose release predates [state.LevelQuotas]. Those members
-// identify a rate limit by its position in a resource's list of policy steps.
-func (n *Node) mixed() bool { return n.Store.DB().UsedLevel() < state.LevelQuotas }
+// hasLegacyMembers reports whether the cluster may have members whose release predates [state.LevelQuotas]. Those
+// members identify a rate limit by its position in a resource's list of policy steps.
+func (n *Node) hasLegacyMembers() bool { return n.Store.DB().UsedLevel() < state.LevelQuotas }
 
 // followUpgrade runs until all members are upgraded. Whenever the routing table changes, it records the position of
 // each rate limit in its list of steps, because older releases identify rate limits by position.
@@ -137,7 +137,7 @@ func (n *Node) followUpgrade(ctx context.Context) {
 			return
 		}
 		table := n.Gateway.Table()
-		if !n.mixed() {
+		if !n.hasLegacyMembers() {
 			n.Limiter.SetMixed(false)
 			return
 		}
@@ -150,7 +150,7 @@ func (n *Node) followUpgrade(ctx context.Context) {
 
 // Usage lists the quotas of a consumer. If reset is true, it first clears their counters.
 func (n *Node) Usage(consumer *resource.Consumer, reset bool) ([]adminext.Quota, error) {
-	if reset && n.mixed() {
+	if reset && n.hasLegacyMembers() {
 		return nil, resource.Errorf(
 			resource.Conflict, "resetting usage needs feature level %d: upgrade all nodes first", state.LevelQuotas,
 		)

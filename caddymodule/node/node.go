@@ -65,30 +65,30 @@ type Node struct {
 	// FirstLoad ends when that table has routes, or the resource files have been dealt with.
 	FirstLoad *FirstLoad
 
-	serving    atomic.Bool // whether the last CheckServing succeeded
-	probes     probes
-	key        Key
-	process    string     // identifies this process in stored records
-	fetchMu    sync.Mutex // serializes calls to Fetch.Configure
-	metrics    *metrics
-	peerCounts peerCounts
-	judged     sync.Map                 // by namespace, the last *candidate.Report of its latest canary
-	settings   atomic.Pointer[Settings] // the settings in effect; set by Use and Prepare
+	serving     atomic.Bool // whether the last CheckServing succeeded
+	probes      probes
+	key         Key
+	process     string     // identifies this process in stored records
+	fetchMu     sync.Mutex // serializes calls to Fetch.Configure
+	metrics     *metrics
+	peerCounts  peerCounts
+	lastReports sync.Map                 // by namespace, the last *candidate.Report of its latest canary
+	settings    atomic.Pointer[Settings] // the settings in effect; set by Use and Prepare
 
 	configuring sync.Mutex                // serializes changes to settings and configs
 	configs     atomic.Pointer[[]*Config] // the running configurations, oldest first
 
-	mu       sync.Mutex
-	started  bool
-	closed   bool
-	cancel   context.CancelFunc
-	followed chan struct{} // closed when Follow has returned
+	mu         sync.Mutex
+	started    bool
+	closed     bool
+	cancel     context.CancelFunc
+	followDone chan struct{} // closed when Follow has returned
 
 	endSchedules func() // cancels scheduled runs and waits until their results are stored
 
-	announced    chan struct{}  // closed when announceAll has returned
-	background   sync.WaitGroup // goroutines for keys, purges, rate limits, statistics, backups and candidates
-	stepDownOnce sync.Once      // makes stepDown run only once
+	emitChangesDone chan struct{}  // closed when emitChanges has returned
+	background      sync.WaitGroup // goroutines for keys, purges, rate limits, statistics, backups and candidates
+	stepDownOnce    sync.Once      // makes stepDown run only once
 }
 
 // New returns a node with its own rate limiter, outside the pool that [Acquire] uses. Its store stays closed until
@@ -97,13 +97,13 @@ func New(key Key) *Node { return newNode(key, ratelimit.New()) }
 
 func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n := &Node{
-		Limiter:   limiter,
-		key:       key,
-		process:   rand.Text(),
-		Ready:     make(chan struct{}),
-		FirstLoad: newFirstLoad(),
-		followed:  make(chan struct{}),
-		announced: make(chan struct{}),
+		Limiter:         limiter,
+		key:             key,
+		process:         rand.Text(),
+		Ready:           make(chan struct{}),
+		FirstLoad:       newFirstLoad(),
+		followDone:      make(chan struct{}),
+		emitChangesDone: make(chan struct{}),
 	}
 	n.settings.Store(&Settings{Logger: zap.NewNop()})
 	n.configs.Store(new([]*Config))
@@ -127,7 +127,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	})
 	n.Keys = keyring.New(n.measured(), n.kekSource())
 	n.Keys.Approve = n.approveRewrap
-	n.Fetch = fetch.New(fetch.Options{Forbidden: forbidden.list()})
+	n.Fetch = fetch.New(fetch.Options{Forbidden: forbiddenAddresses.list()})
 	n.Data = moduledata.New(n.openedComplete, n.Keys)
 	n.Fetch.Services = n.service
 	n.Fetch.Declared = n.declares
