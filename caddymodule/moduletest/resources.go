@@ -92,7 +92,10 @@ func jsonOf(v any) json.RawMessage {
 func (r resourceArgs) load() (all manifest.Resources, err error) {
 	var errs []error
 	read := func(reader manifest.Reader, patterns ...string) (manifest.Resources, error) {
-		reader.Env = func(name string) (string, bool) { value, ok := r.env[name]; return value, ok }
+		reader.Env = func(name string) (string, bool) {
+			value, ok := r.env[name]
+			return value, ok
+		}
 		reader.Listed = slices.Collect(maps.Keys(r.env))
 		reader.WithoutSecrets = true
 		reader.Bundles = &r.file.bundles

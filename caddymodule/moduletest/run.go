@@ -58,7 +58,8 @@ func (r Runner) Run(ctx context.Context, path string) (result File) {
 		if err := f.close(); result.Err == nil {
 			result.Err = err
 		}
-		result.Lines, result.Took = takeLines(logs), time.Since(began)
+		result.Lines = takeLines(logs)
+		result.Took = time.Since(began)
 	}()
 	result.Err = f.load(ctx, r.Timeout)
 	if result.Err != nil {
@@ -78,7 +79,8 @@ func (r Runner) Run(ctx context.Context, path string) (result File) {
 		if !res.Skipped {
 			began := time.Now()
 			res.Err = f.run(ctx, number)
-			res.Lines, res.Took = append(takeLines(logs), f.missingValues(res.Err)...), time.Since(began)
+			res.Lines = append(takeLines(logs), f.missingValues(res.Err)...)
+			res.Took = time.Since(began)
 		}
 		result.Tests = append(result.Tests, res)
 	}

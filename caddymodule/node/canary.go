@@ -41,23 +41,30 @@ func (c *canaryController) evaluate(ctx context.Context, cand *gateway.Candidate
 		c.abort(ctx, rec, reason, false)
 	case cand.Outdated:
 		c.abort(ctx, rec, cand.Problem.Error(), true)
-	case !n.Store.Leads():
+	case !n.Store.Leads(): // only the leader advances a canary
 	case report.State == candidate.Running && decision.Advance:
-		warnings, err := n.Writer().Advance(ctx, rec)
-		if _, more := rec.Schedule.After(rec.Share); err == nil && !more {
-			doubts := lint.FromMessages(lint.CanaryInconclusive, report.Doubts)
-			warnings = append(warnings, lint.Options{Ignore: rec.Ignore}.Shown(doubts)...)
-		}
-		for _, f := range warnings {
-			n.logger().Warn(
-				"the canary was promoted with a warning", zap.String("warning", f.Message),
-				zap.String("rule", string(f.Rule)),
-				zap.String("author", rec.Author), zap.String("namespace", rec.Namespace),
-			)
-		}
-		if resource.CodeOf(err) != resource.NotFound {
-			c.logError("failed to advance the canary", err)
-		}
+		c.advance(ctx, rec, report)
+	}
+}
+
+// advance moves the canary to its next stage, or promotes it after the last one, and logs the warnings.
+func (c *canaryController) advance(ctx context.Context, rec *candidate.Record, report *candidate.Report) {
+	n := c.node
+	warnings, err := n.Writer().Advance(ctx, rec)
+	if _, hasNextStage := rec.Schedule.After(rec.Share); err == nil && !hasNextStage {
+		doubts := lint.FromMessages(lint.CanaryInconclusive, report.Doubts)
+		warnings = append(warnings, lint.Options{Ignore: rec.Ignore}.Shown(doubts)...)
+	}
+
+	for _, f := range warnings {
+		n.logger().Warn(
+			"the canary was promoted with a warning", zap.String("warning", f.Message),
+			zap.String("rule", string(f.Rule)),
+			zap.String("author", rec.Author), zap.String("namespace", rec.Namespace),
+		)
+	}
+	if resource.CodeOf(err) != resource.NotFound {
+		c.logError("failed to advance the canary", err)
 	}
 }
 
@@ -191,7 +198,9 @@ func (m *canaryMetrics) collect(out chan<- prometheus.Metric, table *gateway.Tab
 		if cand.Record.Mode != candidate.Canary {
 			continue
 		}
-		namespace, counts := cand.Record.Namespace, cand.Tally.Counts()
+
+		namespace := cand.Record.Namespace
+		counts := cand.Tally.Counts()
 		out <- gauge(m.share, cand.Record.Share*boolToFloat(cand.Runs() && !cand.Tally.Stopped()), namespace)
 		for group, served := range map[string]candidate.Served{"canary": counts.Canary, "baseline": counts.Live} {
 			out <- counter(m.requests, served.Requests, namespace, group)

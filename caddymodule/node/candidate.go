@@ -94,11 +94,13 @@ func (n *Node) reportOf(cand *gateway.Candidate) *candidate.Report {
 // The report's Missing field lists the nodes that have sent none, or whose counts are not final although t has
 // ended.
 func (n *Node) sumCounts(cand *gateway.Candidate) *candidate.Report {
-	rec, now := cand.Record, time.Now()
+	rec := cand.Record
+	now := time.Now()
 	report := candidate.NewReport(rec, now)
 	over := rec.Over(now)
 	if rec.Aborted == "" && cand.Problem != nil {
-		report.State, report.Reason = candidate.Broken, cand.Problem.Error()
+		report.State = candidate.Broken
+		report.Reason = cand.Problem.Error()
 	}
 	idle := cand.Tally.Idle()
 	all := []candidate.Counts{cand.Tally.Counts()}
@@ -115,7 +117,8 @@ func (n *Node) sumCounts(cand *gateway.Candidate) *candidate.Report {
 			report.Missing = append(report.Missing, other)
 		}
 		if ok {
-			report.Nodes, all = append(report.Nodes, other), append(all, received.Counts)
+			report.Nodes = append(report.Nodes, other)
+			all = append(all, received.Counts)
 		}
 	}
 	slices.Sort(report.Nodes)

@@ -68,7 +68,7 @@ func (n *Node) startLimits(ctx context.Context, keepSaving func(context.Context)
 	n.background.Go(func() { n.followOlderCounts(ctx) })
 	n.background.Go(func() { keepSaving(billingCtx) })
 	n.background.Go(func() {
-		n.Limiter.Share(billingCtx, limitPeers{n.limitCluster(), n, new(sync.Map)})
+		n.Limiter.Share(billingCtx, limitPeers{limitCluster: n.limitCluster(), node: n, failing: new(sync.Map)})
 		n.handOverTotals()
 	})
 }
