@@ -41,6 +41,7 @@ func (f *file) parseResourceArgs(vm *js.VM, v goja.Value, env map[string]string)
 	return r
 }
 
+// add adds one file name, which is relative to the test file, or one inline object.
 func (r *resourceArgs) add(vm *js.VM, v goja.Value) {
 	if goja.IsString(v) {
 		path := filepath.FromSlash(v.String())
@@ -50,6 +51,7 @@ func (r *resourceArgs) add(vm *js.VM, v goja.Value) {
 		r.files = append(r.files, path)
 		return
 	}
+
 	if _, ok := v.(*goja.Object); !ok {
 		vm.ThrowType("gateway: expected resources, or the name of a file with them, got %s", native.TypeName(v))
 	}
@@ -66,6 +68,7 @@ func encodePayloads(data []byte) []byte {
 	if json.Unmarshal(data, &lists) != nil || json.Unmarshal(lists["modules"], &modules) != nil {
 		return data
 	}
+
 	for _, module := range modules {
 		var code string
 		if json.Unmarshal(module["payload"], &code) != nil {
@@ -75,6 +78,7 @@ func encodePayloads(data []byte) []byte {
 			module["payload"] = jsonOf([]byte(code))
 		}
 	}
+
 	lists["modules"] = jsonOf(modules)
 	return jsonOf(lists)
 }
@@ -109,11 +113,13 @@ func (r resourceArgs) load() (all manifest.Resources, err error) {
 		r.file.missing = append(r.file.missing, files.Missing...)
 		return withoutMissingSecrets(files.Resources), err
 	}
+
 	if len(r.files) > 0 {
 		found, err := read(manifest.Reader{}, r.files...)
 		all = append(all, found...)
 		errs = append(errs, err)
 	}
+
 	for _, data := range r.inline {
 		found, err := read(manifest.Reader{Stdin: bytes.NewReader(data), StdinFile: r.file.path}, manifest.Stdin)
 		for i := range found {
@@ -139,6 +145,7 @@ func withoutMissingSecrets(all manifest.Resources) manifest.Resources {
 			d.PrivateKey = ""
 		}
 	}
+
 	return slices.DeleteFunc(all, func(r manifest.Resource) bool {
 		secret, ok := r.Object.(*resource.Secret)
 		return ok && secret.Data == resource.Redacted
@@ -153,6 +160,7 @@ func (f *file) missingValues(failure error) []Line {
 	if failure == nil || len(f.missing) == 0 {
 		return nil
 	}
+
 	slices.Sort(f.missing)
 	f.missing = slices.Compact(f.missing)
 	return []Line{

@@ -61,6 +61,7 @@ func (r Runner) Run(ctx context.Context, path string) (result File) {
 		result.Lines = takeLines(logs)
 		result.Took = time.Since(began)
 	}()
+
 	result.Err = f.load(ctx, r.Timeout)
 	if result.Err != nil {
 		return result
@@ -70,11 +71,13 @@ func (r Runner) Run(ctx context.Context, path string) (result File) {
 		result.Err = err
 		return result
 	}
+
 	hasOnly := slices.ContainsFunc(tests, func(t test.Test) bool { return t.Mode == "only" })
 	for number, t := range tests {
 		if !strings.Contains(t.Name, r.Filter) {
 			continue
 		}
+
 		res := Result{Name: t.Name, Skipped: t.Mode == "skip" || (hasOnly && t.Mode != "only")}
 		if !res.Skipped {
 			began := time.Now()
@@ -112,6 +115,7 @@ func Find(paths []string) (files []string, err error) {
 			return nil, err
 		}
 	}
+
 	if len(files) == 0 {
 		return nil, fmt.Errorf("%w: there is no file such as hello.test.ts in %s", ErrNone, strings.Join(paths, ", "))
 	}

@@ -12,10 +12,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 
-// certificatesOnlyGrace is how long certificates alone are no reason for a backup. Caddy also stores some in a new
-// cluster that is waiting for its restore, but a store that is used for nothing else needs backups too.
+// certificatesOnlyGrace is how long a store that holds only certificates is not backed up. Caddy also stores some in a
+// new cluster that is waiting for its restore, but a store that is used for nothing else needs backups too.
 const certificatesOnlyGrace = 24 * time.Hour
 
+// backupSource adapts the store for scheduled backups.
 type backupSource struct{ *raftstorage.Node }
 
 // Ready implements [backup.Source]. It fails if this node no longer receives changes from its cluster, because a
@@ -25,12 +26,14 @@ func (s backupSource) Ready(ctx context.Context) error {
 	if _, err := s.CaughtUp(ctx); err != nil {
 		return err
 	}
+
 	status := s.Status()
 	excluded := status.Removed || status.Superseded
 	leftBehind := status.Halted != "" || status.Diverged != "" || status.Elsewhere != ""
 	if excluded || leftBehind {
 		return errors.New("this node does not follow its cluster")
 	}
+
 	if s.Untouched(time.Now().Add(-certificatesOnlyGrace)) {
 		return backup.ErrUntouched
 	}
@@ -61,6 +64,7 @@ func (m backupMetrics) collect(out chan<- prometheus.Metric, status backup.Statu
 	if status.Dir == "" {
 		return
 	}
+
 	if !status.Untouched { // no backup is due, so none must look overdue
 		out <- gauge(m.last, float64(max(status.Last.Time.Unix(), 0)))
 	}

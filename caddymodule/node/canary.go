@@ -25,8 +25,8 @@ type canaryController struct {
 	lastErr string // the last logged error, to suppress repeats
 }
 
-// evaluate evaluates canary t against the request counts of all nodes. It aborts the canary if its error rate is too
-// high or it is out of date. Otherwise, on the leader, it advances the canary to its next stage when that is due.
+// evaluate judges a canary by the request counts of all nodes. It aborts the canary if its error rate is too high or
+// it is out of date. Otherwise, on the leader, it advances the canary to its next stage when that is due.
 func (c *canaryController) evaluate(ctx context.Context, cand *gateway.Candidate) {
 	n := c.node
 	rec := cand.Record
@@ -34,6 +34,7 @@ func (c *canaryController) evaluate(ctx context.Context, cand *gateway.Candidate
 	decision := cand.Tally.Judge.Observe(rec, report.Counts, len(report.Nodes), time.Now())
 	cand.Tally.Judge.Describe(report)
 	n.lastReports.Store(rec.Namespace, report)
+
 	switch reason := cmp.Or(report.Stopped, decision.Abort); {
 	case reason != "":
 		cand.Tally.Stop(reason) // stop locally first, because storing the abort needs a leader
@@ -72,6 +73,7 @@ func (c *canaryController) advance(ctx context.Context, rec *candidate.Record, r
 func (n *Node) trafficBefore(ctx context.Context, rec *candidate.Record) map[candidate.Route]candidate.Earlier {
 	ctx, cancel := context.WithTimeout(ctx, countsInterval)
 	defer cancel()
+
 	q := traffic.Query{
 		From:       rec.Began.Add(-15 * time.Minute),
 		To:         rec.Began,
@@ -82,6 +84,7 @@ func (n *Node) trafficBefore(ctx context.Context, rec *candidate.Record) map[can
 	if rec.Namespace != "" {
 		q.Namespaces = []string{rec.Namespace}
 	}
+
 	routes := map[candidate.Route]candidate.Earlier{}
 	for _, row := range n.Stats.Ranking(ctx, q).Rows {
 		if row.Name != "" {
@@ -89,7 +92,8 @@ func (n *Node) trafficBefore(ctx context.Context, rec *candidate.Record) map[can
 				Group: candidate.Group{
 					Served:   candidate.Served{Requests: row.Requests, Failures: row.Status.ServerError + row.Canceled},
 					Rejected: row.Status.ClientError - row.Canceled,
-					// Statistics do not tell these from 304 and the gateway's own, so the rate may be too high.
+					// Statistics do not distinguish redirects from 304 and the gateway's own, so the rate may be too
+					// high.
 					Redirected: row.Status.Redirection,
 				},
 				Latency: candidate.Latency{P50: row.P50, P95: row.P95},
@@ -125,6 +129,7 @@ func (c *canaryController) abort(ctx context.Context, rec *candidate.Record, rea
 	if !first {
 		return
 	}
+
 	message := "the canary was aborted: its error rate is too high"
 	if rec.MaxLatency > 0 {
 		message = "the canary was aborted: its error rate or latency is too high"
@@ -135,6 +140,7 @@ func (c *canaryController) abort(ctx context.Context, rec *candidate.Record, rea
 	if outdated {
 		message = "the canary was aborted: it is out of date"
 	}
+
 	n.logger().Warn(
 		message, zap.String("reason", reason), zap.String("author", rec.Author), zap.String("namespace", rec.Namespace),
 	)
@@ -153,7 +159,7 @@ func (c *canaryController) logError(message string, err error, fields ...zap.Fie
 	}
 }
 
-// recordEnd records the canary's outcome in the metrics. t is nil if the canary has been removed from the routing
+// recordEnd records the canary's outcome in the metrics. cand is nil if the canary has been removed from the routing
 // table.
 func (c *canaryController) recordEnd(rec *candidate.Record, cand *gateway.Candidate) {
 	outcome := candidate.Aborted

@@ -20,6 +20,7 @@ const candidateSubject = "candidate"
 // countsInterval is the interval at which a node sends its request counts for a rehearsal or canary to the other nodes.
 const countsInterval = time.Second
 
+// nodeCounts is the message in which a node sends its request counts for one candidate.
 type nodeCounts struct {
 	Candidate string           `json:"candidate"` // the candidate's ID
 	Final     bool             `json:"final"`     // the counts will not change
@@ -42,6 +43,7 @@ func (p *peerCounts) receive(from string, message []byte) error {
 	if err := json.Unmarshal(message, &c); err != nil {
 		return err
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.last == nil {
@@ -90,8 +92,8 @@ func (n *Node) reportOf(cand *gateway.Candidate) *candidate.Report {
 	return r
 }
 
-// sumCounts builds the report for t by adding this node's request counts to the latest ones from the other nodes.
-// The report's Missing field lists the nodes that have sent none, or whose counts are not final although t has
+// sumCounts builds the report for cand by adding this node's request counts to the latest ones from the other nodes.
+// The report's Missing field lists the nodes that have sent none, or whose counts are not final although cand has
 // ended.
 func (n *Node) sumCounts(cand *gateway.Candidate) *candidate.Report {
 	rec := cand.Record
@@ -102,6 +104,7 @@ func (n *Node) sumCounts(cand *gateway.Candidate) *candidate.Report {
 		report.State = candidate.Broken
 		report.Reason = cand.Problem.Error()
 	}
+
 	idle := cand.Tally.Idle()
 	all := []candidate.Counts{cand.Tally.Counts()}
 	awaitsCoverage := rec.Unattended && rec.Mode == candidate.Rehearsal && all[0].Coverage == nil
@@ -109,6 +112,7 @@ func (n *Node) sumCounts(cand *gateway.Candidate) *candidate.Report {
 	if over && (!idle || awaitsCoverage) {
 		report.Missing = append(report.Missing, n.Store.ID())
 	}
+
 	n.peerCounts.mu.Lock()
 	defer n.peerCounts.mu.Unlock()
 	for _, other := range n.Store.Others() {
@@ -121,6 +125,7 @@ func (n *Node) sumCounts(cand *gateway.Candidate) *candidate.Report {
 			all = append(all, received.Counts)
 		}
 	}
+
 	slices.Sort(report.Nodes)
 	report.Counts = candidate.Sum(all...)
 	report.Conclude(rec, now)
@@ -133,18 +138,21 @@ func (n *Node) sumCounts(cand *gateway.Candidate) *candidate.Report {
 func (n *Node) followCandidates(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
+
 	changes := n.Store.DB().Subscribe(0)
 	known := map[string]bool{}
 	for {
 		table := n.Gateway.Table()
 		maps.DeleteFunc(known, func(id string, _ bool) bool { return table.Candidate(id) == nil })
 		n.peerCounts.prune(table)
+
 		for _, cand := range table.Candidates() {
 			if !known[cand.Record.ID] {
 				known[cand.Record.ID] = true
 				wg.Go(func() { n.followCandidate(ctx, cand) })
 			}
 		}
+
 		if _, _, err := changes.Next(ctx); err != nil {
 			return
 		}
@@ -152,11 +160,13 @@ func (n *Node) followCandidates(ctx context.Context) {
 	}
 }
 
-// followCandidate periodically sends this node's request counts for t to the other nodes. If t is a canary, it also
-// advances or aborts it. It returns once all nodes have received the final counts, t is removed, or ctx is done.
+// followCandidate periodically sends this node's request counts for cand to the other nodes. If cand is a canary, it
+// also advances or aborts it. It returns once all nodes have received the final counts, cand is removed, or ctx is
+// done.
 func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 	id := cand.Record.ID
 	defer n.Gateway.EndRehearsal(id)
+
 	var controller *canaryController
 	if cand.Record.Mode == candidate.Canary && cand.Record.Aborted == "" {
 		controller = &canaryController{node: n}
@@ -164,6 +174,7 @@ func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 		subtractCanary(earlier, cand.Tally.Counts())
 		cand.Tally.SetEarlier(earlier)
 	}
+
 	if cand.Record.Mode == candidate.Rehearsal {
 		inUse := n.changesInUse(ctx, cand)
 		cand.Tally.SetInUse(inUse)
@@ -171,6 +182,7 @@ func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 			cand.Tally.SetCoverage(n.coverage(ctx, cand, inUse))
 		}
 	}
+
 	for last := cand.Record; ctx.Err() == nil; cand = n.Gateway.Table().Candidate(id) {
 		if controller != nil && (cand == nil || cand.Record.Aborted != "") {
 			controller.recordEnd(last, cand)
@@ -179,6 +191,7 @@ func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 		if cand == nil {
 			return
 		}
+
 		last = cand.Record
 		message := nodeCounts{Candidate: id, Final: finishIfOver(cand), Counts: cand.Tally.Counts()}
 		if message.Final {
@@ -187,6 +200,7 @@ func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 		if n.broadcastCounts(ctx, message) && message.Final {
 			return
 		}
+
 		if controller != nil {
 			controller.evaluate(ctx, cand)
 		}
@@ -197,8 +211,8 @@ func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 	}
 }
 
-// changesInUse returns the positions of the changes of t whose resources this node has used. If it cannot tell, it
-// returns all.
+// changesInUse returns the positions of the changes of cand whose resources this node has used. If that cannot be
+// determined, it returns all.
 func (n *Node) changesInUse(ctx context.Context, cand *gateway.Candidate) []int {
 	routed := n.Gateway.InUse(ctx)
 	isRead, err := n.Data.InUse(ctx, cand.Record.Namespace)
@@ -209,8 +223,8 @@ func (n *Node) changesInUse(ctx context.Context, cand *gateway.Candidate) []int 
 // final.
 const inFlightGrace = 2 * time.Second
 
-// finishIfOver reports whether candidate t has ended and its request counts are final. As a side effect, it stops
-// t.Tally from counting once t has ended.
+// finishIfOver stops cand.Tally from counting once the candidate has ended. It reports whether the request counts are
+// final.
 func finishIfOver(cand *gateway.Candidate) bool {
 	switch now := time.Now(); {
 	case !cand.Record.Over(now):
@@ -232,8 +246,10 @@ func (n *Node) broadcastCounts(ctx context.Context, c nodeCounts) bool {
 	if err != nil {
 		return false
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, countsInterval)
 	defer cancel()
+
 	var wg sync.WaitGroup
 	others := n.Store.Others()
 	errs := make([]error, len(others))

@@ -63,12 +63,12 @@ type Config struct {
 	node          *Node
 	ctx           caddy.Context
 	events        *caddyevents.App
-	provisionedAt time.Time   // when provisioning began, which is before any request can meet the configuration
+	provisionedAt time.Time   // when provisioning began, which precedes any request that uses the configuration
 	started       atomic.Bool // all apps of the configuration have started
 
-	options map[string]json.RawMessage // of the dgate app
+	options map[string]json.RawMessage // the options of the dgate app, by name
 
-	startup    context.Context // ends when they have, or when the configuration is unloaded
+	startup    context.Context // ends when all apps have started, or when the configuration is unloaded
 	endStartup context.CancelFunc
 }
 
@@ -85,6 +85,7 @@ func (n *Node) NewConfigFor(ctx caddy.Context, app any) (*Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("events: %w", err)
 	}
+
 	c := &Config{node: n, ctx: ctx, events: events.(*caddyevents.App), provisionedAt: time.Now()}
 	options, err := json.Marshal(app)
 	if err == nil {
@@ -93,6 +94,7 @@ func (n *Node) NewConfigFor(ctx caddy.Context, app any) (*Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("options: %w", err)
 	}
+
 	c.startup, c.endStartup = context.WithCancel(context.WithoutCancel(ctx))
 	for _, name := range []string{"started", "stopping"} {
 		if err = c.events.On(name, c); err != nil {
@@ -132,14 +134,15 @@ func (c *Config) recordStart() {
 	c.node.Events().Add(c.provisionedAt, event.Changed, event.Subject{Task: "Caddy"}, message)
 }
 
-// changesSince names the options that differ, without their values, which can be secrets. Caddy does not show a module
-// the rest of its configuration.
+// changesSince names the options of the dgate app that differ, without their values, which can be secrets. Other
+// changes cannot be named, because Caddy does not show a module the rest of its configuration.
 func (c *Config) changesSince(before *Config) string {
 	changed := maps.Clone(c.options)
 	maps.Copy(changed, before.options)
 	maps.DeleteFunc(changed, func(name string, _ json.RawMessage) bool {
 		return bytes.Equal(c.options[name], before.options[name])
 	})
+
 	if len(changed) == 0 {
 		return "DGate's global options are the same, but sites or Caddy's own options may have changed"
 	}
@@ -153,6 +156,7 @@ func (c *Config) changesSince(before *Config) string {
 func (n *Node) Prepare(c *Config) error {
 	n.configuring.Lock()
 	defer n.configuring.Unlock()
+
 	c.Gateway.Started = c.startup.Done()
 	if n.Open() {
 		return n.Keys.Learn(c.KEKs)
@@ -171,6 +175,7 @@ func (n *Node) Configure(c *Config) error {
 	if err := n.Use(&c.Settings); err != nil {
 		return err
 	}
+
 	c.Certs.Begin()
 	all := append(slices.Clone(*n.configs.Load()), c)
 	n.configs.Store(&all)
@@ -198,11 +203,13 @@ func (n *Node) Unconfigure(c *Config) {
 	defer c.endStartup() // last, so that repeated health checks use the restored settings
 	n.configuring.Lock()
 	defer n.configuring.Unlock()
+
 	remaining := slices.DeleteFunc(slices.Clone(*n.configs.Load()), func(other *Config) bool { return other == c })
 	n.configs.Store(&remaining)
 	if len(remaining) == 0 || n.settings.Load() != &c.Settings {
 		return
 	}
+
 	if err := n.Use(&remaining[len(remaining)-1].Settings); err != nil {
 		c.Logger.Error("failed to restore the cluster settings after a failed config load", zap.Error(err))
 	}
@@ -222,6 +229,7 @@ func (n *Node) Use(s *Settings) error {
 	if err := n.Store.Configure(s.Cluster); err != nil {
 		return err
 	}
+
 	n.settings.Store(s)
 	n.serving.Store(false) // a new join list may affect CheckServing, so make the next request check again
 	n.configureFetch()

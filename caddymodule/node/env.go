@@ -22,10 +22,12 @@ func (n *Node) env(ctx context.Context) map[string]string {
 	if !ok {
 		names = settings.Gateway.Env
 	}
+
 	lookup := settings.LookupEnv
 	if lookup == nil {
 		lookup = os.LookupEnv //nolint:forbidigo // the option env allows it
 	}
+
 	env := map[string]string{}
 	for _, name := range names {
 		if value, ok := lookup(name); ok {

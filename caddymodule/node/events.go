@@ -43,6 +43,7 @@ func (n *Node) emitChanges(ctx context.Context, sub *state.Subscription) {
 		if err != nil { // the node is closed
 			return
 		}
+
 		if c := n.config(); missed && c != nil && c.events.ShouldEmit(changeEvent) {
 			n.logger().Warn(
 				"handlers of the event " + changeEvent +

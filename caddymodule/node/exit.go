@@ -20,6 +20,7 @@ func (n *Node) stepDown() {
 		if s.Cluster == nil {
 			return
 		}
+
 		ctx, cancel := context.WithTimeout(context.Background(), exitTimeout)
 		defer cancel()
 		if s.Cluster.LeaveOnExit {
@@ -32,6 +33,7 @@ func (n *Node) stepDown() {
 			}
 			return
 		}
+
 		if err := n.Store.StepDown(ctx); err != nil {
 			s.Logger.Warn("leadership transfer failed; the other nodes must elect a leader", zap.Error(err))
 		}
@@ -46,6 +48,7 @@ func (c *Config) stepDownDelay() time.Duration {
 	if c.Cluster == nil || !c.Cluster.LeaveOnExit {
 		return 0
 	}
+
 	app, _ := c.ctx.AppIfConfigured("http") // without an HTTP app, there is no delay
 	if server, ok := app.(*caddyhttp.App); ok && server.ShutdownDelay > 0 {
 		return time.Duration(server.ShutdownDelay) + exitTimeout

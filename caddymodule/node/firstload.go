@@ -16,5 +16,5 @@ func newFirstLoad() *FirstLoad { return &FirstLoad{done: make(chan struct{})} }
 // Done returns a channel that is closed when requests may be routed.
 func (l *FirstLoad) Done() <-chan struct{} { return l.done }
 
-// End lets requests be routed. It may be called again.
+// End lets requests be routed. It may be called more than once.
 func (l *FirstLoad) End() { l.once.Do(func() { close(l.done) }) }

@@ -14,6 +14,7 @@ import (
 //nolint:gochecknoglobals // admin endpoints belong to the whole process
 var forbiddenAddresses addressSet
 
+// addressSet is a set of addresses that only grows. It is safe for concurrent use.
 type addressSet struct {
 	mu    sync.Mutex
 	addrs []netip.AddrPort

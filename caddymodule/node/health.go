@@ -37,8 +37,10 @@ type ServiceHealth struct {
 func (n *Node) Health(ctx context.Context, namespace, service string) []ServiceHealth {
 	ctx, cancel := context.WithTimeout(ctx, healthQueryTimeout)
 	defer cancel()
+
 	ids := append([]string{n.Store.ID()}, n.Store.Others()...)
 	all := make([]ServiceHealth, len(ids))
+
 	var wg sync.WaitGroup
 	for i, id := range ids {
 		wg.Go(func() {

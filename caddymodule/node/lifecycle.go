@@ -37,12 +37,14 @@ func (n *Node) Opened(ctx context.Context) (*change.Writer, error) {
 	if n.Open() {
 		return n.Writer(), nil
 	}
+
 	started := make(chan error, 1)
 	go func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), StartTimeout)
 		defer cancel()
 		started <- n.Start(ctx)
 	}()
+
 	select {
 	case err := <-started:
 		return n.Writer(), err
@@ -72,6 +74,7 @@ func (n *Node) openAndServe(ctx context.Context) (opened bool, err error) {
 	if n.started {
 		return false, nil
 	}
+
 	if err := n.Store.Open(ctx); err != nil {
 		return false, err // the error already names the store
 	}
@@ -87,9 +90,11 @@ func (n *Node) openAndServe(ctx context.Context) (opened bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("read the store: %w", err)
 	}
-	runCtx, cancel := context.WithCancel(context.Background())
+
+	runCtx, cancel := context.WithCancel(context.Background()) // lasts until the node is closed
 	n.started = true
 	n.cancel = cancel
+
 	n.startLimits(runCtx, keepLimits) // must run before any change is applied to the routing table
 	n.startStats(runCtx)
 	go n.follow(runCtx, follower)
@@ -100,6 +105,7 @@ func (n *Node) openAndServe(ctx context.Context) (opened bool, err error) {
 	n.background.Go(func() { n.followCandidates(runCtx) })
 	go n.emitChanges(runCtx, n.Store.DB().Subscribe(n.Gateway.Table().Index))
 	n.Certs.Start(runCtx)
+
 	close(n.Ready)
 	n.Storage.serve()
 	n.logger().Info(
@@ -132,11 +138,13 @@ func (n *Node) close() error {
 	finishCtx, cancelFinish := context.WithTimeout(context.Background(), stopTimeout)
 	n.Gateway.Finish(finishCtx)
 	cancelFinish()
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.closed = true
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
+
 	err := n.Storage.close()
 	if n.started {
 		n.endSchedules()

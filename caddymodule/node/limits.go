@@ -49,13 +49,14 @@ func (n *Node) loadLimits() (keepSaving func(context.Context), _ error) {
 	return keepSaving, nil
 }
 
-// startLimits starts goroutines that run keep, and exchange the counters with other nodes, until ctx is done.
+// startLimits starts goroutines that run keepSaving, and exchange the counters with other nodes, until ctx is done.
 func (n *Node) startLimits(ctx context.Context, keepSaving func(context.Context)) {
 	n.Limiter.SkipOwnersWhile(func() bool { return ctx.Err() == nil && n.Store.DB().UsedLevel() < state.LevelDeny })
 	billingCtx := n.afterLastBill(ctx)
 	n.Limiter.UseFormerNamesWhile(func() bool {
 		return billingCtx.Err() == nil && n.Store.DB().UsedLevel() < levelUserKeys
 	})
+
 	hasLegacyMembers := n.hasLegacyMembers()
 	n.Limiter.SetMixed(hasLegacyMembers)
 	if hasLegacyMembers || n.Limiter.LoadedLegacy() {
@@ -64,6 +65,7 @@ func (n *Node) startLimits(ctx context.Context, keepSaving func(context.Context)
 	if hasLegacyMembers {
 		n.background.Go(func() { n.followUpgrade(ctx) })
 	}
+
 	n.carryOver()
 	n.background.Go(func() { n.followOlderCounts(ctx) })
 	n.background.Go(func() { keepSaving(billingCtx) })
@@ -90,16 +92,17 @@ func (c limitCluster) Level() int {
 type limitPeers struct {
 	limitCluster
 	node    *Node
-	failing *sync.Map // their names by ID, so that one that returns with another name still recovers
+	failing *sync.Map // their names by ID, so that a node that returns with another name still recovers
 }
 
-// Tell sends counts to another node.
+// Tell sends counts to another node. It records an event when sending to that node starts or stops failing.
 func (p limitPeers) Tell(ctx context.Context, to string, message []byte) error {
 	err := p.others.Tell(ctx, to, message)
 	left := err != nil && !slices.Contains(p.Others(), to)
 	if left || errors.Is(ctx.Err(), context.Canceled) { // one of the two nodes is leaving
 		return err
 	}
+
 	name, failing := p.failing.Load(to)
 	switch {
 	case err == nil && !failing:
@@ -109,6 +112,7 @@ func (p limitPeers) Tell(ctx context.Context, to string, message []byte) error {
 	case !failing:
 		name, _ = p.failing.LoadOrStore(to, p.NameOf(to))
 	}
+
 	subject := event.Subject{Task: "rate limit sharing", Name: "with " + name.(string)}
 	if p.node.Events().Set(subject, err, func() bool { return slices.Contains(p.Others(), to) }) {
 		message := "another node receives rate limit counts again"
@@ -129,6 +133,7 @@ func (n *Node) hasLegacyMembers() bool { return n.Store.DB().UsedLevel() < state
 func (n *Node) followUpgrade(ctx context.Context) {
 	ticker := time.NewTicker(100 * time.Millisecond)
 	defer ticker.Stop()
+
 	var recorded uint64
 	for {
 		select {
@@ -136,6 +141,7 @@ func (n *Node) followUpgrade(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+
 		table := n.Gateway.Table()
 		if !n.hasLegacyMembers() {
 			n.Limiter.SetMixed(false)
@@ -155,6 +161,7 @@ func (n *Node) Usage(consumer *resource.Consumer, reset bool) ([]adminext.Quota,
 			resource.Conflict, "resetting usage needs feature level %d: upgrade all nodes first", state.LevelQuotas,
 		)
 	}
+
 	if reset {
 		n.carryOver()
 	}
