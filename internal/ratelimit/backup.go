@@ -32,6 +32,6 @@ func (l *Limiter) resendAll() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, o := range l.others {
-		o.forget()
+		o.requestSnapshot()
 	}
 }

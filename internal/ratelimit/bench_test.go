@@ -126,7 +126,7 @@ func BenchmarkMessages(b *testing.B) {
 					}
 				}
 				size = 0
-				l.changes(func(message []byte) { size += len(message) })
+				l.encodeChanges(func(message []byte) { size += len(message) })
 			}
 
 			b.ReportMetric(float64(size)/float64(len(names)), "B/client")

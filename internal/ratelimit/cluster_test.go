@@ -29,8 +29,8 @@ type simulation struct {
 
 // Spans after which nodes know what others have let through: with a connection, and with one that begins.
 const (
-	known   = interval + 60*time.Millisecond
-	learned = known + retry + timeout + interval
+	known   = shareInterval + 60*time.Millisecond
+	learned = known + retryDelay + sendTimeout + shareInterval
 	never   = time.Duration(math.MaxInt64)
 )
 
@@ -49,7 +49,7 @@ type view struct {
 func (view) Level() int { return levelSums }
 
 func (l *Limiter) everything(tell func(message []byte) error) error {
-	return l.countsOf(allNodes, tell)
+	return l.encodeCountsOf(allNodes, tell)
 }
 
 func (v view) Others() (names []string) {

@@ -251,7 +251,7 @@ func (c *counter) refund(r Receipt, now int64) bool {
 // up to skew parts before ours, so its counts are made that much younger, and none is forgotten too early.
 func (c *counter) mergeRemote(from *header, entry *counterEntry, at, skew, now int64) {
 	c.advance(now)
-	if !c.hearReset(entry.resetAt, now) {
+	if !c.mergeReset(entry.resetAt, now) {
 		return
 	}
 

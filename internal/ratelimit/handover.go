@@ -34,12 +34,12 @@ func (l *Limiter) HandOver(ctx context.Context, cluster Cluster) error {
 
 // handOverRest sends this node's counters, and the totals that it has from its earlier starts and from other nodes.
 func (l *Limiter) handOverRest(b *bundler) error {
-	if err := b.finish(l.countersOf(l.id, b.add)); err != nil {
+	if err := b.finish(l.encodeCountersOf(l.id, b.add)); err != nil {
 		return err
 	}
 
 	now := clock.Now()
-	relayed := partsWhere(func(key *totalKey, p *totalPart) bool { return p.node() != l.id && !key.old(now) })
+	relayed := partsWhere(func(key *totalKey, p *totalPart) bool { return p.node() != l.id && !key.isOld(now) })
 	if err := b.finish(l.totals.encode(b.add, relayed)); err != nil || b.level < levelBundles {
 		return err
 	}

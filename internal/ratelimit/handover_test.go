@@ -39,7 +39,7 @@ func TestHandOver(t *testing.T) {
 			for i := range int(nodes) {
 				billPlan(l, strconv.Itoa(i%3), 1)
 				next := heirs{New(), level}
-				next.up.meet([]string{"edge"})
+				next.up.syncPeers([]string{"edge"})
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 				if err := l.HandOver(ctx, next); err != nil || next.up.HasHandedOver("edge") != upgraded {
 					t.Errorf("node %d: %v; handed over: %t", i, err, next.up.HasHandedOver("edge"))

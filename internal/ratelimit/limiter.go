@@ -44,7 +44,7 @@ type Limiter struct {
 	totalsUnread atomic.Bool           // the file of the totals exists, but cannot be read
 
 	mu     sync.Mutex
-	others map[string]*other // by name
+	others map[string]*peer // by name
 }
 
 // Process has the counters of this process, which stay when its configuration changes.
@@ -58,7 +58,7 @@ func New() *Limiter {
 		totals:  totals{seed: maphash.MakeSeed()},
 		epoch:   now.Add(-time.Duration(now.UnixNano()) - 3*MaxWindow),
 		saveNow: make(chan struct{}, 1),
-		others:  map[string]*other{},
+		others:  map[string]*peer{},
 	}
 }
 
@@ -68,7 +68,7 @@ func (l *Limiter) now() int64 { return int64(time.Since(l.epoch) + clock.Ahead()
 // Forget forgets all that was counted here, as if the limiter were new.
 func (l *Limiter) Forget() {
 	l.totals.each(func(s *totalShard) { s.all, s.unsent = nil, nil })
-	l.totals.ofUsers.Store(0)
+	l.totals.userTotals.Store(0)
 	for i := range l.shards {
 		s := &l.shards[i]
 		s.mu.Lock()
@@ -101,10 +101,10 @@ func (l *Limiter) Decide(claim *Claim) Decision {
 
 	// A claim that counts nothing must not create a counter.
 	if claim.Mode != Count && claim.Mode != Charge && s.counters[key] == nil {
-		return newCounter(key, claim.Rule.length, expires, now).decide(claim, &also, periodLeft, now)
+		return newCounter(key, claim.Rule.partLength, expires, now).decide(claim, &also, periodLeft, now)
 	}
 
-	c := s.counter(key, claim.Rule.length, expires, claim.Pool, now)
+	c := s.counter(key, claim.Rule.partLength, expires, claim.Pool, now)
 	d := c.decide(claim, &also, periodLeft, now)
 	if d.Receipt.cost > 0 {
 		l.markChanged(s, c, int64(d.Receipt.cost))

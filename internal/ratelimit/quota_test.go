@@ -31,7 +31,7 @@ func sharing() *Limiter {
 
 func sendUpdates(t *testing.T, from, to *Limiter) {
 	t.Helper()
-	from.changes(func(message []byte) {
+	from.encodeChanges(func(message []byte) {
 		if err := to.Hear("", message); err != nil {
 			t.Error(err)
 		}
@@ -217,7 +217,7 @@ func TestMixed(t *testing.T) {
 			return nil
 		}
 
-		l.changes(func(message []byte) { _ = check(message) })
+		l.encodeChanges(func(message []byte) { _ = check(message) })
 		_, _ = l.everything(check), l.save(path)
 		saved, _ := os.ReadFile(path)
 		_ = check(saved[9:])

@@ -6,10 +6,10 @@ import "sync"
 // that stops leaves nothing reserved. Its keys have no period: a request is charged to the one in which it ends.
 type reservations struct {
 	mu   sync.Mutex
-	keys map[Key]*reserved
+	keys map[Key]*reservation
 }
 
-type reserved struct {
+type reservation struct {
 	amount   int64
 	released chan struct{} // nil unless a request is waiting
 }
@@ -27,14 +27,14 @@ type Refusal struct {
 // Reserve sets the Cost of each claim aside in its counter, if the count and the reservations of each are below its
 // limit. The claims have the mode [Below]. The caller charges the actual cost, and then calls release once.
 func (l *Limiter) Reserve(claims []Claim) (release func(), refusal *Refusal) {
-	all := &l.reservations
-	all.mu.Lock()
-	defer all.mu.Unlock()
+	rs := &l.reservations
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
 	amounts := map[Key]int64{}
 	for i := range claims {
 		d := l.Decide(&claims[i])
 		key := claims[i].Key
-		switch r := all.keys[key]; {
+		switch r := rs.keys[key]; {
 		case !d.Pass:
 			return nil, &Refusal{Claim: i, Decision: d}
 		case claims[i].Cost == 0:
@@ -50,30 +50,30 @@ func (l *Limiter) Reserve(claims []Claim) (release func(), refusal *Refusal) {
 	if refusal != nil {
 		return nil, refusal
 	}
-	if all.keys == nil {
-		all.keys = map[Key]*reserved{}
+	if rs.keys == nil {
+		rs.keys = map[Key]*reservation{}
 	}
 	for key, amount := range amounts {
-		if all.keys[key] == nil {
-			all.keys[key] = new(reserved)
+		if rs.keys[key] == nil {
+			rs.keys[key] = new(reservation)
 		}
-		all.keys[key].amount += amount
+		rs.keys[key].amount += amount
 	}
-	return func() { all.release(amounts) }, nil
+	return func() { rs.release(amounts) }, nil
 }
 
-func (all *reservations) release(amounts map[Key]int64) {
-	all.mu.Lock()
-	defer all.mu.Unlock()
+func (rs *reservations) release(amounts map[Key]int64) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
 	for key, amount := range amounts {
-		r := all.keys[key]
+		r := rs.keys[key]
 		if r.released != nil {
 			close(r.released)
 			r.released = nil
 		}
 		r.amount -= amount
 		if r.amount == 0 {
-			delete(all.keys, key)
+			delete(rs.keys, key)
 		}
 	}
 }

@@ -6,13 +6,13 @@ import "time"
 // before a reset do not come back from a node that missed it.
 
 // Reset clears the counters of a claim, on all nodes.
-func (l *Limiter) Reset(q *Claim) {
+func (l *Limiter) Reset(claim *Claim) {
 	now := l.now()
-	for _, key := range append([]Key{q.Key}, q.Also...) {
-		key, _, expires := q.Rule.locate(key, now)
+	for _, key := range append([]Key{claim.Key}, claim.Also...) {
+		key, _, expires := claim.Rule.locate(key, now)
 		s := l.shard(key)
 		s.mu.Lock()
-		c := s.counter(key, q.Rule.length, expires, q.Pool, now)
+		c := s.counter(key, claim.Rule.partLength, expires, claim.Pool, now)
 		c.clear(max(now, c.resetAt+1))
 		l.markChanged(s, c, 0)
 		s.mu.Unlock()
@@ -28,21 +28,21 @@ func (c *counter) clear(reset int64) {
 	c.others = nil
 }
 
-// inForce reports whether some node may still have counts from before a reset.
-func (c *counter) inForce(reset, now int64) bool {
+// isResetInForce reports whether some node may still have counts from before a reset.
+func (c *counter) isResetInForce(reset, now int64) bool {
 	return reset != 0 && (c.expires != 0 || now-reset < 2*c.window()+int64(2*time.Hour))
 }
 
-// remembersReset outlasts inForce, so that no node rejects the messages of one whose clock is ahead.
+// remembersReset outlasts isResetInForce, so that no node rejects the messages of one whose clock is ahead.
 func (c *counter) remembersReset(now int64) bool {
-	return c.inForce(c.resetAt, now-int64(24*time.Hour))
+	return c.isResetInForce(c.resetAt, now-int64(24*time.Hour))
 }
 
-// hearReset applies the reset of a message if it is new, and reports whether the counts of that message are valid.
-func (c *counter) hearReset(reset, now int64) bool {
-	if reset > c.resetAt && c.inForce(reset, now) {
+// mergeReset applies the reset of a message if it is new, and reports whether the counts of that message are valid.
+func (c *counter) mergeReset(reset, now int64) bool {
+	if reset > c.resetAt && c.isResetInForce(reset, now) {
 		c.clear(reset)
 	}
 	c.resetAt = max(c.resetAt, reset)
-	return reset == c.resetAt || !c.inForce(c.resetAt, now)
+	return reset == c.resetAt || !c.isResetInForce(c.resetAt, now)
 }

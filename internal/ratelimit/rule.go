@@ -7,9 +7,9 @@ import (
 
 // Rule says how much may pass in a window.
 type Rule struct {
-	limit, burst uint64 // the burst is at most the limit
-	length, pace int64  // how long a part of the window is, and refilling the bucket by one
-	calendar     *Calendar
+	limit, burst     uint64 // the burst is at most the limit
+	partLength, pace int64  // how long a part of the window is, and refilling the bucket by one
+	calendar         *Calendar
 }
 
 // Bounds of rules.
@@ -31,7 +31,7 @@ func NewRule(limit, burst int, window time.Duration) Rule {
 	}
 	return Rule{
 		limit: uint64(limit), burst: uint64(burst), //nolint:gosec // not negative
-		length: (int64(window) + windowParts - 1) / windowParts, pace: int64(window) / int64(limit),
+		partLength: (int64(window) + windowParts - 1) / windowParts, pace: int64(window) / int64(limit),
 	}
 }
 

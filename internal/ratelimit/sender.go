@@ -9,50 +9,50 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// other is another node.
-type other struct {
-	id      atomic.Uint64   // of its process, or 0 until that has sent a message
-	stopped bool            // whether a farewell has followed its last greeting; guarded by the limiter's mu
-	down    atomic.Bool     // whether the last message to it failed
-	updates chan [][]byte   // the messages of each interval
-	relays  chan uint64     // see [Limiter.relay]
-	lost    chan struct{}   // has a value when it must be sent everything
-	ctx     context.Context // ends when it is gone
-	cancel  context.CancelFunc
+// peer is another node.
+type peer struct {
+	id            atomic.Uint64   // of its process, or 0 until that has sent a message
+	stopped       bool            // whether a farewell has followed its last greeting; guarded by the limiter's mu
+	down          atomic.Bool     // whether the last message to it failed
+	updates       chan [][]byte   // the messages of each interval
+	relays        chan uint64     // see [Limiter.relay]
+	needsSnapshot chan struct{}   // has a value when it must be sent everything
+	ctx           context.Context // ends when it is gone
+	cancel        context.CancelFunc
 }
 
-func newOther() *other {
+func newPeer() *peer {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &other{
-		updates: make(chan [][]byte, maxWaiting), relays: make(chan uint64, maxWaiting), lost: make(chan struct{}, 1),
+	return &peer{
+		updates: make(chan [][]byte, maxWaiting), relays: make(chan uint64, maxWaiting), needsSnapshot: make(chan struct{}, 1),
 		ctx: ctx, cancel: cancel,
 	}
 }
 
-// forget has everything sent to the node.
-func (o *other) forget() {
+// requestSnapshot has everything sent to the node.
+func (o *peer) requestSnapshot() {
 	select {
-	case o.lost <- struct{}{}:
+	case o.needsSnapshot <- struct{}{}:
 	default:
 	}
 }
 
 // enqueue adds to one of a node's queues without blocking.
-func enqueue[T any](o *other, queue chan<- T, item T) {
+func enqueue[T any](o *peer, queue chan<- T, item T) {
 	if o.down.Load() { // it gets everything when it is back
 		return
 	}
 	select {
 	case queue <- item:
 	default:
-		o.forget()
+		o.requestSnapshot()
 	}
 }
 
 // sender sends counts to one node. Updates and snapshots have a goroutine each, so that no update waits for a
 // snapshot, whose size depends on the cluster's history. The receiver ignores what is late or repeated.
 type sender struct {
-	*other
+	*peer
 	limiter *Limiter
 	cluster Cluster
 	name    string
@@ -66,16 +66,16 @@ func (s sender) send(message []byte) error {
 	if k == kindTotalSums || (k == kindTotalParts && lacksTotals) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, timeout*time.Duration(1+len(message)/slowBytes))
+	ctx, cancel := context.WithTimeout(s.ctx, sendTimeout*time.Duration(1+len(message)/slowBytes))
 	defer cancel()
 	err := s.cluster.Tell(ctx, s.name, message)
 	if wasDown := s.down.Swap(err != nil); err != nil && !wasDown {
 		s.limiter.mu.Lock()
-		s.limiter.relay(s.other)
+		s.limiter.relay(s.peer)
 		s.limiter.mu.Unlock()
 	}
 	if err != nil {
-		s.forget()
+		s.requestSnapshot()
 	}
 	return err
 }
@@ -106,20 +106,20 @@ func (s sender) sendUpdates() {
 			for len(s.updates) > 0 { // too old for the burst buckets
 				<-s.updates
 			}
-			s.forget()
+			s.requestSnapshot()
 		}
 	}
 }
 
 // sendSnapshots sends everything at first and after each loss, and relays, until the node is gone.
 func (s sender) sendSnapshots() {
-	s.forget()
+	s.requestSnapshot()
 	for {
 		var err error
 		select {
 		case <-s.ctx.Done():
 			return
-		case <-s.lost:
+		case <-s.needsSnapshot:
 			if err = s.send(newMessage(kindLegacy, s.limiter.id)); err == nil { // a greeting
 				err = s.sendSnapshot(allNodes)
 			}
@@ -128,7 +128,7 @@ func (s sender) sendSnapshots() {
 		}
 		if err != nil && !errors.Is(err, errNewProcess) {
 			select {
-			case <-time.After(retry):
+			case <-time.After(retryDelay):
 			case <-s.ctx.Done():
 			}
 		}
@@ -145,7 +145,7 @@ var errNewProcess = errors.New("the receiver has started since the snapshot bega
 // sendSnapshot sends the counts of one process, or of [allNodes].
 func (s sender) sendSnapshot(node uint64) error {
 	receiver := s.id.Load()
-	if len(s.lost) > 0 {
+	if len(s.needsSnapshot) > 0 {
 		return nil // a full snapshot follows
 	}
 	b := s.limiter.newBundler(s.cluster, nil)
@@ -156,9 +156,9 @@ func (s sender) sendSnapshot(node uint64) error {
 		}
 		began := time.Now()
 		err := s.send(message)
-		inTime := float64(len(message)) * bundleTime.Seconds() / time.Since(began).Seconds()
-		b.size = int(min(max(inTime, maxPiece), maxMessage))
+		sizeInTime := float64(len(message)) * bundleTime.Seconds() / time.Since(began).Seconds()
+		b.size = int(min(max(sizeInTime, maxPiece), maxMessage))
 		return err
 	}
-	return b.finish(s.limiter.countsOf(node, b.add))
+	return b.finish(s.limiter.encodeCountsOf(node, b.add))
 }

@@ -9,13 +9,13 @@ import (
 )
 
 const (
-	// interval is between two messages to another node.
-	interval = 200 * time.Millisecond
-	// retry is how long to leave a node alone that cannot be told.
-	retry = time.Second
-	// timeout is how long a short message may take. It gets as long again for each slowBytes.
-	timeout   = 2 * time.Second
-	slowBytes = 256 << 10
+	// shareInterval is between two messages to another node.
+	shareInterval = 200 * time.Millisecond
+	// retryDelay is how long to leave a node alone that cannot be told.
+	retryDelay = time.Second
+	// sendTimeout is how long a short message may take. It gets as long again for each slowBytes.
+	sendTimeout = 2 * time.Second
+	slowBytes   = 256 << 10
 	// maxWaiting is how many updates or relays wait for a slow node. Then it is sent everything instead.
 	maxWaiting = 32
 )
@@ -39,7 +39,7 @@ type Cluster interface {
 // Share tells the other nodes what this one lets through, and seals old months, until ctx ends.
 func (l *Limiter) Share(ctx context.Context, cluster Cluster) {
 	var sending sync.WaitGroup
-	ticker := time.NewTicker(interval)
+	ticker := time.NewTicker(shareInterval)
 	defer ticker.Stop()
 	for ctx.Err() == nil {
 		if sealing := cluster.Level() >= levelSums; l.totals.sealing.Swap(sealing) != sealing {
@@ -47,7 +47,7 @@ func (l *Limiter) Share(ctx context.Context, cluster Cluster) {
 		}
 		names := cluster.Others()
 		l.sharing.Store(len(names) > 0)
-		for name, o := range l.meet(names) {
+		for name, o := range l.syncPeers(names) {
 			s := sender{o, l, cluster, name}
 			sending.Go(s.sendUpdates)
 			sending.Go(s.sendSnapshots)
@@ -60,12 +60,12 @@ func (l *Limiter) Share(ctx context.Context, cluster Cluster) {
 		}
 	}
 	l.sharing.Store(false)
-	l.meet(nil)
+	l.syncPeers(nil)
 	sending.Wait()
 }
 
-// meet gives the nodes that are new, and has those end that are gone.
-func (l *Limiter) meet(names []string) map[string]*other {
+// syncPeers gives the nodes that are new, and has those end that are gone.
+func (l *Limiter) syncPeers(names []string) map[string]*peer {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for name, o := range l.others {
@@ -75,10 +75,10 @@ func (l *Limiter) meet(names []string) map[string]*other {
 			l.relay(o)
 		}
 	}
-	added := map[string]*other{}
+	added := map[string]*peer{}
 	for _, name := range names {
 		if l.others[name] == nil {
-			o := newOther()
+			o := newPeer()
 			l.others[name], added[name] = o, o
 		}
 	}
@@ -88,18 +88,18 @@ func (l *Limiter) meet(names []string) map[string]*other {
 // queueUpdates queues what this node has counted since the last call.
 func (l *Limiter) queueUpdates() {
 	var messages [][]byte
-	l.changes(func(message []byte) { messages = append(messages, message) })
+	l.encodeChanges(func(message []byte) { messages = append(messages, message) })
 	_ = l.totals.encode(func(message []byte) error { // only the callback can fail
 		messages = append(messages, message)
 		return nil
 	}, unsentParts)
 	if len(messages) > 0 {
-		l.tellAll(messages...)
+		l.broadcast(messages...)
 	}
 }
 
-// tellAll queues an update for all other nodes.
-func (l *Limiter) tellAll(messages ...[]byte) {
+// broadcast queues an update for all other nodes.
+func (l *Limiter) broadcast(messages ...[]byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, o := range l.others {
@@ -109,7 +109,7 @@ func (l *Limiter) tellAll(messages ...[]byte) {
 
 // relay passes on the counts of a process that has ended or become unreachable, because its last messages may have
 // reached only some nodes. l.mu is held.
-func (l *Limiter) relay(gone *other) {
+func (l *Limiter) relay(gone *peer) {
 	id := gone.id.Load()
 	if id == 0 && !l.Mixed() { // it has sent no update; only those of the legacy kind do not identify their sender
 		return
@@ -145,13 +145,13 @@ func (l *Limiter) Hear(from string, message []byte) error {
 	if namesSender && o.id.Load() != h.node {
 		l.relay(o)
 		o.id.Store(h.node)
-		o.forget()
+		o.requestSnapshot()
 	}
 	return nil
 }
 
-// changes tells of the keys that this node has changed since the last time.
-func (l *Limiter) changes(tell func(message []byte)) {
+// encodeChanges tells of the keys that this node has changed since the last time.
+func (l *Limiter) encodeChanges(emit func(message []byte)) {
 	k := kindUpdate
 	if l.Mixed() {
 		k = kindLegacy
@@ -174,7 +174,7 @@ func (l *Limiter) changes(tell func(message []byte)) {
 		s.unsentKeys = s.unsentKeys[:0]
 		s.mu.Unlock()
 		if len(message) >= maxMessage || (i == shardCount-1 && len(message) > headerSize) {
-			tell(message)
+			emit(message)
 			message = newMessage(k, l.id)
 		}
 	}

@@ -5,41 +5,41 @@ import "slices"
 // allNodes selects the counts of every process, in place of the ID of one.
 const allNodes = 0
 
-// countsOf encodes the counters and totals of a process, as far as the other nodes can read them.
-func (l *Limiter) countsOf(node uint64, tell func(message []byte) error) error {
-	if err := l.countersOf(node, tell); err != nil || l.Mixed() {
+// encodeCountsOf encodes the counters and totals of a process, as far as the other nodes can read them.
+func (l *Limiter) encodeCountsOf(node uint64, emit func(message []byte) error) error {
+	if err := l.encodeCountersOf(node, emit); err != nil || l.Mixed() {
 		return err
 	}
-	return l.totals.encode(tell, partsOf(node))
+	return l.totals.encode(emit, partsOf(node))
 }
 
-func (l *Limiter) countersOf(node uint64, tell func(message []byte) error) error {
+func (l *Limiter) encodeCountersOf(node uint64, emit func(message []byte) error) error {
 	if l.Mixed() {
-		return l.snapshot(kindLegacy, node, (*counter).fitsLegacy, tell)
+		return l.snapshot(kindLegacy, node, (*counter).fitsLegacy, emit)
 	}
 	now := l.now()
 	upgraded := l.totals.sealing.Load()
-	return l.snapshot(kindSnapshot, node, func(c *counter) bool { return !upgraded || !c.settled(now) }, tell)
+	return l.snapshot(kindSnapshot, node, func(c *counter) bool { return !upgraded || !c.isSettled(now) }, emit)
 }
 
-// settled reports whether the counter's period has ended, and the totals have all its counts. Only releases without
+// isSettled reports whether the counter's period has ended, and the totals have all its counts. Only releases without
 // totals read such a counter.
-func (c *counter) settled(now int64) bool {
+func (c *counter) isSettled(now int64) bool {
 	ended := c.expires != 0 && now >= c.expires
 	return ended && !slices.ContainsFunc(c.others, func(o otherTally) bool { return !keepsTotals(o.node) })
 }
 
 // snapshot encodes a process's counts in the selected counters, and drops finished counters. Unless the kind is
 // legacy, it begins with the positions and the names of models.
-func (l *Limiter) snapshot(k kind, of uint64, selected func(*counter) bool, tell func(message []byte) error) error {
+func (l *Limiter) snapshot(k kind, source uint64, selected func(*counter) bool, emit func(message []byte) error) error {
 	if k != kindLegacy {
 		for _, message := range append(l.positionMessages(), l.modelMessages()...) {
-			if err := tell(message); err != nil {
+			if err := emit(message); err != nil {
 				return err
 			}
 		}
 	}
-	wanted := func(node uint64) bool { return of == allNodes || of == node }
+	wanted := func(node uint64) bool { return source == allNodes || source == node }
 	messages := map[uint64][]byte{}
 	add := func(node uint64, c *counter, t tally) {
 		if messages[node] == nil {
@@ -69,7 +69,7 @@ func (l *Limiter) snapshot(k kind, of uint64, selected func(*counter) bool, tell
 		}
 		for node, message := range messages {
 			if len(message) >= maxPiece || buffered >= maxBuffered || i == shardCount-1 {
-				if err := tell(message); err != nil {
+				if err := emit(message); err != nil {
 					return err
 				}
 				delete(messages, node)

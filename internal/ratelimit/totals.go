@@ -83,10 +83,10 @@ const (
 )
 
 type totals struct {
-	seed    maphash.Seed
-	shards  [totalShards]totalShard
-	ofUsers atomic.Int64  // how many totals have a User
-	changes atomic.Uint64 // see [Limiter.version]
+	seed       maphash.Seed
+	shards     [totalShards]totalShard
+	userTotals atomic.Int64  // how many totals have a User
+	changes    atomic.Uint64 // see [Limiter.version]
 
 	sealing atomic.Bool  // whether all nodes read sealed sums
 	sealAt  atomic.Int64 // when to seal next, in Unix seconds
@@ -114,12 +114,12 @@ type total struct {
 	parts []totalPart // sorted by ID, because each start of a node adds some
 	sums  []totalPart // one for each plan, without an ID, or nil; see [total.seal]
 
-	heardSums bool // another node has sealed it, even if its sums were not kept
+	sealedElsewhere bool // another node has sealed it, even if its sums were not kept
 }
 
 type partRef struct {
-	of *total
-	id uint64
+	total *total
+	id    uint64
 }
 
 // terms describe a part in reports, once its period has ended, or its consumer or limit no longer exists.
@@ -165,11 +165,11 @@ func (p *totalPart) node() uint64 {
 }
 
 // prefers reports whether another copy of the part has better terms.
-func (p *totalPart) prefers(heard *totalPart) bool {
-	if own := heard.hasOwnPlan(); p.allowance != nil && own != p.hasOwnPlan() {
+func (p *totalPart) prefers(incoming *totalPart) bool {
+	if own := incoming.hasOwnPlan(); p.allowance != nil && own != p.hasOwnPlan() {
 		return own
 	}
-	return heard.at >= p.at
+	return incoming.at >= p.at
 }
 
 // part finds or adds a part. The caller must give a new one its terms.
@@ -206,20 +206,20 @@ func withRoom[T any](list []T) []T {
 	return append(make([]T, 0, len(list)+len(list)/16+1), list...)
 }
 
-// expired reports whether the total is no longer kept.
-func (k *totalKey) expired(now time.Time) bool {
+// isExpired reports whether the total is no longer kept.
+func (k *totalKey) isExpired(now time.Time) bool {
 	if k.Consumer != "" && k.Window == "month" {
 		return monthExpired(k.date, now)
 	}
-	return k.old(now)
+	return k.isOld(now)
 }
 
 func monthExpired(date int64, now time.Time) bool {
 	return now.Sub(time.Unix(date, 0).UTC().AddDate(0, keptMonths, 0)) >= lastZone
 }
 
-// old reports whether the period after that of the total has ended in every time zone.
-func (k *totalKey) old(now time.Time) bool {
+// isOld reports whether the period after that of the total has ended in every time zone.
+func (k *totalKey) isOld(now time.Time) bool {
 	next := 24 * time.Hour
 	switch k.Window {
 	case "week":
@@ -242,12 +242,12 @@ func (t *totals) lock(s *totalShard, now time.Time) {
 	}
 	s.swept = now
 	for key := range s.all {
-		if !key.expired(now) {
+		if !key.isExpired(now) {
 			continue
 		}
 		delete(s.all, key)
 		if key.User != "" {
-			t.ofUsers.Add(-1)
+			t.userTotals.Add(-1)
 		}
 	}
 }
@@ -269,17 +269,17 @@ func (t *totals) create(s *totalShard, key totalKey) *total {
 		s.unsent = map[partRef]totalKey{}
 	}
 	if key.User != "" {
-		t.ofUsers.Add(1)
+		t.userTotals.Add(1)
 	}
 	s.all[key] = new(total)
 	return s.all[key]
 }
 
 // merge takes in a part that was counted elsewhere or earlier.
-func (t *totals) merge(key totalKey, heard totalPart) {
+func (t *totals) merge(key totalKey, incoming totalPart) {
 	s := t.shard(key.Account)
 	now := clock.Now()
-	if key.old(now) {
+	if key.isOld(now) {
 		t.sealAt.Store(now.Add(sealDelay).Unix())
 	}
 	t.lock(s, now)
@@ -288,11 +288,11 @@ func (t *totals) merge(key totalKey, heard totalPart) {
 	if sum == nil {
 		sum = t.create(s, key)
 	}
-	part := sum.part(heard.id)
-	if part.prefers(&heard) && sum.setTerms(part, heard.at, *heard.allowance) {
+	part := sum.part(incoming.id)
+	if part.prefers(&incoming) && sum.setTerms(part, incoming.at, *incoming.allowance) {
 		t.changes.Add(1)
 	}
-	from := heard.fields()
+	from := incoming.fields()
 	for i, n := range part.fields() {
 		if *from[i] > *n {
 			*n = *from[i]
@@ -309,7 +309,7 @@ func (l *Limiter) AddTotal(e Entry, more Amounts) {
 	t.lock(s, now)
 	sum := s.all[key]
 	if sum == nil {
-		if rest := (Account{User: otherUsers}); e.User != "" && e.Account != rest && t.ofUsers.Load() >= maxUserTotals {
+		if rest := (Account{User: otherUsers}); e.User != "" && e.Account != rest && t.userTotals.Load() >= maxUserTotals {
 			s.mu.Unlock()
 			e.Account, e.Plan = rest, ""
 			l.AddTotal(e, more)

@@ -49,7 +49,7 @@ func TestTotalsRetention(t *testing.T) {
 			wantTotals(t, l, false, map[string]int64{})
 			time.Sleep(5 * 24 * time.Hour)
 			wantTotals(t, l, true, map[string]int64{})
-			if l.totals.ofUsers.Load() != 0 {
+			if l.totals.userTotals.Load() != 0 {
 				t.Errorf("the total of a %s in %q is still there", calendar.unit, zone)
 			}
 		})
@@ -60,7 +60,7 @@ func TestTotalsRetention(t *testing.T) {
 func TestTotalsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := New()
-		l.totals.ofUsers.Store(maxUserTotals - 1)
+		l.totals.userTotals.Store(maxUserTotals - 1)
 		for _, account := range []Account{{User: "a"}, {User: "b"}, {User: "c"}, {User: "a"}, {Consumer: "d"}} {
 			l.AddTotal(quotaEntry(account, Months()), Amounts{Used: 1})
 		}
@@ -78,7 +78,7 @@ func TestTotalsAreShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, other, want := New(), New(), map[string]int64{}
 		l.sharing.Store(true)
-		updates := l.meet([]string{"other"})["other"].updates
+		updates := l.syncPeers([]string{"other"})["other"].updates
 		for i := range 6000 {
 			user := fmt.Sprintf("%0200d", i)
 			want[user] = 3

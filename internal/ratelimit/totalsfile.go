@@ -66,7 +66,7 @@ func (l *Limiter) loadTotals(path string, logger func() *zap.Logger) error {
 }
 
 // scanTotals calls use with each message of the file.
-func scanTotals(path string, use func(message []byte) error) error {
+func scanTotals(path string, handle func(message []byte) error) error {
 	f, err := os.Open(path) //nolint:gosec // it is in the data directory
 	if err != nil {
 		return err
@@ -90,7 +90,7 @@ func scanTotals(path string, use func(message []byte) error) error {
 		if _, err := io.CopyN(message, r, int64(size)); err != nil {
 			return err
 		}
-		if err := use(message.Bytes()); err != nil {
+		if err := handle(message.Bytes()); err != nil {
 			return err
 		}
 	}

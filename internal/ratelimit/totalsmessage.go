@@ -23,7 +23,7 @@ func (k *totalKey) texts(plan, zone *string) [11]*string {
 
 // totalsEncoder collects parts in messages.
 type totalsEncoder struct {
-	open    map[uint64][]byte // by the ID of the parts
+	pending map[uint64][]byte // by the ID of the parts
 	full    [][]byte
 	size    int // of the entries that were added since open was last emptied
 	now     time.Time
@@ -31,16 +31,16 @@ type totalsEncoder struct {
 }
 
 func (e *totalsEncoder) add(key totalKey, part *totalPart) {
-	before := e.open[part.id]
+	before := e.pending[part.id]
 	if before == nil {
 		before = newMessage(kindTotalParts, part.id)
 	}
 	message := appendPart(before, key, part)
 	e.size += len(message) - len(before)
-	e.open[part.id] = message
+	e.pending[part.id] = message
 	if len(message) >= maxPiece {
 		e.full = append(e.full, message)
-		delete(e.open, part.id)
+		delete(e.pending, part.id)
 	}
 }
 
@@ -68,7 +68,7 @@ func appendPart(message []byte, key totalKey, part *totalPart) []byte {
 
 // readTotal takes in one entry of a message.
 func (l *Limiter) readTotal(m *reader, id uint64) {
-	if key, part := readPart(m); !m.failed && !key.expired(clock.Now()) {
+	if key, part := readPart(m); !m.failed && !key.isExpired(clock.Now()) {
 		part.id = id
 		l.totals.merge(key, part)
 	}
@@ -82,7 +82,7 @@ func (l *Limiter) readSums(m *reader) {
 		_, sum := readPart(m)
 		sums = append(sums, sum)
 	}
-	if !m.failed && !key.expired(clock.Now()) {
+	if !m.failed && !key.isExpired(clock.Now()) {
 		l.totals.mergeSums(key, sums)
 	}
 }
@@ -115,7 +115,7 @@ func partsWhere(selected func(*totalKey, *totalPart) bool) picker {
 	return func(s *totalShard, e *totalsEncoder) {
 		for key, stored := range s.all {
 			t := *stored
-			if e.sealing && key.old(e.now) {
+			if e.sealing && key.isOld(e.now) {
 				t.seal() // otherwise, nodes would keep returning the parts to those that have dropped them
 			}
 			if t.sums != nil && selected(&key, &t.sums[0]) {
@@ -140,26 +140,26 @@ func allParts() picker { return partsOf(allNodes) }
 // unsentParts picks the parts that this node has added to since the last time.
 func unsentParts(s *totalShard, e *totalsEncoder) {
 	for ref, key := range s.unsent {
-		e.add(key, ref.of.part(ref.id))
+		e.add(key, ref.total.part(ref.id))
 	}
 	clear(s.unsent)
 }
 
 // encode tells of the parts that pick adds from each shard. No shard is locked while tell runs.
-func (t *totals) encode(tell func(message []byte) error, pick picker) error {
-	e := &totalsEncoder{open: map[uint64][]byte{}, now: clock.Now(), sealing: t.sealing.Load()}
+func (t *totals) encode(emit func(message []byte) error, pick picker) error {
+	e := &totalsEncoder{pending: map[uint64][]byte{}, now: clock.Now(), sealing: t.sealing.Load()}
 	for i := range t.shards {
 		s := &t.shards[i]
 		t.lock(s, e.now)
 		pick(s, e)
 		s.mu.Unlock()
 		if i == totalShards-1 || e.size >= maxBuffered {
-			e.full = slices.AppendSeq(e.full, maps.Values(e.open))
+			e.full = slices.AppendSeq(e.full, maps.Values(e.pending))
 			e.size = 0
-			clear(e.open)
+			clear(e.pending)
 		}
 		for _, message := range e.full {
-			if err := tell(message); err != nil {
+			if err := emit(message); err != nil {
 				return err
 			}
 		}

@@ -45,8 +45,8 @@ func (s Span) IsCurrent() bool { return !s.Previous && s.Month.IsZero() }
 // date returns that of the [period] of s.Month.
 func (s Span) date() int64 { return s.Month.AddDate(0, 1, 0).Unix() }
 
-// in returns the selected period of a calendar, or the zero value if there is none.
-func (s Span) in(c *Calendar, now time.Time) Period {
+// periodIn returns the selected period of a calendar, or the zero value if there is none.
+func (s Span) periodIn(c *Calendar, now time.Time) Period {
 	switch {
 	case s.Month.IsZero():
 		return c.Period(now, s.Previous)
@@ -58,7 +58,7 @@ func (s Span) in(c *Calendar, now time.Time) Period {
 
 // needs reports whether a total can be in the report, or reveal a gap in it.
 func (s Span) needs(key *totalKey, now time.Time) bool {
-	return !key.old(now) || (key.date == s.date() && !key.expired(now))
+	return !key.isOld(now) || (key.date == s.date() && !key.isExpired(now))
 }
 
 // Totals lists the totals of a namespace, in no order. gaps are the reasons why they are unfit for an invoice.
@@ -74,7 +74,7 @@ func (l *Limiter) Totals(namespace string, now time.Time, span Span) (all []Tota
 			hasUsers = hasUsers || (key.User != "" && key.Window == "month")
 			last := slices.MaxFunc(t.counted(), byTime)
 			if _, known := periods[last.calendar]; !known {
-				periods[last.calendar] = span.in(last.calendar, now)
+				periods[last.calendar] = span.periodIn(last.calendar, now)
 			}
 			if p := periods[last.calendar]; p.date == key.date {
 				entry := Entry{namespace, key.Account, key.Item, last.plan, last.limit, last.calendar}
@@ -139,7 +139,7 @@ func (s Span) gaps(periods map[*Calendar]Period, hasUsers bool, now time.Time) (
 	if end.After(now) {
 		gaps = append(gaps, "the month is still open: repeat the report after "+end.UTC().Format(time.RFC3339))
 	}
-	if month := (totalKey{Item: Item{Window: "month"}, date: s.date()}); hasUsers && month.old(now) {
+	if month := (totalKey{Item: Item{Window: "month"}, date: s.date()}); hasUsers && month.isOld(now) {
 		gaps = append(gaps, "only consumers are listed: the totals of users are dropped after the following month")
 	}
 	return gaps

@@ -33,9 +33,9 @@ func (t *totals) sealIfDue() {
 		if t.sealAt.Load() != due { // parts have begun to arrive
 			return
 		}
-		maps.DeleteFunc(s.unsent, func(_ partRef, key totalKey) bool { return key.old(now) }) // if the clock has jumped
+		maps.DeleteFunc(s.unsent, func(_ partRef, key totalKey) bool { return key.isOld(now) }) // if the clock has jumped
 		for key, sum := range s.all {
-			if sum.parts != nil && key.old(now) {
+			if sum.parts != nil && key.isOld(now) {
 				sum.seal()
 				t.changes.Add(1)
 			}
@@ -51,7 +51,7 @@ func (t *total) seal() { t.sums, t.parts = sumByPlan(t.counted()), nil }
 // begin at zero, and are not added to the sums, so some requests are missing.
 func (t *total) sealedEarly(key *totalKey, now time.Time) bool {
 	const ordinarySkew = 24 * time.Hour // by which another node may seal a closed month before this one does
-	return (t.sums != nil || t.heardSums) && key.Window == "month" && !key.old(now.Add(ordinarySkew))
+	return (t.sums != nil || t.sealedElsewhere) && key.Window == "month" && !key.isOld(now.Add(ordinarySkew))
 }
 
 // counted returns what reports add up: either the sums or the parts.
@@ -63,7 +63,7 @@ func (t *total) counted() []totalPart {
 }
 
 // mergeSums takes in a total that was sealed elsewhere or earlier.
-func (t *totals) mergeSums(key totalKey, heard []totalPart) {
+func (t *totals) mergeSums(key totalKey, incoming []totalPart) {
 	s := t.shard(key.Account)
 	t.lock(s, clock.Now())
 	defer s.mu.Unlock()
@@ -71,9 +71,9 @@ func (t *totals) mergeSums(key totalKey, heard []totalPart) {
 	if sum == nil {
 		sum = t.create(s, key)
 	}
-	sum.heardSums = true
-	if exceeds(heard, sum.counted()) {
-		sum.sums = heard
+	sum.sealedElsewhere = true
+	if exceeds(incoming, sum.counted()) {
+		sum.sums = incoming
 		t.changes.Add(1)
 	}
 }

@@ -41,7 +41,7 @@ func wantReports(t *testing.T, l *Limiter, want map[string]string) {
 func oldParts(l *Limiter) (n int) {
 	l.totals.each(func(s *totalShard) {
 		for key, sum := range s.all {
-			if key.old(time.Now()) {
+			if key.isOld(time.Now()) {
 				n += len(sum.parts)
 			}
 		}

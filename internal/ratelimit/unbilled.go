@@ -25,7 +25,7 @@ func (u *unbilled) add(server *http.Server, n int) {
 	}
 }
 
-func (u *unbilled) remain() bool {
+func (u *unbilled) any() bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return len(u.byServer) > 0
@@ -50,7 +50,7 @@ func (l *Limiter) Settle(ctx context.Context) {
 	l.unbilled.mu.Unlock()
 	poll := time.NewTicker(10 * time.Millisecond)
 	defer poll.Stop()
-	for l.unbilled.remain() {
+	for l.unbilled.any() {
 		select {
 		case <-poll.C:
 		case <-ctx.Done():

@@ -40,7 +40,7 @@ func (l *Limiter) SetMixed(mixed bool) {
 	u.mu.Lock()
 	for _, list := range u.positions {
 		for i := range list {
-			list[i].expires = max(list[i].expires, expiry(list[i].window, l.now()))
+			list[i].expires = max(list[i].expires, positionExpiry(list[i].window, l.now()))
 			u.until.Store(max(u.until.Load(), list[i].expires))
 		}
 	}
@@ -52,12 +52,12 @@ func (l *Limiter) SetMixed(mixed bool) {
 // LoadedLegacy reports whether [Limiter.Keep] has loaded counts that were saved by position.
 func (l *Limiter) LoadedLegacy() bool { return l.upgrade.loaded.Load() }
 
-// expiry is when the counts that are made now will have left a window on all nodes.
-func expiry(window, now int64) int64 { return now + 2*window + int64(time.Minute) }
+// positionExpiry is when the counts that are made now will have left a window on all nodes.
+func positionExpiry(window, now int64) int64 { return now + 2*window + int64(time.Minute) }
 
 // AddPosition records that a limit has counts under the ID of a step.
 func (l *Limiter) AddPosition(limit Key, step string, window time.Duration) {
-	l.addPosition(limit, position{step, int64(window), expiry(int64(window), l.now())})
+	l.addPosition(limit, position{step, int64(window), positionExpiry(int64(window), l.now())})
 }
 
 func (l *Limiter) addPosition(limit Key, p position) {

@@ -118,8 +118,8 @@ func (l *Limiter) Usage(namespace, consumer string, reset bool) []ModelUsage {
 	return nil
 }
 
-// prune drops the names that no counter needs, and returns how many have not expired.
-func prune(names map[string]int64, now int64) (live int) {
+// pruneModelNames drops the names that no counter needs, and returns how many have not expired.
+func pruneModelNames(names map[string]int64, now int64) (live int) {
 	for name, expires := range names {
 		if expires > now {
 			live++
@@ -135,7 +135,7 @@ func (l *Limiter) useModel(namespace Key, name string) string {
 	now := l.now()
 	l.models.mu.Lock()
 	known := l.models.expires[namespace]
-	if known[name] <= now && prune(known, now) >= maxModels {
+	if known[name] <= now && pruneModelNames(known, now) >= maxModels {
 		name = OtherModels
 	}
 	fresh := known[name] > now+int64(nameRenewal)
@@ -143,7 +143,7 @@ func (l *Limiter) useModel(namespace Key, name string) string {
 	if !fresh {
 		p := position{step: name, expires: now + int64(nameLife)}
 		l.addModel(namespace, p)
-		l.tellAll(p.append(newMessage(kindModels, l.id), namespace))
+		l.broadcast(p.append(newMessage(kindModels, l.id), namespace))
 	}
 	return name
 }
@@ -168,7 +168,7 @@ func (l *Limiter) modelMessages() (messages [][]byte) {
 	l.models.mu.Lock()
 	defer l.models.mu.Unlock()
 	for namespace, names := range l.models.expires {
-		prune(names, now)
+		pruneModelNames(names, now)
 		if len(names) == 0 {
 			delete(l.models.expires, namespace)
 			continue
