@@ -42,7 +42,7 @@ func (l *Limiter) Reserve(claims []Claim) (release func(), refusal *Refusal) {
 			if r.released == nil {
 				r.released = make(chan struct{})
 			}
-			refusal = &Refusal{i, d, r.released}
+			refusal = &Refusal{Claim: i, Decision: d, Released: r.released}
 		default:
 			amounts[key] = int64(claims[i].Cost)
 		}

@@ -31,7 +31,8 @@ func NewRule(limit, burst int, window time.Duration) Rule {
 	}
 	return Rule{
 		limit: uint64(limit), burst: uint64(burst), //nolint:gosec // not negative
-		partLength: (int64(window) + windowParts - 1) / windowParts, pace: int64(window) / int64(limit),
+		partLength: (int64(window) + windowParts - 1) / windowParts,
+		pace:       int64(window) / int64(limit),
 	}
 }
 

@@ -24,8 +24,11 @@ type peer struct {
 func newPeer() *peer {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &peer{
-		updates: make(chan [][]byte, maxWaiting), relays: make(chan uint64, maxWaiting), needsSnapshot: make(chan struct{}, 1),
-		ctx: ctx, cancel: cancel,
+		updates:       make(chan [][]byte, maxWaiting),
+		relays:        make(chan uint64, maxWaiting),
+		needsSnapshot: make(chan struct{}, 1),
+		ctx:           ctx,
+		cancel:        cancel,
 	}
 }
 
@@ -60,7 +63,8 @@ type sender struct {
 
 // send sends one message. After a failure, the node needs a full snapshot.
 func (s sender) send(message []byte) error {
-	k, id := kind(message[0]), s.id.Load()
+	k := kind(message[0])
+	id := s.id.Load()
 	lacksTotals := id != 0 && !keepsTotals(id)
 	// Older releases reject these, and get them after the upgrade. From levelSums on, sums are inside bundles.
 	if k == kindTotalSums || (k == kindTotalParts && lacksTotals) {

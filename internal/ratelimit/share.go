@@ -48,7 +48,7 @@ func (l *Limiter) Share(ctx context.Context, cluster Cluster) {
 		names := cluster.Others()
 		l.sharing.Store(len(names) > 0)
 		for name, o := range l.syncPeers(names) {
-			s := sender{o, l, cluster, name}
+			s := sender{peer: o, limiter: l, cluster: cluster, name: name}
 			sending.Go(s.sendUpdates)
 			sending.Go(s.sendSnapshots)
 		}
@@ -79,7 +79,8 @@ func (l *Limiter) syncPeers(names []string) map[string]*peer {
 	for _, name := range names {
 		if l.others[name] == nil {
 			o := newPeer()
-			l.others[name], added[name] = o, o
+			l.others[name] = o
+			added[name] = o
 		}
 	}
 	return added

@@ -303,15 +303,25 @@ func (t *totals) merge(key totalKey, incoming totalPart) {
 
 // AddTotal adds to the total of an entry in the current period.
 func (l *Limiter) AddTotal(e Entry, more Amounts) {
-	e.Issuer, e.User, e.Plan = shorten(e.Issuer), shorten(e.User), shorten(e.Plan)
-	t, now := &l.totals, clock.Now()
-	key, s := totalKey{e.Namespace, e.Account, e.Item, e.Calendar.periodAt(now.Unix()).date}, t.shard(e.Account)
+	e.Issuer = shorten(e.Issuer)
+	e.User = shorten(e.User)
+	e.Plan = shorten(e.Plan)
+
+	t := &l.totals
+	now := clock.Now()
+	key := totalKey{
+		namespace: e.Namespace, Account: e.Account, Item: e.Item, date: e.Calendar.periodAt(now.Unix()).date,
+	}
+	s := t.shard(e.Account)
 	t.lock(s, now)
 	sum := s.all[key]
 	if sum == nil {
-		if rest := (Account{User: otherUsers}); e.User != "" && e.Account != rest && t.userTotals.Load() >= maxUserTotals {
+		// Beyond maxUserTotals, new users are billed together.
+		rest := Account{User: otherUsers}
+		if e.User != "" && e.Account != rest && t.userTotals.Load() >= maxUserTotals {
 			s.mu.Unlock()
-			e.Account, e.Plan = rest, ""
+			e.Account = rest
+			e.Plan = ""
 			l.AddTotal(e, more)
 			return
 		}
@@ -319,11 +329,11 @@ func (l *Limiter) AddTotal(e Entry, more Amounts) {
 	}
 	defer s.mu.Unlock()
 	part := sum.part(l.id ^ planMask(e.Plan))
-	sum.setTerms(part, now.UnixNano(), allowance{e.Plan, e.Limit, e.Calendar})
+	sum.setTerms(part, now.UnixNano(), allowance{plan: e.Plan, limit: e.Limit, calendar: e.Calendar})
 	part.add(more)
 	t.changes.Add(1)
 	if l.sharing.Load() {
-		s.unsent[partRef{sum, part.id}] = key
+		s.unsent[partRef{total: sum, id: part.id}] = key
 	}
 }
 

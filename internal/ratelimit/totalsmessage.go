@@ -93,7 +93,9 @@ func readPart(m *reader) (key totalKey, part totalPart) {
 	for _, text := range key.texts(&part.plan, &zone) {
 		*text = string(m.bytes(int(m.number(maxMessage))))
 	}
-	key.date, part.at, part.limit = int64(m.number(maxTime)), int64(m.number(maxTime)), int(m.number(MaxBudget))
+	key.date = int64(m.number(maxTime))
+	part.at = int64(m.number(maxTime))
+	part.limit = int(m.number(MaxBudget))
 	for _, n := range part.fields() {
 		*n = int64(m.number(1 << 62))
 	}

@@ -77,9 +77,12 @@ func (l *Limiter) Totals(namespace string, now time.Time, span Span) (all []Tota
 				periods[last.calendar] = span.periodIn(last.calendar, now)
 			}
 			if p := periods[last.calendar]; p.date == key.date {
-				entry := Entry{namespace, key.Account, key.Item, last.plan, last.limit, last.calendar}
+				entry := Entry{
+					Namespace: namespace, Account: key.Account, Item: key.Item,
+					Plan: last.plan, Limit: last.limit, Calendar: last.calendar,
+				}
 				sum, plans := t.sum()
-				all = append(all, Total{entry, p, sum, plans})
+				all = append(all, Total{Entry: entry, Period: p, Amounts: sum, Plans: plans})
 				sealedEarly = sealedEarly || t.sealedEarly(&key, now)
 			}
 		}

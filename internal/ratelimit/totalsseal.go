@@ -45,7 +45,10 @@ func (t *totals) sealIfDue() {
 }
 
 // seal drops the parts, and keeps what reports need of them.
-func (t *total) seal() { t.sums, t.parts = sumByPlan(t.counted()), nil }
+func (t *total) seal() {
+	t.sums = sumByPlan(t.counted())
+	t.parts = nil
+}
 
 // sealedEarly reports whether a clock that was far ahead has sealed a month. The parts that were counted afterwards
 // begin at zero, and are not added to the sums, so some requests are missing.
@@ -96,7 +99,8 @@ func sumByPlan(parts []totalPart) (sums []totalPart) {
 	for _, part := range parts {
 		i := slices.IndexFunc(sums, func(sum totalPart) bool { return sum.plan == part.plan })
 		if i < 0 {
-			i, sums = len(sums), append(sums, totalPart{terms: part.terms})
+			i = len(sums)
+			sums = append(sums, totalPart{terms: part.terms})
 		}
 		sums[i].add(part.Amounts)
 		if part.at >= sums[i].at {

@@ -57,7 +57,7 @@ func positionExpiry(window, now int64) int64 { return now + 2*window + int64(tim
 
 // AddPosition records that a limit has counts under the ID of a step.
 func (l *Limiter) AddPosition(limit Key, step string, window time.Duration) {
-	l.addPosition(limit, position{step, int64(window), positionExpiry(int64(window), l.now())})
+	l.addPosition(limit, position{step: step, window: int64(window), expires: positionExpiry(int64(window), l.now())})
 }
 
 func (l *Limiter) addPosition(limit Key, p position) {

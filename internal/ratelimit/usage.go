@@ -82,7 +82,8 @@ func (l *Limiter) AddTokens(e Entry, a Amounts) {
 	e.Model = l.useModel(NewKey("models", e.Namespace), e.Model)
 	l.AddTotal(e, a)
 	if e.Consumer != "" {
-		l.AddUsage(e.Namespace, e.Consumer, ModelUsage{e.Model, a.Input, a.Cached, a.Output})
+		usage := ModelUsage{Model: e.Model, Input: a.Input, Cached: a.Cached, Output: a.Output}
+		l.AddUsage(e.Namespace, e.Consumer, usage)
 	}
 }
 
@@ -98,7 +99,7 @@ func (l *Limiter) UsageIn(month Period, namespace, consumer string, models []str
 	for _, model := range models {
 		used := func(kind string) int64 { return l.Used(usageKey(namespace, consumer, model, kind), month) }
 		if input, output := used("input"), used("output"); input+output > 0 {
-			all = append(all, ModelUsage{model, input, used("cached"), output})
+			all = append(all, ModelUsage{Model: model, Input: input, Cached: used("cached"), Output: output})
 		}
 	}
 	return all
