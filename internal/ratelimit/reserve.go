@@ -9,6 +9,7 @@ type reservations struct {
 	keys map[Key]*reservation
 }
 
+// reservation is the sum of what is reserved in one counter.
 type reservation struct {
 	amount   int64
 	released chan struct{} // nil unless a request is waiting
@@ -18,9 +19,9 @@ type reservation struct {
 type Refusal struct {
 	// Claim is the index of the claim.
 	Claim int
-	// Decision passes if only reservations are in the way.
+	// Decision is that of the claim. It passes if only other reservations are in the way.
 	Decision
-	// Released is closed when one of those ends.
+	// Released is closed when one of those reservations ends.
 	Released <-chan struct{}
 }
 
@@ -30,6 +31,7 @@ func (l *Limiter) Reserve(claims []Claim) (release func(), refusal *Refusal) {
 	rs := &l.reservations
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
+
 	amounts := map[Key]int64{}
 	for i := range claims {
 		d := l.Decide(&claims[i])
@@ -50,6 +52,7 @@ func (l *Limiter) Reserve(claims []Claim) (release func(), refusal *Refusal) {
 	if refusal != nil {
 		return nil, refusal
 	}
+
 	if rs.keys == nil {
 		rs.keys = map[Key]*reservation{}
 	}
@@ -62,9 +65,11 @@ func (l *Limiter) Reserve(claims []Claim) (release func(), refusal *Refusal) {
 	return func() { rs.release(amounts) }, nil
 }
 
+// release ends a reservation, and wakes the requests that wait for it.
 func (rs *reservations) release(amounts map[Key]int64) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
+
 	for key, amount := range amounts {
 		r := rs.keys[key]
 		if r.released != nil {

@@ -2,8 +2,8 @@ package ratelimit
 
 import "time"
 
-// A reset is the time at which it was made. Every message has the last one that its sender knew of, so counts from
-// before a reset do not come back from a node that missed it.
+// A reset is identified by the time at which it was made. Every message has the last one that its sender knew of, so
+// counts from before a reset do not come back from a node that missed it.
 
 // Reset clears the counters of a claim, on all nodes.
 func (l *Limiter) Reset(claim *Claim) {
@@ -20,6 +20,7 @@ func (l *Limiter) Reset(claim *Claim) {
 	l.saveSoon()
 }
 
+// clear drops all counts for a reset. The own total stays, because it must only grow.
 func (c *counter) clear(reset int64) {
 	c.resetAt = reset
 	c.fullAt = 0
@@ -33,7 +34,8 @@ func (c *counter) isResetInForce(reset, now int64) bool {
 	return reset != 0 && (c.expires != 0 || now-reset < 2*c.window()+int64(2*time.Hour))
 }
 
-// remembersReset outlasts isResetInForce, so that no node rejects the messages of one whose clock is ahead.
+// remembersReset reports whether the counter must be kept for its reset. That lasts a day longer than isResetInForce,
+// so that no node rejects the messages of one whose clock is ahead.
 func (c *counter) remembersReset(now int64) bool {
 	return c.isResetInForce(c.resetAt, now-int64(24*time.Hour))
 }

@@ -8,7 +8,7 @@ import (
 // Rule says how much may pass in a window.
 type Rule struct {
 	limit, burst     uint64 // the burst is at most the limit
-	partLength, pace int64  // how long a part of the window is, and refilling the bucket by one
+	partLength, pace int64  // the length of a part of the window, and the time to refill one token
 	calendar         *Calendar
 }
 

@@ -9,16 +9,18 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// peer is another node.
+// peer is another node of the cluster.
 type peer struct {
-	id            atomic.Uint64   // of its process, or 0 until that has sent a message
-	stopped       bool            // whether a farewell has followed its last greeting; guarded by the limiter's mu
-	down          atomic.Bool     // whether the last message to it failed
-	updates       chan [][]byte   // the messages of each interval
-	relays        chan uint64     // see [Limiter.relay]
-	needsSnapshot chan struct{}   // has a value when it must be sent everything
-	ctx           context.Context // ends when it is gone
-	cancel        context.CancelFunc
+	id      atomic.Uint64 // the ID of its process, or 0 until that has sent a message
+	stopped bool          // whether a farewell has followed its last greeting; guarded by the limiter's mu
+	down    atomic.Bool   // whether the last message to it failed
+
+	updates       chan [][]byte // the messages of each interval
+	relays        chan uint64   // see [Limiter.relay]
+	needsSnapshot chan struct{} // has a value when it must be sent everything
+
+	ctx    context.Context // ends when the node has left the cluster
+	cancel context.CancelFunc
 }
 
 func newPeer() *peer {
@@ -32,7 +34,7 @@ func newPeer() *peer {
 	}
 }
 
-// requestSnapshot has everything sent to the node.
+// requestSnapshot schedules a full snapshot for the node.
 func (o *peer) requestSnapshot() {
 	select {
 	case o.needsSnapshot <- struct{}{}:
@@ -40,7 +42,7 @@ func (o *peer) requestSnapshot() {
 	}
 }
 
-// enqueue adds to one of a node's queues without blocking.
+// enqueue adds to one of a node's queues without blocking. If the queue is full, the node gets a full snapshot instead.
 func enqueue[T any](o *peer, queue chan<- T, item T) {
 	if o.down.Load() { // it gets everything when it is back
 		return
@@ -70,9 +72,12 @@ func (s sender) send(message []byte) error {
 	if k == kindTotalSums || (k == kindTotalParts && lacksTotals) {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(s.ctx, sendTimeout*time.Duration(1+len(message)/slowBytes))
 	defer cancel()
 	err := s.cluster.Tell(ctx, s.name, message)
+
+	// If the node has just become unreachable, its last counts may not have reached all others.
 	if wasDown := s.down.Swap(err != nil); err != nil && !wasDown {
 		s.limiter.mu.Lock()
 		s.limiter.relay(s.peer)
@@ -97,17 +102,20 @@ func (s sender) sendUpdates() {
 		for len(s.updates) > 0 {
 			waiting = coalesce(waiting, <-s.updates)
 		}
+
 		var round errgroup.Group // older releases need several messages, which must not cost a round trip each
 		b := s.limiter.newBundler(s.cluster, func(message []byte) error {
 			round.Go(func() error { return s.send(message) })
 			return nil
 		})
+
 		for _, message := range waiting {
 			_ = b.add(message) // only the callback can fail
 		}
 		_ = b.finish(nil)
+
 		if round.Wait() != nil {
-			for len(s.updates) > 0 { // too old for the burst buckets
+			for len(s.updates) > 0 { // they are too old for the token buckets
 				<-s.updates
 			}
 			s.requestSnapshot()
@@ -115,7 +123,8 @@ func (s sender) sendUpdates() {
 	}
 }
 
-// sendSnapshots sends everything at first and after each loss, and relays, until the node is gone.
+// sendSnapshots sends a full snapshot at first and after each lost message, and relays the counts of other processes.
+// It returns when the node is gone.
 func (s sender) sendSnapshots() {
 	s.requestSnapshot()
 	for {
@@ -130,6 +139,7 @@ func (s sender) sendSnapshots() {
 		case node := <-s.relays:
 			err = s.sendSnapshot(node)
 		}
+
 		if err != nil && !errors.Is(err, errNewProcess) {
 			select {
 			case <-time.After(retryDelay):
@@ -152,12 +162,15 @@ func (s sender) sendSnapshot(node uint64) error {
 	if len(s.needsSnapshot) > 0 {
 		return nil // a full snapshot follows
 	}
+
 	b := s.limiter.newBundler(s.cluster, nil)
 	b.size = maxPiece
 	b.send = func(message []byte) error {
 		if s.id.Load() != receiver {
 			return errNewProcess
 		}
+
+		// Size the next bundle so that it takes bundleTime at the speed of this one.
 		began := time.Now()
 		err := s.send(message)
 		sizeInTime := float64(len(message)) * bundleTime.Seconds() / time.Since(began).Seconds()

@@ -9,13 +9,16 @@ import (
 )
 
 const (
-	// shareInterval is between two messages to another node.
+	// shareInterval is the time between two updates to another node.
 	shareInterval = 200 * time.Millisecond
-	// retryDelay is how long to leave a node alone that cannot be told.
+
+	// retryDelay is how long to wait after a snapshot could not be sent.
 	retryDelay = time.Second
+
 	// sendTimeout is how long a short message may take. It gets as long again for each slowBytes.
 	sendTimeout = 2 * time.Second
 	slowBytes   = 256 << 10
+
 	// maxWaiting is how many updates or relays wait for a slow node. Then it is sent everything instead.
 	maxWaiting = 32
 )
@@ -26,25 +29,27 @@ const (
 	levelSums    = 17 // later releases read sealed sums, and bundles of any kind
 )
 
-// Cluster is how nodes talk.
+// Cluster is the transport between the limiters of a cluster.
 type Cluster interface {
-	// Others are the names of the other nodes.
+	// Others returns the names of the other nodes.
 	Others() []string
-	// Tell has another node call [Limiter.Hear].
+	// Tell sends a message to another node, which passes it to [Limiter.Hear].
 	Tell(ctx context.Context, to string, message []byte) error
-	// Level is the feature level that all nodes support. No node below it can join.
+	// Level returns the feature level that all nodes support. No node below it can join.
 	Level() int
 }
 
-// Share tells the other nodes what this one lets through, and seals old months, until ctx ends.
+// Share sends this node's counts to the other nodes, and seals old months, until ctx ends.
 func (l *Limiter) Share(ctx context.Context, cluster Cluster) {
 	var sending sync.WaitGroup
 	ticker := time.NewTicker(shareInterval)
 	defer ticker.Stop()
+
 	for ctx.Err() == nil {
 		if sealing := cluster.Level() >= levelSums; l.totals.sealing.Swap(sealing) != sealing {
 			l.resendAll() // sums were held back until now
 		}
+
 		names := cluster.Others()
 		l.sharing.Store(len(names) > 0)
 		for name, o := range l.syncPeers(names) {
@@ -52,19 +57,23 @@ func (l *Limiter) Share(ctx context.Context, cluster Cluster) {
 			sending.Go(s.sendUpdates)
 			sending.Go(s.sendSnapshots)
 		}
+
 		l.queueUpdates()
 		l.totals.sealIfDue()
+
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
 		}
 	}
+
 	l.sharing.Store(false)
 	l.syncPeers(nil)
 	sending.Wait()
 }
 
-// syncPeers gives the nodes that are new, and has those end that are gone.
+// syncPeers makes l.others match the names. It stops the senders of nodes that are gone, and returns the nodes that are
+// new.
 func (l *Limiter) syncPeers(names []string) map[string]*peer {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -75,6 +84,7 @@ func (l *Limiter) syncPeers(names []string) map[string]*peer {
 			l.relay(o)
 		}
 	}
+
 	added := map[string]*peer{}
 	for _, name := range names {
 		if l.others[name] == nil {
@@ -112,7 +122,8 @@ func (l *Limiter) broadcast(messages ...[]byte) {
 // reached only some nodes. l.mu is held.
 func (l *Limiter) relay(gone *peer) {
 	id := gone.id.Load()
-	if id == 0 && !l.Mixed() { // it has sent no update; only those of the legacy kind do not identify their sender
+	// Without an ID, the process has sent no update. Only updates of the legacy kind do not identify their sender.
+	if id == 0 && !l.Mixed() {
 		return
 	}
 	for _, o := range l.others {
@@ -122,25 +133,29 @@ func (l *Limiter) relay(gone *peer) {
 	}
 }
 
-// Hear takes in what another node tells. One that has started again knows nothing, so it is told everything.
+// Hear merges a message from another node. If that node has restarted, it knows nothing, so it is sent a full snapshot.
 func (l *Limiter) Hear(from string, message []byte) error {
 	h, err := l.readMessage(message, math.MaxInt64, 1)
 	if err != nil {
 		return err
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if h.kind == kindFarewell {
 		l.saveSoon() // the sender's disk may be discarded
 	}
+
 	o := l.others[from]
 	if o == nil {
 		return nil
 	}
+
 	empty := len(message) == headerSize // a greeting or a farewell
 	if empty {
 		o.stopped = h.kind == kindFarewell
 	}
+
 	// The greeting alone is not enough, because it can arrive before this node knows of the member.
 	namesSender := empty || h.kind == kindUpdate || h.kind == kindBundle
 	if namesSender && o.id.Load() != h.node {
@@ -151,12 +166,13 @@ func (l *Limiter) Hear(from string, message []byte) error {
 	return nil
 }
 
-// encodeChanges tells of the keys that this node has changed since the last time.
+// encodeChanges encodes the counters that this node has changed since the last call, and passes the messages to emit.
 func (l *Limiter) encodeChanges(emit func(message []byte)) {
 	k := kindUpdate
 	if l.Mixed() {
 		k = kindLegacy
 	}
+
 	message := newMessage(k, l.id)
 	for i := range l.shards {
 		s := &l.shards[i]
@@ -174,6 +190,7 @@ func (l *Limiter) encodeChanges(emit func(message []byte)) {
 		}
 		s.unsentKeys = s.unsentKeys[:0]
 		s.mu.Unlock()
+
 		if len(message) >= maxMessage || (i == shardCount-1 && len(message) > headerSize) {
 			emit(message)
 			message = newMessage(k, l.id)

@@ -13,6 +13,7 @@ func (l *Limiter) encodeCountsOf(node uint64, emit func(message []byte) error) e
 	return l.totals.encode(emit, partsOf(node))
 }
 
+// encodeCountersOf encodes the counters of a process, in the format that the other nodes can read.
 func (l *Limiter) encodeCountersOf(node uint64, emit func(message []byte) error) error {
 	if l.Mixed() {
 		return l.snapshot(kindLegacy, node, (*counter).fitsLegacy, emit)
@@ -29,8 +30,8 @@ func (c *counter) isSettled(now int64) bool {
 	return ended && !slices.ContainsFunc(c.others, func(o otherTally) bool { return !keepsTotals(o.node) })
 }
 
-// snapshot encodes a process's counts in the selected counters, and drops finished counters. Unless the kind is
-// legacy, it begins with the positions and the names of models.
+// snapshot encodes the counts of the process source, or of [allNodes], in the selected counters. It also drops idle
+// counters. Unless the kind is legacy, it begins with the positions and the names of models.
 func (l *Limiter) snapshot(k kind, source uint64, selected func(*counter) bool, emit func(message []byte) error) error {
 	if k != kindLegacy {
 		for _, message := range append(l.positionMessages(), l.modelMessages()...) {
@@ -39,14 +40,16 @@ func (l *Limiter) snapshot(k kind, source uint64, selected func(*counter) bool, 
 			}
 		}
 	}
+
 	wanted := func(node uint64) bool { return source == allNodes || source == node }
-	messages := map[uint64][]byte{}
+	messages := map[uint64][]byte{} // by the process that has counted
 	add := func(node uint64, c *counter, t tally) {
 		if messages[node] == nil {
 			messages[node] = newMessage(k, node)
 		}
 		messages[node] = c.appendTally(messages[node], &t)
 	}
+
 	for i := range l.shards {
 		l.visit(&l.shards[i], func(c *counter) {
 			if !selected(c) {
@@ -63,6 +66,7 @@ func (l *Limiter) snapshot(k kind, source uint64, selected func(*counter) bool, 
 				}
 			}
 		})
+
 		buffered := 0
 		for _, message := range messages {
 			buffered += len(message)
@@ -79,7 +83,7 @@ func (l *Limiter) snapshot(k kind, source uint64, selected func(*counter) bool, 
 	return nil
 }
 
-// visit calls f for the unfinished counters of a shard, and drops the others.
+// visit calls f for the counters of a shard that are not idle, and drops the others.
 func (l *Limiter) visit(s *shard, f func(*counter)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

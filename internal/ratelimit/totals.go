@@ -29,7 +29,7 @@ type Account struct {
 
 // Item is what is billed: a calendar quota, or else a model.
 type Item struct {
-	// Quota is the label of a limit. By tells apart those that have one label, but separate counters.
+	// Quota is the label of a limit. By distinguishes limits that have the same label, but separate counters.
 	Quota, By string
 	Model     string
 	// Window is the unit of the calendar, and Count is "requests", "tokens" or "cost".
@@ -72,16 +72,20 @@ type Total struct {
 
 const (
 	totalShards = 64
+
 	// maxUserTotals bounds the totals of users, whom the operator does not create, unlike consumers. Further users are
 	// billed together as otherUsers.
 	maxUserTotals = 500_000
 	otherUsers    = "(other)"
+
 	// maxName is the longest subject that OpenID Connect allows.
 	maxName = 255
+
 	// keptMonths is how long after its end a consumer's month is kept.
 	keptMonths = 13
 )
 
+// totals holds all totals of a limiter.
 type totals struct {
 	seed       maphash.Seed
 	shards     [totalShards]totalShard
@@ -96,11 +100,12 @@ type totals struct {
 	carrying  sync.Mutex
 }
 
+// totalShard has the totals of some accounts.
 type totalShard struct {
 	mu     sync.Mutex
 	all    map[totalKey]*total
-	unsent map[partRef]totalKey
-	swept  time.Time
+	unsent map[partRef]totalKey // the parts that this node has added to since its last update
+	swept  time.Time            // when expired totals were last dropped
 }
 
 type totalKey struct {
@@ -110,6 +115,7 @@ type totalKey struct {
 	date int64 // see [period]
 }
 
+// total is what has been counted for one [totalKey].
 type total struct {
 	parts []totalPart // sorted by ID, because each start of a node adds some
 	sums  []totalPart // one for each plan, without an ID, or nil; see [total.seal]
@@ -146,7 +152,7 @@ type totalPart struct {
 	Amounts
 }
 
-// planMask is part of the stored format.
+// planMask returns the hash of a plan that is mixed into the ID of a part. It is part of the stored format.
 func planMask(plan string) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(plan))
@@ -164,7 +170,8 @@ func (p *totalPart) node() uint64 {
 	return p.id
 }
 
-// prefers reports whether another copy of the part has better terms.
+// prefers reports whether the terms of another copy of the part should replace those of p. Terms that name the part's
+// own plan win, and otherwise the later ones.
 func (p *totalPart) prefers(incoming *totalPart) bool {
 	if own := incoming.hasOwnPlan(); p.allowance != nil && own != p.hasOwnPlan() {
 		return own
@@ -189,6 +196,8 @@ func (t *total) setTerms(part *totalPart, at int64, a allowance) bool {
 	if same(*part) {
 		return part.terms != before
 	}
+
+	// Share the allowance of another part if it is equal.
 	if i := slices.IndexFunc(t.parts, same); i >= 0 {
 		part.allowance = t.parts[i].allowance
 	} else {
@@ -240,6 +249,7 @@ func (t *totals) lock(s *totalShard, now time.Time) {
 	if now.Sub(s.swept) < time.Hour {
 		return
 	}
+
 	s.swept = now
 	for key := range s.all {
 		if !key.isExpired(now) {
@@ -252,7 +262,7 @@ func (t *totals) lock(s *totalShard, now time.Time) {
 	}
 }
 
-// each calls f with one shard after the other, while that is locked.
+// each calls f for each shard, with that shard locked.
 func (t *totals) each(f func(*totalShard)) {
 	for i := range t.shards {
 		s := &t.shards[i]
@@ -275,23 +285,26 @@ func (t *totals) create(s *totalShard, key totalKey) *total {
 	return s.all[key]
 }
 
-// merge takes in a part that was counted elsewhere or earlier.
+// merge merges a part that was counted on another node or before a restart. It keeps the higher of each amount.
 func (t *totals) merge(key totalKey, incoming totalPart) {
 	s := t.shard(key.Account)
 	now := clock.Now()
 	if key.isOld(now) {
 		t.sealAt.Store(now.Add(sealDelay).Unix())
 	}
+
 	t.lock(s, now)
 	defer s.mu.Unlock()
 	sum := s.all[key]
 	if sum == nil {
 		sum = t.create(s, key)
 	}
+
 	part := sum.part(incoming.id)
 	if part.prefers(&incoming) && sum.setTerms(part, incoming.at, *incoming.allowance) {
 		t.changes.Add(1)
 	}
+
 	from := incoming.fields()
 	for i, n := range part.fields() {
 		if *from[i] > *n {
@@ -314,6 +327,7 @@ func (l *Limiter) AddTotal(e Entry, more Amounts) {
 	}
 	s := t.shard(e.Account)
 	t.lock(s, now)
+
 	sum := s.all[key]
 	if sum == nil {
 		// Beyond maxUserTotals, new users are billed together.
@@ -328,6 +342,7 @@ func (l *Limiter) AddTotal(e Entry, more Amounts) {
 		sum = t.create(s, key)
 	}
 	defer s.mu.Unlock()
+
 	part := sum.part(l.id ^ planMask(e.Plan))
 	sum.setTerms(part, now.UnixNano(), allowance{plan: e.Plan, limit: e.Limit, calendar: e.Calendar})
 	part.add(more)

@@ -65,21 +65,23 @@ func (l *Limiter) loadTotals(path string, logger func() *zap.Logger) error {
 	return nil
 }
 
-// scanTotals calls use with each message of the file.
+// scanTotals calls handle with each message of the file.
 func scanTotals(path string, handle func(message []byte) error) error {
 	f, err := os.Open(path) //nolint:gosec // it is in the data directory
 	if err != nil {
 		return err
 	}
 	defer f.Close()
+
 	unzipped, err := gzip.NewReader(f)
 	if err != nil {
 		return err
 	}
 	r := bufio.NewReader(unzipped)
-	if _, err := r.Discard(8); err != nil {
+	if _, err := r.Discard(8); err != nil { // the unused time of the save
 		return err
 	}
+
 	for message := new(bytes.Buffer); ; message.Reset() {
 		size, err := binary.ReadUvarint(r)
 		if errors.Is(err, io.EOF) {
@@ -87,6 +89,7 @@ func scanTotals(path string, handle func(message []byte) error) error {
 		} else if err != nil {
 			return err
 		}
+
 		if _, err := io.CopyN(message, r, int64(size)); err != nil {
 			return err
 		}

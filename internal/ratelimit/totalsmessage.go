@@ -15,6 +15,7 @@ import (
 //
 // A message of the kind kindTotalSums has one sealed total, with such an entry for each plan.
 
+// texts lists the strings of an entry in the order in which they are encoded.
 func (k *totalKey) texts(plan, zone *string) [11]*string {
 	return [...]*string{
 		&k.namespace, &k.Consumer, &k.Issuer, &k.User, &k.Quota, &k.By, &k.Model, &k.Window, &k.Count, plan, zone,
@@ -23,18 +24,20 @@ func (k *totalKey) texts(plan, zone *string) [11]*string {
 
 // totalsEncoder collects parts in messages.
 type totalsEncoder struct {
-	pending map[uint64][]byte // by the ID of the parts
-	full    [][]byte
-	size    int // of the entries that were added since open was last emptied
+	pending map[uint64][]byte // unfinished messages, by the ID of their parts
+	full    [][]byte          // messages that are ready to be sent
+	size    int               // bytes added since pending was last emptied
 	now     time.Time
 	sealing bool
 }
 
+// add appends a part to the pending message for its ID.
 func (e *totalsEncoder) add(key totalKey, part *totalPart) {
 	before := e.pending[part.id]
 	if before == nil {
 		before = newMessage(kindTotalParts, part.id)
 	}
+
 	message := appendPart(before, key, part)
 	e.size += len(message) - len(before)
 	e.pending[part.id] = message
@@ -52,6 +55,7 @@ func (e *totalsEncoder) addSums(key totalKey, sums []totalPart) {
 	e.full = append(e.full, message)
 }
 
+// appendPart appends the entry for a part to a message.
 func appendPart(message []byte, key totalKey, part *totalPart) []byte {
 	zone := part.calendar.zone.String()
 	for _, text := range key.texts(&part.plan, &zone) {
@@ -66,7 +70,7 @@ func appendPart(message []byte, key totalKey, part *totalPart) []byte {
 	return message
 }
 
-// readTotal takes in one entry of a message.
+// readTotal decodes and merges one entry of a message.
 func (l *Limiter) readTotal(m *reader, id uint64) {
 	if key, part := readPart(m); !m.failed && !key.isExpired(clock.Now()) {
 		part.id = id
@@ -74,7 +78,7 @@ func (l *Limiter) readTotal(m *reader, id uint64) {
 	}
 }
 
-// readSums takes in all entries of a message of the kind kindTotalSums.
+// readSums decodes and merges all entries of a message of the kind kindTotalSums.
 func (l *Limiter) readSums(m *reader) {
 	key, first := readPart(m)
 	sums := []totalPart{first}
@@ -87,12 +91,14 @@ func (l *Limiter) readSums(m *reader) {
 	}
 }
 
+// readPart decodes one entry. If it is invalid, m.failed is set.
 func readPart(m *reader) (key totalKey, part totalPart) {
 	var zone string
 	part.allowance = new(allowance)
 	for _, text := range key.texts(&part.plan, &zone) {
 		*text = string(m.bytes(int(m.number(maxMessage))))
 	}
+
 	key.date = int64(m.number(maxTime))
 	part.at = int64(m.number(maxTime))
 	part.limit = int(m.number(MaxBudget))
@@ -103,6 +109,7 @@ func readPart(m *reader) (key totalKey, part totalPart) {
 	if m.failed {
 		return key, part
 	}
+
 	var err error
 	part.calendar, err = LoadCalendar(key.Window, zone)
 	m.failed = err != nil
@@ -147,7 +154,7 @@ func unsentParts(s *totalShard, e *totalsEncoder) {
 	clear(s.unsent)
 }
 
-// encode tells of the parts that pick adds from each shard. No shard is locked while tell runs.
+// encode passes to emit the messages for the parts that pick adds from each shard. No shard is locked while emit runs.
 func (t *totals) encode(emit func(message []byte) error, pick picker) error {
 	e := &totalsEncoder{pending: map[uint64][]byte{}, now: clock.Now(), sealing: t.sealing.Load()}
 	for i := range t.shards {
@@ -155,11 +162,13 @@ func (t *totals) encode(emit func(message []byte) error, pick picker) error {
 		t.lock(s, e.now)
 		pick(s, e)
 		s.mu.Unlock()
+
 		if i == totalShards-1 || e.size >= maxBuffered {
 			e.full = slices.AppendSeq(e.full, maps.Values(e.pending))
 			e.size = 0
 			clear(e.pending)
 		}
+
 		for _, message := range e.full {
 			if err := emit(message); err != nil {
 				return err

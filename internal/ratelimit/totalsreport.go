@@ -25,6 +25,7 @@ func ParseSpan(text string, now time.Time) (Span, error) {
 	if text == "current" || text == "previous" {
 		return Span{Previous: text == "previous"}, nil
 	}
+
 	const firstZone = 14 * time.Hour // how long before midnight UTC a date begins somewhere
 	month, err := time.Parse(monthLayout, text)
 	switch s := (Span{Month: month}); {
@@ -42,7 +43,7 @@ func ParseSpan(text string, now time.Time) (Span, error) {
 // IsCurrent reports whether s is the zero value.
 func (s Span) IsCurrent() bool { return !s.Previous && s.Month.IsZero() }
 
-// date returns that of the [period] of s.Month.
+// date returns the first date after s.Month, as in [period].
 func (s Span) date() int64 { return s.Month.AddDate(0, 1, 0).Unix() }
 
 // periodIn returns the selected period of a calendar, or the zero value if there is none.
@@ -72,6 +73,7 @@ func (l *Limiter) Totals(namespace string, now time.Time, span Span) (all []Tota
 				continue
 			}
 			hasUsers = hasUsers || (key.User != "" && key.Window == "month")
+
 			last := slices.MaxFunc(t.counted(), byTime)
 			if _, known := periods[last.calendar]; !known {
 				periods[last.calendar] = span.periodIn(last.calendar, now)
@@ -115,7 +117,7 @@ func (t *total) sum() (all Amounts, plans []PlanUsage) {
 	return all, plans
 }
 
-// gaps checks the periods that s selects in the calendars of a namespace.
+// gaps returns the reasons why the periods that s selects in the calendars of a namespace are unfit for an invoice.
 func (s Span) gaps(periods map[*Calendar]Period, hasUsers bool, now time.Time) (gaps []string) {
 	months := map[string]bool{}
 	end := time.Time{}
@@ -128,10 +130,12 @@ func (s Span) gaps(periods map[*Calendar]Period, hasUsers bool, now time.Time) (
 			end = p.End
 		}
 	}
+
 	if len(months) > 1 {
 		gaps = append(gaps, "the report mixes "+strings.Join(slices.Sorted(maps.Keys(months)), " and ")+
 			", because a month has ended in only some of its time zones (models use UTC): name one as the period")
 	}
+
 	if s.Month.IsZero() {
 		return gaps
 	}

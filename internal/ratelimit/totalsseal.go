@@ -29,11 +29,14 @@ func (t *totals) sealIfDue() {
 	if !t.sealing.Load() || now.Unix() < due {
 		return
 	}
+
 	t.each(func(s *totalShard) {
 		if t.sealAt.Load() != due { // parts have begun to arrive
 			return
 		}
-		maps.DeleteFunc(s.unsent, func(_ partRef, key totalKey) bool { return key.isOld(now) }) // if the clock has jumped
+
+		// Parts of an old month can be unsent only if the clock has jumped.
+		maps.DeleteFunc(s.unsent, func(_ partRef, key totalKey) bool { return key.isOld(now) })
 		for key, sum := range s.all {
 			if sum.parts != nil && key.isOld(now) {
 				sum.seal()
@@ -65,11 +68,12 @@ func (t *total) counted() []totalPart {
 	return t.sums
 }
 
-// mergeSums takes in a total that was sealed elsewhere or earlier.
+// mergeSums merges a total that was sealed on another node or before a restart.
 func (t *totals) mergeSums(key totalKey, incoming []totalPart) {
 	s := t.shard(key.Account)
 	t.lock(s, clock.Now())
 	defer s.mu.Unlock()
+
 	sum := s.all[key]
 	if sum == nil {
 		sum = t.create(s, key)
@@ -84,7 +88,7 @@ func (t *totals) mergeSums(key totalKey, incoming []totalPart) {
 // exceeds reports whether one version of a total has counted more than another, which may be nil.
 func exceeds(a, b []totalPart) bool { return b == nil || weight(a) > weight(b) }
 
-// weight grows with each of the amounts.
+// weight returns the sum of all amounts of the parts. It serves only to compare versions of a total.
 func weight(parts []totalPart) (sum int64) {
 	for i := range parts {
 		for _, n := range parts[i].fields() {

@@ -31,7 +31,7 @@ func (u *unbilled) any() bool {
 	return len(u.byServer) > 0
 }
 
-// ExpectBill makes [Limiter.Settle] wait for a request, until that calls billed.
+// ExpectBill makes [Limiter.Settle] wait for a request, until the function billed is called.
 func (l *Limiter) ExpectBill(r *http.Request) (billed func()) {
 	server, _ := r.Context().Value(http.ServerContextKey).(*http.Server)
 	l.unbilled.add(server, 1)
@@ -48,6 +48,7 @@ func (l *Limiter) Settle(ctx context.Context) {
 		}
 	}
 	l.unbilled.mu.Unlock()
+
 	poll := time.NewTicker(10 * time.Millisecond)
 	defer poll.Stop()
 	for l.unbilled.any() {

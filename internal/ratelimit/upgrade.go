@@ -12,7 +12,7 @@ import (
 // claims add the counters of those positions to their own. While the cluster has nodes of format 2, all nodes count by
 // position.
 
-// upgrade is the state of the transition.
+// upgrade is the state of the transition from format 2.
 type upgrade struct {
 	mixed  atomic.Bool
 	loaded atomic.Bool  // whether the file had counts in the legacy format
@@ -37,6 +37,7 @@ func (l *Limiter) SetMixed(mixed bool) {
 	if u.mixed.Load() == mixed {
 		return
 	}
+
 	u.mu.Lock()
 	for _, list := range u.positions {
 		for i := range list {
@@ -46,13 +47,14 @@ func (l *Limiter) SetMixed(mixed bool) {
 	}
 	u.mixed.Store(mixed)
 	u.mu.Unlock()
+
 	l.publish() // the legacy format leaves some things out
 }
 
 // LoadedLegacy reports whether [Limiter.Keep] has loaded counts that were saved by position.
 func (l *Limiter) LoadedLegacy() bool { return l.upgrade.loaded.Load() }
 
-// positionExpiry is when the counts that are made now will have left a window on all nodes.
+// positionExpiry returns when the counts that are made now will have left a window on all nodes.
 func positionExpiry(window, now int64) int64 { return now + 2*window + int64(time.Minute) }
 
 // AddPosition records that a limit has counts under the ID of a step.
@@ -60,16 +62,19 @@ func (l *Limiter) AddPosition(limit Key, step string, window time.Duration) {
 	l.addPosition(limit, position{step: step, window: int64(window), expires: positionExpiry(int64(window), l.now())})
 }
 
+// addPosition records a position, or extends it if it is known.
 func (l *Limiter) addPosition(limit Key, p position) {
 	u := &l.upgrade
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.until.Store(max(u.until.Load(), p.expires))
+
 	list := u.positions[limit]
 	if i := slices.IndexFunc(list, func(known position) bool { return known.step == p.step }); i >= 0 {
 		list[i].expires = max(list[i].expires, p.expires)
 		return
 	}
+
 	if u.positions == nil {
 		u.positions = map[Key][]position{}
 	}

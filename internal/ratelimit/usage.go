@@ -141,6 +141,7 @@ func (l *Limiter) useModel(namespace Key, name string) string {
 	}
 	fresh := known[name] > now+int64(nameRenewal)
 	l.models.mu.Unlock()
+
 	if !fresh {
 		p := position{step: name, expires: now + int64(nameLife)}
 		l.addModel(namespace, p)
@@ -174,6 +175,7 @@ func (l *Limiter) modelMessages() (messages [][]byte) {
 			delete(l.models.expires, namespace)
 			continue
 		}
+
 		message := newMessage(kindModels, l.id)
 		for name, expires := range names {
 			message = position{step: name, expires: expires}.append(message, namespace)
