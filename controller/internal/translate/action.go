@@ -51,7 +51,7 @@ func errorAction(status int) *action {
 
 // newAction translates the filters and backends of a rule of the object from. Problems are recorded in the action.
 func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
-	a := &action{gateway: g, route: from, scopes: scopes, revision: g.guards, invalid: r.invalid}
+	a := &action{gateway: g, route: from, scopes: scopes, revision: g.settingsRevision, invalid: r.invalid}
 	if r.Retry != nil || r.SessionPersistence != nil {
 		a.fail(unsupported("retry and sessionPersistence are not supported: remove them"))
 	}
@@ -65,7 +65,7 @@ func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
 		after = p.stepsAfter(a)
 	}
 
-	a.Use = slices.Concat(before, a.filters("", r.Filters, &f), after)
+	a.Use = slices.Concat(before, a.translateFilters("", r.Filters, &f), after)
 	shares := a.buildShares(r.BackendRefs, f)
 	switch {
 	case a.redirect != nil:
@@ -117,7 +117,7 @@ func (a *action) buildShares(refs []gatewayv1.HTTPBackendRef, ruleForwarding for
 		f := ruleForwarding
 		if ref.Filters != nil {
 			f.headers = slices.Clone(f.headers)
-			s.Use = a.filters(fmt.Sprintf("backendRefs[%d].", i), ref.Filters, &f)
+			s.Use = a.translateFilters(fmt.Sprintf("backendRefs[%d].", i), ref.Filters, &f)
 		}
 
 		s.Service = a.service(ref.BackendObjectReference, f)

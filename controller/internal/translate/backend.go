@@ -174,7 +174,7 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 
 	var needs []*Resource
 	scheme := "http"
-	switch settings, invalid := g.backendTLS(service, port.Name); {
+	switch settings, invalid := g.backendTLSFor(service, port.Name); {
 	case invalid != nil:
 		return nil, invalid
 	case settings != nil && g.badClientCertificate != nil:

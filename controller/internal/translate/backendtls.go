@@ -31,9 +31,9 @@ func (t *translation) indexPolicies() {
 	}
 }
 
-// backendTLS returns the settings for a port of a Service, or nil if it has no policy. A policy for the port takes
+// backendTLSFor returns the settings for a port of a Service, or nil if it has no policy. A policy for the port takes
 // precedence over one for the whole Service, and an older one over a newer one.
-func (g *gateway) backendTLS(service *corev1.Service, port string) (*backendTLS, *problem) {
+func (g *gateway) backendTLSFor(service *corev1.Service, port string) (*backendTLS, *problem) {
 	policies := g.policies[object.RefOf("Service", service)]
 	if policies == nil {
 		return nil, nil

@@ -69,12 +69,12 @@ func (n *nginxIngress) usersSecret(from object.Ref) (*Resource, *problem) {
 			return nil, missing
 		}
 
-		usable, complaints := usableUsers(lines)
+		usable, warnings := usableUsers(lines)
 		if len(usable) == 0 {
-			return nil, unsupported("%s has no usable user: %s", ref, strings.Join(complaints, "; "))
+			return nil, unsupported("%s has no usable user: %s", ref, strings.Join(warnings, "; "))
 		}
-		for _, complaint := range complaints {
-			g.statusOf("Ingress", n.Ingress).warn("%s: %s", ref, complaint)
+		for _, warning := range warnings {
+			g.statusOf("Ingress", n.Ingress).warn("%s: %s", ref, warning)
 		}
 		data = strings.Join(usable, "\n")
 	}
@@ -109,12 +109,12 @@ func readUsers(secret *corev1.Secret, ref object.Ref, form string) (lines []stri
 	return lines, nil
 }
 
-// maxComplaints bounds the messages about one Secret.
-const maxComplaints = 5
+// maxUserWarnings bounds the messages about one Secret.
+const maxUserWarnings = 5
 
 // usableUsers returns the lines whose hashes the module can verify, and says what is wrong with the others. As in
 // nginx, only the first line of a user counts, and a comment may follow the hash.
-func usableUsers(lines []string) (usable, complaints []string) {
+func usableUsers(lines []string) (usable, warnings []string) {
 	seen := map[string]bool{}
 	for i, line := range lines {
 		user, rest, isPair := strings.Cut(line, ":")
@@ -122,17 +122,17 @@ func usableUsers(lines []string) (usable, complaints []string) {
 
 		switch {
 		case !isPair || !utf8.ValidString(line):
-			complaints = append(complaints, fmt.Sprintf("entry %d is not user:hash", i+1))
+			warnings = append(warnings, fmt.Sprintf("entry %d is not user:hash", i+1))
 		case seen[user]:
 		case usableHash.MatchString(hash):
 			usable = append(usable, user+":"+hash)
 		default:
-			complaints = append(complaints, fmt.Sprintf(
+			warnings = append(warnings, fmt.Sprintf(
 				"user %.50q cannot log in, because the hash is %s: use htpasswd -B, with a cost of at most 14",
 				user, cmp.Or(hashScheme.FindString(hash), "of an unknown kind"),
 			))
 		}
 		seen[user] = true
 	}
-	return usable, complaints[:min(len(complaints), maxComplaints)]
+	return usable, warnings[:min(len(warnings), maxUserWarnings)]
 }

@@ -25,11 +25,11 @@ type candidate struct {
 }
 
 // addRule adds the candidates of a rule, and its problems to the verdict.
-func (g *gateway) addRule(r *route, s site, index int, scopes []scope, v *ruleSummary) {
+func (g *gateway) addRule(r *route, s site, index int, scopes []scope, summary *ruleSummary) {
 	rule := s.rules[index]
 	a := g.newAction(r.ref, rule, scopes)
 	if scopes != nil {
-		g.noteIdentity(a)
+		g.recordIdentityHeaders(a)
 	}
 	for _, m := range rule.allMatches() {
 		m.when = allOf(s.when, m.when)
@@ -39,23 +39,23 @@ func (g *gateway) addRule(r *route, s site, index int, scopes []scope, v *ruleSu
 		}
 		invalid := cmp.Or(r.invalid, cmp.Or(a.invalid, m.invalid).at(rule.place))
 		var rejected *problem
-		for _, in := range scopes {
-			c := candidate{match: m, scope: in, route: r, rule: index, action: a}
+		for _, sc := range scopes {
+			c := candidate{match: m, scope: sc, route: r, rule: index, action: a}
 			if invalid != nil {
-				g.proposeError(c, invalid)
-			} else if reason := g.propose(c); reason != "" {
-				rejected = a.explain(reason).at(rule.place)
-				g.proposeError(c, rejected)
+				g.addErrorCandidate(c, invalid)
+			} else if reason := g.addCandidate(c); reason != "" {
+				rejected = a.explainRejection(reason).at(rule.place)
+				g.addErrorCandidate(c, rejected)
 				if a.middlewares != nil {
-					a.badReference = a.explain(reason).as(invalidMiddleware)
+					a.badReference = a.explainRejection(reason).as(invalidMiddleware)
 				}
 			}
 		}
-		v.invalid = cmp.Or(v.invalid, invalid, rejected)
-		v.anyValid = v.anyValid || (invalid == nil && rejected == nil)
+		summary.invalid = cmp.Or(summary.invalid, invalid, rejected)
+		summary.anyValid = summary.anyValid || (invalid == nil && rejected == nil)
 	}
-	v.unresolved = cmp.Or(v.unresolved, a.unresolved.at(rule.place), a.badReference.at(rule.place))
-	v.anyWaiting = v.anyWaiting || a.badReference != nil
+	summary.unresolved = cmp.Or(summary.unresolved, a.unresolved.at(rule.place), a.badReference.at(rule.place))
+	summary.anyWaiting = summary.anyWaiting || a.badReference != nil
 }
 
 func (r rule) allMatches() (all []match) {
@@ -71,8 +71,8 @@ func (r rule) allMatches() (all []match) {
 	return all
 }
 
-// propose adds a candidate, or returns the reason for which DGate has rejected it.
-func (g *gateway) propose(c candidate) (reason string) {
+// addCandidate adds a candidate, or returns the reason for which DGate has rejected it.
+func (g *gateway) addCandidate(c candidate) (reason string) {
 	c.body = encode(c.action)
 	rewrite := ""
 	if c.action.rewrite != nil {
@@ -89,26 +89,27 @@ func (g *gateway) propose(c candidate) (reason string) {
 	return reason
 }
 
-// proposeError makes the requests of an invalid candidate fail. If the fault is in its condition, nobody can tell which
-// requests those are, so it takes all on its path that no valid route for that same path matches.
-func (g *gateway) proposeError(c candidate, fault *problem) {
+// addErrorCandidate makes the requests of an invalid candidate fail. If the fault is in its condition, nobody can tell
+// which requests those are, so it takes all on its path that no valid route for that same path matches.
+func (g *gateway) addErrorCandidate(c candidate, fault *problem) {
 	c.fault = fault
 	c.action = errorAction(http.StatusInternalServerError)
 	if c.invalid != nil && !c.keepsRank {
 		c.rank = rankWidened
 	}
-	if g.propose(c) == "" {
+	if g.addCandidate(c) == "" {
 		return
 	}
 	// A hand-made route may have one of the patterns.
 	for _, pattern := range c.patterns {
 		c.match = match{patterns: []string{pattern}, rank: rankWidened, anyCase: c.anyCase, when: c.startCondition()}
-		g.propose(c)
+		g.addCandidate(c)
 	}
 }
 
-// explain relates DGate's reason, which speaks of a route's use list, to the objects that the user has written.
-func (a *action) explain(reason string) *problem {
+// explainRejection relates DGate's reason, which speaks of a route's use list, to the objects that the user has
+// written.
+func (a *action) explainRejection(reason string) *problem {
 	reason = forManifests(reason)
 	if a.middlewares != nil {
 		reason += " (with the steps of Middleware " + strings.Join(a.middlewares, ", ") + ")"
@@ -130,7 +131,7 @@ func (g *gateway) addFallbacks() {
 		}
 	}
 	for _, host := range hosts {
-		g.propose(candidate{
+		g.addCandidate(candidate{
 			match: match{patterns: []string{"/*"}, rank: rankNoRoute}, scope: scope{[]string{host}, ports[host]},
 			route: &route{ref: g.Ref, object: g.Object}, action: errorAction(http.StatusNotFound),
 		})

@@ -34,8 +34,8 @@ type hostOnPort struct {
 // certificateSource is the first object that has asked for a host's certificate, and its Secret, if it names one.
 type certificateSource struct{ owner, secret object.Ref }
 
-// keyPair reads a certificate. Offline, it returns nil without a problem.
-func (t *translation) keyPair(from object.Ref, to gatewayv1.SecretObjectReference, reason string) (*keyPair, *problem) {
+// readKeyPair reads a certificate. Offline, it returns nil without a problem.
+func (t *translation) readKeyPair(from object.Ref, to gatewayv1.SecretObjectReference, reason string) (*keyPair, *problem) {
 	ref := object.Ref{
 		Kind:      text(to.Kind, "Secret"),
 		Namespace: text(to.Namespace, from.Namespace),
@@ -53,16 +53,16 @@ func (t *translation) keyPair(from object.Ref, to gatewayv1.SecretObjectReferenc
 	}
 	cert := secret.Data[corev1.TLSCertKey]
 	key := secret.Data[corev1.TLSPrivateKeyKey]
-	leaf := parseCertificates(cert)
-	if len(leaf) == 0 || len(key) == 0 {
+	chain := parseCertificates(cert)
+	if len(chain) == 0 || len(key) == 0 {
 		return nil, problemf(reason, "%s needs a PEM certificate in tls.crt, and its key in tls.key", ref)
 	}
 	// DGate checks the key. Doing so in every translation would take most of its time.
-	return &keyPair{ref, string(cert), string(key), leaf[0]}, nil
+	return &keyPair{ref, string(cert), string(key), chain[0]}, nil
 }
 
-// names reports whether the certificate is valid for a name, or for some name below a wildcard.
-func (k *keyPair) names(host string) bool {
+// isValidFor reports whether the certificate is valid for a name, or for some name below a wildcard.
+func (k *keyPair) isValidFor(host string) bool {
 	within := func(name string) bool { return covers(host, strings.ToLower(name)) }
 	return host == "" || k.leaf.VerifyHostname(host) == nil || slices.ContainsFunc(k.leaf.DNSNames, within)
 }
@@ -75,14 +75,14 @@ func (g *gateway) prepareTLS(l *listener) {
 		return
 	}
 	l.automatic = config.Options[automaticOption] != ""
-	if l.automatic && isName(l.host) {
+	if l.automatic && isExactHost(l.host) {
 		g.certify(l.owner, hostOnPort{l.host, l.port}, nil)
 	}
 	// A certificate that is missing, or not issued yet, must not take down the hosts of the others.
-	hasAny := l.automatic
+	hasCertificate := l.automatic
 	for i, ref := range config.CertificateRefs {
-		pair, invalid := g.keyPair(l.owner, ref, "InvalidCertificateRef")
-		if pair != nil && !pair.names(l.host) {
+		pair, invalid := g.readKeyPair(l.owner, ref, "InvalidCertificateRef")
+		if pair != nil && !pair.isValidFor(l.host) {
 			g.statuses[l.owner].warn("%s: the certificate in %s is not valid for %s", l.place(), pair.secret, l.host)
 			if l.owner != g.Ref {
 				pair = nil // it could serve only the hosts of others
@@ -95,10 +95,10 @@ func (g *gateway) prepareTLS(l *listener) {
 				g.domains = append(g.domains, domain)
 			}
 		}
-		hasAny = hasAny || invalid == nil
+		hasCertificate = hasCertificate || invalid == nil
 		l.badCertificate = cmp.Or(l.badCertificate, invalid.at(fmt.Sprintf("tls.certificateRefs[%d]", i)))
 	}
-	if !hasAny {
+	if !hasCertificate {
 		l.noCertificate = l.badCertificate
 	}
 }
@@ -136,15 +136,15 @@ func (g *gateway) checkClientValidation(l *listener) *problem {
 func (g *gateway) listenerDomain(l *listener, index int, pair *keyPair) *Resource {
 	body := domainBody(hostOnPort{l.host, l.port}, pair)
 	body["priority"] = len(strings.TrimPrefix(l.host, "*")) + 1 // the most specific listener wins
-	if !pair.names(l.host) {
+	if !pair.isValidFor(l.host) {
 		// DGate would reject the pattern. The Gateway API allows it, as for a CDN that does not verify its origin.
 		body["patterns"], body["priority"] = []string{"*"}, 0
 	}
 	// A client without a matching name gets the certificate of the listener for all hosts, if there is one.
 	isForAll := func(other *listener) bool { return other.port == l.port && other.host == "" }
-	standsIn := l.owner == g.Ref && !slices.ContainsFunc(g.listeners, isForAll)
-	body["defaultCert"] = index == 0 && (l.host == "" || standsIn)
-	if isName(l.host) {
+	isFallback := l.owner == g.Ref && !slices.ContainsFunc(g.listeners, isForAll)
+	body["defaultCert"] = index == 0 && (l.host == "" || isFallback)
+	if isExactHost(l.host) {
 		g.certified[hostOnPort{l.host, l.port}] = certificateSource{l.owner, pair.secret}
 	}
 	name := fmt.Sprintf("listener-%s-%d", l.Name, index)
@@ -155,8 +155,8 @@ func (g *gateway) listenerDomain(l *listener, index int, pair *keyPair) *Resourc
 }
 
 // domainBody returns a domain with a certificate. Without a pair, DGate obtains one at the first handshake.
-func domainBody(at hostOnPort, pair *keyPair) fields {
-	body := fields{"patterns": []string{cmp.Or(at.host, "*")}, "ports": []int32{at.port.Target}}
+func domainBody(target hostOnPort, pair *keyPair) fields {
+	body := fields{"patterns": []string{cmp.Or(target.host, "*")}, "ports": []int32{target.port.Target}}
 	if pair != nil {
 		body["cert"], body["key"], body["tls"] = pair.cert, pair.key, "off"
 	}
@@ -165,38 +165,38 @@ func domainBody(at hostOnPort, pair *keyPair) fields {
 
 // certify gives a host a certificate: that of the pair, or else an automatic one. The oldest object decides, so that
 // nobody replaces the certificate of another team's host.
-func (g *gateway) certify(owner object.Ref, at hostOnPort, pair *keyPair) *problem {
+func (g *gateway) certify(owner object.Ref, target hostOnPort, pair *keyPair) *problem {
 	source := certificateSource{owner: owner}
 	if pair != nil {
 		source.secret = pair.secret
 	}
-	if first, ok := g.certified[at]; ok {
+	if first, ok := g.certified[target]; ok {
 		if pair == nil || first.secret == source.secret {
 			return nil
 		}
 		if ownAutomatic := first.secret.Name == "" && first.owner.Namespace == owner.Namespace; !ownAutomatic {
-			return unsupported("%s keeps the certificate that %s gives it", at.host, first.owner)
+			return unsupported("%s keeps the certificate that %s gives it", target.host, first.owner)
 		}
 	}
-	if pair == nil && !isName(at.host) {
+	if pair == nil && !isExactHost(target.host) {
 		return unsupported(
 			"%s gets no automatic certificate, because it is not an exact host name",
-			cmp.Or(at.host, "*"),
+			cmp.Or(target.host, "*"),
 		)
 	}
-	name := fmt.Sprintf("port-%d-%s", at.port.Number, strings.Replace(at.host, "*", "_", 1))
+	name := fmt.Sprintf("port-%d-%s", target.port.Number, strings.Replace(target.host, "*", "_", 1))
 	if pair != nil {
 		name = "ingress-" + name // DGate prefers it to an automatic one
 	}
-	domain := g.resource("domain", name, owner, domainBody(at, pair))
+	domain := g.resource("domain", name, owner, domainBody(target, pair))
 	if rejected := g.rejection(domain); rejected != nil {
 		return rejected
 	}
-	g.certified[at], g.domains = source, append(g.domains, domain)
+	g.certified[target], g.domains = source, append(g.domains, domain)
 	return nil
 }
 
-func isName(host string) bool { return host != "" && host[0] != '*' }
+func isExactHost(host string) bool { return host != "" && host[0] != '*' }
 
 // prepareClientCertificate reads the certificate that the Gateway presents to backends.
 func (g *gateway) prepareClientCertificate() {
@@ -205,7 +205,7 @@ func (g *gateway) prepareClientCertificate() {
 	if config == nil || config.Backend == nil || config.Backend.ClientCertificateRef == nil {
 		return
 	}
-	pair, invalid := g.keyPair(g.Ref, *config.Backend.ClientCertificateRef, reason)
+	pair, invalid := g.readKeyPair(g.Ref, *config.Backend.ClientCertificateRef, reason)
 	if pair != nil {
 		g.clientCertificate = g.resource(
 			"secret",

@@ -43,9 +43,9 @@ func (a *action) externalAuthSteps(filter *gatewayv1.HTTPExternalAuthFilter) ([]
 		MaxBody: ptr.Deref(filter.ForwardBody, gatewayv1.ForwardBodyConfig{}).MaxSize,
 	}
 	call.ByHost = map[string]string{}
-	for _, in := range a.scopes {
-		for _, host := range in.hosts {
-			if isName(host) {
+	for _, sc := range a.scopes {
+		for _, host := range sc.hosts {
+			if isExactHost(host) {
 				f := forwarding{headers: []gatewayv1.HTTPHeader{{Name: "Host", Value: host}}}
 				call.ByHost[host] = a.service(filter.BackendRef, f)
 			}

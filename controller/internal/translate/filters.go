@@ -15,20 +15,20 @@ import (
 // proxyOwnHeaders are set by the proxy after all steps have run, so only a service can change them.
 var proxyOwnHeaders = []string{"Host", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto"}
 
-// filters returns the steps for the filters of a rule, or of the backend whose place is given.
-func (a *action) filters(backend string, filters []gatewayv1.HTTPRouteFilter, f *forwarding) (steps []fields) {
+// translateFilters returns the steps for the filters of a rule, or of the backend whose place is given.
+func (a *action) translateFilters(backend string, filters []gatewayv1.HTTPRouteFilter, f *forwarding) (steps []fields) {
 	for i, filter := range filters {
-		more, invalid := a.filter(filter, backend != "", f)
+		filterSteps, invalid := a.translateFilter(filter, backend != "", f)
 		if invalid != nil && a.route.Kind != "Ingress" {
 			invalid = invalid.at(fmt.Sprintf("%sfilters[%d]", backend, i))
 		}
 		a.fail(invalid)
-		steps = append(steps, more...)
+		steps = append(steps, filterSteps...)
 	}
 	return steps
 }
 
-func (a *action) filter(filter gatewayv1.HTTPRouteFilter, ofBackend bool, f *forwarding) ([]fields, *problem) {
+func (a *action) translateFilter(filter gatewayv1.HTTPRouteFilter, ofBackend bool, f *forwarding) ([]fields, *problem) {
 	rewritesPath := filter.URLRewrite != nil && filter.URLRewrite.Path != nil
 	switch {
 	case ofBackend && (rewritesPath || filter.RequestRedirect != nil):
@@ -84,7 +84,7 @@ func (a *action) middlewareSteps(ref *gatewayv1.LocalObjectReference, ofBackend 
 
 // takeProxyHeaders moves the edits of [proxyOwnHeaders] to f, and returns the others.
 func (f *forwarding) takeProxyHeaders(
-	all *gatewayv1.HTTPHeaderFilter,
+	filter *gatewayv1.HTTPHeaderFilter,
 ) (_ *gatewayv1.HTTPHeaderFilter, invalid *problem) {
 	take := func(h gatewayv1.HTTPHeader) bool {
 		name := http.CanonicalHeaderKey(string(h.Name))
@@ -97,7 +97,7 @@ func (f *forwarding) takeProxyHeaders(
 		f.headers = append(f.headers, gatewayv1.HTTPHeader{Name: gatewayv1.HTTPHeaderName(name), Value: h.Value})
 		return true
 	}
-	rest := all.DeepCopy()
+	rest := filter.DeepCopy()
 	rest.Set = slices.DeleteFunc(rest.Set, take)
 	rest.Remove = slices.DeleteFunc(rest.Remove, func(name string) bool {
 		return take(gatewayv1.HTTPHeader{Name: gatewayv1.HTTPHeaderName(name)})

@@ -23,8 +23,8 @@ type gateway struct {
 	badParameters *problem
 	// closed is why the Gateway responds to all requests with 500.
 	closed *problem
-	// guards changes when the Gateway's settings may make DGate accept or reject other routes than before.
-	guards string
+	// settingsRevision changes when the Gateway's settings may make DGate accept or reject other routes than before.
+	settingsRevision string
 
 	clientCertificate    *Resource
 	badClientCertificate *problem

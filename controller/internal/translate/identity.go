@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// keptHeaders are never removed as an identity: they are credentials, or belong to the protocol.
-var keptHeaders = []string{
+// nonIdentityHeaders are never removed as an identity: they are credentials, or belong to the protocol.
+var nonIdentityHeaders = []string{
 	"Authorization", "Proxy-Authorization", "Cookie", "X-Api-Key",
 	"Connection", "Content-Length", "Keep-Alive", "Proxy-Connection", "Te", "Trailer", "Transfer-Encoding", "Upgrade",
 }
@@ -17,7 +17,7 @@ var keptHeaders = []string{
 // headerUse is what steps do with request headers.
 type headerUse struct {
 	identity    []string // a guard sets them
-	settled     []string // a step replaces or removes the client's value
+	overwritten []string // a step replaces or removes the client's value
 	credentials []string // a guard reads them
 }
 
@@ -35,8 +35,8 @@ func (u *headerUse) add(steps ...fields) {
 				u.add(methods...)
 			case "headers":
 				if step["when"] == nil {
-					u.settled = append(u.settled, headerNames(options["request_set"])...)
-					u.settled = append(u.settled, headerNames(options["request_remove"])...)
+					u.overwritten = append(u.overwritten, headerNames(options["request_set"])...)
+					u.overwritten = append(u.overwritten, headerNames(options["request_remove"])...)
 				}
 			}
 		}
@@ -60,16 +60,16 @@ func headerNames(option any) (names []string) {
 	return names
 }
 
-// noteIdentity records the headers that a rule's guards send to its Services. An invalid rule counts too, because its
-// Services still trust those headers.
-func (g *gateway) noteIdentity(a *action) {
+// recordIdentityHeaders records the headers that a rule's guards send to its Services. An invalid rule counts too,
+// because its Services still trust those headers.
+func (g *gateway) recordIdentityHeaders(a *action) {
 	var use headerUse
 	use.add(a.Use...)
 	for _, s := range a.Split {
 		use.add(s.Use...)
 	}
 	for _, name := range use.identity {
-		isKept := slices.Contains(keptHeaders, name) || slices.Contains(proxyOwnHeaders, name)
+		isKept := slices.Contains(nonIdentityHeaders, name) || slices.Contains(proxyOwnHeaders, name)
 		if isKept || !placeholderName.MatchString(name) {
 			continue
 		}
@@ -82,7 +82,7 @@ func (g *gateway) noteIdentity(a *action) {
 // protectIdentity keeps clients from sending a header through one rule that a guard of another sets for that Service.
 func (g *gateway) protectIdentity() {
 	for _, c := range g.candidates {
-		names := g.forgeable(c.action)
+		names := g.forgeableHeaders(c.action)
 		switch {
 		case len(names) == 0:
 		case g.settings.SafeDefaults:
@@ -101,20 +101,20 @@ func (g *gateway) protectIdentity() {
 // IdentityRemedy tells how manifests keep clients from sending an identity header.
 const IdentityRemedy = "remove it with a RequestHeaderModifier filter, or the step headers of a Middleware"
 
-func (g *gateway) forgeable(a *action) (names []string) {
+func (g *gateway) forgeableHeaders(a *action) (names []string) {
 	for _, service := range a.backends {
 		names = append(names, g.identity[service]...)
 	}
 	if names == nil {
 		return nil
 	}
-	var use, ofShares headerUse
+	var use, shareUse headerUse
 	use.add(g.steps...)
 	use.add(a.Use...)
 	for _, s := range a.Split {
-		ofShares.add(s.Use...)
+		shareUse.add(s.Use...)
 	}
-	safe := slices.Concat(use.identity, use.settled, use.credentials, ofShares.credentials)
+	safe := slices.Concat(use.identity, use.overwritten, use.credentials, shareUse.credentials)
 	slices.Sort(names)
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return slices.Contains(safe, name) })
 }

@@ -17,7 +17,7 @@ import (
 const defaultBackend = "defaultBackend"
 
 // ingresses returns the Ingresses of the controller's classes, as routes of the Gateway that their class names.
-func (t *translation) ingresses() (all []*route) {
+func (t *translation) ingresses() (routes []*route) {
 	classes := map[string]*networkingv1.IngressClass{}
 	for _, class := range oldestFirst[*networkingv1.IngressClass](t, "IngressClass") {
 		classes[class.Name] = class
@@ -25,7 +25,7 @@ func (t *translation) ingresses() (all []*route) {
 			classes[""] = class // the newest, as in the API server
 		}
 	}
-	var ofNginx []*nginxIngress
+	var nginxIngresses []*nginxIngress
 	for _, ingress := range oldestFirst[*networkingv1.Ingress](t, "Ingress") {
 		class := classes[text(ingress.Spec.IngressClassName, ingress.Annotations[classAnnotation])]
 		if class == nil || class.Spec.Controller != t.Controller {
@@ -63,14 +63,14 @@ func (t *translation) ingresses() (all []*route) {
 				NginxMode,
 			)
 		default:
-			ofNginx = append(ofNginx, g.newNginxIngress(r, class))
+			nginxIngresses = append(nginxIngresses, g.newNginxIngress(r, class))
 		}
-		all = append(all, r)
+		routes = append(routes, r)
 	}
-	for _, n := range ofNginx {
+	for _, n := range nginxIngresses {
 		n.adapt()
 	}
-	return all
+	return routes
 }
 
 func (t *translation) ingressSites(ingress *networkingv1.Ingress) (sites []site) {
@@ -78,16 +78,16 @@ func (t *translation) ingressSites(ingress *networkingv1.Ingress) (sites []site)
 	if len(rules) == 0 {
 		rules = []networkingv1.IngressRule{{}}
 	}
-	for i, from := range rules {
+	for i, ingressRule := range rules {
 		var s site
-		if from.Host != "" {
-			s.hostnames = []gatewayv1.Hostname{gatewayv1.Hostname(from.Host)}
+		if ingressRule.Host != "" {
+			s.hostnames = []gatewayv1.Hostname{gatewayv1.Hostname(ingressRule.Host)}
 		}
-		if strings.HasPrefix(from.Host, "*") { // in an Ingress, it stands for exactly one label
-			s.when = fmt.Sprintf("{host}.matches('^[^.]+([.][^.]+){%d}[.]?$')", strings.Count(from.Host, "."))
+		if strings.HasPrefix(ingressRule.Host, "*") { // in an Ingress, it stands for exactly one label
+			s.when = fmt.Sprintf("{host}.matches('^[^.]+([.][^.]+){%d}[.]?$')", strings.Count(ingressRule.Host, "."))
 		}
-		if from.HTTP != nil {
-			for j, path := range from.HTTP.Paths {
+		if ingressRule.HTTP != nil {
+			for j, path := range ingressRule.HTTP.Paths {
 				s.rules = append(s.rules, t.ingressRule(ingress, fmt.Sprintf("rules[%d].http.paths[%d]", i, j), path))
 			}
 		}
@@ -175,7 +175,7 @@ func (g *gateway) certifyIngress(r *route, listeners []*listener) {
 		var pair *keyPair
 		if entry.SecretName != "" {
 			var invalid *problem
-			pair, invalid = g.keyPair(
+			pair, invalid = g.readKeyPair(
 				r.ref,
 				gatewayv1.SecretObjectReference{Name: gatewayv1.ObjectName(entry.SecretName)},
 				"",

@@ -34,22 +34,22 @@ type listener struct {
 
 var routeKinds = []string{"HTTPRoute", "GRPCRoute"}
 
-func newListener(owner object.Ref, spec *gatewayv1.Listener, all []gatewayv1.Listener) *listener {
+func newListener(owner object.Ref, spec *gatewayv1.Listener, siblings []gatewayv1.Listener) *listener {
 	l := &listener{Listener: spec, owner: owner, host: text(spec.Hostname, "")}
 	if !speaksHTTP(spec) {
 		l.refused = problemf("UnsupportedProtocol", "protocol must be HTTP or HTTPS, not %s", l.Protocol)
 		return l
 	}
-	for _, other := range all {
+	for _, other := range siblings {
 		if other.Port == l.Port && other.Protocol != l.Protocol && speaksHTTP(&other) {
 			l.refused = problemf("ProtocolConflict", "port %d cannot serve both HTTP and HTTPS", l.Port)
 		}
 	}
-	asked := ptr.Deref(l.AllowedRoutes, gatewayv1.AllowedRoutes{}).Kinds
-	if len(asked) == 0 {
+	requested := ptr.Deref(l.AllowedRoutes, gatewayv1.AllowedRoutes{}).Kinds
+	if len(requested) == 0 {
 		l.kinds = routeKinds
 	}
-	for i, kind := range asked {
+	for i, kind := range requested {
 		ofGatewayAPI := text(kind.Group, gatewayv1.GroupName) == gatewayv1.GroupName
 		if ofGatewayAPI && slices.Contains(routeKinds, string(kind.Kind)) {
 			l.kinds = appendNew(l.kinds, string(kind.Kind))
@@ -96,15 +96,16 @@ func (g *gateway) admits(l *listener, route object.Ref) bool {
 		return false
 	}
 	allowed := ptr.Deref(ptr.Deref(l.AllowedRoutes, gatewayv1.AllowedRoutes{}).Namespaces, gatewayv1.RouteNamespaces{})
-	ok, err := g.selects(text(allowed.From, "Same"), allowed.Selector, l.owner.Namespace, route.Namespace)
+	ok, err := g.selectsNamespace(text(allowed.From, "Same"), allowed.Selector, l.owner.Namespace, route.Namespace)
 	if err != nil {
 		g.statuses[l.owner].warn("%s admits no routes: allowedRoutes.namespaces.selector: %v", l.place(), err)
 	}
 	return ok
 }
 
-// selects reports whether the fields from and selector of an object in the namespace own admit another namespace.
-func (t *translation) selects(from string, selector *metav1.LabelSelector, own, other string) (bool, error) {
+// selectsNamespace reports whether the fields from and selector of an object in the namespace own admit another
+// namespace.
+func (t *translation) selectsNamespace(from string, selector *metav1.LabelSelector, own, other string) (bool, error) {
 	if from != "Selector" {
 		return from == "All" || (from == "Same" && other == own), nil
 	}
@@ -142,8 +143,8 @@ func (g *gateway) owns(l *listener, host string) bool {
 	})
 }
 
-// maxCompared is how many listeners a Gateway can have without ListenerSets. More may not fit into the steps.
-const maxCompared = 64
+// maxComparedListeners is how many listeners a Gateway can have without ListenerSets. More may not fit into the steps.
+const maxComparedListeners = 64
 
 // misdirectionSteps respond with 421 if the Host header belongs to another listener than the connection's server name.
 // That happens when an HTTP/2 client reuses a connection for another name in the certificate.
@@ -167,7 +168,7 @@ func (g *gateway) misdirectionSteps() (steps []fields) {
 			step := respond(http.StatusMisdirectedRequest)
 			otherName := allOf(g.portCondition(g.portSetOf(port)), serverName+" != {host}", serverName+" != ''")
 			when := allOf(otherName, "("+strings.Join(differs, " || ")+")", "("+strings.Join(known, " || ")+")")
-			if len(g.listeners) > maxCompared {
+			if len(g.listeners) > maxComparedListeners {
 				when = otherName // with this many listeners, each name needs its own connection
 			}
 			step["when"] = when

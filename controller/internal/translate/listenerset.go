@@ -29,7 +29,7 @@ func (g *gateway) attachSet(set *gatewayv1.ListenerSet) {
 	g.parents[ref], status.Gateway = g, g.Ref
 	namespaces := ptr.Deref(g.Object.Spec.AllowedListeners, gatewayv1.AllowedListeners{}).Namespaces
 	allowed := ptr.Deref(namespaces, gatewayv1.ListenerNamespaces{})
-	ok, err := g.selects(text(allowed.From, "None"), allowed.Selector, g.Ref.Namespace, set.Namespace)
+	ok, err := g.selectsNamespace(text(allowed.From, "None"), allowed.Selector, g.Ref.Namespace, set.Namespace)
 	if err != nil {
 		g.status().warn("allowedListeners.namespaces.selector: %v", err)
 	}

@@ -124,7 +124,7 @@ func (n *nginxIngress) adapt() {
 		if !hasWWW {
 			other = "www." + host.name
 		}
-		if n.values.flag("from-to-www-redirect", false) && isName(host.name) && n.gateway.nginxHosts[other] == nil {
+		if n.values.flag("from-to-www-redirect", false) && isExactHost(host.name) && n.gateway.nginxHosts[other] == nil {
 			step := fields{"redirect": fields{"host": host.name, "status": http.StatusPermanentRedirect}}
 			r := n.redirectRule("from-to-www-redirect", &nginxHost{}, gatewayv1.PathMatchPathPrefix, step)
 			r.lastResort = true

@@ -22,7 +22,7 @@ func (p *nginxPath) authSteps(a *action) []fields {
 	const place = nginxPrefix + "auth-url"
 	v := p.ingress.values
 	target, err := url.Parse(v["auth-url"])
-	if err == nil && isName(p.host.name) {
+	if err == nil && isExactHost(p.host.name) {
 		// The rule's host, not the request's: a client must not choose the server or its port.
 		target.Host = strings.NewReplacer("$host", p.host.name, "$http_host", p.host.name).Replace(target.Host)
 	}

@@ -66,7 +66,7 @@ func (g *gateway) useParameters(o *object.Middleware, m *middleware) *problem {
 	}
 	g.steps = m.steps
 	if g.settings.SafeDefaults {
-		g.guards = digestOf(string(o.Spec.Use)).short()
+		g.settingsRevision = digestOf(string(o.Spec.Use)).short()
 	}
 	g.add(m.needs...)
 	g.add(namespace)
