@@ -132,8 +132,10 @@ func (g *gateway) addFallbacks() {
 	}
 	for _, host := range hosts {
 		g.addCandidate(candidate{
-			match: match{patterns: []string{"/*"}, rank: rankNoRoute}, scope: scope{[]string{host}, ports[host]},
-			route: &route{ref: g.Ref, object: g.Object}, action: errorAction(http.StatusNotFound),
+			match:  match{patterns: []string{"/*"}, rank: rankNoRoute},
+			scope:  scope{hosts: []string{host}, ports: ports[host]},
+			route:  &route{ref: g.Ref, object: g.Object},
+			action: errorAction(http.StatusNotFound),
 		})
 	}
 }

@@ -58,7 +58,7 @@ func (t *translation) readKeyPair(from object.Ref, to gatewayv1.SecretObjectRefe
 		return nil, problemf(reason, "%s needs a PEM certificate in tls.crt, and its key in tls.key", ref)
 	}
 	// DGate checks the key. Doing so in every translation would take most of its time.
-	return &keyPair{ref, string(cert), string(key), chain[0]}, nil
+	return &keyPair{secret: ref, cert: string(cert), key: string(key), leaf: chain[0]}, nil
 }
 
 // isValidFor reports whether the certificate is valid for a name, or for some name below a wildcard.
@@ -138,14 +138,15 @@ func (g *gateway) listenerDomain(l *listener, index int, pair *keyPair) *Resourc
 	body["priority"] = len(strings.TrimPrefix(l.host, "*")) + 1 // the most specific listener wins
 	if !pair.isValidFor(l.host) {
 		// DGate would reject the pattern. The Gateway API allows it, as for a CDN that does not verify its origin.
-		body["patterns"], body["priority"] = []string{"*"}, 0
+		body["patterns"] = []string{"*"}
+		body["priority"] = 0
 	}
 	// A client without a matching name gets the certificate of the listener for all hosts, if there is one.
 	isForAll := func(other *listener) bool { return other.port == l.port && other.host == "" }
 	isFallback := l.owner == g.Ref && !slices.ContainsFunc(g.listeners, isForAll)
 	body["defaultCert"] = index == 0 && (l.host == "" || isFallback)
 	if isExactHost(l.host) {
-		g.certified[hostOnPort{l.host, l.port}] = certificateSource{l.owner, pair.secret}
+		g.certified[hostOnPort{l.host, l.port}] = certificateSource{owner: l.owner, secret: pair.secret}
 	}
 	name := fmt.Sprintf("listener-%s-%d", l.Name, index)
 	if l.owner != g.Ref {
@@ -158,7 +159,9 @@ func (g *gateway) listenerDomain(l *listener, index int, pair *keyPair) *Resourc
 func domainBody(target hostOnPort, pair *keyPair) fields {
 	body := fields{"patterns": []string{cmp.Or(target.host, "*")}, "ports": []int32{target.port.Target}}
 	if pair != nil {
-		body["cert"], body["key"], body["tls"] = pair.cert, pair.key, "off"
+		body["cert"] = pair.cert
+		body["key"] = pair.key
+		body["tls"] = "off"
 	}
 	return body
 }
@@ -174,7 +177,10 @@ func (g *gateway) certify(owner object.Ref, target hostOnPort, pair *keyPair) *p
 		if pair == nil || first.secret == source.secret {
 			return nil
 		}
-		if ownAutomatic := first.secret.Name == "" && first.owner.Namespace == owner.Namespace; !ownAutomatic {
+
+		// An object may replace an automatic certificate that its own namespace has asked for.
+		ownAutomatic := first.secret.Name == "" && first.owner.Namespace == owner.Namespace
+		if !ownAutomatic {
 			return unsupported("%s keeps the certificate that %s gives it", target.host, first.owner)
 		}
 	}
@@ -192,7 +198,9 @@ func (g *gateway) certify(owner object.Ref, target hostOnPort, pair *keyPair) *p
 	if rejected := g.rejection(domain); rejected != nil {
 		return rejected
 	}
-	g.certified[target], g.domains = source, append(g.domains, domain)
+
+	g.certified[target] = source
+	g.domains = append(g.domains, domain)
 	return nil
 }
 
@@ -200,19 +208,18 @@ func isExactHost(host string) bool { return host != "" && host[0] != '*' }
 
 // prepareClientCertificate reads the certificate that the Gateway presents to backends.
 func (g *gateway) prepareClientCertificate() {
-	const place, reason = "tls.backend.clientCertificateRef", "InvalidClientCertificateRef"
+	const (
+		place  = "tls.backend.clientCertificateRef"
+		reason = "InvalidClientCertificateRef"
+	)
 	config := g.Object.Spec.TLS
 	if config == nil || config.Backend == nil || config.Backend.ClientCertificateRef == nil {
 		return
 	}
 	pair, invalid := g.readKeyPair(g.Ref, *config.Backend.ClientCertificateRef, reason)
 	if pair != nil {
-		g.clientCertificate = g.resource(
-			"secret",
-			"client-certificate",
-			g.Ref,
-			fields{"data": pair.cert + "\n" + pair.key},
-		)
+		body := fields{"data": pair.cert + "\n" + pair.key}
+		g.clientCertificate = g.resource("secret", "client-certificate", g.Ref, body)
 		invalid = g.rejection(g.clientCertificate).as(reason)
 		// DGate would notice a wrong key only once a service uses it.
 		if _, err := tls.X509KeyPair([]byte(pair.cert), []byte(pair.key)); err != nil {

@@ -67,6 +67,7 @@ func (a *action) authSteps(call authCall, server []*Resource) []fields {
 	if len(server) > 0 {
 		call.Service = server[len(server)-1].Name
 	}
-	a.needs = append(append(a.needs, server...), g.authModule)
+	a.needs = append(a.needs, server...)
+	a.needs = append(a.needs, g.authModule)
 	return []fields{{"module": g.authModule.Name, "options": call, "guard": true}}
 }

@@ -75,7 +75,7 @@ func (a *action) middlewareSteps(ref *gatewayv1.LocalObjectReference, ofBackend 
 	m := a.gateway.middleware(o)
 	a.Public = a.Public || o.Spec.Public
 	a.needs = append(a.needs, m.needs...)
-	a.revision = a.revision + m.revision
+	a.revision += m.revision
 	if len(m.steps) > 0 {
 		a.middlewares = append(a.middlewares, o.Name)
 	}
@@ -146,7 +146,8 @@ func (a *action) redirectOptions(filter *gatewayv1.HTTPRequestRedirectFilter) fi
 	}
 	if ports := a.gateway.Ports; len(options) == 0 && len(ports) > 0 {
 		// The Gateway API allows a redirect that changes nothing, but DGate's policy needs some part of the URL.
-		options["scheme"], options["port"] = strings.ToLower(ports[0].Protocol), ports[0].Number
+		options["scheme"] = strings.ToLower(ports[0].Protocol)
+		options["port"] = ports[0].Number
 	}
 	options["status"] = ptr.Deref(filter.StatusCode, http.StatusFound)
 	return options

@@ -153,7 +153,8 @@ func (r *rule) setIngressPath(kind, value string) {
 	} else if strings.ContainsAny(value, special) {
 		r.invalid = unsupported("the path %s must be a plain prefix; only an HTTPRoute has expressions", value)
 		if start := strings.TrimRight(value, "(.*)"); !strings.ContainsAny(start, special) {
-			value, r.lastResort = start, true // a valid rule for the same prefix keeps its requests
+			value = start
+			r.lastResort = true // a valid rule for the same prefix keeps its requests
 		}
 		path = pathMatch(gatewayv1.PathMatchRegularExpression, value+".*")
 	}
@@ -175,11 +176,8 @@ func (g *gateway) certifyIngress(r *route, listeners []*listener) {
 		var pair *keyPair
 		if entry.SecretName != "" {
 			var invalid *problem
-			pair, invalid = g.readKeyPair(
-				r.ref,
-				gatewayv1.SecretObjectReference{Name: gatewayv1.ObjectName(entry.SecretName)},
-				"",
-			)
+			secret := gatewayv1.SecretObjectReference{Name: gatewayv1.ObjectName(entry.SecretName)}
+			pair, invalid = g.readKeyPair(r.ref, secret, "")
 			warn(invalid)
 			if pair == nil {
 				continue

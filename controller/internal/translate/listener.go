@@ -82,9 +82,11 @@ func (l *listener) status(closed *problem) ListenerStatus {
 		condition("Programmed", unserved),
 	}
 	if conflicts {
-		conditions = append(conditions, Condition{"Conflicted", true, refused.reason, refused.message})
+		conditions = append(conditions, Condition{
+			Type: "Conflicted", True: true, Reason: refused.reason, Message: refused.message,
+		})
 	}
-	return ListenerStatus{string(l.Name), l.kinds, l.attached, conditions}
+	return ListenerStatus{Name: string(l.Name), Kinds: l.kinds, AttachedRoutes: l.attached, Conditions: conditions}
 }
 
 // admits reports whether a listener allows routes of a kind and namespace. An Ingress counts as an HTTPRoute.

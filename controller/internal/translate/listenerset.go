@@ -26,7 +26,8 @@ func (t *translation) attachListenerSets() {
 func (g *gateway) attachSet(set *gatewayv1.ListenerSet) {
 	ref := object.RefOf("ListenerSet", set)
 	status := g.statusOf("ListenerSet", set)
-	g.parents[ref], status.Gateway = g, g.Ref
+	g.parents[ref] = g
+	status.Gateway = g.Ref
 	namespaces := ptr.Deref(g.Object.Spec.AllowedListeners, gatewayv1.AllowedListeners{}).Namespaces
 	allowed := ptr.Deref(namespaces, gatewayv1.ListenerNamespaces{})
 	ok, err := g.selectsNamespace(text(allowed.From, "None"), allowed.Selector, g.Ref.Namespace, set.Namespace)
@@ -66,7 +67,8 @@ func (g *gateway) listenersOf(owner object.Ref) []*listener {
 }
 
 func (g *gateway) writeSetStatus(set object.Ref, parentAccepted bool) {
-	status, listeners := g.statuses[set], g.listenersOf(set)
+	status := g.statuses[set]
+	listeners := g.listenersOf(set)
 	for _, l := range listeners {
 		status.Listeners = append(status.Listeners, l.status(g.closed))
 	}
