@@ -19,6 +19,7 @@ type backendTLS struct {
 	altNames  []string
 }
 
+// indexPolicies indexes the BackendTLSPolicies by their targets, oldest first.
 func (t *translation) indexPolicies() {
 	t.policies = map[object.Ref][]*gatewayv1.BackendTLSPolicy{}
 	for _, policy := range oldestFirst[*gatewayv1.BackendTLSPolicy](t, "BackendTLSPolicy") {
@@ -38,12 +39,14 @@ func (g *gateway) backendTLSFor(service *corev1.Service, port string) (*backendT
 	if policies == nil {
 		return nil, nil
 	}
+
 	winners := map[string]*gatewayv1.BackendTLSPolicy{} // by the name of the port, or ""
 	for _, policy := range policies {
 		for _, target := range policy.Spec.TargetRefs {
 			if target.Kind != "Service" || string(target.Name) != service.Name {
 				continue
 			}
+
 			section := text(target.SectionName, "")
 			isSection := func(p corev1.ServicePort) bool { return section == "" || p.Name == section }
 			var ignored *problem
@@ -56,6 +59,7 @@ func (g *gateway) backendTLSFor(service *corev1.Service, port string) (*backendT
 			g.writePolicyStatus(policy, ignored)
 		}
 	}
+
 	policy := cmp.Or(winners[port], winners[""])
 	if policy == nil {
 		return nil, nil
@@ -64,6 +68,8 @@ func (g *gateway) backendTLSFor(service *corev1.Service, port string) (*backendT
 	return settings, invalid.at("BackendTLSPolicy " + policy.Name).as("UnsupportedValue")
 }
 
+// writePolicyStatus records the status of a policy for this Gateway. ignored says why the policy does not apply to a
+// target, or is nil. Only such a problem replaces a status that was already written.
 func (g *gateway) writePolicyStatus(policy *gatewayv1.BackendTLSPolicy, ignored *problem) {
 	status := g.statusOf("BackendTLSPolicy", policy)
 	i := slices.IndexFunc(status.Parents, func(p ParentStatus) bool { return p.Gateway == g.Ref })
@@ -73,19 +79,22 @@ func (g *gateway) writePolicyStatus(policy *gatewayv1.BackendTLSPolicy, ignored 
 	} else if ignored == nil {
 		return
 	}
+
 	_, invalid, unresolved := g.readPolicy(policy)
 	status.Parents[i].Conditions = []Condition{
 		condition("Accepted", ignored, invalid), condition("ResolvedRefs", unresolved),
 	}
 }
 
-// readPolicy returns the settings of a policy. It stays valid while any of its references to a CA resolves.
+// readPolicy returns the settings of a policy. The policy stays valid as long as one of its references to a CA
+// resolves.
 func (t *translation) readPolicy(policy *gatewayv1.BackendTLSPolicy) (_ *backendTLS, invalid, unresolved *problem) {
 	validation := policy.Spec.Validation
 	settings := &backendTLS{transport: fields{"server_name": validation.Hostname}}
 	for _, name := range validation.SubjectAltNames {
 		settings.altNames = append(settings.altNames, cmp.Or(string(name.Hostname), string(name.URI)))
 	}
+
 	var roots [][]byte
 	for i, ref := range validation.CACertificateRefs {
 		certs, missing := t.readCA(policy.Namespace, ref)
@@ -94,6 +103,7 @@ func (t *translation) readPolicy(policy *gatewayv1.BackendTLSPolicy) (_ *backend
 			roots = append(roots, cert.Raw)
 		}
 	}
+
 	switch {
 	case len(policy.Spec.Options) > 0:
 		invalid = problemf("Invalid", "DGate has no options: remove them")
@@ -111,11 +121,13 @@ func (t *translation) readCA(namespace string, to gatewayv1.LocalObjectReference
 	if to.Group != "" || to.Kind != "ConfigMap" {
 		return nil, problemf("InvalidKind", "%s must be a ConfigMap of the core group", to.Name)
 	}
+
 	ref := object.Ref{Kind: "ConfigMap", Namespace: namespace, Name: string(to.Name)}
 	configMap := get[*corev1.ConfigMap](t, ref)
 	if configMap == nil {
 		return nil, problemf("InvalidCACertificateRef", "%s does not exist", ref)
 	}
+
 	certs := parseCertificates([]byte(configMap.Data["ca.crt"]))
 	if certs == nil {
 		return nil, problemf("InvalidCACertificateRef", "%s needs PEM certificates in ca.crt", ref)

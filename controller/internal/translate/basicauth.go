@@ -24,7 +24,8 @@ var basicAuthModule []byte
 var (
 	// usableHash matches what the module can verify: $apr1$, or bcrypt with a cost from 4 to 14.
 	usableHash = regexp.MustCompile(`^(\$apr1\$[^$]{0,8}\$[./\w]{22}|\$2[aby]\$(0[4-9]|1[0-4])\$[./\w]{53})$`)
-	// hashScheme matches the start of other well-known hashes. The rest of a value may be a password, and never shows.
+	// hashScheme matches the start of other well-known hashes. The rest of a value may be a password, so it is never
+	// shown.
 	hashScheme = regexp.MustCompile(`^(\{(S?SHA|PLAIN)\}|\$([156y]|argon2id)\$|\$2[aby]\$\d\d)`)
 )
 
@@ -62,7 +63,7 @@ func (n *nginxIngress) usersSecret(from object.Ref) (*Resource, *problem) {
 	}
 
 	form := cmp.Or(n.values["auth-secret-type"], "auth-file")
-	data := offlineSecret // it names no user
+	data := offlineSecret // a placeholder that names no user
 	if !g.Offline {
 		lines, missing := readUsers(get[*corev1.Secret](g.translation, ref), ref, form)
 		if missing != nil {
@@ -79,7 +80,7 @@ func (n *nginxIngress) usersSecret(from object.Ref) (*Resource, *problem) {
 		data = strings.Join(usable, "\n")
 	}
 
-	// No name of a Middleware's secret has a dot before its first underscore.
+	// This cannot clash with a Middleware's secret, whose name has no dot before its first underscore.
 	name := fmt.Sprintf("%s.%s_%s", form, ref.Namespace, ref.Name)
 	return g.resource("secret", name, ref, fields{"data": data}), nil
 }
@@ -123,7 +124,7 @@ func usableUsers(lines []string) (usable, warnings []string) {
 		switch {
 		case !isPair || !utf8.ValidString(line):
 			warnings = append(warnings, fmt.Sprintf("entry %d is not user:hash", i+1))
-		case seen[user]:
+		case seen[user]: // ignore a repeated user
 		case usableHash.MatchString(hash):
 			usable = append(usable, user+":"+hash)
 		default:

@@ -15,8 +15,8 @@ type candidate struct {
 	route  *route
 	rule   int
 	action *action
-	body   []byte // the action as JSON
-	cause  Digest
+	body   []byte   // the action as JSON
+	cause  Digest   // identifies it in DGate's rejections; see [Resource.Cause]
 	fault  *problem // why it only responds with 500
 
 	// The results of the comparison:
@@ -24,19 +24,21 @@ type candidate struct {
 	contested bool   // whether its name must decide between it and another candidate
 }
 
-// addRule adds the candidates of a rule, and its problems to the verdict.
+// addRule adds the candidates of the rule at index in a site, and adds its problems to summary.
 func (g *gateway) addRule(r *route, s site, index int, scopes []scope, summary *ruleSummary) {
 	rule := s.rules[index]
 	a := g.newAction(r.ref, rule, scopes)
 	if scopes != nil {
 		g.recordIdentityHeaders(a)
 	}
+
 	for _, m := range rule.allMatches() {
 		m.when = allOf(s.when, m.when)
 		if rule.lastResort {
 			m.rank = rankLastResort
 			m.anyCase = ""
 		}
+
 		invalid := cmp.Or(r.invalid, cmp.Or(a.invalid, m.invalid).at(rule.place))
 		var rejected *problem
 		for _, sc := range scopes {
@@ -51,13 +53,16 @@ func (g *gateway) addRule(r *route, s site, index int, scopes []scope, summary *
 				}
 			}
 		}
+
 		summary.invalid = cmp.Or(summary.invalid, invalid, rejected)
 		summary.anyValid = summary.anyValid || (invalid == nil && rejected == nil)
 	}
+
 	summary.unresolved = cmp.Or(summary.unresolved, a.unresolved.at(rule.place), a.badReference.at(rule.place))
 	summary.anyWaiting = summary.anyWaiting || a.badReference != nil
 }
 
+// allMatches returns the matches of a rule. A rule without any matches all requests.
 func (r rule) allMatches() (all []match) {
 	if r.matches != nil {
 		return r.matches
@@ -71,17 +76,19 @@ func (r rule) allMatches() (all []match) {
 	return all
 }
 
-// addCandidate adds a candidate, or returns the reason for which DGate has rejected it.
+// addCandidate adds a candidate, unless DGate has rejected it before. In that case, it returns DGate's reason.
 func (g *gateway) addCandidate(c candidate) (reason string) {
 	c.body = encode(c.action)
 	rewrite := ""
 	if c.action.rewrite != nil {
 		rewrite = rewriteFor("*", c.action.rewrite)
 	}
+
 	c.cause = digestOf(
 		g.Namespace, c.route.ref.String(), strings.Join(c.hosts, " "), strings.Join(c.patterns, " "), c.when,
 		string(c.body), rewrite, c.action.revision,
 	)
+
 	reason = g.Rejected[c.cause]
 	if reason == "" {
 		g.candidates = append(g.candidates, &c)
@@ -89,8 +96,9 @@ func (g *gateway) addCandidate(c candidate) (reason string) {
 	return reason
 }
 
-// addErrorCandidate makes the requests of an invalid candidate fail. If the fault is in its condition, nobody can tell
-// which requests those are, so it takes all on its path that no valid route for that same path matches.
+// addErrorCandidate makes the requests of an invalid candidate fail with 500. If the fault is in its condition, it is
+// unknown which requests those are, so it takes all requests on its path that no valid route for that same path
+// matches.
 func (g *gateway) addErrorCandidate(c candidate, fault *problem) {
 	c.fault = fault
 	c.action = errorAction(http.StatusInternalServerError)
@@ -100,7 +108,8 @@ func (g *gateway) addErrorCandidate(c candidate, fault *problem) {
 	if g.addCandidate(c) == "" {
 		return
 	}
-	// A hand-made route may have one of the patterns.
+
+	// DGate has rejected even that, perhaps because a hand-made route has one of the patterns. Try each on its own.
 	for _, pattern := range c.patterns {
 		c.match = match{patterns: []string{pattern}, rank: rankWidened, anyCase: c.anyCase, when: c.startCondition()}
 		g.addCandidate(c)
@@ -130,6 +139,7 @@ func (g *gateway) addFallbacks() {
 			ports[l.host] |= g.portSetOf(l.port)
 		}
 	}
+
 	for _, host := range hosts {
 		g.addCandidate(candidate{
 			match:  match{patterns: []string{"/*"}, rank: rankNoRoute},

@@ -34,23 +34,27 @@ type hostOnPort struct {
 // certificateSource is the first object that has asked for a host's certificate, and its Secret, if it names one.
 type certificateSource struct{ owner, secret object.Ref }
 
-// readKeyPair reads a certificate. Offline, it returns nil without a problem.
+// readKeyPair reads a certificate and its key from a Secret. reason is used for the problem if the Secret is invalid.
+// Offline, it returns nil without a problem.
 func (t *translation) readKeyPair(from object.Ref, to gatewayv1.SecretObjectReference, reason string) (*keyPair, *problem) {
 	ref := object.Ref{
 		Kind:      text(to.Kind, "Secret"),
 		Namespace: text(to.Namespace, from.Namespace),
 		Name:      string(to.Name),
 	}
+
 	if text(to.Group, "") != "" || ref.Kind != "Secret" {
 		return nil, problemf(reason, "%s must be a Secret of the core group", to.Name)
 	}
 	if denied := t.checkGrant(from, ref); denied != nil || t.Offline {
 		return nil, denied
 	}
+
 	secret := get[*corev1.Secret](t, ref)
 	if secret == nil {
 		return nil, problemf(reason, "%s does not exist", ref)
 	}
+
 	cert := secret.Data[corev1.TLSCertKey]
 	key := secret.Data[corev1.TLSPrivateKeyKey]
 	chain := parseCertificates(cert)
@@ -61,7 +65,8 @@ func (t *translation) readKeyPair(from object.Ref, to gatewayv1.SecretObjectRefe
 	return &keyPair{secret: ref, cert: string(cert), key: string(key), leaf: chain[0]}, nil
 }
 
-// isValidFor reports whether the certificate is valid for a name, or for some name below a wildcard.
+// isValidFor reports whether the certificate is valid for a host name, or for some name below a wildcard. "" stands for
+// all hosts.
 func (k *keyPair) isValidFor(host string) bool {
 	within := func(name string) bool { return covers(host, strings.ToLower(name)) }
 	return host == "" || k.leaf.VerifyHostname(host) == nil || slices.ContainsFunc(k.leaf.DNSNames, within)
@@ -74,10 +79,12 @@ func (g *gateway) prepareTLS(l *listener) {
 	if l.refused != nil {
 		return
 	}
+
 	l.automatic = config.Options[automaticOption] != ""
 	if l.automatic && isExactHost(l.host) {
 		g.certify(l.owner, hostOnPort{l.host, l.port}, nil)
 	}
+
 	// A certificate that is missing, or not issued yet, must not take down the hosts of the others.
 	hasCertificate := l.automatic
 	for i, ref := range config.CertificateRefs {
@@ -88,6 +95,7 @@ func (g *gateway) prepareTLS(l *listener) {
 				pair = nil // it could serve only the hosts of others
 			}
 		}
+
 		if pair != nil {
 			domain := g.listenerDomain(l, i, pair)
 			invalid = g.rejection(domain).as("InvalidCertificateRef")
@@ -95,9 +103,11 @@ func (g *gateway) prepareTLS(l *listener) {
 				g.domains = append(g.domains, domain)
 			}
 		}
+
 		hasCertificate = hasCertificate || invalid == nil
 		l.badCertificate = cmp.Or(l.badCertificate, invalid.at(fmt.Sprintf("tls.certificateRefs[%d]", i)))
 	}
+
 	if !hasCertificate {
 		l.noCertificate = l.badCertificate
 	}
@@ -121,6 +131,7 @@ func (g *gateway) checkClientValidation(l *listener) *problem {
 	if config == nil || config.Frontend == nil {
 		return nil
 	}
+
 	validation := config.Frontend.Default.Validation
 	for _, port := range config.Frontend.PerPort {
 		if port.Port == l.Port {
@@ -133,6 +144,7 @@ func (g *gateway) checkClientValidation(l *listener) *problem {
 	return nil
 }
 
+// listenerDomain returns the domain that serves the certificate at index in a listener's references.
 func (g *gateway) listenerDomain(l *listener, index int, pair *keyPair) *Resource {
 	body := domainBody(hostOnPort{l.host, l.port}, pair)
 	body["priority"] = len(strings.TrimPrefix(l.host, "*")) + 1 // the most specific listener wins
@@ -141,13 +153,16 @@ func (g *gateway) listenerDomain(l *listener, index int, pair *keyPair) *Resourc
 		body["patterns"] = []string{"*"}
 		body["priority"] = 0
 	}
+
 	// A client without a matching name gets the certificate of the listener for all hosts, if there is one.
 	isForAll := func(other *listener) bool { return other.port == l.port && other.host == "" }
 	isFallback := l.owner == g.Ref && !slices.ContainsFunc(g.listeners, isForAll)
 	body["defaultCert"] = index == 0 && (l.host == "" || isFallback)
+
 	if isExactHost(l.host) {
 		g.certified[hostOnPort{l.host, l.port}] = certificateSource{owner: l.owner, secret: pair.secret}
 	}
+
 	name := fmt.Sprintf("listener-%s-%d", l.Name, index)
 	if l.owner != g.Ref {
 		name = l.owner.Namespace + "_" + l.owner.Name + "_" + name
@@ -173,6 +188,7 @@ func (g *gateway) certify(owner object.Ref, target hostOnPort, pair *keyPair) *p
 	if pair != nil {
 		source.secret = pair.secret
 	}
+
 	if first, ok := g.certified[target]; ok {
 		if pair == nil || first.secret == source.secret {
 			return nil
@@ -184,12 +200,14 @@ func (g *gateway) certify(owner object.Ref, target hostOnPort, pair *keyPair) *p
 			return unsupported("%s keeps the certificate that %s gives it", target.host, first.owner)
 		}
 	}
+
 	if pair == nil && !isExactHost(target.host) {
 		return unsupported(
 			"%s gets no automatic certificate, because it is not an exact host name",
 			cmp.Or(target.host, "*"),
 		)
 	}
+
 	name := fmt.Sprintf("port-%d-%s", target.port.Number, strings.Replace(target.host, "*", "_", 1))
 	if pair != nil {
 		name = "ingress-" + name // DGate prefers it to an automatic one
@@ -204,6 +222,7 @@ func (g *gateway) certify(owner object.Ref, target hostOnPort, pair *keyPair) *p
 	return nil
 }
 
+// isExactHost reports whether host is a single name, and not a wildcard or "" for all hosts.
 func isExactHost(host string) bool { return host != "" && host[0] != '*' }
 
 // prepareClientCertificate reads the certificate that the Gateway presents to backends.
@@ -216,6 +235,7 @@ func (g *gateway) prepareClientCertificate() {
 	if config == nil || config.Backend == nil || config.Backend.ClientCertificateRef == nil {
 		return
 	}
+
 	pair, invalid := g.readKeyPair(g.Ref, *config.Backend.ClientCertificateRef, reason)
 	if pair != nil {
 		body := fields{"data": pair.cert + "\n" + pair.key}

@@ -32,16 +32,19 @@ type authCall struct {
 	ReturnTo string `json:"returnTo,omitempty"`
 }
 
+// externalAuthSteps translates an ExternalAuth filter.
 func (a *action) externalAuthSteps(filter *gatewayv1.HTTPExternalAuthFilter) ([]fields, *problem) {
 	if filter.ExternalAuthProtocol != "HTTP" {
 		return nil, unsupported("the protocol of ExternalAuth must be HTTP")
 	}
+
 	config := ptr.Deref(filter.HTTPAuthConfig, gatewayv1.HTTPAuthConfig{})
 	call := authCall{
 		Path: strings.TrimRight(normalPath("/"+strings.TrimLeft(config.Path, "/")), "/"),
 		Send: config.AllowedRequestHeaders, Copy: config.AllowedResponseHeaders,
 		MaxBody: ptr.Deref(filter.ForwardBody, gatewayv1.ForwardBodyConfig{}).MaxSize,
 	}
+
 	call.ByHost = map[string]string{}
 	for _, sc := range a.scopes {
 		for _, host := range sc.hosts {
@@ -51,19 +54,22 @@ func (a *action) externalAuthSteps(filter *gatewayv1.HTTPExternalAuthFilter) ([]
 			}
 		}
 	}
+
 	server, missing := a.gateway.service(a.route, filter.BackendRef, forwarding{})
 	a.badReference = cmp.Or(a.badReference, missing)
 	return a.authSteps(call, server), missing
 }
 
-// authSteps returns the guard that asks a server, which is the last of the resources. Without any, the caller fails the
-// action, and the step only tells which headers the backend trusts.
+// authSteps returns the guard that asks an authentication server. server has the resources of that backend, with its
+// service last. If it is empty, the caller fails the action, and the step only records which headers the backend
+// trusts.
 func (a *action) authSteps(call authCall, server []*Resource) []fields {
 	g := a.gateway
 	if g.authModule == nil {
 		body := fields{"payload": authModule, "moduleType": "javascript"}
 		g.authModule = g.resource("module", "external-auth", g.Ref, body)
 	}
+
 	if len(server) > 0 {
 		call.Service = server[len(server)-1].Name
 	}

@@ -15,7 +15,8 @@ import (
 // proxyOwnHeaders are set by the proxy after all steps have run, so only a service can change them.
 var proxyOwnHeaders = []string{"Host", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto"}
 
-// translateFilters returns the steps for the filters of a rule, or of the backend whose place is given.
+// translateFilters returns the steps for the filters of a rule or of a backend. backend is the backend's place in
+// messages, such as "backendRefs[0].", or "" for a rule.
 func (a *action) translateFilters(backend string, filters []gatewayv1.HTTPRouteFilter, f *forwarding) (steps []fields) {
 	for i, filter := range filters {
 		filterSteps, invalid := a.translateFilter(filter, backend != "", f)
@@ -28,6 +29,7 @@ func (a *action) translateFilters(backend string, filters []gatewayv1.HTTPRouteF
 	return steps
 }
 
+// translateFilter returns the steps for one filter. Filters that need no step change the action or f instead.
 func (a *action) translateFilter(filter gatewayv1.HTTPRouteFilter, ofBackend bool, f *forwarding) ([]fields, *problem) {
 	rewritesPath := filter.URLRewrite != nil && filter.URLRewrite.Path != nil
 	switch {
@@ -61,6 +63,8 @@ func (a *action) translateFilter(filter gatewayv1.HTTPRouteFilter, ofBackend boo
 	return nil, unsupported("%s is not supported, or lacks its settings", filter.Type)
 }
 
+// middlewareSteps returns the steps of the Middleware that an ExtensionRef filter names, and adds its resources to the
+// action.
 func (a *action) middlewareSteps(ref *gatewayv1.LocalObjectReference, ofBackend bool) ([]fields, *problem) {
 	o, missing := a.gateway.findMiddleware(a.route.Namespace, ref.Group, ref.Kind, string(ref.Name))
 	switch {
@@ -72,6 +76,7 @@ func (a *action) middlewareSteps(ref *gatewayv1.LocalObjectReference, ofBackend 
 	case o.Spec.Public && ofBackend:
 		return nil, unsupported("Middleware %s is public, so move it to the filters of the rule", o.Name)
 	}
+
 	m := a.gateway.middleware(o)
 	a.Public = a.Public || o.Spec.Public
 	a.needs = append(a.needs, m.needs...)
@@ -97,11 +102,13 @@ func (f *forwarding) takeProxyHeaders(
 		f.headers = append(f.headers, gatewayv1.HTTPHeader{Name: gatewayv1.HTTPHeaderName(name), Value: h.Value})
 		return true
 	}
+
 	rest := filter.DeepCopy()
 	rest.Set = slices.DeleteFunc(rest.Set, take)
 	rest.Remove = slices.DeleteFunc(rest.Remove, func(name string) bool {
 		return take(gatewayv1.HTTPHeader{Name: gatewayv1.HTTPHeaderName(name)})
 	})
+
 	for _, h := range rest.Add {
 		if slices.Contains(proxyOwnHeaders, http.CanonicalHeaderKey(string(h.Name))) {
 			invalid = unsupported("the gateway already sends %s: use set instead of add", h.Name)
@@ -110,6 +117,7 @@ func (f *forwarding) takeProxyHeaders(
 	return rest, invalid
 }
 
+// headerSteps returns the headers step for a filter, or nil if the filter is empty. side is request or response.
 func headerSteps(side string, filter *gatewayv1.HTTPHeaderFilter) []fields {
 	options := fields{}
 	for verb, headers := range map[string][]gatewayv1.HTTPHeader{"_set": filter.Set, "_add": filter.Add} {
@@ -119,6 +127,7 @@ func headerSteps(side string, filter *gatewayv1.HTTPHeaderFilter) []fields {
 			options[side+verb] = values
 		}
 	}
+
 	if len(filter.Remove) > 0 {
 		options[side+"_remove"] = filter.Remove
 	}
@@ -139,11 +148,13 @@ func (a *action) redirectOptions(filter *gatewayv1.HTTPRequestRedirectFilter) fi
 	if filter.Port != nil {
 		options["port"] = filter.Port
 	}
+
 	if path := filter.Path; path != nil && path.Type == gatewayv1.FullPathHTTPPathModifier {
 		options["path"] = cmp.Or(text(path.ReplaceFullPath, ""), "/")
 	} else if path != nil {
 		options["prefix"] = cmp.Or(text(path.ReplacePrefixMatch, ""), "/")
 	}
+
 	if ports := a.gateway.Ports; len(options) == 0 && len(ports) > 0 {
 		// The Gateway API allows a redirect that changes nothing, but DGate's policy needs some part of the URL.
 		options["scheme"] = strings.ToLower(ports[0].Protocol)
@@ -172,7 +183,9 @@ func corsOptions(filter *gatewayv1.HTTPCORSFilter) fields {
 		"credentials": ptr.Deref(filter.AllowCredentials, false),
 		"max_age":     fmt.Sprint(cmp.Or(filter.MaxAge, 5), "s"),
 	}
-	// DGate's defaults are what * means here. An empty list here allows only what browsers allow anyway.
+
+	// DGate's defaults match what * means in the filter. An empty list in the filter allows only what browsers allow
+	// anyway.
 	if len(filter.AllowMethods) == 0 {
 		options["methods"] = []string{"GET", "HEAD", "POST"}
 	} else if !slices.Contains(filter.AllowMethods, "*") {

@@ -19,7 +19,8 @@ type gateway struct {
 	sets      []object.Ref
 	steps     []fields // of its Middleware
 	settings  object.GatewaySettings
-	// badParameters is why its Middleware is invalid. Unless the last valid one can stand in, it is also closed.
+	// badParameters is why its Middleware is invalid. The Gateway is then also closed, unless the last valid version
+	// can be used.
 	badParameters *problem
 	// closed is why the Gateway responds to all requests with 500.
 	closed *problem
@@ -55,6 +56,7 @@ func (t *translation) newGateway(o *gatewayv1.Gateway) *gateway {
 		nginxHosts:    map[string]*nginxHost{},
 		certified:     map[hostOnPort]certificateSource{},
 	}
+
 	for i := range o.Spec.Listeners {
 		g.listeners = append(g.listeners, newListener(g.Ref, &o.Spec.Listeners[i], o.Spec.Listeners))
 	}
@@ -63,8 +65,9 @@ func (t *translation) newGateway(o *gatewayv1.Gateway) *gateway {
 
 func (g *gateway) status() *Status { return g.statusOf("Gateway", g.Object) }
 
-// outlivesClass reports whether a Gateway without a GatewayClass has been ours. It then stays, or replacing the class
-// would delete all load balancers. A finalizer would do too, but nobody would remove it after helm uninstall.
+// outlivesClass reports whether a Gateway without a GatewayClass has been ours, and if so, warns about it. Such a
+// Gateway stays, because replacing the class would otherwise delete all load balancers. A finalizer would work too, but
+// nobody would remove it after helm uninstall.
 func (g *gateway) outlivesClass() bool {
 	for _, user := range g.Input.Ports {
 		if user.Namespace == g.Namespace {
@@ -77,7 +80,7 @@ func (g *gateway) outlivesClass() bool {
 
 // prepare translates all that does not depend on routes.
 func (g *gateway) prepare() {
-	g.status() // the listeners add their warnings to it
+	g.status() // creates the status, to which the listeners add their warnings
 	for _, l := range g.listeners {
 		if l.refused == nil && l.Protocol == gatewayv1.HTTPSProtocolType {
 			g.prepareTLS(l)
@@ -93,17 +96,20 @@ func (g *gateway) finish() *Gateway {
 	g.addOtherCases()
 	g.addFallbacks()
 	g.addWinners()
+
 	// Domains come last: if a new Gateway needs several transactions, it must not serve only some of its routes.
 	g.add(g.domains...)
 	for _, port := range g.Ports {
 		body := fields{"patterns": []string{"*"}, "tls": "off", "ports": []int32{port.Target}}
 		g.add(g.resource("domain", fmt.Sprint("port-", port.Number), g.Ref, body))
 	}
+
 	g.writeStatus()
-	result := g.Gateway // a copy, so that the work in progress can be collected
+	result := g.Gateway // a copy, so that the rest of g can be garbage collected
 	return &result
 }
 
+// writeStatus sets the conditions of the Gateway, of its listeners and of its ListenerSets.
 func (g *gateway) writeStatus() {
 	status := g.status()
 	var refused, unresolved, noneAccepted, noneServes *problem
@@ -112,12 +118,14 @@ func (g *gateway) writeStatus() {
 		refused = cmp.Or(refused, l.refused.at(l.place()).as("ListenersNotValid"))
 		unresolved = cmp.Or(unresolved, cmp.Or(l.badCertificate, l.badKinds).at(l.place()).as("ListenersNotResolved"))
 	}
+
 	if !slices.ContainsFunc(g.listeners, func(l *listener) bool { return l.refused == nil }) {
 		noneAccepted = refused
 	}
 	if !slices.ContainsFunc(g.listeners, (*listener).serves) {
 		noneServes = cmp.Or(refused, unresolved)
 	}
+
 	badType, unusable := g.chooseAddress()
 	g.Unaddressable = badType != nil
 	accepted := condition("Accepted", g.closed, badType, noneAccepted)
@@ -125,6 +133,7 @@ func (g *gateway) writeStatus() {
 		accepted.Reason = refused.reason
 		accepted.Message = refused.message
 	}
+
 	status.Conditions = []Condition{
 		accepted,
 		condition("Programmed", cmp.Or(g.closed, badType, noneServes).as("Invalid"), unusable),

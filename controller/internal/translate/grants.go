@@ -16,18 +16,20 @@ func (t *translation) indexGrants() {
 	}
 }
 
-// checkGrant says why a Gateway or route may not refer to a Secret or Service. Call it before looking for the target,
-// so that a status does not reveal what another namespace has.
+// checkGrant returns a problem if from may not refer to a Secret or Service in another namespace. Call it before
+// looking for the target, so that a status does not reveal what another namespace has.
 func (t *translation) checkGrant(from, to object.Ref) *problem {
 	if from.Namespace == to.Namespace {
 		return nil
 	}
+
 	source := gatewayv1.ReferenceGrantFrom{
 		Group: gatewayv1.GroupName, Kind: gatewayv1.Kind(from.Kind), Namespace: gatewayv1.Namespace(from.Namespace),
 	}
 	if from.Kind == "Ingress" {
 		source.Group = networkingv1.GroupName
 	}
+
 	isTarget := func(target gatewayv1.ReferenceGrantTo) bool {
 		return target.Group == "" && string(target.Kind) == to.Kind && text(target.Name, to.Name) == to.Name
 	}

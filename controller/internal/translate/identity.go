@@ -8,13 +8,13 @@ import (
 	"strings"
 )
 
-// nonIdentityHeaders are never removed as an identity: they are credentials, or belong to the protocol.
+// nonIdentityHeaders are never removed as identity headers, because they are credentials or belong to the protocol.
 var nonIdentityHeaders = []string{
 	"Authorization", "Proxy-Authorization", "Cookie", "X-Api-Key",
 	"Connection", "Content-Length", "Keep-Alive", "Proxy-Connection", "Te", "Trailer", "Transfer-Encoding", "Upgrade",
 }
 
-// headerUse is what steps do with request headers.
+// headerUse lists request headers by what steps do with them.
 type headerUse struct {
 	identity    []string // a guard sets them
 	overwritten []string // a step replaces or removes the client's value
@@ -40,6 +40,7 @@ func (u *headerUse) add(steps ...fields) {
 				}
 			}
 		}
+
 		if call, ok := step["options"].(authCall); ok {
 			u.identity = append(u.identity, headerNames(call.Copy)...)
 		}
@@ -54,6 +55,7 @@ func headerNames(option any) (names []string) {
 	} else if data := encode(option); json.Unmarshal(data, &names) != nil && json.Unmarshal(data, &object) == nil {
 		names = slices.Sorted(maps.Keys(object))
 	}
+
 	for i, name := range names {
 		names[i] = http.CanonicalHeaderKey(name)
 	}
@@ -68,6 +70,7 @@ func (g *gateway) recordIdentityHeaders(a *action) {
 	for _, s := range a.Split {
 		use.add(s.Use...)
 	}
+
 	for _, name := range use.identity {
 		isKept := slices.Contains(nonIdentityHeaders, name) || slices.Contains(proxyOwnHeaders, name)
 		if isKept || !placeholderName.MatchString(name) {
@@ -79,7 +82,8 @@ func (g *gateway) recordIdentityHeaders(a *action) {
 	}
 }
 
-// protectIdentity keeps clients from sending a header through one rule that a guard of another sets for that Service.
+// protectIdentity deals with headers that the guard of one rule sets for a Service, and that clients could send through
+// another rule. With the safe defaults, it removes them from such requests. Otherwise it warns.
 func (g *gateway) protectIdentity() {
 	for _, c := range g.candidates {
 		names := g.forgeableHeaders(c.action)
@@ -101,6 +105,8 @@ func (g *gateway) protectIdentity() {
 // IdentityRemedy tells how manifests keep clients from sending an identity header.
 const IdentityRemedy = "remove it with a RequestHeaderModifier filter, or the step headers of a Middleware"
 
+// forgeableHeaders returns the identity headers of an action's Services that its own steps and the Gateway's neither
+// set, remove, nor read as credentials.
 func (g *gateway) forgeableHeaders(a *action) (names []string) {
 	for _, service := range a.backends {
 		names = append(names, g.identity[service]...)
@@ -108,12 +114,14 @@ func (g *gateway) forgeableHeaders(a *action) (names []string) {
 	if names == nil {
 		return nil
 	}
+
 	var use, shareUse headerUse
 	use.add(g.steps...)
 	use.add(a.Use...)
 	for _, s := range a.Split {
 		shareUse.add(s.Use...)
 	}
+
 	safe := slices.Concat(use.identity, use.overwritten, use.credentials, shareUse.credentials)
 	slices.Sort(names)
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return slices.Contains(safe, name) })

@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/controller/internal/object"
 )
 
-// defaultBackend is the place of that rule.
+// defaultBackend is the place, in messages, of the rule for an Ingress's default backend.
 const defaultBackend = "defaultBackend"
 
 // ingresses returns the Ingresses of the controller's classes, as routes of the Gateway that their class names.
@@ -25,12 +25,14 @@ func (t *translation) ingresses() (routes []*route) {
 			classes[""] = class // the newest, as in the API server
 		}
 	}
+
 	var nginxIngresses []*nginxIngress
 	for _, ingress := range oldestFirst[*networkingv1.Ingress](t, "Ingress") {
 		class := classes[text(ingress.Spec.IngressClassName, ingress.Annotations[classAnnotation])]
 		if class == nil || class.Spec.Controller != t.Controller {
 			continue
 		}
+
 		var parent object.Ref
 		if p := class.Spec.Parameters; p != nil && text(p.APIGroup, "") == gatewayv1.GroupName {
 			parent = object.Ref{Kind: p.Kind, Namespace: text(p.Namespace, ""), Name: p.Name}
@@ -44,6 +46,7 @@ func (t *translation) ingresses() (routes []*route) {
 			))}
 			continue
 		}
+
 		t.setClassAddresses(ingress, class)
 		r := &route{
 			ref:     object.RefOf("Ingress", ingress),
@@ -52,6 +55,7 @@ func (t *translation) ingresses() (routes []*route) {
 			tls:     ingress.Spec.TLS,
 			parents: []gatewayv1.ParentReference{parentReference(parent)},
 		}
+
 		switch mode := class.Annotations[ModeAnnotation]; {
 		case mode == "":
 			r.invalid = checkAnnotations(ingress, class)
@@ -67,12 +71,14 @@ func (t *translation) ingresses() (routes []*route) {
 		}
 		routes = append(routes, r)
 	}
+
 	for _, n := range nginxIngresses {
 		n.adapt()
 	}
 	return routes
 }
 
+// ingressSites returns a site for each rule of an Ingress, or one for all hosts if it has no rules.
 func (t *translation) ingressSites(ingress *networkingv1.Ingress) (sites []site) {
 	rules := ingress.Spec.Rules
 	if len(rules) == 0 {
@@ -83,9 +89,10 @@ func (t *translation) ingressSites(ingress *networkingv1.Ingress) (sites []site)
 		if ingressRule.Host != "" {
 			s.hostnames = []gatewayv1.Hostname{gatewayv1.Hostname(ingressRule.Host)}
 		}
-		if strings.HasPrefix(ingressRule.Host, "*") { // in an Ingress, it stands for exactly one label
+		if strings.HasPrefix(ingressRule.Host, "*") { // in an Ingress, * stands for exactly one label
 			s.when = fmt.Sprintf("{host}.matches('^[^.]+([.][^.]+){%d}[.]?$')", strings.Count(ingressRule.Host, "."))
 		}
+
 		if ingressRule.HTTP != nil {
 			for j, path := range ingressRule.HTTP.Paths {
 				s.rules = append(s.rules, t.ingressRule(ingress, fmt.Sprintf("rules[%d].http.paths[%d]", i, j), path))
@@ -102,9 +109,11 @@ func (t *translation) ingressSites(ingress *networkingv1.Ingress) (sites []site)
 	return sites
 }
 
+// ingressRule converts a path of an Ingress to the equivalent rule of an HTTPRoute.
 func (t *translation) ingressRule(ingress *networkingv1.Ingress, place string, from networkingv1.HTTPIngressPath) rule {
 	r := rule{HTTPRouteRule: &gatewayv1.HTTPRouteRule{}, place: place, path: &from}
 	r.setIngressPath(text(from.PathType, "Prefix"), from.Path)
+
 	for _, name := range splitList(ingress.Annotations[middlewareAnnotation]) {
 		ref := &gatewayv1.LocalObjectReference{
 			Group: object.Group,
@@ -113,6 +122,7 @@ func (t *translation) ingressRule(ingress *networkingv1.Ingress, place string, f
 		}
 		r.Filters = append(r.Filters, gatewayv1.HTTPRouteFilter{ExtensionRef: ref})
 	}
+
 	service := from.Backend.Service
 	if service == nil {
 		r.invalid = unsupported("the backend must be a service")
@@ -123,6 +133,7 @@ func (t *translation) ingressRule(ingress *networkingv1.Ingress, place string, f
 	return r
 }
 
+// ingressBackend converts the backend of an Ingress, and resolves a port name to its number.
 func (t *translation) ingressBackend(
 	namespace string, service *networkingv1.IngressServiceBackend,
 ) gatewayv1.BackendObjectReference {
@@ -140,13 +151,15 @@ func (t *translation) ingressBackend(
 	return backend
 }
 
-// setIngressPath rejects a path that was written for a controller with wildcards or regular expressions. As a literal,
-// it would leave its requests to a wider route, so the invalid rule matches what that controller would.
+// setIngressPath sets the rule's match. It rejects a path that was written for a controller with wildcards or regular
+// expressions. As a literal, that path would leave its requests to a wider route, so the invalid rule matches what that
+// controller would.
 func (r *rule) setIngressPath(kind, value string) {
 	special := "*([{?|"
 	if kind == "ImplementationSpecific" {
 		special += `+$^\`
 	}
+
 	path := pathMatch(gatewayv1.PathMatchPathPrefix, value)
 	if kind == "Exact" {
 		path = pathMatch(gatewayv1.PathMatchExact, value)
@@ -173,6 +186,7 @@ func (g *gateway) certifyIngress(r *route, listeners []*listener) {
 				g.statusOf(r.ref.Kind, r.object).warn("tls[%d]: %s", i, p.message)
 			}
 		}
+
 		var pair *keyPair
 		if entry.SecretName != "" {
 			var invalid *problem
@@ -183,6 +197,7 @@ func (g *gateway) certifyIngress(r *route, listeners []*listener) {
 				continue
 			}
 		}
+
 		// A certificate serves only the hosts of its own Ingress, even if it is a wildcard.
 		used := false
 		for _, s := range r.sites {
@@ -209,6 +224,8 @@ func tlsHosts(entry networkingv1.IngressTLS, s site) (hosts []string) {
 	return slices.DeleteFunc(hosts, func(host string) bool { return host == "" })
 }
 
+// certifyOn gives a host a certificate on each of the HTTPS listeners that serves it. A nil pair asks for an automatic
+// one.
 func (g *gateway) certifyOn(listeners []*listener, owner object.Ref, host string, pair *keyPair) (failed *problem) {
 	found := false
 	for _, l := range listeners {

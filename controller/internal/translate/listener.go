@@ -17,34 +17,38 @@ import (
 	"github.com/dgate-io/caddy-dgate/controller/internal/object"
 )
 
+// listener is a listener of a Gateway or of a ListenerSet, with the results of its translation.
 type listener struct {
 	*gatewayv1.Listener
 	owner     object.Ref // the Gateway or a ListenerSet
 	host      string     // "" for all hosts
-	port      Port       // zero if it has got none
+	port      Port       // zero if none could be assigned
 	kinds     []string
-	automatic bool // whether DGate obtains its certificates
-	attached  int32
+	automatic bool  // whether DGate obtains its certificates
+	attached  int32 // the number of attached routes
 
-	// With one of these, it serves no routes.
+	// With one of these problems, it serves no routes.
 	refused, noCertificate *problem
-	// These concern only a part of it.
+	// These problems concern only one of its certificates or route kinds.
 	badCertificate, badKinds *problem
 }
 
 var routeKinds = []string{"HTTPRoute", "GRPCRoute"}
 
+// newListener checks a listener's protocol and route kinds. siblings are the listeners with which it may conflict.
 func newListener(owner object.Ref, spec *gatewayv1.Listener, siblings []gatewayv1.Listener) *listener {
 	l := &listener{Listener: spec, owner: owner, host: text(spec.Hostname, "")}
 	if !speaksHTTP(spec) {
 		l.refused = problemf("UnsupportedProtocol", "protocol must be HTTP or HTTPS, not %s", l.Protocol)
 		return l
 	}
+
 	for _, other := range siblings {
 		if other.Port == l.Port && other.Protocol != l.Protocol && speaksHTTP(&other) {
 			l.refused = problemf("ProtocolConflict", "port %d cannot serve both HTTP and HTTPS", l.Port)
 		}
 	}
+
 	requested := ptr.Deref(l.AllowedRoutes, gatewayv1.AllowedRoutes{}).Kinds
 	if len(requested) == 0 {
 		l.kinds = routeKinds
@@ -68,6 +72,7 @@ func (l *listener) place() string { return "listener " + string(l.Name) }
 
 func (l *listener) serves() bool { return l.refused == nil && l.noCertificate == nil }
 
+// status returns the listener's status. closed is the problem that closes its whole Gateway, or nil.
 func (l *listener) status(closed *problem) ListenerStatus {
 	refused := l.refused.at(l.place())
 	badCertificate := l.badCertificate.at(l.place())
@@ -76,6 +81,7 @@ func (l *listener) status(closed *problem) ListenerStatus {
 	if conflicts && l.owner.Kind == "ListenerSet" {
 		unserved = refused // the Gateway API asks for its reason here
 	}
+
 	conditions := []Condition{
 		condition("Accepted", refused),
 		condition("ResolvedRefs", badCertificate, l.badKinds.at(l.place())),
@@ -97,6 +103,7 @@ func (g *gateway) admits(l *listener, route object.Ref) bool {
 	if !slices.Contains(l.kinds, route.Kind) {
 		return false
 	}
+
 	allowed := ptr.Deref(ptr.Deref(l.AllowedRoutes, gatewayv1.AllowedRoutes{}).Namespaces, gatewayv1.RouteNamespaces{})
 	ok, err := g.selectsNamespace(text(allowed.From, "Same"), allowed.Selector, l.owner.Namespace, route.Namespace)
 	if err != nil {
@@ -105,8 +112,8 @@ func (g *gateway) admits(l *listener, route object.Ref) bool {
 	return ok
 }
 
-// selectsNamespace reports whether the fields from and selector of an object in the namespace own admit another
-// namespace.
+// selectsNamespace reports whether the fields from and selector, of an object in the namespace own, admit the namespace
+// other.
 func (t *translation) selectsNamespace(from string, selector *metav1.LabelSelector, own, other string) (bool, error) {
 	if from != "Selector" {
 		return from == "All" || (from == "Same" && other == own), nil
@@ -145,11 +152,12 @@ func (g *gateway) owns(l *listener, host string) bool {
 	})
 }
 
-// maxComparedListeners is how many listeners a Gateway can have without ListenerSets. More may not fit into the steps.
+// maxComparedListeners is how many listeners a Gateway can have without ListenerSets. A condition that compares more
+// may be too large for a step.
 const maxComparedListeners = 64
 
-// misdirectionSteps respond with 421 if the Host header belongs to another listener than the connection's server name.
-// That happens when an HTTP/2 client reuses a connection for another name in the certificate.
+// misdirectionSteps returns steps that respond with 421 if the Host header belongs to another listener than the
+// connection's server name. That happens when an HTTP/2 client reuses a connection for another name in the certificate.
 func (g *gateway) misdirectionSteps() (steps []fields) {
 	const serverName = "{http.request.tls.server_name}"
 	for _, port := range g.Ports {
@@ -166,6 +174,7 @@ func (g *gateway) misdirectionSteps() (steps []fields) {
 				differs = append(differs, fmt.Sprintf("{host}.matches(%q) != %s.matches(%[1]q)", pattern, serverName))
 			}
 		}
+
 		if port.Protocol == "HTTPS" && len(known) > 1 {
 			step := respond(http.StatusMisdirectedRequest)
 			otherName := allOf(g.portCondition(g.portSetOf(port)), serverName+" != {host}", serverName+" != ''")

@@ -23,11 +23,13 @@ func (t *translation) attachListenerSets() {
 	}
 }
 
+// attachSet adds the listeners of a ListenerSet, if the Gateway allows its namespace.
 func (g *gateway) attachSet(set *gatewayv1.ListenerSet) {
 	ref := object.RefOf("ListenerSet", set)
 	status := g.statusOf("ListenerSet", set)
 	g.parents[ref] = g
 	status.Gateway = g.Ref
+
 	namespaces := ptr.Deref(g.Object.Spec.AllowedListeners, gatewayv1.AllowedListeners{}).Namespaces
 	allowed := ptr.Deref(namespaces, gatewayv1.ListenerNamespaces{})
 	ok, err := g.selectsNamespace(text(allowed.From, "None"), allowed.Selector, g.Ref.Namespace, set.Namespace)
@@ -39,6 +41,7 @@ func (g *gateway) attachSet(set *gatewayv1.ListenerSet) {
 		status.Conditions = []Condition{condition("Accepted", refused), condition("Programmed", refused)}
 		return
 	}
+
 	g.sets = append(g.sets, ref)
 	for _, entry := range set.Spec.Listeners {
 		l := newListener(ref, new(gatewayv1.Listener(entry)), nil)
@@ -72,6 +75,7 @@ func (g *gateway) writeSetStatus(set object.Ref, parentAccepted bool) {
 	for _, l := range listeners {
 		status.Listeners = append(status.Listeners, l.status(g.closed))
 	}
+
 	var refused *problem
 	switch {
 	case !parentAccepted:
