@@ -165,7 +165,7 @@ func (in *inputs) addImport(build api.PluginBuild, args api.OnResolveArgs) {
 
 	importedByFile := args.Namespace == "file" && args.Kind != api.ResolveEntryPoint
 	withinPackage := isRelative(args.Path) && packageOf(args.Importer) != ""
-	if !importedByFile || builtIn(args.Path) || withinPackage {
+	if !importedByFile || isBuiltIn(args.Path) || withinPackage {
 		return
 	}
 

@@ -115,7 +115,7 @@ var wordEnd = regexp.MustCompile(`\w$`)
 // mayNeedBundling reports whether the file may have an import that needs bundling. This quick check avoids parsing most
 // modules.
 func (f File) mayNeedBundling() bool {
-	return f.importsAny(func(path string) bool { return !builtIn(path) && !f.isModule(path) })
+	return f.importsAny(func(path string) bool { return !isBuiltIn(path) && !f.isModule(path) })
 }
 
 // importsAny reports whether the file appears to import a path for which match returns true.

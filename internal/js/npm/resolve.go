@@ -13,8 +13,8 @@ import (
 // esbuild's own resolver.
 const skipPlugin = "as usual"
 
-// resolvable reports whether esbuild can resolve an import.
-func resolvable(build api.PluginBuild, args api.OnResolveArgs) bool {
+// isResolvable reports whether esbuild can resolve an import.
+func isResolvable(build api.PluginBuild, args api.OnResolveArgs) bool {
 	return len(build.Resolve(args.Path, api.ResolveOptions{
 		Importer: args.Importer, Namespace: args.Namespace, ResolveDir: args.ResolveDir, Kind: args.Kind,
 		PluginData: skipPlugin,
@@ -31,7 +31,7 @@ func (b *bundler) resolve(build api.PluginBuild, args api.OnResolveArgs) api.OnR
 	switch {
 	case args.Namespace != "file":
 		return api.OnResolveResult{Path: args.Path, External: true}
-	case builtIn(args.Path):
+	case isBuiltIn(args.Path):
 		if args.Kind == api.ResolveJSRequireCall {
 			return api.OnResolveResult{Path: args.Path, Namespace: nsRequired}
 		}
@@ -46,19 +46,19 @@ func (b *bundler) resolve(build api.PluginBuild, args api.OnResolveArgs) api.OnR
 
 func resolveInPackage(build api.PluginBuild, args api.OnResolveArgs) api.OnResolveResult {
 	importer := packageOf(args.Importer)
-	instead, never := alternatives[importer]
-	if never && slices.Contains(addonLoaders, args.Path) {
+	alternative, isUnsupported := alternatives[importer]
+	if isUnsupported && slices.Contains(addonLoaders, args.Path) {
 		return api.OnResolveResult{Errors: []api.Message{{Text: fmt.Sprintf(
-			"the package %s cannot run here: it is not pure JavaScript; %s", importer, instead)}}}
+			"the package %s cannot run here: it is not pure JavaScript; %s", importer, alternative)}}}
 	}
 	name := strings.TrimPrefix(args.Path, "node:")
 	// a package or the "browser" field may replace a Node.js module
-	if !slices.Contains(nodeModules, name) || resolvable(build, args) {
+	if !slices.Contains(nodeModules, name) || isResolvable(build, args) {
 		return api.OnResolveResult{}
 	}
-	if never {
+	if isUnsupported {
 		return api.OnResolveResult{Errors: []api.Message{{Text: fmt.Sprintf(
-			"the package %s cannot run here: it needs the module %s of Node.js; %s", importer, name, instead)}}}
+			"the package %s cannot run here: it needs the module %s of Node.js; %s", importer, name, alternative)}}}
 	}
 	return api.OnResolveResult{Path: name, Namespace: nsMissing}
 }
@@ -81,7 +81,7 @@ func (b *bundler) resolveRelative(build api.PluginBuild, args api.OnResolveArgs)
 	if b.Module(path) {
 		return b.external(path, args)
 	}
-	if (b.Watch == nil && !inSameDir(path)) || resolvable(build, args) {
+	if (b.Watch == nil && !inSameDir(path)) || isResolvable(build, args) {
 		return api.OnResolveResult{}
 	}
 	if b.Watch != nil { // watch for the creation of the missing file
@@ -96,16 +96,16 @@ func (b *bundler) resolveRelative(build api.PluginBuild, args api.OnResolveArgs)
 
 // resolveBare resolves a non-relative import in a file outside node_modules.
 func (b *bundler) resolveBare(build api.PluginBuild, args api.OnResolveArgs) api.OnResolveResult {
-	own := b.inProject(args.Importer)
+	fromProject := b.inProject(args.Importer)
 	switch name := strings.TrimPrefix(args.Path, "node:"); {
 	case b.isInstalled(args.ResolveDir, packageName(args.Path)):
 		return api.OnResolveResult{}
-	case own && b.isModule(args.Path):
+	case fromProject && b.isModule(args.Path):
 		return b.external(args.Path, args)
 	// esbuild gives a better error for unresolved # imports
-	case resolvable(build, args), strings.HasPrefix(args.Path, "#"):
+	case isResolvable(build, args), strings.HasPrefix(args.Path, "#"):
 		return api.OnResolveResult{}
-	case !own && slices.Contains(nodeModules, name): // stub Node.js modules for symlinked packages too
+	case !fromProject && slices.Contains(nodeModules, name): // stub Node.js modules for symlinked packages too
 		return api.OnResolveResult{Path: name, Namespace: nsMissing}
 	}
 	return b.external(args.Path, args)
@@ -125,8 +125,8 @@ func (b *bundler) inProject(file string) bool {
 	return file == b.Path || (packageOf(file) == "" && findUpwards(filepath.Dir(file), "package.json") == b.packageJSON)
 }
 
-// builtIn reports whether path imports a module that the engine provides.
-func builtIn(path string) bool {
+// isBuiltIn reports whether path imports a module that the engine provides.
+func isBuiltIn(path string) bool {
 	return path == "dgate" || strings.HasPrefix(path, "dgate/") ||
 		slices.Contains(BuiltIn, strings.TrimPrefix(path, "node:"))
 }

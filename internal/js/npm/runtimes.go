@@ -9,9 +9,9 @@ import (
 	"github.com/evanw/esbuild/pkg/api"
 )
 
-// runtimeAnswers lists the packages that ask which runtime they are on, and silently do less on one that they do not
+// runtimePatches lists the packages that ask which runtime they are on, and silently do less on one that they do not
 // know. The value is set only in the files that ask: a global one would make other packages use missing APIs.
-var runtimeAnswers = map[string]struct {
+var runtimePatches = map[string]struct {
 	files             *regexp.Regexp
 	expression, value string
 }{
@@ -21,13 +21,13 @@ var runtimeAnswers = map[string]struct {
 	"jsonwebtoken": {regexp.MustCompile(`/lib/\w+Supported\.js$`), "process.version", `"v22.0.0"`},
 }
 
-// loadFromPackage applies runtimeAnswers to a file of the named package. It leaves other files to esbuild.
+// loadFromPackage applies runtimePatches to a file of the named package. It leaves other files to esbuild.
 func loadFromPackage(name, path string) (api.OnLoadResult, error) {
-	answer, ok := runtimeAnswers[name]
-	if !ok || !answer.files.MatchString(filepath.ToSlash(path)) {
+	patch, ok := runtimePatches[name]
+	if !ok || !patch.files.MatchString(filepath.ToSlash(path)) {
 		return api.OnLoadResult{}, nil
 	}
 	data, err := os.ReadFile(path)
-	code := strings.ReplaceAll(string(data), answer.expression, answer.value)
+	code := strings.ReplaceAll(string(data), patch.expression, patch.value)
 	return api.OnLoadResult{Contents: &code, Loader: api.LoaderJS}, err
 }
