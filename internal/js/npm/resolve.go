@@ -102,8 +102,8 @@ func (b *bundler) resolveBare(build api.PluginBuild, args api.OnResolveArgs) api
 		return api.OnResolveResult{}
 	case fromProject && b.isModule(args.Path):
 		return b.external(args.Path, args)
-	// esbuild gives a better error for unresolved # imports
 	case isResolvable(build, args), strings.HasPrefix(args.Path, "#"):
+		// For a # import that cannot be resolved, esbuild gives the better error.
 		return api.OnResolveResult{}
 	case !fromProject && slices.Contains(nodeModules, name): // stub Node.js modules for symlinked packages too
 		return api.OnResolveResult{Path: name, Namespace: nsMissing}
