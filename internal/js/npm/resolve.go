@@ -27,6 +27,7 @@ func (b *bundler) resolve(build api.PluginBuild, args api.OnResolveArgs) api.OnR
 	if args.Kind == api.ResolveEntryPoint {
 		return api.OnResolveResult{Path: b.Path, Namespace: "file"}
 	}
+
 	b.resolved.Store(true)
 	switch {
 	case args.Namespace != "file":
@@ -44,6 +45,8 @@ func (b *bundler) resolve(build api.PluginBuild, args api.OnResolveArgs) api.OnR
 	return b.resolveBare(build, args)
 }
 
+// resolveInPackage resolves an import in a file of an installed package. A Node.js module that the engine lacks becomes
+// a stub, unless the package is known not to work here, which is an error.
 func resolveInPackage(build api.PluginBuild, args api.OnResolveArgs) api.OnResolveResult {
 	importer := packageOf(args.Importer)
 	alternative, isUnsupported := alternatives[importer]
@@ -51,8 +54,9 @@ func resolveInPackage(build api.PluginBuild, args api.OnResolveArgs) api.OnResol
 		return api.OnResolveResult{Errors: []api.Message{{Text: fmt.Sprintf(
 			"the package %s cannot run here: it is not pure JavaScript; %s", importer, alternative)}}}
 	}
+
 	name := strings.TrimPrefix(args.Path, "node:")
-	// a package or the "browser" field may replace a Node.js module
+	// A package or the "browser" field may replace a Node.js module.
 	if !slices.Contains(nodeModules, name) || isResolvable(build, args) {
 		return api.OnResolveResult{}
 	}
@@ -69,6 +73,7 @@ func (b *bundler) resolveRelative(build api.PluginBuild, args api.OnResolveArgs)
 	if args.Importer == b.Path {
 		dir = b.dir
 	}
+
 	target := filepath.Join(dir, args.Path)
 	path, err := filepath.Rel(b.dir, target)
 	if err != nil {
@@ -78,12 +83,14 @@ func (b *bundler) resolveRelative(build api.PluginBuild, args api.OnResolveArgs)
 	if !isRelative(path) {
 		path = "./" + path
 	}
+
 	if b.Module(path) {
 		return b.external(path, args)
 	}
 	if (b.Watch == nil && !inSameDir(path)) || isResolvable(build, args) {
 		return api.OnResolveResult{}
 	}
+
 	if b.Watch != nil { // watch for the creation of the missing file
 		b.Watch(filepath.Dir(target))
 		b.Watch(target)
@@ -137,6 +144,7 @@ var BuiltIn = []string{
 	"string_decoder", "url", "util",
 }
 
+// nodeModules lists the built-in modules of Node.js.
 var nodeModules = []string{
 	"assert", "assert/strict", "async_hooks", "buffer", "child_process", "cluster", "console", "constants", "crypto",
 	"dgram", "diagnostics_channel", "dns", "dns/promises", "domain", "events", "fs", "fs/promises", "http", "http2",

@@ -9,8 +9,9 @@ import (
 	"github.com/evanw/esbuild/pkg/api"
 )
 
-// runtimePatches lists the packages that ask which runtime they are on, and silently do less on one that they do not
-// know. The value is set only in the files that ask: a global one would make other packages use missing APIs.
+// runtimePatches lists the packages that check which runtime they are on, and silently do less on one that they do not
+// know. The expression is replaced only in the files that check: a global value would make other packages use missing
+// APIs.
 var runtimePatches = map[string]struct {
 	files             *regexp.Regexp
 	expression, value string
@@ -27,6 +28,7 @@ func loadFromPackage(name, path string) (api.OnLoadResult, error) {
 	if !ok || !patch.files.MatchString(filepath.ToSlash(path)) {
 		return api.OnLoadResult{}, nil
 	}
+
 	data, err := os.ReadFile(path)
 	code := strings.ReplaceAll(string(data), patch.expression, patch.value)
 	return api.OnLoadResult{Contents: &code, Loader: api.LoaderJS}, err

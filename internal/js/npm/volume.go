@@ -17,16 +17,18 @@ func locate(file string) (dir string, keepLinks bool) {
 	if err != nil {
 		return filepath.Dir(file), false
 	}
+
 	content, err := filepath.EvalSymlinks(filepath.Join(dir, "..data"))
 	switch {
 	case err != nil || !isLink(file):
 		return dir, false
-	case hasLinkedPackages(dir): // Those of pnpm find their dependencies only from their targets.
+	case hasLinkedPackages(dir): // pnpm's packages find their dependencies only from the link targets
 		return content, false
 	}
 	return dir, true
 }
 
+// hasLinkedPackages reports whether a node_modules in dir or above it has a package that is a symbolic link.
 func hasLinkedPackages(dir string) bool {
 	for dir := range ancestors(dir) {
 		// Glob fails only if dir is an invalid pattern.
