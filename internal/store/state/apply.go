@@ -93,7 +93,7 @@ func (db *DB) Apply(entries []Entry) []Outcome {
 // batchLen returns how many leading entries can share one transaction. The batch ends before the first entry that
 // restores a backup.
 func (db *DB) batchLen(entries []Entry) int {
-	applied := db.current().index
+	applied := db.currentMeta().index
 	i := slices.IndexFunc(entries, func(e Entry) bool { return !e.NoOp && e.Index > applied && isRestoreEntry(e.Data) })
 	if i < 0 {
 		return len(entries)
@@ -174,7 +174,7 @@ func (db *DB) applyBatch(entries []Entry, outcomes []Outcome) (panicked error) {
 		}
 	}()
 
-	b := &batch{meta: db.current(), window: db.window, bounds: db.bounds, rewind: &db.rewind}
+	b := &batch{meta: db.currentMeta(), window: db.window, bounds: db.historyLimits, rewind: &db.rewind}
 	var halted *HaltError
 
 	err := db.handle.bolt.Update(func(tx *bolt.Tx) error {
@@ -266,7 +266,7 @@ func (b *batch) applyCommand(index uint64, cmd *Command, outcome *Outcome) error
 
 	// Plan on a copy of the metadata, because a rejected command must change nothing.
 	m := b.meta
-	m.anew(cmd, index, 0)
+	m.jumpVersions(cmd, index, 0)
 	p, err := newPlan(b.tx, &m, cmd.changes, index, cmd.Time)
 	if err != nil {
 		return err
@@ -280,7 +280,7 @@ func (b *batch) applyCommand(index uint64, cmd *Command, outcome *Outcome) error
 	if err := p.apply(); err != nil {
 		return err
 	}
-	b.meta.ahead = m.ahead
+	b.meta.versionOffset = m.versionOffset
 
 	if cmd.Origin != nil {
 		if err := b.keep(cmd, p); err != nil {
@@ -289,7 +289,7 @@ func (b *batch) applyCommand(index uint64, cmd *Command, outcome *Outcome) error
 	}
 
 	b.changesClusterID = p.cluster != "" && p.cluster != b.meta.clusterID
-	b.meta.rename(p.cluster)
+	b.meta.setClusterID(p.cluster)
 
 	outcome.Results = p.results
 	b.recordChanges(index, cmd.ID, p)

@@ -22,7 +22,7 @@ var ErrForgotten = errors.New("the outcome of the command is no longer known")
 // applied at any index after cmd.Since. Once a command ID from that range has been evicted, a duplicate can no longer
 // be ruled out. The result is the same on every node.
 func (m *meta) checkNotForgotten(cmd *Command) error {
-	if cmd.ID == [16]byte{} || cmd.Since >= m.forgot {
+	if cmd.ID == [16]byte{} || cmd.Since >= m.lastEvicted {
 		return nil
 	}
 	return &resource.Error{
@@ -30,7 +30,7 @@ func (m *meta) checkNotForgotten(cmd *Command) error {
 		Message: fmt.Sprintf(
 			"it is not known whether the change was made: it was first proposed at log index %d, and outcomes up to index %d are no longer kept",
 			cmd.Since,
-			m.forgot,
+			m.lastEvicted,
 		),
 	}
 }
@@ -186,8 +186,8 @@ func (b *batch) remember(id [16]byte, outcome *Outcome) error {
 		return err
 	}
 
-	b.meta.ids++
-	for b.meta.ids > uint64(b.window) {
+	b.meta.idCount++
+	for b.meta.idCount > uint64(b.window) {
 		key, old := order.Cursor().First()
 		if key == nil {
 			return fmt.Errorf("order of command ids: %w", errMalformed)
@@ -198,8 +198,8 @@ func (b *batch) remember(id [16]byte, outcome *Outcome) error {
 		if err := order.Delete(key); err != nil {
 			return err
 		}
-		b.meta.ids--
-		b.meta.forgot = max(b.meta.forgot, binary.BigEndian.Uint64(key))
+		b.meta.idCount--
+		b.meta.lastEvicted = max(b.meta.lastEvicted, binary.BigEndian.Uint64(key))
 	}
 	return nil
 }

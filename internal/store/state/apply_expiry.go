@@ -25,15 +25,17 @@ func expiryOf(t time.Time) int64 {
 	return max(t.UnixMilli(), 1)
 }
 
-func (s *stored) expired(now time.Time) bool { return s.expires != 0 && s.expires <= now.UnixMilli() }
+func (s *storedValue) expired(now time.Time) bool {
+	return s.expires != 0 && s.expires <= now.UnixMilli()
+}
 
 // expiryKey returns a resource's key in bucketExpiries, which sorts by expiry time.
-func expiryKey(key resource.Key, s *stored) []byte {
-	return append(binary.BigEndian.AppendUint64(nil, uint64(s.expires)), join(key.Kind, key.Namespace, key.Name)...)
+func expiryKey(key resource.Key, s *storedValue) []byte {
+	return append(binary.BigEndian.AppendUint64(nil, uint64(s.expires)), joinKey(key.Kind, key.Namespace, key.Name)...)
 }
 
 // linkExpiry adds a resource to bucketExpiries, if it expires.
-func linkExpiry(tx *bolt.Tx, key resource.Key, s *stored) error {
+func linkExpiry(tx *bolt.Tx, key resource.Key, s *storedValue) error {
 	if s.expires == 0 {
 		return nil
 	}
@@ -44,7 +46,7 @@ func linkExpiry(tx *bolt.Tx, key resource.Key, s *stored) error {
 	return expiries.Put(expiryKey(key, s), nil)
 }
 
-func unlinkExpiry(tx *bolt.Tx, key resource.Key, s *stored) error {
+func unlinkExpiry(tx *bolt.Tx, key resource.Key, s *storedValue) error {
 	if s.expires == 0 {
 		return nil
 	}

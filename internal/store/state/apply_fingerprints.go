@@ -52,7 +52,7 @@ func (p *plan) checkFingerprints(e *effect) error {
 }
 
 // finalValue returns a resource as it will be after the command, or nil if it will not exist.
-func (p *plan) finalValue(key resource.Key) (*stored, error) {
+func (p *plan) finalValue(key resource.Key) (*storedValue, error) {
 	if e, ok := p.touched[key]; ok {
 		return e.new, nil
 	}

@@ -163,11 +163,11 @@ func TestRecordsWithoutFingerprints(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := &stored{
+	want := &storedValue{
 		created: 1, updated: 2, version: 3, data: []byte("{}"),
 		refs: []resource.Reference{{Field: "namespace", Target: resource.Key{Kind: "namespace", Name: "default"}}},
 	}
-	if diff := cmp.Diff(want, s, cmp.AllowUnexported(stored{})); diff != "" {
+	if diff := cmp.Diff(want, s, cmp.AllowUnexported(storedValue{})); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 

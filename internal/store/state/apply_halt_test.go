@@ -51,7 +51,7 @@ func TestNotUnderstood(t *testing.T) {
 			return edit(t, func(b []byte) []byte { return appendVarint(b, 20, 1) })
 		}, "unknown field 20"},
 		"field that may be ignored": {func(t *testing.T) []byte {
-			return edit(t, func(b []byte) []byte { return appendVarint(b, ignorable, 1) })
+			return edit(t, func(b []byte) []byte { return appendVarint(b, firstIgnorableField, 1) })
 		}, ""},
 		"damaged": {func(t *testing.T) []byte {
 			data := valid(t, nil)

@@ -42,7 +42,7 @@ func (h *hashes) add(more []hashAt) {
 
 // AppliedHash returns [DB.Applied] and [DB.Hash] atomically.
 func (db *DB) AppliedHash() (index uint64, hash string) {
-	m := db.current()
+	m := db.currentMeta()
 	return m.index, hex.EncodeToString(m.hash[:])
 }
 

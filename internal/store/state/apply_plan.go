@@ -32,7 +32,7 @@ type plan struct {
 // effect holds the value of one resource before and after a command.
 type effect struct {
 	key      resource.Key
-	old, new *stored              // nil if the resource does not exist
+	old, new *storedValue         // nil if the resource does not exist
 	checked  []resource.Reference // new.refs with the fingerprints seen at validation; nil without a put
 	op       int                  // index of the last operation on the resource
 	// pending and revalidated are [Op.Pending] and [Op.Revalidated] of that operation.
@@ -157,7 +157,7 @@ func (p *plan) addOperation(i int, c change) error {
 		result.Created = e.new == nil
 		result.Changed = true
 		result.Version = p.version
-		next := &stored{
+		next := &storedValue{
 			created: p.now.UnixNano(), updated: p.now.UnixNano(), version: p.version,
 			data: c.data, refs: withoutFingerprints(c.refs), claims: c.claims, fingerprint: c.fingerprint,
 			expires: c.expires,
@@ -179,7 +179,7 @@ func (p *plan) addOperation(i int, c change) error {
 
 // incremented returns a copy of c whose data is the document after the increment. It increments the stored document s,
 // or the initial value in c.data if s is nil.
-func (c change) incremented(s *stored) (change, error) {
+func (c change) incremented(s *storedValue) (change, error) {
 	if s != nil {
 		c.data = s.data
 		c.expires = s.expires
@@ -192,7 +192,7 @@ func (c change) incremented(s *stored) (change, error) {
 }
 
 // check returns an error if the condition does not hold for s, which may be nil.
-func (c Condition) check(key resource.Key, s *stored) error {
+func (c Condition) check(key resource.Key, s *storedValue) error {
 	switch {
 	case c.Mode == Absent && s != nil:
 		return resource.Errorf(resource.PreconditionFailed, "%s already exists: %s", key.Kind, key.Name)
@@ -277,7 +277,7 @@ func (p *plan) apply() error {
 }
 
 // getStored reads a resource, including its references and claims. It returns nil if the resource does not exist.
-func getStored(tx *bolt.Tx, key resource.Key) (*stored, error) {
+func getStored(tx *bolt.Tx, key resource.Key) (*storedValue, error) {
 	kind := tx.Bucket(bucketResources).Bucket([]byte(key.Kind))
 	if kind == nil {
 		return nil, nil

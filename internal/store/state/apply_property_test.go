@@ -19,7 +19,7 @@ import (
 
 // backupOf is a backup of the state that a log makes.
 func backupOf(t *testing.T, entries []Entry) []byte {
-	db, err := Open(t.TempDir(), Options{window: smallWindow, bounds: smallBounds})
+	db, err := Open(t.TempDir(), Options{window: smallWindow, historyLimits: smallBounds})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +67,7 @@ func TestDeterminism(t *testing.T) {
 
 			one := run(t, log, func(db *DB, rest []Entry) (int, *DB) {
 				// Whatever was tried again, nothing was applied twice.
-				latest := db.current()
+				latest := db.currentMeta()
 				if at, ok := appliedAt[latest.latest]; ok && at != latest.latestIndex && latest.latest != [16]byte{} {
 					t.Errorf("the command of entry %d was applied again at %d", at, latest.latestIndex)
 				}
@@ -173,7 +173,7 @@ func (db *DB) remembers(t *testing.T, data []byte) bool {
 // run applies a log; step may replace the DB and says how many entries come next. It also brings
 // entries again that were applied, as raft does after a restart.
 func run(t *testing.T, log []Entry, step func(*DB, []Entry) (int, *DB)) map[string]string {
-	db, err := Open(t.TempDir(), Options{window: smallWindow, bounds: smallBounds})
+	db, err := Open(t.TempDir(), Options{window: smallWindow, historyLimits: smallBounds})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -206,7 +206,7 @@ func reopened(t *testing.T, db *DB) *DB {
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
-	db, err := Open(db.dir, Options{window: smallWindow, bounds: smallBounds})
+	db, err := Open(db.dir, Options{window: smallWindow, historyLimits: smallBounds})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -226,7 +226,7 @@ func copied(t *testing.T, db *DB) *DB {
 		t.Fatal(err)
 	}
 
-	db, err := Open(t.TempDir(), Options{window: smallWindow, bounds: smallBounds})
+	db, err := Open(t.TempDir(), Options{window: smallWindow, historyLimits: smallBounds})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -189,7 +189,7 @@ func (p *plan) claimOwner(e *effect, token string) (string, bool) {
 }
 
 // link adds a resource to the reference, claim and expiry indexes.
-func link(tx *bolt.Tx, key resource.Key, s *stored) error {
+func link(tx *bolt.Tx, key resource.Key, s *storedValue) error {
 	return linkAll(tx, []*effect{{key: key, new: s}})
 }
 
@@ -228,7 +228,7 @@ func linkAll(tx *bolt.Tx, effects []*effect) error {
 }
 
 // unlink removes a resource from the reference, claim and expiry indexes.
-func unlink(tx *bolt.Tx, key resource.Key, s *stored) error {
+func unlink(tx *bolt.Tx, key resource.Key, s *storedValue) error {
 	refs := tx.Bucket(bucketRefs)
 	claims := tx.Bucket(bucketClaims)
 	for _, r := range s.refs {

@@ -36,10 +36,10 @@ func (db *DB) BackupWith(
 	m := s.meta
 
 	// Clear what belongs to this cluster's log.
-	m.ids = 0
-	m.forgot = 0
+	m.idCount = 0
+	m.lastEvicted = 0
 	m.chunkBytes = 0
-	m.ahead = 0
+	m.versionOffset = 0
 	m.taken = at.UnixNano()
 	m.writer = FeatureLevel
 

@@ -78,7 +78,7 @@ func isRestoreEntry(entry []byte) bool {
 			return nil
 		}
 		return cmp.Or(eachField(f.data, func(f field) error {
-			typ = f.num
+			typ = f.value
 			return errStop
 		}), errStop)
 	})
@@ -102,7 +102,7 @@ type partReader struct {
 }
 
 func newPartReader(tx *bolt.Tx, id string) *partReader {
-	p := &partReader{prefix: join(id, ""), sum: sha256.New()}
+	p := &partReader{prefix: joinKey(id, ""), sum: sha256.New()}
 	if kind := tx.Bucket(bucketResources).Bucket([]byte(Part)); kind != nil {
 		p.cursor = kind.Cursor()
 		p.next, p.value = p.cursor.Seek(p.prefix)

@@ -32,11 +32,11 @@ func (db *DB) applyRestore(e Entry, outcome *Outcome) (err error) {
 
 	r := &replacement{
 		window:  db.window,
-		bounds:  db.bounds,
+		bounds:  db.historyLimits,
 		entry:   e,
 		cmd:     &env.command,
 		restore: env.command.decodedRestore(),
-		meta:    db.current(),
+		meta:    db.currentMeta(),
 		oldDB:   db.handle.bolt,
 	}
 	err = r.begin(db.newPath())
@@ -102,7 +102,7 @@ func (r *replacement) begin(path string) (err error) {
 	if r.newDB, err = bolt.Open(path, 0o600, boltOptions()); err != nil {
 		return err
 	}
-	return r.newDB.Update(func(tx *bolt.Tx) error { return create(tx, &meta{format: fileFormat}) })
+	return r.newDB.Update(func(tx *bolt.Tx) error { return createBuckets(tx, &meta{format: fileFormat}) })
 }
 
 // drop closes and deletes the unfinished database.
@@ -199,7 +199,7 @@ func (r *replacement) check(tx *bolt.Tx) (backup meta, rejection, err error) {
 		}, nil
 	}
 
-	r.meta.anew(r.cmd, r.entry.Index, highestVersion)
+	r.meta.jumpVersions(r.cmd, r.entry.Index, highestVersion)
 	return backup, nil, nil
 }
 
@@ -281,7 +281,7 @@ func (r *replacement) put(l *loader, tx *bolt.Tx, key resource.Key, value []byte
 		r.changed++
 	}
 
-	return l.add(sectionResource, join(key.Kind, key.Namespace, key.Name), value)
+	return l.add(sectionResource, joinKey(key.Kind, key.Namespace, key.Name), value)
 }
 
 // copySurviving copies the data that survives a restore from the old database, tx, to the new one. That data consists
@@ -335,9 +335,9 @@ func (r *replacement) updateMeta(backup meta) {
 	m.latestIndex = r.entry.Index
 	m.changes += r.changed
 
-	m.origin = backup.sealID()
-	if m.origin == m.clusterID {
-		m.origin = ""
+	m.originalID = backup.sealID()
+	if m.originalID == m.clusterID {
+		m.originalID = ""
 	}
 }
 

@@ -372,7 +372,7 @@ func (c change) check() error {
 }
 
 // equalStored reports whether two values of a resource have the same version and data. nil equals only nil.
-func equalStored(a, b *stored) bool {
+func equalStored(a, b *storedValue) bool {
 	if a == nil || b == nil {
 		return a == b
 	}

@@ -33,17 +33,17 @@ const formatPlain byte = 0x01
 //	  fixed32 checksum   = 15;
 //	}
 const (
-	envID         protowire.Number = 1
-	envTime       protowire.Number = 2
-	envMinVersion protowire.Number = 3
-	envProposer   protowire.Number = 4
-	envChange     protowire.Number = 5
-	envChunk      protowire.Number = 6
-	envLarge      protowire.Number = 7
-	envSince      protowire.Number = 8
-	envAnew       protowire.Number = 9
-	envOrigin     protowire.Number = 10
-	envKeep       protowire.Number = 11
+	envID            protowire.Number = 1
+	envTime          protowire.Number = 2
+	envMinVersion    protowire.Number = 3
+	envProposer      protowire.Number = 4
+	envChange        protowire.Number = 5
+	envChunk         protowire.Number = 6
+	envLarge         protowire.Number = 7
+	envSince         protowire.Number = 8
+	envAnew          protowire.Number = 9
+	envOrigin        protowire.Number = 10
+	envKeepInstances protowire.Number = 11
 )
 
 // Protobuf field numbers of the Change message, which encodes one operation of a command.
@@ -93,7 +93,7 @@ func (c *Command) Encode() ([]byte, error) {
 		b = appendVarint(b, envAnew, 1)
 	}
 	if c.KeepInstances {
-		b = appendVarint(b, envKeep, 1)
+		b = appendVarint(b, envKeepInstances, 1)
 	}
 	if c.Origin != nil {
 		b = protowire.AppendBytes(protowire.AppendTag(b, envOrigin, protowire.BytesType), c.Origin.encode())
@@ -181,7 +181,7 @@ func decodeEnvelope(entry []byte) (*envelope, error) {
 			v, err := f.varint()
 			cmd.Anew = v != 0
 			return err
-		case envKeep:
+		case envKeepInstances:
 			v, err := f.varint()
 			cmd.KeepInstances = v != 0
 			return err
@@ -231,8 +231,8 @@ func decodeEnvelope(entry []byte) (*envelope, error) {
 // checkLevel rejects a command that needs a level above [FeatureLevel].
 func checkLevel(body []byte) error {
 	return eachField(body, func(f field) error {
-		if f.number == envMinVersion && f.num > FeatureLevel {
-			return unknownf("the command needs feature level %d, this program has %d", f.num, FeatureLevel)
+		if f.number == envMinVersion && f.value > FeatureLevel {
+			return unknownf("the command needs feature level %d, this program has %d", f.value, FeatureLevel)
 		}
 		return nil
 	})
@@ -252,8 +252,8 @@ func (c change) encode() []byte {
 	b = appendString(b, changeFingerprint, c.fingerprint)
 	b = appendVarint(b, changeExpires, uint64(c.expires))
 	for _, name := range slices.Sorted(maps.Keys(c.increment)) {
-		one := appendVarint(appendString(nil, 1, name), 2, uint64(c.increment[name]))
-		b = protowire.AppendBytes(protowire.AppendTag(b, changeIncrement, protowire.BytesType), one)
+		pair := appendVarint(appendString(nil, 1, name), 2, uint64(c.increment[name]))
+		b = protowire.AppendBytes(protowire.AppendTag(b, changeIncrement, protowire.BytesType), pair)
 	}
 	if c.revalidated {
 		b = appendVarint(b, changeRevalidated, 1)
@@ -327,13 +327,13 @@ func (c *change) decodeIncrement(f field) error {
 		return err
 	}
 	var name string
-	var by uint64
+	var amount uint64
 	err = eachField(msg, func(f field) (err error) {
 		switch f.number {
 		case 1:
 			name, err = f.string()
 		case 2:
-			by, err = f.varint()
+			amount, err = f.varint()
 		default:
 			return unknownField("an increment", f)
 		}
@@ -342,7 +342,7 @@ func (c *change) decodeIncrement(f field) error {
 	if c.increment == nil {
 		c.increment = resource.Increment{}
 	}
-	c.increment[name] = int64(by)
+	c.increment[name] = int64(amount)
 	return err
 }
 

@@ -113,20 +113,20 @@ func TestLargeCommand(t *testing.T) {
 			t.Fatalf("second, with the same id: %+v", o)
 		}
 
-		if s.current().chunkBytes != 0 {
-			t.Errorf("%d bytes of parts are left", s.current().chunkBytes)
+		if s.currentMeta().chunkBytes != 0 {
+			t.Errorf("%d bytes of parts are left", s.currentMeta().chunkBytes)
 		}
 	})
 
 	t.Run("parts that nobody wants are dropped by age", func(t *testing.T) {
 		s.entries(chunks...)
-		if s.current().chunkBytes == 0 {
+		if s.currentMeta().chunkBytes == 0 {
 			t.Fatal("nothing was kept")
 		}
 		s.index += chunkAge
 		s.must(put(t, service("later", "http://a")))
-		if s.current().chunkBytes != 0 {
-			t.Errorf("%d bytes of parts are left", s.current().chunkBytes)
+		if s.currentMeta().chunkBytes != 0 {
+			t.Errorf("%d bytes of parts are left", s.currentMeta().chunkBytes)
 		}
 	})
 
@@ -136,7 +136,7 @@ func TestLargeCommand(t *testing.T) {
 			part := Split(bytes.Repeat([]byte{byte(i), byte(i >> 8), 1}, 200<<10))[0]
 			s.entries(part)
 		}
-		if got := s.current().chunkBytes; got > chunkBudget {
+		if got := s.currentMeta().chunkBytes; got > chunkBudget {
 			t.Errorf("%d bytes are kept", got)
 		}
 		if o := s.entries(end); o.Err != nil && !errors.Is(o.Err, ErrChunksMissing) {

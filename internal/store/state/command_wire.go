@@ -12,9 +12,9 @@ import (
 // be identical on every node and in every version, which generated code does not promise. Decoding must also detect
 // unknown fields instead of keeping them silently.
 
-// ignorable is the lowest field number that a decoder may skip if it does not know the field. An unknown field with a
-// lower number is an error, because it holds essential data from a newer version.
-const ignorable protowire.Number = 100
+// firstIgnorableField is the lowest field number that a decoder may skip if it does not know the field. An unknown
+// field with a lower number is an error, because it holds essential data from a newer version.
+const firstIgnorableField protowire.Number = 100
 
 // checksumField is the last field of messages that are stored: a CRC-32C of all bytes before it.
 const checksumField protowire.Number = 15
@@ -33,7 +33,7 @@ func unknownf(format string, args ...any) error { return &unknownError{fmt.Sprin
 type field struct {
 	number protowire.Number
 	typ    protowire.Type
-	num    uint64
+	value  uint64
 	data   []byte
 }
 
@@ -42,7 +42,7 @@ func (f field) varint() (uint64, error) {
 	if f.typ != protowire.VarintType {
 		return 0, errMalformed
 	}
-	return f.num, nil
+	return f.value, nil
 }
 
 // bytes returns the value of a length-delimited field, or an error for another wire type.
@@ -64,15 +64,15 @@ func eachField(msg []byte, read func(field) error) error {
 		f := field{number: number, typ: typ}
 		switch typ {
 		case protowire.VarintType:
-			f.num, n = protowire.ConsumeVarint(msg)
+			f.value, n = protowire.ConsumeVarint(msg)
 		case protowire.BytesType:
 			f.data, n = protowire.ConsumeBytes(msg)
 		case protowire.Fixed32Type:
 			var v uint32
 			v, n = protowire.ConsumeFixed32(msg)
-			f.num = uint64(v)
+			f.value = uint64(v)
 		case protowire.Fixed64Type:
-			f.num, n = protowire.ConsumeFixed64(msg)
+			f.value, n = protowire.ConsumeFixed64(msg)
 		default:
 			return errMalformed
 		}
@@ -89,7 +89,7 @@ func eachField(msg []byte, read func(field) error) error {
 
 // unknownField returns the error for an unrecognized field, or nil if the field is ignorable.
 func unknownField(message string, f field) error {
-	if f.number >= ignorable {
+	if f.number >= firstIgnorableField {
 		return nil
 	}
 	return unknownf("%s has the unknown field %d", message, f.number)

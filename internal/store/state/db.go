@@ -21,20 +21,20 @@ const closeTimeout = 5 * time.Second
 
 // Options are the rarely needed settings of [Open].
 type Options struct {
-	window int    // overrides dedupeWindow in tests
-	bounds bounds // overrides the history limits in tests
+	window        int    // overrides dedupeWindow in tests
+	historyLimits bounds // overrides the history limits in tests
 }
 
 // DB is one node's copy of the replicated state. It is safe for concurrent use.
 type DB struct {
-	dir     string
-	window  int    // number of command IDs kept for deduplication; the same on all nodes
-	bounds  bounds // history limits; the same on all nodes
-	rebuilt string // why Open discarded the state
+	dir           string
+	window        int    // number of command IDs kept for deduplication; the same on all nodes
+	historyLimits bounds // history limits; the same on all nodes
+	rebuildReason string // why Open discarded the state
 
-	applyMu  sync.Mutex // serializes Apply, Restore and Close
-	handle   *handle    // replacing the handle requires both applying and mu
-	unmarked bool       // [dirtyFile] has yet to be written, because the disk was full during Open
+	applyMu        sync.Mutex // serializes Apply, Restore and Close
+	handle         *handle    // replacing the handle requires both applying and mu
+	needsDirtyFile bool       // [dirtyFile] has yet to be written, because the disk was full during Open
 
 	mu     sync.Mutex // never held across a blocking call
 	meta   meta
@@ -68,16 +68,16 @@ func Open(dir string, opts Options) (*DB, error) {
 		return nil, fmt.Errorf("state directory: %w", err)
 	}
 	db := &DB{
-		dir:    dir,
-		window: cmp.Or(opts.window, dedupeWindow),
-		bounds: cmp.Or(opts.bounds, bounds{maxHistory, maxHistoryBytes}),
+		dir:           dir,
+		window:        cmp.Or(opts.window, dedupeWindow),
+		historyLimits: cmp.Or(opts.historyLimits, bounds{maxHistory, maxHistoryBytes}),
 	}
 	if err := os.Remove(db.newPath()); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("unfinished state: %w", err)
 	}
 	switch _, err := os.Stat(filepath.Join(dir, dirtyFile)); {
 	case errors.Is(err, os.ErrNotExist):
-		db.unmarked = true
+		db.needsDirtyFile = true
 	case err != nil:
 		return nil, fmt.Errorf("state directory: %w", err)
 	default:
@@ -85,11 +85,11 @@ func Open(dir string, opts Options) (*DB, error) {
 			return nil, err
 		}
 	}
-	marked := db.markDirty()
-	if marked != nil && !NoSpace(marked) {
-		return nil, marked
+	markErr := db.markDirty()
+	if markErr != nil && !NoSpace(markErr) {
+		return nil, markErr
 	}
-	if err := db.openFile(marked); err != nil {
+	if err := db.openFile(markErr); err != nil {
 		return nil, err
 	}
 	db.feed.floor = db.meta.index
@@ -102,35 +102,35 @@ func (db *DB) path() string    { return filepath.Join(db.dir, FileName) }
 func (db *DB) newPath() string { return db.path() + ".new" }
 
 // Rebuilt returns the reason that [Open] discarded the state, or "" if it was kept.
-func (db *DB) Rebuilt() string { return db.rebuilt }
+func (db *DB) Rebuilt() string { return db.rebuildReason }
 
 // Applied is the index of the last applied entry.
-func (db *DB) Applied() uint64 { return db.current().index }
+func (db *DB) Applied() uint64 { return db.currentMeta().index }
 
 // AppliedTerm is the term of the last applied entry.
-func (db *DB) AppliedTerm() uint64 { return db.current().term }
+func (db *DB) AppliedTerm() uint64 { return db.currentMeta().term }
 
 // AppliedEntry returns [DB.Applied] and [DB.AppliedTerm] atomically.
 func (db *DB) AppliedEntry() (index, term uint64) {
-	m := db.current()
+	m := db.currentMeta()
 	return m.index, m.term
 }
 
 // ClusterID is the id of the cluster, or "" before the first command.
-func (db *DB) ClusterID() string { return db.current().clusterID }
+func (db *DB) ClusterID() string { return db.currentMeta().clusterID }
 
 // SealID returns the cluster ID that is needed to decrypt stored secrets: the ID that the cluster had when it was
 // created. Unlike [DB.ClusterID], it is not changed by [Command.ReplaceID]. After a backup is restored, it is the seal
 // ID of the cluster that made the backup.
 func (db *DB) SealID() string {
-	m := db.current()
+	m := db.currentMeta()
 	return m.sealID()
 }
 
 // Hash returns a rolling hash of all applied changes, in hexadecimal. Nodes that have applied the log up to the same
 // index have the same hash.
 func (db *DB) Hash() string {
-	m := db.current()
+	m := db.currentMeta()
 	return hex.EncodeToString(m.hash[:])
 }
 
@@ -150,7 +150,7 @@ type Changelog struct {
 
 // Changelog returns a consistent summary of the changes so far.
 func (db *DB) Changelog() Changelog {
-	m := db.current()
+	m := db.currentMeta()
 	c := Changelog{Index: m.index, Count: m.changes, Hash: hex.EncodeToString(m.hash[:]), LatestIndex: m.latestIndex}
 	if m.latestIndex > 0 {
 		c.Latest = hex.EncodeToString(m.latest[:])
@@ -176,7 +176,7 @@ func (db *DB) halt(err *HaltError) {
 	}
 }
 
-func (db *DB) current() meta {
+func (db *DB) currentMeta() meta {
 	db.mu.Lock()
 	defer db.mu.Unlock()
 	return db.meta
@@ -278,14 +278,14 @@ func (db *DB) Close() error {
 	db.feed.close()
 	db.waiters.close()
 	h := db.handle
-	synced := h.bolt.Sync()
+	syncErr := h.bolt.Sync()
 	db.retire(h)
 	select {
 	case <-h.drained:
 	case <-time.After(closeTimeout):
 		return errors.New("close state: views are still open")
 	}
-	if err := errors.Join(synced, h.err); err != nil {
+	if err := errors.Join(syncErr, h.err); err != nil {
 		return fmt.Errorf("close state: %w", err)
 	}
 	return markClean(db.dir)

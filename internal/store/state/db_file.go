@@ -53,7 +53,7 @@ func (db *DB) discard(reason string) error {
 	case err != nil:
 		return fmt.Errorf("rebuild state: %w", err)
 	}
-	db.rebuilt = reason
+	db.rebuildReason = reason
 	return nil
 }
 
@@ -83,13 +83,13 @@ func (db *DB) openFile(markErr error) error {
 
 // markDirty durably writes [dirtyFile], unless it exists. That must precede any write to state.db.
 func (db *DB) markDirty() error {
-	if !db.unmarked {
+	if !db.needsDirtyFile {
 		return nil
 	}
 	if err := atomicfile.Write(filepath.Join(db.dir, dirtyFile), []byte("state.db is open\n"), true); err != nil {
 		return fmt.Errorf("state directory: %w", err)
 	}
-	db.unmarked = false
+	db.needsDirtyFile = false
 	return nil
 }
 
@@ -121,12 +121,12 @@ func prepare(b *bolt.DB) (meta, error) {
 		return err
 	})
 	if fresh {
-		err = b.Update(func(tx *bolt.Tx) error { return create(tx, &m) })
+		err = b.Update(func(tx *bolt.Tx) error { return createBuckets(tx, &m) })
 	}
 	return m, err
 }
 
-func create(tx *bolt.Tx, m *meta) error {
+func createBuckets(tx *bolt.Tx, m *meta) error {
 	for _, name := range allBuckets {
 		if _, err := tx.CreateBucketIfNotExists(name); err != nil {
 			return fmt.Errorf("create state: %w", err)

@@ -41,8 +41,8 @@ var (
 	}
 )
 
-// join builds a database key by joining parts with zero bytes. Only the last part may itself contain a zero byte.
-func join(parts ...string) []byte {
+// joinKey builds a database key by joining parts with zero bytes. Only the last part may itself contain a zero byte.
+func joinKey(parts ...string) []byte {
 	n := len(parts)
 	for _, p := range parts {
 		n += len(p)
@@ -58,7 +58,7 @@ func join(parts ...string) []byte {
 }
 
 // itemKey is the key of a resource in the bucket of its kind.
-func itemKey(k resource.Key) []byte { return join(k.Namespace, k.Name) }
+func itemKey(k resource.Key) []byte { return joinKey(k.Namespace, k.Name) }
 
 // splitItemKey undoes itemKey.
 func splitItemKey(kind string, b []byte) (resource.Key, bool) {
@@ -68,13 +68,13 @@ func splitItemKey(kind string, b []byte) (resource.Key, bool) {
 
 // refPrefix returns the key prefix under which bucketRefs lists the resources that refer to target.
 func refPrefix(target resource.Key) []byte {
-	return join(target.Kind, target.Namespace, target.Name, "")
+	return joinKey(target.Kind, target.Namespace, target.Name, "")
 }
 
 func refKey(target, source resource.Key) []byte {
-	return join(target.Kind, target.Namespace, target.Name, source.Kind, source.Namespace, source.Name)
+	return joinKey(target.Kind, target.Namespace, target.Name, source.Kind, source.Namespace, source.Name)
 }
 
-func claimKey(k resource.Key, token string) []byte { return join(k.Kind, k.Namespace, token) }
+func claimKey(k resource.Key, token string) []byte { return joinKey(k.Kind, k.Namespace, token) }
 
 func indexKey(index uint64) []byte { return binary.BigEndian.AppendUint64(nil, index) }

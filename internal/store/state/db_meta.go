@@ -15,20 +15,20 @@ var metaKey = []byte("state")
 
 // meta is the state's metadata. It is written in each batch's transaction.
 type meta struct {
-	format      uint64
-	index, term uint64 // last applied entry
-	clusterID   string
-	origin      string // the cluster ID needed to decrypt secrets (see [DB.SealID]); "" means clusterID
-	taken       int64  // backups only: creation time in Unix nanoseconds
-	writer      uint64 // backups only: feature level of the release that wrote the backup
-	changes     uint64 // how many resources were changed, ever
-	hash        [sha256.Size]byte
-	latest      [16]byte // id of the last command that changed something
-	latestIndex uint64
-	ids         uint64 // number of command IDs stored for deduplication
-	forgot      uint64 // log index of the newest command whose ID was evicted
-	chunkBytes  uint64
-	ahead       uint64 // added to a log index to get a resource version; see [Command.Anew]
+	format        uint64
+	index, term   uint64 // last applied entry
+	clusterID     string
+	originalID    string // the cluster ID needed to decrypt secrets (see [DB.SealID]); "" means clusterID
+	taken         int64  // backups only: creation time in Unix nanoseconds
+	writer        uint64 // backups only: feature level of the release that wrote the backup
+	changes       uint64 // how many resources were changed, ever
+	hash          [sha256.Size]byte
+	latest        [16]byte // id of the last command that changed something
+	latestIndex   uint64
+	idCount       uint64 // number of command IDs stored for deduplication
+	lastEvicted   uint64 // log index of the newest command whose ID was evicted
+	chunkBytes    uint64
+	versionOffset uint64 // added to a log index to get a resource version; see [Command.Anew]
 	// history is the number of transactions in the change history, and historyBytes is their size, including old
 	// resource data.
 	history, historyBytes uint64
@@ -37,8 +37,8 @@ type meta struct {
 // Protobuf field numbers of meta.taken and meta.writer. They are above the constant ignorable, so older releases skip
 // these fields instead of rejecting the backup.
 const (
-	metaTaken  = ignorable + 1
-	metaWriter = ignorable + 2
+	metaTaken  = firstIgnorableField + 1
+	metaWriter = firstIgnorableField + 2
 )
 
 func (m *meta) encode() []byte {
@@ -50,11 +50,11 @@ func (m *meta) encode() []byte {
 	b = appendString(b, 6, m.hash[:])
 	b = appendString(b, 7, m.latest[:])
 	b = appendVarint(b, 8, m.latestIndex)
-	b = appendVarint(b, 9, m.ids)
+	b = appendVarint(b, 9, m.idCount)
 	b = appendVarint(b, 10, m.chunkBytes)
-	b = appendString(b, 11, m.origin)
-	b = appendVarint(b, 12, m.forgot)
-	b = appendVarint(b, 13, m.ahead)
+	b = appendString(b, 11, m.originalID)
+	b = appendVarint(b, 12, m.lastEvicted)
+	b = appendVarint(b, 13, m.versionOffset)
 	b = appendVarint(b, 14, m.history)
 	b = appendVarint(b, 16, m.historyBytes)
 	b = appendVarint(b, metaTaken, uint64(m.taken))
@@ -92,15 +92,15 @@ func decodeMeta(value []byte) (meta, error) {
 		case 8:
 			m.latestIndex, err = f.varint()
 		case 9:
-			m.ids, err = f.varint()
+			m.idCount, err = f.varint()
 		case 10:
 			m.chunkBytes, err = f.varint()
 		case 11:
-			m.origin, err = f.string()
+			m.originalID, err = f.string()
 		case 12:
-			m.forgot, err = f.varint()
+			m.lastEvicted, err = f.varint()
 		case 13:
-			m.ahead, err = f.varint()
+			m.versionOffset, err = f.varint()
 		case 14:
 			m.history, err = f.varint()
 		case 16:
@@ -120,40 +120,40 @@ func decodeMeta(value []byte) (meta, error) {
 }
 
 // sealID returns the cluster ID that encrypted values are bound to.
-func (m *meta) sealID() string { return cmp.Or(m.origin, m.clusterID) }
+func (m *meta) sealID() string { return cmp.Or(m.originalID, m.clusterID) }
 
-// rename sets the cluster ID, unless id is empty. It keeps the original cluster ID in m.origin, because that ID is
-// needed to decrypt stored secrets.
-func (m *meta) rename(id string) {
+// setClusterID sets the cluster ID, unless id is empty. It keeps the original cluster ID in m.origin, because that ID
+// is needed to decrypt stored secrets.
+func (m *meta) setClusterID(id string) {
 	if id == "" || id == m.clusterID {
 		return
 	}
-	m.clusterID, m.origin = id, m.sealID()
-	if m.origin == id {
-		m.origin = ""
+	m.clusterID, m.originalID = id, m.sealID()
+	if m.originalID == id {
+		m.originalID = ""
 	}
 }
 
 // version returns the resource version assigned at a log index.
-func (m *meta) version(index uint64) uint64 { return index + m.ahead }
+func (m *meta) version(index uint64) uint64 { return index + m.versionOffset }
 
-// anew makes resource versions jump ahead if cmd.Anew is set. It raises m.ahead until the version assigned at index
-// exceeds maxVersion and is at least cmd.Time in Unix microseconds. The timestamp puts new versions above even those
-// that this node has never seen, which other clusters or lost log entries assigned.
-func (m *meta) anew(cmd *Command, index, maxVersion uint64) {
+// jumpVersions makes resource versions jump ahead if cmd.Anew is set. It raises m.ahead until the version assigned at
+// index exceeds maxVersion and is at least cmd.Time in Unix microseconds. The timestamp puts new versions above even
+// those that this node has never seen, which other clusters or lost log entries assigned.
+func (m *meta) jumpVersions(cmd *Command, index, maxVersion uint64) {
 	if cmd.Anew {
-		m.ahead = max(m.version(index), maxVersion+1, uint64(max(cmd.Time.UnixMicro(), 0))) - index
+		m.versionOffset = max(m.version(index), maxVersion+1, uint64(max(cmd.Time.UnixMicro(), 0))) - index
 	}
 }
 
 // VersionOf returns the version that the log entry with the given index assigns to resources, which is also its
 // [Transaction.Index]. Versions equal log indexes until a restore or a recovery makes them jump ([Command.Anew]). The
 // result is valid only for entries since the last jump.
-func (db *DB) VersionOf(entry uint64) uint64 { return entry + db.current().ahead }
+func (db *DB) VersionOf(entry uint64) uint64 { return entry + db.currentMeta().versionOffset }
 
 // EntryOf returns the index of the log entry that assigned version, or 0 if version predates the last [Command.Anew].
 func (db *DB) EntryOf(version uint64) uint64 {
-	ahead := db.current().ahead
+	ahead := db.currentMeta().versionOffset
 	return max(version, ahead) - ahead
 }
 

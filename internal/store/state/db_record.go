@@ -42,8 +42,8 @@ func (r Record) Object() (resource.Object, error) {
 	return obj, nil
 }
 
-// stored is the value of a resource in the database.
-type stored struct {
+// storedValue is the value of a resource in the database.
+type storedValue struct {
 	created, updated int64 // nanoseconds since 1970
 	version          uint64
 	data             []byte
@@ -65,7 +65,7 @@ const (
 	recExpires     protowire.Number = 8
 )
 
-func (s *stored) encode() []byte {
+func (s *storedValue) encode() []byte {
 	b := make([]byte, 0, len(s.data)+128)
 	b = appendVarint(b, recCreated, uint64(s.created))
 	b = appendVarint(b, recUpdated, uint64(s.updated))
@@ -79,12 +79,12 @@ func (s *stored) encode() []byte {
 
 // decodeStored decodes a stored resource. References and claims are decoded only if links is true. The result's data
 // field shares memory with value, whereas its strings are copies.
-func decodeStored(value []byte, links bool) (*stored, error) {
+func decodeStored(value []byte, links bool) (*storedValue, error) {
 	body, err := cutChecksum(value)
 	if err != nil {
 		return nil, err
 	}
-	s := &stored{}
+	s := &storedValue{}
 	err = eachField(body, func(f field) (err error) {
 		var v uint64
 		switch f.number {
@@ -120,7 +120,7 @@ func decodeStored(value []byte, links bool) (*stored, error) {
 }
 
 // record returns s as a Record, with a copy of the data.
-func (s *stored) record(key resource.Key) Record {
+func (s *storedValue) record(key resource.Key) Record {
 	return Record{
 		Key:         key,
 		Data:        append([]byte(nil), s.data...),

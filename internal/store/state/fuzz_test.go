@@ -126,9 +126,9 @@ func FuzzMeta(f *testing.F) {
 		clusterID:   "c",
 		changes:     4,
 		latestIndex: 5,
-		ids:         6,
+		idCount:     6,
 		chunkBytes:  7,
-		origin:      "o",
+		originalID:  "o",
 		taken:       8,
 	}
 

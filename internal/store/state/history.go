@@ -67,7 +67,7 @@ func (c Content) Exists() bool { return c != Content{} }
 // keep records a command's changes in the history.
 func (b *batch) keep(cmd *Command, p *plan) error {
 	t := Transaction{Index: p.version, Time: cmd.Time, Origin: *cmd.Origin}
-	var before []*stored
+	var before []*storedValue
 	var size int
 	kept := map[resource.Key]bool{}
 	for _, c := range cmd.changes {
@@ -106,7 +106,7 @@ func (b *batch) keep(cmd *Command, p *plan) error {
 }
 
 // addTransaction stores a transaction and trims the history.
-func (b *batch) addTransaction(t *Transaction, before []*stored) error {
+func (b *batch) addTransaction(t *Transaction, before []*storedValue) error {
 	history, err := b.tx.CreateBucketIfNotExists(bucketHistory)
 	if err != nil {
 		return err
@@ -269,7 +269,7 @@ func decodeTransaction(key, value []byte) (*Transaction, error) {
 			t.Changes = append(t.Changes, r)
 			return err
 		case txLarge:
-			t.Large = f.num != 0
+			t.Large = f.value != 0
 			return nil
 		}
 		return unknownField("a history transaction", f)

@@ -109,9 +109,9 @@ func decodeOrigin(msg []byte) (*Origin, error) {
 		case 8:
 			err = o.Canary.decode(f.data)
 		case 9:
-			o.Rollback = f.num != 0
+			o.Rollback = f.value != 0
 		case 10:
-			o.Deployment = f.num != 0
+			o.Deployment = f.value != 0
 		case 11:
 			o.Person, err = f.string()
 		default:

@@ -108,7 +108,7 @@ func TestHistory(t *testing.T) {
 	}
 
 	check(t, restored)
-	if a, b := s.current(), restored.current(); a != b {
+	if a, b := s.currentMeta(), restored.currentMeta(); a != b {
 		t.Errorf("restored: %+v, want %+v", b, a)
 	}
 
@@ -126,7 +126,7 @@ func TestHistory(t *testing.T) {
 		t.Fatal(o.Err)
 	}
 
-	m := other.current()
+	m := other.currentMeta()
 	at := m.version(other.index)
 	want = append([]string{fmt.Sprintf("%d ada", at)}, want...)
 	check(t, other)
@@ -143,7 +143,7 @@ func TestHistoryIsBounded(t *testing.T) {
 			s.by("ada", put(t, m))
 		}
 
-		m := s.current()
+		m := s.currentMeta()
 		if m.history < 5 || m.history > 14 || m.historyBytes > 64<<10 {
 			t.Errorf("%d transactions with %d bytes", m.history, m.historyBytes)
 		}
@@ -194,7 +194,7 @@ func TestHistoryIsBounded(t *testing.T) {
 
 		s.by("ada", put(t, service("a", "http://1")))
 		s.by("ada", drop...)
-		if m := s.current(); m.history != 2 || m.historyBytes > 4<<10 {
+		if m := s.currentMeta(); m.history != 2 || m.historyBytes > 4<<10 {
 			t.Errorf("%d transactions with %d bytes", m.history, m.historyBytes)
 		}
 	})
@@ -203,7 +203,7 @@ func TestHistoryIsBounded(t *testing.T) {
 // bounded is a store with another size of the history.
 func bounded(t *testing.T, b bounds) *store {
 	s := open(t)
-	s.bounds = b
+	s.historyLimits = b
 	return s
 }
 

@@ -135,7 +135,7 @@ func (r *Reader) List(kind, namespace string) iter.Seq2[Record, error] {
 func (r *Reader) Filter(kind, namespace string, may func(stored []byte) bool) iter.Seq2[Record, error] {
 	var prefix []byte
 	if namespace != "" {
-		prefix = join(namespace, "")
+		prefix = joinKey(namespace, "")
 	}
 	return r.list(context.Background(), kind, prefix, prefix, 0, may)
 }
@@ -144,14 +144,14 @@ func (r *Reader) Filter(kind, namespace string, may func(stored []byte) bool) it
 // collection, prefix is [resource.InThatCollection]. Skipping takes linear time, and stops with ctx's error if ctx is
 // done.
 func (r *Reader) Page(ctx context.Context, kind, namespace, prefix string, offset int) iter.Seq2[Record, error] {
-	beginning := join(namespace, prefix)
+	beginning := joinKey(namespace, prefix)
 	return r.list(ctx, kind, beginning, beginning, offset, nil)
 }
 
 // After is like Page, but starts after name, which need not exist. Paging this way misses nothing when other
 // resources are added or deleted between pages.
 func (r *Reader) After(ctx context.Context, kind, namespace, prefix, name string) iter.Seq2[Record, error] {
-	return r.list(ctx, kind, join(namespace, prefix), append(join(namespace, name), 0), 0, nil)
+	return r.list(ctx, kind, joinKey(namespace, prefix), append(joinKey(namespace, name), 0), 0, nil)
 }
 
 // keysPerContextCheck is how many keys are skipped between context checks.
@@ -165,7 +165,7 @@ func (r *Reader) Count(kind, namespace, prefix string) int {
 		return 0
 	}
 	n := 0
-	beginning := join(namespace, prefix)
+	beginning := joinKey(namespace, prefix)
 	cursor := bucket.Cursor()
 	for k, _ := cursor.Seek(beginning); k != nil && bytes.HasPrefix(k, beginning); k, _ = cursor.Next() {
 		n++
@@ -238,7 +238,7 @@ func (r *Reader) Level(ctx context.Context, kind, namespace, prefix string) iter
 		if bucket == nil {
 			return
 		}
-		beginning := join(namespace, prefix)
+		beginning := joinKey(namespace, prefix)
 		cursor := bucket.Cursor()
 		for k, _ := cursor.Seek(beginning); k != nil && bytes.HasPrefix(k, beginning); {
 			if ctx.Err() != nil {

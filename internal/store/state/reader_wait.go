@@ -89,7 +89,7 @@ func (db *DB) WaitVersion(ctx context.Context, version uint64) error {
 		return db.Wait(ctx, version)
 	}
 	return db.Until(ctx, func() bool {
-		m := db.current()
+		m := db.currentMeta()
 		return m.version(m.index) >= version
 	})
 }

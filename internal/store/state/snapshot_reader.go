@@ -164,7 +164,7 @@ func decodeRecord(msg []byte) (s section, key, value []byte, err error) {
 }
 
 // decodeResource decodes and checks a record of the resource section.
-func decodeResource(recordKey, value []byte) (resource.Key, *stored, error) {
+func decodeResource(recordKey, value []byte) (resource.Key, *storedValue, error) {
 	kind, item, ok := strings.Cut(string(recordKey), "\x00")
 	key, ok2 := splitItemKey(kind, []byte(item))
 	if !ok || !ok2 || checkKey(key) != nil {

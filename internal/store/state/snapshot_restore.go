@@ -74,7 +74,7 @@ func (db *DB) build(r io.Reader) (*bolt.DB, meta, error) {
 // load fills an empty database from a snapshot.
 func load(b *bolt.DB, r io.Reader) (m meta, err error) {
 	l := &loader{db: b}
-	if err := b.Update(func(tx *bolt.Tx) error { return create(tx, &meta{format: fileFormat}) }); err != nil {
+	if err := b.Update(func(tx *bolt.Tx) error { return createBuckets(tx, &meta{format: fileFormat}) }); err != nil {
 		return m, err
 	}
 	defer l.rollback()
@@ -84,8 +84,8 @@ func load(b *bolt.DB, r io.Reader) (m meta, err error) {
 	if err := l.begin(); err != nil {
 		return m, err
 	}
-	if m.ids != l.ids {
-		return m, fmt.Errorf("it has %d command ids instead of %d", l.ids, m.ids)
+	if m.idCount != l.ids {
+		return m, fmt.Errorf("it has %d command ids instead of %d", l.ids, m.idCount)
 	}
 	if m.chunkBytes, err = countChunks(l.tx); err != nil {
 		return m, err
