@@ -77,7 +77,8 @@ func (db *DB) openFile(markErr error) error {
 	if err != nil {
 		return err
 	}
-	db.handle, db.meta = &handle{bolt: b, drained: make(chan struct{})}, m
+	db.handle = &handle{bolt: b, drained: make(chan struct{})}
+	db.meta = m
 	return nil
 }
 

@@ -82,11 +82,13 @@ func decodeMeta(value []byte) (meta, error) {
 		case 5:
 			m.changes, err = f.varint()
 		case 6:
-			if b, err = f.bytes(); copy(m.hash[:], b) != len(m.hash) {
+			b, err = f.bytes()
+			if copy(m.hash[:], b) != len(m.hash) {
 				err = errMalformed
 			}
 		case 7:
-			if b, err = f.bytes(); copy(m.latest[:], b) != len(m.latest) {
+			b, err = f.bytes()
+			if copy(m.latest[:], b) != len(m.latest) {
 				err = errMalformed
 			}
 		case 8:
@@ -128,7 +130,8 @@ func (m *meta) setClusterID(id string) {
 	if id == "" || id == m.clusterID {
 		return
 	}
-	m.clusterID, m.originalID = id, m.sealID()
+	m.originalID = m.sealID()
+	m.clusterID = id
 	if m.originalID == id {
 		m.originalID = ""
 	}
@@ -142,7 +145,8 @@ func (m *meta) version(index uint64) uint64 { return index + m.versionOffset }
 // those that this node has never seen, which other clusters or lost log entries assigned.
 func (m *meta) jumpVersions(cmd *Command, index, maxVersion uint64) {
 	if cmd.Anew {
-		m.versionOffset = max(m.version(index), maxVersion+1, uint64(max(cmd.Time.UnixMicro(), 0))) - index
+		micros := uint64(max(cmd.Time.UnixMicro(), 0))
+		m.versionOffset = max(m.version(index), maxVersion+1, micros) - index
 	}
 }
 

@@ -38,7 +38,9 @@ func (r Record) Object() (resource.Object, error) {
 		return nil, err
 	}
 	meta := obj.Metadata()
-	meta.CreatedAt, meta.UpdatedAt, meta.Version = r.CreatedAt, r.UpdatedAt, r.Version
+	meta.CreatedAt = r.CreatedAt
+	meta.UpdatedAt = r.UpdatedAt
+	meta.Version = r.Version
 	return obj, nil
 }
 
