@@ -81,6 +81,7 @@ func (c *Command) Encode() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	b := []byte{formatPlain}
 	if c.ID != [16]byte{} {
 		b = appendString(b, envID, c.ID[:])
@@ -98,6 +99,7 @@ func (c *Command) Encode() ([]byte, error) {
 	if c.Origin != nil {
 		b = protowire.AppendBytes(protowire.AppendTag(b, envOrigin, protowire.BytesType), c.Origin.encode())
 	}
+
 	for _, ch := range changes {
 		b = appendString(b, envChange, ch.encode())
 		if len(b) > MaxCommandSize {
@@ -117,6 +119,7 @@ func Decode(entry []byte) (*Command, error) {
 	if env.chunk != nil || env.large != nil {
 		return nil, errors.New("the entry is only a part of a command")
 	}
+
 	for _, ch := range env.command.changes {
 		switch ch.typ {
 		case setClusterID, replaceClusterID:
@@ -149,17 +152,21 @@ func decodeEnvelope(entry []byte) (*envelope, error) {
 	if entry[0] != formatPlain {
 		return nil, unknownf("the entry has the unknown format %d", entry[0])
 	}
+
 	body, err := cutChecksum(entry)
 	if err != nil {
 		return nil, err
 	}
+
 	env := &envelope{}
 	cmd := &env.command
 	listed := 0 // how many changes count toward maxListed
+
 	// Check the feature level first, because a newer level may change the meaning of other fields.
 	if err := checkLevel(body[1:]); err != nil {
 		return nil, err
 	}
+
 	err = eachField(body[1:], func(f field) error {
 		switch f.number {
 		case envID:
@@ -238,6 +245,7 @@ func checkLevel(body []byte) error {
 	})
 }
 
+// encode returns the change as a protobuf message.
 func (c change) encode() []byte {
 	b := make([]byte, 0, len(c.data)+128)
 	b = appendVarint(b, changeTypeField, uint64(c.typ))
@@ -251,10 +259,12 @@ func (c change) encode() []byte {
 	b = appendString(b, changeClusterID, c.clusterID)
 	b = appendString(b, changeFingerprint, c.fingerprint)
 	b = appendVarint(b, changeExpires, uint64(c.expires))
+
 	for _, name := range slices.Sorted(maps.Keys(c.increment)) {
 		pair := appendVarint(appendString(nil, 1, name), 2, uint64(c.increment[name]))
 		b = protowire.AppendBytes(protowire.AppendTag(b, changeIncrement, protowire.BytesType), pair)
 	}
+
 	if c.revalidated {
 		b = appendVarint(b, changeRevalidated, 1)
 	}
@@ -265,6 +275,7 @@ func (c change) encode() []byte {
 	return b
 }
 
+// decodeChange is the inverse of [change.encode].
 func decodeChange(msg []byte) (change, error) {
 	var c change
 	err := eachField(msg, func(f field) (err error) {
@@ -321,11 +332,13 @@ func decodeChange(msg []byte) (change, error) {
 	return c, err
 }
 
+// decodeIncrement adds the name and amount in f to c.increment.
 func (c *change) decodeIncrement(f field) error {
 	msg, err := f.bytes()
 	if err != nil {
 		return err
 	}
+
 	var name string
 	var amount uint64
 	err = eachField(msg, func(f field) (err error) {
@@ -339,6 +352,7 @@ func (c *change) decodeIncrement(f field) error {
 		}
 		return err
 	})
+
 	if c.increment == nil {
 		c.increment = resource.Increment{}
 	}
@@ -351,6 +365,7 @@ func (f field) string() (string, error) {
 	return string(b), err
 }
 
+// appendLinks appends references and claims as nested messages with the given field numbers.
 func appendLinks(
 	b []byte, refField, claimField protowire.Number, refs []resource.Reference, claims []resource.Claim,
 ) []byte {
@@ -363,6 +378,7 @@ func appendLinks(
 		sub = appendString(sub, 5, r.Fingerprint)
 		b = appendString(b, refField, sub)
 	}
+
 	for _, c := range claims {
 		sub = appendString(sub[:0], 1, c.Field)
 		sub = appendString(sub, 2, c.Token)
@@ -372,6 +388,7 @@ func appendLinks(
 	return b
 }
 
+// decodeRef appends the reference in f to refs.
 func decodeRef(f field, refs *[]resource.Reference) error {
 	msg, err := f.bytes()
 	if err != nil {
@@ -384,6 +401,7 @@ func decodeRef(f field, refs *[]resource.Reference) error {
 	return err
 }
 
+// decodeClaim appends the claim in f to claims.
 func decodeClaim(f field, claims *[]resource.Claim) error {
 	msg, err := f.bytes()
 	if err != nil {

@@ -83,7 +83,8 @@ const (
 	LevelInstances = 16
 	// LevelDeployments adds [Origin.Deployment], and "suspended" to consumers.
 	LevelDeployments = 16
-	// LevelConclusive adds "conclusive" to candidates, which an older leader would promote in doubt.
+	// LevelConclusive adds "conclusive" to candidates. An older leader would promote them even if the result is
+	// inconclusive.
 	LevelConclusive = 16
 	// LevelPorts adds the "ports" of a domain and the "subjectAltNames" of a service.
 	LevelPorts = 16
@@ -161,7 +162,7 @@ func levelOfCandidate(data []byte) int {
 	if record.Schedule != nil && (record.StrictAll || record.Ignore != nil) {
 		return max(LevelFindings, levelOf(cmd.changes))
 	}
-	// an older leader would promote without these checks
+	// An older leader would promote without these checks.
 	if record.Max4xx != nil || (record.Strict && record.Schedule != nil) {
 		return max(LevelDeny, levelOf(cmd.changes))
 	}
@@ -206,6 +207,7 @@ func (c *Command) levelWith(changes []change) int {
 	if c.Anew {
 		level = max(level, LevelAnew)
 	}
+
 	if c.Origin != nil {
 		level = max(level, LevelTrials)
 	}
@@ -233,6 +235,7 @@ func (c *Command) Level() int {
 		level = max(level, op.changeType().level(), levelOfData(op.Key, op.Data), levelOfExpiry(expiryOf(op.Expires)))
 		level = max(level, op.Level, levelOfValidation(op.Revalidated, op.Pending))
 	}
+
 	switch {
 	case c.Restore != nil:
 		level = max(level, restoreBackup.level())

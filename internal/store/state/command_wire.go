@@ -28,7 +28,7 @@ func (e *unknownError) Error() string { return e.what }
 
 func unknownf(format string, args ...any) error { return &unknownError{fmt.Sprintf(format, args...)} }
 
-// field is one decoded protobuf field. Varint and fixed-size values are in num, and length-delimited values are in
+// field is one decoded protobuf field. Varint and fixed-size values are in value, and length-delimited values are in
 // data.
 type field struct {
 	number protowire.Number
@@ -61,6 +61,7 @@ func eachField(msg []byte, read func(field) error) error {
 			return errMalformed
 		}
 		msg = msg[n:]
+
 		f := field{number: number, typ: typ}
 		switch typ {
 		case protowire.VarintType:
@@ -76,6 +77,7 @@ func eachField(msg []byte, read func(field) error) error {
 		default:
 			return errMalformed
 		}
+
 		if n < 0 {
 			return errMalformed
 		}
@@ -95,6 +97,7 @@ func unknownField(message string, f field) error {
 	return unknownf("%s has the unknown field %d", message, f.number)
 }
 
+// appendVarint appends a varint field. As in protobuf, a zero is omitted.
 func appendVarint(b []byte, n protowire.Number, v uint64) []byte {
 	if v == 0 {
 		return b
@@ -102,6 +105,7 @@ func appendVarint(b []byte, n protowire.Number, v uint64) []byte {
 	return protowire.AppendVarint(protowire.AppendTag(b, n, protowire.VarintType), v)
 }
 
+// appendString appends a length-delimited field. As in protobuf, an empty value is omitted.
 func appendString[T string | []byte](b []byte, n protowire.Number, v T) []byte {
 	if len(v) == 0 {
 		return b
@@ -127,12 +131,14 @@ func cutChecksum(b []byte) ([]byte, error) {
 	if len(b) < checksumSize {
 		return nil, errMalformed
 	}
+
 	body := b[:len(b)-checksumSize]
 	tail := b[len(b)-checksumSize:]
 	number, typ, n := protowire.ConsumeTag(tail)
 	if n < 0 || number != checksumField || typ != protowire.Fixed32Type {
 		return nil, errMalformed
 	}
+
 	sum, _ := protowire.ConsumeFixed32(tail[n:])
 	if sum != checksum(body) {
 		return nil, errors.New("checksum does not match: the bytes are damaged")

@@ -33,7 +33,7 @@ type DB struct {
 	rebuildReason string // why Open discarded the state
 
 	applyMu        sync.Mutex // serializes Apply, Restore and Close
-	handle         *handle    // replacing the handle requires both applying and mu
+	handle         *handle    // replacing the handle requires both applyMu and mu
 	needsDirtyFile bool       // [dirtyFile] has yet to be written, because the disk was full during Open
 
 	mu     sync.Mutex // never held across a blocking call
@@ -67,11 +67,13 @@ func Open(dir string, opts Options) (*DB, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("state directory: %w", err)
 	}
+
 	db := &DB{
 		dir:           dir,
 		window:        cmp.Or(opts.window, dedupeWindow),
 		historyLimits: cmp.Or(opts.historyLimits, bounds{maxHistory, maxHistoryBytes}),
 	}
+
 	if err := os.Remove(db.newPath()); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("unfinished state: %w", err)
 	}
@@ -85,6 +87,7 @@ func Open(dir string, opts Options) (*DB, error) {
 			return nil, err
 		}
 	}
+
 	markErr := db.markDirty()
 	if markErr != nil && !NoSpace(markErr) {
 		return nil, markErr
@@ -92,6 +95,7 @@ func Open(dir string, opts Options) (*DB, error) {
 	if err := db.openFile(markErr); err != nil {
 		return nil, err
 	}
+
 	db.feed.floor = db.meta.index
 	db.hashes.reset(db.meta)
 	db.waiters.applied = db.meta.index
@@ -168,6 +172,7 @@ func (db *DB) Halted() error {
 	return db.halted
 }
 
+// halt stops this node from applying entries. Only the first error is kept.
 func (db *DB) halt(err *HaltError) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -268,6 +273,7 @@ func (db *DB) Size() int64 {
 func (db *DB) Close() error {
 	db.applyMu.Lock()
 	defer db.applyMu.Unlock()
+
 	db.mu.Lock()
 	if db.closed {
 		db.mu.Unlock()
@@ -275,11 +281,14 @@ func (db *DB) Close() error {
 	}
 	db.closed = true
 	db.mu.Unlock()
+
 	db.feed.close()
 	db.waiters.close()
+
 	h := db.handle
 	syncErr := h.bolt.Sync()
 	db.retire(h)
+
 	select {
 	case <-h.drained:
 	case <-time.After(closeTimeout):

@@ -64,6 +64,7 @@ func (db *DB) openFile(markErr error) error {
 	if _, err := os.Stat(db.path()); err != nil && markErr != nil {
 		return markErr
 	}
+
 	b, m, err := openExisting(db.path())
 	if damage, ok := errors.AsType[*damageError](err); ok {
 		if err := db.discard(damage.Error()); err != nil {
@@ -77,6 +78,7 @@ func (db *DB) openFile(markErr error) error {
 	if err != nil {
 		return err
 	}
+
 	db.handle = &handle{bolt: b, drained: make(chan struct{})}
 	db.meta = m
 	return nil
@@ -99,10 +101,12 @@ func openExisting(path string) (*bolt.DB, meta, error) {
 	if _, err := boltfile.Check(path); err != nil {
 		return nil, meta{}, &damageError{err}
 	}
+
 	b, err := bolt.Open(path, 0o600, boltOptions())
 	if err != nil {
 		return nil, meta{}, fmt.Errorf("open state: %w", err)
 	}
+
 	m, err := prepare(b)
 	if err != nil {
 		return nil, meta{}, errors.Join(err, b.Close())
@@ -127,6 +131,7 @@ func prepare(b *bolt.DB) (meta, error) {
 	return m, err
 }
 
+// createBuckets initializes an empty database with the metadata m.
 func createBuckets(tx *bolt.Tx, m *meta) error {
 	for _, name := range allBuckets {
 		if _, err := tx.CreateBucketIfNotExists(name); err != nil {
@@ -147,11 +152,13 @@ func verify(tx *bolt.Tx) (meta, error) {
 	if err != nil {
 		return m, &damageError{err}
 	}
+
 	for _, name := range allBuckets {
 		if tx.Bucket(name) == nil {
 			return m, &damageError{fmt.Errorf("it has no %s", name)}
 		}
 	}
+
 	resources := tx.Bucket(bucketResources)
 	err = resources.ForEachBucket(func(kind []byte) error {
 		return resources.Bucket(kind).ForEach(func(k, v []byte) error {
@@ -162,6 +169,7 @@ func verify(tx *bolt.Tx) (meta, error) {
 			return nil
 		})
 	})
+
 	if err == nil {
 		err = verifyHistory(tx)
 	}

@@ -47,6 +47,7 @@ func joinKey(parts ...string) []byte {
 	for _, p := range parts {
 		n += len(p)
 	}
+
 	b := make([]byte, 0, n)
 	for i, p := range parts {
 		if i > 0 {

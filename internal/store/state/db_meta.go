@@ -15,32 +15,37 @@ var metaKey = []byte("state")
 
 // meta is the state's metadata. It is written in each batch's transaction.
 type meta struct {
-	format        uint64
-	index, term   uint64 // last applied entry
-	clusterID     string
-	originalID    string // the cluster ID needed to decrypt secrets (see [DB.SealID]); "" means clusterID
-	taken         int64  // backups only: creation time in Unix nanoseconds
-	writer        uint64 // backups only: feature level of the release that wrote the backup
-	changes       uint64 // how many resources were changed, ever
-	hash          [sha256.Size]byte
-	latest        [16]byte // id of the last command that changed something
-	latestIndex   uint64
+	format      uint64
+	index, term uint64 // last applied entry
+	clusterID   string
+	originalID  string // the cluster ID needed to decrypt secrets (see [DB.SealID]); "" means clusterID
+
+	taken  int64  // backups only: creation time in Unix nanoseconds
+	writer uint64 // backups only: feature level of the release that wrote the backup
+
+	changes     uint64 // how many resources were changed, ever
+	hash        [sha256.Size]byte
+	latest      [16]byte // id of the last command that changed something
+	latestIndex uint64
+
 	idCount       uint64 // number of command IDs stored for deduplication
 	lastEvicted   uint64 // log index of the newest command whose ID was evicted
 	chunkBytes    uint64
 	versionOffset uint64 // added to a log index to get a resource version; see [Command.Anew]
+
 	// history is the number of transactions in the change history, and historyBytes is their size, including old
 	// resource data.
 	history, historyBytes uint64
 }
 
-// Protobuf field numbers of meta.taken and meta.writer. They are above the constant ignorable, so older releases skip
+// Protobuf field numbers of meta.taken and meta.writer. They are above firstIgnorableField, so older releases skip
 // these fields instead of rejecting the backup.
 const (
 	metaTaken  = firstIgnorableField + 1
 	metaWriter = firstIgnorableField + 2
 )
 
+// encode returns m as a protobuf message. Field 15 is the checksum.
 func (m *meta) encode() []byte {
 	b := appendVarint(nil, 1, m.format)
 	b = appendVarint(b, 2, m.index)
@@ -68,6 +73,7 @@ func decodeMeta(value []byte) (meta, error) {
 	if err != nil {
 		return m, fmt.Errorf("state metadata: %w", err)
 	}
+
 	err = eachField(body, func(f field) (err error) {
 		var b []byte
 		switch f.number {
@@ -124,8 +130,8 @@ func decodeMeta(value []byte) (meta, error) {
 // sealID returns the cluster ID that encrypted values are bound to.
 func (m *meta) sealID() string { return cmp.Or(m.originalID, m.clusterID) }
 
-// setClusterID sets the cluster ID, unless id is empty. It keeps the original cluster ID in m.origin, because that ID
-// is needed to decrypt stored secrets.
+// setClusterID sets the cluster ID, unless id is empty. It keeps the original cluster ID in m.originalID, because that
+// ID is needed to decrypt stored secrets.
 func (m *meta) setClusterID(id string) {
 	if id == "" || id == m.clusterID {
 		return
@@ -140,9 +146,9 @@ func (m *meta) setClusterID(id string) {
 // version returns the resource version assigned at a log index.
 func (m *meta) version(index uint64) uint64 { return index + m.versionOffset }
 
-// jumpVersions makes resource versions jump ahead if cmd.Anew is set. It raises m.ahead until the version assigned at
-// index exceeds maxVersion and is at least cmd.Time in Unix microseconds. The timestamp puts new versions above even
-// those that this node has never seen, which other clusters or lost log entries assigned.
+// jumpVersions makes resource versions jump ahead if cmd.Anew is set. It raises m.versionOffset until the version
+// assigned at index exceeds maxVersion and is at least cmd.Time in Unix microseconds. The timestamp puts new versions
+// above even those that this node has never seen, which other clusters or lost log entries assigned.
 func (m *meta) jumpVersions(cmd *Command, index, maxVersion uint64) {
 	if cmd.Anew {
 		micros := uint64(max(cmd.Time.UnixMicro(), 0))

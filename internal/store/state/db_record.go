@@ -37,6 +37,7 @@ func (r Record) Object() (resource.Object, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	meta := obj.Metadata()
 	meta.CreatedAt = r.CreatedAt
 	meta.UpdatedAt = r.UpdatedAt
@@ -86,6 +87,7 @@ func decodeStored(value []byte, links bool) (*storedValue, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s := &storedValue{}
 	err = eachField(body, func(f field) (err error) {
 		var v uint64

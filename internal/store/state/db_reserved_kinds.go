@@ -30,8 +30,8 @@ const (
 	// PendingSchema is the schema that a collection is about to get, see [PendingKey]. It needs feature level
 	// [LevelSchemas]. Package change manages it.
 	PendingSchema = "pending-schema"
-	// Instances is a list of addresses that services name. It refers to nothing and nothing refers to it, so it never
-	// stands in the way of a change of resources. Package change manages it.
+	// Instances is a list of addresses that services use by name. It has no references in either direction, so it never
+	// blocks a change of other resources. Package change manages it.
 	Instances = "instances"
 )
 
