@@ -156,7 +156,7 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 		for i, path := range route.Resource.Paths {
 			endpoint.Path = path
 			if !n.Resource.StrictPaths && len(route.Guards) > 0 {
-				endpoint.Bypass = bypass(n.Router, n.Routes[name].Route, i, avoidsGuard)
+				endpoint.Bypass = findBypass(n.Router, n.Routes[name].Route, i, avoidsGuard)
 			}
 			endpoints = append(endpoints, endpoint)
 		}

@@ -156,7 +156,7 @@ func (e *exposure) isDestination(route *router.Route, g router.Guard) bool {
 	}
 
 	nothingBehind := i == len(route.Steps)-1 && route.Resource.Service == "" && len(route.Resource.Modules) == 0
-	checksRequests := route.Steps[i].Guard || has(e.programs.before(route, g.Module), hook.RequestModifier)
+	checksRequests := route.Steps[i].Guard || hasHook(e.programs.before(route, g.Module), hook.RequestModifier)
 	accessDeclared := route.Resource.Public || route.Guarded
 	return nothingBehind && accessDeclared && !checksRequests
 }

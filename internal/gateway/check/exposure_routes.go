@@ -23,11 +23,11 @@ type endpoint struct {
 }
 
 // endpoints yields those of a route.
-func endpoints(p *router.Route) iter.Seq[endpoint] {
+func endpoints(route *router.Route) iter.Seq[endpoint] {
 	return func(yield func(endpoint) bool) {
-		for _, host := range p.HostKeys() {
-			for i := range p.Patterns {
-				if !yield(endpoint{p, i, host}) {
+		for _, host := range route.HostKeys() {
+			for i := range route.Patterns {
+				if !yield(endpoint{route, i, host}) {
 					return
 				}
 			}
@@ -36,15 +36,15 @@ func endpoints(p *router.Route) iter.Seq[endpoint] {
 }
 
 // key returns the key of the endpoint in an index. It reuses the memory of buf.
-func (p endpoint) key(buf overlap.Key) overlap.Key {
-	return overlap.RouteKey(buf, string(p.host), !p.host.Exact(), p.pattern())
+func (ep endpoint) key(buf overlap.Key) overlap.Key {
+	return overlap.RouteKey(buf, string(ep.host), !ep.host.Exact(), ep.pattern())
 }
 
-func (p endpoint) pattern() resource.Pattern { return p.route.Patterns[p.index] }
+func (ep endpoint) pattern() resource.Pattern { return ep.route.Patterns[ep.index] }
 
-func (p endpoint) compare(q endpoint) int {
+func (ep endpoint) compare(other endpoint) int {
 	return cmp.Or(
-		cmp.Compare(p.route.Resource.Name, q.route.Resource.Name), p.index-q.index, cmp.Compare(p.host, q.host),
+		cmp.Compare(ep.route.Resource.Name, other.route.Resource.Name), ep.index-other.index, cmp.Compare(ep.host, other.host),
 	)
 }
 
@@ -71,24 +71,24 @@ func (e *exposure) newTakeovers(stored *gateway.Namespace, removed, added []*rou
 	t := &takeovers{
 		exposure: e, stored: stored, moved: map[*router.Route]bool{}, contenders: map[string]*router.Route{},
 	}
-	for _, p := range added {
-		t.contenders[p.Resource.Name] = p
-		t.fund(p)
-		for to := range endpoints(p) {
+	for _, route := range added {
+		t.contenders[route.Resource.Name] = route
+		t.fund(route)
+		for to := range endpoints(route) {
 			t.added.Add(to.key(nil), to)
 		}
 	}
-	for _, p := range removed {
-		t.moved[p] = true
-		if len(p.Protections) == 0 && !denies(p) && !e.anyMove {
+	for _, route := range removed {
+		t.moved[route] = true
+		if len(route.Protections) == 0 && !denies(route) && !e.anyMove {
 			continue
 		}
-		t.fund(p)
-		for from := range endpoints(p) {
+		t.fund(route)
+		for from := range endpoints(route) {
 			key := from.key(nil)
 			t.removed.Add(key, from)
 			for _, to := range t.added.Overlapping(nil, key, &t.budget) {
-				t.pair(from, to)
+				t.addPair(from, to)
 			}
 		}
 	}
@@ -96,13 +96,13 @@ func (e *exposure) newTakeovers(stored *gateway.Namespace, removed, added []*rou
 }
 
 // fund adds the share of a route to the budget, once. Meeting the route again, for another host, costs instead.
-func (e *exposure) fund(p *router.Route) {
-	count := len(p.Patterns) * len(p.HostKeys())
-	if e.funded[p] {
+func (e *exposure) fund(route *router.Route) {
+	count := len(route.Patterns) * len(route.HostKeys())
+	if e.funded[route] {
 		e.budget.Spend(count * patternBudget / 100)
 		return
 	}
-	e.funded[p] = true
+	e.funded[route] = true
 	e.budget.Grant(count * patternBudget)
 }
 
@@ -111,35 +111,35 @@ func (t *takeovers) pairWithUnmoved(d *draft, moved []*router.Route) {
 	t.budget.Grant(len(t.stored.Routes) * patternBudget)
 	var key overlap.Key
 	var found []endpoint
-	var gets []string // whatever their rank, their guards decide where HEAD goes
-	visit := func(c *router.Entry) {
-		p := c.Route
-		own := endpoint{c.Route, c.Index, c.Host}
-		key = own.key(key)
+	var getRoutes []string // whatever their rank, their guards decide where HEAD goes
+	visit := func(entry *router.Entry) {
+		route := entry.Route
+		staying := endpoint{entry.Route, entry.Index, entry.Host}
+		key = staying.key(key)
 		found = t.removed.Overlapping(found[:0], key, &t.budget)
-		removed := len(found)
+		removedCount := len(found)
 		found = t.added.Overlapping(found, key, &t.budget)
-		if len(found) > 0 && servesHEADThroughGET(p) && !t.moved[p] {
-			gets = append(gets, p.Resource.Name)
+		if len(found) > 0 && servesHEADThroughGET(route) && !t.moved[route] {
+			getRoutes = append(getRoutes, route.Resource.Name)
 		}
 		for n, other := range found {
-			order := own.host.Compare(other.host)
-			alwaysWins := order < 0 || (order == 0 && outranks(own.pattern(), other.pattern()))
-			if alwaysWins || t.moved[p] {
+			order := staying.host.Compare(other.host)
+			alwaysWins := order < 0 || (order == 0 && outranks(staying.pattern(), other.pattern()))
+			if alwaysWins || t.moved[route] {
 				continue
 			}
-			next := d.route(p.Resource.Name)
-			t.contenders[p.Resource.Name] = next
-			if n < removed {
-				t.pair(other, endpoint{next, c.Index, c.Host})
+			next := d.route(route.Resource.Name)
+			t.contenders[route.Resource.Name] = next
+			if n < removedCount {
+				t.addPair(other, endpoint{next, entry.Index, entry.Host})
 			} else {
-				t.pair(own, other)
+				t.addPair(staying, other)
 			}
 		}
 	}
 	t.stored.Router.VisitPrefix(moved, commonPrefix(moved), visit)
 	if slices.ContainsFunc(t.pairs, func(p takeover) bool { return p.from.route.Resource.Answers(http.MethodHead) }) {
-		for _, name := range gets {
+		for _, name := range getRoutes {
 			t.contenders[name] = d.route(name)
 		}
 	}
@@ -171,14 +171,14 @@ func outranks(a, b resource.Pattern) bool {
 	for i < len(a.Text) && i < len(b.Text) && a.Text[i] == b.Text[i] && a.Text[i] != ':' {
 		i++
 	}
-	variable := func(c byte) bool { return c == '{' || c == '*' }
+	isVariable := func(c byte) bool { return c == '{' || c == '*' }
 	atSegmentStart := i < min(len(a.Text), len(b.Text)) && strings.HasSuffix(b.Text[:i], "/")
-	return atSegmentStart && variable(b.Text[i]) && !variable(a.Text[i])
+	return atSegmentStart && isVariable(b.Text[i]) && !isVariable(a.Text[i])
 }
 
-func (t *takeovers) pair(from, to endpoint) {
+func (t *takeovers) addPair(from, to endpoint) {
 	how := handover{
-		acknowledged: t.acknowledged(from, to),
+		acknowledged: t.isAcknowledged(from, to),
 		vacated:      t.moved[from.route] && from.route.Resource.Key() != to.route.Resource.Key(),
 	}
 	lost := t.lost(from.route, to.route, how)
@@ -187,9 +187,9 @@ func (t *takeovers) pair(from, to endpoint) {
 	}
 }
 
-// acknowledged reports whether the field public of a route covers the requests that it takes. It does not cover those
+// isAcknowledged reports whether the field public of a route covers the requests that it takes. It does not cover those
 // that fall to it because another route or a domain changes, unless the change declares these very paths public.
-func (t *takeovers) acknowledged(from, to endpoint) bool {
+func (t *takeovers) isAcknowledged(from, to endpoint) bool {
 	old := from.route.Resource
 	next := to.route.Resource
 	switch d := t.after[next.Namespace]; {
@@ -234,25 +234,25 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 	from := overlap.Path(pair.from.pattern())
 	to := overlap.Path(pair.to.pattern())
 	o := opening{loss: pair.loss, host: host.String(), from: pair.from.route, to: pair.to.route}
-	q := router.Probe{Host: host, When: [2]string{o.from.Resource.When, o.to.Resource.When}}
+	probe := router.Probe{Host: host, When: [2]string{o.from.Resource.When, o.to.Resource.When}}
 	for _, method := range commonMethods(o.from.Resource, o.to.Resource) {
 		if method == http.MethodHead && slices.Contains(o.methods, http.MethodGet) {
 			continue
 		}
-		joinsGET := false
-		isGETRoute := func(c *router.Entry) bool { return c != nil && servesHEADThroughGET(c.Route) }
+		headGoesToGETRoute := false
+		isGETRoute := func(entry *router.Entry) bool { return entry != nil && servesHEADThroughGET(entry.Route) }
 		rival := func(path string) *overlap.Set {
 			if method == http.MethodHead && o.from.Resource.Answers(method) {
-				old := t.stored.Router.Find(q, method, path)
-				next := after.Find(q, method, path)
-				joinsGET = joinsGET || isGETRoute(old) || isGETRoute(next)
+				old := t.stored.Router.Find(probe, method, path)
+				next := after.Find(probe, method, path)
+				headGoesToGETRoute = headGoesToGETRoute || isGETRoute(old) || isGETRoute(next)
 			}
-			return cmp.Or(pair.from.rival(t.stored.Router, q, method, path), pair.to.rival(after, q, method, path))
+			return cmp.Or(pair.from.rival(t.stored.Router, probe, method, path), pair.to.rival(after, probe, method, path))
 		}
 		example, ok := overlap.Find(from, to, &t.budget, rival)
-		if !ok && joinsGET {
+		if !ok && headGoesToGETRoute {
 			example, ok = t.findShadowedHEAD(pair, rival, func(path string) bool {
-				return t.stored.Router.Find(q, method, path) != nil && after.Find(q, method, path) != nil
+				return t.stored.Router.Find(probe, method, path) != nil && after.Find(probe, method, path) != nil
 			})
 		}
 		if ok {
@@ -266,17 +266,17 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 }
 
 // rival returns nil if the router sends a request to the endpoint, and otherwise the paths that go elsewhere with it.
-func (p endpoint) rival(rt *router.Router, q router.Probe, method, path string) *overlap.Set {
-	if method == http.MethodHead && !p.route.Resource.Answers(method) { // it gets HEAD only where it gets GET
-		if other := p.rival(rt, q, http.MethodGet, path); other != nil {
+func (ep endpoint) rival(rt *router.Router, probe router.Probe, method, path string) *overlap.Set {
+	if method == http.MethodHead && !ep.route.Resource.Answers(method) { // it gets HEAD only where it gets GET
+		if other := ep.rival(rt, probe, http.MethodGet, path); other != nil {
 			return other
 		}
 	}
-	switch c := rt.Find(q, method, path); {
-	case c == nil:
+	switch entry := rt.Find(probe, method, path); {
+	case entry == nil:
 		return overlap.Path(resource.Pattern{Text: path, Fixed: true})
-	case c.Route != p.route || c.Host != p.host || c.Pattern().Text != p.pattern().Text:
-		return overlap.Path(*c.Pattern())
+	case entry.Route != ep.route || entry.Host != ep.host || entry.Pattern().Text != ep.pattern().Text:
+		return overlap.Path(*entry.Pattern())
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func (c *checker) bypassWarning(d *draft, near *neighborhood) {
 		return
 	}
 	for p, found := range near.newBypasses(func(rt *router.Router, p *router.Route, i int) *audit.Bypass {
-		return bypass(rt, p, i, d.avoids)
+		return findBypass(rt, p, i, d.avoidsGuard)
 	}) {
 		c.warn(lint.GuardBypass.At(
 			d.res.Key(), "strictPaths",
@@ -61,8 +61,8 @@ func (d *draft) neighborhood() *neighborhood {
 	n := &neighborhood{draft: d, prefix: laxPrefix(commonPrefix(changed))}
 	names := d.affected()
 	if d.base != nil {
-		d.base.Router.VisitPrefix(changed, n.prefix, func(c *router.Entry) {
-			names = append(names, c.Route.Resource.Name)
+		d.base.Router.VisitPrefix(changed, n.prefix, func(entry *router.Entry) {
+			names = append(names, entry.Route.Resource.Name)
 		})
 	}
 	slices.Sort(names)
@@ -116,14 +116,14 @@ func (n *neighborhood) newBypasses(
 			find(n.draft.base.Router, old, slices.Index(old.Resource.Paths, path)) != nil
 	}
 	return func(yield func(routePath, *audit.Bypass) bool) {
-		for _, p := range n.guarded {
-			if !slices.ContainsFunc(p.Guards, func(g router.Guard) bool { return n.draft.classes.admits(p, g) }) {
+		for _, route := range n.guarded {
+			if !slices.ContainsFunc(route.Guards, func(g router.Guard) bool { return n.draft.classes.admits(route, g) }) {
 				continue
 			}
-			for i, path := range p.Resource.Paths {
-				found := find(n.router, p, i)
-				isNew := found != nil && prefixesOverlap(n.prefix, strings.ToLower(found.Path)) && !existed(p, path)
-				if isNew && !yield(routePath{p, path}, found) {
+			for i, path := range route.Resource.Paths {
+				found := find(n.router, route, i)
+				isNew := found != nil && prefixesOverlap(n.prefix, strings.ToLower(found.Path)) && !existed(route, path)
+				if isNew && !yield(routePath{route, path}, found) {
 					return
 				}
 			}
@@ -131,34 +131,35 @@ func (n *neighborhood) newBypasses(
 	}
 }
 
-// avoids reports whether another route leads to the upstream of p without one of its guards.
-func (d *draft) avoids(p, other *router.Route) bool {
-	return p != other && slices.ContainsFunc(p.Ways(), func(own *router.Route) bool {
-		return slices.ContainsFunc(other.Ways(), func(theirs *router.Route) bool { return d.wayAvoids(own, theirs) })
+// avoidsGuard reports whether another route leads to the upstream of p without one of its guards.
+func (d *draft) avoidsGuard(route, other *router.Route) bool {
+	return route != other && slices.ContainsFunc(route.Ways(), func(share *router.Route) bool {
+		return slices.ContainsFunc(other.Ways(), func(otherShare *router.Route) bool { return d.shareAvoidsGuard(share, otherShare) })
 	})
 }
 
 func sameService(a, b *router.Route) bool { return a.Resource.Service == b.Resource.Service }
 
-func (d *draft) wayAvoids(p, other *router.Route) bool {
-	own := d.service(p.Resource.Service)
-	theirs := d.service(other.Resource.Service)
-	if own == nil || theirs == nil || d.classes.closed(other) {
+func (d *draft) shareAvoidsGuard(route, other *router.Route) bool {
+	service := d.service(route.Resource.Service)
+	otherService := d.service(other.Resource.Service)
+	if service == nil || otherService == nil || d.classes.closed(other) {
 		return false
 	}
-	sameList := own.Instances != "" && own.Instances == theirs.Instances
-	sameUpstream := own == theirs || sameList ||
-		slices.ContainsFunc(own.URLs, func(u string) bool { return slices.Contains(theirs.URLs, u) })
+	sameList := service.Instances != "" && service.Instances == otherService.Instances
+	sameUpstream := service == otherService || sameList ||
+		slices.ContainsFunc(service.URLs, func(u string) bool { return slices.Contains(otherService.URLs, u) })
 	return sameUpstream &&
-		slices.ContainsFunc(d.classes.admitting(p), func(g router.Guard) bool { return !other.Enforces(g) })
+		slices.ContainsFunc(d.classes.admitting(route), func(g router.Guard) bool { return !other.Enforces(g) })
 }
 
-// bypass looks for a spelling of a route's i-th path that only strictPaths keeps from a route which avoids its guards.
-func bypass(rt *router.Router, route *router.Route, i int, avoids func(route, other *router.Route) bool) *audit.Bypass {
-	for q, example := range examples(rt, route, i) {
+// findBypass looks for a spelling of a route's i-th path that only strictPaths keeps from a route which avoids its
+// guards.
+func findBypass(rt *router.Router, route *router.Route, i int, avoids func(route, other *router.Route) bool) *audit.Bypass {
+	for probe, example := range examples(rt, route, i) {
 		for _, spelling := range laxSpellings(example.path) {
 			for _, method := range example.methods {
-				if other := rt.Find(q, method, spelling); other != nil && avoids(route, other.Route) {
+				if other := rt.Find(probe, method, spelling); other != nil && avoids(route, other.Route) {
 					return &audit.Bypass{Path: spelling, Route: other.Route.Resource.Name}
 				}
 			}
@@ -177,19 +178,19 @@ type exampleRequests struct {
 func examples(rt *router.Router, route *router.Route, i int) iter.Seq2[router.Probe, exampleRequests] {
 	return func(yield func(router.Probe, exampleRequests) bool) {
 		for _, host := range route.HostKeys() {
-			p := endpoint{route, i, host}
-			paths := overlap.Path(p.pattern())
+			ep := endpoint{route, i, host}
+			paths := overlap.Path(ep.pattern())
 			budget := overlap.Budget(10 * patternBudget)
-			q := router.Probe{Host: host, When: [2]string{route.Resource.When}}
+			probe := router.Probe{Host: host, When: [2]string{route.Resource.When}}
 			for _, method := range route.Resource.Methods {
 				path, ok := overlap.Find(paths, paths, &budget, func(path string) *overlap.Set {
-					return p.rival(rt, q, method, path)
+					return ep.rival(rt, probe, method, path)
 				})
 				methods := []string{method}
 				if route.Resource.AnyMethod() {
 					methods = slices.Concat(resource.Methods, rt.Methods)
 				}
-				if ok && !yield(q, exampleRequests{methods, path}) {
+				if ok && !yield(probe, exampleRequests{methods, path}) {
 					return
 				}
 			}

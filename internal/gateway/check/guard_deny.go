@@ -21,25 +21,25 @@ type denial struct {
 }
 
 // denialOf judges a route as if its namespace had denyByDefault.
-func (c classes) denialOf(p *router.Route, program programOf) (d denial) {
-	if p.Resource.Public {
+func (c classes) denialOf(route *router.Route, program programOf) (d denial) {
+	if route.Resource.Public {
 		return d
 	}
-	hasHandler := func(module string) bool { return module != "" && has(program(p, module), hook.RequestHandler) }
-	conditional := false
-	unmarked := ""
-	for i, step := range p.Steps {
+	hasHandler := func(module string) bool { return module != "" && hasHook(program(route, module), hook.RequestHandler) }
+	hasConditionalGuard := false
+	firstPossibleGuard := ""
+	for i, step := range route.Steps {
 		g := asGuard(step)
 		traits := c.traitsOf(g).Declared(step.Guard)
 		switch {
-		case traits.Admits && router.GuardsTheRest(p.Steps, i):
+		case traits.Admits && router.GuardsTheRest(route.Steps, i):
 			return d
 		case traits.Admits:
-			conditional = true
+			hasConditionalGuard = true
 		case traits.Guard != policyinfo.UnknownGuard, step.Public:
-		case !conditional && !d.all && (traits.Opaque || hasHandler(step.Module)):
+		case !hasConditionalGuard && !d.all && (traits.Opaque || hasHandler(step.Module)):
 			fix := "set guard: true on it if it is one"
-			if step.Module != "" && has(program(p, step.Module), hook.Authenticate) {
+			if step.Module != "" && hasHook(program(route, step.Module), hook.Authenticate) {
 				fix = loginAdvice(step.Module)
 			} else if step.When != "" {
 				fix += ", or public: true if anyone may get its responses"
@@ -49,32 +49,32 @@ func (c classes) denialOf(p *router.Route, program programOf) (d denial) {
 				g.String() + " can serve requests before a guard has accepted them: move it after a guard, or " + fix,
 			}
 			fallthrough
-		case unmarked == "":
-			unmarked = g.String()
+		case firstPossibleGuard == "":
+			firstPossibleGuard = g.String()
 		}
 	}
-	login := unusedLogin(p, program)
-	switch exempt := c.exemptAddresses(p); {
-	case conditional && d.reason != "":
+	login := unusedLogin(route, program)
+	switch exempt := c.exemptAddresses(route); {
+	case hasConditionalGuard && d.reason != "":
 		return d
 	case exempt != nil && exempt.Matcher == "client_ip":
 		return denial{reason: fmt.Sprintf(
 			"no guard accepts the addresses that its guard skips: add the step "+
 				`{ ip: { allow: ['%s'] }, when: "client_ip('%[1]s')" }`, strings.Join(exempt.Ranges, "', '"),
 		)}
-	case conditional:
+	case hasConditionalGuard:
 		return denial{
 			reason: "each of its guards has a condition: add a guard without when, or set public: true to serve the other requests",
 		}
 	case login != "":
 		return denial{true, "it has no guard: " + loginAdvice(login)}
-	case unmarked != "":
+	case firstPossibleGuard != "":
 		return denial{
 			true,
-			"it has no guard: add one to use, such as key-auth, or set public: true; if " + unmarked +
+			"it has no guard: add one to use, such as key-auth, or set public: true; if " + firstPossibleGuard +
 				" is a guard, set guard: true on its step",
 		}
-	case len(p.Resource.Modules) > 0:
+	case len(route.Resource.Modules) > 0:
 		return denial{
 			true,
 			"it has no guard: add one to use, such as key-auth, or set public: true; a module counts only as a step in use with guard: true",
@@ -116,13 +116,13 @@ func shareNote(p *router.Route) string {
 	return " (the share of " + cmp.Or(p.Resource.Service, "no service") + ")"
 }
 
-func has(prog *js.Program, h int) bool { return prog != nil && prog.Has(h) }
+func hasHook(prog *js.Program, index int) bool { return prog != nil && prog.Has(index) }
 
 // checkDenials rejects the changed routes that denyByDefault would close. It warns of those that it closes in part, and
 // of unchanged routes that it begins to close.
 func (c *checker) checkDenials() {
 	e := c.exposure
-	count := 0
+	warnings := 0
 	for _, d := range e.drafts() {
 		if !d.res.DenyByDefault {
 			continue
@@ -142,8 +142,8 @@ func (c *checker) checkDenials() {
 			switch {
 			case denied.reason == "":
 				if skipped := e.skippedStep(to); skipped != "" && (edited || e.skippedStep(from) != skipped) {
-					count++
-					if count <= maxOpenings {
+					warnings++
+					if warnings <= maxOpenings {
 						c.warn(lint.DeniedByDefault.At(
 							key,
 							"use",
@@ -160,8 +160,8 @@ func (c *checker) checkDenials() {
 					key.Namespace, shareNote(to), denied.reason,
 				))
 			case edited || !from.NeedsGuard() || e.denialOf(from, e.programs.before) != denied:
-				count++
-				if count <= maxOpenings {
+				warnings++
+				if warnings <= maxOpenings {
 					which := map[bool]string{true: "all", false: "some"}[denied.all]
 					c.warn(lint.DeniedByDefault.At(
 						key, "use",
@@ -172,9 +172,9 @@ func (c *checker) checkDenials() {
 			}
 		}
 	}
-	if count > maxOpenings {
+	if warnings > maxOpenings {
 		c.warn(lint.DeniedByDefault.New(
-			"and %d more routes that denyByDefault affects; audit lists those that get 403", count-maxOpenings,
+			"and %d more routes that denyByDefault affects; audit lists those that get 403", warnings-maxOpenings,
 		))
 	}
 }

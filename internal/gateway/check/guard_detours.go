@@ -37,7 +37,7 @@ func (c *checker) detourWarnings() {
 	}
 }
 
-func (c *checker) detourWarning(of resource.Key, steps []resource.Step, ref resource.Reference) {
+func (c *checker) detourWarning(holder resource.Key, steps []resource.Step, ref resource.Reference) {
 	service := c.exposure.draft(ref.Target.Namespace).service(ref.Target.Name)
 	if service == nil {
 		return
@@ -49,8 +49,8 @@ func (c *checker) detourWarning(of resource.Key, steps []resource.Step, ref reso
 		sameStep := func(own resource.Step) bool { return asGuard(own) == asGuard(step) }
 		if protects && !slices.ContainsFunc(steps, sameStep) {
 			c.warn(lint.GuardDetour.At(
-				of, ref.Field,
-				"%s %s: %s: requests reach service %s without its step %s: list that step here too", of.Kind, of.Name,
+				holder, ref.Field,
+				"%s %s: %s: requests reach service %s without its step %s: list that step here too", holder.Kind, holder.Name,
 				ref.Field, ref.Target.Name, step.Policy+step.Module,
 			))
 		}

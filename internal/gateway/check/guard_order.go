@@ -16,10 +16,10 @@ import (
 
 // lateGuards returns what goes wrong because a guard of a route runs after another step. Warnings and the audit both
 // report it, so the messages do not name the route.
-func (c classes) lateGuards(p *router.Route, n *resource.Namespace, program programOf) lint.Findings {
-	found := append(c.serviceGuards(p, n, program), c.anonymousQuota(p, c.isUserQuota)...)
+func (c classes) lateGuards(route *router.Route, n *resource.Namespace, program programOf) lint.Findings {
+	found := append(c.avoidedServiceGuards(route, n, program), c.anonymousQuota(route, c.isUserQuota)...)
 	if n.StrictGuards {
-		found = append(found, c.withheldResponses(p, program)...)
+		found = append(found, c.withheldResponses(route, program)...)
 	}
 	return found
 }
@@ -31,10 +31,10 @@ func (c *checker) lateGuardWarnings() {
 	}
 	var found lint.Findings
 	for _, d := range c.exposure.drafts() {
-		for _, p := range d.expandSplits(d.affected()) {
-			key := p.Resource.Key()
-			for _, f := range c.exposure.lateGuards(p, d.res, c.exposure.programs.after) {
-				if f.Rule != lint.AvoidableGuard || !p.Resource.Public {
+		for _, route := range d.expandSplits(d.affected()) {
+			key := route.Resource.Key()
+			for _, f := range c.exposure.lateGuards(route, d.res, c.exposure.programs.after) {
+				if f.Rule != lint.AvoidableGuard || !route.Resource.Public {
 					found = append(found, f.Rule.At(key, "use", "route %s: %s", key.Name, f.Message))
 				}
 			}
@@ -43,11 +43,11 @@ func (c *checker) lateGuardWarnings() {
 	c.warn(found.Few()...)
 }
 
-// serviceGuards reports the modules that get around a guard of the route's service or share. Those guards run after
-// all steps of the route, an order that the user has not chosen.
-func (c classes) serviceGuards(p *router.Route, n *resource.Namespace, program programOf) (found lint.Findings) {
-	common := p.Steps[:min(len(p.Steps), len(n.Steps())+len(p.Resource.Steps()))]
-	for _, late := range p.Steps[len(common):] {
+// avoidedServiceGuards reports the modules that get around a guard of the route's service or share. Those guards run
+// after all steps of the route, an order that the user has not chosen.
+func (c classes) avoidedServiceGuards(route *router.Route, n *resource.Namespace, program programOf) (found lint.Findings) {
+	common := route.Steps[:min(len(route.Steps), len(n.Steps())+len(route.Resource.Steps()))]
+	for _, late := range route.Steps[len(common):] {
 		guard := asGuard(late)
 		traits := c.traitsOf(guard).Declared(late.Guard)
 		repeated := slices.ContainsFunc(common, func(step resource.Step) bool { return asGuard(step) == guard })
@@ -59,17 +59,17 @@ func (c classes) serviceGuards(p *router.Route, n *resource.Namespace, program p
 				continue
 			}
 			// Without strictGuards, the rule early-response covers the module.
-			suspect := n.StrictGuards && traits.Identifies && i >= len(n.Steps()) && !step.Public
-			switch prog := program(p, step.Module); {
-			case has(prog, hook.FetchUpstream):
+			actsBeforeLogin := n.StrictGuards && traits.Identifies && i >= len(n.Steps()) && !step.Public
+			switch prog := program(route, step.Module); {
+			case hasHook(prog, hook.FetchUpstream):
 				found.Add(lint.AvoidableGuard, "",
 					"%s of service %s does not run if fetchUpstream of module %s chooses another service: "+
-						"move the guard to the route or the namespace", guard, p.Resource.Service, step.Module)
-			case suspect && has(prog, hook.RequestModifier) && !prog.OnlyEditsHeaders():
+						"move the guard to the route or the namespace", guard, route.Resource.Service, step.Module)
+			case actsBeforeLogin && hasHook(prog, hook.RequestModifier) && !prog.OnlyEditsHeaders():
 				found.Add(lint.ModuleBeforeGuard, "",
 					"module %s runs before %s of service %s, so it also acts on clients whom that guard rejects: "+
 						"move the guard before the module, on the route or the namespace",
-					step.Module, guard, p.Resource.Service)
+					step.Module, guard, route.Resource.Service)
 			}
 		}
 	}
@@ -77,13 +77,13 @@ func (c classes) serviceGuards(p *router.Route, n *resource.Namespace, program p
 }
 
 // anonymousQuota reports a quota of each user that precedes all authentication.
-func (c classes) anonymousQuota(p *router.Route, isQuota func(resource.Step) bool) (found lint.Findings) {
-	login := slices.IndexFunc(p.Steps, func(step resource.Step) bool { return c.traitsOf(asGuard(step)).Identifies })
-	if login > 0 && slices.ContainsFunc(p.Steps[:login], isQuota) {
+func (c classes) anonymousQuota(route *router.Route, isQuota func(resource.Step) bool) (found lint.Findings) {
+	login := slices.IndexFunc(route.Steps, func(step resource.Step) bool { return c.traitsOf(asGuard(step)).Identifies })
+	if login > 0 && slices.ContainsFunc(route.Steps[:login], isQuota) {
 		found.Add(lint.QuotaBeforeAuthentication, "",
 			"rate-limit runs before %s, so it counts by address and bills no consumer: "+
 				`move the guard before it, on the route or the namespace, or set by: "{client_ip}"`,
-			asGuard(p.Steps[login]))
+			asGuard(route.Steps[login]))
 	}
 	return found
 }
@@ -109,27 +109,27 @@ func namesUser(step resource.Step) bool {
 }
 
 // withheldResponses reports the steps whose content strictGuards rejects.
-func (c classes) withheldResponses(p *router.Route, program programOf) (found lint.Findings) {
-	guard := c.orderOf(p, true, program).required
-	for _, step := range p.Steps[:max(guard, 0)] {
-		if !step.Public && c.serves(p, step, program) {
+func (c classes) withheldResponses(route *router.Route, program programOf) (found lint.Findings) {
+	guard := c.orderOf(route, true, program).required
+	for _, step := range route.Steps[:max(guard, 0)] {
+		if !step.Public && c.servesContent(route, step, program) {
 			found.Add(lint.WithheldResponse, "",
 				"%s responds before a later %s, which strictGuards turns into 403: "+
 					"set public: true on the step if anyone may get its response, or move it after the guard",
-				asGuard(step), asGuard(p.Steps[guard]))
+				asGuard(step), asGuard(route.Steps[guard]))
 		}
 	}
 	return found
 }
 
-// serves reports whether a step is known to respond to some requests with content. A requestHandler that responds to
-// all of them is left to checkResponders.
-func (c classes) serves(p *router.Route, step resource.Step, program programOf) bool {
+// servesContent reports whether a step is known to respond to some requests with content. A requestHandler that
+// responds to all of them is left to checkResponders.
+func (c classes) servesContent(route *router.Route, step resource.Step, program programOf) bool {
 	if reads := when.Reads(step.When); reads.May(policyinfo.Method) && !reads.May(policyinfo.Path) {
 		return false // probably for CORS preflight requests, which pass
 	}
 	return c.traitsOf(asGuard(step)).Serves || slices.ContainsFunc(step.Modules(), func(m resource.StepModule) bool {
-		switch prog := program(p, m.Name); {
+		switch prog := program(route, m.Name); {
 		case prog == nil:
 			return false
 		case m.Authenticates:

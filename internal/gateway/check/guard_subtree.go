@@ -12,15 +12,15 @@ import (
 // same upstream without the guard. In Kong and nginx, such a path is a prefix.
 func (c *checker) subtreeWarnings(d *draft, near *neighborhood) {
 	count := 0
-	for p, found := range near.newBypasses(d.openSubtree) {
+	for guarded, found := range near.newBypasses(d.findOpenSubtree) {
 		count++
 		if count > maxOpenings {
 			continue
 		}
 		c.warn(lint.UnguardedSubtree.At(
-			p.route.Resource.Key(), "paths",
+			guarded.route.Resource.Key(), "paths",
 			"route %s: its guard covers only %s, and paths below it, such as %s, go to route %s: add %s/* to its paths",
-			p.route.Resource.Name, p.path, found.Path, found.Route, strings.TrimSuffix(p.path, "/"),
+			guarded.route.Resource.Name, guarded.path, found.Path, found.Route, strings.TrimSuffix(guarded.path, "/"),
 		))
 	}
 	if count > maxOpenings {
@@ -28,17 +28,17 @@ func (c *checker) subtreeWarnings(d *draft, near *neighborhood) {
 	}
 }
 
-// openSubtree looks for a path below a route's i-th that a wider route serves without the guards.
-func (d *draft) openSubtree(rt *router.Router, route *router.Route, i int) *audit.Bypass {
+// findOpenSubtree looks for a path below a route's i-th that a wider route serves without the guards.
+func (d *draft) findOpenSubtree(rt *router.Router, route *router.Route, i int) *audit.Bypass {
 	path := strings.TrimSuffix(route.Resource.Paths[i], "/")
 	if path == "" || strings.HasSuffix(path, "*") {
 		return nil
 	}
-	for q, example := range examples(rt, route, i) {
+	for probe, example := range examples(rt, route, i) {
 		below := strings.TrimSuffix(example.path, "/") + "/users"
 		for _, method := range example.methods {
-			other := rt.Find(q, method, below)
-			if other != nil && isWider(other.Pattern().Text, path) && d.avoids(route, other.Route) {
+			other := rt.Find(probe, method, below)
+			if other != nil && isWider(other.Pattern().Text, path) && d.avoidsGuard(route, other.Route) {
 				return &audit.Bypass{Path: below, Route: other.Route.Resource.Name}
 			}
 		}

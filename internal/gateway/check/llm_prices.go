@@ -16,23 +16,23 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// unpriced returns an error if a route would send a model without a price through a cost budget, and the changed
+// checkPrices returns an error if a route would send a model without a price through a cost budget, and the changed
 // resource to which it belongs. Where that depends on different conditions or on hooks, the budget decides for each
 // request.
-func (u *usageCheck) unpriced(route *resource.Route) (culprit resource.Key, err error) {
+func (u *usageCheck) checkPrices(route *resource.Route) (culprit resource.Key, err error) {
 	if route.Split == nil {
-		return u.unpricedWith(route, nil)
+		return u.checkSharePrices(route, nil)
 	}
 	for _, share := range route.Shares() {
-		if culprit, err = u.unpricedWith(share.Route, share.Steps()); err != nil {
+		if culprit, err = u.checkSharePrices(share.Route, share.Steps()); err != nil {
 			break
 		}
 	}
 	return culprit, err
 }
 
-// unpricedWith is unpriced for one service, with the steps of its share.
-func (u *usageCheck) unpricedWith(route *resource.Route, share []resource.Step) (culprit resource.Key, _ error) {
+// checkSharePrices is unpriced for one service, with the steps of its share.
+func (u *usageCheck) checkSharePrices(route *resource.Route, share []resource.Step) (culprit resource.Key, _ error) {
 	culprit = route.Key()
 	stepsOf := func(kind, namespace, name string) []resource.Step {
 		holder := u.holder(resource.Key{Kind: kind, Namespace: namespace, Name: name})
@@ -46,12 +46,12 @@ func (u *usageCheck) unpricedWith(route *resource.Route, share []resource.Step) 
 	}
 	own := slices.Concat(route.Steps(), share)
 	inherited := stepsOf("namespace", "", route.Namespace)
-	taken := map[string]bool{} // the conditions of earlier llm steps, of which only the first that applies runs
+	seenConditions := map[string]bool{} // the conditions of earlier llm steps, of which only the first that applies runs
 	for _, step := range slices.Concat(own, stepsOf("service", route.Namespace, route.Service), inherited) {
-		if step.Policy != "llm" || taken[""] || taken[step.When] {
+		if step.Policy != "llm" || seenConditions[""] || seenConditions[step.When] {
 			continue
 		}
-		taken[step.When] = true
+		seenConditions[step.When] = true
 		for service, fix := range unpricedEntries(step) {
 			limits := slices.Concat(own, inherited, stepsOf("service", route.Namespace, cmp.Or(service, route.Service)))
 			if u.changed[culprit] != nil && limitsCost(limits, step.When) {
@@ -124,7 +124,7 @@ func ownCallerAfterLLM(p *router.Route, program programOf) string {
 	}
 
 	for _, step := range p.Steps[llm+1:] {
-		if step.Module != "" && has(program(p, step.Module), hook.RequestHandler) {
+		if step.Module != "" && hasHook(program(p, step.Module), hook.RequestHandler) {
 			return step.Module
 		}
 	}
@@ -135,7 +135,7 @@ func ownCallerAfterLLM(p *router.Route, program programOf) string {
 		return ""
 	}
 	prog := program(p, last)
-	if has(prog, hook.RequestHandler) && (p.Resource.Service == "" || script.RunsInFront(prog)) {
+	if hasHook(prog, hook.RequestHandler) && (p.Resource.Service == "" || script.RunsInFront(prog)) {
 		return last
 	}
 	return ""

@@ -33,7 +33,7 @@ func (c *checker) checkUsage() {
 		u.changed[ch.Target()] = holder
 		if route, isRoute := holder.(*resource.Route); isRoute {
 			routes = append(routes, route)
-		} else if ok && u.weakens(ch.Target()) {
+		} else if ok && u.mayAffectRoutes(ch.Target()) {
 			namespaces[namespaceOf(ch.Target())] = true
 		}
 	}
@@ -50,7 +50,7 @@ func (c *checker) checkUsage() {
 	slices.SortFunc(routes, func(a, b *resource.Route) int { return strings.Compare(a.Name, b.Name) })
 	reported := 0
 	for _, route := range routes {
-		if culprit, ok := u.unreported(route); ok && reported < maxUsageErrors {
+		if culprit, ok := u.lacksUsageReport(route); ok && reported < maxUsageErrors {
 			reported++
 			c.reject(culprit, resource.Invalid(
 				"use",
@@ -59,7 +59,7 @@ func (c *checker) checkUsage() {
 				route.Name,
 			))
 		}
-		if culprit, err := u.unpriced(route); err != nil && reported < maxUsageErrors {
+		if culprit, err := u.checkPrices(route); err != nil && reported < maxUsageErrors {
 			reported++
 			c.reject(culprit, err)
 		}
@@ -75,32 +75,33 @@ func namespaceOf(key resource.Key) string {
 	return key.Namespace
 }
 
-// weakens reports whether the change of a namespace or service can affect routes that do not change.
-func (u *usageCheck) weakens(key resource.Key) bool {
-	return u.of(key, nil) != usageSteps{} || usageOf(storedHolder(u.stored, key)).reports
+// mayAffectRoutes reports whether the change of a namespace or service can affect routes that do not change.
+func (u *usageCheck) mayAffectRoutes(key resource.Key) bool {
+	return u.stepsOf(key, nil) != usageSteps{} || usageOf(storedHolder(u.stored, key)).reports
 }
 
-// unreported reports whether a route has the problem, and returns the changed resource to which the error belongs.
-func (u *usageCheck) unreported(route *resource.Route) (culprit resource.Key, _ bool) {
+// lacksUsageReport reports whether a route has the problem, and returns the changed resource to which the error
+// belongs.
+func (u *usageCheck) lacksUsageReport(route *resource.Route) (culprit resource.Key, _ bool) {
 	if route.Split == nil {
-		return u.unreportedWith(route, usageSteps{})
+		return u.shareLacksUsageReport(route, usageSteps{})
 	}
 	for _, share := range route.Shares() {
-		if culprit, found := u.unreportedWith(share.Route, usageOf(share)); found {
+		if culprit, found := u.shareLacksUsageReport(share.Route, usageOf(share)); found {
 			return culprit, true
 		}
 	}
 	return culprit, false
 }
 
-// unreportedWith is unreported for one service. all describes the steps of a share.
-func (u *usageCheck) unreportedWith(route *resource.Route, all usageSteps) (culprit resource.Key, _ bool) {
+// shareLacksUsageReport is unreported for one service. all describes the steps of a share.
+func (u *usageCheck) shareLacksUsageReport(route *resource.Route, all usageSteps) (culprit resource.Key, _ bool) {
 	for _, key := range []resource.Key{
 		{Kind: "namespace", Name: route.Namespace},
 		{Kind: "service", Namespace: route.Namespace, Name: route.Service},
 		route.Key(),
 	} {
-		own := u.of(key, route)
+		own := u.stepsOf(key, route)
 		all = usageSteps{all.needs || own.needs, all.reports || own.reports}
 		if u.changed[key] != nil {
 			culprit = key
@@ -109,8 +110,8 @@ func (u *usageCheck) unreportedWith(route *resource.Route, all usageSteps) (culp
 	return culprit, all.needs && !all.reports && culprit.Kind != ""
 }
 
-// of returns the steps of a resource after the changes.
-func (u *usageCheck) of(key resource.Key, route *resource.Route) usageSteps {
+// stepsOf returns the steps of a resource after the changes.
+func (u *usageCheck) stepsOf(key resource.Key, route *resource.Route) usageSteps {
 	if key.Kind == "route" {
 		return usageOf(route)
 	}

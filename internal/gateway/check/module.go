@@ -22,16 +22,16 @@ type routeEntry struct {
 // moduleUse is a module that a step runs.
 type moduleUse struct {
 	resource.StepModule
-	step resource.Step
-	at   string // the field of the step
+	step      resource.Step
+	stepField string // the field of the step
 }
 
 func (u moduleUse) field(name string) string {
-	return u.at + u.Path + "." + name
+	return u.stepField + u.Path + "." + name
 }
 
-// fits checks the hooks of a module that runs around later steps, or in front of the service.
-func (u moduleUse) fits(prog *js.Program) error {
+// checkHooks checks the hooks of a module that runs around later steps, or in front of the service.
+func (u moduleUse) checkHooks(prog *js.Program) error {
 	switch {
 	case u.Authenticates:
 		return nil
@@ -94,9 +94,9 @@ func (c *checker) compileScheduled() {
 func (c *checker) compileShared() {
 	c.sharedPrograms = map[resource.Key]*js.Program{}
 	for _, holder := range c.sharedHolders {
-		for at, step := range resource.ListedSteps(holder) {
+		for stepField, step := range resource.ListedSteps(holder) {
 			for _, m := range step.Modules() {
-				c.compileSharedModule(holder.Key(), moduleUse{m, step, at})
+				c.compileSharedModule(holder.Key(), moduleUse{m, step, stepField})
 			}
 		}
 	}
@@ -110,8 +110,8 @@ func (c *checker) compileSharedModule(holder resource.Key, use moduleUse) {
 	}
 	prog, err := c.compile(modules)
 	if err == nil {
-		c.bundleEditions(holder, modules, prog)
-		c.sharedPrograms[module], err = prog, use.fits(prog)
+		c.checkBundleEditions(holder, modules, prog)
+		c.sharedPrograms[module], err = prog, use.checkHooks(prog)
 	}
 	switch culprit := c.culprit(holder, modules); {
 	case !c.changed[holder] && culprit == holder:
@@ -127,26 +127,27 @@ func (c *checker) compileSharedModule(holder resource.Key, use moduleUse) {
 // compileRoutes checks that the modules of each touched route work together.
 func (c *checker) compileRoutes() {
 	for _, route := range c.touchedRoutes {
-		for at, step := range resource.ListedSteps(route) {
+		for stepField, step := range resource.ListedSteps(route) {
 			for _, m := range step.Modules() {
-				use := moduleUse{m, step, at}
-				if modules, prog := c.bundle(route, use.field("module"), m.Name); prog != nil {
-					c.rejectCode(route.Key(), use.field("module"), "", use.fits(prog))
+				use := moduleUse{m, step, stepField}
+				if modules, prog := c.compileBundle(route, use.field("module"), m.Name); prog != nil {
+					c.rejectCode(route.Key(), use.field("module"), "", use.checkHooks(prog))
 					c.checkModuleStep(route.Key(), c.culprit(route.Key(), modules), use, prog)
 					c.workerWarnings(route, use, prog)
 				}
 			}
 		}
 		if len(route.Modules) > 0 {
-			if modules, prog := c.bundle(route, "modules", route.Modules[0]); prog != nil {
+			if modules, prog := c.compileBundle(route, "modules", route.Modules[0]); prog != nil {
 				c.routeWarnings(route, modules, prog)
 			}
 		}
 	}
 }
 
-// bundle compiles an entry of a route with what it can import. After an error, also an earlier one, it returns nil.
-func (c *checker) bundle(route *resource.Route, field, entry string) ([]*resource.Module, *js.Program) {
+// compileBundle compiles an entry of a route with what it can import. After an error, also an earlier one, it returns
+// nil.
+func (c *checker) compileBundle(route *resource.Route, field, entry string) ([]*resource.Module, *js.Program) {
 	modules := c.withImports(route.Namespace, route.Bundle(entry)...)
 	if modules == nil {
 		return nil, nil
@@ -154,7 +155,7 @@ func (c *checker) bundle(route *resource.Route, field, entry string) ([]*resourc
 	prog, err := c.compile(modules)
 	switch {
 	case err == nil:
-		c.bundleEditions(route.Key(), modules, prog)
+		c.checkBundleEditions(route.Key(), modules, prog)
 		c.programs[routeEntry{route.Key(), entry}] = prog
 		return modules, prog
 	case c.changed[route.Key()]:
@@ -203,7 +204,7 @@ func (c *checker) checkModuleStep(holder, culprit resource.Key, use moduleUse, p
 			use.Name+", or remove servesRefused")
 	}
 	_, err := script.FillOptions(prog, use.Options)
-	if _, noSchema := errors.AsType[script.SchemaError](err); noSchema {
+	if _, invalidSchema := errors.AsType[script.SchemaError](err); invalidSchema {
 		reject("module", "exports options, which must be a JSON Schema: "+err.Error())
 		return
 	}

@@ -21,13 +21,13 @@ type moduleRun struct {
 	authenticates bool
 }
 
-func moduleRuns(p *router.Route) (runs []moduleRun) {
-	for _, step := range p.Steps {
+func moduleRuns(route *router.Route) (runs []moduleRun) {
+	for _, step := range route.Steps {
 		for _, m := range step.Modules() {
 			runs = append(runs, moduleRun{m.Name, m.Authenticates})
 		}
 	}
-	if last := p.Resource.Last().Module; last != "" {
+	if last := route.Resource.Last().Module; last != "" {
 		runs = append(runs, moduleRun{name: last})
 	}
 	return runs
@@ -39,15 +39,15 @@ type skippedHook struct {
 	hook   int
 }
 
-func skippedHooks(p *router.Route, program programOf) (skipped []skippedHook) {
-	runs := moduleRuns(p)
+func skippedHooks(route *router.Route, program programOf) (skipped []skippedHook) {
+	runs := moduleRuns(route)
 	for _, run := range runs {
 		if slices.Contains(runs, moduleRun{run.name, !run.authenticates}) {
 			continue
 		}
-		prog := program(p, run.name)
+		prog := program(route, run.name)
 		for h := range hook.Hooks {
-			if called := (h == hook.Authenticate) == run.authenticates; !called && h != hook.Scheduled && has(prog, h) {
+			if called := (h == hook.Authenticate) == run.authenticates; !called && h != hook.Scheduled && hasHook(prog, h) {
 				skipped = append(skipped, skippedHook{run.name, h})
 			}
 		}
@@ -90,9 +90,9 @@ func (c *checker) checkLoginHooks() {
 		key := resource.Key{Kind: "module", Namespace: p.Resource.Namespace, Name: module}
 		return cmp.Or(c.programs[routeEntry{p.Resource.Key(), module}], c.sharedPrograms[key])
 	}
-	c.warnOfRoutes(func(d *draft, p *router.Route) (f lint.Finding, found bool) {
-		key := p.Resource.Key()
-		if module := falseGuard(p, c.exposure.programs.after); module != "" {
+	c.warnOfRoutes(func(d *draft, route *router.Route) (f lint.Finding, found bool) {
+		key := route.Resource.Key()
+		if module := falseGuard(route, c.exposure.programs.after); module != "" {
 			problem := fmt.Sprintf(
 				"route %s: no step runs the hook authenticate of module %s, not even with guard: true: %s",
 				key.Name, module, loginAdvice(module),
@@ -105,22 +105,22 @@ func (c *checker) checkLoginHooks() {
 			}
 			return lint.UnusedAuthenticate.At(key, "use", "%s", problem), true
 		}
-		for _, s := range skippedHooks(p, compiled) {
-			isLogin := s.hook == hook.Authenticate
-			switch decides := s.hook == hook.RequestModifier || (isLogin && !p.Resource.Public); {
-			case !decides && d.runsAnywhere(moduleRun{s.module, isLogin}):
+		for _, skipped := range skippedHooks(route, compiled) {
+			isLogin := skipped.hook == hook.Authenticate
+			switch decides := skipped.hook == hook.RequestModifier || (isLogin && !route.Resource.Public); {
+			case !decides && d.runsAnywhere(moduleRun{skipped.module, isLogin}):
 			case isLogin:
 				return lint.UnusedAuthenticate.At(key, "use",
 					"route %s: no step runs the hook authenticate of module %s: %s",
-					key.Name, s.module, loginAdvice(s.module)), true
+					key.Name, skipped.module, loginAdvice(skipped.module)), true
 			default:
 				return lint.SkippedHook.At(
 					key,
 					"use",
 					"route %s: the policy authenticate does not run %s of module %s: add module: %[3]s to use, after it",
 					key.Name,
-					hook.Hooks[s.hook].Name,
-					s.module,
+					hook.Hooks[skipped.hook].Name,
+					skipped.module,
 				), true
 			}
 		}
@@ -133,8 +133,8 @@ func (d *draft) runsAnywhere(run moduleRun) bool {
 	if d.runs == nil {
 		d.runs = map[moduleRun]bool{}
 		for p := range d.eachRoute {
-			for _, each := range moduleRuns(p) {
-				d.runs[each] = true
+			for _, routeRun := range moduleRuns(p) {
+				d.runs[routeRun] = true
 			}
 		}
 	}

@@ -32,9 +32,9 @@ func (c *checker) gatherEditions(r *state.Reader) error {
 	return nil
 }
 
-// bundleEditions compares the edition of a holder's module with all that it imports, also indirectly or from the field
-// modules of a route.
-func (c *checker) bundleEditions(holder resource.Key, modules []*resource.Module, prog *js.Program) {
+// checkBundleEditions compares the edition of a holder's module with all that it imports, also indirectly or from the
+// field modules of a route.
+func (c *checker) checkBundleEditions(holder resource.Key, modules []*resource.Module, prog *js.Program) {
 	if !c.changed[c.culprit(holder, modules)] {
 		return
 	}

@@ -40,7 +40,7 @@ func (c *checker) routeWarnings(route *resource.Route, modules []*resource.Modul
 func (c *checker) workerWarnings(route *resource.Route, use moduleUse, prog *js.Program) {
 	isWorker := !use.Authenticates && script.RunsInFront(prog)
 	if isWorker && c.changed[route.Key()] && route.Proxies() {
-		c.warn(lint.WorkerStep(route, use.at, use.step, use.step.Origin && c.caches(route))...)
+		c.warn(lint.WorkerStep(route, use.stepField, use.step, use.step.Origin && c.caches(route))...)
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 // requestHandler and without a condition.
 func responder(p *router.Route, steps []resource.Step, program programOf) int {
 	return slices.IndexFunc(steps, func(step resource.Step) bool {
-		return step.Module != "" && step.When == "" && has(program(p, step.Module), hook.RequestHandler)
+		return step.Module != "" && step.When == "" && hasHook(program(p, step.Module), hook.RequestHandler)
 	})
 }
 
@@ -65,7 +65,7 @@ func (c classes) mayServe(p *router.Route, step resource.Step, unadmitted bool, 
 	g := asGuard(step)
 	if step.Module != "" {
 		prog := program(p, step.Module)
-		return intercepts(prog, g) && (!unadmitted || !has(prog, hook.RequestHandler))
+		return intercepts(prog, g) && (!unadmitted || !hasHook(prog, hook.RequestHandler))
 	}
 	traits := c.traitsOf(g)
 	denied := unadmitted && traits.Opaque
