@@ -27,7 +27,7 @@ func endpoints(route *router.Route) iter.Seq[endpoint] {
 	return func(yield func(endpoint) bool) {
 		for _, host := range route.HostKeys() {
 			for i := range route.Patterns {
-				if !yield(endpoint{route, i, host}) {
+				if !yield(endpoint{route: route, index: i, host: host}) {
 					return
 				}
 			}
@@ -69,7 +69,10 @@ type takeovers struct {
 // newTakeovers pairs the removed endpoints with the added ones.
 func (e *exposure) newTakeovers(stored *gateway.Namespace, removed, added []*router.Route) *takeovers {
 	t := &takeovers{
-		exposure: e, stored: stored, moved: map[*router.Route]bool{}, contenders: map[string]*router.Route{},
+		exposure:   e,
+		stored:     stored,
+		moved:      map[*router.Route]bool{},
+		contenders: map[string]*router.Route{},
 	}
 	for _, route := range added {
 		t.contenders[route.Resource.Name] = route
@@ -114,7 +117,7 @@ func (t *takeovers) pairWithUnmoved(d *draft, moved []*router.Route) {
 	var getRoutes []string // whatever their rank, their guards decide where HEAD goes
 	visit := func(entry *router.Entry) {
 		route := entry.Route
-		staying := endpoint{entry.Route, entry.Index, entry.Host}
+		staying := endpoint{route: entry.Route, index: entry.Index, host: entry.Host}
 		key = staying.key(key)
 		found = t.removed.Overlapping(found[:0], key, &t.budget)
 		removedCount := len(found)
@@ -131,14 +134,16 @@ func (t *takeovers) pairWithUnmoved(d *draft, moved []*router.Route) {
 			next := d.route(route.Resource.Name)
 			t.contenders[route.Resource.Name] = next
 			if n < removedCount {
-				t.addPair(other, endpoint{next, entry.Index, entry.Host})
+				t.addPair(other, endpoint{route: next, index: entry.Index, host: entry.Host})
 			} else {
 				t.addPair(staying, other)
 			}
 		}
 	}
 	t.stored.Router.VisitPrefix(moved, commonPrefix(moved), visit)
-	if slices.ContainsFunc(t.pairs, func(p takeover) bool { return p.from.route.Resource.Answers(http.MethodHead) }) {
+
+	servesHEAD := func(pair takeover) bool { return pair.from.route.Resource.Answers(http.MethodHead) }
+	if slices.ContainsFunc(t.pairs, servesHEAD) {
 		for _, name := range getRoutes {
 			t.contenders[name] = d.route(name)
 		}
@@ -183,7 +188,7 @@ func (t *takeovers) addPair(from, to endpoint) {
 	}
 	lost := t.lost(from.route, to.route, how)
 	if (lost.reasons != nil || t.anyMove) && t.budget.Spend(pairCost) {
-		t.pairs = append(t.pairs, takeover{from, to, lost})
+		t.pairs = append(t.pairs, takeover{from: from, to: to, loss: lost})
 	}
 }
 
@@ -256,7 +261,8 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 			})
 		}
 		if ok {
-			o.methods, o.paths = append(o.methods, method), func() string { return pair.describePaths(example) }
+			o.methods = append(o.methods, method)
+			o.paths = func() string { return pair.describePaths(example) }
 		}
 	}
 	if o.methods != nil {

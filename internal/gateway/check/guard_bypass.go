@@ -19,14 +19,15 @@ func (c *checker) bypassWarning(d *draft, near *neighborhood) {
 	if d.res.StrictPaths || (d.base != nil && d.base.Resource.StrictPaths) { // turning it off has its own warning
 		return
 	}
-	for p, found := range near.newBypasses(func(rt *router.Router, p *router.Route, i int) *audit.Bypass {
-		return findBypass(rt, p, i, d.avoidsGuard)
-	}) {
+	find := func(rt *router.Router, route *router.Route, i int) *audit.Bypass {
+		return findBypass(rt, route, i, d.avoidsGuard)
+	}
+	for guarded, found := range near.newBypasses(find) {
 		c.warn(lint.GuardBypass.At(
 			d.res.Key(), "strictPaths",
 			"route %s: %s goes to route %s instead, but some upstreams read it as the guarded path: "+
 				"set strictPaths on namespace %s",
-			p.route.Resource.Name, found.Path, found.Route, d.res.Name,
+			guarded.route.Resource.Name, found.Path, found.Route, d.res.Name,
 		))
 		break
 	}

@@ -45,8 +45,8 @@ func (c classes) denialOf(route *router.Route, program programOf) (d denial) {
 				fix += ", or public: true if anyone may get its responses"
 			}
 			d = denial{
-				step.When == "",
-				g.String() + " can serve requests before a guard has accepted them: move it after a guard, or " + fix,
+				all:    step.When == "",
+				reason: g.String() + " can serve requests before a guard has accepted them: move it after a guard, or " + fix,
 			}
 			fallthrough
 		case firstPossibleGuard == "":
@@ -67,20 +67,20 @@ func (c classes) denialOf(route *router.Route, program programOf) (d denial) {
 			reason: "each of its guards has a condition: add a guard without when, or set public: true to serve the other requests",
 		}
 	case login != "":
-		return denial{true, "it has no guard: " + loginAdvice(login)}
+		return denial{all: true, reason: "it has no guard: " + loginAdvice(login)}
 	case firstPossibleGuard != "":
 		return denial{
-			true,
-			"it has no guard: add one to use, such as key-auth, or set public: true; if " + firstPossibleGuard +
+			all: true,
+			reason: "it has no guard: add one to use, such as key-auth, or set public: true; if " + firstPossibleGuard +
 				" is a guard, set guard: true on its step",
 		}
 	case len(route.Resource.Modules) > 0:
 		return denial{
-			true,
-			"it has no guard: add one to use, such as key-auth, or set public: true; a module counts only as a step in use with guard: true",
+			all:    true,
+			reason: "it has no guard: add one to use, such as key-auth, or set public: true; a module counts only as a step in use with guard: true",
 		}
 	}
-	return denial{true, "it has no guard: add one to use, such as key-auth, or set public: true"}
+	return denial{all: true, reason: "it has no guard: add one to use, such as key-auth, or set public: true"}
 }
 
 // exemptAddresses returns the condition of a guard that only some addresses skip, or nil.
@@ -99,9 +99,11 @@ func (c classes) exemptAddresses(p *router.Route) *policyinfo.AddressTest {
 func (c classes) skippedStep(p *router.Route) string {
 	for _, step := range p.Steps {
 		g := asGuard(step)
-		if traits := c.traitsOf(g).Declared(step.Guard); traits.Admits {
+		traits := c.traitsOf(g).Declared(step.Guard)
+		if traits.Admits {
 			break
-		} else if traits.Delivers && p.NeedsGuard() {
+		}
+		if traits.Delivers && p.NeedsGuard() {
 			return g.String()
 		}
 	}
@@ -162,7 +164,10 @@ func (c *checker) checkDenials() {
 			case edited || !from.NeedsGuard() || e.denialOf(from, e.programs.before) != denied:
 				warnings++
 				if warnings <= maxOpenings {
-					which := map[bool]string{true: "all", false: "some"}[denied.all]
+					which := "some"
+					if denied.all {
+						which = "all"
+					}
 					c.warn(lint.DeniedByDefault.At(
 						key, "use",
 						"route %s: denyByDefault of namespace %s responds to %s of its requests with 403, because %s",

@@ -22,15 +22,17 @@ func (c *checker) detourWarnings() {
 		if len(d.services) == 0 {
 			continue
 		}
-		for _, p := range d.expandSplits(d.names(func(r *resource.Route) bool {
+
+		mayNameService := func(r *resource.Route) bool {
 			return r.Split != nil || bytes.Contains(r.Use, []byte(`"service"`))
-		})) {
-			if c.changed[p.Resource.Key()] {
+		}
+		for _, route := range d.expandSplits(d.names(mayNameService)) {
+			if c.changed[route.Resource.Key()] {
 				continue
 			}
-			for _, ref := range resource.ServiceUses(p.Resource) {
+			for _, ref := range resource.ServiceUses(route.Resource) {
 				if d.services[ref.Target.Name] != nil {
-					c.detourWarning(p.Resource.Key(), p.Steps, ref)
+					c.detourWarning(route.Resource.Key(), route.Steps, ref)
 				}
 			}
 		}

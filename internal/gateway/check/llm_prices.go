@@ -24,7 +24,8 @@ func (u *usageCheck) checkPrices(route *resource.Route) (culprit resource.Key, e
 		return u.checkSharePrices(route, nil)
 	}
 	for _, share := range route.Shares() {
-		if culprit, err = u.checkSharePrices(share.Route, share.Steps()); err != nil {
+		culprit, err = u.checkSharePrices(share.Route, share.Steps())
+		if err != nil {
 			break
 		}
 	}

@@ -22,7 +22,11 @@ type usageSteps struct{ needs, reports bool }
 
 // checkUsage checks the routes that the changes put, and those whose namespace or service they put.
 func (c *checker) checkUsage() {
-	u := usageCheck{c.table, map[resource.Key]resource.PolicyHolder{}, map[resource.Key]usageSteps{}}
+	u := usageCheck{
+		stored:  c.table,
+		changed: map[resource.Key]resource.PolicyHolder{},
+		steps:   map[resource.Key]usageSteps{},
+	}
 	var routes []*resource.Route
 	namespaces := map[string]bool{}
 	for _, ch := range c.changes {
@@ -102,7 +106,8 @@ func (u *usageCheck) shareLacksUsageReport(route *resource.Route, all usageSteps
 		route.Key(),
 	} {
 		own := u.stepsOf(key, route)
-		all = usageSteps{all.needs || own.needs, all.reports || own.reports}
+		all.needs = all.needs || own.needs
+		all.reports = all.reports || own.reports
 		if u.changed[key] != nil {
 			culprit = key
 		}
@@ -152,7 +157,8 @@ func usageOf(holder resource.PolicyHolder) (all usageSteps) {
 	}
 	for _, step := range holder.Steps() {
 		traits := policyinfo.TraitsOf(step.Policy, step.Options)
-		all = usageSteps{all.needs || traits.NeedsUsage, all.reports || traits.ReportsUsage}
+		all.needs = all.needs || traits.NeedsUsage
+		all.reports = all.reports || traits.ReportsUsage
 	}
 	return all
 }

@@ -45,7 +45,8 @@ func (u moduleUse) checkHooks(prog *js.Program) error {
 // has errors, which are reported elsewhere.
 func (c *checker) withImports(namespace string, names ...string) []*resource.Module {
 	modules, _ := resource.WithImports(names, func(name string) *resource.Module {
-		if key := (resource.Key{Kind: "module", Namespace: namespace, Name: name}); !c.invalidModules[key] {
+		key := resource.Key{Kind: "module", Namespace: namespace, Name: name}
+		if !c.invalidModules[key] {
 			return c.modules[key]
 		}
 		return nil
@@ -111,7 +112,8 @@ func (c *checker) compileSharedModule(holder resource.Key, use moduleUse) {
 	prog, err := c.compile(modules)
 	if err == nil {
 		c.checkBundleEditions(holder, modules, prog)
-		c.sharedPrograms[module], err = prog, use.checkHooks(prog)
+		c.sharedPrograms[module] = prog
+		err = use.checkHooks(prog)
 	}
 	switch culprit := c.culprit(holder, modules); {
 	case !c.changed[holder] && culprit == holder:
@@ -178,11 +180,12 @@ func (c *checker) culprit(holder resource.Key, modules []*resource.Module) resou
 // to the holder if that changes, and otherwise to the culprit, a module.
 func (c *checker) checkModuleStep(holder, culprit resource.Key, use moduleUse, prog *js.Program) {
 	reject := func(field, problem string) {
-		key, field := holder, use.field(field)
+		key := holder
+		field = use.field(field)
 		if !c.changed[key] {
-			field, problem, key = "payload", fmt.Sprintf(
-				"breaks %s %s: %s %s", holder.Kind, holder.Name, field, problem,
-			), culprit
+			problem = fmt.Sprintf("breaks %s %s: %s %s", holder.Kind, holder.Name, field, problem)
+			field = "payload"
+			key = culprit
 		}
 		c.reject(key, resource.Invalid(field, "", "%s", problem))
 	}

@@ -46,9 +46,10 @@ func skippedHooks(route *router.Route, program programOf) (skipped []skippedHook
 			continue
 		}
 		prog := program(route, run.name)
-		for h := range hook.Hooks {
-			if called := (h == hook.Authenticate) == run.authenticates; !called && h != hook.Scheduled && hasHook(prog, h) {
-				skipped = append(skipped, skippedHook{run.name, h})
+		for index := range hook.Hooks {
+			called := (index == hook.Authenticate) == run.authenticates
+			if !called && index != hook.Scheduled && hasHook(prog, index) {
+				skipped = append(skipped, skippedHook{module: run.name, hook: index})
 			}
 		}
 	}
@@ -107,8 +108,9 @@ func (c *checker) checkLoginHooks() {
 		}
 		for _, skipped := range skippedHooks(route, compiled) {
 			isLogin := skipped.hook == hook.Authenticate
-			switch decides := skipped.hook == hook.RequestModifier || (isLogin && !route.Resource.Public); {
-			case !decides && d.runsAnywhere(moduleRun{skipped.module, isLogin}):
+			decidesAdmission := skipped.hook == hook.RequestModifier || (isLogin && !route.Resource.Public)
+			switch {
+			case !decidesAdmission && d.runsAnywhere(moduleRun{name: skipped.module, authenticates: isLogin}):
 			case isLogin:
 				return lint.UnusedAuthenticate.At(key, "use",
 					"route %s: no step runs the hook authenticate of module %s: %s",
